@@ -1,34 +1,36 @@
-//! Takes in the web interface, if `ui/dist` has one, and the pages of error codes. The node is built without the interface
-//! too, and then serves a page that says so.
+//! Embeds the web UI from `ui/dist` and the error code pages. If the UI has not been built, the
+//! node serves a placeholder page instead.
 
 use std::{
     env, fs, io,
     path::{Path, PathBuf},
 };
 
-/// Content codings in which files lie beside themselves, the smallest first, and how their names end.
-const CODINGS: [(&str, &str); 2] = [("br", ".br"), ("gzip", ".gz")];
+/// Content encodings of the precompressed files, smallest first, with their file extensions.
+const ENCODINGS: [(&str, &str); 2] = [("br", ".br"), ("gzip", ".gz")];
 
 fn main() -> io::Result<()> {
-    let here = PathBuf::from(env::var_os("CARGO_MANIFEST_DIR").unwrap_or_default());
-    let dist = here.join("../ui/dist");
-    // What is not there counts as changed in every build.
+    let manifest_dir = PathBuf::from(env::var_os("CARGO_MANIFEST_DIR").unwrap_or_default());
+    let dist = manifest_dir.join("../ui/dist");
+    // Cargo treats a missing path as changed on every build.
     fs::create_dir_all(&dist)?;
     println!("cargo::rerun-if-changed={}", dist.display());
     let mut files = Vec::new();
-    collect(&dist, &dist, &mut files)?;
+    collect_files(&dist, &dist, &mut files)?;
     files.sort();
-    let mut text = String::from("static FILES: &[File] = &[\n");
+    let mut text = String::from("static FILES: &[EmbeddedFile] = &[\n");
     for (name, path) in &files {
-        let is_packed = |(_, ending): &(_, &str)| name.ends_with(ending);
-        if CODINGS.iter().any(is_packed) {
+        let is_compressed = |(_, extension): &(_, &str)| name.ends_with(extension);
+        if ENCODINGS.iter().any(is_compressed) {
             continue;
         }
-        text += &format!("    File {{ path: {name:?}, bytes: include_bytes!({path:?}), packed: &[");
-        for (coding, ending) in CODINGS {
-            let packed = format!("{path}{ending}");
-            if Path::new(&packed).exists() {
-                text += &format!("({coding:?}, include_bytes!({packed:?})), ");
+        text += &format!(
+            "    EmbeddedFile {{ path: {name:?}, bytes: include_bytes!({path:?}), packed: &["
+        );
+        for (encoding, extension) in ENCODINGS {
+            let compressed = format!("{path}{extension}");
+            if Path::new(&compressed).exists() {
+                text += &format!("({encoding:?}, include_bytes!({compressed:?})), ");
             }
         }
         text += "] },\n";
@@ -36,14 +38,17 @@ fn main() -> io::Result<()> {
     text += "];\n";
     let out = PathBuf::from(env::var_os("OUT_DIR").unwrap_or_default());
     fs::write(out.join("ui.rs"), text)?;
-    fs::write(out.join("pages.rs"), pages(&here.join("../docs/errors"))?)
+    fs::write(
+        out.join("pages.rs"),
+        error_page_table(&manifest_dir.join("../docs/errors"))?,
+    )
 }
 
-/// Returns the table of the pages `HMD-nnnn.md`, by code.
-fn pages(dir: &Path) -> io::Result<String> {
+/// Generates the table of `HMD-nnnn.md` pages, sorted by code.
+fn error_page_table(dir: &Path) -> io::Result<String> {
     println!("cargo::rerun-if-changed={}", dir.display());
     let mut files = Vec::new();
-    collect(dir, dir, &mut files)?;
+    collect_files(dir, dir, &mut files)?;
     files.sort();
     let mut text = String::from("static PAGES: &[(&str, &str)] = &[\n");
     for (name, path) in &files {
@@ -57,15 +62,15 @@ fn pages(dir: &Path) -> io::Result<String> {
     Ok(text + "];\n")
 }
 
-/// Finds all files: their names below the root, and where they are.
-fn collect(root: &Path, dir: &Path, files: &mut Vec<(String, String)>) -> io::Result<()> {
+/// Recursively collects each file's path relative to `root` and its absolute path.
+fn collect_files(root: &Path, dir: &Path, files: &mut Vec<(String, String)>) -> io::Result<()> {
     for entry in fs::read_dir(dir)? {
         let path = entry?.path();
         if path.is_dir() {
-            collect(root, &path, files)?;
+            collect_files(root, &path, files)?;
         } else if let Ok(name) = path.strip_prefix(root) {
-            let place = path.canonicalize()?.to_string_lossy().into_owned();
-            files.push((name.to_string_lossy().into_owned(), place));
+            let absolute = path.canonicalize()?.to_string_lossy().into_owned();
+            files.push((name.to_string_lossy().into_owned(), absolute));
         }
     }
     Ok(())

@@ -1,16 +1,16 @@
-//! Makes the code of the services, without a `protoc` on the machine.
+//! Generates the gRPC service code without requiring `protoc`.
 
 use std::{env, error::Error, fs, path::Path};
 
 use prost::Message as _;
 
-/// Every file, as it is named in `import`.
+/// All `.proto` files, by import path.
 const FILES: &[&str] = &["hermod/cluster/v1/cluster.proto", SOURCE];
 
-/// What clients may know of: the service that they push to.
+/// The only file exposed to clients: the service that they push to.
 const SOURCE: &str = "hermod/source/grpc/v1/source.proto";
 
-/// The code of each package is behind its feature, so that a client builds no server.
+/// Packages whose client and server code is feature-gated, so that clients do not build a server.
 const PACKAGES: &[&str] = &["hermod.cluster.v1", "hermod.source.grpc.v1"];
 
 fn main() -> Result<(), Box<dyn Error>> {
@@ -29,7 +29,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     )?;
     let mut code = tonic_prost_build::configure()
         .build_transport(false)
-        // Bodies are shared, not copied.
+        // Use `Bytes`, so that bodies are shared rather than copied.
         .bytes(".");
     for package in PACKAGES {
         code = code

@@ -1,4 +1,4 @@
-//! An engine that is put together in code.
+//! A builder for engines that are configured in code.
 
 mod connectors;
 mod factory;
@@ -7,39 +7,39 @@ mod running;
 use std::{future::Future, path::PathBuf, sync::Arc, time::Duration};
 
 use hermod_engine::{
-    BatchPlan, BufferPlan, Catalog, DeliveryPlan, EdgeDocument, EngineOptions, GraphDocument,
-    Level, Metrics, NodeDocument, OnOutage, OnSlowSink, RetryPlan, SinkPlan, SourcePlan,
-    StartError, WorkflowPlan,
+    AcknowledgmentLevel, BatchPlan, BufferPlan, ConnectorCatalog, DeliveryPlan, EdgeDocument,
+    EngineMetrics, EngineOptions, GraphDocument, OnOutage, OnSlowSink, RetryPlan, SinkPlan,
+    SourcePlan, StartError, StepDocument, WorkflowPlan,
 };
 use hermod_sdk::{
-    ConnectorError, Position, Problems, Sink, SinkConnector, SinkFactory, Source, SourceConnector,
-    SourceContext, SourceFactory, SourceOpener, Text,
+    ConfigProblems, ConnectorError, Position, Sink, SinkConnector, SinkFactory, Source,
+    SourceConnector, SourceContext, SourceFactory, SourceOpener, Text,
 };
-use hermod_wal::{Log, OpenError, Options};
+use hermod_wal::{Log, LogOpenError, LogOptions};
 use serde_json::Value;
 
 pub use connectors::Connectors;
-pub use running::{PushError, Running};
+pub use running::{PushError, RunningEngine};
 
-/// Node of the source in the graph.
+/// ID of the source's step in the graph.
 const SOURCE_NODE: &str = "source";
 
-/// Where messages wait between the source and the sinks.
+/// Where messages are buffered between the source and the sinks.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Buffer {
-    /// In memory, bounded by messages and bytes.
+    /// In memory, bounded by message count and size.
     Ring {
-        /// Most messages.
+        /// Maximum number of messages.
         messages: usize,
-        /// Most bytes.
+        /// Maximum number of bytes.
         bytes: usize,
     },
-    /// In a data log in this directory, which one engine uses at a time.
+    /// In a write-ahead log in this directory. Only one engine can use it at a time.
     File(PathBuf),
 }
 
 impl Buffer {
-    /// Returns a buffer in memory for so many messages, and 64 MiB at most.
+    /// Returns an in-memory buffer limited to this many messages and 64 MiB.
     pub fn ring(messages: usize) -> Self {
         Self::Ring {
             messages,
@@ -47,40 +47,42 @@ impl Buffer {
         }
     }
 
-    /// Returns a buffer on disk. What is in it when the process dies is delivered after the next start.
+    /// Returns an on-disk buffer. Messages that are buffered when the process crashes are delivered
+    /// after the next start.
     pub fn file(directory: impl Into<PathBuf>) -> Self {
         Self::File(directory.into())
     }
 }
 
-/// How sinks are written to. The defaults are those of workflow documents.
+/// Delivery settings for all sinks. The defaults match those of workflow documents.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Config {
-    /// How often a message that a sink refuses is tried again before it becomes a dead letter. By default it is
+    /// Number of retries for a rejected message before it is dead-lettered. Defaults to
     /// [`Config::UNSET_RETRIES`].
     pub max_retries: u32,
-    /// First wait before a repeat; doubles each time.
+    /// Initial retry delay, which doubles after each attempt.
     pub retry_interval: Duration,
-    /// Longest wait before a repeat.
+    /// Maximum retry delay.
     pub retry_interval_max: Duration,
-    /// Most messages in a batch.
+    /// Maximum number of messages per batch.
     pub batch_messages: usize,
-    /// Most bytes in a batch; one message may exceed it alone.
+    /// Maximum number of bytes per batch. A single message may exceed it.
     pub batch_bytes: usize,
-    /// Longest wait for a batch to fill; zero takes what is there.
+    /// Maximum time to wait for a batch to fill. With zero, available messages are sent
+    /// immediately.
     pub batch_wait: Duration,
-    /// What an outage of a sink means.
+    /// What to do when a sink has an outage.
     pub on_outage: OnOutage,
-    /// What a sink that is slower than the others does to them. Without it: `Lag` with a file buffer,
-    /// `Block` with a ring, which has nothing to read again.
+    /// What to do when one sink is slower than the others. Defaults to `Lag` with a file buffer,
+    /// and to `Block` with a ring buffer, which cannot be reread.
     pub on_slow_sink: Option<OnSlowSink>,
-    /// Whether to warn about messages that come without an idempotency key.
+    /// Whether to warn about messages that have no idempotency key.
     pub idempotency_required: bool,
 }
 
 impl Config {
-    /// The value of [`max_retries`](Self::max_retries) when it has not been set. A message that a sink rejects then becomes a dead
-    /// letter at once, and [`OnOutage::DeadLetter`] gives up after 3 retries.
+    /// The value of [`max_retries`](Self::max_retries) when it has not been set. A rejected message
+    /// is then dead-lettered immediately, and [`OnOutage::DeadLetter`] gives up after 3 retries.
     pub const UNSET_RETRIES: u32 = RetryPlan::UNSET;
 }
 
@@ -101,20 +103,20 @@ impl Default for Config {
     }
 }
 
-/// An engine cannot be started.
+/// Error returned when an engine cannot be started.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// An id cannot name streams of the log.
+    /// An ID is not valid as a stream name in the log.
     #[error("id `{id}` is not allowed; use up to 100 letters, digits, `-`, `_`, `.`")]
     Id {
-        /// The id.
+        /// The invalid ID.
         id: String,
     },
-    /// Two sinks have one id.
+    /// Two sinks have the same ID.
     #[error("two sinks have the id `{id}`")]
     SameSink {
-        /// The id.
+        /// The duplicate ID.
         id: String,
     },
     /// No source was given.
@@ -123,21 +125,21 @@ pub enum Error {
     /// No sink was given.
     #[error("an engine needs at least one sink")]
     NoSink,
-    /// A ring was asked for what only a disk can promise (I1).
+    /// A ring buffer was combined with an acknowledgment level that requires a disk (I1).
     #[error("a ring buffer cannot acknowledge at level `durable`; use a file buffer")]
     RingNotDurable,
     /// The document is not valid.
     #[error("the document is not valid:\n{0}")]
-    Document(Problems),
-    /// The data log cannot be opened.
-    #[error("the data log cannot be opened: {0}")]
-    Log(#[from] OpenError),
+    Document(ConfigProblems),
+    /// The write-ahead log cannot be opened.
+    #[error("cannot open the write-ahead log: {0}")]
+    Log(#[from] LogOpenError),
     /// The workflow cannot be started.
     #[error(transparent)]
     Start(#[from] StartError),
 }
 
-/// An engine before it runs.
+/// A builder for an embedded engine.
 #[must_use = "an engine does nothing until it is started"]
 pub struct Engine {
     id: Text,
@@ -145,13 +147,14 @@ pub struct Engine {
     sinks: Vec<(Text, Arc<dyn SinkFactory>)>,
     document: Option<Box<WorkflowPlan>>,
     buffer: Buffer,
-    acknowledge: Level,
+    acknowledge: AcknowledgmentLevel,
     config: Config,
-    metrics: Metrics,
+    metrics: EngineMetrics,
 }
 
 impl Engine {
-    /// Begins an engine. The id names its streams in the data log: keep it over restarts.
+    /// Creates an engine builder. The ID names its streams in the write-ahead log, so keep it
+    /// stable across restarts.
     pub fn new(id: impl Into<Text>) -> Self {
         Self {
             id: id.into(),
@@ -159,38 +162,39 @@ impl Engine {
             sinks: Vec::new(),
             document: None,
             buffer: Buffer::ring(1024),
-            acknowledge: Level::Delivered,
+            acknowledge: AcknowledgmentLevel::Delivered,
             config: Config::default(),
-            metrics: Metrics::new(),
+            metrics: EngineMetrics::new(),
         }
     }
 
-    /// Begins an engine from a workflow document, `{workflow, sources, sinks}`, as the binary takes it. The
-    /// document's own settings stand in place of [`Engine::config`] and [`Engine::acknowledge`]; a ring in
-    /// it stays a ring, and [`Buffer::file`] says where the log is.
+    /// Creates an engine builder from a workflow document, `{workflow, sources, sinks}`, in the
+    /// format the binary accepts. The document's settings override [`Engine::config`] and
+    /// [`Engine::acknowledge`]. A ring buffer in the document remains one, and [`Buffer::file`]
+    /// sets the location of the log.
     ///
     /// # Errors
-    /// [`Error::Document`] with everything that is wrong.
+    /// [`Error::Document`] with all validation errors.
     pub fn from_document(document: &Value) -> Result<Self, Error> {
-        Self::checked(
+        Self::from_catalog(
             document,
-            &Catalog {
+            &ConnectorCatalog {
                 sources: hermod_connectors::known_sources(),
                 sinks: hermod_connectors::known_sinks(),
             },
         )
     }
 
-    /// Begins an engine from a workflow document that may name the program's own connectors. The list stays in memory
-    /// until the process ends.
+    /// Creates an engine builder from a workflow document that may use the application's own
+    /// connectors. The connector list is leaked for the lifetime of the process.
     ///
     /// # Errors
-    /// [`Error::Document`] with everything that is wrong.
+    /// [`Error::Document`] with all validation errors.
     pub fn from_document_with(document: &Value, connectors: Connectors) -> Result<Self, Error> {
-        Self::checked(document, &connectors.catalog())
+        Self::from_catalog(document, &connectors.catalog())
     }
 
-    fn checked(document: &Value, catalog: &Catalog) -> Result<Self, Error> {
+    fn from_catalog(document: &Value, catalog: &ConnectorCatalog) -> Result<Self, Error> {
         let checked = hermod_engine::check(document, catalog).map_err(Error::Document)?;
         for warning in &checked.warnings {
             tracing::warn!(pointer = warning.pointer, "{}", warning.message);
@@ -202,14 +206,15 @@ impl Engine {
         })
     }
 
-    /// Reads from an object. It is opened once: where a failure makes the engine open its source again, the
-    /// engine stops; [`Engine::source_with`] can open it as often as needed and learns where to go on.
+    /// Reads from a source instance. It can be opened only once, so the engine stops if a failure
+    /// requires reopening it. Use [`Engine::source_with`] for a source that can be reopened at a
+    /// position.
     pub fn source(self, source: impl Source + 'static) -> Self {
         self.source_from(factory::source_object(Box::new(source)))
     }
 
-    /// Reads from what `open` returns. It is called with the position after the last message that the engine
-    /// has, at the start and after each failure.
+    /// Reads from the source that `open` returns. It is called on start and after each failure,
+    /// with the position after the last message the engine received.
     pub fn source_with<S, F, O>(self, open: O) -> Self
     where
         S: Source + 'static,
@@ -219,69 +224,70 @@ impl Engine {
         self.source_from(factory::source_function(open))
     }
 
-    /// Reads from a connector with its configuration, for example one of [`crate::connectors`].
+    /// Reads from a connector with the given configuration, such as one from [`crate::connectors`].
     pub fn source_of<S: SourceConnector>(self, config: S::Config) -> Self {
         self.source_from(hermod_sdk::source_factory::<S>(config))
     }
 
-    /// Reads from what a factory of your own opens.
+    /// Reads from a source opened by a custom factory.
     pub fn source_from(mut self, factory: Arc<dyn SourceFactory>) -> Self {
         self.source = Some(factory);
         self
     }
 
-    /// Adds a sink that is an object. The id names its cursor in the data log.
+    /// Adds a sink instance. The ID names its cursor in the write-ahead log.
     pub fn sink(self, id: impl Into<Text>, sink: impl Sink + 'static) -> Self {
         self.sink_from(id, factory::sink_object(Box::new(sink)))
     }
 
-    /// Adds a sink that is a connector with its configuration, for example one of [`crate::connectors`].
+    /// Adds a sink connector with the given configuration, such as one from [`crate::connectors`].
     pub fn sink_of<S: SinkConnector>(self, id: impl Into<Text>, config: S::Config) -> Self {
         self.sink_from(id, hermod_sdk::sink_factory::<S>(config))
     }
 
-    /// Adds a sink that a factory of your own opens.
+    /// Adds a sink opened by a custom factory.
     pub fn sink_from(mut self, id: impl Into<Text>, factory: Arc<dyn SinkFactory>) -> Self {
         self.sinks.push((id.into(), factory));
         self
     }
 
-    /// Says where messages wait; without it, in a ring of 1,024.
+    /// Sets the buffer. Defaults to a ring buffer of 1,024 messages.
     pub fn buffer(mut self, buffer: Buffer) -> Self {
         self.buffer = buffer;
         self
     }
 
-    /// Says when the source is told that a message is safe; without it, when every sink has confirmed it.
-    pub fn acknowledge(mut self, level: Level) -> Self {
+    /// Sets the acknowledgment level. By default, a message is acknowledged once every sink has
+    /// confirmed it.
+    pub fn acknowledge(mut self, level: AcknowledgmentLevel) -> Self {
         self.acknowledge = level;
         self
     }
 
-    /// Says how sinks are written to.
+    /// Sets the delivery settings.
     pub fn config(mut self, config: Config) -> Self {
         self.config = config;
         self
     }
 
-    /// Says where the engine counts; without it, in a registry of its own.
-    pub fn metrics(mut self, metrics: Metrics) -> Self {
+    /// Sets the metrics registry. By default, the engine creates its own.
+    pub fn metrics(mut self, metrics: EngineMetrics) -> Self {
         self.metrics = metrics;
         self
     }
 
-    /// Starts it on the current tokio runtime.
+    /// Starts the engine on the current Tokio runtime.
     ///
     /// # Errors
-    /// [`Error`]. A source or sink that does not answer is not an error: it is shown in the status and
-    /// tried again.
-    pub async fn start(self) -> Result<Running, Error> {
+    /// See [`Error`]. An unreachable source or sink is not an error: it is reported in the status
+    /// and retried.
+    pub async fn start(self) -> Result<RunningEngine, Error> {
         let (buffer, metrics) = (self.buffer.clone(), self.metrics.clone());
         let idempotency_required = self.config.idempotency_required;
         let plan = self.plan()?;
         let log = match buffer {
             Buffer::Ring { .. } => None,
-            Buffer::File(directory) => Some(Log::open(Options::new(directory))?),
+            Buffer::File(directory) => Some(Log::open(LogOptions::new(directory))?),
         };
         let engine = hermod_engine::Engine::new(EngineOptions {
             log: log.clone(),
@@ -291,7 +297,7 @@ impl Engine {
             drop_removed_sinks: Vec::new(),
         });
         let workflow = engine.start(plan).await?;
-        Ok(Running::new(engine, workflow, log))
+        Ok(RunningEngine::new(engine, workflow, log))
     }
 
     fn plan(self) -> Result<WorkflowPlan, Error> {
@@ -310,14 +316,14 @@ impl Engine {
             }
         }
         let buffer = match self.buffer {
-            Buffer::Ring { .. } if self.acknowledge == Level::Durable => {
+            Buffer::Ring { .. } if self.acknowledge == AcknowledgmentLevel::Durable => {
                 return Err(Error::RingNotDurable);
             }
             Buffer::Ring { messages, bytes } => BufferPlan::Ring { messages, bytes },
             Buffer::File(_) => BufferPlan::FILE,
         };
-        let delivery = delivery(&self.config, buffer);
-        let graph = star(&self.sinks);
+        let delivery = delivery_plan(&self.config, buffer);
+        let graph = fan_out_graph(&self.sinks);
         let sinks = self.sinks.into_iter().map(|(id, factory)| SinkPlan {
             id,
             kind: factory.spec().kind,
@@ -343,7 +349,7 @@ impl Engine {
     }
 }
 
-/// The rule of workflow documents.
+/// Applies the same ID rule as workflow documents.
 fn check_id(id: &Text) -> Result<(), Error> {
     let allowed = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
     if (1..=100).contains(&id.len()) && id.chars().all(allowed) {
@@ -352,9 +358,9 @@ fn check_id(id: &Text) -> Result<(), Error> {
     Err(Error::Id { id: id.to_string() })
 }
 
-fn delivery(config: &Config, buffer: BufferPlan) -> DeliveryPlan {
+fn delivery_plan(config: &Config, buffer: BufferPlan) -> DeliveryPlan {
     let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
-    let by_buffer = match buffer {
+    let default_policy = match buffer {
         BufferPlan::Ring { .. } => OnSlowSink::Block,
         BufferPlan::File { .. } => OnSlowSink::Lag,
     };
@@ -370,14 +376,14 @@ fn delivery(config: &Config, buffer: BufferPlan) -> DeliveryPlan {
             interval_ms_max: millis(config.retry_interval_max.max(config.retry_interval)).max(1),
         },
         on_outage: config.on_outage,
-        on_slow_sink: config.on_slow_sink.unwrap_or(by_buffer),
+        on_slow_sink: config.on_slow_sink.unwrap_or(default_policy),
         ordered: true,
     }
 }
 
-/// A graph that leads from the source to each sink.
-fn star(sinks: &[(Text, Arc<dyn SinkFactory>)]) -> GraphDocument {
-    let node = |id: String, kind: &str, ref_id: &str| NodeDocument {
+/// Builds a graph that connects the source directly to each sink.
+fn fan_out_graph(sinks: &[(Text, Arc<dyn SinkFactory>)]) -> GraphDocument {
+    let node = |id: String, kind: &str, ref_id: &str| StepDocument {
         id,
         kind: kind.to_owned(),
         ref_id: ref_id.to_owned(),

@@ -1,11 +1,12 @@
-//! Hermod in a process of your own: a source, sinks, a buffer, and what the binary promises.
+//! Embeds Hermod in your own process: a source, sinks and a buffer, with the same guarantees as the
+//! binary.
 //!
-//! An [`Engine`] is put together, started, and stopped in order: reading stops first, then everything that
-//! was read is delivered and flushed, then the sinks are closed. With [`Buffer::file`] what was read and not
-//! yet delivered survives the death of the process; with [`Buffer::ring`] it is in memory only, and the
-//! source is told that a message is safe only once every sink has confirmed it.
+//! Build an [`Engine`], start it, and stop it gracefully: it stops reading, delivers and flushes
+//! everything it has read, and then closes the sinks. With [`Buffer::file`], undelivered messages
+//! survive a crash. With [`Buffer::ring`], they are held only in memory, and the source gets an
+//! acknowledgment only after every sink has confirmed a message.
 //!
-//! Logs are events of the crate `tracing`: whatever subscriber the process installs receives them.
+//! Logs are emitted as `tracing` events to whichever subscriber the process installs.
 //!
 //! ```
 //! use hermod::{
@@ -27,20 +28,23 @@
 //! # }
 //! ```
 //!
-//! What this crate is not: it reads no command line and no configuration file, and it serves no HTTP. Those are
-//! the binary's, whose modules are not part of the library.
+//! This crate does not parse command lines, read configuration files or serve HTTP. Those features
+//! belong to the binary, whose modules are not part of the library.
 
+mod compat;
 mod embed;
 
 pub use async_trait::async_trait;
-pub use embed::{Buffer, Config, Connectors, Engine, Error, PushError, Running};
+#[doc(hidden)]
+pub use compat::*;
+pub use embed::{Buffer, Config, Connectors, Engine, Error, PushError, RunningEngine};
 pub use hermod_connectors as connectors;
 pub use hermod_engine::{
-    DeadLetter, DeadLetterError, DeadLetters, Drained, Ended, Level, Metrics, OnOutage, OnSlowSink,
-    StartError, State, Status,
+    AcknowledgmentLevel, DeadLetter, DeadLetterError, DeadLetterQueue, DrainOutcome, EngineMetrics,
+    OnOutage, OnSlowSink, StartError, WorkflowOutcome, WorkflowRunState, WorkflowRunStatus,
 };
 pub use hermod_sdk as sdk;
 pub use hermod_sdk::{
-    Batch, ConnectorError, ErrorKind, Message, Outcome, Position, Read, ReadLimit, Sink, Source,
-    SourceBatch, TypedPosition, Written,
+    Batch, ConnectorError, ErrorKind, Message, Position, ReadLimit, ReadOutcome, RecordOutcome,
+    Sink, SinkWriteResult, Source, SourceBatch, TypedPosition,
 };

@@ -1,4 +1,4 @@
-//! Formats between real connectors: what is posted as a table stands in a file as JSON.
+//! Tests formats with real connectors: posted CSV is written to a file as JSON.
 #![expect(
     clippy::unwrap_used,
     reason = "a test may end on what it did not expect"
@@ -7,17 +7,17 @@
 use std::{fs, path::Path, time::Duration};
 
 use hermod_connectors::{SINKS, SOURCES};
-use hermod_engine::{Catalog, Engine, EngineOptions, State, Workflow, check};
-use hermod_sdk::Request;
-use hermod_wal::{Log, Options};
+use hermod_engine::{ConnectorCatalog, Engine, EngineOptions, Workflow, WorkflowRunState, check};
+use hermod_sdk::PushRequest;
+use hermod_wal::{Log, LogOptions};
 use serde_json::{Value, json};
 
-const CATALOG: Catalog = Catalog {
+const CATALOG: ConnectorCatalog = ConnectorCatalog {
     sources: SOURCES,
     sinks: SINKS,
 };
 
-/// A webhook that is written to a file, one line each.
+/// Returns a workflow that writes webhook messages to a file, one per line.
 fn bundle(file: &Path, decode: &Value) -> Value {
     json!({
         "workflow": {
@@ -36,18 +36,21 @@ fn bundle(file: &Path, decode: &Value) -> Value {
     })
 }
 
-async fn until(what: &str, mut holds: impl FnMut() -> bool) {
+async fn wait_until(description: &str, mut condition: impl FnMut() -> bool) {
     let deadline = tokio::time::Instant::now() + Duration::from_mins(1);
-    while !holds() {
-        assert!(tokio::time::Instant::now() < deadline, "never held: {what}");
+    while !condition() {
+        assert!(
+            tokio::time::Instant::now() < deadline,
+            "never held: {description}"
+        );
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
 }
 
-/// Takes a body as the node does.
+/// Ingests a request body the way the node does.
 async fn post(workflow: &Workflow, body: &'static [u8]) {
     let ingress = workflow.ingress().unwrap();
-    let request = Request {
+    let request = PushRequest {
         method: &http::Method::POST,
         path: "orders",
         query: "",
@@ -64,21 +67,21 @@ fn lines(file: &Path) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn rows_that_are_posted_stand_in_a_file_as_json_and_a_backlog_keeps_its_settings() {
+async fn posted_rows_are_written_as_json_and_backlog_keeps_its_decode_settings() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("later").join("orders.ndjson");
-    let log = Log::open(Options::new(directory.path().join("log"))).unwrap();
+    let log = Log::open(LogOptions::new(directory.path().join("log"))).unwrap();
     let engine = Engine::new(EngineOptions {
         log: Some(log),
         ..EngineOptions::default()
     });
-    // Something else has the name of the directory, so that all of it waits.
+    // A file occupies the directory's path, so every message stays in the backlog.
     fs::write(directory.path().join("later"), "").unwrap();
     let start = async |decode: Value| {
         let plan =
             check(&bundle(&file, &decode), &CATALOG).map_err(|problems| problems.to_string());
         let workflow = engine.start(plan.unwrap().plan).await.unwrap();
-        until("takes messages", || workflow.ingress().is_some()).await;
+        wait_until("takes messages", || workflow.ingress().is_some()).await;
         workflow
     };
     let workflow = start(json!({"format": "csv"})).await;
@@ -90,7 +93,7 @@ async fn rows_that_are_posted_stand_in_a_file_as_json_and_a_backlog_keeps_its_se
     post(&workflow, br#"{"orders": [{"id": 5,  "total": 1.10}]}"#).await;
     fs::remove_file(directory.path().join("later")).unwrap();
     fs::create_dir(directory.path().join("later")).unwrap();
-    until("all are written", || lines(&file).len() == 4).await;
+    wait_until("all are written", || lines(&file).len() == 4).await;
     assert_eq!(
         lines(&file),
         [
@@ -100,12 +103,15 @@ async fn rows_that_are_posted_stand_in_a_file_as_json_and_a_backlog_keeps_its_se
             r#"{"id":5,"total":1.10}"#,
         ]
     );
-    until("runs", || workflow.status().state == State::Running).await;
-    let letters = workflow.dead_letters().unwrap().list(0, 10).unwrap();
-    // Each run that finds the row in the backlog says so.
-    assert!(!letters.is_empty());
-    for letter in letters {
-        let payload = letter.message.payload.bytes();
+    wait_until("runs", || {
+        workflow.status().state == WorkflowRunState::Running
+    })
+    .await;
+    let dead_letters = workflow.dead_letters().unwrap().list(0, 10).unwrap();
+    // Each run that finds the invalid row in the backlog dead-letters it.
+    assert!(!dead_letters.is_empty());
+    for dead_letter in dead_letters {
+        let payload = dead_letter.message.payload.bytes();
         assert_eq!(*payload, br#"{"id":"3","total":"7","column_3":"8"}"#[..]);
     }
 }

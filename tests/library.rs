@@ -1,4 +1,5 @@
-//! Programs that embed the library: today's example, and what was written against each release.
+//! Tests programs that embed the library: the current example, and one written against each
+//! release.
 #![expect(
     clippy::unwrap_used,
     reason = "a test may end on what it did not expect"
@@ -12,13 +13,13 @@ use std::{
 };
 
 use hermod::{
-    Config, Ended, Engine,
+    Config, Engine, WorkflowOutcome,
     connectors::{GeneratorConfig, GeneratorSource, HttpSink},
 };
-use hermod_sdk::testkit::server::{Http, Seen};
+use hermod_sdk::testkit::server::{MockHttpServer, RecordedHttpRequest};
 use serde_json::json;
 
-/// Returns the built example of this name. Examples are built beside the tests.
+/// Returns the path of a compiled example. Examples are built next to the test binaries.
 fn example(name: &str) -> PathBuf {
     let built = std::env::current_exe().unwrap();
     built
@@ -29,7 +30,7 @@ fn example(name: &str) -> PathBuf {
         .join(name)
 }
 
-/// Runs an example, which must succeed, and returns what it prints.
+/// Runs an example, asserts that it succeeds and returns its standard output.
 fn run(name: &str, argument: &Path) -> String {
     let output = Command::new(example(name)).arg(argument).output().unwrap();
     let errors = String::from_utf8_lossy(&output.stderr);
@@ -38,7 +39,7 @@ fn run(name: &str, argument: &Path) -> String {
 }
 
 #[test]
-fn the_embedding_example_delivers_and_goes_on_where_it_stood() {
+fn embedding_example_delivers_and_resumes_from_its_position() {
     let directory = tempfile::tempdir().unwrap();
     let buffer = directory.path().join("buffer");
     let expected = [
@@ -56,7 +57,7 @@ fn the_embedding_example_delivers_and_goes_on_where_it_stood() {
 }
 
 #[test]
-fn a_program_of_every_release_compiles_and_runs() {
+fn programs_for_every_release_compile_and_run() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released");
     let entries = fs::read_dir(folder).unwrap();
     let releases = entries.map(|entry| entry.unwrap().path());
@@ -70,9 +71,10 @@ fn a_program_of_every_release_compiles_and_runs() {
 }
 
 #[tokio::test]
-async fn an_embedded_sink_is_what_its_configuration_makes_of_it() {
-    let server = Http::start();
-    // One request for each batch says nothing of each message, so messages need no keys to share one.
+async fn embedded_sink_capabilities_follow_its_configuration() {
+    let server = MockHttpServer::start();
+    // With one request per batch there are no per-message results, so messages can share a request
+    // without having keys.
     let config = json!({"url": server.url("/"), "mode": "ndjson"});
     let messages = GeneratorConfig {
         rate: 0,
@@ -84,7 +86,7 @@ async fn an_embedded_sink_is_what_its_configuration_makes_of_it() {
     let running = Engine::new("lines")
         .source_of::<GeneratorSource>(messages)
         .sink_of::<HttpSink>("out", serde_json::from_value(config).unwrap())
-        // It waits for all three, however the machine is busy.
+        // Wait for all three messages, however loaded the machine is.
         .config(Config {
             batch_messages: 3,
             batch_wait: Duration::from_mins(1),
@@ -93,8 +95,12 @@ async fn an_embedded_sink_is_what_its_configuration_makes_of_it() {
         .start()
         .await
         .unwrap();
-    assert_eq!(running.ended().await, Ended::Completed);
+    assert_eq!(running.ended().await, WorkflowOutcome::Completed);
     assert_eq!(running.stop(Duration::from_mins(1)).await.undelivered, 0);
-    let bodies: Vec<_> = server.seen().iter().map(Seen::text).collect();
+    let bodies: Vec<_> = server
+        .seen()
+        .iter()
+        .map(RecordedHttpRequest::text)
+        .collect();
     assert_eq!(bodies, ["{\"index\":0}\n{\"index\":1}\n{\"index\":2}\n"]);
 }

@@ -1,56 +1,57 @@
-//! An alert, from its first notice until some days after its end.
+//! The alert record, retained for several days after the alert resolves.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use crate::{Kind, sight::Finding};
+use crate::{AlertKind, snapshot::RuleViolation};
 
-/// Characters of an id at most.
-const ID_MAX: usize = 90;
+/// Maximum length of an alert ID, in characters.
+const MAX_ID_LEN: usize = 90;
 
-/// Something that people are told of.
+/// A firing or recently resolved alert.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct Alert {
-    /// Its id: the same whenever the same thing is the matter.
+    /// Alert ID. The same kind and subject always produce the same ID.
     pub id: String,
-    /// What it is about.
-    pub kind: Kind,
-    /// The workflow or the node.
+    /// The rule that raised the alert.
+    pub kind: AlertKind,
+    /// The affected workflow or node.
     pub subject: String,
-    /// What is the matter.
+    /// Description of the problem.
     pub text: String,
-    /// Since when it is so, in milliseconds since 1970.
+    /// When the condition started, in milliseconds since the Unix epoch.
     pub since_ms: u64,
-    /// When people were last told of it, in milliseconds since 1970.
+    /// When the last notification was issued, in milliseconds since the Unix epoch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub told_ms: Option<u64>,
-    /// Until when nobody is told of it, in milliseconds since 1970.
+    /// When the silence expires, in milliseconds since the Unix epoch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub silenced_until_ms: Option<u64>,
-    /// When it was over, in milliseconds since 1970; absent while it lasts.
+    /// When the alert resolved, in milliseconds since the Unix epoch. Absent while it is firing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub solved_ms: Option<u64>,
 }
 
 impl Alert {
-    /// Returns the id of an alert.
-    pub(crate) fn id(kind: Kind, subject: &str) -> String {
-        let fits = |c: char| c.is_ascii_alphanumeric() || "-_.@".contains(c);
+    /// Derives the alert ID from the kind and subject.
+    pub(crate) fn id(kind: AlertKind, subject: &str) -> String {
+        let is_url_safe = |c: char| c.is_ascii_alphanumeric() || "-_.@".contains(c);
         let id = format!("{}.{subject}", kind.name());
-        if id.len() <= ID_MAX && id.chars().all(fits) {
+        if id.len() <= MAX_ID_LEN && id.chars().all(is_url_safe) {
             return id;
         }
-        // Ids stand in addresses. What does not fit there is told apart by a part of its digest.
-        let plain = subject.chars().filter(|c| fits(*c)).take(40);
+        // IDs appear in URLs. Shorten long or unsafe subjects and append part of their digest to
+        // keep them distinct.
+        let prefix = subject.chars().filter(|c| is_url_safe(*c)).take(40);
         let digest = Sha256::digest(subject.as_bytes());
         let digest = digest.iter().take(6).map(|byte| format!("{byte:02x}"));
-        let (plain, digest): (String, String) = (plain.collect(), digest.collect());
-        format!("{}.{plain}-{digest}", kind.name())
+        let (prefix, digest): (String, String) = (prefix.collect(), digest.collect());
+        format!("{}.{prefix}-{digest}", kind.name())
     }
 
-    pub(crate) fn begun(finding: Finding, since_ms: u64) -> Self {
+    pub(crate) fn from_finding(finding: RuleViolation, since_ms: u64) -> Self {
         Self {
             id: Self::id(finding.kind, &finding.subject),
             kind: finding.kind,
@@ -63,21 +64,21 @@ impl Alert {
         }
     }
 
-    /// Returns whether it goes on.
+    /// Returns whether the alert is still firing.
     pub fn lasts(&self) -> bool {
         self.solved_ms.is_none()
     }
 
-    /// Returns whether nobody is to be told of it at a moment.
+    /// Returns whether notifications are silenced at `now_ms`.
     pub fn is_silenced(&self, now_ms: u64) -> bool {
         self.silenced_until_ms.is_some_and(|until| now_ms < until)
     }
 
-    /// Returns whether it is about a workflow; else it is about a node.
+    /// Returns whether the subject is a workflow rather than a node.
     pub fn is_of_workflow(&self) -> bool {
         !matches!(
             self.kind,
-            Kind::Disk | Kind::Quota | Kind::NodeGone | Kind::Certificate
+            AlertKind::Disk | AlertKind::Quota | AlertKind::NodeGone | AlertKind::Certificate
         )
     }
 }
@@ -87,14 +88,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ids_fit_into_addresses_and_differ() {
-        assert_eq!(Alert::id(Kind::Lag, "orders-1"), "lag.orders-1");
-        let (one, other) = (Alert::id(Kind::Disk, "a b"), Alert::id(Kind::Disk, "a/b"));
+    fn ids_are_url_safe_and_distinct() {
+        assert_eq!(Alert::id(AlertKind::Lag, "orders-1"), "lag.orders-1");
+        let (one, other) = (
+            Alert::id(AlertKind::Disk, "a b"),
+            Alert::id(AlertKind::Disk, "a/b"),
+        );
         assert_ne!(one, other);
         for id in [
             one,
             other,
-            Alert::id(Kind::WorkflowStalled, &"ä".repeat(500)),
+            Alert::id(AlertKind::WorkflowStalled, &"ä".repeat(500)),
         ] {
             assert!(id.len() <= 100 && id.is_ascii(), "{id}");
         }

@@ -1,7 +1,7 @@
-//! The ways to people.
+//! Notification channels and their settings.
 
 mod email;
-mod text;
+mod escape;
 mod web;
 
 use std::time::{Duration, Instant};
@@ -12,36 +12,37 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::{sync::oneshot, time::timeout};
 
-use crate::{Fault, Notice};
+use crate::{AlertNotification, AlertSettingError};
 pub use web::client as web_client;
 
 /// Deadline for sending one notice over one channel, from the DNS lookup to the last reply.
 const TIMEOUT: Duration = Duration::from_secs(15);
 
-/// How long a test waits for one channel before it starts the next anyway.
+/// How long a channel test may run before the next one starts concurrently.
 const HEAD_START: Duration = Duration::from_secs(1);
 
-/// A way to people. The order is that in which they are tried.
+/// A notification channel. Channels are tried in the order listed.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
-pub enum Channel {
-    /// A mail over SMTP.
+#[schemars(rename = "Channel")]
+pub enum NotificationChannel {
+    /// Email over SMTP.
     Email,
-    /// An incoming webhook of Slack.
+    /// A Slack incoming webhook.
     Slack,
-    /// A webhook of Discord.
+    /// A Discord webhook.
     Discord,
-    /// A POST with JSON.
+    /// An HTTP POST with a JSON body.
     Webhook,
-    /// A message of a Telegram bot.
+    /// A message from a Telegram bot.
     Telegram,
 }
 
-impl Channel {
-    /// All, in their order.
+impl NotificationChannel {
+    /// All channels, in the order they are tried.
     pub const ALL: [Self; 5] = [
         Self::Email,
         Self::Slack,
@@ -50,8 +51,8 @@ impl Channel {
         Self::Telegram,
     ];
 
-    /// Returns the settings without which it is not used.
-    fn needs(self) -> &'static [&'static str] {
+    /// Returns the settings that this channel requires.
+    fn required_settings(self) -> &'static [&'static str] {
         match self {
             Self::Email => &["smtp_host", "default_email"],
             Self::Slack => &["slack_webhook"],
@@ -62,8 +63,8 @@ impl Channel {
     }
 }
 
-/// Every member of the setting, and whether it is an address.
-const MEMBERS: [(&str, bool); 14] = [
+/// The keys of the notification settings, and whether each holds a URL.
+const SETTING_KEYS: [(&str, bool); 14] = [
     ("smtp_host", false),
     ("smtp_port", false),
     ("smtp_user", false),
@@ -80,52 +81,56 @@ const MEMBERS: [(&str, bool); 14] = [
     ("base_url", true),
 ];
 
-/// The setting with the channels, its secrets open.
+/// Notification channel settings, with secrets decrypted.
 #[derive(Clone, Default)]
-pub struct Notification(Value);
+pub struct NotificationSettings(Value);
 
-impl Notification {
-    /// Takes the setting as it is kept.
+impl NotificationSettings {
+    /// Wraps the stored setting value.
     pub fn new(setting: Value) -> Self {
         Self(setting)
     }
 
-    /// Checks the setting before it is kept; a secret in it may be an object.
+    /// Validates the setting before it is stored. Secrets may be given as objects.
     ///
     /// # Errors
-    /// Everything that is wrong with it.
-    pub fn check(setting: &Value) -> Result<(), Vec<Fault>> {
-        let Value::Object(members) = setting else {
-            return Err(vec![Fault::at("", "must be an object")]);
+    /// Returns all validation errors.
+    pub fn check(setting: &Value) -> Result<(), Vec<AlertSettingError>> {
+        let Value::Object(fields) = setting else {
+            return Err(vec![AlertSettingError::new("", "must be an object")]);
         };
-        let fault = |(name, value): (&String, &Value)| {
+        let validate = |(name, value): (&String, &Value)| {
             let pointer = format!("/{name}");
-            let Some((_, is_address)) = MEMBERS.iter().find(|(known, _)| known == name) else {
-                let known = MEMBERS.map(|(name, _)| name).join("`, `");
-                return Some(Fault::at(
+            let Some((_, expects_url)) = SETTING_KEYS.iter().find(|(known, _)| known == name)
+            else {
+                let known = SETTING_KEYS.map(|(name, _)| name).join("`, `");
+                return Some(AlertSettingError::new(
                     pointer,
-                    format!("is not known; there are `{known}`"),
+                    format!("unknown key; expected one of `{known}`"),
                 ));
             };
             let text = match value {
                 Value::String(text) => text.trim(),
-                Value::Array(_) => return Some(Fault::at(pointer, "must be a text")),
+                Value::Array(_) => {
+                    return Some(AlertSettingError::new(pointer, "must be a string"));
+                }
                 _ => return None,
             };
             let is_url = text.starts_with("https://") || text.starts_with("http://");
-            (*is_address && !text.is_empty() && !is_url)
-                .then(|| Fault::at(pointer, "must begin with `https://` or `http://`"))
+            (*expects_url && !text.is_empty() && !is_url)
+                .then(|| AlertSettingError::new(pointer, "must start with `https://` or `http://`"))
         };
-        let faults: Vec<_> = members.iter().filter_map(fault).collect();
-        if faults.is_empty() {
+        let errors: Vec<_> = fields.iter().filter_map(validate).collect();
+        if errors.is_empty() {
             Ok(())
         } else {
-            Err(faults)
+            Err(errors)
         }
     }
 
-    /// Returns a text, as people give it: numbers are one, and an empty one is none.
-    fn text(&self, name: &str) -> Option<String> {
+    /// Returns a setting as a trimmed string. Numbers are converted, and an empty string counts as
+    /// unset.
+    fn string(&self, name: &str) -> Option<String> {
         let text = match self.0.get(name)? {
             Value::String(text) => text.trim().to_owned(),
             Value::Number(number) => number.to_string(),
@@ -134,75 +139,79 @@ impl Notification {
         (!text.is_empty()).then_some(text)
     }
 
-    fn is(&self, name: &str) -> bool {
+    fn flag(&self, name: &str) -> bool {
         match self.0.get(name) {
-            Some(Value::Bool(is)) => *is,
+            Some(Value::Bool(enabled)) => *enabled,
             Some(Value::String(text)) => text.eq_ignore_ascii_case("true"),
             _ => false,
         }
     }
 
-    /// Returns the channels that can be used, in their order.
-    pub fn channels(&self) -> Vec<Channel> {
-        let is_usable = |channel: &Channel| {
-            let mut needs = channel.needs().iter();
-            needs.all(|name| self.text(name).is_some())
+    /// Returns the fully configured channels, in the order they are tried.
+    pub fn channels(&self) -> Vec<NotificationChannel> {
+        let is_usable = |channel: &NotificationChannel| {
+            let mut required = channel.required_settings().iter();
+            required.all(|name| self.string(name).is_some())
         };
-        Channel::ALL.into_iter().filter(is_usable).collect()
+        NotificationChannel::ALL
+            .into_iter()
+            .filter(is_usable)
+            .collect()
     }
 
-    /// Returns the address of the platform, for links.
-    fn base(&self) -> Option<String> {
-        self.text("base_url")
+    /// Returns the platform's base URL, used for links.
+    fn base_url(&self) -> Option<String> {
+        self.string("base_url")
     }
 }
 
-/// What has come of a test of a channel.
+/// The result of testing a notification channel.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
-pub struct TestResult {
-    /// Which channel.
-    pub channel: Channel,
-    /// Whether it has what it needs; else it was not tried.
+#[schemars(rename = "TestResult")]
+pub struct ChannelTestResult {
+    /// The channel that was tested.
+    pub channel: NotificationChannel,
+    /// Whether the required settings are present. Unconfigured channels are skipped.
     pub configured: bool,
-    /// Whether the other side has taken the notice.
+    /// Whether the receiver accepted the notification.
     pub ok: bool,
-    /// Why not.
+    /// The reason for the failure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
-    /// How long it took, in milliseconds.
+    /// Duration of the test, in milliseconds.
     pub took_ms: u64,
 }
 
-/// Sends notices.
-pub struct Sender {
+/// Sends notifications.
+pub struct NotificationSender {
     http: reqwest::Client,
 }
 
-impl Sender {
-    /// Makes what sends.
+impl NotificationSender {
+    /// Creates a sender.
     ///
     /// # Errors
-    /// Where the machine's certificates cannot be read.
+    /// Fails if the system certificate store cannot be read.
     pub fn new() -> Result<Self, String> {
         Ok(Self {
             http: web::client()?,
         })
     }
 
-    /// Sends a notice over a channel.
+    /// Sends a notification over one channel.
     ///
     /// # Errors
-    /// Why it was not taken. It names no address and no secret (I10).
+    /// Returns the reason delivery failed. It contains no URLs or secrets (I10).
     pub async fn send(
         &self,
-        channel: Channel,
-        notice: &Notice,
-        settings: &Notification,
+        channel: NotificationChannel,
+        notice: &AlertNotification,
+        settings: &NotificationSettings,
     ) -> Result<(), String> {
         match channel {
             // lettre's own timeout covers only the TCP connect.
-            Channel::Email => {
+            NotificationChannel::Email => {
                 let sent = timeout(TIMEOUT, email::send(notice, settings)).await;
                 sent.unwrap_or_else(|_| {
                     Err(format!(
@@ -215,17 +224,22 @@ impl Sender {
         }
     }
 
-    /// Sends a test over all channels. They start in their order, and a slow one holds up the next for a second at most.
-    pub async fn test(&self, now_ms: u64, settings: &Notification) -> Vec<TestResult> {
-        let notice = &Notice::test(now_ms);
+    /// Sends a test notification over every channel. Tests start in channel order, and a slow one
+    /// delays the next by at most one second.
+    pub async fn test(
+        &self,
+        now_ms: u64,
+        settings: &NotificationSettings,
+    ) -> Vec<ChannelTestResult> {
+        let notice = &AlertNotification::test(now_ms);
         let mut previous: Option<oneshot::Receiver<()>> = None;
-        let tests = Channel::ALL.map(|channel| {
+        let tests = NotificationChannel::ALL.map(|channel| {
             // Dropping `release` lets the next channel start.
             let (release, released) = oneshot::channel::<()>();
-            let turn = previous.replace(released);
+            let predecessor = previous.replace(released);
             async move {
-                if let Some(turn) = turn {
-                    turn.await.unwrap_or_default();
+                if let Some(predecessor) = predecessor {
+                    predecessor.await.unwrap_or_default();
                 }
                 let mut test = std::pin::pin!(self.test_channel(channel, notice, settings));
                 let early = timeout(HEAD_START, &mut test).await;
@@ -241,24 +255,24 @@ impl Sender {
 
     async fn test_channel(
         &self,
-        channel: Channel,
-        notice: &Notice,
-        settings: &Notification,
-    ) -> TestResult {
-        let began = Instant::now();
+        channel: NotificationChannel,
+        notice: &AlertNotification,
+        settings: &NotificationSettings,
+    ) -> ChannelTestResult {
+        let started = Instant::now();
         let configured = settings.channels().contains(&channel);
         let sent = if configured {
             self.send(channel, notice, settings).await
         } else {
-            let needs = channel.needs().join("` and `");
-            Err(format!("not set up: it needs `{needs}`"))
+            let required = channel.required_settings().join("` and `");
+            Err(format!("not configured; set `{required}`"))
         };
-        TestResult {
+        ChannelTestResult {
             channel,
             configured,
             ok: sent.is_ok(),
             error: sent.err(),
-            took_ms: began.elapsed().as_millis() as u64,
+            took_ms: started.elapsed().as_millis() as u64,
         }
     }
 }
@@ -270,19 +284,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_channel_is_used_once_it_has_all_that_it_needs() {
-        let settings = Notification::new(json!({
+    fn channel_requires_all_its_settings() {
+        let settings = NotificationSettings::new(json!({
             "smtp_host": "mail", "default_email": " ", "telegram_token": "t", "telegram_chat_id": -100,
             "webhook_url": "https://h",
         }));
-        assert_eq!(settings.channels(), [Channel::Webhook, Channel::Telegram]);
+        assert_eq!(
+            settings.channels(),
+            [NotificationChannel::Webhook, NotificationChannel::Telegram]
+        );
     }
 
     #[test]
-    fn misspelt_members_and_addresses_are_named() {
+    fn reports_unknown_keys_and_invalid_urls() {
         let setting = json!({"slack_webhok": "x", "base_url": "hermod.example", "smtp_password": {"$sealed": "x"}});
-        let faults = Notification::check(&setting).unwrap_err();
-        let places: Vec<_> = faults.iter().map(|fault| &*fault.pointer).collect();
-        assert_eq!(places, ["/slack_webhok", "/base_url"]);
+        let errors = NotificationSettings::check(&setting).unwrap_err();
+        let pointers: Vec<_> = errors.iter().map(|fault| &*fault.pointer).collect();
+        assert_eq!(pointers, ["/slack_webhok", "/base_url"]);
     }
 }

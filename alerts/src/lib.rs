@@ -1,34 +1,47 @@
-//! What is worth telling people, and how they are told.
+//! Alert rules, alert state and notifications.
 //!
-//! [`Sight`] is what a node sees of the platform, [`Rules`] say what of it is a reason, and [`Watch`] turns reasons into [`Alert`]s: one each,
-//! however long it lasts, with a beginning and an end. A [`Notice`] tells of them over the channels that the [`Notification`] settings name.
+//! A [`PlatformSnapshot`] is one node's snapshot of the platform. [`AlertEvaluator`] evaluates
+//! [`AlertRules`] against it and tracks one [`Alert`] per matching condition, from firing to
+//! resolved. A [`AlertNotification`] reports alerts over the channels configured in
+//! [`NotificationSettings`].
 //!
-//! Nothing here reads a clock or keeps anything: whoever uses it does.
+//! This crate does not read the wall clock or persist state; the caller does both.
 
 mod alert;
 mod channel;
+mod compat;
+mod duration;
+mod evaluator;
 mod notice;
 mod rule;
-mod sight;
-mod span;
-mod watch;
+mod snapshot;
 
 pub use alert::Alert;
-pub use channel::{Channel, Notification, Sender, TestResult, web_client};
-pub use notice::{Delivery, DeliveryState, Line, Notice, What};
-pub use rule::{Fault, Kind, Rule, Rules};
-pub use sight::{Blocked, NodeSight, Sight, Slot, Standing, WorkflowSight};
-pub use span::Span;
-pub use watch::{Step, Watch};
+pub use channel::{
+    ChannelTestResult, NotificationChannel, NotificationSender, NotificationSettings, web_client,
+};
+#[doc(hidden)]
+pub use compat::*;
+pub use duration::CompactDuration;
+pub use evaluator::{AlertEvaluator, AlertUpdate};
+pub use notice::{
+    AlertEvent, AlertNotification, NotificationDelivery, NotificationDeliveryState,
+    NotificationLine,
+};
+pub use rule::{AlertKind, AlertRule, AlertRules, AlertSettingError};
+pub use snapshot::{
+    BlockedConnector, NodeObservation, PlatformSnapshot, SlotRetention, WorkflowAlertStatus,
+    WorkflowObservation,
+};
 
-/// Name of the setting with the rules.
-pub const RULES: &str = "alert_rules";
+/// Name of the setting that holds the alert rules.
+pub const RULES_SETTING: &str = "alert_rules";
 
-/// Name of the setting with the channels.
-pub const NOTIFICATION: &str = "notification_settings";
+/// Name of the setting that holds the notification channels.
+pub const NOTIFICATION_SETTING: &str = "notification_settings";
 
-/// Where alerts are kept among the settings, each under its id.
-pub const ALERTS: &str = ".alerts/";
+/// Prefix of the settings that store alerts, followed by the alert ID.
+pub const ALERT_KEY_PREFIX: &str = ".alerts/";
 
-/// Where notices are kept among the settings, each under its id.
-pub const NOTICES: &str = ".notices/";
+/// Prefix of the settings that store notifications, followed by the notification ID.
+pub const NOTICE_KEY_PREFIX: &str = ".notices/";

@@ -1,57 +1,59 @@
-//! What people are told, and how far that has come.
+//! Notifications and their delivery state.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{Alert, Channel};
+use crate::{Alert, NotificationChannel};
 
-/// Lines of one notice; of more it only says how many there are.
-const LINES_MAX: usize = 20;
+/// Maximum number of alerts listed in one notification. The rest are only counted.
+const MAX_LINES: usize = 20;
 
-/// Characters of one line.
-const LINE_MAX: usize = 500;
+/// Maximum length of a line, in characters.
+const MAX_LINE_CHARS: usize = 500;
 
-/// How long a notice is tried.
-const TRIED_MS: u64 = 24 * 3_600_000;
+/// How long delivery of a notification is retried.
+const RETRY_WINDOW_MS: u64 = 24 * 3_600_000;
 
-/// First and longest wait before a channel is tried again.
-const AGAIN_MS: (u64, u64) = (15_000, 900_000);
+/// Initial and maximum backoff between attempts on a channel.
+const RETRY_BACKOFF_MS: (u64, u64) = (15_000, 900_000);
 
-/// What has become of an alert.
+/// The alert event that a notification reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum What {
-    /// It has begun.
+#[schemars(rename = "What")]
+pub enum AlertEvent {
+    /// The alert started firing.
     Begun,
-    /// It goes on.
+    /// The alert is still firing.
     Lasts,
-    /// It is over.
+    /// The alert resolved.
     Solved,
 }
 
-/// What is said of one alert.
+/// The entry for one alert in a notification.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
-pub struct Line {
-    /// What has become of it.
-    pub what: What,
-    /// The alert's id.
+#[schemars(rename = "Line")]
+pub struct NotificationLine {
+    /// The event being reported.
+    pub what: AlertEvent,
+    /// Alert ID.
     pub alert: String,
-    /// What is the matter.
+    /// Description of the problem.
     pub text: String,
-    /// Where to look, below the address of the platform.
+    /// Path of the relevant page, relative to the platform's base URL.
     pub path: String,
 }
 
-impl Line {
-    pub(crate) fn new(what: What, alert: &Alert) -> Self {
+impl NotificationLine {
+    pub(crate) fn new(what: AlertEvent, alert: &Alert) -> Self {
         let path = if alert.is_of_workflow() {
             format!("/workflows/{}", alert.subject)
         } else {
             "/cluster".to_owned()
         };
         let mut text = alert.text.replace(['\n', '\r'], " ");
-        if let Some((end, _)) = text.char_indices().nth(LINE_MAX) {
+        if let Some((end, _)) = text.char_indices().nth(MAX_LINE_CHARS) {
             text.truncate(end);
             text.push('…');
         }
@@ -64,63 +66,70 @@ impl Line {
     }
 }
 
-/// How far a notice has come over a channel.
+/// Delivery state of a notification on one channel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum DeliveryState {
-    /// It is tried again.
+#[schemars(rename = "DeliveryState")]
+pub enum NotificationDeliveryState {
+    /// Waiting for the next attempt.
     Waits,
-    /// The other side has taken it.
+    /// The receiver accepted the notification.
     Sent,
-    /// It was tried for a day.
+    /// Abandoned after one day of retries.
     GivenUp,
 }
 
-/// A notice on its way over a channel.
+/// Delivery status of a notification on one channel.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
-pub struct Delivery {
-    /// Which channel.
-    pub channel: Channel,
-    /// How far it has come.
-    pub state: DeliveryState,
-    /// How often it was tried.
+#[schemars(rename = "Delivery")]
+pub struct NotificationDelivery {
+    /// The notification channel.
+    pub channel: NotificationChannel,
+    /// Delivery state.
+    pub state: NotificationDeliveryState,
+    /// Number of attempts so far.
     pub attempts: u32,
-    /// When it is tried next, in milliseconds since 1970.
+    /// When the next attempt is due, in milliseconds since the Unix epoch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next_ms: Option<u64>,
-    /// Why it was not taken, as the other side says it.
+    /// The error from the last failed attempt.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
 }
 
-/// What people are told at one time.
+/// A notification that reports one or more alerts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
-pub struct Notice {
-    /// Its id: later ones are higher.
+#[schemars(rename = "Notice")]
+pub struct AlertNotification {
+    /// Notification ID. IDs sort by creation time.
     pub id: String,
-    /// When it was made, in milliseconds since 1970.
+    /// Creation time, in milliseconds since the Unix epoch.
     pub at_ms: u64,
-    /// What it says.
-    pub lines: Vec<Line>,
-    /// Lines that it has no room for.
+    /// The alerts being reported.
+    pub lines: Vec<NotificationLine>,
+    /// Number of lines omitted because of the size limit.
     pub left_out: usize,
-    /// Its ways to people.
-    pub deliveries: Vec<Delivery>,
+    /// Delivery status per channel.
+    pub deliveries: Vec<NotificationDelivery>,
 }
 
-impl Notice {
-    /// Makes a notice for some channels; none where nothing is to be told.
-    pub fn new(at_ms: u64, mut lines: Vec<Line>, channels: &[Channel]) -> Option<Self> {
+impl AlertNotification {
+    /// Creates a notification for `channels`. Returns `None` if there are no lines or no channels.
+    pub fn new(
+        at_ms: u64,
+        mut lines: Vec<NotificationLine>,
+        channels: &[NotificationChannel],
+    ) -> Option<Self> {
         if lines.is_empty() || channels.is_empty() {
             return None;
         }
-        let left_out = lines.len().saturating_sub(LINES_MAX);
-        lines.truncate(LINES_MAX);
-        let deliveries = channels.iter().map(|channel| Delivery {
+        let left_out = lines.len().saturating_sub(MAX_LINES);
+        lines.truncate(MAX_LINES);
+        let deliveries = channels.iter().map(|channel| NotificationDelivery {
             channel: *channel,
-            state: DeliveryState::Waits,
+            state: NotificationDeliveryState::Waits,
             attempts: 0,
             next_ms: Some(at_ms),
             error: None,
@@ -134,12 +143,12 @@ impl Notice {
         })
     }
 
-    /// Makes one that only shows that notices arrive.
+    /// Creates a test notification.
     pub fn test(at_ms: u64) -> Self {
-        let line = Line {
-            what: What::Solved,
+        let line = NotificationLine {
+            what: AlertEvent::Solved,
             alert: "test".to_owned(),
-            text: "this is a test: notifications of Hermod arrive here".to_owned(),
+            text: "this is a test notification from Hermod".to_owned(),
             path: "/settings".to_owned(),
         };
         Self {
@@ -151,62 +160,74 @@ impl Notice {
         }
     }
 
-    /// Returns the channels over which it is due.
-    pub fn due(&self, now_ms: u64) -> Vec<Channel> {
-        let waits = |delivery: &&Delivery| {
-            delivery.state == DeliveryState::Waits
+    /// Returns the channels on which a delivery attempt is due.
+    pub fn due(&self, now_ms: u64) -> Vec<NotificationChannel> {
+        let is_due = |delivery: &&NotificationDelivery| {
+            delivery.state == NotificationDeliveryState::Waits
                 && delivery.next_ms.is_none_or(|next| now_ms >= next)
         };
-        let due = self.deliveries.iter().filter(waits);
+        let due = self.deliveries.iter().filter(is_due);
         due.map(|delivery| delivery.channel).collect()
     }
 
-    /// Notes what has come of an attempt.
-    pub fn tried(&mut self, channel: Channel, now_ms: u64, outcome: Result<(), String>) {
+    /// Records the outcome of a delivery attempt.
+    pub fn tried(
+        &mut self,
+        channel: NotificationChannel,
+        now_ms: u64,
+        outcome: Result<(), String>,
+    ) {
         let delivery = self.deliveries.iter_mut();
-        let Some(delivery) = delivery.into_iter().find(|one| one.channel == channel) else {
+        let Some(delivery) = delivery
+            .into_iter()
+            .find(|candidate| candidate.channel == channel)
+        else {
             return;
         };
         delivery.attempts += 1;
         delivery.next_ms = None;
         match outcome {
             Ok(()) => {
-                delivery.state = DeliveryState::Sent;
+                delivery.state = NotificationDeliveryState::Sent;
                 delivery.error = None;
             }
             Err(error) => {
                 delivery.error = Some(error);
-                if now_ms >= self.at_ms + TRIED_MS {
-                    delivery.state = DeliveryState::GivenUp;
+                if now_ms >= self.at_ms + RETRY_WINDOW_MS {
+                    delivery.state = NotificationDeliveryState::GivenUp;
                 } else {
-                    let doubled = AGAIN_MS.0 << (delivery.attempts - 1).min(10);
-                    delivery.next_ms = Some(now_ms + doubled.min(AGAIN_MS.1));
+                    let backoff = RETRY_BACKOFF_MS.0 << (delivery.attempts - 1).min(10);
+                    delivery.next_ms = Some(now_ms + backoff.min(RETRY_BACKOFF_MS.1));
                 }
             }
         }
     }
 
-    /// Returns what it says in one line.
+    /// Returns a one-line summary.
     pub(crate) fn title(&self) -> String {
         match &self.lines[..] {
-            [line] if self.left_out == 0 => format!("Hermod: {}{}", mark(line.what), line.text),
+            [line] if self.left_out == 0 => {
+                format!("Hermod: {}{}", event_prefix(line.what), line.text)
+            }
             lines => {
                 let count = |what| lines.iter().filter(|line| line.what == what).count();
-                let begun = count(What::Begun) + count(What::Lasts) + self.left_out;
-                match (begun, count(What::Solved)) {
-                    (0, solved) => format!("Hermod: {solved} alerts are over"),
-                    (begun, 0) => format!("Hermod: {begun} alerts"),
-                    (begun, solved) => format!("Hermod: {begun} alerts, {solved} are over"),
+                let firing = count(AlertEvent::Begun) + count(AlertEvent::Lasts) + self.left_out;
+                match (firing, count(AlertEvent::Solved)) {
+                    (0, resolved) => format!("Hermod: {resolved} alerts resolved"),
+                    (firing, 0) => format!("Hermod: {firing} alerts firing"),
+                    (firing, resolved) => {
+                        format!("Hermod: {firing} alerts firing, {resolved} resolved")
+                    }
                 }
             }
         }
     }
 
-    /// Returns all that it says; `base` is the address of the platform, without one there are no links.
+    /// Returns the full text. Links are included only if `base`, the platform's base URL, is given.
     pub(crate) fn body(&self, base: Option<&str>) -> String {
         let mut body = String::new();
         for line in &self.lines {
-            body += &format!("{}{}\n", mark(line.what), line.text);
+            body += &format!("{}{}\n", event_prefix(line.what), line.text);
             if let Some(base) = base {
                 body += &format!("{}{}\n", base.trim_end_matches('/'), line.path);
             }
@@ -218,11 +239,11 @@ impl Notice {
     }
 }
 
-fn mark(what: What) -> &'static str {
-    match what {
-        What::Begun => "",
-        What::Lasts => "still: ",
-        What::Solved => "over: ",
+fn event_prefix(event: AlertEvent) -> &'static str {
+    match event {
+        AlertEvent::Begun => "",
+        AlertEvent::Lasts => "still firing: ",
+        AlertEvent::Solved => "resolved: ",
     }
 }
 
@@ -230,29 +251,52 @@ fn mark(what: What) -> &'static str {
 mod tests {
     use super::*;
 
-    fn notice() -> Notice {
-        let line = Notice::test(0).lines[0].clone();
-        Notice::new(1_000, vec![line; 25], &[Channel::Email, Channel::Slack]).unwrap()
+    fn notice() -> AlertNotification {
+        let line = AlertNotification::test(0).lines[0].clone();
+        AlertNotification::new(
+            1_000,
+            vec![line; 25],
+            &[NotificationChannel::Email, NotificationChannel::Slack],
+        )
+        .unwrap()
     }
 
     #[test]
-    fn what_is_not_taken_is_tried_again_for_a_day() {
+    fn failed_delivery_is_retried_for_one_day() {
         let mut notice = notice();
-        assert_eq!(notice.due(1_000), [Channel::Email, Channel::Slack]);
-        notice.tried(Channel::Email, 1_000, Ok(()));
-        notice.tried(Channel::Slack, 1_000, Err("no route".to_owned()));
+        assert_eq!(
+            notice.due(1_000),
+            [NotificationChannel::Email, NotificationChannel::Slack]
+        );
+        notice.tried(NotificationChannel::Email, 1_000, Ok(()));
+        notice.tried(
+            NotificationChannel::Slack,
+            1_000,
+            Err("no route".to_owned()),
+        );
         assert_eq!(notice.due(1_000), []);
-        assert_eq!(notice.due(16_000), [Channel::Slack]);
-        notice.tried(Channel::Slack, 16_000, Err("no route".to_owned()));
+        assert_eq!(notice.due(16_000), [NotificationChannel::Slack]);
+        notice.tried(
+            NotificationChannel::Slack,
+            16_000,
+            Err("no route".to_owned()),
+        );
         assert_eq!(notice.due(45_999), []);
-        assert_eq!(notice.due(46_000), [Channel::Slack]);
-        notice.tried(Channel::Slack, 1_000 + TRIED_MS, Err("no route".to_owned()));
-        assert_eq!(notice.deliveries[1].state, DeliveryState::GivenUp);
+        assert_eq!(notice.due(46_000), [NotificationChannel::Slack]);
+        notice.tried(
+            NotificationChannel::Slack,
+            1_000 + RETRY_WINDOW_MS,
+            Err("no route".to_owned()),
+        );
+        assert_eq!(
+            notice.deliveries[1].state,
+            NotificationDeliveryState::GivenUp
+        );
         assert_eq!(notice.due(u64::MAX), []);
     }
 
     #[test]
-    fn i9_a_storm_is_one_short_notice() {
+    fn i9_alert_storm_yields_one_bounded_notification() {
         let notice = notice();
         let body = notice.body(Some("https://h/"));
         assert!(body.ends_with("and 5 more\n"), "{body}");

@@ -1,4 +1,4 @@
-//! What is a reason for an alert: a list of rules with defaults, which a setting changes.
+//! Alert rules: built-in defaults that a setting can override.
 
 use std::time::Duration;
 
@@ -6,69 +6,72 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-/// What an alert is about.
+/// The condition that an alert rule checks.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
-pub enum Kind {
-    /// A workflow has ended with an error, or cannot start.
+#[schemars(rename = "Kind")]
+pub enum AlertKind {
+    /// A workflow stopped with an error or cannot start.
     WorkflowFailed,
-    /// A workflow is to run and does not, or its source or a sink does not answer.
+    /// A workflow should be running but is not, or its source or a sink is unreachable.
     WorkflowStalled,
     /// A workflow has more open dead letters than the limit.
     DeadLetters,
-    /// The oldest message that waits for a sink is older than the limit, in seconds.
+    /// The oldest message waiting for a sink is older than the limit, in seconds.
     Lag,
-    /// The disk of a node is fuller than the limit, in percent.
+    /// A node's disk usage has reached the limit, in percent.
     Disk,
-    /// The data log of a node takes more of its quota than the limit, in percent.
+    /// A node's write-ahead log has reached the limit, as a percentage of its quota.
     Quota,
-    /// A node is not heard of.
+    /// A node has stopped sending heartbeats.
     NodeGone,
-    /// The certificate of a node ends within the limit, in days.
+    /// A node's certificate expires within the limit, in days.
     Certificate,
-    /// A database keeps more of its log for a workflow than the limit, in bytes.
+    /// A database retains more of its log for a workflow than the limit, in bytes.
     Slot,
 }
 
-/// A rule as it is in force.
+/// The effective configuration of an alert rule.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
-pub struct Rule {
-    /// What it is about.
-    pub kind: Kind,
-    /// Whether it is looked at.
+#[schemars(rename = "Rule")]
+pub struct AlertRule {
+    /// The condition that the rule checks.
+    pub kind: AlertKind,
+    /// Whether the rule is evaluated.
     pub enabled: bool,
-    /// From where on it is a reason; absent where there is nothing to count.
+    /// The threshold. Absent for rules that have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub limit: Option<u64>,
-    /// How long it has to be so, in seconds.
+    /// How long the condition must hold before the alert fires, in seconds.
     pub after_s: u64,
 }
 
-/// All rules.
+/// The full set of alert rules.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
-pub struct Rules {
-    /// One for each kind.
-    pub rules: Vec<Rule>,
-    /// How long after a notice of an alert that goes on another one comes, in seconds; 0 for never.
+#[schemars(rename = "Rules")]
+pub struct AlertRules {
+    /// One rule per alert kind.
+    pub rules: Vec<AlertRule>,
+    /// Interval between repeat notifications for a firing alert, in seconds. 0 disables repeats.
     pub repeat_s: u64,
 }
 
-/// What is wrong with a setting.
+/// A validation error in an alert setting.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Fault {
-    /// Where, as a JSON pointer.
+pub struct AlertSettingError {
+    /// Location of the error, as a JSON pointer.
     pub pointer: String,
-    /// What.
+    /// Description of the error.
     pub message: String,
 }
 
-impl Fault {
-    pub(crate) fn at(pointer: impl Into<String>, message: impl Into<String>) -> Self {
+impl AlertSettingError {
+    pub(crate) fn new(pointer: impl Into<String>, message: impl Into<String>) -> Self {
         Self {
             pointer: pointer.into(),
             message: message.into(),
@@ -78,30 +81,30 @@ impl Fault {
 
 const HOUR: u64 = 3_600;
 
-/// Every kind with its name, its limit and how many seconds it has to be so.
-const DEFAULTS: [(Kind, &str, Option<u64>, u64); 9] = [
-    (Kind::WorkflowFailed, "workflow_failed", None, 30),
-    (Kind::WorkflowStalled, "workflow_stalled", None, 300),
-    (Kind::DeadLetters, "dead_letters", Some(100), 0),
-    (Kind::Lag, "lag", Some(300), 60),
-    (Kind::Disk, "disk", Some(90), 60),
-    (Kind::Quota, "quota", Some(90), 60),
-    (Kind::NodeGone, "node_gone", None, 60),
-    (Kind::Certificate, "certificate", Some(14), 0),
-    (Kind::Slot, "slot", Some(10_000_000_000), 300),
+/// Each alert kind with its name, default limit and default delay in seconds.
+const DEFAULTS: [(AlertKind, &str, Option<u64>, u64); 9] = [
+    (AlertKind::WorkflowFailed, "workflow_failed", None, 30),
+    (AlertKind::WorkflowStalled, "workflow_stalled", None, 300),
+    (AlertKind::DeadLetters, "dead_letters", Some(100), 0),
+    (AlertKind::Lag, "lag", Some(300), 60),
+    (AlertKind::Disk, "disk", Some(90), 60),
+    (AlertKind::Quota, "quota", Some(90), 60),
+    (AlertKind::NodeGone, "node_gone", None, 60),
+    (AlertKind::Certificate, "certificate", Some(14), 0),
+    (AlertKind::Slot, "slot", Some(10_000_000_000), 300),
 ];
 
-impl Kind {
-    /// Returns its name in settings and ids.
+impl AlertKind {
+    /// Returns the name used in settings and alert IDs.
     pub fn name(self) -> &'static str {
         let found = DEFAULTS.iter().find(|(kind, ..)| *kind == self);
         found.map_or("", |(_, name, ..)| name)
     }
 }
 
-impl Default for Rules {
+impl Default for AlertRules {
     fn default() -> Self {
-        let rules = DEFAULTS.map(|(kind, _, limit, after_s)| Rule {
+        let rules = DEFAULTS.map(|(kind, _, limit, after_s)| AlertRule {
             kind,
             enabled: true,
             limit,
@@ -114,24 +117,28 @@ impl Default for Rules {
     }
 }
 
-impl Rules {
-    /// Reads the setting: `{"dead_letters": {"limit": 10, "after": "5m", "enabled": true}, "repeat": "4h"}`. What it does not name has its
-    /// default.
+impl AlertRules {
+    /// Parses the setting, for example
+    /// `{"dead_letters": {"limit": 10, "after": "5m", "enabled": true}, "repeat": "4h"}`. Omitted
+    /// values keep their defaults.
     ///
     /// # Errors
-    /// Everything that is wrong with it.
-    pub fn read(setting: &Value) -> Result<Self, Vec<Fault>> {
+    /// Returns all validation errors.
+    pub fn read(setting: &Value) -> Result<Self, Vec<AlertSettingError>> {
         let mut rules = Self::default();
-        let mut faults = Vec::new();
-        let Value::Object(members) = setting else {
-            return Err(vec![Fault::at("", "must be an object of rules")]);
+        let mut errors = Vec::new();
+        let Value::Object(fields) = setting else {
+            return Err(vec![AlertSettingError::new(
+                "",
+                "must be an object of rules",
+            )]);
         };
-        for (name, value) in members {
+        for (name, value) in fields {
             let pointer = format!("/{name}");
             if name == "repeat" {
-                match time(value) {
+                match parse_seconds(value) {
                     Ok(repeat_s) => rules.repeat_s = repeat_s,
-                    Err(message) => faults.push(Fault::at(pointer, message)),
+                    Err(message) => errors.push(AlertSettingError::new(pointer, message)),
                 }
                 continue;
             }
@@ -141,34 +148,42 @@ impl Rules {
                 .iter_mut()
                 .find(|rule| kind.is_some_and(|(kind, ..)| rule.kind == *kind));
             match (rule, value) {
-                (Some(rule), Value::Object(members)) => {
-                    change(rule, members, &pointer, &mut faults);
+                (Some(rule), Value::Object(fields)) => {
+                    apply_overrides(rule, fields, &pointer, &mut errors);
                 }
                 (Some(rule), Value::Bool(enabled)) => rule.enabled = *enabled,
-                (Some(_), _) => faults.push(Fault::at(pointer, "must be an object, or `false`")),
+                (Some(_), _) => errors.push(AlertSettingError::new(
+                    pointer,
+                    "must be an object, or `false`",
+                )),
                 (None, _) => {
                     let known = DEFAULTS.map(|(_, name, ..)| name).join("`, `");
-                    let message = format!("is no rule; there are `{known}` and `repeat`");
-                    faults.push(Fault::at(pointer, message));
+                    let message = format!("unknown rule; expected one of `{known}` or `repeat`");
+                    errors.push(AlertSettingError::new(pointer, message));
                 }
             }
         }
-        if faults.is_empty() {
+        if errors.is_empty() {
             Ok(rules)
         } else {
-            Err(faults)
+            Err(errors)
         }
     }
 
-    /// Returns the rule of a kind, if it is to be looked at.
-    pub(crate) fn of(&self, kind: Kind) -> Option<&Rule> {
+    /// Returns the rule for `kind` if it is enabled.
+    pub(crate) fn enabled_rule(&self, kind: AlertKind) -> Option<&AlertRule> {
         let mut rules = self.rules.iter();
         rules.find(|rule| rule.kind == kind && rule.enabled)
     }
 }
 
-fn change(rule: &mut Rule, members: &Map<String, Value>, pointer: &str, faults: &mut Vec<Fault>) {
-    for (name, value) in members {
+fn apply_overrides(
+    rule: &mut AlertRule,
+    fields: &Map<String, Value>,
+    pointer: &str,
+    errors: &mut Vec<AlertSettingError>,
+) {
+    for (name, value) in fields {
         let changed = match name.as_str() {
             "enabled" => value
                 .as_bool()
@@ -177,22 +192,22 @@ fn change(rule: &mut Rule, members: &Map<String, Value>, pointer: &str, faults: 
             "limit" if rule.limit.is_some() => value
                 .as_u64()
                 .map(|limit| rule.limit = Some(limit))
-                .ok_or_else(|| "must be a whole number".to_owned()),
-            "limit" => Err("this rule has none".to_owned()),
-            "after" => time(value).map(|after_s| rule.after_s = after_s),
-            _ => Err("is not known; there are `enabled`, `limit` and `after`".to_owned()),
+                .ok_or_else(|| "must be a non-negative integer".to_owned()),
+            "limit" => Err("this rule has no limit".to_owned()),
+            "after" => parse_seconds(value).map(|after_s| rule.after_s = after_s),
+            _ => Err("unknown key; expected `enabled`, `limit` or `after`".to_owned()),
         };
         if let Err(message) = changed {
-            faults.push(Fault::at(format!("{pointer}/{name}"), message));
+            errors.push(AlertSettingError::new(format!("{pointer}/{name}"), message));
         }
     }
 }
 
-/// Reads a time, as text with its unit or in seconds.
-fn time(value: &Value) -> Result<u64, String> {
+/// Parses a duration, given as a string with a unit or as a number of seconds.
+fn parse_seconds(value: &Value) -> Result<u64, String> {
     let text = value.as_str().and_then(hermod_sdk::parse_duration);
     let seconds = text.as_ref().map(Duration::as_secs).or(value.as_u64());
-    seconds.ok_or_else(|| "must be a time such as `5m` or `4h`".to_owned())
+    seconds.ok_or_else(|| "must be a duration such as `5m` or `4h`".to_owned())
 }
 
 #[cfg(test)]
@@ -202,26 +217,32 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_setting_does_not_name_has_its_default() {
+    fn omitted_values_use_defaults() {
         let setting = json!({"dead_letters": {"limit": 1}, "lag": false, "repeat": "1h"});
-        let rules = Rules::read(&setting).unwrap();
-        assert_eq!(rules.of(Kind::DeadLetters).unwrap().limit, Some(1));
-        assert_eq!(rules.of(Kind::Lag), None);
+        let rules = AlertRules::read(&setting).unwrap();
+        assert_eq!(
+            rules.enabled_rule(AlertKind::DeadLetters).unwrap().limit,
+            Some(1)
+        );
+        assert_eq!(rules.enabled_rule(AlertKind::Lag), None);
         assert_eq!(rules.repeat_s, 3_600);
-        assert_eq!(rules.of(Kind::Disk), Rules::default().of(Kind::Disk));
+        assert_eq!(
+            rules.enabled_rule(AlertKind::Disk),
+            AlertRules::default().enabled_rule(AlertKind::Disk)
+        );
     }
 
     #[test]
-    fn everything_that_is_wrong_is_named_with_its_place() {
+    fn reports_every_error_with_its_pointer() {
         let setting = json!({
             "lag": {"limit": "much", "after": "soon"},
             "node_gone": {"limit": 1},
             "dead_leters": {},
         });
-        let faults = Rules::read(&setting).unwrap_err();
-        let places: Vec<_> = faults.iter().map(|fault| &*fault.pointer).collect();
+        let errors = AlertRules::read(&setting).unwrap_err();
+        let pointers: Vec<_> = errors.iter().map(|fault| &*fault.pointer).collect();
         assert_eq!(
-            places,
+            pointers,
             [
                 "/lag/limit",
                 "/lag/after",

@@ -1,13 +1,16 @@
-//! Who is let in: passwords, what browsers and programs show, and how often it may be tried.
+//! Authentication: passwords, session and API tokens, and login rate limiting.
 
 mod attempts;
-mod first;
 mod password;
+mod setup;
 mod token;
 
-pub(crate) use attempts::Attempts;
-pub use first::{FirstError, SetupOffer, make_first_administrator, offer_setup};
-pub(crate) use first::{administrator, is_username};
-pub(crate) use password::Passwords;
+pub(crate) use attempts::LoginRateLimiter;
+pub(crate) use password::PasswordService;
 pub use password::{PasswordError, hash_password};
-pub(crate) use token::{API_TOKEN_PREFIX, csrf_of, hash_of, hexadecimal, is_token, random, same};
+pub use setup::{FirstAdministratorError, SetupOffer, create_first_administrator, offer_setup};
+pub(crate) use setup::{administrator, is_username};
+pub(crate) use token::{
+    API_TOKEN_PREFIX, constant_time_eq, derive_csrf_token, generate_token, hash_token, hex_encode,
+    is_token,
+};

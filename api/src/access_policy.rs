@@ -8,25 +8,26 @@ use std::{
     time::Duration,
 };
 
-use hermod_sdk::access::{Resource, real_path};
+use hermod_sdk::access::{ExternalResource, real_path};
 use hermod_storage::{
     Kind,
-    registry::{self, Registry},
+    registry::{self, MetadataRegistry},
 };
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use address_rule::{AddressRule, Host};
+use address_rule::{AddressRule, NormalizedHost};
 
-/// Stands for the node's data directory at the beginning of a path.
+/// Placeholder for the node's data directory at the start of a path.
 const DATA_DIR: &str = "${data_dir}";
 
 /// Longest wait for DNS when a host name is checked against IP rules.
 const DNS_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What Editors may name in sources, sinks and steps. Administrators are not limited by it.
+/// The resources that Editors may reference in sources, sinks and steps. Does not apply to
+/// Administrators.
 ///
-/// The default is what a new installation starts with.
+/// New installations start with the default policy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct AccessPolicy {
@@ -54,18 +55,21 @@ impl Default for AccessPolicy {
 }
 
 impl AccessPolicy {
-    /// Name of the setting that holds it.
+    /// Name of the setting that holds the policy.
     pub const SETTING: &str = "access_policy";
 
-    /// Reads the policy; `None` on an installation that predates it and has not set one.
+    /// Loads the policy. Returns `None` if the installation predates access policies and has not
+    /// set one.
     ///
     /// # Errors
-    /// If the store cannot be read.
-    pub async fn load(registry: &Registry) -> Result<Option<Self>, registry::Error> {
+    /// Fails if the metadata store cannot be read.
+    pub async fn load(
+        registry: &MetadataRegistry,
+    ) -> Result<Option<Self>, registry::RegistryError> {
         let setting = registry.find(Kind::Setting, Self::SETTING).await?;
         Ok(setting.map(|setting| {
             let value = setting.document.get("value").unwrap_or(&Value::Null);
-            // A policy that cannot be read must not open anything.
+            // Fail closed: an invalid policy allows nothing.
             Self::parse(value).unwrap_or_else(|_| Self {
                 paths: Vec::new(),
                 addresses: Vec::new(),
@@ -104,35 +108,37 @@ impl AccessPolicy {
         Ok(policy)
     }
 
-    /// Says why an Editor may not use a resource; `None` if they may.
-    pub(crate) async fn refusal(
+    /// Returns the reason an Editor may not use a resource, or `None` if it is allowed.
+    pub(crate) async fn denial_reason(
         &self,
-        resource: &Resource,
+        resource: &ExternalResource,
         data_dir: Option<&Path>,
     ) -> Option<String> {
         let is_in = |list: &[String], path: &Path| is_below_any(path, list, data_dir);
-        let shown = |path: &Path| format!("the path `{}`", path.display());
-        let (is_allowed, what, list) = match resource {
-            Resource::Path(path, _) => (is_in(&self.paths, path), shown(path), "paths"),
-            Resource::SecretFile(path) => {
-                (is_in(&self.secret_files, path), shown(path), "secret_files")
-            }
-            Resource::TlsFile(path) => (
-                is_in(&self.secret_files, path) || is_in(&self.paths, path),
-                shown(path),
+        let describe = |path: &Path| format!("the path `{}`", path.display());
+        let (is_allowed, description, list) = match resource {
+            ExternalResource::Path(path, _) => (is_in(&self.paths, path), describe(path), "paths"),
+            ExternalResource::SecretFile(path) => (
+                is_in(&self.secret_files, path),
+                describe(path),
                 "secret_files",
             ),
-            Resource::Variable(name) => (
+            ExternalResource::TlsFile(path) => (
+                is_in(&self.secret_files, path) || is_in(&self.paths, path),
+                describe(path),
+                "secret_files",
+            ),
+            ExternalResource::Variable(name) => (
                 self.allows_variable(name),
                 format!("the variable `{name}`"),
                 "variables",
             ),
-            Resource::Address { host, port } => (
+            ExternalResource::Address { host, port } => (
                 self.allows_address(host, *port).await,
                 format!("the address `{host}`"),
                 "addresses",
             ),
-            Resource::InstanceCredentials => (
+            ExternalResource::InstanceCredentials => (
                 self.instance_credentials,
                 "the machine's cloud identity".to_owned(),
                 "instance_credentials",
@@ -141,7 +147,7 @@ impl AccessPolicy {
         };
         (!is_allowed).then(|| {
             format!(
-                "the access policy does not allow Editors to use {what}; ask an administrator to allow it under `{list}` or to save this for you"
+                "the access policy does not allow Editors to use {description}; ask an administrator to allow it under `{list}` or to save this for you"
             )
         })
     }
@@ -154,15 +160,17 @@ impl AccessPolicy {
     }
 
     async fn allows_address(&self, host: &str, port: Option<u16>) -> bool {
-        let allows = |host: &Host| self.addresses.iter().any(|rule| rule.allows(host, port));
-        let host = Host::parse(host);
+        let allows =
+            |host: &NormalizedHost| self.addresses.iter().any(|rule| rule.allows(host, port));
+        let host = NormalizedHost::parse(host);
         if allows(&host) {
             return true;
         }
-        let Host::Name(name) = &host else {
+        let NormalizedHost::Name(name) = &host else {
             return false;
         };
-        // No lookup is needed where every ordinary address is allowed: connectors refuse link-local results themselves.
+        // No lookup is needed if every ordinary address is allowed: connectors reject link-local
+        // results themselves.
         let all = AddressRule::all_but_link_local();
         if all.iter().all(|rule| self.addresses.contains(rule)) {
             return true;
@@ -171,7 +179,10 @@ impl AccessPolicy {
             return false;
         }
         let resolved = resolve(name).await;
-        !resolved.is_empty() && resolved.into_iter().all(|ip| allows(&Host::Ip(ip)))
+        !resolved.is_empty()
+            && resolved
+                .into_iter()
+                .all(|ip| allows(&NormalizedHost::Ip(ip)))
     }
 }
 
@@ -200,14 +211,14 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn i10_the_default_allows_ordinary_servers_and_nothing_link_local() {
+    async fn i10_default_allows_ordinary_servers_but_not_link_local() {
         let policy = AccessPolicy::default();
         for host in "db.example.com 10.1.2.3 192.0.2.1 localhost [::1]".split(' ') {
             assert!(policy.allows_address(host, Some(80)).await, "{host}");
         }
-        let refused = "169.254.0.7 2851995655 0xa9fe0007 0251.0376.0.7 169.254.7 169.254.0.7. [::ffff:a9fe:7] \
+        let denied = "169.254.0.7 2851995655 0xa9fe0007 0251.0376.0.7 169.254.7 169.254.0.7. [::ffff:a9fe:7] \
                        fe80::1%eth0 [FE80::1] fd00:ec2::254 metadata.google.internal. ?";
-        for host in refused.split(' ') {
+        for host in denied.split(' ') {
             assert!(!policy.allows_address(host, Some(80)).await, "{host}");
         }
         assert!(!policy.allows_link_local());
@@ -219,28 +230,33 @@ mod tests {
         std::os::unix::fs::symlink("/etc", data.path().join("link")).unwrap();
         let policy = AccessPolicy::default();
         for (name, is_allowed) in [("a/b.csv", true), ("../b.csv", false), ("link/x", false)] {
-            let resource = Resource::Path(data.path().join(name), FileAccess::Read);
-            let refusal = policy.refusal(&resource, Some(data.path())).await;
-            assert_eq!(refusal.is_none(), is_allowed, "{name}");
+            let resource = ExternalResource::Path(data.path().join(name), FileAccess::Read);
+            let reason = policy.denial_reason(&resource, Some(data.path())).await;
+            assert_eq!(reason.is_none(), is_allowed, "{name}");
         }
-        let secret = Resource::SecretFile(data.path().join("token"));
-        assert!(policy.refusal(&secret, Some(data.path())).await.is_some());
+        let secret = ExternalResource::SecretFile(data.path().join("token"));
+        assert!(
+            policy
+                .denial_reason(&secret, Some(data.path()))
+                .await
+                .is_some()
+        );
     }
 
     #[test]
-    fn a_policy_is_validated() {
+    fn validates_policy() {
         let policy = AccessPolicy::parse(&json!({"variables": ["A", "SHOP_*"]})).unwrap();
         let allowed = ["A", "AB", "SHOP_KEY", "SHOP"].map(|name| policy.allows_variable(name));
         assert_eq!(allowed, [true, false, true, false]);
         assert_eq!(AccessPolicy::parse(&policy.to_value()), Ok(policy));
-        for wrong in [
+        for invalid in [
             json!({"path": []}),
             json!({"paths": [""]}),
             json!({"paths": ["/srv/*"]}),
             json!({"variables": ["*_KEY"]}),
             json!({"addresses": ["https://a.example"]}),
         ] {
-            assert!(AccessPolicy::parse(&wrong).is_err(), "{wrong}");
+            assert!(AccessPolicy::parse(&invalid).is_err(), "{invalid}");
         }
     }
 }

@@ -1,20 +1,21 @@
-//! Time as probes write it.
+//! RFC 3339 timestamp formatting.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use hermod_sdk::date_of;
+use hermod_sdk::civil_from_days;
 
-/// Returns a moment as RFC 3339 in UTC with milliseconds, for example `2026-01-22T20:00:00.000Z`.
-pub fn rfc3339(moment: SystemTime) -> String {
-    let since = moment.duration_since(UNIX_EPOCH).unwrap_or(Duration::ZERO);
+/// Formats a time as RFC 3339 in UTC with milliseconds, for example `2026-01-22T20:00:00.000Z`.
+pub fn rfc3339(time: SystemTime) -> String {
+    let since = time.duration_since(UNIX_EPOCH).unwrap_or(Duration::ZERO);
     let seconds = since.as_secs();
-    let (year, month, day) = date_of((seconds / 86_400) as i64);
+    let (year, month, day) = civil_from_days((seconds / 86_400) as i64);
     let (hour, minute, second) = (seconds / 3600 % 24, seconds / 60 % 60, seconds % 60);
     let millis = since.subsec_millis();
     format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{millis:03}Z")
 }
 
-/// Returns milliseconds since 1970 as RFC 3339 in UTC; what is before 1970 is 1970.
+/// Formats milliseconds since the Unix epoch as RFC 3339 in UTC. Negative values are clamped to the
+/// epoch.
 pub fn rfc3339_ms(millis: i64) -> String {
     rfc3339(UNIX_EPOCH + Duration::from_millis(u64::try_from(millis).unwrap_or(0)))
 }
@@ -24,7 +25,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn known_moments() {
+    fn formats_known_timestamps() {
         for (seconds, text) in [
             (0, "1970-01-01T00:00:00.000Z"),
             (951_782_400, "2000-02-29T00:00:00.000Z"),

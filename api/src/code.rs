@@ -1,52 +1,53 @@
-//! The codes of errors that an operator sees.
+//! Operator-facing error codes.
 
 include!(concat!(env!("OUT_DIR"), "/pages.rs"));
 
-/// An error's code. Each has a page `docs/errors/HMD-nnnn.md` with its causes and what to do.
+/// An error code. Each has a page, `docs/errors/HMD-nnnn.md`, that describes its causes and
+/// remedies.
 ///
-/// Numbers below 100 are of the process and its tools, from 100 on of HTTP answers. A number is never
-/// given to another error.
+/// Codes below 100 are for the process and its CLI; codes from 100 up are for HTTP responses.
+/// Numbers are never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum Code {
-    /// A configuration key is unknown or its value is not usable.
+pub enum ErrorCode {
+    /// A configuration key is unknown or has an invalid value.
     Configuration,
-    /// A workflow document is not valid.
+    /// A workflow document is invalid.
     Document,
-    /// Another process holds the data directory.
+    /// Another process has locked the data directory.
     DirectoryLocked,
     /// The data directory was written by a newer version.
     DirectoryNewer,
     /// The data directory cannot be used.
     DirectoryUnusable,
-    /// Another process listens on the port.
+    /// Another process is listening on the port.
     PortInUse,
-    /// The address cannot be listened on.
+    /// The listen address cannot be bound.
     AddressUnusable,
-    /// The mode does not exist.
+    /// The run mode is unknown.
     Mode,
-    /// The data log cannot be opened.
+    /// The write-ahead log cannot be opened.
     Log,
-    /// A workflow ended with an error.
+    /// A workflow stopped with an error.
     WorkflowFailed,
     /// A workflow cannot be started.
     WorkflowStart,
-    /// The data log is damaged.
+    /// The write-ahead log is corrupt.
     LogDamaged,
-    /// The running node cannot be asked.
+    /// The running node cannot be reached over its control socket.
     Control,
-    /// There is no such workflow.
+    /// The workflow does not exist.
     NoSuchWorkflow,
     /// A dead letter cannot be read, replayed or discarded.
     DeadLetter,
-    /// Two sources that are pushed to want the same path.
+    /// Two push sources use the same path.
     PathTaken,
-    /// The process was forced to end before everything was delivered.
+    /// The process was forced to exit before all messages were delivered.
     Forced,
-    /// A proof came to no verdict.
+    /// A crash test was inconclusive.
     NoVerdict,
     /// The metadata store cannot be opened or has stopped.
     Store,
-    /// The metadata store is not the one that the data directory or the key belongs to.
+    /// The metadata store does not match the data directory or the encryption key.
     StoreMismatch,
     /// No such resource.
     NotFound,
@@ -54,61 +55,61 @@ pub enum Code {
     MethodNotAllowed,
     /// The body is too large.
     BodyTooLarge,
-    /// The body did not come in time.
+    /// The request body was not received in time.
     BodyTimeout,
-    /// Credentials are missing or wrong.
+    /// Credentials are missing or invalid.
     Unauthenticated,
     /// The request is malformed.
     Malformed,
     /// The content type is not supported.
     UnsupportedType,
-    /// There is no room for more messages now.
+    /// The buffer is full.
     Full,
     /// The node is shutting down.
     Draining,
-    /// The workflow does not run.
+    /// The workflow is not running.
     NotRunning,
-    /// Nobody can say whether the messages were kept.
+    /// It is unknown whether the messages were stored.
     OutcomeUnknown,
-    /// The source takes nothing now.
+    /// The source is temporarily not accepting messages.
     Unavailable,
     /// Too many connections are open.
     TooManyConnections,
-    /// The port speaks TLS, and the request came without.
+    /// A plain HTTP request was sent to a TLS port.
     HttpsNeeded,
-    /// The role does not suffice.
+    /// The user's role lacks the required permission.
     Forbidden,
-    /// A browser's request lacks the proof that it is meant.
+    /// A browser request failed the CSRF check.
     Csrf,
-    /// It does not fit to how things are.
+    /// The request conflicts with the current state.
     Conflict,
-    /// A change does not say which version it is based on.
+    /// An update does not specify the version it is based on.
     PreconditionRequired,
-    /// The version that a change is based on is not the present one.
+    /// An update is based on an outdated version.
     Stale,
-    /// The document is well formed and not valid.
+    /// The document is well-formed but invalid.
     Invalid,
     /// Too many attempts.
     TooManyAttempts,
-    /// The metadata store takes nothing now.
+    /// The metadata store is temporarily unavailable.
     StoreUnavailable,
-    /// Nobody can say whether it was done.
+    /// It is unknown whether the change was applied.
     StoreUnknown,
-    /// The platform cannot be set up with this token.
+    /// The setup token was rejected.
     Setup,
-    /// The metadata store has no room.
+    /// The metadata store is full.
     StoreFull,
     /// The metadata store has stopped, or an object in it cannot be read.
     StoreDamaged,
-    /// There is no such object.
+    /// The object does not exist.
     NoSuchObject,
-    /// Nobody is signed in.
+    /// The request is not signed in.
     SignIn,
-    /// A node that is needed does not answer.
+    /// A required node is not responding.
     NodeUnavailable,
 }
 
-impl Code {
+impl ErrorCode {
     /// Every code, ordered by number.
     pub const ALL: [Self; 49] = [
         Self::Configuration,
@@ -162,7 +163,7 @@ impl Code {
         Self::NodeUnavailable,
     ];
 
-    /// Returns the code as people write it.
+    /// Returns the code in `HMD-nnnn` form.
     pub const fn text(self) -> &'static str {
         match self {
             Self::Configuration => "HMD-0001",
@@ -217,82 +218,82 @@ impl Code {
         }
     }
 
-    /// Finds a code as people write it: `HMD-0012`, `hmd-12` or `12`.
+    /// Parses a code written as `HMD-0012`, `hmd-12` or `12`.
     pub fn parse(text: &str) -> Option<Self> {
         let text = text.trim().to_ascii_uppercase();
         let digits = match text.strip_prefix("HMD") {
             Some(rest) => rest.trim_start_matches(['-', ' ']),
             None => &text,
         };
-        // A number may be read with a sign; a code has none.
+        // Integer parsing accepts a sign, which a code never has.
         let digits = Some(digits).filter(|all| all.bytes().all(|byte| byte.is_ascii_digit()))?;
         let number: u16 = digits.parse().ok()?;
-        let wanted = format!("HMD-{number:04}");
-        Self::ALL.into_iter().find(|code| code.text() == wanted)
+        let canonical = format!("HMD-{number:04}");
+        Self::ALL.into_iter().find(|code| code.text() == canonical)
     }
 
-    /// Returns its page: the cause and what to do, as Markdown.
+    /// Returns the code's documentation page, as Markdown.
     pub fn page(self) -> &'static str {
         let page = PAGES.iter().find(|(code, _)| *code == self.text());
         page.map_or(self.hint(), |(_, page)| page)
     }
 
-    /// Returns what it is, the same for every occurrence.
+    /// Returns a short title that is the same for every occurrence.
     pub const fn title(self) -> &'static str {
         match self {
-            Self::Configuration => "configuration is not valid",
-            Self::Document => "workflow document is not valid",
+            Self::Configuration => "invalid configuration",
+            Self::Document => "invalid workflow document",
             Self::DirectoryLocked => "data directory is in use",
-            Self::DirectoryNewer => "data directory is of a newer version",
+            Self::DirectoryNewer => "data directory was written by a newer version",
             Self::DirectoryUnusable => "data directory cannot be used",
             Self::PortInUse => "port is in use",
-            Self::AddressUnusable => "address cannot be listened on",
-            Self::Mode => "mode does not exist",
-            Self::Log => "data log cannot be opened",
+            Self::AddressUnusable => "cannot bind listen address",
+            Self::Mode => "unknown mode",
+            Self::Log => "cannot open write-ahead log",
             Self::WorkflowFailed => "workflow failed",
-            Self::WorkflowStart => "workflow cannot be started",
-            Self::LogDamaged => "data log is damaged",
-            Self::Control => "running node cannot be asked",
+            Self::WorkflowStart => "cannot start workflow",
+            Self::LogDamaged => "write-ahead log is corrupt",
+            Self::Control => "cannot reach running node",
             Self::NoSuchWorkflow => "no such workflow",
-            Self::DeadLetter => "dead letters cannot be read or changed",
-            Self::PathTaken => "path is taken",
-            Self::Forced => "forced to end",
-            Self::NoVerdict => "proof without a verdict",
-            Self::Store => "metadata store cannot be opened",
-            Self::StoreMismatch => "another metadata store",
+            Self::DeadLetter => "dead letter operation failed",
+            Self::PathTaken => "path is already in use",
+            Self::Forced => "forced shutdown",
+            Self::NoVerdict => "crash test inconclusive",
+            Self::Store => "cannot open metadata store",
+            Self::StoreMismatch => "metadata store mismatch",
             Self::NotFound => "not found",
             Self::MethodNotAllowed => "method not allowed",
             Self::BodyTooLarge => "body too large",
-            Self::BodyTimeout => "body too slow",
+            Self::BodyTimeout => "request body timed out",
             Self::Unauthenticated => "not authenticated",
             Self::Malformed => "malformed request",
             Self::UnsupportedType => "content type not supported",
-            Self::Full => "no room now",
+            Self::Full => "buffer full",
             Self::Draining => "shutting down",
-            Self::NotRunning => "workflow does not run",
+            Self::NotRunning => "workflow is not running",
             Self::OutcomeUnknown => "outcome unknown",
-            Self::Unavailable => "source takes nothing now",
+            Self::Unavailable => "source unavailable",
             Self::TooManyConnections => "too many connections",
-            Self::HttpsNeeded => "HTTPS is needed",
-            Self::Forbidden => "not allowed",
-            Self::Csrf => "request not proved",
+            Self::HttpsNeeded => "HTTPS required",
+            Self::Forbidden => "permission denied",
+            Self::Csrf => "CSRF check failed",
             Self::Conflict => "conflict",
-            Self::PreconditionRequired => "version not named",
-            Self::Stale => "changed by somebody else",
-            Self::Invalid => "not valid",
+            Self::PreconditionRequired => "precondition required",
+            Self::Stale => "version conflict",
+            Self::Invalid => "validation failed",
             Self::TooManyAttempts => "too many attempts",
-            Self::StoreUnavailable => "metadata store is not available",
-            Self::StoreUnknown => "outcome of a change unknown",
-            Self::Setup => "setup refused",
+            Self::StoreUnavailable => "metadata store unavailable",
+            Self::StoreUnknown => "outcome of change unknown",
+            Self::Setup => "setup rejected",
             Self::StoreFull => "metadata store is full",
             Self::StoreDamaged => "metadata store cannot be used",
             Self::NoSuchObject => "no such object",
             Self::SignIn => "not signed in",
-            Self::NodeUnavailable => "node does not answer",
+            Self::NodeUnavailable => "node unavailable",
         }
     }
 
-    /// Returns what to do about it, in one sentence.
+    /// Returns a one-sentence remedy.
     #[expect(clippy::too_many_lines, reason = "a table: one line a code")]
     pub const fn hint(self) -> &'static str {
         match self {
@@ -300,97 +301,111 @@ impl Code {
                 "run `hermod config` to see every key and where its value comes from"
             }
             Self::Document => {
-                "run `hermod validate FILE` until it is silent; `hermod connectors KIND` shows what a connector takes"
+                "run `hermod validate FILE` and fix the errors it reports; \
+                 `hermod connectors KIND` lists a connector's options"
             }
             Self::DirectoryLocked => {
-                "stop the other process, or give this one a directory of its own with `--data-dir`"
+                "stop the other process, or choose a different directory with `--data-dir`"
             }
             Self::DirectoryNewer => {
-                "use the version that wrote it, or a newer one; nothing was changed"
+                "use the version that wrote the directory, or a newer one; nothing was changed"
             }
             Self::DirectoryUnusable => {
-                "check that the path is a directory that this user may write, on a file system with room"
+                "check that the path is a directory that this user can write to, and that the \
+                 disk has free space"
             }
             Self::PortInUse => {
-                "stop the other process, or choose another port with `--port` or `--grpc-port` (0 takes a free one)"
+                "stop the other process, or choose another port with `--port` or `--grpc-port` \
+                 (0 picks a free port)"
             }
             Self::AddressUnusable => {
-                "`--listen` takes an address of this machine; ports below 1024 need a privilege"
+                "set `--listen` to an address of this machine; ports below 1024 require elevated privileges"
             }
             Self::Mode => {
                 "start with `--mode=standalone`, or run one workflow with `hermod run FILE`"
             }
             Self::Log => {
-                "run `hermod wal verify --data-dir DIR` to see what is wrong; nothing was changed"
+                "run `hermod wal verify --data-dir DIR` to diagnose the problem; nothing was changed"
             }
             Self::WorkflowFailed => {
-                "mend the cause and start again; what was acknowledged is kept and delivered then"
+                "fix the cause and restart; acknowledged messages are retained and will be delivered"
             }
-            Self::WorkflowStart => "mend the cause and start again; nothing was lost",
+            Self::WorkflowStart => "fix the cause and restart; no data was lost",
             Self::LogDamaged => {
-                "keep a copy of the directory before anything else; what is damaged is named, the rest is served"
+                "back up the data directory first; the corrupt parts are reported, and the rest is still served"
             }
             Self::Control => {
-                "check that the node answers; it listens on `control.sock` in its data directory"
+                "check that the node is responding on `control.sock` in its data directory"
             }
-            Self::NoSuchWorkflow => "name one of the workflows that are listed, with `--workflow`",
-            Self::DeadLetter => "list the open ones with `hermod dlq list`",
-            Self::PathTaken => "give each source of a kind a path of its own",
+            Self::NoSuchWorkflow => "select one of the listed workflows with `--workflow`",
+            Self::DeadLetter => "list open dead letters with `hermod dlq list`",
+            Self::PathTaken => "give each source of the same type a unique path",
             Self::Forced => {
-                "what was acknowledged at level `durable` is on disk and is delivered after the next start"
+                "messages acknowledged at level `durable` are on disk and will be delivered \
+                 after the next start"
             }
             Self::NoVerdict => {
-                "mend what is named and run it again; it says neither that something was lost nor that nothing was"
+                "fix the reported problem and run the test again; this result neither confirms \
+                 nor rules out data loss"
             }
             Self::Store => {
-                "mend what is named; what was acknowledged is in the data log, which this does not touch"
+                "fix the reported problem; acknowledged messages are in the write-ahead log, \
+                 which is not affected"
             }
             Self::StoreMismatch => {
-                "start the node with the store and key that it had, or with a fresh data directory"
+                "start the node with its original store and encryption key, or with a new data directory"
             }
-            Self::NotFound => "check the path; a webhook is reached at `POST /api/webhooks/PATH`",
-            Self::MethodNotAllowed => "use a method that the header `Allow` names",
+            Self::NotFound => "check the path; webhooks are served at `POST /api/webhooks/PATH`",
+            Self::MethodNotAllowed => "use a method listed in the `Allow` header",
             Self::BodyTooLarge => {
-                "send less, or raise the source's `body_bytes_max` (at most 16 MiB)"
+                "send a smaller body, or raise the source's `body_bytes_max` (at most 16 MiB)"
             }
-            Self::BodyTimeout => "send the body faster",
+            Self::BodyTimeout => "retry over a faster connection, or send a smaller body",
             Self::Unauthenticated => {
-                "sign the body with the source's secret, or show its API key, whichever it has"
+                "sign the body with the source's secret or send its API key, depending on how \
+                 the source is configured"
             }
-            Self::Malformed => "send what the source expects",
-            Self::UnsupportedType => "send a content type that the source takes",
-            Self::Full | Self::Unavailable => "send it again after the time in `Retry-After`",
-            Self::Draining => "send it again after the time in `Retry-After`, or to another node",
-            Self::NotRunning => "see the workflow's status and the log for the reason",
-            Self::OutcomeUnknown => "send it again with the same `Idempotency-Key`",
+            Self::Malformed => "check that the request is in the format that the source expects",
+            Self::UnsupportedType => "use a content type that the source accepts",
+            Self::Full | Self::Unavailable => "retry after the delay in `Retry-After`",
+            Self::Draining => {
+                "retry after the delay in `Retry-After`, or send the request to another node"
+            }
+            Self::NotRunning => "check the workflow's status and the node's log for the cause",
+            Self::OutcomeUnknown => "retry with the same `Idempotency-Key`",
             Self::TooManyConnections => {
                 "keep connections open and reuse them, or raise `--connections-max`"
             }
-            Self::HttpsNeeded => "begin the address with `https://`",
-            Self::Forbidden => "ask an administrator for the role that the detail names",
-            Self::Csrf => "send the session's `csrf_token` in the header `X-CSRF-Token`",
+            Self::HttpsNeeded => "use an `https://` URL",
+            Self::Forbidden => "ask an administrator to grant you the role named in `detail`",
+            Self::Csrf => "send the session's `csrf_token` in the `X-CSRF-Token` header",
             Self::Conflict => {
-                "see the detail; change what stands in the way, or name something else"
+                "resolve the conflict described in `detail`, or use a different ID, and retry"
             }
-            Self::PreconditionRequired => "read it first, and send its `ETag` in `If-Match`",
-            Self::Stale => "read it again, and send the change with the new `ETag`",
-            Self::Invalid => "mend each of `errors`; `pointer` says where",
-            Self::TooManyAttempts => "wait for the time in `Retry-After`",
+            Self::PreconditionRequired => {
+                "fetch the object first, and send its `ETag` in `If-Match`"
+            }
+            Self::Stale => "fetch the object again, and retry the change with the new `ETag`",
+            Self::Invalid => "fix each entry in `errors`; `pointer` gives its location",
+            Self::TooManyAttempts => "retry after the delay in `Retry-After`",
             Self::StoreUnavailable => {
-                "send it again after the time in `Retry-After`; `GET /api/cluster` says what is missing"
+                "retry after the delay in `Retry-After`; `GET /api/cluster` shows the state of the cluster"
             }
-            Self::StoreUnknown => "read the object to see whether it was done",
+            Self::StoreUnknown => "fetch the object to check whether the change was applied",
             Self::Setup => {
-                "take the link from the log of the node that printed it, or restart the node for a new one after an hour"
+                "use the setup link from the log of the node that printed it, or restart the \
+                 node after an hour to get a new one"
             }
-            Self::StoreFull => "remove what is not needed, or let go of old journal entries",
-            Self::StoreDamaged => "see the node's log",
-            Self::NoSuchObject => "list what there is; ids are case-sensitive",
+            Self::StoreFull => "delete unused objects, or prune old audit log entries",
+            Self::StoreDamaged => "check the node's log for the cause",
+            Self::NoSuchObject => {
+                "list the existing objects to check the ID; IDs are case-sensitive"
+            }
             Self::SignIn => {
                 "log in at `POST /api/login`, or send `Authorization: Bearer` with an API token"
             }
             Self::NodeUnavailable => {
-                "try again after the time in `Retry-After`; `GET /api/cluster` says which nodes are there"
+                "retry after the delay in `Retry-After`; `GET /api/cluster` shows which nodes are up"
             }
         }
     }
@@ -402,13 +417,13 @@ mod tests {
 
     #[test]
     fn codes_are_unique_and_ordered() {
-        let texts: Vec<_> = Code::ALL.iter().map(|code| code.text()).collect();
+        let texts: Vec<_> = ErrorCode::ALL.iter().map(|code| code.text()).collect();
         assert!(texts.windows(2).all(|pair| pair[0] < pair[1]), "{texts:?}");
     }
 
     #[test]
-    fn every_code_has_its_page_and_is_found_however_it_is_written() {
-        for code in Code::ALL {
+    fn every_code_has_a_page_and_parses_in_all_notations() {
+        for code in ErrorCode::ALL {
             assert!(
                 code.page().starts_with(&format!("# {}", code.text())),
                 "{code:?}"
@@ -416,11 +431,11 @@ mod tests {
             let digits = code.text().trim_start_matches("HMD-");
             let short = digits.trim_start_matches('0');
             for text in [code.text(), &format!("hmd-{short}"), short, digits] {
-                assert_eq!(Code::parse(text), Some(code), "{text}");
+                assert_eq!(ErrorCode::parse(text), Some(code), "{text}");
             }
         }
         for text in ["", "HMD-", "HMD-9999", "x", "-1", "HMD-0001x"] {
-            assert_eq!(Code::parse(text), None, "{text}");
+            assert_eq!(ErrorCode::parse(text), None, "{text}");
         }
     }
 }

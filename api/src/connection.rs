@@ -1,4 +1,4 @@
-//! One connection, from its first byte to its last.
+//! Serves a single HTTP connection.
 
 mod activity;
 mod stream;
@@ -30,123 +30,133 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use self::activity::{Activity, Watched};
-pub(crate) use self::stream::Stream;
+use self::activity::{ActivityTrackingStream, ConnectionActivity};
+pub(crate) use self::stream::ClientTransport;
 use crate::{
-    Api, Code, Limits, Node, Options, Proxies, address, listening,
-    problem::Problem,
-    proxies::Peer,
-    push::{self, forward::Room},
-    rest::{self, Busy},
+    ErrorCode, Node, Options, RestApi, ServerLimits, TrustedProxies,
+    problem::HttpProblem,
+    proxies::RequestPeer,
+    push::{self, forward::ForwardBudget},
+    rest::{self, ConnectionBusyGuard},
     router,
-    server::Door,
-    worker::{self, WorkerDock},
+    server::ListenerContext,
+    sse, url_path,
+    worker::{self, WorkerGateway},
 };
 
-/// How long the rest of an unread request is thrown away, so that the sender gets to read the answer
-/// instead of a reset.
+/// How long the rest of an unread request is drained, so that the client can read the response
+/// instead of getting a reset.
 const LINGER: Duration = Duration::from_secs(2);
 
-/// How much of an unread request is thrown away at most.
+/// Maximum number of bytes drained from an unread request.
 const LINGER_BYTES: usize = 128 << 20;
 
-/// Read buffer of a connection: also the limit of a request's head.
+/// Size of a connection's read buffer, which also limits the size of a request head.
 const BUFFER_BYTES: usize = 64 << 10;
 
-/// What all connections share.
-pub(crate) struct Shared<N> {
+/// State shared by all connections.
+pub(crate) struct HttpServerState<N> {
     pub(crate) node: Arc<N>,
     pub(crate) router: Router,
-    /// The API, where there is a metadata store.
-    pub(crate) api: Option<Api>,
+    /// The REST API, if the node has a metadata store.
+    pub(crate) api: Option<RestApi>,
     pub(crate) options: Options,
-    pub(crate) limits: Limits,
-    /// Who may say where a request comes from.
-    pub(crate) proxies: Proxies,
-    /// For bodies that go to other nodes.
-    pub(crate) room: Room,
-    /// For those who read streams.
+    pub(crate) limits: ServerLimits,
+    /// Proxies trusted to report the client's address.
+    pub(crate) proxies: TrustedProxies,
+    /// Memory budget for request bodies forwarded to other nodes.
+    pub(crate) forward_budget: ForwardBudget,
+    /// Limits the number of concurrent SSE clients.
     pub(crate) readers: Arc<Semaphore>,
-    /// Where workers without a way to the metadata store are taken in.
-    pub(crate) workers: Option<Arc<dyn WorkerDock>>,
+    /// Accepts connections from remote workers, which have no direct access to the metadata store.
+    pub(crate) workers: Option<Arc<dyn WorkerGateway>>,
 }
 
-impl<N> Shared<N> {
-    /// Returns whether the sender speaks HTTPS, with us or with a proxy in front.
-    fn is_https(&self, connection: Peer, request: &Request<Incoming>) -> bool {
+impl<N> HttpServerState<N> {
+    /// Returns whether the client uses HTTPS, either directly or through a trusted proxy.
+    fn is_https(&self, connection: RequestPeer, request: &Request<Incoming>) -> bool {
         self.proxies.origin(connection, request.headers()).https
     }
 }
 
-type Answering = Pin<Box<dyn Future<Output = Result<Response<Body>, Infallible>> + Send>>;
+type ResponseFuture = Pin<Box<dyn Future<Output = Result<Response<Body>, Infallible>> + Send>>;
 
-/// Serves a connection until it ends, or until its current request ends once `stop` is cancelled.
+/// Serves a connection until it closes. Once `stop` is cancelled, only the current request is
+/// completed.
 pub(crate) async fn serve<N: Node>(
-    stream: Stream,
+    stream: ClientTransport,
     address: IpAddr,
-    (shared, door): (Arc<Shared<N>>, Arc<Door>),
+    (shared, listener): (Arc<HttpServerState<N>>, Arc<ListenerContext>),
     stop: CancellationToken,
 ) {
-    let peer = Peer {
+    let peer = RequestPeer {
         address,
-        https: matches!(stream, Stream::Tls(_)),
+        https: matches!(stream, ClientTransport::Tls(_)),
     };
-    let activity = Arc::new(Activity::new());
-    let stream = Watched {
+    let activity = Arc::new(ConnectionActivity::new());
+    let stream = ActivityTrackingStream {
         stream,
         activity: activity.clone(),
     };
-    let (watched, bounds, entered) = (activity.clone(), shared.clone(), door.clone());
+    let (deadline_activity, deadline_shared, deadline_listener) =
+        (activity.clone(), shared.clone(), listener.clone());
     let workers = shared.workers.clone();
     let head_timeout = shared.options.head_timeout;
     let deadline = || {
-        let is_crowded = entered.is_crowded.load(Ordering::Relaxed);
-        let idle_timeout = bounds.limits.idle_timeout;
+        let is_crowded = deadline_listener.is_under_pressure.load(Ordering::Relaxed);
+        let idle_timeout = deadline_shared.limits.idle_timeout;
         let idle_timeout = if is_crowded {
             idle_timeout.min(head_timeout)
         } else {
             idle_timeout
         };
-        watched.deadline(head_timeout, idle_timeout)
+        deadline_activity.deadline(head_timeout, idle_timeout)
     };
-    let (ending, asked) = (stop.clone(), activity.clone());
-    let service =
-        service_fn(move |request| dispatch((&shared, &door), (peer, &ending), &activity, request));
+    let (service_stop, connection_activity) = (stop.clone(), activity.clone());
+    let service = service_fn(move |request| {
+        dispatch(
+            (&shared, &listener),
+            (peer, &service_stop),
+            &activity,
+            request,
+        )
+    });
     let mut connection = http1::Builder::new()
         .max_buf_size(BUFFER_BYTES)
         .serve_connection(TokioIo::new(stream), service);
     let mut stopping = pin!(stop.cancelled());
-    let mut overdue = pin!(tokio::time::sleep_until(deadline()));
-    let mut told = false;
-    let ended = std::future::poll_fn(|cx| {
-        if !told && stopping.as_mut().poll(cx).is_ready() {
-            told = true;
+    let mut timer = pin!(tokio::time::sleep_until(deadline()));
+    let mut shutdown_started = false;
+    let outcome = std::future::poll_fn(|cx| {
+        if !shutdown_started && stopping.as_mut().poll(cx).is_ready() {
+            shutdown_started = true;
             Pin::new(&mut connection).graceful_shutdown();
         }
         if let Poll::Ready(result) = connection.poll_without_shutdown(cx) {
             return Poll::Ready(Some(result));
         }
-        while overdue.as_mut().poll(cx).is_ready() {
+        while timer.as_mut().poll(cx).is_ready() {
             let (now, deadline) = (Instant::now(), deadline());
             if deadline <= now {
                 return Poll::Ready(None);
             }
-            // Looked at in between, for it may get crowded, and a head may begin to come.
-            overdue.as_mut().reset(deadline.min(now + head_timeout));
+            // Wake up before the deadline: it moves earlier if the listener nears its connection
+            // limit or a request head starts to arrive.
+            timer.as_mut().reset(deadline.min(now + head_timeout));
         }
         Poll::Pending
     })
     .await;
-    match ended {
+    match outcome {
         Some(Ok(())) => {}
-        // The peer's doing: broken off, or not HTTP. hyper has answered where it could.
+        // The peer disconnected or sent invalid HTTP. hyper has already responded if it could.
         Some(Err(error)) => tracing::debug!(%error, "connection ended early"),
-        None => tracing::debug!("connection sent no request in time"),
+        None => tracing::debug!("connection timed out waiting for a request"),
     }
     let parts = connection.into_parts();
     let stream = parts.io.into_inner().stream;
-    if let (Some(calls), Some(workers)) = (asked.worker.get(), workers) {
-        // What came with the request is the first of what it says.
+    if let (Some(calls), Some(workers)) = (connection_activity.worker.get(), workers) {
+        // Bytes buffered along with the upgrade request are the start of the worker's stream.
         let (reader, writer) = tokio::io::split(stream);
         let reader = Cursor::new(parts.read_buf).chain(reader);
         let stream = Box::new(tokio::io::join(reader, writer));
@@ -156,27 +166,29 @@ pub(crate) async fn serve<N: Node>(
 }
 
 fn dispatch<N: Node>(
-    (shared, door): (&Arc<Shared<N>>, &Door),
-    (peer, stop): (Peer, &CancellationToken),
-    activity: &Arc<Activity>,
+    (shared, listener): (&Arc<HttpServerState<N>>, &ListenerContext),
+    (peer, stop): (RequestPeer, &CancellationToken),
+    activity: &Arc<ConnectionActivity>,
     mut request: Request<Incoming>,
-) -> Answering {
-    let (shared, in_hand) = (shared.clone(), activity.begin());
-    if let Some(plain) = address::with_plain_path(request.uri()) {
-        *request.uri_mut() = plain;
+) -> ResponseFuture {
+    let (shared, guard) = (shared.clone(), activity.begin());
+    if let Some(normalized) = url_path::normalize_uri(request.uri()) {
+        *request.uri_mut() = normalized;
     }
-    if let Some(detail) = door.offer.refuses(request.uri().path()) {
-        return Box::pin(ready(Ok(elsewhere(&shared, peer, &request, detail))));
+    if let Some(detail) = listener.routes.rejection_reason(request.uri().path()) {
+        return Box::pin(ready(Ok(wrong_listener(&shared, peer, &request, detail))));
     }
     if let Some(protocol) = push::path::protocol(request.uri().path()) {
         return Box::pin(async move {
-            let _in_hand = in_hand;
+            let _guard = guard;
             let https = shared.api.is_some() && shared.is_https(peer, &request);
             let mut response = push::handle(&shared, protocol, request).await;
-            // The success of a webhook is read by programs only, and is the one answer whose cost counts.
-            let is_plain = protocol == PushProtocol::Webhook && response.status() == StatusCode::OK;
-            if let Some(api) = shared.api.as_ref().filter(|_| !is_plain) {
-                api.protect(https, &mut response);
+            // Skip the security headers for successful webhook responses: browsers never read them,
+            // and this is the hot path.
+            let skip_headers =
+                protocol == PushProtocol::Webhook && response.status() == StatusCode::OK;
+            if let Some(api) = shared.api.as_ref().filter(|_| !skip_headers) {
+                api.add_security_headers(https, &mut response);
             }
             Ok(response)
         });
@@ -187,12 +199,12 @@ fn dispatch<N: Node>(
         .filter(|_| request.uri().path() == worker::PATH)
     {
         let peer = shared.proxies.origin(peer, request.headers());
-        let (mut response, calls) = worker::admit(&**workers, peer, &request);
+        let (mut response, calls) = worker::handle_upgrade(&**workers, peer, &request);
         if let Some(calls) = calls {
-            // Once: nothing else is asked over it after this.
+            // Set only once: the connection serves no more HTTP requests after the upgrade.
             activity.worker.get_or_init(|| calls);
         } else if let Some(api) = &shared.api {
-            api.protect(peer.https, &mut response);
+            api.add_security_headers(peer.https, &mut response);
         }
         return Box::pin(ready(Ok(response)));
     }
@@ -200,18 +212,21 @@ fn dispatch<N: Node>(
         let router = TowerToHyperService::new(api.router.clone());
         let peer = shared.proxies.origin(peer, request.headers());
         request.extensions_mut().insert(peer);
-        // Held by the request, and by an answer that goes on and on: its connection does not count as idle.
-        request.extensions_mut().insert(Busy::new(in_hand));
+        // The request and any streaming response hold the guard, so the connection does not count
+        // as idle.
+        request
+            .extensions_mut()
+            .insert(ConnectionBusyGuard::new(guard));
         return Box::pin(router.call(request));
     }
-    if request.uri().path() == listening::PATH {
+    if request.uri().path() == sse::PATH {
         let stop = stop.clone();
         return Box::pin(async move {
             let https = shared.is_https(peer, &request);
-            let busy = Busy::new(in_hand);
-            let mut response = listening::handle(shared.clone(), request, busy, stop).await;
+            let busy = ConnectionBusyGuard::new(guard);
+            let mut response = sse::handle(shared.clone(), request, busy, stop).await;
             if let Some(api) = &shared.api {
-                api.protect(https, &mut response);
+                api.add_security_headers(https, &mut response);
             }
             Ok(response)
         });
@@ -219,66 +234,69 @@ fn dispatch<N: Node>(
     let router = TowerToHyperService::new(shared.router.clone());
     let https = shared.is_https(peer, &request);
     Box::pin(async move {
-        let _in_hand = in_hand;
-        let mut response = match page(&shared, &request).await {
+        let _guard = guard;
+        let mut response = match serve_ui(&shared, &request).await {
             Some(response) => response,
             None => router.call(request).await?,
         };
         if let Some(api) = &shared.api {
-            api.protect(https, &mut response);
+            api.add_security_headers(https, &mut response);
         }
         Ok(response)
     })
 }
 
-/// Answers what is served at another address.
-fn elsewhere<N>(
-    shared: &Shared<N>,
-    peer: Peer,
+/// Responds with 404 for a path that is served on a different listener.
+fn wrong_listener<N>(
+    shared: &HttpServerState<N>,
+    peer: RequestPeer,
     request: &Request<Incoming>,
     detail: &str,
 ) -> Response<Body> {
-    let problem = Problem::new(Code::NotFound, StatusCode::NOT_FOUND, detail);
-    // A body is left unread, so the connection ends there.
+    let problem = HttpProblem::new(ErrorCode::NotFound, StatusCode::NOT_FOUND, detail);
+    // The body is left unread, so the connection must be closed.
     let problem = if request.body().is_end_stream() {
         problem
     } else {
-        problem.closing()
+        problem.close_connection()
     };
     let mut response = problem.into_response();
     if let Some(api) = &shared.api {
-        api.protect(shared.is_https(peer, request), &mut response);
+        api.add_security_headers(shared.is_https(peer, request), &mut response);
     }
     response
 }
 
-/// Answers what is meant for the web interface, where there is an API for it.
-async fn page<N>(shared: &Shared<N>, request: &Request<Incoming>) -> Option<Response<Body>> {
+/// Serves the web UI, if the API is enabled and the request is for it.
+async fn serve_ui<N>(
+    shared: &HttpServerState<N>,
+    request: &Request<Incoming>,
+) -> Option<Response<Body>> {
     let api = shared.api.as_ref()?;
     let path = request.uri().path();
-    if router::PROBES.contains(&path) {
+    if router::PROBE_PATHS.contains(&path) {
         return None;
     }
     api.ui()
-        .answer(request.method(), path, request.headers())
+        .serve(request.method(), path, request.headers())
         .await
 }
 
 fn is_api(path: &str) -> bool {
-    let below = path.strip_prefix(rest::PREFIX);
-    below.is_some_and(|below| below.is_empty() || below.starts_with('/'))
+    let suffix = path.strip_prefix(rest::PREFIX);
+    suffix.is_some_and(|suffix| suffix.is_empty() || suffix.starts_with('/'))
 }
 
-/// Closes our side, then reads what is still coming, within limits.
-pub(crate) async fn linger(mut stream: Stream) {
+/// Shuts down the write side, then drains incoming data up to the time and size limits.
+pub(crate) async fn linger(mut stream: ClientTransport) {
     let rest = async {
         stream.shutdown().await?;
         let mut scratch = vec![0; 16 << 10];
-        let mut left = LINGER_BYTES;
-        while left > 0 {
+        let mut remaining = LINGER_BYTES;
+        while remaining > 0 {
             match stream.read(&mut scratch).await? {
                 0 => break,
-                n => left = left.saturating_sub(n),
+                n => remaining = remaining.saturating_sub(n),
             }
         }
         Ok::<_, std::io::Error>(())

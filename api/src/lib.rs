@@ -1,69 +1,84 @@
-//! Hermod's servers: push ingress over HTTP and gRPC, API, probes, metrics.
+//! Hermod's servers: push ingress over HTTP and gRPC, the REST API, probes and metrics.
 //!
-//! The path of a pushed message is plain hyper: one task per connection, no task and no layer per request.
-//! Everything else is an axum router. What the server needs to know of its node (which push source has which
-//! ingress, whether the data log works) it asks through the trait [`Node`], so that it can be tested without an
-//! engine. A request whose source lives on another node is handed to it ([`Node::forward`]) and answered there
-//! ([`answer_forwarded`]).
+//! Pushed messages are served by plain hyper, with one task per connection and no per-request task
+//! or middleware. Everything else goes through an axum router. The server queries its node (the
+//! ingress of each push source, the health of the write-ahead log) through the [`Node`] trait, so
+//! it can be tested without an engine. A request for a source that runs on another node is
+//! forwarded ([`Node::forward`]) and handled there ([`handle_forwarded`]).
 //!
-//! `GET /streams/sse` is what sinks offer to readers; where such a stream is the node knows ([`Node::listen`]).
+//! `GET /streams/sse` serves the streams that sinks publish. The node locates each stream
+//! ([`Node::listen`]).
 //!
-//! With [`Options::grpc`] there is a second port that speaks gRPC: `SourceService`, health and reflection.
+//! [`Options::grpc`] enables a second port for gRPC, with `SourceService`, health checks and
+//! reflection.
 //!
-//! With [`Entrances`] its ports speak TLS, ingress and probes have addresses of their own, and there is a Unix socket.
+//! [`ListenerOptions`] configures TLS, separate addresses for ingress and probes, and a Unix
+//! socket.
 //!
-//! Over a metadata store there is the REST API too ([`Api`]): one table of routes from which come the router, the check
-//! of roles and the [`openapi`] document. What it needs of its node it asks through the trait [`Platform`].
+//! Nodes with a metadata store also serve the REST API ([`RestApi`]). The router, the role checks
+//! and the [`openapi`] document are all derived from one route table. The API accesses its node
+//! through the [`Platform`] trait.
 //!
-//! What this crate is not: it knows no connector and no configuration file, and it starts no workflow.
+//! This crate knows nothing about connectors or the configuration file, and does not start
+//! workflows.
 //!
-//! Limits: [`Options`] and [`Limits`] name them all; each has a default, none is off.
+//! All limits are in [`Options`] and [`ServerLimits`]. Each has a default, and none is disabled.
 
 mod access;
 mod access_policy;
-mod address;
 mod clock;
 mod code;
-mod coding;
+mod compat;
+mod compression;
 mod connection;
-mod intake;
-mod listening;
+mod ingress;
+mod listener_roles;
 mod log_ring;
 mod mask;
 mod node;
 pub mod platform;
 mod problem;
 mod proxies;
-mod purpose;
 mod push;
 mod rest;
 mod router;
 mod schemas;
 mod secret;
 mod server;
+mod sse;
 mod tls;
 mod ui;
+mod url_path;
 mod worker;
 
 pub use access::{
-    FirstError, PasswordError, SetupOffer, hash_password, make_first_administrator, offer_setup,
+    FirstAdministratorError, PasswordError, SetupOffer, create_first_administrator, hash_password,
+    offer_setup,
 };
 pub use access_policy::AccessPolicy;
 pub use clock::{rfc3339, rfc3339_ms};
-pub use code::Code;
-pub use intake::Intake;
-pub use listening::{Heard, Listen, News, answer_listener};
+pub use code::ErrorCode;
+#[doc(hidden)]
+pub use compat::*;
+pub use ingress::PushIngress;
 pub use log_ring::{LogLevel, LogLine, LogRing};
-pub use node::{Engines, LeaseState, LogState, Node, StoreState, Whereabouts, Workers};
+pub use node::{
+    EngineCounts, LeaseState, LogState, Node, PushSourceLocation, StoreState, WorkerCounts,
+};
 pub use platform::Platform;
-pub use proxies::{NoNetwork, Proxies};
-pub use push::forward::{Forward, Forwarded, ForwardedAnswer, answer_anywhere, answer_forwarded};
-pub use rest::{Api, ApiError, ApiOptions, Hsts, openapi};
+pub use proxies::{InvalidNetworkError, TrustedProxies};
+pub use push::forward::{
+    ForwardOutcome, ForwardedRequest, ForwardedResponse, handle_forwarded, handle_or_forward,
+};
+pub use rest::{ApiError, ApiOptions, HstsOptions, RestApi, openapi};
 pub use schemas::{
-    NewSchema, Registered, SchemaError, bring_schemas, check_schema, register_schema,
+    NewSchema, SchemaError, SchemaRegistration, check_schema, import_schemas, register_schema,
 };
 pub use secret::pointers as secret_pointers;
-pub use server::{BindError, Entrances, Limits, Options, Server};
+pub use server::{BindError, ListenerOptions, Options, Server, ServerLimits};
+pub use sse::{SseEventBatch, SsePollRequest, SsePollResponse, poll_local_stream};
 pub use tls::{Tls, TlsError, TlsFiles};
 pub use ui::Ui;
-pub use worker::{Calls, WORKER_PATH, WorkerDock, ask_token_file, begin_worker_connection};
+pub use worker::{
+    CallDirection, WORKER_PATH, WorkerGateway, begin_worker_connection, request_token_file,
+};

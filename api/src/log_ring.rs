@@ -1,4 +1,4 @@
-//! The latest lines of the node's log, for those who look at it from afar.
+//! An in-memory buffer of the node's recent log lines, served over the API.
 
 use std::{
     collections::VecDeque,
@@ -9,67 +9,67 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
-/// Bytes of a line's message; what is longer is cut.
-const MESSAGE_BYTES_MAX: usize = 4 << 10;
+/// Maximum size of a log message, in bytes. Longer messages are truncated.
+const MAX_MESSAGE_BYTES: usize = 4 << 10;
 
-/// How bad it is.
+/// Severity of a log line.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "lowercase")]
 pub enum LogLevel {
-    /// For those who look for a mistake in the program.
+    /// Diagnostic detail for debugging.
     Debug,
-    /// Something happened.
+    /// A normal event.
     Info,
-    /// A person should know.
+    /// A condition that an operator should know about.
     Warn,
-    /// A person must look.
+    /// A failure that needs attention.
     Error,
 }
 
-/// A line of the log. Whoever pushes it has left secrets out (I10).
+/// A log line, with secrets already removed (I10).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct LogLine {
-    /// Its number, given by the ring: 0, 1, 2, …
+    /// Sequence number, starting at 0.
     pub sequence: u64,
-    /// When, in milliseconds since 1970.
+    /// Timestamp, in milliseconds since the Unix epoch.
     pub at_ms: u64,
-    /// How bad it is.
+    /// Severity.
     pub level: LogLevel,
-    /// The part of the program.
+    /// The module that logged the line.
     pub target: String,
-    /// Of which workflow, if it is of one.
+    /// The related workflow, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub workflow: Option<String>,
-    /// What happened, with its fields.
+    /// The message, including its fields.
     pub message: String,
 }
 
-/// A bounded ring of lines (I9). A clone is the same ring.
+/// A bounded ring buffer of log lines (I9). Clones share the same buffer.
 #[derive(Clone, Debug)]
 pub struct LogRing {
-    shared: Arc<Shared>,
+    shared: Arc<LogRingInner>,
 }
 
 #[derive(Debug)]
-struct Shared {
-    lines: Mutex<Lines>,
+struct LogRingInner {
+    lines: Mutex<LogRingEntries>,
     next: watch::Sender<u64>,
     capacity: usize,
 }
 
 #[derive(Debug, Default)]
-struct Lines {
-    kept: VecDeque<LogLine>,
+struct LogRingEntries {
+    entries: VecDeque<LogLine>,
     next: u64,
 }
 
 impl LogRing {
-    /// Makes an empty one for so many lines.
+    /// Creates an empty ring that holds up to `capacity` lines.
     pub fn new(capacity: usize) -> Self {
         Self {
-            shared: Arc::new(Shared {
+            shared: Arc::new(LogRingInner {
                 lines: Mutex::default(),
                 next: watch::Sender::new(0),
                 capacity: capacity.max(1),
@@ -77,48 +77,52 @@ impl LogRing {
         }
     }
 
-    /// Adds a line; the oldest makes room. Its sequence is set here.
+    /// Appends a line and assigns its sequence number, evicting the oldest line if the ring is
+    /// full.
     pub fn push(&self, mut line: LogLine) {
-        let cut = line.message.floor_char_boundary(MESSAGE_BYTES_MAX);
-        line.message.truncate(cut);
+        let end = line.message.floor_char_boundary(MAX_MESSAGE_BYTES);
+        line.message.truncate(end);
         let mut lines = self.lines();
         line.sequence = lines.next;
         lines.next += 1;
-        if lines.kept.len() == self.shared.capacity {
-            lines.kept.pop_front();
+        if lines.entries.len() == self.shared.capacity {
+            lines.entries.pop_front();
         }
-        lines.kept.push_back(line);
+        lines.entries.push_back(line);
         let next = lines.next;
         drop(lines);
         self.shared.next.send_replace(next);
     }
 
-    /// Returns the lines from a number on, at most so many and then the latest, and the number that comes next.
+    /// Returns the latest `limit` lines at or after `sequence`, and the next sequence number.
     pub fn since(&self, sequence: u64, limit: usize) -> (Vec<LogLine>, u64) {
         let lines = self.lines();
-        let fresh = lines.kept.iter().filter(|line| line.sequence >= sequence);
-        let skip = fresh.clone().count().saturating_sub(limit);
-        (fresh.skip(skip).cloned().collect(), lines.next)
+        let matching = lines
+            .entries
+            .iter()
+            .filter(|line| line.sequence >= sequence);
+        let skip = matching.clone().count().saturating_sub(limit);
+        (matching.skip(skip).cloned().collect(), lines.next)
     }
 
-    /// Returns the number that the next line will get.
+    /// Returns the sequence number of the next line.
     pub fn next(&self) -> u64 {
         self.lines().next
     }
 
-    /// Waits until there is a line of this number or a later one.
+    /// Waits until a line at or after `sequence` exists.
     ///
     /// # Cancel safety
-    /// Cancel-safe: it takes nothing.
+    /// Cancel-safe: it consumes nothing.
     pub async fn reached(&self, sequence: u64) {
         let mut next = self.shared.next.subscribe();
-        // The sender lives in the ring, so it cannot be gone.
+        // The ring owns the sender, so the channel cannot be closed.
         if next.wait_for(|next| *next > sequence).await.is_err() {
             std::future::pending::<()>().await;
         }
     }
 
-    fn lines(&self) -> MutexGuard<'_, Lines> {
+    fn lines(&self) -> MutexGuard<'_, LogRingEntries> {
         self.shared
             .lines
             .lock()
@@ -142,7 +146,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn i9_the_oldest_lines_make_room() {
+    async fn i9_evicts_oldest_lines() {
         let ring = LogRing::new(2);
         for text in ["a", "b", "c"] {
             ring.push(line(text));
@@ -153,7 +157,7 @@ mod tests {
         assert_eq!(ring.since(2, 10).0.len(), 1);
         assert_eq!(ring.since(0, 1).0[0].message, "c");
         ring.reached(2).await;
-        ring.push(line(&"ä".repeat(MESSAGE_BYTES_MAX)));
-        assert_eq!(ring.since(3, 1).0[0].message.len(), MESSAGE_BYTES_MAX);
+        ring.push(line(&"ä".repeat(MAX_MESSAGE_BYTES)));
+        assert_eq!(ring.since(3, 1).0[0].message.len(), MAX_MESSAGE_BYTES);
     }
 }

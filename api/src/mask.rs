@@ -1,13 +1,13 @@
-//! Hides what looks like a credential in texts of messages (I10): members of JSON, and fields of forms.
+//! Masks likely credentials in message text (I10): JSON properties and form fields.
 //!
-//! The text is gone through once and never parsed as a whole, so that everything else stays as it was written, also
-//! where the end is cut off.
+//! The text is scanned once rather than parsed, so everything else is preserved exactly, even if
+//! the text is truncated.
 
-/// What stands in place of a credential.
+/// The replacement for a credential.
 pub(crate) const MASK: &str = "***";
 
-/// Parts of names whose values are credentials, without what stands between words.
-const CREDENTIALS: [&str; 11] = [
+/// Substrings that mark a field name as a credential, without word separators.
+const CREDENTIAL_MARKERS: [&str; 11] = [
     "password",
     "passwd",
     "passphrase",
@@ -21,42 +21,44 @@ const CREDENTIALS: [&str; 11] = [
     "privatekey",
 ];
 
-/// Returns whether a name looks like that of a credential, however its words are joined.
+/// Returns whether a field name looks like a credential, ignoring case and word separators.
 pub(crate) fn is_credential(name: &str) -> bool {
-    let plain = name.chars().filter(char::is_ascii_alphanumeric);
-    let plain: String = plain.map(|c| c.to_ascii_lowercase()).collect();
-    CREDENTIALS.iter().any(|part| plain.contains(part))
+    let normalized = name.chars().filter(char::is_ascii_alphanumeric);
+    let normalized: String = normalized.map(|c| c.to_ascii_lowercase()).collect();
+    CREDENTIAL_MARKERS
+        .iter()
+        .any(|part| normalized.contains(part))
 }
 
-/// Returns a text in which the values of credentials are hidden.
-pub(crate) fn masked(text: &str) -> String {
+/// Returns `text` with credential values masked.
+pub(crate) fn mask_credentials(text: &str) -> String {
     match text.trim_start().as_bytes().first() {
-        Some(b'{' | b'[' | b'"') => json(text),
-        _ => form(text),
+        Some(b'{' | b'[' | b'"') => mask_json(text),
+        _ => mask_form(text),
     }
 }
 
-/// Hides `NAME=VALUE` in forms, cookies and settings.
-fn form(text: &str) -> String {
-    let mut shown = String::with_capacity(text.len());
+/// Masks `NAME=VALUE` pairs in forms, cookies and settings.
+fn mask_form(text: &str) -> String {
+    let mut output = String::with_capacity(text.len());
     for field in text.split_inclusive(['&', ';', '\n']) {
         let value = field.trim_end_matches(['&', ';', '\n']);
         match value.split_once('=') {
             Some((name, secret)) if !secret.is_empty() && is_credential(name) => {
-                shown.push_str(name);
-                shown.push('=');
-                shown.push_str(MASK);
-                shown.push_str(&field[value.len()..]);
+                output.push_str(name);
+                output.push('=');
+                output.push_str(MASK);
+                output.push_str(&field[value.len()..]);
             }
-            _ => shown.push_str(field),
+            _ => output.push_str(field),
         }
     }
-    shown
+    output
 }
 
-fn json(text: &str) -> String {
+fn mask_json(text: &str) -> String {
     let bytes = text.as_bytes();
-    let mut shown = String::with_capacity(text.len());
+    let mut output = String::with_capacity(text.len());
     let (mut at, mut copied) = (0, 0);
     while at < bytes.len() {
         if bytes[at] != b'"' {
@@ -64,50 +66,50 @@ fn json(text: &str) -> String {
             continue;
         }
         let end = string_end(bytes, at);
-        let (begin, instead);
+        let (start, replacement);
         match value_after(bytes, end) {
-            Some(value) if is_credential(&unquoted(&text[at..end])) => {
+            Some(value) if is_credential(&unquote(&text[at..end])) => {
                 at = value_end(bytes, value);
-                let has_none = matches!(&text[value..at], "" | "null");
-                (begin, instead) = (value, (!has_none).then(|| format!("\"{MASK}\"")));
+                let is_empty = matches!(&text[value..at], "" | "null");
+                (start, replacement) = (value, (!is_empty).then(|| format!("\"{MASK}\"")));
             }
             Some(value) => {
                 at = value;
                 continue;
             }
             None => {
-                (begin, instead) = (at, nested(&text[at..end]));
+                (start, replacement) = (at, mask_nested_json(&text[at..end]));
                 at = end;
             }
         }
-        if let Some(instead) = instead {
-            shown.push_str(&text[copied..begin]);
-            shown.push_str(&instead);
+        if let Some(replacement) = replacement {
+            output.push_str(&text[copied..start]);
+            output.push_str(&replacement);
             copied = at;
         }
     }
-    shown.push_str(&text[copied..]);
-    shown
+    output.push_str(&text[copied..]);
+    output
 }
 
-/// Hides credentials in JSON that stands in a string of JSON; nothing where there are none.
-fn nested(quoted: &str) -> Option<String> {
+/// Masks credentials in JSON embedded in a JSON string. Returns `None` if there are none.
+fn mask_nested_json(quoted: &str) -> Option<String> {
     if !matches!(quoted.as_bytes().get(1), Some(b'{' | b'[')) {
         return None;
     }
-    let inner = unquoted(quoted);
-    let masked = json(&inner);
+    let inner = unquote(quoted);
+    let masked = mask_json(&inner);
     if masked == inner {
         return None;
     }
-    let mut again = serde_json::Value::from(masked).to_string();
+    let mut requoted = serde_json::Value::from(masked).to_string();
     if !is_closed(quoted) {
-        again.pop();
+        requoted.pop();
     }
-    Some(again)
+    Some(requoted)
 }
 
-/// Returns the place behind the string that begins at `at`.
+/// Returns the offset just past the string that starts at `at`.
 fn string_end(bytes: &[u8], at: usize) -> usize {
     let mut at = at + 1;
     while let Some(byte) = bytes.get(at) {
@@ -130,20 +132,20 @@ fn is_closed(quoted: &str) -> bool {
     bytes.len() > 1 && bytes.last() == Some(&b'"') && escapes.count() % 2 == 0
 }
 
-/// Returns where the value begins of the member whose name ends at `at`; nothing where it is no name.
+/// Returns the offset of the value whose key ends at `at`, or `None` if the string is not a key.
 fn value_after(bytes: &[u8], at: usize) -> Option<usize> {
-    let colon = behind_space(bytes, at);
-    (bytes.get(colon) == Some(&b':')).then(|| behind_space(bytes, colon + 1))
+    let colon = skip_whitespace(bytes, at);
+    (bytes.get(colon) == Some(&b':')).then(|| skip_whitespace(bytes, colon + 1))
 }
 
-fn behind_space(bytes: &[u8], at: usize) -> usize {
+fn skip_whitespace(bytes: &[u8], at: usize) -> usize {
     let space = bytes[at..]
         .iter()
         .take_while(|byte| byte.is_ascii_whitespace());
     at + space.count()
 }
 
-/// Returns the place behind the value that begins at `at`.
+/// Returns the offset just past the value that starts at `at`.
 fn value_end(bytes: &[u8], mut at: usize) -> usize {
     let mut depth = 0_usize;
     while let Some(byte) = bytes.get(at) {
@@ -167,18 +169,18 @@ fn value_end(bytes: &[u8], mut at: usize) -> usize {
     bytes.len()
 }
 
-/// Longest escape of a string, `\uD83D\uDE00`, which a cut may have gone through.
-const ESCAPE_BYTES: usize = 12;
+/// Length of the longest string escape, `\uD83D\uDE00`, which truncation may have split.
+const MAX_ESCAPE_BYTES: usize = 12;
 
-/// Returns what a string of JSON says, also where its end is missing.
-fn unquoted(quoted: &str) -> String {
+/// Decodes a JSON string literal, even if it is truncated.
+fn unquote(quoted: &str) -> String {
     if let Ok(text) = serde_json::from_str(quoted) {
         return text;
     }
-    let places = quoted.char_indices().rev().map(|(at, _)| at);
+    let boundaries = quoted.char_indices().rev().map(|(at, _)| at);
     let mut ends = std::iter::once(quoted.len())
-        .chain(places)
-        .take(ESCAPE_BYTES);
+        .chain(boundaries)
+        .take(MAX_ESCAPE_BYTES);
     let text = ends.find_map(|end| serde_json::from_str(&format!("{}\"", &quoted[..end])).ok());
     text.unwrap_or_else(|| quoted.to_owned())
 }
@@ -188,8 +190,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn i10_values_of_credentials_are_hidden_and_all_else_is_as_it_was() {
-        for (text, shown) in [
+    fn i10_masks_credentials_and_preserves_everything_else() {
+        for (text, output) in [
             (
                 r#"{ "n": 1E400, "apiKey" : "a\"b", "b": [0.10, {"X-Auth-Token": 12}] }"#,
                 r#"{ "n": 1E400, "apiKey" : "***", "b": [0.10, {"X-Auth-Token": "***"}] }"#,
@@ -217,16 +219,16 @@ mod tests {
             ),
             ("no credential at all", "no credential at all"),
         ] {
-            assert_eq!(masked(text), shown);
+            assert_eq!(mask_credentials(text), output);
         }
     }
 
     #[test]
-    fn i10_a_text_whose_end_is_missing_shows_no_part_of_a_credential() {
+    fn i10_truncated_text_leaks_no_part_of_a_credential() {
         let text = r#"{"a":"{\"k\":\"\u00e4\",\"token\":\"hunter2\"}","password":"hunter2","secret":{"a":"hunter2"}}"#;
         for end in 0..=text.len() {
-            let shown = masked(&text[..end]);
-            assert!(!shown.contains("hu"), "{shown}");
+            let output = mask_credentials(&text[..end]);
+            assert!(!output.contains("hu"), "{output}");
         }
     }
 }

@@ -1,106 +1,109 @@
-//! What the server asks the node that it belongs to.
+//! The interface between the server and its node.
 
 use std::future::Future;
 
 use hermod_sdk::PushProtocol;
 use prometheus::Registry;
 
-use crate::{Forward, Forwarded, Heard, Intake, Listen};
+use crate::{ForwardOutcome, ForwardedRequest, PushIngress, SsePollRequest, SsePollResponse};
 
-/// State of the node's data log.
+/// State of the node's write-ahead log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LogState {
-    /// Takes appends.
+    /// Accepting appends.
     Open,
-    /// No room: sources are held back until there is some (I8). The node is alive and waits.
+    /// Out of space. Sources are backpressured until space is freed (I8); the node stays alive.
     Full,
-    /// Takes nothing any more; a person must look.
+    /// No longer accepting appends; requires operator intervention.
     Failed {
-        /// Why.
+        /// The cause of the failure.
         reason: String,
     },
 }
 
-/// How many workflows are in which state.
+/// Number of workflows in each state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Engines {
+pub struct EngineCounts {
     /// Running or draining.
     pub running: usize,
-    /// Waiting for their source, or for any sink, to answer.
+    /// Waiting for the source or a sink to become reachable.
     pub probing: usize,
-    /// Ended by an error.
+    /// Stopped with an error.
     pub failed: usize,
 }
 
-/// State of the metadata store, as far as this node knows.
+/// State of the metadata store, as seen by this node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoreState {
-    /// Whether a write would be taken now.
+    /// Whether a write would currently be accepted.
     pub writable: bool,
-    /// What this node is to the store, for example `leader`.
+    /// This node's role in the store, for example `leader`.
     pub role: &'static str,
-    /// Why it is not writable.
+    /// Why the store is not writable.
     pub reason: Option<String>,
 }
 
-/// The workers that a node knows of, itself included.
+/// Number of workers known to a node, including itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Workers {
-    /// Heard of within a minute.
+pub struct WorkerCounts {
+    /// Workers that sent a heartbeat within the last minute.
     pub recent: usize,
-    /// Not heard of for longer.
+    /// Workers whose last heartbeat is older.
     pub stale: usize,
 }
 
-/// The leases of a node.
+/// State of a node's leases.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LeaseState {
-    /// How many it holds.
+    /// Number of leases held.
     pub owned: usize,
-    /// Whether all were renewed in time.
+    /// Whether all leases were renewed in time.
     pub renewed: bool,
-    /// Whether the node is not ready without (`HERMOD_READY_LEASES_REQUIRED`).
+    /// Whether readiness depends on the leases (`HERMOD_READY_LEASES_REQUIRED`).
     pub required: bool,
 }
 
-/// Where a source is that this node does not have.
+/// The location of a source that is not running on this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Whereabouts {
-    /// No running workflow has it; the sender gets 404, or 503 where one [is stopped](Node::is_stopped).
+pub enum PushSourceLocation {
+    /// No running workflow has the source. The client gets 404, or 503 if the workflow [is
+    /// stopped](Node::is_stopped).
     Nowhere,
-    /// Another node may have it.
+    /// The source may be on another node.
     Elsewhere,
-    /// It cannot be known now; the sender gets 503 and comes again.
+    /// The location is currently unknown. The client gets 503 and should retry.
     Unknown,
 }
 
-/// A node as its HTTP server sees it.
+/// A node, as seen by its HTTP server.
 pub trait Node: Send + Sync + 'static {
-    /// What takes pushed messages.
-    type Intake: Intake;
+    /// The handle that accepts pushed messages.
+    type Intake: PushIngress;
 
-    /// Returns what takes the messages of the source at `path`, if it is on this node.
+    /// Returns the ingress of the source at `path`, if it runs on this node.
     fn intake(&self, protocol: PushProtocol, path: &str) -> Option<Self::Intake>;
 
-    /// Returns whether another node may have the source. It is asked before the body is read, and where it is not
-    /// [`Elsewhere`](Whereabouts::Elsewhere), [`forward`](Self::forward) is not called.
+    /// Returns whether another node may have the source. Called before the body is read;
+    /// [`forward`](Self::forward) is called only if the result is
+    /// [`Elsewhere`](PushSourceLocation::Elsewhere).
     fn whereabouts(
         &self,
         protocol: PushProtocol,
         path: &str,
-    ) -> impl Future<Output = Whereabouts> + Send;
+    ) -> impl Future<Output = PushSourceLocation> + Send;
 
-    /// Returns whether the source is [nowhere](Whereabouts::Nowhere) because its workflow is stopped: its sender gets 503 and
-    /// comes again, where 404 would make many give up for good.
+    /// Returns whether the source is [unavailable](PushSourceLocation::Nowhere) because its
+    /// workflow is stopped. The client then gets 503 and retries, whereas many clients treat 404 as
+    /// permanent.
     fn is_stopped(&self, _protocol: PushProtocol, _path: &str) -> bool {
         false
     }
 
-    /// Waits a moment for a source whose workflow is just being started, and returns it if it comes. It is asked for one
-    /// whose workflow is stopping, too: somebody may have changed it.
+    /// Waits briefly for a source whose workflow is starting, and returns its ingress if it comes
+    /// up. Also called while a workflow is stopping, since it may be restarting after an update.
     ///
-    /// Only a node that is alone does so: where there are more, a request that waits here may be taken after its sender has
-    /// sent it again elsewhere, behind newer ones (I4).
+    /// Only a standalone node waits. In a cluster, a waiting request could be accepted after the
+    /// client has retried it on another node, and so be ordered after newer messages (I4).
     fn starting(
         &self,
         _protocol: PushProtocol,
@@ -109,67 +112,70 @@ pub trait Node: Send + Sync + 'static {
         async { None }
     }
 
-    /// Hands a request to the node that has its source, and returns what became of it within `deadline_ms`.
+    /// Forwards a request to the node that runs its source, and returns the outcome within
+    /// `deadline_ms`.
     ///
-    /// It is called only where [`intake`](Self::intake) has nothing, and never for a request that another node has handed
-    /// on: there that node answers with [`answer_forwarded`](crate::answer_forwarded).
+    /// Called only if [`ingress`](Self::ingress) returns `None`, and never for a request that was
+    /// itself forwarded; those are handled by [`answer_forwarded`](crate::answer_forwarded).
     ///
     /// # Cancel safety
-    /// Dropping the future leaves it open whether the messages were kept.
-    fn forward(&self, request: Forwarded) -> impl Future<Output = Forward> + Send;
+    /// If the future is dropped, it is unknown whether the messages were stored.
+    fn forward(&self, request: ForwardedRequest) -> impl Future<Output = ForwardOutcome> + Send;
 
-    /// Answers somebody who reads a stream that a sink offers, on this node or on another. It returns as soon as there is
-    /// an event, and at the latest after the time that was asked for.
+    /// Polls a stream published by a sink on this or another node. Returns as soon as an event is
+    /// available, or when the requested wait elapses.
     ///
     /// # Cancel safety
-    /// Nothing is taken: whoever asks again for the same place misses nothing.
-    fn listen(&self, _ask: Listen) -> impl Future<Output = Heard> + Send {
-        async { Heard::Nowhere }
+    /// Cancel-safe: polling consumes nothing, so repeating a request from the same position misses
+    /// no events.
+    fn listen(&self, _request: SsePollRequest) -> impl Future<Output = SsePollResponse> + Send {
+        async { SsePollResponse::Nowhere }
     }
 
-    /// Returns the state of the data log.
+    /// Returns the state of the write-ahead log.
     fn log_state(&self) -> LogState;
 
-    /// Counts the workflows.
-    fn engines(&self) -> Engines;
+    /// Counts the workflows by state.
+    fn engines(&self) -> EngineCounts;
 
-    /// Returns the state of the metadata store; `None` without one.
+    /// Returns the state of the metadata store, or `None` if there is none.
     fn store_state(&self) -> Option<StoreState> {
         None
     }
 
-    /// Counts the workers. A node without a store is its one worker, and it is alive, since it answers.
-    fn workers(&self) -> impl Future<Output = Workers> + Send {
+    /// Counts the workers. A node without a store is its own single, live worker.
+    fn workers(&self) -> impl Future<Output = WorkerCounts> + Send {
         async {
-            Workers {
+            WorkerCounts {
                 recent: 1,
                 stale: 0,
             }
         }
     }
 
-    /// Returns the state of the leases; `None` without a store.
+    /// Returns the state of the leases, or `None` if there is no metadata store.
     fn leases(&self) -> Option<LeaseState> {
         None
     }
 
-    /// Returns the state of the leases for `/readyz`, and may ask the store for it.
+    /// Returns the state of the leases for `/readyz`. May query the store.
     fn check_leases(&self) -> impl Future<Output = Option<LeaseState>> + Send {
         async { self.leases() }
     }
 
-    /// Returns whether the node is about to end: it delivers what it has and takes nothing more.
+    /// Returns whether the node is shutting down: it drains buffered messages and accepts no new
+    /// ones.
     fn is_stopping(&self) -> bool {
         false
     }
 
-    /// Returns the registry of all metrics; the server adds its own to it.
+    /// Returns the metrics registry, to which the server adds its own metrics.
     fn registry(&self) -> &Registry;
 
-    /// Returns all metrics in Prometheus' text format.
+    /// Returns all metrics in the Prometheus text format.
     fn metrics(&self) -> String;
 
-    /// Returns the same together with the metrics of remote workers.
+    /// Returns all metrics, including those of remote workers.
     fn metrics_with_workers(&self) -> impl Future<Output = String> + Send {
         async { self.metrics() }
     }

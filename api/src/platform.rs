@@ -1,17 +1,18 @@
-//! What the API asks of the node beyond the store: its connectors, its engine, its cluster, its key, its log.
+//! The API's interface to the node for everything outside the store: connectors, engine, cluster,
+//! encryption and logs.
 
+mod buffered;
 mod cluster;
 mod connector;
 mod database;
 mod dead_letter;
 mod discovery;
 pub mod extended;
-mod hands;
 mod history;
 mod job;
-mod kept;
 mod message;
 mod payload;
+mod sink_control;
 mod status;
 mod tap;
 mod trace;
@@ -23,96 +24,110 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::{path::Path, time::Duration};
 
-pub use cluster::{Backlog, Cluster, DiskSpace, Member};
-pub use connector::{Connector, Direction, Probe};
+#[doc(hidden)]
+pub use crate::compat::platform::*;
+pub use buffered::{
+    BufferScanPosition, BufferedMessagePage, BufferedMessageView, MessageQuery,
+    ResendMessagesRequest, ResendMessagesResponse,
+};
+pub use cluster::{ClusterMemberInfo, ClusterOverview, DiskSpace, StreamBacklog};
+pub use connector::{ConnectionTestResult, ConnectorDescriptor, ConnectorDirection};
 pub use database::{DatabaseChange, DatabaseEffect};
 pub use dead_letter::{
-    Changed, DeadLetter, DeadLetterPage, DeadLetterQuery, LetterGroup, LetterGroups, LetterOrigin,
-    NodeAnswer, Replay, ReplayOf, Selection,
+    DeadLetterActionResult, DeadLetterGroup, DeadLetterGroups, DeadLetterOriginView,
+    DeadLetterPage, DeadLetterQuery, DeadLetterReplayRequest, DeadLetterSelection, DeadLetterView,
+    NodeResponseStatus, ReplayedDeadLetter,
 };
-pub use discovery::{Dataset, Discovery, Finding, SampleOf};
-pub use hands::{PAUSED, SinkOrder, Skip};
-pub use history::{CourseQuery, EventQuery, History, Timeline};
-pub use job::{Job, JobAction, JobDraft, JobMore, JobPart, JobShare, JobState};
-pub use kept::{KeptMessage, KeptPage, KeptPart, MessageQuery, SendAgain, SentAgain};
-pub use message::{MessageView, Sample};
-pub use payload::{Encoding, Payload};
+pub use discovery::{
+    ConnectorFindingView, DatasetSampleRequest, DiscoveredDataset, DiscoveryResponse,
+};
+pub use history::{EventHistoryResponse, EventQuery, MetricsHistoryQuery, MetricsHistoryResponse};
+pub use job::{
+    DeadLetterJob, DeadLetterJobOptions, DeadLetterJobRequest, JobAction, JobNodeProgress,
+    JobSinkCount, JobState,
+};
+pub use message::{MessageView, SampleMessageInput};
+pub use payload::{EncodedPayload, PayloadTextEncoding};
+pub use sink_control::{PAUSED_SINKS_KEY_PREFIX, SinkControlCommand, SkipBacklogRequest};
 pub use status::{
-    EdgeCount, LastError, NodeCount, SinkState, SourceState, Trouble, WorkflowState, WorkflowStatus,
+    ConnectorOutageStatus, EdgeMessageCount, SinkState, SourceState, StepLastError,
+    StepMessageCounts, WorkflowState, WorkflowStatus,
 };
-pub use tap::{TapCount, TapEnd, TapQuery, Tapped, TappedMessage};
-pub use trace::{Trace, TraceError, TraceOutcome, TraceOutput, TraceStep};
+pub use tap::{TapCount, TapEnd, TapPollResponse, TapQuery, TappedMessage};
+pub use trace::{TraceError, TraceOutcome, TraceOutput, TraceStep, WorkflowTraceView};
 
 use hermod_sdk::{Message, SourceCommand, access::ResourceUse};
-use hermod_storage::{EntryDraft, Key};
+use hermod_storage::{AuditEntryDraft, ObjectKey};
 
-use crate::{Forwarded, ForwardedAnswer, LogRing};
+use crate::{ForwardedRequest, ForwardedResponse, LogRing};
 
-/// This node, as it says itself.
+/// Information about this node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct NodeInfo {
-    /// Its name in the cluster.
+    /// The node's name in the cluster.
     pub name: String,
-    /// Version of the program.
+    /// Hermod version.
     pub version: String,
     /// `api`, `standalone` or `worker`.
     pub mode: String,
-    /// Whether it runs workflows itself.
+    /// Whether the node runs workflows.
     pub runs_workflows: bool,
 }
 
-/// The metadata store, as `--db-type` and `--db-conn` name it.
+/// The metadata store configuration, as set by `--db-type` and `--db-conn`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Database {
+#[schemars(rename = "Database")]
+pub struct StoreConnectionSettings {
     /// `raft`, `sqlite`, …
     #[serde(rename = "type")]
     pub kind: String,
-    /// The connection, the password in it masked (I10).
+    /// The connection string, with the password masked (I10).
     pub conn: String,
 }
 
-/// Something that is wrong with a document, or that people should know of it.
+/// A validation error or warning for a document.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct ProblemAt {
-    /// JSON pointer to the value; empty for the document as a whole.
+#[schemars(rename = "ProblemAt")]
+pub struct DocumentDiagnostic {
+    /// JSON pointer to the value. Empty for the whole document.
     pub pointer: String,
-    /// What is wrong and what to do. It quotes no secret (I10).
+    /// The problem and how to fix it. Never contains secrets (I10).
     pub message: String,
-    /// Whether the document can be used nevertheless.
+    /// Whether this is only a warning, so the document is still usable.
     #[serde(default)]
     pub warning: bool,
 }
 
-/// What a caller does about an error of the platform.
+/// The category of a platform error, which determines the HTTP status.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum ErrorKind {
-    /// There is no such thing. Answered 404.
+pub enum PlatformErrorKind {
+    /// The resource does not exist. Maps to 404.
     Missing,
-    /// It does not fit to how things are. Answered 409.
+    /// The request conflicts with the current state. Maps to 409.
     Conflict,
-    /// It is malformed. Answered 422.
+    /// The request is invalid. Maps to 422.
     Invalid,
-    /// Nothing was done; again after a moment. Answered 503.
+    /// Nothing was done, and the request can be retried shortly. Maps to 503.
     Unavailable,
-    /// Nobody can say whether it was done. Answered 504.
+    /// The outcome is unknown. Maps to 504.
     Unknown,
 }
 
-/// The platform cannot do what it was asked.
+/// An error from a platform operation.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{message}")]
-pub struct Error {
-    /// What to do about it.
-    pub kind: ErrorKind,
-    /// What is wrong. The caller reads it; it names no payload and no secret (I10).
+pub struct PlatformError {
+    /// The error category.
+    pub kind: PlatformErrorKind,
+    /// The message returned to the client. Never contains payloads or secrets (I10).
     pub message: String,
-    /// When to try again.
+    /// How long to wait before retrying.
     pub retry_after: Option<Duration>,
 }
 
-impl Error {
-    /// Makes an error.
-    pub fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
+impl PlatformError {
+    /// Creates an error.
+    pub fn new(kind: PlatformErrorKind, message: impl Into<String>) -> Self {
         Self {
             kind,
             message: message.into(),
@@ -121,60 +136,76 @@ impl Error {
     }
 }
 
-/// Reserves push paths and stream names from the check until the save. Dropping it ends the reservation.
+/// Reserves push paths and stream names between validation and saving. Dropping it releases the
+/// reservation.
 pub type EndpointClaim = Option<tokio::sync::OwnedMutexGuard<()>>;
 
-/// A node and its cluster as the API sees them.
+/// A node and its cluster, as seen by the API.
 ///
-/// Calls that need other nodes are `async`; each ends by itself within some seconds. Who may call what was decided
-/// before; what is journaled is done by the caller, but for [`declare_lost`](Self::declare_lost) and
-/// [`begin_job`](Self::begin_job).
+/// Methods that involve other nodes are `async` and time out within a few seconds. The caller is
+/// responsible for authorization and for audit logging, except that
+/// [`declare_lost`](Self::declare_lost) and [`begin_job`](Self::begin_job) write their own audit
+/// entries.
 #[async_trait]
 pub trait Platform: Send + Sync + 'static {
     /// Describes this node.
     fn node(&self) -> NodeInfo;
 
     /// Describes the metadata store.
-    fn database(&self) -> Database;
+    fn database(&self) -> StoreConnectionSettings;
 
-    /// Returns the saved database configuration, if it waits for a restart.
+    /// Returns the saved database configuration, if it is waiting for a restart.
     fn pending_database(&self) -> Option<DatabaseChange> {
         None
     }
 
-    /// Connects to a database, and says what [saving](Self::save_database) its configuration would do.
+    /// Connects to a database and reports what [saving](Self::save_database) its configuration
+    /// would do.
     ///
     /// # Errors
-    /// [`ErrorKind::Invalid`] if it cannot be reached or used, [`ErrorKind::Conflict`] if the existing state cannot move there.
-    async fn test_database(&self, _wanted: &Database) -> Result<DatabaseChange, Error> {
-        let message = "the database of this node cannot be changed over the API";
-        Err(Error::new(ErrorKind::Invalid, message))
+    /// [`PlatformErrorKind::Invalid`] if it is unreachable or unusable,
+    /// [`PlatformErrorKind::Conflict`] if the existing state cannot be migrated to it.
+    async fn test_database(
+        &self,
+        _database: &StoreConnectionSettings,
+    ) -> Result<DatabaseChange, PlatformError> {
+        let message = "this node's database cannot be changed through the API";
+        Err(PlatformError::new(PlatformErrorKind::Invalid, message))
     }
 
     /// Tests a database configuration and saves it for the next start.
     ///
     /// # Errors
-    /// As [`test_database`](Self::test_database).
-    async fn save_database(&self, _wanted: &Database) -> Result<DatabaseChange, Error> {
-        let message = "the database of this node cannot be changed over the API";
-        Err(Error::new(ErrorKind::Invalid, message))
+    /// Same as [`test_database`](Self::test_database).
+    async fn save_database(
+        &self,
+        _database: &StoreConnectionSettings,
+    ) -> Result<DatabaseChange, PlatformError> {
+        let message = "this node's database cannot be changed through the API";
+        Err(PlatformError::new(PlatformErrorKind::Invalid, message))
     }
 
-    /// Returns every connector, sources first. It is asked with every source and sink that is read or written.
-    fn connectors(&self) -> &[Connector];
+    /// Returns all connectors, sources first. Called whenever a source or sink is read or written.
+    fn connectors(&self) -> &[ConnectorDescriptor];
 
-    /// Checks a bundle `{workflow, sources, sinks}` and reports everything at once, pointers into the bundle.
+    /// Validates a bundle `{workflow, sources, sinks}` and returns all diagnostics, with pointers
+    /// into the bundle.
     ///
-    /// Secrets in it may be sealed: where a connector's schema has `writeOnly`, an object `{"$sealed": …}` or
-    /// `{"$secret": "set"}` stands for a text.
-    fn validate(&self, bundle: &Value) -> Vec<ProblemAt>;
+    /// Secrets may be encrypted: wherever a connector's schema has `writeOnly`, `{"$sealed": …}` or
+    /// `{"$secret": "set"}` is accepted in place of a string.
+    fn validate(&self, bundle: &Value) -> Vec<DocumentDiagnostic>;
 
-    /// Checks one source or sink, its whole document `{id, type, config, …}`, pointers into it. Secrets as in
-    /// [`validate`](Self::validate).
-    fn validate_connection(&self, direction: Direction, document: &Value) -> Vec<ProblemAt>;
+    /// Validates the full document `{id, type, config, …}` of one source or sink, with pointers
+    /// into it. Secrets are handled as in [`validate`](Self::validate).
+    fn validate_connection(
+        &self,
+        direction: ConnectorDirection,
+        document: &Value,
+    ) -> Vec<DocumentDiagnostic>;
 
-    /// Lists the files, variables and servers of a source or sink, its whole document with secrets unsealed.
-    fn resources(&self, _direction: Direction, document: &Value) -> Vec<ResourceUse> {
+    /// Lists the files, variables and servers that a source or sink uses, given its full document
+    /// with secrets decrypted.
+    fn resources(&self, _direction: ConnectorDirection, document: &Value) -> Vec<ResourceUse> {
         hermod_sdk::access::embedded_resources(document, "")
     }
 
@@ -183,29 +214,39 @@ pub trait Platform: Send + Sync + 'static {
         None
     }
 
-    /// Checks that saving a bundle gives no workflow a push path or stream name that another one holds. The bundle may lack its
-    /// workflow.
+    /// Checks that a bundle uses no push path or stream name that belongs to another workflow. The
+    /// bundle may omit its workflow.
     ///
     /// # Errors
-    /// The conflicts, with pointers into the bundle.
-    async fn claim_endpoints(&self, _bundle: &Value) -> Result<EndpointClaim, Vec<ProblemAt>> {
+    /// Returns the conflicts, with pointers into the bundle.
+    async fn claim_endpoints(
+        &self,
+        _bundle: &Value,
+    ) -> Result<EndpointClaim, Vec<DocumentDiagnostic>> {
         Ok(None)
     }
 
-    /// Says which member of an earlier release would refuse a setting's value; nothing where all accept it.
+    /// Names the member running an older release that would reject a setting value. Returns `None`
+    /// if all members accept it.
     fn setting_refusal(&self, _name: &str, _value: &Value) -> Option<String> {
         None
     }
 
-    /// Says which member does not read schemas yet, so that none can be registered; nothing where all do.
+    /// Names the member that does not support schemas yet, which prevents registering any. Returns
+    /// `None` if all members do.
     fn schemas_unread(&self) -> Option<String> {
         None
     }
 
-    /// Returns JSON pointers into a configuration: the values in it that are secrets.
+    /// Returns JSON pointers to the secrets in a configuration.
     ///
-    /// By default those that the connector's schema declares `writeOnly`.
-    fn secret_pointers(&self, direction: Direction, kind: &str, config: &Value) -> Vec<String> {
+    /// By default, these are the values that the connector's schema marks as `writeOnly`.
+    fn secret_pointers(
+        &self,
+        direction: ConnectorDirection,
+        kind: &str,
+        config: &Value,
+    ) -> Vec<String> {
         let found = self
             .connectors()
             .iter()
@@ -215,257 +256,311 @@ pub trait Platform: Send + Sync + 'static {
         })
     }
 
-    /// Follows a message through the graph of `workflow`, its `nodes` and `edges`, without sources and sinks; it may take
-    /// a second. Secrets as in [`validate`](Self::validate).
+    /// Traces a message through the `nodes` and `edges` of `workflow`, without running sources or
+    /// sinks. May block for a second. Secrets are handled as in [`validate`](Self::validate).
     ///
     /// # Errors
-    /// Everything that is wrong with the graph, with pointers `/workflow/…`.
-    fn trace(&self, workflow: &Value, message: Message) -> Result<Trace, Vec<ProblemAt>>;
+    /// Returns all errors in the graph, with pointers under `/workflow/…`.
+    fn trace(
+        &self,
+        workflow: &Value,
+        message: Message,
+    ) -> Result<WorkflowTraceView, Vec<DocumentDiagnostic>>;
 
-    /// Tries a source or sink, its whole document with secrets unsealed, without moving a message and without touching
-    /// one that runs.
-    async fn test(&self, direction: Direction, document: Value) -> Probe;
+    /// Tests a source or sink, given its full document with secrets decrypted. Moves no messages
+    /// and does not affect running instances.
+    async fn test(&self, direction: ConnectorDirection, document: Value) -> ConnectionTestResult;
 
-    /// Does what [`test`](Self::test) does, and says more.
-    async fn test_extended(&self, direction: Direction, document: Value) -> extended::Probe {
+    /// Like [`test`](Self::test), with extended fields.
+    async fn test_extended(
+        &self,
+        direction: ConnectorDirection,
+        document: Value,
+    ) -> extended::ExtendedConnectionTestResult {
         self.test(direction, document).await.into()
     }
 
-    /// Lists what a source or sink sees on its other side, its whole document with secrets unsealed, with a sample where one is
-    /// asked for.
+    /// Lists the datasets visible to a source or sink, given its full document with secrets
+    /// decrypted. Includes a sample if requested.
     ///
     /// # Errors
-    /// Why it cannot, for people.
+    /// Returns a human-readable reason for the failure.
     async fn discover(
         &self,
-        _direction: Direction,
+        _direction: ConnectorDirection,
         _document: Value,
-        _sample: Option<SampleOf>,
-    ) -> Result<Discovery, String> {
-        Err("this node cannot look there".to_owned())
+        _sample: Option<DatasetSampleRequest>,
+    ) -> Result<DiscoveryResponse, String> {
+        Err("this node does not support discovery".to_owned())
     }
 
-    /// Returns what this node knows of every workflow, fast and without asking other nodes. Counts of nodes and edges are
-    /// left out.
+    /// Returns the locally known status of every workflow, without querying other nodes. Step and
+    /// edge counts are omitted.
     async fn statuses(&self) -> Vec<WorkflowStatus>;
 
-    /// Returns what [`statuses`](Self::statuses) does, and more.
-    async fn statuses_extended(&self) -> Vec<extended::WorkflowStatus> {
-        let released = self.statuses().await.into_iter();
-        released.map(Into::into).collect()
+    /// Like [`statuses`](Self::statuses), with extended fields.
+    async fn statuses_extended(&self) -> Vec<extended::ExtendedWorkflowStatus> {
+        let base = self.statuses().await.into_iter();
+        base.map(Into::into).collect()
     }
 
-    /// Returns what [`statuses_extended`](Self::statuses_extended) does, of some workflows only.
-    async fn statuses_of(&self, workflows: &[&str]) -> Vec<extended::WorkflowStatus> {
+    /// Like [`statuses_extended`](Self::statuses_extended), for the given workflows only.
+    async fn statuses_of(&self, workflows: &[&str]) -> Vec<extended::ExtendedWorkflowStatus> {
         let mut all = self.statuses_extended().await;
         all.retain(|status| workflows.contains(&&*status.workflow));
         all
     }
 
-    /// Returns a workflow's status from the node that runs it; `None` where it never ran.
-    async fn status(&self, workflow: &str) -> Result<Option<WorkflowStatus>, Error>;
+    /// Returns a workflow's status from the node that runs it, or `None` if it has never run.
+    async fn status(&self, workflow: &str) -> Result<Option<WorkflowStatus>, PlatformError>;
 
-    /// Returns what [`status`](Self::status) does, and more.
+    /// Like [`status`](Self::status), with extended fields.
     async fn status_extended(
         &self,
         workflow: &str,
-    ) -> Result<Option<extended::WorkflowStatus>, Error> {
+    ) -> Result<Option<extended::ExtendedWorkflowStatus>, PlatformError> {
         Ok(self.status(workflow).await?.map(Into::into))
     }
 
-    /// Returns what has taken an edge, from the node that runs the workflow; the first question begins it.
+    /// Returns messages that passed along an edge, from the node that runs the workflow. The first
+    /// call starts the tap.
     ///
     /// # Errors
-    /// [`ErrorKind::Missing`] if there is no such edge, [`ErrorKind::Conflict`] if the workflow does not run, or not any
-    /// more the one that is looked at.
-    async fn tap(&self, workflow: &str, query: &TapQuery) -> Result<Tapped, Error>;
+    /// [`PlatformErrorKind::Missing`] if the edge does not exist, [`PlatformErrorKind::Conflict`]
+    /// if the workflow is not running or the tapped run has ended.
+    async fn tap(&self, workflow: &str, query: &TapQuery)
+    -> Result<TapPollResponse, PlatformError>;
 
-    /// Returns figures of the past, of all nodes that answer.
+    /// Returns the metrics history from all responding nodes.
     ///
     /// # Errors
-    /// [`ErrorKind::Missing`] if there is no such node.
-    async fn history(&self, _query: &CourseQuery) -> Result<History, Error> {
-        Err(Error::new(ErrorKind::Invalid, "this node keeps no history"))
+    /// [`PlatformErrorKind::Missing`] if the node does not exist.
+    async fn history(
+        &self,
+        _query: &MetricsHistoryQuery,
+    ) -> Result<MetricsHistoryResponse, PlatformError> {
+        Err(PlatformError::new(
+            PlatformErrorKind::Invalid,
+            "this node does not record metrics history",
+        ))
     }
 
-    /// Returns what nodes have seen happen, the newest first.
-    async fn events(&self, _query: &EventQuery) -> Result<Timeline, Error> {
-        Ok(Timeline::default())
+    /// Returns the event history of all nodes, newest first.
+    async fn events(&self, _query: &EventQuery) -> Result<EventHistoryResponse, PlatformError> {
+        Ok(EventHistoryResponse::default())
     }
 
-    /// Does something to a sink of a workflow, on the node that runs it.
+    /// Applies a control command to a sink, on the node that runs its workflow.
     ///
     /// # Errors
-    /// [`ErrorKind::Conflict`] if the workflow does not run, [`ErrorKind::Missing`] if it has no such sink.
+    /// [`PlatformErrorKind::Conflict`] if the workflow is not running,
+    /// [`PlatformErrorKind::Missing`] if it has no such sink.
     async fn order_sink(
         &self,
         _workflow: &str,
         _sink: &str,
-        _order: &SinkOrder,
-    ) -> Result<(), Error> {
-        let message = "sinks of this node take no orders";
-        Err(Error::new(ErrorKind::Invalid, message))
+        _order: &SinkControlCommand,
+    ) -> Result<(), PlatformError> {
+        let message = "this node does not support sink controls";
+        Err(PlatformError::new(PlatformErrorKind::Invalid, message))
     }
 
-    /// Returns messages that the buffers of a workflow have, those that wait and those that are kept.
-    async fn messages(&self, _workflow: &str, _query: &MessageQuery) -> Result<KeptPage, Error> {
-        Ok(KeptPage::default())
+    /// Lists the pending and retained messages in a workflow's buffers.
+    async fn messages(
+        &self,
+        _workflow: &str,
+        _query: &MessageQuery,
+    ) -> Result<BufferedMessagePage, PlatformError> {
+        Ok(BufferedMessagePage::default())
     }
 
-    /// Sends messages that the buffer of a running workflow has once more, some thousand at most.
+    /// Resends messages from the buffer of a running workflow, up to a few thousand per call.
     ///
     /// # Errors
-    /// [`ErrorKind::Conflict`] if the workflow does not run, or has its messages elsewhere, [`ErrorKind::Invalid`] if it has no such sink.
-    async fn send_again(&self, _workflow: &str, _which: &SendAgain) -> Result<SentAgain, Error> {
-        let message = "this node cannot send messages again";
-        Err(Error::new(ErrorKind::Invalid, message))
+    /// [`PlatformErrorKind::Conflict`] if the workflow is not running or its messages are stored
+    /// elsewhere, [`PlatformErrorKind::Invalid`] if it has no such sink.
+    async fn send_again(
+        &self,
+        _workflow: &str,
+        _request: &ResendMessagesRequest,
+    ) -> Result<ResendMessagesResponse, PlatformError> {
+        let message = "this node does not support resending messages";
+        Err(PlatformError::new(PlatformErrorKind::Invalid, message))
     }
 
-    /// Hands a request to a source that is pushed to, on whichever node that is, and returns what its sender would be told.
+    /// Submits a request to a push source on any node, and returns the response that a client would
+    /// get.
     ///
     /// # Errors
-    /// [`ErrorKind::Invalid`] if this node reaches no sources.
-    async fn push(&self, _request: Forwarded) -> Result<ForwardedAnswer, Error> {
-        let message = "this node cannot hand messages to sources";
-        Err(Error::new(ErrorKind::Invalid, message))
+    /// [`PlatformErrorKind::Invalid`] if this node cannot reach any sources.
+    async fn push(&self, _request: ForwardedRequest) -> Result<ForwardedResponse, PlatformError> {
+        let message = "this node does not support pushing messages to sources";
+        Err(PlatformError::new(PlatformErrorKind::Invalid, message))
     }
 
-    /// Asks the source of a workflow for something, on the node that runs it, and returns once it has begun with it.
+    /// Sends a command to a workflow's source on the node that runs it, and returns once the source
+    /// has started executing it.
     ///
     /// # Errors
-    /// [`ErrorKind::Conflict`] if the workflow does not run, [`ErrorKind::Invalid`] if the source does no such thing.
-    async fn ask_source(&self, _workflow: &str, _command: SourceCommand) -> Result<(), Error> {
-        let message = "sources of this node cannot be asked for anything";
-        Err(Error::new(ErrorKind::Invalid, message))
+    /// [`PlatformErrorKind::Conflict`] if the workflow is not running,
+    /// [`PlatformErrorKind::Invalid`] if the source does not support the command.
+    async fn ask_source(
+        &self,
+        _workflow: &str,
+        _command: SourceCommand,
+    ) -> Result<(), PlatformError> {
+        let message = "this node does not support source commands";
+        Err(PlatformError::new(PlatformErrorKind::Invalid, message))
     }
 
-    /// Lists dead letters of all nodes.
+    /// Lists dead letters from all nodes.
     async fn dead_letters(
         &self,
         workflow: &str,
         query: &DeadLetterQuery,
-    ) -> Result<DeadLetterPage, Error>;
+    ) -> Result<DeadLetterPage, PlatformError>;
 
-    /// Lists what [`dead_letters`](Self::dead_letters) does, and says more.
+    /// Like [`dead_letters`](Self::dead_letters), with extended fields.
     async fn dead_letters_extended(
         &self,
         workflow: &str,
         query: &DeadLetterQuery,
-    ) -> Result<extended::DeadLetterPage, Error> {
+    ) -> Result<extended::ExtendedDeadLetterPage, PlatformError> {
         Ok(self.dead_letters(workflow, query).await?.into())
     }
 
-    /// Lists what [`dead_letters_extended`](Self::dead_letters_extended) does, but only those in whose id, key or payload a text stands.
+    /// Like [`dead_letters_extended`](Self::dead_letters_extended), but only returns dead letters
+    /// whose ID, key or payload contains the given string.
     async fn dead_letters_with(
         &self,
         workflow: &str,
         query: &DeadLetterQuery,
         _contains: &str,
-    ) -> Result<extended::DeadLetterPage, Error> {
+    ) -> Result<extended::ExtendedDeadLetterPage, PlatformError> {
         self.dead_letters_extended(workflow, query).await
     }
 
-    /// Returns one dead letter with its message; `None` where there is none (any more).
+    /// Returns one dead letter with its message, or `None` if it does not exist.
     async fn dead_letter(
         &self,
         workflow: &str,
         node: &str,
         seq: u64,
-    ) -> Result<Option<DeadLetter>, Error>;
+    ) -> Result<Option<DeadLetterView>, PlatformError>;
 
-    /// Returns what [`dead_letter`](Self::dead_letter) does, and more.
+    /// Like [`dead_letter`](Self::dead_letter), with extended fields.
     async fn dead_letter_extended(
         &self,
         workflow: &str,
         node: &str,
         seq: u64,
-    ) -> Result<Option<extended::DeadLetter>, Error> {
-        let released = self.dead_letter(workflow, node, seq).await?;
-        Ok(released.map(Into::into))
+    ) -> Result<Option<extended::ExtendedDeadLetter>, PlatformError> {
+        let base = self.dead_letter(workflow, node, seq).await?;
+        Ok(base.map(Into::into))
     }
 
-    /// Puts dead letters back into their workflow as new messages.
-    async fn replay(&self, workflow: &str, which: &Selection) -> Result<Changed, Error>;
+    /// Replays dead letters into their workflow as new messages.
+    async fn replay(
+        &self,
+        workflow: &str,
+        which: &DeadLetterSelection,
+    ) -> Result<DeadLetterActionResult, PlatformError>;
 
-    /// Drops dead letters.
-    async fn discard(&self, workflow: &str, which: &Selection) -> Result<Changed, Error>;
+    /// Discards dead letters.
+    async fn discard(
+        &self,
+        workflow: &str,
+        which: &DeadLetterSelection,
+    ) -> Result<DeadLetterActionResult, PlatformError>;
 
-    /// Returns the open dead letters of all nodes by their cause: of one workflow, or of all.
-    async fn dead_letter_groups(&self, workflow: Option<&str>) -> Result<LetterGroups, Error>;
+    /// Returns the open dead letters of all nodes grouped by cause, for one workflow or for all.
+    async fn dead_letter_groups(
+        &self,
+        workflow: Option<&str>,
+    ) -> Result<DeadLetterGroups, PlatformError>;
 
-    /// Returns what [`dead_letter_groups`](Self::dead_letter_groups) does, and more.
+    /// Like [`dead_letter_groups`](Self::dead_letter_groups), with extended fields.
     async fn dead_letter_groups_extended(
         &self,
         workflow: Option<&str>,
-    ) -> Result<extended::LetterGroups, Error> {
+    ) -> Result<extended::ExtendedDeadLetterGroups, PlatformError> {
         Ok(self.dead_letter_groups(workflow).await?.into())
     }
 
-    /// Puts one dead letter back, with another payload where one is given.
+    /// Replays one dead letter, optionally with a replacement payload.
     ///
     /// # Errors
-    /// [`ErrorKind::Missing`] if there is none, [`ErrorKind::Conflict`] if it is not open any more.
+    /// [`PlatformErrorKind::Missing`] if it does not exist, [`PlatformErrorKind::Conflict`] if it
+    /// is no longer open.
     async fn replay_one(
         &self,
         workflow: &str,
         node: &str,
         seq: u64,
         payload: Option<Bytes>,
-    ) -> Result<(), Error>;
+    ) -> Result<(), PlatformError>;
 
-    /// Keeps a job in the store, `entry` in the same transaction, and begins it on this node. Its end it journals itself.
+    /// Stores a job and `entry` in one transaction, then starts the job on this node. The job
+    /// writes its own audit entry when it finishes.
     ///
     /// # Errors
-    /// [`ErrorKind::Conflict`] if this node has too many in hand.
-    async fn begin_job(&self, job: &Job, entry: EntryDraft) -> Result<(), Error>;
+    /// [`PlatformErrorKind::Conflict`] if this node is running too many jobs.
+    async fn begin_job(
+        &self,
+        job: &DeadLetterJob,
+        entry: AuditEntryDraft,
+    ) -> Result<(), PlatformError>;
 
-    /// Begins a job as [`begin_job`](Self::begin_job) does, of which more is said.
+    /// Like [`begin_job`](Self::begin_job), with additional options.
     ///
     /// # Errors
-    /// [`ErrorKind::Invalid`] if the program cannot be used.
+    /// [`PlatformErrorKind::Invalid`] if the job's program is invalid.
     async fn begin_job_with(
         &self,
-        job: &Job,
-        more: &JobMore,
-        entry: EntryDraft,
-    ) -> Result<(), Error> {
-        if *more == JobMore::default() {
+        job: &DeadLetterJob,
+        options: &DeadLetterJobOptions,
+        entry: AuditEntryDraft,
+    ) -> Result<(), PlatformError> {
+        if *options == DeadLetterJobOptions::default() {
             return self.begin_job(job, entry).await;
         }
-        let message = "this node cannot correct dead letters, or search them";
-        Err(Error::new(ErrorKind::Invalid, message))
+        let message = "this node does not support correcting or searching dead letters";
+        Err(PlatformError::new(PlatformErrorKind::Invalid, message))
     }
 
-    /// Ends a job between two writes, and returns when it has said in the store what is done, or after some seconds.
-    async fn cancel_job(&self, job: &Job) -> Result<(), Error>;
+    /// Cancels a job between two writes. Returns once the job has stored its progress, or after a
+    /// few seconds.
+    async fn cancel_job(&self, job: &DeadLetterJob) -> Result<(), PlatformError>;
 
-    /// Describes the cluster as this node knows it.
-    async fn cluster(&self) -> Result<Cluster, Error>;
+    /// Describes the cluster as seen by this node.
+    async fn cluster(&self) -> Result<ClusterOverview, PlatformError>;
 
     /// Removes a node from the cluster.
-    async fn cluster_remove(&self, node: &str) -> Result<(), Error>;
+    async fn cluster_remove(&self, node: &str) -> Result<(), PlatformError>;
 
-    /// Hands leadership to a node.
-    async fn transfer_leader(&self, node: &str) -> Result<(), Error>;
+    /// Transfers leadership to a node.
+    async fn transfer_leader(&self, node: &str) -> Result<(), PlatformError>;
 
-    /// Lists the streams of level `durable` that wait on disks, those of nodes that are away above all.
-    async fn backlogs(&self) -> Result<Vec<Backlog>, Error>;
+    /// Lists the `durable` streams with a backlog on disk, in particular those on unreachable
+    /// nodes.
+    async fn backlogs(&self) -> Result<Vec<StreamBacklog>, PlatformError>;
 
-    /// Bars a stranded stream: its node keeps it aside when it is back. `entry` goes into the same transaction.
+    /// Declares an orphaned stream lost, so that its node quarantines it when it returns. `entry`
+    /// is written in the same transaction.
     async fn declare_lost(
         &self,
         workflow: &str,
         stream: &str,
-        entry: EntryDraft,
-    ) -> Result<(), Error>;
+        entry: AuditEntryDraft,
+    ) -> Result<(), PlatformError>;
 
-    /// Seals a value of an object with the store's key. The result is an object with the one member `$sealed`, which opens
-    /// for that object only.
-    fn seal(&self, owner: &Key, plain: &Value) -> Result<Value, Error>;
+    /// Encrypts a value with the store encryption key. The result is an object with the single key
+    /// `$sealed`, which can be decrypted only for `owner`.
+    fn seal(&self, owner: &ObjectKey, plain: &Value) -> Result<Value, PlatformError>;
 
-    /// Opens a sealed value of an object.
-    fn unseal(&self, owner: &Key, sealed: &Value) -> Result<Value, Error>;
+    /// Decrypts a value that was encrypted for `owner`.
+    fn unseal(&self, owner: &ObjectKey, sealed: &Value) -> Result<Value, PlatformError>;
 
-    /// Returns the latest lines of this node's log.
+    /// Returns the buffer of this node's recent log lines.
     fn logs(&self) -> LogRing;
 }

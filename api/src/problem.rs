@@ -1,4 +1,4 @@
-//! Answers: small JSON, and problem details (RFC 9457) for everything that went wrong.
+//! Response builders: JSON bodies, and problem details (RFC 9457) for errors.
 
 use std::time::Duration;
 
@@ -10,45 +10,46 @@ use hyper::{
 use serde::Serialize;
 use serde_json::json;
 
-use crate::{Code, platform::ProblemAt};
+use crate::{ErrorCode, platform::DocumentDiagnostic};
 
 const NOSNIFF: (HeaderName, HeaderValue) = (
     HeaderName::from_static("x-content-type-options"),
     HeaderValue::from_static("nosniff"),
 );
 
-const PROBLEM: &str = "application/problem+json";
+const PROBLEM_CONTENT_TYPE: &str = "application/problem+json";
 
-/// What went wrong, on its way to becoming an answer. The detail names no payload and no secret (I10).
+/// An error to be returned as an HTTP response. The detail never contains payloads or secrets
+/// (I10).
 #[derive(Clone, Debug)]
-pub(crate) struct Problem {
-    code: Code,
+pub(crate) struct HttpProblem {
+    code: ErrorCode,
     status: StatusCode,
     detail: String,
     retry_after: Option<Duration>,
     allow: Option<&'static str>,
     etag: Option<String>,
-    errors: Vec<ProblemAt>,
+    errors: Vec<DocumentDiagnostic>,
     close: bool,
 }
 
 #[derive(Serialize)]
-struct Details<'a> {
+struct ProblemDetailsBody<'a> {
     r#type: String,
     title: &'a str,
     status: u16,
     detail: &'a str,
     code: &'a str,
     hint: &'a str,
-    /// The command that tells more.
+    /// The command that explains the error.
     more: String,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
-    errors: &'a [ProblemAt],
+    errors: &'a [DocumentDiagnostic],
 }
 
-impl Problem {
-    /// Makes a problem.
-    pub(crate) fn new(code: Code, status: StatusCode, detail: impl Into<String>) -> Self {
+impl HttpProblem {
+    /// Creates a problem.
+    pub(crate) fn new(code: ErrorCode, status: StatusCode, detail: impl Into<String>) -> Self {
         let detail = detail.into();
         Self {
             code,
@@ -62,98 +63,102 @@ impl Problem {
         }
     }
 
-    /// Says when to try again.
+    /// Sets the `Retry-After` delay.
     pub(crate) fn retry_after(mut self, wait: Option<Duration>) -> Self {
         self.retry_after = wait;
         self
     }
 
-    /// Says which methods there are.
+    /// Sets the `Allow` header.
     pub(crate) fn allow(mut self, methods: &'static str) -> Self {
         self.allow = Some(methods);
         self
     }
 
-    /// Says which version there is.
+    /// Sets the `ETag` header to the current version.
     pub(crate) fn etag(mut self, etag: String) -> Self {
         self.etag = Some(etag);
         self
     }
 
-    /// Says what is wrong, one by one.
-    pub(crate) fn errors(mut self, errors: Vec<ProblemAt>) -> Self {
+    /// Attaches validation errors.
+    pub(crate) fn errors(mut self, errors: Vec<DocumentDiagnostic>) -> Self {
         self.errors = errors;
         self
     }
 
-    /// Returns what is wrong one by one, its pointers below another; an error that is of no document stays itself.
-    pub(crate) fn errors_below(self, pointer: &str) -> Result<Vec<ProblemAt>, Self> {
+    /// Returns the validation errors with `pointer` prepended to their pointers, or the problem
+    /// itself if it has none.
+    pub(crate) fn into_prefixed_errors(
+        self,
+        pointer: &str,
+    ) -> Result<Vec<DocumentDiagnostic>, Self> {
         if self.errors.is_empty() {
             return Err(self);
         }
-        let below = |error: ProblemAt| ProblemAt {
+        let prefixed = |error: DocumentDiagnostic| DocumentDiagnostic {
             pointer: format!("{pointer}{}", error.pointer),
             ..error
         };
-        Ok(self.errors.into_iter().map(below).collect())
+        Ok(self.errors.into_iter().map(prefixed).collect())
     }
 
-    /// Closes the connection after the answer, because the request was not read to its end.
-    pub(crate) fn closing(mut self) -> Self {
+    /// Closes the connection after the response, because the request was not fully read.
+    pub(crate) fn close_connection(mut self) -> Self {
         self.close = true;
         self
     }
 
-    /// Returns the answer's status.
+    /// Returns the HTTP status.
     pub(crate) fn status(&self) -> StatusCode {
         self.status
     }
 
-    /// Returns the code.
-    pub(crate) fn code(&self) -> Code {
+    /// Returns the error code.
+    pub(crate) fn code(&self) -> ErrorCode {
         self.code
     }
 
-    /// Returns what is wrong this time.
+    /// Returns the description of this occurrence.
     pub(crate) fn detail(&self) -> &str {
         &self.detail
     }
 
-    /// Returns when to try again.
-    pub(crate) fn wait(&self) -> Option<Duration> {
+    /// Returns the `Retry-After` delay.
+    pub(crate) fn retry_delay(&self) -> Option<Duration> {
         self.retry_after
     }
 
-    /// Makes the answer in the form of GraphQL.
+    /// Converts the problem into a GraphQL error response.
     pub(crate) fn into_graphql(self) -> Response<Body> {
         let error = json!({
             "message": &self.detail,
             "extensions": {"code": self.code.text(), "hint": self.code.hint()},
         });
         let text = json!({"errors": [error]}).to_string();
-        let response = answer(self.status, "application/json", text);
+        let response = build_response(self.status, "application/json", text);
         self.with_headers(response)
     }
 
-    /// Makes the answer.
+    /// Converts the problem into an HTTP response.
     pub(crate) fn into_response(self) -> Response<Body> {
-        let response = answer(self.status, PROBLEM, self.document());
+        let response = build_response(self.status, PROBLEM_CONTENT_TYPE, self.to_json());
         self.with_headers(response)
     }
 
-    /// Makes the answer as it goes over the wire, for a connection that is closed before anybody serves it.
+    /// Serializes a raw HTTP/1.1 response, for a connection that is closed without being served.
     pub(crate) fn into_wire(self) -> String {
-        let (status, document) = (self.status, self.document());
+        let (status, document) = (self.status, self.to_json());
         let wait = self.retry_after.map(whole_seconds);
         let wait = wait.map_or_else(String::new, |wait| format!("retry-after: {wait}\r\n"));
         format!(
-            "HTTP/1.1 {status}\r\ncontent-type: {PROBLEM}\r\ncontent-length: {}\r\n{wait}connection: close\r\n\r\n{document}",
+            "HTTP/1.1 {status}\r\ncontent-type: {PROBLEM_CONTENT_TYPE}\r\ncontent-length: {}\r\n{wait}connection: close\r\n\r\n{document}",
             document.len(),
         )
     }
 
-    fn document(&self) -> String {
-        let details = Details {
+    fn to_json(&self) -> String {
+        let details = ProblemDetailsBody {
             r#type: format!("urn:hermod:error:{}", self.code.text()),
             title: self.code.title(),
             status: self.status.as_u16(),
@@ -184,13 +189,13 @@ impl Problem {
     }
 }
 
-/// Rounds up, so that nobody is told to come back too early; never 0.
+/// Rounds up to at least one second, so that clients never retry too early.
 fn whole_seconds(wait: Duration) -> u64 {
     (wait.as_secs() + u64::from(wait.subsec_nanos() > 0)).max(1)
 }
 
-/// Makes an answer with a body.
-pub(crate) fn answer(
+/// Builds a response with the given status, content type and body.
+pub(crate) fn build_response(
     status: StatusCode,
     content_type: &'static str,
     body: impl Into<Body>,
@@ -208,7 +213,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn waits_are_rounded_up_to_whole_seconds() {
+    fn retry_after_rounds_up_to_whole_seconds() {
         for (wait, seconds) in [(0, 1), (1, 1), (1000, 1), (1001, 2), (2500, 3)] {
             assert_eq!(whole_seconds(Duration::from_millis(wait)), seconds);
         }

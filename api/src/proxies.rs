@@ -1,4 +1,5 @@
-//! Where a request comes from, when a proxy stands in front: what it says of that is believed from stated addresses only.
+//! Resolves the client behind a reverse proxy. Forwarding headers are trusted only from configured
+//! addresses.
 
 use std::net::{IpAddr, Ipv4Addr};
 
@@ -11,58 +12,61 @@ use ipnet::IpNet;
 const FORWARDED_FOR: HeaderName = HeaderName::from_static("x-forwarded-for");
 const FORWARDED_PROTO: HeaderName = HeaderName::from_static("x-forwarded-proto");
 
-/// Whose word counts for where requests come from.
+/// The proxies that are trusted to report a request's origin.
 ///
-/// By default no address that a proxy reports is believed, for anybody could report one; that a request came by HTTPS is
-/// believed of everybody, for it changes nothing but what the sender's own browser is told.
+/// By default, no reported address is trusted, because anyone can forge one. A claim of HTTPS is
+/// then accepted from anyone, because it only affects what is sent to the client's own browser.
 #[derive(Clone, Debug, Default)]
-pub struct Proxies(Option<Vec<IpNet>>);
+pub struct TrustedProxies(Option<Vec<IpNet>>);
 
-/// Something is neither an address nor a network.
+/// A value is not a valid IP address or network.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("`{text}` is neither an address nor a network such as 10.0.0.0/8")]
-pub struct NoNetwork {
+#[error("`{text}` is not an IP address or a network such as 10.0.0.0/8")]
+pub struct InvalidNetworkError {
     text: String,
 }
 
-/// The other side of a request.
+/// The client that sent a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Peer {
+pub(crate) struct RequestPeer {
     pub(crate) address: IpAddr,
-    /// Whether it speaks HTTPS, with us or with a proxy of ours.
+    /// Whether the client uses HTTPS, either directly or through a trusted proxy.
     pub(crate) https: bool,
 }
 
-impl Peer {
-    /// Somebody of whom nothing is known.
+impl RequestPeer {
+    /// A peer whose address is unknown.
     pub(crate) const UNKNOWN: Self = Self {
         address: IpAddr::V4(Ipv4Addr::UNSPECIFIED),
         https: false,
     };
 }
 
-impl Proxies {
-    /// Believes these addresses and networks (`10.0.0.0/8`), and nobody else. An empty list is the default.
+impl TrustedProxies {
+    /// Trusts only the given addresses and networks (`10.0.0.0/8`). An empty list gives the default
+    /// behavior.
     ///
     /// # Errors
-    /// [`NoNetwork`] for the first that is neither.
-    pub fn new<T: AsRef<str>>(trusted: &[T]) -> Result<Self, NoNetwork> {
+    /// Returns [`InvalidNetworkError`] for the first invalid entry.
+    pub fn new<T: AsRef<str>>(trusted: &[T]) -> Result<Self, InvalidNetworkError> {
         let networks = trusted.iter().map(|text| {
             let text = text.as_ref();
             let address = text.parse().map(|address: IpAddr| IpNet::from(address));
-            address.or_else(|_| text.parse()).map_err(|_| NoNetwork {
-                text: text.to_owned(),
-            })
+            address
+                .or_else(|_| text.parse())
+                .map_err(|_| InvalidNetworkError {
+                    text: text.to_owned(),
+                })
         });
         let networks: Vec<IpNet> = networks.collect::<Result<_, _>>()?;
         Ok(Self((!networks.is_empty()).then_some(networks)))
     }
 
-    /// Returns who has sent a request that came over a connection.
-    pub(crate) fn origin(&self, connection: Peer, headers: &HeaderMap) -> Peer {
+    /// Resolves the original client of a request received over `connection`.
+    pub(crate) fn origin(&self, connection: RequestPeer, headers: &HeaderMap) -> RequestPeer {
         let Some(trusted) = &self.0 else {
             let https = connection.https || first_scheme(headers).is_some_and(is_https);
-            return Peer {
+            return RequestPeer {
                 https,
                 ..connection
             };
@@ -75,35 +79,39 @@ impl Proxies {
             return connection;
         }
         let scheme = first_scheme(headers).or_else(|| first_forwarded(headers, "proto"));
-        Peer {
-            address: client(connection.address, is_trusted, &reported(headers)),
+        RequestPeer {
+            address: resolve_client(connection.address, is_trusted, &forwarded_chain(headers)),
             https: scheme.map_or(connection.https, is_https),
         }
     }
 }
 
-/// Goes from the connection back through what each proxy has added, as long as each is one of ours. What stands further to the
-/// left was said by a stranger.
-fn client(connection: IpAddr, is_trusted: impl Fn(IpAddr) -> bool, reported: &[&str]) -> IpAddr {
+/// Walks the proxy chain backward from the connection for as long as each hop is trusted. Entries
+/// further left could be forged.
+fn resolve_client(
+    connection: IpAddr,
+    is_trusted: impl Fn(IpAddr) -> bool,
+    reported: &[&str],
+) -> IpAddr {
     let mut client = connection;
     for text in reported.iter().rev() {
         if !is_trusted(client) {
             break;
         }
-        // A name that a proxy has made up, or `unknown`: who stands behind it nobody can say.
-        let Some(before) = address(text) else {
+        // An obfuscated identifier or `unknown` hides the earlier hops.
+        let Some(previous) = parse_address(text) else {
             break;
         };
-        client = before;
+        client = previous;
     }
     client.to_canonical()
 }
 
-/// Returns the addresses that proxies report, the client's first.
+/// Returns the addresses reported by proxies, starting with the client's.
 ///
-/// `Forwarded` counts only without `X-Forwarded-For`: most proxies write the latter and let the former pass as a client has
-/// written it.
-fn reported(headers: &HeaderMap) -> Vec<&str> {
+/// `Forwarded` is used only if `X-Forwarded-For` is absent: most proxies set the latter and pass
+/// the former through from the client unchanged.
+fn forwarded_chain(headers: &HeaderMap) -> Vec<&str> {
     if headers.contains_key(FORWARDED_FOR) {
         return items(headers, &FORWARDED_FOR).collect();
     }
@@ -125,25 +133,26 @@ fn is_https(scheme: &str) -> bool {
     scheme.eq_ignore_ascii_case("https")
 }
 
-/// Returns the items of a header that may stand several times, with commas in each.
+/// Returns the comma-separated items from every occurrence of a header.
 fn items<'a>(headers: &'a HeaderMap, name: &HeaderName) -> impl Iterator<Item = &'a str> {
-    // What is no text stands for somebody who is not known, and must not let those before it move up.
+    // Keep an unreadable value as an unknown hop. Dropping it would move earlier entries into a
+    // trusted position.
     let lines = headers.get_all(name).into_iter();
     let lines = lines.map(|line| line.to_str().unwrap_or_default());
     lines.flat_map(|line| line.split(',').map(str::trim))
 }
 
-/// Returns a parameter of an element of `Forwarded`. Source: RFC 7239, section 4.
-fn parameter<'a>(element: &'a str, wanted: &str) -> Option<&'a str> {
+/// Returns a parameter of a `Forwarded` element. Source: RFC 7239, section 4.
+fn parameter<'a>(element: &'a str, key: &str) -> Option<&'a str> {
     element.split(';').find_map(|pair| {
         let (name, value) = pair.split_once('=')?;
-        let is_it = name.trim().eq_ignore_ascii_case(wanted);
-        is_it.then(|| value.trim().trim_matches('"'))
+        let matches = name.trim().eq_ignore_ascii_case(key);
+        matches.then(|| value.trim().trim_matches('"'))
     })
 }
 
-/// Reads an address as proxies write it: alone, in brackets, with a port.
-fn address(text: &str) -> Option<IpAddr> {
+/// Parses an address as proxies write it: bare, in brackets, or with a port.
+fn parse_address(text: &str) -> Option<IpAddr> {
     if let Ok(address) = text.parse() {
         return Some(address);
     }

@@ -1,111 +1,122 @@
-//! Messages that are pushed: read the request, let the source accept it, submit, answer.
+//! Push ingress: reads a request, has the source parse it, submits the messages and responds.
 //!
-//! `POST /api/webhooks/{path}` is the hot path: no lock, no task and no layer per request. GraphQL goes the same way with
-//! other words in the answer. gRPC has a port of its own. A request whose source lives on another node is handed on, once.
+//! `POST /api/webhooks/{path}` is the hot path, with no per-request lock, task or middleware.
+//! GraphQL takes the same path with a different response format. gRPC has its own port. A request
+//! for a source on another node is forwarded, at most once.
 
 pub(crate) mod forward;
 pub(crate) mod grpc;
 pub(crate) mod path;
 
-mod answer;
 mod body;
+mod response;
 
 use axum::body::Body;
 use bytes::Bytes;
-use hermod_sdk::{Message, PushProtocol, Request, TraceContext};
+use hermod_sdk::{Message, PushProtocol, PushRequest, TraceContext};
 use hyper::{Method, Response, body::Incoming};
 
-use crate::{Code, Intake, Node, connection::Shared, problem::Problem};
+use crate::{ErrorCode, Node, PushIngress, connection::HttpServerState, problem::HttpProblem};
 
-/// What has become of a request that was not refused.
-enum Taken {
-    /// Kept here; the text says so.
-    Here(String),
-    /// Nothing was sent: somebody looks whether there is a source.
-    Looked(Response<Body>),
-    /// Handed on; what the other node has answered.
-    Elsewhere(Box<Response<Body>>),
+/// The outcome of a request that was not rejected.
+enum PushRequestOutcome {
+    /// Stored locally. Holds the response body.
+    Accepted(String),
+    /// A `HEAD` or `OPTIONS` request that only checks whether the source exists.
+    Probed(Response<Body>),
+    /// Forwarded. Holds the other node's response.
+    Forwarded(Box<Response<Body>>),
 }
 
-/// Answers one request of a protocol that speaks HTTP.
+/// Handles one push request over HTTP.
 pub(crate) async fn handle<N: Node>(
-    shared: &Shared<N>,
+    shared: &HttpServerState<N>,
     protocol: PushProtocol,
     request: hyper::Request<Incoming>,
 ) -> Response<Body> {
-    match take(shared, protocol, request).await {
-        Ok(Taken::Here(text)) => answer::success(text),
-        Ok(Taken::Looked(response)) => response,
-        Ok(Taken::Elsewhere(response)) => *response,
+    match process(shared, protocol, request).await {
+        Ok(PushRequestOutcome::Accepted(text)) => response::success(text),
+        Ok(PushRequestOutcome::Probed(response)) => response,
+        Ok(PushRequestOutcome::Forwarded(response)) => *response,
         Err(problem) => {
             let status = problem.status().as_u16();
-            tracing::debug!(status, ?protocol, "pushed request refused");
-            answer::failure(protocol, problem)
+            tracing::debug!(status, ?protocol, "rejected push request");
+            response::failure(protocol, problem)
         }
     }
 }
 
-async fn take<N: Node>(
-    shared: &Shared<N>,
+async fn process<N: Node>(
+    shared: &HttpServerState<N>,
     protocol: PushProtocol,
     request: hyper::Request<Incoming>,
-) -> Result<Taken, Problem> {
+) -> Result<PushRequestOutcome, HttpProblem> {
     let (head, body) = request.into_parts();
-    let Some(path) = path::below(protocol, head.uri.path()) else {
-        return Err(body::unread(&body, answer::nobody(protocol)));
+    let Some(path) = path::source_path(protocol, head.uri.path()) else {
+        return Err(body::close_if_unread(
+            &body,
+            response::source_not_found(protocol),
+        ));
     };
-    let mut intake = shared.node.intake(protocol, &path);
-    if intake.is_none() {
-        // In boxes, so that the usual request does not carry the room that this one needs.
-        let asked = Box::pin(forward::ask(&*shared.node, protocol, &path)).await;
-        intake = asked.map_err(|problem| body::unread(&body, problem))?;
+    let mut ingress = shared.node.intake(protocol, &path);
+    if ingress.is_none() {
+        // Boxed, so that the rare forwarding path does not enlarge the future of every request.
+        let located = Box::pin(forward::locate_source(&*shared.node, protocol, &path)).await;
+        ingress = located.map_err(|problem| body::close_if_unread(&body, problem))?;
     }
-    let Some(intake) = intake else {
-        let elsewhere = Box::pin(forward::elsewhere(shared, protocol, &path, &head, body));
-        return elsewhere.await.map(Box::new).map(Taken::Elsewhere);
+    let Some(ingress) = ingress else {
+        let forwarded = Box::pin(forward::forward_http(shared, protocol, &path, &head, body));
+        return forwarded
+            .await
+            .map(Box::new)
+            .map(PushRequestOutcome::Forwarded);
     };
-    if let Some(looked) = answer::to_a_look(&head.method) {
-        return Ok(Taken::Looked(looked));
+    if let Some(response) = response::probe_response(&head.method) {
+        return Ok(PushRequestOutcome::Probed(response));
     }
     if head.method != Method::POST {
-        return Err(body::unread(&body, answer::wrong_method(protocol)));
+        return Err(body::close_if_unread(
+            &body,
+            response::method_not_allowed(protocol),
+        ));
     }
-    let limit = intake.source().body_bytes_max();
+    let limit = ingress.source().body_bytes_max();
     let body = body::read(&head.headers, body, limit, shared.options.body_timeout).await?;
-    let request = Request {
+    let request = PushRequest {
         method: &head.method,
         path: &path,
         query: head.uri.query().unwrap_or_default(),
         headers: &head.headers,
     };
-    let told = |messages: &[Message]| answer::accepted(protocol, messages);
-    let kept = keep_or_wait(&*shared.node, protocol, &intake, &request, body, told);
-    kept.await.map(Taken::Here)
+    let reply = |messages: &[Message]| response::accepted_body(protocol, messages);
+    let result = ingest_or_wait(&*shared.node, protocol, &ingress, &request, body, reply);
+    result.await.map(PushRequestOutcome::Accepted)
 }
 
-/// Keeps a request. Where its workflow is just being changed it waits for it to come back, for some senders never do.
-async fn keep_or_wait<N: Node, T>(
+/// Ingests a request. If the workflow is restarting after an update, waits for it, because some
+/// clients never retry.
+async fn ingest_or_wait<N: Node, T>(
     node: &N,
     protocol: PushProtocol,
-    intake: &N::Intake,
-    request: &Request<'_>,
+    ingress: &N::Intake,
+    request: &PushRequest<'_>,
     body: Bytes,
-    told: impl Fn(&[Message]) -> T,
-) -> Result<T, Problem> {
-    let kept = keep(intake, request, body.clone(), &told).await;
-    // Nothing was kept then.
-    let is_draining = |problem: &Problem| problem.code() == Code::Draining;
-    if !kept.as_ref().is_err_and(is_draining) {
-        return kept;
+    reply: impl Fn(&[Message]) -> T,
+) -> Result<T, HttpProblem> {
+    let result = ingest(ingress, request, body.clone(), &reply).await;
+    // A draining workflow has stored nothing, so retrying is safe.
+    let is_draining = |problem: &HttpProblem| problem.code() == ErrorCode::Draining;
+    if !result.as_ref().is_err_and(is_draining) {
+        return result;
     }
     match Box::pin(node.starting(protocol, request.path)).await {
-        Some(next) => keep(&next, request, body, &told).await,
-        None => kept,
+        Some(restarted) => ingest(&restarted, request, body, &reply).await,
+        None => result,
     }
 }
 
-/// Lets messages go on with the trace of the request that they came with.
-fn carry_trace(request: &Request<'_>, messages: &mut [Message]) {
+/// Copies the request's trace context to its messages.
+fn propagate_trace_context(request: &PushRequest<'_>, messages: &mut [Message]) {
     let header = |name| request.headers.get(name)?.to_str().ok();
     let Some(context) =
         header(TraceContext::HEADER).filter(|text| TraceContext::parse(text).is_some())
@@ -121,21 +132,25 @@ fn carry_trace(request: &Request<'_>, messages: &mut [Message]) {
     }
 }
 
-/// Lets the source accept a request and the workflow take its messages; then, and only then, returns what to tell.
-async fn keep<I: Intake, T>(
-    intake: &I,
-    request: &Request<'_>,
+/// Has the source parse a request and submits the messages. Returns the reply only after they are
+/// acknowledged.
+async fn ingest<I: PushIngress, T>(
+    ingress: &I,
+    request: &PushRequest<'_>,
     body: Bytes,
-    told: impl FnOnce(&[Message]) -> T,
-) -> Result<T, Problem> {
-    let mut messages = intake
+    reply: impl FnOnce(&[Message]) -> T,
+) -> Result<T, HttpProblem> {
+    let mut messages = ingress
         .source()
         .accept(request, body)
-        .map_err(answer::refused)?;
-    carry_trace(request, &mut messages);
-    intake.stamp(&mut messages);
-    let told = told(&messages);
-    // I1: success is answered only after the intake says that the workflow's level holds.
-    intake.submit(messages).await.map_err(answer::not_taken)?;
-    Ok(told)
+        .map_err(response::rejected)?;
+    propagate_trace_context(request, &mut messages);
+    ingress.stamp(&mut messages);
+    let reply = reply(&messages);
+    // I1: report success only after the workflow's acknowledgment level has been reached.
+    ingress
+        .submit(messages)
+        .await
+        .map_err(response::submit_failed)?;
+    Ok(reply)
 }

@@ -1,37 +1,36 @@
-//! The REST API: one table of routes, and what each does.
+//! The REST API: the route table and its handlers.
 //!
-//! From the table come the router, the check of roles (what is not in it does not exist, and what is has a role), the
-//! OpenAPI document, and the validation of parameters and bodies.
+//! The router, role checks, OpenAPI document, and parameter and body validation are all derived
+//! from the table. A route exists only if it is in the table, and every entry declares a role.
 
 mod alert;
 mod audit;
-mod call;
+mod bundle;
 mod connection;
 mod connectors;
 pub(crate) mod cors;
 mod dead_letter;
 mod dependents;
 mod draft;
+mod dto;
 mod endpoints;
+mod error;
 mod events;
-mod factor;
-mod failure;
+mod filter;
 mod fleet;
-mod found;
-mod gate;
-mod hands;
 mod history;
 mod identity;
 mod job;
 mod label;
-mod latest;
 mod login_audit;
 mod messages;
+mod middleware;
 mod oidc;
 mod openapi;
 mod overview;
 mod page;
 mod pushed;
+mod request;
 mod resources;
 mod route;
 mod routes;
@@ -40,12 +39,13 @@ mod scope;
 mod session;
 mod sessions;
 mod setting;
-mod shape;
+mod sink_control;
+mod status_cache;
 mod stream;
 mod tap;
 mod token;
 mod trace;
-mod transfer;
+mod two_factor;
 mod user;
 mod validation;
 mod workflow;
@@ -58,64 +58,68 @@ use std::{
 
 use axum::{Router, body::Body};
 use hermod_sdk::Secret;
-use hermod_storage::registry::Registry;
+use hermod_storage::registry::MetadataRegistry;
 use hyper::Response;
 use serde_json::Value;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
-pub(crate) use self::pushed::Apart;
+pub(crate) use self::pushed::IngressAddresses;
 use crate::{
     Platform, Ui,
-    access::{Attempts, PasswordError, Passwords},
+    access::{LoginRateLimiter, PasswordError, PasswordService},
 };
-pub use cors::Hsts;
-use cors::Origins;
-use latest::Latest;
+use cors::AllowedOrigins;
+pub use cors::HstsOptions;
 use login_audit::LoginAudit;
-use validation::Validators;
+use status_cache::WorkflowStatusCache;
+use validation::RequestValidators;
 
-/// What every path of the API begins with.
+/// Prefix of all API paths.
 pub(crate) const PREFIX: &str = "/api";
 
-/// What browsers may do with our pages. Styles stand in attributes of the pages' components.
+/// The default Content Security Policy. Inline styles are allowed because UI components use `style`
+/// attributes.
 const CONTENT_SECURITY_POLICY: &str = "default-src 'self'; style-src 'self' 'unsafe-inline'; \
     img-src 'self' data:; object-src 'none'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'";
 
-/// Streams of events at a time.
-const STREAMS_MAX: usize = 256;
+/// Maximum number of concurrent event streams.
+const MAX_EVENT_STREAMS: usize = 256;
 
-/// Keeps a connection from counting as idle as long as it lives.
+/// Keeps a connection from counting as idle until it is dropped.
 #[derive(Clone)]
-pub(crate) struct Busy(#[expect(dead_code, reason = "its life is its use")] Arc<dyn Send + Sync>);
+pub(crate) struct ConnectionBusyGuard(
+    #[expect(dead_code, reason = "held only for its `Drop`")] Arc<dyn Send + Sync>,
+);
 
-impl Busy {
-    /// Holds something as long as the connection is in use.
-    pub(crate) fn new(held: impl Send + Sync + 'static) -> Self {
-        Self(Arc::new(held))
+impl ConnectionBusyGuard {
+    /// Wraps a guard that is held while the connection is in use.
+    pub(crate) fn new(guard: impl Send + Sync + 'static) -> Self {
+        Self(Arc::new(guard))
     }
 }
 
-/// How the API is served.
+/// Options for the REST API.
 #[derive(Clone, Debug)]
 pub struct ApiOptions {
-    /// Origins, exactly as browsers send them, whose pages may use the API: `HERMOD_CORS_ALLOW_ORIGINS`. None by
-    /// default.
+    /// Origins allowed to make cross-origin requests, exactly as browsers send them
+    /// (`HERMOD_CORS_ALLOW_ORIGINS`). Empty by default.
     pub allow_origins: Vec<String>,
-    /// Whether browsers are told to use HTTPS only, also where no proxy says that it was used: `HERMOD_HSTS_ENABLE`.
+    /// Whether to send HSTS even if the request is not known to have used HTTPS
+    /// (`HERMOD_HSTS_ENABLE`).
     pub hsts: bool,
-    /// What workers show to register themselves: `HERMOD_WORKER_REG_TOKEN`. Without it only administrators register
-    /// workers.
+    /// The token with which workers register themselves (`HERMOD_WORKER_REG_TOKEN`). If unset, only
+    /// administrators can register workers.
     pub worker_registration_token: Option<Secret>,
-    /// What browsers may do with our pages: `HERMOD_CSP`.
+    /// The Content Security Policy (`HERMOD_CSP`).
     pub content_security_policy: String,
-    /// Bytes of a request's body. Default 4 MiB.
+    /// Maximum size of a request body, in bytes. Defaults to 4 MiB.
     pub body_bytes_max: usize,
-    /// How long messages on an edge may be looked at without asking again. Default 10 minutes.
+    /// Maximum duration of a live tap before the client must reconnect. Defaults to 10 minutes.
     pub tap_duration_max: Duration,
-    /// Ends streams of events, so that a stop waits for nobody.
+    /// Closes event streams, so that they do not delay shutdown.
     pub stop: CancellationToken,
-    /// The web interface.
+    /// The web UI.
     pub ui: Ui,
 }
 
@@ -134,117 +138,117 @@ impl Default for ApiOptions {
     }
 }
 
-/// The API cannot be set up.
+/// An error initializing the API.
 #[derive(Debug, thiserror::Error)]
 pub enum ApiError {
-    /// An option is not usable.
-    #[error("`{option}` is not usable: {reason}")]
+    /// An option is invalid.
+    #[error("invalid `{option}`: {reason}")]
     Option {
-        /// Which.
+        /// Name of the option.
         option: &'static str,
-        /// Why.
+        /// Why it is invalid.
         reason: String,
     },
-    /// Passwords cannot be hashed here.
+    /// Password hashing is unavailable.
     #[error(transparent)]
     Password(#[from] PasswordError),
 }
 
-/// The API over a store and a node, to be given to [`Server::with_api`](crate::Server::with_api).
+/// The REST API for a store and a node. Pass it to [`Server::with_api`](crate::Server::with_api).
 #[derive(Clone)]
-pub struct Api {
+pub struct RestApi {
     pub(crate) router: Router,
     options: Arc<ApiOptions>,
-    hsts: Hsts,
-    apart: Arc<OnceLock<Apart>>,
+    hsts: HstsOptions,
+    ingress_address: Arc<OnceLock<IngressAddresses>>,
 }
 
-impl Api {
-    /// Tells it where senders are answered, once the server has taken its addresses.
-    pub(crate) fn senders_at(&self, apart: Apart) {
-        self.apart.get_or_init(|| apart);
+impl RestApi {
+    /// Sets the ingress address, once the server has bound its listeners.
+    pub(crate) fn set_ingress_address(&self, ingress_address: IngressAddresses) {
+        self.ingress_address.get_or_init(|| ingress_address);
     }
 
-    /// Adds to another answer of the same server what protects pages.
-    pub(crate) fn protect(&self, https: bool, response: &mut Response<Body>) {
-        cors::protect((&self.options, self.hsts), https, response);
+    /// Adds the security headers to a response that the API router did not produce.
+    pub(crate) fn add_security_headers(&self, https: bool, response: &mut Response<Body>) {
+        cors::add_security_headers((&self.options, self.hsts), https, response);
     }
 
-    /// Returns the web interface.
+    /// Returns the web UI.
     pub(crate) fn ui(&self) -> &Ui {
         &self.options.ui
     }
 }
 
-impl Api {
-    /// Sets it up.
+impl RestApi {
+    /// Creates the API.
     ///
     /// # Errors
-    /// [`ApiError`] if an option is not usable.
+    /// Returns [`ApiError`] if an option is invalid.
     pub fn new(
         options: ApiOptions,
-        registry: Registry,
+        registry: MetadataRegistry,
         platform: Arc<dyn Platform>,
     ) -> Result<Self, ApiError> {
-        Self::with_hsts(options, Hsts::default(), registry, platform)
+        Self::with_hsts(options, HstsOptions::default(), registry, platform)
     }
 
-    /// Sets it up, and says what browsers are told of HTTPS.
+    /// Creates the API with the given HSTS settings.
     ///
     /// # Errors
-    /// [`ApiError`] if an option is not usable.
+    /// Returns [`ApiError`] if an option is invalid.
     pub fn with_hsts(
         options: ApiOptions,
-        hsts: Hsts,
-        registry: Registry,
+        hsts: HstsOptions,
+        registry: MetadataRegistry,
         platform: Arc<dyn Platform>,
     ) -> Result<Self, ApiError> {
         let registration = match &options.worker_registration_token {
             None => None,
-            Some(token) => Some(resolved(token)?),
+            Some(token) => Some(resolve_registration_token(token)?),
         };
         let routes = routes::routes();
-        let validators = Validators::new(&routes).map_err(|reason| ApiError::Option {
+        let validators = RequestValidators::new(&routes).map_err(|reason| ApiError::Option {
             option: "routes",
             reason,
         })?;
         let options = Arc::new(options);
-        let services = Arc::new(Services {
-            origins: Origins::new(&options.allow_origins)?,
+        let services = Arc::new(ApiServices {
+            origins: AllowedOrigins::new(&options.allow_origins)?,
             platform,
-            passwords: Passwords::new()?,
-            attempts: Attempts::default(),
+            passwords: PasswordService::new()?,
+            login_limiter: LoginRateLimiter::default(),
             login_audit: LoginAudit::default(),
             validators,
-            registration,
-            streams: Arc::new(Semaphore::new(STREAMS_MAX)),
-            traces: Arc::new(Semaphore::new(trace::AT_A_TIME)),
-            latest: Latest::default(),
-            apart: Arc::default(),
-            document: openapi::document(&routes),
+            registration_token: registration,
+            streams: Arc::new(Semaphore::new(MAX_EVENT_STREAMS)),
+            traces: Arc::new(Semaphore::new(trace::MAX_CONCURRENT_TRACES)),
+            latest: WorkflowStatusCache::default(),
+            ingress_address: Arc::default(),
+            openapi_document: openapi::document(&routes),
             options: options.clone(),
             hsts,
         });
-        let shared = Arc::new(Shared { registry, services });
+        let shared = Arc::new(ApiContext { registry, services });
         Ok(Self {
-            router: gate::router(&shared, routes),
-            apart: shared.apart.clone(),
+            router: middleware::router(&shared, routes),
+            ingress_address: shared.ingress_address.clone(),
             options,
             hsts,
         })
     }
 }
 
-fn resolved(token: &Secret) -> Result<String, ApiError> {
-    let unusable = |reason: String| ApiError::Option {
+fn resolve_registration_token(token: &Secret) -> Result<String, ApiError> {
+    let invalid = |reason: String| ApiError::Option {
         option: "HERMOD_WORKER_REG_TOKEN",
         reason,
     };
     let text = token
         .resolve()
-        .map_err(|error| unusable(error.to_string()))?;
+        .map_err(|error| invalid(error.to_string()))?;
     if text.len() < 16 {
-        return Err(unusable("it takes 16 characters at least".to_owned()));
+        return Err(invalid("must be at least 16 characters long".to_owned()));
     }
     Ok(text)
 }
@@ -254,35 +258,35 @@ pub fn openapi() -> Value {
     openapi::document(&routes::routes())
 }
 
-/// What every request needs.
-pub(crate) struct Shared {
-    /// For a token with scopes, a registry that writes only the objects within them.
-    registry: Registry,
-    services: Arc<Services>,
+/// The context passed to every handler.
+pub(crate) struct ApiContext {
+    /// For a scoped token, this registry can write only the objects in scope.
+    registry: MetadataRegistry,
+    services: Arc<ApiServices>,
 }
 
-impl Deref for Shared {
-    type Target = Services;
+impl Deref for ApiContext {
+    type Target = ApiServices;
 
-    fn deref(&self) -> &Services {
+    fn deref(&self) -> &ApiServices {
         &self.services
     }
 }
 
-/// The part of [`Shared`] that is the same for every caller.
-pub(crate) struct Services {
+/// The part of [`ApiContext`] that is the same for every caller.
+pub(crate) struct ApiServices {
     options: Arc<ApiOptions>,
-    hsts: Hsts,
-    origins: Origins,
+    hsts: HstsOptions,
+    origins: AllowedOrigins,
     platform: Arc<dyn Platform>,
-    passwords: Passwords,
-    attempts: Attempts,
+    passwords: PasswordService,
+    login_limiter: LoginRateLimiter,
     login_audit: LoginAudit,
-    validators: Validators,
-    registration: Option<String>,
+    validators: RequestValidators,
+    registration_token: Option<String>,
     streams: Arc<Semaphore>,
     traces: Arc<Semaphore>,
-    latest: Latest,
-    apart: Arc<OnceLock<Apart>>,
-    document: Value,
+    latest: WorkflowStatusCache,
+    ingress_address: Arc<OnceLock<IngressAddresses>>,
+    openapi_document: Value,
 }

@@ -1,4 +1,4 @@
-//! Probes, metrics, and an answer for everything else.
+//! Routes for probes and metrics, and the fallback for unknown paths.
 
 use std::{
     sync::Arc,
@@ -12,32 +12,32 @@ use prometheus::{HistogramOpts, HistogramVec, IntGaugeVec, Opts};
 use serde_json::{Map, Value, json};
 
 use crate::{
-    Code, LogState, Node, clock,
-    problem::{Problem, answer},
+    ErrorCode, LogState, Node, clock,
+    problem::{HttpProblem, build_response},
 };
 
-/// How long a worker that is not heard of still counts as live, in seconds.
+/// How long a worker counts as live after its last heartbeat, in seconds.
 const WORKER_TTL_S: u64 = WORKER_TTL_MS / 1000;
 
-/// Upper bounds of the probes' latency, in seconds.
-const LATENCY_BOUNDS: [f64; 6] = [0.0001, 0.001, 0.01, 0.1, 1.0, 10.0];
+/// Histogram buckets for probe latency, in seconds.
+const LATENCY_BUCKETS: [f64; 6] = [0.0001, 0.001, 0.01, 0.1, 1.0, 10.0];
 
-/// Paths that are answered whether there is an API or not.
-pub(crate) const PROBES: [&str; 3] = ["/livez", "/readyz", "/metrics"];
+/// Paths that are served whether or not the API is enabled.
+pub(crate) const PROBE_PATHS: [&str; 3] = ["/livez", "/readyz", "/metrics"];
 
-/// Metrics of the probes, registered beside the engine's.
+/// Metrics for the probes, registered alongside the engine's.
 #[derive(Clone)]
-struct Probes {
+struct ProbeMetrics {
     status: IntGaugeVec,
     latency: HistogramVec,
 }
 
-struct Shared<N> {
+struct ProbeRouterState<N> {
     node: Arc<N>,
-    probes: Probes,
+    probes: ProbeMetrics,
 }
 
-impl<N> Clone for Shared<N> {
+impl<N> Clone for ProbeRouterState<N> {
     fn clone(&self) -> Self {
         Self {
             node: self.node.clone(),
@@ -46,27 +46,27 @@ impl<N> Clone for Shared<N> {
     }
 }
 
-/// Makes the router. Its metrics are added to the node's registry.
+/// Builds the router and registers its metrics with the node's registry.
 ///
 /// # Errors
-/// If the registry already has a metric of the same name.
+/// Fails if the registry already has a metric with the same name.
 pub(crate) fn router<N: Node>(node: Arc<N>) -> prometheus::Result<Router> {
-    let probes = Probes::register(node.registry())?;
+    let probes = ProbeMetrics::register(node.registry())?;
     Ok(Router::new()
-        .route(PROBES[0], get(livez))
-        .route(PROBES[1], get(readyz::<N>))
-        .route(PROBES[2], get(metrics::<N>))
+        .route(PROBE_PATHS[0], get(livez))
+        .route(PROBE_PATHS[1], get(readyz::<N>))
+        .route(PROBE_PATHS[2], get(metrics::<N>))
         .method_not_allowed_fallback(wrong_method)
         .fallback(not_found)
-        .with_state(Shared { node, probes }))
+        .with_state(ProbeRouterState { node, probes }))
 }
 
-impl Probes {
+impl ProbeMetrics {
     fn register(registry: &prometheus::Registry) -> prometheus::Result<Self> {
         let status = IntGaugeVec::new(
             Opts::new(
                 "hermod_readiness_status",
-                "Whether a component is in order (1) or not (0)",
+                "Whether a component is healthy (1) or not (0)",
             ),
             &["component"],
         )?;
@@ -75,7 +75,7 @@ impl Probes {
                 "hermod_readiness_latency_seconds",
                 "Duration of a readiness check",
             )
-            .buckets(LATENCY_BOUNDS.to_vec()),
+            .buckets(LATENCY_BUCKETS.to_vec()),
             &["component"],
         )?;
         registry.register(Box::new(status.clone()))?;
@@ -83,33 +83,36 @@ impl Probes {
         Ok(Self { status, latency })
     }
 
-    /// Records a check and returns its entry in the answer.
-    fn entry(&self, component: &str, ok: bool, took: Duration, fields: Value) -> Value {
+    /// Records a check's metrics and returns its entry for the response.
+    fn entry(&self, component: &str, ok: bool, elapsed: Duration, fields: Value) -> Value {
         self.status
             .with_label_values(&[component])
             .set(i64::from(ok));
         self.latency
             .with_label_values(&[component])
-            .observe(took.as_secs_f64());
+            .observe(elapsed.as_secs_f64());
         let mut entry = Map::new();
         entry.insert("ok".to_owned(), ok.into());
         if let Value::Object(fields) = fields {
             entry.extend(fields);
         }
-        entry.insert("duration_ms".to_owned(), (took.as_millis() as u64).into());
+        entry.insert(
+            "duration_ms".to_owned(),
+            (elapsed.as_millis() as u64).into(),
+        );
         entry.into()
     }
 }
 
 async fn livez() -> Response<Body> {
-    answer(StatusCode::OK, "application/json", r#"{"status":"ok"}"#)
+    build_response(StatusCode::OK, "application/json", r#"{"status":"ok"}"#)
 }
 
-async fn readyz<N: Node>(State(shared): State<Shared<N>>) -> Response<Body> {
+async fn readyz<N: Node>(State(shared): State<ProbeRouterState<N>>) -> Response<Body> {
     let started = Instant::now();
     let (log_ok, mut db_fields) = match shared.node.log_state() {
         LogState::Open => (true, json!({"state": "open"})),
-        // I8: full is a state, not a death; senders are told by 503 and `Retry-After`.
+        // I8: a full log is not a failure; clients get 503 with `Retry-After`.
         LogState::Full => (true, json!({"state": "full"})),
         LogState::Failed { reason } => (false, json!({"state": "failed", "error": reason})),
     };
@@ -140,11 +143,14 @@ async fn readyz<N: Node>(State(shared): State<Shared<N>>) -> Response<Body> {
         .entry("registry", registry_ok, started.elapsed(), fields);
 
     let started = Instant::now();
-    let known = shared.node.workers().await;
-    let fields = json!({"recent": known.recent, "stale": known.stale, "ttl_seconds": WORKER_TTL_S});
-    let workers = shared
-        .probes
-        .entry("workers", known.recent > 0, started.elapsed(), fields);
+    let worker_counts = shared.node.workers().await;
+    let fields = json!({"recent": worker_counts.recent, "stale": worker_counts.stale, "ttl_seconds": WORKER_TTL_S});
+    let workers = shared.probes.entry(
+        "workers",
+        worker_counts.recent > 0,
+        started.elapsed(),
+        fields,
+    );
 
     let mut checks = json!({"db": db, "registry": registry, "workers": workers});
     let mut leases_ok = true;
@@ -156,7 +162,8 @@ async fn readyz<N: Node>(State(shared): State<Shared<N>>) -> Response<Body> {
             .probes
             .entry("leases", leases.renewed, started.elapsed(), fields);
     }
-    // Log and store gate in v1, and the leases where that is asked for. A node that ends is sent nothing more.
+    // In v1, readiness depends on the log, the store and, if configured, the leases. A node that is
+    // shutting down is not ready.
     let ok = db_ok && leases_ok && !is_stopping;
     let body = json!({
         "version": "v1",
@@ -169,18 +176,18 @@ async fn readyz<N: Node>(State(shared): State<Shared<N>>) -> Response<Body> {
     } else {
         StatusCode::SERVICE_UNAVAILABLE
     };
-    answer(status, "application/json", body.to_string())
+    build_response(status, "application/json", body.to_string())
 }
 
-async fn metrics<N: Node>(State(shared): State<Shared<N>>, uri: Uri) -> Response<Body> {
+async fn metrics<N: Node>(State(shared): State<ProbeRouterState<N>>, uri: Uri) -> Response<Body> {
     let mut parameters = uri.query().unwrap_or_default().split('&');
-    // For those who scrape each worker directly, and would count its series twice.
+    // `workers=false` avoids duplicate series for setups that scrape each worker directly.
     let text = if parameters.any(|parameter| parameter == "workers=false") {
         shared.node.metrics()
     } else {
         shared.node.metrics_with_workers().await
     };
-    answer(
+    build_response(
         StatusCode::OK,
         "text/plain; version=0.0.4; charset=utf-8",
         text,
@@ -188,12 +195,12 @@ async fn metrics<N: Node>(State(shared): State<Shared<N>>, uri: Uri) -> Response
 }
 
 async fn wrong_method(request: Request<Body>) -> Response<Body> {
-    let detail = format!("`{}` is not for this resource", request.method());
+    let detail = format!("this resource does not support `{}`", request.method());
     let status = StatusCode::METHOD_NOT_ALLOWED;
-    Problem::new(Code::MethodNotAllowed, status, detail).into_response()
+    HttpProblem::new(ErrorCode::MethodNotAllowed, status, detail).into_response()
 }
 
 async fn not_found() -> Response<Body> {
-    let detail = "there is nothing at this path";
-    Problem::new(Code::NotFound, StatusCode::NOT_FOUND, detail).into_response()
+    let detail = "no endpoint exists at this path";
+    HttpProblem::new(ErrorCode::NotFound, StatusCode::NOT_FOUND, detail).into_response()
 }

@@ -1,41 +1,42 @@
-//! New versions of schemas: read, compared with the earlier ones, and kept.
+//! Schema registration: parses a new version, checks its compatibility and stores it.
 
 use std::sync::Arc;
 
-use hermod_schemas::{Compatibility, Definition, Flaw, Schema};
+use hermod_schemas::{CompatibilityLevel, InvalidSchemaError, Schema, SchemaDefinition};
 use hermod_storage::{
-    Expect, Kind, Read, Revision,
-    registry::{self, Audit, Entity, Registry},
+    Kind, ObjectPrecondition, ReadConsistency, Revision,
+    registry::{self, AuditAction, MetadataRegistry, RegistryEntity},
 };
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 
-/// How often a version is tried that somebody else comes before.
-const ATTEMPTS_MAX: usize = 8;
+/// Maximum number of attempts when concurrent registrations conflict.
+const MAX_ATTEMPTS: usize = 8;
 
-/// What a schema says of itself beside its versions.
+/// The properties of a schema that are independent of its versions.
 const SETTINGS: [&str; 3] = ["owner", "description", "compatibility"];
 
-/// A version that is to be registered.
+/// A schema version to register.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct NewSchema {
-    /// Its schema's name.
+    /// Schema name.
     pub name: String,
-    /// What it says.
-    pub definition: Definition,
-    /// The schema's `owner`, `description` and `compatibility`; what is absent stays as it is.
+    /// Schema definition.
+    pub definition: SchemaDefinition,
+    /// The schema's `owner`, `description` and `compatibility`. Omitted keys keep their current
+    /// values.
     pub settings: Map<String, Value>,
 }
 
 impl NewSchema {
-    /// Reads what a request or a bundle says: `name`, a definition, and settings.
+    /// Parses the `name`, definition and settings from a request or bundle.
     ///
     /// # Errors
-    /// What of a definition is missing.
-    pub fn read(document: &Map<String, Value>) -> Result<Self, Flaw> {
+    /// Fails if the definition is incomplete.
+    pub fn read(document: &Map<String, Value>) -> Result<Self, InvalidSchemaError> {
         let mut document = document.clone();
-        // What is JSON may stand there as such.
+        // JSON definitions may be given inline instead of as a string.
         let as_text = |schema: &mut Value| {
             if schema.is_object() || schema.is_array() || schema.is_boolean() {
                 *schema = schema.to_string().into();
@@ -45,72 +46,73 @@ impl NewSchema {
         let references = document.get_mut("references").and_then(Value::as_array_mut);
         let references = references.into_iter().flatten();
         references
-            .filter_map(|one| one.get_mut("schema"))
+            .filter_map(|reference| reference.get_mut("schema"))
             .for_each(as_text);
-        let definition = Definition::deserialize(Value::Object(document.clone()));
+        let definition = SchemaDefinition::deserialize(Value::Object(document.clone()));
         let name = document.get("name").and_then(Value::as_str);
         let name = name.unwrap_or_default().to_owned();
         document.retain(|key, value| SETTINGS.contains(&key.as_str()) && !value.is_null());
         Ok(Self {
             name,
-            definition: definition.map_err(|error| Flaw::new(error.to_string()))?,
+            definition: definition.map_err(|error| InvalidSchemaError::new(error.to_string()))?,
             settings: document,
         })
     }
 }
 
-/// A version that is there.
+/// The result of registering a schema version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Registered {
-    /// Its number.
+pub struct SchemaRegistration {
+    /// Version number.
     pub version: u64,
-    /// The version of the schema's object.
+    /// Revision of the schema's object in the store.
     pub revision: Revision,
-    /// Whether it was there before: the latest version says the same.
+    /// Whether the definition was identical to the latest version, so that no new version was
+    /// created.
     pub was_there: bool,
 }
 
-/// Why a version was not registered.
+/// An error registering a schema version.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum SchemaError {
-    /// It is no schema.
+    /// The definition is not a valid schema.
     #[error(transparent)]
-    Flaw(#[from] Flaw),
-    /// It breaks what its schema promises.
+    Flaw(#[from] InvalidSchemaError),
+    /// The version violates the schema's compatibility mode.
     #[error("is not {mode} compatible: {}", lines.join("; "))]
     Incompatible {
-        /// The promise.
-        mode: Compatibility,
-        /// What would get lost, each with the earlier version.
+        /// The compatibility mode.
+        mode: CompatibilityLevel,
+        /// The incompatibilities, each naming the earlier version.
         lines: Vec<String>,
     },
-    /// The registry does not take it.
+    /// The registry rejected the operation.
     #[error(transparent)]
-    Registry(#[from] registry::Error),
+    Registry(#[from] registry::RegistryError),
 }
 
-/// Registers a version, unless the latest one says the same.
+/// Registers a version, unless it is identical to the latest one.
 ///
 /// # Errors
-/// Why it cannot be a version; see [`SchemaError`].
+/// Fails if the version is invalid or incompatible; see [`SchemaError`].
 pub async fn register_schema(
-    registry: &Registry,
+    registry: &MetadataRegistry,
     new: &NewSchema,
-    audit: &Audit,
-) -> Result<Registered, SchemaError> {
-    for _ in 0..ATTEMPTS_MAX {
-        let present = registry.latest(Kind::Schema, &new.name).await?;
-        let (settings, is_latest) = check(registry, present.as_ref(), new).await?;
-        let is_same = present.as_ref().is_some_and(|present| {
-            let kept = |key: &&str| present.document.get(*key) == settings.get(*key);
-            is_latest && SETTINGS.iter().all(kept)
+    audit: &AuditAction,
+) -> Result<SchemaRegistration, SchemaError> {
+    for _ in 0..MAX_ATTEMPTS {
+        let existing = registry.latest(Kind::Schema, &new.name).await?;
+        let (settings, is_latest) = check(registry, existing.as_ref(), new).await?;
+        let is_same = existing.as_ref().is_some_and(|existing| {
+            let is_unchanged = |key: &&str| existing.document.get(*key) == settings.get(*key);
+            is_latest && SETTINGS.iter().all(is_unchanged)
         });
-        if let Some(present) = present.as_ref().filter(|_| is_same) {
-            return Ok(Registered {
-                version: latest(present),
-                revision: present.version,
+        if let Some(existing) = existing.as_ref().filter(|_| is_same) {
+            return Ok(SchemaRegistration {
+                version: latest_version(existing),
+                revision: existing.version,
                 was_there: true,
             });
         }
@@ -118,16 +120,18 @@ pub async fn register_schema(
             Value::Object(version) if !is_latest => Some(version),
             _ => None,
         };
-        let expect = present
+        let expect = existing
             .as_ref()
-            .map_or(Expect::Absent, |entity| Expect::Version(entity.version));
-        let number = present.as_ref().map_or(0, latest) + u64::from(version.is_some());
+            .map_or(ObjectPrecondition::Absent, |entity| {
+                ObjectPrecondition::Version(entity.version)
+            });
+        let number = existing.as_ref().map_or(0, latest_version) + u64::from(version.is_some());
         let saved = registry.save_schema(&new.name, settings, version, expect, audit);
         match saved.await {
-            // Somebody else was faster; theirs is one more to be compared with.
-            Err(registry::Error::Conflict { .. }) => {}
+            // A concurrent registration won. Retry, comparing with that version too.
+            Err(registry::RegistryError::Conflict { .. }) => {}
             saved => {
-                return Ok(Registered {
+                return Ok(SchemaRegistration {
                     version: number,
                     revision: saved?,
                     was_there: is_latest,
@@ -135,38 +139,42 @@ pub async fn register_schema(
             }
         }
     }
-    let key = hermod_storage::Key::new(Kind::Schema, &*new.name);
-    Err(registry::Error::Contended(key).into())
+    let key = hermod_storage::ObjectKey::new(Kind::Schema, &*new.name);
+    Err(registry::RegistryError::Contended(key).into())
 }
 
-/// Says whether a version could be registered, and writes nothing.
+/// Checks whether a version could be registered, without writing anything.
 ///
 /// # Errors
-/// As [`register_schema`].
-pub async fn check_schema(registry: &Registry, new: &NewSchema) -> Result<(), SchemaError> {
-    let present = registry.latest(Kind::Schema, &new.name).await?;
-    check(registry, present.as_ref(), new).await.map(drop)
+/// Same as [`register_schema`].
+pub async fn check_schema(registry: &MetadataRegistry, new: &NewSchema) -> Result<(), SchemaError> {
+    let existing = registry.latest(Kind::Schema, &new.name).await?;
+    check(registry, existing.as_ref(), new).await.map(drop)
 }
 
-/// Returns the settings that the schema would have, and whether its latest version says the same.
+/// Returns the settings that the schema would have, and whether the definition is identical to the
+/// latest version.
 async fn check(
-    registry: &Registry,
-    present: Option<&Entity>,
+    registry: &MetadataRegistry,
+    existing: Option<&RegistryEntity>,
     new: &NewSchema,
 ) -> Result<(Map<String, Value>, bool), SchemaError> {
-    let mut settings = present.map_or_else(Map::new, |present| present.document.clone());
+    let mut settings = existing.map_or_else(Map::new, |existing| existing.document.clone());
     settings.extend(new.settings.clone());
     let mode = settings.entry("compatibility");
-    let mode = mode.or_insert_with(|| json!(Compatibility::default()));
-    let mode = Compatibility::deserialize(&*mode);
-    let mode = mode.map_err(|error| Flaw::new(format!("`compatibility`: {error}")))?;
+    let mode = mode.or_insert_with(|| json!(CompatibilityLevel::default()));
+    let mode = CompatibilityLevel::deserialize(&*mode);
+    let mode =
+        mode.map_err(|error| InvalidSchemaError::new(format!("`compatibility`: {error}")))?;
     let mut versions = Vec::new();
-    if present.is_some() {
-        let kept = registry.schema_versions(&new.name, Read::Latest).await?;
-        for version in kept {
+    if existing.is_some() {
+        let stored = registry
+            .schema_versions(&new.name, ReadConsistency::Latest)
+            .await?;
+        for version in stored {
             let number = version.document.get("version").and_then(Value::as_u64);
-            let definition = Definition::deserialize(Value::Object(version.document));
-            let definition = definition.map_err(|_| registry::Error::Invalid {
+            let definition = SchemaDefinition::deserialize(Value::Object(version.document));
+            let definition = definition.map_err(|_| registry::RegistryError::Invalid {
                 reason: format!("a version of schema `{}` cannot be read", new.name).into(),
             })?;
             versions.push((number.unwrap_or_default(), definition));
@@ -176,9 +184,11 @@ async fn check(
         .last()
         .is_some_and(|(_, latest)| *latest == new.definition);
     let new = Arc::new(new.definition.clone());
-    // Reading large schemas takes its time, and others are waiting.
+    // Compiling large schemas is slow, so keep it off the async runtime.
     let compared = tokio::task::spawn_blocking(move || compare(&new, mode, &versions));
-    let compared = compared.await.map_err(|_| Flaw::new("cannot be read"))?;
+    let compared = compared
+        .await
+        .map_err(|_| InvalidSchemaError::new("the schema cannot be parsed"))?;
     let lines = compared?;
     if lines.is_empty() || is_latest {
         Ok((settings, is_latest))
@@ -187,12 +197,12 @@ async fn check(
     }
 }
 
-/// Says what would get lost between a new version and those that there are.
+/// Lists the incompatibilities between a new version and the existing ones.
 fn compare(
-    new: &Definition,
-    mode: Compatibility,
-    versions: &[(u64, Definition)],
-) -> Result<Vec<String>, Flaw> {
+    new: &SchemaDefinition,
+    mode: CompatibilityLevel,
+    versions: &[(u64, SchemaDefinition)],
+) -> Result<Vec<String>, InvalidSchemaError> {
     let new = Schema::compile(new)?;
     let skipped = versions.len().saturating_sub(mode.versions());
     let compared = &versions[skipped..];
@@ -201,40 +211,50 @@ fn compare(
         .map(|(_, definition)| Schema::compile(definition));
     let earlier = earlier.collect::<Result<Vec<_>, _>>()?;
     let found = mode.check(&new, &earlier);
-    let lines = found.iter().map(|one| {
-        let (version, _) = &compared[one.earlier];
-        let (reads, written) = if one.is_backward {
-            ("it cannot read".to_owned(), format!("version {version}"))
+    let lines = found.iter().map(|incompatibility| {
+        let (version, _) = &compared[incompatibility.earlier];
+        let (reader, writer) = if incompatibility.is_backward {
+            (
+                "the new version cannot read".to_owned(),
+                format!("version {version}"),
+            )
         } else {
-            (format!("version {version} cannot read"), "it".to_owned())
+            (
+                format!("version {version} cannot read"),
+                "the new version".to_owned(),
+            )
         };
-        format!("{reads} all that is written with {written}: {}", one.change)
+        format!(
+            "{reader} all data written with {writer}: {}",
+            incompatibility.change
+        )
     });
     Ok(lines.collect())
 }
 
-fn latest(schema: &Entity) -> u64 {
+fn latest_version(schema: &RegistryEntity) -> u64 {
     let version = schema.document.get("version").and_then(Value::as_u64);
     version.unwrap_or_default()
 }
 
-/// Registers the schemas that a bundle brings along, and lets its workflow name the versions that they have here.
+/// Registers the schemas in a bundle, and updates its workflow to reference the local version
+/// numbers.
 ///
 /// # Errors
-/// As [`register_schema`]; those before the one that is refused stay registered.
-pub async fn bring_schemas(
-    registry: &Registry,
+/// Same as [`register_schema`]. Schemas registered before the failure remain registered.
+pub async fn import_schemas(
+    registry: &MetadataRegistry,
     workflow: &mut Map<String, Value>,
     schemas: &[Value],
-    audit: &Audit,
+    audit: &AuditAction,
 ) -> Result<(), SchemaError> {
     for schema in schemas.iter().filter_map(Value::as_object) {
         let new = NewSchema::read(schema)?;
         let registered = register_schema(registry, &new, audit).await?;
-        let named = registry::schema_named(workflow);
-        let elsewhere = schema.get("version").and_then(Value::as_u64);
+        let named = registry::referenced_schema(workflow);
+        let bundle_version = schema.get("version").and_then(Value::as_u64);
         if named.is_some_and(|(name, version)| {
-            name == new.name && version.is_some() && version == elsewhere
+            name == new.name && version.is_some() && version == bundle_version
         }) {
             let named = format!("registry:{}@{}", new.name, registered.version);
             workflow.insert("schema".to_owned(), named.into());

@@ -1,47 +1,48 @@
-//! Secrets of configurations: which values they are, how they are kept, and what is shown of them (I10).
+//! Finds, encrypts and masks the secrets in connector configurations (I10).
 //!
-//! A literal is sealed before it is stored and never leaves again; what is shown is `{"$secret": "set"}`. The same
-//! object, sent back, and an absent value both mean "as it was". References (`${env:NAME}`, `${file:PATH}`) are no
-//! secrets and are kept and shown as they are. A secret is kept only while its [`Destination`] stays the same.
+//! A literal secret is encrypted before it is stored and is never returned; it appears as
+//! `{"$secret": "set"}`. Sending that placeholder back, or omitting the value, keeps the stored
+//! secret. References (`${env:NAME}`, `${file:PATH}`) are not secrets, and are stored and shown
+//! unchanged. A stored secret is kept only while its [`SecretDestination`] stays the same.
 
 mod destination;
 
-use hermod_storage::Key;
+use hermod_storage::ObjectKey;
 use serde_json::{Map, Value, json};
 
-use crate::platform::{Direction, Error, Platform, ProblemAt};
-pub(crate) use destination::Destination;
+use crate::platform::{ConnectorDirection, DocumentDiagnostic, Platform, PlatformError};
+pub(crate) use destination::SecretDestination;
 
-/// The one member of a sealed value.
+/// The single key of an encrypted value.
 const SEALED: &str = "$sealed";
 
-/// The one member of what is shown in place of a secret.
-const SHOWN: &str = "$secret";
+/// The single key of the placeholder shown for a secret.
+const PLACEHOLDER: &str = "$secret";
 
-/// Objects that a schema may nest; connectors' schemas have three or four.
-const DEPTH_MAX: usize = 16;
+/// Maximum schema nesting depth. Connector schemas have three or four levels.
+const MAX_DEPTH: usize = 16;
 
-/// Returns pointers to the values of a document whose schema says `writeOnly`.
+/// Returns pointers to the values in a document that its schema marks as `writeOnly`.
 pub fn pointers(schema: &Value, document: &Value) -> Vec<String> {
     let mut found = Vec::new();
-    Walk {
+    SecretFinder {
         root: schema,
         found: &mut found,
     }
-    .look(schema, document, "", 0);
+    .visit(schema, document, "", 0);
     found.sort();
     found.dedup();
     found
 }
 
-struct Walk<'a> {
+struct SecretFinder<'a> {
     root: &'a Value,
     found: &'a mut Vec<String>,
 }
 
-impl Walk<'_> {
-    fn look(&mut self, schema: &Value, value: &Value, pointer: &str, depth: usize) {
-        if depth > DEPTH_MAX {
+impl SecretFinder<'_> {
+    fn visit(&mut self, schema: &Value, value: &Value, pointer: &str, depth: usize) {
+        if depth > MAX_DEPTH {
             return;
         }
         if schema.get("writeOnly") == Some(&Value::Bool(true)) {
@@ -53,28 +54,28 @@ impl Walk<'_> {
                 .strip_prefix('#')
                 .and_then(|at| self.root.pointer(at))
         {
-            self.look(target, value, pointer, depth + 1);
+            self.visit(target, value, pointer, depth + 1);
         }
         for name in ["anyOf", "oneOf", "allOf"] {
             let branches = schema.get(name).and_then(Value::as_array);
             for branch in branches.into_iter().flatten() {
-                self.look(branch, value, pointer, depth + 1);
+                self.visit(branch, value, pointer, depth + 1);
             }
         }
         match value {
-            Value::Object(members) => {
-                for (name, member) in members {
+            Value::Object(fields) => {
+                for (name, field) in fields {
                     let declared = schema.get("properties").and_then(|all| all.get(name));
-                    let below = declared.or_else(|| schema.get("additionalProperties"));
-                    if let Some(below) = below {
-                        self.look(below, member, &step(pointer, name), depth + 1);
+                    let child_schema = declared.or_else(|| schema.get("additionalProperties"));
+                    if let Some(child_schema) = child_schema {
+                        self.visit(child_schema, field, &join_pointer(pointer, name), depth + 1);
                     }
                 }
             }
             Value::Array(items) => {
-                if let Some(below) = schema.get("items") {
+                if let Some(child_schema) = schema.get("items") {
                     for (at, item) in items.iter().enumerate() {
-                        self.look(below, item, &format!("{pointer}/{at}"), depth + 1);
+                        self.visit(child_schema, item, &format!("{pointer}/{at}"), depth + 1);
                     }
                 }
             }
@@ -83,17 +84,17 @@ impl Walk<'_> {
     }
 }
 
-/// Appends a name to a JSON pointer.
-pub(crate) fn step(pointer: &str, name: &str) -> String {
+/// Appends an escaped key to a JSON pointer.
+pub(crate) fn join_pointer(pointer: &str, name: &str) -> String {
     format!("{pointer}/{}", name.replace('~', "~0").replace('/', "~1"))
 }
 
-fn only_member<'a>(value: &'a Value, name: &str) -> Option<&'a Value> {
-    let members = value.as_object().filter(|members| members.len() == 1)?;
-    members.get(name)
+fn single_field<'a>(value: &'a Value, name: &str) -> Option<&'a Value> {
+    let fields = value.as_object().filter(|fields| fields.len() == 1)?;
+    fields.get(name)
 }
 
-/// Returns whether a value is a reference, which is no secret.
+/// Returns whether a value is a reference, which is not itself a secret.
 fn is_reference(value: &Value) -> bool {
     let text = value.as_str().unwrap_or_default();
     let inside = text
@@ -102,58 +103,63 @@ fn is_reference(value: &Value) -> bool {
     inside.is_some_and(|inside| inside.starts_with("env:") || inside.starts_with("file:"))
 }
 
-/// Returns whether somewhere in a value stands something sealed.
-fn holds_sealed(value: &Value) -> bool {
+/// Returns whether a value contains an encrypted value at any depth.
+fn contains_sealed(value: &Value) -> bool {
     match value {
-        Value::Object(members) => {
-            members.contains_key(SEALED) || members.values().any(holds_sealed)
+        Value::Object(fields) => {
+            fields.contains_key(SEALED) || fields.values().any(contains_sealed)
         }
-        Value::Array(items) => items.iter().any(holds_sealed),
+        Value::Array(items) => items.iter().any(contains_sealed),
         _ => false,
     }
 }
 
-/// Secrets cannot be taken over from a document.
+/// An error preparing a document's secrets for storage.
 #[derive(Debug)]
-pub(crate) enum TakeError {
-    /// The document is not right.
-    Problems(Vec<ProblemAt>),
-    /// Sealing does not work now.
-    Platform(Error),
+pub(crate) enum PrepareSecretsError {
+    /// The document is invalid.
+    Invalid(Vec<DocumentDiagnostic>),
+    /// Encryption or decryption failed.
+    Platform(PlatformError),
 }
 
-impl From<Error> for TakeError {
-    fn from(error: Error) -> Self {
+impl From<PlatformError> for PrepareSecretsError {
+    fn from(error: PlatformError) -> Self {
         Self::Platform(error)
     }
 }
 
-/// Makes a document ready to be stored: literals sealed, what is absent or only shown taken from the one before.
-pub(crate) fn take(
+/// Prepares a document for storage: encrypts literal secrets, and fills in omitted or masked ones
+/// from the previous version.
+pub(crate) fn prepare(
     platform: &dyn Platform,
-    direction: Direction,
-    owner: &Key,
+    direction: ConnectorDirection,
+    owner: &ObjectKey,
     document: &mut Map<String, Value>,
     before: Option<&Map<String, Value>>,
-) -> Result<(), TakeError> {
+) -> Result<(), PrepareSecretsError> {
     let kind = text(document, "type").to_owned();
     let mut config = document.remove("config").unwrap_or_else(|| json!({}));
     expand_pairs(platform, direction, &kind, &mut config);
     let mut problems = Vec::new();
     let mut problem = |at: &str, message: &str| {
-        problems.push(ProblemAt {
+        problems.push(DocumentDiagnostic {
             pointer: format!("/config{at}"),
             message: message.to_owned(),
             warning: false,
         });
     };
-    // Nobody but the node makes sealed values: one that is sent could be another secret, put where it can be seen.
-    if holds_sealed(&config) {
-        problem("", "holds a member `$sealed`, which is not for documents");
+    // Only the node may create encrypted values. A submitted one could be another secret, moved to
+    // a place where it would be revealed.
+    if contains_sealed(&config) {
+        problem(
+            "",
+            "contains the reserved key `$sealed`, which cannot be used in documents",
+        );
         document.insert("config".to_owned(), config);
-        return Err(TakeError::Problems(problems));
+        return Err(PrepareSecretsError::Invalid(problems));
     }
-    // A secret is only kept for what it was given to.
+    // Stored secrets are not carried over to a different connector type.
     let old = before.filter(|before| text(before, "type") == kind);
     let mut old = old.and_then(|before| before.get("config")).cloned();
     if let Some(old) = &mut old {
@@ -163,37 +169,41 @@ pub(crate) fn take(
     if let Some(old) = old {
         let secrets = platform.secret_pointers(direction, &kind, old);
         for pointer in &secrets {
-            if is_same_place(&config, old, pointer, &secrets) {
-                keep(&mut config, old, pointer);
+            if is_same_item(&config, old, pointer, &secrets) {
+                carry_over(&mut config, old, pointer);
             }
         }
     }
     let secrets = platform.secret_pointers(direction, &kind, &config);
-    let given = config.clone();
+    let submitted = config.clone();
     for pointer in &secrets {
         let Some(value) = config.pointer_mut(pointer) else {
             continue;
         };
-        if only_member(value, SHOWN).is_some() {
-            let old = old.filter(|old| is_same_place(&given, old, pointer, &secrets));
+        if single_field(value, PLACEHOLDER).is_some() {
+            let old = old.filter(|old| is_same_item(&submitted, old, pointer, &secrets));
             match old.and_then(|old| old.pointer(pointer)) {
                 Some(kept) => *value = kept.clone(),
-                None => problem(pointer, "the secret has to be given; there is none to keep"),
+                None => problem(
+                    pointer,
+                    "the secret must be provided, because there is no stored value to keep",
+                ),
             }
-        } else if only_member(value, SEALED).is_none() && !value.is_null() && !is_reference(value) {
+        } else if single_field(value, SEALED).is_none() && !value.is_null() && !is_reference(value)
+        {
             *value = platform.seal(owner, value)?;
         }
     }
-    // What is removed by `null` is not there, however deep it stood.
+    // `null` removes a secret at any depth.
     for pointer in &secrets {
         if config.pointer(pointer).is_some_and(Value::is_null) {
             remove(&mut config, pointer);
         }
     }
-    if problems.is_empty() && holds_shown(&config) {
-        problems.push(ProblemAt {
+    if problems.is_empty() && contains_placeholder(&config) {
+        problems.push(DocumentDiagnostic {
             pointer: "/config".to_owned(),
-            message: "`{\"$secret\": …}` stands where no secret is expected".to_owned(),
+            message: "`{\"$secret\": …}` is used for a value that is not a secret".to_owned(),
             warning: false,
         });
     }
@@ -201,45 +211,51 @@ pub(crate) fn take(
     if problems.is_empty() {
         Ok(())
     } else {
-        Err(TakeError::Problems(problems))
+        Err(PrepareSecretsError::Invalid(problems))
     }
 }
 
-/// Refuses a document that [`take`] has given a stored secret although its destination has changed.
+/// Rejects a document into which [`prepare`] copied a stored secret even though its destination has
+/// changed.
 ///
-/// `given` is the configuration as the request had it.
-pub(crate) fn refuse_redirected(
+/// `given` is the configuration as submitted in the request.
+pub(crate) fn reject_redirected(
     platform: &dyn Platform,
-    direction: Direction,
-    owner: &Key,
-    (given, taken): (&Value, &Map<String, Value>),
+    direction: ConnectorDirection,
+    owner: &ObjectKey,
+    (submitted, prepared): (&Value, &Map<String, Value>),
     stored: &Map<String, Value>,
-) -> Result<(), TakeError> {
-    let kind = text(taken, "type");
-    let (Some(config), Some(stored)) = (taken.get("config"), stored.get("config")) else {
+) -> Result<(), PrepareSecretsError> {
+    let kind = text(prepared, "type");
+    let (Some(config), Some(stored)) = (prepared.get("config"), stored.get("config")) else {
         return Ok(());
     };
-    let mut given = given.clone();
-    expand_pairs(platform, direction, kind, &mut given);
+    let mut submitted = submitted.clone();
+    expand_pairs(platform, direction, kind, &mut submitted);
     let mut kept = platform.secret_pointers(direction, kind, config);
     kept.retain(|pointer| {
-        let entered = given.pointer(pointer);
-        entered.is_none_or(|value| only_member(value, SHOWN).is_some())
+        let entered = submitted.pointer(pointer);
+        entered.is_none_or(|value| single_field(value, PLACEHOLDER).is_some())
             && !config.pointer(pointer).is_none_or(is_reference)
     });
     if kept.is_empty() {
         return Ok(());
     }
     let schema = schema(platform, direction, kind);
-    let destination =
-        |config| Ok::<_, Error>(Destination::of(&unsealed(platform, owner, config)?, schema));
+    let destination = |config| {
+        Ok::<_, PlatformError>(SecretDestination::from_config(
+            &decrypt_all(platform, owner, config)?,
+            schema,
+        ))
+    };
     let (new, old) = (destination(config)?, destination(stored)?);
     let problems = kept.iter().filter_map(|pointer| {
         let key = new.changed_key(&old, pointer)?;
-        Some(ProblemAt {
+        Some(DocumentDiagnostic {
             pointer: format!("/config{pointer}"),
             message: format!(
-                "`{key}` has changed, and a stored secret is sent only where it was saved for; enter it again, or remove it with `null`"
+                "`{key}` has changed, and a stored secret is sent only to the destination it \
+                 was saved for; enter it again, or remove it with `null`"
             ),
             warning: false,
         })
@@ -248,23 +264,33 @@ pub(crate) fn refuse_redirected(
     if problems.is_empty() {
         Ok(())
     } else {
-        Err(TakeError::Problems(problems))
+        Err(PrepareSecretsError::Invalid(problems))
     }
 }
 
-fn schema<'a>(platform: &'a dyn Platform, direction: Direction, kind: &str) -> Option<&'a Value> {
+fn schema<'a>(
+    platform: &'a dyn Platform,
+    direction: ConnectorDirection,
+    kind: &str,
+) -> Option<&'a Value> {
     let mut connectors = platform.connectors().iter();
     let found = connectors.find(|known| known.direction == direction && known.kind == kind);
     found.map(|connector| &connector.schema)
 }
 
-/// Turns `"NAME:VALUE,…"` into the object that it stands for, so that its values are recognized as secrets.
-fn expand_pairs(platform: &dyn Platform, direction: Direction, kind: &str, config: &mut Value) {
-    let (Some(schema), Some(members)) = (schema(platform, direction, kind), config.as_object_mut())
+/// Expands `"NAME:VALUE,…"` into the equivalent object, so that its values are recognized as
+/// secrets.
+fn expand_pairs(
+    platform: &dyn Platform,
+    direction: ConnectorDirection,
+    kind: &str,
+    config: &mut Value,
+) {
+    let (Some(schema), Some(fields)) = (schema(platform, direction, kind), config.as_object_mut())
     else {
         return;
     };
-    for (name, value) in members.iter_mut().filter(|(_, value)| value.is_string()) {
+    for (name, value) in fields.iter_mut().filter(|(_, value)| value.is_string()) {
         let mut expanded = value.clone();
         hermod_sdk::coerce(&mut expanded, &schema["properties"][name]);
         if expanded.is_object() {
@@ -273,21 +299,21 @@ fn expand_pairs(platform: &dyn Platform, direction: Direction, kind: &str, confi
     }
 }
 
-/// Returns whether a shown secret is left over.
-fn holds_shown(value: &Value) -> bool {
+/// Returns whether a value still contains a secret placeholder.
+fn contains_placeholder(value: &Value) -> bool {
     match value {
-        Value::Object(members) => {
-            members.contains_key(SHOWN) && !members.contains_key(SEALED)
-                || members.values().any(holds_shown)
+        Value::Object(fields) => {
+            fields.contains_key(PLACEHOLDER) && !fields.contains_key(SEALED)
+                || fields.values().any(contains_placeholder)
         }
-        Value::Array(items) => items.iter().any(holds_shown),
+        Value::Array(items) => items.iter().any(contains_placeholder),
         _ => false,
     }
 }
 
-/// Returns whether a pointer means the same place in both. In a list it does where the item is otherwise as it was:
-/// a secret must not go over to its neighbour because the list was sorted.
-fn is_same_place(config: &Value, old: &Value, pointer: &str, secrets: &[String]) -> bool {
+/// Returns whether a pointer refers to the same item in both configurations. In an array, the item
+/// must be otherwise unchanged, so that reordering cannot move a secret to another item.
+fn is_same_item(config: &Value, old: &Value, pointer: &str, secrets: &[String]) -> bool {
     let parts: Vec<_> = pointer.split('/').collect();
     (1..parts.len()).all(|end| {
         let list = parts[..end].join("/");
@@ -315,30 +341,30 @@ fn remove(value: &mut Value, pointer: &str) {
     match pointer.rsplit_once('/') {
         None => *value = Value::Null,
         Some((parent, name)) => {
-            if let Some(Value::Object(members)) = value.pointer_mut(parent) {
-                members.remove(&name.replace("~1", "/").replace("~0", "~"));
+            if let Some(Value::Object(fields)) = value.pointer_mut(parent) {
+                fields.remove(&name.replace("~1", "/").replace("~0", "~"));
             }
         }
     }
 }
 
-/// Copies a value that is absent, if the object that it stood in is there.
-fn keep(config: &mut Value, old: &Value, pointer: &str) {
+/// Copies an omitted value from `old`, if its parent object still exists.
+fn carry_over(config: &mut Value, old: &Value, pointer: &str) {
     let Some((parent, name)) = pointer.rsplit_once('/') else {
         return;
     };
     let name = name.replace("~1", "/").replace("~0", "~");
-    if let (Some(Value::Object(members)), Some(value)) =
+    if let (Some(Value::Object(fields)), Some(value)) =
         (config.pointer_mut(parent), old.pointer(pointer))
     {
-        members.entry(name).or_insert_with(|| value.clone());
+        fields.entry(name).or_insert_with(|| value.clone());
     }
 }
 
-/// Returns a document as it may be shown: whatever is sealed, or declared a secret, is hidden (I10).
+/// Returns a document for display, with all encrypted values and declared secrets masked (I10).
 pub(crate) fn masked(
     platform: &dyn Platform,
-    direction: Direction,
+    direction: ConnectorDirection,
     document: &Map<String, Value>,
 ) -> Map<String, Value> {
     let mut document = document.clone();
@@ -350,7 +376,7 @@ pub(crate) fn masked(
                 && !value.is_null()
                 && !is_reference(value)
             {
-                *value = json!({ SHOWN: "set" });
+                *value = json!({ PLACEHOLDER: "set" });
             }
         }
     }
@@ -360,35 +386,36 @@ pub(crate) fn masked(
     document
 }
 
-/// Hides whatever is sealed in a value.
+/// Masks all encrypted values in `value`.
 pub(crate) fn mask_sealed(value: &mut Value) {
     match value {
-        Value::Object(members) if members.contains_key(SEALED) => {
-            *value = json!({ SHOWN: "set" });
+        Value::Object(fields) if fields.contains_key(SEALED) => {
+            *value = json!({ PLACEHOLDER: "set" });
         }
-        Value::Object(members) => members.values_mut().for_each(mask_sealed),
+        Value::Object(fields) => fields.values_mut().for_each(mask_sealed),
         Value::Array(items) => items.iter_mut().for_each(mask_sealed),
         _ => {}
     }
 }
 
-/// Opens whatever is sealed in a value of an object, for a probe or a run on this node.
-pub(crate) fn unsealed(
+/// Decrypts all encrypted values that belong to `owner`, for a connection test or a run on this
+/// node.
+pub(crate) fn decrypt_all(
     platform: &dyn Platform,
-    owner: &Key,
+    owner: &ObjectKey,
     value: &Value,
-) -> Result<Value, Error> {
+) -> Result<Value, PlatformError> {
     Ok(match value {
-        Value::Object(members) if members.contains_key(SEALED) => platform.unseal(owner, value)?,
-        Value::Object(members) => {
-            let open = |(name, value): (&String, &Value)| {
-                Ok::<_, Error>((name.clone(), unsealed(platform, owner, value)?))
+        Value::Object(fields) if fields.contains_key(SEALED) => platform.unseal(owner, value)?,
+        Value::Object(fields) => {
+            let decrypt = |(name, value): (&String, &Value)| {
+                Ok::<_, PlatformError>((name.clone(), decrypt_all(platform, owner, value)?))
             };
-            Value::Object(members.iter().map(open).collect::<Result<_, _>>()?)
+            Value::Object(fields.iter().map(decrypt).collect::<Result<_, _>>()?)
         }
         Value::Array(items) => {
-            let open = |item| unsealed(platform, owner, item);
-            Value::Array(items.iter().map(open).collect::<Result<_, _>>()?)
+            let decrypt = |item| decrypt_all(platform, owner, item);
+            Value::Array(items.iter().map(decrypt).collect::<Result<_, _>>()?)
         }
         other => other.clone(),
     })
@@ -406,7 +433,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn secrets_are_found_wherever_a_schema_declares_them() {
+    fn finds_secrets_wherever_schema_declares_them() {
         let schema = json!({
             "properties": {
                 "url": {"type": "string"},

@@ -1,6 +1,6 @@
-//! The server: where it is reached, and what all of it shares.
+//! The HTTP and gRPC server: listen addresses, limits and shared state.
 
-mod entrance;
+mod listener;
 mod socket;
 
 use std::{io, net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
@@ -10,43 +10,46 @@ use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    Api, Code, Node, Proxies,
-    connection::Shared,
-    purpose::Offer,
-    push::{forward::Room, grpc::Grpc},
-    rest::Apart,
+    ErrorCode, Node, RestApi, TrustedProxies,
+    connection::HttpServerState,
+    listener_roles::ListenerRoles,
+    push::{forward::ForwardBudget, grpc::GrpcIngressListener},
+    rest::IngressAddresses,
     router,
-    tls::{self, Tls, Use},
-    worker::WorkerDock,
+    tls::{self, Tls, TlsProfile},
+    worker::WorkerGateway,
 };
-use entrance::Entrance;
-pub(crate) use entrance::{Door, secured};
-use socket::Socket;
+use listener::HttpListener;
+pub(crate) use listener::{ListenerContext, accept_tls};
+use socket::ListenSocket;
 pub(crate) use socket::listen;
 
-/// How long to wait after an accept that failed, for example because no file descriptor was left.
-pub(crate) const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// Delay after a failed `accept`, for example when the process is out of file descriptors.
+pub(crate) const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// The server's address and limits.
+/// Listen addresses, connection limit and timeouts of the server.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// Address to listen on; port 0 takes a free one.
+    /// Address to listen on. Port 0 picks a free port.
     pub address: SocketAddr,
-    /// Address to take gRPC on, by custom port 50051; port 0 takes a free one. Default: none.
+    /// Address of the gRPC listener, conventionally port 50051. Port 0 picks a free port. Default:
+    /// none.
     pub grpc: Option<SocketAddr>,
-    /// Most connections at a time, for each address; more are answered 503, or for gRPC nothing, and closed.
-    /// Default 4,096. Of gRPC it is the most calls at a time, too, over all connections.
+    /// Maximum number of concurrent connections per address. Excess connections get a 503 (no
+    /// response for gRPC) and are closed. Default: 4,096. For gRPC this also limits concurrent
+    /// calls across all connections.
     pub connections_max: usize,
-    /// Longest time for a request's head, and for the first one of a connection to begin. Default 75 s.
+    /// Timeout for reading a request head, and for the first request on a connection to start.
+    /// Default: 75 s.
     pub head_timeout: Duration,
-    /// Longest time for a body. Default 30 s.
+    /// Timeout for reading a request body. Default: 30 s.
     pub body_timeout: Duration,
-    /// How long open requests may take after the server was told to stop. Default 5 s.
+    /// Grace period for in-flight requests during shutdown. Default: 5 s.
     pub stop_timeout: Duration,
 }
 
 impl Options {
-    /// Returns the defaults for an address.
+    /// Creates options for `address` with the default limits.
     pub fn new(address: SocketAddr) -> Self {
         Self {
             address,
@@ -59,19 +62,19 @@ impl Options {
     }
 }
 
-/// Limits beside those of [`Options`].
+/// Server limits in addition to those in [`Options`].
 #[derive(Clone, Debug)]
 #[non_exhaustive]
-pub struct Limits {
-    /// How long a connection may have nothing to do between two requests, while there are connections enough. Default 620 s:
-    /// a load balancer keeps its connections for up to 600 s and must be the first to close them, or it sends into one that
-    /// is just being closed.
+pub struct ServerLimits {
+    /// Keep-alive timeout between requests, as long as the listener is not short of connections.
+    /// Default: 620 s. Load balancers keep idle connections for up to 600 s and must close first,
+    /// or they may send a request on a connection that is being closed.
     pub idle_timeout: Duration,
-    /// How many may read streams at a time; more are answered 429. Default 1,024.
+    /// Maximum number of concurrent stream readers. Excess readers get a 429. Default: 1,024.
     pub readers_max: usize,
 }
 
-impl Default for Limits {
+impl Default for ServerLimits {
     fn default() -> Self {
         Self {
             idle_timeout: Duration::from_secs(620),
@@ -80,196 +83,201 @@ impl Default for Limits {
     }
 }
 
-/// How the server is reached beside the address of [`Options`], and whom it believes.
+/// Listeners in addition to the address in [`Options`], along with TLS settings and trusted
+/// proxies.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
-pub struct Entrances {
-    /// Address that alone takes what other programs send and read: push sources over HTTP, and streams of sinks. Default: that
-    /// of the options.
+pub struct ListenerOptions {
+    /// Dedicated address for data traffic: HTTP push sources and sink streams. Default: the main
+    /// address.
     pub ingress: Option<SocketAddr>,
-    /// Address that alone answers probes and gives metrics. Default: that of the options.
+    /// Dedicated address for health probes and metrics. Default: the main address.
     pub probes: Option<SocketAddr>,
-    /// Unix socket that answers what the address of the options does, without TLS. Default: none.
+    /// Unix socket that serves the same routes as the main address, without TLS. Default: none.
     pub socket: Option<PathBuf>,
-    /// TLS of all ports. Default: none.
+    /// TLS configuration for all TCP ports. Default: none.
     pub tls: Option<Tls>,
-    /// Who may say where a request comes from.
-    pub proxies: Proxies,
-    /// Where workers are taken in that reach nothing but the address of the options. Default: nowhere.
-    pub workers: Option<Arc<dyn WorkerDock>>,
+    /// Proxies trusted to report the client address.
+    pub proxies: TrustedProxies,
+    /// Gateway for remote workers that can reach only the main address. Default: none.
+    pub workers: Option<Arc<dyn WorkerGateway>>,
 }
 
-/// The server cannot be set up.
+/// Error returned when the server cannot be set up.
 #[derive(Debug, thiserror::Error)]
 pub enum BindError {
-    /// Another process listens there.
-    #[error("another process listens on `{address}`")]
+    /// The address is already in use.
+    #[error("address `{address}` is already in use by another process")]
     InUse {
-        /// The address.
+        /// The listen address.
         address: SocketAddr,
     },
-    /// The address cannot be listened on.
+    /// The address cannot be bound.
     #[error("cannot listen on `{address}`: {source}")]
     Unusable {
-        /// The address.
+        /// The listen address.
         address: SocketAddr,
-        /// Why.
+        /// The underlying error.
         source: io::Error,
     },
-    /// Another process listens on the Unix socket.
-    #[error("another process listens on the socket `{}`", path.display())]
+    /// Another process is listening on the Unix socket.
+    #[error("socket `{}` is already in use by another process", path.display())]
     SocketInUse {
-        /// Its path.
+        /// The socket path.
         path: PathBuf,
     },
-    /// The Unix socket cannot be made.
-    #[error("cannot listen on the socket `{}`: {source}", path.display())]
+    /// The Unix socket cannot be created.
+    #[error("cannot listen on socket `{}`: {source}", path.display())]
     SocketUnusable {
-        /// Its path.
+        /// The socket path.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         source: io::Error,
     },
-    /// The node's registry already has the server's metrics.
-    #[error("the server's metrics cannot be registered: {0}")]
+    /// The server's metrics are already registered in the node's registry.
+    #[error("cannot register the server metrics: {0}")]
     Metrics(#[from] prometheus::Error),
-    /// What gRPC clients are told of its services cannot be read.
-    #[error("the descriptors of the gRPC services cannot be read: {reason}")]
+    /// The service descriptors for gRPC reflection cannot be decoded.
+    #[error("cannot read the gRPC service descriptors: {reason}")]
     Descriptors {
-        /// Why.
+        /// The underlying error.
         reason: String,
     },
 }
 
 impl BindError {
-    /// Returns the code that an operator sees.
-    pub fn code(&self) -> Code {
+    /// Returns the error code shown to operators.
+    pub fn code(&self) -> ErrorCode {
         match self {
-            Self::InUse { .. } | Self::SocketInUse { .. } => Code::PortInUse,
+            Self::InUse { .. } | Self::SocketInUse { .. } => ErrorCode::PortInUse,
             Self::Unusable { .. }
             | Self::SocketUnusable { .. }
             | Self::Metrics(_)
-            | Self::Descriptors { .. } => Code::AddressUnusable,
+            | Self::Descriptors { .. } => ErrorCode::AddressUnusable,
         }
     }
 }
 
-/// A server that listens; nothing is answered until [`Server::run`].
+/// A bound server. It serves no requests until [`Server::run`] is called.
 pub struct Server<N> {
-    entrances: Vec<Entrance>,
+    listeners: Vec<HttpListener>,
     address: SocketAddr,
     ingress: Option<SocketAddr>,
     probes: Option<SocketAddr>,
-    shared: Arc<Shared<N>>,
-    grpc: Option<Grpc<N>>,
-    tls: Option<(Tls, tls::Metrics)>,
+    shared: Arc<HttpServerState<N>>,
+    grpc: Option<GrpcIngressListener<N>>,
+    tls: Option<(Tls, tls::TlsMetrics)>,
 }
 
 impl<N: Node> Server<N> {
-    /// Takes the address.
+    /// Binds the listen address.
     ///
     /// # Errors
-    /// [`BindError`] if it cannot be had.
+    /// Returns [`BindError`] if the address cannot be bound.
     pub async fn bind(options: Options, node: Arc<N>) -> Result<Self, BindError> {
         Self::with_api(options, node, None).await
     }
 
-    /// Takes the address, and serves the API too, if there is one.
+    /// Binds the listen address and also serves `api`, if given.
     ///
     /// # Errors
-    /// [`BindError`] if it cannot be had.
+    /// Returns [`BindError`] if the address cannot be bound.
     pub async fn with_api(
         options: Options,
         node: Arc<N>,
-        api: Option<Api>,
+        api: Option<RestApi>,
     ) -> Result<Self, BindError> {
-        Self::with_limits(options, Limits::default(), node, api).await
+        Self::with_limits(options, ServerLimits::default(), node, api).await
     }
 
-    /// Takes the address, with limits of one's own.
+    /// Binds the listen address with custom limits.
     ///
     /// # Errors
-    /// [`BindError`] if it cannot be had.
+    /// Returns [`BindError`] if the address cannot be bound.
     pub async fn with_limits(
         options: Options,
-        limits: Limits,
+        limits: ServerLimits,
         node: Arc<N>,
-        api: Option<Api>,
+        api: Option<RestApi>,
     ) -> Result<Self, BindError> {
-        Self::with_entrances(options, limits, Entrances::default(), node, api).await
+        Self::with_entrances(options, limits, ListenerOptions::default(), node, api).await
     }
 
-    /// Takes all addresses.
+    /// Binds all configured addresses.
     ///
     /// # Errors
-    /// [`BindError`] if one cannot be had.
+    /// Returns [`BindError`] if any address cannot be bound.
     pub async fn with_entrances(
         options: Options,
-        limits: Limits,
-        entrances: Entrances,
+        limits: ServerLimits,
+        listener_options: ListenerOptions,
         node: Arc<N>,
-        api: Option<Api>,
+        api: Option<RestApi>,
     ) -> Result<Self, BindError> {
         let router = router::router(node.clone())?;
-        let tls = match entrances.tls {
-            Some(tls) => Some((tls, tls::Metrics::register(node.registry())?)),
+        let tls = match listener_options.tls {
+            Some(tls) => Some((tls, tls::TlsMetrics::register(node.registry())?)),
             None => None,
         };
-        let speaks = |purpose| tls.as_ref().map(|(tls, _)| (tls.clone(), purpose));
-        let rest = Offer {
-            ingress: entrances.ingress.is_none(),
-            probes: entrances.probes.is_none(),
+        let tls_for = |purpose| tls.as_ref().map(|(tls, _)| (tls.clone(), purpose));
+        let main_routes = ListenerRoles {
+            ingress: listener_options.ingress.is_none(),
+            probes: listener_options.probes.is_none(),
             platform: true,
         };
-        let mut doors = Vec::new();
-        let mut open = async |address, offer, purpose| {
+        let mut listeners = Vec::new();
+        let mut open = async |address, routes, purpose| {
             let (listener, address) = listen(address).await?;
-            doors.push(Entrance::new(
-                Socket::Port(listener),
-                offer,
-                speaks(purpose),
+            listeners.push(HttpListener::new(
+                ListenSocket::Tcp(listener),
+                routes,
+                tls_for(purpose),
             ));
             Ok::<_, BindError>(address)
         };
-        let address = open(options.address, rest, Use::Http).await?;
-        let ingress = match entrances.ingress {
-            Some(address) => Some(open(address, Offer::INGRESS, Use::Http).await?),
+        let address = open(options.address, main_routes, TlsProfile::Http).await?;
+        let ingress = match listener_options.ingress {
+            Some(address) => Some(open(address, ListenerRoles::INGRESS, TlsProfile::Http).await?),
             None => None,
         };
-        let probes = match entrances.probes {
-            Some(address) => Some(open(address, Offer::PROBES, Use::Probes).await?),
+        let probes = match listener_options.probes {
+            Some(address) => Some(open(address, ListenerRoles::PROBES, TlsProfile::Probes).await?),
             None => None,
         };
-        if let Some(path) = &entrances.socket {
-            doors.push(Entrance::new(Socket::at(path).await?, rest, None));
+        if let Some(path) = &listener_options.socket {
+            listeners.push(HttpListener::new(
+                ListenSocket::bind_unix(path).await?,
+                main_routes,
+                None,
+            ));
         }
         let readers = Arc::new(Semaphore::new(limits.readers_max));
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(HttpServerState {
             node,
             router,
             api,
             options,
             limits,
-            proxies: entrances.proxies,
-            workers: entrances.workers,
-            room: Room::new(),
+            proxies: listener_options.proxies,
+            workers: listener_options.workers,
+            forward_budget: ForwardBudget::new(),
             readers,
         });
         let grpc = match shared.options.grpc {
             Some(address) => {
                 let tls = tls.as_ref().map(|(tls, _)| tls.clone());
-                Some(Grpc::bind(address, tls, shared.clone()).await?)
+                Some(GrpcIngressListener::bind(address, tls, shared.clone()).await?)
             }
             None => None,
         };
         if let Some(api) = &shared.api {
-            api.senders_at(Apart {
+            api.set_ingress_address(IngressAddresses {
                 http: ingress,
-                grpc: grpc.as_ref().map(Grpc::address),
+                grpc: grpc.as_ref().map(GrpcIngressListener::address),
             });
         }
         Ok(Self {
-            entrances: doors,
+            listeners,
             address,
             ingress,
             probes,
@@ -279,31 +287,31 @@ impl<N: Node> Server<N> {
         })
     }
 
-    /// Returns the address with the port that was really taken.
+    /// Returns the bound main address, with the actual port.
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// Returns the address of push ingress over HTTP with the port that was really taken.
+    /// Returns the bound address for HTTP push ingress, with the actual port.
     pub fn ingress_address(&self) -> SocketAddr {
         self.ingress.unwrap_or(self.address)
     }
 
-    /// Returns the address of probes and metrics with the port that was really taken.
+    /// Returns the bound address for probes and metrics, with the actual port.
     pub fn probes_address(&self) -> SocketAddr {
         self.probes.unwrap_or(self.address)
     }
 
-    /// Returns the address of gRPC with the port that was really taken.
+    /// Returns the bound gRPC address, with the actual port.
     pub fn grpc_address(&self) -> Option<SocketAddr> {
-        self.grpc.as_ref().map(Grpc::address)
+        self.grpc.as_ref().map(GrpcIngressListener::address)
     }
 
-    /// Serves until `stop` is cancelled; then no connection is accepted any more, open requests are
-    /// finished within the stop timeout, and the rest is cut off.
+    /// Serves until `stop` is cancelled. It then stops accepting connections, waits up to the stop
+    /// timeout for in-flight requests, and aborts the rest.
     pub async fn run(self, stop: CancellationToken) {
-        let entrances = self.entrances.into_iter();
-        let http = join_all(entrances.map(|entrance| entrance.run(self.shared.clone(), &stop)));
+        let listeners = self.listeners.into_iter();
+        let http = join_all(listeners.map(|listener| listener.run(self.shared.clone(), &stop)));
         let grpc = async {
             if let Some(grpc) = self.grpc {
                 grpc.run(&stop).await;
@@ -311,17 +319,17 @@ impl<N: Node> Server<N> {
         };
         let tls = async {
             if let Some((tls, metrics)) = &self.tls {
-                tls.follow(metrics, &stop).await;
+                tls.watch_files(metrics, &stop).await;
             }
         };
         tokio::join!(http, grpc, tls);
     }
 }
 
-pub(crate) fn report(ended: Result<(), tokio::task::JoinError>) {
-    if let Err(error) = ended
+pub(crate) fn log_task_panic(result: Result<(), tokio::task::JoinError>) {
+    if let Err(error) = result
         && error.is_panic()
     {
-        tracing::error!(%error, "a connection's task panicked; the others go on");
+        tracing::error!(%error, "connection task panicked; other connections are unaffected");
     }
 }

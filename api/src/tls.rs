@@ -1,7 +1,7 @@
-//! TLS of the server: its files, what is made of them, and how a connection begins.
+//! Server-side TLS: certificate files, rustls configurations and the handshake.
 
 mod files;
-mod greeting;
+mod handshake;
 mod watch;
 
 use std::{
@@ -12,27 +12,28 @@ use std::{
 
 use rustls::ServerConfig;
 
-use files::Loaded;
+use files::LoadedTlsConfig;
 pub use files::TlsError;
-pub(crate) use greeting::{Greeted, greet};
-pub(crate) use watch::Metrics;
+pub(crate) use handshake::{HandshakeOutcome, perform_handshake};
+pub(crate) use watch::TlsMetrics;
 
-/// Where certificate, key and authority are: PEM files.
+/// Paths of the PEM files with the certificate, private key and client CA.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct TlsFiles {
-    /// The server's certificate, and behind it those that lead to its authority.
+    /// The server certificate, followed by any intermediate certificates.
     pub certificate: PathBuf,
-    /// Its key, not encrypted.
+    /// The unencrypted private key.
     pub key: PathBuf,
-    /// Authorities of one of which each client has to show a certificate. Default: none has to show any.
+    /// CA certificates for verifying clients (mutual TLS). Default: none, so client certificates
+    /// are not required.
     pub client_authority: Option<PathBuf>,
-    /// How often the files are looked at for changes. Default 5 s.
+    /// Interval at which the files are checked for changes. Default: 5 s.
     pub look_every: Duration,
 }
 
 impl TlsFiles {
-    /// Names a certificate and its key.
+    /// Creates the settings from a certificate path and a key path.
     pub fn new(certificate: impl Into<PathBuf>, key: impl Into<PathBuf>) -> Self {
         Self {
             certificate: certificate.into(),
@@ -43,32 +44,32 @@ impl TlsFiles {
     }
 }
 
-/// How the server speaks TLS. While it runs, changed files are taken up; those that cannot be used leave the last good ones in
-/// their place.
+/// The server's TLS configuration. Changed files are reloaded while the server runs. If they are
+/// invalid, the last valid configuration stays in use.
 #[derive(Clone, Debug)]
 pub struct Tls {
     files: Arc<TlsFiles>,
-    loaded: Arc<RwLock<Arc<Loaded>>>,
+    loaded: Arc<RwLock<Arc<LoadedTlsConfig>>>,
 }
 
-/// What a connection is for, as far as TLS has to know.
+/// Selects the ALPN protocol and client authentication for a listener.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Use {
-    /// HTTP/1.1, with a client's certificate where they are asked for.
+pub(crate) enum TlsProfile {
+    /// HTTP/1.1, with client certificates if they are configured.
     Http,
-    /// HTTP/1.1 for probes and those who collect metrics, which have no certificates.
+    /// HTTP/1.1 for health probes and metrics scrapers, which have no client certificates.
     Probes,
-    /// HTTP/2, with a client's certificate where they are asked for.
+    /// HTTP/2, with client certificates if they are configured.
     Grpc,
 }
 
 impl Tls {
-    /// Reads the files.
+    /// Loads the TLS files.
     ///
     /// # Errors
-    /// [`TlsError`] if they cannot be used.
+    /// Returns [`TlsError`] if they are unreadable or invalid.
     pub fn load(files: TlsFiles) -> Result<Self, TlsError> {
-        let loaded = Loaded::new(&files, &files::Contents::read(&files)?)?;
+        let loaded = LoadedTlsConfig::new(&files, &files::TlsFileContents::read(&files)?)?;
         Ok(Self {
             files: Arc::new(files),
             loaded: Arc::new(RwLock::new(Arc::new(loaded))),
@@ -80,33 +81,34 @@ impl Tls {
     /// # Errors
     /// [`TlsError`] if they cannot be used; the previous certificate stays in use.
     pub fn reload(&self) -> Result<(), TlsError> {
-        let loaded = Loaded::new(&self.files, &files::Contents::read(&self.files)?)?;
+        let loaded =
+            LoadedTlsConfig::new(&self.files, &files::TlsFileContents::read(&self.files)?)?;
         *self.loaded.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(loaded);
         Ok(())
     }
 
-    /// Returns the first name that the certificate is made out to, if a client can use it as it stands.
+    /// Returns the first DNS name in the certificate that is not a wildcard, if any.
     pub fn name(&self) -> Option<String> {
         self.loaded().name.clone()
     }
 
-    /// Returns when the certificate ends, in seconds since 1970.
+    /// Returns the certificate's expiry time as a Unix timestamp in seconds.
     pub fn ends(&self) -> u64 {
-        self.loaded().ends
+        self.loaded().expires_at
     }
 
-    fn loaded(&self) -> Arc<Loaded> {
+    fn loaded(&self) -> Arc<LoadedTlsConfig> {
         let loaded = self.loaded.read().unwrap_or_else(PoisonError::into_inner);
         loaded.clone()
     }
 
-    /// Returns how a connection that begins now is spoken to.
-    pub(crate) fn config(&self, purpose: Use) -> Arc<ServerConfig> {
+    /// Returns the current rustls configuration for a new connection.
+    pub(crate) fn config(&self, profile: TlsProfile) -> Arc<ServerConfig> {
         let loaded = self.loaded();
-        match purpose {
-            Use::Http => loaded.http.clone(),
-            Use::Probes => loaded.probes.clone(),
-            Use::Grpc => loaded.grpc.clone(),
+        match profile {
+            TlsProfile::Http => loaded.http.clone(),
+            TlsProfile::Probes => loaded.probes.clone(),
+            TlsProfile::Grpc => loaded.grpc.clone(),
         }
     }
 }

@@ -1,4 +1,5 @@
-//! The web interface: its files, built in or on disk, and its one page for every address that is none of ours.
+//! Serves the web UI from embedded files or a directory. Paths that match no other route fall back
+//! to the single-page app.
 
 use std::{
     borrow::Cow,
@@ -12,47 +13,47 @@ use hyper::{
     header::{CACHE_CONTROL, CONTENT_ENCODING, CONTENT_TYPE, HeaderMap, HeaderValue, VARY},
 };
 
-use crate::coding::accepts;
+use crate::compression::accepts_encoding;
 
-/// The page behind every address of the interface.
-const PAGE: &str = "index.html";
+/// The page served for every UI route.
+const INDEX_PAGE: &str = "index.html";
 
-/// Files whose names change with what they hold.
-const HASHED: &str = "assets/";
+/// Prefix of files that have a content hash in their name.
+const HASHED_ASSETS_PREFIX: &str = "assets/";
 
-/// What is served where no interface was built in.
-const ABSENT: &str = include_str!("ui/absent.html");
+/// Placeholder page served when the binary was built without the UI.
+const PLACEHOLDER_PAGE: &str = include_str!("ui/absent.html");
 
-struct File {
+struct EmbeddedFile {
     path: &'static str,
     bytes: &'static [u8],
-    /// The same by content coding, the smallest first.
+    /// Precompressed variants by content coding, smallest first.
     packed: &'static [(&'static str, &'static [u8])],
 }
 
 include!(concat!(env!("OUT_DIR"), "/ui.rs"));
 
-/// Where the interface is.
+/// Location of the web UI's files.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Ui {
-    /// In the binary, if it was built with one.
+    /// Embedded in the binary, if it was built with the UI.
     #[default]
     BuiltIn,
-    /// In a directory, for whoever works on it.
+    /// In a directory on disk, for UI development.
     Directory(PathBuf),
 }
 
 impl Ui {
-    /// Returns whether there is an interface to serve.
+    /// Returns whether the UI files are available.
     pub fn is_there(&self) -> bool {
         match self {
-            Self::BuiltIn => FILES.iter().any(|file| file.path == PAGE),
-            Self::Directory(directory) => directory.join(PAGE).is_file(),
+            Self::BuiltIn => FILES.iter().any(|file| file.path == INDEX_PAGE),
+            Self::Directory(directory) => directory.join(INDEX_PAGE).is_file(),
         }
     }
 
-    /// Answers a request for a page or a file; `None` where neither is meant.
-    pub(crate) async fn answer(
+    /// Serves a page or an asset. Returns `None` if the request matches neither.
+    pub(crate) async fn serve(
         &self,
         method: &Method,
         path: &str,
@@ -63,39 +64,39 @@ impl Ui {
         }
         let name = path.trim_start_matches('/');
         let is_page = !name.rsplit('/').next().unwrap_or_default().contains('.');
-        let name = if is_page { PAGE } else { name };
-        let found = match self {
+        let name = if is_page { INDEX_PAGE } else { name };
+        let asset = match self {
             Self::BuiltIn => FILES
                 .iter()
                 .find(|file| file.path == name)
-                .map(|file| file.answer(headers)),
-            Self::Directory(directory) => on_disk(directory, name).await,
+                .map(|file| file.select_encoding(headers)),
+            Self::Directory(directory) => read_from_disk(directory, name).await,
         };
-        let (bytes, coding) = match found {
-            Some(found) => found,
-            None if is_page => (Cow::Borrowed(ABSENT.as_bytes()), None),
+        let (bytes, coding) = match asset {
+            Some(asset) => asset,
+            None if is_page => (Cow::Borrowed(PLACEHOLDER_PAGE.as_bytes()), None),
             None => return None,
         };
         Some(response(name, bytes, coding))
     }
 }
 
-/// What is sent, and how it is packed.
-type Found = (Cow<'static, [u8]>, Option<&'static str>);
+/// A response body and its content coding.
+type EncodedAsset = (Cow<'static, [u8]>, Option<&'static str>);
 
-impl File {
-    fn answer(&self, headers: &HeaderMap) -> Found {
-        let mut packed = self.packed.iter();
-        match packed.find(|(coding, _)| accepts(headers, coding)) {
+impl EmbeddedFile {
+    fn select_encoding(&self, headers: &HeaderMap) -> EncodedAsset {
+        let mut compressed = self.packed.iter();
+        match compressed.find(|(coding, _)| accepts_encoding(headers, coding)) {
             Some((coding, bytes)) => (Cow::Borrowed(*bytes), Some(*coding)),
             None => (Cow::Borrowed(self.bytes), None),
         }
     }
 }
 
-async fn on_disk(directory: &Path, name: &str) -> Option<Found> {
+async fn read_from_disk(directory: &Path, name: &str) -> Option<EncodedAsset> {
     let name = Path::new(name);
-    // Nothing outside the directory is served.
+    // Prevents path traversal out of the directory.
     let inside = name
         .components()
         .all(|part| matches!(part, Component::Normal(_)));
@@ -113,7 +114,7 @@ fn response(name: &str, bytes: Cow<'static, [u8]>, coding: Option<&'static str>)
     };
     let mut response = Response::new(Body::from(bytes));
     *response.status_mut() = StatusCode::OK;
-    let cache = if name.starts_with(HASHED) {
+    let cache = if name.starts_with(HASHED_ASSETS_PREFIX) {
         "public, max-age=31536000, immutable"
     } else {
         "no-cache"
@@ -148,17 +149,17 @@ mod tests {
     use super::*;
 
     async fn get(ui: &Ui, path: &str) -> Option<(HeaderMap, Bytes)> {
-        let response = ui.answer(&Method::GET, path, &HeaderMap::new()).await?;
+        let response = ui.serve(&Method::GET, path, &HeaderMap::new()).await?;
         let headers = response.headers().clone();
         let body = axum::body::to_bytes(response.into_body(), 1 << 20).await;
         Some((headers, body.unwrap()))
     }
 
     #[tokio::test]
-    async fn pages_are_one_page_and_files_are_files() {
+    async fn routes_serve_index_page_and_assets_serve_files() {
         let directory = tempfile::tempdir().unwrap();
         std::fs::create_dir(directory.path().join("assets")).unwrap();
-        std::fs::write(directory.path().join(PAGE), "page").unwrap();
+        std::fs::write(directory.path().join(INDEX_PAGE), "page").unwrap();
         std::fs::write(directory.path().join("assets/a-1.js"), "code").unwrap();
         let ui = Ui::Directory(directory.path().to_owned());
         for path in ["/", "/workflows", "/workflows/a%20b"] {
@@ -180,15 +181,15 @@ mod tests {
         );
         assert!(get(&ui, "/assets/b.js").await.is_none());
         assert!(
-            ui.answer(&Method::POST, "/", &HeaderMap::new())
+            ui.serve(&Method::POST, "/", &HeaderMap::new())
                 .await
                 .is_none()
         );
     }
 
     #[test]
-    fn a_file_is_sent_in_the_smallest_form_that_the_caller_unpacks() {
-        let file = File {
+    fn serves_smallest_accepted_encoding() {
+        let file = EmbeddedFile {
             path: "assets/a-1.js",
             bytes: b"plain",
             packed: &[("br", b"brotli"), ("gzip", b"gzip")],
@@ -202,15 +203,15 @@ mod tests {
         ] {
             let mut headers = HeaderMap::new();
             headers.insert(ACCEPT_ENCODING, HeaderValue::from_static(accepted));
-            let (bytes, coding) = file.answer(&headers);
+            let (bytes, coding) = file.select_encoding(&headers);
             assert_eq!(coding, expected, "{accepted}");
-            let packed = file.packed.iter().find(|(name, _)| Some(*name) == coding);
-            assert_eq!(*bytes, *packed.map_or(file.bytes, |(_, bytes)| bytes));
+            let compressed = file.packed.iter().find(|(name, _)| Some(*name) == coding);
+            assert_eq!(*bytes, *compressed.map_or(file.bytes, |(_, bytes)| bytes));
         }
     }
 
     #[tokio::test]
-    async fn nothing_outside_the_directory_is_served() {
+    async fn rejects_paths_outside_directory() {
         let directory = tempfile::tempdir().unwrap();
         std::fs::create_dir(directory.path().join("dist")).unwrap();
         std::fs::write(directory.path().join("secret.txt"), "secret").unwrap();
@@ -226,7 +227,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_interface_that_was_not_built_says_so() {
+    async fn missing_ui_serves_build_instructions() {
         let ui = Ui::Directory("/nowhere".into());
         let (headers, body) = get(&ui, "/workflows").await.unwrap();
         assert_eq!(headers[CONTENT_TYPE], "text/html; charset=utf-8");

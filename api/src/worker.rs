@@ -1,6 +1,8 @@
-//! Workers that reach the platform at its HTTP port alone: each asks for another protocol there, and has the connection to itself.
+//! Connections from workers that can reach only the platform's HTTP port. Each worker requests a
+//! protocol upgrade and then has the connection to itself.
 //!
-//! What is said over it both sides encrypt, each with a proof that it knows the registration token; the token itself is never sent.
+//! Both sides encrypt the traffic and prove that they know the registration token. The token itself
+//! is never sent.
 
 mod client;
 
@@ -8,8 +10,8 @@ use std::{fmt, path::PathBuf};
 
 use async_trait::async_trait;
 use axum::body::Body;
-pub use client::{ask_token_file, begin_worker_connection};
-use hermod_storage::channel::Io;
+pub use client::{begin_worker_connection, request_token_file};
+use hermod_storage::channel::BoxedIo;
 use hyper::{
     HeaderMap, Method, Request, Response, StatusCode,
     header::{CONNECTION, HeaderValue, UPGRADE},
@@ -18,28 +20,28 @@ use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    Code,
-    problem::{Problem, answer},
-    proxies::Peer,
+    ErrorCode,
+    problem::{HttpProblem, build_response},
+    proxies::RequestPeer,
 };
 
-/// Where a worker asks, below `/api`.
+/// Path of the worker endpoint, relative to `/api`.
 pub const WORKER_PATH: &str = "worker-connection";
 
-/// The same as a request names it.
+/// Full request path of the worker endpoint.
 pub(crate) const PATH: &str = "/api/worker-connection";
 
-/// Who makes calls over a worker's connection.
+/// Identifies which side issues RPCs over a worker connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Calls {
-    /// The worker.
+pub enum CallDirection {
+    /// The worker calls the platform.
     ByWorker,
-    /// The platform.
+    /// The platform calls the worker.
     ByPlatform,
 }
 
-impl Calls {
-    /// Returns the protocol that the worker asks for.
+impl CallDirection {
+    /// Returns the protocol name that the worker sends in the `Upgrade` header.
     pub fn protocol(self) -> &'static str {
         match self {
             Self::ByWorker => "hermod-worker-calls",
@@ -47,72 +49,79 @@ impl Calls {
         }
     }
 
-    fn asked(headers: &HeaderMap) -> Option<Self> {
-        let asked = headers.get(UPGRADE)?.to_str().ok()?;
+    fn from_headers(headers: &HeaderMap) -> Option<Self> {
+        let requested = headers.get(UPGRADE)?.to_str().ok()?;
         let all = [Self::ByWorker, Self::ByPlatform];
         all.into_iter()
-            .find(|calls| calls.protocol().eq_ignore_ascii_case(asked.trim()))
+            .find(|direction| direction.protocol().eq_ignore_ascii_case(requested.trim()))
     }
 }
 
-/// Where workers without a way to the metadata store are taken in.
+/// Gateway for remote workers that have no direct access to the metadata store.
 #[async_trait]
-pub trait WorkerDock: fmt::Debug + Send + Sync + 'static {
-    /// Returns why none is taken in at the moment.
+pub trait WorkerGateway: fmt::Debug + Send + Sync + 'static {
+    /// Returns the reason if the gateway is not currently accepting workers.
     fn refuses(&self) -> Option<String>;
 
-    /// Returns the file from which a process of this machine may read the registration token.
+    /// Returns the file from which local processes can read the registration token.
     fn token_file(&self) -> Option<PathBuf>;
 
     /// Serves a worker's connection until it ends or `stop` is cancelled.
-    async fn serve(&self, connection: Io, calls: Calls, stop: CancellationToken);
+    async fn serve(&self, connection: BoxedIo, calls: CallDirection, stop: CancellationToken);
 }
 
-/// Answers a worker that asks for its connection. With the answer come the calls that it is for, where it is to have it.
-pub(crate) fn admit<B>(
-    dock: &dyn WorkerDock,
-    peer: Peer,
+/// Handles a worker's upgrade request. Returns the response and, if the upgrade is accepted, the
+/// call direction.
+pub(crate) fn handle_upgrade<B>(
+    gateway: &dyn WorkerGateway,
+    peer: RequestPeer,
     request: &Request<B>,
-) -> (Response<Body>, Option<Calls>) {
+) -> (Response<Body>, Option<CallDirection>) {
     let headers = request.headers();
     if request.method() != Method::GET {
-        let detail = "a worker's connection begins with GET";
+        let detail = "a worker connection must be opened with a GET request";
         let status = StatusCode::METHOD_NOT_ALLOWED;
-        let problem = Problem::new(Code::MethodNotAllowed, status, detail);
-        return (problem.closing().into_response(), None);
+        let problem = HttpProblem::new(ErrorCode::MethodNotAllowed, status, detail);
+        return (problem.close_connection().into_response(), None);
     }
-    let Some(calls) = Calls::asked(headers) else {
-        return (token_place(dock, peer, headers), None);
+    let Some(direction) = CallDirection::from_headers(headers) else {
+        return (token_file_response(gateway, peer, headers), None);
     };
-    if let Some(reason) = dock.refuses() {
+    if let Some(reason) = gateway.refuses() {
         let status = StatusCode::SERVICE_UNAVAILABLE;
         return (
-            Problem::new(Code::StoreUnavailable, status, reason).into_response(),
+            HttpProblem::new(ErrorCode::StoreUnavailable, status, reason).into_response(),
             None,
         );
     }
     let mut response = Response::new(Body::empty());
     *response.status_mut() = StatusCode::SWITCHING_PROTOCOLS;
-    let protocol = HeaderValue::from_static(calls.protocol());
+    let protocol = HeaderValue::from_static(direction.protocol());
     response.headers_mut().insert(UPGRADE, protocol);
     let upgrade = HeaderValue::from_static("upgrade");
     response.headers_mut().insert(CONNECTION, upgrade);
-    (response, Some(calls))
+    (response, Some(direction))
 }
 
-/// Says to a process of this machine where the registration token lies: who may read the file, may register.
-fn token_place(dock: &dyn WorkerDock, peer: Peer, headers: &HeaderMap) -> Response<Body> {
+/// Tells a local process where the registration token file is. Anyone who can read that file may
+/// register.
+fn token_file_response(
+    gateway: &dyn WorkerGateway,
+    peer: RequestPeer,
+    headers: &HeaderMap,
+) -> Response<Body> {
     let is_relayed = ["forwarded", "x-forwarded-for", "via"]
         .iter()
         .any(|name| headers.contains_key(*name));
-    let file = dock
+    let file = gateway
         .token_file()
         .filter(|_| peer.address.is_loopback() && !is_relayed);
     if let Some(file) = file {
         let body = json!({ "token_file": file }).to_string();
-        return answer(StatusCode::OK, "application/json", body);
+        return build_response(StatusCode::OK, "application/json", body);
     }
-    let detail = "workers connect here with `--platform-url`, and show the registration token of the platform";
+    let detail = "this endpoint is for workers, which connect with `--platform-url` and authenticate with \
+     the platform's registration token";
     let status = StatusCode::UPGRADE_REQUIRED;
-    Problem::new(Code::Malformed, status, detail).into_response()
+    HttpProblem::new(ErrorCode::Malformed, status, detail).into_response()
 }

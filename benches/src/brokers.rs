@@ -1,18 +1,19 @@
-//! Sinks and sources of brokers beside the tools that the brokers bring for their own speed: messages of 1 KiB, one server each, on this
-//! machine.
+//! Compares the broker sinks and sources with each broker's own benchmark tool, using 1 KiB
+//! messages and a single local server.
 //!
 //! | workload | reference |
 //! |---|---|
-//! | `kafka-sink` | `kafka-producer-perf-test` with `acks=all` and batches as the sink makes them |
+//! | `kafka-sink` | `kafka-producer-perf-test` with `acks=all` and the sink's batch settings |
 //! | `kafka-source` | `kafka-consumer-perf-test` |
-//! | `nats-sink` | `nats bench js pub async`, as many in flight, each with its id |
+//! | `nats-sink` | `nats bench js pub async` with the same in-flight limit and an ID per message |
 //! | `nats-source` | `nats bench js ordered` |
 //! | `redis-sink`, `redis-synced` | `redis-benchmark -P` with the same `XADD` |
 //! | `redis-source` | `redis-benchmark` with the same `XREAD` |
-//! | `rabbit-sink` | RabbitMQ's `PerfTest`, persistent and confirmed, as many in flight |
+//! | `rabbit-sink` | RabbitMQ's `PerfTest` with persistent, confirmed messages and the same in-flight limit |
 //! | `rabbit-source` | `PerfTest` with the same prefetch |
 //!
-//! The tools are asked for their own figures, which leave out their start; so the connectors' clocks run from the first message on.
+//! The rates that the tools report exclude their startup time, so the connectors are timed from the
+//! first message.
 
 mod connector;
 mod kafka;
@@ -21,41 +22,44 @@ mod rabbitmq;
 mod redis;
 mod tool;
 
-use crate::{pace::Pace, report::Report};
+use crate::{options::BenchOptions, report::BenchReport};
 
-/// Runs the workloads of all four.
-pub(crate) fn run(pace: &Pace, report: &mut Report) -> anyhow::Result<()> {
+/// Runs the workloads for all four brokers.
+pub(crate) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::Result<()> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()?;
     let benches = [
-        ("kafka", kafka::run as fn(&Bench<'_>, &mut Report) -> _),
+        (
+            "kafka",
+            kafka::run as fn(&BrokerBench<'_>, &mut BenchReport) -> _,
+        ),
         ("nats", nats::run),
         ("redis", redis::run),
         ("rabbit", rabbitmq::run),
     ];
     for (server, bench) in benches {
-        let bench_of = Bench {
-            pace,
+        let context = BrokerBench {
+            options,
             runtime: &runtime,
         };
-        if bench_of.wants(server) {
-            bench(&bench_of, report)?;
+        if context.is_selected(server) {
+            bench(&context, report)?;
         }
     }
     Ok(())
 }
 
-/// What each of them needs.
-struct Bench<'a> {
-    pace: &'a Pace,
+/// Context shared by the broker benchmarks.
+struct BrokerBench<'a> {
+    options: &'a BenchOptions,
     runtime: &'a tokio::runtime::Runtime,
 }
 
-impl Bench<'_> {
-    /// Returns whether any workload of a server is to be measured.
-    fn wants(&self, server: &str) -> bool {
-        let only = self.pace.only.as_deref();
+impl BrokerBench<'_> {
+    /// Returns whether any workload for `server` is selected.
+    fn is_selected(&self, server: &str) -> bool {
+        let only = self.options.only.as_deref();
         only.is_none_or(|only| only.split('-').next() == Some(server))
     }
 }

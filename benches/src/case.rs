@@ -1,39 +1,39 @@
-//! One workload: the samples of each subject, and the rows that follow from them.
+//! Collects each subject's samples for one workload and summarizes them as result rows.
 
 use serde::Serialize;
 
-/// Samples of several subjects, one of each per repetition.
-pub(crate) struct Case {
+/// Samples for one workload: one per subject and repetition.
+pub(crate) struct BenchCase {
     workload: &'static str,
     unit: &'static str,
     reference: &'static str,
     subjects: Vec<(&'static str, Vec<f64>)>,
 }
 
-/// A row of a result.
+/// One row of benchmark results.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub(crate) struct Row {
-    /// What was done.
+pub(crate) struct ResultRow {
+    /// Name of the workload.
     pub(crate) workload: &'static str,
-    /// Who did it.
+    /// The implementation that was measured.
     pub(crate) subject: &'static str,
-    /// Who it is compared with.
+    /// The subject used as the baseline.
     pub(crate) reference: &'static str,
-    /// What `value`, `min` and `max` are.
+    /// Unit of `value`, `min` and `max`.
     pub(crate) unit: &'static str,
-    /// Median of the repetitions.
+    /// Median across repetitions.
     pub(crate) value: f64,
-    /// Smallest of the repetitions.
+    /// Minimum across repetitions.
     pub(crate) min: f64,
-    /// Largest of the repetitions.
+    /// Maximum across repetitions.
     pub(crate) max: f64,
-    /// How many repetitions there were.
+    /// Number of repetitions.
     pub(crate) runs: usize,
-    /// Subject divided by reference within a repetition, median of the repetitions.
+    /// Median of the subject-to-reference ratios, computed per repetition.
     pub(crate) ratio: f64,
 }
 
-impl Case {
+impl BenchCase {
     pub(crate) fn new(workload: &'static str, unit: &'static str, reference: &'static str) -> Self {
         Self {
             workload,
@@ -43,45 +43,42 @@ impl Case {
         }
     }
 
-    /// Adds a subject's sample of the next repetition.
+    /// Records a subject's sample for the next repetition.
     pub(crate) fn sample(&mut self, subject: &'static str, value: f64) {
-        match self
-            .subjects
-            .iter_mut()
-            .find(|(known, _)| *known == subject)
-        {
+        match self.subjects.iter_mut().find(|(name, _)| *name == subject) {
             Some((_, samples)) => samples.push(value),
             None => self.subjects.push((subject, vec![value])),
         }
     }
 
-    /// What is done.
+    /// Returns the name of the workload.
     pub(crate) fn workload(&self) -> &'static str {
         self.workload
     }
 
-    /// Takes a subject out that has failed on the way.
-    pub(crate) fn forget(&mut self, subject: &str) {
-        self.subjects.retain(|(known, _)| *known != subject);
+    /// Removes a subject that failed partway through.
+    pub(crate) fn remove_subject(&mut self, subject: &str) {
+        self.subjects.retain(|(name, _)| *name != subject);
     }
 
-    /// The smallest and the largest of one subject divided by another within a repetition.
-    pub(crate) fn between(&self, subject: &str, other: &str) -> (f64, f64) {
+    /// Returns the minimum and maximum per-repetition ratio of `subject` to `other`.
+    pub(crate) fn ratio_range(&self, subject: &str, other: &str) -> (f64, f64) {
         let samples = |subject: &str| {
-            let found = self.subjects.iter().find(|(known, _)| *known == subject);
+            let found = self.subjects.iter().find(|(name, _)| *name == subject);
             found.map_or(&[][..], |(_, samples)| samples)
         };
         let ratios = samples(subject).iter().zip(samples(other));
-        ratios.fold((f64::INFINITY, 0.0), |(least, most), (one, other)| {
-            (least.min(one / other), f64::max(most, one / other))
+        ratios.fold((f64::INFINITY, 0.0), |(min, max), (one, other)| {
+            (min.min(one / other), f64::max(max, one / other))
         })
     }
 
-    /// Makes one row of each subject, in the order of their first samples.
+    /// Returns one row per subject, in the order in which the subjects were first sampled.
     ///
     /// # Panics
-    /// If a subject has not as many samples as the reference: then they were not interleaved.
-    pub(crate) fn rows(&self) -> Vec<Row> {
+    /// Panics if a subject's sample count differs from the reference's, which means that the runs
+    /// were not interleaved.
+    pub(crate) fn rows(&self) -> Vec<ResultRow> {
         let reference = self
             .subjects
             .iter()
@@ -100,7 +97,7 @@ impl Case {
                 .iter()
                 .zip(reference)
                 .map(|(ours, theirs)| ours / theirs);
-            Row {
+            ResultRow {
                 workload: self.workload,
                 subject,
                 reference: self.reference,
@@ -116,7 +113,7 @@ impl Case {
     }
 }
 
-/// The middle of the samples, the lower one of two.
+/// Returns the median, or the lower middle value for an even count.
 pub(crate) fn median(mut samples: Vec<f64>) -> f64 {
     samples.sort_by(f64::total_cmp);
     samples
@@ -125,7 +122,7 @@ pub(crate) fn median(mut samples: Vec<f64>) -> f64 {
         .unwrap_or(f64::NAN)
 }
 
-/// Four digits that count are more than any of these measurements has.
+/// Rounds to four significant digits, which exceeds the precision of these measurements.
 fn round(value: f64) -> f64 {
     if value == 0.0 || !value.is_finite() {
         return value;
@@ -144,8 +141,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_ratio_is_the_median_of_ratios_within_repetitions() {
-        let mut case = Case::new("w", "rec/s", "raw");
+    fn ratio_is_median_of_per_repetition_ratios() {
+        let mut case = BenchCase::new("w", "rec/s", "raw");
         for (raw, ours) in [(100.0, 50.0), (10.0, 10.0), (1000.0, 600.0)] {
             case.sample("raw", raw);
             case.sample("hermod", ours);
@@ -155,7 +152,7 @@ mod tests {
             (rows[0].subject, rows[0].ratio, rows[0].value),
             ("raw", 1.0, 100.0)
         );
-        let Row {
+        let ResultRow {
             value,
             min,
             max,
@@ -168,8 +165,8 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "`hermod` in `w`")]
-    fn samples_that_were_not_interleaved_are_refused() {
-        let mut case = Case::new("w", "rec/s", "raw");
+    fn panics_on_non_interleaved_samples() {
+        let mut case = BenchCase::new("w", "rec/s", "raw");
         case.sample("raw", 1.0);
         case.sample("hermod", 1.0);
         case.sample("hermod", 1.0);
@@ -177,20 +174,20 @@ mod tests {
     }
 
     #[test]
-    fn a_subject_that_failed_leaves_no_row_and_noise_is_within_repetitions() {
-        let mut case = Case::new("w", "rec/s", "raw");
+    fn removed_subject_has_no_row_and_ratio_range_is_per_repetition() {
+        let mut case = BenchCase::new("w", "rec/s", "raw");
         for (raw, again) in [(10.0, 9.0), (100.0, 120.0)] {
             case.sample("raw", raw);
             case.sample("again", again);
         }
         case.sample("failed", 1.0);
-        case.forget("failed");
+        case.remove_subject("failed");
         assert_eq!(case.rows().len(), 2);
-        assert_eq!(case.between("again", "raw"), (0.9, 1.2));
+        assert_eq!(case.ratio_range("again", "raw"), (0.9, 1.2));
     }
 
     #[test]
-    fn numbers_are_rounded_to_what_they_are_worth() {
+    fn rounds_to_four_significant_digits() {
         let text = |value: f64| round(value).to_string();
         assert_eq!(text(0.123_456), "0.1235");
         assert_eq!(text(123.456), "123.5");

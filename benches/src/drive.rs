@@ -1,4 +1,4 @@
-//! How the work is driven: the same code for Hermod, for the raw device and for the peers.
+//! Load drivers shared by Hermod, the raw device baseline and the compared libraries.
 
 use std::{
     thread,
@@ -8,14 +8,14 @@ use std::{
 use anyhow::anyhow;
 
 use crate::{
-    group::{Commit, Grouped},
+    group_commit::{CommitTarget, GroupCommitter},
     records::RECORD_BYTES,
 };
 
-/// Calls `one` until `window` has passed, and returns how long each call took.
-pub(crate) fn timed(
+/// Calls `operation` repeatedly until `window` has elapsed and returns the latency of each call.
+pub(crate) fn measure_latencies(
     window: Duration,
-    mut one: impl FnMut(usize) -> anyhow::Result<()>,
+    mut operation: impl FnMut(usize) -> anyhow::Result<()>,
 ) -> anyhow::Result<Vec<Duration>> {
     let (started, mut latencies) = (Instant::now(), Vec::new());
     loop {
@@ -23,23 +23,23 @@ pub(crate) fn timed(
         if before - started >= window {
             return Ok(latencies);
         }
-        one(latencies.len())?;
+        operation(latencies.len())?;
         latencies.push(before.elapsed());
     }
 }
 
-/// Lets threads call `one` at the same time until `window` has passed, each with its own number and that of its call.
-/// Returns calls per second.
-pub(crate) fn at_once(
+/// Calls `operation` from concurrent threads until `window` has elapsed, passing the thread index
+/// and the call index. Returns calls per second.
+pub(crate) fn run_concurrently(
     threads: usize,
     window: Duration,
-    one: impl Fn(usize, usize) -> anyhow::Result<()> + Sync,
+    operation: impl Fn(usize, usize) -> anyhow::Result<()> + Sync,
 ) -> anyhow::Result<f64> {
-    let (started, one) = (Instant::now(), &one);
+    let (started, operation) = (Instant::now(), &operation);
     let call = |thread: usize| {
         let mut count = 0;
         while started.elapsed() < window {
-            one(thread, count)?;
+            operation(thread, count)?;
             count += 1;
         }
         anyhow::Ok(count)
@@ -49,42 +49,44 @@ pub(crate) fn at_once(
             .map(|thread| scope.spawn(move || call(thread)))
             .collect();
         running.into_iter().try_fold(0, |total, thread| {
-            let ended = thread.join().map_err(|_| anyhow!("a producer panicked"))?;
-            anyhow::Ok(total + ended?)
+            let result = thread.join().map_err(|_| anyhow!("a producer panicked"))?;
+            anyhow::Ok(total + result?)
         })
     })?;
     Ok(total as f64 / started.elapsed().as_secs_f64())
 }
 
-/// `w2` behind a group commit: threads that each wait for their record. Returns records per second.
-pub(crate) fn blocked<C: Commit>(
+/// Runs `w2` through group commit: each thread waits until its record is durable. Returns records
+/// per second.
+pub(crate) fn run_blocking<C: CommitTarget>(
     committer: C,
     records: &[Vec<u8>],
     producers: usize,
     window: Duration,
 ) -> anyhow::Result<(C, f64)> {
-    let grouped = Grouped::start(committer);
+    let grouped = GroupCommitter::start(committer);
     let submitter = grouped.submitter();
-    let rate = at_once(producers, window, |thread, call| {
+    let rate = run_concurrently(producers, window, |thread, call| {
         submitter.wait(submitter.append(&records[(thread + call) % records.len()]));
         Ok(())
     })?;
     Ok((grouped.finish()?, rate))
 }
 
-/// `w2p` behind a group commit: one thread that keeps `most` records in flight. Returns records per second.
-pub(crate) fn in_flight<C: Commit>(
+/// Runs `w2p` through group commit: one thread keeps `max_in_flight` records in flight. Returns
+/// records per second.
+pub(crate) fn run_pipelined<C: CommitTarget>(
     committer: C,
     records: &[Vec<u8>],
-    most: u64,
+    max_in_flight: u64,
     window: Duration,
 ) -> anyhow::Result<(C, f64)> {
-    let grouped = Grouped::start(committer);
+    let grouped = GroupCommitter::start(committer);
     let submitter = grouped.submitter();
     let started = Instant::now();
     let (mut appended, mut durable) = (0, 0);
     while started.elapsed() < window {
-        while appended - durable < most {
+        while appended - durable < max_in_flight {
             appended = submitter.append(&records[appended as usize % records.len()]);
         }
         durable = submitter.wait(durable + 1);
@@ -94,12 +96,12 @@ pub(crate) fn in_flight<C: Commit>(
     Ok((grouped.finish()?, rate))
 }
 
-/// Megabytes (10^6) of payload per second.
-pub(crate) fn megabytes(records: usize, took: Duration) -> f64 {
-    (records * RECORD_BYTES) as f64 / 1e6 / took.as_secs_f64()
+/// Returns the payload throughput in megabytes (10^6 bytes) per second.
+pub(crate) fn megabytes_per_second(records: usize, elapsed: Duration) -> f64 {
+    (records * RECORD_BYTES) as f64 / 1e6 / elapsed.as_secs_f64()
 }
 
-/// Median in microseconds.
+/// Returns the median in microseconds.
 pub(crate) fn median_us(mut latencies: Vec<Duration>) -> f64 {
     latencies.sort_unstable();
     let middle = latencies
@@ -115,28 +117,29 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_call_of_every_thread_is_counted() {
+    fn counts_calls_from_all_threads() {
         let calls = AtomicUsize::new(0);
         let window = Duration::from_millis(20);
         let started = Instant::now();
-        let rate = at_once(3, window, |_, _| {
+        let rate = run_concurrently(3, window, |_, _| {
             calls.fetch_add(1, Ordering::Relaxed);
             thread::sleep(Duration::from_millis(1));
             Ok(())
         });
-        // The whole took longer than what the rate is of.
-        let least = calls.into_inner() as f64 / started.elapsed().as_secs_f64();
-        assert!(rate.unwrap() >= least);
+        // The time measured here includes the interval that the rate covers, so this is a lower
+        // bound.
+        let lower_bound = calls.into_inner() as f64 / started.elapsed().as_secs_f64();
+        assert!(rate.unwrap() >= lower_bound);
     }
 
     #[test]
-    fn a_failed_call_ends_it() {
+    fn stops_on_first_error() {
         let long = Duration::from_hours(1);
-        assert!(at_once(2, long, |_, _| anyhow::bail!("no")).is_err());
+        assert!(run_concurrently(2, long, |_, _| anyhow::bail!("no")).is_err());
     }
 
     #[test]
-    fn the_median_is_in_microseconds() {
+    fn median_is_in_microseconds() {
         let latencies = [30, 10, 20].map(Duration::from_micros).to_vec();
         assert!((median_us(latencies) - 20.0).abs() < f64::EPSILON);
     }

@@ -1,8 +1,8 @@
-//! The engine alone: messages of 1 KiB from a source in memory into a sink that throws them away.
+//! Engine throughput in isolation: 1 KiB messages from an in-memory source to a null sink.
 //!
-//! | workload | what is done | reference |
+//! | workload | setup | reference |
 //! |---|---|---|
-//! | `ram` | ring buffer, level `delivered` | `channel`: the same messages, in the same batches, through a bounded channel |
+//! | `ram` | ring buffer, level `delivered` | `channel`: the same messages and batches through a bounded channel |
 //! | `durable` | file buffer, level `durable`, 256 messages in flight | `raw-prealloc`: 256 records in flight on the raw device |
 
 pub(crate) mod memory;
@@ -14,41 +14,44 @@ use std::{
 };
 
 use anyhow::{bail, ensure};
-use hermod_engine::{BufferPlan, Ended, Engine, EngineOptions, Level, Metrics, WorkflowPlan};
-use hermod_sdk::{Message, Read, ReadLimit, Source as _};
-use hermod_wal::{Log, Options};
+use hermod_engine::{
+    AcknowledgmentLevel, BufferPlan, Engine, EngineMetrics, EngineOptions, WorkflowOutcome,
+    WorkflowPlan,
+};
+use hermod_sdk::{Message, ReadLimit, ReadOutcome, Source as _};
+use hermod_wal::{Log, LogOptions};
 use tokio::{runtime::Runtime, sync::mpsc};
 
 use crate::{
-    case::Case,
-    pace::Pace,
-    raw::{Grouped, Raw},
+    case::BenchCase,
+    options::BenchOptions,
+    raw::{GroupCommitter, PreallocatedFile},
     records::records,
-    report::{Report, say},
+    report::{BenchReport, print_line},
     steady,
 };
 
-use memory::{Extent, Memory, Null};
+use memory::{MemorySourceFactory, NullSinkFactory, SourceLimit};
 
-/// Messages of one repetition of `ram`.
+/// Messages per repetition of the `ram` workload.
 const RAM_MESSAGES: u64 = 2_000_000;
 
-/// Messages in flight in `durable`.
+/// Maximum in-flight messages in the `durable` workload.
 const IN_FLIGHT: u64 = 256;
 
-/// Batches that wait in the channel of the reference.
+/// Capacity of the reference channel, in batches.
 const CHANNEL_BATCHES: usize = 4;
 
 /// Runs both workloads.
-pub(crate) fn run(pace: &Pace, report: &mut Report) -> anyhow::Result<()> {
+pub(crate) fn run(bench_options: &BenchOptions, report: &mut BenchReport) -> anyhow::Result<()> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()?;
     let messages = messages();
 
-    if pace.wants("ram") {
-        let mut case = Case::new("ram", "messages/s", "channel");
-        for _ in 0..pace.runs {
+    if bench_options.is_selected("ram") {
+        let mut case = BenchCase::new("ram", "messages/s", "channel");
+        for _ in 0..bench_options.runs {
             case.sample(
                 "channel",
                 runtime.block_on(channel(messages.clone(), RAM_MESSAGES))?,
@@ -59,20 +62,22 @@ pub(crate) fn run(pace: &Pace, report: &mut Report) -> anyhow::Result<()> {
             );
         }
         report.add(&case)?;
-        say("the Go program of this name, RAM ring, on such a machine: 24,900 messages/s")?;
+        print_line(
+            "for comparison, the Go Hermod with a RAM ring on similar hardware: 24,900 messages/s",
+        )?;
     }
-    if pace.wants("durable") {
-        let lasts = pace.pick(Duration::from_secs(1), Duration::from_secs(5));
+    if bench_options.is_selected("durable") {
+        let duration = bench_options.pick(Duration::from_secs(1), Duration::from_secs(5));
         let raw_dir = report.fresh_dir()?;
-        let mut raw = Raw::create(raw_dir.path())?;
-        let mut case = Case::new("durable", "messages/s", "raw-prealloc");
-        for _ in 0..pace.runs {
+        let mut raw = PreallocatedFile::create(raw_dir.path())?;
+        let mut case = BenchCase::new("durable", "messages/s", "raw-prealloc");
+        for _ in 0..bench_options.runs {
             let rate;
-            (raw, rate) = in_flight(raw, lasts)?;
+            (raw, rate) = raw_pipelined(raw, duration)?;
             case.sample("raw-prealloc", rate);
             case.sample(
                 "hermod",
-                durable(&runtime, report, messages.clone(), lasts)?,
+                durable(&runtime, report, messages.clone(), duration)?,
             );
         }
         report.add(&case)?;
@@ -85,69 +90,82 @@ fn messages() -> Arc<Vec<Message>> {
     Arc::new(records().into_iter().enumerate().map(record).collect())
 }
 
-/// The engine with a ring and without a log.
+/// Measures the engine with a ring buffer and no WAL.
 async fn ram(messages: Arc<Vec<Message>>, count: u64) -> anyhow::Result<f64> {
     let engine = Engine::new(EngineOptions {
-        metrics: Metrics::new(),
+        metrics: EngineMetrics::new(),
         ..EngineOptions::default()
     });
     let buffer = BufferPlan::Ring {
         messages: 16 * 1024,
         bytes: 64 << 20,
     };
-    let memory = Arc::new(Memory::new(messages, Extent::Messages(count), u64::MAX));
-    run_to_end(&engine, buffer, Level::Delivered, &memory).await
+    let memory = Arc::new(MemorySourceFactory::new(
+        messages,
+        SourceLimit::Messages(count),
+        u64::MAX,
+    ));
+    run_to_end(&engine, buffer, AcknowledgmentLevel::Delivered, &memory).await
 }
 
-/// The engine on a log of its own in a fresh directory.
+/// Measures the engine with its own WAL in a new directory.
 fn durable(
     runtime: &Runtime,
-    report: &Report,
+    report: &BenchReport,
     messages: Arc<Vec<Message>>,
-    lasts: Duration,
+    duration: Duration,
 ) -> anyhow::Result<f64> {
     let dir = report.fresh_dir()?;
-    let log = Log::open(Options::new(dir.path().join("log")))?;
+    let log = Log::open(LogOptions::new(dir.path().join("log")))?;
     let stream = log.stream("warm-up")?;
-    steady::reach(&log, stream, &records())?;
+    steady::warm_up(&log, stream, &records())?;
     let options = EngineOptions {
         log: Some(log.clone()),
         ..EngineOptions::default()
     };
     let engine = Engine::new(options);
-    let memory = Arc::new(Memory::new(messages, Extent::Time(lasts), IN_FLIGHT));
-    let run = run_to_end(&engine, BufferPlan::FILE, Level::Durable, &memory);
+    let memory = Arc::new(MemorySourceFactory::new(
+        messages,
+        SourceLimit::Time(duration),
+        IN_FLIGHT,
+    ));
+    let run = run_to_end(
+        &engine,
+        BufferPlan::FILE,
+        AcknowledgmentLevel::Durable,
+        &memory,
+    );
     let rate = runtime.block_on(run)?;
     drop(engine);
     log.close()?;
     Ok(rate)
 }
 
-/// Runs a workflow until its source has ended and every message is delivered and acknowledged.
+/// Runs a workflow until the source is exhausted and every message is delivered and acknowledged.
 async fn run_to_end(
     engine: &Engine,
     buffer: BufferPlan,
-    level: Level,
-    memory: &Arc<Memory>,
+    level: AcknowledgmentLevel,
+    memory: &Arc<MemorySourceFactory>,
 ) -> anyhow::Result<f64> {
-    let null = Arc::new(Null::default());
+    let null = Arc::new(NullSinkFactory::default());
     let plan = plan::plan(buffer, level, memory.clone(), null.clone());
-    to_end(engine, plan, memory, &null).await
+    run_plan(engine, plan, memory, &null).await
 }
 
-/// Runs a plan between a source and a sink in memory to its end.
-pub(crate) async fn to_end(
+/// Runs a plan with an in-memory source and sink to completion and returns messages per second.
+pub(crate) async fn run_plan(
     engine: &Engine,
     plan: WorkflowPlan,
-    memory: &Memory,
-    null: &Null,
+    memory: &MemorySourceFactory,
+    null: &NullSinkFactory,
 ) -> anyhow::Result<f64> {
-    let ended = engine.start(plan).await?.ended().await;
+    let outcome = engine.start(plan).await?.ended().await;
     let finished = Instant::now();
-    if let Ended::Failed { error } = ended {
+    if let WorkflowOutcome::Failed { error } = outcome {
         bail!("the workflow failed: {error}");
     }
-    let (count, delivered) = (memory.handed_out(), null.count());
+    let (count, delivered) = (memory.emitted(), null.count());
     ensure!(
         delivered == count,
         "{delivered} of {count} messages were delivered"
@@ -160,14 +178,16 @@ pub(crate) async fn to_end(
     Ok(count as f64 / (finished - memory.opened_at()?).as_secs_f64())
 }
 
-/// What a channel between two tasks gives: the same reads, no engine.
+/// Measures the baseline: the same reads sent through a channel between two tasks, without the
+/// engine.
 async fn channel(messages: Arc<Vec<Message>>, count: u64) -> anyhow::Result<f64> {
-    let mut source = Memory::new(messages, Extent::Messages(count), u64::MAX).source();
+    let mut source =
+        MemorySourceFactory::new(messages, SourceLimit::Messages(count), u64::MAX).source();
     let (sender, mut receiver) = mpsc::channel::<Vec<Message>>(CHANNEL_BATCHES);
     let started = Instant::now();
     let mut tasks = tokio::task::JoinSet::new();
     tasks.spawn(async move {
-        while let Read::Batch(batch) = source
+        while let ReadOutcome::Batch(batch) = source
             .read(ReadLimit {
                 messages: 1024,
                 bytes: 1 << 20,
@@ -178,28 +198,31 @@ async fn channel(messages: Arc<Vec<Message>>, count: u64) -> anyhow::Result<f64>
         }
         anyhow::Ok(())
     });
-    let mut passed = 0;
+    let mut received = 0;
     while let Some(batch) = receiver.recv().await {
-        passed += batch.len() as u64;
+        received += batch.len() as u64;
     }
-    while let Some(ended) = tasks.join_next().await {
-        ended??;
+    while let Some(outcome) = tasks.join_next().await {
+        outcome??;
     }
     ensure!(
-        passed == count,
-        "{passed} of {count} messages came through the channel"
+        received == count,
+        "received {received} of {count} messages from the channel"
     );
     Ok(count as f64 / started.elapsed().as_secs_f64())
 }
 
-/// Records on the raw device, 256 of them in flight.
-fn in_flight(raw: Raw, lasts: Duration) -> anyhow::Result<(Raw, f64)> {
+/// Measures the raw device with 256 records in flight.
+fn raw_pipelined(
+    raw: PreallocatedFile,
+    duration: Duration,
+) -> anyhow::Result<(PreallocatedFile, f64)> {
     let records = records();
-    let grouped = Grouped::start(raw);
+    let grouped = GroupCommitter::start(raw);
     let submitter = grouped.submitter();
     let started = Instant::now();
     let (mut appended, mut durable) = (0, 0);
-    while started.elapsed() < lasts {
+    while started.elapsed() < duration {
         while appended - durable < IN_FLIGHT {
             appended = submitter.append(&records[appended as usize % records.len()]);
         }

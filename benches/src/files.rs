@@ -1,12 +1,12 @@
-//! A file of JSON lines into another file, by `hermod run` from its start to its end.
+//! File-to-file NDJSON throughput of `hermod run`, timed from process start to exit.
 //!
-//! | workload | rows |
+//! | workload | row size |
 //! |---|---|
-//! | `short` | of 100 bytes |
-//! | `long` | of 1 KiB |
+//! | `short` | 100 bytes |
+//! | `long` | 1 KiB |
 //!
-//! The reference is a plain copy with a sync at its end; `jq -c .` reads and writes the same rows, and syncs nothing.
-//! Hermod's output must be the input again, else the bench fails.
+//! The reference is a plain copy with a final fsync. `jq -c .` reads and writes the same rows
+//! without syncing. The benchmark fails unless Hermod's output equals the input.
 
 use std::{
     fs::{self, File},
@@ -20,35 +20,35 @@ use anyhow::{Context as _, ensure};
 use serde_json::json;
 
 use crate::{
-    case::Case,
-    pace::Pace,
-    program,
-    report::{Report, say},
+    binary,
+    case::BenchCase,
+    options::BenchOptions,
+    report::{BenchReport, print_line},
 };
 
-/// Name of the reference.
+/// Name of the reference subject.
 const COPY: &str = "copy";
 
-/// Bytes that the reference reads and writes at a time.
+/// Buffer size of the reference copy.
 const COPY_BYTES: usize = 1 << 20;
 
-/// Name of each workload, and the bytes of its rows with their line ends.
+/// Each workload's name and row size in bytes, including the newline.
 const WORKLOADS: [(&str, usize); 2] = [("short", 100), ("long", 1024)];
 
 /// Runs both workloads.
-pub(crate) fn run(pace: &Pace, report: &mut Report) -> anyhow::Result<()> {
-    let program = program::build()?;
+pub(crate) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::Result<()> {
+    let binary = binary::build()?;
     for (workload, row_bytes) in WORKLOADS {
-        if !pace.wants(workload) {
+        if !options.is_selected(workload) {
             continue;
         }
-        let rows = pace.pick(100 << 20, 400 << 20) / row_bytes;
+        let rows = options.pick(100 << 20, 400 << 20) / row_bytes;
         let dir = report.fresh_dir()?;
         let input = dir.path().join("in.ndjson");
         write_rows(&input, (rows, row_bytes))?;
-        let mut case = Case::new(workload, "rows/s", COPY);
+        let mut case = BenchCase::new(workload, "rows/s", COPY);
         let mut with_jq = true;
-        for _ in 0..pace.runs {
+        for _ in 0..options.runs {
             let rate = |started: Instant| rows as f64 / started.elapsed().as_secs_f64();
             let output = dir.path().join("out.ndjson");
             let started = Instant::now();
@@ -64,9 +64,12 @@ pub(crate) fn run(pace: &Pace, report: &mut Report) -> anyhow::Result<()> {
             fs::remove_file(&output)?;
             let home = report.fresh_dir()?;
             let started = Instant::now();
-            hermod(&program, home.path(), (&input, &output))?;
+            hermod(&binary, home.path(), (&input, &output))?;
             case.sample("hermod", rate(started));
-            ensure!(are_equal(&input, &output)?, "the output is not the input");
+            ensure!(
+                files_equal(&input, &output)?,
+                "the output differs from the input"
+            );
             fs::remove_file(&output)?;
         }
         report.add(&case)?;
@@ -74,7 +77,7 @@ pub(crate) fn run(pace: &Pace, report: &mut Report) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Writes rows that differ from each other.
+/// Writes `rows` distinct rows.
 fn write_rows(file: &Path, (rows, row_bytes): (usize, usize)) -> anyhow::Result<()> {
     let mut out = BufWriter::new(File::create(file)?);
     for n in 0..rows {
@@ -99,24 +102,24 @@ fn copy(input: &Path, output: &Path) -> anyhow::Result<()> {
     }
 }
 
-/// Returns false if there is no `jq`.
+/// Runs `jq` on the input. Returns `false` if it is not installed.
 fn jq(input: &Path, output: &Path) -> anyhow::Result<bool> {
     let mut command = Command::new("jq");
     command.args(["-c", "."]).stdin(File::open(input)?);
     match command.stdout(File::create(output)?).status() {
         Ok(status) => {
-            ensure!(status.success(), "`jq` ended with {status}");
+            ensure!(status.success(), "`jq` failed with {status}");
             Ok(true)
         }
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
-            say("jq is not installed: its rows are left out")?;
+            print_line("jq is not installed; skipping it")?;
             Ok(false)
         }
         Err(error) => Err(error.into()),
     }
 }
 
-fn hermod(program: &Path, dir: &Path, (input, output): (&Path, &Path)) -> anyhow::Result<()> {
+fn hermod(binary: &Path, dir: &Path, (input, output): (&Path, &Path)) -> anyhow::Result<()> {
     let (input, output) = (input.canonicalize()?, std::path::absolute(output)?);
     let workflow = dir.join("copy.json");
     let bundle = json!({
@@ -133,7 +136,7 @@ fn hermod(program: &Path, dir: &Path, (input, output): (&Path, &Path)) -> anyhow
     });
     fs::write(&workflow, bundle.to_string())?;
     let log = dir.join("log");
-    let status = Command::new(program)
+    let status = Command::new(binary)
         .arg("run")
         .arg(&workflow)
         .args(["--port", "0", "--data-dir"])
@@ -142,16 +145,16 @@ fn hermod(program: &Path, dir: &Path, (input, output): (&Path, &Path)) -> anyhow
         .stderr(File::create(&log)?)
         .status()
         .context("cannot run the release binary")?;
-    let said = || fs::read_to_string(&log).unwrap_or_default();
+    let log_text = || fs::read_to_string(&log).unwrap_or_default();
     ensure!(
         status.success(),
-        "`hermod run` ended with {status}: {}",
-        said()
+        "`hermod run` failed with {status}: {}",
+        log_text()
     );
     Ok(())
 }
 
-fn are_equal(one: &Path, other: &Path) -> anyhow::Result<bool> {
+fn files_equal(one: &Path, other: &Path) -> anyhow::Result<bool> {
     if fs::metadata(one)?.len() != fs::metadata(other)?.len() {
         return Ok(false);
     }

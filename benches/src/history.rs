@@ -1,119 +1,128 @@
-//! What a node's memory of thirty days takes with a thousand workflows. Time is made up; the book and what is written in it are not.
+//! Disk and CPU cost of 30 days of metrics history for 1,000 workflows. The clock is simulated, but
+//! the store and its writes are real.
 
 use std::path::Path;
 
 use anyhow::Context as _;
-use hermod_history::{Book, KEPT_MS, Recorder, SinkSight, WorkflowSight};
+use hermod_history::{
+    HistoryRecorder, HistoryStore, RETENTION_MS, SinkCounterSample, WorkflowCounterSample,
+};
 use tokio::runtime::Runtime;
 
-use crate::{case::Case, pace::Pace, report::Report};
+use crate::{case::BenchCase, options::BenchOptions, report::BenchReport};
 
-/// Most bytes on the disk, in MB, and most of a processor core, in per cent.
-const MOST_MB: f64 = 200.0;
-const MOST_CORE: f64 = 1.0;
+/// Limits on disk usage, in MB, and on CPU usage, in percent of one core.
+const DISK_MB_MAX: f64 = 200.0;
+const CPU_PERCENT_MAX: f64 = 1.0;
 
 const HOUR_MS: u64 = 3_600_000;
 
-/// When the node began, in milliseconds since 1970.
-const BEGUN_MS: u64 = 1_790_000_000_000;
+/// Simulated node start time, as a Unix timestamp in milliseconds.
+const START_MS: u64 = 1_790_000_000_000;
 
-/// How often is looked, by how long ago that is: as fine as what is kept of that time. In the end a node looks every five seconds.
-const STEPS: [(u64, u64); 4] = [
+/// Sampling interval by age, matching the resolution retained for that age. The most recent period
+/// uses the node's real five-second interval.
+const SAMPLE_INTERVALS: [(u64, u64); 4] = [
     (48 * HOUR_MS, HOUR_MS),
     (12 * HOUR_MS, 600_000),
     (HOUR_MS, 60_000),
-    (0, LOOK_MS),
+    (0, SAMPLE_INTERVAL_MS),
 ];
-const LOOK_MS: u64 = 5_000;
+const SAMPLE_INTERVAL_MS: u64 = 5_000;
 
-/// Processor time is measured over the last so many minutes.
+/// Length of the final period over which CPU time is measured.
 const MEASURED_MS: u64 = 10 * 60_000;
 
-pub(crate) fn run(pace: &Pace, report: &mut Report) -> anyhow::Result<()> {
+pub(crate) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::Result<()> {
     let runtime = Runtime::new()?;
-    let workflows = pace.pick(100, 1_000);
-    let mut size = Case::new("size", "MB", "limit");
-    let mut processor = Case::new("processor", "% core", "limit");
-    // One run takes minutes, and writes the same each time.
+    let workflows = options.pick(100, 1_000);
+    let mut size = BenchCase::new("size", "MB", "limit");
+    let mut processor = BenchCase::new("processor", "% core", "limit");
+    // Runs only once: it takes minutes and always writes the same data.
     let dir = report.fresh_dir()?;
-    let (bytes, seconds) = runtime.block_on(live(dir.path(), workflows))?;
-    size.sample("limit", MOST_MB);
+    let (bytes, seconds) = runtime.block_on(simulate(dir.path(), workflows))?;
+    size.sample("limit", DISK_MB_MAX);
     size.sample("hermod", bytes as f64 / 1e6);
-    processor.sample("limit", MOST_CORE);
+    processor.sample("limit", CPU_PERCENT_MAX);
     processor.sample("hermod", 1e5 * seconds / MEASURED_MS as f64);
     report.add(&size)?;
     report.add(&processor)
 }
 
-/// Lives for thirty days; returns the bytes on the disk, and the processor time of the last minutes in seconds.
-async fn live(dir: &Path, workflows: usize) -> anyhow::Result<(u64, f64)> {
-    let book = Book::open(&dir.join("history.db")).await?;
-    let mut recorder = Recorder::new("node");
-    let mut sights: Vec<_> = (0..workflows).map(sight).collect();
-    let end_ms = BEGUN_MS + KEPT_MS;
-    let (mut now_ms, mut thinned_ms) = (BEGUN_MS, 0);
+/// Simulates 30 days. Returns the bytes on disk and the CPU seconds used in the final period.
+async fn simulate(dir: &Path, workflows: usize) -> anyhow::Result<(u64, f64)> {
+    let store = HistoryStore::open(&dir.join("history.db")).await?;
+    let mut recorder = HistoryRecorder::new("node");
+    let mut samples: Vec<_> = (0..workflows).map(workflow_sample).collect();
+    let end_ms = START_MS + RETENTION_MS;
+    let (mut now_ms, mut compacted_ms) = (START_MS, 0);
     let mut before = 0.0;
     while now_ms < end_ms {
-        let left = end_ms - now_ms;
-        let step = STEPS.iter().find(|(until, _)| left > *until);
-        let step = step.map_or(LOOK_MS, |(_, step)| *step);
-        if left > MEASURED_MS {
-            before = used()?;
+        let remaining = end_ms - now_ms;
+        let step = SAMPLE_INTERVALS
+            .iter()
+            .find(|(until, _)| remaining > *until);
+        let step = step.map_or(SAMPLE_INTERVAL_MS, |(_, step)| *step);
+        if remaining > MEASURED_MS {
+            before = cpu_seconds()?;
         }
-        for sight in &mut sights {
-            goes_on(sight, now_ms, step);
+        for sample in &mut samples {
+            advance_sample(sample, now_ms, step);
         }
-        recorder.look(now_ms, &sights, &[], (1 << 39, 1 << 40));
-        book.keep(now_ms, &recorder.news()).await?;
-        if now_ms - thinned_ms >= 60_000 {
-            thinned_ms = now_ms;
-            book.coarsen().await?;
-            book.forget(now_ms).await?;
+        recorder.look(now_ms, &samples, &[], (1 << 39, 1 << 40));
+        store.keep(now_ms, &recorder.news()).await?;
+        if now_ms - compacted_ms >= 60_000 {
+            compacted_ms = now_ms;
+            store.coarsen().await?;
+            store.forget(now_ms).await?;
         }
         now_ms += step;
     }
-    let seconds = used()? - before;
+    let seconds = cpu_seconds()? - before;
     let mut bytes = 0;
     for file in std::fs::read_dir(dir)? {
         bytes += file?.metadata()?.len();
     }
-    book.close(now_ms).await?;
+    store.close(now_ms).await?;
     Ok((bytes, seconds))
 }
 
-fn sight(number: usize) -> WorkflowSight {
-    WorkflowSight {
+fn workflow_sample(number: usize) -> WorkflowCounterSample {
+    WorkflowCounterSample {
         id: format!("workflow-{number}"),
         source: format!("source-{number}"),
         epoch: 1,
-        sinks: vec![SinkSight {
+        sinks: vec![SinkCounterSample {
             id: format!("sink-{number}"),
-            ..SinkSight::default()
+            ..SinkCounterSample::default()
         }],
-        ..WorkflowSight::default()
+        ..WorkflowCounterSample::default()
     }
 }
 
-/// A hundred messages have come in each second, and were delivered but for a few.
-fn goes_on(sight: &mut WorkflowSight, now_ms: u64, step_ms: u64) {
+/// Advances the counters by 100 messages per second, nearly all of them delivered.
+fn advance_sample(sample: &mut WorkflowCounterSample, now_ms: u64, step_ms: u64) {
     let messages = step_ms / 10;
-    sight.taken += messages;
-    sight.latency = (
-        sight.latency.0 + 1_800 * messages,
-        sight.latency.1 + messages,
+    sample.taken += messages;
+    sample.latency = (
+        sample.latency.0 + 1_800 * messages,
+        sample.latency.1 + messages,
     );
-    for sink in &mut sight.sinks {
+    for sink in &mut sample.sinks {
         sink.delivered += messages;
         sink.waiting = now_ms / 1_000 % 17;
         sink.oldest_ms = Some(now_ms - 40);
     }
 }
 
-/// Returns the processor time of this process, in seconds.
-fn used() -> anyhow::Result<f64> {
+/// Returns the CPU time of this process, in seconds.
+fn cpu_seconds() -> anyhow::Result<f64> {
     let stat = std::fs::read_to_string("/proc/self/stat")?;
-    // Behind the name, which may hold anything, `utime` is the twelfth and `stime` the one after it, in hundredths (proc(5)).
-    let (_, fields) = stat.rsplit_once(')').context("the process has no name")?;
+    // After the process name, which may contain any character, `utime` is field 12 and `stime`
+    // field 13, in hundredths of a second (proc(5)).
+    let (_, fields) = stat
+        .rsplit_once(')')
+        .context("no process name in `/proc/self/stat`")?;
     let ticks = fields.split_whitespace().skip(11).take(2);
     let ticks: Vec<f64> = ticks.map(str::parse).collect::<Result<_, _>>()?;
     Ok(ticks.iter().sum::<f64>() / 100.0)

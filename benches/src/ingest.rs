@@ -1,9 +1,10 @@
-//! Webhooks: HTTP messages in, acknowledged after the sync, written to a file.
+//! Webhook ingest: HTTP messages are acknowledged after fsync and written to a file.
 //!
-//! `wrk` with one thread and 64 keep-alive connections sends JSON bodies of 1 KiB with unique ids. Ceiling and
-//! reference is nginx, which reads the body, throws it away and answers 200; the peer is webdis before Redis with
-//! `appendfsync always`, the fastest durable one in the comparison, which has no sink. Afterwards the sink's file must
-//! hold at least as many different ids as were acknowledged, else the bench fails.
+//! `wrk` sends 1 KiB JSON bodies with unique IDs from one thread over 64 keep-alive connections.
+//! The reference and upper bound is nginx, which discards the body and returns 200. The peer is
+//! webdis in front of Redis with `appendfsync always`, the fastest durable system in the
+//! comparison, though it has no sink. The benchmark fails unless the sink's file holds at least as
+//! many distinct IDs as were acknowledged.
 
 mod load;
 mod subjects;
@@ -11,28 +12,28 @@ mod subjects;
 use anyhow::ensure;
 
 use crate::{
-    case::Case,
-    pace::Pace,
-    program,
-    report::{Report, say},
+    binary,
+    case::BenchCase,
+    options::BenchOptions,
+    report::{BenchReport, print_line},
 };
 
-use load::Load;
-use subjects::Subject;
+use load::LoadGenerator;
+use subjects::IngestSubject;
 
-/// Name of the reference.
+/// Name of the reference subject.
 const NGINX: &str = "nginx";
 
-/// Runs the workload `durable`.
-pub(crate) fn run(pace: &Pace, report: &mut Report) -> anyhow::Result<()> {
-    let program = program::build()?;
-    let load = Load::new(report.fresh_dir()?, pace.pick(2, 10))?;
-    let mut case = Case::new("durable", "requests/s", NGINX);
+/// Runs the `durable` workload.
+pub(crate) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::Result<()> {
+    let binary = binary::build()?;
+    let load = LoadGenerator::new(report.fresh_dir()?, options.pick(2, 10))?;
+    let mut case = BenchCase::new("durable", "requests/s", NGINX);
     let with_redis = subjects::redis_is_installed();
     if !with_redis {
-        say("redis-server or webdis is not installed: the row `redis` is left out")?;
+        print_line("redis-server or webdis is not installed; skipping `redis`")?;
     }
-    for _ in 0..pace.runs {
+    for _ in 0..options.runs {
         let nginx = subjects::nginx(report.fresh_dir()?)?;
         case.sample(NGINX, load.run(&nginx)?.rate);
         drop(nginx);
@@ -40,13 +41,13 @@ pub(crate) fn run(pace: &Pace, report: &mut Report) -> anyhow::Result<()> {
             let redis = subjects::redis(report.fresh_dir()?)?;
             case.sample("redis", load.run(&redis)?.rate);
         }
-        let mut hermod = subjects::hermod(report.fresh_dir()?, &program)?;
+        let mut hermod = subjects::hermod(report.fresh_dir()?, &binary)?;
         let measured = load.run(&hermod.subject)?;
         case.sample("hermod", measured.rate);
         let delivered = hermod.drain(measured.acknowledged)?;
         ensure!(
             delivered >= measured.acknowledged,
-            "{} messages were acknowledged, {delivered} are in the sink's file",
+            "{} messages were acknowledged, but the sink's file contains {delivered}",
             measured.acknowledged
         );
     }

@@ -1,31 +1,33 @@
-//! Benches whose results machines can read.
+//! Benchmarks with machine-readable results.
 //!
-//! `hermod-benches wal|engine|nodes|ingest|files|postgres|capture|metadata|history|search|brokers|all` measures Hermod beside a reference, the two interleaved in the same
-//! run, prints a table, and writes `target/bench/NAME.json`. On a shared machine the ratio is what counts.
+//! `hermod-benches wal|engine|nodes|ingest|files|postgres|capture|metadata|history|search|brokers|all`
+//! measures Hermod against a reference, interleaving both in the same run. It prints a table and
+//! writes `target/bench/NAME.json`. On a shared machine only the ratio is meaningful.
 //!
-//! `QUICK=1` makes each bench take less than 45 s: good for a check, not for quoting. `ONLY=WORKLOAD` measures one
-//! workload and writes nothing: good for a profiler. `hermod-benches table NAME` prints a result as a table in Markdown.
+//! `QUICK=1` keeps each benchmark under 45 s, which suits smoke tests but not published numbers.
+//! `ONLY=WORKLOAD` runs a single workload and writes no results, for profiling.
+//! `hermod-benches table NAME` prints a result as a Markdown table.
 
+mod binary;
 mod brokers;
-mod capture;
 mod case;
+mod cdc;
 mod drive;
 mod engine;
 mod files;
-mod group;
+mod group_commit;
 mod history;
 mod ingest;
 mod metadata;
-mod nodes;
-mod pace;
+mod options;
 mod postgres;
-mod program;
 mod raw;
 mod records;
 mod report;
 mod search;
 mod server;
 mod steady;
+mod steps;
 mod table;
 mod wal;
 
@@ -33,23 +35,23 @@ use std::process::ExitCode;
 
 use anyhow::bail;
 
-use crate::{pace::Pace, report::Report};
+use crate::{options::BenchOptions, report::BenchReport};
 
-/// What the binary `hermod` has.
+/// The same allocator as in the `hermod` binary.
 #[global_allocator]
-static MEMORY: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-type Bench = fn(&Pace, &mut Report) -> anyhow::Result<()>;
+type BenchFn = fn(&BenchOptions, &mut BenchReport) -> anyhow::Result<()>;
 
-/// All benches, in the order in which `all` runs them.
-const BENCHES: [(&str, Bench); 11] = [
+/// All benchmarks, in the order in which `all` runs them.
+const BENCHES: [(&str, BenchFn); 11] = [
     ("wal", wal::run),
     ("engine", engine::run),
-    ("nodes", nodes::run),
+    ("nodes", steps::run),
     ("ingest", ingest::run),
     ("files", files::run),
     ("postgres", postgres::run),
-    ("capture", capture::run),
+    ("capture", cdc::run),
     ("metadata", metadata::run),
     ("history", history::run),
     ("search", search::run),
@@ -73,27 +75,34 @@ fn run(names: &[String]) -> anyhow::Result<()> {
     {
         return table::print(name);
     }
-    let known = || BENCHES.map(|(name, _)| name).join("|");
-    let chosen = |name: &str| names.iter().any(|wanted| wanted == name || wanted == "all");
+    let available = || BENCHES.map(|(name, _)| name).join("|");
+    let is_selected = |name: &str| {
+        names
+            .iter()
+            .any(|requested| requested == name || requested == "all")
+    };
     if let [command, dir] = names
         && command == wal::memory::COMMAND
     {
-        return report::say(&wal::memory::serve(dir.as_ref())?.to_string());
+        return report::print_line(&wal::memory::serve(dir.as_ref())?.to_string());
     }
     if names.is_empty() {
-        bail!("which bench? {}|all", known());
+        bail!("specify a benchmark: {}|all", available());
     }
     if let Some(unknown) = names
         .iter()
-        .find(|name| *name != "all" && BENCHES.iter().all(|(known, _)| known != name))
+        .find(|name| *name != "all" && BENCHES.iter().all(|(available, _)| available != name))
     {
-        bail!("there is no bench `{unknown}`, only {}|all", known());
+        bail!(
+            "unknown benchmark `{unknown}`; expected {}|all",
+            available()
+        );
     }
-    let pace = Pace::from_environment();
-    for (name, bench) in BENCHES.into_iter().filter(|(name, _)| chosen(name)) {
-        let pace = pace.of(name);
-        let mut report = Report::begin(name, &pace)?;
-        bench(&pace, &mut report)?;
+    let options = BenchOptions::from_environment();
+    for (name, bench) in BENCHES.into_iter().filter(|(name, _)| is_selected(name)) {
+        let options = options.for_bench(name);
+        let mut report = BenchReport::begin(name, &options)?;
+        bench(&options, &mut report)?;
         report.finish()?;
     }
     Ok(())

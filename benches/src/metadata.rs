@@ -1,15 +1,17 @@
-//! Metadata: three nodes of the Raft store beside three of etcd, all on this machine, each with a disk write of its own.
+//! Compares a three-node Raft metadata store with three-node etcd. All nodes run on this machine
+//! and write to disk independently.
 //!
-//! 64 clients, a third of them at each node, put documents of 256 bytes under keys of their own, one at a time; a put counts
-//! when it is answered, which is after a majority has synced it. Hermod's nodes talk over their own channel (mutual TLS on
-//! the loopback interface); etcd's talk in plain text and are asked by gRPC, one connection per client. Afterwards every key
-//! must hold what was answered last, else the bench fails.
+//! 64 clients, spread evenly over the nodes, each put 256-byte documents under their own key, one
+//! at a time. A put counts once it is acknowledged, which happens after a majority has synced it.
+//! Hermod's nodes use their cluster transport (mutual TLS over loopback). etcd's nodes use
+//! plaintext and are called over gRPC with one connection per client. The benchmark fails unless
+//! every key holds its last acknowledged value.
 //!
-//! - `commit`: Hermod's nodes are asked at the store's interface, in their process.
-//! - `http`: three processes are asked over the API, one connection per client: each put is a change of a source, with its
-//!   version, its check, its role and its entry in the journal.
-//! - `list`: with 1,000 workflows, how long the slowest hundredth of the answers to one page of 200 takes, beside as many
-//!   documents of etcd.
+//! - `commit`: calls Hermod's store interface in process.
+//! - `http`: calls the API of three processes with one connection per client. Each put updates a
+//!   source, including the version check, validation, authorization and audit log entry.
+//! - `list`: p99 latency of fetching a page of 200 out of 1,000 workflows, against the same number
+//!   of documents in etcd.
 
 mod cluster;
 mod etcd;
@@ -27,7 +29,7 @@ use std::{
 use anyhow::{Context as _, anyhow};
 use tokio::task::JoinSet;
 
-use crate::{case::Case, pace::Pace, program, report::Report};
+use crate::{binary, case::BenchCase, options::BenchOptions, report::BenchReport};
 
 const ETCD: &str = "etcd";
 const NODES: usize = 3;
@@ -35,58 +37,62 @@ const CLIENTS: usize = 64;
 const DOCUMENT_BYTES: usize = 256;
 
 /// Runs the workloads.
-pub(crate) fn run(pace: &Pace, report: &mut Report) -> anyhow::Result<()> {
-    let program = program::build()?;
+pub(crate) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::Result<()> {
+    let binary = binary::build()?;
     for workload in ["commit", "http"] {
-        if pace.wants(workload) {
-            puts(workload, &program, pace, report)?;
+        if options.is_selected(workload) {
+            bench_puts(workload, &binary, options, report)?;
         }
     }
-    if pace.wants("list") {
-        lists(&program, pace, report)?;
+    if options.is_selected("list") {
+        bench_lists(&binary, options, report)?;
     }
     Ok(())
 }
 
-fn puts(
+fn bench_puts(
     workload: &'static str,
-    program: &Path,
-    pace: &Pace,
-    report: &mut Report,
+    binary: &Path,
+    options: &BenchOptions,
+    report: &mut BenchReport,
 ) -> anyhow::Result<()> {
-    let (warm_up, window) = (Duration::from_secs(1), pace.pick(2, 10));
+    let (warm_up, window) = (Duration::from_secs(1), options.pick(2, 10));
     let window = Duration::from_secs(window);
-    let mut case = Case::new(workload, "commits/s", ETCD);
-    for _ in 0..pace.runs {
+    let mut case = BenchCase::new(workload, "commits/s", ETCD);
+    for _ in 0..options.runs {
         let servers = etcd::start(report.fresh_dir()?)?;
         let rate = runtime()?.block_on(async {
             let clients = servers.clients().await?;
-            Ok::<_, anyhow::Error>(load(clients, warm_up, window).await?.rate)
+            Ok::<_, anyhow::Error>(run_load(clients, warm_up, window).await?.rate)
         })?;
         case.sample(ETCD, rate);
         drop(servers);
         let dir = report.fresh_dir()?;
         let rate = runtime()?.block_on(async {
             if workload == "http" {
-                let nodes = nodes::start(dir, program).await?;
-                let loaded = load(nodes.clients().await?, warm_up, window).await?;
-                nodes.check(loaded.clients).await?;
-                return Ok(loaded.rate);
+                let nodes = nodes::start(dir, binary).await?;
+                let result = run_load(nodes.clients().await?, warm_up, window).await?;
+                nodes.check(result.clients).await?;
+                return Ok(result.rate);
             }
             let cluster = cluster::start(dir.path()).await?;
-            let loaded = load(cluster.clients(), warm_up, window).await?;
-            cluster.check(&loaded.last).await?;
+            let result = run_load(cluster.clients(), warm_up, window).await?;
+            cluster.check(&result.last).await?;
             cluster.close().await;
-            Ok::<_, anyhow::Error>(loaded.rate)
+            Ok::<_, anyhow::Error>(result.rate)
         })?;
         case.sample("hermod", rate);
     }
     report.add(&case)
 }
 
-fn lists(program: &Path, pace: &Pace, report: &mut Report) -> anyhow::Result<()> {
-    let mut case = Case::new("list", "ms p99", ETCD);
-    let (count, times) = (1000, pace.pick(100, 1000));
+fn bench_lists(
+    binary: &Path,
+    options: &BenchOptions,
+    report: &mut BenchReport,
+) -> anyhow::Result<()> {
+    let mut case = BenchCase::new("list", "ms p99", ETCD);
+    let (count, times) = (1000, options.pick(100, 1000));
     let servers = etcd::start(report.fresh_dir()?)?;
     let dir = report.fresh_dir()?;
     runtime()?.block_on(async {
@@ -95,9 +101,9 @@ fn lists(program: &Path, pace: &Pace, report: &mut Report) -> anyhow::Result<()>
             let key = format!("workflow-{number:04}");
             client.put(&key, 0).await?;
         }
-        let nodes = nodes::start(dir, program).await?;
+        let nodes = nodes::start(dir, binary).await?;
         nodes.import(count).await?;
-        for _ in 0..pace.runs {
+        for _ in 0..options.runs {
             case.sample(ETCD, p99(client.list("workflow-", 200, times).await?));
             case.sample("hermod", p99(nodes.list(times, count).await?));
         }
@@ -106,11 +112,11 @@ fn lists(program: &Path, pace: &Pace, report: &mut Report) -> anyhow::Result<()>
     report.add(&case)
 }
 
-/// The longest but for a hundredth of them.
-fn p99(mut took: Vec<f64>) -> f64 {
-    took.sort_by(f64::total_cmp);
-    let at = took.len().saturating_sub(1) * 99 / 100;
-    took.get(at).copied().unwrap_or(f64::NAN)
+/// Returns the 99th percentile.
+fn p99(mut latencies: Vec<f64>) -> f64 {
+    latencies.sort_by(f64::total_cmp);
+    let index = latencies.len().saturating_sub(1) * 99 / 100;
+    latencies.get(index).copied().unwrap_or(f64::NAN)
 }
 
 fn runtime() -> anyhow::Result<tokio::runtime::Runtime> {
@@ -118,62 +124,62 @@ fn runtime() -> anyhow::Result<tokio::runtime::Runtime> {
     runtime
         .enable_all()
         .build()
-        .context("cannot make a runtime")
+        .context("cannot create the Tokio runtime")
 }
 
-/// Puts documents at one node.
-trait Client: Send + 'static {
-    /// Puts the client's document of that number. Returns when it is answered.
+/// A client that writes documents to one node.
+trait PutClient: Send + 'static {
+    /// Writes the document with sequence number `number` and waits for the acknowledgment.
     fn put(&mut self, key: &str, number: u64) -> impl Future<Output = anyhow::Result<()>> + Send;
 }
 
-/// What came of a load.
-struct Loaded<C> {
+/// Result of a write load.
+struct PutLoadResult<C> {
     clients: Vec<C>,
-    /// Puts that were answered, per second.
+    /// Acknowledged puts per second.
     rate: f64,
-    /// The number of the last put of each client that was answered.
+    /// Sequence number of each client's last acknowledged put.
     last: Vec<u64>,
 }
 
-/// Lets every client put one document after another, and counts those answered within the window.
-async fn load<C: Client>(
+/// Has every client put documents sequentially and counts those acknowledged within `window`.
+async fn run_load<C: PutClient>(
     clients: Vec<C>,
     warm_up: Duration,
     window: Duration,
-) -> anyhow::Result<Loaded<C>> {
-    let counted = Arc::new(AtomicU64::new(0));
+) -> anyhow::Result<PutLoadResult<C>> {
+    let completed = Arc::new(AtomicU64::new(0));
     let from = Instant::now() + warm_up;
     let until = from + window;
     let mut last = vec![0; clients.len()];
-    let mut back: Vec<_> = clients.iter().map(|_| None).collect();
+    let mut returned: Vec<_> = clients.iter().map(|_| None).collect();
     let mut tasks = JoinSet::new();
-    for (at, mut client) in clients.into_iter().enumerate() {
-        let counted = Arc::clone(&counted);
+    for (index, mut client) in clients.into_iter().enumerate() {
+        let completed = Arc::clone(&completed);
         tasks.spawn(async move {
             let mut number = 0;
             loop {
-                client.put(&key(at), number + 1).await?;
+                client.put(&key(index), number + 1).await?;
                 number += 1;
                 let now = Instant::now();
                 if now > until {
-                    return Ok::<_, anyhow::Error>((at, number, client));
+                    return Ok::<_, anyhow::Error>((index, number, client));
                 }
                 if now >= from {
-                    counted.fetch_add(1, Ordering::Relaxed);
+                    completed.fetch_add(1, Ordering::Relaxed);
                 }
             }
         });
     }
-    while let Some(ended) = tasks.join_next().await {
-        let (at, number, client) =
-            ended.map_err(|error| anyhow!("a client panicked: {error}"))??;
-        last[at] = number;
-        back[at] = Some(client);
+    while let Some(joined) = tasks.join_next().await {
+        let (index, number, client) =
+            joined.map_err(|error| anyhow!("a client panicked: {error}"))??;
+        last[index] = number;
+        returned[index] = Some(client);
     }
-    let rate = counted.load(Ordering::Relaxed) as f64 / window.as_secs_f64();
-    let clients = back.into_iter().flatten().collect();
-    Ok(Loaded {
+    let rate = completed.load(Ordering::Relaxed) as f64 / window.as_secs_f64();
+    let clients = returned.into_iter().flatten().collect();
+    Ok(PutLoadResult {
         clients,
         rate,
         last,

@@ -1,7 +1,9 @@
-//! The PostgreSQL sink beside `psql \copy` of the same rows: an id and 1 KiB of `jsonb`, into a table with a primary key.
+//! Compares the PostgreSQL sink with `psql \copy` on the same rows: an ID and 1 KiB of `jsonb`,
+//! written to a table with a primary key.
 //!
-//! The sink writes batches of the engine's default size, each in a transaction of its own with its token; `\copy` is one
-//! statement in one transaction without any. Both tables must be equal in the end.
+//! The sink writes batches of the engine's default size, each in its own transaction along with its
+//! committed offset. `\copy` is a single statement in one transaction and stores no offset. Both
+//! tables must end up identical.
 
 mod mixed;
 
@@ -15,38 +17,39 @@ use std::{
 use anyhow::{Context as _, anyhow, bail, ensure};
 use hermod_engine::DeliveryPlan;
 use hermod_sdk::{
-    Batch, Message, Operation, Record, SinkContext, SinkFactory, Tenure, Text, Token, Written,
+    Batch, BatchToken, Message, Operation, SinkContext, SinkFactory, SinkOwnership, SinkRecord,
+    SinkWriteResult, Text,
 };
-use hermod_testkit::Postgres;
+use hermod_testkit::PostgresTestServer;
 use serde_json::{Value, json};
 
-use crate::{case::Case, pace::Pace, records::RECORD_BYTES, report::Report};
+use crate::{case::BenchCase, options::BenchOptions, records::RECORD_BYTES, report::BenchReport};
 
 const PSQL: &str = "psql \\copy";
 
-/// Runs the workloads `copy` and `mixed`.
-pub(crate) fn run(pace: &Pace, report: &mut Report) -> anyhow::Result<()> {
-    if pace.wants("copy") {
-        copy(pace, report)?;
+/// Runs the `copy` and `mixed` workloads.
+pub(crate) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::Result<()> {
+    if options.is_selected("copy") {
+        copy(options, report)?;
     }
-    if pace.wants("mixed") {
-        mixed::run(pace, report)?;
+    if options.is_selected("mixed") {
+        mixed::run(options, report)?;
     }
     Ok(())
 }
 
-fn copy(pace: &Pace, report: &mut Report) -> anyhow::Result<()> {
-    let rows = pace.pick(50_000, 200_000);
+fn copy(options: &BenchOptions, report: &mut BenchReport) -> anyhow::Result<()> {
+    let rows = options.pick(50_000, 200_000);
     let dir = report.fresh_dir()?;
     let file = dir.path().canonicalize()?.join("rows.tsv");
     write_rows(&file, rows)?;
     let batches = batches(rows);
-    let server = Postgres::start();
+    let server = PostgresTestServer::start();
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()?;
-    let mut case = Case::new("copy", "rows/s", PSQL);
-    for _ in 0..pace.runs {
+    let mut case = BenchCase::new("copy", "rows/s", PSQL);
+    for _ in 0..options.runs {
         server.psql(
             "DROP TABLE IF EXISTS theirs, ours, hermod_tokens; \
              CREATE TABLE theirs (id text PRIMARY KEY, data jsonb)",
@@ -70,13 +73,16 @@ fn copy(pace: &Pace, report: &mut Report) -> anyhow::Result<()> {
     report.add(&case)
 }
 
-/// The sink as a document would configure it.
-fn factory(server: &Postgres, more: &Value) -> anyhow::Result<std::sync::Arc<dyn SinkFactory>> {
-    let entry = hermod_connectors::sink("postgres").context("there is no sink `postgres`")?;
+/// Configures the sink as a workflow definition would.
+fn factory(
+    server: &PostgresTestServer,
+    overrides: &Value,
+) -> anyhow::Result<std::sync::Arc<dyn SinkFactory>> {
+    let entry = hermod_connectors::sink("postgres").context("unknown sink type `postgres`")?;
     let mut config = json!({
         "connection_string": server.url(), "table": "ours", "sslmode": "disable",
     });
-    for (name, value) in more.as_object().into_iter().flatten() {
+    for (name, value) in overrides.as_object().into_iter().flatten() {
         config[name] = value.clone();
     }
     entry
@@ -91,32 +97,34 @@ async fn write(factory: &dyn SinkFactory, batches: &[Batch]) -> anyhow::Result<(
         sink: text("postgres"),
         stream: text("bench/1"),
         epoch: 1,
-        tenure: Tenure::Owner,
+        tenure: SinkOwnership::Owner,
     };
     let mut sink = factory.open(context).await?;
     for batch in batches {
         match sink.write(batch).await? {
-            Written::All => {}
-            Written::Each(outcomes) => bail!("not all was written: {:?}", outcomes.first()),
+            SinkWriteResult::All => {}
+            SinkWriteResult::Each(outcomes) => {
+                bail!("not all messages were written: {:?}", outcomes.first())
+            }
         }
     }
     sink.flush().await?;
     Ok(sink.close().await?)
 }
 
-/// Batches as the engine makes them by default.
+/// Builds batches of the engine's default size.
 fn batches(rows: usize) -> Vec<Batch> {
     let size = DeliveryPlan::default().batch.messages;
     let batch = |first: usize| {
         let record = |n: usize| {
             let message = Message::new(id(n), document(n)).with_operation(Operation::Create);
-            Record {
+            SinkRecord {
                 seq: n as u64,
                 message,
             }
         };
         let records: Vec<_> = (first..rows.min(first + size)).map(record).collect();
-        let token = Token {
+        let token = BatchToken {
             stream: Text::from_static("bench/1"),
             epoch: 1,
             first: first as u64,
@@ -128,7 +136,7 @@ fn batches(rows: usize) -> Vec<Batch> {
     (0..rows).step_by(size).map(batch).collect()
 }
 
-/// The same rows in the text format of `COPY`.
+/// Writes the same rows in `COPY` text format.
 fn write_rows(file: &Path, rows: usize) -> anyhow::Result<()> {
     let mut out = BufWriter::new(File::create(file)?);
     for n in 0..rows {
@@ -137,14 +145,15 @@ fn write_rows(file: &Path, rows: usize) -> anyhow::Result<()> {
     Ok(out.flush()?)
 }
 
-/// Ids are not in the order of their numbers, as those of real messages are not.
+/// Returns an ID that is not ordered by `n`, like the IDs of real messages.
 fn id(n: usize) -> String {
     format!("{:016x}", (n as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15))
 }
 
 fn document(n: usize) -> String {
     let mut text = format!(r#"{{"n": {n}, "fill": ""#);
-    // Letters that do not compress to nothing, or the server would store other bytes than it is sent.
+    // Pseudorandom letters, so that compression does not make the server store far less than it
+    // receives.
     let mut letter = n as u64 + 1;
     while text.len() < RECORD_BYTES - 2 {
         letter = letter

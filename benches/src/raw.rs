@@ -1,12 +1,13 @@
-//! The reference `raw-prealloc`: what one technique gives at best, not a log.
+//! The `raw-prealloc` reference: an upper bound for one write technique, not a usable log.
 //!
-//! A zero-filled file that is used again from its beginning when it is full; a frame is length, CRC-32 and payload; one
-//! `pwrite` and one `fdatasync` per group. Records that arrive while a sync is in flight make up the next group.
+//! It writes to a zero-filled file and wraps around when the file is full. A frame consists of
+//! length, CRC-32 and payload. Each group takes one `pwrite` and one `fdatasync`, and records that
+//! arrive during a sync form the next group.
 
 mod direct;
 
-pub(crate) use crate::group::Grouped;
-pub(crate) use direct::Direct;
+pub(crate) use crate::group_commit::GroupCommitter;
+pub(crate) use direct::DirectIoFile;
 
 use std::{
     fs::{File, OpenOptions},
@@ -17,77 +18,84 @@ use std::{
 
 use anyhow::ensure;
 
-use crate::{group::Commit, records::frame};
+use crate::{group_commit::CommitTarget, records::frame};
 
-/// Size of the file, that of the measurements in the log's comparison.
+/// File size, the same as in the WAL comparison measurements.
 const FILE_BYTES: u64 = 128 << 20;
 
-/// How much one read of a scan takes.
+/// Read size during a scan.
 const READ_BYTES: usize = 1 << 20;
 
-/// The file, and where the next group goes.
-pub(crate) struct Raw {
+/// A preallocated file and its write offset.
+pub(crate) struct PreallocatedFile {
     file: File,
     bytes: u64,
-    at: u64,
+    offset: u64,
 }
 
-impl Raw {
-    /// Makes and fills the file that is used again and again.
+impl PreallocatedFile {
+    /// Creates and zero-fills a file of the default size.
     pub(crate) fn create(dir: &Path) -> io::Result<Self> {
-        Self::sized(dir, FILE_BYTES)
+        Self::with_size(dir, FILE_BYTES)
     }
 
-    /// Makes and fills a file of `bytes`.
-    pub(crate) fn sized(dir: &Path, bytes: u64) -> io::Result<Self> {
+    /// Creates and zero-fills a file of size `bytes`.
+    pub(crate) fn with_size(dir: &Path, bytes: u64) -> io::Result<Self> {
         let file = zero_filled(&dir.join("raw-prealloc"), bytes)?;
-        Ok(Self { file, bytes, at: 0 })
+        Ok(Self {
+            file,
+            bytes,
+            offset: 0,
+        })
     }
 
-    /// Writes framed records, without a sync.
+    /// Writes framed records without syncing.
     pub(crate) fn write(&mut self, frames: &[u8]) -> io::Result<()> {
-        if self.at + frames.len() as u64 > self.bytes {
-            self.at = 0;
+        if self.offset + frames.len() as u64 > self.bytes {
+            self.offset = 0;
         }
-        self.file.write_all_at(frames, self.at)?;
-        self.at += frames.len() as u64;
+        self.file.write_all_at(frames, self.offset)?;
+        self.offset += frames.len() as u64;
         Ok(())
     }
 
-    /// Makes everything written durable.
+    /// Makes all previous writes durable.
     pub(crate) fn sync(&self) -> io::Result<()> {
         self.file.sync_data()
     }
 
-    /// Reads the file from its beginning and checks each frame; returns how many there are.
+    /// Reads the file from the start, verifies each frame and returns the frame count.
     pub(crate) fn scan(&self) -> anyhow::Result<u64> {
-        let (mut count, mut at, mut held) = (0, 0, 0);
+        let (mut count, mut offset, mut buffered) = (0, 0, 0);
         let mut buffer = vec![0; READ_BYTES];
-        while at < self.at {
-            let wanted = (READ_BYTES as u64 - held).min(self.at - at) as usize;
-            let held_before = held as usize;
+        while offset < self.offset {
+            let read_len = (READ_BYTES as u64 - buffered).min(self.offset - offset) as usize;
+            let carried = buffered as usize;
             self.file
-                .read_exact_at(&mut buffer[held_before..held_before + wanted], at)?;
-            at += wanted as u64;
-            let filled = held_before + wanted;
+                .read_exact_at(&mut buffer[carried..carried + read_len], offset)?;
+            offset += read_len as u64;
+            let filled = carried + read_len;
             let mut rest = &buffer[..filled];
-            while let Some(frame) = Frame::first(rest) {
-                let is_whole = crc32fast::hash(frame.payload) == frame.sum;
-                ensure!(is_whole, "a frame of the reference is damaged");
+            while let Some(frame) = RawFrame::parse(rest) {
+                let is_valid = crc32fast::hash(frame.payload) == frame.checksum;
+                ensure!(is_valid, "corrupt frame in the reference file");
                 count += 1;
-                rest = frame.behind;
+                rest = frame.rest;
             }
-            held = rest.len() as u64;
-            let kept = filled - rest.len();
-            buffer.copy_within(kept..filled, 0);
+            buffered = rest.len() as u64;
+            let consumed = filled - rest.len();
+            buffer.copy_within(consumed..filled, 0);
         }
-        ensure!(held == 0, "the reference ends within a frame");
+        ensure!(
+            buffered == 0,
+            "the reference file ends with a truncated frame"
+        );
         Ok(count)
     }
 }
 
-impl Commit for Raw {
-    fn gather(group: &mut Vec<u8>, record: &[u8]) {
+impl CommitTarget for PreallocatedFile {
+    fn append_to_group(group: &mut Vec<u8>, record: &[u8]) {
         frame(group, record);
     }
 
@@ -97,7 +105,8 @@ impl Commit for Raw {
     }
 }
 
-/// Makes a file of `bytes` zeros, all of them written: overwriting them takes no change of the file system's metadata.
+/// Creates a file and writes `bytes` zeros to it, so that later overwrites need no file system
+/// metadata updates.
 fn zero_filled(path: &Path, bytes: u64) -> io::Result<File> {
     let file = OpenOptions::new()
         .read(true)
@@ -105,31 +114,31 @@ fn zero_filled(path: &Path, bytes: u64) -> io::Result<File> {
         .create_new(true)
         .open(path)?;
     let zeros = vec![0; READ_BYTES];
-    for at in (0..bytes).step_by(READ_BYTES) {
-        file.write_all_at(&zeros, at)?;
+    for offset in (0..bytes).step_by(READ_BYTES) {
+        file.write_all_at(&zeros, offset)?;
     }
     file.sync_all()?;
     Ok(file)
 }
 
-/// A frame as it stands in the file.
-struct Frame<'a> {
+/// A frame parsed from the file.
+struct RawFrame<'a> {
     payload: &'a [u8],
-    /// What the payload's checksum should be.
-    sum: u32,
-    behind: &'a [u8],
+    /// The stored checksum of the payload.
+    checksum: u32,
+    rest: &'a [u8],
 }
 
-impl<'a> Frame<'a> {
-    /// Returns the first frame, if it is there as a whole.
-    fn first(bytes: &'a [u8]) -> Option<Self> {
+impl<'a> RawFrame<'a> {
+    /// Parses the first frame, or returns `None` if it is incomplete.
+    fn parse(bytes: &'a [u8]) -> Option<Self> {
         let (length, rest) = bytes.split_first_chunk()?;
-        let (sum, rest) = rest.split_first_chunk()?;
-        let (payload, behind) = rest.split_at_checked(u32::from_le_bytes(*length) as usize)?;
+        let (checksum, rest) = rest.split_first_chunk()?;
+        let (payload, remainder) = rest.split_at_checked(u32::from_le_bytes(*length) as usize)?;
         Some(Self {
             payload,
-            sum: u32::from_le_bytes(*sum),
-            behind,
+            checksum: u32::from_le_bytes(*checksum),
+            rest: remainder,
         })
     }
 }
@@ -139,9 +148,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_written_is_scanned_and_damage_is_found() {
+    fn scan_counts_frames_and_detects_corruption() {
         let dir = tempfile::tempdir().unwrap();
-        let mut raw = Raw::sized(dir.path(), 4 << 20).unwrap();
+        let mut raw = PreallocatedFile::with_size(dir.path(), 4 << 20).unwrap();
         let mut frames = Vec::new();
         for n in 0..3000_u32 {
             frame(&mut frames, &vec![n as u8; 1000 + n as usize % 7]);
@@ -154,14 +163,14 @@ mod tests {
     }
 
     #[test]
-    fn a_full_file_is_used_again_from_its_beginning() {
+    fn full_file_wraps_around() {
         let dir = tempfile::tempdir().unwrap();
-        let mut raw = Raw::sized(dir.path(), 1 << 20).unwrap();
+        let mut raw = PreallocatedFile::with_size(dir.path(), 1 << 20).unwrap();
         let mut frames = Vec::new();
         frame(&mut frames, &vec![7; 600_000]);
         raw.write(&frames).unwrap();
         raw.write(&frames).unwrap();
-        assert_eq!(raw.at, frames.len() as u64);
+        assert_eq!(raw.offset, frames.len() as u64);
         assert_eq!(raw.scan().unwrap(), 1);
     }
 }

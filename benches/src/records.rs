@@ -1,17 +1,17 @@
-//! Records of 1 KiB that no file system or device can compress, and their frames in the references.
+//! Incompressible 1 KiB records, and the frame format that the references use for them.
 
 use rand::{Rng as _, SeedableRng as _, rngs::StdRng};
 
-/// Bytes of a record.
+/// Size of a record.
 pub(crate) const RECORD_BYTES: usize = 1024;
 
-/// What a frame adds to its record: length and CRC-32.
+/// Frame overhead per record: length and CRC-32.
 pub(crate) const FRAME_BYTES: usize = 8;
 
-/// How many different records there are: 256 KiB, within a core's second-level cache.
+/// Number of distinct records. They total 256 KiB, which fits in a core's L2 cache.
 const COUNT: usize = 256;
 
-/// Makes the records, the same in each run.
+/// Generates the records, identical in every run.
 pub(crate) fn records() -> Vec<Vec<u8>> {
     let mut random = StdRng::seed_from_u64(1);
     let record = |_| {
@@ -22,14 +22,14 @@ pub(crate) fn records() -> Vec<Vec<u8>> {
     (0..COUNT).map(record).collect()
 }
 
-/// Puts a record behind the frames in `frames`.
+/// Appends a framed record to `frames`.
 pub(crate) fn frame(frames: &mut Vec<u8>, payload: &[u8]) {
     frames.extend_from_slice(&(payload.len() as u32).to_le_bytes());
     frames.extend_from_slice(&crc32fast::hash(payload).to_le_bytes());
     frames.extend_from_slice(payload);
 }
 
-/// Makes `frames` those of `count` records, the `call`th of such groups.
+/// Replaces the contents of `frames` with group number `call`, which has `count` records.
 pub(crate) fn frame_group(frames: &mut Vec<u8>, records: &[Vec<u8>], count: usize, call: usize) {
     frames.clear();
     for n in call * count..(call + 1) * count {
@@ -37,7 +37,7 @@ pub(crate) fn frame_group(frames: &mut Vec<u8>, records: &[Vec<u8>], count: usiz
     }
 }
 
-/// How many framed records fit into `bytes`.
+/// Returns the number of framed records that fit in `bytes`.
 pub(crate) const fn framed_within(bytes: usize) -> usize {
     bytes / (RECORD_BYTES + FRAME_BYTES)
 }

@@ -1,4 +1,4 @@
-//! What a bench says: a table for people, a file for machines.
+//! Benchmark output: a table on stdout and a JSON file.
 
 use std::{
     fs,
@@ -7,64 +7,64 @@ use std::{
 };
 
 use anyhow::Context as _;
-use hermod_chaos::Machine;
+use hermod_chaos::MachineInfo;
 use tempfile::TempDir;
 
 use crate::{
-    case::{Case, Row},
-    pace::Pace,
+    case::{BenchCase, ResultRow},
+    options::BenchOptions,
 };
 
-/// The result of one bench, in the making.
-pub(crate) struct Report {
+/// Collects the results of one benchmark.
+pub(crate) struct BenchReport {
     name: &'static str,
     dir: PathBuf,
-    rows: Vec<Row>,
-    whole: bool,
+    rows: Vec<ResultRow>,
+    is_full_run: bool,
 }
 
-impl Report {
-    /// Says what is measured on what, and begins.
-    pub(crate) fn begin(name: &'static str, pace: &Pace) -> anyhow::Result<Self> {
-        let dir = directory();
-        fs::create_dir_all(&dir).with_context(|| format!("cannot make `{}`", dir.display()))?;
+impl BenchReport {
+    /// Prints a header that describes the benchmark and the machine, and starts the report.
+    pub(crate) fn begin(name: &'static str, options: &BenchOptions) -> anyhow::Result<Self> {
+        let dir = results_dir();
+        fs::create_dir_all(&dir).with_context(|| format!("cannot create `{}`", dir.display()))?;
         let report = Self {
             name,
             dir,
             rows: Vec::new(),
-            whole: pace.only.is_none(),
+            is_full_run: options.only.is_none(),
         };
-        let quick = if pace.quick { "QUICK=1 " } else { "" };
-        say(&format!(
+        let quick = if options.quick { "QUICK=1 " } else { "" };
+        print_line(&format!(
             "bench {name}: {}, load average {}\ncommand: {quick}make bench-{name}\n\
              medians of {} interleaved repetitions, fresh directories{}",
-            Machine::of(&report.dir),
-            load(),
-            pace.runs,
-            if pace.quick {
-                "; a quick run is a check, not for quoting"
+            MachineInfo::of(&report.dir),
+            load_average(),
+            options.runs,
+            if options.quick {
+                "; a quick run is a smoke test, not for publication"
             } else {
                 ""
             },
         ))?;
-        say(&line([
+        print_line(&format_row([
             "workload", "subject", "value", "min", "max", "unit", "ratio to",
         ]))?;
         Ok(report)
     }
 
-    /// Makes a fresh directory on the disk that the results are for, not on a file system in memory.
+    /// Creates a temporary directory on the disk being measured, not on an in-memory file system.
     pub(crate) fn fresh_dir(&self) -> anyhow::Result<TempDir> {
-        let made = tempfile::Builder::new()
+        let created = tempfile::Builder::new()
             .prefix("run-")
             .tempdir_in(&self.dir);
-        made.context("cannot make a directory for the run")
+        created.context("cannot create a directory for the run")
     }
 
-    /// Takes a workload's rows and shows them.
-    pub(crate) fn add(&mut self, case: &Case) -> anyhow::Result<()> {
+    /// Records and prints a workload's rows.
+    pub(crate) fn add(&mut self, case: &BenchCase) -> anyhow::Result<()> {
         for row in case.rows() {
-            let Row {
+            let ResultRow {
                 workload,
                 subject,
                 reference,
@@ -75,12 +75,12 @@ impl Report {
                 ratio,
                 ..
             } = &row;
-            say(&line([
+            print_line(&format_row([
                 workload,
                 subject,
-                &grouped(*value),
-                &grouped(*min),
-                &grouped(*max),
+                &format_thousands(*value),
+                &format_thousands(*min),
+                &format_thousands(*max),
                 unit,
                 &format!("{ratio:.2} {reference}"),
             ]))?;
@@ -89,33 +89,34 @@ impl Report {
         Ok(())
     }
 
-    /// Writes the file, unless only a part was measured.
+    /// Writes the JSON file, unless only one workload was run.
     pub(crate) fn finish(self) -> anyhow::Result<()> {
-        if !self.whole {
+        if !self.is_full_run {
             return Ok(());
         }
         let path = self.dir.join(format!("{}.json", self.name));
         let text = serde_json::to_string_pretty(&self.rows)?;
         fs::write(&path, text + "\n")
             .with_context(|| format!("cannot write `{}`", path.display()))?;
-        say(&format!("written: target/bench/{}.json\n", self.name))
+        print_line(&format!("wrote target/bench/{}.json\n", self.name))
     }
 }
 
-/// Prints a line that does not go into the file.
-pub(crate) fn say(text: &str) -> anyhow::Result<()> {
+/// Prints a line to stdout without recording it in the results.
+pub(crate) fn print_line(text: &str) -> anyhow::Result<()> {
     Ok(writeln!(io::stdout(), "{text}")?)
 }
 
-/// Runnable processes in the last minute: what others do on the machine spoils the figures.
-fn load() -> String {
+/// Returns the one-minute load average. Other activity on the machine distorts the results.
+fn load_average() -> String {
     let text = fs::read_to_string("/proc/loadavg").unwrap_or_default();
     text.split(' ').next().unwrap_or_default().to_owned()
 }
 
-/// `target/bench` of the workspace, wherever Cargo builds to: that is where its readers look.
-pub(crate) fn directory() -> PathBuf {
-    // Cargo sets it to this package's directory for what it runs.
+/// Returns the workspace's `target/bench`, where consumers expect the results regardless of Cargo's
+/// target directory.
+pub(crate) fn results_dir() -> PathBuf {
+    // `cargo run` sets this to the package directory.
     let package = std::env::var_os("CARGO_MANIFEST_DIR").map(PathBuf::from);
     let workspace = package.as_deref().and_then(std::path::Path::parent);
     workspace
@@ -124,19 +125,19 @@ pub(crate) fn directory() -> PathBuf {
         .join("bench")
 }
 
-fn line([workload, subject, value, min, max, unit, ratio]: [&str; 7]) -> String {
+fn format_row([workload, subject, value, min, max, unit, ratio]: [&str; 7]) -> String {
     format!("{workload:<12} {subject:<14} {value:>12} {min:>12} {max:>12}  {unit:<11} {ratio}")
 }
 
-/// A number with its thousands parted.
-pub(crate) fn grouped(value: f64) -> String {
+/// Formats a number with thousands separators.
+pub(crate) fn format_thousands(value: f64) -> String {
     if value.abs() < 1000.0 {
         return format!("{value}");
     }
     let digits = format!("{value:.0}");
     let mut text = String::new();
-    for (at, digit) in digits.chars().enumerate() {
-        if at > 0 && (digits.len() - at).is_multiple_of(3) && !text.ends_with('-') {
+    for (index, digit) in digits.chars().enumerate() {
+        if index > 0 && (digits.len() - index).is_multiple_of(3) && !text.ends_with('-') {
             text.push(',');
         }
         text.push(digit);
@@ -149,10 +150,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn thousands_are_parted() {
-        assert_eq!(grouped(1_234_567.0), "1,234,567");
-        assert_eq!(grouped(123_456.0), "123,456");
-        assert_eq!(grouped(-1234.0), "-1,234");
-        assert_eq!(grouped(12.5), "12.5");
+    fn inserts_thousands_separators() {
+        assert_eq!(format_thousands(1_234_567.0), "1,234,567");
+        assert_eq!(format_thousands(123_456.0), "123,456");
+        assert_eq!(format_thousands(-1234.0), "-1,234");
+        assert_eq!(format_thousands(12.5), "12.5");
     }
 }

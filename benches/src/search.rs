@@ -1,8 +1,8 @@
-//! The sink `elasticsearch` beside bulk requests made by hand: documents of 1 KiB with ids of their own, 5,000 in each request, into an
-//! OpenSearch on the same machine.
+//! Compares the `elasticsearch` sink with handwritten bulk requests to a local OpenSearch: 1 KiB
+//! documents with unique IDs, 5,000 per request.
 //!
-//! The requests of the reference are ready before the clock runs; they have no versions, and of their answers only the first bytes are
-//! looked at. Both indexes must have every document in the end.
+//! The reference requests are built before timing starts and carry no versions, and only the first
+//! bytes of each response are checked. Both indexes must end up with every document.
 
 use std::{
     io::{BufRead as _, BufReader, Read as _, Write as _},
@@ -11,28 +11,31 @@ use std::{
 };
 
 use anyhow::{Context as _, anyhow, bail, ensure};
-use hermod_sdk::{Batch, Message, Record, SinkContext, SinkFactory, Tenure, Text, Token, Written};
-use hermod_testkit::OpenSearch;
+use hermod_sdk::{
+    Batch, BatchToken, Message, SinkContext, SinkFactory, SinkOwnership, SinkRecord,
+    SinkWriteResult, Text,
+};
+use hermod_testkit::OpenSearchTestServer;
 use serde_json::json;
 
-use crate::{case::Case, pace::Pace, records::RECORD_BYTES, report::Report};
+use crate::{case::BenchCase, options::BenchOptions, records::RECORD_BYTES, report::BenchReport};
 
-const BY_HAND: &str = "requests by hand";
+const REFERENCE: &str = "requests by hand";
 
-/// What the engine gives the sink at once.
+/// Number of messages that the engine passes to the sink per batch.
 const BATCH: usize = 5000;
 
-/// Runs the workload `bulk`.
-pub(crate) fn run(pace: &Pace, report: &mut Report) -> anyhow::Result<()> {
-    let count = pace.pick(20_000, 100_000);
-    let server = OpenSearch::start_for_speed();
+/// Runs the `bulk` workload.
+pub(crate) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::Result<()> {
+    let count = options.pick(20_000, 100_000);
+    let server = OpenSearchTestServer::start_for_speed();
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()?;
     let (batches, requests) = (batches(count), requests(count));
-    let mut case = Case::new("bulk", "documents/s", BY_HAND);
-    // The first repetition has Java compile what the others run.
-    for repetition in 0..=pace.runs {
+    let mut case = BenchCase::new("bulk", "documents/s", REFERENCE);
+    // The first repetition warms up the JIT compiler.
+    for repetition in 0..=options.runs {
         for index in ["theirs", "ours"] {
             server.try_ask("DELETE", &format!("/{index}"), "")?;
             let body = json!({
@@ -56,16 +59,16 @@ pub(crate) fn run(pace: &Pace, report: &mut Report) -> anyhow::Result<()> {
             );
         }
         if repetition > 0 {
-            case.sample(BY_HAND, count as f64 / theirs.as_secs_f64());
+            case.sample(REFERENCE, count as f64 / theirs.as_secs_f64());
             case.sample("hermod", count as f64 / ours.as_secs_f64());
         }
     }
     report.add(&case)
 }
 
-fn factory(server: &OpenSearch) -> anyhow::Result<std::sync::Arc<dyn SinkFactory>> {
+fn factory(server: &OpenSearchTestServer) -> anyhow::Result<std::sync::Arc<dyn SinkFactory>> {
     let entry =
-        hermod_connectors::sink("elasticsearch").context("there is no sink `elasticsearch`")?;
+        hermod_connectors::sink("elasticsearch").context("unknown sink type `elasticsearch`")?;
     let config = json!({"url": server.url(), "index": "ours"});
     entry
         .configure(&config)
@@ -79,13 +82,15 @@ async fn write(factory: &dyn SinkFactory, batches: &[Batch]) -> anyhow::Result<(
         sink: text("elasticsearch"),
         stream: text("bench/1"),
         epoch: 1,
-        tenure: Tenure::Owner,
+        tenure: SinkOwnership::Owner,
     };
     let mut sink = factory.open(context).await?;
     for batch in batches {
         match sink.write(batch).await? {
-            Written::All => {}
-            Written::Each(outcomes) => bail!("not all was written: {:?}", outcomes.first()),
+            SinkWriteResult::All => {}
+            SinkWriteResult::Each(outcomes) => {
+                bail!("not all messages were written: {:?}", outcomes.first())
+            }
         }
     }
     sink.flush().await?;
@@ -94,12 +99,12 @@ async fn write(factory: &dyn SinkFactory, batches: &[Batch]) -> anyhow::Result<(
 
 fn batches(count: usize) -> Vec<Batch> {
     let batch = |first: usize| {
-        let record = |n: usize| Record {
+        let record = |n: usize| SinkRecord {
             seq: n as u64,
             message: Message::new(id(n), document(n)),
         };
         let records: Vec<_> = (first..count.min(first + BATCH)).map(record).collect();
-        let token = Token {
+        let token = BatchToken {
             stream: Text::from_static("bench/1"),
             epoch: 1,
             first: first as u64,
@@ -111,7 +116,7 @@ fn batches(count: usize) -> Vec<Batch> {
     (0..count).step_by(BATCH).map(batch).collect()
 }
 
-/// The same documents as bodies of requests.
+/// Returns the same documents as bulk request bodies.
 fn requests(count: usize) -> Vec<String> {
     let line = |n: usize| {
         format!(
@@ -124,7 +129,7 @@ fn requests(count: usize) -> Vec<String> {
     (0..count).step_by(BATCH).map(request).collect()
 }
 
-/// Sends requests over one connection, each after the answer to the one before.
+/// Sends the requests sequentially over one connection.
 fn send(port: u16, requests: &[String]) -> anyhow::Result<()> {
     let mut stream = BufReader::new(TcpStream::connect(("127.0.0.1", port))?);
     stream.get_ref().set_nodelay(true)?;
@@ -147,25 +152,25 @@ fn send(port: u16, requests: &[String]) -> anyhow::Result<()> {
                 length = value.trim().parse()?;
             }
         }
-        let mut answer = vec![0; length];
-        stream.read_exact(&mut answer)?;
-        let answer = String::from_utf8_lossy(&answer[..length.min(100)]).into_owned();
+        let mut response = vec![0; length];
+        stream.read_exact(&mut response)?;
+        let response = String::from_utf8_lossy(&response[..length.min(100)]).into_owned();
         ensure!(
-            answer.contains("\"errors\":false"),
-            "the answer is {answer}"
+            response.contains("\"errors\":false"),
+            "unexpected bulk response: {response}"
         );
     }
     Ok(())
 }
 
-/// Ids are not in the order of their numbers, as those of real messages are not.
+/// Returns an ID that is not ordered by `n`, like the IDs of real messages.
 fn id(n: usize) -> String {
     format!("{:016x}", (n as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15))
 }
 
 fn document(n: usize) -> String {
     let mut text = format!(r#"{{"n":{n},"fill":""#);
-    // Letters that do not compress to nothing.
+    // Pseudorandom letters, so that the text does not compress away.
     let mut letter = n as u64 + 1;
     while text.len() < RECORD_BYTES - 2 {
         letter = letter

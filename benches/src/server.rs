@@ -1,4 +1,4 @@
-//! A server of the bench's own: a child process, gone when its value is dropped.
+//! A server that runs as a child process of the benchmark and is stopped on drop.
 
 use std::{
     fs::File,
@@ -11,19 +11,20 @@ use std::{
 use anyhow::{Context as _, bail, ensure};
 use rustix::process::{Pid, Signal, kill_process};
 
-/// How long a server may take to listen, and to end.
-const WITHIN: Duration = Duration::from_secs(30);
+/// Time allowed for a server to start listening, and to exit.
+const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A running server.
-pub(crate) struct Server {
+/// A running server process.
+pub(crate) struct BenchServer {
     name: &'static str,
     pub(crate) port: u16,
     child: Child,
     log: PathBuf,
 }
 
-impl Server {
-    /// Starts a program that listens on `port` and waits until it does; its output goes to `NAME.log` in `dir`.
+impl BenchServer {
+    /// Starts a process and waits until it listens on `port`. Its output goes to `NAME.log` in
+    /// `dir`.
     pub(crate) fn start(
         name: &'static str,
         command: Command,
@@ -31,11 +32,11 @@ impl Server {
         port: u16,
     ) -> anyhow::Result<Self> {
         let mut server = Self::spawn(name, command, dir, port)?;
-        server.wait_until_it_listens()?;
+        server.wait_until_listening()?;
         Ok(server)
     }
 
-    /// Starts a program as [`start`](Self::start) does, and waits for nothing.
+    /// Starts a process like [`start`](Self::start), without waiting for it.
     pub(crate) fn spawn(
         name: &'static str,
         mut command: Command,
@@ -59,42 +60,52 @@ impl Server {
         })
     }
 
-    /// Waits until it listens on its port.
-    pub(crate) fn wait_until_it_listens(&mut self) -> anyhow::Result<()> {
+    /// Waits until the server accepts connections on its port.
+    pub(crate) fn wait_until_listening(&mut self) -> anyhow::Result<()> {
         let started = Instant::now();
         while TcpStream::connect(SocketAddr::from((Ipv4Addr::LOCALHOST, self.port))).is_err() {
             let (name, port) = (self.name, self.port);
             if let Some(status) = self.child.try_wait()? {
-                let said = std::fs::read_to_string(&self.log);
-                bail!("`{name}` ended with {status}: {}", said.unwrap_or_default());
+                let output = std::fs::read_to_string(&self.log);
+                bail!(
+                    "`{name}` exited with {status}: {}",
+                    output.unwrap_or_default()
+                );
             }
             ensure!(
-                started.elapsed() < WITHIN,
-                "`{name}` does not listen on port {port}"
+                started.elapsed() < TIMEOUT,
+                "timed out waiting for `{name}` to listen on port {port}"
             );
             std::thread::sleep(Duration::from_millis(10));
         }
         Ok(())
     }
 
-    /// Ends the server with SIGTERM.
+    /// Stops the server with SIGTERM and waits for it to exit.
     pub(crate) fn terminate(&mut self) -> anyhow::Result<ExitStatus> {
         let pid = i32::try_from(self.child.id()).ok().and_then(Pid::from_raw);
-        kill_process(pid.context("a child has no id")?, Signal::TERM)?;
+        kill_process(
+            pid.context("the child process has no valid PID")?,
+            Signal::TERM,
+        )?;
         let started = Instant::now();
         loop {
             if let Some(status) = self.child.try_wait()? {
                 return Ok(status);
             }
-            ensure!(started.elapsed() < WITHIN, "`{}` does not end", self.name);
+            ensure!(
+                started.elapsed() < TIMEOUT,
+                "timed out waiting for `{}` to exit",
+                self.name
+            );
             std::thread::sleep(Duration::from_millis(10));
         }
     }
 }
 
-impl Drop for Server {
+impl Drop for BenchServer {
     fn drop(&mut self) {
-        // An orderly end first: nginx has a child of its own, which SIGKILL would leave behind.
+        // Try a graceful shutdown first, because SIGKILL would orphan nginx's worker process.
         if self.terminate().is_err() {
             self.child.kill().ok();
             self.child.wait().ok();

@@ -1,14 +1,14 @@
-//! A result as a table in Markdown: a row for each workload, a column for each subject.
+//! Renders results as a Markdown table with a row per workload and a column per subject.
 
 use std::fs;
 
 use anyhow::Context as _;
 use serde::Deserialize;
 
-use crate::report::{directory, grouped, say};
+use crate::report::{format_thousands, print_line, results_dir};
 
 #[derive(Deserialize)]
-struct Row {
+struct StoredResultRow {
     workload: String,
     subject: String,
     unit: String,
@@ -16,26 +16,28 @@ struct Row {
     ratio: f64,
 }
 
-/// Prints the result of a bench that has run.
+/// Prints the stored results of a benchmark.
 pub(crate) fn print(bench: &str) -> anyhow::Result<()> {
-    let path = directory().join(format!("{bench}.json"));
+    let path = results_dir().join(format!("{bench}.json"));
     let text = fs::read_to_string(&path)
-        .with_context(|| format!("there is no `{}`: run the bench first", path.display()))?;
-    say(markdown(&serde_json::from_str::<Vec<Row>>(&text)?).trim_end())
+        .with_context(|| format!("cannot read `{}`; run the benchmark first", path.display()))?;
+    print_line(markdown(&serde_json::from_str::<Vec<StoredResultRow>>(&text)?).trim_end())
 }
 
-fn markdown(rows: &[Row]) -> String {
-    let workloads = in_order(rows.iter().map(|row| row.workload.as_str()));
-    let subjects = in_order(rows.iter().map(|row| row.subject.as_str()));
+fn markdown(rows: &[StoredResultRow]) -> String {
+    let workloads = unique_in_order(rows.iter().map(|row| row.workload.as_str()));
+    let subjects = unique_in_order(rows.iter().map(|row| row.subject.as_str()));
     let mut text = format!("| workload | unit | {} |\n", subjects.join(" | "));
     text += &format!("|---|---|{}\n", "---:|".repeat(subjects.len()));
     for workload in workloads {
-        let of_workload: Vec<_> = rows.iter().filter(|row| row.workload == workload).collect();
-        let unit = of_workload.first().map_or("", |row| &row.unit);
+        let workload_rows: Vec<_> = rows.iter().filter(|row| row.workload == workload).collect();
+        let unit = workload_rows.first().map_or("", |row| &row.unit);
         text += &format!("| `{workload}` | {unit} |");
         for subject in &subjects {
-            match of_workload.iter().find(|row| row.subject == *subject) {
-                Some(row) => text += &format!(" {} ({:.2}) |", grouped(row.value), row.ratio),
+            match workload_rows.iter().find(|row| row.subject == *subject) {
+                Some(row) => {
+                    text += &format!(" {} ({:.2}) |", format_thousands(row.value), row.ratio)
+                }
                 None => text += " |",
             }
         }
@@ -44,15 +46,15 @@ fn markdown(rows: &[Row]) -> String {
     text
 }
 
-/// Each once, in the order of their first occurrence.
-fn in_order<'a>(names: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
-    let mut known = Vec::new();
+/// Removes duplicates, keeping the order of first occurrence.
+fn unique_in_order<'a>(names: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
+    let mut unique = Vec::new();
     for name in names {
-        if !known.contains(&name) {
-            known.push(name);
+        if !unique.contains(&name) {
+            unique.push(name);
         }
     }
-    known
+    unique
 }
 
 #[cfg(test)]
@@ -60,8 +62,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_subject_that_did_not_take_part_leaves_its_cell_empty() {
-        let row = |workload: &str, subject: &str, value, ratio| Row {
+    fn missing_subject_leaves_cell_empty() {
+        let row = |workload: &str, subject: &str, value, ratio| StoredResultRow {
             workload: workload.to_owned(),
             subject: subject.to_owned(),
             unit: "records/s".to_owned(),

@@ -1,26 +1,27 @@
-//! The log beside the raw device and its peers, records of 1 KiB.
+//! Compares the WAL with the raw device and with peer libraries, using 1 KiB records.
 //!
-//! | workload | what is done | unit |
+//! | workload | description | unit |
 //! |---|---|---|
 //! | `w1` | one thread appends a record and waits until it is durable | µs, median |
-//! | `w2-64`, `w2-256` | so many threads do the same at the same time | records/s |
-//! | `w2p-256` | one thread keeps 256 records in flight, woken once per group | records/s |
-//! | `streams-1000` | 1,000 asynchronous producers on a stream each | records/s |
-//! | `w5-64` | batches of 64, each awaited; another thread reads and trims them | records/s |
-//! | `untrimmed` | batches of 64, each awaited; nobody trims, all files are new | records/s |
-//! | `beside` | entries of 512 bytes, each awaited, in a second log, while the first takes all it can | µs, p99 |
-//! | `w3-64` | 64 records a call, written through, one sync at the end | MB/s |
-//! | `w4` | read and check all records; in the page cache | MB/s |
-//! | `open` | open a log with a backlog of 2 GiB; not in the page cache | ms |
-//! | `memory` | serve 20 readers that lag behind a backlog of 20 GiB | MB, at most |
-//! | `group-4k`, `-64k`, `-1m` | one thread, groups of that size, each awaited | µs, median |
+//! | `w2-64`, `w2-256` | that many threads do the same concurrently | records/s |
+//! | `w2p-256` | one thread keeps 256 records in flight and is woken once per group | records/s |
+//! | `streams-1000` | 1,000 async producers, each with its own stream | records/s |
+//! | `w5-64` | batches of 64, each awaited, while another thread reads and trims them | records/s |
+//! | `untrimmed` | batches of 64, each awaited, with no trimming, so all files are new | records/s |
+//! | `beside` | 512-byte entries, each awaited, in a second log while the first is saturated | µs, p99 |
+//! | `w3-64` | 64 records per call, written through, with one sync at the end | MB/s |
+//! | `w4` | read and verify all records, with a warm page cache | MB/s |
+//! | `open` | open a log with a 2 GiB backlog, with a cold page cache | ms |
+//! | `memory` | serve 20 lagging readers from a 20 GiB backlog | MB, peak |
+//! | `group-4k`, `-64k`, `-1m` | one thread writes groups of that size, each awaited | µs, median |
 //!
-//! Where nothing else is said, all write into recycled files, which is the steady state of a log that is consumed.
+//! Unless noted otherwise, all workloads write to recycled files, which is the steady state of a
+//! log that is being consumed.
 
-mod beside;
 mod cold;
+mod contention;
+mod hermod;
 pub(crate) mod memory;
-mod ours;
 mod peers;
 mod reference;
 mod streams;
@@ -31,42 +32,42 @@ use std::{mem, time::Duration};
 use tempfile::TempDir;
 
 use crate::{
-    case::Case,
-    pace::Pace,
-    raw::Raw,
+    case::BenchCase,
+    options::BenchOptions,
+    raw::PreallocatedFile,
     records::records,
-    report::{Report, say},
+    report::{BenchReport, print_line},
 };
 
-use ours::Ours;
-use peers::{Peer, Peers};
+use hermod::BenchLog;
+use peers::{PeerCatalog, PeerProcess};
 
-/// Name of the reference.
+/// Name of the reference subject.
 const RAW: &str = "raw-prealloc";
 
-/// What a value may be at most, where nothing can be measured beside it.
+/// Subject name for a fixed upper limit, used where there is no reference to measure.
 const LIMIT: &str = "limit";
 
-/// This software, and the same once more: their difference is noise.
-const OURS: &str = "hermod";
-const AGAIN: &str = "hermod-again";
+/// Hermod is measured twice. The difference between the two runs shows the noise.
+const HERMOD: &str = "hermod";
+const HERMOD_AGAIN: &str = "hermod-again";
 
-/// The workloads that a quick run has time to do with peers.
-const QUICK: [&str; 2] = ["w1", "w2-64"];
+/// The workloads that include peers even in a quick run.
+const QUICK_PEER_WORKLOADS: [&str; 2] = ["w1", "w2-64"];
 
-type Workload = fn(&mut Bench, &mut Case, &Report) -> anyhow::Result<()>;
+type WalWorkloadFn = fn(&mut WalBench, &mut BenchCase, &BenchReport) -> anyhow::Result<()>;
 
-/// Name, unit, reference and work, in the order of measuring.
-const WORKLOADS: [(&str, &str, &str, Workload); 15] = [
-    ("w1", "us p50", RAW, Bench::lone),
+/// Name, unit, reference and function of each workload, in execution order.
+const WORKLOADS: [(&str, &str, &str, WalWorkloadFn); 15] = [
+    ("w1", "us p50", RAW, WalBench::single_record),
     ("w2-64", "records/s", RAW, |bench, case, report| {
-        bench.blocked(case, report, 64)
+        bench.blocking(case, report, 64)
     }),
     ("w2-256", "records/s", RAW, |bench, case, report| {
-        bench.blocked(case, report, 256)
+        bench.blocking(case, report, 256)
     }),
-    ("w2p-256", "records/s", RAW, Bench::in_flight),
-    ("w5-64", "records/s", RAW, Bench::consumed),
+    ("w2p-256", "records/s", RAW, WalBench::pipelined),
+    ("w5-64", "records/s", RAW, WalBench::with_consumer),
     ("group-4k", "us p50", RAW, |bench, case, report| {
         bench.grouped(case, report, 4 << 10)
     }),
@@ -76,76 +77,77 @@ const WORKLOADS: [(&str, &str, &str, Workload); 15] = [
     ("group-1m", "us p50", RAW, |bench, case, report| {
         bench.grouped(case, report, 1 << 20)
     }),
-    ("untrimmed", "records/s", RAW, Bench::untrimmed),
-    ("streams-1000", "records/s", "one-stream", Bench::streams),
-    ("beside", "us p99", "idle", Bench::beside),
-    ("w3-64", "MB/s", RAW, Bench::bulk),
-    ("w4", "MB/s", RAW, Bench::scanned),
-    ("open", "ms", OURS, Bench::opened),
-    ("memory", "MB", LIMIT, Bench::served),
+    ("untrimmed", "records/s", RAW, WalBench::untrimmed),
+    ("streams-1000", "records/s", "one-stream", WalBench::streams),
+    ("beside", "us p99", "idle", WalBench::contention),
+    ("w3-64", "MB/s", RAW, WalBench::bulk),
+    ("w4", "MB/s", RAW, WalBench::scan),
+    ("open", "ms", HERMOD, WalBench::cold_open),
+    ("memory", "MB", LIMIT, WalBench::serving_memory),
 ];
 
 /// Runs all workloads.
-pub(crate) fn run(pace: &Pace, report: &mut Report) -> anyhow::Result<()> {
-    let peers = Peers::find()?;
+pub(crate) fn run(options: &BenchOptions, report: &mut BenchReport) -> anyhow::Result<()> {
+    let peers = PeerCatalog::find()?;
     if peers.is_none() {
-        say("without peers: `make bench-wal` builds them")?;
+        print_line("running without peers; `make bench-wal` builds them")?;
     }
-    let mut bench = Bench {
-        pace: pace.clone(),
-        // There is a lot to do: a quick run has less time for each than other benches.
-        window: pace.pick(Duration::from_millis(200), pace.window()),
+    let mut bench = WalBench {
+        options: options.clone(),
+        // There are many workloads, so a quick run uses a shorter window than other benchmarks do.
+        window: options.pick(Duration::from_millis(200), options.window()),
         records: records().leak(),
         peers,
         steady: None,
     };
     for (name, unit, reference, workload) in WORKLOADS {
-        if pace.wants(name) {
-            let mut case = Case::new(name, unit, reference);
+        if options.is_selected(name) {
+            let mut case = BenchCase::new(name, unit, reference);
             workload(&mut bench, &mut case, report)?;
             report.add(&case)?;
-            let (least, most) = case.between(AGAIN, OURS);
-            say(&format!(
-                "{name:<12} noise: `{AGAIN}` was {least:.2} to {most:.2} of `{OURS}`"
+            let (min, max) = case.ratio_range(HERMOD_AGAIN, HERMOD);
+            print_line(&format!(
+                "{name:<12} noise: `{HERMOD_AGAIN}` measured {min:.2} to {max:.2} times `{HERMOD}`"
             ))?;
         }
     }
     Ok(())
 }
 
-struct Bench {
-    pace: Pace,
-    /// How long a measurement over time takes.
+struct WalBench {
+    options: BenchOptions,
+    /// Duration of a time-based measurement.
     window: Duration,
     records: &'static [Vec<u8>],
-    peers: Option<Peers>,
-    steady: Option<Steady>,
+    peers: Option<PeerCatalog>,
+    steady: Option<SteadyState>,
 }
 
-/// Both sides in their steady state, made once for the workloads that do not need another one.
-struct Steady {
-    /// Lent to a thread now and then.
-    raw: Option<Raw>,
-    ours: Ours,
+/// The reference file and the log in their steady state, shared by all workloads that need no
+/// special setup.
+struct SteadyState {
+    /// `None` while it is moved into a commit thread.
+    raw: Option<PreallocatedFile>,
+    hermod: BenchLog,
     _dir: TempDir,
 }
 
-/// What is measured once per repetition.
-type Subject<'a> = (&'static str, &'a mut dyn FnMut() -> anyhow::Result<f64>);
+/// A named measurement that runs once per repetition.
+type WalSubject<'a> = (&'static str, &'a mut dyn FnMut() -> anyhow::Result<f64>);
 
-impl Bench {
-    /// Measures all subjects and peers in turns, and Hermod a second time. The extent is in seconds, or in MiB where a
-    /// workload goes by size.
+impl WalBench {
+    /// Measures all subjects and peers in turn, then Hermod a second time. `amount` is in seconds,
+    /// or in MiB for size-based workloads.
     fn interleave(
         &self,
-        case: &mut Case,
-        report: &Report,
-        extent: f64,
-        subjects: &mut [Subject<'_>],
+        case: &mut BenchCase,
+        report: &BenchReport,
+        amount: f64,
+        subjects: &mut [WalSubject<'_>],
     ) -> anyhow::Result<()> {
-        let mut peers = self.ready_peers(case.workload(), extent, report)?;
+        let mut peers = self.start_peers(case.workload(), amount, report)?;
         settle();
-        for _ in 0..self.pace.runs {
+        for _ in 0..self.options.runs {
             for (name, measure) in &mut *subjects {
                 case.sample(name, measure()?);
             }
@@ -155,38 +157,38 @@ impl Bench {
                         case.sample(peer.name, value);
                         peers.push(peer);
                     }
-                    // The others' figures are worth something without it.
+                    // The other results are still useful without this peer.
                     Err(error) => {
-                        say(&format!("`{}` has failed: {error:#}", peer.name))?;
-                        case.forget(peer.name);
+                        print_line(&format!("`{}` failed: {error:#}", peer.name))?;
+                        case.remove_subject(peer.name);
                     }
                 }
-                // What a peer has left to the system is not to burden the next one.
+                // Flush the peer's dirty pages so that they do not slow down the next subject.
                 rustix::fs::sync();
             }
             for (name, measure) in &mut *subjects {
-                if *name == OURS {
-                    case.sample(AGAIN, measure()?);
+                if *name == HERMOD {
+                    case.sample(HERMOD_AGAIN, measure()?);
                 }
             }
         }
         Ok(())
     }
 
-    /// Starts the peers that do a workload, one after the other.
-    fn ready_peers(
+    /// Starts the peers that support `workload`, one at a time.
+    fn start_peers(
         &self,
         workload: &str,
-        extent: f64,
-        report: &Report,
-    ) -> anyhow::Result<Vec<Peer>> {
-        let has_time = !self.pace.quick || QUICK.contains(&workload);
+        amount: f64,
+        report: &BenchReport,
+    ) -> anyhow::Result<Vec<PeerProcess>> {
+        let include_peers = !self.options.quick || QUICK_PEER_WORKLOADS.contains(&workload);
         let mut ready = Vec::new();
-        for peers in self.peers.iter().filter(|_| has_time) {
-            for name in peers.of(workload) {
-                match peers.start(name, workload, extent, report) {
+        for peers in self.peers.iter().filter(|_| include_peers) {
+            for name in peers.supporting(workload) {
+                match peers.start(name, workload, amount, report) {
                     Ok(peer) => ready.push(peer),
-                    Err(error) => say(&format!("`{name}` is left out: {error:#}"))?,
+                    Err(error) => print_line(&format!("skipping `{name}`: {error:#}"))?,
                 }
             }
         }
@@ -194,7 +196,7 @@ impl Bench {
     }
 }
 
-/// Lets the disk finish what preparations and deleted files left it to do.
+/// Waits for the disk to finish pending work from setup and file deletion.
 fn settle() {
     rustix::fs::sync();
     std::thread::sleep(Duration::from_millis(500));

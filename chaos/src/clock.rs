@@ -1,18 +1,19 @@
-//! Wall-clock time as text.
+//! Formats wall-clock time.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use hermod_sdk::date_of;
+use hermod_sdk::civil_from_days;
 
-const SECONDS_OF_DAY: u64 = 86_400;
+const SECONDS_PER_DAY: u64 = 86_400;
 
-/// Returns a moment as RFC 3339 in UTC, to the second; moments before 1970 as 1970.
+/// Formats a time as RFC 3339 in UTC with second precision. Times before 1970 are clamped to the
+/// epoch.
 pub fn rfc3339(at: SystemTime) -> String {
     let seconds = at
         .duration_since(UNIX_EPOCH)
         .map_or(0, |since| since.as_secs());
-    let (year, month, day) = date_of((seconds / SECONDS_OF_DAY) as i64);
-    let second = seconds % SECONDS_OF_DAY;
+    let (year, month, day) = civil_from_days((seconds / SECONDS_PER_DAY) as i64);
+    let second = seconds % SECONDS_PER_DAY;
     let (hour, minute, second) = (second / 3600, second / 60 % 60, second % 60);
     format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}Z")
 }
@@ -24,7 +25,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn leap_days_and_year_ends_are_right() {
+    fn handles_leap_days_and_year_ends() {
         let text = |seconds| rfc3339(UNIX_EPOCH + Duration::from_secs(seconds));
         assert_eq!(text(0), "1970-01-01T00:00:00Z");
         assert_eq!(text(951_782_399), "2000-02-28T23:59:59Z");

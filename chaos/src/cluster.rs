@@ -1,9 +1,10 @@
-//! Three real nodes behind a balancer, one of which is killed, stopped or cut off again and again, while messages are
-//! pushed, messages are generated and documents are changed.
+//! Chaos test of three real nodes behind a load balancer. One node at a time is killed, paused or
+//! partitioned while messages are pushed and generated and documents are updated.
 //!
-//! What was answered is kept in this process; what came of it stands in a PostgreSQL of the run's own and in the
-//! cluster's store. When all nodes are back and nothing waits any more, the two are compared. SIGKILL leaves the page
-//! cache in place: this covers the death of processes, not of machines.
+//! This process records the responses. The effects end up in a dedicated PostgreSQL server and in
+//! the cluster's metadata store. Once all nodes have recovered and all backlogs have drained, the
+//! two are compared. SIGKILL leaves the page cache intact, so this covers process crashes but not
+//! machine failures.
 
 use std::{
     fs,
@@ -33,18 +34,20 @@ mod registers;
 mod report;
 mod rounds;
 
+#[doc(hidden)]
+pub use crate::compat::cluster::*;
 pub use nemesis::Nemesis;
-pub use report::{Report, Times};
+pub use report::{ChaosReport, DurationSummary};
 
-use balancer::Balancer;
-use client::Client;
-use database::Database;
-use history::Clock;
-use network::Network;
-use node::{Node, Settings};
-use pushes::Pushes;
-use registers::Registers;
-use rounds::Rounds;
+use balancer::LoadBalancer;
+use client::ChaosApiClient;
+use database::ChaosDatabase;
+use history::RunClock;
+use network::ChaosNetwork;
+use node::{ChaosNode, ClusterNodeSettings};
+use pushes::PushLoad;
+use registers::RegisterLoad;
+use rounds::RoundRunner;
 
 const NODES: usize = 3;
 const SENDERS: u32 = 8;
@@ -52,62 +55,65 @@ const KEYS: u32 = 32;
 const WRITERS: u64 = 4;
 const REGISTERS: usize = 4;
 
-/// Messages a second that the generator makes.
+/// Messages per second from the generator source.
 const GENERATED_RATE: u64 = 50;
 
-/// How long a healthy cluster may take for what it does in milliseconds, on a machine that is busy with all of it.
-const SOON: Duration = Duration::from_mins(1);
+/// Generous timeout for operations that a healthy cluster completes in milliseconds, allowing for a
+/// heavily loaded machine.
+const OPERATION_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// What a run is made with.
+/// Options for a chaos run.
 #[derive(Clone, Debug)]
-pub struct Options {
-    /// The node's program.
+pub struct ChaosOptions {
+    /// Path of the node binary.
     pub program: PathBuf,
-    /// What is done to the nodes.
+    /// The fault to inject.
     pub nemesis: Nemesis,
-    /// How often; at least 1.
+    /// Number of rounds, at least 1.
     pub rounds: u32,
-    /// Seed of all choices. `None` takes a random one; the report names it.
+    /// Seed for all random choices. `None` picks a random seed, which is included in the report.
     pub seed: Option<u64>,
-    /// How long a lease lasts; at least 8 s.
+    /// Lease TTL, at least 8 s.
     pub lease_ttl: Duration,
-    /// Directory of the run, empty or missing. `None` takes a temporary one, which is kept unless the run holds.
+    /// Working directory, which must be empty or not exist. `None` uses a temporary directory,
+    /// which is kept unless the run passes.
     pub dir: Option<PathBuf>,
 }
 
-/// Does a run to its verdict. Progress goes to standard error.
+/// Runs the test and returns its report. Progress goes to stderr.
 ///
 /// # Errors
-/// Whatever leaves the run without a verdict: a node that does not start or ends by itself, a workflow that does not come
-/// back, messages that wait for ever. A broken promise is not an error but a report: see [`Report::holds`].
-pub fn run(options: &Options) -> anyhow::Result<Report> {
-    let dir = RunDir::make(options.dir.as_deref(), "hermod-chaos-")?;
-    let place = fs::canonicalize(dir.path())?;
+/// Fails if no verdict can be reached: a node does not start or exits unexpectedly, a workflow does
+/// not recover, or a backlog never drains. A violated guarantee is not an error and is recorded in
+/// the report; see [`ChaosReport::holds`].
+pub fn run(options: &ChaosOptions) -> anyhow::Result<ChaosReport> {
+    let dir = RunDir::create(options.dir.as_deref(), "hermod-chaos-")?;
+    let run_dir = fs::canonicalize(dir.path())?;
     let seed = options.seed.unwrap_or_else(rand::random);
-    match play(options, &place, seed) {
+    match execute(options, &run_dir, seed) {
         Ok(report) => {
             if !report.holds() {
-                eprintln!("the run is kept in `{}`", dir.keep().display());
+                eprintln!("the run's files are kept in `{}`", dir.keep().display());
             }
             Ok(report)
         }
         Err(error) => {
-            let kept = dir.keep();
-            let kept = kept.display();
+            let kept_dir = dir.keep();
+            let kept_dir = kept_dir.display();
             Err(error.context(format!(
-                "no verdict; seed {seed}, the run is kept in `{kept}`"
+                "no verdict (seed {seed}); the run's files are kept in `{kept_dir}`"
             )))
         }
     }
 }
 
-fn play(options: &Options, dir: &Path, seed: u64) -> anyhow::Result<Report> {
+fn execute(options: &ChaosOptions, dir: &Path, seed: u64) -> anyhow::Result<ChaosReport> {
     let mut random = StdRng::seed_from_u64(seed);
-    let clock = Clock::start();
-    let mut cluster = Cluster::start(options, dir)?;
+    let clock = RunClock::start();
+    let mut cluster = ChaosCluster::start(options, dir)?;
     let balancer = cluster.balancer.address();
-    let pushes = Pushes::start(balancer, clock, SENDERS, KEYS);
-    let registers = Registers::start(
+    let pushes = PushLoad::start(balancer, clock, SENDERS, KEYS);
+    let registers = RegisterLoad::start(
         balancer,
         &cluster.token,
         clock,
@@ -115,75 +121,76 @@ fn play(options: &Options, dir: &Path, seed: u64) -> anyhow::Result<Report> {
         REGISTERS,
         random.random(),
     );
-    let mut rounds = Rounds::new(&mut cluster, &pushes, &registers, clock);
+    let mut rounds = RoundRunner::new(&mut cluster, &pushes, &registers, clock);
     rounds.wait_until_busy()?;
     for round in 0..options.rounds {
         rounds
-            .play(options.nemesis, &mut random)
+            .run_round(options.nemesis, &mut random)
             .with_context(|| format!("round {}", round + 1))?;
     }
-    let measured = rounds.finish();
+    let measurements = rounds.finish();
     let written = registers.finish()?;
     let sent = pushes.finish()?;
-    let mut report = drain::judge(&mut cluster, &sent, &written)?;
+    let mut report = drain::drain_and_verify(&mut cluster, &sent, &written)?;
     if !report.holds() {
         cluster.database.dump(dir)?;
     }
     report.nemesis = options.nemesis.name();
     report.rounds = options.rounds;
-    report.api_back_ms = Times::of(measured.api_back);
-    report.workflow_back_ms = Times::of(measured.workflow_back);
-    report.workflow_restarted_ms = Times::of(measured.workflow_restarted);
-    report.api_gap_ms = Times::of(measured.api_gap);
-    report.workflow_gap_ms = Times::of(measured.workflow_gap);
-    report.victims = measured.victims;
+    report.api_back_ms = DurationSummary::from_samples(measurements.api_recovery);
+    report.workflow_back_ms = DurationSummary::from_samples(measurements.workflow_recovery);
+    report.workflow_restarted_ms = DurationSummary::from_samples(measurements.workflow_restarted);
+    report.api_gap_ms = DurationSummary::from_samples(measurements.api_gap);
+    report.workflow_gap_ms = DurationSummary::from_samples(measurements.workflow_gap);
+    report.victims = measurements.victims;
     report.seed = seed;
     report.duration_s = clock.now() / 1_000_000;
     Ok(report)
 }
 
-/// Everything that runs. Fields are dropped in this order: processes before their network.
-struct Cluster {
-    nodes: Vec<Node>,
-    balancer: Balancer,
-    database: Database,
-    network: Network,
-    settings: Settings,
+/// All components of a run. Fields are dropped in declaration order, so processes stop before their
+/// network is removed.
+struct ChaosCluster {
+    nodes: Vec<ChaosNode>,
+    balancer: LoadBalancer,
+    database: ChaosDatabase,
+    network: ChaosNetwork,
+    settings: ClusterNodeSettings,
     token: String,
 }
 
-impl Cluster {
-    fn start(options: &Options, dir: &Path) -> anyhow::Result<Self> {
-        let network = if options.nemesis.cuts() {
-            Network::namespaces(NODES)?
+impl ChaosCluster {
+    fn start(options: &ChaosOptions, dir: &Path) -> anyhow::Result<Self> {
+        let network = if options.nemesis.needs_namespaces() {
+            ChaosNetwork::namespaces(NODES)?
         } else {
-            Network::Loopback
+            ChaosNetwork::Loopback
         };
         let mut nodes = (0..NODES)
-            .map(|index| Node::place(dir, index, &network))
+            .map(|index| ChaosNode::allocate(dir, index, &network))
             .collect::<anyhow::Result<Vec<_>>>()?;
-        let peers: Vec<String> = nodes.iter().map(Node::peer).collect();
-        let settings = Settings {
+        let peers: Vec<String> = nodes.iter().map(ChaosNode::peer).collect();
+        let settings = ClusterNodeSettings {
             program: fs::canonicalize(&options.program)
                 .with_context(|| format!("cannot find `{}`", options.program.display()))?,
             lease_ttl: options.lease_ttl,
             secret: dir.join("cluster.secret"),
             peers: peers.join(","),
         };
-        private(&settings.secret)?;
-        let database = Database::start(network.outside(), &dir.join("postgres.log"))?;
+        write_secret_file(&settings.secret)?;
+        let database = ChaosDatabase::start(network.host_address(), &dir.join("postgres.log"))?;
         for node in &mut nodes {
             node.start(&settings, &network)?;
         }
         for node in &mut nodes {
             node.wait_ready()?;
         }
-        let addresses: Vec<SocketAddr> = nodes.iter().map(Node::address).collect();
-        let balancer = Balancer::start(dir, &addresses)?;
+        let addresses: Vec<SocketAddr> = nodes.iter().map(ChaosNode::address).collect();
+        let balancer = LoadBalancer::start(dir, &addresses)?;
         let password_file = dir.join("admin.password");
-        let password = private(&password_file)?;
+        let password = write_secret_file(&password_file)?;
         nodes[0].set_up(&settings, &password_file)?;
-        let token = client::token(nodes[0].address(), &password)?;
+        let token = client::create_token(nodes[0].address(), &password)?;
         let cluster = Self {
             nodes,
             balancer,
@@ -192,31 +199,34 @@ impl Cluster {
             settings,
             token,
         };
-        cluster.make_workflows()?;
+        cluster.create_workflows()?;
         Ok(cluster)
     }
 
-    /// A client of one node, which answers for itself.
-    fn at(&self, node: usize) -> Client {
-        Client::new(self.nodes[node].address(), &self.token)
+    /// Returns a client connected directly to one node.
+    fn node_client(&self, node: usize) -> ChaosApiClient {
+        ChaosApiClient::new(self.nodes[node].address(), &self.token)
     }
 
-    /// A client of whichever node the balancer picks.
-    fn anywhere(&self) -> Client {
-        Client::new(self.balancer.address(), &self.token)
+    /// Returns a client that goes through the load balancer.
+    fn balanced_client(&self) -> ChaosApiClient {
+        ChaosApiClient::new(self.balancer.address(), &self.token)
     }
 
-    fn make_workflows(&self) -> anyhow::Result<()> {
-        let mut client = self.at(0);
-        client.post("/api/workflows/import", &self.pushed())?;
+    fn create_workflows(&self) -> anyhow::Result<()> {
+        let mut client = self.node_client(0);
+        client.post("/api/workflows/import", &self.pushed_bundle())?;
         client.post("/api/workflows/pushed/start", &json!({}))?;
         let started = std::time::Instant::now();
-        // The sink makes the table of tokens when it opens, before anything is pushed.
-        while !self.database.watch_tokens()? {
-            anyhow::ensure!(started.elapsed() < SOON, "the sink does not open");
+        // The sink creates its offset table when it opens, before any message is pushed.
+        while !self.database.install_offset_trigger()? {
+            anyhow::ensure!(
+                started.elapsed() < OPERATION_TIMEOUT,
+                "timed out waiting for the sink to open"
+            );
             std::thread::sleep(Duration::from_millis(50));
         }
-        client.post("/api/workflows/import", &self.generated())?;
+        client.post("/api/workflows/import", &self.generated_bundle())?;
         client.post("/api/workflows/generated/start", &json!({}))?;
         for register in 0..REGISTERS {
             let mut workflow =
@@ -227,7 +237,7 @@ impl Cluster {
         Ok(())
     }
 
-    fn pushed(&self) -> serde_json::Value {
+    fn pushed_bundle(&self) -> serde_json::Value {
         json!({
             "workflow": workflow("pushed", "durable", "hook", "pushed"),
             "sources": [{"id": "hook", "type": "webhook", "config": {"path": "chaos", "key_field": "key"}}],
@@ -235,7 +245,7 @@ impl Cluster {
         })
     }
 
-    fn generated(&self) -> serde_json::Value {
+    fn generated_bundle(&self) -> serde_json::Value {
         json!({
             "workflow": workflow("generated", "delivered", "made", "generated"),
             "sources": [{"id": "made", "type": "generator", "config": {"rate": GENERATED_RATE, "size": 100}}],
@@ -243,7 +253,7 @@ impl Cluster {
         })
     }
 
-    /// Inserts only: rows that are there already are not replaced, so that doubles show.
+    /// Returns an insert-only sink. Existing rows are never replaced, so duplicates stay visible.
     fn sink(&self, table: &str, columns: &[&str]) -> serde_json::Value {
         let column = |text: &&str| {
             let (from, to) = text.split_once(' ').unwrap_or((text, text));
@@ -276,8 +286,8 @@ fn workflow(id: &str, level: &str, source: &str, sink: &str) -> serde_json::Valu
     })
 }
 
-/// Writes a random secret into a file that only its owner reads; returns it.
-fn private(path: &Path) -> anyhow::Result<String> {
+/// Writes a random secret to a file that only its owner can read, and returns the secret.
+fn write_secret_file(path: &Path) -> anyhow::Result<String> {
     use std::{io::Write as _, os::unix::fs::OpenOptionsExt as _};
     let secret = format!("{:032x}", rand::random::<u128>());
     let mut options = fs::OpenOptions::new();

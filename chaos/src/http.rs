@@ -1,4 +1,4 @@
-//! As little HTTP/1.1 as a keep-alive client of one server needs.
+//! A minimal HTTP/1.1 keep-alive client.
 
 use std::{
     io::{self, Read as _, Write as _},
@@ -6,60 +6,63 @@ use std::{
     time::Duration,
 };
 
-/// How long one answer may take. The node refuses after two seconds without room.
-const ANSWER_WITHIN: Duration = Duration::from_secs(20);
+/// Response timeout. The node itself rejects a request after two seconds of backpressure.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Longest head and longest body of an answer that is taken.
-const ANSWER_BYTES_MAX: usize = 1 << 20;
+/// Maximum size of a response head and of a response body.
+const RESPONSE_BYTES_MAX: usize = 1 << 20;
 
-/// A connection, and the buffers that its requests share.
-pub(crate) struct Connection {
+/// A keep-alive connection with a buffer that is reused across requests.
+pub(crate) struct KeepAliveConnection {
     stream: TcpStream,
     buffer: Vec<u8>,
 }
 
-/// An answer.
+/// An HTTP response.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Answer {
+pub(crate) struct RawHttpResponse {
     pub(crate) status: u16,
     head: String,
     pub(crate) body: Vec<u8>,
-    /// The server closes the connection behind this answer.
+    /// Whether the server closes the connection after this response.
     closes: bool,
 }
 
-struct Head {
+struct RawResponseHead {
     status: u16,
     body_bytes: usize,
     closes: bool,
 }
 
-impl Connection {
-    /// Connects to a port of this machine.
+impl KeepAliveConnection {
+    /// Connects to a port on localhost.
     pub(crate) fn open(port: u16) -> io::Result<Self> {
-        Self::open_at(SocketAddr::from((Ipv4Addr::LOCALHOST, port)), ANSWER_WITHIN)
+        Self::open_at(
+            SocketAddr::from((Ipv4Addr::LOCALHOST, port)),
+            RESPONSE_TIMEOUT,
+        )
     }
 
-    /// Connects to an address, where connecting and each part of an answer may take so long.
-    pub(crate) fn open_at(address: SocketAddr, within: Duration) -> io::Result<Self> {
-        let stream = TcpStream::connect_timeout(&address, within)?;
-        // While nobody listens, a loopback socket can be given the very port that it connects to, and then
-        // talks to itself and keeps the node from listening.
+    /// Connects to `address`. `timeout` applies to connecting and to each read and write.
+    pub(crate) fn open_at(address: SocketAddr, timeout: Duration) -> io::Result<Self> {
+        let stream = TcpStream::connect_timeout(&address, timeout)?;
+        // If nothing is listening, a loopback socket can be assigned the very port it is connecting
+        // to. It then connects to itself and keeps the node from binding that port.
         if stream.local_addr()? == stream.peer_addr()? {
             return Err(io::ErrorKind::ConnectionRefused.into());
         }
         stream.set_nodelay(true)?;
-        stream.set_read_timeout(Some(within))?;
-        stream.set_write_timeout(Some(within))?;
+        stream.set_read_timeout(Some(timeout))?;
+        stream.set_write_timeout(Some(timeout))?;
         Ok(Self {
             stream,
             buffer: Vec::with_capacity(4096),
         })
     }
 
-    /// Sends a request and waits for its answer. After an error, or if the answer says that the server closes,
-    /// the connection is of no more use.
-    pub(crate) fn request(&mut self, head: &str, body: &str) -> io::Result<Answer> {
+    /// Sends a request and waits for the response. The connection must not be reused after an error
+    /// or a `Connection: close` response.
+    pub(crate) fn request(&mut self, head: &str, body: &str) -> io::Result<RawHttpResponse> {
         self.buffer.clear();
         write!(
             self.buffer,
@@ -68,33 +71,33 @@ impl Connection {
         )?;
         self.buffer.extend_from_slice(body.as_bytes());
         self.stream.write_all(&self.buffer)?;
-        self.answer()
+        self.read_response()
     }
 
-    fn answer(&mut self) -> io::Result<Answer> {
+    fn read_response(&mut self) -> io::Result<RawHttpResponse> {
         self.buffer.clear();
         let head_end = loop {
-            if let Some(at) = self
+            if let Some(offset) = self
                 .buffer
                 .windows(4)
                 .position(|window| window == b"\r\n\r\n")
             {
-                break at + 4;
+                break offset + 4;
             }
             self.receive()?;
         };
-        let Head {
+        let RawResponseHead {
             status,
             body_bytes,
             closes,
-        } = head(&self.buffer[..head_end])?;
+        } = parse_head(&self.buffer[..head_end])?;
         while self.buffer.len() < head_end + body_bytes {
             self.receive()?;
         }
         if self.buffer.len() > head_end + body_bytes {
-            return Err(malformed("bytes behind the answer"));
+            return Err(malformed("unexpected bytes after the response"));
         }
-        Ok(Answer {
+        Ok(RawHttpResponse {
             status,
             head: String::from_utf8_lossy(&self.buffer[..head_end]).into_owned(),
             body: self.buffer[head_end..].to_vec(),
@@ -103,8 +106,8 @@ impl Connection {
     }
 
     fn receive(&mut self) -> io::Result<()> {
-        if self.buffer.len() > ANSWER_BYTES_MAX {
-            return Err(malformed("an answer that is too long"));
+        if self.buffer.len() > RESPONSE_BYTES_MAX {
+            return Err(malformed("the response is too large"));
         }
         let mut chunk = [0; 4096];
         match self.stream.read(&mut chunk)? {
@@ -117,34 +120,36 @@ impl Connection {
     }
 }
 
-impl Answer {
-    /// Returns the first header of a name.
+impl RawHttpResponse {
+    /// Returns the value of the first header called `name`.
     pub(crate) fn header(&self, name: &str) -> Option<&str> {
         let mut headers = self.head.lines().filter_map(|line| line.split_once(':'));
         headers.find_map(|(key, value)| key.eq_ignore_ascii_case(name).then(|| value.trim()))
     }
 
-    /// Returns whether the connection can take another request.
-    pub(crate) fn keeps_open(&self) -> bool {
+    /// Returns whether the connection can be reused.
+    pub(crate) fn is_keep_alive(&self) -> bool {
         !self.closes
     }
 }
 
-/// Asks once, on a connection of its own.
-pub(crate) fn get(port: u16, path: &str) -> io::Result<Answer> {
-    Connection::open(port)?.request(&format!("GET {path} HTTP/1.1\r\nConnection: close"), "")
+/// Sends one GET request on a new connection.
+pub(crate) fn get(port: u16, path: &str) -> io::Result<RawHttpResponse> {
+    KeepAliveConnection::open(port)?
+        .request(&format!("GET {path} HTTP/1.1\r\nConnection: close"), "")
 }
 
-fn head(bytes: &[u8]) -> io::Result<Head> {
-    let text = std::str::from_utf8(bytes).map_err(|_| malformed("a head that is not text"))?;
+fn parse_head(bytes: &[u8]) -> io::Result<RawResponseHead> {
+    let text = std::str::from_utf8(bytes)
+        .map_err(|_| malformed("the response head is not valid UTF-8"))?;
     let mut lines = text.split("\r\n");
     let status = lines
         .next()
         .and_then(|line| line.strip_prefix("HTTP/1.1 ")?.get(..3)?.parse().ok())
-        .ok_or_else(|| malformed("a status line that is not HTTP/1.1"))?;
-    let mut head = Head {
+        .ok_or_else(|| malformed("invalid HTTP/1.1 status line"))?;
+    let mut head = RawResponseHead {
         status,
-        // "No content" has no length either.
+        // A 204 response has no `Content-Length`.
         body_bytes: if status == 204 { 0 } else { usize::MAX },
         closes: false,
     };
@@ -153,19 +158,19 @@ fn head(bytes: &[u8]) -> io::Result<Head> {
         if name.eq_ignore_ascii_case("content-length") {
             head.body_bytes = value
                 .parse()
-                .map_err(|_| malformed("a `Content-Length` that is no number"))?;
+                .map_err(|_| malformed("`Content-Length` is not a number"))?;
         } else if name.eq_ignore_ascii_case("connection") {
             head.closes = value.eq_ignore_ascii_case("close");
         }
     }
-    if head.body_bytes > ANSWER_BYTES_MAX {
-        return Err(malformed("an answer without a usable `Content-Length`"));
+    if head.body_bytes > RESPONSE_BYTES_MAX {
+        return Err(malformed("`Content-Length` is missing or too large"));
     }
     Ok(head)
 }
 
-fn malformed(what: &'static str) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, what)
+fn malformed(reason: &'static str) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, reason)
 }
 
 #[cfg(test)]
@@ -174,8 +179,8 @@ mod tests {
 
     use super::*;
 
-    /// Serves the given answers, one for each request head, cut into pieces.
-    fn scripted(pieces: Vec<&'static [u8]>) -> u16 {
+    /// Starts a server that replies to one request with `pieces`, written separately.
+    fn scripted_server(pieces: Vec<&'static [u8]>) -> u16 {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = listener.local_addr().unwrap().port();
         std::thread::spawn(move || {
@@ -195,30 +200,33 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_in_pieces_is_put_together() {
-        let port = scripted(vec![
+    fn reassembles_fragmented_response() {
+        let port = scripted_server(vec![
             b"HTTP/1.1 503 Service Unav",
             b"ailable\r\nConnection: close\r\ncontent-length: 4\r\n\r",
             b"\nfu",
             b"ll",
         ]);
-        let answer = get(port, "/").unwrap();
-        assert_eq!((answer.status, answer.body.as_slice()), (503, &b"full"[..]));
-        assert!(!answer.keeps_open());
+        let response = get(port, "/").unwrap();
+        assert_eq!(
+            (response.status, response.body.as_slice()),
+            (503, &b"full"[..])
+        );
+        assert!(!response.is_keep_alive());
     }
 
     #[test]
-    fn an_answer_that_is_cut_off_is_an_error_and_never_a_success() {
+    fn truncated_response_is_an_error() {
         for cut in 1..38 {
             let whole = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok";
-            let answer = get(scripted(vec![&whole[..cut]]), "/");
-            assert!(answer.is_err(), "{cut}");
+            let response = get(scripted_server(vec![&whole[..cut]]), "/");
+            assert!(response.is_err(), "{cut}");
         }
     }
 
     #[test]
-    fn an_answer_of_unknown_length_is_refused() {
-        let port = scripted(vec![
+    fn rejects_response_without_content_length() {
+        let port = scripted_server(vec![
             b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok",
         ]);
         assert_eq!(

@@ -1,15 +1,19 @@
-//! Black-box harness: runs real nodes, kills them while they work, and checks what they promised.
+//! Black-box test harness that runs real nodes, kills them under load, and verifies their
+//! guarantees.
 //!
-//! It speaks HTTP and SQL and reads files, nothing else: it knows no type of the engine or the log, so that a mistake
-//! there cannot hide itself here. Verdicts come from a checker over recorded histories, never from log lines.
+//! It uses only HTTP, SQL and files. It shares no types with the engine or the WAL, so a bug there
+//! cannot mask itself here. Verdicts come from checking recorded histories, never from log output.
 //!
-//! What this crate is not: a load generator to measure speed with (see `benches/`).
+//! This crate is not a load generator for performance measurements; see `benches/` for that.
 
 mod clock;
 pub mod cluster;
+mod compat;
 mod http;
 mod machine;
 pub mod prove;
 
 pub use clock::rfc3339;
-pub use machine::Machine;
+#[doc(hidden)]
+pub use compat::*;
+pub use machine::MachineInfo;

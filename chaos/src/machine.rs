@@ -1,26 +1,27 @@
-//! What a result was measured on.
+//! Describes the machine on which a result was measured.
 
 use std::{fmt, fs, path::Path};
 
 use serde::Serialize;
 
-/// The machine, as far as it bears on a result.
+/// Hardware and OS details that affect results.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Machine {
-    /// Processors that this process may use.
+pub struct MachineInfo {
+    /// Number of CPUs available to this process.
     pub cores: usize,
-    /// Their model.
+    /// CPU model.
     pub cpu: String,
     /// Memory in MiB.
     pub memory_mib: u64,
-    /// Operating system and release of its kernel.
+    /// Operating system and kernel release.
     pub kernel: String,
-    /// File system under the run's directory.
+    /// File system type of the run's directory.
     pub file_system: String,
 }
 
-impl Machine {
-    /// Looks at this machine and the file system that holds `dir`. What cannot be read is `unknown`.
+impl MachineInfo {
+    /// Inspects this machine and the file system that contains `dir`. Unavailable values are
+    /// reported as `unknown`.
     pub fn of(dir: &Path) -> Self {
         let read = |path: &str| fs::read_to_string(path).unwrap_or_default();
         let (cpus, memory) = (read("/proc/cpuinfo"), read("/proc/meminfo"));
@@ -32,13 +33,13 @@ impl Machine {
             cores: std::thread::available_parallelism().map_or(1, std::num::NonZero::get),
             cpu: field(&cpus, "model name").unwrap_or("unknown").to_owned(),
             memory_mib: memory_kib.unwrap_or(0) / 1024,
-            kernel: format!("{} {}", std::env::consts::OS, known(release.trim())),
+            kernel: format!("{} {}", std::env::consts::OS, or_unknown(release.trim())),
             file_system: file_system(&read("/proc/self/mounts"), dir),
         }
     }
 }
 
-impl fmt::Display for Machine {
+impl fmt::Display for MachineInfo {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self {
             cores,
@@ -54,7 +55,7 @@ impl fmt::Display for Machine {
     }
 }
 
-fn known(text: &str) -> &str {
+fn or_unknown(text: &str) -> &str {
     if text.is_empty() { "unknown" } else { text }
 }
 
@@ -65,18 +66,19 @@ fn field<'a>(text: &'a str, name: &str) -> Option<&'a str> {
     })
 }
 
-/// Type of the mount whose mount point is the longest beginning of `dir`.
+/// Returns the file system type of the longest mount point that is a prefix of `dir`.
 fn file_system(mounts: &str, dir: &Path) -> String {
     let dir = fs::canonicalize(dir).unwrap_or_else(|_| dir.to_owned());
-    let holds = |line: &str| {
+    let matching_mount = |line: &str| {
         let mut columns = line.split_whitespace().skip(1);
         let (point, kind) = (columns.next()?.to_owned(), columns.next()?.to_owned());
         dir.starts_with(&point).then_some((point.len(), kind))
     };
-    // A later mount on the same point hides the earlier one; `max_by_key` keeps the last of equals.
+    // A later mount hides an earlier one at the same point, and `max_by_key` returns the last of
+    // equal elements.
     let deepest = mounts
         .lines()
-        .filter_map(holds)
+        .filter_map(matching_mount)
         .max_by_key(|(depth, _)| *depth);
     deepest.map_or_else(|| "unknown".to_owned(), |(_, kind)| kind)
 }
@@ -86,7 +88,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_deepest_and_last_mount_counts() {
+    fn selects_deepest_and_latest_mount() {
         let mounts = "/dev/a / ext4 rw 0 0\ntmpfs /nowhere tmpfs rw 0 0\n/dev/b /nowhere/data xfs rw 0 0\n\
                       /dev/c /nowhere/data btrfs rw 0 0\n";
         assert_eq!(file_system(mounts, Path::new("/nowhere/data/x")), "btrfs");
@@ -96,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn values_are_found_by_name() {
+    fn finds_field_by_exact_name() {
         let text = "processor\t: 0\nmodel name\t: A CPU: fast\n";
         assert_eq!(field(text, "model name"), Some("A CPU: fast"));
         assert_eq!(field(text, "model"), None);

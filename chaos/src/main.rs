@@ -1,41 +1,45 @@
-//! `hermod-chaos`: three nodes, a nemesis, and a verdict. See `hermod_chaos::cluster`.
+//! `hermod-chaos`: injects faults into a three-node cluster and prints a verdict. See
+//! `hermod_chaos::cluster`.
 
 use std::{io::Write as _, path::PathBuf, process::ExitCode, time::Duration};
 
 use clap::Parser;
-use hermod_chaos::cluster::{self, Nemesis, Options};
+use hermod_chaos::cluster::{self, ChaosOptions, Nemesis};
 
-/// Starts three nodes behind a balancer, does them harm under load, and checks what they promised
+/// Starts three nodes behind a load balancer, injects faults under load, and verifies their
+/// guarantees
 #[derive(Parser)]
-#[command(after_help = "\
-Needs HAProxy and PostgreSQL (Debian: haproxy, postgresql); partitions also need root, `ip` and `nft` (iproute2, nftables).
-The verdict is one line of JSON on standard output.
-
-Exit code: 0 if every promise was kept; 1 otherwise, and if there is no verdict.")]
-struct Arguments {
-    /// What is done to the nodes
+#[command(
+    after_help = "Requires HAProxy and PostgreSQL (Debian: haproxy, postgresql). Partitions also require root, \
+ `ip` and `nft` (iproute2, nftables). The verdict is printed to standard output as one line of \
+ JSON.\n\
+ Exit code: 0 if all guarantees held; 1 if any was violated or no verdict was reached."
+)]
+struct ChaosArgs {
+    /// The kind of fault to inject
     #[arg(long, value_enum, default_value = "kill")]
     nemesis: Nemesis,
-    /// How often
+    /// Number of rounds
     #[arg(long, value_name = "N", default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..))]
     rounds: u32,
-    /// Seed of all choices [default: a random one, which the report names]
+    /// Seed for all random choices [default: random, shown in the report]
     #[arg(long, value_name = "SEED")]
     seed: Option<u64>,
-    /// How long a lease lasts, in seconds
+    /// Lease TTL, in seconds
     #[arg(long, value_name = "SECONDS", default_value_t = 8, value_parser = clap::value_parser!(u64).range(8..))]
     lease_ttl: u64,
-    /// Directory of the run, empty or missing; it is kept [default: a temporary one, kept if a promise is broken]
+    /// Working directory, which must be empty or not exist and is kept afterward [default: a
+    /// temporary directory, kept if a guarantee is violated]
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
-    /// The node's program
+    /// Path of the node binary
     #[arg(long, value_name = "FILE")]
     program: PathBuf,
 }
 
 fn main() -> ExitCode {
-    let arguments = Arguments::parse();
-    let options = Options {
+    let arguments = ChaosArgs::parse();
+    let options = ChaosOptions {
         program: arguments.program,
         nemesis: arguments.nemesis,
         rounds: arguments.rounds,
@@ -43,11 +47,11 @@ fn main() -> ExitCode {
         lease_ttl: Duration::from_secs(arguments.lease_ttl),
         dir: arguments.dir,
     };
-    let told = cluster::run(&options).and_then(|report| {
+    let passed = cluster::run(&options).and_then(|report| {
         writeln!(std::io::stdout(), "{}", serde_json::to_string(&report)?)?;
         Ok(report.holds())
     });
-    match told {
+    match passed {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
         Err(error) => {

@@ -1,11 +1,11 @@
-//! The proof: a node is killed again and again while messages are pushed to it, and in the end everything that
-//! it has acknowledged must be in the sink's file, in order per key.
+//! The crash test: a node is killed repeatedly while messages are pushed to it. Afterward, every
+//! acknowledged message must be in the sink's file, in order per key.
 //!
-//! The node is a child process (`PROGRAM run BUNDLE`) with a webhook as source and a file as sink, at level
-//! `durable`. Each key belongs to one connection, which sends the key's messages one after the other; a message
-//! whose outcome is unknown is sent again, under the same id, before the key's next one. Every answer 200 goes
-//! into a ledger in this process, which is not killed. SIGKILL leaves the page cache in place: the proof covers
-//! the death of the process, not of the machine.
+//! The node is a child process (`PROGRAM run BUNDLE`) with a webhook source and a file sink at
+//! level `durable`. Each key belongs to one connection, which sends that key's messages
+//! sequentially. A message with an unknown outcome is resent with the same ID before the key's next
+//! message. Every 200 response is recorded in this process, which is never killed. SIGKILL leaves
+//! the page cache intact, so the test covers process crashes but not machine failures.
 
 use std::{
     fs,
@@ -16,57 +16,59 @@ use std::{
 use anyhow::{Context as _, bail, ensure};
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
 
-use crate::{Machine, clock::rfc3339};
+use crate::{MachineInfo, clock::rfc3339};
 
 mod check;
 mod drain;
+mod kill_time;
 mod load;
 mod message;
-mod moment;
 pub(crate) mod node;
 mod report;
 
-pub use report::Report;
+#[doc(hidden)]
+pub use crate::compat::prove::*;
+pub use report::CrashTestReport;
 
-use load::Load;
-use message::Messages;
-use moment::Moment;
-use node::Node;
+use kill_time::KillTime;
+use load::CrashTestLoad;
+use message::RunMessages;
+use node::CrashTestNode;
 
-/// How long a node may take from its start to its first acknowledgement. Recovery does not grow with the
-/// backlog, so this is far beyond what a busy machine needs.
-const START_WITHIN: Duration = Duration::from_mins(1);
+/// Time allowed from a node's start to its first acknowledgment. Recovery time does not grow with
+/// the backlog, so this is ample even on a busy machine.
+const START_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// How long a node may take to end after SIGTERM.
-const STOP_WITHIN: Duration = Duration::from_mins(1);
+/// Time allowed for a node to exit after SIGTERM.
+const STOP_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// What a proof is made with.
+/// Options for a crash test.
 #[derive(Clone, Debug)]
-pub struct Options {
-    /// The node's program.
+pub struct CrashTestOptions {
+    /// Path of the node binary.
     pub program: PathBuf,
-    /// How this run was called, for the report.
+    /// The command line of this run, for the report.
     pub command: String,
-    /// How often the node is killed; at least 1.
+    /// Number of times the node is killed, at least 1.
     pub cycles: u32,
-    /// Seed of the moments at which it is killed. `None` takes a random one; the report names it.
+    /// Seed for the kill times. `None` picks a random seed, which is included in the report.
     pub seed: Option<u64>,
-    /// Connections that push at the same time; at least 1.
+    /// Number of concurrent connections, at least 1.
     pub connections: usize,
-    /// Keys over which the messages are spread; at least as many as connections.
+    /// Number of message keys, at least as many as there are connections.
     pub keys: usize,
-    /// Directory of the run, empty or missing. `None` takes a temporary one, which is removed after a proof
-    /// that holds, and kept otherwise.
+    /// Working directory, which must be empty or not exist. `None` uses a temporary directory,
+    /// which is removed only if the test passes.
     pub dir: Option<PathBuf>,
-    /// Port of the node. `None` takes a free one.
+    /// Port of the node. `None` picks a free port.
     pub port: Option<u16>,
-    /// How long the node may hold messages without delivering any, before that is taken for a failure. Default
-    /// 60 s, longer than it waits between two tries at a sink that does not answer.
+    /// How long the node may have a backlog without delivering anything before the test fails.
+    /// Default: 60 s, which exceeds its retry delay for an unresponsive sink.
     pub stuck_after: Duration,
 }
 
-impl Options {
-    /// Returns the defaults for a program.
+impl CrashTestOptions {
+    /// Creates the default options for the given binary.
     pub fn new(program: impl Into<PathBuf>) -> Self {
         Self {
             program: program.into(),
@@ -81,32 +83,32 @@ impl Options {
         }
     }
 
-    fn check(&self) -> anyhow::Result<()> {
+    fn validate(&self) -> anyhow::Result<()> {
         ensure!(self.cycles > 0, "`cycles` must be at least 1");
         ensure!(self.connections > 0, "`connections` must be at least 1");
         ensure!(
             self.keys >= self.connections,
-            "`keys` must be at least as many as `connections`, since a key belongs to one connection"
+            "`keys` must be at least `connections`, because each key belongs to one connection"
         );
         Ok(())
     }
 }
 
-/// Runs a proof to its verdict.
+/// Runs the crash test and returns its report.
 ///
 /// # Errors
-/// Whatever leaves the proof without a verdict: a node that does not start, ends by itself, refuses a message,
-/// or still holds messages at the drain's deadline. A loss is not an error but a report: see
-/// [`Report::holds`].
-pub fn run(options: &Options) -> anyhow::Result<Report> {
-    options.check()?;
-    let dir = RunDir::make(options.dir.as_deref(), "hermod-prove-")?;
+/// Fails if no verdict can be reached: the node does not start, exits unexpectedly, rejects a
+/// message, or still has a backlog at the drain deadline. Message loss is not an error and is
+/// recorded in the report; see [`CrashTestReport::holds`].
+pub fn run(options: &CrashTestOptions) -> anyhow::Result<CrashTestReport> {
+    options.validate()?;
+    let dir = RunDir::create(options.dir.as_deref(), "hermod-prove-")?;
     let report = match prove(options, dir.path()) {
         Ok(report) => report,
         Err(error) => {
             let kept = dir.keep();
             return Err(error.context(format!(
-                "no verdict; the run is kept in `{}`",
+                "no verdict; the run's files are kept in `{}`",
                 kept.display()
             )));
         }
@@ -117,100 +119,108 @@ pub fn run(options: &Options) -> anyhow::Result<Report> {
     Ok(report)
 }
 
-fn prove(options: &Options, dir: &Path) -> anyhow::Result<Report> {
+fn prove(options: &CrashTestOptions, dir: &Path) -> anyhow::Result<CrashTestReport> {
     let seed = options.seed.unwrap_or_else(rand::random);
     let mut random = StdRng::seed_from_u64(seed);
     let (started_at, started) = (SystemTime::now(), Instant::now());
     let port = options.port.map_or_else(node::free_port, Ok)?;
-    let place = node::Place::make(dir, &options.program, port)?;
-    let messages = Messages::new(random.random());
-    let load = Load::start(options, place.port(), messages);
+    let setup = node::CrashTestSetup::create(dir, &options.program, port)?;
+    let messages = RunMessages::new(random.random());
+    let load = CrashTestLoad::start(options, setup.port(), messages);
 
     for _ in 0..options.cycles {
-        let node = Node::start(&place)?;
-        work_until(&load, &node, Moment::draw(&mut random))?;
+        let node = CrashTestNode::start(&setup)?;
+        wait_for_kill_time(&load, &node, KillTime::sample(&mut random))?;
         node.kill()?;
     }
-    let node = Node::start(&place)?;
-    let (before, resting) = (load.acknowledged(), Instant::now());
+    let node = CrashTestNode::start(&setup)?;
+    let (before, restarted_at) = (load.acknowledged(), Instant::now());
     while load.acknowledged() == before {
         node.ensure_running()?;
         load.ensure_running()?;
         ensure!(
-            resting.elapsed() < START_WITHIN,
-            place.failure("the node does not acknowledge")
+            restarted_at.elapsed() < START_TIMEOUT,
+            setup.with_log_tail("the node did not acknowledge any message")
         );
         std::thread::sleep(Duration::from_millis(5));
     }
-    let ledger = load.finish()?;
-    let mut checker = check::Checker::new(messages, &ledger.keys);
-    let mut delivered = drain::Delivered::open(place.delivered());
+    let history = load.finish()?;
+    let mut checker = check::OutputChecker::new(messages, &history.keys);
+    let mut delivered = drain::SinkFileReader::open(setup.sink_path());
     drain::wait(&node, &mut delivered, &mut checker, options.stuck_after)?;
-    node.terminate(STOP_WITHIN)?;
+    node.terminate(STOP_TIMEOUT)?;
     delivered.read(&mut checker)?;
     ensure!(
-        !delivered.ends_torn(),
-        "the sink's file ends within a line after a clean stop"
+        !delivered.has_partial_line(),
+        "the sink's file ends with a partial line after a graceful shutdown"
     );
 
-    Ok(Report {
+    Ok(CrashTestReport {
         cycles: options.cycles,
         kills: options.cycles,
-        sent: ledger.sent(),
-        acknowledged: ledger.acknowledged(),
-        repeated: ledger.repeated,
+        sent: history.sent(),
+        acknowledged: history.acknowledged(),
+        repeated: history.repeated,
         verdict: checker.verdict(),
         seed,
         connections: options.connections,
         keys: options.keys,
         started_at: rfc3339(started_at),
         duration_s: (started.elapsed().as_secs_f64() * 1000.0).round() / 1000.0,
-        machine: Machine::of(dir),
+        machine: MachineInfo::of(dir),
         command: options.command.clone(),
     })
 }
 
-/// Lets a node work until the moment at which it is to be killed.
-fn work_until(load: &Load, node: &Node, moment: Moment) -> anyhow::Result<()> {
+/// Lets the node run until its kill time.
+fn wait_for_kill_time(
+    load: &CrashTestLoad,
+    node: &CrashTestNode,
+    kill_time: KillTime,
+) -> anyhow::Result<()> {
     let started = Instant::now();
     let before = load.acknowledged();
-    let wait = match moment {
-        Moment::AfterStart(wait) => wait,
-        Moment::UnderLoad(wait) => {
-            while load.acknowledged() == before {
-                node.ensure_running()?;
-                load.ensure_running()?;
-                if started.elapsed() > START_WITHIN {
-                    bail!(node.failure("the node does not acknowledge anything after its start"));
+    let wait =
+        match kill_time {
+            KillTime::AfterStart(wait) => wait,
+            KillTime::UnderLoad(wait) => {
+                while load.acknowledged() == before {
+                    node.ensure_running()?;
+                    load.ensure_running()?;
+                    if started.elapsed() > START_TIMEOUT {
+                        bail!(node.with_log_tail(
+                            "the node did not acknowledge any message after starting"
+                        ));
+                    }
+                    std::thread::sleep(Duration::from_millis(1));
                 }
-                std::thread::sleep(Duration::from_millis(1));
+                wait
             }
-            wait
-        }
-    };
+        };
     std::thread::sleep(wait);
     load.ensure_running()?;
     node.ensure_running()
 }
 
-/// The run's directory: given and kept, or temporary and kept only when it is needed to look into.
+/// The working directory of a run. A given directory is always kept, a temporary one only when it
+/// is needed for debugging.
 pub(crate) enum RunDir {
     Given(PathBuf),
     Temporary(tempfile::TempDir),
 }
 
 impl RunDir {
-    pub(crate) fn make(given: Option<&Path>, prefix: &str) -> anyhow::Result<Self> {
+    pub(crate) fn create(given: Option<&Path>, prefix: &str) -> anyhow::Result<Self> {
         let Some(path) = given else {
-            let made = tempfile::Builder::new().prefix(prefix).tempdir();
+            let created = tempfile::Builder::new().prefix(prefix).tempdir();
             return Ok(Self::Temporary(
-                made.context("a temporary directory cannot be made")?,
+                created.context("cannot create a temporary directory")?,
             ));
         };
-        fs::create_dir_all(path).with_context(|| format!("cannot make `{}`", path.display()))?;
+        fs::create_dir_all(path).with_context(|| format!("cannot create `{}`", path.display()))?;
         let mut entries =
             fs::read_dir(path).with_context(|| format!("cannot read `{}`", path.display()))?;
-        // What another run has left there would be counted as delivered by this one.
+        // Output left by another run would be counted as delivered by this one.
         ensure!(
             entries.next().is_none(),
             "`{}` is not empty",

@@ -1,4 +1,5 @@
-//! The proof against nodes that are known to be good or bad: what a checker is worth shows when it must find a fault.
+//! Runs the crash test against known-good and known-bad nodes, to verify that the checker detects
+//! faults.
 
 #![allow(clippy::unwrap_used, reason = "a failed set-up is a failed test")]
 

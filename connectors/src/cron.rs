@@ -1,4 +1,4 @@
-//! Source `cron`: a message at set times, to start what has to happen then.
+//! The `cron` source: emits a message on a schedule to trigger periodic work.
 
 pub(crate) mod schedule;
 
@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Confirms, ConnectorConfig, ConnectorError, ErrorKind, Locality, Message, Position, Problems,
-    Read, ReadLimit, Repeats, Source, SourceBatch, SourceConnector, SourceContext, Spec, Stability,
-    Text, TypedPosition,
+    ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality, ConnectorSpec,
+    ConnectorStability, DeliveryGuarantee, ErrorKind, Message, Position, ReadLimit, ReadOutcome,
+    SinkDurability, Source, SourceBatch, SourceConnector, SourceContext, Text, TypedPosition,
 };
 use jiff::Timestamp;
 use schemars::JsonSchema;
@@ -16,54 +16,57 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use schedule::Schedule;
+use schedule::CronSchedule;
 
-/// A clock may be put right while the source waits, so it looks again at least this often.
-const LOOK_EVERY: Duration = Duration::from_secs(20);
+/// Maximum time to sleep before checking the clock again, since it may be adjusted in the meantime.
+const CLOCK_CHECK_INTERVAL: Duration = Duration::from_secs(20);
 
-/// Configuration of the source `cron`.
+/// Configuration for the `cron` source.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct CronConfig {
-    /// Minute, hour, day of the month, month and day of the week, as in a crontab, such as `*/5 * * * *`; with six fields, the
-    /// first one is the second. `@hourly`, `@daily`, `@weekly`, `@monthly` and `@yearly` are known as well.
+    /// A cron expression with minute, hour, day of month, month and day of week, such as
+    /// `*/5 * * * *`. With six fields, the first is the second. `@hourly`, `@daily`, `@weekly`,
+    /// `@monthly` and `@yearly` are also supported.
     pub schedule: String,
-    /// Time zone whose clocks the schedule means, such as `Europe/Berlin`.
+    /// The time zone in which the schedule is evaluated, such as `Europe/Berlin`.
     #[serde(default = "default_timezone")]
     pub timezone: String,
-    /// Body of each message: text as it is, anything else as JSON. Without it, a document with the member `time`.
+    /// The payload of each message. A string is sent as is, and any other value as JSON. If unset,
+    /// the payload is an object with a `time` field.
     #[serde(default, skip_serializing_if = "Value::is_null")]
     pub payload: Value,
-    /// What becomes of times at which the source did not run.
+    /// How to handle scheduled times that were missed while the source was not running.
     #[serde(default)]
-    pub missed: CronMissed,
+    pub missed: CronCatchUp,
 }
 
 fn default_timezone() -> String {
     "UTC".to_owned()
 }
 
-/// What becomes of times at which the source did not run.
+/// How to handle scheduled times that were missed while the source was not running.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
-pub enum CronMissed {
-    /// The last of them has its message, at once.
+#[schemars(rename = "CronMissed")]
+pub enum CronCatchUp {
+    /// Immediately emit one message for the most recent missed time.
     #[default]
     Last,
-    /// Each of them has its message.
+    /// Emit a message for every missed time.
     All,
-    /// None has.
+    /// Skip all missed times.
     Skip,
 }
 
 impl ConnectorConfig for CronConfig {
-    fn check(&self, problems: &mut Problems) {
-        if let Err(error) = Schedule::cron(&self.schedule) {
+    fn check(&self, problems: &mut ConfigProblems) {
+        if let Err(error) = CronSchedule::parse_cron(&self.schedule) {
             problems.add("/schedule", error);
         }
-        if let Err(error) = Schedule::zone(&self.timezone) {
+        if let Err(error) = CronSchedule::parse_zone(&self.timezone) {
             problems.add("/timezone", error);
         }
     }
@@ -73,11 +76,11 @@ impl ConnectorConfig for CronConfig {
     }
 }
 
-/// Up to which time messages were made.
+/// Source position: the time up to which messages have been emitted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CronPosition {
-    /// That time, in milliseconds since 1970.
+    /// Unix timestamp in milliseconds.
     pub until_ms: i64,
 }
 
@@ -89,19 +92,21 @@ impl TypedPosition for CronPosition {
     }
 }
 
-/// A source with a message at set times.
+/// A source that emits a message on a schedule.
 ///
-/// The message's id is the workflow's with the time, so each is one of its own, and the same one when it is made again.
+/// The message ID combines the workflow ID and the scheduled time, so it is unique and stays the
+/// same if the message is emitted again.
 pub struct CronSource {
-    schedule: Schedule,
+    schedule: CronSchedule,
     workflow: Text,
     payload: Value,
-    /// Whether each time that was missed has its message.
-    makes_all: bool,
+    /// Whether to emit a message for every missed time.
+    emits_all_missed: bool,
     generation: u64,
-    /// Messages were made up to here.
+    /// Messages have been emitted up to this time.
     until: Timestamp,
-    /// Whether a place is to be stored before the first message: else a first time at which nothing runs would be forgotten.
+    /// Whether a position must be stored before the first message. Otherwise a first scheduled time
+    /// that passes while the source is down would be forgotten.
     is_new: bool,
 }
 
@@ -112,7 +117,7 @@ impl CronSource {
     }
 
     fn message(&self, at: Timestamp) -> Message {
-        let time = self.schedule.spell(at);
+        let time = self.schedule.format_time(at);
         let payload = match &self.payload {
             Value::Null => json!({ "time": time }).to_string(),
             Value::String(text) => text.clone(),
@@ -126,12 +131,12 @@ impl CronSource {
         message
     }
 
-    /// Makes what is due.
-    fn due(&mut self, now: Timestamp, limit: ReadLimit) -> Vec<Message> {
+    /// Returns the messages that are due.
+    fn take_due(&mut self, now: Timestamp, limit: ReadLimit) -> Vec<Message> {
         let (mut messages, mut bytes) = (Vec::new(), 0);
         while messages.is_empty() || messages.len() < limit.messages && bytes < limit.bytes {
             let next = self.schedule.next(self.until).filter(|next| *next <= now);
-            let at = if self.makes_all {
+            let at = if self.emits_all_missed {
                 next
             } else {
                 next.and_then(|_| self.schedule.latest(now))
@@ -149,25 +154,25 @@ impl CronSource {
 #[async_trait]
 impl Source for CronSource {
     /// # Cancel safety
-    /// Nothing moves before the messages are made, which takes no await.
-    async fn read(&mut self, limit: ReadLimit) -> Result<Read, ConnectorError> {
+    /// State changes only when messages are created, which involves no await.
+    async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
         let mut messages = Vec::new();
         if !std::mem::take(&mut self.is_new) {
             loop {
                 let now = Timestamp::now();
-                messages = self.due(now, limit);
+                messages = self.take_due(now, limit);
                 if !messages.is_empty() {
                     break;
                 }
                 let Some(next) = self.schedule.next(self.until.max(now)) else {
-                    return Ok(Read::End);
+                    return Ok(ReadOutcome::End);
                 };
                 let wait = Duration::try_from(next.duration_since(now));
-                sleep(wait.unwrap_or_default().min(LOOK_EVERY)).await;
+                sleep(wait.unwrap_or_default().min(CLOCK_CHECK_INTERVAL)).await;
             }
         }
         let position = self.position();
-        Ok(Read::Batch(SourceBatch { messages, position }))
+        Ok(ReadOutcome::Batch(SourceBatch { messages, position }))
     }
 
     async fn acknowledge(&mut self, _position: &Position) -> Result<(), ConnectorError> {
@@ -181,14 +186,14 @@ impl Source for CronSource {
 
 #[async_trait]
 impl SourceConnector for CronSource {
-    const SPEC: Spec = Spec {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "cron",
         title: "Schedule",
-        summary: "Makes a message at set times.",
-        stability: Stability::Stable,
-        locality: Locality::Any,
-        confirms: Confirms::Accepted,
-        repeats: Repeats::AtLeastOnce,
+        summary: "Emits a message on a cron schedule.",
+        stability: ConnectorStability::Stable,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Accepted,
+        repeats: DeliveryGuarantee::AtLeastOnce,
         rereadable: true,
         partial: false,
     };
@@ -201,7 +206,7 @@ impl SourceConnector for CronSource {
         cx: SourceContext,
     ) -> Result<Self, ConnectorError> {
         let invalid = |message: String| ConnectorError::new(ErrorKind::Invalid, message);
-        let schedule = Schedule::new(&config.schedule, &config.timezone).map_err(invalid)?;
+        let schedule = CronSchedule::new(&config.schedule, &config.timezone).map_err(invalid)?;
         let now = Timestamp::now();
         let is_new = position.is_none();
         let until = match position {
@@ -213,15 +218,18 @@ impl SourceConnector for CronSource {
             None => now,
         };
         if is_new && schedule.next(now).is_none() {
-            let message = format!("the schedule `{}` is never due", config.schedule);
+            let message = format!(
+                "the schedule `{}` has no future occurrences",
+                config.schedule
+            );
             return Err(invalid(message));
         }
         Ok(Self {
             until: match config.missed {
-                CronMissed::Skip => until.max(now),
-                CronMissed::Last | CronMissed::All => until,
+                CronCatchUp::Skip => until.max(now),
+                CronCatchUp::Last | CronCatchUp::All => until,
             },
-            makes_all: config.missed == CronMissed::All,
+            emits_all_missed: config.missed == CronCatchUp::All,
             schedule,
             workflow: cx.workflow,
             payload: config.payload,

@@ -1,20 +1,21 @@
-//! Elasticsearch and OpenSearch: documents, written by bulk requests.
+//! Elasticsearch and OpenSearch sink, based on the Bulk API.
 //!
-//! Each item of such a request has an answer of its own, and only that says what became of its message. Documents carry the
-//! message's number as their version, so that no late or repeated write replaces a newer one.
+//! Each item of a bulk request has its own result, and only that determines the outcome of its
+//! message. Documents are versioned by message sequence number, so a delayed or repeated write
+//! never replaces a newer one.
 
-mod advice;
-mod answer;
 mod change;
-mod fold;
-mod link;
-mod name;
+mod client;
+mod coalesce;
+mod index_name;
+mod inspect;
 mod options;
 mod request;
-mod rest;
+mod response;
 mod scan;
 mod sink;
+mod unchanged;
 mod version;
 
 pub use options::{ElasticsearchOperation, ElasticsearchOptions};
-pub use sink::ElasticsearchDocuments;
+pub use sink::ElasticsearchSink;

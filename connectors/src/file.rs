@@ -1,4 +1,4 @@
-//! Source and sink `file`, and what they share: what a disk wants.
+//! The `file` source and sink, and their shared disk operations.
 
 pub(crate) mod disk;
 mod sink;
@@ -6,11 +6,11 @@ mod source;
 
 pub use hermod_formats::records::{
     RecordFormat,
-    manner::{Compression, JsonLayout, LineEnd, Manner, Quote},
+    manner::{Compression, DetectedFormat, JsonLayout, LineEnd, Quote},
 };
 pub use sink::{FileAppender, FileFormat, FileSink, FileSinkConfig, FileSinkSettings};
 pub(crate) use source::files_to_vet;
 pub use source::{
-    FilePlaces, FilePosition, FileSource, FileSourceConfig, LocalFiles, LocalFilesConfig,
-    Oversized, ReadMode,
+    FileCheckpoints, FilePosition, FileSource, FileSourceConfig, LocalFilesConfig,
+    LocalFilesSource, OversizedRecordPolicy, ReadMode,
 };

@@ -1,37 +1,39 @@
-//! Source `generator`: made-up messages at a chosen rate, for trying out, for tests and for measuring.
+//! The `generator` source: synthetic messages at a configurable rate, for demos, tests and
+//! benchmarks.
 
 use std::time::Duration;
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Confirms, ConnectorConfig, ConnectorError, Locality, Message, Position, Problems, Read,
-    ReadLimit, Repeats, Source, SourceBatch, SourceConnector, SourceContext, Spec, Stability, Text,
-    TypedPosition,
+    ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality, ConnectorSpec,
+    ConnectorStability, DeliveryGuarantee, Message, Position, ReadLimit, ReadOutcome,
+    SinkDurability, Source, SourceBatch, SourceConnector, SourceContext, Text, TypedPosition,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-/// Configuration of the source `generator`.
+/// Configuration for the `generator` source.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct GeneratorConfig {
-    /// Messages a second; 0 makes them as fast as they are taken.
+    /// Messages per second. Set to 0 to generate them as fast as they are consumed.
     #[serde(default = "default_rate")]
     #[schemars(range(max = 10_000_000), extend("x-unit" = "messages/s"))]
     pub rate: u64,
-    /// Length of each payload. The fixed fields take up to about 80 bytes, shorter payloads have no padding.
+    /// Size of each payload. The fixed fields take up to about 80 bytes; smaller sizes produce
+    /// payloads without padding.
     #[serde(default = "default_size")]
     #[schemars(range(max = 8_388_608), extend("x-unit" = "bytes"))]
     pub size: usize,
-    /// Messages in all; 0 never ends.
+    /// Total number of messages to generate. Set to 0 for no limit.
     #[serde(default)]
     pub count: u64,
-    /// How many different ordering keys there are; 0 makes messages without a key.
+    /// Number of distinct ordering keys. Set to 0 to generate messages without a key.
     #[serde(default = "default_keys")]
     pub keys: u64,
-    /// What keys and padding are made from; the same seed gives the same messages on any node.
+    /// Seed for keys and padding. The same seed produces the same messages on any node.
     #[serde(default)]
     pub seed: u64,
 }
@@ -61,11 +63,11 @@ impl Default for GeneratorConfig {
 }
 
 impl ConnectorConfig for GeneratorConfig {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         if self.rate == 0 && self.size == 0 && self.count == 0 {
             problems.add(
                 "/rate",
-                "an endless stream of empty messages needs a `rate`",
+                "an unbounded stream of empty messages requires a `rate`",
             );
         }
     }
@@ -75,7 +77,7 @@ impl ConnectorConfig for GeneratorConfig {
     }
 }
 
-/// How many messages lie behind.
+/// The number of messages generated so far.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct GeneratorPosition {
@@ -91,22 +93,22 @@ impl TypedPosition for GeneratorPosition {
     }
 }
 
-/// A source whose messages are a function of seed and index alone.
+/// A source whose messages depend only on the seed and their index.
 ///
-/// Message `n` has the id `gen-SEED-n` and the payload
-/// `{"index": n, "key": "k-…", "pad": "…"}`; its position is `n + 1`.
+/// Message `n` has the ID `gen-SEED-n` and the payload `{"index": n, "key": "k-…", "pad": "…"}`;
+/// its position is `n + 1`.
 pub struct GeneratorSource {
     config: GeneratorConfig,
     generation: u64,
     next: u64,
-    pace: Pace,
+    pacer: GeneratorPacer,
     padding: Vec<u8>,
 }
 
 impl GeneratorSource {
     fn message(&self, index: u64) -> Message {
-        let draw = mix(self.config.seed ^ mix(index));
-        let key = draw
+        let random = mix(self.config.seed ^ mix(index));
+        let key = random
             .checked_rem(self.config.keys)
             .map(|number| format!("k-{number}"));
         let mut payload = format!("{{\"index\":{index}");
@@ -116,7 +118,7 @@ impl GeneratorSource {
             payload.push('"');
         }
         let mut payload = payload.into_bytes();
-        self.pad(&mut payload, draw);
+        self.pad(&mut payload, random);
         payload.push(b'}');
         let position = Position::encode(self.generation, &GeneratorPosition { next: index + 1 });
         let mut message = Message::new(
@@ -129,20 +131,20 @@ impl GeneratorSource {
         message
     }
 
-    /// Appends a member `pad` that brings the payload, once closed, to the configured size.
-    fn pad(&self, payload: &mut Vec<u8>, draw: u64) {
+    /// Appends a `pad` field that brings the finished payload to the configured size.
+    fn pad(&self, payload: &mut Vec<u8>, random: u64) {
         let frame = b",\"pad\":\"\"";
-        let Some(wanted) = self
+        let Some(pad_len) = self
             .config
             .size
             .checked_sub(payload.len() + frame.len() + 1)
         else {
             return;
         };
-        payload.reserve(wanted + frame.len() + 1);
+        payload.reserve(pad_len + frame.len() + 1);
         payload.extend_from_slice(&frame[..frame.len() - 1]);
-        let mut from = draw as usize % self.padding.len();
-        let mut left = wanted;
+        let mut from = random as usize % self.padding.len();
+        let mut left = pad_len;
         while left > 0 {
             let part = left.min(self.padding.len() - from);
             payload.extend_from_slice(&self.padding[from..from + part]);
@@ -156,20 +158,20 @@ impl GeneratorSource {
 #[async_trait]
 impl Source for GeneratorSource {
     /// # Cancel safety
-    /// Nothing moves before the batch is made, which takes no await.
-    async fn read(&mut self, limit: ReadLimit) -> Result<Read, ConnectorError> {
+    /// State changes only while the batch is built, which happens after the last await point.
+    async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
         let left = match self.config.count {
             0 => u64::MAX,
             count => count.saturating_sub(self.next),
         };
         if left == 0 {
-            return Ok(Read::End);
+            return Ok(ReadOutcome::End);
         }
-        let due = self.pace.due(self.next).await;
-        let most = due.min(left).min(limit.messages.max(1) as u64);
-        let mut messages = Vec::with_capacity(most as usize);
+        let due = self.pacer.due(self.next).await;
+        let max_messages = due.min(left).min(limit.messages.max(1) as u64);
+        let mut messages = Vec::with_capacity(max_messages as usize);
         let mut bytes = 0;
-        for index in self.next..self.next.saturating_add(most) {
+        for index in self.next..self.next.saturating_add(max_messages) {
             let message = self.message(index);
             bytes += message.size();
             if bytes > limit.bytes && !messages.is_empty() {
@@ -179,7 +181,7 @@ impl Source for GeneratorSource {
         }
         self.next += messages.len() as u64;
         let position = Position::encode(self.generation, &GeneratorPosition { next: self.next });
-        Ok(Read::Batch(SourceBatch { messages, position }))
+        Ok(ReadOutcome::Batch(SourceBatch { messages, position }))
     }
 
     async fn acknowledge(&mut self, _position: &Position) -> Result<(), ConnectorError> {
@@ -193,14 +195,14 @@ impl Source for GeneratorSource {
 
 #[async_trait]
 impl SourceConnector for GeneratorSource {
-    const SPEC: Spec = Spec {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "generator",
         title: "Generator",
-        summary: "Makes messages up from a seed, at a chosen rate and size.",
-        stability: Stability::Stable,
-        locality: Locality::Any,
-        confirms: Confirms::Accepted,
-        repeats: Repeats::AtLeastOnce,
+        summary: "Generates synthetic messages from a seed at a configurable rate and size.",
+        stability: ConnectorStability::Stable,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Accepted,
+        repeats: DeliveryGuarantee::AtLeastOnce,
         rereadable: true,
         partial: false,
     };
@@ -217,7 +219,7 @@ impl SourceConnector for GeneratorSource {
             None => 0,
         };
         Ok(Self {
-            pace: Pace::new(config.rate, next),
+            pacer: GeneratorPacer::new(config.rate, next),
             padding: padding(config.seed),
             generation: cx.generation,
             config,
@@ -230,31 +232,32 @@ impl SourceConnector for GeneratorSource {
     }
 }
 
-/// Says when a message is due. A stream that was held back catches up by at most one second.
-struct Pace {
+/// Rate limiter that decides when each message is due. After backpressure it catches up by at most
+/// one second.
+struct GeneratorPacer {
     rate: u64,
-    from: Instant,
+    started_at: Instant,
     first: u64,
 }
 
-impl Pace {
+impl GeneratorPacer {
     fn new(rate: u64, first: u64) -> Self {
         Self {
             rate,
-            from: Instant::now(),
+            started_at: Instant::now(),
             first,
         }
     }
 
-    /// Waits until message `next` is due and returns how many are.
+    /// Waits until message `next` is due and returns the number of messages due.
     async fn due(&mut self, next: u64) -> u64 {
         if self.rate == 0 {
             return u64::MAX;
         }
         loop {
-            let nanos = self.from.elapsed().as_nanos() * u128::from(self.rate);
-            let made = (nanos / 1_000_000_000) as u64;
-            let due = (self.first + made + 1).saturating_sub(next);
+            let nanos = self.started_at.elapsed().as_nanos() * u128::from(self.rate);
+            let elapsed_messages = (nanos / 1_000_000_000) as u64;
+            let due = (self.first + elapsed_messages + 1).saturating_sub(next);
             if due > self.rate + 1 {
                 *self = Self::new(self.rate, next);
             } else if due > 0 {
@@ -262,13 +265,14 @@ impl Pace {
             } else {
                 let ahead = u128::from(next - self.first) * 1_000_000_000;
                 let at = ahead.div_ceil(u128::from(self.rate)) as u64;
-                tokio::time::sleep_until(self.from + Duration::from_nanos(at)).await;
+                tokio::time::sleep_until(self.started_at + Duration::from_nanos(at)).await;
             }
         }
     }
 }
 
-/// Letters and digits that all paddings are cut from: a fixed block, so that making a payload is a copy.
+/// Builds the fixed alphanumeric block that all padding is sliced from, so that padding a payload
+/// is only a copy.
 fn padding(seed: u64) -> Vec<u8> {
     const SYMBOLS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
     (0..65_536_u64 / 8)

@@ -1,7 +1,8 @@
-//! Sinks that write through other sinks: to the first one that works, or to each in turn.
+//! Sink groups, which write through other sinks: to the first healthy one (failover) or to each in
+//! turn (round robin).
 
 mod config;
-mod place;
+mod member;
 mod sink;
 
 pub use config::{FailoverConfig, FailoverStrategy, RoundRobinConfig};

@@ -1,22 +1,24 @@
-//! Web services: the sink `http` sends messages to them, the source `http` ([`source`]) asks them for records.
+//! HTTP connectors: the `http` sink sends messages to a service, and the `http` source ([`source`])
+//! polls one for records.
 //!
-//! What an answer to the sink means: 2xx is written. 408, 425, 5xx and every failure of the network are `Unavailable`, 429
-//! is `Throttled`; both wait as long as `Retry-After` asks. 3xx and what speaks of the address (401 to 405, 407, 410,
-//! 421, 426, and 415 and 431 where type and headers are the same for all messages) pause the sink until a person
-//! has looked (`Auth`). 409 is tried again while a request with the same key is under way. Any other 4xx refuses
-//! what was sent; a batch that is refused as a whole is bisected by the engine until the message at fault stands
-//! alone. A success is read as well: some of its messages may have failed ([`result`]).
+//! The sink classifies responses as follows. 2xx means written. 408, 425, 5xx and all network
+//! errors are `Unavailable`, and 429 is `Throttled`; both honor `Retry-After`. 3xx and statuses
+//! that concern the endpoint (401 to 405, 407, 410, 421, 426, and 415 and 431 if the content type
+//! and headers are the same for all messages) pause the sink until an operator intervenes (`Auth`).
+//! 409 is retried while a request with the same key is in flight. Any other 4xx rejects the
+//! request; the engine bisects a rejected batch to isolate the offending message. The body of a
+//! successful response is inspected too, because individual messages may have failed ([`result`]).
 //!
-//! Every request carries an `Idempotency-Key`: the message's id, or for a batch a hash over all of its ids, so
-//! that a service that knows such keys takes a repeated request once.
+//! Every request carries an `Idempotency-Key`, which is the message ID or, for a batch, a hash of
+//! all its IDs. A service that supports these keys processes a retried request only once.
 
-mod answer;
 mod body;
 mod config;
-mod refusal;
+mod failure_markers;
+mod read_error;
 mod requests;
+mod response;
 mod result;
-mod sign;
 pub(crate) mod source;
 
 use std::time::{Duration, Instant, SystemTime};
@@ -24,7 +26,8 @@ use std::time::{Duration, Instant, SystemTime};
 use async_trait::async_trait;
 use bytes::Bytes;
 use hermod_sdk::{
-    Batch, ConnectorError, ErrorKind, Format, Message, Outcome, Sink, TraceContext, Written,
+    Batch, ConnectorError, ErrorKind, Message, OutputFormat, RecordOutcome, Sink, SinkWriteResult,
+    TraceContext,
 };
 use reqwest::{
     Client, Method,
@@ -33,52 +36,55 @@ use reqwest::{
 use url::Url;
 
 use self::{
-    answer::{Answer, Own},
-    body::{BatchBody, content_type, key_of},
+    body::{BatchBody, content_type, idempotency_key},
+    response::{HttpSinkResponse, RequestTraits},
 };
-use crate::connection::web::{Body, Credentials, shown, why};
+use crate::connection::web::{LimitedBody, SecretRedactor, describe_request_error, display_url};
 
-pub(crate) use answer::{failure, retry_after};
 pub use config::{HttpMethod, HttpMode, HttpOptions, HttpSinkConfig};
-pub(crate) use refusal::refusal;
-pub use requests::HttpRequests;
-pub(crate) use result::fate;
+pub(crate) use read_error::response_error;
+pub use requests::HttpSinkConnector;
+pub(crate) use response::{classify_status, retry_after};
+pub(crate) use result::outcome_from_reply;
 
-/// How much of an answer is read.
-const ANSWER_BYTES_MAX: usize = 64 << 10;
-/// How much more of it is read for each message whose own result stands in it.
+/// Maximum number of response bytes to read.
+const RESPONSE_BYTES_MAX: usize = 64 << 10;
+/// Additional response bytes to read for each message that has its own result.
 const ITEM_BYTES_MAX: usize = 4 << 10;
-/// Longer headers of a message's own make its request's headers long.
-const OWN_BYTES_USUAL: usize = 256;
-/// After so many messages that were refused one after the other, a type that is not taken is no matter of one message.
-const REFUSALS_MAX: u32 = 10;
+/// Above this size, per-message headers are considered the cause of oversized request headers.
+const MESSAGE_HEADER_BYTES_TYPICAL: usize = 256;
+/// After this many consecutive rejections, an unsupported content type is no longer blamed on
+/// individual messages.
+const CONSECUTIVE_REJECTIONS_MAX: u32 = 10;
 
-/// Sends messages to a web service.
+/// Sends messages to an HTTP service.
 ///
 /// # Durability
-/// It confirms `accepted`: the service said 2xx. What it does with the message then is its own affair.
+/// Confirms `accepted`: the service responded with 2xx. Durability beyond that is up to the
+/// service.
 pub struct HttpSink {
     client: Client,
     method: Method,
     url: Url,
     mode: HttpMode,
-    format: Format,
+    format: OutputFormat,
     content_type: Option<HeaderValue>,
     items: Option<String>,
     timeout: Duration,
-    /// The key of a request that had no answer, and until when the other side may still be working on it.
+    /// The key of a request that got no response, and the time until which the server may still be
+    /// processing it.
     unanswered: Option<(String, Instant)>,
-    /// The key of the message that was refused last, and how many were since the last that was taken.
-    refused: (String, u32),
-    credentials: Credentials,
+    /// The key of the last rejected message, and the number of rejections since the last success.
+    rejections: (String, u32),
+    credentials: SecretRedactor,
 }
 
-/// Returns the headers with which the other side goes on with a message's trace.
-fn trace(message: &Message) -> HeaderMap {
+/// Returns the headers that propagate a message's trace context to the server.
+fn trace_headers(message: &Message) -> HeaderMap {
     let mut headers = HeaderMap::new();
     for name in [TraceContext::HEADER, TraceContext::STATE] {
         let mut all = message.headers().iter();
-        let found = all.find(|(known, _)| known.eq_ignore_ascii_case(name));
+        let found = all.find(|(existing, _)| existing.eq_ignore_ascii_case(name));
         if let Some(value) = found.and_then(|(_, value)| HeaderValue::from_bytes(value).ok()) {
             headers.insert(HeaderName::from_static(name), value);
         }
@@ -87,47 +93,52 @@ fn trace(message: &Message) -> HeaderMap {
 }
 
 impl HttpSink {
-    /// Sends one request after the other, up to the first that is not taken: what comes behind it must not
+    /// Sends one request per message and stops at the first failure, so that later messages cannot
     /// overtake it (I4).
-    async fn write_single(&mut self, batch: &Batch) -> Result<Written, ConnectorError> {
+    async fn write_single(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         let mut outcomes = Vec::with_capacity(batch.records.len());
         for record in &batch.records {
             let message = &record.message;
             let body = self.format.body(message);
-            let key = key_of(&message.id);
-            let (content_type, is_own) = self.type_of(message);
-            let own = Own {
-                content_type: is_own && self.refused.1 < REFUSALS_MAX,
-                long_header: content_type.len() + key.len() > OWN_BYTES_USUAL,
+            let key = idempotency_key(&message.id);
+            let (content_type, is_own) = self.content_type_for(message);
+            let own = RequestTraits {
+                content_type: is_own && self.rejections.1 < CONSECUTIVE_REJECTIONS_MAX,
+                long_header: content_type.len() + key.len() > MESSAGE_HEADER_BYTES_TYPICAL,
                 in_flight: self.in_flight(&key),
             };
             let sent = self
-                .send((body, trace(message)), &key, content_type, ANSWER_BYTES_MAX)
+                .send(
+                    (body, trace_headers(message)),
+                    &key,
+                    content_type,
+                    RESPONSE_BYTES_MAX,
+                )
                 .await
-                .and_then(|answer| self.read(&answer, own, &[message]));
+                .and_then(|response| self.parse_outcomes(&response, own, &[message]));
             let error = match sent {
-                Ok(Written::All) => {
-                    self.refused.1 = 0;
-                    outcomes.push(Outcome::Written);
+                Ok(SinkWriteResult::All) => {
+                    self.rejections.1 = 0;
+                    outcomes.push(RecordOutcome::Written);
                     continue;
                 }
-                Ok(Written::Each(own)) => {
+                Ok(SinkWriteResult::Each(own)) => {
                     outcomes.extend(own);
                     break;
                 }
                 Err(error) => error,
             };
             if error.kind() == ErrorKind::Rejected {
-                // It is tried again before it becomes a dead letter.
-                if self.refused.0 != key {
-                    self.refused = (key, self.refused.1 + 1);
+                // The message is retried before it becomes a dead letter, so count it only once.
+                if self.rejections.0 != key {
+                    self.rejections = (key, self.rejections.1 + 1);
                 }
                 let reason = error.report();
-                outcomes.push(Outcome::Rejected { reason });
+                outcomes.push(RecordOutcome::Rejected { reason });
             } else if outcomes.is_empty() {
                 return Err(error);
             } else {
-                outcomes.push(Outcome::Retry {
+                outcomes.push(RecordOutcome::Retry {
                     reason: error.report(),
                     after: error.retry_after(),
                 });
@@ -135,21 +146,23 @@ impl HttpSink {
             break;
         }
         if outcomes.len() == batch.records.len()
-            && outcomes.iter().all(|outcome| *outcome == Outcome::Written)
+            && outcomes
+                .iter()
+                .all(|outcome| *outcome == RecordOutcome::Written)
         {
-            return Ok(Written::All);
+            return Ok(SinkWriteResult::All);
         }
-        outcomes.resize_with(batch.records.len(), || Outcome::Retry {
-            reason: "a message before it was not taken".to_owned(),
+        outcomes.resize_with(batch.records.len(), || RecordOutcome::Retry {
+            reason: "an earlier message in the batch was not accepted".to_owned(),
             after: None,
         });
-        Ok(Written::Each(outcomes))
+        Ok(SinkWriteResult::Each(outcomes))
     }
 
-    async fn write_batch(&mut self, batch: &Batch) -> Result<Written, ConnectorError> {
-        let mut body = BatchBody::of(self.mode, self.format, batch);
+    async fn write_batch(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+        let mut body = BatchBody::encode(self.mode, self.format, batch);
         if body.count == 0 {
-            return Ok(body.merge(Written::Each(Vec::new())));
+            return Ok(body.merge(SinkWriteResult::Each(Vec::new())));
         }
         let content_type = self.content_type.clone().unwrap_or_else(|| {
             HeaderValue::from_static(match self.mode {
@@ -157,65 +170,65 @@ impl HttpSink {
                 HttpMode::Single | HttpMode::JsonArray => "application/json",
             })
         });
-        let answer_bytes_max = ANSWER_BYTES_MAX + body.count * ITEM_BYTES_MAX;
-        let own = Own {
+        let response_bytes_max = RESPONSE_BYTES_MAX + body.count * ITEM_BYTES_MAX;
+        let traits = RequestTraits {
             in_flight: self.in_flight(&body.key),
-            ..Own::default()
+            ..RequestTraits::default()
         };
         let bytes = std::mem::take(&mut body.bytes);
-        let answer = self
+        let response = self
             .send(
                 (bytes, HeaderMap::new()),
                 &body.key,
                 content_type,
-                answer_bytes_max,
+                response_bytes_max,
             )
             .await?;
-        let written = self.read(&answer, own, &body.messages(batch))?;
+        let written = self.parse_outcomes(&response, traits, &body.messages(batch))?;
         Ok(body.merge(written))
     }
 
-    /// Reads what became of the messages of a request (I3).
-    fn read(
+    /// Determines the outcome of each message from the response (I3).
+    fn parse_outcomes(
         &self,
-        answer: &Answer,
-        own: Own,
+        response: &HttpSinkResponse,
+        traits: RequestTraits,
         sent: &[&Message],
-    ) -> Result<Written, ConnectorError> {
-        if let Some(error) = answer.error(&self.request(), own) {
+    ) -> Result<SinkWriteResult, ConnectorError> {
+        if let Some(error) = response.error(&self.describe_request(), traits) {
             return Err(self.redact(&error));
         }
         let written = match &self.items {
-            Some(items) => answer.items(items, sent),
-            None => answer.results(sent),
+            Some(items) => response.outcomes_at_pointer(items, sent),
+            None => response.detect_outcomes(sent),
         };
         written
             .map(|written| self.redact_outcomes(written))
             .map_err(|error| self.redact(&error))
     }
 
-    /// Returns whether the other side may still be working on an earlier request with this key.
+    /// Returns whether the server may still be processing an earlier request with this key.
     fn in_flight(&self, key: &str) -> bool {
         let unanswered = self.unanswered.as_ref();
-        unanswered.is_some_and(|(known, until)| known == key && Instant::now() < *until)
+        unanswered.is_some_and(|(existing, until)| existing == key && Instant::now() < *until)
     }
 
-    /// Sends one request and reads its answer up to a limit.
+    /// Sends one request and reads the response up to a size limit.
     async fn send(
         &mut self,
         body: (Bytes, HeaderMap),
         key: &str,
         content_type: HeaderValue,
-        answer_bytes_max: usize,
-    ) -> Result<Answer, ConnectorError> {
-        let answer = self
-            .exchange(body, key, content_type, answer_bytes_max)
+        response_bytes_max: usize,
+    ) -> Result<HttpSinkResponse, ConnectorError> {
+        let response = self
+            .exchange(body, key, content_type, response_bytes_max)
             .await;
-        if answer.is_err() && !self.in_flight(key) {
-            // The other side gives up a request some time after its sender did, if at all.
+        if response.is_err() && !self.in_flight(key) {
+            // The server abandons a request some time after the client does, if at all.
             self.unanswered = Some((key.to_owned(), Instant::now() + 2 * self.timeout));
         }
-        answer
+        response
     }
 
     async fn exchange(
@@ -223,17 +236,20 @@ impl HttpSink {
         (body, headers): (Bytes, HeaderMap),
         key: &str,
         content_type: HeaderValue,
-        answer_bytes_max: usize,
-    ) -> Result<Answer, ConnectorError> {
+        response_bytes_max: usize,
+    ) -> Result<HttpSinkResponse, ConnectorError> {
         let failed = |error: reqwest::Error| {
             let what = if error.is_timeout() {
-                "had no answer in time"
+                "timed out"
             } else {
                 "failed"
             };
-            let message = format!("{} {what}", self.request());
-            ConnectorError::new(crate::connection::proxy::failure_kind(&error), message)
-                .with_source(why(error))
+            let message = format!("{} {what}", self.describe_request());
+            ConnectorError::new(
+                crate::connection::proxy::connect_error_kind(&error),
+                message,
+            )
+            .with_source(describe_request_error(error))
         };
         let mut response = self
             .client
@@ -246,47 +262,51 @@ impl HttpSink {
             .await
             .map_err(failed)?;
         let status = response.status();
-        let body = Body::read(&mut response, answer_bytes_max).await;
-        let Body { bytes, cut } = body.map_err(failed)?;
+        let body = LimitedBody::read(&mut response, response_bytes_max).await;
+        let LimitedBody {
+            bytes,
+            truncated: cut,
+        } = body.map_err(failed)?;
         let header = |name| response.headers().get(name)?.to_str().ok();
-        Ok(Answer {
+        Ok(HttpSinkResponse {
             status,
-            retry_after: answer::retry_after(response.headers(), SystemTime::now()),
+            retry_after: response::retry_after(response.headers(), SystemTime::now()),
             location: header("location")
                 .filter(|_| status.is_redirection())
                 .map(str::to_owned),
             body: bytes,
-            cut,
+            truncated: cut,
         })
     }
 
-    /// Returns the content type of a message's request, and whether it is one that others do not have.
-    fn type_of(&self, message: &Message) -> (HeaderValue, bool) {
+    /// Returns the content type for a message's request, and whether it is specific to that
+    /// message.
+    fn content_type_for(&self, message: &Message) -> (HeaderValue, bool) {
         if let Some(configured) = &self.content_type {
             return (configured.clone(), false);
         }
-        let own = match self.format {
-            Format::Payload => content_type(message),
-            Format::Json => None,
+        let from_message = match self.format {
+            OutputFormat::Payload => content_type(message),
+            OutputFormat::Json => None,
         };
-        let usual = HeaderValue::from_static("application/json");
-        match own.and_then(|text| HeaderValue::from_str(text).ok()) {
-            Some(own) => {
-                let is_own = own != usual;
-                (own, is_own)
+        let default_type = HeaderValue::from_static("application/json");
+        match from_message.and_then(|text| HeaderValue::from_str(text).ok()) {
+            Some(from_message) => {
+                let is_message_specific = from_message != default_type;
+                (from_message, is_message_specific)
             }
-            None => (usual, false),
+            None => (default_type, false),
         }
     }
 
-    /// Names the request without its query, which may hold a token (I10).
-    fn request(&self) -> String {
-        format!("{} `{}`", self.method, shown(&self.url))
+    /// Describes the request without its query string, which may contain a token (I10).
+    fn describe_request(&self) -> String {
+        format!("{} `{}`", self.method, display_url(&self.url))
     }
 
-    /// Blots our credentials out of an error: some services repeat what they were sent (I10).
+    /// Redacts our credentials from an error, because some services echo the request (I10).
     fn redact(&self, error: &ConnectorError) -> ConnectorError {
-        let text = self.credentials.blot_out(error.report());
+        let text = self.credentials.redact(error.report());
         let redacted = ConnectorError::new(error.kind(), text);
         match error.retry_after() {
             Some(wait) => redacted.with_retry_after(wait),
@@ -294,22 +314,24 @@ impl HttpSink {
         }
     }
 
-    fn redact_outcomes(&self, written: Written) -> Written {
-        let Written::Each(mut outcomes) = written else {
+    fn redact_outcomes(&self, written: SinkWriteResult) -> SinkWriteResult {
+        let SinkWriteResult::Each(mut outcomes) = written else {
             return written;
         };
         for outcome in &mut outcomes {
-            if let Outcome::Rejected { reason } | Outcome::Retry { reason, .. } = outcome {
-                *reason = self.credentials.blot_out(std::mem::take(reason));
+            if let RecordOutcome::Rejected { reason } | RecordOutcome::Retry { reason, .. } =
+                outcome
+            {
+                *reason = self.credentials.redact(std::mem::take(reason));
             }
         }
-        Written::Each(outcomes)
+        SinkWriteResult::Each(outcomes)
     }
 }
 
 #[async_trait]
 impl Sink for HttpSink {
-    async fn write(&mut self, batch: &Batch) -> Result<Written, ConnectorError> {
+    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         match self.mode {
             HttpMode::Single => self.write_single(batch).await,
             HttpMode::Ndjson | HttpMode::JsonArray => self.write_batch(batch).await,
@@ -317,7 +339,7 @@ impl Sink for HttpSink {
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
-        // Nothing is held back: `write` returns with the answers.
+        // Nothing is buffered: `write` returns only after the responses arrive.
         Ok(())
     }
 

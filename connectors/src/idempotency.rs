@@ -1,16 +1,18 @@
-//! How sinks remember which messages they have written, where a document says nothing of it.
+//! Process-wide defaults for how sinks deduplicate messages, used if a workflow does not configure
+//! it.
 
 use std::{sync::OnceLock, time::Duration};
 
-static CHOSEN: OnceLock<IdempotencyKeys> = OnceLock::new();
+static INSTALLED: OnceLock<IdempotencyKeys> = OnceLock::new();
 
-/// Keys that a sink leaves beside what it writes, one for each message, so that a repeat is recognised. The sink `redis` does so.
+/// Settings for the per-message keys that a sink stores next to its data to detect duplicates. Used
+/// by the `redis` sink.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct IdempotencyKeys {
-    /// How long a message is remembered.
+    /// How long a key is retained.
     pub ttl: Duration,
-    /// What the names of all keys begin with.
+    /// The prefix of all key names.
     pub namespace: String,
 }
 
@@ -21,7 +23,7 @@ impl Default for IdempotencyKeys {
 }
 
 impl IdempotencyKeys {
-    /// Makes them.
+    /// Creates settings with the given TTL and namespace.
     pub fn new(ttl: Duration, namespace: impl Into<String>) -> Self {
         Self {
             ttl,
@@ -29,13 +31,14 @@ impl IdempotencyKeys {
         }
     }
 
-    /// Makes them those of every sink of this process whose document names none. Only the first call has an effect.
+    /// Makes these the defaults for all sinks in this process that do not configure their own. Only
+    /// the first call has an effect.
     pub fn install(self) {
-        CHOSEN.set(self).ok();
+        INSTALLED.set(self).ok();
     }
 
-    /// Returns what a sink takes where its document names nothing.
+    /// Returns the defaults for sinks that do not configure their own.
     pub fn installed() -> Self {
-        CHOSEN.get().cloned().unwrap_or_default()
+        INSTALLED.get().cloned().unwrap_or_default()
     }
 }

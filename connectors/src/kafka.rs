@@ -1,20 +1,20 @@
-//! Source and sink `kafka`: records of topics of Apache Kafka.
+//! The `kafka` source and sink for Apache Kafka topics.
 //!
-//! [`access`] is how a cluster is reached, [`record`] the form of a message there, [`client`] what is asked of the client
-//! library, [`failure`] what its errors mean, and [`topic`] what a topic takes. [`sink`] writes and [`source`] reads, [`check`] looks before
-//! anything runs.
+//! [`access`] holds the connection settings, [`record`] maps messages to records, [`client`] wraps
+//! the client library, [`error`] classifies its errors, and [`topic`] knows a topic's constraints.
+//! [`sink`] produces, [`source`] consumes, and [`check`] runs the preflight checks.
 
 mod access;
 mod check;
 mod client;
-mod failure;
-mod journal;
+mod error;
 mod record;
+mod remote_buffer;
+mod scanner;
 mod sink;
 mod source;
 mod topic;
-mod whole;
 
 pub use access::{KafkaAuth, KafkaMechanism};
 pub use sink::{KafkaCompression, KafkaSink, KafkaSinkConfig};
-pub use source::{KafkaLoss, KafkaOffset, KafkaSource, KafkaSourceConfig, KafkaStart};
+pub use source::{KafkaLossPolicy, KafkaOffset, KafkaSource, KafkaSourceConfig, KafkaStart};

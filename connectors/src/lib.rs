@@ -1,26 +1,29 @@
 //! Hermod's sources and sinks.
 //!
-//! Two ordered slices, [`SOURCES`] and [`SINKS`], are the only lists of connectors. Validation, forms, the
-//! reference and the examples are read from them.
+//! Two sorted slices, [`SOURCES`] and [`SINKS`], are the only connector registries. Validation,
+//! forms, the reference documentation and the examples are all derived from them.
 //!
 //! # Adding a connector
-//! 1. Its folder, named after the system: `kafka.rs` with `kafka/` beside it, and `mod kafka;` here. A source and a sink
-//!    of one system share a folder; what several systems need stands in `connection` and `text`.
-//! 2. Its line in [`SOURCES`] or [`SINKS`].
+//! 1. Create a module named after the system: `kafka.rs` with a `kafka/` directory next to it, and
+//!    `mod kafka;` here. A system's source and sink share the module. Code that several systems
+//!    need belongs in `connection` and `text`.
+//! 2. Add its entry to [`SOURCES`] or [`SINKS`].
 //!
-//! Where it brings a heavy client library along, the library is an optional dependency behind a cargo feature with the
-//! system's name. `mod` and line then have `#[cfg(feature = "kafka")]`, and a line in `UNBUILT_SOURCES` or
-//! `UNBUILT_SINKS` has `#[cfg(not(feature = "kafka"))]`: a document that names the kind is told that this binary was
-//! built without it. The book's page "Writing a connector" says what belongs into the folder.
+//! If the connector needs a heavy client library, make that an optional dependency behind a Cargo
+//! feature named after the system. Put `#[cfg(feature = "kafka")]` on the `mod` and the entry, and
+//! add an entry with `#[cfg(not(feature = "kafka"))]` to `UNBUILT_SOURCES` or `UNBUILT_SINKS`. A
+//! workflow that uses the type then gets an error saying that this binary was built without it.
+//! "Writing a connector" in the manual describes what the module should contain.
 //!
-//! What this crate is not: it knows no engine and no workflow. Batching, retries and dead letters are the
-//! engine's; a connector only says what became of each message.
+//! This crate does not depend on the engine or on workflows. The engine handles batching, retries
+//! and dead letters, and a connector only reports the outcome of each message.
 //!
 //! ```
 //! let entry = hermod_connectors::sink("file").expect("`file` is registered");
 //! assert!(entry.configure(&entry.example()).is_ok());
 //! ```
 
+mod compat;
 mod connection;
 mod cron;
 mod elasticsearch;
@@ -59,59 +62,62 @@ use std::sync::LazyLock;
 
 use hermod_sdk::{SinkEntry, SourceEntry};
 
+#[doc(hidden)]
+pub use compat::*;
 pub use connection::{
     access::{AuthSettings, TlsSettings},
     proxy::ProxySettings,
     service::WebAccess,
 };
-pub use cron::{CronConfig, CronMissed, CronPosition, CronSource};
-pub use elasticsearch::{ElasticsearchDocuments, ElasticsearchOperation, ElasticsearchOptions};
+pub use cron::{CronCatchUp, CronConfig, CronPosition, CronSource};
+pub use elasticsearch::{ElasticsearchOperation, ElasticsearchOptions, ElasticsearchSink};
 pub use file::{
-    Compression, FileAppender, FileFormat, FilePlaces, FilePosition, FileSink, FileSinkConfig,
-    FileSinkSettings, FileSource, FileSourceConfig, JsonLayout, LineEnd, LocalFiles,
-    LocalFilesConfig, Manner, Oversized, Quote, ReadMode, RecordFormat,
+    Compression, DetectedFormat, FileAppender, FileCheckpoints, FileFormat, FilePosition, FileSink,
+    FileSinkConfig, FileSinkSettings, FileSource, FileSourceConfig, JsonLayout, LineEnd,
+    LocalFilesConfig, LocalFilesSource, OversizedRecordPolicy, Quote, ReadMode, RecordFormat,
 };
 pub use generator::{GeneratorConfig, GeneratorPosition, GeneratorSource};
 pub use group::{FailoverConfig, FailoverStrategy, RoundRobinConfig};
 pub use http::source::{
-    HttpAsking, HttpChanges, HttpFormat, HttpPages, HttpPolling, HttpPosition, HttpSourceConfig,
-    HttpSpelling, HttpTimeUnit,
+    HttpChangeTracking, HttpFormat, HttpPagination, HttpPollingSource, HttpPosition,
+    HttpSourceConfig, HttpSourceMethod, HttpTimeFormat, HttpTimeUnit,
 };
-pub use http::{HttpMethod, HttpMode, HttpOptions, HttpRequests, HttpSink, HttpSinkConfig};
+pub use http::{HttpMethod, HttpMode, HttpOptions, HttpSink, HttpSinkConfig, HttpSinkConnector};
 pub use idempotency::IdempotencyKeys;
 #[cfg(feature = "kafka")]
 pub use kafka::{
-    KafkaAuth, KafkaCompression, KafkaLoss, KafkaMechanism, KafkaOffset, KafkaSink,
+    KafkaAuth, KafkaCompression, KafkaLossPolicy, KafkaMechanism, KafkaOffset, KafkaSink,
     KafkaSinkConfig, KafkaSource, KafkaSourceConfig, KafkaStart,
 };
 #[cfg(feature = "mongodb")]
 pub use mongodb::{
-    MongodbChanges, MongodbDocument, MongodbDocuments, MongodbIdType, MongodbImages,
-    MongodbOperation, MongodbPlace, MongodbServer, MongodbSinkConfig, MongodbSnapshot,
+    MongodbDocumentLayout, MongodbIdType, MongodbImages, MongodbOperation, MongodbPosition,
+    MongodbServer, MongodbSink, MongodbSinkConfig, MongodbSnapshot, MongodbSource,
     MongodbSourceConfig,
 };
 pub use mqtt::{
-    MqttAccess, MqttPlace, MqttSinkConfig, MqttSource, MqttSourceConfig, MqttTopics, MqttVersion,
+    MqttAccess, MqttPosition, MqttSink, MqttSinkConfig, MqttSource, MqttSourceConfig, MqttVersion,
 };
-pub use mysql::capture::{
-    MysqlAgain, MysqlAhead, MysqlCapture, MysqlCaptureConfig, MysqlCopied, MysqlPlace,
-    MysqlSnapshot,
+pub use mysql::cdc::{
+    MysqlCdcConfig, MysqlCdcPosition, MysqlCdcSource, MysqlSnapshot, MysqlSnapshotProgress,
+    MysqlSnapshotRequest, MysqlSnapshotWatermark,
 };
-pub use mysql::{MysqlOptions, MysqlTables, MysqlTlsMode};
+pub use mysql::{MysqlOptions, MysqlSink, MysqlTlsMode};
 #[cfg(feature = "nats")]
 pub use nats::{
-    NatsAccess, NatsConfig, NatsCoreConfig, NatsCoreOptions, NatsCorePlace, NatsCoreSource,
-    NatsCoreSubjects, NatsLoss, NatsOptions, NatsPlace, NatsStart, NatsStream, NatsSubjects,
+    NatsConfig, NatsConnectionConfig, NatsCoreConfig, NatsCoreOptions, NatsCoreSequence,
+    NatsCoreSink, NatsCoreSource, NatsJetStreamSink, NatsJetStreamSource, NatsLossPolicy,
+    NatsOptions, NatsStart, NatsStreamPosition,
 };
 #[cfg(feature = "objects")]
 pub use objects::{
-    AzureBlob, Gcs, ObjectCompression, ObjectFormat, ObjectOrder, ObjectPlace, ObjectRecords,
-    ObjectService, ObjectSink, ObjectSinkConfig, ObjectSource, ObjectSourceConfig, ObjectTrouble,
-    S3,
+    AzureBlob, Gcs, ObjectCompression, ObjectErrorPolicy, ObjectFormat, ObjectInputFormat,
+    ObjectOrder, ObjectService, ObjectSink, ObjectSinkConfig, ObjectSource, ObjectSourceConfig,
+    ObjectSourceProgress, S3,
 };
-pub use postgres::capture::{
-    Lsn, NotAnLsn, PostgresAgain, PostgresCapture, PostgresCaptureConfig, PostgresCopied,
-    PostgresPlace, PostgresSlot, PostgresSnapshot,
+pub use postgres::cdc::{
+    Lsn, ParseLsnError, PostgresCdcConfig, PostgresCdcPosition, PostgresCdcSource,
+    PostgresResnapshotState, PostgresSlot, PostgresSnapshot, PostgresSnapshotState,
 };
 pub use postgres::{
     PostgresColumn, PostgresDataType, PostgresMissing, PostgresOperationMode, PostgresOptions,
@@ -123,49 +129,50 @@ pub use push::{
 };
 #[cfg(feature = "rabbitmq")]
 pub use rabbitmq::{
-    RabbitmqAccess, RabbitmqLoss, RabbitmqQueueConfig, RabbitmqQueueOptions, RabbitmqQueuePlace,
-    RabbitmqQueueSink, RabbitmqQueueSource, RabbitmqQueueType, RabbitmqStart, RabbitmqStreamConfig,
-    RabbitmqStreamOptions, RabbitmqStreamPlace, RabbitmqStreamSink, RabbitmqStreamSource,
+    RabbitmqAccess, RabbitmqLossPolicy, RabbitmqQueueConfig, RabbitmqQueueOptions,
+    RabbitmqQueuePosition, RabbitmqQueueSink, RabbitmqQueueSource, RabbitmqQueueType,
+    RabbitmqStartFrom, RabbitmqStreamConfig, RabbitmqStreamOptions, RabbitmqStreamPosition,
+    RabbitmqStreamSink, RabbitmqStreamSource,
 };
 #[cfg(feature = "redis")]
 pub use redis::{
-    RedisFields, RedisLoss, RedisPlace, RedisServer, RedisSinkConfig, RedisSourceConfig,
-    RedisStart, RedisStreamSink, RedisStreamSource,
+    RedisFields, RedisLossPolicy, RedisServer, RedisSinkConfig, RedisSourceConfig, RedisStartFrom,
+    RedisStreamPosition, RedisStreamSink, RedisStreamSource,
 };
 pub use resources::{sink_resources, source_resources};
 pub use sql::{SqlDelete, SqlHistory, SqlMapping, SqlNewColumn};
-pub use sql_query::{SqlDriver, SqlQuery, SqlQueryConfig, SqlQueryPosition};
-pub use sqlite::{SqliteOptions, SqliteTables};
-pub use sse::{SsePosition, SseSinkConfig, SseSource, SseSourceConfig, SseStream};
+pub use sql_query::{SqlDriver, SqlQueryConfig, SqlQueryPosition, SqlQuerySource};
+pub use sqlite::{SqliteSink, SqliteSinkOptions};
+pub use sse::{SsePosition, SseSink, SseSinkConfig, SseSource, SseSourceConfig};
 pub use stdout::{StdoutSink, StdoutSinkConfig};
 pub use websocket::{
     WebSocketAccess, WebSocketConfig, WebSocketOptions, WebSocketPosition, WebSocketSink,
     WebSocketSource,
 };
 
-/// Every kind of source, ordered by kind.
+/// All source types, sorted by name.
 pub static SOURCES: &[SourceEntry] = &[
     #[cfg(feature = "objects")]
     SourceEntry::of::<objects::ObjectSource<objects::AzureBlob>>(),
     SourceEntry::of::<cron::CronSource>(),
-    SourceEntry::of::<file::LocalFiles>(),
+    SourceEntry::of::<file::LocalFilesSource>(),
     #[cfg(feature = "objects")]
     SourceEntry::of::<objects::ObjectSource<objects::Gcs>>(),
     SourceEntry::of::<generator::GeneratorSource>(),
     SourceEntry::push::<push::GraphqlSource>(),
     SourceEntry::push::<push::GrpcSource>(),
-    SourceEntry::of::<http::source::HttpPolling>(),
+    SourceEntry::of::<http::source::HttpPollingSource>(),
     #[cfg(feature = "kafka")]
     SourceEntry::of::<kafka::KafkaSource>(),
     #[cfg(feature = "mongodb")]
-    SourceEntry::of::<mongodb::MongodbChanges>(),
+    SourceEntry::of::<mongodb::MongodbSource>(),
     SourceEntry::of::<mqtt::MqttSource>(),
-    SourceEntry::of::<mysql::capture::MysqlCapture>(),
+    SourceEntry::of::<mysql::cdc::MysqlCdcSource>(),
     #[cfg(feature = "nats")]
-    SourceEntry::of::<nats::NatsStream>(),
+    SourceEntry::of::<nats::NatsJetStreamSource>(),
     #[cfg(feature = "nats")]
     SourceEntry::of::<nats::NatsCoreSource>(),
-    SourceEntry::of::<postgres::capture::PostgresCapture>(),
+    SourceEntry::of::<postgres::cdc::PostgresCdcSource>(),
     #[cfg(feature = "rabbitmq")]
     SourceEntry::of::<rabbitmq::RabbitmqStreamSource>(),
     #[cfg(feature = "rabbitmq")]
@@ -174,32 +181,32 @@ pub static SOURCES: &[SourceEntry] = &[
     SourceEntry::of::<redis::RedisStreamSource>(),
     #[cfg(feature = "objects")]
     SourceEntry::of::<objects::ObjectSource<objects::S3>>(),
-    SourceEntry::of::<sql_query::SqlQuery>(),
+    SourceEntry::of::<sql_query::SqlQuerySource>(),
     SourceEntry::of::<sse::SseSource>(),
     SourceEntry::push::<push::WebhookSource>(),
     SourceEntry::of::<websocket::WebSocketSource>(),
 ];
 
-/// Every kind of sink, ordered by kind.
+/// All sink types, sorted by name.
 pub static SINKS: &[SinkEntry] = &[
     #[cfg(feature = "objects")]
     SinkEntry::of::<objects::ObjectSink<objects::AzureBlob>>(),
-    SinkEntry::of::<elasticsearch::ElasticsearchDocuments>(),
+    SinkEntry::of::<elasticsearch::ElasticsearchSink>(),
     SinkEntry::group::<group::FailoverConfig>(),
     SinkEntry::of::<file::FileAppender>(),
     #[cfg(feature = "objects")]
     SinkEntry::of::<objects::ObjectSink<objects::Gcs>>(),
-    SinkEntry::of::<http::HttpRequests>(),
+    SinkEntry::of::<http::HttpSinkConnector>(),
     #[cfg(feature = "kafka")]
     SinkEntry::of::<kafka::KafkaSink>(),
     #[cfg(feature = "mongodb")]
-    SinkEntry::of::<mongodb::MongodbDocuments>(),
-    SinkEntry::of::<mqtt::MqttTopics>(),
-    SinkEntry::of::<mysql::MysqlTables>(),
+    SinkEntry::of::<mongodb::MongodbSink>(),
+    SinkEntry::of::<mqtt::MqttSink>(),
+    SinkEntry::of::<mysql::MysqlSink>(),
     #[cfg(feature = "nats")]
-    SinkEntry::of::<nats::NatsSubjects>(),
+    SinkEntry::of::<nats::NatsJetStreamSink>(),
     #[cfg(feature = "nats")]
-    SinkEntry::of::<nats::NatsCoreSubjects>(),
+    SinkEntry::of::<nats::NatsCoreSink>(),
     SinkEntry::of::<postgres::PostgresTable>(),
     #[cfg(feature = "rabbitmq")]
     SinkEntry::of::<rabbitmq::RabbitmqStreamSink>(),
@@ -210,14 +217,14 @@ pub static SINKS: &[SinkEntry] = &[
     SinkEntry::group::<group::RoundRobinConfig>(),
     #[cfg(feature = "objects")]
     SinkEntry::of::<objects::ObjectSink<objects::S3>>(),
-    SinkEntry::of::<sqlite::SqliteTables>(),
-    SinkEntry::of::<sse::SseStream>(),
+    SinkEntry::of::<sqlite::SqliteSink>(),
+    SinkEntry::of::<sse::SseSink>(),
     SinkEntry::of::<stdout::StdoutSink>(),
     SinkEntry::of::<websocket::WebSocketSink>(),
     SinkEntry::of::<postgres::YugabyteTables>(),
 ];
 
-/// Kinds of sources whose cargo feature is off.
+/// Source types whose Cargo feature is disabled.
 static UNBUILT_SOURCES: &[SourceEntry] = &[
     #[cfg(not(feature = "objects"))]
     SourceEntry::unbuilt("azure_blob"),
@@ -241,7 +248,7 @@ static UNBUILT_SOURCES: &[SourceEntry] = &[
     SourceEntry::unbuilt("s3"),
 ];
 
-/// Kinds of sinks whose cargo feature is off.
+/// Sink types whose Cargo feature is disabled.
 static UNBUILT_SINKS: &[SinkEntry] = &[
     #[cfg(not(feature = "objects"))]
     SinkEntry::unbuilt("azure_blob"),
@@ -265,27 +272,27 @@ static UNBUILT_SINKS: &[SinkEntry] = &[
     SinkEntry::unbuilt("s3"),
 ];
 
-/// Returns every kind of source that a document may be told about: [`SOURCES`], and those that are known but not built
-/// into this binary.
+/// Returns all source types that validation recognizes: [`SOURCES`] plus those not compiled into
+/// this binary.
 pub fn known_sources() -> &'static [SourceEntry] {
     static KNOWN: LazyLock<Vec<SourceEntry>> =
         LazyLock::new(|| [SOURCES, UNBUILT_SOURCES].concat());
     &KNOWN
 }
 
-/// Returns every kind of sink that a document may be told about: [`SINKS`], and those that are known but not built into
-/// this binary.
+/// Returns all sink types that validation recognizes: [`SINKS`] plus those not compiled into this
+/// binary.
 pub fn known_sinks() -> &'static [SinkEntry] {
     static KNOWN: LazyLock<Vec<SinkEntry>> = LazyLock::new(|| [SINKS, UNBUILT_SINKS].concat());
     &KNOWN
 }
 
-/// Returns the source of a kind.
+/// Looks up a source by type name.
 pub fn source(kind: &str) -> Option<&'static SourceEntry> {
     SOURCES.iter().find(|entry| entry.spec.kind == kind)
 }
 
-/// Returns the sink of a kind.
+/// Looks up a sink by type name.
 pub fn sink(kind: &str) -> Option<&'static SinkEntry> {
     SINKS.iter().find(|entry| entry.spec.kind == kind)
 }

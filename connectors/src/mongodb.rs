@@ -1,28 +1,30 @@
-//! MongoDB, and what speaks its protocol: documents that are written, and a collection whose changes are read.
+//! Connectors for MongoDB and wire-compatible servers: a document sink and a change stream source.
 //!
-//! The protocol is spoken here, over `bson`. MongoDB's own driver brings a library whose licence is not allowed (`tiny-keccak`), trusts
-//! its own list of authorities, and knows no proxies; of what it does a sink and a source need seven commands.
+//! The wire protocol is implemented here on top of `bson`. The official driver depends on a crate
+//! with a disallowed license (`tiny-keccak`), uses its own CA list and does not support proxies,
+//! and the sink and source need only seven commands.
 //!
-//! There is no package of MongoDB to test against. FerretDB stands in for it where it can, and a script for the rest.
+//! No MongoDB package is available to test against. Tests use FerretDB where possible and a
+//! scripted server for the rest.
 
-mod address;
 mod catalog;
+mod connection;
+mod connection_string;
 mod cursor;
-mod failure;
+mod error;
 mod frame;
-mod link;
 mod scram;
 mod server;
 mod sink;
 mod source;
-mod spelled;
+mod to_json;
 mod value;
 
-pub(crate) use address::connection_targets;
+pub(crate) use connection_string::connection_targets;
 pub use server::MongodbServer;
 pub use sink::{
-    MongodbDocument, MongodbDocuments, MongodbIdType, MongodbOperation, MongodbSinkConfig,
+    MongodbDocumentLayout, MongodbIdType, MongodbOperation, MongodbSink, MongodbSinkConfig,
 };
 pub use source::{
-    MongodbChanges, MongodbImages, MongodbPlace, MongodbSnapshot, MongodbSourceConfig,
+    MongodbImages, MongodbPosition, MongodbSnapshot, MongodbSource, MongodbSourceConfig,
 };

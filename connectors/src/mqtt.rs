@@ -1,13 +1,14 @@
-//! MQTT 3.1.1 and 5: topics that are listened to, and topics that are sent to.
+//! The source and sink for MQTT 3.1.1 and 5.
 //!
-//! The connection is our own, with the packets of both versions in one set. Clients of the protocol connect again by themselves and keep a
-//! store of what is on its way, beside our log; they also release an id of QoS 2 before we have stored that it is free.
+//! The client is implemented here, with one set of packet types for both versions. Existing client
+//! libraries reconnect on their own and keep a store of in-flight messages that competes with our
+//! log. They also release a QoS 2 packet ID before we have recorded that it is free.
 
 mod access;
-mod advice;
-mod failure;
+mod check;
+mod connection;
+mod error;
 mod headers;
-mod link;
 mod packet;
 mod sink;
 mod source;
@@ -16,5 +17,5 @@ mod topic;
 
 pub use access::MqttAccess;
 pub use packet::MqttVersion;
-pub use sink::{MqttSinkConfig, MqttTopics};
-pub use source::{MqttPlace, MqttSource, MqttSourceConfig};
+pub use sink::{MqttSink, MqttSinkConfig};
+pub use source::{MqttPosition, MqttSource, MqttSourceConfig};

@@ -1,15 +1,17 @@
-//! MySQL and MariaDB: the way to a server, and what is done there.
+//! Connectors for MySQL and MariaDB.
 //!
-//! - [`address`]: where a server is and how it is spoken to; [`session`]: one connection; [`failure`]: what goes wrong there.
-//! - [`capture`]: the source `mysql_cdc`; [`reader`]: rows for the source `sql_query`; [`sink`]: the sink `mysql`.
+//! - [`address`]: connection settings; [`session`]: a single connection; [`error`]: error
+//!   classification.
+//! - [`cdc`]: the `mysql_cdc` source; [`reader`]: rows for the `sql_query` source; [`sink`]: the
+//!   `mysql` sink.
 
 mod address;
-pub(crate) mod capture;
-mod failure;
+pub(crate) mod cdc;
+mod error;
 pub(crate) mod reader;
 mod session;
 mod sink;
 
 pub use address::MysqlTlsMode;
 pub(crate) use address::connection_targets;
-pub use sink::{MysqlOptions, MysqlTables};
+pub use sink::{MysqlOptions, MysqlSink};

@@ -1,28 +1,30 @@
-//! NATS: streams of JetStream, which keep what they confirm, and plain subjects, which do not.
+//! NATS connectors for JetStream, which persists acknowledged messages, and for Core NATS, which
+//! does not.
 //!
-//! The position that counts is ours: it is stored with the messages, and a consumer on the server is made anew behind it.
-//! Neither side goes on by itself after a lost connection, since what was on its way then would be missing in the middle.
+//! Hermod's source position is authoritative. It is stored with the messages, and the server-side
+//! consumer is recreated from it. Neither sources nor sinks reconnect transparently, because
+//! messages in flight when the connection was lost would leave a gap.
 
 mod access;
-mod advice;
+mod connection;
 mod consumer;
 mod core_sink;
 mod core_source;
-mod failure;
+mod duplicate;
+mod error;
 mod headers;
+mod hints;
 mod journal;
-mod link;
-mod place;
-mod recall;
-mod repeat;
+mod position;
+mod recent_ids;
 mod scan;
 mod sink;
 mod source;
 mod subject;
 
-pub use access::NatsAccess;
-pub use core_sink::{NatsCoreOptions, NatsCoreSubjects};
-pub use core_source::{NatsCoreConfig, NatsCorePlace, NatsCoreSource};
-pub use place::NatsPlace;
-pub use sink::{NatsOptions, NatsSubjects};
-pub use source::{NatsConfig, NatsLoss, NatsStart, NatsStream};
+pub use access::NatsConnectionConfig;
+pub use core_sink::{NatsCoreOptions, NatsCoreSink};
+pub use core_source::{NatsCoreConfig, NatsCoreSequence, NatsCoreSource};
+pub use position::NatsStreamPosition;
+pub use sink::{NatsJetStreamSink, NatsOptions};
+pub use source::{NatsConfig, NatsJetStreamSource, NatsLossPolicy, NatsStart};

@@ -1,32 +1,34 @@
-//! Object storage: S3 and what speaks like it, Google Cloud Storage, Azure Blob Storage.
+//! Object storage connectors for S3 and compatible services, Google Cloud Storage, and Azure Blob
+//! Storage.
 //!
-//! The three have one code behind them, and differ in how they are reached.
+//! All three share one implementation and differ only in how they connect.
 //!
-//! - [`service`]: how each of them is reached; [`wire`]: the web client below the client library; [`failure`]: what refusals mean.
-//! - [`bucket`]: what sink and source do there.
-//! - [`sink`]: messages are gathered and written as objects. [`source`]: objects are listed and read.
+//! - [`service`]: per-service connection settings. [`transport`]: the HTTP client under the client
+//!   library. [`error`]: error classification.
+//! - [`bucket`]: the bucket operations that the sink and source use.
+//! - [`sink`]: buffers messages and writes them as objects. [`source`]: lists and reads objects.
 
 mod bucket;
-mod failure;
+mod error;
 mod service;
 mod sink;
 mod source;
-mod wire;
+mod transport;
 
 use hermod_sdk::{ConnectorError, ErrorKind};
 
 pub use service::{AzureBlob, Gcs, ObjectService, S3};
 pub use sink::{
     connector::{ObjectSink, ObjectSinkConfig},
-    rules::{ObjectCompression, ObjectFormat},
+    settings::{ObjectCompression, ObjectFormat},
 };
 pub use source::{
     connector::{ObjectSource, ObjectSourceConfig},
-    position::ObjectPlace,
-    rules::{ObjectOrder, ObjectRecords, ObjectTrouble},
+    position::ObjectSourceProgress,
+    settings::{ObjectErrorPolicy, ObjectInputFormat, ObjectOrder},
 };
 
-/// What `check` would have found in a configuration.
+/// Builds the error for a configuration that `check` would have rejected.
 fn invalid(message: String) -> ConnectorError {
     ConnectorError::new(ErrorKind::Invalid, message)
 }

@@ -1,17 +1,17 @@
-//! PostgreSQL: what all that speak to one share, the sink `postgres`, the source `postgres_cdc`, and [`reader`], the rows of the
-//! source `sql_query`.
+//! PostgreSQL connectors: shared connection code, the `postgres` sink, the `postgres_cdc` source,
+//! and [`reader`], the PostgreSQL backend of the `sql_query` source.
 //!
-//! [`access`] is what a configuration says of the way to a database, in fields or as a connection string
-//! ([`conninfo`], [`keyword`]); [`address`] is what becomes of it, and [`connect`] goes there. [`failure`] says what an
-//! error of the server means, with the [`advice`] that helps.
+//! [`access`] holds the connection settings of a configuration, given as fields or as a connection
+//! string ([`conninfo`], [`keyword`]). [`address`] resolves them, and [`connect`] opens the
+//! connection. [`error`] classifies server errors and attaches hints from [`hints`].
 
 mod access;
 mod address;
-mod advice;
-pub(crate) mod capture;
+pub(crate) mod cdc;
 mod connect;
 mod conninfo;
-mod failure;
+mod error;
+mod hints;
 mod keyword;
 mod name;
 pub(crate) mod reader;

@@ -1,5 +1,5 @@
-//! Sources that are pushed to, and what they have in common: paths, bodies, keys of senders, and the ids that they
-//! give.
+//! Push sources and their shared handling of paths, bodies, API keys and client-supplied message
+//! IDs.
 
 pub(crate) mod api_key;
 mod body;
@@ -7,64 +7,66 @@ mod graphql;
 mod grpc;
 mod webhook;
 
-use hermod_sdk::{Problems, Refusal, RefusalKind, Text};
+use hermod_sdk::{ConfigProblems, PushRejection, PushRejectionKind, Text};
 use http::{HeaderMap, HeaderName};
 
-use body::{Body, check_nesting};
+use body::{PushBody, check_nesting};
 pub use graphql::{GraphqlConfig, GraphqlSource};
 pub use grpc::{GrpcConfig, GrpcSource};
 pub use webhook::{WebhookConfig, WebhookSource};
 
-/// Longest id, in bytes; ids stand in logs, keys and columns.
+/// Maximum length of a message ID, in bytes. IDs appear in logs, keys and columns.
 const ID_BYTES_MAX: usize = 255;
 
-/// Body limit where none is configured.
+/// Default body size limit.
 const fn default_body_bytes_max() -> usize {
     1 << 20
 }
 
-/// Name of the header that carries the id where none is configured.
+/// Default name of the header that carries the message ID.
 fn default_id_header() -> String {
     "Idempotency-Key".to_owned()
 }
 
-/// Adds what is wrong with a path.
-fn check_path(path: &str, problems: &mut Problems) {
-    let segment_fits = |segment: &str| {
+/// Validates a path.
+fn check_path(path: &str, problems: &mut ConfigProblems) {
+    let is_valid_segment = |segment: &str| {
         !matches!(segment, "" | "." | "..")
             && segment.bytes().all(|byte| {
                 byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.' | b'~')
             })
     };
-    if !path.split('/').all(segment_fits) {
+    if !path.split('/').all(is_valid_segment) {
         problems.add(
             "/path",
-            "must be segments of letters, digits, `-`, `_`, `.` and `~`, separated by `/`",
+            "must consist of segments of letters, digits, `-`, `_`, `.` and `~`, separated by `/`",
         );
     }
 }
 
-/// Adds what is wrong with the name of a header.
-fn check_header(pointer: &str, name: Option<&String>, problems: &mut Problems) {
+/// Validates a header name.
+fn check_header(pointer: &str, name: Option<&String>, problems: &mut ConfigProblems) {
     if name.is_some_and(|name| HeaderName::try_from(name).is_err()) {
-        problems.add(pointer, "is not the name of a header");
+        problems.add(pointer, "is not a valid header name");
     }
 }
 
-/// Reads the id from a header; none is empty: the engine gives a fresh one then, and counts that the sender gave none.
+/// Reads the message ID from a header. Returns an empty ID if the header is absent; the engine then
+/// generates one and counts the message as having no client-supplied ID.
 ///
 /// # Errors
-/// A [`Refusal`] if the header cannot be an id.
-fn id(headers: &HeaderMap, name: &str) -> Result<Text, Refusal> {
+/// Returns a [`PushRejection`] if the header is not a valid ID.
+fn message_id(headers: &HeaderMap, name: &str) -> Result<Text, PushRejection> {
     let Some(value) = headers.get(name) else {
         return Ok(Text::new());
     };
-    let malformed = |what| Refusal::new(RefusalKind::Malformed, format!("`{name}` {what}"));
+    let malformed =
+        |problem| PushRejection::new(PushRejectionKind::Malformed, format!("`{name}` {problem}"));
     let text = value
         .to_str()
-        .map_err(|_| malformed("holds other bytes than visible ASCII"))?
+        .map_err(|_| malformed("contains characters other than visible ASCII"))?
         .trim();
-    // The header field is defined as a quoted string; most senders leave the quotes out.
+    // The header is specified as a quoted string, but most clients omit the quotes.
     let text = text
         .strip_prefix('"')
         .and_then(|rest| rest.strip_suffix('"'))

@@ -1,14 +1,15 @@
-//! RabbitMQ: queues, and its streams, over AMQP 0.9.1.
+//! RabbitMQ connectors for queues and streams, over AMQP 0.9.1.
 //!
-//! The client library speaks the protocol over a connection that is opened here, and never connects again by itself: what was on
-//! its way then would be missing, or come out of turn. A broken connection is an error, and the next opening knows where to go on.
+//! The client library runs over a connection that Hermod opens, and never reconnects by itself,
+//! because in-flight messages would be lost or reordered. A broken connection is an error, and the
+//! connector resumes from the right position when it is reopened.
 
 mod access;
-mod advice;
-mod failure;
-mod feed;
-mod held;
-mod link;
+mod connection;
+mod consumer;
+mod erased;
+mod error;
+mod preflight;
 mod properties;
 mod publisher;
 mod queue_sink;
@@ -23,9 +24,10 @@ mod target;
 pub use access::RabbitmqAccess;
 pub use queue_sink::{RabbitmqQueueOptions, RabbitmqQueueSink};
 pub use queue_source::{
-    RabbitmqQueueConfig, RabbitmqQueuePlace, RabbitmqQueueSource, RabbitmqQueueType,
+    RabbitmqQueueConfig, RabbitmqQueuePosition, RabbitmqQueueSource, RabbitmqQueueType,
 };
 pub use stream_sink::{RabbitmqStreamOptions, RabbitmqStreamSink};
 pub use stream_source::{
-    RabbitmqLoss, RabbitmqStart, RabbitmqStreamConfig, RabbitmqStreamPlace, RabbitmqStreamSource,
+    RabbitmqLossPolicy, RabbitmqStartFrom, RabbitmqStreamConfig, RabbitmqStreamPosition,
+    RabbitmqStreamSource,
 };

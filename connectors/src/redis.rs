@@ -1,9 +1,9 @@
-//! Redis: streams that are read, and streams that are written.
+//! Redis Streams source and sink.
 
 mod check;
+mod connection;
 mod entry;
-mod failure;
-mod link;
+mod error;
 mod protocol;
 mod server;
 mod sink;
@@ -11,4 +11,6 @@ mod source;
 
 pub use server::RedisServer;
 pub use sink::{RedisFields, RedisSinkConfig, RedisStreamSink};
-pub use source::{RedisLoss, RedisPlace, RedisSourceConfig, RedisStart, RedisStreamSource};
+pub use source::{
+    RedisLossPolicy, RedisSourceConfig, RedisStartFrom, RedisStreamPosition, RedisStreamSource,
+};

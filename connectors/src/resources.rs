@@ -4,7 +4,7 @@
 
 mod hosts;
 
-use hermod_sdk::access::{FileAccess, Resource, ResourceUse, embedded_resources};
+use hermod_sdk::access::{ExternalResource, FileAccess, ResourceUse, embedded_resources};
 use serde_json::Value;
 
 use crate::{SINKS, SOURCES};
@@ -63,7 +63,7 @@ impl<'a> ResourceFinder<'a> {
         text.filter(|text| !text.is_empty())
     }
 
-    fn add(&mut self, key: &str, resources: impl IntoIterator<Item = Resource>) {
+    fn add(&mut self, key: &str, resources: impl IntoIterator<Item = ExternalResource>) {
         let uses = resources.into_iter();
         let uses = uses.map(|resource| ResourceUse::new(format!("/config{key}"), resource));
         self.found.extend(uses);
@@ -82,14 +82,17 @@ impl<'a> ResourceFinder<'a> {
         ];
         for (key, access) in files.into_iter().chain(database) {
             let path = self.text(key);
-            self.add(key, path.map(|path| Resource::Path(path.into(), access)));
+            self.add(
+                key,
+                path.map(|path| ExternalResource::Path(path.into(), access)),
+            );
         }
         if let (Some(directory), Some(pattern)) = (self.text("/local_path"), self.text("/pattern"))
         {
             let files = crate::file::files_to_vet(directory.as_ref(), pattern).into_iter();
             self.add(
                 "/pattern",
-                files.map(|path| Resource::Path(path, FileAccess::Read)),
+                files.map(|path| ExternalResource::Path(path, FileAccess::Read)),
             );
         }
         for key in TLS_FILES {
@@ -103,25 +106,25 @@ impl<'a> ResourceFinder<'a> {
         let port = port.and_then(|port| u16::try_from(port).ok());
         let default_port = hosts::default_port(self.kind, self.config["driver"].as_str());
         if let Some(list) = self.text("/host") {
-            self.add("/host", hosts::of_list(list, port.or(default_port)));
+            self.add("/host", hosts::from_list(list, port.or(default_port)));
         }
         if let Some(address) = self.text("/addr") {
-            self.add("/addr", hosts::of_list(address, default_port));
+            self.add("/addr", hosts::from_list(address, default_port));
         }
         let brokers = self.config["brokers"].as_array().into_iter().flatten();
         for (index, broker) in brokers.enumerate() {
-            let found = hosts::of_list(broker.as_str().unwrap_or_default(), default_port);
+            let found = hosts::from_list(broker.as_str().unwrap_or_default(), default_port);
             self.add(&format!("/brokers/{index}"), found);
         }
         for key in CONNECTION_STRINGS {
-            // What a reference holds is the administrator's choice, who allowed the reference.
+            // A secret reference is trusted: an administrator allowed it and controls its value.
             let text = self.text(key);
             let text = text.filter(|text| hermod_sdk::Secret::new(*text).literal().is_some());
             if let Some(text) = text {
                 let driver = self.config["driver"].as_str();
                 self.add(
                     key,
-                    hosts::of_connection_string(self.kind, driver, text, port),
+                    hosts::from_connection_string(self.kind, driver, text, port),
                 );
             }
         }
@@ -130,16 +133,22 @@ impl<'a> ResourceFinder<'a> {
             .chain(&CONNECTION_STRINGS)
             .all(|key| self.text(key).is_none());
         if names_no_server && hosts::is_database(self.kind) {
-            self.add("/host", hosts::of_list("localhost", port.or(default_port)));
+            self.add(
+                "/host",
+                hosts::from_list("localhost", port.or(default_port)),
+            );
         }
         if let Some(proxy) = self.text("/proxy/url").filter(|url| *url != "environment") {
-            self.add("/proxy/url", [hosts::of_url(proxy, None)]);
+            self.add("/proxy/url", [hosts::from_url(proxy, None)]);
         }
     }
 
     fn object_storage(&mut self) {
         if self.config["instance_credentials"] == true {
-            self.add("/instance_credentials", [Resource::InstanceCredentials]);
+            self.add(
+                "/instance_credentials",
+                [ExternalResource::InstanceCredentials],
+            );
         }
         let text = |key| self.text(key).unwrap_or_default();
         let default_endpoint = match self.kind {
@@ -163,9 +172,9 @@ impl<'a> ResourceFinder<'a> {
         let other = key["gcs_base_url"].as_str();
         self.add(
             "/credentials_json",
-            other.map(|url| hosts::of_url(url, None)),
+            other.map(|url| hosts::from_url(url, None)),
         );
-        self.add("/endpoint", [hosts::of_url(&endpoint, None)]);
+        self.add("/endpoint", [hosts::from_url(&endpoint, None)]);
     }
 }
 

@@ -1,27 +1,30 @@
-//! Source `sql_query`: rows of a table or a query, asked for again and again.
+//! The `sql_query` source, which polls a table or a query.
 //!
-//! Rows are read in the order of a column that grows, or of their key, in pages that begin behind the last row. So a place is
-//! one row's values, and nothing is kept open between two pages.
+//! Rows are read with keyset pagination, ordered by an incrementing column or by their key. A
+//! position is therefore the values of one row, and nothing stays open between pages.
 //!
-//! - [`config`]: what a user sets; [`source`]: the contract of sources; [`check`]: what is looked at before.
-//! - [`poller`]: the task that asks; [`settled`]: up to where no row can appear any more; [`position`]: how far it has come.
-//! - [`reader`]: the few things that a database does in its own way. How it does them stands in its own folder.
-//! - [`lookup`]: rows that nodes ask for by a key; [`places`]: where its values stand in statements of users.
-//! - [`select`]: the statement of a page; [`rows`]: messages from rows.
+//! - [`config`]: configuration; [`source`]: the source trait implementation; [`check`]: preflight
+//!   checks.
+//! - [`poller`]: the polling task; [`watermark`]: the bound below which no more rows can appear;
+//!   [`position`]: the source position.
+//! - [`reader`]: the database-specific interface, implemented in each database's own directory.
+//! - [`lookup`]: row lookups by key for workflow steps; [`placeholders`]: placeholders in
+//!   user-written statements.
+//! - [`select`]: builds the statement for a page; [`rows`]: converts rows to messages.
 
 mod check;
 mod config;
 mod lookup;
 mod order;
-mod places;
+mod placeholders;
 mod poller;
 mod position;
 pub(crate) mod reader;
 pub(crate) mod rows;
 pub(crate) mod select;
-mod settled;
 mod source;
+mod watermark;
 
 pub use config::{SqlDriver, SqlQueryConfig};
 pub use position::SqlQueryPosition;
-pub use source::SqlQuery;
+pub use source::SqlQuerySource;

@@ -1,50 +1,55 @@
-//! Sink `sqlite`: rows of tables in a SQLite file, each batch in one transaction with its token.
+//! The `sqlite` sink, which writes rows to tables in a SQLite file. Each batch is one transaction
+//! that also stores its offset.
 //!
-//! [`options`] is its configuration, [`file`] says why a file cannot be written, [`store`] is what the sink of all SQL
-//! databases asks for: [`describe`] looks at tables, [`kind`] names types, [`statement`] makes statements with their values,
-//! [`refusal`] says what an error means, and [`offence`] which rows refer to others that are not there. [`reader`] is the
-//! other way: rows of a file for the source `sql_query`.
+//! [`options`] is the configuration, [`file`] diagnoses unwritable files, and [`store`] implements
+//! the interface of the shared SQL sink: [`describe`] inspects tables, [`types`] maps types,
+//! [`statement`] builds statements and binds values, [`error`] classifies errors, and
+//! [`foreign_keys`] finds foreign key violations. [`reader`] reads rows from a file for the
+//! `sql_query` source.
 
 mod check;
 mod describe;
+mod error;
 mod file;
-mod kind;
-mod offence;
+mod foreign_keys;
 mod options;
 pub(crate) mod reader;
-mod refusal;
 mod statement;
 mod store;
+mod types;
 
 use std::time::Duration;
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Batch, Committed, Confirms, ConnectorError, Dataset, Finding, Locality, ReadBack, Repeats,
-    Sink, SinkConnector, SinkContext, SinkTerms, Spec, Stability, Written,
+    Batch, CommittedOffset, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
+    Dataset, DeliveryGuarantee, PreflightFinding, ReadBack, Sink, SinkCapabilities, SinkConnector,
+    SinkContext, SinkDurability, SinkWriteResult,
 };
 
-use self::store::File;
-use crate::sql::{read_back::Documents, tables::Tables};
-pub use options::SqliteOptions;
+use self::store::SqliteDatabaseFile;
+use crate::sql::{read_back::DocumentTableReader, table_sink::SqlTableSink};
+pub use options::SqliteSinkOptions;
 
-/// Writes messages into tables of a SQLite file.
+/// Writes messages to tables in a SQLite file.
 ///
 /// # Durability
-/// It confirms `durable`: the commit that holds the message has returned, with `synchronous = FULL`.
+/// Confirms at the `durable` level: the commit that contains the message has returned, with
+/// `synchronous = FULL`.
 ///
 /// # Cancel safety
-/// A dropped `write` ends its connection. Whether its transaction was committed is found out from the token by the next one.
-pub struct SqliteTables(Tables<File>);
+/// Dropping `write` closes the connection. The next write reads the committed offset to find out
+/// whether the transaction committed.
+pub struct SqliteSink(SqlTableSink<SqliteDatabaseFile>);
 
 #[async_trait]
-impl Sink for SqliteTables {
-    async fn write(&mut self, batch: &Batch) -> Result<Written, ConnectorError> {
+impl Sink for SqliteSink {
+    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         self.0.write(batch).await
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
-        // Nothing is held back: `write` returns after the commit.
+        // Nothing is buffered: `write` returns after the commit.
         Ok(())
     }
 
@@ -53,7 +58,7 @@ impl Sink for SqliteTables {
         Ok(())
     }
 
-    fn committed(&self) -> &[Committed] {
+    fn committed(&self) -> &[CommittedOffset] {
         self.0.committed()
     }
 
@@ -63,25 +68,26 @@ impl Sink for SqliteTables {
 }
 
 #[async_trait]
-impl SinkConnector for SqliteTables {
-    const SPEC: Spec = Spec {
+impl SinkConnector for SqliteSink {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "sqlite",
         title: "SQLite",
-        summary: "Writes messages into tables of a file, each batch in one transaction with its token.",
-        stability: Stability::Stable,
-        locality: Locality::Node,
-        confirms: Confirms::Durable,
-        repeats: Repeats::Transactional,
+        summary: "Writes messages to tables in a SQLite file, committing each batch together with its offset.",
+        stability: ConnectorStability::Stable,
+        locality: ConnectorLocality::Node,
+        confirms: SinkDurability::Durable,
+        repeats: DeliveryGuarantee::Transactional,
         rereadable: false,
         partial: false,
     };
     const VERIFIED: Option<&'static str> = Some("SQLite 3");
-    type Config = SqliteOptions;
+    type Config = SqliteSinkOptions;
 
     async fn open(options: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {
-        let limit = Duration::from_millis(options.timeout_ms);
-        let rules = options.rules()?;
-        let tables = Tables::open(File::of(&options), rules, cx, limit).await?;
+        let timeout = Duration::from_millis(options.timeout_ms);
+        let settings = options.write_settings()?;
+        let tables =
+            SqlTableSink::open(SqliteDatabaseFile::new(&options), settings, cx, timeout).await?;
         Ok(Self(tables))
     }
 
@@ -89,20 +95,24 @@ impl SinkConnector for SqliteTables {
         check::probe(options).await
     }
 
-    fn terms(options: &Self::Config) -> SinkTerms {
-        let rules = options.rules();
-        rules.map_or_else(|_| SinkTerms::new(), |rules| rules.terms())
+    fn terms(options: &Self::Config) -> SinkCapabilities {
+        let settings = options.write_settings();
+        settings.map_or_else(|_| SinkCapabilities::new(), |settings| settings.terms())
     }
 
-    async fn check(options: &Self::Config) -> Result<Vec<Finding>, ConnectorError> {
+    async fn check(options: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
         check::check(options).await
     }
 
     async fn read_back(
         options: &Self::Config,
     ) -> Result<Option<Box<dyn ReadBack>>, ConnectorError> {
-        let limit = Duration::from_millis(options.timeout_ms);
-        let documents = Documents::of(File::of(options), &options.rules()?, limit)?;
+        let timeout = Duration::from_millis(options.timeout_ms);
+        let documents = DocumentTableReader::new(
+            SqliteDatabaseFile::new(options),
+            &options.write_settings()?,
+            timeout,
+        )?;
         Ok(Some(Box::new(documents)))
     }
 

@@ -1,15 +1,16 @@
-//! Server-sent events: a stream of events over HTTP that begins again behind the last one.
+//! Server-sent events (SSE): an HTTP event stream that resumes after the last event ID.
 //!
-//! - [`config`]: what a user sets of the source; [`source`]: the contract of sources, and the task that listens.
-//! - [`parser`]: events in the bytes of the stream.
-//! - [`sink`]: a stream that is read at Hermod itself; [`text`]: messages as the lines of events.
+//! - [`config`]: source configuration; [`source`]: the source trait implementation and its listener
+//!   task.
+//! - [`parser`]: parses events from the byte stream.
+//! - [`sink`]: a stream served by Hermod itself; [`encoder`]: encodes messages as events.
 
 mod config;
+mod encoder;
 mod parser;
 mod sink;
 mod source;
-mod text;
 
 pub use config::SseSourceConfig;
-pub use sink::{SseSinkConfig, SseStream};
+pub use sink::{SseSink, SseSinkConfig};
 pub use source::{SsePosition, SseSource};

@@ -1,26 +1,27 @@
-//! Sink `stdout`: one line per message on the process's standard output.
+//! The `stdout` sink, which writes one line per message to the process's standard output.
 
 use std::io::{self, Write};
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Batch, Confirms, ConnectorConfig, ConnectorError, ErrorKind, Format, Locality, Repeats, Sink,
-    SinkConnector, SinkContext, Spec, Stability, Written,
+    Batch, ConnectorConfig, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
+    DeliveryGuarantee, ErrorKind, OutputFormat, Sink, SinkConnector, SinkContext, SinkDurability,
+    SinkWriteResult,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::{connection::offload::Offload, text::lines::Lines};
+use crate::{connection::offload::BlockingState, text::lines::EncodedLines};
 
-/// Configuration of the sink `stdout`.
+/// Configuration for the `stdout` sink.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct StdoutSinkConfig {
-    /// What is written of each message: `payload` is the payload as it came (one with line breaks becomes
-    /// compact JSON), `json` is the whole message as one JSON object.
+    /// The encoding of each line: `payload` writes the payload unchanged, or as compact JSON if it
+    /// contains line breaks, and `json` writes the whole message as a JSON object.
     #[serde(default)]
-    pub format: Format,
+    pub format: OutputFormat,
 }
 
 impl ConnectorConfig for StdoutSinkConfig {
@@ -29,45 +30,42 @@ impl ConnectorConfig for StdoutSinkConfig {
     }
 }
 
-type Output = Box<dyn Write + Send>;
+type StdoutWriter = Box<dyn Write + Send>;
 
-/// Writes messages to standard output, a batch with one write.
+/// Writes messages to standard output, with one write per batch.
 ///
 /// # Durability
-/// It confirms `accepted`: the reader of the pipe has taken the lines, or will; nobody can say whether it
-/// keeps them. A closed pipe is `Unavailable`.
+/// Confirms at the `accepted` level: the lines are in the pipe, and there is no way to know whether
+/// its reader stores them. A closed pipe is `Unavailable`.
 pub struct StdoutSink {
-    format: Format,
-    output: Offload<Output, io::Result<()>>,
+    format: OutputFormat,
+    output: BlockingState<StdoutWriter, io::Result<()>>,
 }
 
 impl StdoutSink {
-    fn to(format: Format, output: Output) -> Self {
+    fn with_writer(format: OutputFormat, output: StdoutWriter) -> Self {
         Self {
             format,
-            output: Offload::new(output),
+            output: BlockingState::new(output),
         }
     }
 
     async fn emit(&mut self, text: Vec<u8>) -> Result<(), ConnectorError> {
-        let write = move |output: &mut Output| {
+        let write = move |output: &mut StdoutWriter| {
             output.write_all(&text)?;
             output.flush()
         };
         self.output.run(write).await?.map_err(|error| {
-            ConnectorError::new(
-                ErrorKind::Unavailable,
-                "standard output cannot be written to",
-            )
-            .with_source(error)
+            ConnectorError::new(ErrorKind::Unavailable, "cannot write to standard output")
+                .with_source(error)
         })
     }
 }
 
 #[async_trait]
 impl Sink for StdoutSink {
-    async fn write(&mut self, batch: &Batch) -> Result<Written, ConnectorError> {
-        let lines = Lines::of(self.format, batch);
+    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+        let lines = EncodedLines::encode(self.format, batch);
         self.emit(lines.text).await?;
         Ok(lines.written)
     }
@@ -83,21 +81,21 @@ impl Sink for StdoutSink {
 
 #[async_trait]
 impl SinkConnector for StdoutSink {
-    const SPEC: Spec = Spec {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "stdout",
         title: "Standard output",
         summary: "Writes one line per message to the process's standard output.",
-        stability: Stability::Stable,
-        locality: Locality::Any,
-        confirms: Confirms::Accepted,
-        repeats: Repeats::AtLeastOnce,
+        stability: ConnectorStability::Stable,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Accepted,
+        repeats: DeliveryGuarantee::AtLeastOnce,
         rereadable: false,
         partial: false,
     };
     type Config = StdoutSinkConfig;
 
     async fn open(config: Self::Config, _cx: SinkContext) -> Result<Self, ConnectorError> {
-        Ok(Self::to(config.format, Box::new(io::stdout())))
+        Ok(Self::with_writer(config.format, Box::new(io::stdout())))
     }
 
     async fn probe(_config: &Self::Config) -> Result<(), ConnectorError> {

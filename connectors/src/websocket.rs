@@ -1,10 +1,11 @@
-//! WebSocket, as a client: messages from and to whoever is at the other end. Nothing is kept there.
+//! WebSocket client source and sink. The peer is not expected to retain messages.
 //!
-//! - [`access`]: how the other side is reached; [`link`]: a connection that notices when it is lost.
-//! - [`source`]: what comes while we listen; [`sink`]: what is sent, and what an answer to it means.
+//! - [`access`]: connection settings; [`connection`]: a connection with heartbeats.
+//! - [`source`]: receives messages while connected; [`sink`]: sends messages and interprets the
+//!   replies.
 
 mod access;
-mod link;
+mod connection;
 mod sink;
 mod source;
 

@@ -1,4 +1,4 @@
-//! The contract suite on the local connectors.
+//! Runs the contract suite against the local connectors.
 
 use std::{
     fs::{self, OpenOptions},
@@ -9,8 +9,8 @@ use std::{
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Member, SinkFactory, SourceFactory, SourceOpener, Text,
-    testkit::{Effect, SinkDriver, SourceDriver, check_sink, check_source},
+    SinkFactory, SinkGroupMember, SourceFactory, SourceOpener, Text,
+    testkit::{SinkDriver, SourceDriver, TargetEffect, check_sink, check_source},
 };
 use serde_json::{Value, json, value::RawValue};
 use tempfile::TempDir;
@@ -87,11 +87,11 @@ async fn source_file() {
     check_source(&mut GrowingFile::new("\u{feff}number,text\n", csv)).await;
 }
 
-/// A source that makes its records up.
-struct MadeUp(Value);
+/// Drives the generator source, which produces its own records.
+struct GeneratorDriver(Value);
 
 #[async_trait]
-impl SourceDriver for MadeUp {
+impl SourceDriver for GeneratorDriver {
     async fn reset(&mut self) -> Arc<dyn SourceFactory> {
         source("generator", &self.0)
     }
@@ -105,47 +105,47 @@ impl SourceDriver for MadeUp {
 
 #[tokio::test]
 async fn source_generator() {
-    check_source(&mut MadeUp(json!({"rate": 0, "size": 100}))).await;
-    check_source(&mut MadeUp(json!({"rate": 2000, "keys": 0}))).await;
+    check_source(&mut GeneratorDriver(json!({"rate": 0, "size": 100}))).await;
+    check_source(&mut GeneratorDriver(json!({"rate": 2000, "keys": 0}))).await;
 }
 
-/// A file that lines are read back from.
-struct LineFile {
+/// Drives the file sink and reads its lines back.
+struct FileSinkDriver {
     format: &'static str,
     directory: TempDir,
-    /// Whether a group writes to it, with another file that takes over.
+    /// Whether the sink is the primary of a failover group, with a second file as the fallback.
     in_group: bool,
 }
 
-impl LineFile {
+impl FileSinkDriver {
     fn path(&self) -> PathBuf {
         self.directory.path().join("out/lines.ndjson")
     }
 }
 
 #[derive(serde::Deserialize)]
-struct Line {
+struct JsonOutputLine {
     id: String,
     payload: Option<Box<RawValue>>,
     payload_text: Option<String>,
     payload_base64: Option<String>,
 }
 
-impl Line {
+impl JsonOutputLine {
     fn payload(self) -> Vec<u8> {
         use base64::{Engine as _, engine::general_purpose::STANDARD};
         match (self.payload, self.payload_text, self.payload_base64) {
             (Some(json), None, None) => json.get().as_bytes().to_vec(),
             (None, Some(text), None) => text.into_bytes(),
             (None, None, Some(text)) => STANDARD.decode(text).unwrap(),
-            // `null` as the payload.
+            // The payload is JSON `null`.
             _ => b"null".to_vec(),
         }
     }
 }
 
 #[async_trait]
-impl SinkDriver for LineFile {
+impl SinkDriver for FileSinkDriver {
     async fn reset(&mut self) -> Arc<dyn SinkFactory> {
         self.directory = tempfile::tempdir().unwrap();
         let file = |name: &str| {
@@ -161,13 +161,13 @@ impl SinkDriver for LineFile {
             &json!({"primary_id": "a", "fallback_ids": ["b"]}),
         );
         let members = vec![
-            Member::new("a", first),
-            Member::new("b", file("other.ndjson")),
+            SinkGroupMember::new("a", first),
+            SinkGroupMember::new("b", file("other.ndjson")),
         ];
         group.over(members).expect("it writes through others")
     }
 
-    async fn effects(&mut self) -> Vec<Effect> {
+    async fn effects(&mut self) -> Vec<TargetEffect> {
         let text = fs::read(self.path()).unwrap();
         let Some(text) = text.strip_suffix(b"\n") else {
             assert!(text.is_empty(), "the last line is not complete");
@@ -176,10 +176,10 @@ impl SinkDriver for LineFile {
         let effect = |line: &[u8]| {
             if self.format == "payload" {
                 let (id, payload) = (Text::new(), line.to_vec());
-                return Effect { id, payload };
+                return TargetEffect { id, payload };
             }
-            let line: Line = serde_json::from_slice(line).unwrap();
-            Effect {
+            let line: JsonOutputLine = serde_json::from_slice(line).unwrap();
+            TargetEffect {
                 id: Text::from(line.id.clone()),
                 payload: line.payload(),
             }
@@ -190,7 +190,7 @@ impl SinkDriver for LineFile {
     fn form(&self, payload: &[u8]) -> Option<Vec<u8>> {
         let has_breaks = payload.contains(&b'\n') || payload.contains(&b'\r');
         if payload.starts_with(b"{ \"white\"") {
-            // JSON over several lines comes out as one.
+            // Multi-line JSON is written as a single line.
             return Some(br#"{"white":"space","lines":[1,2]}"#.to_vec());
         }
         (self.format == "json" || !has_breaks).then(|| payload.to_vec())
@@ -202,7 +202,7 @@ async fn sink_file() {
     for format in ["payload", "json"] {
         for in_group in [false, true] {
             let directory = tempfile::tempdir().unwrap();
-            let mut file = LineFile {
+            let mut file = FileSinkDriver {
                 format,
                 directory,
                 in_group,

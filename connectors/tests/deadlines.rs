@@ -1,4 +1,4 @@
-//! Every network connector gives up on a server that accepts connections and never answers.
+//! Every network connector times out on a server that accepts connections but never responds.
 
 use std::time::Duration;
 
@@ -7,18 +7,18 @@ use futures_util::{
     future::{LocalBoxFuture, join_all},
 };
 use hermod_connectors::{SINKS, SOURCES};
-use hermod_sdk::{ConnectorError, Policy, SinkFactory, SourceFactory};
+use hermod_sdk::{ConnectorError, ErrorPolicy, SinkFactory, SourceFactory};
 use serde_json::{Value, json};
 use tokio::{net::TcpListener, time::timeout};
 
 use crate::{
     http::texts,
     postgres::context,
-    reader::{Reader, source},
+    reader::{TestSourceReader, source},
 };
 
-/// Far above any deadline that is configured here or built in.
-const HANGS_AFTER: Duration = Duration::from_mins(2);
+/// Much longer than any timeout that is configured here or built in.
+const HANG_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// Connectors that make no outgoing connections.
 const LOCAL: [&str; 10] = [
@@ -34,7 +34,8 @@ const LOCAL: [&str; 10] = [
     "webhook",
 ];
 
-/// Returns the configurations of a kind for a server, with those keys that its schema has.
+/// Returns the configurations that point a connector kind at `address`, using only keys in its
+/// schema.
 fn configs(kind: &str, schema: &Value, address: &str) -> Vec<Value> {
     let url = |scheme: &str| format!("{scheme}://{address}");
     let database = |scheme: &str| json!({"connection_string": format!("{scheme}://u:p@{address}/d"), "table": "t", "tables": ["d.t"]});
@@ -81,12 +82,12 @@ fn configs(kind: &str, schema: &Value, address: &str) -> Vec<Value> {
     variants.into_iter().map(complete).collect()
 }
 
-type Call<'a> = (&'static str, LocalBoxFuture<'a, Result<(), ConnectorError>>);
+type NamedCall<'a> = (&'static str, LocalBoxFuture<'a, Result<(), ConnectorError>>);
 
-fn source_calls(factory: &dyn SourceFactory) -> Vec<Call<'_>> {
+fn source_calls(factory: &dyn SourceFactory) -> Vec<NamedCall<'_>> {
     let read = async {
-        let mut reader = Reader::try_open(factory, None).await?;
-        Err(reader.error().await)
+        let mut reader = TestSourceReader::try_open(factory, None).await?;
+        Err(reader.read_error().await)
     };
     vec![
         ("probe", factory.probe().boxed_local()),
@@ -105,7 +106,7 @@ fn source_calls(factory: &dyn SourceFactory) -> Vec<Call<'_>> {
     ]
 }
 
-fn sink_calls(factory: &dyn SinkFactory) -> Vec<Call<'_>> {
+fn sink_calls(factory: &dyn SinkFactory) -> Vec<NamedCall<'_>> {
     let write = async {
         let mut sink = factory.open(context(1)).await?;
         sink.write(&texts(&[r#"{"id":1}"#])).await?;
@@ -128,19 +129,19 @@ fn sink_calls(factory: &dyn SinkFactory) -> Vec<Call<'_>> {
     ]
 }
 
-/// Says what is wrong with the outcome of a call.
-async fn fault(connector: &str, (name, call): Call<'_>) -> Option<String> {
-    let what = match timeout(HANGS_AFTER, call).await {
+/// Runs a call and describes what is wrong with its outcome, if anything.
+async fn check_call(connector: &str, (name, call): NamedCall<'_>) -> Option<String> {
+    let problem = match timeout(HANG_TIMEOUT, call).await {
         Err(_) => "hangs".to_owned(),
-        // These may have nothing to ask the server.
+        // These calls may not need to contact the server.
         Ok(_) if matches!(name, "check" | "discover") => return None,
-        // The probe of the HTTP sink only connects: a request could have effects.
+        // The HTTP sink's probe only connects, because a request could have side effects.
         Ok(Ok(())) if name == "probe" && connector.starts_with("sink http ") => return None,
-        Ok(Err(error)) if error.kind().policy() == Policy::Pause => return None,
+        Ok(Err(error)) if error.kind().policy() == ErrorPolicy::Pause => return None,
         Ok(Err(error)) => format!("is not retried: {}", error.report()),
         Ok(Ok(())) => "succeeds".to_owned(),
     };
-    Some(format!("{name} of {connector} {what}"))
+    Some(format!("{name} of {connector} {problem}"))
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -157,7 +158,7 @@ async fn i13_no_call_waits_forever_for_a_silent_server() {
             sources.push((format!("source {kind} {config}"), source(kind, &config)));
         }
     }
-    // The sink `sse` serves its readers.
+    // The `sse` sink is a server and makes no outgoing connections.
     for entry in SINKS
         .iter()
         .filter(|entry| !LOCAL.contains(&entry.spec.kind) && entry.spec.kind != "sse")
@@ -178,17 +179,17 @@ async fn i13_no_call_waits_forever_for_a_silent_server() {
         .map(|(name, factory)| (name, sink_calls(&**factory)));
     let calls = sources
         .chain(sinks)
-        .flat_map(|(name, calls)| calls.into_iter().map(move |call| fault(name, call)));
+        .flat_map(|(name, calls)| calls.into_iter().map(move |call| check_call(name, call)));
     let mut connections = Vec::new();
     let accept = async {
         while let Ok(connection) = listener.accept().await {
             connections.push(connection);
         }
     };
-    let faults = tokio::select! {
-        faults = join_all(calls) => faults,
+    let failures = tokio::select! {
+        failures = join_all(calls) => failures,
         () = accept => panic!("the server cannot accept connections"),
     };
-    let faults: Vec<String> = faults.into_iter().flatten().collect();
-    assert!(faults.is_empty(), "{faults:#?}");
+    let failures: Vec<String> = failures.into_iter().flatten().collect();
+    assert!(failures.is_empty(), "{failures:#?}");
 }

@@ -1,4 +1,4 @@
-//! The sink of Elasticsearch and OpenSearch, against a real OpenSearch.
+//! Tests of the Elasticsearch and OpenSearch sink against a real OpenSearch server.
 
 mod access;
 mod cases;
@@ -13,73 +13,75 @@ use std::sync::{
 };
 
 use hermod_sdk::{
-    Batch, Message, Outcome, Record, Sink, SinkContext, SinkFactory, Tenure, Token, Written,
+    Batch, BatchToken, Message, RecordOutcome, Sink, SinkContext, SinkFactory, SinkOwnership,
+    SinkRecord, SinkWriteResult,
 };
-use hermod_testkit::OpenSearch;
+use hermod_testkit::OpenSearchTestServer;
 use serde::Deserialize;
 use serde_json::{Value, json, value::RawValue};
 use tokio::sync::{Mutex, MutexGuard};
 
-/// Returns a server that may be killed; one test has it at a time. It takes no request of more than a megabyte.
-async fn killable() -> MutexGuard<'static, OpenSearch> {
-    static SERVER: LazyLock<Mutex<OpenSearch>> = LazyLock::new(|| {
+/// Returns exclusive access to a server that the test may kill. It rejects requests larger than 1
+/// MB.
+async fn killable_server() -> MutexGuard<'static, OpenSearchTestServer> {
+    static SERVER: LazyLock<Mutex<OpenSearchTestServer>> = LazyLock::new(|| {
         let settings = [("http.max_content_length", "1mb")];
-        Mutex::new(OpenSearch::start_with(&settings))
+        Mutex::new(OpenSearchTestServer::start_with(&settings))
     });
     SERVER.lock().await
 }
 
-/// Returns a name that no other test has.
-fn name() -> String {
+/// Returns a name that is unique to the calling test.
+fn unique_name() -> String {
     static COUNT: AtomicU32 = AtomicU32::new(0);
     let number = COUNT.fetch_add(1, Ordering::Relaxed);
     format!("t{}-{number}", std::process::id())
 }
 
-/// Makes an index, perhaps with mappings.
-fn make(server: &OpenSearch, index: &str, mappings: &Value) {
+/// Creates an index with the given mappings.
+fn create_index(server: &OpenSearchTestServer, index: &str, mappings: &Value) {
     let body = json!({"settings": {"number_of_replicas": 0}, "mappings": mappings});
     server.ask("PUT", &format!("/{index}"), &body.to_string());
 }
 
 #[derive(Deserialize)]
-struct Found<'a> {
+struct SearchResponse<'a> {
     #[serde(borrow)]
-    hits: Hits<'a>,
+    hits: SearchHits<'a>,
 }
 
 #[derive(Deserialize)]
-struct Hits<'a> {
+struct SearchHits<'a> {
     #[serde(borrow)]
-    hits: Vec<Hit<'a>>,
+    hits: Vec<SearchHit<'a>>,
 }
 
 #[derive(Deserialize)]
-struct Hit<'a> {
+struct SearchHit<'a> {
     #[serde(rename = "_id")]
     id: String,
     #[serde(borrow, rename = "_source")]
     source: &'a RawValue,
 }
 
-/// Returns id and text of all documents of an index, by id.
-fn held(server: &OpenSearch, index: &str) -> Vec<(String, String)> {
+/// Returns the ID and source of every document in an index, sorted by ID.
+fn stored_documents(server: &OpenSearchTestServer, index: &str) -> Vec<(String, String)> {
     server.ask("POST", &format!("/{index}/_refresh"), "");
-    let found = server.ask("GET", &format!("/{index}/_search?size=10000"), "");
-    let found: Found<'_> = serde_json::from_str(&found).unwrap();
-    let hits = found.hits.hits.into_iter();
-    let mut held: Vec<_> = hits
+    let response = server.ask("GET", &format!("/{index}/_search?size=10000"), "");
+    let response: SearchResponse<'_> = serde_json::from_str(&response).unwrap();
+    let hits = response.hits.hits.into_iter();
+    let mut documents: Vec<_> = hits
         .map(|hit| (hit.id, hit.source.get().to_owned()))
         .collect();
-    held.sort();
-    held
+    documents.sort();
+    documents
 }
 
-fn factory(url: &str, index: &str, mut more: Value) -> Arc<dyn SinkFactory> {
-    more["url"] = url.into();
-    more["index"] = index.into();
+fn factory(url: &str, index: &str, mut config: Value) -> Arc<dyn SinkFactory> {
+    config["url"] = url.into();
+    config["index"] = index.into();
     let entry = hermod_connectors::sink("elasticsearch").expect("it is registered");
-    let factory = entry.configure(&more);
+    let factory = entry.configure(&config);
     factory.unwrap_or_else(|problems| panic!("{problems}"))
 }
 
@@ -89,7 +91,7 @@ fn context(workflow: &str, epoch: u64) -> SinkContext {
         sink: "out".into(),
         stream: "test/1".into(),
         epoch,
-        tenure: Tenure::Owner,
+        tenure: SinkOwnership::Owner,
     }
 }
 
@@ -98,14 +100,14 @@ async fn open(factory: &dyn SinkFactory) -> Box<dyn Sink> {
     sink.unwrap_or_else(|error| panic!("{}", error.report()))
 }
 
-/// Makes a batch of an epoch whose first message has a number.
-fn numbered(epoch: u64, first: u64, messages: impl IntoIterator<Item = Message>) -> Batch {
+/// Builds a batch in `epoch` whose messages are numbered from `first`.
+fn numbered_batch(epoch: u64, first: u64, messages: impl IntoIterator<Item = Message>) -> Batch {
     let records = messages.into_iter().zip(first..);
     let records: Vec<_> = records
-        .map(|(message, seq)| Record { seq, message })
+        .map(|(message, seq)| SinkRecord { seq, message })
         .collect();
     Batch {
-        token: Token {
+        token: BatchToken {
             stream: "test/1".into(),
             epoch,
             first,
@@ -117,29 +119,29 @@ fn numbered(epoch: u64, first: u64, messages: impl IntoIterator<Item = Message>)
 }
 
 fn batch(messages: impl IntoIterator<Item = Message>) -> Batch {
-    numbered(1, 1, messages)
+    numbered_batch(1, 1, messages)
 }
 
-async fn write(sink: &mut dyn Sink, batch: &Batch) -> Vec<Outcome> {
+async fn write(sink: &mut dyn Sink, batch: &Batch) -> Vec<RecordOutcome> {
     let written = sink.write(batch).await;
     match written.unwrap_or_else(|error| panic!("{}", error.report())) {
-        Written::All => vec![Outcome::Written; batch.records.len()],
-        Written::Each(outcomes) => outcomes,
+        SinkWriteResult::All => vec![RecordOutcome::Written; batch.records.len()],
+        SinkWriteResult::Each(outcomes) => outcomes,
     }
 }
 
-/// Returns why a message is refused for good.
-fn rejected(outcome: &Outcome) -> &str {
+/// Returns the reason of a `Rejected` outcome.
+fn rejection_reason(outcome: &RecordOutcome) -> &str {
     match outcome {
-        Outcome::Rejected { reason } => reason,
+        RecordOutcome::Rejected { reason } => reason,
         other => panic!("{other:?}"),
     }
 }
 
-/// Returns why a message is refused for now.
-fn retried(outcome: &Outcome) -> &str {
+/// Returns the reason of a `Retry` outcome.
+fn retry_reason(outcome: &RecordOutcome) -> &str {
     match outcome {
-        Outcome::Retry { reason, .. } => reason,
+        RecordOutcome::Retry { reason, .. } => reason,
         other => panic!("{other:?}"),
     }
 }

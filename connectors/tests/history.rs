@@ -1,20 +1,20 @@
-//! Versions of rows, which the sinks of SQL databases keep where `history` is set.
+//! Row history, which the SQL sinks keep when `history` is set.
 
 use std::sync::Arc;
 
 use hermod_sdk::{
-    Column, ColumnKind, Message, Operation, Row, Shape, Sink, SinkFactory, TableEvent,
+    Column, ColumnKind, Message, Operation, RowMetadata, RowSchema, Sink, SinkFactory, TableEvent,
 };
-use hermod_testkit::MariaDb;
+use hermod_testkit::MariaDbTestServer;
 use serde_json::{Value, json};
 
-use super::postgres::{batch, context, letters, shared, write};
+use super::postgres::{batch, context, outcome_codes, shared, write};
 
 const CREATE: Operation = Operation::Create;
 const UPDATE: Operation = Operation::Update;
 const DELETE: Operation = Operation::Delete;
 
-fn shape() -> Arc<Shape> {
+fn row_schema() -> Arc<RowSchema> {
     let column = |name: &str, kind| {
         let mut column = Column::new(name.to_owned(), kind);
         column.size = (kind == ColumnKind::Integer).then_some(64);
@@ -26,19 +26,19 @@ fn shape() -> Arc<Shape> {
         column("note", ColumnKind::Text),
         column("level", ColumnKind::Integer),
     );
-    Shape::new(vec![id, note, level])
+    RowSchema::new(vec![id, note, level])
 }
 
-/// A change at a second of 2026.
-fn at(second: i64, operation: Operation, row: &Value) -> Message {
-    let mut known = Row::new(shape());
+/// Builds a change whose event time is `second` seconds into 2026.
+fn change_at(second: i64, operation: Operation, row: &Value) -> Message {
+    let mut row_info = RowMetadata::new(row_schema());
     if row.get("note").is_none() && operation == UPDATE {
-        known = known.with_unchanged([1]);
+        row_info = row_info.with_unchanged([1]);
     }
     let mut message = Message::new("m", row.to_string())
         .with_operation(operation)
         .with_table("things")
-        .with_row(known);
+        .with_row(row_info);
     message.event_time_ms = Some(1_767_225_600_000 + second * 1000);
     message
 }
@@ -55,46 +55,53 @@ async fn open(kind: &str, config: &Value) -> Box<dyn Sink> {
     sink.unwrap_or_else(|error| panic!("{}", error.report()))
 }
 
-/// Lets a sink keep versions; `rows` gives all of them, with their times in seconds of 2026.
-async fn keeps_versions(sink: &mut Box<dyn Sink>, rows: impl Fn() -> String) {
+/// Checks that a sink keeps row history. `rows` returns all versions, with times in seconds since
+/// the start of 2026.
+async fn check_row_history(sink: &mut Box<dyn Sink>, rows: impl Fn() -> String) {
     let first = [
-        at(1, CREATE, &thing(1, "a", 1)),
-        at(1, CREATE, &thing(2, "b", 1)),
-        at(2, UPDATE, &thing(1, "A", 1)),
-        // It says nothing new.
-        at(3, UPDATE, &thing(1, "A", 1)),
-        at(3, UPDATE, &thing(2, "c", 1)),
-        at(4, UPDATE, &thing(2, "d", 1)),
+        change_at(1, CREATE, &thing(1, "a", 1)),
+        change_at(1, CREATE, &thing(2, "b", 1)),
+        change_at(2, UPDATE, &thing(1, "A", 1)),
+        // This update changes nothing.
+        change_at(3, UPDATE, &thing(1, "A", 1)),
+        change_at(3, UPDATE, &thing(2, "c", 1)),
+        change_at(4, UPDATE, &thing(2, "d", 1)),
     ];
     let first = batch(1, first);
     for _ in 0..2 {
-        assert_eq!(letters(&write(sink, &first).await), "wwwwww");
+        assert_eq!(outcome_codes(&write(sink, &first).await), "wwwwww");
         assert_eq!(rows(), "1|a|1|1|2 1|A|1|2|- 2|b|1|1|3 2|c|1|3|4 2|d|1|4|-");
     }
     let second = [
-        // The source leaves out what has not changed.
-        at(5, UPDATE, &json!({"id": 1, "level": 7})),
-        at(5, DELETE, &thing(2, "d", 1)),
-        at(6, CREATE, &thing(2, "e", 1)),
-        // Two changes of one moment make one version.
-        at(6, UPDATE, &thing(2, "f", 2)),
-        at(6, CREATE, &thing(3, "x", 1)),
-        at(6, DELETE, &thing(3, "x", 1)),
+        // The source omits unchanged columns.
+        change_at(5, UPDATE, &json!({"id": 1, "level": 7})),
+        change_at(5, DELETE, &thing(2, "d", 1)),
+        change_at(6, CREATE, &thing(2, "e", 1)),
+        // Two changes with the same timestamp produce one version.
+        change_at(6, UPDATE, &thing(2, "f", 2)),
+        change_at(6, CREATE, &thing(3, "x", 1)),
+        change_at(6, DELETE, &thing(3, "x", 1)),
     ];
-    assert_eq!(letters(&write(sink, &batch(7, second)).await), "wwwwww");
+    assert_eq!(
+        outcome_codes(&write(sink, &batch(7, second)).await),
+        "wwwwww"
+    );
     assert_eq!(
         rows(),
         "1|a|1|1|2 1|A|1|2|5 1|A|7|5|- 2|b|1|1|3 2|c|1|3|4 2|d|1|4|5 2|f|2|6|-"
     );
-    let mut emptied =
+    let mut truncate =
         Message::of_table("t", TableEvent::truncate(false, false)).with_table("things");
-    emptied.event_time_ms = Some(1_767_225_600_000 + 9000);
-    assert_eq!(letters(&write(sink, &batch(13, [emptied])).await), "w");
+    truncate.event_time_ms = Some(1_767_225_600_000 + 9000);
+    assert_eq!(
+        outcome_codes(&write(sink, &batch(13, [truncate])).await),
+        "w"
+    );
     assert!(rows().ends_with("1|A|7|5|9 2|b|1|1|3 2|c|1|3|4 2|d|1|4|5 2|f|2|6|9"));
 }
 
-/// Returns a question for all versions, whose times `seconds` spells.
-fn versions(table: &str, seconds: impl Fn(&str) -> String) -> String {
+/// Returns a query for all versions. `seconds` builds the SQL expression for a time column.
+fn versions_query(table: &str, seconds: impl Fn(&str) -> String) -> String {
     format!(
         "SELECT id, note, level, {}, COALESCE({}, '-') FROM {table} ORDER BY id, valid_from",
         seconds("valid_from"),
@@ -103,14 +110,14 @@ fn versions(table: &str, seconds: impl Fn(&str) -> String) -> String {
 }
 
 #[tokio::test]
-async fn sqlite_keeps_versions() {
+async fn sqlite_keeps_row_history() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("shop.db");
     let mut sink = open("sqlite", &json!({"path": path, "history": {}})).await;
-    let sql = versions("things", |time| {
+    let sql = versions_query("things", |time| {
         format!("CAST(strftime('%s', {time}) - 1767225600 AS TEXT)")
     });
-    keeps_versions(&mut sink, || {
+    check_row_history(&mut sink, || {
         let output = std::process::Command::new("sqlite3")
             .arg(&path)
             .arg(&sql)
@@ -123,29 +130,29 @@ async fn sqlite_keeps_versions() {
 }
 
 #[tokio::test]
-async fn mysql_keeps_versions() {
-    let database = MariaDb::shared().database();
+async fn mysql_keeps_row_history() {
+    let database = MariaDbTestServer::shared().database();
     let config = super::mysql::config(&database.url(), json!({"history": {}}));
     let mut sink = open("mysql", &config).await;
-    let sql = versions("things", |time| {
+    let sql = versions_query("things", |time| {
         format!("CAST(TIMESTAMPDIFF(SECOND, '2026-01-01', {time}) AS CHAR)")
     });
-    keeps_versions(&mut sink, || super::mysql::rows(&database, &sql)).await;
+    check_row_history(&mut sink, || super::mysql::rows(&database, &sql)).await;
 }
 
 #[tokio::test]
-async fn postgres_keeps_versions() {
+async fn postgres_keeps_row_history() {
     let server = shared().database();
     let config = json!({"connection_string": server.url(), "sslmode": "disable", "history": {}, "table": "things", "mapping": "auto"});
     let mut sink = open("postgres", &config).await;
-    let sql = versions("things", |time| {
+    let sql = versions_query("things", |time| {
         format!("(extract(epoch FROM {time})::bigint - 1767225600)::text")
     });
-    keeps_versions(&mut sink, || server.sql(&sql).replace('\n', " ")).await;
+    check_row_history(&mut sink, || server.sql(&sql).replace('\n', " ")).await;
 }
 
 #[tokio::test]
-async fn columns_of_a_table_that_is_there_are_named() {
+async fn history_columns_of_existing_table_are_configurable() {
     let server = shared().database();
     server.sql(
         "CREATE TABLE dim (key serial PRIMARY KEY, id bigint NOT NULL, note text, level bigint, since timestamptz NOT NULL, until timestamptz, by_hand text)",
@@ -154,14 +161,20 @@ async fn columns_of_a_table_that_is_there_are_named() {
         "connection_string": server.url(), "sslmode": "disable", "table": "dim", "mapping": "auto",
         "history": {"from": "since", "to": "until", "by": ["id"], "of": ["note"]}});
     let mut sink = open("postgres", &config).await;
-    let first = [at(1, CREATE, &thing(1, "a", 1))];
-    assert_eq!(letters(&write(&mut sink, &batch(1, first)).await), "w");
+    let first = [change_at(1, CREATE, &thing(1, "a", 1))];
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(1, first)).await),
+        "w"
+    );
     server.sql("UPDATE dim SET by_hand = 'vip'");
     let more = [
-        at(2, UPDATE, &thing(1, "a", 5)),
-        at(3, UPDATE, &thing(1, "b", 6)),
+        change_at(2, UPDATE, &thing(1, "a", 5)),
+        change_at(3, UPDATE, &thing(1, "b", 6)),
     ];
-    assert_eq!(letters(&write(&mut sink, &batch(2, more)).await), "ww");
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(2, more)).await),
+        "ww"
+    );
     assert_eq!(
         server.sql("SELECT key, id, note, level, until IS NULL, by_hand FROM dim ORDER BY since"),
         "1|1|a|5|f|vip\n2|1|b|6|t|vip"
@@ -169,16 +182,16 @@ async fn columns_of_a_table_that_is_there_are_named() {
 }
 
 #[tokio::test]
-async fn a_table_with_room_for_one_version_is_refused() {
+async fn rejects_table_whose_key_allows_only_one_version() {
     let server = shared().database();
     server.sql("CREATE TABLE things (id bigint PRIMARY KEY, note text, level bigint)");
     let config = json!({"connection_string": server.url(), "sslmode": "disable", "history": {}, "table": "things", "mapping": "auto"});
     let mut sink = open("postgres", &config).await;
-    let refused = sink
-        .write(&batch(1, [at(1, CREATE, &thing(1, "a", 1))]))
+    let error = sink
+        .write(&batch(1, [change_at(1, CREATE, &thing(1, "a", 1))]))
         .await;
-    let refused = refused.unwrap_err().report();
-    assert!(refused.contains("one row only"), "{refused}");
+    let error = error.unwrap_err().report();
+    assert!(error.contains("one row only"), "{error}");
     let columns = "SELECT string_agg(attname, ' ' ORDER BY attnum) FROM pg_attribute
         WHERE attrelid = 'things'::regclass AND attnum > 0 AND NOT attisdropped";
     assert_eq!(server.sql(columns).trim(), "id note level");

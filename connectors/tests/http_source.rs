@@ -1,51 +1,51 @@
-//! The source `http` against a scripted server.
+//! Tests of the `http` source against a scripted server.
 
 mod cases;
 mod contract;
 mod kills;
-mod pages;
-mod said;
+mod pagination;
+mod preflight;
 
 use std::sync::{Arc, Mutex};
 
 use hermod_sdk::Position;
-use hermod_testkit::{Answer, Http, Seen};
+use hermod_testkit::{MockHttpAction, MockHttpServer, RecordedHttpRequest};
 use serde_json::{Value, json};
 
-use crate::reader::{Reader, source};
+use crate::reader::{TestSourceReader, source};
 
 /// Opens the source.
-async fn open(config: &Value, position: Option<Position>) -> Reader {
-    Reader::open(&*source("http", config), position).await
+async fn open(config: &Value, position: Option<Position>) -> TestSourceReader {
+    TestSourceReader::open(&*source("http", config), position).await
 }
 
-/// Returns a configuration that looks often, with more keys.
-fn config(server: &Http, more: &Value) -> Value {
+/// Returns a configuration with a short poll interval, merged with the given keys.
+fn config(server: &MockHttpServer, overrides: &Value) -> Value {
     let mut config = json!({"url": server.url("/orders"), "poll_interval_ms": 10});
-    let more = more.as_object().unwrap().clone();
-    config.as_object_mut().unwrap().extend(more);
+    let overrides = overrides.as_object().unwrap().clone();
+    config.as_object_mut().unwrap().extend(overrides);
     config
 }
 
-fn reply(body: &Value) -> Answer {
-    Answer::status(200).with_body(body.to_string())
+fn reply(body: &Value) -> MockHttpAction {
+    MockHttpAction::status(200).with_body(body.to_string())
 }
 
-/// Returns the value of a parameter of the address.
-fn parameter(seen: &Seen, name: &str) -> Option<String> {
-    let (_, query) = seen.target.split_once('?')?;
+/// Returns the value of a query parameter.
+fn parameter(request: &RecordedHttpRequest, name: &str) -> Option<String> {
+    let (_, query) = request.target.split_once('?')?;
     let mut pairs = url::form_urlencoded::parse(query.as_bytes());
     pairs
-        .find(|(known, _)| known == name)
+        .find(|(key, _)| key == name)
         .map(|(_, value)| value.into_owned())
 }
 
-/// Records that a server gives and a test changes.
+/// Records that a server returns and a test can change.
 #[derive(Clone, Default)]
-struct Records(Arc<Mutex<Vec<Value>>>);
+struct MockRecords(Arc<Mutex<Vec<Value>>>);
 
-impl Records {
-    fn of(records: impl IntoIterator<Item = Value>) -> Self {
+impl MockRecords {
+    fn new(records: impl IntoIterator<Item = Value>) -> Self {
         Self(Arc::new(Mutex::new(records.into_iter().collect())))
     }
 
@@ -57,14 +57,14 @@ impl Records {
         self.0.lock().unwrap().clone()
     }
 
-    /// Starts a server that always gives all of them.
-    fn serve(&self) -> Http {
+    /// Starts a server that always returns all records.
+    fn serve(&self) -> MockHttpServer {
         let records = self.clone();
-        Http::start_with(move |_| reply(&json!({"data": records.all()})))
+        MockHttpServer::start_with(move |_| reply(&json!({"data": records.all()})))
     }
 }
 
-/// Returns an order that changed at a minute.
+/// Returns an order that was last changed at `minute`.
 fn order(id: u32, minute: u32) -> Value {
     json!({"id": id, "at": format!("2026-12-20T10:{minute:02}:00Z")})
 }

@@ -1,52 +1,58 @@
-//! Source and sink `kafka` against a real Apache Kafka; Kafka's own client looks at what it has written.
+//! Tests the `kafka` source and sink against a real Apache Kafka broker. Kafka's own client
+//! verifies the output.
 
+mod auth;
 mod cases;
 mod contract;
 mod discovery;
 mod kills;
-mod login;
-mod places;
+mod offsets;
 mod source;
 
 use std::sync::{Arc, LazyLock};
 
 use hermod_connectors::sink;
-use hermod_sdk::{Batch, Message, Record, Sink, SinkContext, SinkFactory, Tenure, Token};
-use hermod_testkit::Kafka;
+use hermod_sdk::{
+    Batch, BatchToken, Message, Sink, SinkContext, SinkFactory, SinkOwnership, SinkRecord,
+};
+use hermod_testkit::KafkaTestBroker;
 use serde_json::{Value, json};
 use tokio::sync::{Mutex, MutexGuard};
 
-/// Returns the server of all tests that leave it alone, and its certificate in PEM.
-fn secured() -> &'static (Kafka, String) {
-    static SERVER: LazyLock<(Kafka, String)> = LazyLock::new(|| {
-        let (certificate, key) = login::certificate();
-        (Kafka::start_with_tls(&certificate, &key), certificate)
+/// Returns the broker shared by all tests that do not kill it, and its PEM certificate.
+fn shared_with_certificate() -> &'static (KafkaTestBroker, String) {
+    static SERVER: LazyLock<(KafkaTestBroker, String)> = LazyLock::new(|| {
+        let (certificate, key) = auth::certificate();
+        (
+            KafkaTestBroker::start_with_tls(&certificate, &key),
+            certificate,
+        )
     });
     &SERVER
 }
 
-fn shared() -> &'static Kafka {
-    &secured().0
+fn shared() -> &'static KafkaTestBroker {
+    &shared_with_certificate().0
 }
 
-/// Returns the server of the tests that kill theirs; they take turns.
-async fn mortal() -> MutexGuard<'static, Kafka> {
-    static SERVER: LazyLock<Mutex<Kafka>> =
-        LazyLock::new(|| Mutex::new(Kafka::start_for_crashes()));
+/// Locks and returns the broker reserved for tests that kill it. Those tests run one at a time.
+async fn killable_server() -> MutexGuard<'static, KafkaTestBroker> {
+    static SERVER: LazyLock<Mutex<KafkaTestBroker>> =
+        LazyLock::new(|| Mutex::new(KafkaTestBroker::start_for_crashes()));
     SERVER.lock().await
 }
 
-/// Returns the configuration of a topic, changed by `more`.
-fn config(server: &Kafka, topic: &str, more: Value) -> Value {
+/// Returns the sink configuration for a topic, with the given overrides applied.
+fn config(server: &KafkaTestBroker, topic: &str, overrides: Value) -> Value {
     let mut config = json!({
         "brokers": [server.address()],
         "topic": topic,
         "token_topic": format!("{topic}-tokens"),
     });
-    let (Value::Object(fields), Value::Object(more)) = (&mut config, more) else {
+    let (Value::Object(fields), Value::Object(overrides)) = (&mut config, overrides) else {
         panic!("a configuration is an object");
     };
-    fields.extend(more);
+    fields.extend(overrides);
     config
 }
 
@@ -55,7 +61,8 @@ fn factory(config: &Value) -> Arc<dyn SinkFactory> {
     entry.configure(config).expect("the configuration is valid")
 }
 
-/// Opens the sink of a workflow that is named after its topic: two with one name would throw each other out.
+/// Opens a sink in a workflow named after its topic, because two workflows with the same name would
+/// fence each other.
 async fn open(config: &Value) -> Box<dyn Sink> {
     let mut cx = context(1);
     cx.workflow = config["topic"].as_str().expect("a topic").into();
@@ -69,16 +76,16 @@ fn context(epoch: u64) -> SinkContext {
         sink: "s".into(),
         stream: "n/1".into(),
         epoch,
-        tenure: Tenure::Owner,
+        tenure: SinkOwnership::Owner,
     }
 }
 
 fn batch(first: u64, messages: Vec<Message>) -> Batch {
     let records = messages.into_iter().zip(first..);
-    let records: Vec<Record> = records
-        .map(|(message, seq)| Record { seq, message })
+    let records: Vec<SinkRecord> = records
+        .map(|(message, seq)| SinkRecord { seq, message })
         .collect();
-    let token = Token {
+    let token = BatchToken {
         stream: "n/1".into(),
         epoch: 1,
         first,

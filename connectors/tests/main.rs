@@ -1,4 +1,4 @@
-//! Connectors through their public API.
+//! Tests the connectors through their public API.
 
 // `cfg(test)` tells clippy that these are tests, helpers included.
 #[cfg(test)]
@@ -15,9 +15,6 @@ mod history;
 mod http;
 #[cfg(test)]
 mod http_source;
-#[cfg(test)]
-#[cfg(any(feature = "kafka", feature = "nats"))]
-mod journal;
 #[cfg(test)]
 #[cfg(feature = "kafka")]
 mod kafka;
@@ -45,8 +42,12 @@ mod reader;
 #[cfg(test)]
 #[cfg(feature = "redis")]
 mod redis;
+mod registry;
 #[cfg(test)]
 mod released;
+#[cfg(test)]
+#[cfg(any(feature = "kafka", feature = "nats"))]
+mod remote_buffer;
 #[cfg(test)]
 mod replication;
 #[cfg(test)]
@@ -54,7 +55,6 @@ mod replication;
 mod s3;
 #[cfg(test)]
 mod secrets;
-mod slices;
 #[cfg(test)]
 mod sql_query;
 #[cfg(test)]

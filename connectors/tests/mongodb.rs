@@ -1,5 +1,6 @@
-//! Sink and source of MongoDB. There is no package of a MongoDB: the sink is tested against a FerretDB, which speaks its protocol,
-//! and what that lacks against a script that only looks like a server.
+//! Tests the MongoDB sink and source. MongoDB is not available as a package, so the sink runs
+//! against FerretDB, which speaks the same protocol. Features that FerretDB lacks are tested
+//! against a scripted mock server.
 
 mod access;
 mod cases;
@@ -16,43 +17,45 @@ use std::sync::{
 
 use bson::{Bson, Document, RawDocumentBuf, doc};
 use hermod_sdk::{
-    Batch, Message, Outcome, Record, Sink, SinkContext, SinkFactory, Tenure, Token, Written,
+    Batch, BatchToken, Message, RecordOutcome, Sink, SinkContext, SinkFactory, SinkOwnership,
+    SinkRecord, SinkWriteResult,
 };
-use hermod_testkit::FerretDb;
+use hermod_testkit::FerretDbTestServer;
 use serde_json::{Value, json};
 use tokio::sync::{Mutex, MutexGuard};
 
 const DATABASE: &str = "tests";
 
-/// Returns a server that may be killed; one test has it at a time.
-async fn killable() -> MutexGuard<'static, FerretDb> {
-    static SERVER: LazyLock<Mutex<FerretDb>> = LazyLock::new(|| Mutex::new(FerretDb::start()));
+/// Locks and returns the server reserved for tests that kill it.
+async fn killable_server() -> MutexGuard<'static, FerretDbTestServer> {
+    static SERVER: LazyLock<Mutex<FerretDbTestServer>> =
+        LazyLock::new(|| Mutex::new(FerretDbTestServer::start()));
     SERVER.lock().await
 }
 
-/// Returns a name that no other test has.
-fn name() -> String {
+/// Returns a name that is unique across tests.
+fn unique_name() -> String {
     static COUNT: AtomicU32 = AtomicU32::new(0);
     let number = COUNT.fetch_add(1, Ordering::Relaxed);
     format!("t{}_{number}", std::process::id())
 }
 
-/// Asks the server without Hermod's client.
-fn ask(server: &FerretDb, mut command: Document) -> Document {
+/// Runs a command on the server, bypassing Hermod's client.
+fn run_command(server: &FerretDbTestServer, mut command: Document) -> Document {
     command.insert("$db", DATABASE);
     let command = RawDocumentBuf::try_from(command).unwrap();
-    let answer = server.ask(command.as_bytes());
-    let answer = RawDocumentBuf::from_bytes(answer).unwrap();
-    let answer = Document::try_from(answer).unwrap();
-    assert_eq!(answer.get_f64("ok").ok(), Some(1.0), "{answer}");
-    answer
+    let response = server.ask(command.as_bytes());
+    let response = RawDocumentBuf::from_bytes(response).unwrap();
+    let response = Document::try_from(response).unwrap();
+    assert_eq!(response.get_f64("ok").ok(), Some(1.0), "{response}");
+    response
 }
 
-/// Returns all documents of a collection, by id.
-fn held(server: &FerretDb, collection: &str) -> Vec<Document> {
-    let question = doc! {"find": collection, "sort": {"_id": 1}, "batchSize": 100_000};
-    let mut answer = ask(server, question);
-    let cursor = answer.get_document_mut("cursor").unwrap();
+/// Returns all documents in a collection, sorted by ID.
+fn stored_documents(server: &FerretDbTestServer, collection: &str) -> Vec<Document> {
+    let command = doc! {"find": collection, "sort": {"_id": 1}, "batchSize": 100_000};
+    let mut response = run_command(server, command);
+    let cursor = response.get_document_mut("cursor").unwrap();
     let found = cursor.get_array_mut("firstBatch").unwrap();
     let found = std::mem::take(found).into_iter();
     let document = |one| match one {
@@ -62,9 +65,9 @@ fn held(server: &FerretDb, collection: &str) -> Vec<Document> {
     found.map(document).collect()
 }
 
-fn factory(address: &str, collection: &str, more: &Value) -> Arc<dyn SinkFactory> {
+fn factory(address: &str, collection: &str, overrides: &Value) -> Arc<dyn SinkFactory> {
     let mut config = json!({"host": address, "database": DATABASE, "collection": collection});
-    for (name, value) in more.as_object().expect("an object") {
+    for (name, value) in overrides.as_object().expect("an object") {
         config[name] = value.clone();
     }
     let entry = hermod_connectors::sink("mongodb").expect("it is registered");
@@ -78,7 +81,7 @@ fn context(workflow: &str, epoch: u64) -> SinkContext {
         sink: "out".into(),
         stream: "buf/test/1".into(),
         epoch,
-        tenure: Tenure::Owner,
+        tenure: SinkOwnership::Owner,
     }
 }
 
@@ -87,14 +90,14 @@ async fn open(factory: &dyn SinkFactory) -> Box<dyn Sink> {
     sink.unwrap_or_else(|error| panic!("{}", error.report()))
 }
 
-/// Makes a batch whose first message has a number.
-fn numbered(first: u64, messages: impl IntoIterator<Item = Message>) -> Batch {
+/// Builds a batch whose sequence numbers start at `first`.
+fn batch_from(first: u64, messages: impl IntoIterator<Item = Message>) -> Batch {
     let records = messages.into_iter().zip(first..);
     let records: Vec<_> = records
-        .map(|(message, seq)| Record { seq, message })
+        .map(|(message, seq)| SinkRecord { seq, message })
         .collect();
     Batch {
-        token: Token {
+        token: BatchToken {
             stream: "buf/test/1".into(),
             epoch: 1,
             first,
@@ -106,21 +109,21 @@ fn numbered(first: u64, messages: impl IntoIterator<Item = Message>) -> Batch {
 }
 
 fn batch(messages: impl IntoIterator<Item = Message>) -> Batch {
-    numbered(1, messages)
+    batch_from(1, messages)
 }
 
-async fn write(sink: &mut dyn Sink, batch: &Batch) -> Vec<Outcome> {
+async fn write(sink: &mut dyn Sink, batch: &Batch) -> Vec<RecordOutcome> {
     let written = sink.write(batch).await;
     match written.unwrap_or_else(|error| panic!("{}", error.report())) {
-        Written::All => vec![Outcome::Written; batch.records.len()],
-        Written::Each(outcomes) => outcomes,
+        SinkWriteResult::All => vec![RecordOutcome::Written; batch.records.len()],
+        SinkWriteResult::Each(outcomes) => outcomes,
     }
 }
 
-/// Returns why a message is refused for good.
-fn rejected(outcome: &Outcome) -> &str {
+/// Returns the reason a message was rejected.
+fn rejection_reason(outcome: &RecordOutcome) -> &str {
     match outcome {
-        Outcome::Rejected { reason } => reason,
+        RecordOutcome::Rejected { reason } => reason,
         other => panic!("{other:?}"),
     }
 }

@@ -1,4 +1,4 @@
-//! Source and sink of MQTT against a real server.
+//! Tests the MQTT source and sink against a real broker.
 
 mod access;
 mod cases;
@@ -12,10 +12,11 @@ use std::sync::{
 };
 
 use hermod_sdk::{
-    Batch, ConnectorError, Message, Outcome, Position, Read, ReadLimit, Record, Sink, SinkContext,
-    SinkFactory, Source, SourceContext, SourceFactory, Tenure, Token, Written,
+    Batch, BatchToken, ConnectorError, Message, Position, ReadLimit, ReadOutcome, RecordOutcome,
+    Sink, SinkContext, SinkFactory, SinkOwnership, SinkRecord, SinkWriteResult, Source,
+    SourceContext, SourceFactory,
 };
-use hermod_testkit::Mosquitto;
+use hermod_testkit::MosquittoTestBroker;
 use serde_json::{Value, json};
 
 const LIMIT: ReadLimit = ReadLimit {
@@ -23,20 +24,20 @@ const LIMIT: ReadLimit = ReadLimit {
     bytes: 16 << 20,
 };
 
-/// Both versions of the protocol.
+/// The supported protocol versions.
 const VERSIONS: [&str; 2] = ["v3.1.1", "v5"];
 
-/// Returns a name that no other test has, for topics and clients.
-fn name(what: &str) -> String {
+/// Returns a topic name or client ID that is unique across tests.
+fn unique_name(prefix: &str) -> String {
     static COUNT: AtomicU32 = AtomicU32::new(0);
     let number = COUNT.fetch_add(1, Ordering::Relaxed);
-    format!("{what}-{}-{number}", std::process::id())
+    format!("{prefix}-{}-{number}", std::process::id())
 }
 
-fn with(server: &Mosquitto, more: &Value) -> Value {
+fn broker_config(server: &MosquittoTestBroker, overrides: &Value) -> Value {
     let mut config = json!({"url": server.url()});
     let config = config.as_object_mut().unwrap();
-    config.extend(more.as_object().unwrap().clone());
+    config.extend(overrides.as_object().unwrap().clone());
     config.clone().into()
 }
 
@@ -59,9 +60,9 @@ fn sink_context() -> SinkContext {
     SinkContext {
         workflow: "test".into(),
         sink: "out".into(),
-        stream: name("stream").into(),
+        stream: unique_name("stream").into(),
         epoch: 1,
-        tenure: Tenure::Owner,
+        tenure: SinkOwnership::Owner,
     }
 }
 
@@ -76,10 +77,10 @@ fn source_context() -> SourceContext {
 fn batch(messages: impl IntoIterator<Item = Message>) -> Batch {
     let records = messages.into_iter().zip(1..);
     let records: Vec<_> = records
-        .map(|(message, seq)| Record { seq, message })
+        .map(|(message, seq)| SinkRecord { seq, message })
         .collect();
     Batch {
-        token: Token {
+        token: BatchToken {
             stream: "test/1".into(),
             epoch: 1,
             first: 1,
@@ -95,11 +96,11 @@ async fn open_sink(config: &Value) -> Box<dyn Sink> {
     sink.unwrap_or_else(|error| panic!("{}", error.report()))
 }
 
-async fn write(sink: &mut dyn Sink, batch: &Batch) -> Vec<Outcome> {
+async fn write(sink: &mut dyn Sink, batch: &Batch) -> Vec<RecordOutcome> {
     let written = sink.write(batch).await;
     match written.unwrap_or_else(|error| panic!("{}", error.report())) {
-        Written::All => vec![Outcome::Written; batch.records.len()],
-        Written::Each(outcomes) => outcomes,
+        SinkWriteResult::All => vec![RecordOutcome::Written; batch.records.len()],
+        SinkWriteResult::Each(outcomes) => outcomes,
     }
 }
 
@@ -107,13 +108,13 @@ fn payload(message: &Message) -> String {
     String::from_utf8_lossy(&message.payload.bytes()).into_owned()
 }
 
-/// A source that is read, and the position that an engine would have stored.
-struct Reader {
+/// An open source and the position the engine would have stored.
+struct MqttTestReader {
     source: Box<dyn Source>,
     position: Option<Position>,
 }
 
-impl Reader {
+impl MqttTestReader {
     async fn open(config: &Value, position: Option<Position>) -> Self {
         let opened = Self::try_open(config, position).await;
         opened.unwrap_or_else(|error| panic!("{}", error.report()))
@@ -125,22 +126,22 @@ impl Reader {
         Ok(Self { source, position })
     }
 
-    /// Reads once; there may be a position alone.
+    /// Reads one batch, which may contain only a position.
     async fn read(&mut self) -> Result<Vec<Message>, ConnectorError> {
-        self.limited(LIMIT).await
+        self.read_with_limit(LIMIT).await
     }
 
-    async fn limited(&mut self, limit: ReadLimit) -> Result<Vec<Message>, ConnectorError> {
+    async fn read_with_limit(&mut self, limit: ReadLimit) -> Result<Vec<Message>, ConnectorError> {
         match self.source.read(limit).await? {
-            Read::Batch(batch) => {
+            ReadOutcome::Batch(batch) => {
                 self.position = Some(batch.position);
                 Ok(batch.messages)
             }
-            Read::End => panic!("a topic has no end"),
+            ReadOutcome::End => panic!("a topic has no end"),
         }
     }
 
-    /// Reads that many messages.
+    /// Reads until at least `count` messages have arrived.
     async fn messages(&mut self, count: usize) -> Vec<Message> {
         let mut messages = Vec::new();
         while messages.len() < count {

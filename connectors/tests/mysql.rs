@@ -1,21 +1,23 @@
-//! The sink `mysql` against a real MariaDB.
+//! Tests the `mysql` sink against a real MariaDB server.
 
 mod contract;
-mod refusals;
+mod rejections;
 mod tables;
 
 use std::sync::Arc;
 
-use hermod_sdk::{Column, ColumnKind, Message, Operation, Row, Shape, Sink, SinkFactory};
-use hermod_testkit::{Database, MariaDb};
+use hermod_sdk::{
+    Column, ColumnKind, Message, Operation, RowMetadata, RowSchema, Sink, SinkFactory,
+};
+use hermod_testkit::{MariaDbTestServer, ScopedTestDatabase};
 use serde_json::{Value, json};
 
-use super::postgres::{batch, context, letters, write};
+use super::postgres::{batch, context, outcome_codes, write};
 
-pub(super) fn config(address: &str, mut more: Value) -> Value {
-    more["connection_string"] = address.into();
-    more["sslmode"] = "disable".into();
-    more
+pub(super) fn config(url: &str, mut overrides: Value) -> Value {
+    overrides["connection_string"] = url.into();
+    overrides["sslmode"] = "disable".into();
+    overrides
 }
 
 fn factory(config: &Value) -> Arc<dyn SinkFactory> {
@@ -25,14 +27,17 @@ fn factory(config: &Value) -> Arc<dyn SinkFactory> {
         .unwrap_or_else(|problems| panic!("{problems}"))
 }
 
-async fn open(database: &Database<'_, MariaDb>, more: Value) -> Box<dyn Sink> {
-    let sink = factory(&config(&database.url(), more))
+async fn open(
+    database: &ScopedTestDatabase<'_, MariaDbTestServer>,
+    overrides: Value,
+) -> Box<dyn Sink> {
+    let sink = factory(&config(&database.url(), overrides))
         .open(context(1))
         .await;
     sink.unwrap_or_else(|error| panic!("{}", error.report()))
 }
 
-/// A column of a shape, as a capture tells it.
+/// Builds a row schema column as a CDC source would report it.
 fn column(name: &str, kind: ColumnKind, native: &str, size: Option<u32>) -> Column {
     let mut column = Column::new(name.to_owned(), kind);
     (column.native, column.size) = (native.to_owned().into(), size);
@@ -45,25 +50,30 @@ fn key(name: &str) -> Column {
     key
 }
 
-fn notes() -> Arc<Shape> {
+fn notes_schema() -> Arc<RowSchema> {
     let note = column("note", ColumnKind::Text, "text", None);
-    Shape::new(vec![key("id"), note])
+    RowSchema::new(vec![key("id"), note])
 }
 
-/// A change as a capture tells it.
-fn change(table: &str, operation: Operation, shape: &Arc<Shape>, row: &Value) -> Message {
+/// Builds a change event as a CDC source would emit it.
+fn change(table: &str, operation: Operation, schema: &Arc<RowSchema>, row: &Value) -> Message {
     Message::new(table.to_owned(), row.to_string())
         .with_operation(operation)
         .with_table(table.to_owned())
-        .with_row(Row::new(shape.clone()))
+        .with_row(RowMetadata::new(schema.clone()))
 }
 
-/// A change of a table with the columns `id` and `note`.
-fn noted(table: &str, operation: Operation, id: u64, note: &str) -> Message {
-    change(table, operation, &notes(), &json!({"id": id, "note": note}))
+/// Builds a change event for a table with the columns `id` and `note`.
+fn note_change(table: &str, operation: Operation, id: u64, note: &str) -> Message {
+    change(
+        table,
+        operation,
+        &notes_schema(),
+        &json!({"id": id, "note": note}),
+    )
 }
 
-/// Rows on one line, their values parted by `|`.
-pub(super) fn rows(database: &Database<'_, MariaDb>, sql: &str) -> String {
+/// Runs a query and returns its rows on one line, with values separated by `|`.
+pub(super) fn rows(database: &ScopedTestDatabase<'_, MariaDbTestServer>, sql: &str) -> String {
     database.sql(sql).replace('\t', "|").replace('\n', " ")
 }

@@ -1,4 +1,4 @@
-//! Sources and sinks of NATS against a real server.
+//! Tests the NATS sources and sinks against a real server.
 
 mod access;
 mod cases;
@@ -15,10 +15,10 @@ use std::sync::{
 
 use async_nats::jetstream::{self, stream};
 use hermod_sdk::{
-    Batch, Message, Outcome, Position, Read, ReadLimit, Record, Sink, SinkContext, SinkFactory,
-    Source, SourceContext, SourceFactory, Tenure, Token, Written,
+    Batch, BatchToken, Message, Position, ReadLimit, ReadOutcome, RecordOutcome, Sink, SinkContext,
+    SinkFactory, SinkOwnership, SinkRecord, SinkWriteResult, Source, SourceContext, SourceFactory,
 };
-use hermod_testkit::Nats;
+use hermod_testkit::NatsTestServer;
 use serde_json::{Value, json};
 
 const LIMIT: ReadLimit = ReadLimit {
@@ -26,14 +26,14 @@ const LIMIT: ReadLimit = ReadLimit {
     bytes: 16 << 20,
 };
 
-/// The other side, in the hands of a test: the library's own client.
-struct Hand {
+/// Sets up and inspects the server directly with the `async_nats` client.
+struct NatsTestClient {
     context: jetstream::Context,
     url: String,
 }
 
-impl Hand {
-    async fn on(server: &Nats) -> Self {
+impl NatsTestClient {
+    async fn connect(server: &NatsTestServer) -> Self {
         let client = async_nats::connect(server.url()).await.unwrap();
         Self {
             context: jetstream::new(client),
@@ -41,20 +41,20 @@ impl Hand {
         }
     }
 
-    /// Makes a stream of a name that no other test has, and returns it. It takes `NAME.>`.
-    async fn stream(&self, more: stream::Config) -> String {
+    /// Creates a stream with a unique name and returns the name. The stream captures `NAME.>`.
+    async fn create_stream(&self, overrides: stream::Config) -> String {
         static COUNT: AtomicU32 = AtomicU32::new(0);
         let number = COUNT.fetch_add(1, Ordering::Relaxed);
         let name = format!("t{}_{number}", std::process::id());
-        self.named(&name, more).await;
+        self.create_named_stream(&name, overrides).await;
         name
     }
 
-    async fn named(&self, name: &str, more: stream::Config) {
+    async fn create_named_stream(&self, name: &str, overrides: stream::Config) {
         let config = stream::Config {
             name: name.to_owned(),
             subjects: vec![format!("{name}.>")],
-            ..more
+            ..overrides
         };
         self.context.create_stream(config).await.unwrap();
     }
@@ -64,32 +64,32 @@ impl Hand {
         sent.await.unwrap().sequence
     }
 
-    /// Returns subject, id and payload of all messages of a stream.
-    async fn held(&self, name: &str) -> Vec<(String, String, Vec<u8>)> {
+    /// Returns the subject, ID and payload of every message in a stream.
+    async fn stored_messages(&self, name: &str) -> Vec<(String, String, Vec<u8>)> {
         let stream = self.context.get_stream(name).await.unwrap();
         let state = &stream.cached_info().state;
-        let mut held = Vec::new();
+        let mut messages = Vec::new();
         for sequence in state.first_sequence.max(1)..=state.last_sequence {
             let Ok(found) = stream.get_raw_message(sequence).await else {
                 continue;
             };
             let id = found.headers.get("Nats-Msg-Id");
             let id = id.map_or_else(String::new, ToString::to_string);
-            held.push((found.subject.to_string(), id, found.payload.to_vec()));
+            messages.push((found.subject.to_string(), id, found.payload.to_vec()));
         }
-        held
+        messages
     }
 
-    fn sink(&self, subject: &str, mut more: Value) -> Arc<dyn SinkFactory> {
-        more["url"] = self.url.clone().into();
-        more["subject"] = subject.into();
-        sink("nats", &more)
+    fn sink(&self, subject: &str, mut overrides: Value) -> Arc<dyn SinkFactory> {
+        overrides["url"] = self.url.clone().into();
+        overrides["subject"] = subject.into();
+        sink("nats", &overrides)
     }
 
-    fn source(&self, stream: &str, mut more: Value) -> Arc<dyn SourceFactory> {
-        more["url"] = self.url.clone().into();
-        more["stream"] = stream.into();
-        source("nats", &more)
+    fn source(&self, stream: &str, mut overrides: Value) -> Arc<dyn SourceFactory> {
+        overrides["url"] = self.url.clone().into();
+        overrides["stream"] = stream.into();
+        source("nats", &overrides)
     }
 }
 
@@ -115,17 +115,17 @@ fn sink_context() -> SinkContext {
         sink: "out".into(),
         stream: "test/1".into(),
         epoch: 1,
-        tenure: Tenure::Owner,
+        tenure: SinkOwnership::Owner,
     }
 }
 
 fn batch(messages: impl IntoIterator<Item = Message>) -> Batch {
     let records = messages.into_iter().zip(1..);
     let records: Vec<_> = records
-        .map(|(message, seq)| Record { seq, message })
+        .map(|(message, seq)| SinkRecord { seq, message })
         .collect();
     Batch {
-        token: Token {
+        token: BatchToken {
             stream: "test/1".into(),
             epoch: 1,
             first: 1,
@@ -141,30 +141,30 @@ async fn open_sink(factory: &dyn SinkFactory) -> Box<dyn Sink> {
     sink.unwrap_or_else(|error| panic!("{}", error.report()))
 }
 
-async fn write(sink: &mut dyn Sink, batch: &Batch) -> Vec<Outcome> {
+async fn write(sink: &mut dyn Sink, batch: &Batch) -> Vec<RecordOutcome> {
     let written = sink.write(batch).await;
     match written.unwrap_or_else(|error| panic!("{}", error.report())) {
-        Written::All => vec![Outcome::Written; batch.records.len()],
-        Written::Each(outcomes) => outcomes,
+        SinkWriteResult::All => vec![RecordOutcome::Written; batch.records.len()],
+        SinkWriteResult::Each(outcomes) => outcomes,
     }
 }
 
-/// What was refused, and why.
-fn reasons(outcomes: &[Outcome]) -> Vec<&str> {
+/// Returns the rejection or retry reason for each outcome, or an empty string if it was written.
+fn reasons(outcomes: &[RecordOutcome]) -> Vec<&str> {
     let reason = |outcome| match outcome {
-        &Outcome::Written => "",
-        Outcome::Rejected { reason } | Outcome::Retry { reason, .. } => reason.as_str(),
+        &RecordOutcome::Written => "",
+        RecordOutcome::Rejected { reason } | RecordOutcome::Retry { reason, .. } => reason.as_str(),
     };
     outcomes.iter().map(reason).collect()
 }
 
-/// A source that is read, and the position that an engine would have stored.
-struct Reader {
+/// An open source and the position the engine would have stored.
+struct NatsTestReader {
     source: Box<dyn Source>,
     position: Option<Position>,
 }
 
-impl Reader {
+impl NatsTestReader {
     async fn open(factory: &dyn SourceFactory, position: Option<Position>) -> Self {
         let opened = Self::try_open(factory, position).await;
         opened.unwrap_or_else(|error| panic!("{}", error.report()))
@@ -183,34 +183,34 @@ impl Reader {
         Ok(Self { source, position })
     }
 
-    async fn batch(&mut self) -> Result<Vec<Message>, hermod_sdk::ConnectorError> {
-        self.limited(LIMIT).await
+    async fn read_batch(&mut self) -> Result<Vec<Message>, hermod_sdk::ConnectorError> {
+        self.read_with_limit(LIMIT).await
     }
 
-    async fn limited(
+    async fn read_with_limit(
         &mut self,
         limit: ReadLimit,
     ) -> Result<Vec<Message>, hermod_sdk::ConnectorError> {
         match self.source.read(limit).await? {
-            Read::Batch(batch) => {
+            ReadOutcome::Batch(batch) => {
                 self.position = Some(batch.position);
                 Ok(batch.messages)
             }
-            Read::End => panic!("a stream has no end"),
+            ReadOutcome::End => panic!("a stream has no end"),
         }
     }
 
-    /// Reads that many messages, and returns their payloads.
-    async fn texts(&mut self, count: usize) -> Vec<String> {
-        let mut texts = Vec::new();
-        while texts.len() < count {
-            let messages = self.batch().await;
+    /// Reads until at least `count` messages have arrived and returns their payloads.
+    async fn payloads(&mut self, count: usize) -> Vec<String> {
+        let mut payloads = Vec::new();
+        while payloads.len() < count {
+            let messages = self.read_batch().await;
             let messages = messages.unwrap_or_else(|error| panic!("{}", error.report()));
             let text =
                 |message: &Message| String::from_utf8_lossy(&message.payload.bytes()).into_owned();
-            texts.extend(messages.iter().map(text));
+            payloads.extend(messages.iter().map(text));
         }
-        texts
+        payloads
     }
 
     async fn acknowledge(&mut self) {
@@ -219,6 +219,6 @@ impl Reader {
     }
 }
 
-fn plain() -> Value {
+fn no_overrides() -> Value {
     json!({})
 }

@@ -1,11 +1,11 @@
-//! The sink `postgres` against a real server.
+//! Tests the `postgres` sink against a real server.
 
-mod addresses;
 mod columns;
+mod connections;
 mod contract;
 mod failures;
-mod owners;
-mod refusals;
+mod fencing;
+mod rejections;
 mod tables;
 mod tls;
 mod values;
@@ -16,30 +16,30 @@ use std::sync::{
 };
 
 use hermod_sdk::{
-    Batch, ConnectorError, Message, Operation, Outcome, Record, Sink, SinkContext, SinkFactory,
-    Tenure, Token, Written,
+    Batch, BatchToken, ConnectorError, Message, Operation, RecordOutcome, Sink, SinkContext,
+    SinkFactory, SinkOwnership, SinkRecord, SinkWriteResult,
 };
-use hermod_testkit::Postgres;
+use hermod_testkit::PostgresTestServer;
 use serde_json::{Value, json};
 
-/// The server of all tests that do not harm it; each has its own schema.
-pub(super) fn shared() -> &'static Postgres {
-    Postgres::shared()
+/// Returns the server shared by all non-destructive tests. Each test uses its own schema.
+pub(super) fn shared() -> &'static PostgresTestServer {
+    PostgresTestServer::shared()
 }
 
-/// A schema of the test's own, with its own tokens.
-fn schema() -> String {
+/// Creates a schema for one test, so that it has its own offset table.
+fn create_schema() -> String {
     static COUNT: AtomicU32 = AtomicU32::new(0);
     let name = format!("s{}", COUNT.fetch_add(1, Ordering::Relaxed));
     shared().psql(&format!("CREATE SCHEMA {name}"));
     name
 }
 
-fn config(server: &Postgres, table: &str, mut more: Value) -> Value {
-    more["connection_string"] = server.url().into();
-    more["sslmode"] = "disable".into();
-    more["table"] = table.into();
-    more
+fn config(server: &PostgresTestServer, table: &str, mut overrides: Value) -> Value {
+    overrides["connection_string"] = server.url().into();
+    overrides["sslmode"] = "disable".into();
+    overrides["table"] = table.into();
+    overrides
 }
 
 fn factory(config: &Value) -> Arc<dyn SinkFactory> {
@@ -55,7 +55,7 @@ pub(super) fn context(epoch: u64) -> SinkContext {
         sink: "s".into(),
         stream: "n1/1".into(),
         epoch,
-        tenure: Tenure::Owner,
+        tenure: SinkOwnership::Owner,
     }
 }
 
@@ -69,14 +69,14 @@ async fn open_as(config: &Value, cx: SinkContext) -> Result<Box<dyn Sink>, Conne
     factory(config).open(cx).await
 }
 
-/// A batch of the stream `n1/1` under epoch 1.
+/// Builds a batch for stream `n1/1` at epoch 1.
 pub(super) fn batch(first: u64, messages: impl IntoIterator<Item = Message>) -> Batch {
     let records: Vec<_> = messages
         .into_iter()
         .zip(first..)
-        .map(|(message, seq)| Record { seq, message })
+        .map(|(message, seq)| SinkRecord { seq, message })
         .collect();
-    let token = Token {
+    let token = BatchToken {
         stream: "n1/1".into(),
         epoch: 1,
         first,
@@ -94,21 +94,21 @@ fn delete(id: &str) -> Message {
     message(id, "").with_operation(Operation::Delete)
 }
 
-pub(super) async fn write(sink: &mut Box<dyn Sink>, batch: &Batch) -> Vec<Outcome> {
+pub(super) async fn write(sink: &mut Box<dyn Sink>, batch: &Batch) -> Vec<RecordOutcome> {
     match sink.write(batch).await.expect("the batch is answered") {
-        Written::All => vec![Outcome::Written; batch.records.len()],
-        Written::Each(outcomes) => outcomes,
+        SinkWriteResult::All => vec![RecordOutcome::Written; batch.records.len()],
+        SinkWriteResult::Each(outcomes) => outcomes,
     }
 }
 
-/// Outcomes as letters: `w`ritten, `x` rejected, `r`etry.
-pub(super) fn letters(outcomes: &[Outcome]) -> String {
+/// Encodes outcomes as one character each: `w` for written, `x` for rejected, `r` for retry.
+pub(super) fn outcome_codes(outcomes: &[RecordOutcome]) -> String {
     outcomes
         .iter()
         .map(|outcome| match outcome {
-            Outcome::Written => 'w',
-            Outcome::Rejected { .. } => 'x',
-            Outcome::Retry { .. } => 'r',
+            RecordOutcome::Written => 'w',
+            RecordOutcome::Rejected { .. } => 'x',
+            RecordOutcome::Retry { .. } => 'r',
         })
         .collect()
 }
@@ -118,19 +118,19 @@ fn rows(table: &str) -> String {
     shared().psql(&sql).replace('\n', " ")
 }
 
-fn token(schema: &str) -> String {
+fn committed_offsets(schema: &str) -> String {
     shared().psql(&format!(
         "SELECT stream, epoch, sequence FROM {schema}.hermod_tokens WHERE stream <> ''"
     ))
 }
 
 #[tokio::test]
-async fn a_table_is_made_and_the_last_message_of_an_id_wins() {
-    let schema = schema();
+async fn creates_table_and_last_message_per_id_wins() {
+    let schema = create_schema();
     let table = format!("{schema}.Orders");
     let mut sink = open(&config(shared(), &table, json!({}))).await;
     let first = batch(1, [message("a", "{\"n\": 1}"), message("b", "{\"n\": 2}")]);
-    assert_eq!(sink.write(&first).await.unwrap(), Written::All);
+    assert_eq!(sink.write(&first).await.unwrap(), SinkWriteResult::All);
     let second = batch(
         3,
         [
@@ -139,16 +139,16 @@ async fn a_table_is_made_and_the_last_message_of_an_id_wins() {
             message("c", "{\"n\": 5}"),
         ],
     );
-    assert_eq!(sink.write(&second).await.unwrap(), Written::All);
+    assert_eq!(sink.write(&second).await.unwrap(), SinkWriteResult::All);
     let quoted = format!("{schema}.\"Orders\"");
     assert_eq!(rows(&quoted), r#"a={"n": 3} b={"n": 2} c={"n": 5}"#);
-    assert_eq!(token(&schema), "n1/1|1|5");
+    assert_eq!(committed_offsets(&schema), "n1/1|1|5");
     sink.close().await.unwrap();
 }
 
 #[tokio::test]
-async fn a_delete_deletes_and_only_the_last_operation_of_an_id_counts() {
-    let schema = schema();
+async fn applies_deletes_and_last_operation_per_id_wins() {
+    let schema = create_schema();
     let table = format!("{schema}.t");
     let mut sink = open(&config(shared(), &table, json!({}))).await;
     write(
@@ -167,15 +167,15 @@ async fn a_delete_deletes_and_only_the_last_operation_of_an_id_counts() {
             delete("never"),
         ],
     );
-    assert_eq!(sink.write(&second).await.unwrap(), Written::All);
+    assert_eq!(sink.write(&second).await.unwrap(), SinkWriteResult::All);
     assert_eq!(rows(&table), "b=2 c=1");
 }
 
 #[tokio::test]
-async fn case_sql1_redelivered_batch_leaves_no_second_effect() {
-    let schema = schema();
+async fn case_sql1_redelivered_batch_is_not_applied_twice() {
+    let schema = create_schema();
     let table = format!("{schema}.log");
-    // No key, no upsert: only the token keeps a repeat out.
+    // With no key and no upsert, only the committed offset prevents duplicates.
     let config = config(
         shared(),
         &table,
@@ -188,25 +188,25 @@ async fn case_sql1_redelivered_batch_leaves_no_second_effect() {
     let mut sink = open(&config).await;
     let one = batch(1, ["1", "2", "3"].map(|n| message(n, n)));
     for _ in 0..3 {
-        assert_eq!(sink.write(&one).await.unwrap(), Written::All);
+        assert_eq!(sink.write(&one).await.unwrap(), SinkWriteResult::All);
     }
     assert_eq!(shared().psql(&count), "3");
-    // The repeat overlaps with what is new, as after a crash with other batch borders.
+    // The redelivery overlaps new messages, as it does when batch boundaries change after a crash.
     let two = batch(2, ["2", "3", "4", "5"].map(|n| message(n, n)));
-    assert_eq!(sink.write(&two).await.unwrap(), Written::All);
+    assert_eq!(sink.write(&two).await.unwrap(), SinkWriteResult::All);
     assert_eq!(shared().psql(&count), "5");
 
     let mut sink = open_as(&config, context(2)).await.unwrap();
     assert_eq!(sink.committed()[0].last, 5);
     let mut again = two.clone();
     again.token.epoch = 2;
-    assert_eq!(sink.write(&again).await.unwrap(), Written::All);
+    assert_eq!(sink.write(&again).await.unwrap(), SinkWriteResult::All);
     assert_eq!(shared().psql(&count), "5");
 }
 
 #[tokio::test]
-async fn case_sql3_two_sinks_on_one_table_have_their_own_tokens_and_do_not_block_each_other() {
-    let schema = schema();
+async fn case_sql3_two_sinks_on_one_table_have_separate_offsets_and_do_not_deadlock() {
+    let schema = create_schema();
     let config = config(shared(), &format!("{schema}.t"), json!({}));
     let mut other = context(1);
     other.sink = "s2".into();
@@ -216,7 +216,7 @@ async fn case_sql3_two_sinks_on_one_table_have_their_own_tokens_and_do_not_block
         first.push(message(&format!("a{n}"), "1"));
         second.push(message(&format!("b{n}"), "2"));
     }
-    // Keys that both write, in opposite order: they must not block each other for good.
+    // Both sinks write these keys in opposite order, which must not deadlock.
     for n in 0..50 {
         first.push(message(&format!("k{n}"), "1"));
         second.push(message(&format!("k{}", 49 - n), "2"));
@@ -226,18 +226,18 @@ async fn case_sql3_two_sinks_on_one_table_have_their_own_tokens_and_do_not_block
         let (a, b) = tokio::join!(one.write(&a), two.write(&b));
         assert_eq!(
             (a.unwrap(), b.unwrap()),
-            (Written::All, Written::All),
+            (SinkWriteResult::All, SinkWriteResult::All),
             "{round}"
         );
     }
     let count = shared().psql(&format!("SELECT count(*) FROM {schema}.t"));
     assert_eq!(count, "450");
-    assert_eq!(token(&schema), "n1/1|1|1250\nn1/1|1|1250");
+    assert_eq!(committed_offsets(&schema), "n1/1|1|1250\nn1/1|1|1250");
 }
 
 #[tokio::test]
-async fn case_sql5_columns_are_filled_from_the_payload_by_their_own_types() {
-    let schema = schema();
+async fn case_sql5_maps_payload_fields_to_typed_columns() {
+    let schema = create_schema();
     let table = format!("{schema}.orders");
     let config = config(
         shared(),
@@ -262,7 +262,7 @@ async fn case_sql5_columns_are_filled_from_the_payload_by_their_own_types() {
     )
     .with_operation(Operation::Update);
     assert_eq!(
-        letters(&write(&mut sink, &batch(1, [one.clone()])).await),
+        outcome_codes(&write(&mut sink, &batch(1, [one.clone()])).await),
         "w"
     );
     let select = format!("SELECT * FROM {table}");
@@ -270,23 +270,23 @@ async fn case_sql5_columns_are_filled_from_the_payload_by_their_own_types() {
         shared().psql(&select),
         r#"9007199254740993|1|0.10|2024-02-29 10:00:00+00|[{"sku": "é"}]|event"#
     );
-    // `01` is the number 1: it is the same key, in the same batch and as the row that is there.
+    // `01` parses as 1, so it matches both the other message in the batch and the existing row.
     let both = batch(2, [one.clone().with_operation(Operation::Update), two]);
-    assert_eq!(letters(&write(&mut sink, &both).await), "ww");
+    assert_eq!(outcome_codes(&write(&mut sink, &both).await), "ww");
     assert_eq!(shared().psql(&select), "9007199254740993|1||||update");
     let micros = r#"{"customer": {"id": 1}, "no": 1, "at": 1709200800000000}"#;
     assert_eq!(
-        letters(&write(&mut sink, &batch(4, [message("z", micros)])).await),
+        outcome_codes(&write(&mut sink, &batch(4, [message("z", micros)])).await),
         "w"
     );
-    let gone = batch(5, [one.with_operation(Operation::Delete)]);
-    assert_eq!(letters(&write(&mut sink, &gone).await), "w");
+    let deletion = batch(5, [one.with_operation(Operation::Delete)]);
+    assert_eq!(outcome_codes(&write(&mut sink, &deletion).await), "w");
     assert_eq!(shared().psql(&select), "1|1||2024-02-29 10:00:00+00||event");
 }
 
 #[tokio::test]
-async fn case_sql4_a_table_of_nothing_but_keys_is_written_twice() {
-    let schema = schema();
+async fn case_sql4_upserts_into_table_with_only_key_columns() {
+    let schema = create_schema();
     let table = format!("{schema}.pairs");
     let config = config(
         shared(),
@@ -299,7 +299,10 @@ async fn case_sql4_a_table_of_nothing_but_keys_is_written_twice() {
     let mut sink = open(&config).await;
     for start in [1, 3] {
         let pairs = [r#"{"a": 1, "b": 2}"#, r#"{"a": 1, "b": 3}"#].map(|pair| message("x", pair));
-        assert_eq!(letters(&write(&mut sink, &batch(start, pairs)).await), "ww");
+        assert_eq!(
+            outcome_codes(&write(&mut sink, &batch(start, pairs)).await),
+            "ww"
+        );
     }
     assert_eq!(
         shared().psql(&format!("SELECT * FROM {table} ORDER BY b")),
@@ -308,18 +311,18 @@ async fn case_sql4_a_table_of_nothing_but_keys_is_written_twice() {
 }
 
 #[tokio::test]
-async fn numbers_that_were_filtered_are_covered_too() {
-    let schema = schema();
+async fn committed_offset_covers_filtered_messages() {
+    let schema = create_schema();
     let mut sink = open(&config(shared(), &format!("{schema}.t"), json!({}))).await;
     let mut gaps = batch(10, [message("a", "1")]);
     (gaps.token.first, gaps.token.last) = (3, 90);
-    assert_eq!(sink.write(&gaps).await.unwrap(), Written::All);
-    assert_eq!(token(&schema), "n1/1|1|90");
+    assert_eq!(sink.write(&gaps).await.unwrap(), SinkWriteResult::All);
+    assert_eq!(committed_offsets(&schema), "n1/1|1|90");
 }
 
 #[tokio::test]
-async fn a_probe_creates_nothing() {
-    let schema = schema();
+async fn probe_creates_nothing() {
+    let schema = create_schema();
     let config = config(shared(), &format!("{schema}.t"), json!({}));
     factory(&config).probe().await.unwrap();
     let found = shared().psql(&format!(

@@ -1,11 +1,11 @@
-//! All that goes out takes the proxy that its configuration names.
+//! Every outbound connection uses the configured proxy.
 
 use hermod_connectors::{sink, source};
-use hermod_sdk::{ConnectorError, Problems, SourceOpener};
-use hermod_testkit::{Http, MariaDb, Postgres, Proxy};
+use hermod_sdk::{ConfigProblems, ConnectorError, SourceOpener};
+use hermod_testkit::{ForwardTestProxy, MariaDbTestServer, MockHttpServer, PostgresTestServer};
 use serde_json::{Value, json};
 
-use super::http::tls::Shield;
+use super::http::tls::TlsProxy;
 
 async fn probe_sink(kind: &str, config: &Value) -> Result<(), ConnectorError> {
     let entry = sink(kind).expect("it is registered");
@@ -23,39 +23,44 @@ async fn probe_source(kind: &str, config: &Value) -> Result<(), ConnectorError> 
     }
 }
 
-fn with(mut config: Value, proxy: &Value) -> Value {
+fn with_proxy(mut config: Value, proxy: &Value) -> Value {
     config["proxy"] = proxy.clone();
     config
 }
 
 #[tokio::test]
-async fn every_kind_of_connection_is_led_through_the_proxy() {
-    let proxy = Proxy::start().await;
-    let (postgres, mariadb) = (Postgres::shared(), MariaDb::shared().database());
-    let site = Http::start();
-    let shield = Shield::before(&site).await;
+async fn every_connector_connects_through_proxy() {
+    let proxy = ForwardTestProxy::start().await;
+    let (postgres, mariadb) = (
+        PostgresTestServer::shared(),
+        MariaDbTestServer::shared().database(),
+    );
+    let server = MockHttpServer::start();
+    let tls_front = TlsProxy::in_front_of(&server).await;
     for scheme in ["http", "socks5"] {
         let url = format!("{scheme}://127.0.0.1:{}", proxy.port());
-        let right = json!({"url": url, "username": "u", "password": "p"});
-        let wrong = json!({"url": url, "username": "u", "password": "swordfish"});
-        let plain = json!({"url": format!("http://127.0.0.1:{}/", site.port())});
-        let sealed = json!({"url": format!("https://{}/", shield.address), "tls": {"ca_file": shield.authority}});
-        let mut cluster = sealed.clone();
-        cluster["index"] = "i".into();
-        let store = json!({"connection_string": postgres.url(), "sslmode": "disable"});
-        let tables = json!({"connection_string": mariadb.url(), "sslmode": "disable"});
+        let valid = json!({"url": url, "username": "u", "password": "p"});
+        let invalid = json!({"url": url, "username": "u", "password": "swordfish"});
+        let plain = json!({"url": format!("http://127.0.0.1:{}/", server.port())});
+        let https = json!({"url": format!("https://{}/", tls_front.address), "tls": {"ca_file": tls_front.ca_file}});
+        let mut elasticsearch_config = https.clone();
+        elasticsearch_config["index"] = "i".into();
+        let postgres_config = json!({"connection_string": postgres.url(), "sslmode": "disable"});
+        let mysql_config = json!({"connection_string": mariadb.url(), "sslmode": "disable"});
         for (kind, config) in [
             ("http", plain),
-            ("http", sealed),
-            ("elasticsearch", cluster),
-            ("postgres", store.clone()),
-            ("mysql", tables.clone()),
+            ("http", https),
+            ("elasticsearch", elasticsearch_config),
+            ("postgres", postgres_config.clone()),
+            ("mysql", mysql_config.clone()),
         ] {
             let before = proxy.seen().await.len();
-            let reached = probe_sink(kind, &with(config.clone(), &right)).await;
-            reached.unwrap_or_else(|error| panic!("{scheme} {kind}: {}", error.report()));
+            let result = probe_sink(kind, &with_proxy(config.clone(), &valid)).await;
+            result.unwrap_or_else(|error| panic!("{scheme} {kind}: {}", error.report()));
             assert!(proxy.seen().await.len() > before, "{scheme} {kind}");
-            let error = probe_sink(kind, &with(config, &wrong)).await.unwrap_err();
+            let error = probe_sink(kind, &with_proxy(config, &invalid))
+                .await
+                .unwrap_err();
             let text = error.report();
             assert!(
                 text.contains("the proxy `127.0.0.1:"),
@@ -68,25 +73,28 @@ async fn every_kind_of_connection_is_led_through_the_proxy() {
             );
             assert!(!text.contains("swordfish"), "{text}");
         }
-        for (kind, mut config) in [("postgres_cdc", store), ("mysql_cdc", tables)] {
+        for (kind, mut config) in [
+            ("postgres_cdc", postgres_config),
+            ("mysql_cdc", mysql_config),
+        ] {
             config["tables"] = json!(["t"]);
             let before = proxy.seen().await.len();
-            // Whether the server suits a capture is another matter.
-            drop(probe_source(kind, &with(config, &right)).await);
+            // The probe may fail if the server is not set up for CDC, which is irrelevant here.
+            drop(probe_source(kind, &with_proxy(config, &valid)).await);
             assert!(proxy.seen().await.len() > before, "{scheme} {kind}");
         }
     }
 }
 
 #[tokio::test]
-async fn requests_and_their_answers_go_through_it_too() {
-    let proxy = Proxy::start().await;
-    let site = Http::start();
-    let shield = Shield::before(&site).await;
+async fn http_requests_and_responses_go_through_proxy() {
+    let proxy = ForwardTestProxy::start().await;
+    let server = MockHttpServer::start();
+    let tls_front = TlsProxy::in_front_of(&server).await;
     for scheme in ["http", "socks5"] {
         let config = json!({
-            "url": format!("https://{}/in", shield.address),
-            "tls": {"ca_file": shield.authority},
+            "url": format!("https://{}/in", tls_front.address),
+            "tls": {"ca_file": tls_front.ca_file},
             "auth": {"type": "Basic", "username": "me", "password": "secret"},
             "proxy": {
                 "url": format!("{scheme}://127.0.0.1:{}", proxy.port()),
@@ -97,9 +105,9 @@ async fn requests_and_their_answers_go_through_it_too() {
         let mut sink = super::http::open(config).await;
         let written = sink.write(&super::http::texts(&["1"])).await;
         written.unwrap_or_else(|error| panic!("{scheme}: {}", error.report()));
-        let seen = site.seen();
+        let received = server.seen();
         assert_eq!(
-            seen.last().unwrap().header("authorization"),
+            received.last().unwrap().header("authorization"),
             Some("Basic bWU6c2VjcmV0")
         );
     }
@@ -107,8 +115,8 @@ async fn requests_and_their_answers_go_through_it_too() {
 }
 
 #[test]
-fn what_is_wrong_with_a_way_is_named() {
-    let problems = |config: Value| -> Problems {
+fn reports_invalid_connection_settings() {
+    let problems = |config: Value| -> ConfigProblems {
         sink("http")
             .unwrap()
             .configure(&config)

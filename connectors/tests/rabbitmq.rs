@@ -1,13 +1,14 @@
-//! Sources and sinks `rabbitmq_queue` and `rabbitmq` on a real server.
+//! Tests the `rabbitmq_queue` and `rabbitmq` sources and sinks against a real server.
 //!
-//! One server serves all tests. Those that only use it hold it together with others; one that restarts it holds it alone.
+//! All tests share one server. Tests that only use it take a read lock, and tests that restart it
+//! take the write lock.
 
 mod access;
 mod cases;
+mod client;
 mod contract;
+mod dead_letters;
 mod kills;
-mod letters;
-mod peer;
 mod queues;
 mod streams;
 mod unreadable;
@@ -21,32 +22,33 @@ use std::{
 };
 
 use hermod_sdk::{
-    Batch, ConnectorError, Message, Outcome, Position, Read, ReadLimit, Record, Sink, SinkContext,
-    SinkFactory, Source, SourceContext, SourceFactory, SourceOpener, Tenure, Token, Written,
+    Batch, BatchToken, ConnectorError, Message, Position, ReadLimit, ReadOutcome, RecordOutcome,
+    Sink, SinkContext, SinkFactory, SinkOwnership, SinkRecord, SinkWriteResult, Source,
+    SourceContext, SourceFactory, SourceOpener,
 };
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
-use peer::Peer;
+use client::AmqpTestClient;
 
-/// How long anything may take.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// Maximum time to wait for any operation.
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 const LIMIT: ReadLimit = ReadLimit {
     messages: 1000,
     bytes: 16 << 20,
 };
 
-/// Returns the name of a queue that no other test has.
-fn fresh(name: &str) -> String {
+/// Returns a queue name that is unique across tests.
+fn unique_name(name: &str) -> String {
     static COUNT: AtomicU32 = AtomicU32::new(1);
     format!("{name}-{}", COUNT.fetch_add(1, Ordering::Relaxed))
 }
 
-/// Returns a configuration for a server, with further keys.
-fn config(port: u16, more: &Value) -> Value {
+/// Returns the configuration for a server, with the given overrides applied.
+fn config(port: u16, overrides: &Value) -> Value {
     let mut config = json!({"url": format!("amqp://127.0.0.1:{port}"), "timeout_ms": 10_000});
-    for (name, value) in more.as_object().into_iter().flatten() {
+    for (name, value) in overrides.as_object().into_iter().flatten() {
         config[name] = value.clone();
     }
     config
@@ -64,7 +66,7 @@ fn sink_context() -> SinkContext {
         sink: "s".into(),
         stream: "n1/1".into(),
         epoch: 1,
-        tenure: Tenure::Owner,
+        tenure: SinkOwnership::Owner,
     }
 }
 
@@ -76,9 +78,9 @@ async fn open_sink(kind: &str, config: &Value) -> Box<dyn Sink> {
 fn batch(messages: impl IntoIterator<Item = Message>) -> Batch {
     let numbered = messages.into_iter().zip(1..);
     let records: Vec<_> = numbered
-        .map(|(message, seq)| Record { seq, message })
+        .map(|(message, seq)| SinkRecord { seq, message })
         .collect();
-    let token = Token {
+    let token = BatchToken {
         stream: "n1/1".into(),
         epoch: 1,
         first: 1,
@@ -88,17 +90,17 @@ fn batch(messages: impl IntoIterator<Item = Message>) -> Batch {
     Batch { records, token }
 }
 
-fn texts(ids: &[&str]) -> Batch {
+fn text_batch(ids: &[&str]) -> Batch {
     batch(ids.iter().map(|id| Message::new(*id, format!("text {id}"))))
 }
 
-/// Writes a batch and returns what became of each message.
-async fn write(sink: &mut dyn Sink, batch: &Batch) -> Vec<Outcome> {
-    let written = timeout(PATIENCE, sink.write(batch)).await;
+/// Writes a batch and returns the outcome of each message.
+async fn write(sink: &mut dyn Sink, batch: &Batch) -> Vec<RecordOutcome> {
+    let written = timeout(TIMEOUT, sink.write(batch)).await;
     let written = written.expect("it is written in time");
     match written.unwrap_or_else(|error| panic!("{}", error.report())) {
-        Written::All => vec![Outcome::Written; batch.records.len()],
-        Written::Each(outcomes) => outcomes,
+        SinkWriteResult::All => vec![RecordOutcome::Written; batch.records.len()],
+        SinkWriteResult::Each(outcomes) => outcomes,
     }
 }
 
@@ -111,13 +113,13 @@ fn source_factory(kind: &str, config: &Value) -> Arc<dyn SourceFactory> {
     }
 }
 
-/// A source, and the place that the engine would have stored.
-struct Reader {
+/// An open source and the position the engine would have stored.
+struct RabbitmqTestReader {
     source: Box<dyn Source>,
     position: Option<Position>,
 }
 
-impl Reader {
+impl RabbitmqTestReader {
     async fn open(kind: &str, config: &Value, position: Option<Position>) -> Self {
         let opened = Self::try_open(kind, config, position).await;
         opened.unwrap_or_else(|error| panic!("{}", error.report()))
@@ -139,31 +141,31 @@ impl Reader {
         Ok(Self { source, position })
     }
 
-    async fn batch(&mut self) -> Result<Vec<Message>, ConnectorError> {
-        let read = timeout(PATIENCE, self.source.read(LIMIT)).await;
-        let Read::Batch(batch) = read.expect("something comes in time")? else {
+    async fn read_batch(&mut self) -> Result<Vec<Message>, ConnectorError> {
+        let read = timeout(TIMEOUT, self.source.read(LIMIT)).await;
+        let ReadOutcome::Batch(batch) = read.expect("something comes in time")? else {
             panic!("the source ended");
         };
         self.position = Some(batch.position);
         Ok(batch.messages)
     }
 
-    /// Reads until there are so many messages.
+    /// Reads until at least `count` messages have arrived.
     async fn messages(&mut self, count: usize) -> Vec<Message> {
         let mut messages = Vec::new();
         while messages.len() < count {
-            let more = self.batch().await;
-            messages.extend(more.unwrap_or_else(|error| panic!("{}", error.report())));
+            let batch = self.read_batch().await;
+            messages.extend(batch.unwrap_or_else(|error| panic!("{}", error.report())));
         }
         messages
     }
 
-    /// Reads until there are so many messages, and returns their payloads.
+    /// Reads until at least `count` messages have arrived and returns their payloads.
     async fn payloads(&mut self, count: usize) -> Vec<String> {
         self.messages(count).await.iter().map(payload).collect()
     }
 
-    /// Says that everything is safe that was read.
+    /// Acknowledges everything read so far.
     async fn acknowledge(&mut self) {
         let position = self.position.clone().expect("something was read");
         let acknowledged = self.source.acknowledge(&position).await;

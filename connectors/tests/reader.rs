@@ -1,10 +1,10 @@
-//! Sources that are read as the engine does it.
+//! Drives sources the way the engine does.
 
 use std::sync::Arc;
 
 use hermod_sdk::{
-    ConnectorError, Message, Position, Read, ReadLimit, Source, SourceContext, SourceFactory,
-    SourceOpener,
+    ConnectorError, Message, Position, ReadLimit, ReadOutcome, Source, SourceContext,
+    SourceFactory, SourceOpener,
 };
 use serde_json::Value;
 
@@ -22,13 +22,13 @@ pub(crate) fn source(kind: &str, config: &Value) -> Arc<dyn SourceFactory> {
     }
 }
 
-/// A source that is read, and the position that an engine would have stored.
-pub(crate) struct Reader {
+/// An open source and the position the engine would have stored.
+pub(crate) struct TestSourceReader {
     pub(crate) source: Box<dyn Source>,
     pub(crate) position: Option<Position>,
 }
 
-impl Reader {
+impl TestSourceReader {
     pub(crate) async fn open(factory: &dyn SourceFactory, position: Option<Position>) -> Self {
         let opened = Self::try_open(factory, position).await;
         opened.unwrap_or_else(|error| panic!("{}", error.report()))
@@ -47,46 +47,46 @@ impl Reader {
         Ok(Self { source, position })
     }
 
-    /// Reads what is there; nothing at the end.
-    pub(crate) async fn limited(
+    /// Reads one batch. Returns `None` at the end of the source.
+    pub(crate) async fn read_with_limit(
         &mut self,
         limit: ReadLimit,
     ) -> Result<Option<Vec<Message>>, ConnectorError> {
         Ok(match self.source.read(limit).await? {
-            Read::Batch(batch) => {
+            ReadOutcome::Batch(batch) => {
                 self.position = Some(batch.position);
                 Some(batch.messages)
             }
-            Read::End => None,
+            ReadOutcome::End => None,
         })
     }
 
-    pub(crate) async fn batch(&mut self) -> Result<Vec<Message>, ConnectorError> {
-        let batch = self.limited(LIMIT).await?;
+    pub(crate) async fn read_batch(&mut self) -> Result<Vec<Message>, ConnectorError> {
+        let batch = self.read_with_limit(LIMIT).await?;
         Ok(batch.expect("the source has not ended"))
     }
 
-    /// Reads so many messages, and returns their payloads.
+    /// Reads until at least `count` messages have arrived and returns their payloads.
     pub(crate) async fn payloads(&mut self, count: usize) -> Vec<String> {
         let mut found = Vec::new();
         while found.len() < count {
-            let batch = self.batch().await;
+            let batch = self.read_batch().await;
             let batch = batch.unwrap_or_else(|error| panic!("{}", error.report()));
-            found.extend(batch.iter().map(text));
+            found.extend(batch.iter().map(payload_text));
         }
         found
     }
 
-    /// Reads until there is an error.
-    pub(crate) async fn error(&mut self) -> ConnectorError {
+    /// Reads until the source fails and returns the error.
+    pub(crate) async fn read_error(&mut self) -> ConnectorError {
         loop {
-            if let Err(error) = self.batch().await {
+            if let Err(error) = self.read_batch().await {
                 return error;
             }
         }
     }
 }
 
-pub(crate) fn text(message: &Message) -> String {
+pub(crate) fn payload_text(message: &Message) -> String {
     String::from_utf8_lossy(&message.payload.bytes()).into_owned()
 }

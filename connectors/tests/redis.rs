@@ -1,4 +1,4 @@
-//! Source and sink `redis` on a real server.
+//! Tests the `redis` source and sink against a real server.
 
 mod access;
 mod cases;
@@ -17,30 +17,31 @@ use std::{
 };
 
 use hermod_sdk::{
-    Batch, Message, Outcome, Position, Read, ReadLimit, Record, Sink, SinkContext, SinkFactory,
-    Source, SourceContext, SourceFactory, SourceOpener, Tenure, Token, Written,
+    Batch, BatchToken, Message, Position, ReadLimit, ReadOutcome, RecordOutcome, Sink, SinkContext,
+    SinkFactory, SinkOwnership, SinkRecord, SinkWriteResult, Source, SourceContext, SourceFactory,
+    SourceOpener,
 };
-use hermod_testkit::Redis;
+use hermod_testkit::RedisTestServer;
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
-/// How long anything may take.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// Maximum time to wait for any operation.
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 const LIMIT: ReadLimit = ReadLimit {
     messages: 1000,
     bytes: 16 << 20,
 };
 
-/// Returns a key that no other test has.
-fn key(name: &str) -> String {
+/// Returns a key that is unique across tests.
+fn unique_key(name: &str) -> String {
     static COUNT: AtomicU32 = AtomicU32::new(1);
     format!("{name}-{}", COUNT.fetch_add(1, Ordering::Relaxed))
 }
 
-fn config(server: &Redis, stream: &str, more: &Value) -> Value {
+fn config(server: &RedisTestServer, stream: &str, overrides: &Value) -> Value {
     let mut config = json!({"addr": server.address(), "stream": stream, "timeout_ms": 5000});
-    for (name, value) in more.as_object().into_iter().flatten() {
+    for (name, value) in overrides.as_object().into_iter().flatten() {
         config[name] = value.clone();
     }
     config
@@ -58,7 +59,7 @@ async fn open_sink(config: &Value) -> Box<dyn Sink> {
         sink: "s".into(),
         stream: "n1/1".into(),
         epoch: 1,
-        tenure: Tenure::Owner,
+        tenure: SinkOwnership::Owner,
     };
     let opened = sink_factory(config).open(context).await;
     opened.unwrap_or_else(|error| panic!("{}", error.report()))
@@ -67,9 +68,9 @@ async fn open_sink(config: &Value) -> Box<dyn Sink> {
 fn batch(messages: impl IntoIterator<Item = Message>) -> Batch {
     let numbered = messages.into_iter().zip(1..);
     let records: Vec<_> = numbered
-        .map(|(message, seq)| Record { seq, message })
+        .map(|(message, seq)| SinkRecord { seq, message })
         .collect();
-    let token = Token {
+    let token = BatchToken {
         stream: "n1/1".into(),
         epoch: 1,
         first: 1,
@@ -79,21 +80,21 @@ fn batch(messages: impl IntoIterator<Item = Message>) -> Batch {
     Batch { records, token }
 }
 
-fn texts(ids: &[&str]) -> Batch {
+fn text_batch(ids: &[&str]) -> Batch {
     batch(ids.iter().map(|id| Message::new(*id, format!("text {id}"))))
 }
 
-/// Writes a batch and returns the reasons of what was rejected, by their place; the others are written.
+/// Writes a batch and returns each message's rejection reason, or `None` if it was written.
 async fn write(sink: &mut dyn Sink, batch: &Batch) -> Vec<Option<String>> {
     let written = sink.write(batch).await;
     match written.unwrap_or_else(|error| panic!("{}", error.report())) {
-        Written::All => vec![None; batch.records.len()],
-        Written::Each(outcomes) => outcomes
+        SinkWriteResult::All => vec![None; batch.records.len()],
+        SinkWriteResult::Each(outcomes) => outcomes
             .into_iter()
             .map(|outcome| match outcome {
-                Outcome::Written => None,
-                Outcome::Rejected { reason } => Some(reason),
-                Outcome::Retry { reason, .. } => panic!("to be tried again: {reason}"),
+                RecordOutcome::Written => None,
+                RecordOutcome::Rejected { reason } => Some(reason),
+                RecordOutcome::Retry { reason, .. } => panic!("to be tried again: {reason}"),
             })
             .collect(),
     }
@@ -108,13 +109,13 @@ fn source_factory(config: &Value) -> Arc<dyn SourceFactory> {
     }
 }
 
-/// A source, and the place that the engine would have stored.
-struct Reader {
+/// An open source and the position the engine would have stored.
+struct RedisTestReader {
     source: Box<dyn Source>,
     position: Option<Position>,
 }
 
-impl Reader {
+impl RedisTestReader {
     async fn open(config: &Value, position: Option<Position>) -> Self {
         let opened = Self::try_open(config, position).await;
         opened.unwrap_or_else(|error| panic!("{}", error.report()))
@@ -135,9 +136,9 @@ impl Reader {
         Ok(Self { source, position })
     }
 
-    async fn batch(&mut self) -> Result<Vec<Message>, hermod_sdk::ConnectorError> {
-        let read = timeout(PATIENCE, self.source.read(LIMIT)).await;
-        let Read::Batch(batch) = read.expect("something comes in time")? else {
+    async fn read_batch(&mut self) -> Result<Vec<Message>, hermod_sdk::ConnectorError> {
+        let read = timeout(TIMEOUT, self.source.read(LIMIT)).await;
+        let ReadOutcome::Batch(batch) = read.expect("something comes in time")? else {
             panic!("the source ended");
         };
         match &mut self.position {
@@ -147,18 +148,18 @@ impl Reader {
         Ok(batch.messages)
     }
 
-    /// Reads until there are so many messages, and returns their payloads.
+    /// Reads until at least `count` messages have arrived and returns their payloads.
     async fn payloads(&mut self, count: usize) -> Vec<String> {
         let mut payloads = Vec::new();
         while payloads.len() < count {
-            let messages = self.batch().await;
+            let messages = self.read_batch().await;
             let messages = messages.unwrap_or_else(|error| panic!("{}", error.report()));
             payloads.extend(messages.iter().map(payload));
         }
         payloads
     }
 
-    /// Says that everything is safe that was read.
+    /// Acknowledges everything read so far.
     async fn acknowledge(&mut self) {
         let position = self.position.clone().expect("something was read");
         let acknowledged = self.source.acknowledge(&position).await;
@@ -170,7 +171,7 @@ fn payload(message: &Message) -> String {
     String::from_utf8(message.payload.bytes().to_vec()).expect("the payload is text")
 }
 
-/// Adds an entry with one field `payload`.
-fn add(server: &Redis, stream: &str, id: &str, payload: &str) {
+/// Adds an entry with a single `payload` field.
+fn xadd(server: &RedisTestServer, stream: &str, id: &str, payload: &str) {
     server.cli(&["XADD", stream, id, "payload", payload]);
 }

@@ -1,20 +1,22 @@
-//! Public types as programs that were written against a released version build and use them.
+//! Checks that public types still work the way programs written against a released version use
+//! them.
 
 use hermod_connectors::{
-    FilePosition, FileSource, FileSourceConfig, LocalFilesConfig, Oversized, ReadMode,
+    FilePosition, FileSource, FileSourceConfig, LocalFilesConfig, OversizedRecordPolicy, ReadMode,
     RecordFormat, source,
 };
 use hermod_sdk::{
-    ConnectorConfig, Position, Problems, Read, ReadLimit, Source, SourceConnector, SourceContext,
+    ConfigProblems, ConnectorConfig, Position, ReadLimit, ReadOutcome, Source, SourceConnector,
+    SourceContext,
 };
 use serde_json::to_value;
 
-fn opens<T: SourceConnector<Config = FileSourceConfig>>() -> &'static str {
+fn connector_kind<T: SourceConnector<Config = FileSourceConfig>>() -> &'static str {
     T::SPEC.kind
 }
 
 #[test]
-fn the_configuration_of_a_file_source_is_built_as_a_literal_and_keeps_its_meaning() {
+fn file_source_config_builds_as_struct_literal_and_keeps_its_meaning() {
     let config = FileSourceConfig {
         local_path: "orders.csv".to_owned(),
         pattern: None,
@@ -26,26 +28,26 @@ fn the_configuration_of_a_file_source_is_built_as_a_literal_and_keeps_its_meanin
         null_if_empty: false,
         key_field: None,
         line_bytes_max: 1 << 20,
-        oversized: Oversized::Stop,
+        oversized: OversizedRecordPolicy::Stop,
         poll_interval_ms: 250,
         rotate_wait_ms: 2000,
     };
-    let mut problems = Problems::default();
+    let mut problems = ConfigProblems::default();
     config.check(&mut problems);
     assert!(problems.is_empty(), "{problems}");
-    assert_eq!(opens::<FileSource>(), "file");
-    // The keys of stored workflows are those of this type.
-    let written = to_value(&config).unwrap();
+    assert_eq!(connector_kind::<FileSource>(), "file");
+    // Stored workflows use the same keys as this type.
+    let serialized = to_value(&config).unwrap();
     source("file")
         .unwrap()
-        .configure(&written)
+        .configure(&serialized)
         .map(drop)
         .unwrap();
     let converted = to_value(LocalFilesConfig::from(config)).unwrap();
-    assert_eq!(converted["delimiter"], written["delimiter"]);
+    assert_eq!(converted["delimiter"], serialized["delimiter"]);
 }
 
-async fn ids_after(
+async fn read_after(
     config: &FileSourceConfig,
     position: Option<Position>,
 ) -> Option<(Vec<String>, Position)> {
@@ -59,7 +61,7 @@ async fn ids_after(
         bytes: 1 << 20,
     };
     let source = FileSource::open(config.clone(), position, cx).await;
-    let Read::Batch(batch) = source.unwrap().read(limit).await.unwrap() else {
+    let ReadOutcome::Batch(batch) = source.unwrap().read(limit).await.unwrap() else {
         return None;
     };
     let payloads = batch.messages.iter();
@@ -69,7 +71,7 @@ async fn ids_after(
 }
 
 #[tokio::test]
-async fn a_position_of_a_file_source_is_a_place_in_one_file_and_is_gone_on_behind() {
+async fn file_source_position_is_offset_in_one_file_and_resumes_after_it() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("a.csv");
     std::fs::write(&path, "n;m\n1;2\n3;4\n5;6\n").unwrap();
@@ -78,9 +80,10 @@ async fn a_position_of_a_file_source_is_a_place_in_one_file_and_is_gone_on_behin
     config.delimiter = ";".to_owned();
     config.mode = ReadMode::Once;
     let (mut position, mut found) = (None, Vec::new());
-    while let Some((payloads, next)) = ids_after(&config, position.take()).await {
-        let at: <FileSource as SourceConnector>::At = next.decode::<FilePosition>().unwrap();
-        assert!(at.offset > 4, "{at:?}");
+    while let Some((payloads, next)) = read_after(&config, position.take()).await {
+        let file_position: <FileSource as SourceConnector>::At =
+            next.decode::<FilePosition>().unwrap();
+        assert!(file_position.offset > 4, "{file_position:?}");
         found.extend(payloads);
         position = Some(next);
     }

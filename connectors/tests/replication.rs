@@ -1,20 +1,20 @@
-//! From one database into others: a capture of PostgreSQL, with its first copy and changes, into each SQL sink.
+//! Database replication: the initial snapshot and changes from PostgreSQL CDC into each SQL sink.
 
 use std::{sync::Arc, time::Duration};
 
-use hermod_connectors::{PostgresCapture, PostgresCaptureConfig};
+use hermod_connectors::{PostgresCdcConfig, PostgresCdcSource};
 use hermod_sdk::{
-    Batch, Read, ReadLimit, Record, Secret, Sink, SinkFactory, Source as _, SourceConnector as _,
-    SourceContext, TableEventKind, Token, Written,
+    Batch, BatchToken, ReadLimit, ReadOutcome, Secret, Sink, SinkFactory, SinkRecord,
+    SinkWriteResult, Source as _, SourceConnector as _, SourceContext, TableEventKind,
 };
-use hermod_testkit::{MariaDb, Postgres};
+use hermod_testkit::{MariaDbTestServer, PostgresTestServer};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use super::postgres::context;
 
-/// Longest wait for something that is to come.
-const PATIENCE: Duration = Duration::from_mins(1);
+/// Maximum time to wait for changes.
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 fn factory(kind: &str, config: &Value) -> Arc<dyn SinkFactory> {
     let sink = hermod_connectors::sink(kind).expect("it is registered");
@@ -22,9 +22,9 @@ fn factory(kind: &str, config: &Value) -> Arc<dyn SinkFactory> {
         .unwrap_or_else(|problems| panic!("{problems}"))
 }
 
-/// Hands messages on as an engine would, until there were so many.
+/// Forwards `count` messages to all sinks, as the engine would.
 async fn replicate(
-    capture: &mut PostgresCapture,
+    cdc: &mut PostgresCdcSource,
     sinks: &mut [Box<dyn Sink>],
     seq: &mut u64,
     count: u64,
@@ -35,10 +35,11 @@ async fn replicate(
             messages: 7,
             bytes: 1 << 20,
         };
-        let read = timeout(PATIENCE, capture.read(limit))
+        let read = timeout(TIMEOUT, cdc.read(limit))
             .await
             .expect("changes come in time");
-        let Read::Batch(batch) = read.unwrap_or_else(|error| panic!("{}", error.report())) else {
+        let ReadOutcome::Batch(batch) = read.unwrap_or_else(|error| panic!("{}", error.report()))
+        else {
             panic!("a capture has no end");
         };
         if batch.messages.is_empty() {
@@ -47,10 +48,10 @@ async fn replicate(
         let first = *seq + 1;
         let records: Vec<_> = (first..)
             .zip(batch.messages)
-            .map(|(seq, message)| Record { seq, message })
+            .map(|(seq, message)| SinkRecord { seq, message })
             .collect();
         *seq += records.len() as u64;
-        let token = Token {
+        let token = BatchToken {
             stream: "n1/1".into(),
             epoch: 1,
             first,
@@ -61,18 +62,18 @@ async fn replicate(
         for sink in &mut *sinks {
             let written = sink.write(&batch).await;
             let written = written.unwrap_or_else(|error| panic!("{}", error.report()));
-            assert_eq!(written, Written::All);
+            assert_eq!(written, SinkWriteResult::All);
         }
     }
 }
 
 #[tokio::test]
-async fn a_captured_database_arrives_in_each_sql_sink_with_its_address_alone() {
-    let server = Postgres::shared();
+async fn replicates_database_to_each_sql_sink_with_minimal_config() {
+    let server = PostgresTestServer::shared();
     let (source, target) = (server.database(), server.database());
-    let maria = MariaDb::shared().database();
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("copy.db");
+    let maria = MariaDbTestServer::shared().database();
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("copy.db");
     source.sql(
         "CREATE TABLE customers (id serial PRIMARY KEY, name varchar(40) UNIQUE, notes text); \
          CREATE TABLE orders (customer int REFERENCES customers, no int, total numeric(12,2), at timestamptz, data jsonb, \
@@ -83,7 +84,7 @@ async fn a_captured_database_arrives_in_each_sql_sink_with_its_address_alone() {
          decode(md5(n::text), 'hex') FROM generate_series(1, 20) n",
     );
     let _canary = server.canary(source.name(), "public");
-    let mut config = PostgresCaptureConfig::new(["public.customers", "public.orders"]);
+    let mut config = PostgresCdcConfig::new(["public.customers", "public.orders"]);
     config.connection_string = Some(Secret::new(source.url()));
     config.slot_name = Some(format!("{}_replication", source.name()));
     let cx = SourceContext {
@@ -91,8 +92,8 @@ async fn a_captured_database_arrives_in_each_sql_sink_with_its_address_alone() {
         source: "s".into(),
         generation: 1,
     };
-    let capture = PostgresCapture::open(config, None, cx.clone()).await;
-    let mut capture = capture.unwrap_or_else(|error| panic!("{}", error.report()));
+    let cdc = PostgresCdcSource::open(config, None, cx.clone()).await;
+    let mut cdc = cdc.unwrap_or_else(|error| panic!("{}", error.report()));
     let mut sinks = Vec::new();
     for (kind, config) in [
         ("postgres", json!({"connection_string": target.url()})),
@@ -103,14 +104,15 @@ async fn a_captured_database_arrives_in_each_sql_sink_with_its_address_alone() {
         sinks.push(sink.unwrap_or_else(|error| panic!("{kind}: {}", error.report())));
     }
     let mut seq = 0;
-    replicate(&mut capture, &mut sinks, &mut seq, 40).await;
-    // Text of that length is unchanged and does not come along; names move from row to row; keys change.
+    replicate(&mut cdc, &mut sinks, &mut seq, 40).await;
+    // Covers unchanged TOAST values (which are not sent), unique values moving between rows, and
+    // key changes.
     source.sql(
         "UPDATE customers SET name = 'free' WHERE id = 1; UPDATE customers SET name = 'c1' WHERE id = 2; \
          UPDATE customers SET name = 'c2' WHERE id = 1; DELETE FROM orders WHERE customer = 3; DELETE FROM customers WHERE id = 3; \
          INSERT INTO customers VALUES (3, 'again', 'short'); UPDATE orders SET no = 2, total = 0.10 WHERE customer = 4",
     );
-    replicate(&mut capture, &mut sinks, &mut seq, 8).await;
+    replicate(&mut cdc, &mut sinks, &mut seq, 8).await;
     let customers = "SELECT id, name, md5(notes) FROM customers ORDER BY id";
     let orders = "SELECT customer, no, total, at, data, raw FROM orders ORDER BY customer, no";
     for query in [customers, orders] {
@@ -128,31 +130,31 @@ async fn a_captured_database_arrives_in_each_sql_sink_with_its_address_alone() {
         .output();
     let read = String::from_utf8(read.unwrap().stdout).unwrap();
     assert_eq!(read.trim_end(), source.sql(plain));
-    drop(capture);
+    drop(cdc);
     for sink in &mut sinks {
         sink.close().await.unwrap();
     }
 }
 
 #[test]
-fn a_table_for_documents_of_several_is_not_emptied_with_one_of_them() {
-    for (kind, place) in [
+fn shared_document_table_ignores_truncate() {
+    for (kind, location_key) in [
         ("postgres", "host"),
         ("yugabyte", "host"),
         ("mysql", "host"),
         ("sqlite", "path"),
     ] {
-        for (table, mapping, is_followed) in [
+        for (table, mapping, expected) in [
             ("{table}", "auto", true),
             ("{table}", "document", true),
             ("all", "auto", true),
             ("all", "document", false),
         ] {
             let mut config = json!({"table": table, "mapping": mapping});
-            config[place] = "x".into();
+            config[location_key] = "x".into();
             let events = factory(kind, &config).terms().events;
-            let follows = events.contains(&TableEventKind::Truncate);
-            assert_eq!(follows, is_followed, "{kind} {config}");
+            let applies_truncate = events.contains(&TableEventKind::Truncate);
+            assert_eq!(applies_truncate, expected, "{kind} {config}");
         }
     }
 }

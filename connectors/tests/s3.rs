@@ -1,4 +1,5 @@
-//! Source and sink `s3` on a server that speaks S3, and what other services share with them.
+//! Tests the `s3` source and sink against an S3-compatible server, and the behavior shared with
+//! other object stores.
 
 mod access;
 mod cases;
@@ -21,46 +22,47 @@ use std::{
 
 use flate2::read::GzDecoder;
 use hermod_sdk::{
-    Batch, ConnectorError, Message, Outcome, Position, Read, ReadLimit, Record, Sink, SinkContext,
-    SinkFactory, Source, SourceContext, SourceFactory, SourceOpener, Tenure, Token, Written,
+    Batch, BatchToken, ConnectorError, Message, Position, ReadLimit, ReadOutcome, RecordOutcome,
+    Sink, SinkContext, SinkFactory, SinkOwnership, SinkRecord, SinkWriteResult, Source,
+    SourceContext, SourceFactory, SourceOpener,
 };
-use hermod_testkit::S3;
+use hermod_testkit::S3TestServer;
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
-/// How long anything may take.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// Maximum time to wait for any operation.
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 const LIMIT: ReadLimit = ReadLimit {
     messages: 1000,
     bytes: 16 << 20,
 };
 
-/// Makes a bucket that no other test has.
-fn bucket() -> String {
+/// Creates a bucket with a unique name.
+fn create_bucket() -> String {
     static COUNT: AtomicU32 = AtomicU32::new(1);
     let name = format!("test-{}", COUNT.fetch_add(1, Ordering::Relaxed));
-    S3::shared().make(&name);
+    S3TestServer::shared().make(&name);
     name
 }
 
-fn config(url: &str, bucket: &str, more: &Value) -> Value {
-    let (id, secret) = S3::KEY;
+fn config(url: &str, bucket: &str, overrides: &Value) -> Value {
+    let (id, secret) = S3TestServer::KEY;
     let mut config = json!({
         "endpoint": url,
         "bucket": bucket,
         "access_key": id,
         "secret_key": secret,
     });
-    for (name, value) in more.as_object().into_iter().flatten() {
+    for (name, value) in overrides.as_object().into_iter().flatten() {
         config[name] = value.clone();
     }
     config
 }
 
-/// Returns the configuration for a bucket of the server that all tests share.
-fn shared(bucket: &str, more: &Value) -> Value {
-    config(&S3::shared().url(), bucket, more)
+/// Returns the configuration for a bucket on the shared server.
+fn shared_config(bucket: &str, overrides: &Value) -> Value {
+    config(&S3TestServer::shared().url(), bucket, overrides)
 }
 
 fn sink_factory(config: &Value) -> Arc<dyn SinkFactory> {
@@ -69,30 +71,30 @@ fn sink_factory(config: &Value) -> Arc<dyn SinkFactory> {
     factory.unwrap_or_else(|problems| panic!("{problems}"))
 }
 
-async fn open_of(config: &Value, epoch: u64) -> Box<dyn Sink> {
+async fn open_at_epoch(config: &Value, epoch: u64) -> Box<dyn Sink> {
     let context = SinkContext {
         workflow: "shop".into(),
         sink: "lake".into(),
         stream: "n1/1".into(),
         epoch,
-        tenure: Tenure::Owner,
+        tenure: SinkOwnership::Owner,
     };
     let opened = sink_factory(config).open(context).await;
     opened.unwrap_or_else(|error| panic!("{}", error.report()))
 }
 
 async fn open(config: &Value) -> Box<dyn Sink> {
-    open_of(config, 1).await
+    open_at_epoch(config, 1).await
 }
 
-/// Makes a batch whose first message has a number.
-fn numbered(first: u64, messages: impl IntoIterator<Item = Message>) -> Batch {
+/// Builds a batch whose sequence numbers start at `first`.
+fn batch_from(first: u64, messages: impl IntoIterator<Item = Message>) -> Batch {
     let records = messages.into_iter().zip(first..);
     let records: Vec<_> = records
-        .map(|(message, seq)| Record { seq, message })
+        .map(|(message, seq)| SinkRecord { seq, message })
         .collect();
     Batch {
-        token: Token {
+        token: BatchToken {
             stream: "n1/1".into(),
             epoch: 1,
             first,
@@ -103,23 +105,23 @@ fn numbered(first: u64, messages: impl IntoIterator<Item = Message>) -> Batch {
     }
 }
 
-/// Makes messages that hold their own numbers.
-fn counted(range: std::ops::Range<u64>) -> Batch {
+/// Builds a batch of messages whose payloads contain their sequence numbers.
+fn numbered_batch(range: std::ops::Range<u64>) -> Batch {
     let message = |n: u64| Message::new(format!("id-{n}"), format!("{{\"n\":{n}}}"));
-    numbered(range.start, range.map(message))
+    batch_from(range.start, range.map(message))
 }
 
-/// Writes a batch and returns the reasons of what was rejected, by their place; the others are written.
+/// Writes a batch and returns each message's rejection reason, or `None` if it was written.
 async fn write(sink: &mut dyn Sink, batch: &Batch) -> Vec<Option<String>> {
     let written = sink.write(batch).await;
     match written.unwrap_or_else(|error| panic!("{}", error.report())) {
-        Written::All => vec![None; batch.records.len()],
-        Written::Each(outcomes) => outcomes
+        SinkWriteResult::All => vec![None; batch.records.len()],
+        SinkWriteResult::Each(outcomes) => outcomes
             .into_iter()
             .map(|outcome| match outcome {
-                Outcome::Written => None,
-                Outcome::Rejected { reason } => Some(reason),
-                Outcome::Retry { reason, .. } => panic!("to be tried again: {reason}"),
+                RecordOutcome::Written => None,
+                RecordOutcome::Rejected { reason } => Some(reason),
+                RecordOutcome::Retry { reason, .. } => panic!("to be tried again: {reason}"),
             })
             .collect(),
     }
@@ -130,9 +132,9 @@ async fn flush(sink: &mut dyn Sink) {
     flushed.unwrap_or_else(|error| panic!("{}", error.report()));
 }
 
-/// Returns the lines of an object, unpacked if its name says so.
+/// Returns the lines of an object, decompressed if its name ends in `.gz`.
 fn lines(bucket: &str, name: &str) -> Vec<String> {
-    let bytes = S3::shared().get(bucket, name);
+    let bytes = S3TestServer::shared().get(bucket, name);
     let mut text = String::new();
     if name.rsplit('.').next() == Some("gz") {
         GzDecoder::new(&*bytes).read_to_string(&mut text).unwrap();
@@ -142,9 +144,9 @@ fn lines(bucket: &str, name: &str) -> Vec<String> {
     text.lines().map(str::to_owned).collect()
 }
 
-/// Returns the lines of all objects, in the order of their names.
+/// Returns the lines of all objects, in name order.
 fn all_lines(bucket: &str) -> Vec<String> {
-    let names = S3::shared().list(bucket);
+    let names = S3TestServer::shared().list(bucket);
     names.iter().flat_map(|name| lines(bucket, name)).collect()
 }
 
@@ -157,13 +159,13 @@ fn source_factory(config: &Value) -> Arc<dyn SourceFactory> {
     }
 }
 
-/// A source, and the place that the engine would have stored.
-struct Reader {
+/// An open source and the position the engine would have stored.
+struct S3TestReader {
     source: Box<dyn Source>,
     position: Option<Position>,
 }
 
-impl Reader {
+impl S3TestReader {
     async fn open(config: &Value, position: Option<Position>) -> Self {
         let context = SourceContext {
             workflow: "w".into(),
@@ -177,10 +179,13 @@ impl Reader {
         }
     }
 
-    /// Reads some messages; nothing at the end.
-    async fn batch(&mut self, limit: ReadLimit) -> Result<Option<Vec<Message>>, ConnectorError> {
-        let read = timeout(PATIENCE, self.source.read(limit)).await;
-        let Read::Batch(batch) = read.expect("something comes in time")? else {
+    /// Reads one batch. Returns `None` at the end of the source.
+    async fn read_batch(
+        &mut self,
+        limit: ReadLimit,
+    ) -> Result<Option<Vec<Message>>, ConnectorError> {
+        let read = timeout(TIMEOUT, self.source.read(limit)).await;
+        let ReadOutcome::Batch(batch) = read.expect("something comes in time")? else {
             return Ok(None);
         };
         match &mut self.position {
@@ -190,7 +195,7 @@ impl Reader {
         Ok(Some(batch.messages))
     }
 
-    /// Reads until there are so many messages, and returns their payloads.
+    /// Reads `count` messages and returns their payloads.
     async fn payloads(&mut self, count: usize) -> Vec<String> {
         let mut payloads = Vec::new();
         while payloads.len() < count {
@@ -198,18 +203,18 @@ impl Reader {
                 messages: count - payloads.len(),
                 ..LIMIT
             };
-            let messages = self.batch(limit).await;
+            let messages = self.read_batch(limit).await;
             let messages = messages.unwrap_or_else(|error| panic!("{}", error.report()));
             payloads.extend(messages.expect("there is more").iter().map(payload));
         }
         payloads
     }
 
-    /// Reads to the end of a source that has one, and returns all payloads.
-    async fn rest(&mut self) -> Vec<String> {
+    /// Reads a finite source to the end and returns all payloads.
+    async fn read_to_end(&mut self) -> Vec<String> {
         let mut payloads = Vec::new();
         loop {
-            let messages = self.batch(LIMIT).await;
+            let messages = self.read_batch(LIMIT).await;
             match messages.unwrap_or_else(|error| panic!("{}", error.report())) {
                 Some(messages) => payloads.extend(messages.iter().map(payload)),
                 None => return payloads,
@@ -218,7 +223,7 @@ impl Reader {
     }
 }
 
-/// Returns the payload, or for a dead letter `!` and the name of its object.
+/// Returns the payload or, for an unreadable message, `!` followed by its object's name.
 fn payload(message: &Message) -> String {
     if let Some(reason) = message.unreadable() {
         assert!(reason.contains(&format!("`{}`", message.table)), "{reason}");

@@ -1,16 +1,16 @@
-//! A rotated secret file is picked up after the other side has refused the old secret.
+//! A rotated secret file is reloaded after the server rejects the old secret.
 
 use std::fs;
 
 use hermod_connectors::sink;
-use hermod_sdk::{ErrorKind, Fact, Member, Question, Written};
-use hermod_testkit::{Answer, Http};
+use hermod_sdk::{ErrorKind, LookupQuery, LookupResult, SinkGroupMember, SinkWriteResult};
+use hermod_testkit::{MockHttpAction, MockHttpServer};
 use serde_json::json;
 use tempfile::NamedTempFile;
 
 use crate::{http::texts, postgres::context, reader::source};
 
-/// Returns a file that holds `old`, and the reference to it.
+/// Creates a file containing `old`, and returns it with a secret reference to it.
 fn secret_file() -> (NamedTempFile, String) {
     let file = NamedTempFile::new().unwrap();
     fs::write(file.path(), "old").unwrap();
@@ -19,19 +19,19 @@ fn secret_file() -> (NamedTempFile, String) {
 }
 
 /// Starts a service that accepts only the token `new`.
-fn service() -> Http {
-    Http::start_with(|seen| match seen.header("authorization") {
-        Some("Bearer new") => Answer::status(200).with_body(r#"{"id":1}"#),
-        _ => Answer::status(401),
+fn service() -> MockHttpServer {
+    MockHttpServer::start_with(|received| match received.header("authorization") {
+        Some("Bearer new") => MockHttpAction::status(200).with_body(r#"{"id":1}"#),
+        _ => MockHttpAction::status(401),
     })
 }
 
 #[tokio::test]
-async fn a_lookup_reads_the_file_again() {
+async fn lookup_reloads_secret_file() {
     let (server, (file, token)) = (service(), secret_file());
     let config = json!({"url": server.url("/"), "auth": {"type": "bearer", "token": token}});
     let lookup = source("http", &config)
-        .lookup(&Question::by(["id"]))
+        .lookup(&LookupQuery::by(["id"]))
         .unwrap();
     let keys = [vec![json!(1)]];
     assert_eq!(
@@ -41,16 +41,17 @@ async fn a_lookup_reads_the_file_again() {
     fs::write(file.path(), "new").unwrap();
     assert_eq!(
         lookup.find(&keys).await.unwrap(),
-        [Fact::Found(json!({"id": 1}))]
+        [LookupResult::Found(json!({"id": 1}))]
     );
 }
 
 #[tokio::test]
-async fn a_member_of_a_group_reads_the_file_again() {
+async fn sink_group_member_reloads_secret_file() {
     let (server, (file, token)) = (service(), secret_file());
     let config = json!({"url": server.url("/"), "auth": {"type": "bearer", "token": token}});
-    let member =
-        |id: &'static str| Member::new(id, sink("http").unwrap().configure(&config).unwrap());
+    let member = |id: &'static str| {
+        SinkGroupMember::new(id, sink("http").unwrap().configure(&config).unwrap())
+    };
     let group = sink("failover")
         .unwrap()
         .configure(&json!({"primary_id": "a", "fallback_ids": ["b"]}))
@@ -59,27 +60,30 @@ async fn a_member_of_a_group_reads_the_file_again() {
     let mut group = group.open(context(1)).await.unwrap();
     group.write(&texts(&["1"])).await.unwrap_err();
     fs::write(file.path(), "new").unwrap();
-    assert_eq!(group.write(&texts(&["1"])).await.unwrap(), Written::All);
+    assert_eq!(
+        group.write(&texts(&["1"])).await.unwrap(),
+        SinkWriteResult::All
+    );
 }
 
 #[cfg(feature = "redis")]
 #[tokio::test]
-async fn a_sink_that_reconnects_by_itself_reads_the_file_again() {
-    let (server, (file, password)) = (hermod_testkit::Redis::start(), secret_file());
+async fn reconnecting_sink_reloads_secret_file() {
+    let (server, (file, password)) = (hermod_testkit::RedisTestServer::start(), secret_file());
     server.cli(&["ACL", "SETUSER", "app", "on", ">old", "~*", "+@all"]);
     let config =
         json!({"addr": server.address(), "stream": "s", "username": "app", "password": password});
     let factory = sink("redis").unwrap().configure(&config).unwrap();
-    let mut out = factory.open(context(1)).await.unwrap();
+    let mut writer = factory.open(context(1)).await.unwrap();
     server.cli(&["ACL", "SETUSER", "app", "resetpass", ">new"]);
     server.cli(&["CLIENT", "KILL", "USER", "app"]);
-    // The first write may only find that the connection is gone.
-    out.write(&texts(&["1"])).await.unwrap_err();
+    // The first write may only discover that the connection was closed.
+    writer.write(&texts(&["1"])).await.unwrap_err();
     assert_eq!(
-        out.write(&texts(&["1"])).await.unwrap_err().kind(),
+        writer.write(&texts(&["1"])).await.unwrap_err().kind(),
         ErrorKind::Auth
     );
     fs::write(file.path(), "new").unwrap();
-    out.write(&texts(&["1"])).await.unwrap();
+    writer.write(&texts(&["1"])).await.unwrap();
     assert_eq!(server.cli(&["XLEN", "s"]), "1");
 }

@@ -1,35 +1,35 @@
-//! The source `sql_query` against real databases.
+//! Tests the `sql_query` source against real databases.
 
 mod contract;
+mod errors;
 mod order;
-mod refusals;
 mod values;
 
 use std::{path::Path, process::Command, sync::Arc, time::Duration};
 
 use hermod_sdk::{
-    ConnectorError, Message, Position, Read, ReadLimit, Source, SourceContext, SourceFactory,
-    SourceOpener,
+    ConnectorError, Message, Position, ReadLimit, ReadOutcome, Source, SourceContext,
+    SourceFactory, SourceOpener,
 };
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
-/// Longest wait for something that is to come.
-const PATIENCE: Duration = Duration::from_mins(1);
+/// Maximum time to wait for any operation.
+const TIMEOUT: Duration = Duration::from_mins(1);
 
 const LIMIT: ReadLimit = ReadLimit {
     messages: 10_000,
     bytes: 64 << 20,
 };
 
-/// Asks often, and waits for nobody but open transactions.
-fn config(address: &str, mut more: Value) -> Value {
-    more["connection_string"] = address.into();
-    more["poll_interval_ms"] = json!(10);
-    if more.get("incremental_column").is_some() {
-        more["lag_ms"] = json!(0);
+/// Builds a configuration that polls frequently and waits only for open transactions.
+fn config(url: &str, mut overrides: Value) -> Value {
+    overrides["connection_string"] = url.into();
+    overrides["poll_interval_ms"] = json!(10);
+    if overrides.get("incremental_column").is_some() {
+        overrides["lag_ms"] = json!(0);
     }
-    more
+    overrides
 }
 
 fn factory(config: &Value) -> Arc<dyn SourceFactory> {
@@ -41,13 +41,16 @@ fn factory(config: &Value) -> Arc<dyn SourceFactory> {
     }
 }
 
-async fn try_open(config: &Value, at: Option<Position>) -> Result<Box<dyn Source>, ConnectorError> {
+async fn try_open(
+    config: &Value,
+    position: Option<Position>,
+) -> Result<Box<dyn Source>, ConnectorError> {
     let cx = SourceContext {
         workflow: "w".into(),
         source: "s".into(),
         generation: 1,
     };
-    factory(config).open(at, cx).await
+    factory(config).open(position, cx).await
 }
 
 async fn open(config: &Value) -> Box<dyn Source> {
@@ -55,7 +58,7 @@ async fn open(config: &Value) -> Box<dyn Source> {
     opened.unwrap_or_else(|error| panic!("{}", error.report()))
 }
 
-/// Reads so many messages.
+/// Reads `count` messages.
 async fn read(source: &mut Box<dyn Source>, count: usize) -> Vec<Message> {
     let mut all = Vec::new();
     while all.len() < count {
@@ -63,10 +66,10 @@ async fn read(source: &mut Box<dyn Source>, count: usize) -> Vec<Message> {
             messages: count - all.len(),
             ..LIMIT
         };
-        let read = timeout(PATIENCE, source.read(limit)).await;
+        let read = timeout(TIMEOUT, source.read(limit)).await;
         match read.unwrap_or_else(|_| panic!("{} of {count} rows came", all.len())) {
-            Ok(Read::Batch(batch)) => all.extend(batch.messages),
-            Ok(Read::End) => panic!("it ended after {} of {count} rows", all.len()),
+            Ok(ReadOutcome::Batch(batch)) => all.extend(batch.messages),
+            Ok(ReadOutcome::End) => panic!("it ended after {} of {count} rows", all.len()),
             Err(error) => panic!("{}", error.report()),
         }
     }
@@ -77,22 +80,22 @@ async fn read(source: &mut Box<dyn Source>, count: usize) -> Vec<Message> {
 async fn read_all(source: &mut Box<dyn Source>) -> Vec<Message> {
     let mut all = Vec::new();
     loop {
-        let read = timeout(PATIENCE, source.read(LIMIT)).await;
+        let read = timeout(TIMEOUT, source.read(LIMIT)).await;
         match read.expect("it ends in time") {
-            Ok(Read::Batch(batch)) => all.extend(batch.messages),
-            Ok(Read::End) => return all,
+            Ok(ReadOutcome::Batch(batch)) => all.extend(batch.messages),
+            Ok(ReadOutcome::End) => return all,
             Err(error) => panic!("{}", error.report()),
         }
     }
 }
 
-/// Returns what opening or the first read says is wrong.
-async fn mistake(config: &Value) -> String {
+/// Returns the error message from opening the source or from its first read.
+async fn first_error(config: &Value) -> String {
     let mut source = match try_open(config, None).await {
         Ok(source) => source,
         Err(error) => return error.report(),
     };
-    let read = timeout(PATIENCE, source.read(LIMIT)).await;
+    let read = timeout(TIMEOUT, source.read(LIMIT)).await;
     match read.expect("it answers in time") {
         Ok(read) => panic!("nothing is wrong: {read:?}"),
         Err(error) => error.report(),
@@ -110,11 +113,11 @@ fn field(message: &Message, name: &str) -> Value {
     row[name].clone()
 }
 
-pub(crate) fn address_of(file: &Path) -> String {
+pub(crate) fn sqlite_url(file: &Path) -> String {
     format!("sqlite:{}", file.display())
 }
 
-/// Runs SQL in a file with SQLite's own program, and returns the rows on one line.
+/// Runs SQL on a file with the `sqlite3` CLI and returns the rows on one line.
 pub(crate) fn sqlite(file: &Path, sql: &str) -> String {
     let output = Command::new("sqlite3").arg(file).arg(sql).output();
     let output = output.expect("`sqlite3` can be run");

@@ -1,6 +1,6 @@
-//! The sink `sqlite`, its files read by SQLite's own program.
+//! Tests the `sqlite` sink, reading its files with the `sqlite3` CLI.
 
-mod refusals;
+mod rejections;
 
 use std::{
     io::{Read as _, Write as _},
@@ -11,31 +11,31 @@ use std::{
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Column, ColumnKind, ErrorKind, Message, Operation, Row, Shape, Sink, SinkFactory, SourceOpener,
-    TableEvent, Written,
-    testkit::{Effect, SinkDriver, check_sink},
+    Column, ColumnKind, ErrorKind, Message, Operation, RowMetadata, RowSchema, Sink, SinkFactory,
+    SinkWriteResult, SourceOpener, TableEvent,
+    testkit::{SinkDriver, TargetEffect, check_sink},
 };
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use super::postgres::{batch, context, letters, write};
+use super::postgres::{batch, context, outcome_codes, write};
 
 const CREATE: Operation = Operation::Create;
 const UPDATE: Operation = Operation::Update;
 const DELETE: Operation = Operation::Delete;
 
-fn factory(path: &Path, mut more: Value) -> Arc<dyn SinkFactory> {
-    more["path"] = path.to_str().unwrap().into();
+fn factory(path: &Path, mut overrides: Value) -> Arc<dyn SinkFactory> {
+    overrides["path"] = path.to_str().unwrap().into();
     hermod_connectors::sink("sqlite")
         .expect("`sqlite` is registered")
-        .configure(&more)
+        .configure(&overrides)
         .unwrap_or_else(|problems| panic!("{problems}"))
 }
 
-/// A file in a folder of the test's own.
-struct File(TempDir);
+/// A database file in a temporary directory.
+struct TempSqliteFile(TempDir);
 
-impl File {
+impl TempSqliteFile {
     fn new() -> Self {
         Self(tempfile::tempdir().unwrap())
     }
@@ -44,12 +44,12 @@ impl File {
         self.0.path().join("shop.db")
     }
 
-    async fn open(&self, more: Value) -> Box<dyn Sink> {
-        let sink = factory(&self.path(), more).open(context(1)).await;
+    async fn open(&self, overrides: Value) -> Box<dyn Sink> {
+        let sink = factory(&self.path(), overrides).open(context(1)).await;
         sink.unwrap_or_else(|error| panic!("{}", error.report()))
     }
 
-    /// Runs SQL in it, and returns the rows on one line.
+    /// Runs SQL on the file and returns the rows on one line.
     fn sql(&self, sql: &str) -> String {
         let output = Command::new("sqlite3").arg(self.path()).arg(sql).output();
         let output = output.expect("`sqlite3` can be run");
@@ -71,38 +71,43 @@ fn key(name: &str) -> Column {
     key
 }
 
-fn notes() -> Arc<Shape> {
-    Shape::new(vec![key("id"), column("note", ColumnKind::Text, None)])
+fn notes_schema() -> Arc<RowSchema> {
+    RowSchema::new(vec![key("id"), column("note", ColumnKind::Text, None)])
 }
 
-fn change(table: &str, operation: Operation, shape: &Arc<Shape>, row: &Value) -> Message {
+fn change(table: &str, operation: Operation, row_schema: &Arc<RowSchema>, row: &Value) -> Message {
     Message::new(table.to_owned(), row.to_string())
         .with_operation(operation)
         .with_table(table.to_owned())
-        .with_row(Row::new(shape.clone()))
+        .with_row(RowMetadata::new(row_schema.clone()))
 }
 
-fn noted(table: &str, operation: Operation, id: u64, note: &str) -> Message {
-    change(table, operation, &notes(), &json!({"id": id, "note": note}))
+fn note_change(table: &str, operation: Operation, id: u64, note: &str) -> Message {
+    change(
+        table,
+        operation,
+        &notes_schema(),
+        &json!({"id": id, "note": note}),
+    )
 }
 
 #[tokio::test]
-async fn with_a_path_alone_each_table_of_the_source_has_its_own_of_the_same_name() {
-    let file = File::new();
+async fn mirrors_source_table_names_by_default() {
+    let file = TempSqliteFile::new();
     let mut sink = file.open(json!({})).await;
     let first = batch(
         1,
         [
-            noted("orders", Operation::Snapshot, 1, "a"),
-            noted("lines", CREATE, 1, "x"),
-            noted("orders", CREATE, 2, "b"),
-            noted("orders", UPDATE, 1, "c"),
-            noted("lines", DELETE, 1, "x"),
+            note_change("orders", Operation::Snapshot, 1, "a"),
+            note_change("lines", CREATE, 1, "x"),
+            note_change("orders", CREATE, 2, "b"),
+            note_change("orders", UPDATE, 1, "c"),
+            note_change("lines", DELETE, 1, "x"),
         ],
     );
     for _ in 0..2 {
-        // A repeat has no second effect.
-        assert_eq!(sink.write(&first).await.unwrap(), Written::All);
+        // A replayed batch is not applied twice.
+        assert_eq!(sink.write(&first).await.unwrap(), SinkWriteResult::All);
         assert_eq!(file.sql("SELECT * FROM orders ORDER BY id"), "1|c 2|b");
         assert_eq!(file.sql("SELECT count(*) FROM lines"), "0");
     }
@@ -117,36 +122,36 @@ async fn with_a_path_alone_each_table_of_the_source_has_its_own_of_the_same_name
 }
 
 #[tokio::test]
-async fn i1_nothing_is_lost_where_others_open_and_close_the_file_meanwhile() {
-    let file = File::new();
+async fn i1_no_data_is_lost_when_others_open_and_close_file() {
+    let file = TempSqliteFile::new();
     let mut sink = file.open(json!({})).await;
     let factory = factory(&file.path(), json!({}));
     let spec = hermod_connectors::source("sql_query").unwrap();
     let config =
         json!({"driver": "sqlite", "connection_string": file.path(), "table": "t", "key": ["id"]});
     for id in 1..=5 {
-        let message = noted("t", CREATE, id, "x");
+        let message = note_change("t", CREATE, id, "x");
         assert_eq!(
             sink.write(&batch(id, [message])).await.unwrap(),
-            Written::All
+            SinkWriteResult::All
         );
-        // In this process, where the system might drop the locks of the sink.
+        // From this process, where closing the file could release the sink's POSIX locks.
         factory.check().await.unwrap();
         factory.probe().await.unwrap();
         let Ok(SourceOpener::Pull(source)) = spec.configure(&config) else {
             panic!("it is read");
         };
         source.probe().await.unwrap();
-        // In another, which tidies up if it believes to be the last.
+        // From another process, which removes the WAL file if it appears to be the last connection.
         assert_eq!(file.sql("SELECT count(*) FROM t"), id.to_string());
     }
     assert_eq!(file.sql("PRAGMA integrity_check"), "ok");
 }
 
 #[tokio::test]
-async fn values_arrive_exactly_or_are_refused() {
-    let file = File::new();
-    let shape = Shape::new(vec![
+async fn values_are_stored_exactly_or_rejected() {
+    let file = TempSqliteFile::new();
+    let row_schema = RowSchema::new(vec![
         key("id"),
         column("big", ColumnKind::Unsigned, Some(64)),
         column("price", ColumnKind::Decimal, None),
@@ -156,15 +161,18 @@ async fn values_arrive_exactly_or_are_refused() {
         column("ratio", ColumnKind::Float, Some(64)),
     ]);
     let row = r#"{"id":9007199254740993,"big":18446744073709551615,"price":12.50,"raw":"AP8=","doc":"5","flag":true,"ratio":0.1}"#;
-    let mut message = change("t", CREATE, &shape, &json!({}));
+    let mut message = change("t", CREATE, &row_schema, &json!({}));
     message.payload = row.to_owned().into();
     let mut sink = file.open(json!({})).await;
-    assert_eq!(letters(&write(&mut sink, &batch(1, [message])).await), "w");
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(1, [message])).await),
+        "w"
+    );
     assert_eq!(
         file.sql("SELECT id, big, price, hex(raw), doc, flag, ratio FROM t"),
         r#"9007199254740993|18446744073709551615|12.50|00FF|"5"|1|0.1"#
     );
-    // Columns that somebody else has declared.
+    // A table that was created outside Hermod.
     file.sql("CREATE TABLE old (id INTEGER PRIMARY KEY, code STRING, n INTEGER)");
     let config = json!({"table": "old", "mapping": "auto"});
     let findings = factory(&file.path(), config.clone()).check().await.unwrap();
@@ -179,29 +187,39 @@ async fn values_arrive_exactly_or_are_refused() {
     ];
     let all = all.map(|payload| Message::new("x", payload));
     let outcomes = write(&mut sink, &batch(1, all.clone())).await;
-    assert_eq!(letters(&outcomes), "wxr");
+    assert_eq!(outcome_codes(&outcomes), "wxr");
     assert!(
         format!("{:?}", outcomes[1]).contains("declared STRING"),
         "{outcomes:?}"
     );
     let [.., last] = all;
-    assert_eq!(letters(&write(&mut sink, &batch(3, [last])).await), "x");
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(3, [last])).await),
+        "x"
+    );
     assert_eq!(file.sql("SELECT * FROM old"), "1|a7|5");
 }
 
 #[tokio::test]
-async fn more_rows_than_a_statement_has_values_are_written() {
-    let file = File::new();
+async fn writes_batch_larger_than_bind_parameter_limit() {
+    let file = TempSqliteFile::new();
     let mut sink = file.open(json!({})).await;
     let columns = vec![
         key("id"),
         column("a", ColumnKind::Text, None),
         column("b", ColumnKind::Text, None),
     ];
-    let shape = Shape::new(columns);
-    let row = |id| change("t", UPDATE, &shape, &json!({"id": id, "a": "x", "b": "y"}));
+    let row_schema = RowSchema::new(columns);
+    let row = |id| {
+        change(
+            "t",
+            UPDATE,
+            &row_schema,
+            &json!({"id": id, "a": "x", "b": "y"}),
+        )
+    };
     let written = sink.write(&batch(1, (0..12_000).map(row))).await;
-    assert_eq!(written.unwrap(), Written::All);
+    assert_eq!(written.unwrap(), SinkWriteResult::All);
     assert_eq!(
         file.sql("SELECT count(*), sum(id) FROM t"),
         "12000|71994000"
@@ -209,43 +227,52 @@ async fn more_rows_than_a_statement_has_values_are_written() {
 }
 
 #[tokio::test]
-async fn children_live_on_while_their_parent_is_written_and_unchanged_columns_stay() {
-    let file = File::new();
+async fn parent_upsert_keeps_child_rows_and_unchanged_columns() {
+    let file = TempSqliteFile::new();
     file.sql(
         "CREATE TABLE parent (id INTEGER PRIMARY KEY, note TEXT NOT NULL, mail TEXT UNIQUE); \
          CREATE TABLE child (id INTEGER PRIMARY KEY REFERENCES parent ON DELETE CASCADE, note TEXT)",
     );
     let mut sink = file.open(json!({})).await;
-    let unchanged = change("parent", UPDATE, &notes(), &json!({"id": 1}));
-    let unchanged = unchanged.with_row(Row::new(notes()).with_unchanged([1]));
+    let unchanged = change("parent", UPDATE, &notes_schema(), &json!({"id": 1}));
+    let unchanged = unchanged.with_row(RowMetadata::new(notes_schema()).with_unchanged([1]));
     let first = [
-        noted("child", CREATE, 1, "c"),
-        noted("parent", CREATE, 1, "p"),
+        note_change("child", CREATE, 1, "c"),
+        note_change("parent", CREATE, 1, "p"),
     ];
-    assert_eq!(letters(&write(&mut sink, &batch(1, first)).await), "ww");
-    let second = [noted("parent", Operation::Snapshot, 1, "q")];
-    assert_eq!(letters(&write(&mut sink, &batch(3, second)).await), "w");
     assert_eq!(
-        letters(&write(&mut sink, &batch(4, [unchanged])).await),
+        outcome_codes(&write(&mut sink, &batch(1, first)).await),
+        "ww"
+    );
+    let second = [note_change("parent", Operation::Snapshot, 1, "q")];
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(3, second)).await),
+        "w"
+    );
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(4, [unchanged])).await),
         "w"
     );
     assert_eq!(
         file.sql("SELECT * FROM parent JOIN child USING (id)"),
         "1|q||c"
     );
-    let empty = |table: &'static str| {
+    let truncate = |table: &'static str| {
         Message::of_table("t", TableEvent::truncate(false, false)).with_table(table)
     };
     let third = [
-        noted("child", CREATE, 7, "nobody's"),
-        empty("parent"),
-        noted("parent", CREATE, 2, "r"),
+        note_change("child", CREATE, 7, "nobody's"),
+        truncate("parent"),
+        note_change("parent", CREATE, 2, "r"),
     ];
     let outcomes = write(&mut sink, &batch(5, third.clone())).await;
-    assert_eq!(letters(&outcomes), "xrr");
+    assert_eq!(outcome_codes(&outcomes), "xrr");
     assert!(format!("{:?}", outcomes[0]).contains("refers to one that is not there"));
     let [_, rest @ ..] = third;
-    assert_eq!(letters(&write(&mut sink, &batch(6, rest)).await), "ww");
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(6, rest)).await),
+        "ww"
+    );
     assert_eq!(
         file.sql("SELECT id, note FROM parent; SELECT count(*) FROM child"),
         "2|r 0"
@@ -253,28 +280,34 @@ async fn children_live_on_while_their_parent_is_written_and_unchanged_columns_st
 }
 
 #[tokio::test]
-async fn tables_that_are_emptied_together_go_before_those_that_they_refer_to() {
-    let file = File::new();
+async fn truncates_child_tables_before_their_parents() {
+    let file = TempSqliteFile::new();
     file.sql(
         "CREATE TABLE parent (id INTEGER PRIMARY KEY, note TEXT); \
          CREATE TABLE child (id INTEGER PRIMARY KEY REFERENCES parent, note TEXT)",
     );
     let mut sink = file.open(json!({})).await;
     let first = [
-        noted("parent", CREATE, 1, "p"),
-        noted("child", CREATE, 1, "c"),
+        note_change("parent", CREATE, 1, "p"),
+        note_change("child", CREATE, 1, "c"),
     ];
-    assert_eq!(letters(&write(&mut sink, &batch(1, first)).await), "ww");
-    let empty = |table: &'static str| {
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(1, first)).await),
+        "ww"
+    );
+    let truncate = |table: &'static str| {
         Message::of_table("t", TableEvent::truncate(false, false)).with_table(table)
     };
-    // A row that is refused has the batch put in parts, none of which may end between the two.
+    // A rejected row splits the batch, and no split may fall between the two truncates.
     let second = [
-        empty("parent"),
-        empty("child"),
-        noted("child", CREATE, 7, "nobody's"),
+        truncate("parent"),
+        truncate("child"),
+        note_change("child", CREATE, 7, "nobody's"),
     ];
-    assert_eq!(letters(&write(&mut sink, &batch(3, second)).await), "wwx");
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(3, second)).await),
+        "wwx"
+    );
     assert_eq!(
         file.sql("SELECT count(*) FROM parent; SELECT count(*) FROM child"),
         "0 0"
@@ -282,91 +315,110 @@ async fn tables_that_are_emptied_together_go_before_those_that_they_refer_to() {
 }
 
 #[tokio::test]
-async fn documents_of_a_table_that_is_emptied_go_and_those_of_others_stay() {
-    let file = File::new();
+async fn truncate_removes_only_documents_of_that_table() {
+    let file = TempSqliteFile::new();
     let config = json!({"table": "{table}", "mapping": "document"});
     let mut sink = file.open(config).await;
     let document = |table: &'static str, id: &str| Message::new(id, "{}").with_table(table);
-    let empty = || Message::of_table("t", TableEvent::truncate(false, false)).with_table("a");
+    let truncate = || Message::of_table("t", TableEvent::truncate(false, false)).with_table("a");
     let first = [document("a", "1"), document("b", "2")];
-    assert_eq!(letters(&write(&mut sink, &batch(1, first)).await), "ww");
-    assert_eq!(letters(&write(&mut sink, &batch(3, [empty()])).await), "w");
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(1, first)).await),
+        "ww"
+    );
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(3, [truncate()])).await),
+        "w"
+    );
     assert_eq!(file.sql("SELECT count(*) FROM a"), "0");
-    let around = [document("a", "4"), empty(), document("a", "6")];
-    assert_eq!(letters(&write(&mut sink, &batch(4, around)).await), "www");
+    let around = [document("a", "4"), truncate(), document("a", "6")];
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(4, around)).await),
+        "www"
+    );
     assert_eq!(file.sql("SELECT id FROM a; SELECT id FROM b"), "6 2");
 }
 
 #[tokio::test]
-async fn a_deleted_row_is_marked_also_where_new_columns_are_left_out() {
-    let file = File::new();
+async fn soft_delete_works_when_new_columns_are_ignored() {
+    let file = TempSqliteFile::new();
     file.sql("CREATE TABLE t (id INTEGER PRIMARY KEY, note TEXT)");
     let config = json!({"on_delete": "mark", "on_new_column": "ignore"});
     let mut sink = file.open(config).await;
-    let shape = Shape::new([notes().columns(), &[column("more", ColumnKind::Text, None)]].concat());
+    let row_schema = RowSchema::new(
+        [
+            notes_schema().columns(),
+            &[column("more", ColumnKind::Text, None)],
+        ]
+        .concat(),
+    );
     let all = [
         change(
             "t",
             CREATE,
-            &shape,
+            &row_schema,
             &json!({"id": 1, "note": "a", "more": "x"}),
         ),
-        noted("t", CREATE, 2, "b"),
-        noted("t", DELETE, 1, "a"),
+        note_change("t", CREATE, 2, "b"),
+        note_change("t", DELETE, 1, "a"),
     ];
-    assert_eq!(letters(&write(&mut sink, &batch(1, all)).await), "www");
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(1, all)).await),
+        "www"
+    );
     assert_eq!(file.sql("SELECT * FROM t ORDER BY id"), "1|a|1 2|b|0");
 }
 
 #[tokio::test]
-async fn another_writer_is_waited_for() {
-    let file = File::new();
+async fn waits_for_concurrent_writer() {
+    let file = TempSqliteFile::new();
     let mut sink = file.open(json!({})).await;
     assert_eq!(
-        letters(&write(&mut sink, &batch(1, [noted("t", CREATE, 1, "a")])).await),
+        outcome_codes(&write(&mut sink, &batch(1, [note_change("t", CREATE, 1, "a")])).await),
         "w"
     );
-    // An independent program holds the lock until its input ends.
-    let mut holder = Command::new("sqlite3")
+    // A separate process holds the lock until its stdin is closed.
+    let mut lock_holder = Command::new("sqlite3")
         .arg(file.path())
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .spawn()
         .unwrap();
-    let mut input = holder.stdin.take().unwrap();
+    let mut input = lock_holder.stdin.take().unwrap();
     writeln!(
         input,
         "BEGIN IMMEDIATE; INSERT INTO t VALUES (2, 'theirs'); SELECT 'x';"
     )
     .unwrap();
     input.flush().unwrap();
-    let mut answer = [0];
-    holder
+    let mut reply = [0];
+    lock_holder
         .stdout
         .as_mut()
         .unwrap()
-        .read_exact(&mut answer)
+        .read_exact(&mut reply)
         .unwrap();
-    let second = batch(2, [noted("t", UPDATE, 1, "b")]);
+    let second = batch(2, [note_change("t", UPDATE, 1, "b")]);
     let written = sink.write(&second);
-    let ended = async {
-        // The write has begun to wait by now, or finds the lock gone; either way it must go through.
+    let release_lock = async {
+        // The write is either waiting by now or will find the lock released. It must succeed either
+        // way.
         tokio::task::yield_now().await;
         writeln!(input, "COMMIT;").unwrap();
         drop(input);
     };
-    let (written, ()) = tokio::join!(written, ended);
-    assert_eq!(written.unwrap(), Written::All);
-    holder.wait().unwrap();
+    let (written, ()) = tokio::join!(written, release_lock);
+    assert_eq!(written.unwrap(), SinkWriteResult::All);
+    lock_holder.wait().unwrap();
     assert_eq!(file.sql("SELECT * FROM t ORDER BY id"), "1|b 2|theirs");
 }
 
 #[tokio::test]
-async fn what_is_wrong_with_a_file_is_told_in_sentences_of_their_own() {
-    let file = File::new();
+async fn each_file_problem_has_its_own_error_message() {
+    let file = TempSqliteFile::new();
     let missing = file.0.path().join("nowhere/shop.db");
     std::fs::write(file.0.path().join("text.db"), "x".repeat(4096)).unwrap();
-    for (path, part) in [
+    for (path, expected) in [
         (missing, "the folder `"),
         (file.0.path().to_owned(), "is a folder"),
         (file.0.path().join("text.db"), "no database"),
@@ -376,7 +428,7 @@ async fn what_is_wrong_with_a_file_is_told_in_sentences_of_their_own() {
             .await
             .err()
             .unwrap();
-        assert!(error.report().contains(part), "{}", error.report());
+        assert!(error.report().contains(expected), "{}", error.report());
     }
     let absent = factory(&file.path(), json!({"create_table": false}));
     let error = absent.probe().await.unwrap_err();
@@ -389,27 +441,27 @@ async fn what_is_wrong_with_a_file_is_told_in_sentences_of_their_own() {
     assert!(!file.path().exists());
 }
 
-/// A file that the suite fills.
-struct Suite {
-    file: File,
+/// Gives the contract suite a new database file on each reset.
+struct SqliteSinkDriver {
+    file: TempSqliteFile,
     resets: usize,
 }
 
 #[async_trait]
-impl SinkDriver for Suite {
+impl SinkDriver for SqliteSinkDriver {
     async fn reset(&mut self) -> Arc<dyn SinkFactory> {
         self.resets += 1;
-        self.file = File::new();
+        self.file = TempSqliteFile::new();
         factory(&self.file.path(), json!({"table": "suite"}))
     }
 
-    async fn effects(&mut self) -> Vec<Effect> {
+    async fn effects(&mut self) -> Vec<TargetEffect> {
         let rows = self.file.sql("SELECT id, hex(data) FROM suite ORDER BY id");
         let effect = |row: &str| {
             let (id, hex) = row.split_once('|').unwrap();
             let pairs = (0..hex.len()).step_by(2);
             let byte = |at: usize| u8::from_str_radix(&hex[at..at + 2], 16).unwrap();
-            Effect {
+            TargetEffect {
                 id: id.to_owned().into(),
                 payload: pairs.map(byte).collect(),
             }
@@ -429,8 +481,8 @@ impl SinkDriver for Suite {
 
 #[tokio::test]
 async fn sink_sqlite() {
-    let mut suite = Suite {
-        file: File::new(),
+    let mut suite = SqliteSinkDriver {
+        file: TempSqliteFile::new(),
         resets: 0,
     };
     check_sink(&mut suite).await;

@@ -1,4 +1,4 @@
-//! Source and sink `websocket` against a server of our own making.
+//! Tests the `websocket` source and sink against a mock server.
 
 mod contract;
 
@@ -9,10 +9,10 @@ use std::{
 
 use futures_util::{SinkExt as _, StreamExt as _};
 use hermod_sdk::{
-    Batch, ErrorKind, Message, Outcome, Policy, Record, Repeats, Sink, SinkContext, SinkFactory,
-    Tenure, Token, Weight, Written,
+    Batch, BatchToken, DeliveryGuarantee, ErrorKind, ErrorPolicy, FindingSeverity, Message,
+    RecordOutcome, Sink, SinkContext, SinkFactory, SinkOwnership, SinkRecord, SinkWriteResult,
 };
-use hermod_testkit::{Answer, Http};
+use hermod_testkit::{MockHttpAction, MockHttpServer};
 use serde_json::{Value, json};
 use tokio::{
     net::{TcpListener, TcpStream},
@@ -27,55 +27,64 @@ use tokio_tungstenite::{
     },
 };
 
-use crate::reader::{Reader, source};
+use crate::reader::{TestSourceReader, source};
 
-/// What the server answers a message with; nothing is no answer.
-type Reply = fn(&str) -> Option<String>;
+/// Computes the server's reply to a message, or `None` for no reply.
+type ReplyFn = fn(&str) -> Option<String>;
 
-/// What has come to a server.
+/// Messages and handshakes that the server has received.
 #[derive(Default)]
-struct Come {
+struct ReceivedTraffic {
     messages: Vec<Vec<u8>>,
     requests: Vec<(String, Vec<(String, String)>)>,
 }
 
-/// A server that keeps what it is sent, and tells all who listen what a test says.
-struct Server {
+/// A server that records what it receives and broadcasts the test's frames to all clients.
+struct MockWebSocketServer {
     address: SocketAddr,
-    come: Arc<Mutex<Come>>,
-    say: broadcast::Sender<Frame>,
+    received: Arc<Mutex<ReceivedTraffic>>,
+    outbound: broadcast::Sender<Frame>,
     tasks: JoinSet<()>,
 }
 
-impl Server {
-    async fn start(reply: Reply) -> Self {
+impl MockWebSocketServer {
+    async fn start(reply: ReplyFn) -> Self {
         Self::start_at("127.0.0.1:0".parse().unwrap(), reply, Arc::default()).await
     }
 
-    async fn start_at(address: SocketAddr, reply: Reply, come: Arc<Mutex<Come>>) -> Self {
+    async fn start_at(
+        address: SocketAddr,
+        reply: ReplyFn,
+        received: Arc<Mutex<ReceivedTraffic>>,
+    ) -> Self {
         let listener = TcpListener::bind(address).await.unwrap();
         let address = listener.local_addr().unwrap();
-        let (say, _) = broadcast::channel(100);
-        let (kept, words) = (Arc::clone(&come), say.clone());
+        let (outbound, _) = broadcast::channel(100);
+        let (shared_received, sender) = (Arc::clone(&received), outbound.clone());
         let mut tasks = JoinSet::new();
         tasks.spawn(async move {
-            let mut dialogues = JoinSet::new();
+            let mut connections = JoinSet::new();
             while let Ok((stream, _)) = listener.accept().await {
-                dialogues.spawn(talk(stream, reply, Arc::clone(&kept), words.subscribe()));
+                connections.spawn(serve_connection(
+                    stream,
+                    reply,
+                    Arc::clone(&shared_received),
+                    sender.subscribe(),
+                ));
             }
         });
         Self {
             address,
-            come,
-            say,
+            received,
+            outbound,
             tasks,
         }
     }
 
-    /// Ends the server and all its connections; it is gone when this returns.
-    async fn stop(mut self) -> (SocketAddr, Arc<Mutex<Come>>) {
+    /// Stops the server and closes all its connections before returning.
+    async fn stop(mut self) -> (SocketAddr, Arc<Mutex<ReceivedTraffic>>) {
         self.tasks.shutdown().await;
-        (self.address, self.come)
+        (self.address, self.received)
     }
 
     fn url(&self) -> String {
@@ -83,42 +92,44 @@ impl Server {
     }
 
     fn texts(&self) -> Vec<String> {
-        let come = self.come.lock().unwrap();
+        let received = self.received.lock().unwrap();
         let text = |message: &Vec<u8>| String::from_utf8_lossy(message).into_owned();
-        come.messages.iter().map(text).collect()
+        received.messages.iter().map(text).collect()
     }
 }
 
-async fn talk(
+async fn serve_connection(
     stream: TcpStream,
-    reply: Reply,
-    come: Arc<Mutex<Come>>,
-    mut said: broadcast::Receiver<Frame>,
+    reply: ReplyFn,
+    received: Arc<Mutex<ReceivedTraffic>>,
+    mut outbound: broadcast::Receiver<Frame>,
 ) {
     #[expect(clippy::result_large_err, reason = "what the library calls")]
-    let note = |request: &Request, mut response: Response| -> Result<Response, ErrorResponse> {
-        let headers = request.headers().iter();
-        let headers =
-            headers.map(|(name, value)| (name.to_string(), value.to_str().unwrap().to_owned()));
-        let target = request.uri().to_string();
-        come.lock()
-            .unwrap()
-            .requests
-            .push((target, headers.collect()));
-        if let Some(names) = request.headers().get("sec-websocket-protocol") {
-            let first = names.to_str().unwrap().split(',').next().unwrap();
-            response
-                .headers_mut()
-                .insert("sec-websocket-protocol", first.parse().unwrap());
-        }
-        Ok(response)
-    };
-    let Ok(mut stream) = accept_hdr_async(stream, note).await else {
+    let record_handshake =
+        |request: &Request, mut response: Response| -> Result<Response, ErrorResponse> {
+            let headers = request.headers().iter();
+            let headers =
+                headers.map(|(name, value)| (name.to_string(), value.to_str().unwrap().to_owned()));
+            let target = request.uri().to_string();
+            received
+                .lock()
+                .unwrap()
+                .requests
+                .push((target, headers.collect()));
+            if let Some(names) = request.headers().get("sec-websocket-protocol") {
+                let first = names.to_str().unwrap().split(',').next().unwrap();
+                response
+                    .headers_mut()
+                    .insert("sec-websocket-protocol", first.parse().unwrap());
+            }
+            Ok(response)
+        };
+    let Ok(mut stream) = accept_hdr_async(stream, record_handshake).await else {
         return;
     };
     loop {
         tokio::select! {
-            Ok(frame) = said.recv() => {
+            Ok(frame) = outbound.recv() => {
                 if stream.send(frame).await.is_err() {
                     return;
                 }
@@ -126,10 +137,10 @@ async fn talk(
             next = stream.next() => match next {
                 Some(Ok(message @ (Frame::Text(_) | Frame::Binary(_)))) => {
                     let message = message.into_data().to_vec();
-                    let answer = reply(&String::from_utf8_lossy(&message));
-                    come.lock().unwrap().messages.push(message);
-                    if let Some(answer) = answer {
-                        stream.send(Frame::text(answer)).await.ok();
+                    let reply_text = reply(&String::from_utf8_lossy(&message));
+                    received.lock().unwrap().messages.push(message);
+                    if let Some(reply_text) = reply_text {
+                        stream.send(Frame::text(reply_text)).await.ok();
                     }
                 }
                 Some(Ok(_)) => {}
@@ -141,8 +152,8 @@ async fn talk(
 
 fn sink(config: &Value) -> Arc<dyn SinkFactory> {
     let entry = hermod_connectors::sink("websocket").expect("it is registered");
-    let made = entry.configure(config);
-    made.unwrap_or_else(|problems| panic!("{problems}"))
+    let factory = entry.configure(config);
+    factory.unwrap_or_else(|problems| panic!("{problems}"))
 }
 
 async fn open(config: &Value) -> Box<dyn Sink> {
@@ -151,19 +162,19 @@ async fn open(config: &Value) -> Box<dyn Sink> {
         sink: "s".into(),
         stream: "n1/1".into(),
         epoch: 1,
-        tenure: Tenure::Owner,
+        tenure: SinkOwnership::Owner,
     };
     let opened = sink(config).open(context).await;
     opened.unwrap_or_else(|error| panic!("{}", error.report()))
 }
 
 fn batch(texts: &[&'static str]) -> Batch {
-    let records = texts.iter().zip(1..).map(|(text, seq)| Record {
+    let records = texts.iter().zip(1..).map(|(text, seq)| SinkRecord {
         seq,
         message: Message::new(*text, *text),
     });
     Batch {
-        token: Token {
+        token: BatchToken {
             stream: "n1/1".into(),
             epoch: 1,
             first: 1,
@@ -174,13 +185,13 @@ fn batch(texts: &[&'static str]) -> Batch {
     }
 }
 
-fn silent(_: &str) -> Option<String> {
+fn no_reply(_: &str) -> Option<String> {
     None
 }
 
 #[tokio::test]
-async fn what_is_said_while_we_listen_arrives_and_the_rest_is_gone() {
-    let server = Server::start(|text| Some(format!("hello {text}"))).await;
+async fn receives_only_messages_sent_while_connected() {
+    let server = MockWebSocketServer::start(|text| Some(format!("hello {text}"))).await;
     let factory = source(
         "websocket",
         &json!({
@@ -188,20 +199,20 @@ async fn what_is_said_while_we_listen_arrives_and_the_rest_is_gone() {
             "auth": {"type": "bearer", "token": "t0ken"}, "parameters": {"key": "k"},
         }),
     );
-    let mut reader = Reader::open(&*factory, None).await;
+    let mut reader = TestSourceReader::open(&*factory, None).await;
     assert_eq!(
         reader.payloads(2).await,
         ["hello me", r#"hello {"channel":15}"#]
     );
-    server.say.send(Frame::binary(vec![0, 255])).unwrap();
-    let message = reader.batch().await.unwrap().remove(0);
+    server.outbound.send(Frame::binary(vec![0, 255])).unwrap();
+    let message = reader.read_batch().await.unwrap().remove(0);
     assert_eq!(
         (&message.payload.bytes()[..], &*message.table),
         (&[0, 255][..], "prices")
     );
     {
-        let come = server.come.lock().unwrap();
-        let (target, headers) = &come.requests[0];
+        let received = server.received.lock().unwrap();
+        let (target, headers) = &received.requests[0];
         assert_eq!(target, "/v1/prices?key=k");
         let has = |name: &str, value: &str| headers.contains(&(name.to_owned(), value.to_owned()));
         assert!(
@@ -211,34 +222,34 @@ async fn what_is_said_while_we_listen_arrives_and_the_rest_is_gone() {
     }
     let position = reader.position.clone();
     reader.source.close().await.unwrap();
-    let mut again = Reader::open(&*factory, position.clone()).await;
+    let mut again = TestSourceReader::open(&*factory, position.clone()).await;
     again.payloads(1).await;
-    // A sink that keeps positions must take what comes later for later.
+    // Positions must keep increasing across reopens, for sinks that store them.
     let (earlier, later) = (position.unwrap(), again.position.unwrap());
     assert!(factory.covers(&later, &earlier).unwrap());
     assert!(!factory.covers(&earlier, &later).unwrap());
 }
 
 #[tokio::test]
-async fn it_says_everywhere_that_it_is_not_durable() {
+async fn spec_schema_and_check_all_warn_that_it_is_not_durable() {
     let entry = hermod_connectors::source("websocket").unwrap();
     assert!(entry.spec.title.contains("not durable") && entry.spec.summary.contains("Not durable"));
     assert!(!entry.spec.rereadable);
     let sink = hermod_connectors::sink("websocket").unwrap();
-    assert_eq!(sink.spec.repeats, Repeats::AtLeastOnce);
-    let told = sink.schema()["properties"]["require_ack"]["description"].to_string();
-    assert!(told.contains("not durable"), "{told}");
-    let server = Server::start(silent).await;
+    assert_eq!(sink.spec.repeats, DeliveryGuarantee::AtLeastOnce);
+    let description = sink.schema()["properties"]["require_ack"]["description"].to_string();
+    assert!(description.contains("not durable"), "{description}");
+    let server = MockWebSocketServer::start(no_reply).await;
     let findings = source("websocket", &json!({"url": server.url()}))
         .check()
         .await
         .unwrap();
-    assert_eq!(findings[0].weight, Weight::Warning);
+    assert_eq!(findings[0].weight, FindingSeverity::Warning);
 }
 
 #[tokio::test]
-async fn a_message_that_is_answered_with_an_error_is_refused_and_nothing_overtakes_it() {
-    let server = Server::start(|text| {
+async fn error_reply_rejects_message_and_later_ones_wait() {
+    let server = MockWebSocketServer::start(|text| {
         Some(match text {
             "bad" => r#"{"error":"no such field"}"#.to_owned(),
             _ => r#"{"ok":true}"#.to_owned(),
@@ -246,20 +257,21 @@ async fn a_message_that_is_answered_with_an_error_is_refused_and_nothing_overtak
     })
     .await;
     let mut sink = open(&json!({"url": server.url(), "require_ack": true})).await;
-    let Written::Each(outcomes) = sink.write(&batch(&["1", "bad", "3"])).await.unwrap() else {
+    let SinkWriteResult::Each(outcomes) = sink.write(&batch(&["1", "bad", "3"])).await.unwrap()
+    else {
         panic!("one is refused");
     };
-    assert_eq!(outcomes[0], Outcome::Written);
+    assert_eq!(outcomes[0], RecordOutcome::Written);
     assert!(
-        matches!(&outcomes[1], Outcome::Rejected { reason } if reason.contains("no such field"))
+        matches!(&outcomes[1], RecordOutcome::Rejected { reason } if reason.contains("no such field"))
     );
-    assert!(matches!(outcomes[2], Outcome::Retry { .. }));
+    assert!(matches!(outcomes[2], RecordOutcome::Retry { .. }));
     assert_eq!(server.texts(), ["1", "bad"]);
 }
 
 #[tokio::test]
-async fn an_answer_that_does_not_come_is_an_outage() {
-    let server = Server::start(silent).await;
+async fn ack_timeout_is_treated_as_outage() {
+    let server = MockWebSocketServer::start(no_reply).await;
     let mut sink =
         open(&json!({"url": server.url(), "require_ack": true, "ack_timeout_ms": 50})).await;
     let error = sink.write(&batch(&["1"])).await.unwrap_err();
@@ -272,39 +284,44 @@ async fn an_answer_that_does_not_come_is_an_outage() {
 }
 
 #[tokio::test]
-async fn a_lost_server_pauses_and_what_it_did_not_confirm_comes_again() {
-    let server = Server::start(silent).await;
+async fn outage_pauses_and_unconfirmed_messages_are_resent() {
+    let server = MockWebSocketServer::start(no_reply).await;
     let config = json!({"url": server.url()});
     let mut sink = open(&config).await;
-    let mut reader = Reader::open(&*source("websocket", &config), None).await;
+    let mut reader = TestSourceReader::open(&*source("websocket", &config), None).await;
     sink.write(&batch(&["1"])).await.unwrap();
-    let (address, come) = server.stop().await;
+    let (address, received) = server.stop().await;
     for error in [
         sink.write(&batch(&["2"])).await.unwrap_err(),
-        reader.error().await,
+        reader.read_error().await,
     ] {
-        assert_eq!(error.kind().policy(), Policy::Pause, "{}", error.report());
+        assert_eq!(
+            error.kind().policy(),
+            ErrorPolicy::Pause,
+            "{}",
+            error.report()
+        );
     }
-    let server = Server::start_at(address, silent, come).await;
+    let server = MockWebSocketServer::start_at(address, no_reply, received).await;
     sink.write(&batch(&["2"])).await.unwrap();
     assert_eq!(server.texts(), ["1", "2"]);
 }
 
 #[tokio::test]
-async fn a_side_that_says_nothing_any_more_is_found_out() {
+async fn heartbeat_detects_unresponsive_peer() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("ws://{}", listener.local_addr().unwrap());
     let factory = source(
         "websocket",
         &json!({"url": url, "heartbeat_interval_ms": 100}),
     );
-    let (reader, stream) = tokio::join!(Reader::open(&*factory, None), async {
+    let (reader, stream) = tokio::join!(TestSourceReader::open(&*factory, None), async {
         let (stream, _) = listener.accept().await.unwrap();
         tokio_tungstenite::accept_async(stream).await.unwrap()
     });
-    // It is there, and never looks at what it is sent.
+    // The peer stays connected but never reads.
     let mut reader = reader;
-    let error = reader.error().await;
+    let error = reader.read_error().await;
     assert!(
         error.report().contains("does not answer any more"),
         "{}",
@@ -314,15 +331,19 @@ async fn a_side_that_says_nothing_any_more_is_found_out() {
 }
 
 #[tokio::test]
-async fn refusals_say_what_to_look_at() {
-    for (answer, kind, words) in [
-        (Answer::status(401), ErrorKind::Auth, "credentials"),
-        (Answer::status(404), ErrorKind::Auth, "check `url`"),
-        (Answer::status(503), ErrorKind::Unavailable, "503"),
-        (Answer::status(200), ErrorKind::Auth, "200"),
-        (Answer::Close, ErrorKind::Unavailable, "ws://127.0.0.1"),
+async fn handshake_and_size_errors_include_hints() {
+    for (response, kind, expected) in [
+        (MockHttpAction::status(401), ErrorKind::Auth, "credentials"),
+        (MockHttpAction::status(404), ErrorKind::Auth, "check `url`"),
+        (MockHttpAction::status(503), ErrorKind::Unavailable, "503"),
+        (MockHttpAction::status(200), ErrorKind::Auth, "200"),
+        (
+            MockHttpAction::Close,
+            ErrorKind::Unavailable,
+            "ws://127.0.0.1",
+        ),
     ] {
-        let server = Http::start_with(move |_| answer.clone());
+        let server = MockHttpServer::start_with(move |_| response.clone());
         let url = format!("ws://127.0.0.1:{}/", server.port());
         for error in [
             source("websocket", &json!({"url": url}))
@@ -332,20 +353,20 @@ async fn refusals_say_what_to_look_at() {
             sink(&json!({"url": url})).probe().await.unwrap_err(),
         ] {
             assert_eq!(error.kind(), kind, "{}", error.report());
-            assert!(error.report().contains(words), "{}", error.report());
+            assert!(error.report().contains(expected), "{}", error.report());
         }
     }
-    let server = Server::start(|_| Some("x".repeat(2000))).await;
+    let server = MockWebSocketServer::start(|_| Some("x".repeat(2000))).await;
     let config = json!({"url": server.url(), "subscribe": ["a"], "max_message_bytes": 1000});
-    let mut reader = Reader::open(&*source("websocket", &config), None).await;
-    let letters = reader.batch().await.unwrap();
+    let mut reader = TestSourceReader::open(&*source("websocket", &config), None).await;
+    let dead_letters = reader.read_batch().await.unwrap();
     assert!(
-        letters[0]
+        dead_letters[0]
             .unreadable()
             .unwrap()
             .contains("longer than 1000 bytes")
     );
-    let error = reader.error().await;
+    let error = reader.read_error().await;
     assert!(
         error.report().contains("`max_message_bytes`"),
         "{}",
@@ -354,16 +375,16 @@ async fn refusals_say_what_to_look_at() {
 }
 
 #[tokio::test]
-async fn tls_is_spoken_with_whom_the_named_authority_vouches_for() {
-    let server = Server::start(silent).await;
-    let shield = crate::http::tls::Shield::to(server.address.port()).await;
+async fn tls_accepts_only_certificate_from_configured_ca() {
+    let server = MockWebSocketServer::start(no_reply).await;
+    let shield = crate::http::tls::TlsProxy::for_port(server.address.port()).await;
     let url = format!("wss://{}/in", shield.address);
-    let config = json!({"url": url, "tls": {"ca_file": shield.authority}});
+    let config = json!({"url": url, "tls": {"ca_file": shield.ca_file}});
     let mut sink = open(&config).await;
     sink.write(&batch(&["1"])).await.unwrap();
     assert_eq!(server.texts(), ["1"]);
-    let other = crate::http::tls::Shield::to(server.address.port()).await;
-    let config = json!({"url": url, "tls": {"ca_file": other.authority}});
+    let other = crate::http::tls::TlsProxy::for_port(server.address.port()).await;
+    let config = json!({"url": url, "tls": {"ca_file": other.ca_file}});
     let error = source("websocket", &config).probe().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Unavailable);
 }

@@ -2,37 +2,37 @@
 
 use std::time::Duration;
 
-/// Delays that double up to a limit, each shortened by a random part of at most a half, so that many who
-/// failed together do not come back together.
+/// Delays that double up to a limit. Each is randomly shortened by up to half, so that callers that
+/// failed together do not retry together.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Backoff {
-    first: Duration,
-    most: Duration,
-    tries: u32,
+    initial: Duration,
+    max: Duration,
+    attempts: u32,
 }
 
 impl Backoff {
-    pub(crate) fn new(first: Duration, most: Duration) -> Self {
+    pub(crate) fn new(initial: Duration, max: Duration) -> Self {
         Self {
-            first,
-            most,
-            tries: 0,
+            initial,
+            max,
+            attempts: 0,
         }
     }
 
     /// Returns the next delay.
     pub(crate) fn next_delay(&mut self) -> Duration {
         let doubled = self
-            .first
-            .saturating_mul(1 << self.tries.min(20))
-            .min(self.most);
-        self.tries = self.tries.saturating_add(1);
+            .initial
+            .saturating_mul(1 << self.attempts.min(20))
+            .min(self.max);
+        self.attempts = self.attempts.saturating_add(1);
         doubled.mul_f64(rand::random_range(0.5..=1.0))
     }
 
-    /// Begins anew after a success.
+    /// Resets the delay after a success.
     pub(crate) fn reset(&mut self) {
-        self.tries = 0;
+        self.attempts = 0;
     }
 }
 

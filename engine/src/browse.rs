@@ -1,134 +1,137 @@
-//! Looks into the messages that a workflow's buffer holds, the newest first, and sends some of them once more.
+//! Searches the messages retained in a workflow's buffer, newest first, and resends them.
 
 use hermod_sdk::Text;
-use hermod_wal::{Batch, Log, ReadLimit, Seq, StreamId, Visibility};
+use hermod_wal::{Batch, Log, LogReadLimit, ReadVisibility, Seq, StreamId};
 use memchr::memmem::Finder;
 
 use crate::{
     clock,
-    dead_letter::Place,
+    dead_letter::ReplayBuffer,
     engine::Workflow,
-    envelope::{self, Envelope, Form, Replay, Target},
+    envelope::{self, MessageEnvelope, ReplayInfo, ReplayTarget, RowSchemaEncoding},
     epoch,
-    glimpse::Glimpse,
     log::{DataLog, LogError},
+    orphaned::stream_of,
+    preview::MessagePreview,
+    row_schemas::BufferRowSchemas,
     seek,
-    shapes::Shapes,
-    stranded::stream_of,
 };
 
-/// Records that are read at once.
+/// Number of records per read.
 const CHUNK: u64 = 256;
 
-/// Bytes that are searched for one answer (I9): whoever wants more asks again from there.
-const SEARCHED_BYTES: usize = 64 << 20;
+/// Maximum bytes scanned per request (I9). The caller continues from the returned sequence number.
+const SCAN_BYTES_MAX: usize = 64 << 20;
 
-/// Bytes of each message that are shown; where something is looked for it may stand further behind.
-const SHOWN_BYTES: usize = 4 << 10;
+/// Bytes previewed per message. A text search returns more, because the match may lie beyond this
+/// limit.
+const PREVIEW_BYTES: usize = 4 << 10;
 
-/// Which messages are wanted.
+/// Selects messages in a buffer.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Wanted {
-    /// Only lower numbers.
+pub struct BrowseFilter {
+    /// Exclusive upper bound on the sequence number.
     pub before: Option<u64>,
-    /// Only those that came in at this time or later, in milliseconds since 1970.
+    /// Inclusive lower bound on the ingest time, in milliseconds since the Unix epoch.
     pub from_ms: Option<i64>,
-    /// Only those that came in earlier than this.
+    /// Exclusive upper bound on the ingest time.
     pub until_ms: Option<i64>,
-    /// Only those in whose id, key or payload this stands.
+    /// Text that the message ID, key or payload must contain.
     pub contains: Option<String>,
-    /// So many at most.
+    /// Maximum number of messages to return.
     pub limit: usize,
-    /// Whether more than the beginning of each is to be shown.
+    /// Whether to return more than a short preview of each message.
     pub is_whole: bool,
 }
 
-/// A message of a buffer.
+/// A message retained in a buffer.
 #[derive(Clone, Debug)]
-pub struct Buffered {
-    /// Its number, as the sinks' cursors count.
+pub struct BufferedMessage {
+    /// Sequence number, as used by sink cursors.
     pub seq: u64,
-    /// How it came.
-    pub message: Glimpse,
+    /// The message as it was ingested.
+    pub message: MessagePreview,
 }
 
-/// What was found.
+/// One page of search results.
 #[derive(Clone, Debug, Default)]
-pub struct Found {
-    /// The messages, the newest first.
-    pub messages: Vec<Buffered>,
-    /// Below which number to go on; absent where there is nothing more.
+pub struct BrowsePage {
+    /// Matching messages, newest first.
+    pub messages: Vec<BufferedMessage>,
+    /// Exclusive upper bound for the next page, or `None` on the last page.
     pub next: Option<u64>,
-    /// The lowest number that the times allow.
+    /// Lowest sequence number within the time range.
     pub first: u64,
-    /// When the oldest message came in that the buffer still has, in milliseconds since 1970.
+    /// Ingest time of the oldest retained message, in milliseconds since the Unix epoch.
     pub oldest_ms: Option<i64>,
-    /// The epoch whose numbers these are.
+    /// The epoch that the sequence numbers belong to.
     pub epoch: u64,
 }
 
-/// Looks into the buffer of a workflow that is this node's, whether it runs or not; `None` where it has none in the log.
-pub fn browse(log: &Log, workflow: &str, wanted: &Wanted) -> Option<Found> {
+/// Searches the buffer of a workflow owned by this node, whether or not it is running. Returns
+/// `None` if the workflow has no buffer in the log.
+pub fn browse(log: &Log, workflow: &str, filter: &BrowseFilter) -> Option<BrowsePage> {
     let (name, stream) = stream_of(log, workflow)?;
     let bounds = log.bounds(stream)?;
     let (first, end) = (bounds.first.0, bounds.durable.0);
-    let place = |at_ms| seek::first_at(log, stream, (first, end), at_ms);
-    let low = wanted.from_ms.map_or(first, place);
-    let high = wanted.until_ms.map_or(end, place);
-    let mut high = wanted.before.map_or(high, |before| before.min(high));
-    let search = Search {
+    let seq_at = |at_ms| seek::first_at(log, stream, (first, end), at_ms);
+    let low = filter.from_ms.map_or(first, seq_at);
+    let high = filter.until_ms.map_or(end, seq_at);
+    let mut high = filter.before.map_or(high, |before| before.min(high));
+    let search = BufferSearch {
         log,
         stream,
-        shapes: Shapes::new(log.clone(), name.into()),
-        finder: wanted.contains.as_deref().map(Finder::new),
-        is_whole: wanted.is_whole,
+        shapes: BufferRowSchemas::new(log.clone(), name.into()),
+        finder: filter.contains.as_deref().map(Finder::new),
+        is_whole: filter.is_whole,
     };
-    let mut found = Found {
+    let mut result = BrowsePage {
         first: low,
         epoch: epoch::latest(log, workflow),
         oldest_ms: (first < end)
             .then(|| seek::time_at(log, stream, first))
             .flatten(),
-        ..Found::default()
+        ..BrowsePage::default()
     };
     let mut searched = 0;
-    while high > low && found.messages.len() < wanted.limit && searched < SEARCHED_BYTES {
+    while high > low && result.messages.len() < filter.limit && searched < SCAN_BYTES_MAX {
         let from = high.saturating_sub(CHUNK).max(low);
-        let mut some = search.read((from, high), &mut searched);
-        some.reverse();
-        let room = wanted.limit - found.messages.len();
-        high = match some.get(room.saturating_sub(1)) {
-            Some(last) if some.len() > room => last.seq,
+        let mut chunk = search.read((from, high), &mut searched);
+        chunk.reverse();
+        let remaining = filter.limit - result.messages.len();
+        high = match chunk.get(remaining.saturating_sub(1)) {
+            Some(last) if chunk.len() > remaining => last.seq,
             _ => from,
         };
-        some.truncate(room);
-        found.messages.extend(some);
+        chunk.truncate(remaining);
+        result.messages.extend(chunk);
     }
-    found.next = (high > low).then_some(high);
-    Some(found)
+    result.next = (high > low).then_some(high);
+    Some(result)
 }
 
-struct Search<'a> {
+struct BufferSearch<'a> {
     log: &'a Log,
     stream: StreamId,
-    shapes: Shapes,
+    shapes: BufferRowSchemas,
     finder: Option<Finder<'a>>,
     is_whole: bool,
 }
 
-impl Search<'_> {
-    /// Reads the messages of some numbers that fit, in their order. What is damaged is passed: the workflow has named it.
-    fn read(&self, (from, until): (u64, u64), searched: &mut usize) -> Vec<Buffered> {
-        let mut found = Vec::new();
+impl BufferSearch<'_> {
+    /// Reads the matching messages in a sequence range, in order. Skips damaged records, which the
+    /// workflow has already reported.
+    fn read(&self, (from, until): (u64, u64), searched: &mut usize) -> Vec<BufferedMessage> {
+        let mut result = Vec::new();
         let mut next = from;
         while next < until {
-            let limit = ReadLimit {
+            let limit = LogReadLimit {
                 records: (until - next) as usize,
                 bytes: 8 << 20,
             };
             let records = self
                 .log
-                .read(self.stream, Seq(next), limit, Visibility::Durable);
+                .read(self.stream, Seq(next), limit, ReadVisibility::Durable);
             let Ok(records) = records else {
                 next += 1;
                 continue;
@@ -137,70 +140,73 @@ impl Search<'_> {
             next = last.seq.0 + 1;
             for record in &records {
                 *searched += record.payload.len();
-                let is_wanted = self.holds(&record.payload);
-                let decoded = is_wanted
+                let is_match = self.is_match(&record.payload);
+                let decoded = is_match
                     .then(|| envelope::decode(&record.payload, &|id| self.shapes.find(id)).ok());
-                if let Some(Envelope { message, .. }) = decoded.flatten() {
-                    found.push(Buffered {
+                if let Some(MessageEnvelope { message, .. }) = decoded.flatten() {
+                    result.push(BufferedMessage {
                         seq: record.seq.0,
-                        message: Glimpse::of(&message, self.shown_bytes()),
+                        message: MessagePreview::of(&message, self.preview_bytes()),
                     });
                 }
             }
         }
-        found
+        result
     }
 
-    fn shown_bytes(&self) -> usize {
+    fn preview_bytes(&self) -> usize {
         if self.is_whole || self.finder.is_some() {
-            Glimpse::BYTES_MAX
+            MessagePreview::BYTES_MAX
         } else {
-            SHOWN_BYTES
+            PREVIEW_BYTES
         }
     }
 
-    /// Whether what is looked for stands anywhere in a record: id, key and payload stand there as they are.
-    fn holds(&self, record: &[u8]) -> bool {
+    /// Returns whether the raw record contains the search text. The ID, key and payload are stored
+    /// verbatim.
+    fn is_match(&self, record: &[u8]) -> bool {
         let finder = self.finder.as_ref();
         finder.is_none_or(|finder| finder.find(record).is_some())
     }
 }
 
-/// Which messages are to be sent once more.
+/// Selects retained messages to resend.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Again {
-    /// The first number, and the one behind the last.
+pub struct ResendRequest {
+    /// Half-open range of sequence numbers.
     pub seqs: (u64, u64),
-    /// Only those in which this stands.
+    /// Text that a message must contain.
     pub contains: Option<String>,
-    /// For these sinks.
+    /// Sinks to resend to.
     pub sinks: Vec<Text>,
 }
 
-/// Says whether a text stands in a message.
-type Holds = fn(&Glimpse, &str) -> bool;
+/// Tests whether a message contains a string.
+type TextMatcher = fn(&MessagePreview, &str) -> bool;
 
 impl Workflow {
-    /// Puts messages that the buffer still has into it once more, as they came, and returns how many, and from which number on to go on; each
-    /// call takes some thousand at most. `None` where the workflow keeps none in the log.
+    /// Appends retained messages to the buffer again, unchanged, and returns their count and the
+    /// sequence number to continue from. Each call handles a bounded number of messages. Returns
+    /// `None` if the workflow retains no messages in the log.
     ///
-    /// `holds` has the last word on whether a text stands in a message: a record has more in it than people are shown.
+    /// The matcher makes the final decision on text matches, because a raw record contains more
+    /// than users are shown.
     ///
     /// # Errors
-    /// What the log says; nothing was put in then.
+    /// Fails if the log rejects the write, in which case nothing is appended.
     pub async fn send_again(
         &self,
         log: &Log,
-        again: &Again,
-        holds: Holds,
+        request: &ResendRequest,
+        matcher: TextMatcher,
     ) -> Result<Option<(u64, Option<u64>)>, LogError> {
-        let Some(place) = Place::in_use(log, self.id()) else {
+        let Some(replay_buffer) = ReplayBuffer::active(log, self.id()) else {
             return Ok(None);
         };
-        let (reader, wanted) = (log.clone(), again.clone());
-        let (name, stream) = (place.name().clone(), place.stream());
+        let (reader, owned_request) = (log.clone(), request.clone());
+        let (name, stream) = (replay_buffer.name().clone(), replay_buffer.stream());
         let read = tokio::task::spawn_blocking(move || {
-            read_again(&reader, (name, stream), &wanted, holds)
+            read_for_resend(&reader, (name, stream), &owned_request, matcher)
         });
         let (replays, next) = read.await.unwrap_or_default();
         if !replays.is_empty() {
@@ -209,19 +215,20 @@ impl Workflow {
                 let mut batch = Batch::new();
                 for (message, replay) in &replays {
                     batch.append_with(stream, |out| {
-                        envelope::encode(message, Some(replay), Form::Whole, out);
+                        envelope::encode(message, Some(replay), RowSchemaEncoding::Inline, out);
                     });
                 }
-                place.record(log, &[], &mut batch);
+                replay_buffer.record(log, &[], &mut batch);
                 batch
             });
             let ticket = enqueued.await?;
             let first = ticket.first(stream).map_or(0, |first| first.0);
             ticket.await?;
             let mut batch = Batch::new();
-            place.record_end(log, first + replays.len() as u64, &mut batch);
+            replay_buffer.record_end(log, first + replays.len() as u64, &mut batch);
             if !batch.is_empty() {
-                // Nobody has to wait for it: until it is there, the buffer counts as one with replays.
+                // No need to wait: until this write lands, the buffer is assumed to contain
+                // replays.
                 drop(log.append(batch));
             }
         }
@@ -229,32 +236,36 @@ impl Workflow {
     }
 }
 
-/// Messages that are put back at once, and their bytes.
-const AGAIN: (usize, usize) = (1_000, 4 << 20);
+/// Maximum number of messages and bytes resent per call.
+const RESEND_LIMITS: (usize, usize) = (1_000, 4 << 20);
 
-type Replays = Vec<(hermod_sdk::Message, Replay)>;
+type ReplayedMessages = Vec<(hermod_sdk::Message, ReplayInfo)>;
 
-/// Reads messages with what says where they go.
-fn read_again(
+/// Reads the messages to resend, along with their replay targets.
+fn read_for_resend(
     log: &Log,
     (name, stream): (Text, StreamId),
-    again: &Again,
-    holds: Holds,
-) -> (Replays, Option<u64>) {
-    let shapes = Shapes::new(log.clone(), name);
-    let finder = again.contains.as_deref().map(Finder::new);
+    request: &ResendRequest,
+    matcher: TextMatcher,
+) -> (ReplayedMessages, Option<u64>) {
+    let shapes = BufferRowSchemas::new(log.clone(), name);
+    let finder = request.contains.as_deref().map(Finder::new);
     let now_ms = clock::now_ms();
-    let (mut next, until) = again.seqs;
+    let (mut next, until) = request.seqs;
     let first = log.bounds(stream).map_or(next, |bounds| bounds.first.0);
     next = next.max(first);
-    let mut replays: Replays = Vec::new();
+    let mut replays: ReplayedMessages = Vec::new();
     let (mut bytes, mut searched) = (0, 0);
-    while next < until && replays.len() < AGAIN.0 && bytes < AGAIN.1 && searched < SEARCHED_BYTES {
-        let limit = ReadLimit {
-            records: ((until - next) as usize).min(AGAIN.0 - replays.len()),
-            bytes: AGAIN.1,
+    while next < until
+        && replays.len() < RESEND_LIMITS.0
+        && bytes < RESEND_LIMITS.1
+        && searched < SCAN_BYTES_MAX
+    {
+        let limit = LogReadLimit {
+            records: ((until - next) as usize).min(RESEND_LIMITS.0 - replays.len()),
+            bytes: RESEND_LIMITS.1,
         };
-        let Ok(records) = log.read(stream, Seq(next), limit, Visibility::Durable) else {
+        let Ok(records) = log.read(stream, Seq(next), limit, ReadVisibility::Durable) else {
             next += 1;
             continue;
         };
@@ -262,35 +273,46 @@ fn read_again(
         next = last.seq.0 + 1;
         for record in &records {
             searched += record.payload.len();
-            let fits = finder
+            let is_match = finder
                 .as_ref()
                 .is_none_or(|finder| finder.find(&record.payload).is_some());
-            if !fits {
+            if !is_match {
                 continue;
             }
             let find = |id| shapes.find(id);
-            let Ok(Envelope {
+            let Ok(MessageEnvelope {
                 mut message,
                 replay,
             }) = envelope::decode(&record.payload, &find)
             else {
                 continue;
             };
-            let is_held = |text| holds(&Glimpse::of(&message, Glimpse::BYTES_MAX), text);
-            if !again.contains.as_deref().is_none_or(is_held) {
+            let contains_text = |text| {
+                matcher(
+                    &MessagePreview::of(&message, MessagePreview::BYTES_MAX),
+                    text,
+                )
+            };
+            if !request.contains.as_deref().is_none_or(contains_text) {
                 continue;
             }
             bytes += record.payload.len();
-            // It must not move the source, and it comes now.
+            // A resent message must not advance the source position, and counts as ingested now.
             message.position = None;
             message.ingest_time_ms = now_ms;
-            let sinks = again.sinks.clone();
+            let sinks = request.sinks.clone();
             let target = match replay.map(|replay| replay.target) {
-                Some(Target::Sinks(_)) => Target::Sinks(sinks),
-                Some(Target::Graph(_)) => Target::Graph(sinks),
-                Some(Target::Decoder(_)) | None => Target::Decoder(sinks),
+                Some(ReplayTarget::Sinks(_)) => ReplayTarget::Sinks(sinks),
+                Some(ReplayTarget::Graph(_)) => ReplayTarget::Graph(sinks),
+                Some(ReplayTarget::Decoder(_)) | None => ReplayTarget::Decoder(sinks),
             };
-            replays.push((message, Replay { target, of: None }));
+            replays.push((
+                message,
+                ReplayInfo {
+                    target,
+                    origin: None,
+                },
+            ));
         }
     }
     let more = next < until

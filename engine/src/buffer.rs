@@ -1,8 +1,8 @@
-//! Where messages wait between intake and delivery.
+//! Buffers messages between ingest and delivery.
 //!
-//! A [`Ring`] holds them in memory and can only offer level `delivered`; a [`FileBuffer`] is a stream of
-//! the data log. Both number messages densely, give them to any number of readers by number, and free
-//! what every sink has passed.
+//! A [`RingBuffer`] keeps them in memory and supports only acknowledgment level `delivered`. A
+//! [`FileBuffer`] is a stream in the write-ahead log. Both assign contiguous sequence numbers,
+//! serve any number of readers, and free messages once every sink has passed them.
 
 mod file;
 mod ring;
@@ -11,51 +11,51 @@ use std::sync::Arc;
 
 use hermod_sdk::{Message, Text};
 
-use crate::envelope::{Replay, ReplayOf};
+use crate::envelope::{ReplayInfo, ReplayOf};
 pub(crate) use file::FileBuffer;
-pub(crate) use ring::{Ring, RingLimits};
+pub(crate) use ring::{RingBuffer, RingLimits};
 
 /// One message in a buffer.
 #[derive(Clone, Debug)]
-pub(crate) struct Entry {
+pub(crate) struct BufferEntry {
     pub(crate) seq: u64,
     pub(crate) message: Message,
-    pub(crate) replay: Option<Replay>,
+    pub(crate) replay: Option<ReplayInfo>,
 }
 
-/// How much one read of a buffer returns at most.
+/// Size limits for a single buffer read.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ChunkLimit {
     pub(crate) messages: usize,
     pub(crate) bytes: usize,
 }
 
-/// Messages that are lost to damage of the log (I6).
+/// A range of messages lost to log corruption (I6).
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Hole {
+pub(crate) struct LostRange {
     pub(crate) stream: Text,
-    /// First number lost.
+    /// First lost sequence number.
     pub(crate) from: u64,
-    /// First number behind them.
+    /// Exclusive end of the range.
     pub(crate) to: u64,
     pub(crate) segment: u64,
-    /// Where in the segment's file the damage begins.
+    /// Offset in the segment file at which the damage starts.
     pub(crate) offset: u64,
 }
 
-/// What one read of a buffer finds.
+/// The result of a buffer read.
 #[derive(Clone, Debug)]
-pub(crate) enum Found {
-    /// Messages, at least one.
-    Entries(Vec<Entry>),
-    /// Messages that cannot be read; the next read goes on behind them.
-    Lost(Hole),
+pub(crate) enum BufferRead {
+    /// One or more messages.
+    Entries(Vec<BufferEntry>),
+    /// Unreadable messages. The next read continues after them.
+    Lost(LostRange),
 }
 
-/// Reading on is not possible; the workflow stops with this reason.
+/// A fatal read error that stops the workflow.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum ReadError {
-    #[error("buffer stream `{stream}` cannot be read at {seq}: {reason}")]
+pub(crate) enum BufferReadError {
+    #[error("cannot read buffer stream `{stream}` at sequence number {seq}: {reason}")]
     Unreadable {
         stream: Text,
         seq: u64,
@@ -63,15 +63,15 @@ pub(crate) enum ReadError {
     },
 }
 
-/// A buffer of either kind.
+/// An in-memory or file-backed buffer.
 #[derive(Clone)]
-pub(crate) enum Buffer {
-    Ring(Arc<Ring>),
+pub(crate) enum WorkflowBuffer {
+    Ring(Arc<RingBuffer>),
     File(Arc<FileBuffer>),
 }
 
-impl Buffer {
-    /// Returns the name under which sinks know the numbering.
+impl WorkflowBuffer {
+    /// Returns the stream name, which identifies this buffer's sequence numbers to sinks.
     pub(crate) fn stream(&self) -> &Text {
         match self {
             Self::Ring(ring) => ring.name(),
@@ -79,7 +79,7 @@ impl Buffer {
         }
     }
 
-    /// Returns the number of the first message that is kept and the number that the next one will get.
+    /// Returns the first retained sequence number and the next one to be assigned.
     pub(crate) fn bounds(&self) -> (u64, u64) {
         match self {
             Self::Ring(ring) => ring.bounds(),
@@ -87,7 +87,8 @@ impl Buffer {
         }
     }
 
-    /// Returns when the newest message came in, in milliseconds since 1970; `None` before the first of this run.
+    /// Returns the ingest time of the newest message, in milliseconds since the Unix epoch, or
+    /// `None` if none has arrived in this run.
     pub(crate) fn newest_ms(&self) -> Option<i64> {
         let at_ms = match self {
             Self::Ring(ring) => ring.newest_ms(),
@@ -96,15 +97,16 @@ impl Buffer {
         (at_ms > 0).then_some(at_ms)
     }
 
-    /// Returns the ring, if it is one.
-    pub(crate) fn ring(&self) -> Option<Arc<Ring>> {
+    /// Returns the ring if this is an in-memory buffer.
+    pub(crate) fn ring(&self) -> Option<Arc<RingBuffer>> {
         match self {
             Self::Ring(ring) => Some(ring.clone()),
             Self::File(_) => None,
         }
     }
 
-    /// Returns which dead letter a message of the buffer was, if it was one. It is asked about few: those that fail.
+    /// Returns the dead letter that a buffered message was replayed from, if any. Called rarely:
+    /// only for messages that fail.
     pub(crate) fn replay_of(&self, seq: u64) -> Option<ReplayOf> {
         match self {
             Self::Ring(ring) => ring.replay_of(seq),
@@ -112,32 +114,33 @@ impl Buffer {
         }
     }
 
-    /// Makes a reader that begins at `from`.
-    pub(crate) fn reader(&self, from: u64) -> Reader {
+    /// Creates a reader that starts at `from`.
+    pub(crate) fn reader(&self, from: u64) -> BufferReader {
         match self {
-            Self::Ring(ring) => Reader::Ring(ring.clone(), from),
-            Self::File(file) => Reader::File(Box::new(file.reader(from))),
+            Self::Ring(ring) => BufferReader::Ring(ring.clone(), from),
+            Self::File(file) => BufferReader::File(Box::new(file.reader(from))),
         }
     }
 }
 
 /// Reads a buffer in order.
-pub(crate) enum Reader {
-    Ring(Arc<Ring>, u64),
-    File(Box<file::FileReader>),
+pub(crate) enum BufferReader {
+    Ring(Arc<RingBuffer>, u64),
+    File(Box<file::FileBufferReader>),
 }
 
-impl Reader {
-    /// Waits for at least one message and returns what is there, up to the limit; damage is named (I6).
+impl BufferReader {
+    /// Waits for at least one message and returns what is available, up to the limit. Damaged
+    /// ranges are reported (I6).
     ///
     /// # Cancel safety
-    /// Dropping the future skips nothing.
-    pub(crate) async fn read(&mut self, limit: ChunkLimit) -> Result<Found, ReadError> {
+    /// Dropping the future skips no messages.
+    pub(crate) async fn read(&mut self, limit: ChunkLimit) -> Result<BufferRead, BufferReadError> {
         match self {
             Self::Ring(ring, next) => {
                 let entries = ring.read(*next, limit).await;
                 *next = entries.last().map_or(*next, |entry| entry.seq + 1);
-                Ok(Found::Entries(entries))
+                Ok(BufferRead::Entries(entries))
             }
             Self::File(reader) => reader.read(limit).await,
         }

@@ -1,7 +1,7 @@
-//! Writes how far the sinks have come, and frees what all of them have passed.
+//! Persists sink cursors and trims the messages that all sinks have passed.
 //!
-//! A cursor register holds the next number (u64), the epoch under which it was moved (u64, I5), and the
-//! name of the buffer stream that it counts in.
+//! A cursor register holds the next sequence number (u64), the epoch in which it was advanced (u64,
+//! I5), and the name of the buffer stream it refers to.
 
 use std::{sync::Arc, time::Duration};
 
@@ -11,32 +11,32 @@ use hermod_wal::{Batch, Seq};
 use tokio::sync::{Mutex, watch};
 
 use crate::{
-    buffer::Buffer,
-    document::{Level, WorkflowPlan},
-    keep::Keep,
+    buffer::WorkflowBuffer,
+    document::{AcknowledgmentLevel, WorkflowPlan},
     keys,
     log::{DataLog, LogError},
-    ownership::Replica,
-    progress::Progress,
+    ownership::PositionReplica,
+    progress::DeliveryProgress,
+    retention::BufferRetention,
     savepoint, source_position,
-    stop::Stop,
+    stop::StopReason,
 };
 
-/// Cursors that move within this time are written together.
+/// Cursor updates within this interval are written together.
 const COALESCE: Duration = Duration::from_millis(25);
 
-/// How often is looked whether delivered messages that are kept have to go.
-const TIDY_EVERY: Duration = Duration::from_secs(1);
+/// Interval between checks for retained messages that have expired.
+const RETENTION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A sink's stored cursor.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Cursor {
+pub(crate) struct StoredCursor {
     pub(crate) next: u64,
     pub(crate) epoch: u64,
     pub(crate) stream: Text,
 }
 
-impl Cursor {
+impl StoredCursor {
     pub(crate) fn to_bytes(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(16 + self.stream.len());
         bytes.extend_from_slice(&self.next.to_le_bytes());
@@ -56,62 +56,62 @@ impl Cursor {
     }
 }
 
-/// Keeps the stored cursors behind the real ones.
-pub(crate) struct Checkpoint {
+/// Persists sink cursors and the source position as delivery progresses.
+pub(crate) struct Checkpointer {
     log: Option<DataLog>,
     workflow: Text,
     scope: Text,
-    level: Level,
+    level: AcknowledgmentLevel,
     epoch: u64,
     sinks: Arc<[Text]>,
-    buffer: Buffer,
-    /// What keeps delivered messages for a while.
-    keep: Option<Arc<Keep>>,
-    /// Register of the source's position, where the buffer does not keep it beside the data.
+    buffer: WorkflowBuffer,
+    /// Retention policy for delivered messages.
+    retention: Option<Arc<BufferRetention>>,
+    /// Register for the source position, if the buffer does not store it with the data.
     position_key: Option<String>,
-    progress: Arc<Progress>,
-    replica: Option<Arc<dyn Replica>>,
-    /// Whether the source hears of a position with a savepoint only.
+    progress: Arc<DeliveryProgress>,
+    replica: Option<Arc<dyn PositionReplica>>,
+    /// Whether positions are acknowledged to the source only at savepoints.
     awaits_savepoints: bool,
-    /// Where the source was when this run began.
-    begun: Option<Position>,
-    /// What holds at the workflow's level on this node.
-    local: watch::Sender<Option<Held>>,
-    /// What the store has of it.
-    kept: Mutex<Option<Held>>,
-    /// The position that a re-readable source may be told.
+    /// Source position at the start of this run.
+    start_position: Option<Position>,
+    /// Latest position that satisfies the workflow's acknowledgment level on this node.
+    local: watch::Sender<Option<ResumePoint>>,
+    /// Latest position replicated to the metadata store.
+    replicated: Mutex<Option<ResumePoint>>,
+    /// Position that is safe to acknowledge to a re-readable source.
     pub(crate) safe: watch::Sender<Option<Position>>,
-    written: Mutex<Written>,
+    written: Mutex<LastCheckpoint>,
 }
 
-/// What another node goes on from.
+/// The point from which another node resumes after a takeover.
 #[derive(Clone, Debug, PartialEq)]
-struct Held {
+struct ResumePoint {
     position: Position,
-    /// What nodes remember then, as a savepoint has it.
-    remembered: Option<Bytes>,
+    /// Operator state at this position, encoded as in a savepoint.
+    operator_state: Option<Bytes>,
 }
 
-/// What was written last.
+/// The most recently written checkpoint.
 #[derive(Default)]
-struct Written {
+struct LastCheckpoint {
     cursors: Vec<u64>,
     position: Option<Position>,
-    /// The first message that the buffer keeps.
+    /// First sequence number retained in the buffer.
     first: u64,
 }
 
-impl Checkpoint {
+impl Checkpointer {
     pub(crate) fn new(
         log: Option<DataLog>,
         plan: &WorkflowPlan,
         (scope, epoch): (Text, u64),
-        buffer: Buffer,
+        buffer: WorkflowBuffer,
         position_key: Option<String>,
-        progress: &Arc<Progress>,
-        (replica, begun): (Option<Arc<dyn Replica>>, Option<Position>),
+        progress: &Arc<DeliveryProgress>,
+        (replica, start_position): (Option<Arc<dyn PositionReplica>>, Option<Position>),
     ) -> Self {
-        let awaits_savepoints = replica.is_some() && savepoint::are_made(plan);
+        let awaits_savepoints = replica.is_some() && savepoint::are_supported(plan);
         Self {
             log,
             workflow: plan.id.clone(),
@@ -119,32 +119,32 @@ impl Checkpoint {
             level: plan.acknowledge,
             epoch,
             sinks: plan.sinks.iter().map(|sink| sink.id.clone()).collect(),
-            keep: Keep::of(plan, &buffer).map(Arc::new),
+            retention: BufferRetention::new(plan, &buffer).map(Arc::new),
             buffer,
             position_key,
             progress: progress.clone(),
             replica,
             awaits_savepoints,
-            begun,
+            start_position,
             local: watch::Sender::new(None),
-            kept: Mutex::default(),
+            replicated: Mutex::default(),
             safe: watch::Sender::new(None),
             written: Mutex::default(),
         }
     }
 
-    /// Writes whenever a cursor has moved, until it is cancelled.
-    pub(crate) async fn run(&self) -> Result<(), Stop> {
+    /// Writes a checkpoint whenever a cursor advances, until canceled.
+    pub(crate) async fn run(&self) -> Result<(), StopReason> {
         loop {
             tokio::select! {
                 () = self.progress.moved() => tokio::time::sleep(COALESCE).await,
-                () = tokio::time::sleep(TIDY_EVERY), if self.keep.is_some() => {}
+                () = tokio::time::sleep(RETENTION_CHECK_INTERVAL), if self.retention.is_some() => {}
             }
             match self.write().await {
                 Ok(()) => {}
-                Err(Stop::Full { error }) => {
-                    // I8: nothing is lost by a late cursor; it is written when room comes back.
-                    tracing::warn!(workflow = %self.workflow, %error, "cursors cannot be stored yet");
+                Err(StopReason::Full { error }) => {
+                    // I8: a stale cursor loses no data; it is written once disk space is available.
+                    tracing::warn!(workflow = %self.workflow, %error, "cannot store sink cursors; retrying");
                     tokio::time::sleep(Duration::from_secs(1)).await;
                     self.progress.nudge();
                 }
@@ -153,37 +153,42 @@ impl Checkpoint {
         }
     }
 
-    /// Writes what has changed and waits until it is on disk.
-    pub(crate) async fn write(&self) -> Result<(), Stop> {
+    /// Writes any changes and waits until they are durable.
+    pub(crate) async fn write(&self) -> Result<(), StopReason> {
         let mut written = self.written.lock().await;
         let (cursors, low) = (self.progress.cursors(), self.progress.low());
-        let first = match &self.keep {
-            Some(keep) => keep.first(low.next).await,
+        let first = match &self.retention {
+            Some(keep) => keep.first_retained(low.next).await,
             None => low.next,
         };
         if let Some(log) = &self.log {
             self.check_epoch(log)?;
             let changed = match &self.buffer {
-                Buffer::File(_) => cursors != written.cursors || first != written.first,
-                Buffer::Ring(_) => self.position_key.is_some() && low.position != written.position,
+                WorkflowBuffer::File(_) => cursors != written.cursors || first != written.first,
+                WorkflowBuffer::Ring(_) => {
+                    self.position_key.is_some() && low.position != written.position
+                }
             };
             if changed {
                 let appended = log
                     .append(|| self.batch((&cursors, first), &written, &low))
                     .await;
                 appended.map_err(|error| match error {
-                    LogError::Full(_) => Stop::Full {
+                    LogError::Full(_) => StopReason::Full {
                         error: error.to_string(),
                     },
-                    LogError::Failed(_) => Stop::failed(error.to_string()),
+                    LogError::Failed(_) => StopReason::failed(error.to_string()),
                 })?;
             }
         }
-        // I2: the source hears of a position only after ours is on disk.
-        if self.level == Level::Delivered && low.position.is_some() && !self.awaits_savepoints {
-            self.hold(low.position.as_ref());
+        // I2: a position is acknowledged to the source only after our copy is durable.
+        if self.level == AcknowledgmentLevel::Delivered
+            && low.position.is_some()
+            && !self.awaits_savepoints
+        {
+            self.record_position(low.position.as_ref());
         }
-        *written = Written {
+        *written = LastCheckpoint {
             cursors,
             position: low.position,
             first,
@@ -191,95 +196,96 @@ impl Checkpoint {
         Ok(())
     }
 
-    /// Takes a position that came without messages, behind everything below `next`.
+    /// Records a position that arrived without messages, after all sequence numbers below `next`.
     pub(crate) fn follow(&self, next: u64, position: &Position) {
-        self.progress.follow(next, position);
+        self.progress.record_position(next, position);
     }
 
-    /// Notes that a position holds at the workflow's level on this node.
-    pub(crate) fn hold(&self, position: Option<&Position>) {
+    /// Records that a position satisfies the workflow's acknowledgment level on this node.
+    pub(crate) fn record_position(&self, position: Option<&Position>) {
         if self.replica.is_some() {
-            let held = position.map(|position| Held {
+            let point = position.map(|position| ResumePoint {
                 position: position.clone(),
-                remembered: None,
+                operator_state: None,
             });
-            put(&self.local, held);
+            send_if_changed(&self.local, point);
         } else {
-            put(&self.safe, position.cloned());
+            send_if_changed(&self.safe, position.cloned());
         }
     }
 
-    /// The same, with what the workflow's nodes remember then.
-    pub(crate) fn hold_with(&self, position: Position, remembered: Bytes) {
-        let held = Held {
+    /// Like [`Self::record_position`], but also records the operator state at that position.
+    pub(crate) fn record_position_with_state(&self, position: Position, operator_state: Bytes) {
+        let point = ResumePoint {
             position,
-            remembered: Some(remembered),
+            operator_state: Some(operator_state),
         };
-        put(&self.local, Some(held));
+        send_if_changed(&self.local, Some(point));
     }
 
-    /// Whether the source hears of a position with a savepoint only.
+    /// Returns whether positions are acknowledged to the source only at savepoints.
     pub(crate) fn awaits_savepoints(&self) -> bool {
         self.awaits_savepoints
     }
 
-    /// Whether a position must be kept outside of this node before the source hears of it.
+    /// Returns whether a position must be replicated off this node before it is acknowledged to the
+    /// source.
     pub(crate) fn is_replicated(&self) -> bool {
         self.replica.is_some()
     }
 
-    /// Keeps positions in the store as they move, until it is cancelled.
-    pub(crate) async fn replicate(&self) -> Result<(), Stop> {
+    /// Replicates positions to the metadata store as they advance, until canceled.
+    pub(crate) async fn replicate(&self) -> Result<(), StopReason> {
         let mut local = self.local.subscribe();
         // The sender lives as long as `self`.
         while local.changed().await.is_ok() {
-            let held = local.borrow_and_update().clone();
-            self.replicate_one(held).await?;
+            let point = local.borrow_and_update().clone();
+            self.replicate_one(point).await?;
         }
         Ok(())
     }
 
-    /// Keeps the last position in the store, unless it is there.
-    pub(crate) async fn replicate_last(&self) -> Result<(), Stop> {
-        let held = self.local.borrow().clone();
-        if held == *self.kept.lock().await {
+    /// Replicates the latest position unless the store already has it.
+    pub(crate) async fn replicate_last(&self) -> Result<(), StopReason> {
+        let point = self.local.borrow().clone();
+        if point == *self.replicated.lock().await {
             return Ok(());
         }
-        self.replicate_one(held).await
+        self.replicate_one(point).await
     }
 
-    async fn replicate_one(&self, held: Option<Held>) -> Result<(), Stop> {
-        let (Some(replica), Some(held)) = (&self.replica, held) else {
+    async fn replicate_one(&self, point: Option<ResumePoint>) -> Result<(), StopReason> {
+        let (Some(replica), Some(point)) = (&self.replica, point) else {
             return Ok(());
         };
-        // Parts of the source of which nothing has come in this run are where they were.
-        let mut whole = self.begun.clone();
-        source_position::take(&mut whole, &held.position);
-        let whole = whole.as_ref().unwrap_or(&held.position);
-        let kept = match &held.remembered {
-            Some(remembered) => replica.keep_with(whole, remembered).await,
-            None => replica.keep(whole).await,
+        // Source partitions that have produced nothing in this run keep their starting position.
+        let mut merged = self.start_position.clone();
+        source_position::merge(&mut merged, &point.position);
+        let merged = merged.as_ref().unwrap_or(&point.position);
+        let result = match &point.operator_state {
+            Some(operator_state) => replica.keep_with(merged, operator_state).await,
+            None => replica.keep(merged).await,
         };
-        kept.map_err(|error| Stop::failed(error.to_string()))?;
-        // I2: a takeover never finds the source ahead of the store.
-        self.safe.send_replace(Some(held.position.clone()));
-        *self.kept.lock().await = Some(held);
+        result.map_err(|error| StopReason::failed(error.to_string()))?;
+        // I2: after a takeover, the source is never ahead of the store.
+        self.safe.send_replace(Some(point.position.clone()));
+        *self.replicated.lock().await = Some(point);
         Ok(())
     }
 
     fn batch(
         &self,
         (cursors, first): (&[u64], u64),
-        written: &Written,
-        low: &crate::progress::Mark,
+        written: &LastCheckpoint,
+        low: &crate::progress::ProgressMark,
     ) -> Batch {
         let mut batch = Batch::new();
         match &self.buffer {
-            Buffer::File(file) => {
+            WorkflowBuffer::File(file) => {
                 for (index, (sink, next)) in self.sinks.iter().zip(cursors).enumerate() {
                     if written.cursors.get(index) != Some(next) {
                         let stream = file.name().clone();
-                        let cursor = Cursor {
+                        let cursor = StoredCursor {
                             next: *next,
                             epoch: self.epoch,
                             stream,
@@ -289,35 +295,35 @@ impl Checkpoint {
                 }
                 batch.trim(file.stream_id(), Seq(first));
             }
-            Buffer::Ring(_) => {
+            WorkflowBuffer::Ring(_) => {
                 if let (Some(key), Some(position)) = (&self.position_key, &low.position) {
                     source_position::put(&mut batch, key, position);
                 }
             }
         }
-        // I8: cursors may use the room that is kept for them.
+        // I8: cursors may use the reserved disk space.
         batch.reserved();
         batch
     }
 
-    /// I5: a cursor is not written under an epoch that is not the latest.
-    fn check_epoch(&self, log: &DataLog) -> Result<(), Stop> {
+    /// I5: cursors are written only under the latest epoch.
+    fn check_epoch(&self, log: &DataLog) -> Result<(), StopReason> {
         let latest = crate::epoch::latest(log.log(), &self.scope);
         if latest == self.epoch {
             return Ok(());
         }
-        let mine = self.epoch;
-        Err(Stop::failed(format!(
-            "a newer owner holds epoch {latest}; this one had {mine}"
+        let own = self.epoch;
+        Err(StopReason::failed(format!(
+            "fenced by a newer owner with epoch {latest}; this node has epoch {own}"
         )))
     }
 }
 
-fn put<T: PartialEq>(to: &watch::Sender<Option<T>>, new: Option<T>) {
-    to.send_if_modified(|held| {
-        let moved = *held != new;
+fn send_if_changed<T: PartialEq>(to: &watch::Sender<Option<T>>, new: Option<T>) {
+    to.send_if_modified(|current| {
+        let moved = *current != new;
         if moved {
-            *held = new;
+            *current = new;
         }
         moved
     });
@@ -329,12 +335,18 @@ mod tests {
 
     #[test]
     fn cursor_round_trip() {
-        let cursor = Cursor {
+        let cursor = StoredCursor {
             next: 7,
             epoch: 9,
             stream: "buf/w/1".into(),
         };
-        assert_eq!(Cursor::from_bytes(&cursor.to_bytes().into()), Some(cursor));
-        assert_eq!(Cursor::from_bytes(&Bytes::from_static(b"short")), None);
+        assert_eq!(
+            StoredCursor::from_bytes(&cursor.to_bytes().into()),
+            Some(cursor)
+        );
+        assert_eq!(
+            StoredCursor::from_bytes(&Bytes::from_static(b"short")),
+            None
+        );
     }
 }

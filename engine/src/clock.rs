@@ -2,7 +2,7 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// Returns milliseconds since 1970; 0 if the clock stands before it.
+/// Returns milliseconds since the Unix epoch, or 0 if the clock is set earlier than that.
 pub(crate) fn now_ms() -> i64 {
     SystemTime::now()
         .duration_since(UNIX_EPOCH)

@@ -23,20 +23,20 @@ use tokio::{
     sync::{Notify, Semaphore, oneshot},
 };
 
-use crate::{panics, stop::Stop};
+use crate::{panics, stop::StopReason};
 
-/// How long messages are processed before other workflows get their turn.
+/// How long a workflow processes messages before yielding to others.
 pub(crate) const SLICE: Duration = Duration::from_millis(10);
 
 /// A slice that takes longer than this has overrun.
 const OVERRUN: Duration = Duration::from_millis(50);
 
-/// Four times the runtime's: parsers and validators recurse.
+/// Four times the runtime's stack size, because parsers and validators recurse.
 const STACK_BYTES: usize = 8 << 20;
 
 const LOWEST_PRIORITY: i32 = 19;
 
-type Job = Box<dyn FnOnce() + Send>;
+type ComputeJob = Box<dyn FnOnce() + Send>;
 
 /// The compute threads of one engine. Threads are started on demand.
 pub(crate) struct ComputePool {
@@ -46,9 +46,9 @@ pub(crate) struct ComputePool {
     overruns: Semaphore,
 }
 
-/// A thread that ends once this handle is dropped and its job is done.
+/// A thread that exits once this handle is dropped and its job is done.
 struct ComputeThread {
-    jobs: mpsc::SyncSender<Job>,
+    jobs: mpsc::SyncSender<ComputeJob>,
     id: Arc<OnceLock<Pid>>,
 }
 
@@ -72,29 +72,31 @@ impl ComputePool {
         }
     }
 
-    /// Runs a future on compute threads. `is_busy` carries over from call to call whether the caller's last slice was a full one.
+    /// Runs a future on compute threads. `is_busy` tracks, across calls, whether the caller used up
+    /// its last slice.
     ///
     /// # Cancel safety
-    /// The current slice still runs to its end, so the future must not write anything that outlasts its workflow.
+    /// The current slice still runs to completion, so the future must not write anything that
+    /// outlives its workflow.
     pub(crate) async fn run<T: Send + 'static>(
         &self,
         mut future: Pin<Box<dyn Future<Output = T> + Send>>,
         is_busy: &mut bool,
-    ) -> Result<T, Stop> {
+    ) -> Result<T, StopReason> {
         let signal = Arc::new(WakeSignal::default());
         loop {
             let waker = Waker::from(signal.clone());
             let (runtime, span) = (Handle::current(), tracing::Span::current());
             let slice = move || {
                 let _entered = (runtime.enter(), span.enter());
-                let began = Instant::now();
+                let started = Instant::now();
                 let mut context = Context::from_waker(&waker);
                 let poll = panics::catch(|| future.as_mut().poll(&mut context));
-                (future, poll, began.elapsed())
+                (future, poll, started.elapsed())
             };
-            let (unfinished, poll, took) = self.run_slice(slice, *is_busy).await?;
-            *is_busy = took >= SLICE;
-            match poll.map_err(|panic| panic.stop("the evaluation of the steps"))? {
+            let (unfinished, poll, elapsed) = self.run_slice(slice, *is_busy).await?;
+            *is_busy = elapsed >= SLICE;
+            match poll.map_err(|panic| panic.stop("step evaluation"))? {
                 Poll::Ready(output) => return Ok(output),
                 Poll::Pending => future = unfinished,
             }
@@ -106,10 +108,11 @@ impl ComputePool {
         &self,
         slice: impl FnOnce() -> T + Send + 'static,
         is_busy: bool,
-    ) -> Result<T, Stop> {
-        let died = || Stop::failed("a compute thread ended unexpectedly");
+    ) -> Result<T, StopReason> {
+        let died = || StopReason::failed("a compute thread exited unexpectedly");
         if Handle::current().runtime_flavor() == RuntimeFlavor::CurrentThread {
-            // An embedding program with such a runtime keeps control of its threads, and of its clock.
+            // An embedding application with a current-thread runtime keeps control of its threads
+            // and its clock.
             let done = tokio::task::spawn_blocking(slice).await;
             return done.map_err(|_| died());
         }
@@ -121,7 +124,7 @@ impl ComputePool {
         let idle = self.idle().pop();
         let thread = idle.map_or_else(ComputeThread::start, Ok)?;
         let (finish, mut finished) = oneshot::channel();
-        let job: Job = Box::new(move || drop(finish.send(slice())));
+        let job: ComputeJob = Box::new(move || drop(finish.send(slice())));
         thread.jobs.send(job).map_err(|_| died())?;
         let in_time = tokio::time::timeout(OVERRUN, &mut finished).await;
         drop(slot);
@@ -131,7 +134,7 @@ impl ComputePool {
             finished.await
         } else {
             thread.deprioritize();
-            // It queues for a permit all the same: otherwise new slices would keep every processor from it.
+            // Still queue for a permit; otherwise new slices would starve this thread.
             let output = tokio::select! {
                 output = &mut finished => output,
                 _permit = self.overruns.acquire() => finished.await,
@@ -153,8 +156,8 @@ impl ComputePool {
 }
 
 impl ComputeThread {
-    fn start() -> Result<Self, Stop> {
-        let (jobs, queue) = mpsc::sync_channel::<Job>(1);
+    fn start() -> Result<Self, StopReason> {
+        let (jobs, queue) = mpsc::sync_channel::<ComputeJob>(1);
         let id = Arc::new(OnceLock::new());
         let own_id = id.clone();
         let run = move || {
@@ -169,8 +172,8 @@ impl ComputeThread {
             .name("hermod-compute".to_owned())
             .stack_size(STACK_BYTES);
         thread.spawn(run).map_err(|error| {
-            Stop::failed(format!(
-                "cannot start a thread for the steps: {error}; raise the limit on threads or memory"
+            StopReason::failed(format!(
+                "cannot start a compute thread: {error}; raise the thread or memory limit"
             ))
         })?;
         Ok(Self { jobs, id })
@@ -185,11 +188,11 @@ impl ComputeThread {
     }
 }
 
-/// Returns the calling thread's id where threads have their own priorities, which is on Linux.
+/// Returns the calling thread's ID on systems with per-thread priorities (Linux).
 fn thread_id() -> Option<Pid> {
     let path = std::fs::read_link("/proc/thread-self").ok()?;
     let mut parts = path.iter().map(|part| part.to_str()?.parse::<u32>().ok());
-    // The ids mean nothing if `/proc` belongs to another PID namespace.
+    // The IDs are meaningless if `/proc` belongs to another PID namespace.
     parts.next()?.filter(|pid| *pid == std::process::id())?;
     Pid::from_raw(i32::try_from(parts.next_back()??).ok()?)
 }

@@ -1,41 +1,44 @@
-//! One correction for many dead letters: a program in the language of mappings, run on each before it is put back.
+//! Bulk correction of dead letters: a VRL program that runs on each one before it is replayed.
 
 use bytes::Bytes;
-use hermod_language::{Fate, Program, Purpose};
+use hermod_language::{Program, ProgramOutcome, ProgramPurpose};
 
 use crate::dead_letter::DeadLetter;
 
-/// Keeps the values that the program hides apart from those of others.
+/// Salt that keeps this program's masked values distinct from those of other programs.
 const SALT: &str = "dead letters";
 
 /// A program that corrects payloads.
-pub struct Correction(Program);
+pub struct DeadLetterCorrection(Program);
 
-impl Correction {
+impl DeadLetterCorrection {
     /// Compiles a program.
     ///
     /// # Errors
-    /// What is wrong with it, and where.
+    /// Returns the compile errors with their locations.
     pub fn compile(text: &str) -> Result<Self, String> {
-        match Program::compile(text, Purpose::Change, SALT) {
+        match Program::compile(text, ProgramPurpose::Change, SALT) {
             Ok(program) => Ok(Self(program)),
-            Err(flaws) => {
-                let flaws: Vec<_> = flaws.0.iter().map(ToString::to_string).collect();
-                Err(flaws.join("; "))
+            Err(errors) => {
+                let errors: Vec<_> = errors.0.iter().map(ToString::to_string).collect();
+                Err(errors.join("; "))
             }
         }
     }
 
-    /// Returns the payload with which a dead letter is to be put back.
+    /// Returns the corrected payload to replay a dead letter with.
     ///
     /// # Errors
-    /// Why this one cannot be corrected; it stays as it is.
+    /// Fails if the program raises an error or drops the message. The dead letter is left
+    /// unchanged.
     pub fn apply(&self, letter: &DeadLetter) -> Result<Bytes, String> {
         let mut message = letter.message.clone();
         match self.0.change(&mut message) {
-            Ok(Fate::GoesOn) => Ok(message.payload.bytes()),
-            Ok(_) => Err("the program drops it; discard it instead".to_owned()),
-            Err(refusal) => Err(refusal.0),
+            Ok(ProgramOutcome::GoesOn) => Ok(message.payload.bytes()),
+            Ok(_) => {
+                Err("the program dropped the message; discard the dead letter instead".to_owned())
+            }
+            Err(error) => Err(error.0),
         }
     }
 }

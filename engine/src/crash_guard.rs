@@ -1,12 +1,16 @@
-//! Finds the record that keeps crashing the process, so that it can be quarantined as a dead letter (I13).
+//! Identifies a record that repeatedly crashes the process, so that it can be quarantined as a dead
+//! letter (I13).
 //!
-//! While workflows run, the file `crash-guard` exists in the log's directory; nothing is written to it. A process that finds the
-//! file knows that its predecessor died. For the backlog that it inherits, it notes in the file which record a step or a sink
-//! is *executing* on; time spent waiting for I/O does not count. The file is never synced: it only has to outlive the process.
+//! While workflows run, an empty `crash-guard` file exists in the log directory. A process that
+//! finds the file at startup knows that its predecessor crashed. While working through the
+//! inherited backlog, it notes in the file which record a step or sink is *executing*; time spent
+//! waiting for I/O does not count. The file is never synced, because it only has to outlive the
+//! process.
 //!
-//! A record that was executing at a death is a *suspect*. A `SIGKILL` from outside looks the same as an OOM kill, so suspects
-//! are tested: one at a time, each after a delay that grows from death to death. Completing clears a suspect, and so does a
-//! death while it was not executing. [`Evidence::is_conclusive`] says what convicts it.
+//! A record that was executing during a crash is a *suspect*. An external `SIGKILL` looks the same
+//! as an OOM kill, so suspects are retried one at a time, each after a delay that grows with every
+//! crash. A suspect is cleared when it completes, or when a crash occurs while it is not executing.
+//! [`CrashEvidence::is_conclusive`] decides when it is quarantined.
 
 mod evidence;
 
@@ -25,53 +29,54 @@ use std::{
 use hermod_sdk::{Message, Text};
 use tokio::sync::OwnedMutexGuard;
 
-use crate::buffer::Buffer;
-pub(crate) use evidence::Evidence;
-use evidence::{Activity, SLOT_BYTES};
+use crate::buffer::WorkflowBuffer;
+pub(crate) use evidence::CrashEvidence;
+use evidence::{RecordActivity, SLOT_BYTES};
 
 const FILE_NAME: &str = "crash-guard";
 
-/// A death within this time after execution began is a prompt one.
-const PROMPT: Duration = Duration::from_millis(50);
+/// A crash within this time after execution starts counts as immediate.
+const IMMEDIATE_CRASH_WINDOW: Duration = Duration::from_millis(50);
 
-/// A death after the process has grown by this much during execution counts like a prompt one: it looks like an OOM kill.
+/// A crash after memory use grew by this much during execution also counts as immediate, because it
+/// looks like an OOM kill.
 const GROWTH_BYTES: u64 = 64 << 20;
 
-const SAMPLE_EVERY: Duration = Duration::from_millis(10);
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(10);
 
-/// Longest wait for another suspect's test, which may hang in a sink.
+/// Maximum wait for the retry of another suspect, which may hang in a sink.
 const TURN_WAIT: Duration = Duration::from_secs(15);
 
-/// Records that are watched in a ring buffer, which is filled again from the source's last checkpoint.
+/// Number of records watched in a ring buffer, which is refilled from the source's last checkpoint.
 const RING_RECORDS: u64 = 100_000;
 
-/// The crash evidence of all workflows of an engine.
+/// Crash evidence for all workflows of an engine.
 pub(crate) struct CrashGuard {
     path: PathBuf,
-    table: Mutex<Table>,
-    /// Held while a suspect is tested, so that one death never counts against two.
+    table: Mutex<CrashTable>,
+    /// Held while a suspect is retried, so that one crash never counts against two records.
     testing: Arc<tokio::sync::Mutex<()>>,
 }
 
 #[derive(Default)]
-struct Table {
-    /// Open while there are workflows.
+struct CrashTable {
+    /// Open while any workflow is running.
     file: Option<File>,
     workflows: usize,
-    /// Whether the previous process died; unknown until the first workflow starts.
+    /// Whether the previous process crashed. Unknown until the first workflow starts.
     follows_crash: Option<bool>,
-    /// In the order of the file.
-    slots: Vec<Option<Slot>>,
-    /// Slots of the records that were executing at some death, by key.
+    /// In file order.
+    slots: Vec<Option<CrashSlot>>,
+    /// Slots of the records that were executing during a crash, by key.
     suspects: HashMap<u64, usize>,
     is_sampled: bool,
     resident_bytes: u64,
 }
 
-struct Slot {
-    evidence: Evidence,
-    /// When execution began, and the size of the process then.
-    began: Option<(Instant, u64)>,
+struct CrashSlot {
+    evidence: CrashEvidence,
+    /// Time at which execution started, and the resident set size at that time.
+    started: Option<(Instant, u64)>,
 }
 
 impl CrashGuard {
@@ -83,14 +88,14 @@ impl CrashGuard {
         })
     }
 
-    /// Registers a run of a workflow until the registration is dropped.
+    /// Registers a workflow run until the registration is dropped.
     pub(crate) fn register(self: &Arc<Self>) -> CrashRegistration {
         let mut table = self.table();
         if table.follows_crash.is_none() {
-            let left = std::fs::read(&self.path).ok();
-            table.follows_crash = Some(left.is_some());
-            for evidence in evidence::after_death(&left.unwrap_or_default()) {
-                // Two readers of the buffer may have been at the same record.
+            let previous = std::fs::read(&self.path).ok();
+            table.follows_crash = Some(previous.is_some());
+            for evidence in evidence::suspects_after_crash(&previous.unwrap_or_default()) {
+                // Two buffer readers may have been processing the same record.
                 if !table.suspects.contains_key(&evidence.key) {
                     let slot = table.insert(evidence);
                     table.suspects.insert(evidence.key, slot);
@@ -110,26 +115,26 @@ impl CrashGuard {
         CrashRegistration(self.clone())
     }
 
-    fn table(&self) -> MutexGuard<'_, Table> {
+    fn table(&self) -> MutexGuard<'_, CrashTable> {
         self.table.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn set(self: &Arc<Self>, index: usize, activity: Activity) {
+    fn set(self: &Arc<Self>, index: usize, activity: RecordActivity) {
         let mut table = self.table();
-        let is_executing = activity == Activity::Executing;
+        let is_executing = activity == RecordActivity::Executing;
         if is_executing && !table.is_sampled {
             table.resident_bytes = resident_bytes();
             let guard = Arc::downgrade(self);
             let thread = std::thread::Builder::new().name("hermod-crash-guard".to_owned());
             table.is_sampled = thread.spawn(move || sample(&guard)).is_ok();
         }
-        let began = is_executing.then(|| (Instant::now(), table.resident_bytes));
-        // Without the sampler nothing shows that a death was prompt.
+        let started = is_executing.then(|| (Instant::now(), table.resident_bytes));
+        // Without the sampler, there is no way to tell that a crash was immediate.
         let is_unknown = is_executing && !table.is_sampled;
         if let Some(slot) = &mut table.slots[index] {
-            slot.began = began;
+            slot.started = started;
             slot.evidence.activity = if is_unknown {
-                Activity::ExecutingLong
+                RecordActivity::ExecutingLong
             } else {
                 activity
             };
@@ -138,24 +143,24 @@ impl CrashGuard {
     }
 }
 
-impl Table {
-    fn insert(&mut self, evidence: Evidence) -> usize {
+impl CrashTable {
+    fn insert(&mut self, evidence: CrashEvidence) -> usize {
         let free = self.slots.iter().position(Option::is_none);
         let index = free.unwrap_or_else(|| {
             self.slots.push(None);
             self.slots.len() - 1
         });
-        let began = None;
-        self.slots[index] = Some(Slot { evidence, began });
+        let started = None;
+        self.slots[index] = Some(CrashSlot { evidence, started });
         index
     }
 
-    /// Returns a suspect's slot for one attempt to own, unless another one does.
-    fn begin_test(&mut self, key: u64) -> Option<usize> {
+    /// Claims a suspect's slot for one attempt, unless another attempt holds it.
+    fn claim_suspect(&mut self, key: u64) -> Option<usize> {
         let index = *self.suspects.get(&key)?;
         let evidence = &mut self.slots[index].as_mut()?.evidence;
-        (evidence.activity == Activity::Idle).then(|| {
-            evidence.activity = Activity::Waiting;
+        (evidence.activity == RecordActivity::Idle).then(|| {
+            evidence.activity = RecordActivity::Waiting;
             index
         })
     }
@@ -180,18 +185,18 @@ impl Table {
         let Some(file) = &self.file else { return };
         if let Err(error) = file.write_all_at(&self.encode(index), (index * SLOT_BYTES) as u64) {
             tracing::warn!(%error, "cannot write the crash guard file; crashes are not attributed until it can be written again");
-            // Stale evidence could convict an innocent record.
+            // Stale evidence could quarantine a healthy record.
             drop(file.set_len(0));
             self.file = None;
         }
     }
 }
 
-/// Keeps the file up to date about executions that take long, until none has been seen for a second.
+/// Updates the file for long-running executions. Exits after one second without any execution.
 fn sample(guard: &Weak<CrashGuard>) {
     let mut last_seen = Instant::now();
     while let Some(guard) = guard.upgrade() {
-        std::thread::sleep(SAMPLE_EVERY);
+        std::thread::sleep(SAMPLE_INTERVAL);
         let resident = resident_bytes();
         let mut table = guard.table();
         table.resident_bytes = resident;
@@ -199,14 +204,16 @@ fn sample(guard: &Weak<CrashGuard>) {
             let Some(slot) = &mut table.slots[index] else {
                 continue;
             };
-            let Some((began, before)) = slot.began else {
+            let Some((started, before)) = slot.started else {
                 continue;
             };
             last_seen = Instant::now();
-            let activity = if began.elapsed() < PROMPT || resident >= before + GROWTH_BYTES {
-                Activity::Executing
+            let activity = if started.elapsed() < IMMEDIATE_CRASH_WINDOW
+                || resident >= before + GROWTH_BYTES
+            {
+                RecordActivity::Executing
             } else {
-                Activity::ExecutingLong
+                RecordActivity::ExecutingLong
             };
             if std::mem::replace(&mut slot.evidence.activity, activity) != activity {
                 table.write(index);
@@ -227,16 +234,17 @@ fn resident_bytes() -> u64 {
     kib.unwrap_or(0) << 10
 }
 
-/// A running workflow's entry in the crash guard. When the last one is dropped the file is removed: there was no crash.
+/// A running workflow's entry in the crash guard. Dropping the last one removes the file, which
+/// marks a clean shutdown.
 pub(crate) struct CrashRegistration(Arc<CrashGuard>);
 
 impl CrashRegistration {
-    /// Returns what watches a workflow's backlog, if the previous process died.
-    pub(crate) fn watch(&self, workflow: &Text, buffer: &Buffer) -> Option<CrashWatch> {
+    /// Returns a watch on the workflow's backlog if the previous process crashed.
+    pub(crate) fn watch(&self, workflow: &Text, buffer: &WorkflowBuffer) -> Option<CrashWatch> {
         let follows_crash = self.0.table().follows_crash == Some(true);
         let (stream, until) = match buffer {
-            Buffer::File(file) => (Some(file.name().clone()), file.bounds().1),
-            Buffer::Ring(_) => (None, RING_RECORDS),
+            WorkflowBuffer::File(file) => (Some(file.name().clone()), file.bounds().1),
+            WorkflowBuffer::Ring(_) => (None, RING_RECORDS),
         };
         follows_crash.then(|| CrashWatch {
             guard: self.0.clone(),
@@ -253,18 +261,18 @@ impl Drop for CrashRegistration {
         table.workflows -= 1;
         if table.workflows == 0 {
             table.file = None;
-            // If it stays, the next process merely watches its backlog.
+            // If removal fails, the next process merely watches its backlog unnecessarily.
             drop(std::fs::remove_file(&self.0.path));
         }
     }
 }
 
-/// Watches the records that a workflow has inherited from a process that died.
+/// Watches the records that a workflow inherited from a crashed process.
 #[derive(Clone)]
 pub(crate) struct CrashWatch {
     guard: Arc<CrashGuard>,
     workflow: Text,
-    /// The buffer, if its sequence numbers outlast the process.
+    /// The buffer stream, if its sequence numbers survive a restart.
     stream: Option<Text>,
     until: u64,
 }
@@ -274,7 +282,7 @@ impl CrashWatch {
         seq < self.until
     }
 
-    /// Identifies a record in a sink or, without one, in the graph.
+    /// Returns the key that identifies a record in a sink, or in the graph if `sink` is `None`.
     pub(crate) fn key(&self, sink: Option<&str>, seq: u64, message: &Message) -> u64 {
         let mut hasher = DefaultHasher::new();
         (&*self.workflow, sink).hash(&mut hasher);
@@ -290,68 +298,69 @@ impl CrashWatch {
     }
 
     /// Returns the evidence against a record, if it is a suspect.
-    pub(crate) fn evidence(&self, key: u64) -> Option<Evidence> {
+    pub(crate) fn evidence(&self, key: u64) -> Option<CrashEvidence> {
         let table = self.guard.table();
         let slot = table.slots[*table.suspects.get(&key)?].as_ref();
         slot.map(|slot| slot.evidence)
     }
 
-    /// Begins an attempt at a record that is not a suspect.
-    pub(crate) fn attempt_now(&self, evidence: Evidence) -> GuardedAttempt {
+    /// Starts an attempt on a record that is not a suspect.
+    pub(crate) fn attempt_now(&self, evidence: CrashEvidence) -> GuardedAttempt {
         GuardedAttempt {
             guard: self.guard.clone(),
             slot: self.guard.table().insert(evidence),
-            between: Activity::Idle,
+            inactive_state: RecordActivity::Idle,
             _turn: None,
         }
     }
 
-    /// Begins an attempt at a record; a suspect first waits for its turn and its delay. `prior` applies unless it is a suspect.
-    pub(crate) async fn attempt(&self, prior: Evidence) -> GuardedAttempt {
+    /// Starts an attempt on a record. A suspect first waits for its turn and its delay; any other
+    /// record starts with the evidence in `prior`.
+    pub(crate) async fn attempt(&self, prior: CrashEvidence) -> GuardedAttempt {
         let Some(evidence) = self.evidence(prior.key) else {
             return self.attempt_now(prior);
         };
         let turn = self.guard.testing.clone().lock_owned();
         let turn = tokio::time::timeout(TURN_WAIT, turn).await.ok();
-        // Another reader of the same record may have been first.
-        let Some(slot) = self.guard.table().begin_test(prior.key) else {
+        // Another reader may have claimed the same record first.
+        let Some(slot) = self.guard.table().claim_suspect(prior.key) else {
             return self.attempt_now(prior);
         };
         let attempt = GuardedAttempt {
             guard: self.guard.clone(),
             slot,
-            between: Activity::Waiting,
+            inactive_state: RecordActivity::Waiting,
             _turn: turn,
         };
-        self.guard.set(slot, Activity::Waiting);
+        self.guard.set(slot, RecordActivity::Waiting);
         tracing::warn!(
-            workflow = %self.workflow, crashes = evidence.deaths(),
-            "the process died while it was handling a record; trying that record again after a delay"
+            workflow = %self.workflow, crashes = evidence.crashes(),
+            "the process crashed while handling a record; retrying the record after a delay"
         );
         tokio::time::sleep(evidence.delay()).await;
         attempt
     }
 }
 
-/// One attempt at a record. Dropping it clears the record: the process has survived.
+/// One attempt to process a record. Dropping it clears the record, since the process survived.
 pub(crate) struct GuardedAttempt {
     guard: Arc<CrashGuard>,
     slot: usize,
-    /// What the record is marked as while it is not executing.
-    between: Activity,
+    /// Activity recorded while the record is not executing.
+    inactive_state: RecordActivity,
     _turn: Option<OwnedMutexGuard<()>>,
 }
 
 impl GuardedAttempt {
-    /// Calls a function; a death meanwhile counts against the record.
+    /// Calls a function. A crash during the call counts against the record.
     pub(crate) fn execute<T>(&self, work: impl FnOnce() -> T) -> T {
-        self.guard.set(self.slot, Activity::Executing);
+        self.guard.set(self.slot, RecordActivity::Executing);
         let output = work();
-        self.guard.set(self.slot, self.between);
+        self.guard.set(self.slot, self.inactive_state);
         output
     }
 
-    /// Awaits a future; a death while it is being polled counts against the record.
+    /// Awaits a future. A crash while it is being polled counts against the record.
     pub(crate) async fn execute_async<T>(&self, future: impl Future<Output = T>) -> T {
         let mut future = pin!(future);
         poll_fn(|cx| self.execute(|| future.as_mut().poll(cx))).await
@@ -361,11 +370,11 @@ impl GuardedAttempt {
 impl Drop for GuardedAttempt {
     fn drop(&mut self) {
         let mut table = self.guard.table();
-        let Some(Slot { evidence, .. }) = table.slots[self.slot].take() else {
+        let Some(CrashSlot { evidence, .. }) = table.slots[self.slot].take() else {
             return;
         };
-        // An idle slot without deaths is as good as a free one, which saves a write per record.
-        if evidence != Evidence::none(evidence.key) {
+        // An idle slot without crashes is equivalent to a free one, which saves a write per record.
+        if evidence != CrashEvidence::none(evidence.key) {
             table.suspects.retain(|_, slot| *slot != self.slot);
             table.write(self.slot);
         }

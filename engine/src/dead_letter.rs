@@ -1,19 +1,20 @@
-//! Messages that could not be delivered: durable records that people list, read, replay and discard.
+//! The dead-letter queue (DLQ): durable records of undeliverable messages that users can list,
+//! inspect, replay and discard.
 //!
-//! A workflow's dead letters are a stream of the data log, so that "not delivered" is written with the
-//! same care as the message itself (I3). What became of each is a mark of two bits in a register that
-//! holds 8,192 of them; a prefix in which nothing is open any more is trimmed.
+//! A workflow's dead letters form a stream in the write-ahead log, so a failed delivery is recorded
+//! as durably as the message itself (I3). The state of each is a two-bit mark in a register that
+//! holds 8,192 marks. A prefix without open dead letters is trimmed.
 
 mod document;
 mod error;
-mod lines;
+mod export;
+mod key_order;
 mod marks;
-mod place;
-mod queued;
 mod record;
+mod registry;
 mod replay;
-mod shelf;
-mod storing;
+mod replay_buffer;
+mod write;
 
 use std::{
     fmt,
@@ -22,7 +23,7 @@ use std::{
 
 use bytes::Bytes;
 use hermod_sdk::{Message, Text};
-use hermod_wal::{Batch, Log, ReadLimit, Seq, StreamId, Visibility};
+use hermod_wal::{Batch, Log, LogReadLimit, ReadVisibility, Seq, StreamId};
 use serde::Serialize;
 
 use crate::{
@@ -31,93 +32,97 @@ use crate::{
     log::{DataLog, LogError},
     wire::WireError,
 };
-pub(crate) use document::{Document, Named, Standing, prefix};
+pub(crate) use document::{DeadLetterDocument, DeadLetterRef, ExportedLetterState, prefix};
 pub use error::DeadLetterError;
-pub(crate) use lines::{Lines, WAITS};
-pub(crate) use place::{Place, have_sinks};
-pub(crate) use record::Entry;
-pub(crate) use shelf::Shelf;
-pub(crate) use storing::store_dead_letters;
+pub(crate) use key_order::{KeyQueues, WAITS};
+pub(crate) use record::DeadLetterEntry;
+pub(crate) use registry::DeadLetterRegistry;
+pub(crate) use replay_buffer::{ReplayBuffer, ensure_sinks_exist};
+pub(crate) use write::store_dead_letters;
 
-/// Kind of a failure at the beginning of the graph: the message is as it came, before it was decoded.
+/// Kind for a failure at the start of the graph. The message is stored as ingested, before
+/// decoding.
 pub(crate) const UNDECODED: &str = "decode";
 
-/// Kind of a message with which nothing is wrong, and of which a person is to say whether it goes on.
+/// Kind for a valid message that is waiting for a user's approval.
 pub(crate) const APPROVAL: &str = "approval";
 
-/// Kind of a message that has crashed the process repeatedly. If it did so in the graph, it is as it came.
+/// Kind for a message that repeatedly crashed the process. If that happened in the graph, the
+/// message is stored as ingested.
 pub(crate) const QUARANTINED: &str = "quarantined";
 
-/// The same for a replayed dead letter, which has been decoded already.
+/// Like [`QUARANTINED`], but for a replayed dead letter, which is already decoded.
 pub(crate) const QUARANTINED_REPLAY: &str = "quarantined_replay";
 
 /// Where a message failed.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
 #[serde(rename_all = "snake_case", tag = "at", content = "id")]
-pub enum Origin {
-    /// A sink refused it; the message is as the sink had it.
+pub enum DeadLetterOrigin {
+    /// A sink rejected the message. It is stored as the sink received it.
     Sink(Text),
-    /// A node of the graph failed on it; the message is as it entered the graph.
+    /// A step failed. The message is stored as it entered the graph.
     Node(Text),
-    /// The data log is damaged at this place; the letter stands for messages that cannot be read (I6).
+    /// The log is damaged at this location. The dead letter is a placeholder for the unreadable
+    /// messages (I6).
     Log(Text),
 }
 
-impl fmt::Display for Origin {
+impl fmt::Display for DeadLetterOrigin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Sink(id) => write!(f, "sink {id}"),
             Self::Node(id) => write!(f, "node {id}"),
-            Self::Log(place) => write!(f, "data log {place}"),
+            Self::Log(location) => write!(f, "data log {location}"),
         }
     }
 }
 
-/// What became of a dead letter.
+/// The state of a dead letter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Fate {
-    /// Nobody has decided yet.
+pub enum DeadLetterState {
+    /// Not yet replayed or discarded.
     Open,
-    /// It was put back into the workflow as a new message.
+    /// Replayed into the workflow as a new message.
     Replayed,
-    /// A person dropped it.
+    /// Discarded by a user.
     Discarded,
 }
 
-/// A dead letter as people see it.
+/// A dead letter, as presented to users.
 #[derive(Clone, Debug, PartialEq)]
 pub struct DeadLetter {
-    /// Its number in the workflow's dead letters.
+    /// Sequence number in the workflow's dead-letter queue.
     pub seq: u64,
     /// The message.
     pub message: Message,
-    /// Why it could not be delivered, as the other side says it.
+    /// Why delivery failed, as reported by the target.
     pub reason: String,
     /// Where it failed.
-    pub origin: Origin,
-    /// Sinks that did not get it.
+    pub origin: DeadLetterOrigin,
+    /// Sinks that did not receive the message.
     pub sinks: Vec<Text>,
-    /// Kind of the failure, as [`hermod_sdk::ErrorKind::name`] spells it, `transform`, `decode` where the message is as it
-    /// came, or `quarantined` if it has crashed the process repeatedly.
+    /// Kind of failure: a value of [`hermod_sdk::ErrorKind::name`], `transform`, `decode` (the
+    /// message is stored as ingested), or `quarantined` (it repeatedly crashed the process).
     pub kind: Text,
-    /// How often it was tried.
+    /// Number of delivery attempts.
     pub attempts: u32,
-    /// When it became a dead letter, in milliseconds since 1970.
+    /// Time it became a dead letter, in milliseconds since the Unix epoch.
     pub time_ms: i64,
-    /// What became of it.
-    pub state: Fate,
-    /// What it was before it was replayed and failed again.
+    /// Current state.
+    pub state: DeadLetterState,
+    /// The earlier dead letter, if this one is a replay that failed again.
     pub replay_of: Option<ReplayOf>,
 }
 
 impl DeadLetter {
-    /// Whether it stands for messages that damage took, or for one that the log could not hold: there is nothing to replay.
+    /// Returns whether this is a placeholder for damaged messages or for one too large for the log.
+    /// There is nothing to replay.
     pub fn is_lost(&self) -> bool {
-        matches!(self.origin, Origin::Log(_))
+        matches!(self.origin, DeadLetterOrigin::Log(_))
     }
 
-    /// Whether a text stands in the id, the key or the payload of its message.
+    /// Returns whether the message ID, key or payload contains `text`.
     pub fn holds(&self, text: &str) -> bool {
         let message = &self.message;
         let key = message.key.as_deref().unwrap_or_default();
@@ -128,28 +133,32 @@ impl DeadLetter {
     }
 }
 
-/// The dead letters of one workflow; also usable while the workflow does not run.
+/// A workflow's dead-letter queue. Also usable while the workflow is stopped.
 #[derive(Clone)]
-pub struct DeadLetters {
+pub struct DeadLetterQueue {
     log: DataLog,
     workflow: Text,
     stream: StreamId,
-    // Marks are read, changed and written: one change at a time.
-    changes: Arc<tokio::sync::Mutex<()>>,
-    lines: Arc<Lines>,
-    /// Numbers of letters that were closed, where a sink is told of them.
-    closings: Arc<OnceLock<StreamId>>,
-    elsewhere: bool,
+    // Serializes read-modify-write updates of the marks.
+    update_lock: Arc<tokio::sync::Mutex<()>>,
+    key_queues: Arc<KeyQueues>,
+    /// Stream of closed sequence numbers, if a dead-letter sink must be notified of them.
+    closed_stream: Arc<OnceLock<StreamId>>,
+    is_owned_elsewhere: bool,
 }
 
-impl DeadLetters {
-    /// Opens the dead letters of a workflow that has some in the log.
+impl DeadLetterQueue {
+    /// Opens a workflow's dead-letter queue if it exists in the log.
     pub fn open(log: &Log, workflow: &str) -> Option<Self> {
         let stream = log.find_stream(&keys::dead_letter_stream(workflow))?;
-        Some(Self::on(DataLog::new(log.clone()), workflow.into(), stream))
+        Some(Self::with_stream(
+            DataLog::new(log.clone()),
+            workflow.into(),
+            stream,
+        ))
     }
 
-    /// Returns the ids of all workflows that have dead letters in the log.
+    /// Returns the IDs of all workflows that have a dead-letter queue in the log.
     pub fn workflows(log: &Log) -> Vec<String> {
         let prefix = keys::dead_letter_stream("");
         let names = log.streams().into_iter().map(|stream| stream.name);
@@ -160,31 +169,32 @@ impl DeadLetters {
         ids
     }
 
-    /// Opens the dead letters of a workflow, making the stream if needed.
+    /// Opens a workflow's dead-letter queue, creating the stream if needed.
     pub(crate) fn create(log: &DataLog, workflow: &Text) -> Result<Self, LogError> {
         let stream = log.log().stream(&keys::dead_letter_stream(workflow))?;
-        Ok(Self::on(log.clone(), workflow.clone(), stream))
+        Ok(Self::with_stream(log.clone(), workflow.clone(), stream))
     }
 
-    fn on(log: DataLog, workflow: Text, stream: StreamId) -> Self {
-        let closings = log.log().find_stream(&keys::closings(&workflow));
+    fn with_stream(log: DataLog, workflow: Text, stream: StreamId) -> Self {
+        let closings = log.log().find_stream(&keys::closed_dead_letters(&workflow));
         Self {
-            closings: Arc::new(closings.map_or_else(OnceLock::new, OnceLock::from)),
+            closed_stream: Arc::new(closings.map_or_else(OnceLock::new, OnceLock::from)),
             log,
             workflow,
             stream,
-            changes: Arc::default(),
-            lines: Arc::default(),
-            elsewhere: false,
+            update_lock: Arc::default(),
+            key_queues: Arc::default(),
+            is_owned_elsewhere: false,
         }
     }
 
-    /// Says that the workflow is another node's: what is put back goes into a buffer of its own, which is set aside and
-    /// has to be drained here ([`Engine::drain_stranded`](crate::Engine::drain_stranded)).
+    /// Marks the workflow as owned by another node. Replays then go into a separate orphaned buffer
+    /// that must be drained on this node
+    /// ([`Engine::drain_stranded`](crate::Engine::drain_stranded)).
     #[must_use]
     pub fn elsewhere(self) -> Self {
         Self {
-            elsewhere: true,
+            is_owned_elsewhere: true,
             ..self
         }
     }
@@ -193,28 +203,28 @@ impl DeadLetters {
         self.stream
     }
 
-    /// Returns who waits behind whom.
-    pub(crate) fn lines(&self) -> &Lines {
-        &self.lines
+    /// Returns the per-key queues that preserve order behind dead letters.
+    pub(crate) fn key_queues(&self) -> &KeyQueues {
+        &self.key_queues
     }
 
-    /// Keeps others from changing what became of dead letters until the guard is dropped.
-    pub(crate) async fn changing(&self) -> tokio::sync::OwnedMutexGuard<()> {
-        self.changes.clone().lock_owned().await
+    /// Blocks other dead-letter state changes until the guard is dropped.
+    pub(crate) async fn lock_updates(&self) -> tokio::sync::OwnedMutexGuard<()> {
+        self.update_lock.clone().lock_owned().await
     }
 
-    /// Returns the first number that is kept and the number that the next dead letter will get.
+    /// Returns the first retained sequence number and the next one to be assigned.
     pub fn bounds(&self) -> (u64, u64) {
         let bounds = self.log.log().bounds(self.stream);
         bounds.map_or((0, 0), |bounds| (bounds.first.0, bounds.durable.0))
     }
 
-    /// Returns how many are open.
+    /// Returns the number of open dead letters.
     pub fn count(&self) -> u64 {
         self.count_between(0, u64::MAX)
     }
 
-    /// Returns how many are open from one number to before another.
+    /// Returns the number of open dead letters in `from..until`.
     pub fn count_between(&self, from: u64, until: u64) -> u64 {
         let (first, next) = self.bounds();
         marks::count_open(
@@ -225,18 +235,19 @@ impl DeadLetters {
         )
     }
 
-    /// Returns up to `limit` dead letters from number `from` on, closed ones included.
+    /// Returns up to `limit` dead letters starting at `from`, including closed ones.
     ///
     /// # Errors
-    /// [`DeadLetterError::Damaged`] names a record that cannot be read; go on behind it.
+    /// [`DeadLetterError::Damaged`] identifies an unreadable record; continue after it.
     pub fn list(&self, from: u64, limit: usize) -> Result<Vec<DeadLetter>, DeadLetterError> {
         self.read(from, limit, record::decode)
     }
 
-    /// Like [`list`](Self::list), but each message is empty: for those who ask only where and why many have failed.
+    /// Like [`list`](Self::list), but with empty messages, for callers that only need the origin
+    /// and reason of many failures.
     ///
     /// # Errors
-    /// [`DeadLetterError::Damaged`] names a record that cannot be read; go on behind it.
+    /// [`DeadLetterError::Damaged`] identifies an unreadable record; continue after it.
     pub fn list_failures(
         &self,
         from: u64,
@@ -249,24 +260,24 @@ impl DeadLetters {
         &self,
         from: u64,
         limit: usize,
-        decode: fn(&Bytes) -> Result<Entry, WireError>,
+        decode: fn(&Bytes) -> Result<DeadLetterEntry, WireError>,
     ) -> Result<Vec<DeadLetter>, DeadLetterError> {
         let from = from.max(self.bounds().0);
-        let limit = ReadLimit {
+        let limit = LogReadLimit {
             records: limit,
             bytes: 8 << 20,
         };
         let records = self
             .log
             .log()
-            .read(self.stream, Seq(from), limit, Visibility::Durable);
+            .read(self.stream, Seq(from), limit, ReadVisibility::Durable);
         let records = records.map_err(|error| damaged(from, &error))?;
         let mut letters = Vec::with_capacity(records.len());
-        let mut fates = marks::Fates::of(self.log.log(), &self.workflow);
+        let mut states = marks::MarkReader::new(self.log.log(), &self.workflow);
         for found in records {
             let seq = found.seq.0;
             let entry = decode(&found.payload).map_err(|error| damaged(seq, &error))?;
-            letters.push(entry.into_letter(seq, fates.fate(seq)));
+            letters.push(entry.into_letter(seq, states.state(seq)));
         }
         Ok(letters)
     }
@@ -281,40 +292,44 @@ impl DeadLetters {
         self.list(seq, 1)?.pop().ok_or(missing)
     }
 
-    /// Returns the open ones among `seqs`, refusing the whole request if one is missing or closed.
-    pub(crate) fn open_ones(&self, seqs: &[u64]) -> Result<Vec<DeadLetter>, DeadLetterError> {
+    /// Returns the dead letters in `seqs`. Fails if any of them is missing or closed.
+    pub(crate) fn get_open(&self, seqs: &[u64]) -> Result<Vec<DeadLetter>, DeadLetterError> {
         seqs.iter()
             .map(|seq| {
                 let letter = self.get(*seq)?;
                 match letter.state {
-                    Fate::Open => Ok(letter),
+                    DeadLetterState::Open => Ok(letter),
                     _ => Err(DeadLetterError::Closed { seq: *seq }),
                 }
             })
             .collect()
     }
 
-    /// Drops dead letters for good; returns how many.
+    /// Permanently discards dead letters and returns their count.
     pub async fn discard(&self, seqs: &[u64]) -> Result<u64, DeadLetterError> {
-        let _changing = self.changing().await;
-        let letters = self.open_ones(seqs)?;
-        self.mark(&letters, Fate::Discarded).await?;
-        self.lines.closed(&letters);
+        let _guard = self.lock_updates().await;
+        let letters = self.get_open(seqs)?;
+        self.mark(&letters, DeadLetterState::Discarded).await?;
+        self.key_queues.on_closed(&letters);
         Ok(letters.len() as u64)
     }
 
-    /// Records what became of dead letters.
-    pub(crate) async fn mark(&self, letters: &[DeadLetter], fate: Fate) -> Result<(), LogError> {
+    /// Records the new state of dead letters.
+    pub(crate) async fn mark(
+        &self,
+        letters: &[DeadLetter],
+        state: DeadLetterState,
+    ) -> Result<(), LogError> {
         self.log
             .append(|| {
                 let mut batch = Batch::new();
-                self.put_marks(letters, fate, &mut batch);
+                self.put_marks(letters, state, &mut batch);
                 batch
             })
             .await
     }
 
-    fn put_marks(&self, letters: &[DeadLetter], fate: Fate, batch: &mut Batch) {
+    fn put_marks(&self, letters: &[DeadLetter], state: DeadLetterState, batch: &mut Batch) {
         let (first, next) = self.bounds();
         let seqs: Vec<u64> = letters.iter().map(|letter| letter.seq).collect();
         self.put_closed(&seqs, batch);
@@ -322,7 +337,7 @@ impl DeadLetters {
             self.log.log(),
             &self.workflow,
             &seqs,
-            fate,
+            state,
             (first, next),
             batch,
         );
@@ -332,48 +347,49 @@ impl DeadLetters {
         batch.reserved();
     }
 
-    /// Writes dead letters and waits until they are on disk.
+    /// Writes dead letters and waits until they are durable.
     ///
     /// # Durability
-    /// When it returns, a cursor may pass the messages (I3).
-    pub(crate) async fn write(&self, entries: &[Entry]) -> Result<(), LogError> {
+    /// Once this returns, a cursor may advance past the messages (I3).
+    pub(crate) async fn write(&self, entries: &[DeadLetterEntry]) -> Result<(), LogError> {
         self.write_with(entries, |_| {}).await
     }
 
-    /// Writes dead letters and more as one.
+    /// Writes dead letters and additional operations in one atomic batch.
     pub(crate) async fn write_with(
         &self,
-        entries: &[Entry],
-        more: impl Fn(&mut Batch),
+        entries: &[DeadLetterEntry],
+        extend: impl Fn(&mut Batch),
     ) -> Result<(), LogError> {
         let enqueued = self.log.enqueue(|| {
             let mut batch = Batch::new();
             for entry in entries {
                 batch.append_with(self.stream, |out| record::encode(entry, out));
             }
-            more(&mut batch);
-            // I8: dead letters may use the room that is kept for them.
+            extend(&mut batch);
+            // I8: dead letters may use the reserved disk space.
             batch.reserved();
             batch
         });
         let ticket = enqueued.await?;
         let first = ticket.first(self.stream).map_or(0, |first| first.0);
         ticket.await?;
-        self.lines.opened(first, entries);
+        self.key_queues.on_opened(first, entries);
         Ok(())
     }
 }
 
-/// About how many bytes of dead letters are written at once: one body can make more of them than a batch of the log holds.
-const RUN_BYTES: usize = 256 << 10;
+/// Approximate size of one dead-letter write. A single request body can produce more dead letters
+/// than fit in a log batch.
+const WRITE_CHUNK_BYTES: usize = 256 << 10;
 
-/// Returns how many of these are written at once, at least one.
-pub(crate) fn run_of(entries: &[Entry]) -> usize {
+/// Returns how many of the entries fit in one write, at least one.
+pub(crate) fn chunk_len(entries: &[DeadLetterEntry]) -> usize {
     let mut bytes = 0;
-    let fits = |entry: &&Entry| {
+    let fits = |entry: &&DeadLetterEntry| {
         let is_first = bytes == 0;
         bytes += entry.message.size();
-        is_first || bytes <= RUN_BYTES
+        is_first || bytes <= WRITE_CHUNK_BYTES
     };
     entries.iter().take_while(fits).count()
 }

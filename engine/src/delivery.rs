@@ -1,24 +1,25 @@
-//! One sink's delivery: batches in log order, retry, bisection, dead letters, and the sink's own cursor.
+//! Delivery to one sink: batching in log order, retries, bisection, dead letters and the sink
+//! cursor.
 
 mod batch_size;
+mod batcher;
 mod breaker;
+mod committed;
+mod controls;
+mod dead_letters;
 mod flow;
-mod gather;
-mod halt;
-mod hands;
-mod held;
+mod input;
 mod lane_key;
+mod lane_progress;
 mod lanes;
-mod letters;
-mod opening;
+mod open;
 mod order;
-mod pace;
-mod part;
-mod prefix;
+mod pending_batch;
 mod quarantine;
+mod rate_limit;
 mod reauthenticating;
-mod stops;
-mod supply;
+mod shutdown;
+mod stop_conditions;
 mod unconfirmed;
 mod writer;
 
@@ -28,88 +29,90 @@ use std::sync::{
 };
 
 use hermod_sdk::{
-    ConnectorError, Host, Policy, Position, Sink, SinkContext, SourceFactory, Text, Token,
+    BatchToken, ConnectorError, ErrorPolicy, Position, Sink, SinkContext, SinkHost, SourceFactory,
+    Text,
 };
 use prometheus::{Histogram, IntCounter};
 use tokio::time::Instant;
 
 use crate::{
     backoff::Backoff,
-    buffer::Buffer,
+    buffer::WorkflowBuffer,
     crash_guard::CrashWatch,
-    dead_letter::DeadLetters,
+    dead_letter::DeadLetterQueue,
+    dispatcher::SinkFeed,
     document::{DeliveryPlan, SinkPlan},
-    metrics::Metrics,
-    pass::Feed,
-    progress::Progress,
-    redrive::Recovery,
+    metrics::EngineMetrics,
+    progress::DeliveryProgress,
+    replay::ReplayCoordinator,
     source_position,
-    status::Board,
-    stop::Stop,
+    status::WorkflowStatusReporter,
+    stop::StopReason,
 };
+use batcher::{DeliveryAction, SinkBatcher};
 pub use breaker::BreakerState;
-pub(crate) use flow::Flow;
+use committed::CommittedFilter;
+pub(crate) use flow::FlowControl;
 pub use flow::SinkFlow;
-use gather::{Gather, Step};
-pub(crate) use halt::Halt;
-use held::Held;
 pub(crate) use lane_key::LaneKey;
-use lanes::Cursor;
-pub(crate) use lanes::{LanePlan, Writer, refusal};
-use pace::Pace;
-use part::Part;
+use lanes::WriterCursor;
+pub(crate) use lanes::{FeedConsumer, LanePlan, lanes_unsupported_reason};
+use pending_batch::PendingBatch;
+use rate_limit::SinkRateLimiter;
 pub use reauthenticating::OBJECT_SINK_KIND;
-use unconfirmed::Unconfirmed;
-use writer::{End, Tries};
+pub(crate) use shutdown::SinkShutdown;
+use unconfirmed::UnconfirmedWrites;
+use writer::{BatchRetryState, BatchWriteEnd};
 
-/// What a delivery needs besides its feed.
-pub(crate) struct Setup {
+/// Everything a sink writer needs besides its feed.
+pub(crate) struct DeliverySetup {
     pub(crate) index: usize,
     pub(crate) plan: SinkPlan,
     pub(crate) context: SinkContext,
-    pub(crate) host: Host,
-    /// Id of the workflow's source.
+    pub(crate) host: SinkHost,
+    /// ID of the workflow's source.
     pub(crate) source: Text,
-    pub(crate) progress: Arc<Progress>,
-    /// Where the messages come from.
-    pub(crate) buffer: Buffer,
-    pub(crate) dead_letters: Option<DeadLetters>,
-    pub(crate) recovery: Arc<Recovery>,
-    pub(crate) board: Board,
-    pub(crate) metrics: Metrics,
-    /// Compares positions, where the source is re-readable and the level is `delivered`.
+    pub(crate) progress: Arc<DeliveryProgress>,
+    /// The buffer that messages are read from.
+    pub(crate) buffer: WorkflowBuffer,
+    pub(crate) dead_letters: Option<DeadLetterQueue>,
+    pub(crate) recovery: Arc<ReplayCoordinator>,
+    pub(crate) status: WorkflowStatusReporter,
+    pub(crate) metrics: EngineMetrics,
+    /// Compares source positions. Set if the source is re-readable and the acknowledgment level is
+    /// `delivered`.
     pub(crate) covers: Option<Arc<dyn SourceFactory>>,
-    /// Whether the sink goes on where it cannot follow a change of a whole table.
+    /// Whether the sink skips table-level events that it cannot apply.
     pub(crate) ignores_table_events: bool,
-    /// Most messages that it gets in a second.
+    /// Maximum number of messages per second.
     pub(crate) rate_limit: Option<u64>,
-    /// When the sink is waited for no longer.
-    pub(crate) halt: Halt,
-    pub(crate) flow: Arc<Flow>,
+    /// Signals when to stop waiting for the sink.
+    pub(crate) halt: SinkShutdown,
+    pub(crate) flow: Arc<FlowControl>,
     pub(crate) crash_watch: Option<CrashWatch>,
 }
 
-/// The task that writes one sink, or one lane of it. Copies share what they know of the sink.
+/// The task that writes to one sink, or to one of its lanes. Clones share the sink's state.
 #[derive(Clone)]
-pub(crate) struct Delivery {
+pub(crate) struct SinkDelivery {
     index: usize,
     lane: usize,
-    cursor: Cursor,
+    cursor: WriterCursor,
     source: Text,
     workflow: Text,
     id: Text,
     plan: DeliveryPlan,
     context: SinkContext,
-    host: Host,
+    host: SinkHost,
     factory: Arc<dyn hermod_sdk::SinkFactory>,
-    progress: Arc<Progress>,
-    buffer: Buffer,
-    dead_letters: Option<DeadLetters>,
-    recovery: Arc<Recovery>,
-    /// Whether the sink did not answer when it was last asked.
-    is_away: Arc<AtomicBool>,
-    board: Board,
-    metrics: Metrics,
+    progress: Arc<DeliveryProgress>,
+    buffer: WorkflowBuffer,
+    dead_letters: Option<DeadLetterQueue>,
+    recovery: Arc<ReplayCoordinator>,
+    /// Whether the last request to the sink failed.
+    is_unreachable: Arc<AtomicBool>,
+    status: WorkflowStatusReporter,
+    metrics: EngineMetrics,
     writes: IntCounter,
     write_errors: IntCounter,
     skipped: IntCounter,
@@ -117,17 +120,17 @@ pub(crate) struct Delivery {
     duration: Histogram,
     covers: Option<Arc<dyn SourceFactory>>,
     ignores_table_events: bool,
-    pace: Option<Arc<Pace>>,
-    /// The last position of each part that the sink holds, where the source has parts.
-    parts: Arc<Mutex<Option<Position>>>,
-    halt: Halt,
-    flow: Arc<Flow>,
+    rate_limiter: Option<Arc<SinkRateLimiter>>,
+    /// The sink's last position in each partition, if the source is partitioned.
+    partition_positions: Arc<Mutex<Option<Position>>>,
+    halt: SinkShutdown,
+    flow: Arc<FlowControl>,
     crash_watch: Option<CrashWatch>,
 }
 
-impl Delivery {
-    pub(crate) fn new(setup: Setup) -> Self {
-        let Setup {
+impl SinkDelivery {
+    pub(crate) fn new(setup: DeliverySetup) -> Self {
+        let DeliverySetup {
             index,
             plan,
             context,
@@ -137,7 +140,7 @@ impl Delivery {
             buffer,
             dead_letters,
             recovery,
-            board,
+            status,
             metrics,
             covers,
             ignores_table_events,
@@ -148,14 +151,14 @@ impl Delivery {
         } = setup;
         let labels = [&*context.workflow, &*plan.id];
         let stage = [labels[0], &*source, "sink"];
-        let pace = rate_limit.map(|limit| {
+        let rate_limiter = rate_limit.map(|limit| {
             let waited = metrics.rate_limit_waits.with_label_values(&labels);
-            Arc::new(Pace::new(limit, waited))
+            Arc::new(SinkRateLimiter::new(limit, waited))
         });
         Self {
             index,
             lane: 0,
-            cursor: Cursor::Whole,
+            cursor: WriterCursor::Whole,
             writes: metrics.sink_writes.with_label_values(&labels),
             write_errors: metrics.sink_write_errors.with_label_values(&labels),
             skipped: metrics.sink_skipped.with_label_values(&labels),
@@ -172,111 +175,122 @@ impl Delivery {
             buffer,
             dead_letters,
             recovery,
-            is_away: Arc::default(),
-            board,
+            is_unreachable: Arc::default(),
+            status,
             metrics,
             covers,
             ignores_table_events,
-            pace,
-            parts: Arc::default(),
+            rate_limiter,
+            partition_positions: Arc::default(),
             halt,
             flow,
             crash_watch,
         }
     }
 
-    /// Makes the token's position that of all parts: a sink keeps one, and each batch moves only some of them.
-    fn complete(&self, token: &mut Token) {
+    /// Extends the offset's source position to all partitions: a sink stores one position, but each
+    /// batch advances only some partitions.
+    fn fill_partitions(&self, token: &mut BatchToken) {
         if let Some(position) = token
             .position
             .as_mut()
             .filter(|position| !position.is_whole())
         {
-            let mut all = self.parts().clone();
-            source_position::take(&mut all, position);
+            let mut all = self.partition_positions().clone();
+            source_position::merge(&mut all, position);
             *position = all.unwrap_or_else(|| position.clone());
         }
     }
 
-    fn parts(&self) -> MutexGuard<'_, Option<Position>> {
-        self.parts.lock().unwrap_or_else(PoisonError::into_inner)
+    fn partition_positions(&self) -> MutexGuard<'_, Option<Position>> {
+        self.partition_positions
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Counts a write that failed.
+    /// Counts a failed write.
     fn count_failure(&self) {
         self.write_errors.inc();
         self.errors.inc();
     }
 
     /// Writes until the feed ends, then flushes and closes the sink.
-    pub(crate) async fn run(self, feed: Feed) -> Result<(), Stop> {
+    pub(crate) async fn run(self, feed: SinkFeed) -> Result<(), StopReason> {
         let terms = self.factory.terms();
         let shape = (self.factory.spec().partial, terms);
-        let mut gather = Gather::new(feed, &self.plan, shape);
-        let mut unconfirmed = Unconfirmed::new(terms.confirms_later, self.backoff());
+        let mut batcher = SinkBatcher::new(feed, &self.plan, shape);
+        let mut unconfirmed = UnconfirmedWrites::new(terms.confirms_later, self.backoff());
         loop {
             let Some(mut sink) = self.open().await? else {
                 return Ok(());
             };
-            self.go_on(&mut *sink).await?;
+            self.reconcile_offset(&mut *sink).await?;
             if self
-                .write_all(&mut *sink, &mut gather, &mut unconfirmed)
+                .write_all(&mut *sink, &mut batcher, &mut unconfirmed)
                 .await?
                 && self.finish(&mut *sink, &mut unconfirmed).await?
             {
                 return Ok(());
             }
-            // What it took and never confirmed is given to it again.
-            drop(unconfirmed.settle());
+            // Redeliver whatever the sink accepted but never confirmed.
+            drop(unconfirmed.take_mark());
             drop(sink.close().await);
             let cursors = self.progress.cursors();
-            gather.restart(cursors.get(self.index).copied().unwrap_or_default());
+            batcher.restart(cursors.get(self.index).copied().unwrap_or_default());
         }
     }
 
-    /// Writes until the feed ends; returns false if the sink lost what it had taken, and must be opened again.
+    /// Writes until the feed ends. Returns false if the sink lost accepted messages and must be
+    /// reopened.
     async fn write_all(
         &self,
         sink: &mut dyn Sink,
-        gather: &mut Gather,
-        unconfirmed: &mut Unconfirmed,
-    ) -> Result<bool, Stop> {
-        let mut held = Held::of(sink, &*self.factory, self.covers.clone());
+        batcher: &mut SinkBatcher,
+        unconfirmed: &mut UnconfirmedWrites,
+    ) -> Result<bool, StopReason> {
+        let mut committed = CommittedFilter::new(sink, &*self.factory, self.covers.clone());
         for position in sink
             .committed()
             .iter()
             .filter_map(|row| row.position.as_ref())
         {
             if !position.is_whole() {
-                source_position::take(&mut self.parts(), position);
+                source_position::merge(&mut self.partition_positions(), position);
             }
         }
         let mut skipped = 0;
         loop {
-            gather.resize(self.flow.batch_messages());
-            let Some(next) = gather.next(unconfirmed.until()).await? else {
+            batcher.resize(self.flow.batch_messages());
+            let Some(next) = batcher.next(unconfirmed.deadline()).await? else {
                 return Ok(true);
             };
-            let (records, boundary, together) = match next {
-                Step::Write(records, boundary, together) => (records, boundary, together),
-                Step::Lost(_) | Step::Flush
-                    if unconfirmed.is_some() && !self.flush(sink, unconfirmed).await? =>
+            let (records, boundary, transactions) = match next {
+                DeliveryAction::Write(records, boundary, transactions) => {
+                    (records, boundary, transactions)
+                }
+                DeliveryAction::Lost(_) | DeliveryAction::Flush
+                    if unconfirmed.has_pending() && !self.flush(sink, unconfirmed).await? =>
                 {
                     return Ok(false);
                 }
-                Step::Lost(hole) => {
-                    self.pass_lost(&hole).await?;
+                DeliveryAction::Lost(lost) => {
+                    self.skip_lost(&lost).await?;
                     continue;
                 }
-                Step::Flush => continue,
+                DeliveryAction::Flush => continue,
             };
-            let (records, stop) = self.understood(records);
+            let (records, stop) = self.filter_supported(records);
             if let Some(stop) = stop {
-                // What came before it is the last that the target holds: a person mends it from there on.
-                let boundary = part::boundary_after(&records);
+                // Write everything before the event, then stop, so that an operator can repair the
+                // target from that point.
+                let boundary = pending_batch::boundary_after(&records);
                 let is_written = records.is_empty()
                     || self
-                        .deliver(sink, Part::new(held.skip(records), boundary), unconfirmed)
+                        .deliver(
+                            sink,
+                            PendingBatch::new(committed.skip(records), boundary),
+                            unconfirmed,
+                        )
                         .await?;
                 if is_written && self.finish(sink, unconfirmed).await? {
                     return Err(stop);
@@ -284,19 +298,19 @@ impl Delivery {
                 return Ok(false);
             }
             let offered = records.len();
-            let records = held.skip(records);
+            let records = committed.skip(records);
             skipped += offered - records.len();
             if skipped > 0 && !records.is_empty() {
                 tracing::info!(
                     workflow = %self.workflow, sink = %self.id, messages = skipped,
-                    "skipped messages that the sink already holds"
+                    "skipped messages already committed to the sink"
                 );
                 skipped = 0;
             }
             if !self
                 .deliver(
                     sink,
-                    Part::new(records, boundary).keeping(together),
+                    PendingBatch::new(records, boundary).with_transactions(transactions),
                     unconfirmed,
                 )
                 .await?
@@ -306,93 +320,97 @@ impl Delivery {
         }
     }
 
-    /// Makes hold what a sink that confirms later has taken; returns false if it lost that.
+    /// Flushes a sink with deferred confirmation. Returns false if the flush failed and accepted
+    /// messages may be lost.
     async fn flush(
         &self,
         sink: &mut dyn Sink,
-        unconfirmed: &mut Unconfirmed,
-    ) -> Result<bool, Stop> {
-        let began = Instant::now();
+        unconfirmed: &mut UnconfirmedWrites,
+    ) -> Result<bool, StopReason> {
+        let started = Instant::now();
         match sink.flush().await {
             Ok(()) => {
                 unconfirmed.backoff.reset();
-                // I3: confirmed, and only then passed.
-                if let Some(mark) = unconfirmed.settle() {
+                // I3: the cursor advances only after confirmation.
+                if let Some(mark) = unconfirmed.take_mark() {
                     self.advance(mark);
                 }
                 Ok(true)
             }
             Err(error) => {
-                self.pause(&error, "flush", (began, &mut unconfirmed.backoff))
+                self.back_off(&error, "flush", (started, &mut unconfirmed.backoff))
                     .await?;
                 Ok(false)
             }
         }
     }
 
-    /// Delivers a part and moves the cursor behind it; returns false if the sink lost what it had taken before.
+    /// Delivers a batch and advances the cursor past it. Returns false if the sink lost previously
+    /// accepted messages.
     async fn deliver(
         &self,
         sink: &mut dyn Sink,
-        part: Part,
-        unconfirmed: &mut Unconfirmed,
-    ) -> Result<bool, Stop> {
+        part: PendingBatch,
+        unconfirmed: &mut UnconfirmedWrites,
+    ) -> Result<bool, StopReason> {
         let mut parts = self.isolate(part);
-        let mut tries = Tries::new(self.backoff());
+        let mut attempts = BatchRetryState::new(self.backoff());
         let mut is_whole = true;
         while let Some(part) = parts.pop() {
             let bytes = part.bytes();
-            let end = self.write_part(sink, part, &mut tries, unconfirmed.is_some());
+            let end = self.write_batch(sink, part, &mut attempts, unconfirmed.has_pending());
             match end.await? {
-                // I3: everything in the part is confirmed, or fsynced as a dead letter.
-                End::Done(mark) => {
+                // I3: every message in the batch is confirmed or fsynced as a dead letter.
+                BatchWriteEnd::Done(mark) => {
                     if let Some(position) = mark.position.as_ref().filter(|at| !at.is_whole()) {
-                        source_position::take(&mut self.parts(), position);
+                        source_position::merge(&mut self.partition_positions(), position);
                     }
-                    if let Some(mark) = unconfirmed.take(mark, bytes) {
+                    if let Some(mark) = unconfirmed.record(mark, bytes) {
                         self.advance(mark);
                     }
                     if unconfirmed.is_due() && !self.flush(sink, unconfirmed).await? {
                         return Ok(false);
                     }
                 }
-                End::Lost => return Ok(false),
-                End::Refused(part) => {
-                    // One bad message makes the sink refuse many halves; that says nothing more of their size.
+                BatchWriteEnd::Lost => return Ok(false),
+                BatchWriteEnd::Rejected(part) => {
+                    // One bad message causes many halves to be rejected, so only the first
+                    // rejection affects the batch size.
                     if std::mem::take(&mut is_whole) {
-                        self.flow.refused(part.len());
+                        self.flow.record_rejection(part.len());
                     }
-                    // Refused as a whole: halves are tried in order until the bad message is alone.
-                    let (first, second) = part.halves();
+                    // The whole batch was rejected: bisect it, in order, until the bad message is
+                    // isolated.
+                    let (first, second) = part.bisect();
                     parts.push(second);
                     parts.push(first);
                 }
-                End::Small(first, rest) => {
+                BatchWriteEnd::Probe(first, rest) => {
                     parts.push(rest);
                     parts.push(first);
                     continue;
                 }
             }
-            tries = Tries::new(self.backoff());
+            attempts = BatchRetryState::new(self.backoff());
         }
         Ok(true)
     }
 
-    /// Makes everything hold that was written, then lets go of the sink; returns false if it lost what it had taken.
+    /// Flushes and closes the sink. Returns false if it lost accepted messages.
     async fn finish(
         &self,
         sink: &mut dyn Sink,
-        unconfirmed: &mut Unconfirmed,
-    ) -> Result<bool, Stop> {
+        unconfirmed: &mut UnconfirmedWrites,
+    ) -> Result<bool, StopReason> {
         while !self.flush(sink, unconfirmed).await? {
-            if unconfirmed.is_some() {
+            if unconfirmed.has_pending() {
                 return Ok(false);
             }
         }
         if let Err(error) = sink.close().await {
             tracing::warn!(
                 workflow = %self.workflow, sink = %self.id, error = %error.report(),
-                "sink did not close cleanly; everything was flushed before"
+                "sink did not close cleanly; all data had already been flushed"
             );
         }
         Ok(true)
@@ -402,33 +420,33 @@ impl Delivery {
         Backoff::new(self.plan.retry.interval(), self.plan.retry.interval_max())
     }
 
-    /// Shows a failure and waits; failures that waiting cannot mend end the workflow.
-    async fn pause(
+    /// Reports a failure and backs off. A non-retryable failure stops the workflow.
+    async fn back_off(
         &self,
         error: &ConnectorError,
         action: &'static str,
-        (began, backoff): (Instant, &mut Backoff),
-    ) -> Result<(), Stop> {
+        (started, backoff): (Instant, &mut Backoff),
+    ) -> Result<(), StopReason> {
         self.count_failure();
-        self.is_away.store(true, Ordering::Relaxed);
+        self.is_unreachable.store(true, Ordering::Relaxed);
         let report = error.report();
-        self.board
-            .block_lane((self.index, self.lane), Some(report.clone()));
-        if error.kind().policy() == Policy::Stop {
-            return Err(Stop::failed(format!(
+        self.status
+            .set_lane_error((self.index, self.lane), Some(report.clone()));
+        if error.kind().policy() == ErrorPolicy::Stop {
+            return Err(StopReason::failed(format!(
                 "sink `{}` cannot {action}: {report}",
                 self.id
             )));
         }
         tracing::warn!(
             workflow = %self.workflow, sink = %self.id, action, kind = error.kind().name(),
-            error = %report, "sink does not answer as it should; trying again"
+            error = %report, "sink request failed; retrying"
         );
         let wait = error
             .retry_after()
             .unwrap_or_default()
             .max(backoff.next_delay());
-        self.flow.failed(began, wait).await;
+        self.flow.back_off(started, wait).await;
         Ok(())
     }
 }

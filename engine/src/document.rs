@@ -1,71 +1,74 @@
-//! The document of a workflow: `{workflow, sources, sinks}`, checked as a whole and turned into a plan.
+//! Validates a workflow definition, `{workflow, sources, sinks}`, and turns it into a plan.
 //!
-//! Every mistake is reported at once with its JSON pointer. Keys of the Go Hermod without effect on data are
-//! kept and warned about; keys whose effect is not built yet are refused; all others are errors.
+//! All errors are reported together, each with its JSON pointer. Go Hermod keys that do not affect
+//! data are kept with a warning, keys for unimplemented features are rejected, and any other
+//! unknown key is an error.
 
-mod asked;
-mod check;
 mod connector;
-mod custom;
 mod delivery;
+mod extra_settings;
 mod graph;
 mod group;
-mod keep;
 mod keys;
 mod lanes;
+mod lookup_source;
 mod notes;
+mod preview;
 mod report;
+mod retention;
 mod schema;
 mod section;
-mod sketch;
 mod unknown_keys;
+mod validate;
 mod workflow;
 
 use std::{sync::Arc, time::Duration};
 
-use hermod_sdk::{Problem, SinkEntry, SinkFactory, SourceEntry, SourceOpener, Text};
+use hermod_sdk::{ConfigProblem, SinkEntry, SinkFactory, SourceEntry, SourceOpener, Text};
 use serde::{Deserialize, Serialize};
 
-pub use check::check;
-pub(crate) use custom::{LANES, OF_WORKFLOW, ON_OVERSIZED, ON_TABLE_EVENT, RATE_LIMIT, SHARD_KEY};
-pub use graph::{EdgeDocument, GraphDocument, NodeDocument};
+pub(crate) use extra_settings::{
+    LANES, ON_OVERSIZED, ON_TABLE_EVENT, RATE_LIMIT, SHARD_KEY, WORKFLOW_SETTINGS,
+};
+pub use graph::{EdgeDocument, GraphDocument, StepDocument};
 pub use hermod_sdk::nearest;
-pub(crate) use keep::KeepPlan;
-pub(crate) use keys::{Keys, TESTS, TESTS_MUST_PASS};
-pub(crate) use report::Report;
-pub(crate) use section::{Section, escape, is_empty};
-pub(crate) use sketch::{Sketch, sketch};
+pub(crate) use keys::{TESTS, TESTS_MUST_PASS, UnparsedKeys};
+pub(crate) use preview::{PreviewGraph, compile_preview};
+pub(crate) use report::ValidationReport;
+pub(crate) use retention::RetentionPlan;
+pub(crate) use section::{DocumentSection, escape, is_empty};
 pub(crate) use unknown_keys::find_unknown_keys;
+pub use validate::check;
 
-/// The connectors that a document may name.
+/// The connectors available to workflow definitions.
 #[derive(Clone, Copy)]
-pub struct Catalog {
-    /// Kinds of sources.
+pub struct ConnectorCatalog {
+    /// Source types.
     pub sources: &'static [SourceEntry],
-    /// Kinds of sinks.
+    /// Sink types.
     pub sinks: &'static [SinkEntry],
 }
 
-/// A valid document.
-pub struct Checked {
-    /// What is to run.
+/// A validated workflow definition.
+pub struct ValidatedWorkflow {
+    /// The plan to run.
     pub plan: WorkflowPlan,
-    /// What people should know.
-    pub warnings: Vec<Problem>,
+    /// Warnings for the user.
+    pub warnings: Vec<ConfigProblem>,
 }
 
-/// When a source hears that a message is safe.
+/// When a message is acknowledged to its source.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Level {
-    /// Every sink has confirmed it, or it is a dead letter on disk.
+pub enum AcknowledgmentLevel {
+    /// After every sink has confirmed it or it is durably dead-lettered.
     Delivered,
-    /// It is on this node's disk.
+    /// After it is durable on this node's disk.
     Durable,
 }
 
-impl Level {
-    /// Returns the name that documents give it.
+impl AcknowledgmentLevel {
+    /// Returns the name used in workflow definitions.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Delivered => "delivered",
@@ -74,146 +77,148 @@ impl Level {
     }
 }
 
-/// Where messages wait.
+/// The buffer configuration.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BufferPlan {
-    /// In memory; offers only level `delivered`.
+    /// An in-memory ring. Supports only acknowledgment level `delivered`.
     Ring {
-        /// Most messages.
+        /// Maximum number of messages.
         messages: usize,
-        /// Most bytes.
+        /// Maximum size in bytes.
         bytes: usize,
     },
-    /// In a stream of the data log.
+    /// A stream in the write-ahead log.
     File {
-        /// Most bytes that the backlog takes there; without it only the log's own limit holds.
+        /// Maximum backlog size in bytes. If unset, only the log's own limit applies.
         bytes_max: Option<u64>,
     },
 }
 
-/// A checked workflow, ready to run.
+/// A validated workflow, ready to run.
 #[derive(Clone)]
 pub struct WorkflowPlan {
-    /// Id of the workflow; names its streams in the data log.
+    /// Workflow ID. Also names the workflow's streams in the log.
     pub id: Text,
-    /// Name for people.
+    /// Display name.
     pub name: Text,
-    /// Whether a node starts it by itself.
+    /// Whether a node starts the workflow automatically.
     pub active: bool,
-    /// When the source hears that a message is safe.
-    pub acknowledge: Level,
-    /// Where messages wait.
+    /// When a message is acknowledged to the source.
+    pub acknowledge: AcknowledgmentLevel,
+    /// The buffer configuration.
     pub buffer: BufferPlan,
-    /// Where messages come from.
+    /// The source to read from.
     pub source: SourcePlan,
-    /// Where messages go.
+    /// The sinks to write to.
     pub sinks: Vec<SinkPlan>,
-    /// The way between.
+    /// The steps between the source and the sinks.
     pub graph: GraphDocument,
 }
 
-/// A checked source.
-// Programs build it, and the next two: a field more would break them, so what is new stands in `custom`.
+/// A validated source.
+// Applications construct this struct and the next two, so a new field would be a breaking change.
+// New settings go in `custom`.
 #[derive(Clone)]
 pub struct SourcePlan {
-    /// Id of the source.
+    /// Source ID.
     pub id: Text,
-    /// Id of its node in the graph.
+    /// ID of its step in the graph.
     pub node: Text,
-    /// Kind of the source.
+    /// Source type.
     pub kind: &'static str,
-    /// Opens it.
+    /// Opens the source.
     pub opener: SourceOpener,
-    /// Whether it can be read again from a position.
+    /// Whether the source can be re-read from a position.
     pub rereadable: bool,
 }
 
-/// A checked sink.
+/// A validated sink.
 #[derive(Clone)]
 pub struct SinkPlan {
-    /// Id of the sink.
+    /// Sink ID.
     pub id: Text,
-    /// Kind of the sink.
+    /// Sink type.
     pub kind: &'static str,
-    /// Opens it.
+    /// Opens the sink.
     pub factory: Arc<dyn SinkFactory>,
-    /// How it is written to.
+    /// Delivery settings.
     pub delivery: DeliveryPlan,
 }
 
 impl WorkflowPlan {
-    /// Returns the sources that are pushed to.
+    /// Returns the push sources.
     pub fn pushed(&self) -> Vec<SourceOpener> {
-        let ways = self.ways_in().into_iter();
-        ways.map(|(_, opener)| opener).collect()
+        let inputs = self.push_inputs().into_iter();
+        inputs.map(|(_, opener)| opener).collect()
     }
 
-    /// The same, each with the node at which its messages enter; without one they enter where all do.
-    pub(crate) fn ways_in(&self) -> Vec<(Option<Text>, SourceOpener)> {
+    /// Returns the push sources, each with the step at which its messages enter the graph. `None`
+    /// means the default entry point.
+    pub(crate) fn push_inputs(&self) -> Vec<(Option<Text>, SourceOpener)> {
         match &self.source.opener {
             SourceOpener::Push { .. } => vec![(None, self.source.opener.clone())],
-            SourceOpener::Pull(several) => {
-                let pushed = several.pushed().into_iter();
+            SourceOpener::Pull(merged) => {
+                let pushed = merged.pushed().into_iter();
                 pushed.map(|(node, opener)| (Some(node), opener)).collect()
             }
         }
     }
 }
 
-/// How a sink is written to.
+/// Delivery settings for a sink.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeliveryPlan {
-    /// Size of batches.
+    /// Batch limits.
     pub batch: BatchPlan,
-    /// Repeats of failed writes.
+    /// Retry policy for failed writes.
     pub retry: RetryPlan,
-    /// What an outage of the sink means.
+    /// Behavior during a sink outage.
     pub on_outage: OnOutage,
-    /// What happens when the sink is slower than the others.
+    /// Behavior when the sink is slower than the others.
     pub on_slow_sink: OnSlowSink,
-    /// Whether order is kept where the sink's answers are partial.
+    /// Whether to preserve order when the sink can accept part of a batch.
     pub ordered: bool,
 }
 
-/// Size of batches.
+/// Batch limits.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BatchPlan {
-    /// Most messages.
+    /// Maximum number of messages.
     pub messages: usize,
-    /// Most bytes; one message may exceed it alone.
+    /// Maximum size in bytes. A single message may exceed it.
     pub bytes: usize,
-    /// Longest wait for a batch to fill, in milliseconds; 0 takes what is there.
+    /// Maximum time to wait for a batch to fill, in milliseconds. 0 sends whatever is available.
     pub wait_ms: u64,
 }
 
-/// Repeats of failed writes.
+/// Retry policy for failed writes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RetryPlan {
-    /// How often a refused message is tried again before it becomes a dead letter.
+    /// Number of retries before a rejected message becomes a dead letter.
     pub max_retries: u32,
-    /// First wait, in milliseconds; doubles each time.
+    /// Initial retry delay, in milliseconds. Doubles with each retry.
     pub interval_ms: u64,
-    /// Longest wait, in milliseconds.
+    /// Maximum retry delay, in milliseconds.
     pub interval_ms_max: u64,
 }
 
-/// What an outage of a sink means.
+/// Behavior during a sink outage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum OnOutage {
-    /// Messages wait in the buffer for as long as it takes.
+    /// Messages wait in the buffer indefinitely.
     Wait,
     /// Messages become dead letters after `max_retries`.
     DeadLetter,
 }
 
-/// What happens when a sink is slower than the others.
+/// Behavior when a sink is slower than the others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum OnSlowSink {
-    /// It catches up from the log at its own pace.
+    /// The sink catches up from the log at its own pace.
     Lag,
-    /// The others wait for it.
+    /// The other sinks wait for it.
     Block,
 }
 
@@ -238,10 +243,10 @@ impl Default for DeliveryPlan {
 }
 
 impl BufferPlan {
-    /// The buffer in the log without a limit of its own.
+    /// A file buffer without a size limit of its own.
     pub const FILE: Self = Self::File { bytes_max: None };
 
-    /// The ring that a document gets without limits of its own.
+    /// A ring buffer with the default limits.
     pub const RING: Self = Self::Ring {
         messages: 1024,
         bytes: 64 << 20,
@@ -249,12 +254,12 @@ impl BufferPlan {
 }
 
 impl RetryPlan {
-    /// Returns the first wait.
+    /// Returns the initial retry delay.
     pub fn interval(&self) -> Duration {
         Duration::from_millis(self.interval_ms)
     }
 
-    /// Returns the longest wait.
+    /// Returns the maximum retry delay.
     pub fn interval_max(&self) -> Duration {
         Duration::from_millis(self.interval_ms_max)
     }

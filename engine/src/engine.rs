@@ -1,4 +1,4 @@
-//! The engine of a node: one data log, one set of metrics, any number of workflows.
+//! A node's engine: one write-ahead log, one set of metrics and any number of workflows.
 
 mod workflow;
 
@@ -7,26 +7,26 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-use hermod_sdk::{Host, JournalName, Text};
+use hermod_sdk::{RemoteLogName, SinkHost, Text};
 use hermod_wal::Batch;
 
 use crate::{
     compute::ComputePool,
     crash_guard::CrashGuard,
-    dead_letter::{DeadLetters, Shelf},
+    dead_letter::{DeadLetterQueue, DeadLetterRegistry},
     document::{SinkPlan, WorkflowPlan},
-    journal::Journaled,
     keys,
     log::DataLog,
-    memory,
-    metrics::Metrics,
+    metrics::EngineMetrics,
     options::EngineOptions,
-    ownership::Ownership,
-    pipeline::{EngineResources, Pipeline, Shared},
-    status::State,
-    stranded::{self, Backlog, SetAside},
-    tasks::Tasks,
-    tenure::{self, StartError, Tenure},
+    orphaned::{self, BufferBacklog, FencedBufferOutcome},
+    ownership::WorkflowOwnership,
+    pipeline::{EngineResources, Pipeline, PipelineShared},
+    remote_buffer::RemoteBufferLog,
+    stateful,
+    status::WorkflowRunState,
+    takeover::{self, StartError, WorkflowTakeover},
+    tasks::TaskGroup,
 };
 
 pub use workflow::Workflow;
@@ -34,57 +34,57 @@ pub use workflow::Workflow;
 /// Runs workflows.
 #[derive(Clone)]
 pub struct Engine {
-    inner: Arc<Inner>,
+    inner: Arc<EngineInner>,
 }
 
-struct Inner {
+struct EngineInner {
     options: EngineOptions,
     resources: EngineResources,
-    tasks: Tasks,
-    running: Mutex<HashMap<Text, Arc<Shared>>>,
-    letters: Arc<Shelf>,
-    /// Held while the gauges of workflows are brought up to date, or taken away.
+    tasks: TaskGroup,
+    running: Mutex<HashMap<Text, Arc<PipelineShared>>>,
+    dead_letter_queues: Arc<DeadLetterRegistry>,
+    /// Held while workflow gauges are updated or removed.
     gauges: Mutex<()>,
-    /// Sinks that somebody has paused, by workflow: those that start later are paused from the beginning.
+    /// Paused sinks, by workflow. A workflow that starts later starts with them paused.
     paused: Mutex<HashMap<Text, BTreeSet<String>>>,
 }
 
 /// How a workflow ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Ended {
-    /// The source came to its end and everything is delivered.
+pub enum WorkflowOutcome {
+    /// The source reached its end and every message was delivered.
     Completed,
-    /// It was stopped.
+    /// The workflow was stopped.
     Stopped,
-    /// A person must look at it.
+    /// The workflow failed and needs attention.
     Failed {
-        /// What went wrong.
+        /// The error message.
         error: String,
     },
 }
 
-/// What a drain left behind.
+/// The result of a drain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Drained {
-    /// Messages that at least one sink has not confirmed; they stay in a file buffer, or with a
+pub struct DrainOutcome {
+    /// Messages that at least one sink has not confirmed. They remain in a file buffer or in a
     /// re-readable source.
     pub undelivered: u64,
 }
 
 impl Engine {
-    /// Makes an engine.
+    /// Creates an engine.
     pub fn new(options: EngineOptions) -> Self {
         let resources = EngineResources {
-            host: Host::default(),
+            host: SinkHost::default(),
             compute: Arc::new(ComputePool::new()),
             crash_guard: options.log.as_ref().map(|log| CrashGuard::new(log.dir())),
         };
-        let inner = Inner {
+        let inner = EngineInner {
             options,
             resources,
-            tasks: Tasks::new(),
+            tasks: TaskGroup::new(),
             running: Mutex::default(),
-            letters: Arc::default(),
+            dead_letter_queues: Arc::default(),
             gauges: Mutex::default(),
             paused: Mutex::default(),
         };
@@ -93,92 +93,97 @@ impl Engine {
         }
     }
 
-    /// Takes a workflow over and starts it; it runs until its source ends, it fails, or it is stopped.
+    /// Takes over a workflow and starts it. It runs until its source ends, it fails, or it is
+    /// stopped.
     ///
     /// # Errors
-    /// [`StartError`] if it cannot be taken over. A source or sink that does not answer is not an error:
-    /// it is shown in the status and tried again.
+    /// Returns [`StartError`] if the takeover fails. An unreachable source or sink is not an error:
+    /// it is reported in the status and retried.
     pub async fn start(&self, plan: WorkflowPlan) -> Result<Workflow, StartError> {
-        self.take(plan, None).await
+        self.take_over(plan, None).await
     }
 
-    /// Takes a workflow over under the lease of a store. What another owner has overtaken in the meantime is set aside.
+    /// Takes over a workflow under a lease from the metadata store. A local backlog that another
+    /// owner has fenced in the meantime is orphaned.
     ///
     /// # Errors
-    /// As [`Engine::start`], and [`StartError::Stale`].
+    /// See [`Engine::start`]. Also returns [`StartError::Stale`].
     pub async fn start_owned(
         &self,
         plan: WorkflowPlan,
-        ownership: Ownership,
+        ownership: WorkflowOwnership,
     ) -> Result<Workflow, StartError> {
-        self.take(plan, Some(ownership)).await
+        self.take_over(plan, Some(ownership)).await
     }
 
-    async fn take(
+    async fn take_over(
         &self,
         mut plan: WorkflowPlan,
-        ownership: Option<Ownership>,
+        ownership: Option<WorkflowOwnership>,
     ) -> Result<Workflow, StartError> {
-        let asked = plan.take_asked();
-        let queue = plan.take_dead_letter_sink();
-        plan.sinks.extend(memory::Place::all(&plan.graph));
+        let lookups = plan.take_lookup_sources();
+        let dead_letter_sink = plan.take_dead_letter_sink();
+        plan.sinks
+            .extend(stateful::OperatorPlaceholder::sink_plans(&plan.graph));
         let buffer_sink = plan.take_buffer_sink();
-        self.idle(&plan.id)?;
+        self.ensure_not_running(&plan.id)?;
         let options = &self.inner.options;
-        let journaled = match buffer_sink {
-            Some(wanted) => Some(self.open_journal(&plan, wanted).await?),
+        let remote_buffer = match buffer_sink {
+            Some(sink_config) => Some(self.open_remote_buffer(&plan, sink_config).await?),
             None => None,
         };
-        let log = journaled.as_ref().map(|own| own.log.clone());
+        let log = remote_buffer.as_ref().map(|buffer| buffer.log.clone());
         let log = log.or_else(|| self.log());
-        // Whoever had the journal before has left everything in it: nothing there is overtaken.
-        let ownership = ownership.map(|ownership| Ownership {
-            since: if journaled.is_some() {
+        // The previous owner left everything in the remote buffer, so nothing in it is fenced.
+        let ownership = ownership.map(|ownership| WorkflowOwnership {
+            since: if remote_buffer.is_some() {
                 0
             } else {
                 ownership.since
             },
             ..ownership
         });
-        // What is put back meanwhile would go into a buffer that is being taken out of use.
-        let _changing = self.changing(&plan.id).await;
-        let tenure = match &log {
+        // Block replays, which could otherwise go into a buffer that is being retired.
+        let _guard = self.lock_dead_letters(&plan.id).await;
+        let takeover = match &log {
             Some(log) => {
                 let dropped = &options.drop_removed_sinks;
-                let tenure = tenure::take(log, &plan, dropped, ownership.as_ref()).await?;
-                memory::forget_gone(log, &plan.id, &plan.sinks).await?;
-                tenure
+                let takeover = takeover::take_over(log, &plan, dropped, ownership.as_ref()).await?;
+                stateful::remove_stale_state(log, &plan.id, &plan.sinks).await?;
+                takeover
             }
-            None => tenure::in_memory(&plan)?,
+            None => takeover::in_memory(&plan)?,
         };
-        tenure.versions.connect(&asked);
-        let queue = if let (Some(sink), Some(log)) = (queue, &log) {
-            Some((sink, tenure::node_id(log).await?))
+        takeover.versions.connect(&lookups);
+        let dead_letter_sink = if let (Some(sink), Some(log)) = (dead_letter_sink, &log) {
+            Some((sink, takeover::node_id(log).await?))
         } else {
             if let Some(letters) = self.dead_letters(&plan.id) {
-                letters.forget_closed().await?;
+                letters.clear_closed().await?;
             }
             None
         };
-        self.run(plan, tenure, (log, journaled), queue)
+        self.run(plan, takeover, (log, remote_buffer), dead_letter_sink)
     }
 
-    /// Opens the log of a workflow whose buffer another system keeps.
-    async fn open_journal(
+    /// Opens the log of a workflow that uses a remote buffer.
+    async fn open_remote_buffer(
         &self,
         plan: &WorkflowPlan,
-        (sink, copies): (SinkPlan, Option<u8>),
-    ) -> Result<Journaled, StartError> {
+        (sink, replicas): (SinkPlan, Option<u8>),
+    ) -> Result<RemoteBufferLog, StartError> {
         let workflow = &plan.id;
         let unusable = |reason: String| StartError::Corrupt {
             name: keys::buffer(workflow),
             reason,
         };
         let node = self.log().ok_or(StartError::NoLog)?;
-        let left = stranded::backlog(node.log(), workflow).map_or(0, |found| found.messages());
-        if left > 0 {
+        let undelivered =
+            orphaned::backlog(node.log(), workflow).map_or(0, |found| found.messages());
+        if undelivered > 0 {
             return Err(unusable(format!(
-                "has {left} messages that are not delivered; run the workflow with `buffer: {{ type: file }}` until they are"
+                "has {undelivered} undelivered messages; run the workflow with \
+                 `buffer: {{ type: file }}` until they are delivered"
             )));
         }
         let dir = node
@@ -186,92 +191,94 @@ impl Engine {
             .dir()
             .with_file_name("journals")
             .join(&**workflow);
-        let name = JournalName::new(workflow.clone(), copies);
-        let opened = Journaled::open(sink.factory, name, dir).await;
-        let journaled = opened.map_err(|reason| {
+        let name = RemoteLogName::new(workflow.clone(), replicas);
+        let opened = RemoteBufferLog::open(sink.factory, name, dir).await;
+        let remote_buffer = opened.map_err(|reason| {
             unusable(format!(
-                "is in the journal of sink `{}`, which cannot be opened: {reason}",
+                "is in the remote buffer of sink `{}`, which cannot be opened: {reason}",
                 sink.id
             ))
         })?;
-        tracing::info!(workflow = %workflow, sink = %sink.id, "{}", journaled.promise.words);
-        self.inner.letters.forget(workflow);
-        journaled.adopt(&node, workflow).await?;
-        Ok(journaled)
+        tracing::info!(workflow = %workflow, sink = %sink.id, "{}", remote_buffer.guarantees.words);
+        self.inner.dead_letter_queues.remove(workflow);
+        remote_buffer.adopt_positions(&node, workflow).await?;
+        Ok(remote_buffer)
     }
 
-    /// Drains a buffer that was set aside, under a lease of its own. It ends completed once every sink has it all.
+    /// Drains an orphaned buffer under its own lease. The workflow completes once every sink has
+    /// received all messages.
     ///
-    /// `plan` says which sinks there are now and how they are written; its source is not touched.
+    /// `plan` supplies the current sinks and their delivery settings. Its source is not used.
     ///
     /// # Errors
-    /// As [`Engine::start`].
+    /// See [`Engine::start`].
     pub async fn drain_stranded(
         &self,
         mut plan: WorkflowPlan,
         scope: &str,
         epoch: u64,
     ) -> Result<Workflow, StartError> {
-        self.idle(scope)?;
-        let asked = plan.take_asked();
+        self.ensure_not_running(scope)?;
+        let lookups = plan.take_lookup_sources();
         drop(plan.take_dead_letter_sink());
-        plan.sinks.extend(memory::Place::all(&plan.graph));
+        plan.sinks
+            .extend(stateful::OperatorPlaceholder::sink_plans(&plan.graph));
         let log = self.log().ok_or(StartError::NoLog)?;
         let dropped = &self.inner.options.drop_removed_sinks;
-        let tenure = tenure::take_stranded(&log, &plan, dropped, (scope, epoch)).await?;
-        tenure.versions.connect(&asked);
-        self.run(plan, tenure, (Some(log), None), None)
+        let takeover = takeover::take_over_orphan(&log, &plan, dropped, (scope, epoch)).await?;
+        takeover.versions.connect(&lookups);
+        self.run(plan, takeover, (Some(log), None), None)
     }
 
-    /// Lists the buffers on this node's disk, in use or set aside.
-    pub fn backlogs(&self) -> Vec<Backlog> {
+    /// Lists the buffers on this node's disk, both active and orphaned.
+    pub fn backlogs(&self) -> Vec<BufferBacklog> {
         let log = &self.inner.options.log;
-        log.as_ref().map_or_else(Vec::new, stranded::backlogs)
+        log.as_ref().map_or_else(Vec::new, orphaned::backlogs)
     }
 
-    /// Takes a workflow's buffer out of use if another owner has overtaken it while this node was away.
+    /// Retires a workflow's buffer if another owner took over while this node was down.
     ///
     /// # Errors
-    /// [`StartError::Running`], or what the log says.
+    /// Returns [`StartError::Running`] or a log error.
     pub async fn set_aside(
         &self,
         workflow: &str,
         store: &str,
         since: u64,
-    ) -> Result<SetAside, StartError> {
+    ) -> Result<FencedBufferOutcome, StartError> {
         let Some(log) = self.log() else {
-            return Ok(SetAside::Nothing);
+            return Ok(FencedBufferOutcome::Nothing);
         };
-        self.idle(workflow)?;
-        let _changing = self.changing(workflow).await;
-        if !stranded::is_overtaken(log.log(), workflow, store, since) {
-            return Ok(SetAside::Nothing);
+        self.ensure_not_running(workflow)?;
+        let _guard = self.lock_dead_letters(workflow).await;
+        if !orphaned::is_fenced(log.log(), workflow, store, since) {
+            return Ok(FencedBufferOutcome::Nothing);
         }
-        let aside = stranded::judge(log.log(), workflow);
+        let outcome = orphaned::classify(log.log(), workflow);
         log.append(|| {
             let mut batch = Batch::new();
-            stranded::set_aside(log.log(), workflow, &aside, &mut batch);
+            orphaned::retire(log.log(), workflow, &outcome, &mut batch);
             batch.reserved();
             batch
         })
         .await?;
-        tenure::report(workflow, &aside);
-        Ok(aside)
+        takeover::report(workflow, &outcome);
+        Ok(outcome)
     }
 
-    /// Removes a buffer that was set aside, with what waits in it.
+    /// Deletes an orphaned buffer and its messages.
     ///
     /// # Errors
-    /// [`StartError::Running`] while it is drained, or what the log says.
+    /// Returns [`StartError::Running`] while the buffer is being drained, or a log error.
     pub async fn discard_stranded(&self, scope: &str) -> Result<(), StartError> {
         let Some(log) = self.log() else { return Ok(()) };
-        self.idle(scope)?;
+        self.ensure_not_running(scope)?;
         if !scope.contains('~') {
             return Ok(());
         }
         log.append(|| {
             let mut batch = Batch::new();
-            stranded::forget(log.log(), scope, &mut batch);
+            orphaned::remove_buffer(log.log(), scope, &mut batch);
             batch.reserved();
             batch
         })
@@ -279,41 +286,43 @@ impl Engine {
         Ok(())
     }
 
-    /// Removes a buffer that was set aside and is drained; returns whether it did. More may have been put into it meanwhile.
+    /// Deletes an orphaned buffer if it is fully drained, and returns whether it did. More messages
+    /// may have been added since the drain.
     ///
     /// # Errors
-    /// As [`Engine::discard_stranded`].
+    /// See [`Engine::discard_stranded`].
     pub async fn discard_drained(&self, scope: &str) -> Result<bool, StartError> {
         let Some(log) = self.log() else {
             return Ok(true);
         };
         let workflow = scope.split('~').next().unwrap_or(scope);
-        let _changing = self.changing(workflow).await;
-        let left = stranded::backlog(log.log(), scope).map_or(0, |found| found.messages());
-        if left > 0 {
+        let _guard = self.lock_dead_letters(workflow).await;
+        let undelivered = orphaned::backlog(log.log(), scope).map_or(0, |found| found.messages());
+        if undelivered > 0 {
             return Ok(false);
         }
         self.discard_stranded(scope).await?;
         Ok(true)
     }
 
-    /// Keeps dead letters of a workflow from being put back until the guard is dropped.
-    async fn changing(&self, workflow: &str) -> Option<tokio::sync::OwnedMutexGuard<()>> {
+    /// Blocks replays of a workflow's dead letters until the guard is dropped.
+    async fn lock_dead_letters(&self, workflow: &str) -> Option<tokio::sync::OwnedMutexGuard<()>> {
         let letters = self.dead_letters(workflow)?;
-        Some(letters.changing().await)
+        Some(letters.lock_updates().await)
     }
 
-    /// Returns the dead letters of a workflow, whether it runs or not, if it has some in the log.
-    pub fn dead_letters(&self, workflow: &str) -> Option<DeadLetters> {
-        self.inner.letters.find(&self.log()?, workflow)
+    /// Returns a workflow's dead-letter queue if it exists in the log, whether or not the workflow
+    /// is running.
+    pub fn dead_letters(&self, workflow: &str) -> Option<DeadLetterQueue> {
+        self.inner.dead_letter_queues.find(&self.log()?, workflow)
     }
 
     fn log(&self) -> Option<DataLog> {
         self.inner.options.log.clone().map(DataLog::new)
     }
 
-    /// Refuses what runs.
-    fn idle(&self, scope: &str) -> Result<(), StartError> {
+    /// Fails if the workflow is running.
+    fn ensure_not_running(&self, scope: &str) -> Result<(), StartError> {
         match self.running().get(scope) {
             Some(shared) if !shared.ended.is_cancelled() => Err(StartError::Running {
                 workflow: shared.plan.id.clone(),
@@ -325,95 +334,102 @@ impl Engine {
     fn run(
         &self,
         plan: WorkflowPlan,
-        tenure: Tenure,
-        (log, journaled): (Option<DataLog>, Option<Journaled>),
-        queue: Option<(SinkPlan, u64)>,
+        takeover: WorkflowTakeover,
+        (log, remote_buffer): (Option<DataLog>, Option<RemoteBufferLog>),
+        dead_letter_sink: Option<(SinkPlan, u64)>,
     ) -> Result<Workflow, StartError> {
         let letters = log
             .as_ref()
-            .map(|log| self.inner.letters.make(log, &plan.id));
+            .map(|log| self.inner.dead_letter_queues.get_or_create(log, &plan.id));
         let letters = letters.transpose()?;
         let options = self.inner.options.clone();
-        if let Some(letters) = letters.as_ref().filter(|_| queue.is_some()) {
-            letters.note_closed()?;
+        if let Some(letters) = letters.as_ref().filter(|_| dead_letter_sink.is_some()) {
+            letters.track_closed()?;
         }
-        let surroundings = (options, self.inner.resources.clone());
-        let mut pipeline = Pipeline::new(plan, tenure, (log, letters), surroundings)?;
-        // A remote buffer has a log to itself, and is limited by its own system.
-        if journaled.is_none() {
+        let environment = (options, self.inner.resources.clone());
+        let mut pipeline = Pipeline::new(plan, takeover, (log, letters), environment)?;
+        // A remote buffer has its own log, and its server enforces the limits.
+        if remote_buffer.is_none() {
             pipeline.enforce_quota();
         }
-        if let Some((sink, node)) = queue {
-            pipeline.copy_letters_to(sink, node);
+        if let Some((sink, node)) = dead_letter_sink {
+            pipeline.set_dead_letter_sink(sink, node);
         }
         let shared = pipeline.shared().clone();
         self.running().insert(shared.scope.clone(), shared.clone());
         if let Some(paused) = self.paused().get(&shared.plan.id) {
-            Workflow::of(shared.clone()).pause_sinks(paused);
+            Workflow::new(shared.clone()).pause_sinks(paused);
         }
-        let (letters, workflow) = (self.inner.letters.clone(), shared.plan.id.clone());
-        let last = async move {
-            if let Some(journaled) = journaled {
-                letters.forget(&workflow);
-                journaled.close().await;
+        let (letters, workflow) = (
+            self.inner.dead_letter_queues.clone(),
+            shared.plan.id.clone(),
+        );
+        let cleanup = async move {
+            if let Some(remote_buffer) = remote_buffer {
+                letters.remove(&workflow);
+                remote_buffer.close().await;
             }
         };
-        self.inner.tasks.spawn("workflow", pipeline.run(last));
-        Ok(Workflow::of(shared))
+        self.inner.tasks.spawn("workflow", pipeline.run(cleanup));
+        Ok(Workflow::new(shared))
     }
 
-    /// Lets go of the handle of a workflow that has ended, so that it is shown no more.
+    /// Removes a finished workflow's handle and metrics.
     pub fn forget(&self, id: &str) {
-        let _turn = self.gauges();
+        let _guard = self.gauges();
         let mut running = self.running();
         if running
             .get(id)
             .is_some_and(|shared| shared.ended.is_cancelled())
             && let Some(shared) = running.remove(id)
         {
-            self.metrics().forget(&shared.plan);
+            self.metrics().remove_workflow(&shared.plan);
         }
     }
 
-    /// Returns handles on all workflows that were started, ended ones included; drains of stranded buffers are not
-    /// among them.
+    /// Returns handles to all started workflows, including finished ones. Drains of orphaned
+    /// buffers are not included.
     pub fn workflows(&self) -> Vec<Workflow> {
         let mut workflows: Vec<_> = self
             .running()
             .values()
             .filter(|shared| shared.scope == shared.plan.id)
-            .map(|shared| Workflow::of(shared.clone()))
+            .map(|shared| Workflow::new(shared.clone()))
             .collect();
         workflows.sort_by(|a, b| a.id().cmp(b.id()));
         workflows
     }
 
-    /// Returns the handle on a workflow that was started.
+    /// Returns the handle to a started workflow.
     pub fn workflow(&self, id: &str) -> Option<Workflow> {
         self.running()
             .get(id)
-            .map(|shared| Workflow::of(shared.clone()))
+            .map(|shared| Workflow::new(shared.clone()))
     }
 
-    /// Returns what the engine has for its sinks, and for those who read what they offer.
-    pub fn host(&self) -> &Host {
+    /// Returns the services that the engine provides to its sinks and to the consumers of their
+    /// output.
+    pub fn host(&self) -> &SinkHost {
         &self.inner.resources.host
     }
 
     /// Returns the engine's metrics.
-    pub fn metrics(&self) -> &Metrics {
+    pub fn metrics(&self) -> &EngineMetrics {
         &self.inner.options.metrics
     }
 
-    /// Returns all metrics in Prometheus' text format, gauges brought up to date first.
+    /// Refreshes the gauges and returns all metrics in the Prometheus text format.
     pub fn metrics_text(&self) -> String {
         let metrics = self.metrics();
-        let _turn = self.gauges();
+        let _guard = self.gauges();
         let mut active = 0;
         for workflow in self.workflows() {
             let status = workflow.status();
             let labels = [&*status.id];
-            active += i64::from(matches!(status.state, State::Running | State::Draining));
+            active += i64::from(matches!(
+                status.state,
+                WorkflowRunState::Running | WorkflowRunState::Draining
+            ));
             metrics
                 .buffered
                 .with_label_values(&labels)
@@ -428,7 +444,7 @@ impl Engine {
                 .with_label_values(&labels)
                 .set(workflow.taps() as i64);
             for (sink, flow) in status.sinks.iter().zip(workflow.flows()) {
-                metrics.show_flow([&*status.id, &*sink.id], &flow);
+                metrics.record_sink_flow([&*status.id, &*sink.id], &flow);
             }
         }
         metrics
@@ -438,9 +454,11 @@ impl Engine {
         metrics.text()
     }
 
-    /// Pauses these sinks of a workflow, whether it runs or starts later, and lets its others go on.
+    /// Pauses the given sinks of a workflow and resumes all others. Also applies if the workflow
+    /// starts later.
     pub fn pause_sinks(&self, workflow: &str, paused: BTreeSet<String>) {
-        // Held to the end: a run that begins meanwhile is either seen here, or sees what is kept here.
+        // Hold the lock throughout, so that a run starting concurrently is either seen here or sees
+        // this update.
         let mut all = self.paused();
         if let Some(running) = self.workflow(workflow) {
             running.pause_sinks(&paused);
@@ -462,7 +480,7 @@ impl Engine {
         gauges.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn running(&self) -> MutexGuard<'_, HashMap<Text, Arc<Shared>>> {
+    fn running(&self) -> MutexGuard<'_, HashMap<Text, Arc<PipelineShared>>> {
         self.inner
             .running
             .lock()

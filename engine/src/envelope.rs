@@ -1,44 +1,45 @@
-//! The durable form of a message in a buffer stream, formats 1 to 5.
+//! The on-disk format of a message in a buffer stream, formats 1 to 5.
 //!
-//! All numbers are little endian; *bytes* is a length (u32) and that many bytes; *text* is bytes in UTF-8.
+//! All numbers are little-endian. *bytes* is a length (u32) followed by that many bytes; *text* is
+//! *bytes* in UTF-8.
 //!
 //! | field | type | note |
 //! |---|---|---|
-//! | format | u8 | 1; 2 with flag 32, 3 with flag 64, 4 with flag 128, 5 with a target from 4 on, so that older nodes read all others |
+//! | format | u8 | 1; 2 with flag 32, 3 with flag 64, 4 with flag 128, 5 with target kind 4 or higher, so that older nodes can read all other messages |
 //! | operation | u8 | 0 event, 1 create, 2 update, 3 delete, 4 snapshot |
 //! | flags | u8 | 1 key, 2 before, 4 event time, 8 position, 16 target, 32 replay of, 64 first failure, 128 typed parts |
-//! | ingest time | i64 | milliseconds since 1970 |
+//! | ingest time | i64 | milliseconds since the Unix epoch |
 //! | event time | i64 | only with flag 4 |
-//! | id, database, schema, table | text each | empty where there is none |
+//! | id, database, schema, table | text each | empty if absent |
 //! | key | bytes | only with flag 1 |
 //! | before | bytes | only with flag 2 |
-//! | payload | bytes | as it came |
+//! | payload | bytes | as ingested |
 //! | metadata | u16 count, then name and value as text each | |
 //! | position | bytes | only with flag 8: generation (u64), then the source's JSON |
-//! | target | u8 kind, u16 count, text each | only with flag 16: 1 straight to the sinks, 2 through the graph for the sinks, 3 the same and decoded before; 4 behind a node: its id, the branch; 5 to 7 the same for dead letters, with what 1 to 3 have behind |
-//! | replay of | u64, u32 | only with flag 32: number of the dead letter that it was, how often it was tried until then |
-//! | first failure | i64 | only with flag 64: when it failed for the first time, in milliseconds since 1970 |
+//! | target | u8 kind, u16 count, text each | only with flag 16: 1 directly to the listed sinks, 2 through the graph to them, 3 like 2 but decoded first; 4 after a step: its ID and branch; 5 to 7 like 4 for dead letters, followed by the sinks as in 1 to 3 |
+//! | replay of | u64, u32 | only with flag 32: sequence number of the original dead letter, and the attempts up to then |
+//! | first failure | i64 | only with flag 64: time of the first failure, in milliseconds since the Unix epoch |
 //! | typed parts | see `detail` | only with flag 128 |
 //!
-//! The log's record checksum covers all of it. `docs/formats/envelope.md` is the page for people; golden
-//! files stand under `engine/testdata/envelope/` and never change.
+//! The log's record checksum covers the whole envelope. The format is specified in
+//! `docs/formats/envelope.md`. The golden files in `engine/testdata/envelope/` must never change.
 
 mod detail;
 
 use bytes::Bytes;
-use hermod_sdk::{Message, Metadata, Operation, Outlet, Position, Text};
+use hermod_sdk::{Message, MessageMetadata, Operation, Position, StepOutput, Text};
 
-use crate::wire::{Fields, WireError, put_bytes};
-use detail::Find;
-pub(crate) use detail::{Form, Known};
+use crate::wire::{WireError, WireFieldReader, put_bytes};
+use detail::RowSchemaResolver;
+pub(crate) use detail::{CachedRowSchema, RowSchemaEncoding};
 
 pub(crate) const FORMAT: u8 = 5;
 
 /// The format of messages with typed parts.
-const FORMAT_OF_DETAIL: u8 = 4;
+const FORMAT_TYPED_PARTS: u8 = 4;
 
-/// What a message that was no dead letter is written as, so that nodes before format 2 read it.
-const FORMAT_BEFORE: u8 = 1;
+/// The format of messages that were never dead letters, which nodes that predate format 2 can read.
+const FORMAT_BASIC: u8 = 1;
 const HAS_KEY: u8 = 1;
 const HAS_BEFORE: u8 = 2;
 const HAS_EVENT_TIME: u8 = 4;
@@ -48,55 +49,62 @@ const HAS_REPLAY_OF: u8 = 32;
 const HAS_FIRST_FAILURE: u8 = 64;
 const HAS_DETAIL: u8 = 128;
 
-/// Where a replayed message goes; ordinary messages have none and go everywhere.
+/// The destination of a replayed message. Ordinary messages have none and may reach every sink.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Target {
-    /// Straight to these sinks: the message is as the sink had it.
+pub(crate) enum ReplayTarget {
+    /// Directly to these sinks. The message is stored as the sink received it.
     Sinks(Vec<Text>),
-    /// Through the graph, for these sinks only: the message is as it entered the graph, and is not decoded.
+    /// Through the graph, to these sinks only. The message is stored as it entered the graph and is
+    /// not decoded again.
     Graph(Vec<Text>),
-    /// The same for a message that is as it came, and is to be decoded.
+    /// Like `Graph`, but the message is stored as ingested and must be decoded first.
     Decoder(Vec<Text>),
 }
 
-/// The dead letter that a message was before it was replayed, in the same workflow's on the same disk.
+/// The dead letter that a message was replayed from, in the same workflow and the same log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReplayOf {
-    /// Its number.
+    /// Sequence number of the dead letter.
     pub seq: u64,
-    /// How often the message was tried until then, in all its lives.
+    /// Total number of attempts so far, across all replays.
     pub attempts: u32,
-    /// When it failed for the first time, in milliseconds since 1970; absent where a node before format 3 has written it.
+    /// Time of the first failure, in milliseconds since the Unix epoch. `None` if written by a node
+    /// that predates format 3.
     pub first_ms: Option<i64>,
 }
 
-/// What only a replayed message has.
+/// The extra metadata of a replayed message.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Replay {
-    pub(crate) target: Target,
-    /// Absent where a node before format 2 has written it.
-    pub(crate) of: Option<ReplayOf>,
+pub(crate) struct ReplayInfo {
+    pub(crate) target: ReplayTarget,
+    /// `None` if written by a node that predates format 2.
+    pub(crate) origin: Option<ReplayOf>,
 }
 
-/// A message with what a replay adds.
+/// A message and its replay metadata.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Envelope {
+pub(crate) struct MessageEnvelope {
     pub(crate) message: Message,
-    pub(crate) replay: Option<Replay>,
+    pub(crate) replay: Option<ReplayInfo>,
 }
 
-/// Appends the durable form of a message.
-pub(crate) fn encode(message: &Message, replay: Option<&Replay>, form: Form, out: &mut Vec<u8>) {
+/// Appends the on-disk form of a message.
+pub(crate) fn encode(
+    message: &Message,
+    replay: Option<&ReplayInfo>,
+    form: RowSchemaEncoding,
+    out: &mut Vec<u8>,
+) {
     let flag = |present: bool, bit: u8| if present { bit } else { 0 };
-    let replay_of = replay.and_then(|replay| replay.of);
+    let replay_of = replay.and_then(|replay| replay.origin);
     let first_ms = replay_of.and_then(|before| before.first_ms);
     let detail = detail::flags(message, form);
     let replayed = replay.map(|replay| &replay.target);
     let outlet = message.outlet();
     out.push(match (replay_of, first_ms) {
         _ if outlet.is_some() => FORMAT,
-        _ if detail != 0 => FORMAT_OF_DETAIL,
-        (None, _) => FORMAT_BEFORE,
+        _ if detail != 0 => FORMAT_TYPED_PARTS,
+        (None, _) => FORMAT_BASIC,
         (Some(_), None) => 2,
         (Some(_), Some(_)) => 3,
     });
@@ -142,11 +150,13 @@ pub(crate) fn encode(message: &Message, replay: Option<&Replay>, form: Form, out
             let (kind, sinks) = target.parts();
             put_names(kind, sinks.iter(), out);
         }
-        (None, Some(outlet)) => put_names(BEHIND, [&outlet.node, &outlet.branch].into_iter(), out),
+        (None, Some(outlet)) => {
+            put_names(AFTER_STEP, [&outlet.node, &outlet.branch].into_iter(), out)
+        }
         (Some(target), Some(outlet)) => {
             let (kind, sinks) = target.parts();
             let names = [&outlet.node, &outlet.branch].into_iter().chain(sinks);
-            put_names(BEHIND + kind, names, out);
+            put_names(AFTER_STEP + kind, names, out);
         }
     }
     if let Some(replay_of) = replay_of {
@@ -157,7 +167,7 @@ pub(crate) fn encode(message: &Message, replay: Option<&Replay>, form: Form, out
     }
 }
 
-/// Appends which dead letter a message was; dead letters themselves have it too.
+/// Appends a reference to the original dead letter. Dead-letter records use the same encoding.
 pub(crate) fn put_replay_of(replay_of: ReplayOf, out: &mut Vec<u8>) {
     out.extend_from_slice(&replay_of.seq.to_le_bytes());
     out.extend_from_slice(&replay_of.attempts.to_le_bytes());
@@ -166,9 +176,10 @@ pub(crate) fn put_replay_of(replay_of: ReplayOf, out: &mut Vec<u8>) {
     }
 }
 
-/// Reads which dead letter a message was, and since when it fails where that was written.
+/// Reads a reference to the original dead letter, including the first failure time if it was
+/// written.
 pub(crate) fn read_replay_of(
-    fields: &mut Fields<'_>,
+    fields: &mut WireFieldReader<'_>,
     has_first: bool,
 ) -> Result<ReplayOf, WireError> {
     Ok(ReplayOf {
@@ -178,10 +189,11 @@ pub(crate) fn read_replay_of(
     })
 }
 
-/// Kind of the target of a message that a node has let out by itself. A dead letter of such a message has its own kind added.
-const BEHIND: u8 = 4;
+/// Target kind for a message emitted by a step. For a dead letter of such a message, its own target
+/// kind is added to this.
+const AFTER_STEP: u8 = 4;
 
-impl Target {
+impl ReplayTarget {
     fn parts(&self) -> (u8, &Vec<Text>) {
         match self {
             Self::Sinks(sinks) => (1, sinks),
@@ -199,40 +211,44 @@ fn put_names<'a>(kind: u8, names: impl Iterator<Item = &'a Text> + Clone, out: &
     }
 }
 
-/// When a message came in.
+/// The ingest time of a message.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct TakenIn {
-    /// Milliseconds since 1970.
+pub(crate) struct IngestTime {
+    /// Milliseconds since the Unix epoch.
     pub(crate) ms: i64,
-    /// Whether it was a dead letter since.
-    pub(crate) is_put_back: bool,
+    /// Whether the message is a replayed dead letter.
+    pub(crate) is_replayed: bool,
 }
 
-/// Reads when a message came in, and nothing else of it.
-pub(crate) fn taken_in(record: &Bytes) -> Option<TakenIn> {
-    let mut fields = Fields::new(record);
-    // Format and operation stand before the flags.
+/// Reads only the ingest time of a record.
+pub(crate) fn read_ingest_time(record: &Bytes) -> Option<IngestTime> {
+    let mut fields = WireFieldReader::new(record);
+    // Skip the format and operation bytes that precede the flags.
     for _ in 0..2 {
         fields.u8().ok()?;
     }
-    let is_put_back = fields.u8().ok()? & HAS_REPLAY_OF != 0;
+    let is_replayed = fields.u8().ok()? & HAS_REPLAY_OF != 0;
     let ms = fields.i64().ok()?;
-    Some(TakenIn { ms, is_put_back })
+    Some(IngestTime { ms, is_replayed })
 }
 
-/// Reads the message that a record of a buffer's stream holds: for tools that look into the log.
+/// Decodes the message in a buffer stream record, for tools that inspect the log.
 ///
 /// # Errors
-/// What is wrong with a record that holds none.
-pub fn buffered(record: &Bytes) -> Result<Message, WireError> {
-    // Its shapes stand elsewhere in the log; a name for the row's columns is all that a reader of records misses.
-    let nameless = Known::new(std::sync::Arc::new(hermod_sdk::Shape::default()));
-    decode(record, &|_| Some(nameless.clone())).map(|envelope| envelope.message)
+/// Fails if the record is not a valid envelope.
+pub fn decode_buffered_message(record: &Bytes) -> Result<Message, WireError> {
+    // Row schemas are stored elsewhere in the log. A placeholder is enough here: only the column
+    // names are missing.
+    let placeholder = CachedRowSchema::new(std::sync::Arc::new(hermod_sdk::RowSchema::default()));
+    decode(record, &|_| Some(placeholder.clone())).map(|envelope| envelope.message)
 }
 
-/// Reads the durable form of a message; text and bytes are shared with `bytes`.
-pub(crate) fn decode(bytes: &Bytes, find: Find<'_>) -> Result<Envelope, WireError> {
-    let mut fields = Fields::new(bytes);
+/// Decodes the on-disk form of a message. Strings and byte fields share memory with `bytes`.
+pub(crate) fn decode(
+    bytes: &Bytes,
+    find: RowSchemaResolver<'_>,
+) -> Result<MessageEnvelope, WireError> {
+    let mut fields = WireFieldReader::new(bytes);
     let format = fields.u8()?;
     if format == 0 || format > FORMAT {
         return Err(WireError::Newer {
@@ -241,7 +257,7 @@ pub(crate) fn decode(bytes: &Bytes, find: Find<'_>) -> Result<Envelope, WireErro
             supported: FORMAT,
         });
     }
-    let operation = operation_of(fields.u8()?, fields.at())?;
+    let operation = operation_from_number(fields.u8()?, fields.offset())?;
     let flags = fields.u8()?;
     let ingest_time_ms = fields.i64()?;
     let event_time_ms = if flags & HAS_EVENT_TIME == 0 {
@@ -263,15 +279,15 @@ pub(crate) fn decode(bytes: &Bytes, find: Find<'_>) -> Result<Envelope, WireErro
     };
     let payload = fields.bytes()?.into();
     let pairs = fields.u16()?;
-    let metadata = detail::metadata(&mut fields, pairs.into(), Metadata::default())?;
+    let metadata = detail::metadata(&mut fields, pairs.into(), MessageMetadata::default())?;
     let position = if flags & HAS_POSITION == 0 {
         None
     } else {
-        let at = fields.at();
+        let at = fields.offset();
         let position = Position::from_bytes(&fields.bytes()?);
         Some(position.map_err(|_| WireError::Short { at })?)
     };
-    let (replay, outlet) = read_way(&mut fields, format, flags)?;
+    let (replay, outlet) = read_routing(&mut fields, format, flags)?;
     let message = Message {
         id,
         operation,
@@ -293,15 +309,15 @@ pub(crate) fn decode(bytes: &Bytes, find: Find<'_>) -> Result<Envelope, WireErro
     };
     fields.end()?;
     message.set_outlet(outlet);
-    Ok(Envelope { message, replay })
+    Ok(MessageEnvelope { message, replay })
 }
 
-/// Reads where a message goes on, and which dead letter it was.
-fn read_way(
-    fields: &mut Fields<'_>,
+/// Reads where a message resumes in the graph, and its replay metadata.
+fn read_routing(
+    fields: &mut WireFieldReader<'_>,
     format: u8,
     flags: u8,
-) -> Result<(Option<Replay>, Option<Outlet>), WireError> {
+) -> Result<(Option<ReplayInfo>, Option<StepOutput>), WireError> {
     let mut outlet = None;
     if flags & HAS_TARGET == 0 {
         return Ok((None, None));
@@ -309,37 +325,37 @@ fn read_way(
     let Some(target) = decode_target(fields, format, &mut outlet)? else {
         return Ok((None, outlet));
     };
-    let has_past = format >= 2 && flags & HAS_REPLAY_OF != 0;
+    let has_replay_of = format >= 2 && flags & HAS_REPLAY_OF != 0;
     let has_first = format >= 3 && flags & HAS_FIRST_FAILURE != 0;
-    let of = has_past.then(|| read_replay_of(fields, has_first));
+    let of = has_replay_of.then(|| read_replay_of(fields, has_first));
     let of = of.transpose()?;
-    Ok((Some(Replay { target, of }), outlet))
+    Ok((Some(ReplayInfo { target, origin: of }), outlet))
 }
 
-/// Reads for whom a replayed message is, and behind which node a message goes on.
+/// Reads the target sinks of a replayed message, and the step after which a message resumes.
 fn decode_target(
-    fields: &mut Fields<'_>,
+    fields: &mut WireFieldReader<'_>,
     format: u8,
-    outlet: &mut Option<Outlet>,
-) -> Result<Option<Target>, WireError> {
-    let at = fields.at();
+    outlet: &mut Option<StepOutput>,
+) -> Result<Option<ReplayTarget>, WireError> {
+    let at = fields.offset();
     let kind = fields.u8()?;
     let count = fields.u16()?;
     let names = (0..count)
         .map(|_| fields.text())
         .collect::<Result<Vec<_>, _>>()?;
-    let (kind_of_letter, sinks) = match (kind.checked_sub(BEHIND), &names[..]) {
+    let (target_kind, sinks) = match (kind.checked_sub(AFTER_STEP), &names[..]) {
         (Some(kind), [node, branch, sinks @ ..]) if format >= 5 => {
-            *outlet = Some(Outlet::new(node.clone(), branch.clone()));
+            *outlet = Some(StepOutput::new(node.clone(), branch.clone()));
             (kind, sinks.to_vec())
         }
         _ => (kind, names),
     };
-    match kind_of_letter {
+    match target_kind {
         0 if outlet.is_some() => Ok(None),
-        1 => Ok(Some(Target::Sinks(sinks))),
-        2 => Ok(Some(Target::Graph(sinks))),
-        3 => Ok(Some(Target::Decoder(sinks))),
+        1 => Ok(Some(ReplayTarget::Sinks(sinks))),
+        2 => Ok(Some(ReplayTarget::Graph(sinks))),
+        3 => Ok(Some(ReplayTarget::Decoder(sinks))),
         _ => Err(WireError::Unknown {
             what: "target",
             value: u64::from(kind),
@@ -358,7 +374,7 @@ fn operation_number(operation: Operation) -> u8 {
     }
 }
 
-fn operation_of(number: u8, at: usize) -> Result<Operation, WireError> {
+fn operation_from_number(number: u8, at: usize) -> Result<Operation, WireError> {
     Operation::ALL
         .into_iter()
         .find(|operation| operation_number(*operation) == number)

@@ -1,10 +1,10 @@
-//! Epochs of ownership, without a store: a register of the data log.
+//! Ownership epochs without a metadata store, kept in a register of the log.
 
 use hermod_wal::Log;
 
 use crate::{clock, keys};
 
-/// Returns the latest epoch of a workflow, 0 if it never ran.
+/// Returns a workflow's latest epoch, or 0 if it has never run.
 pub(crate) fn latest(log: &Log, workflow: &str) -> u64 {
     let value = log.register(&keys::epoch(workflow));
     value
@@ -12,19 +12,20 @@ pub(crate) fn latest(log: &Log, workflow: &str) -> u64 {
         .map_or(0, u64::from_le_bytes)
 }
 
-/// Which defaults a workflow has that begins in a log: those that new documents get.
+/// Version of the defaults for a workflow that is new to a log: those of new definitions.
 pub(crate) const DEFAULTS: &[u8] = &[1];
 
-/// Returns whether a workflow has run on this log since before new documents got keys that stored ones live without
-/// ([`hermod_sdk::complete_new`]). Where nobody stores documents, the log tells so.
+/// Returns whether a workflow first ran on this log before new definitions received defaults that
+/// stored ones lack ([`hermod_sdk::complete_new`]). Without a metadata store, only the log records
+/// this.
 pub fn ran_before_defaults(log: &Log, workflow: &str) -> bool {
     latest(log, workflow) > 0 && log.register(&keys::defaults(workflow)).is_none()
 }
 
-/// Returns the epoch for a new tenure: higher than the last one, and not below the clock, so that it
-/// stays higher than epochs of a data directory that was lost.
+/// Returns the epoch for a new takeover. It exceeds the last one and is at least the current time,
+/// so that it also exceeds the epochs of a lost data directory.
 pub(crate) fn next(latest: u64) -> u64 {
-    // I5: epochs only grow.
+    // I5: epochs only increase.
     (latest + 1).max(clock::now_ms().unsigned_abs())
 }
 
@@ -33,7 +34,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn i5_an_epoch_is_higher_than_the_last_even_if_the_clock_went_back() {
+    fn i5_epoch_increases_even_if_clock_moves_backward() {
         assert_eq!(next(u64::MAX - 1), u64::MAX);
         assert!(next(0) > 1_700_000_000_000);
     }

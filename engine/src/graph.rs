@@ -1,64 +1,67 @@
-//! A workflow's graph, compiled: which sinks a message reaches, and as what.
+//! The compiled workflow graph, which determines the sinks a message reaches and how it is
+//! transformed.
 
 mod branch;
 mod evaluation;
-mod facts;
-mod gate;
 mod images;
-mod instant;
-mod judge;
-mod node;
+mod lookups;
+mod matcher;
 mod numeral;
-mod pipe;
+mod passthrough;
 mod predicate;
+mod schema_gate;
 mod script;
 mod sink_set;
-mod structure;
+mod step;
+mod timestamp;
+mod topology;
 
 use std::{collections::HashSet, sync::Arc};
 
 use hermod_formats::{Decoder, Encoder};
-use hermod_sdk::{Message, Problem, Problems, Text};
+use hermod_sdk::{ConfigProblem, ConfigProblems, Message, Text};
 
 use crate::{
-    document::{EdgeDocument, GraphDocument, NodeDocument, Report, SinkPlan},
-    memory::Resident,
+    document::{EdgeDocument, GraphDocument, SinkPlan, StepDocument, ValidationReport},
+    stateful::StatefulStep,
 };
 use branch::ERROR;
-pub(crate) use evaluation::{Evaluated, Failure, FailureCause, Witness};
-pub(crate) use facts::Facts;
-use gate::Gate;
-pub(crate) use gate::{Drift, SCHEMA, STOPS};
-pub(crate) use instant::instant;
-use node::{Action, Node};
-pub(crate) use node::{DECODE, ENCODE, FUNCTIONS, Lookup, UNFINISHED, asked, kind_that_remembers};
-pub use node::{NodeTypeInfo, node_types};
-use pipe::Pipe;
+pub(crate) use evaluation::{EvaluationOutput, FailureCause, GraphObserver, StepFailure};
+pub(crate) use lookups::LookupResults;
+use passthrough::PassthroughRoute;
+use schema_gate::SchemaGate;
+pub(crate) use schema_gate::{SCHEMA, STOP_REASON, SchemaDriftPolicy};
 pub(crate) use sink_set::SinkSet;
-use structure::{Edge, Place};
+use step::{CompiledStep, StepAction};
+pub(crate) use step::{
+    DECODE, ENCODE, GO_FUNCTIONS, LookupStep, UNFINISHED, lookup_query, stateful_kind,
+};
+pub use step::{StepTypeInfo, node_types};
+pub(crate) use timestamp::parse_timestamp;
+use topology::{CompiledEdge, StepTopology};
 
-/// A node as metrics and people see it.
+/// A step's identity, for metrics and display.
 #[derive(Clone, Debug)]
-pub(crate) struct NodeInfo {
-    /// Id of the node.
+pub(crate) struct StepInfo {
+    /// Step ID.
     pub(crate) id: Text,
-    /// Type of the node.
+    /// Step type.
     pub(crate) kind: &'static str,
-    /// The sink that it stands for, by its index in the plan.
+    /// Plan index of the sink that the step refers to.
     pub(crate) sink: Option<usize>,
 }
 
-/// Where a way has to lead, so that messages take it.
+/// Defines where a path must lead for messages to take it.
 #[derive(Clone, Copy)]
-pub(crate) enum Goal<'a> {
-    /// To one of these sinks; nodes of others lead nowhere.
+pub(crate) enum GraphTarget<'a> {
+    /// To one of these sinks. Steps for other sinks are dead ends.
     Sinks(&'a [Text]),
-    /// Anywhere: whatever leads no further counts as the one sink that there is.
+    /// Anywhere: every terminal step counts as one implicit sink.
     Anywhere,
 }
 
-impl Goal<'_> {
-    /// Returns which sink a node of type `sink` stands for.
+impl GraphTarget<'_> {
+    /// Returns the index of the sink that a `sink` step refers to.
     fn sink(self, id: &str) -> Option<usize> {
         match self {
             Self::Sinks(sinks) => sinks.iter().position(|sink| **sink == *id),
@@ -66,38 +69,42 @@ impl Goal<'_> {
         }
     }
 
-    /// Returns which sink a node stands for that is none, by the edges that leave it.
-    fn loose_end(self, edges: &[Edge]) -> Option<usize> {
+    /// Returns the implicit sink of a non-sink step without outgoing edges, if there is one.
+    fn implicit_sink(self, edges: &[CompiledEdge]) -> Option<usize> {
         (matches!(self, Self::Anywhere) && edges.is_empty()).then_some(0)
     }
 }
 
-/// A compiled graph; immutable, shared by everything that evaluates it.
-pub(crate) struct Graph {
-    infos: Vec<NodeInfo>,
+/// A compiled graph. Immutable and shared by all evaluators.
+pub(crate) struct CompiledGraph {
+    infos: Vec<StepInfo>,
     edges: Vec<Text>,
-    nodes: Vec<Node>,
-    places: Vec<Place>,
-    /// Where messages enter; those that do not say otherwise at the first.
+    steps: Vec<CompiledStep>,
+    topology: Vec<StepTopology>,
+    /// Entry steps. Messages enter at the first one by default.
     sources: Vec<usize>,
-    /// Sinks on the way to which a node can fail, so that the message as it came must be kept.
+    /// Sinks downstream of a step that can fail. The original message must be kept for them.
     fallible: SinkSet,
-    /// What messages are held against before they enter.
-    gate: Option<Arc<Gate>>,
-    /// The way through, where there is but one.
-    pipe: Option<Pipe>,
+    /// The schema that messages are validated against on entry.
+    gate: Option<Arc<SchemaGate>>,
+    /// The only path through the graph, if it is linear.
+    pipe: Option<PassthroughRoute>,
 }
 
-impl Graph {
+impl CompiledGraph {
     /// Compiles a graph.
     ///
-    /// It refuses only what cannot be evaluated, so that a stored graph under which a backlog was accepted
-    /// goes on to compile.
+    /// Rejects only graphs that cannot be evaluated, so that a stored graph under which a backlog
+    /// was accepted keeps compiling.
     ///
     /// # Errors
-    /// Every problem at once, with pointers below the workflow: `/nodes/…`, `/edges/…`.
-    pub(crate) fn compile(document: &GraphDocument, goal: Goal<'_>) -> Result<Self, Problems> {
-        let mut report = Report::default();
+    /// Returns all problems at once, with pointers relative to the workflow: `/nodes/…`,
+    /// `/edges/…`.
+    pub(crate) fn compile(
+        document: &GraphDocument,
+        goal: GraphTarget<'_>,
+    ) -> Result<Self, ConfigProblems> {
+        let mut report = ValidationReport::default();
         let graph = compile(document, goal, &mut report);
         match graph {
             Some(graph) if report.problems.is_empty() => Ok(graph),
@@ -105,216 +112,227 @@ impl Graph {
         }
     }
 
-    /// Holds messages against the schema of another version: what waits is judged by the one that holds now, so that a schema can be
-    /// mended under what does not fit it.
-    pub(crate) fn judge_as(&mut self, other: &Self) {
+    /// Adopts the schema of another version. A backlog is validated against the current schema, so
+    /// that fixing the schema also unblocks messages that are already buffered.
+    pub(crate) fn adopt_schema(&mut self, other: &Self) {
         self.gate.clone_from(&other.gate);
     }
 
-    /// Returns the nodes, in the order of the document.
-    pub(crate) fn nodes(&self) -> &[NodeInfo] {
+    /// Returns the steps in definition order.
+    pub(crate) fn steps(&self) -> &[StepInfo] {
         &self.infos
     }
 
-    /// Returns the ids of the edges, in the order of the document; those without one are named after their ends.
+    /// Returns the edge IDs in definition order. An edge without an ID is named after its
+    /// endpoints.
     pub(crate) fn edges(&self) -> &[Text] {
         &self.edges
     }
 
-    /// Returns what decodes a message as it enters.
+    /// Returns the decoder for a message at its entry point.
     pub(crate) fn decoder_of(&self, message: &Message) -> Option<&dyn Decoder> {
-        match self.way_in(message) {
+        match self.entry_point(message) {
             Some((at, None)) => self.decoder_at(at),
             _ => None,
         }
     }
 
-    /// Returns whether a node needs the payload of a message as JSON, as it came.
+    /// Returns whether a step needs the message's original payload parsed as JSON.
     pub(crate) fn reads_json(&self, message: &Message) -> bool {
-        let way = self.way_in(message);
-        way.is_some_and(|(at, _)| self.places[at].reads_payload && self.decoder_at(at).is_none())
+        let entry = self.entry_point(message);
+        entry
+            .is_some_and(|(at, _)| self.topology[at].reads_payload && self.decoder_at(at).is_none())
     }
 
     fn decoder_at(&self, source: usize) -> Option<&dyn Decoder> {
-        match &self.nodes[source].action {
-            Action::Source(decoder) => decoder.as_deref(),
+        match &self.steps[source].action {
+            StepAction::Source(decoder) => decoder.as_deref(),
             _ => None,
         }
     }
 
-    /// Returns the nodes that remember, each before those that it leads to, with their indexes among the sinks.
-    pub(crate) fn residents(&self) -> Vec<(usize, Resident)> {
-        let order = structure::order(&self.places)
+    /// Returns the stateful operators in topological order, with their indexes among the sinks.
+    pub(crate) fn stateful_operators(&self) -> Vec<(usize, StatefulStep)> {
+        let order = topology::topological_order(&self.topology)
             .unwrap_or_default()
             .into_iter();
-        let found = order.filter_map(|at| {
-            let Action::Memory(memory) = &self.nodes[at].action else {
+        let operators = order.filter_map(|at| {
+            let StepAction::Stateful(memory) = &self.steps[at].action else {
                 return None;
             };
-            let ways = self.places[at].edges.iter().map(|edge| edge.branch.into());
-            let resident = Resident {
+            let branches = self.topology[at]
+                .edges
+                .iter()
+                .map(|edge| edge.branch.into());
+            let operator = StatefulStep {
                 node: self.infos[at].id.clone(),
                 kind: self.infos[at].kind,
-                work: memory.work.clone(),
-                ways: ways.collect(),
+                logic: memory.operator.clone(),
+                output_labels: branches.collect(),
             };
-            Some((memory.sink?, resident))
+            Some((memory.sink?, operator))
         });
-        found.collect()
+        operators.collect()
     }
 
-    /// Returns what encodes messages for some sinks.
+    /// Returns the encoders of the given sinks.
     pub(crate) fn encoders(&self, only: SinkSet) -> impl Iterator<Item = &dyn Encoder> {
-        self.nodes
+        self.steps
             .iter()
             .filter_map(move |node| match &node.action {
-                Action::Sink(Some(sink), encoder) if only.contains(*sink) => encoder.as_deref(),
+                StepAction::Sink(Some(sink), encoder) if only.contains(*sink) => encoder.as_deref(),
                 _ => None,
             })
     }
 
-    /// Returns whether messages may have to wait for answers from elsewhere.
-    pub(crate) fn asks(&self) -> bool {
-        self.nodes
+    /// Returns whether the graph has lookup steps, which may make messages wait.
+    pub(crate) fn has_lookups(&self) -> bool {
+        self.steps
             .iter()
-            .any(|node| matches!(node.action, Action::Lookup(_)))
+            .any(|node| matches!(node.action, StepAction::Lookup(_)))
     }
 
-    /// Returns the node at an index, if it looks something up.
-    pub(crate) fn lookup(&self, node: usize) -> Option<&Lookup> {
-        match &self.nodes.get(node)?.action {
-            Action::Lookup(lookup) => Some(lookup),
+    /// Returns the step at an index if it is a lookup.
+    pub(crate) fn lookup(&self, node: usize) -> Option<&LookupStep> {
+        match &self.steps.get(node)?.action {
+            StepAction::Lookup(lookup) => Some(lookup),
             _ => None,
         }
     }
 
-    /// Tells nodes that look something up who can be asked. Nothing is opened.
-    pub(crate) fn connect(&self, facts: &[SinkPlan]) {
-        for node in 0..self.nodes.len() {
+    /// Connects lookup steps to their sources. No connection is opened yet.
+    pub(crate) fn connect(&self, lookup_sources: &[SinkPlan]) {
+        for node in 0..self.steps.len() {
             if let Some(lookup) = self.lookup(node) {
-                lookup.connect(facts);
+                lookup.connect(lookup_sources);
             }
         }
     }
 
-    /// Returns whether more is done than to lead messages to sinks.
+    /// Returns whether the graph does more than route messages to sinks.
     pub(crate) fn may_take_long(&self) -> bool {
         !self.fallible.is_empty()
     }
 
-    /// Returns whether any step, decoder, encoder or schema works on messages.
+    /// Returns whether any step, decoder, encoder or schema processes messages.
     pub(crate) fn computes(&self) -> bool {
         let decodes = |source: &usize| self.decoder_at(*source).is_some();
         self.may_take_long() || self.gate.is_some() || self.sources.iter().any(decodes)
     }
 
-    /// Returns whether messages enter at a node.
+    /// Returns whether messages enter at a step.
     pub(crate) fn is_source(&self, node: usize) -> bool {
         self.sources.contains(&node)
     }
 
-    /// Returns the sinks that the node at an index leads to.
-    pub(crate) fn sinks_below(&self, node: usize) -> SinkSet {
-        self.places
+    /// Returns the sinks downstream of a step.
+    pub(crate) fn downstream_sinks(&self, node: usize) -> SinkSet {
+        self.topology
             .get(node)
-            .map_or_else(SinkSet::default, |place| place.below)
+            .map_or_else(SinkSet::default, |links| links.downstream)
     }
 
-    /// Returns for each node whether a message can come to it.
-    pub(crate) fn reached(&self) -> Vec<bool> {
-        structure::reached(&self.places, &self.sources)
+    /// Returns whether each step is reachable.
+    pub(crate) fn reachable(&self) -> Vec<bool> {
+        topology::reachable(&self.topology, &self.sources)
     }
 }
 
-fn compile(document: &GraphDocument, goal: Goal<'_>, report: &mut Report) -> Option<Graph> {
-    if let Goal::Sinks(sinks) = goal
+fn compile(
+    document: &GraphDocument,
+    goal: GraphTarget<'_>,
+    report: &mut ValidationReport,
+) -> Option<CompiledGraph> {
+    if let GraphTarget::Sinks(sinks) = goal
         && sinks.len() > SinkSet::MAX
     {
         let message = format!(
-            "{} sinks; a workflow has at most {}",
+            "the workflow has {} sinks, but the maximum is {}",
             sinks.len(),
             SinkSet::MAX
         );
-        report.refuse("/nodes", message);
+        report.error("/nodes", message);
     }
-    structure::check_size(document, report);
+    topology::check_size(document, report);
     if !report.problems.is_empty() {
         return None;
     }
-    let nodes = read_nodes(document, goal, report);
+    let nodes = read_steps(document, goal, report);
     let sources: Vec<usize> = (0..nodes.len())
         .filter(|at| document.nodes[*at].kind == "source")
         .collect();
     if sources.is_empty() {
-        report.refuse("/nodes", "there is no node of type `source`");
+        report.error("/nodes", "the workflow has no step of type `source`");
     }
-    let mut places = structure::join(document, &nodes, report);
-    let mut nodes: Vec<Node> = nodes.into_iter().collect::<Option<_>>()?;
-    place_memories(document, &mut nodes, goal, report);
+    let mut topology = topology::connect(document, &nodes, report);
+    let mut nodes: Vec<CompiledStep> = nodes.into_iter().collect::<Option<_>>()?;
+    assign_operator_indexes(document, &mut nodes, goal, report);
     let source = *sources.first()?;
-    structure::settle(document, (&nodes, goal), &mut places, &sources, report);
+    topology::analyze(document, (&nodes, goal), &mut topology, &sources, report);
     let infos = document.nodes.iter().zip(&nodes);
-    let infos = infos.map(|(document, node)| NodeInfo {
+    let infos = infos.map(|(document, node)| StepInfo {
         id: document.id.as_str().into(),
         kind: node.kind,
         sink: match node.action {
-            Action::Sink(sink, _) => sink,
-            Action::Memory(ref memory) => memory.sink,
+            StepAction::Sink(sink, _) => sink,
+            StepAction::Stateful(ref memory) => memory.sink,
             _ => None,
         },
     });
     let infos = infos.collect();
-    let gate = Gate::of(&document.nodes[source].config);
-    let gate = gate.unwrap_or_else(|flaw| {
-        report.refuse(format!("/nodes/{source}/config/{SCHEMA}"), flaw);
+    let gate = SchemaGate::from_config(&document.nodes[source].config);
+    let gate = gate.unwrap_or_else(|error| {
+        report.error(format!("/nodes/{source}/config/{SCHEMA}"), error);
         None
     });
-    let fallible = nodes.iter().zip(&places).filter(|(node, _)| {
-        node.action.can_fail() || matches!(node.action, Action::Sink(_, Some(_)))
+    let fallible = nodes.iter().zip(&topology).filter(|(node, _)| {
+        node.action.can_fail() || matches!(node.action, StepAction::Sink(_, Some(_)))
     });
-    let fallible = fallible.fold(SinkSet::default(), |all, (_, place)| all.or(place.below));
-    Some(Graph {
+    let fallible = fallible.fold(SinkSet::default(), |all, (_, links)| {
+        all.union(links.downstream)
+    });
+    Some(CompiledGraph {
         infos,
         edges: document.edges.iter().map(edge_id).collect(),
         gate: gate.map(Arc::new),
-        pipe: Pipe::find(&nodes, &places, &sources),
-        nodes,
-        places,
+        pipe: PassthroughRoute::find(&nodes, &topology, &sources),
+        steps: nodes,
+        topology,
         sources,
         fallible,
     })
 }
 
-/// Gives nodes that remember their places among the sinks: those that the plan has, or behind them.
-fn place_memories(
+/// Assigns sink indexes to stateful operators: the index in the plan, or else the next free one.
+fn assign_operator_indexes(
     document: &GraphDocument,
-    nodes: &mut [Node],
-    goal: Goal<'_>,
-    report: &mut Report,
+    nodes: &mut [CompiledStep],
+    goal: GraphTarget<'_>,
+    report: &mut ValidationReport,
 ) {
     let sinks = match goal {
-        Goal::Sinks(sinks) => sinks,
-        Goal::Anywhere => &[],
+        GraphTarget::Sinks(sinks) => sinks,
+        GraphTarget::Anywhere => &[],
     };
     let mut next = sinks.len();
     for (at, node) in nodes.iter_mut().enumerate() {
-        let Action::Memory(memory) = &mut node.action else {
+        let StepAction::Stateful(memory) = &mut node.action else {
             continue;
         };
         let id = &*document.nodes[at].id;
-        let known = sinks.iter().position(|sink| **sink == *id);
+        let existing = sinks.iter().position(|sink| **sink == *id);
         memory.sink = Some(match goal {
-            Goal::Anywhere => 0,
-            Goal::Sinks(_) => known.unwrap_or(next),
+            GraphTarget::Anywhere => 0,
+            GraphTarget::Sinks(_) => existing.unwrap_or(next),
         });
-        next += usize::from(known.is_none());
+        next += usize::from(existing.is_none());
     }
     if next > SinkSet::MAX {
         let message = format!(
-            "{next} sinks and nodes that remember; a workflow has at most {}",
+            "the workflow has {next} sinks and stateful operators, but the maximum is {}",
             SinkSet::MAX
         );
-        report.refuse("/nodes", message);
+        report.error("/nodes", message);
     }
 }
 
@@ -327,53 +345,61 @@ fn edge_id(edge: &EdgeDocument) -> Text {
     }
 }
 
-/// Reads every node; `None` stands for one that could not be read.
-fn read_nodes(document: &GraphDocument, goal: Goal<'_>, report: &mut Report) -> Vec<Option<Node>> {
+/// Parses every step. An element is `None` if the step is invalid.
+fn read_steps(
+    document: &GraphDocument,
+    goal: GraphTarget<'_>,
+    report: &mut ValidationReport,
+) -> Vec<Option<CompiledStep>> {
     let nodes = document.nodes.iter().enumerate();
     nodes
-        .map(|(at, node)| node::read(node, goal, &format!("/nodes/{at}"), report))
+        .map(|(at, node)| step::read(node, goal, &format!("/nodes/{at}"), report))
         .collect()
 }
 
-/// Returns what people should know of the nodes of a graph that compiles.
-pub(crate) fn warnings(document: &GraphDocument, goal: Goal<'_>) -> Vec<Problem> {
-    let mut report = Report::default();
-    read_nodes(document, goal, &mut report);
+/// Returns the warnings for the steps of a graph that compiles.
+pub(crate) fn warnings(document: &GraphDocument, goal: GraphTarget<'_>) -> Vec<ConfigProblem> {
+    let mut report = ValidationReport::default();
+    read_steps(document, goal, &mut report);
     report.warnings
 }
 
-/// Checks nodes each by itself; `None` stands for one that was refused already.
-pub(crate) fn check_nodes(nodes: &[Option<NodeDocument>], goal: Goal<'_>) -> Problems {
-    let mut report = Report::default();
+/// Validates each step individually. `None` elements have already been rejected.
+pub(crate) fn check_steps(nodes: &[Option<StepDocument>], goal: GraphTarget<'_>) -> ConfigProblems {
+    let mut report = ValidationReport::default();
     for (at, document) in nodes.iter().enumerate() {
         if let Some(document) = document {
-            node::read(document, goal, &format!("/nodes/{at}"), &mut report);
+            step::read(document, goal, &format!("/nodes/{at}"), &mut report);
         }
     }
     report.problems
 }
 
-/// Returns a graph as it is stored: without what has no effect on data, in the one spelling of each thing.
-pub(crate) fn normal(document: &GraphDocument) -> GraphDocument {
-    let nodes = read_nodes(document, Goal::Sinks(&[]), &mut Report::default());
+/// Returns the canonical, stored form of a graph, without settings that do not affect data.
+pub(crate) fn normalize(document: &GraphDocument) -> GraphDocument {
+    let nodes = read_steps(
+        document,
+        GraphTarget::Sinks(&[]),
+        &mut ValidationReport::default(),
+    );
     let pairs = || document.nodes.iter().zip(&nodes);
     let branching: HashSet<&str> = pairs()
         .filter(|(_, node)| {
             node.as_ref()
-                .is_some_and(|node| node.branches.are_labelled())
+                .is_some_and(|node| node.branches.are_labeled())
         })
         .map(|(document, _)| document.id.as_str())
         .collect();
-    let beside = pairs().filter_map(|(document, node)| Some((document, node.as_ref()?)));
-    let beside = beside.flat_map(|(document, node)| {
-        let labels = node.branches.beside().iter();
+    let optional = pairs().filter_map(|(document, node)| Some((document, node.as_ref()?)));
+    let optional = optional.flat_map(|(document, node)| {
+        let labels = node.branches.optional().iter();
         labels.map(|label| (document.id.as_str(), *label))
     });
-    let beside: HashSet<(&str, &str)> = beside.collect();
+    let optional: HashSet<(&str, &str)> = optional.collect();
     let edges = document.edges.iter().map(|edge| {
         let is_labelled = edge.branch() == ERROR
             || branching.contains(edge.source_id.as_str())
-            || beside.contains(&(edge.source_id.as_str(), edge.branch()));
+            || optional.contains(&(edge.source_id.as_str(), edge.branch()));
         let label = if is_labelled {
             edge.branch().to_owned()
         } else {
@@ -386,7 +412,7 @@ pub(crate) fn normal(document: &GraphDocument) -> GraphDocument {
         }
     });
     let nodes = pairs().map(|(document, node)| match node {
-        Some(node) => node.normal(document),
+        Some(node) => node.normalize(document),
         None => document.clone(),
     });
     GraphDocument {

@@ -1,71 +1,76 @@
-//! Documents of the Go Hermod as documents of this one.
+//! Converts Go Hermod exports into workflow documents.
 //!
-//! Every workflow that stands in what was given is read (`given`). Each of its nodes becomes a piece of a graph (`node`, `step`): the node
-//! that does the same here, several in a row, or a program. The pieces are put together (`drawing`), and the document is held against the
-//! rules of this Hermod (`review`). What has no equal becomes a node `unfinished`, with which a workflow is refused: nothing is passed by
-//! in silence.
+//! The importer finds every workflow in the input (`input`) and converts each step into a graph
+//! fragment (`node`, `step`): an equivalent step, a chain of steps, or a VRL program. It then
+//! assembles the fragments (`graph_builder`) and validates the document (`validation`). A step with
+//! no equivalent becomes an `unfinished` step, which fails validation, so nothing is dropped
+//! silently.
 
-mod code;
+mod codegen;
 mod condition;
 mod connector;
-mod copies;
-mod drawing;
-mod ends;
+mod connector_set;
 mod expression;
+mod fan_in;
 mod fields;
+mod fragment;
 mod function;
-mod given;
-mod head;
+mod graph_builder;
+mod input;
 mod lookup;
+mod metadata;
 mod node;
-mod piece;
-mod places;
 mod remarks;
-mod review;
+mod reshape;
 mod settings;
-mod shapes;
 mod step;
 mod time;
-mod wants;
+mod topology;
+mod unsupported;
+mod validation;
 mod workflow;
 
 use serde_json::Value;
 
-pub use remarks::{Remark, RemarkKind};
+pub use remarks::{ImportRemark, ImportRemarkKind};
 
-use crate::document::Catalog;
-use remarks::Remarks;
+use crate::document::ConnectorCatalog;
+use remarks::ImportRemarks;
 
-/// What came of an import.
+/// Result of an import.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
-pub struct Imported {
-    /// Documents `{workflow, sources, sinks}`, one for each workflow.
+pub struct ImportOutcome {
+    /// One `{workflow, sources, sinks}` document per workflow.
     pub documents: Vec<Value>,
-    /// What was left out or is different here.
-    pub remarks: Vec<Remark>,
+    /// Notes on everything that was omitted or behaves differently.
+    pub remarks: Vec<ImportRemark>,
 }
 
-impl Imported {
-    /// Returns whether nothing was left out, so that every document can be used.
+impl ImportOutcome {
+    /// Returns whether nothing was omitted, so that every document is ready to use.
     pub fn is_complete(&self) -> bool {
         let mut remarks = self.remarks.iter();
-        !self.documents.is_empty() && remarks.all(|remark| remark.kind != RemarkKind::LeftOut)
+        !self.documents.is_empty() && remarks.all(|remark| remark.kind != ImportRemarkKind::LeftOut)
     }
 }
 
-/// Makes documents of what the Go Hermod gives out: an export `{workflow, sources, sinks}`, a workflow alone, a backup, an answer of its
-/// API, or a list of these. Nothing is connected to.
-pub fn import(given: &Value, catalog: &Catalog) -> Imported {
-    let mut remarks = Remarks::default();
-    let found = given::workflows(given);
+/// Converts Go Hermod data into workflow documents. The input can be an export
+/// (`{workflow, sources, sinks}`), a single workflow, a backup, an API response, or an array of
+/// these. Opens no connections.
+pub fn import(input: &Value, catalog: &ConnectorCatalog) -> ImportOutcome {
+    let mut remarks = ImportRemarks::default();
+    let found = input::workflows(input);
     if found.is_empty() {
-        remarks.left_out("", "there is no workflow in it: nothing has `nodes`");
+        remarks.left_out(
+            "",
+            "the input contains no workflow: no object has a `nodes` key",
+        );
     }
     let documents = found
         .iter()
         .map(|found| workflow::workflow(found, catalog, &mut remarks));
-    Imported {
+    ImportOutcome {
         documents: documents.collect(),
         remarks: remarks.all,
     }

@@ -1,4 +1,4 @@
-//! The way in for pushed messages: a request is answered with success only when I1 holds.
+//! Entry point for pushed messages. A request succeeds only once I1 holds.
 
 use std::{
     sync::{
@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use hermod_sdk::{Message, Outlet, PushProtocol, PushSource, Text};
+use hermod_sdk::{Message, PushProtocol, PushSource, StepOutput, Text};
 use hermod_wal::{AppendError, Log};
 use tokio_util::{
     sync::CancellationToken,
@@ -16,122 +16,125 @@ use tokio_util::{
 };
 
 use crate::{
-    buffer::Buffer, document::Level, log::LogError, progress::Progress, redrive::Recovery,
-    shortage::Shortage, stamp::Stamp, status::Board,
+    buffer::WorkflowBuffer, document::AcknowledgmentLevel, log::LogError,
+    progress::DeliveryProgress, replay::ReplayCoordinator, shortage::CapacityShortage,
+    stamp::IngestStamper, status::WorkflowStatusReporter,
 };
 
-/// How long a request waits for room before it is refused.
-const ROOM_WAIT: Duration = Duration::from_secs(2);
+/// How long a request waits for buffer capacity before it is rejected.
+const CAPACITY_WAIT: Duration = Duration::from_secs(2);
 
-/// When a sender should come back after it was refused for lack of room.
+/// How long a sender should wait before retrying when the buffer is full.
 const RETRY_AFTER: Duration = Duration::from_secs(2);
 
-/// Why a pushed message is not acknowledged.
+/// Reason why pushed messages were not acknowledged.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SubmitError {
-    /// There is no room; nothing was kept (I8).
-    #[error("no room for messages at the moment")]
+    /// The buffer is full; nothing was stored (I8).
+    #[error("the buffer is full; try again later")]
     Full {
-        /// When to try again.
+        /// How long to wait before retrying.
         retry_after: Duration,
     },
-    /// The workflow is stopping; nothing was kept.
+    /// The workflow is stopping; nothing was stored.
     #[error("the workflow is stopping")]
     Draining,
-    /// The workflow does not take messages; nothing was kept.
-    #[error("the workflow does not run: {reason}")]
+    /// The workflow is not accepting messages; nothing was stored.
+    #[error("the workflow is not running: {reason}")]
     NotRunning {
-        /// Why.
+        /// Why it is not running.
         reason: String,
     },
-    /// A message is too large for the log; nothing was kept.
+    /// A message is too large for the log; nothing was stored.
     #[error("the message is too large: {reason}")]
     TooLarge {
-        /// Its size and the limit.
+        /// The message size and the limit.
         reason: String,
     },
-    /// It is not known whether the messages were kept; send them again under the same id (I7).
-    #[error("the outcome is unknown; send the messages again with the same id")]
+    /// The messages may or may not have been stored; resend them with the same ID (I7).
+    #[error("the outcome is unknown; resend the messages with the same ID")]
     Unknown,
 }
 
-/// A cheap handle through which pushed messages enter a workflow.
+/// A cheaply cloneable handle for pushing messages into a workflow.
 #[derive(Clone)]
 pub struct Ingress {
-    shared: Arc<Shared>,
+    shared: Arc<IngressShared>,
 }
 
-pub(crate) struct Shared {
+pub(crate) struct IngressShared {
     pub(crate) protocol: PushProtocol,
     pub(crate) source: Arc<dyn PushSource>,
-    /// The node at which its messages enter, where there are several.
+    /// ID of the source step, if the workflow has several sources.
     pub(crate) node: Option<Text>,
-    pub(crate) level: Level,
-    pub(crate) buffer: Buffer,
-    pub(crate) progress: Arc<Progress>,
-    pub(crate) stamp: Stamp,
-    pub(crate) gate: Gate,
-    pub(crate) recovery: Arc<Recovery>,
-    pub(crate) refusing: Refusing,
-    /// Cancelled when the workflow has ended.
+    pub(crate) level: AcknowledgmentLevel,
+    pub(crate) buffer: WorkflowBuffer,
+    pub(crate) progress: Arc<DeliveryProgress>,
+    pub(crate) stamp: IngestStamper,
+    pub(crate) gate: IngressGate,
+    pub(crate) recovery: Arc<ReplayCoordinator>,
+    pub(crate) backpressure: BackpressureReporter,
+    /// Canceled when the workflow has stopped.
     pub(crate) ended: CancellationToken,
 }
 
-/// Shows that senders are refused for lack of room, for as long as there is none (I8).
-pub(crate) struct Refusing {
-    board: Board,
-    /// The node of this way in, where there are several.
-    way: Text,
-    /// With the number at which the buffer began then.
-    shortage: Mutex<Option<(Shortage, u64)>>,
+/// Reports in the workflow status that senders are being rejected, until capacity is available
+/// again (I8).
+pub(crate) struct BackpressureReporter {
+    status: WorkflowStatusReporter,
+    /// ID of the source step, if the workflow has several sources.
+    source_step: Text,
+    /// The current shortage, and the buffer's first sequence number when it started.
+    shortage: Mutex<Option<(CapacityShortage, u64)>>,
 }
 
-impl Refusing {
-    pub(crate) fn new(board: Board, way: Text) -> Self {
+impl BackpressureReporter {
+    pub(crate) fn new(status: WorkflowStatusReporter, source_step: Text) -> Self {
         Self {
-            board,
-            way,
+            status,
+            source_step,
             shortage: Mutex::default(),
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Option<(Shortage, u64)>> {
+    fn lock(&self) -> MutexGuard<'_, Option<(CapacityShortage, u64)>> {
         self.shortage.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn begin(&self, shortage: Shortage, buffer: &Buffer) {
-        let mut present = self.lock();
-        *present = Some((shortage, buffer.bounds().0));
-        let reason = format!("senders are refused: {shortage}");
-        self.board.block_way(&self.way, Some(reason));
+    fn report(&self, shortage: CapacityShortage, buffer: &WorkflowBuffer) {
+        let mut current = self.lock();
+        *current = Some((shortage, buffer.bounds().0));
+        let reason = format!("rejecting senders: {shortage}");
+        self.status.set_input_error(&self.source_step, Some(reason));
     }
 
-    /// Looks whether there is room again: those who were refused may be gone.
-    fn look(&self, buffer: &Buffer) {
-        let mut present = self.lock();
-        if present.is_some_and(|(shortage, first)| shortage.is_over(buffer, first)) {
-            *present = None;
-            self.board.block_way(&self.way, None);
+    /// Clears the status if capacity is available again. This needs polling, because rejected
+    /// senders may never retry.
+    fn refresh(&self, buffer: &WorkflowBuffer) {
+        let mut current = self.lock();
+        if current.is_some_and(|(shortage, first)| shortage.is_resolved(buffer, first)) {
+            *current = None;
+            self.status.set_input_error(&self.source_step, None);
         }
     }
 }
 
-/// Lets requests in, and waits for those that are inside.
-pub(crate) struct Gate {
+/// Admits requests and tracks those in flight.
+pub(crate) struct IngressGate {
     state: AtomicU8,
-    inside: TaskTracker,
+    in_flight: TaskTracker,
 }
 
 const WAITING: u8 = 0;
 const OPEN: u8 = 1;
 const CLOSED: u8 = 2;
 
-impl Gate {
+impl IngressGate {
     pub(crate) fn new(open: bool) -> Self {
         let state = AtomicU8::new(if open { OPEN } else { WAITING });
         Self {
             state,
-            inside: TaskTracker::new(),
+            in_flight: TaskTracker::new(),
         }
     }
 
@@ -140,8 +143,9 @@ impl Gate {
     }
 
     fn enter(&self) -> Result<TaskTrackerToken, SubmitError> {
-        // The token is taken first, so that whoever closes the gate either is seen or waits.
-        let token = self.inside.token();
+        // Take the token first, so that either this request sees a concurrent `close` or `close`
+        // waits for it.
+        let token = self.in_flight.token();
         match self.state.load(Ordering::SeqCst) {
             OPEN => Ok(token),
             WAITING => Err(SubmitError::NotRunning {
@@ -155,41 +159,45 @@ impl Gate {
         self.state.load(Ordering::SeqCst) == CLOSED
     }
 
-    /// Lets nobody in any more and waits until nobody is about to append.
+    /// Stops admitting requests and waits until none is about to append.
     pub(crate) async fn close(&self) {
         self.state.store(CLOSED, Ordering::SeqCst);
-        self.inside.close();
-        self.inside.wait().await;
+        self.in_flight.close();
+        self.in_flight.wait().await;
     }
 }
 
 impl Ingress {
-    pub(crate) fn new(shared: Shared) -> Self {
+    pub(crate) fn new(shared: IngressShared) -> Self {
         Self {
             shared: Arc::new(shared),
         }
     }
 
-    pub(crate) fn gate(&self) -> &Gate {
+    pub(crate) fn gate(&self) -> &IngressGate {
         &self.shared.gate
     }
 
-    /// Ends what is shown of refused senders once there is room.
-    pub(crate) fn look(&self) {
-        self.shared.refusing.look(&self.shared.buffer);
+    /// Clears the backpressure status if capacity is available again.
+    pub(crate) fn refresh_backpressure(&self) {
+        self.shared.backpressure.refresh(&self.shared.buffer);
     }
 
-    /// Refuses messages for which there is no room.
-    fn full(&self, shortage: Shortage) -> SubmitError {
-        self.shared.refusing.begin(shortage, &self.shared.buffer);
+    /// Reports the shortage and returns the error that rejects the messages.
+    fn reject_as_full(&self, shortage: CapacityShortage) -> SubmitError {
+        self.shared
+            .backpressure
+            .report(shortage, &self.shared.buffer);
         SubmitError::Full {
             retry_after: RETRY_AFTER,
         }
     }
 
-    fn refusal(&self, error: &LogError, log: &Log) -> SubmitError {
+    fn submit_error(&self, error: &LogError, log: &Log) -> SubmitError {
         match error {
-            LogError::Full(error) => self.full(Shortage::of(error, log)),
+            LogError::Full(error) => {
+                self.reject_as_full(CapacityShortage::from_append_error(error, log))
+            }
             LogError::Failed(error @ AppendError::TooLarge { .. }) => SubmitError::TooLarge {
                 reason: error.to_string(),
             },
@@ -199,17 +207,18 @@ impl Ingress {
         }
     }
 
-    /// Returns whether both are the way into the same running workflow.
+    /// Returns whether both handles refer to the same ingress of the same run.
     pub fn is(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.shared, &other.shared)
     }
 
-    /// Returns whether its workflow takes nothing more: it is stopping, or has ended.
+    /// Returns whether the workflow has stopped accepting messages because it is stopping or has
+    /// stopped.
     pub fn is_closed(&self) -> bool {
         self.shared.gate.is_closed() || self.shared.ended.is_cancelled()
     }
 
-    /// Returns how the source is reached.
+    /// Returns the protocol that the source is served over.
     pub fn protocol(&self) -> PushProtocol {
         self.shared.protocol
     }
@@ -219,20 +228,21 @@ impl Ingress {
         &self.shared.source
     }
 
-    /// Gives messages their time, and a fresh id where the sender gave none; done once per message.
+    /// Sets each message's timestamp, and generates an ID if the sender provided none. Each message
+    /// is stamped only once.
     pub fn stamp(&self, messages: &mut [Message]) {
         self.shared.stamp.apply(messages);
     }
 
-    /// Takes messages in and returns once they are safe at the workflow's level (I1).
+    /// Ingests messages and returns once they meet the workflow's acknowledgment level (I1).
     ///
     /// # Cancel safety
-    /// Dropping the future leaves it open whether the messages were kept.
+    /// If the future is dropped, the messages may or may not have been stored.
     pub async fn submit(&self, mut messages: Vec<Message>) -> Result<(), SubmitError> {
         if messages.is_empty() {
             return Ok(());
         }
-        let Shared {
+        let IngressShared {
             level,
             buffer,
             progress,
@@ -243,47 +253,48 @@ impl Ingress {
             node,
             ..
         } = &*self.shared;
-        recovery.went_first().await;
+        recovery.wait_before_push().await;
         if ended.is_cancelled() {
             return Err(SubmitError::NotRunning {
-                reason: "it has ended".to_owned(),
+                reason: "it has stopped".to_owned(),
             });
         }
-        let inside = gate.enter()?;
+        let admission = gate.enter()?;
         if let Some(node) = node {
             for message in &mut messages {
-                message.set_outlet(Some(Outlet::new(node.clone(), "")));
+                message.set_outlet(Some(StepOutput::new(node.clone(), "")));
             }
         }
         stamp.apply(&mut messages);
         let next = match buffer {
-            Buffer::File(file) => {
+            WorkflowBuffer::File(file) => {
                 let enqueued = file.enqueue(&messages, None, false);
-                let enqueued = tokio::time::timeout(ROOM_WAIT, enqueued).await;
+                let enqueued = tokio::time::timeout(CAPACITY_WAIT, enqueued).await;
                 let (ticket, next) = enqueued
-                    .map_err(|_| self.full(Shortage::Pace))?
-                    .map_err(|error| self.refusal(&error, file.log()))?;
-                drop(inside);
-                // I1: answered only after the group's sync.
+                    .map_err(|_| self.reject_as_full(CapacityShortage::Throughput))?
+                    .map_err(|error| self.submit_error(&error, file.log()))?;
+                drop(admission);
+                // I1: respond only after the group commit is synced.
                 ticket.await.map_err(|error| match error {
-                    AppendError::Full => self.full(Shortage::Log),
-                    // I7: a failed sync is no answer; the batch may be there after a crash.
+                    AppendError::Full => self.reject_as_full(CapacityShortage::Log),
+                    // I7: the outcome of a failed sync is unknown; the batch may reappear after a
+                    // crash.
                     _ => SubmitError::Unknown,
                 })?;
                 next
             }
-            Buffer::Ring(ring) => {
+            WorkflowBuffer::Ring(ring) => {
                 let next = ring.try_push(messages);
-                let next = next.map_err(|_| self.full(Shortage::Ring))?;
-                drop(inside);
+                let next = next.map_err(|_| self.reject_as_full(CapacityShortage::Ring))?;
+                drop(admission);
                 next
             }
         };
         match level {
-            Level::Durable => Ok(()),
-            Level::Delivered => tokio::select! {
+            AcknowledgmentLevel::Durable => Ok(()),
+            AcknowledgmentLevel::Delivered => tokio::select! {
                 biased;
-                // I1: answered only after every sink has confirmed, or the dead letter is on disk.
+                // I1: respond only after every sink has confirmed, or the dead letter is on disk.
                 () = progress.passed(next) => Ok(()),
                 () = ended.cancelled() => Err(SubmitError::Unknown),
             },

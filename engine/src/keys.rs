@@ -1,35 +1,36 @@
-//! The one list of what the engine keeps in the data log, and under which name.
+//! Names of all streams and registers that the engine stores in the write-ahead log.
 //!
-//! | name | kind | holds |
+//! | name | kind | contents |
 //! |---|---|---|
-//! | `buf/{workflow}/{instance}` | stream | messages that wait for delivery ([`crate::envelope`]) |
+//! | `buf/{workflow}/{instance}` | stream | messages awaiting delivery ([`crate::envelope`]) |
 //! | `dlq/{workflow}` | stream | dead letters ([`crate::dead_letter`]) |
 //! | `buffer/{workflow}` | register | name of the workflow's current buffer stream |
 //! | `epoch/{workflow}` | register | epoch of the last owner, u64 |
-//! | `defaults/{workflow}` | register | 1: the workflow was new here when documents could get keys of their own; see [`crate::epoch`] |
+//! | `defaults/{workflow}` | register | 1 if the workflow first ran on this node after documents could get their own keys; see [`crate::epoch`] |
 //! | `cursor/{workflow}/{sink}` | register | a sink's cursor ([`crate::checkpoint`]) |
-//! | `closed/{workflow}/{sink}` | register | where the buffer ended when a transactional sink was last closed, until it is open again ([`crate::closed`]) |
-//! | `graph/{workflow}/{from}/{part}` | register | version of the graph that messages from this number on were accepted under |
+//! | `closed/{workflow}/{sink}` | register | end of the buffer when a transactional sink was last closed, until it is reopened ([`crate::sink_watermark`]) |
+//! | `graph/{workflow}/{from}/{part}` | register | graph version for messages from this sequence number on |
 //! | `position/{workflow}/{source}` | register | a source's position |
-//! | `position/{workflow}/{source}/{part}` | register | that of one of its parts; the name of a part may hold `/` |
-//! | `shape/{stream}/{number}/{part}` | register | columns of rows in a buffer stream ([`crate::shapes`]) |
-//! | `marks/{workflow}/{chunk}` | register | what became of 8,192 dead letters |
-//! | `dlq-closed/{workflow}` | stream | numbers of dead letters that were closed, until their sink is told |
-//! | `copied/{workflow}` | register | number after the last dead letter that their sink has, u64, and the sink's id |
-//! | `taken/{workflow}` | register | dead letters of other nodes that were taken over, until their sink is told |
-//! | `level/{workflow}` | register | acknowledge level under which the buffer is filled |
-//! | `replayed/{workflow}` | register | number after the last replayed dead letter in the buffer, u64 |
-//! | `store/{workflow}` | register | the store whose lease gave the last epoch; absent without a store |
-//! | `mem/{workflow}/{node}` | stream | what a node of the graph remembers ([`crate::memory`]) |
-//! | `node` | register | the node's random id, u64 |
+//! | `position/{workflow}/{source}/{part}` | register | position of one part of a source; the part's name may contain `/` |
+//! | `shape/{stream}/{number}/{part}` | register | schema of rows in a buffer stream ([`crate::row_schemas`]) |
+//! | `marks/{workflow}/{chunk}` | register | status of 8,192 dead letters |
+//! | `dlq-closed/{workflow}` | stream | sequence numbers of closed dead letters, until the dead-letter sink is notified |
+//! | `copied/{workflow}` | register | sequence number after the last dead letter copied to the dead-letter sink, u64, and the sink's ID |
+//! | `taken/{workflow}` | register | dead letters taken over from other nodes, until the dead-letter sink is notified |
+//! | `level/{workflow}` | register | acknowledgment level at which the buffer is written |
+//! | `replayed/{workflow}` | register | sequence number after the last replayed dead letter in the buffer, u64 |
+//! | `store/{workflow}` | register | the metadata store whose lease issued the last epoch; absent without a store |
+//! | `mem/{workflow}/{node}` | stream | state of a stateful operator ([`crate::stateful`]) |
+//! | `node` | register | the node's random ID, u64 |
 //!
-//! Names hold no other `/` than these: ids are checked when a bundle is read. What belongs to a buffer that another
-//! owner has overtaken stands under `{workflow}~{instance}` instead of `{workflow}` ([`crate::stranded`]).
+//! Names contain no other `/`, because IDs are validated when a bundle is parsed. The entries of a
+//! buffer that another owner has fenced use `{workflow}~{instance}` instead of `{workflow}`
+//! ([`crate::orphaned`]).
 
-/// The node's random id.
+/// The node's random ID.
 pub(crate) const NODE: &str = "node";
 
-/// All registers of buffers in use or set aside.
+/// Prefix of the registers of all buffers, active or orphaned.
 pub(crate) const BUFFERS: &str = "buffer/";
 
 pub(crate) fn level(scope: &str) -> String {
@@ -48,8 +49,8 @@ pub(crate) fn positions(workflow: &str) -> String {
     format!("position/{workflow}/")
 }
 
-/// Returns a register's name in another scope.
-pub(crate) fn moved(name: &str, from: &str, to: &str) -> String {
+/// Returns the name that a register has in another scope.
+pub(crate) fn rescoped(name: &str, from: &str, to: &str) -> String {
     let (kind, rest) = name.split_once('/').unwrap_or((name, ""));
     let rest = rest.strip_prefix(from).unwrap_or(rest);
     format!("{kind}/{to}{rest}")
@@ -63,7 +64,7 @@ pub(crate) fn dead_letter_stream(workflow: &str) -> String {
     format!("dlq/{workflow}")
 }
 
-pub(crate) fn closings(workflow: &str) -> String {
+pub(crate) fn closed_dead_letters(workflow: &str) -> String {
     format!("dlq-closed/{workflow}")
 }
 
@@ -71,11 +72,11 @@ pub(crate) fn copied(workflow: &str) -> String {
     format!("copied/{workflow}")
 }
 
-pub(crate) fn taken(workflow: &str) -> String {
+pub(crate) fn taken_over(workflow: &str) -> String {
     format!("taken/{workflow}")
 }
 
-pub(crate) fn memories(workflow: &str) -> String {
+pub(crate) fn operator_states(workflow: &str) -> String {
     format!("mem/{workflow}/")
 }
 
@@ -83,7 +84,7 @@ pub(crate) fn graphs(workflow: &str) -> String {
     format!("graph/{workflow}/")
 }
 
-/// Numbers are padded, so that names sort as the numbers do.
+/// Numbers are zero-padded so that names sort numerically.
 pub(crate) fn graph_part(workflow: &str, from: u64, part: usize) -> String {
     format!("graph/{workflow}/{from:020}/{part:04}")
 }

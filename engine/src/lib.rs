@@ -1,97 +1,104 @@
 //! Hermod's engine: everything between a source and its sinks.
 //!
-//! One workflow is one pipeline: *intake* reads a source (or takes pushed messages) and puts batches into
-//! a *buffer* (a ring in memory, or a stream of the data log), the *pass* evaluates the workflow's graph
-//! once for all sinks that keep up, and one *delivery* per sink writes batches in log order, retries, and
-//! moves its own cursor. What cannot be delivered becomes a *dead letter*, a record of the same log.
+//! Each workflow runs as one pipeline. The *source reader* reads a source (or accepts pushed
+//! messages) and appends batches to a *buffer*, either an in-memory ring or a stream in the
+//! write-ahead log (WAL). The *dispatcher* evaluates the workflow graph once for all sinks that are
+//! caught up. One *sink writer* per sink writes batches in log order, retries failures, and
+//! advances its own cursor. A message that cannot be delivered becomes a *dead letter*, which is
+//! stored in the same log.
 //!
-//! What this crate is not: it knows no connector, no configuration file, no HTTP and no metadata store.
+//! This crate does not depend on any connector, the configuration file, HTTP or the metadata store.
 
 mod backoff;
 mod browse;
 mod buffer;
 mod checkpoint;
 mod clock;
-mod closed;
+mod compat;
 mod compute;
 mod correction;
+mod counters;
 mod crash_guard;
 mod dead_letter;
 mod delivery;
-mod desk;
+mod dispatcher;
 mod document;
 mod engine;
 mod envelope;
 mod epoch;
-mod glimpse;
 mod graph;
 mod import;
 mod ingress;
-mod intake;
-mod journal;
-mod keep;
 mod keys;
 mod log;
-mod memory;
+mod merged_source;
 mod metrics;
 mod options;
+mod orphaned;
 mod oversized;
 mod ownership;
 mod panics;
-mod pass;
 mod pipeline;
+mod preview;
 mod probes;
 mod progress;
-mod redrive;
+mod remote_buffer;
+mod replay;
+mod retention;
+mod row_schemas;
 mod savepoint;
 mod seek;
-mod several;
-mod shapes;
 mod shortage;
+mod sink_watermark;
+mod source_mailbox;
 mod source_position;
+mod source_reader;
 mod spans;
 mod stamp;
+mod stateful;
 mod status;
 mod stop;
-mod stranded;
-mod tally;
+mod takeover;
 mod tap;
 mod tasks;
-mod tenure;
 mod totals;
 mod trace;
-mod trial;
 mod wire;
+mod workflow_tests;
 
-pub use browse::{Again, Buffered, Found, Wanted, browse};
-pub use correction::Correction;
-pub use dead_letter::{DeadLetter, DeadLetterError, DeadLetters, Fate, Origin};
+pub use browse::{BrowseFilter, BrowsePage, BufferedMessage, ResendRequest, browse};
+#[doc(hidden)]
+pub use compat::*;
+pub use correction::DeadLetterCorrection;
+pub use counters::{EdgeCount, GraphCounts, LastError, StepCount};
+pub use dead_letter::{
+    DeadLetter, DeadLetterError, DeadLetterOrigin, DeadLetterQueue, DeadLetterState,
+};
 pub use delivery::{BreakerState, OBJECT_SINK_KIND, SinkFlow};
 pub use document::{
-    BatchPlan, BufferPlan, Catalog, Checked, DeliveryPlan, EdgeDocument, GraphDocument, Level,
-    NodeDocument, OnOutage, OnSlowSink, RetryPlan, SinkPlan, SourcePlan, WorkflowPlan, check,
-    nearest,
+    AcknowledgmentLevel, BatchPlan, BufferPlan, ConnectorCatalog, DeliveryPlan, EdgeDocument,
+    GraphDocument, OnOutage, OnSlowSink, RetryPlan, SinkPlan, SourcePlan, StepDocument,
+    ValidatedWorkflow, WorkflowPlan, check, nearest,
 };
-pub use engine::{Drained, Ended, Engine, Workflow};
-pub use envelope::{ReplayOf, buffered};
+pub use engine::{DrainOutcome, Engine, Workflow, WorkflowOutcome};
+pub use envelope::{ReplayOf, decode_buffered_message};
 pub use epoch::ran_before_defaults;
-pub use glimpse::Glimpse;
-pub use graph::{NodeTypeInfo, node_types};
-pub use import::{Imported, Remark, RemarkKind, import};
+pub use graph::{StepTypeInfo, node_types};
+pub use import::{ImportOutcome, ImportRemark, ImportRemarkKind, import};
 pub use ingress::{Ingress, SubmitError};
 pub use log::LogError;
-pub use memory::remembers_here;
-pub use metrics::Metrics;
+pub use metrics::EngineMetrics;
 pub use options::EngineOptions;
-pub use ownership::{Overtaken, Ownership, Replica};
-pub use spans::{Span, SpanKind, Spans};
-pub use status::{SinkStatus, SourceStatus, State, Status, Trouble};
-pub use stranded::{Backlog, SetAside};
-pub use tally::{Counts, EdgeCount, LastError, NodeCount};
-pub use tap::{Sample, Seen, Tap, TapError};
-pub use tasks::Tasks;
-pub use tenure::StartError;
-pub use totals::Totals;
-pub use trace::{Output, Step, Trace, trace};
-pub use trial::{TestOutcome, Tests, run_tests};
+pub use orphaned::{BufferBacklog, FencedBufferOutcome};
+pub use ownership::{OwnerFenced, PositionReplica, WorkflowOwnership};
+pub use preview::MessagePreview;
+pub use spans::{MessageSpan, SpanKind, SpanRecorder};
+pub use stateful::has_local_state;
+pub use status::{OngoingError, SinkStatus, SourceStatus, WorkflowRunState, WorkflowRunStatus};
+pub use takeover::StartError;
+pub use tap::{LiveTap, SampledEdgeMessage, TapError, TapSample};
+pub use tasks::TaskGroup;
+pub use totals::WorkflowTotals;
+pub use trace::{DryRunOutput, DryRunStep, DryRunTrace, trace};
 pub use wire::WireError;
+pub use workflow_tests::{TestOutcome, WorkflowTestResults, run_tests};

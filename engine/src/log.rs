@@ -1,15 +1,16 @@
-//! The engine's async handle on the data log.
+//! The engine's async handle to the write-ahead log.
 
-use hermod_wal::{AppendError, Batch, Log, Ticket};
+use hermod_wal::{AppendError, AppendTicket, Batch, Log};
 
-/// An append did not become durable.
+/// An append that did not become durable.
 #[derive(Debug, thiserror::Error)]
 pub enum LogError {
     /// The disk or a quota is full; nothing was written (I8).
-    #[error("no room in the data log: {0}")]
+    #[error("the write-ahead log is full: {0}")]
     Full(#[source] AppendError),
-    /// Nothing was written and a repeat will not help, or the group's sync failed (I7).
-    #[error("the data log failed: {0}")]
+    /// Either nothing was written and retrying will not help, or the group commit failed to sync
+    /// (I7).
+    #[error("cannot write to the write-ahead log: {0}")]
     Failed(#[source] AppendError),
 }
 
@@ -22,7 +23,7 @@ impl From<AppendError> for LogError {
     }
 }
 
-/// A cheap handle on the node's data log.
+/// A cheaply cloneable handle to the node's write-ahead log.
 #[derive(Clone)]
 pub(crate) struct DataLog {
     log: Log,
@@ -37,13 +38,17 @@ impl DataLog {
         &self.log
     }
 
-    /// Enqueues a batch, waiting while too much is pending; `make` is called again for each try.
-    pub(crate) async fn enqueue(&self, make: impl Fn() -> Batch) -> Result<Ticket, LogError> {
-        self.enqueue_by(|log| log.append(make())).await
+    /// Enqueues a batch, waiting while too many writes are pending. The batch is rebuilt for each
+    /// attempt.
+    pub(crate) async fn enqueue(
+        &self,
+        build_batch: impl Fn() -> Batch,
+    ) -> Result<AppendTicket, LogError> {
+        self.enqueue_with(|log| log.append(build_batch())).await
     }
 
-    /// Does as [`Self::enqueue`] for whoever appends by itself.
-    pub(crate) async fn enqueue_by<T>(
+    /// Like [`Self::enqueue`], but the caller performs the append.
+    pub(crate) async fn enqueue_with<T>(
         &self,
         append: impl Fn(&Log) -> Result<T, AppendError>,
     ) -> Result<T, LogError> {
@@ -57,9 +62,9 @@ impl DataLog {
     }
 
     /// Enqueues a batch and waits until it is on disk.
-    pub(crate) async fn append(&self, make: impl Fn() -> Batch) -> Result<(), LogError> {
-        // I1: the ticket is ready only after the group's sync.
-        self.enqueue(make).await?.await?;
+    pub(crate) async fn append(&self, build_batch: impl Fn() -> Batch) -> Result<(), LogError> {
+        // I1: the ticket resolves only after the group commit is synced.
+        self.enqueue(build_batch).await?.await?;
         Ok(())
     }
 }

@@ -1,4 +1,4 @@
-//! The engine's metrics, under the names that users of the Go Hermod know.
+//! Engine metrics, with the same names as in Go Hermod.
 
 use prometheus::{
     CounterVec, Encoder, GaugeVec, HistogramOpts, HistogramVec, IntCounterVec, IntGaugeVec, Opts,
@@ -8,13 +8,13 @@ use prometheus::{
 use crate::{
     WorkflowPlan,
     delivery::{BreakerState, SinkFlow},
-    graph::Graph,
-    spans::Spans,
+    graph::CompiledGraph,
+    spans::SpanRecorder,
 };
 
-/// Counters of all workflows of a node, in one registry.
+/// Metrics for all workflows of a node, in one registry.
 #[derive(Clone, Debug)]
-pub struct Metrics {
+pub struct EngineMetrics {
     registry: Registry,
     pub(crate) processed: IntCounterVec,
     pub(crate) filtered: IntCounterVec,
@@ -39,27 +39,27 @@ pub struct Metrics {
     breaker: IntGaugeVec,
     batch_size: IntGaugeVec,
     pub(crate) source_gauges: GaugeVec,
-    spans: Spans,
+    spans: SpanRecorder,
 }
 
-/// Upper bounds of the latency histogram, in seconds: from a sync's cost to a long outage.
+/// Bucket bounds of the latency histogram in seconds, from a single fsync to a long outage.
 const LATENCY_BOUNDS: [f64; 14] = [
     0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 5.0, 30.0, 300.0,
 ];
 
-impl Default for Metrics {
+impl Default for EngineMetrics {
     fn default() -> Self {
         Self::new()
     }
 }
 
-impl Metrics {
-    /// Makes all metrics and registers them.
+impl EngineMetrics {
+    /// Creates and registers all metrics.
     pub fn new() -> Self {
         let registry = Registry::new();
         let duration = HistogramOpts::new(
             "hermod_engine_processing_duration_seconds",
-            "Time from intake to the sink's confirmation, oldest message of each batch",
+            "Time from ingest to sink confirmation, for the oldest message of each batch",
         )
         .buckets(LATENCY_BOUNDS.to_vec());
         let duration = register(&registry, HistogramVec::new(duration, &["workflow_id"]));
@@ -71,14 +71,14 @@ impl Metrics {
         };
         let waits = Opts::new(
             "hermod_engine_sink_rate_limit_seconds_total",
-            "Seconds that a sink's messages have waited for its rate limit",
+            "Seconds that messages have waited for a sink's rate limit",
         );
         let rate_limit_waits = CounterVec::new(waits, &["workflow_id", "sink_id"]);
         let rate_limit_waits = register(&registry, rate_limit_waits);
         let source_gauges = GaugeVec::new(
             Opts::new(
                 "hermod_source_gauge",
-                "What a running source says of itself, each figure under its name",
+                "Gauges reported by a running source, by name",
             ),
             &["workflow_id", "source_id", "gauge"],
         );
@@ -88,37 +88,39 @@ impl Metrics {
         let stage = &["workflow_id", "source_id", "stage"];
         #[rustfmt::skip]
         let metrics = Self {
-            processed: counter(&engine("messages_processed_total"), source, "Messages that every sink has passed without a dead letter"),
-            filtered: counter(&engine("messages_filtered_total"), workflow, "Messages that reached no sink on purpose"),
+            processed: counter(&engine("messages_processed_total"), source, "Messages processed by all sinks without becoming a dead letter"),
+            filtered: counter(&engine("messages_filtered_total"), workflow, "Messages that were filtered out and reached no sink"),
             errors: counter(&engine("message_errors_total"), stage, "Failures by stage: read, transform, sink"),
-            sink_writes: counter(&engine("sink_writes_total"), sink, "Messages that a sink has confirmed"),
+            sink_writes: counter(&engine("sink_writes_total"), sink, "Messages confirmed by a sink"),
             sink_write_errors: counter(&engine("sink_write_errors_total"), sink, "Failed writes to a sink"),
-            sink_skipped: counter(&engine("sink_skipped_total"), sink, "Messages that a sink was let skip by somebody"),
+            sink_skipped: counter(&engine("sink_skipped_total"), sink, "Messages that a sink skipped at a user's request"),
             rate_limit_waits,
             duration,
             dead_letters: counter(&engine("dead_letter_total"), sink, "Messages that became dead letters"),
-            dead_letter_errors: counter(&engine("dead_letter_errors_total"), sink, "Failed writes of dead letters"),
-            lost: counter(&engine("messages_lost_total"), sink, "Messages that damage of the data log took before a sink had them"),
-            workflow_failures: counter(&engine("workflow_failures_total"), workflow, "Runs of a workflow that ended with an error or a panic"),
-            node_processed: counter("hermod_workflow_node_processed_total", node, "Messages that a node has handled"),
-            node_errors: counter("hermod_workflow_node_errors_total", node, "Messages that a node could not handle"),
-            idempotency_keys: counter("hermod_idempotency_keys_total", workflow, "Messages that came with an idempotency key"),
-            idempotency_missing: counter("hermod_idempotency_missing_total", workflow, "Messages that came without an idempotency key and were given a fresh id"),
-            buffered: gauge(&engine("buffered_messages"), workflow, "Messages that the slowest sink has not passed"),
-            active: gauge("hermod_worker_active_workflows_total", &["worker_id"], "Workflows that run on this worker"),
-            dead_letters_open: gauge(&engine("dead_letters_open"), workflow, "Dead letters that nobody has replayed or discarded"),
-            taps: gauge(&engine("taps"), workflow, "People who look at messages that take an edge"),
-            breaker: gauge(&engine("sink_breaker"), sink, "Whether a sink is written to: 0 closed, it is; 1 half open, it is tried with a small batch; 2 open, it is paused after outages"),
-            batch_size: gauge(&engine("sink_batch_messages"), sink, "Most messages that a sink is given at once at this moment"),
+            dead_letter_errors: counter(&engine("dead_letter_errors_total"), sink, "Failed writes to the dead-letter queue"),
+            lost: counter(&engine("messages_lost_total"), sink, "Messages lost to write-ahead log corruption before a sink received them"),
+            workflow_failures: counter(&engine("workflow_failures_total"), workflow, "Workflow runs that ended with an error or a panic"),
+            node_processed: counter("hermod_workflow_node_processed_total", node, "Messages processed by a step"),
+            node_errors: counter("hermod_workflow_node_errors_total", node, "Messages that a step failed to process"),
+            idempotency_keys: counter("hermod_idempotency_keys_total", workflow, "Messages received with an idempotency key"),
+            idempotency_missing: counter("hermod_idempotency_missing_total", workflow, "Messages received without an idempotency key and assigned a new ID"),
+            buffered: gauge(&engine("buffered_messages"), workflow, "Messages that the slowest sink has not processed yet"),
+            active: gauge("hermod_worker_active_workflows_total", &["worker_id"], "Workflows running on this worker"),
+            dead_letters_open: gauge(&engine("dead_letters_open"), workflow, "Dead letters that have not been replayed or discarded"),
+            taps: gauge(&engine("taps"), workflow, "Live taps open on the workflow's edges"),
+            breaker: gauge(&engine("sink_breaker"), sink, "Circuit breaker state of a sink: 0 closed (writing), 1 half-open (probing with a \
+             small batch), 2 open (paused after outages)"),
+            batch_size: gauge(&engine("sink_batch_messages"), sink, "Current maximum batch size of a sink, in messages"),
             source_gauges: register(&registry, source_gauges),
             registry: registry.clone(),
-            spans: Spans::default(),
+            spans: SpanRecorder::default(),
         };
         metrics
     }
 
-    /// Makes every counter of a workflow, at 0: a rate sees the first rise only of what was there before.
-    pub(crate) fn prepare(&self, plan: &WorkflowPlan, graph: &Graph) {
+    /// Initializes a workflow's counters to 0, because `rate()` misses the first increment of a
+    /// series that did not exist before.
+    pub(crate) fn init_workflow(&self, plan: &WorkflowPlan, graph: &CompiledGraph) {
         let (workflow, source) = (&*plan.id, &*plan.source.id);
         self.workflow_failures.with_label_values(&[workflow]);
         for stage in ["read", "transform", "sink"] {
@@ -128,20 +130,21 @@ impl Metrics {
             self.dead_letters.with_label_values(&[workflow, &*sink.id]);
             self.lost.with_label_values(&[workflow, &*sink.id]);
         }
-        // A dead letter is of several sinks; that it cannot be stored is counted for none of them.
+        // A dead letter can belong to several sinks, so write failures have an empty sink label.
         self.dead_letter_errors.with_label_values(&[workflow, ""]);
-        for node in graph.nodes() {
+        for node in graph.steps() {
             let labels = [workflow, &*node.id, node.kind];
             self.node_processed.with_label_values(&labels);
             self.node_errors.with_label_values(&labels);
         }
     }
 
-    /// Takes away the gauges of a workflow that has left: nobody renews them, and alerts would go on.
-    pub(crate) fn forget(&self, plan: &WorkflowPlan) {
+    /// Removes the gauges of a workflow that has left this node. Stale values would keep alerts
+    /// firing.
+    pub(crate) fn remove_workflow(&self, plan: &WorkflowPlan) {
         let workflow = &*plan.id;
         for gauge in [&self.buffered, &self.dead_letters_open, &self.taps] {
-            // One that nobody has asked for is not there.
+            // A gauge that was never set does not exist.
             drop(gauge.remove_label_values(&[workflow]));
         }
         for sink in &plan.sinks {
@@ -151,8 +154,8 @@ impl Metrics {
         }
     }
 
-    /// Shows how a sink is written to.
-    pub(crate) fn show_flow(&self, labels: [&str; 2], flow: &SinkFlow) {
+    /// Publishes a sink's circuit breaker state and batch size.
+    pub(crate) fn record_sink_flow(&self, labels: [&str; 2], flow: &SinkFlow) {
         let breaker = match flow.breaker {
             BreakerState::Closed => 0,
             BreakerState::HalfOpen => 1,
@@ -163,22 +166,22 @@ impl Metrics {
         self.batch_size.with_label_values(&labels).set(messages);
     }
 
-    /// Returns where spans of traced messages go.
-    pub fn spans(&self) -> &Spans {
+    /// Returns the collector for the spans of traced messages.
+    pub fn spans(&self) -> &SpanRecorder {
         &self.spans
     }
 
-    /// Returns the registry, so that others can add theirs.
+    /// Returns the registry, so that other components can register their metrics.
     pub fn registry(&self) -> &Registry {
         &self.registry
     }
 
-    /// Returns everything in Prometheus' text format.
+    /// Returns all metrics in the Prometheus text format.
     pub fn text(&self) -> String {
         let mut text = Vec::new();
         let encoded = TextEncoder::new().encode(&self.registry.gather(), &mut text);
         if let Err(error) = encoded {
-            tracing::error!(%error, "metrics cannot be written");
+            tracing::error!(%error, "cannot encode metrics");
         }
         String::from_utf8_lossy(&text).into_owned()
     }
@@ -197,8 +200,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_metric_of_the_seed_has_its_name() {
-        let metrics = Metrics::new();
+    fn uses_go_hermod_metric_names() {
+        let metrics = EngineMetrics::new();
         metrics.processed.with_label_values(&["w", "s"]).inc();
         metrics
             .node_errors

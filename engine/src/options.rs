@@ -1,22 +1,22 @@
-//! What an engine is made with.
+//! Engine configuration.
 
 use hermod_sdk::Text;
 use hermod_wal::Log;
 
-use crate::metrics::Metrics;
+use crate::metrics::EngineMetrics;
 
-/// What an engine is made with.
+/// Options for creating an engine.
 #[derive(Clone, Default)]
 pub struct EngineOptions {
-    /// The node's data log. Without one only ring buffers work, positions are not kept, and a message
-    /// that cannot be delivered stops its workflow.
+    /// The node's write-ahead log. Without one, only ring buffers are available, positions are not
+    /// persisted, and an undeliverable message stops its workflow.
     pub log: Option<Log>,
-    /// Where the engine counts.
-    pub metrics: Metrics,
-    /// Warn when a message comes without an idempotency key (`HERMOD_IDEMPOTENCY_REQUIRED`).
+    /// Metrics that the engine updates.
+    pub metrics: EngineMetrics,
+    /// Whether to warn about messages without an idempotency key (`HERMOD_IDEMPOTENCY_REQUIRED`).
     pub idempotency_required: bool,
     /// Name of this worker in metrics.
     pub worker: Text,
-    /// Sinks that were removed from their workflow and whose backlog may be given up.
+    /// Sinks that were removed from their workflow and whose backlog may be discarded.
     pub drop_removed_sinks: Vec<Text>,
 }

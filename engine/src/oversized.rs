@@ -1,4 +1,5 @@
-//! Messages that the log cannot hold: each becomes a dead letter without its content, and the source goes on behind it.
+//! Handles messages that are too large for the log: each becomes a dead letter without its payload,
+//! and the source continues past it.
 
 use std::sync::Arc;
 
@@ -6,56 +7,59 @@ use hermod_sdk::{Message, Text};
 
 use crate::{
     clock,
-    dead_letter::{DeadLetters, Entry, Origin, store_dead_letters},
-    metrics::Metrics,
-    status::Board,
-    stop::Stop,
+    dead_letter::{DeadLetterEntry, DeadLetterOrigin, DeadLetterQueue, store_dead_letters},
+    metrics::EngineMetrics,
+    status::WorkflowStatusReporter,
+    stop::StopReason,
 };
 
-/// Longest key that a dead letter names.
+/// Maximum size of a key to include in a dead letter.
 const KEY_BYTES_MAX: usize = 256;
 
-/// Where a source's messages go that are too large.
-pub(crate) struct Oversized {
-    pub(crate) dead_letters: Option<DeadLetters>,
-    /// The workflow's sinks: none of them gets the message.
+/// Dead-letters the oversized messages of a source.
+pub(crate) struct OversizedMessageHandler {
+    pub(crate) dead_letters: Option<DeadLetterQueue>,
+    /// The workflow's sinks, none of which receives the message.
     pub(crate) sinks: Arc<[Text]>,
-    pub(crate) board: Board,
-    pub(crate) metrics: Metrics,
+    pub(crate) status: WorkflowStatusReporter,
+    pub(crate) metrics: EngineMetrics,
     pub(crate) workflow: Text,
     pub(crate) source: Text,
-    /// The latest one, for people who look at the source.
-    pub(crate) latest: Option<String>,
+    /// Warning about the most recent oversized message, shown in the source's status.
+    pub(crate) latest_warning: Option<String>,
 }
 
-impl Oversized {
-    /// Writes the dead letter of a message and waits until it is on disk: only then the source's position may pass it (I3).
-    pub(crate) async fn set_aside(
+impl OversizedMessageHandler {
+    /// Writes a dead letter for the message and waits until it is on disk. Only then can the source
+    /// position advance past it (I3).
+    pub(crate) async fn dead_letter(
         &mut self,
         message: &Message,
         (bytes, max): (usize, usize),
-    ) -> Result<(), Stop> {
-        let what = named(message);
-        let reason = format!("{what} takes {bytes} bytes, and the log holds {max} at most");
+    ) -> Result<(), StopReason> {
+        let description = describe(message);
+        let reason =
+            format!("{description} is {bytes} bytes, which exceeds the log's limit of {max}");
         let Some(dead_letters) = &self.dead_letters else {
-            return Err(Stop::failed(format!(
-                "{reason}; `on_oversized: dead_letter` beside the source's `config` goes on without it"
+            return Err(StopReason::failed(format!(
+                "{reason}; to continue without it, set `on_oversized: dead_letter` next to the \
+                 source's `config`"
             )));
         };
         tracing::error!(
             workflow = %self.workflow, source = %self.source, message_id = %message.id, reason,
-            "a message is too large and not delivered; the targets lack it"
+            "a message is too large to deliver and will be missing from the targets"
         );
-        let mut bare =
+        let mut stub =
             Message::new(message.id.clone(), Vec::new()).with_operation(message.operation);
-        bare.database.clone_from(&message.database);
-        bare.schema.clone_from(&message.schema);
-        bare.table.clone_from(&message.table);
-        bare.key = message.key.clone().filter(|key| key.len() <= KEY_BYTES_MAX);
-        bare.event_time_ms = message.event_time_ms;
-        let entry = Entry {
-            message: bare,
-            origin: Origin::Log(format!("source {}", self.source).into()),
+        stub.database.clone_from(&message.database);
+        stub.schema.clone_from(&message.schema);
+        stub.table.clone_from(&message.table);
+        stub.key = message.key.clone().filter(|key| key.len() <= KEY_BYTES_MAX);
+        stub.event_time_ms = message.event_time_ms;
+        let entry = DeadLetterEntry {
+            message: stub,
+            origin: DeadLetterOrigin::Log(format!("source {}", self.source).into()),
             sinks: self.sinks.to_vec(),
             kind: Text::from_static("oversized"),
             reason: reason.clone(),
@@ -67,15 +71,15 @@ impl Oversized {
             let labels = [&*self.workflow, &**sink];
             self.metrics.dead_letters.with_label_values(&labels).inc();
         }
-        let (board, metrics, workflow) = (&self.board, &self.metrics, &self.workflow);
-        store_dead_letters(dead_letters, &[entry], board, metrics, workflow).await?;
-        self.latest = Some(format!("the targets are incomplete: {reason}"));
+        let (status, metrics, workflow) = (&self.status, &self.metrics, &self.workflow);
+        store_dead_letters(dead_letters, &[entry], status, metrics, workflow).await?;
+        self.latest_warning = Some(format!("the targets are incomplete: {reason}"));
         Ok(())
     }
 }
 
-/// Names a message by its table and key, or by its id.
-fn named(message: &Message) -> String {
+/// Describes a message by its table or ID, and its key.
+fn describe(message: &Message) -> String {
     let key = message
         .key
         .as_ref()

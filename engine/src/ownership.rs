@@ -1,7 +1,8 @@
-//! What a store gives the owner of a workflow, and what the owner gives the store.
+//! Interface between a workflow's owner and the metadata store.
 //!
-//! The engine knows no store: who runs it in a cluster takes the lease, hands it over as an [`Ownership`], and keeps
-//! the source's position where another node finds it ([`Replica`]).
+//! The engine does not depend on a store. In a cluster, the caller acquires the lease, passes it in
+//! as an [`WorkflowOwnership`], and stores the source position where other nodes can find it
+//! ([`PositionReplica`]).
 
 use std::{fmt, sync::Arc};
 
@@ -9,66 +10,73 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use hermod_sdk::{Position, Text};
 
-/// The right under which a workflow is run, from the lease of a store.
+/// The right to run a workflow, derived from a lease in the metadata store.
 #[derive(Clone)]
-pub struct Ownership {
-    /// Which store: epochs of different stores are not compared.
+pub struct WorkflowOwnership {
+    /// Identifies the store. Epochs from different stores are not comparable.
     pub store: Text,
     /// Epoch of the lease (I5).
     pub epoch: u64,
-    /// First epoch of this node's unbroken tenure: what an older one left in the log has been overtaken.
+    /// First epoch of this node's uninterrupted ownership. Data that earlier epochs left in the log
+    /// is fenced.
     pub since: u64,
-    /// Where the source was last known to be safe, for a node that has nothing newer of its own.
+    /// Last known safe source position, used if this node has no newer one.
     pub position: Option<Position>,
-    /// Generation of the source's positions, the same for all owners.
+    /// Generation of the source's positions, shared by all owners.
     pub generation: u64,
-    /// Keeps the position for the next owner.
-    pub replica: Arc<dyn Replica>,
+    /// Stores the position for the next owner.
+    pub replica: Arc<dyn PositionReplica>,
 }
 
-impl fmt::Debug for Ownership {
+impl fmt::Debug for WorkflowOwnership {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { epoch, since, .. } = self;
         write!(f, "Ownership {{ epoch: {epoch}, since: {since} }}")
     }
 }
 
-/// The store refuses a position, because a newer owner has one (I5).
+/// The store rejected a position because a newer owner has fenced this one (I5).
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{reason}")]
-pub struct Overtaken {
-    /// Who holds the workflow now.
+pub struct OwnerFenced {
+    /// Describes the workflow's current owner.
     pub reason: String,
 }
 
-/// Keeps the position of a workflow's source outside of its owner.
+/// Stores a workflow's source position outside the owning node.
 #[async_trait]
-pub trait Replica: Send + Sync + 'static {
-    /// Returns once the store holds the position: only then the source hears of it. Waits as long as the store is away.
+pub trait PositionReplica: Send + Sync + 'static {
+    /// Returns once the store has the position; only then is it acknowledged to the source. Waits
+    /// for as long as the store is unreachable.
     ///
     /// # Errors
-    /// [`Overtaken`], after which nothing is to be written any more.
+    /// Returns [`OwnerFenced`], after which nothing more may be written.
     ///
     /// # Cancel safety
-    /// Dropped, the position may or may not be kept.
-    async fn keep(&self, position: &Position) -> Result<(), Overtaken>;
+    /// If the future is dropped, the position may or may not have been stored.
+    async fn keep(&self, position: &Position) -> Result<(), OwnerFenced>;
 
-    /// The same, with what the workflow's nodes remember at this position: both go to the next owner together, or none. What is kept by
-    /// [`keep`](Self::keep) after it stands alone again.
+    /// Stores the position atomically with the operator state at that position, so the next owner
+    /// gets both or neither. A later call to [`retention`](Self::retention) stores a position
+    /// without state again.
     ///
-    /// Without an implementation, the next owner begins anew with what nodes remember.
+    /// With the default implementation, the next owner starts with empty operator state.
     ///
     /// # Errors
-    /// As for [`keep`](Self::keep).
+    /// See [`retention`](Self::retention).
     ///
     /// # Cancel safety
-    /// As for [`keep`](Self::keep).
-    async fn keep_with(&self, position: &Position, remembered: &Bytes) -> Result<(), Overtaken> {
-        let _ = remembered;
+    /// See [`retention`](Self::retention).
+    async fn keep_with(
+        &self,
+        position: &Position,
+        operator_state: &Bytes,
+    ) -> Result<(), OwnerFenced> {
+        let _ = operator_state;
         self.keep(position).await
     }
 
-    /// Returns what was kept with the position from which the owner goes on.
+    /// Returns the operator state stored with the position that this owner resumes from.
     fn remembered(&self) -> Option<Bytes> {
         None
     }

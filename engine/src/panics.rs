@@ -9,29 +9,29 @@ use std::{
     task::Poll,
 };
 
-use crate::stop::Stop;
+use crate::stop::StopReason;
 
 /// A caught panic. It is displayed as the predicate of a sentence: "the decoder {panic}".
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Panic {
+pub(crate) struct CaughtPanic {
     /// The message, if it is a literal. I10: a formatted one may quote a payload, so only the panic hook prints it.
     literal: Option<&'static str>,
 }
 
-impl Panic {
-    fn of(payload: &(dyn Any + Send)) -> Self {
+impl CaughtPanic {
+    fn from_payload(payload: &(dyn Any + Send)) -> Self {
         Self {
             literal: payload.downcast_ref::<&'static str>().copied(),
         }
     }
 
-    /// Returns the workflow failure that a panic of `component` causes.
-    pub(crate) fn stop(self, component: &str) -> Stop {
-        Stop::failed(format!("{component} {self}"))
+    /// Returns the workflow failure for a panic in `component`.
+    pub(crate) fn stop(self, component: &str) -> StopReason {
+        StopReason::failed(format!("{component} {self}"))
     }
 }
 
-impl fmt::Display for Panic {
+impl fmt::Display for CaughtPanic {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("panicked")?;
         if let Some(literal) = self.literal {
@@ -42,12 +42,12 @@ impl fmt::Display for Panic {
 }
 
 /// Calls a function and catches its panic.
-pub(crate) fn catch<T>(work: impl FnOnce() -> T) -> Result<T, Panic> {
-    catch_unwind(AssertUnwindSafe(work)).map_err(|payload| Panic::of(&*payload))
+pub(crate) fn catch<T>(work: impl FnOnce() -> T) -> Result<T, CaughtPanic> {
+    catch_unwind(AssertUnwindSafe(work)).map_err(|payload| CaughtPanic::from_payload(&*payload))
 }
 
 /// Awaits a future and catches its panic.
-pub(crate) async fn catch_async<T>(future: impl Future<Output = T>) -> Result<T, Panic> {
+pub(crate) async fn catch_async<T>(future: impl Future<Output = T>) -> Result<T, CaughtPanic> {
     let mut future = pin!(future);
     poll_fn(|cx| match catch(|| future.as_mut().poll(cx)) {
         Ok(poll) => poll.map(Ok),
@@ -56,11 +56,11 @@ pub(crate) async fn catch_async<T>(future: impl Future<Output = T>) -> Result<T,
     .await
 }
 
-/// Awaits a component of a workflow; its panic becomes a failure that names it.
+/// Awaits a workflow component, turning a panic into a failure that names the component.
 pub(crate) async fn supervise<T>(
     component: &str,
-    future: impl Future<Output = Result<T, Stop>>,
-) -> Result<T, Stop> {
+    future: impl Future<Output = Result<T, StopReason>>,
+) -> Result<T, StopReason> {
     // Boxed, because each enclosing future would otherwise hold two copies of it.
     let caught = catch_async(Box::pin(future)).await;
     caught.unwrap_or_else(|panic| Err(panic.stop(component)))
@@ -71,7 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn i10_only_a_literal_message_is_repeated() {
+    fn i10_reports_only_literal_panic_messages() {
         let literal = catch(|| panic!("no such column")).unwrap_err();
         assert!(literal.to_string().contains("no such column"));
         let value = String::from("4111 1111");

@@ -1,10 +1,10 @@
-//! One running workflow: its parts, and how they start.
+//! Assembles and starts the components of a running workflow.
 
-mod end;
+mod inputs;
 mod quota;
 mod reading;
-mod saving;
-mod way_in;
+mod savepoints;
+mod shutdown;
 
 use std::{
     future::Future,
@@ -14,7 +14,7 @@ use std::{
     },
 };
 
-use hermod_sdk::{Host, SinkContext, SourceFactory, Tenure as Right, Text};
+use hermod_sdk::{SinkContext, SinkHost, SinkOwnership as Right, SourceFactory, Text};
 use tokio::{
     sync::{mpsc, watch},
     time::Instant,
@@ -22,110 +22,114 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    buffer::Buffer,
-    checkpoint::Checkpoint,
+    buffer::WorkflowBuffer,
+    checkpoint::Checkpointer,
     compute::ComputePool,
     crash_guard::{CrashGuard, CrashRegistration},
-    dead_letter::DeadLetters,
-    delivery::{self, Delivery, Flow, Halt, Writer},
-    desk::Desk,
-    document::{Level, SinkPlan, WorkflowPlan},
+    dead_letter::DeadLetterQueue,
+    delivery::{self, FeedConsumer, FlowControl, SinkDelivery, SinkShutdown},
+    dispatcher::{
+        ChunkEvaluator, ChunkPrefetcher, Dispatcher, DispatcherMembership, EvaluatorContext,
+        GraphVersions, SINK_QUEUE_CAPACITY, SinkFeed, TransactionalSources,
+    },
+    document::{AcknowledgmentLevel, SinkPlan, WorkflowPlan},
     engine::Workflow,
     ingress::Ingress,
-    intake, keys,
+    keys,
     log::DataLog,
-    memory::{self, Keeper},
-    metrics::Metrics,
+    metrics::EngineMetrics,
     options::EngineOptions,
     panics,
-    pass::{Ahead, Evaluator, EvaluatorContext, Feed, Lanes, Pass, QUEUE, Transactions, Versions},
-    probes::Probes,
-    progress::Progress,
-    redrive::{Queue, Recovery, Redrive},
-    savepoint::Turn,
-    status::{Board, State},
-    stop::Stop,
-    tap::Taps,
-    tasks::Tasks,
-    tenure::{StartError, Tenure},
+    probes::StartupProbes,
+    progress::DeliveryProgress,
+    replay::{AutoReplayer, DeadLetterSinkSync, ReplayCoordinator},
+    savepoint::IngestPositionTracker,
+    source_mailbox::SourceMailbox,
+    source_reader,
+    stateful::{self, OperatorRunner},
+    status::{WorkflowRunState, WorkflowStatusReporter},
+    stop::StopReason,
+    takeover::{StartError, WorkflowTakeover},
+    tap::TapRegistry,
+    tasks::TaskGroup,
 };
-use way_in::way_in;
+use inputs::open_inputs;
 
-/// What is shared between a running workflow and its handles.
-pub(crate) struct Shared {
+/// State shared between a running workflow and its handles.
+pub(crate) struct PipelineShared {
     pub(crate) plan: WorkflowPlan,
-    /// The workflow's id, or the scope of a stranded buffer that is drained.
+    /// The workflow ID, or the scope of the orphaned buffer being drained.
     pub(crate) scope: Text,
     pub(crate) epoch: u64,
-    pub(crate) buffer: Buffer,
-    /// The numbers that the next message and the next dead letter would have got when the run began.
-    pub(crate) begun_at: (u64, u64),
-    pub(crate) progress: Arc<Progress>,
-    pub(crate) board: Board,
-    pub(crate) versions: Versions,
-    pub(crate) taps: Arc<Taps>,
-    pub(crate) dead_letters: Option<DeadLetters>,
-    /// Ways in for what is pushed.
+    pub(crate) buffer: WorkflowBuffer,
+    /// Sequence numbers of the next message and the next dead letter at the start of the run.
+    pub(crate) start_seqs: (u64, u64),
+    pub(crate) progress: Arc<DeliveryProgress>,
+    pub(crate) status: WorkflowStatusReporter,
+    pub(crate) versions: GraphVersions,
+    pub(crate) taps: Arc<TapRegistry>,
+    pub(crate) dead_letters: Option<DeadLetterQueue>,
+    /// Entry points for pushed messages.
     pub(crate) ingresses: Vec<Ingress>,
-    pub(crate) desk: Arc<Desk>,
-    pub(crate) recovery: Arc<Recovery>,
-    /// How each sink is written to.
-    pub(crate) flows: Vec<Arc<Flow>>,
-    /// Asks for a drain that is over by then at the latest.
+    pub(crate) source_control: Arc<SourceMailbox>,
+    pub(crate) recovery: Arc<ReplayCoordinator>,
+    /// Flow control state of each sink.
+    pub(crate) flows: Vec<Arc<FlowControl>>,
+    /// Requests a drain, with its deadline.
     pub(crate) drain: watch::Sender<Option<Instant>>,
-    /// Ends everything at once.
+    /// Stops all components immediately.
     pub(crate) abort: CancellationToken,
-    /// Cancelled when the workflow has ended.
+    /// Canceled when the workflow has stopped.
     pub(crate) ended: CancellationToken,
 }
 
-/// What all workflows of an engine share.
+/// Resources shared by all workflows of an engine.
 #[derive(Clone)]
 pub(crate) struct EngineResources {
-    pub(crate) host: Host,
+    pub(crate) host: SinkHost,
     pub(crate) compute: Arc<ComputePool>,
-    /// Absent without a log.
+    /// `None` if the engine has no log.
     pub(crate) crash_guard: Option<Arc<CrashGuard>>,
 }
 
-/// The parts of a workflow before they run.
+/// The components of a workflow, ready to run.
 pub(crate) struct Pipeline {
-    shared: Arc<Shared>,
-    checkpoint: Arc<Checkpoint>,
+    shared: Arc<PipelineShared>,
+    checkpoint: Arc<Checkpointer>,
     options: EngineOptions,
-    host: Host,
+    host: SinkHost,
     log: Option<DataLog>,
     source: Option<Arc<dyn SourceFactory>>,
     position: Option<hermod_sdk::Position>,
     generation: u64,
     evaluator: EvaluatorContext,
-    stop_intake: CancellationToken,
-    queue: Option<Arc<Queue>>,
-    /// Nodes that remember, each before those that it leads to.
-    keepers: Vec<Keeper>,
-    turn: Arc<Turn>,
+    stop_reading: CancellationToken,
+    dead_letter_sink: Option<Arc<DeadLetterSinkSync>>,
+    /// Stateful operators in topological order.
+    operators: Vec<OperatorRunner>,
+    position_tracker: Arc<IngestPositionTracker>,
     crash_registration: Option<CrashRegistration>,
 }
 
-/// Results of the parts, as they end.
-struct Parts {
-    tasks: Tasks,
-    failures: mpsc::Receiver<(&'static str, Stop)>,
-    delivered: Tasks,
-    intake: Option<tokio::sync::oneshot::Receiver<intake::Ended>>,
+/// Handles to the running components and their results.
+struct PipelineComponents {
+    tasks: TaskGroup,
+    failures: mpsc::Receiver<(&'static str, StopReason)>,
+    delivery_tasks: TaskGroup,
+    source_reader: Option<tokio::sync::oneshot::Receiver<source_reader::SourceReaderOutcome>>,
     end: watch::Sender<Option<u64>>,
 }
 
 impl Pipeline {
     pub(crate) fn new(
         plan: WorkflowPlan,
-        tenure: Tenure,
-        (log, dead_letters): (Option<DataLog>, Option<DeadLetters>),
+        takeover: WorkflowTakeover,
+        (log, dead_letters): (Option<DataLog>, Option<DeadLetterQueue>),
         (options, resources): (EngineOptions, EngineResources),
     ) -> Result<Self, StartError> {
-        let drains = tenure.drains(&plan);
+        let drains = takeover.is_draining_orphan(&plan);
         let ended = CancellationToken::new();
-        let Tenure {
+        let WorkflowTakeover {
             epoch,
             scope,
             buffer,
@@ -135,18 +139,18 @@ impl Pipeline {
             versions,
             only_replays,
             replica,
-        } = tenure;
-        let progress = Arc::new(Progress::new(&cursors, buffer.ring()));
-        let board = Board::new(plan.sinks.len());
-        let puts_back = plan.puts_dead_letters_back() && dead_letters.is_some() && !drains;
-        let recovery = Arc::new(Recovery::new(puts_back));
-        let way_in = (!drains).then(|| {
-            let flow = (&buffer, &progress, &recovery);
-            way_in(&plan, flow, &board, &options, &ended)
+        } = takeover;
+        let progress = Arc::new(DeliveryProgress::new(&cursors, buffer.ring()));
+        let status = WorkflowStatusReporter::new(plan.sinks.len());
+        let auto_replays = plan.replays_automatically() && dead_letters.is_some() && !drains;
+        let recovery = Arc::new(ReplayCoordinator::new(auto_replays));
+        let inputs = (!drains).then(|| {
+            let shared_state = (&buffer, &progress, &recovery);
+            open_inputs(&plan, shared_state, &status, &options, &ended)
         });
-        let (source, ingresses) = way_in.transpose()?.unwrap_or_default();
-        let ring_position = matches!(buffer, Buffer::Ring(_)) && source.is_some();
-        let checkpoint = Checkpoint::new(
+        let (source, ingresses) = inputs.transpose()?.unwrap_or_default();
+        let ring_position = matches!(buffer, WorkflowBuffer::Ring(_)) && source.is_some();
+        let checkpoint = Checkpointer::new(
             log.clone(),
             &plan,
             (scope.clone(), epoch),
@@ -155,9 +159,9 @@ impl Pipeline {
             &progress,
             (replica, position.clone()),
         );
-        prepare(&versions, (&plan, &progress), &options.metrics);
-        let shared = Shared {
-            begun_at: begun_at(&buffer, dead_letters.as_ref()),
+        init_metrics(&versions, (&plan, &progress), &options.metrics);
+        let shared = PipelineShared {
+            start_seqs: next_seqs(&buffer, dead_letters.as_ref()),
             recovery,
             flows: flows(&plan),
             versions,
@@ -166,10 +170,10 @@ impl Pipeline {
             epoch,
             buffer,
             progress,
-            board,
+            status,
             dead_letters,
             ingresses,
-            desk: Arc::new(Desk::new()),
+            source_control: Arc::new(SourceMailbox::new()),
             drain: watch::Sender::new(None),
             abort: CancellationToken::new(),
             ended,
@@ -178,7 +182,7 @@ impl Pipeline {
         let crash_registration = resources.crash_guard.as_ref().map(CrashGuard::register);
         let isolation = (resources.compute, crash_registration.as_ref());
         Ok(Self {
-            keepers: keepers(&shared, log.as_ref(), &options.metrics)?,
+            operators: operator_runners(&shared, log.as_ref(), &options.metrics)?,
             evaluator: evaluator(&shared, only_replays, isolation, &options.metrics),
             shared: Arc::new(shared),
             checkpoint: Arc::new(checkpoint),
@@ -186,99 +190,102 @@ impl Pipeline {
             host: resources.host,
             log,
             source,
-            turn: Arc::new(Turn::new(position.clone())),
+            position_tracker: Arc::new(IngestPositionTracker::new(position.clone())),
             position,
             generation,
-            stop_intake: CancellationToken::new(),
-            queue: None,
+            stop_reading: CancellationToken::new(),
+            dead_letter_sink: None,
             crash_registration,
         })
     }
 
-    /// Lets a sink have a copy of each dead letter, under the name of this node.
-    pub(crate) fn copy_letters_to(&mut self, sink: SinkPlan, node: u64) {
-        let letters = self.shared.dead_letters.clone().zip(self.log.clone());
-        self.queue = letters.map(|(letters, log)| {
-            Arc::new(Queue {
+    /// Copies every dead letter to `sink`, labeled with this node's ID.
+    pub(crate) fn set_dead_letter_sink(&mut self, sink: SinkPlan, node: u64) {
+        let dead_letters = self.shared.dead_letters.clone().zip(self.log.clone());
+        self.dead_letter_sink = dead_letters.map(|(dead_letters, log)| {
+            Arc::new(DeadLetterSinkSync {
                 workflow: self.shared.plan.id.clone(),
                 epoch: self.shared.epoch,
                 node: format!("{node:016x}"),
                 sink,
                 host: self.host.clone(),
-                letters,
+                dead_letters,
                 log,
-                board: self.shared.board.clone(),
-                telling: tokio::sync::Mutex::default(),
-                is_explained: AtomicBool::default(),
-                told: AtomicU64::default(),
+                status: self.shared.status.clone(),
+                sync_lock: tokio::sync::Mutex::default(),
+                is_reported: AtomicBool::default(),
+                next_seq: AtomicU64::default(),
             })
         });
     }
 
-    pub(crate) fn shared(&self) -> &Arc<Shared> {
+    pub(crate) fn shared(&self) -> &Arc<PipelineShared> {
         &self.shared
     }
 
-    /// Runs the workflow to its end; `last` is done before anybody is told of that.
-    pub(crate) async fn run(mut self, last: impl Future<Output = ()> + Send) {
+    /// Runs the workflow to completion. The given future is awaited before the `ended` token is
+    /// canceled.
+    pub(crate) async fn run(mut self, cleanup: impl Future<Output = ()> + Send) {
         let workflow = self.shared.plan.id.clone();
         let (state, reason) = match panics::supervise("the workflow", self.run_to_end()).await {
             Ok(state) => (state, None),
-            Err(Stop::Cancelled) => (State::Stopped, None),
-            Err(Stop::Full { error } | Stop::Failed { error }) => (State::Failed, Some(error)),
+            Err(StopReason::Cancelled) => (WorkflowRunState::Stopped, None),
+            Err(StopReason::Full { error } | StopReason::Failed { error }) => {
+                (WorkflowRunState::Failed, Some(error))
+            }
         };
         if let Some(error) = &reason {
             tracing::error!(%workflow, error, "workflow failed");
             let failures = &self.options.metrics.workflow_failures;
             failures.with_label_values(&[&*workflow]).inc();
-            // After a panic of the supervisor itself, parts may still be running.
+            // If the supervisor itself panicked, components may still be running.
             self.shared.abort.cancel();
         } else {
-            tracing::info!(%workflow, state = state.as_str(), "workflow ended");
+            tracing::info!(%workflow, state = state.as_str(), "workflow stopped");
         }
-        self.shared.board.enter(state, reason);
-        if let Some(letters) = &self.shared.dead_letters {
-            // I4: not before the sinks have ended.
-            letters.lines().end(self.shared.epoch);
+        self.shared.status.transition(state, reason);
+        if let Some(dead_letters) = &self.shared.dead_letters {
+            // I4: only after the sinks have stopped.
+            dead_letters.key_queues().stop(self.shared.epoch);
         }
-        if let Err(panic) = panics::catch_async(last).await {
+        if let Err(panic) = panics::catch_async(cleanup).await {
             tracing::error!(%workflow, "closing the remote buffer {panic}");
         }
         drop(self.crash_registration.take());
         self.shared.ended.cancel();
     }
 
-    async fn run_to_end(&self) -> Result<State, Stop> {
-        let mut parts = self.start_parts();
-        match panics::catch_async(self.run_parts(&mut parts)).await {
+    async fn run_to_end(&self) -> Result<WorkflowRunState, StopReason> {
+        let mut components = self.start_components();
+        match panics::catch_async(self.supervise_components(&mut components)).await {
             Ok(ended) => ended,
             Err(panic) => {
                 let stop = panic.stop("stopping the workflow");
-                self.fail(&mut parts, "workflow", stop).await
+                self.fail(&mut components, "workflow", stop).await
             }
         }
     }
 
-    fn start_parts(&self) -> Parts {
+    fn start_components(&self) -> PipelineComponents {
         let (report, failures) = mpsc::channel(16);
-        let tasks = Tasks::new();
-        let delivered = Tasks::new();
+        let tasks = TaskGroup::new();
+        let delivered = TaskGroup::new();
         let end = watch::Sender::new(None);
-        let probes = Probes::new(
+        let probes = StartupProbes::new(
             self.shared.plan.id.clone(),
-            self.shared.board.clone(),
+            self.shared.status.clone(),
             self.shared.drain.subscribe(),
         );
-        self.start(&tasks, "begin", &report, self.begin(probes.clone()));
+        self.start(&tasks, "startup", &report, self.startup(probes.clone()));
         self.start_deliveries(&delivered, &report, &probes, end.subscribe());
-        if let Some(queue) = self.queue.clone() {
-            self.start(&tasks, "dead letter sink", &report, async move {
+        if let Some(queue) = self.dead_letter_sink.clone() {
+            self.start(&tasks, "dead-letter sink", &report, async move {
                 queue.run().await
             });
         }
-        let workflow = Workflow::of(self.shared.clone());
-        if let Some(redrive) = Redrive::new(workflow, self.queue.clone()) {
-            self.start(&tasks, "redrive", &report, redrive.run());
+        let workflow = Workflow::new(self.shared.clone());
+        if let Some(redrive) = AutoReplayer::new(workflow, self.dead_letter_sink.clone()) {
+            self.start(&tasks, "dead-letter replay", &report, redrive.run());
         }
         let checkpoint = self.checkpoint.clone();
         self.start(&tasks, "checkpoint", &report, async move {
@@ -288,10 +295,10 @@ impl Pipeline {
         self.start(&tasks, "replica", &report, async move {
             checkpoint.replicate().await
         });
-        for keeper in &self.keepers {
-            self.start(&tasks, "timer", &report, keeper.clone().supervise_timer());
+        for operator in &self.operators {
+            self.start(&tasks, "timer", &report, operator.clone().supervise_timer());
         }
-        if let Some(saver) = self.saver() {
+        if let Some(saver) = self.savepoint_writer() {
             self.start(&tasks, "savepoints", &report, async move {
                 saver.run().await;
                 Ok(())
@@ -300,66 +307,76 @@ impl Pipeline {
         let intake = self
             .source
             .clone()
-            .map(|factory| self.start_intake(&tasks, &report, probes, factory));
+            .map(|factory| self.start_source_reader(&tasks, &report, probes, factory));
         if intake.is_none() {
-            // Nothing is read, so nobody will ever answer.
-            drop(self.shared.desk.asked());
+            // There is no source reader, so no command would ever be answered.
+            drop(self.shared.source_control.take_receiver());
         }
-        Parts {
+        PipelineComponents {
             tasks,
             failures,
-            delivered,
-            intake,
+            delivery_tasks: delivered,
+            source_reader: intake,
             end,
         }
     }
 
-    /// Opens the way in, and says so, once enough of the workflow answers.
-    fn begin(&self, probes: Probes) -> impl Future<Output = Result<(), Stop>> + Send + 'static {
+    /// Opens the ingress and marks the workflow as running once enough connectors are reachable.
+    fn startup(
+        &self,
+        probes: StartupProbes,
+    ) -> impl Future<Output = Result<(), StopReason>> + Send + 'static {
         let shared = self.shared.clone();
         let pulls = self.source.is_some();
-        // Who pushes at `delivered` waits for every sink; at `durable` the way in is open from the start.
-        let all = !shared.ingresses.is_empty() && shared.plan.acknowledge == Level::Delivered;
-        let sinks = if all { shared.plan.sinks.len() } else { 1 };
+        // At level `delivered`, pushing waits for every sink; at `durable`, the ingress is open
+        // from the start.
+        let needs_all_sinks = !shared.ingresses.is_empty()
+            && shared.plan.acknowledge == AcknowledgmentLevel::Delivered;
+        let sinks = if needs_all_sinks {
+            shared.plan.sinks.len()
+        } else {
+            1
+        };
         async move {
-            shared.recovery.begun().await;
+            shared.recovery.wait_for_startup_replay().await;
             if !probes.ready(pulls, sinks).await {
                 return Ok(());
             }
             for ingress in &shared.ingresses {
                 ingress.gate().open();
             }
-            shared.board.begin();
+            shared.status.mark_running();
             tracing::info!(
                 workflow = %shared.plan.id, epoch = shared.epoch,
-                acknowledge = shared.plan.acknowledge.as_str(), "workflow runs"
+                acknowledge = shared.plan.acknowledge.as_str(), "workflow running"
             );
             Ok(())
         }
     }
 
-    /// Starts a part that reports if it fails or panics.
+    /// Spawns a component and reports its failure or panic.
     fn start(
         &self,
-        tasks: &Tasks,
+        tasks: &TaskGroup,
         name: &'static str,
-        report: &mpsc::Sender<(&'static str, Stop)>,
-        part: impl Future<Output = Result<(), Stop>> + Send + 'static,
+        report: &mpsc::Sender<(&'static str, StopReason)>,
+        component: impl Future<Output = Result<(), StopReason>> + Send + 'static,
     ) {
         let report = report.clone();
         let abort = self.shared.abort.clone();
         let cancelled = tasks.cancelled().clone();
-        let part = Box::pin(part);
+        let component = Box::pin(component);
         tasks.spawn(name, async move {
             let task = format!("the {name} task");
             let result = tokio::select! {
                 // I13: a task that dies fails its workflow.
-                result = panics::supervise(&task, part) => result,
+                result = panics::supervise(&task, component) => result,
                 () = abort.cancelled() => Ok(()),
                 () = cancelled.cancelled() => Ok(()),
             };
             if let Err(stop) = result {
-                // One failure is enough: if the queue is full or gone, the workflow is ending anyway.
+                // One failure is enough: if the channel is full or closed, the workflow is already
+                // stopping.
                 drop(report.try_send((name, stop)));
             }
         });
@@ -367,38 +384,38 @@ impl Pipeline {
 
     fn start_deliveries(
         &self,
-        tasks: &Tasks,
-        report: &mpsc::Sender<(&'static str, Stop)>,
-        probes: &Probes,
+        tasks: &TaskGroup,
+        report: &mpsc::Sender<(&'static str, StopReason)>,
+        probes: &StartupProbes,
         end: watch::Receiver<Option<u64>>,
     ) {
-        let Shared {
+        let PipelineShared {
             plan,
             progress,
-            board,
+            status,
             buffer,
             ..
         } = &*self.shared;
         let cursors = progress.cursors();
         let claimed = cursors.iter().copied().max().unwrap_or(0);
-        let lanes = Arc::new(Lanes::new(&cursors, claimed));
+        let membership = Arc::new(DispatcherMembership::new(&cursors, claimed));
         let mut queues = Vec::new();
         for (index, sink) in plan.sinks.iter().enumerate() {
-            let (queue, receiver) = mpsc::channel(QUEUE);
+            let (queue, receiver) = mpsc::channel(SINK_QUEUE_CAPACITY);
             queues.push((queue, sink.delivery.on_slow_sink));
-            let own = Evaluator::new(self.evaluator.clone(), false);
-            let mut feed = Feed::new(
+            let catch_up_evaluator = ChunkEvaluator::new(self.evaluator.clone(), false);
+            let mut feed = SinkFeed::new(
                 index,
                 receiver,
-                lanes.clone(),
-                own,
+                membership.clone(),
+                catch_up_evaluator,
                 buffer.clone(),
-                board.clone(),
+                status.clone(),
             );
             if cursors[index] < claimed {
-                feed.begin_behind(cursors[index]);
+                feed.start_detached(cursors[index]);
             }
-            let halt = Halt {
+            let halt = SinkShutdown {
                 sink: index,
                 progress: progress.clone(),
                 drain: self.shared.drain.subscribe(),
@@ -409,71 +426,76 @@ impl Pipeline {
             let (probes, sink) = (probes.clone(), sink.clone());
             let recovery = self.shared.recovery.clone();
             self.start(tasks, "delivery", report, async move {
-                let answers = async {
-                    recovery.known().await;
+                let is_ready = async {
+                    recovery.wait_until_indexed().await;
                     probes.sink(index, &sink.id, &*sink.factory).await
                 };
-                let answers = tokio::select! {
+                let is_ready = tokio::select! {
                     biased;
-                    answers = answers => answers,
+                    is_ready = is_ready => is_ready,
                     () = halt.idle() => false,
                 };
-                if answers {
+                if is_ready {
                     panics::supervise(&format!("sink `{}`", sink.id), writer.run(feed)).await?;
                 }
-                // Stopped before it began: what waits for it stays in the buffer.
+                // If the sink was stopped before it started, its messages stay in the buffer.
                 Ok(())
             });
         }
-        let pass = Pass {
-            reader: Ahead::of(
+        let dispatcher = Dispatcher {
+            reader: ChunkPrefetcher::new(
                 buffer.reader(claimed),
                 self.shared.versions.clone(),
                 self.evaluator.crash_watch.clone(),
             ),
-            evaluator: Evaluator::new(self.evaluator.clone(), true),
-            lanes,
+            evaluator: ChunkEvaluator::new(self.evaluator.clone(), true),
+            membership,
             queues,
-            board: board.clone(),
+            status: status.clone(),
         };
-        self.start(tasks, "pass", report, pass.run(end));
+        self.start(tasks, "dispatcher", report, dispatcher.run(end));
     }
 
-    /// Starts the writers of a sink's lanes, where it has some, and returns what feeds them or writes by itself.
+    /// Starts the sink's lane writers, if it has lanes. Returns the router that feeds them, or else
+    /// the single writer.
     fn writer(
         &self,
-        (tasks, report): (&Tasks, &mpsc::Sender<(&'static str, Stop)>),
-        delivery: Delivery,
+        (tasks, report): (&TaskGroup, &mpsc::Sender<(&'static str, StopReason)>),
+        delivery: SinkDelivery,
         cursor: u64,
-    ) -> Writer {
-        let Some(lanes) = self.shared.plan.lanes(delivery.id()) else {
-            return Writer::One(Box::new(delivery));
+    ) -> FeedConsumer {
+        let Some(lane_plan) = self.shared.plan.lanes(delivery.id()) else {
+            return FeedConsumer::Single(Box::new(delivery));
         };
         let sink = format!("sink `{}`", delivery.id());
-        let (divider, writers) = delivery.divide(lanes, cursor);
+        let (divider, writers) = delivery.into_lanes(lane_plan, cursor);
         for writer in writers {
             let sink = sink.clone();
             self.start(tasks, "lane", report, async move {
                 panics::supervise(&sink, writer.run()).await
             });
         }
-        Writer::Lanes(Box::new(divider))
+        FeedConsumer::Lanes(Box::new(divider))
     }
 
-    /// Makes what writes a sink.
-    fn delivery(&self, index: usize, halt: Halt) -> Delivery {
-        let Shared {
+    /// Creates the delivery for a sink.
+    fn delivery(&self, index: usize, halt: SinkShutdown) -> SinkDelivery {
+        let PipelineShared {
             plan,
             progress,
-            board,
+            status,
             buffer,
             ..
         } = &*self.shared;
         let mut sink = plan.sinks[index].clone();
-        if let Some(keeper) = self.keepers.iter().find(|keeper| keeper.index() == index) {
-            sink.factory = Arc::new(keeper.clone());
+        if let Some(operator) = self
+            .operators
+            .iter()
+            .find(|operator| operator.index() == index)
+        {
+            sink.factory = Arc::new(operator.clone());
         }
-        Delivery::new(delivery::Setup {
+        SinkDelivery::new(delivery::DeliverySetup {
             index,
             ignores_table_events: plan.ignores_table_events(&sink.id),
             rate_limit: plan.rate_limit(&sink.id),
@@ -482,7 +504,7 @@ impl Pipeline {
                 sink: sink.id.clone(),
                 stream: buffer.stream().clone(),
                 epoch: self.shared.epoch,
-                tenure: if self.drains() {
+                tenure: if self.is_draining_orphan() {
                     Right::Drain
                 } else {
                     Right::Owner
@@ -495,93 +517,97 @@ impl Pipeline {
             buffer: buffer.clone(),
             dead_letters: self.shared.dead_letters.clone(),
             recovery: self.shared.recovery.clone(),
-            board: board.clone(),
+            status: status.clone(),
             metrics: self.options.metrics.clone(),
             covers: self
                 .source
                 .clone()
-                .filter(|_| plan.acknowledge == Level::Delivered),
+                .filter(|_| plan.acknowledge == AcknowledgmentLevel::Delivered),
             halt,
             flow: self.shared.flows[index].clone(),
             crash_watch: self.evaluator.crash_watch.clone(),
         })
     }
 
-    /// Whether what is run is a buffer that was set aside.
-    fn drains(&self) -> bool {
+    /// Returns whether this run drains an orphaned buffer.
+    fn is_draining_orphan(&self) -> bool {
         self.shared.scope != self.shared.plan.id
     }
 }
 
-/// Returns the numbers that the next message and the next dead letter will get.
-fn begun_at(buffer: &Buffer, letters: Option<&DeadLetters>) -> (u64, u64) {
-    let next_letter = letters.map(|letters| letters.bounds().1);
-    (buffer.bounds().1, next_letter.unwrap_or_default())
+/// Returns the sequence numbers of the next message and the next dead letter.
+fn next_seqs(buffer: &WorkflowBuffer, dead_letters: Option<&DeadLetterQueue>) -> (u64, u64) {
+    let next_dead_letter = dead_letters.map(|dead_letters| dead_letters.bounds().1);
+    (buffer.bounds().1, next_dead_letter.unwrap_or_default())
 }
 
-fn prepare(versions: &Versions, (plan, progress): (&WorkflowPlan, &Progress), metrics: &Metrics) {
+fn init_metrics(
+    versions: &GraphVersions,
+    (plan, progress): (&WorkflowPlan, &DeliveryProgress),
+    metrics: &EngineMetrics,
+) {
     let source = [&*plan.id, &*plan.source.id];
     progress.count_successes(metrics.processed.with_label_values(&source));
-    if let Some(present) = versions.present() {
-        metrics.prepare(plan, &present.graph);
+    if let Some(current) = versions.current() {
+        metrics.init_workflow(plan, &current.graph);
     }
 }
 
-fn flows(plan: &WorkflowPlan) -> Vec<Arc<Flow>> {
+fn flows(plan: &WorkflowPlan) -> Vec<Arc<FlowControl>> {
     let sinks = plan.sinks.iter();
-    let flows = sinks.map(|sink| Arc::new(Flow::new(&sink.delivery)));
+    let flows = sinks.map(|sink| Arc::new(FlowControl::new(&sink.delivery)));
     flows.collect()
 }
 
-/// Makes what runs the nodes of the present graph that remember.
-fn keepers(
-    shared: &Shared,
+/// Creates a runner for each stateful operator of the current graph.
+fn operator_runners(
+    shared: &PipelineShared,
     log: Option<&DataLog>,
-    metrics: &Metrics,
-) -> Result<Vec<Keeper>, StartError> {
-    let present = shared.versions.present();
-    let residents = present.map_or_else(Vec::new, |present| present.graph.residents());
-    if residents.is_empty() {
+    metrics: &EngineMetrics,
+) -> Result<Vec<OperatorRunner>, StartError> {
+    let current = shared.versions.current();
+    let steps = current.map_or_else(Vec::new, |current| current.graph.stateful_operators());
+    if steps.is_empty() {
         return Ok(Vec::new());
     }
-    let (Buffer::File(buffer), Some(log), Some(letters)) =
+    let (WorkflowBuffer::File(buffer), Some(log), Some(dead_letters)) =
         (&shared.buffer, log, &shared.dead_letters)
     else {
         return Err(StartError::NoLog);
     };
-    let keepers = residents.into_iter().map(|(index, resident)| {
-        let keeper = Keeper::new(memory::Setup {
-            resident,
+    let operators = steps.into_iter().map(|(index, step)| {
+        let operator = OperatorRunner::new(stateful::OperatorSetup {
+            operator: step,
             index,
             workflow: shared.plan.id.clone(),
             scope: shared.scope.clone(),
             log: log.clone(),
             buffer: buffer.clone(),
-            letters: letters.clone(),
+            dead_letters: dead_letters.clone(),
             progress: shared.progress.clone(),
-            board: shared.board.clone(),
+            status: shared.status.clone(),
             metrics: metrics.clone(),
         });
-        keeper.map_err(StartError::Log)
+        operator.map_err(StartError::Log)
     });
-    keepers.collect()
+    operators.collect()
 }
 
-/// Returns what all that evaluate the graph have in common.
+/// Returns the context shared by all graph evaluators.
 fn evaluator(
-    shared: &Shared,
+    shared: &PipelineShared,
     only_replays: bool,
     (compute, registration): (Arc<ComputePool>, Option<&CrashRegistration>),
-    metrics: &Metrics,
+    metrics: &EngineMetrics,
 ) -> EvaluatorContext {
     let plan = &shared.plan;
     EvaluatorContext {
         versions: shared.versions.clone(),
         only_replays,
-        transactions: Transactions::of(plan),
+        transactions: TransactionalSources::from_plan(plan),
         sinks: plan.sinks.iter().map(|sink| sink.id.clone()).collect(),
         dead_letters: shared.dead_letters.clone(),
-        board: shared.board.clone(),
+        status: shared.status.clone(),
         metrics: metrics.clone(),
         workflow: plan.id.clone(),
         source: plan.source.id.clone(),

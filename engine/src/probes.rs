@@ -1,157 +1,168 @@
-//! Tests of a workflow's source and sinks before each begins.
+//! Connection tests for a workflow's source and sinks before they start.
 //!
-//! All are tested at once, and each again until it answers. A sink begins when it answers; the source is read
-//! once it and at least one sink do, so that one that is away holds back nobody else.
+//! All connectors are probed concurrently, each until it responds. A sink starts as soon as it
+//! responds. The source is read once it and at least one sink respond, so an unreachable sink does
+//! not block the others.
 
 use std::{collections::BTreeMap, future::Future, sync::Arc, time::Duration};
 
-use hermod_sdk::{ConnectorError, Policy, SinkFactory, SourceFactory, Text};
+use hermod_sdk::{ConnectorError, ErrorPolicy, SinkFactory, SourceFactory, Text};
 use tokio::{sync::watch, time::Instant};
 
-use crate::{backoff::Backoff, status::Board};
+use crate::{backoff::Backoff, status::WorkflowStatusReporter};
 
-/// Longest wait for one connection test.
+/// Timeout of a single probe.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The tests of one workflow.
+/// The startup probes of one workflow.
 #[derive(Clone)]
-pub(crate) struct Probes {
+pub(crate) struct StartupProbes {
     workflow: Text,
-    board: Board,
+    status: WorkflowStatusReporter,
     drain: watch::Receiver<Option<Instant>>,
-    answers: Arc<watch::Sender<Answers>>,
+    results: Arc<watch::Sender<StartupProbeResults>>,
 }
 
-/// Who has answered so far.
+/// The connectors that have responded so far.
 #[derive(Clone, Debug, Default)]
-struct Answers {
+struct StartupProbeResults {
     source: bool,
     sinks: usize,
-    // What the last test of each other one said.
+    // Last error of each connector that has not responded yet.
     failures: BTreeMap<String, String>,
 }
 
-/// What is tested.
+/// The connector being probed.
 #[derive(Clone, Copy)]
-enum Who<'a> {
+enum StartupProbeTarget<'a> {
     Source(&'a str),
     Sink(usize, &'a str),
 }
 
-impl Probes {
-    /// Tests end without an answer once `drain` asks for the end.
+impl StartupProbes {
+    /// Creates the probes. They give up when `drain` requests a shutdown.
     pub(crate) fn new(
         workflow: Text,
-        board: Board,
+        status: WorkflowStatusReporter,
         drain: watch::Receiver<Option<Instant>>,
     ) -> Self {
         Self {
             workflow,
-            board,
+            status,
             drain,
-            answers: Arc::new(watch::Sender::new(Answers::default())),
+            results: Arc::new(watch::Sender::new(StartupProbeResults::default())),
         }
     }
 
-    /// Waits until the source answers and a sink does; `false` when stopped.
+    /// Waits until the source and at least one sink respond. Returns `false` if stopped.
     pub(crate) async fn source(&self, id: &str, source: &dyn SourceFactory) -> bool {
         let probe = || async {
             match source.probe().await {
-                // No wait mends it; opened at its position, the source may have what it needs, or says what is wrong.
-                Err(error) if error.kind().policy() == Policy::Stop => Ok(()),
-                answer => answer,
+                // Retrying cannot help. Opening the source at its position either succeeds or
+                // reports the actual error.
+                Err(error) if error.kind().policy() == ErrorPolicy::Stop => Ok(()),
+                result => result,
             }
         };
-        self.pass(Who::Source(id), probe).await && self.until(|answers| answers.sinks > 0).await
+        self.probe_until_ok(StartupProbeTarget::Source(id), probe)
+            .await
+            && self.until(|results| results.sinks > 0).await
     }
 
-    /// Waits until a sink answers; `false` when stopped.
+    /// Waits until a sink responds. Returns `false` if stopped.
     pub(crate) async fn sink(&self, index: usize, id: &str, sink: &dyn SinkFactory) -> bool {
-        self.pass(Who::Sink(index, id), || sink.probe()).await
-    }
-
-    /// Waits until so many sinks answer, and the source if there is one to read; `false` when stopped.
-    pub(crate) async fn ready(&self, source: bool, sinks: usize) -> bool {
-        self.until(|answers| answers.sinks >= sinks && (answers.source || !source))
+        self.probe_until_ok(StartupProbeTarget::Sink(index, id), || sink.probe())
             .await
     }
 
-    async fn until(&self, enough: impl Fn(&Answers) -> bool) -> bool {
-        let mut answers = self.answers.subscribe();
+    /// Waits until `sinks` sinks respond, and the source too if `source` is set. Returns `false` if
+    /// stopped.
+    pub(crate) async fn ready(&self, source: bool, sinks: usize) -> bool {
+        self.until(|results| results.sinks >= sinks && (results.source || !source))
+            .await
+    }
+
+    async fn until(&self, is_ready: impl Fn(&StartupProbeResults) -> bool) -> bool {
+        let mut results = self.results.subscribe();
         tokio::select! {
-            waited = answers.wait_for(enough) => waited.is_ok(),
-            () = asked(self.drain.clone()) => false,
+            waited = results.wait_for(is_ready) => waited.is_ok(),
+            () = drain_requested(self.drain.clone()) => false,
         }
     }
 
-    async fn pass<F>(&self, who: Who<'_>, probe: impl Fn() -> F) -> bool
+    async fn probe_until_ok<F>(&self, target: StartupProbeTarget<'_>, probe: impl Fn() -> F) -> bool
     where
         F: Future<Output = Result<(), ConnectorError>>,
     {
         let mut backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(15));
         loop {
-            // A stop that comes meanwhile waits for the answer: a sink that is there gets what is in hand.
-            let result = limited(probe()).await;
+            // A concurrent stop waits for the result, so that a reachable sink still receives the
+            // buffered messages.
+            let result = with_timeout(probe()).await;
             let done = result.is_ok();
-            self.note(who, result);
+            self.record(target, result);
             if done {
                 return true;
             }
             tokio::select! {
                 () = tokio::time::sleep(backoff.next_delay()) => {}
-                () = asked(self.drain.clone()) => return false,
+                () = drain_requested(self.drain.clone()) => return false,
             }
         }
     }
 
-    /// Shows what a test said.
-    fn note(&self, who: Who<'_>, result: Result<(), String>) {
-        let name = match who {
-            Who::Source(id) => format!("source `{id}`"),
-            Who::Sink(_, id) => format!("sink `{id}`"),
+    /// Publishes a probe result in the workflow status.
+    fn record(&self, target: StartupProbeTarget<'_>, result: Result<(), String>) {
+        let name = match target {
+            StartupProbeTarget::Source(id) => format!("source `{id}`"),
+            StartupProbeTarget::Sink(_, id) => format!("sink `{id}`"),
         };
         let failure = result.err();
         if let Some(failure) = &failure {
-            tracing::warn!(workflow = %self.workflow, error = format!("{name}: {failure}"), "not ready to start; trying again");
+            tracing::warn!(workflow = %self.workflow, error = format!("{name}: {failure}"), "connection test failed; retrying");
         }
-        match who {
-            Who::Source(_) => self.board.block_source(failure.clone()),
-            Who::Sink(index, _) => self.board.block(index, failure.clone()),
+        match target {
+            StartupProbeTarget::Source(_) => self.status.set_source_error(failure.clone()),
+            StartupProbeTarget::Sink(index, _) => {
+                self.status.set_sink_error(index, failure.clone())
+            }
         }
         let mut reason = None;
-        self.answers.send_modify(|answers| {
-            match (failure, who) {
-                (Some(failure), _) => drop(answers.failures.insert(name, failure)),
-                (None, Who::Source(_)) => {
-                    answers.source = true;
-                    answers.failures.remove(&name);
+        self.results.send_modify(|results| {
+            match (failure, target) {
+                (Some(failure), _) => drop(results.failures.insert(name, failure)),
+                (None, StartupProbeTarget::Source(_)) => {
+                    results.source = true;
+                    results.failures.remove(&name);
                 }
-                (None, Who::Sink(..)) => {
-                    answers.sinks += 1;
-                    answers.failures.remove(&name);
+                (None, StartupProbeTarget::Sink(..)) => {
+                    results.sinks += 1;
+                    results.failures.remove(&name);
                 }
             }
-            let failures: Vec<_> = answers
+            let failures: Vec<_> = results
                 .failures
                 .iter()
                 .map(|(name, failure)| format!("{name}: {failure}"))
                 .collect();
             reason = (!failures.is_empty()).then(|| failures.join("; "));
         });
-        self.board.probing(reason);
+        self.status.set_probing_reason(reason);
     }
 }
 
-/// Waits until a drain is asked for.
-pub(crate) async fn asked(mut drain: watch::Receiver<Option<Instant>>) {
+/// Waits until a drain is requested.
+pub(crate) async fn drain_requested(mut drain: watch::Receiver<Option<Instant>>) {
     // The sender lives as long as the workflow, so the wait cannot fail.
     let _closed = drain.wait_for(Option::is_some).await.is_err();
 }
 
-async fn limited(probe: impl Future<Output = Result<(), ConnectorError>>) -> Result<(), String> {
+async fn with_timeout(
+    probe: impl Future<Output = Result<(), ConnectorError>>,
+) -> Result<(), String> {
     match tokio::time::timeout(PROBE_TIMEOUT, probe).await {
         Ok(Ok(())) => Ok(()),
         Ok(Err(error)) => Err(error.report()),
-        Err(_) => Err(format!("no answer within {} s", PROBE_TIMEOUT.as_secs())),
+        Err(_) => Err(format!("no response within {} s", PROBE_TIMEOUT.as_secs())),
     }
 }

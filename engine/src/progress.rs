@@ -1,5 +1,5 @@
-//! How far each sink has come, and how far all of them have: the contiguous mark behind every
-//! acknowledgement.
+//! Tracks each sink's cursor and the low watermark of all sinks, on which every acknowledgment is
+//! based.
 
 mod successes;
 
@@ -12,81 +12,86 @@ use hermod_sdk::Position;
 use prometheus::IntCounter;
 use tokio::sync::{Notify, watch};
 
-use crate::{buffer::Ring, source_position};
+use crate::{buffer::RingBuffer, source_position};
 use successes::SuccessCounter;
 
-/// Everything below `next` is confirmed, dead-lettered or filtered on purpose (I3).
+/// A point in the buffer. Everything below `next` is confirmed, dead-lettered or filtered out (I3).
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Mark {
+pub(crate) struct ProgressMark {
     pub(crate) next: u64,
-    /// Source position that this covers, where one is known.
+    /// Source position that this mark covers, if known.
     pub(crate) position: Option<Position>,
 }
 
-impl Mark {
-    /// Takes a later mark in.
-    pub(crate) fn follow(&mut self, later: Self) {
+impl ProgressMark {
+    /// Advances to a later mark.
+    pub(crate) fn advance_to(&mut self, later: Self) {
         self.next = later.next;
         match (&mut self.position, later.position) {
-            (Some(known), Some(later)) => known.merge(&later),
-            (known @ None, later) => *known = later,
+            (Some(current), Some(later)) => current.merge(&later),
+            (current @ None, later) => *current = later,
             (Some(_), None) => {}
         }
     }
 }
 
 /// Cursors of all sinks of a workflow.
-pub(crate) struct Progress {
-    marks: Mutex<Marks>,
-    low: watch::Sender<Mark>,
+pub(crate) struct DeliveryProgress {
+    marks: Mutex<ProgressState>,
+    low: watch::Sender<ProgressMark>,
     moved: Notify,
-    // Freed at once, without a detour over a task: intake waits for the room.
-    ring: Option<Arc<Ring>>,
+    // Trimmed inline rather than by a task, because ingest may be waiting for the space.
+    ring: Option<Arc<RingBuffer>>,
 }
 
 #[derive(Default)]
-struct Marks {
-    sinks: Vec<Passed>,
-    /// A position that came without messages: it stands behind everything below its number.
-    alone: Mark,
+struct ProgressState {
+    sinks: Vec<SinkProgress>,
+    /// A position that arrived without messages. It applies once everything below its sequence
+    /// number is passed.
+    standalone: ProgressMark,
     successes: Option<SuccessCounter>,
 }
 
-/// How far one sink has come.
+/// Progress of one sink.
 #[derive(Clone, Debug, Default)]
-struct Passed {
-    mark: Mark,
-    /// Behind the messages that the mark's position is from.
-    known: u64,
+struct SinkProgress {
+    mark: ProgressMark,
+    /// Sequence number after the messages that the mark's position came from.
+    position_seq: u64,
 }
 
-impl Marks {
-    /// I3, I4: the mark of all is the lowest, so an acknowledgement never implies a later message.
-    fn low(&self) -> Mark {
-        let lowest = self.sinks.iter().min_by_key(|passed| passed.mark.next);
-        let Passed { mut mark, known } = lowest.cloned().unwrap_or_default();
-        if let Some(position) = &self.alone.position
-            && (known..=mark.next).contains(&self.alone.next)
+impl ProgressState {
+    /// I3, I4: the shared mark is the minimum, so an acknowledgment never covers an undelivered
+    /// message.
+    fn low(&self) -> ProgressMark {
+        let lowest = self.sinks.iter().min_by_key(|sink| sink.mark.next);
+        let SinkProgress {
+            mut mark,
+            position_seq,
+        } = lowest.cloned().unwrap_or_default();
+        if let Some(position) = &self.standalone.position
+            && (position_seq..=mark.next).contains(&self.standalone.next)
         {
-            source_position::take(&mut mark.position, position);
+            source_position::merge(&mut mark.position, position);
         }
         mark
     }
 }
 
-impl Progress {
-    /// Begins with each sink's cursor.
-    pub(crate) fn new(cursors: &[u64], ring: Option<Arc<Ring>>) -> Self {
-        let passed = |next: &u64| Passed {
-            mark: Mark {
+impl DeliveryProgress {
+    /// Creates the tracker from each sink's cursor.
+    pub(crate) fn new(cursors: &[u64], ring: Option<Arc<RingBuffer>>) -> Self {
+        let at_cursor = |next: &u64| SinkProgress {
+            mark: ProgressMark {
                 next: *next,
                 position: None,
             },
-            known: 0,
+            position_seq: 0,
         };
-        let marks = Marks {
-            sinks: cursors.iter().map(passed).collect(),
-            alone: Mark::default(),
+        let marks = ProgressState {
+            sinks: cursors.iter().map(at_cursor).collect(),
+            standalone: ProgressMark::default(),
             successes: None,
         };
         let low = watch::Sender::new(marks.low());
@@ -105,52 +110,54 @@ impl Progress {
         marks.successes = Some(SuccessCounter::new(counter, from));
     }
 
-    /// Notes that messages were not processed successfully. Call it before a cursor passes them.
+    /// Records that messages were not processed successfully. Must be called before a cursor passes
+    /// them.
     pub(crate) fn exclude(&self, messages: Range<u64>) {
         if let Some(successes) = &mut self.lock().successes {
             successes.exclude(messages);
         }
     }
 
-    /// Moves a sink's cursor forward; what it passed must be safe already.
-    pub(crate) fn advance(&self, sink: usize, mark: Mark) {
+    /// Advances a sink's cursor. Everything that it passes must already be safe.
+    pub(crate) fn advance(&self, sink: usize, mark: ProgressMark) {
         let mut marks = self.lock();
-        let Some(own) = marks.sinks.get_mut(sink) else {
+        let Some(progress) = marks.sinks.get_mut(sink) else {
             return;
         };
-        debug_assert!(mark.next >= own.mark.next, "a cursor never moves back");
+        debug_assert!(mark.next >= progress.mark.next, "a cursor never moves back");
         if mark.position.is_some() {
-            own.known = mark.next;
+            progress.position_seq = mark.next;
         }
-        own.mark.follow(mark);
+        progress.mark.advance_to(mark);
         let low = marks.low();
         if let Some(successes) = &mut marks.successes {
-            successes.pass(low.next);
+            successes.advance(low.next);
         }
         drop(marks);
         self.publish(low);
     }
 
-    /// Takes a position that came without messages, behind everything below `next`: it holds once that is passed.
-    pub(crate) fn follow(&self, next: u64, position: &Position) {
+    /// Records a position that arrived without messages. It takes effect once everything below
+    /// `next` is passed.
+    pub(crate) fn record_position(&self, next: u64, position: &Position) {
         let mut marks = self.lock();
-        if marks.alone.next != next {
-            // Messages stand between: for their parts the earlier one is old.
-            marks.alone = Mark {
+        if marks.standalone.next != next {
+            // Messages have arrived since the earlier position, so it may be stale for their parts.
+            marks.standalone = ProgressMark {
                 next,
                 position: None,
             };
         }
-        source_position::take(&mut marks.alone.position, position);
+        source_position::merge(&mut marks.standalone.position, position);
         let low = marks.low();
         drop(marks);
         self.publish(low);
     }
 
-    fn publish(&self, low: Mark) {
+    fn publish(&self, low: ProgressMark) {
         let freed = low.next;
         self.low.send_if_modified(|current| {
-            // Two sinks may come here out of turn; the mark of all only grows.
+            // Sinks can get here out of order; the shared mark only moves forward.
             let moved = low.next >= current.next && *current != low;
             if moved {
                 *current = low;
@@ -168,19 +175,19 @@ impl Progress {
         self.moved.notified().await;
     }
 
-    /// Makes [`Progress::moved`] return once more.
+    /// Wakes [`DeliveryProgress::moved`] without moving a cursor.
     pub(crate) fn nudge(&self) {
         self.moved.notify_one();
     }
 
     /// Returns every sink's cursor.
     pub(crate) fn cursors(&self) -> Vec<u64> {
-        let passed = |passed: &Passed| passed.mark.next;
-        self.lock().sinks.iter().map(passed).collect()
+        let cursor = |cursor: &SinkProgress| cursor.mark.next;
+        self.lock().sinks.iter().map(cursor).collect()
     }
 
-    /// Returns how far all sinks have come.
-    pub(crate) fn low(&self) -> Mark {
+    /// Returns the mark that all sinks have passed.
+    pub(crate) fn low(&self) -> ProgressMark {
         self.low.borrow().clone()
     }
 
@@ -191,7 +198,7 @@ impl Progress {
         let _closed = low.wait_for(|mark| mark.next >= next).await.is_err();
     }
 
-    fn lock(&self) -> MutexGuard<'_, Marks> {
+    fn lock(&self) -> MutexGuard<'_, ProgressState> {
         self.marks.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -204,11 +211,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn i3_head_of_line_gap_holds_back_the_mark_of_all() {
-        let progress = Progress::new(&[0, 0], None);
+    fn i3_slowest_sink_holds_back_low_mark() {
+        let progress = DeliveryProgress::new(&[0, 0], None);
         progress.advance(
             0,
-            Mark {
+            ProgressMark {
                 next: 50,
                 position: None,
             },
@@ -216,7 +223,7 @@ mod tests {
         assert_eq!(progress.low().next, 0);
         progress.advance(
             1,
-            Mark {
+            ProgressMark {
                 next: 5,
                 position: None,
             },
@@ -225,27 +232,27 @@ mod tests {
     }
 
     #[derive(Serialize, Deserialize)]
-    struct At(u64);
+    struct TestPosition(u64);
 
-    impl TypedPosition for At {
+    impl TypedPosition for TestPosition {
         const VERSION: u16 = 1;
         fn covers(&self, other: &Self) -> bool {
             self.0 >= other.0
         }
     }
 
-    fn mark(next: u64, at: u64) -> Mark {
-        Mark {
+    fn mark(next: u64, at: u64) -> ProgressMark {
+        ProgressMark {
             next,
-            position: Some(Position::encode(1, &At(at))),
+            position: Some(Position::encode(1, &TestPosition(at))),
         }
     }
 
     #[test]
-    fn i2_a_position_without_messages_holds_once_what_came_before_it_is_passed() {
-        let progress = Progress::new(&[0], None);
+    fn i2_position_without_messages_applies_after_earlier_messages() {
+        let progress = DeliveryProgress::new(&[0], None);
         progress.advance(0, mark(3, 30));
-        progress.follow(5, &Position::encode(1, &At(60)));
+        progress.record_position(5, &Position::encode(1, &TestPosition(60)));
         assert_eq!(progress.low(), mark(3, 30));
         progress.advance(0, mark(5, 50));
         assert_eq!(progress.low(), mark(5, 60));

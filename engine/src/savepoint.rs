@@ -1,215 +1,240 @@
-//! Savepoints: from where another node goes on with a workflow whose nodes remember.
+//! Savepoints, from which another node can resume a workflow with stateful operators.
 //!
-//! What such nodes remember is in the log of whoever runs them. Now and then reading pauses until all that was read is delivered. Then the
-//! source's position and what the nodes remember say everything, and go to the metadata store together. The source hears of no position
-//! that has no savepoint: from there on it is read again.
+//! Operator state lives in the log of the node that runs the workflow. Periodically, reading pauses
+//! until everything that was read is delivered. The source position and the operator state then
+//! describe the workflow completely, and are written to the metadata store together. A position is
+//! acknowledged to the source only once it has a savepoint, because the source is reread from
+//! there.
 //!
-//! `docs/formats/contents.md` describes a savepoint.
+//! See `docs/formats/contents.md` for the savepoint format.
 
-mod turn;
+mod position_tracker;
 
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use hermod_sdk::{Resumes, SourceOpener, Text};
+use hermod_sdk::{ResumeMode, SourceOpener, Text};
 use hermod_wal::{Batch, Log};
 use tokio::time::{Instant, timeout};
 
 use crate::{
-    buffer::Buffer,
-    checkpoint::Checkpoint,
-    document::{Level, WorkflowPlan},
+    buffer::WorkflowBuffer,
+    checkpoint::Checkpointer,
+    document::{AcknowledgmentLevel, WorkflowPlan},
     graph, keys,
     log::LogError,
-    memory::{self, Halted, Keeper},
-    progress::{Mark, Progress},
-    tenure::StartError,
-    wire::{Fields, WireError, put_bytes},
+    progress::{DeliveryProgress, ProgressMark},
+    stateful::{self, OperatorRunner, SuspendedOperator},
+    takeover::StartError,
+    wire::{WireError, WireFieldReader, put_bytes},
 };
 
-pub(crate) use turn::Turn;
+pub(crate) use position_tracker::IngestPositionTracker;
 
 const FORMAT: u8 = 1;
 
-/// Most that a savepoint takes, packed: each member of the cluster has it in memory (I9).
-pub(crate) const PACKED_BYTES_MAX: usize = 256 << 10;
+/// Maximum compressed size of a savepoint. Every cluster member keeps it in memory (I9).
+pub(crate) const COMPRESSED_BYTES_MAX: usize = 256 << 10;
 
-/// Most that it takes unpacked: it is put into the log in one write.
+/// Maximum uncompressed size of a savepoint. It is restored to the log in one write.
 const BYTES_MAX: usize = 8 << 20;
 
-/// How often the workflow is looked at.
-const LOOK: Duration = Duration::from_secs(1);
+/// Interval between checks of the workflow's progress.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How long a savepoint may be missing before reading pauses for one.
-const EVERY: Duration = Duration::from_secs(10);
+/// How long the workflow can go without a savepoint before reading pauses for one.
+const SAVEPOINT_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Longest wait after one that could not be made.
-const EVERY_MAX: Duration = Duration::from_mins(2);
+/// Maximum backoff after a failed attempt.
+const SAVEPOINT_INTERVAL_MAX: Duration = Duration::from_mins(2);
 
-/// How long reading pauses at most.
-const PAUSE: Duration = Duration::from_secs(1);
+/// Maximum time for which reading pauses.
+const PAUSE_MAX: Duration = Duration::from_secs(1);
 
-/// How long the source waits for a savepoint to hear of its position: it may have to keep all that comes behind it.
-const PATIENCE: Duration = Duration::from_mins(10);
+/// How long an acknowledgment waits for a savepoint. The source may have to retain everything after
+/// the last acknowledged position.
+const ACKNOWLEDGMENT_DELAY_MAX: Duration = Duration::from_mins(10);
 
-/// Whether savepoints are made for a workflow, where there is a store for them: it can be read again, and nobody else has its buffer.
-pub(crate) fn are_made(plan: &WorkflowPlan) -> bool {
+/// Returns whether a workflow uses savepoints, given a metadata store: its source must be
+/// replayable and its buffer local.
+pub(crate) fn are_supported(plan: &WorkflowPlan) -> bool {
     let SourceOpener::Pull(source) = &plan.source.opener else {
         return false;
     };
     let mut nodes = plan.graph.nodes.iter();
-    // A queue gives so many messages and waits until it hears that they are safe.
-    source.terms().resumes == Resumes::Anywhere
-        && nodes.any(|node| graph::kind_that_remembers(&node.kind).is_some())
-        && plan.acknowledge == Level::Delivered
+    // A queue delivers only a limited number of messages before it waits for an acknowledgment.
+    source.terms().resumes == ResumeMode::Anywhere
+        && nodes.any(|node| graph::stateful_kind(&node.kind).is_some())
+        && plan.acknowledge == AcknowledgmentLevel::Delivered
         && plan.source.rereadable
-        && plan.ways_in().is_empty()
-        && !plan.is_buffered_elsewhere()
+        && plan.push_inputs().is_empty()
+        && !plan.has_remote_buffer()
 }
 
-/// Makes savepoints while a workflow runs.
-pub(crate) struct Saver {
+/// Creates savepoints while a workflow runs.
+pub(crate) struct SavepointWriter {
     pub(crate) workflow: Text,
-    pub(crate) keepers: Vec<Keeper>,
-    pub(crate) buffer: Buffer,
-    pub(crate) progress: Arc<Progress>,
-    pub(crate) checkpoint: Arc<Checkpoint>,
-    pub(crate) turn: Arc<Turn>,
+    pub(crate) operators: Vec<OperatorRunner>,
+    pub(crate) buffer: WorkflowBuffer,
+    pub(crate) progress: Arc<DeliveryProgress>,
+    pub(crate) checkpoint: Arc<Checkpointer>,
+    pub(crate) position_tracker: Arc<IngestPositionTracker>,
 }
 
-/// Why there is no savepoint.
-enum Missing {
-    /// Not all that was read is delivered.
+/// Reason why a savepoint could not be created.
+enum SavepointError {
+    /// Some messages that were read have not been delivered yet.
     Busy,
-    /// It would take more than it may.
+    /// The savepoint would exceed the size limit.
     TooLarge,
 }
 
-impl Saver {
-    /// Makes savepoints until it is cancelled.
+impl SavepointWriter {
+    /// Creates savepoints until canceled.
     pub(crate) async fn run(&self) {
         let (mut latest, mut saved) = (None, Instant::now());
-        // When reading may pause for one, and when one is made that needs no pause.
-        let (mut wait, mut pause_at, mut rest_at) = (EVERY, saved + EVERY, saved);
-        let (mut is_large, mut is_told) = (false, false);
+        // Earliest times for the next savepoint that pauses reading, and for the next one while
+        // idle.
+        let (mut wait, mut pause_at, mut idle_save_at) =
+            (SAVEPOINT_INTERVAL, saved + SAVEPOINT_INTERVAL, saved);
+        let (mut is_large, mut has_warned) = (false, false);
         loop {
-            tokio::time::sleep(LOOK).await;
-            let present = self.present();
+            tokio::time::sleep(POLL_INTERVAL).await;
+            let current = self.current_mark();
             let now = Instant::now();
-            if latest.as_ref() == Some(&present) {
+            if latest.as_ref() == Some(&current) {
                 saved = now;
                 continue;
             }
-            if now >= pause_at || (now >= rest_at && self.is_at_rest()) {
-                let made = self.save().await;
-                if made.is_ok() {
-                    (latest, saved, wait) = (Some(self.present()), now, EVERY);
-                    (is_large, is_told) = (false, false);
+            if now >= pause_at || (now >= idle_save_at && self.is_idle()) {
+                let result = self.save().await;
+                if result.is_ok() {
+                    (latest, saved, wait) = (Some(self.current_mark()), now, SAVEPOINT_INTERVAL);
+                    (is_large, has_warned) = (false, false);
                 } else {
-                    wait = (wait * 2).min(EVERY_MAX);
+                    wait = (wait * 2).min(SAVEPOINT_INTERVAL_MAX);
                 }
                 pause_at = now + wait;
-                if let Err(Missing::TooLarge) = made {
-                    (rest_at, is_large) = (pause_at, true);
+                if let Err(SavepointError::TooLarge) = result {
+                    (idle_save_at, is_large) = (pause_at, true);
                 }
             }
-            // The source does not keep everything for ever.
-            if is_large || saved.elapsed() > PATIENCE {
-                self.checkpoint.hold(present.position.as_ref());
-                if !std::mem::replace(&mut is_told, true) {
-                    self.tell_missing(is_large);
+            // Acknowledge anyway: the source cannot retain data forever.
+            if is_large || saved.elapsed() > ACKNOWLEDGMENT_DELAY_MAX {
+                self.checkpoint.record_position(current.position.as_ref());
+                if !std::mem::replace(&mut has_warned, true) {
+                    self.warn_missing(is_large);
                 }
             }
         }
     }
 
-    fn tell_missing(&self, is_large: bool) {
+    fn warn_missing(&self, is_large: bool) {
         let reason = if is_large {
-            "what the workflow's nodes remember is too much for the metadata store"
+            "the operator state is too large for the metadata store"
         } else {
-            "its sinks were not done with all that was read for minutes"
+            "the sinks have not caught up with the source for several minutes"
         };
         tracing::warn!(
             workflow = %self.workflow, reason,
-            "the metadata store does not have what the workflow's nodes remember: should this node be lost, the workflow waits for it"
+            "the metadata store has no savepoint of the operator state; if this node is lost, \
+             the workflow will wait for it to return"
         );
     }
 
-    /// Makes a last one, if all is delivered.
+    /// Creates a final savepoint if everything has been delivered.
     pub(crate) async fn finish(&self) {
-        if self.is_at_rest()
-            && let Err(Missing::TooLarge) = self.save().await
+        if self.is_idle()
+            && let Err(SavepointError::TooLarge) = self.save().await
         {
-            self.checkpoint.hold(self.progress.low().position.as_ref());
+            self.checkpoint
+                .record_position(self.progress.low().position.as_ref());
         }
     }
 
     /// Returns the end of the buffer, and the position that all sinks have passed.
-    fn present(&self) -> Mark {
-        Mark {
+    fn current_mark(&self) -> ProgressMark {
+        ProgressMark {
             next: self.buffer.bounds().1,
             position: self.progress.low().position,
         }
     }
 
-    /// Waits until all is delivered, with what nodes make of it.
-    pub(crate) async fn rest(&self) {
-        while !self.is_at_rest() {
+    /// Waits until everything is delivered, including operator output.
+    pub(crate) async fn wait_until_idle(&self) {
+        while !self.is_idle() {
             self.progress.passed(self.buffer.bounds().1).await;
         }
     }
 
-    fn is_at_rest(&self) -> bool {
+    fn is_idle(&self) -> bool {
         self.progress.low().next >= self.buffer.bounds().1
     }
 
-    async fn save(&self) -> Result<(), Missing> {
-        let made = timeout(PAUSE, async {
-            let (_pause, position) = self.turn.pause().await;
+    async fn save(&self) -> Result<(), SavepointError> {
+        let result = timeout(PAUSE_MAX, async {
+            let (_pause, position) = self.position_tracker.pause().await;
             loop {
-                self.rest().await;
-                let mut halted = Vec::new();
-                for keeper in &self.keepers {
-                    halted.push(keeper.halt().await?);
+                self.wait_until_idle().await;
+                let mut suspended = Vec::new();
+                for operator in &self.operators {
+                    suspended.push(operator.suspend().await?);
                 }
-                // A node may have let something out meanwhile.
-                if !self.is_at_rest() {
+                // An operator may have emitted more in the meantime.
+                if !self.is_idle() {
                     continue;
                 }
-                let is_large = halted.iter().map(Halted::bytes).sum::<usize>() > BYTES_MAX;
-                let images = halted.iter().filter(|_| !is_large).map(Halted::image);
-                return Some((position.clone(), is_large, images.collect::<Option<_>>()?));
+                let is_large = suspended
+                    .iter()
+                    .map(SuspendedOperator::bytes)
+                    .sum::<usize>()
+                    > BYTES_MAX;
+                let snapshots = suspended
+                    .iter()
+                    .filter(|_| !is_large)
+                    .map(SuspendedOperator::snapshot);
+                return Some((
+                    position.clone(),
+                    is_large,
+                    snapshots.collect::<Option<_>>()?,
+                ));
             }
         });
-        let made = made.await.ok().flatten();
-        let (position, is_large, images): (_, _, Vec<_>) = made.ok_or(Missing::Busy)?;
-        let packing = tokio::task::spawn_blocking(move || pack(&images).filter(|_| !is_large));
-        let packed = packing.await.ok().flatten().ok_or(Missing::TooLarge)?;
+        let result = result.await.ok().flatten();
+        let (position, is_large, snapshots): (_, _, Vec<_>) = result.ok_or(SavepointError::Busy)?;
+        let encoding =
+            tokio::task::spawn_blocking(move || encode(&snapshots).filter(|_| !is_large));
+        let compressed = encoding
+            .await
+            .ok()
+            .flatten()
+            .ok_or(SavepointError::TooLarge)?;
         if let Some(position) = position {
-            self.checkpoint.hold_with(position, packed);
+            self.checkpoint
+                .record_position_with_state(position, compressed);
         }
         Ok(())
     }
 }
 
-/// Returns what nodes remember as the store keeps it, if it is not too much.
-fn pack(images: &[(Text, Vec<u8>)]) -> Option<Bytes> {
+/// Encodes and compresses operator snapshots for the store. Returns `None` if they are too large.
+fn encode(snapshots: &[(Text, Vec<u8>)]) -> Option<Bytes> {
     let mut all = Vec::new();
-    for (node, image) in images {
+    for (node, snapshot) in snapshots {
         put_bytes(&mut all, node.as_bytes());
-        put_bytes(&mut all, image);
+        put_bytes(&mut all, snapshot);
     }
     if all.len() > BYTES_MAX {
         return None;
     }
-    let mut packed = vec![FORMAT];
-    packed.extend(zstd::bulk::compress(&all, 3).ok()?);
-    (packed.len() <= PACKED_BYTES_MAX).then(|| packed.into())
+    let mut compressed = vec![FORMAT];
+    compressed.extend(zstd::bulk::compress(&all, 3).ok()?);
+    (compressed.len() <= COMPRESSED_BYTES_MAX).then(|| compressed.into())
 }
 
-fn unpack(packed: &Bytes) -> Result<Vec<(Text, Bytes)>, String> {
-    let readable = |error: WireError| error.to_string();
-    let (format, rest) = packed.split_first().ok_or("it is empty")?;
+fn decode(compressed: &Bytes) -> Result<Vec<(Text, Bytes)>, String> {
+    let to_message = |error: WireError| error.to_string();
+    let (format, rest) = compressed.split_first().ok_or("it is empty")?;
     if *format != FORMAT {
         let newer = WireError::Newer {
             what: "the savepoint",
@@ -220,25 +245,26 @@ fn unpack(packed: &Bytes) -> Result<Vec<(Text, Bytes)>, String> {
     }
     let all = zstd::bulk::decompress(rest, BYTES_MAX).map_err(|error| error.to_string())?;
     let all = Bytes::from(all);
-    let (mut fields, mut images) = (Fields::new(&all), Vec::new());
+    let (mut fields, mut snapshots) = (WireFieldReader::new(&all), Vec::new());
     while !fields.is_empty() {
-        let node = fields.text().map_err(readable)?;
-        images.push((node, fields.bytes().map_err(readable)?));
+        let node = fields.text().map_err(to_message)?;
+        snapshots.push((node, fields.bytes().map_err(to_message)?));
     }
-    Ok(images)
+    Ok(snapshots)
 }
 
-/// What nodes remember when they go on from a savepoint, for the log of whoever runs them now.
+/// Operator state from a savepoint, to be written to the new owner's log.
 #[derive(Default)]
-pub(crate) struct Restored(Vec<(hermod_wal::StreamId, Vec<u8>)>);
+pub(crate) struct RestoredOperatorState(Vec<(hermod_wal::StreamId, Vec<u8>)>);
 
-impl Restored {
-    /// Reads a savepoint, if there is one, for a buffer and its next message.
+impl RestoredOperatorState {
+    /// Decodes the savepoint, if any, and rebases it onto a buffer and its next sequence number.
     ///
     /// # Errors
-    /// Why it cannot be read, or the log's refusal: to begin anew would lose what was counted.
+    /// Fails if the savepoint is unreadable or the log rejects the stream, because starting with
+    /// empty state would lose data.
     pub(crate) fn read(
-        packed: Option<Bytes>,
+        compressed: Option<Bytes>,
         log: &Log,
         plan: &WorkflowPlan,
         (buffer, next): (&Text, u64),
@@ -248,13 +274,13 @@ impl Restored {
             reason: format!("cannot be read: {reason}"),
         };
         let mut records = Vec::new();
-        let images = packed.map(|packed| unpack(&packed)).transpose();
-        for (node, image) in images.map_err(unreadable)?.unwrap_or_default() {
+        let snapshots = compressed.map(|compressed| decode(&compressed)).transpose();
+        for (node, snapshot) in snapshots.map_err(unreadable)?.unwrap_or_default() {
             if !plan.sinks.iter().any(|sink| sink.id == node) {
                 continue;
             }
-            let stream = log.stream(&format!("{}{node}", keys::memories(&plan.id)));
-            let record = memory::moved(&image, buffer, next);
+            let stream = log.stream(&format!("{}{node}", keys::operator_states(&plan.id)));
+            let record = stateful::rebase_snapshot(&snapshot, buffer, next);
             let record = record.map_err(|error| unreadable(error.to_string()))?;
             records.push((stream.map_err(LogError::from)?, record));
         }
@@ -274,8 +300,8 @@ mod tests {
 
     use super::*;
 
-    /// What two nodes remember.
-    fn images() -> Vec<(Text, Vec<u8>)> {
+    /// State snapshots of two operators.
+    fn snapshots() -> Vec<(Text, Vec<u8>)> {
         let one = [
             &[1, 3, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0][..],
             &[1, 0, 0, 0, 7, 2, 0, 0, 0],
@@ -289,26 +315,29 @@ mod tests {
     }
 
     #[test]
-    fn format_1_is_read_as_it_was_written() {
+    fn format_1_matches_golden_file() {
         let path =
             PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("testdata/savepoint/format-1.bin");
         if std::env::var_os("HERMOD_GOLDEN").is_some() {
-            std::fs::write(&path, pack(&images()).unwrap()).unwrap();
+            std::fs::write(&path, encode(&snapshots()).unwrap()).unwrap();
         }
         let golden = Bytes::from(std::fs::read(path).unwrap());
-        for packed in [golden, pack(&images()).unwrap()] {
-            let found = unpack(&packed).unwrap().into_iter();
-            let found: Vec<_> = found.map(|(node, image)| (node, image.to_vec())).collect();
-            assert_eq!(found, images());
+        for compressed in [golden, encode(&snapshots()).unwrap()] {
+            let found = decode(&compressed).unwrap().into_iter();
+            let found: Vec<_> = found
+                .map(|(node, snapshot)| (node, snapshot.to_vec()))
+                .collect();
+            assert_eq!(found, snapshots());
         }
         let buffer = Text::from_static("buf/w/1");
-        let moved = memory::moved(&images()[0].1.clone().into(), &buffer, 9).unwrap();
+        let moved =
+            stateful::rebase_snapshot(&snapshots()[0].1.clone().into(), &buffer, 9).unwrap();
         assert!(moved.ends_with(b"ab") && moved[11] == 2, "{moved:?}");
     }
 
     #[test]
-    fn a_savepoint_of_a_newer_version_is_refused_by_name() {
-        let error = unpack(&Bytes::from_static(&[2, 0])).unwrap_err();
+    fn rejects_newer_savepoint_format() {
+        let error = decode(&Bytes::from_static(&[2, 0])).unwrap_err();
         assert!(error.contains("the savepoint has format 2"), "{error}");
     }
 }

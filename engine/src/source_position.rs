@@ -1,9 +1,10 @@
-//! A source's position in the log: one register for the whole, and one for each part.
+//! Stores a source position in the log, with one register for the whole position and one for each
+//! part.
 
 use hermod_sdk::{Message, Position, PositionError};
 use hermod_wal::{Batch, Log};
 
-/// Adds a position to a batch. Only what it names is written: other parts keep theirs.
+/// Adds a position to a batch. Parts that it does not mention keep their stored value.
 pub(crate) fn put(batch: &mut Batch, key: &str, position: &Position) {
     if position.is_whole() {
         batch.set(key, &position.to_bytes());
@@ -18,7 +19,7 @@ pub(crate) fn put(batch: &mut Batch, key: &str, position: &Position) {
     }
 }
 
-/// Reads the position that the log holds, with all of its parts.
+/// Reads the stored position, including all of its parts.
 pub(crate) fn read(log: &Log, key: &str) -> Result<Option<Position>, PositionError> {
     let mut position: Option<Position> = None;
     let whole = log.register(key);
@@ -28,14 +29,14 @@ pub(crate) fn read(log: &Log, key: &str) -> Result<Option<Position>, PositionErr
         .chain(parts.into_iter().map(|(_, row)| row));
     for row in rows {
         let row = Position::from_bytes(&row)?;
-        take(&mut position, &row);
+        merge(&mut position, &row);
     }
     Ok(position)
 }
 
-/// Returns the position of a source that was read together with others and is alone, with the registers that are of no use any more;
-/// nothing if it was alone before.
-pub(crate) fn alone(
+/// For a source that used to be merged with others and is now the only one, returns its position
+/// and the obsolete registers. Returns `None` if it was not merged.
+pub(crate) fn unmerge(
     log: &Log,
     key: &str,
     source: &str,
@@ -52,37 +53,39 @@ pub(crate) fn alone(
     Some((position, parts.collect()))
 }
 
-/// Returns the position behind messages that follow each other: the last one, and the last one of each part.
-pub(crate) fn behind<'a>(
+/// Returns the position after consecutive messages: the last one overall, and the last one of each
+/// part.
+pub(crate) fn after_all<'a>(
     mut positions: impl DoubleEndedIterator<Item = &'a Position> + Clone,
 ) -> Option<Position> {
     if positions.clone().all(Position::is_whole) {
         return positions.next_back().cloned();
     }
-    let mut behind: Option<Position> = None;
-    positions.for_each(|position| take(&mut behind, position));
-    behind
+    let mut merged: Option<Position> = None;
+    positions.for_each(|position| merge(&mut merged, position));
+    merged
 }
 
-/// Returns the position behind a read: that of the whole read, with the parts that only its messages name.
-pub(crate) fn behind_read(messages: &[Message], position: Position) -> Position {
-    let known = messages
+/// Returns the position after a read: the read's own position, plus parts that only its messages
+/// mention.
+pub(crate) fn after_read(messages: &[Message], position: Position) -> Position {
+    let positions = messages
         .iter()
         .filter_map(|message| message.position.as_ref());
-    match behind(known) {
-        Some(mut behind) if !behind.is_whole() => {
-            behind.merge(&position);
-            behind
+    match after_all(positions) {
+        Some(mut merged) if !merged.is_whole() => {
+            merged.merge(&position);
+            merged
         }
         _ => position,
     }
 }
 
-/// Takes a later position in.
-pub(crate) fn take(known: &mut Option<Position>, later: &Position) {
-    match known {
-        Some(known) => known.merge(later),
-        None => *known = Some(later.clone()),
+/// Merges a later position into the current one.
+pub(crate) fn merge(current: &mut Option<Position>, later: &Position) {
+    match current {
+        Some(current) => current.merge(later),
+        None => *current = Some(later.clone()),
     }
 }
 

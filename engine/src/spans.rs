@@ -1,6 +1,7 @@
-//! What happens to a message here, as a part of its trace: that it was taken in, and what became of it at each sink.
+//! Tracing spans for a message's ingest and its delivery to each sink.
 //!
-//! Nothing of it is made until somebody collects spans. A message is traced if its sender says so, or by chance.
+//! No spans are created until a collector is attached. A message is traced if its sender sampled
+//! it, or by random sampling.
 
 use std::{
     sync::{
@@ -13,93 +14,98 @@ use std::{
 use hermod_sdk::{Message, Text, TraceContext};
 use tokio::sync::mpsc;
 
-/// What a span is about.
+/// The operation that a span describes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum SpanKind {
-    /// A message was taken in.
+    /// A message was ingested.
     Receive,
-    /// A message was given to a sink.
+    /// A message was written to a sink.
     Deliver,
 }
 
-/// A part of a message's trace.
+/// A span in a message's trace.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
-pub struct Span {
-    /// What it is about.
+pub struct MessageSpan {
+    /// The operation that the span describes.
     pub kind: SpanKind,
-    /// Its place in the trace.
+    /// Trace and span IDs.
     pub context: TraceContext,
-    /// The span that it belongs to.
+    /// ID of the parent span.
     pub parent: Option<[u8; 8]>,
-    /// The workflow.
+    /// ID of the workflow.
     pub workflow: Text,
-    /// The sink that the message was given to.
+    /// The sink that the message was written to.
     pub sink: Option<Text>,
-    /// The message's id.
+    /// ID of the message.
     pub message: Text,
-    /// When it began.
+    /// Start time.
     pub began: SystemTime,
-    /// When it ended.
+    /// End time.
     pub ended: SystemTime,
-    /// Why the sink has refused the message.
+    /// Why the sink rejected the message.
     pub error: Option<String>,
 }
 
-/// Where spans go. A clone is the same.
+/// Records spans for a collector. Clones share the same state.
 #[derive(Clone, Debug, Default)]
-pub struct Spans(Arc<Inner>);
+pub struct SpanRecorder(Arc<SpanRecorderInner>);
 
 #[derive(Debug, Default)]
-struct Inner {
-    collector: OnceLock<Collector>,
+struct SpanRecorderInner {
+    collector: OnceLock<SpanCollector>,
     dropped: AtomicU64,
 }
 
 #[derive(Debug)]
-struct Collector {
-    spans: mpsc::Sender<Span>,
-    /// The share of messages without a context that are traced.
-    share: f64,
+struct SpanCollector {
+    spans: mpsc::Sender<MessageSpan>,
+    /// Fraction of messages without a trace context that are traced.
+    sample_rate: f64,
 }
 
-impl Spans {
-    /// Begins to collect, once in the life of an engine; what finds no room among so many is dropped.
-    pub fn collect(&self, share: f64, room: usize) -> Option<mpsc::Receiver<Span>> {
-        let (spans, collected) = mpsc::channel(room);
-        let collector = Collector { spans, share };
+impl SpanRecorder {
+    /// Attaches a collector, at most once per engine. Spans that do not fit into its queue are
+    /// dropped.
+    pub fn collect(
+        &self,
+        sample_rate: f64,
+        capacity: usize,
+    ) -> Option<mpsc::Receiver<MessageSpan>> {
+        let (spans, receiver) = mpsc::channel(capacity);
+        let collector = SpanCollector { spans, sample_rate };
         self.0.collector.set(collector).ok()?;
-        Some(collected)
+        Some(receiver)
     }
 
-    /// Returns how many have found no room.
+    /// Returns the number of spans dropped because the queue was full.
     pub fn dropped(&self) -> u64 {
         self.0.dropped.load(Ordering::Relaxed)
     }
 
-    fn collector(&self) -> Option<&Collector> {
+    fn collector(&self) -> Option<&SpanCollector> {
         self.0.collector.get()
     }
 
-    /// Notes that a message was taken in, and lets it carry on from there.
+    /// Records the ingest of a message, and propagates the new trace context in its headers.
     pub(crate) fn received(&self, workflow: &Text, message: &mut Message) {
         let Some(collector) = self.collector() else {
             return;
         };
-        let sent = TraceContext::of(message);
-        let trace = match sent {
-            Some(sent) if sent.is_sampled() => sent.trace,
-            None if rand::random::<f64>() < collector.share => rand::random(),
+        let parent_context = TraceContext::of(message);
+        let trace = match parent_context {
+            Some(parent_context) if parent_context.is_sampled() => parent_context.trace,
+            None if rand::random::<f64>() < collector.sample_rate => rand::random(),
             Some(_) | None => return,
         };
         let context = TraceContext::new(trace, rand::random(), 1);
         message.set_header(TraceContext::HEADER, context.to_string());
         let now = SystemTime::now();
-        self.give(Span {
+        self.emit(MessageSpan {
             kind: SpanKind::Receive,
             context,
-            parent: sent.map(|sent| sent.span),
+            parent: parent_context.map(|parent_context| parent_context.span),
             workflow: workflow.clone(),
             sink: None,
             message: message.id.clone(),
@@ -109,41 +115,42 @@ impl Spans {
         });
     }
 
-    /// Notes what came of giving a message to a sink, which took so long.
+    /// Records the outcome and duration of writing a message to a sink.
     pub(crate) fn delivered(
         &self,
         (workflow, sink): (&Text, &Text),
         message: &Message,
-        took: Duration,
+        duration: Duration,
         error: Option<&str>,
     ) {
         if self.collector().is_none() {
             return;
         }
-        let Some(sent) = TraceContext::of(message).filter(TraceContext::is_sampled) else {
+        let Some(parent_context) = TraceContext::of(message).filter(TraceContext::is_sampled)
+        else {
             return;
         };
         let ended = SystemTime::now();
-        self.give(Span {
+        self.emit(MessageSpan {
             kind: SpanKind::Deliver,
-            context: TraceContext::new(sent.trace, rand::random(), 1),
-            parent: Some(sent.span),
+            context: TraceContext::new(parent_context.trace, rand::random(), 1),
+            parent: Some(parent_context.span),
             workflow: workflow.clone(),
             sink: Some(sink.clone()),
             message: message.id.clone(),
-            began: ended.checked_sub(took).unwrap_or(UNIX_EPOCH),
+            began: ended.checked_sub(duration).unwrap_or(UNIX_EPOCH),
             ended,
             error: error.map(str::to_owned),
         });
     }
 
-    /// Returns whether spans are made at all.
-    pub(crate) fn are_wanted(&self) -> bool {
+    /// Returns whether a collector is attached.
+    pub(crate) fn is_enabled(&self) -> bool {
         self.collector().is_some()
     }
 
-    /// Whoever collects may be slow; messages do not wait for it.
-    fn give(&self, span: Span) {
+    /// Never blocks, so that a slow collector cannot delay messages.
+    fn emit(&self, span: MessageSpan) {
         let collector = self.collector();
         if collector.is_some_and(|collector| collector.spans.try_send(span).is_err()) {
             self.0.dropped.fetch_add(1, Ordering::Relaxed);
@@ -158,21 +165,21 @@ mod tests {
     const SENT: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-0";
 
     #[test]
-    fn a_trace_goes_on_from_the_sender_to_the_sink() {
-        let (spans, workflow) = (Spans::default(), Text::from_static("w"));
+    fn trace_propagates_from_sender_to_sink() {
+        let (spans, workflow) = (SpanRecorder::default(), Text::from_static("w"));
         let mut message = Message::new("m", "").with_header("traceparent", format!("{SENT}1"));
         let before = message.clone();
         spans.received(&workflow, &mut message);
         assert_eq!(message, before, "nobody collects");
-        let mut collected = spans.collect(0.0, 8).unwrap();
+        let mut receiver = spans.collect(0.0, 8).unwrap();
         spans.received(&workflow, &mut message);
-        let took = Duration::from_millis(5);
-        spans.delivered((&workflow, &"s".into()), &message, took, Some("no"));
-        let received = collected.try_recv().unwrap();
-        let delivered = collected.try_recv().unwrap();
+        let duration = Duration::from_millis(5);
+        spans.delivered((&workflow, &"s".into()), &message, duration, Some("no"));
+        let received = receiver.try_recv().unwrap();
+        let delivered = receiver.try_recv().unwrap();
         assert_eq!(
             received.parent,
-            TraceContext::parse(&format!("{SENT}1")).map(|sent| sent.span)
+            TraceContext::parse(&format!("{SENT}1")).map(|parent_context| parent_context.span)
         );
         assert_eq!(delivered.parent, Some(received.context.span));
         assert_eq!(delivered.context.trace, received.context.trace);
@@ -181,12 +188,12 @@ mod tests {
     }
 
     #[test]
-    fn i9_what_is_not_to_be_traced_is_not_and_what_has_no_room_is_dropped() {
-        let (spans, workflow) = (Spans::default(), Text::from_static("w"));
-        let mut collected = spans.collect(1.0, 1).unwrap();
+    fn i9_skips_unsampled_messages_and_drops_overflow() {
+        let (spans, workflow) = (SpanRecorder::default(), Text::from_static("w"));
+        let mut receiver = spans.collect(1.0, 1).unwrap();
         let mut unsampled = Message::new("m", "").with_header("traceparent", format!("{SENT}0"));
         spans.received(&workflow, &mut unsampled);
-        assert!(collected.try_recv().is_err());
+        assert!(receiver.try_recv().is_err());
         for _ in 0..3 {
             spans.received(&workflow, &mut Message::new("m", ""));
         }

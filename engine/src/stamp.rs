@@ -1,4 +1,4 @@
-//! What every message gets on its way in: a time, and an id where it came without one.
+//! Stamps each incoming message with an ingest time, and with an ID if it has none.
 
 use std::{
     sync::{
@@ -11,24 +11,24 @@ use std::{
 use hermod_sdk::{Message, Text};
 use prometheus::IntCounter;
 
-use crate::{clock, metrics::Metrics, spans::Spans};
+use crate::{clock, metrics::EngineMetrics, spans::SpanRecorder};
 
-/// The least time between two warnings about missing keys.
-const WARN_EVERY: Duration = Duration::from_secs(10);
+/// Minimum interval between warnings about missing idempotency keys.
+const WARN_INTERVAL: Duration = Duration::from_secs(10);
 
 #[derive(Clone)]
-pub(crate) struct Stamp {
+pub(crate) struct IngestStamper {
     workflow: Text,
-    // `HERMOD_IDEMPOTENCY_REQUIRED`: warn when a message comes without a key.
+    // `HERMOD_IDEMPOTENCY_REQUIRED`: warn about messages without a key.
     required: bool,
     present: IntCounter,
     missing: IntCounter,
     warned_ms: Arc<AtomicI64>,
-    spans: Spans,
+    spans: SpanRecorder,
 }
 
-impl Stamp {
-    pub(crate) fn new(workflow: &Text, metrics: &Metrics, required: bool) -> Self {
+impl IngestStamper {
+    pub(crate) fn new(workflow: &Text, metrics: &EngineMetrics, required: bool) -> Self {
         Self {
             present: metrics.idempotency_keys.with_label_values(&[&**workflow]),
             missing: metrics
@@ -41,12 +41,12 @@ impl Stamp {
         }
     }
 
-    /// Stamps messages that have no time yet.
+    /// Stamps messages that have no ingest time yet.
     pub(crate) fn apply(&self, messages: &mut [Message]) {
         let now_ms = clock::now_ms();
         let (mut present, mut missing) = (0, 0);
-        let traces = self.spans.are_wanted();
-        // A message that has a time was stamped before.
+        let traces = self.spans.is_enabled();
+        // A message with an ingest time has already been stamped.
         for message in messages
             .iter_mut()
             .filter(|message| message.ingest_time_ms == 0)
@@ -71,12 +71,12 @@ impl Stamp {
 
     fn warn(&self, now_ms: i64, missing: u64) {
         let since = now_ms - self.warned_ms.load(Ordering::Relaxed);
-        if self.required && since >= WARN_EVERY.as_millis() as i64 {
+        if self.required && since >= WARN_INTERVAL.as_millis() as i64 {
             self.warned_ms.store(now_ms, Ordering::Relaxed);
             tracing::warn!(
                 workflow = %self.workflow, messages = missing, total = self.missing.get(),
-                "messages came without an idempotency key and were given fresh ids; a sender that \
-                 repeats them makes duplicates"
+                "messages without an idempotency key were assigned new IDs; resending them will \
+                 create duplicates"
             );
         }
     }
@@ -87,9 +87,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_message_is_stamped_once_and_missing_keys_are_counted() {
-        let metrics = Metrics::new();
-        let stamp = Stamp::new(&"w".into(), &metrics, true);
+    fn stamps_once_and_counts_missing_keys() {
+        let metrics = EngineMetrics::new();
+        let stamp = IngestStamper::new(&"w".into(), &metrics, true);
         let mut messages = [
             Message::new("mine", ""),
             Message::new("", ""),

@@ -1,4 +1,4 @@
-//! What a workflow shows of itself.
+//! Status reporting for a workflow.
 
 use std::{
     collections::BTreeMap,
@@ -8,28 +8,28 @@ use std::{
 use hermod_sdk::Text;
 use serde::Serialize;
 
-use crate::{clock, tally::LastError};
+use crate::{clock, counters::LastError};
 
-/// Where a workflow stands.
+/// Lifecycle state of a workflow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum State {
-    /// The source, or every sink, does not answer yet; what fails is shown and tried again.
+pub enum WorkflowRunState {
+    /// The source or all sinks are unreachable. Errors are reported and the probes are retried.
     Probing,
-    /// Messages move, at least to the sinks that answer.
+    /// Messages are flowing, at least to the reachable sinks.
     Running,
-    /// Intake has stopped; what was taken in is being delivered.
+    /// Ingest has stopped and buffered messages are being delivered.
     Draining,
-    /// Ended on request.
+    /// Stopped on request.
     Stopped,
-    /// The source came to its end and everything is delivered.
+    /// The source has ended and all messages are delivered.
     Completed,
-    /// Ended by an error that a person must look at.
+    /// Stopped by an error that needs attention.
     Failed,
 }
 
-impl State {
-    /// Returns the name that logs and the API give it.
+impl WorkflowRunState {
+    /// Returns the name used in logs and the API.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Probing => "probing",
@@ -42,129 +42,132 @@ impl State {
     }
 }
 
-/// A workflow's status at one moment.
+/// A snapshot of a workflow's status.
 #[derive(Clone, Debug, Serialize)]
-pub struct Status {
-    /// Id of the workflow.
+pub struct WorkflowRunStatus {
+    /// ID of the workflow.
     pub id: Text,
     /// Name of the workflow.
     pub name: Text,
-    /// Where it stands.
-    pub state: State,
-    /// Why it is not simply running: a failed probe, a blocked intake, the final error.
+    /// Lifecycle state.
+    pub state: WorkflowRunState,
+    /// Why the workflow is not running normally, such as a failed probe, blocked ingest, or a fatal
+    /// error.
     pub reason: Option<String>,
-    /// Epoch under which it runs (I5).
+    /// Epoch of the current run (I5).
     pub epoch: u64,
-    /// Messages that the buffer holds, delivered to some sinks or to none.
+    /// Number of buffered messages that at least one sink has not received.
     pub buffered: u64,
-    /// Number that the next message will get.
+    /// Sequence number of the next message.
     pub next: u64,
-    /// Its source.
+    /// Status of the source.
     pub source: SourceStatus,
-    /// Its sinks.
+    /// Status of each sink.
     pub sinks: Vec<SinkStatus>,
-    /// Dead letters that are still open; absent without a log.
+    /// Number of open dead letters. Absent if the engine has no log.
     pub dead_letters: Option<u64>,
 }
 
-/// A source's status at one moment.
+/// A snapshot of a source's status.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct SourceStatus {
-    /// Id of the source.
+    /// ID of the source.
     pub id: Text,
-    /// Kind of the source.
+    /// Connector type of the source.
     pub kind: &'static str,
-    /// When the newest message came in, in milliseconds since 1970; absent before the first of this run.
+    /// Ingest time of the newest message, in milliseconds since the Unix epoch. Absent until this
+    /// run has ingested one.
     pub newest_ms: Option<i64>,
-    /// What keeps it from giving messages.
-    pub trouble: Option<Trouble>,
+    /// The ongoing error that keeps the source from producing messages.
+    pub trouble: Option<OngoingError>,
 }
 
-/// What keeps a source or a sink from its work: from the first failure on, until it succeeds again.
+/// An ongoing error of a source or sink, from the first failure until the next success.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Trouble {
-    /// What the latest failure said.
+pub struct OngoingError {
+    /// Error message of the latest failure.
     pub reason: String,
-    /// When the first one was, in milliseconds since 1970.
+    /// Time of the first failure, in milliseconds since the Unix epoch.
     pub since_ms: i64,
-    /// When the latest one was, in milliseconds since 1970.
+    /// Time of the latest failure, in milliseconds since the Unix epoch.
     pub latest_ms: i64,
-    /// How often it has failed since the first one.
+    /// Number of consecutive failures.
     pub failures: u64,
 }
 
-/// A sink's status at one moment.
+/// A snapshot of a sink's status.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct SinkStatus {
-    /// Id of the sink.
+    /// ID of the sink.
     pub id: Text,
-    /// Kind of the sink.
+    /// Connector type of the sink.
     pub kind: &'static str,
-    /// Number of the next message that it has to confirm.
+    /// Sequence number of the next message that the sink must confirm.
     pub next: u64,
-    /// Messages that wait for it.
+    /// Number of messages waiting for the sink.
     pub backlog: u64,
-    /// When the oldest message came in that it is being given, in milliseconds since 1970.
+    /// Ingest time of the oldest in-flight message, in milliseconds since the Unix epoch.
     pub oldest_ms: Option<i64>,
-    /// What keeps it from taking messages.
-    pub trouble: Option<Trouble>,
-    /// Whether it has left the shared pass and catches up from the log.
+    /// The ongoing error that keeps the sink from accepting messages.
+    pub trouble: Option<OngoingError>,
+    /// Whether the sink has detached from the dispatcher and is catching up from the log.
     pub lagging: bool,
 }
 
 #[derive(Debug)]
-struct Shown {
-    state: State,
+struct ReportedStatus {
+    state: WorkflowRunState,
     reason: Option<String>,
-    /// What keeps messages from coming in, by their way: the reading has no name, and each way in for pushed ones that of its node.
-    ways: BTreeMap<Text, Trouble>,
-    sinks: Vec<SinkShown>,
+    /// Errors by input: the empty string for the source reader, and the step ID for each ingress.
+    input_errors: BTreeMap<Text, OngoingError>,
+    sinks: Vec<ReportedSinkStatus>,
 }
 
 #[derive(Clone, Debug, Default)]
-struct SinkShown {
-    /// What each of its writers says; most sinks have one.
-    lanes: Vec<LaneShown>,
+struct ReportedSinkStatus {
+    /// Status of each lane. Most sinks have one.
+    lanes: Vec<ReportedLaneStatus>,
     lagging: bool,
-    /// Messages that it has taken since the run began.
+    /// Messages delivered since the start of the run.
     delivered: u64,
     errors: u64,
     last_error: Option<LastError>,
 }
 
 #[derive(Clone, Debug, Default)]
-struct LaneShown {
-    trouble: Option<Trouble>,
+struct ReportedLaneStatus {
+    error: Option<OngoingError>,
     oldest_ms: Option<i64>,
 }
 
-impl SinkShown {
-    fn lane(&mut self, lane: usize) -> &mut LaneShown {
+impl ReportedSinkStatus {
+    fn lane(&mut self, lane: usize) -> &mut ReportedLaneStatus {
         if self.lanes.len() <= lane {
-            self.lanes.resize_with(lane + 1, LaneShown::default);
+            self.lanes
+                .resize_with(lane + 1, ReportedLaneStatus::default);
         }
         &mut self.lanes[lane]
     }
 
-    /// Returns what keeps any of its writers from their work.
-    fn trouble(&self) -> Option<Trouble> {
-        together(self.lanes.iter().filter_map(|lane| lane.trouble.as_ref()))
+    /// Returns the combined error of all lanes.
+    fn error(&self) -> Option<OngoingError> {
+        merge_errors(self.lanes.iter().filter_map(|lane| lane.error.as_ref()))
     }
 }
 
-/// Makes one trouble of several: since the first, and with the latest reason.
-fn together<'a>(troubles: impl Iterator<Item = &'a Trouble>) -> Option<Trouble> {
-    troubles.cloned().reduce(|one, other| {
+/// Combines several errors, keeping the earliest start and the latest reason.
+fn merge_errors<'a>(errors: impl Iterator<Item = &'a OngoingError>) -> Option<OngoingError> {
+    errors.cloned().reduce(|first, other| {
         let (since_ms, failures) = (
-            one.since_ms.min(other.since_ms),
-            one.failures + other.failures,
+            first.since_ms.min(other.since_ms),
+            first.failures + other.failures,
         );
-        let latest = if other.latest_ms > one.latest_ms {
+        let latest = if other.latest_ms > first.latest_ms {
             other
         } else {
-            one
+            first
         };
-        Trouble {
+        OngoingError {
             since_ms,
             failures,
             ..latest
@@ -172,36 +175,36 @@ fn together<'a>(troubles: impl Iterator<Item = &'a Trouble>) -> Option<Trouble> 
     })
 }
 
-/// Where the parts of a workflow write what is to be shown.
+/// Shared handle through which a workflow's components report their status.
 #[derive(Clone, Debug)]
-pub(crate) struct Board {
-    shown: Arc<Mutex<Shown>>,
+pub(crate) struct WorkflowStatusReporter {
+    inner: Arc<Mutex<ReportedStatus>>,
 }
 
-impl Board {
+impl WorkflowStatusReporter {
     pub(crate) fn new(sinks: usize) -> Self {
-        let sinks = vec![SinkShown::default(); sinks];
-        let shown = Shown {
-            state: State::Probing,
+        let sinks = vec![ReportedSinkStatus::default(); sinks];
+        let state = ReportedStatus {
+            state: WorkflowRunState::Probing,
             reason: None,
-            ways: BTreeMap::new(),
+            input_errors: BTreeMap::new(),
             sinks,
         };
         Self {
-            shown: Arc::new(Mutex::new(shown)),
+            inner: Arc::new(Mutex::new(state)),
         }
     }
 
-    pub(crate) fn state(&self) -> State {
+    pub(crate) fn state(&self) -> WorkflowRunState {
         self.lock().state
     }
 
-    /// Enters a state; an end is final.
-    pub(crate) fn enter(&self, state: State, reason: Option<String>) {
+    /// Transitions to `state`. Terminal states are final.
+    pub(crate) fn transition(&self, state: WorkflowRunState, reason: Option<String>) {
         let mut shown = self.lock();
         if matches!(
             shown.state,
-            State::Stopped | State::Completed | State::Failed
+            WorkflowRunState::Stopped | WorkflowRunState::Completed | WorkflowRunState::Failed
         ) {
             return;
         }
@@ -209,20 +212,20 @@ impl Board {
         shown.reason = reason;
     }
 
-    /// Shows why the workflow has not begun yet, while it has not.
-    pub(crate) fn probing(&self, reason: Option<String>) {
-        let mut shown = self.lock();
-        if shown.state == State::Probing {
-            shown.reason = reason;
+    /// Sets the reason why the workflow has not started, if it is still probing.
+    pub(crate) fn set_probing_reason(&self, reason: Option<String>) {
+        let mut state = self.lock();
+        if state.state == WorkflowRunState::Probing {
+            state.reason = reason;
         }
     }
 
-    /// Enters `Running` from `Probing`, and from no other state.
-    pub(crate) fn begin(&self) {
-        let mut shown = self.lock();
-        if shown.state == State::Probing {
-            shown.state = State::Running;
-            shown.reason = None;
+    /// Transitions from `Probing` to `Running`. Does nothing in any other state.
+    pub(crate) fn mark_running(&self) {
+        let mut state = self.lock();
+        if state.state == WorkflowRunState::Probing {
+            state.state = WorkflowRunState::Running;
+            state.reason = None;
         }
     }
 
@@ -230,107 +233,112 @@ impl Board {
         self.lock().reason.clone()
     }
 
-    pub(crate) fn explain(&self, reason: Option<String>) {
+    pub(crate) fn set_reason(&self, reason: Option<String>) {
         self.lock().reason = reason;
     }
 
-    /// Notes why the source gives nothing, or that it works again.
-    pub(crate) fn block_source(&self, reason: Option<String>) {
-        self.block_way(&Text::default(), reason);
+    /// Sets or clears the source reader's error.
+    pub(crate) fn set_source_error(&self, reason: Option<String>) {
+        self.set_input_error(&Text::default(), reason);
     }
 
-    /// The same for one way in for pushed messages, by the node at which they enter.
-    pub(crate) fn block_way(&self, way: &Text, reason: Option<String>) {
-        let mut shown = self.lock();
-        let mut trouble = shown.ways.remove(way);
-        note(&mut trouble, reason);
-        shown
-            .ways
-            .extend(trouble.map(|trouble| (way.clone(), trouble)));
+    /// Sets or clears the error of an ingress, identified by its step ID.
+    pub(crate) fn set_input_error(&self, input: &Text, reason: Option<String>) {
+        let mut state = self.lock();
+        let mut error = state.input_errors.remove(input);
+        update_error(&mut error, reason);
+        state
+            .input_errors
+            .extend(error.map(|error| (input.clone(), error)));
     }
 
-    /// Notes why a sink takes nothing, or that it works again.
-    pub(crate) fn block(&self, sink: usize, reason: Option<String>) {
-        self.block_lane((sink, 0), reason);
+    /// Sets or clears a sink's error.
+    pub(crate) fn set_sink_error(&self, sink: usize, reason: Option<String>) {
+        self.set_lane_error((sink, 0), reason);
     }
 
-    /// The same for one writer of a sink.
-    pub(crate) fn block_lane(&self, (sink, lane): (usize, usize), reason: Option<String>) {
-        if let Some(shown) = self.lock().sinks.get_mut(sink) {
-            note(&mut shown.lane(lane).trouble, reason);
+    /// Sets or clears the error of one lane of a sink.
+    pub(crate) fn set_lane_error(&self, (sink, lane): (usize, usize), reason: Option<String>) {
+        if let Some(state) = self.lock().sinks.get_mut(sink) {
+            update_error(&mut state.lane(lane).error, reason);
         }
     }
 
-    /// Notes the age of what a writer of a sink is giving it; `None` when it has it.
-    pub(crate) fn hold(&self, (sink, lane): (usize, usize), oldest_ms: Option<i64>) {
-        if let Some(shown) = self.lock().sinks.get_mut(sink) {
-            shown.lane(lane).oldest_ms = oldest_ms;
+    /// Records the ingest time of a lane's oldest in-flight message, or `None` once it is
+    /// delivered.
+    pub(crate) fn set_oldest_in_flight(
+        &self,
+        (sink, lane): (usize, usize),
+        oldest_ms: Option<i64>,
+    ) {
+        if let Some(state) = self.lock().sinks.get_mut(sink) {
+            state.lane(lane).oldest_ms = oldest_ms;
         }
     }
 
-    /// Counts messages that a sink has taken.
+    /// Counts messages delivered to a sink.
     pub(crate) fn count_delivered(&self, sink: usize, messages: u64) {
-        if let Some(shown) = self.lock().sinks.get_mut(sink) {
-            shown.delivered += messages;
+        if let Some(state) = self.lock().sinks.get_mut(sink) {
+            state.delivered += messages;
         }
     }
 
-    /// Returns how many messages each sink has taken.
+    /// Returns the number of messages delivered to each sink.
     pub(crate) fn delivered(&self) -> Vec<u64> {
-        let shown = self.lock();
-        shown.sinks.iter().map(|sink| sink.delivered).collect()
+        let state = self.lock();
+        state.sinks.iter().map(|sink| sink.delivered).collect()
     }
 
-    /// Counts messages that a sink does not get.
+    /// Counts messages that could not be delivered to a sink.
     pub(crate) fn count_errors(&self, sink: usize, errors: u64, reason: &str) {
-        if let Some(shown) = self.lock().sinks.get_mut(sink) {
-            shown.errors += errors;
-            shown.last_error = Some(LastError::now(reason));
+        if let Some(state) = self.lock().sinks.get_mut(sink) {
+            state.errors += errors;
+            state.last_error = Some(LastError::now(reason));
         }
     }
 
-    /// Returns how many messages a sink did not get, and why the last one.
+    /// Returns a sink's number of undelivered messages and its last error.
     pub(crate) fn errors(&self, sink: usize) -> (u64, Option<LastError>) {
-        let shown = self.lock();
-        let sink = shown.sinks.get(sink);
+        let state = self.lock();
+        let sink = state.sinks.get(sink);
         sink.map_or((0, None), |sink| (sink.errors, sink.last_error.clone()))
     }
 
-    pub(crate) fn lag(&self, sink: usize, lagging: bool) {
-        if let Some(shown) = self.lock().sinks.get_mut(sink) {
-            shown.lagging = lagging;
+    pub(crate) fn set_lagging(&self, sink: usize, lagging: bool) {
+        if let Some(state) = self.lock().sinks.get_mut(sink) {
+            state.lagging = lagging;
         }
     }
 
-    pub(crate) fn source(&self) -> Option<Trouble> {
-        together(self.lock().ways.values())
+    pub(crate) fn source_error(&self) -> Option<OngoingError> {
+        merge_errors(self.lock().input_errors.values())
     }
 
-    /// Adds to a sink's status what is known of it here.
-    pub(crate) fn tell(&self, sink: usize, status: &mut SinkStatus) {
-        if let Some(shown) = self.lock().sinks.get(sink) {
-            status.trouble = shown.trouble();
-            status.oldest_ms = shown.lanes.iter().filter_map(|lane| lane.oldest_ms).min();
-            status.lagging = shown.lagging;
+    /// Fills in the reported fields of a sink's status.
+    pub(crate) fn fill_sink_status(&self, sink: usize, status: &mut SinkStatus) {
+        if let Some(state) = self.lock().sinks.get(sink) {
+            status.trouble = state.error();
+            status.oldest_ms = state.lanes.iter().filter_map(|lane| lane.oldest_ms).min();
+            status.lagging = state.lagging;
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Shown> {
-        self.shown.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, ReportedStatus> {
+        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// Counts a failure to those before it; a success ends the trouble.
-fn note(trouble: &mut Option<Trouble>, reason: Option<String>) {
+/// Adds a failure to the ongoing error, or clears the error on success.
+fn update_error(error: &mut Option<OngoingError>, reason: Option<String>) {
     let Some(reason) = reason else {
-        *trouble = None;
+        *error = None;
         return;
     };
     let now_ms = clock::now_ms();
-    let (since_ms, failures) = trouble
+    let (since_ms, failures) = error
         .as_ref()
         .map_or((now_ms, 0), |before| (before.since_ms, before.failures));
-    *trouble = Some(Trouble {
+    *error = Some(OngoingError {
         reason,
         since_ms,
         latest_ms: now_ms,
@@ -343,14 +351,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_way_in_that_works_again_leaves_the_reason_of_another() {
-        let board = Board::new(0);
-        board.block_source(Some("the database is away".to_owned()));
-        board.block_way(&"hook".into(), Some("no room".to_owned()));
-        assert_eq!(board.source().unwrap().failures, 2);
-        board.block_way(&"hook".into(), None);
-        assert_eq!(board.source().unwrap().reason, "the database is away");
-        board.block_source(None);
-        assert_eq!(board.source(), None);
+    fn clearing_one_input_error_keeps_the_others() {
+        let status = WorkflowStatusReporter::new(0);
+        status.set_source_error(Some("the database is away".to_owned()));
+        status.set_input_error(&"hook".into(), Some("no room".to_owned()));
+        assert_eq!(status.source_error().unwrap().failures, 2);
+        status.set_input_error(&"hook".into(), None);
+        assert_eq!(
+            status.source_error().unwrap().reason,
+            "the database is away"
+        );
+        status.set_source_error(None);
+        assert_eq!(status.source_error(), None);
     }
 }

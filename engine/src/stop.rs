@@ -1,22 +1,22 @@
-//! Why the parts of a workflow end before their time.
+//! Reasons why a workflow component stops early.
 
 use crate::buffer;
 
-/// Why a part of a workflow ended early.
+/// Reason why a workflow component stopped early.
 #[derive(Clone, Debug, thiserror::Error)]
-pub(crate) enum Stop {
-    /// It was told to.
+pub(crate) enum StopReason {
+    /// The component was asked to stop.
     #[error("cancelled")]
     Cancelled,
-    /// The log is full; worth another try.
+    /// The log is full; the operation can be retried.
     #[error("{error}")]
     Full { error: String },
-    /// A person must look at it.
+    /// An error that needs attention.
     #[error("{error}")]
     Failed { error: String },
 }
 
-impl Stop {
+impl StopReason {
     pub(crate) fn failed(error: impl Into<String>) -> Self {
         Self::Failed {
             error: error.into(),
@@ -24,8 +24,8 @@ impl Stop {
     }
 }
 
-impl From<buffer::ReadError> for Stop {
-    fn from(error: buffer::ReadError) -> Self {
+impl From<buffer::BufferReadError> for StopReason {
+    fn from(error: buffer::BufferReadError) -> Self {
         Self::failed(error.to_string())
     }
 }

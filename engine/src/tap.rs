@@ -1,8 +1,8 @@
-//! Taps: people who look at the messages that take an edge.
+//! Live taps, which sample the messages that traverse an edge.
 //!
-//! The evaluators hand over what a viewer has room for, and go on: nobody waits for a viewer, and while there is none a
-//! chunk costs one look at a number. A viewer takes everything at once, so that the room is also the rate: who comes by
-//! twice a second sees ten messages a second.
+//! Evaluators hand over only as many messages as a subscriber has capacity for and never wait.
+//! Without subscribers, a chunk costs one atomic load. A subscriber drains its whole queue at once,
+//! so the capacity also limits the rate: polling twice a second yields ten messages a second.
 
 use std::sync::{
     Arc, Mutex, MutexGuard, PoisonError,
@@ -14,130 +14,131 @@ use memchr::memmem::Finder;
 
 use crate::{
     clock,
-    glimpse::Glimpse,
-    graph::{Graph, Witness},
-    tally::Counting,
+    counters::EvaluatorCounters,
+    graph::{CompiledGraph, GraphObserver},
+    preview::MessagePreview,
 };
 
-/// Messages that wait for a viewer (I9).
+/// Maximum number of messages queued per subscriber (I9).
 const MESSAGES_MAX: usize = 5;
 
-/// Bytes that wait for a viewer; one message may exceed it (I9).
+/// Maximum bytes queued per subscriber. The last message can exceed it (I9).
 const BYTES_MAX: usize = 256 << 10;
 
-/// Bytes of a chunk that are searched for one viewer, so that the pass is not slowed: a hundredth of its own work.
-const SEARCHED_MAX: usize = 64 << 10;
+/// Maximum bytes of a chunk to search per subscriber, which limits the overhead to about 1% of the
+/// dispatcher's work.
+const SEARCH_BYTES_MAX: usize = 64 << 10;
 
-/// Viewers of one workflow (I9).
-const VIEWERS_MAX: usize = 8;
+/// Maximum number of subscribers per workflow (I9).
+const SUBSCRIBERS_MAX: usize = 8;
 
-/// An edge cannot be looked at.
+/// Reason why a tap cannot be opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TapError {
     /// The graph has no such edge.
-    #[error("the workflow that runs has no such edge")]
+    #[error("the running workflow has no such edge")]
     NoEdge,
-    /// The workflow has ended.
-    #[error("the workflow has ended")]
+    /// The workflow has stopped.
+    #[error("the workflow has stopped")]
     Ended,
-    /// Too many people look at the workflow.
-    #[error("{VIEWERS_MAX} people look at messages of this workflow already")]
+    /// The workflow has too many open taps.
+    #[error("the workflow already has {SUBSCRIBERS_MAX} open taps; close one and try again")]
     TooMany,
 }
 
-/// Somebody who looks at the messages that take an edge, for as long as this lives.
-pub struct Tap {
-    viewer: Arc<Viewer>,
-    taps: Arc<Taps>,
+/// A subscription to the messages on an edge, which ends when dropped.
+pub struct LiveTap {
+    subscriber: Arc<TapSubscriber>,
+    taps: Arc<TapRegistry>,
 }
 
-/// What has taken the edge.
+/// A sample of the messages that traversed the edge.
 #[derive(Clone, Debug, Default)]
-pub struct Sample {
-    /// Some of the messages since the last look.
-    pub messages: Vec<Seen>,
-    /// Messages since the tap began.
+pub struct TapSample {
+    /// Messages sampled since the last poll.
+    pub messages: Vec<SampledEdgeMessage>,
+    /// Number of messages since the tap was opened.
     pub seen: u64,
-    /// Messages among them that were not looked at, or for which there was no room.
+    /// Number of those messages that were not inspected or did not fit into the queue.
     pub dropped: u64,
 }
 
-/// A message that took the edge.
+/// A message that traversed the edge.
 #[derive(Clone, Debug)]
-pub struct Seen {
-    /// The how-manieth it was since the tap began, from 1.
+pub struct SampledEdgeMessage {
+    /// One-based index among the messages since the tap was opened.
     pub number: u64,
-    /// Its number in the buffer, as the sinks' cursors count.
+    /// Sequence number in the buffer, comparable with sink cursors.
     pub seq: u64,
-    /// When, in milliseconds since 1970.
+    /// Time of sampling, in milliseconds since the Unix epoch.
     pub time_ms: i64,
     /// The message.
-    pub message: Glimpse,
-    /// The message as it entered the graph, where a node has changed it since.
-    pub entered: Option<Glimpse>,
+    pub message: MessagePreview,
+    /// The message as it entered the graph, if a step has changed it since.
+    pub entered: Option<MessagePreview>,
 }
 
-impl Seen {
-    /// Returns how many bytes it takes.
+impl SampledEdgeMessage {
+    /// Returns the size in bytes.
     fn size(&self) -> usize {
-        let glimpses = std::iter::once(&self.message).chain(&self.entered);
-        glimpses.map(|glimpse| glimpse.message.size()).sum()
+        let previews = std::iter::once(&self.message).chain(&self.entered);
+        previews.map(|preview| preview.message.size()).sum()
     }
 }
 
-impl Tap {
-    /// Takes what has come since the last look.
-    pub fn take(&self) -> Sample {
-        let mut ring = self.viewer.ring();
-        ring.bytes = 0;
-        Sample {
-            messages: std::mem::take(&mut ring.waiting),
-            seen: ring.seen,
-            dropped: ring.dropped,
+impl LiveTap {
+    /// Takes the messages sampled since the last poll.
+    pub fn take(&self) -> TapSample {
+        let mut queue = self.subscriber.queue();
+        queue.bytes = 0;
+        TapSample {
+            messages: std::mem::take(&mut queue.waiting),
+            seen: queue.seen,
+            dropped: queue.dropped,
         }
     }
 }
 
-impl Drop for Tap {
+impl Drop for LiveTap {
     fn drop(&mut self) {
-        let mut viewers = lock(&self.taps.viewers);
-        viewers.retain(|viewer| !Arc::ptr_eq(viewer, &self.viewer));
-        self.taps.count.store(viewers.len(), Relaxed);
+        let mut subscribers = lock(&self.taps.subscribers);
+        subscribers.retain(|subscriber| !Arc::ptr_eq(subscriber, &self.subscriber));
+        self.taps.count.store(subscribers.len(), Relaxed);
     }
 }
 
-struct Viewer {
+struct TapSubscriber {
     edge: Text,
     contains: Option<Finder<'static>>,
-    ring: Mutex<Ring>,
+    queue: Mutex<TapQueue>,
 }
 
 #[derive(Default)]
-struct Ring {
-    waiting: Vec<Seen>,
+struct TapQueue {
+    waiting: Vec<SampledEdgeMessage>,
     bytes: usize,
     seen: u64,
     dropped: u64,
 }
 
-impl Ring {
+impl TapQueue {
     fn is_full(&self) -> bool {
         self.waiting.len() >= MESSAGES_MAX || self.bytes >= BYTES_MAX
     }
 }
 
-impl Viewer {
-    fn ring(&self) -> MutexGuard<'_, Ring> {
-        lock(&self.ring)
+impl TapSubscriber {
+    fn queue(&self) -> MutexGuard<'_, TapQueue> {
+        lock(&self.queue)
     }
 
-    /// Returns whether a message is one that is looked for, and how many bytes that took to say.
-    fn wants(&self, message: &Message) -> (bool, usize) {
+    /// Returns whether a message matches the filter, and the number of bytes searched.
+    fn matches(&self, message: &Message) -> (bool, usize) {
         let Some(text) = &self.contains else {
             return (true, 0);
         };
         let key = message.key.as_deref().unwrap_or_default();
-        let head = message.payload.head(Glimpse::BYTES_MAX);
+        let head = message.payload.head(MessagePreview::BYTES_MAX);
         let found = [message.id.as_bytes(), key, &head]
             .iter()
             .any(|part| text.find(part).is_some());
@@ -145,34 +146,34 @@ impl Viewer {
     }
 }
 
-/// The viewers of one workflow.
+/// The tap subscribers of one workflow.
 #[derive(Default)]
-pub(crate) struct Taps {
-    /// How many there are, to be looked at without a lock.
+pub(crate) struct TapRegistry {
+    /// Number of subscribers, readable without the lock.
     count: AtomicUsize,
-    viewers: Mutex<Vec<Arc<Viewer>>>,
+    subscribers: Mutex<Vec<Arc<TapSubscriber>>>,
 }
 
-impl Taps {
-    /// Lets somebody look at an edge that exists.
+impl TapRegistry {
+    /// Opens a tap on an edge, which must exist.
     pub(crate) fn open(
         self: &Arc<Self>,
         edge: &str,
         contains: Option<&str>,
-    ) -> Result<Tap, TapError> {
-        let viewer = Arc::new(Viewer {
+    ) -> Result<LiveTap, TapError> {
+        let subscriber = Arc::new(TapSubscriber {
             edge: edge.into(),
             contains: contains.map(|text| Finder::new(text).into_owned()),
-            ring: Mutex::default(),
+            queue: Mutex::default(),
         });
-        let mut viewers = lock(&self.viewers);
-        if viewers.len() >= VIEWERS_MAX {
+        let mut subscribers = lock(&self.subscribers);
+        if subscribers.len() >= SUBSCRIBERS_MAX {
             return Err(TapError::TooMany);
         }
-        viewers.push(viewer.clone());
-        self.count.store(viewers.len(), Relaxed);
-        Ok(Tap {
-            viewer,
+        subscribers.push(subscriber.clone());
+        self.count.store(subscribers.len(), Relaxed);
+        Ok(LiveTap {
+            subscriber,
             taps: self.clone(),
         })
     }
@@ -181,57 +182,57 @@ impl Taps {
         self.count.load(Relaxed)
     }
 
-    /// Begins a chunk: what viewers have room for. Without a viewer it costs nothing.
-    pub(crate) fn looks(&self, graph: &Graph) -> Vec<Look> {
+    /// Starts a session per subscriber for the next chunk. Costs nothing without subscribers.
+    pub(crate) fn begin_chunk(&self, graph: &CompiledGraph) -> Vec<TapChunkSession> {
         if self.count() == 0 {
             return Vec::new();
         }
-        let viewers = lock(&self.viewers).clone();
-        let looks = viewers.into_iter().filter_map(|viewer| {
-            let edge = graph.edges().iter().position(|id| *id == viewer.edge)?;
-            let ring = viewer.ring();
-            let (messages, bytes) = (ring.waiting.len(), ring.bytes);
-            drop(ring);
-            Some(Look {
-                viewer,
+        let subscribers = lock(&self.subscribers).clone();
+        let sessions = subscribers.into_iter().filter_map(|subscriber| {
+            let edge = graph.edges().iter().position(|id| *id == subscriber.edge)?;
+            let queue = subscriber.queue();
+            let (messages, bytes) = (queue.waiting.len(), queue.bytes);
+            drop(queue);
+            Some(TapChunkSession {
+                subscriber,
                 edge,
-                found: Ring {
+                found: TapQueue {
                     bytes,
-                    ..Ring::default()
+                    ..TapQueue::default()
                 },
-                before: messages,
+                already_queued: messages,
                 searched: 0,
             })
         });
-        looks.collect()
+        sessions.collect()
     }
 }
 
-/// A viewer's part of a chunk, gathered without a lock.
-pub(crate) struct Look {
-    viewer: Arc<Viewer>,
+/// Collects a subscriber's samples for one chunk without locking.
+pub(crate) struct TapChunkSession {
+    subscriber: Arc<TapSubscriber>,
     edge: usize,
-    found: Ring,
-    /// Messages that waited before the chunk.
-    before: usize,
+    found: TapQueue,
+    /// Number of messages already queued before this chunk.
+    already_queued: usize,
     searched: usize,
 }
 
-impl Look {
-    fn sees(&mut self, seq: u64, entered: &Message, message: &Message) {
+impl TapChunkSession {
+    fn observe(&mut self, seq: u64, entered: &Message, message: &Message) {
         self.found.seen += 1;
-        let is_full =
-            self.before + self.found.waiting.len() >= MESSAGES_MAX || self.found.bytes >= BYTES_MAX;
-        if is_full || self.searched >= SEARCHED_MAX {
+        let is_full = self.already_queued + self.found.waiting.len() >= MESSAGES_MAX
+            || self.found.bytes >= BYTES_MAX;
+        if is_full || self.searched >= SEARCH_BYTES_MAX {
             self.found.dropped += 1;
             return;
         }
-        let (is_wanted, searched) = self.viewer.wants(message);
+        let (is_match, searched) = self.subscriber.matches(message);
         self.searched += searched;
-        if is_wanted {
-            let message = Glimpse::of(message, Glimpse::BYTES_MAX);
-            let entered = Glimpse::of(entered, Glimpse::BYTES_MAX);
-            let seen = Seen {
+        if is_match {
+            let message = MessagePreview::of(message, MessagePreview::BYTES_MAX);
+            let entered = MessagePreview::of(entered, MessagePreview::BYTES_MAX);
+            let seen = SampledEdgeMessage {
                 number: self.found.seen,
                 seq,
                 time_ms: clock::now_ms(),
@@ -243,45 +244,49 @@ impl Look {
         }
     }
 
-    /// Hands over what was found. Another evaluator may have been faster, so room is looked for again.
+    /// Moves the samples to the subscriber's queue. Capacity is checked again, because another
+    /// evaluator may have filled it.
     pub(crate) fn end(self) {
-        let mut ring = self.viewer.ring();
+        let mut queue = self.subscriber.queue();
         for mut seen in self.found.waiting {
-            if ring.is_full() {
-                ring.dropped += 1;
+            if queue.is_full() {
+                queue.dropped += 1;
             } else {
-                seen.number += ring.seen;
-                ring.bytes += seen.size();
-                ring.waiting.push(seen);
+                seen.number += queue.seen;
+                queue.bytes += seen.size();
+                queue.waiting.push(seen);
             }
         }
-        ring.seen += self.found.seen;
-        ring.dropped += self.found.dropped;
+        queue.seen += self.found.seen;
+        queue.dropped += self.found.dropped;
     }
 }
 
-/// Counts, and shows viewers what takes their edges.
-pub(crate) struct Tapped<'a> {
-    pub(crate) counting: &'a mut Counting,
-    pub(crate) looks: &'a mut [Look],
+/// An observer that counts messages and feeds the taps on their edges.
+pub(crate) struct TapObserver<'a> {
+    pub(crate) counters: &'a mut EvaluatorCounters,
+    pub(crate) sessions: &'a mut [TapChunkSession],
     /// The message as it entered the graph.
     pub(crate) entered: &'a Message,
 }
 
-impl Witness for Tapped<'_> {
-    fn comes(&mut self, node: usize, message: &Message) {
-        self.counting.comes(node, message);
+impl GraphObserver for TapObserver<'_> {
+    fn on_input(&mut self, node: usize, message: &Message) {
+        self.counters.on_input(node, message);
     }
 
-    fn fails(&mut self, node: usize, reason: &str) {
-        self.counting.fails(node, reason);
+    fn on_error(&mut self, node: usize, reason: &str) {
+        self.counters.on_error(node, reason);
     }
 
-    fn takes(&mut self, edge: usize, to: usize, message: &Message) {
-        self.counting.takes(edge, to, message);
-        if self.counting.is_first(to) {
-            let looks = self.looks.iter_mut().filter(|look| look.edge == edge);
-            looks.for_each(|look| look.sees(self.counting.seq, self.entered, message));
+    fn on_edge(&mut self, edge: usize, to: usize, message: &Message) {
+        self.counters.on_edge(edge, to, message);
+        if self.counters.is_first(to) {
+            let sessions = self
+                .sessions
+                .iter_mut()
+                .filter(|session| session.edge == edge);
+            sessions.for_each(|session| session.observe(self.counters.seq, self.entered, message));
         }
     }
 }

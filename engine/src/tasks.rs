@@ -1,26 +1,27 @@
-//! The one owner of tasks.
+//! Ownership and cancellation of background tasks.
 
 use std::future::Future;
 
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 use tracing::Instrument;
 
-/// Starts tasks, knows when all have ended, and cancels them together.
+/// A group of tasks that can be canceled and awaited together.
 ///
-/// A task that panics is reported and cancels its siblings: nothing goes on half alive.
+/// If a task panics, the panic is logged and the other tasks are canceled, so the group never keeps
+/// running partially.
 #[derive(Clone, Debug, Default)]
-pub struct Tasks {
+pub struct TaskGroup {
     tracker: TaskTracker,
     cancel: CancellationToken,
 }
 
-impl Tasks {
-    /// Makes an owner without tasks.
+impl TaskGroup {
+    /// Creates an empty group.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Makes an owner whose tasks are cancelled with this one's.
+    /// Creates a group that is canceled along with this one.
     #[must_use]
     pub fn child(&self) -> Self {
         Self {
@@ -29,23 +30,26 @@ impl Tasks {
         }
     }
 
-    /// Returns the token that tells tasks to end.
+    /// Returns the group's cancellation token.
     pub fn cancelled(&self) -> &CancellationToken {
         &self.cancel
     }
 
-    /// Starts a task under a name; a panic in it is reported and cancels the owner.
+    /// Spawns a named task. If it panics, the panic is logged and the group is canceled.
     pub fn spawn(&self, name: &'static str, task: impl Future<Output = ()> + Send + 'static) {
         let cancel = self.cancel.clone();
         let span = tracing::debug_span!("task", name);
         let inner = self.tracker.clone();
         self.tracker.spawn(
             async move {
-                // The inner task is tracked too, so that an end waits for it.
+                // Track the inner task too, so that shutdown waits for it.
                 if let Err(error) = inner.spawn(task).await
                     && error.is_panic()
                 {
-                    tracing::error!(task = name, "task panicked; its siblings are stopped");
+                    tracing::error!(
+                        task = name,
+                        "task panicked; stopping the other tasks in its group"
+                    );
                     cancel.cancel();
                 }
             }
@@ -53,12 +57,12 @@ impl Tasks {
         );
     }
 
-    /// Tells all tasks to end.
+    /// Cancels all tasks.
     pub fn cancel(&self) {
         self.cancel.cancel();
     }
 
-    /// Waits until every task has ended. No task may be started afterwards.
+    /// Waits until all tasks have finished. No task may be spawned afterward.
     pub async fn ended(&self) {
         self.tracker.close();
         self.tracker.wait().await;

@@ -1,30 +1,32 @@
-//! What a run has done so far, in figures that only grow.
+//! Monotonic counters of a workflow run.
 
-use crate::{engine::Workflow, metrics::Metrics};
+use crate::{engine::Workflow, metrics::EngineMetrics};
 
-/// Figures of a workflow. Between two looks the difference is what was done.
+/// Cumulative counters of a workflow. The difference between two readings is the activity in
+/// between.
 #[derive(Clone, Debug, Default, PartialEq)]
 #[non_exhaustive]
-pub struct Totals {
-    /// Messages that came in since the run began.
+pub struct WorkflowTotals {
+    /// Messages ingested since the start of the run.
     pub taken: u64,
-    /// Messages that became dead letters since the run began.
+    /// Messages dead-lettered since the start of the run.
     pub dead_letters: u64,
-    /// Failures of source, nodes and sinks since the process began.
+    /// Source, step and sink failures since the start of the process.
     pub errors: u64,
-    /// Seconds from intake to the sink's confirmation since the process began, of the oldest message of each batch.
+    /// Total seconds from ingest to sink confirmation for the oldest message of each batch, since
+    /// the start of the process.
     pub latency_seconds: f64,
-    /// Batches that these are of.
+    /// Number of batches included in `latency_seconds`.
     pub batches: u64,
-    /// By sink, in the order of the status: messages that it has taken since the run began, and failed writes since the
-    /// process began.
+    /// For each sink, in status order: messages delivered since the start of the run, and failed
+    /// writes since the start of the process.
     pub sinks: Vec<(u64, u64)>,
 }
 
 impl Workflow {
-    /// Returns what the workflow has done so far.
-    pub fn totals(&self, metrics: &Metrics) -> Totals {
-        let (plan, (first, first_letter)) = (self.plan(), self.begun_at());
+    /// Returns the workflow's cumulative counters.
+    pub fn totals(&self, metrics: &EngineMetrics) -> WorkflowTotals {
+        let (plan, (first, first_dead_letter)) = (self.plan(), self.start_seqs());
         let (workflow, source) = (&*plan.id, &*plan.source.id);
         let failed = |stage| metrics.errors.with_label_values(&[workflow, source, stage]);
         let errors = ["read", "transform", "sink"].map(|stage| failed(stage).get());
@@ -36,11 +38,11 @@ impl Workflow {
                 .with_label_values(&[workflow, &*sink.id]);
             (delivered, errors.get())
         });
-        let letters = self.dead_letters();
-        let next_letter = letters.map_or(0, |letters| letters.bounds().1);
-        Totals {
-            taken: self.next().saturating_sub(first),
-            dead_letters: next_letter.saturating_sub(first_letter),
+        let dead_letters = self.dead_letters();
+        let next_dead_letter = dead_letters.map_or(0, |dead_letters| dead_letters.bounds().1);
+        WorkflowTotals {
+            taken: self.next_seq().saturating_sub(first),
+            dead_letters: next_dead_letter.saturating_sub(first_dead_letter),
             errors: errors.iter().sum(),
             latency_seconds: duration.get_sample_sum(),
             batches: duration.get_sample_count(),

@@ -1,156 +1,162 @@
-//! What a workflow would do with one message: its way through the graph, evaluated as the pass does it.
+//! Dry run of one message through a workflow's graph, evaluated exactly as the dispatcher would.
 
-use hermod_sdk::{Message, Problems, Text};
+use hermod_sdk::{ConfigProblems, Message, Text};
 use serde_json::Value;
 
 use crate::{
     clock,
-    document::{Sketch, TESTS, sketch},
-    glimpse::Glimpse,
-    graph::{Evaluated, SinkSet, Witness},
-    trial::answers,
+    document::{PreviewGraph, TESTS, compile_preview},
+    graph::{EvaluationOutput, GraphObserver, SinkSet},
+    preview::MessagePreview,
+    workflow_tests::answers,
 };
 
-/// Steps and what they let out, together; a graph may visit a node once for each copy of the message (I9).
-const TOLD_MAX: usize = 4_000;
+/// Maximum number of steps and outputs combined. A graph can visit a step once per copy of the
+/// message (I9).
+const EVENTS_MAX: usize = 4_000;
 
-/// Bytes of payloads that nodes are given: a second's work or so (I9).
+/// Maximum payload bytes passed to steps, which is about one second of work (I9).
 const WORK_BYTES_MAX: usize = 64 << 20;
 
-/// Bytes of messages that are kept to be shown (I9).
-const SHOWN_BYTES_MAX: usize = 8 << 20;
+/// Maximum bytes of message previews to keep (I9).
+const PREVIEW_BYTES_MAX: usize = 8 << 20;
 
-/// A message's way through a graph.
+/// The path of a message through a graph.
 #[derive(Clone, Debug, Default)]
-pub struct Trace {
-    /// Each time that a node was given a message, in that order.
-    pub steps: Vec<Step>,
-    /// Ids of the sinks that were reached.
+pub struct DryRunTrace {
+    /// Every step invocation, in order.
+    pub steps: Vec<DryRunStep>,
+    /// IDs of the sinks that the message reached.
     pub sinks: Vec<Text>,
-    /// Whether it goes on beyond the last step.
+    /// Whether the trace was cut short.
     pub more: bool,
 }
 
-/// A node that was given a message.
+/// One invocation of a step.
 #[derive(Clone, Debug)]
-pub struct Step {
-    /// Id of the node.
+pub struct DryRunStep {
+    /// ID of the step.
     pub node: Text,
-    /// Type of the node.
+    /// Type of the step.
     pub kind: &'static str,
-    /// JSON pointer to the node, `/workflow/nodes/…`.
+    /// JSON pointer to the step, `/workflow/nodes/…`.
     pub pointer: String,
-    /// What came to it.
-    pub input: Glimpse,
-    /// What it let out, once for each edge that it takes.
-    pub outputs: Vec<Output>,
-    /// Why it could not handle the message.
+    /// The input message.
+    pub input: MessagePreview,
+    /// The emitted messages, once for each edge taken.
+    pub outputs: Vec<DryRunOutput>,
+    /// Why the step failed on the message.
     pub failure: Option<String>,
 }
 
-/// A message that a node let out.
+/// A message emitted by a step.
 #[derive(Clone, Debug)]
-pub struct Output {
-    /// The edge that it takes; none where it ends there.
+pub struct DryRunOutput {
+    /// The edge that the message takes, or `None` if its path ends here.
     pub edge: Option<Text>,
-    /// The branch, where the node has several.
+    /// The branch, if the step has several.
     pub branch: Option<&'static str>,
     /// The message.
-    pub message: Glimpse,
+    pub message: MessagePreview,
 }
 
-/// Follows a message through the `nodes` and `edges` of a workflow, held against its schema first. Sources and sinks need not exist, and nodes that
-/// lead to no sink yet are gone through too. Nothing is written anywhere.
+/// Validates a message against the workflow's schema and traces it through the `nodes` and `edges`.
+/// Sources and sinks need not exist, and steps that do not lead to a sink yet are evaluated too.
+/// Nothing is written.
 ///
 /// # Errors
-/// Everything that is wrong with the graph, with pointers `/workflow/…`.
-pub fn trace(workflow: &Value, mut message: Message) -> Result<Trace, Problems> {
+/// Returns all validation errors of the graph, with pointers under `/workflow/…`.
+pub fn trace(workflow: &Value, mut message: Message) -> Result<DryRunTrace, ConfigProblems> {
     if message.ingest_time_ms == 0 {
         message.ingest_time_ms = clock::now_ms();
     }
-    let sketch = sketch(workflow)?;
-    let mut walked = Walked {
+    let sketch = compile_preview(workflow)?;
+    let mut recorder = DryRunRecorder {
         sketch: &sketch,
-        trace: Trace::default(),
-        at: 0,
-        told: 0,
-        work: 0,
-        room: SHOWN_BYTES_MAX,
+        trace: DryRunTrace::default(),
+        current_step: 0,
+        events: 0,
+        work_bytes: 0,
+        preview_budget: PREVIEW_BYTES_MAX,
     };
-    // All ends count as one sink.
-    let (only, mut out) = (SinkSet::all(1), Evaluated::default());
+    // Treat all terminal steps as one sink.
+    let (sinks, mut out) = (SinkSet::all(1), EvaluationOutput::default());
     let graph = &sketch.graph;
-    // Nobody is asked: what nodes would find elsewhere is what the workflow's tests say.
+    // No lookups are performed; their results come from the workflow's tests.
     let tests = workflow.get(TESTS).and_then(Value::as_array);
-    let answers = tests.into_iter().flatten();
-    let answers = answers.filter_map(|test| test.get("answers")?.as_object());
-    out.facts = answers::facts(answers, graph);
-    graph.enter((message, false), only, &mut out, &mut walked);
-    Ok(Trace {
+    let responses = tests.into_iter().flatten();
+    let responses = responses.filter_map(|test| test.get("answers")?.as_object());
+    out.lookups = answers::lookup_results(responses, graph);
+    graph.enter((message, false), sinks, &mut out, &mut recorder);
+    Ok(DryRunTrace {
         more: out.is_unfinished(),
-        ..walked.trace
+        ..recorder.trace
     })
 }
 
-struct Walked<'a> {
-    sketch: &'a Sketch,
-    trace: Trace,
-    /// The step that messages are let out from.
-    at: usize,
-    told: usize,
-    work: usize,
-    room: usize,
+struct DryRunRecorder<'a> {
+    sketch: &'a PreviewGraph,
+    trace: DryRunTrace,
+    /// Index of the step that is currently emitting.
+    current_step: usize,
+    events: usize,
+    work_bytes: usize,
+    preview_budget: usize,
 }
 
-impl Walked<'_> {
-    fn glimpse(&mut self, message: &Message) -> Glimpse {
-        self.told += 1;
-        let glimpse = Glimpse::of(message, Glimpse::BYTES_MAX.min(self.room));
-        self.room = self.room.saturating_sub(glimpse.message.size());
-        glimpse
+impl DryRunRecorder<'_> {
+    fn preview(&mut self, message: &Message) -> MessagePreview {
+        self.events += 1;
+        let preview =
+            MessagePreview::of(message, MessagePreview::BYTES_MAX.min(self.preview_budget));
+        self.preview_budget = self.preview_budget.saturating_sub(preview.message.size());
+        preview
     }
 }
 
-impl Witness for Walked<'_> {
-    fn comes(&mut self, node: usize, message: &Message) {
-        self.work += message.payload.size();
-        let info = &self.sketch.graph.nodes()[node];
+impl GraphObserver for DryRunRecorder<'_> {
+    fn on_input(&mut self, node: usize, message: &Message) {
+        self.work_bytes += message.payload.size();
+        let info = &self.sketch.graph.steps()[node];
         if info.sink.is_some() {
             let id = &self.sketch.references[node];
             if !id.is_empty() && !self.trace.sinks.contains(id) {
                 self.trace.sinks.push(id.clone());
             }
         } else {
-            // A sink is told of between what the node before it lets out.
-            self.at = self.trace.steps.len();
+            // Only non-sink steps become current, because sinks are visited between the outputs of
+            // the preceding step.
+            self.current_step = self.trace.steps.len();
         }
-        let input = self.glimpse(message);
-        self.trace.steps.push(Step {
+        let input = self.preview(message);
+        self.trace.steps.push(DryRunStep {
             node: info.id.clone(),
             kind: info.kind,
-            pointer: format!("/workflow/nodes/{}", self.sketch.places[node]),
+            pointer: format!("/workflow/nodes/{}", self.sketch.original_indexes[node]),
             input,
             outputs: Vec::new(),
             failure: None,
         });
     }
 
-    fn fails(&mut self, _: usize, reason: &str) {
-        self.trace.steps[self.at].failure = Some(reason.to_owned());
+    fn on_error(&mut self, _: usize, reason: &str) {
+        self.trace.steps[self.current_step].failure = Some(reason.to_owned());
     }
 
-    fn leaves(&mut self, branch: &'static str, message: &Message) {
-        let message = self.glimpse(message);
-        self.trace.steps[self.at].outputs.push(Output {
-            edge: None,
-            branch: (!branch.is_empty()).then_some(branch),
-            message,
-        });
+    fn on_output(&mut self, branch: &'static str, message: &Message) {
+        let message = self.preview(message);
+        self.trace.steps[self.current_step]
+            .outputs
+            .push(DryRunOutput {
+                edge: None,
+                branch: (!branch.is_empty()).then_some(branch),
+                message,
+            });
     }
 
-    fn takes(&mut self, edge: usize, _: usize, message: &Message) {
+    fn on_edge(&mut self, edge: usize, _: usize, message: &Message) {
         let edge = Some(self.sketch.graph.edges()[edge].clone());
-        let Some(last) = self.trace.steps[self.at].outputs.last_mut() else {
+        let Some(last) = self.trace.steps[self.current_step].outputs.last_mut() else {
             return;
         };
         if last.edge.is_none() {
@@ -158,15 +164,17 @@ impl Witness for Walked<'_> {
             return;
         }
         let branch = last.branch;
-        let message = self.glimpse(message);
-        self.trace.steps[self.at].outputs.push(Output {
-            edge,
-            branch,
-            message,
-        });
+        let message = self.preview(message);
+        self.trace.steps[self.current_step]
+            .outputs
+            .push(DryRunOutput {
+                edge,
+                branch,
+                message,
+            });
     }
 
-    fn goes_on(&self) -> bool {
-        self.told < TOLD_MAX && self.work < WORK_BYTES_MAX
+    fn should_continue(&self) -> bool {
+        self.events < EVENTS_MAX && self.work_bytes < WORK_BYTES_MAX
     }
 }

@@ -1,81 +1,83 @@
-//! Writing and reading the fields of durable records: little-endian numbers, length-prefixed bytes.
+//! Encodes and decodes the fields of durable records: little-endian integers and length-prefixed
+//! bytes.
 
 use bytes::Bytes;
 use hermod_sdk::Text;
 
-/// A durable record cannot be read. The log's checksum had passed, so this is a defect or a newer format.
+/// A durable record cannot be decoded. The log's checksum passed, so this indicates a bug or a
+/// newer format.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WireError {
-    /// The record ends before a field does.
+    /// The record ends in the middle of a field.
     #[error("record ends at byte {at}, in the middle of a field")]
     Short {
-        /// Where reading stopped.
+        /// Offset at which reading stopped.
         at: usize,
     },
-    /// A text field is not UTF-8.
-    #[error("text at byte {at} is not UTF-8")]
+    /// A string field is not valid UTF-8.
+    #[error("the string at byte {at} is not valid UTF-8")]
     NotText {
-        /// Where the text begins.
+        /// Offset of the string.
         at: usize,
     },
-    /// A number stands for nothing that is known.
+    /// A tag has an unknown value.
     #[error("`{value}` at byte {at} is not a known {what}")]
     Unknown {
-        /// What the number should name.
+        /// Name of the tag.
         what: &'static str,
-        /// The number.
+        /// Value of the tag.
         value: u64,
-        /// Where it stands.
+        /// Offset of the tag.
         at: usize,
     },
     /// The record was written by a newer version.
-    #[error("{what} has format {found}, this version reads up to {supported}")]
+    #[error("{what} has format {found}, but this version supports only up to {supported}")]
     Newer {
-        /// What the record is.
+        /// Kind of record.
         what: &'static str,
-        /// Format that was found.
+        /// Format of the record.
         found: u8,
-        /// Highest format that can be read.
+        /// Highest supported format.
         supported: u8,
     },
-    /// Bytes are left over behind the last field.
-    #[error("{left} bytes are left over at byte {at}")]
+    /// The record has trailing bytes after its last field.
+    #[error("{left} unexpected trailing bytes at byte {at}")]
     LeftOver {
-        /// Where the record should end.
+        /// Offset at which the record should end.
         at: usize,
-        /// How many bytes are left.
+        /// Number of trailing bytes.
         left: usize,
     },
 }
 
-/// Appends `bytes` with its length (u32) in front.
+/// Appends `bytes` with a `u32` length prefix.
 pub(crate) fn put_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
     out.extend_from_slice(&(bytes.len() as u32).to_le_bytes());
     out.extend_from_slice(bytes);
 }
 
-/// Reads fields off the front of shared bytes without copying.
-pub(crate) struct Fields<'a> {
+/// Reads fields sequentially from shared bytes without copying.
+pub(crate) struct WireFieldReader<'a> {
     bytes: &'a Bytes,
-    at: usize,
+    offset: usize,
 }
 
-impl<'a> Fields<'a> {
+impl<'a> WireFieldReader<'a> {
     pub(crate) fn new(bytes: &'a Bytes) -> Self {
-        Self { bytes, at: 0 }
+        Self { bytes, offset: 0 }
     }
 
-    pub(crate) fn at(&self) -> usize {
-        self.at
+    pub(crate) fn offset(&self) -> usize {
+        self.offset
     }
 
     fn array<const N: usize>(&mut self) -> Result<[u8; N], WireError> {
         let slice = self
             .bytes
-            .get(self.at..)
+            .get(self.offset..)
             .and_then(|rest| rest.first_chunk::<N>());
-        let array = *slice.ok_or(WireError::Short { at: self.at })?;
-        self.at += N;
+        let array = *slice.ok_or(WireError::Short { at: self.offset })?;
+        self.offset += N;
         Ok(array)
     }
 
@@ -100,38 +102,41 @@ impl<'a> Fields<'a> {
     }
 
     pub(crate) fn bytes(&mut self) -> Result<Bytes, WireError> {
-        let start = self.at;
+        let start = self.offset;
         let length = self.u32()? as usize;
         let end = self
-            .at
+            .offset
             .checked_add(length)
             .filter(|end| *end <= self.bytes.len());
         let end = end.ok_or(WireError::Short { at: start })?;
-        let field = self.bytes.slice(self.at..end);
-        self.at = end;
+        let field = self.bytes.slice(self.offset..end);
+        self.offset = end;
         Ok(field)
     }
 
     pub(crate) fn text(&mut self) -> Result<Text, WireError> {
-        let at = self.at;
+        let at = self.offset;
         Text::try_from(self.bytes()?).map_err(|_| WireError::NotText { at })
     }
 
-    /// Returns everything that is left.
+    /// Returns the remaining bytes.
     pub(crate) fn rest(self) -> Bytes {
-        self.bytes.slice(self.at..)
+        self.bytes.slice(self.offset..)
     }
 
-    /// Whether nothing is left.
+    /// Returns whether all bytes have been read.
     pub(crate) fn is_empty(&self) -> bool {
-        self.at >= self.bytes.len()
+        self.offset >= self.bytes.len()
     }
 
-    /// Makes sure that nothing is left.
+    /// Fails if any bytes remain.
     pub(crate) fn end(self) -> Result<(), WireError> {
-        match self.bytes.len() - self.at {
+        match self.bytes.len() - self.offset {
             0 => Ok(()),
-            left => Err(WireError::LeftOver { at: self.at, left }),
+            left => Err(WireError::LeftOver {
+                at: self.offset,
+                left,
+            }),
         }
     }
 }

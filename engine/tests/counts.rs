@@ -1,23 +1,26 @@
-//! What a workflow counts at its nodes and edges, and those who look at what passes there.
+//! Tests of per-step and per-edge counters, and of live taps.
 
-use hermod_engine::{Counts, GraphDocument, Level, Tap, TapError, Workflow, WorkflowPlan};
+use hermod_engine::{
+    AcknowledgmentLevel, GraphCounts, GraphDocument, LiveTap, TapError, Workflow, WorkflowPlan,
+};
 use hermod_sdk::Message;
 use serde_json::json;
 
 use crate::kit::{
-    Answer, MemorySink, MemorySource, edge, engine, node, numbered, open_log, plan, pull_source,
-    push_source, sink_plan, until,
+    MemorySink, MemorySource, WriteAction, edge, engine, node, numbered_messages, open_log, plan,
+    pull_source, push_source, sink_plan, wait_until,
 };
 
-/// Messages by node and by edge, in the order of the document.
-fn numbers(counts: &Counts) -> (Vec<u64>, Vec<u64>) {
+/// Returns the message counts per step and per edge, in document order.
+fn step_and_edge_counts(counts: &GraphCounts) -> (Vec<u64>, Vec<u64>) {
     let nodes = counts.nodes.iter().map(|node| node.processed);
     let edges = counts.edges.iter().map(|edge| edge.passed);
     (nodes.collect(), edges.collect())
 }
 
-/// The source leads to a condition; both its branches meet again before one sink, and one is written down elsewhere.
-fn meeting() -> GraphDocument {
+/// Builds a graph with a condition whose branches rejoin at one sink. One branch also feeds a
+/// second sink.
+fn diamond_graph() -> GraphDocument {
     let small = json!({"field": "n", "operator": "<", "value": 30});
     GraphDocument {
         nodes: vec![
@@ -38,25 +41,25 @@ fn meeting() -> GraphDocument {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn branches_and_meetings_are_counted_edge_by_edge() {
+async fn counts_each_edge_through_branches_and_merges() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
-    let mut messages = numbered(100);
+    let mut messages = numbered_messages(100);
     messages.push(Message::new("bad", "no JSON"));
-    let source = MemorySource::of(messages).ending();
-    let out = MemorySink::new().judging(|message| match &*message.id {
-        "7" => Answer::Reject,
-        _ => Answer::Write,
+    let source = MemorySource::new(messages).finite();
+    let out = MemorySink::new().with_responder(|message| match &*message.id {
+        "7" => WriteAction::Reject,
+        _ => WriteAction::Write,
     });
     let other = MemorySink::new();
     let sinks = vec![sink_plan("out", &out), sink_plan("other", &other)];
     let mut plan = plan("w", pull_source(&source), sinks);
-    plan.graph = meeting();
+    plan.graph = diamond_graph();
     let workflow = engine(Some(&log)).start(plan).await.unwrap();
     workflow.ended().await;
     let counts = workflow.counts();
     let expected = (vec![101, 101, 30, 100, 30], vec![101, 30, 70, 30, 30]);
-    assert_eq!(numbers(&counts), expected);
+    assert_eq!(step_and_edge_counts(&counts), expected);
     assert_eq!(&*counts.edges[1].id, "small-mark-true");
     let errors: Vec<_> = counts.nodes.iter().map(|node| node.errors).collect();
     assert_eq!(errors, [0, 1, 0, 1, 0]);
@@ -65,13 +68,13 @@ async fn branches_and_meetings_are_counted_edge_by_edge() {
     assert_eq!(reason(3), "scripted rejection");
 }
 
-/// Two sinks behind one node.
-fn behind_one_node(sinks: [(&str, &MemorySink); 2]) -> WorkflowPlan {
+/// Builds a plan with two sinks downstream of one step.
+fn shared_step_plan(sinks: [(&str, &MemorySink); 2]) -> WorkflowPlan {
     let plans = sinks.map(|(id, sink)| sink_plan(id, sink));
     let mut plan = plan("w", push_source(), plans.into());
-    plan.acknowledge = Level::Durable;
-    let known = json!({"field": "n", "operator": "exists"});
-    plan.graph.nodes.push(node("known", "filter", "", known));
+    plan.acknowledge = AcknowledgmentLevel::Durable;
+    let has_n = json!({"field": "n", "operator": "exists"});
+    plan.graph.nodes.push(node("known", "filter", "", has_n));
     plan.graph.edges = vec![
         edge("source", "known", ""),
         edge("known", "to-a", ""),
@@ -88,50 +91,50 @@ async fn submit(workflow: &Workflow, messages: &[Message]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_sinks_fetch_later_is_counted_once_whichever_comes_first() {
-    for both in [false, true] {
+async fn messages_read_by_lagging_sinks_are_counted_once() {
+    for both_down in [false, true] {
         let dir = tempfile::tempdir().unwrap();
         let log = open_log(dir.path());
         let (a, b) = (MemorySink::new(), MemorySink::new());
-        a.set_down(both);
+        a.set_down(both_down);
         b.set_down(true);
-        let plan = behind_one_node([("a", &a), ("b", &b)]);
+        let plan = shared_step_plan([("a", &a), ("b", &b)]);
         let workflow = engine(Some(&log)).start(plan).await.unwrap();
-        submit(&workflow, &numbered(20_000)).await;
-        until("who is down lags", || {
+        submit(&workflow, &numbered_messages(20_000)).await;
+        wait_until("who is down lags", || {
             let sinks = workflow.status().sinks;
-            sinks[1].lagging && (sinks[0].lagging || !both)
+            sinks[1].lagging && (sinks[0].lagging || !both_down)
         })
         .await;
         a.set_down(false);
         b.set_down(false);
-        until("both have all", || {
+        wait_until("both have all", || {
             a.count() == 20_000 && b.count() == 20_000
         })
         .await;
         assert_eq!(
-            numbers(&workflow.counts()),
+            step_and_edge_counts(&workflow.counts()),
             (vec![20_000; 4], vec![20_000; 3])
         );
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_full_tap_counts_what_it_drops_and_nobody_waits_for_it() {
+async fn full_tap_counts_drops_without_blocking_delivery() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
     let (a, b) = (MemorySink::new(), MemorySink::new());
-    let plan = behind_one_node([("a", &a), ("b", &b)]);
+    let plan = shared_step_plan([("a", &a), ("b", &b)]);
     let workflow = engine(Some(&log)).start(plan).await.unwrap();
     let tap = workflow.tap("known-to-a-", None).unwrap();
-    let messages = numbered(5_000);
+    let messages = numbered_messages(5_000);
     submit(&workflow, &messages).await;
-    until("the sinks have all", || {
+    wait_until("the sinks have all", || {
         a.count() == 5_000 && b.count() == 5_000
     })
     .await;
     let sample = tap.take();
-    let ids: Vec<_> = sample.messages.iter().map(|seen| seen.number).collect();
+    let ids: Vec<_> = sample.messages.iter().map(|tapped| tapped.number).collect();
     assert_eq!(ids, [1, 2, 3, 4, 5]);
     assert_eq!(
         sample.messages[4].message.message.payload.bytes(),
@@ -139,68 +142,68 @@ async fn a_full_tap_counts_what_it_drops_and_nobody_waits_for_it() {
     );
     assert_eq!((sample.seen, sample.dropped), (5_000, 4_995));
 
-    // Who has taken everything has room again.
+    // Draining the tap frees its capacity.
     submit(&workflow, &messages[..1]).await;
-    until("one more has come", || a.count() == 5_001).await;
+    wait_until("one more has come", || a.count() == 5_001).await;
     let sample = tap.take();
     assert_eq!(sample.messages[0].number, 5_001);
     assert_eq!((sample.seen, sample.dropped), (5_001, 4_995));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_tap_finds_a_text_and_shows_no_more_than_the_beginning() {
+async fn tap_filters_by_text_and_truncates_large_payloads() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
     let (a, b) = (MemorySink::new(), MemorySink::new());
-    let plan = behind_one_node([("a", &a), ("b", &b)]);
+    let plan = shared_step_plan([("a", &a), ("b", &b)]);
     let workflow = engine(Some(&log)).start(plan).await.unwrap();
     let tap = workflow.tap("known-to-a-", Some("\"n\":77}")).unwrap();
-    let wordy = workflow.tap("source-known-", Some("long")).unwrap();
-    submit(&workflow, &numbered(100)).await;
+    let long_tap = workflow.tap("source-known-", Some("long")).unwrap();
+    submit(&workflow, &numbered_messages(100)).await;
     let payload = format!("{{\"n\":1,\"text\":\"{}\"}}", "x".repeat(1 << 19));
     submit(&workflow, &[Message::new("long", payload.clone())]).await;
-    until("all has come", || a.count() == 101).await;
-    let shown = |tap: &Tap| {
+    wait_until("all has come", || a.count() == 101).await;
+    let take_previews = |tap: &LiveTap| {
         let messages = tap.take().messages.into_iter();
-        let messages = messages.map(|seen| (seen.number, seen.message));
+        let messages = messages.map(|tapped| (tapped.number, tapped.message));
         messages.collect::<Vec<_>>()
     };
-    let found = shown(&tap);
+    let found = take_previews(&tap);
     assert_eq!((found.len(), found[0].0), (1, 78));
-    let found = shown(&wordy);
-    let (message, left_out) = (&found[0].1.message, found[0].1.left_out);
-    let begun = message.payload.bytes();
-    assert!(begun.len() <= 64 << 10 && payload.as_bytes().starts_with(&begun));
-    assert_eq!(begun.len() + left_out, payload.len());
+    let found = take_previews(&long_tap);
+    let (message, truncated_bytes) = (&found[0].1.message, found[0].1.left_out);
+    let prefix = message.payload.bytes();
+    assert!(prefix.len() <= 64 << 10 && payload.as_bytes().starts_with(&prefix));
+    assert_eq!(prefix.len() + truncated_bytes, payload.len());
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_tapped_message_says_its_number_and_how_it_entered_the_graph() {
+async fn tapped_message_has_sequence_number_and_original_form() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
     let (a, b) = (MemorySink::new(), MemorySink::new());
-    let mut plan = behind_one_node([("a", &a), ("b", &b)]);
+    let mut plan = shared_step_plan([("a", &a), ("b", &b)]);
     let fields = json!({"fields": {"sign": "here"}});
     plan.graph.nodes.push(node("signed", "mapping", "", fields));
     plan.graph.edges[1] = edge("known", "signed", "");
     plan.graph.edges.push(edge("signed", "to-a", ""));
     let workflow = engine(Some(&log)).start(plan).await.unwrap();
     let taps = ["known-signed-", "signed-to-a-"].map(|edge| workflow.tap(edge, None).unwrap());
-    submit(&workflow, &numbered(3)).await;
-    until("all has come", || a.count() == 3).await;
+    submit(&workflow, &numbered_messages(3)).await;
+    wait_until("all has come", || a.count() == 3).await;
     let last = workflow.status().next - 1;
-    let [before, behind] = taps.map(|tap| tap.take().messages.remove(2));
-    assert_eq!((before.seq, behind.seq), (last, last));
+    let [before, after] = taps.map(|tap| tap.take().messages.remove(2));
+    assert_eq!((before.seq, after.seq), (last, last));
     assert!(before.entered.is_none());
-    let entered = behind.entered.unwrap().message;
+    let entered = after.entered.unwrap().message;
     assert_eq!(entered, before.message.message);
-    assert_ne!(entered, behind.message.message);
+    assert_ne!(entered, after.message.message);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn few_look_at_a_workflow_at_a_time_and_only_at_edges_that_it_has() {
+async fn taps_are_limited_in_number_and_need_existing_edge() {
     let sink = MemorySink::new();
-    let source = MemorySource::of(numbered(1));
+    let source = MemorySource::new(numbered_messages(1));
     let mut plan = plan("w", pull_source(&source), vec![sink_plan("out", &sink)]);
     plan.buffer = crate::kit::RING;
     let workflow = engine(None).start(plan).await.unwrap();

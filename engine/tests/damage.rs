@@ -1,15 +1,15 @@
-//! I6: what damage of the log takes is named, and everything else is delivered.
+//! I6: messages lost to log corruption are reported, and all others are delivered.
 
 use std::{fs, path::Path, time::Duration};
 
-use hermod_engine::{DeadLetterError, Fate, Level, Origin};
+use hermod_engine::{AcknowledgmentLevel, DeadLetterError, DeadLetterOrigin, DeadLetterState};
 use hermod_sdk::Message;
 
-use crate::kit::{MemorySink, engine, open_log, plan, push_source, sink_plan, until};
+use crate::kit::{MemorySink, engine, open_log, plan, push_source, sink_plan, wait_until};
 
 const COUNT: u64 = 1000;
 
-fn marked(number: u64) -> Message {
+fn marked_message(number: u64) -> Message {
     Message::new(
         number.to_string(),
         format!("<<{number:06}>>{}", "x".repeat(200)),
@@ -17,21 +17,21 @@ fn marked(number: u64) -> Message {
 }
 
 /// Leaves a backlog of [`COUNT`] messages for two sinks, and flips one bit of message `victim`.
-async fn backlog_with_damage(dir: &Path, victim: u64) {
+async fn write_corrupted_backlog(dir: &Path, victim: u64) {
     let log = open_log(dir);
-    let (down, also) = (MemorySink::new(), MemorySink::new());
+    let (down, also_down) = (MemorySink::new(), MemorySink::new());
     down.set_down(true);
-    also.set_down(true);
+    also_down.set_down(true);
     let mut plan = plan(
         "w",
         push_source(),
-        vec![sink_plan("a", &down), sink_plan("b", &also)],
+        vec![sink_plan("a", &down), sink_plan("b", &also_down)],
     );
-    plan.acknowledge = Level::Durable;
+    plan.acknowledge = AcknowledgmentLevel::Durable;
     let workflow = engine(Some(&log)).start(plan).await.unwrap();
     let ingress = workflow.ingress().unwrap();
     for first in (0..COUNT).step_by(100) {
-        let messages = (first..first + 100).map(marked).collect();
+        let messages = (first..first + 100).map(marked_message).collect();
         ingress.submit(messages).await.unwrap();
     }
     workflow.abort();
@@ -52,17 +52,17 @@ async fn backlog_with_damage(dir: &Path, victim: u64) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn i6_a_damaged_message_becomes_a_dead_letter_and_all_others_are_delivered() {
+async fn i6_corrupt_message_is_dead_lettered_and_others_are_delivered() {
     let dir = tempfile::tempdir().unwrap();
-    backlog_with_damage(dir.path(), 500).await;
+    write_corrupted_backlog(dir.path(), 500).await;
     let log = open_log(dir.path());
     let (a, b) = (MemorySink::new(), MemorySink::new());
     let sinks = vec![sink_plan("a", &a), sink_plan("b", &b)];
     let mut plan = plan("w", push_source(), sinks);
-    plan.acknowledge = Level::Durable;
+    plan.acknowledge = AcknowledgmentLevel::Durable;
     let engine = engine(Some(&log));
     let workflow = engine.start(plan.clone()).await.unwrap();
-    until("the backlog is delivered", || {
+    wait_until("the backlog is delivered", || {
         workflow.status().sinks.iter().all(|sink| sink.backlog == 0)
     })
     .await;
@@ -73,17 +73,22 @@ async fn i6_a_damaged_message_becomes_a_dead_letter_and_all_others_are_delivered
     assert_eq!(a.ids(), expected, "in order, without the one that is lost");
     assert_eq!(b.ids(), expected);
 
-    let letters = workflow.dead_letters().unwrap();
-    let found = letters.list(0, 10).unwrap();
-    let mut sinks: Vec<_> = found.iter().map(|letter| letter.sinks.concat()).collect();
+    let dlq = workflow.dead_letters().unwrap();
+    let found = dlq.list(0, 10).unwrap();
+    let mut sinks: Vec<_> = found
+        .iter()
+        .map(|dead_letter| dead_letter.sinks.concat())
+        .collect();
     sinks.sort();
     assert_eq!(sinks, ["a", "b"], "one for each sink that did not get it");
-    for letter in &found {
-        assert!(matches!(&letter.origin, Origin::Log(place) if place.starts_with("segment ")));
-        assert_eq!(&*letter.kind, "damaged");
-        assert!(letter.reason.contains("500"), "{}", letter.reason);
-        let refused = workflow.replay(&[letter.seq]).await;
-        assert!(matches!(refused, Err(DeadLetterError::Lost { .. })));
+    for dead_letter in &found {
+        assert!(
+            matches!(&dead_letter.origin, DeadLetterOrigin::Log(location) if location.starts_with("segment "))
+        );
+        assert_eq!(&*dead_letter.kind, "damaged");
+        assert!(dead_letter.reason.contains("500"), "{}", dead_letter.reason);
+        let replay_result = workflow.replay(&[dead_letter.seq]).await;
+        assert!(matches!(replay_result, Err(DeadLetterError::Lost { .. })));
     }
     assert!(
         engine
@@ -91,22 +96,22 @@ async fn i6_a_damaged_message_becomes_a_dead_letter_and_all_others_are_delivered
             .contains("hermod_engine_messages_lost_total{sink_id=\"a\",workflow_id=\"w\"} 1")
     );
 
-    // The next start begins behind it: nothing is named or delivered twice.
+    // A restart resumes after the corruption, so nothing is reported or delivered twice.
     workflow.drain(Duration::from_secs(10)).await;
     let workflow = engine.start(plan).await.unwrap();
     workflow
         .ingress()
         .unwrap()
-        .submit(vec![marked(COUNT)])
+        .submit(vec![marked_message(COUNT)])
         .await
         .unwrap();
-    until("the new message arrives", || {
+    wait_until("the new message arrives", || {
         a.count() == expected.len() + 1
     })
     .await;
-    assert_eq!(letters.count(), 2);
-    let seqs: Vec<_> = found.iter().map(|letter| letter.seq).collect();
-    letters.discard(&seqs).await.unwrap();
-    assert_eq!(letters.list(0, 10).unwrap().len(), 0);
-    assert_eq!(found[0].state, Fate::Open);
+    assert_eq!(dlq.count(), 2);
+    let seqs: Vec<_> = found.iter().map(|dead_letter| dead_letter.seq).collect();
+    dlq.discard(&seqs).await.unwrap();
+    assert_eq!(dlq.list(0, 10).unwrap().len(), 0);
+    assert_eq!(found[0].state, DeadLetterState::Open);
 }

@@ -1,38 +1,41 @@
-//! Dead letters: durable, listed, replayed, discarded.
+//! Tests of dead-letter durability, listing, replay and discard.
 
 use std::sync::{
     Arc,
     atomic::{AtomicBool, Ordering},
 };
 
-use hermod_engine::{DeadLetterError, DeadLetters, Fate, Level, Origin, State};
+use hermod_engine::{
+    AcknowledgmentLevel, DeadLetterError, DeadLetterOrigin, DeadLetterQueue, DeadLetterState,
+    WorkflowRunState,
+};
 use hermod_sdk::Message;
 use serde_json::json;
 
 use crate::kit::{
-    Answer, MemorySink, RING, edge, engine, node, open_log, plan, push_source, sink_plan, straight,
-    until,
+    MemorySink, RING, WriteAction, direct_graph, edge, engine, node, open_log, plan, push_source,
+    sink_plan, wait_until,
 };
 
-fn refusing(id: &'static str) -> (MemorySink, Arc<AtomicBool>) {
-    let refuses = Arc::new(AtomicBool::new(true));
-    let flag = refuses.clone();
-    let sink = MemorySink::new().judging(move |message| {
+fn rejecting_sink(id: &'static str) -> (MemorySink, Arc<AtomicBool>) {
+    let rejects = Arc::new(AtomicBool::new(true));
+    let flag = rejects.clone();
+    let sink = MemorySink::new().with_responder(move |message| {
         if &*message.id == id && flag.load(Ordering::SeqCst) {
-            Answer::Reject
+            WriteAction::Reject
         } else {
-            Answer::Write
+            WriteAction::Write
         }
     });
-    (sink, refuses)
+    (sink, rejects)
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_refused_message_is_kept_with_its_reason_and_replayed_to_the_sink_that_refused_it() {
+async fn rejected_message_keeps_its_reason_and_replays_only_to_rejecting_sink() {
     for ring in [false, true] {
         let dir = tempfile::tempdir().unwrap();
         let log = open_log(dir.path());
-        let (sink, refuses) = refusing("bad");
+        let (sink, rejects) = rejecting_sink("bad");
         let other = MemorySink::new();
         let sinks = vec![sink_plan("strict", &sink), sink_plan("other", &other)];
         let mut plan = plan("w", push_source(), sinks);
@@ -40,45 +43,51 @@ async fn a_refused_message_is_kept_with_its_reason_and_replayed_to_the_sink_that
             plan.buffer = RING;
         }
         let workflow = engine(Some(&log)).start(plan).await.unwrap();
-        until("runs", || workflow.status().state == State::Running).await;
+        wait_until("runs", || {
+            workflow.status().state == WorkflowRunState::Running
+        })
+        .await;
         let ingress = workflow.ingress().unwrap();
         for id in ["a", "bad", "c"] {
             ingress.submit(vec![Message::new(id, "{}")]).await.unwrap();
         }
-        let letters = workflow.dead_letters().unwrap();
-        let letter = letters.get(0).unwrap();
-        assert_eq!(letter.reason, "scripted rejection");
-        assert_eq!(letter.origin, Origin::Sink("strict".into()));
-        assert_eq!((letter.attempts, letter.state), (3, Fate::Open));
+        let dlq = workflow.dead_letters().unwrap();
+        let dead_letter = dlq.get(0).unwrap();
+        assert_eq!(dead_letter.reason, "scripted rejection");
+        assert_eq!(dead_letter.origin, DeadLetterOrigin::Sink("strict".into()));
+        assert_eq!(
+            (dead_letter.attempts, dead_letter.state),
+            (3, DeadLetterState::Open)
+        );
         assert_eq!(sink.ids(), ["a", "c"]);
-        refuses.store(false, Ordering::SeqCst);
+        rejects.store(false, Ordering::SeqCst);
         assert_eq!(workflow.replay(&[0]).await.unwrap(), 1);
-        until("the sink has it", || sink.count() == 3).await;
+        wait_until("the sink has it", || sink.count() == 3).await;
         assert_eq!(sink.ids(), ["a", "c", "bad"]);
         assert_eq!(
             other.ids(),
             ["a", "bad", "c"],
             "the other sink must not get it again"
         );
-        assert_eq!(letters.count(), 0);
+        assert_eq!(dlq.count(), 0);
         let again = workflow.replay(&[0]).await.unwrap_err();
-        let gone = matches!(
+        let is_closed_or_missing = matches!(
             again,
             DeadLetterError::Closed { .. } | DeadLetterError::Missing { .. }
         );
-        assert!(gone, "{again}");
+        assert!(is_closed_or_missing, "{again}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_fails_dead_letters_for_its_own_path_only() {
+async fn failing_step_dead_letters_only_for_its_downstream_sinks() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
-    let (mapped, whole) = (MemorySink::new(), MemorySink::new());
-    let sinks = vec![sink_plan("mapped", &mapped), sink_plan("plain", &whole)];
+    let (mapped, plain) = (MemorySink::new(), MemorySink::new());
+    let sinks = vec![sink_plan("mapped", &mapped), sink_plan("plain", &plain)];
     let mut plan = plan("w", push_source(), sinks);
-    plan.acknowledge = Level::Durable;
-    plan.graph = straight(&["mapped", "plain"]);
+    plan.acknowledge = AcknowledgmentLevel::Durable;
+    plan.graph = direct_graph(&["mapped", "plain"]);
     plan.graph
         .nodes
         .push(node("set", "mapping", "", json!({"fields": {"x": 1}})));
@@ -93,26 +102,29 @@ async fn a_node_that_fails_dead_letters_for_its_own_path_only() {
         .submit(vec![Message::new("1", "not json"), Message::new("2", "{}")])
         .await
         .unwrap();
-    until("both are through", || {
-        whole.count() == 2 && mapped.count() == 1
+    wait_until("both are through", || {
+        plain.count() == 2 && mapped.count() == 1
     })
     .await;
-    let letter = workflow.dead_letters().unwrap().get(0).unwrap();
-    assert_eq!(letter.origin, Origin::Node("set".into()));
-    assert_eq!(letter.sinks, ["mapped"]);
-    assert_eq!(letter.message.payload.bytes(), "not json");
+    let dead_letter = workflow.dead_letters().unwrap().get(0).unwrap();
+    assert_eq!(dead_letter.origin, DeadLetterOrigin::Node("set".into()));
+    assert_eq!(dead_letter.sinks, ["mapped"]);
+    assert_eq!(dead_letter.message.payload.bytes(), "not json");
     assert_eq!(mapped.ids(), ["2"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn dead_letters_survive_a_restart_and_are_discarded_and_replayed_offline() {
+async fn dead_letters_survive_restart_and_can_be_discarded_or_replayed_offline() {
     let dir = tempfile::tempdir().unwrap();
     {
         let log = open_log(dir.path());
-        let sink = MemorySink::new().judging(|_| Answer::Reject);
+        let sink = MemorySink::new().with_responder(|_| WriteAction::Reject);
         let plan = plan("w", push_source(), vec![sink_plan("out", &sink)]);
         let workflow = engine(Some(&log)).start(plan).await.unwrap();
-        until("runs", || workflow.status().state == State::Running).await;
+        wait_until("runs", || {
+            workflow.status().state == WorkflowRunState::Running
+        })
+        .await;
         let ingress = workflow.ingress().unwrap();
         for id in ["a", "b", "c"] {
             ingress.submit(vec![Message::new(id, "{}")]).await.unwrap();
@@ -123,29 +135,22 @@ async fn dead_letters_survive_a_restart_and_are_discarded_and_replayed_offline()
     }
     {
         let log = open_log(dir.path());
-        assert_eq!(DeadLetters::workflows(&log), ["w"]);
-        let letters = DeadLetters::open(&log, "w").unwrap();
-        assert_eq!(letters.count(), 3);
-        assert_eq!(letters.discard(&[1]).await.unwrap(), 1);
-        assert_eq!(letters.get(1).unwrap().state, Fate::Discarded);
-        assert_eq!(letters.replay_offline(&[0]).await.unwrap(), 1);
-        assert!(
-            letters.discard(&[0]).await.is_err(),
-            "it is replayed already"
-        );
-        assert!(letters.get(9).is_err());
-        assert_eq!(
-            letters.bounds().0,
-            2,
-            "a prefix without open ones is trimmed"
-        );
+        assert_eq!(DeadLetterQueue::workflows(&log), ["w"]);
+        let dlq = DeadLetterQueue::open(&log, "w").unwrap();
+        assert_eq!(dlq.count(), 3);
+        assert_eq!(dlq.discard(&[1]).await.unwrap(), 1);
+        assert_eq!(dlq.get(1).unwrap().state, DeadLetterState::Discarded);
+        assert_eq!(dlq.replay_offline(&[0]).await.unwrap(), 1);
+        assert!(dlq.discard(&[0]).await.is_err(), "it is replayed already");
+        assert!(dlq.get(9).is_err());
+        assert_eq!(dlq.bounds().0, 2, "a prefix without open ones is trimmed");
         log.close().unwrap();
     }
     let log = open_log(dir.path());
     let sink = MemorySink::new();
     let plan = plan("w", push_source(), vec![sink_plan("out", &sink)]);
     let workflow = engine(Some(&log)).start(plan).await.unwrap();
-    until("the replayed one arrives", || sink.count() == 1).await;
+    wait_until("the replayed one arrives", || sink.count() == 1).await;
     assert_eq!(sink.ids(), ["a"]);
     assert_eq!(workflow.status().dead_letters, Some(1));
 }

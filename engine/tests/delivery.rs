@@ -1,25 +1,25 @@
-//! I4 and isolation: order, batches, lag, retry, numbers.
+//! I4 and sink isolation: ordering, batching, lag, retries and payload fidelity.
 
 use std::{sync::atomic::Ordering, time::Duration};
 
 use bytes::Bytes;
-use hermod_engine::{Level, OnOutage, OnSlowSink, State};
-use hermod_sdk::{Committed, ErrorKind, Message, Position, Repeats};
+use hermod_engine::{AcknowledgmentLevel, OnOutage, OnSlowSink, WorkflowRunState};
+use hermod_sdk::{CommittedOffset, DeliveryGuarantee, ErrorKind, Message, Position};
 use serde_json::json;
 
 use crate::kit::{
-    Answer, Index, MemorySink, MemorySource, RING, edge, engine, node, numbered, open_log, plan,
-    pull_source, push_source, sink_plan, until,
+    IndexPosition, MemorySink, MemorySource, RING, WriteAction, edge, engine, node,
+    numbered_messages, open_log, plan, pull_source, push_source, sink_plan, wait_until,
 };
 
 #[tokio::test(flavor = "multi_thread")]
-async fn i4_same_key_order_is_kept_through_retries_and_refused_batches() {
+async fn i4_per_key_order_survives_retries_and_failed_batches() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
-    let messages = numbered(5000)
+    let messages = numbered_messages(5000)
         .into_iter()
         .map(|message| message.with_key("one"));
-    let source = MemorySource::of(messages).ending();
+    let source = MemorySource::new(messages).finite();
     let sink = MemorySink::new();
     sink.state.failures.lock().unwrap().extend([
         ErrorKind::Unavailable,
@@ -34,14 +34,14 @@ async fn i4_same_key_order_is_kept_through_retries_and_refused_batches() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn two_workflows_on_one_log_do_not_see_each_other() {
+async fn workflows_sharing_log_are_isolated() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
     let engine = engine(Some(&log));
     let mut sinks = Vec::new();
     for id in ["a", "b"] {
         let messages = (0..500).map(|n| Message::new(format!("{id}{n}"), "{}"));
-        let source = MemorySource::of(messages).ending();
+        let source = MemorySource::new(messages).finite();
         let sink = MemorySink::new();
         let plan = plan(id, pull_source(&source), vec![sink_plan("out", &sink)]);
         sinks.push((id, engine.start(plan).await.unwrap(), sink));
@@ -54,33 +54,33 @@ async fn two_workflows_on_one_log_do_not_see_each_other() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_dead_sink_holds_back_only_itself_and_catches_up_in_order() {
+async fn unreachable_sink_lags_alone_and_catches_up_in_order() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
-    let (quick, dead) = (MemorySink::new(), MemorySink::new());
+    let (fast, dead) = (MemorySink::new(), MemorySink::new());
     dead.set_down(true);
-    let sinks = vec![sink_plan("quick", &quick), sink_plan("dead", &dead)];
+    let sinks = vec![sink_plan("quick", &fast), sink_plan("dead", &dead)];
     let mut plan = plan("w", push_source(), sinks);
-    plan.acknowledge = Level::Durable;
+    plan.acknowledge = AcknowledgmentLevel::Durable;
     let workflow = engine(Some(&log)).start(plan).await.unwrap();
     let ingress = workflow.ingress().unwrap();
-    for chunk in numbered(20_000).chunks(500) {
+    for chunk in numbered_messages(20_000).chunks(500) {
         ingress.submit(chunk.to_vec()).await.unwrap();
     }
-    until("the healthy sink has all", || quick.count() == 20_000).await;
+    wait_until("the healthy sink has all", || fast.count() == 20_000).await;
     let status = workflow.status();
     assert!(status.sinks[1].lagging, "{status:?}");
-    let trouble = status.sinks[1].trouble.as_ref().expect("it fails");
-    assert!(trouble.reason.contains("gone"), "{trouble:?}");
+    let problem = status.sinks[1].trouble.as_ref().expect("it fails");
+    assert!(problem.reason.contains("gone"), "{problem:?}");
     assert!(
-        trouble.failures > 0 && trouble.since_ms <= trouble.latest_ms,
-        "{trouble:?}"
+        problem.failures > 0 && problem.since_ms <= problem.latest_ms,
+        "{problem:?}"
     );
     assert!(status.source.newest_ms.is_some() && status.source.trouble.is_none());
     assert_eq!(status.buffered, 20_000);
     dead.set_down(false);
-    until("the dead sink has caught up", || dead.count() == 20_000).await;
-    until("it has joined again", || {
+    wait_until("the dead sink has caught up", || dead.count() == 20_000).await;
+    wait_until("it has joined again", || {
         !workflow.status().sinks[1].lagging
     })
     .await;
@@ -88,35 +88,35 @@ async fn a_dead_sink_holds_back_only_itself_and_catches_up_in_order() {
         .submit(vec![Message::new("last", "{}")])
         .await
         .unwrap();
-    until("both have the last", || {
-        quick.count() == 20_001 && dead.count() == 20_001
+    wait_until("both have the last", || {
+        fast.count() == 20_001 && dead.count() == 20_001
     })
     .await;
-    assert_eq!(dead.ids(), quick.ids());
+    assert_eq!(dead.ids(), fast.ids());
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_blocking_sink_slows_the_others_and_loses_nothing() {
-    let (quick, slow) = (MemorySink::new(), MemorySink::new());
-    slow.hold(true);
-    let mut sinks = vec![sink_plan("quick", &quick), sink_plan("slow", &slow)];
+async fn blocking_sink_slows_others_and_loses_nothing() {
+    let (fast, slow) = (MemorySink::new(), MemorySink::new());
+    slow.set_paused(true);
+    let mut sinks = vec![sink_plan("quick", &fast), sink_plan("slow", &slow)];
     for sink in &mut sinks {
         sink.delivery.on_slow_sink = OnSlowSink::Block;
     }
-    let source = MemorySource::of(numbered(20_000)).ending();
+    let source = MemorySource::new(numbered_messages(20_000)).finite();
     let mut plan = plan("w", pull_source(&source), sinks);
     plan.buffer = RING;
     let workflow = engine(None).start(plan).await.unwrap();
-    until("something is written", || quick.count() > 0).await;
-    assert!(quick.count() < 20_000);
-    slow.hold(false);
+    wait_until("something is written", || fast.count() > 0).await;
+    assert!(fast.count() < 20_000);
+    slow.set_paused(false);
     workflow.ended().await;
-    assert_eq!((quick.count(), slow.count()), (20_000, 20_000));
-    assert_eq!(quick.ids(), slow.ids());
+    assert_eq!((fast.count(), slow.count()), (20_000, 20_000));
+    assert_eq!(fast.ids(), slow.ids());
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn numbers_binary_and_text_come_out_as_they_went_in() {
+async fn preserves_numbers_binary_and_text_payloads() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
     let payloads: Vec<Bytes> = vec![
@@ -134,9 +134,9 @@ async fn numbers_binary_and_text_come_out_as_they_went_in() {
         message.before = Some(payload.clone());
         message
     });
-    let (source, whole) = (MemorySource::of(messages).ending(), MemorySink::new());
+    let (source, plain) = (MemorySource::new(messages).finite(), MemorySink::new());
     let changed = MemorySink::new();
-    let sinks = vec![sink_plan("plain", &whole), sink_plan("changed", &changed)];
+    let sinks = vec![sink_plan("plain", &plain), sink_plan("changed", &changed)];
     let mut plan = plan("w", pull_source(&source), sinks);
     let condition = json!({"field": "big", "operator": "=", "value": "9007199254740993"});
     let set = json!({"fields": {"seen": true, "copy": "source.huge"}});
@@ -152,7 +152,7 @@ async fn numbers_binary_and_text_come_out_as_they_went_in() {
     ];
     let workflow = engine(Some(&log)).start(plan).await.unwrap();
     workflow.ended().await;
-    let written = whole.state.written.lock().unwrap();
+    let written = plain.state.written.lock().unwrap();
     assert_eq!(written.len(), payloads.len());
     for (message, payload) in written.iter().zip(&payloads) {
         assert_eq!(message.payload.bytes(), payload);
@@ -161,11 +161,11 @@ async fn numbers_binary_and_text_come_out_as_they_went_in() {
     let changed = changed.state.written.lock().unwrap();
     let expected = r#"{"big":9007199254740993,"dec":0.10,"huge":123456789012345678901234567890.50,"seen":true,"copy":123456789012345678901234567890.50}"#;
     assert_eq!(changed[0].payload.bytes(), expected);
-    // What is not JSON cannot be compared: it is a dead letter on that path, byte for byte.
-    let letters = workflow.dead_letters().unwrap().list(0, 10).unwrap();
-    let dead: Vec<_> = letters
+    // A non-JSON payload cannot be compared, so it is dead-lettered on that path, byte for byte.
+    let dead_letters = workflow.dead_letters().unwrap().list(0, 10).unwrap();
+    let dead: Vec<_> = dead_letters
         .iter()
-        .map(|letter| letter.message.payload.bytes())
+        .map(|dead_letter| dead_letter.message.payload.bytes())
         .collect();
     assert_eq!(
         dead,
@@ -178,11 +178,15 @@ async fn numbers_binary_and_text_come_out_as_they_went_in() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_batch_refused_as_a_whole_is_bisected_until_the_bad_message_is_alone() {
+async fn rejected_batch_is_bisected_to_isolate_bad_message() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
-    let (source, sink) = (MemorySource::of(numbered(64)).ending(), MemorySink::new());
-    // The first six writes fail whole: 64, 32, 16, 8, 4, 2; then message 0 is alone and refused 3 times.
+    let (source, sink) = (
+        MemorySource::new(numbered_messages(64)).finite(),
+        MemorySink::new(),
+    );
+    // The first six batches are rejected (sizes 64, 32, 16, 8, 4, 2). Message 0 is then isolated
+    // and rejected 3 times.
     sink.state
         .failures
         .lock()
@@ -191,33 +195,36 @@ async fn a_batch_refused_as_a_whole_is_bisected_until_the_bad_message_is_alone()
     let plan = plan("w", pull_source(&source), vec![sink_plan("out", &sink)]);
     let workflow = engine(Some(&log)).start(plan).await.unwrap();
     workflow.ended().await;
-    let letters = workflow.dead_letters().unwrap().list(0, 10).unwrap();
-    let dead: Vec<&str> = letters.iter().map(|letter| &*letter.message.id).collect();
+    let dead_letters = workflow.dead_letters().unwrap().list(0, 10).unwrap();
+    let dead: Vec<&str> = dead_letters
+        .iter()
+        .map(|dead_letter| &*dead_letter.message.id)
+        .collect();
     assert_eq!(dead, ["0"]);
     let expected: Vec<String> = (1..64).map(|n| n.to_string()).collect();
     assert_eq!(sink.ids(), expected);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn i4_a_sink_with_partial_answers_gets_one_message_per_key_in_a_batch() {
+async fn i4_sink_with_partial_results_gets_one_message_per_key_per_batch() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
-    let messages = numbered(60)
+    let messages = numbered_messages(60)
         .into_iter()
         .enumerate()
         .map(|(n, message)| message.with_key(format!("k{}", n % 3)));
-    let source = MemorySource::of(messages).ending();
-    let mut tries = std::collections::HashMap::new();
+    let source = MemorySource::new(messages).finite();
+    let mut attempts = std::collections::HashMap::new();
     let sink = MemorySink::new()
         .with_spec(|spec| spec.partial = true)
-        .judging(move |message| {
-            let seen = tries.entry(message.id.clone()).or_insert(0);
+        .with_responder(move |message| {
+            let seen = attempts.entry(message.id.clone()).or_insert(0);
             *seen += 1;
-            // Every other message is refused for now at its first try.
+            // Some messages fail with a retryable error on their first attempt.
             if *seen == 1 && message.id.len() % 2 == 1 {
-                Answer::Retry
+                WriteAction::Retry
             } else {
-                Answer::Write
+                WriteAction::Write
             }
         });
     let plan = plan("w", pull_source(&source), vec![sink_plan("out", &sink)]);
@@ -232,17 +239,20 @@ async fn i4_a_sink_with_partial_answers_gets_one_message_per_key_in_a_batch() {
     );
     for key in 0..3 {
         let numbers: Vec<usize> = sink.ids().iter().map(|id| id.parse().unwrap()).collect();
-        let of_key: Vec<usize> = numbers.into_iter().filter(|n| n % 3 == key).collect();
-        assert_eq!(of_key.len(), 20);
-        assert!(of_key.is_sorted(), "{of_key:?}");
+        let for_key: Vec<usize> = numbers.into_iter().filter(|n| n % 3 == key).collect();
+        assert_eq!(for_key.len(), 20);
+        assert!(for_key.is_sorted(), "{for_key:?}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_outage_dead_letters_only_where_the_workflow_says_so() {
+async fn outage_dead_letters_only_when_configured() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
-    let (source, sink) = (MemorySource::of(numbered(3)).ending(), MemorySink::new());
+    let (source, sink) = (
+        MemorySource::new(numbered_messages(3)).finite(),
+        MemorySink::new(),
+    );
     sink.set_down(true);
     let mut sinks = vec![sink_plan("out", &sink)];
     sinks[0].delivery.on_outage = OnOutage::DeadLetter;
@@ -256,21 +266,24 @@ async fn an_outage_dead_letters_only_where_the_workflow_says_so() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_failed_probe_is_shown_and_tried_again() {
+async fn failed_probe_is_reported_and_retried() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
-    let (source, sink) = (MemorySource::of(numbered(3)).ending(), MemorySink::new());
+    let (source, sink) = (
+        MemorySource::new(numbered_messages(3)).finite(),
+        MemorySink::new(),
+    );
     sink.state.probe_fails.store(true, Ordering::SeqCst);
     let plan = plan("w", pull_source(&source), vec![sink_plan("out", &sink)]);
     let workflow = engine(Some(&log)).start(plan).await.unwrap();
-    until("the failure is shown", || {
+    wait_until("the failure is shown", || {
         workflow
             .status()
             .reason
             .is_some_and(|reason| reason.contains("probe fails"))
     })
     .await;
-    assert_eq!(workflow.status().state, State::Probing);
+    assert_eq!(workflow.status().state, WorkflowRunState::Probing);
     assert!(source.events().is_empty(), "opened before the probe passed");
     sink.state.probe_fails.store(false, Ordering::SeqCst);
     workflow.ended().await;
@@ -278,90 +291,90 @@ async fn a_failed_probe_is_shown_and_tried_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_sink_that_is_away_at_the_start_holds_back_no_other() {
+async fn sink_unreachable_at_startup_blocks_no_other_sink() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
-    let source = MemorySource::of(numbered(3000));
-    let (well, away) = (MemorySink::new(), MemorySink::new());
-    away.state.probe_fails.store(true, Ordering::SeqCst);
-    let sinks = vec![sink_plan("away", &away), sink_plan("well", &well)];
+    let source = MemorySource::new(numbered_messages(3000));
+    let (healthy, down) = (MemorySink::new(), MemorySink::new());
+    down.state.probe_fails.store(true, Ordering::SeqCst);
+    let sinks = vec![sink_plan("away", &down), sink_plan("well", &healthy)];
     let engine = engine(Some(&log));
     let workflow = engine
         .start(plan("w", pull_source(&source), sinks.clone()))
         .await
         .unwrap();
-    until("the healthy sink has everything", || {
-        well.count() == 3000 && workflow.status().sinks[1].backlog == 0
+    wait_until("the healthy sink has everything", || {
+        healthy.count() == 3000 && workflow.status().sinks[1].backlog == 0
     })
     .await;
     let status = workflow.status();
-    assert_eq!(status.state, State::Running);
-    let trouble = status.sinks[0].trouble.as_ref().expect("it fails");
-    assert!(trouble.reason.contains("probe fails"), "{trouble:?}");
+    assert_eq!(status.state, WorkflowRunState::Running);
+    let problem = status.sinks[0].trouble.as_ref().expect("it fails");
+    assert!(problem.reason.contains("probe fails"), "{problem:?}");
     assert_eq!(status.sinks[0].backlog, 3000);
-    assert_eq!(away.count(), 0);
-    // A stop does not wait for it, and loses nothing.
+    assert_eq!(down.count(), 0);
+    // Stopping does not wait for the unreachable sink, and loses nothing.
     workflow.drain(Duration::from_mins(10)).await;
-    assert_eq!(workflow.status().state, State::Stopped);
-    away.state.probe_fails.store(false, Ordering::SeqCst);
+    assert_eq!(workflow.status().state, WorkflowRunState::Stopped);
+    down.state.probe_fails.store(false, Ordering::SeqCst);
     let workflow = engine
         .start(plan("w", pull_source(&source), sinks))
         .await
         .unwrap();
-    until("the other one has caught up", || away.count() == 3000).await;
-    until("nothing waits", || workflow.status().buffered == 0).await;
-    assert_eq!(well.count(), 3000);
+    wait_until("the other one has caught up", || down.count() == 3000).await;
+    wait_until("nothing waits", || workflow.status().buffered == 0).await;
+    assert_eq!(healthy.count(), 3000);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn messages_that_a_transactional_sink_holds_are_skipped_by_position() {
+async fn skips_messages_already_committed_by_transactional_sink() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
     let engine = engine(Some(&log));
-    let source = MemorySource::of(numbered(5));
-    let sink = MemorySink::new().with_spec(|spec| spec.repeats = Repeats::Transactional);
+    let source = MemorySource::new(numbered_messages(5));
+    let sink = MemorySink::new().with_spec(|spec| spec.repeats = DeliveryGuarantee::Transactional);
     let mut plan = plan("w", pull_source(&source), vec![sink_plan("out", &sink)]);
     plan.buffer = RING;
     let workflow = engine.start(plan.clone()).await.unwrap();
-    until("all is acknowledged", || source.acknowledged() == 5).await;
+    wait_until("all is acknowledged", || source.acknowledged() == 5).await;
     workflow.drain(Duration::from_secs(10)).await;
-    let token = sink.state.tokens.lock().unwrap().last().cloned().unwrap();
-    let generation = token
+    let offset = sink.state.offsets.lock().unwrap().last().cloned().unwrap();
+    let generation = offset
         .position
         .expect("a token carries the position")
         .generation();
 
-    // The sink went on to 8 before a crash; the stored checkpoint is at 5.
-    source.add(numbered(10).into_iter().skip(5));
-    let row = |generation, stream: &str| Committed {
+    // The sink committed up to 8 before a crash, but the stored checkpoint is at 5.
+    source.add(numbered_messages(10).into_iter().skip(5));
+    let row = |generation, stream: &str| CommittedOffset {
         stream: stream.to_owned().into(),
-        epoch: token.epoch,
+        epoch: offset.epoch,
         last: 7,
-        position: Some(Position::encode(generation, &Index(8))),
+        position: Some(Position::encode(generation, &IndexPosition(8))),
     };
     *sink.state.committed.lock().unwrap() = vec![row(generation, "gone"), row(7, "other")];
     let workflow = engine.start(plan).await.unwrap();
-    until("all is acknowledged", || source.acknowledged() == 10).await;
+    wait_until("all is acknowledged", || source.acknowledged() == 10).await;
     workflow.drain(Duration::from_secs(10)).await;
     assert_eq!(sink.ids(), ["0", "1", "2", "3", "4", "8", "9"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_waits_behind_a_rejected_message_is_not_given_up_as_an_outage() {
+async fn messages_blocked_by_rejection_are_not_dead_lettered_as_outage() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
-    let (source, mut blocked) = (MemorySource::of(numbered(5)).ending(), 0);
-    // Like a transactional sink: behind a message that it rejects it writes nothing.
-    let sink = MemorySink::new().judging(move |message| {
+    let (source, mut blocked) = (MemorySource::new(numbered_messages(5)).finite(), 0);
+    // Like a transactional sink, this one writes nothing after a message that it rejects.
+    let sink = MemorySink::new().with_responder(move |message| {
         if &*message.id == "0" {
             blocked = 4;
-            return Answer::Reject;
+            return WriteAction::Reject;
         }
         if blocked > 0 {
             blocked -= 1;
-            return Answer::Retry;
+            return WriteAction::Retry;
         }
-        Answer::Write
+        WriteAction::Write
     });
     let mut sinks = vec![sink_plan("out", &sink)];
     sinks[0].delivery.on_outage = OnOutage::DeadLetter;

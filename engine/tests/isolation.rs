@@ -1,4 +1,4 @@
-//! Faults stay local (I13): panics, crashes, quotas, rejected messages and refused credentials.
+//! Fault isolation (I13): panics, crashes, quotas, rejected messages and rejected credentials.
 
 mod crashes;
 mod growth;
@@ -10,15 +10,16 @@ use std::sync::{
 };
 
 use async_trait::async_trait;
-use hermod_engine::{Ended, OnOutage, RetryPlan, SourcePlan, State};
+use hermod_engine::{OnOutage, RetryPlan, SourcePlan, WorkflowOutcome, WorkflowRunState};
 use hermod_sdk::{
-    Batch, ConnectorError, ErrorKind, Position, PositionError, Read, ReadLimit, Repeats, Sink,
-    SinkContext, SinkFactory, Source, SourceContext, SourceFactory, SourceOpener, Spec, Written,
+    Batch, ConnectorError, ConnectorSpec, DeliveryGuarantee, ErrorKind, Position, PositionError,
+    ReadLimit, ReadOutcome, Sink, SinkContext, SinkFactory, SinkWriteResult, Source, SourceContext,
+    SourceFactory, SourceOpener,
 };
 
 use crate::kit::{
-    Answer, MemorySink, MemorySource, Opening, engine, numbered, open_log, plan, pull_source,
-    sink_plan, until,
+    MemorySink, MemorySource, OpenFuture, WriteAction, engine, numbered_messages, open_log, plan,
+    pull_source, sink_plan, wait_until,
 };
 
 /// A source that panics in one of its methods.
@@ -33,9 +34,9 @@ impl PanickingSource {
 
 #[async_trait]
 impl Source for PanickingSource {
-    async fn read(&mut self, _: ReadLimit) -> Result<Read, ConnectorError> {
+    async fn read(&mut self, _: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
         self.enter("read");
-        Ok(Read::End)
+        Ok(ReadOutcome::End)
     }
 
     async fn acknowledge(&mut self, _: &Position) -> Result<(), ConnectorError> {
@@ -49,13 +50,13 @@ impl Source for PanickingSource {
 }
 
 impl SourceFactory for PanickingSource {
-    fn open(&self, _: Option<Position>, _: SourceContext) -> Opening<'_, Box<dyn Source>> {
+    fn open(&self, _: Option<Position>, _: SourceContext) -> OpenFuture<'_, Box<dyn Source>> {
         self.enter("open");
         let source: Box<dyn Source> = Box::new(self.clone());
         Box::pin(async { Ok(source) })
     }
 
-    fn probe(&self) -> Opening<'_, ()> {
+    fn probe(&self) -> OpenFuture<'_, ()> {
         self.enter("probe");
         Box::pin(async { Ok(()) })
     }
@@ -65,15 +66,15 @@ impl SourceFactory for PanickingSource {
     }
 }
 
-fn assert_panicked(ended: &Ended, component: &str) {
-    let Ended::Failed { error } = ended else {
+fn assert_panicked(ended: &WorkflowOutcome, component: &str) {
+    let WorkflowOutcome::Failed { error } = ended else {
         panic!("{ended:?}");
     };
     assert!(error.contains(&format!("{component} panicked")), "{error}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn i13_a_panic_anywhere_in_a_source_fails_its_workflow() {
+async fn i13_source_panic_fails_its_workflow() {
     for (method, component) in [
         ("probe", "the intake task"),
         ("open", "source `in`"),
@@ -95,7 +96,7 @@ async fn i13_a_panic_anywhere_in_a_source_fails_its_workflow() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn i13_a_panic_in_a_sink_fails_its_workflow_only_and_loses_nothing() {
+async fn i13_sink_panic_fails_only_its_workflow_and_loses_nothing() {
     let dir = tempfile::tempdir().unwrap();
     let engine = engine(Some(&open_log(dir.path())));
     let start = |id, source: &MemorySource, sink: &MemorySink| {
@@ -103,117 +104,120 @@ async fn i13_a_panic_in_a_sink_fails_its_workflow_only_and_loses_nothing() {
     };
     let other = start("other", &MemorySource::default(), &MemorySink::new());
     let other = other.await.unwrap();
-    let source = MemorySource::of(numbered(3)).ending();
-    let buggy = MemorySink::new().judging(|_| panic!("a bug"));
+    let source = MemorySource::new(numbered_messages(3)).finite();
+    let buggy = MemorySink::new().with_responder(|_| panic!("a bug"));
     let workflow = start("w", &source, &buggy).await.unwrap();
     assert_panicked(&workflow.ended().await, "sink `out`");
-    until("the other runs", || other.state() == State::Running).await;
+    wait_until("the other runs", || {
+        other.state() == WorkflowRunState::Running
+    })
+    .await;
 
     let fixed = MemorySink::new();
     let workflow = start("w", &source, &fixed).await.unwrap();
-    assert_eq!(workflow.ended().await, Ended::Completed);
+    assert_eq!(workflow.ended().await, WorkflowOutcome::Completed);
     assert_eq!(fixed.ids(), ["0", "1", "2"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_rejected_message_is_retried_only_on_request_and_is_not_counted_as_processed() {
+async fn rejected_message_is_retried_only_if_configured_and_not_counted_as_processed() {
     for (max_retries, attempts) in [(RetryPlan::UNSET, 1), (3, 4)] {
         let dir = tempfile::tempdir().unwrap();
         let engine = engine(Some(&open_log(dir.path())));
-        let sink = MemorySink::new().judging(|message| match &*message.id {
-            "1" => Answer::Reject,
-            _ => Answer::Write,
+        let sink = MemorySink::new().with_responder(|message| match &*message.id {
+            "1" => WriteAction::Reject,
+            _ => WriteAction::Write,
         });
-        let source = MemorySource::of(numbered(3)).ending();
+        let source = MemorySource::new(numbered_messages(3)).finite();
         let mut plan = plan("w", pull_source(&source), vec![sink_plan("out", &sink)]);
         plan.sinks[0].delivery.retry.max_retries = max_retries;
         let workflow = engine.start(plan).await.unwrap();
-        assert_eq!(workflow.ended().await, Ended::Completed);
-        let letter = workflow.dead_letters().unwrap().get(0).unwrap();
-        assert_eq!(letter.attempts, attempts);
+        assert_eq!(workflow.ended().await, WorkflowOutcome::Completed);
+        let dead_letter = workflow.dead_letters().unwrap().get(0).unwrap();
+        assert_eq!(dead_letter.attempts, attempts);
         let processed = "messages_processed_total{source_id=\"in\",workflow_id=\"w\"} 2\n";
         assert!(engine.metrics_text().contains(processed));
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_short_outage_is_retried_even_if_max_retries_is_not_set() {
+async fn short_outage_is_retried_without_max_retries() {
     let dir = tempfile::tempdir().unwrap();
     let sink = MemorySink::new();
     let outage = [ErrorKind::Unavailable; 3];
     sink.state.failures.lock().unwrap().extend(outage);
-    let source = MemorySource::of(numbered(1)).ending();
+    let source = MemorySource::new(numbered_messages(1)).finite();
     let mut plan = plan("w", pull_source(&source), vec![sink_plan("out", &sink)]);
     plan.sinks[0].delivery.retry.max_retries = RetryPlan::UNSET;
     plan.sinks[0].delivery.on_outage = OnOutage::DeadLetter;
     let engine = engine(Some(&open_log(dir.path())));
     let workflow = engine.start(plan).await.unwrap();
-    assert_eq!(workflow.ended().await, Ended::Completed);
+    assert_eq!(workflow.ended().await, WorkflowOutcome::Completed);
     assert_eq!(sink.ids(), ["0"]);
 }
 
-/// A sink whose credentials are refused in the first write, and then in the first reopening.
+/// A sink whose credentials are rejected on the first write and again on the first reopen.
 #[derive(Clone)]
-struct RotatedSecret {
+struct RotatedSecretSink {
     target: MemorySink,
     opened: Arc<AtomicUsize>,
 }
 
-fn refused<T>() -> Result<T, ConnectorError> {
+fn auth_error<T>() -> Result<T, ConnectorError> {
     Err(ConnectorError::new(ErrorKind::Auth, "401"))
 }
 
 #[async_trait]
-impl Sink for RotatedSecret {
-    async fn write(&mut self, _: &Batch) -> Result<Written, ConnectorError> {
-        refused()
+impl Sink for RotatedSecretSink {
+    async fn write(&mut self, _: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+        auth_error()
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
-        refused()
+        auth_error()
     }
 
     async fn close(&mut self) -> Result<(), ConnectorError> {
         self.target.state.events.lock().unwrap().push("close old");
-        refused()
+        auth_error()
     }
 }
 
-impl SinkFactory for RotatedSecret {
-    fn spec(&self) -> Spec {
+impl SinkFactory for RotatedSecretSink {
+    fn spec(&self) -> ConnectorSpec {
         self.target.spec()
     }
 
-    fn repeats(&self) -> Repeats {
+    fn repeats(&self) -> DeliveryGuarantee {
         self.target.repeats()
     }
 
-    fn open(&self, cx: SinkContext) -> Opening<'_, Box<dyn Sink>> {
+    fn open(&self, cx: SinkContext) -> OpenFuture<'_, Box<dyn Sink>> {
         let old: Box<dyn Sink> = Box::new(self.clone());
         match self.opened.fetch_add(1, SeqCst) {
             0 => Box::pin(async { Ok(old) }),
-            1 => Box::pin(async { refused() }),
+            1 => Box::pin(async { auth_error() }),
             _ => self.target.open(cx),
         }
     }
 
-    fn probe(&self) -> Opening<'_, ()> {
+    fn probe(&self) -> OpenFuture<'_, ()> {
         self.target.probe()
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_sink_is_closed_and_reopened_after_an_authentication_failure() {
+async fn sink_is_reopened_after_authentication_failure() {
     let target = MemorySink::new();
-    let source = MemorySource::of(numbered(3)).ending();
+    let source = MemorySource::new(numbered_messages(3)).finite();
     let mut plan = plan("w", pull_source(&source), vec![sink_plan("out", &target)]);
     plan.buffer = crate::kit::RING;
-    plan.sinks[0].factory = Arc::new(RotatedSecret {
+    plan.sinks[0].factory = Arc::new(RotatedSecretSink {
         target: target.clone(),
         opened: Arc::default(),
     });
     let workflow = engine(None).start(plan).await.unwrap();
-    assert_eq!(workflow.ended().await, Ended::Completed);
+    assert_eq!(workflow.ended().await, WorkflowOutcome::Completed);
     assert_eq!(target.ids(), ["0", "1", "2"]);
     let events = target.state.events.lock().unwrap().clone();
     assert_eq!(events, ["close old", "flush", "close"]);

@@ -1,4 +1,4 @@
-//! Sources and sinks in memory whose every step a test decides, and plans around them.
+//! Scriptable in-memory sources and sinks, and builders for workflow plans that use them.
 
 mod sink;
 mod source;
@@ -6,47 +6,55 @@ mod source;
 use std::{path::Path, sync::Arc, time::Duration};
 
 use hermod_engine::{
-    BatchPlan, BufferPlan, DeliveryPlan, EdgeDocument, Engine, EngineOptions, GraphDocument, Level,
-    NodeDocument, OnOutage, OnSlowSink, RetryPlan, SinkPlan, SourcePlan, WorkflowPlan,
+    AcknowledgmentLevel, BatchPlan, BufferPlan, DeliveryPlan, EdgeDocument, Engine, EngineOptions,
+    GraphDocument, OnOutage, OnSlowSink, RetryPlan, SinkPlan, SourcePlan, StepDocument,
+    WorkflowPlan,
 };
 use hermod_sdk::{
-    ConnectorError, Message, PushProtocol, PushSource, Refusal, Request, SourceOpener, Text,
+    ConnectorError, Message, PushProtocol, PushRejection, PushRequest, PushSource, SourceOpener,
+    Text,
 };
-use hermod_wal::{Log, Options};
+use hermod_wal::{Log, LogOptions};
 use serde_json::{Value, json};
 
-pub(crate) use sink::{Answer, MemorySink};
-pub(crate) use source::{Index, MemorySource};
+pub(crate) use sink::{MemorySink, WriteAction};
+pub(crate) use source::{IndexPosition, MemorySource};
 
-pub(crate) type Opening<'a, T> =
+pub(crate) type OpenFuture<'a, T> =
     std::pin::Pin<Box<dyn Future<Output = Result<T, ConnectorError>> + Send + 'a>>;
 
-/// Waits until something holds; the deadline only ends a test that hangs.
-pub(crate) async fn until(what: &str, mut holds: impl FnMut() -> bool) {
+/// Waits until a condition is true. The deadline only guards against a hanging test.
+pub(crate) async fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
     let deadline = tokio::time::Instant::now() + Duration::from_mins(1);
-    while !holds() {
+    while !condition() {
         assert!(tokio::time::Instant::now() < deadline, "never held: {what}");
         tokio::time::sleep(Duration::from_millis(2)).await;
     }
 }
 
-struct Push;
+struct StubPushSource;
 
-impl PushSource for Push {
+impl PushSource for StubPushSource {
     fn path(&self) -> &'static str {
         "push"
     }
     fn body_bytes_max(&self) -> usize {
         1 << 20
     }
-    fn accept(&self, _: &Request<'_>, body: bytes::Bytes) -> Result<Vec<Message>, Refusal> {
+    fn accept(
+        &self,
+        _: &PushRequest<'_>,
+        body: bytes::Bytes,
+    ) -> Result<Vec<Message>, PushRejection> {
         Ok(vec![Message::new("", body)])
     }
 }
 
 /// A source that the test pushes to through [`hermod_engine::Ingress`].
 pub(crate) fn push_source() -> SourcePlan {
-    let open = Arc::new(|| -> Result<Arc<dyn PushSource>, ConnectorError> { Ok(Arc::new(Push)) });
+    let open = Arc::new(|| -> Result<Arc<dyn PushSource>, ConnectorError> {
+        Ok(Arc::new(StubPushSource))
+    });
     SourcePlan {
         id: "in".into(),
         node: "source".into(),
@@ -98,7 +106,7 @@ pub(crate) fn node(
     kind: &str,
     reference: &str,
     config: impl Into<Value>,
-) -> NodeDocument {
+) -> StepDocument {
     let node = json!({"id": id, "type": kind, "ref_id": reference, "config": config.into()});
     serde_json::from_value(node).expect("node")
 }
@@ -112,8 +120,8 @@ pub(crate) fn edge(from: &str, to: &str, label: &str) -> EdgeDocument {
     serde_json::from_value(edge).expect("edge")
 }
 
-/// A graph from the source straight to every sink.
-pub(crate) fn straight(sinks: &[&str]) -> GraphDocument {
+/// Builds a graph that connects the source directly to every sink.
+pub(crate) fn direct_graph(sinks: &[&str]) -> GraphDocument {
     let mut nodes = vec![node("source", "source", "in", json!({}))];
     let mut edges = Vec::new();
     for sink in sinks {
@@ -125,12 +133,12 @@ pub(crate) fn straight(sinks: &[&str]) -> GraphDocument {
 
 pub(crate) fn plan(id: &str, source: SourcePlan, sinks: Vec<SinkPlan>) -> WorkflowPlan {
     let names: Vec<&str> = sinks.iter().map(|sink| &*sink.id).collect();
-    let graph = straight(&names);
+    let graph = direct_graph(&names);
     WorkflowPlan {
         id: Text::from(id),
         name: Text::from(id),
         active: true,
-        acknowledge: Level::Delivered,
+        acknowledge: AcknowledgmentLevel::Delivered,
         buffer: BufferPlan::FILE,
         source,
         sinks,
@@ -144,7 +152,7 @@ pub(crate) const RING: BufferPlan = BufferPlan::Ring {
 };
 
 pub(crate) fn open_log(dir: &Path) -> Log {
-    let mut options = Options::new(dir);
+    let mut options = LogOptions::new(dir);
     options.segment_bytes = 1 << 20;
     Log::open(options).expect("log opens")
 }
@@ -156,7 +164,7 @@ pub(crate) fn engine(log: Option<&Log>) -> Engine {
     })
 }
 
-pub(crate) fn numbered(count: usize) -> Vec<Message> {
+pub(crate) fn numbered_messages(count: usize) -> Vec<Message> {
     (0..count)
         .map(|n| Message::new(n.to_string(), format!("{{\"n\":{n}}}")))
         .collect()

@@ -1,4 +1,4 @@
-//! Several writers of one sink: order per key, a cursor without gaps, and what a crash repeats.
+//! Tests of parallel sink writers: per-key order, a gapless cursor, and redelivery after a crash.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -9,26 +9,29 @@ use std::{
 };
 
 use hermod_engine::WorkflowPlan;
-use hermod_sdk::{ErrorKind, Message, Repeats, SinkTerms, TableEvent, TableEventKind};
+use hermod_sdk::{
+    DeliveryGuarantee, ErrorKind, Message, SinkCapabilities, TableEvent, TableEventKind,
+};
 use rand::{RngExt, SeedableRng, rngs::StdRng};
 
 use crate::kit::{
-    Answer, MemorySink, MemorySource, engine, numbered, open_log, plan, pull_source, sink_plan,
-    until,
+    MemorySink, MemorySource, WriteAction, engine, numbered_messages, open_log, plan, pull_source,
+    sink_plan, wait_until,
 };
 
-/// How far the fastest lane gets ahead of the slowest, and the largest chunk that is divided at once.
-const AHEAD: usize = 16_384 + 4096;
+/// Maximum lead of the fastest lane over the slowest, plus the largest chunk that is partitioned at
+/// once.
+const MAX_LEAD: usize = 16_384 + 4096;
 
-/// A sink that may have several writers and answers for each message.
+/// Returns a sink that supports parallel writers and reports an outcome per message.
 fn sink() -> MemorySink {
     MemorySink::new()
-        .with_terms(SinkTerms::new().in_lanes())
+        .with_terms(SinkCapabilities::new().in_lanes())
         .with_spec(|spec| spec.partial = true)
 }
 
-/// A workflow whose sink has lanes, as its document would say it.
-fn sharded(source: &MemorySource, sink: &MemorySink, key: &str, lanes: u64) -> WorkflowPlan {
+/// Builds a workflow whose sink step is configured with `lanes` and `shard_key`.
+fn sharded_plan(source: &MemorySource, sink: &MemorySink, key: &str, lanes: u64) -> WorkflowPlan {
     let mut plan = plan("w", pull_source(source), vec![sink_plan("out", sink)]);
     let mut nodes = plan.graph.nodes.iter_mut();
     let node = nodes.find(|node| node.kind == "sink").unwrap();
@@ -37,18 +40,18 @@ fn sharded(source: &MemorySource, sink: &MemorySink, key: &str, lanes: u64) -> W
     plan
 }
 
-/// Messages whose key is one of so many, by chance.
-fn keyed(random: &mut StdRng, count: usize, keys: usize) -> Vec<Message> {
-    let keyed = numbered(count).into_iter().map(|message| {
-        let key = random.random_range(0..keys);
+/// Generates messages with keys chosen at random from `keys` distinct values.
+fn keyed_messages(rng: &mut StdRng, count: usize, keys: usize) -> Vec<Message> {
+    let keyed = numbered_messages(count).into_iter().map(|message| {
+        let key = rng.random_range(0..keys);
         let payload = format!("{{\"customer\":{{\"id\":{key}}}}}");
         Message::new(message.id, payload).with_key(format!("k{key}"))
     });
     keyed.collect()
 }
 
-/// Numbers of messages by their key, in the order in which the sink has them.
-fn written(sink: &MemorySink) -> BTreeMap<String, Vec<usize>> {
+/// Returns the written message numbers, grouped by key, in write order.
+fn written_by_key(sink: &MemorySink) -> BTreeMap<String, Vec<usize>> {
     let mut keys: BTreeMap<_, Vec<usize>> = BTreeMap::new();
     for message in sink.state.written.lock().unwrap().iter() {
         let key = String::from_utf8(message.key.clone().unwrap().to_vec()).unwrap();
@@ -60,64 +63,64 @@ fn written(sink: &MemorySink) -> BTreeMap<String, Vec<usize>> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn i4_each_key_keeps_its_order_in_lanes_that_are_slow_and_fail() {
+async fn i4_per_key_order_survives_slow_and_failing_lanes() {
     for (seed, key) in [(1, "key"), (2, "customer.id"), (3, "key")] {
         let dir = tempfile::tempdir().unwrap();
         let log = open_log(dir.path());
-        let mut random = StdRng::seed_from_u64(seed);
-        let source = MemorySource::of(keyed(&mut random, 3000, 40)).ending();
+        let mut rng = StdRng::seed_from_u64(seed);
+        let source = MemorySource::new(keyed_messages(&mut rng, 3000, 40)).finite();
         let sink = sink();
-        let failures = (0..30).map(|_| match random.random_range(0..3) {
+        let failures = (0..30).map(|_| match rng.random_range(0..3) {
             0 => ErrorKind::Rejected,
             1 => ErrorKind::Throttled,
             _ => ErrorKind::Unavailable,
         });
         sink.state.failures.lock().unwrap().extend(failures);
-        sink.judge(move |_| match random.random_range(0..100) {
-            0 => Answer::Reject,
-            1..4 => Answer::Retry,
-            _ => Answer::Write,
+        sink.set_responder(move |_| match rng.random_range(0..100) {
+            0 => WriteAction::Reject,
+            1..4 => WriteAction::Retry,
+            _ => WriteAction::Write,
         });
-        let plan = sharded(&source, &sink, key, 7);
+        let plan = sharded_plan(&source, &sink, key, 7);
         let workflow = engine(Some(&log)).start(plan).await.unwrap();
         workflow.ended().await;
         let status = workflow.status();
         assert_eq!(source.acknowledged(), 3000, "seed {seed}: {status:?}");
-        let dead = status.dead_letters.unwrap() as usize;
-        assert_eq!(sink.count() + dead, 3000, "seed {seed}");
-        for (key, numbers) in written(&sink) {
+        let dead_lettered = status.dead_letters.unwrap() as usize;
+        assert_eq!(sink.count() + dead_lettered, 3000, "seed {seed}");
+        for (key, numbers) in written_by_key(&sink) {
             assert!(numbers.is_sorted(), "seed {seed}, {key}: {numbers:?}");
         }
-        // Each lane has a writer, which flushes and closes its sink at the end.
+        // Each lane has its own writer, which flushes and closes its sink on shutdown.
         let events = sink.state.events.lock().unwrap().clone();
         assert_eq!(events.iter().filter(|event| **event == "close").count(), 7);
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn i3_a_crash_repeats_what_was_ahead_and_loses_nothing() {
+async fn i3_crash_redelivers_messages_past_cursor_and_loses_nothing() {
     for seed in [10, 11] {
         let dir = tempfile::tempdir().unwrap();
         let log = open_log(dir.path());
-        let mut random = StdRng::seed_from_u64(seed);
-        let messages = keyed(&mut random, 5000, 50);
-        let stuck = messages[random.random_range(0..1000)].key.clone();
+        let mut rng = StdRng::seed_from_u64(seed);
+        let messages = keyed_messages(&mut rng, 5000, 50);
+        let stuck = messages[rng.random_range(0..1000)].key.clone();
         let first = messages.iter().position(|message| message.key == stuck);
-        let (source, sink) = (MemorySource::of(messages.clone()), sink());
+        let (source, sink) = (MemorySource::new(messages.clone()), sink());
         let is_stuck = stuck.clone();
-        sink.judge(move |message| {
+        sink.set_responder(move |message| {
             if message.key == is_stuck {
-                Answer::Retry
+                WriteAction::Retry
             } else {
-                Answer::Write
+                WriteAction::Write
             }
         });
-        let plan = sharded(&source, &sink, "key", 4);
+        let plan = sharded_plan(&source, &sink, "key", 4);
         let workflow = engine(Some(&log)).start(plan).await.unwrap();
-        let open = |message: &&Message| message.key != stuck;
-        let others = messages.iter().filter(open).count();
-        // Only what shares the lane of that key may have to wait for it.
-        until("the other lanes are far ahead", || {
+        let is_not_stuck = |message: &&Message| message.key != stuck;
+        let others = messages.iter().filter(is_not_stuck).count();
+        // Only messages in the stuck key's lane may be blocked by it.
+        wait_until("the other lanes are far ahead", || {
             sink.count() > others / 2
         })
         .await;
@@ -130,15 +133,15 @@ async fn i3_a_crash_repeats_what_was_ahead_and_loses_nothing() {
         drop((workflow, log));
 
         let log = open_log(dir.path());
-        let before = written(&sink);
+        let before = written_by_key(&sink);
         sink.state.written.lock().unwrap().clear();
-        sink.judge(|_| Answer::Write);
-        // Another number of lanes changes nothing of it.
-        let plan = sharded(&source, &sink, "key", 3);
+        sink.set_responder(|_| WriteAction::Write);
+        // Changing the number of lanes does not affect the guarantee.
+        let plan = sharded_plan(&source, &sink, "key", 3);
         let workflow = engine(Some(&log)).start(plan).await.unwrap();
-        until("all is acknowledged", || source.acknowledged() == 5000).await;
+        wait_until("all is acknowledged", || source.acknowledged() == 5000).await;
         let mut seen = BTreeSet::new();
-        for (key, after) in written(&sink) {
+        for (key, after) in written_by_key(&sink) {
             let before = before.get(&key).cloned().unwrap_or_default();
             assert!(
                 before.is_sorted() && after.is_sorted(),
@@ -154,59 +157,66 @@ async fn i3_a_crash_repeats_what_was_ahead_and_loses_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn i9_a_key_that_is_refused_holds_up_the_others_only_at_the_bound() {
+async fn i9_stuck_key_blocks_other_lanes_only_at_lead_limit() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
-    let messages = numbered(40_000).into_iter().enumerate();
+    let messages = numbered_messages(40_000).into_iter().enumerate();
     let messages = messages.map(|(n, message)| message.with_key(format!("k{}", n % 97)));
-    let source = MemorySource::of(messages).ending();
+    let source = MemorySource::new(messages).finite();
     let (sink, is_stuck) = (sink(), Arc::new(AtomicBool::new(true)));
     let highest = Arc::new(AtomicUsize::new(0));
     let (stuck, ahead) = (is_stuck.clone(), highest.clone());
-    sink.judge(move |message| {
+    sink.set_responder(move |message| {
         let n: usize = message.id.parse().unwrap();
         if stuck.load(Ordering::SeqCst) {
             if n == 0 {
-                return Answer::Retry;
+                return WriteAction::Retry;
             }
             ahead.fetch_max(n, Ordering::SeqCst);
         }
-        Answer::Write
+        WriteAction::Write
     });
-    let plan = sharded(&source, &sink, "key", 8);
+    let plan = sharded_plan(&source, &sink, "key", 8);
     let workflow = engine(Some(&log)).start(plan).await.unwrap();
-    until("the others are at the bound", || {
-        highest.load(Ordering::SeqCst) > AHEAD - 4096 - 200
+    wait_until("the others are at the bound", || {
+        highest.load(Ordering::SeqCst) > MAX_LEAD - 4096 - 200
     })
     .await;
     assert_eq!(workflow.status().sinks[0].next, 0);
     assert!(workflow.status().sinks[0].trouble.is_some());
     is_stuck.store(false, Ordering::SeqCst);
     workflow.ended().await;
-    assert!(highest.load(Ordering::SeqCst) <= AHEAD);
+    assert!(highest.load(Ordering::SeqCst) <= MAX_LEAD);
     assert_eq!(sink.count(), 40_000);
-    assert!(written(&sink).values().all(|numbers| numbers.is_sorted()));
+    assert!(
+        written_by_key(&sink)
+            .values()
+            .all(|numbers| numbers.is_sorted())
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn i4_an_event_of_a_whole_table_waits_for_all_lanes_and_they_for_it() {
+async fn i4_table_event_is_barrier_across_all_lanes() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
-    let mut random = StdRng::seed_from_u64(20);
-    let mut messages = keyed(&mut random, 1000, 30);
+    let mut rng = StdRng::seed_from_u64(20);
+    let mut messages = keyed_messages(&mut rng, 1000, 30);
     for at in [900, 401, 400, 0] {
         let event = TableEvent::truncate(false, false);
         messages.insert(at, Message::of_table(format!("t{at}"), event));
     }
-    let order: Vec<String> = messages.iter().map(|one| one.id.to_string()).collect();
-    let source = MemorySource::of(messages).ending();
-    let terms = SinkTerms::new().understanding(&[TableEventKind::Truncate]);
+    let order: Vec<String> = messages
+        .iter()
+        .map(|message| message.id.to_string())
+        .collect();
+    let source = MemorySource::new(messages).finite();
+    let terms = SinkCapabilities::new().understanding(&[TableEventKind::Truncate]);
     let sink = sink().with_terms(terms.in_lanes());
-    sink.judge(move |_| match random.random_range(0..10) {
-        0 => Answer::Retry,
-        _ => Answer::Write,
+    sink.set_responder(move |_| match rng.random_range(0..10) {
+        0 => WriteAction::Retry,
+        _ => WriteAction::Write,
     });
-    let plan = sharded(&source, &sink, "key", 5);
+    let plan = sharded_plan(&source, &sink, "key", 5);
     engine(Some(&log)).start(plan).await.unwrap().ended().await;
     let ids = sink.ids();
     let parts = |ids: &[String]| -> Vec<BTreeSet<String>> {
@@ -217,26 +227,26 @@ async fn i4_an_event_of_a_whole_table_waits_for_all_lanes_and_they_for_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn messages_without_the_key_share_a_lane_in_their_order() {
+async fn messages_without_shard_key_share_one_lane_in_order() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
-    let (source, sink) = (MemorySource::of(numbered(2000)).ending(), sink());
-    let plan = sharded(&source, &sink, "customer.id", 4);
+    let (source, sink) = (MemorySource::new(numbered_messages(2000)).finite(), sink());
+    let plan = sharded_plan(&source, &sink, "customer.id", 4);
     engine(Some(&log)).start(plan).await.unwrap().ended().await;
     let expected: Vec<String> = (0..2000).map(|n| n.to_string()).collect();
     assert_eq!(sink.ids(), expected);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_sink_that_cannot_have_lanes_has_one_writer_whatever_a_plan_says() {
+async fn sink_without_lane_support_gets_single_writer() {
     for sink in [
-        sink().with_spec(|spec| spec.repeats = Repeats::Transactional),
-        sink().with_terms(SinkTerms::new()),
+        sink().with_spec(|spec| spec.repeats = DeliveryGuarantee::Transactional),
+        sink().with_terms(SinkCapabilities::new()),
     ] {
         let dir = tempfile::tempdir().unwrap();
         let log = open_log(dir.path());
-        let source = MemorySource::of(numbered(100)).ending();
-        let plan = sharded(&source, &sink, "@id", 4);
+        let source = MemorySource::new(numbered_messages(100)).finite();
+        let plan = sharded_plan(&source, &sink, "@id", 4);
         engine(Some(&log)).start(plan).await.unwrap().ended().await;
         let events = sink.state.events.lock().unwrap().clone();
         assert_eq!((sink.count(), events), (100, vec!["flush", "close"]));

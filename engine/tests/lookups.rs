@@ -1,4 +1,4 @@
-//! Messages that wait for answers from elsewhere.
+//! Tests of messages that wait for lookup results.
 
 use std::sync::{
     Arc, Mutex,
@@ -6,77 +6,80 @@ use std::sync::{
 };
 
 use async_trait::async_trait;
-use hermod_engine::{Engine, Level, SinkPlan, State, Workflow, WorkflowPlan};
+use hermod_engine::{
+    AcknowledgmentLevel, Engine, SinkPlan, Workflow, WorkflowPlan, WorkflowRunState,
+};
 use hermod_sdk::{
-    ConnectorError, ErrorKind, Fact, Lookup, Message, Position, PositionError, Problems, Question,
-    Source, SourceContext, SourceFactory,
+    ConfigProblems, ConnectorError, ErrorKind, Lookup, LookupQuery, LookupResult, Message,
+    Position, PositionError, Source, SourceContext, SourceFactory,
 };
 use serde_json::{Value, json};
 
 use crate::kit::{
-    MemorySink, MemorySource, Opening, edge, engine, node, open_log, plan, push_source, sink_plan,
-    until,
+    MemorySink, MemorySource, OpenFuture, edge, engine, node, open_log, plan, push_source,
+    sink_plan, wait_until,
 };
 
-/// Knows the double of each number, and notes what it is asked.
+/// A lookup source that doubles numbers and records each request.
 #[derive(Clone, Default)]
-struct Doubles(Arc<Known>);
+struct DoublingLookup(Arc<DoublingLookupState>);
 
 #[derive(Default)]
-struct Known {
-    asked: Mutex<Vec<Vec<Value>>>,
-    is_away: AtomicBool,
-    is_wrong: AtomicBool,
+struct DoublingLookupState {
+    requests: Mutex<Vec<Vec<Value>>>,
+    is_down: AtomicBool,
+    is_misconfigured: AtomicBool,
 }
 
 #[async_trait]
-impl Lookup for Doubles {
-    async fn find(&self, keys: &[Vec<Value>]) -> Result<Vec<Fact>, ConnectorError> {
-        let asked = keys.iter().map(|key| key[0].clone()).collect();
-        self.0.asked.lock().unwrap().push(asked);
-        if self.0.is_away.load(SeqCst) {
+impl Lookup for DoublingLookup {
+    async fn find(&self, keys: &[Vec<Value>]) -> Result<Vec<LookupResult>, ConnectorError> {
+        let requested = keys.iter().map(|key| key[0].clone()).collect();
+        self.0.requests.lock().unwrap().push(requested);
+        if self.0.is_down.load(SeqCst) {
             let message = "the database is away";
             return Err(ConnectorError::new(ErrorKind::Unavailable, message));
         }
-        if self.0.is_wrong.load(SeqCst) {
+        if self.0.is_misconfigured.load(SeqCst) {
             let error = ConnectorError::new(ErrorKind::Auth, "no such table: doubles");
             return Err(error.with_mend("correct `table`"));
         }
         let fact = |key: &Vec<Value>| match key[0].as_i64() {
-            Some(number) if number < 1_000_000 => Fact::Found(json!({"n": 2 * number})),
-            Some(_) => Fact::Nothing,
-            None => Fact::Refused("it is no number".to_owned()),
+            Some(number) if number < 1_000_000 => LookupResult::Found(json!({"n": 2 * number})),
+            Some(_) => LookupResult::Nothing,
+            None => LookupResult::Refused("it is no number".to_owned()),
         };
         Ok(keys.iter().map(fact).collect())
     }
 }
 
-impl SourceFactory for Doubles {
-    fn open(&self, at: Option<Position>, cx: SourceContext) -> Opening<'_, Box<dyn Source>> {
+impl SourceFactory for DoublingLookup {
+    fn open(&self, at: Option<Position>, cx: SourceContext) -> OpenFuture<'_, Box<dyn Source>> {
         drop((at, cx));
         unreachable!("nothing is read from it")
     }
 
-    fn probe(&self) -> Opening<'_, ()> {
+    fn probe(&self) -> OpenFuture<'_, ()> {
         Box::pin(async { Ok(()) })
     }
 
-    fn covers(&self, one: &Position, other: &Position) -> Result<bool, PositionError> {
-        MemorySource::default().covers(one, other)
+    fn covers(&self, position: &Position, other: &Position) -> Result<bool, PositionError> {
+        MemorySource::default().covers(position, other)
     }
 
-    fn lookup(&self, question: &Question) -> Result<Arc<dyn Lookup>, Problems> {
+    fn lookup(&self, question: &LookupQuery) -> Result<Arc<dyn Lookup>, ConfigProblems> {
         assert_eq!(question.by, ["n"]);
         Ok(Arc::new(self.clone()))
     }
 }
 
-/// Doubles a number, and the double again: the second question depends on the answer to the first.
-fn doubling(doubles: &Doubles, sink: &MemorySink) -> WorkflowPlan {
-    let asked = SinkPlan::asked("doubles", "memory", Arc::new(doubles.clone()));
+/// Builds a plan that doubles a number twice, so the second lookup depends on the result of the
+/// first.
+fn chained_lookup_plan(doubles: &DoublingLookup, sink: &MemorySink) -> WorkflowPlan {
+    let requested = SinkPlan::asked("doubles", "memory", Arc::new(doubles.clone()));
     let mut plan = plan("w", push_source(), vec![sink_plan("out", sink)]);
-    plan.sinks.push(asked);
-    plan.acknowledge = Level::Durable;
+    plan.sinks.push(requested);
+    plan.acknowledge = AcknowledgmentLevel::Durable;
     let once = json!({"source": "doubles", "keys": ["n"], "to": "once"});
     let twice = json!({"source": "doubles", "keys": ["once.n"], "value": "n", "to": "twice"});
     plan.graph.nodes.push(node("once", "lookup", "", once));
@@ -89,9 +92,12 @@ fn doubling(doubles: &Doubles, sink: &MemorySink) -> WorkflowPlan {
     plan
 }
 
-async fn running(engine: &Engine, plan: WorkflowPlan) -> Workflow {
+async fn start_running(engine: &Engine, plan: WorkflowPlan) -> Workflow {
     let workflow = engine.start(plan).await.unwrap();
-    until("runs", || workflow.status().state == State::Running).await;
+    wait_until("runs", || {
+        workflow.status().state == WorkflowRunState::Running
+    })
+    .await;
     workflow
 }
 
@@ -103,83 +109,83 @@ async fn submit(workflow: &Workflow, numbers: impl Iterator<Item = Value>) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn i4_what_a_chunk_misses_is_asked_for_at_once_and_the_order_stays() {
+async fn i4_lookups_are_batched_per_chunk_and_order_is_preserved() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
-    let (doubles, sink) = (Doubles::default(), MemorySink::new());
-    let workflow = running(&engine(Some(&log)), doubling(&doubles, &sink)).await;
+    let (doubles, sink) = (DoublingLookup::default(), MemorySink::new());
+    let workflow = start_running(&engine(Some(&log)), chained_lookup_plan(&doubles, &sink)).await;
     submit(&workflow, (0..300).map(|n| json!(n % 100 + 200))).await;
-    until("all are there", || sink.count() == 300).await;
+    wait_until("all are there", || sink.count() == 300).await;
     let expected: Vec<String> = (0..300).map(|n| n.to_string()).collect();
     assert_eq!(sink.ids(), expected);
     assert_eq!(
         *sink.payloads()[7],
         *br#"{"n":207,"once":{"n":414},"twice":828}"#
     );
-    let asked = doubles.0.asked.lock().unwrap().clone();
-    let sizes: Vec<usize> = asked.iter().map(Vec::len).collect();
+    let requested = doubles.0.requests.lock().unwrap().clone();
+    let sizes: Vec<usize> = requested.iter().map(Vec::len).collect();
     assert_eq!(
         sizes,
         [100, 100],
         "one question for each node, and no key twice"
     );
-    // What was evaluated in vain is not counted.
+    // Evaluations that were discarded while lookups were pending are not counted.
     let nodes = workflow.counts().nodes;
     let processed: Vec<u64> = nodes.iter().map(|node| node.processed).collect();
     assert_eq!(processed, [300; 4]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_outage_of_what_is_asked_is_waited_for_and_makes_no_dead_letters() {
+async fn lookup_outage_is_waited_out_without_dead_letters() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
-    let (doubles, sink) = (Doubles::default(), MemorySink::new());
-    doubles.0.is_away.store(true, SeqCst);
-    let workflow = running(&engine(Some(&log)), doubling(&doubles, &sink)).await;
+    let (doubles, sink) = (DoublingLookup::default(), MemorySink::new());
+    doubles.0.is_down.store(true, SeqCst);
+    let workflow = start_running(&engine(Some(&log)), chained_lookup_plan(&doubles, &sink)).await;
     submit(&workflow, (0..10).map(Value::from)).await;
-    let says = |text: &str| {
+    let reason_contains = |text: &str| {
         let reason = workflow.status().reason.unwrap_or_default();
         reason.contains(text)
     };
-    until("it says why", || {
-        says("node `once` has no answer of source `doubles` yet: the database is away")
+    wait_until("it says why", || {
+        reason_contains("node `once` has no answer of source `doubles` yet: the database is away")
     })
     .await;
-    doubles.0.is_wrong.store(true, SeqCst);
-    doubles.0.is_away.store(false, SeqCst);
-    until("it says what to do", || {
-        says("no such table: doubles; to mend it: correct `table`")
+    doubles.0.is_misconfigured.store(true, SeqCst);
+    doubles.0.is_down.store(false, SeqCst);
+    wait_until("it says what to do", || {
+        reason_contains("no such table: doubles; to fix it: correct `table`")
     })
     .await;
-    doubles.0.is_wrong.store(false, SeqCst);
-    until("all are there", || sink.count() == 10).await;
+    doubles.0.is_misconfigured.store(false, SeqCst);
+    wait_until("all are there", || sink.count() == 10).await;
     assert_eq!(workflow.status().dead_letters, Some(0));
-    until("it says nothing more", || {
+    wait_until("it says nothing more", || {
         workflow.status().reason.is_none()
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_key_that_is_refused_is_that_message_s_own_failure() {
+async fn rejected_key_fails_only_its_message() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
-    let (doubles, sink) = (Doubles::default(), MemorySink::new());
-    let workflow = running(&engine(Some(&log)), doubling(&doubles, &sink)).await;
+    let (doubles, sink) = (DoublingLookup::default(), MemorySink::new());
+    let workflow = start_running(&engine(Some(&log)), chained_lookup_plan(&doubles, &sink)).await;
     submit(
         &workflow,
         [json!(1), json!("x"), json!(2_000_000)].into_iter(),
     )
     .await;
-    until("the others are there", || sink.count() == 2).await;
+    wait_until("the others are there", || sink.count() == 2).await;
     assert_eq!(sink.ids(), ["0", "2"]);
     assert_eq!(
         *sink.payloads()[1],
         *br#"{"n":2000000,"once":null,"twice":null}"#
     );
-    let letters = workflow.dead_letters().unwrap();
-    until("it is a dead letter", || letters.get(0).is_ok()).await;
-    let reason = letters.get(0).unwrap().reason;
+    let dlq = workflow.dead_letters().unwrap();
+    wait_until("it is a dead letter", || dlq.get(0).is_ok()).await;
+    let reason = dlq.get(0).unwrap().reason;
     assert_eq!(
         reason,
         "`doubles` cannot be asked for this: it is no number"

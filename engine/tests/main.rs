@@ -1,4 +1,5 @@
-//! The engine through its public API, with sources and sinks in memory and a real log on disk.
+//! Integration tests of the engine's public API, with in-memory sources and sinks and a real
+//! write-ahead log on disk.
 
 #![allow(
     clippy::unwrap_used,
@@ -6,26 +7,26 @@
     reason = "helpers of tests"
 )]
 
-mod acknowledgement;
+mod acknowledgment;
+mod auto_replay;
+mod capabilities;
 mod counts;
 mod damage;
+mod dead_letter_sink;
 mod dead_letters;
 mod delivery;
-mod described;
 mod formats;
+mod generated_docs;
 mod isolation;
 mod kit;
 mod lanes;
-mod letter_sink;
 mod lookups;
-mod memory;
 mod model;
 mod outages;
 mod ownership;
-mod redrive;
 mod replays;
 mod restart;
 mod schemas;
 mod shutdown;
-mod terms;
+mod stateful_operators;
 mod trace;

@@ -1,20 +1,21 @@
-//! A model of the whole engine beside the real one.
+//! Model-based test that compares the real engine with a reference model.
 //!
-//! A seed draws a graph, messages, sinks with bad manners, and when the workflow dies. The model says what must come of it.
+//! A seed generates a graph, messages, misbehaving sinks, and the points at which the workflow is
+//! stopped or killed. The model predicts the outcome.
 
 mod compare;
 mod decimal;
 mod document;
-mod draw;
 mod expected;
+mod generate;
 mod graph;
 mod join;
 mod json;
-mod memory;
 mod run;
 mod sink;
+mod stateful;
+mod stateless;
 mod windows;
-mod work;
 
 use std::{
     env,
@@ -27,12 +28,12 @@ use std::{
 
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
 
-use run::{Death, World};
+use run::{ModelScenario, ShutdownMode};
 
-/// Seeds that an ordinary run tries.
-const RUNS: u64 = 200;
+/// Number of seeds in a default run.
+const DEFAULT_RUNS: u64 = 200;
 
-fn number(name: &str) -> Option<u64> {
+fn env_number(name: &str) -> Option<u64> {
     let text = env::var(name).ok()?;
     Some(
         text.parse()
@@ -40,31 +41,31 @@ fn number(name: &str) -> Option<u64> {
     )
 }
 
-/// Shows what was drawn.
-fn tell(world: &World) {
+/// Prints the generated scenario.
+fn print_scenario(world: &ModelScenario) {
     for (at, node) in world.graph.nodes.iter().enumerate() {
         let edges = world.graph.edges.iter().filter(|edge| edge.from == at);
-        let edges = edges.map(|edge| format!("{}→{}", edge.way, world.graph.nodes[edge.to].id));
+        let edges = edges.map(|edge| format!("{}→{}", edge.branch, world.graph.nodes[edge.to].id));
         let edges: Vec<_> = edges.collect();
-        eprintln!("{}: {:?} {:?} {edges:?}", node.id, node.work, node.on_error);
+        eprintln!("{}: {:?} {:?} {edges:?}", node.id, node.kind, node.on_error);
     }
-    for manner in &world.manners {
-        eprintln!("{manner:?}");
+    for behavior in &world.behaviors {
+        eprintln!("{behavior:?}");
     }
     for item in &world.messages {
         eprintln!("{} {}: {}", item.id, item.key, item.text.replace('\n', " "));
     }
 }
 
-/// Draws a world, and lets it run.
-fn try_seed(seed: u64, is_told: bool) -> Result<(), String> {
-    let random = &mut StdRng::seed_from_u64(seed);
-    let graph = draw::graph(random);
-    let mut messages = draw::messages(random);
-    draw::end_early(&graph, &mut messages, random);
-    let mut world = World::new(graph, messages, random);
-    if is_told {
-        tell(&world);
+/// Generates a scenario from a seed and runs it.
+fn try_seed(seed: u64, verbose: bool) -> Result<(), String> {
+    let rng = &mut StdRng::seed_from_u64(seed);
+    let graph = generate::graph(rng);
+    let mut messages = generate::messages(rng);
+    generate::end_early(&graph, &mut messages, rng);
+    let mut world = ModelScenario::new(graph, messages, rng);
+    if verbose {
+        print_scenario(&world);
     }
     let shared = std::path::Path::new("/dev/shm");
     let dir = if shared.is_dir() {
@@ -73,28 +74,29 @@ fn try_seed(seed: u64, is_told: bool) -> Result<(), String> {
         tempfile::tempdir()
     };
     let dir = dir.expect("directory");
-    let deaths = if random.random_bool(0.5) {
+    let shutdowns = if rng.random_bool(0.5) {
         0
     } else {
-        random.random_range(1..4)
+        rng.random_range(1..4)
     };
     let mut may_repeat = false;
-    for _ in 0..deaths {
-        let death = [Death::Drain, Death::Abort, Death::Kill][random.random_range(0..3)];
-        may_repeat |= death != Death::Drain;
-        if is_told {
-            eprintln!("{death:?}");
+    for _ in 0..shutdowns {
+        let shutdown =
+            [ShutdownMode::Drain, ShutdownMode::Abort, ShutdownMode::Kill][rng.random_range(0..3)];
+        may_repeat |= shutdown != ShutdownMode::Drain;
+        if verbose {
+            eprintln!("{shutdown:?}");
         }
-        let moves = world.may_move() && random.random_bool(0.6);
-        if is_told && moves {
+        let fails_over = world.can_fail_over() && rng.random_bool(0.6);
+        if verbose && fails_over {
             eprintln!("moves");
         }
-        world.live(dir.path(), (death, moves), random)?;
-        if !world.may_move() && random.random_bool(0.3) {
-            world.change(draw::changed(&world.graph, random));
-            if is_told {
+        world.run_and_stop(dir.path(), (shutdown, fails_over), rng)?;
+        if !world.can_fail_over() && rng.random_bool(0.3) {
+            world.replace_graph(generate::mutate_graph(&world.graph, rng));
+            if verbose {
                 eprintln!("changed:");
-                tell(&world);
+                print_scenario(&world);
             }
         }
     }
@@ -102,11 +104,13 @@ fn try_seed(seed: u64, is_told: bool) -> Result<(), String> {
 }
 
 #[test]
-fn i3_each_path_has_what_the_model_says() {
-    let only = number("HERMOD_MODEL_SEED");
-    let first = only.or(number("HERMOD_MODEL_FIRST")).unwrap_or(0);
-    let runs = number("HERMOD_MODEL_RUNS").unwrap_or(RUNS);
-    let end = first + only.map_or(runs, |_| 1);
+fn i3_engine_output_matches_model_on_every_path() {
+    let single_seed = env_number("HERMOD_MODEL_SEED");
+    let first = single_seed
+        .or(env_number("HERMOD_MODEL_FIRST"))
+        .unwrap_or(0);
+    let runs = env_number("HERMOD_MODEL_RUNS").unwrap_or(DEFAULT_RUNS);
+    let end = first + single_seed.map_or(runs, |_| 1);
     let (next, failures) = (AtomicU64::new(first), Mutex::new(Vec::new()));
     let threads = thread::available_parallelism().map_or(1, usize::from);
     thread::scope(|scope| {
@@ -117,9 +121,9 @@ fn i3_each_path_has_what_the_model_says() {
                     if seed >= end || failures.lock().unwrap().len() >= 20 {
                         return;
                     }
-                    let tried = std::panic::catch_unwind(|| try_seed(seed, only.is_some()));
-                    let tried = tried.unwrap_or_else(|_| Err("it panics".to_owned()));
-                    if let Err(difference) = tried {
+                    let result = std::panic::catch_unwind(|| try_seed(seed, single_seed.is_some()));
+                    let result = result.unwrap_or_else(|_| Err("it panics".to_owned()));
+                    if let Err(difference) = result {
                         eprintln!("model: seed {seed}: {difference}");
                         failures.lock().unwrap().push((seed, difference));
                     }
@@ -133,8 +137,8 @@ fn i3_each_path_has_what_the_model_says() {
     });
     let mut failures = failures.into_inner().unwrap();
     failures.sort();
-    let told = failures.iter().map(|(seed, difference)| {
+    let reports = failures.iter().map(|(seed, difference)| {
         format!("seed {seed}: {difference}\n  again: make model SEED={seed}\n")
     });
-    assert!(failures.is_empty(), "\n{}", told.collect::<String>());
+    assert!(failures.is_empty(), "\n{}", reports.collect::<String>());
 }

@@ -1,17 +1,22 @@
-//! What an outage of a sink does: it is paused, tried with little, and loses nothing.
+//! Tests that a sink outage opens the circuit breaker, is probed with small batches, and loses
+//! nothing.
 
 use hermod_engine::{BreakerState, OnOutage, SinkFlow};
 use hermod_sdk::ErrorKind;
 
 use crate::kit::{
-    MemorySink, MemorySource, engine, numbered, open_log, plan, pull_source, sink_plan, until,
+    MemorySink, MemorySource, engine, numbered_messages, open_log, plan, pull_source, sink_plan,
+    wait_until,
 };
 
 #[tokio::test(flavor = "multi_thread")]
-async fn i3_an_outage_pauses_the_sink_and_one_small_batch_ends_it() {
+async fn i3_outage_opens_circuit_breaker_and_small_batch_closes_it() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
-    let (source, sink) = (MemorySource::of(numbered(1000)).ending(), MemorySink::new());
+    let (source, sink) = (
+        MemorySource::new(numbered_messages(1000)).finite(),
+        MemorySink::new(),
+    );
     sink.set_down(true);
     let mut sinks = vec![sink_plan("out", &sink)];
     sinks[0].delivery.retry.interval_ms_max = 200;
@@ -19,7 +24,7 @@ async fn i3_an_outage_pauses_the_sink_and_one_small_batch_ends_it() {
     let plan = plan("w", pull_source(&source), sinks);
     let workflow = engine.start(plan).await.unwrap();
     let state = |flows: Vec<SinkFlow>| (flows[0].breaker, flows[0].batch_messages);
-    until("the sink is paused", || {
+    wait_until("the sink is paused", || {
         state(workflow.flows()) == (BreakerState::Open, 10)
     })
     .await;
@@ -29,20 +34,20 @@ async fn i3_an_outage_pauses_the_sink_and_one_small_batch_ends_it() {
     assert_eq!(workflow.status().dead_letters, Some(0));
     let expected: Vec<String> = (0..1000).map(|n| n.to_string()).collect();
     assert_eq!(sink.ids(), expected);
-    // The batch that failed had a hundred; behind the outage they grow again.
+    // The failed batch had 100 messages. Batch sizes grow again after the outage.
     let batches = sink.state.batches.lock().unwrap().clone();
     assert_eq!(batches[0], 10);
     assert!(batches.iter().any(|size| *size > 10), "{batches:?}");
     assert_eq!(workflow.flows()[0].breaker, BreakerState::Closed);
     let text = engine.metrics_text();
-    let shown = |name: &str| {
+    let metric = |name: &str| {
         let line = format!("hermod_engine_{name}{{sink_id=\"out\",workflow_id=\"w\"}} ");
         let mut lines = text.lines();
         lines.find_map(|text| text.strip_prefix(&line)?.parse::<usize>().ok())
     };
-    assert_eq!(shown("sink_breaker"), Some(0));
+    assert_eq!(metric("sink_breaker"), Some(0));
     assert_eq!(
-        shown("sink_batch_messages"),
+        metric("sink_batch_messages"),
         Some(workflow.flows()[0].batch_messages)
     );
     engine.forget("w");
@@ -57,14 +62,17 @@ async fn i3_an_outage_pauses_the_sink_and_one_small_batch_ends_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn messages_are_given_up_after_an_outage_in_the_batches_that_there_are() {
+async fn outage_dead_letters_full_batches_without_shrinking_them() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
-    let (source, sink) = (MemorySource::of(numbered(1000)).ending(), MemorySink::new());
+    let (source, sink) = (
+        MemorySource::new(numbered_messages(1000)).finite(),
+        MemorySink::new(),
+    );
     sink.set_down(true);
     let mut sinks = vec![sink_plan("out", &sink)];
     sinks[0].delivery.on_outage = OnOutage::DeadLetter;
-    // Without the sink's own waits the test would take as long as they do.
+    // A huge backoff limit: the test would hang if delivery waited for it between batches.
     sinks[0].delivery.retry.interval_ms_max = 3_600_000;
     let plan = plan("w", pull_source(&source), sinks);
     let workflow = engine(Some(&log)).start(plan).await.unwrap();
@@ -74,10 +82,13 @@ async fn messages_are_given_up_after_an_outage_in_the_batches_that_there_are() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_batch_refused_as_a_whole_makes_the_next_ones_smaller() {
+async fn rejected_batch_reduces_size_of_following_batches() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
-    let (source, sink) = (MemorySource::of(numbered(300)).ending(), MemorySink::new());
+    let (source, sink) = (
+        MemorySource::new(numbered_messages(300)).finite(),
+        MemorySink::new(),
+    );
     let failures = [ErrorKind::Rejected];
     sink.state.failures.lock().unwrap().extend(failures);
     let plan = plan("w", pull_source(&source), vec![sink_plan("out", &sink)]);

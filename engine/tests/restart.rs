@@ -1,29 +1,29 @@
-//! What a workflow finds when it is started again.
+//! Tests of a workflow's state after a restart.
 
 use std::time::Duration;
 
-use hermod_engine::{Level, StartError, State};
+use hermod_engine::{AcknowledgmentLevel, StartError, WorkflowRunState};
 use hermod_sdk::Message;
 use serde_json::json;
 
 use crate::kit::{
-    MemorySink, MemorySource, RING, edge, engine, node, numbered, open_log, plan, pull_source,
-    push_source, sink_plan, straight, until,
+    MemorySink, MemorySource, RING, direct_graph, edge, engine, node, numbered_messages, open_log,
+    plan, pull_source, push_source, sink_plan, wait_until,
 };
 
 #[tokio::test(flavor = "multi_thread")]
-async fn i1_acknowledged_messages_are_delivered_after_an_abrupt_end() {
+async fn i1_acknowledged_messages_are_delivered_after_abort() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
     let down = MemorySink::new();
     down.set_down(true);
     let mut first = plan("w", push_source(), vec![sink_plan("out", &down)]);
-    first.acknowledge = Level::Durable;
+    first.acknowledge = AcknowledgmentLevel::Durable;
     let workflow = engine(Some(&log)).start(first.clone()).await.unwrap();
     workflow
         .ingress()
         .unwrap()
-        .submit(numbered(100))
+        .submit(numbered_messages(100))
         .await
         .unwrap();
     workflow.abort();
@@ -35,14 +35,14 @@ async fn i1_acknowledged_messages_are_delivered_after_an_abrupt_end() {
     let sink = MemorySink::new();
     first.sinks = vec![sink_plan("out", &sink)];
     let workflow = engine(Some(&log)).start(first).await.unwrap();
-    until("all are delivered", || sink.count() == 100).await;
+    wait_until("all are delivered", || sink.count() == 100).await;
     let expected: Vec<String> = (0..100).map(|n| n.to_string()).collect();
     assert_eq!(sink.ids(), expected);
-    until("nothing waits any more", || workflow.status().buffered == 0).await;
+    wait_until("nothing waits any more", || workflow.status().buffered == 0).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn i5_each_start_has_a_higher_epoch_and_the_tokens_carry_it() {
+async fn i5_each_start_increases_epoch_in_committed_offsets() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
     let engine = engine(Some(&log));
@@ -53,7 +53,10 @@ async fn i5_each_start_has_a_higher_epoch_and_the_tokens_carry_it() {
             .start(plan("w", push_source(), vec![sink_plan("out", &sink)]))
             .await
             .unwrap();
-        until("runs", || workflow.status().state == State::Running).await;
+        wait_until("runs", || {
+            workflow.status().state == WorkflowRunState::Running
+        })
+        .await;
         let message = Message::new(round.to_string(), "{}");
         workflow
             .ingress()
@@ -61,26 +64,26 @@ async fn i5_each_start_has_a_higher_epoch_and_the_tokens_carry_it() {
             .submit(vec![message])
             .await
             .unwrap();
-        let token = sink.state.tokens.lock().unwrap()[0].clone();
-        assert_eq!(token.epoch, workflow.status().epoch);
+        let offset = sink.state.offsets.lock().unwrap()[0].clone();
+        assert_eq!(offset.epoch, workflow.status().epoch);
         assert_eq!(
-            (token.first, token.last),
+            (offset.first, offset.last),
             (round, round),
             "one buffer goes on counting"
         );
-        epochs.push(token.epoch);
+        epochs.push(offset.epoch);
         workflow.drain(Duration::from_secs(10)).await;
     }
     assert!(epochs.is_sorted_by(|a, b| a < b), "{epochs:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_re_readable_source_goes_on_behind_the_stored_position() {
+async fn rereadable_source_resumes_after_stored_position() {
     for ring in [false, true] {
         let dir = tempfile::tempdir().unwrap();
         let log = open_log(dir.path());
         let engine = engine(Some(&log));
-        let source = MemorySource::of(numbered(50));
+        let source = MemorySource::new(numbered_messages(50));
         let sink = MemorySink::new();
         for round in 1..=3 {
             let mut plan = plan("w", pull_source(&source), vec![sink_plan("out", &sink)]);
@@ -88,12 +91,12 @@ async fn a_re_readable_source_goes_on_behind_the_stored_position() {
                 plan.buffer = RING;
             }
             let workflow = engine.start(plan).await.unwrap();
-            until("all is acknowledged", || {
+            wait_until("all is acknowledged", || {
                 source.acknowledged() == 50 * round
             })
             .await;
             workflow.drain(Duration::from_secs(10)).await;
-            source.add(numbered(50));
+            source.add(numbered_messages(50));
         }
         let opens: Vec<String> = source
             .events()
@@ -106,36 +109,36 @@ async fn a_re_readable_source_goes_on_behind_the_stored_position() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_removed_sink_with_a_backlog_is_asked_about_and_a_new_one_begins_at_the_end() {
+async fn removing_sink_with_backlog_needs_confirmation_and_new_sink_starts_at_end() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
-    let (kept, gone) = (MemorySink::new(), MemorySink::new());
-    gone.set_down(true);
-    let sinks = vec![sink_plan("kept", &kept), sink_plan("gone", &gone)];
+    let (kept, removed) = (MemorySink::new(), MemorySink::new());
+    removed.set_down(true);
+    let sinks = vec![sink_plan("kept", &kept), sink_plan("gone", &removed)];
     let mut first = plan("w", push_source(), sinks);
-    first.acknowledge = Level::Durable;
+    first.acknowledge = AcknowledgmentLevel::Durable;
     let workflow = engine(Some(&log)).start(first.clone()).await.unwrap();
     workflow
         .ingress()
         .unwrap()
-        .submit(numbered(7))
+        .submit(numbered_messages(7))
         .await
         .unwrap();
-    until("one has all", || kept.count() == 7).await;
+    wait_until("one has all", || kept.count() == 7).await;
     workflow.drain(Duration::from_millis(100)).await;
 
     let new = MemorySink::new();
     let mut second = first;
     second.sinks = vec![sink_plan("kept", &kept), sink_plan("new", &new)];
-    second.graph = straight(&["kept", "new"]);
-    let refused = engine(Some(&log))
+    second.graph = direct_graph(&["kept", "new"]);
+    let error = engine(Some(&log))
         .start(second.clone())
         .await
         .err()
         .expect("refused");
     assert!(
-        matches!(&refused, StartError::RemovedSink { sink, backlog: 7 } if sink == "gone"),
-        "{refused}"
+        matches!(&error, StartError::RemovedSink { sink, backlog: 7 } if sink == "gone"),
+        "{error}"
     );
     let options = hermod_engine::EngineOptions {
         log: Some(log.clone()),
@@ -152,7 +155,7 @@ async fn a_removed_sink_with_a_backlog_is_asked_about_and_a_new_one_begins_at_th
         .submit(vec![Message::new("later", "{}")])
         .await
         .unwrap();
-    until("both have the later one", || {
+    wait_until("both have the later one", || {
         kept.count() == 8 && new.count() == 1
     })
     .await;
@@ -160,14 +163,14 @@ async fn a_removed_sink_with_a_backlog_is_asked_about_and_a_new_one_begins_at_th
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_backlog_is_evaluated_under_the_version_that_accepted_it() {
+async fn backlog_is_evaluated_with_graph_version_in_effect_at_ingest() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
     let sink = MemorySink::new();
     sink.set_down(true);
-    let mark = |version: u64| {
+    let plan_for_version = |version: u64| {
         let mut plan = plan("w", push_source(), vec![sink_plan("out", &sink)]);
-        plan.acknowledge = Level::Durable;
+        plan.acknowledge = AcknowledgmentLevel::Durable;
         plan.graph.nodes.push(node(
             "mark",
             "mapping",
@@ -178,7 +181,10 @@ async fn a_backlog_is_evaluated_under_the_version_that_accepted_it() {
         plan
     };
     for version in 1..=3 {
-        let workflow = engine(Some(&log)).start(mark(version)).await.unwrap();
+        let workflow = engine(Some(&log))
+            .start(plan_for_version(version))
+            .await
+            .unwrap();
         let ingress = workflow.ingress().unwrap();
         ingress
             .submit(vec![Message::new(version.to_string(), "{}")])
@@ -187,14 +193,14 @@ async fn a_backlog_is_evaluated_under_the_version_that_accepted_it() {
         workflow.drain(Duration::from_millis(50)).await;
     }
     sink.set_down(false);
-    let workflow = engine(Some(&log)).start(mark(4)).await.unwrap();
+    let workflow = engine(Some(&log)).start(plan_for_version(4)).await.unwrap();
     workflow
         .ingress()
         .unwrap()
         .submit(vec![Message::new("4", "{}")])
         .await
         .unwrap();
-    until("all are delivered", || sink.count() == 4).await;
+    wait_until("all are delivered", || sink.count() == 4).await;
     let written = sink.state.written.lock().unwrap();
     let payloads: Vec<_> = written
         .iter()

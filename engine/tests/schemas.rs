@@ -1,10 +1,12 @@
-//! Messages that do not fit the schema of their workflow.
+//! Tests of messages that violate their workflow's schema.
 
-use hermod_engine::{Ended, Level, State, Workflow, WorkflowPlan, trace};
+use hermod_engine::{
+    AcknowledgmentLevel, Workflow, WorkflowOutcome, WorkflowPlan, WorkflowRunState, trace,
+};
 use hermod_sdk::{Message, Operation};
 use serde_json::{Value, json};
 
-use crate::kit::{MemorySink, engine, open_log, plan, push_source, sink_plan, until};
+use crate::kit::{MemorySink, engine, open_log, plan, push_source, sink_plan, wait_until};
 
 fn schema(total: &str, drift: &str) -> Value {
     let fields = json!([{"name": "total", "type": total}]);
@@ -12,10 +14,10 @@ fn schema(total: &str, drift: &str) -> Value {
     json!({"type": "avro", "schema": text, "name": "order", "version": 3, "drift": drift})
 }
 
-fn governed(sinks: &[(&str, &MemorySink)], schema: Value) -> WorkflowPlan {
+fn plan_with_schema(sinks: &[(&str, &MemorySink)], schema: Value) -> WorkflowPlan {
     let sinks = sinks.iter().map(|(id, sink)| sink_plan(id, sink));
     let mut plan = plan("w", push_source(), sinks.collect());
-    plan.acknowledge = Level::Durable;
+    plan.acknowledge = AcknowledgmentLevel::Durable;
     let mut nodes = plan.graph.nodes.iter_mut();
     let source = nodes.find(|node| node.kind == "source").unwrap();
     source.config.insert("schema".to_owned(), schema);
@@ -23,18 +25,21 @@ fn governed(sinks: &[(&str, &MemorySink)], schema: Value) -> WorkflowPlan {
 }
 
 async fn submit(workflow: &Workflow, messages: &[(&str, &'static str)]) {
-    until("runs", || workflow.status().state == State::Running).await;
+    wait_until("runs", || {
+        workflow.status().state == WorkflowRunState::Running
+    })
+    .await;
     let messages = messages.iter().map(|(id, body)| Message::new(*id, *body));
     let ingress = workflow.ingress().unwrap();
     ingress.submit(messages.collect()).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_does_not_fit_is_one_dead_letter_and_the_others_go_on() {
+async fn schema_violation_is_dead_lettered_once_and_others_are_delivered() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
     let (first, second) = (MemorySink::new(), MemorySink::new());
-    let plan = governed(
+    let plan = plan_with_schema(
         &[("a", &first), ("b", &second)],
         schema("double", "dead_letter"),
     );
@@ -49,46 +54,45 @@ async fn what_does_not_fit_is_one_dead_letter_and_the_others_go_on() {
         ],
     )
     .await;
-    until("the others are there", || {
+    wait_until("the others are there", || {
         first.count() == 2 && second.count() == 2
     })
     .await;
     assert_eq!(first.ids(), ["1", "4"]);
-    let letters = workflow.dead_letters().unwrap();
-    until("two are dead letters", || {
+    let dlq = workflow.dead_letters().unwrap();
+    wait_until("two are dead letters", || {
         workflow.status().dead_letters == Some(2)
     })
     .await;
-    let letter = letters.get(0).unwrap();
+    let dead_letter = dlq.get(0).unwrap();
     assert_eq!(
-        letter.reason,
+        dead_letter.reason,
         "does not fit schema `order`, version 3: `/total` is text and not a number"
     );
-    assert_eq!(letter.sinks, ["a", "b"]);
+    assert_eq!(dead_letter.sinks, ["a", "b"]);
     assert!(
-        letters
-            .get(1)
+        dlq.get(1)
             .unwrap()
             .reason
             .ends_with("the message is not JSON")
     );
-    // One that still does not fit does not get in either.
+    // A replayed message that still violates the schema is dead-lettered again.
     workflow.replay(&[0]).await.unwrap();
-    until("it is one again", || letters.get(2).is_ok()).await;
+    wait_until("it is one again", || dlq.get(2).is_ok()).await;
     workflow
         .replay_as(2, r#"{"total": 2}"#.into())
         .await
         .unwrap();
-    until("it is there", || first.count() == 3 && second.count() == 3).await;
+    wait_until("it is there", || first.count() == 3 && second.count() == 3).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_workflow_halts_in_front_of_what_does_not_fit_until_the_schema_is_mended() {
+async fn halt_stops_before_violation_until_schema_is_fixed() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
     let sink = MemorySink::new();
     let engine = engine(Some(&log));
-    let plan = governed(&[("a", &sink)], schema("int", "halt"));
+    let plan = plan_with_schema(&[("a", &sink)], schema("int", "halt"));
     let workflow = engine.start(plan).await.unwrap();
     submit(
         &workflow,
@@ -99,7 +103,7 @@ async fn a_workflow_halts_in_front_of_what_does_not_fit_until_the_schema_is_mend
         ],
     )
     .await;
-    let Ended::Failed { error } = workflow.ended().await else {
+    let WorkflowOutcome::Failed { error } = workflow.ended().await else {
         panic!("it goes on");
     };
     assert!(
@@ -107,57 +111,63 @@ async fn a_workflow_halts_in_front_of_what_does_not_fit_until_the_schema_is_mend
         "{error}"
     );
     assert_eq!(sink.ids(), ["1"], "what came before it is written");
-    let plan = governed(&[("a", &sink)], schema("double", "halt"));
+    let plan = plan_with_schema(&[("a", &sink)], schema("double", "halt"));
     let workflow = engine.start(plan).await.unwrap();
-    until("all are there", || sink.count() == 3).await;
+    wait_until("all are there", || sink.count() == 3).await;
     assert_eq!(sink.ids(), ["1", "2", "3"]);
     assert_eq!(workflow.status().dead_letters, Some(0));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_accepted_goes_on_with_a_mark_and_its_own_bytes() {
+async fn accept_annotates_violation_and_keeps_payload() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
     let sink = MemorySink::new();
-    let plan = governed(&[("a", &sink)], schema("int", "accept"));
+    let plan = plan_with_schema(&[("a", &sink)], schema("int", "accept"));
     let workflow = engine(Some(&log)).start(plan).await.unwrap();
     submit(
         &workflow,
         &[("1", r#"{"total":1}"#), ("2", r#"{ "total": 2.50 }"#)],
     )
     .await;
-    until("both are there", || sink.count() == 2).await;
+    wait_until("both are there", || sink.count() == 2).await;
     let written = sink.state.written.lock().unwrap().clone();
-    let marks = written
-        .iter()
-        .map(|message| message.metadata.get("schema_misfit").map(|mark| &**mark));
+    let violations = written.iter().map(|message| {
+        message
+            .metadata
+            .get("schema_misfit")
+            .map(|violation| &**violation)
+    });
     assert_eq!(
-        marks.collect::<Vec<_>>(),
+        violations.collect::<Vec<_>>(),
         [None, Some("`/total` is no whole number of 32 bits")]
     );
     assert_eq!(written[1].payload.bytes(), r#"{ "total": 2.50 }"#);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_has_no_document_is_not_held_against_the_schema() {
+async fn deletes_skip_schema_validation() {
     let dir = tempfile::tempdir().unwrap();
     let log = open_log(dir.path());
     let sink = MemorySink::new();
-    let plan = governed(&[("a", &sink)], schema("int", "dead_letter"));
+    let plan = plan_with_schema(&[("a", &sink)], schema("int", "dead_letter"));
     let workflow = engine(Some(&log)).start(plan).await.unwrap();
-    until("runs", || workflow.status().state == State::Running).await;
-    let gone = Message::new("1", r#"{"id":1}"#).with_operation(Operation::Delete);
+    wait_until("runs", || {
+        workflow.status().state == WorkflowRunState::Running
+    })
+    .await;
+    let delete = Message::new("1", r#"{"id":1}"#).with_operation(Operation::Delete);
     workflow
         .ingress()
         .unwrap()
-        .submit(vec![gone])
+        .submit(vec![delete])
         .await
         .unwrap();
-    until("it is there", || sink.count() == 1).await;
+    wait_until("it is there", || sink.count() == 1).await;
 }
 
 #[test]
-fn a_trace_shows_what_does_not_fit() {
+fn trace_reports_schema_violation() {
     let workflow = json!({
         "schema": "registry:order", "schema_type": "avro",
         "schemas": [{"name": "order", "type": "avro", "schema": "\"int\""}],

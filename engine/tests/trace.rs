@@ -1,12 +1,12 @@
-//! A message followed through a graph that need not be whole.
+//! Tests of tracing a message through a graph, which may be incomplete.
 
-use hermod_engine::{Step, Trace, trace};
+use hermod_engine::{DryRunStep, DryRunTrace, trace};
 use hermod_sdk::Message;
 use serde_json::{Value, json};
 
 use crate::kit::{MemorySink, MemorySource, RING, engine, plan, pull_source, sink_plan};
 
-/// Large orders are marked, small ones dropped, and all go to an archive.
+/// Builds a workflow that marks large orders, drops small ones, and archives all of them.
 fn orders() -> Value {
     let large = json!({"field": "total", "operator": ">", "value": 100});
     let marked = json!({"fields": {"size": "large"}});
@@ -31,12 +31,12 @@ fn orders() -> Value {
     })
 }
 
-fn followed(workflow: &Value, payload: &'static str) -> Trace {
+fn trace_payload(workflow: &Value, payload: &'static str) -> DryRunTrace {
     trace(workflow, Message::new("m", payload)).unwrap_or_else(|problems| panic!("{problems}"))
 }
 
-/// Returns a step as `NODE: BRANCH EDGE PAYLOAD, …`.
-fn said(step: &Step) -> String {
+/// Formats a step as `NODE: BRANCH EDGE PAYLOAD, …`.
+fn format_step(step: &DryRunStep) -> String {
     let outputs = step.outputs.iter().map(|output| {
         let (branch, edge) = (output.branch, output.edge.as_deref());
         let payload = output.message.message.payload.bytes();
@@ -50,21 +50,21 @@ fn said(step: &Step) -> String {
     format!("{}: {}", step.node, outputs.collect::<Vec<_>>().join(", "))
 }
 
-fn story(trace: &Trace) -> Vec<String> {
-    trace.steps.iter().map(said).collect()
+fn format_trace(trace: &DryRunTrace) -> Vec<String> {
+    trace.steps.iter().map(format_step).collect()
 }
 
 #[test]
-fn a_trace_names_every_node_edge_and_branch() {
-    let trace = followed(&orders(), r#"{ "total": 1E3 }"#);
-    let came = r#"{ "total": 1E3 }"#;
+fn trace_lists_every_step_edge_and_branch() {
+    let trace = trace_payload(&orders(), r#"{ "total": 1E3 }"#);
+    let original = r#"{ "total": 1E3 }"#;
     let marked = r#"{"total":1E3,"size":"large"}"#;
     assert_eq!(
-        story(&trace),
+        format_trace(&trace),
         [
-            format!("in: - e1 {came}, - e2 {came}"),
+            format!("in: - e1 {original}, - e2 {original}"),
             "archive: ".to_owned(),
-            format!("large: true e3 {came}"),
+            format!("large: true e3 {original}"),
             format!("mark: - e5 {marked}"),
             "out: ".to_owned(),
         ]
@@ -74,13 +74,16 @@ fn a_trace_names_every_node_edge_and_branch() {
 }
 
 #[test]
-fn what_is_dropped_and_what_fails_is_told_apart() {
-    let trace = followed(&orders(), r#"{"total":1}"#);
+fn distinguishes_dropped_from_failed_messages() {
+    let trace = trace_payload(&orders(), r#"{"total":1}"#);
     let last = trace.steps.last().unwrap();
-    assert_eq!((said(last), &last.failure), ("never: ".to_owned(), &None));
+    assert_eq!(
+        (format_step(last), &last.failure),
+        ("never: ".to_owned(), &None)
+    );
     assert_eq!(trace.sinks, ["files"]);
 
-    let trace = followed(&orders(), "no JSON");
+    let trace = trace_payload(&orders(), "no JSON");
     let last = trace.steps.last().unwrap();
     assert_eq!(
         (&*last.node, &*last.pointer),
@@ -93,27 +96,27 @@ fn what_is_dropped_and_what_fails_is_told_apart() {
 }
 
 #[test]
-fn a_node_that_leads_nowhere_yet_is_tried_too() {
+fn traces_step_without_outgoing_edges() {
     let mut workflow = orders();
     workflow["edges"].as_array_mut().unwrap().truncate(3);
-    let trace = followed(&workflow, r#"{"total":101}"#);
+    let trace = trace_payload(&workflow, r#"{"total":101}"#);
     let last = r#"mark: - - {"total":101,"size":"large"}"#;
-    assert_eq!(story(&trace).last().unwrap(), last);
-    // The branch is told though nothing is tied to it.
-    let trace = followed(&workflow, r#"{"total":1}"#);
+    assert_eq!(format_trace(&trace).last().unwrap(), last);
+    // The branch is reported even though no edge is connected to it.
+    let trace = trace_payload(&workflow, r#"{"total":1}"#);
     assert_eq!(
-        story(&trace).last().unwrap(),
+        format_trace(&trace).last().unwrap(),
         r#"large: false - {"total":1}"#
     );
 }
 
 #[test]
-fn all_that_is_wrong_with_a_graph_is_said_at_its_place() {
+fn reports_all_graph_errors_with_pointers() {
     let mut workflow = orders();
     workflow["nodes"][3]["config"] = json!({"fields": {"a": "upper(b)"}});
     workflow["edges"][4]["target_id"] = json!("gone");
     let problems = trace(&workflow, Message::new("m", "{}")).unwrap_err();
-    let pointers: Vec<_> = problems.iter().map(|one| &*one.pointer).collect();
+    let pointers: Vec<_> = problems.iter().map(|item| &*item.pointer).collect();
     assert_eq!(
         pointers,
         [
@@ -124,10 +127,10 @@ fn all_that_is_wrong_with_a_graph_is_said_at_its_place() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_workflow_does_what_the_trace_says() {
+async fn trace_matches_running_workflow() {
     let payloads = [r#"{"total":7.0}"#, r#"{"total":1000,"a":0.10}"#, "text"];
     for payload in payloads {
-        let source = MemorySource::of([Message::new("m", payload)]).ending();
+        let source = MemorySource::new([Message::new("m", payload)]).finite();
         let sinks = ["orders", "files"].map(|id| (id, MemorySink::new()));
         let plans = sinks.iter().map(|(id, sink)| sink_plan(id, sink));
         let mut plan = plan("w", pull_source(&source), plans.collect());
@@ -138,19 +141,19 @@ async fn a_workflow_does_what_the_trace_says() {
         let log = crate::kit::open_log(dir.path());
         plan.buffer = RING;
         engine(Some(&log)).start(plan).await.unwrap().ended().await;
-        let trace = followed(&orders(), payload);
+        let trace = trace_payload(&orders(), payload);
         for ((_, sink), node) in sinks.iter().zip(["out", "archive"]) {
             let written = sink.state.written.lock().unwrap().clone();
-            let written: Vec<_> = written.iter().map(|one| one.payload.bytes()).collect();
+            let written: Vec<_> = written.iter().map(|item| item.payload.bytes()).collect();
             let steps = trace.steps.iter().filter(|step| &*step.node == node);
-            let said: Vec<_> = steps.map(|s| s.input.message.payload.bytes()).collect();
-            assert_eq!(written, said, "{payload} at {node}");
+            let traced: Vec<_> = steps.map(|s| s.input.message.payload.bytes()).collect();
+            assert_eq!(written, traced, "{payload} at {node}");
         }
     }
 }
 
 #[test]
-fn i9_a_trace_of_a_graph_without_end_has_one() {
+fn i9_trace_size_is_bounded() {
     let pass = json!({"field": "@id", "operator": "exists"});
     let mut nodes = vec![json!({"id": "0", "type": "source"})];
     let mut edges = Vec::new();
@@ -158,13 +161,13 @@ fn i9_a_trace_of_a_graph_without_end_has_one() {
         nodes.push(json!({"id": at.to_string(), "type": "filter", "config": pass}));
         edges.push(json!({"source_id": (at - 1).to_string(), "target_id": at.to_string()}));
     }
-    let row = json!({"nodes": nodes, "edges": edges});
-    let short = trace(&row, Message::new("m", "x")).unwrap();
+    let chain = json!({"nodes": nodes, "edges": edges});
+    let short = trace(&chain, Message::new("m", "x")).unwrap();
     assert_eq!((short.steps.len(), short.more), (900, false));
-    let long = trace(&row, Message::new("m", vec![b'x'; 1 << 20])).unwrap();
+    let long = trace(&chain, Message::new("m", vec![b'x'; 1 << 20])).unwrap();
     assert!(long.more && long.steps.len() < 100);
 
-    // Forks that meet again double the message each time.
+    // Each diamond doubles the number of copies.
     let mut edges = Vec::new();
     for at in (0..60).step_by(3) {
         for (from, to) in [
@@ -176,7 +179,7 @@ fn i9_a_trace_of_a_graph_without_end_has_one() {
             edges.push(json!({"source_id": from.to_string(), "target_id": to.to_string()}));
         }
     }
-    let doubling = json!({"nodes": row["nodes"].as_array().unwrap()[..61], "edges": edges});
+    let doubling = json!({"nodes": chain["nodes"].as_array().unwrap()[..61], "edges": edges});
     let problems = trace(&doubling, Message::new("m", "x")).unwrap_err();
     assert_eq!(problems.iter().next().unwrap().pointer, "/workflow/edges");
 }

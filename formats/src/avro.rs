@@ -1,16 +1,16 @@
-//! Format `avro`: Avro's binary data without a header.
+//! The `avro` format: Avro binary encoding without a header.
 
 use std::sync::Arc;
 
-use hermod_schemas::{Definition, SchemaKind};
-use hermod_sdk::{ConnectorConfig, Problems};
+use hermod_schemas::{SchemaDefinition, SchemaKind};
+use hermod_sdk::{ConfigProblems, ConnectorConfig};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::{
     Decoder, DecoderConfig, Encoder, EncoderConfig, Format,
-    explained::{self, Explained},
+    schema_codec::{self, SchemaCodec},
 };
 
 const MEDIA_TYPE: &str = "avro/binary";
@@ -18,33 +18,34 @@ const MEDIA_TYPE: &str = "avro/binary";
 pub(crate) const FORMAT: Format = Format::new(
     "avro",
     "Avro",
-    "Binary data of Avro without a header; numbers keep their digits, days and times are text.",
+    "Avro binary encoding without a header. Numbers keep their precision; dates and times become strings.",
 )
 .decodes::<AvroDecoding>()
 .encodes::<AvroEncoding>();
 
-/// Settings of `decode` with the format `avro`.
+/// Configuration for decoding the `avro` format.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct AvroDecoding {
-    /// The schema that the data was written with, as JSON.
+    /// The Avro schema that the data was written with, as JSON.
     #[schemars(length(min = 1))]
     pub schema: String,
 }
 
-/// Settings of `encode` with the format `avro`.
+/// Configuration for encoding the `avro` format.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct AvroEncoding {
-    /// The schema that messages are written with, as JSON. One that does not fit becomes a dead letter.
+    /// The Avro schema to encode messages with, as JSON. A message that does not match it becomes a
+    /// dead letter.
     #[schemars(length(min = 1))]
     pub schema: String,
 }
 
-fn definition(schema: &str) -> Definition {
-    Definition::new(SchemaKind::Avro, schema)
+fn definition(schema: &str) -> SchemaDefinition {
+    SchemaDefinition::new(SchemaKind::Avro, schema)
 }
 
 fn example() -> Value {
@@ -53,8 +54,8 @@ fn example() -> Value {
 }
 
 impl ConnectorConfig for AvroDecoding {
-    fn check(&self, problems: &mut Problems) {
-        explained::check(&definition(&self.schema), problems);
+    fn check(&self, problems: &mut ConfigProblems) {
+        schema_codec::check(&definition(&self.schema), problems);
     }
 
     fn example() -> Value {
@@ -63,8 +64,8 @@ impl ConnectorConfig for AvroDecoding {
 }
 
 impl ConnectorConfig for AvroEncoding {
-    fn check(&self, problems: &mut Problems) {
-        explained::check(&definition(&self.schema), problems);
+    fn check(&self, problems: &mut ConfigProblems) {
+        schema_codec::check(&definition(&self.schema), problems);
     }
 
     fn example() -> Value {
@@ -74,12 +75,12 @@ impl ConnectorConfig for AvroEncoding {
 
 impl DecoderConfig for AvroDecoding {
     fn decoder(self) -> Arc<dyn Decoder> {
-        Explained::new(&definition(&self.schema), MEDIA_TYPE)
+        SchemaCodec::new(&definition(&self.schema), MEDIA_TYPE)
     }
 }
 
 impl EncoderConfig for AvroEncoding {
     fn encoder(self) -> Arc<dyn Encoder> {
-        Explained::new(&definition(&self.schema), MEDIA_TYPE)
+        SchemaCodec::new(&definition(&self.schema), MEDIA_TYPE)
     }
 }

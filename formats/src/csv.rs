@@ -1,93 +1,99 @@
-//! Format `csv`: each row of a table is a message.
+//! The `csv` format: one message per table row.
 
 use std::sync::Arc;
 
-use hermod_sdk::{ConnectorConfig, Message, Metadata, Payload, Problems, TransformError, get_path};
+use hermod_sdk::{
+    ConfigProblems, ConnectorConfig, Message, MessageMetadata, Payload, TransformError, get_path,
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::{
-    Decoded, Decoder, DecoderConfig, Encoder, EncoderConfig, Format,
-    format::label,
+    Decoder, DecoderConfig, DecoderOutput, Encoder, EncoderConfig, Format,
+    format::set_content_type,
     records::{
         RecordFormat,
-        columns::Mismatch,
+        columns::FieldCountMismatch,
         csv::{cell, check_delimiter, push_row},
         formula,
         manner::{LineEnd, Quote},
-        told::{self, Told},
-        whole::Whole,
+        told::{self, RecordOptions},
+        whole::BufferedRecordReader,
     },
 };
 
 pub(crate) const FORMAT: Format = Format::new(
     "csv",
     "CSV and other tables",
-    "Rows of a table, of a workbook too; each is a JSON object of texts.",
+    "Rows of a delimited file or spreadsheet, each as a JSON object of strings.",
 )
 .decodes::<CsvDecoding>()
 .encodes::<CsvEncoding>();
 
-/// Settings of `decode` with the format `csv`.
+/// Configuration for decoding the `csv` format.
 ///
-/// What is not told is found by looking at the text, as the source `file` does it.
+/// Options that are not set are detected from the text, as in the `file` source.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
 pub struct CsvDecoding {
-    /// The one character between fields (`\t` is a tab), or that and a space. Without it the text says.
+    /// The field delimiter: one character (`\t` for a tab), optionally followed by a space.
+    /// Detected automatically if not set.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 2))]
     pub delimiter: Option<String>,
-    /// What stands around fields that hold delimiters or line breaks. Without it the text says.
+    /// The quote character for fields that contain delimiters or line breaks. Detected
+    /// automatically if not set.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub quote: Option<Quote>,
-    /// Whether a row names the columns.
+    /// Whether the text has a header row with column names.
     pub has_header: bool,
-    /// The line with the column names, counted from 1; the lines above it are left out. Without it the text says: titles
-    /// and blank lines may stand above the names.
+    /// The line number of the header row, starting at 1. Earlier lines are skipped. Detected
+    /// automatically if not set, allowing for titles and blank lines above the header.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1))]
     pub header_line: Option<u32>,
-    /// Names of the columns where no row has them; without them they are `column_1`, `column_2`, …
+    /// The column names to use if there is no header row. Defaults to `column_1`, `column_2`, …
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schemars(inner(length(min = 1)))]
     pub columns: Vec<String>,
-    /// Whether a field of no characters is null. An empty text in quotes stays an empty text.
+    /// Whether to decode empty fields as null. A quoted empty string remains an empty string.
     pub null_if_empty: bool,
-    /// Whether the apostrophe that keeps text like `=1+1` from being run by a spreadsheet is taken off again.
+    /// Whether to strip the leading apostrophe that keeps spreadsheets from evaluating text such as
+    /// `=1+1`.
     pub guarded_formulas: bool,
-    /// Whether numbers have a decimal comma (`1.234,56`). Without it the text says. The fields stay as they are; conditions
-    /// compare by it.
+    /// Whether numbers use a decimal comma (`1.234,56`). Detected automatically if not set. Field
+    /// values are not changed; the setting affects how conditions compare them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub decimal_comma: Option<bool>,
-    /// What becomes of a row with more or fewer fields than there are columns.
+    /// How to handle a row with more or fewer fields than there are columns.
     pub uneven_rows: UnevenRows,
-    /// Workbooks: name of the sheet that is read. Without it, the first one that is not empty.
+    /// For workbooks, the name of the sheet to read. Defaults to the first non-empty sheet.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1), extend("x-advanced" = true))]
     pub sheet: Option<String>,
-    /// Encoding of the text, by its name on the web. Without it the text says.
+    /// The character encoding of the text, as a WHATWG label. Detected automatically if not set.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1), example = &"windows-1252", extend("x-advanced" = true))]
     pub encoding: Option<String>,
-    /// What ends a line. Without it the text says.
+    /// The line terminator. Detected automatically if not set.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-advanced" = true))]
     pub line_end: Option<LineEnd>,
 }
 
-/// What becomes of a row with more or fewer fields than there are columns.
+/// How to handle a row with more or fewer fields than there are columns.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum UnevenRows {
-    /// It becomes a dead letter, for its values may stand under wrong names; the other rows go on.
+    /// Send the row to the dead-letter queue, because its values may be in the wrong columns. Other
+    /// rows are unaffected.
     #[default]
     DeadLetter,
-    /// It goes on: the last fields are missing, or a surplus stands under `column_N`. The metadata say so
-    /// (`csv_fields_expected`, `csv_fields_found`).
+    /// Keep the row. Missing trailing fields are omitted, and extra fields are named `column_N`.
+    /// The `csv_fields_expected` and `csv_fields_found` metadata record the mismatch.
     Keep,
 }
 
@@ -111,12 +117,12 @@ impl Default for CsvDecoding {
 }
 
 impl ConnectorConfig for CsvDecoding {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         if let Some(delimiter) = &self.delimiter {
             told::check_separator(delimiter, problems);
         }
         if !self.columns.is_empty() && self.has_header {
-            problems.add("/columns", "has an effect with `has_header: false` only");
+            problems.add("/columns", "only applies with `has_header: false`");
         }
         told::check_columns(&self.columns, problems);
         if self.header_line.is_some() && !self.has_header {
@@ -139,8 +145,8 @@ impl DecoderConfig for CsvDecoding {
 }
 
 impl CsvDecoding {
-    fn told(&self) -> Told {
-        Told {
+    fn reader_options(&self) -> RecordOptions {
+        RecordOptions {
             separator: self.delimiter.as_deref().and_then(told::separator),
             quote: self.quote,
             has_header: self.has_header,
@@ -151,66 +157,68 @@ impl CsvDecoding {
             decimal_comma: self.decimal_comma,
             encoding: self.encoding.as_deref().and_then(told::encoding),
             line_end: self.line_end,
-            ..Told::nothing(RecordFormat::Csv)
+            ..RecordOptions::nothing(RecordFormat::Csv)
         }
     }
 }
 
 impl Decoder for CsvDecoding {
-    fn decode(&self, message: &Message, out: &mut Decoded) -> Result<(), TransformError> {
+    fn decode(&self, message: &Message, out: &mut DecoderOutput) -> Result<(), TransformError> {
         let bytes = message.payload.bytes();
-        let rows = Whole::open(&bytes, self.told(), self.sheet.as_deref());
-        let rows = rows.map_err(|doubt| TransformError::new(doubt.brief()))?;
+        let rows = BufferedRecordReader::open(&bytes, self.reader_options(), self.sheet.as_deref());
+        let rows = rows.map_err(|error| TransformError::new(error.brief()))?;
         let decimal_comma = rows.decimal_comma();
         let mut is_empty = true;
         for row in rows {
             is_empty = false;
-            let mut made = Message {
+            let mut decoded = Message {
                 payload: row.made.payload.into(),
                 ..message.clone()
             };
-            label(&mut made, "application/json");
+            set_content_type(&mut decoded, "application/json");
             if let Some(is_comma) = decimal_comma {
-                let metadata = &mut made.metadata;
-                metadata.set(Metadata::DECIMAL_COMMA, is_comma.to_string());
+                let metadata = &mut decoded.metadata;
+                metadata.set(MessageMetadata::DECIMAL_COMMA, is_comma.to_string());
             }
             let line = row.line;
             if row.is_open {
-                let reason = format!("line {line}: a quote opens and is never closed");
-                out.push_broken(made, reason)?;
+                let reason = format!("line {line}: unclosed quote");
+                out.push_broken(decoded, reason)?;
             } else if row.made.is_damaged {
                 let reason = format!(
-                    "line {line}: a field is not UTF-8; set `encoding` if the text has another"
+                    "line {line}: a field is not valid UTF-8; set `encoding` if the text uses another encoding"
                 );
-                out.push_broken(made, reason)?;
-            } else if let Some(Mismatch { expected, found }) = row.made.mismatch {
-                let metadata = &mut made.metadata;
+                out.push_broken(decoded, reason)?;
+            } else if let Some(FieldCountMismatch { expected, found }) = row.made.mismatch {
+                let metadata = &mut decoded.metadata;
                 metadata.set("csv_fields_expected", expected.to_string());
                 metadata.set("csv_fields_found", found.to_string());
                 match self.uneven_rows {
-                    UnevenRows::Keep => out.push(made)?,
+                    UnevenRows::Keep => out.push(decoded)?,
                     UnevenRows::DeadLetter => {
                         let reason = format!(
-                            "line {line}: the row has {found} fields, and there are {expected} columns"
+                            "line {line}: the row has {found} fields, but there are {expected} columns"
                         );
-                        out.push_broken(made, reason)?;
+                        out.push_broken(decoded, reason)?;
                     }
                 }
             } else {
-                out.push(made)?;
+                out.push(decoded)?;
             }
         }
-        if is_empty && self.has_header && is_one_row(&bytes) {
+        if is_empty && self.has_header && looks_like_single_data_row(&bytes) {
             return Err(TransformError::new(
-                "holds one line, which was taken for the names of columns and has numbers; set `has_header: false` if it is a row",
+                "the only line was treated as a header but contains numbers; set \
+                 `has_header: false` if it is a data row",
             ));
         }
         Ok(())
     }
 }
 
-/// Whether a text is one line with a number among its fields: hardly the names of columns, for all that they stand alone.
-fn is_one_row(text: &[u8]) -> bool {
+/// Returns whether the text is a single line with a numeric field, which is unlikely to be a
+/// header.
+fn looks_like_single_data_row(text: &[u8]) -> bool {
     let text = String::from_utf8_lossy(text);
     let mut lines = text.lines().filter(|line| !line.trim().is_empty());
     let (Some(line), None) = (lines.next(), lines.next()) else {
@@ -225,22 +233,25 @@ fn is_one_row(text: &[u8]) -> bool {
     })
 }
 
-/// Settings of `encode` with the format `csv`: each message becomes one row, without a line end.
+/// Configuration for encoding the `csv` format. Each message becomes one row, without a line
+/// terminator.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct CsvEncoding {
-    /// Dotted paths of the fields that stand in the row, in this order; a missing one is an empty field.
+    /// The dotted paths of the fields to write, in column order. A missing field is written as an
+    /// empty value.
     #[schemars(length(min = 1), inner(length(min = 1)))]
     pub columns: Vec<String>,
-    /// The one character between fields.
+    /// The field delimiter, a single character.
     #[serde(default = "comma")]
     #[schemars(length(min = 1, max = 1))]
     pub delimiter: String,
-    /// Whether a line with the names of the columns stands above each row.
+    /// Whether to write a header line with the column names before each row.
     #[serde(default)]
     pub header: bool,
-    /// Whether text that a spreadsheet would run as a formula, such as `=1+1`, gets an apostrophe in front.
+    /// Whether to prefix an apostrophe to text that a spreadsheet would evaluate as a formula, such
+    /// as `=1+1`.
     #[serde(default = "yes")]
     pub guard_formulas: bool,
 }
@@ -254,7 +265,7 @@ fn yes() -> bool {
 }
 
 impl ConnectorConfig for CsvEncoding {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         check_delimiter(&self.delimiter, problems);
         told::check_columns(&self.columns, problems);
     }
@@ -295,7 +306,7 @@ impl Encoder for CsvEncoding {
         let cells = paths.map(|path| cell(get_path(value, path), self.guard_formulas));
         push_row(&mut text, cells, delimiter);
         message.payload = Payload::from(text);
-        label(&mut message, "text/csv");
+        set_content_type(&mut message, "text/csv");
         Ok(message)
     }
 }

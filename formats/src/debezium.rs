@@ -1,9 +1,9 @@
-//! Format `debezium`: a change of a row with what was there before, as Debezium writes it.
+//! The `debezium` format: row change events in Debezium's envelope, with before and after images.
 
 use std::sync::Arc;
 
 use hermod_sdk::{
-    ConnectorConfig, Message, Operation, Payload, Problems, TableEvent, TableEventKind,
+    ConfigProblems, ConnectorConfig, Message, Operation, Payload, TableEvent, TableEventKind,
     TransformError,
 };
 use schemars::JsonSchema;
@@ -11,42 +11,42 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use crate::{
-    Decoded, Decoder, DecoderConfig, Encoder, EncoderConfig, Format, format::plain, json::readable,
-    records::told,
+    Decoder, DecoderConfig, DecoderOutput, Encoder, EncoderConfig, Format,
+    format::with_plain_payload, json::normalize_text, records::told,
 };
 
-/// What stands for a value that the change left as it was, and that Debezium does not know.
-const UNKNOWN: &str = "__debezium_unavailable_value";
-/// Metadata that keeps what Debezium says of a change's origin.
+/// Debezium's placeholder for an unchanged value that is not available to it.
+const UNAVAILABLE_VALUE: &str = "__debezium_unavailable_value";
+/// Metadata key that holds Debezium's `source` block.
 const SOURCE: &str = "debezium_source";
 
 pub(crate) const FORMAT: Format = Format::new(
     "debezium",
     "Debezium",
-    "Changes of rows in Debezium's envelope, as JSON; they become what Hermod's own capture makes.",
+    "Row changes in Debezium's JSON envelope, decoded to the same messages that Hermod's CDC sources produce.",
 )
 .decodes::<DebeziumDecoding>()
 .encodes::<DebeziumEncoding>();
 
-/// Settings of `decode` with the format `debezium`.
+/// Configuration for decoding the `debezium` format.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
 pub struct DebeziumDecoding {
-    /// Encoding of the text, by its name on the web. Without it the text says.
+    /// The character encoding of the text, as a WHATWG label. Detected automatically if not set.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1), example = &"windows-1252", extend("x-advanced" = true))]
     pub encoding: Option<String>,
 }
 
-/// Settings of `encode` with the format `debezium`.
+/// Configuration for encoding the `debezium` format.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
 pub struct DebeziumEncoding {}
 
 impl ConnectorConfig for DebeziumDecoding {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         if let Some(name) = &self.encoding {
             told::check_encoding(name, problems);
         }
@@ -76,11 +76,11 @@ impl EncoderConfig for DebeziumEncoding {
 }
 
 impl Decoder for DebeziumDecoding {
-    fn decode(&self, message: &Message, out: &mut Decoded) -> Result<(), TransformError> {
+    fn decode(&self, message: &Message, out: &mut DecoderOutput) -> Result<(), TransformError> {
         if message.payload.is_absent() {
             return out.push(tombstone(message));
         }
-        let mut payload = readable(message, self.encoding.as_deref())?.payload;
+        let mut payload = normalize_text(message, self.encoding.as_deref())?.payload;
         let document = payload.value_mut();
         let document = document.map_err(|error| TransformError::new(error.to_string()))?;
         let has_schema = document.get("schema").is_some();
@@ -95,37 +95,38 @@ impl Decoder for DebeziumDecoding {
             Some("r") => Operation::Snapshot,
             Some("t" | "m") => Operation::Event,
             _ => {
-                let reason = "is no change of Debezium: `op` is none of c, u, d, r, t, m";
+                let reason = "invalid Debezium change event: `op` must be one of c, u, d, r, t, m";
                 return Err(TransformError::new(reason));
             }
         };
-        let mut made = message.clone();
-        made.operation = operation;
+        let mut change = message.clone();
+        change.operation = operation;
         let mut source = envelope
             .get_mut("source")
             .map(Value::take)
             .unwrap_or_default();
-        describe(&mut made, &source);
-        made.event_time_ms = source["ts_ms"]
+        set_origin(&mut change, &source);
+        change.event_time_ms = source["ts_ms"]
             .as_i64()
             .or_else(|| envelope["ts_ms"].as_i64())
-            .or(made.event_time_ms);
+            .or(change.event_time_ms);
         if let Some(fields) = source.as_object_mut().filter(|fields| !fields.is_empty()) {
-            made.metadata
+            change
+                .metadata
                 .set(SOURCE, Value::Object(std::mem::take(fields)).to_string());
         }
         if envelope["op"] == "t" {
-            made.payload = Payload::absent();
-            made = made.with_table_event(TableEvent::truncate(false, false));
+            change.payload = Payload::absent();
+            change = change.with_table_event(TableEvent::truncate(false, false));
         } else if envelope["op"] == "m" {
-            made.payload = envelope["message"].take().into();
+            change.payload = envelope["message"].take().into();
         } else {
-            let before = image(envelope["before"].take())?;
-            let after = image(envelope["after"].take())?;
-            made.payload = after.map_or_else(Payload::absent, Into::into);
-            made.before = before.map(|before| Payload::from(before).bytes());
+            let before = row_image(envelope["before"].take())?;
+            let after = row_image(envelope["after"].take())?;
+            change.payload = after.map_or_else(Payload::absent, Into::into);
+            change.before = before.map(|before| Payload::from(before).bytes());
         }
-        out.push(made)
+        out.push(change)
     }
 
     fn takes_changes(&self) -> bool {
@@ -133,8 +134,8 @@ impl Decoder for DebeziumDecoding {
     }
 }
 
-/// Says where a change comes from.
-fn describe(message: &mut Message, source: &Value) {
+/// Sets the message's database, schema and table from the `source` block.
+fn set_origin(message: &mut Message, source: &Value) {
     let text = |name: &str| source[name].as_str().map(Into::into);
     if let Some(database) = text("db") {
         message.database = database;
@@ -147,41 +148,41 @@ fn describe(message: &mut Message, source: &Value) {
     }
 }
 
-/// Returns a row, without the fields whose value is not known; nothing where there is none.
-fn image(row: Value) -> Result<Option<Value>, TransformError> {
+/// Returns a row image without its unavailable fields, or `None` if there is no row.
+fn row_image(row: Value) -> Result<Option<Value>, TransformError> {
     Ok(match row {
         Value::Null => None,
-        // Documents of MongoDB stand as text.
+        // MongoDB documents are encoded as JSON strings.
         Value::String(text) => Some(document(&mut Payload::from(text))?),
         Value::Object(mut fields) => {
-            fields.retain(|_, value| *value != UNKNOWN);
+            fields.retain(|_, value| *value != UNAVAILABLE_VALUE);
             Some(fields.into())
         }
         other => Some(other),
     })
 }
 
-/// Makes a deletion of the record without a value that follows each one: where a topic is compacted it may be all that is left. The
-/// key says which row it was, and the topic's name ends with schema and table.
+/// Converts a tombstone to a delete, because it may be all that remains in a compacted topic. The
+/// key identifies the row, and the topic name ends with the schema and table.
 fn tombstone(message: &Message) -> Message {
-    let mut gone = message.clone();
+    let mut deletion = message.clone();
     let key = message.key.clone().map(Payload::from);
     let key = key.and_then(|mut key| document(&mut key).ok());
     let Some(Value::Object(mut key)) = key.filter(|_| message.table_event().is_none()) else {
-        return gone;
+        return deletion;
     };
     if key.contains_key("schema")
         && let Some(Value::Object(inner)) = key.get_mut("payload").map(Value::take)
     {
         key = inner;
     }
-    gone.operation = Operation::Delete;
-    gone.before = Some(Value::Object(key).to_string().into());
+    deletion.operation = Operation::Delete;
+    deletion.before = Some(Value::Object(key).to_string().into());
     if let [_, .., schema, table] = *message.table.split('.').collect::<Vec<_>>() {
-        gone.schema = schema.into();
-        gone.table = table.into();
+        deletion.schema = schema.into();
+        deletion.table = table.into();
     }
-    gone
+    deletion
 }
 
 impl Encoder for DebeziumEncoding {
@@ -191,7 +192,7 @@ impl Encoder for DebeziumEncoding {
             message.operation,
         ) {
             (Some(TableEventKind::Truncate), _) => "t",
-            // Debezium tells of other columns in each change.
+            // Debezium has no such event: each change carries its own columns.
             (Some(_), _) => return Ok(message),
             (None, Operation::Create | Operation::Event) => "c",
             (None, Operation::Update) => "u",
@@ -212,23 +213,23 @@ impl Encoder for DebeziumEncoding {
                 before = last;
             }
         }
-        if let (Some(known), Value::Object(fields)) = (message.row(), &mut row) {
-            let columns = known.shape().columns();
-            for at in known.unchanged() {
+        if let (Some(typed_row), Value::Object(fields)) = (message.row(), &mut row) {
+            let columns = typed_row.shape().columns();
+            for at in typed_row.unchanged() {
                 if let Some(column) = columns.get(usize::from(*at)) {
-                    fields.insert(column.name.to_string(), UNKNOWN.into());
+                    fields.insert(column.name.to_string(), UNAVAILABLE_VALUE.into());
                 }
             }
         }
         let envelope = json!({
             "before": before,
             "after": row,
-            "source": source(&message),
+            "source": source_block(&message),
             "op": op,
             "ts_ms": message.ingest_time_ms,
             "transaction": null,
         });
-        Ok(plain(message, envelope, "application/json"))
+        Ok(with_plain_payload(message, envelope, "application/json"))
     }
 
     fn takes_changes(&self) -> bool {
@@ -241,13 +242,13 @@ fn document(payload: &mut Payload) -> Result<Value, TransformError> {
     value.map_err(|error| TransformError::new(error.to_string()))
 }
 
-/// Returns what is known of a change's origin: what Debezium said of it, if it came from there.
-fn source(message: &Message) -> Value {
-    let told = message.metadata.get(SOURCE).map(ToString::to_string);
-    if let Some(Ok(told @ Value::Object(_))) =
-        told.map(|told| document(&mut Payload::from(told)).map_err(drop))
+/// Returns the `source` block of a change, reusing the original if the message came from Debezium.
+fn source_block(message: &Message) -> Value {
+    let original = message.metadata.get(SOURCE).map(ToString::to_string);
+    if let Some(Ok(original @ Value::Object(_))) =
+        original.map(|original| document(&mut Payload::from(original)).map_err(drop))
     {
-        return told;
+        return original;
     }
     let mut source = Map::new();
     let is_snapshot = message.operation == Operation::Snapshot;

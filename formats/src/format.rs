@@ -1,120 +1,125 @@
-//! What a format is: a decoder, an encoder, or both, each with its settings.
+//! The definition of a format: a decoder, an encoder, or both, each with its settings.
 
 use std::{future::Future, pin::Pin, sync::Arc};
 
 use hermod_sdk::{
-    ConnectorConfig, ConnectorError, Message, Metadata, Problems, TransformError, schema_of,
-    validate,
+    ConfigProblems, ConnectorConfig, ConnectorError, Message, MessageMetadata, TransformError,
+    schema_of, validate,
 };
 use serde_json::{Map, Value};
 
 use crate::{
-    FORMATS, packing,
-    packing::Packing,
+    FORMATS, compression,
+    compression::PayloadCompression,
     records::{manner::Compression, sample::compression},
 };
 
-/// Makes messages of one: none, one or several.
+/// Decodes a message into zero or more messages.
 pub trait Decoder: Send + Sync {
     /// Decodes one message.
     ///
     /// # Errors
-    /// Why it cannot be decoded at all; it goes to the dead letters as it came.
-    fn decode(&self, message: &Message, out: &mut Decoded) -> Result<(), TransformError>;
+    /// Fails if the message cannot be decoded at all. It is then dead-lettered unchanged.
+    fn decode(&self, message: &Message, out: &mut DecoderOutput) -> Result<(), TransformError>;
 
-    /// Returns whether it is also given deletions and events of whole tables, which have no payload. Otherwise they enter as they are.
+    /// Returns whether the decoder also receives deletes and table events, which have no payload.
+    /// Otherwise they bypass it.
     fn takes_changes(&self) -> bool {
         false
     }
 
-    /// Returns whether a message may hold far more than it takes, since it is compressed or its schema multiplies it. The engine decodes such a one by itself.
+    /// Returns whether a message can expand far beyond its size, because it is compressed or its
+    /// schema amplifies it. The engine decodes such messages one at a time.
     fn is_packed(&self, message: &Message) -> bool {
         compression(&message.payload.head(16)) != Compression::None
     }
 
-    /// Gets what decoding this message needs from elsewhere, such as a schema. Most formats need nothing.
+    /// Fetches external resources needed to decode this message, such as a schema. Most formats
+    /// need none.
     ///
-    /// An error says what keeps it from that now: the engine shows it, waits and asks again.
-    fn prepare<'a>(&'a self, message: &'a Message) -> Option<Preparing<'a>> {
+    /// On error, the engine reports it, waits and retries.
+    fn prepare<'a>(&'a self, message: &'a Message) -> Option<FormatPrepareFuture<'a>> {
         let _ = message;
         None
     }
 }
 
-/// What a format gets from elsewhere.
-pub type Preparing<'a> = Pin<Box<dyn Future<Output = Result<(), ConnectorError>> + Send + 'a>>;
+/// A future that fetches a format's external resources.
+pub type FormatPrepareFuture<'a> =
+    Pin<Box<dyn Future<Output = Result<(), ConnectorError>> + Send + 'a>>;
 
-/// Puts a message's payload into a format.
+/// Encodes a message's payload in a format.
 pub trait Encoder: Send + Sync {
     /// Encodes one message.
     ///
     /// # Errors
-    /// Why it does not go into the format; it becomes a dead letter.
+    /// Fails if the format cannot represent the message, which then becomes a dead letter.
     fn encode(&self, message: Message) -> Result<Message, TransformError>;
 
-    /// Returns whether it also has a form for deletions and events of whole tables, which have no payload. Otherwise they go to
-    /// the sink as they are.
+    /// Returns whether the encoder can also represent deletes and table events, which have no
+    /// payload. Otherwise they reach the sink unchanged.
     fn takes_changes(&self) -> bool {
         false
     }
 
-    /// Gets what encoding needs from elsewhere, such as the number of a schema. Most formats need nothing.
+    /// Fetches external resources needed for encoding, such as a schema ID. Most formats need none.
     ///
-    /// An error says what keeps it from that now: the engine shows it, waits and asks again.
-    fn prepare(&self) -> Option<Preparing<'_>> {
+    /// On error, the engine reports it, waits and retries.
+    fn prepare(&self) -> Option<FormatPrepareFuture<'_>> {
         None
     }
 }
 
-/// Settings of a decoder: what stands beside `format` under `decode`. They hold no secrets, for they are kept with what
-/// waits in the log.
+/// Settings of a decoder: the keys next to `format` under `decode`. They must not contain secrets,
+/// because they are stored in the log with the backlog.
 pub trait DecoderConfig: ConnectorConfig {
-    /// Makes the decoder.
+    /// Builds the decoder.
     fn decoder(self) -> Arc<dyn Decoder>;
 }
 
-/// Settings of an encoder: what stands beside `format` under `encode`. They hold no secrets, as those of a decoder.
+/// Settings of an encoder: the keys next to `format` under `encode`. Like decoder settings, they
+/// must not contain secrets.
 pub trait EncoderConfig: ConnectorConfig {
-    /// Makes the encoder.
+    /// Builds the encoder.
     fn encoder(self) -> Arc<dyn Encoder>;
 }
 
-/// A format in the ordered list of formats.
+/// An entry in the list of formats.
 #[derive(Clone, Copy)]
 #[non_exhaustive]
 pub struct Format {
-    /// Its name in documents.
+    /// Name used in workflow documents.
     pub name: &'static str,
-    /// Its name for people.
+    /// Display name.
     pub title: &'static str,
-    /// What it is, in one sentence.
+    /// One-sentence description.
     pub summary: &'static str,
-    /// How messages are made of it.
-    pub decode: Option<Side<dyn Decoder>>,
-    /// How messages are put into it.
-    pub encode: Option<Side<dyn Encoder>>,
+    /// The decoder, if the format has one.
+    pub decode: Option<CodecFactory<dyn Decoder>>,
+    /// The encoder, if the format has one.
+    pub encode: Option<CodecFactory<dyn Encoder>>,
 }
 
-/// One direction of a format.
-pub struct Side<T: ?Sized + 'static> {
+/// Builds a format's decoder or encoder from its settings.
+pub struct CodecFactory<T: ?Sized + 'static> {
     schema: fn() -> Value,
     example: fn() -> Value,
-    make: fn(&Value, &Value) -> Result<Arc<T>, Problems>,
+    build: fn(&Value, &Value) -> Result<Arc<T>, ConfigProblems>,
 }
 
-impl<T: ?Sized> Clone for Side<T> {
+impl<T: ?Sized> Clone for CodecFactory<T> {
     fn clone(&self) -> Self {
         *self
     }
 }
 
-impl<T: ?Sized> Copy for Side<T> {}
+impl<T: ?Sized> Copy for CodecFactory<T> {}
 
-impl<T: ?Sized> Side<T> {
+impl<T: ?Sized> CodecFactory<T> {
     /// Returns the JSON Schema of the settings.
     pub fn schema(&self) -> Value {
         let mut schema = (self.schema)();
-        packing::describe(&mut schema);
+        compression::add_to_schema(&mut schema);
         schema
     }
 
@@ -125,7 +130,7 @@ impl<T: ?Sized> Side<T> {
 }
 
 impl Format {
-    /// Makes a format that neither decodes nor encodes yet.
+    /// Creates a format with no decoder or encoder.
     pub const fn new(name: &'static str, title: &'static str, summary: &'static str) -> Self {
         Self {
             name,
@@ -139,10 +144,10 @@ impl Format {
     /// Adds the decoder.
     #[must_use]
     pub const fn decodes<T: DecoderConfig>(mut self) -> Self {
-        self.decode = Some(Side {
+        self.decode = Some(CodecFactory {
             schema: schema_of::<T>,
             example: T::example,
-            make: |schema, settings| Ok(validate::<T>(schema, settings)?.decoder()),
+            build: |schema, settings| Ok(validate::<T>(schema, settings)?.decoder()),
         });
         self
     }
@@ -150,61 +155,62 @@ impl Format {
     /// Adds the encoder.
     #[must_use]
     pub const fn encodes<T: EncoderConfig>(mut self) -> Self {
-        self.encode = Some(Side {
+        self.encode = Some(CodecFactory {
             schema: schema_of::<T>,
             example: T::example,
-            make: |schema, settings| Ok(validate::<T>(schema, settings)?.encoder()),
+            build: |schema, settings| Ok(validate::<T>(schema, settings)?.encoder()),
         });
         self
     }
 }
 
-/// Makes the decoder that a document asks for: its `format`, and the settings beside that.
+/// Builds a decoder from `format` and the settings next to it.
 ///
 /// # Errors
-/// Every problem at once.
-pub fn decoder(settings: &Map<String, Value>) -> Result<Arc<dyn Decoder>, Problems> {
-    make(
+/// Returns all validation errors.
+pub fn decoder(settings: &Map<String, Value>) -> Result<Arc<dyn Decoder>, ConfigProblems> {
+    build_codec(
         settings,
         "decoded",
         |format| format.decode,
-        packing::unpacking,
+        compression::decompressing,
     )
 }
 
-/// Makes the encoder that a document asks for: its `format`, and the settings beside that.
+/// Builds an encoder from `format` and the settings next to it.
 ///
 /// # Errors
-/// Every problem at once.
-pub fn encoder(settings: &Map<String, Value>) -> Result<Arc<dyn Encoder>, Problems> {
-    make(
+/// Returns all validation errors.
+pub fn encoder(settings: &Map<String, Value>) -> Result<Arc<dyn Encoder>, ConfigProblems> {
+    build_codec(
         settings,
         "encoded",
         |format| format.encode,
-        packing::packing,
+        compression::compressing,
     )
 }
 
-fn make<T: ?Sized>(
+fn build_codec<T: ?Sized>(
     settings: &Map<String, Value>,
-    done: &str,
-    side: fn(&Format) -> Option<Side<T>>,
-    packed: fn(Arc<T>, Packing) -> Arc<T>,
-) -> Result<Arc<T>, Problems> {
+    action: &str,
+    side: fn(&Format) -> Option<CodecFactory<T>>,
+    wrap: fn(Arc<T>, PayloadCompression) -> Arc<T>,
+) -> Result<Arc<T>, ConfigProblems> {
     let mut settings = settings.clone();
     let name = settings.shift_remove("format");
     let found = FORMATS
         .iter()
         .find(|format| name.as_ref().and_then(Value::as_str) == Some(format.name));
     if let Some(side) = found.and_then(side) {
-        let packing = packing::take(&mut settings);
-        // Both keys are taken out by now; they are in the schema so that a misspelling of them gets its suggestion.
+        let compression = compression::take_setting(&mut settings);
+        // Both keys have already been removed; they are in the schema so that misspellings get a
+        // suggestion.
         let mut schema = side.schema();
         schema["properties"]["format"] = serde_json::json!({"type": "string"});
-        let made = (side.make)(&schema, &Value::Object(settings));
-        return match (made, packing) {
-            (Ok(made), Ok(None)) => Ok(made),
-            (Ok(made), Ok(Some(packing))) => Ok(packed(made, packing)),
+        let codec = (side.build)(&schema, &Value::Object(settings));
+        return match (codec, compression) {
+            (Ok(codec), Ok(None)) => Ok(codec),
+            (Ok(codec), Ok(Some(compression))) => Ok(wrap(codec, compression)),
             (Ok(_), Err(problems)) | (Err(problems), Ok(_)) => Err(problems),
             (Err(mut problems), Err(others)) => {
                 problems.add_below("", others);
@@ -212,78 +218,82 @@ fn make<T: ?Sized>(
             }
         };
     }
-    let known = FORMATS.iter().filter(|format| side(format).is_some());
-    let known: Vec<&str> = known.map(|format| format.name).collect();
-    let known = known.join("`, `");
-    let mut problems = Problems::default();
+    let supported = FORMATS.iter().filter(|format| side(format).is_some());
+    let supported: Vec<&str> = supported.map(|format| format.name).collect();
+    let supported = supported.join("`, `");
+    let mut problems = ConfigProblems::default();
     match name {
-        None => problems.add("", format!("`format` is missing; there are `{known}`")),
+        None => problems.add(
+            "",
+            format!("`format` is missing; expected one of `{supported}`"),
+        ),
         Some(_) => problems.add(
             "/format",
-            format!("is no format that can be {done}; there are `{known}`"),
+            format!("is not a format that can be {action}; expected one of `{supported}`"),
         ),
     }
     Err(problems)
 }
 
-/// What a decoder makes of one message.
+/// The output of decoding one message.
 #[derive(Debug, Default)]
-pub struct Decoded {
-    parts: Vec<Part>,
+pub struct DecoderOutput {
+    parts: Vec<DecodedPart>,
     bytes: usize,
 }
 
-/// One of the messages that were made of one.
+/// One of the messages decoded from an input message.
 #[derive(Debug)]
 #[non_exhaustive]
-pub struct Part {
+pub struct DecodedPart {
     /// The message.
     pub message: Message,
-    /// Why it goes to the dead letters, as far as it could be decoded, while the others go on.
+    /// Why this partially decoded message is dead-lettered. The other parts are unaffected.
     pub broken: Option<String>,
 }
 
-impl Decoded {
-    /// Most messages that are made of one: sinks are given them together (I9).
+impl DecoderOutput {
+    /// Maximum number of messages decoded from one input, because sinks receive them together (I9).
     pub const MESSAGES_MAX: usize = 100_000;
 
-    /// Most bytes of them (I9). One of them must fit into a segment of the log as a dead letter.
+    /// Maximum total size of those messages (I9). Each must fit into a log segment as a dead
+    /// letter.
     pub const BYTES_MAX: usize = 32 << 20;
 
-    /// Most bytes of them that are kept as parsed JSON.
+    /// Maximum total size of the messages that are kept as parsed JSON.
     const PARSED_BYTES_MAX: usize = 1 << 20;
 
-    /// Lets a message go on.
+    /// Emits a message.
     ///
     /// # Errors
-    /// There are too many; the decoder passes the error on.
+    /// Fails if the output exceeds its limits. The decoder must propagate the error.
     pub fn push(&mut self, message: Message) -> Result<(), TransformError> {
-        self.add(Part {
+        self.add(DecodedPart {
             message,
             broken: None,
         })
     }
 
-    /// Sends a part of the message to the dead letters, as far as it could be decoded.
+    /// Dead-letters a part that could only be partially decoded.
     ///
     /// # Errors
-    /// As [`Decoded::push`].
+    /// See [`DecoderOutput::push`].
     pub fn push_broken(&mut self, message: Message, reason: String) -> Result<(), TransformError> {
-        self.add(Part {
+        self.add(DecodedPart {
             message,
             broken: Some(reason),
         })
     }
 
-    fn add(&mut self, mut part: Part) -> Result<(), TransformError> {
+    fn add(&mut self, mut part: DecodedPart) -> Result<(), TransformError> {
         self.bytes += part.message.size();
         if self.parts.len() >= Self::MESSAGES_MAX || self.bytes > Self::BYTES_MAX {
-            let (most, mib) = (Self::MESSAGES_MAX, Self::BYTES_MAX >> 20);
+            let (max, mib) = (Self::MESSAGES_MAX, Self::BYTES_MAX >> 20);
             return Err(TransformError::new(format!(
-                "holds more than {most} messages, or more than {mib} MiB of them; send it in parts"
+                "decodes to more than {max} messages or {mib} MiB; split it into smaller messages"
             )));
         }
-        // I9: parsed JSON takes up to 50 times its text, so large output waits as text.
+        // I9: parsed JSON can be 50 times the size of its text, so large output is kept as text.
         if self.bytes > Self::PARSED_BYTES_MAX {
             part.message.payload.freeze();
             part.message.payload = part.message.payload.unread();
@@ -292,9 +302,9 @@ impl Decoded {
         Ok(())
     }
 
-    /// Takes everything out, in order. Where there are several, each has an id of its own: that of the message that they
-    /// were made of, and its place among them.
-    pub fn take(&mut self) -> Vec<Part> {
+    /// Takes all parts, in order. If there are several, each gets its own ID: the input message's
+    /// ID followed by the part's index.
+    pub fn take(&mut self) -> Vec<DecodedPart> {
         self.bytes = 0;
         let mut parts = std::mem::take(&mut self.parts);
         if parts.len() > 1 {
@@ -306,16 +316,21 @@ impl Decoded {
     }
 }
 
-/// Notes what a payload is by now, where a message says what it was.
-pub(crate) fn label(message: &mut Message, media_type: &'static str) {
+/// Updates the content type in the metadata, if the message has one.
+pub(crate) fn set_content_type(message: &mut Message, media_type: &'static str) {
     let metadata = &mut message.metadata;
-    if metadata.get(Metadata::CONTENT_TYPE).is_some() {
-        metadata.set(Metadata::CONTENT_TYPE, media_type);
+    if metadata.get(MessageMetadata::CONTENT_TYPE).is_some() {
+        metadata.set(MessageMetadata::CONTENT_TYPE, media_type);
     }
 }
 
-/// Makes a message whose payload says all of it: it is no event of a table any more, and no row.
-pub(crate) fn plain(message: Message, payload: Value, media_type: &'static str) -> Message {
+/// Returns a self-contained message with the given payload, which is no longer a table event or a
+/// typed row.
+pub(crate) fn with_plain_payload(
+    message: Message,
+    payload: Value,
+    media_type: &'static str,
+) -> Message {
     let headers = message.headers().to_vec();
     let metadata = message.metadata.iter();
     let metadata = metadata.map(|(name, value)| (name.clone(), value.clone()));
@@ -324,7 +339,7 @@ pub(crate) fn plain(message: Message, payload: Value, media_type: &'static str) 
         payload: payload.into(),
         ..message
     };
-    label(&mut plain, media_type);
+    set_content_type(&mut plain, media_type);
     for (name, value) in headers {
         let is_type = name.eq_ignore_ascii_case(CONTENT_TYPE_HEADER);
         let value = if is_type { media_type.into() } else { value };
@@ -333,5 +348,5 @@ pub(crate) fn plain(message: Message, payload: Value, media_type: &'static str) 
     plain
 }
 
-/// The header that says what a payload is.
+/// Name of the content type header.
 pub(crate) const CONTENT_TYPE_HEADER: &str = "content-type";

@@ -1,18 +1,18 @@
-//! Format `json`: one document, or the elements of a list in it.
+//! The `json` format: a single document, or the elements of an array in it.
 
 use std::sync::Arc;
 
-use hermod_sdk::{ConnectorConfig, Message, Payload, Problems, TransformError, get_path};
+use hermod_sdk::{ConfigProblems, ConnectorConfig, Message, Payload, TransformError, get_path};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, de::IgnoredAny};
 use serde_json::{Value, json};
 
 use crate::{
-    Decoded, Decoder, DecoderConfig, Encoder, EncoderConfig, Format,
-    format::label,
+    Decoder, DecoderConfig, DecoderOutput, Encoder, EncoderConfig, Format,
+    format::set_content_type,
     records::{
         RecordFormat,
-        told::{self, Told},
+        told::{self, RecordOptions},
         whole::text,
     },
 };
@@ -20,28 +20,29 @@ use crate::{
 pub(crate) const FORMAT: Format = Format::new(
     "json",
     "JSON",
-    "One JSON document, or each element of a list in it.",
+    "A single JSON document, or each element of an array in it.",
 )
 .decodes::<JsonDecoding>()
 .encodes::<JsonEncoding>();
 
-/// Settings of `decode` with the format `json`.
+/// Configuration for decoding the `json` format.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
 pub struct JsonDecoding {
-    /// Dotted path of a list whose elements become a message each. Without it the document is the message.
+    /// The dotted path of an array whose elements each become a message. If not set, the whole
+    /// document is one message.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1), example = &"data.orders")]
     pub list: Option<String>,
-    /// Encoding of the text, by its name on the web. Without it the text says.
+    /// The character encoding of the text, as a WHATWG label. Detected automatically if not set.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1), example = &"windows-1252", extend("x-advanced" = true))]
     pub encoding: Option<String>,
 }
 
 impl ConnectorConfig for JsonDecoding {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         if let Some(name) = &self.encoding {
             told::check_encoding(name, problems);
         }
@@ -59,58 +60,59 @@ impl DecoderConfig for JsonDecoding {
 }
 
 impl Decoder for JsonDecoding {
-    fn decode(&self, message: &Message, out: &mut Decoded) -> Result<(), TransformError> {
-        let mut made = readable(message, self.encoding.as_deref())?;
-        label(&mut made, "application/json");
+    fn decode(&self, message: &Message, out: &mut DecoderOutput) -> Result<(), TransformError> {
+        let mut decoded = normalize_text(message, self.encoding.as_deref())?;
+        set_content_type(&mut decoded, "application/json");
         let Some(path) = &self.list else {
-            if let Err(error) = serde_json::from_slice::<IgnoredAny>(&made.payload.bytes()) {
+            if let Err(error) = serde_json::from_slice::<IgnoredAny>(&decoded.payload.bytes()) {
                 return Err(not_json(&error));
             }
-            return out.push(made);
+            return out.push(decoded);
         };
-        let mut payload = made.payload.clone();
+        let mut payload = decoded.payload.clone();
         let value = payload.value();
         let value = value.map_err(|error| TransformError::new(error.to_string()))?;
         let Some(Value::Array(items)) = get_path(value, path) else {
-            let reason = format!("there is no list at `{path}`");
+            let reason = format!("there is no array at `{path}`");
             return Err(TransformError::new(reason));
         };
         for item in items {
             out.push(Message {
                 payload: item.clone().into(),
-                ..made.clone()
+                ..decoded.clone()
             })?;
         }
         Ok(())
     }
 }
 
-/// Returns a message with its text in UTF-8, unpacked and without what programs put around it.
+/// Returns the message with its payload decompressed, converted to UTF-8, and stripped of framing
+/// such as a byte order mark.
 ///
 /// # Errors
-/// What is unclear about it.
-pub(crate) fn readable(
+/// Fails if the payload is empty or its encoding cannot be determined.
+pub(crate) fn normalize_text(
     message: &Message,
     encoding: Option<&str>,
 ) -> Result<Message, TransformError> {
     let bytes = message.payload.bytes();
-    let told = Told {
+    let options = RecordOptions {
         encoding: encoding.and_then(told::encoding),
-        ..Told::nothing(RecordFormat::Ndjson)
+        ..RecordOptions::nothing(RecordFormat::Ndjson)
     };
-    let text = text(&bytes, &told).map_err(|doubt| TransformError::new(doubt.brief()))?;
+    let text = text(&bytes, &options).map_err(|error| TransformError::new(error.brief()))?;
     if text.trim_ascii().is_empty() {
         return Err(TransformError::new("payload is empty"));
     }
     if str::from_utf8(&text).is_err() {
-        let reason = "a text in it is not UTF-8; set `encoding` if all of it has another";
+        let reason = "payload is not valid UTF-8; set `encoding` if it uses another encoding";
         return Err(TransformError::new(reason));
     }
-    let mut made = message.clone();
+    let mut decoded = message.clone();
     if *text != *bytes {
-        made.payload = Payload::from(text);
+        decoded.payload = Payload::from(text);
     }
-    Ok(made)
+    Ok(decoded)
 }
 
 fn not_json(error: &serde_json::Error) -> TransformError {
@@ -120,12 +122,12 @@ fn not_json(error: &serde_json::Error) -> TransformError {
     ))
 }
 
-/// Settings of `encode` with the format `json`: the payload as the JSON document that it is.
+/// Configuration for encoding the `json` format, which writes the payload as a JSON document.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
 pub struct JsonEncoding {
-    /// Whether it is set out over several lines, for people.
+    /// Whether to pretty-print the document.
     pub pretty: bool,
 }
 
@@ -149,7 +151,7 @@ impl Encoder for JsonEncoding {
             let text = serde_json::to_vec_pretty(value);
             message.payload = text.map_err(|error| not_json(&error))?.into();
         }
-        label(&mut message, "application/json");
+        set_content_type(&mut message, "application/json");
         Ok(message)
     }
 }

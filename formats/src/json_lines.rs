@@ -1,47 +1,47 @@
-//! Format `json_lines`: each JSON value of a text is a message.
+//! The `json_lines` format: one message per JSON value in the text.
 
 use std::sync::Arc;
 
-use hermod_sdk::{ConnectorConfig, Format as Line, Message, Problems, TransformError};
+use hermod_sdk::{ConfigProblems, ConnectorConfig, Message, OutputFormat as Line, TransformError};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, de::IgnoredAny};
 use serde_json::{Value, json};
 
 use crate::{
-    Decoded, Decoder, DecoderConfig, Encoder, EncoderConfig, Format,
-    format::label,
+    Decoder, DecoderConfig, DecoderOutput, Encoder, EncoderConfig, Format,
+    format::set_content_type,
     records::{
         RecordFormat,
         manner::JsonLayout,
-        told::{self, Told},
-        whole::Whole,
+        told::{self, RecordOptions},
+        whole::BufferedRecordReader,
     },
 };
 
 pub(crate) const FORMAT: Format = Format::new(
     "json_lines",
     "JSON Lines",
-    "JSON values one a line (NDJSON), one after another, or in an array.",
+    "JSON values that are newline-delimited (NDJSON), concatenated, or in an array.",
 )
 .decodes::<JsonLinesDecoding>()
 .encodes::<JsonLinesEncoding>();
 
-/// Settings of `decode` with the format `json_lines`.
+/// Configuration for decoding the `json_lines` format.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
 pub struct JsonLinesDecoding {
-    /// How the values stand in the text. Without it the text says.
+    /// How the values are laid out in the text. Detected automatically if not set.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub json_layout: Option<JsonLayout>,
-    /// Encoding of the text, by its name on the web. Without it the text says.
+    /// The character encoding of the text, as a WHATWG label. Detected automatically if not set.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1), example = &"windows-1252", extend("x-advanced" = true))]
     pub encoding: Option<String>,
 }
 
 impl ConnectorConfig for JsonLinesDecoding {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         if let Some(name) = &self.encoding {
             told::check_encoding(name, problems);
         }
@@ -59,36 +59,37 @@ impl DecoderConfig for JsonLinesDecoding {
 }
 
 impl Decoder for JsonLinesDecoding {
-    fn decode(&self, message: &Message, out: &mut Decoded) -> Result<(), TransformError> {
-        let told = Told {
+    fn decode(&self, message: &Message, out: &mut DecoderOutput) -> Result<(), TransformError> {
+        let options = RecordOptions {
             json_layout: self.json_layout,
             encoding: self.encoding.as_deref().and_then(told::encoding),
-            ..Told::nothing(RecordFormat::Ndjson)
+            ..RecordOptions::nothing(RecordFormat::Ndjson)
         };
         let bytes = message.payload.bytes();
-        let values = Whole::open(&bytes, told, None);
+        let values = BufferedRecordReader::open(&bytes, options, None);
         let values = values.map_err(|doubt| TransformError::new(doubt.brief()))?;
         for value in values {
             let error = serde_json::from_slice::<IgnoredAny>(&value.made.payload).err();
-            let mut made = Message {
+            let mut decoded = Message {
                 payload: value.made.payload.into(),
                 ..message.clone()
             };
-            label(&mut made, "application/json");
+            set_content_type(&mut decoded, "application/json");
             match error {
                 None if value.made.is_damaged => {
                     let line = value.line;
                     let reason = format!(
-                        "line {line}: a text in it is not UTF-8; set `encoding` if all of it has another"
+                        "line {line}: a string is not valid UTF-8; set `encoding` if the text \
+                         uses another encoding"
                     );
-                    out.push_broken(made, reason)?;
+                    out.push_broken(decoded, reason)?;
                 }
-                None => out.push(made)?,
+                None => out.push(decoded)?,
                 Some(error) => {
                     let line = value.line + error.line().saturating_sub(1);
                     let cause = error.to_string();
                     let cause = cause.split(" at line ").next().unwrap_or_default();
-                    out.push_broken(made, format!("line {line}: is no JSON: {cause}"))?;
+                    out.push_broken(decoded, format!("line {line}: invalid JSON: {cause}"))?;
                 }
             }
         }
@@ -96,7 +97,8 @@ impl Decoder for JsonLinesDecoding {
     }
 }
 
-/// Settings of `encode` with the format `json_lines`: each message becomes one line of JSON, without its line end.
+/// Configuration for encoding the `json_lines` format. Each message becomes one line of JSON,
+/// without a line terminator.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
@@ -125,7 +127,7 @@ impl Encoder for JsonLinesEncoding {
         message.payload = line
             .map_err(|error| TransformError::new(error.to_string()))?
             .into();
-        label(&mut message, "application/json");
+        set_content_type(&mut message, "application/json");
         Ok(message)
     }
 }

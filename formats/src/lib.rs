@@ -1,20 +1,23 @@
-//! Hermod's formats: what turns the bytes of a message into other messages, and messages into bytes.
+//! Message formats: decoders that turn a payload into messages, and encoders that turn messages
+//! into bytes.
 //!
-//! [`FORMATS`] is the only list of them. A document names one beside the `config` of a source (`decode`) or of a sink
-//! (`encode`), and the engine runs it, whatever connector stands there.
+//! [`FORMATS`] lists them all. A workflow selects one next to the `config` of a source (`decode`)
+//! or sink (`encode`), and the engine runs it independently of the connector.
 //!
 //! # Adding a format
-//! 1. Its file, named after it, with its settings: a struct that is [`DecoderConfig`], another that is [`EncoderConfig`], or
-//!    one of them. Schema, validation and the reference are made from it.
-//! 2. Its line in [`FORMATS`].
+//! 1. Add a file named after the format, with its settings: a struct that implements
+//!    [`DecoderConfig`], one that implements [`EncoderConfig`], or both. The schema, validation and
+//!    reference documentation are generated from them.
+//! 2. Add the format to [`FORMATS`].
 //!
-//! What it needs from elsewhere, such as schemas of a registry, it gets in [`Decoder::prepare`], for which the engine waits
-//! during an outage. A cache of that belongs into a static of the format: one does for all workflows of a node.
+//! Fetch external resources, such as schemas from a registry, in [`Decoder::prepare`], which the
+//! engine retries during an outage. Cache them in a static, so that all workflows on a node share
+//! one cache.
 //!
-//! [`records`] finds the records of a text, whatever a program has saved it as: the source `file` reads with it, and so
-//! does whoever else meets such texts.
+//! [`records`] splits text into records, whichever program saved it. The `file` source uses it, as
+//! does anything else that reads such text.
 //!
-//! What this crate is not: it knows no connector and no workflow.
+//! This crate knows nothing about connectors or workflows.
 //!
 //! ```
 //! use hermod_formats::{Decoded, decoder};
@@ -31,38 +34,41 @@
 
 mod avro;
 mod cloudevents;
+mod compat;
+mod compression;
 mod csv;
 mod debezium;
-mod explained;
 mod format;
 mod json;
 mod json_lines;
 mod messagepack;
-mod packing;
 mod protobuf;
 pub mod records;
 mod registry;
+mod schema_codec;
 mod syslog;
 mod text;
 
 pub use avro::{AvroDecoding, AvroEncoding};
 pub use cloudevents::{CloudEventsDecoding, CloudEventsEncoding};
+#[doc(hidden)]
+pub use compat::*;
+pub use compression::PayloadCompression;
 pub use csv::{CsvDecoding, CsvEncoding, UnevenRows};
 pub use debezium::{DebeziumDecoding, DebeziumEncoding};
 pub use format::{
-    Decoded, Decoder, DecoderConfig, Encoder, EncoderConfig, Format, Part, Preparing, Side,
-    decoder, encoder,
+    CodecFactory, DecodedPart, Decoder, DecoderConfig, DecoderOutput, Encoder, EncoderConfig,
+    Format, FormatPrepareFuture, decoder, encoder,
 };
 pub use json::{JsonDecoding, JsonEncoding};
 pub use json_lines::{JsonLinesDecoding, JsonLinesEncoding};
 pub use messagepack::{MessagePackDecoding, MessagePackEncoding};
-pub use packing::Packing;
 pub use protobuf::{ProtobufDecoding, ProtobufEncoding};
 pub use registry::{RegistryDecoding, RegistryEncoding};
 pub use syslog::{SyslogDecoding, SyslogEncoding};
 pub use text::{TextDecoding, TextEncoding};
 
-/// Every format, ordered by name.
+/// All formats, sorted by name.
 pub static FORMATS: &[Format] = &[
     avro::FORMAT,
     cloudevents::FORMAT,

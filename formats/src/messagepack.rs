@@ -1,9 +1,9 @@
-//! Format `messagepack`: values of MessagePack.
+//! The `messagepack` format: MessagePack values.
 
 use std::sync::Arc;
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
-use hermod_schemas::spelled;
+use hermod_schemas::float_to_json;
 use hermod_sdk::{ConnectorConfig, Message, NESTING_MAX, TransformError, exact_double};
 use jiff::Timestamp;
 use rmp::{Marker, encode};
@@ -12,30 +12,31 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Number, Value, json};
 
 use crate::{
-    Decoded, Decoder, DecoderConfig, Encoder, EncoderConfig, Format, explained::read, format::label,
+    Decoder, DecoderConfig, DecoderOutput, Encoder, EncoderConfig, Format,
+    format::set_content_type, schema_codec::with_document,
 };
 
-/// Values of one payload, at most (I9): one of them may take a single byte.
+/// Maximum number of values per payload (I9). A value can be as small as one byte.
 const VALUES_MAX: usize = 1_000_000;
 
-/// The extension that is a time.
-const TIME: i8 = -1;
+/// Extension type of timestamps.
+const TIMESTAMP_EXTENSION: i8 = -1;
 
 pub(crate) const FORMAT: Format = Format::new(
     "messagepack",
     "MessagePack",
-    "MessagePack, one value or several; bytes stand in JSON as base64, times as text.",
+    "One or more MessagePack values. Binary data becomes base64 and timestamps become strings.",
 )
 .decodes::<MessagePackDecoding>()
 .encodes::<MessagePackEncoding>();
 
-/// Settings of `decode` with the format `messagepack`: each value is a message.
+/// Configuration for decoding the `messagepack` format. Each value becomes a message.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
 pub struct MessagePackDecoding {}
 
-/// Settings of `encode` with the format `messagepack`.
+/// Configuration for encoding the `messagepack` format.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
@@ -66,36 +67,38 @@ impl EncoderConfig for MessagePackEncoding {
 }
 
 impl Decoder for MessagePackDecoding {
-    fn decode(&self, message: &Message, out: &mut Decoded) -> Result<(), TransformError> {
+    fn decode(&self, message: &Message, out: &mut DecoderOutput) -> Result<(), TransformError> {
         let payload = message.payload.bytes();
         if payload.is_empty() {
             return Err(TransformError::new("payload is empty"));
         }
-        let mut reader = Reader {
+        let mut reader = MessagePackReader {
             rest: &payload,
             values: 0,
         };
         while !reader.rest.is_empty() {
-            let value = reader.value(0).map_err(|flaw| {
+            let value = reader.value(0).map_err(|reason| {
                 let at = payload.len() - reader.rest.len();
-                TransformError::new(format!("payload is no MessagePack: byte {at}: {flaw}"))
+                TransformError::new(format!(
+                    "payload is not valid MessagePack at byte {at}: {reason}"
+                ))
             })?;
-            out.push(read(message, value))?;
+            out.push(with_document(message, value))?;
         }
         Ok(())
     }
 }
 
-struct Reader<'a> {
+struct MessagePackReader<'a> {
     rest: &'a [u8],
     values: usize,
 }
 
-impl<'a> Reader<'a> {
+impl<'a> MessagePackReader<'a> {
     fn value(&mut self, depth: usize) -> Result<Value, &'static str> {
         self.values += 1;
         if self.values > VALUES_MAX || depth > NESTING_MAX {
-            return Err("it is nested too deep or has too many values");
+            return Err("the value is nested too deeply or has too many elements");
         }
         Ok(match Marker::from_u8(self.number(u8::from_be_bytes)?) {
             Marker::Null => Value::Null,
@@ -113,63 +116,77 @@ impl<'a> Reader<'a> {
             Marker::I64 => self.number(i64::from_be_bytes)?.into(),
             Marker::F32 => {
                 let number = self.number(f32::from_be_bytes)?;
-                spelled(f64::from(number), format_args!("{number:?}"))
+                float_to_json(f64::from(number), format_args!("{number:?}"))
             }
             Marker::F64 => {
                 let number = self.number(f64::from_be_bytes)?;
-                spelled(number, format_args!("{number:?}"))
+                float_to_json(number, format_args!("{number:?}"))
             }
             Marker::FixStr(length) => self.text(usize::from(length))?.into(),
-            Marker::Str8 => self.measured(Self::short, Self::text)?.into(),
-            Marker::Str16 => self.measured(Self::middle, Self::text)?.into(),
-            Marker::Str32 => self.measured(Self::long, Self::text)?.into(),
-            Marker::Bin8 => self.measured(Self::short, Self::bytes)?.into(),
-            Marker::Bin16 => self.measured(Self::middle, Self::bytes)?.into(),
-            Marker::Bin32 => self.measured(Self::long, Self::bytes)?.into(),
-            Marker::FixArray(length) => self.list(usize::from(length), depth)?,
-            Marker::Array16 => self.measured(Self::middle, |it, length| it.list(length, depth))?,
-            Marker::Array32 => self.measured(Self::long, |it, length| it.list(length, depth))?,
+            Marker::Str8 => self.length_prefixed(Self::length_u8, Self::text)?.into(),
+            Marker::Str16 => self.length_prefixed(Self::length_u16, Self::text)?.into(),
+            Marker::Str32 => self.length_prefixed(Self::length_u32, Self::text)?.into(),
+            Marker::Bin8 => self.length_prefixed(Self::length_u8, Self::bytes)?.into(),
+            Marker::Bin16 => self.length_prefixed(Self::length_u16, Self::bytes)?.into(),
+            Marker::Bin32 => self.length_prefixed(Self::length_u32, Self::bytes)?.into(),
+            Marker::FixArray(length) => self.array(usize::from(length), depth)?,
+            Marker::Array16 => {
+                self.length_prefixed(Self::length_u16, |it, length| it.array(length, depth))?
+            }
+            Marker::Array32 => {
+                self.length_prefixed(Self::length_u32, |it, length| it.array(length, depth))?
+            }
             Marker::FixMap(length) => self.map(usize::from(length), depth)?,
-            Marker::Map16 => self.measured(Self::middle, |it, length| it.map(length, depth))?,
-            Marker::Map32 => self.measured(Self::long, |it, length| it.map(length, depth))?,
+            Marker::Map16 => {
+                self.length_prefixed(Self::length_u16, |it, length| it.map(length, depth))?
+            }
+            Marker::Map32 => {
+                self.length_prefixed(Self::length_u32, |it, length| it.map(length, depth))?
+            }
             Marker::FixExt1 => self.extension(1)?,
             Marker::FixExt2 => self.extension(2)?,
             Marker::FixExt4 => self.extension(4)?,
             Marker::FixExt8 => self.extension(8)?,
             Marker::FixExt16 => self.extension(16)?,
-            Marker::Ext8 => self.measured(Self::short, Self::extension)?,
-            Marker::Ext16 => self.measured(Self::middle, Self::extension)?,
-            Marker::Ext32 => self.measured(Self::long, Self::extension)?,
-            Marker::Reserved => return Err("no value begins so"),
+            Marker::Ext8 => self.length_prefixed(Self::length_u8, Self::extension)?,
+            Marker::Ext16 => self.length_prefixed(Self::length_u16, Self::extension)?,
+            Marker::Ext32 => self.length_prefixed(Self::length_u32, Self::extension)?,
+            Marker::Reserved => return Err("reserved marker byte"),
         })
     }
 
     fn take(&mut self, length: usize) -> Result<&'a [u8], &'static str> {
-        let (taken, rest) = self.rest.split_at_checked(length).ok_or("it ends here")?;
+        let (taken, rest) = self
+            .rest
+            .split_at_checked(length)
+            .ok_or("unexpected end of input")?;
         self.rest = rest;
         Ok(taken)
     }
 
     fn number<const N: usize, T>(&mut self, read: fn([u8; N]) -> T) -> Result<T, &'static str> {
-        let (taken, rest) = self.rest.split_first_chunk().ok_or("it ends here")?;
+        let (taken, rest) = self
+            .rest
+            .split_first_chunk()
+            .ok_or("unexpected end of input")?;
         self.rest = rest;
         Ok(read(*taken))
     }
 
-    fn short(&mut self) -> Result<usize, &'static str> {
+    fn length_u8(&mut self) -> Result<usize, &'static str> {
         Ok(usize::from(self.number(u8::from_be_bytes)?))
     }
 
-    fn middle(&mut self) -> Result<usize, &'static str> {
+    fn length_u16(&mut self) -> Result<usize, &'static str> {
         Ok(usize::from(self.number(u16::from_be_bytes)?))
     }
 
-    fn long(&mut self) -> Result<usize, &'static str> {
+    fn length_u32(&mut self) -> Result<usize, &'static str> {
         Ok(self.number(u32::from_be_bytes)? as usize)
     }
 
-    /// Reads a length, and what has it.
-    fn measured<T>(
+    /// Reads a length prefix, then a value of that length.
+    fn length_prefixed<T>(
         &mut self,
         length: fn(&mut Self) -> Result<usize, &'static str>,
         value: impl FnOnce(&mut Self, usize) -> Result<T, &'static str>,
@@ -179,14 +196,14 @@ impl<'a> Reader<'a> {
     }
 
     fn text(&mut self, length: usize) -> Result<&'a str, &'static str> {
-        str::from_utf8(self.take(length)?).map_err(|_| "a text is not UTF-8")
+        str::from_utf8(self.take(length)?).map_err(|_| "a string is not valid UTF-8")
     }
 
     fn bytes(&mut self, length: usize) -> Result<String, &'static str> {
         Ok(BASE64_STANDARD.encode(self.take(length)?))
     }
 
-    fn list(&mut self, length: usize, depth: usize) -> Result<Value, &'static str> {
+    fn array(&mut self, length: usize, depth: usize) -> Result<Value, &'static str> {
         (0..length).map(|_| self.value(depth + 1)).collect()
     }
 
@@ -196,10 +213,10 @@ impl<'a> Reader<'a> {
             let name = match self.value(depth + 1)? {
                 Value::String(name) => name,
                 name @ (Value::Number(_) | Value::Bool(_)) => name.to_string(),
-                _ => return Err("the name of a field is neither text nor a number"),
+                _ => return Err("a map key is not a string, number or boolean"),
             };
             if fields.insert(name, self.value(depth + 1)?).is_some() {
-                return Err("a field stands twice");
+                return Err("duplicate map key");
             }
         }
         Ok(fields.into())
@@ -208,15 +225,15 @@ impl<'a> Reader<'a> {
     fn extension(&mut self, length: usize) -> Result<Value, &'static str> {
         let kind = self.number(i8::from_be_bytes)?;
         let data = self.take(length)?;
-        if kind == TIME {
-            return time(data).ok_or("a time cannot be read");
+        if kind == TIMESTAMP_EXTENSION {
+            return decode_timestamp(data).ok_or("invalid timestamp");
         }
         Ok(json!({"type": kind, "data": BASE64_STANDARD.encode(data)}))
     }
 }
 
-/// Reads a time in one of its three lengths.
-fn time(data: &[u8]) -> Option<Value> {
+/// Decodes a timestamp in any of its three sizes.
+fn decode_timestamp(data: &[u8]) -> Option<Value> {
     let (seconds, nanos) = match data.len() {
         4 => (i64::from(u32::from_be_bytes(data.try_into().ok()?)), 0),
         8 => {
@@ -238,19 +255,19 @@ impl Encoder for MessagePackEncoding {
         let value = message.payload.value();
         let value = value.map_err(|error| TransformError::new(error.to_string()))?;
         let mut out = Vec::new();
-        write(value, &mut out).map_err(|place| {
-            let reason = "MessagePack has no such number; as text it keeps its digits";
-            TransformError::new(format!("{place}: {reason}"))
+        write(value, &mut out).map_err(|pointer| {
+            let reason = "MessagePack cannot represent this number exactly; convert it to a string to keep its precision";
+            TransformError::new(format!("{pointer}: {reason}"))
         })?;
         message.payload = out.into();
-        label(&mut message, "application/vnd.msgpack");
+        set_content_type(&mut message, "application/vnd.msgpack");
         Ok(message)
     }
 }
 
-/// Writes a value; the error is the place of a number that there is none for.
+/// Writes a value. The error is the JSON pointer of a number that cannot be represented.
 fn write(value: &Value, out: &mut Vec<u8>) -> Result<(), String> {
-    // A payload has no more than a segment of the log.
+    // A payload is no larger than a log segment, so lengths fit into `u32`.
     let length = |length: usize| length as u32;
     match value {
         Value::Null => encode::write_nil(out).map_err(|_| String::new()),
@@ -261,14 +278,14 @@ fn write(value: &Value, out: &mut Vec<u8>) -> Result<(), String> {
             encode::write_array_len(out, length(items.len())).map_err(|_| String::new())?;
             let mut items = items.iter().enumerate();
             items.try_for_each(|(at, item)| {
-                write(item, out).map_err(|place| format!("/{at}{place}"))
+                write(item, out).map_err(|pointer| format!("/{at}{pointer}"))
             })
         }
         Value::Object(fields) => {
             encode::write_map_len(out, length(fields.len())).map_err(|_| String::new())?;
             fields.iter().try_for_each(|(name, field)| {
                 encode::write_str(out, name).map_err(|_| String::new())?;
-                write(field, out).map_err(|place| format!("/{name}{place}"))
+                write(field, out).map_err(|pointer| format!("/{name}{pointer}"))
             })
         }
     }

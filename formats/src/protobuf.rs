@@ -1,16 +1,16 @@
-//! Format `protobuf`: a message of Protobuf.
+//! The `protobuf` format: a Protocol Buffers message.
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use hermod_schemas::{Definition, Reference, SchemaKind};
-use hermod_sdk::{ConnectorConfig, Problems};
+use hermod_schemas::{ReferencedSchema, SchemaDefinition, SchemaKind};
+use hermod_sdk::{ConfigProblems, ConnectorConfig};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::{
     Decoder, DecoderConfig, Encoder, EncoderConfig, Format,
-    explained::{self, Explained},
+    schema_codec::{self, SchemaCodec},
 };
 
 const MEDIA_TYPE: &str = "application/x-protobuf";
@@ -18,41 +18,42 @@ const MEDIA_TYPE: &str = "application/x-protobuf";
 pub(crate) const FORMAT: Format = Format::new(
     "protobuf",
     "Protobuf",
-    "A message of Protobuf; fields that its file does not know are kept under `@unknown`.",
+    "A Protobuf message. Fields that the schema does not define are kept under `@unknown`.",
 )
 .decodes::<ProtobufDecoding>()
 .encodes::<ProtobufEncoding>();
 
-/// Settings of `decode` with the format `protobuf`.
+/// Configuration for decoding the `protobuf` format.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct ProtobufDecoding {
-    /// The text of the `.proto` file.
+    /// The contents of the `.proto` file.
     #[schemars(length(min = 1))]
     pub schema: String,
-    /// Full name of the message. Without it, it is the first one of the file.
+    /// The fully qualified name of the message type. Defaults to the first message in the file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1), example = &"shop.Order")]
     pub message: Option<String>,
-    /// Texts of the files that it imports, by the names that it uses.
+    /// The contents of imported `.proto` files, by import path.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub imports: BTreeMap<String, String>,
 }
 
-/// Settings of `encode` with the format `protobuf`.
+/// Configuration for encoding the `protobuf` format.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct ProtobufEncoding {
-    /// The text of the `.proto` file. A message that does not fit becomes a dead letter.
+    /// The contents of the `.proto` file. A message that does not match the schema becomes a dead
+    /// letter.
     #[schemars(length(min = 1))]
     pub schema: String,
-    /// Full name of the message. Without it, it is the first one of the file.
+    /// The fully qualified name of the message type. Defaults to the first message in the file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1), example = &"shop.Order")]
     pub message: Option<String>,
-    /// Texts of the files that it imports, by the names that it uses.
+    /// The contents of imported `.proto` files, by import path.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub imports: BTreeMap<String, String>,
 }
@@ -61,11 +62,11 @@ fn definition(
     schema: &str,
     message: Option<&String>,
     imports: &BTreeMap<String, String>,
-) -> Definition {
+) -> SchemaDefinition {
     let references = imports
         .iter()
-        .map(|(name, text)| Reference::new(name, text));
-    let definition = Definition::new(SchemaKind::Protobuf, schema);
+        .map(|(name, text)| ReferencedSchema::new(name, text));
+    let definition = SchemaDefinition::new(SchemaKind::Protobuf, schema);
     let definition = definition.with_references(references.collect());
     match message {
         Some(message) => definition.with_message(message),
@@ -78,9 +79,9 @@ fn example() -> Value {
 }
 
 impl ConnectorConfig for ProtobufDecoding {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         let definition = definition(&self.schema, self.message.as_ref(), &self.imports);
-        explained::check(&definition, problems);
+        schema_codec::check(&definition, problems);
     }
 
     fn example() -> Value {
@@ -89,9 +90,9 @@ impl ConnectorConfig for ProtobufDecoding {
 }
 
 impl ConnectorConfig for ProtobufEncoding {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         let definition = definition(&self.schema, self.message.as_ref(), &self.imports);
-        explained::check(&definition, problems);
+        schema_codec::check(&definition, problems);
     }
 
     fn example() -> Value {
@@ -102,13 +103,13 @@ impl ConnectorConfig for ProtobufEncoding {
 impl DecoderConfig for ProtobufDecoding {
     fn decoder(self) -> Arc<dyn Decoder> {
         let definition = definition(&self.schema, self.message.as_ref(), &self.imports);
-        Explained::new(&definition, MEDIA_TYPE)
+        SchemaCodec::new(&definition, MEDIA_TYPE)
     }
 }
 
 impl EncoderConfig for ProtobufEncoding {
     fn encoder(self) -> Arc<dyn Encoder> {
         let definition = definition(&self.schema, self.message.as_ref(), &self.imports);
-        Explained::new(&definition, MEDIA_TYPE)
+        SchemaCodec::new(&definition, MEDIA_TYPE)
     }
 }

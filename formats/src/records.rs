@@ -1,12 +1,13 @@
-//! Records in text: lines, JSON values, and rows of tables, as programs save them.
+//! Splits text into records: lines, JSON values and CSV rows.
 //!
-//! - [`told`]: what somebody has said of a text; [`sample`]: what its beginning says of all else, by [`encoding`],
-//!   [`table`] and [`json`]; [`manner`]: what is remembered of that.
-//! - [`unpack`] and [`workbook`]: the text in what is packed.
-//! - [`record`]: where records end, in [`csv`] and in JSON; [`columns`]: how rows become payloads; [`reading`]: both put
-//!   together for one text.
-//! - [`whole`]: the records of a text that is there as a whole; [`pieces`]: of one that comes piece by piece.
-//! - [`formula`]: text that a spreadsheet would run.
+//! - [`told`]: options set by the user. [`sample`] detects everything else from the start of the
+//!   input, using [`encoding`], [`table`] and [`json`]. [`manner`] holds the result.
+//! - [`unpack`] and [`workbook`]: extract text from compressed data and spreadsheets.
+//! - [`record`]: finds record boundaries in [`csv`] and JSON. [`columns`] converts rows to
+//!   payloads. [`reading`] combines both for one input.
+//! - [`whole`]: reads an input that is fully in memory. [`pieces`] reads one that arrives in
+//!   chunks.
+//! - [`formula`]: protects against CSV formula injection.
 
 pub mod columns;
 pub mod csv;
@@ -25,5 +26,7 @@ pub mod unpack;
 pub mod whole;
 pub mod workbook;
 
-pub use cursor::Found;
+#[doc(hidden)]
+pub use crate::compat::records::*;
+pub use cursor::ParsedRecord;
 pub use told::RecordFormat;

@@ -1,78 +1,79 @@
-//! Format `registry`: messages that name their schema by its number in a registry, as serializers for Kafka write them.
+//! The `registry` format: messages that reference a schema registry by schema ID, as written by
+//! Kafka serializers.
 
+mod client;
 mod frame;
-mod service;
 
 use std::sync::{Arc, OnceLock};
 
-use hermod_schemas::{Definition, Schema, SchemaKind};
-use hermod_sdk::{ConnectorConfig, Message, Problems, Secret, TransformError};
+use hermod_schemas::{Schema, SchemaDefinition, SchemaKind};
+use hermod_sdk::{ConfigProblems, ConnectorConfig, Message, Secret, TransformError};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use url::Url;
 
 use crate::{
-    Decoded, Decoder, DecoderConfig, Encoder, EncoderConfig, Format, Preparing,
-    explained::{self, read, unfit},
+    Decoder, DecoderConfig, DecoderOutput, Encoder, EncoderConfig, Format, FormatPrepareFuture,
+    schema_codec::{self, violation_error, with_document},
 };
-use frame::Frame;
-use service::{Access, Service};
+use client::{RegistryEndpoint, SchemaRegistryClient};
+use frame::RegistryFrame;
 
 pub(crate) const FORMAT: Format = Format::new(
     "registry",
     "Schema registry",
-    "Messages in Avro, Protobuf or JSON whose schema stands in a registry like Confluent's.",
+    "Avro, Protobuf or JSON messages whose schema is stored in a Confluent-compatible schema registry.",
 )
 .decodes::<RegistryDecoding>()
 .encodes::<RegistryEncoding>();
 
-/// Settings of `decode` with the format `registry`.
+/// Options for `decode` with the `registry` format.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct RegistryDecoding {
-    /// Address of the registry.
+    /// The URL of the schema registry.
     #[schemars(with = "String", example = &"https://registry.example.com")]
     pub url: Url,
-    /// User, or key of an API.
+    /// The username or API key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub username: Option<String>,
-    /// Its password, as a reference: `${env:NAME}` or `${file:PATH}`.
+    /// The password, as a secret reference: `${env:NAME}` or `${file:PATH}`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub password: Option<Secret>,
 }
 
-/// Settings of `encode` with the format `registry`.
+/// Options for `encode` with the `registry` format.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct RegistryEncoding {
-    /// Address of the registry.
+    /// The URL of the schema registry.
     #[schemars(with = "String", example = &"https://registry.example.com")]
     pub url: Url,
-    /// User, or key of an API.
+    /// The username or API key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub username: Option<String>,
-    /// Its password, as a reference: `${env:NAME}` or `${file:PATH}`.
+    /// The password, as a secret reference: `${env:NAME}` or `${file:PATH}`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub password: Option<Secret>,
-    /// Under which name the schema is registered; for the values of a topic that is `TOPIC-value`.
+    /// The subject to register the schema under. For the values of a topic, use `TOPIC-value`.
     #[schemars(length(min = 1), example = &"orders-value")]
     pub subject: String,
-    /// What the schema is written in.
+    /// The schema type.
     #[serde(rename = "type")]
     pub kind: RegisteredKind,
-    /// The schema that messages are written with. It is registered, unless it is there.
+    /// The schema to encode messages with. It is registered if it does not exist yet.
     #[schemars(length(min = 1))]
     pub schema: String,
-    /// Protobuf: full name of the message. Without it, it is the first one of the file.
+    /// Protobuf: the fully qualified message name. Defaults to the first message in the file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1))]
     pub message: Option<String>,
 }
 
-/// What a schema of a registry is written in.
+/// The type of a schema in a registry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
@@ -95,24 +96,25 @@ impl RegisteredKind {
     }
 }
 
-fn check_access(url: &Url, password: Option<&Secret>, problems: &mut Problems) {
+fn check_access(url: &Url, password: Option<&Secret>, problems: &mut ConfigProblems) {
     if !matches!(url.scheme(), "http" | "https") {
-        problems.add("/url", "is no address of the web");
+        problems.add("/url", "must be an HTTP or HTTPS URL");
     }
     if !url.username().is_empty() || url.password().is_some() {
         problems.add(
             "/url",
-            "holds a user or a password; they have keys of their own",
+            "must not contain credentials; use `username` and `password` instead",
         );
     }
     if password.is_some_and(|password| password.literal().is_some_and(|text| !text.is_empty())) {
-        let message = "write a reference, `${env:NAME}` or `${file:PATH}`: these settings are kept with what waits in the log";
+        let message = "must be a secret reference, `${env:NAME}` or `${file:PATH}`, because these settings \
+         are stored in the log with buffered messages";
         problems.add("/password", message);
     }
 }
 
 impl ConnectorConfig for RegistryDecoding {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         check_access(&self.url, self.password.as_ref(), problems);
     }
 
@@ -122,9 +124,9 @@ impl ConnectorConfig for RegistryDecoding {
 }
 
 impl ConnectorConfig for RegistryEncoding {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         check_access(&self.url, self.password.as_ref(), problems);
-        explained::check(&self.definition(), problems);
+        schema_codec::check(&self.definition(), problems);
     }
 
     fn example() -> Value {
@@ -136,8 +138,8 @@ impl ConnectorConfig for RegistryEncoding {
 }
 
 impl RegistryEncoding {
-    fn definition(&self) -> Definition {
-        let definition = Definition::new(self.kind.schema(), &*self.schema);
+    fn definition(&self) -> SchemaDefinition {
+        let definition = SchemaDefinition::new(self.kind.schema(), &*self.schema);
         match &self.message {
             Some(message) => definition.with_message(message),
             None => definition,
@@ -147,53 +149,56 @@ impl RegistryEncoding {
 
 impl DecoderConfig for RegistryDecoding {
     fn decoder(self) -> Arc<dyn Decoder> {
-        let access = Access::new(self.url, self.username, self.password);
-        Arc::new(Reader(Service::of(access)))
+        let access = RegistryEndpoint::new(self.url, self.username, self.password);
+        Arc::new(RegistryDecoder(SchemaRegistryClient::shared(access)))
     }
 }
 
 impl EncoderConfig for RegistryEncoding {
     fn encoder(self) -> Arc<dyn Encoder> {
         let definition = self.definition();
-        let access = Access::new(self.url, self.username, self.password);
-        Arc::new(Writer {
-            schema: Schema::compile(&definition).map_err(|flaw| flaw.message),
+        let access = RegistryEndpoint::new(self.url, self.username, self.password);
+        Arc::new(RegistryEncoder {
+            schema: Schema::compile(&definition).map_err(|error| error.message),
             definition,
             subject: self.subject,
-            service: Service::of(access),
+            service: SchemaRegistryClient::shared(access),
             id: OnceLock::new(),
         })
     }
 }
 
-struct Reader(Arc<Service>);
+struct RegistryDecoder(Arc<SchemaRegistryClient>);
 
-impl Decoder for Reader {
-    fn decode(&self, message: &Message, out: &mut Decoded) -> Result<(), TransformError> {
+impl Decoder for RegistryDecoder {
+    fn decode(&self, message: &Message, out: &mut DecoderOutput) -> Result<(), TransformError> {
         let data = message.payload.bytes();
-        let frame = Frame::read(message.headers(), &data)?;
+        let frame = RegistryFrame::parse(message.headers(), &data)?;
         let schema = self.0.schema(&frame.id).map_err(TransformError::new)?;
-        let (path, data) = frame.message_in(&schema)?;
+        let (path, data) = frame.split_message_path(&schema)?;
         let document = match path.and_then(|path| schema.message_at(&path)) {
             Some(schema) => schema.decode(data),
             None => schema.decode(data),
         };
-        out.push(read(message, document.map_err(|misfit| unfit(&misfit))?))
+        out.push(with_document(
+            message,
+            document.map_err(|violation| violation_error(&violation))?,
+        ))
     }
 
     fn is_packed(&self, message: &Message) -> bool {
         let data = message.payload.bytes();
-        let Ok(frame) = Frame::read(message.headers(), &data) else {
+        let Ok(frame) = RegistryFrame::parse(message.headers(), &data) else {
             return false;
         };
-        // Nothing can be said before the schema is fetched.
-        if !self.0.knows(&frame.id) {
+        // Unknown until the schema has been fetched, so assume that it expands.
+        if !self.0.is_cached(&frame.id) {
             return true;
         }
         let Ok(schema) = self.0.schema(&frame.id) else {
             return false;
         };
-        frame.message_in(&schema).is_ok_and(|(path, data)| {
+        frame.split_message_path(&schema).is_ok_and(|(path, data)| {
             match path.and_then(|path| schema.message_at(&path)) {
                 Some(schema) => schema.expands(data),
                 None => schema.expands(data),
@@ -201,39 +206,41 @@ impl Decoder for Reader {
         })
     }
 
-    fn prepare<'a>(&'a self, message: &'a Message) -> Option<Preparing<'a>> {
+    fn prepare<'a>(&'a self, message: &'a Message) -> Option<FormatPrepareFuture<'a>> {
         let data = message.payload.bytes();
-        let id = Frame::read(message.headers(), &data).ok()?.id;
-        if self.0.knows(&id) {
+        let id = RegistryFrame::parse(message.headers(), &data).ok()?.id;
+        if self.0.is_cached(&id) {
             return None;
         }
         Some(Box::pin(async move { self.0.fetch(id).await }))
     }
 }
 
-struct Writer {
+struct RegistryEncoder {
     schema: Result<Schema, String>,
-    definition: Definition,
+    definition: SchemaDefinition,
     subject: String,
-    service: Arc<Service>,
+    service: Arc<SchemaRegistryClient>,
     id: OnceLock<u32>,
 }
 
-impl Encoder for Writer {
+impl Encoder for RegistryEncoder {
     fn encode(&self, mut message: Message) -> Result<Message, TransformError> {
         let schema = self.schema.as_ref();
         let schema = schema.map_err(|flaw| TransformError::new(format!("the schema {flaw}")))?;
         let Some(id) = self.id.get() else {
-            return Err(TransformError::new("its schema is not registered yet"));
+            return Err(TransformError::new("the schema is not registered yet"));
         };
         let document = message.payload.value();
         let document = document.map_err(|error| TransformError::new(error.to_string()))?;
-        let data = schema.encode(document).map_err(|misfit| unfit(&misfit))?;
+        let data = schema
+            .encode(document)
+            .map_err(|violation| violation_error(&violation))?;
         message.payload = frame::write(*id, schema.message_path().as_deref(), &data).into();
         Ok(message)
     }
 
-    fn prepare(&self) -> Option<Preparing<'_>> {
+    fn prepare(&self) -> Option<FormatPrepareFuture<'_>> {
         if self.id.get().is_some() {
             return None;
         }

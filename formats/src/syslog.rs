@@ -1,9 +1,9 @@
-//! Format `syslog`: lines of syslog, in the standard form and in the older ones.
+//! The `syslog` format: RFC 5424 messages and older variants.
 
 use std::{fmt::Write as _, ops::RangeInclusive, sync::Arc};
 
 use chrono::{DateTime, Datelike as _, FixedOffset, SecondsFormat, Timelike as _};
-use hermod_sdk::{ConnectorConfig, Message, Problems, TransformError};
+use hermod_sdk::{ConfigProblems, ConnectorConfig, Message, TransformError};
 use jiff::{Timestamp, civil, tz::TimeZone};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -13,61 +13,66 @@ use syslog_loose::{
 };
 
 use crate::{
-    Decoded, Decoder, DecoderConfig, Encoder, EncoderConfig, Format,
-    explained::read,
-    format::label,
+    Decoder, DecoderConfig, DecoderOutput, Encoder, EncoderConfig, Format,
+    format::set_content_type,
     records::{
         RecordFormat,
-        encoding::evident,
-        told::{self, Told},
+        encoding::detect_unambiguous,
+        told::{self, RecordOptions},
         whole::text,
     },
+    schema_codec::with_document,
 };
 
-/// Facility and severity of a message that names none: `user`, `notice`.
-const PRIORITY: (u8, u8) = (1, 5);
-/// An offset that no clock has. It marks times that came without one.
+/// Default facility and severity: `user`, `notice`.
+const DEFAULT_PRIORITY: (u8, u8) = (1, 5);
+/// A sentinel UTC offset that no time zone uses. Marks timestamps that had no offset.
 const NO_OFFSET: i32 = 1;
 
 pub(crate) const FORMAT: Format = Format::new(
     "syslog",
     "Syslog",
-    "Messages of syslog (RFC 5424 and RFC 3164), one or several, as JSON.",
+    "One or more syslog messages (RFC 5424 and RFC 3164), as JSON.",
 )
 .decodes::<SyslogDecoding>()
 .encodes::<SyslogEncoding>();
 
-/// Settings of `decode` with the format `syslog`.
+/// Options for `decode` with the `syslog` format.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
 pub struct SyslogDecoding {
-    /// Time zone of times that do not name one, as most old devices send them. Without it they are in UTC.
+    /// The time zone of timestamps without an offset, which most older devices send. Defaults to
+    /// UTC.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1), example = &"Europe/Oslo")]
     pub time_zone: Option<String>,
-    /// Encoding of the text, by its name on the web. Without it the text says.
+    /// The character encoding, as a WHATWG label. Detected automatically if not set.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1), example = &"windows-1252", extend("x-advanced" = true))]
     pub encoding: Option<String>,
 }
 
-/// Settings of `encode` with the format `syslog`: RFC 5424. It takes the fields that `decode` makes; a document without `message` is
-/// the message itself.
+/// Options for `encode` with the `syslog` format (RFC 5424). The encoder reads the fields that
+/// `decode` produces. If a document has no `message` field, the whole document is used as the
+/// message.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
 pub struct SyslogEncoding {}
 
 impl ConnectorConfig for SyslogDecoding {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         if let Some(name) = &self.encoding {
             told::check_encoding(name, problems);
         }
         if let Some(name) = &self.time_zone
             && TimeZone::get(name).is_err()
         {
-            problems.add("/time_zone", "is no time zone such as `Europe/Oslo`");
+            problems.add(
+                "/time_zone",
+                "must be an IANA time zone such as `Europe/Oslo`",
+            );
         }
     }
 
@@ -85,7 +90,7 @@ impl ConnectorConfig for SyslogEncoding {
 impl DecoderConfig for SyslogDecoding {
     fn decoder(self) -> Arc<dyn Decoder> {
         let zone = self.time_zone.as_deref().map(TimeZone::get);
-        Arc::new(Reader {
+        Arc::new(SyslogDecoder {
             zone: zone.and_then(Result::ok).unwrap_or(TimeZone::UTC),
             encoding: self.encoding,
         })
@@ -98,63 +103,64 @@ impl EncoderConfig for SyslogEncoding {
     }
 }
 
-struct Reader {
+struct SyslogDecoder {
     zone: TimeZone,
     encoding: Option<String>,
 }
 
-impl Decoder for Reader {
-    fn decode(&self, message: &Message, out: &mut Decoded) -> Result<(), TransformError> {
+impl Decoder for SyslogDecoder {
+    fn decode(&self, message: &Message, out: &mut DecoderOutput) -> Result<(), TransformError> {
         let bytes = message.payload.bytes();
-        let told = Told {
+        let options = RecordOptions {
             encoding: match &self.encoding {
                 Some(name) => told::encoding(name),
-                None => evident(&bytes),
+                None => detect_unambiguous(&bytes),
             },
-            ..Told::nothing(RecordFormat::Raw)
+            ..RecordOptions::nothing(RecordFormat::Raw)
         };
-        let text = text(&bytes, &told);
-        let text = text.map_err(|doubt| TransformError::new(doubt.brief()))?;
+        let text = text(&bytes, &options);
+        let text = text.map_err(|error| TransformError::new(error.brief()))?;
         let text = str::from_utf8(&text).map_err(|_| {
             TransformError::new(
-                "a text in it is not UTF-8; set `encoding` if all of it has another",
+                "the payload is not valid UTF-8; set `encoding` if it uses a different encoding",
             )
         })?;
         if text.trim().is_empty() {
             return Err(TransformError::new("payload is empty"));
         }
-        // Where a time lacks its year, it is the one that is nearest.
-        let near = match message.ingest_time_ms {
+        // A timestamp without a year gets the year closest to the ingest time.
+        let reference_time = match message.ingest_time_ms {
             0 => Timestamp::now(),
-            known => Timestamp::from_millisecond(known).unwrap_or_default(),
+            millis => Timestamp::from_millisecond(millis).unwrap_or_default(),
         };
         for frame in frames(text) {
-            let Some((document, time)) = self.document(frame, near) else {
+            let Some((document, time)) = self.parse_frame(frame, reference_time) else {
                 let mut broken = message.clone();
                 broken.payload = frame.to_owned().into();
-                let reason =
-                    "is no syslog: it has neither a priority like `<13>` nor a time in front";
+                let reason = "invalid syslog message: it starts with neither a priority such as `<13>` nor a timestamp";
                 out.push_broken(broken, reason.to_owned())?;
                 continue;
             };
-            let mut made = read(message, document);
-            made.event_time_ms = time.map(Timestamp::as_millisecond).or(made.event_time_ms);
-            out.push(made)?;
+            let mut decoded = with_document(message, document);
+            decoded.event_time_ms = time
+                .map(Timestamp::as_millisecond)
+                .or(decoded.event_time_ms);
+            out.push(decoded)?;
         }
         Ok(())
     }
 }
 
-/// Parts a text into messages: by the length in front of each, else by lines. A line that begins with no priority goes on with the
-/// one before.
+/// Splits text into messages by octet counting, or else by lines. A line without a priority
+/// continues the previous message.
 fn frames(text: &str) -> Vec<&str> {
     let (mut frames, mut rest) = (Vec::new(), text.trim_start());
     // I9: one frame beyond the limit is enough to reject the text.
-    while !rest.is_empty() && frames.len() <= Decoded::MESSAGES_MAX {
-        let (frame, after) = counted(rest).unwrap_or_else(|| {
-            let is_parted = rest.starts_with('<');
+    while !rest.is_empty() && frames.len() <= DecoderOutput::MESSAGES_MAX {
+        let (frame, after) = split_octet_counted(rest).unwrap_or_else(|| {
+            let has_priority = rest.starts_with('<');
             let ends = rest.match_indices(['\n', '\r']).map(|(at, _)| at);
-            let mut ends = ends.filter(|at| !is_parted || rest[at + 1..].starts_with('<'));
+            let mut ends = ends.filter(|at| !has_priority || rest[at + 1..].starts_with('<'));
             rest.split_at(ends.next().unwrap_or(rest.len()))
         });
         frames.push(frame.trim_end());
@@ -163,17 +169,22 @@ fn frames(text: &str) -> Vec<&str> {
     frames
 }
 
-/// Parts off a message that has its length in bytes in front.
-fn counted(text: &str) -> Option<(&str, &str)> {
+/// Splits off a message that is prefixed with its length in bytes.
+fn split_octet_counted(text: &str) -> Option<(&str, &str)> {
     let (length, rest) = text.split_once(' ')?;
     let is_length = length.bytes().all(|byte| byte.is_ascii_digit()) && rest.starts_with('<');
     rest.split_at_checked(length.parse().ok().filter(|_| is_length)?)
 }
 
-impl Reader {
-    /// Reads one message as a document, with its time.
-    fn document(&self, frame: &str, near: Timestamp) -> Option<(Value, Option<Timestamp>)> {
-        let year = |(month, day, ..): (u32, u32, u32, u32, u32)| nearest_year(near, month, day);
+impl SyslogDecoder {
+    /// Parses one message into a document and its timestamp.
+    fn parse_frame(
+        &self,
+        frame: &str,
+        reference_time: Timestamp,
+    ) -> Option<(Value, Option<Timestamp>)> {
+        let year =
+            |(month, day, ..): (u32, u32, u32, u32, u32)| nearest_year(reference_time, month, day);
         let no_offset = FixedOffset::east_opt(NO_OFFSET);
         let read =
             parse_message_with_year_exact_tz(frame, year, no_offset, Variant::Either).ok()?;
@@ -183,13 +194,19 @@ impl Reader {
                 fields.insert(name.to_owned(), value.into());
             }
         };
-        set("facility", read.facility.map(|it| it.as_str().to_owned()));
-        set("severity", read.severity.map(|it| it.as_str().to_owned()));
-        let moment = read.timestamp.map(|time| self.moment(time));
+        set(
+            "facility",
+            read.facility.map(|item| item.as_str().to_owned()),
+        );
+        set(
+            "severity",
+            read.severity.map(|item| item.as_str().to_owned()),
+        );
+        let moment = read.timestamp.map(|time| self.resolve_timestamp(time));
         set("timestamp", moment.as_ref().map(|(text, _)| text.clone()));
         set("hostname", read.hostname.map(str::to_owned));
         set("appname", read.appname.map(str::to_owned));
-        set("procid", read.procid.map(|it| it.to_string()));
+        set("procid", read.procid.map(|item| item.to_string()));
         set("msgid", read.msgid.map(str::to_owned));
         if !read.structured_data.is_empty() {
             let elements = read.structured_data.iter().map(|element| {
@@ -205,8 +222,8 @@ impl Reader {
         Some((fields.into(), moment.and_then(|(_, instant)| instant)))
     }
 
-    /// Returns a time as text and as an instant.
-    fn moment(&self, time: DateTime<FixedOffset>) -> (String, Option<Timestamp>) {
+    /// Returns a timestamp both formatted and as an instant.
+    fn resolve_timestamp(&self, time: DateTime<FixedOffset>) -> (String, Option<Timestamp>) {
         if time.offset().local_minus_utc() != NO_OFFSET {
             let instant = Timestamp::new(time.timestamp(), time.timestamp_subsec_nanos() as i32);
             let text = time.to_rfc3339_opts(SecondsFormat::AutoSi, true);
@@ -230,11 +247,11 @@ impl Reader {
     }
 }
 
-/// Returns the year in which a day of the calendar is nearest to an instant.
-fn nearest_year(near: Timestamp, month: u32, day: u32) -> i32 {
-    let today = TimeZone::UTC.to_datetime(near).date();
+/// Returns the year that puts `month` and `day` closest to `reference_time`.
+fn nearest_year(reference_time: Timestamp, month: u32, day: u32) -> i32 {
+    let today = TimeZone::UTC.to_datetime(reference_time).date();
     let distance = |year: &i16| {
-        // The last of February exists in some years only.
+        // February 29 exists only in leap years.
         let date = civil::Date::new(*year, month as i8, day as i8);
         date.map_or(u32::MAX, |date| {
             today
@@ -252,47 +269,51 @@ impl Encoder for SyslogEncoding {
         let time = message.event_time_ms.unwrap_or(message.ingest_time_ms);
         let document = message.payload.value();
         let document = document.map_err(|error| TransformError::new(error.to_string()))?;
-        let line = line(document, time).map_err(TransformError::new)?;
+        let line = format_line(document, time).map_err(TransformError::new)?;
         message.payload = line.into();
-        label(&mut message, "text/plain");
+        set_content_type(&mut message, "text/plain");
         Ok(message)
     }
 }
 
-/// Writes a message as RFC 5424 has it; says which field has no place there.
-fn line(document: &Value, time: i64) -> Result<String, String> {
-    let facility = code(document, "facility", 0..=23, PRIORITY.0, |number| {
+/// Formats a document as an RFC 5424 message. The error names the field that cannot be represented.
+fn format_line(document: &Value, time: i64) -> Result<String, String> {
+    let facility = parse_code(document, "facility", 0..=23, DEFAULT_PRIORITY.0, |number| {
         decompose_pri(number << 3).0.map(SyslogFacility::as_str)
     })?;
-    let severity = code(document, "severity", 0..=7, PRIORITY.1, |number| {
+    let severity = parse_code(document, "severity", 0..=7, DEFAULT_PRIORITY.1, |number| {
         decompose_pri(number).1.map(SyslogSeverity::as_str)
     })?;
     let time = match document["timestamp"].as_str() {
-        Some(told) if DateTime::parse_from_rfc3339(told).is_ok() => told.to_owned(),
-        Some(_) => return Err("/timestamp: is no time like `2026-12-21T10:00:00Z`".to_owned()),
-        None => {
-            Timestamp::from_millisecond(time).map_or_else(|_| "-".to_owned(), |it| it.to_string())
+        Some(value) if DateTime::parse_from_rfc3339(value).is_ok() => value.to_owned(),
+        Some(_) => {
+            return Err(
+                "/timestamp: must be an RFC 3339 timestamp such as `2026-12-21T10:00:00Z`"
+                    .to_owned(),
+            );
         }
+        None => Timestamp::from_millisecond(time)
+            .map_or_else(|_| "-".to_owned(), |item| item.to_string()),
     };
     let mut line = format!("<{}>1 {time}", facility << 3 | severity);
-    for (name, most) in [
+    for (name, max_len) in [
         ("hostname", 255),
         ("appname", 48),
         ("procid", 128),
         ("msgid", 32),
     ] {
-        let told = match &document[name] {
+        let value = match &document[name] {
             Value::Null => "-".to_owned(),
             Value::String(text) if text.is_empty() => "-".to_owned(),
             Value::String(text) => text.clone(),
             other => other.to_string(),
         };
-        if told.len() > most || !told.bytes().all(|byte| byte.is_ascii_graphic()) {
+        if value.len() > max_len || !value.bytes().all(|byte| byte.is_ascii_graphic()) {
             return Err(format!(
-                "/{name}: syslog has room for {most} letters of ASCII there, without spaces"
+                "/{name}: must be at most {max_len} printable ASCII characters without spaces"
             ));
         }
-        write!(line, " {told}").map_err(|error| error.to_string())?;
+        write!(line, " {value}").map_err(|error| error.to_string())?;
     }
     line.push(' ');
     push_structured(document.get("structured_data"), &mut line)?;
@@ -305,44 +326,47 @@ fn line(document: &Value, time: i64) -> Result<String, String> {
     Ok(line)
 }
 
-/// Returns the number that a field names, or is.
-fn code(
+/// Returns the numeric code of a facility or severity given by name or number.
+fn parse_code(
     document: &Value,
     field: &str,
     mut codes: RangeInclusive<u8>,
     default: u8,
     name: impl Fn(u8) -> Option<&'static str>,
 ) -> Result<u8, String> {
-    let told = match &document[field] {
+    let value = match &document[field] {
         Value::Null => return Ok(default),
         Value::String(text) => text.to_lowercase(),
         other => other.to_string(),
     };
-    let found = codes.find(|code| name(*code) == Some(&told) || code.to_string() == told);
-    found.ok_or_else(|| format!("/{field}: syslog knows none of this name"))
+    let found = codes.find(|code| name(*code) == Some(&value) || code.to_string() == value);
+    found.ok_or_else(|| format!("/{field}: not a valid syslog name or code"))
 }
 
-/// Writes elements with their values.
+/// Appends the structured data elements and their parameters.
 fn push_structured(elements: Option<&Value>, line: &mut String) -> Result<(), String> {
-    let known = elements.and_then(Value::as_object);
-    let Some(elements) = known.filter(|elements| !elements.is_empty()) else {
+    let object = elements.and_then(Value::as_object);
+    let Some(elements) = object.filter(|elements| !elements.is_empty()) else {
         line.push('-');
         return Ok(());
     };
     let is_name = |name: &str| {
-        let mut letters = name.bytes();
+        let mut chars = name.bytes();
         (1..=32).contains(&name.len())
-            && letters.all(|letter| letter.is_ascii_graphic() && !b"=]\"".contains(&letter))
+            && chars.all(|ch| ch.is_ascii_graphic() && !b"=]\"".contains(&ch))
     };
     for (id, values) in elements {
         let values = values.as_object().filter(|_| is_name(id));
-        let values =
-            values.ok_or("/structured_data: has an element that syslog has no form for")?;
+        let values = values
+            .ok_or("/structured_data: each element must be an object with a valid syslog ID")?;
         line.push('[');
         line.push_str(id);
         for (name, value) in values {
             if !is_name(name) {
-                return Err("/structured_data: has a name that syslog does not allow".to_owned());
+                return Err(
+                    "/structured_data: contains a parameter name that syslog does not allow"
+                        .to_owned(),
+                );
             }
             line.push(' ');
             line.push_str(name);
@@ -350,11 +374,11 @@ fn push_structured(elements: Option<&Value>, line: &mut String) -> Result<(), St
             let text = value
                 .as_str()
                 .map_or_else(|| value.to_string(), str::to_owned);
-            for letter in text.chars() {
-                if matches!(letter, '"' | '\\' | ']') {
+            for ch in text.chars() {
+                if matches!(ch, '"' | '\\' | ']') {
                     line.push('\\');
                 }
-                line.push(letter);
+                line.push(ch);
             }
             line.push('"');
         }

@@ -1,48 +1,48 @@
-//! Format `text`: each line is a message.
+//! The `text` format: one message per line.
 
 use std::sync::Arc;
 
-use hermod_sdk::{ConnectorConfig, Message, Problems, TransformError, get_path};
+use hermod_sdk::{ConfigProblems, ConnectorConfig, Message, TransformError, get_path};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::{
-    Decoded, Decoder, DecoderConfig, Encoder, EncoderConfig, Format,
-    format::label,
+    Decoder, DecoderConfig, DecoderOutput, Encoder, EncoderConfig, Format,
+    format::set_content_type,
     records::{
         RecordFormat,
         csv::cell,
-        encoding::evident,
-        told::{self, Told},
-        whole::Whole,
+        encoding::detect_unambiguous,
+        told::{self, RecordOptions},
+        whole::BufferedRecordReader,
     },
 };
 
-pub(crate) const FORMAT: Format = Format::new("text", "Text", "Lines of text, as they are.")
+pub(crate) const FORMAT: Format = Format::new("text", "Text", "Plain text, one message per line.")
     .decodes::<TextDecoding>()
     .encodes::<TextEncoding>();
 
-/// Settings of `decode` with the format `text`.
+/// Options for `decode` with the `text` format.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
 pub struct TextDecoding {
-    /// Name under which a line stands in a JSON object, for nodes and sinks that need one. Without it the payload is the
-    /// line itself.
+    /// Wraps each line in a JSON object under this field name, for steps and sinks that require an
+    /// object. By default, the payload is the line itself.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1), example = &"line")]
     pub field: Option<String>,
-    /// Whether blank lines are messages too.
+    /// Whether to emit blank lines as messages.
     pub blank_lines: bool,
-    /// Encoding of the text, by its name on the web. Without it the text says.
+    /// The character encoding, as a WHATWG label. Detected automatically if not set.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1), example = &"windows-1252", extend("x-advanced" = true))]
     pub encoding: Option<String>,
 }
 
 impl ConnectorConfig for TextDecoding {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         if let Some(name) = &self.encoding {
             told::check_encoding(name, problems);
         }
@@ -60,55 +60,56 @@ impl DecoderConfig for TextDecoding {
 }
 
 impl Decoder for TextDecoding {
-    fn decode(&self, message: &Message, out: &mut Decoded) -> Result<(), TransformError> {
+    fn decode(&self, message: &Message, out: &mut DecoderOutput) -> Result<(), TransformError> {
         let bytes = message.payload.bytes();
         let encoding = match &self.encoding {
             Some(name) => told::encoding(name),
-            None => evident(&bytes),
+            None => detect_unambiguous(&bytes),
         };
-        let told = Told {
+        let options = RecordOptions {
             encoding,
-            ..Told::nothing(RecordFormat::Raw)
+            ..RecordOptions::nothing(RecordFormat::Raw)
         };
-        let lines = Whole::open(&bytes, told, None);
+        let lines = BufferedRecordReader::open(&bytes, options, None);
         let lines = lines.map_err(|doubt| TransformError::new(doubt.brief()))?;
         for line in lines {
             let text = line.made.payload;
             if !self.blank_lines && text.trim_ascii().is_empty() {
                 continue;
             }
-            let mut made = message.clone();
+            let mut decoded = message.clone();
             let text = match String::from_utf8(text) {
                 Ok(text) => text,
                 Err(error) => {
-                    made.payload = error.into_bytes().into();
+                    decoded.payload = error.into_bytes().into();
                     let line = line.line;
                     let reason = format!(
-                        "line {line}: is not UTF-8; set `encoding` if the text has another"
+                        "line {line}: invalid UTF-8; set `encoding` if the text uses a different encoding"
                     );
-                    out.push_broken(made, reason)?;
+                    out.push_broken(decoded, reason)?;
                     continue;
                 }
             };
             if let Some(field) = &self.field {
-                made.payload = json!({ field: text }).into();
-                label(&mut made, "application/json");
+                decoded.payload = json!({ field: text }).into();
+                set_content_type(&mut decoded, "application/json");
             } else {
-                made.payload = text.into();
-                label(&mut made, "text/plain");
+                decoded.payload = text.into();
+                set_content_type(&mut decoded, "text/plain");
             }
-            out.push(made)?;
+            out.push(decoded)?;
         }
         Ok(())
     }
 }
 
-/// Settings of `encode` with the format `text`: one field of the message as it is.
+/// Options for `encode` with the `text` format, which writes one field of the message as plain
+/// text.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct TextEncoding {
-    /// Dotted path of the field. A list or an object stands as JSON.
+    /// The dot-separated path of the field. Arrays and objects are written as JSON.
     #[schemars(length(min = 1), example = &"line")]
     pub field: String,
 }
@@ -130,11 +131,11 @@ impl Encoder for TextEncoding {
         let value = message.payload.value();
         let value = value.map_err(|error| TransformError::new(error.to_string()))?;
         let Some(text) = cell(get_path(value, &self.field), false) else {
-            let reason = format!("there is no field `{}`, or it is null", self.field);
+            let reason = format!("field `{}` is missing or null", self.field);
             return Err(TransformError::new(reason));
         };
         message.payload = text.into_owned().into();
-        label(&mut message, "text/plain");
+        set_content_type(&mut message, "text/plain");
         Ok(message)
     }
 }

@@ -1,18 +1,19 @@
-//! Small inputs that would decode to gigabytes, or overflow the stack, are rejected with the reason (I9).
+//! I9: small inputs that would decode to gigabytes or overflow the stack are rejected with a
+//! reason.
 
 use std::io::{Cursor, Write as _};
 
-use hermod_formats::{Decoded, decoder, encoder};
+use hermod_formats::{DecoderOutput, decoder, encoder};
 use hermod_sdk::Message;
 use serde_json::{Value, json};
 use zip::{CompressionMethod, ZipWriter, write::SimpleFileOptions};
 
-/// Returns the payloads that the data decodes to, or why it does not.
+/// Returns the decoded payloads, or the reason that decoding failed.
 fn decode(settings: &Value, data: Vec<u8>) -> Result<Vec<Value>, String> {
     let decoder = decoder(settings.as_object().unwrap()).unwrap();
-    let mut output = Decoded::default();
-    let done = decoder.decode(&Message::new("m", data), &mut output);
-    done.map_err(|error| error.reason)?;
+    let mut output = DecoderOutput::default();
+    let result = decoder.decode(&Message::new("m", data), &mut output);
+    result.map_err(|error| error.reason)?;
     let parts = output.take().into_iter();
     Ok(parts
         .map(|mut part| part.message.payload.value().unwrap().clone())
@@ -37,7 +38,7 @@ fn varint(mut number: usize) -> Vec<u8> {
     bytes
 }
 
-/// A length-delimited field of Protobuf.
+/// Encodes a length-delimited Protobuf field.
 fn field(number: u8, content: &[u8]) -> Vec<u8> {
     [&[number << 3 | 2], &varint(content.len())[..], content].concat()
 }
@@ -60,7 +61,7 @@ fn protobuf() -> Value {
 }
 
 #[test]
-fn i9_protobuf_is_measured_before_it_is_decoded() {
+fn i9_protobuf_size_is_checked_before_decoding() {
     let settings = protobuf();
     assert_rejected(&settings, field(1, b"").repeat(500_000), "is too large");
     let keys = (0..100_000).flat_map(|key| field(2, &[&[8], &varint(key)[..]].concat()));
@@ -95,7 +96,7 @@ fn i9_protobuf_is_measured_before_it_is_decoded() {
 }
 
 #[test]
-fn i9_a_message_that_its_schema_multiplies_is_decoded_alone() {
+fn i9_message_expanded_by_its_schema_is_decoded_alone() {
     let nulls = json!({"format": "avro", "schema": r#"{"type": "array", "items": "null"}"#});
     for (settings, ordinary, expanding) in [
         (protobuf(), field(1, b""), field(1, b"").repeat(1_000)),
@@ -108,7 +109,7 @@ fn i9_a_message_that_its_schema_multiplies_is_decoded_alone() {
 }
 
 #[test]
-fn i9_avro_counts_the_names_symbols_and_defaults_of_its_schema() {
+fn i9_avro_size_limit_counts_schema_names_symbols_and_defaults() {
     let long = "n".repeat(10_000);
     let list = |items: Value| json!({"format": "avro", "schema": json!({"type": "array", "items": items}).to_string()});
     let record = |field: Value| list(json!({"type": "record", "name": "R", "fields": [field]}));
@@ -168,7 +169,7 @@ fn zip(parts: &[(&str, &str)]) -> Vec<u8> {
     archive.finish().unwrap().into_inner()
 }
 
-/// A workbook whose cells all hold one shared string.
+/// Builds an XLSX workbook whose cells all reference one shared string.
 fn xlsx(cells: impl Iterator<Item = String>, text: &str) -> Vec<u8> {
     const TYPES: &str = "http://schemas.openxmlformats.org/officeDocument/2006/relationships";
     let relation = |kind: &str, target: &str| {
@@ -207,7 +208,8 @@ fn xlsx(cells: impl Iterator<Item = String>, text: &str) -> Vec<u8> {
     ])
 }
 
-/// A workbook with one repeated cell, and the empty rest of the sheet as LibreOffice writes it.
+/// Builds an ODS workbook with one repeated cell, followed by the empty rows that LibreOffice
+/// writes.
 fn ods(rows: usize, columns: usize) -> Vec<u8> {
     let content = format!(
         r#"<office:document-content><office:body><office:spreadsheet><table:table table:name="s"><table:table-row table:number-rows-repeated="{rows}"><table:table-cell table:number-columns-repeated="{columns}" office:value-type="string"><text:p>a</text:p></table:table-cell></table:table-row><table:table-row table:number-rows-repeated="1000000"><table:table-cell table:number-columns-repeated="16384"/></table:table-row></table:table></office:spreadsheet></office:body></office:document-content>"#
@@ -219,7 +221,7 @@ fn ods(rows: usize, columns: usize) -> Vec<u8> {
     ])
 }
 
-/// A workbook in the binary format, whose cells all hold one shared string.
+/// Builds a binary XLS workbook whose cells all reference one shared string.
 fn xls(cells: impl Iterator<Item = (u16, u16)>, text: &str) -> Vec<u8> {
     let record = |kind: u16, data: &[u8]| {
         [
@@ -266,7 +268,7 @@ fn xls(cells: impl Iterator<Item = (u16, u16)>, text: &str) -> Vec<u8> {
 }
 
 #[test]
-fn i9_workbooks_are_measured_before_their_sheets_are_read() {
+fn i9_workbook_size_is_checked_before_reading_sheets() {
     let csv = json!({"format": "csv"});
     let column = |rows: usize| (1..=rows).map(|row| format!("A{row}"));
     for ordinary in [

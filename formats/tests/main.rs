@@ -1,4 +1,5 @@
-//! Walks the list of formats: what each must have, whoever adds it, and what the book says of it.
+//! Checks that every registered format meets the common requirements, and generates the format
+//! reference in the manual.
 #![expect(
     clippy::unwrap_used,
     reason = "a test may end on what it did not expect"
@@ -10,40 +11,41 @@ use hermod_formats::{FORMATS, Format, decoder, encoder};
 use hermod_sdk::reference_keys;
 use serde_json::{Value, json};
 
-mod changes;
+mod compression;
+mod envelopes;
 mod limits;
 mod messages;
-mod packed;
 mod registry;
 mod syslog;
 
-/// Ends the part of the page that is by hand.
-const MARK: &str =
+/// Marks the end of the handwritten part of the page.
+const GENERATED_MARKER: &str =
     "<!-- From here on the page is written by `UPDATE_DOCS=1 cargo test -p hermod-formats`. -->";
 
-/// Returns schema and example settings of each direction that a format has, with the key that asks for it.
-fn sides(format: &Format) -> Vec<(&'static str, Value, Value)> {
+/// Returns the configuration key, schema and example settings for each direction that a format
+/// supports.
+fn supported_directions(format: &Format) -> Vec<(&'static str, Value, Value)> {
     let decode = format
         .decode
-        .map(|side| ("decode", side.schema(), side.example()));
+        .map(|direction| ("decode", direction.schema(), direction.example()));
     let encode = format
         .encode
-        .map(|side| ("encode", side.schema(), side.example()));
+        .map(|direction| ("encode", direction.schema(), direction.example()));
     decode.into_iter().chain(encode).collect()
 }
 
 #[test]
-fn every_format_describes_itself_and_takes_its_own_example() {
-    assert!(FORMATS.is_sorted_by(|one, next| one.name < next.name));
+fn every_format_is_documented_and_accepts_its_own_example() {
+    assert!(FORMATS.is_sorted_by(|previous, next| previous.name < next.name));
     for format in FORMATS {
         let name = format.name;
         assert!(
             format.summary.ends_with('.') && !format.title.is_empty(),
             "{name}"
         );
-        let sides = sides(format);
-        assert!(!sides.is_empty(), "{name}");
-        for (key, schema, example) in sides {
+        let directions = supported_directions(format);
+        assert!(!directions.is_empty(), "{name}");
+        for (key, schema, example) in directions {
             assert_eq!(schema["additionalProperties"], false, "{name} {key}");
             for field in reference_keys(&schema) {
                 assert!(
@@ -63,7 +65,7 @@ fn every_format_describes_itself_and_takes_its_own_example() {
     }
 }
 
-/// Returns what the book says of every format.
+/// Renders the reference for all formats.
 fn reference() -> String {
     let mut text = String::new();
     for format in FORMATS {
@@ -71,7 +73,7 @@ fn reference() -> String {
             "\n## `{}`: {}\n\n{}\n",
             format.name, format.title, format.summary
         );
-        for (key, schema, example) in sides(format) {
+        for (key, schema, example) in supported_directions(format) {
             let mut settings = json!({"format": format.name});
             for (name, value) in example.as_object().unwrap() {
                 settings[name] = value.clone();
@@ -85,9 +87,9 @@ fn reference() -> String {
             text += ":\n\n| key | type | default | what |\n|---|---|---|---|\n";
             for field in keys {
                 let default = field.default.replace("null", "–");
-                let what = field.what.replace('|', "\\|");
+                let description = field.what.replace('|', "\\|");
                 text += &format!(
-                    "| `{}` | {} | {default} | {what} |\n",
+                    "| `{}` | {} | {default} | {description} |\n",
                     field.path, field.kind
                 );
             }
@@ -97,16 +99,20 @@ fn reference() -> String {
 }
 
 #[test]
-fn the_page_of_the_book_lists_every_format() {
+fn reference_page_lists_every_format() {
     let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/formats-of-messages.md");
-    let present = fs::read_to_string(&page).unwrap();
-    let (notes, listed) = present.split_once(MARK).unwrap();
+    let current = fs::read_to_string(&page).unwrap();
+    let (handwritten, generated) = current.split_once(GENERATED_MARKER).unwrap();
     let expected = reference();
-    if listed.trim_start() != expected.trim_start() {
+    if generated.trim_start() != expected.trim_start() {
         assert!(
             std::env::var_os("UPDATE_DOCS").is_some(),
             "run UPDATE_DOCS=1 cargo test -p hermod-formats"
         );
-        fs::write(&page, format!("{notes}{MARK}\n{expected}")).unwrap();
+        fs::write(
+            &page,
+            format!("{handwritten}{GENERATED_MARKER}\n{expected}"),
+        )
+        .unwrap();
     }
 }

@@ -1,14 +1,18 @@
-//! What decoders make of messages, and encoders of them.
+//! Tests of decoding and encoding CSV, JSON and text messages.
 
-use hermod_formats::{Decoded, decoder, encoder};
-use hermod_sdk::{Message, Metadata, Payload};
+use hermod_formats::{DecoderOutput, decoder, encoder};
+use hermod_sdk::{Message, MessageMetadata, Payload};
 use serde_json::{Value, json};
 
-/// Decodes a body and returns the payloads, those of broken parts behind the reason; or why it cannot be decoded.
-pub(super) fn decoded(settings: &Value, body: impl Into<Payload>) -> Result<Vec<String>, String> {
+/// Decodes a body and returns its payloads, with malformed parts prefixed by their error. Fails if
+/// the whole body cannot be decoded.
+pub(super) fn decode_body(
+    settings: &Value,
+    body: impl Into<Payload>,
+) -> Result<Vec<String>, String> {
     let decoder =
         decoder(settings.as_object().unwrap()).unwrap_or_else(|problems| panic!("{problems}"));
-    let mut out = Decoded::default();
+    let mut out = DecoderOutput::default();
     let message = Message::new("m", body);
     decoder
         .decode(&message, &mut out)
@@ -24,11 +28,11 @@ pub(super) fn decoded(settings: &Value, body: impl Into<Payload>) -> Result<Vec<
     Ok(parts.collect())
 }
 
-pub(super) fn encoded(settings: &Value, payload: &str) -> Result<String, String> {
-    encoded_bytes(settings, payload).map(|data| String::from_utf8(data).unwrap())
+pub(super) fn encode_text(settings: &Value, payload: &str) -> Result<String, String> {
+    encode_bytes(settings, payload).map(|data| String::from_utf8(data).unwrap())
 }
 
-pub(super) fn encoded_bytes(settings: &Value, payload: &str) -> Result<Vec<u8>, String> {
+pub(super) fn encode_bytes(settings: &Value, payload: &str) -> Result<Vec<u8>, String> {
     let encoder =
         encoder(settings.as_object().unwrap()).unwrap_or_else(|problems| panic!("{problems}"));
     let message = encoder.encode(Message::new("m", payload.to_owned()));
@@ -37,46 +41,46 @@ pub(super) fn encoded_bytes(settings: &Value, payload: &str) -> Result<Vec<u8>, 
 }
 
 #[test]
-fn a_row_that_stands_alone_is_not_lost_for_the_names_of_columns() {
+fn single_data_row_is_not_mistaken_for_header() {
     let csv = json!({"format": "csv"});
-    let reason = decoded(&csv, "21.5;40\n").unwrap_err();
+    let reason = decode_body(&csv, "21.5;40\n").unwrap_err();
     assert!(reason.contains("has_header: false"), "{reason}");
     assert_eq!(
-        decoded(&csv, "id;name\n").unwrap(),
+        decode_body(&csv, "id;name\n").unwrap(),
         [""; 0],
         "an export without rows"
     );
 }
 
 #[test]
-fn a_table_is_read_however_a_program_has_saved_it() {
+fn csv_is_read_despite_encoding_bom_title_or_compression() {
     let rows = [r#"{"id":"1","name":"Zoë"}"#, r#"{"id":"2","name":"a;b"}"#];
     let text = "id;name\r\n1;Zoë\r\n2;\"a;b\"\r\n";
-    let wide: Vec<u8> = std::iter::once(0xfeff)
+    let utf16: Vec<u8> = std::iter::once(0xfeff)
         .chain(text.encode_utf16())
         .flat_map(u16::to_le_bytes)
         .collect();
-    let western: Vec<u8> = text.chars().map(|letter| letter as u8).collect();
-    let titled = format!("Customers\r\n\r\n{text}");
-    let marked = format!("\u{feff}{text}");
-    let packed = zstd::encode_all(text.as_bytes(), 1).unwrap();
+    let latin1: Vec<u8> = text.chars().map(|character| character as u8).collect();
+    let with_title = format!("Customers\r\n\r\n{text}");
+    let with_bom = format!("\u{feff}{text}");
+    let compressed = zstd::encode_all(text.as_bytes(), 1).unwrap();
     for body in [
         text.into(),
-        wide,
-        western,
-        titled.into(),
-        marked.into(),
-        packed,
+        utf16,
+        latin1,
+        with_title.into(),
+        with_bom.into(),
+        compressed,
     ] {
-        let found = decoded(&json!({"format": "csv"}), body.clone());
+        let found = decode_body(&json!({"format": "csv"}), body.clone());
         assert_eq!(found.unwrap(), rows, "{}", body.escape_ascii());
     }
 }
 
 #[test]
-fn rows_that_cannot_be_trusted_are_broken_and_the_others_are_not() {
+fn malformed_rows_are_flagged_without_affecting_others() {
     let csv = json!({"format": "csv"});
-    let found = decoded(&csv, "a,b\n1,2\n3\n5,6,7\n\n9,10\n").unwrap();
+    let found = decode_body(&csv, "a,b\n1,2\n3\n5,6,7\n\n9,10\n").unwrap();
     let expected = [
         r#"{"a":"1","b":"2"}"#,
         r#"line 3: the row has 1 fields, and there are 2 columns: {"a":"3"}"#,
@@ -85,16 +89,16 @@ fn rows_that_cannot_be_trusted_are_broken_and_the_others_are_not() {
     ];
     assert_eq!(found, expected);
     let keep = json!({"format": "csv", "uneven_rows": "keep"});
-    assert_eq!(decoded(&keep, "a,b\n3\n").unwrap(), [r#"{"a":"3"}"#]);
-    let open = decoded(&csv, "a,b\n1,\"2\n").unwrap();
+    assert_eq!(decode_body(&keep, "a,b\n3\n").unwrap(), [r#"{"a":"3"}"#]);
+    let unclosed = decode_body(&csv, "a,b\n1,\"2\n").unwrap();
     assert!(
-        open[0].starts_with("line 2: a quote opens and is never closed"),
-        "{open:?}"
+        unclosed[0].starts_with("line 2: a quote opens and is never closed"),
+        "{unclosed:?}"
     );
 }
 
 #[test]
-fn reasons_hold_nothing_of_the_message() {
+fn errors_do_not_leak_message_content() {
     for (settings, body) in [
         (json!({"format": "csv"}), "{\"secret\": 1}"),
         (json!({"format": "csv"}), "secret;a,b\n1;2,3\n"),
@@ -105,13 +109,13 @@ fn reasons_hold_nothing_of_the_message() {
             "{\"a\": [\n \"secret\" 1,\n 2]}\n",
         ),
     ] {
-        let reason = decoded(&settings, body).unwrap_err();
+        let reason = decode_body(&settings, body).unwrap_err();
         assert!(!reason.contains("secret"), "{reason}");
     }
 }
 
 #[test]
-fn json_stands_in_lines_in_arrays_and_in_lists() {
+fn decodes_json_from_lines_arrays_and_nested_lists() {
     let lines = json!({"format": "json_lines"});
     let both = [r#"{"n":1.10}"#, r#"{"n":2}"#];
     for body in [
@@ -119,9 +123,9 @@ fn json_stands_in_lines_in_arrays_and_in_lists() {
         "[{\"n\":1.10},\n{\"n\":2}]",
         "{\"n\":1.10} {\"n\":2}",
     ] {
-        assert_eq!(decoded(&lines, body).unwrap(), both, "{body}");
+        assert_eq!(decode_body(&lines, body).unwrap(), both, "{body}");
     }
-    let broken = decoded(&lines, "{\"n\":1}\nn=2\n{\"n\":3}\n").unwrap();
+    let broken = decode_body(&lines, "{\"n\":1}\nn=2\n{\"n\":3}\n").unwrap();
     assert_eq!(
         broken,
         [
@@ -132,27 +136,27 @@ fn json_stands_in_lines_in_arrays_and_in_lists() {
     );
     let list = json!({"format": "json", "list": "data.rows"});
     let body = r#"{"data": {"rows": [{"n": 1.10}, {"n": 2}]}}"#;
-    assert_eq!(decoded(&list, body).unwrap(), both);
+    assert_eq!(decode_body(&list, body).unwrap(), both);
     assert_eq!(
-        decoded(&list, r#"{"data": {"rows": []}}"#).unwrap(),
+        decode_body(&list, r#"{"data": {"rows": []}}"#).unwrap(),
         [""; 0]
     );
     assert_eq!(
-        decoded(&list, "{}").unwrap_err(),
+        decode_body(&list, "{}").unwrap_err(),
         "there is no list at `data.rows`"
     );
     let whole = json!({"format": "json"});
     assert_eq!(
-        decoded(&whole, "\u{feff}{ \"n\": 1E400 }").unwrap(),
+        decode_body(&whole, "\u{feff}{ \"n\": 1E400 }").unwrap(),
         ["{ \"n\": 1E400 }"]
     );
 }
 
 #[test]
-fn lines_of_text_may_stand_in_a_field() {
+fn text_lines_can_be_wrapped_in_field() {
     let text = "one\r\n\r\n \"two\"";
     assert_eq!(
-        decoded(&json!({"format": "text"}), text).unwrap(),
+        decode_body(&json!({"format": "text"}), text).unwrap(),
         ["one", " \"two\""]
     );
     let field = json!({"format": "text", "field": "line", "blank_lines": true});
@@ -161,34 +165,34 @@ fn lines_of_text_may_stand_in_a_field() {
         r#"{"line":""}"#,
         r#"{"line":" \"two\""}"#,
     ];
-    assert_eq!(decoded(&field, text).unwrap(), lines);
+    assert_eq!(decode_body(&field, text).unwrap(), lines);
 }
 
 #[test]
-fn text_that_is_pasted_or_in_an_old_encoding_is_read() {
+fn reads_code_fenced_and_legacy_encoded_text() {
     let row = [r#"{"a":"é"}"#];
     for (format, text) in [("csv", "a\né\n"), ("json", row[0]), ("json_lines", row[0])] {
         let settings = json!({"format": format});
         let pasted = format!("\n```{format}\n{text}\n```\n");
-        let pasted = decoded(&settings, pasted).unwrap();
+        let pasted = decode_body(&settings, pasted).unwrap();
         assert_eq!(pasted.concat().trim_end(), row[0], "{format}");
-        let old: Vec<u8> = text.chars().map(|letter| letter as u8).collect();
-        assert_eq!(decoded(&settings, old).unwrap(), row, "{format}");
+        let latin1: Vec<u8> = text.chars().map(|character| character as u8).collect();
+        assert_eq!(decode_body(&settings, latin1).unwrap(), row, "{format}");
     }
     let text = json!({"format": "text"});
-    assert_eq!(decoded(&text, b"caf\xe9\n".to_vec()).unwrap(), ["café"]);
+    assert_eq!(decode_body(&text, b"caf\xe9\n".to_vec()).unwrap(), ["café"]);
 }
 
 #[test]
-fn bytes_that_are_no_text_do_not_go_on_as_json() {
+fn invalid_utf8_is_not_passed_on_as_json() {
     let body = "{\"a\":\"Zoë Müller, Köln, Århus, Ærø?\"}".as_bytes();
     let body: Vec<u8> = body
         .iter()
         .map(|byte| if *byte == b'?' { 0xff } else { *byte })
         .collect();
-    let whole = decoded(&json!({"format": "json"}), body.clone()).unwrap_err();
+    let whole = decode_body(&json!({"format": "json"}), body.clone()).unwrap_err();
     assert!(whole.contains("not UTF-8"), "{whole}");
-    let line = decoded(&json!({"format": "json_lines"}), body).unwrap();
+    let line = decode_body(&json!({"format": "json_lines"}), body).unwrap();
     assert!(
         line[0].starts_with("line 1: a text in it is not UTF-8"),
         "{line:?}"
@@ -196,14 +200,14 @@ fn bytes_that_are_no_text_do_not_go_on_as_json() {
 }
 
 #[test]
-fn more_messages_than_are_made_of_one_are_refused_as_a_whole() {
-    let body = "1\n".repeat(Decoded::MESSAGES_MAX + 1);
-    let reason = decoded(&json!({"format": "text"}), body).unwrap_err();
+fn rejects_body_that_decodes_to_too_many_messages() {
+    let body = "1\n".repeat(DecoderOutput::MESSAGES_MAX + 1);
+    let reason = decode_body(&json!({"format": "text"}), body).unwrap_err();
     assert!(reason.contains("more than 100000 messages"), "{reason}");
 }
 
 #[test]
-fn messages_are_put_into_each_format() {
+fn encodes_messages_in_each_format() {
     let payload = "{\"a\": {\"b\": \"x,\\ny\"},\n \"n\": 0.10, \"z\": null}";
     for (settings, expected) in [
         (
@@ -221,28 +225,35 @@ fn messages_are_put_into_each_format() {
         ),
         (json!({"format": "text", "field": "a.b"}), "x,\ny"),
     ] {
-        assert_eq!(encoded(&settings, payload).unwrap(), expected, "{settings}");
-        assert!(encoded(&settings, "no JSON").is_err(), "{settings}");
+        assert_eq!(
+            encode_text(&settings, payload).unwrap(),
+            expected,
+            "{settings}"
+        );
+        assert!(encode_text(&settings, "no JSON").is_err(), "{settings}");
     }
     let text = json!({"format": "text", "field": "z"});
-    assert!(encoded(&text, payload).is_err());
+    assert!(encode_text(&text, payload).is_err());
 }
 
 #[test]
-fn the_label_of_a_payload_says_what_it_is_by_now() {
+fn content_type_tracks_current_payload_format() {
     let mut message = Message::new("m", "a,b\n1,2\n");
-    message.metadata.set(Metadata::CONTENT_TYPE, "text/csv");
+    message
+        .metadata
+        .set(MessageMetadata::CONTENT_TYPE, "text/csv");
     let settings = json!({"format": "csv"});
-    let mut out = Decoded::default();
+    let mut out = DecoderOutput::default();
     let decoder = decoder(settings.as_object().unwrap()).ok().unwrap();
     decoder.decode(&message, &mut out).unwrap();
-    let made = out.take().pop().unwrap().message;
-    let label = |message: &Message| message.metadata.get(Metadata::CONTENT_TYPE).cloned();
-    assert_eq!(label(&made).as_deref(), Some("application/json"));
+    let row = out.take().pop().unwrap().message;
+    let content_type =
+        |message: &Message| message.metadata.get(MessageMetadata::CONTENT_TYPE).cloned();
+    assert_eq!(content_type(&row).as_deref(), Some("application/json"));
     let settings = json!({"format": "csv", "columns": ["a"]});
     let encoder = encoder(settings.as_object().unwrap()).ok().unwrap();
     assert_eq!(
-        label(&encoder.encode(made).unwrap()).as_deref(),
+        content_type(&encoder.encode(row).unwrap()).as_deref(),
         Some("text/csv")
     );
 }

@@ -1,17 +1,17 @@
-//! Messages whose schemas stand in a registry, against Apicurio Registry.
+//! Tests of the schema registry format against Apicurio Registry.
 
-use hermod_formats::{Decoded, Decoder, Encoder, decoder, encoder};
+use hermod_formats::{Decoder, DecoderOutput, Encoder, decoder, encoder};
 use hermod_sdk::{ErrorKind, Message, TransformError};
-use hermod_testkit::Registry;
+use hermod_testkit::SchemaRegistryTestServer;
 use serde_json::{Value, json};
 
-/// Decodes as the engine does, and returns the payload or why there is none.
-async fn decoded(decoder: &dyn Decoder, data: &[u8]) -> Result<Value, String> {
+/// Decodes as the engine does, returning the payload or the error.
+async fn decode(decoder: &dyn Decoder, data: &[u8]) -> Result<Value, String> {
     let message = Message::new("m", data.to_vec());
     if let Some(preparing) = decoder.prepare(&message) {
         preparing.await.map_err(|error| error.report())?;
     }
-    let mut out = Decoded::default();
+    let mut out = DecoderOutput::default();
     decoder
         .decode(&message, &mut out)
         .map_err(|error| error.reason)?;
@@ -19,19 +19,22 @@ async fn decoded(decoder: &dyn Decoder, data: &[u8]) -> Result<Value, String> {
     Ok(serde_json::from_slice(&part.message.payload.bytes()).unwrap())
 }
 
-fn reader(registry: &Registry) -> std::sync::Arc<dyn Decoder> {
+fn registry_decoder(registry: &SchemaRegistryTestServer) -> std::sync::Arc<dyn Decoder> {
     let settings = json!({"format": "registry", "url": registry.url()});
     decoder(settings.as_object().unwrap()).unwrap_or_else(|problems| panic!("{problems}"))
 }
 
-fn writer(registry: &Registry, more: &Value) -> std::sync::Arc<dyn Encoder> {
+fn registry_encoder(
+    registry: &SchemaRegistryTestServer,
+    overrides: &Value,
+) -> std::sync::Arc<dyn Encoder> {
     let mut settings = json!({"format": "registry", "url": registry.url()});
-    let more = more.as_object().unwrap().clone();
-    settings.as_object_mut().unwrap().extend(more);
+    let overrides = overrides.as_object().unwrap().clone();
+    settings.as_object_mut().unwrap().extend(overrides);
     encoder(settings.as_object().unwrap()).unwrap_or_else(|problems| panic!("{problems}"))
 }
 
-async fn encoded(encoder: &dyn Encoder, document: &Value) -> Result<Vec<u8>, TransformError> {
+async fn encode(encoder: &dyn Encoder, document: &Value) -> Result<Vec<u8>, TransformError> {
     if let Some(preparing) = encoder.prepare() {
         preparing.await.unwrap();
     }
@@ -43,9 +46,9 @@ const PERSON: &str =
     r#"{"type":"record","name":"Person","fields":[{"name":"name","type":"string"}]}"#;
 
 #[tokio::test]
-async fn what_is_written_names_its_schema_and_is_read_again() {
-    let registry = Registry::start();
-    let reader = reader(&registry);
+async fn encoded_message_carries_schema_id_and_round_trips() {
+    let registry = SchemaRegistryTestServer::start();
+    let reader = registry_decoder(&registry);
     let kinds = [
         ("avro", PERSON),
         (
@@ -64,23 +67,23 @@ async fn what_is_written_names_its_schema_and_is_read_again() {
         if kind == "protobuf" {
             settings["message"] = json!("Person");
         }
-        let writer = writer(&registry, &settings);
-        let data = encoded(&*writer, &zoe).await.unwrap();
-        let told = registry.ask("GET", &format!("/subjects/{subject}/versions/latest"), "");
-        let told: Value = serde_json::from_str(&told).unwrap();
-        let id = u32::try_from(told["id"].as_u64().unwrap()).unwrap();
+        let writer = registry_encoder(&registry, &settings);
+        let data = encode(&*writer, &zoe).await.unwrap();
+        let response = registry.ask("GET", &format!("/subjects/{subject}/versions/latest"), "");
+        let response: Value = serde_json::from_str(&response).unwrap();
+        let id = u32::try_from(response["id"].as_u64().unwrap()).unwrap();
         assert_eq!(data[..5], [&[0][..], &id.to_be_bytes()].concat(), "{kind}");
-        assert_eq!(decoded(&*reader, &data).await.unwrap(), zoe, "{kind}");
-        let reason = encoded(&*writer, &json!({"name": 1})).await.unwrap_err();
+        assert_eq!(decode(&*reader, &data).await.unwrap(), zoe, "{kind}");
+        let reason = encode(&*writer, &json!({"name": 1})).await.unwrap_err();
         assert!(reason.reason.contains("/name"), "{kind}: {reason:?}");
     }
 
-    // A schema may be made of several.
+    // A schema may reference other schemas.
     let register = |subject: &str, body: Value| {
         let path = format!("/subjects/{subject}/versions");
-        let told: Value =
+        let response: Value =
             serde_json::from_str(&registry.ask("POST", &path, &body.to_string())).unwrap();
-        u32::try_from(told["id"].as_u64().unwrap()).unwrap()
+        u32::try_from(response["id"].as_u64().unwrap()).unwrap()
     };
     register("Person", json!({"schema": PERSON}));
     let order = r#"{"type":"record","name":"Order","fields":[{"name":"by","type":"Person"}]}"#;
@@ -88,29 +91,33 @@ async fn what_is_written_names_its_schema_and_is_read_again() {
     let id = register("order", json!({"schema": order, "references": references}));
     let data = [&[0][..], &id.to_be_bytes(), &[4], b"ab"].concat();
     let expected = json!({"by": {"name": "ab"}});
-    assert_eq!(decoded(&*reader, &data).await.unwrap(), expected);
+    assert_eq!(decode(&*reader, &data).await.unwrap(), expected);
 
-    let reason = decoded(&*reader, &[0, 0, 1, 0, 0, 4]).await.unwrap_err();
+    let reason = decode(&*reader, &[0, 0, 1, 0, 0, 4]).await.unwrap_err();
     assert_eq!(reason, "the registry has no schema 65536");
 }
 
-/// W9: a registry that is away makes no dead letters: what is known goes on, and the rest waits.
+/// W9: a registry outage causes no dead letters. Messages with cached schemas are decoded, and the
+/// rest wait.
 #[tokio::test]
-async fn w9_while_the_registry_is_away_known_schemas_go_on_and_others_wait() {
-    let mut registry = Registry::start();
+async fn w9_cached_schemas_decode_during_registry_outage_and_others_wait() {
+    let mut registry = SchemaRegistryTestServer::start();
     let settings = json!({"subject": "people", "type": "avro", "schema": PERSON});
-    let data = encoded(&*writer(&registry, &settings), &json!({"name": "ab"}))
-        .await
-        .unwrap();
-    let reader = reader(&registry);
-    decoded(&*reader, &data).await.unwrap();
+    let data = encode(
+        &*registry_encoder(&registry, &settings),
+        &json!({"name": "ab"}),
+    )
+    .await
+    .unwrap();
+    let reader = registry_decoder(&registry);
+    decode(&*reader, &data).await.unwrap();
 
     registry.kill();
-    let again = decoded(&*reader, &data).await;
+    let again = decode(&*reader, &data).await;
     assert_eq!(again.unwrap(), json!({"name": "ab"}));
     let unknown = Message::new("m", vec![0, 0, 0, 0, 99, 1]);
-    let waits = reader.prepare(&unknown).unwrap().await.unwrap_err();
-    assert_eq!(waits.kind(), ErrorKind::Unavailable, "{}", waits.report());
+    let error = reader.prepare(&unknown).unwrap().await.unwrap_err();
+    assert_eq!(error.kind(), ErrorKind::Unavailable, "{}", error.report());
 
     registry.restart();
     reader.prepare(&unknown).unwrap().await.unwrap();

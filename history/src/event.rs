@@ -1,105 +1,108 @@
-//! Something that has happened.
+//! Events in the history of a node or workflow.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// What has happened.
+/// The kind of an event.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
 )]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
-pub enum Happened {
-    /// A node began for the first time.
+#[schemars(rename = "Happened")]
+pub enum HistoryEventKind {
+    /// A node started for the first time.
     NodeStarted,
-    /// A node was away: `text` says whether it was stopped or killed.
+    /// A node was down. `text` says whether it was stopped or killed.
     NodeAway,
-    /// A workflow began on a node.
+    /// A workflow started on a node.
     WorkflowStarted,
-    /// A workflow was handed from the node `from` to this one.
+    /// A workflow was handed over from the node `from` to this one.
     WorkflowMoved,
-    /// A workflow was taken over from the node `from`, which had let its lease run out.
+    /// A workflow was taken over from the node `from`, whose lease had expired.
     WorkflowTakenOver,
-    /// A workflow could not be run.
+    /// A workflow failed to run.
     WorkflowFailed,
-    /// A workflow has come to its end.
+    /// A workflow completed.
     WorkflowCompleted,
-    /// A source gave nothing: `text` says why.
+    /// A source was unavailable. `text` gives the reason.
     SourceAway,
-    /// A sink took nothing: `text` says why.
+    /// A sink was unavailable. `text` gives the reason.
     SinkAway,
-    /// There was no room for new messages.
+    /// There was no capacity for new messages.
     NoRoom,
-    /// Somebody has made a workflow, or saved a new version.
+    /// A user created a workflow or saved a new version.
     WorkflowPublished,
-    /// Somebody has let a workflow run.
+    /// A user started a workflow.
     WorkflowSwitchedOn,
-    /// Somebody has stopped a workflow.
+    /// A user stopped a workflow.
     WorkflowSwitchedOff,
-    /// Somebody has removed a workflow.
+    /// A user deleted a workflow.
     WorkflowRemoved,
-    /// Somebody has changed a source or sink.
+    /// A user changed a source or sink.
     ConnectionChanged,
-    /// Somebody has changed something else that may matter: `text` is the action of the journal.
+    /// A user made another administrative change. `text` is the audit log action.
     Administered,
-    /// People were told of something.
+    /// An alert was sent.
     Alert,
 }
 
-/// Something that has happened, at a moment or for a time.
+/// An event, either instantaneous or with a duration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
-pub struct Event {
-    /// When it began, in milliseconds since 1970.
+#[schemars(rename = "Event")]
+pub struct HistoryEvent {
+    /// Start time, in Unix milliseconds.
     pub at_ms: u64,
-    /// When it was over; absent while it lasts, and as `at_ms` where it was a moment.
+    /// End time. Absent while the event is ongoing, and equal to `at_ms` for an instantaneous
+    /// event.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until_ms: Option<u64>,
-    /// What it was.
-    pub kind: Happened,
-    /// The node that says so, or that it is about.
+    /// The kind of event.
+    pub kind: HistoryEventKind,
+    /// The node that reported the event or is affected by it.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub node: String,
-    /// The workflow that it is about.
+    /// The affected workflow.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub workflow: String,
-    /// The source, the sink, or what else it is about.
+    /// The affected source, sink or other component.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub part: String,
-    /// Why, in the words of the other side.
+    /// The reason, as reported by the external system.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub text: String,
-    /// The node that had the workflow before.
+    /// The node that previously ran the workflow.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub from: String,
-    /// Who has done it.
+    /// The user who caused the event.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub by: String,
-    /// The version of the workflow that came with it.
+    /// The workflow version associated with the event.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<u64>,
-    /// How often it was tried while it lasted.
+    /// Number of failed attempts during the event.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failures: Option<u64>,
-    /// Most messages that waited while it lasted.
+    /// Peak number of waiting messages during the event.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waiting: Option<u64>,
-    /// How many workflows it happened to, where it was more than one; `workflow` names none then.
+    /// Number of affected workflows, if more than one. `workflow` is then empty.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub workflows: Option<u64>,
 }
 
-impl Event {
-    /// Makes one that was a moment.
-    pub fn at(at_ms: u64, kind: Happened) -> Self {
+impl HistoryEvent {
+    /// Creates an instantaneous event.
+    pub fn at(at_ms: u64, kind: HistoryEventKind) -> Self {
         Self {
             until_ms: Some(at_ms),
             ..Self::since(at_ms, kind)
         }
     }
 
-    /// Makes one that lasts.
-    pub fn since(at_ms: u64, kind: Happened) -> Self {
+    /// Creates an ongoing event.
+    pub fn since(at_ms: u64, kind: HistoryEventKind) -> Self {
         Self {
             at_ms,
             until_ms: None,
@@ -117,28 +120,28 @@ impl Event {
         }
     }
 
-    /// Says which workflow it is about.
+    /// Sets the affected workflow.
     #[must_use]
     pub fn of(mut self, workflow: &str) -> Self {
         workflow.clone_into(&mut self.workflow);
         self
     }
 
-    /// Says which source, sink or other thing it is about.
+    /// Sets the affected source, sink or other component.
     #[must_use]
     pub fn part(mut self, part: &str) -> Self {
         part.clone_into(&mut self.part);
         self
     }
 
-    /// Says why.
+    /// Sets the reason.
     #[must_use]
     pub fn because(mut self, text: impl Into<String>) -> Self {
         self.text = text.into();
         self
     }
 
-    /// Says who has done it.
+    /// Sets the user who caused the event.
     #[must_use]
     pub fn by(mut self, user: &str) -> Self {
         user.clone_into(&mut self.by);

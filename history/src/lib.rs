@@ -1,26 +1,33 @@
-//! What was: figures of workflows and nodes, and what has happened to them, for thirty days.
+//! Metrics history and event history of workflows and nodes, retained for 30 days.
 //!
-//! A [`Recorder`] turns looks at what runs into figures of short steps and into [`Event`]s with a beginning and an end. A [`Book`] keeps
-//! them in a SQLite file of the node, thinner the older they are ([`Grain`]). What several nodes have kept is put together by
-//! [`Course::add`] and [`told`].
+//! A [`HistoryRecorder`] turns periodic snapshots of running workflows into per-interval metrics
+//! and into [`HistoryEvent`]s with a start and an end. A [`HistoryStore`] stores them in a SQLite
+//! file on the node and downsamples them as they age ([`MetricResolution`]).
+//! [`MetricsTimeSeries::add`] and [`merge_events`] merge the data of several nodes.
 //!
-//! Nothing here reads a clock: whoever uses it does.
+//! This crate never reads a clock; callers pass in the time.
 
-mod book;
-mod course;
+mod compat;
 mod event;
-mod figures;
-mod grain;
+mod metrics;
 mod recorder;
+mod resolution;
+mod series;
+mod store;
 mod timeline;
 
-pub use book::{Book, BookError};
-pub use course::{Course, Scope, Series};
-pub use event::{Event, Happened};
-pub use figures::{Figures, Subject};
-pub use grain::Grain;
-pub use recorder::{Arrival, News, Recorder, SinkSight, Trouble, WorkflowSight};
-pub use timeline::{gathered, told};
+#[doc(hidden)]
+pub use compat::*;
+pub use event::{HistoryEvent, HistoryEventKind};
+pub use metrics::{IntervalMetrics, MetricSubject};
+pub use recorder::{
+    HistoryBatch, HistoryRecorder, ObservedOutage, SinkCounterSample, WorkflowCounterSample,
+    WorkflowStartRecord,
+};
+pub use resolution::MetricResolution;
+pub use series::{HistoryScope, MetricSeries, MetricsTimeSeries};
+pub use store::{HistoryStore, HistoryStoreError};
+pub use timeline::{group_across_workflows, merge_events};
 
-/// How long anything is kept, in milliseconds.
-pub const KEPT_MS: u64 = 30 * 24 * 3_600_000;
+/// The retention period, in milliseconds.
+pub const RETENTION_MS: u64 = 30 * 24 * 3_600_000;

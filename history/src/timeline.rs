@@ -1,53 +1,62 @@
-//! What several nodes have to tell, as one person reads it.
+//! Merges the events of several nodes into one timeline.
 
 use std::collections::BTreeSet;
 
-use crate::{Event, Happened};
+use crate::{HistoryEvent, HistoryEventKind};
 
-/// An outage that goes on within this time is one: the node that had noticed it was restarted, or another one has taken over.
+/// Outages separated by at most this gap are merged: the reporting node restarted, or another node
+/// took over.
 const GAP_MS: u64 = 60_000;
 
-/// Sources and sinks that are saved within this time after a workflow came with it.
-const TOGETHER_MS: u64 = 100;
+/// Sources and sinks saved within this time after a workflow count as part of the same change.
+const SAME_CHANGE_MS: u64 = 100;
 
-/// A start within this time after its reason is told with that.
-const REASON_MS: u64 = 60_000;
+/// A workflow start within this time after its cause is merged into the cause.
+const CAUSE_WINDOW_MS: u64 = 60_000;
 
-/// Puts events in order, the newest first, and leaves out what another one tells already.
-pub fn told(mut events: Vec<Event>) -> Vec<Event> {
-    // What came with a new version is told with that.
-    events.sort_by_key(|event| (event.at_ms, event.kind != Happened::WorkflowPublished));
-    let mut all: Vec<Event> = Vec::with_capacity(events.len());
+/// Sorts events newest first and drops those that another event already covers.
+pub fn merge_events(mut events: Vec<HistoryEvent>) -> Vec<HistoryEvent> {
+    // Sort a new version first so that it absorbs the changes saved with it.
+    events.sort_by_key(|event| {
+        (
+            event.at_ms,
+            event.kind != HistoryEventKind::WorkflowPublished,
+        )
+    });
+    let mut merged: Vec<HistoryEvent> = Vec::with_capacity(events.len());
     for event in events {
-        let is_told = all.iter_mut().rev().any(|before| absorbs(before, &event));
-        if !is_told {
-            all.push(event);
+        let is_absorbed = merged
+            .iter_mut()
+            .rev()
+            .any(|earlier| absorbs(earlier, &event));
+        if !is_absorbed {
+            merged.push(event);
         }
     }
-    all.reverse();
-    all
+    merged.reverse();
+    merged
 }
 
-/// Makes one event of those that happened to many workflows at once, the newest first as they are given.
-pub fn gathered(events: Vec<Event>) -> Vec<Event> {
-    let mut all: Vec<(Event, BTreeSet<String>)> = Vec::with_capacity(events.len());
+/// Groups events that affected several workflows at once. Input and output are sorted newest first.
+pub fn group_across_workflows(events: Vec<HistoryEvent>) -> Vec<HistoryEvent> {
+    let mut merged: Vec<(HistoryEvent, BTreeSet<String>)> = Vec::with_capacity(events.len());
     for event in events.into_iter().rev() {
-        let mut latest = all.iter_mut().rev().take(GATHERED_AMONG);
-        let same = latest.find(|(before, _)| happened_together(before, &event));
-        let Some((before, workflows)) = same else {
+        let mut latest = merged.iter_mut().rev().take(GROUP_LOOKBACK);
+        let same = latest.find(|(earlier, _)| is_same_group(earlier, &event));
+        let Some((earlier, workflows)) = same else {
             let workflows = BTreeSet::from([event.workflow.clone()]);
-            all.push((event, workflows));
+            merged.push((event, workflows));
             continue;
         };
         workflows.insert(event.workflow);
-        before.until_ms = match (before.until_ms, event.until_ms) {
+        earlier.until_ms = match (earlier.until_ms, event.until_ms) {
             (Some(one), Some(other)) => Some(one.max(other)),
             _ => None,
         };
-        before.failures = sum(before.failures, event.failures);
-        before.waiting = sum(before.waiting, event.waiting);
+        earlier.failures = sum(earlier.failures, event.failures);
+        earlier.waiting = sum(earlier.waiting, event.waiting);
     }
-    let told = all.into_iter().rev().map(|(mut event, workflows)| {
+    let grouped = merged.into_iter().rev().map(|(mut event, workflows)| {
         if workflows.len() > 1 {
             event.workflow.clear();
             event.version = None;
@@ -55,64 +64,71 @@ pub fn gathered(events: Vec<Event>) -> Vec<Event> {
         }
         event
     });
-    told.collect()
+    grouped.collect()
 }
 
-/// So many of the latest events are looked at for one that happened together with another.
-const GATHERED_AMONG: usize = 50;
+/// Number of recent events to search for a matching group.
+const GROUP_LOOKBACK: usize = 50;
 
-/// Whether two events, the earlier first, are one to those who look at all workflows.
-fn happened_together(before: &Event, event: &Event) -> bool {
-    let is_of_many = matches!(
+/// Returns whether two events, the earlier one first, belong to the same cross-workflow group.
+fn is_same_group(earlier: &HistoryEvent, event: &HistoryEvent) -> bool {
+    let is_groupable = matches!(
         event.kind,
-        Happened::SourceAway
-            | Happened::SinkAway
-            | Happened::NoRoom
-            | Happened::WorkflowStarted
-            | Happened::WorkflowMoved
-            | Happened::WorkflowTakenOver
+        HistoryEventKind::SourceAway
+            | HistoryEventKind::SinkAway
+            | HistoryEventKind::NoRoom
+            | HistoryEventKind::WorkflowStarted
+            | HistoryEventKind::WorkflowMoved
+            | HistoryEventKind::WorkflowTakenOver
     );
-    let about = |event: &Event| (event.kind, event.part.clone(), event.from.clone());
-    let lasted = before
+    let key = |event: &HistoryEvent| (event.kind, event.part.clone(), event.from.clone());
+    let overlaps = earlier
         .until_ms
         .is_none_or(|until| event.at_ms <= until + GAP_MS);
-    is_of_many && lasted && about(before) == about(event)
+    is_groupable && overlaps && key(earlier) == key(event)
 }
 
-/// Whether an earlier event tells a later one as well.
-fn absorbs(before: &mut Event, event: &Event) -> bool {
+/// Merges `event` into `earlier` if that already covers it, and returns whether it did.
+fn absorbs(earlier: &mut HistoryEvent, event: &HistoryEvent) -> bool {
     match event.kind {
-        Happened::WorkflowStarted => {
-            let is_near = event.at_ms <= before.until_ms.unwrap_or(before.at_ms) + REASON_MS;
-            let is_why = match before.kind {
-                Happened::WorkflowPublished | Happened::WorkflowSwitchedOn => {
-                    before.workflow == event.workflow
+        HistoryEventKind::WorkflowStarted => {
+            let is_near =
+                event.at_ms <= earlier.until_ms.unwrap_or(earlier.at_ms) + CAUSE_WINDOW_MS;
+            let is_cause = match earlier.kind {
+                HistoryEventKind::WorkflowPublished | HistoryEventKind::WorkflowSwitchedOn => {
+                    earlier.workflow == event.workflow
                 }
-                Happened::NodeAway | Happened::NodeStarted => before.node == event.node,
+                HistoryEventKind::NodeAway | HistoryEventKind::NodeStarted => {
+                    earlier.node == event.node
+                }
                 _ => false,
             };
-            is_near && is_why
+            is_near && is_cause
         }
-        Happened::ConnectionChanged => {
-            let is_with = before.kind == Happened::WorkflowPublished && before.by == event.by;
-            is_with && event.at_ms <= before.at_ms + TOGETHER_MS
+        HistoryEventKind::ConnectionChanged => {
+            let is_same_change =
+                earlier.kind == HistoryEventKind::WorkflowPublished && earlier.by == event.by;
+            is_same_change && event.at_ms <= earlier.at_ms + SAME_CHANGE_MS
         }
-        Happened::SourceAway | Happened::SinkAway | Happened::NoRoom | Happened::WorkflowFailed => {
-            let is_same = (before.kind, &before.workflow, &before.part)
+        HistoryEventKind::SourceAway
+        | HistoryEventKind::SinkAway
+        | HistoryEventKind::NoRoom
+        | HistoryEventKind::WorkflowFailed => {
+            let is_same = (earlier.kind, &earlier.workflow, &earlier.part)
                 == (event.kind, &event.workflow, &event.part);
-            let goes_on = before
+            let continues = earlier
                 .until_ms
                 .is_none_or(|until| event.at_ms <= until + GAP_MS);
-            if !is_same || !goes_on {
+            if !is_same || !continues {
                 return false;
             }
-            // One that lasts is known by whoever saw it last.
-            before.until_ms = match (before.until_ms, event.until_ms) {
+            // The later report determines whether the event is still ongoing.
+            earlier.until_ms = match (earlier.until_ms, event.until_ms) {
                 (Some(one), Some(other)) => Some(one.max(other)),
                 _ => event.until_ms,
             };
-            before.failures = sum(before.failures, event.failures);
-            before.waiting = before.waiting.max(event.waiting);
+            earlier.failures = sum(earlier.failures, event.failures);
+            earlier.waiting = earlier.waiting.max(event.waiting);
             true
         }
         _ => false,
@@ -130,70 +146,85 @@ fn sum(one: Option<u64>, other: Option<u64>) -> Option<u64> {
 mod tests {
     use super::*;
 
-    fn outage(at_ms: u64, until_ms: Option<u64>, waiting: u64) -> Event {
-        Event {
+    fn outage(at_ms: u64, until_ms: Option<u64>, waiting: u64) -> HistoryEvent {
+        HistoryEvent {
             until_ms,
             waiting: Some(waiting),
             failures: Some(1),
-            ..Event::since(at_ms, Happened::SinkAway).of("w").part("pg")
+            ..HistoryEvent::since(at_ms, HistoryEventKind::SinkAway)
+                .of("w")
+                .part("pg")
         }
     }
 
     #[test]
-    fn an_outage_that_two_nodes_have_seen_is_one() {
+    fn merges_outage_seen_by_two_nodes() {
         let seen = vec![
             outage(100_000, Some(200_000), 5),
             outage(215_000, Some(300_000), 9),
             outage(900_000, None, 1),
         ];
-        let told = told(seen);
-        assert_eq!(told.len(), 2);
-        assert_eq!((told[0].at_ms, told[0].until_ms), (900_000, None));
-        assert_eq!((told[1].at_ms, told[1].until_ms), (100_000, Some(300_000)));
-        assert_eq!((told[1].waiting, told[1].failures), (Some(9), Some(2)));
+        let merged = merge_events(seen);
+        assert_eq!(merged.len(), 2);
+        assert_eq!((merged[0].at_ms, merged[0].until_ms), (900_000, None));
+        assert_eq!(
+            (merged[1].at_ms, merged[1].until_ms),
+            (100_000, Some(300_000))
+        );
+        assert_eq!((merged[1].waiting, merged[1].failures), (Some(9), Some(2)));
     }
 
     #[test]
-    fn an_outage_of_a_database_is_one_event_however_many_workflows_write_to_it() {
+    fn groups_database_outage_across_workflows() {
         let mut events: Vec<_> = (0..30)
             .map(|number| {
                 outage(100_000 + number, Some(200_000 + number), 5).of(&number.to_string())
             })
             .collect();
         events.push(outage(150_000, Some(160_000), 1).part("other"));
-        let told = gathered(told(events));
-        assert_eq!(told.len(), 2);
-        assert_eq!((told[0].workflows, &*told[0].workflow), (None, "w"));
-        assert_eq!((told[1].workflows, told[1].waiting), (Some(30), Some(150)));
-        assert_eq!((told[1].at_ms, told[1].until_ms), (100_000, Some(200_029)));
+        let grouped = group_across_workflows(merge_events(events));
+        assert_eq!(grouped.len(), 2);
+        assert_eq!((grouped[0].workflows, &*grouped[0].workflow), (None, "w"));
+        assert_eq!(
+            (grouped[1].workflows, grouped[1].waiting),
+            (Some(30), Some(150))
+        );
+        assert_eq!(
+            (grouped[1].at_ms, grouped[1].until_ms),
+            (100_000, Some(200_029))
+        );
     }
 
     #[test]
-    fn a_start_is_told_only_where_nothing_else_says_why() {
-        let start = |at_ms| Event {
+    fn reports_start_only_without_other_cause() {
+        let start = |at_ms| HistoryEvent {
             node: "n1".to_owned(),
-            ..Event::at(at_ms, Happened::WorkflowStarted).of("w")
+            ..HistoryEvent::at(at_ms, HistoryEventKind::WorkflowStarted).of("w")
         };
-        let away = Event {
+        let node_down = HistoryEvent {
             node: "n1".to_owned(),
             until_ms: Some(30_000),
-            ..Event::since(10_000, Happened::NodeAway)
+            ..HistoryEvent::since(10_000, HistoryEventKind::NodeAway)
         };
-        let published = Event::at(500_000, Happened::WorkflowPublished).of("w");
-        let with_it = Event::at(500_000, Happened::ConnectionChanged).part("pg");
+        let published = HistoryEvent::at(500_000, HistoryEventKind::WorkflowPublished).of("w");
+        let connection_changed =
+            HistoryEvent::at(500_000, HistoryEventKind::ConnectionChanged).part("pg");
         let events = vec![
-            with_it,
+            connection_changed,
             start(31_000),
-            away,
+            node_down,
             published,
             start(501_000),
             start(900_000),
         ];
-        let kinds: Vec<_> = told(events).iter().map(|event| event.kind).collect();
+        let kinds: Vec<_> = merge_events(events)
+            .iter()
+            .map(|event| event.kind)
+            .collect();
         let expected = [
-            Happened::WorkflowStarted,
-            Happened::WorkflowPublished,
-            Happened::NodeAway,
+            HistoryEventKind::WorkflowStarted,
+            HistoryEventKind::WorkflowPublished,
+            HistoryEventKind::NodeAway,
         ];
         assert_eq!(kinds, expected);
     }

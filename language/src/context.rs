@@ -1,4 +1,5 @@
-//! What stands beside a message's payload, as a program sees it: `%id`, `%table`, `%metadata.NAME`.
+//! The message context that a program sees alongside the payload: `%id`, `%table`,
+//! `%metadata.NAME`.
 
 use bytes::Bytes;
 use chrono::{DateTime, Utc};
@@ -14,59 +15,65 @@ use vrl::{
 
 use crate::json;
 
-/// Something beside the payload.
-struct Part {
+/// A field of the message context.
+struct MessageContextField {
     name: &'static str,
     kind: fn() -> Kind,
     is_writable: bool,
 }
 
-/// Everything that there is, in the order of the manual.
-const PARTS: &[Part] = &[
-    part("id", Kind::bytes, false),
-    part("operation", Kind::bytes, false),
-    part("database", Kind::bytes, true),
-    part("schema", Kind::bytes, true),
-    part("table", Kind::bytes, true),
-    part("key", || Kind::bytes().or_null(), true),
-    part("time", Kind::timestamp, false),
-    part("metadata", || Kind::object(texts()), true),
-    part("headers", || Kind::object(texts()), false),
-    part("before", Kind::json, false),
-    part(PAYLOAD, Kind::bytes, false),
+/// All context fields, in the order used in the manual.
+const FIELDS: &[MessageContextField] = &[
+    context_field("id", Kind::bytes, false),
+    context_field("operation", Kind::bytes, false),
+    context_field("database", Kind::bytes, true),
+    context_field("schema", Kind::bytes, true),
+    context_field("table", Kind::bytes, true),
+    context_field("key", || Kind::bytes().or_null(), true),
+    context_field("time", Kind::timestamp, false),
+    context_field("metadata", || Kind::object(string_map()), true),
+    context_field("headers", || Kind::object(string_map()), false),
+    context_field("before", Kind::json, false),
+    context_field(PAYLOAD, Kind::bytes, false),
 ];
 
-/// The payload as it is, for what is no JSON.
+/// The field that holds the raw payload, for messages that are not JSON.
 pub(crate) const PAYLOAD: &str = "payload";
 
-const fn part(name: &'static str, kind: fn() -> Kind, is_writable: bool) -> Part {
-    Part {
+const fn context_field(
+    name: &'static str,
+    kind: fn() -> Kind,
+    is_writable: bool,
+) -> MessageContextField {
+    MessageContextField {
         name,
         kind,
         is_writable,
     }
 }
 
-fn texts() -> Collection<Field> {
+fn string_map() -> Collection<Field> {
     Collection::from_unknown(Kind::bytes())
 }
 
-/// Returns the names of everything that there is.
+/// Returns the names of all context fields.
 pub(crate) fn names() -> impl Iterator<Item = &'static str> {
-    PARTS.iter().map(|part| part.name)
+    FIELDS.iter().map(|field| field.name)
 }
 
-/// Tells the compiler of what type everything is.
+/// Returns the type environment for the compiler.
 pub(crate) fn environment() -> ExternalEnv {
-    let known = PARTS.iter().map(|part| (part.name.into(), (part.kind)()));
-    let known: std::collections::BTreeMap<Field, Kind> = known.collect();
-    ExternalEnv::new_with_kind(Kind::object(Collection::any()), Kind::object(known))
+    let kinds = FIELDS
+        .iter()
+        .map(|field| (field.name.into(), (field.kind)()));
+    let kinds: std::collections::BTreeMap<Field, Kind> = kinds.collect();
+    ExternalEnv::new_with_kind(Kind::object(Collection::any()), Kind::object(kinds))
 }
 
-/// Forbids to change what a program may only read.
-pub(crate) fn protect(config: &mut CompileConfig) {
-    for part in PARTS.iter().filter(|part| !part.is_writable) {
-        let path = OwnedValuePath::single_field(part.name);
+/// Marks the fields that programs may not modify as read-only.
+pub(crate) fn mark_read_only(config: &mut CompileConfig) {
+    for field in FIELDS.iter().filter(|field| !field.is_writable) {
+        let path = OwnedValuePath::single_field(field.name);
         let path = OwnedTargetPath {
             prefix: PathPrefix::Metadata,
             path,
@@ -75,8 +82,8 @@ pub(crate) fn protect(config: &mut CompileConfig) {
     }
 }
 
-/// Returns what a program asks for.
-pub(crate) fn read(message: &Message, wanted: &[KeyString]) -> ObjectMap {
+/// Returns the requested context fields.
+pub(crate) fn read(message: &Message, names: &[KeyString]) -> ObjectMap {
     let text = |text: &Text| Value::String(text.clone());
     let value = |name: &str| match name {
         "id" => text(&message.id),
@@ -87,10 +94,13 @@ pub(crate) fn read(message: &Message, wanted: &[KeyString]) -> ObjectMap {
         "key" => message.key.clone().map_or(Value::Null, Value::Bytes),
         "time" => {
             let ms = message.event_time_ms.unwrap_or(message.ingest_time_ms);
-            Value::Timestamp(instant(ms))
+            Value::Timestamp(timestamp_from_millis(ms))
         }
         "metadata" => {
-            let pairs = message.metadata.iter().filter(|(name, _)| !is_ours(name));
+            let pairs = message
+                .metadata
+                .iter()
+                .filter(|(name, _)| !is_reserved(name));
             let pairs = pairs.map(|(name, value)| (KeyString::from(&**name), text(value)));
             Value::Object(pairs.collect())
         }
@@ -108,16 +118,16 @@ pub(crate) fn read(message: &Message, wanted: &[KeyString]) -> ObjectMap {
         PAYLOAD => Value::Bytes(message.payload.bytes()),
         _ => Value::Null,
     };
-    let values = wanted.iter().map(|name| (name.clone(), value(name)));
+    let values = names.iter().map(|name| (name.clone(), value(name)));
     values.collect()
 }
 
-/// Returns a time in milliseconds since 1970 as the language has it.
-pub(crate) fn instant(ms: i64) -> DateTime<Utc> {
+/// Converts Unix milliseconds to a VRL timestamp.
+pub(crate) fn timestamp_from_millis(ms: i64) -> DateTime<Utc> {
     DateTime::from_timestamp_millis(ms).unwrap_or_default()
 }
 
-/// Writes what a program has made of something back.
+/// Writes a modified context field back to the message.
 pub(crate) fn write(
     message: &mut Message,
     name: &str,
@@ -132,7 +142,7 @@ pub(crate) fn write(
             let bytes = value.as_bytes();
             Some(
                 bytes
-                    .ok_or_else(|| format!("`%{name}` can only be text"))?
+                    .ok_or_else(|| format!("`%{name}` must be a string"))?
                     .clone(),
             )
         }
@@ -141,7 +151,8 @@ pub(crate) fn write(
         message.key = bytes;
         return Ok(());
     }
-    let text = text(bytes.unwrap_or_default()).ok_or_else(|| format!("`%{name}` is no text"))?;
+    let text =
+        text(bytes.unwrap_or_default()).ok_or_else(|| format!("`%{name}` must be valid UTF-8"))?;
     match name {
         "database" => message.database = text,
         "schema" => message.schema = text,
@@ -150,28 +161,28 @@ pub(crate) fn write(
     Ok(())
 }
 
-/// Sets and removes pairs; those that stay keep their order.
-fn write_metadata(message: &mut Message, made: Option<&ObjectMap>) -> Result<(), String> {
-    let Some(made) = made else {
-        return Err("`%metadata` can only be an object of texts".to_owned());
+/// Sets and removes metadata entries. The remaining entries keep their order.
+fn write_metadata(message: &mut Message, updated: Option<&ObjectMap>) -> Result<(), String> {
+    let Some(updated) = updated else {
+        return Err("`%metadata` must be an object of strings".to_owned());
     };
-    let known: Vec<Text> = message
+    let existing: Vec<Text> = message
         .metadata
         .iter()
         .map(|(name, _)| name.clone())
         .collect();
-    let gone = |name: &&Text| !is_ours(name) && !made.contains_key(name);
-    for name in known.iter().filter(gone) {
+    let is_removed = |name: &&Text| !is_reserved(name) && !updated.contains_key(name);
+    for name in existing.iter().filter(is_removed) {
         message.metadata.remove(name);
     }
-    for (name, value) in made {
-        if is_ours(name) {
-            return Err(format!("`%metadata.{name}` is Hermod's own"));
+    for (name, value) in updated {
+        if is_reserved(name) {
+            return Err(format!("`%metadata.{name}` is reserved for Hermod"));
         }
-        let value = json::text(value);
+        let value = json::scalar_to_string(value);
         let value = value.ok_or_else(|| {
             format!(
-                "`%metadata.{name}` can only be text; make one with `to_string` or `encode_json`"
+                "`%metadata.{name}` must be a string; convert it with `to_string` or `encode_json`"
             )
         })?;
         message.metadata.set(name.as_str(), value);
@@ -179,8 +190,9 @@ fn write_metadata(message: &mut Message, made: Option<&ObjectMap>) -> Result<(),
     Ok(())
 }
 
-/// Returns whether a pair of metadata is the engine's: programs neither see nor change it.
-fn is_ours(name: &str) -> bool {
+/// Returns whether a metadata key is reserved for the engine. Programs can neither read nor modify
+/// it.
+fn is_reserved(name: &str) -> bool {
     name.starts_with("_hermod_")
 }
 
@@ -188,7 +200,7 @@ fn text(bytes: Bytes) -> Option<Text> {
     Text::try_from(bytes).ok()
 }
 
-/// Returns whether a message has a payload of its own to work on.
+/// Returns whether a message has a non-empty payload.
 pub(crate) fn has_payload(payload: &Payload) -> bool {
     !payload.is_empty()
 }

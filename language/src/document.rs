@@ -1,4 +1,4 @@
-//! What a program works on: the fields that it names, and nothing else of the message.
+//! The target of a program: only the message fields that it references.
 
 use serde_json::Value as Json;
 use vrl::{
@@ -9,26 +9,26 @@ use vrl::{
 
 use crate::{
     context::PAYLOAD,
-    json::{self, Unwritable},
+    json::{self, JsonEncodeError},
 };
 
-/// What a program names, as the compiler has found it.
+/// The fields that a program references, as reported by the compiler.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Names {
-    /// Fields of the payload, or none if it looks at the payload as a whole.
+pub(crate) struct ReferencedFields {
+    /// Top-level payload fields, or `None` if the program accesses the whole payload.
     pub(crate) fields: Option<Vec<KeyString>>,
-    /// What it names beside the payload.
-    pub(crate) beside: Vec<KeyString>,
-    /// Whether it sets something there.
-    pub(crate) sets_beside: bool,
+    /// Referenced context fields.
+    pub(crate) context: Vec<KeyString>,
+    /// Whether the program assigns to a context field.
+    pub(crate) writes_context: bool,
 }
 
-impl Names {
-    pub(crate) fn of(info: &ProgramInfo) -> Self {
+impl ReferencedFields {
+    pub(crate) fn from_program_info(info: &ProgramInfo) -> Self {
         let mut names = Self {
             fields: Some(Vec::new()),
-            beside: Vec::new(),
-            sets_beside: info
+            context: Vec::new(),
+            writes_context: info
                 .target_assignments
                 .iter()
                 .any(|path| path.prefix == PathPrefix::Metadata),
@@ -48,11 +48,11 @@ impl Names {
                     }
                 }
                 (PathPrefix::Metadata, None) => {
-                    names.beside = crate::context::names().map(KeyString::from).collect();
+                    names.context = crate::context::names().map(KeyString::from).collect();
                 }
                 (PathPrefix::Metadata, Some(name)) => {
-                    if !names.beside.contains(&name) {
-                        names.beside.push(name);
+                    if !names.context.contains(&name) {
+                        names.context.push(name);
                     }
                 }
             }
@@ -60,30 +60,30 @@ impl Names {
         names
     }
 
-    /// Returns whether it takes the payload as it came, so that it need be no JSON.
-    pub(crate) fn takes_raw(&self) -> bool {
-        self.beside.iter().any(|name| &**name == PAYLOAD)
+    /// Returns whether the program reads the raw payload, which then does not have to be JSON.
+    pub(crate) fn reads_raw_payload(&self) -> bool {
+        self.context.iter().any(|name| &**name == PAYLOAD)
     }
 
-    /// Returns whether it looks at the payload at all.
+    /// Returns whether the program accesses the payload's fields at all.
     pub(crate) fn reads_payload(&self) -> bool {
         self.fields.as_ref().is_none_or(|fields| !fields.is_empty())
     }
 }
 
-/// What a program is given of one message, and has made of it.
+/// A program's view of one message, including its modifications.
 #[derive(Debug)]
-pub(crate) struct Document {
+pub(crate) struct ProgramTarget {
     fields: Value,
-    beside: Value,
-    /// Fields that it has set or removed, in that order; an empty name stands for the payload as a whole.
+    context: Value,
+    /// Fields that were set or removed, in order. An empty name means the whole payload.
     changed: Vec<KeyString>,
-    changed_beside: Vec<KeyString>,
+    changed_context: Vec<KeyString>,
 }
 
-impl Document {
-    /// Takes the fields that a program names out of a payload.
-    pub(crate) fn new(names: &Names, root: &Json, beside: ObjectMap) -> Self {
+impl ProgramTarget {
+    /// Extracts the referenced fields from a payload.
+    pub(crate) fn new(names: &ReferencedFields, root: &Json, context: ObjectMap) -> Self {
         let fields = match (&names.fields, root) {
             (None, _) => json::to_value(root),
             (Some(names), Json::Object(fields)) => {
@@ -97,9 +97,9 @@ impl Document {
         };
         Self {
             fields,
-            beside: Value::Object(beside),
+            context: Value::Object(context),
             changed: Vec::new(),
-            changed_beside: Vec::new(),
+            changed_context: Vec::new(),
         }
     }
 
@@ -108,39 +108,40 @@ impl Document {
         !self.changed.is_empty()
     }
 
-    /// Returns what has to be written to the payload; everything else of it stays as it came.
-    pub(crate) fn changes(&self, root: &Json) -> Result<Changes, Unwritable> {
+    /// Returns the changes to write to the payload. Everything else stays unchanged.
+    pub(crate) fn changes(&self, root: &Json) -> Result<PayloadChanges, JsonEncodeError> {
         if self.changed.iter().any(KeyString::is_empty) {
-            return Ok(Changes::Whole(json::merged(root, &self.fields)?));
+            return Ok(PayloadChanges::Whole(json::merge(root, &self.fields)?));
         }
-        let made = self.changed.iter().map(|name| {
+        let updated = self.changed.iter().map(|name| {
             let value = self.fields.as_object().and_then(|fields| fields.get(name));
-            let value = value.map(|value| json::placed(root.get(name.as_str()), value));
-            let value = value.transpose().map_err(|error| error.below(name))?;
+            let value = value.map(|value| json::merge_optional(root.get(name.as_str()), value));
+            let value = value.transpose().map_err(|error| error.in_field(name))?;
             Ok((name.as_str().to_owned(), value))
         });
-        Ok(Changes::Fields(made.collect::<Result<_, _>>()?))
+        Ok(PayloadChanges::Fields(updated.collect::<Result<_, _>>()?))
     }
 
-    /// Returns what was changed beside the payload.
-    pub(crate) fn changed_beside(&self) -> impl Iterator<Item = (&KeyString, Option<&Value>)> {
-        let beside = self.beside.as_object();
-        let changed = self.changed_beside.iter();
-        changed.map(move |name| (name, beside.and_then(|beside| beside.get(name))))
+    /// Returns the modified context fields.
+    pub(crate) fn changed_context(&self) -> impl Iterator<Item = (&KeyString, Option<&Value>)> {
+        let context = self.context.as_object();
+        let changed = self.changed_context.iter();
+        changed.map(move |name| (name, context.and_then(|context| context.get(name))))
     }
 
-    fn part(&self, prefix: PathPrefix) -> &Value {
+    fn root(&self, prefix: PathPrefix) -> &Value {
         match prefix {
             PathPrefix::Event => &self.fields,
-            PathPrefix::Metadata => &self.beside,
+            PathPrefix::Metadata => &self.context,
         }
     }
 
-    /// Returns what a path leads into, and notes that it is changed.
-    fn change(&mut self, path: &OwnedTargetPath) -> &mut Value {
+    /// Returns the root value that a path refers to and marks the path's top-level field as
+    /// changed.
+    fn root_for_write(&mut self, path: &OwnedTargetPath) -> &mut Value {
         let (part, changed) = match path.prefix {
             PathPrefix::Event => (&mut self.fields, &mut self.changed),
-            PathPrefix::Metadata => (&mut self.beside, &mut self.changed_beside),
+            PathPrefix::Metadata => (&mut self.context, &mut self.changed_context),
         };
         let name = match path.path.segments.first() {
             Some(OwnedSegment::Field(name)) => name.clone(),
@@ -153,19 +154,19 @@ impl Document {
     }
 }
 
-/// What a program has made of a payload. Writing it cannot fail.
-pub(crate) enum Changes {
-    /// Another payload.
+/// A program's changes to a payload. Applying them cannot fail.
+pub(crate) enum PayloadChanges {
+    /// A replacement payload.
     Whole(Json),
-    /// Other fields; one without a value is removed.
+    /// Updated fields. A field without a value is removed.
     Fields(Vec<(String, Option<Json>)>),
 }
 
-impl Changes {
-    pub(crate) fn write(self, root: &mut Json) {
-        let made = match self {
-            Self::Whole(made) => return *root = made,
-            Self::Fields(made) => made,
+impl PayloadChanges {
+    pub(crate) fn apply(self, root: &mut Json) {
+        let updated = match self {
+            Self::Whole(updated) => return *root = updated,
+            Self::Fields(updated) => updated,
         };
         if !root.is_object() {
             *root = Json::Object(serde_json::Map::new());
@@ -173,7 +174,7 @@ impl Changes {
         let Some(fields) = root.as_object_mut() else {
             return;
         };
-        for (name, value) in made {
+        for (name, value) in updated {
             match value {
                 Some(value) => drop(fields.insert(name, value)),
                 None => drop(fields.shift_remove(&name)),
@@ -182,18 +183,18 @@ impl Changes {
     }
 }
 
-impl Target for Document {
+impl Target for ProgramTarget {
     fn target_insert(&mut self, path: &OwnedTargetPath, value: Value) -> Result<(), String> {
-        self.change(path).insert(&path.path, value);
+        self.root_for_write(path).insert(&path.path, value);
         Ok(())
     }
 
     fn target_get(&self, path: &OwnedTargetPath) -> Result<Option<&Value>, String> {
-        Ok(self.part(path.prefix).get(&path.path))
+        Ok(self.root(path.prefix).get(&path.path))
     }
 
     fn target_get_mut(&mut self, path: &OwnedTargetPath) -> Result<Option<&mut Value>, String> {
-        Ok(self.change(path).get_mut(&path.path))
+        Ok(self.root_for_write(path).get_mut(&path.path))
     }
 
     fn target_remove(
@@ -201,12 +202,12 @@ impl Target for Document {
         path: &OwnedTargetPath,
         compact: bool,
     ) -> Result<Option<Value>, String> {
-        Ok(self.change(path).remove(&path.path, compact))
+        Ok(self.root_for_write(path).remove(&path.path, compact))
     }
 }
 
-/// There are no secrets in a program's reach.
-impl SecretTarget for Document {
+/// Programs have no access to secrets.
+impl SecretTarget for ProgramTarget {
     fn get_secret(&self, _: &str) -> Option<&str> {
         None
     }

@@ -1,13 +1,13 @@
-//! Whatever a document holds, what a program does not touch leaves as it came.
+//! Property tests: fields that a program does not touch are preserved exactly.
 
 use std::sync::LazyLock;
 
 use hermod_sdk::Message;
 use proptest::prelude::*;
 
-use crate::{Fate, Program, Purpose};
+use crate::{Program, ProgramOutcome, ProgramPurpose};
 
-/// Text of a number as some program has written it.
+/// Generates JSON numbers in a variety of notations.
 fn number() -> impl Strategy<Value = String> {
     prop_oneof![
         any::<i64>().prop_map(|number| number.to_string()),
@@ -37,7 +37,7 @@ fn value() -> impl Strategy<Value = String> {
     })
 }
 
-/// An object whose keys stand in no order.
+/// Generates an object with keys in arbitrary order.
 fn object(inner: impl Strategy<Value = String>) -> impl Strategy<Value = String> {
     let fields = prop::collection::hash_map("[a-zA-Z_. äß]{1,6}", inner, 0..6);
     fields.prop_map(|fields| {
@@ -48,7 +48,7 @@ fn object(inner: impl Strategy<Value = String>) -> impl Strategy<Value = String>
     })
 }
 
-/// Programs that add the field `~`, each in another way.
+/// Programs that add the field `~`, each in a different way.
 static ADDING: LazyLock<Vec<Program>> = LazyLock::new(|| {
     let texts = [
         ".\"~\" = 1",
@@ -61,7 +61,7 @@ static ADDING: LazyLock<Vec<Program>> = LazyLock::new(|| {
 static COPYING: LazyLock<Program> = LazyLock::new(|| program(".b = .a"));
 
 fn program(text: &str) -> Program {
-    Program::compile(text, Purpose::Change, "").unwrap()
+    Program::compile(text, ProgramPurpose::Change, "").unwrap()
 }
 
 proptest! {
@@ -73,7 +73,7 @@ proptest! {
         let expected = format!("{}{end}\"~\":1}}", document.strip_suffix('}').unwrap());
         for program in &*ADDING {
             let mut message = Message::new("m", document.clone());
-            prop_assert_eq!(program.change(&mut message), Ok(Fate::GoesOn));
+            prop_assert_eq!(program.change(&mut message), Ok(ProgramOutcome::GoesOn));
             let changed = String::from_utf8(message.payload.bytes().to_vec()).unwrap();
             prop_assert_eq!(&changed, &expected, "{:?}", program);
         }

@@ -1,10 +1,12 @@
-//! What a program may call: the functions of the library that touch neither network, files nor environment and whose work is bounded.
+//! The functions available to programs: those of the VRL standard library that do bounded work and
+//! do not access the network, files or environment.
 //!
-//! Some of them are ours under the name of the library's ([`ours`]): they unpack and join up to a limit, read and write numbers exactly, and give the
-//! same answer however often a message is run.
+//! Some are replaced by Hermod's own implementations ([`overrides`]), which limit the size of
+//! decompressed and joined output, read and write numbers exactly, and return the same result each
+//! time a message is processed.
 
 mod checks;
-mod ours;
+mod overrides;
 mod yaml;
 
 use std::{fmt, sync::LazyLock};
@@ -20,64 +22,64 @@ use vrl::{
 };
 
 use crate::meter;
-pub(crate) use checks::{CHECKS, COUNTED, Check, NUMBER};
+pub(crate) use checks::{ArgumentCheck, CHECKS, COUNTED, NUMBER};
 
-/// Functions that programs do without.
-const LEFT_OUT: &[&str] = &[
-    // Their expressions may take for ever.
+/// Standard library functions that are not available.
+const EXCLUDED: &[&str] = &[
+    // Their patterns can take unbounded time.
     "match_datadog_query",
     "parse_grok",
     "parse_groks",
-    // They unpack or nest without a bound.
+    // They decompress or nest without a limit.
     "decode_lz4",
     "parse_ruby_hash",
-    // It reads numbers as objects.
+    // It parses numbers as objects.
     "parse_aws_cloudwatch_log_subscription_message",
-    // Their answers differ when a message is run again.
+    // Their results change when a message is reprocessed.
     "random_bool",
     "random_bytes",
     "random_float",
     "random_int",
-    // They are of use within Vector only.
+    // They are only useful inside Vector.
     "log",
     "type_def",
 ];
 
-/// What people are told of a function.
+/// Describes a function for users.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct FunctionInfo {
-    /// Its name.
+    /// The function's name.
     pub name: &'static str,
-    /// Its name with its arguments; those in brackets may be left out.
+    /// The name and parameters. Optional parameters are in brackets.
     pub signature: String,
-    /// What it is about, in a word.
+    /// The function's one-word category.
     pub category: String,
 }
 
-type Functions = Vec<Box<dyn Function>>;
+type FunctionList = Vec<Box<dyn Function>>;
 
-/// What people may call, and what [`guard`](crate::guard) puts into programs.
-pub(crate) static ALL: LazyLock<Functions> = LazyLock::new(|| {
+/// All user-callable functions, plus those that [`guard`](crate::guard) inserts.
+pub(crate) static ALL: LazyLock<FunctionList> = LazyLock::new(|| {
     let all = vrl::stdlib::all().into_iter();
-    let known = all.filter(|function| !LEFT_OUT.contains(&function.identifier()));
-    known.map(counted).chain(checks::functions()).collect()
+    let known = all.filter(|function| !EXCLUDED.contains(&function.identifier()));
+    known.map(metered).chain(checks::functions()).collect()
 });
 
-/// Returns every function that a program may call, by name.
+/// Returns every function that a program may call, sorted by name.
 pub fn functions() -> Vec<FunctionInfo> {
-    let known = ALL
+    let matching = ALL
         .iter()
         .filter(|function| !function.identifier().starts_with('_'));
-    let mut functions: Vec<FunctionInfo> = known.map(|function| info(&**function)).collect();
+    let mut functions: Vec<FunctionInfo> = matching.map(|function| info(&**function)).collect();
     functions.sort_by_key(|function| function.name);
     functions
 }
 
-/// Returns whether the answer of a function may be text; one that is not known is told of elsewhere.
-pub(crate) fn may_give_text(name: &str) -> bool {
-    let mut known = ALL.iter().filter(|function| function.identifier() == name);
-    known
+/// Returns whether a function may return a string. Unknown functions are reported elsewhere.
+pub(crate) fn may_return_string(name: &str) -> bool {
+    let mut matching = ALL.iter().filter(|function| function.identifier() == name);
+    matching
         .next()
         .is_some_and(|function| function.return_kind() & kind::BYTES != 0)
 }
@@ -100,29 +102,29 @@ fn info(function: &dyn Function) -> FunctionInfo {
     }
 }
 
-fn counted(inner: Box<dyn Function>) -> Box<dyn Function> {
-    let ours = ours::FUNCTIONS.iter();
-    let mut ours = ours.filter(|(name, _)| *name == inner.identifier());
-    let run = ours.next().map(|(_, run)| *run);
-    Box::new(Counted { inner, run })
+fn metered(inner: Box<dyn Function>) -> Box<dyn Function> {
+    let overrides = overrides::FUNCTIONS.iter();
+    let mut overrides = overrides.filter(|(name, _)| *name == inner.identifier());
+    let run = overrides.next().map(|(_, run)| *run);
+    Box::new(MeteredFunction { inner, run })
 }
 
-/// What a function of ours does with its arguments, which stand in the order of its parameters.
-type Run = fn(&[Option<Value>]) -> Resolved;
+/// The implementation of an overridden function. Receives its arguments in parameter order.
+type OverrideFn = fn(&[Option<Value>]) -> Resolved;
 
-/// A function of the library whose answers are counted, and which may be ours but for its name and type.
-struct Counted {
+/// Wraps a standard library function to meter its results, optionally replacing its implementation.
+struct MeteredFunction {
     inner: Box<dyn Function>,
-    run: Option<Run>,
+    run: Option<OverrideFn>,
 }
 
-impl fmt::Debug for Counted {
+impl fmt::Debug for MeteredFunction {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.inner.fmt(out)
     }
 }
 
-impl Function for Counted {
+impl Function for MeteredFunction {
     fn identifier(&self) -> &'static str {
         self.inner.identifier()
     }
@@ -163,24 +165,24 @@ impl Function for Counted {
     ) -> Compiled {
         let Some(run) = self.run else {
             let inner = self.inner.compile(state, ctx, arguments)?;
-            return Ok(Box::new(Answer(inner)));
+            return Ok(Box::new(MeteredCall(inner)));
         };
-        let given = self.inner.parameters().iter();
-        let given = given.map(|parameter| arguments.optional(parameter.keyword));
-        let given = given.collect();
-        Ok(Box::new(Ours {
+        let args = self.inner.parameters().iter();
+        let args = args.map(|parameter| arguments.optional(parameter.keyword));
+        let args = args.collect();
+        Ok(Box::new(OverrideCall {
             typed: self.inner.compile(state, ctx, arguments)?,
-            given,
+            args,
             run,
         }))
     }
 }
 
-/// A call whose answer is counted.
+/// A call whose result is metered.
 #[derive(Clone, Debug)]
-struct Answer(Box<dyn Expression>);
+struct MeteredCall(Box<dyn Expression>);
 
-impl Expression for Answer {
+impl Expression for MeteredCall {
     fn resolve(&self, ctx: &mut Context<'_>) -> Resolved {
         let value = self.0.resolve(ctx)?;
         meter::charge(&value)?;
@@ -192,28 +194,28 @@ impl Expression for Answer {
     }
 
     fn type_info(&self, state: &TypeState) -> TypeInfo {
-        checks::short_type(self.0.type_info(state))
+        checks::limit_type(self.0.type_info(state))
     }
 }
 
-/// A call of a function of ours; the library's says of what type it is.
+/// A call to an overridden function. The standard library's expression supplies the type.
 #[derive(Clone, Debug)]
-struct Ours {
+struct OverrideCall {
     typed: Box<dyn Expression>,
-    given: Vec<Option<Box<dyn Expression>>>,
-    run: Run,
+    args: Vec<Option<Box<dyn Expression>>>,
+    run: OverrideFn,
 }
 
-impl Expression for Ours {
+impl Expression for OverrideCall {
     fn resolve(&self, ctx: &mut Context<'_>) -> Resolved {
-        let given = self.given.iter();
-        let given = given.map(|one| one.as_ref().map(|one| one.resolve(ctx)).transpose());
-        let value = (self.run)(&given.collect::<Result<Vec<_>, _>>()?)?;
+        let args = self.args.iter();
+        let args = args.map(|arg| arg.as_ref().map(|arg| arg.resolve(ctx)).transpose());
+        let value = (self.run)(&args.collect::<Result<Vec<_>, _>>()?)?;
         meter::charge(&value)?;
         Ok(value)
     }
 
     fn type_info(&self, state: &TypeState) -> TypeInfo {
-        checks::short_type(self.typed.type_info(state))
+        checks::limit_type(self.typed.type_info(state))
     }
 }

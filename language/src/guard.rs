@@ -1,9 +1,10 @@
-//! Puts the counting of [`meter`](crate::meter) into a program before it is compiled.
+//! Instruments a program with [`meter`](crate::meter) calls before it is compiled.
 //!
-//! The library bounds neither how long a text may grow nor how much a value may hold, and a message's own fields could make a
-//! process run out of memory: `.price * .amount` repeats a text if the price is one. So whatever is joined, or kept
-//! once more, goes through a function that counts it, and what is multiplied through one that refuses text. Functions
-//! count what they give back by themselves ([`functions`](crate::functions)).
+//! VRL limits neither the length of a string nor the size of a value, so a message's own fields
+//! could exhaust the process's memory: `.price * .amount` repeats a string if the price is one.
+//! Values that are concatenated or stored again are therefore wrapped in a function that meters
+//! them, and multiplication operands in one that rejects strings. Functions meter their own results
+//! ([`functions`](crate::functions)).
 
 use vrl::{
     parser::{
@@ -17,27 +18,29 @@ use vrl::{
     path::{OwnedSegment, OwnedValuePath},
 };
 
-use crate::functions::{self, CHECKS, COUNTED, Check, NUMBER};
+use crate::functions::{self, ArgumentCheck, CHECKS, COUNTED, NUMBER};
 
-/// How deep expressions may stand in each other. A row of operators counts as well: each holds those before it.
+/// Maximum nesting depth of expressions. Operator chains count too, since each operator contains
+/// the preceding ones.
 const DEPTH_MAX: usize = 100;
-/// How deep calls of functions may stand in each other: the compiler looks at each of them twice as often as at the one around it.
+/// Maximum nesting depth of function calls. The compiler visits each call twice as often as its
+/// enclosing call.
 const CALLS_MAX: usize = 12;
-/// Expressions of one program: the compiler takes more time for each than for the one before.
+/// Maximum number of expressions in a program. Compile time per expression grows with their number.
 const EXPRESSIONS_MAX: usize = 2_000;
-/// Highest index that a program may set: the places before it are filled.
+/// Maximum array index that a program may assign to, because all preceding elements are filled in.
 pub(crate) const INDEX_MAX: isize = 65_535;
 
-/// Something that may not stand in a program.
-pub(crate) struct Refused {
+/// A construct that is not allowed in a program.
+pub(crate) struct InstrumentationError {
     pub(crate) span: Span,
     pub(crate) message: String,
 }
 
-/// Rewrites a program so that it counts what it does. Without `checks` it has the types that it was written with: then the compiler
-/// says what is wrong in the words of who wrote it.
-pub(crate) fn guard(program: Program, checks: bool) -> Result<Program, Refused> {
-    let mut guard = Guard {
+/// Rewrites a program to meter its work. Without `checks`, the original types are preserved, so
+/// that compiler errors refer to the program as the user wrote it.
+pub(crate) fn guard(program: Program, checks: bool) -> Result<Program, InstrumentationError> {
+    let mut guard = ProgramInstrumenter {
         checks,
         count: 0,
         depth: 0,
@@ -47,7 +50,7 @@ pub(crate) fn guard(program: Program, checks: bool) -> Result<Program, Refused> 
     for root in program.0 {
         let (span, root) = root.take();
         let root = match root {
-            RootExpr::Expr(expr) => RootExpr::Expr(guard.rewrite(expr, Use::Kept)?),
+            RootExpr::Expr(expr) => RootExpr::Expr(guard.rewrite(expr, ValueUsage::Stored)?),
             error @ RootExpr::Error(_) => error,
         };
         roots.push(Node::new(span, root));
@@ -55,130 +58,139 @@ pub(crate) fn guard(program: Program, checks: bool) -> Result<Program, Refused> 
     Ok(Program(roots))
 }
 
-type Rewritten = Result<Node<Expr>, Refused>;
+type RewriteResult = Result<Node<Expr>, InstrumentationError>;
 
-/// What becomes of the value of an expression.
+/// How the value of an expression is used.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Use {
-    /// It is only looked at.
-    Looked,
-    /// It is kept, or becomes part of another value: a copy is counted.
-    Kept,
-    /// It is multiplied, and may not be text.
+enum ValueUsage {
+    /// The value is only read.
+    Read,
+    /// The value is stored or becomes part of another value, so the copy is metered.
+    Stored,
+    /// The value is multiplied and must not be a string.
     Factor,
 }
 
-struct Guard {
+struct ProgramInstrumenter {
     checks: bool,
     count: usize,
     depth: usize,
     calls: usize,
 }
 
-impl Guard {
+impl ProgramInstrumenter {
     /// Rewrites an expression.
-    fn rewrite(&mut self, node: Node<Expr>, used: Use) -> Rewritten {
-        if used == Use::Factor && self.checks {
+    fn rewrite(&mut self, node: Node<Expr>, usage: ValueUsage) -> RewriteResult {
+        if usage == ValueUsage::Factor && self.checks {
             return self.factor(node);
         }
         let is_copied = matches!(node.inner(), Expr::Variable(_) | Expr::Query(_));
-        let node = self.expression(node, used)?;
-        Ok(if is_copied && used != Use::Looked {
+        let node = self.expression(node, usage)?;
+        Ok(if is_copied && usage != ValueUsage::Read {
             call(COUNTED, node)
         } else {
             node
         })
     }
 
-    /// Rewrites an operand of a multiplication. Whatever could be text goes through a function that refuses it.
-    fn factor(&mut self, node: Node<Expr>) -> Rewritten {
-        let is_looked_at = match node.inner() {
+    /// Rewrites a multiplication operand. Anything that could be a string is wrapped in a function
+    /// that rejects strings.
+    fn factor(&mut self, node: Node<Expr>) -> RewriteResult {
+        let needs_check = match node.inner() {
             Expr::Variable(_) | Expr::Query(_) => true,
             Expr::FunctionCall(function) => {
                 let function = function.inner();
-                let may_be_text = functions::may_give_text(&function.ident);
+                let may_be_text = functions::may_return_string(&function.ident);
                 if may_be_text && !function.abort_on_error {
                     let name = &function.ident;
                     let message = format!(
-                        "what `{name}` gives may be text, which cannot be multiplied; make a number of it with `to_float` or `to_int`"
+                        "`{name}` may return a string, which cannot be multiplied; convert it \
+                         with `to_float` or `to_int`"
                     );
-                    return Err(refused(&node, message));
+                    return Err(reject(&node, message));
                 }
                 may_be_text
             }
             Expr::Literal(literal)
                 if matches!(literal.inner(), Literal::String(_) | Literal::RawString(_)) =>
             {
-                return Err(refused(&node, "text cannot be multiplied"));
+                return Err(reject(&node, "a string cannot be multiplied"));
             }
             Expr::Assignment(_) => {
-                let message = "an assignment cannot be multiplied; write it on a line of its own";
-                return Err(refused(&node, message));
+                let message = "an assignment cannot be multiplied; move it to its own line";
+                return Err(reject(&node, message));
             }
             _ => false,
         };
-        let node = self.expression(node, Use::Factor)?;
-        Ok(if is_looked_at {
+        let node = self.expression(node, ValueUsage::Factor)?;
+        Ok(if needs_check {
             call(NUMBER, node)
         } else {
             node
         })
     }
 
-    /// Rewrites what stands in an expression; parts whose value is that of the whole are used as it is.
-    fn expression(&mut self, node: Node<Expr>, used: Use) -> Rewritten {
+    /// Rewrites the children of an expression. A child that supplies the expression's value
+    /// inherits its usage.
+    fn expression(&mut self, node: Node<Expr>, usage: ValueUsage) -> RewriteResult {
         if self.depth == DEPTH_MAX {
             let message = format!(
-                "more than {DEPTH_MAX} expressions stand in each other; give some of them a name: `part = …`"
+                "expressions are nested more than {DEPTH_MAX} levels deep; assign some of them \
+                 to variables: `part = …`"
             );
-            return Err(refused(&node, message));
+            return Err(reject(&node, message));
         }
         if self.count == EXPRESSIONS_MAX {
             let message = format!(
-                "a program has at most {EXPRESSIONS_MAX} expressions; share the work among several nodes"
+                "the program has more than {EXPRESSIONS_MAX} expressions; split it across several steps"
             );
-            return Err(refused(&node, message));
+            return Err(reject(&node, message));
         }
         self.count += 1;
         self.depth += 1;
         let (span, expr) = node.take();
-        let expr = self.inside(span, expr, used)?;
+        let expr = self.rewrite_children(span, expr, usage)?;
         self.depth -= 1;
         Ok(Node::new(span, expr))
     }
 
-    fn inside(&mut self, span: Span, expr: Expr, used: Use) -> Result<Expr, Refused> {
+    fn rewrite_children(
+        &mut self,
+        span: Span,
+        expr: Expr,
+        usage: ValueUsage,
+    ) -> Result<Expr, InstrumentationError> {
         Ok(match expr {
             Expr::Literal(literal) => match literal.inner() {
                 Literal::String(text) if text.as_literal_string().is_none() => {
                     let joined = Node::new(span, text.rewrite_to_concatenated_strings());
-                    self.rewrite(joined, used)?.into_inner()
+                    self.rewrite(joined, usage)?.into_inner()
                 }
                 _ => Expr::Literal(literal),
             },
-            Expr::Container(container) => {
-                Expr::Container(map(container, |container| self.container(container, used))?)
-            }
+            Expr::Container(container) => Expr::Container(map(container, |container| {
+                self.container(container, usage)
+            })?),
             Expr::IfStatement(node) => Expr::IfStatement(map(node, |node| {
                 Ok(IfStatement {
                     predicate: map(node.predicate, |one| self.predicate(one))?,
-                    if_node: map(node.if_node, |block| self.block(block, used))?,
+                    if_node: map(node.if_node, |block| self.block(block, usage))?,
                     else_node: node
                         .else_node
-                        .map(|node| map(node, |block| self.block(block, used)))
+                        .map(|node| map(node, |block| self.block(block, usage)))
                         .transpose()?,
                 })
             })?),
             Expr::Op(node) => Expr::Op(map(node, |Op(left, operator, right)| {
-                let each = match operator.inner() {
-                    Opcode::Mul => Use::Factor,
-                    Opcode::Add if used == Use::Factor => Use::Factor,
-                    Opcode::Add | Opcode::Merge => Use::Kept,
-                    Opcode::Or | Opcode::And | Opcode::Err => used,
-                    _ => Use::Looked,
+                let operand_usage = match operator.inner() {
+                    Opcode::Mul => ValueUsage::Factor,
+                    Opcode::Add if usage == ValueUsage::Factor => ValueUsage::Factor,
+                    Opcode::Add | Opcode::Merge => ValueUsage::Stored,
+                    Opcode::Or | Opcode::And | Opcode::Err => usage,
+                    _ => ValueUsage::Read,
                 };
-                let left = Box::new(self.rewrite(*left, each)?);
-                let right = Box::new(self.rewrite(*right, each)?);
+                let left = Box::new(self.rewrite(*left, operand_usage)?);
+                let right = Box::new(self.rewrite(*right, operand_usage)?);
                 Ok(Op(left, operator, right))
             })?),
             Expr::Assignment(node) => {
@@ -191,90 +203,101 @@ impl Guard {
             Expr::Unary(node) => Expr::Unary(map(node, |Unary::Not(not)| {
                 let not = map(not, |not| {
                     let (mark, inner) = not.take();
-                    Ok(Not::new(mark.span(), self.rewrite(*inner, Use::Looked)?))
+                    Ok(Not::new(
+                        mark.span(),
+                        self.rewrite(*inner, ValueUsage::Read)?,
+                    ))
                 })?;
                 Ok(Unary::Not(not))
             })?),
             Expr::Abort(node) => Expr::Abort(map(node, |abort| {
                 let message = abort
                     .message
-                    .map(|message| self.rewrite(*message, Use::Kept));
+                    .map(|message| self.rewrite(*message, ValueUsage::Stored));
                 Ok(Abort {
                     message: message.transpose()?.map(Box::new),
                 })
             })?),
             Expr::Return(node) => Expr::Return(map(node, |node| {
                 Ok(Return {
-                    expr: Box::new(self.rewrite(*node.expr, Use::Kept)?),
+                    expr: Box::new(self.rewrite(*node.expr, ValueUsage::Stored)?),
                 })
             })?),
             Expr::Variable(_) | Expr::Break(_) => expr,
         })
     }
 
-    fn container(&mut self, container: Container, used: Use) -> Result<Container, Refused> {
+    fn container(
+        &mut self,
+        container: Container,
+        usage: ValueUsage,
+    ) -> Result<Container, InstrumentationError> {
         Ok(match container {
             Container::Group(node) => {
-                let group = map(*node, |Group(inner)| Ok(Group(self.rewrite(inner, used)?)))?;
+                let group = map(*node, |Group(inner)| Ok(Group(self.rewrite(inner, usage)?)))?;
                 Container::Group(Box::new(group))
             }
-            Container::Block(node) => Container::Block(map(node, |block| self.block(block, used))?),
+            Container::Block(node) => {
+                Container::Block(map(node, |block| self.block(block, usage))?)
+            }
             Container::Array(node) => Container::Array(map(node, |items| {
                 items
                     .into_iter()
-                    .map(|item| self.rewrite(item, Use::Kept))
+                    .map(|item| self.rewrite(item, ValueUsage::Stored))
                     .collect::<Result<Array, _>>()
             })?),
             Container::Object(node) => Container::Object(map(node, |fields| {
                 let fields = fields.into_iter();
-                let fields =
-                    fields.map(|(name, value)| Ok((name, self.rewrite(value, Use::Kept)?)));
+                let fields = fields
+                    .map(|(name, value)| Ok((name, self.rewrite(value, ValueUsage::Stored)?)));
                 fields.collect::<Result<Object, _>>()
             })?),
         })
     }
 
     /// Rewrites a block; its value is that of its last expression.
-    fn block(&mut self, block: Block, used: Use) -> Result<Block, Refused> {
+    fn block(&mut self, block: Block, usage: ValueUsage) -> Result<Block, InstrumentationError> {
         let mut expressions = block.into_inner();
         let last = expressions.pop();
         let mut rewritten = Vec::with_capacity(expressions.len() + 1);
         for expression in expressions {
-            rewritten.push(self.rewrite(expression, Use::Looked)?);
+            rewritten.push(self.rewrite(expression, ValueUsage::Read)?);
         }
         if let Some(last) = last {
-            rewritten.push(self.rewrite(last, used)?);
+            rewritten.push(self.rewrite(last, usage)?);
         }
         Ok(Block(rewritten))
     }
 
-    fn predicate(&mut self, predicate: Predicate) -> Result<Predicate, Refused> {
+    fn predicate(&mut self, predicate: Predicate) -> Result<Predicate, InstrumentationError> {
         Ok(match predicate {
-            Predicate::One(one) => Predicate::One(Box::new(self.rewrite(*one, Use::Looked)?)),
+            Predicate::One(one) => Predicate::One(Box::new(self.rewrite(*one, ValueUsage::Read)?)),
             Predicate::Many(many) => {
-                let many = many.into_iter().map(|one| self.rewrite(one, Use::Looked));
+                let many = many
+                    .into_iter()
+                    .map(|one| self.rewrite(one, ValueUsage::Read));
                 Predicate::Many(many.collect::<Result<_, _>>()?)
             }
         })
     }
 
-    fn assignment(&mut self, assignment: Assignment) -> Result<Assignment, Refused> {
+    fn assignment(&mut self, assignment: Assignment) -> Result<Assignment, InstrumentationError> {
         Ok(match assignment {
             Assignment::Single { target, op, expr } => {
                 check_target(&target)?;
-                let expr = Box::new(self.rewrite(*expr, Use::Kept)?);
+                let expr = Box::new(self.rewrite(*expr, ValueUsage::Stored)?);
                 Assignment::Single { target, op, expr }
             }
             Assignment::Infallible { ok, err, op, expr } => {
                 check_target(&ok)?;
                 check_target(&err)?;
-                let expr = Box::new(self.rewrite(*expr, Use::Kept)?);
+                let expr = Box::new(self.rewrite(*expr, ValueUsage::Stored)?);
                 Assignment::Infallible { ok, err, op, expr }
             }
         })
     }
 
-    fn query(&mut self, query: Query) -> Result<Query, Refused> {
+    fn query(&mut self, query: Query) -> Result<Query, InstrumentationError> {
         let span = query.target.span();
         let target = map(query.target, |target| {
             Ok(match target {
@@ -282,7 +305,7 @@ impl Guard {
                     QueryTarget::FunctionCall(self.function(function, span)?)
                 }
                 QueryTarget::Container(container) => {
-                    QueryTarget::Container(self.container(container, Use::Looked)?)
+                    QueryTarget::Container(self.container(container, ValueUsage::Read)?)
                 }
                 other => other,
             })
@@ -290,12 +313,17 @@ impl Guard {
         Ok(Query { target, ..query })
     }
 
-    fn function(&mut self, call: FunctionCall, span: Span) -> Result<FunctionCall, Refused> {
+    fn function(
+        &mut self,
+        call: FunctionCall,
+        span: Span,
+    ) -> Result<FunctionCall, InstrumentationError> {
         if self.calls == CALLS_MAX {
-            return Err(Refused {
+            return Err(InstrumentationError {
                 span,
                 message: format!(
-                    "more than {CALLS_MAX} calls of functions stand in each other; give some of them a name: `part = …`"
+                    "function calls are nested more than {CALLS_MAX} levels deep; assign some \
+                     of them to variables: `part = …`"
                 ),
             });
         }
@@ -303,16 +331,16 @@ impl Guard {
         let checks = CHECKS
             .iter()
             .filter(|check| self.checks && check.function == &**call.ident.inner());
-        let checks: Vec<&Check> = checks.collect();
+        let checks: Vec<&ArgumentCheck> = checks.collect();
         let mut arguments = Vec::with_capacity(call.arguments.len());
         for (at, argument) in call.arguments.into_iter().enumerate() {
             let argument = map(argument, |FunctionArgument { ident, expr }| {
                 let named = ident.as_ref().map(|ident| ident.inner().as_ref());
                 let check = checks.iter().find(|check| match named {
                     Some(name) => name == check.argument,
-                    None => at == check.at,
+                    None => at == check.position,
                 });
-                let mut expr = self.rewrite(expr, Use::Looked)?;
+                let mut expr = self.rewrite(expr, ValueUsage::Read)?;
                 if let Some(check) = check {
                     expr = self::call(check.name, expr);
                 }
@@ -322,7 +350,7 @@ impl Guard {
         }
         let closure = call.closure.map(|closure| {
             map(closure, |FunctionClosure { variables, block }| {
-                let block = map(block, |block| self.block(block, Use::Kept))?;
+                let block = map(block, |block| self.block(block, ValueUsage::Stored))?;
                 Ok(FunctionClosure { variables, block })
             })
         });
@@ -336,8 +364,8 @@ impl Guard {
     }
 }
 
-/// Refuses to set an element far behind the end of a list.
-fn check_target(target: &Node<AssignmentTarget>) -> Result<(), Refused> {
+/// Rejects an assignment to an array index above the limit.
+fn check_target(target: &Node<AssignmentTarget>) -> Result<(), InstrumentationError> {
     let path: Option<&OwnedValuePath> = match target.inner() {
         AssignmentTarget::Query(query) => Some(query.path.inner()),
         AssignmentTarget::Internal(_, path) => path.as_ref(),
@@ -345,24 +373,24 @@ fn check_target(target: &Node<AssignmentTarget>) -> Result<(), Refused> {
         AssignmentTarget::Noop => None,
     };
     let mut segments = path.into_iter().flat_map(|path| &path.segments);
-    let is_far = |segment: &OwnedSegment| matches!(segment, OwnedSegment::Index(index) if index.unsigned_abs() > INDEX_MAX.unsigned_abs());
-    if segments.any(is_far) {
-        return Err(Refused {
+    let is_out_of_range = |segment: &OwnedSegment| matches!(segment, OwnedSegment::Index(index) if index.unsigned_abs() > INDEX_MAX.unsigned_abs());
+    if segments.any(is_out_of_range) {
+        return Err(InstrumentationError {
             span: target.span(),
-            message: format!("an element beyond {INDEX_MAX} cannot be set"),
+            message: format!("cannot assign to an array index above {INDEX_MAX}"),
         });
     }
     Ok(())
 }
 
-fn refused(node: &Node<Expr>, message: impl Into<String>) -> Refused {
-    Refused {
+fn reject(node: &Node<Expr>, message: impl Into<String>) -> InstrumentationError {
+    InstrumentationError {
         span: node.span(),
         message: message.into(),
     }
 }
 
-/// Puts a call of one of our own functions around an expression.
+/// Wraps an expression in a call to one of Hermod's check functions.
 fn call(name: &str, argument: Node<Expr>) -> Node<Expr> {
     let span = argument.span();
     let argument = FunctionArgument {
@@ -380,8 +408,8 @@ fn call(name: &str, argument: Node<Expr>) -> Node<Expr> {
 
 fn map<T, U>(
     node: Node<T>,
-    change: impl FnOnce(T) -> Result<U, Refused>,
-) -> Result<Node<U>, Refused> {
+    change: impl FnOnce(T) -> Result<U, InstrumentationError>,
+) -> Result<Node<U>, InstrumentationError> {
     let (span, inner) = node.take();
     Ok(Node::new(span, change(inner)?))
 }

@@ -1,7 +1,8 @@
-//! Between JSON and the values of the language, which know numbers of 64 bits only and sort the names of fields.
+//! Converts between JSON and VRL values, which have only 64-bit numbers and sorted object keys.
 //!
-//! What a number's value does not say, `1.10` or `18446744073709551615`, is kept beside it for as long as the program runs
-//! ([`meter::spell`]), and stands again wherever the program has put the number.
+//! If a number's value does not capture its notation, as with `1.10` or `18446744073709551615`, the
+//! original text is recorded for the duration of the run ([`meter::record_notation`]) and restored
+//! wherever the program puts that number.
 
 use hermod_sdk::{Payload, Text, parse_number};
 use serde_json::{Map, Number, Value as Json};
@@ -10,83 +11,83 @@ use vrl::{
     value::{KeyString, ObjectMap, Value},
 };
 
-use crate::meter::{self, Spelling};
+use crate::meter::{self, NumberNotation};
 
 /// A value that cannot be written as JSON.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Unwritable {
-    /// Names and indexes on the way to it, the last one first.
-    way: Vec<String>,
-    why: &'static str,
+pub(crate) struct JsonEncodeError {
+    /// The keys and indexes that lead to the value, innermost first.
+    path: Vec<String>,
+    reason: &'static str,
 }
 
-impl Unwritable {
-    fn new(why: &'static str) -> Self {
+impl JsonEncodeError {
+    fn new(reason: &'static str) -> Self {
         Self {
-            way: Vec::new(),
-            why,
+            path: Vec::new(),
+            reason,
         }
     }
 
-    pub(crate) fn below(mut self, name: impl std::fmt::Display) -> Self {
-        self.way.push(format!("{name}"));
+    pub(crate) fn in_field(mut self, name: impl std::fmt::Display) -> Self {
+        self.path.push(format!("{name}"));
         self
     }
 }
 
-impl std::fmt::Display for Unwritable {
+impl std::fmt::Display for JsonEncodeError {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let way: Vec<&str> = self.way.iter().rev().map(String::as_str).collect();
-        write!(out, "`.{}` {}", way.join("."), self.why)
+        let path: Vec<&str> = self.path.iter().rev().map(String::as_str).collect();
+        write!(out, "`.{}` {}", path.join("."), self.reason)
     }
 }
 
-/// Returns a value as a program sees it.
+/// Converts JSON to a VRL value.
 pub(crate) fn to_value(json: &Json) -> Value {
     match json {
         Json::Null => Value::Null,
         Json::Bool(flag) => Value::Boolean(*flag),
-        Json::Number(number) => number_of(number.as_str()),
+        Json::Number(number) => number_to_value(number.as_str()),
         Json::String(text) => Value::String(text.as_str().into()),
         Json::Array(items) => Value::Array(items.iter().map(to_value).collect()),
         Json::Object(fields) => Value::Object(object(fields.iter())),
     }
 }
 
-/// Returns fields as a program sees them.
+/// Converts JSON fields to a VRL object.
 pub(crate) fn object<'a>(fields: impl Iterator<Item = (&'a String, &'a Json)>) -> ObjectMap {
     fields
         .map(|(name, value)| (KeyString::from(name.as_str()), to_value(value)))
         .collect()
 }
 
-fn number_of(text: &str) -> Value {
+fn number_to_value(text: &str) -> Value {
     if text != "-0"
         && let Ok(whole) = text.parse::<i64>()
     {
         return Value::Integer(whole);
     }
-    // Every number of JSON has a nearest one of 64 bits, if only infinity.
+    // Every JSON number has a nearest 64-bit float, even if that is infinity.
     let nearest = text.parse::<f64>().unwrap_or_default();
     let number = NotNan::new(nearest).unwrap_or_default();
-    let is_plain = plain(nearest).is_some_and(|plain| plain.as_str() == text);
-    meter::spell(nearest.to_bits(), text, is_plain);
+    let is_plain = shortest_number(nearest).is_some_and(|plain| plain.as_str() == text);
+    meter::record_notation(nearest.to_bits(), text, is_plain);
     Value::Float(number)
 }
 
-fn plain(number: f64) -> Option<Number> {
+fn shortest_number(number: f64) -> Option<Number> {
     Number::from_f64(number)
 }
 
-/// Returns what a program has made of a value. What is equal to what stood there stays as it was written, and the fields of an
-/// object keep their order.
-pub(crate) fn merged(old: &Json, made: &Value) -> Result<Json, Unwritable> {
-    match (old, made) {
-        (Json::Object(fields), Value::Object(made)) => {
+/// Converts a program's result back to JSON. Unchanged values keep their original notation, and
+/// object fields keep their order.
+pub(crate) fn merge(old: &Json, updated: &Value) -> Result<Json, JsonEncodeError> {
+    match (old, updated) {
+        (Json::Object(fields), Value::Object(updated)) => {
             let mut merged = Map::new();
             let kept = fields.iter();
-            let kept = kept.filter_map(|(name, old)| Some((name, Some(old), made.get(name)?)));
-            let new = made
+            let kept = kept.filter_map(|(name, old)| Some((name, Some(old), updated.get(name)?)));
+            let new = updated
                 .iter()
                 .filter(|(name, _)| !fields.contains_key(name.as_str()));
             let new = new.map(|(name, value)| (name.as_str(), None, value));
@@ -94,74 +95,76 @@ pub(crate) fn merged(old: &Json, made: &Value) -> Result<Json, Unwritable> {
                 .map(|(name, old, value)| (name.as_str(), old, value))
                 .chain(new)
             {
-                let value = placed(old, value).map_err(|error| error.below(name))?;
+                let value = merge_optional(old, value).map_err(|error| error.in_field(name))?;
                 merged.insert(name.to_owned(), value);
             }
             Ok(Json::Object(merged))
         }
-        (Json::Array(items), Value::Array(made)) => {
-            let made = made.iter().enumerate();
-            let made = made
-                .map(|(at, value)| placed(items.get(at), value).map_err(|error| error.below(at)));
-            Ok(Json::Array(made.collect::<Result<_, _>>()?))
+        (Json::Array(items), Value::Array(updated)) => {
+            let updated = updated.iter().enumerate();
+            let updated = updated.map(|(at, value)| {
+                merge_optional(items.get(at), value).map_err(|error| error.in_field(at))
+            });
+            Ok(Json::Array(updated.collect::<Result<_, _>>()?))
         }
-        (Json::Object(_) | Json::Array(_), _) => to_json(made),
-        _ if to_value(old) == *made => Ok(old.clone()),
-        _ => to_json(made),
+        (Json::Object(_) | Json::Array(_), _) => to_json(updated),
+        _ if to_value(old) == *updated => Ok(old.clone()),
+        _ => to_json(updated),
     }
 }
 
-/// Returns what a program has put where something stood, or nothing did.
-pub(crate) fn placed(old: Option<&Json>, made: &Value) -> Result<Json, Unwritable> {
+/// Converts a value to JSON, merging it with the previous value if there was one.
+pub(crate) fn merge_optional(old: Option<&Json>, updated: &Value) -> Result<Json, JsonEncodeError> {
     match old {
-        Some(old) => merged(old, made),
-        None => to_json(made),
+        Some(old) => merge(old, updated),
+        None => to_json(updated),
     }
 }
 
-/// Returns a single value as text, numbers as they were written; nothing for what is none.
-pub(crate) fn text(value: &Value) -> Option<Text> {
+/// Formats a scalar as a string, keeping the original notation of numbers. Returns `None` for other
+/// values.
+pub(crate) fn scalar_to_string(value: &Value) -> Option<Text> {
     Some(match value {
         Value::String(text) => text.clone(),
         Value::Bytes(bytes) => Text::try_from(bytes.clone()).ok()?,
         Value::Integer(number) => number.to_string().into(),
-        Value::Float(number) => match meter::spelling(number.to_bits()) {
-            Spelling::Plain => number.to_string().into(),
-            Spelling::Own(text) => text.into(),
-            Spelling::Unclear => return None,
+        Value::Float(number) => match meter::notation(number.to_bits()) {
+            NumberNotation::Shortest => number.to_string().into(),
+            NumberNotation::Exact(text) => text.into(),
+            NumberNotation::Ambiguous => return None,
         },
         Value::Boolean(flag) => flag.to_string().into(),
-        Value::Timestamp(time) => instant(time).into(),
+        Value::Timestamp(time) => format_timestamp(time).into(),
         _ => return None,
     })
 }
 
 /// Returns a value as JSON.
-pub(crate) fn to_json(value: &Value) -> Result<Json, Unwritable> {
+pub(crate) fn to_json(value: &Value) -> Result<Json, JsonEncodeError> {
     Ok(match value {
         Value::Null => Json::Null,
         Value::Boolean(flag) => Json::Bool(*flag),
         Value::Integer(number) => Json::from(*number),
-        Value::Float(number) => Json::Number(written(number.into_inner())?),
+        Value::Float(number) => Json::Number(restore_number(number.into_inner())?),
         Value::String(text) => Json::String(text.to_string()),
         Value::Bytes(bytes) => {
             if let Ok(text) = str::from_utf8(bytes) {
                 Json::String(text.to_owned())
             } else {
-                let why = "holds bytes that are no text; write them with `encode_base64`";
-                return Err(Unwritable::new(why));
+                let reason = "is not valid UTF-8; encode it with `encode_base64`";
+                return Err(JsonEncodeError::new(reason));
             }
         }
         Value::Regex(regex) => Json::String(regex.to_string()),
-        Value::Timestamp(time) => Json::String(instant(time)),
+        Value::Timestamp(time) => Json::String(format_timestamp(time)),
         Value::Array(items) => {
             let items = items.iter().enumerate();
-            let items = items.map(|(at, item)| to_json(item).map_err(|error| error.below(at)));
+            let items = items.map(|(at, item)| to_json(item).map_err(|error| error.in_field(at)));
             Json::Array(items.collect::<Result<_, _>>()?)
         }
         Value::Object(fields) => {
             let fields = fields.iter().map(|(name, value)| {
-                let value = to_json(value).map_err(|error| error.below(name))?;
+                let value = to_json(value).map_err(|error| error.in_field(name))?;
                 Ok((name.as_str().to_owned(), value))
             });
             Json::Object(fields.collect::<Result<_, _>>()?)
@@ -169,25 +172,32 @@ pub(crate) fn to_json(value: &Value) -> Result<Json, Unwritable> {
     })
 }
 
-/// Spells a time as RFC 3339 does, in UTC.
-fn instant(time: &chrono::DateTime<chrono::Utc>) -> String {
+/// Formats a timestamp as RFC 3339 in UTC.
+fn format_timestamp(time: &chrono::DateTime<chrono::Utc>) -> String {
     time.to_rfc3339_opts(chrono::SecondsFormat::AutoSi, true)
 }
 
-/// Returns a number as it was written where the program got it from, or else in the shortest way.
-fn written(number: f64) -> Result<Number, Unwritable> {
-    let (written, why) = match meter::spelling(number.to_bits()) {
-        Spelling::Plain => (plain(number), "is a number that is too large to be written"),
-        Spelling::Own(text) => (parse_number(&text), "is a number that cannot be written"),
-        Spelling::Unclear => (
+/// Returns a number in its original notation if it was read from the input, and in its shortest
+/// form otherwise.
+fn restore_number(number: f64) -> Result<Number, JsonEncodeError> {
+    let (written, reason) = match meter::notation(number.to_bits()) {
+        NumberNotation::Shortest => (
+            shortest_number(number),
+            "is a number too large to represent in JSON",
+        ),
+        NumberNotation::Exact(text) => (
+            parse_number(&text),
+            "is a number that cannot be represented in JSON",
+        ),
+        NumberNotation::Ambiguous => (
             None,
-            "is one of several numbers that a program cannot tell apart",
+            "is ambiguous: several input numbers round to the same 64-bit float",
         ),
     };
-    written.ok_or_else(|| Unwritable::new(why))
+    written.ok_or_else(|| JsonEncodeError::new(reason))
 }
 
-/// Reads text as JSON, as the payload of a message is read.
+/// Parses JSON text the same way as a message payload.
 pub(crate) fn parse(text: Vec<u8>) -> Result<Value, String> {
     let mut payload = Payload::from(text);
     let json = payload.value().map_err(|error| error.to_string())?;

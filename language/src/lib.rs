@@ -1,15 +1,18 @@
-//! Hermod's language for conditions, mappings and routes: VRL, the language of Vector, with bounds and exact numbers.
+//! Hermod's expression language for conditions, mappings and routes: VRL, the Vector Remap
+//! Language, with resource limits and exact numbers.
 //!
-//! [`Program::compile`] reads a text and says at which character something is wrong. A program sees a message's payload as `.`, and
-//! what stands beside it as `%` (`context`). Only what it changes is written back, so that everything else leaves as it came
-//! (`document`). What it may use up is counted (`meter`); `guard` puts the counting into the program, and `functions` is the
-//! list of what it may call.
+//! [`Program::compile`] compiles source text and reports errors with their positions. A program
+//! sees the message payload as `.` and the message context as `%` (`context`). Only modified fields
+//! are written back, so everything else is preserved exactly (`document`). Resource usage is
+//! metered (`meter`); `guard` instruments the program for this, and `functions` lists the functions
+//! it may call.
 //!
-//! With the feature `lua` there are scripts beside programs.
+//! The `lua` feature adds Lua scripts.
 
+mod compat;
 mod context;
+mod diagnostic;
 mod document;
-mod flaw;
 mod functions;
 mod guard;
 mod json;
@@ -18,11 +21,13 @@ mod lua;
 mod meter;
 mod program;
 
-pub use flaw::{Flaw, Flaws};
+#[doc(hidden)]
+pub use compat::*;
+pub use diagnostic::{ProgramDiagnostic, ProgramDiagnostics};
 pub use functions::{FunctionInfo, functions};
 #[cfg(feature = "lua")]
-pub use lua::Script;
-pub use program::{Fate, Program, Purpose, Refusal};
+pub use lua::LuaScript;
+pub use program::{Program, ProgramOutcome, ProgramPurpose, ProgramRunError};
 
 #[cfg(test)]
 mod exactness;

@@ -1,7 +1,9 @@
-//! Scripts in Lua (Luau), for what a program cannot say: loops, functions of one's own, several messages of one.
+//! Lua (Luau) scripts, for what VRL cannot express: loops, user-defined functions and emitting
+//! several messages.
 //!
-//! A script finds the payload in `msg` and changes it there. It reaches nothing else of the machine, and has the bounds of a program:
-//! Luau asks for leave at each turn of a loop, and in the middle of a search for a pattern.
+//! A script reads and modifies the payload in `msg`. It has no access to the host and has the same
+//! limits as a program: Luau calls the interrupt handler on each loop iteration and during pattern
+//! matching.
 
 mod value;
 
@@ -9,28 +11,29 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use crate::{
     context,
-    flaw::{Flaw, Flaws},
+    diagnostic::{ProgramDiagnostic, ProgramDiagnostics},
     meter,
-    program::Refusal,
+    program::ProgramRunError,
 };
 use hermod_sdk::{Message, Payload};
 use mlua::{Function, Lua, LuaOptions, StdLib, Table, Value, VmState};
-use value::Reading;
+use value::LuaOutputConverter;
 
-/// Longest text of a script.
+/// Maximum size of a script's source.
 const TEXT_BYTES_MAX: usize = 64 << 10;
 
-/// Most memory of a run.
+/// Maximum memory of one run.
 const MEMORY_MAX: usize = 128 << 20;
 
-/// A run that has taken more leaves no state behind for the next one.
-const MEMORY_KEPT: usize = 4 << 20;
+/// An interpreter that uses this much memory or more after a run is not reused.
+const REUSE_MEMORY_MAX: usize = 4 << 20;
 
-/// Most messages that one becomes, and most bytes of them.
+/// Maximum number of messages emitted per input message. The next constant limits their total size.
 const MESSAGES_MAX: usize = 100_000;
 const BYTES_MAX: usize = 32 << 20;
 
-/// Functions that a script may call. All others reach the machine, give other answers each time, or cannot be stopped.
+/// Global functions that a script may call. The others access the host, are nondeterministic or
+/// cannot be interrupted.
 const FUNCTIONS: &[&str] = &[
     "assert",
     "error",
@@ -50,7 +53,7 @@ const FUNCTIONS: &[&str] = &[
     "rawset",
 ];
 
-/// Libraries that it may use, each with what is left out of it.
+/// Libraries that a script may use, each with its excluded functions.
 const LIBRARIES: &[(&str, &[&str])] = &[
     ("bit32", &[]),
     ("math", &["noise", "random", "randomseed"]),
@@ -59,58 +62,60 @@ const LIBRARIES: &[(&str, &[&str])] = &[
     ("utf8", &[]),
 ];
 
-/// A script that was read; shared by everything that runs it.
+/// A compiled Lua script, shared by all of its callers.
 #[derive(Debug)]
-pub struct Script {
+pub struct LuaScript {
     text: String,
-    /// States that nobody works with at the moment.
-    idle: Mutex<Vec<State>>,
+    /// Pool of idle interpreters.
+    idle: Mutex<Vec<LuaInterpreter>>,
 }
 
-/// An interpreter with the script.
+/// An interpreter with the script loaded.
 #[derive(Debug)]
-struct State {
+struct LuaInterpreter {
     lua: Lua,
     script: Function,
-    /// What every run finds.
+    /// The read-only globals that every run inherits.
     base: Table,
-    /// Marks tables that are lists, since an empty one looks like an object.
+    /// Metatable that marks a table as an array, since an empty array looks like an object.
     list: Table,
 }
 
-/// What a script has made of one image of a message.
-struct Made {
+/// The result of running a script on one image of a message.
+struct ScriptOutput {
     payloads: Vec<Payload>,
-    /// Whether it has let out messages of its own.
-    is_several: bool,
+    /// Whether the script called `emit` or `drop`.
+    is_emitted: bool,
 }
 
-impl Script {
-    /// Reads a script.
+impl LuaScript {
+    /// Compiles a script.
     ///
     /// # Errors
-    /// What is wrong with it, and in which line.
-    pub fn compile(text: &str) -> Result<Self, Flaws> {
-        let whole = |message: String| Flaws::one(Flaw::new(text, (0, text.len()), message));
+    /// Returns the error and its line if the script is invalid.
+    pub fn compile(text: &str) -> Result<Self, ProgramDiagnostics> {
+        let whole_script_error = |message: String| {
+            ProgramDiagnostics::single(ProgramDiagnostic::new(text, (0, text.len()), message))
+        };
         if text.len() > TEXT_BYTES_MAX {
             let message = format!(
-                "{} bytes; a script has at most {TEXT_BYTES_MAX}",
+                "the script is {} bytes long; the limit is {TEXT_BYTES_MAX}",
                 text.len()
             );
-            return Err(whole(message));
+            return Err(whole_script_error(message));
         }
         if text.trim().is_empty() {
-            return Err(whole("there is no script".to_owned()));
+            return Err(whole_script_error("the script is empty".to_owned()));
         }
-        let state = State::new(text).map_err(|error| {
-            let (line, message) = said(&error);
+        let state = LuaInterpreter::new(text).map_err(|error| {
+            let (line, message) = describe_error(&error);
             let start = line.map_or(0, |line| {
                 text.split_inclusive('\n')
                     .take(line - 1)
                     .map(str::len)
                     .sum()
             });
-            Flaws::one(Flaw::new(text, (start, text.len()), message))
+            ProgramDiagnostics::single(ProgramDiagnostic::new(text, (start, text.len()), message))
         })?;
         Ok(Self {
             text: text.to_owned(),
@@ -118,49 +123,54 @@ impl Script {
         })
     }
 
-    /// Runs it on a message; returns what becomes of it. The image before a change is changed as well: what a script hides must not stand
-    /// open there.
+    /// Runs the script on a message and returns the resulting messages. The before image is also
+    /// transformed, so that it cannot expose data that the script redacts.
     ///
     /// # Errors
-    /// [`Refusal`] if the script fails, or what it has made cannot be written.
-    pub fn run(&self, mut message: Message) -> Result<Vec<Message>, Refusal> {
+    /// Returns [`ProgramRunError`] if the script fails or its output cannot be serialized.
+    pub fn run(&self, mut message: Message) -> Result<Vec<Message>, ProgramRunError> {
         let before = message.before.take();
-        let is_gone = !context::has_payload(&message.payload) && before.is_some();
-        if let Some(before) = before.clone().filter(|_| is_gone) {
+        let is_delete = !context::has_payload(&message.payload) && before.is_some();
+        if let Some(before) = before.clone().filter(|_| is_delete) {
             message.payload = before.into();
         }
-        let made = self.change(&mut message)?;
+        let output = self.run_on_image(&mut message)?;
         let image = before
-            .filter(|_| !is_gone && !made.is_several)
+            .filter(|_| !is_delete && !output.is_emitted)
             .and_then(|before| {
                 let mut old = message.clone();
                 old.payload = before.into();
-                // Databases often tell no more of an old row than its key: one on which the script fails does not go on.
-                let made = self.change(&mut old).ok()?;
-                (!made.is_several).then(|| made.payloads.first().map(Payload::bytes))?
+                // Databases often send only the key of the old row. If the script fails on it, the
+                // before image is dropped.
+                let output = self.run_on_image(&mut old).ok()?;
+                (!output.is_emitted).then(|| output.payloads.first().map(Payload::bytes))?
             });
         let id = message.id.clone();
-        let messages = made.payloads.into_iter().enumerate().map(|(at, payload)| {
-            let (payload, before) = if is_gone {
-                (Payload::absent(), Some(payload.bytes()))
-            } else {
-                (payload, image.clone())
-            };
-            Message {
-                id: if made.is_several {
-                    format!("{id}/{at}").into()
+        let messages = output
+            .payloads
+            .into_iter()
+            .enumerate()
+            .map(|(at, payload)| {
+                let (payload, before) = if is_delete {
+                    (Payload::absent(), Some(payload.bytes()))
                 } else {
-                    id.clone()
-                },
-                payload,
-                before,
-                ..message.clone()
-            }
-        });
+                    (payload, image.clone())
+                };
+                Message {
+                    id: if output.is_emitted {
+                        format!("{id}/{at}").into()
+                    } else {
+                        id.clone()
+                    },
+                    payload,
+                    before,
+                    ..message.clone()
+                }
+            });
         Ok(messages.collect())
     }
 
-    fn change(&self, message: &mut Message) -> Result<Made, Refusal> {
+    fn run_on_image(&self, message: &mut Message) -> Result<ScriptOutput, ProgramRunError> {
         meter::begin(message.ingest_time_ms, "", &message.id);
         let idle = self
             .idle
@@ -169,20 +179,22 @@ impl Script {
             .pop();
         let state = match idle {
             Some(state) => state,
-            None => State::new(&self.text).map_err(|error| refusal(&error))?,
+            None => LuaInterpreter::new(&self.text).map_err(|error| evaluation_error(&error))?,
         };
-        let made = state.run(message).map_err(|error| refusal(&error))?;
-        if state.lua.used_memory() < MEMORY_KEPT {
+        let output = state
+            .run(message)
+            .map_err(|error| evaluation_error(&error))?;
+        if state.lua.used_memory() < REUSE_MEMORY_MAX {
             self.idle
                 .lock()
                 .unwrap_or_else(PoisonError::into_inner)
                 .push(state);
         }
-        Ok(made)
+        Ok(output)
     }
 }
 
-impl State {
+impl LuaInterpreter {
     fn new(text: &str) -> mlua::Result<Self> {
         let libraries = StdLib::TABLE | StdLib::STRING | StdLib::UTF8 | StdLib::BIT | StdLib::MATH;
         let lua = Lua::new_with(libraries, LuaOptions::default())?;
@@ -192,9 +204,9 @@ impl State {
         for name in FUNCTIONS {
             base.raw_set(*name, globals.raw_get::<Value>(*name)?)?;
         }
-        for (name, left_out) in LIBRARIES {
+        for (name, excluded) in LIBRARIES {
             let library: Table = globals.raw_get(*name)?;
-            for function in *left_out {
+            for function in *excluded {
                 library.raw_set(*function, Value::Nil)?;
             }
             library.set_readonly(true);
@@ -212,11 +224,11 @@ impl State {
         base.set_readonly(true);
         let script = lua.load(text).set_name("=script").into_function()?;
         lua.set_interrupt(|_| {
-            // Whoever catches the error is stopped again at once.
-            if meter::excess().is_none() && meter::step().is_continue() {
+            // A script that catches the error is interrupted again immediately.
+            if meter::exceeded_limit().is_none() && meter::step().is_continue() {
                 return Ok(VmState::Continue);
             }
-            Err(mlua::Error::runtime("it is stopped"))
+            Err(mlua::Error::runtime("the script was interrupted"))
         });
         Ok(Self {
             lua,
@@ -226,7 +238,7 @@ impl State {
         })
     }
 
-    fn run(&self, message: &mut Message) -> mlua::Result<Made> {
+    fn run(&self, message: &mut Message) -> mlua::Result<ScriptOutput> {
         let lua = &self.lua;
         let environment = lua.create_table()?;
         let inherits = lua.create_table()?;
@@ -239,22 +251,22 @@ impl State {
             None => Value::String(lua.create_string(&bytes)?),
         };
         environment.raw_set("msg", &msg)?;
-        let beside = value::beside(lua, message)?;
-        environment.raw_set("metadata", beside.raw_get::<Value>("metadata")?)?;
-        environment.raw_set("message", &beside)?;
-        let reading = Reading {
+        let message_table = value::context_table(lua, message)?;
+        environment.raw_set("metadata", message_table.raw_get::<Value>("metadata")?)?;
+        environment.raw_set("message", &message_table)?;
+        let converter = LuaOutputConverter {
             list: self.list.clone(),
         };
         let emitted = Arc::new(Mutex::new((Vec::new(), 0_usize)));
-        let (known, writes) = (original.clone(), reading.clone());
+        let (emit_original, emit_converter) = (original.clone(), converter.clone());
         let out = emitted.clone();
         let emit = lua.create_function(move |_, value: Value| {
-            let payload = writes.payload(known.as_deref(), &value)?;
+            let payload = emit_converter.payload(emit_original.as_deref(), &value)?;
             let mut out = out.lock().unwrap_or_else(PoisonError::into_inner);
             out.1 += payload.size();
             if out.0.len() == MESSAGES_MAX || out.1 > BYTES_MAX {
                 return Err(mlua::Error::runtime(format!(
-                    "it lets out more than {MESSAGES_MAX} messages or {} MiB of one",
+                    "the script emits more than {MESSAGES_MAX} messages or {} MiB for one message",
                     BYTES_MAX >> 20
                 )));
             }
@@ -264,74 +276,77 @@ impl State {
         environment.raw_set("emit", emit)?;
         let is_dropped = Arc::new(std::sync::atomic::AtomicBool::new(false));
         let drops = is_dropped.clone();
-        let drop_it = lua.create_function(move |_, ()| {
+        let drop_fn = lua.create_function(move |_, ()| {
             drops.store(true, std::sync::atomic::Ordering::Relaxed);
             Ok(())
         })?;
-        environment.raw_set("drop", drop_it)?;
+        environment.raw_set("drop", drop_fn)?;
         self.script.set_environment(environment.clone())?;
         self.script.call::<()>(())?;
-        beside.raw_set("metadata", environment.raw_get::<Value>("metadata")?)?;
-        value::write_beside(message, &beside)?;
+        message_table.raw_set("metadata", environment.raw_get::<Value>("metadata")?)?;
+        value::write_context(message, &message_table)?;
         let payloads =
             std::mem::take(&mut *emitted.lock().unwrap_or_else(PoisonError::into_inner)).0;
         if !payloads.is_empty() || is_dropped.load(std::sync::atomic::Ordering::Relaxed) {
-            return Ok(Made {
-                is_several: true,
+            return Ok(ScriptOutput {
+                is_emitted: true,
                 payloads,
             });
         }
         let msg: Value = environment.raw_get("msg")?;
-        let mut payload = reading.payload(original.as_deref(), &msg)?;
+        let mut payload = converter.payload(original.as_deref(), &msg)?;
         if original.is_some() && payload.value().ok() == original.as_deref() {
             payload = message.payload.clone();
         } else if original.is_some() {
-            // Of a key that stands twice a value has one.
+            // A parsed value keeps only one occurrence of a duplicate key.
             message.payload.value_mut().map_err(mlua::Error::runtime)?;
             if let Ok(value) = payload.value_mut() {
                 payload = message.payload.derived(value.take());
             }
         }
-        Ok(Made {
+        Ok(ScriptOutput {
             payloads: vec![payload],
-            is_several: false,
+            is_emitted: false,
         })
     }
 }
 
-/// Returns what an error says, and the line of the script.
-fn said(error: &mlua::Error) -> (Option<usize>, String) {
+/// Returns the script line and the message of an error.
+fn describe_error(error: &mlua::Error) -> (Option<usize>, String) {
     let text = match error {
         mlua::Error::SyntaxError { message, .. } | mlua::Error::RuntimeError(message) => {
             message.clone()
         }
-        mlua::Error::MemoryError(_) => format!("it takes more than {} MiB", MEMORY_MAX >> 20),
-        mlua::Error::CallbackError { cause, .. } => return said(cause),
+        mlua::Error::MemoryError(_) => format!(
+            "the script uses more than {} MiB of memory",
+            MEMORY_MAX >> 20
+        ),
+        mlua::Error::CallbackError { cause, .. } => return describe_error(cause),
         other => other.to_string(),
     };
-    // What follows is the way to it.
+    // Drop the stack trace.
     let text = text
         .split("\nstack traceback:")
         .next()
         .unwrap_or_default()
         .trim();
-    let place = text
+    let location = text
         .strip_prefix("script:")
         .and_then(|rest| rest.split_once(':'));
-    let place =
-        place.and_then(|(line, rest)| Some((line.parse::<usize>().ok()?.max(1), rest.trim())));
-    match place {
+    let location =
+        location.and_then(|(line, rest)| Some((line.parse::<usize>().ok()?.max(1), rest.trim())));
+    match location {
         Some((line, rest)) => (Some(line), rest.to_owned()),
         None => (None, text.to_owned()),
     }
 }
 
-fn refusal(error: &mlua::Error) -> Refusal {
-    if let Some(excess) = meter::excess() {
-        return Refusal(format!("the script {}", excess.text()));
+fn evaluation_error(error: &mlua::Error) -> ProgramRunError {
+    if let Some(excess) = meter::exceeded_limit() {
+        return ProgramRunError(format!("the script {}", excess.description()));
     }
-    let (line, message) = said(error);
-    Refusal(match line {
+    let (line, message) = describe_error(error);
+    ProgramRunError(match line {
         Some(line) => format!("line {line}: {message}"),
         None => message,
     })

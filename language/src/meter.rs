@@ -1,6 +1,7 @@
-//! What one run of a program may use up, and what its functions know of the message.
+//! Per-run resource limits, and the message state that functions need.
 //!
-//! A run stays on one thread, so its counts stand in that thread's memory: functions of the language are given nothing else.
+//! A run stays on one thread, so its counters are thread-local. VRL offers no other way to pass
+//! state to functions.
 
 use std::{
     cell::{Cell, RefCell},
@@ -14,130 +15,134 @@ use hermod_sdk::Decimal;
 use rustix::time::{ClockId, clock_gettime};
 use vrl::{compiler::ExpressionError, value::Value};
 
-/// Processor time of one run.
+/// CPU time limit for one run.
 pub(crate) const TIME_MAX: Duration = Duration::from_secs(2);
-/// Bytes that one run makes, those included that it drops again.
+/// Maximum number of bytes that one run may allocate, including those it frees again.
 pub(crate) const BYTES_MAX: usize = 128 << 20;
-/// How deep a value may nest.
+/// Maximum nesting depth of a value.
 pub(crate) const DEPTH_MAX: usize = 128;
-/// Bytes that an element takes beside what it holds.
+/// Overhead of one element in bytes, excluding its contents.
 pub(crate) const ELEMENT_BYTES: usize = 64;
-/// Elements of a list that a run can make.
+/// Maximum number of array elements that one run can create.
 pub(crate) const ELEMENTS_MAX: usize = BYTES_MAX / ELEMENT_BYTES;
-/// Steps between two looks at the clock.
-const STEPS: u32 = 256;
-/// Bytes of a value that is worth a look of its own.
-const LARGE: usize = 64 << 10;
-/// Numbers whose place is kept from message to message.
-const NUMBERS_KEPT: usize = 1_000;
+/// Number of steps between clock checks.
+const CLOCK_CHECK_STEPS: u32 = 256;
+/// Size above which charging a value also triggers a clock check.
+const LARGE_VALUE_BYTES: usize = 64 << 10;
+/// Maximum capacity of the notation map that is retained between messages.
+const NOTATIONS_RETAINED: usize = 1_000;
 
-/// Why a run was stopped.
+/// The limit that aborted a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Excess {
+pub(crate) enum ExceededRunLimit {
     Time,
     Bytes,
     Depth,
 }
 
-impl Excess {
-    pub(crate) fn text(self) -> String {
+impl ExceededRunLimit {
+    pub(crate) fn description(self) -> String {
         match self {
             Self::Time => format!(
-                "works on one message for more than {} seconds",
+                "ran for more than {} seconds on one message",
                 TIME_MAX.as_secs()
             ),
-            Self::Bytes => format!("makes more than {} MiB of one message", BYTES_MAX >> 20),
-            Self::Depth => format!("makes a value that nests deeper than {DEPTH_MAX}"),
+            Self::Bytes => format!(
+                "allocated more than {} MiB for one message",
+                BYTES_MAX >> 20
+            ),
+            Self::Depth => format!("created a value nested more than {DEPTH_MAX} levels deep"),
         }
     }
 }
 
-/// How a number is written whose value the language has.
+/// The original notation of a floating-point value.
 #[derive(Clone, Debug, Default)]
-pub(crate) enum Spelling {
-    /// In the shortest way.
+pub(crate) enum NumberNotation {
+    /// The shortest form.
     #[default]
-    Plain,
-    /// As this text.
-    Own(String),
-    /// There are several that are one to the language, and not the same.
-    Unclear,
+    Shortest,
+    /// This exact text.
+    Exact(String),
+    /// Several different numbers map to the same floating-point value.
+    Ambiguous,
 }
 
 #[derive(Default)]
-struct Meter {
+struct RunMeter {
     bytes: Cell<usize>,
-    /// Steps since the last look at the clock.
+    /// Steps since the last clock check.
     steps: Cell<u32>,
-    /// Processor time at which the run is stopped; known from the first look on.
-    end: Cell<Option<Duration>>,
-    excess: Cell<Option<Excess>>,
+    /// CPU time at which the run is aborted. Set by the first clock check.
+    deadline: Cell<Option<Duration>>,
+    exceeded: Cell<Option<ExceededRunLimit>>,
     now_ms: Cell<i64>,
-    /// What ids are made from, and how many there are.
+    /// The seed for generated IDs, and the number of IDs generated so far.
     seed: RefCell<(String, u32)>,
-    /// How the numbers that were read are written, by the bits of their values.
-    spellings: RefCell<HashMap<u64, Spelling>>,
+    /// The notation of each number read, keyed by the bits of its value.
+    notations: RefCell<HashMap<u64, NumberNotation>>,
 }
 
 thread_local! {
-    static METER: Meter = Meter::default();
+    static METER: RunMeter = RunMeter::default();
 }
 
-/// Begins to count anew, for a message that was taken in at some time.
-/// Ids that it makes hang on `salt` and `id`.
+/// Resets the meter for a message ingested at `now_ms`. Generated IDs are derived from `salt` and
+/// `id`.
 pub(crate) fn begin(now_ms: i64, salt: &str, id: &str) {
     METER.with(|meter| {
         meter.bytes.set(0);
         meter.steps.set(0);
-        meter.end.set(None);
-        meter.excess.set(None);
+        meter.deadline.set(None);
+        meter.exceeded.set(None);
         meter.now_ms.set(now_ms);
-        let mut known = meter.seed.borrow_mut();
-        known.0.clear();
-        known.0.push_str(salt);
-        known.0.push('\n');
-        known.0.push_str(id);
-        known.1 = 0;
-        let mut spellings = meter.spellings.borrow_mut();
-        if spellings.capacity() > NUMBERS_KEPT {
-            // To empty a large one takes long, and most messages are small.
+        let mut stored = meter.seed.borrow_mut();
+        stored.0.clear();
+        stored.0.push_str(salt);
+        stored.0.push('\n');
+        stored.0.push_str(id);
+        stored.1 = 0;
+        let mut spellings = meter.notations.borrow_mut();
+        if spellings.capacity() > NOTATIONS_RETAINED {
+            // Clearing a large map is slow, and most messages are small.
             *spellings = HashMap::new();
         }
         spellings.clear();
     });
 }
 
-/// Counts a step, and looks at the clock from time to time.
+/// Counts a step and periodically checks the clock.
 pub(crate) fn step() -> ControlFlow<()> {
     METER.with(|meter| {
         let steps = meter.steps.get() + 1;
-        if steps < STEPS {
+        if steps < CLOCK_CHECK_STEPS {
             meter.steps.set(steps);
             return ControlFlow::Continue(());
         }
-        match meter.look() {
+        match meter.check_deadline() {
             Ok(()) => ControlFlow::Continue(()),
             Err(_) => ControlFlow::Break(()),
         }
     })
 }
 
-impl Meter {
-    /// Looks at the clock. The first look, after less than a few milliseconds, begins to count.
-    fn look(&self) -> Result<(), Excess> {
+impl RunMeter {
+    /// Checks the clock. The time limit starts at the first check, which comes within a few
+    /// milliseconds.
+    fn check_deadline(&self) -> Result<(), ExceededRunLimit> {
         self.steps.set(0);
-        let now = processor_time();
-        let end = self.end.get().unwrap_or(now + TIME_MAX);
-        self.end.set(Some(end));
+        let now = cpu_time();
+        let end = self.deadline.get().unwrap_or(now + TIME_MAX);
+        self.deadline.set(Some(end));
         if now < end {
             return Ok(());
         }
-        self.excess.set(Some(Excess::Time));
-        Err(Excess::Time)
+        self.exceeded.set(Some(ExceededRunLimit::Time));
+        Err(ExceededRunLimit::Time)
     }
 }
 
-fn processor_time() -> Duration {
+fn cpu_time() -> Duration {
     let time = clock_gettime(ClockId::ThreadCPUTime);
     Duration::new(
         u64::try_from(time.tv_sec).unwrap_or_default(),
@@ -145,12 +150,12 @@ fn processor_time() -> Duration {
     )
 }
 
-/// Returns why the last run was stopped.
-pub(crate) fn excess() -> Option<Excess> {
-    METER.with(|meter| meter.excess.get())
+/// Returns the limit that aborted the last run, if any.
+pub(crate) fn exceeded_limit() -> Option<ExceededRunLimit> {
+    METER.with(|meter| meter.exceeded.get())
 }
 
-/// Counts a value that a program makes or keeps once more.
+/// Meters a value that a program creates or copies.
 pub(crate) fn charge(value: &Value) -> Result<(), ExpressionError> {
     if let Value::Integer(_)
     | Value::Float(_)
@@ -165,37 +170,37 @@ pub(crate) fn charge(value: &Value) -> Result<(), ExpressionError> {
         let mut bytes = before;
         let mut counted = count(value, 0, &mut bytes);
         meter.bytes.set(bytes);
-        if bytes - before > LARGE {
-            counted = counted.and_then(|()| meter.look());
+        if bytes - before > LARGE_VALUE_BYTES {
+            counted = counted.and_then(|()| meter.check_deadline());
         }
-        counted.map_err(|excess| stop(meter, excess))
+        counted.map_err(|limit| stop(meter, limit))
     })
 }
 
-/// Counts bytes that a function is about to make.
+/// Meters bytes that a function is about to allocate.
 pub(crate) fn charge_bytes(more: usize) -> Result<(), ExpressionError> {
     METER.with(|meter| {
         let bytes = meter.bytes.get().saturating_add(more);
         meter.bytes.set(bytes);
         if bytes > BYTES_MAX {
-            return Err(stop(meter, Excess::Bytes));
+            return Err(stop(meter, ExceededRunLimit::Bytes));
         }
         Ok(())
     })
 }
 
-/// Stops the run because a value nests too deep.
+/// Aborts the run because a value is nested too deeply.
 pub(crate) fn too_deep() -> ExpressionError {
-    METER.with(|meter| stop(meter, Excess::Depth))
+    METER.with(|meter| stop(meter, ExceededRunLimit::Depth))
 }
 
-/// Programs cannot catch it, as they can other errors.
-fn stop(meter: &Meter, excess: Excess) -> ExpressionError {
-    meter.excess.set(Some(excess));
+/// Aborts the run. Unlike other errors, programs cannot catch this one.
+fn stop(meter: &RunMeter, limit: ExceededRunLimit) -> ExpressionError {
+    meter.exceeded.set(Some(limit));
     ExpressionError::Interrupted
 }
 
-fn count(value: &Value, depth: usize, bytes: &mut usize) -> Result<(), Excess> {
+fn count(value: &Value, depth: usize, bytes: &mut usize) -> Result<(), ExceededRunLimit> {
     let own = match value {
         Value::Bytes(text) => text.len(),
         Value::String(text) => text.len(),
@@ -205,10 +210,10 @@ fn count(value: &Value, depth: usize, bytes: &mut usize) -> Result<(), Excess> {
     };
     *bytes = bytes.saturating_add(own);
     if *bytes > BYTES_MAX {
-        return Err(Excess::Bytes);
+        return Err(ExceededRunLimit::Bytes);
     }
     if depth >= DEPTH_MAX {
-        return Err(Excess::Depth);
+        return Err(ExceededRunLimit::Depth);
     }
     match value {
         Value::Object(fields) => {
@@ -223,12 +228,13 @@ fn count(value: &Value, depth: usize, bytes: &mut usize) -> Result<(), Excess> {
     }
 }
 
-/// Returns when the message was taken in: the same however often it is run.
+/// Returns the message's ingest time, which is the same each time the message is processed.
 pub(crate) fn now_ms() -> i64 {
     METER.with(|meter| meter.now_ms.get())
 }
 
-/// Returns a text that no other id of any message is made from, and that is the same however often the message is run.
+/// Returns a seed that is unique across all generated IDs and the same each time the message is
+/// processed.
 pub(crate) fn next_seed() -> String {
     METER.with(|meter| {
         let mut seed = meter.seed.borrow_mut();
@@ -237,26 +243,28 @@ pub(crate) fn next_seed() -> String {
     })
 }
 
-/// Notes how a number was written.
-pub(crate) fn spell(bits: u64, text: &str, is_plain: bool) {
+/// Records the original notation of a number.
+pub(crate) fn record_notation(bits: u64, text: &str, is_plain: bool) {
     METER.with(|meter| {
-        let mut spellings = meter.spellings.borrow_mut();
-        let Some(known) = spellings.get_mut(&bits) else {
+        let mut spellings = meter.notations.borrow_mut();
+        let Some(stored) = spellings.get_mut(&bits) else {
             let spelling = if is_plain {
-                Spelling::Plain
+                NumberNotation::Shortest
             } else {
-                Spelling::Own(text.to_owned())
+                NumberNotation::Exact(text.to_owned())
             };
             spellings.insert(bits, spelling);
             return;
         };
-        let is_same = match &*known {
-            Spelling::Plain => is_plain || is_same(&f64::from_bits(bits).to_string(), text),
-            Spelling::Own(known) => known == text || is_same(known, text),
-            Spelling::Unclear => true,
+        let is_same = match &*stored {
+            NumberNotation::Shortest => {
+                is_plain || is_same(&f64::from_bits(bits).to_string(), text)
+            }
+            NumberNotation::Exact(stored) => stored == text || is_same(stored, text),
+            NumberNotation::Ambiguous => true,
         };
         if !is_same {
-            *known = Spelling::Unclear;
+            *stored = NumberNotation::Ambiguous;
         }
     });
 }
@@ -268,10 +276,10 @@ fn is_same(one: &str, other: &str) -> bool {
     }
 }
 
-/// Returns how the numbers with these bits that were read are written.
-pub(crate) fn spelling(bits: u64) -> Spelling {
+/// Returns the recorded notation of the number with these bits.
+pub(crate) fn notation(bits: u64) -> NumberNotation {
     METER.with(|meter| {
-        let spellings = meter.spellings.borrow();
+        let spellings = meter.notations.borrow();
         spellings.get(&bits).cloned().unwrap_or_default()
     })
 }

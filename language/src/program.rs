@@ -1,4 +1,4 @@
-//! A compiled program, and what it does with a message.
+//! Compiles programs and runs them on messages.
 
 use std::{
     panic::{AssertUnwindSafe, catch_unwind},
@@ -22,233 +22,258 @@ use vrl::{
 
 use crate::{
     context,
-    document::{Document, Names},
-    flaw::{Flaw, Flaws},
+    diagnostic::{ProgramDiagnostic, ProgramDiagnostics},
+    document::{ProgramTarget, ReferencedFields},
     functions, guard, json, meter,
 };
 
-/// Longest text of a program.
+/// Maximum size of a program's source.
 const TEXT_BYTES_MAX: usize = 64 << 10;
-/// Most brackets that are open at once, those in texts included. The parser looks for the end of each anew.
-const OPEN_MAX: usize = 500;
-/// Memory for reading it: its expressions may stand in each other as often as it has letters, until they are counted.
+/// Maximum number of simultaneously open brackets, including those in strings. The parser rescans
+/// for the end of each.
+const OPEN_BRACKETS_MAX: usize = 500;
+/// Stack size for parsing. Until the depth limit is applied, expressions can nest as deeply as the
+/// source is long.
 const STACK_BYTES: usize = 128 << 20;
 
-/// Times without a zone are taken for UTC: the machine's own zone would change their meaning when a workflow moves.
+/// Timestamps without a zone are treated as UTC. Using the host's zone would change their meaning
+/// when a workflow moves.
 static UTC: LazyLock<TimeZone> = LazyLock::new(|| TimeZone::parse("UTC").unwrap_or_default());
 
-/// What a program is for.
+/// The role of a program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Purpose {
-    /// It changes the message.
+pub enum ProgramPurpose {
+    /// Transforms the message.
     Change,
-    /// It says whether something holds, and changes nothing.
+    /// Evaluates a condition without modifying the message.
     Condition,
-    /// It gives a value, and changes nothing.
+    /// Computes a value without modifying the message.
     Value,
 }
 
-/// What becomes of a message that a program has run on.
+/// The outcome of running a program on a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Fate {
-    /// It goes on.
+pub enum ProgramOutcome {
+    /// The message continues through the workflow.
     GoesOn,
-    /// It is dropped on purpose: the program has said `abort`.
+    /// The program dropped the message with `abort`.
     Dropped,
 }
 
-/// A program does not get along with a message.
+/// A program failed on a message.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
-pub struct Refusal(pub String);
+pub struct ProgramRunError(pub String);
 
-/// A compiled program; shared by everything that runs it.
+/// A compiled program, shared by all of its callers.
 #[derive(Debug)]
 pub struct Program {
     compiled: Compiled,
-    names: Names,
+    referenced: ReferencedFields,
     text: String,
-    /// Ids that it makes differ from those of other programs.
+    /// Makes generated IDs differ from those of other programs.
     salt: String,
 }
 
 impl Program {
-    /// Reads a program. `salt` tells it apart from others with the same text: ids that it makes hang on it.
+    /// Compiles a program. `salt` distinguishes it from others with the same source; generated IDs
+    /// are derived from it.
     ///
     /// # Errors
-    /// Everything that is wrong with it, at its character.
-    pub fn compile(text: &str, purpose: Purpose, salt: &str) -> Result<Self, Flaws> {
-        let whole = |message: String| Flaws::one(Flaw::new(text, (0, text.len()), message));
+    /// Returns all compile errors with their positions.
+    pub fn compile(
+        text: &str,
+        purpose: ProgramPurpose,
+        salt: &str,
+    ) -> Result<Self, ProgramDiagnostics> {
+        let whole_program_error = |message: String| {
+            ProgramDiagnostics::single(ProgramDiagnostic::new(text, (0, text.len()), message))
+        };
         if text.len() > TEXT_BYTES_MAX {
             let message = format!(
-                "{} bytes; a program has at most {TEXT_BYTES_MAX}",
+                "the program is {} bytes long; the limit is {TEXT_BYTES_MAX}",
                 text.len()
             );
-            return Err(whole(message));
+            return Err(whole_program_error(message));
         }
         let mut open = 0_usize;
-        let nests = text.bytes().any(|byte| {
+        let is_too_deep = text.bytes().any(|byte| {
             match byte {
                 b'(' | b'[' | b'{' => open += 1,
                 b')' | b']' | b'}' => open = open.saturating_sub(1),
                 _ => {}
             }
-            open > OPEN_MAX
+            open > OPEN_BRACKETS_MAX
         });
-        if nests {
-            return Err(whole(format!(
-                "more than {OPEN_MAX} brackets are open at once"
+        if is_too_deep {
+            return Err(whole_program_error(format!(
+                "brackets are nested more than {OPEN_BRACKETS_MAX} levels deep"
             )));
         }
         if text.trim().is_empty() {
-            return Err(whole("there is no program".to_owned()));
+            return Err(whole_program_error("the program is empty".to_owned()));
         }
-        let (as_written, checked) = read(text)?;
-        // First as it was written: what is wrong is said of that.
+        let (as_written, checked) = parse_and_instrument(text)?;
+        // Compile the program as written first, so that errors refer to the user's code.
         check(text, &compile(text, as_written, purpose)?, purpose)?;
         let compiled = compile(text, checked, purpose)?;
         Ok(Self {
-            names: Names::of(compiled.info()),
+            referenced: ReferencedFields::from_program_info(compiled.info()),
             compiled,
             text: text.to_owned(),
             salt: salt.to_owned(),
         })
     }
 
-    /// Returns whether it looks at the payload.
+    /// Returns whether the program accesses the payload.
     pub fn reads_payload(&self) -> bool {
-        self.names.reads_payload()
+        self.referenced.reads_payload()
     }
 
-    /// Runs it on a message, which is left as it was if that fails. The image before a change is changed as well: what a program hides
-    /// must not stand open there.
+    /// Runs the program on a message, leaving the message unchanged on failure. The before image is
+    /// also transformed, so that it cannot expose data that the program redacts.
     ///
     /// # Errors
-    /// [`Refusal`] if the program fails, or what it has made cannot be written.
-    pub fn change(&self, message: &mut Message) -> Result<Fate, Refusal> {
-        if message.before.is_none() && !self.names.sets_beside && !self.names.takes_raw() {
+    /// Returns [`ProgramRunError`] if the program fails or its output cannot be serialized.
+    pub fn change(&self, message: &mut Message) -> Result<ProgramOutcome, ProgramRunError> {
+        if message.before.is_none()
+            && !self.referenced.writes_context
+            && !self.referenced.reads_raw_payload()
+        {
             return self.change_fields(message);
         }
         let mut changed = message.clone();
-        let is_gone = !context::has_payload(&message.payload);
+        let is_delete = !context::has_payload(&message.payload);
         let before = message.before.clone();
         let Some(before) = before.filter(|before| before.trim_ascii() != b"null") else {
             return match self.change_image(&mut changed) {
-                // A deletion that names a key alone: there is nothing that the program could have changed.
-                Err(_) if is_gone && !self.names.sets_beside => Ok(Fate::GoesOn),
-                Err(refusal) => Err(refusal),
-                Ok(fate) => {
+                // A delete that carries only a key has nothing for the program to change.
+                Err(_) if is_delete && !self.referenced.writes_context => {
+                    Ok(ProgramOutcome::GoesOn)
+                }
+                Err(error) => Err(error),
+                Ok(outcome) => {
                     *message = changed;
-                    Ok(fate)
+                    Ok(outcome)
                 }
             };
         };
         let mut old = message.clone();
         old.payload = Payload::from(before.clone());
-        let fate = match self.change_image(&mut old) {
-            Ok(fate) => fate,
-            Err(refusal) if is_gone && self.names.sets_beside => return Err(refusal),
-            Err(refusal) => {
+        let outcome = match self.change_image(&mut old) {
+            Ok(outcome) => outcome,
+            Err(error) if is_delete && self.referenced.writes_context => return Err(error),
+            Err(error) => {
                 old = message.clone();
-                old.payload = self.without_named(before).ok_or(refusal)?;
-                Fate::GoesOn
+                old.payload = self.strip_referenced_fields(before).ok_or(error)?;
+                ProgramOutcome::GoesOn
             }
         };
-        let image = (fate == Fate::GoesOn).then(|| old.payload.bytes());
-        if is_gone {
-            // What is gone is what it was.
+        let image = (outcome == ProgramOutcome::GoesOn).then(|| old.payload.bytes());
+        if is_delete {
+            // A delete consists of its before image.
             old.payload = changed.payload;
             old.before = image;
             *message = old;
-            return Ok(fate);
+            return Ok(outcome);
         }
-        let fate = self.change_image(&mut changed)?;
+        let outcome = self.change_image(&mut changed)?;
         changed.before = image;
         *message = changed;
-        Ok(fate)
+        Ok(outcome)
     }
 
-    /// Changes fields of the payload where they stand: nothing is written before all of it can be, so that no copy is needed.
-    fn change_fields(&self, message: &mut Message) -> Result<Fate, Refusal> {
-        let is_gone = !context::has_payload(&message.payload);
+    /// Modifies the payload in place. Nothing is written until all changes are known to be valid,
+    /// so no copy is needed.
+    fn change_fields(&self, message: &mut Message) -> Result<ProgramOutcome, ProgramRunError> {
+        let is_delete = !context::has_payload(&message.payload);
         match self.change_image(message) {
-            Err(_) if is_gone => Ok(Fate::GoesOn),
+            Err(_) if is_delete => Ok(ProgramOutcome::GoesOn),
             done => done,
         }
     }
 
-    /// Returns an image on which the program has failed, without the fields that it names. Databases often tell no more of an old row than
-    /// its key; what the program would have hidden stands open nowhere.
-    fn without_named(&self, image: Bytes) -> Option<Payload> {
-        let named = self.names.fields.as_ref()?;
+    /// Removes the referenced fields from an image that the program failed on. Databases often send
+    /// only the key of the old row; this ensures that nothing the program would have redacted is
+    /// exposed.
+    fn strip_referenced_fields(&self, image: Bytes) -> Option<Payload> {
+        let named = self.referenced.fields.as_ref()?;
         let mut image = Payload::from(image);
         let fields = image.value_mut().ok()?.as_object_mut()?;
         fields.retain(|name, _| !named.iter().any(|named| **named == **name));
         Some(image)
     }
 
-    fn change_image(&self, message: &mut Message) -> Result<Fate, Refusal> {
+    fn change_image(&self, message: &mut Message) -> Result<ProgramOutcome, ProgramRunError> {
         let mut document = self.document(message)?;
         match self.run(&mut document) {
             Ok(_) => {}
             Err(Terminate::Abort(ExpressionError::Abort { message: None, .. })) => {
-                return Ok(Fate::Dropped);
+                return Ok(ProgramOutcome::Dropped);
             }
-            Err(error) => return Err(self.refusal(error)),
+            Err(error) => return Err(self.run_error(error)),
         }
         if document.is_changed() && context::has_payload(&message.payload) {
             self.write(&document, &mut message.payload)?;
         }
-        for (name, value) in document.changed_beside() {
-            context::write(message, name, value).map_err(Refusal)?;
+        for (name, value) in document.changed_context() {
+            context::write(message, name, value).map_err(ProgramRunError)?;
         }
-        Ok(Fate::GoesOn)
+        Ok(ProgramOutcome::GoesOn)
     }
 
-    fn write(&self, document: &Document, payload: &mut Payload) -> Result<(), Refusal> {
-        if self.names.takes_raw() && payload.value().is_err() {
+    fn write(
+        &self,
+        document: &ProgramTarget,
+        payload: &mut Payload,
+    ) -> Result<(), ProgramRunError> {
+        if self.referenced.reads_raw_payload() && payload.value().is_err() {
             *payload = Payload::from(Json::Null);
         }
         let root = payload
             .value()
-            .map_err(|error| Refusal(error.to_string()))?;
+            .map_err(|error| ProgramRunError(error.to_string()))?;
         let changes = document.changes(root);
-        let changes = changes.map_err(|error| Refusal(error.to_string()))?;
+        let changes = changes.map_err(|error| ProgramRunError(error.to_string()))?;
         let root = payload.value_mut();
-        changes.write(root.map_err(|error| Refusal(error.to_string()))?);
+        changes.apply(root.map_err(|error| ProgramRunError(error.to_string()))?);
         Ok(())
     }
 
-    /// Returns whether the condition holds for a message. One that is deleted is judged by what it was.
+    /// Returns whether a message matches the condition. A delete is evaluated against its before
+    /// image.
     ///
     /// # Errors
-    /// [`Refusal`] if the program fails.
-    pub fn holds(&self, message: &mut Message) -> Result<bool, Refusal> {
+    /// Returns [`ProgramRunError`] if the program fails.
+    pub fn holds(&self, message: &mut Message) -> Result<bool, ProgramRunError> {
         match self.value(message)? {
-            Value::Boolean(holds) => Ok(holds),
-            other => Err(Refusal(format!(
-                "the condition gives {}, and neither true nor false",
+            Value::Boolean(matches) => Ok(matches),
+            other => Err(ProgramRunError(format!(
+                "the condition returned {}, not a boolean",
                 other.kind()
             ))),
         }
     }
 
-    /// Returns the text that the program gives for a message; nothing for `null`.
+    /// Evaluates the program to a string, or to `None` for `null`.
     ///
     /// # Errors
-    /// [`Refusal`] if the program fails, or gives a list or an object.
-    pub fn text(&self, message: &mut Message) -> Result<Option<String>, Refusal> {
+    /// Returns [`ProgramRunError`] if the program fails or returns an array or object.
+    pub fn text(&self, message: &mut Message) -> Result<Option<String>, ProgramRunError> {
         match self.value(message)? {
             Value::Null => Ok(None),
-            value => match json::text(&value) {
+            value => match json::scalar_to_string(&value) {
                 Some(text) => Ok(Some(text.to_string())),
-                None => Err(Refusal(format!("{} is no text", value.kind()))),
+                None => Err(ProgramRunError(format!(
+                    "cannot convert {} to a string",
+                    value.kind()
+                ))),
             },
         }
     }
 
-    fn value(&self, message: &mut Message) -> Result<Value, Refusal> {
+    fn value(&self, message: &mut Message) -> Result<Value, ProgramRunError> {
         let has_payload = context::has_payload(&message.payload);
         let before = message.before.as_ref().filter(|_| !has_payload);
         let mut document = match before {
@@ -259,46 +284,47 @@ impl Program {
             }
             None => self.document(message)?,
         };
-        self.run(&mut document).map_err(|error| self.refusal(error))
+        self.run(&mut document)
+            .map_err(|error| self.run_error(error))
     }
 
-    /// Takes out of a message what the program names.
-    fn document(&self, message: &mut Message) -> Result<Document, Refusal> {
+    /// Extracts the fields that the program references from a message.
+    fn document(&self, message: &mut Message) -> Result<ProgramTarget, ProgramRunError> {
         meter::begin(message.ingest_time_ms, &self.salt, &message.id);
-        let beside = context::read(message, &self.names.beside);
+        let context_fields = context::read(message, &self.referenced.context);
         let none = Json::Object(serde_json::Map::new());
-        let root = if !self.names.reads_payload() || !context::has_payload(&message.payload) {
+        let root = if !self.referenced.reads_payload() || !context::has_payload(&message.payload) {
             &none
         } else {
             match message.payload.value() {
                 Ok(root) if root.is_object() => root,
-                _ if self.names.takes_raw() => &none,
-                Ok(Json::Array(_)) => return Err(no_object("a list")),
-                Ok(_) => return Err(no_object("a single value")),
-                Err(error) => return Err(Refusal(error.to_string())),
+                _ if self.referenced.reads_raw_payload() => &none,
+                Ok(Json::Array(_)) => return Err(not_an_object("an array")),
+                Ok(_) => return Err(not_an_object("a scalar")),
+                Err(error) => return Err(ProgramRunError(error.to_string())),
             }
         };
-        Ok(Document::new(&self.names, root, beside))
+        Ok(ProgramTarget::new(&self.referenced, root, context_fields))
     }
 
-    fn run(&self, document: &mut Document) -> Result<Value, Terminate> {
+    fn run(&self, document: &mut ProgramTarget) -> Result<Value, Terminate> {
         let run = || {
             let mut runtime = Runtime::default();
             runtime.resolve_with_control(document, &self.compiled, &UTC, &mut meter::step)
         };
-        // The library has had such faults; one message must not end a workflow.
+        // The library has had panics before, and one message must not stop a workflow.
         catch_unwind(AssertUnwindSafe(run)).unwrap_or_else(|_| {
-            let message = "a function of the language has failed on this message";
+            let message = "a VRL function panicked on this message";
             Err(Terminate::Error(message.into()))
         })
     }
 
-    /// Says why a run has failed, and where.
-    fn refusal(&self, error: Terminate) -> Refusal {
+    /// Builds an error with the cause and source position of a failed run.
+    fn run_error(&self, error: Terminate) -> ProgramRunError {
         let error = match error {
             Terminate::Interrupted => {
-                let excess = meter::excess().unwrap_or(meter::Excess::Time);
-                return Refusal(format!("the program {}", excess.text()));
+                let limit = meter::exceeded_limit().unwrap_or(meter::ExceededRunLimit::Time);
+                return ProgramRunError(format!("the program {}", limit.description()));
             }
             Terminate::Abort(error) | Terminate::Error(error) => error,
         };
@@ -312,7 +338,7 @@ impl Program {
             other => (other.to_string(), None),
         };
         let mut function = None;
-        while let Some((called, rest)) = called(&message) {
+        while let Some((called, rest)) = split_call_error(&message) {
             function = Some(called.to_owned())
                 .filter(|name| !name.starts_with('_'))
                 .or(function);
@@ -323,49 +349,51 @@ impl Program {
         }
         match span {
             Some(span) => {
-                let place = (span.start(), span.end());
-                Refusal(Flaw::new(&self.text, place, message).to_string())
+                let range = (span.start(), span.end());
+                ProgramRunError(ProgramDiagnostic::new(&self.text, range, message).to_string())
             }
-            None => Refusal(message),
+            None => ProgramRunError(message),
         }
     }
 }
 
-/// Takes apart what the library says of a function that has failed.
-fn called(message: &str) -> Option<(&str, &str)> {
+/// Splits VRL's function call error into the function name and the cause.
+fn split_call_error(message: &str) -> Option<(&str, &str)> {
     let rest = message.strip_prefix("function call error for \"")?;
     let (name, rest) = rest.split_once("\" at (")?;
     let (_, rest) = rest.split_once("): ")?;
     Some((name, rest))
 }
 
-fn no_object(found: &str) -> Refusal {
-    Refusal(format!(
-        "payload is {found} and not a JSON object; `%payload` is its text"
+fn not_an_object(found: &str) -> ProgramRunError {
+    ProgramRunError(format!(
+        "payload is {found}, not a JSON object; use `%payload` to read it as a string"
     ))
 }
 
-/// Reads a text, as it was written and guarded.
-fn read(text: &str) -> Result<(parser::Program, parser::Program), Flaws> {
+/// Parses the source into two programs: one with its original types and one with all checks.
+fn parse_and_instrument(
+    text: &str,
+) -> Result<(parser::Program, parser::Program), ProgramDiagnostics> {
     let parse = || {
         parser::parse(text).map_err(|error| {
             let error: Box<dyn vrl::diagnostic::DiagnosticMessage> = Box::new(error);
-            Flaws::of(text, &vec![error].into())
+            ProgramDiagnostics::from_diagnostics(text, &vec![error].into())
         })
     };
     let read = || {
         let guard = |checks| {
-            guard::guard(parse()?, checks).map_err(|refused| {
-                let place = (refused.span.start(), refused.span.end());
-                Flaws::one(Flaw::new(text, place, refused.message))
+            guard::guard(parse()?, checks).map_err(|rejection| {
+                let range = (rejection.span.start(), rejection.span.end());
+                ProgramDiagnostics::single(ProgramDiagnostic::new(text, range, rejection.message))
             })
         };
-        // Read twice and not copied: a copy of what nests without end takes more memory than there is.
+        // Parse twice instead of cloning: cloning an arbitrarily deep tree can exhaust memory.
         Ok((guard(false)?, guard(true)?))
     };
     let failed = || {
-        let message = "the program cannot be read";
-        Flaws::one(Flaw::new(text, (0, text.len()), message))
+        let message = "cannot parse the program";
+        ProgramDiagnostics::single(ProgramDiagnostic::new(text, (0, text.len()), message))
     };
     thread::scope(|scope| {
         let thread = thread::Builder::new().stack_size(STACK_BYTES);
@@ -374,51 +402,64 @@ fn read(text: &str) -> Result<(parser::Program, parser::Program), Flaws> {
     })
 }
 
-fn compile(text: &str, program: parser::Program, purpose: Purpose) -> Result<Compiled, Flaws> {
+fn compile(
+    text: &str,
+    program: parser::Program,
+    purpose: ProgramPurpose,
+) -> Result<Compiled, ProgramDiagnostics> {
     let mut config = CompileConfig::default();
     match purpose {
-        Purpose::Change => context::protect(&mut config),
-        Purpose::Condition | Purpose::Value => config.set_read_only(),
+        ProgramPurpose::Change => context::mark_read_only(&mut config),
+        ProgramPurpose::Condition | ProgramPurpose::Value => config.set_read_only(),
     }
     let state = TypeState {
         local: LocalEnv::default(),
         external: context::environment(),
     };
     let compiled = Compiler::compile(&functions::ALL, program, &state, config);
-    let compiled = compiled.map_err(|diagnostics| Flaws::of(text, &diagnostics))?;
+    let compiled =
+        compiled.map_err(|diagnostics| ProgramDiagnostics::from_diagnostics(text, &diagnostics))?;
     Ok(compiled.program)
 }
 
-/// Looks for what the compiler lets pass.
-fn check(text: &str, program: &Compiled, purpose: Purpose) -> Result<(), Flaws> {
-    let mut flaws = Vec::new();
+/// Finds errors that the compiler does not report.
+fn check(
+    text: &str,
+    program: &Compiled,
+    purpose: ProgramPurpose,
+) -> Result<(), ProgramDiagnostics> {
+    let mut diagnostics = Vec::new();
     let info = program.info();
-    let known: Vec<&str> = context::names().collect();
+    let valid_names: Vec<&str> = context::names().collect();
     for path in info.target_queries.iter().chain(&info.target_assignments) {
         let first = path.path.segments.first().map(ToString::to_string);
         let Some(name) = first.filter(|_| path.prefix == PathPrefix::Metadata) else {
             continue;
         };
-        if !known.contains(&&*name) {
+        if !valid_names.contains(&&*name) {
             let start = text.find(&format!("%{name}")).unwrap_or_default();
             let message = format!(
-                "there is no `%{name}`; there are `%{}`",
-                known.join("`, `%")
+                "unknown field `%{name}`; available fields: `%{}`",
+                valid_names.join("`, `%")
             );
-            flaws.push(Flaw::new(text, (start, start + 1 + name.len()), message));
+            diagnostics.push(ProgramDiagnostic::new(
+                text,
+                (start, start + 1 + name.len()),
+                message,
+            ));
         }
     }
     let result = program.final_type_info().result;
-    if purpose == Purpose::Condition && !result.is_boolean() {
+    if purpose == ProgramPurpose::Condition && !result.is_boolean() {
         let message = format!(
-            "a condition gives true or false, and this gives {}; compare it with something",
+            "a condition must return a boolean, but this returns {}; add a comparison",
             result.kind()
         );
-        flaws.push(Flaw::new(text, (0, text.len()), message));
+        diagnostics.push(ProgramDiagnostic::new(text, (0, text.len()), message));
     }
-    if flaws.is_empty() {
+    if diagnostics.is_empty() {
         Ok(())
     } else {
-        Err(Flaws(flaws))
+        Err(ProgramDiagnostics(diagnostics))
     }
 }

@@ -1,4 +1,4 @@
-//! Workflow documents: files of JSON or YAML, and where in them something stands.
+//! Reads and validates workflow files in JSON or YAML, tracking the line of each value.
 
 mod json;
 mod yaml;
@@ -10,52 +10,54 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use hermod_api::Code;
-use hermod_engine::{Catalog, Checked, Tests, WorkflowPlan, check, run_tests};
-use hermod_sdk::{Problem, Problems};
+use hermod_api::ErrorCode;
+use hermod_engine::{
+    ConnectorCatalog, ValidatedWorkflow, WorkflowPlan, WorkflowTestResults, check, run_tests,
+};
+use hermod_sdk::{ConfigProblem, ConfigProblems};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::failure::{Detail, Failure};
+use crate::error::{CommandError, ErrorDetail};
 
-/// Largest file that is read; a workflow of hundreds of nodes takes some 100 KiB.
+/// Maximum file size. A workflow with hundreds of steps takes about 100 KiB.
 const FILE_BYTES_MAX: u64 = 8 << 20;
 
-/// What stands for standard input in place of a file.
+/// The file name that means standard input.
 const STANDARD_INPUT: &str = "-";
 
-/// Endings of the files that are taken for workflow documents.
-pub(crate) const ENDINGS: [&str; 3] = ["json", "yaml", "yml"];
+/// File extensions of workflow documents.
+pub(crate) const EXTENSIONS: [&str; 3] = ["json", "yaml", "yml"];
 
-/// Line of each value by its JSON pointer; the first line is 1.
-pub(crate) type Lines = BTreeMap<String, usize>;
+/// Maps the JSON pointer of each value to its 1-based line.
+pub(crate) type LineIndex = BTreeMap<String, usize>;
 
-/// How bad a finding is.
+/// The severity of a finding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Severity {
+pub(crate) enum FileFindingSeverity {
     /// The document cannot be used.
     Error,
-    /// It can, but a person should know.
+    /// The document is usable, but needs attention.
     Warning,
 }
 
-/// Something to say about a file.
+/// An error or warning about a file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct Finding {
+pub(crate) struct FileFinding {
     /// The file.
     pub(crate) file: PathBuf,
-    /// Where in it, if that can be said.
+    /// The line, if known.
     pub(crate) line: Option<usize>,
     /// JSON pointer to the value, empty for the whole document.
     pub(crate) pointer: String,
-    /// How bad it is.
-    pub(crate) severity: Severity,
-    /// What is wrong and what to do.
+    /// The severity.
+    pub(crate) severity: FileFindingSeverity,
+    /// The problem and how to fix it.
     pub(crate) message: String,
 }
 
-impl fmt::Display for Finding {
+impl fmt::Display for FileFinding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}:", self.file.display())?;
         if let Some(line) = self.line {
@@ -64,15 +66,15 @@ impl fmt::Display for Finding {
         if !self.pointer.is_empty() {
             write!(f, " {}:", self.pointer)?;
         }
-        if self.severity == Severity::Warning {
+        if self.severity == FileFindingSeverity::Warning {
             write!(f, " warning:")?;
         }
         write!(f, " {}", self.message)
     }
 }
 
-impl From<&Finding> for Detail {
-    fn from(finding: &Finding) -> Self {
+impl From<&FileFinding> for ErrorDetail {
+    fn from(finding: &FileFinding) -> Self {
         let text = finding.to_string();
         let mut value = json!(finding);
         value["text"] = text.as_str().into();
@@ -80,15 +82,15 @@ impl From<&Finding> for Detail {
     }
 }
 
-/// A text that is not JSON or not YAML, or that says the same thing twice.
+/// A JSON or YAML syntax error, or a duplicate key.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Malformed {
+pub(crate) struct DocumentSyntaxError {
     pub(crate) line: Option<usize>,
     pointer: String,
     pub(crate) message: String,
 }
 
-impl Malformed {
+impl DocumentSyntaxError {
     fn at(line: usize, message: impl Into<String>) -> Self {
         Self {
             line: Some(line),
@@ -98,37 +100,42 @@ impl Malformed {
     }
 }
 
-/// A file that was read.
+/// A parsed file.
 #[derive(Debug)]
-pub(crate) struct Document {
+pub(crate) struct ParsedDocument {
     /// The file.
     pub(crate) file: PathBuf,
-    /// What it says.
+    /// The parsed content.
     pub(crate) value: Value,
-    lines: Lines,
+    lines: LineIndex,
 }
 
-/// A document without a mistake.
-pub(crate) struct Valid {
-    /// As it stands in the file.
+/// A workflow document that passed validation.
+pub(crate) struct ValidatedBundle {
+    /// The document as written in the file.
     pub(crate) bundle: Value,
-    /// What it says.
-    pub(crate) checked: Checked,
-    lines: Lines,
+    /// The result of validation.
+    pub(crate) checked: ValidatedWorkflow,
+    lines: LineIndex,
 }
 
-impl Valid {
-    /// Runs the tests that stand in the workflow.
-    pub(crate) fn test(&self) -> Result<Tests, Problems> {
+impl ValidatedBundle {
+    /// Runs the tests embedded in the workflow.
+    pub(crate) fn test(&self) -> Result<WorkflowTestResults, ConfigProblems> {
         match self.bundle["workflow"].as_object() {
             Some(workflow) => run_tests(workflow, &self.checked.plan),
-            None => Ok(Tests::default()),
+            None => Ok(WorkflowTestResults::default()),
         }
     }
 
-    /// Makes a finding of a problem in the document, which stands in a file.
-    pub(crate) fn finding(&self, file: &Path, severity: Severity, problem: &Problem) -> Finding {
-        Finding {
+    /// Converts a problem in this document into a finding for `file`.
+    pub(crate) fn finding(
+        &self,
+        file: &Path,
+        severity: FileFindingSeverity,
+        problem: &ConfigProblem,
+    ) -> FileFinding {
+        FileFinding {
             file: file.to_owned(),
             line: line_of(&self.lines, &problem.pointer),
             pointer: problem.pointer.clone(),
@@ -137,7 +144,8 @@ impl Valid {
         }
     }
 
-    /// Returns the plan of a workflow that is new: its sources and sinks have the keys that new ones get.
+    /// Returns the plan for a new workflow, with the creation-time defaults of its sources and
+    /// sinks applied.
     pub(crate) fn new_plan(mut self) -> WorkflowPlan {
         let catalog = catalog();
         let sources = catalog.sources.iter();
@@ -152,40 +160,46 @@ impl Valid {
                 .filter_map(Value::as_object_mut);
             for document in documents.filter(|document| document.get("type") == Some(&kind.into()))
             {
-                hermod_sdk::complete_new(document, &schema, None);
+                hermod_sdk::apply_new_defaults(document, &schema, None);
             }
         }
-        // What connectors add of themselves is valid; a test holds them to it.
+        // The defaults that connectors add are valid, which a test enforces.
         check(&self.bundle, &catalog).map_or(self.checked.plan, |checked| checked.plan)
     }
 }
 
-/// What came of checking files.
+/// The result of validating a set of files.
 #[derive(Default)]
-pub(crate) struct Checks {
-    /// The documents that are valid, with their files.
-    pub(crate) valid: Vec<(PathBuf, Valid)>,
-    /// Everything that is to be said, in the order of the files.
-    pub(crate) findings: Vec<Finding>,
+pub(crate) struct BundleValidationReport {
+    /// The valid documents and their files.
+    pub(crate) valid: Vec<(PathBuf, ValidatedBundle)>,
+    /// All findings, in file order.
+    pub(crate) findings: Vec<FileFinding>,
 }
 
-impl Checks {
+impl BundleValidationReport {
     /// Returns whether no document has an error.
     pub(crate) fn passed(&self) -> bool {
         self.findings
             .iter()
-            .all(|finding| finding.severity == Severity::Warning)
+            .all(|finding| finding.severity == FileFindingSeverity::Warning)
     }
 }
 
-impl Checks {
-    /// Runs the tests of the workflows that are valid. One that fails is only said, unless its workflow wants all to pass.
+impl BundleValidationReport {
+    /// Runs the tests of the valid workflows. A failing test is a warning unless its workflow
+    /// requires all tests to pass.
     pub(crate) fn test(&mut self) {
         for (file, valid) in &self.valid {
-            let (problems, severity): (Vec<Problem>, _) = match valid.test() {
-                Ok(tests) if tests.must_pass => (tests.problems().collect(), Severity::Error),
-                Ok(tests) => (tests.problems().collect(), Severity::Warning),
-                Err(problems) => (problems.iter().cloned().collect(), Severity::Error),
+            let (problems, severity): (Vec<ConfigProblem>, _) = match valid.test() {
+                Ok(tests) if tests.must_pass => {
+                    (tests.problems().collect(), FileFindingSeverity::Error)
+                }
+                Ok(tests) => (tests.problems().collect(), FileFindingSeverity::Warning),
+                Err(problems) => (
+                    problems.iter().cloned().collect(),
+                    FileFindingSeverity::Error,
+                ),
             };
             let found = problems.iter();
             self.findings
@@ -194,26 +208,31 @@ impl Checks {
     }
 }
 
-/// Reads and checks files, and finds everything at once.
-pub(crate) fn check_files(files: &[PathBuf]) -> Checks {
-    let mut checks = Checks::default();
+/// Reads and validates files, collecting all findings.
+pub(crate) fn check_files(files: &[PathBuf]) -> BundleValidationReport {
+    let mut checks = BundleValidationReport::default();
     for file in files {
         check_file(file, &mut checks);
     }
-    same_id_twice(&mut checks);
+    check_duplicate_ids(&mut checks);
     checks
 }
 
-/// Reads and checks documents; warnings are logged, errors are all in the failure.
-pub(crate) fn checked(files: &[PathBuf]) -> Result<Vec<(PathBuf, Valid)>, Failure> {
+/// Reads and validates documents. Logs warnings and returns all errors in one failure.
+pub(crate) fn load_validated(
+    files: &[PathBuf],
+) -> Result<Vec<(PathBuf, ValidatedBundle)>, CommandError> {
     let checks = check_files(files);
     if !checks.passed() {
         let errors = checks
             .findings
             .iter()
-            .filter(|f| f.severity == Severity::Error);
-        let errors = errors.map(Detail::from).collect();
-        return Err(Failure::new(Code::Document, Code::Document.title()).with_details(errors));
+            .filter(|f| f.severity == FileFindingSeverity::Error);
+        let errors = errors.map(ErrorDetail::from).collect();
+        return Err(
+            CommandError::new(ErrorCode::Document, ErrorCode::Document.title())
+                .with_details(errors),
+        );
     }
     for finding in &checks.findings {
         tracing::warn!(
@@ -224,7 +243,7 @@ pub(crate) fn checked(files: &[PathBuf]) -> Result<Vec<(PathBuf, Valid)>, Failur
     Ok(checks.valid)
 }
 
-fn check_file(file: &Path, checks: &mut Checks) {
+fn check_file(file: &Path, checks: &mut BundleValidationReport) {
     let document = match read(file) {
         Ok(document) => document,
         Err(finding) => return checks.findings.push(finding),
@@ -237,15 +256,15 @@ fn check_file(file: &Path, checks: &mut Checks) {
             if !unknown.is_empty() {
                 let errors = unknown
                     .iter()
-                    .map(|key| document.finding(Severity::Error, key));
+                    .map(|key| document.finding(FileFindingSeverity::Error, key));
                 return checks.findings.extend(errors);
             }
             let warnings = checked.warnings.iter();
             checks
                 .findings
-                .extend(warnings.map(|w| document.finding(Severity::Warning, w)));
-            let Document { value, lines, .. } = document;
-            let valid = Valid {
+                .extend(warnings.map(|w| document.finding(FileFindingSeverity::Warning, w)));
+            let ParsedDocument { value, lines, .. } = document;
+            let valid = ValidatedBundle {
                 bundle: value,
                 checked,
                 lines,
@@ -256,33 +275,33 @@ fn check_file(file: &Path, checks: &mut Checks) {
             let errors = problems.iter();
             checks
                 .findings
-                .extend(errors.map(|p| document.finding(Severity::Error, p)));
+                .extend(errors.map(|p| document.finding(FileFindingSeverity::Error, p)));
         }
     }
 }
 
-/// Returns every connector that there is.
-pub(crate) fn catalog() -> Catalog {
-    Catalog {
+/// Returns the catalog of all known connectors.
+pub(crate) fn catalog() -> ConnectorCatalog {
+    ConnectorCatalog {
         sources: hermod_connectors::known_sources(),
         sinks: hermod_connectors::known_sinks(),
     }
 }
 
-/// One id in two files would be one buffer for two workflows.
-fn same_id_twice(checks: &mut Checks) {
+/// Reports duplicate workflow IDs, which would make two workflows share one buffer.
+fn check_duplicate_ids(checks: &mut BundleValidationReport) {
     let mut seen: BTreeMap<&str, &Path> = BTreeMap::new();
-    let mut twice = Vec::new();
+    let mut duplicates = Vec::new();
     for (file, valid) in &checks.valid {
         let id = &*valid.checked.plan.id;
         match seen.get(id) {
-            Some(first) => twice.push(Finding {
+            Some(first) => duplicates.push(FileFinding {
                 file: file.clone(),
                 line: None,
                 pointer: "/workflow/id".to_owned(),
-                severity: Severity::Error,
+                severity: FileFindingSeverity::Error,
                 message: format!(
-                    "`{id}` is also the id of the workflow in `{}`",
+                    "workflow ID `{id}` is already used in `{}`",
                     first.display()
                 ),
             }),
@@ -291,17 +310,22 @@ fn same_id_twice(checks: &mut Checks) {
             }
         }
     }
-    checks.findings.extend(twice);
+    checks.findings.extend(duplicates);
 }
 
-impl Document {
-    fn finding(&self, severity: Severity, problem: &Problem) -> Finding {
-        self.at(severity, &problem.pointer, &problem.message)
+impl ParsedDocument {
+    fn finding(&self, severity: FileFindingSeverity, problem: &ConfigProblem) -> FileFinding {
+        self.finding_at(severity, &problem.pointer, &problem.message)
     }
 
-    /// Makes a finding of the value at a pointer.
-    pub(crate) fn at(&self, severity: Severity, pointer: &str, message: &str) -> Finding {
-        Finding {
+    /// Creates a finding for the value at `pointer`.
+    pub(crate) fn finding_at(
+        &self,
+        severity: FileFindingSeverity,
+        pointer: &str,
+        message: &str,
+    ) -> FileFinding {
+        FileFinding {
             file: self.file.clone(),
             line: line_of(&self.lines, pointer),
             pointer: pointer.to_owned(),
@@ -311,8 +335,8 @@ impl Document {
     }
 }
 
-/// Returns the line of a value, or of the nearest value around it where it does not exist itself.
-fn line_of(lines: &Lines, pointer: &str) -> Option<usize> {
+/// Returns the line of a value, or of its closest ancestor if the value does not exist.
+fn line_of(lines: &LineIndex, pointer: &str) -> Option<usize> {
     let mut pointer = pointer;
     loop {
         if let Some(line) = lines.get(pointer) {
@@ -322,43 +346,44 @@ fn line_of(lines: &Lines, pointer: &str) -> Option<usize> {
     }
 }
 
-/// Writes a document as YAML.
+/// Serializes a document as YAML.
 pub(crate) fn yaml(document: &Value) -> String {
     yaml::write(document)
 }
 
-/// Parses YAML that is no bundle.
-pub(crate) fn parse_yaml(text: &str) -> Result<(Value, Lines), Malformed> {
+/// Parses YAML that is not a workflow bundle.
+pub(crate) fn parse_yaml(text: &str) -> Result<(Value, LineIndex), DocumentSyntaxError> {
     yaml::parse(text)
 }
 
-/// Reads a file; `-` is standard input, as YAML, which JSON is too.
-pub(crate) fn read(file: &Path) -> Result<Document, Finding> {
-    let unreadable = |message: String| Finding {
+/// Reads and parses a file. `-` reads standard input as YAML, which is a superset of JSON.
+pub(crate) fn read(file: &Path) -> Result<ParsedDocument, FileFinding> {
+    let unreadable = |message: String| FileFinding {
         file: file.to_owned(),
         line: None,
         pointer: String::new(),
-        severity: Severity::Error,
+        severity: FileFindingSeverity::Error,
         message,
     };
-    let text = read_text(file).map_err(|error| unreadable(format!("cannot be read: {error}")))?;
+    let text =
+        read_text(file).map_err(|error| unreadable(format!("cannot read the file: {error}")))?;
     let standard_input = file == Path::new(STANDARD_INPUT);
-    let parsed = match file.extension().and_then(|ending| ending.to_str()) {
+    let parsed = match file.extension().and_then(|extension| extension.to_str()) {
         Some("json") => json::parse(&text),
         Some("yaml" | "yml") => yaml::parse(&text),
         _ if standard_input => yaml::parse(&text),
         _ => {
             return Err(unreadable(
-                "its name must end in `.json`, `.yaml` or `.yml`".to_owned(),
+                "the file name must end in `.json`, `.yaml` or `.yml`".to_owned(),
             ));
         }
     };
-    let (value, lines) = parsed.map_err(|malformed| Finding {
+    let (value, lines) = parsed.map_err(|malformed| FileFinding {
         line: malformed.line,
         pointer: malformed.pointer,
         ..unreadable(malformed.message)
     })?;
-    Ok(Document {
+    Ok(ParsedDocument {
         file: file.to_owned(),
         value,
         lines,
@@ -372,20 +397,20 @@ fn read_text(file: &Path) -> io::Result<String> {
             .take(FILE_BYTES_MAX + 1)
             .read_to_end(&mut bytes)?;
         if read as u64 > FILE_BYTES_MAX {
-            let message = format!("holds more than the {FILE_BYTES_MAX} bytes that are read");
+            let message = format!("the input exceeds the limit of {FILE_BYTES_MAX} bytes");
             return Err(io::Error::new(io::ErrorKind::FileTooLarge, message));
         }
         return hermod_sdk::decode_text(bytes);
     }
     let bytes = fs::metadata(file)?.len();
     if bytes > FILE_BYTES_MAX {
-        let message = format!("{bytes} bytes are more than the {FILE_BYTES_MAX} that are read");
+        let message = format!("{bytes} bytes exceed the limit of {FILE_BYTES_MAX}");
         return Err(io::Error::new(io::ErrorKind::FileTooLarge, message));
     }
     hermod_sdk::read_text(file)
 }
 
-/// Returns the workflow documents of a directory, ordered by name; hidden files are left out.
+/// Lists the workflow documents in a directory, sorted by name. Skips hidden files.
 pub(crate) fn files_in(directory: &Path) -> io::Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     for entry in fs::read_dir(directory)? {
@@ -393,8 +418,11 @@ pub(crate) fn files_in(directory: &Path) -> io::Result<Vec<PathBuf>> {
         let hidden = path
             .file_name()
             .is_some_and(|name| name.as_encoded_bytes().starts_with(b"."));
-        let ending = path.extension().and_then(|ending| ending.to_str());
-        if !hidden && ending.is_some_and(|ending| ENDINGS.contains(&ending)) && path.is_file() {
+        let extension = path.extension().and_then(|extension| extension.to_str());
+        if !hidden
+            && extension.is_some_and(|extension| EXTENSIONS.contains(&extension))
+            && path.is_file()
+        {
             files.push(path);
         }
     }
@@ -402,8 +430,8 @@ pub(crate) fn files_in(directory: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-/// Escapes a name for use in a JSON pointer.
-fn step(pointer: &str, name: &str) -> String {
+/// Appends an escaped key to a JSON pointer.
+fn child_pointer(pointer: &str, name: &str) -> String {
     format!("{pointer}/{}", name.replace('~', "~0").replace('/', "~1"))
 }
 
@@ -412,19 +440,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_missing_value_stands_where_the_value_around_it_does() {
-        let lines = Lines::from([(String::new(), 1), ("/a".to_owned(), 2)]);
+    fn missing_value_uses_line_of_ancestor() {
+        let lines = LineIndex::from([(String::new(), 1), ("/a".to_owned(), 2)]);
         assert_eq!(line_of(&lines, "/a/b/c"), Some(2));
         assert_eq!(line_of(&lines, "/x"), Some(1));
     }
 
     #[test]
-    fn a_finding_reads_like_a_compiler_message() {
-        let finding = Finding {
+    fn formats_finding_like_compiler_message() {
+        let finding = FileFinding {
             file: "w.yaml".into(),
             line: Some(3),
             pointer: "/workflow/nodes/0".to_owned(),
-            severity: Severity::Error,
+            severity: FileFindingSeverity::Error,
             message: "`id` is missing".to_owned(),
         };
         assert_eq!(

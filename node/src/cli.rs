@@ -1,4 +1,4 @@
-//! The command line: what there is, and who does it.
+//! Defines the command line and dispatches to subcommands.
 
 mod alert;
 mod apply;
@@ -39,43 +39,41 @@ use clap::{
     ArgMatches, Args, Command, CommandFactory, FromArgMatches, Parser, Subcommand, ValueEnum,
     error::{ContextKind, ContextValue, ErrorKind},
 };
-use hermod_api::{Code, LogRing};
+use hermod_api::{ErrorCode, LogRing};
 use serde_json::Value;
 
 use crate::{
-    client::Client,
+    client::ApiClient,
     config::{
-        Config, Faults, Settings, Sources,
-        key::{self, Scope},
+        ConfigErrors, ConfigSources, NodeConfig, RawSettings,
+        key::{self, KeyScope},
         variable,
     },
     data_dir,
-    failure::{Exit, Failure},
+    error::{CommandError, ProcessExit},
     logging, output,
-    reload::{HangupHandler, Reloads},
+    reload::{HangupHandler, ReloadReceiver},
 };
 
-const ABOUT: &str = "Moves data from sources to sinks and never loses what it has acknowledged.";
+const ABOUT: &str = "Moves data from sources to sinks without losing acknowledged messages.";
 
-const AFTER_HELP: &str = "\
-Examples:
-  hermod --mode=standalone --workflows examples/workflows
-  hermod run examples/workflows/orders.yaml --port 9000
-  hermod validate workflows/*.yaml
-  hermod test workflows/*.yaml
-  hermod import exported.json -o orders.yaml
-  hermod connectors webhook
-  hermod dlq list
-  hermod login --server https://hermod.example.org
-  hermod apply -f workflows --dry-run
-
-Exit codes:
-  0    everything was done
-  1    something failed while it ran
-  2    the input, the configuration or the data directory cannot be used
-  130  ended at once by a second Ctrl-C (143: by a second SIGTERM)
-
-Errors have a code, HMD-nnnn, and `hermod explain HMD-nnnn` says what it means and what to do.";
+const AFTER_HELP: &str = "Examples:\n  \
+ hermod --mode=standalone --workflows examples/workflows\n  \
+ hermod run examples/workflows/orders.yaml --port 9000\n  \
+ hermod validate workflows/*.yaml\n  \
+ hermod test workflows/*.yaml\n  \
+ hermod import exported.json -o orders.yaml\n  \
+ hermod connectors webhook\n  \
+ hermod dlq list\n  \
+ hermod login --server https://hermod.example.org\n  \
+ hermod apply -f workflows --dry-run\n\n\
+ Exit codes:\n  \
+ 0    success\n  \
+ 1    runtime failure\n  \
+ 2    invalid input, configuration or data directory\n  \
+ 130  forced exit after a second Ctrl-C (143: after a second SIGTERM)\n\n\
+ Each error has a code of the form HMD-nnnn. Run `hermod explain HMD-nnnn` for its cause and \
+ fix.";
 
 #[derive(Parser)]
 #[command(name = "hermod", version, about = ABOUT, after_help = AFTER_HELP)]
@@ -83,66 +81,66 @@ struct Cli {
     /// Configuration file [default: hermod.toml in the working directory, if it exists]
     #[arg(long = "config", value_name = "FILE", global = true)]
     config_file: Option<PathBuf>,
-    /// Build the web interface anew and serve it from the checkout; for whoever works on it
+    /// Rebuild the web UI and serve it from the source checkout (for UI development)
     #[arg(long)]
     build_ui: bool,
     #[command(subcommand)]
-    command: Option<Action>,
+    command: Option<CliCommand>,
 }
 
 #[derive(Subcommand)]
-enum Action {
-    Run(run::Arguments),
-    Validate(validate::Arguments),
-    Test(test::Arguments),
-    Import(import::Arguments),
-    Connectors(connectors::Arguments),
-    Dlq(dlq::Arguments),
-    Login(login::Arguments),
-    Logout(login::LogoutArguments),
-    Apply(apply::Arguments),
-    Workflow(workflow::Arguments),
-    /// Look at, make, change and try sources on a server
+enum CliCommand {
+    Run(run::RunArgs),
+    Validate(validate::ValidateArgs),
+    Test(test::WorkflowTestArgs),
+    Import(import::ImportArgs),
+    Connectors(connectors::ConnectorsArgs),
+    Dlq(dlq::DlqArgs),
+    Login(login::LoginArgs),
+    Logout(login::LogoutArgs),
+    Apply(apply::ApplyArgs),
+    Workflow(workflow::WorkflowArgs),
+    /// List, create, update and test sources on a server
     #[command(after_help = connection::SOURCE_HELP)]
-    Source(connection::Arguments),
-    /// Look at, make, change and try sinks on a server
+    Source(connection::ConnectionArgs),
+    /// List, create, update and test sinks on a server
     #[command(after_help = connection::SINK_HELP)]
-    Sink(connection::Arguments),
-    Schema(schema::Arguments),
-    Token(token::Arguments),
-    User(user::Arguments),
-    Worker(worker::Arguments),
-    Alert(alert::Arguments),
-    Audit(audit::Arguments),
-    Wal(wal::Arguments),
-    Setup(setup::Arguments),
-    Cluster(cluster::Arguments),
-    Store(store::Arguments),
-    Backup(backup::Arguments),
-    Restore(backup::RestoreArguments),
-    Backlog(backlog::Arguments),
-    Prove(prove::Arguments),
-    Config(config_command::Arguments),
-    Explain(explain::Arguments),
+    Sink(connection::ConnectionArgs),
+    Schema(schema::SchemaArgs),
+    Token(token::TokenArgs),
+    User(user::UserArgs),
+    Worker(worker::WorkerArgs),
+    Alert(alert::AlertArgs),
+    Audit(audit::AuditArgs),
+    Wal(wal::WalArgs),
+    Setup(setup::SetupArgs),
+    Cluster(cluster::ClusterArgs),
+    Store(store::StoreArgs),
+    Backup(backup::BackupArgs),
+    Restore(backup::RestoreArgs),
+    Backlog(backlog::BacklogArgs),
+    Prove(prove::ProveArgs),
+    Config(config_command::ConfigArgs),
+    Explain(explain::ExplainArgs),
 }
 
-/// Runs the command line and returns how the process ends.
+/// Runs the CLI and returns the process exit code.
 pub(crate) fn main() -> ExitCode {
     let _flush = logging::FlushOnExit;
     let matches = match command().try_get_matches() {
         Ok(matches) => matches,
         Err(error) => {
-            // Nobody reads it if it cannot be printed.
+            // There is nowhere to report a failure to print.
             drop(error.print());
-            if let Some(former) = former_flag(&error) {
-                output::error_line(former);
+            if let Some(replacement) = legacy_flag_hint(&error) {
+                output::error_line(replacement);
             }
             return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(2));
         }
     };
     let outcome = match Cli::from_arg_matches(&matches) {
         Ok(cli) => dispatch(cli, &matches),
-        Err(error) => Err(Failure::new(Code::Configuration, error)),
+        Err(error) => Err(CommandError::new(ErrorCode::Configuration, error)),
     };
     match outcome {
         Ok(exit) => exit.into(),
@@ -155,22 +153,27 @@ pub(crate) fn main() -> ExitCode {
     }
 }
 
-/// Says what takes the place of a flag of the Go Hermod.
-fn former_flag(error: &clap::Error) -> Option<String> {
+/// Describes the replacement for a flag of the Go version of Hermod.
+fn legacy_flag_hint(error: &clap::Error) -> Option<String> {
     if error.kind() != ErrorKind::UnknownArgument {
         return None;
     }
     let Some(ContextValue::String(flag)) = error.get(ContextKind::InvalidArg) else {
         return None;
     };
-    let former = variable::former(flag.trim_start_matches('-'))?;
-    Some(format!("\n`{flag}`: {former}"))
+    let replacement = variable::legacy_hint(flag.trim_start_matches('-'))?;
+    Some(format!("\n`{flag}`: {replacement}"))
 }
 
 fn command() -> Command {
-    const NODE: &[Scope] = &[Scope::Node, Scope::Serve, Scope::Data, Scope::All];
-    const SERVE: &[Scope] = &[Scope::Serve, Scope::Data, Scope::All];
-    const DATA: &[Scope] = &[Scope::Data, Scope::All];
+    const NODE: &[KeyScope] = &[
+        KeyScope::Node,
+        KeyScope::Serve,
+        KeyScope::Data,
+        KeyScope::All,
+    ];
+    const SERVE: &[KeyScope] = &[KeyScope::Serve, KeyScope::Data, KeyScope::All];
+    const DATA: &[KeyScope] = &[KeyScope::Data, KeyScope::All];
     key::add_flags(Cli::command(), NODE)
         .mut_subcommand("run", |command| key::add_flags(command, SERVE))
         .mut_subcommand("config", |command| key::add_flags(command, NODE))
@@ -194,205 +197,226 @@ fn command() -> Command {
         })
 }
 
-fn dispatch(cli: Cli, matches: &ArgMatches) -> Result<Exit, Failure> {
+fn dispatch(cli: Cli, matches: &ArgMatches) -> Result<ProcessExit, CommandError> {
     let file = cli.config_file;
     if cli.build_ui && cli.command.is_some() {
-        let message = "`--build-ui` is for a node; no command serves the web interface";
-        return Err(Failure::new(Code::Configuration, message));
+        let message =
+            "`--build-ui` applies only when running a node; subcommands do not serve the web UI";
+        return Err(CommandError::new(ErrorCode::Configuration, message));
     }
     match cli.command {
         None => {
             let (config, logs, reloads) = configure_node(matches, file.as_deref())?;
-            in_log(&config, node::run(&config, &logs, cli.build_ui, reloads))
+            log_failure(&config, node::run(&config, &logs, cli.build_ui, reloads))
         }
-        Some(Action::Run(arguments)) => {
+        Some(CliCommand::Run(arguments)) => {
             let (config, _, reloads) = configure_node(matches, file.as_deref())?;
-            in_log(&config, run::run(&config, &arguments, reloads))
+            log_failure(&config, run::run(&config, &arguments, reloads))
         }
-        Some(Action::Validate(arguments)) => Ok(validate::run(&arguments)),
-        Some(Action::Test(arguments)) => test::run(&arguments),
-        Some(Action::Import(arguments)) => import::run(&arguments),
-        Some(Action::Connectors(arguments)) => connectors::run(&arguments),
-        Some(Action::Dlq(arguments)) => {
-            let (config, _) = configure(matches, file.as_deref()).map_err(invalid)?;
-            let named = key::given(matches).contains_key("data_dir");
-            dlq::run(&config, named, &arguments)
+        Some(CliCommand::Validate(arguments)) => Ok(validate::run(&arguments)),
+        Some(CliCommand::Test(arguments)) => test::run(&arguments),
+        Some(CliCommand::Import(arguments)) => import::run(&arguments),
+        Some(CliCommand::Connectors(arguments)) => connectors::run(&arguments),
+        Some(CliCommand::Dlq(arguments)) => {
+            let (config, _) = configure(matches, file.as_deref()).map_err(invalid_config)?;
+            let data_dir_given = key::flag_values(matches).contains_key("data_dir");
+            dlq::run(&config, data_dir_given, &arguments)
         }
-        Some(Action::Login(arguments)) => login::run(&arguments),
-        Some(Action::Logout(arguments)) => login::logout(&arguments),
-        Some(Action::Apply(arguments)) => apply::run(&arguments),
-        Some(Action::Workflow(arguments)) => workflow::run(&arguments),
-        Some(Action::Source(arguments)) => connection::run("source", &arguments),
-        Some(Action::Sink(arguments)) => connection::run("sink", &arguments),
-        Some(Action::Schema(arguments)) => schema::run(&arguments),
-        Some(Action::Token(arguments)) => token::run(&arguments),
-        Some(Action::User(arguments)) => user::run(&arguments),
-        Some(Action::Worker(arguments)) => worker::run(&arguments),
-        Some(Action::Alert(arguments)) => alert::run(&arguments),
-        Some(Action::Audit(arguments)) => audit::run(&arguments),
-        Some(Action::Wal(arguments)) => {
-            let (config, _) = configure(matches, file.as_deref()).map_err(invalid)?;
+        Some(CliCommand::Login(arguments)) => login::run(&arguments),
+        Some(CliCommand::Logout(arguments)) => login::logout(&arguments),
+        Some(CliCommand::Apply(arguments)) => apply::run(&arguments),
+        Some(CliCommand::Workflow(arguments)) => workflow::run(&arguments),
+        Some(CliCommand::Source(arguments)) => connection::run("source", &arguments),
+        Some(CliCommand::Sink(arguments)) => connection::run("sink", &arguments),
+        Some(CliCommand::Schema(arguments)) => schema::run(&arguments),
+        Some(CliCommand::Token(arguments)) => token::run(&arguments),
+        Some(CliCommand::User(arguments)) => user::run(&arguments),
+        Some(CliCommand::Worker(arguments)) => worker::run(&arguments),
+        Some(CliCommand::Alert(arguments)) => alert::run(&arguments),
+        Some(CliCommand::Audit(arguments)) => audit::run(&arguments),
+        Some(CliCommand::Wal(arguments)) => {
+            let (config, _) = configure(matches, file.as_deref()).map_err(invalid_config)?;
             wal::run(&config, &arguments)
         }
-        Some(Action::Setup(arguments)) => {
-            let (config, _) = configure(matches, file.as_deref()).map_err(invalid)?;
+        Some(CliCommand::Setup(arguments)) => {
+            let (config, _) = configure(matches, file.as_deref()).map_err(invalid_config)?;
             setup::run(&config, &arguments)
         }
-        Some(Action::Backlog(arguments)) => {
-            let (config, _) = configure(matches, file.as_deref()).map_err(invalid)?;
+        Some(CliCommand::Backlog(arguments)) => {
+            let (config, _) = configure(matches, file.as_deref()).map_err(invalid_config)?;
             backlog::run(&config, &arguments)
         }
-        Some(Action::Cluster(arguments)) => {
-            let (config, _) = configure(matches, file.as_deref()).map_err(invalid)?;
+        Some(CliCommand::Cluster(arguments)) => {
+            let (config, _) = configure(matches, file.as_deref()).map_err(invalid_config)?;
             cluster::run(&config, &arguments)
         }
-        Some(Action::Backup(arguments)) => {
-            let (config, _) = configure(matches, file.as_deref()).map_err(invalid)?;
+        Some(CliCommand::Backup(arguments)) => {
+            let (config, _) = configure(matches, file.as_deref()).map_err(invalid_config)?;
             backup::run(&config, &arguments)
         }
-        Some(Action::Restore(arguments)) => {
-            let (config, _) = configure(matches, file.as_deref()).map_err(invalid)?;
+        Some(CliCommand::Restore(arguments)) => {
+            let (config, _) = configure(matches, file.as_deref()).map_err(invalid_config)?;
             backup::restore(&config, &arguments)
         }
-        Some(Action::Store(arguments)) => {
-            let (config, _) = configure(matches, file.as_deref()).map_err(invalid)?;
+        Some(CliCommand::Store(arguments)) => {
+            let (config, _) = configure(matches, file.as_deref()).map_err(invalid_config)?;
             store::run(&config, &arguments)
         }
-        Some(Action::Prove(arguments)) => prove::run(&arguments),
-        Some(Action::Explain(arguments)) => explain::run(&arguments),
-        Some(Action::Config(arguments)) => {
-            let settings = settings(matches, file.as_deref()).map_err(invalid)?;
+        Some(CliCommand::Prove(arguments)) => prove::run(&arguments),
+        Some(CliCommand::Explain(arguments)) => explain::run(&arguments),
+        Some(CliCommand::Config(arguments)) => {
+            let settings = settings(matches, file.as_deref()).map_err(invalid_config)?;
             config_command::run(&settings, &arguments)
         }
     }
 }
 
-fn settings(matches: &ArgMatches, file: Option<&Path>) -> Result<Settings, Faults> {
-    gather(&key::given(matches), file)
+fn settings(matches: &ArgMatches, file: Option<&Path>) -> Result<RawSettings, ConfigErrors> {
+    load_settings(&key::flag_values(matches), file)
 }
 
-fn gather(flags: &BTreeMap<&'static str, String>, file: Option<&Path>) -> Result<Settings, Faults> {
+fn load_settings(
+    flags: &BTreeMap<&'static str, String>,
+    file: Option<&Path>,
+) -> Result<RawSettings, ConfigErrors> {
     let environment: BTreeMap<_, _> = std::env::vars_os()
         .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
         .collect();
-    let sources = Sources {
+    let sources = ConfigSources {
         flags,
         file,
         environment: &environment,
     };
-    Settings::gather(&sources)
+    RawSettings::load(&sources)
 }
 
-/// Reads the configuration and starts logging as it says.
-fn configure(matches: &ArgMatches, file: Option<&Path>) -> Result<(Config, LogRing), Faults> {
-    begin(&settings(matches, file)?)
+/// Loads the configuration and initializes logging from it.
+fn configure(
+    matches: &ArgMatches,
+    file: Option<&Path>,
+) -> Result<(NodeConfig, LogRing), ConfigErrors> {
+    init(&settings(matches, file)?)
 }
 
-fn begin(settings: &Settings) -> Result<(Config, LogRing), Faults> {
-    let config = Config::new(settings)?;
+fn init(settings: &RawSettings) -> Result<(NodeConfig, LogRing), ConfigErrors> {
+    let config = NodeConfig::new(settings)?;
     let logs = logging::start(&config);
-    for stray in settings.strays.iter().filter(|stray| stray.has_advice()) {
+    for stray in settings
+        .unknown_variables
+        .iter()
+        .filter(|stray| stray.has_hint())
+    {
         tracing::warn!("{stray}");
     }
     Ok((config, logs))
 }
 
-/// The same for a node, whose log has what is wrong too. A node also survives SIGHUP and a blocked log from here on.
+/// Like [`configure`], but for a node, which also logs configuration errors. From here on, the node
+/// survives SIGHUP and a blocked log output.
 fn configure_node(
     matches: &ArgMatches,
     file: Option<&Path>,
-) -> Result<(Config, LogRing, Reloads), Failure> {
-    let unusable = |error| Failure::new(Code::Configuration, error);
-    let hangups = HangupHandler::install().map_err(unusable)?;
-    logging::start_queues().map_err(unusable)?;
+) -> Result<(NodeConfig, LogRing, ReloadReceiver), CommandError> {
+    let config_error = |error| CommandError::new(ErrorCode::Configuration, error);
+    let hangups = HangupHandler::install().map_err(config_error)?;
+    logging::start_queues().map_err(config_error)?;
     let configured = settings(matches, file).and_then(|settings| {
-        let configured = begin(&settings)?;
-        say_ignored(&settings);
+        let configured = init(&settings)?;
+        log_ignored_variables(&settings);
         crate::protection::install(&configured.0, file);
         Ok((configured, settings))
     });
-    let ((config, logs), settings) =
-        configured.map_err(|faults| logging::failure(faults.log_format, invalid(faults)))?;
-    let (flags, file) = (key::given(matches), file.map(Path::to_owned));
-    let gather_again = move || gather(&flags, file.as_deref());
-    let reloads = hangups.start(config.clone(), settings, gather_again);
-    Ok((config, logs, reloads.map_err(unusable)?))
+    let ((config, logs), settings) = configured
+        .map_err(|faults| logging::log_fatal(faults.log_format, invalid_config(faults)))?;
+    let (flags, file) = (key::flag_values(matches), file.map(Path::to_owned));
+    let reload_settings = move || load_settings(&flags, file.as_deref());
+    let reloads = hangups.start(config.clone(), settings, reload_settings);
+    Ok((config, logs, reloads.map_err(config_error)?))
 }
 
-/// Names variables that look like ours and mean nothing to a node, in one line each kind.
-fn say_ignored(settings: &Settings) {
-    if !settings.of_services.is_empty() {
-        tracing::info!("{}", variable::of_services(&settings.of_services));
+/// Logs environment variables that look like Hermod settings but are ignored, one line per kind.
+fn log_ignored_variables(settings: &RawSettings) {
+    if !settings.service_variables.is_empty() {
+        tracing::info!("{}", variable::ignored_notice(&settings.service_variables));
     }
-    let strays = settings.strays.iter().filter(|stray| !stray.has_advice());
+    let strays = settings
+        .unknown_variables
+        .iter()
+        .filter(|stray| !stray.has_hint());
     let names: Vec<_> = strays.map(|stray| stray.name.as_str()).collect();
     if !names.is_empty() {
         let names = names.join("`, `");
         tracing::info!(
-            "no configuration keys, and read only where a document refers to them: `{names}`"
+            "these variables are not configuration keys and are only read if a document \
+             references them: `{names}`"
         );
     }
 }
 
-/// Writes a node's failure into its log where that is read by machines.
-fn in_log(config: &Config, outcome: Result<Exit, Failure>) -> Result<Exit, Failure> {
+/// Writes a node's failure to its log if the log format is machine-readable.
+fn log_failure(
+    config: &NodeConfig,
+    outcome: Result<ProcessExit, CommandError>,
+) -> Result<ProcessExit, CommandError> {
     outcome.map_err(|failure| {
-        let failure = data_dir::blame_full_disk(&config.data_dir, failure);
-        logging::failure(config.log_format, failure)
+        let failure = data_dir::attribute_to_full_disk(&config.data_dir, failure);
+        logging::log_fatal(config.log_format, failure)
     })
 }
 
-fn invalid(faults: Faults) -> Failure {
-    Failure::new(Code::Configuration, Code::Configuration.title()).with_details(faults.found)
+fn invalid_config(faults: ConfigErrors) -> CommandError {
+    CommandError::new(ErrorCode::Configuration, ErrorCode::Configuration.title())
+        .with_details(faults.details)
 }
 
-/// Arguments that only choose the form of the output.
+/// Arguments that select the output format.
 #[derive(Args)]
-struct OutputArguments {
-    /// Form of the output
+struct OutputArgs {
+    /// Output format
     #[arg(long, value_name = "FORM", value_enum, default_value_t)]
-    output: output::Form,
+    output: output::CliOutputFormat,
 }
 
-/// Arguments of every command that asks a server.
+/// Arguments shared by all commands that call a server.
 #[derive(Args)]
-struct ClientArguments {
-    /// Address of the server [default: `HERMOD_SERVER`, then the login's, then <http://127.0.0.1:8080>]
+struct ClientArgs {
+    /// Server URL [default: `HERMOD_SERVER`, then the logged-in server, then
+    /// <http://127.0.0.1:8080>]
     #[arg(long, value_name = "URL", global = true)]
     server: Option<String>,
-    /// Form of the output
+    /// Output format
     #[arg(long, value_name = "FORM", value_enum, default_value_t, global = true)]
-    output: output::Form,
+    output: output::CliOutputFormat,
 }
 
-impl ClientArguments {
-    /// Returns a client with the token that fits.
-    fn client(&self) -> Result<Client, Failure> {
-        Client::signed_in(self.server.as_deref())
+impl ClientArgs {
+    /// Returns a client authenticated for the selected server.
+    fn client(&self) -> Result<ApiClient, CommandError> {
+        ApiClient::signed_in(self.server.as_deref())
     }
 
-    /// Prints an answer, for machines or for people.
-    fn print(&self, answer: &Value, table: impl FnOnce(&Value)) {
+    /// Prints a response as JSON or as a table.
+    fn print(&self, response: &Value, table: impl FnOnce(&Value)) {
         match self.output {
-            output::Form::Json => output::json(answer),
-            output::Form::Table => table(answer),
+            output::CliOutputFormat::Json => output::json(response),
+            output::CliOutputFormat::Table => table(response),
         }
     }
 }
 
-/// Role of a person or a token.
+/// The role of a user or token.
 #[derive(Clone, Copy, ValueEnum)]
-enum Role {
-    /// Looks
+enum RoleArg {
+    /// Read-only access
     Viewer,
-    /// Changes workflows, sources and sinks
+    /// Can change workflows, sources and sinks
     Editor,
-    /// Does everything
+    /// Full access
     Administrator,
 }
 
-impl Role {
-    /// Returns the role as the API names it.
+impl RoleArg {
+    /// Returns the role's name in the API.
     fn name(self) -> &'static str {
         match self {
             Self::Viewer => "Viewer",
@@ -407,24 +431,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_command_line_is_consistent() {
+    fn cli_definition_is_valid() {
         command().debug_assert();
     }
 
-    /// Returns the commands that a text names between backticks, as far as they stand there word for word.
+    /// Returns the literal commands that `text` mentions in backticks.
     fn commands_in(text: &str) -> Vec<String> {
         let between = text.split('`').skip(1).step_by(2);
-        let named =
+        let data_dir_given =
             between.filter(|part| part.starts_with("hermod ") && !part.contains(['{', '…']));
-        named.map(str::to_owned).collect()
+        data_dir_given.map(str::to_owned).collect()
     }
 
-    /// Finds the files below a directory.
-    fn files(directory: &Path, found: &mut Vec<PathBuf>) {
+    /// Collects all files under a directory.
+    fn collect_files(directory: &Path, found: &mut Vec<PathBuf>) {
         for entry in std::fs::read_dir(directory).unwrap() {
             let path = entry.unwrap().path();
             if path.is_dir() {
-                files(&path, found);
+                collect_files(&path, found);
             } else {
                 found.push(path);
             }
@@ -432,48 +456,48 @@ mod tests {
     }
 
     #[test]
-    fn every_command_that_a_message_or_an_error_page_names_is_there() {
+    fn commands_mentioned_in_messages_and_error_pages_exist() {
         let root = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/.."));
-        let mut places = vec![root.join("api/src/code.rs")];
-        files(&root.join("node/src"), &mut places);
-        files(&root.join("docs/errors"), &mut places);
+        let mut paths = vec![root.join("api/src/code.rs")];
+        collect_files(&root.join("node/src"), &mut paths);
+        collect_files(&root.join("docs/errors"), &mut paths);
         let mut count = 0;
-        for place in places {
-            let text = std::fs::read_to_string(&place).unwrap();
+        for path in paths {
+            let text = std::fs::read_to_string(&path).unwrap();
             for line in text.lines().flat_map(commands_in) {
                 count += 1;
-                // A word in capitals stands for a value.
+                // An uppercase word is a placeholder for a value.
                 let is_value = |word: &str| word.chars().all(|c| c.is_ascii_uppercase());
                 let words = line.split_whitespace();
                 let words = words.map(|word| if is_value(word) { "1" } else { word });
                 let Err(error) = command().try_get_matches_from(words) else {
                     continue;
                 };
-                let is_wrong = matches!(
+                let is_unknown = matches!(
                     error.kind(),
                     ErrorKind::UnknownArgument | ErrorKind::InvalidSubcommand
                 );
-                assert!(!is_wrong, "{}: `{line}`: {error}", place.display());
+                assert!(!is_unknown, "{}: `{line}`: {error}", path.display());
             }
         }
         assert!(count > 50, "{count} commands were found");
     }
 
     #[test]
-    fn flags_are_found_on_either_side_of_a_subcommand_and_the_later_wins() {
+    fn flags_parse_on_either_side_of_subcommand_and_last_wins() {
         let line = [
             "hermod", "--port", "1", "--listen", "::1", "run", "x.yaml", "--port=2",
         ];
-        let flags = key::given(&command().try_get_matches_from(line).unwrap());
+        let flags = key::flag_values(&command().try_get_matches_from(line).unwrap());
         assert_eq!(flags.get("port").map(String::as_str), Some("2"));
         assert_eq!(flags.get("listen").map(String::as_str), Some("::1"));
         assert_eq!(flags.len(), 2);
     }
 
     #[test]
-    fn a_switch_needs_no_value_and_does_not_swallow_the_next_argument() {
+    fn boolean_flag_does_not_consume_next_argument() {
         let line = ["hermod", "run", "--idempotency-required", "x.yaml"];
-        let flags = key::given(&command().try_get_matches_from(line).unwrap());
+        let flags = key::flag_values(&command().try_get_matches_from(line).unwrap());
         assert_eq!(
             flags.get("idempotency_required").map(String::as_str),
             Some("true")

@@ -1,20 +1,20 @@
-//! A client of the API.
+//! The HTTP API client.
 //!
-//! Commands that change a running platform are requests like anybody else's: what a person may do is decided by the node
-//! that answers, never here.
+//! Commands that change a running platform are ordinary API requests. Authorization is always
+//! enforced by the server, never here.
 
 mod account;
 mod address;
-mod difference;
+mod diff;
 mod event;
-mod hidden;
 mod problem;
+mod secret;
 mod session;
 mod tls;
 
 use std::time::Duration;
 
-use hermod_api::Code;
+use hermod_api::ErrorCode;
 use reqwest::{
     Method, StatusCode,
     header::{AUTHORIZATION, CONTENT_TYPE, COOKIE, ETAG, HeaderMap, HeaderValue, IF_MATCH},
@@ -22,187 +22,201 @@ use reqwest::{
 use serde_json::Value;
 use tokio::runtime::Runtime;
 
-pub(crate) use account::Account;
-pub(crate) use address::Server;
-pub(crate) use difference::{Change, changes};
-pub(crate) use event::Event;
-pub(crate) use hidden::{Hidden, Prompt, password};
-pub(crate) use problem::Places;
-pub(crate) use session::Session;
+pub(crate) use account::SavedLogin;
+pub(crate) use address::ServerAddress;
+pub(crate) use diff::{DocumentChange, diff_documents};
+pub(crate) use event::ServerSentEvent;
+pub(crate) use problem::RequestBodyOrigin;
+pub(crate) use secret::{ClientSecret, PasswordPrompt, read_password};
+pub(crate) use session::PasswordSession;
 pub(crate) use tls::client_config;
 
-use crate::failure::Failure;
+use crate::error::CommandError;
 
-/// Longest time to reach the server.
-const CONNECT: Duration = Duration::from_secs(10);
+/// Connection timeout.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Longest silence of a server that was reached. A replay of many dead letters takes a while; streams of events show a
-/// sign of life four times a minute.
-const SILENCE: Duration = Duration::from_mins(2);
+/// Read timeout. Replaying many dead letters takes a while; event streams send a keep-alive four
+/// times a minute.
+const READ_TIMEOUT: Duration = Duration::from_mins(2);
 
-/// Largest answer that is read.
-const ANSWER_BYTES_MAX: usize = 64 << 20;
+/// Maximum response size.
+const RESPONSE_BYTES_MAX: usize = 64 << 20;
 
-/// Objects of a page, the most that the API gives.
-const PAGE: usize = 200;
+/// Page size, which is the API's maximum.
+const PAGE_SIZE: usize = 200;
 
-/// Header with which a session proves that a request is meant.
-const CSRF: &str = "x-csrf-token";
+/// Header that carries a session's CSRF token.
+const CSRF_HEADER: &str = "x-csrf-token";
 
-/// Environment variable that names the server.
+/// Environment variable that holds the server URL.
 pub(crate) const SERVER_VARIABLE: &str = "HERMOD_SERVER";
 
 /// Environment variable that holds an API token.
 pub(crate) const TOKEN_VARIABLE: &str = "HERMOD_TOKEN";
 
-/// Environment variables that name PEM files: a certificate for servers that ask for one, and its key.
+/// Environment variable with the path of a PEM client certificate for mutual TLS. The next one
+/// names its key.
 pub(crate) const CERTIFICATE_VARIABLE: &str = "HERMOD_CLIENT_CERT";
 pub(crate) const KEY_VARIABLE: &str = "HERMOD_CLIENT_KEY";
 
-/// What shows who asks.
-enum Proof {
-    Nothing,
-    Token(Hidden),
-    Session { cookie: Hidden, csrf: Hidden },
+/// The credentials sent with each request.
+enum ClientCredentials {
+    Anonymous,
+    Token(ClientSecret),
+    Session {
+        cookie: ClientSecret,
+        csrf: ClientSecret,
+    },
 }
 
-/// Asks one server, as one person.
-pub(crate) struct Client {
-    server: Server,
+/// A client for one server, authenticated as one user.
+pub(crate) struct ApiClient {
+    server: ServerAddress,
     http: reqwest::Client,
     runtime: Runtime,
-    proof: Proof,
+    credentials: ClientCredentials,
 }
 
-/// An answer to what was asked.
+/// A successful API response.
 #[derive(Debug)]
-pub(crate) struct Answer {
-    /// Version of the object, as `If-Match` takes it.
+pub(crate) struct ClientResponse {
+    /// The object's version, for use in `If-Match`.
     pub(crate) etag: Option<String>,
-    /// The document; null where there is none.
+    /// The JSON body, or null if there is none.
     pub(crate) body: Value,
 }
 
-/// Finds out which server is meant: the flag, the environment, whom one is logged in to, this machine.
-pub(crate) fn server(flag: Option<&str>) -> Result<Server, Failure> {
+/// Resolves the server from the flag, the environment, the saved login or the local default, in
+/// that order.
+pub(crate) fn resolve_server(flag: Option<&str>) -> Result<ServerAddress, CommandError> {
     if let Some(flag) = flag {
-        return Server::parse(flag);
+        return ServerAddress::parse(flag);
     }
-    if let Some(named) = variable(SERVER_VARIABLE) {
-        return Server::parse(&named);
+    if let Some(url) = env_var(SERVER_VARIABLE) {
+        return ServerAddress::parse(&url);
     }
-    match Account::read()? {
-        Some(account) => Server::parse(&account.server),
-        None => Server::parse(Server::DEFAULT),
+    match SavedLogin::read()? {
+        Some(account) => ServerAddress::parse(&account.server),
+        None => ServerAddress::parse(ServerAddress::DEFAULT),
     }
 }
 
-/// Returns an environment variable that says something.
-pub(crate) fn variable(name: &str) -> Option<String> {
+/// Returns an environment variable if it is set and not empty.
+pub(crate) fn env_var(name: &str) -> Option<String> {
     std::env::var(name).ok().filter(|text| !text.is_empty())
 }
 
-impl Client {
-    /// Makes a client with the token of the environment or of the last login.
+impl ApiClient {
+    /// Creates a client with the token from the environment or from the last login.
     ///
     /// # Errors
-    /// Nobody is logged in to this server: a token is shown to nobody but whom it is from (I10).
-    pub(crate) fn signed_in(flag: Option<&str>) -> Result<Self, Failure> {
-        let server = server(flag)?;
-        if let Some(token) = variable(TOKEN_VARIABLE) {
-            return Self::new(server, Proof::Token(Hidden::new(token.trim())));
+    /// Fails if there is no login for this server. A saved token is only sent to the server that
+    /// issued it (I10).
+    pub(crate) fn signed_in(flag: Option<&str>) -> Result<Self, CommandError> {
+        let server = resolve_server(flag)?;
+        if let Some(token) = env_var(TOKEN_VARIABLE) {
+            return Self::new(
+                server,
+                ClientCredentials::Token(ClientSecret::new(token.trim())),
+            );
         }
-        match Account::of(&server)? {
-            Some(account) => Self::new(server, Proof::Token(account.token)),
-            None => Err(
-                Failure::new(Code::SignIn, format!("you are not logged in to `{server}`"))
-                    .with_hint("run `hermod login`, or set HERMOD_TOKEN to an API token"),
-            ),
+        match SavedLogin::for_server(&server)? {
+            Some(account) => Self::new(server, ClientCredentials::Token(account.token)),
+            None => Err(CommandError::new(
+                ErrorCode::SignIn,
+                format!("you are not logged in to `{server}`"),
+            )
+            .with_hint("run `hermod login`, or set HERMOD_TOKEN to an API token")),
         }
     }
 
-    /// Makes a client with the token of a login.
-    pub(crate) fn of_account(account: &Account) -> Result<Self, Failure> {
-        let server = Server::parse(&account.server)?;
-        Self::new(server, Proof::Token(account.token.clone()))
+    /// Creates a client with the token of a saved login.
+    pub(crate) fn from_account(account: &SavedLogin) -> Result<Self, CommandError> {
+        let server = ServerAddress::parse(&account.server)?;
+        Self::new(server, ClientCredentials::Token(account.token.clone()))
     }
 
-    fn new(server: Server, proof: Proof) -> Result<Self, Failure> {
-        let impossible = |error: &dyn std::error::Error| {
-            Failure::new(
-                Code::Control,
-                format!("HTTP client cannot be made: {error}"),
+    fn new(server: ServerAddress, credentials: ClientCredentials) -> Result<Self, CommandError> {
+        let build_failure = |error: &dyn std::error::Error| {
+            CommandError::new(
+                ErrorCode::Control,
+                format!("cannot create the HTTP client: {error}"),
             )
         };
         let mut http = reqwest::Client::builder()
             .user_agent(concat!("hermod/", env!("CARGO_PKG_VERSION")))
-            .connect_timeout(CONNECT)
-            .read_timeout(SILENCE)
-            // A token goes where it was meant to go, and through nobody's hands.
+            .connect_timeout(CONNECT_TIMEOUT)
+            .read_timeout(READ_TIMEOUT)
+            // Never send a token through a redirect or a proxy.
             .redirect(reqwest::redirect::Policy::none())
             .no_proxy()
             .tls_backend_preconfigured(tls::client_config(server.is_encrypted())?);
         if let Some(path) = server.socket() {
             http = http.unix_socket(path);
         }
-        let http = http.build().map_err(|error| impossible(&error))?;
+        let http = http.build().map_err(|error| build_failure(&error))?;
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
             .build()
-            .map_err(|error| impossible(&error))?;
+            .map_err(|error| build_failure(&error))?;
         Ok(Self {
             server,
             http,
             runtime,
-            proof,
+            credentials,
         })
     }
 
-    /// Begins a request; `path` is what follows `/api`, one name a step.
-    pub(crate) fn ask<'a>(&'a self, method: Method, path: &[&str]) -> Ask<'a> {
-        Ask {
+    /// Starts building a request. `path` holds the segments after `/api`.
+    pub(crate) fn request<'a>(&'a self, method: Method, path: &[&str]) -> ApiRequestBuilder<'a> {
+        ApiRequestBuilder {
             client: self,
             method,
             url: self.server.api(path),
             body: None,
             etag: None,
-            places: None,
+            origin: None,
         }
     }
 
-    /// Reads an object.
-    pub(crate) fn get(&self, path: &[&str]) -> Result<Answer, Failure> {
-        self.ask(Method::GET, path).send()
+    /// Fetches an object.
+    pub(crate) fn get(&self, path: &[&str]) -> Result<ClientResponse, CommandError> {
+        self.request(Method::GET, path).send()
     }
 
-    /// Asks for something to be done that needs no more words.
-    pub(crate) fn post(&self, path: &[&str]) -> Result<Answer, Failure> {
-        self.ask(Method::POST, path).send()
+    /// Sends a POST request without a body.
+    pub(crate) fn post(&self, path: &[&str]) -> Result<ClientResponse, CommandError> {
+        self.request(Method::POST, path).send()
     }
 
-    /// Reads an object that may not be there.
-    pub(crate) fn find(&self, path: &[&str]) -> Result<Option<Answer>, Failure> {
+    /// Fetches an object, or returns `None` if it does not exist.
+    pub(crate) fn find(&self, path: &[&str]) -> Result<Option<ClientResponse>, CommandError> {
         match self.get(path) {
-            Ok(answer) => Ok(Some(answer)),
-            Err(failure) if failure.code == Code::NoSuchObject => Ok(None),
+            Ok(response) => Ok(Some(response)),
+            Err(failure) if failure.code == ErrorCode::NoSuchObject => Ok(None),
             Err(failure) => Err(failure),
         }
     }
 
-    /// Reads a whole list, page by page.
-    pub(crate) fn all(&self, list: &str, search: Option<&str>) -> Result<Vec<Value>, Failure> {
+    /// Fetches all pages of a collection.
+    pub(crate) fn list_all(
+        &self,
+        collection: &str,
+        search: Option<&str>,
+    ) -> Result<Vec<Value>, CommandError> {
         let mut found = Vec::new();
         for page in 1_usize.. {
-            let mut answer = self
-                .ask(Method::GET, &[list])
+            let mut response = self
+                .request(Method::GET, &[collection])
                 .query("page", page)
-                .query("limit", PAGE)
+                .query("limit", PAGE_SIZE)
                 .query_if("search", search)
                 .send()?;
-            let Value::Array(data) = answer.body["data"].take() else {
+            let Value::Array(data) = response.body["data"].take() else {
                 break;
             };
-            let is_last = data.len() < PAGE;
+            let is_last = data.len() < PAGE_SIZE;
             found.extend(data);
             if is_last {
                 break;
@@ -211,35 +225,38 @@ impl Client {
         Ok(found)
     }
 
-    /// Removes an object as it is now.
-    pub(crate) fn remove(&self, path: &[&str], discard: bool) -> Result<(), Failure> {
+    /// Deletes the current version of an object.
+    pub(crate) fn remove(&self, path: &[&str], discard: bool) -> Result<(), CommandError> {
         let etag = self.get(path)?.etag;
-        let mut ask = self.ask(Method::DELETE, path).if_match(etag);
+        let mut request = self.request(Method::DELETE, path).if_match(etag);
         if discard {
-            ask = ask.query("discard", true);
+            request = request.query("discard", true);
         }
-        ask.send().map(drop)
+        request.send().map(drop)
     }
 
-    fn headers(&self) -> Result<HeaderMap, Failure> {
+    fn headers(&self) -> Result<HeaderMap, CommandError> {
         let mut headers = HeaderMap::new();
         let mut add = |name: reqwest::header::HeaderName, text: String| {
             let mut value = HeaderValue::try_from(text).map_err(|_| {
-                let message = "the token holds characters that no token has";
-                Failure::new(Code::SignIn, message)
-                    .with_hint("set HERMOD_TOKEN to a token as it was shown, or run `hermod login`")
+                let message = "the token contains invalid characters";
+                CommandError::new(ErrorCode::SignIn, message).with_hint(
+                    "set HERMOD_TOKEN to the token exactly as it was issued, or run `hermod login`",
+                )
             })?;
             value.set_sensitive(true);
             headers.insert(name, value);
-            Ok::<_, Failure>(())
+            Ok::<_, CommandError>(())
         };
-        match &self.proof {
-            Proof::Nothing => {}
-            Proof::Token(token) => add(AUTHORIZATION, format!("Bearer {}", token.reveal()))?,
-            Proof::Session { cookie, csrf } => {
+        match &self.credentials {
+            ClientCredentials::Anonymous => {}
+            ClientCredentials::Token(token) => {
+                add(AUTHORIZATION, format!("Bearer {}", token.reveal()))?
+            }
+            ClientCredentials::Session { cookie, csrf } => {
                 add(COOKIE, cookie.reveal().to_owned())?;
                 add(
-                    reqwest::header::HeaderName::from_static(CSRF),
+                    reqwest::header::HeaderName::from_static(CSRF_HEADER),
                     csrf.reveal().to_owned(),
                 )?;
             }
@@ -248,18 +265,18 @@ impl Client {
     }
 }
 
-/// A request that is being put together.
-pub(crate) struct Ask<'a> {
-    client: &'a Client,
+/// A builder for an API request.
+pub(crate) struct ApiRequestBuilder<'a> {
+    client: &'a ApiClient,
     method: Method,
     url: reqwest::Url,
     body: Option<String>,
     etag: Option<String>,
-    places: Option<Places<'a>>,
+    origin: Option<RequestBodyOrigin<'a>>,
 }
 
-impl<'a> Ask<'a> {
-    /// Adds a parameter.
+impl<'a> ApiRequestBuilder<'a> {
+    /// Adds a query parameter.
     pub(crate) fn query(mut self, name: &str, value: impl std::fmt::Display) -> Self {
         self.url
             .query_pairs_mut()
@@ -267,7 +284,7 @@ impl<'a> Ask<'a> {
         self
     }
 
-    /// Adds a parameter where it has a value.
+    /// Adds a query parameter if it has a value.
     pub(crate) fn query_if(
         self,
         name: &str,
@@ -279,77 +296,77 @@ impl<'a> Ask<'a> {
         }
     }
 
-    /// Sends a document.
+    /// Sets the JSON body.
     pub(crate) fn body(mut self, body: &Value) -> Self {
         self.body = Some(body.to_string());
         self
     }
 
-    /// Names the version that a change is based on.
+    /// Sets the version that the change is based on.
     pub(crate) fn if_match(mut self, etag: Option<String>) -> Self {
         self.etag = etag;
         self
     }
 
-    /// Says in which file the document stands, for what is wrong with it.
-    pub(crate) fn from(mut self, places: Places<'a>) -> Self {
-        self.places = Some(places);
+    /// Sets the file that the body came from, so that errors can point into it.
+    pub(crate) fn with_origin(mut self, origin: RequestBodyOrigin<'a>) -> Self {
+        self.origin = Some(origin);
         self
     }
 
-    /// Asks.
+    /// Sends the request.
     ///
     /// # Errors
-    /// What the server refuses, and every way of not getting its answer. Where a change may have been made all the
-    /// same, the failure says so.
-    pub(crate) fn send(self) -> Result<Answer, Failure> {
+    /// Fails if the server rejects the request or no response is received. If a change may have
+    /// been applied anyway, the failure says so.
+    pub(crate) fn send(self) -> Result<ClientResponse, CommandError> {
         self.client
             .runtime
             .block_on(self.exchange())
-            .map(|got| got.0)
+            .map(|result| result.0)
     }
 
-    /// Asks, and returns the answer's headers too.
-    fn send_with_headers(self) -> Result<(Answer, HeaderMap), Failure> {
+    /// Sends the request and also returns the response headers.
+    fn send_with_headers(self) -> Result<(ClientResponse, HeaderMap), CommandError> {
         self.client.runtime.block_on(self.exchange())
     }
 
-    async fn exchange(&self) -> Result<(Answer, HeaderMap), Failure> {
+    async fn exchange(&self) -> Result<(ClientResponse, HeaderMap), CommandError> {
         let mut response = self.open().await?;
         let (status, headers) = (response.status(), response.headers().clone());
         let mut bytes = Vec::new();
         while let Some(chunk) = response
             .chunk()
             .await
-            .map_err(|error| self.broken(&error))?
+            .map_err(|error| self.transport_failure(&error))?
         {
-            if bytes.len() + chunk.len() > ANSWER_BYTES_MAX {
-                let message = format!("`{}` answers more than can be read", self.client.server);
-                return Err(Failure::new(Code::Control, message));
+            if bytes.len() + chunk.len() > RESPONSE_BYTES_MAX {
+                let message = format!("the response from `{}` is too large", self.client.server);
+                return Err(CommandError::new(ErrorCode::Control, message));
             }
             bytes.extend_from_slice(&chunk);
         }
         let body = serde_json::from_slice(&bytes);
         if !status.is_success() {
-            let answer = problem::Refused {
+            let answer = problem::ServerErrorResponse {
                 server: &self.client.server,
                 status,
                 headers: &headers,
                 body: body.unwrap_or(Value::Null),
             };
-            return Err(answer.into_failure(self.places.as_ref()));
+            return Err(answer.into_failure(self.origin.as_ref()));
         }
         let body = match body {
             Ok(body) => body,
             Err(_) if status == StatusCode::NO_CONTENT || bytes.is_empty() => Value::Null,
-            Err(_) => return Err(problem::not_ours(&self.client.server, status)),
+            Err(_) => return Err(problem::unexpected_response(&self.client.server, status)),
         };
         let etag = headers.get(ETAG).and_then(|tag| tag.to_str().ok());
         let etag = etag.map(str::to_owned);
-        Ok((Answer { etag, body }, headers))
+        Ok((ClientResponse { etag, body }, headers))
     }
 
-    async fn open(&self) -> Result<reqwest::Response, Failure> {
+    async fn open(&self) -> Result<reqwest::Response, CommandError> {
         let mut request = self
             .client
             .http
@@ -363,21 +380,25 @@ impl<'a> Ask<'a> {
                 .header(CONTENT_TYPE, "application/json")
                 .body(body.clone());
         }
-        request.send().await.map_err(|error| self.broken(&error))
+        request
+            .send()
+            .await
+            .map_err(|error| self.transport_failure(&error))
     }
 
-    /// Says why no answer came.
-    fn broken(&self, error: &reqwest::Error) -> Failure {
-        let (server, cause) = (&self.client.server, problem::cause(error));
-        let asked_for_a_change = self.method != Method::GET;
-        if asked_for_a_change && !error.is_connect() && !error.is_builder() {
-            let message = format!("the connection to `{server}` broke before its answer: {cause}");
-            return Failure::new(Code::StoreUnknown, message);
+    /// Converts a transport error to a failure.
+    fn transport_failure(&self, error: &reqwest::Error) -> CommandError {
+        let (server, cause) = (&self.client.server, problem::root_cause(error));
+        let is_write = self.method != Method::GET;
+        if is_write && !error.is_connect() && !error.is_builder() {
+            let message =
+                format!("the connection to `{server}` was lost before it responded: {cause}");
+            return CommandError::new(ErrorCode::StoreUnknown, message);
         }
-        Failure::new(
-            Code::Control,
-            format!("`{server}` does not answer: {cause}"),
+        CommandError::new(
+            ErrorCode::Control,
+            format!("cannot reach `{server}`: {cause}"),
         )
-        .with_hint("check the address (`--server`, HERMOD_SERVER), and that a node listens there")
+        .with_hint("check the URL (`--server`, HERMOD_SERVER) and that a node is listening there")
     }
 }

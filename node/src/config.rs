@@ -1,11 +1,11 @@
-//! Configuration: flag > environment > `hermod.toml` > `db_config.yaml` > default.
+//! Node configuration. Precedence: flag > environment > `hermod.toml` > `db_config.yaml` > default.
 //!
-//! [`key::KEYS`] is the only list of keys. Flags, names of environment variables, keys of the file,
-//! defaults, help and `hermod config` are read from it.
+//! [`key::KEYS`] is the single source of truth for configuration keys. Flags, environment variable
+//! names, file keys, defaults, help text and `hermod config` are all derived from it.
 
+mod constraints;
 pub(crate) mod database;
 mod file;
-mod fit;
 pub(crate) mod key;
 mod parse;
 pub(crate) mod variable;
@@ -18,56 +18,56 @@ use std::{
     time::Duration,
 };
 
-use hermod_api::Proxies;
+use hermod_api::TrustedProxies;
 use hermod_sdk::Secret;
 use serde::Serialize;
 
-use crate::failure::Detail;
-use key::{KEYS, Key};
-use variable::{Stray, Variables};
+use crate::error::ErrorDetail;
+use key::{ConfigKey, KEYS};
+use variable::{ClassifiedVariables, UnknownVariable};
 
-/// File that is read when no other is named, if it exists.
+/// Configuration file that is read by default, if it exists.
 pub(crate) const DEFAULT_FILE: &str = "hermod.toml";
 
-/// Environment variable that names another file.
+/// Environment variable that overrides the path of the configuration file.
 pub(crate) const FILE_VARIABLE: &str = "HERMOD_CONFIG";
 
-/// Where a value comes from, from the weakest to the strongest.
+/// The origin of a configuration value, in ascending order of precedence.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case", tag = "from", content = "at")]
-pub(crate) enum Origin {
-    /// Built in.
+pub(crate) enum SettingOrigin {
+    /// The built-in default.
     Default,
     /// A line of the configuration file.
     File(String),
     /// An environment variable.
     Environment(String),
-    /// A flag.
+    /// A command-line flag.
     Flag(String),
 }
 
-impl fmt::Display for Origin {
+impl fmt::Display for SettingOrigin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Default => f.write_str("default"),
-            Self::File(place) => write!(f, "file {place}"),
+            Self::File(location) => write!(f, "file {location}"),
             Self::Environment(name) => write!(f, "environment {name}"),
             Self::Flag(flag) => write!(f, "flag {flag}"),
         }
     }
 }
 
-/// One key's text, and where it comes from.
+/// The raw value of a configuration key, with its origin.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Setting {
-    pub(crate) key: &'static Key,
+pub(crate) struct ConfigSetting {
+    pub(crate) key: &'static ConfigKey,
     pub(crate) text: String,
-    pub(crate) origin: Origin,
+    pub(crate) origin: SettingOrigin,
 }
 
-impl Setting {
-    /// Returns what may be shown of the value (I10).
-    pub(crate) fn shown(&self) -> String {
+impl ConfigSetting {
+    /// Returns the value for display, with secrets redacted (I10).
+    pub(crate) fn redacted(&self) -> String {
         if self.key.secret && !self.text.is_empty() {
             "[redacted]".to_owned()
         } else if self.key.name == "db_conn" {
@@ -78,185 +78,194 @@ impl Setting {
     }
 }
 
-/// Where values can come from.
-pub(crate) struct Sources<'a> {
-    /// Flags that were given, by key.
+/// The inputs that configuration is loaded from.
+pub(crate) struct ConfigSources<'a> {
+    /// Command-line flags, by key name.
     pub(crate) flags: &'a BTreeMap<&'static str, String>,
-    /// A file that was named with `--config`.
+    /// The file passed with `--config`.
     pub(crate) file: Option<&'a Path>,
-    /// The environment.
+    /// The environment variables of the process.
     pub(crate) environment: &'a BTreeMap<String, String>,
 }
 
-/// Everything that is wrong with the configuration.
+/// All errors found in the configuration.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Faults {
-    /// What is wrong, with a pointer to the key.
-    pub(crate) found: Vec<Detail>,
-    /// How logs are to be written, as far as that could be read: a node says there what is wrong.
+pub(crate) struct ConfigErrors {
+    /// The errors, each with a JSON pointer to its key.
+    pub(crate) details: Vec<ErrorDetail>,
+    /// The log format, if it could be parsed, so that the node can report these errors in it.
     pub(crate) log_format: LogFormat,
 }
 
-impl Faults {
-    /// Adds a fault of the whole configuration.
-    fn push(&mut self, fault: String) {
-        self.found.push(Detail::at("", fault));
+impl ConfigErrors {
+    /// Adds an error that is not tied to a key.
+    fn push(&mut self, message: String) {
+        self.details.push(ErrorDetail::at("", message));
     }
 
-    /// Adds a fault of a key.
-    fn push_at(&mut self, name: &str, fault: String) {
+    /// Adds an error for the key `name`.
+    fn push_at(&mut self, name: &str, message: String) {
         let name = name.replace('~', "~0").replace('/', "~1");
-        self.found.push(Detail::at(format!("/{name}"), fault));
+        self.details
+            .push(ErrorDetail::at(format!("/{name}"), message));
     }
 }
 
-/// All settings, in the order of the keys.
+/// The raw settings, in key order.
 #[derive(Debug)]
-pub(crate) struct Settings {
-    pub(crate) all: Vec<Setting>,
-    /// Variables that look like ours and are no keys; documents may refer to them.
-    pub(crate) strays: Vec<Stray>,
-    /// Names of variables that Kubernetes has made for services, which are ignored.
-    pub(crate) of_services: Vec<String>,
+pub(crate) struct RawSettings {
+    pub(crate) all: Vec<ConfigSetting>,
+    /// `HERMOD_` variables that match no key. Workflow documents may still reference them.
+    pub(crate) unknown_variables: Vec<UnknownVariable>,
+    /// Names of the ignored variables that Kubernetes injects for services.
+    pub(crate) service_variables: Vec<String>,
 }
 
-impl Settings {
-    /// Gathers the settings.
+impl RawSettings {
+    /// Loads the settings from all sources.
     ///
     /// # Errors
-    /// Every fault at once: unknown keys and unreadable files. Values are checked by [`Config::new`].
-    pub(crate) fn gather(sources: &Sources<'_>) -> Result<Self, Faults> {
-        let mut faults = Faults::default();
+    /// Returns all unknown keys and unreadable files at once. Values are validated later, by
+    /// [`NodeConfig::new`].
+    pub(crate) fn load(sources: &ConfigSources<'_>) -> Result<Self, ConfigErrors> {
+        let mut errors = ConfigErrors::default();
         let variable = sources.environment.get(FILE_VARIABLE).map(PathBuf::from);
-        let named = sources.file.map(Path::to_owned).or(variable);
-        let mut from_file = file::read(named.as_deref(), &mut faults);
-        let variables = Variables::sort(sources.environment);
-        let sources = &Sources {
-            environment: &variables.ours,
+        let explicit_path = sources.file.map(Path::to_owned).or(variable);
+        let mut from_file = file::read(explicit_path.as_deref(), &mut errors);
+        let variables = ClassifiedVariables::classify(sources.environment);
+        let sources = &ConfigSources {
+            environment: &variables.config,
             ..*sources
         };
-        let of = |name: &str, from_file: &_| {
+        let explicit_value = |name: &str, from_file: &_| {
             let key = KEYS.iter().find(|key| key.name == name)?;
-            let setting = setting(key, sources, from_file);
-            (setting.origin != Origin::Default || name == "data_dir").then_some(setting.text)
+            let setting = resolve_setting(key, sources, from_file);
+            (setting.origin != SettingOrigin::Default || name == "data_dir").then_some(setting.text)
         };
-        if let Some(data_dir) = of("data_dir", &from_file) {
-            let kind = of("db_type", &from_file);
-            database::add(
+        if let Some(data_dir) = explicit_value("data_dir", &from_file) {
+            let kind = explicit_value("db_type", &from_file);
+            database::merge_into(
                 Path::new(data_dir.trim()),
                 kind,
                 &mut from_file,
-                &mut faults,
+                &mut errors,
             );
         }
         let settings = KEYS
             .iter()
-            .map(|key| setting(key, sources, &from_file))
+            .map(|key| resolve_setting(key, sources, &from_file))
             .collect();
         let settings = Self {
             all: settings,
-            strays: variables.strays.clone(),
-            of_services: variables.of_services.clone(),
+            unknown_variables: variables.unknown.clone(),
+            service_variables: variables.service_variables.clone(),
         };
-        if faults.found.is_empty() {
+        if errors.details.is_empty() {
             return Ok(settings);
         }
-        // A value at fault is told once the file can be used.
-        let format = parse::log_format(settings.text("log_format").text.trim());
-        faults.log_format = format.unwrap_or_default();
-        Err(faults)
+        // Invalid values are only reported once the file itself is valid.
+        let format = parse::log_format(settings.setting("log_format").text.trim());
+        errors.log_format = format.unwrap_or_default();
+        Err(errors)
     }
 
-    /// Returns misspelt variables that would let a node start empty, in another place than the one that is meant.
-    fn misplacing(&self) -> impl Iterator<Item = &Stray> {
-        let is_default = |key: &Key| self.text(key.name).origin == Origin::Default;
-        let strays = self.strays.iter().filter(|stray| stray.hides_place());
-        strays.filter(move |stray| stray.meant.is_some_and(is_default))
+    /// Returns misspelled variables that would make the node start empty, in an unintended
+    /// location.
+    fn misspelled_location_variables(&self) -> impl Iterator<Item = &UnknownVariable> {
+        let is_default = |key: &ConfigKey| self.setting(key.name).origin == SettingOrigin::Default;
+        let unknown_variables = self
+            .unknown_variables
+            .iter()
+            .filter(|variable| variable.resembles_location_key());
+        unknown_variables.filter(move |variable| variable.suggestion.is_some_and(is_default))
     }
 
-    fn text(&self, name: &str) -> &Setting {
+    fn setting(&self, name: &str) -> &ConfigSetting {
         self.all
             .iter()
             .find(|setting| setting.key.name == name)
-            .expect("every name that is asked for is in the list of keys; a test asks for all")
+            .expect("only names listed in KEYS are looked up; a test covers all of them")
     }
 }
 
-fn setting(
-    key: &'static Key,
-    sources: &Sources<'_>,
+fn resolve_setting(
+    key: &'static ConfigKey,
+    sources: &ConfigSources<'_>,
     from_file: &BTreeMap<&'static str, (String, String)>,
-) -> Setting {
+) -> ConfigSetting {
     let (text, origin) = if let Some(text) = sources.flags.get(key.name) {
-        (text.clone(), Origin::Flag(format!("--{}", key.flag())))
+        (
+            text.clone(),
+            SettingOrigin::Flag(format!("--{}", key.flag())),
+        )
     } else if let Some(text) = sources.environment.get(&key.variable()) {
-        (text.clone(), Origin::Environment(key.variable()))
-    } else if let Some((text, place)) = from_file.get(key.name) {
-        (text.clone(), Origin::File(place.clone()))
+        (text.clone(), SettingOrigin::Environment(key.variable()))
+    } else if let Some((text, location)) = from_file.get(key.name) {
+        (text.clone(), SettingOrigin::File(location.clone()))
     } else {
-        (key.default.to_owned(), Origin::Default)
+        (key.default.to_owned(), SettingOrigin::Default)
     };
-    Setting { key, text, origin }
+    ConfigSetting { key, text, origin }
 }
 
-/// How logs are written.
+/// The log output format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum LogFormat {
-    /// For people where standard error is a terminal, else JSON.
+    /// Text if standard error is a terminal, otherwise JSON.
     #[default]
     Auto,
-    /// For people.
+    /// Human-readable text.
     Text,
-    /// One JSON object a line.
+    /// One JSON object per line.
     Json,
 }
 
-/// Where gRPC push ingress listens.
+/// The port setting for gRPC push ingress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum GrpcPort {
-    /// Nowhere.
+    /// Disabled.
     Off,
-    /// On 50051, unless another process has it: most nodes have no gRPC source.
-    Usual,
-    /// There; otherwise the node does not start.
-    Is(u16),
+    /// Port 50051, unless it is already in use: most nodes have no gRPC source.
+    Default,
+    /// This exact port. The node fails to start if it cannot bind it.
+    Fixed(u16),
 }
 
-/// What an acknowledgement waits for.
+/// When the log is synced, and whether acknowledgments wait for it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Sync {
-    /// The sync of its group (I1).
+pub(crate) enum SyncMode {
+    /// Acknowledgments wait for the group commit (I1).
     Always,
-    /// Nothing: the log is synced this often.
+    /// The log is synced at this interval; acknowledgments do not wait.
     Interval(Duration),
-    /// Nothing: the operating system writes when it likes.
+    /// Syncing is left to the operating system; acknowledgments do not wait.
     Os,
 }
 
-/// How messages are packed in the data log.
+/// Compression of messages in the write-ahead log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Compression {
+pub(crate) enum LogCompression {
     Off,
     Lz4,
 }
 
-/// Where traces and metrics are exported to.
+/// OpenTelemetry export settings for traces and metrics.
 #[derive(Clone, Debug)]
-pub(crate) struct Otlp {
+pub(crate) struct OtlpConfig {
     pub(crate) endpoint: Option<String>,
     pub(crate) headers: Option<Secret>,
     pub(crate) service_name: Option<String>,
-    /// The share of messages that are traced where their senders say nothing of it.
+    /// Fraction of messages to trace when the sender made no sampling decision.
     pub(crate) trace_share: f64,
 }
 
-/// The configuration, checked.
+/// The validated node configuration.
 #[expect(
     clippy::struct_excessive_bools,
-    reason = "each is a key of its own, on or off"
+    reason = "each mirrors an independent boolean key"
 )]
 #[derive(Clone, Debug)]
-pub(crate) struct Config {
+pub(crate) struct NodeConfig {
     pub(crate) mode: String,
     pub(crate) workflows: Option<PathBuf>,
     pub(crate) node_name: String,
@@ -267,8 +276,8 @@ pub(crate) struct Config {
     pub(crate) join: Option<String>,
     pub(crate) db_type: String,
     pub(crate) db_conn: String,
-    /// Those of `db_type` and `db_conn` that are set somewhere that takes precedence over `db_config.yaml`.
-    pub(crate) db_overrides: Vec<Setting>,
+    /// The `db_type` and `db_conn` settings that override `db_config.yaml`, if any.
+    pub(crate) db_overrides: Vec<ConfigSetting>,
     pub(crate) sqlite_busy_timeout: Duration,
     pub(crate) store_key: Option<Secret>,
     pub(crate) platform_url: Vec<String>,
@@ -293,34 +302,34 @@ pub(crate) struct Config {
     pub(crate) tls_cert: Option<PathBuf>,
     pub(crate) tls_key: Option<PathBuf>,
     pub(crate) tls_client_ca: Option<PathBuf>,
-    pub(crate) trusted_proxies: Proxies,
+    pub(crate) trusted_proxies: TrustedProxies,
     pub(crate) grpc_port: GrpcPort,
     pub(crate) connections_max: usize,
     pub(crate) idle_timeout: Duration,
     pub(crate) data_dir: PathBuf,
     pub(crate) data_quota: Option<u64>,
-    pub(crate) sync: Sync,
-    pub(crate) log_compression: Compression,
+    pub(crate) sync: SyncMode,
+    pub(crate) log_compression: LogCompression,
     pub(crate) drain_timeout: Duration,
     pub(crate) drop_removed_sinks: Vec<String>,
     pub(crate) idempotency_namespace: String,
     pub(crate) idempotency_ttl: Duration,
     pub(crate) idempotency_required: bool,
-    pub(crate) otlp: Otlp,
+    pub(crate) otlp: OtlpConfig,
     pub(crate) log: String,
     pub(crate) log_format: LogFormat,
 }
 
-impl Config {
-    /// Checks all values.
+impl NodeConfig {
+    /// Parses and validates all settings.
     ///
     /// # Errors
-    /// Every value that cannot be used, with its origin.
-    pub(crate) fn new(settings: &Settings) -> Result<Self, Faults> {
-        let mut faults = Faults::default();
-        let mut read = Reading {
+    /// Returns every invalid value, with its origin.
+    pub(crate) fn new(settings: &RawSettings) -> Result<Self, ConfigErrors> {
+        let mut errors = ConfigErrors::default();
+        let mut read = SettingsParser {
             settings,
-            faults: &mut faults,
+            errors: &mut errors,
         };
         let config = Self {
             mode: read.value("mode", parse::text),
@@ -344,10 +353,10 @@ impl Config {
             worker_description: read.value("worker_description", parse::optional_text),
             worker_port: read.value("worker_port", parse::number),
             lease_ttl: read.value("lease_ttl", parse::lease_ttl),
-            ready_leases_required: read.value("ready_leases_required", parse::switch),
+            ready_leases_required: read.value("ready_leases_required", parse::boolean),
             cors_allow_origins: read.value("cors_allow_origins", parse::list),
-            hsts_enable: read.value("hsts_enable", parse::switch),
-            hsts_include_subdomains: read.value("hsts_include_subdomains", parse::switch),
+            hsts_enable: read.value("hsts_enable", parse::boolean),
+            hsts_include_subdomains: read.value("hsts_include_subdomains", parse::boolean),
             worker_reg_token: read.value("worker_reg_token", parse::optional_secret),
             is_production: read.value("env", parse::production),
             listen: read.value("listen", parse::address),
@@ -370,39 +379,43 @@ impl Config {
             drop_removed_sinks: read.value("drop_removed_sinks", parse::list),
             idempotency_namespace: read.value("idempotency_namespace", parse::text),
             idempotency_ttl: read.value("idempotency_ttl", parse::idempotency_ttl),
-            idempotency_required: read.value("idempotency_required", parse::switch),
+            idempotency_required: read.value("idempotency_required", parse::boolean),
             otlp: read.otlp(),
             log: read.value("log", parse::filter),
             log_format: read.value("log_format", parse::log_format),
         };
-        for stray in settings.misplacing() {
-            let fault =
-                format!("{stray} Set that one; this one may stay where another program needs it");
-            faults.push(fault);
+        for variable in settings.misspelled_location_variables() {
+            let message = format!(
+                "{variable} Set that variable; you can keep this one if another program needs it"
+            );
+            errors.push(message);
         }
-        fit::check(&config, &mut faults);
-        if faults.found.is_empty() {
-            return Ok(config.apart(settings));
+        constraints::check(&config, &mut errors);
+        if errors.details.is_empty() {
+            return Ok(config.with_worker_data_dir(settings));
         }
-        faults.log_format = config.log_format;
-        Err(faults)
+        errors.log_format = config.log_format;
+        Err(errors)
     }
 }
 
-impl Config {
-    /// The port of workers where none is given.
-    pub(crate) const USUAL_WORKER_PORT: u16 = 8081;
+impl NodeConfig {
+    /// The default worker port.
+    pub(crate) const DEFAULT_WORKER_PORT: u16 = 8081;
 
-    /// Gives a worker that hangs on a platform a data directory of its own: the platform may run on this machine, and other workers.
-    fn apart(mut self, settings: &Settings) -> Self {
-        let is_default = settings.text("data_dir").origin == Origin::Default;
+    /// Gives a remote worker its own default data directory, because the platform or other workers
+    /// may run on the same host.
+    fn with_worker_data_dir(mut self, settings: &RawSettings) -> Self {
+        let is_default = settings.setting("data_dir").origin == SettingOrigin::Default;
         if is_default && !self.platform_url.is_empty() {
-            self.data_dir = PathBuf::from(format!("data-{}", name_of(&self.worker_guid())));
+            self.data_dir =
+                PathBuf::from(format!("data-{}", sanitize_node_name(&self.worker_guid())));
         }
         self
     }
 
-    /// Returns where the metadata database is; nothing for a store that needs none.
+    /// Returns the connection string of the metadata database, or an empty string if the store
+    /// needs none.
     pub(crate) fn store_conn(&self) -> &str {
         match self.db_type.as_str() {
             "sqlite" if self.db_conn.is_empty() => "hermod.db",
@@ -411,14 +424,14 @@ impl Config {
         }
     }
 
-    /// Returns the id of this node's worker.
+    /// Returns the ID of this node's worker.
     pub(crate) fn worker_guid(&self) -> String {
         let given = self.worker_guid.clone();
         given.unwrap_or_else(|| self.node_name())
     }
 
-    /// Returns the name of this node: as it was given, or the host's. Workers that hang on a platform may share a machine with it and with
-    /// each other, so that they are named after their id or their number.
+    /// Returns the configured node name, or the hostname. Remote workers may share a host with the
+    /// platform and with each other, so they are named after their ID or number.
     pub(crate) fn node_name(&self) -> String {
         if !self.node_name.is_empty() {
             return self.node_name.clone();
@@ -428,17 +441,17 @@ impl Config {
             return host;
         }
         match (&self.worker_guid, self.worker_id) {
-            (Some(guid), _) => name_of(guid),
+            (Some(guid), _) => sanitize_node_name(guid),
             (None, Some(number)) => format!("{host}-worker-{number}"),
             (None, None) => format!("{host}-worker"),
         }
     }
 }
 
-/// Returns a text as far as it may stand in the name of a node.
-fn name_of(text: &str) -> String {
-    let fits = |c: &char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
-    let name: String = text.chars().filter(fits).take(63).collect();
+/// Converts `text` to a valid node name by dropping invalid characters and truncating it.
+fn sanitize_node_name(text: &str) -> String {
+    let is_allowed = |c: &char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
+    let name: String = text.chars().filter(is_allowed).take(63).collect();
     if name.is_empty() {
         "node".to_owned()
     } else {
@@ -447,34 +460,35 @@ fn name_of(text: &str) -> String {
 }
 
 fn host_name() -> String {
-    name_of(&rustix::system::uname().nodename().to_string_lossy())
+    sanitize_node_name(&rustix::system::uname().nodename().to_string_lossy())
 }
 
-struct Reading<'a> {
-    settings: &'a Settings,
-    faults: &'a mut Faults,
+struct SettingsParser<'a> {
+    settings: &'a RawSettings,
+    errors: &'a mut ConfigErrors,
 }
 
-impl Reading<'_> {
-    fn otlp(&mut self) -> Otlp {
-        Otlp {
+impl SettingsParser<'_> {
+    fn otlp(&mut self) -> OtlpConfig {
+        OtlpConfig {
             endpoint: self.value("otlp_endpoint", parse::optional_text),
             headers: self.value("otlp_headers", parse::optional_secret),
             service_name: self.value("otlp_service_name", parse::optional_text),
-            trace_share: self.value("trace_share", parse::share),
+            trace_share: self.value("trace_share", parse::fraction),
         }
     }
 
-    /// Reads one value; the default stands in for one that is at fault, so that all faults are found.
+    /// Parses one value. An invalid value is recorded and replaced by the default, so that all
+    /// errors are collected.
     fn value<T>(&mut self, name: &str, parse: fn(&str) -> Result<T, String>) -> T {
-        let setting = self.settings.text(name);
+        let setting = self.settings.setting(name);
         match parse(setting.text.trim()) {
             Ok(value) => value,
-            Err(fault) => {
-                let shown = setting.shown();
-                let fault = format!("`{name}` = `{shown}` ({}): {fault}", setting.origin);
-                self.faults.push_at(name, fault);
-                parse(setting.key.default).expect("defaults are valid; a test reads them all")
+            Err(message) => {
+                let shown = setting.redacted();
+                let message = format!("`{name}` = `{shown}` ({}): {message}", setting.origin);
+                self.errors.push_at(name, message);
+                parse(setting.key.default).expect("defaults are valid; a test parses all of them")
             }
         }
     }

@@ -1,15 +1,16 @@
-//! The control socket: how commands reach a running node.
+//! The control socket, through which CLI commands reach a running node.
 //!
-//! `DATA/control.sock`, mode 0600: who may open the data directory may ask. One request a connection: a
-//! line of JSON, answered by a line of JSON, `{"ok": …}` or `{"error": {"code": …, "message": …}}`.
+//! The socket is `DATA/control.sock`, with mode 0600: access to the data directory grants access to
+//! it. Each connection carries one request as a line of JSON, and one response as a line of JSON:
+//! `{"ok": …}` or `{"error": {"code": …, "message": …}}`.
 
 mod client;
 mod listener;
 mod pending_recovery;
-mod place;
 mod protocol;
+mod socket_path;
 
-pub(crate) use client::{ask_node, runtime};
-pub(crate) use listener::{Control, Respondent};
+pub(crate) use client::{request_node, runtime};
+pub(crate) use listener::{ControlHandler, ControlListener};
 pub(crate) use pending_recovery::PendingRecovery;
-pub(crate) use protocol::Request;
+pub(crate) use protocol::ControlRequest;

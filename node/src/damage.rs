@@ -1,13 +1,13 @@
-//! Damage of the data log in words (I6: named exactly).
+//! Describes write-ahead log corruption (I6: reported precisely).
 
-use hermod_wal::{Damage, Part};
+use hermod_wal::{DamagedSegmentPart, LogDamage};
 use serde_json::{Value, json};
 
-use crate::failure::Detail;
+use crate::error::ErrorDetail;
 
-/// Says what is damaged, where, and which records are lost with it.
-pub(crate) fn text(damage: &Damage) -> String {
-    let Damage {
+/// Describes what is corrupt, where, and which records are lost.
+pub(crate) fn describe(damage: &LogDamage) -> String {
+    let LogDamage {
         segment,
         offset,
         bytes,
@@ -18,11 +18,11 @@ pub(crate) fn text(damage: &Damage) -> String {
         "segment {segment}: {} at offset {offset}, {bytes} bytes",
         part.as_str()
     );
-    if *part == Part::HeaderCopy {
-        text.push_str("; the other copy was read");
+    if *part == DamagedSegmentPart::HeaderCopy {
+        text.push_str("; the redundant copy was used");
     }
     if lost.is_empty() {
-        text.push_str("; no record is lost");
+        text.push_str("; no records were lost");
     }
     for lost in lost {
         text += &format!("; lost: {lost}");
@@ -30,8 +30,8 @@ pub(crate) fn text(damage: &Damage) -> String {
     text
 }
 
-/// Returns the same for machines; `until` is the first number behind what is lost.
-pub(crate) fn value(damage: &Damage) -> Value {
+/// Describes the corruption as JSON. `until` is the first sequence number after the lost range.
+pub(crate) fn to_json(damage: &LogDamage) -> Value {
     let lost: Vec<_> = damage
         .lost
         .iter()
@@ -43,14 +43,14 @@ pub(crate) fn value(damage: &Damage) -> Value {
         "bytes": damage.bytes,
         "part": damage.part.as_str(),
         "lost": lost,
-        "text": text(damage),
+        "text": describe(damage),
     })
 }
 
-/// Returns both.
-pub(crate) fn detail(damage: &Damage) -> Detail {
-    Detail {
-        text: text(damage),
-        value: value(damage),
+/// Returns both the text and the JSON description.
+pub(crate) fn detail(damage: &LogDamage) -> ErrorDetail {
+    ErrorDetail {
+        text: describe(damage),
+        value: to_json(damage),
     }
 }

@@ -1,4 +1,4 @@
-//! The data directory: one process at a time, one format version.
+//! The data directory: its exclusive lock and its format version.
 
 mod owner;
 pub(crate) mod reserve;
@@ -10,76 +10,76 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use hermod_api::Code;
+use hermod_api::ErrorCode;
 use rustix::fs::{FlockOperation, flock};
 
-use crate::failure::Failure;
-pub(crate) use owner::hand_over;
+use crate::error::CommandError;
+pub(crate) use owner::chown_like;
 
-/// Version of the directory's layout that this code writes and reads.
+/// Version of the directory layout that this build reads and writes.
 const FORMAT: u32 = 1;
 
-/// Name of the file that holds the lock and the holder's process id.
+/// Name of the lock file, which contains the owner's process ID.
 const LOCK: &str = "LOCK";
 
-/// Name of the file that holds the layout's version.
+/// Name of the file that contains the layout version.
 const FORMAT_FILE: &str = "FORMAT";
 
-/// A data directory that this process holds.
+/// A data directory locked by this process.
 #[derive(Debug)]
 pub(crate) struct DataDir {
     path: PathBuf,
-    // The lock ends with the file, however the process ends.
+    // The lock is released when the file is closed, however the process exits.
     lock: File,
 }
 
-/// The data directory cannot be had.
+/// An error opening the data directory.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum DataDirError {
-    /// Another process holds it.
+    /// Another process holds the lock.
     #[error("data directory `{}` is in use by {holder}", .path.display())]
     Locked {
         /// The directory.
         path: PathBuf,
-        /// Who holds it, as far as known.
+        /// The lock holder, if known.
         holder: String,
     },
-    /// Its layout is newer than this code.
-    #[error("data directory `{}` has format {found}, this version reads up to {FORMAT}", .path.display())]
+    /// The layout version is newer than this build supports.
+    #[error("data directory `{}` has format {found}, but this version supports only up to {FORMAT}", .path.display())]
     Newer {
         /// The directory.
         path: PathBuf,
-        /// Version that was found.
+        /// The version found.
         found: u32,
     },
-    /// Something in it is not as it should be.
-    #[error("data directory `{}` cannot be used: {action}: {source}", .path.display())]
+    /// An I/O operation on the directory failed.
+    #[error("cannot use data directory `{}`: {action}: {source}", .path.display())]
     Unusable {
         /// The directory.
         path: PathBuf,
-        /// What was tried.
+        /// The operation that failed.
         action: &'static str,
-        /// What happened.
+        /// The underlying error.
         source: io::Error,
     },
 }
 
-impl From<DataDirError> for Failure {
+impl From<DataDirError> for CommandError {
     fn from(error: DataDirError) -> Self {
         let code = match &error {
             DataDirError::Unusable { source, .. } if is_out_of_space(source) => {
                 return disk_full(error);
             }
-            DataDirError::Locked { .. } => Code::DirectoryLocked,
-            DataDirError::Newer { .. } => Code::DirectoryNewer,
-            DataDirError::Unusable { .. } => Code::DirectoryUnusable,
+            DataDirError::Locked { .. } => ErrorCode::DirectoryLocked,
+            DataDirError::Newer { .. } => ErrorCode::DirectoryNewer,
+            DataDirError::Unusable { .. } => ErrorCode::DirectoryUnusable,
         };
         Self::new(code, error)
     }
 }
 
 impl DataDir {
-    /// Takes a directory for this process, and makes it if it does not exist.
+    /// Locks a data directory, creating it if necessary.
     pub(crate) fn create(path: &Path) -> Result<Self, DataDirError> {
         let at = |action| move |source| unusable(path, action, source);
         if !path.exists() {
@@ -88,12 +88,12 @@ impl DataDir {
                 .recursive(true)
                 .mode(0o700)
                 .create(path)
-                .map_err(at("making it"))?;
+                .map_err(at("creating it"))?;
         }
         Self::open(path)
     }
 
-    /// Takes a directory that exists for this process.
+    /// Locks an existing data directory.
     pub(crate) fn open(path: &Path) -> Result<Self, DataDirError> {
         let at = |action| move |source| unusable(path, action, source);
         let mut lock = OpenOptions::new()
@@ -107,7 +107,7 @@ impl DataDir {
         match flock(&lock, FlockOperation::NonBlockingLockExclusive) {
             Ok(()) => {}
             Err(rustix::io::Errno::WOULDBLOCK) => {
-                let holder = holder(&mut lock);
+                let holder = describe_holder(&mut lock);
                 return Err(DataDirError::Locked {
                     path: path.to_owned(),
                     holder,
@@ -115,9 +115,10 @@ impl DataDir {
             }
             Err(errno) => return Err(at("locking LOCK")(errno.into())),
         }
-        check_format(path)?;
-        match sign(&lock) {
-            // I8: the process id only improves an error message, and is no reason not to start.
+        ensure_format(path)?;
+        match write_pid(&lock) {
+            // I8: the process ID only improves an error message, so a full disk must not prevent
+            // startup.
             Err(error) if !is_out_of_space(&error) => return Err(at("writing LOCK")(error)),
             _ => {}
         }
@@ -127,37 +128,39 @@ impl DataDir {
         })
     }
 
-    /// Returns the directory of the data log.
+    /// Returns the write-ahead log directory.
     pub(crate) fn log(&self) -> PathBuf {
-        log_of(&self.path)
+        log_dir(&self.path)
     }
 
-    /// Returns the directory.
+    /// Returns the path of the directory.
     pub(crate) fn path(&self) -> &Path {
         &self.path
     }
 }
 
-/// Returns the directory of the data log within a data directory.
-pub(crate) fn log_of(path: &Path) -> PathBuf {
+/// Returns the write-ahead log directory within a data directory.
+pub(crate) fn log_dir(path: &Path) -> PathBuf {
     path.join("log")
 }
 
-/// Returns the directory of the metadata store within a data directory: identity, log and snapshots of a Raft member.
-pub(crate) fn store_of(path: &Path) -> PathBuf {
+/// Returns the metadata store directory within a data directory. It holds a Raft member's identity,
+/// log and snapshots.
+pub(crate) fn store_dir(path: &Path) -> PathBuf {
     path.join("store")
 }
 
-/// Returns the directory of the metadata store's log within a data directory.
-pub(crate) fn store_log_of(path: &Path) -> PathBuf {
-    store_of(path).join("log")
+/// Returns the Raft log directory within a data directory.
+pub(crate) fn store_log_dir(path: &Path) -> PathBuf {
+    store_dir(path).join("log")
 }
 
 impl Drop for DataDir {
-    /// A process that is being started at this moment shares the file until it has begun: closing it alone would not end the lock.
+    /// Unlocks explicitly. A child process being spawned shares the descriptor until it calls
+    /// `exec`, so closing the file would not release the lock.
     fn drop(&mut self) {
         if let Err(error) = flock(&self.lock, FlockOperation::Unlock) {
-            tracing::warn!(%error, "the lock of the data directory ends with this process only");
+            tracing::warn!(%error, "cannot unlock the data directory; it stays locked until this process exits");
         }
     }
 }
@@ -170,7 +173,7 @@ fn unusable(path: &Path, action: &'static str, source: io::Error) -> DataDirErro
     }
 }
 
-fn holder(lock: &mut File) -> String {
+fn describe_holder(lock: &mut File) -> String {
     let mut text = String::new();
     let read = lock.read_to_string(&mut text);
     match (read, text.trim().parse::<u32>()) {
@@ -179,8 +182,8 @@ fn holder(lock: &mut File) -> String {
     }
 }
 
-/// Overwrites before it truncates, so that the file keeps its disk block.
-fn sign(lock: &File) -> io::Result<()> {
+/// Writes the process ID. Overwrites before truncating, so that the file keeps its disk block.
+fn write_pid(lock: &File) -> io::Result<()> {
     let line = format!("{}\n", std::process::id());
     lock.write_all_at(line.as_bytes(), 0)?;
     lock.set_len(line.len() as u64)
@@ -194,51 +197,61 @@ pub(crate) fn is_out_of_space(error: &io::Error) -> bool {
     )
 }
 
-/// I8: a full disk is not a configuration error. The process exits with 1, so that its service manager tries again.
-fn disk_full(cause: impl std::fmt::Display) -> Failure {
-    Failure::new(Code::Full, format!("the disk is full: {cause}")).with_hint(
-        "free some space on the file system of the data directory, but delete nothing inside it; then start the node again",
+/// I8: a full disk is not a configuration error. The process exits with 1, so that its service
+/// manager restarts it.
+fn disk_full(cause: impl std::fmt::Display) -> CommandError {
+    CommandError::new(ErrorCode::Full, format!("the disk is full: {cause}")).with_hint(
+        "free up space on the file system of the data directory, without deleting anything \
+         inside that directory, then restart the node",
     )
 }
 
 /// Reports a file that cannot be read or written.
-pub(crate) fn file_failure(path: &Path, error: &io::Error) -> Failure {
+pub(crate) fn file_failure(path: &Path, error: &io::Error) -> CommandError {
     let message = format!("`{}`: {error}", path.display());
     if is_out_of_space(error) {
         return disk_full(message);
     }
-    Failure::new(Code::DirectoryUnusable, message)
+    CommandError::new(ErrorCode::DirectoryUnusable, message)
 }
 
-/// Names a full disk as the cause of a node's failure to use its files; SQLite, for one, only reports an I/O error.
-pub(crate) fn blame_full_disk(directory: &Path, failure: Failure) -> Failure {
-    let may_need_space = matches!(failure.code, Code::Store | Code::Log | Code::Control);
+/// Attributes a storage error to a full disk if the disk is full. SQLite, for example, only reports
+/// a generic I/O error.
+pub(crate) fn attribute_to_full_disk(directory: &Path, failure: CommandError) -> CommandError {
+    let may_need_space = matches!(
+        failure.code,
+        ErrorCode::Store | ErrorCode::Log | ErrorCode::Control
+    );
     if may_need_space && failure.hint.is_none() && reserve::is_disk_full(directory) {
         return disk_full(failure.message);
     }
     failure
 }
 
-/// Checks the version of a directory that is only looked at; one without a version passes, a copy of a log for example.
+/// Checks the format version of a directory that is only inspected. A directory without a version,
+/// such as a copy of a log, passes.
 pub(crate) fn check(path: &Path) -> Result<(), DataDirError> {
     read_format(path).map(drop)
 }
 
-/// Reads the version, or writes it where nothing is yet.
-fn check_format(path: &Path) -> Result<(), DataDirError> {
+/// Checks the format version, or writes it if the directory is new.
+fn ensure_format(path: &Path) -> Result<(), DataDirError> {
     if read_format(path)? {
         return Ok(());
     }
     let at = |action| move |source| unusable(path, action, source);
-    // The version is written before the log is made: a log without one was written by nobody knows what.
-    if log_of(path).exists() {
-        let source = io::Error::new(io::ErrorKind::NotFound, "it is missing beside a log");
+    // The version is written before the log is created, so a log without one is of unknown origin.
+    if log_dir(path).exists() {
+        let source = io::Error::new(
+            io::ErrorKind::NotFound,
+            "the file is missing although a log exists",
+        );
         return Err(at("reading FORMAT")(source));
     }
     write_line(path, FORMAT_FILE, &FORMAT.to_string()).map_err(at("writing FORMAT"))
 }
 
-/// Reads the version, and returns whether there is one.
+/// Validates the format version, and returns whether there is one.
 fn read_format(path: &Path) -> Result<bool, DataDirError> {
     let at = |action| move |source| unusable(path, action, source);
     match fs::read_to_string(path.join(FORMAT_FILE)) {
@@ -258,26 +271,27 @@ fn read_format(path: &Path) -> Result<bool, DataDirError> {
     }
 }
 
-/// Writes a line into a file of the directory, so that a crash leaves either all of it or what was there before.
+/// Atomically replaces a file in `directory` with a single line: a crash leaves either the new
+/// contents or the old.
 ///
 /// # Durability
-/// The file and its name are synced when it returns.
+/// The file and its directory entry are synced on return.
 pub(crate) fn write_line(directory: &Path, name: &str, line: &str) -> io::Result<()> {
-    let fresh = directory.join(format!("{name}.new"));
-    let mut out = File::create(&fresh)?;
+    let temporary = directory.join(format!("{name}.new"));
+    let mut out = File::create(&temporary)?;
     out.set_permissions(Permissions::from_mode(0o600))?;
     if let Err(error) = writeln!(out, "{line}").and_then(|()| out.sync_all()) {
-        // The error that matters is the first.
-        drop(fs::remove_file(&fresh));
+        // Report the original error, not a cleanup failure.
+        drop(fs::remove_file(&temporary));
         return Err(error);
     }
-    let place = directory.join(name);
-    fs::rename(&fresh, &place)?;
-    sync_name(&place)
+    let destination = directory.join(name);
+    fs::rename(&temporary, &destination)?;
+    sync_parent(&destination)
 }
 
-/// Has it on disk that a file or directory has its name.
-pub(crate) fn sync_name(path: &Path) -> io::Result<()> {
+/// Syncs the parent directory, making the directory entry of `path` durable.
+pub(crate) fn sync_parent(path: &Path) -> io::Result<()> {
     let parent = path
         .parent()
         .filter(|parent| !parent.as_os_str().is_empty());
@@ -289,10 +303,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_is_made_for_the_owner_alone_and_locked() {
+    fn creates_directory_owner_only_and_locks_it() {
         let root = tempfile::tempdir().unwrap();
         let path = root.path().join("a/data");
-        let held = DataDir::create(&path).unwrap();
+        let locked = DataDir::create(&path).unwrap();
         assert_eq!(
             fs::metadata(&path).unwrap().permissions().mode() & 0o777,
             0o700
@@ -302,12 +316,12 @@ mod tests {
             error.contains(&format!("process {}", std::process::id())),
             "{error}"
         );
-        drop(held);
+        drop(locked);
         DataDir::open(&path).unwrap();
     }
 
     #[test]
-    fn a_newer_or_unreadable_format_is_refused_and_kept() {
+    fn rejects_newer_or_unreadable_format_without_changing_it() {
         let root = tempfile::tempdir().unwrap();
         let file = root.path().join(FORMAT_FILE);
         fs::write(&file, "2\n").unwrap();
@@ -323,10 +337,10 @@ mod tests {
     }
 
     #[test]
-    fn a_log_without_a_format_is_refused_and_left_as_it_is() {
+    fn rejects_log_without_format_file() {
         let root = tempfile::tempdir().unwrap();
         drop(DataDir::create(root.path()).unwrap());
-        fs::create_dir(log_of(root.path())).unwrap();
+        fs::create_dir(log_dir(root.path())).unwrap();
         fs::remove_file(root.path().join(FORMAT_FILE)).unwrap();
         let error = DataDir::create(root.path()).unwrap_err();
         assert!(matches!(error, DataDirError::Unusable { .. }), "{error}");
@@ -335,7 +349,7 @@ mod tests {
     }
 
     #[test]
-    fn a_directory_that_is_not_there_is_not_made_by_tools() {
+    fn open_does_not_create_missing_directory() {
         let root = tempfile::tempdir().unwrap();
         let path = root.path().join("missing");
         assert!(matches!(

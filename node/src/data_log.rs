@@ -1,45 +1,46 @@
-//! The data log of a node: opened as it is configured, and closed at the end.
+//! Opens and closes a node's write-ahead log according to its configuration.
 
-use hermod_api::Code;
-use hermod_wal::{Compression, Log, OpenError, Options, SyncPolicy};
+use hermod_api::ErrorCode;
+use hermod_wal::{BatchCompression, Log, LogOpenError, LogOptions, SyncPolicy};
 
 use crate::{
-    config::{self, Config},
+    config::{self, NodeConfig},
     damage,
     data_dir::DataDir,
-    failure::Failure,
+    error::CommandError,
 };
 
-/// Returns how the log of a directory is to be opened.
-pub(crate) fn options(config: &Config, directory: &DataDir) -> Options {
-    let mut options = Options::new(directory.log());
+/// Returns the options for opening the log in `directory`.
+pub(crate) fn options(config: &NodeConfig, directory: &DataDir) -> LogOptions {
+    let mut options = LogOptions::new(directory.log());
     options.quota_bytes = config.data_quota;
     options.sync = match config.sync {
-        config::Sync::Always => SyncPolicy::Always,
-        config::Sync::Interval(every) => SyncPolicy::Interval(every),
-        config::Sync::Os => SyncPolicy::Os,
+        config::SyncMode::Always => SyncPolicy::Always,
+        config::SyncMode::Interval(every) => SyncPolicy::Interval(every),
+        config::SyncMode::Os => SyncPolicy::Os,
     };
     options.compression = match config.log_compression {
-        config::Compression::Off => Compression::Off,
-        config::Compression::Lz4 => Compression::Lz4,
+        config::LogCompression::Off => BatchCompression::Off,
+        config::LogCompression::Lz4 => BatchCompression::Lz4,
     };
-    if config.sync != config::Sync::Always {
+    if config.sync != config::SyncMode::Always {
         tracing::warn!(
-            "`sync` is not `always`: what was acknowledged but not yet synced is lost when the machine fails"
+            "`sync` is not `always`: acknowledged messages that are not yet synced are lost if \
+             the machine fails"
         );
     }
     options
 }
 
 /// Opens the log and reports what recovery found (I6).
-pub(crate) fn open(options: Options) -> Result<Log, Failure> {
+pub(crate) fn open(options: LogOptions) -> Result<Log, CommandError> {
     let log = Log::open(options).map_err(|error| {
         let code = match error {
-            OpenError::NewerFormat { .. } => Code::DirectoryNewer,
-            OpenError::Locked { .. } => Code::DirectoryLocked,
-            _ => Code::Log,
+            LogOpenError::NewerFormat { .. } => ErrorCode::DirectoryNewer,
+            LogOpenError::Locked { .. } => ErrorCode::DirectoryLocked,
+            _ => ErrorCode::Log,
         };
-        Failure::new(code, error)
+        CommandError::new(code, error)
     })?;
     let recovery = log.recovery();
     tracing::debug!(
@@ -47,20 +48,20 @@ pub(crate) fn open(options: Options) -> Result<Log, Failure> {
         clean = recovery.clean,
         torn_bytes = recovery.torn_bytes,
         damaged = recovery.damage.len(),
-        "data log is open"
+        "opened write-ahead log"
     );
     for damage in &recovery.damage {
-        let (code, damage) = (Code::LogDamaged.text(), damage::text(damage));
-        tracing::error!(code, damage, "data log is damaged");
+        let (code, damage) = (ErrorCode::LogDamaged.text(), damage::describe(damage));
+        tracing::error!(code, damage, "write-ahead log is corrupt");
     }
     Ok(log)
 }
 
-/// Closes the log, which waits for the disk.
+/// Closes the log on a blocking thread, because closing waits for the disk.
 pub(crate) async fn close(log: Log) {
     match tokio::task::spawn_blocking(move || log.close()).await {
         Ok(Ok(())) => {}
-        Ok(Err(error)) => tracing::error!(%error, "data log did not close cleanly"),
-        Err(error) => tracing::error!(%error, "closing the data log ended badly"),
+        Ok(Err(error)) => tracing::error!(%error, "write-ahead log did not close cleanly"),
+        Err(error) => tracing::error!(%error, "task closing the write-ahead log failed"),
     }
 }

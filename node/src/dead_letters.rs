@@ -1,24 +1,24 @@
-//! Dead letters on this node's disk: what may be asked about them, by other nodes and over the control socket, and the
-//! answers.
+//! The dead letters on this node's disk, and the requests that other nodes and the control socket
+//! can make about them.
 
-mod answer;
 mod cause;
-mod census;
-mod disk;
+mod control;
+mod counts;
 mod filter;
 mod group;
 mod list;
-mod order;
-mod piece;
-mod place;
-mod question;
-mod walk;
+mod local_change;
+mod queue;
+mod request;
+mod scanner;
+mod slice;
+mod store;
 
-pub(crate) use answer::answer;
-pub(crate) use cause::Causes;
-pub(crate) use disk::Disk;
-pub(crate) use group::together;
-pub(crate) use order::Tally;
-pub(crate) use piece::{Piece, Span, piece};
-pub(crate) use place::Change;
-pub(crate) use question::{Page, Question, json};
+pub(crate) use cause::NodeCauseGroups;
+pub(crate) use control::handle_request;
+pub(crate) use group::merge_node_groups;
+pub(crate) use local_change::ChangeSummary;
+pub(crate) use queue::DeadLetterChange;
+pub(crate) use request::{LocalDeadLetterRequest, NodeDeadLetterPage, to_json};
+pub(crate) use slice::{SliceBounds, SliceOutcome, process_slice};
+pub(crate) use store::LocalDeadLetters;

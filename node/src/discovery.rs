@@ -1,75 +1,79 @@
-//! What a source or sink sees on its other side, for the API and for `hermod connectors discover`.
+//! Dataset discovery for sources and sinks, used by the API and by `hermod connectors discover`.
 
 use std::{sync::Arc, time::Duration};
 
-use hermod_api::platform::{Discovery, SampleOf};
+use hermod_api::platform::{DatasetSampleRequest, DiscoveryResponse};
 use hermod_sdk::{
-    ConnectorError, Dataset, Format, SinkFactory, SourceFactory, SourceOpener, parse_json,
+    ConnectorError, Dataset, OutputFormat, SinkFactory, SourceFactory, SourceOpener, parse_json,
 };
 use serde_json::Value;
 
-/// Longest wait for an answer: a server with many tables takes its time.
+/// Discovery timeout. A server with many tables can be slow to respond.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// One side of a connection, configured.
-pub(crate) enum Configured {
+/// A configured source or sink.
+pub(crate) enum DiscoveryTarget {
     Source(SourceOpener),
     Sink(Arc<dyn SinkFactory>),
 }
 
-/// Lists what is there, with a sample where one is asked for.
+/// Lists the available datasets, with a sample if one is requested.
 ///
 /// # Errors
-/// Why it cannot, for people.
+/// Returns a human-readable description of the failure.
 pub(crate) async fn discover(
-    configured: Configured,
-    sample: Option<SampleOf>,
-) -> Result<Discovery, String> {
+    connector: DiscoveryTarget,
+    sample: Option<DatasetSampleRequest>,
+) -> Result<DiscoveryResponse, String> {
     let found = async {
-        match configured {
-            Configured::Source(SourceOpener::Pull(source)) => of_source(&*source, sample).await,
-            Configured::Source(SourceOpener::Push { .. }) => {
-                Err("it is pushed to; there is nothing to look for".to_owned())
+        match connector {
+            DiscoveryTarget::Source(SourceOpener::Pull(source)) => {
+                discover_source(&*source, sample).await
             }
-            Configured::Sink(sink) => {
+            DiscoveryTarget::Source(SourceOpener::Push { .. }) => {
+                Err("push sources have no datasets to discover".to_owned())
+            }
+            DiscoveryTarget::Sink(sink) => {
                 let datasets = sink.discover().await.map_err(|error| error.report())?;
-                Ok(answer(datasets, Vec::new()))
+                Ok(to_discovery(datasets, Vec::new()))
             }
         }
     };
-    let late = |_| format!("no answer within {} s", TIMEOUT.as_secs());
-    tokio::time::timeout(TIMEOUT, found).await.map_err(late)?
+    let timed_out = |_| format!("timed out after {} s", TIMEOUT.as_secs());
+    tokio::time::timeout(TIMEOUT, found)
+        .await
+        .map_err(timed_out)?
 }
 
-async fn of_source(
+async fn discover_source(
     source: &dyn SourceFactory,
-    sample: Option<SampleOf>,
-) -> Result<Discovery, String> {
+    sample: Option<DatasetSampleRequest>,
+) -> Result<DiscoveryResponse, String> {
     let report = |error: ConnectorError| error.report();
     let datasets = source.discover().await.map_err(report)?;
-    let Some(SampleOf {
+    let Some(DatasetSampleRequest {
         dataset, messages, ..
     }) = sample
     else {
-        return Ok(answer(datasets, Vec::new()));
+        return Ok(to_discovery(datasets, Vec::new()));
     };
-    let is_meant = |known: &&Dataset| {
-        *known.name == *dataset || format!("{}.{}", known.schema, known.name) == dataset
+    let is_requested = |candidate: &&Dataset| {
+        *candidate.name == *dataset || format!("{}.{}", candidate.schema, candidate.name) == dataset
     };
-    let Some(known) = datasets.iter().find(is_meant) else {
+    let Some(candidate) = datasets.iter().find(is_requested) else {
         return Err(format!(
-            "there is no `{dataset}`, or this account does not see it"
+            "`{dataset}` does not exist or is not visible to this account"
         ));
     };
-    let messages = source.sample(known, messages).await.map_err(report)?;
-    let shown = messages.iter().map(|message| {
-        let text = Format::Json.body(message);
+    let messages = source.sample(candidate, messages).await.map_err(report)?;
+    let documents = messages.iter().map(|message| {
+        let text = OutputFormat::Json.body(message);
         parse_json(&text).unwrap_or(Value::Null)
     });
-    let shown = shown.collect();
-    Ok(answer(datasets, shown))
+    let documents = documents.collect();
+    Ok(to_discovery(datasets, documents))
 }
 
-fn answer(datasets: Vec<Dataset>, sample: Vec<Value>) -> Discovery {
-    Discovery::new(datasets.into_iter().map(Into::into).collect(), sample)
+fn to_discovery(datasets: Vec<Dataset>, sample: Vec<Value>) -> DiscoveryResponse {
+    DiscoveryResponse::new(datasets.into_iter().map(Into::into).collect(), sample)
 }

@@ -1,4 +1,4 @@
-//! Where logs go: standard error, for people or as JSON.
+//! Logging to standard error, as text or JSON.
 
 mod queue;
 mod ring;
@@ -17,28 +17,30 @@ use tracing_subscriber::{
 };
 
 use ring::RingLayer;
-pub(crate) use streams::{FlushOnExit, Stderr, queue_for_stdout, register_metrics, start_queues};
+pub(crate) use streams::{
+    FlushOnExit, StderrWriter, queue_for_stdout, register_metrics, start_queues,
+};
 
 use crate::{
-    config::{Config, LogFormat},
-    failure::Failure,
+    config::{LogFormat, NodeConfig},
+    error::CommandError,
     output,
 };
 
-/// Lines that are kept for those who look at the log over the API.
+/// Number of recent log lines kept for the API.
 const RING_LINES: usize = 2000;
 
-/// Replaces the filter of the running logger.
+/// Handle for replacing the filter of the running logger.
 static FILTER: OnceLock<reload::Handle<EnvFilter, Registry>> = OnceLock::new();
 
-/// Starts logging, and returns where the latest lines are kept. Later calls change nothing.
-pub(crate) fn start(config: &Config) -> LogRing {
+/// Initializes logging, and returns the ring buffer of recent lines. Later calls have no effect.
+pub(crate) fn start(config: &NodeConfig) -> LogRing {
     let ring = LogRing::new(RING_LINES);
-    // The filter was checked with the rest of the configuration.
+    // The filter was validated with the rest of the configuration.
     let (filter, handle) = reload::Layer::new(filter(&config.log));
     FILTER.get_or_init(|| handle);
     streams::set_json(is_json(config.log_format));
-    let lines = fmt::layer().with_writer(|| Stderr);
+    let lines = fmt::layer().with_writer(|| StderrWriter);
     let lines = if is_json(config.log_format) {
         lines
             .json()
@@ -55,20 +57,20 @@ pub(crate) fn start(config: &Config) -> LogRing {
         .with(RingLayer(ring.clone()))
         .try_init();
     if let Err(error) = started {
-        tracing::debug!(%error, "logging was started before");
+        tracing::debug!(%error, "logging is already initialized");
     }
     ring
 }
 
-/// Changes what is logged from now on.
+/// Replaces the log filter.
 pub(crate) fn set_filter(text: &str) {
     if let Some(Err(error)) = FILTER.get().map(|handle| handle.reload(filter(text))) {
-        tracing::error!(%error, "the log filter cannot be changed");
+        tracing::error!(%error, "cannot change the log filter");
     }
 }
 
-/// Makes the filter. What the Raft core says of each of its steps, and five times a second of a node that is away, is for
-/// those who ask for it by name; what stops the store is said by the node itself.
+/// Builds the filter. `openraft` is silenced unless named explicitly, because it logs every step,
+/// and five times a second while a node is down. The node itself logs errors that stop the store.
 fn filter(text: &str) -> EnvFilter {
     const QUIET: &str = "openraft=off";
     let text = if text.contains("openraft") {
@@ -88,15 +90,16 @@ pub(crate) fn is_json(format: LogFormat) -> bool {
     }
 }
 
-/// Writes a node's failure where its logs go, in their form, whatever the filter says: it is the last word.
+/// Logs a node's fatal error in the configured format, regardless of the filter.
 ///
-/// It may come before logging is started, and its details are JSON, which fields of `tracing` cannot be.
-pub(crate) fn failure(format: LogFormat, failure: Failure) -> Failure {
+/// This bypasses `tracing`, because logging may not be initialized yet and `tracing` fields cannot
+/// hold the JSON details.
+pub(crate) fn log_fatal(format: LogFormat, failure: CommandError) -> CommandError {
     if !is_json(format) {
         return failure;
     }
     output::error_line(failure_line(&failure).to_string());
-    Failure {
+    CommandError {
         logged: true,
         ..failure
     }
@@ -104,7 +107,7 @@ pub(crate) fn failure(format: LogFormat, failure: Failure) -> Failure {
 
 fn timestamp() -> String {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
-    let now = now.map_or(0, |passed| i64::try_from(passed.as_millis()).unwrap_or(0));
+    let now = now.map_or(0, |elapsed| i64::try_from(elapsed.as_millis()).unwrap_or(0));
     hermod_api::rfc3339_ms(now)
 }
 
@@ -112,7 +115,7 @@ fn json_line(level: &str, message: &str) -> Value {
     json!({"timestamp": timestamp(), "level": level, "message": message})
 }
 
-fn failure_line(failure: &Failure) -> Value {
+fn failure_line(failure: &CommandError) -> Value {
     let mut line = json_line("ERROR", &failure.message);
     line["code"] = failure.code.text().into();
     line["hint"] = failure.hint().into();
@@ -131,22 +134,22 @@ fn failure_line(failure: &Failure) -> Value {
 
 #[cfg(test)]
 mod tests {
-    use hermod_api::Code;
+    use hermod_api::ErrorCode;
 
     use super::*;
-    use crate::failure::Detail;
+    use crate::error::ErrorDetail;
 
     #[test]
-    fn a_failure_is_one_line_whose_details_are_json() {
-        let fault = Detail::at("/port", "`port` = `\n`: a number is needed");
-        let failure = Failure::new(Code::Configuration, Code::Configuration.title());
-        let line = failure_line(&failure.clone().with_details(vec![fault.clone()]));
+    fn fatal_error_is_one_line_with_json_details() {
+        let detail = ErrorDetail::at("/port", "`port` = `\n`: a number is needed");
+        let failure = CommandError::new(ErrorCode::Configuration, ErrorCode::Configuration.title());
+        let line = failure_line(&failure.clone().with_details(vec![detail.clone()]));
         assert!(!line.to_string().contains('\n'));
         assert_eq!(line["code"], "HMD-0001");
-        assert_eq!(line["hint"], Code::Configuration.hint());
+        assert_eq!(line["hint"], ErrorCode::Configuration.hint());
         assert_eq!(line["pointer"], "/port");
-        assert_eq!(line["details"], json!([fault.value]));
-        let several = vec![fault, Detail::at("/log", "no filter")];
+        assert_eq!(line["details"], json!([detail.value]));
+        let several = vec![detail, ErrorDetail::at("/log", "no filter")];
         let line = failure_line(&failure.clone().with_details(several));
         assert_eq!(line.get("pointer"), None, "each detail has its own");
         assert_eq!(line["details"][1]["pointer"], "/log");

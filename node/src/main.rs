@@ -1,5 +1,6 @@
 //! The `hermod` binary.
 
+mod audit_log;
 mod bundle;
 mod cli;
 mod client;
@@ -10,10 +11,8 @@ mod data_dir;
 mod data_log;
 mod dead_letters;
 mod discovery;
-mod failure;
-mod journal;
+mod error;
 mod logging;
-mod lone_node;
 mod node;
 mod output;
 mod platform;
@@ -21,11 +20,12 @@ mod protection;
 mod reload;
 mod shell;
 mod signals;
+mod single_workflow;
 mod telemetry;
 
-/// Messages are made on one thread and end on another.
+/// Messages are allocated on one thread and freed on another, which mimalloc handles well.
 #[global_allocator]
-static MEMORY: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> std::process::ExitCode {
     cli::main()

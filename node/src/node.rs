@@ -1,49 +1,57 @@
-//! What every node has, with a metadata store or without: a runtime, an engine, its face to the HTTP server, metrics, and
-//! the time in which it ends.
+//! Components shared by all nodes, with or without a metadata store: the runtime, the engine, the
+//! HTTP server backend, metrics and the shutdown deadline.
 
-pub(crate) mod announce;
-mod closing;
+pub(crate) mod banner;
+mod endpoints;
 mod grpc;
 pub(crate) mod log_metrics;
 mod server_view;
-mod site;
+mod shutdown;
 mod worker_metrics;
 
 use std::{future::Future, time::Duration};
 
-use hermod_api::Code;
+use hermod_api::ErrorCode;
 use hermod_connectors::IdempotencyKeys;
-use hermod_engine::{Engine, EngineOptions, Metrics};
+use hermod_engine::{Engine, EngineMetrics, EngineOptions};
 use hermod_wal::Log;
 
 use crate::{
-    config::Config,
-    failure::{Exit, Failure},
+    config::NodeConfig,
+    error::{CommandError, ProcessExit},
 };
-pub(crate) use closing::{Closing, delivery_time};
+pub(crate) use endpoints::{NodeEndpoints, bind_error, listener_options};
 pub(crate) use grpc::GrpcIngress;
-pub(crate) use server_view::{ServerView, Surroundings};
-pub(crate) use site::{Site, bind_failure, entrances};
+pub(crate) use server_view::{ClusterContext, ServerBackend};
+pub(crate) use shutdown::{ShutdownDeadline, delivery_time};
 pub(crate) use worker_metrics::WorkerMetrics;
 
-/// How long the server and the control socket may take to finish open requests.
+/// How long the server and the control socket may take to finish in-flight requests.
 pub(crate) const SERVER_TIMEOUT: Duration = Duration::from_secs(7);
 
-/// Runs a node to its end.
-pub(crate) fn block_on(node: impl Future<Output = Result<Exit, Failure>>) -> Result<Exit, Failure> {
+/// Runs a node to completion.
+pub(crate) fn block_on(
+    node: impl Future<Output = Result<ProcessExit, CommandError>>,
+) -> Result<ProcessExit, CommandError> {
     raise_file_limit();
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build();
-    let runtime = runtime.map_err(|error| Failure::new(Code::Configuration, error))?;
+    let runtime = runtime.map_err(|error| CommandError::new(ErrorCode::Configuration, error))?;
     let outcome = runtime.block_on(node);
-    // Threads that still block, on a disk that does not answer for example, do not hold the process.
+    // Threads that are still blocked, for example on an unresponsive disk, must not prevent the
+    // process from exiting.
     runtime.shutdown_timeout(Duration::from_secs(1));
     outcome
 }
 
-/// Makes the engine of a node's worker.
-pub(crate) fn engine(config: &Config, log: &Log, metrics: Metrics, worker: &str) -> Engine {
+/// Creates the engine for a node's worker.
+pub(crate) fn engine(
+    config: &NodeConfig,
+    log: &Log,
+    metrics: EngineMetrics,
+    worker: &str,
+) -> Engine {
     IdempotencyKeys::new(config.idempotency_ttl, &*config.idempotency_namespace).install();
     let dropped = config.drop_removed_sinks.iter();
     Engine::new(EngineOptions {
@@ -55,7 +63,8 @@ pub(crate) fn engine(config: &Config, log: &Log, metrics: Metrics, worker: &str)
     })
 }
 
-/// Lifts the soft limit of open files to the hard one: each connection and each segment takes one.
+/// Raises the soft limit on open files to the hard limit, because every connection and segment
+/// needs a descriptor.
 fn raise_file_limit() {
     use rustix::process::{Resource, getrlimit, setrlimit};
     let mut limit = getrlimit(Resource::Nofile);
@@ -64,6 +73,6 @@ fn raise_file_limit() {
     }
     limit.current = limit.maximum;
     if let Err(error) = setrlimit(Resource::Nofile, limit) {
-        tracing::debug!(%error, "the limit of open files stays as it is");
+        tracing::debug!(%error, "cannot raise the open file limit");
     }
 }

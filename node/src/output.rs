@@ -1,4 +1,4 @@
-//! What commands print on standard output.
+//! Command output.
 
 use std::io::{self, Write};
 
@@ -8,24 +8,24 @@ use serde_json::Value;
 
 use crate::logging;
 
-/// Form of what is printed.
+/// The output format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Form {
-    /// For people.
+pub(crate) enum CliOutputFormat {
+    /// Human-readable text.
     #[default]
     Table,
-    /// One JSON document.
+    /// A single JSON document.
     Json,
 }
 
-/// Prints a line. A reader that has gone away ends the output, not the command.
+/// Prints a line. A closed pipe ends the output, but not the command.
 pub(crate) fn line(text: impl AsRef<str>) {
-    // What goes on for ever asks for it.
-    let _: bool = is_read(text);
+    // Commands that stream indefinitely check the result instead.
+    let _: bool = try_line(text);
 }
 
-/// Prints a line, and returns whether somebody still reads.
-pub(crate) fn is_read(text: impl AsRef<str>) -> bool {
+/// Prints a line, and returns whether standard output is still open.
+pub(crate) fn try_line(text: impl AsRef<str>) -> bool {
     if logging::queue_for_stdout(text.as_ref()) {
         return true;
     }
@@ -37,37 +37,37 @@ pub(crate) fn is_read(text: impl AsRef<str>) -> bool {
         Ok(()) => true,
         Err(error) => {
             if error.kind() != io::ErrorKind::BrokenPipe {
-                tracing::error!(%error, "standard output cannot be written");
+                tracing::error!(%error, "cannot write to standard output");
             }
             false
         }
     }
 }
 
-/// Prints a line on standard error.
+/// Prints a line to standard error.
 pub(crate) fn error_line(text: impl AsRef<str>) {
     let line = format!("{}\n", text.as_ref());
-    // There is nobody left to tell when standard error is gone.
-    drop(logging::Stderr.write_all(line.as_bytes()));
+    // There is nowhere to report a failure to write to standard error.
+    drop(logging::StderrWriter.write_all(line.as_bytes()));
 }
 
-/// Prints a value as indented JSON.
+/// Prints a value as pretty-printed JSON.
 pub(crate) fn json(value: &impl Serialize) {
     match serde_json::to_string_pretty(value) {
         Ok(text) => line(text),
-        Err(error) => tracing::error!(%error, "a value cannot be written as JSON"),
+        Err(error) => tracing::error!(%error, "cannot serialize output as JSON"),
     }
 }
 
-/// Prints rows under their heads, columns aligned.
-pub(crate) fn table<const N: usize>(heads: [&str; N], rows: &[[String; N]]) {
-    let mut widths = heads.map(|head| head.chars().count());
+/// Prints a table with a header row and aligned columns.
+pub(crate) fn table<const N: usize>(headers: [&str; N], rows: &[[String; N]]) {
+    let mut widths = headers.map(|header| header.chars().count());
     for row in rows {
         for (width, cell) in widths.iter_mut().zip(row) {
             *width = (*width).max(cell.chars().count());
         }
     }
-    line(aligned(&heads.map(str::to_owned), &widths));
+    line(aligned(&headers.map(str::to_owned), &widths));
     for row in rows {
         line(aligned(row, &widths));
     }
@@ -81,24 +81,24 @@ fn aligned<const N: usize>(cells: &[String; N], widths: &[usize; N]) -> String {
         }
         text.push_str(cell);
         if index + 1 < N {
-            let fill = width.saturating_sub(cell.chars().count());
-            text.extend(std::iter::repeat_n(' ', fill));
+            let padding = width.saturating_sub(cell.chars().count());
+            text.extend(std::iter::repeat_n(' ', padding));
         }
     }
     text
 }
 
-/// Returns a member of an answer as a table's cell.
+/// Formats a JSON value as a table cell.
 pub(crate) fn cell(value: &Value) -> String {
     match value {
         Value::Null => "–".to_owned(),
-        Value::String(text) => short(text, 80),
-        other => short(&other.to_string(), 80),
+        Value::String(text) => truncate(text, 80),
+        other => truncate(&other.to_string(), 80),
     }
 }
 
-/// Shortens text for a table's cell and takes its line breaks out.
-pub(crate) fn short(text: &str, length: usize) -> String {
+/// Truncates text for a table cell and replaces its line breaks.
+pub(crate) fn truncate(text: &str, length: usize) -> String {
     let flat: String = text
         .chars()
         .map(|c| if c.is_control() { ' ' } else { c })
@@ -106,6 +106,6 @@ pub(crate) fn short(text: &str, length: usize) -> String {
     if flat.chars().count() <= length {
         return flat;
     }
-    let cut: String = flat.chars().take(length.saturating_sub(1)).collect();
-    format!("{cut}…")
+    let truncated: String = flat.chars().take(length.saturating_sub(1)).collect();
+    format!("{truncated}…")
 }

@@ -1,30 +1,29 @@
-//! A node over a metadata store: store, leases, worker, API, put together and taken apart in order.
+//! A node with a metadata store: wires up the store, leases, worker and API, and shuts them down in
+//! order.
 
 mod access_policy;
-mod answerer;
 mod api_view;
 mod assignment;
 mod backlogs;
 mod catalog;
-mod core;
+mod cluster_context;
+mod cluster_status;
+mod compatibility;
+mod context;
+mod control_handler;
 mod directory;
-mod dock;
-mod duties;
-mod entrance;
+mod duration;
 mod error;
-mod greeting;
 mod grpc_sources;
-mod hands;
+mod handler;
+mod heartbeat;
 mod history;
 mod holds;
+mod http_server;
 mod identity;
 mod jobs;
-mod kept;
 mod leases;
-mod levels;
-mod life;
-mod lines;
-mod listening;
+mod level_reports;
 mod members;
 mod metadata;
 mod paths;
@@ -32,120 +31,132 @@ mod peers;
 mod probe;
 mod provision;
 mod push;
-mod question;
-mod reads;
+mod relay;
 mod remote_metrics;
-mod socket_view;
-mod span;
-mod standing;
+mod retained;
+mod rpc;
+mod singletons;
+mod sink_controls;
+mod source_resources;
+mod startup;
 mod status;
-mod surroundings;
+mod subscriptions;
 mod taps;
 mod trace;
-mod traces;
-mod vacancy;
+mod unassigned;
 mod worker;
+mod worker_gateway;
 
 use std::{
     sync::{Arc, OnceLock},
     time::Duration,
 };
 
-use hermod_api::Code;
-use hermod_engine::{Metrics, Tasks};
-use hermod_storage::channel::Topic;
+use hermod_api::ErrorCode;
+use hermod_engine::{EngineMetrics, TaskGroup};
+use hermod_storage::channel::RpcTopic;
 use serde_json::{Map, Value};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    config::Config,
-    control::Control,
+    audit_log,
+    config::NodeConfig,
+    control::ControlListener,
     data_dir::{DataDir, reserve},
     data_log,
-    dead_letters::Disk,
-    failure::{Exit, Failure},
-    journal, logging,
-    node::{self, Closing, SERVER_TIMEOUT, ServerView, Site, WorkerMetrics, announce, log_metrics},
-    reload::{self, Reloads},
-    signals::Signals,
+    dead_letters::LocalDeadLetters,
+    error::{CommandError, ProcessExit},
+    logging,
+    node::{
+        self, NodeEndpoints, SERVER_TIMEOUT, ServerBackend, ShutdownDeadline, WorkerMetrics,
+        banner, log_metrics,
+    },
+    reload::{self, ReloadReceiver},
+    signals::SignalListener,
     telemetry,
 };
-use answerer::Answerer;
-use assignment::{Division, Share};
-use core::{Core, Mode};
-use directory::Directory;
-pub(crate) use entrance::Front;
-use listening::Listener;
-use metadata::Metadata;
+use assignment::{ShardingStrategy, WorkerShard};
+use cluster_context::PlatformClusterContext;
+use context::{NodeMode, PlatformContext};
+use control_handler::PlatformControlHandler;
+use directory::WorkflowDirectory;
+use handler::NodeRequestHandler;
+pub(crate) use http_server::FrontendResources;
+use metadata::NodeMetadata;
 pub(crate) use metadata::{
-    NewKey, found_store, place_of_store, rekey, rekey_store, store_key, swap,
+    PendingStoreKey, create_store, rekey, rekey_store, replace_directory, store_key, store_location,
 };
-use push::Forwarder;
-use socket_view::SocketView;
-use surroundings::ServerSurroundings;
-use worker::{Claim, Worker};
+use push::PushForwarder;
+use subscriptions::StreamProxy;
+use worker::{WorkerIdClaim, WorkflowWorker};
 
-/// How long the metadata store may take to hand leadership over and close.
+/// How long the metadata store may take to transfer leadership and close.
 const STORE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Runs a node until a signal comes.
-pub(crate) fn serve(config: &Config, front: Front, reloads: Reloads) -> Result<Exit, Failure> {
-    let Some(mode) = Mode::parse(&config.mode) else {
+/// Runs a node until a signal arrives.
+pub(crate) fn serve(
+    config: &NodeConfig,
+    frontend: FrontendResources,
+    reloads: ReloadReceiver,
+) -> Result<ProcessExit, CommandError> {
+    let Some(mode) = NodeMode::parse(&config.mode) else {
         let message = format!(
-            "mode `{}` does not exist; there are `api`, `standalone` and `worker`",
+            "unknown mode `{}`; expected `api`, `standalone` or `worker`",
             config.mode
         );
-        return Err(Failure::new(Code::Mode, message));
+        return Err(CommandError::new(ErrorCode::Mode, message));
     };
     let declared = if mode.has_worker() {
-        Directory::read(config)?
+        WorkflowDirectory::read(config)?
     } else {
         if let Some(directory) = &config.workflows {
-            tracing::warn!(directory = %directory.display(), "workflow documents are brought in by nodes with a worker, and this one has none");
+            tracing::warn!(directory = %directory.display(), "ignoring the workflows directory: only nodes with a worker load workflow documents");
         }
-        Directory::default()
+        WorkflowDirectory::default()
     };
-    node::block_on(run(config, mode, declared, front, reloads))
+    node::block_on(run(config, mode, declared, frontend, reloads))
 }
 
-/// The parts of a running node.
-struct Parts {
-    core: Arc<Core>,
-    view: Arc<ServerView>,
-    tasks: Tasks,
-    worker_tasks: Tasks,
+/// The components of a running node.
+struct PlatformNode {
+    core: Arc<PlatformContext>,
+    view: Arc<ServerBackend>,
+    tasks: TaskGroup,
+    worker_tasks: TaskGroup,
     stop_worker: CancellationToken,
-    reloads: Reloads,
-    // Held to the end, so that nobody opens the directory before the log is closed.
+    reloads: ReloadReceiver,
+    // Dropped last, so that the directory stays locked until the log is closed.
     directory: DataDir,
 }
 
 async fn run(
-    config: &Config,
-    mode: Mode,
-    declared: Directory,
-    front: Front,
-    reloads: Reloads,
-) -> Result<Exit, Failure> {
-    let mut signals = Signals::new().map_err(|error| Failure::new(Code::Configuration, error))?;
+    config: &NodeConfig,
+    mode: NodeMode,
+    declared: WorkflowDirectory,
+    frontend: FrontendResources,
+    reloads: ReloadReceiver,
+) -> Result<ProcessExit, CommandError> {
+    let mut signals = SignalListener::new()
+        .map_err(|error| CommandError::new(ErrorCode::Configuration, error))?;
     let directory = DataDir::create(&config.data_dir)?;
     reserve::release_if_disk_full(directory.path());
     let log = data_log::open(data_log::options(config, &directory))?;
-    let tasks = Tasks::new();
+    let tasks = TaskGroup::new();
     let name = config.node_name();
-    let division = division(config)?;
+    let sharding = sharding_strategy(config)?;
     let config = &Box::pin(metadata::apply_pending_move(config, &directory)).await?;
-    let metadata = Metadata::open(config, &directory, &name).await?;
+    let metadata = NodeMetadata::open(config, &directory, &name).await?;
     let raft = metadata.raft.as_ref().map(|raft| raft.id());
-    let owner = identity::begin(directory.path(), raft)?;
-    let metrics = Metrics::new();
-    let place = (directory.path(), config.data_quota);
-    log_metrics::register(metrics.registry(), &log, place);
+    let owner = identity::register_start(directory.path(), raft)?;
+    let metrics = EngineMetrics::new();
+    let location = (directory.path(), config.data_quota);
+    log_metrics::register(metrics.registry(), &log, location);
     let guid = config.worker_guid();
-    let registered = |error| Failure::new(Code::Configuration, error);
-    logging::register_metrics(metrics.registry()).map_err(registered)?;
-    let worker_metrics = WorkerMetrics::register(metrics.registry(), &guid).map_err(registered)?;
-    let leases = leases::Leases::new(
+    let registration_error = |error| CommandError::new(ErrorCode::Configuration, error);
+    logging::register_metrics(metrics.registry()).map_err(registration_error)?;
+    let worker_metrics =
+        WorkerMetrics::register(metrics.registry(), &guid).map_err(registration_error)?;
+    let leases = leases::LeaseKeeper::new(
         metadata.store.clone(),
         owner.clone(),
         config.lease_ttl,
@@ -153,11 +164,11 @@ async fn run(
         metrics.registry(),
     );
     let engine = node::engine(config, &log, metrics, &guid);
-    let core = Arc::new(Core {
-        letters: Disk::new(log.clone(), Some(engine.clone()), &name),
+    let core = Arc::new(PlatformContext {
+        dead_letters: LocalDeadLetters::new(log.clone(), Some(engine.clone()), &name),
         engine,
-        history: history::Keeper::new(directory.path()),
-        leases: Arc::new(leases.map_err(registered)?),
+        history: history::NodeHistoryService::new(directory.path()),
+        leases: Arc::new(leases.map_err(registration_error)?),
         key: OnceLock::new(),
         ttl: config.lease_ttl,
         drain_timeout: node::delivery_time(config.drain_timeout),
@@ -166,128 +177,132 @@ async fn run(
         guid,
         labels: labels(config),
         mode,
-        division,
+        sharding,
         owner,
-        reads: reads::Reads::default(),
+        compatibility: compatibility::ClusterCompatibility::default(),
         metadata,
         log,
         paths: Arc::default(),
     });
-    let parts = Parts {
-        view: Arc::new(view(&core, config)),
+    let node_state = PlatformNode {
+        view: Arc::new(server_backend(&core, config)),
         core,
         tasks,
-        worker_tasks: Tasks::new(),
+        worker_tasks: TaskGroup::new(),
         stop_worker: CancellationToken::new(),
         reloads,
         directory,
     };
-    let ending = parts
-        .serve(config, &worker_metrics, declared, front, &mut signals)
+    let outcome = node_state
+        .serve(config, &worker_metrics, declared, frontend, &mut signals)
         .await;
-    let closing = Closing::begin(config.drain_timeout);
-    let exit = parts.end(&closing, &mut signals).await;
-    match (ending, exit) {
-        (Err(failure), Exit::Done) => Err(failure),
+    let deadline = ShutdownDeadline::start(config.drain_timeout);
+    let exit = node_state.shut_down(&deadline, &mut signals).await;
+    match (outcome, exit) {
+        (Err(failure), ProcessExit::Success) => Err(failure),
         (_, exit) => Ok(exit),
     }
 }
 
-/// Returns the node as its HTTP server sees it.
-fn view(core: &Arc<Core>, config: &Config) -> ServerView {
-    let surroundings = ServerSurroundings {
-        forwarder: Forwarder::new(core.clone(), core.paths.clone()),
-        listener: Listener::new(core.clone(), core.paths.clone()),
+/// Creates the backend of the node's HTTP server.
+fn server_backend(core: &Arc<PlatformContext>, config: &NodeConfig) -> ServerBackend {
+    let cluster = PlatformClusterContext {
+        forwarder: PushForwarder::new(core.clone(), core.paths.clone()),
+        stream_proxy: StreamProxy::new(core.clone(), core.paths.clone()),
         core: core.clone(),
         remote_metrics: remote_metrics::RemoteMetrics::default(),
         leases_required: config.ready_leases_required,
         data_dir: config.data_dir.clone(),
     };
     let (engine, log) = (core.engine.clone(), core.log.clone());
-    ServerView::new(engine, log, Some(Box::new(surroundings)))
+    ServerBackend::new(engine, log, Some(Box::new(cluster)))
 }
 
-impl Parts {
-    /// Runs until a signal comes or something fails for good.
+impl PlatformNode {
+    /// Runs until a signal arrives or a fatal error occurs.
     async fn serve(
         &self,
-        config: &Config,
+        config: &NodeConfig,
         worker_metrics: &WorkerMetrics,
-        declared: Directory,
-        front: Front,
-        signals: &mut Signals,
-    ) -> Result<(), Failure> {
+        declared: WorkflowDirectory,
+        frontend: FrontendResources,
+        signals: &mut SignalListener,
+    ) -> Result<(), CommandError> {
         let core = &self.core;
-        telemetry::begin(config, core.engine.metrics(), &self.tasks)?;
+        telemetry::start(config, core.engine.metrics(), &self.tasks)?;
         let worker = core.mode.has_worker().then(|| {
-            Worker::new(
+            WorkflowWorker::new(
                 core.clone(),
                 self.view.clone(),
                 core.paths.clone(),
                 worker_metrics,
             )
         });
-        let answerer = Arc::new(Answerer {
+        let handler = Arc::new(NodeRequestHandler {
             core: core.clone(),
-            worker: worker.as_ref().map(Worker::handle),
-            jobs: jobs::Jobs::new(core.clone()),
+            worker: worker.as_ref().map(WorkflowWorker::handle),
+            jobs: jobs::JobService::new(core.clone()),
             taps: Arc::default(),
         });
-        self.answer_others(&answerer);
-        let has_ui = front.ui.is_there();
-        let site = self.listen(config, answerer.clone(), front).await?;
-        self.keep_leases();
+        self.register_peer_handlers(&handler);
+        let has_ui = frontend.ui.is_there();
+        let endpoints = self.listen(config, handler.clone(), frontend).await?;
+        self.spawn_lease_tasks();
         let stop = self.tasks.cancelled().clone();
         self.tasks.spawn(
             "paths",
             core.paths.clone().follow(core.registry().clone(), stop),
         );
-        let begun = async {
+        let startup = async {
             self.ready(config).await?;
-            levels::settle(core).await;
+            level_reports::init(core).await;
             access_policy::enforce(core.registry(), &self.tasks).await;
             let claim = match &worker {
-                Some(_) => Some(Claim::take(core).await?),
+                Some(_) => Some(WorkerIdClaim::acquire(core).await?),
                 None => None,
             };
             let provisioned = provision::provision(core, &declared).await?;
-            Ok::<_, Failure>((claim, provisioned))
+            Ok::<_, CommandError>((claim, provisioned))
         };
         let (claim, provisioned) = tokio::select! {
-            begun = begun => begun?,
+            startup = startup => startup?,
             signal = signals.next() => {
                 tracing::info!(signal = signal.name(), "stopping");
                 return Ok(());
             }
         };
-        let announcement = announce::Announcement::new(&declared.plans());
-        self.tidy(&answerer);
+        let banner = banner::StartupBanner::new(&declared.plans());
+        self.spawn_housekeeping(&handler);
         if core.mode.has_worker() {
-            hands::settle(core).await;
+            sink_controls::init(core).await;
             let stop = self.tasks.cancelled().clone();
             self.tasks
-                .spawn("paused sinks", hands::follow(core.clone(), stop));
+                .spawn("paused sinks", sink_controls::follow(core.clone(), stop));
         }
-        duties::begin(core, duties::Vitals::of(config, &site), &self.tasks);
-        self.remember(worker.as_ref().map(Worker::handle));
-        self.employ(worker.zip(claim)).await;
+        singletons::spawn_all(
+            core,
+            singletons::VitalsReporter::new(config, &endpoints),
+            &self.tasks,
+        );
+        self.spawn_history(worker.as_ref().map(WorkflowWorker::handle));
+        self.start_worker(worker.zip(claim)).await;
         tokio::select! {
-            () = greeting::started(core, &provisioned, &answerer) => {}
+            () = startup::wait_for_workflows(core, &provisioned, &handler) => {}
             signal = signals.next() => {
                 tracing::info!(signal = signal.name(), "stopping");
                 return Ok(());
             }
         }
-        announcement.print(&site, self.directory.path());
-        greeting::offer_setup(core, self.directory.path(), &site, has_ui).await;
-        tracing::info!(address = %site.address, node = core.name, mode = core.mode.as_str(), store = core.metadata.id(), "ready");
-        self.stopped(signals).await
+        banner.print(&endpoints, self.directory.path());
+        startup::offer_setup(core, self.directory.path(), &endpoints, has_ui).await;
+        tracing::info!(address = %endpoints.address, node = core.name, mode = core.mode.as_str(), store = core.metadata.id(), "ready");
+        self.wait_for_shutdown(signals).await
     }
 
-    /// Waits for a signal, or for something that fails for good.
-    async fn stopped(&self, signals: &mut Signals) -> Result<(), Failure> {
+    /// Waits for a signal or a fatal error.
+    async fn wait_for_shutdown(&self, signals: &mut SignalListener) -> Result<(), CommandError> {
         let metadata = &self.core.metadata;
-        let part = "a part of the node has ended; see the log";
+        let task_exited = "a node task exited unexpectedly; see the log for details";
         tokio::select! {
             signal = signals.next() => {
                 tracing::info!(signal = signal.name(), "stopping");
@@ -295,15 +310,15 @@ impl Parts {
             }
             never = directory::follow_reloads(&self.core, self.reloads.clone()) => match never {},
             reason = metadata.failed() => {
-                Err(Failure::new(Code::Store, format!("the metadata store has stopped: {reason}")))
+                Err(CommandError::new(ErrorCode::Store, format!("the metadata store has stopped: {reason}")))
             }
-            () = self.tasks.cancelled().cancelled() => Err(Failure::new(Code::Store, part)),
-            () = metadata.wire_failed().cancelled() => Err(Failure::new(Code::Store, part)),
+            () = self.tasks.cancelled().cancelled() => Err(CommandError::new(ErrorCode::Store, task_exited)),
+            () = metadata.transport_failed().cancelled() => Err(CommandError::new(ErrorCode::Store, task_exited)),
         }
     }
 
-    /// Renews leases for as long as anything here may hold one.
-    fn keep_leases(&self) {
+    /// Spawns the tasks that renew leases for as long as this node may hold any.
+    fn spawn_lease_tasks(&self) {
         let (leases, stop) = (&self.core.leases, self.tasks.cancelled());
         let renewal = leases.clone().renew(stop.clone());
         self.tasks.spawn("leases", renewal);
@@ -311,32 +326,33 @@ impl Parts {
         self.tasks.spawn("lease watch", watch);
     }
 
-    /// Sees to what an earlier process has left undone, and to who belongs to the cluster.
-    fn tidy(&self, answerer: &Answerer) {
-        let jobs = answerer.jobs.clone();
-        self.tasks
-            .spawn("jobs of before", async move { jobs.tidy().await });
+    /// Spawns the tasks that clean up after a previous process and track cluster membership.
+    fn spawn_housekeeping(&self, handler: &NodeRequestHandler) {
+        let jobs = handler.jobs.clone();
+        self.tasks.spawn("interrupted job cleanup", async move {
+            jobs.mark_interrupted().await
+        });
         let (core, stop) = (self.core.clone(), self.tasks.cancelled().clone());
-        self.tasks.spawn("levels of members", async move {
-            levels::follow(&core, stop).await;
+        self.tasks.spawn("member compatibility levels", async move {
+            level_reports::follow(&core, stop).await;
         });
         if self.core.mode.has_worker() {
             let (core, stop) = (self.core.clone(), self.tasks.cancelled().clone());
-            self.tasks.spawn("traces of sources", async move {
-                traces::tidy(&core, stop).await;
+            self.tasks.spawn("source resource cleanup", async move {
+                source_resources::run_cleanup(&core, stop).await;
             });
         }
         let registry = self.core.registry().clone();
         let directory = self.directory.path().to_owned();
         let replenish = reserve::replenish(directory.clone(), self.tasks.cancelled().clone());
         self.tasks.spawn("disk reserve", replenish);
-        self.tasks.spawn("journal of before", async move {
-            journal::bring_in(&registry, &directory).await;
+        self.tasks.spawn("pending audit import", async move {
+            audit_log::import_pending(&registry, &directory).await;
         });
     }
 
-    /// Keeps what this node does and what happens to it.
-    fn remember(&self, worker: Option<worker::Handle>) {
+    /// Spawns the task that records this node's metrics history and events.
+    fn spawn_history(&self, worker: Option<worker::WorkerHandle>) {
         let (core, stop) = (self.core.clone(), self.tasks.cancelled().clone());
         self.tasks.spawn("history", async move {
             let history = &core.history;
@@ -344,8 +360,8 @@ impl Parts {
         });
     }
 
-    /// Lets the worker begin; a node without one says so where nobody else works either.
-    async fn employ(&self, worker: Option<(Worker, Claim)>) {
+    /// Starts the worker. A node without one logs a warning if the cluster has no workers at all.
+    async fn start_worker(&self, worker: Option<(WorkflowWorker, WorkerIdClaim)>) {
         if let Some((worker, claim)) = worker {
             let stop = self.stop_worker.clone();
             let tasks = self.worker_tasks.clone();
@@ -356,80 +372,95 @@ impl Parts {
         let workers = self.core.registry().workers().await;
         if workers.is_ok_and(|workers| workers.is_empty()) {
             tracing::warn!(
-                "no worker is known: workflows can be kept here, and none runs; start one with `--mode=standalone` or `--mode=worker`"
+                "no workers are registered, so workflows can be saved but will not run; start \
+                 one with `--mode=standalone` or `--mode=worker`"
             );
         }
     }
 
-    /// Answers what other nodes ask and hand on.
-    fn answer_others(&self, answerer: &Arc<Answerer>) {
+    /// Registers the handlers for requests and forwarded traffic from other nodes.
+    fn register_peer_handlers(&self, handler: &Arc<NodeRequestHandler>) {
         let router = &self.core.metadata.router;
-        router.route(&[Topic::Question], answerer.clone());
+        router.route(&[RpcTopic::Question], handler.clone());
         let view = Arc::downgrade(&self.view);
         let leases = self.core.leases.clone();
-        router.route(&[Topic::Push], Arc::new(push::Answerer { view, leases }));
-        let streams = listening::Answerer(self.core.engine.clone());
-        router.route(&[Topic::Listen], Arc::new(streams));
-        self.core.metadata.answer_platform(self.core.owner.node);
+        router.route(
+            &[RpcTopic::Push],
+            Arc::new(push::ForwardedPushHandler { view, leases }),
+        );
+        let streams = subscriptions::StreamPollHandler(self.core.engine.clone());
+        router.route(&[RpcTopic::Listen], Arc::new(streams));
+        self.core.metadata.serve_platform(self.core.owner.node);
     }
 
-    /// Waits until the node belongs to its group and has the key of the store.
-    async fn ready(&self, config: &Config) -> Result<(), Failure> {
+    /// Waits until the node has joined its cluster and has the store encryption key.
+    async fn ready(&self, config: &NodeConfig) -> Result<(), CommandError> {
         let metadata = &self.core.metadata;
         metadata.ready(config, self.directory.path()).await?;
         let stop = self.tasks.cancelled().clone();
         let key = metadata.key(config, &self.directory, &stop).await?;
         let name = &self.core.name;
-        metadata.meet(&key, name).await;
+        metadata.open_loopback(&key, name).await;
         if self.core.mode.has_api()
-            && let Err(error) = dock::leave_token(config, self.directory.path(), &key)
+            && let Err(error) =
+                worker_gateway::write_token_file(config, self.directory.path(), &key)
         {
-            tracing::warn!(%error, "the registration token for workers of this machine cannot be written");
+            tracing::warn!(%error, "cannot write the registration token for workers on this host");
         }
-        // Set once, here.
+        // This is the only place that sets the key.
         drop(self.core.key.set(key));
         Ok(())
     }
 
-    /// Opens the node to questions: over HTTP, over gRPC and over its control socket.
+    /// Starts serving HTTP, gRPC and the control socket.
     async fn listen(
         &self,
-        config: &Config,
-        answerer: Arc<Answerer>,
-        front: Front,
-    ) -> Result<Site, Failure> {
+        config: &NodeConfig,
+        handler: Arc<NodeRequestHandler>,
+        frontend: FrontendResources,
+    ) -> Result<NodeEndpoints, CommandError> {
         let (core, stop) = (&self.core, self.tasks.cancelled());
-        let views = (answerer, self.view.clone());
-        let api = entrance::api(config, core, views, front, stop.clone())?;
-        let dock = dock::Dock::new(core.clone(), config, self.directory.path());
-        let dock = core.mode.has_api().then(|| Arc::new(dock));
-        let (server, site) = entrance::server(config, core, self.view.clone(), (api, dock)).await?;
-        let control = Control::bind(&self.directory)?;
+        let views = (handler, self.view.clone());
+        let api = http_server::api(config, core, views, frontend, stop.clone())?;
+        let gateway =
+            worker_gateway::RemoteWorkerGateway::new(core.clone(), config, self.directory.path());
+        let gateway = core.mode.has_api().then(|| Arc::new(gateway));
+        let (server, endpoints) =
+            http_server::server(config, core, self.view.clone(), (api, gateway)).await?;
+        let control = ControlListener::bind(&self.directory)?;
         self.tasks.spawn("http server", server.run(stop.clone()));
-        if let Some(tls) = site.tls.clone() {
+        if let Some(tls) = endpoints.tls.clone() {
             let reload = reload::certificates(tls, self.reloads.clone(), stop.clone());
             self.tasks.spawn("TLS reload", reload);
         }
-        let view = Arc::new(SocketView::of(core.clone(), self.directory.path()));
+        let view = Arc::new(PlatformControlHandler::new(
+            core.clone(),
+            self.directory.path(),
+        ));
         self.tasks
             .spawn("control socket", control.run(view, stop.clone()));
-        Ok(site)
+        Ok(endpoints)
     }
 
-    /// The one order of the end: intake and workflows first, then leases, the server, the store, the log.
-    async fn end(self, closing: &Closing, signals: &mut Signals) -> Exit {
+    /// Shuts down in a fixed order: ingest and workflows, then leases, the server, the store and
+    /// the log.
+    async fn shut_down(
+        self,
+        deadline: &ShutdownDeadline,
+        signals: &mut SignalListener,
+    ) -> ProcessExit {
         self.view.stop();
         self.stop_worker.cancel();
         let forced = tokio::select! {
             () = self.worker_tasks.ended() => None,
-            // The store may be away, to which each step would be told.
-            () = closing.work_over() => {
-                tracing::warn!("the worker did not end in time; its leases run out");
+            // The worker reports each step to the store, which may be unreachable.
+            () = deadline.worker_deadline() => {
+                tracing::warn!("timed out waiting for the worker to stop; its leases will expire");
                 self.worker_tasks.cancel();
                 None
             }
             signal = signals.next() => {
-                tracing::error!(code = Code::Forced.text(), signal = signal.name(), "forced to end before everything was delivered");
+                tracing::error!(code = ErrorCode::Forced.text(), signal = signal.name(), "shutdown was forced before all messages were delivered");
                 for workflow in self.core.engine.workflows() {
                     workflow.abort();
                 }
@@ -438,27 +469,27 @@ impl Parts {
             }
         };
         self.tasks.cancel();
-        if tokio::time::timeout(closing.left(SERVER_TIMEOUT), self.tasks.ended())
+        if tokio::time::timeout(deadline.remaining(SERVER_TIMEOUT), self.tasks.ended())
             .await
             .is_err()
         {
-            tracing::warn!("open requests were cut off");
+            tracing::warn!("aborted requests that were still in flight");
         }
-        let limit = closing.left(STORE_TIMEOUT);
+        let limit = deadline.remaining(STORE_TIMEOUT);
         if tokio::time::timeout(limit, self.core.metadata.close())
             .await
             .is_err()
         {
-            tracing::warn!("the metadata store did not close in time");
+            tracing::warn!("timed out closing the metadata store");
         }
         data_log::close(self.core.log.clone()).await;
         drop(self.directory);
-        forced.map_or(Exit::Done, Exit::Forced)
+        forced.map_or(ProcessExit::Success, ProcessExit::Forced)
     }
 }
 
-/// Returns what a worker's entry says for people.
-fn labels(config: &Config) -> Map<String, Value> {
+/// Returns the descriptive labels of the worker's registration.
+fn labels(config: &NodeConfig) -> Map<String, Value> {
     let host = config.worker_host.as_ref().map(|host| ("host", host));
     let description = config.worker_description.as_ref();
     let description = description.map(|text| ("description", text));
@@ -468,19 +499,20 @@ fn labels(config: &Config) -> Map<String, Value> {
         .collect()
 }
 
-/// Reads how workers divide workflows.
-fn division(config: &Config) -> Result<Division, Failure> {
+/// Reads the sharding strategy from the configuration.
+fn sharding_strategy(config: &NodeConfig) -> Result<ShardingStrategy, CommandError> {
     let message = match (config.worker_id, config.total_workers) {
-        (None, None) => return Ok(Division::Live),
-        (Some(id), Some(total)) if id < total => return Ok(Division::Static(Share { id, total })),
+        (None, None) => return Ok(ShardingStrategy::Live),
+        (Some(id), Some(total)) if id < total => {
+            return Ok(ShardingStrategy::Static(WorkerShard { id, total }));
+        }
         (Some(id), Some(total)) => {
             format!(
-                "`worker_id` = `{id}`: of {total} workers the numbers are 0 to {}",
+                "`worker_id` = `{id}` is out of range: with {total} workers it must be 0 to {}",
                 total.saturating_sub(1)
             )
         }
-        _ => "`worker_id` and `total_workers` belong together: which of how many this worker is"
-            .to_owned(),
+        _ => "`worker_id` and `total_workers` must be set together".to_owned(),
     };
-    Err(Failure::new(Code::Configuration, message))
+    Err(CommandError::new(ErrorCode::Configuration, message))
 }

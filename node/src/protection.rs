@@ -1,18 +1,19 @@
-//! Lists the node's own files and environment variables, which no workflow may use (I10).
+//! Lists the node's own files and environment variables, which no workflow may access (I10).
 
 use std::path::{Path, PathBuf};
 
 use hermod_sdk::access::ProtectedResources;
-use hermod_storage::SqliteOptions;
+use hermod_storage::SqliteStoreOptions;
 
 use crate::{
     bundle,
     client::{KEY_VARIABLE, TOKEN_VARIABLE},
-    config::{Config, DEFAULT_FILE, FILE_VARIABLE, database, key::KEYS},
+    config::{DEFAULT_FILE, FILE_VARIABLE, NodeConfig, database, key::KEYS},
     data_dir::write_line,
 };
 
-/// Directories of the data directory. Workflows can keep files such as `log.ndjson` next to them.
+/// Subdirectories of the data directory. Workflows may keep files such as `log.ndjson` next to
+/// them.
 const DATA_DIRECTORIES: [&str; 3] = ["journals", "log", "store"];
 
 /// The other entries of the data directory, each with its sidecars and temporary files.
@@ -43,7 +44,8 @@ const DATA_FILES: [&str; 21] = [
 /// Lists every SQLite file that is, was or is about to be the metadata store, one absolute path per line.
 const SQLITE_STORES: &str = "store.locations";
 
-/// Variables with credentials that are not configuration keys: those of the CLI, of OpenTelemetry and of the Go Hermod.
+/// Variables that hold credentials but are not configuration keys: those of the CLI, OpenTelemetry
+/// and the Go version of Hermod.
 const OTHER_VARIABLES: [&str; 7] = [
     TOKEN_VARIABLE,
     KEY_VARIABLE,
@@ -57,8 +59,9 @@ const OTHER_VARIABLES: [&str; 7] = [
 /// Where the Debian package and the systemd unit keep the node's environment.
 const ENVIRONMENT_FILE: &str = "/etc/hermod/hermod.env";
 
-/// Protects them for the life of the process. `config_file` is the value of `--config`.
-pub(crate) fn install(config: &Config, config_file: Option<&Path>) {
+/// Protects these resources for the lifetime of the process. `config_file` is the value of
+/// `--config`.
+pub(crate) fn install(config: &NodeConfig, config_file: Option<&Path>) {
     let mut protected = ProtectedResources::default();
     add_state(&mut protected, config);
     add_configuration(&mut protected, config, config_file);
@@ -79,7 +82,8 @@ pub(crate) fn install(config: &Config, config_file: Option<&Path>) {
     protected.install();
 }
 
-/// Protects a SQLite metadata store from now on, and after the node has moved to another database: the file stays behind.
+/// Protects a SQLite metadata store from now on, even after the node moves to another database,
+/// because the file remains.
 pub(crate) fn remember_sqlite_store(data_dir: &Path, store: &Path) {
     let store = std::path::absolute(store).unwrap_or_else(|_| store.to_owned());
     let mut stores = sqlite_stores(data_dir);
@@ -104,7 +108,7 @@ fn is_data_directory(directory: &Path) -> bool {
     has("FORMAT") && (has("NODE") || has("LOCK"))
 }
 
-fn add_state(protected: &mut ProtectedResources, config: &Config) {
+fn add_state(protected: &mut ProtectedResources, config: &NodeConfig) {
     for name in DATA_DIRECTORIES {
         protected.add_path(config.data_dir.join(name));
     }
@@ -116,22 +120,26 @@ fn add_state(protected: &mut ProtectedResources, config: &Config) {
         protected.add_path_with_sidecars(store);
     }
     if config.db_type == "sqlite"
-        && let Ok(options) = SqliteOptions::parse(&config.db_conn)
+        && let Ok(options) = SqliteStoreOptions::parse(&config.db_conn)
     {
-        // A relative path may also count from the working directory.
+        // A relative path may also be resolved against the working directory.
         protected.add_path_with_sidecars(config.data_dir.join(&options.path));
         protected.add_path_with_sidecars(options.path);
     }
 }
 
-/// Adds what the next start would read, whether or not it exists today.
-fn add_configuration(protected: &mut ProtectedResources, config: &Config, named: Option<&Path>) {
+/// Adds the files that the next start would read, whether or not they exist yet.
+fn add_configuration(
+    protected: &mut ProtectedResources,
+    config: &NodeConfig,
+    explicit_path: Option<&Path>,
+) {
     let from_environment = |name: &str| std::env::var_os(name).map(PathBuf::from);
     let login = from_environment("XDG_CONFIG_HOME")
         .or_else(|| Some(from_environment("HOME")?.join(".config")))
         .map(|directory| directory.join("hermod/client.toml"));
     let private = [
-        named.map(Path::to_owned),
+        explicit_path.map(Path::to_owned),
         from_environment(FILE_VARIABLE),
         Some(DEFAULT_FILE.into()),
         Some(database::FILE.into()),
@@ -154,5 +162,8 @@ fn add_configuration(protected: &mut ProtectedResources, config: &Config, named:
     }
     // Documents in this directory run with an administrator's privileges.
     let workflows = config.workflows.as_deref();
-    protected.add_files_in(workflows.unwrap_or("workflows".as_ref()), &bundle::ENDINGS);
+    protected.add_files_in(
+        workflows.unwrap_or("workflows".as_ref()),
+        &bundle::EXTENSIONS,
+    );
 }

@@ -1,4 +1,5 @@
-//! SIGHUP: reloads the configuration, and tells the parts of the node that have files of their own to reload.
+//! Handles SIGHUP: reloads the configuration, and notifies the components that reload their own
+//! files.
 
 use std::{io, sync::Arc, thread};
 
@@ -11,23 +12,24 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    config::{Config, Faults, Settings},
+    config::{ConfigErrors, NodeConfig, RawSettings},
     logging,
 };
 
 /// Keys whose new values take effect without a restart.
 const RELOADABLE_KEYS: [&str; 2] = ["log", "workflows"];
 
-/// Yields the configuration in effect after each SIGHUP. A signal that comes while nobody waits is not lost.
+/// Yields the effective configuration after each SIGHUP. A signal that arrives while nothing is
+/// waiting is not lost.
 #[derive(Clone)]
-pub(crate) struct Reloads(watch::Receiver<Arc<Config>>);
+pub(crate) struct ReloadReceiver(watch::Receiver<Arc<NodeConfig>>);
 
-impl Reloads {
+impl ReloadReceiver {
     /// Waits for the next reload.
     ///
     /// # Cancel safety
     /// Cancel-safe.
-    pub(crate) async fn next(&mut self) -> Arc<Config> {
+    pub(crate) async fn next(&mut self) -> Arc<NodeConfig> {
         if self.0.changed().await.is_err() {
             return std::future::pending().await;
         }
@@ -35,14 +37,15 @@ impl Reloads {
     }
 }
 
-/// Receives SIGHUP. It has a runtime of its own, so that it can be installed before the configuration is read.
+/// Receives SIGHUP. It has its own runtime, so that it can be installed before the configuration is
+/// read.
 pub(crate) struct HangupHandler {
     signal: unix::Signal,
     runtime: Runtime,
 }
 
 impl HangupHandler {
-    /// From here on SIGHUP does not end the process.
+    /// Installs the handler. From then on, SIGHUP no longer terminates the process.
     pub(crate) fn install() -> io::Result<Self> {
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_io()
@@ -54,13 +57,14 @@ impl HangupHandler {
         Ok(Self { signal, runtime })
     }
 
-    /// Starts the thread that reloads. `started_with` are the settings behind `config`, and `gather` reads them again.
+    /// Starts the reload thread. `started_with` holds the settings that `config` was built from,
+    /// and `load_settings` reads them again.
     pub(crate) fn start(
         self,
-        mut config: Config,
-        started_with: Settings,
-        gather: impl Fn() -> Result<Settings, Faults> + Send + 'static,
-    ) -> io::Result<Reloads> {
+        mut config: NodeConfig,
+        started_with: RawSettings,
+        load_settings: impl Fn() -> Result<RawSettings, ConfigErrors> + Send + 'static,
+    ) -> io::Result<ReloadReceiver> {
         let (sender, receiver) = watch::channel(Arc::new(config.clone()));
         let Self {
             mut signal,
@@ -68,25 +72,29 @@ impl HangupHandler {
         } = self;
         let reload = move || {
             while runtime.block_on(signal.recv()).is_some() {
-                match gather().and_then(|now| apply(&mut config, &started_with, &now)) {
+                match load_settings().and_then(|now| apply(&mut config, &started_with, &now)) {
                     Ok(()) => tracing::info!(signal = "SIGHUP", "configuration reloaded"),
-                    Err(faults) => report(&faults),
+                    Err(errors) => report(&errors),
                 }
                 // Certificates and workflows are reloaded even if `hermod.toml` has an error.
                 sender.send_replace(Arc::new(config.clone()));
             }
         };
         thread::Builder::new().name("reload".into()).spawn(reload)?;
-        Ok(Reloads(receiver))
+        Ok(ReloadReceiver(receiver))
     }
 }
 
-fn apply(config: &mut Config, started_with: &Settings, now: &Settings) -> Result<(), Faults> {
-    let new = Config::new(now)?;
+fn apply(
+    config: &mut NodeConfig,
+    started_with: &RawSettings,
+    now: &RawSettings,
+) -> Result<(), ConfigErrors> {
+    let new = NodeConfig::new(now)?;
     if new.log != config.log {
         logging::set_filter(&new.log);
     }
-    // `db_config.yaml` spells out the store's defaults after the first start.
+    // After the first start, `db_config.yaml` lists the store's defaults explicitly.
     let is_same_store = new.db_type == config.db_type && new.store_conn() == config.store_conn();
     (config.log, config.workflows) = (new.log, new.workflows);
     let pairs = started_with.all.iter().zip(&now.all);
@@ -106,8 +114,8 @@ fn apply(config: &mut Config, started_with: &Settings, now: &Settings) -> Result
     Ok(())
 }
 
-fn report(faults: &Faults) {
-    let errors: Vec<_> = faults.found.iter().map(ToString::to_string).collect();
+fn report(faults: &ConfigErrors) {
+    let errors: Vec<_> = faults.details.iter().map(ToString::to_string).collect();
     tracing::error!(
         signal = "SIGHUP",
         errors = errors.join("; "),
@@ -115,8 +123,8 @@ fn report(faults: &Faults) {
     );
 }
 
-/// Reloads the TLS files at each SIGHUP, until `stop`.
-pub(crate) async fn certificates(tls: Tls, mut reloads: Reloads, stop: CancellationToken) {
+/// Reloads the TLS files on every SIGHUP, until `stop` is cancelled.
+pub(crate) async fn certificates(tls: Tls, mut reloads: ReloadReceiver, stop: CancellationToken) {
     while stop.run_until_cancelled(reloads.next()).await.is_some() {
         let tls = tls.clone();
         let error = match tokio::task::spawn_blocking(move || tls.reload()).await {
@@ -129,7 +137,7 @@ pub(crate) async fn certificates(tls: Tls, mut reloads: Reloads, stop: Cancellat
         };
         tracing::error!(
             error,
-            "the TLS files cannot be reloaded; the previous certificate stays in use"
+            "cannot reload the TLS files; the previous certificate remains in use"
         );
     }
 }

@@ -1,4 +1,4 @@
-//! Lines that a person pastes into a shell.
+//! Builds commands for the user to paste into a shell.
 
 use std::{
     ffi::OsString,
@@ -7,8 +7,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// Returns a path so that a shell takes it as one word, wherever it is pasted.
-pub(crate) fn word(path: &Path) -> String {
+/// Returns the absolute path, quoted as a single shell word.
+pub(crate) fn quote(path: &Path) -> String {
     let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
     let text = path.display().to_string();
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "/._-+:@%,=".contains(c);
@@ -18,11 +18,11 @@ pub(crate) fn word(path: &Path) -> String {
     format!("'{}'", text.replace('\'', r"'\''"))
 }
 
-/// Returns a path with an ending that nothing has yet.
-pub(crate) fn free(path: &Path, ending: &str) -> PathBuf {
+/// Returns an unused path formed by appending an extension, numbered if necessary.
+pub(crate) fn unused_path(path: &Path, extension: &str) -> PathBuf {
     let numbered = |number: usize| {
         let mut name = OsString::from(path);
-        name.push(format!(".{ending}"));
+        name.push(format!(".{extension}"));
         if number > 1 {
             name.push(format!("-{number}"));
         }
@@ -33,19 +33,19 @@ pub(crate) fn free(path: &Path, ending: &str) -> PathBuf {
     free.unwrap_or_else(|| numbered(1))
 }
 
-/// Returns the line that puts a directory in the place of another, which is kept beside it.
-pub(crate) fn replace(old: &Path, new: &Path) -> String {
-    let aside = word(&free(old, "damaged"));
-    let (from, to) = (word(new), word(old));
-    if is_on_one_drive(old, new).unwrap_or(true) {
-        return format!("mv {to} {aside} && mv {from} {to}");
+/// Returns a command that replaces the directory `old` with `new`, keeping the old one next to it.
+pub(crate) fn replace_command(old: &Path, new: &Path) -> String {
+    let backup = quote(&unused_path(old, "damaged"));
+    let (from, to) = (quote(new), quote(old));
+    if is_same_file_system(old, new).unwrap_or(true) {
+        return format!("mv {to} {backup} && mv {from} {to}");
     }
-    // Nothing half-copied ever stands in the place.
-    let copy = word(&free(old, "copy"));
-    format!("cp -R {from} {copy} && sync && mv {to} {aside} && mv {copy} {to}")
+    // Copy first, so that a partial copy never ends up at the destination.
+    let copy = quote(&unused_path(old, "copy"));
+    format!("cp -R {from} {copy} && sync && mv {to} {backup} && mv {copy} {to}")
 }
 
-fn is_on_one_drive(old: &Path, new: &Path) -> io::Result<bool> {
+fn is_same_file_system(old: &Path, new: &Path) -> io::Result<bool> {
     Ok(fs::metadata(old)?.dev() == fs::metadata(new)?.dev())
 }
 
@@ -56,35 +56,35 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_word_is_taken_as_it_is() {
+    fn quoted_path_survives_the_shell() {
         for path in ["/a/b-1.x", "/it's a $HOME; `dir`", "/ü \"q\" \\ *"] {
-            let script = format!("printf %s {}", word(Path::new(path)));
-            let said = Command::new("sh").args(["-c", &script]).output().unwrap();
-            assert_eq!(String::from_utf8(said.stdout).unwrap(), path);
+            let script = format!("printf %s {}", quote(Path::new(path)));
+            let output = Command::new("sh").args(["-c", &script]).output().unwrap();
+            assert_eq!(String::from_utf8(output.stdout).unwrap(), path);
         }
     }
 
     #[test]
-    fn what_is_replaced_is_kept_each_time() {
+    fn keeps_a_backup_of_every_replaced_directory() {
         let root = tempfile::tempdir().unwrap();
-        let place = root.path().join("my data/it's");
-        fs::create_dir_all(&place).unwrap();
+        let target = root.path().join("my data/it's");
+        fs::create_dir_all(&target).unwrap();
         for round in 0..3 {
-            fs::write(place.join("round"), round.to_string()).unwrap();
+            fs::write(target.join("round"), round.to_string()).unwrap();
             let new = root.path().join("new one");
             fs::create_dir(&new).unwrap();
-            let done = Command::new("sh")
-                .args(["-ec", &replace(&place, &new)])
+            let status = Command::new("sh")
+                .args(["-ec", &replace_command(&target, &new)])
                 .status();
-            assert!(done.unwrap().success());
-            assert!(!place.join("round").exists() && !new.exists());
+            assert!(status.unwrap().success());
+            assert!(!target.join("round").exists() && !new.exists());
         }
-        for (round, aside) in ["it's.damaged", "it's.damaged-2", "it's.damaged-3"]
+        for (round, backup) in ["it's.damaged", "it's.damaged-2", "it's.damaged-3"]
             .iter()
             .enumerate()
         {
-            let kept = root.path().join("my data").join(aside).join("round");
-            assert_eq!(fs::read_to_string(kept).unwrap(), round.to_string());
+            let backed_up = root.path().join("my data").join(backup).join("round");
+            assert_eq!(fs::read_to_string(backed_up).unwrap(), round.to_string());
         }
     }
 }

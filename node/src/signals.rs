@@ -1,19 +1,19 @@
-//! Signals that end the process.
+//! Shutdown signals.
 
 use std::io;
 
 use tokio::signal::unix::{self, SignalKind};
 
-/// A signal that asks the process to end.
+/// A signal that requests shutdown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Signal {
+pub(crate) enum ShutdownSignal {
     /// Ctrl-C.
     Interrupt,
-    /// What service managers send.
+    /// SIGTERM, as sent by service managers.
     Terminate,
 }
 
-impl Signal {
+impl ShutdownSignal {
     /// Returns the signal's number.
     pub(crate) fn number(self) -> u8 {
         match self {
@@ -31,14 +31,14 @@ impl Signal {
     }
 }
 
-/// Receives signals.
-pub(crate) struct Signals {
+/// Listens for shutdown signals.
+pub(crate) struct SignalListener {
     interrupt: unix::Signal,
     terminate: unix::Signal,
 }
 
-impl Signals {
-    /// Starts to receive; from here on the signals do not end the process by themselves.
+impl SignalListener {
+    /// Installs the handlers. From then on, the signals no longer terminate the process directly.
     pub(crate) fn new() -> io::Result<Self> {
         let interrupt = unix::signal(SignalKind::interrupt())?;
         let terminate = unix::signal(SignalKind::terminate())?;
@@ -48,14 +48,14 @@ impl Signals {
         })
     }
 
-    /// Waits for the next one.
+    /// Waits for the next signal.
     ///
     /// # Cancel safety
     /// No signal is lost.
-    pub(crate) async fn next(&mut self) -> Signal {
+    pub(crate) async fn next(&mut self) -> ShutdownSignal {
         tokio::select! {
-            _ = self.interrupt.recv() => Signal::Interrupt,
-            _ = self.terminate.recv() => Signal::Terminate,
+            _ = self.interrupt.recv() => ShutdownSignal::Interrupt,
+            _ = self.terminate.recv() => ShutdownSignal::Terminate,
         }
     }
 }

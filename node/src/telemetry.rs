@@ -1,13 +1,13 @@
-//! Traces and metrics for collectors of OpenTelemetry, over HTTP with Protobuf.
+//! Exports traces and metrics to an OpenTelemetry collector, using OTLP over HTTP with Protobuf.
 
-mod figures;
+mod metrics;
 mod spans;
 mod wire;
 
 use std::{collections::BTreeMap, time::Duration};
 
-use hermod_api::Code;
-use hermod_engine::{Metrics, Tasks};
+use hermod_api::ErrorCode;
+use hermod_engine::{EngineMetrics, TaskGroup};
 use reqwest::{
     Client, Url,
     header::{HeaderMap, HeaderName, HeaderValue},
@@ -16,81 +16,90 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     client,
-    config::Config,
-    failure::{Detail, Failure},
+    config::NodeConfig,
+    error::{CommandError, ErrorDetail},
 };
-use wire::{AnyValue, KeyValue, Resource, Scope, value};
+use wire::{AnyValue, InstrumentationScope, KeyValue, OtlpResource, value};
 
-/// Between two exports of the metrics.
-const FIGURES_EVERY: Duration = Duration::from_secs(15);
+/// Interval between metric exports.
+const METRICS_INTERVAL: Duration = Duration::from_secs(15);
 
-/// How long a collector may take for one export.
+/// Timeout of one export.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What OpenTelemetry itself calls the settings, where ours name nothing.
+/// The standard OpenTelemetry variables, used when the corresponding Hermod setting is not set.
 const ENDPOINT: &str = "OTEL_EXPORTER_OTLP_ENDPOINT";
 const HEADERS: &str = "OTEL_EXPORTER_OTLP_HEADERS";
 const SERVICE: &str = "OTEL_SERVICE_NAME";
 
-/// The way to a collector.
-struct Exporter {
+/// Sends one signal type to a collector.
+struct OtlpExporter {
     http: Client,
     url: Url,
-    resource: Resource,
-    /// It does not answer; that was said.
-    is_away: bool,
+    resource: OtlpResource,
+    /// Whether the last export failed, which has already been logged.
+    is_failing: bool,
 }
 
-/// Begins to export, where a collector is named.
-pub(crate) fn begin(config: &Config, metrics: &Metrics, tasks: &Tasks) -> Result<(), Failure> {
-    let usual = |name: &str| std::env::var(name).ok().filter(|text| !text.is_empty());
-    let Some(endpoint) = config.otlp.endpoint.clone().or_else(|| usual(ENDPOINT)) else {
+/// Starts exporting, if a collector is configured.
+pub(crate) fn start(
+    config: &NodeConfig,
+    metrics: &EngineMetrics,
+    tasks: &TaskGroup,
+) -> Result<(), CommandError> {
+    let from_env = |name: &str| std::env::var(name).ok().filter(|text| !text.is_empty());
+    let Some(endpoint) = config.otlp.endpoint.clone().or_else(|| from_env(ENDPOINT)) else {
         return Ok(());
     };
-    let name = config.otlp.service_name.clone().or_else(|| usual(SERVICE));
+    let name = config
+        .otlp
+        .service_name
+        .clone()
+        .or_else(|| from_env(SERVICE));
     let headers = match &config.otlp.headers {
         Some(headers) => {
             let headers = headers.resolve();
-            Some(headers.map_err(|error| wrong("otlp_headers", error.to_string()))?)
+            Some(headers.map_err(|error| invalid_setting("otlp_headers", error.to_string()))?)
         }
-        None => usual(HEADERS),
+        None => from_env(HEADERS),
     };
     let exporter = |signal: &str| {
-        Exporter::new(&endpoint, signal, headers.as_deref().unwrap_or_default(), {
+        OtlpExporter::new(&endpoint, signal, headers.as_deref().unwrap_or_default(), {
             let name = name.clone().unwrap_or_else(|| "hermod".to_owned());
             resource(config, name)
         })
     };
-    let (traces, figures) = (exporter("traces")?, exporter("metrics")?);
-    tracing::info!(endpoint = %traces.shown(), "traces and metrics are exported");
+    let (traces, metrics_exporter) = (exporter("traces")?, exporter("metrics")?);
+    tracing::info!(endpoint = %traces.display_url(), "exporting traces and metrics");
     let stop = tasks.cancelled();
     if let Some(collected) = metrics
         .spans()
-        .collect(config.otlp.trace_share, spans::ROOM)
+        .collect(config.otlp.trace_share, spans::QUEUE_CAPACITY)
     {
         tasks.spawn("traces", spans::export(traces, collected, stop.clone()));
     }
     let registry = metrics.registry().clone();
     tasks.spawn(
-        "exported metrics",
-        figures::export(figures, registry, stop.clone()),
+        "metrics export",
+        metrics::export(metrics_exporter, registry, stop.clone()),
     );
     Ok(())
 }
 
-fn wrong(key: &str, reason: String) -> Failure {
-    let fault = Detail::at(format!("/{key}"), reason);
-    Failure::new(Code::Configuration, Code::Configuration.title()).with_details(vec![fault])
+fn invalid_setting(key: &str, reason: String) -> CommandError {
+    let detail = ErrorDetail::at(format!("/{key}"), reason);
+    CommandError::new(ErrorCode::Configuration, ErrorCode::Configuration.title())
+        .with_details(vec![detail])
 }
 
-fn resource(config: &Config, name: String) -> Resource {
+fn resource(config: &NodeConfig, name: String) -> OtlpResource {
     let attributes = BTreeMap::from([
         ("service.name", name),
         ("service.version", env!("CARGO_PKG_VERSION").to_owned()),
         ("service.instance.id", config.node_name()),
     ]);
     let attributes = attributes.into_iter();
-    Resource {
+    OtlpResource {
         attributes: attributes
             .map(|(key, text)| attribute(key, &text))
             .collect(),
@@ -101,19 +110,19 @@ fn attribute(key: &str, text: &str) -> KeyValue {
     KeyValue {
         key: key.to_owned(),
         value: Some(AnyValue {
-            value: Some(value::Value::String(text.to_owned())),
+            value: Some(value::AnyValueKind::String(text.to_owned())),
         }),
     }
 }
 
-fn scope() -> Scope {
-    Scope {
+fn scope() -> InstrumentationScope {
+    InstrumentationScope {
         name: "hermod".to_owned(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
     }
 }
 
-/// Reads `name=value` with commas between.
+/// Parses a comma-separated list of `name=value` pairs.
 fn headers(text: &str) -> Option<HeaderMap> {
     let mut headers = HeaderMap::new();
     for part in text.split(',').filter(|part| !part.trim().is_empty()) {
@@ -125,19 +134,24 @@ fn headers(text: &str) -> Option<HeaderMap> {
     Some(headers)
 }
 
-impl Exporter {
-    fn new(endpoint: &str, signal: &str, given: &str, resource: Resource) -> Result<Self, Failure> {
+impl OtlpExporter {
+    fn new(
+        endpoint: &str,
+        signal: &str,
+        header_list: &str,
+        resource: OtlpResource,
+    ) -> Result<Self, CommandError> {
         let url = format!("{}/v1/{signal}", endpoint.trim_end_matches('/'));
         let url = Url::parse(&url).ok();
         let url = url.filter(|url| matches!(url.scheme(), "http" | "https"));
         let url = url.ok_or_else(|| {
-            let reason = "must be an address such as http://localhost:4318";
-            wrong("otlp_endpoint", reason.to_owned())
+            let reason = "must be a URL such as http://localhost:4318";
+            invalid_setting("otlp_endpoint", reason.to_owned())
         })?;
-        let headers = headers(given).ok_or_else(|| {
-            wrong(
+        let headers = headers(header_list).ok_or_else(|| {
+            invalid_setting(
                 "otlp_headers",
-                "must be `name=value`, with commas between".to_owned(),
+                "must be a comma-separated list of `name=value` pairs".to_owned(),
             )
         })?;
         let tls = client::client_config(url.scheme() == "https")?;
@@ -148,51 +162,54 @@ impl Exporter {
             .redirect(reqwest::redirect::Policy::none())
             .tls_backend_preconfigured(tls)
             .build()
-            .map_err(|error| wrong("otlp_endpoint", error.to_string()))?;
+            .map_err(|error| invalid_setting("otlp_endpoint", error.to_string()))?;
         Ok(Self {
             http,
             url,
             resource,
-            is_away: false,
+            is_failing: false,
         })
     }
 
-    /// Returns the address without what may be a secret.
-    fn shown(&self) -> String {
+    /// Returns the endpoint's origin, without the parts that may contain secrets.
+    fn display_url(&self) -> String {
         self.url.origin().ascii_serialization()
     }
 
-    /// Sends an export; what is not taken is lost, and that is said once.
+    /// Sends an export. Failed exports are dropped, and logged once per outage.
     async fn send(&mut self, export: &impl prost::Message) {
         let request = self
             .http
             .post(self.url.clone())
             .header("content-type", "application/x-protobuf")
             .body(export.encode_to_vec());
-        let failed = match request.send().await {
-            Ok(answer) if answer.status().is_success() => None,
-            Ok(answer) => Some(format!("it answers {}", answer.status())),
+        let failure = match request.send().await {
+            Ok(response) if response.status().is_success() => None,
+            Ok(response) => Some(format!(
+                "the collector responded with {}",
+                response.status()
+            )),
             Err(error) => Some(error.without_url().to_string()),
         };
-        match failed {
-            Some(reason) if !self.is_away => {
-                self.is_away = true;
+        match failure {
+            Some(reason) if !self.is_failing => {
+                self.is_failing = true;
                 tracing::warn!(
-                    endpoint = %self.shown(), reason,
-                    "the collector takes no traces and metrics; those of meanwhile are lost"
+                    endpoint = %self.display_url(), reason,
+                    "cannot export to the collector; traces and metrics are dropped until it recovers"
                 );
             }
-            None if self.is_away => {
-                self.is_away = false;
-                tracing::info!(endpoint = %self.shown(), "the collector takes traces and metrics again");
+            None if self.is_failing => {
+                self.is_failing = false;
+                tracing::info!(endpoint = %self.display_url(), "exports to the collector resumed");
             }
             Some(_) | None => {}
         }
     }
 }
 
-/// Waits, and returns false once it is time to stop.
-async fn waits(time: Duration, stop: &CancellationToken) -> bool {
+/// Sleeps, and returns `false` if `stop` was cancelled.
+async fn sleep_unless_stopped(time: Duration, stop: &CancellationToken) -> bool {
     stop.run_until_cancelled(tokio::time::sleep(time))
         .await
         .is_some()
@@ -203,7 +220,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn headers_are_names_and_values() {
+    fn parses_header_list() {
         let found = headers("authorization=Basic YTpi=, x-scope = a,").unwrap();
         assert_eq!(found["authorization"], "Basic YTpi=");
         assert_eq!(found["x-scope"], "a");

@@ -1,4 +1,4 @@
-//! A short run of `hermod prove`: the built binary is killed while it works.
+//! A short run of `hermod prove`, which kills the built binary under load.
 
 use std::process::Command;
 
@@ -13,16 +13,16 @@ fn prove(arguments: &[&str]) -> std::process::Output {
 }
 
 #[test]
-fn i1_nothing_acknowledged_is_lost_when_the_node_is_killed_again_and_again() {
+fn i1_acknowledged_messages_survive_repeated_kills() {
     let dir = tempfile::tempdir().expect("a temporary directory can be made");
-    let place = dir.path().join("run");
+    let run_dir = dir.path().join("run");
     let output = prove(&[
         "--cycles",
         "5",
         "--seed",
         "7",
         "--data-dir",
-        place.to_str().expect("the path is text"),
+        run_dir.to_str().expect("the path is text"),
     ]);
     let errors = String::from_utf8_lossy(&output.stderr);
     let report: Value = serde_json::from_slice(&output.stdout)
@@ -41,14 +41,14 @@ fn i1_nothing_acknowledged_is_lost_when_the_node_is_killed_again_and_again() {
     let acknowledged = report["acknowledged"].as_u64().expect("a count");
     let delivered = report["delivered"].as_u64().expect("a count");
     assert!(acknowledged > 0 && delivered >= acknowledged, "{report:#}");
-    // The report's counts against the file itself.
-    let file = std::fs::read_to_string(place.join("delivered.ndjson")).expect("the sink's file");
+    // Check the report's counts against the output file.
+    let file = std::fs::read_to_string(run_dir.join("delivered.ndjson")).expect("the sink's file");
     let duplicated = report["duplicated"].as_u64().expect("a count");
     assert_eq!(file.lines().count() as u64, delivered + duplicated);
 }
 
 #[test]
-fn a_proof_that_cannot_be_run_has_no_verdict_and_an_error_code() {
+fn prove_exits_with_error_code_and_no_report_when_it_cannot_run() {
     let dir = tempfile::tempdir().expect("a temporary directory can be made");
     std::fs::write(dir.path().join("something"), "").expect("a file can be made");
     let output = prove(&["--data-dir", dir.path().to_str().expect("the path is text")]);

@@ -1,31 +1,32 @@
-//! The services of Hermod: between nodes, and for clients that push over gRPC.
+//! Hermod's gRPC services: the internal cluster service, and the push service for clients.
 //!
-//! The modules are made from the `.proto` files of this package, and named after their packages. The features `client`
-//! and `server` add the two ends; neither opens a connection or listens: that is for who uses them.
+//! The modules are generated from this crate's `.proto` files and named after their packages. The
+//! `client` and `server` features add the respective stubs. Neither includes a transport:
+//! connecting and listening are up to the caller.
 
-/// Descriptors of every service and message here, encoded.
+/// The encoded descriptors of all services and messages in this crate.
 pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin"));
 
-/// Between nodes.
+/// The internal service between cluster nodes.
 pub mod cluster {
-    /// Version 1. The comments are those of `hermod/cluster/v1/cluster.proto`.
-    #[allow(clippy::pedantic, reason = "made from the `.proto` file")]
+    /// Version 1, generated from `hermod/cluster/v1/cluster.proto` with its comments.
+    #[allow(clippy::pedantic, reason = "generated from the `.proto` file")]
     pub mod v1 {
         include!(concat!(env!("OUT_DIR"), "/hermod.cluster.v1.rs"));
     }
 }
 
-/// Sources that take messages.
+/// Services that ingest messages.
 pub mod source {
-    /// The push source that speaks gRPC.
+    /// The gRPC push source.
     pub mod grpc {
-        /// Version 1. The comments are those of `hermod/source/grpc/v1/source.proto`.
-        #[allow(clippy::pedantic, reason = "made from the `.proto` file")]
+        /// Version 1, generated from `hermod/source/grpc/v1/source.proto` with its comments.
+        #[allow(clippy::pedantic, reason = "generated from the `.proto` file")]
         pub mod v1 {
             include!(concat!(env!("OUT_DIR"), "/hermod.source.grpc.v1.rs"));
 
-            /// Descriptors of this package alone, encoded, for gRPC reflection: what is between nodes is no interface for
-            /// clients.
+            /// The encoded descriptors of this package only, for gRPC reflection. The cluster
+            /// service is not a client interface.
             pub const DESCRIPTOR_SET: &[u8] =
                 include_bytes!(concat!(env!("OUT_DIR"), "/source_descriptors.bin"));
         }
@@ -40,7 +41,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_descriptors_name_every_service() {
+    fn descriptors_include_every_service() {
         let set = descriptors();
         for service in [
             "hermod.cluster.v1",
@@ -53,7 +54,7 @@ mod tests {
     }
 
     #[test]
-    fn clients_are_told_of_nothing_between_nodes() {
+    fn reflection_does_not_expose_cluster_service() {
         let set = String::from_utf8_lossy(super::source::grpc::v1::DESCRIPTOR_SET);
         assert!(set.contains("hermod.source.grpc.v1") && set.contains("Publish"));
         assert!(!set.contains("cluster"), "{set:?}");
@@ -63,9 +64,9 @@ mod tests {
         String::from_utf8_lossy(FILE_DESCRIPTOR_SET).into_owned()
     }
 
-    /// Nodes of two versions talk to each other: the bytes stay.
+    /// Nodes running different versions must interoperate, so the encoding cannot change.
     #[test]
-    fn the_form_of_a_call_on_the_wire_stays() {
+    fn call_wire_format_is_stable() {
         let request = CallRequest {
             cluster: 1,
             from: 2,
@@ -84,10 +85,10 @@ mod tests {
         assert_eq!(request.encode_to_vec(), expected);
         assert_eq!(CallRequest::decode(expected.as_slice()), Ok(request));
 
-        let refusal = CallReply {
+        let rejection = CallReply {
             answer: Some(Answer::Refusal("no".to_owned())),
         };
-        assert_eq!(refusal.encode_to_vec(), [0x12, 2, b'n', b'o']);
+        assert_eq!(rejection.encode_to_vec(), [0x12, 2, b'n', b'o']);
         let empty = CallReply {
             answer: Some(Answer::Body(bytes::Bytes::new())),
         };

@@ -1,39 +1,47 @@
-//! Avro.
+//! Avro schemas.
 //!
-//! Source: the specification of Apache Avro 1.12.
+//! Source: the Apache Avro 1.12 specification.
 //!
-//! A document is JSON as everywhere here: numbers with their digits, bytes in base64, days and times as text. A union stands for
-//! itself, without the name of its branch.
+//! Documents use the same JSON representation as the rest of Hermod: numbers keep their digits,
+//! bytes are base64, and dates and times are strings. Union values are not wrapped in their branch
+//! name.
 
 mod adapt;
 mod arena;
 mod decode;
 mod default;
 mod encode;
-mod moment;
 mod resolve;
+mod temporal;
 
 use apache_avro::Schema;
 use serde_json::Value;
 
-use crate::{Change, Definition, Flaw, Misfit, budget::Budget};
-use arena::{Id, Types};
+use crate::{
+    BreakingChange, InvalidSchemaError, SchemaDefinition, SchemaViolation, budget::DecodeBudget,
+};
+use arena::{AvroTypeArena, AvroTypeId};
 
-/// An Avro schema that was read.
+/// A compiled Avro schema.
 #[derive(Debug)]
-pub(crate) struct Avro {
-    types: Types,
-    root: Id,
-    /// Whether some of its values cost far more memory than input.
+pub(crate) struct CompiledAvroSchema {
+    types: AvroTypeArena,
+    root: AvroTypeId,
+    /// Whether some values take far more memory than their encoded size.
     can_expand: bool,
 }
 
-impl Avro {
-    pub(crate) fn compile(definition: &Definition) -> Result<Self, Flaw> {
-        let references = definition.references.iter().map(|one| &*one.text);
-        let (schema, others) = Schema::parse_str_with_list(&definition.text, references)
-            .map_err(|error| Flaw::new(format!("is no Avro schema: {error}")))?;
-        let (types, root) = Types::read(&schema, &others)?;
+impl CompiledAvroSchema {
+    pub(crate) fn compile(definition: &SchemaDefinition) -> Result<Self, InvalidSchemaError> {
+        let references = definition
+            .references
+            .iter()
+            .map(|reference| &*reference.text);
+        let (schema, others) =
+            Schema::parse_str_with_list(&definition.text, references).map_err(|error| {
+                InvalidSchemaError::new(format!("is not a valid Avro schema: {error}"))
+            })?;
+        let (types, root) = AvroTypeArena::build(&schema, &others)?;
         let can_expand = types.can_expand();
         Ok(Self {
             types,
@@ -42,40 +50,49 @@ impl Avro {
         })
     }
 
-    /// Writes a document as Avro's binary data, without a header.
+    /// Encodes a document as Avro binary data, without a header.
     ///
     /// # Errors
-    /// The first place that does not fit.
-    pub(crate) fn encode(&self, document: &Value, out: &mut Vec<u8>) -> Result<(), Misfit> {
+    /// Returns the first schema violation.
+    pub(crate) fn encode(
+        &self,
+        document: &Value,
+        out: &mut Vec<u8>,
+    ) -> Result<(), SchemaViolation> {
         encode::encode(&self.types, self.root, document, out)
     }
 
-    /// Reads Avro's binary data, without a header, that was written with this schema.
+    /// Decodes headerless Avro binary data that was written with this schema.
     ///
     /// # Errors
-    /// What is wrong with it, and where.
-    pub(crate) fn decode(&self, data: &[u8]) -> Result<Value, Misfit> {
-        decode::decode(&self.types, self.root, data, Budget::document())
+    /// Returns the problem and its location.
+    pub(crate) fn decode(&self, data: &[u8]) -> Result<Value, SchemaViolation> {
+        decode::decode(&self.types, self.root, data, DecodeBudget::document())
     }
 
     /// Returns whether the data decodes to far more than its size.
     pub(crate) fn expands(&self, data: &[u8]) -> bool {
         self.can_expand
-            && decode::decode(&self.types, self.root, data, Budget::proportional(data))
-                .is_err_and(|misfit| misfit.is_too_large())
+            && decode::decode(
+                &self.types,
+                self.root,
+                data,
+                DecodeBudget::proportional(data),
+            )
+            .is_err_and(|violation| violation.is_too_large())
     }
 
-    /// Returns a document that was written with another schema as this one has it.
+    /// Converts a document written with another schema to this one.
     ///
     /// # Errors
-    /// The first place that this one has no value for.
-    pub(crate) fn adapt(&self, written: &Self, document: Value) -> Result<Value, Misfit> {
-        let (own, written) = ((&self.types, self.root), (&written.types, written.root));
-        adapt::adapt(own, written, document, &mut Budget::document())
+    /// Returns the first location for which this schema has no value.
+    pub(crate) fn adapt(&self, writer: &Self, document: Value) -> Result<Value, SchemaViolation> {
+        let (reader, writer) = ((&self.types, self.root), (&writer.types, writer.root));
+        adapt::adapt(reader, writer, document, &mut DecodeBudget::document())
     }
 
-    pub(crate) fn lost_from(&self, written: &Self) -> Vec<Change> {
-        resolve::lost((&self.types, self.root), (&written.types, written.root))
+    pub(crate) fn lost_from(&self, writer: &Self) -> Vec<BreakingChange> {
+        resolve::breaking_changes((&self.types, self.root), (&writer.types, writer.root))
     }
 }
 

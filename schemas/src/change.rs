@@ -1,18 +1,18 @@
-//! What differs between two versions of a schema.
+//! Differences between two versions of a schema.
 
 use std::fmt;
 
-/// A difference by which data gets lost.
+/// A schema change that makes existing data unreadable or loses data.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Change {
+pub struct BreakingChange {
     /// The field or type that differs; empty for the schema as a whole.
     pub place: String,
-    /// What it is.
+    /// Description of the change.
     pub reason: String,
 }
 
-impl Change {
+impl BreakingChange {
     pub(crate) fn new(place: impl Into<String>, reason: impl Into<String>) -> Self {
         Self {
             place: place.into(),
@@ -21,7 +21,7 @@ impl Change {
     }
 }
 
-impl fmt::Display for Change {
+impl fmt::Display for BreakingChange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.place.is_empty() {
             write!(f, "the schema {}", self.reason)

@@ -1,47 +1,49 @@
-//! Which changes from one version of a schema to the next are allowed.
+//! Compatibility rules for schema evolution.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Change, Schema};
+use crate::{BreakingChange, Schema};
 
-/// What a new version of a schema has to keep. The names are those of Confluent's registry.
+/// Compatibility level that a new schema version must satisfy. The names match those of Confluent
+/// Schema Registry.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
-pub enum Compatibility {
-    /// Nothing.
+pub enum CompatibilityLevel {
+    /// No compatibility checks.
     None,
-    /// The new version reads what was written with the latest: readers are upgraded first.
+    /// The new version can read data written with the latest version. Upgrade consumers first.
     #[default]
     Backward,
-    /// The new version reads what was written with any earlier one.
+    /// The new version can read data written with any earlier version.
     BackwardTransitive,
-    /// The latest version reads what is written with the new one: writers are upgraded first.
+    /// The latest version can read data written with the new version. Upgrade producers first.
     Forward,
-    /// All earlier versions read what is written with the new one.
+    /// All earlier versions can read data written with the new version.
     ForwardTransitive,
-    /// Both, between the new version and the latest.
+    /// Backward and forward compatible with the latest version.
     Full,
-    /// Both, between the new version and all earlier ones.
+    /// Backward and forward compatible with all earlier versions.
     FullTransitive,
 }
 
 /// Why a new version is not compatible with an earlier one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Incompatible {
-    /// The earlier version, by its place among those that were given.
+pub struct SchemaIncompatibility {
+    /// Index of the earlier version in the list that was checked.
     pub earlier: usize,
-    /// Whether it is the new version that cannot read what was written with the earlier one; else the earlier cannot read the new.
+    /// `true` if the new version cannot read data written with the earlier one, `false` if it is
+    /// the other way around.
     pub is_backward: bool,
-    /// What gets lost.
-    pub change: Change,
+    /// The breaking change.
+    pub change: BreakingChange,
 }
 
-impl Compatibility {
-    /// Every one, in the order in which people are offered them.
+impl CompatibilityLevel {
+    /// All levels, in display order.
     pub const ALL: [Self; 7] = [
         Self::Backward,
         Self::BackwardTransitive,
@@ -52,7 +54,7 @@ impl Compatibility {
         Self::None,
     ];
 
-    /// Returns its name in documents.
+    /// Returns the serialized name.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::None => "none",
@@ -65,7 +67,7 @@ impl Compatibility {
         }
     }
 
-    /// Returns how many of the latest versions a new one is compared with.
+    /// Returns how many of the most recent versions a new version is checked against.
     pub const fn versions(self) -> usize {
         match self {
             Self::None => 0,
@@ -74,25 +76,27 @@ impl Compatibility {
         }
     }
 
-    /// Returns what a new version would lose; `earlier` are the versions that there are, oldest first.
-    pub fn check(self, new: &Schema, earlier: &[Schema]) -> Vec<Incompatible> {
-        let reads_back = !matches!(self, Self::None | Self::Forward | Self::ForwardTransitive);
-        let is_read = !matches!(self, Self::None | Self::Backward | Self::BackwardTransitive);
+    /// Returns the incompatibilities between a new version and the existing versions in `earlier`,
+    /// which are ordered oldest first.
+    pub fn check(self, new: &Schema, earlier: &[Schema]) -> Vec<SchemaIncompatibility> {
+        let checks_backward = !matches!(self, Self::None | Self::Forward | Self::ForwardTransitive);
+        let checks_forward =
+            !matches!(self, Self::None | Self::Backward | Self::BackwardTransitive);
         let versions = earlier.iter().enumerate().rev().take(self.versions());
         let mut found = Vec::new();
-        for (at, version) in versions {
-            let mut add = |is_backward, changes: Vec<Change>| {
-                let incompatible = |change| Incompatible {
-                    earlier: at,
+        for (index, version) in versions {
+            let mut add = |is_backward, changes: Vec<BreakingChange>| {
+                let incompatible = |change| SchemaIncompatibility {
+                    earlier: index,
                     is_backward,
                     change,
                 };
                 found.extend(changes.into_iter().map(incompatible));
             };
-            if reads_back {
+            if checks_backward {
                 add(true, new.lost_from(version));
             }
-            if is_read {
+            if checks_forward {
                 add(false, version.lost_from(new));
             }
         }
@@ -100,7 +104,7 @@ impl Compatibility {
     }
 }
 
-impl fmt::Display for Compatibility {
+impl fmt::Display for CompatibilityLevel {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.as_str())
     }

@@ -1,27 +1,27 @@
-//! A schema as people write it.
+//! Schema definitions in source form.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// What a schema is written in.
+/// The schema language.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 #[non_exhaustive]
 pub enum SchemaKind {
-    /// JSON Schema, from draft 4 on.
+    /// JSON Schema, draft 4 or later.
     Json,
-    /// Avro's schemas, which are JSON.
+    /// An Avro schema, written in JSON.
     Avro,
     /// A `.proto` file.
     Protobuf,
 }
 
 impl SchemaKind {
-    /// Every kind, ordered by name.
+    /// All kinds, ordered by name.
     pub const ALL: [Self; 3] = [Self::Avro, Self::Json, Self::Protobuf];
 
-    /// Returns its name in documents.
+    /// Returns the serialized name.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Json => "json",
@@ -37,51 +37,53 @@ impl fmt::Display for SchemaKind {
     }
 }
 
-/// The text of a schema, with all that it refers to.
+/// The source text of a schema and of the schemas it references.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct Definition {
-    /// What it is written in.
+pub struct SchemaDefinition {
+    /// The schema language.
     #[serde(rename = "type")]
     pub kind: SchemaKind,
-    /// The schema itself.
+    /// The source text of the schema.
     #[serde(rename = "schema")]
     pub text: String,
-    /// Other schemas that it names.
+    /// Other schemas that this schema references.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub references: Vec<Reference>,
-    /// Protobuf: the message that is meant, by its full name. Without it, it is the first one of the file.
+    pub references: Vec<ReferencedSchema>,
+    /// For Protobuf, the fully qualified name of the message type. Defaults to the first message in
+    /// the file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
 }
 
-/// A schema that another one names.
+/// A schema referenced by another schema.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct Reference {
-    /// As what the other one names it: the `$ref` of a JSON Schema, the full name of an Avro type, the path of an `import`.
+pub struct ReferencedSchema {
+    /// The name by which it is referenced: the `$ref` of a JSON Schema, the full name of an Avro
+    /// type, or the path of a Protobuf `import`.
     pub name: String,
-    /// The schema itself.
+    /// The source text of the referenced schema.
     #[serde(rename = "schema")]
     pub text: String,
 }
 
-impl Reference {
-    /// Makes a reference.
+impl ReferencedSchema {
+    /// Creates a reference.
     pub fn new(name: impl Into<String>, text: impl Into<String>) -> Self {
         let (name, text) = (name.into(), text.into());
         Self { name, text }
     }
 }
 
-impl Definition {
-    /// Most bytes of a schema with all that it refers to.
+impl SchemaDefinition {
+    /// Maximum size of a schema, including its references, in bytes.
     pub const TEXT_BYTES_MAX: usize = 1 << 19;
 
-    /// Most schemas that one refers to.
+    /// Maximum number of references per schema.
     pub const REFERENCES_MAX: usize = 100;
 
-    /// Makes a definition that refers to nothing.
+    /// Creates a definition without references.
     pub fn new(kind: SchemaKind, text: impl Into<String>) -> Self {
         Self {
             kind,
@@ -91,49 +93,52 @@ impl Definition {
         }
     }
 
-    /// Adds what it refers to.
+    /// Sets the referenced schemas.
     #[must_use]
-    pub fn with_references(mut self, references: Vec<Reference>) -> Self {
+    pub fn with_references(mut self, references: Vec<ReferencedSchema>) -> Self {
         self.references = references;
         self
     }
 
-    /// Says which message of a `.proto` file is meant.
+    /// Selects the message type in a `.proto` file.
     #[must_use]
     pub fn with_message(mut self, message: impl Into<String>) -> Self {
         self.message = Some(message.into());
         self
     }
 
-    /// Refuses one that is larger than what is read (I9).
-    pub(crate) fn check_size(&self) -> Result<(), Flaw> {
-        let bytes = self.references.iter().map(|one| one.text.len());
+    /// Rejects a definition that exceeds the size limits (I9).
+    pub(crate) fn check_size(&self) -> Result<(), InvalidSchemaError> {
+        let bytes = self.references.iter().map(|reference| reference.text.len());
         let bytes = bytes.sum::<usize>() + self.text.len();
         if bytes > Self::TEXT_BYTES_MAX {
-            let most = Self::TEXT_BYTES_MAX >> 10;
-            let message = format!("has {} KiB; a schema may have {most}", bytes.div_ceil(1024));
-            return Err(Flaw::new(message));
+            let max = Self::TEXT_BYTES_MAX >> 10;
+            let message = format!(
+                "is {} KiB, which exceeds the limit of {max} KiB",
+                bytes.div_ceil(1024)
+            );
+            return Err(InvalidSchemaError::new(message));
         }
         if self.references.len() > Self::REFERENCES_MAX {
-            let (count, most) = (self.references.len(), Self::REFERENCES_MAX);
-            let message = format!("refers to {count} schemas; it may refer to {most}");
-            return Err(Flaw::new(message));
+            let (count, max) = (self.references.len(), Self::REFERENCES_MAX);
+            let message = format!("references {count} schemas, which exceeds the limit of {max}");
+            return Err(InvalidSchemaError::new(message));
         }
         Ok(())
     }
 }
 
-/// Why a definition is no schema.
+/// Error returned when a definition is not a valid schema.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
 #[non_exhaustive]
-pub struct Flaw {
-    /// What is wrong, and where.
+pub struct InvalidSchemaError {
+    /// Description and location of the error.
     pub message: String,
 }
 
-impl Flaw {
-    /// Makes one.
+impl InvalidSchemaError {
+    /// Creates an error.
     pub fn new(message: impl Into<String>) -> Self {
         Self {
             message: message.into(),

@@ -5,8 +5,9 @@ use std::fmt;
 use hermod_sdk::parse_number;
 use serde_json::Value;
 
-/// Returns a number as it is spelled with the fewest digits that give it back; what JSON has no number for is text.
-pub fn spelled(number: f64, digits: fmt::Arguments<'_>) -> Value {
+/// Converts a float to JSON using its shortest round-trip representation. NaN and infinities become
+/// strings.
+pub fn float_to_json(number: f64, digits: fmt::Arguments<'_>) -> Value {
     match parse_number(&digits.to_string()) {
         Some(number) => Value::Number(number),
         None if number.is_nan() => "NaN".into(),

@@ -1,42 +1,44 @@
 //! JSON Schema.
 //!
-//! Source: draft 2020-12 and earlier ones; a schema says by `$schema` which it follows.
+//! Source: draft 2020-12 and earlier. A schema declares its draft with `$schema`.
 
-mod range;
-mod reason;
+mod containment;
+mod describe;
 
 use std::{collections::HashMap, sync::Arc};
 
 use jsonschema::{PatternOptions, Retrieve, Uri, Validator};
 use serde_json::Value;
 
-use crate::{Change, Definition, Flaw, Misfit, Reference};
+use crate::{
+    BreakingChange, InvalidSchemaError, ReferencedSchema, SchemaDefinition, SchemaViolation,
+};
 
-/// Largest compiled pattern and its lazily built automaton, in bytes (I9).
+/// Size limit for a compiled regex and for its lazy DFA, in bytes (I9).
 const PATTERN_BYTES_MAX: usize = 1 << 20;
 
-/// The address of a schema that does not say its own.
-const BASE: &str = "schema:///";
+/// Base URI for schemas that do not declare one.
+const BASE_URI: &str = "schema:///";
 
-/// A JSON Schema that was read.
+/// A compiled JSON Schema.
 #[derive(Debug)]
-pub(crate) struct Json {
+pub(crate) struct CompiledJsonSchema {
     document: Value,
-    references: References,
+    references: JsonSchemaReferences,
     validator: Validator,
 }
 
-impl Json {
-    pub(crate) fn compile(definition: &Definition) -> Result<Self, Flaw> {
-        let document = parse(&definition.text).map_err(Flaw::new)?;
-        let references = References::read(&definition.references)?;
+impl CompiledJsonSchema {
+    pub(crate) fn compile(definition: &SchemaDefinition) -> Result<Self, InvalidSchemaError> {
+        let document = parse(&definition.text).map_err(InvalidSchemaError::new)?;
+        let references = JsonSchemaReferences::parse(&definition.references)?;
         let validator = jsonschema::options()
-            .with_base_uri(BASE)
+            .with_base_uri(BASE_URI)
             .with_retriever(references.clone())
             .should_validate_formats(true)
-            .with_pattern_options(patterns())
+            .with_pattern_options(pattern_options())
             .build(&document)
-            .map_err(|error| Flaw::new(reason::flaw(&error)))?;
+            .map_err(|error| InvalidSchemaError::new(describe::schema_error(&error)))?;
         Ok(Self {
             document,
             references,
@@ -44,20 +46,23 @@ impl Json {
         })
     }
 
-    pub(crate) fn misfit(&self, document: &Value) -> Option<Misfit> {
+    pub(crate) fn find_violation(&self, document: &Value) -> Option<SchemaViolation> {
         let error = self.validator.validate(document).err()?;
-        let mut misfit = Misfit::new(reason::misfit(&error));
-        misfit.pointer = error.instance_path().to_string();
-        Some(misfit)
+        let mut violation = SchemaViolation::new(describe::violation(&error));
+        violation.pointer = error.instance_path().to_string();
+        Some(violation)
     }
 
-    pub(crate) fn lost_from(&self, written: &Self) -> Vec<Change> {
-        range::lost(self, written).into_iter().collect()
+    pub(crate) fn breaking_changes_from(&self, writer: &Self) -> Vec<BreakingChange> {
+        containment::breaking_change(self, writer)
+            .into_iter()
+            .collect()
     }
 }
 
-/// Matching takes time in proportion to the text: patterns with lookaround are refused.
-fn patterns() -> PatternOptions<jsonschema::Regex> {
+/// Returns regex options that guarantee linear-time matching. Patterns with lookaround are
+/// rejected.
+fn pattern_options() -> PatternOptions<jsonschema::Regex> {
     PatternOptions::regex()
         .size_limit(PATTERN_BYTES_MAX)
         .dfa_size_limit(PATTERN_BYTES_MAX)
@@ -67,41 +72,50 @@ fn parse(text: &str) -> Result<Value, String> {
     let value = hermod_sdk::parse_json(text.as_bytes());
     value.map_err(|error| {
         let (line, column) = (error.line(), error.column());
-        format!("is not JSON (line {line}, column {column}): {error}")
+        format!("is not valid JSON (line {line}, column {column}): {error}")
     })
 }
 
-/// What a schema refers to: nothing else is ever looked up.
+/// The schemas that a schema references. No other URI is ever resolved.
 #[derive(Clone, Debug)]
-struct References(Arc<HashMap<String, Value>>);
+struct JsonSchemaReferences(Arc<HashMap<String, Value>>);
 
-impl References {
-    fn read(references: &[Reference]) -> Result<Self, Flaw> {
-        let read = references.iter().map(|one| {
-            let value = parse(&one.text);
-            let value =
-                value.map_err(|error| Flaw::new(format!("reference `{}` {error}", one.name)));
-            Ok((one.name.clone(), value?))
+impl JsonSchemaReferences {
+    fn parse(references: &[ReferencedSchema]) -> Result<Self, InvalidSchemaError> {
+        let parsed = references.iter().map(|reference| {
+            let value = parse(&reference.text);
+            let value = value.map_err(|error| {
+                InvalidSchemaError::new(format!("reference `{}` {error}", reference.name))
+            });
+            Ok((reference.name.clone(), value?))
         });
-        Ok(Self(Arc::new(read.collect::<Result<_, Flaw>>()?)))
+        Ok(Self(Arc::new(
+            parsed.collect::<Result<_, InvalidSchemaError>>()?,
+        )))
     }
 }
 
-impl Retrieve for References {
+impl Retrieve for JsonSchemaReferences {
     fn retrieve(
         &self,
         uri: &Uri<String>,
     ) -> Result<Value, Box<dyn std::error::Error + Send + Sync>> {
-        // A relative name was resolved against the address of the schema.
-        let name = uri.as_str().strip_prefix(BASE).unwrap_or(uri.as_str());
-        let is_meant = |known: &str| {
-            let rest = name.strip_suffix(known);
+        // A relative name has been resolved against the schema's base URI.
+        let name = uri.as_str().strip_prefix(BASE_URI).unwrap_or(uri.as_str());
+        let is_match = |reference_name: &str| {
+            let rest = name.strip_suffix(reference_name);
             rest.is_some_and(|rest| rest.is_empty() || rest.ends_with('/'))
         };
-        let found = self.0.iter().find(|(known, _)| is_meant(known));
+        let found = self
+            .0
+            .iter()
+            .find(|(reference_name, _)| is_match(reference_name));
         let found = found.map(|(_, schema)| schema);
         found.cloned().ok_or_else(|| {
-            format!("`{name}` is not among the schema's references, and nothing is fetched").into()
+            format!(
+                "`{name}` is not one of the schema's references, and remote schemas are not fetched"
+            )
+            .into()
         })
     }
 }

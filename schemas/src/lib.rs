@@ -1,11 +1,12 @@
-//! Schemas: what messages have to look like, in JSON Schema, Avro or Protobuf.
+//! Message schemas in JSON Schema, Avro or Protobuf.
 //!
-//! A [`Definition`] is what people write. [`Schema::compile`] reads it, and then says of a JSON document whether it fits, and where it
-//! does not. A [`Compatibility`] says which change from one version to the next is allowed.
+//! A [`SchemaDefinition`] is the schema as written by the user. [`Schema::compile`] compiles it
+//! into a schema that validates JSON documents and reports the location of any violation. A
+//! [`CompatibilityLevel`] mode determines which changes between versions are allowed.
 //!
-//! What it is not: it fetches nothing. What a definition refers to comes with it.
+//! This crate never fetches anything: a definition must include everything it references.
 //!
-//! Limits: [`Definition::TEXT_BYTES_MAX`], [`Definition::REFERENCES_MAX`].
+//! Limits: [`SchemaDefinition::TEXT_BYTES_MAX`], [`SchemaDefinition::REFERENCES_MAX`].
 //!
 //! ```
 //! use hermod_schemas::{Definition, Schema, SchemaKind};
@@ -20,17 +21,20 @@
 mod avro;
 mod budget;
 mod change;
+mod compat;
 mod compatibility;
 mod definition;
 mod floating;
 mod json;
-mod misfit;
 mod protobuf;
 mod schema;
+mod violation;
 
-pub use change::Change;
-pub use compatibility::{Compatibility, Incompatible};
-pub use definition::{Definition, Flaw, Reference, SchemaKind};
-pub use floating::spelled;
-pub use misfit::Misfit;
+pub use change::BreakingChange;
+#[doc(hidden)]
+pub use compat::*;
+pub use compatibility::{CompatibilityLevel, SchemaIncompatibility};
+pub use definition::{InvalidSchemaError, ReferencedSchema, SchemaDefinition, SchemaKind};
+pub use floating::float_to_json;
 pub use schema::Schema;
+pub use violation::SchemaViolation;

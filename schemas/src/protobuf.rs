@@ -1,7 +1,8 @@
 //! Protobuf.
 //!
-//! A document is JSON as Protobuf maps it: fields by their JSON names or as the file has them, bytes in base64.
-//! Source: "ProtoJSON Format" and the language guides of Protocol Buffers.
+//! Documents follow Protobuf's JSON mapping: fields use their JSON names or their names in the
+//! `.proto` file, and bytes are base64-encoded. Source: "ProtoJSON Format" and the language guides
+//! of Protocol Buffers.
 
 mod decode;
 mod encode;
@@ -13,78 +14,88 @@ use prost::Message as _;
 use prost_reflect::MessageDescriptor;
 use serde_json::Value;
 
-use crate::{Change, Definition, Flaw, Misfit, budget::Budget};
+use crate::{
+    BreakingChange, InvalidSchemaError, SchemaDefinition, SchemaViolation, budget::DecodeBudget,
+};
 
-/// Member of a document for fields that its schema does not know, in base64: written again, they are as they came.
-const UNKNOWN: &str = "@unknown";
+/// Document key that holds unknown fields, base64-encoded, so that they survive re-encoding
+/// unchanged.
+const UNKNOWN_FIELDS_KEY: &str = "@unknown";
 
-/// A message of a `.proto` file.
+/// A compiled message type from a `.proto` file.
 #[derive(Debug)]
-pub(crate) struct Protobuf {
+pub(crate) struct CompiledProtobufSchema {
     message: MessageDescriptor,
     /// Whether its files define `google.protobuf.Any`.
     has_any: bool,
 }
 
-impl Protobuf {
-    pub(crate) fn compile(definition: &Definition) -> Result<Self, Flaw> {
+impl CompiledProtobufSchema {
+    pub(crate) fn compile(definition: &SchemaDefinition) -> Result<Self, InvalidSchemaError> {
         let (pool, file) = files::compile(&definition.text, &definition.references)?;
         let found = match &definition.message {
             Some(name) => pool.get_message_by_name(name),
             None => file.messages().next(),
         };
         let message = found.ok_or_else(|| {
-            let known = file
+            let available = file
                 .messages()
                 .map(|message| message.full_name().to_owned());
-            let known = known.collect::<Vec<_>>().join("`, `");
-            Flaw::new(match &definition.message {
-                Some(name) => format!("has no message `{name}`; there are `{known}`"),
-                None => "has no message".to_owned(),
+            let available = available.collect::<Vec<_>>().join("`, `");
+            InvalidSchemaError::new(match &definition.message {
+                Some(name) => {
+                    format!("does not define the message `{name}`; it defines `{available}`")
+                }
+                None => "does not define any message".to_owned(),
             })
         })?;
         let has_any = pool.get_message_by_name(measure::ANY).is_some();
         Ok(Self { message, has_any })
     }
 
-    /// Returns the message at a place in the file: its number, then those of messages within each other.
-    pub(crate) fn at(&self, path: &[usize]) -> Option<Self> {
+    /// Returns the message type at an index path: a top-level index followed by the indexes of
+    /// nested messages.
+    pub(crate) fn message_at(&self, path: &[usize]) -> Option<Self> {
         let (first, rest) = path.split_first()?;
         let message = self.message.parent_file().messages().nth(*first);
-        let message = rest
-            .iter()
-            .fold(message, |message, at| message?.child_messages().nth(*at));
+        let message = rest.iter().fold(message, |message, index| {
+            message?.child_messages().nth(*index)
+        });
         Some(Self {
             message: message?,
             has_any: self.has_any,
         })
     }
 
-    /// Returns the place of the message in its file.
+    /// Returns the index path of the message type in its file.
     pub(crate) fn path(&self) -> Vec<usize> {
-        // Between them stands what each number counts.
+        // The descriptor path alternates between field numbers and indexes.
         let numbers = self.message.path().iter().skip(1).step_by(2);
         numbers
             .map(|number| usize::try_from(*number).unwrap_or_default())
             .collect()
     }
 
-    /// Writes a document as Protobuf's binary data.
+    /// Encodes a document as Protobuf binary data.
     ///
     /// # Errors
-    /// The first place that does not fit.
-    pub(crate) fn encode(&self, document: &Value, out: &mut Vec<u8>) -> Result<(), Misfit> {
+    /// Returns the first schema violation.
+    pub(crate) fn encode(
+        &self,
+        document: &Value,
+        out: &mut Vec<u8>,
+    ) -> Result<(), SchemaViolation> {
         let message = encode::message(&self.message, document, 0)?;
         out.extend(message.encode_to_vec());
         Ok(())
     }
 
-    /// Reads Protobuf's binary data.
+    /// Decodes Protobuf binary data.
     ///
     /// # Errors
-    /// It is no such message.
-    pub(crate) fn decode(&self, data: &[u8]) -> Result<Value, Misfit> {
-        let mut budget = Budget::document();
+    /// Fails if the data is not a valid message of this type.
+    pub(crate) fn decode(&self, data: &[u8]) -> Result<Value, SchemaViolation> {
+        let mut budget = DecodeBudget::document();
         let message = measure::decode_within(&self.message, data, 0, &mut budget)?;
         if self.has_any {
             measure::charge_any(&message, 0, &mut budget)?;
@@ -94,13 +105,13 @@ impl Protobuf {
 
     /// Returns whether the data decodes to far more than its size.
     pub(crate) fn expands(&self, data: &[u8]) -> bool {
-        let mut budget = Budget::proportional(data);
+        let mut budget = DecodeBudget::proportional(data);
         let measured = measure::charge(&self.message, data, 0, &mut budget);
-        measured.is_err_and(|misfit| misfit.is_too_large())
+        measured.is_err_and(|violation| violation.is_too_large())
     }
 
-    pub(crate) fn lost_from(&self, written: &Self) -> Vec<Change> {
-        resolve::lost(&self.message, &written.message)
+    pub(crate) fn breaking_changes_from(&self, writer: &Self) -> Vec<BreakingChange> {
+        resolve::breaking_changes(&self.message, &writer.message)
     }
 }
 

@@ -1,111 +1,115 @@
-//! A schema that was read.
+//! Compiled schemas.
 
 use serde_json::Value;
 
 use crate::{
-    Change, Definition, Flaw, Misfit, SchemaKind, avro::Avro, json::Json, protobuf::Protobuf,
+    BreakingChange, InvalidSchemaError, SchemaDefinition, SchemaKind, SchemaViolation,
+    avro::CompiledAvroSchema, json::CompiledJsonSchema, protobuf::CompiledProtobufSchema,
 };
 
-/// A schema that documents can be held against.
+/// A compiled schema that validates, encodes and decodes documents.
 #[derive(Debug)]
-pub struct Schema(Compiled);
+pub struct Schema(CompiledSchema);
 
 #[derive(Debug)]
-enum Compiled {
-    Json(Json),
-    Avro(Avro),
-    Protobuf(Protobuf),
+enum CompiledSchema {
+    Json(CompiledJsonSchema),
+    Avro(CompiledAvroSchema),
+    Protobuf(CompiledProtobufSchema),
 }
 
 impl Schema {
-    /// Reads a definition.
+    /// Compiles a definition.
     ///
     /// # Errors
-    /// What is wrong with it.
-    pub fn compile(definition: &Definition) -> Result<Self, Flaw> {
+    /// Fails if the definition is invalid or exceeds the size limits.
+    pub fn compile(definition: &SchemaDefinition) -> Result<Self, InvalidSchemaError> {
         definition.check_size()?;
         Ok(Self(match definition.kind {
-            SchemaKind::Json => Compiled::Json(Json::compile(definition)?),
-            SchemaKind::Avro => Compiled::Avro(Avro::compile(definition)?),
-            SchemaKind::Protobuf => Compiled::Protobuf(Protobuf::compile(definition)?),
+            SchemaKind::Json => CompiledSchema::Json(CompiledJsonSchema::compile(definition)?),
+            SchemaKind::Avro => CompiledSchema::Avro(CompiledAvroSchema::compile(definition)?),
+            SchemaKind::Protobuf => {
+                CompiledSchema::Protobuf(CompiledProtobufSchema::compile(definition)?)
+            }
         }))
     }
 
-    /// Returns what it is written in.
+    /// Returns the schema language.
     pub fn kind(&self) -> SchemaKind {
         match self.0 {
-            Compiled::Json(_) => SchemaKind::Json,
-            Compiled::Avro(_) => SchemaKind::Avro,
-            Compiled::Protobuf(_) => SchemaKind::Protobuf,
+            CompiledSchema::Json(_) => SchemaKind::Json,
+            CompiledSchema::Avro(_) => SchemaKind::Avro,
+            CompiledSchema::Protobuf(_) => SchemaKind::Protobuf,
         }
     }
 
-    /// Returns the schema of another message of the same `.proto` file: by its number there, and those of messages within each other.
+    /// Returns the schema of another message in the same `.proto` file, given its top-level index
+    /// followed by the indexes of nested messages.
     pub fn message_at(&self, path: &[usize]) -> Option<Self> {
         match &self.0 {
-            Compiled::Protobuf(schema) => schema
-                .at(path)
-                .map(|schema| Self(Compiled::Protobuf(schema))),
-            Compiled::Json(_) | Compiled::Avro(_) => None,
+            CompiledSchema::Protobuf(schema) => schema
+                .message_at(path)
+                .map(|schema| Self(CompiledSchema::Protobuf(schema))),
+            CompiledSchema::Json(_) | CompiledSchema::Avro(_) => None,
         }
     }
 
-    /// Returns the place of a Protobuf message in its file; nothing for others.
+    /// Returns the index path of a Protobuf message in its file, or `None` for other schema kinds.
     pub fn message_path(&self) -> Option<Vec<usize>> {
         match &self.0 {
-            Compiled::Protobuf(schema) => Some(schema.path()),
-            Compiled::Json(_) | Compiled::Avro(_) => None,
+            CompiledSchema::Protobuf(schema) => Some(schema.path()),
+            CompiledSchema::Json(_) | CompiledSchema::Avro(_) => None,
         }
     }
 
-    /// Returns where a document does not fit, if anywhere.
+    /// Returns the document's first schema violation, if any.
     ///
-    /// Avro and Protobuf name all fields that there are: one that they do not know is a misfit, for whoever writes the document in
-    /// them would lose it.
-    pub fn misfit(&self, document: &Value) -> Option<Misfit> {
+    /// For Avro and Protobuf, a field that is not in the schema is a violation, because encoding
+    /// the document would drop it.
+    pub fn misfit(&self, document: &Value) -> Option<SchemaViolation> {
         match &self.0 {
-            Compiled::Json(schema) => schema.misfit(document),
-            Compiled::Avro(schema) => schema.encode(document, &mut Vec::new()).err(),
-            Compiled::Protobuf(schema) => schema.encode(document, &mut Vec::new()).err(),
+            CompiledSchema::Json(schema) => schema.find_violation(document),
+            CompiledSchema::Avro(schema) => schema.encode(document, &mut Vec::new()).err(),
+            CompiledSchema::Protobuf(schema) => schema.encode(document, &mut Vec::new()).err(),
         }
     }
 
-    /// Writes a document in the binary form of Avro or Protobuf, without a header, or as JSON.
+    /// Encodes a document as Avro or Protobuf binary data, without a header, or as JSON.
     ///
     /// # Errors
-    /// Where it does not fit.
-    pub fn encode(&self, document: &Value) -> Result<Vec<u8>, Misfit> {
+    /// Returns the first schema violation.
+    pub fn encode(&self, document: &Value) -> Result<Vec<u8>, SchemaViolation> {
         let mut data = Vec::new();
         match &self.0 {
-            Compiled::Avro(schema) => schema.encode(document, &mut data)?,
-            Compiled::Protobuf(schema) => schema.encode(document, &mut data)?,
-            Compiled::Json(schema) => {
-                schema.misfit(document).map_or(Ok(()), Err)?;
+            CompiledSchema::Avro(schema) => schema.encode(document, &mut data)?,
+            CompiledSchema::Protobuf(schema) => schema.encode(document, &mut data)?,
+            CompiledSchema::Json(schema) => {
+                schema.find_violation(document).map_or(Ok(()), Err)?;
                 data = document.to_string().into();
             }
         }
         Ok(data)
     }
 
-    /// Reads what was written with this schema.
+    /// Decodes data that was written with this schema.
     ///
     /// # Errors
-    /// What is wrong with it, and where.
-    pub fn decode(&self, data: &[u8]) -> Result<Value, Misfit> {
+    /// Fails if the data is malformed, too large or violates the schema.
+    pub fn decode(&self, data: &[u8]) -> Result<Value, SchemaViolation> {
         match &self.0 {
-            Compiled::Avro(schema) => schema.decode(data),
-            Compiled::Protobuf(schema) => schema.decode(data),
-            Compiled::Json(schema) => {
+            CompiledSchema::Avro(schema) => schema.decode(data),
+            CompiledSchema::Protobuf(schema) => schema.decode(data),
+            CompiledSchema::Json(schema) => {
                 let mut payload = hermod_sdk::Payload::from(data.to_vec());
                 let document = payload.value().map_err(|error| {
                     if error.is_too_large() {
-                        Misfit::too_large("it has too many JSON values")
+                        SchemaViolation::too_large("it has too many JSON values")
                     } else {
-                        Misfit::new("is not JSON")
+                        SchemaViolation::new("is not valid JSON")
                     }
                 })?;
                 schema
-                    .misfit(document)
+                    .find_violation(document)
                     .map_or_else(|| Ok(document.clone()), Err)
             }
         }
@@ -114,37 +118,46 @@ impl Schema {
     /// Returns whether [`decode`](Self::decode) would take far more memory than the data's size suggests.
     pub fn expands(&self, data: &[u8]) -> bool {
         match &self.0 {
-            Compiled::Avro(schema) => schema.expands(data),
-            Compiled::Protobuf(schema) => schema.expands(data),
-            Compiled::Json(_) => false,
+            CompiledSchema::Avro(schema) => schema.expands(data),
+            CompiledSchema::Protobuf(schema) => schema.expands(data),
+            CompiledSchema::Json(_) => false,
         }
     }
 
-    /// Reads what was written with another schema of the same kind, as this one has it.
+    /// Decodes data that was written with another schema of the same kind, and resolves it to this
+    /// schema.
     ///
     /// # Errors
-    /// As [`decode`](Self::decode), or the first place that this schema has no value for.
-    pub fn decode_written(&self, written: &Self, data: &[u8]) -> Result<Value, Misfit> {
-        match (&self.0, &written.0) {
-            (Compiled::Avro(own), Compiled::Avro(written)) => {
-                own.adapt(written, written.decode(data)?)
+    /// Fails like [`decode`](Self::decode), or at the first value that this schema cannot
+    /// represent.
+    pub fn decode_written(&self, writer: &Self, data: &[u8]) -> Result<Value, SchemaViolation> {
+        match (&self.0, &writer.0) {
+            (CompiledSchema::Avro(reader), CompiledSchema::Avro(writer)) => {
+                reader.adapt(writer, writer.decode(data)?)
             }
-            // Fields are known by their numbers, so nothing of the other one is needed.
+            // Protobuf fields are identified by number, so the writer schema is not needed.
             _ => self.decode(data),
         }
     }
 
-    /// Returns why whoever has this schema cannot read everything that was written with another one; nothing if they can.
-    pub fn lost_from(&self, written: &Self) -> Vec<Change> {
-        match (&self.0, &written.0) {
-            (Compiled::Json(own), Compiled::Json(written)) => own.lost_from(written),
-            (Compiled::Avro(own), Compiled::Avro(written)) => own.lost_from(written),
-            (Compiled::Protobuf(own), Compiled::Protobuf(written)) => own.lost_from(written),
+    /// Returns the changes that prevent this schema from reading all data written with another
+    /// schema. Empty if they are compatible.
+    pub fn lost_from(&self, writer: &Self) -> Vec<BreakingChange> {
+        match (&self.0, &writer.0) {
+            (CompiledSchema::Json(reader), CompiledSchema::Json(writer)) => {
+                reader.breaking_changes_from(writer)
+            }
+            (CompiledSchema::Avro(reader), CompiledSchema::Avro(writer)) => {
+                reader.lost_from(writer)
+            }
+            (CompiledSchema::Protobuf(reader), CompiledSchema::Protobuf(writer)) => {
+                reader.breaking_changes_from(writer)
+            }
             _ => {
-                let (own, written) = (self.kind(), written.kind());
-                vec![Change::new(
+                let (reader, writer) = (self.kind(), writer.kind());
+                vec![BreakingChange::new(
                     "",
-                    format!("is {own} where the other is {written}"),
+                    format!("is of type {reader}, but the writer schema is of type {writer}"),
                 )]
             }
         }

@@ -1,8 +1,9 @@
-//! What a workflow may use on the machine that runs it (I10).
+//! Restricts which host resources a workflow can access (I10).
 //!
-//! A node installs its [`ProtectedResources`] once. Every connector calls [`check_path`] before it opens a file that a
-//! configuration names, and [`Secret::resolve`](crate::Secret::resolve) does so for references. A program that embeds the engine
-//! installs nothing, and nothing is restricted there.
+//! A node installs its [`ProtectedResources`] once. Every connector calls [`check_path`] before it
+//! opens a file named in its configuration, and [`Secret::resolve`](crate::Secret::resolve) does
+//! the same for secret references. An application that embeds the engine installs nothing and is
+//! unrestricted.
 
 mod network;
 mod protected;
@@ -17,4 +18,4 @@ pub use network::{AddressClass, allow_link_local_names, resolve_host};
 pub use protected::FileAccess;
 pub use protected::{ProtectedResources, check_path, check_variable};
 pub use real_path::real_path;
-pub use resource::{Resource, ResourceUse, embedded_resources};
+pub use resource::{ExternalResource, ResourceUse, embedded_resources};

@@ -1,11 +1,13 @@
-//! Streams that are read at Hermod itself: a sink offers one, and whoever listens goes on behind the last event they have.
+//! Event streams served by Hermod itself: a sink publishes a stream, and each subscriber resumes
+//! after the last event it received.
 //!
-//! The last events are kept in memory, within limits; a reader who needs older ones is told that some are missing. No reader
-//! holds a sink back, and none costs more than what is kept for all.
+//! Recent events are retained in a bounded in-memory buffer; a subscriber that needs older ones is
+//! notified of the gap. Subscribers never apply backpressure to a sink, and they share one buffer
+//! instead of each having its own.
 
+mod channel;
 mod event;
 mod ring;
-mod stage;
 #[cfg(test)]
 mod tests;
 
@@ -15,37 +17,38 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-pub use self::event::{Event, EventId, NotAnEventId};
-use self::stage::Stage;
-use crate::{ConnectorError, ErrorKind, SinkContext, Tenure, Text, Token};
+use self::channel::BroadcastChannel;
+pub use self::event::{BroadcastEvent, EventId, ParseEventIdError};
+use crate::{BatchToken, ConnectorError, ErrorKind, SinkContext, SinkOwnership, Text};
 
-/// Events that are kept of a stream, where a sink says nothing of it.
+/// Default number of events retained per stream.
 const MESSAGES_MAX: usize = 1000;
 
-/// Their bytes.
+/// Default size limit for retained events.
 const BYTES_MAX: usize = 16 << 20;
 
-/// Says whether somebody may read who shows this token, or none.
-pub type Admits = dyn Fn(Option<&str>) -> bool + Send + Sync;
+/// Decides whether a subscriber with the given token, or without one, may read.
+pub type SubscriberAuthorizer = dyn Fn(Option<&str>) -> bool + Send + Sync;
 
-/// What a sink offers.
+/// Settings of a stream that a sink publishes.
 #[derive(Clone)]
 #[non_exhaustive]
-pub struct Offer {
+pub struct BroadcastOptions {
     /// Name of the stream.
     pub name: Text,
-    /// Most events that are kept for readers who come back. Default 1,000.
+    /// Maximum number of events retained for subscribers that reconnect. Defaults to 1,000.
     pub messages_max: usize,
-    /// Most bytes of them; the last event is kept whatever its size. Default 16 MiB.
+    /// Maximum total size of retained events, in bytes. The latest event is always retained.
+    /// Defaults to 16 MiB.
     pub bytes_max: usize,
-    /// Who may read. Default: everybody.
-    pub admits: Arc<Admits>,
-    /// Origins, as browsers send them, whose pages may read; `*` is any. Default: none but our own.
+    /// Authorizes subscribers. By default, everyone may read.
+    pub admits: Arc<SubscriberAuthorizer>,
+    /// Allowed CORS origins, as browsers send them; `*` allows any. Defaults to same-origin only.
     pub origins: Vec<String>,
 }
 
-impl Offer {
-    /// Offers a stream to everybody.
+impl BroadcastOptions {
+    /// Creates the settings for a stream that everyone may read.
     pub fn new(name: impl Into<Text>) -> Self {
         Self {
             name: name.into(),
@@ -57,149 +60,168 @@ impl Offer {
     }
 }
 
-/// The streams of an engine, by name. A clone is the same.
+/// An engine's broadcast streams, by name. Clones share the same registry.
 #[derive(Clone, Default)]
-pub struct Broadcasts(Arc<Mutex<BTreeMap<Text, Arc<Stage>>>>);
+pub struct BroadcastRegistry(Arc<Mutex<BTreeMap<Text, Arc<BroadcastChannel>>>>);
 
-impl fmt::Debug for Broadcasts {
+impl fmt::Debug for BroadcastRegistry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_set().entries(self.stages().keys()).finish()
+        f.debug_set().entries(self.channels().keys()).finish()
     }
 }
 
-impl Broadcasts {
-    /// Offers a stream for as long as the handle lives. A sink may have several handles at a time; they are one stream.
+impl BroadcastRegistry {
+    /// Publishes a stream for the lifetime of the returned handle. A sink may hold several handles
+    /// to the same stream.
     ///
     /// # Errors
-    /// `Unavailable` while another sink offers it, or, for a sink that drains what was stranded, while its workflow runs elsewhere.
-    pub fn offer(&self, offer: Offer, cx: &SinkContext) -> Result<Broadcast, ConnectorError> {
-        let mut stages = self.stages();
-        stages.retain(|_, stage| !stage.is_forgotten());
-        let found = stages.get(&offer.name);
-        let owns = cx.tenure == Tenure::Owner;
-        let stage = match found {
-            Some(stage) => Arc::clone(stage),
-            None if owns => Arc::new(Stage::new(&offer)),
-            None => return Err(elsewhere(&offer.name, &cx.workflow)),
+    /// `Unavailable` while another sink publishes the stream or, for a sink that drains an orphaned
+    /// backlog, while its workflow runs on another node.
+    pub fn offer(
+        &self,
+        offer: BroadcastOptions,
+        cx: &SinkContext,
+    ) -> Result<BroadcastPublisher, ConnectorError> {
+        let mut channels = self.channels();
+        channels.retain(|_, channel| !channel.is_expired());
+        let found = channels.get(&offer.name);
+        let is_owner = cx.tenure == SinkOwnership::Owner;
+        let channel = match found {
+            Some(channel) => Arc::clone(channel),
+            None if is_owner => Arc::new(BroadcastChannel::new(&offer)),
+            None => return Err(not_owner_error(&offer.name, &cx.workflow)),
         };
-        if owns {
-            stage.join(&offer, cx)?;
-        } else if !stage.is_offered_by(cx) {
-            return Err(elsewhere(&offer.name, &cx.workflow));
+        if is_owner {
+            channel.join(&offer, cx)?;
+        } else if !channel.is_offered_by(cx) {
+            return Err(not_owner_error(&offer.name, &cx.workflow));
         }
-        stages.insert(offer.name.clone(), Arc::clone(&stage));
-        Ok(Broadcast {
+        channels.insert(offer.name.clone(), Arc::clone(&channel));
+        Ok(BroadcastPublisher {
             name: offer.name,
             workflow: cx.workflow.clone(),
-            owns,
-            stage,
+            is_owner,
+            channel,
         })
     }
 
-    /// Returns a stream that a sink offers at the moment.
-    pub fn find(&self, name: &str) -> Option<Reception> {
-        self.find_last(name).filter(Reception::is_offered)
+    /// Returns a stream that a sink is currently publishing.
+    pub fn find(&self, name: &str) -> Option<BroadcastSubscription> {
+        self.find_last(name)
+            .filter(BroadcastSubscription::is_offered)
     }
 
-    /// Returns a stream also where its sink is closed: it may open it again, and what is kept can be read.
-    pub fn find_last(&self, name: &str) -> Option<Reception> {
-        let stage = self.stages().get(name).cloned();
-        stage.map(Reception)
+    /// Returns a stream even if its sink is closed. The sink may reopen it, and retained events
+    /// remain readable.
+    pub fn find_last(&self, name: &str) -> Option<BroadcastSubscription> {
+        let channel = self.channels().get(name).cloned();
+        channel.map(BroadcastSubscription)
     }
 
-    fn stages(&self) -> MutexGuard<'_, BTreeMap<Text, Arc<Stage>>> {
+    fn channels(&self) -> MutexGuard<'_, BTreeMap<Text, Arc<BroadcastChannel>>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// Readers are sent to the node that has the workflow, so what is told on another one reaches nobody.
-fn elsewhere(name: &str, workflow: &str) -> ConnectorError {
+/// Subscribers are routed to the node that owns the workflow, so events published on any other node
+/// would reach no one.
+fn not_owner_error(name: &str, workflow: &str) -> ConnectorError {
     let message = format!(
-        "the stream `{name}` is read where workflow `{workflow}` runs, and that is not here; what waits here is told when it runs here again"
+        "the stream `{name}` is served by the node that runs workflow `{workflow}`; the backlog \
+         on this node will be published when the workflow runs here again"
     );
     ConnectorError::new(ErrorKind::Unavailable, message)
 }
 
-/// A stream, as its sink has it. Dropping it ends the offer; what is kept stays a while, for the sink may open again.
-pub struct Broadcast {
+/// A sink's handle to a stream. Dropping it stops publishing; events are retained for a while in
+/// case the sink reopens.
+pub struct BroadcastPublisher {
     name: Text,
     workflow: Text,
-    /// Whether it is that of the workflow's owner, and not of what drains beside it.
-    owns: bool,
-    stage: Arc<Stage>,
+    /// Whether the sink belongs to the workflow's owner, as opposed to draining an orphaned
+    /// backlog.
+    is_owner: bool,
+    channel: Arc<BroadcastChannel>,
 }
 
-impl Broadcast {
-    /// Tells readers of the events of a batch, in order. What was told before and is still kept is left out.
+impl BroadcastPublisher {
+    /// Publishes a batch's events in order, skipping any that were already published and are still
+    /// retained.
     ///
     /// # Errors
-    /// `Unavailable` where the workflow has moved away from beside a sink that drains; nothing is told then.
-    pub fn tell(&self, token: &Token, events: Vec<Event>) -> Result<(), ConnectorError> {
-        if !self.owns && !self.stage.is_offered() {
-            return Err(elsewhere(&self.name, &self.workflow));
+    /// `Unavailable` if this sink is draining a backlog and the workflow has moved to another node.
+    /// Nothing is published in that case.
+    pub fn tell(
+        &self,
+        token: &BatchToken,
+        events: Vec<BroadcastEvent>,
+    ) -> Result<(), ConnectorError> {
+        if !self.is_owner && !self.channel.is_offered() {
+            return Err(not_owner_error(&self.name, &self.workflow));
         }
-        self.stage.tell(token, events);
+        self.channel.publish(token, events);
         Ok(())
     }
 
-    /// Returns whether somebody reads.
+    /// Returns whether the stream has a subscriber.
     pub fn has_reader(&self) -> bool {
-        self.stage.has_reader()
+        self.channel.has_reader()
     }
 
-    /// Waits until somebody reads.
+    /// Waits until the stream has a subscriber.
     pub async fn reader(&self) {
-        self.stage.reader().await;
+        self.channel.wait_for_reader().await;
     }
 }
 
-impl Drop for Broadcast {
+impl Drop for BroadcastPublisher {
     fn drop(&mut self) {
-        if self.owns {
-            self.stage.leave();
+        if self.is_owner {
+            self.channel.leave();
         }
     }
 }
 
-/// A stream, as its readers have it.
+/// A subscriber's handle to a stream.
 #[derive(Clone)]
-pub struct Reception(Arc<Stage>);
+pub struct BroadcastSubscription(Arc<BroadcastChannel>);
 
-impl Reception {
-    /// Returns whether a sink offers it at the moment.
+impl BroadcastSubscription {
+    /// Returns whether a sink is currently publishing the stream.
     pub fn is_offered(&self) -> bool {
         self.0.is_offered()
     }
 
-    /// Returns whether somebody may read who shows this token, or none.
+    /// Returns whether a subscriber with the given token, or without one, may read.
     pub fn admits(&self, token: Option<&str>) -> bool {
         self.0.admits(token)
     }
 
-    /// Returns whether pages of an origin may read.
+    /// Returns whether an origin is allowed by CORS.
     pub fn is_open_to(&self, origin: &str) -> bool {
         self.0.is_open_to(origin)
     }
 
-    /// Waits for events behind one that the reader names by its id, and returns as many as are given at once. Without an id it returns
-    /// at once, with the place from which to read on. It also returns, with nothing, when the sink closes.
+    /// Waits for events after the given event ID and returns one chunk of them. Without an ID,
+    /// returns immediately with the position to resume from. Also returns, with no events, when the
+    /// sink closes.
     ///
     /// # Cancel safety
-    /// Nothing is taken: whoever asks again with the same id misses nothing.
-    pub async fn next(&self, after: Option<&str>) -> Received {
+    /// Nothing is consumed, so calling again with the same ID misses no events.
+    pub async fn next(&self, after: Option<&str>) -> ReceivedEvents {
         self.0.next(after).await
     }
 }
 
-/// What a reader gets.
+/// The result of reading from a stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Received {
-    /// Set where events behind the reader's last one may be missing, since they are not kept: what stands before the
-    /// oldest that is.
+pub struct ReceivedEvents {
+    /// Set if events after the subscriber's last one may have been evicted. Holds the position just
+    /// before the oldest retained event.
     pub gap: Option<EventId>,
     /// The events, oldest first.
-    pub events: Vec<Event>,
-    /// Where to go on: the id of the last event, or what stands for it.
+    pub events: Vec<BroadcastEvent>,
+    /// The position to resume from: the ID of the last event, or an equivalent marker.
     pub place: EventId,
 }

@@ -1,25 +1,30 @@
-//! Why a request over HTTP has failed, in words for people.
+//! Formats the cause of a failed HTTP request for users.
 
 use std::{error::Error, iter::successors};
 
-/// How the layers of the client begin that only say that it has failed.
-const LAYERS: [&str; 3] = [
+/// Prefixes of the HTTP client's wrapper errors, which add no information.
+const WRAPPER_PREFIXES: [&str; 3] = [
     "error sending request",
     "client error (",
     "tcp connect error",
 ];
 
-/// Says why a request has failed: all causes but the layers of the client. Take the address out of the error before, since its query may be a secret (I10).
+/// Describes why a request failed by joining its error chain, without the client's wrapper errors.
+/// Strip the URL from the error first, because its query string may contain a secret (I10).
 pub fn cause_of_request(error: &(dyn Error + 'static)) -> String {
     let all = successors(Some(error), |&error| error.source());
-    let telling: Vec<String> = all
+    let causes: Vec<String> = all
         .map(ToString::to_string)
-        .filter(|said| !LAYERS.iter().any(|layer| said.starts_with(layer)))
+        .filter(|message| {
+            !WRAPPER_PREFIXES
+                .iter()
+                .any(|layer| message.starts_with(layer))
+        })
         .collect();
-    if telling.is_empty() {
+    if causes.is_empty() {
         return error.to_string();
     }
-    telling.join(": ")
+    causes.join(": ")
 }
 
 #[cfg(test)]
@@ -28,8 +33,8 @@ mod tests {
     use crate::{ConnectorError, ErrorKind};
 
     #[test]
-    fn layers_are_left_out_unless_nothing_else_is_said() {
-        let layer = |said: &str| ConnectorError::new(ErrorKind::Unavailable, said);
+    fn omits_wrapper_errors_unless_there_is_no_other_cause() {
+        let layer = |message: &str| ConnectorError::new(ErrorKind::Unavailable, message);
         let connect = layer("client error (Connect)").with_source("Connection refused");
         let whole = layer("error sending request").with_source(connect);
         assert_eq!(cause_of_request(&whole), "Connection refused");

@@ -1,4 +1,5 @@
-//! Configuration documents: coercion, validation with every error at once, JSON pointers.
+//! Coercion and validation of configuration documents. All errors are reported at once, each with a
+//! JSON pointer.
 
 use std::fmt;
 
@@ -9,33 +10,33 @@ use serde_json::{Map, Number, Value};
 
 use crate::{
     nearest, parse_duration,
-    schema::{self, words},
+    schema::{self, enum_values},
 };
 
-/// Characters of a wrong value that its message shows.
+/// Maximum number of characters of an invalid value shown in an error message.
 const SHOWN_CHARS_MAX: usize = 60;
 
 /// A connector's configuration struct.
 pub trait ConnectorConfig:
     Clone + Serialize + DeserializeOwned + JsonSchema + Send + Sync + 'static
 {
-    /// Checks rules across fields. It is pure: no I/O, no resolving of secrets.
-    fn check(&self, _problems: &mut Problems) {}
+    /// Checks cross-field rules. Must be pure: no I/O and no secret resolution.
+    fn check(&self, _problems: &mut ConfigProblems) {}
 
-    /// Returns an example that passes its own validation, for the reference and the form.
+    /// Returns a valid example configuration for the reference and the form.
     fn example() -> Value;
 }
 
-/// One thing that is wrong with a document.
+/// A validation error in a document.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Problem {
+pub struct ConfigProblem {
     /// JSON pointer to the value, empty for the whole document.
     pub pointer: String,
-    /// What is wrong and what to do.
+    /// What is wrong and how to fix it.
     pub message: String,
 }
 
-impl fmt::Display for Problem {
+impl fmt::Display for ConfigProblem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let pointer = if self.pointer.is_empty() {
             "/"
@@ -46,15 +47,15 @@ impl fmt::Display for Problem {
     }
 }
 
-/// All that is wrong with a document, in the order in which it was found.
+/// All validation errors in a document, in the order they were found.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(transparent)]
-pub struct Problems(Vec<Problem>);
+pub struct ConfigProblems(Vec<ConfigProblem>);
 
-impl Problems {
+impl ConfigProblems {
     /// Adds a problem at a pointer.
     pub fn add(&mut self, pointer: impl Into<String>, message: impl Into<String>) {
-        let problem = Problem {
+        let problem = ConfigProblem {
             pointer: pointer.into(),
             message: message.into(),
         };
@@ -63,39 +64,39 @@ impl Problems {
         }
     }
 
-    /// Adds all problems of a part of the document that stands at `prefix`.
-    pub fn add_below(&mut self, prefix: &str, part: Problems) {
+    /// Adds all problems of the subdocument at `prefix`.
+    pub fn add_below(&mut self, prefix: &str, part: ConfigProblems) {
         for problem in part.0 {
             self.add(format!("{prefix}{}", problem.pointer), problem.message);
         }
     }
 
-    /// Returns whether nothing is wrong.
+    /// Returns whether there are no problems.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Walks the problems.
-    pub fn iter(&self) -> std::slice::Iter<'_, Problem> {
+    /// Iterates over the problems.
+    pub fn iter(&self) -> std::slice::Iter<'_, ConfigProblem> {
         self.0.iter()
     }
 
-    /// Returns how many problems there are.
+    /// Returns the number of problems.
     pub fn len(&self) -> usize {
         self.0.len()
     }
 }
 
-impl<'a> IntoIterator for &'a Problems {
-    type Item = &'a Problem;
-    type IntoIter = std::slice::Iter<'a, Problem>;
+impl<'a> IntoIterator for &'a ConfigProblems {
+    type Item = &'a ConfigProblem;
+    type IntoIter = std::slice::Iter<'a, ConfigProblem>;
 
     fn into_iter(self) -> Self::IntoIter {
         self.iter()
     }
 }
 
-impl fmt::Display for Problems {
+impl fmt::Display for ConfigProblems {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (index, problem) in self.0.iter().enumerate() {
             let separator = if index == 0 { "" } else { "\n" };
@@ -105,7 +106,7 @@ impl fmt::Display for Problems {
     }
 }
 
-impl std::error::Error for Problems {}
+impl std::error::Error for ConfigProblems {}
 
 /// Returns the JSON Schema of a configuration struct, with every sub-schema inlined.
 pub fn schema_of<T: JsonSchema>() -> Value {
@@ -115,16 +116,16 @@ pub fn schema_of<T: JsonSchema>() -> Value {
     Value::from(schema)
 }
 
-/// Turns text into numbers, booleans, durations and the words of enumerations where the schema asks for them.
+/// Coerces strings to numbers, booleans, durations and enum values where the schema expects them.
 ///
-/// `"CSV"` becomes `csv` where that is one of the words: only the case of letters may differ.
-/// `"5"` becomes 5 where an integer is asked for; `"250ms"`, `"10s"`, `"5m"`, `"2h"`, `"1d"` become
-/// milliseconds where the schema says `x-unit: ms`, and seconds where it says `x-unit: s`. Text that does
-/// not fit is left as it is, for validation to name it. Durations may be compound: `1h30m`.
-/// `"K:V,K2:V2"` becomes an object where the schema asks for one of any names with text, and `"a, b"` a list where it asks for one
-/// of texts.
+/// Enum values match case-insensitively, so `"CSV"` becomes `csv`. `"5"` becomes 5 where an integer
+/// is expected. `"250ms"`, `"10s"`, `"5m"`, `"2h"` and `"1d"` become milliseconds where the schema
+/// has `x-unit: ms`, and seconds where it has `x-unit: s`; durations may be compound, as in
+/// `1h30m`. `"K:V,K2:V2"` becomes an object where a map of strings is expected, and `"a, b"`
+/// becomes an array where an array of strings is expected. A string that cannot be coerced is left
+/// unchanged for validation to report.
 pub fn coerce(value: &mut Value, schema: &Value) {
-    let schema = schema::meant(schema, value);
+    let schema = schema::effective(schema, value);
     match value {
         Value::Object(fields) => {
             for (name, field) in fields.iter_mut() {
@@ -144,8 +145,8 @@ pub fn coerce(value: &mut Value, schema: &Value) {
             }
         }
         Value::String(text) => {
-            if let Some(better) = coerce_text(text.trim(), schema) {
-                *value = better;
+            if let Some(coerced) = coerce_text(text.trim(), schema) {
+                *value = coerced;
             }
         }
         _ => {}
@@ -153,20 +154,20 @@ pub fn coerce(value: &mut Value, schema: &Value) {
 }
 
 fn coerce_text(text: &str, schema: &Value) -> Option<Value> {
-    if let Some(words) = words(schema) {
-        return meant(text, &words).map(Value::from);
+    if let Some(variants) = enum_values(schema) {
+        return match_enum_value(text, &variants).map(Value::from);
     }
     if schema_allows(schema, "string") {
         return None;
     }
-    if takes_pairs(schema) {
-        return pairs(text).ok().map(Value::Object);
+    if expects_string_map(schema) {
+        return parse_pairs(text).ok().map(Value::Object);
     }
-    if takes_texts(schema) {
+    if expects_string_array(schema) {
         let parts = text.split(',').map(str::trim);
-        let mut texts: Value = parts.filter(|part| !part.is_empty()).collect();
-        coerce(&mut texts, schema);
-        return Some(texts);
+        let mut strings: Value = parts.filter(|part| !part.is_empty()).collect();
+        coerce(&mut strings, schema);
+        return Some(strings);
     }
     if schema_allows(schema, "boolean") {
         match text {
@@ -185,7 +186,7 @@ fn coerce_text(text: &str, schema: &Value) -> Option<Value> {
             _ => return None,
         };
         let ms = u64::try_from(parse_duration(text)?.as_millis()).ok()?;
-        // Half a second is no number of seconds; nothing is cut off.
+        // Never truncate: half a second is not a whole number of seconds.
         return (ms % unit_ms == 0).then(|| Value::from(ms / unit_ms));
     }
     if schema_allows(schema, "number") {
@@ -194,14 +195,19 @@ fn coerce_text(text: &str, schema: &Value) -> Option<Value> {
     None
 }
 
-/// Returns the word that a text is, or the only one from which it differs by the case of letters alone.
-fn meant<'a>(text: &str, words: &[&'a str]) -> Option<&'a str> {
-    let exact = words.iter().find(|word| **word == text);
-    let mut alike = words.iter().filter(|word| word.eq_ignore_ascii_case(text));
-    exact.copied().or(match (alike.next(), alike.next()) {
-        (Some(only), None) => Some(only),
-        _ => None,
-    })
+/// Returns the enum value that matches exactly, or else the only one that matches
+/// case-insensitively.
+fn match_enum_value<'a>(text: &str, variants: &[&'a str]) -> Option<&'a str> {
+    let exact = variants.iter().find(|variant| **variant == text);
+    let mut case_insensitive = variants
+        .iter()
+        .filter(|variant| variant.eq_ignore_ascii_case(text));
+    exact
+        .copied()
+        .or(match (case_insensitive.next(), case_insensitive.next()) {
+            (Some(only), None) => Some(only),
+            _ => None,
+        })
 }
 
 fn schema_allows(schema: &Value, kind: &str) -> bool {
@@ -212,48 +218,49 @@ fn schema_allows(schema: &Value, kind: &str) -> bool {
     }
 }
 
-/// Whether the schema asks for an object of any names whose values are text.
-fn takes_pairs(schema: &Value) -> bool {
+/// Returns whether the schema expects a map of strings.
+fn expects_string_map(schema: &Value) -> bool {
     let values = schema.get("additionalProperties");
     schema.get("properties").is_none()
         && schema_allows(schema, "object")
         && values.is_some_and(|values| schema_allows(values, "string"))
 }
 
-/// Whether the schema asks for a list of texts.
-fn takes_texts(schema: &Value) -> bool {
+/// Returns whether the schema expects an array of strings.
+fn expects_string_array(schema: &Value) -> bool {
     let items = schema.get("items");
     schema_allows(schema, "array")
-        && items.is_some_and(|items| words(items).is_some() || schema_allows(items, "string"))
+        && items.is_some_and(|items| enum_values(items).is_some() || schema_allows(items, "string"))
 }
 
-/// Reads `K:V,K2:V2`. A message names no value: it may be a credential (I10).
-fn pairs(text: &str) -> Result<Map<String, Value>, String> {
+/// Parses `K:V,K2:V2`. Errors never include a value, which may be a credential (I10).
+fn parse_pairs(text: &str) -> Result<Map<String, Value>, String> {
     let mut found = Map::new();
     let parts = text.split(',').map(str::trim).enumerate();
-    for (at, part) in parts.filter(|(_, part)| !part.is_empty()) {
-        let number = at + 1;
+    for (index, part) in parts.filter(|(_, part)| !part.is_empty()) {
+        let number = index + 1;
         let Some((name, value)) = part.split_once(':') else {
             return Err(format!(
-                "part {number} of the text has no colon; write `NAME:VALUE,NAME:VALUE`, or an object where a value has a comma"
+                "part {number} has no colon; use `NAME:VALUE,NAME:VALUE`, or an object if a \
+                 value contains a comma"
             ));
         };
         let name = name.trim();
         if found.insert(name.to_owned(), value.trim().into()).is_some() {
-            return Err(format!("`{name}` stands twice in the text"));
+            return Err(format!("`{name}` appears more than once"));
         }
     }
     Ok(found)
 }
 
-/// Validates a configuration: schema first, then the struct, then its own `check`.
+/// Validates a configuration against its schema, deserializes it, and runs its own `check`.
 ///
 /// # Errors
-/// Every problem at once, each with a JSON pointer relative to `value`.
-pub fn validate<T: ConnectorConfig>(schema: &Value, value: &Value) -> Result<T, Problems> {
+/// Returns all problems at once, each with a JSON pointer relative to `value`.
+pub fn validate<T: ConnectorConfig>(schema: &Value, value: &Value) -> Result<T, ConfigProblems> {
     let mut value = value.clone();
     coerce(&mut value, schema);
-    let mut problems = Problems::default();
+    let mut problems = ConfigProblems::default();
     check_schema(schema, &value, &mut problems);
     if !problems.is_empty() {
         return Err(problems);
@@ -274,7 +281,7 @@ pub fn validate<T: ConnectorConfig>(schema: &Value, value: &Value) -> Result<T, 
     }
 }
 
-fn check_schema(schema: &Value, value: &Value, problems: &mut Problems) {
+fn check_schema(schema: &Value, value: &Value, problems: &mut ConfigProblems) {
     let validator = match jsonschema::options()
         .should_validate_formats(true)
         .build(schema)
@@ -289,18 +296,23 @@ fn check_schema(schema: &Value, value: &Value, problems: &mut Problems) {
         }
     };
     for error in validator.iter_errors(value) {
-        name(schema, value, &error, problems);
+        report_error(schema, value, &error, problems);
     }
 }
 
-/// Says what is wrong at one place, and what would be right there.
-fn name(schema: &Value, value: &Value, error: &ValidationError<'_>, problems: &mut Problems) {
+/// Reports one schema validation error, along with the accepted values.
+fn report_error(
+    schema: &Value,
+    value: &Value,
+    error: &ValidationError<'_>,
+    problems: &mut ConfigProblems,
+) {
     let pointer = error.instance_path().as_str().to_owned();
-    let part = schema::at(schema, value, &pointer).unwrap_or(&Value::Null);
+    let part = schema::subschema_at(schema, value, &pointer).unwrap_or(&Value::Null);
     match error.kind() {
         ValidationErrorKind::AdditionalProperties { unexpected } => {
             for name in unexpected {
-                let known = known_names(name, schema::meant(part, error.instance()));
+                let known = unknown_key_hint(name, schema::effective(part, error.instance()));
                 problems.add(
                     format!("{pointer}/{}", escape(name)),
                     format!("unknown key `{name}`{known}"),
@@ -311,37 +323,41 @@ fn name(schema: &Value, value: &Value, error: &ValidationError<'_>, problems: &m
             let name = property.as_str().unwrap_or_default();
             problems.add(pointer, format!("`{name}` is missing"));
         }
-        _ if let Some(fault) = pairs_fault(part, value, &pointer) => {
-            problems.add(pointer, fault);
+        _ if let Some(problem) = pairs_error(part, value, &pointer) => {
+            problems.add(pointer, problem);
         }
-        // I10: the value of a secret must not stand in the message, nor what an object holds.
+        // I10: the message must not contain a secret's value or an object's contents.
         _ if is_secret(part) => problems.add(pointer, error.masked().to_string()),
-        _ if let Some(words) = words(part) => {
-            let words = words.join("`, `");
-            let message = format!("`{}` is not one of `{words}`", shown(error.instance()));
+        _ if let Some(variants) = enum_values(part) => {
+            let variants = variants.join("`, `");
+            let message = format!(
+                "`{}` is not one of `{variants}`",
+                display_value(error.instance())
+            );
             problems.add(pointer, message);
         }
-        // What may also be null says what is wrong with it otherwise.
+        // For a nullable value, report the errors of the non-null alternative.
         ValidationErrorKind::AnyOf { context }
-            if let Some(inner) = schema::only(part).and_then(|(at, _)| context.get(at)) =>
+            if let Some(inner) =
+                schema::sole_non_null_branch(part).and_then(|(index, _)| context.get(index)) =>
         {
             for error in inner {
-                name(schema, value, error, problems);
+                report_error(schema, value, error, problems);
             }
         }
-        // Of several shapes the one counts that the object names.
+        // For a tagged union, report the errors of the variant that the tag selects.
         ValidationErrorKind::OneOfNotValid { context } | ValidationErrorKind::AnyOf { context }
-            if let Some((tag, words)) = schema::tag(schema::present(part)) =>
+            if let Some((tag, variants)) = schema::tag(schema::non_null(part)) =>
         {
-            let named = schema::variant(schema::present(part), error.instance());
-            if let Some(inner) = named.and_then(|(at, _)| context.get(at)) {
+            let named = schema::variant(schema::non_null(part), error.instance());
+            if let Some(inner) = named.and_then(|(index, _)| context.get(index)) {
                 for error in inner {
-                    name(schema, value, error, problems);
+                    report_error(schema, value, error, problems);
                 }
                 return;
             }
-            let words = words.join("`, `");
-            let message = format!("`{tag}` must be one of `{words}`");
+            let variants = variants.join("`, `");
+            let message = format!("`{tag}` must be one of `{variants}`");
             problems.add(pointer, message);
         }
         _ if error.instance().is_object() || error.instance().is_array() => {
@@ -351,8 +367,8 @@ fn name(schema: &Value, value: &Value, error: &ValidationError<'_>, problems: &m
     }
 }
 
-/// Returns a value as it stands in a message: the beginning of a long one.
-fn shown(value: &Value) -> String {
+/// Formats a value for an error message, truncating it if it is long.
+fn display_value(value: &Value) -> String {
     let text = value
         .as_str()
         .map_or_else(|| value.to_string(), str::to_owned);
@@ -362,26 +378,26 @@ fn shown(value: &Value) -> String {
     }
 }
 
-/// Says what is wrong with text that stands for an object of names and values.
-fn pairs_fault(part: &Value, value: &Value, pointer: &str) -> Option<String> {
+/// Returns the parse error of a string given in place of a map, if any.
+fn pairs_error(part: &Value, value: &Value, pointer: &str) -> Option<String> {
     let text = value.pointer(pointer)?.as_str()?;
-    takes_pairs(schema::present(part)).then(|| pairs(text).err())?
+    expects_string_map(schema::non_null(part)).then(|| parse_pairs(text).err())?
 }
 
-/// Suggests the key nearest to an unknown one, and lists all that the object accepts.
-fn known_names(unknown: &str, part: &Value) -> String {
+/// Suggests the closest match for an unknown key, and lists all accepted keys.
+fn unknown_key_hint(unknown: &str, part: &Value) -> String {
     let Some(fields) = part.get("properties").and_then(Value::as_object) else {
         return String::new();
     };
     let names: Vec<&str> = fields.keys().map(String::as_str).collect();
     let suggestion = nearest(unknown, names.iter().copied())
-        .map_or_else(String::new, |meant| format!("; `{meant}` may be meant"));
-    format!("{suggestion}; known are `{}`", names.join("`, `"))
+        .map_or_else(String::new, |meant| format!("; did you mean `{meant}`?"));
+    format!("{suggestion} (expected one of `{}`)", names.join("`, `"))
 }
 
 fn is_secret(part: &Value) -> bool {
     let marked = |schema: &Value| schema.get("x-secret") == Some(&Value::Bool(true));
-    marked(part) || marked(schema::present(part))
+    marked(part) || marked(schema::non_null(part))
 }
 
 fn escape(name: &str) -> String {
@@ -403,7 +419,7 @@ mod tests {
     struct Sample {
         /// Address.
         url: String,
-        /// Wait.
+        /// Timeout.
         #[serde(default)]
         #[schemars(range(min = 1), extend("x-unit" = "ms"))]
         timeout_ms: u64,
@@ -413,16 +429,16 @@ mod tests {
         /// Password.
         #[serde(default)]
         password: Option<Secret>,
-        /// Names and values.
+        /// Headers.
         #[serde(default)]
         headers: BTreeMap<String, Secret>,
-        /// Form.
+        /// Format.
         #[serde(default)]
         form: Option<Form>,
         /// Limits.
         #[serde(default)]
         limits: Option<Limits>,
-        /// Proof.
+        /// Authentication.
         #[serde(default)]
         auth: Option<Auth>,
     }
@@ -430,16 +446,16 @@ mod tests {
     #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
     #[serde(tag = "type", rename_all = "snake_case", deny_unknown_fields)]
     enum Auth {
-        /// A name.
+        /// Basic authentication.
         Basic {
             /// Name.
             name: String,
-            /// Wait.
+            /// Timeout.
             #[serde(default)]
             #[schemars(extend("x-unit" = "ms"))]
             wait_ms: u64,
         },
-        /// A token.
+        /// Bearer token.
         Bearer {
             /// Token.
             token: Secret,
@@ -449,24 +465,24 @@ mod tests {
     #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
     #[serde(rename_all = "kebab-case")]
     enum Form {
-        /// Separated by commas.
+        /// Comma-separated values.
         Csv,
-        /// One object a line.
+        /// One object per line.
         JsonLines,
     }
 
     #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
     #[serde(deny_unknown_fields)]
     struct Limits {
-        /// Most.
+        /// Maximum.
         most: u32,
-        /// Who may change it.
+        /// Access code.
         #[serde(default)]
         code: Option<Secret>,
     }
 
     impl ConnectorConfig for Sample {
-        fn check(&self, problems: &mut Problems) {
+        fn check(&self, problems: &mut ConfigProblems) {
             if self.url == "bad" {
                 problems.add("/url", "must not be `bad`");
             }
@@ -476,12 +492,12 @@ mod tests {
         }
     }
 
-    fn run(value: &Value) -> Result<Sample, Problems> {
+    fn run(value: &Value) -> Result<Sample, ConfigProblems> {
         validate(&schema_of::<Sample>(), value)
     }
 
     #[test]
-    fn text_is_taken_for_numbers_booleans_and_durations() {
+    fn coerces_strings_to_numbers_booleans_and_durations() {
         let config = run(&json!({"url": "x", "timeout_ms": "2s", "on": "true"})).unwrap();
         assert_eq!((config.timeout_ms, config.on), (2000, true));
         let compound = run(&json!({"url": "x", "timeout_ms": "1m30s"})).unwrap();
@@ -501,15 +517,15 @@ mod tests {
     }
 
     #[test]
-    fn text_with_commas_is_taken_for_a_list_of_texts() {
+    fn coerces_comma_separated_string_to_array() {
         let texts = json!({"type": ["array", "null"], "items": {"type": "string"}});
-        let words = json!({"type": "array", "items": {"enum": ["insert", "delete"]}});
+        let variants = json!({"type": "array", "items": {"enum": ["insert", "delete"]}});
         let numbers = json!({"type": "array", "items": {"type": "integer"}});
         for (text, schema, expected) in [
             ("a:1, b:2,", &texts, json!(["a:1", "b:2"])),
             ("one", &texts, json!(["one"])),
             ("", &texts, json!([])),
-            ("Insert,delete", &words, json!(["insert", "delete"])),
+            ("Insert,delete", &variants, json!(["insert", "delete"])),
             ("1,2", &numbers, json!("1,2")),
         ] {
             let mut value = json!(text);
@@ -540,7 +556,7 @@ mod tests {
     }
 
     #[test]
-    fn a_word_of_an_enumeration_is_taken_in_any_case_and_another_one_is_told_the_words() {
+    fn enum_values_are_case_insensitive_and_errors_list_them() {
         for (text, form) in [
             ("csv", Form::Csv),
             ("CSV", Form::Csv),
@@ -563,7 +579,7 @@ mod tests {
     }
 
     #[test]
-    fn what_may_be_null_says_what_is_wrong_within_it() {
+    fn nullable_object_reports_nested_problems() {
         let limits = |limits: Value| run(&json!({"url": "x", "limits": limits}));
         assert_eq!(
             limits(json!({"most": "7"})).unwrap().limits.unwrap().most,
@@ -577,7 +593,7 @@ mod tests {
     }
 
     #[test]
-    fn of_several_shapes_the_one_counts_that_the_object_names() {
+    fn tagged_union_reports_problems_of_selected_variant() {
         let auth = |auth: Value| run(&json!({"url": "x", "auth": auth}));
         let taken = auth(json!({"type": "Basic", "name": "n", "wait_ms": "2s"})).unwrap();
         let expected = Auth::Basic {
@@ -585,26 +601,32 @@ mod tests {
             wait_ms: 2000,
         };
         assert_eq!(taken.auth, Some(expected));
-        let said = |value: Value| auth(value).unwrap_err().to_string();
+        let message = |value: Value| auth(value).unwrap_err().to_string();
         assert_eq!(
-            said(json!({"type": "basic", "name": "n", "token": "swordfish"})),
+            message(json!({"type": "basic", "name": "n", "token": "swordfish"})),
             "/auth/token: unknown key `token`; known are `type`, `name`, `wait_ms`"
         );
-        assert_eq!(said(json!({"type": "bearer"})), "/auth: `token` is missing");
+        assert_eq!(
+            message(json!({"type": "bearer"})),
+            "/auth: `token` is missing"
+        );
         let tags = "/auth: `type` must be one of `basic`, `bearer`";
-        assert_eq!(said(json!({"type": "digest", "token": "swordfish"})), tags);
-        assert_eq!(said(json!({"token": "swordfish"})), tags);
-        assert!(!said(json!({"type": "bearer", "token": 123_456_789})).contains("123456789"));
+        assert_eq!(
+            message(json!({"type": "digest", "token": "swordfish"})),
+            tags
+        );
+        assert_eq!(message(json!({"token": "swordfish"})), tags);
+        assert!(!message(json!({"type": "bearer", "token": 123_456_789})).contains("123456789"));
     }
 
     #[test]
-    fn i10_a_secret_of_the_wrong_type_is_not_repeated_in_the_problem() {
+    fn i10_secret_of_wrong_type_is_not_echoed() {
         let problems = run(&json!({"url": "x", "password": 123_456_789})).unwrap_err();
         assert!(!problems.to_string().contains("123456789"), "{problems}");
     }
 
     #[test]
-    fn i10_pairs_are_taken_from_text_and_a_fault_in_it_shows_no_value() {
+    fn i10_pairs_are_parsed_from_string_and_errors_omit_values() {
         let config = run(&json!({"url": "x", "headers": "A: b:c , D:e,"})).unwrap();
         let names: Vec<_> = config.headers.keys().map(String::as_str).collect();
         assert_eq!(names, ["A", "D"]);

@@ -1,10 +1,10 @@
-//! The calendar.
+//! Calendar arithmetic.
 
-/// Turns days since 1970-01-01 into year, month and day. The year before 1 is 0.
+/// Converts days since 1970-01-01 to year, month and day. The year before 1 is 0.
 ///
-/// Source: Howard Hinnant, "chrono-compatible low-level date algorithms", `civil_from_days`; a year begins
-/// in March there, so that the leap day is its last.
-pub fn date_of(days: i64) -> (i64, u32, u32) {
+/// Source: Howard Hinnant, "chrono-compatible low-level date algorithms", `civil_from_days`. The
+/// algorithm starts the year in March, so that the leap day comes last.
+pub fn civil_from_days(days: i64) -> (i64, u32, u32) {
     let shifted = days + 719_468;
     let (era, day_of_era) = (shifted.div_euclid(146_097), shifted.rem_euclid(146_097));
     let year_of_era =
@@ -26,7 +26,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn leap_days_year_ends_and_the_time_before_1970_are_right() {
+    fn handles_leap_days_year_ends_and_dates_before_1970() {
         for (days, date) in [
             (0, (1970, 1, 1)),
             (-1, (1969, 12, 31)),
@@ -37,7 +37,7 @@ mod tests {
             (47_541, (2100, 3, 1)),
             (-719_528, (0, 1, 1)),
         ] {
-            assert_eq!(date_of(days), date);
+            assert_eq!(civil_from_days(days), date);
         }
     }
 }

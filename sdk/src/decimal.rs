@@ -1,22 +1,24 @@
-//! Exact comparison of decimal numbers by their text, whatever their size.
+//! Exact comparison of decimal numbers of any size, based on their text.
 
 use std::cmp::Ordering;
 
-/// A decimal number, as it was written.
+/// A decimal number borrowed from its source text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Decimal<'a> {
     negative: bool,
     whole: &'a [u8],
     fraction: &'a [u8],
-    // The number is `0.DIGITS × 10^point`, with the first digit that is not zero in front; saturates.
+    // The value is `0.DIGITS × 10^point`, where DIGITS starts with a nonzero digit. Saturates on
+    // overflow.
     point: i128,
 }
 
 impl<'a> Decimal<'a> {
-    /// Most digits of a number that is written out.
+    /// Maximum number of digits in an expanded number.
     pub const DIGITS_MAX: usize = 1000;
 
-    /// Reads a number as JSON spells it, a leading plus sign and a bare point allowed.
+    /// Parses a number in JSON syntax. Also accepts a leading plus sign and a leading or trailing
+    /// decimal point.
     pub fn parse(text: &'a str) -> Option<Self> {
         let text = text.trim();
         let (negative, text) = match text.as_bytes().first()? {
@@ -57,8 +59,8 @@ impl<'a> Decimal<'a> {
         self.digits().next().is_none()
     }
 
-    /// Returns the number times ten to the power of `scale`, in digits; `None` where that is no whole number, or has more than
-    /// [`Decimal::DIGITS_MAX`] digits.
+    /// Returns the digits of the number multiplied by 10^`scale`, or `None` if the result is not an
+    /// integer or has more than [`Decimal::DIGITS_MAX`] digits.
     pub fn unscaled(&self, scale: u32) -> Option<String> {
         let mut digits: Vec<u8> = self.digits().collect();
         while digits.last() == Some(&b'0') {
@@ -87,43 +89,49 @@ impl<'a> Decimal<'a> {
             (false, true) => -1,
             (false, false) => 1,
         };
-        let (own, others) = (sign(self), sign(other));
-        if own != others || own == 0 {
-            return own.cmp(&others);
+        let (own_sign, other_sign) = (sign(self), sign(other));
+        if own_sign != other_sign || own_sign == 0 {
+            return own_sign.cmp(&other_sign);
         }
-        let size = self
+        let magnitude = self
             .point
             .cmp(&other.point)
-            .then_with(|| digits_compare(self, other));
-        if self.negative { size.reverse() } else { size }
+            .then_with(|| compare_digits(self, other));
+        if self.negative {
+            magnitude.reverse()
+        } else {
+            magnitude
+        }
     }
 }
 
-/// Returns the floating-point number that a text spells, if it is the same number.
+/// Parses an `f64`, or returns `None` if that would lose precision.
 pub fn exact_double(text: &str) -> Option<f64> {
     let number: f64 = text.parse().ok()?;
-    is_same(text, &format!("{number:e}")).then_some(number)
+    is_same_number(text, &format!("{number:e}")).then_some(number)
 }
 
-/// Returns the floating-point number of 32 bits that a text spells, if it is the same number, or the one of 64 bits that equals it.
+/// Parses an `f32`, or returns `None` if that would lose precision. Also accepts the text of the
+/// equal `f64`.
 pub fn exact_float(text: &str) -> Option<f32> {
     let number: f32 = text.parse().ok()?;
     let wide = f64::from(number);
-    (is_same(text, &format!("{number:e}")) || is_same(text, &format!("{wide:e}"))).then_some(number)
+    (is_same_number(text, &format!("{number:e}")) || is_same_number(text, &format!("{wide:e}")))
+        .then_some(number)
 }
 
-/// Whether two texts are one number; infinities and the like are none.
-fn is_same(text: &str, other: &str) -> bool {
+/// Returns whether two strings denote the same number. Infinities and NaN never do.
+fn is_same_number(text: &str, other: &str) -> bool {
     let numbers = Decimal::parse(text).zip(Decimal::parse(other));
     numbers.is_some_and(|(number, other)| number.compare(&other) == Ordering::Equal)
 }
 
-fn digits_compare(a: &Decimal<'_>, b: &Decimal<'_>) -> Ordering {
+fn compare_digits(a: &Decimal<'_>, b: &Decimal<'_>) -> Ordering {
     let (mut a, mut b) = (a.digits(), b.digits());
     loop {
         match (a.next(), b.next()) {
             (None, None) => return Ordering::Equal,
-            // Digits that are missing are zeros.
+            // Missing digits count as zeros.
             (a, b) => match a.unwrap_or(b'0').cmp(&b.unwrap_or(b'0')) {
                 Ordering::Equal => {}
                 unequal => return unequal,
@@ -158,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn values_and_not_spellings_are_compared() {
+    fn compares_by_value_not_by_notation() {
         for (a, b) in [
             ("1", "1.0"),
             ("-0", "0"),
@@ -192,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn a_number_is_scaled_only_where_nothing_is_lost() {
+    fn scales_only_without_loss() {
         for (text, scale, unscaled) in [
             ("12.50", 2, Some("1250")),
             ("12.50", 1, Some("125")),
@@ -209,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn a_floating_point_number_stands_for_a_text_that_gives_it_back() {
+    fn parses_floats_only_if_they_round_trip() {
         for (text, number) in [
             ("0.1", Some(0.1)),
             ("1.50", Some(1.5)),

@@ -1,33 +1,34 @@
-//! What a message says beyond its payload and its text: a row's columns, what happened to a table, headers of bytes.
+//! Optional typed message metadata: row schemas, table events and binary headers.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::{Column, Message, Shape, Text};
+use crate::{Column, Message, RowSchema, Text};
 
-/// Typed parts that few messages have, shared by their copies.
+/// Typed metadata that few messages have, shared between their clones.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Detail {
-    pub(crate) row: Option<Row>,
+pub(crate) struct MessageDetail {
+    pub(crate) row: Option<RowMetadata>,
     pub(crate) table_event: Option<TableEvent>,
     pub(crate) headers: Vec<(Text, Bytes)>,
-    pub(crate) outlet: Option<Outlet>,
+    pub(crate) resume_point: Option<StepOutput>,
 }
 
-/// Where a message goes on that a node of a workflow has let out by itself, and not in answer to the message that it got last.
+/// The step output where a message resumes, for messages that a step emitted on its own rather than
+/// in response to its latest input.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Outlet {
-    /// Id of the node.
+pub struct StepOutput {
+    /// ID of the step.
     pub node: Text,
-    /// Label of the branch; empty for the only one.
+    /// Branch label; empty if the step has only one branch.
     pub branch: Text,
 }
 
-impl Outlet {
-    /// Names a way out of a node.
+impl StepOutput {
+    /// Creates a reference to a step's output.
     pub fn new(node: impl Into<Text>, branch: impl Into<Text>) -> Self {
         Self {
             node: node.into(),
@@ -36,10 +37,10 @@ impl Outlet {
     }
 }
 
-impl Detail {
-    /// Returns about how many bytes it takes; a shape is shared, and counts as its number.
+impl MessageDetail {
+    /// Returns the approximate size in bytes. The row schema is shared, so only its ID is counted.
     pub(crate) fn size(&self) -> usize {
-        let row = |row: &Row| 16 + 2 * (row.unchanged.len() + row.json_nulls.len());
+        let row = |row: &RowMetadata| 16 + 2 * (row.unchanged.len() + row.json_nulls.len());
         let header = |(name, value): &(Text, Bytes)| name.len() + value.len() + 8;
         self.row.as_ref().map_or(0, row) + self.headers.iter().map(header).sum::<usize>()
     }
@@ -48,22 +49,22 @@ impl Detail {
         self.row.is_none()
             && self.table_event.is_none()
             && self.headers.is_empty()
-            && self.outlet.is_none()
+            && self.resume_point.is_none()
     }
 }
 
-/// What the payload's fields are: a row of a table.
+/// Describes a payload as a table row.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Row {
-    shape: Arc<Shape>,
-    // Indexes of columns, ascending.
+pub struct RowMetadata {
+    shape: Arc<RowSchema>,
+    // Column indexes, in ascending order.
     unchanged: Vec<u16>,
     json_nulls: Vec<u16>,
 }
 
-impl Row {
-    /// Makes a row with a value for every column of its shape.
-    pub fn new(shape: Arc<Shape>) -> Self {
+impl RowMetadata {
+    /// Creates a row that has a value for every column in its schema.
+    pub fn new(shape: Arc<RowSchema>) -> Self {
         Self {
             shape,
             unchanged: Vec::new(),
@@ -71,44 +72,46 @@ impl Row {
         }
     }
 
-    /// Names the columns, by their index in the shape, that the change left as they were and whose value the source does not
-    /// know. They are absent from the payload, and a sink leaves them alone.
+    /// Marks columns, by schema index, that the change did not modify and whose values the source
+    /// does not know. They are absent from the payload, and sinks must not overwrite them.
     #[must_use]
     pub fn with_unchanged(mut self, columns: impl IntoIterator<Item = u16>) -> Self {
-        self.unchanged = ascending(columns);
+        self.unchanged = sorted_unique(columns);
         self
     }
 
-    /// Names the columns, by their index in the shape, whose `null` in the payload is a JSON value and not NULL.
+    /// Marks columns, by schema index, whose `null` in the payload is a JSON null rather than SQL
+    /// NULL.
     #[must_use]
     pub fn with_json_nulls(mut self, columns: impl IntoIterator<Item = u16>) -> Self {
-        self.json_nulls = ascending(columns);
+        self.json_nulls = sorted_unique(columns);
         self
     }
 
-    /// Returns what the columns are.
-    pub fn shape(&self) -> &Arc<Shape> {
+    /// Returns the row schema.
+    pub fn shape(&self) -> &Arc<RowSchema> {
         &self.shape
     }
 
-    /// Returns the indexes of the columns that the change left as they were and that the payload lacks, ascending.
+    /// Returns the indexes of the unchanged columns that are absent from the payload, in ascending
+    /// order.
     pub fn unchanged(&self) -> &[u16] {
         &self.unchanged
     }
 
-    /// Returns the indexes of the columns whose `null` is a JSON value, ascending.
+    /// Returns the indexes of the columns that hold a JSON null, in ascending order.
     pub fn json_nulls(&self) -> &[u16] {
         &self.json_nulls
     }
 
-    /// Returns a column with its index.
+    /// Looks up a column and its index by name.
     pub fn column(&self, name: &str) -> Option<(u16, &Column)> {
         let columns = self.shape.columns().iter().enumerate();
         let mut named = columns.filter(|(_, column)| column.name == name);
         named.next().map(|(index, column)| (index as u16, column))
     }
 
-    /// Returns whether the payload lacks a column because the change left it as it was.
+    /// Returns whether a column is absent from the payload because it is unchanged.
     pub fn is_unchanged(&self, name: &str) -> bool {
         !self.unchanged.is_empty()
             && self
@@ -117,34 +120,34 @@ impl Row {
     }
 }
 
-fn ascending(columns: impl IntoIterator<Item = u16>) -> Vec<u16> {
+fn sorted_unique(columns: impl IntoIterator<Item = u16>) -> Vec<u16> {
     let mut columns: Vec<u16> = columns.into_iter().collect();
     columns.sort_unstable();
     columns.dedup();
     columns
 }
 
-/// What happened to a table as a whole.
+/// An event that affects a whole table.
 ///
-/// A message that tells of one has no payload. Only sinks that say that they understand the kind receive it; see
-/// [`SinkTerms::events`](crate::SinkTerms::events).
+/// A message that carries one has no payload. It is delivered only to sinks that declare support
+/// for its kind; see [`SinkCapabilities::events`](crate::SinkCapabilities::events).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum TableEvent {
-    /// All of its rows were removed at once.
+    /// The table was truncated.
     #[non_exhaustive]
     Truncate {
-        /// Whether tables that refer to it were emptied with it.
+        /// Whether tables that reference it were also truncated.
         cascade: bool,
-        /// Whether the sequences of its columns began anew.
+        /// Whether the sequences of its columns were restarted.
         restart_identity: bool,
     },
-    /// Its columns are others from here on.
+    /// The table's schema changed.
     #[non_exhaustive]
     SchemaChange {
-        /// What they are.
-        shape: Shape,
+        /// The new schema.
+        shape: RowSchema,
     },
 }
 
@@ -160,7 +163,8 @@ pub enum TableEventKind {
 }
 
 impl TableEventKind {
-    /// Returns whether a target that does not follow it holds other rows than the source.
+    /// Returns whether a target that ignores this event ends up with different rows than the
+    /// source.
     pub const fn changes_rows(self) -> bool {
         match self {
             Self::Truncate => true,
@@ -168,7 +172,7 @@ impl TableEventKind {
         }
     }
 
-    /// Returns the kind's name for people.
+    /// Returns the display name.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Truncate => "truncate",
@@ -178,7 +182,7 @@ impl TableEventKind {
 }
 
 impl TableEvent {
-    /// Makes a truncate.
+    /// Creates a truncate event.
     pub fn truncate(cascade: bool, restart_identity: bool) -> Self {
         Self::Truncate {
             cascade,
@@ -186,8 +190,8 @@ impl TableEvent {
         }
     }
 
-    /// Makes a schema change.
-    pub fn schema_change(shape: &Shape) -> Self {
+    /// Creates a schema change event.
+    pub fn schema_change(shape: &RowSchema) -> Self {
         Self::SchemaChange {
             shape: shape.clone(),
         }
@@ -203,77 +207,77 @@ impl TableEvent {
 }
 
 impl Message {
-    /// Makes a message that tells of a table as a whole and has no payload.
+    /// Creates a message that carries a table event and has no payload.
     pub fn of_table(id: impl Into<Text>, event: TableEvent) -> Self {
         Self::new(id, crate::Payload::absent()).with_table_event(event)
     }
 
-    /// Says what happened to the table as a whole.
+    /// Sets the table event.
     #[must_use]
     pub fn with_table_event(mut self, event: TableEvent) -> Self {
-        self.change_detail(|detail| detail.table_event = Some(event));
+        self.update_detail(|detail| detail.table_event = Some(event));
         self
     }
 
-    /// Returns what happened to the table as a whole, if the message tells of that.
+    /// Returns the table event, if any.
     pub fn table_event(&self) -> Option<&TableEvent> {
         self.metadata.detail.as_ref()?.table_event.as_ref()
     }
 
-    /// Says what the payload's fields are.
+    /// Sets the row metadata.
     #[must_use]
-    pub fn with_row(mut self, row: Row) -> Self {
+    pub fn with_row(mut self, row: RowMetadata) -> Self {
         self.set_row(Some(row));
         self
     }
 
-    /// Says what the payload's fields are, or that nothing is known of them.
-    pub fn set_row(&mut self, row: Option<Row>) {
-        self.change_detail(|detail| detail.row = row);
+    /// Sets or clears the row metadata.
+    pub fn set_row(&mut self, row: Option<RowMetadata>) {
+        self.update_detail(|detail| detail.row = row);
     }
 
-    /// Returns what the payload's fields are, where a source knows it.
-    pub fn row(&self) -> Option<&Row> {
+    /// Returns the row metadata, if the source provided it.
+    pub fn row(&self) -> Option<&RowMetadata> {
         self.metadata.detail.as_ref()?.row.as_ref()
     }
 
-    /// Adds a header of bytes. Names may stand several times, in their order.
+    /// Appends a binary header. Names may repeat, and order is preserved.
     #[must_use]
     pub fn with_header(mut self, name: impl Into<Text>, value: impl Into<Bytes>) -> Self {
-        self.change_detail(|detail| detail.headers.push((name.into(), value.into())));
+        self.update_detail(|detail| detail.headers.push((name.into(), value.into())));
         self
     }
 
-    /// Has a header of bytes once, in the place of all of its name.
+    /// Sets a binary header, replacing all headers with the same name.
     pub fn set_header(&mut self, name: impl Into<Text>, value: impl Into<Bytes>) {
         let (name, value) = (name.into(), value.into());
-        self.change_detail(|detail| {
+        self.update_detail(|detail| {
             detail
                 .headers
-                .retain(|(known, _)| !known.eq_ignore_ascii_case(&name));
+                .retain(|(existing, _)| !existing.eq_ignore_ascii_case(&name));
             detail.headers.push((name, value));
         });
     }
 
-    /// Returns the headers of bytes, in their order.
+    /// Returns the binary headers, in order.
     pub fn headers(&self) -> &[(Text, Bytes)] {
         let detail = self.metadata.detail.as_ref();
         detail.map_or(&[], |detail| &detail.headers)
     }
 
-    /// Says behind which node of a workflow the message goes on; with `None` it begins at the source.
-    pub fn set_outlet(&mut self, outlet: Option<Outlet>) {
+    /// Sets the step output where the message resumes. With `None`, it starts at the source.
+    pub fn set_outlet(&mut self, outlet: Option<StepOutput>) {
         if outlet.is_some() || self.outlet().is_some() {
-            self.change_detail(|detail| detail.outlet = outlet);
+            self.update_detail(|detail| detail.resume_point = outlet);
         }
     }
 
-    /// Returns behind which node of a workflow the message goes on, if it does not begin at the source.
-    pub fn outlet(&self) -> Option<&Outlet> {
-        self.metadata.detail.as_ref()?.outlet.as_ref()
+    /// Returns the step output where the message resumes, or `None` if it starts at the source.
+    pub fn outlet(&self) -> Option<&StepOutput> {
+        self.metadata.detail.as_ref()?.resume_point.as_ref()
     }
 
-    fn change_detail(&mut self, change: impl FnOnce(&mut Detail)) {
+    fn update_detail(&mut self, change: impl FnOnce(&mut MessageDetail)) {
         let detail = &mut self.metadata.detail;
         change(Arc::make_mut(detail.get_or_insert_default()));
         if detail.as_ref().is_some_and(|detail| detail.is_empty()) {
@@ -288,13 +292,13 @@ mod tests {
     use crate::ColumnKind;
 
     #[test]
-    fn a_message_without_typed_parts_equals_one_that_lost_them() {
-        let shape = Shape::new(vec![
+    fn clearing_typed_metadata_restores_equality() {
+        let shape = RowSchema::new(vec![
             Column::new("id", ColumnKind::Integer),
             Column::new("text", ColumnKind::Text),
         ]);
         let plain = Message::new("1", r#"{"id":1}"#);
-        let row = Row::new(shape).with_unchanged([1, 1]);
+        let row = RowMetadata::new(shape).with_unchanged([1, 1]);
         let mut message = plain.clone().with_row(row);
         assert!(message.row().unwrap().is_unchanged("text"));
         assert!(!message.row().unwrap().is_unchanged("id"));
@@ -314,7 +318,7 @@ mod tests {
     }
 
     #[test]
-    fn an_absent_payload_is_no_empty_one() {
+    fn absent_payload_differs_from_empty_payload() {
         let truncate = Message::of_table("1", TableEvent::truncate(false, true));
         assert!(truncate.payload.is_absent());
         assert_eq!(truncate.payload.bytes().len(), 0);

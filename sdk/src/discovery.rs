@@ -1,37 +1,38 @@
-//! What a source can tell people before it runs: what is there, and what the other side still needs.
+//! Source discovery and preflight checks: which datasets are available, and which prerequisites the
+//! server does not meet yet.
 
 use std::sync::Arc;
 
 use serde::Serialize;
 
-use crate::{Shape, Text};
+use crate::{RowSchema, Text};
 
-/// Something that a source can read: a table, a topic, a file.
+/// Something a source can read, such as a table, topic or file.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Dataset {
-    /// Namespace that it stands in, empty where there is none.
+    /// Namespace of the dataset; empty if there is none.
     pub schema: Text,
-    /// Its name.
+    /// Name of the dataset.
     pub name: Text,
-    /// What it is: `table`, `view`, `topic`.
+    /// Kind of dataset: `table`, `view` or `topic`.
     pub kind: Text,
-    /// About how many rows it has, where the other side knows it without counting.
+    /// Estimated row count, if the server can provide it without a scan.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rows: Option<u64>,
-    /// About how many bytes it takes.
+    /// Estimated size in bytes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub bytes: Option<u64>,
-    /// Its columns.
+    /// The dataset's columns.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub shape: Option<Arc<Shape>>,
-    /// What to know before it is read.
+    pub shape: Option<Arc<RowSchema>>,
+    /// Issues to be aware of before reading the dataset.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub findings: Vec<Finding>,
+    pub findings: Vec<PreflightFinding>,
 }
 
 impl Dataset {
-    /// Makes a dataset of which only the name is known.
+    /// Creates a dataset with only a kind and a name.
     pub fn new(kind: impl Into<Text>, schema: impl Into<Text>, name: impl Into<Text>) -> Self {
         Self {
             schema: schema.into(),
@@ -45,35 +46,35 @@ impl Dataset {
     }
 }
 
-/// How much a finding matters.
+/// Severity of a finding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
-pub enum Weight {
-    /// Good to know.
+pub enum FindingSeverity {
+    /// Informational.
     Note,
-    /// It runs, and not as people may expect.
+    /// The connector runs, but may behave unexpectedly.
     Warning,
-    /// It cannot run before this is mended.
+    /// The connector cannot run until this is fixed.
     Fault,
 }
 
-/// Something that a check has found, with what mends it.
+/// A diagnostic from a preflight check, with a suggested fix.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
-pub struct Finding {
-    /// How much it matters.
-    pub weight: Weight,
-    /// What was found, as a sentence without a full stop.
+pub struct PreflightFinding {
+    /// Severity of the finding.
+    pub weight: FindingSeverity,
+    /// Description of the finding, as a sentence without a final period.
     pub text: String,
-    /// The statement or setting that mends it, ready to be copied.
+    /// A statement or setting that fixes it, ready to copy.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mend: Option<String>,
 }
 
-impl Finding {
-    /// Makes a finding.
-    pub fn new(weight: Weight, text: impl Into<String>) -> Self {
+impl PreflightFinding {
+    /// Creates a finding.
+    pub fn new(weight: FindingSeverity, text: impl Into<String>) -> Self {
         Self {
             weight,
             text: text.into(),
@@ -81,10 +82,10 @@ impl Finding {
         }
     }
 
-    /// Says what mends it.
+    /// Sets the suggested fix.
     #[must_use]
-    pub fn with_mend(mut self, mend: impl Into<String>) -> Self {
-        self.mend = Some(mend.into());
+    pub fn with_mend(mut self, remedy: impl Into<String>) -> Self {
+        self.mend = Some(remedy.into());
         self
     }
 }

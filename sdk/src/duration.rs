@@ -1,8 +1,8 @@
-//! Durations as people write them.
+//! Parses human-readable durations.
 
 use std::time::Duration;
 
-/// Units with their milliseconds, the largest first.
+/// Units and their lengths in milliseconds, largest first.
 const UNITS: [(&str, u64); 5] = [
     ("d", 86_400_000),
     ("h", 3_600_000),
@@ -11,29 +11,30 @@ const UNITS: [(&str, u64); 5] = [
     ("ms", 1),
 ];
 
-/// Reads a duration: numbers with their units, the larger unit first and none twice, such as `250ms`, `90s`,
-/// `1m30s` or `1h 30m`.
+/// Parses a duration such as `250ms`, `90s`, `1m30s` or `1h 30m`. Units must be in descending order
+/// and must not repeat.
 ///
-/// Returns `None` for anything else, a number without a unit included.
+/// Returns `None` for anything else, including a number without a unit.
 pub fn parse_duration(text: &str) -> Option<Duration> {
     let mut rest = text.trim();
     let mut units = UNITS.iter();
-    let mut whole: Option<u64> = None;
+    let mut total_ms: Option<u64> = None;
     while !rest.is_empty() {
-        let (digits, behind) = split(rest, |byte| byte.is_ascii_digit());
+        let (digits, remainder) = split_while(rest, |byte| byte.is_ascii_digit());
         let number: u64 = digits.parse().ok()?;
-        let (unit, behind) = split(behind.trim_start(), |byte| byte.is_ascii_alphabetic());
-        // Each unit is looked for behind the one before it.
+        let (unit, remainder) =
+            split_while(remainder.trim_start(), |byte| byte.is_ascii_alphabetic());
+        // The search continues after the previous unit, which enforces descending order.
         let (_, factor) = units.find(|(name, _)| *name == unit)?;
         let part = number.checked_mul(*factor)?;
-        whole = Some(whole.unwrap_or(0).checked_add(part)?);
-        rest = behind.trim_start();
+        total_ms = Some(total_ms.unwrap_or(0).checked_add(part)?);
+        rest = remainder.trim_start();
     }
-    whole.map(Duration::from_millis)
+    total_ms.map(Duration::from_millis)
 }
 
-fn split(text: &str, of: impl Fn(u8) -> bool) -> (&str, &str) {
-    let length = text.bytes().take_while(|byte| of(*byte)).count();
+fn split_while(text: &str, predicate: impl Fn(u8) -> bool) -> (&str, &str) {
+    let length = text.bytes().take_while(|byte| predicate(*byte)).count();
     text.split_at(length)
 }
 
@@ -42,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn durations_are_read_or_refused() {
+    fn parses_valid_durations_and_rejects_invalid_ones() {
         for (text, ms) in [
             ("0s", 0),
             ("250ms", 250),

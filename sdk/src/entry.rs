@@ -1,108 +1,118 @@
-//! One registered connector: its spec and the functions behind it.
+//! Connector registry entries: a connector's spec and its type-erased factory functions.
 
 use std::{future::Future, pin::Pin, sync::Arc};
 
 use serde_json::Value;
 
-use crate::group::{Apart, Member, MemberId, SinkGroup};
+use crate::group::{SinkGroup, SinkGroupMember, SinkMemberRef, UnboundSinkGroup};
 use crate::{
-    BatchSize, Confirms, ConnectorConfig, ConnectorError, Locality, Position, PositionError,
-    Problems, PushConnector, PushProtocol, PushSource, Repeats, Scan, Sink, SinkConnector,
-    SinkContext, Source, SourceConnector, SourceContext, Spec, Stability, TypedPosition as _,
-    config,
+    BatchSize, ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality, ConnectorSpec,
+    ConnectorStability, DeliveryGuarantee, Position, PositionError, PushConnector, PushProtocol,
+    PushSource, Sink, SinkConnector, SinkContext, SinkDurability, Source, SourceConnector,
+    SourceContext, TargetScan, TypedPosition as _, config,
 };
 use crate::{
-    Dataset, Finding, Host, Journal, JournalName, Lookup, Message, Question, ReadBack, SinkTerms,
-    SourceTerms, Text, lookup::unasked, source::unsupported,
+    Dataset, Lookup, LookupQuery, Message, PreflightFinding, ReadBack, RemoteLog, RemoteLogName,
+    SinkCapabilities, SinkHost, SourceCapabilities, Text, lookup::lookup_unsupported,
+    source::unsupported,
 };
 
-type SinkConfigure = fn(&Value, &Value) -> Result<Arc<dyn SinkFactory>, Problems>;
-type PushOpen = dyn Fn() -> Result<Arc<dyn PushSource>, ConnectorError> + Send + Sync;
-pub(crate) type Opening<'a, T> =
+type SinkConfigureFn = fn(&Value, &Value) -> Result<Arc<dyn SinkFactory>, ConfigProblems>;
+type PushOpenFn = dyn Fn() -> Result<Arc<dyn PushSource>, ConnectorError> + Send + Sync;
+pub(crate) type ConnectorFuture<'a, T> =
     Pin<Box<dyn Future<Output = Result<T, ConnectorError>> + Send + 'a>>;
 
-/// A kind of source in the ordered list of sources.
+/// An entry in the ordered registry of source types.
 #[derive(Clone, Copy)]
 pub struct SourceEntry {
-    /// Its self-description.
-    pub spec: Spec,
-    /// How it is reached, if it is a push source.
+    /// The connector's description.
+    pub spec: ConnectorSpec,
+    /// The ingress protocol, for a push source.
     pub push: Option<PushProtocol>,
     is_built: bool,
     verified: Option<&'static str>,
     schema: fn() -> Value,
     example: fn() -> Value,
-    factory: fn(&Value, &Value) -> Result<SourceOpener, Problems>,
+    factory: fn(&Value, &Value) -> Result<SourceOpener, ConfigProblems>,
 }
 
 /// A validated source configuration, ready to be opened.
 #[derive(Clone)]
 pub enum SourceOpener {
-    /// A source that Hermod reads.
+    /// A source that Hermod pulls from.
     Pull(Arc<dyn SourceFactory>),
-    /// A source that is pushed to, with a warning that people must see.
+    /// A source that clients push to.
     Push {
-        /// How it is reached.
+        /// The ingress protocol.
         protocol: PushProtocol,
-        /// The open source.
-        open: Arc<PushOpen>,
-        /// A warning about the configuration.
+        /// Opens the source.
+        open: Arc<PushOpenFn>,
+        /// A warning about the configuration, which must be shown to the user.
         warning: Option<String>,
     },
 }
 
-/// Opens and probes a configured source, as often as needed.
+/// Opens and probes a configured source any number of times.
 pub trait SourceFactory: Send + Sync {
-    /// Opens the source after a position.
-    fn open(&self, position: Option<Position>, cx: SourceContext) -> Opening<'_, Box<dyn Source>>;
+    /// Opens the source, resuming after a position.
+    fn open(
+        &self,
+        position: Option<Position>,
+        cx: SourceContext,
+    ) -> ConnectorFuture<'_, Box<dyn Source>>;
 
     /// Tests the connection.
-    fn probe(&self) -> Opening<'_, ()>;
+    fn probe(&self) -> ConnectorFuture<'_, ()>;
 
-    /// Says what is found where the source would read, for people to check it before it runs.
-    fn findings(&self) -> Opening<'_, Vec<String>> {
+    /// Returns notes about the data the source would read, for users to review before it runs.
+    fn findings(&self) -> ConnectorFuture<'_, Vec<String>> {
         Box::pin(async { Ok(Vec::new()) })
     }
 
     /// Returns whether the first position covers the second.
     fn covers(&self, position: &Position, other: &Position) -> Result<bool, PositionError>;
 
-    /// Returns a position as earlier versions read it, if they do; see [`TypedPosition::earlier`](crate::TypedPosition::earlier).
+    /// Converts a position to the format of earlier Hermod versions, if possible; see
+    /// [`TypedPosition::earlier`](crate::TypedPosition::earlier).
     fn earlier(&self, position: &Position) -> Option<Position> {
         let _ = position;
         None
     }
 
-    /// Returns whether the first position holds the one message that the second stands behind.
+    /// Returns whether the first position includes the single message that produced the second.
     fn holds(&self, position: &Position, other: &Position) -> Result<bool, PositionError> {
         self.covers(position, other)
     }
 
-    /// Returns the terms under which the engine works with the source.
-    fn terms(&self) -> SourceTerms {
-        SourceTerms::unknown()
+    /// Returns the source's capabilities.
+    fn terms(&self) -> SourceCapabilities {
+        SourceCapabilities::unknown()
     }
 
     /// See [`SourceConnector::check`].
-    fn check(&self) -> Opening<'_, Vec<Finding>> {
+    fn check(&self) -> ConnectorFuture<'_, Vec<PreflightFinding>> {
         Box::pin(async { Ok(Vec::new()) })
     }
 
     /// See [`SourceConnector::discover`].
-    fn discover(&self) -> Opening<'_, Vec<Dataset>> {
-        Box::pin(async { Err(unsupported("embedded", "list what it could read")) })
+    fn discover(&self) -> ConnectorFuture<'_, Vec<Dataset>> {
+        Box::pin(async { Err(unsupported("embedded", "list its datasets")) })
     }
 
     /// See [`SourceConnector::sample`].
-    fn sample<'a>(&'a self, dataset: &'a Dataset, messages: usize) -> Opening<'a, Vec<Message>> {
+    fn sample<'a>(
+        &'a self,
+        dataset: &'a Dataset,
+        messages: usize,
+    ) -> ConnectorFuture<'a, Vec<Message>> {
         let _ = (dataset, messages);
-        Box::pin(async { Err(unsupported("embedded", "show a sample")) })
+        Box::pin(async { Err(unsupported("embedded", "provide a sample")) })
     }
 
     /// See [`SourceConnector::lookup`].
-    fn lookup(&self, question: &Question) -> Result<Arc<dyn Lookup>, Problems> {
+    fn lookup(&self, question: &LookupQuery) -> Result<Arc<dyn Lookup>, ConfigProblems> {
         let _ = question;
-        Err(unasked("embedded"))
+        Err(lookup_unsupported("embedded"))
     }
 
     /// See [`SourceConnector::traces`].
@@ -111,109 +121,119 @@ pub trait SourceFactory: Send + Sync {
         None
     }
 
-    /// Returns the sources that are read through this one, by their ids, if it is several: what each makes on its other side is its own.
+    /// Returns the member sources by ID, if this source merges several. Each member owns the
+    /// resources it creates on its server.
     fn members(&self) -> Vec<(Text, Arc<dyn SourceFactory>)> {
         Vec::new()
     }
 
-    /// Returns the sources that are pushed to, if there are some beside those that are read through this one: each with the id of the node
-    /// at which its messages enter.
+    /// Returns the push sources that run alongside the pull sources merged in this one, each with
+    /// the ID of the step where its messages enter.
     fn pushed(&self) -> Vec<(Text, SourceOpener)> {
         Vec::new()
     }
 
     /// See [`SourceConnector::remove`].
-    fn remove<'a>(&'a self, cx: &'a SourceContext) -> Opening<'a, ()> {
+    fn remove<'a>(&'a self, cx: &'a SourceContext) -> ConnectorFuture<'a, ()> {
         let _ = cx;
         Box::pin(async { Ok(()) })
     }
 }
 
-/// A kind of sink in the ordered list of sinks.
+/// An entry in the ordered registry of sink types.
 #[derive(Clone, Copy)]
 pub struct SinkEntry {
-    /// Its self-description.
-    pub spec: Spec,
+    /// The connector's description.
+    pub spec: ConnectorSpec,
     is_built: bool,
     verified: Option<&'static str>,
     batch: Option<BatchSize>,
     schema: fn() -> Value,
     example: fn() -> Value,
-    factory: SinkConfigure,
+    factory: SinkConfigureFn,
 }
 
-/// Opens and probes a configured sink, as often as needed.
+/// Opens and probes a configured sink any number of times.
 pub trait SinkFactory: Send + Sync {
-    /// Returns what the connector says of itself under this configuration.
-    fn spec(&self) -> Spec;
+    /// Returns the connector's spec for this configuration.
+    fn spec(&self) -> ConnectorSpec;
 
-    /// Returns what a repeat does under this configuration.
-    fn repeats(&self) -> Repeats;
+    /// Returns the delivery guarantee for this configuration.
+    fn repeats(&self) -> DeliveryGuarantee;
 
     /// Opens the sink.
-    fn open(&self, cx: SinkContext) -> Opening<'_, Box<dyn Sink>>;
+    fn open(&self, cx: SinkContext) -> ConnectorFuture<'_, Box<dyn Sink>>;
 
-    /// See [`SinkConnector::open_in`]. The engine calls this one.
-    fn open_in<'a>(&'a self, cx: SinkContext, host: &'a Host) -> Opening<'a, Box<dyn Sink>> {
+    /// See [`SinkConnector::open_in`]. This is the method the engine calls.
+    fn open_in<'a>(
+        &'a self,
+        cx: SinkContext,
+        host: &'a SinkHost,
+    ) -> ConnectorFuture<'a, Box<dyn Sink>> {
         let _ = host;
         self.open(cx)
     }
 
     /// Tests the connection.
-    fn probe(&self) -> Opening<'_, ()>;
+    fn probe(&self) -> ConnectorFuture<'_, ()>;
 
-    /// Returns the terms under which the engine works with the sink.
-    fn terms(&self) -> SinkTerms {
-        SinkTerms::new()
+    /// Returns the sink's capabilities.
+    fn terms(&self) -> SinkCapabilities {
+        SinkCapabilities::new()
     }
 
     /// See [`SinkConnector::check`].
-    fn check(&self) -> Opening<'_, Vec<Finding>> {
+    fn check(&self) -> ConnectorFuture<'_, Vec<PreflightFinding>> {
         Box::pin(async { Ok(Vec::new()) })
     }
 
     /// See [`SinkConnector::read_back`].
-    fn read_back(&self) -> Opening<'_, Option<Box<dyn ReadBack>>> {
+    fn read_back(&self) -> ConnectorFuture<'_, Option<Box<dyn ReadBack>>> {
         Box::pin(async { Ok(None) })
     }
 
     /// See [`SinkConnector::scan`].
-    fn scan(&self) -> Opening<'_, Option<Box<dyn Scan>>> {
+    fn scan(&self) -> ConnectorFuture<'_, Option<Box<dyn TargetScan>>> {
         Box::pin(async { Ok(None) })
     }
 
     /// See [`SinkConnector::journal`].
-    fn journal<'a>(&'a self, name: &'a JournalName) -> Opening<'a, Option<Box<dyn Journal>>> {
+    fn journal<'a>(
+        &'a self,
+        name: &'a RemoteLogName,
+    ) -> ConnectorFuture<'a, Option<Box<dyn RemoteLog>>> {
         let _ = name;
         Box::pin(async { Ok(None) })
     }
 
     /// See [`SinkConnector::discover`].
-    fn discover(&self) -> Opening<'_, Vec<Dataset>> {
-        Box::pin(async { Err(unsupported("embedded", "list what it could write to")) })
+    fn discover(&self) -> ConnectorFuture<'_, Vec<Dataset>> {
+        Box::pin(async { Err(unsupported("embedded", "list its datasets")) })
     }
 
-    /// Makes what looks up facts where the sink would write; see [`SourceConnector::lookup`].
-    fn lookup(&self, question: &Question) -> Result<Arc<dyn Lookup>, Problems> {
+    /// Creates a lookup against the sink's target; see [`SourceConnector::lookup`].
+    fn lookup(&self, question: &LookupQuery) -> Result<Arc<dyn Lookup>, ConfigProblems> {
         let _ = question;
-        Err(unasked(self.spec().kind))
+        Err(lookup_unsupported(self.spec().kind))
     }
 
-    /// Returns the ids of other sinks that it writes through, with where its configuration names each. One that has some can be
-    /// opened only once it was put [`over`](Self::over) them.
-    fn members(&self) -> Vec<MemberId> {
+    /// Returns the IDs of the sinks this one delegates to, each with its location in the
+    /// configuration. A sink with members can only be opened after [`over`](Self::over) has bound
+    /// it to them.
+    fn members(&self) -> Vec<SinkMemberRef> {
         Vec::new()
     }
 
-    /// Puts the sink over its members, one for each of [`members`](Self::members), in that order. `None` where it has none.
-    fn over(&self, members: Vec<Member>) -> Option<Arc<dyn SinkFactory>> {
+    /// Binds the sink to its members, given in the order of [`members`](Self::members). Returns
+    /// `None` if it has no members.
+    fn over(&self, members: Vec<SinkGroupMember>) -> Option<Arc<dyn SinkFactory>> {
         let _ = members;
         None
     }
 }
 
 impl SourceEntry {
-    /// Registers a source that Hermod reads.
+    /// Registers a pull source.
     pub const fn of<T: SourceConnector>() -> Self {
         Self {
             spec: T::SPEC,
@@ -229,7 +249,7 @@ impl SourceEntry {
         }
     }
 
-    /// Registers a source that is pushed to.
+    /// Registers a push source.
     pub const fn push<T: PushConnector>() -> Self {
         Self {
             spec: T::SPEC,
@@ -253,11 +273,11 @@ impl SourceEntry {
         }
     }
 
-    /// Stands for a kind of source that is known but not built into this binary, so that a document that names it is
-    /// told so. It takes no configuration.
+    /// Registers a placeholder for a known source type that is not compiled into this binary, so
+    /// that documents using it get a clear error. It accepts no configuration.
     pub const fn unbuilt(kind: &'static str) -> Self {
         Self {
-            spec: unbuilt(kind),
+            spec: placeholder_spec(kind),
             push: None,
             is_built: false,
             verified: None,
@@ -272,7 +292,7 @@ impl SourceEntry {
         self.is_built
     }
 
-    /// Returns the servers that its tests run against, if it needs one.
+    /// Returns the servers that the connector is tested against, if it needs one.
     pub const fn verified(&self) -> Option<&'static str> {
         self.verified
     }
@@ -290,14 +310,14 @@ impl SourceEntry {
     /// Validates a configuration without I/O.
     ///
     /// # Errors
-    /// Every problem at once.
-    pub fn configure(&self, config: &Value) -> Result<SourceOpener, Problems> {
+    /// Returns all problems at once.
+    pub fn configure(&self, config: &Value) -> Result<SourceOpener, ConfigProblems> {
         (self.factory)(&self.schema(), config)
     }
 }
 
 impl SinkEntry {
-    /// Registers a sink that writes through other sinks.
+    /// Registers a sink that delegates to other sinks.
     pub const fn group<T: SinkGroup>() -> Self {
         Self {
             spec: T::SPEC,
@@ -308,7 +328,7 @@ impl SinkEntry {
             example: T::example,
             factory: |schema, value| {
                 let group = config::validate::<T>(schema, value)?;
-                Ok(Arc::new(Apart(group)))
+                Ok(Arc::new(UnboundSinkGroup(group)))
             },
         }
     }
@@ -329,11 +349,11 @@ impl SinkEntry {
         }
     }
 
-    /// Stands for a kind of sink that is known but not built into this binary, so that a document that names it is
-    /// told so. It takes no configuration.
+    /// Registers a placeholder for a known sink type that is not compiled into this binary, so that
+    /// documents using it get a clear error. It accepts no configuration.
     pub const fn unbuilt(kind: &'static str) -> Self {
         Self {
-            spec: unbuilt(kind),
+            spec: placeholder_spec(kind),
             is_built: false,
             verified: None,
             batch: None,
@@ -348,12 +368,12 @@ impl SinkEntry {
         self.is_built
     }
 
-    /// Returns the servers that its tests run against, if it needs one.
+    /// Returns the servers that the connector is tested against, if it needs one.
     pub const fn verified(&self) -> Option<&'static str> {
         self.verified
     }
 
-    /// Returns the size of its batches where a document says nothing of it, if it has one of its own.
+    /// Returns the connector's default batch size, if it overrides the engine's.
     pub fn batch(&self) -> Option<BatchSize> {
         self.batch
     }
@@ -371,49 +391,49 @@ impl SinkEntry {
     /// Validates a configuration without I/O.
     ///
     /// # Errors
-    /// Every problem at once.
-    pub fn configure(&self, config: &Value) -> Result<Arc<dyn SinkFactory>, Problems> {
+    /// Returns all problems at once.
+    pub fn configure(&self, config: &Value) -> Result<Arc<dyn SinkFactory>, ConfigProblems> {
         (self.factory)(&self.schema(), config)
     }
 }
 
-const fn unbuilt(kind: &'static str) -> Spec {
-    Spec {
+const fn placeholder_spec(kind: &'static str) -> ConnectorSpec {
+    ConnectorSpec {
         kind,
         title: kind,
         summary: "Not built into this binary.",
-        stability: Stability::Experimental,
-        locality: Locality::Any,
-        confirms: Confirms::Accepted,
-        repeats: Repeats::AtLeastOnce,
+        stability: ConnectorStability::Experimental,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Accepted,
+        repeats: DeliveryGuarantee::AtLeastOnce,
         rereadable: false,
         partial: false,
     }
 }
 
-fn not_built() -> Problems {
-    let mut problems = Problems::default();
-    problems.add("", "is of a kind that is not built into this binary");
+fn not_built() -> ConfigProblems {
+    let mut problems = ConfigProblems::default();
+    problems.add("", "this connector type is not built into this binary");
     problems
 }
 
-/// Returns the factory of a source whose configuration was made in code.
+/// Returns a source factory for a configuration built in code.
 pub fn source_factory<T: SourceConnector>(config: T::Config) -> Arc<dyn SourceFactory> {
-    Arc::new(Configured::<T, T::Config>::new(config))
+    Arc::new(ConfiguredConnector::<T, T::Config>::new(config))
 }
 
-/// Returns the factory of a sink whose configuration was made in code.
+/// Returns a sink factory for a configuration built in code.
 pub fn sink_factory<T: SinkConnector>(config: T::Config) -> Arc<dyn SinkFactory> {
-    Arc::new(Configured::<T, T::Config>::new(config))
+    Arc::new(ConfiguredConnector::<T, T::Config>::new(config))
 }
 
-struct Configured<T, C> {
+struct ConfiguredConnector<T, C> {
     config: C,
-    // `fn() -> T` keeps the factory `Send + Sync` whatever the connector is.
+    // `fn() -> T` keeps the factory `Send + Sync` regardless of the connector type.
     connector: std::marker::PhantomData<fn() -> T>,
 }
 
-impl<T, C> Configured<T, C> {
+impl<T, C> ConfiguredConnector<T, C> {
     fn new(config: C) -> Self {
         Self {
             config,
@@ -422,8 +442,12 @@ impl<T, C> Configured<T, C> {
     }
 }
 
-impl<T: SourceConnector> SourceFactory for Configured<T, T::Config> {
-    fn open(&self, position: Option<Position>, cx: SourceContext) -> Opening<'_, Box<dyn Source>> {
+impl<T: SourceConnector> SourceFactory for ConfiguredConnector<T, T::Config> {
+    fn open(
+        &self,
+        position: Option<Position>,
+        cx: SourceContext,
+    ) -> ConnectorFuture<'_, Box<dyn Source>> {
         let config = self.config.clone();
         Box::pin(async move {
             let source: Box<dyn Source> = Box::new(T::open(config, position, cx).await?);
@@ -431,11 +455,11 @@ impl<T: SourceConnector> SourceFactory for Configured<T, T::Config> {
         })
     }
 
-    fn probe(&self) -> Opening<'_, ()> {
+    fn probe(&self) -> ConnectorFuture<'_, ()> {
         Box::pin(T::probe(&self.config))
     }
 
-    fn findings(&self) -> Opening<'_, Vec<String>> {
+    fn findings(&self) -> ConnectorFuture<'_, Vec<String>> {
         Box::pin(T::findings(&self.config))
     }
 
@@ -444,7 +468,7 @@ impl<T: SourceConnector> SourceFactory for Configured<T, T::Config> {
     }
 
     fn earlier(&self, position: &Position) -> Option<Position> {
-        // One that cannot be read is told where it is used.
+        // An unreadable position is reported where it is used.
         let at: T::At = position.decode().ok()?;
         at.earlier(position.generation())
     }
@@ -453,23 +477,27 @@ impl<T: SourceConnector> SourceFactory for Configured<T, T::Config> {
         position.holds::<T::At>(other)
     }
 
-    fn terms(&self) -> SourceTerms {
+    fn terms(&self) -> SourceCapabilities {
         T::terms(&self.config)
     }
 
-    fn check(&self) -> Opening<'_, Vec<Finding>> {
+    fn check(&self) -> ConnectorFuture<'_, Vec<PreflightFinding>> {
         Box::pin(T::check(&self.config))
     }
 
-    fn discover(&self) -> Opening<'_, Vec<Dataset>> {
+    fn discover(&self) -> ConnectorFuture<'_, Vec<Dataset>> {
         Box::pin(T::discover(&self.config))
     }
 
-    fn sample<'a>(&'a self, dataset: &'a Dataset, messages: usize) -> Opening<'a, Vec<Message>> {
+    fn sample<'a>(
+        &'a self,
+        dataset: &'a Dataset,
+        messages: usize,
+    ) -> ConnectorFuture<'a, Vec<Message>> {
         Box::pin(T::sample(&self.config, dataset, messages))
     }
 
-    fn lookup(&self, question: &Question) -> Result<Arc<dyn Lookup>, Problems> {
+    fn lookup(&self, question: &LookupQuery) -> Result<Arc<dyn Lookup>, ConfigProblems> {
         T::lookup(&self.config, question)
     }
 
@@ -477,24 +505,24 @@ impl<T: SourceConnector> SourceFactory for Configured<T, T::Config> {
         T::traces(&self.config, cx)
     }
 
-    fn remove<'a>(&'a self, cx: &'a SourceContext) -> Opening<'a, ()> {
+    fn remove<'a>(&'a self, cx: &'a SourceContext) -> ConnectorFuture<'a, ()> {
         Box::pin(T::remove(&self.config, cx))
     }
 }
 
-impl<T: SinkConnector> SinkFactory for Configured<T, T::Config> {
-    fn spec(&self) -> Spec {
-        Spec {
+impl<T: SinkConnector> SinkFactory for ConfiguredConnector<T, T::Config> {
+    fn spec(&self) -> ConnectorSpec {
+        ConnectorSpec {
             partial: T::partial(&self.config),
             ..T::SPEC
         }
     }
 
-    fn repeats(&self) -> Repeats {
+    fn repeats(&self) -> DeliveryGuarantee {
         T::repeats(&self.config).min(T::SPEC.repeats)
     }
 
-    fn open(&self, cx: SinkContext) -> Opening<'_, Box<dyn Sink>> {
+    fn open(&self, cx: SinkContext) -> ConnectorFuture<'_, Box<dyn Sink>> {
         let config = self.config.clone();
         Box::pin(async move {
             let sink: Box<dyn Sink> = Box::new(T::open(config, cx).await?);
@@ -502,7 +530,11 @@ impl<T: SinkConnector> SinkFactory for Configured<T, T::Config> {
         })
     }
 
-    fn open_in<'a>(&'a self, cx: SinkContext, host: &'a Host) -> Opening<'a, Box<dyn Sink>> {
+    fn open_in<'a>(
+        &'a self,
+        cx: SinkContext,
+        host: &'a SinkHost,
+    ) -> ConnectorFuture<'a, Box<dyn Sink>> {
         let config = self.config.clone();
         Box::pin(async move {
             let sink: Box<dyn Sink> = Box::new(T::open_in(config, cx, host).await?);
@@ -510,31 +542,34 @@ impl<T: SinkConnector> SinkFactory for Configured<T, T::Config> {
         })
     }
 
-    fn probe(&self) -> Opening<'_, ()> {
+    fn probe(&self) -> ConnectorFuture<'_, ()> {
         Box::pin(T::probe(&self.config))
     }
 
-    fn terms(&self) -> SinkTerms {
+    fn terms(&self) -> SinkCapabilities {
         T::terms(&self.config)
     }
 
-    fn check(&self) -> Opening<'_, Vec<Finding>> {
+    fn check(&self) -> ConnectorFuture<'_, Vec<PreflightFinding>> {
         Box::pin(T::check(&self.config))
     }
 
-    fn read_back(&self) -> Opening<'_, Option<Box<dyn ReadBack>>> {
+    fn read_back(&self) -> ConnectorFuture<'_, Option<Box<dyn ReadBack>>> {
         Box::pin(T::read_back(&self.config))
     }
 
-    fn scan(&self) -> Opening<'_, Option<Box<dyn Scan>>> {
+    fn scan(&self) -> ConnectorFuture<'_, Option<Box<dyn TargetScan>>> {
         Box::pin(T::scan(&self.config))
     }
 
-    fn journal<'a>(&'a self, name: &'a JournalName) -> Opening<'a, Option<Box<dyn Journal>>> {
+    fn journal<'a>(
+        &'a self,
+        name: &'a RemoteLogName,
+    ) -> ConnectorFuture<'a, Option<Box<dyn RemoteLog>>> {
         Box::pin(T::journal(&self.config, name))
     }
 
-    fn discover(&self) -> Opening<'_, Vec<Dataset>> {
+    fn discover(&self) -> ConnectorFuture<'_, Vec<Dataset>> {
         Box::pin(T::discover(&self.config))
     }
 }

@@ -1,41 +1,42 @@
-//! What went wrong in a connector, and what is to be done about it.
+//! Connector errors, and how the engine responds to them.
 
 use std::{error::Error, time::Duration};
 
-/// The kind of a connector's failure; it says what the engine must do.
+/// The kind of a connector error, which determines how the engine responds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum ErrorKind {
-    /// The other side cannot be reached or is down.
+    /// The server is unreachable or down.
     Unavailable,
-    /// The other side asks to slow down.
+    /// The server is rate limiting requests.
     Throttled,
-    /// The other side refuses our credentials or rights.
+    /// The server rejected the credentials, or they lack a permission.
     Auth,
-    /// The other side refuses this data.
+    /// The server rejected this data.
     Rejected,
-    /// The data cannot be put into the form that the other side needs.
+    /// The data cannot be converted to the format the server requires.
     Invalid,
-    /// Stored state (a position, a token) cannot be read; going on would lose or repeat data.
+    /// Stored state, such as a source position or a committed offset, is unreadable. Continuing
+    /// would lose or duplicate data.
     Corrupt,
-    /// A newer owner holds the lease; this one must stop.
+    /// A newer owner holds the lease, so this one must stop.
     Fenced,
-    /// A defect of ours.
+    /// A bug in Hermod.
     Internal,
 }
 
-/// What the engine does about a failure.
+/// How the engine responds to an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Policy {
-    /// Pause, keep everything buffered, try again with backoff for ever (or until `on_outage` says so).
+pub enum ErrorPolicy {
+    /// Pause, keep buffering, and retry with backoff indefinitely (or as limited by `on_outage`).
     Pause,
-    /// Try again a bounded number of times, then dead-letter the message.
+    /// Retry a limited number of times, then dead-letter the message.
     DeadLetter,
-    /// Stop the workflow and show the error.
+    /// Stop the workflow and report the error.
     Stop,
 }
 
 impl ErrorKind {
-    /// Every kind.
+    /// All kinds.
     pub const ALL: [Self; 8] = [
         Self::Unavailable,
         Self::Throttled,
@@ -47,16 +48,16 @@ impl ErrorKind {
         Self::Internal,
     ];
 
-    /// Returns what the engine does about a failure of this kind.
-    pub const fn policy(self) -> Policy {
+    /// Returns how the engine responds to an error of this kind.
+    pub const fn policy(self) -> ErrorPolicy {
         match self {
-            Self::Unavailable | Self::Throttled | Self::Auth => Policy::Pause,
-            Self::Rejected | Self::Invalid => Policy::DeadLetter,
-            Self::Corrupt | Self::Fenced | Self::Internal => Policy::Stop,
+            Self::Unavailable | Self::Throttled | Self::Auth => ErrorPolicy::Pause,
+            Self::Rejected | Self::Invalid => ErrorPolicy::DeadLetter,
+            Self::Corrupt | Self::Fenced | Self::Internal => ErrorPolicy::Stop,
         }
     }
 
-    /// Returns the kind's name as logs and metrics spell it.
+    /// Returns the name used in logs and metrics.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Unavailable => "unavailable",
@@ -71,34 +72,36 @@ impl ErrorKind {
     }
 }
 
-/// A connector's failure. The message names what failed and where, never a payload or a secret.
+/// An error from a connector. The message says what failed and where, and never contains a payload
+/// or a secret.
 #[derive(Debug, thiserror::Error)]
 #[error("{message}")]
 pub struct ConnectorError {
     kind: ErrorKind,
     message: String,
     retry_after: Option<Duration>,
-    mend: Option<String>,
+    hint: Option<String>,
     gap: bool,
     #[source]
     source: Option<Box<dyn Error + Send + Sync>>,
 }
 
 impl ConnectorError {
-    /// Makes an error of a kind.
+    /// Creates an error of the given kind.
     pub fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
         Self {
             kind,
             message: message.into(),
             retry_after: None,
-            mend: None,
+            hint: None,
             gap: false,
             source: None,
         }
     }
 
-    /// Makes the error of a source that can no longer give everything behind its position: the message names what is missing,
-    /// from where to where. The workflow stops, and goes on only after a person has decided how.
+    /// Creates the error for a source that can no longer deliver everything after its position. The
+    /// message should name the missing range. The workflow stops until a user decides how to
+    /// continue.
     pub fn gap(message: impl Into<String>) -> Self {
         Self {
             gap: true,
@@ -106,31 +109,31 @@ impl ConnectorError {
         }
     }
 
-    /// Returns whether messages are missing for good.
+    /// Returns whether messages have been permanently lost.
     pub fn is_gap(&self) -> bool {
         self.gap
     }
 
-    /// Says what mends it, such as a statement that can be copied. It stands at the end of the report.
+    /// Adds a suggested fix, such as a statement that can be copied. It is appended to the report.
     #[must_use]
-    pub fn with_mend(mut self, mend: impl Into<String>) -> Self {
-        self.mend = Some(mend.into());
+    pub fn with_mend(mut self, remedy: impl Into<String>) -> Self {
+        self.hint = Some(remedy.into());
         self
     }
 
-    /// Returns what mends it, if that is known.
+    /// Returns the suggested fix, if any.
     pub fn mend(&self) -> Option<&str> {
-        self.mend.as_deref()
+        self.hint.as_deref()
     }
 
-    /// Keeps the error that caused this one.
+    /// Sets the underlying cause.
     #[must_use]
     pub fn with_source(mut self, source: impl Into<Box<dyn Error + Send + Sync>>) -> Self {
         self.source = Some(source.into());
         self
     }
 
-    /// Says how long the other side asked to wait.
+    /// Sets the retry delay that the server requested.
     #[must_use]
     pub fn with_retry_after(mut self, wait: Duration) -> Self {
         self.retry_after = Some(wait);
@@ -142,12 +145,12 @@ impl ConnectorError {
         self.kind
     }
 
-    /// Returns how long the other side asked to wait, if it did.
+    /// Returns the retry delay that the server requested, if any.
     pub fn retry_after(&self) -> Option<Duration> {
         self.retry_after
     }
 
-    /// Returns the message with the messages of all causes and what mends it, for logs and dead letters.
+    /// Returns the message followed by its causes and the suggested fix, for logs and dead letters.
     pub fn report(&self) -> String {
         let mut text = self.message.clone();
         let mut cause = self.source();
@@ -159,9 +162,9 @@ impl ConnectorError {
             }
             cause = error.source();
         }
-        if let Some(mend) = &self.mend {
-            text.push_str("; to mend it: ");
-            text.push_str(mend);
+        if let Some(remedy) = &self.hint {
+            text.push_str("; to fix it: ");
+            text.push_str(remedy);
         }
         text
     }

@@ -8,13 +8,14 @@ use serde_json::Number;
 
 use crate::lossless::exponent_ranges;
 
-/// The original notations of a text's numbers, in order of appearance, by their normalized form.
+/// The original notations of a document's numbers, in order of appearance, keyed by their
+/// normalized form.
 #[derive(Debug)]
 pub(crate) struct ExponentNotations(HashMap<String, Vec<String>>);
 
 impl ExponentNotations {
-    /// Collects them from valid JSON; `None` if normalizing changes nothing.
-    pub(crate) fn of(json: &[u8]) -> Option<Self> {
+    /// Collects the notations in valid JSON. Returns `None` if normalization would change nothing.
+    pub(crate) fn from_json(json: &[u8]) -> Option<Self> {
         let is_exponent = |pair: &[u8]| pair[0].is_ascii_digit() && matches!(pair[1], b'e' | b'E');
         if !json.windows(2).any(is_exponent) {
             return None;

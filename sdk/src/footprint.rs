@@ -1,9 +1,10 @@
-//! Estimates the memory that a JSON text takes once it is parsed, without parsing it.
+//! Estimates how much memory a JSON document needs once parsed, without parsing it.
 
-/// Memory limit of one parsed payload (I9). `[0,0,…]` takes 50 times its length, and compresses to almost nothing.
+/// Memory limit for one parsed payload (I9). `[0,0,…]` takes 50 times its length, and compresses to
+/// almost nothing.
 pub(crate) const PARSED_BYTES_MAX: usize = 512 << 20;
 
-/// Memory of a value, and the additional memory of an object's member and of an array or object.
+/// Memory used per value, plus the overhead per object member and per array or object.
 const VALUE_BYTES: usize = 96;
 const MEMBER_BYTES: usize = 64;
 const CONTAINER_BYTES: usize = 384;
@@ -39,12 +40,12 @@ mod tests {
     use crate::Payload;
 
     #[test]
-    fn i9_a_payload_with_too_many_values_is_not_parsed() {
+    fn i9_payload_with_too_many_values_is_not_parsed() {
         let zeros = "0,".repeat(6_000_000);
         let mut dense = Payload::from(format!("[{zeros}0]"));
         let error = dense.value().unwrap_err().to_string();
         assert!(error.contains("more than 512 MiB"), "{error}");
-        // The same bytes in a string, behind an escaped quote, are one value.
+        // The same bytes inside a string, after an escaped quote, count as one value.
         assert!(Payload::from(format!(r#"["\"{zeros}"]"#)).value().is_ok());
     }
 }

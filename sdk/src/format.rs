@@ -1,4 +1,4 @@
-//! How sinks put a message into text.
+//! Output formats for messages written by sinks.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
@@ -8,58 +8,60 @@ use serde_json::value::RawValue;
 
 use crate::{Message, Operation};
 
-/// What a sink writes of a message.
+/// The output format of a message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum Format {
-    /// The payload as it came.
+#[schemars(rename = "Format")]
+pub enum OutputFormat {
+    /// The payload only, unchanged.
     #[default]
     Payload,
-    /// The whole message as one JSON object.
+    /// The whole message as a JSON object.
     Json,
 }
 
-/// A message cannot be put into the format; it is `Rejected`.
+/// Error returned when a message cannot be written in a format. The message is `Rejected`.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum FormatError {
-    /// The payload has line breaks and is not JSON, so it cannot stand on one line.
+pub enum OutputFormatError {
+    /// The payload contains line breaks and is not JSON, so it cannot be written as one line.
     #[error(
         "payload has a line break and is not JSON, so it cannot be written as one line; use `format: json`"
     )]
     NotOneLine,
 }
 
-impl Format {
-    /// Returns the message as one line without its line break.
+impl OutputFormat {
+    /// Formats the message as one line, without a trailing newline.
     ///
     /// # Errors
-    /// [`FormatError::NotOneLine`] for a payload that cannot stand on one line.
-    pub fn line(self, message: &Message) -> Result<Bytes, FormatError> {
+    /// [`OutputFormatError::NotOneLine`] if the payload cannot be written as one line.
+    pub fn line(self, message: &Message) -> Result<Bytes, OutputFormatError> {
         match self {
             Self::Payload => {
                 let bytes = message.payload.bytes();
                 if memchr::memchr2(b'\n', b'\r', &bytes).is_some() {
                     compact(&bytes)
                         .map(Bytes::from)
-                        .ok_or(FormatError::NotOneLine)
+                        .ok_or(OutputFormatError::NotOneLine)
                 } else {
                     Ok(bytes)
                 }
             }
-            Self::Json => Ok(Bytes::from(document(message))),
+            Self::Json => Ok(Bytes::from(message_to_json(message))),
         }
     }
 
-    /// Returns the message as a body of its own, line breaks allowed.
+    /// Formats the message as a standalone body, which may contain line breaks.
     pub fn body(self, message: &Message) -> Bytes {
         match self {
             Self::Payload => message.payload.bytes(),
-            Self::Json => Bytes::from(document(message)),
+            Self::Json => Bytes::from(message_to_json(message)),
         }
     }
 }
 
-/// Returns JSON text without white space between tokens; number text, key order and duplicate keys stay.
+/// Removes whitespace between JSON tokens, preserving number notation, key order and duplicate
+/// keys.
 fn compact(text: &[u8]) -> Option<Vec<u8>> {
     serde_json::from_slice::<&RawValue>(text).ok()?;
     let mut out = Vec::with_capacity(text.len());
@@ -78,16 +80,16 @@ fn compact(text: &[u8]) -> Option<Vec<u8>> {
     Some(out)
 }
 
-/// The whole message as a JSON object on one line. Bytes that are JSON stand under their name, other text
-/// under `NAME_text`, other bytes under `NAME_base64`.
-fn document(message: &Message) -> Vec<u8> {
-    let text = serde_json::to_vec(&Document(message)).unwrap_or_default();
+/// Serializes the whole message as a single-line JSON object. Byte fields are written as `NAME` if
+/// they are JSON, as `NAME_text` if they are other text, and as `NAME_base64` otherwise.
+fn message_to_json(message: &Message) -> Vec<u8> {
+    let text = serde_json::to_vec(&MessageDocument(message)).unwrap_or_default();
     compact(&text).unwrap_or(text)
 }
 
-struct Document<'a>(&'a Message);
+struct MessageDocument<'a>(&'a Message);
 
-impl Serialize for Document<'_> {
+impl Serialize for MessageDocument<'_> {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let message = self.0;
         let mut map = serializer.serialize_map(None)?;
@@ -145,20 +147,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_payload_of_several_lines_becomes_compact_json_with_numbers_unchanged() {
+    fn compacts_multiline_json_and_preserves_numbers() {
         let message = Message::new(
             "1",
             "{\n \"b\": 1E400,\r\n \"a\": \"x \\\" \\\\\", \"b\": 0.10 }",
         );
-        let line = Format::Payload.line(&message).unwrap();
+        let line = OutputFormat::Payload.line(&message).unwrap();
         assert_eq!(line, r#"{"b":1E400,"a":"x \" \\","b":0.10}"#);
     }
 
     #[test]
-    fn text_of_several_lines_is_refused_as_payload_and_quoted_as_json() {
+    fn multiline_text_is_rejected_as_payload_and_quoted_as_json() {
         let message = Message::new("1", "one\ntwo");
-        assert_eq!(Format::Payload.line(&message), Err(FormatError::NotOneLine));
-        let line = Format::Json.line(&message).unwrap();
+        assert_eq!(
+            OutputFormat::Payload.line(&message),
+            Err(OutputFormatError::NotOneLine)
+        );
+        let line = OutputFormat::Json.line(&message).unwrap();
         assert_eq!(
             line,
             r#"{"id":"1","payload_text":"one\ntwo","ingest_time_ms":0}"#
@@ -166,9 +171,9 @@ mod tests {
     }
 
     #[test]
-    fn binary_stands_as_base64() {
+    fn binary_payload_is_base64_encoded() {
         let message = Message::new("1", vec![0xff, 0x00]);
-        let line = Format::Json.line(&message).unwrap();
+        let line = OutputFormat::Json.line(&message).unwrap();
         assert_eq!(
             line,
             r#"{"id":"1","payload_base64":"/wA=","ingest_time_ms":0}"#

@@ -1,24 +1,24 @@
-//! Sinks that write through other sinks.
+//! Sink groups: sinks that delegate to other sinks.
 
 use std::sync::Arc;
 
 use crate::{
-    ConnectorConfig, ConnectorError, ErrorKind, Repeats, Sink, SinkContext, SinkFactory, Spec,
-    Text, entry::Opening,
+    ConnectorConfig, ConnectorError, ConnectorSpec, DeliveryGuarantee, ErrorKind, Sink,
+    SinkContext, SinkFactory, Text, entry::ConnectorFuture,
 };
 
-/// A sink that another one writes through.
+/// A member of a sink group.
 #[derive(Clone)]
 #[non_exhaustive]
-pub struct Member {
-    /// Its id.
+pub struct SinkGroupMember {
+    /// The sink's ID.
     pub id: Text,
-    /// Opens it.
+    /// The sink's factory.
     pub factory: Arc<dyn SinkFactory>,
 }
 
-impl Member {
-    /// Makes one.
+impl SinkGroupMember {
+    /// Creates a member.
     pub fn new(id: impl Into<Text>, factory: Arc<dyn SinkFactory>) -> Self {
         Self {
             id: id.into(),
@@ -27,18 +27,18 @@ impl Member {
     }
 }
 
-/// Where a configuration names another sink.
+/// A reference to another sink in a group's configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct MemberId {
+pub struct SinkMemberRef {
     /// JSON pointer within the configuration.
     pub pointer: String,
-    /// The id that stands there.
+    /// The referenced sink's ID.
     pub id: Text,
 }
 
-impl MemberId {
-    /// Makes one.
+impl SinkMemberRef {
+    /// Creates a reference.
     pub fn new(pointer: impl Into<String>, id: impl Into<Text>) -> Self {
         Self {
             pointer: pointer.into(),
@@ -47,53 +47,53 @@ impl MemberId {
     }
 }
 
-/// The configuration of a sink that writes through others, which it names by their ids.
+/// The configuration of a sink that delegates to other sinks, which it references by ID.
 pub trait SinkGroup: ConnectorConfig {
-    /// Its self-description.
-    const SPEC: Spec;
+    /// The connector's description.
+    const SPEC: ConnectorSpec;
 
-    /// Returns the sinks that it names.
-    fn members(&self) -> Vec<MemberId>;
+    /// Returns the referenced sinks.
+    fn members(&self) -> Vec<SinkMemberRef>;
 
-    /// Puts it over them, in the order of [`members`](Self::members).
-    fn over(&self, members: Vec<Member>) -> Arc<dyn SinkFactory>;
+    /// Binds the group to its members, given in the order of [`members`](Self::members).
+    fn over(&self, members: Vec<SinkGroupMember>) -> Arc<dyn SinkFactory>;
 }
 
-/// A group whose members nobody has looked up yet.
-pub(crate) struct Apart<T>(pub(crate) T);
+/// A group whose members have not been resolved yet.
+pub(crate) struct UnboundSinkGroup<T>(pub(crate) T);
 
-impl<T: SinkGroup> Apart<T> {
-    fn refusal() -> ConnectorError {
+impl<T: SinkGroup> UnboundSinkGroup<T> {
+    fn unbound_error() -> ConnectorError {
         let message = format!(
-            "the sinks that `{}` writes through are not known here",
+            "the member sinks of `{}` are not available in this context",
             T::SPEC.kind
         );
         ConnectorError::new(ErrorKind::Invalid, message)
     }
 }
 
-impl<T: SinkGroup> SinkFactory for Apart<T> {
-    fn spec(&self) -> Spec {
+impl<T: SinkGroup> SinkFactory for UnboundSinkGroup<T> {
+    fn spec(&self) -> ConnectorSpec {
         T::SPEC
     }
 
-    fn repeats(&self) -> Repeats {
+    fn repeats(&self) -> DeliveryGuarantee {
         T::SPEC.repeats
     }
 
-    fn open(&self, _: SinkContext) -> Opening<'_, Box<dyn Sink>> {
-        Box::pin(async { Err(Self::refusal()) })
+    fn open(&self, _: SinkContext) -> ConnectorFuture<'_, Box<dyn Sink>> {
+        Box::pin(async { Err(Self::unbound_error()) })
     }
 
-    fn probe(&self) -> Opening<'_, ()> {
-        Box::pin(async { Err(Self::refusal()) })
+    fn probe(&self) -> ConnectorFuture<'_, ()> {
+        Box::pin(async { Err(Self::unbound_error()) })
     }
 
-    fn members(&self) -> Vec<MemberId> {
+    fn members(&self) -> Vec<SinkMemberRef> {
         self.0.members()
     }
 
-    fn over(&self, members: Vec<Member>) -> Option<Arc<dyn SinkFactory>> {
+    fn over(&self, members: Vec<SinkGroupMember>) -> Option<Arc<dyn SinkFactory>> {
         Some(self.0.over(members))
     }
 }

@@ -1,13 +1,14 @@
-//! What the engine that a sink runs in has for it.
+//! Services that the engine provides to its sinks.
 
-use crate::Broadcasts;
+use crate::BroadcastRegistry;
 
-/// What an engine lends to its sinks. There is one for each engine, never one for the process: several nodes may live in it.
+/// Services that an engine provides to its sinks. They are per engine, not per process, because a
+/// process can host several nodes.
 ///
-/// A clone is cheap, and is the same.
+/// Clones are cheap and share the same state.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
-pub struct Host {
-    /// The streams that are read at Hermod itself.
-    pub broadcasts: Broadcasts,
+pub struct SinkHost {
+    /// The event streams served by Hermod itself.
+    pub broadcasts: BroadcastRegistry,
 }

@@ -1,4 +1,4 @@
-//! An ordered log of entries in another system, which one owner writes at a time: what a buffer on an existing engine is made of.
+//! Remote logs: ordered, single-writer logs in an external system, which back remote buffers.
 
 use std::ops::Range;
 
@@ -7,18 +7,19 @@ use bytes::Bytes;
 
 use crate::{ConnectorError, Text};
 
-/// Which journal is wanted.
+/// Identifies a workflow's remote log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct JournalName {
-    /// Id of the workflow whose messages it has. No other workflow has a journal of that name.
+pub struct RemoteLogName {
+    /// ID of the workflow whose messages it holds. Each workflow has its own remote log.
     pub workflow: Text,
-    /// How many servers are to have a copy, where the journal is made anew; without it the system decides.
+    /// Replication factor to use if the log has to be created. If unset, the external system's
+    /// default applies.
     pub copies: Option<u8>,
 }
 
-impl JournalName {
-    /// Names the journal of a workflow.
+impl RemoteLogName {
+    /// Identifies the remote log of a workflow.
     pub fn new(workflow: impl Into<Text>, copies: Option<u8>) -> Self {
         Self {
             workflow: workflow.into(),
@@ -27,20 +28,21 @@ impl JournalName {
     }
 }
 
-/// What a system promises of an entry that it has confirmed.
+/// The durability that an external system guarantees for an acknowledged entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct JournalPromise {
-    /// How many servers have a copy. A majority of them has it when it is confirmed.
+pub struct RemoteLogDurability {
+    /// Replication factor. An entry is acknowledged once a majority of the replicas has it.
     pub copies: u32,
-    /// Whether it is on the disk of each of them by then; else a loss of power that meets a majority at once may take it.
+    /// Whether those replicas have synced the entry to disk by then. If not, a simultaneous power
+    /// loss on a majority can lose it.
     pub is_synced: bool,
-    /// How the system keeps it, for people: a sentence without a full stop.
+    /// Human-readable description of the guarantee, as a sentence without a final period.
     pub words: String,
 }
 
-impl JournalPromise {
-    /// Makes one.
+impl RemoteLogDurability {
+    /// Creates a durability guarantee.
     pub fn new(copies: u32, is_synced: bool, words: impl Into<String>) -> Self {
         Self {
             copies,
@@ -50,55 +52,61 @@ impl JournalPromise {
     }
 }
 
-/// A journal that this process owns: whoever opens it next takes it away.
+/// A remote log that this process owns. Opening it again, from any process, fences the current
+/// owner.
 #[async_trait]
-pub trait Journal: Send {
-    /// Returns the longest entry that it takes, in bytes.
+pub trait RemoteLog: Send {
+    /// Returns the maximum entry size, in bytes.
     fn entry_bytes_max(&self) -> usize;
 
-    /// Returns what holds of an entry that was confirmed.
-    fn promise(&self) -> JournalPromise;
+    /// Returns the durability of acknowledged entries.
+    fn promise(&self) -> RemoteLogDurability;
 
-    /// Returns the next entries that earlier owners have written, each with its number, beginning with the oldest; none at their
-    /// end. Nothing is appended before that.
+    /// Returns the next entries written by previous owners, oldest first, each with its sequence
+    /// number. Returns an empty vector at the end, which must be reached before anything is
+    /// appended.
     ///
     /// # Errors
-    /// As [`append`](Self::append). Reading goes on where it was.
+    /// See [`append`](Self::append). Reading resumes where it left off.
     async fn read(&mut self) -> Result<Vec<(u64, Bytes)>, ConnectorError>;
 
-    /// Returns a number that no entry behind has passed: what is appended from here on has this one or a higher.
+    /// Returns the end of the log: every entry appended from now on has this sequence number or a
+    /// higher one.
     ///
     /// # Errors
-    /// As [`append`](Self::append).
+    /// See [`append`](Self::append).
     async fn end(&mut self) -> Result<u64, ConnectorError>;
 
-    /// Adds entries, and returns once all of them are confirmed.
+    /// Appends entries and returns once all of them are acknowledged.
     ///
     /// # Errors
-    /// An outage: the same call is repeated until it succeeds, and no entry stands there twice. [`ErrorKind::Fenced`](crate::ErrorKind::Fenced)
-    /// once another one has taken the journal over: nothing can be appended any more.
+    /// After an outage error, the same call is retried until it succeeds, without duplicating
+    /// entries. After [`ErrorKind::Fenced`](crate::ErrorKind::Fenced), another owner has taken over
+    /// the log and nothing more can be appended.
     async fn append(&mut self, entries: &[Bytes]) -> Result<(), ConnectorError>;
 
-    /// Lets go of all entries before a number.
+    /// Discards all entries before a sequence number.
     ///
     /// # Errors
-    /// As [`append`](Self::append).
+    /// See [`append`](Self::append).
     async fn forget(&mut self, before: u64) -> Result<(), ConnectorError>;
 
-    /// Returns a way to read the journal at any place while it is written, where there is one. It may be used on another runtime.
-    fn reader(&self) -> Option<Box<dyn JournalReader>> {
+    /// Returns a reader for random access while the log is being written, if supported. It may be
+    /// used on another runtime.
+    fn reader(&self) -> Option<Box<dyn RemoteLogReader>> {
         None
     }
 }
 
-/// Reads what has been confirmed in a journal.
+/// Reads acknowledged entries from a remote log.
 #[async_trait]
-pub trait JournalReader: Send {
-    /// Returns the first entries of a range, each with its number, and hardly more than `most`; none only if none is in the range, which
-    /// ends no later than the journal.
+pub trait RemoteLogReader: Send {
+    /// Returns the first entries of a range, each with its sequence number; `most` is a soft limit.
+    /// The result is empty only if the range has no entries. The range must not extend past the end
+    /// of the log.
     ///
     /// # Errors
-    /// As [`Journal::append`].
+    /// See [`RemoteLog::append`].
     async fn read(
         &mut self,
         range: Range<u64>,

@@ -1,11 +1,12 @@
 //! Contracts between Hermod's engine and its connectors.
 //!
-//! A connector turns an outside system into messages ([`Source`], [`PushSource`]) or messages into effects
-//! ([`Sink`]). It describes itself by a [`Spec`] and a config struct whose JSON Schema drives validation,
-//! forms and reference pages, and it is registered by one line, a [`SourceEntry`] or a [`SinkEntry`].
+//! A connector reads messages from an external system ([`Source`], [`PushSource`]) or writes them
+//! to one ([`Sink`]). It describes itself with a [`ConnectorSpec`] and a config struct whose JSON
+//! Schema drives validation, forms and reference pages. Registering it takes one line: a
+//! [`SourceEntry`] or a [`SinkEntry`].
 //!
-//! What this crate is not: it holds no engine, no log and no runtime. It is small and stable, so that
-//! connectors can live outside of this workspace.
+//! This crate contains no engine, log or runtime. It is kept small and stable so that connectors
+//! can live outside this workspace.
 //!
 //! ```
 //! use hermod_sdk::{Message, Operation};
@@ -16,7 +17,9 @@
 
 pub mod access;
 mod broadcast;
+mod capabilities;
 mod cause;
+mod compat;
 mod config;
 mod date;
 mod decimal;
@@ -28,7 +31,6 @@ mod error;
 mod exponents;
 mod footprint;
 mod format;
-mod fresh;
 mod group;
 mod host;
 mod journal;
@@ -36,22 +38,22 @@ mod lookup;
 mod lossless;
 mod media_type;
 mod message;
+mod new_defaults;
 mod path;
 mod payload;
 mod position;
 mod push;
 mod read_back;
 mod reference;
-mod running;
+mod row_schema;
 mod schema;
 mod secret;
-mod shape;
 mod sink;
 mod size;
 mod source;
+mod source_status;
 mod spec;
-mod spelling;
-mod terms;
+mod suggest;
 mod text_file;
 mod trace_context;
 mod transform;
@@ -60,48 +62,58 @@ mod transform;
 pub mod testkit;
 
 pub use broadcast::{
-    Admits, Broadcast, Broadcasts, Event, EventId, NotAnEventId, Offer, Received, Reception,
+    BroadcastEvent, BroadcastOptions, BroadcastPublisher, BroadcastRegistry, BroadcastSubscription,
+    EventId, ParseEventIdError, ReceivedEvents, SubscriberAuthorizer,
 };
 pub use bytestring::ByteString as Text;
+pub use capabilities::{
+    ResumeMode, SinkCapabilities, SinkOrdering, SourceCapabilities, TRANSACTION_BYTES_MAX,
+    UnflushedLimits,
+};
 pub use cause::cause_of_request;
-pub use config::{ConnectorConfig, Problem, Problems, coerce, schema_of, validate};
-pub use date::date_of;
+#[doc(hidden)]
+pub use compat::*;
+pub use config::{ConfigProblem, ConfigProblems, ConnectorConfig, coerce, schema_of, validate};
+pub use date::civil_from_days;
 pub use decimal::{Decimal, exact_double, exact_float};
-pub use detail::{Outlet, Row, TableEvent, TableEventKind};
-pub use discovery::{Dataset, Finding, Weight};
+pub use detail::{RowMetadata, StepOutput, TableEvent, TableEventKind};
+pub use discovery::{Dataset, FindingSeverity, PreflightFinding};
 pub use duration::parse_duration;
 pub use entry::{
     SinkEntry, SinkFactory, SourceEntry, SourceFactory, SourceOpener, sink_factory, source_factory,
 };
-pub use error::{ConnectorError, ErrorKind, Policy};
-pub use format::{Format, FormatError};
-pub use fresh::{complete_new, give_nothing_new, spell_out};
-pub use group::{Member, MemberId, SinkGroup};
-pub use host::Host;
-pub use journal::{Journal, JournalName, JournalPromise, JournalReader};
-pub use lookup::{Fact, Lookup, Question};
+pub use error::{ConnectorError, ErrorKind, ErrorPolicy};
+pub use format::{OutputFormat, OutputFormatError};
+pub use group::{SinkGroup, SinkGroupMember, SinkMemberRef};
+pub use host::SinkHost;
+pub use journal::{RemoteLog, RemoteLogDurability, RemoteLogName, RemoteLogReader};
+pub use lookup::{Lookup, LookupQuery, LookupResult};
 pub use lossless::{NESTING_MAX, nests_too_deep, parse_json, parse_number, parse_stored_json};
 pub use media_type::is_json_type;
-pub use message::{Message, Metadata, Operation};
+pub use message::{Message, MessageMetadata, Operation};
+pub use new_defaults::{apply_new_defaults, pin_original_defaults, remove_new_defaults};
 pub use path::{FieldPath, PathError, get_path, path_prefix, set_path};
-pub use payload::{NotChangeable, NotJson, Payload};
+pub use payload::{Payload, PayloadModifyError, PayloadParseError};
 pub use position::{Position, PositionError, TypedPosition};
-pub use push::{PushConnector, PushProtocol, PushSource, Refusal, RefusalKind, Request};
-pub use read_back::{Kept, ReadBack, Scan};
+pub use push::{
+    PushConnector, PushProtocol, PushRejection, PushRejectionKind, PushRequest, PushSource,
+};
+pub use read_back::{ReadBack, ReadBackMessage, TargetScan};
 pub use reference::{ReferenceKey, reference_keys};
-pub use running::{Gauge, SnapshotProgress, SourceCommand, SourceReport};
-pub use schema::words;
+pub use row_schema::{Column, ColumnKind, RowSchema, fingerprint};
+pub use schema::enum_values;
 pub use secret::{Secret, SecretError};
-pub use shape::{Column, ColumnKind, Shape, fingerprint};
 pub use sink::{
-    Batch, BatchSize, Committed, Outcome, Record, Sink, SinkConnector, SinkContext, Tenure, Token,
-    Written,
+    Batch, BatchSize, BatchToken, CommittedOffset, RecordOutcome, Sink, SinkConnector, SinkContext,
+    SinkOwnership, SinkRecord, SinkWriteResult,
 };
 pub use size::parse_size;
-pub use source::{Read, ReadLimit, Source, SourceBatch, SourceConnector, SourceContext};
-pub use spec::{Confirms, Locality, Repeats, Spec, Stability};
-pub use spelling::nearest;
-pub use terms::{Order, Resumes, SinkTerms, SourceTerms, TRANSACTION_BYTES_MAX, Uncommitted};
+pub use source::{ReadLimit, ReadOutcome, Source, SourceBatch, SourceConnector, SourceContext};
+pub use source_status::{SnapshotProgress, SourceCommand, SourceGauge, SourceReport};
+pub use spec::{
+    ConnectorLocality, ConnectorSpec, ConnectorStability, DeliveryGuarantee, SinkDurability,
+};
+pub use suggest::nearest;
 pub use text_file::{decode_text, read_text};
 pub use trace_context::TraceContext;
-pub use transform::{Outputs, Transform, TransformError};
+pub use transform::{Transform, TransformError, TransformOutputs};

@@ -1,24 +1,26 @@
-//! Facts that a workflow asks for while messages pass: what stands elsewhere under a key.
+//! Enrichment lookups: fetching records by key from an external system as messages pass through a
+//! workflow.
 
 use async_trait::async_trait;
 use serde_json::Value;
 
-use crate::{ConnectorError, Problems};
+use crate::{ConfigProblems, ConnectorError};
 
-/// What is asked of a source, but for the keys.
+/// Describes a lookup, apart from the keys.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Question {
-    /// Names of the columns or fields in which a key stands there, one for each of its values.
+pub struct LookupQuery {
+    /// Names of the columns or fields to match, one for each value of a key.
     pub by: Vec<String>,
-    /// A statement in which `$1`, `$2`, … stand for the values of a key, for databases.
+    /// For databases, a statement with the placeholders `$1`, `$2`, … for the values of a key.
     pub query: Option<String>,
-    /// What follows the address, with `{1}`, `{2}`, … for the values of a key, for web services.
+    /// For web services, a path appended to the URL, with the placeholders `{1}`, `{2}`, … for the
+    /// values of a key.
     pub path: Option<String>,
 }
 
-impl Question {
-    /// Asks for what stands under these names.
+impl LookupQuery {
+    /// Creates a lookup that matches on these columns or fields.
     pub fn by(names: impl IntoIterator<Item = impl Into<String>>) -> Self {
         Self {
             by: names.into_iter().map(Into::into).collect(),
@@ -26,14 +28,14 @@ impl Question {
         }
     }
 
-    /// Asks by a statement.
+    /// Sets the SQL statement.
     #[must_use]
     pub fn with_query(mut self, query: impl Into<String>) -> Self {
         self.query = Some(query.into());
         self
     }
 
-    /// Asks at an address.
+    /// Sets the URL path.
     #[must_use]
     pub fn with_path(mut self, path: impl Into<String>) -> Self {
         self.path = Some(path.into());
@@ -41,37 +43,37 @@ impl Question {
     }
 }
 
-/// What stands under a key.
+/// The result of looking up one key.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
-pub enum Fact {
-    /// A row, a record, a document.
+pub enum LookupResult {
+    /// The matching row, record or document.
     Found(Value),
-    /// Nothing.
+    /// No match.
     Nothing,
-    /// The key is none that can be asked for; why, without the key.
+    /// The key is invalid. Holds the reason, which must not include the key.
     Refused(String),
 }
 
-/// Answers questions of one form.
+/// Executes a prepared lookup.
 #[async_trait]
 pub trait Lookup: Send + Sync {
-    /// Returns what stands under each key, in the order of the keys. A key has as many values as the question has names or places;
-    /// they are texts, numbers and truth values.
+    /// Returns the result for each key, in the same order. A key has one value for each of the
+    /// query's names or placeholders; values are strings, numbers or booleans.
     ///
     /// # Errors
-    /// A kind with the policy `Pause` has the same keys asked for again later, for as long as it takes. One with `DeadLetter` says
-    /// that none of these keys can be asked for.
+    /// After an error with the policy `Pause`, the same keys are retried indefinitely. An error
+    /// with the policy `DeadLetter` means that none of these keys can be looked up.
     ///
     /// # Cancel safety
-    /// Dropping the future leaves nothing behind that a later call could meet.
-    async fn find(&self, keys: &[Vec<Value>]) -> Result<Vec<Fact>, ConnectorError>;
+    /// Dropping the future leaves no state behind that could affect a later call.
+    async fn find(&self, keys: &[Vec<Value>]) -> Result<Vec<LookupResult>, ConnectorError>;
 }
 
-/// Says that nobody can ask a kind of source or sink.
-pub(crate) fn unasked(kind: &str) -> Problems {
-    let mut problems = Problems::default();
-    let message = format!("`{kind}` cannot be asked; `file`, `http` and `sql_query` can");
+/// Returns the validation error for a connector type that does not support lookups.
+pub(crate) fn lookup_unsupported(kind: &str) -> ConfigProblems {
+    let mut problems = ConfigProblems::default();
+    let message = format!("`{kind}` does not support lookups; use `file`, `http` or `sql_query`");
     problems.add("/source", message);
     problems
 }

@@ -5,27 +5,29 @@ use std::{collections::HashSet, ops::Range};
 use serde::Deserialize as _;
 use serde_json::{Number, Value, value::RawValue};
 
-/// Longest pointer that is told, in characters: keys are as long as who sends them likes (I9).
+/// Maximum reported length of a JSON pointer, in characters. The sender controls the length of keys
+/// (I9).
 const POINTER_CHARS_MAX: usize = 256;
 
-/// Names that `serde_json` uses for itself; an object with one of them is not read as what it is.
+/// Prefix of keys that `serde_json` uses internally. An object with such a key is misinterpreted.
 const RESERVED: &str = "$serde_json::private::";
 
-/// Most lists and objects within each other that are read. It is the limit of `serde_json`, which keeps its own stack
-/// from running over (I9).
+/// Maximum nesting depth of arrays and objects. This is the limit `serde_json` uses to prevent a
+/// stack overflow (I9).
 pub const NESTING_MAX: usize = 127;
 
-/// Returns whether a text is JSON, as far as it goes, that is nested deeper than [`NESTING_MAX`]: its fields cannot be read.
+/// Returns whether the input is JSON, possibly truncated, that is nested deeper than
+/// [`NESTING_MAX`], so that its fields cannot be read.
 pub fn nests_too_deep(text: &[u8]) -> bool {
-    let is_begin = |byte: &u8| matches!(byte, b'{' | b'[');
-    if text.iter().filter(|byte| is_begin(byte)).count() <= NESTING_MAX {
+    let is_opening = |byte: &u8| matches!(byte, b'{' | b'[');
+    if text.iter().filter(|byte| is_opening(byte)).count() <= NESTING_MAX {
         return false;
     }
-    let (mut at, mut depth) = (0, 0_usize);
-    while let Some(byte) = text.get(at) {
+    let (mut offset, mut depth) = (0, 0_usize);
+    while let Some(byte) = text.get(offset) {
         match byte {
             b'"' => {
-                at = string_end(text, at);
+                offset = string_end(text, offset);
                 continue;
             }
             b'{' | b'[' => depth += 1,
@@ -33,32 +35,33 @@ pub fn nests_too_deep(text: &[u8]) -> bool {
             _ => {}
         }
         if depth > NESTING_MAX {
-            // This reads no deeper for being nested, and other text may have any number of brackets.
+            // Other text can contain any number of brackets, so check that this is JSON. Parsing a
+            // `RawValue` does not recurse.
             let read = serde_json::from_slice::<&RawValue>(text);
             return read.map_or_else(|error| error.is_eof(), |_| true);
         }
-        at += 1;
+        offset += 1;
     }
     false
 }
 
-/// A byte-order mark, which some programs write in front of JSON.
-const MARK: &[u8] = b"\xef\xbb\xbf";
+/// The UTF-8 byte order mark, which some programs write before JSON.
+const UTF8_BOM: &[u8] = b"\xef\xbb\xbf";
 
-/// Parses JSON. Numbers keep all their digits; an exponent is normalized (`1E5` becomes `1e+5`).
+/// Parses JSON. Numbers keep all their digits; exponents are normalized (`1E5` becomes `1e+5`).
 ///
 /// # Errors
-/// What `serde_json` says of text that is not one JSON document.
+/// Fails if the input is not a single JSON document.
 pub fn parse_json(text: &[u8]) -> Result<Value, serde_json::Error> {
-    let text = text.strip_prefix(MARK).unwrap_or(text);
+    let text = text.strip_prefix(UTF8_BOM).unwrap_or(text);
     serde_json::from_slice(text)
 }
 
-/// Reads JSON that this program has written, as [`parse_json`] does, however deep it is nested: how deep it may be was
-/// settled when it was taken, and what was taken has to be read again.
+/// Parses JSON that Hermod wrote itself, like [`parse_json`] but without a depth limit. The depth
+/// was checked at ingest, and accepted data must remain readable.
 ///
 /// # Errors
-/// What `serde_json` says of text that is not one JSON document.
+/// Fails if the input is not a single JSON document.
 pub fn parse_stored_json(text: &[u8]) -> Result<Value, serde_json::Error> {
     let mut parser = serde_json::Deserializer::from_slice(text);
     parser.disable_recursion_limit();
@@ -72,122 +75,123 @@ pub fn parse_number(text: &str) -> Option<Number> {
     serde_json::from_str(text).ok()
 }
 
-/// Returns where the numbers with an exponent are in valid JSON.
+/// Returns the byte ranges of the numbers that have an exponent in valid JSON.
 pub(crate) fn exponent_ranges(text: &[u8]) -> Vec<Range<usize>> {
-    Scan::of(text).exponents
+    JsonScan::from_json(text).exponents
 }
 
-/// Returns the pointer to the first key that stands twice in its object, or that cannot be kept for its name.
-pub(crate) fn key_twice(text: &[u8], value: &Value) -> Option<String> {
-    let scan = Scan::of(text);
-    // As many members as were written: each of them is there.
-    if !scan.odd && scan.members == members(value) {
+/// Returns a pointer to the first key that is duplicated in its object or has a reserved name.
+pub(crate) fn find_duplicate_key(text: &[u8], value: &Value) -> Option<String> {
+    let scan = JsonScan::from_json(text);
+    // If the value has as many members as the text, none was dropped.
+    if !scan.has_special_key && scan.members == count_members(value) {
         return None;
     }
-    search(text)
+    search_duplicate_key(text)
 }
 
-fn members(value: &Value) -> usize {
+fn count_members(value: &Value) -> usize {
     match value {
-        Value::Array(items) => items.iter().map(members).sum(),
-        Value::Object(fields) => fields.len() + fields.values().map(members).sum::<usize>(),
+        Value::Array(items) => items.iter().map(count_members).sum(),
+        Value::Object(fields) => fields.len() + fields.values().map(count_members).sum::<usize>(),
         _ => 0,
     }
 }
 
-/// What one pass over valid JSON text finds.
+/// The result of a single pass over valid JSON text.
 #[derive(Default)]
-struct Scan {
-    /// Members of all objects.
+struct JsonScan {
+    /// Total number of members in all objects.
     members: usize,
-    /// Where the numbers with an exponent are.
+    /// Byte ranges of the numbers that have an exponent.
     exponents: Vec<Range<usize>>,
-    /// Whether a key is spelled so that counting does not do.
-    odd: bool,
+    /// Whether a key has escapes or starts with `$`, in which case counting members is not enough.
+    has_special_key: bool,
 }
 
-impl Scan {
-    fn of(text: &[u8]) -> Self {
+impl JsonScan {
+    fn from_json(text: &[u8]) -> Self {
         let mut scan = Self::default();
-        let mut at = 0;
-        while at < text.len() {
-            match text[at] {
+        let mut offset = 0;
+        while offset < text.len() {
+            match text[offset] {
                 b'"' => {
-                    let end = string_end(text, at);
+                    let end = string_end(text, offset);
                     if is_key(text, end) {
-                        let name = &text[at + 1..end];
+                        let name = &text[offset + 1..end];
                         scan.members += 1;
-                        scan.odd |= name.first() == Some(&b'$') || name.contains(&b'\\');
+                        scan.has_special_key |=
+                            name.first() == Some(&b'$') || name.contains(&b'\\');
                     }
-                    at = end;
+                    offset = end;
                 }
                 b'-' | b'0'..=b'9' => {
                     let part =
                         |byte: &u8| matches!(byte, b'0'..=b'9' | b'+' | b'-' | b'.' | b'e' | b'E');
-                    let length = text[at..].iter().take_while(|byte| part(byte)).count();
-                    let number = &text[at..at + length];
+                    let length = text[offset..].iter().take_while(|byte| part(byte)).count();
+                    let number = &text[offset..offset + length];
                     if number.iter().any(|byte| matches!(byte, b'e' | b'E')) {
-                        scan.exponents.push(at..at + length);
+                        scan.exponents.push(offset..offset + length);
                     }
-                    at += length;
+                    offset += length;
                 }
-                _ => at += 1,
+                _ => offset += 1,
             }
         }
         scan
     }
 }
 
-/// Returns the place behind the string that begins at `at`.
-fn string_end(text: &[u8], mut at: usize) -> usize {
-    at += 1;
+/// Returns the offset just past the string that starts at `offset`.
+fn string_end(text: &[u8], mut offset: usize) -> usize {
+    offset += 1;
     while let Some(found) = text
-        .get(at..)
+        .get(offset..)
         .and_then(|rest| memchr::memchr2(b'"', b'\\', rest))
     {
-        at += found;
-        if text[at] == b'"' {
-            return at + 1;
+        offset += found;
+        if text[offset] == b'"' {
+            return offset + 1;
         }
-        at += 2;
+        offset += 2;
     }
     text.len()
 }
 
-/// Returns whether the string that ends at `end` is the key of a member.
+/// Returns whether the string that ends at `end` is an object key.
 fn is_key(text: &[u8], end: usize) -> bool {
     let space = |byte: &&u8| matches!(byte, b' ' | b'\t' | b'\n' | b'\r');
     text[end..].iter().find(|byte| !space(byte)) == Some(&b':')
 }
 
-/// An object or list that has begun.
-enum Open {
+/// An object or array that has not been closed yet.
+enum OpenContainer {
     Object { seen: HashSet<String>, key: String },
-    List { index: usize },
+    Array { index: usize },
 }
 
-/// Looks for a key that stands twice, by its meaning and not its spelling.
-fn search(text: &[u8]) -> Option<String> {
-    let mut open: Vec<Open> = Vec::new();
-    let mut at = 0;
-    while at < text.len() {
-        match text[at] {
-            b'{' => open.push(Open::Object {
+/// Searches for a duplicate key, comparing keys after unescaping them.
+fn search_duplicate_key(text: &[u8]) -> Option<String> {
+    let mut open: Vec<OpenContainer> = Vec::new();
+    let mut offset = 0;
+    while offset < text.len() {
+        match text[offset] {
+            b'{' => open.push(OpenContainer::Object {
                 seen: HashSet::new(),
                 key: String::new(),
             }),
-            b'[' => open.push(Open::List { index: 0 }),
+            b'[' => open.push(OpenContainer::Array { index: 0 }),
             b'}' | b']' => drop(open.pop()),
             b',' => {
-                if let Some(Open::List { index }) = open.last_mut() {
+                if let Some(OpenContainer::Array { index }) = open.last_mut() {
                     *index += 1;
                 }
             }
             b'"' => {
-                let end = string_end(text, at);
+                let end = string_end(text, offset);
                 if is_key(text, end)
-                    && let Some(Open::Object { seen, key }) = open.last_mut()
-                    && let Ok(name) = serde_json::from_slice::<String>(&text[at..end])
+                    && let Some(OpenContainer::Object { seen, key }) = open.last_mut()
+                    && let Ok(name) = serde_json::from_slice::<String>(&text[offset..end])
                 {
                     let bad = name.starts_with(RESERVED) || !seen.insert(name.clone());
                     *key = name;
@@ -195,28 +199,30 @@ fn search(text: &[u8]) -> Option<String> {
                         return Some(pointer(&open));
                     }
                 }
-                at = end;
+                offset = end;
                 continue;
             }
             _ => {}
         }
-        at += 1;
+        offset += 1;
     }
     None
 }
 
-fn pointer(open: &[Open]) -> String {
-    let steps = open.iter().map(|one| match one {
-        Open::Object { key, .. } => format!("/{}", key.replace('~', "~0").replace('/', "~1")),
-        Open::List { index } => format!("/{index}"),
+fn pointer(open: &[OpenContainer]) -> String {
+    let steps = open.iter().map(|container| match container {
+        OpenContainer::Object { key, .. } => {
+            format!("/{}", key.replace('~', "~0").replace('/', "~1"))
+        }
+        OpenContainer::Array { index } => format!("/{index}"),
     });
-    let whole: String = steps.collect();
-    if whole.chars().count() <= POINTER_CHARS_MAX {
-        return whole;
+    let full: String = steps.collect();
+    if full.chars().count() <= POINTER_CHARS_MAX {
+        return full;
     }
-    let mut cut: String = whole.chars().take(POINTER_CHARS_MAX).collect();
-    cut.push('…');
-    cut
+    let mut truncated: String = full.chars().take(POINTER_CHARS_MAX).collect();
+    truncated.push('…');
+    truncated
 }
 
 #[cfg(test)]
@@ -232,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn a_byte_order_mark_is_no_part_of_the_json() {
+    fn ignores_byte_order_mark() {
         assert_eq!(
             parse_json(b"\xef\xbb\xbf[1.0]").unwrap().to_string(),
             "[1.0]"
@@ -240,7 +246,7 @@ mod tests {
     }
 
     #[test]
-    fn i9_the_limit_of_nesting_is_that_of_the_parser() {
+    fn i9_nesting_limit_matches_the_parser() {
         let nested = |levels: usize| format!("{}{}", "[".repeat(levels), "]".repeat(levels));
         for (levels, fits) in [
             (1, true),
@@ -270,8 +276,9 @@ mod tests {
     }
 
     #[test]
-    fn a_key_that_stands_twice_is_found_by_its_meaning() {
-        let found = |text: &str| key_twice(text.as_bytes(), &serde_json::from_str(text).unwrap());
+    fn finds_duplicate_keys_after_unescaping() {
+        let found =
+            |text: &str| find_duplicate_key(text.as_bytes(), &serde_json::from_str(text).unwrap());
         for (text, pointer) in [
             (r#"{"a":1,"a":2}"#, "/a"),
             (r#"{"x":[{},{"a/b":{"k":1,"k" : 2}}]}"#, "/x/1/a~1b/k"),

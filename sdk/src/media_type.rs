@@ -1,6 +1,7 @@
-//! Media types, as far as it matters what they say of a payload.
+//! Classifies payloads by media type.
 
-/// Returns whether a content type is one of JSON: `application/json`, or any that ends in `+json`.
+/// Returns whether a content type denotes JSON: `application/json`, `text/json`, or any type ending
+/// in `+json`.
 pub fn is_json_type(content_type: &str) -> bool {
     let essence = content_type.split(';').next().unwrap_or_default().trim();
     let is = |name: &str| essence.eq_ignore_ascii_case(name);
@@ -13,7 +14,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn json_is_known_by_its_types() {
+    fn recognizes_json_content_types() {
         for json in [
             "application/json",
             "Application/JSON; charset=utf-8",

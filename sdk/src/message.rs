@@ -1,4 +1,4 @@
-//! The unit that moves through a workflow.
+//! The message, the unit of data that flows through a workflow.
 
 use std::{
     collections::{HashMap, hash_map::Entry},
@@ -9,9 +9,9 @@ use bytes::Bytes;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::{Payload, Position, Text, detail::Detail};
+use crate::{Payload, Position, Text, detail::MessageDetail};
 
-/// What happened to the thing that a message tells of.
+/// The change operation that a message represents.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Operation {
@@ -20,16 +20,16 @@ pub enum Operation {
     Event,
     /// A row or document was inserted.
     Create,
-    /// A row or document was changed.
+    /// A row or document was updated.
     Update,
-    /// A row or document was removed.
+    /// A row or document was deleted.
     Delete,
-    /// A row or document as it stood when it was first read.
+    /// A row or document read by a snapshot.
     Snapshot,
 }
 
 impl Operation {
-    /// Every operation, in the order of its durable number.
+    /// All operations, ordered by their stored numeric code.
     pub const ALL: [Self; 5] = [
         Self::Event,
         Self::Create,
@@ -38,7 +38,7 @@ impl Operation {
         Self::Snapshot,
     ];
 
-    /// Returns the operation's name as documents spell it.
+    /// Returns the serialized name.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Event => "event",
@@ -50,26 +50,27 @@ impl Operation {
     }
 }
 
-/// Pairs of text beside the payload, in insertion order; a name stands at most once.
+/// String key-value pairs that accompany a payload, in insertion order. Keys are unique.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Metadata {
+pub struct MessageMetadata {
     pairs: Vec<(Text, Text)>,
-    /// What is typed; a message gives it.
-    pub(crate) detail: Option<Arc<Detail>>,
+    /// Typed metadata, accessed through the message.
+    pub(crate) detail: Option<Arc<MessageDetail>>,
 }
 
-impl Metadata {
-    /// Name under which the media type of the payload stands, as the sender called it.
+impl MessageMetadata {
+    /// Key for the payload's media type, as declared by the sender.
     pub const CONTENT_TYPE: &'static str = "content_type";
 
-    /// Name under which it stands, where a source knows it, whether numbers in the payload's text have a decimal comma:
-    /// `true` or `false`.
+    /// Key for whether numbers in the payload's text use a decimal comma: `true` or `false`. Set
+    /// only if the source knows.
     pub const DECIMAL_COMMA: &'static str = "decimal_comma";
 
-    /// Name under which a source records why it could not read a message; see [`Message::with_unreadable`].
+    /// Key under which a source records why it could not read a message; see
+    /// [`Message::with_unreadable`].
     pub const UNREADABLE: &'static str = "_hermod_unreadable";
 
-    /// Returns the value under `name`.
+    /// Returns the value for `name`.
     pub fn get(&self, name: &str) -> Option<&Text> {
         self.pairs
             .iter()
@@ -77,7 +78,7 @@ impl Metadata {
             .map(|(_, value)| value)
     }
 
-    /// Sets the value under `name`, replacing an earlier one.
+    /// Sets the value for `name`, replacing any existing one.
     pub fn set(&mut self, name: impl Into<Text>, value: impl Into<Text>) {
         let (name, value) = (name.into(), value.into());
         match self.pairs.iter_mut().find(|(key, _)| *key == name) {
@@ -86,34 +87,35 @@ impl Metadata {
         }
     }
 
-    /// Removes the value under `name` and returns it.
+    /// Removes and returns the value for `name`.
     pub fn remove(&mut self, name: &str) -> Option<Text> {
-        let at = self.pairs.iter().position(|(key, _)| *key == name)?;
-        Some(self.pairs.remove(at).1)
+        let index = self.pairs.iter().position(|(key, _)| *key == name)?;
+        Some(self.pairs.remove(index).1)
     }
 
-    /// Walks the pairs in insertion order.
+    /// Iterates over the pairs in insertion order.
     pub fn iter(&self) -> impl ExactSizeIterator<Item = (&Text, &Text)> {
         self.pairs.iter().map(|(name, value)| (name, value))
     }
 
-    /// Returns whether there is no pair.
+    /// Returns whether there are no pairs.
     pub fn is_empty(&self) -> bool {
         self.pairs.is_empty()
     }
 }
 
-/// Takes pairs in; of those that share a name the last one holds, in the place of the first.
-impl FromIterator<(Text, Text)> for Metadata {
+/// Collects pairs. A duplicate key keeps the position of its first occurrence and the value of its
+/// last.
+impl FromIterator<(Text, Text)> for MessageMetadata {
     fn from_iter<I: IntoIterator<Item = (Text, Text)>>(pairs: I) -> Self {
-        let mut places: HashMap<Text, usize> = HashMap::new();
+        let mut indexes: HashMap<Text, usize> = HashMap::new();
         let mut metadata = Self::default();
         for (name, value) in pairs {
-            match places.entry(name) {
-                Entry::Occupied(place) => metadata.pairs[*place.get()].1 = value,
-                Entry::Vacant(place) => {
-                    metadata.pairs.push((place.key().clone(), value));
-                    place.insert(metadata.pairs.len() - 1);
+            match indexes.entry(name) {
+                Entry::Occupied(entry) => metadata.pairs[*entry.get()].1 = value,
+                Entry::Vacant(entry) => {
+                    metadata.pairs.push((entry.key().clone(), value));
+                    entry.insert(metadata.pairs.len() - 1);
                 }
             }
         }
@@ -121,40 +123,40 @@ impl FromIterator<(Text, Text)> for Metadata {
     }
 }
 
-/// One message: what a source read, what the log keeps, what a sink writes.
+/// A message, as read by a source, stored in the log and written by a sink.
 ///
-/// Cloning is cheap: all text and bytes are shared.
+/// Cloning is cheap: all strings and bytes are shared.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Message {
-    /// Stable identity; the idempotency key of sinks unless a workflow names another.
+    /// Stable identity. Sinks use it as the idempotency key unless the workflow configures another.
     pub id: Text,
-    /// What happened.
+    /// The change operation.
     pub operation: Operation,
-    /// Database that the message came from, empty where there is none.
+    /// Database that the message came from; empty if not applicable.
     pub database: Text,
-    /// Schema (namespace) within the database, empty where there is none.
+    /// Schema (namespace) within the database; empty if not applicable.
     pub schema: Text,
-    /// Table, collection, topic or path, empty where there is none.
+    /// Table, collection, topic or path; empty if not applicable.
     pub table: Text,
-    /// Key by which order is kept; without one, order is kept over the whole stream.
+    /// Ordering key. A message without one is ordered relative to the whole stream.
     pub key: Option<Bytes>,
-    /// The row or document before the change, as it came.
+    /// The row or document before the change, as received.
     pub before: Option<Bytes>,
     /// The payload: the row or document after the change, or the event's body.
     pub payload: Payload,
-    /// Text beside the payload. Names that begin with `_hermod_` are the engine's.
-    pub metadata: Metadata,
-    /// When it happened at the origin, in milliseconds since 1970, if the origin says so.
+    /// String metadata. Keys that start with `_hermod_` are reserved for the engine.
+    pub metadata: MessageMetadata,
+    /// Event time in milliseconds since the Unix epoch, if the origin provides it.
     pub event_time_ms: Option<i64>,
-    /// When Hermod took it in, in milliseconds since 1970; 0 until the engine stamps it.
+    /// Ingest time in milliseconds since the Unix epoch; 0 until the engine sets it.
     pub ingest_time_ms: i64,
-    /// Where the source stands after this very message; `None` for push sources, for replayed dead
-    /// letters, and for messages in the middle of something that the source can only resume as a whole.
+    /// The source position immediately after this message. `None` for push sources, for replayed
+    /// dead letters, and for messages inside a unit that the source can only resume as a whole.
     pub position: Option<Position>,
 }
 
 impl Message {
-    /// Makes an event with an id and a payload.
+    /// Creates an event with an ID and a payload.
     pub fn new(id: impl Into<Text>, payload: impl Into<Payload>) -> Self {
         Self {
             id: id.into(),
@@ -165,7 +167,7 @@ impl Message {
             key: None,
             before: None,
             payload: payload.into(),
-            metadata: Metadata::default(),
+            metadata: MessageMetadata::default(),
             event_time_ms: None,
             ingest_time_ms: 0,
             position: None,
@@ -186,7 +188,7 @@ impl Message {
         self
     }
 
-    /// Sets the key by which order is kept.
+    /// Sets the ordering key.
     #[must_use]
     pub fn with_key(mut self, key: impl Into<Bytes>) -> Self {
         self.key = Some(key.into());
@@ -200,23 +202,25 @@ impl Message {
         self
     }
 
-    /// Marks a message that the source could not read exactly. The engine writes it to the dead-letter queue with `reason` instead of
-    /// delivering it, and its neighbours are unaffected (I13).
+    /// Marks a message that the source could not read exactly. The engine writes it to the
+    /// dead-letter queue with `reason` instead of delivering it, and its neighbors are unaffected
+    /// (I13).
     ///
-    /// The message should hold as much as could be read: replaying the dead letter delivers that. If nothing could be read, give it
-    /// [`Payload::absent`], and a replay fails again. `reason` names the message and the field, never a value.
+    /// The message should hold as much as could be read, because replaying the dead letter delivers
+    /// that. If nothing could be read, give it [`Payload::absent`], and a replay fails again.
+    /// `reason` names the message and the field, never a value.
     #[must_use]
     pub fn with_unreadable(mut self, reason: impl Into<Text>) -> Self {
-        self.metadata.set(Metadata::UNREADABLE, reason);
+        self.metadata.set(MessageMetadata::UNREADABLE, reason);
         self
     }
 
     /// Returns why the source could not read the message, if it could not.
     pub fn unreadable(&self) -> Option<&Text> {
-        self.metadata.get(Metadata::UNREADABLE)
+        self.metadata.get(MessageMetadata::UNREADABLE)
     }
 
-    /// Returns about how many bytes the message takes in memory and on disk.
+    /// Returns the approximate size of the message in memory and on disk, in bytes.
     pub fn size(&self) -> usize {
         let metadata: usize = self
             .metadata

@@ -1,61 +1,68 @@
 //! Paths into JSON values: `customer.address.city`, `items.0.sku`.
 //!
-//! Names stand with dots between them, and a name may hold dots itself, as labels of Kubernetes do. So a path can name
-//! several places of one document: `a.b` is the key `a.b`, and `b` within `a`. The longest key that leads to a value is
-//! read, and all of them are set: nothing stays open beside what was masked. A path that begins with `/` is a JSON
-//! pointer (RFC 6901) and names one place, `/pod/labels/owner.mail`; only where nothing stands there it is taken for a key.
+//! Segments are separated by dots, but a key may itself contain dots, as Kubernetes labels do. A
+//! path can therefore match several locations in one document: `a.b` matches both the key `a.b` and
+//! `b` inside `a`. Reads use the longest key that leads to a value. Writes update every match, so
+//! that masking a field cannot leave a copy exposed. A path that starts with `/` is a JSON pointer
+//! (RFC 6901) and matches exactly one location, as in `/pod/labels/owner.mail`; it is treated as a
+//! key only if the pointer matches nothing.
 
 mod field;
-mod spelling;
+mod syntax;
 
 use std::borrow::Cow;
 
 use serde_json::{Map, Value};
 
 pub use field::FieldPath;
-pub use spelling::path_prefix;
+pub use syntax::path_prefix;
 
-/// A path cannot be written to.
+/// Error returned when a path cannot be set.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PathError {
-    /// A value on the way is neither an object nor a list.
+    /// An intermediate value is neither an object nor an array.
     #[error("`{at}` is not an object, so `{path}` cannot be set")]
     NotAnObject {
-        /// Where the way ends.
+        /// Path of the intermediate value.
         at: String,
-        /// The whole path.
+        /// The full path.
         path: String,
     },
-    /// A list is shorter than the index.
-    #[error("list `{at}` has no element {index}, so `{path}` cannot be set")]
+    /// An array index is out of bounds.
+    #[error("array `{at}` has no element {index}, so `{path}` cannot be set")]
     NoSuchElement {
-        /// The list.
+        /// Path of the array.
         at: String,
-        /// The index that was asked for.
+        /// The requested index.
         index: usize,
-        /// The whole path.
+        /// The full path.
         path: String,
     },
 }
 
-/// Returns the value at a path; of several places that it names, the one with the longest key.
+/// Returns the value at a path. If the path matches several locations, the longest key wins.
 pub fn get_path<'a>(root: &'a Value, path: &str) -> Option<&'a Value> {
     if path.is_empty() {
         return Some(root);
     }
     let exact = path.starts_with('/').then(|| root.pointer(path)).flatten();
     let found = exact.or_else(|| find(root, path));
-    found.or_else(|| find_otherwise(root, path))
+    found.or_else(|| find_normalized(root, path))
 }
 
-/// Reads a path that stands for no field as it is: with brackets, or behind a prefix.
-fn find_otherwise<'a>(root: &'a Value, path: &str) -> Option<&'a Value> {
+/// Resolves a path that has no literal match by interpreting brackets or stripping a prefix.
+fn find_normalized<'a>(root: &'a Value, path: &str) -> Option<&'a Value> {
     if path.starts_with('/') {
         return None;
     }
-    let plain = spelling::plain(path);
+    let plain = syntax::normalize(path);
     let found = plain.as_ref().and_then(|plain| find(root, plain));
-    found.or_else(|| find(root, spelling::own(root, plain.as_deref().unwrap_or(path))?))
+    found.or_else(|| {
+        find(
+            root,
+            syntax::strip_legacy_prefix(root, plain.as_deref().unwrap_or(path))?,
+        )
+    })
 }
 
 fn find<'a>(value: &'a Value, path: &str) -> Option<&'a Value> {
@@ -73,39 +80,40 @@ fn step<'a>(value: &'a Value, name: &str) -> Option<&'a Value> {
     }
 }
 
-/// Reads the number of an element in the one spelling that JSON pointers know too.
+/// Parses an array index in the canonical form that JSON pointers require.
 fn index(name: &str) -> Option<usize> {
     let is_plain = name == "0" || !name.starts_with(['0', '+']);
     name.parse().ok().filter(|_| is_plain)
 }
 
-/// Sets the value at a path: at every place that it names, so that none keeps its old value. Where there is none, it is
-/// made, with objects on the way.
+/// Sets the value at every location that the path matches, so that none keeps its old value. If
+/// there is no match, creates the field and any intermediate objects.
 ///
 /// # Errors
-/// [`PathError`] if something else than an object or list stands in the way; nothing is changed then.
+/// [`PathError`] if an intermediate value is neither an object nor an array. The document is
+/// unchanged in that case.
 pub fn set_path(root: &mut Value, path: &str, value: Value) -> Result<(), PathError> {
     if path.is_empty() {
         *root = value;
         return Ok(());
     }
     if path.starts_with('/')
-        && let Some(place) = root.pointer_mut(path)
+        && let Some(target) = root.pointer_mut(path)
     {
-        *place = value;
+        *target = value;
         return Ok(());
     }
     if replace(root, path, &value) {
         return Ok(());
     }
-    make(root, path, value)
+    create(root, path, value)
 }
 
-/// Replaces every value that the path names; returns whether there is one.
+/// Replaces every value that the path matches. Returns whether there was a match.
 fn replace(value: &mut Value, path: &str, new: &Value) -> bool {
     let mut found = false;
-    if let Some(place) = step_mut(value, path) {
-        place.clone_from(new);
+    if let Some(target) = step_mut(value, path) {
+        target.clone_from(new);
         found = true;
     }
     for (dot, _) in path.rmatch_indices('.') {
@@ -124,8 +132,8 @@ fn step_mut<'a>(value: &'a mut Value, name: &str) -> Option<&'a mut Value> {
     }
 }
 
-/// Makes a place that is not there, within as much of the way as is.
-fn make(root: &mut Value, path: &str, value: Value) -> Result<(), PathError> {
+/// Creates a missing field, reusing as much of the existing path as possible.
+fn create(root: &mut Value, path: &str, value: Value) -> Result<(), PathError> {
     let (mut rest, is_exact) = match path.strip_prefix('/') {
         Some(rest) => (rest, true),
         None => (path, false),
@@ -135,7 +143,7 @@ fn make(root: &mut Value, path: &str, value: Value) -> Result<(), PathError> {
         let end = if is_exact {
             rest.find('/')
         } else {
-            end_of_name(current, rest)
+            segment_end(current, rest)
         };
         let at = path[..path.len() - rest.len()].trim_end_matches(['.', '/']);
         let name = &rest[..end.unwrap_or(rest.len())];
@@ -157,14 +165,15 @@ fn make(root: &mut Value, path: &str, value: Value) -> Result<(), PathError> {
     }
 }
 
-/// Returns where the next name of a dotted path ends: behind a longer key only if that leads on.
-fn end_of_name(value: &Value, rest: &str) -> Option<usize> {
-    let leads_on = |dot: &usize| {
+/// Returns the end of the next segment of a dotted path. A key containing dots is used only if it
+/// holds an object or array.
+fn segment_end(value: &Value, rest: &str) -> Option<usize> {
+    let is_container = |dot: &usize| {
         let inner = step(value, &rest[..*dot]);
         inner.is_some_and(|inner| inner.is_object() || inner.is_array())
     };
     let mut dots = rest.rmatch_indices('.').map(|(dot, _)| dot);
-    dots.find(leads_on).or_else(|| rest.find('.'))
+    dots.find(is_container).or_else(|| rest.find('.'))
 }
 
 fn slot<'a>(
@@ -210,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_that_hold_dots_are_found_wherever_they_stand_and_the_longest_wins() {
+    fn finds_dotted_keys_at_any_depth_and_prefers_the_longest() {
         let value = json!({
             "pod": {"labels": {"app.kubernetes.io/name": "shop", "owner.team": {"lead": "ann"}}},
             "a.b": {"x": 1}, "a": {"b": {"x": 2, "y": 3}}});
@@ -232,7 +241,7 @@ mod tests {
     }
 
     #[test]
-    fn other_spellings_are_read_where_no_field_has_that_very_name() {
+    fn falls_back_to_alternative_syntax_without_literal_match() {
         let root = json!({"after": "x", "items": [{"sku": 5}], "a[0]": 6});
         for (path, expected) in [
             ("after", Some(json!("x"))),
@@ -251,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn sets_nested_fields_and_refuses_scalars_in_the_way() {
+    fn sets_nested_fields_and_rejects_scalar_parents() {
         let mut value = json!({"a": 1, "list": [0]});
         set_path(&mut value, "n.m", json!(2)).unwrap();
         set_path(&mut value, "list.0", json!(3)).unwrap();
@@ -262,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_set_stands_open_at_none_of_the_places_that_the_path_names() {
+    fn set_overwrites_every_location_the_path_matches() {
         for (path, before, after) in [
             (
                 "a.b",
@@ -284,7 +293,7 @@ mod tests {
                 json!({"p": [{"a.b": 1}]}),
                 json!({"p": [{"a.b": "*"}]}),
             ),
-            // Exactly one of them.
+            // A JSON pointer matches exactly one location.
             (
                 "/a/b",
                 json!({"a.b": 1, "a": {"b": 2}}),
@@ -295,7 +304,8 @@ mod tests {
                 json!({"a.b": 1, "a": {"b": 2}}),
                 json!({"a.b": "*", "a": {"b": 2}}),
             ),
-            // Made where the way leads already, else of plain names.
+            // A new field is created under an existing container if there is one, otherwise from
+            // single segments.
             (
                 "a.b.c",
                 json!({"a.b": {"x": 1}}),

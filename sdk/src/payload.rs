@@ -1,4 +1,4 @@
-//! Payload bytes that stay bytes until somebody needs fields.
+//! Payloads, which are parsed lazily on first field access.
 
 use std::{fmt, io, sync::Arc};
 
@@ -7,41 +7,42 @@ use serde_json::Value;
 
 use crate::{exponents::ExponentNotations, footprint, lossless};
 
-/// A message's payload: the bytes as they came, the JSON value read from them, or both.
+/// A message's payload: the original bytes, the JSON value parsed from them, or both.
 ///
-/// The bytes are parsed at most once, losslessly (numbers keep their text and objects the order of their keys), and
-/// are given out unchanged as long as nobody changes a field.
+/// The bytes are parsed at most once and losslessly (numbers keep their notation and objects their
+/// key order). They are passed through unchanged unless a field is modified.
 #[derive(Clone, Debug)]
 pub struct Payload {
-    // At least one of the two is present, except where there is no payload at all.
+    // At least one of the two is present, unless the payload is absent.
     bytes: Option<Bytes>,
     value: Option<Arc<Value>>,
-    /// Taken from the bytes when they are dropped for a change.
+    /// Captured from the bytes when a modification invalidates them.
     notations: Option<Arc<ExponentNotations>>,
 }
 
-/// The payload was needed as JSON and is not, or is too large to be parsed.
+/// Error returned when a payload is not valid JSON or is too large to parse.
 #[derive(Debug, thiserror::Error)]
-pub struct NotJson(#[source] pub serde_json::Error);
+pub struct PayloadParseError(#[source] pub serde_json::Error);
 
-impl NotJson {
+impl PayloadParseError {
     fn too_large() -> Self {
         Self(serde_json::Error::io(io::ErrorKind::OutOfMemory.into()))
     }
 
-    /// Returns whether the payload was rejected for the memory that its values would take.
+    /// Returns whether the payload was rejected because its parsed form would need too much memory.
     pub fn is_too_large(&self) -> bool {
         self.0.io_error_kind() == Some(io::ErrorKind::OutOfMemory)
     }
 }
 
-impl fmt::Display for NotJson {
+impl fmt::Display for PayloadParseError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.is_too_large() {
             let mib = footprint::PARSED_BYTES_MAX >> 20;
             return write!(
                 f,
-                "payload is too large: its JSON values would take more than {mib} MiB of memory; send it in smaller messages"
+                "payload is too large: its JSON values would take more than {mib} MiB of \
+                 memory; split it into smaller messages"
             );
         }
         let (line, column) = (self.0.line(), self.0.column());
@@ -49,15 +50,15 @@ impl fmt::Display for NotJson {
     }
 }
 
-/// The payload cannot be changed.
+/// Error returned when a payload cannot be modified.
 #[derive(Debug, thiserror::Error)]
-pub enum NotChangeable {
-    /// It is not JSON.
+pub enum PayloadModifyError {
+    /// The payload is not JSON.
     #[error(transparent)]
-    NotJson(#[from] NotJson),
-    /// A key stands twice in one object, or has a name that cannot be kept: one of the values would be lost.
+    NotJson(#[from] PayloadParseError),
+    /// An object has a duplicate or reserved key, so modifying the payload would lose a value.
     #[error(
-        "payload's key `{pointer}` stands twice in its object or cannot be kept, so no field can be changed"
+        "cannot modify the payload: the key `{pointer}` is duplicated in its object or has a reserved name"
     )]
     KeyTwice {
         /// JSON pointer to the key.
@@ -66,7 +67,7 @@ pub enum NotChangeable {
 }
 
 impl Payload {
-    /// Makes the payload of a message that has none, which is not the same as an empty one.
+    /// Creates an absent payload, which is distinct from an empty one.
     pub const fn absent() -> Self {
         Self {
             bytes: None,
@@ -75,12 +76,12 @@ impl Payload {
         }
     }
 
-    /// Returns whether there is no payload at all.
+    /// Returns whether the payload is absent.
     pub fn is_absent(&self) -> bool {
         self.bytes.is_none() && self.value.is_none()
     }
 
-    /// Returns whether there is nothing in it, or none at all.
+    /// Returns whether the payload is empty or absent.
     pub fn is_empty(&self) -> bool {
         match &self.bytes {
             Some(bytes) => bytes.is_empty(),
@@ -88,7 +89,8 @@ impl Payload {
         }
     }
 
-    /// Returns the payload as its bytes alone, if it has some: whoever changes the other one then need not copy what was read of them.
+    /// Returns a copy without the parsed value, if the bytes are available. The original can then
+    /// be modified without cloning its value.
     #[must_use]
     pub fn unread(&self) -> Self {
         match &self.bytes {
@@ -97,14 +99,14 @@ impl Payload {
         }
     }
 
-    /// Makes the bytes of a payload that was changed, so that whoever asks for them or for their number has them at once.
+    /// Serializes a modified payload now, so that later requests for its bytes or size are cheap.
     pub fn freeze(&mut self) {
         if self.bytes.is_none() && self.value.is_some() {
             self.bytes = Some(self.bytes());
         }
     }
 
-    /// Returns the payload's bytes: those that came, or compact JSON once a field was changed.
+    /// Returns the original bytes, or compact JSON if a field was modified.
     pub fn bytes(&self) -> Bytes {
         match (&self.bytes, &self.value) {
             (Some(bytes), _) => bytes.clone(),
@@ -120,15 +122,15 @@ impl Payload {
         }
     }
 
-    /// Returns the first of the payload's bytes, `most` of them; the others are not made for it.
+    /// Returns up to `most` leading bytes of the payload, without serializing the rest.
     pub fn head(&self, most: usize) -> Bytes {
         match (&self.bytes, &self.value) {
             (Some(bytes), _) => bytes.slice(..bytes.len().min(most)),
             (None, Some(_)) if self.notations.is_some() => Self::from(self.bytes()).head(most),
             (None, Some(value)) => {
-                let (text, room) = (Vec::new(), most);
-                let mut head = Head { text, room };
-                // It ends with an error where there is no more room.
+                let (text, remaining) = (Vec::new(), most);
+                let mut head = TruncatingWriter { text, remaining };
+                // Serialization stops with an error once the writer is full.
                 drop(serde_json::to_writer(&mut head, value));
                 head.text.into()
             }
@@ -139,21 +141,22 @@ impl Payload {
     /// Returns the payload as a JSON value, parsing it on first use.
     ///
     /// # Errors
-    /// [`NotJson`] if the bytes are not one JSON document.
-    pub fn value(&mut self) -> Result<&Value, NotJson> {
+    /// [`PayloadParseError`] if the bytes are not a single JSON document.
+    pub fn value(&mut self) -> Result<&Value, PayloadParseError> {
         self.shared_value().map(|value| &**value)
     }
 
-    /// Returns the payload as a JSON value that can be changed; the bytes are made anew from it later.
+    /// Returns the payload as a mutable JSON value. The bytes are regenerated from it on demand.
     ///
     /// # Errors
-    /// [`NotChangeable`] if the bytes are not one JSON document, or one that a value cannot hold whole.
-    pub fn value_mut(&mut self) -> Result<&mut Value, NotChangeable> {
+    /// [`PayloadModifyError`] if the bytes are not a single JSON document, or cannot be represented
+    /// as a value without loss.
+    pub fn value_mut(&mut self) -> Result<&mut Value, PayloadModifyError> {
         let value = self.shared_value()?.clone();
         if let Some(bytes) = &self.bytes
-            && let Some(pointer) = lossless::key_twice(bytes, &value)
+            && let Some(pointer) = lossless::find_duplicate_key(bytes, &value)
         {
-            return Err(NotChangeable::KeyTwice { pointer });
+            return Err(PayloadModifyError::KeyTwice { pointer });
         }
         drop(value);
         self.drop_bytes();
@@ -162,7 +165,8 @@ impl Payload {
         ))
     }
 
-    /// Returns a payload with a value that was derived from this one's: numbers that both have keep their notation.
+    /// Returns a payload with a value derived from this one. Numbers that appear in both keep their
+    /// notation.
     #[must_use]
     pub fn derived(&self, value: Value) -> Self {
         let mut derived = self.clone();
@@ -173,11 +177,11 @@ impl Payload {
 
     fn drop_bytes(&mut self) {
         if let Some(bytes) = self.bytes.take() {
-            self.notations = ExponentNotations::of(&bytes).map(Arc::new);
+            self.notations = ExponentNotations::from_json(&bytes).map(Arc::new);
         }
     }
 
-    /// Returns about how many bytes the payload takes.
+    /// Returns the approximate size in bytes.
     pub fn size(&self) -> usize {
         match (&self.bytes, &self.value) {
             (Some(bytes), _) => bytes.len(),
@@ -186,31 +190,33 @@ impl Payload {
         }
     }
 
-    fn shared_value(&mut self) -> Result<&Arc<Value>, NotJson> {
+    fn shared_value(&mut self) -> Result<&Arc<Value>, PayloadParseError> {
         if self.value.is_none() {
             let bytes = self.bytes.as_deref().unwrap_or_default();
             // I9: checked before anything is allocated.
             if footprint::exceeds_limit(bytes) {
-                return Err(NotJson::too_large());
+                return Err(PayloadParseError::too_large());
             }
-            self.value = Some(Arc::new(lossless::parse_json(bytes).map_err(NotJson)?));
+            self.value = Some(Arc::new(
+                lossless::parse_json(bytes).map_err(PayloadParseError)?,
+            ));
         }
         Ok(self.value.get_or_insert_with(|| Arc::new(Value::Null)))
     }
 }
 
-/// Takes text until it is full.
-struct Head {
+/// A writer that accepts a limited number of bytes.
+struct TruncatingWriter {
     text: Vec<u8>,
-    room: usize,
+    remaining: usize,
 }
 
-impl io::Write for Head {
+impl io::Write for TruncatingWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let taken = bytes.len().min(self.room);
-        self.text.extend_from_slice(&bytes[..taken]);
-        self.room -= taken;
-        Ok(taken)
+        let written = bytes.len().min(self.remaining);
+        self.text.extend_from_slice(&bytes[..written]);
+        self.remaining -= written;
+        Ok(written)
     }
 
     fn flush(&mut self) -> io::Result<()> {
@@ -294,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn a_key_that_stands_twice_can_be_read_but_not_changed() {
+    fn payload_with_duplicate_key_can_be_read_but_not_modified() {
         let text = r#"{"a":1,"b":{"c":1,"c":2}}"#;
         let mut payload = Payload::from(text);
         assert_eq!(payload.value().unwrap()["b"]["c"], 2);
@@ -304,7 +310,7 @@ mod tests {
     }
 
     #[test]
-    fn reading_fields_leaves_the_bytes_as_they_came() {
+    fn reading_fields_preserves_original_bytes() {
         let text = "{ \"a\" :\t1.0 }";
         let mut payload = Payload::from(text);
         assert_eq!(payload.value().unwrap()["a"].to_string(), "1.0");
@@ -312,11 +318,11 @@ mod tests {
     }
 
     #[test]
-    fn the_head_is_what_the_bytes_begin_with() {
-        let came = Payload::from(r#"{"a": [1, 2], "b": "text"}"#);
-        let mut changed = came.clone();
+    fn head_returns_prefix_of_bytes() {
+        let original = Payload::from(r#"{"a": [1, 2], "b": "text"}"#);
+        let mut changed = original.clone();
         changed.value_mut().unwrap()["a"][0] = "ä".into();
-        for payload in [came, changed] {
+        for payload in [original, changed] {
             let whole = payload.bytes();
             for most in 0..whole.len() + 2 {
                 assert_eq!(payload.head(most), whole[..most.min(whole.len())]);

@@ -1,128 +1,132 @@
-//! Where a source stands, opaque to everybody but the source.
+//! Source positions, which are opaque to everything but their source.
 
 mod parts;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use parts::Parts;
+use parts::PositionParts;
 
-/// A source's own, typed position.
+/// A source-specific position.
 pub trait TypedPosition: Serialize + DeserializeOwned + Send + Sync + 'static {
-    /// Version of the encoding; a stored position with a higher one is refused.
+    /// Encoding version. A stored position with a higher version is rejected.
     const VERSION: u16;
 
     /// Returns whether everything up to `other` is at or before this position.
     fn covers(&self, other: &Self) -> bool;
 
-    /// Returns this place, or one before it, as versions read it that know no encoding of this one; nothing where they have
-    /// no word for it.
+    /// Returns this position, or an earlier one, in a format that earlier Hermod versions can read.
+    /// Returns `None` if they cannot represent it.
     ///
-    /// Members of a cluster that are still to be upgraded take the source over there.
+    /// Cluster members that have not been upgraded yet resume the source from there.
     fn earlier(&self, generation: u64) -> Option<Position> {
         let _ = generation;
         None
     }
 
-    /// Returns whether the one message that `other` stands behind is at or before this position.
+    /// Returns whether the single message that produced `other` is at or before this position.
     ///
-    /// This differs from [`covers`](Self::covers) where a source reads several things at once, such as files that
-    /// grow: after a restart it may come upon them in another order.
+    /// This differs from [`covers`](Self::covers) for a source that reads several inputs at once,
+    /// such as growing files: after a restart, it may read them in a different order.
     fn holds(&self, other: &Self) -> bool {
         self.covers(other)
     }
 }
 
-/// An encoded position: a generation, and a versioned JSON document that only its source reads.
+/// An encoded source position: a generation and a versioned JSON document that only its source
+/// interprets.
 ///
-/// The generation changes when a position is reset or the source's identity changes; positions of
-/// different generations are never compared.
+/// The generation changes when the position is reset or the source's identity changes. Positions
+/// from different generations are never compared.
 ///
-/// A source that reads several things independently, such as the partitions of a topic, gives each message the position of its
-/// *part* ([`Position::of_part`]). The engine puts them together, so that the source is opened with the last one of each part.
+/// A source that reads several inputs independently, such as the partitions of a topic, gives each
+/// message the position of its *part* ([`Position::of_part`]). The engine merges them and opens the
+/// source with the latest position of each part.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Position {
     generation: u64,
-    // Empty where there are parts only.
+    // Empty if the position consists only of parts.
     body: Bytes,
-    parts: Parts,
+    parts: PositionParts,
 }
 
-/// A stored position cannot be used. It is never treated as "no position".
+/// Error returned when a stored position is unusable. It is never treated as "no position".
 #[derive(Debug, thiserror::Error)]
 pub enum PositionError {
-    /// The bytes are not a position of this source.
+    /// The bytes are not a valid position for this source.
     #[error("stored position `{body}` cannot be read")]
     Unreadable {
-        /// What is stored, shortened.
+        /// The stored position, truncated.
         body: String,
-        /// Why it cannot be read.
+        /// The decoding error.
         #[source]
         source: serde_json::Error,
     },
     /// The position was written by a newer version.
-    #[error("stored position has version `{found}`, this version reads up to `{supported}`")]
+    #[error(
+        "stored position has version `{found}`, but this Hermod version supports only up to `{supported}`"
+    )]
     Newer {
-        /// Version that is stored.
+        /// The stored version.
         found: u16,
-        /// Highest version that can be read.
+        /// The highest supported version.
         supported: u16,
     },
     /// The stored bytes are too short to hold a position.
-    #[error("stored position is cut off after {length} bytes")]
+    #[error("stored position is truncated after {length} bytes")]
     Short {
-        /// How many bytes are stored.
+        /// Number of bytes stored.
         length: usize,
     },
 }
 
 #[derive(Serialize)]
-struct Versioned<'a, T> {
+struct VersionedPosition<'a, T> {
     v: u16,
     at: &'a T,
 }
 
 #[derive(Deserialize)]
-struct VersionOnly {
+struct PositionVersion {
     v: u16,
 }
 
 #[derive(Deserialize)]
-struct Body<T> {
+struct PositionBody<T> {
     at: T,
 }
 
 impl Position {
     /// Encodes a typed position.
     ///
-    /// One that cannot be written as JSON becomes a position that cannot be read; [`try_encode`](Self::try_encode) says so at
-    /// once.
+    /// If it cannot be serialized as JSON, the result is an unreadable position. Use
+    /// [`try_encode`](Self::try_encode) to detect that immediately.
     pub fn encode<T: TypedPosition>(generation: u64, at: &T) -> Self {
-        let body = serde_json::to_vec(&Versioned { v: T::VERSION, at }).unwrap_or_default();
-        Self::of_body(generation, Bytes::from(body))
+        let body = serde_json::to_vec(&VersionedPosition { v: T::VERSION, at }).unwrap_or_default();
+        Self::from_body(generation, Bytes::from(body))
     }
 
     /// Encodes a typed position.
     ///
     /// # Errors
-    /// If it cannot be written as JSON.
+    /// Fails if it cannot be serialized as JSON.
     pub fn try_encode<T: TypedPosition>(
         generation: u64,
         at: &T,
     ) -> Result<Self, serde_json::Error> {
-        let body = serde_json::to_vec(&Versioned { v: T::VERSION, at })?;
-        Ok(Self::of_body(generation, Bytes::from(body)))
+        let body = serde_json::to_vec(&VersionedPosition { v: T::VERSION, at })?;
+        Ok(Self::from_body(generation, Bytes::from(body)))
     }
 
-    fn of_body(generation: u64, body: Bytes) -> Self {
+    fn from_body(generation: u64, body: Bytes) -> Self {
         Self {
             generation,
             body,
-            parts: Parts::default(),
+            parts: PositionParts::default(),
         }
     }
 
-    /// Returns the generation; only positions of one generation are comparable.
+    /// Returns the generation. Only positions of the same generation are comparable.
     pub fn generation(&self) -> u64 {
         self.generation
     }
@@ -130,7 +134,8 @@ impl Position {
     /// Decodes the typed position.
     ///
     /// # Errors
-    /// [`PositionError`] if it is damaged or newer than this code; never a default.
+    /// [`PositionError`] if it is corrupt or was written by a newer version. It never falls back to
+    /// a default.
     pub fn decode<T: TypedPosition>(&self) -> Result<T, PositionError> {
         let unreadable = |source| PositionError::Unreadable {
             body: String::from_utf8_lossy(&self.body)
@@ -139,35 +144,36 @@ impl Position {
                 .collect(),
             source,
         };
-        let version: VersionOnly = serde_json::from_slice(&self.body).map_err(unreadable)?;
+        let version: PositionVersion = serde_json::from_slice(&self.body).map_err(unreadable)?;
         if version.v > T::VERSION {
             return Err(PositionError::Newer {
                 found: version.v,
                 supported: T::VERSION,
             });
         }
-        let body: Body<T> = serde_json::from_slice(&self.body).map_err(unreadable)?;
+        let body: PositionBody<T> = serde_json::from_slice(&self.body).map_err(unreadable)?;
         Ok(body.at)
     }
 
-    /// Returns whether this position covers `other`; false across generations.
+    /// Returns whether this position covers `other`. Always `false` across generations.
     ///
     /// # Errors
-    /// [`PositionError`] if one of the two cannot be read.
+    /// [`PositionError`] if either position cannot be decoded.
     pub fn covers<T: TypedPosition>(&self, other: &Self) -> Result<bool, PositionError> {
         self.compare(other, T::covers)
     }
 
-    /// Returns whether the message that `other` stands behind is at or before this position; false across generations.
+    /// Returns whether the message that produced `other` is at or before this position. Always
+    /// `false` across generations.
     ///
     /// # Errors
-    /// [`PositionError`] if one of the two cannot be read.
+    /// [`PositionError`] if either position cannot be decoded.
     pub fn holds<T: TypedPosition>(&self, other: &Self) -> Result<bool, PositionError> {
         self.compare(other, T::holds)
     }
 
-    /// Returns the bytes to store: the generation (u64, little endian), then the JSON document. Where there are parts, a zero
-    /// and the documents of all of them stand there.
+    /// Returns the stored form: the generation (u64, little endian) followed by the JSON document.
+    /// A position with parts has a zero byte and all of its documents instead.
     pub fn to_bytes(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(8 + self.body.len());
         bytes.extend_from_slice(&self.generation.to_le_bytes());
@@ -177,10 +183,10 @@ impl Position {
         bytes
     }
 
-    /// Reads what [`Position::to_bytes`] wrote.
+    /// Parses the output of [`Position::to_bytes`].
     ///
     /// # Errors
-    /// [`PositionError::Short`] if the bytes cannot hold a position.
+    /// [`PositionError::Short`] if the bytes are truncated.
     pub fn from_bytes(bytes: &Bytes) -> Result<Self, PositionError> {
         let Some((head, _)) = bytes.split_first_chunk::<8>() else {
             return Err(PositionError::Short {
@@ -188,10 +194,11 @@ impl Position {
             });
         };
         let (generation, body) = (u64::from_le_bytes(*head), bytes.slice(8..));
-        Self::read_parts(generation, &body).unwrap_or_else(|| Ok(Self::of_body(generation, body)))
+        Self::read_parts(generation, &body).unwrap_or_else(|| Ok(Self::from_body(generation, body)))
     }
 
-    /// Returns the JSON document, for showing to people; those of parts stand behind their names, on lines of their own.
+    /// Returns the JSON document for display. Each part follows on its own line, prefixed with its
+    /// name.
     pub fn text(&self) -> std::borrow::Cow<'_, str> {
         let whole = String::from_utf8_lossy(&self.body);
         let mut parts = self.parts().peekable();
@@ -242,8 +249,8 @@ mod tests {
     }
 
     #[test]
-    fn damaged_and_newer_positions_are_errors_and_never_none() {
-        let newer = Position::of_body(1, Bytes::from_static(br#"{"v":2,"at":{"x":1}}"#));
+    fn corrupt_and_newer_positions_are_errors() {
+        let newer = Position::from_body(1, Bytes::from_static(br#"{"v":2,"at":{"x":1}}"#));
         assert!(matches!(
             newer.decode::<Index>(),
             Err(PositionError::Newer {
@@ -251,7 +258,7 @@ mod tests {
                 supported: 1
             })
         ));
-        let damaged = Position::of_body(1, Bytes::from_static(b"{\"v\":1,"));
+        let damaged = Position::from_body(1, Bytes::from_static(b"{\"v\":1,"));
         assert!(matches!(
             damaged.decode::<Index>(),
             Err(PositionError::Unreadable { .. })

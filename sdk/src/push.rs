@@ -1,13 +1,13 @@
-//! Sources that are pushed to.
+//! Push sources, which receive messages from clients.
 
 use std::time::Duration;
 
 use bytes::Bytes;
 use http::{HeaderMap, Method};
 
-use crate::{ConnectorConfig, ConnectorError, Message, Spec};
+use crate::{ConnectorConfig, ConnectorError, ConnectorSpec, Message};
 
-/// Which of the push endpoints a source is reached by.
+/// The endpoint through which a push source receives messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum PushProtocol {
     /// `POST /api/webhooks/{path}`.
@@ -19,7 +19,8 @@ pub enum PushProtocol {
 }
 
 impl PushProtocol {
-    /// Returns what stands before a source's path in an address; gRPC has the path in the request.
+    /// Returns the URL prefix of a source's path. gRPC has none, because the path is in the
+    /// request.
     pub const fn prefix(self) -> Option<&'static str> {
         match self {
             Self::Webhook => Some("/api/webhooks"),
@@ -28,7 +29,7 @@ impl PushProtocol {
         }
     }
 
-    /// Returns a configured path without the prefix and slashes that people paste along with it.
+    /// Strips the prefix and surrounding slashes that users often paste into a configured path.
     pub fn clean_path(self, path: &str) -> &str {
         let path = path.trim_matches('/');
         let below = |prefix: &str| path.strip_prefix(&prefix[1..])?.strip_prefix('/');
@@ -36,49 +37,49 @@ impl PushProtocol {
     }
 }
 
-/// A request as it came, body apart.
+/// An incoming request, without its body.
 #[derive(Clone, Copy, Debug)]
-pub struct Request<'a> {
-    /// Method of the request.
+pub struct PushRequest<'a> {
+    /// The request method.
     pub method: &'a Method,
-    /// Path below the protocol's prefix, without a leading slash.
+    /// The path after the protocol's prefix, without a leading slash.
     pub path: &'a str,
-    /// Query string without the question mark, empty if there is none.
+    /// The query string without the question mark; empty if there is none.
     pub query: &'a str,
-    /// Headers of the request.
+    /// The request headers.
     pub headers: &'a HeaderMap,
 }
 
-/// Why a request is refused; each kind is one HTTP status.
+/// Why a request was rejected. Each kind maps to one HTTP status.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum RefusalKind {
+pub enum PushRejectionKind {
     /// 400: the body or a header is malformed.
     Malformed,
-    /// 401: no or wrong credentials.
+    /// 401: credentials are missing or invalid.
     Unauthenticated,
-    /// 413: the body is larger than allowed.
+    /// 413: the body exceeds the size limit.
     TooLarge,
     /// 415: the content type is not supported.
     UnsupportedType,
-    /// 503: cannot be taken now.
+    /// 503: the request cannot be accepted right now.
     Unavailable,
 }
 
-/// A refusal with its reason. The message names no secret and no payload.
+/// A rejected push request. The message never contains a secret or a payload.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
-pub struct Refusal {
-    /// Which status it is.
-    pub kind: RefusalKind,
-    /// What is wrong and what to do.
+pub struct PushRejection {
+    /// The kind of rejection, which determines the status.
+    pub kind: PushRejectionKind,
+    /// What is wrong and how to fix it.
     pub message: String,
-    /// When to try again, if that makes sense.
+    /// How long to wait before retrying, if a retry can succeed.
     pub retry_after: Option<Duration>,
 }
 
-impl Refusal {
-    /// Makes a refusal.
-    pub fn new(kind: RefusalKind, message: impl Into<String>) -> Self {
+impl PushRejection {
+    /// Creates a rejection.
+    pub fn new(kind: PushRejectionKind, message: impl Into<String>) -> Self {
         Self {
             kind,
             message: message.into(),
@@ -87,39 +88,42 @@ impl Refusal {
     }
 }
 
-/// An open push source: authentication and parsing, without I/O. The engine appends and answers.
+/// An open push source. It authenticates and parses requests without I/O; the engine appends the
+/// messages and responds.
 pub trait PushSource: Send + Sync {
-    /// Returns the path below the protocol's prefix at which it is reached.
+    /// Returns the source's path after the protocol's prefix.
     fn path(&self) -> &str;
 
-    /// Returns the largest body that is taken, in bytes (at most 16 MiB).
+    /// Returns the maximum body size in bytes (at most 16 MiB).
     fn body_bytes_max(&self) -> usize;
 
-    /// Turns a request into messages, or refuses it.
+    /// Converts a request into messages, or rejects it.
     ///
-    /// A message without an id of the sender's is left without one: the engine gives it a UUIDv7.
+    /// If the sender provides no ID, leave it empty: the engine assigns a UUIDv7.
     ///
     /// # Errors
-    /// A [`Refusal`]; nothing of the request is kept then.
-    fn accept(&self, request: &Request<'_>, body: Bytes) -> Result<Vec<Message>, Refusal>;
+    /// Returns a [`PushRejection`], in which case nothing from the request is stored.
+    fn accept(&self, request: &PushRequest<'_>, body: Bytes)
+    -> Result<Vec<Message>, PushRejection>;
 }
 
-/// A kind of push source: what is registered in the list of sources.
+/// A push source type that can be added to the source registry.
 pub trait PushConnector: PushSource + Sized + 'static {
-    /// Its self-description.
-    const SPEC: Spec;
-    /// How it is reached.
+    /// The connector's description.
+    const SPEC: ConnectorSpec;
+    /// The ingress protocol.
     const PROTOCOL: PushProtocol;
-    /// Its configuration.
+    /// The connector's configuration.
     type Config: ConnectorConfig;
 
-    /// Opens the source: resolves secrets, binds nothing.
+    /// Opens the source. Resolves secrets, but binds no socket.
     ///
     /// # Errors
     /// [`ConnectorError`] if a secret cannot be resolved.
     fn open(config: Self::Config) -> Result<Self, ConnectorError>;
 
-    /// Returns a warning about the configuration that people must see, for example a missing secret.
+    /// Returns a warning about the configuration that must be shown to the user, such as a missing
+    /// secret.
     fn warning(_config: &Self::Config) -> Option<String> {
         None
     }

@@ -1,22 +1,22 @@
-//! What a sink holds, read back.
+//! Reading messages back from a sink's target.
 
 use async_trait::async_trait;
 use bytes::Bytes;
 
 use crate::{ConnectorError, Text};
 
-/// A message as a sink holds it.
+/// A message as stored in a sink's target.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Kept {
-    /// The message's id.
+pub struct ReadBackMessage {
+    /// The message ID.
     pub id: Text,
-    /// Its payload. Where the target keeps values and not text, it may be spelled differently.
+    /// The payload. Its formatting may differ if the target stores parsed values rather than text.
     pub payload: Bytes,
 }
 
-impl Kept {
-    /// Makes one.
+impl ReadBackMessage {
+    /// Creates a message.
     pub fn new(id: impl Into<Text>, payload: impl Into<Bytes>) -> Self {
         Self {
             id: id.into(),
@@ -25,29 +25,29 @@ impl Kept {
     }
 }
 
-/// Reads messages where a sink has written them.
+/// Reads messages back from a sink's target by ID.
 #[async_trait]
 pub trait ReadBack: Send {
-    /// Returns messages whose id begins with `prefix` and comes after `after`, in the order of their ids' bytes, `limit` of them
-    /// or all that there are.
+    /// Returns up to `limit` messages whose ID starts with `prefix` and sorts after `after`, in
+    /// byte order of their IDs.
     ///
     /// # Errors
-    /// As those of a sink. A target that is not there yet holds nothing.
+    /// The same as for a sink. A target that does not exist yet is treated as empty.
     async fn read(
         &mut self,
         prefix: &str,
         after: &str,
         limit: usize,
-    ) -> Result<Vec<Kept>, ConnectorError>;
+    ) -> Result<Vec<ReadBackMessage>, ConnectorError>;
 }
 
-/// Reads all that a sink has written into a stream, a topic, a file or an index.
+/// Reads everything a sink has written to a stream, topic, file or index.
 #[async_trait]
-pub trait Scan: Send {
-    /// Returns the payloads of the next messages; none at the end that there was when this was opened. Of two with the same key,
-    /// the one that was written first comes first.
+pub trait TargetScan: Send {
+    /// Returns the next payloads, or an empty vector once it reaches the end as of when the scan
+    /// was opened. Messages with the same key are returned in write order.
     ///
     /// # Errors
-    /// As those of a sink. A target that is not there yet holds nothing.
+    /// The same as for a sink. A target that does not exist yet is treated as empty.
     async fn next(&mut self) -> Result<Vec<Bytes>, ConnectorError>;
 }

@@ -1,67 +1,68 @@
-//! The keys of a configuration as a reference lists them, read from its JSON Schema.
+//! Extracts the reference documentation of configuration keys from a JSON Schema.
 
 use serde_json::Value;
 
-use crate::schema::{present, shapes, tag, words};
+use crate::schema::{enum_values, non_null, tag, union_variants};
 
-/// A key of a configuration.
+/// A documented configuration key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ReferenceKey {
-    /// Its name; one of a nested object has dots.
+    /// The key's name; dotted for keys of nested objects.
     pub path: String,
-    /// What it takes, in a few words.
+    /// A short description of the key's type.
     pub kind: String,
-    /// Its default as JSON, `required`, or a dash.
+    /// The default as JSON, `required`, or a dash.
     pub default: String,
-    /// What it is, on one line.
+    /// The description, on one line.
     pub what: String,
 }
 
-/// Returns every key of a schema, in its order.
+/// Returns all keys of a schema, in declaration order.
 pub fn reference_keys(schema: &Value) -> Vec<ReferenceKey> {
     let mut found = Vec::new();
-    add(schema, "", &mut found);
+    collect_keys(schema, "", &mut found);
     found
 }
 
-fn add(schema: &Value, prefix: &str, found: &mut Vec<ReferenceKey>) {
+fn collect_keys(schema: &Value, prefix: &str, found: &mut Vec<ReferenceKey>) {
     let required = schema["required"].as_array();
     let is_required = |name: &str| required.is_some_and(|all| all.iter().any(|one| one == name));
     let fields = schema["properties"].as_object().into_iter().flatten();
-    // The member that tells shapes apart stands once for all of them.
+    // The tag of a tagged union is listed once for all variants.
     for (name, field) in fields.filter(|(_, field)| field.get("const").is_none()) {
         let path = format!("{prefix}{name}");
         let default = match (field.get("x-new"), field.get("default")) {
-            // Stored documents live without it: the page on the key says how.
+            // `x-new` does not apply to stored documents; the key's documentation describes their
+            // behavior.
             (Some(value), _) | (None, Some(value)) => value.to_string(),
             _ if is_required(name) => "required".to_owned(),
             _ => "–".to_owned(),
         };
-        let what = field["description"].as_str().unwrap_or_default();
+        let description = field["description"].as_str().unwrap_or_default();
         found.push(ReferenceKey {
             path: path.clone(),
-            kind: kind_of(field),
+            kind: describe_type(field),
             default,
-            what: what.replace('\n', " "),
+            what: description.replace('\n', " "),
         });
-        if let Some((name, words)) = tag(present(field)) {
+        if let Some((name, variants)) = tag(non_null(field)) {
             found.push(ReferenceKey {
                 path: format!("{path}.{name}"),
-                kind: format!("one of `{}`", words.join("`, `")),
+                kind: format!("one of `{}`", variants.join("`, `")),
                 default: "required".to_owned(),
-                what: "Which of them is meant.".to_owned(),
+                what: "Selects the variant.".to_owned(),
             });
         }
-        for shape in shapes(field) {
-            add(shape, &format!("{path}."), found);
+        for variant in union_variants(field) {
+            collect_keys(variant, &format!("{path}."), found);
         }
     }
 }
 
-fn kind_of(field: &Value) -> String {
-    if let Some(words) = words(field) {
-        return format!("one of `{}`", words.join("`, `"));
+fn describe_type(field: &Value) -> String {
+    if let Some(variants) = enum_values(field) {
+        return format!("one of `{}`", variants.join("`, `"));
     }
     let mut kind = match &field["type"] {
         Value::String(one) => one.clone(),

@@ -1,28 +1,32 @@
-//! What is read of a JSON Schema: the part that a pointer names, and the words of an enumeration.
+//! JSON Schema introspection: resolves pointers to subschemas and lists enum values.
 
 use serde_json::Value;
 
-/// Returns the schema of a value that is there: whether it may be `null` too is left out.
-pub(crate) fn present(schema: &Value) -> &Value {
-    only(schema).map_or(schema, |(_, only)| present(only))
+/// Unwraps a nullable schema to its non-null alternative.
+pub(crate) fn non_null(schema: &Value) -> &Value {
+    sole_non_null_branch(schema).map_or(schema, |(_, only)| non_null(only))
 }
 
-/// Returns the only alternative to `null` among the branches of a schema, and its place there.
-pub(crate) fn only(schema: &Value) -> Option<(usize, &Value)> {
+/// Returns the only non-null branch of a schema, and its index.
+pub(crate) fn sole_non_null_branch(schema: &Value) -> Option<(usize, &Value)> {
     let mut others = branches(schema)?.iter().enumerate();
-    let only = others.find(|(_, branch)| is_something(branch))?;
-    let is_alone = !others.any(|(_, branch)| is_something(branch));
+    let only = others.find(|(_, branch)| is_non_null(branch))?;
+    let is_alone = !others.any(|(_, branch)| is_non_null(branch));
     is_alone.then_some(only)
 }
 
-/// Returns the schema of what a JSON pointer names in a document.
-pub(crate) fn at<'a>(schema: &'a Value, document: &Value, pointer: &str) -> Option<&'a Value> {
+/// Returns the subschema for the value at a JSON pointer in a document.
+pub(crate) fn subschema_at<'a>(
+    schema: &'a Value,
+    document: &Value,
+    pointer: &str,
+) -> Option<&'a Value> {
     let start = (schema, Some(document));
     let mut steps = pointer.split('/').skip(1);
     let found = steps.try_fold(start, |(schema, value), step| {
-        let schema = meant(schema, value.unwrap_or(&Value::Null));
+        let schema = effective(schema, value.unwrap_or(&Value::Null));
         let name = step.replace("~1", "/").replace("~0", "~");
-        let below = match value {
+        let child = match value {
             Some(Value::Array(items)) => name.parse().ok().and_then(|at: usize| items.get(at)),
             value => value.and_then(|value| value.get(&name)),
         };
@@ -31,28 +35,29 @@ pub(crate) fn at<'a>(schema: &'a Value, document: &Value, pointer: &str) -> Opti
             .and_then(|fields| fields.get(&name))
             .or_else(|| schema.get("items"))
             .or_else(|| schema.get("additionalProperties"))?;
-        Some((schema, below))
+        Some((schema, child))
     });
     found.map(|(schema, _)| schema)
 }
 
-/// Returns the schema that a value is to follow: where objects of several shapes are allowed, the one that it names.
-pub(crate) fn meant<'a>(schema: &'a Value, value: &Value) -> &'a Value {
-    let schema = present(schema);
-    variant(schema, value).map_or(schema, |(_, variant)| meant(variant, value))
+/// Returns the schema that applies to a value. For a tagged union, this is the variant its tag
+/// selects.
+pub(crate) fn effective<'a>(schema: &'a Value, value: &Value) -> &'a Value {
+    let schema = non_null(schema);
+    variant(schema, value).map_or(schema, |(_, variant)| effective(variant, value))
 }
 
-/// Returns the shape that a value names, and its place among the branches.
+/// Returns the variant that a value's tag selects, and its index among the branches.
 pub(crate) fn variant<'a>(schema: &'a Value, value: &Value) -> Option<(usize, &'a Value)> {
     let (name, _) = tag(schema)?;
-    let word = value.get(name)?.as_str()?.trim();
+    let variant_name = value.get(name)?.as_str()?.trim();
     let mut branches = branches(schema)?.iter().enumerate();
     branches.find(|(_, branch)| {
-        constant(branch, name).is_some_and(|constant| constant.eq_ignore_ascii_case(word))
+        constant(branch, name).is_some_and(|constant| constant.eq_ignore_ascii_case(variant_name))
     })
 }
 
-/// Returns the member by which objects of several shapes are told apart, and its words.
+/// Returns the tag property of a tagged union and its allowed values.
 pub(crate) fn tag(schema: &Value) -> Option<(&str, Vec<&str>)> {
     let branches = branches(schema)?;
     let names = branches.first()?.get("properties")?.as_object()?.keys();
@@ -67,28 +72,31 @@ fn constant<'a>(branch: &'a Value, name: &str) -> Option<&'a str> {
     branch.get("properties")?.get(name)?.get("const")?.as_str()
 }
 
-/// Returns all shapes that a value may have.
-pub(crate) fn shapes(schema: &Value) -> Vec<&Value> {
-    let schema = present(schema);
+/// Returns all variants of a tagged union, or the schema itself if it is not one.
+pub(crate) fn union_variants(schema: &Value) -> Vec<&Value> {
+    let schema = non_null(schema);
     match branches(schema) {
         Some(branches) if tag(schema).is_some() => branches.iter().collect(),
         _ => vec![schema],
     }
 }
 
-/// Returns the words that an enumeration takes, in its order; `None` where a schema takes anything else.
-pub fn words(schema: &Value) -> Option<Vec<&str>> {
-    if let Some(word) = schema.get("const") {
-        return Some(vec![word.as_str()?]);
+/// Returns the values of a string enum in declaration order, or `None` if the schema is not one.
+pub fn enum_values(schema: &Value) -> Option<Vec<&str>> {
+    if let Some(variant_name) = schema.get("const") {
+        return Some(vec![variant_name.as_str()?]);
     }
     if let Some(listed) = schema.get("enum") {
-        let listed = listed.as_array()?.iter().filter(|word| !word.is_null());
+        let listed = listed
+            .as_array()?
+            .iter()
+            .filter(|variant_name| !variant_name.is_null());
         return listed.map(Value::as_str).collect();
     }
     let all = branches(schema)?
         .iter()
-        .filter(|branch| is_something(branch))
-        .map(words);
+        .filter(|branch| is_non_null(branch))
+        .map(enum_values);
     Some(all.collect::<Option<Vec<_>>>()?.concat())
 }
 
@@ -97,7 +105,7 @@ fn branches(schema: &Value) -> Option<&Vec<Value>> {
     lists.find_map(|name| schema.get(name)?.as_array())
 }
 
-fn is_something(branch: &Value) -> bool {
+fn is_non_null(branch: &Value) -> bool {
     branch.get("type").and_then(Value::as_str) != Some("null")
 }
 
@@ -108,27 +116,27 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_words_of_an_enumeration_are_found_however_its_schema_is_written() {
+    fn finds_enum_values_in_every_schema_form() {
         let described = json!({"oneOf": [{"const": "a", "description": "A."}, {"const": "b"}]});
         let mixed = json!({"oneOf": [{"enum": ["a"], "type": "string"}, {"const": "b"}]});
         let nullable = json!({"anyOf": [described, {"type": "null"}]});
         let plain = json!({"type": ["string", "null"], "enum": ["a", "b", null]});
         for schema in [&described, &mixed, &nullable, &plain] {
-            assert_eq!(words(schema), Some(vec!["a", "b"]), "{schema}");
+            assert_eq!(enum_values(schema), Some(vec!["a", "b"]), "{schema}");
         }
         let open = json!({"anyOf": [{"const": "a"}, {"type": "string"}]});
         for schema in [open, json!({"type": "string"}), json!({"enum": [1, 2]})] {
-            assert_eq!(words(&schema), None, "{schema}");
+            assert_eq!(enum_values(&schema), None, "{schema}");
         }
     }
 
     #[test]
-    fn a_pointer_leads_through_what_may_be_null_and_through_names_with_slashes() {
+    fn pointer_resolves_through_nullable_schemas_and_escaped_keys() {
         let leaf = json!({"type": "integer"});
         let inner = json!({"type": "object", "properties": {"a/b": leaf}});
         let schema = json!({"properties": {"x": {"anyOf": [inner, {"type": "null"}]}}});
         let document = json!({"x": {"a/b": 1}});
-        assert_eq!(at(&schema, &document, "/x/a~1b"), Some(&leaf));
-        assert_eq!(at(&schema, &document, "/y"), None);
+        assert_eq!(subschema_at(&schema, &document, "/x/a~1b"), Some(&leaf));
+        assert_eq!(subschema_at(&schema, &document, "/y"), None);
     }
 }

@@ -1,4 +1,4 @@
-//! Credentials that do not show.
+//! Credentials that are redacted in all output.
 
 use std::{
     borrow::Cow,
@@ -13,10 +13,11 @@ use serde::{Deserialize, Serialize, Serializer};
 
 use crate::access::{FileAccess, check_path, check_variable};
 
-/// A credential: a literal, or a reference (`${env:NAME}`, `${file:PATH}`) that is resolved on open.
+/// A credential: either a literal or a reference (`${env:NAME}`, `${file:PATH}`) that is resolved
+/// when the connector opens.
 ///
-/// `Debug`, `Display` and `Serialize` print a redaction (I10). References are printed as they are, since
-/// they are no secret.
+/// `Debug`, `Display` and `Serialize` redact literals (I10). References are printed as is, since
+/// they are not secret.
 #[derive(Clone, Deserialize, PartialEq, Eq)]
 #[serde(transparent)]
 pub struct Secret {
@@ -27,12 +28,12 @@ pub struct Secret {
 }
 
 /// What a secret refers to.
-pub(crate) enum Reference<'a> {
+pub(crate) enum SecretReference<'a> {
     Variable(&'a str),
     File(&'a str),
 }
 
-impl<'a> Reference<'a> {
+impl<'a> SecretReference<'a> {
     pub(crate) fn parse(text: &'a str) -> Option<Self> {
         match text
             .strip_prefix("${")?
@@ -46,13 +47,13 @@ impl<'a> Reference<'a> {
     }
 }
 
-/// Largest secret file (I9).
+/// Maximum size of a secret file (I9).
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
-/// What is shown in place of a literal secret.
+/// Placeholder shown instead of a literal secret.
 const REDACTION: &str = "[redacted]";
 
-/// A secret's reference cannot be resolved.
+/// Error returned when a secret reference cannot be resolved.
 #[derive(Debug, thiserror::Error)]
 pub enum SecretError {
     /// The environment variable is not set, or belongs to the node.
@@ -69,13 +70,13 @@ pub enum SecretError {
     UnreadableFile {
         /// Path of the file.
         path: String,
-        /// Why.
+        /// The I/O error.
         source: io::Error,
     },
 }
 
 impl Secret {
-    /// Makes a secret from a literal or a reference.
+    /// Creates a secret from a literal or a reference.
     pub fn new(text: impl Into<String>) -> Self {
         Self {
             text: text.into(),
@@ -102,15 +103,15 @@ impl Secret {
             source,
         };
         match self.reference() {
-            Some(Reference::Variable(name)) => {
-                // I10: to a workflow, the node's own variables do not exist.
+            Some(SecretReference::Variable(name)) => {
+                // I10: a workflow cannot see the node's own variables.
                 let is_allowed = self.is_node_setting || check_variable(name).is_ok();
                 let value = std::env::var(name).ok().filter(|_| is_allowed);
                 value.ok_or_else(|| SecretError::MissingVariable {
                     name: name.to_owned(),
                 })
             }
-            Some(Reference::File(path)) => {
+            Some(SecretReference::File(path)) => {
                 if !self.is_node_setting {
                     let checked = check_path(Path::new(path), FileAccess::Read);
                     checked.map_err(|source| unreadable(path, source))?;
@@ -121,43 +122,43 @@ impl Secret {
         }
     }
 
-    /// Reads a credential from a file, as an editor or a shell has written it: a byte-order mark before it and line
-    /// ends behind it are no part of it, and it may be UTF-16 if it has the mark.
+    /// Reads a credential from a file, ignoring the byte order mark and trailing newlines that
+    /// editors and shells add. UTF-16 is supported if the file has a byte order mark.
     ///
     /// # Errors
-    /// If the file cannot be read, or is not text.
+    /// Fails if the file cannot be read or is not text.
     pub fn read(path: &Path) -> io::Result<String> {
         let mut bytes = Vec::new();
         let mut file = File::open(path)?.take(FILE_BYTES_MAX + 1);
         if file.read_to_end(&mut bytes)? as u64 > FILE_BYTES_MAX {
-            let message = "a secret file holds at most 1 MiB";
+            let message = "a secret file must not exceed 1 MiB";
             return Err(io::Error::new(io::ErrorKind::FileTooLarge, message));
         }
         let text = crate::decode_text(bytes)?;
         Ok(text.trim_end_matches(['\r', '\n']).to_owned())
     }
 
-    /// Returns the credential if it stands here itself, so that it can be checked; `None` for a reference, which is
-    /// resolved on open.
+    /// Returns a literal credential so that it can be validated, or `None` for a reference, which
+    /// is resolved on open.
     pub fn literal(&self) -> Option<&str> {
         (!self.is_reference()).then_some(&self.text)
     }
 
-    /// Returns whether nothing was given.
+    /// Returns whether the secret is empty.
     pub fn is_empty(&self) -> bool {
         self.text.is_empty()
     }
 
-    pub(crate) fn reference(&self) -> Option<Reference<'_>> {
-        Reference::parse(&self.text)
+    pub(crate) fn reference(&self) -> Option<SecretReference<'_>> {
+        SecretReference::parse(&self.text)
     }
 
     fn is_reference(&self) -> bool {
         self.reference().is_some()
     }
 
-    fn shown(&self) -> &str {
-        // I10: a literal never leaves through formatting or serialization.
+    fn redacted(&self) -> &str {
+        // I10: a literal is never exposed through formatting or serialization.
         if self.is_reference() || self.text.is_empty() {
             &self.text
         } else {
@@ -168,19 +169,19 @@ impl Secret {
 
 impl fmt::Debug for Secret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.shown())
+        f.write_str(self.redacted())
     }
 }
 
 impl fmt::Display for Secret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.shown())
+        f.write_str(self.redacted())
     }
 }
 
 impl Serialize for Secret {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(self.shown())
+        serializer.serialize_str(self.redacted())
     }
 }
 
@@ -210,7 +211,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn i10_a_literal_never_shows() {
+    fn i10_literal_is_always_redacted() {
         let secret = Secret::new("hunter2");
         let shown = format!(
             "{secret} {secret:?} {}",
@@ -221,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_is_read_as_editors_write_it() {
+    fn file_may_have_bom_utf16_and_trailing_newline() {
         let utf_16 = |unit: fn(u16) -> [u8; 2]| -> Vec<u8> {
             "\u{feff}pässwörd\r\n"
                 .encode_utf16()

@@ -1,182 +1,191 @@
-//! Sinks that Hermod writes.
+//! The sink contract.
 
 use std::time::Duration;
 
 use async_trait::async_trait;
 
 use crate::{
-    ConnectorConfig, ConnectorError, Dataset, ErrorKind, Finding, Host, Journal, JournalName,
-    Message, Position, ReadBack, Scan, SinkTerms, Spec, Text,
+    ConnectorConfig, ConnectorError, ConnectorSpec, Dataset, ErrorKind, Message, Position,
+    PreflightFinding, ReadBack, RemoteLog, RemoteLogName, SinkCapabilities, SinkHost, TargetScan,
+    Text,
 };
 
-/// One message with its number in the stream that it is delivered from.
+/// A message with its sequence number in the stream it is delivered from.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Record {
-    /// Sequence number in the buffer's stream; grows, with gaps where messages were filtered.
+pub struct SinkRecord {
+    /// Sequence number in the buffer's stream. Increasing, with gaps where messages were filtered
+    /// out.
     pub seq: u64,
-    /// The message as the workflow's path to this sink made it.
+    /// The message, as transformed by the steps leading to this sink.
     pub message: Message,
 }
 
-/// What makes a batch recognisable when it is written again, and its owner when it is stale.
+/// Identifies a batch and its owner, so that a sink can detect redelivery and fence stale owners.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Token {
-    /// Name of the buffer that numbers the messages; new for each node and each fresh buffer.
+pub struct BatchToken {
+    /// Name of the buffer that assigns the sequence numbers. Unique to each node and each newly
+    /// created buffer.
     pub stream: Text,
     /// Epoch of the lease under which the batch is written (I5).
     pub epoch: u64,
-    /// First sequence number that the batch stands for.
+    /// First sequence number that the batch covers.
     pub first: u64,
-    /// Last sequence number that the batch stands for; numbers without a record were filtered on purpose.
+    /// Last sequence number that the batch covers. Numbers without a record were deliberately
+    /// filtered out.
     pub last: u64,
-    /// Source position after the last sequence number, where the source is re-readable.
+    /// Source position after the last sequence number, if the source is replayable.
     pub position: Option<Position>,
 }
 
-/// Messages for one sink, in log order, never empty.
+/// A non-empty batch of messages for one sink, in log order.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Batch {
     /// The messages, in log order.
-    pub records: Vec<Record>,
+    pub records: Vec<SinkRecord>,
     /// The batch's token.
-    pub token: Token,
+    pub token: BatchToken,
 }
 
-/// What became of one message.
+/// The result of writing one message.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Outcome {
-    /// The sink confirms it at its declared level.
+pub enum RecordOutcome {
+    /// The sink confirmed the message at its declared durability level.
     Written,
-    /// The sink refuses this message and will go on refusing it.
+    /// The sink permanently rejected the message.
     Rejected {
-        /// Why, as the other side says it; no payload.
+        /// The reason given by the target, without the payload.
         reason: String,
     },
-    /// Not written, and worth another try.
+    /// The message was not written and should be retried.
     Retry {
-        /// Why, as the other side says it; no payload.
+        /// The reason given by the target, without the payload.
         reason: String,
-        /// How long the other side asks to wait.
+        /// The retry delay that the target requested.
         after: Option<Duration>,
     },
 }
 
-/// What became of a batch.
+/// The result of writing a batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Written {
-    /// All of it is written.
+pub enum SinkWriteResult {
+    /// All records were written.
     All,
     /// One outcome for each record, in order.
-    Each(Vec<Outcome>),
+    Each(Vec<RecordOutcome>),
 }
 
-/// What a transactional sink already holds of a stream.
+/// The offset that a transactional sink has committed for a stream.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Committed {
+pub struct CommittedOffset {
     /// Name of the buffer.
     pub stream: Text,
-    /// Epoch under which it was last written.
+    /// Epoch of the last write.
     pub epoch: u64,
-    /// Last sequence number that is covered.
+    /// Last committed sequence number.
     pub last: u64,
-    /// Source position that is covered.
+    /// Last committed source position.
     pub position: Option<Position>,
 }
 
 /// An open sink.
 #[async_trait]
 pub trait Sink: Send {
-    /// Writes a batch and says what became of each message (I3).
+    /// Writes a batch and reports the outcome of each message (I3).
     ///
     /// # Errors
-    /// A [`ConnectorError`] speaks of the batch as a whole: nothing of it is known to be written.
-    async fn write(&mut self, batch: &Batch) -> Result<Written, ConnectorError>;
+    /// A [`ConnectorError`] applies to the whole batch: none of it is known to be written.
+    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError>;
 
-    /// Returns once everything written so far holds at the declared level.
+    /// Returns once everything written so far has reached the declared durability level.
     async fn flush(&mut self) -> Result<(), ConnectorError>;
 
-    /// Flushes and releases what the sink holds.
+    /// Flushes the sink and releases its resources.
     async fn close(&mut self) -> Result<(), ConnectorError>;
 
-    /// Returns what the target already holds, read on open; empty unless the sink is transactional.
-    fn committed(&self) -> &[Committed] {
+    /// Returns the committed offsets, read from the target on open. Empty unless the sink is
+    /// transactional.
+    fn committed(&self) -> &[CommittedOffset] {
         &[]
     }
 
-    /// Lets the sink's stream go on behind `last`, or from its beginning, though the target holds a later number: the log
-    /// was put back to an earlier state, and gives the numbers after it again.
+    /// Resets the committed offset of the sink's stream to `last`, or to the beginning, even though
+    /// the target has a later one. This is needed after the log was restored from a backup and
+    /// reuses sequence numbers.
     ///
-    /// Only a transactional sink has something to do.
+    /// Only transactional sinks need to implement this.
     ///
     /// # Errors
-    /// As [`write`](Self::write).
+    /// See [`write`](Self::write).
     async fn rewind(&mut self, last: Option<u64>) -> Result<(), ConnectorError> {
         let _ = last;
         Ok(())
     }
 }
 
-/// The right under which a sink is opened.
+/// The role in which a sink is opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Tenure {
-    /// The workflow's owner: raises all of the sink's rows, and stops when it is refused.
+pub enum SinkOwnership {
+    /// The workflow's owner. Raises the epoch in all of the sink's offset rows, and stops if it is
+    /// fenced.
     Owner,
-    /// A returned node that drains what was stranded on it: raises its own stream's row only.
+    /// A node that has rejoined and is draining its orphaned backlog. Raises the epoch only in its
+    /// own stream's row.
     Drain,
 }
 
-/// What a sink learns on open.
+/// Context passed to a sink when it is opened.
 #[derive(Clone, Debug)]
 pub struct SinkContext {
-    /// Id of the workflow.
+    /// ID of the workflow.
     pub workflow: Text,
-    /// Id of the sink.
+    /// ID of the sink.
     pub sink: Text,
-    /// Name of the buffer that will be delivered.
+    /// Name of the buffer to be delivered.
     pub stream: Text,
     /// Epoch of the lease.
     pub epoch: u64,
-    /// The right under which the sink is opened.
-    pub tenure: Tenure,
+    /// The role in which the sink is opened.
+    pub tenure: SinkOwnership,
 }
 
-/// How much a sink is given at once at most. It is given less where less waits for it.
+/// Maximum size of a batch. Batches are smaller if less data is waiting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct BatchSize {
-    /// Most messages.
+    /// Maximum number of messages.
     pub messages: usize,
-    /// Most bytes; one message may exceed it alone.
+    /// Maximum number of bytes. A single message may exceed it.
     pub bytes: usize,
 }
 
 impl BatchSize {
-    /// Makes a size.
+    /// Creates a batch size.
     pub const fn new(messages: usize, bytes: usize) -> Self {
         Self { messages, bytes }
     }
 }
 
-/// A kind of sink: what is registered in the list of sinks.
+/// A sink type that can be added to the sink registry.
 #[async_trait]
 pub trait SinkConnector: Sink + Sized + 'static {
-    /// Its self-description.
-    const SPEC: Spec;
-    /// Its configuration.
+    /// The connector's description.
+    const SPEC: ConnectorSpec;
+    /// The connector's configuration.
     type Config: ConnectorConfig;
-    /// Size of its batches where a document says nothing of it; `None` leaves it to the engine.
+    /// Default batch size. `None` uses the engine's default.
     const BATCH: Option<BatchSize> = None;
-    /// The servers that its tests run against, with their versions; nothing where it needs none.
+    /// The servers and versions that the connector is tested against; `None` if it needs no server.
     const VERIFIED: Option<&'static str> = None;
 
     /// Opens the sink.
     async fn open(config: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError>;
 
-    /// Opens the sink in an engine that has something for it; most need nothing, and have only [`open`](Self::open).
+    /// Opens the sink with access to the engine's services. Most sinks need none and implement only
+    /// [`open`](Self::open).
     async fn open_in(
         config: Self::Config,
         cx: SinkContext,
-        host: &Host,
+        host: &SinkHost,
     ) -> Result<Self, ConnectorError> {
         let _ = host;
         Self::open(config, cx).await
@@ -185,55 +194,55 @@ pub trait SinkConnector: Sink + Sized + 'static {
     /// Tests the connection without writing data.
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError>;
 
-    /// Returns what a repeat does under this configuration, at most what the spec says.
-    fn repeats(_config: &Self::Config) -> crate::Repeats {
+    /// Returns the delivery guarantee for this configuration, which cannot be stronger than the
+    /// spec's.
+    fn repeats(_config: &Self::Config) -> crate::DeliveryGuarantee {
         Self::SPEC.repeats
     }
 
-    /// Returns whether, under this configuration, a later message of a batch may be taken while an earlier one
-    /// is refused for now; see [`crate::Spec::partial`].
+    /// Returns whether, with this configuration, a later message in a batch can be accepted while
+    /// an earlier one must be retried; see [`crate::ConnectorSpec::partial`].
     fn partial(_config: &Self::Config) -> bool {
         Self::SPEC.partial
     }
 
-    /// Returns the terms under which the engine works with the sink.
-    fn terms(_config: &Self::Config) -> SinkTerms {
-        SinkTerms::new()
+    /// Returns the sink's capabilities.
+    fn terms(_config: &Self::Config) -> SinkCapabilities {
+        SinkCapabilities::new()
     }
 
-    /// Checks what the other side still needs before the sink can run, each with what mends it.
-    async fn check(_config: &Self::Config) -> Result<Vec<Finding>, ConnectorError> {
+    /// Runs preflight checks and returns the target's unmet prerequisites, each with a suggested
+    /// fix.
+    async fn check(_config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
         Ok(Vec::new())
     }
 
-    /// Returns what reads messages back that the sink has written, if it can be told from what it writes them to. Dead letters
-    /// come back that way.
+    /// Returns a reader for messages the sink has written, if the target supports lookup by ID.
+    /// Used to read dead letters back.
     async fn read_back(
         _config: &Self::Config,
     ) -> Result<Option<Box<dyn ReadBack>>, ConnectorError> {
         Ok(None)
     }
 
-    /// Returns what reads all messages that the sink has written, where they cannot be looked for by their ids as
-    /// [`read_back`](Self::read_back) does.
-    async fn scan(_config: &Self::Config) -> Result<Option<Box<dyn Scan>>, ConnectorError> {
+    /// Returns a scan over all messages the sink has written, for targets that do not support
+    /// [`read_back`](Self::read_back) by ID.
+    async fn scan(_config: &Self::Config) -> Result<Option<Box<dyn TargetScan>>, ConnectorError> {
         Ok(None)
     }
 
-    /// Opens a journal on the server that the sink writes to, where such a server can have one. Buffers live there.
+    /// Opens a remote log on the sink's server, if the server supports one. Remote buffers are
+    /// stored in it.
     async fn journal(
         _config: &Self::Config,
-        _name: &JournalName,
-    ) -> Result<Option<Box<dyn Journal>>, ConnectorError> {
+        _name: &RemoteLogName,
+    ) -> Result<Option<Box<dyn RemoteLog>>, ConnectorError> {
         Ok(None)
     }
 
-    /// Lists what the sink could write to, with columns where there are some.
+    /// Lists the datasets the sink could write to, with their columns if they have any.
     async fn discover(_config: &Self::Config) -> Result<Vec<Dataset>, ConnectorError> {
-        let message = format!(
-            "sink `{}` cannot list what it could write to",
-            Self::SPEC.kind
-        );
+        let message = format!("sink `{}` cannot list its datasets", Self::SPEC.kind);
         Err(ConnectorError::new(ErrorKind::Invalid, message))
     }
 }

@@ -1,6 +1,7 @@
-//! Sizes as people write them.
+//! Parses human-readable sizes.
 
-/// Reads a size in bytes: a whole number with its unit, such as `500MiB`, `20 GB` or `4096`. `K`, `M`, `G` and `T` alone are powers of 1,024.
+/// Parses a size in bytes: an integer with an optional unit, such as `500MiB`, `20 GB` or `4096`. A
+/// bare `K`, `M`, `G` or `T` is a power of 1,024.
 ///
 /// Returns `None` for anything else.
 pub fn parse_size(text: &str) -> Option<u64> {
@@ -27,7 +28,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sizes_are_read_with_every_unit_and_nothing_else_is() {
+    fn parses_valid_sizes_and_rejects_invalid_ones() {
         assert_eq!(parse_size("20GiB"), Some(20 << 30));
         assert_eq!(parse_size(" 5 mb "), Some(5_000_000));
         assert_eq!(parse_size("4096"), Some(4096));

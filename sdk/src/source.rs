@@ -1,114 +1,116 @@
-//! Sources that Hermod reads.
+//! The contract for pull sources.
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
 
 use crate::{
-    ConnectorConfig, ConnectorError, Dataset, ErrorKind, Finding, Lookup, Message, Position,
-    Problems, Question, SourceCommand, SourceReport, SourceTerms, Spec, Text, Weight,
-    lookup::unasked,
+    ConfigProblems, ConnectorConfig, ConnectorError, ConnectorSpec, Dataset, ErrorKind,
+    FindingSeverity, Lookup, LookupQuery, Message, Position, PreflightFinding, SourceCapabilities,
+    SourceCommand, SourceReport, Text, lookup::lookup_unsupported,
 };
 
-/// How much one read may return at most.
+/// Maximum size of one read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReadLimit {
-    /// Most messages, at least 1.
+    /// Maximum number of messages; at least 1.
     pub messages: usize,
-    /// Most bytes over all messages; one message may exceed it alone.
+    /// Maximum total size in bytes. A single message may exceed it.
     pub bytes: usize,
 }
 
-/// Messages, and where the source stands after the last of them.
+/// Messages and the source position after the last of them.
 #[derive(Clone, Debug, PartialEq)]
 pub struct SourceBatch {
-    /// Messages in the source's order. Without one the position stands alone: the source has come past things that are none
-    /// of the workflow's. It is acknowledged once everything before it is safe.
+    /// Messages in source order. May be empty if the source only advanced past data that is
+    /// irrelevant to the workflow. The position is acknowledged once everything before it is safe.
     pub messages: Vec<Message>,
-    /// Where to go on after the last message.
+    /// The position to resume from after the last message.
     pub position: Position,
 }
 
-/// What a read brought.
+/// The result of a read.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Read {
+pub enum ReadOutcome {
     /// At least one message.
     Batch(SourceBatch),
-    /// The source has come to its end and will never have more.
+    /// The source is exhausted and will never produce more messages.
     End,
 }
 
-/// An open source that can be read again from a position.
+/// An open source that can resume from a position.
 #[async_trait]
 pub trait Source: Send {
-    /// Waits for at least one message and returns what is there, up to the limit.
+    /// Waits for at least one message and returns those available, up to the limit.
     ///
     /// # Errors
-    /// A [`ConnectorError`] of a kind with policy `Pause` makes the engine reopen the source at the last
-    /// position that it stored; `Corrupt`, `Fenced` and `Internal` stop the workflow.
+    /// After a [`ConnectorError`] with the policy `Pause`, the engine reopens the source at the
+    /// last stored position. `Corrupt`, `Fenced` and `Internal` stop the workflow.
     ///
     /// # Cancel safety
-    /// Dropping the future loses no message: the next read returns it.
-    async fn read(&mut self, limit: ReadLimit) -> Result<Read, ConnectorError>;
+    /// Dropping the future loses no messages: the next read returns them.
+    async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError>;
 
-    /// Says whether every message needs its position, or only the last one of each read. A source that is not told
-    /// gives one to each message after which it can go on.
+    /// Sets whether every message needs a position, or only the last one of each read. By default,
+    /// a source attaches one to every message it can resume after.
     ///
-    /// Each needs one where a sink keeps the position in its own transaction: it may hold a part of what one read
-    /// returned.
+    /// Per-message positions are needed when a sink stores the position in its own transaction,
+    /// because it may commit only part of a read.
     fn mark_each(&mut self, each: bool) {
         let _ = each;
     }
 
-    /// Tells the source that everything up to `position` is safe at the workflow's level (I1).
+    /// Acknowledges that everything up to `position` is safe at the workflow's acknowledgment level
+    /// (I1).
     ///
-    /// The position is contiguous: nothing after it is implied.
+    /// The position is contiguous and implies nothing about later messages.
     async fn acknowledge(&mut self, position: &Position) -> Result<(), ConnectorError>;
 
-    /// Releases what the source holds.
+    /// Releases the source's resources.
     async fn close(&mut self) -> Result<(), ConnectorError>;
 
-    /// Says what people should see of the source while it runs. It is asked about once a second, and answers at once.
-    /// For that the read of a source that has something to say is dropped, as its contract allows; all others are left alone.
+    /// Returns the source's current status. It is polled about once a second and must not block. To
+    /// poll a source that reports a status, the engine cancels its pending read, as cancel safety
+    /// allows; other sources are not interrupted.
     fn report(&self) -> SourceReport {
         SourceReport::default()
     }
 
-    /// Does what a person asks for, between two reads.
+    /// Executes a user's command between two reads.
     ///
     /// # Errors
-    /// Whatever prevents it; the source goes on as before.
+    /// Fails if the command cannot be executed. The source continues unaffected.
     async fn command(&mut self, command: SourceCommand) -> Result<(), ConnectorError> {
         let name = command.name();
-        let message = format!("this source knows no command `{name}`");
+        let message = format!("this source does not support the `{name}` command");
         Err(ConnectorError::new(ErrorKind::Invalid, message))
     }
 }
 
-/// What a source learns on open.
+/// Context passed to a source when it is opened.
 #[derive(Clone, Debug)]
 pub struct SourceContext {
-    /// Id of the workflow.
+    /// ID of the workflow.
     pub workflow: Text,
-    /// Id of the source.
+    /// ID of the source.
     pub source: Text,
-    /// Generation for the positions that this opening makes.
+    /// Generation of the positions that this instance produces.
     pub generation: u64,
 }
 
-/// A kind of source: what is registered in the list of sources.
+/// A source type that can be added to the source registry.
 #[async_trait]
 pub trait SourceConnector: Source + Sized + 'static {
-    /// Its self-description.
-    const SPEC: Spec;
-    /// Its configuration.
+    /// The connector's description.
+    const SPEC: ConnectorSpec;
+    /// The connector's configuration.
     type Config: ConnectorConfig;
-    /// Its typed position.
+    /// The connector's position type.
     type At: crate::TypedPosition;
-    /// The servers that its tests run against, with their versions; nothing where it needs none.
+    /// The servers and versions that the connector is tested against; `None` if it needs no server.
     const VERIFIED: Option<&'static str> = None;
 
-    /// Opens the source after `position`, or at its configured beginning.
+    /// Opens the source after `position`, or at its configured starting point.
     async fn open(
         config: Self::Config,
         position: Option<Position>,
@@ -118,53 +120,60 @@ pub trait SourceConnector: Source + Sized + 'static {
     /// Tests the connection without reading data.
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError>;
 
-    /// Says what is found where the source would read, for people to check it before it runs.
+    /// Returns notes about the data the source would read, for users to review before it runs.
     async fn findings(_config: &Self::Config) -> Result<Vec<String>, ConnectorError> {
         Ok(Vec::new())
     }
 
-    /// Returns the terms under which the engine works with the source.
-    fn terms(_config: &Self::Config) -> SourceTerms {
-        SourceTerms::of(&Self::SPEC)
+    /// Returns the source's capabilities.
+    fn terms(_config: &Self::Config) -> SourceCapabilities {
+        SourceCapabilities::of(&Self::SPEC)
     }
 
-    /// Checks what the other side still needs before the source can run, each with what mends it.
-    async fn check(config: &Self::Config) -> Result<Vec<Finding>, ConnectorError> {
+    /// Runs preflight checks and returns the server's unmet prerequisites, each with a suggested
+    /// fix.
+    async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
         let notes = Self::findings(config).await?;
-        let note = |text| Finding::new(Weight::Note, text);
+        let note = |text| PreflightFinding::new(FindingSeverity::Note, text);
         Ok(notes.into_iter().map(note).collect())
     }
 
-    /// Lists what the source could read: all that the configured account sees, not only what the configuration names.
+    /// Lists the datasets the source could read: all that are visible to the configured account,
+    /// not only the configured ones.
     async fn discover(_config: &Self::Config) -> Result<Vec<Dataset>, ConnectorError> {
-        Err(unsupported(Self::SPEC.kind, "list what it could read"))
+        Err(unsupported(Self::SPEC.kind, "list its datasets"))
     }
 
-    /// Reads a few messages of one dataset, as they would come, and leaves no trace.
+    /// Reads a few messages from one dataset, as the source would emit them, without side effects.
     async fn sample(
         _config: &Self::Config,
         _dataset: &Dataset,
         _messages: usize,
     ) -> Result<Vec<Message>, ConnectorError> {
-        Err(unsupported(Self::SPEC.kind, "show a sample"))
+        Err(unsupported(Self::SPEC.kind, "provide a sample"))
     }
 
-    /// Makes what looks up facts where the source would read, without I/O: it connects when it is first asked.
+    /// Creates a lookup against the source's system. Performs no I/O: the lookup connects on first
+    /// use.
     ///
     /// # Errors
-    /// What is wrong with the question, with pointers to the keys of the node that asks.
-    fn lookup(_config: &Self::Config, _question: &Question) -> Result<Arc<dyn Lookup>, Problems> {
-        Err(unasked(Self::SPEC.kind))
+    /// Returns the query's problems, with pointers to the keys of the lookup step.
+    fn lookup(
+        _config: &Self::Config,
+        _question: &LookupQuery,
+    ) -> Result<Arc<dyn Lookup>, ConfigProblems> {
+        Err(lookup_unsupported(Self::SPEC.kind))
     }
 
-    /// Names what the source makes on the other side, such as a slot, so that it differs from what every other source makes
-    /// there; nothing if it leaves no traces. It is noted before the source runs.
+    /// Returns a unique identifier for the resources that the source creates on its server, such as
+    /// a replication slot, or `None` if it creates none. It is recorded before the source runs.
     fn traces(_config: &Self::Config, _cx: &SourceContext) -> Option<Text> {
         None
     }
 
-    /// Removes what [`traces`](Self::traces) names. It is called once the workflow is deleted, or has a source with other traces,
-    /// and again until it succeeds; what is gone already is a success, what is in use an error.
+    /// Removes the resources that [`traces`](Self::traces) identifies. Called when the workflow is
+    /// deleted or its source starts using different resources, and retried until it succeeds. A
+    /// resource that is already gone counts as success; one that is in use is an error.
     async fn remove(_config: &Self::Config, _cx: &SourceContext) -> Result<(), ConnectorError> {
         Ok(())
     }

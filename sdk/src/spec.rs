@@ -1,69 +1,70 @@
-//! What a connector says of itself.
+//! Static descriptions of connectors.
 
 use serde::Serialize;
 
-/// How far a connector can be relied on.
+/// The maturity of a connector.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Stability {
-    /// Config and behaviour are kept.
+pub enum ConnectorStability {
+    /// Configuration and behavior are stable.
     Stable,
-    /// May change; not verified against the real system.
+    /// Subject to change, and not verified against the real system.
     Experimental,
 }
 
-/// What a sink's confirmation means.
+/// The durability of a write that a sink has confirmed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Confirms {
-    /// The other side took it, and may lose it when it crashes.
+pub enum SinkDurability {
+    /// The target has accepted the write, but may lose it in a crash.
     Accepted,
-    /// The other side has it on stable storage.
+    /// The target has persisted the write to stable storage.
     Durable,
 }
 
-/// What a message that is written twice does to the target.
+/// The effect on the target of writing a message twice.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Repeats {
-    /// It may stand there twice.
+pub enum DeliveryGuarantee {
+    /// The message may be duplicated.
     AtLeastOnce,
-    /// The second write changes nothing (upsert by key, deduplication by id).
+    /// The second write has no effect (upsert by key or deduplication by ID).
     Idempotent,
-    /// A token in the data's own transaction skips it, and a stale owner is refused.
+    /// An offset committed in the same transaction as the data prevents duplicates, and stale
+    /// owners are fenced.
     Transactional,
 }
 
 /// Where a connector can run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Locality {
-    /// Any node reaches the same outside system.
+pub enum ConnectorLocality {
+    /// Every node can reach the same external system.
     Any,
-    /// It is bound to one node's disk or devices.
+    /// The connector is bound to one node's disk or devices.
     Node,
 }
 
-/// A connector's self-description.
+/// A connector's description.
 #[derive(Clone, Copy, Debug, Serialize)]
-pub struct Spec {
-    /// Name used as `type` in documents, lower case.
+pub struct ConnectorSpec {
+    /// The lowercase name used as `type` in documents.
     pub kind: &'static str,
-    /// Name for people.
+    /// Display name.
     pub title: &'static str,
-    /// One sentence for people.
+    /// One-sentence summary.
     pub summary: &'static str,
-    /// How far it can be relied on.
-    pub stability: Stability,
-    /// Where it can run.
-    pub locality: Locality,
-    /// Sinks: what a confirmation means. Sources: ignored.
-    pub confirms: Confirms,
-    /// Sinks: what a repeat does. Sources: ignored.
-    pub repeats: Repeats,
-    /// Sources: whether they can be read again from a position. Push sources cannot.
+    /// The connector's maturity.
+    pub stability: ConnectorStability,
+    /// Where the connector can run.
+    pub locality: ConnectorLocality,
+    /// The durability of a confirmed write. Ignored for sources.
+    pub confirms: SinkDurability,
+    /// The delivery guarantee. Ignored for sources.
+    pub repeats: DeliveryGuarantee,
+    /// Whether a source can be replayed from a position. Push sources cannot.
     pub rereadable: bool,
-    /// Sinks: whether a later message of a batch may be taken while an earlier one is refused for now.
-    /// The engine then puts at most one message per key into a batch.
+    /// Whether a sink can accept a later message in a batch while an earlier one must be retried.
+    /// If so, the engine puts at most one message per key into a batch.
     pub partial: bool,
 }

@@ -1,16 +1,18 @@
-//! The contract suite, and starters of servers for tests.
+//! The connector contract test suite, and test server fixtures.
 //!
-//! A connector gives a driver that can write to, or read from, the outside system, and calls
-//! [`check_source`] or [`check_sink`] once; the suite does the rest. It panics with the name of what does
-//! not hold.
+//! A connector provides a driver that can write to or read from the external system, and calls
+//! [`check_source`] or [`check_sink`] once. The suite does the rest, and panics with a description
+//! of any contract violation.
 //!
-//! What the suite cannot know is whether the outside system itself keeps what it confirms; a driver that can
-//! kill and restart it makes the suite look.
+//! The suite can only verify that the external system persists confirmed writes if the driver can
+//! kill and restart it.
 
 mod deadline;
 pub mod server;
 mod sink;
 mod source;
 
-pub use sink::{Effect, SinkDriver, check_sink};
+#[doc(hidden)]
+pub use crate::compat::testkit::*;
+pub use sink::{SinkDriver, TargetEffect, check_sink};
 pub use source::{SourceDriver, check_source};

@@ -1,32 +1,34 @@
-//! Small text files as people save them: keys, passwords, documents, configuration.
+//! Reads small, user-edited text files: keys, passwords, documents and configuration.
 
 use std::{fs, io, path::Path};
 
 /// Reads a file as text; see [`decode_text`].
 ///
 /// # Errors
-/// Where the file cannot be read, or is no text.
+/// Fails if the file cannot be read or is not text.
 pub fn read_text(path: &Path) -> io::Result<String> {
     decode_text(fs::read(path)?)
 }
 
-/// Returns bytes as text: UTF-8 with or without a byte-order mark, or UTF-16, as some editors on Windows save it.
+/// Decodes bytes as UTF-8, with or without a byte order mark, or as UTF-16, which some Windows
+/// editors write.
 ///
 /// # Errors
-/// [`io::ErrorKind::InvalidData`], with the line that is no text and what to do. The line itself is not quoted, for it may be
-/// a secret (I10).
+/// [`io::ErrorKind::InvalidData`], with the number of the invalid line and a suggested fix. The
+/// line itself is not quoted, because it may be a secret (I10).
 pub fn decode_text(bytes: Vec<u8>) -> io::Result<String> {
     let units = match bytes.as_slice() {
         [0xef, 0xbb, 0xbf, text @ ..] => return utf8(text.to_vec()),
         [0xff, 0xfe, text @ ..] => utf16(text, u16::from_le_bytes),
         [0xfe, 0xff, text @ ..] => utf16(text, u16::from_be_bytes),
-        // Text has no zero bytes: these are the empty halves of plain letters.
+        // Text never contains zero bytes, so these are the high bytes of ASCII characters in
+        // UTF-16.
         [1..=0xff, 0, ..] => utf16(&bytes, u16::from_le_bytes),
         [0, 1..=0xff, ..] => utf16(&bytes, u16::from_be_bytes),
         _ => return utf8(bytes),
     };
     let text = units.and_then(|units| String::from_utf16(&units).ok());
-    text.ok_or_else(|| no_text("it begins as UTF-16 and does not go on so"))
+    text.ok_or_else(|| encoding_error("the file looks like UTF-16 but is not valid UTF-16"))
 }
 
 fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Option<Vec<u16>> {
@@ -37,13 +39,13 @@ fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Option<Vec<u16>> {
 
 fn utf8(bytes: Vec<u8>) -> io::Result<String> {
     String::from_utf8(bytes).map_err(|error| {
-        let sound = &error.as_bytes()[..error.utf8_error().valid_up_to()];
-        let line = sound.split(|byte| *byte == b'\n').count();
-        no_text(&format!("line {line} is not UTF-8"))
+        let valid = &error.as_bytes()[..error.utf8_error().valid_up_to()];
+        let line = valid.split(|byte| *byte == b'\n').count();
+        encoding_error(&format!("line {line} is not UTF-8"))
     })
 }
 
-fn no_text(what: &str) -> io::Error {
+fn encoding_error(what: &str) -> io::Error {
     let message = format!("{what}; save the file as UTF-8");
     io::Error::new(io::ErrorKind::InvalidData, message)
 }
@@ -53,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_text_is_read_alike_in_every_spelling() {
+    fn decodes_every_supported_encoding() {
         let text = "key = \"ä€𝄞\"\r\nb = 1\n";
         let wide =
             |unit: fn(u16) -> [u8; 2]| -> Vec<u8> { text.encode_utf16().flat_map(unit).collect() };
@@ -72,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn i10_what_is_no_text_is_named_by_its_line_and_not_quoted() {
+    fn i10_encoding_error_names_the_line_without_quoting_it() {
         let error = decode_text(b"a\nhunter2 \xe4\n".to_vec()).unwrap_err();
         assert_eq!(
             error.to_string(),

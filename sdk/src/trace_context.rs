@@ -1,4 +1,4 @@
-//! Where a message stands in a trace that spans several programs.
+//! W3C Trace Context propagation for distributed tracing.
 //!
 //! Source: <https://www.w3.org/TR/trace-context/>
 
@@ -6,60 +6,60 @@ use std::fmt;
 
 use crate::Message;
 
-/// The place in a trace that a message's header names.
+/// The trace context from a message's `traceparent` header.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct TraceContext {
-    /// The trace.
+    /// The trace ID.
     pub trace: [u8; 16],
-    /// What the sender was doing.
+    /// The ID of the sender's span.
     pub span: [u8; 8],
-    /// Whether it is recorded, in the lowest bit.
+    /// Trace flags. The lowest bit is the sampled flag.
     pub flags: u8,
 }
 
 impl TraceContext {
-    /// The header that has it.
+    /// Name of the header that carries the context.
     pub const HEADER: &'static str = "traceparent";
 
-    /// The header with what systems of others have noted beside it.
+    /// Name of the header that carries vendor-specific trace state.
     pub const STATE: &'static str = "tracestate";
 
-    /// Makes one.
+    /// Creates a trace context.
     pub const fn new(trace: [u8; 16], span: [u8; 8], flags: u8) -> Self {
         Self { trace, span, flags }
     }
 
-    /// Reads the value of the header; `None` where it is not one, and has to be ignored.
+    /// Parses a header value. Returns `None` if it is invalid and must be ignored.
     pub fn parse(text: &str) -> Option<Self> {
         let mut parts = text.trim().split('-');
-        let version = bytes::<1>(parts.next()?)?;
+        let version = parse_hex::<1>(parts.next()?)?;
         let context = Self {
-            trace: bytes(parts.next()?)?,
-            span: bytes(parts.next()?)?,
-            flags: bytes::<1>(parts.next()?)?[0],
+            trace: parse_hex(parts.next()?)?,
+            span: parse_hex(parts.next()?)?,
+            flags: parse_hex::<1>(parts.next()?)?[0],
         };
-        // Later versions may have more behind it.
-        let fits = version[0] != 0xff && (version[0] > 0 || parts.next().is_none());
-        let is_known = context.trace != [0; 16] && context.span != [0; 8];
-        (fits && is_known).then_some(context)
+        // Later versions may append more fields.
+        let is_valid_version = version[0] != 0xff && (version[0] > 0 || parts.next().is_none());
+        let has_ids = context.trace != [0; 16] && context.span != [0; 8];
+        (is_valid_version && has_ids).then_some(context)
     }
 
-    /// Returns the place of a message, if it has one.
+    /// Returns a message's trace context, if it has one.
     pub fn of(message: &Message) -> Option<Self> {
         let mut headers = message.headers().iter();
         let (_, value) = headers.find(|(name, _)| name.eq_ignore_ascii_case(Self::HEADER))?;
         Self::parse(std::str::from_utf8(value).ok()?)
     }
 
-    /// Returns whether it is recorded.
+    /// Returns whether the trace is sampled.
     pub fn is_sampled(&self) -> bool {
         self.flags & 1 == 1
     }
 }
 
-/// Reads as many bytes in lower-case hexadecimal digits.
-fn bytes<const N: usize>(text: &str) -> Option<[u8; N]> {
+/// Parses exactly `N` bytes of lowercase hex.
+fn parse_hex<const N: usize>(text: &str) -> Option<[u8; N]> {
     let digit = |byte: u8| match byte {
         b'0'..=b'9' => Some(byte - b'0'),
         b'a'..=b'f' => Some(byte - b'a' + 10),
@@ -97,7 +97,7 @@ mod tests {
     const TEXT: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
 
     #[test]
-    fn the_header_is_read_and_written() {
+    fn header_round_trips() {
         let context = TraceContext::parse(TEXT).unwrap();
         assert!(context.is_sampled());
         assert_eq!(context.to_string(), TEXT);
@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_context_is_ignored() {
+    fn ignores_invalid_headers() {
         let zero = "00-00000000000000000000000000000000-00f067aa0ba902b7-01";
         for text in [
             "",

@@ -1,17 +1,17 @@
-//! Nodes of a workflow that change, drop or route messages.
+//! Workflow steps that modify, drop or route messages.
 
 use crate::Message;
 
-/// A message cannot be transformed; it goes to the dead letters.
+/// Error returned when a message cannot be transformed. The message is dead-lettered.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{reason}")]
 pub struct TransformError {
-    /// Why; no payload.
+    /// The reason, without the payload.
     pub reason: String,
 }
 
 impl TransformError {
-    /// Makes an error.
+    /// Creates an error.
     pub fn new(reason: impl Into<String>) -> Self {
         Self {
             reason: reason.into(),
@@ -19,45 +19,48 @@ impl TransformError {
     }
 }
 
-/// Where a transform puts what it lets through: messages with the branch that they take.
+/// Collects the messages that a transform emits, each with its output branch.
 ///
-/// A message that is put nowhere is dropped on purpose and counted as filtered.
+/// A message that is not emitted is deliberately dropped and counted as filtered.
 #[derive(Debug, Default)]
-pub struct Outputs {
+pub struct TransformOutputs {
     items: Vec<(&'static str, Message)>,
 }
 
-impl Outputs {
-    /// The branch of nodes that have only one.
+impl TransformOutputs {
+    /// The branch of steps that have only one.
     pub const DEFAULT: &'static str = "";
 
-    /// Lets a message through on the only branch.
+    /// Emits a message on the default branch.
     pub fn push(&mut self, message: Message) {
         self.items.push((Self::DEFAULT, message));
     }
 
-    /// Lets a message through on a labelled branch.
+    /// Emits a message on a labeled branch.
     pub fn push_to(&mut self, branch: &'static str, message: Message) {
         self.items.push((branch, message));
     }
 
-    /// Returns the size of all messages but the first: what a step has added by multiplying its input.
+    /// Returns the size of all messages except the first, which is what a step added by fanning out
+    /// its input.
     pub fn multiplied_bytes(&self) -> usize {
         let added = self.items.iter().skip(1);
         added.map(|(_, message)| message.size()).sum()
     }
 
-    /// Takes everything out, in order.
+    /// Removes and returns all messages, in order.
     pub fn drain(&mut self) -> impl Iterator<Item = (&'static str, Message)> + '_ {
         self.items.drain(..)
     }
 }
 
-/// A node that is a pure function of the message: shared by everything that evaluates the graph.
+/// A stateless step that is a pure function of the message. One instance is shared by all
+/// evaluators of the graph.
 pub trait Transform: Send + Sync {
-    /// Handles one message.
+    /// Transforms one message.
     ///
     /// # Errors
-    /// [`TransformError`] if the message does not have what the node needs.
-    fn apply(&self, message: Message, outputs: &mut Outputs) -> Result<(), TransformError>;
+    /// [`TransformError`] if the message lacks something the step requires.
+    fn apply(&self, message: Message, outputs: &mut TransformOutputs)
+    -> Result<(), TransformError>;
 }

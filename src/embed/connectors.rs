@@ -1,9 +1,10 @@
-//! The kinds of connectors that a document may name.
+//! The connector types available to a document.
 
-use hermod_engine::Catalog;
+use hermod_engine::ConnectorCatalog;
 use hermod_sdk::{PushConnector, SinkConnector, SinkEntry, SourceConnector, SourceEntry};
 
-/// The kinds of sources and sinks that a document may name: Hermod's own, and what a program adds.
+/// The source and sink types available to a document: the built-in ones, and any that the
+/// application adds.
 ///
 /// ```
 /// use hermod::{Connectors, connectors::{GeneratorSource, StdoutSink}};
@@ -14,13 +15,13 @@ use hermod_sdk::{PushConnector, SinkConnector, SinkEntry, SourceConnector, Sourc
 /// # let _ = connectors;
 /// ```
 #[derive(Clone)]
-#[must_use = "it does nothing until a document is read with it"]
+#[must_use = "the list has no effect until it is used to load a document"]
 pub struct Connectors {
     sources: Vec<SourceEntry>,
     sinks: Vec<SinkEntry>,
 }
 
-/// All of Hermod's own.
+/// All built-in connectors.
 impl Default for Connectors {
     fn default() -> Self {
         Self {
@@ -31,7 +32,7 @@ impl Default for Connectors {
 }
 
 impl Connectors {
-    /// Returns an empty list, for a program whose documents may name its own connectors only.
+    /// Returns an empty list, for an application whose documents may use only its own connectors.
     pub fn none() -> Self {
         Self {
             sources: Vec::new(),
@@ -39,17 +40,17 @@ impl Connectors {
         }
     }
 
-    /// Adds a kind of source. It takes the place of one with the same name.
+    /// Adds a source type, replacing any with the same name.
     pub fn source<S: SourceConnector>(self) -> Self {
         self.with_source(SourceEntry::of::<S>())
     }
 
-    /// Adds a kind of source that is pushed to; see [`Running::push`](super::Running::push).
+    /// Adds a push source type; see [`RunningEngine::push`](super::RunningEngine::push).
     pub fn push_source<S: PushConnector>(self) -> Self {
         self.with_source(SourceEntry::push::<S>())
     }
 
-    /// Adds a kind of sink. It takes the place of one with the same name.
+    /// Adds a sink type, replacing any with the same name.
     pub fn sink<S: SinkConnector>(mut self) -> Self {
         self.sinks.retain(|entry| entry.spec.kind != S::SPEC.kind);
         self.sinks.push(SinkEntry::of::<S>());
@@ -63,9 +64,10 @@ impl Connectors {
         self
     }
 
-    /// Returns the list as the engine reads it, which wants it to live as long as the process.
-    pub(super) fn catalog(self) -> Catalog {
-        Catalog {
+    /// Converts the list into the engine's catalog, leaking it because the engine needs a `'static`
+    /// lifetime.
+    pub(super) fn catalog(self) -> ConnectorCatalog {
+        ConnectorCatalog {
             sources: self.sources.leak(),
             sinks: self.sinks.leak(),
         }

@@ -1,4 +1,5 @@
-//! Factories around what an embedding process gives itself: objects and functions. Those of connectors are the SDK's.
+//! Factories for the instances and closures that an embedding application provides. Connector
+//! factories are in the SDK.
 
 use std::{
     future::Future,
@@ -7,32 +8,33 @@ use std::{
 };
 
 use hermod_sdk::{
-    Confirms, ConnectorError, ErrorKind, Locality, Position, PositionError, Repeats, Sink,
-    SinkContext, SinkFactory, Source, SourceContext, SourceFactory, Spec, Stability,
+    ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, DeliveryGuarantee,
+    ErrorKind, Position, PositionError, Sink, SinkContext, SinkDurability, SinkFactory, Source,
+    SourceContext, SourceFactory,
 };
 
-/// Kind of what an embedding process gives.
+/// Connector type of sources and sinks that the application provides.
 pub(super) const KIND: &str = hermod_engine::OBJECT_SINK_KIND;
 
-/// What can be said of an object that does not describe itself: the least.
-const SPEC: Spec = Spec {
+/// The most conservative spec, used for instances that do not describe themselves.
+const SPEC: ConnectorSpec = ConnectorSpec {
     kind: KIND,
     title: "Embedded",
-    summary: "Given by the process that embeds the engine.",
-    stability: Stability::Stable,
-    locality: Locality::Any,
-    confirms: Confirms::Accepted,
-    repeats: Repeats::AtLeastOnce,
+    summary: "Provided by the application that embeds the engine.",
+    stability: ConnectorStability::Stable,
+    locality: ConnectorLocality::Any,
+    confirms: SinkDurability::Accepted,
+    repeats: DeliveryGuarantee::AtLeastOnce,
     rereadable: true,
     partial: true,
 };
 
-type Opening<'a, T> = Pin<Box<dyn Future<Output = Result<T, ConnectorError>> + Send + 'a>>;
+type OpenFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, ConnectorError>> + Send + 'a>>;
 
-/// An object that can be given out once.
-struct Once<T: ?Sized>(Mutex<Option<Box<T>>>);
+/// A value that can be taken only once.
+struct TakeOnce<T: ?Sized>(Mutex<Option<Box<T>>>);
 
-impl<T: ?Sized> Once<T> {
+impl<T: ?Sized> TakeOnce<T> {
     fn new(object: Box<T>) -> Self {
         Self(Mutex::new(Some(object)))
     }
@@ -40,36 +42,36 @@ impl<T: ?Sized> Once<T> {
     fn take(&self, what: &str) -> Result<Box<T>, ConnectorError> {
         let taken = self.0.lock().unwrap_or_else(PoisonError::into_inner).take();
         taken.ok_or_else(|| {
-            let message = format!("the {what} was given as an object and cannot be opened again");
+            let message = format!("the {what} was provided as an instance and cannot be reopened");
             ConnectorError::new(ErrorKind::Internal, message)
         })
     }
 }
 
-struct SourceObject(Once<dyn Source>);
+struct SourceInstanceFactory(TakeOnce<dyn Source>);
 
 pub(super) fn source_object(source: Box<dyn Source>) -> Arc<dyn SourceFactory> {
-    // A boxed source is `Send`, the mutex makes it `Sync`.
-    Arc::new(SourceObject(Once::new(source)))
+    // A boxed source is `Send`; the mutex makes it `Sync`.
+    Arc::new(SourceInstanceFactory(TakeOnce::new(source)))
 }
 
-impl SourceFactory for SourceObject {
-    fn open(&self, _: Option<Position>, _: SourceContext) -> Opening<'_, Box<dyn Source>> {
+impl SourceFactory for SourceInstanceFactory {
+    fn open(&self, _: Option<Position>, _: SourceContext) -> OpenFuture<'_, Box<dyn Source>> {
         let taken = self.0.take("source");
         Box::pin(async move { taken })
     }
 
-    fn probe(&self) -> Opening<'_, ()> {
+    fn probe(&self) -> OpenFuture<'_, ()> {
         Box::pin(async { Ok(()) })
     }
 
-    /// Its positions are opaque here, so none is taken to cover another: nothing is skipped.
+    /// Positions are opaque here, so none is assumed to cover another and nothing is skipped.
     fn covers(&self, _: &Position, _: &Position) -> Result<bool, PositionError> {
         Ok(false)
     }
 }
 
-struct SourceFunction<O>(O);
+struct SourceFnFactory<O>(O);
 
 pub(super) fn source_function<S, F, O>(open: O) -> Arc<dyn SourceFactory>
 where
@@ -77,8 +79,8 @@ where
     F: Future<Output = Result<S, ConnectorError>> + Send + 'static,
     O: Fn(Option<Position>, SourceContext) -> F + Send + Sync + 'static,
 {
-    Arc::new(SourceFunction(
-        move |position, cx| -> Opening<'static, Box<dyn Source>> {
+    Arc::new(SourceFnFactory(
+        move |position, cx| -> OpenFuture<'static, Box<dyn Source>> {
             let opening = open(position, cx);
             Box::pin(async move {
                 let source: Box<dyn Source> = Box::new(opening.await?);
@@ -88,45 +90,49 @@ where
     ))
 }
 
-impl<O> SourceFactory for SourceFunction<O>
+impl<O> SourceFactory for SourceFnFactory<O>
 where
-    O: Fn(Option<Position>, SourceContext) -> Opening<'static, Box<dyn Source>> + Send + Sync,
+    O: Fn(Option<Position>, SourceContext) -> OpenFuture<'static, Box<dyn Source>> + Send + Sync,
 {
-    fn open(&self, position: Option<Position>, cx: SourceContext) -> Opening<'_, Box<dyn Source>> {
+    fn open(
+        &self,
+        position: Option<Position>,
+        cx: SourceContext,
+    ) -> OpenFuture<'_, Box<dyn Source>> {
         (self.0)(position, cx)
     }
 
-    fn probe(&self) -> Opening<'_, ()> {
+    fn probe(&self) -> OpenFuture<'_, ()> {
         Box::pin(async { Ok(()) })
     }
 
-    /// Its positions are opaque here, so none is taken to cover another: nothing is skipped.
+    /// Positions are opaque here, so none is assumed to cover another and nothing is skipped.
     fn covers(&self, _: &Position, _: &Position) -> Result<bool, PositionError> {
         Ok(false)
     }
 }
 
-struct SinkObject(Once<dyn Sink>);
+struct SinkInstanceFactory(TakeOnce<dyn Sink>);
 
 pub(super) fn sink_object(sink: Box<dyn Sink>) -> Arc<dyn SinkFactory> {
-    Arc::new(SinkObject(Once::new(sink)))
+    Arc::new(SinkInstanceFactory(TakeOnce::new(sink)))
 }
 
-impl SinkFactory for SinkObject {
-    fn spec(&self) -> Spec {
+impl SinkFactory for SinkInstanceFactory {
+    fn spec(&self) -> ConnectorSpec {
         SPEC
     }
 
-    fn repeats(&self) -> Repeats {
+    fn repeats(&self) -> DeliveryGuarantee {
         SPEC.repeats
     }
 
-    fn open(&self, _: SinkContext) -> Opening<'_, Box<dyn Sink>> {
+    fn open(&self, _: SinkContext) -> OpenFuture<'_, Box<dyn Sink>> {
         let taken = self.0.take("sink");
         Box::pin(async move { taken })
     }
 
-    fn probe(&self) -> Opening<'_, ()> {
+    fn probe(&self) -> OpenFuture<'_, ()> {
         Box::pin(async { Ok(()) })
     }
 }

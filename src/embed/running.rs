@@ -1,35 +1,38 @@
-//! An engine that runs.
+//! A handle to a running engine.
 
 use std::time::Duration;
 
 use bytes::Bytes;
-use hermod_engine::{DeadLetters, Drained, Ended, Metrics, Status, SubmitError, Workflow};
-use hermod_sdk::{Broadcasts, Refusal, Request};
+use hermod_engine::{
+    DeadLetterQueue, DrainOutcome, EngineMetrics, SubmitError, Workflow, WorkflowOutcome,
+    WorkflowRunStatus,
+};
+use hermod_sdk::{BroadcastRegistry, PushRejection, PushRequest};
 use hermod_wal::Log;
 
-/// Why a request to a source that is pushed to was not taken.
+/// Error returned when a request to a push source is not accepted.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum PushError {
-    /// The engine's source reads by itself.
-    #[error("the source is not one that is pushed to")]
+    /// The engine's source is a pull source.
+    #[error("the source is not a push source")]
     NotPushed,
-    /// The source refuses the request.
+    /// The source rejected the request.
     #[error(transparent)]
-    Refused(#[from] Refusal),
-    /// The engine cannot take its messages.
+    Refused(#[from] PushRejection),
+    /// The engine cannot accept the messages.
     #[error(transparent)]
     NotTaken(#[from] SubmitError),
 }
 
-/// A running engine. Dropping it stops nothing: call [`Running::stop`].
-pub struct Running {
+/// A running engine. Dropping the handle does not stop it; call [`RunningEngine::stop`].
+pub struct RunningEngine {
     engine: hermod_engine::Engine,
     workflow: Workflow,
     log: Option<Log>,
 }
 
-impl Running {
+impl RunningEngine {
     pub(super) fn new(engine: hermod_engine::Engine, workflow: Workflow, log: Option<Log>) -> Self {
         Self {
             engine,
@@ -38,25 +41,26 @@ impl Running {
         }
     }
 
-    /// Returns what the engine shows of itself at this moment.
-    pub fn status(&self) -> Status {
+    /// Returns the engine's current status.
+    pub fn status(&self) -> WorkflowRunStatus {
         self.workflow.status()
     }
 
-    /// Waits until the engine has ended by itself: its source has come to its end, or it failed.
+    /// Waits until the engine stops on its own, because its source is exhausted or because it
+    /// failed.
     ///
     /// # Cancel safety
-    /// The engine goes on when the future is dropped.
-    pub async fn ended(&self) -> Ended {
+    /// Dropping the future does not affect the engine.
+    pub async fn ended(&self) -> WorkflowOutcome {
         self.workflow.ended().await
     }
 
-    /// Stops in order: reading first, then everything that sinks take within `deadline`, then cursors,
-    /// acknowledgements and connections, at last the log.
+    /// Shuts down gracefully: stops reading, delivers what the sinks accept within `deadline`,
+    /// stores cursors, sends acknowledgments, closes connections, and finally closes the log.
     ///
     /// # Durability
-    /// What is not delivered stays in a file buffer, or with a source that can be read again.
-    pub async fn stop(self, deadline: Duration) -> Drained {
+    /// Undelivered messages remain in the file buffer, or in the source if it is replayable.
+    pub async fn stop(self, deadline: Duration) -> DrainOutcome {
         let drained = self.workflow.drain(deadline).await;
         let Self {
             engine,
@@ -65,43 +69,48 @@ impl Running {
         } = self;
         drop((engine, workflow));
         if let Some(log) = log {
-            // Closing waits for the disk.
+            // Closing blocks on disk I/O.
             match tokio::task::spawn_blocking(move || log.close()).await {
                 Ok(Ok(())) => {}
-                Ok(Err(error)) => tracing::error!(%error, "data log did not close cleanly"),
-                Err(error) => tracing::error!(%error, "closing the data log ended badly"),
+                Ok(Err(error)) => tracing::error!(%error, "write-ahead log did not close cleanly"),
+                Err(error) => {
+                    tracing::error!(%error, "the task that closes the write-ahead log failed")
+                }
             }
         }
         drained
     }
 
-    /// Returns the streams that its sinks offer to readers. The library has no server: the program passes their events on.
-    pub fn streams(&self) -> &Broadcasts {
+    /// Returns the event streams that the sinks publish. The library has no server, so the
+    /// application must serve the events itself.
+    pub fn streams(&self) -> &BroadcastRegistry {
         &self.engine.host().broadcasts
     }
 
-    /// Returns the dead letters, if there is a file buffer.
-    pub fn dead_letters(&self) -> Option<DeadLetters> {
+    /// Returns the dead-letter queue, if the engine has a file buffer.
+    pub fn dead_letters(&self) -> Option<DeadLetterQueue> {
         self.workflow.dead_letters()
     }
 
-    /// Puts dead letters back as new messages; returns how many.
+    /// Replays dead letters as new messages and returns how many were replayed.
     ///
     /// # Errors
-    /// [`crate::DeadLetterError`]; nothing is replayed then.
+    /// [`crate::DeadLetterError`], in which case nothing is replayed.
     pub async fn replay(&self, seqs: &[u64]) -> Result<u64, crate::DeadLetterError> {
         self.workflow.replay(seqs).await
     }
 
-    /// Gives a request to the source, if that is one that is pushed to, a webhook for example: the program's own server
-    /// receives it. Returns how many messages were in it.
+    /// Passes a request received by the application's own server to a push source, such as a
+    /// webhook. Returns the number of messages in it.
     ///
     /// # Durability
-    /// They are kept once this returns: on disk at the level `durable`, else by every sink.
+    /// Once this returns, the messages are on disk at the level `durable`, and otherwise confirmed
+    /// by every sink.
     ///
     /// # Errors
-    /// [`PushError`]; nothing of the request is kept then, unless the outcome is called unknown.
-    pub async fn push(&self, request: &Request<'_>, body: Bytes) -> Result<usize, PushError> {
+    /// [`PushError`], in which case nothing from the request is stored, unless the error says that
+    /// the outcome is unknown.
+    pub async fn push(&self, request: &PushRequest<'_>, body: Bytes) -> Result<usize, PushError> {
         let ingress = self.workflow.ingress().ok_or(PushError::NotPushed)?;
         let messages = ingress.source().accept(request, body)?;
         let count = messages.len();
@@ -110,7 +119,7 @@ impl Running {
     }
 
     /// Returns the engine's metrics.
-    pub fn metrics(&self) -> &Metrics {
+    pub fn metrics(&self) -> &EngineMetrics {
         self.engine.metrics()
     }
 }

@@ -2,17 +2,17 @@ use std::sync::Mutex;
 
 use async_trait::async_trait;
 use hermod_connectors::{GeneratorConfig, GeneratorSource};
-use hermod_engine::Ended;
-use hermod_sdk::{Batch, Read, ReadLimit, SourceBatch, TypedPosition, Written};
+use hermod_engine::WorkflowOutcome;
+use hermod_sdk::{Batch, ReadLimit, ReadOutcome, SinkWriteResult, SourceBatch, TypedPosition};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::*;
 
 #[derive(Serialize, Deserialize)]
-struct At(u64);
+struct NumberPosition(u64);
 
-impl TypedPosition for At {
+impl TypedPosition for NumberPosition {
     const VERSION: u16 = 1;
 
     fn covers(&self, other: &Self) -> bool {
@@ -20,22 +20,22 @@ impl TypedPosition for At {
     }
 }
 
-/// Gives the numbers from `next` to 2.
-struct Numbers {
+/// Emits the numbers from `next` through 2.
+struct NumberSource {
     next: u64,
 }
 
 #[async_trait]
-impl Source for Numbers {
-    async fn read(&mut self, _: ReadLimit) -> Result<Read, ConnectorError> {
+impl Source for NumberSource {
+    async fn read(&mut self, _: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
         if self.next == 3 {
-            return Ok(Read::End);
+            return Ok(ReadOutcome::End);
         }
-        let position = Position::encode(1, &At(self.next));
+        let position = Position::encode(1, &NumberPosition(self.next));
         let id = self.next.to_string();
         let message = hermod_sdk::Message::new(id.clone(), id).with_position(position.clone());
         self.next += 1;
-        Ok(Read::Batch(SourceBatch {
+        Ok(ReadOutcome::Batch(SourceBatch {
             messages: vec![message],
             position,
         }))
@@ -50,18 +50,18 @@ impl Source for Numbers {
     }
 }
 
-/// Keeps payloads.
+/// Collects payloads in memory.
 #[derive(Clone, Default)]
-struct Kept(Arc<Mutex<Vec<String>>>);
+struct CollectingSink(Arc<Mutex<Vec<String>>>);
 
 #[async_trait]
-impl Sink for Kept {
-    async fn write(&mut self, batch: &Batch) -> Result<Written, ConnectorError> {
-        let mut kept = self.0.lock().unwrap();
+impl Sink for CollectingSink {
+    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+        let mut collected = self.0.lock().unwrap();
         for record in &batch.records {
-            kept.push(String::from_utf8(record.message.payload.bytes().to_vec()).unwrap());
+            collected.push(String::from_utf8(record.message.payload.bytes().to_vec()).unwrap());
         }
-        Ok(Written::All)
+        Ok(SinkWriteResult::All)
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
@@ -74,60 +74,60 @@ impl Sink for Kept {
 }
 
 #[tokio::test]
-async fn objects_run_over_a_ring_to_their_end() {
-    let (one, two) = (Kept::default(), Kept::default());
-    let engine = Engine::new("numbers").source(Numbers { next: 0 });
+async fn source_and_sink_objects_run_to_completion_with_ring_buffer() {
+    let (one, two) = (CollectingSink::default(), CollectingSink::default());
+    let engine = Engine::new("numbers").source(NumberSource { next: 0 });
     let running = engine
         .sink("one", one.clone())
         .sink("two", two.clone())
         .start()
         .await
         .unwrap();
-    assert_eq!(running.ended().await, Ended::Completed);
+    assert_eq!(running.ended().await, WorkflowOutcome::Completed);
     assert_eq!(running.stop(Duration::from_mins(1)).await.undelivered, 0);
     assert_eq!(*one.0.lock().unwrap(), ["0", "1", "2"]);
     assert_eq!(*two.0.lock().unwrap(), ["0", "1", "2"]);
 }
 
 #[tokio::test]
-async fn i2_a_restarted_engine_opens_its_source_behind_what_it_has() {
+async fn i2_restarted_engine_resumes_source_from_saved_position() {
     let directory = tempfile::tempdir().unwrap();
-    let kept = Kept::default();
+    let collected = CollectingSink::default();
     let opened: Arc<Mutex<Vec<Option<u64>>>> = Arc::default();
     for _ in 0..2 {
-        let seen = opened.clone();
+        let positions = opened.clone();
         let open = move |position: Option<Position>, _| {
-            let at = position.map(|position| position.decode::<At>().unwrap().0);
-            seen.lock().unwrap().push(at);
+            let offset = position.map(|position| position.decode::<NumberPosition>().unwrap().0);
+            positions.lock().unwrap().push(offset);
             async move {
-                Ok(Numbers {
-                    next: at.map_or(0, |at| at + 1),
+                Ok(NumberSource {
+                    next: offset.map_or(0, |offset| offset + 1),
                 })
             }
         };
         let engine = Engine::new("numbers")
             .source_with(open)
-            .sink("out", kept.clone());
+            .sink("out", collected.clone());
         let running = engine
             .buffer(Buffer::file(directory.path()))
             .start()
             .await
             .unwrap();
-        assert_eq!(running.ended().await, Ended::Completed);
+        assert_eq!(running.ended().await, WorkflowOutcome::Completed);
         assert_eq!(running.stop(Duration::from_mins(1)).await.undelivered, 0);
     }
     assert_eq!(*opened.lock().unwrap(), [None, Some(2)]);
-    assert_eq!(*kept.0.lock().unwrap(), ["0", "1", "2"]);
+    assert_eq!(*collected.0.lock().unwrap(), ["0", "1", "2"]);
 }
 
 #[tokio::test]
-async fn connectors_and_documents_run_too() {
+async fn runs_builtin_connectors_and_documents() {
     let config: GeneratorConfig = serde_json::from_value(json!({"count": 5})).unwrap();
-    let kept = Kept::default();
+    let collected = CollectingSink::default();
     let engine = Engine::new("made").source_of::<GeneratorSource>(config);
-    let running = engine.sink("out", kept.clone()).start().await.unwrap();
-    assert_eq!(running.ended().await, Ended::Completed);
-    assert_eq!(kept.0.lock().unwrap().len(), 5);
+    let running = engine.sink("out", collected.clone()).start().await.unwrap();
+    assert_eq!(running.ended().await, WorkflowOutcome::Completed);
+    assert_eq!(collected.0.lock().unwrap().len(), 5);
 
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("out.ndjson");
@@ -145,13 +145,13 @@ async fn connectors_and_documents_run_too() {
         .start()
         .await
         .unwrap();
-    assert_eq!(running.ended().await, Ended::Completed);
+    assert_eq!(running.ended().await, WorkflowOutcome::Completed);
     assert_eq!(std::fs::read_to_string(file).unwrap().lines().count(), 5);
 }
 
 #[async_trait]
-impl SinkConnector for Kept {
-    const SPEC: hermod_sdk::Spec = hermod_sdk::Spec {
+impl SinkConnector for CollectingSink {
+    const SPEC: hermod_sdk::ConnectorSpec = hermod_sdk::ConnectorSpec {
         kind: "kept",
         title: "Kept",
         summary: "Keeps payloads.",
@@ -160,7 +160,7 @@ impl SinkConnector for Kept {
     type Config = GeneratorConfig;
 
     async fn open(_: Self::Config, _: hermod_sdk::SinkContext) -> Result<Self, ConnectorError> {
-        Ok(PUSHED.clone())
+        Ok(SHARED_SINK.clone())
     }
 
     async fn probe(_: &Self::Config) -> Result<(), ConnectorError> {
@@ -168,10 +168,11 @@ impl SinkConnector for Kept {
     }
 }
 
-static PUSHED: std::sync::LazyLock<Kept> = std::sync::LazyLock::new(Kept::default);
+static SHARED_SINK: std::sync::LazyLock<CollectingSink> =
+    std::sync::LazyLock::new(CollectingSink::default);
 
 #[tokio::test]
-async fn a_document_may_name_a_connector_of_the_program_and_a_webhook_is_reached_in_it() {
+async fn document_can_use_custom_connector_and_in_process_webhook() {
     let document = json!({
         "workflow": {
             "id": "pushed", "buffer": {"type": "ring"},
@@ -185,48 +186,52 @@ async fn a_document_may_name_a_connector_of_the_program_and_a_webhook_is_reached
         Engine::from_document(&document),
         Err(Error::Document(_))
     ));
-    let engine = Engine::from_document_with(&document, Connectors::default().sink::<Kept>());
+    let engine =
+        Engine::from_document_with(&document, Connectors::default().sink::<CollectingSink>());
     let running = engine.unwrap().start().await.unwrap();
     let headers = http::HeaderMap::new();
-    let request = hermod_sdk::Request {
+    let request = hermod_sdk::PushRequest {
         method: &http::Method::POST,
         path: "orders",
         query: "",
         headers: &headers,
     };
-    // Requests are taken once the sink has answered.
-    let taken = loop {
+    // Pushes are accepted only after the sink has responded.
+    let accepted = loop {
         match running.push(&request, "{\"id\":1}".into()).await {
             Err(PushError::NotTaken(_)) => tokio::task::yield_now().await,
-            taken => break taken.unwrap(),
+            accepted => break accepted.unwrap(),
         }
     };
-    assert_eq!(taken, 1);
-    assert_eq!(*PUSHED.0.lock().unwrap(), ["{\"id\":1}"]);
+    assert_eq!(accepted, 1);
+    assert_eq!(*SHARED_SINK.0.lock().unwrap(), ["{\"id\":1}"]);
     running.stop(std::time::Duration::from_secs(5)).await;
 }
 
 #[tokio::test]
-async fn what_cannot_run_is_refused() {
-    let refusal = |engine: Engine| async { engine.start().await.err().unwrap() };
-    let numbers = || Engine::new("n").source(Numbers { next: 0 });
+async fn rejects_invalid_engine_configuration() {
+    let start_error = |engine: Engine| async { engine.start().await.err().unwrap() };
+    let numbers = || Engine::new("n").source(NumberSource { next: 0 });
     assert!(matches!(
-        refusal(Engine::new("n").sink("s", Kept::default())).await,
+        start_error(Engine::new("n").sink("s", CollectingSink::default())).await,
         Error::NoSource
     ));
-    assert!(matches!(refusal(numbers()).await, Error::NoSink));
-    let twice = numbers()
-        .sink("s", Kept::default())
-        .sink("s", Kept::default());
-    assert!(matches!(refusal(twice).await, Error::SameSink { .. }));
+    assert!(matches!(start_error(numbers()).await, Error::NoSink));
+    let duplicate_sink = numbers()
+        .sink("s", CollectingSink::default())
+        .sink("s", CollectingSink::default());
+    assert!(matches!(
+        start_error(duplicate_sink).await,
+        Error::SameSink { .. }
+    ));
     let slash = Engine::new("a/b")
-        .source(Numbers { next: 0 })
-        .sink("s", Kept::default());
-    assert!(matches!(refusal(slash).await, Error::Id { .. }));
+        .source(NumberSource { next: 0 })
+        .sink("s", CollectingSink::default());
+    assert!(matches!(start_error(slash).await, Error::Id { .. }));
     let durable = numbers()
-        .sink("s", Kept::default())
-        .acknowledge(Level::Durable);
-    assert!(matches!(refusal(durable).await, Error::RingNotDurable));
+        .sink("s", CollectingSink::default())
+        .acknowledge(AcknowledgmentLevel::Durable);
+    assert!(matches!(start_error(durable).await, Error::RingNotDurable));
     assert!(matches!(
         Engine::from_document(&json!({})),
         Err(Error::Document(_))

@@ -1,6 +1,8 @@
-//! Everything that a store holds at one moment, as a file: lines of JSON that people can read, and any store can begin with.
+//! A point-in-time export of a store, as human-readable JSON lines from which any store can be
+//! initialized.
 //!
-//! `docs/formats/store-archive.md` describes it. Secrets stand in it as the store has them: sealed.
+//! The format is described in `docs/formats/store-archive.md`. Secrets remain encrypted, as they
+//! are in the store.
 
 use std::io::{self, BufRead, Write};
 
@@ -11,58 +13,60 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::{
-    Entry, EntryDraft, Key, Kind, Lease, Object, Owner, Revision, SealError, State, StoreKey,
+    AuditEntry, AuditEntryDraft, EncryptionError, Kind, Lease, LeaseOwner, MetadataState,
+    ObjectKey, Revision, StoreKey, StoreObject,
+    encryption::EncryptionContexts,
     operation::entry_weight,
     registry::{decode, hold_key},
-    seal::Contexts,
-    state::rows::{Counters, Rows, Standing},
+    state::rows::{StoreCounters, StoreRows, StoredObjectMetadata},
 };
 
-/// The setting that says how a store calls itself, where that is not what its own place says: it was moved there, or its cluster began anew. Its
-/// `store` is the name; nodes and their logs know the store by it.
+/// The setting that overrides a store's identity after the store was migrated or its cluster was
+/// recreated. Its `store` field holds the name by which nodes and their logs recognize the store.
 pub const IDENTITY: &str = ".identity";
 
-/// The version of the file.
+/// Version of the file format.
 const FORMAT: u32 = 1;
 
-/// Why an archive was not read.
+/// Error returned when an archive cannot be read.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ArchiveError {
     /// The file cannot be read.
     #[error(transparent)]
     Io(#[from] io::Error),
-    /// It is none, or damaged.
+    /// The file is corrupt or not an archive.
     #[error("line {line}: {reason}")]
     Malformed {
-        /// The line.
+        /// The line number.
         line: usize,
-        /// What is wrong with it.
+        /// What is wrong with the line.
         reason: String,
     },
-    /// A newer version has written it.
+    /// The archive was written by a newer version.
     #[error(
-        "the archive has format {found}, this version knows up to {FORMAT}; use a newer version"
+        "the archive has format version {found}, but this Hermod version supports only up to \
+         {FORMAT}; upgrade Hermod"
     )]
     Newer {
-        /// Its format.
+        /// The archive's format version.
         found: u32,
     },
 }
 
-/// What a store holds, and which store that was.
+/// The contents and identity of a store.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
-pub struct Archive {
-    /// How the store calls itself: it stays that store wherever it is kept.
+pub struct StoreArchive {
+    /// The store's identity, which it keeps when it is moved to another backend.
     pub identity: String,
-    /// Everything that it holds.
-    pub state: State,
+    /// The store's contents.
+    pub state: MetadataState,
 }
 
-/// The first line.
+/// The first line of an archive.
 #[derive(Serialize, Deserialize)]
-struct Head {
+struct ArchiveHeader {
     hermod_store: u32,
     identity: String,
     revision: u64,
@@ -70,10 +74,10 @@ struct Head {
     next_entry: u64,
 }
 
-/// One of the others. The last one says how many there are.
+/// Any line after the header. The last one holds the line count.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-enum Line {
+enum ArchiveLine {
     Object {
         kind: String,
         id: String,
@@ -81,7 +85,7 @@ enum Line {
         created_ms: u64,
         changed_ms: u64,
         #[serde(flatten)]
-        document: Document,
+        document: ArchivedDocument,
     },
     Lease {
         name: String,
@@ -100,7 +104,7 @@ enum Line {
         entity_kind: String,
         entity_id: String,
         #[serde(flatten)]
-        document: Document,
+        document: ArchivedDocument,
     },
     End {
         lines: u64,
@@ -109,21 +113,21 @@ enum Line {
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-enum Document {
-    /// It is text in UTF-8.
+enum ArchivedDocument {
+    /// The document is valid UTF-8.
     Text(String),
     Base64(String),
 }
 
-impl Document {
-    fn of(bytes: &Bytes) -> Self {
+impl ArchivedDocument {
+    fn from_bytes(bytes: &Bytes) -> Self {
         match std::str::from_utf8(bytes) {
             Ok(text) => Self::Text(text.to_owned()),
             Err(_) => Self::Base64(BASE64.encode(bytes)),
         }
     }
 
-    fn bytes(self) -> Result<Bytes, String> {
+    fn into_bytes(self) -> Result<Bytes, String> {
         match self {
             Self::Text(text) => Ok(text.into()),
             Self::Base64(text) => {
@@ -134,101 +138,106 @@ impl Document {
     }
 }
 
-impl Archive {
-    /// Makes an archive of a store that calls itself so.
-    pub fn new(identity: impl Into<String>, state: State) -> Self {
+impl StoreArchive {
+    /// Creates an archive of the store with the given identity.
+    pub fn new(identity: impl Into<String>, state: MetadataState) -> Self {
         Self {
             identity: identity.into(),
             state,
         }
     }
 
-    /// Writes it.
+    /// Writes the archive.
     ///
     /// # Errors
-    /// Those of the writer.
+    /// Returns any error from the writer.
     pub fn write(&self, to: &mut impl Write) -> io::Result<()> {
         let counters = self.state.counters();
-        let head = Head {
+        let header = ArchiveHeader {
             hermod_store: FORMAT,
             identity: self.identity.clone(),
             revision: counters.revision.0,
             now_ms: counters.now_ms,
             next_entry: counters.next_entry,
         };
-        put(to, &head)?;
+        write_line(to, &header)?;
         let mut lines = 0;
         for line in self.lines() {
-            put(to, &line)?;
+            write_line(to, &line)?;
             lines += 1;
         }
-        put(to, &Line::End { lines })
+        write_line(to, &ArchiveLine::End { lines })
     }
 
-    /// Seals all secrets with another key. Returns how many those are, and how many cannot be opened: they belonged to something that is gone,
-    /// and stay as they are.
+    /// Re-encrypts all secrets with a new key. Returns the number re-encrypted and the number that
+    /// could not be decrypted. The latter belong to deleted objects and are left unchanged.
     ///
     /// # Errors
-    /// If there are no random numbers.
-    pub fn rekey(&mut self, old: &StoreKey, new: &StoreKey) -> Result<(usize, usize), SealError> {
+    /// Fails if the system's random number generator fails.
+    pub fn rekey(
+        &mut self,
+        old: &StoreKey,
+        new: &StoreKey,
+    ) -> Result<(usize, usize), EncryptionError> {
         let mut contexts: Vec<_> = self
             .state
             .all_objects()
             .map(|object| object.key.to_string())
             .collect();
-        // Old versions of a workflow name what it had then.
+        // Old versions of a workflow refer to objects that may since have been deleted.
         for kind in [Kind::Source, Kind::Sink, Kind::Workflow] {
             let ids = self
                 .state
                 .all_objects()
-                .map(|object| Key::new(kind, object.key.id.clone()));
+                .map(|object| ObjectKey::new(kind, object.key.id.clone()));
             contexts.extend(ids.map(|key| key.to_string()));
         }
-        let contexts = Contexts::new(contexts.into_iter());
-        let (mut sealed, mut left) = (0, 0);
+        let contexts = EncryptionContexts::new(contexts.into_iter());
+        let (mut sealed, mut unreadable) = (0, 0);
         let objects: Vec<_> = self.state.all_objects().cloned().collect();
         for mut object in objects {
-            // What is no JSON has no secrets.
+            // Only JSON documents contain secrets.
             let Ok(mut document) = decode::<Value>(&object) else {
                 continue;
             };
-            let (more, fewer) = old.reseal_all(new, &mut document, &contexts)?;
-            (sealed, left) = (sealed + more, left + fewer);
-            if more > 0 {
+            let (resealed, skipped) = old.reencrypt_all(new, &mut document, &contexts)?;
+            (sealed, unreadable) = (sealed + resealed, unreadable + skipped);
+            if resealed > 0 {
                 object.document = document.to_string().into();
                 self.replace(object);
             }
         }
-        Ok((sealed, left))
+        Ok((sealed, unreadable))
     }
 
-    /// Puts an object in the place of what has its key, or adds it.
-    pub fn replace(&mut self, object: Object) {
+    /// Inserts an object, replacing any with the same key.
+    pub fn replace(&mut self, object: StoreObject) {
         let mut counters = self.state.counters();
         let before = self
             .state
             .object(&object.key)
             .map_or(0, |before| before.bytes);
-        counters.bytes = counters.bytes + Standing::of(&object).bytes - before;
+        counters.bytes = counters.bytes + StoredObjectMetadata::from_object(&object).bytes - before;
         self.state.put_object(object);
         self.state.set_counters(counters);
     }
 
-    /// Takes an object out, if it is there.
-    pub fn remove(&mut self, key: &Key) {
+    /// Removes an object, if it exists.
+    pub fn remove(&mut self, key: &ObjectKey) {
         let mut counters = self.state.counters();
         counters.bytes -= self.state.object(key).map_or(0, |before| before.bytes);
         self.state.remove_object(key);
         self.state.set_counters(counters);
     }
 
-    /// Has the store call itself as before, wherever it is kept from here on; changes do not wait there any more.
+    /// Pins the store's identity so that it survives the move to another backend, and lifts the
+    /// hold on writes.
     pub fn settle(&mut self) {
         self.remove(&hold_key());
-        let key = Key::new(Kind::Setting, IDENTITY);
+        let key = ObjectKey::new(Kind::Setting, IDENTITY);
         let now_ms = self.state.now_ms();
         let version = self.state.revision();
-        self.replace(Object {
+        self.replace(StoreObject {
             key,
             version,
             created_ms: now_ms,
@@ -239,16 +248,16 @@ impl Archive {
         });
     }
 
-    fn lines(&self) -> impl Iterator<Item = Line> {
-        let objects = self.state.all_objects().map(|object| Line::Object {
+    fn lines(&self) -> impl Iterator<Item = ArchiveLine> {
+        let objects = self.state.all_objects().map(|object| ArchiveLine::Object {
             kind: object.key.kind.as_str().to_owned(),
             id: object.key.id.to_string(),
             version: object.version.0,
             created_ms: object.created_ms,
             changed_ms: object.changed_ms,
-            document: Document::of(&object.document),
+            document: ArchivedDocument::from_bytes(&object.document),
         });
-        let leases = self.state.leases().map(|lease| Line::Lease {
+        let leases = self.state.leases().map(|lease| ArchiveLine::Lease {
             name: lease.name.to_string(),
             node: format!("{:016x}", lease.node),
             start: lease.owner.as_ref().map(|owner| owner.start),
@@ -256,70 +265,71 @@ impl Archive {
             until_ms: lease.until_ms,
             since: lease.since,
         });
-        let entries = self.state.all_entries().map(|entry| Line::Entry {
+        let entries = self.state.all_entries().map(|entry| ArchiveLine::Entry {
             sequence: entry.sequence,
             at_ms: entry.at_ms,
             user: entry.draft.user.to_string(),
             action: entry.draft.action.to_string(),
             entity_kind: entry.draft.entity_kind.to_string(),
             entity_id: entry.draft.entity_id.to_string(),
-            document: Document::of(&entry.draft.document),
+            document: ArchivedDocument::from_bytes(&entry.draft.document),
         });
         objects.chain(leases).chain(entries)
     }
 
-    /// Reads one.
+    /// Reads an archive.
     ///
     /// # Errors
-    /// An archive that is cut short or changed is refused whole.
+    /// A truncated or malformed archive is rejected entirely.
     pub fn read(from: impl BufRead) -> Result<Self, ArchiveError> {
         let mut lines = from.lines().zip(1..);
-        let wrong = |line: usize, reason: String| ArchiveError::Malformed { line, reason };
+        let malformed = |line: usize, reason: String| ArchiveError::Malformed { line, reason };
         let Some((first, _)) = lines.next() else {
-            return Err(wrong(1, "it is empty".to_owned()));
+            return Err(malformed(1, "the file is empty".to_owned()));
         };
-        let head: Head = serde_json::from_str(&first?)
-            .map_err(|error| wrong(1, format!("this is no archive of a store: {error}")))?;
-        if head.hermod_store != FORMAT {
-            let found = head.hermod_store;
+        let header: ArchiveHeader = serde_json::from_str(&first?)
+            .map_err(|error| malformed(1, format!("not a store archive: {error}")))?;
+        if header.hermod_store != FORMAT {
+            let found = header.hermod_store;
             return Err(ArchiveError::Newer { found });
         }
-        let (mut state, mut bytes, mut read) = (State::new(), 0, 0);
-        for (text, at) in lines {
-            let line =
-                serde_json::from_str(&text?).map_err(|error| wrong(at, error.to_string()))?;
-            if let Line::End { lines } = line {
+        let (mut state, mut bytes, mut read) = (MetadataState::new(), 0, 0);
+        for (text, line_number) in lines {
+            let line = serde_json::from_str(&text?)
+                .map_err(|error| malformed(line_number, error.to_string()))?;
+            if let ArchiveLine::End { lines } = line {
                 if lines != read {
                     let reason =
-                        format!("{lines} lines should stand before this one, and there are {read}");
-                    return Err(wrong(at, reason));
+                        format!("expected {lines} lines before this one, but found {read}");
+                    return Err(malformed(line_number, reason));
                 }
-                state.set_counters(Counters {
-                    now_ms: head.now_ms,
-                    revision: Revision(head.revision),
-                    next_entry: head.next_entry,
+                state.set_counters(StoreCounters {
+                    now_ms: header.now_ms,
+                    revision: Revision(header.revision),
+                    next_entry: header.next_entry,
                     bytes,
                 });
-                let identity = head.identity;
+                let identity = header.identity;
                 return Ok(Self { identity, state });
             }
-            bytes += take(line, &mut state).map_err(|reason| wrong(at, reason))?;
+            bytes +=
+                apply_line(line, &mut state).map_err(|reason| malformed(line_number, reason))?;
             read += 1;
         }
-        let reason = "the end is missing: the file was cut short".to_owned();
-        Err(wrong(read as usize + 2, reason))
+        let reason = "the end marker is missing: the file is truncated".to_owned();
+        Err(malformed(read as usize + 2, reason))
     }
 }
 
-fn put(to: &mut impl Write, line: &impl Serialize) -> io::Result<()> {
+fn write_line(to: &mut impl Write, line: &impl Serialize) -> io::Result<()> {
     serde_json::to_writer(&mut *to, line)?;
     to.write_all(b"\n")
 }
 
-/// Adds a line to a state; returns the bytes that it counts for.
-fn take(line: Line, state: &mut State) -> Result<u64, String> {
+/// Applies a line to a state. Returns the bytes it counts toward the store's size.
+fn apply_line(line: ArchiveLine, state: &mut MetadataState) -> Result<u64, String> {
     match line {
-        Line::Object {
+        ArchiveLine::Object {
             kind,
             id,
             version,
@@ -327,21 +337,20 @@ fn take(line: Line, state: &mut State) -> Result<u64, String> {
             changed_ms,
             document,
         } => {
-            let known = Kind::named(&kind);
-            let kind =
-                known.ok_or_else(|| format!("`{kind}` is no kind that this version knows"))?;
-            let object = Object {
-                key: Key::new(kind, id),
+            let parsed_kind = Kind::named(&kind);
+            let kind = parsed_kind.ok_or_else(|| format!("unknown object kind `{kind}`"))?;
+            let object = StoreObject {
+                key: ObjectKey::new(kind, id),
                 version: Revision(version),
                 created_ms,
                 changed_ms,
-                document: document.bytes()?,
+                document: document.into_bytes()?,
             };
-            let bytes = Standing::of(&object).bytes;
+            let bytes = StoredObjectMetadata::from_object(&object).bytes;
             state.put_object(object);
             Ok(bytes)
         }
-        Line::Lease {
+        ArchiveLine::Lease {
             name,
             node,
             start,
@@ -352,7 +361,7 @@ fn take(line: Line, state: &mut State) -> Result<u64, String> {
             let node = u64::from_str_radix(&node, 16).map_err(|error| error.to_string())?;
             state.put_lease(Lease {
                 name: name.into(),
-                owner: start.map(|start| Owner { node, start }),
+                owner: start.map(|start| LeaseOwner { node, start }),
                 node,
                 epoch,
                 until_ms,
@@ -360,7 +369,7 @@ fn take(line: Line, state: &mut State) -> Result<u64, String> {
             });
             Ok(0)
         }
-        Line::Entry {
+        ArchiveLine::Entry {
             sequence,
             at_ms,
             user,
@@ -369,27 +378,27 @@ fn take(line: Line, state: &mut State) -> Result<u64, String> {
             entity_id,
             document,
         } => {
-            let draft = EntryDraft {
+            let draft = AuditEntryDraft {
                 user: user.into(),
                 action: action.into(),
                 entity_kind: ByteString::from(entity_kind),
                 entity_id: entity_id.into(),
-                document: document.bytes()?,
+                document: document.into_bytes()?,
             };
             let bytes = entry_weight(&draft) as u64;
-            state.push_entry(Entry {
+            state.push_entry(AuditEntry {
                 sequence,
                 at_ms,
                 draft,
             });
             Ok(bytes)
         }
-        Line::End { .. } => Ok(0),
+        ArchiveLine::End { .. } => Ok(0),
     }
 }
 
-/// Puts everything that a state holds into the rows of an empty store.
-pub(crate) fn fill(rows: &mut impl Rows, state: &State) {
+/// Copies a state into the rows of an empty store.
+pub(crate) fn fill(rows: &mut impl StoreRows, state: &MetadataState) {
     for object in state.all_objects() {
         rows.put_object(object.clone());
     }
@@ -405,29 +414,37 @@ pub(crate) fn fill(rows: &mut impl Rows, state: &State) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Expect, Operation, Transaction};
+    use crate::{ObjectPrecondition, StoreOperation, StoreTransaction};
 
-    fn state() -> State {
-        let mut state = State::new();
-        let entry = EntryDraft {
+    fn state() -> MetadataState {
+        let mut state = MetadataState::new();
+        let entry = AuditEntryDraft {
             user: "ann".into(),
             action: "workflow.save".into(),
             entity_kind: "workflow".into(),
             entity_id: "a\"\n".into(),
             document: Bytes::from_static(&[0xff, 0]),
         };
-        let put = Transaction::new()
-            .put(Key::new(Kind::Workflow, "a\"\n"), Expect::Any, "{\"é\": 1}")
-            .put(Key::new(Kind::Setting, "b"), Expect::Any, vec![0xff])
+        let put = StoreTransaction::new()
+            .put(
+                ObjectKey::new(Kind::Workflow, "a\"\n"),
+                ObjectPrecondition::Any,
+                "{\"é\": 1}",
+            )
+            .put(
+                ObjectKey::new(Kind::Setting, "b"),
+                ObjectPrecondition::Any,
+                vec![0xff],
+            )
             .record(entry);
-        let owner = Owner {
+        let owner = LeaseOwner {
             node: u64::MAX,
             start: 7,
         };
         let lease = ByteString::from("workflow/a");
         for operation in [
-            Operation::Commit(put),
-            Operation::Acquire {
+            StoreOperation::Commit(put),
+            StoreOperation::Acquire {
                 lease,
                 owner,
                 ttl_ms: 10_000,
@@ -439,16 +456,16 @@ mod tests {
     }
 
     #[test]
-    fn a_new_key_seals_what_stands_deep_in_a_document_as_well() {
+    fn rekey_reencrypts_deeply_nested_secrets() {
         let (old, new) = (StoreKey::generate().unwrap(), StoreKey::generate().unwrap());
-        let key = Key::new(Kind::Sink, "a");
+        let key = ObjectKey::new(Kind::Sink, "a");
         let sealed = old.seal(&key.to_string(), b"open sesame").unwrap();
         let (open, close) = ("[".repeat(300), "]".repeat(300));
         let document = format!("{open}{{\"$sealed\":\"{sealed}\"}}{close}");
-        let mut state = State::new();
-        let put = Transaction::new().put(key.clone(), Expect::Any, document);
-        state.apply(1, &Operation::Commit(put));
-        let mut archive = Archive::new("raft 01", state);
+        let mut state = MetadataState::new();
+        let put = StoreTransaction::new().put(key.clone(), ObjectPrecondition::Any, document);
+        state.apply(1, &StoreOperation::Commit(put));
+        let mut archive = StoreArchive::new("raft 01", state);
         assert_eq!(archive.rekey(&old, &new).unwrap(), (1, 0));
         let document = &archive.state.get(&key).unwrap().document;
         let sealed = document.split(|byte| *byte == b'"').nth(3).unwrap();
@@ -458,19 +475,21 @@ mod tests {
     }
 
     #[test]
-    fn an_archive_gives_back_all_that_the_store_held() {
-        let archive = Archive::new("raft 01", state());
+    fn archive_round_trips() {
+        let archive = StoreArchive::new("raft 01", state());
         let mut file = Vec::new();
         archive.write(&mut file).unwrap();
-        assert_eq!(Archive::read(&*file).unwrap(), archive);
-        // Nothing less is taken for a store.
-        for (at, byte) in file.iter().enumerate() {
-            if *byte == b'\n' && at + 1 < file.len() {
-                let error = Archive::read(&file[..=at]).unwrap_err().to_string();
+        assert_eq!(StoreArchive::read(&*file).unwrap(), archive);
+        // A truncated archive is rejected.
+        for (line_number, byte) in file.iter().enumerate() {
+            if *byte == b'\n' && line_number + 1 < file.len() {
+                let error = StoreArchive::read(&file[..=line_number])
+                    .unwrap_err()
+                    .to_string();
                 assert!(error.contains("cut short"), "{error}");
             }
         }
-        let error = Archive::read(&b"id,name\n1,a\n"[..])
+        let error = StoreArchive::read(&b"id,name\n1,a\n"[..])
             .unwrap_err()
             .to_string();
         assert!(error.contains("no archive"), "{error}");
@@ -480,7 +499,7 @@ mod tests {
             1,
         );
         assert!(matches!(
-            Archive::read(newer.as_bytes()),
+            StoreArchive::read(newer.as_bytes()),
             Err(ArchiveError::Newer { found: 2 })
         ));
     }

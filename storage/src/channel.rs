@@ -1,10 +1,9 @@
-//! How nodes ask each other: one call, one answer, over a connection that only members of the cluster can make.
+//! RPC between nodes, over connections that only cluster members can establish.
 
 mod budget;
 mod connections;
 mod counters;
 mod identity;
-mod line;
 mod link;
 mod listener;
 mod router;
@@ -12,60 +11,64 @@ mod service;
 mod tasks;
 #[cfg(test)]
 mod tests;
-mod way;
+mod transport;
+mod tunnel;
 
 use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
 
-pub use connections::Connections;
-pub use counters::Counters;
-pub use identity::{Identity, IdentityError, SECRET_BYTES_MIN};
-pub use line::{Answering, Line};
-pub use listener::{ListenError, Listener};
-pub use router::{Gate, Relay, Router};
-pub use way::{Dial, Duplex, Io, Side};
+#[doc(hidden)]
+pub use crate::compat::channel::*;
+pub use connections::RpcConnectionPool;
+pub use counters::RpcListenerCounters;
+pub use identity::{IdentityError, NodeTlsIdentity, SECRET_BYTES_MIN};
+pub use listener::{ListenError, RpcListener};
+pub use router::{RpcAuthorizer, RpcRelay, RpcRouter};
+pub use transport::{BoxedIo, ConnectionSide, DuplexIo, PeerDialer};
+pub use tunnel::{RpcTunnelClient, RpcTunnelServer};
 
-/// Bytes of a call's body, and of an answer (I9). A piece of a snapshot or a pushed request is far below it.
+/// Maximum size of a request or response body, in bytes (I9). Snapshot chunks and push requests are
+/// far smaller.
 pub const BODY_BYTES_MAX: usize = 20 << 20;
 
-/// What a call is about. The numbers stand in messages between nodes: none is ever given to another topic.
+/// The type of an RPC. The numbers are part of the wire protocol and must never be reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u16)]
-pub enum Topic {
-    /// Who are you: id, name, cluster, whether you are pristine, and your clock.
+pub enum RpcTopic {
+    /// Requests a node's ID, name, cluster, clock, and whether it is pristine.
     Hello = 1,
-    /// Raft: entries, or a heartbeat.
+    /// Raft: log entries or a heartbeat.
     RaftAppend = 2,
-    /// Raft: a request for a vote.
+    /// Raft: a vote request.
     RaftVote = 3,
-    /// Raft: a piece of a snapshot.
+    /// Raft: a snapshot chunk.
     RaftSnapshot = 4,
-    /// Operations for the leader.
+    /// Operations forwarded to the leader.
     Submit = 5,
     /// The leader's read index.
     ReadIndex = 6,
-    /// Changes of the membership, for the leader.
+    /// Membership changes forwarded to the leader.
     Membership = 7,
-    /// The store key, for a member that has none.
+    /// The store encryption key, for a member that does not have it.
     StoreKey = 8,
-    /// Nothing: whether a member answers.
+    /// A liveness check.
     Ping = 9,
-    /// Something of the metadata store, for a worker that has no way to it but this.
+    /// A metadata store request from a remote worker, which has no direct access to the store.
     Store = 10,
-    /// Who are you: what a worker and the node that it hangs on tell each other first.
+    /// The handshake between a remote worker and its gateway node.
     Meet = 11,
-    /// A request of a client, for the node that owns its workflow.
+    /// A client's push request, forwarded to the node that owns the workflow.
     Push = 32,
-    /// A question about a node's own data.
+    /// A query about a node's local data.
     Question = 33,
-    /// Events of a stream that a sink offers, behind a reader's last one.
+    /// Events of a sink's broadcast stream, after the subscriber's last one.
     Listen = 34,
 }
 
-impl Topic {
-    /// Every topic, ordered by number.
+impl RpcTopic {
+    /// All topics, ordered by number.
     pub const ALL: &[Self] = &[
         Self::Hello,
         Self::RaftAppend,
@@ -83,7 +86,7 @@ impl Topic {
         Self::Listen,
     ];
 
-    /// Those that the store answers: what members say to each other as members.
+    /// The topics that the store handles, which members use among themselves.
     pub const STORE: &[Self] = &[
         Self::Hello,
         Self::RaftAppend,
@@ -95,7 +98,7 @@ impl Topic {
         Self::Ping,
     ];
 
-    /// Returns the topic of a number that a message names.
+    /// Returns the topic for a number from the wire.
     pub fn from_number(number: u32) -> Option<Self> {
         Self::ALL
             .iter()
@@ -103,7 +106,8 @@ impl Topic {
             .find(|topic| *topic as u32 == number)
     }
 
-    /// Whether calls about it may be large or slow, so that they must not stand before those that keep the cluster alive.
+    /// Returns whether calls of this topic can be large or slow, and so must not block the calls
+    /// that keep the cluster alive.
     fn is_bulk(self) -> bool {
         match self {
             Self::Hello
@@ -121,62 +125,68 @@ impl Topic {
     }
 }
 
-/// A call, as it is sent and as it arrives.
+/// An RPC request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Call {
-    /// The cluster that the sender belongs to; 0 while it belongs to none.
+pub struct RpcRequest {
+    /// The sender's cluster ID; 0 if it has not joined a cluster yet.
     pub cluster: u64,
-    /// The sender.
+    /// The sender's node ID.
     pub from: u64,
-    /// The node that is meant; 0 where the sender knows only an address.
+    /// The recipient's node ID; 0 if the sender knows only its address.
     pub to: u64,
-    /// What it is about.
-    pub topic: Topic,
-    /// What it says.
+    /// The type of call.
+    pub topic: RpcTopic,
+    /// The request body.
     pub body: Bytes,
 }
 
-/// Why a call has no answer.
+/// Error returned when an RPC gets no successful response.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum CallError {
-    /// It did not reach the node: nothing was done there.
+pub enum RpcError {
+    /// The call did not reach the node, so it had no effect.
     #[error("node at `{address}` cannot be reached: {reason}")]
     Unreachable {
-        /// Where.
+        /// The node's address.
         address: String,
-        /// Why.
+        /// The cause.
         reason: String,
     },
-    /// It may have reached the node, and no answer came in time.
-    #[error("node at `{address}` has not answered: {reason}")]
+    /// The call may have reached the node, but no response arrived in time.
+    #[error("node at `{address}` did not respond: {reason}")]
     Unknown {
-        /// Where.
+        /// The node's address.
         address: String,
-        /// Why.
+        /// The cause.
         reason: String,
     },
-    /// The node has refused it: nothing was done there.
-    #[error("node at `{address}` refuses: {reason}")]
+    /// The node rejected the call, so it had no effect.
+    #[error("node at `{address}` rejected the call: {reason}")]
     Refused {
-        /// Where.
+        /// The node's address.
         address: String,
-        /// Why.
+        /// The reason for the rejection.
         reason: String,
     },
 }
 
-/// Sends calls. Connections are kept and shared: at most two per address, one of them for what is large or slow.
+/// Sends RPCs. Connections are pooled, with at most two per address, one of which is for large or
+/// slow calls.
 #[async_trait]
-pub trait Channel: Send + Sync + 'static {
-    /// Sends a call to the node at an address (`host:port`) and returns its answer.
-    async fn call(&self, address: &str, call: Call, timeout: Duration) -> Result<Bytes, CallError>;
+pub trait RpcChannel: Send + Sync + 'static {
+    /// Sends a call to the node at an address (`host:port`) and returns its response.
+    async fn call(
+        &self,
+        address: &str,
+        call: RpcRequest,
+        timeout: Duration,
+    ) -> Result<Bytes, RpcError>;
 }
 
-/// Answers calls.
+/// Handles incoming RPCs.
 #[async_trait]
-pub trait Handler: Send + Sync + 'static {
-    /// Answers a call, or refuses it with a reason that its sender may read.
+pub trait RpcHandler: Send + Sync + 'static {
+    /// Handles a call, or rejects it with a reason that is safe to show to the sender.
     ///
-    /// `timeout` is what is left of the sender's patience.
-    async fn handle(&self, call: Call, timeout: Duration) -> Result<Bytes, String>;
+    /// `timeout` is the time left until the sender's deadline.
+    async fn handle(&self, call: RpcRequest, timeout: Duration) -> Result<Bytes, String>;
 }

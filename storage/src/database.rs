@@ -1,34 +1,36 @@
-//! What stores in SQL databases have in common: writes that wait for a transaction together, and what all parts of a store know.
+//! Code shared by the SQL-backed stores: the group commit queue and the in-process state.
 
 mod queue;
 mod shared;
 
-pub(crate) use queue::{Job, Jobs, Queue, refuse};
-pub(crate) use shared::{Alive, Head, Shared};
+pub(crate) use queue::{DatabaseWriteJob, DatabaseWriteQueue, DatabaseWriteReceiver, fail_batch};
+pub(crate) use shared::{DatabaseHead, SharedDatabaseState, StopOnPanicGuard};
 
 use std::time::Duration;
 
-/// When to try again after a busy database.
+/// Retry delay when the database is busy.
 pub(crate) const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// Returns a number as databases keep it. All 64 bits survive; order holds below 2^63, where all counters are.
-pub(crate) fn signed(number: u64) -> i64 {
+/// Converts a number to the signed type that databases store. All 64 bits are preserved, and so is
+/// ordering below 2^63, which covers all counters.
+pub(crate) fn to_db_integer(number: u64) -> i64 {
     number.cast_signed()
 }
 
-/// Returns a bound as databases compare it: no stored number is above the highest that they know.
-pub(crate) fn bound(number: u64) -> i64 {
+/// Converts a comparison bound for the database, saturating at `i64::MAX`, which no stored number
+/// exceeds.
+pub(crate) fn to_db_bound(number: u64) -> i64 {
     i64::try_from(number).unwrap_or(i64::MAX)
 }
 
-/// A row says what this version never writes.
+/// A row contains a value that this version never writes.
 #[derive(Debug, thiserror::Error)]
-#[error("column `{column}` holds what no store of this format writes")]
-pub(crate) struct Alien {
+#[error("column `{column}` contains a value that is not valid in this store format")]
+pub(crate) struct UnexpectedColumnValue {
     column: &'static str,
 }
 
-impl Alien {
+impl UnexpectedColumnValue {
     pub(crate) fn error(column: &'static str) -> sqlx::Error {
         sqlx::Error::Decode(Box::new(Self { column }))
     }

@@ -1,22 +1,24 @@
-//! Errors of the store as a whole. That a single operation is refused is an [`Answer`](crate::Answer) and no error.
+//! Errors of the store as a whole. The rejection of a single operation is an
+//! [`OperationOutcome`](crate::OperationOutcome), not an error.
 
 use std::{error::Error, time::Duration};
 
-/// What a caller does about an error of the store.
+/// The kind of a store error, which determines how the caller should respond.
 #[non_exhaustive]
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum StoreErrorKind {
-    /// Nothing was done; try again after a moment. No leader, no quorum, a busy database.
+    /// The call had no effect and can be retried shortly. There is no leader or quorum, or the
+    /// database is busy.
     Unavailable,
-    /// Nobody can say whether it was done: it was not answered in time. A retry must be harmless.
+    /// The call timed out and its outcome is unknown. A retry must be idempotent.
     Unknown,
-    /// Nothing was done, and nothing ever will be: it breaks a limit or is malformed.
+    /// The call had no effect and will never succeed, because it is malformed or exceeds a limit.
     Invalid,
-    /// The store has stopped, or is not to be trusted any more. The node ends.
+    /// The store has stopped or can no longer be trusted. The node shuts down.
     Stopped,
 }
 
-/// An error of the store.
+/// An error from the metadata store.
 #[derive(Debug, thiserror::Error)]
 #[error("{message}")]
 pub struct StoreError {
@@ -28,7 +30,7 @@ pub struct StoreError {
 }
 
 impl StoreError {
-    /// Makes an error. The message holds no document and no secret (I10).
+    /// Creates an error. The message must not contain a document or a secret (I10).
     pub fn new(kind: StoreErrorKind, message: impl Into<String>) -> Self {
         Self {
             kind,
@@ -38,7 +40,7 @@ impl StoreError {
         }
     }
 
-    /// Makes an [`Unavailable`](StoreErrorKind::Unavailable) error that says when to try again.
+    /// Creates an [`Unavailable`](StoreErrorKind::Unavailable) error with a retry delay.
     pub fn unavailable(message: impl Into<String>, retry_after: Duration) -> Self {
         Self {
             retry_after: Some(retry_after),
@@ -46,19 +48,19 @@ impl StoreError {
         }
     }
 
-    /// Keeps what caused it.
+    /// Sets the underlying cause.
     #[must_use]
     pub fn because(mut self, source: impl Into<Box<dyn Error + Send + Sync>>) -> Self {
         self.source = Some(source.into());
         self
     }
 
-    /// Returns what to do about it.
+    /// Returns the error's kind.
     pub fn kind(&self) -> StoreErrorKind {
         self.kind
     }
 
-    /// Returns when to try again, where that makes sense.
+    /// Returns how long to wait before retrying, if a retry can succeed.
     pub fn retry_after(&self) -> Option<Duration> {
         self.retry_after
     }

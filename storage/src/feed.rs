@@ -1,4 +1,4 @@
-//! News of what has changed, for those who keep something in step with the store.
+//! Change notifications, for components that keep state in sync with the store.
 
 use std::{
     collections::VecDeque,
@@ -9,76 +9,76 @@ use bytestring::ByteString;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
-use crate::{Key, Revision, limits::FEED_EVENTS};
+use crate::{ObjectKey, Revision, limits::FEED_EVENTS};
 
-/// Something changed. What it is now is to be read from the store.
+/// A change notification. Read the store for the current value.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Event {
+pub enum StoreEvent {
     /// An object was written or removed.
     Object {
-        /// At which revision.
+        /// The revision of the change.
         revision: Revision,
-        /// Which.
-        key: Key,
+        /// The object's key.
+        key: ObjectKey,
     },
-    /// A lease was granted, or given back. Renewals are no news.
+    /// A lease was granted or released. Renewals do not produce events.
     Lease {
-        /// Which.
+        /// The lease's name.
         name: ByteString,
     },
-    /// More changed than could be kept: read everything again.
+    /// Events were dropped because the watcher fell behind. Reread everything.
     Lagged,
 }
 
-/// Where an implementation says what has changed. A clone is the same feed.
+/// The publishing side of a store's change notifications. Clones share the same feed.
 #[derive(Clone, Debug)]
-pub struct Feed {
-    shared: Arc<Shared>,
+pub struct StoreChangeFeed {
+    shared: Arc<ChangeFeedState>,
 }
 
 #[derive(Debug)]
-struct Shared {
-    ring: Mutex<Ring>,
-    /// The number of the next event.
+struct ChangeFeedState {
+    ring: Mutex<ChangeFeedRing>,
+    /// Sequence number of the next event.
     next: watch::Sender<u64>,
 }
 
 #[derive(Debug)]
-struct Ring {
-    events: VecDeque<Event>,
-    /// The number of the event at the front.
+struct ChangeFeedRing {
+    events: VecDeque<StoreEvent>,
+    /// Sequence number of the oldest event.
     first: u64,
 }
 
-/// Receives events. Dropped, it costs nothing.
+/// A subscription to a store's changes. It leaves nothing behind when dropped.
 #[derive(Clone, Debug)]
-pub struct Watch {
-    shared: Arc<Shared>,
+pub struct StoreWatch {
+    shared: Arc<ChangeFeedState>,
     next: watch::Receiver<u64>,
-    at: u64,
+    position: u64,
 }
 
-impl Default for Feed {
+impl Default for StoreChangeFeed {
     fn default() -> Self {
         Self::new()
     }
 }
 
-impl Feed {
-    /// Makes a feed that nobody watches.
+impl StoreChangeFeed {
+    /// Creates a feed without watchers.
     pub fn new() -> Self {
-        let ring = Mutex::new(Ring {
+        let ring = Mutex::new(ChangeFeedRing {
             events: VecDeque::new(),
             first: 0,
         });
         let next = watch::Sender::new(0);
         Self {
-            shared: Arc::new(Shared { ring, next }),
+            shared: Arc::new(ChangeFeedState { ring, next }),
         }
     }
 
-    /// Tells everyone.
-    pub fn publish(&self, events: impl IntoIterator<Item = Event>) {
+    /// Publishes events to all watchers.
+    pub fn publish(&self, events: impl IntoIterator<Item = StoreEvent>) {
         let mut ring = self.shared.ring();
         for event in events {
             if ring.events.len() == FEED_EVENTS {
@@ -89,14 +89,14 @@ impl Feed {
         }
         let next = ring.first + ring.events.len() as u64;
         drop(ring);
-        self.shared.next.send_if_modified(|known| {
-            let news = *known < next;
-            *known = next.max(*known);
-            news
+        self.shared.next.send_if_modified(|current| {
+            let advanced = *current < next;
+            *current = next.max(*current);
+            advanced
         });
     }
 
-    /// Tells everyone to read everything again.
+    /// Notifies all watchers that they must reread everything.
     pub fn reset(&self) {
         let mut ring = self.shared.ring();
         let next = ring.first + ring.events.len() as u64 + 1;
@@ -105,56 +105,59 @@ impl Feed {
         drop(ring);
         self.shared
             .next
-            .send_modify(|known| *known = next.max(*known));
+            .send_modify(|current| *current = next.max(*current));
     }
 
-    /// Watches from now on.
-    pub fn watch(&self) -> Watch {
+    /// Subscribes to future events.
+    pub fn watch(&self) -> StoreWatch {
         let next = self.shared.next.subscribe();
-        let at = *next.borrow();
-        Watch {
+        let position = *next.borrow();
+        StoreWatch {
             shared: self.shared.clone(),
             next,
-            at,
+            position,
         }
     }
 }
 
-impl Shared {
-    fn ring(&self) -> MutexGuard<'_, Ring> {
+impl ChangeFeedState {
+    fn ring(&self) -> MutexGuard<'_, ChangeFeedRing> {
         self.ring.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Watch {
-    /// Returns the number of the next event of the feed.
+impl StoreWatch {
+    /// Returns the sequence number of the feed's next event.
     pub(crate) fn end(&self) -> u64 {
         *self.next.borrow()
     }
 
-    /// Returns one that receives from a number on.
-    pub(crate) fn from(&self, at: u64) -> Self {
-        Self { at, ..self.clone() }
+    /// Returns a watch that starts at the given sequence number.
+    pub(crate) fn starting_at(&self, position: u64) -> Self {
+        Self {
+            position,
+            ..self.clone()
+        }
     }
 
-    /// Returns what changed since the last call, at least one event.
+    /// Waits for at least one event and returns all events since the last call.
     ///
-    /// After the store is gone it waits forever.
+    /// Waits forever once the store has been dropped.
     ///
     /// # Cancel safety
-    /// Cancel-safe: an event is taken only by the call that returns it.
-    pub async fn changed(&mut self) -> Vec<Event> {
-        let at = self.at;
-        if self.next.wait_for(|next| *next > at).await.is_err() {
+    /// Cancel-safe: an event is consumed only by the call that returns it.
+    pub async fn changed(&mut self) -> Vec<StoreEvent> {
+        let position = self.position;
+        if self.next.wait_for(|next| *next > position).await.is_err() {
             std::future::pending::<()>().await;
         }
         let ring = self.shared.ring();
         let end = ring.first + ring.events.len() as u64;
-        let events = match self.at.checked_sub(ring.first) {
+        let events = match self.position.checked_sub(ring.first) {
             Some(skip) => ring.events.iter().skip(skip as usize).cloned().collect(),
-            None => vec![Event::Lagged],
+            None => vec![StoreEvent::Lagged],
         };
-        self.at = end;
+        self.position = end;
         events
     }
 }
@@ -163,14 +166,14 @@ impl Watch {
 mod tests {
     use super::*;
 
-    fn lease(name: u64) -> Event {
+    fn lease(name: u64) -> StoreEvent {
         let name = name.to_string().into();
-        Event::Lease { name }
+        StoreEvent::Lease { name }
     }
 
     #[tokio::test]
-    async fn a_watch_sees_what_comes_after_it_once() {
-        let feed = Feed::new();
+    async fn watch_receives_each_later_event_once() {
+        let feed = StoreChangeFeed::new();
         feed.publish([lease(0)]);
         let mut watch = feed.watch();
         feed.publish([lease(1), lease(2)]);
@@ -180,13 +183,13 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_lags_is_told_to_read_everything() {
-        let feed = Feed::new();
+    async fn lagging_watch_receives_lagged_event() {
+        let feed = StoreChangeFeed::new();
         let mut watch = feed.watch();
         feed.publish((0..=FEED_EVENTS as u64).map(lease));
-        assert_eq!(watch.changed().await, [Event::Lagged]);
+        assert_eq!(watch.changed().await, [StoreEvent::Lagged]);
         feed.reset();
-        assert_eq!(watch.changed().await, [Event::Lagged]);
+        assert_eq!(watch.changed().await, [StoreEvent::Lagged]);
         feed.publish([lease(9)]);
         assert_eq!(watch.changed().await, [lease(9)]);
     }

@@ -1,24 +1,31 @@
-//! The metadata store: versioned objects, leases whose epochs only grow, and an append-only journal.
+//! The metadata store: versioned objects, leases with monotonic epochs, and an append-only audit
+//! log.
 //!
-//! Three primitives behind one small trait, [`Store`], so that its implementations stay small and alike:
+//! These three primitives sit behind one small trait, [`Store`], which keeps its implementations
+//! small and consistent:
 //!
-//! - **Objects** have a kind, an id, a version and a document. A [`Transaction`] changes several of them at once, each
-//!   with what it expects to find, and may be bound to a lease ([`Guard`], I5).
-//! - **Leases** have an owner, an epoch and an end. Epochs only grow, also over release and restart.
-//! - The **journal** keeps what was done by whom.
+//! - **Objects** have a kind, an ID, a version and a document. A [`StoreTransaction`] changes
+//!   several of them atomically, each with a precondition, and can be conditional on a lease
+//!   ([`LeaseEpochGuard`], I5).
+//! - **Leases** have an owner, an epoch and an expiry. Epochs never decrease, even across releases
+//!   and restarts.
+//! - The **audit log** records who did what.
 //!
-//! All writes are [`Operation`]s with one [`Answer`] each, and what they do is written once, as the pure function
-//! [`State::apply`]. A store keeps documents of any kind; that some are workflows, people or sessions only [`registry`]
-//! knows, which stands on top.
+//! Every write is an [`StoreOperation`] that yields one [`OperationOutcome`], and its semantics are
+//! defined once, by the pure function [`MetadataState::apply`]. A store treats documents as opaque;
+//! only [`registry`], which is layered on top, knows that some are workflows, users or sessions.
 //!
-//! Limits: [`limits`] has those of every store, [`channel`] those of calls between nodes.
+//! Limits: see [`limits`] for those that apply to every store, and [`channel`] for those of RPCs
+//! between nodes.
 
 mod archive;
+mod audit_log;
 pub mod channel;
+mod compat;
 mod database;
+mod encryption;
 mod error;
 mod feed;
-mod journal;
 mod lease;
 pub mod limits;
 mod memory;
@@ -27,26 +34,33 @@ mod operation;
 mod raft;
 pub mod registry;
 mod remote;
-mod seal;
 mod sql;
 mod sqlite;
 mod state;
 mod store;
 
-pub use archive::{Archive, ArchiveError, IDENTITY};
+pub use archive::{ArchiveError, IDENTITY, StoreArchive};
+pub use audit_log::{AuditEntry, AuditEntryDraft, AuditQuery};
+#[doc(hidden)]
+pub use compat::*;
+pub use encryption::{EncryptionError, KeyFileError, MalformedKey, StoreKey, sealed_text};
 pub use error::{StoreError, StoreErrorKind};
-pub use feed::{Event, Feed, Watch};
-pub use journal::{Entry, EntryDraft, EntryQuery};
-pub use lease::{Grant, Lease, Owner};
-pub use memory::Memory;
-pub use object::{Key, Kind, Object, Revision};
-pub use operation::{Answer, Change, Expect, Guard, Operation, Refusal, Transaction};
-pub use raft::{
-    Member, Raft, RaftError, RaftOptions, RaftRepairError, RaftRepaired, RaftStatus, Timings,
+pub use feed::{StoreChangeFeed, StoreEvent, StoreWatch};
+pub use lease::{Lease, LeaseGrant, LeaseOwner};
+pub use memory::MemoryStore;
+pub use object::{Kind, ObjectKey, Revision, StoreObject};
+pub use operation::{
+    LeaseEpochGuard, ObjectChange, ObjectPrecondition, OperationOutcome, OperationRejection,
+    StoreOperation, StoreTransaction,
 };
-pub use remote::{Remote, StoreDesk};
-pub use seal::{KeyFileError, MalformedKey, SealError, StoreKey, sealed_text};
-pub use sql::{AddressError, Dialect, Sql, SqlError, masked_address};
-pub use sqlite::{Sqlite, SqliteError, SqliteOptions};
-pub use state::State;
-pub use store::{Health, Range, Read, Role, Store};
+pub use raft::{
+    RaftError, RaftMemberStatus, RaftOptions, RaftRepairError, RaftRepairReport, RaftStatus,
+    RaftStore, RaftTimings,
+};
+pub use remote::{RemoteStore, RemoteStoreServer};
+pub use sql::{
+    ConnectionStringError, SqlOpenError, SqlStore, SqlStoreDialect, mask_connection_string,
+};
+pub use sqlite::{SqliteOpenError, SqliteStore, SqliteStoreOptions};
+pub use state::MetadataState;
+pub use store::{ObjectRange, ReadConsistency, Store, StoreHealth, StoreRole};

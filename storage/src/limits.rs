@@ -1,34 +1,37 @@
-//! The limits of every store (I9).
+//! Limits that apply to every store (I9).
 
-/// Bytes of a document.
+/// Maximum size of a document, in bytes.
 pub const DOCUMENT_BYTES_MAX: usize = 1 << 20;
 
-/// Bytes of an object's id, of a lease's name, and of the texts of a journal entry other than its document.
+/// Maximum length in bytes of an object ID, a lease name, or any string field of an audit log entry
+/// other than its document.
 pub const NAME_BYTES_MAX: usize = 512;
 
-/// Changes and guards of one transaction.
+/// Maximum number of changes and guards per transaction.
 pub const CHANGES_MAX: usize = 256;
 
-/// Bytes of all operations that are submitted in one call.
+/// Maximum total size of the operations submitted in one call, in bytes.
 pub const SUBMISSION_BYTES_MAX: usize = 2 << 20;
 
-/// Bytes of all objects and journal entries together.
+/// Maximum total size of all objects and audit log entries, in bytes.
 pub const STATE_BYTES_MAX: u64 = 512 << 20;
 
-/// Leases, live and released.
+/// Maximum number of leases, whether held or released.
 pub const LEASES_MAX: usize = 100_000;
 
-/// Journal entries. At it, a transaction with an entry is refused until older ones are let go: none goes by itself.
+/// Maximum number of audit log entries. At the limit, transactions that add an entry are rejected
+/// until older entries are trimmed; none expires automatically.
 pub const ENTRIES_MAX: u64 = 100_000;
 
-/// Objects or entries that one read returns at most.
+/// Maximum number of objects or entries returned by one read.
 pub const PAGE_MAX: usize = 10_000;
 
-/// Changes that a [`Watch`](crate::Watch) may fall behind before it has to read everything again.
+/// Number of events a [`StoreWatch`](crate::StoreWatch) may lag behind before it has to reread
+/// everything.
 pub const FEED_EVENTS: usize = 8_192;
 
-/// Milliseconds of the shortest lease.
+/// Minimum lease TTL, in milliseconds.
 pub const TTL_MS_MIN: u64 = 1_000;
 
-/// Milliseconds of the longest lease.
+/// Maximum lease TTL, in milliseconds.
 pub const TTL_MS_MAX: u64 = 600_000;

@@ -1,4 +1,4 @@
-//! A store that keeps nothing beyond its process.
+//! A non-persistent, in-memory store.
 
 use std::{
     sync::{
@@ -11,30 +11,31 @@ use std::{
 use async_trait::async_trait;
 
 use crate::{
-    Answer, Entry, EntryQuery, Feed, Health, Key, Lease, Object, Operation, Range, Read, Role,
-    State, Store, StoreError, StoreErrorKind, Watch, limits::SUBMISSION_BYTES_MAX,
+    AuditEntry, AuditQuery, Lease, MetadataState, ObjectKey, ObjectRange, OperationOutcome,
+    ReadConsistency, Store, StoreChangeFeed, StoreError, StoreErrorKind, StoreHealth, StoreObject,
+    StoreOperation, StoreRole, StoreWatch, limits::SUBMISSION_BYTES_MAX,
 };
 
-/// A store in memory: for tests, and for a process that has nothing to keep.
+/// An in-memory store, for tests and for processes that need no persistence.
 #[derive(Debug, Default)]
-pub struct Memory {
-    state: Mutex<State>,
-    feed: Feed,
+pub struct MemoryStore {
+    state: Mutex<MetadataState>,
+    feed: StoreChangeFeed,
     closed: AtomicBool,
 }
 
-impl Memory {
-    /// Makes an empty one.
+impl MemoryStore {
+    /// Creates an empty store.
     pub fn new() -> Self {
         Self::default()
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, MetadataState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Returns the state as long as the store is open.
-    fn open(&self) -> Result<MutexGuard<'_, State>, StoreError> {
+    /// Returns the state, or an error if the store is closed.
+    fn state_if_open(&self) -> Result<MutexGuard<'_, MetadataState>, StoreError> {
         let state = self.state();
         if self.closed.load(Ordering::Acquire) {
             return Err(StoreError::new(
@@ -47,45 +48,60 @@ impl Memory {
 }
 
 #[async_trait]
-impl Store for Memory {
-    async fn submit(&self, operations: Vec<Operation>) -> Result<Vec<Answer>, StoreError> {
+impl Store for MemoryStore {
+    async fn submit(
+        &self,
+        operations: Vec<StoreOperation>,
+    ) -> Result<Vec<OperationOutcome>, StoreError> {
         check_submission(&operations)?;
         let now_ms = wall_ms();
-        let mut state = self.open()?;
-        let mut answers = Vec::with_capacity(operations.len());
+        let mut state = self.state_if_open()?;
+        let mut responses = Vec::with_capacity(operations.len());
         for operation in &operations {
-            let (answer, events) = state.apply(now_ms, operation);
-            answers.push(answer);
+            let (response, events) = state.apply(now_ms, operation);
+            responses.push(response);
             self.feed.publish(events);
         }
-        Ok(answers)
+        Ok(responses)
     }
 
-    async fn get(&self, key: &Key, _: Read) -> Result<Option<Object>, StoreError> {
-        Ok(self.open()?.get(key).cloned())
+    async fn get(
+        &self,
+        key: &ObjectKey,
+        _: ReadConsistency,
+    ) -> Result<Option<StoreObject>, StoreError> {
+        Ok(self.state_if_open()?.get(key).cloned())
     }
 
-    async fn list(&self, range: &Range, _: Read) -> Result<Vec<Object>, StoreError> {
-        Ok(self.open()?.list(range))
+    async fn list(
+        &self,
+        range: &ObjectRange,
+        _: ReadConsistency,
+    ) -> Result<Vec<StoreObject>, StoreError> {
+        Ok(self.state_if_open()?.list(range))
     }
 
-    async fn lease(&self, name: &str, _: Read) -> Result<Option<Lease>, StoreError> {
-        Ok(self.open()?.lease(name).cloned())
+    async fn lease(&self, name: &str, _: ReadConsistency) -> Result<Option<Lease>, StoreError> {
+        Ok(self.state_if_open()?.lease(name).cloned())
     }
 
-    async fn leases(&self, _: Read) -> Result<Vec<Lease>, StoreError> {
-        Ok(self.open()?.leases().cloned().collect())
+    async fn leases(&self, _: ReadConsistency) -> Result<Vec<Lease>, StoreError> {
+        Ok(self.state_if_open()?.leases().cloned().collect())
     }
 
-    async fn entries(&self, query: &EntryQuery, _: Read) -> Result<Vec<Entry>, StoreError> {
-        Ok(self.open()?.entries(query))
+    async fn entries(
+        &self,
+        query: &AuditQuery,
+        _: ReadConsistency,
+    ) -> Result<Vec<AuditEntry>, StoreError> {
+        Ok(self.state_if_open()?.entries(query))
     }
 
-    async fn copy(&self) -> Result<State, StoreError> {
-        Ok(self.open()?.clone())
+    async fn copy(&self) -> Result<MetadataState, StoreError> {
+        Ok(self.state_if_open()?.clone())
     }
 
-    fn watch(&self) -> Watch {
+    fn watch(&self) -> StoreWatch {
         self.feed.watch()
     }
 
@@ -93,12 +109,12 @@ impl Store for Memory {
         self.state().now_ms().max(wall_ms())
     }
 
-    fn health(&self) -> Health {
+    fn health(&self) -> StoreHealth {
         let state = self.state();
         let closed = self.closed.load(Ordering::Acquire);
-        Health {
+        StoreHealth {
             writable: !closed,
-            role: Role::Leader,
+            role: StoreRole::Leader,
             age: Duration::ZERO,
             revision: state.revision(),
             entries: state.entry_count(),
@@ -111,19 +127,19 @@ impl Store for Memory {
     }
 }
 
-/// Refuses a submission that is too large, before anything else sees it.
-pub(crate) fn check_submission(operations: &[Operation]) -> Result<(), StoreError> {
-    let bytes: usize = operations.iter().map(Operation::weight).sum();
+/// Rejects an oversized submission before it is processed.
+pub(crate) fn check_submission(operations: &[StoreOperation]) -> Result<(), StoreError> {
+    let bytes: usize = operations.iter().map(StoreOperation::weight).sum();
     if bytes > SUBMISSION_BYTES_MAX {
         let message = format!(
-            "a submission of {bytes} bytes is larger than {SUBMISSION_BYTES_MAX}; split it"
+            "a submission of {bytes} bytes exceeds the limit of {SUBMISSION_BYTES_MAX}; split it"
         );
         return Err(StoreError::new(StoreErrorKind::Invalid, message));
     }
     Ok(())
 }
 
-/// Returns the machine's clock in milliseconds since 1970.
+/// Returns the wall-clock time in milliseconds since the Unix epoch.
 pub(crate) fn wall_ms() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH);
     since.map_or(0, |since| since.as_millis() as u64)
@@ -132,14 +148,17 @@ pub(crate) fn wall_ms() -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Event, Expect, Kind, Refusal, Transaction, limits::DOCUMENT_BYTES_MAX};
+    use crate::{
+        Kind, ObjectPrecondition, OperationRejection, StoreEvent, StoreTransaction,
+        limits::DOCUMENT_BYTES_MAX,
+    };
 
-    fn key() -> Key {
-        Key::new(Kind::Setting, "a")
+    fn key() -> ObjectKey {
+        ObjectKey::new(Kind::Setting, "a")
     }
 
-    fn put(expect: Expect, document: impl Into<bytes::Bytes>) -> Vec<Operation> {
-        vec![Operation::Commit(Transaction::new().put(
+    fn put(expect: ObjectPrecondition, document: impl Into<bytes::Bytes>) -> Vec<StoreOperation> {
+        vec![StoreOperation::Commit(StoreTransaction::new().put(
             key(),
             expect,
             document,
@@ -147,45 +166,66 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_was_written_is_read_and_told() {
-        let store = Memory::new();
+    async fn write_is_readable_and_published() {
+        let store = MemoryStore::new();
         let mut watch = store.watch();
-        let answers = store.submit(put(Expect::Absent, "1")).await.unwrap();
-        let object = store.get(&key(), Read::Latest).await.unwrap().unwrap();
+        let responses = store
+            .submit(put(ObjectPrecondition::Absent, "1"))
+            .await
+            .unwrap();
+        let object = store
+            .get(&key(), ReadConsistency::Latest)
+            .await
+            .unwrap()
+            .unwrap();
         assert_eq!(object.document, "1");
         let revision = object.version;
-        assert_eq!(answers, [Answer::Committed { revision }]);
-        let told = Event::Object {
+        assert_eq!(responses, [OperationOutcome::Committed { revision }]);
+        let event = StoreEvent::Object {
             revision,
             key: key(),
         };
-        assert_eq!(watch.changed().await, [told]);
-        let again = store.submit(put(Expect::Absent, "2")).await.unwrap();
+        assert_eq!(watch.changed().await, [event]);
+        let again = store
+            .submit(put(ObjectPrecondition::Absent, "2"))
+            .await
+            .unwrap();
         assert!(matches!(
             again[..],
-            [Answer::Refused(Refusal::Conflict { .. })]
+            [OperationOutcome::Refused(
+                OperationRejection::Conflict { .. }
+            )]
         ));
     }
 
     #[tokio::test]
-    async fn i9_a_submission_that_is_too_large_does_nothing() {
-        let store = Memory::new();
+    async fn i9_oversized_submission_has_no_effect() {
+        let store = MemoryStore::new();
         let large = || vec![b'x'; DOCUMENT_BYTES_MAX];
-        let mut operations = put(Expect::Any, large());
-        operations.extend(put(Expect::Any, large()));
+        let mut operations = put(ObjectPrecondition::Any, large());
+        operations.extend(put(ObjectPrecondition::Any, large()));
         let error = store.submit(operations).await.unwrap_err();
         assert_eq!(error.kind(), StoreErrorKind::Invalid);
-        assert_eq!(store.get(&key(), Read::Local).await.unwrap(), None);
-        store.submit(put(Expect::Any, large())).await.unwrap();
+        assert_eq!(
+            store.get(&key(), ReadConsistency::Local).await.unwrap(),
+            None
+        );
+        store
+            .submit(put(ObjectPrecondition::Any, large()))
+            .await
+            .unwrap();
     }
 
     #[tokio::test]
-    async fn a_closed_store_answers_nothing() {
-        let store = Memory::new();
+    async fn closed_store_rejects_all_calls() {
+        let store = MemoryStore::new();
         store.close().await;
-        let error = store.submit(put(Expect::Any, "1")).await.unwrap_err();
+        let error = store
+            .submit(put(ObjectPrecondition::Any, "1"))
+            .await
+            .unwrap_err();
         assert_eq!(error.kind(), StoreErrorKind::Stopped);
-        let error = store.get(&key(), Read::Local).await.unwrap_err();
+        let error = store.get(&key(), ReadConsistency::Local).await.unwrap_err();
         assert_eq!(error.kind(), StoreErrorKind::Stopped);
         assert!(!store.health().writable);
     }

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use bytestring::ByteString;
 use serde::{Deserialize, Serialize};
 
-/// A position in the store's history: grows with every operation that changes something.
+/// A position in the store's history. It increases with every operation that changes something.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
@@ -20,8 +20,8 @@ impl fmt::Display for Revision {
 
 macro_rules! kinds {
     ($($(#[$doc:meta])* $name:ident = $number:literal, $text:literal;)*) => {
-        /// What an object is. The numbers stand on disk and in messages between nodes: none is ever given to another
-        /// kind.
+        /// The kind of an object. The numbers are stored on disk and sent between nodes, and must
+        /// never be reused.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
         #[serde(into = "u16", try_from = "u16")]
         #[repr(u16)]
@@ -30,17 +30,17 @@ macro_rules! kinds {
         }
 
         impl Kind {
-            /// Every kind, ordered by number.
+            /// All kinds, ordered by number.
             pub const ALL: &[Self] = &[$(Self::$name,)*];
 
-            /// Returns the name that stands in addresses and tables.
+            /// Returns the name used in URLs and tables.
             pub const fn as_str(self) -> &'static str {
                 match self {
                     $(Self::$name => $text,)*
                 }
             }
 
-            /// Returns the kind with a name, if this version knows it.
+            /// Looks up a kind by name, if this version knows it.
             pub(crate) fn named(name: &str) -> Option<Self> {
                 Self::ALL.iter().copied().find(|kind| kind.as_str() == name)
             }
@@ -60,9 +60,9 @@ macro_rules! kinds {
 }
 
 kinds! {
-    /// A workflow, its graph and its state as wanted.
+    /// A workflow, with its graph and desired state.
     Workflow = 1, "workflow";
-    /// A version of a workflow, never changed. Its id is the workflow's, `/`, and ten digits.
+    /// An immutable version of a workflow. Its ID is the workflow's ID, `/`, and ten digits.
     WorkflowVersion = 2, "workflow_version";
     /// A source's configuration.
     Source = 3, "source";
@@ -70,35 +70,36 @@ kinds! {
     Sink = 4, "sink";
     /// A process that runs workflows.
     Worker = 5, "worker";
-    /// A person.
+    /// A user.
     User = 6, "user";
-    /// An API token; only its hash is kept.
+    /// An API token; only its hash is stored.
     Token = 7, "token";
-    /// A session of a browser; only its token's hash is kept.
+    /// A browser session; only its token's hash is stored.
     Session = 8, "session";
-    /// A setting of the platform.
+    /// A platform setting.
     Setting = 9, "setting";
-    /// A source's position that a takeover resumes from.
+    /// The source position that a takeover resumes from.
     Checkpoint = 10, "checkpoint";
-    /// What a node last said of a durable stream on its disk, so that it can be shown when the node is gone.
+    /// A node's last report on a durable stream on its disk, kept so that it can be shown while the
+    /// node is down.
     Backlog = 11, "backlog";
     /// A stream that an operator has declared lost.
     Barred = 12, "barred";
-    /// What a workflow last did, as its owner reported it.
+    /// A workflow's last status, as reported by its owner.
     Status = 13, "status";
-    /// Work on many dead letters, and how far it is.
+    /// A bulk dead-letter job and its progress.
     Job = 14, "job";
-    /// What a person is making of a workflow. Its id is the person's, `/`, and the workflow's.
+    /// A user's draft of a workflow. Its ID is the user's ID, `/`, and the workflow's ID.
     Draft = 15, "draft";
-    /// A schema that workflows may name, with its owner and what new versions have to keep.
+    /// A schema that workflows can reference, with its owner and compatibility level.
     Schema = 16, "schema";
-    /// A version of a schema, never changed. Its id is the schema's, `/`, and ten digits.
+    /// An immutable version of a schema. Its ID is the schema's ID, `/`, and ten digits.
     SchemaVersion = 17, "schema_version";
 }
 
-/// A number that no kind has; it was written by a newer version.
+/// An unknown kind number, written by a newer version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("no kind of object has the number {0}; it was written by a newer version")]
+#[error("unknown object kind {0}; it was written by a newer version")]
 pub struct UnknownKind(u16);
 
 impl From<Kind> for u16 {
@@ -113,17 +114,18 @@ impl fmt::Display for Kind {
     }
 }
 
-/// Names an object.
+/// Identifies an object.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Key {
-    /// What it is.
+pub struct ObjectKey {
+    /// The object's kind.
     pub kind: Kind,
-    /// Its id among its kind: any text of 1 to [`NAME_BYTES_MAX`](crate::limits::NAME_BYTES_MAX) bytes.
+    /// The ID, unique within the kind: any string of 1 to
+    /// [`NAME_BYTES_MAX`](crate::limits::NAME_BYTES_MAX) bytes.
     pub id: ByteString,
 }
 
-impl Key {
-    /// Makes a key.
+impl ObjectKey {
+    /// Creates a key.
     pub fn new(kind: Kind, id: impl Into<ByteString>) -> Self {
         Self {
             kind,
@@ -132,23 +134,23 @@ impl Key {
     }
 }
 
-impl fmt::Display for Key {
+impl fmt::Display for ObjectKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}/{}", self.kind, self.id)
     }
 }
 
-/// An object as it stands.
+/// The current state of an object.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Object {
-    /// Its name.
-    pub key: Key,
-    /// The revision at which it was last written. Two writes never have the same.
+pub struct StoreObject {
+    /// The object's key.
+    pub key: ObjectKey,
+    /// The revision of the last write. No two writes share one.
     pub version: Revision,
-    /// When it was made, in milliseconds since 1970, store time.
+    /// Creation time, in store time (milliseconds since the Unix epoch).
     pub created_ms: u64,
-    /// When it was last written, in milliseconds since 1970, store time.
+    /// Time of the last write, in store time (milliseconds since the Unix epoch).
     pub changed_ms: u64,
-    /// What it says. The store does not look into it.
+    /// The object's contents. Opaque to the store.
     pub document: Bytes,
 }

@@ -1,55 +1,56 @@
-//! What can be written, and what it is answered.
+//! Write operations and their results.
 
 use bytes::Bytes;
 use bytestring::ByteString;
 use serde::{Deserialize, Serialize};
 
-use crate::{EntryDraft, Grant, Key, Lease, Owner, Revision};
+use crate::{AuditEntryDraft, Lease, LeaseGrant, LeaseOwner, ObjectKey, Revision};
 
-/// What must be true of an object for a change to be made.
+/// A precondition on an object's state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Expect {
-    /// Nothing.
+pub enum ObjectPrecondition {
+    /// No precondition.
     Any,
-    /// It does not exist.
+    /// The object must not exist.
     Absent,
-    /// It exists.
+    /// The object must exist.
     Present,
-    /// It exists with this version.
+    /// The object must have this version.
     Version(Revision),
 }
 
-/// One change of one object.
+/// A change to one object.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Change {
+pub enum ObjectChange {
     /// Writes an object.
     Put {
-        /// Which.
-        key: Key,
-        /// What must be true before.
-        expect: Expect,
-        /// What it says from then on.
+        /// The object's key.
+        key: ObjectKey,
+        /// The precondition.
+        expect: ObjectPrecondition,
+        /// The new contents.
         document: Bytes,
     },
-    /// Removes an object; nothing happens where there is none and none is expected.
+    /// Removes an object. Has no effect if the object does not exist and the precondition allows
+    /// that.
     Delete {
-        /// Which.
-        key: Key,
-        /// What must be true before.
-        expect: Expect,
+        /// The object's key.
+        key: ObjectKey,
+        /// The precondition.
+        expect: ObjectPrecondition,
     },
-    /// Changes nothing, and refuses the transaction unless something is true.
+    /// Changes nothing, but rejects the transaction unless the precondition holds.
     Check {
-        /// Which.
-        key: Key,
-        /// What must be true.
-        expect: Expect,
+        /// The object's key.
+        key: ObjectKey,
+        /// The precondition.
+        expect: ObjectPrecondition,
     },
 }
 
-impl Change {
-    /// Returns which object it is about, and what must be true of it.
-    pub fn subject(&self) -> (&Key, Expect) {
+impl ObjectChange {
+    /// Returns the object's key and precondition.
+    pub fn subject(&self) -> (&ObjectKey, ObjectPrecondition) {
         match self {
             Self::Put { key, expect, .. }
             | Self::Delete { key, expect }
@@ -58,42 +59,49 @@ impl Change {
     }
 }
 
-/// Binds a transaction to a lease: it is refused once the lease has a newer epoch (I5).
+/// Makes a transaction conditional on a lease. It is rejected once the lease has a newer epoch
+/// (I5).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Guard {
+pub struct LeaseEpochGuard {
     /// The lease's name.
     pub lease: ByteString,
     /// The epoch under which the caller acts.
     pub epoch: u64,
 }
 
-/// Changes that are made all or none, with their entries in the journal.
+/// A set of changes and audit log entries that are applied atomically.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Transaction {
-    /// Leases under which it is done.
-    pub guards: Vec<Guard>,
-    /// What is changed. No object stands in it twice.
-    pub changes: Vec<Change>,
-    /// What the journal says about it.
-    pub entries: Vec<EntryDraft>,
+pub struct StoreTransaction {
+    /// The leases that the transaction is conditional on.
+    pub guards: Vec<LeaseEpochGuard>,
+    /// The changes. No object may appear twice.
+    pub changes: Vec<ObjectChange>,
+    /// The audit log entries to append.
+    pub entries: Vec<AuditEntryDraft>,
 }
 
-impl Transaction {
-    /// Makes an empty one.
+impl StoreTransaction {
+    /// Creates an empty transaction.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Returns how many parts it has: a store takes [`CHANGES_MAX`](crate::limits::CHANGES_MAX) at most.
-    pub(crate) fn parts(&self) -> usize {
+    /// Returns the number of changes, guards and entries. A store accepts at most
+    /// [`CHANGES_MAX`](crate::limits::CHANGES_MAX).
+    pub(crate) fn item_count(&self) -> usize {
         self.changes.len() + self.guards.len() + self.entries.len()
     }
 
-    /// Adds the writing of an object.
+    /// Adds a write.
     #[must_use]
-    pub fn put(mut self, key: Key, expect: Expect, document: impl Into<Bytes>) -> Self {
+    pub fn put(
+        mut self,
+        key: ObjectKey,
+        expect: ObjectPrecondition,
+        document: impl Into<Bytes>,
+    ) -> Self {
         let document = document.into();
-        self.changes.push(Change::Put {
+        self.changes.push(ObjectChange::Put {
             key,
             expect,
             document,
@@ -101,31 +109,31 @@ impl Transaction {
         self
     }
 
-    /// Adds the removal of an object.
+    /// Adds a deletion.
     #[must_use]
-    pub fn delete(mut self, key: Key, expect: Expect) -> Self {
-        self.changes.push(Change::Delete { key, expect });
+    pub fn delete(mut self, key: ObjectKey, expect: ObjectPrecondition) -> Self {
+        self.changes.push(ObjectChange::Delete { key, expect });
         self
     }
 
-    /// Adds a condition.
+    /// Adds a precondition.
     #[must_use]
-    pub fn check(mut self, key: Key, expect: Expect) -> Self {
-        self.changes.push(Change::Check { key, expect });
+    pub fn check(mut self, key: ObjectKey, expect: ObjectPrecondition) -> Self {
+        self.changes.push(ObjectChange::Check { key, expect });
         self
     }
 
-    /// Binds it to a lease.
+    /// Makes the transaction conditional on a lease.
     #[must_use]
     pub fn guard(mut self, lease: impl Into<ByteString>, epoch: u64) -> Self {
-        self.guards.push(Guard {
+        self.guards.push(LeaseEpochGuard {
             lease: lease.into(),
             epoch,
         });
         self
     }
 
-    /// Adds everything of another one.
+    /// Appends the contents of another transaction.
     #[must_use]
     pub fn and(mut self, other: Self) -> Self {
         self.guards.extend(other.guards);
@@ -134,57 +142,57 @@ impl Transaction {
         self
     }
 
-    /// Adds a journal entry.
+    /// Adds an audit log entry.
     #[must_use]
-    pub fn record(mut self, entry: EntryDraft) -> Self {
+    pub fn record(mut self, entry: AuditEntryDraft) -> Self {
         self.entries.push(entry);
         self
     }
 }
 
-/// One write.
+/// A write to the store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Operation {
-    /// Changes objects.
-    Commit(Transaction),
-    /// Takes a lease that nobody holds, that has run out, or that the same node holds.
+pub enum StoreOperation {
+    /// Commits a transaction.
+    Commit(StoreTransaction),
+    /// Acquires a lease that is free, expired, or already held by the same node.
     Acquire {
         /// The lease's name.
         lease: ByteString,
-        /// Who wants it.
-        owner: Owner,
-        /// How long it is to last, in milliseconds.
+        /// The prospective owner.
+        owner: LeaseOwner,
+        /// The TTL, in milliseconds.
         ttl_ms: u64,
     },
-    /// Makes a held lease last longer.
+    /// Extends a held lease.
     Renew {
         /// The lease's name.
         lease: ByteString,
-        /// Who holds it.
-        owner: Owner,
-        /// Under which epoch.
+        /// The current owner.
+        owner: LeaseOwner,
+        /// The epoch under which it is held.
         epoch: u64,
-        /// How long it is to last from now, in milliseconds.
+        /// The new TTL from now, in milliseconds.
         ttl_ms: u64,
     },
-    /// Gives a held lease back. Who does not hold it, gives back nothing, and is not refused.
+    /// Releases a lease. If the caller does not hold it, this succeeds without effect.
     Release {
         /// The lease's name.
         lease: ByteString,
-        /// Who holds it.
-        owner: Owner,
-        /// Under which epoch.
+        /// The current owner.
+        owner: LeaseOwner,
+        /// The epoch under which it is held.
         epoch: u64,
     },
-    /// Lets go of journal entries with a lower number than this.
+    /// Removes the audit log entries before a sequence number.
     TrimJournal {
-        /// The first that stays.
+        /// The first entry to keep.
         first: u64,
     },
 }
 
-impl Operation {
-    /// Returns about how many bytes it takes, for limits.
+impl StoreOperation {
+    /// Returns the approximate size in bytes, for enforcing limits.
     pub fn weight(&self) -> usize {
         const FIXED: usize = 64;
         match self {
@@ -193,8 +201,8 @@ impl Operation {
                     FIXED
                         + change.subject().0.id.len()
                         + match change {
-                            Change::Put { document, .. } => document.len(),
-                            Change::Delete { .. } | Change::Check { .. } => 0,
+                            ObjectChange::Put { document, .. } => document.len(),
+                            ObjectChange::Delete { .. } | ObjectChange::Check { .. } => 0,
                         }
                 });
                 let guards = transaction.guards.iter().map(|g| FIXED + g.lease.len());
@@ -209,8 +217,8 @@ impl Operation {
     }
 }
 
-/// Returns about how many bytes a journal entry takes.
-pub(crate) fn entry_weight(entry: &EntryDraft) -> usize {
+/// Returns the approximate size of an audit log entry in bytes.
+pub(crate) fn entry_weight(entry: &AuditEntryDraft) -> usize {
     64 + entry.user.len()
         + entry.action.len()
         + entry.entity_kind.len()
@@ -218,64 +226,64 @@ pub(crate) fn entry_weight(entry: &EntryDraft) -> usize {
         + entry.document.len()
 }
 
-/// What an operation came to.
+/// The result of an operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Answer {
-    /// The transaction is done; its objects have this version now.
+pub enum OperationOutcome {
+    /// The transaction was committed, and its objects now have this version.
     Committed {
         /// The revision of the transaction.
         revision: Revision,
     },
-    /// The lease is granted.
-    Granted(Grant),
-    /// The lease lasts until then, in milliseconds since 1970, store time.
+    /// The lease was granted.
+    Granted(LeaseGrant),
+    /// The lease was renewed.
     Renewed {
-        /// Its new end.
+        /// The new expiry, in store time (milliseconds since the Unix epoch).
         until_ms: u64,
     },
-    /// The lease is given back, or was not held.
+    /// The lease was released, or was not held.
     Released,
-    /// The journal begins there now.
+    /// The audit log was trimmed.
     Trimmed {
-        /// The number of its first entry, or of the next one.
+        /// Sequence number of the first remaining entry, or of the next one if none remains.
         first: u64,
     },
-    /// Nothing was done.
-    Refused(Refusal),
+    /// The operation was rejected and had no effect.
+    Refused(OperationRejection),
 }
 
-/// Why an operation was not done.
+/// Why an operation was rejected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
-pub enum Refusal {
-    /// An object is not as expected.
-    #[error("`{key}` is not as expected")]
+pub enum OperationRejection {
+    /// An object's precondition does not hold.
+    #[error("precondition failed for `{key}`")]
     Conflict {
-        /// Which object.
-        key: Key,
-        /// The version that it has; `None` where it does not exist.
+        /// The object's key.
+        key: ObjectKey,
+        /// The current version; `None` if the object does not exist.
         found: Option<Revision>,
     },
-    /// The lease of a guard or of a renewal has another epoch or owner (I5).
-    #[error("lease `{lease}` is now under epoch {epoch}")]
+    /// The lease named by a guard or renewal has a different epoch or owner (I5).
+    #[error("lease `{lease}` is now at epoch {epoch}")]
     Stale {
-        /// Which lease.
+        /// The lease's name.
         lease: ByteString,
-        /// Its epoch; 0 where it does not exist.
+        /// The current epoch; 0 if the lease does not exist.
         epoch: u64,
     },
     /// Another node holds the lease.
-    #[error("lease `{}` is held", .0.name)]
+    #[error("lease `{}` is held by another owner", .0.name)]
     Held(Lease),
-    /// It breaks a limit, or is malformed.
+    /// The operation is malformed or exceeds a limit.
     #[error("{reason}")]
     Invalid {
         /// What is wrong.
         reason: ByteString,
     },
-    /// The store, its leases or its journal have no room.
+    /// The store, its lease table or its audit log is full.
     #[error("{what} is full")]
     Full {
-        /// What.
+        /// Which of them is full.
         what: ByteString,
     },
 }

@@ -1,38 +1,39 @@
-//! The default store: a Raft group whose members keep everything, on disk as a log and snapshots.
+//! The default store: a Raft group in which every member holds the full state, persisted as a log
+//! and snapshots.
 //!
 //! ```text
 //! submit ─ proposer ─ leader here:  one entry of many commands ─ log ─ followers ─ state machine ─ answers
 //!                   └ leader there: a call, one hop, under the same numbers; then until it is applied here
 //! ```
 //!
-//! - The directory holds `identity` (a random id, the cluster's id), `log/` (a log of its own: entries, vote, committed,
-//!   purged) and `snapshots/` (the newest two). Only these are durable; the state is in memory, and is the newest sound
-//!   snapshot with the log applied on top.
-//! - Commands have numbers (a proposer, a serial), and the state keeps the answers of the last 4,096 of each proposer:
-//!   whoever does not know what became of a command submits it again under its number.
-//! - A purge waits until a snapshot at or above it is durable. Snapshots and purges go by bytes, not by entries.
-//! - A leader grants no fresh read before it has committed an entry of its own, and no lease before it has compared its
-//!   clock with the others'.
-//! - What breaks a promise ends the store: an error or panic of the core or of the state machine shows in
-//!   [`Raft::failed`], and the node ends.
+//! - The directory contains `identity` (a random node ID and the cluster ID), `log/` (a dedicated
+//!   log of entries, the vote, and the committed and purged indexes) and `snapshots/` (the latest
+//!   two). Only these are durable. The state is held in memory and is rebuilt by applying the log
+//!   on top of the latest valid snapshot.
+//! - Each command has an ID (proposer and serial number), and the state caches the results of each
+//!   proposer's last 4,096 commands. If a command's outcome is unknown, it is resubmitted under the
+//!   same ID.
+//! - A purge waits until a snapshot at or above its index is durable. Snapshots and purges are
+//!   triggered by bytes, not by entry count.
+//! - A leader serves no linearizable read until it has committed an entry of its own, and grants no
+//!   lease until it has compared its clock with the other members'.
+//! - Anything that would break a guarantee stops the store: an error or panic in the core or the
+//!   state machine is reported by [`RaftStore::failed`], and the node shuts down.
 //!
-//! The core is openraft 0.9; its types stay in this module.
+//! The core is openraft 0.9; its types do not leave this module.
 
 #![expect(
     clippy::result_large_err,
     reason = "openraft's errors are large, and rare"
 )]
 
-mod calls;
+mod bootstrap;
 mod clock;
 pub(crate) mod codec;
 mod error;
-mod forming;
-mod group;
 mod handler;
 mod identity;
 mod log;
-mod machine;
 mod membership;
 mod network;
 mod node;
@@ -40,10 +41,13 @@ mod options;
 mod proposer;
 mod reads;
 mod repair;
+mod rpc;
 mod serials;
+mod state_machine;
 mod status;
 mod store;
 mod supervise;
+mod types;
 
 use std::{
     collections::BTreeSet,
@@ -59,115 +63,125 @@ use tokio::sync::{Mutex, watch};
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 pub use error::RaftError;
-pub use options::{RaftOptions, Timings};
-pub use repair::{RaftRepairError, RaftRepaired};
-pub use status::{Member, RaftStatus};
+pub use options::{RaftOptions, RaftTimings};
+pub use repair::{RaftRepairError, RaftRepairReport};
+pub use status::{RaftMemberStatus, RaftStatus};
 
-use clock::Stamp;
-use identity::Identity;
-use log::LogStore;
-use machine::Machine;
-use network::{Heard, Network};
-use node::Node;
-use proposer::Queue;
-use reads::Barrier;
+use clock::LeaderClockState;
+use identity::RaftIdentityFile;
+use log::RaftLogStore;
+use network::{PeerLastSeen, RaftNetworkClientFactory};
+use node::RaftNode;
+use proposer::ProposalQueue;
+use reads::ReadBarrier;
+use state_machine::MetadataStateMachine;
 
-/// A member of the group. Whoever opened it wires it to its listener: as the [`Handler`](crate::channel::Handler) of
-/// [`Topic::STORE`](crate::channel::Topic::STORE), and as the [`Gate`](crate::channel::Gate) of whatever else is answered there.
+/// A member of the Raft group. The caller must register it with its listener, as the
+/// [`RpcHandler`](crate::channel::RpcHandler) for
+/// [`RpcTopic::STORE`](crate::channel::RpcTopic::STORE) and as the
+/// [`RpcAuthorizer`](crate::channel::RpcAuthorizer) for all other topics.
 ///
-/// Dropped without [`close`](crate::Store::close), it ends as in a crash.
-pub struct Raft {
-    node: Arc<Node>,
+/// Dropping it without calling [`close`](crate::Store::close) is equivalent to a crash.
+pub struct RaftStore {
+    node: Arc<RaftNode>,
 }
 
-impl Raft {
-    /// Opens a member. A cluster of one leads when it returns; others form in the background, for which their calls must
-    /// be answered: see [`ready`](Self::ready).
+impl RaftStore {
+    /// Opens a member. A single-node cluster is already the leader on return. Larger clusters form
+    /// in the background, which requires their calls to be served; see [`ready`](Self::ready).
     ///
     /// # Errors
-    /// Where what is on disk is not to be trusted, or the settings do not fit together.
+    /// Fails if the data on disk is corrupt or the settings are inconsistent.
     pub async fn open(options: RaftOptions) -> Result<Arc<Self>, RaftError> {
-        Self::open_as(options, true).await
+        Self::open_with_role(options, true).await
     }
 
-    /// Opens a member that asks for no vote when it joins a cluster: it has everything and decides nothing, so that its end
-    /// costs the others no majority. A vote that it has it keeps, and one that founds a cluster has one.
+    /// Opens a member that joins a cluster as a learner. It replicates everything but does not
+    /// vote, so losing it cannot cost the others their quorum. An existing voter remains one, and
+    /// founding members are always voters.
     ///
     /// # Errors
-    /// As [`open`](Self::open).
+    /// See [`open`](Self::open).
     pub async fn open_without_vote(options: RaftOptions) -> Result<Arc<Self>, RaftError> {
-        Self::open_as(options, false).await
+        Self::open_with_role(options, false).await
     }
 
-    async fn open_as(options: RaftOptions, wants_vote: bool) -> Result<Arc<Self>, RaftError> {
-        check(&options)?;
-        let disk = Disk::open(options.clone());
+    async fn open_with_role(
+        options: RaftOptions,
+        wants_vote: bool,
+    ) -> Result<Arc<Self>, RaftError> {
+        validate_options(&options)?;
+        let disk = RaftDiskState::open(options.clone());
         let disk = tokio::task::spawn_blocking(disk);
-        let Disk {
+        let RaftDiskState {
             identity,
             log,
             machine,
         } = disk.await.map_err(|error| RaftError::Core {
             reason: error.to_string(),
         })??;
-        let facts = identity.facts();
-        let (cluster, heard) = (Arc::new(AtomicU64::new(facts.cluster)), Heard::default());
-        let network = Network {
+        let stored = identity.record();
+        let (cluster, heard) = (
+            Arc::new(AtomicU64::new(stored.cluster)),
+            PeerLastSeen::default(),
+        );
+        let network = RaftNetworkClientFactory {
             channel: Arc::clone(&options.channel),
             cluster: Arc::clone(&cluster),
-            from: facts.node,
-            heard: heard.clone(),
-            silence: options.timings.election_min,
+            from: stored.node,
+            last_seen: heard.clone(),
+            ping_after: options.timings.election_min,
         };
-        let config = Arc::new(config(&options, facts.node)?);
-        let raft = openraft::Raft::new(facts.node, config, network, log.clone(), machine.clone());
+        let config = Arc::new(openraft_config(&options, stored.node)?);
+        let raft = openraft::Raft::new(stored.node, config, network, log.clone(), machine.clone());
         let raft = raft.await.map_err(|error| RaftError::Core {
             reason: error.to_string(),
         })?;
-        let ((queue, jobs), (barrier, askers)) = (Queue::new(), Barrier::new());
-        let alone = options.founders.is_empty() && options.join.is_none();
-        let node = Arc::new(Node {
+        let ((queue, jobs), (barrier, read_requests)) = (ProposalQueue::new(), ReadBarrier::new());
+        let is_standalone = options.founders.is_empty() && options.join.is_none();
+        let node = Arc::new(RaftNode {
             wants_vote,
             options,
-            id: facts.node,
+            id: stored.node,
             identity,
             cluster,
             raft,
             machine,
             log,
-            heard,
+            last_seen: heard,
             announced: watch::Sender::new(None),
             latest_ms: AtomicU64::new(0),
             queue,
             barrier,
             paused: watch::Sender::new(false),
-            stamp: watch::Sender::new(Stamp::Unknown),
-            differs: watch::Sender::new(None),
+            clock_state: watch::Sender::new(LeaderClockState::Unknown),
+            list_mismatch: watch::Sender::new(None),
             formed: watch::Sender::new(None),
             failed: watch::Sender::new(None),
             draining: AtomicBool::new(false),
             closing: AtomicBool::new(false),
-            change: Mutex::new(()),
+            membership_lock: Mutex::new(()),
             tasks: TaskTracker::new(),
             cancel: CancellationToken::new(),
         });
         let member = Arc::new(Self { node });
-        member.run("core", supervise::core);
-        member.run("tend", supervise::tend);
-        member.run("clock", clock::watch);
-        member.run("announce", reads::announce);
-        member.run("form", forming::form);
-        member.run("proposer", move |node| proposer::run(node, jobs));
-        member.run("barrier", move |node| reads::run(node, askers));
-        let members = member.count().await?;
-        if alone && members <= 1 {
+        member.spawn_task("core", supervise::monitor_core);
+        member.spawn_task("tend", supervise::compact_log);
+        member.spawn_task("clock", clock::monitor_skew);
+        member.spawn_task("announce", reads::commit_initial_entries);
+        member.spawn_task("form", bootstrap::run);
+        member.spawn_task("proposer", move |node| proposer::run(node, jobs));
+        member.spawn_task("barrier", move |node| reads::run(node, read_requests));
+        let members = member.member_count().await?;
+        if is_standalone && members <= 1 {
             member.ready().await?;
         }
         Ok(member)
     }
 
-    /// Counts the members that the log knows of. The metrics say nothing before the core's first round.
-    async fn count(&self) -> Result<usize, RaftError> {
+    /// Counts the members recorded in the log. The metrics are empty until the core's first
+    /// iteration.
+    async fn member_count(&self) -> Result<usize, RaftError> {
         let members = self.node.raft.with_raft_state(|state| {
             let members = state.membership_state.effective();
             members.membership().nodes().count()
@@ -177,10 +191,11 @@ impl Raft {
         })
     }
 
-    /// Waits until the node belongs to its group and knows a leader.
+    /// Waits until the node has joined its group and knows the leader.
     ///
     /// # Errors
-    /// Where it must not belong to it. It has [`failed`](Self::failed) then.
+    /// Fails if the node is not allowed to join, in which case it has also
+    /// [`failed`](Self::failed).
     pub async fn ready(&self) -> Result<(), RaftError> {
         let mut formed = self.node.formed.subscribe();
         let formed = tokio::select! {
@@ -190,44 +205,45 @@ impl Raft {
         };
         match formed {
             Ok(Some(Ok(()))) => Ok(()),
-            Ok(Some(Err(error))) => Err(again(&error)),
+            Ok(Some(Err(error))) => Err(duplicate_error(&error)),
             Ok(None) | Err(_) => Err(RaftError::Closed),
         }
     }
 
-    /// Waits until the store has stopped by itself, and says why. The node must end then: it is not to be trusted.
+    /// Waits until the store stops on its own, and returns the reason. The node must then shut
+    /// down, because the store can no longer be trusted.
     ///
     /// # Cancel safety
     /// Cancel-safe.
     pub async fn failed(&self) -> RaftError {
         let mut failed = self.node.failed.subscribe();
         let reason = failed.wait_for(Option::is_some).await;
-        // Nothing of the watch is held while it waits, so that the future may move between threads.
+        // Do not hold the watch's guard across an await, so that the future stays `Send`.
         match reason.map(|reason| reason.clone().unwrap_or_default()) {
             Ok(reason) => RaftError::Core { reason },
             Err(_) => std::future::pending().await,
         }
     }
 
-    /// Returns the node's id: a random number, made with its directory.
+    /// Returns the node's ID, a random number generated when its directory was created.
     pub fn id(&self) -> u64 {
         self.node.id
     }
 
-    /// Returns the cluster's id: 0 while the node belongs to none.
+    /// Returns the cluster's ID, or 0 if the node has not joined one.
     pub fn cluster(&self) -> u64 {
         self.node.cluster.load(Ordering::Acquire)
     }
 
     fn formation_error(&self) -> Option<RaftError> {
         match &*self.node.formed.borrow() {
-            Some(Err(error)) => Some(again(error)),
+            Some(Err(error)) => Some(duplicate_error(error)),
             _ => None,
         }
     }
 
-    /// Starts a task that ends with the member. A panic of it is the member's end.
-    fn run<F>(&self, name: &'static str, task: impl FnOnce(Arc<Node>) -> F)
+    /// Spawns a task that stops with the member. If it panics, the member fails.
+    fn spawn_task<F>(&self, name: &'static str, task: impl FnOnce(Arc<RaftNode>) -> F)
     where
         F: Future<Output = ()> + Send + 'static,
     {
@@ -237,27 +253,27 @@ impl Raft {
             if let Err(error) = task.await
                 && error.is_panic()
             {
-                node.fail(&format!("task `{name}` has panicked"));
+                node.fail(&format!("task `{name}` panicked"));
             }
         });
     }
 }
 
-impl Drop for Raft {
+impl Drop for RaftStore {
     fn drop(&mut self) {
         self.node.cancel.cancel();
         self.node.machine.close();
     }
 }
 
-/// What is on disk.
-struct Disk {
-    identity: Identity,
-    log: LogStore,
-    machine: Machine,
+/// The member's persistent state.
+struct RaftDiskState {
+    identity: RaftIdentityFile,
+    log: RaftLogStore,
+    machine: MetadataStateMachine,
 }
 
-impl Disk {
+impl RaftDiskState {
     fn open(options: RaftOptions) -> impl FnOnce() -> Result<Self, RaftError> {
         move || {
             let dir = &options.dir;
@@ -265,15 +281,16 @@ impl Disk {
                 path: dir.clone(),
                 source,
             })?;
-            // First, for it locks the directory.
-            let log = LogStore::open(&dir.join("log"))?;
-            // One that others reach may not be alone; a cluster of one resumes its office at once.
+            // Opened first because it locks the directory.
+            let log = RaftLogStore::open(&dir.join("log"))?;
+            // A member with an address may have peers. A single-node cluster resumes leadership
+            // immediately.
             if options.address.is_some() {
-                log.begin_as_follower();
+                log.start_as_follower();
             }
-            let identity = Identity::open(dir)?;
+            let identity = RaftIdentityFile::open(dir)?;
             let probe = options.probe.clone();
-            let machine = Machine::open(&dir.join("snapshots"), log.clone(), probe)?;
+            let machine = MetadataStateMachine::open(&dir.join("snapshots"), log.clone(), probe)?;
             Ok(Self {
                 identity,
                 log,
@@ -283,54 +300,62 @@ impl Disk {
     }
 }
 
-fn check(options: &RaftOptions) -> Result<(), RaftError> {
-    let wrong = |reason: &str| {
+fn validate_options(options: &RaftOptions) -> Result<(), RaftError> {
+    let invalid = |reason: &str| {
         Err(RaftError::Settings {
             reason: reason.into(),
         })
     };
     if options.name.is_empty() {
-        return wrong("a member needs a name");
+        return invalid("a member needs a name");
     }
-    let reached = !options.founders.is_empty() || options.join.is_some();
-    if reached && options.address.is_none() {
-        return wrong("a member of a cluster needs an address that the others reach it at");
+    let is_clustered = !options.founders.is_empty() || options.join.is_some();
+    if is_clustered && options.address.is_none() {
+        return invalid(
+            "a cluster member needs an address at which the other members can reach it",
+        );
     }
-    let twice = |part: fn(&(String, String)) -> &String| {
+    let has_duplicate = |part: fn(&(String, String)) -> &String| {
         let parts: BTreeSet<_> = options.founders.iter().map(part).collect();
         parts.len() < options.founders.len()
     };
-    if twice(|founder| &founder.0) || twice(|founder| &founder.1) {
-        return wrong("a name or an address stands twice in the list of peers");
+    if has_duplicate(|founder| &founder.0) || has_duplicate(|founder| &founder.1) {
+        return invalid("a name or address appears twice in the list of peers");
     }
     if !options.founders.is_empty() && options.join.is_some() {
-        return wrong("a node either starts a cluster with its peers or joins one");
+        return invalid(
+            "a node can either bootstrap a cluster with its peers or join an existing one, but not both",
+        );
     }
-    let Timings {
+    let RaftTimings {
         election_min,
         election_max,
         ..
     } = options.timings;
     if election_max < election_min || election_max >= election_min * 2 {
-        return wrong("the longest patience is less than twice the shortest");
+        return invalid(
+            "the maximum election timeout must be at least the minimum and less than twice the minimum",
+        );
     }
     Ok(())
 }
 
-fn config(options: &RaftOptions, id: u64) -> Result<openraft::Config, RaftError> {
+fn openraft_config(options: &RaftOptions, id: u64) -> Result<openraft::Config, RaftError> {
     let ms = |duration: Duration| duration.as_millis() as u64;
     let timings = &options.timings;
-    let patience = ms(timings.patience(&options.name, &options.founders, id));
+    let election_timeout = ms(timings.election_timeout(&options.name, &options.founders, id));
     let config = openraft::Config {
         cluster_name: "hermod".into(),
         heartbeat_interval: ms(timings.heartbeat),
-        // Drawn once for each process, so that two equal draws would ask at the same time again and again.
-        election_timeout_min: patience,
-        election_timeout_max: patience + 1,
-        // Entries carry many commands: snapshots and trims go by bytes, not by their count.
+        // openraft draws the timeout only once per process, so two members with equal draws would
+        // split the vote repeatedly.
+        election_timeout_min: election_timeout,
+        election_timeout_max: election_timeout + 1,
+        // An entry carries many commands, so snapshots and purges are triggered by bytes, not by
+        // entry count.
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: 1_000_000,
-        // The final piece is answered after the whole snapshot is installed.
+        // The response to the final chunk is sent only after the whole snapshot has been installed.
         install_snapshot_timeout: 30_000,
         snapshot_max_chunk_size: 1 << 20,
         ..openraft::Config::default()
@@ -340,8 +365,8 @@ fn config(options: &RaftOptions, id: u64) -> Result<openraft::Config, RaftError>
     })
 }
 
-/// Says the same once more: whoever asks gets an error of its own.
-fn again(error: &Arc<RaftError>) -> RaftError {
+/// Duplicates an error, so that each caller gets its own.
+fn duplicate_error(error: &Arc<RaftError>) -> RaftError {
     match error.as_ref() {
         RaftError::ListsDiffer { name, address } => RaftError::ListsDiffer {
             name: name.clone(),

@@ -1,17 +1,21 @@
-//! What the platform keeps, written once on top of [`Store`]: workflows with their versions, sources, sinks, workers,
-//! people, tokens, sessions, settings, jobs, drafts, schemas, and the journal of what was done by whom.
+//! The platform's data model, implemented once on top of [`Store`]: workflows and their versions,
+//! sources, sinks, workers, users, tokens, sessions, settings, jobs, drafts, schemas and the audit
+//! log.
 //!
-//! Documents are JSON objects as bytes; members that this version does not know are kept. Every administrative change
-//! and its journal entry are one [`Transaction`]: neither is ever there without the other.
+//! Documents are serialized JSON objects; fields that this version does not know are preserved.
+//! Each administrative change and its audit log entry are one [`StoreTransaction`], so neither
+//! exists without the other.
 //!
-//! What it is not: it does not know which documents are valid, which of their members are secret, or who may do what.
+//! The registry does not validate documents, know which fields are secret, or enforce permissions.
 //!
-//! Limits: [`VERSIONS_MAX`], [`SCHEMA_VERSIONS_MAX`], [`REFERENCES_MAX`], [`SESSIONS_MAX`], [`TOKENS_MAX`], [`DRAFTS_MAX`], [`FAVOURITES_MAX`], [`JOBS_MAX`],
-//! [`OBJECTS_MAX`], and those of the store.
+//! Limits: [`VERSIONS_MAX`], [`SCHEMA_VERSIONS_MAX`], [`REFERENCES_MAX`], [`SESSIONS_MAX`],
+//! [`TOKENS_MAX`], [`DRAFTS_MAX`], [`FAVOURITES_MAX`], [`JOBS_MAX`], [`OBJECTS_MAX`], and those of
+//! the store.
 
 mod account;
 mod audit;
 mod connection;
+mod credentials;
 mod draft;
 mod error;
 mod favourite;
@@ -19,7 +23,6 @@ mod group;
 mod hold;
 mod job;
 mod lease;
-mod proof;
 mod schema;
 mod session;
 mod setting;
@@ -32,84 +35,88 @@ use bytestring::ByteString;
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Map, Value};
 
+#[doc(hidden)]
+pub use crate::compat::registry::*;
 pub use account::{AccessRole, AdministratorRecovery, PasswordHash, User};
-pub use audit::{AUDIT_SINK, Audit, Copied};
+pub use audit::{AUDIT_SINK, AuditAction, AuditExportCursor};
+pub use credentials::{ExternalIdentity, SecondFactor, second_factor_key};
 pub use draft::draft_key;
-pub use error::Error;
+pub use error::RegistryError;
 pub use favourite::{FAVOURITES_MAX, Favourites};
 pub use group::{members_of, rename_member};
 pub(crate) use hold::key as hold_key;
 pub use hold::{hold, is_held, release};
-pub use lease::{lease_of, workflow_of};
-pub use proof::{Identity, SecondFactor, factor_key};
-pub use schema::{SCHEMA_VERSIONS_MAX, schema_named};
-pub use session::{ScopedToken, Session, SetupToken, Token};
-pub use worker::{WORKER_TTL_MS, Worker};
+pub use lease::{workflow_id_from_lease, workflow_lease_name};
+pub use schema::{SCHEMA_VERSIONS_MAX, referenced_schema};
+pub use session::{ApiTokenRecord, ScopedToken, SetupToken, UserSession};
+pub use worker::{WORKER_TTL_MS, WorkerRecord};
 pub use workflow::{
-    CHANGE, DRAINING, Draft, Part, References, Saved, Version, sinks_beside, sources_asked,
+    ConnectorReferences, ConnectorWrite, DRAINING, MANAGED_FIELDS, SavedWorkflow,
+    WorkflowVersionRecord, WorkflowWrite, auxiliary_sinks, lookup_sources,
 };
 
 use crate::{
-    Answer, Change, Expect, Key, Kind, Object, Operation, Range, Read, Refusal, Revision, Store,
-    StoreError, StoreErrorKind, Transaction,
+    Kind, ObjectChange, ObjectKey, ObjectPrecondition, ObjectRange, OperationOutcome,
+    OperationRejection, ReadConsistency, Revision, Store, StoreError, StoreErrorKind, StoreObject,
+    StoreOperation, StoreTransaction,
     limits::{CHANGES_MAX, PAGE_MAX},
 };
 
-/// Versions of a workflow that are kept; a save lets go of older ones.
+/// Maximum number of versions retained per workflow. Saving deletes older ones.
 pub const VERSIONS_MAX: u64 = 100;
 
-/// Sources and sinks that one workflow may name.
+/// Maximum number of sources and sinks that one workflow can reference.
 pub const REFERENCES_MAX: usize = 80;
 
-/// Sessions of one person; a login ends those that were used longest ago.
+/// Maximum number of sessions per user. A login revokes the least recently used ones.
 pub const SESSIONS_MAX: usize = 32;
 
-/// Tokens of one person.
+/// Maximum number of API tokens per user.
 pub const TOKENS_MAX: usize = 64;
 
-/// Drafts of one person; each takes as much as a document may.
+/// Maximum number of drafts per user. Each can be as large as any document.
 pub const DRAFTS_MAX: usize = 32;
 
-/// Jobs that are kept; a new one lets go of those that were written longest ago.
+/// Maximum number of jobs retained. A new job evicts the least recently written ones.
 pub const JOBS_MAX: usize = 200;
 
-/// Objects of one kind that [`Registry::all`] returns at most.
+/// Maximum number of objects of one kind that [`MetadataRegistry::all`] returns.
 pub const OBJECTS_MAX: usize = 50_000;
 
-/// How often a change is tried that somebody else comes before.
+/// Maximum number of attempts for a change that conflicts with concurrent writes.
 const ATTEMPTS_MAX: usize = 8;
 
-/// Typed access to a store. A clone is the same registry.
+/// Typed access to a store. Clones share the same store.
 #[derive(Clone)]
-pub struct Registry {
+pub struct MetadataRegistry {
     store: Arc<dyn Store>,
     write_check: Option<Arc<WriteCheck>>,
 }
 
 /// Decides whether an object may be written or deleted; the error says why not.
-type WriteCheck = dyn Fn(&Key) -> Result<(), String> + Send + Sync;
+type WriteCheck = dyn Fn(&ObjectKey) -> Result<(), String> + Send + Sync;
 
 /// An object whose document is a JSON object.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Entity {
-    /// Its id among its kind.
+pub struct RegistryEntity {
+    /// The ID, unique within the entity's kind.
     pub id: ByteString,
-    /// The revision at which it was last written.
+    /// The revision of the last write.
     pub version: Revision,
-    /// When it was made, in milliseconds since 1970.
+    /// Creation time, in milliseconds since the Unix epoch.
     pub created_ms: u64,
-    /// When it was last written, in milliseconds since 1970.
+    /// Time of the last write, in milliseconds since the Unix epoch.
     pub changed_ms: u64,
-    /// What it says.
+    /// The parsed document.
     pub document: Map<String, Value>,
 }
 
-impl Entity {
-    /// Reads an object.
+impl RegistryEntity {
+    /// Parses an object.
     ///
     /// # Errors
-    /// [`Error::Damaged`] if its document is no JSON object.
-    pub fn read(object: &Object) -> Result<Self, Error> {
+    /// [`RegistryError::Damaged`] if its document is not a JSON object.
+    pub fn read(object: &StoreObject) -> Result<Self, RegistryError> {
         Ok(Self {
             id: object.key.id.clone(),
             version: object.version,
@@ -119,19 +126,19 @@ impl Entity {
         })
     }
 
-    /// Returns a text of the document.
+    /// Returns a string field of the document.
     pub fn text(&self, name: &str) -> Option<&str> {
         self.document.get(name).and_then(Value::as_str)
     }
 
-    /// Returns whether a member of the document is `true`.
+    /// Returns whether a field of the document is `true`.
     pub fn is(&self, name: &str) -> bool {
         self.document.get(name) == Some(&Value::Bool(true))
     }
 }
 
-impl Registry {
-    /// Makes a registry over a store.
+impl MetadataRegistry {
+    /// Creates a registry on top of a store.
     pub fn new(store: Arc<dyn Store>) -> Self {
         Self {
             store,
@@ -140,11 +147,11 @@ impl Registry {
     }
 
     /// Returns a registry over the same store that commits a transaction only if `check` accepts every object that it
-    /// writes or deletes. Other transactions fail as a whole with [`Error::Denied`].
+    /// writes or deletes. Other transactions fail as a whole with [`RegistryError::Denied`].
     #[must_use]
     pub fn with_write_check(
         &self,
-        check: impl Fn(&Key) -> Result<(), String> + Send + Sync + 'static,
+        check: impl Fn(&ObjectKey) -> Result<(), String> + Send + Sync + 'static,
     ) -> Self {
         Self {
             store: self.store.clone(),
@@ -157,48 +164,66 @@ impl Registry {
         &self.store
     }
 
-    /// Returns an object. One that this node does not know is looked up again where everything is known.
-    pub async fn object(&self, key: &Key) -> Result<Option<Object>, Error> {
-        if let Some(object) = self.store.get(key, Read::Local).await? {
+    /// Returns an object from the local replica, falling back to a linearizable read if it is not
+    /// found.
+    pub async fn object(&self, key: &ObjectKey) -> Result<Option<StoreObject>, RegistryError> {
+        if let Some(object) = self.store.get(key, ReadConsistency::Local).await? {
             return Ok(Some(object));
         }
-        Ok(self.store.get(key, Read::Latest).await?)
+        Ok(self.store.get(key, ReadConsistency::Latest).await?)
     }
 
-    /// Returns an entity as this node knows it, or as everybody does where this node knows none.
-    pub async fn find(&self, kind: Kind, id: &str) -> Result<Option<Entity>, Error> {
-        let object = self.object(&Key::new(kind, id)).await?;
-        object.as_ref().map(Entity::read).transpose()
+    /// Returns an entity from the local replica, falling back to a linearizable read if it is not
+    /// found.
+    pub async fn find(
+        &self,
+        kind: Kind,
+        id: &str,
+    ) -> Result<Option<RegistryEntity>, RegistryError> {
+        let object = self.object(&ObjectKey::new(kind, id)).await?;
+        object.as_ref().map(RegistryEntity::read).transpose()
     }
 
     /// Returns an entity.
     ///
     /// # Errors
-    /// [`Error::Missing`] if there is none.
-    pub async fn get(&self, kind: Kind, id: &str) -> Result<Entity, Error> {
+    /// [`RegistryError::Missing`] if it does not exist.
+    pub async fn get(&self, kind: Kind, id: &str) -> Result<RegistryEntity, RegistryError> {
         let found = self.find(kind, id).await?;
-        found.ok_or_else(|| Error::Missing(Key::new(kind, id)))
+        found.ok_or_else(|| RegistryError::Missing(ObjectKey::new(kind, id)))
     }
 
-    /// Returns an entity as it stands after everything that was answered, for a change that builds on it.
-    pub async fn latest(&self, kind: Kind, id: &str) -> Result<Option<Entity>, Error> {
-        let object = self.store.get(&Key::new(kind, id), Read::Latest).await?;
-        object.as_ref().map(Entity::read).transpose()
+    /// Returns an entity with a linearizable read, for use in a read-modify-write.
+    pub async fn latest(
+        &self,
+        kind: Kind,
+        id: &str,
+    ) -> Result<Option<RegistryEntity>, RegistryError> {
+        let object = self
+            .store
+            .get(&ObjectKey::new(kind, id), ReadConsistency::Latest)
+            .await?;
+        object.as_ref().map(RegistryEntity::read).transpose()
     }
 
-    /// Returns all objects of a kind, ordered by id, as this node knows them.
-    pub async fn all(&self, kind: Kind) -> Result<Vec<Object>, Error> {
-        self.below(kind, "", Read::Local).await
+    /// Returns all objects of a kind from the local replica, ordered by ID.
+    pub async fn all(&self, kind: Kind) -> Result<Vec<StoreObject>, RegistryError> {
+        self.below(kind, "", ReadConsistency::Local).await
     }
 
-    /// Returns the objects of a kind whose id begins with a text.
+    /// Returns the objects of a kind whose ID starts with a prefix.
     ///
     /// # Errors
-    /// [`Error::TooMany`] beyond [`OBJECTS_MAX`] (I9).
-    pub async fn below(&self, kind: Kind, prefix: &str, read: Read) -> Result<Vec<Object>, Error> {
-        let mut range = Range {
+    /// [`RegistryError::TooMany`] if there are more than [`OBJECTS_MAX`] (I9).
+    pub async fn below(
+        &self,
+        kind: Kind,
+        prefix: &str,
+        read: ReadConsistency,
+    ) -> Result<Vec<StoreObject>, RegistryError> {
+        let mut range = ObjectRange {
             prefix: prefix.into(),
-            ..Range::all(kind)
+            ..ObjectRange::all(kind)
         };
         let mut objects = Vec::new();
         loop {
@@ -206,112 +231,128 @@ impl Registry {
             let full = page.len() == PAGE_MAX;
             objects.extend(page);
             if objects.len() > OBJECTS_MAX {
-                return Err(Error::TooMany { kind });
+                return Err(RegistryError::TooMany { kind });
             }
             if !full {
                 return Ok(objects);
             }
-            range.after = objects.last().map(|object: &Object| object.key.id.clone());
+            range.after = objects
+                .last()
+                .map(|object: &StoreObject| object.key.id.clone());
         }
     }
 
-    /// Commits a transaction, and returns the version that its objects have now.
-    pub async fn commit(&self, mut transaction: Transaction) -> Result<Revision, Error> {
+    /// Commits a transaction and returns the new version of its objects.
+    pub async fn commit(
+        &self,
+        mut transaction: StoreTransaction,
+    ) -> Result<Revision, RegistryError> {
         if let Some(check) = &self.write_check {
             for change in &transaction.changes {
-                if let Change::Put { key, .. } | Change::Delete { key, .. } = change {
-                    check(key).map_err(|reason| Error::Denied { reason })?;
+                if let ObjectChange::Put { key, .. } | ObjectChange::Delete { key, .. } = change {
+                    check(key).map_err(|reason| RegistryError::Denied { reason })?;
                 }
             }
         }
-        // One that is as large as it may be has no room for the check.
-        if transaction.parts() < CHANGES_MAX {
-            transaction = transaction.check(hold::key(), Expect::Absent);
-        } else if self.store.get(&hold::key(), Read::Latest).await?.is_some() {
-            return Err(hold::waits().into());
+        // A transaction of maximum size cannot take the extra precondition.
+        if transaction.item_count() < CHANGES_MAX {
+            transaction = transaction.check(hold::key(), ObjectPrecondition::Absent);
+        } else if self
+            .store
+            .get(&hold::key(), ReadConsistency::Latest)
+            .await?
+            .is_some()
+        {
+            return Err(hold::held_error().into());
         }
-        match self.operate(Operation::Commit(transaction)).await? {
-            Answer::Committed { revision } => Ok(revision),
-            _ => Err(unexpected_answer()),
+        match self.execute(StoreOperation::Commit(transaction)).await? {
+            OperationOutcome::Committed { revision } => Ok(revision),
+            _ => Err(unexpected_outcome()),
         }
     }
 
-    /// Does one operation.
-    pub(crate) async fn operate(&self, operation: Operation) -> Result<Answer, Error> {
+    /// Submits a single operation.
+    pub(crate) async fn execute(
+        &self,
+        operation: StoreOperation,
+    ) -> Result<OperationOutcome, RegistryError> {
         match self.store.submit(vec![operation]).await?.pop() {
-            Some(Answer::Refused(refusal)) => Err(refused(refusal)),
-            Some(answer) => Ok(answer),
-            None => Err(unexpected_answer()),
+            Some(OperationOutcome::Refused(rejection)) => Err(rejection_error(rejection)),
+            Some(outcome) => Ok(outcome),
+            None => Err(unexpected_outcome()),
         }
     }
 
-    /// Changes an existing entity, whoever else changes it at the same time.
+    /// Updates an existing entity, retrying on concurrent changes.
     ///
-    /// `change` returns whether there is anything to write; without, the entity's present version is returned.
+    /// `change` returns whether there is anything to write. If not, the entity's current version is
+    /// returned.
     pub async fn change(
         &self,
         kind: Kind,
         id: &str,
-        audit: &Audit,
-        mut change: impl FnMut(&mut Map<String, Value>) -> Result<bool, Error> + Send,
-    ) -> Result<Revision, Error> {
-        let key = Key::new(kind, id);
+        audit: &AuditAction,
+        mut change: impl FnMut(&mut Map<String, Value>) -> Result<bool, RegistryError> + Send,
+    ) -> Result<Revision, RegistryError> {
+        let key = ObjectKey::new(kind, id);
         for _ in 0..ATTEMPTS_MAX {
             let Some(mut entity) = self.latest(kind, id).await? else {
-                return Err(Error::Missing(key));
+                return Err(RegistryError::Missing(key));
             };
             if !change(&mut entity.document)? {
                 return Ok(entity.version);
             }
-            let transaction = Transaction::new()
+            let transaction = StoreTransaction::new()
                 .put(
                     key.clone(),
-                    Expect::Version(entity.version),
+                    ObjectPrecondition::Version(entity.version),
                     encode(&entity.document),
                 )
                 .record(audit.draft(&key));
             match self.commit(transaction).await {
-                Err(Error::Conflict { .. }) => {}
+                Err(RegistryError::Conflict { .. }) => {}
                 done => return done,
             }
         }
-        Err(Error::Contended(key))
+        Err(RegistryError::Contended(key))
     }
 }
 
-/// Reads an object's document.
-pub(crate) fn decode<T: DeserializeOwned>(object: &Object) -> Result<T, Error> {
+/// Deserializes an object's document.
+pub(crate) fn decode<T: DeserializeOwned>(object: &StoreObject) -> Result<T, RegistryError> {
     let mut parser = serde_json::Deserializer::from_slice(&object.document);
-    // How deep a document may be was settled when it was taken. One that cannot be read again would keep all others from it.
+    // The depth was checked when the document was accepted. One unreadable document would make
+    // listing the others fail.
     parser.disable_recursion_limit();
     let read = T::deserialize(&mut parser).and_then(|read| parser.end().map(|()| read));
-    read.map_err(|source| Error::Damaged {
+    read.map_err(|source| RegistryError::Damaged {
         key: object.key.clone(),
-        // The message of an error of `serde_json` may quote the document (I10).
+        // A `serde_json` error message may quote the document (I10).
         line: source.line(),
         column: source.column(),
     })
 }
 
-/// Writes a document. What the registry writes are trees of texts and numbers, which JSON can always hold.
+/// Serializes a document. The registry writes only trees of strings and numbers, so this cannot
+/// fail.
 pub(crate) fn encode(document: &impl Serialize) -> Vec<u8> {
     serde_json::to_vec(document).unwrap_or_default()
 }
 
-fn refused(refusal: Refusal) -> Error {
-    match refusal {
-        Refusal::Conflict { key, .. } if key == hold::key() => hold::waits().into(),
-        Refusal::Conflict { key, found } => Error::Conflict { key, found },
-        Refusal::Full { what } => Error::Full { what },
-        Refusal::Invalid { reason } => Error::Invalid { reason },
-        Refusal::Stale { .. } | Refusal::Held(_) => Error::Invalid {
-            reason: refusal.to_string().into(),
+fn rejection_error(rejection: OperationRejection) -> RegistryError {
+    match rejection {
+        OperationRejection::Conflict { key, .. } if key == hold::key() => hold::held_error().into(),
+        OperationRejection::Conflict { key, found } => RegistryError::Conflict { key, found },
+        OperationRejection::Full { what } => RegistryError::Full { what },
+        OperationRejection::Invalid { reason } => RegistryError::Invalid { reason },
+        OperationRejection::Stale { .. } | OperationRejection::Held(_) => RegistryError::Invalid {
+            reason: rejection.to_string().into(),
         },
     }
 }
 
-fn unexpected_answer() -> Error {
-    let message = "the store has answered something else than what it was asked";
+fn unexpected_outcome() -> RegistryError {
+    let message = "the store returned a result that does not match the operation";
     StoreError::new(StoreErrorKind::Unknown, message).into()
 }
 

@@ -1,11 +1,13 @@
-//! A store that another node has: for workers that reach the platform and no database.
+//! Remote access to another node's store, for workers that can reach the platform but not its
+//! database.
 //!
-//! [`StoreDesk`] answers at the node that has the store, [`Remote`] is the store to the one that asks. All objects are in memory there, too, and
-//! stay readable while the other node is away; what has changed comes from one call that is always open.
+//! [`RemoteStoreServer`] serves requests on the node that has the store, and [`RemoteStore`] is the
+//! client. The client caches all objects in memory, so they stay readable while the server is
+//! unreachable. It receives changes by long polling.
 
-mod desk;
 mod follow;
 mod protocol;
+mod server;
 
 use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
@@ -22,108 +24,110 @@ use tokio_util::{
     task::TaskTracker,
 };
 
-pub use self::desk::StoreDesk;
+pub use self::server::RemoteStoreServer;
 use self::{
-    follow::Follower,
-    protocol::{Ask, Outlook, Reply, Told},
+    follow::RemoteStoreFollower,
+    protocol::{RemoteStoreReply, RemoteStoreRequest, RemoteStoreResponse, RemoteStoreStatus},
 };
 use crate::{
-    Answer, Entry, EntryQuery, Feed, Health, Key, Lease, Object, Operation, Range, Read, Revision,
-    Role, State, Store, StoreError, StoreErrorKind, Watch,
-    channel::{Call, CallError, Channel, Topic},
+    AuditEntry, AuditQuery, Lease, MetadataState, ObjectKey, ObjectRange, OperationOutcome,
+    ReadConsistency, Revision, Store, StoreChangeFeed, StoreError, StoreErrorKind, StoreHealth,
+    StoreObject, StoreOperation, StoreRole, StoreWatch,
+    channel::{RpcChannel, RpcError, RpcRequest, RpcTopic},
     limits::PAGE_MAX,
     memory::{check_submission, wall_ms},
     raft::codec,
 };
 
-/// When to try again while the other node is away.
+/// Retry delay suggested to callers while the server is unreachable.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// How long the other node may take for one call.
+/// Timeout for a single call.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How long a write waits until what it has done is read here, too.
-const FOLLOWED_WITHIN: Duration = Duration::from_secs(5);
+/// How long a write waits for its changes to become visible in the local cache.
+const READ_YOUR_WRITES_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A store that another node has.
-pub struct Remote {
-    line: Arc<Line>,
+/// A client for the store of another node.
+pub struct RemoteStore {
+    client: Arc<RemoteStoreClient>,
     tasks: TaskTracker,
     closing: CancellationToken,
-    /// Ends the tasks of a store that is dropped without being closed.
-    _end: DropGuard,
+    /// Cancels the background tasks if the store is dropped without being closed.
+    _cancel_on_drop: DropGuard,
 }
 
-/// How the other node is asked, and what is known from its answers.
-struct Line {
-    channel: Arc<dyn Channel>,
+/// The connection to the server, and the state cached from its responses.
+struct RemoteStoreClient {
+    channel: Arc<dyn RpcChannel>,
     address: String,
-    /// Every call is like this one.
-    call: Call,
-    feed: Feed,
-    known: Mutex<Known>,
-    /// How far the other node's news were taken in.
-    followed: watch::Sender<Followed>,
+    /// Template for every call.
+    call: RpcRequest,
+    feed: StoreChangeFeed,
+    cache: Mutex<RemoteStoreCache>,
+    /// The position up to which the server's change feed has been applied.
+    feed_position: watch::Sender<RemoteFeedPosition>,
 }
 
 #[derive(Debug)]
-struct Known {
-    objects: State,
-    outlook: Outlook,
-    heard: Instant,
-    /// How far the other node's clock is ahead of this machine's, in milliseconds.
-    ahead_ms: i64,
-    /// Store time that was said or told already.
+struct RemoteStoreCache {
+    objects: MetadataState,
+    status: RemoteStoreStatus,
+    last_response: Instant,
+    /// How far the server's clock is ahead of the local clock, in milliseconds.
+    clock_offset_ms: i64,
+    /// Latest store time observed so far.
     now_ms: u64,
-    /// Why the last call had no answer.
-    silent: Option<String>,
+    /// Why the last call got no response.
+    last_error: Option<String>,
 }
 
-/// A place in the news of the process that tells them.
+/// A position in the change feed of one server process.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct Followed {
+struct RemoteFeedPosition {
     session: u64,
-    at: u64,
+    offset: u64,
 }
 
-impl Remote {
-    /// Opens the store of the node at an address, and waits until all of it is here. `call` has the names that calls carry.
+impl RemoteStore {
+    /// Opens the store of the node at `address` and waits until all objects are cached. `call` is
+    /// the template that supplies the identifiers of every call.
     ///
     /// # Errors
-    /// `Unavailable` where the node does not answer, or its store does not.
+    /// `Unavailable` if the node or its store does not respond.
     pub async fn open(
-        channel: Arc<dyn Channel>,
+        channel: Arc<dyn RpcChannel>,
         address: &str,
-        call: Call,
+        call: RpcRequest,
     ) -> Result<Self, StoreError> {
-        let line = Arc::new(Line {
+        let client = Arc::new(RemoteStoreClient {
             channel,
             address: address.to_owned(),
             call,
-            feed: Feed::new(),
-            known: Mutex::new(Known {
-                objects: State::new(),
-                outlook: Outlook::default(),
-                heard: Instant::now(),
-                ahead_ms: 0,
+            feed: StoreChangeFeed::new(),
+            cache: Mutex::new(RemoteStoreCache {
+                objects: MetadataState::new(),
+                status: RemoteStoreStatus::default(),
+                last_response: Instant::now(),
+                clock_offset_ms: 0,
                 now_ms: 0,
-                silent: None,
+                last_error: None,
             }),
-            followed: watch::Sender::new(Followed::default()),
+            feed_position: watch::Sender::new(RemoteFeedPosition::default()),
         });
-        let mut follower = Follower::new(line.clone());
-        follower.begin().await?;
+        let mut follower = RemoteStoreFollower::new(client.clone());
+        follower.initial_load().await?;
         let (tasks, closing) = (TaskTracker::new(), CancellationToken::new());
         tasks.spawn(follower.run(closing.clone()));
         Ok(Self {
-            line,
+            client,
             tasks,
-            _end: closing.clone().drop_guard(),
+            _cancel_on_drop: closing.clone().drop_guard(),
             closing,
         })
     }
 
-    fn is_open(&self) -> Result<(), StoreError> {
+    fn ensure_open(&self) -> Result<(), StoreError> {
         if self.closing.is_cancelled() {
             let message = "the store is closed";
             return Err(StoreError::new(StoreErrorKind::Stopped, message));
@@ -131,123 +135,149 @@ impl Remote {
         Ok(())
     }
 
-    async fn ask(&self, ask: Ask) -> Result<Told, StoreError> {
-        self.is_open()?;
+    async fn request(
+        &self,
+        request: RemoteStoreRequest,
+    ) -> Result<RemoteStoreResponse, StoreError> {
+        self.ensure_open()?;
         tokio::select! {
-            told = self.line.ask(ask, TIMEOUT) => told,
-            () = self.closing.cancelled() => Err(self.is_open().err().unwrap_or_else(odd)),
+            response = self.client.request(request, TIMEOUT) => response,
+            () = self.closing.cancelled() => Err(self.ensure_open().err().unwrap_or_else(unexpected_response)),
         }
     }
 }
 
-/// The other node has answered something else than it was asked.
-fn odd() -> StoreError {
-    let message = "the node that has the store gives an answer that is none to the question";
+/// Returns the error for a response that does not match the request.
+fn unexpected_response() -> StoreError {
+    let message = "the node that hosts the store sent a response that does not match the request";
     StoreError::new(StoreErrorKind::Unknown, message)
 }
 
-impl Line {
-    fn known(&self) -> MutexGuard<'_, Known> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+impl RemoteStoreClient {
+    fn cache(&self) -> MutexGuard<'_, RemoteStoreCache> {
+        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    async fn ask(&self, ask: Ask, patience: Duration) -> Result<Told, StoreError> {
-        self.reply(ask, patience).await?.told.map_err(Into::into)
+    async fn request(
+        &self,
+        request: RemoteStoreRequest,
+        call_timeout: Duration,
+    ) -> Result<RemoteStoreResponse, StoreError> {
+        self.exchange(request, call_timeout)
+            .await?
+            .told
+            .map_err(Into::into)
     }
 
-    async fn reply(&self, ask: Ask, patience: Duration) -> Result<Reply, StoreError> {
-        let body = codec::encode(&ask)
+    async fn exchange(
+        &self,
+        request: RemoteStoreRequest,
+        call_timeout: Duration,
+    ) -> Result<RemoteStoreReply, StoreError> {
+        let body = codec::encode(&request)
             .map_err(|error| StoreError::new(StoreErrorKind::Invalid, error.to_string()))?;
-        let call = Call {
-            topic: Topic::Store,
+        let call = RpcRequest {
+            topic: RpcTopic::Store,
             body: body.into(),
             ..self.call.clone()
         };
-        let answer = self.channel.call(&self.address, call, patience).await;
-        let body = answer.map_err(|error| self.silent(&error))?;
-        let reply: Reply = codec::decode(&body).map_err(|error| {
-            let message = "the answer of the node that has the store is not readable";
+        let result = self.channel.call(&self.address, call, call_timeout).await;
+        let body = result.map_err(|error| self.record_failure(&error))?;
+        let reply: RemoteStoreReply = codec::decode(&body).map_err(|error| {
+            let message = "cannot decode the response from the node that hosts the store";
             StoreError::new(StoreErrorKind::Unknown, message).because(error)
         })?;
-        self.heard(reply.outlook.clone());
+        self.record_response(reply.outlook.clone());
         Ok(reply)
     }
 
-    fn heard(&self, outlook: Outlook) {
-        let mut known = self.known();
-        known.heard = Instant::now();
-        known.ahead_ms = outlook.now_ms.cast_signed() - wall_ms().cast_signed();
-        known.now_ms = known.now_ms.max(outlook.now_ms);
-        known.silent = None;
-        // Answers may overtake each other.
-        if outlook.revision >= known.outlook.revision {
-            known.outlook = outlook;
+    fn record_response(&self, status: RemoteStoreStatus) {
+        let mut cache = self.cache();
+        cache.last_response = Instant::now();
+        cache.clock_offset_ms = status.now_ms.cast_signed() - wall_ms().cast_signed();
+        cache.now_ms = cache.now_ms.max(status.now_ms);
+        cache.last_error = None;
+        // Responses may arrive out of order.
+        if status.revision >= cache.status.revision {
+            cache.status = status;
         }
     }
 
-    fn silent(&self, error: &CallError) -> StoreError {
-        self.known().silent = Some(error.to_string());
+    fn record_failure(&self, error: &RpcError) -> StoreError {
+        self.cache().last_error = Some(error.to_string());
         match error {
-            CallError::Unknown { .. } => {
-                StoreError::new(StoreErrorKind::Unknown, error.to_string())
-            }
-            CallError::Unreachable { .. } | CallError::Refused { .. } => {
+            RpcError::Unknown { .. } => StoreError::new(StoreErrorKind::Unknown, error.to_string()),
+            RpcError::Unreachable { .. } | RpcError::Refused { .. } => {
                 StoreError::unavailable(error.to_string(), RETRY_AFTER)
             }
         }
     }
 
-    fn objects(&self) -> State {
-        self.known().objects.clone()
+    fn objects(&self) -> MetadataState {
+        self.cache().objects.clone()
     }
 }
 
 #[async_trait]
-impl Store for Remote {
-    async fn submit(&self, operations: Vec<Operation>) -> Result<Vec<Answer>, StoreError> {
+impl Store for RemoteStore {
+    async fn submit(
+        &self,
+        operations: Vec<StoreOperation>,
+    ) -> Result<Vec<OperationOutcome>, StoreError> {
         check_submission(&operations)?;
-        let told = self.ask(Ask::Submit(operations)).await?;
-        let Told::Done {
-            answers,
+        let response = self.request(RemoteStoreRequest::Submit(operations)).await?;
+        let RemoteStoreResponse::Done {
+            answers: responses,
             session,
             at,
-        } = told
+        } = response
         else {
-            return Err(odd());
+            return Err(unexpected_response());
         };
-        // A new session begins with everything that was done before it.
-        let mut followed = self.line.followed.subscribe();
-        let here = followed.wait_for(|here| here.session != session || here.at >= at);
-        if timeout(FOLLOWED_WITHIN, here).await.is_err() {
-            let message = "it was written, and what it has changed is not read here yet";
+        // A new session starts with a full reload, which includes all earlier writes.
+        let mut followed = self.client.feed_position.subscribe();
+        let position =
+            followed.wait_for(|position| position.session != session || position.offset >= at);
+        if timeout(READ_YOUR_WRITES_TIMEOUT, position).await.is_err() {
+            let message = "the write was committed, but is not yet visible on this worker";
             return Err(StoreError::new(StoreErrorKind::Unknown, message));
         }
-        Ok(answers)
+        Ok(responses)
     }
 
-    async fn get(&self, key: &Key, read: Read) -> Result<Option<Object>, StoreError> {
-        if read == Read::Local {
-            self.is_open()?;
-            return Ok(self.line.objects().get(key).cloned());
+    async fn get(
+        &self,
+        key: &ObjectKey,
+        read: ReadConsistency,
+    ) -> Result<Option<StoreObject>, StoreError> {
+        if read == ReadConsistency::Local {
+            self.ensure_open()?;
+            return Ok(self.client.objects().get(key).cloned());
         }
-        match self.ask(Ask::Get(key.clone())).await? {
-            Told::Object(object) => Ok(object),
-            _ => Err(odd()),
+        match self.request(RemoteStoreRequest::Get(key.clone())).await? {
+            RemoteStoreResponse::Object(object) => Ok(object),
+            _ => Err(unexpected_response()),
         }
     }
 
-    async fn list(&self, range: &Range, read: Read) -> Result<Vec<Object>, StoreError> {
-        if read == Read::Local {
-            self.is_open()?;
-            return Ok(self.line.objects().list(range));
+    async fn list(
+        &self,
+        range: &ObjectRange,
+        read: ReadConsistency,
+    ) -> Result<Vec<StoreObject>, StoreError> {
+        if read == ReadConsistency::Local {
+            self.ensure_open()?;
+            return Ok(self.client.objects().list(range));
         }
         let mut range = range.clone();
         range.limit = range.limit.min(PAGE_MAX);
         let mut all = Vec::new();
         loop {
-            let Told::Objects { objects, more } = self.ask(Ask::List(range.clone(), read)).await?
+            let RemoteStoreResponse::Objects { objects, more } = self
+                .request(RemoteStoreRequest::List(range.clone(), read))
+                .await?
             else {
-                return Err(odd());
+                return Err(unexpected_response());
             };
             range.limit = range.limit.saturating_sub(objects.len());
             range.after = objects.last().map(|object| object.key.id.clone());
@@ -258,30 +288,39 @@ impl Store for Remote {
         }
     }
 
-    // Renewals are told to nobody, so leases are always asked for.
+    // Renewals do not produce events, so leases are always fetched from the server.
 
-    async fn lease(&self, name: &str, read: Read) -> Result<Option<Lease>, StoreError> {
-        match self.ask(Ask::Lease(name.into(), read)).await? {
-            Told::Lease(lease) => Ok(lease),
-            _ => Err(odd()),
+    async fn lease(&self, name: &str, read: ReadConsistency) -> Result<Option<Lease>, StoreError> {
+        match self
+            .request(RemoteStoreRequest::Lease(name.into(), read))
+            .await?
+        {
+            RemoteStoreResponse::Lease(lease) => Ok(lease),
+            _ => Err(unexpected_response()),
         }
     }
 
-    async fn leases(&self, read: Read) -> Result<Vec<Lease>, StoreError> {
-        match self.ask(Ask::Leases(read)).await? {
-            Told::Leases(leases) => Ok(leases),
-            _ => Err(odd()),
+    async fn leases(&self, read: ReadConsistency) -> Result<Vec<Lease>, StoreError> {
+        match self.request(RemoteStoreRequest::Leases(read)).await? {
+            RemoteStoreResponse::Leases(leases) => Ok(leases),
+            _ => Err(unexpected_response()),
         }
     }
 
-    async fn entries(&self, query: &EntryQuery, read: Read) -> Result<Vec<Entry>, StoreError> {
+    async fn entries(
+        &self,
+        query: &AuditQuery,
+        read: ReadConsistency,
+    ) -> Result<Vec<AuditEntry>, StoreError> {
         let mut query = query.clone();
         query.limit = query.limit.min(PAGE_MAX);
         let mut all = Vec::new();
         loop {
-            let told = self.ask(Ask::Entries(query.clone(), read)).await?;
-            let Told::Entries { entries, more } = told else {
-                return Err(odd());
+            let response = self
+                .request(RemoteStoreRequest::Entries(query.clone(), read))
+                .await?;
+            let RemoteStoreResponse::Entries { entries, more } = response else {
+                return Err(unexpected_response());
             };
             query.limit = query.limit.saturating_sub(entries.len());
             let last = entries.last().map(|entry| entry.sequence);
@@ -293,30 +332,30 @@ impl Store for Remote {
         }
     }
 
-    fn watch(&self) -> Watch {
-        self.line.feed.watch()
+    fn watch(&self) -> StoreWatch {
+        self.client.feed.watch()
     }
 
     fn now_ms(&self) -> u64 {
-        let known = self.line.known();
-        let clock_ms = wall_ms().saturating_add_signed(known.ahead_ms);
-        known.now_ms.max(clock_ms)
+        let cache = self.client.cache();
+        let clock_ms = wall_ms().saturating_add_signed(cache.clock_offset_ms);
+        cache.now_ms.max(clock_ms)
     }
 
-    fn health(&self) -> Health {
-        let known = self.line.known();
+    fn health(&self) -> StoreHealth {
+        let cache = self.client.cache();
         let closed = self.closing.is_cancelled();
         let closed = closed.then(|| "the store is closed".to_owned());
-        let outlook = &known.outlook;
+        let status = &cache.status;
         let reason = closed
-            .or_else(|| known.silent.clone())
-            .or_else(|| outlook.reason.clone());
-        Health {
-            writable: reason.is_none() && outlook.writable,
-            role: Role::Client,
-            age: known.heard.elapsed() + Duration::from_millis(outlook.age_ms),
-            revision: outlook.revision,
-            entries: outlook.entries,
+            .or_else(|| cache.last_error.clone())
+            .or_else(|| status.reason.clone());
+        StoreHealth {
+            writable: reason.is_none() && status.writable,
+            role: StoreRole::Client,
+            age: cache.last_response.elapsed() + Duration::from_millis(status.age_ms),
+            revision: status.revision,
+            entries: status.entries,
             reason,
         }
     }
@@ -328,9 +367,9 @@ impl Store for Remote {
     }
 }
 
-impl Known {
-    /// Returns the newest revision that was heard of.
+impl RemoteStoreCache {
+    /// Returns the highest revision that the server has reported.
     fn revision(&self) -> Revision {
-        self.outlook.revision
+        self.status.revision
     }
 }

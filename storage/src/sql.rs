@@ -1,19 +1,22 @@
-//! A store in a PostgreSQL, MySQL or MariaDB database, which nodes on several machines may share.
+//! A metadata store in PostgreSQL, MySQL or MariaDB, which nodes on different machines can share.
 //!
-//! What an operation means is not written here: each is applied by [`State`](crate::State)'s own rules to the few rows
-//! that it touches, inside one transaction. The tables can be read with any client (`sql/schema.sql`).
+//! Operation semantics are not implemented here. Each operation is applied by
+//! [`MetadataState`](crate::MetadataState) to the few rows it touches, inside one transaction. The
+//! tables can be read with any client (`sql/schema.sql`).
 //!
-//! - Whoever writes holds the one row of `hermod_meta`, so that the changes of all nodes have one order.
-//! - Store time is that of the database's machine: the clocks of nodes may differ.
-//! - A commit that was not answered is asked after: each node signs its transactions in `hermod_writers`.
-//! - Every change also stands in `hermod_changes`, a short table; from it a node learns what others have done.
-//! - Each node has all objects in memory, too ([`mirror`]): up to 512 MiB (I9).
+//! - A writer locks the single row of `hermod_meta`, which totally orders the changes of all nodes.
+//! - Store time is the database server's clock, so node clocks may differ.
+//! - Each node records its transactions in `hermod_writers`, so it can look up the outcome of an
+//!   unacknowledged commit.
+//! - Every change is also recorded in the short table `hermod_changes`, from which nodes learn
+//!   about each other's writes.
+//! - Each node also caches all objects in memory ([`cache`]), up to 512 MiB (I9).
 
-mod address;
+mod cache;
 mod connect;
-mod fault;
+mod connection_string;
+mod error;
 mod follow;
-mod mirror;
 mod open;
 mod read;
 mod rows;
@@ -31,118 +34,132 @@ use tokio_util::{
     task::TaskTracker,
 };
 
+use self::{cache::SqlObjectCache, follow::SqlChangePoller, writer::SqlStoreWriter};
 pub use self::{
-    address::{AddressError, Dialect, masked_address},
-    open::SqlError,
+    connection_string::{ConnectionStringError, SqlStoreDialect, mask_connection_string},
+    open::SqlOpenError,
 };
-use self::{follow::Follower, mirror::Mirror, writer::Writer};
 use crate::{
-    Answer, Entry, EntryQuery, Health, Key, Lease, Object, Operation, Range, Read, Revision, State,
-    Store, StoreError, StoreErrorKind, Watch,
-    database::{Queue, Shared},
+    AuditEntry, AuditQuery, Lease, MetadataState, ObjectKey, ObjectRange, OperationOutcome,
+    ReadConsistency, Revision, Store, StoreError, StoreErrorKind, StoreHealth, StoreObject,
+    StoreOperation, StoreWatch,
+    database::{DatabaseWriteQueue, SharedDatabaseState},
 };
 
-/// How long a call waits for room among those that wait to be written.
-const PATIENCE: Duration = Duration::from_secs(5);
+/// How long a call waits for a slot in the write queue.
+const ENQUEUE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A database that was not heard of for this long is away, and a call that does not need the latest then waits for a moment only.
-const AWAY: Duration = Duration::from_secs(2);
-const MOMENT: Duration = Duration::from_millis(250);
+/// A database that has not responded for this long is considered unreachable. Reads that do not
+/// need the latest data then time out quickly.
+const UNREACHABLE_AFTER: Duration = Duration::from_secs(2);
+const FAIL_FAST_TIMEOUT: Duration = Duration::from_millis(250);
 
-/// A store in a database of a server.
+/// A metadata store in a PostgreSQL, MySQL or MariaDB database.
 #[derive(Debug)]
-pub struct Sql {
+pub struct SqlStore {
     id: String,
-    made: bool,
-    dialect: Dialect,
-    shared: Arc<Shared>,
-    mirror: Arc<Mirror>,
+    created: bool,
+    dialect: SqlStoreDialect,
+    shared: Arc<SharedDatabaseState>,
+    cache: Arc<SqlObjectCache>,
     readers: AnyPool,
-    queue: Queue,
+    queue: DatabaseWriteQueue,
     tasks: TaskTracker,
     closing: CancellationToken,
-    /// Ends the tasks of a store that is dropped without being closed.
-    _end: DropGuard,
+    /// Cancels the background tasks if the store is dropped without being closed.
+    _cancel_on_drop: DropGuard,
 }
 
-impl Sql {
-    /// Opens a store at an address as people write it, and makes it where that is wanted and there is none.
+impl SqlStore {
+    /// Opens the store at the connection string `conn`. Creates it if it does not exist and
+    /// `create` is set.
     ///
     /// # Errors
-    /// A store that a newer version has written is left as it is.
-    pub async fn open(dialect: Dialect, conn: &str, create: bool) -> Result<Self, SqlError> {
+    /// A store written by a newer version is left untouched.
+    pub async fn open(
+        dialect: SqlStoreDialect,
+        conn: &str,
+        create: bool,
+    ) -> Result<Self, SqlOpenError> {
         let mut opened = open::open(dialect, conn, create).await?;
-        writer::forget_old(&mut opened.connection, &opened.place, opened.clock_ms).await?;
-        let shared = Arc::new(Shared::new("the metadata database".to_owned(), opened.head));
+        writer::prune_idle_writers(&mut opened.connection, &opened.options, opened.clock_ms)
+            .await?;
+        let shared = Arc::new(SharedDatabaseState::new(
+            "the metadata database".to_owned(),
+            opened.head,
+        ));
         shared.set_clock(opened.clock_ms);
-        let (objects, next) = mirror::all(&mut opened.connection, dialect).await?;
-        let mirror = Arc::new(Mirror::new(objects, next));
+        let (objects, next) = cache::read_all_objects(&mut opened.connection, dialect).await?;
+        let cache = Arc::new(SqlObjectCache::new(objects, next));
         let (tasks, closing) = (TaskTracker::new(), CancellationToken::new());
-        let (queue, jobs) = Queue::new(PATIENCE, closing.clone());
-        let readers = opened.place.readers()?;
-        let writer = Writer::new(
-            opened.place,
+        let (queue, jobs) = DatabaseWriteQueue::new(ENQUEUE_TIMEOUT, closing.clone());
+        let readers = opened.options.read_pool()?;
+        let writer = SqlStoreWriter::new(
+            opened.options,
             opened.connection,
             jobs,
-            (shared.clone(), mirror.clone()),
+            (shared.clone(), cache.clone()),
         );
         tasks.spawn(writer.run());
-        let follower = Follower {
+        let follower = SqlChangePoller {
             readers: readers.clone(),
             dialect,
             shared: shared.clone(),
-            mirror: mirror.clone(),
+            cache: cache.clone(),
             closing: closing.clone(),
         };
         tasks.spawn(follower.run());
         Ok(Self {
             id: opened.id,
-            made: opened.made,
+            created: opened.created,
             dialect,
             shared,
-            mirror,
+            cache,
             readers,
             queue,
             tasks,
-            _end: closing.clone().drop_guard(),
+            _cancel_on_drop: closing.clone().drop_guard(),
             closing,
         })
     }
 
-    /// Makes a store in an empty database that holds what another one held, or puts that in the place of what the store held at a revision.
+    /// Initializes a store in an empty database from `state`, or replaces the store's contents if
+    /// it is at revision `replaced`.
     ///
     /// # Errors
-    /// A store that holds something else is left as it is.
+    /// A store with any other contents is left untouched.
     pub async fn found(
-        dialect: Dialect,
+        dialect: SqlStoreDialect,
         conn: &str,
-        state: &State,
+        state: &MetadataState,
         replaced: Option<Revision>,
     ) -> Result<(), StoreError> {
         let opened = open::open(dialect, conn, true).await;
         let mut opened = opened.map_err(|error| match error {
-            SqlError::Unusable(error) => error,
+            SqlOpenError::Unusable(error) => error,
             error => StoreError::new(StoreErrorKind::Invalid, error.to_string()),
         })?;
-        let filled = rows::fill(&mut opened.connection, dialect, state, replaced).await;
-        if filled.map_err(fault::explain)? {
+        let filled = rows::import_state(&mut opened.connection, dialect, state, replaced).await;
+        if filled.map_err(error::to_store_error)? {
             return Ok(());
         }
         let message = "the store in this database is not empty";
         Err(StoreError::new(StoreErrorKind::Invalid, message))
     }
 
-    /// Returns the store's own id, random and made with it: another database is another store.
+    /// Returns the store's random ID, generated at creation. A different database is a different
+    /// store.
     pub fn id(&self) -> &str {
         &self.id
     }
 
-    /// Returns whether it was made by this [`open`](Self::open).
+    /// Returns whether this call to [`open`](Self::open) created the store.
     pub fn is_new(&self) -> bool {
-        self.made
+        self.created
     }
 
-    /// Waits until the store is not to be trusted any more, and returns why. Closed, it waits forever.
+    /// Waits until the store fails permanently and returns the cause. Never completes on a closed
+    /// store.
     ///
     /// # Cancel safety
     /// Cancel-safe.
@@ -150,22 +167,22 @@ impl Sql {
         self.shared.failed().await
     }
 
-    fn is_open(&self) -> Result<(), StoreError> {
+    fn ensure_open(&self) -> Result<(), StoreError> {
         if self.closing.is_cancelled() {
             let message = "the store is closed";
             return Err(StoreError::new(StoreErrorKind::Stopped, message));
         }
-        self.shared.is_sound()
+        self.shared.check_running()
     }
 
     async fn read<T>(&self, read: impl Future<Output = sqlx::Result<T>>) -> Result<T, StoreError> {
-        self.is_open()?;
+        self.ensure_open()?;
         let error = match read.await {
             Ok(found) => {
-                self.shared.heard();
+                self.shared.record_response();
                 return Ok(found);
             }
-            Err(error) => fault::explain(error),
+            Err(error) => error::to_store_error(error),
         };
         if error.kind() == StoreErrorKind::Stopped && !self.closing.is_cancelled() {
             self.shared.stop(&error);
@@ -173,83 +190,100 @@ impl Sql {
         Err(error)
     }
 
-    /// Reads what a request waits for: it had better hear soon that nobody knows.
-    async fn glance<T>(
+    /// Runs a read that a request is waiting on, failing fast if the database is unreachable.
+    async fn read_fail_fast<T>(
         &self,
-        read: Read,
-        reading: impl Future<Output = sqlx::Result<T>>,
+        read: ReadConsistency,
+        query: impl Future<Output = sqlx::Result<T>>,
     ) -> Result<T, StoreError> {
-        let is_away = self.shared.health(false).age > AWAY;
-        if read == Read::Latest || !is_away {
-            return self.read(reading).await;
+        let is_unreachable = self.shared.health(false).age > UNREACHABLE_AFTER;
+        if read == ReadConsistency::Latest || !is_unreachable {
+            return self.read(query).await;
         }
-        let brief = timeout(MOMENT, reading);
-        self.read(async { brief.await.unwrap_or(Err(sqlx::Error::PoolTimedOut)) })
+        let bounded = timeout(FAIL_FAST_TIMEOUT, query);
+        self.read(async { bounded.await.unwrap_or(Err(sqlx::Error::PoolTimedOut)) })
             .await
     }
 
-    fn place(&self) -> (&AnyPool, Dialect) {
+    fn read_pool(&self) -> (&AnyPool, SqlStoreDialect) {
         (&self.readers, self.dialect)
     }
 }
 
 #[async_trait]
-impl Store for Sql {
-    async fn submit(&self, operations: Vec<Operation>) -> Result<Vec<Answer>, StoreError> {
-        self.is_open()?;
+impl Store for SqlStore {
+    async fn submit(
+        &self,
+        operations: Vec<StoreOperation>,
+    ) -> Result<Vec<OperationOutcome>, StoreError> {
+        self.ensure_open()?;
         match self.queue.submit(operations).await {
-            // It may have been closed, or have stopped, meanwhile.
+            // The store may have been closed or stopped in the meantime.
             Err(error) if error.kind() == StoreErrorKind::Stopped => {
-                Err(self.is_open().err().unwrap_or(error))
+                Err(self.ensure_open().err().unwrap_or(error))
             }
-            answers => answers,
+            responses => responses,
         }
     }
 
-    async fn get(&self, key: &Key, read: Read) -> Result<Option<Object>, StoreError> {
-        if read == Read::Local {
-            self.is_open()?;
-            return Ok(self.mirror.get(key));
+    async fn get(
+        &self,
+        key: &ObjectKey,
+        read: ReadConsistency,
+    ) -> Result<Option<StoreObject>, StoreError> {
+        if read == ReadConsistency::Local {
+            self.ensure_open()?;
+            return Ok(self.cache.get(key));
         }
-        self.read(read::object(self.place(), key)).await
+        self.read(read::object(self.read_pool(), key)).await
     }
 
-    async fn list(&self, range: &Range, read: Read) -> Result<Vec<Object>, StoreError> {
-        if read == Read::Local {
-            self.is_open()?;
-            return Ok(self.mirror.list(range));
+    async fn list(
+        &self,
+        range: &ObjectRange,
+        read: ReadConsistency,
+    ) -> Result<Vec<StoreObject>, StoreError> {
+        if read == ReadConsistency::Local {
+            self.ensure_open()?;
+            return Ok(self.cache.list(range));
         }
-        self.read(read::objects(self.place(), range)).await
+        self.read(read::objects(self.read_pool(), range)).await
     }
 
-    // Renewals are told to nobody, so leases are always read.
+    // Renewals do not produce events, so leases are always read from the database.
 
-    async fn lease(&self, name: &str, read: Read) -> Result<Option<Lease>, StoreError> {
-        self.glance(read, read::lease(self.place(), name)).await
+    async fn lease(&self, name: &str, read: ReadConsistency) -> Result<Option<Lease>, StoreError> {
+        self.read_fail_fast(read, read::lease(self.read_pool(), name))
+            .await
     }
 
-    async fn leases(&self, read: Read) -> Result<Vec<Lease>, StoreError> {
-        self.glance(read, read::leases(self.place())).await
+    async fn leases(&self, read: ReadConsistency) -> Result<Vec<Lease>, StoreError> {
+        self.read_fail_fast(read, read::leases(self.read_pool()))
+            .await
     }
 
     async fn leases_named(
         &self,
         names: &[ByteString],
-        read: Read,
+        read: ReadConsistency,
     ) -> Result<Vec<Lease>, StoreError> {
-        self.glance(read, read::some_leases(self.place(), names))
+        self.read_fail_fast(read, read::leases_by_name(self.read_pool(), names))
             .await
     }
 
-    async fn entries(&self, query: &EntryQuery, _: Read) -> Result<Vec<Entry>, StoreError> {
-        self.read(read::entries(self.place(), query)).await
+    async fn entries(
+        &self,
+        query: &AuditQuery,
+        _: ReadConsistency,
+    ) -> Result<Vec<AuditEntry>, StoreError> {
+        self.read(read::entries(self.read_pool(), query)).await
     }
 
-    async fn copy(&self) -> Result<State, StoreError> {
-        self.read(read::everything(self.place())).await
+    async fn copy(&self) -> Result<MetadataState, StoreError> {
+        self.read(read::full_state(self.read_pool())).await
     }
 
-    fn watch(&self) -> Watch {
+    fn watch(&self) -> StoreWatch {
         self.shared.feed().watch()
     }
 
@@ -257,7 +291,7 @@ impl Store for Sql {
         self.shared.now_ms()
     }
 
-    fn health(&self) -> Health {
+    fn health(&self) -> StoreHealth {
         self.shared.health(self.closing.is_cancelled())
     }
 

@@ -1,14 +1,17 @@
-//! A store in a SQLite file, which several processes of one machine may share.
+//! A metadata store in a SQLite file, which several processes on one machine can share.
 //!
-//! What an operation means is not written here: each is applied by [`State`](crate::State)'s own rules to the few rows
-//! that it touches, inside one write transaction. The tables can be read with any SQLite tool (`sqlite/schema.sql`).
+//! Operation semantics are not implemented here. Each operation is applied by
+//! [`MetadataState`](crate::MetadataState) to the few rows it touches, inside one write
+//! transaction. The tables can be read with any SQLite tool (`sqlite/schema.sql`).
 //!
-//! - One task writes. It takes everything that waits into one transaction, so that writers share a sync.
-//! - Every change also stands in the table `changes`, a short one; from it a process learns what others have done.
-//! - Limits: a busy database is tried again until [`SqliteOptions::busy_timeout`];
-//!   1,024 calls and 16 MiB of operations wait at most.
+//! - A single writer task commits all queued calls in one transaction, so they share a sync (group
+//!   commit).
+//! - Every change is also recorded in the short table `changes`, from which processes learn about
+//!   each other's writes.
+//! - Limits: a busy database is retried until [`SqliteStoreOptions::busy_timeout`]. At most 1,024
+//!   calls and 16 MiB of operations are queued.
 
-mod fault;
+mod error;
 mod file;
 mod follow;
 mod open;
@@ -26,33 +29,34 @@ use async_trait::async_trait;
 use sqlx::{SqlitePool, sqlite::SqliteConnectOptions};
 use tokio_util::{sync::CancellationToken, sync::DropGuard, task::TaskTracker};
 
-pub use self::open::SqliteError;
-use self::{file::Place, follow::Follower, writer::Writer};
+pub use self::open::SqliteOpenError;
+use self::{file::SqliteFileLocation, follow::SqliteChangePoller, writer::SqliteStoreWriter};
 use crate::{
-    Answer, Entry, EntryQuery, Health, Key, Lease, Object, Operation, Range, Read, Revision, State,
-    Store, StoreError, StoreErrorKind, Watch,
-    database::{Queue, Shared},
+    AuditEntry, AuditQuery, Lease, MetadataState, ObjectKey, ObjectRange, OperationOutcome,
+    ReadConsistency, Revision, Store, StoreError, StoreErrorKind, StoreHealth, StoreObject,
+    StoreOperation, StoreWatch,
+    database::{DatabaseWriteQueue, SharedDatabaseState},
 };
 
-/// Connections that read.
-const READERS: u32 = 4;
+/// Size of the read connection pool.
+const READ_POOL_SIZE: u32 = 4;
 
-/// Where a store is, and how patient it is.
+/// Location and timeouts of a SQLite store.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SqliteOptions {
-    /// The file.
+pub struct SqliteStoreOptions {
+    /// Path of the database file.
     pub path: PathBuf,
-    /// How long a write waits for other processes before it is given up; 15 s unless said otherwise.
+    /// How long a write waits for other processes before it fails. Defaults to 15 s.
     pub busy_timeout: Duration,
-    /// Whether a store is made where there is none.
+    /// Whether to create the store if it does not exist.
     pub create: bool,
 }
 
-impl SqliteOptions {
-    /// The environment variable that operators set [`busy_timeout`](Self::busy_timeout) with, in milliseconds.
+impl SqliteStoreOptions {
+    /// The environment variable that sets [`busy_timeout`](Self::busy_timeout), in milliseconds.
     pub const BUSY_TIMEOUT_VARIABLE: &str = "HERMOD_SQLITE_BUSY_TIMEOUT_MS";
 
-    /// Makes options for a file, which is made if it is missing.
+    /// Creates options for the file at `path`, which is created if it is missing.
     pub fn new(path: impl Into<PathBuf>) -> Self {
         Self {
             path: path.into(),
@@ -61,96 +65,97 @@ impl SqliteOptions {
         }
     }
 
-    /// Reads what stands in `--db-conn`: a path, or `sqlite:` and a path.
-    pub fn parse(text: &str) -> Result<Self, SqliteError> {
+    /// Parses the value of `--db-conn`: a path, optionally prefixed with `sqlite:`.
+    pub fn parse(text: &str) -> Result<Self, SqliteOpenError> {
         let path = text.strip_prefix("sqlite:").unwrap_or(text);
         let path = match path.strip_prefix("//") {
             Some(rest) if path != text => rest,
             _ => path,
         };
         if path.is_empty() || path.contains(':') || path.contains('?') {
-            return Err(SqliteError::Address {
+            return Err(SqliteOpenError::Address {
                 text: text.to_owned(),
             });
         }
         Ok(Self::new(path))
     }
 
-    /// Takes the busy timeout from a text in milliseconds, as it stands in the environment.
-    pub fn with_busy_timeout_ms(mut self, text: &str) -> Result<Self, SqliteError> {
+    /// Sets the busy timeout from a string of milliseconds, as found in the environment variable.
+    pub fn with_busy_timeout_ms(mut self, text: &str) -> Result<Self, SqliteOpenError> {
         let Ok(ms @ 1..=600_000) = text.trim().parse() else {
             let text = text.to_owned();
-            return Err(SqliteError::BusyTimeout { text });
+            return Err(SqliteOpenError::BusyTimeout { text });
         };
         self.busy_timeout = Duration::from_millis(ms);
         Ok(self)
     }
 }
 
-/// A store in a SQLite file.
+/// A metadata store in a SQLite file.
 #[derive(Debug)]
-pub struct Sqlite {
+pub struct SqliteStore {
     id: String,
-    made: bool,
-    shared: Arc<Shared>,
+    created: bool,
+    shared: Arc<SharedDatabaseState>,
     readers: SqlitePool,
-    queue: Queue,
-    place: Place,
+    queue: DatabaseWriteQueue,
+    file: SqliteFileLocation,
     tasks: TaskTracker,
     closing: CancellationToken,
-    /// Ends the tasks of a store that is dropped without being closed.
-    _end: DropGuard,
+    /// Cancels the background tasks if the store is dropped without being closed.
+    _cancel_on_drop: DropGuard,
 }
 
-impl Sqlite {
-    /// Opens a store, and makes it where that is wanted and there is none.
+impl SqliteStore {
+    /// Opens the store. Creates it if it does not exist and the options allow that.
     ///
     /// # Errors
-    /// A file that is not a store, or that a newer version has written, is left as it is.
-    pub async fn open(options: SqliteOptions) -> Result<Self, SqliteError> {
+    /// A file that is not a store, or that was written by a newer version, is left untouched.
+    pub async fn open(options: SqliteStoreOptions) -> Result<Self, SqliteOpenError> {
         let opened = open::open(&options).await?;
         let name = options.path.display().to_string();
-        let shared = Arc::new(Shared::new(name, opened.head));
+        let shared = Arc::new(SharedDatabaseState::new(name, opened.head));
         let tasks = TaskTracker::new();
         let closing = CancellationToken::new();
-        let (queue, jobs) = Queue::new(options.busy_timeout, closing.clone());
-        let writer = Writer::new(
+        let (queue, jobs) = DatabaseWriteQueue::new(options.busy_timeout, closing.clone());
+        let writer = SqliteStoreWriter::new(
             opened.connection,
             jobs,
-            (shared.clone(), opened.place.clone()),
+            (shared.clone(), opened.file.clone()),
             options.busy_timeout,
         );
         tasks.spawn(writer.run());
-        let follower = Follower::new(opened.follower, shared.clone(), closing.clone());
+        let follower = SqliteChangePoller::new(opened.poller, shared.clone(), closing.clone());
         tasks.spawn(follower.run());
         Ok(Self {
             id: opened.id,
-            made: opened.made,
+            created: opened.created,
             shared,
             readers: opened.readers,
             queue,
-            place: opened.place,
+            file: opened.file,
             tasks,
-            _end: closing.clone().drop_guard(),
+            _cancel_on_drop: closing.clone().drop_guard(),
             closing,
         })
     }
 
-    /// Makes a store in a new file that holds what another one held, or puts that in the place of what the store held at a revision.
+    /// Initializes a store in a new file from `state`, or replaces the store's contents if it is at
+    /// revision `replaced`.
     ///
     /// # Errors
-    /// A store that holds something else is left as it is.
+    /// A store with any other contents is left untouched.
     pub async fn found(
-        options: SqliteOptions,
-        state: &State,
+        options: SqliteStoreOptions,
+        state: &MetadataState,
         replaced: Option<Revision>,
     ) -> Result<(), StoreError> {
         let opened = open::open(&options).await;
         let mut opened = opened.map_err(|error| {
             StoreError::new(StoreErrorKind::Invalid, error.to_string()).because(error)
         })?;
-        let filled = rows::fill(&mut opened.connection, state, replaced).await;
-        let is_empty = filled.map_err(|error| fault::explain(error, "written"))?;
+        let filled = rows::import_state(&mut opened.connection, state, replaced).await;
+        let is_empty = filled.map_err(|error| error::to_store_error(error, "written"))?;
         opened.readers.close().await;
         if is_empty {
             return Ok(());
@@ -159,22 +164,23 @@ impl Sqlite {
         Err(StoreError::new(StoreErrorKind::Invalid, message))
     }
 
-    /// Returns the store's own id, random and made with it: another file is another store.
+    /// Returns the store's random ID, generated at creation. A different file is a different store.
     pub fn id(&self) -> &str {
         &self.id
     }
 
-    /// Returns whether it was made by this [`open`](Self::open).
+    /// Returns whether this call to [`open`](Self::open) created the store.
     pub fn is_new(&self) -> bool {
-        self.made
+        self.created
     }
 
-    /// Returns where it is.
+    /// Returns the path of the database file.
     pub fn path(&self) -> &Path {
-        self.place.path()
+        self.file.path()
     }
 
-    /// Waits until the store is not to be trusted any more, and returns why. Closed, it waits forever.
+    /// Waits until the store fails permanently and returns the cause. Never completes on a closed
+    /// store.
     ///
     /// # Cancel safety
     /// Cancel-safe.
@@ -182,22 +188,22 @@ impl Sqlite {
         self.shared.failed().await
     }
 
-    fn is_open(&self) -> Result<(), StoreError> {
+    fn ensure_open(&self) -> Result<(), StoreError> {
         if self.closing.is_cancelled() {
             let message = "the store is closed";
             return Err(StoreError::new(StoreErrorKind::Stopped, message));
         }
-        self.shared.is_sound()
+        self.shared.check_running()
     }
 
-    fn read<T>(&self, result: sqlx::Result<T>) -> Result<T, StoreError> {
+    fn finish_read<T>(&self, result: sqlx::Result<T>) -> Result<T, StoreError> {
         match result {
             Ok(value) => {
-                self.shared.heard();
+                self.shared.record_response();
                 Ok(value)
             }
             Err(error) => {
-                let error = fault::explain(error, "read");
+                let error = error::to_store_error(error, "read");
                 if error.kind() == StoreErrorKind::Stopped && !self.closing.is_cancelled() {
                     self.shared.stop(&error);
                 }
@@ -208,51 +214,67 @@ impl Sqlite {
 }
 
 #[async_trait]
-impl Store for Sqlite {
-    async fn submit(&self, operations: Vec<Operation>) -> Result<Vec<Answer>, StoreError> {
-        self.is_open()?;
+impl Store for SqliteStore {
+    async fn submit(
+        &self,
+        operations: Vec<StoreOperation>,
+    ) -> Result<Vec<OperationOutcome>, StoreError> {
+        self.ensure_open()?;
         match self.queue.submit(operations).await {
-            // It may have been closed, or have stopped, meanwhile.
+            // The store may have been closed or stopped in the meantime.
             Err(error) if error.kind() == StoreErrorKind::Stopped => {
-                Err(self.is_open().err().unwrap_or(error))
+                Err(self.ensure_open().err().unwrap_or(error))
             }
-            answers => answers,
+            responses => responses,
         }
     }
 
-    // Every read sees what was committed before it, by whichever process: both kinds of reads are the same.
+    // Every read sees all earlier commits by any process, so both read consistency levels are the
+    // same.
 
-    async fn get(&self, key: &Key, _: Read) -> Result<Option<Object>, StoreError> {
-        self.is_open()?;
-        self.read(read::object(&self.readers, key).await)
+    async fn get(
+        &self,
+        key: &ObjectKey,
+        _: ReadConsistency,
+    ) -> Result<Option<StoreObject>, StoreError> {
+        self.ensure_open()?;
+        self.finish_read(read::object(&self.readers, key).await)
     }
 
-    async fn list(&self, range: &Range, _: Read) -> Result<Vec<Object>, StoreError> {
-        self.is_open()?;
-        self.read(read::objects(&self.readers, range).await)
+    async fn list(
+        &self,
+        range: &ObjectRange,
+        _: ReadConsistency,
+    ) -> Result<Vec<StoreObject>, StoreError> {
+        self.ensure_open()?;
+        self.finish_read(read::objects(&self.readers, range).await)
     }
 
-    async fn lease(&self, name: &str, _: Read) -> Result<Option<Lease>, StoreError> {
-        self.is_open()?;
-        self.read(read::lease(&self.readers, name).await)
+    async fn lease(&self, name: &str, _: ReadConsistency) -> Result<Option<Lease>, StoreError> {
+        self.ensure_open()?;
+        self.finish_read(read::lease(&self.readers, name).await)
     }
 
-    async fn leases(&self, _: Read) -> Result<Vec<Lease>, StoreError> {
-        self.is_open()?;
-        self.read(read::leases(&self.readers).await)
+    async fn leases(&self, _: ReadConsistency) -> Result<Vec<Lease>, StoreError> {
+        self.ensure_open()?;
+        self.finish_read(read::leases(&self.readers).await)
     }
 
-    async fn entries(&self, query: &EntryQuery, _: Read) -> Result<Vec<Entry>, StoreError> {
-        self.is_open()?;
-        self.read(read::entries(&self.readers, query).await)
+    async fn entries(
+        &self,
+        query: &AuditQuery,
+        _: ReadConsistency,
+    ) -> Result<Vec<AuditEntry>, StoreError> {
+        self.ensure_open()?;
+        self.finish_read(read::entries(&self.readers, query).await)
     }
 
-    async fn copy(&self) -> Result<State, StoreError> {
-        self.is_open()?;
-        self.read(read::everything(&self.readers).await)
+    async fn copy(&self) -> Result<MetadataState, StoreError> {
+        self.ensure_open()?;
+        self.finish_read(read::full_state(&self.readers).await)
     }
 
-    fn watch(&self) -> Watch {
+    fn watch(&self) -> StoreWatch {
         self.shared.feed().watch()
     }
 
@@ -260,7 +282,7 @@ impl Store for Sqlite {
         self.shared.now_ms()
     }
 
-    fn health(&self) -> Health {
+    fn health(&self) -> StoreHealth {
         self.shared.health(self.closing.is_cancelled())
     }
 
@@ -272,12 +294,13 @@ impl Store for Sqlite {
     }
 }
 
-/// Returns what every connection to a store has in common.
+/// Returns the options shared by all connections to a store.
 fn connect_options(path: &Path, busy_timeout: Duration) -> SqliteConnectOptions {
     SqliteConnectOptions::new()
         .filename(path)
         .create_if_missing(false)
-        // I1: a commit is on disk before it is answered. In WAL mode anything less may lose the last ones.
+        // I1: a commit must be durable before it is acknowledged. In WAL mode, any lower setting
+        // can lose the latest commits.
         .pragma("synchronous", "FULL")
         .pragma("trusted_schema", "OFF")
         .foreign_keys(true)

@@ -1,4 +1,5 @@
-//! What a store holds, and what each operation does to it: one pure function, the same on every node.
+//! The store's contents and the semantics of each operation, as a deterministic state machine
+//! shared by all nodes.
 
 mod leases;
 pub(crate) mod rows;
@@ -10,42 +11,48 @@ use bytestring::ByteString;
 use rpds::RedBlackTreeMapSync;
 use serde::{Deserialize, Serialize};
 
-use self::rows::{Counters, Rows, Standing};
+use self::rows::{StoreCounters, StoreRows, StoredObjectMetadata};
 use crate::{
-    Answer, Entry, EntryQuery, Event, Key, Lease, Object, Operation, Range, Refusal, Revision,
-    limits::PAGE_MAX, operation::entry_weight,
+    AuditEntry, AuditQuery, Lease, ObjectKey, ObjectRange, OperationOutcome, OperationRejection,
+    Revision, StoreEvent, StoreObject, StoreOperation, limits::PAGE_MAX, operation::entry_weight,
 };
 
-/// Everything that a store holds. A clone takes no time and shares what does not change (a snapshot).
+/// The complete contents of a store. Cloning is cheap and shares unchanged data, so a clone serves
+/// as a snapshot.
 ///
-/// It knows no clock and no random number: the same operations give the same state and the same answers.
+/// It uses no clock and no randomness: the same operations always produce the same state and the
+/// same results.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct State {
+pub struct MetadataState {
     now_ms: u64,
     revision: Revision,
-    objects: RedBlackTreeMapSync<Key, Object>,
+    objects: RedBlackTreeMapSync<ObjectKey, StoreObject>,
     leases: RedBlackTreeMapSync<ByteString, Lease>,
-    journal: RedBlackTreeMapSync<u64, Entry>,
+    journal: RedBlackTreeMapSync<u64, AuditEntry>,
     next_entry: u64,
-    /// Bytes of objects and entries.
+    /// Total size of objects and audit log entries, in bytes.
     bytes: u64,
 }
 
-impl State {
-    /// Makes an empty one.
+impl MetadataState {
+    /// Creates an empty state.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Does one operation, and returns its answer and what changed.
+    /// Applies one operation and returns its result and events.
     ///
-    /// `now_ms` is the time of the command in milliseconds since 1970. Store time is the highest of all; it never goes
-    /// back.
-    pub fn apply(&mut self, now_ms: u64, operation: &Operation) -> (Answer, Vec<Event>) {
+    /// `now_ms` is the command's timestamp in milliseconds since the Unix epoch. Store time is the
+    /// highest timestamp seen and never goes backward.
+    pub fn apply(
+        &mut self,
+        now_ms: u64,
+        operation: &StoreOperation,
+    ) -> (OperationOutcome, Vec<StoreEvent>) {
         apply(self, now_ms, operation)
     }
 
-    /// Returns store time in milliseconds since 1970.
+    /// Returns store time in milliseconds since the Unix epoch.
     pub fn now_ms(&self) -> u64 {
         self.now_ms
     }
@@ -55,33 +62,34 @@ impl State {
         self.revision
     }
 
-    /// Goes on from a later revision: a number that may have been given is not given again.
+    /// Advances to at least `revision`, so that a revision that may already have been issued is
+    /// never reused.
     pub(crate) fn raise_revision(&mut self, revision: Revision) {
         self.revision = self.revision.max(revision);
     }
 
-    /// Returns how many journal entries there are.
+    /// Returns the number of audit log entries.
     pub fn entry_count(&self) -> u64 {
         self.journal.size() as u64
     }
 
-    /// Returns about how many bytes objects and entries take.
+    /// Returns the approximate size of objects and audit log entries, in bytes.
     pub fn bytes(&self) -> u64 {
         self.bytes
     }
 
     /// Returns an object.
-    pub fn get(&self, key: &Key) -> Option<&Object> {
+    pub fn get(&self, key: &ObjectKey) -> Option<&StoreObject> {
         self.objects.get(key)
     }
 
     /// Returns objects, ordered by id.
-    pub fn list(&self, range: &Range) -> Vec<Object> {
+    pub fn list(&self, range: &ObjectRange) -> Vec<StoreObject> {
         let from = match &range.after {
             Some(after) if *after >= range.prefix => {
-                Bound::Excluded(Key::new(range.kind, after.clone()))
+                Bound::Excluded(ObjectKey::new(range.kind, after.clone()))
             }
-            _ => Bound::Included(Key::new(range.kind, range.prefix.clone())),
+            _ => Bound::Included(ObjectKey::new(range.kind, range.prefix.clone())),
         };
         self.objects
             .range((from, Bound::Unbounded))
@@ -94,28 +102,28 @@ impl State {
             .collect()
     }
 
-    /// Returns a lease's row.
+    /// Returns the lease with this name.
     pub fn lease(&self, name: &str) -> Option<&Lease> {
         self.leases.get(name)
     }
 
-    /// Returns all leases' rows, ordered by name.
+    /// Returns all leases, ordered by name.
     pub fn leases(&self) -> impl Iterator<Item = &Lease> {
         self.leases.values()
     }
 
-    /// Walks all objects, by kind and id.
-    pub(crate) fn all_objects(&self) -> impl Iterator<Item = &Object> {
+    /// Iterates over all objects, ordered by kind and ID.
+    pub(crate) fn all_objects(&self) -> impl Iterator<Item = &StoreObject> {
         self.objects.values()
     }
 
-    /// Walks the journal, oldest first.
-    pub(crate) fn all_entries(&self) -> impl Iterator<Item = &Entry> {
+    /// Iterates over the audit log, oldest first.
+    pub(crate) fn all_entries(&self) -> impl Iterator<Item = &AuditEntry> {
         self.journal.values()
     }
 
-    /// Returns journal entries, newest first.
-    pub fn entries(&self, query: &EntryQuery) -> Vec<Entry> {
+    /// Returns audit log entries, newest first.
+    pub fn entries(&self, query: &AuditQuery) -> Vec<AuditEntry> {
         self.journal
             .range(..query.before)
             .rev()
@@ -127,9 +135,9 @@ impl State {
     }
 }
 
-impl Rows for State {
-    fn counters(&self) -> Counters {
-        Counters {
+impl StoreRows for MetadataState {
+    fn counters(&self) -> StoreCounters {
+        StoreCounters {
             now_ms: self.now_ms,
             revision: self.revision,
             next_entry: self.next_entry,
@@ -137,22 +145,22 @@ impl Rows for State {
         }
     }
 
-    fn set_counters(&mut self, counters: Counters) {
+    fn set_counters(&mut self, counters: StoreCounters) {
         self.now_ms = counters.now_ms;
         self.revision = counters.revision;
         self.next_entry = counters.next_entry;
         self.bytes = counters.bytes;
     }
 
-    fn object(&self, key: &Key) -> Option<Standing> {
-        self.objects.get(key).map(Standing::of)
+    fn object(&self, key: &ObjectKey) -> Option<StoredObjectMetadata> {
+        self.objects.get(key).map(StoredObjectMetadata::from_object)
     }
 
-    fn put_object(&mut self, object: Object) {
+    fn put_object(&mut self, object: StoreObject) {
         self.objects.insert_mut(object.key.clone(), object);
     }
 
-    fn remove_object(&mut self, key: &Key) {
+    fn remove_object(&mut self, key: &ObjectKey) {
         self.objects.remove_mut(key);
     }
 
@@ -172,7 +180,7 @@ impl Rows for State {
         self.journal.size() as u64
     }
 
-    fn push_entry(&mut self, entry: Entry) {
+    fn push_entry(&mut self, entry: AuditEntry) {
         self.journal.insert_mut(entry.sequence, entry);
     }
 
@@ -188,51 +196,51 @@ impl Rows for State {
     }
 }
 
-/// Does one operation on the rows of a store: see [`State::apply`].
-pub(crate) fn apply<R: Rows>(
+/// Applies one operation to a store's rows. See [`MetadataState::apply`].
+pub(crate) fn apply<R: StoreRows>(
     rows: &mut R,
     now_ms: u64,
-    operation: &Operation,
-) -> (Answer, Vec<Event>) {
+    operation: &StoreOperation,
+) -> (OperationOutcome, Vec<StoreEvent>) {
     let mut counters = rows.counters();
     counters.now_ms = counters.now_ms.max(now_ms);
     rows.set_counters(counters);
     let mut events = Vec::new();
-    let done = match operation {
-        Operation::Commit(transaction) => transaction::commit(rows, transaction, &mut events),
-        Operation::Acquire {
+    let result = match operation {
+        StoreOperation::Commit(transaction) => transaction::commit(rows, transaction, &mut events),
+        StoreOperation::Acquire {
             lease,
             owner,
             ttl_ms,
         } => leases::acquire(rows, lease, owner, *ttl_ms, &mut events),
-        Operation::Renew {
+        StoreOperation::Renew {
             lease,
             owner,
             epoch,
             ttl_ms,
         } => leases::renew(rows, lease, owner, *epoch, *ttl_ms),
-        Operation::Release {
+        StoreOperation::Release {
             lease,
             owner,
             epoch,
         } => Ok(leases::release(rows, lease, owner, *epoch, &mut events)),
-        Operation::TrimJournal { first } => Ok(trim_journal(rows, *first)),
+        StoreOperation::TrimJournal { first } => Ok(trim_audit_log(rows, *first)),
     };
-    (done.unwrap_or_else(Answer::Refused), events)
+    (result.unwrap_or_else(OperationOutcome::Refused), events)
 }
 
-fn trim_journal<R: Rows>(rows: &mut R, first: u64) -> Answer {
+fn trim_audit_log<R: StoreRows>(rows: &mut R, first: u64) -> OperationOutcome {
     let mut counters = rows.counters();
     counters.bytes -= rows.trim_entries(first.min(counters.next_entry));
     rows.set_counters(counters);
-    // Entries have no gaps: those that are left are the newest.
+    // Sequence numbers have no gaps, and the remaining entries are the newest.
     let first = counters.next_entry - rows.entry_count();
-    Answer::Trimmed { first }
+    OperationOutcome::Trimmed { first }
 }
 
-/// Refuses what is malformed.
-fn invalid(reason: impl Into<ByteString>) -> Refusal {
-    Refusal::Invalid {
+/// Returns the rejection for a malformed operation.
+fn invalid(reason: impl Into<ByteString>) -> OperationRejection {
+    OperationRejection::Invalid {
         reason: reason.into(),
     }
 }

@@ -1,4 +1,4 @@
-//! The contract that every store keeps.
+//! The trait that every metadata store implements.
 
 use std::time::Duration;
 
@@ -7,34 +7,36 @@ use bytestring::ByteString;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Answer, Entry, EntryQuery, Key, Kind, Lease, Object, Operation, Revision, State, StoreError,
-    StoreErrorKind, Watch,
+    AuditEntry, AuditQuery, Kind, Lease, MetadataState, ObjectKey, OperationOutcome, Revision,
+    StoreError, StoreErrorKind, StoreObject, StoreOperation, StoreWatch,
 };
 
-/// How fresh a read must be.
+/// The consistency level of a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Read {
-    /// What this node knows. It has everything that this node has written, and may lack what another wrote just now.
+pub enum ReadConsistency {
+    /// Reads this node's view, which includes all of its own writes but may lack another node's
+    /// most recent ones.
     Local,
-    /// Everything that was answered, to anybody, before the call. Needs what a write needs, a quorum for example.
+    /// Reads every write that was acknowledged to any node before the call. Has the same
+    /// availability requirements as a write, such as a quorum.
     Latest,
 }
 
-/// Which objects to read: of one kind, ordered by id.
+/// A range of objects of one kind, ordered by ID.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Range {
-    /// Of which kind.
+pub struct ObjectRange {
+    /// The object kind.
     pub kind: Kind,
-    /// Only ids that begin with this.
+    /// Matches only IDs with this prefix.
     pub prefix: ByteString,
-    /// Only ids that come after this one.
+    /// Matches only IDs that sort after this one.
     pub after: Option<ByteString>,
-    /// So many at most; no more than [`PAGE_MAX`](crate::limits::PAGE_MAX).
+    /// Maximum number of objects, capped at [`PAGE_MAX`](crate::limits::PAGE_MAX).
     pub limit: usize,
 }
 
-impl Range {
-    /// Every object of a kind, as far as one read goes.
+impl ObjectRange {
+    /// Returns the range of all objects of a kind, limited to one page.
     pub fn all(kind: Kind) -> Self {
         Self {
             kind,
@@ -45,72 +47,87 @@ impl Range {
     }
 }
 
-/// What a node is to its store.
+/// A node's role in the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Role {
-    /// It decides the order of writes, or has the store to itself.
+pub enum StoreRole {
+    /// The node orders writes, or is the store's only user.
     Leader,
-    /// It follows a leader.
+    /// The node follows a leader.
     Follower,
-    /// It follows and has no vote.
+    /// The node follows a leader but does not vote.
     Learner,
-    /// It asks to be the leader, or knows of none.
+    /// The node is campaigning for leadership, or knows of no leader.
     Candidate,
-    /// It shares a database.
+    /// The node is a client of a shared database.
     Client,
 }
 
-/// How the store is.
+/// The health of a store.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Health {
-    /// Whether a write would be taken now, as far as this node knows.
+pub struct StoreHealth {
+    /// Whether a write would currently be accepted, as far as this node knows.
     pub writable: bool,
-    /// What this node is to the store.
-    pub role: Role,
-    /// Age of what [`Read::Local`] returns: since when this node has not heard that it is up to date.
+    /// This node's role.
+    pub role: StoreRole,
+    /// Staleness of [`ReadConsistency::Local`] reads: the time since this node last confirmed that
+    /// it was up to date.
     pub age: Duration,
-    /// How far this node is.
+    /// The latest revision known to this node.
     pub revision: Revision,
-    /// Entries in the journal.
+    /// Number of audit log entries.
     pub entries: u64,
-    /// Why it is not writable.
+    /// Why the store is not writable.
     pub reason: Option<String>,
 }
 
 /// A metadata store.
 #[async_trait]
 pub trait Store: Send + Sync + 'static {
-    /// Writes. Each operation is done or refused by itself, in order, and answered at the same index.
+    /// Submits writes. Each operation is applied or rejected independently and in order, and its
+    /// result has the same index.
     ///
     /// # Durability
-    /// Before it returns `Ok`, what was done is durable as the store understands it (I1): with `raft` on a majority.
-    /// What this node wrote it reads from then on, [`Read::Local`] included.
+    /// When this returns `Ok`, the applied operations are durable by the store's definition (I1);
+    /// with `raft`, on a majority of members. This node's later reads see them, including
+    /// [`ReadConsistency::Local`].
     ///
     /// # Errors
-    /// With `Unavailable` and `Invalid` nothing was done. With `Unknown` each may or may not have been; an implementation
-    /// that retries does so under one command id and never applies twice.
+    /// After `Unavailable` or `Invalid`, nothing was applied. After `Unknown`, each operation may
+    /// or may not have been applied. An implementation that retries reuses the command ID and never
+    /// applies an operation twice.
     ///
     /// # Cancel safety
-    /// Dropped, it is as with `Unknown`.
-    async fn submit(&self, operations: Vec<Operation>) -> Result<Vec<Answer>, StoreError>;
+    /// Dropping the future has the same effect as `Unknown`.
+    async fn submit(
+        &self,
+        operations: Vec<StoreOperation>,
+    ) -> Result<Vec<OperationOutcome>, StoreError>;
 
     /// Reads an object.
-    async fn get(&self, key: &Key, read: Read) -> Result<Option<Object>, StoreError>;
+    async fn get(
+        &self,
+        key: &ObjectKey,
+        read: ReadConsistency,
+    ) -> Result<Option<StoreObject>, StoreError>;
 
     /// Reads objects, ordered by id.
-    async fn list(&self, range: &Range, read: Read) -> Result<Vec<Object>, StoreError>;
+    async fn list(
+        &self,
+        range: &ObjectRange,
+        read: ReadConsistency,
+    ) -> Result<Vec<StoreObject>, StoreError>;
 
-    /// Reads a lease's row.
-    async fn lease(&self, name: &str, read: Read) -> Result<Option<Lease>, StoreError>;
+    /// Reads a lease.
+    async fn lease(&self, name: &str, read: ReadConsistency) -> Result<Option<Lease>, StoreError>;
 
-    /// Reads all leases' rows, ordered by name.
-    async fn leases(&self, read: Read) -> Result<Vec<Lease>, StoreError>;
+    /// Reads all leases, ordered by name.
+    async fn leases(&self, read: ReadConsistency) -> Result<Vec<Lease>, StoreError>;
 
-    /// Reads some leases' rows. Those that are not there are left out.
+    /// Reads the named leases. Missing ones are omitted.
     async fn leases_named(
         &self,
         names: &[ByteString],
-        read: Read,
+        read: ReadConsistency,
     ) -> Result<Vec<Lease>, StoreError> {
         let mut found = Vec::new();
         for name in names {
@@ -119,27 +136,32 @@ pub trait Store: Send + Sync + 'static {
         Ok(found)
     }
 
-    /// Reads journal entries, newest first.
-    async fn entries(&self, query: &EntryQuery, read: Read) -> Result<Vec<Entry>, StoreError>;
+    /// Reads audit log entries, newest first.
+    async fn entries(
+        &self,
+        query: &AuditQuery,
+        read: ReadConsistency,
+    ) -> Result<Vec<AuditEntry>, StoreError>;
 
-    /// Returns everything that it holds, as of one moment.
+    /// Returns a consistent snapshot of the whole store.
     ///
     /// # Errors
-    /// `Invalid` from a store that does not do that.
-    async fn copy(&self) -> Result<State, StoreError> {
-        let message = "this kind of store gives no copy of itself";
+    /// `Invalid` if the store does not support snapshots.
+    async fn copy(&self) -> Result<MetadataState, StoreError> {
+        let message = "this store type does not support exporting its contents";
         Err(StoreError::new(StoreErrorKind::Invalid, message))
     }
 
-    /// Watches objects and leases from now on. The first event comes for what changes after the call.
-    fn watch(&self) -> Watch;
+    /// Subscribes to object and lease changes that occur after the call.
+    fn watch(&self) -> StoreWatch;
 
-    /// Returns store time as this node knows it, in milliseconds since 1970: never behind what was applied here.
+    /// Returns this node's view of store time, in milliseconds since the Unix epoch. It is never
+    /// behind a locally applied operation.
     fn now_ms(&self) -> u64;
 
-    /// Returns how the store is, without asking anybody.
-    fn health(&self) -> Health;
+    /// Returns the store's cached health, without any I/O.
+    fn health(&self) -> StoreHealth;
 
-    /// Stops it: what was taken is brought to an end, then everything is closed. Calls after it fail with `Stopped`.
+    /// Completes the accepted calls, then closes the store. Later calls fail with `Stopped`.
     async fn close(&self);
 }

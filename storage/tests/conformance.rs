@@ -1,9 +1,10 @@
-//! One suite for every store: what the contract says, case by case.
+//! Conformance suite that checks every store implementation against the store contract.
 //!
-//! A store joins with a [`Factory`]; [`run`] plays every case on a store of its own and names those that failed.
+//! An implementation provides a [`FixtureFactory`]. [`run`] runs each case against a fresh store
+//! and reports the cases that failed.
 
+mod audit_log;
 mod concurrency;
-mod journal;
 mod leases;
 mod model;
 mod objects;
@@ -20,65 +21,69 @@ use std::{
 use async_trait::async_trait;
 use bytestring::ByteString;
 use hermod_storage::{
-    Answer, EntryDraft, Grant, Key, Kind, Operation, Owner, Range, Read, Refusal, Revision, Store,
-    Transaction,
+    AuditEntryDraft, Kind, LeaseGrant, LeaseOwner, ObjectKey, ObjectRange, OperationOutcome,
+    OperationRejection, ReadConsistency, Revision, Store, StoreOperation, StoreTransaction,
 };
 use tokio::task::JoinSet;
 
-/// Makes empty stores.
+/// Creates empty stores.
 #[async_trait]
-pub(crate) trait Factory: Send + Sync + 'static {
-    async fn make(&self) -> Box<dyn Fixture>;
+pub(crate) trait FixtureFactory: Send + Sync + 'static {
+    async fn create(&self) -> Box<dyn StoreFixture>;
 }
 
-/// A store of a test's own.
+/// A store dedicated to one test case.
 #[async_trait]
-pub(crate) trait Fixture: Send {
-    /// Returns the store as it is open now.
+pub(crate) trait StoreFixture: Send {
+    /// Returns the currently open store.
     fn store(&self) -> Arc<dyn Store>;
 
-    /// Closes the store and opens it again; does nothing and returns false where nothing is kept.
+    /// Closes and reopens the store. Does nothing and returns `false` if the store is not
+    /// persistent.
     async fn reopen(&mut self) -> bool;
 }
 
-type Run<'a> = Pin<Box<dyn Future<Output = ()> + Send + 'a>>;
-type Case = (&'static str, for<'a> fn(&'a mut dyn Fixture) -> Run<'a>);
+type CaseFuture<'a> = Pin<Box<dyn Future<Output = ()> + Send + 'a>>;
+type ConformanceCase = (
+    &'static str,
+    for<'a> fn(&'a mut dyn StoreFixture) -> CaseFuture<'a>,
+);
 
 macro_rules! cases {
     ($($module:ident: $($name:ident),+;)+) => {
-        const CASES: &[Case] = &[$($(
+        const CASES: &[ConformanceCase] = &[$($(
             (concat!(stringify!($module), "::", stringify!($name)), |fixture| Box::pin($module::$name(fixture))),
         )+)+];
     };
 }
 
 cases! {
-    objects: what_is_put_is_read, every_expectation_holds_or_refuses, deleting_nothing_is_no_conflict,
-        versions_grow_and_differ, lists_are_ordered_and_bounded, kinds_are_kept_apart, documents_are_any_bytes,
-        ids_are_any_text, reopening_keeps_everything;
-    transactions: all_or_none, each_operation_is_answered_by_itself, i5_a_stale_guard_changes_nothing,
-        i9_what_breaks_a_limit_is_invalid, i9_a_submission_that_is_too_large_is_an_error, an_empty_submission_is_answered;
-    leases: acquire_grants_and_holds, i5_an_expired_lease_is_stolen_under_a_higher_epoch,
-        i5_renewing_needs_owner_and_epoch, renewing_after_the_end_works_until_another_takes_it, releasing_frees_it,
-        i5_a_restarted_node_takes_its_own_lease_again, i5_epochs_grow_over_reopening, rows_are_never_deleted;
-    journal: entries_are_numbered_and_newest_first, queries_filter, queries_filter_by_time, trimming_lets_the_oldest_go,
-        a_refused_transaction_leaves_no_entry;
-    watching: changes_are_told, renewals_are_no_news, who_lags_is_told;
-    time: store_time_never_goes_back, health_follows;
-    concurrency: one_of_sixteen_wins_each_round, one_of_sixteen_gets_the_lease, writers_read_their_own_writes,
-        a_closed_store_says_so;
-    model: random_operations_agree_with_the_state;
+    objects: get_returns_what_was_put, every_expectation_passes_or_conflicts, deleting_missing_object_does_not_conflict,
+        versions_strictly_increase, lists_are_ordered_and_bounded, kinds_are_separate_namespaces, documents_may_contain_any_bytes,
+        ids_may_be_any_string, reopen_preserves_all_data;
+    transactions: transaction_is_atomic, each_operation_gets_its_own_response, i5_stale_guard_changes_nothing,
+        i9_operations_that_exceed_limits_are_invalid, i9_oversized_submission_is_an_error, empty_submission_succeeds;
+    leases: acquire_grants_exclusive_lease, i5_expired_lease_is_stolen_under_higher_epoch,
+        i5_renewal_requires_matching_owner_and_epoch, expired_lease_is_renewable_until_taken_over, release_frees_lease,
+        i5_restarted_node_reacquires_its_lease, i5_epochs_increase_across_reopen, lease_rows_are_never_deleted;
+    audit_log: entries_are_numbered_and_newest_first, queries_apply_filters, queries_filter_by_time, trimming_removes_oldest_entries,
+        rejected_transaction_leaves_no_entry;
+    watching: watch_reports_changes, renewals_emit_no_events, lagging_watcher_gets_lagged_event;
+    time: store_time_is_monotonic, health_reflects_writes;
+    concurrency: one_of_sixteen_writers_wins_each_round, one_of_sixteen_contenders_acquires_lease, writers_read_their_own_writes,
+        closed_store_returns_stopped_error;
+    model: random_operations_match_reference_model;
 }
 
-/// Plays every case, and panics with the names of those that failed.
-pub(crate) async fn run(store: &str, factory: impl Factory) {
+/// Runs every case and panics with the names of those that failed.
+pub(crate) async fn run(store: &str, factory: impl FixtureFactory) {
     let factory = Arc::new(factory);
     let mut failed = Vec::new();
     for (name, case) in CASES {
         let factory = factory.clone();
         let mut tasks = JoinSet::new();
         tasks.spawn(async move {
-            let mut fixture = factory.make().await;
+            let mut fixture = factory.create().await;
             case(&mut *fixture).await;
             fixture.store().close().await;
         });
@@ -95,50 +100,50 @@ pub(crate) async fn run(store: &str, factory: impl Factory) {
     );
 }
 
-// What the cases say it with.
+// Helpers shared by the cases.
 
-pub(super) const A: Owner = Owner { node: 1, start: 1 };
-/// A node whose id needs all 64 bits.
-pub(super) const B: Owner = Owner {
+pub(super) const A: LeaseOwner = LeaseOwner { node: 1, start: 1 };
+/// An owner whose node ID needs all 64 bits.
+pub(super) const B: LeaseOwner = LeaseOwner {
     node: u64::MAX - 1,
     start: 1,
 };
 
-/// Longer than any test takes.
+/// A lease TTL longer than any test.
 pub(super) const LONG_MS: u64 = 600_000;
 
-pub(super) fn key(id: &str) -> Key {
-    Key::new(Kind::Workflow, id)
+pub(super) fn key(id: &str) -> ObjectKey {
+    ObjectKey::new(Kind::Workflow, id)
 }
 
-pub(super) async fn one(store: &dyn Store, operation: Operation) -> Answer {
-    let mut answers = store.submit(vec![operation]).await.expect("submit");
-    assert_eq!(answers.len(), 1);
-    answers.remove(0)
+pub(super) async fn submit_one(store: &dyn Store, operation: StoreOperation) -> OperationOutcome {
+    let mut responses = store.submit(vec![operation]).await.expect("submit");
+    assert_eq!(responses.len(), 1);
+    responses.remove(0)
 }
 
-pub(super) async fn commit(store: &dyn Store, transaction: Transaction) -> Answer {
-    one(store, Operation::Commit(transaction)).await
+pub(super) async fn commit(store: &dyn Store, transaction: StoreTransaction) -> OperationOutcome {
+    submit_one(store, StoreOperation::Commit(transaction)).await
 }
 
-/// Commits what must not be refused.
-pub(super) async fn committed(store: &dyn Store, transaction: Transaction) -> Revision {
+/// Commits a transaction, panicking if it is rejected.
+pub(super) async fn commit_ok(store: &dyn Store, transaction: StoreTransaction) -> Revision {
     match commit(store, transaction).await {
-        Answer::Committed { revision } => revision,
+        OperationOutcome::Committed { revision } => revision,
         other => panic!("not committed: {other:?}"),
     }
 }
 
-pub(super) fn acquire(lease: &str, owner: &Owner, ttl_ms: u64) -> Operation {
-    Operation::Acquire {
+pub(super) fn acquire(lease: &str, owner: &LeaseOwner, ttl_ms: u64) -> StoreOperation {
+    StoreOperation::Acquire {
         lease: lease.into(),
         owner: owner.clone(),
         ttl_ms,
     }
 }
 
-pub(super) fn renew(lease: &str, owner: &Owner, epoch: u64, ttl_ms: u64) -> Operation {
-    Operation::Renew {
+pub(super) fn renew(lease: &str, owner: &LeaseOwner, epoch: u64, ttl_ms: u64) -> StoreOperation {
+    StoreOperation::Renew {
         lease: lease.into(),
         owner: owner.clone(),
         epoch,
@@ -146,32 +151,43 @@ pub(super) fn renew(lease: &str, owner: &Owner, epoch: u64, ttl_ms: u64) -> Oper
     }
 }
 
-pub(super) fn release(lease: &str, owner: &Owner, epoch: u64) -> Operation {
-    Operation::Release {
+pub(super) fn release(lease: &str, owner: &LeaseOwner, epoch: u64) -> StoreOperation {
+    StoreOperation::Release {
         lease: lease.into(),
         owner: owner.clone(),
         epoch,
     }
 }
 
-/// Acquires what must be granted.
-pub(super) async fn granted(store: &dyn Store, lease: &str, owner: &Owner, ttl_ms: u64) -> Grant {
-    match one(store, acquire(lease, owner, ttl_ms)).await {
-        Answer::Granted(grant) => grant,
+/// Acquires a lease, panicking if it is not granted.
+pub(super) async fn acquire_ok(
+    store: &dyn Store,
+    lease: &str,
+    owner: &LeaseOwner,
+    ttl_ms: u64,
+) -> LeaseGrant {
+    match submit_one(store, acquire(lease, owner, ttl_ms)).await {
+        OperationOutcome::Granted(grant) => grant,
         other => panic!("not granted: {other:?}"),
     }
 }
 
-pub(super) fn is_stale(answer: &Answer) -> bool {
-    matches!(answer, Answer::Refused(Refusal::Stale { .. }))
+pub(super) fn is_stale(response: &OperationOutcome) -> bool {
+    matches!(
+        response,
+        OperationOutcome::Refused(OperationRejection::Stale { .. })
+    )
 }
 
-pub(super) fn is_held(answer: &Answer) -> bool {
-    matches!(answer, Answer::Refused(Refusal::Held(_)))
+pub(super) fn is_held(response: &OperationOutcome) -> bool {
+    matches!(
+        response,
+        OperationOutcome::Refused(OperationRejection::Held(_))
+    )
 }
 
-pub(super) fn entry(user: &str, action: &str, id: &str) -> EntryDraft {
-    EntryDraft {
+pub(super) fn entry(user: &str, action: &str, id: &str) -> AuditEntryDraft {
+    AuditEntryDraft {
         user: user.into(),
         action: action.into(),
         entity_kind: "workflow".into(),
@@ -180,16 +196,22 @@ pub(super) fn entry(user: &str, action: &str, id: &str) -> EntryDraft {
     }
 }
 
-pub(super) async fn ids(store: &dyn Store, range: &Range) -> Vec<ByteString> {
-    let objects = store.list(range, Read::Latest).await.expect("list");
+pub(super) async fn ids(store: &dyn Store, range: &ObjectRange) -> Vec<ByteString> {
+    let objects = store
+        .list(range, ReadConsistency::Latest)
+        .await
+        .expect("list");
     objects.into_iter().map(|object| object.key.id).collect()
 }
 
-/// Tries until it is so, and fails when it takes too long.
-pub(super) async fn until<F: Future<Output = bool>>(what: &str, mut is_so: impl FnMut() -> F) {
+/// Polls the condition until it holds, panicking on timeout.
+pub(super) async fn wait_until<F: Future<Output = bool>>(
+    description: &str,
+    mut condition: impl FnMut() -> F,
+) {
     let deadline = Instant::now() + Duration::from_secs(20);
-    while !is_so().await {
-        assert!(Instant::now() < deadline, "in vain: {what}");
+    while !condition().await {
+        assert!(Instant::now() < deadline, "in vain: {description}");
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }

@@ -1,9 +1,9 @@
-//! Tests of the stores through their public interface.
+//! Integration tests for the store implementations, using only their public API.
 #![allow(clippy::unwrap_used, reason = "a failed set-up is a failed test")]
 
 mod conformance;
 mod memory;
-mod moves;
+mod migration;
 mod raft;
 mod remote;
 mod sql;

@@ -1,25 +1,25 @@
-//! The store in memory on the suite that every store passes.
+//! Runs the conformance suite against the in-memory store.
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use hermod_storage::{Memory, Store};
+use hermod_storage::{MemoryStore, Store};
 
-use crate::conformance::{self, Factory, Fixture};
+use crate::conformance::{self, FixtureFactory, StoreFixture};
 
-struct InMemory;
+struct MemoryFactory;
 
 #[async_trait]
-impl Factory for InMemory {
-    async fn make(&self) -> Box<dyn Fixture> {
-        Box::new(Kept(Arc::new(Memory::new())))
+impl FixtureFactory for MemoryFactory {
+    async fn create(&self) -> Box<dyn StoreFixture> {
+        Box::new(MemoryFixture(Arc::new(MemoryStore::new())))
     }
 }
 
-struct Kept(Arc<Memory>);
+struct MemoryFixture(Arc<MemoryStore>);
 
 #[async_trait]
-impl Fixture for Kept {
+impl StoreFixture for MemoryFixture {
     fn store(&self) -> Arc<dyn Store> {
         self.0.clone()
     }
@@ -31,5 +31,5 @@ impl Fixture for Kept {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn memory_conforms() {
-    conformance::run("memory", InMemory).await;
+    conformance::run("memory", MemoryFactory).await;
 }

@@ -1,13 +1,13 @@
-//! The Raft store, alone and in company.
+//! Tests for the Raft store, as a single node and as a cluster.
 
-mod alone;
 mod churn;
 mod cluster;
 mod conformance;
 mod kill;
-mod members;
+mod membership;
 mod network;
-mod together;
+mod single_node;
+mod three_nodes;
 mod wire;
 
 use std::{
@@ -15,24 +15,27 @@ use std::{
     time::{Duration, Instant},
 };
 
-use hermod_storage::{Raft, RaftError, RaftOptions};
-use network::Network;
+use hermod_storage::{RaftError, RaftOptions, RaftStore};
+use network::SimulatedNetwork;
 
-/// Waits until something is true, and fails after a long time.
-async fn until(what: &str, is_true: impl Fn() -> bool) {
+/// Polls the condition until it holds, panicking after a generous timeout.
+async fn wait_until(description: &str, condition: impl Fn() -> bool) {
     let deadline = Instant::now() + Duration::from_secs(30);
-    while !is_true() {
-        assert!(Instant::now() < deadline, "still waiting until {what}");
+    while !condition() {
+        assert!(
+            Instant::now() < deadline,
+            "still waiting until {description}"
+        );
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
 
-/// Opens a node. A directory whose lock is still held is waited for: by a node that was dropped, or by a process that
-/// another test starts, until it runs its own program.
-async fn open_unlocked(options: &RaftOptions) -> Result<Arc<Raft>, RaftError> {
+/// Opens a node, waiting while its directory is locked. The lock may still be held by a dropped
+/// node, or by a child process that another test has forked and that has not yet called `exec`.
+async fn open_unlocked(options: &RaftOptions) -> Result<Arc<RaftStore>, RaftError> {
     let deadline = Instant::now() + Duration::from_secs(20);
     loop {
-        match Raft::open(options.clone()).await {
+        match RaftStore::open(options.clone()).await {
             Err(RaftError::Log(_)) if Instant::now() < deadline => {
                 tokio::time::sleep(Duration::from_millis(10)).await;
             }
@@ -41,8 +44,11 @@ async fn open_unlocked(options: &RaftOptions) -> Result<Arc<Raft>, RaftError> {
     }
 }
 
-/// Opens a node and plugs it in.
-async fn open(network: &Arc<Network>, options: &RaftOptions) -> Result<Arc<Raft>, RaftError> {
+/// Opens a node and connects it to the network.
+async fn open(
+    network: &Arc<SimulatedNetwork>,
+    options: &RaftOptions,
+) -> Result<Arc<RaftStore>, RaftError> {
     let node = open_unlocked(options).await?;
     let address = options.address.as_ref().unwrap();
     network.listen(address, &node);

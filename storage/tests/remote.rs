@@ -1,4 +1,4 @@
-//! The store of another node on the suite that every store passes, and what only it has to do.
+//! Runs the conformance suite against a remote store, and tests the behavior specific to it.
 
 use std::{
     sync::{
@@ -11,35 +11,40 @@ use std::{
 use async_trait::async_trait;
 use bytes::Bytes;
 use hermod_storage::{
-    Event, Expect, Key, Kind, Memory, Range, Read, Remote, Store, StoreDesk, StoreErrorKind,
-    Transaction,
-    channel::{Call, CallError, Channel, Handler, Topic},
+    Kind, MemoryStore, ObjectKey, ObjectPrecondition, ObjectRange, ReadConsistency, RemoteStore,
+    RemoteStoreServer, Store, StoreErrorKind, StoreEvent, StoreTransaction,
+    channel::{RpcChannel, RpcError, RpcHandler, RpcRequest, RpcTopic},
 };
 
-use crate::conformance::{self, Factory, Fixture, committed, key, until};
+use crate::conformance::{self, FixtureFactory, StoreFixture, commit_ok, key, wait_until};
 
-/// Calls that arrive at once, as long as the other node is there.
-struct Within {
-    desk: Arc<StoreDesk>,
-    away: AtomicBool,
+/// An in-process channel that delivers calls immediately while the other node is up.
+struct InProcessChannel {
+    handler: Arc<RemoteStoreServer>,
+    down: AtomicBool,
 }
 
 #[async_trait]
-impl Channel for Within {
-    async fn call(&self, address: &str, call: Call, timeout: Duration) -> Result<Bytes, CallError> {
-        let (address, away) = (address.to_owned(), || self.away.load(Ordering::SeqCst));
-        let unreachable = |address| CallError::Unreachable {
+impl RpcChannel for InProcessChannel {
+    async fn call(
+        &self,
+        address: &str,
+        call: RpcRequest,
+        timeout: Duration,
+    ) -> Result<Bytes, RpcError> {
+        let (address, is_down) = (address.to_owned(), || self.down.load(Ordering::SeqCst));
+        let unreachable = |address| RpcError::Unreachable {
             address,
             reason: "it is away".to_owned(),
         };
-        if away() {
+        if is_down() {
             return Err(unreachable(address));
         }
-        let answer = tokio::time::timeout(timeout, self.desk.handle(call, timeout)).await;
-        match answer {
-            Ok(Ok(answer)) if !away() => Ok(answer),
-            Ok(Err(reason)) => Err(CallError::Refused { address, reason }),
-            Ok(Ok(_)) | Err(_) => Err(CallError::Unknown {
+        let response = tokio::time::timeout(timeout, self.handler.handle(call, timeout)).await;
+        match response {
+            Ok(Ok(response)) if !is_down() => Ok(response),
+            Ok(Err(reason)) => Err(RpcError::Refused { address, reason }),
+            Ok(Ok(_)) | Err(_) => Err(RpcError::Unknown {
                 address,
                 reason: "no answer".to_owned(),
             }),
@@ -47,97 +52,120 @@ impl Channel for Within {
     }
 }
 
-async fn open(way: &Arc<Within>) -> Arc<Remote> {
-    let call = Call {
+async fn open(channel: &Arc<InProcessChannel>) -> Arc<RemoteStore> {
+    let call = RpcRequest {
         cluster: 1,
         from: 2,
         to: 0,
-        topic: Topic::Store,
+        topic: RpcTopic::Store,
         body: Bytes::new(),
     };
-    Arc::new(Remote::open(way.clone(), "platform", call).await.unwrap())
+    Arc::new(
+        RemoteStore::open(channel.clone(), "platform", call)
+            .await
+            .unwrap(),
+    )
 }
 
-fn way(store: &Arc<Memory>, hidden: &'static [Kind]) -> Arc<Within> {
-    Arc::new(Within {
-        desk: Arc::new(StoreDesk::new(store.clone(), hidden)),
-        away: AtomicBool::new(false),
+fn channel_to(store: &Arc<MemoryStore>, hidden: &'static [Kind]) -> Arc<InProcessChannel> {
+    Arc::new(InProcessChannel {
+        handler: Arc::new(RemoteStoreServer::new(store.clone(), hidden)),
+        down: AtomicBool::new(false),
     })
 }
 
-struct Elsewhere;
+struct RemoteFactory;
 
 #[async_trait]
-impl Factory for Elsewhere {
-    async fn make(&self) -> Box<dyn Fixture> {
-        let way = way(&Arc::new(Memory::new()), &[]);
-        let store = open(&way).await;
-        Box::new(Kept { way, store })
+impl FixtureFactory for RemoteFactory {
+    async fn create(&self) -> Box<dyn StoreFixture> {
+        let channel = channel_to(&Arc::new(MemoryStore::new()), &[]);
+        let store = open(&channel).await;
+        Box::new(RemoteFixture { channel, store })
     }
 }
 
-struct Kept {
-    way: Arc<Within>,
-    store: Arc<Remote>,
+struct RemoteFixture {
+    channel: Arc<InProcessChannel>,
+    store: Arc<RemoteStore>,
 }
 
 #[async_trait]
-impl Fixture for Kept {
+impl StoreFixture for RemoteFixture {
     fn store(&self) -> Arc<dyn Store> {
         self.store.clone()
     }
 
     async fn reopen(&mut self) -> bool {
         self.store.close().await;
-        self.store = open(&self.way).await;
+        self.store = open(&self.channel).await;
         true
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_store_of_another_node_conforms() {
-    conformance::run("remote", Elsewhere).await;
+async fn remote_store_conforms() {
+    conformance::run("remote", RemoteFactory).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn while_the_platform_is_away_objects_are_read_and_nothing_is_written() {
-    let memory = Arc::new(Memory::new());
-    let way = way(&memory, &[]);
-    let store = open(&way).await;
-    committed(&*store, Transaction::new().put(key("a"), Expect::Any, "1")).await;
+async fn serves_local_reads_and_rejects_writes_while_platform_is_down() {
+    let memory = Arc::new(MemoryStore::new());
+    let channel = channel_to(&memory, &[]);
+    let store = open(&channel).await;
+    commit_ok(
+        &*store,
+        StoreTransaction::new().put(key("a"), ObjectPrecondition::Any, "1"),
+    )
+    .await;
     let mut watch = store.watch();
-    way.away.store(true, Ordering::SeqCst);
-    let read = store.get(&key("a"), Read::Local).await.unwrap();
+    channel.down.store(true, Ordering::SeqCst);
+    let read = store.get(&key("a"), ReadConsistency::Local).await.unwrap();
     assert_eq!(read.unwrap().document, "1");
-    let latest = store.get(&key("a"), Read::Latest).await.unwrap_err();
+    let latest = store
+        .get(&key("a"), ReadConsistency::Latest)
+        .await
+        .unwrap_err();
     assert_eq!(latest.kind(), StoreErrorKind::Unavailable);
     let written = store.submit(Vec::new()).await.unwrap_err();
     assert!(written.retry_after().is_some(), "{written}");
     assert!(!store.health().writable);
-    let revision = committed(&*memory, Transaction::new().put(key("b"), Expect::Any, "2")).await;
-    way.away.store(false, Ordering::SeqCst);
-    let told = watch.changed().await;
+    let revision = commit_ok(
+        &*memory,
+        StoreTransaction::new().put(key("b"), ObjectPrecondition::Any, "2"),
+    )
+    .await;
+    channel.down.store(false, Ordering::SeqCst);
+    let events = watch.changed().await;
     let key = key("b");
-    assert_eq!(told, [Event::Object { revision, key }]);
-    until("it is writable again", || async { store.health().writable }).await;
+    assert_eq!(events, [StoreEvent::Object { revision, key }]);
+    wait_until("it is writable again", || async { store.health().writable }).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn i10_people_and_their_tokens_are_not_for_workers() {
-    const PEOPLE: &[Kind] = &[Kind::User, Kind::Token];
-    let memory = Arc::new(Memory::new());
-    let put = |kind, id| Transaction::new().put(Key::new(kind, id), Expect::Any, "secret");
-    committed(&*memory, put(Kind::User, "ann")).await;
-    let store = open(&way(&memory, PEOPLE)).await;
-    committed(&*memory, put(Kind::Token, "t")).await;
-    committed(&*store, put(Kind::Source, "s")).await;
-    for kind in PEOPLE {
-        let range = Range::all(*kind);
-        assert_eq!(store.list(&range, Read::Local).await.unwrap(), []);
-        let refused = store.list(&range, Read::Latest).await.unwrap_err();
-        assert_eq!(refused.kind(), StoreErrorKind::Invalid);
-        let operation = hermod_storage::Operation::Commit(put(*kind, "bob"));
-        let refused = store.submit(vec![operation]).await.unwrap_err();
-        assert_eq!(refused.kind(), StoreErrorKind::Invalid);
+async fn i10_workers_cannot_access_users_or_tokens() {
+    const HIDDEN_KINDS: &[Kind] = &[Kind::User, Kind::Token];
+    let memory = Arc::new(MemoryStore::new());
+    let put = |kind, id| {
+        StoreTransaction::new().put(ObjectKey::new(kind, id), ObjectPrecondition::Any, "secret")
+    };
+    commit_ok(&*memory, put(Kind::User, "ann")).await;
+    let store = open(&channel_to(&memory, HIDDEN_KINDS)).await;
+    commit_ok(&*memory, put(Kind::Token, "t")).await;
+    commit_ok(&*store, put(Kind::Source, "s")).await;
+    for kind in HIDDEN_KINDS {
+        let range = ObjectRange::all(*kind);
+        assert_eq!(
+            store.list(&range, ReadConsistency::Local).await.unwrap(),
+            []
+        );
+        let error = store
+            .list(&range, ReadConsistency::Latest)
+            .await
+            .unwrap_err();
+        assert_eq!(error.kind(), StoreErrorKind::Invalid);
+        let operation = hermod_storage::StoreOperation::Commit(put(*kind, "bob"));
+        let error = store.submit(vec![operation]).await.unwrap_err();
+        assert_eq!(error.kind(), StoreErrorKind::Invalid);
     }
 }

@@ -1,39 +1,39 @@
-//! The store in a database of PostgreSQL and of MariaDB.
+//! Tests for the SQL store on PostgreSQL and MariaDB.
 
 mod kills;
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use hermod_storage::{Dialect, Sql, SqlError, Store};
-use hermod_testkit::{Database, Databases, MariaDb, Postgres};
+use hermod_storage::{SqlOpenError, SqlStore, SqlStoreDialect, Store};
+use hermod_testkit::{DatabaseServer, MariaDbTestServer, PostgresTestServer, ScopedTestDatabase};
 
-use crate::conformance::{self, Factory, Fixture};
+use crate::conformance::{self, FixtureFactory, StoreFixture};
 
-/// Makes databases on a server that all tests share.
-struct OnServer<S: 'static> {
-    dialect: Dialect,
+/// Creates databases on a server shared by all tests.
+struct SqlFactory<S: 'static> {
+    dialect: SqlStoreDialect,
     server: &'static S,
 }
 
-struct Kept<S: Databases + 'static> {
-    dialect: Dialect,
-    database: Database<'static, S>,
-    store: Arc<Sql>,
+struct SqlFixture<S: DatabaseServer + 'static> {
+    dialect: SqlStoreDialect,
+    database: ScopedTestDatabase<'static, S>,
+    store: Arc<SqlStore>,
 }
 
-async fn open(dialect: Dialect, address: &str) -> Arc<Sql> {
-    Arc::new(Sql::open(dialect, address, true).await.unwrap())
+async fn open(dialect: SqlStoreDialect, address: &str) -> Arc<SqlStore> {
+    Arc::new(SqlStore::open(dialect, address, true).await.unwrap())
 }
 
 macro_rules! on_server {
     ($server:ty) => {
         #[async_trait]
-        impl Factory for OnServer<$server> {
-            async fn make(&self) -> Box<dyn Fixture> {
+        impl FixtureFactory for SqlFactory<$server> {
+            async fn create(&self) -> Box<dyn StoreFixture> {
                 let database = self.server.database();
                 let store = open(self.dialect, &database.url()).await;
-                Box::new(Kept {
+                Box::new(SqlFixture {
                     dialect: self.dialect,
                     database,
                     store,
@@ -43,11 +43,11 @@ macro_rules! on_server {
     };
 }
 
-on_server!(Postgres);
-on_server!(MariaDb);
+on_server!(PostgresTestServer);
+on_server!(MariaDbTestServer);
 
 #[async_trait]
-impl<S: Databases + Sync + 'static> Fixture for Kept<S> {
+impl<S: DatabaseServer + Sync + 'static> StoreFixture for SqlFixture<S> {
     fn store(&self) -> Arc<dyn Store> {
         self.store.clone()
     }
@@ -61,27 +61,30 @@ impl<S: Databases + Sync + 'static> Fixture for Kept<S> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn postgres_conforms() {
-    let server = Postgres::shared();
-    let dialect = Dialect::Postgres;
-    conformance::run("postgres", OnServer { dialect, server }).await;
+    let server = PostgresTestServer::shared();
+    let dialect = SqlStoreDialect::Postgres;
+    conformance::run("postgres", SqlFactory { dialect, server }).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn mariadb_conforms() {
-    let server = MariaDb::shared();
-    let dialect = Dialect::MySql;
-    conformance::run("mariadb", OnServer { dialect, server }).await;
+    let server = MariaDbTestServer::shared();
+    let dialect = SqlStoreDialect::MySql;
+    conformance::run("mariadb", SqlFactory { dialect, server }).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nodes_that_start_at_once_on_an_empty_database_find_one_store() {
-    let (postgres, mariadb) = (Postgres::shared().database(), MariaDb::shared().database());
+async fn concurrent_starts_on_empty_database_create_one_store() {
+    let (postgres, mariadb) = (
+        PostgresTestServer::shared().database(),
+        MariaDbTestServer::shared().database(),
+    );
     for (dialect, address) in [
-        (Dialect::Postgres, postgres.url()),
-        (Dialect::MySql, mariadb.url()),
+        (SqlStoreDialect::Postgres, postgres.url()),
+        (SqlStoreDialect::MySql, mariadb.url()),
     ] {
-        let missing = Sql::open(dialect, &address, false).await.unwrap_err();
-        assert!(matches!(missing, SqlError::Missing), "{missing}");
+        let missing = SqlStore::open(dialect, &address, false).await.unwrap_err();
+        assert!(matches!(missing, SqlOpenError::Missing), "{missing}");
         let opened = (0..6).map(|_| open(dialect, &address));
         let opened = futures_util::future::join_all(opened).await;
         let new = opened.iter().filter(|store| store.is_new()).count();
@@ -94,15 +97,18 @@ async fn nodes_that_start_at_once_on_an_empty_database_find_one_store() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_server_that_is_not_there_and_a_wrong_database_are_told_apart() {
-    let nobody = "postgres://a:secret@127.0.0.1:1/hermod";
-    let away = Sql::open(Dialect::Postgres, nobody, true).await;
-    let away = away.unwrap_err().to_string();
-    assert!(away.contains("does not answer"), "{away}");
-    let database = Postgres::shared().database();
+async fn distinguishes_unreachable_server_from_missing_database() {
+    let closed_port_url = "postgres://a:secret@127.0.0.1:1/hermod";
+    let unreachable = SqlStore::open(SqlStoreDialect::Postgres, closed_port_url, true).await;
+    let unreachable = unreachable.unwrap_err().to_string();
+    assert!(unreachable.contains("does not answer"), "{unreachable}");
+    let database = PostgresTestServer::shared().database();
     let address = database.url().replace(database.name(), "nowhere");
-    let wrong = Sql::open(Dialect::Postgres, &address, true).await;
-    let wrong = wrong.unwrap_err().to_string();
-    assert!(wrong.contains("\"nowhere\" does not exist"), "{wrong}");
-    assert!(!format!("{away}{wrong}").contains("secret"));
+    let wrong_database = SqlStore::open(SqlStoreDialect::Postgres, &address, true).await;
+    let wrong_database = wrong_database.unwrap_err().to_string();
+    assert!(
+        wrong_database.contains("\"nowhere\" does not exist"),
+        "{wrong_database}"
+    );
+    assert!(!format!("{unreachable}{wrong_database}").contains("secret"));
 }

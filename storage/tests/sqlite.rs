@@ -1,34 +1,34 @@
-//! The store in a SQLite file.
+//! Tests for the SQLite store.
 
 mod files;
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
-use hermod_storage::{Sqlite, SqliteOptions, Store};
+use hermod_storage::{SqliteStore, SqliteStoreOptions, Store};
 use tempfile::TempDir;
 
-use crate::conformance::{self, Factory, Fixture};
+use crate::conformance::{self, FixtureFactory, StoreFixture};
 
-struct InFile;
+struct SqliteFactory;
 
 #[async_trait]
-impl Factory for InFile {
-    async fn make(&self) -> Box<dyn Fixture> {
+impl FixtureFactory for SqliteFactory {
+    async fn create(&self) -> Box<dyn StoreFixture> {
         let directory = TempDir::new().unwrap();
         let path = directory.path().join("hermod.db");
         let store = open(&path).await;
-        Box::new(Kept { directory, store })
+        Box::new(SqliteFixture { directory, store })
     }
 }
 
-struct Kept {
+struct SqliteFixture {
     directory: TempDir,
-    store: Arc<Sqlite>,
+    store: Arc<SqliteStore>,
 }
 
 #[async_trait]
-impl Fixture for Kept {
+impl StoreFixture for SqliteFixture {
     fn store(&self) -> Arc<dyn Store> {
         self.store.clone()
     }
@@ -42,14 +42,14 @@ impl Fixture for Kept {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn sqlite_conforms() {
-    conformance::run("sqlite", InFile).await;
+    conformance::run("sqlite", SqliteFactory).await;
 }
 
-/// Opens a store that does not wait long.
-async fn open(path: &PathBuf) -> Arc<Sqlite> {
-    let options = SqliteOptions {
+/// Opens a store with a short busy timeout.
+async fn open(path: &PathBuf) -> Arc<SqliteStore> {
+    let options = SqliteStoreOptions {
         busy_timeout: Duration::from_secs(10),
-        ..SqliteOptions::new(path)
+        ..SqliteStoreOptions::new(path)
     };
-    Arc::new(Sqlite::open(options).await.unwrap())
+    Arc::new(SqliteStore::open(options).await.unwrap())
 }

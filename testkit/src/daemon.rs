@@ -1,4 +1,4 @@
-//! A server's process with its folder; both go with their value, and with the process of the tests.
+//! A server process and its directory. Both are cleaned up on drop, or when the test process dies.
 
 use std::{
     fs,
@@ -13,13 +13,14 @@ use tempfile::TempDir;
 
 use crate::{process, wait_until};
 
-/// How long a server may take to start, or to end. One that fails says so earlier; one on a machine with much to do needs a while.
-pub(crate) const WITHIN: Duration = Duration::from_mins(5);
+/// How long a server may take to start or stop. A failing server exits sooner; the generous limit
+/// is for heavily loaded machines.
+pub(crate) const START_STOP_TIMEOUT: Duration = Duration::from_mins(5);
 
-/// Ends the server and removes its files once its standard input closes, so that nothing is left behind even
-/// when the test process is killed. `$1` is the folder, `$2` the signal that ends the server.
+/// Stops the server and removes its files once stdin closes, so nothing is left behind even if the
+/// test process is killed. `$1` is the directory and `$2` is the signal that stops the server.
 ///
-/// Its waiting is bounded, for in a container nobody may bury a process without a parent.
+/// The wait is bounded because a container may have no init process to reap orphans.
 const WATCHDOG: &str = r#"cat >/dev/null
 pid=$(cat "$1/pid" 2>/dev/null)
 [ -n "$pid" ] && kill "-$2" "$pid" 2>/dev/null
@@ -28,103 +29,110 @@ i=0; while [ -n "$pid" ] && kill -0 "$pid" 2>/dev/null && [ $i -lt 100 ]; do
 sleep 0.1; i=$((i+1)); done
 rm -rf "$1""#;
 
-/// The server writes its own number down before it becomes the server: a test process that is killed in
-/// between leaves nothing that the watchdog does not know.
+/// Writes the PID file before executing the server, so the watchdog knows the process even if the
+/// test is killed in between.
 const LAUNCH: &str = r#"echo $$ >pid && exec "$@""#;
 
-/// What has to be known of a server to run it.
-pub(crate) struct Program {
-    /// What people call it.
+/// Describes how to run a server.
+pub(crate) struct ServerProgram {
+    /// Display name.
     pub(crate) title: &'static str,
-    /// The user that it runs as where the tests run as root, if it refuses to run as that.
+    /// The user to run as when the tests run as root and the server refuses to.
     pub(crate) user: Option<&'static str>,
-    /// Debian's package of it.
+    /// The Debian package that provides the server.
     pub(crate) package: &'static str,
-    /// The signal that ends it at once and lets it give back what it holds of the system.
-    pub(crate) end: &'static str,
+    /// The signal that stops the server immediately while still letting it release system
+    /// resources.
+    pub(crate) stop_signal: &'static str,
 }
 
-impl Program {
-    /// Finds the folder that holds a program: the first of `places`, else of `PATH`.
+impl ServerProgram {
+    /// Returns the directory that contains the binary `name`, searching the given directories first
+    /// and then `PATH`.
     ///
     /// # Panics
-    /// If there is none; the message names the package.
-    pub(crate) fn find(&self, name: &str, places: impl IntoIterator<Item = PathBuf>) -> PathBuf {
+    /// If it is not found. The message names the package.
+    pub(crate) fn find(
+        &self,
+        name: &str,
+        search_dirs: impl IntoIterator<Item = PathBuf>,
+    ) -> PathBuf {
         let path = std::env::var_os("PATH").unwrap_or_default();
-        let mut all = places.into_iter().chain(std::env::split_paths(&path));
-        let found = all.find(|bin| bin.join(name).exists());
-        found.unwrap_or_else(|| panic!("{}", self.missing()))
+        let mut candidates = search_dirs.into_iter().chain(std::env::split_paths(&path));
+        let found = candidates.find(|bin| bin.join(name).exists());
+        found.unwrap_or_else(|| panic!("{}", self.not_installed_message()))
     }
 
-    fn missing(&self) -> String {
+    fn not_installed_message(&self) -> String {
         format!(
             "{} is not installed; on Debian: apt-get install {}",
             self.title, self.package
         )
     }
 
-    /// Returns the ids of the server's user and group, if it has to be another than that of the tests.
+    /// Returns the server's user and group IDs, if they must differ from those of the tests.
     fn owner(&self) -> Option<(u32, u32)> {
         let name = self.user.filter(|_| process::is_root())?;
-        Some(process::user(name).unwrap_or_else(|| panic!("{}", self.missing())))
+        Some(process::user(name).unwrap_or_else(|| panic!("{}", self.not_installed_message())))
     }
 }
 
-pub(crate) struct Daemon {
-    program: &'static Program,
-    folder: TempDir,
+pub(crate) struct ServerDaemon {
+    program: &'static ServerProgram,
+    dir: TempDir,
     owner: Option<(u32, u32)>,
     server: Option<Child>,
     watchdog: Child,
 }
 
-impl Daemon {
-    /// Makes the folder, and starts nothing yet.
-    pub(crate) fn new(program: &'static Program) -> Self {
-        let folder = tempfile::Builder::new()
+impl ServerDaemon {
+    /// Creates the directory without starting the server.
+    pub(crate) fn new(program: &'static ServerProgram) -> Self {
+        let directory = tempfile::Builder::new()
             .prefix(&format!("hermod-{}-", program.title.to_lowercase()))
             .tempdir()
-            .expect("a temporary folder can be made");
+            .expect("failed to create a temporary directory");
         let watchdog = Command::new("sh")
             .args(["-c", WATCHDOG, "watchdog"])
-            .arg(folder.path())
-            .arg(program.end)
+            .arg(directory.path())
+            .arg(program.stop_signal)
             .stdin(Stdio::piped())
             .stdout(Stdio::null())
             .stderr(Stdio::null())
             .process_group(0)
             .spawn()
-            .expect("`sh` can be run");
+            .expect("failed to run `sh`");
         let daemon = Self {
             program,
-            folder,
+            dir: directory,
             owner: program.owner(),
             server: None,
             watchdog,
         };
-        daemon.give(daemon.folder());
+        daemon.chown_to_server(daemon.dir());
         daemon
     }
 
-    /// Returns the folder of the server's own.
-    pub(crate) fn folder(&self) -> &Path {
-        self.folder.path()
+    /// Returns the server's directory.
+    pub(crate) fn dir(&self) -> &Path {
+        self.dir.path()
     }
 
-    /// Gives a file to the user that the server runs as.
-    pub(crate) fn give(&self, path: &Path) {
+    /// Transfers ownership of a file to the server's user.
+    pub(crate) fn chown_to_server(&self, path: &Path) {
         if let Some((user, group)) = self.owner {
-            chown(path, Some(user), Some(group)).expect("root may give a file away");
+            chown(path, Some(user), Some(group)).expect("failed to change the file's owner");
         }
     }
 
-    /// Returns a command that runs in the folder, as the server's user.
+    /// Returns a command that runs in the server's directory, as the server's user.
     pub(crate) fn command(&self, program: impl AsRef<std::ffi::OsStr>) -> Command {
         let mut command = Command::new(program);
-        // MariaDB, when it starts, removes the temporary tables of every server that shares the place for them.
+        // On startup, MariaDB deletes the temporary tables of every server that shares its
+        // temporary directory.
         command
-            .current_dir(self.folder())
-            .env("TMPDIR", self.folder())
+            .current_dir(self.dir())
+            .env("TMPDIR", self.dir())
             .process_group(0);
         if let Some((user, group)) = self.owner {
             command.uid(user).gid(group);
@@ -139,13 +147,15 @@ impl Daemon {
         arguments: &[String],
         mut ready: impl FnMut() -> bool,
     ) {
-        let log = self.folder().join("server.log");
+        let log = self.dir().join("server.log");
         let out = fs::OpenOptions::new()
             .create(true)
             .append(true)
             .open(&log)
-            .expect("the log can be opened");
-        let errors = out.try_clone().expect("an open file can be shared");
+            .expect("failed to open the server log");
+        let errors = out
+            .try_clone()
+            .expect("failed to duplicate the log file handle");
         let mut server = self
             .command("sh")
             .args(["-c", LAUNCH, "launch"])
@@ -155,17 +165,22 @@ impl Daemon {
             .stdout(out)
             .stderr(errors)
             .spawn()
-            .expect("`sh` can be run");
+            .expect("failed to run `sh`");
         let title = self.program.title;
         let failure = || {
             let text = fs::read(&log).unwrap_or_default();
-            format!("{title} does not start: {}", String::from_utf8_lossy(&text))
+            format!(
+                "{title} failed to start: {}",
+                String::from_utf8_lossy(&text)
+            )
         };
         wait_until(
-            WITHIN,
+            START_STOP_TIMEOUT,
             || {
-                let ended = server.try_wait().expect("the server is a child of ours");
-                assert!(ended.is_none(), "{}", failure());
+                let exit_status = server
+                    .try_wait()
+                    .expect("failed to poll the server process");
+                assert!(exit_status.is_none(), "{}", failure());
                 ready()
             },
             failure,
@@ -173,21 +188,27 @@ impl Daemon {
         self.server = Some(server);
     }
 
-    /// Kills the server and all of its children with SIGKILL, as a crash would.
+    /// Kills the server and all its children with SIGKILL, simulating a crash.
     pub(crate) fn kill(&mut self) {
         let Some(mut server) = self.server.take() else {
             return;
         };
-        // Stopped first, so that it cannot replace a child between the listing and the kill.
+        // Suspend the server first, so that it cannot respawn a child between the listing and the
+        // kill.
         process::signal("STOP", &[server.id()]);
         let mut processes = process::children(server.id());
         processes.push(server.id());
         process::signal("KILL", &processes);
-        self.bury(&mut server);
+        self.reap(&mut server);
         wait_until(
-            WITHIN,
+            START_STOP_TIMEOUT,
             || processes.iter().all(|id| !process::is_running(*id)),
-            || format!("killed processes of {} do not end", self.program.title),
+            || {
+                format!(
+                    "{} processes are still running after SIGKILL",
+                    self.program.title
+                )
+            },
         );
     }
 
@@ -198,30 +219,35 @@ impl Daemon {
         }
     }
 
-    /// Ends the server as its administrator would, and waits until it has.
-    pub(crate) fn end(&mut self) {
+    /// Stops the server gracefully and waits for it to exit.
+    pub(crate) fn stop(&mut self) {
         self.signal("TERM");
         if let Some(mut server) = self.server.take() {
-            self.bury(&mut server);
+            self.reap(&mut server);
         }
     }
 
-    /// Its number may be another's soon, which the watchdog must not end.
-    fn bury(&self, server: &mut Child) {
-        server.wait().expect("the server was a child of ours");
-        fs::remove_file(self.folder().join("pid")).ok();
+    /// Reaps the server and removes its PID file, so that the watchdog cannot kill another process
+    /// that reuses the PID.
+    fn reap(&self, server: &mut Child) {
+        server
+            .wait()
+            .expect("failed to wait for the server process");
+        fs::remove_file(self.dir().join("pid")).ok();
     }
 }
 
-/// Returns whether somebody takes connections at a port of 127.0.0.1. A server opens its ports one after the other, and is ready
-/// when it listens at all of them.
-pub(crate) fn listens(port: u16) -> bool {
+/// Returns whether a port on 127.0.0.1 accepts connections. A server opens its ports one by one and
+/// is ready only when all are open.
+pub(crate) fn is_listening(port: u16) -> bool {
     TcpStream::connect(("127.0.0.1", port)).is_ok()
 }
 
-/// Runs a command that prepares a server's folder, to its end.
-pub(crate) fn prepare(command: &mut Command) {
-    let output = command.output().expect("the server's programs can be run");
+/// Runs a command that initializes a server's directory to completion.
+pub(crate) fn run_setup_command(command: &mut Command) {
+    let output = command
+        .output()
+        .expect("failed to run the server's setup command");
     let (out, errors) = (
         String::from_utf8_lossy(&output.stdout),
         String::from_utf8_lossy(&output.stderr),
@@ -230,11 +256,11 @@ pub(crate) fn prepare(command: &mut Command) {
     assert!(output.status.success(), "{name}: {out}{errors}");
 }
 
-impl Drop for Daemon {
+impl Drop for ServerDaemon {
     fn drop(&mut self) {
         if let Some(mut server) = self.server.take() {
-            process::signal(self.program.end, &[server.id()]);
-            self.bury(&mut server);
+            process::signal(self.program.stop_signal, &[server.id()]);
+            self.reap(&mut server);
         }
         drop(self.watchdog.stdin.take());
         self.watchdog.wait().ok();

@@ -1,35 +1,36 @@
-//! Databases that tests do not share on a server that they do.
+//! Per-test databases on a shared server.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 
-/// A server that keeps databases apart.
-pub trait Databases {
-    /// Returns the address of a database.
+/// A server that hosts multiple isolated databases.
+pub trait DatabaseServer {
+    /// Returns the URL of a database.
     fn address(&self, database: &str) -> String;
 
-    /// Runs SQL in a database with the server's own client, an independent one, and returns the rows.
+    /// Runs SQL in a database with the server's native client, which is independent of Hermod, and
+    /// returns the rows.
     ///
     /// # Errors
-    /// What the client says of an SQL that fails.
+    /// The client's error output if the SQL fails.
     fn run(&self, database: &str, sql: &str) -> Result<String, String>;
 
-    /// Makes a database.
+    /// Creates a database.
     ///
     /// # Panics
-    /// If the server refuses it.
+    /// If the server rejects the request.
     fn create(&self, database: &str);
 
-    /// Ends what is connected to a database, and drops it as far as that goes.
+    /// Terminates a database's connections and drops it, on a best-effort basis.
     fn remove(&self, database: &str);
 }
 
-/// A database of a test's own, which is dropped with its value.
-pub struct Database<'a, S: Databases> {
+/// A database owned by one test and dropped together with this value.
+pub struct ScopedTestDatabase<'a, S: DatabaseServer> {
     server: &'a S,
     name: String,
 }
 
-impl<'a, S: Databases> Database<'a, S> {
+impl<'a, S: DatabaseServer> ScopedTestDatabase<'a, S> {
     pub(crate) fn new(server: &'a S) -> Self {
         static COUNT: AtomicU32 = AtomicU32::new(1);
         let name = format!("test_{}", COUNT.fetch_add(1, Ordering::Relaxed));
@@ -37,27 +38,27 @@ impl<'a, S: Databases> Database<'a, S> {
         Self { server, name }
     }
 
-    /// Returns its name.
+    /// Returns the database name.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// Returns its address.
+    /// Returns the database URL.
     pub fn url(&self) -> String {
         self.server.address(&self.name)
     }
 
-    /// Runs SQL in it with the server's own client, and returns the rows.
+    /// Runs SQL with the server's native client and returns the rows.
     ///
     /// # Panics
     /// If the SQL fails.
     pub fn sql(&self, sql: &str) -> String {
-        let answer = self.server.run(&self.name, sql);
-        answer.unwrap_or_else(|error| panic!("{error}"))
+        let result = self.server.run(&self.name, sql);
+        result.unwrap_or_else(|error| panic!("{error}"))
     }
 }
 
-impl<S: Databases> Drop for Database<'_, S> {
+impl<S: DatabaseServer> Drop for ScopedTestDatabase<'_, S> {
     fn drop(&mut self) {
         self.server.remove(&self.name);
     }

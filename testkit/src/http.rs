@@ -1,4 +1,4 @@
-//! A scripted HTTP/1.1 server: it records what it is asked and answers what the test says.
+//! A scripted HTTP/1.1 server that records requests and responds as the test directs.
 
 use std::{
     collections::VecDeque,
@@ -17,28 +17,28 @@ use tokio::{
 
 use crate::{free_port, wait_until};
 
-/// Longest request that is read.
+/// Maximum request size.
 const REQUEST_BYTES_MAX: usize = 64 << 20;
 
-/// One request as it came.
+/// A request as it was received.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Seen {
-    /// Method.
+pub struct RecordedHttpRequest {
+    /// The request method.
     pub method: String,
     /// Path and query.
     pub target: String,
-    /// Headers in order; names in lower case.
+    /// Headers in the order received, with lowercase names.
     pub headers: Vec<(String, String)>,
-    /// Body.
+    /// The request body.
     pub body: Vec<u8>,
 }
 
-impl Seen {
+impl RecordedHttpRequest {
     /// Returns the value of a header by its lower-case name.
     pub fn header(&self, name: &str) -> Option<&str> {
         self.headers
             .iter()
-            .find(|(known, _)| known == name)
+            .find(|(key, _)| key == name)
             .map(|(_, value)| value.as_str())
     }
 
@@ -48,26 +48,26 @@ impl Seen {
     }
 }
 
-/// What the server does with one request.
+/// How the server handles one request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Answer {
-    /// Answers with a status, headers and a body.
+pub enum MockHttpAction {
+    /// Responds with a status, headers and a body.
     Reply {
         /// Status code.
         status: u16,
-        /// Headers beside `Content-Length`.
+        /// Headers other than `Content-Length`.
         headers: Vec<(String, String)>,
-        /// Body.
+        /// The response body.
         body: Vec<u8>,
     },
-    /// Reads the request and never answers.
+    /// Reads the request and never responds.
     Hang,
-    /// Reads the request and closes the connection without an answer.
+    /// Reads the request and closes the connection without responding.
     Close,
 }
 
-impl Answer {
-    /// An answer with a status and nothing else.
+impl MockHttpAction {
+    /// Creates a response with only a status code.
     pub fn status(status: u16) -> Self {
         Self::Reply {
             status,
@@ -95,39 +95,41 @@ impl Answer {
     }
 }
 
-type Decide = dyn FnMut(&Seen) -> Answer + Send;
+type MockHttpResponder = dyn FnMut(&RecordedHttpRequest) -> MockHttpAction + Send;
 
-struct Script {
-    seen: Vec<Seen>,
-    queue: VecDeque<Answer>,
-    otherwise: Box<Decide>,
+struct MockHttpScript {
+    requests: Vec<RecordedHttpRequest>,
+    queue: VecDeque<MockHttpAction>,
+    fallback: Box<MockHttpResponder>,
 }
 
-/// The server; it listens on a thread of its own until it is killed or dropped.
-pub struct Http {
+/// A mock HTTP server. It listens on its own thread until it is killed or dropped.
+pub struct MockHttpServer {
     port: u16,
-    script: Arc<Mutex<Script>>,
+    script: Arc<Mutex<MockHttpScript>>,
     running: Option<(oneshot::Sender<()>, JoinHandle<()>)>,
 }
 
-impl Http {
-    /// Starts a server that answers 200 to everything, until told otherwise.
+impl MockHttpServer {
+    /// Starts a server that responds with 200 unless scripted otherwise.
     ///
     /// # Panics
-    /// If no port can be had.
+    /// If no port is available.
     pub fn start() -> Self {
-        Self::start_with(|_| Answer::status(200))
+        Self::start_with(|_| MockHttpAction::status(200))
     }
 
-    /// Starts a server whose answers come from a function of the request.
+    /// Starts a server that computes each response from the request.
     ///
     /// # Panics
-    /// If no port can be had.
-    pub fn start_with(decide: impl FnMut(&Seen) -> Answer + Send + 'static) -> Self {
-        let script = Script {
-            seen: Vec::new(),
+    /// If no port is available.
+    pub fn start_with(
+        respond: impl FnMut(&RecordedHttpRequest) -> MockHttpAction + Send + 'static,
+    ) -> Self {
+        let script = MockHttpScript {
+            requests: Vec::new(),
             queue: VecDeque::new(),
-            otherwise: Box::new(decide),
+            fallback: Box::new(respond),
         };
         let mut server = Self {
             port: free_port(),
@@ -148,28 +150,29 @@ impl Http {
         self.port
     }
 
-    /// Puts answers in line; they are used up, in order, before the server's own function is asked.
-    pub fn script(&self, answers: impl IntoIterator<Item = Answer>) {
-        lock(&self.script).queue.extend(answers);
+    /// Queues responses. They are used in order before the server falls back to its response
+    /// function.
+    pub fn script(&self, actions: impl IntoIterator<Item = MockHttpAction>) {
+        lock(&self.script).queue.extend(actions);
     }
 
-    /// Returns every request so far; those of killed servers too.
-    pub fn seen(&self) -> Vec<Seen> {
-        lock(&self.script).seen.clone()
+    /// Returns all requests so far, including those received before a restart.
+    pub fn seen(&self) -> Vec<RecordedHttpRequest> {
+        lock(&self.script).requests.clone()
     }
 
     /// Closes the port and every connection at once.
     pub fn kill(&mut self) {
         if let Some((stop, thread)) = self.running.take() {
             drop(stop);
-            thread.join().expect("the server's thread does not panic");
+            thread.join().expect("the server thread panicked");
         }
     }
 
     /// Listens again on the same port.
     ///
     /// # Panics
-    /// If the port was taken by somebody else meanwhile.
+    /// If another process has taken the port in the meantime.
     pub fn restart(&mut self) {
         self.kill();
         let mut bound = None;
@@ -179,23 +182,23 @@ impl Http {
                 bound = listen(self.port).ok();
                 bound.is_some()
             },
-            || format!("port {} cannot be bound", self.port),
+            || format!("failed to bind port {}", self.port),
         );
         let (stop, stopped) = oneshot::channel();
         let script = Arc::clone(&self.script);
-        let listener = bound.expect("waited for it");
+        let listener = bound.expect("the listener was bound above");
         let thread = std::thread::spawn(move || serve_until(stopped, listener, &script));
         self.running = Some((stop, thread));
     }
 }
 
-impl Drop for Http {
+impl Drop for MockHttpServer {
     fn drop(&mut self) {
         self.kill();
     }
 }
 
-fn lock(script: &Mutex<Script>) -> MutexGuard<'_, Script> {
+fn lock(script: &Mutex<MockHttpScript>) -> MutexGuard<'_, MockHttpScript> {
     script.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -209,12 +212,12 @@ fn listen(port: u16) -> io::Result<std::net::TcpListener> {
 fn serve_until(
     mut stopped: oneshot::Receiver<()>,
     listener: std::net::TcpListener,
-    script: &Arc<Mutex<Script>>,
+    script: &Arc<Mutex<MockHttpScript>>,
 ) {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
-        .expect("a runtime can be built");
+        .expect("failed to build the runtime");
     runtime.block_on(async {
         let listener = TcpListener::from_std(listener).expect("the listener is non-blocking");
         let mut connections = JoinSet::new();
@@ -224,7 +227,7 @@ fn serve_until(
                 accepted = listener.accept() => {
                     if let Ok((stream, _)) = accepted {
                         let script = Arc::clone(script);
-                        connections.spawn(async move { converse(stream, &script).await.ok() });
+                        connections.spawn(async move { serve_connection(stream, &script).await.ok() });
                     }
                 }
                 Some(_) = connections.join_next() => {}
@@ -234,25 +237,25 @@ fn serve_until(
     });
 }
 
-/// Serves one connection until the client closes it, or the script does.
-async fn converse(mut stream: TcpStream, script: &Mutex<Script>) -> io::Result<()> {
+/// Serves one connection until the client or the script closes it.
+async fn serve_connection(mut stream: TcpStream, script: &Mutex<MockHttpScript>) -> io::Result<()> {
     let mut buffer = Vec::new();
-    while let Some(seen) = read_request(&mut stream, &mut buffer).await? {
-        let is_head = seen.method == "HEAD";
-        let answer = {
+    while let Some(request) = read_request(&mut stream, &mut buffer).await? {
+        let is_head = request.method == "HEAD";
+        let action = {
             let mut script = lock(script);
             let script = &mut *script;
-            let answer = script
+            let action = script
                 .queue
                 .pop_front()
-                .unwrap_or_else(|| (script.otherwise)(&seen));
-            script.seen.push(seen);
-            answer
+                .unwrap_or_else(|| (script.fallback)(&request));
+            script.requests.push(request);
+            action
         };
-        match answer {
-            Answer::Hang => std::future::pending::<()>().await,
-            Answer::Close => return Ok(()),
-            Answer::Reply {
+        match action {
+            MockHttpAction::Hang => std::future::pending::<()>().await,
+            MockHttpAction::Close => return Ok(()),
+            MockHttpAction::Reply {
                 status,
                 headers,
                 body,
@@ -281,8 +284,11 @@ fn reply_head(status: u16, headers: &[(String, String)], length: usize) -> Strin
     text
 }
 
-/// Reads one request; `None` once the client has closed the connection between two of them.
-async fn read_request(stream: &mut TcpStream, buffer: &mut Vec<u8>) -> io::Result<Option<Seen>> {
+/// Reads one request. Returns `None` if the client closed the connection between requests.
+async fn read_request(
+    stream: &mut TcpStream,
+    buffer: &mut Vec<u8>,
+) -> io::Result<Option<RecordedHttpRequest>> {
     let end = loop {
         if let Some(at) = find(buffer, b"\r\n\r\n") {
             break at;
@@ -295,7 +301,7 @@ async fn read_request(stream: &mut TcpStream, buffer: &mut Vec<u8>) -> io::Resul
     buffer.drain(..end + 4);
     let mut lines = head.split("\r\n");
     let mut first = lines.next().unwrap_or_default().split(' ');
-    let mut seen = Seen {
+    let mut request = RecordedHttpRequest {
         method: first.next().unwrap_or_default().to_owned(),
         target: first.next().unwrap_or_default().to_owned(),
         headers: lines
@@ -304,10 +310,10 @@ async fn read_request(stream: &mut TcpStream, buffer: &mut Vec<u8>) -> io::Resul
             .collect(),
         body: Vec::new(),
     };
-    if seen.header("transfer-encoding").is_some() {
-        return Err(io::Error::other("chunked requests are not served"));
+    if request.header("transfer-encoding").is_some() {
+        return Err(io::Error::other("chunked requests are not supported"));
     }
-    let length = seen
+    let length = request
         .header("content-length")
         .and_then(|text| text.parse().ok())
         .unwrap_or(0);
@@ -316,8 +322,8 @@ async fn read_request(stream: &mut TcpStream, buffer: &mut Vec<u8>) -> io::Resul
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
     }
-    seen.body = buffer.drain(..length).collect();
-    Ok(Some(seen))
+    request.body = buffer.drain(..length).collect();
+    Ok(Some(request))
 }
 
 async fn fill(stream: &mut TcpStream, buffer: &mut Vec<u8>) -> io::Result<usize> {

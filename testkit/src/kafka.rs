@@ -1,4 +1,4 @@
-//! An Apache Kafka, with its own client beside it.
+//! An Apache Kafka broker, together with Kafka's Java client.
 
 mod client;
 
@@ -11,32 +11,32 @@ use std::{
 };
 
 use crate::{
-    daemon::{Daemon, Program, listens, prepare},
+    daemon::{ServerDaemon, ServerProgram, is_listening, run_setup_command},
     free_port,
 };
 
-use client::Client;
-pub use client::KafkaRecord;
+use client::KafkaJavaClient;
+pub use client::KafkaTestRecord;
 
-static PROGRAM: Program = Program {
+static PROGRAM: ServerProgram = ServerProgram {
     title: "Kafka",
     user: None,
     package: "default-jdk-headless maven",
-    end: "KILL",
+    stop_signal: "KILL",
 };
 
-/// Little memory, and a start that does not wait for the best code.
-const SMALL: &[&str] = &[
+/// JVM options for low memory use and fast startup.
+const JVM_OPTIONS_SMALL: &[&str] = &[
     "-Xms64m",
     "-Xmx384m",
     "-XX:+UseSerialGC",
     "-XX:TieredStopAtLevel=1",
     "-Dlog4j2.level=ERROR",
 ];
-/// What Kafka's own scripts say.
+/// The JVM options that Kafka's own scripts use.
 ///
 /// Source: `kafka-server-start.sh` and `kafka-run-class.sh` of Apache Kafka 4.4.
-const FAST: &[&str] = &[
+const JVM_OPTIONS_FAST: &[&str] = &[
     "-Xms1g",
     "-Xmx1g",
     "-server",
@@ -46,7 +46,8 @@ const FAST: &[&str] = &[
     "-Dlog4j2.level=ERROR",
 ];
 
-/// Short timers and few internal partitions, for tests that crash a broker or its clients again and again.
+/// Short timeouts and few internal partitions, for tests that repeatedly crash a broker or its
+/// clients.
 const QUICK_RECOVERY: &[(&str, &str)] = &[
     ("offsets.topic.num.partitions", "1"),
     ("transaction.state.log.num.partitions", "1"),
@@ -57,57 +58,57 @@ const QUICK_RECOVERY: &[(&str, &str)] = &[
     ("controller.quorum.fetch.timeout.ms", "500"),
 ];
 
-/// The user that servers know, with its password, for PLAIN and for SCRAM.
+/// The user name and password that brokers accept for PLAIN and SCRAM.
 const USER: (&str, &str) = ("hermod", "pass word");
 
-/// A running Apache Kafka: one node in KRaft mode with its own data directory.
+/// A running Apache Kafka broker: one node in KRaft mode with its own data directory.
 ///
-/// It listens in clear text without and with SASL (PLAIN and SCRAM), the latter for the user `hermod` with the password
-/// `pass word`. Topics are made when they are first asked for.
-pub struct Kafka {
-    daemon: Daemon,
-    /// What Java is told.
-    java: &'static [&'static str],
+/// It has plaintext listeners with and without SASL (PLAIN and SCRAM). The SASL user is `hermod`
+/// with the password `pass word`. Topics are created automatically on first use.
+pub struct KafkaTestBroker {
+    daemon: ServerDaemon,
+    /// JVM options.
+    jvm_options: &'static [&'static str],
     port: u16,
     sasl_port: u16,
     tls_port: u16,
     has_tls: bool,
-    /// The port that clients on its other way are told to come to, and the one on which it waits for them.
-    wire: (u16, u16),
-    /// Its number, from 1 on, and where the controllers of all servers of its cluster wait.
+    /// The advertised port and the listening port of the listener reserved for proxying.
+    proxy_ports: (u16, u16),
+    /// This node's 1-based ID, and the controller ports of all nodes in its cluster.
     member: (usize, Vec<u16>),
-    client: Mutex<Option<Client>>,
+    client: Mutex<Option<KafkaJavaClient>>,
 }
 
-impl Kafka {
-    /// Starts a server and waits until it takes connections.
+impl KafkaTestBroker {
+    /// Starts a broker and waits until it accepts connections.
     ///
     /// # Panics
-    /// If the server cannot be installed, or does not start.
+    /// If Kafka cannot be installed or fails to start.
     pub fn start() -> Self {
         Self::start_with(&[])
     }
 
-    /// Starts a server that recovers quickly after it was killed.
+    /// Starts a broker that recovers quickly after being killed.
     ///
     /// # Panics
-    /// If the server cannot be installed, or does not start.
+    /// If Kafka cannot be installed or fails to start.
     pub fn start_for_crashes() -> Self {
         Self::start_with(QUICK_RECOVERY)
     }
 
-    /// Starts a server with further settings of `server.properties`.
+    /// Starts a broker with additional `server.properties` settings.
     ///
     /// # Panics
-    /// If the server cannot be installed, or does not start.
+    /// If Kafka cannot be installed or fails to start.
     pub fn start_with(settings: &[(&str, &str)]) -> Self {
-        Self::launched(SMALL, settings, None)
+        Self::start_single(JVM_OPTIONS_SMALL, settings, None)
     }
 
-    /// Starts three servers that are one cluster. A topic has three copies, and a write needs two of them.
+    /// Starts a three-broker cluster. Topics have three replicas, and a write requires two of them.
     ///
     /// # Panics
-    /// If the server cannot be installed, or one of them does not start.
+    /// If Kafka cannot be installed or a broker fails to start.
     pub fn start_three() -> [Self; 3] {
         let controllers = vec![free_port(), free_port(), free_port()];
         let settings = [
@@ -118,54 +119,54 @@ impl Kafka {
             ("transaction.state.log.min.isr", "2"),
         ];
         let settings = &[QUICK_RECOVERY, &settings].concat();
-        // None is ready before a majority is there.
+        // Start them concurrently, because none becomes ready without a quorum.
         std::thread::scope(|scope| {
             let starts = [1, 2, 3].map(|id| {
                 let member = (id, controllers.clone());
-                scope.spawn(move || Self::joined(member, SMALL, settings, None))
+                scope.spawn(move || Self::start_member(member, JVM_OPTIONS_SMALL, settings, None))
             });
-            starts.map(|start| start.join().expect("the server starts"))
+            starts.map(|start| start.join().expect("a broker failed to start"))
         })
     }
 
-    /// Starts a server that may take what it needs, for measuring.
+    /// Starts a broker with production JVM settings, for benchmarks.
     ///
     /// # Panics
-    /// If the server cannot be installed, or does not start.
+    /// If Kafka cannot be installed or fails to start.
     pub fn start_fast() -> Self {
-        Self::launched(FAST, &[], None)
+        Self::start_single(JVM_OPTIONS_FAST, &[], None)
     }
 
-    /// Starts a server that also speaks TLS, with a certificate and its key in PEM.
+    /// Starts a broker that also has a TLS listener, using a PEM certificate and key.
     ///
     /// # Panics
-    /// If the server cannot be installed, or does not start.
+    /// If Kafka cannot be installed or fails to start.
     pub fn start_with_tls(certificate: &str, key: &str) -> Self {
-        Self::launched(SMALL, &[], Some((certificate, key)))
+        Self::start_single(JVM_OPTIONS_SMALL, &[], Some((certificate, key)))
     }
 
-    fn launched(
+    fn start_single(
         java: &'static [&'static str],
         settings: &[(&str, &str)],
         tls: Option<(&str, &str)>,
     ) -> Self {
-        Self::joined((1, vec![free_port()]), java, settings, tls)
+        Self::start_member((1, vec![free_port()]), java, settings, tls)
     }
 
-    fn joined(
+    fn start_member(
         member: (usize, Vec<u16>),
         java: &'static [&'static str],
         settings: &[(&str, &str)],
         tls: Option<(&str, &str)>,
     ) -> Self {
         let mut kafka = Self {
-            daemon: Daemon::new(&PROGRAM),
-            java,
+            daemon: ServerDaemon::new(&PROGRAM),
+            jvm_options: java,
             port: free_port(),
             sasl_port: free_port(),
             tls_port: free_port(),
             has_tls: tls.is_some(),
-            wire: (free_port(), free_port()),
+            proxy_ports: (free_port(), free_port()),
             member,
             client: Mutex::new(None),
         };
@@ -174,68 +175,68 @@ impl Kafka {
         kafka
     }
 
-    /// Returns the server's address, as clients want it.
+    /// Returns the bootstrap address.
     pub fn address(&self) -> String {
         format!("127.0.0.1:{}", self.port)
     }
 
-    /// Returns the address under which the server wants a user.
+    /// Returns the address of the SASL listener.
     pub fn sasl_address(&self) -> String {
         format!("127.0.0.1:{}", self.sasl_port)
     }
 
-    /// Returns the address under which a server that was started with a certificate speaks TLS.
+    /// Returns the address of the TLS listener, for a broker that was started with a certificate.
     pub fn tls_address(&self) -> String {
         format!("127.0.0.1:{}", self.tls_port)
     }
 
-    /// Returns the ends of a way of its own, for a [`Wire`](crate::Wire): the port that it tells clients there to come to, and the one
-    /// on which it waits for them.
+    /// Returns the advertised port and the listening port of the listener reserved for a
+    /// [`SeverableTcpProxy`](crate::SeverableTcpProxy).
     pub fn wire(&self) -> (u16, u16) {
-        self.wire
+        self.proxy_ports
     }
 
-    /// Kills the server with SIGKILL, as a crash would.
+    /// Kills the broker with SIGKILL, simulating a crash.
     pub fn kill(&mut self) {
         self.daemon.kill();
     }
 
-    /// Starts the killed server again on the same ports and data.
+    /// Restarts the broker with the same ports and data.
     ///
     /// # Panics
-    /// If it does not start.
+    /// If it fails to start.
     pub fn restart(&mut self) {
         self.kill();
         self.launch();
     }
 
-    /// Runs one of the tools that come with Kafka, by the name of its class, and returns what it prints.
+    /// Runs one of Kafka's bundled tools by class name and returns its output.
     ///
     /// # Panics
-    /// If it fails.
+    /// If the tool fails.
     pub fn tool(&self, class: &str, arguments: &[&str]) -> String {
-        let mut java = java(FAST);
+        let mut java = java(JVM_OPTIONS_FAST);
         java.arg(class)
             .args(["--bootstrap-server", &self.address()]);
-        let output = java.args(arguments).output().expect("`java` can be run");
+        let output = java.args(arguments).output().expect("failed to run `java`");
         let errors = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "{class}: {errors}");
         String::from_utf8_lossy(&output.stdout).into_owned()
     }
 
-    /// Runs a command of Kafka's own client and returns the lines of its answer.
-    fn ask(&self, command: &str) -> Result<Vec<String>, String> {
+    /// Runs a command in the Java client and returns the lines of its response.
+    fn request(&self, command: &str) -> Result<Vec<String>, String> {
         let mut client = self.client.lock().unwrap_or_else(PoisonError::into_inner);
         let client = client.get_or_insert_with(|| {
-            let mut java = java(SMALL);
+            let mut java = java(JVM_OPTIONS_SMALL);
             java.arg(concat!(
                 env!("CARGO_MANIFEST_DIR"),
                 "/src/kafka/Client.java"
             ));
             java.arg(self.address());
-            Client::start(java)
+            KafkaJavaClient::start(java)
         });
-        client.ask(command)
+        client.request(command)
     }
 
     fn initialize(&self, settings: &[(&str, &str)], tls: Option<(&str, &str)>) {
@@ -245,14 +246,15 @@ impl Kafka {
         let voters = controllers.iter().zip(1..);
         let voters = voters.map(|(port, id)| format!("{id}@127.0.0.1:{port}"));
         let voters = voters.collect::<Vec<_>>().join(",");
-        let folder = self.daemon.folder().display();
+        let directory = self.daemon.dir().display();
         let (mut listeners, mut protocols) = (String::new(), String::new());
         if let Some((certificate, key)) = tls {
-            write!(listeners, ",TLS://127.0.0.1:{}", self.tls_port).expect("text can be written");
+            write!(listeners, ",TLS://127.0.0.1:{}", self.tls_port)
+                .expect("writing to a string cannot fail");
             protocols.push_str(",TLS:SSL");
-            let pem = self.daemon.folder().join("server.pem");
+            let pem = self.daemon.dir().join("server.pem");
             fs::write(pem, format!("{key}\n{certificate}"))
-                .expect("the certificate can be written");
+                .expect("failed to write the certificate");
         }
         let mut text = format!(
             "process.roles=broker,controller
@@ -267,7 +269,7 @@ sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512
 listener.name.sasl.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_{user}=\"{password}\";
 listener.name.sasl.scram-sha-256.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;
 listener.name.sasl.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;
-log.dirs={folder}/data
+log.dirs={directory}/data
 offsets.topic.replication.factor=1
 transaction.state.log.replication.factor=1
 transaction.state.log.min.isr=1
@@ -275,23 +277,23 @@ share.coordinator.state.topic.replication.factor=1
 ",
             port = self.port,
             sasl = self.sasl_port,
-            told = self.wire.0,
-            wire = self.wire.1,
+            told = self.proxy_ports.0,
+            wire = self.proxy_ports.1,
         );
         if tls.is_some() {
             write!(
                 text,
-                "ssl.keystore.type=PEM\nssl.keystore.location={folder}/server.pem\n"
+                "ssl.keystore.type=PEM\nssl.keystore.location={directory}/server.pem\n"
             )
-            .expect("text can be written");
+            .expect("writing to a string cannot fail");
         }
         for (name, value) in settings {
-            writeln!(text, "{name}={value}").expect("text can be written");
+            writeln!(text, "{name}={value}").expect("writing to a string cannot fail");
         }
-        let path = self.daemon.folder().join("server.properties");
-        fs::write(&path, text).expect("the settings can be written");
+        let path = self.daemon.dir().join("server.properties");
+        fs::write(&path, text).expect("failed to write `server.properties`");
 
-        let mut format = java(SMALL);
+        let mut format = java(JVM_OPTIONS_SMALL);
         format.args(["kafka.tools.StorageTool", "format", "--config"]);
         format
             .arg(&path)
@@ -300,23 +302,24 @@ share.coordinator.state.topic.replication.factor=1
             let user = format!("{mechanism}=[name=\"{user}\",password=\"{password}\"]");
             format.args(["--add-scram", &user]);
         }
-        prepare(&mut format);
+        run_setup_command(&mut format);
     }
 
     fn launch(&mut self) {
-        let mut arguments: Vec<String> = self.java.iter().map(ToString::to_string).collect();
+        let mut arguments: Vec<String> = self.jvm_options.iter().map(ToString::to_string).collect();
         arguments.extend([
             "-cp".to_owned(),
             class_path(),
             "kafka.Kafka".to_owned(),
             "server.properties".to_owned(),
         ]);
-        // It listens once it has joined itself.
-        let mut ports = vec![self.port, self.sasl_port, self.wire.1];
+        // The broker only starts listening once it has joined the cluster.
+        let mut ports = vec![self.port, self.sasl_port, self.proxy_ports.1];
         ports.extend(self.has_tls.then_some(self.tls_port));
         let program = PROGRAM.find("java", []).join("java");
-        self.daemon
-            .launch(&program, &arguments, || ports.iter().copied().all(listens));
+        self.daemon.launch(&program, &arguments, || {
+            ports.iter().copied().all(is_listening)
+        });
     }
 }
 
@@ -326,17 +329,17 @@ fn java(options: &[&str]) -> Command {
     java
 }
 
-/// Returns where Java finds Kafka; the project's script installs it at the first call.
+/// Returns Kafka's class path. `scripts/kafka` installs Kafka on first use.
 fn class_path() -> String {
-    static FOLDER: LazyLock<PathBuf> = LazyLock::new(|| {
+    static INSTALL_DIR: LazyLock<PathBuf> = LazyLock::new(|| {
         let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scripts/kafka");
         let output = Command::new(script)
             .stdin(Stdio::null())
             .output()
-            .expect("`scripts/kafka` can be run");
+            .expect("failed to run `scripts/kafka`");
         let errors = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "{errors}");
         String::from_utf8_lossy(&output.stdout).trim().into()
     });
-    format!("{}/libs/*", FOLDER.display())
+    format!("{}/libs/*", INSTALL_DIR.display())
 }

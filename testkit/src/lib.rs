@@ -1,16 +1,19 @@
-//! Starters of servers for tests: the real one where a package has it, a scripted one where the other side is
-//! to misbehave on command.
+//! Server fixtures for tests: real servers where a package provides one, and scripted mocks where a
+//! test must control how the peer misbehaves.
 //!
-//! Each listens on 127.0.0.1 on a free port, owns its files, and is gone when its value is dropped. A missing
-//! server is a panic that names the package, never a skipped test.
+//! Each fixture listens on a free port on 127.0.0.1, owns its files, and is cleaned up on drop. A
+//! missing server causes a panic that names the package, never a skipped test.
 //!
-//! Tests share one server for each system, `shared()`, and have a database each on it; one that kills its server
-//! or changes its settings starts its own. A new server is a file here, and a line in `scripts/servers`.
+//! Tests share one server per system (`shared()`), each with its own database. A test that kills
+//! its server or changes its settings starts its own. To add a server, add a file here and a line
+//! in `scripts/servers`.
 //!
-//! No user compiles this package: it is a dependency of tests and benches, and of the feature `testkit` of
-//! `hermod-sdk`, which shows the released starters at their released path.
+//! Users never compile this package. It is a dependency of tests and benchmarks, and of the
+//! `testkit` feature of `hermod-sdk`, which re-exports the released fixtures at their released
+//! paths.
 
 mod canary;
+mod compat;
 mod conda;
 mod daemon;
 mod database;
@@ -33,27 +36,29 @@ mod request;
 mod s3;
 mod smtp;
 mod sweep;
-mod wire;
+mod tcp_proxy;
 
-pub use canary::Canary;
-pub use database::{Database, Databases};
-pub use http::{Answer, Http, Seen};
-pub use kafka::{Kafka, KafkaRecord};
-pub use mariadb::MariaDb;
-pub use mongodb::{FakeMongodb, FerretDb, MongodbCommand};
-pub use mosquitto::Mosquitto;
-pub use mysql::MySql;
-pub use nats::Nats;
-pub use opensearch::OpenSearch;
-pub use postgres::{Frozen, Postgres};
-pub use proxy::Proxy;
-pub use rabbitmq::RabbitMq;
-pub use redis::Redis;
-pub use registry::Registry;
-pub use s3::S3;
-pub use smtp::Smtp;
-pub use sweep::{Dice, sweep_seeds};
-pub use wire::Wire;
+pub use canary::SourceCanary;
+#[doc(hidden)]
+pub use compat::*;
+pub use database::{DatabaseServer, ScopedTestDatabase};
+pub use http::{MockHttpAction, MockHttpServer, RecordedHttpRequest};
+pub use kafka::{KafkaTestBroker, KafkaTestRecord};
+pub use mariadb::MariaDbTestServer;
+pub use mongodb::{FakeMongodb, FerretDbTestServer, RawMongodbCommand};
+pub use mosquitto::MosquittoTestBroker;
+pub use mysql::MySqlTestServer;
+pub use nats::NatsTestServer;
+pub use opensearch::OpenSearchTestServer;
+pub use postgres::{FrozenPostgresClient, PostgresTestServer};
+pub use proxy::ForwardTestProxy;
+pub use rabbitmq::RabbitMqTestBroker;
+pub use redis::RedisTestServer;
+pub use registry::SchemaRegistryTestServer;
+pub use s3::S3TestServer;
+pub use smtp::SmtpTestServer;
+pub use sweep::{SweepRng, sweep_seeds};
+pub use tcp_proxy::SeverableTcpProxy;
 
 use std::{
     net::TcpListener,
@@ -61,30 +66,31 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// Returns a port that is free, and that this process is given once.
+/// Returns a free port that this process has not handed out before.
 ///
-/// It lies below those that Linux gives out by itself, so that no connection takes it before a server does.
+/// The port is below Linux's ephemeral range, so no outgoing connection can take it before the
+/// server binds it.
 ///
 /// # Panics
-/// If no port of 127.0.0.1 is free.
+/// If no port on 127.0.0.1 is free.
 pub fn free_port() -> u16 {
     const FIRST: u16 = 12_000;
     const COUNT: u32 = 16_000;
-    static GIVEN: AtomicU32 = AtomicU32::new(0);
-    // Other processes begin elsewhere.
-    let begin = std::process::id().wrapping_mul(37);
+    static ALLOCATED: AtomicU32 = AtomicU32::new(0);
+    // Each process starts at a different offset.
+    let start = std::process::id().wrapping_mul(37);
     let mut ports = (0..COUNT).map(|_| {
-        let next = begin.wrapping_add(GIVEN.fetch_add(1, Ordering::Relaxed));
+        let next = start.wrapping_add(ALLOCATED.fetch_add(1, Ordering::Relaxed));
         FIRST + (next % COUNT) as u16
     });
     let free = ports.find(|port| TcpListener::bind(("127.0.0.1", *port)).is_ok());
     free.expect("a loopback port is free")
 }
 
-/// Calls `ready` until it returns true.
+/// Polls `ready` until it returns true.
 ///
 /// # Panics
-/// If it has not by the deadline; the message is `failure`'s.
+/// With the message from `failure`, if the deadline passes first.
 pub fn wait_until(within: Duration, mut ready: impl FnMut() -> bool, failure: impl Fn() -> String) {
     let deadline = Instant::now() + within;
     while !ready() {

@@ -1,4 +1,4 @@
-//! A MariaDB server of the test's own, and one that all tests of a binary share.
+//! MariaDB servers for tests: dedicated, or shared by all tests in a binary.
 
 use std::{
     path::{Path, PathBuf},
@@ -7,78 +7,78 @@ use std::{
 };
 
 use crate::{
-    Canary, Database, Databases,
-    daemon::{Daemon, Program, prepare},
+    DatabaseServer, ScopedTestDatabase, SourceCanary,
+    daemon::{ServerDaemon, ServerProgram, run_setup_command},
     free_port,
 };
 
-/// Nothing of a server that ends with its tests is to be kept, so none waits for an orderly end.
-static PROGRAM: Program = Program {
+/// A test server's data is disposable, so it is killed instead of shut down gracefully.
+static PROGRAM: ServerProgram = ServerProgram {
     title: "MariaDB",
     user: Some("mysql"),
     package: "mariadb-server",
-    end: "KILL",
+    stop_signal: "KILL",
 };
 
-/// A running MariaDB with its own data directory, and a binary log of whole rows with the names of their columns;
-/// user `root` without a password, database `test`.
-pub struct MariaDb {
-    daemon: Daemon,
+/// A running MariaDB server with its own data directory. The binlog has full row images and column
+/// names. The user is `root` with no password, and the database is `test`.
+pub struct MariaDbTestServer {
+    daemon: ServerDaemon,
     port: u16,
     settings: Vec<String>,
 }
 
-impl MariaDb {
-    /// Returns the server that all tests of a binary share; it is started at the first call and ends with the
-    /// process of the tests, however that ends.
+impl MariaDbTestServer {
+    /// Returns the server shared by all tests in a binary. It starts on first use and stops when
+    /// the test process exits for any reason.
     ///
-    /// A test that kills a server or changes its settings starts one of its own.
+    /// A test that kills the server or changes its settings must start its own.
     ///
     /// # Panics
-    /// If the server is not installed, or does not start.
+    /// If the server is not installed or fails to start.
     pub fn shared() -> &'static Self {
-        // Not dropped, as no static is: the watchdog ends it.
-        static SERVER: LazyLock<MariaDb> = LazyLock::new(MariaDb::start);
+        // Statics are never dropped, so the watchdog stops the server.
+        static SERVER: LazyLock<MariaDbTestServer> = LazyLock::new(MariaDbTestServer::start);
         &SERVER
     }
 
-    /// Starts a server and waits until it takes connections.
+    /// Starts a server and waits until it accepts connections.
     ///
     /// # Panics
-    /// If the server is not installed, or does not start.
+    /// If the server is not installed or fails to start.
     pub fn start() -> Self {
         Self::start_with(&[])
     }
 
-    /// Starts a server with further settings, named as in its option files.
+    /// Starts a server with additional settings, named as in option files.
     ///
     /// # Panics
-    /// If the server is not installed, or does not start.
+    /// If the server is not installed or fails to start.
     pub fn start_with(settings: &[(&str, &str)]) -> Self {
         let settings = settings.iter();
         let mut mariadb = Self {
-            daemon: Daemon::new(&PROGRAM),
+            daemon: ServerDaemon::new(&PROGRAM),
             port: free_port(),
             settings: settings
                 .map(|(name, value)| format!("--{name}={value}"))
                 .collect(),
         };
-        let mut command = mariadb.daemon.command(program("mariadb-install-db"));
+        let mut command = mariadb.daemon.command(find_binary("mariadb-install-db"));
         command
             .args(["--no-defaults", "--auth-root-authentication-method=normal"])
             .arg("--skip-name-resolve")
             .arg(format!("--datadir={}", mariadb.data_dir().display()));
-        prepare(&mut command);
+        run_setup_command(&mut command);
         mariadb.launch();
         mariadb
     }
 
-    /// Makes a database for one test.
+    /// Creates a database for one test.
     ///
     /// # Panics
-    /// If the server refuses it.
-    pub fn database(&self) -> Database<'_, Self> {
-        Database::new(self)
+    /// If the server rejects the request.
+    pub fn database(&self) -> ScopedTestDatabase<'_, Self> {
+        ScopedTestDatabase::new(self)
     }
 
     /// Returns the server's port on 127.0.0.1.
@@ -86,62 +86,63 @@ impl MariaDb {
         self.port
     }
 
-    /// Returns the address of the database `test`.
+    /// Returns the URL of the `test` database.
     pub fn url(&self) -> String {
         self.address("test")
     }
 
-    /// Returns the folder of the server's data, where its certificate files may be put before
-    /// [`MariaDb::restart`].
+    /// Returns the data directory. Certificate files can be placed there before
+    /// [`MariaDbTestServer::restart`].
     pub fn data_dir(&self) -> PathBuf {
-        self.daemon.folder().join("data")
+        self.daemon.dir().join("data")
     }
 
-    /// Gives a file in the data directory to the user that the server runs as.
+    /// Transfers ownership of a file in the data directory to the server's user.
     ///
     /// # Panics
-    /// If the file is not there.
+    /// If the file does not exist.
     pub fn give(&self, path: &Path) {
-        self.daemon.give(path);
+        self.daemon.chown_to_server(path);
     }
 
-    /// Runs SQL in the database `test` with `mariadb`, an independent client, and returns its rows: columns
-    /// parted by tabs.
+    /// Runs SQL in the `test` database with `mariadb`, an independent client, and returns
+    /// tab-separated rows.
     ///
     /// # Panics
     /// If the SQL fails.
     pub fn sql(&self, sql: &str) -> String {
-        let answer = self.run("test", sql);
-        answer.unwrap_or_else(|error| panic!("{error}"))
+        let result = self.run("test", sql);
+        result.unwrap_or_else(|error| panic!("{error}"))
     }
 
-    /// Starts a canary on the tables of a database. It takes every user other than `root` for Hermod.
-    pub fn canary(&self, database: &str) -> Canary {
-        Canary::mysql(&connect(&program("mariadb"), self.port), database, true)
+    /// Starts a canary on a database's tables. It assumes that every user other than `root` is
+    /// Hermod.
+    pub fn canary(&self, database: &str) -> SourceCanary {
+        SourceCanary::mysql(&connect(&find_binary("mariadb"), self.port), database, true)
     }
 
-    /// Kills the server with SIGKILL, as a crash would.
+    /// Kills the server with SIGKILL, simulating a crash.
     pub fn kill(&mut self) {
         self.daemon.kill();
     }
 
-    /// Starts the killed or stopped server again on the same port and data.
+    /// Restarts the server with the same port and data.
     ///
     /// # Panics
-    /// If it does not start.
+    /// If it fails to start.
     pub fn restart(&mut self) {
         self.kill();
         self.launch();
     }
 
     fn launch(&mut self) {
-        let folder = self.daemon.folder();
-        // Its defaults come first, so that a test's own settings win.
+        let directory = self.daemon.dir();
+        // Defaults come first, so that the test's settings override them.
         let mut arguments = vec![
             "--no-defaults".to_owned(),
             format!("--datadir={}", self.data_dir().display()),
-            format!("--socket={}", folder.join("socket").display()),
-            format!("--pid-file={}", folder.join("mariadbd.pid").display()),
+            format!("--socket={}", directory.join("socket").display()),
+            format!("--pid-file={}", directory.join("mariadbd.pid").display()),
             format!("--port={}", self.port),
         ];
         let fixed = [
@@ -155,20 +156,21 @@ impl MariaDb {
         ];
         arguments.extend(fixed.map(str::to_owned));
         arguments.extend_from_slice(&self.settings);
-        let (client, port) = (program("mariadb"), self.port);
-        self.daemon.launch(&program("mariadbd"), &arguments, || {
-            query(&client, port, "test", "SELECT 1").status.success()
-        });
+        let (client, port) = (find_binary("mariadb"), self.port);
+        self.daemon
+            .launch(&find_binary("mariadbd"), &arguments, || {
+                query(&client, port, "test", "SELECT 1").status.success()
+            });
     }
 }
 
-impl Databases for MariaDb {
+impl DatabaseServer for MariaDbTestServer {
     fn address(&self, database: &str) -> String {
         format!("mysql://root@127.0.0.1:{}/{database}", self.port)
     }
 
     fn run(&self, database: &str, sql: &str) -> Result<String, String> {
-        let output = query(&program("mariadb"), self.port, database, sql);
+        let output = query(&find_binary("mariadb"), self.port, database, sql);
         if !output.status.success() {
             let errors = String::from_utf8_lossy(&output.stderr);
             return Err(format!("mariadb: {errors}"));
@@ -202,10 +204,10 @@ fn query(client: &Path, port: u16, database: &str, sql: &str) -> Output {
         .arg(database)
         .stdin(Stdio::null())
         .output()
-        .expect("`mariadb` can be run")
+        .expect("failed to run `mariadb`")
 }
 
-/// The server stands where only root's `PATH` leads.
-fn program(name: &str) -> PathBuf {
+/// Locates a MariaDB binary. The server is in `/usr/sbin`, which is only on root's `PATH`.
+fn find_binary(name: &str) -> PathBuf {
     PROGRAM.find(name, ["/usr/sbin".into()]).join(name)
 }

@@ -1,5 +1,5 @@
-//! A FerretDB of the test's own, and one that all tests of a binary share. It speaks MongoDB's protocol and keeps documents in
-//! SQLite; there is no package of MongoDB itself.
+//! FerretDB servers for tests: dedicated, or shared by all tests in a binary. FerretDB implements
+//! the MongoDB protocol on top of SQLite and is used because MongoDB itself is not packaged.
 
 mod fake;
 mod frame;
@@ -15,55 +15,56 @@ use std::{
 };
 
 use crate::{
-    daemon::{Daemon, Program, listens},
+    daemon::{ServerDaemon, ServerProgram, is_listening},
     free_port,
 };
 
 pub use fake::FakeMongodb;
-pub use frame::MongodbCommand;
+pub use frame::RawMongodbCommand;
 
-/// It keeps what it has confirmed without an orderly end.
-static PROGRAM: Program = Program {
+/// Acknowledged writes survive without a graceful shutdown.
+static PROGRAM: ServerProgram = ServerProgram {
     title: "FerretDB",
     user: None,
     package: "golang",
-    end: "KILL",
+    stop_signal: "KILL",
 };
 
-/// A running FerretDB with its own folder, which lets everybody in unless it is started with a user.
+/// A running FerretDB server with its own directory. Authentication is off unless it is started
+/// with a user.
 ///
-/// It has no change streams, no transactions, no decimal numbers and no lists within lists.
-pub struct FerretDb {
-    daemon: Daemon,
+/// It does not support change streams, transactions, decimals or nested arrays.
+pub struct FerretDbTestServer {
+    daemon: ServerDaemon,
     port: u16,
     tls_port: u16,
     settings: Vec<String>,
 }
 
-impl FerretDb {
-    /// Returns the server that all tests of a binary share; it is started at the first call and ends with the process of the
-    /// tests, however that ends. Each test has collections of its own there.
+impl FerretDbTestServer {
+    /// Returns the server shared by all tests in a binary. It starts on first use and stops when
+    /// the test process exits for any reason. Each test uses its own collections.
     ///
     /// # Panics
-    /// If the server cannot be installed, or does not start.
+    /// If the server cannot be installed or fails to start.
     pub fn shared() -> &'static Self {
-        // Not dropped, as no static is: the watchdog ends it.
-        static SERVER: LazyLock<FerretDb> = LazyLock::new(FerretDb::start);
+        // Statics are never dropped, so the watchdog stops the server.
+        static SERVER: LazyLock<FerretDbTestServer> = LazyLock::new(FerretDbTestServer::start);
         &SERVER
     }
 
-    /// Starts a server and waits until it takes commands.
+    /// Starts a server and waits until it accepts commands.
     ///
     /// # Panics
-    /// If the server cannot be installed, or does not start.
+    /// If the server cannot be installed or fails to start.
     pub fn start() -> Self {
         Self::start_with(|_| Vec::new())
     }
 
-    /// Starts a server that knows one user, of the database `admin`, and lets in nobody else.
+    /// Starts a server that requires authentication and has one user in the `admin` database.
     ///
     /// # Panics
-    /// If the server cannot be installed, or does not start.
+    /// If the server cannot be installed or fails to start.
     pub fn start_with_user(name: &str, password: &str) -> Self {
         Self::start_with(|_| {
             vec![
@@ -75,14 +76,15 @@ impl FerretDb {
         })
     }
 
-    /// Starts a server that also speaks TLS, with a certificate and its key in PEM.
+    /// Starts a server that also has a TLS listener, using a PEM certificate and key.
     ///
     /// # Panics
-    /// If the server cannot be installed, or does not start.
+    /// If the server cannot be installed or fails to start.
     pub fn start_with_tls(certificate: &str, key: &str) -> Self {
         Self::start_with(|server| {
             for (name, text) in [("server.pem", certificate), ("server.key", key)] {
-                fs::write(server.daemon.folder().join(name), text).expect("a file can be written");
+                fs::write(server.daemon.dir().join(name), text)
+                    .expect("failed to write a TLS file");
             }
             vec![
                 format!("--listen-tls=127.0.0.1:{}", server.tls_port),
@@ -94,12 +96,13 @@ impl FerretDb {
 
     fn start_with(settings: impl FnOnce(&Self) -> Vec<String>) -> Self {
         let mut server = Self {
-            daemon: Daemon::new(&PROGRAM),
+            daemon: ServerDaemon::new(&PROGRAM),
             port: free_port(),
             tls_port: free_port(),
             settings: Vec::new(),
         };
-        fs::create_dir(server.daemon.folder().join("data")).expect("a folder can be made");
+        fs::create_dir(server.daemon.dir().join("data"))
+            .expect("failed to create the data directory");
         server.settings = settings(&server);
         server.launch();
         server
@@ -110,34 +113,34 @@ impl FerretDb {
         self.port
     }
 
-    /// Returns its address, `host:port`.
+    /// Returns the server's address as `host:port`.
     pub fn address(&self) -> String {
         format!("127.0.0.1:{}", self.port)
     }
 
-    /// Returns the address under which a server that was started with a certificate speaks TLS.
+    /// Returns the address of the TLS listener, for a server that was started with a certificate.
     pub fn tls_address(&self) -> String {
         format!("localhost:{}", self.tls_port)
     }
 
-    /// Sends a command, a document of BSON, and returns the server's answer.
+    /// Sends a BSON command document and returns the server's response.
     ///
     /// # Panics
-    /// If there is no answer.
+    /// If the server does not respond.
     pub fn ask(&self, command: &[u8]) -> Vec<u8> {
-        let answer = ask(self.port, command);
-        answer.unwrap_or_else(|error| panic!("FerretDB does not answer: {error}"))
+        let response = send_command(self.port, command);
+        response.unwrap_or_else(|error| panic!("FerretDB did not respond: {error}"))
     }
 
-    /// Kills the server with SIGKILL, as a crash would.
+    /// Kills the server with SIGKILL, simulating a crash.
     pub fn kill(&mut self) {
         self.daemon.kill();
     }
 
-    /// Starts the killed or running server again on the same ports and data.
+    /// Restarts the server with the same ports and data.
     ///
     /// # Panics
-    /// If it does not start.
+    /// If it fails to start.
     pub fn restart(&mut self) {
         self.kill();
         self.launch();
@@ -150,7 +153,7 @@ impl FerretDb {
             .iter()
             .any(|each| each.starts_with("--listen-tls="));
         let fixed = [
-            // It reports to nobody, and listens on this machine only.
+            // Disable telemetry and listen on loopback only.
             "--telemetry=disable".to_owned(),
             "--debug-addr=-".to_owned(),
             format!("--listen-addr=127.0.0.1:{port}"),
@@ -160,33 +163,34 @@ impl FerretDb {
             "--log-level=error".to_owned(),
         ];
         let arguments: Vec<String> = fixed.into_iter().chain(self.settings.clone()).collect();
-        let program = installation().join("ferretdb");
+        let program = install_dir().join("ferretdb");
         self.daemon.launch(&program, &arguments, || {
-            listens(port) && (!has_tls || listens(tls_port))
+            is_listening(port) && (!has_tls || is_listening(tls_port))
         });
     }
 }
 
-/// Speaks the protocol by hand: what Hermod has written is read by something else than its own client.
-fn ask(port: u16, command: &[u8]) -> io::Result<Vec<u8>> {
+/// Sends a command with a minimal hand-written client, so that Hermod's writes are verified
+/// independently of its own driver.
+fn send_command(port: u16, command: &[u8]) -> io::Result<Vec<u8>> {
     let mut stream = TcpStream::connect(("127.0.0.1", port))?;
     stream.set_read_timeout(Some(Duration::from_mins(1)))?;
     frame::write(&mut stream, 1, 0, command)?;
-    let (_, answer) = frame::read(&mut BufReader::new(stream))?;
-    Ok(answer.body)
+    let (_, response) = frame::read(&mut BufReader::new(stream))?;
+    Ok(response.body)
 }
 
-/// Returns where the server is; the project's script installs it at the first call.
-fn installation() -> &'static Path {
-    static FOLDER: LazyLock<PathBuf> = LazyLock::new(|| {
+/// Returns the installation directory. `scripts/ferretdb` installs the server on first use.
+fn install_dir() -> &'static Path {
+    static INSTALL_DIR: LazyLock<PathBuf> = LazyLock::new(|| {
         let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scripts/ferretdb");
         let output = Command::new(script)
             .stdin(Stdio::null())
             .output()
-            .expect("`scripts/ferretdb` can be run");
+            .expect("failed to run `scripts/ferretdb`");
         let errors = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "{errors}");
         String::from_utf8_lossy(&output.stdout).trim().into()
     });
-    &FOLDER
+    &INSTALL_DIR
 }

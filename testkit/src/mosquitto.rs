@@ -1,4 +1,4 @@
-//! An MQTT server of the test's own, and one that all tests of a binary share.
+//! Mosquitto MQTT brokers for tests: dedicated, or shared by all tests in a binary.
 
 use std::{
     fs,
@@ -9,107 +9,112 @@ use std::{
 };
 
 use crate::{
-    daemon::{Daemon, Program, WITHIN, listens},
+    daemon::{START_STOP_TIMEOUT, ServerDaemon, ServerProgram, is_listening},
     free_port, process, wait_until,
 };
 
-static PROGRAM: Program = Program {
+static PROGRAM: ServerProgram = ServerProgram {
     title: "Mosquitto",
     user: None,
     package: "mosquitto",
-    end: "KILL",
+    stop_signal: "KILL",
 };
 
-/// Where the server writes what it keeps.
-const STORE: &str = "mosquitto.db";
+/// Name of the broker's persistence file.
+const PERSISTENCE_FILE: &str = "mosquitto.db";
 
-/// A running mosquitto with its own folder, which lets everybody in and otherwise has its stock settings.
-pub struct Mosquitto {
-    daemon: Daemon,
+/// A running Mosquitto broker with its own directory. It allows anonymous clients and otherwise
+/// uses default settings.
+pub struct MosquittoTestBroker {
+    daemon: ServerDaemon,
     port: u16,
 }
 
-impl Mosquitto {
-    /// Returns the server that all tests of a binary share; it is started at the first call and ends with the process of the tests,
-    /// however that ends. Each test has topics and clients of its own there.
+impl MosquittoTestBroker {
+    /// Returns the broker shared by all tests in a binary. It starts on first use and stops when
+    /// the test process exits for any reason. Each test uses its own topics and client IDs.
     ///
-    /// A test that kills a server or changes its settings starts one of its own.
+    /// A test that kills the broker or changes its settings must start its own.
     ///
     /// # Panics
-    /// If the server is not installed, or does not start.
+    /// If the broker is not installed or fails to start.
     pub fn shared() -> &'static Self {
-        // Not dropped, as no static is: the watchdog ends it.
-        static SERVER: LazyLock<Mosquitto> = LazyLock::new(Mosquitto::start);
+        // Statics are never dropped, so the watchdog stops the broker.
+        static SERVER: LazyLock<MosquittoTestBroker> = LazyLock::new(MosquittoTestBroker::start);
         &SERVER
     }
 
-    /// Starts a server and waits until it takes connections.
+    /// Starts a broker and waits until it accepts connections.
     ///
     /// # Panics
-    /// If the server is not installed, or does not start.
+    /// If the broker is not installed or fails to start.
     pub fn start() -> Self {
         Self::start_with("")
     }
 
-    /// Starts a server with persistence, for tests of restarts, and with further lines of its configuration file. It writes its sessions
-    /// to disk when it ends and at [`Mosquitto::save`]: a crash loses what it has acknowledged since then.
+    /// Starts a broker with persistence and additional configuration lines, for restart tests. It
+    /// writes sessions to disk on shutdown and on [`MosquittoTestBroker::save`], so a crash loses
+    /// everything acknowledged since then.
     ///
     /// # Panics
-    /// If the server is not installed, or does not start.
+    /// If the broker is not installed or fails to start.
     pub fn start_persistent(settings: &str) -> Self {
         Self::start_with(&format!(
             "persistence true\npersistence_location FOLDER/\n{settings}"
         ))
     }
 
-    /// Starts a server with further lines of its configuration file. `FOLDER` stands for [`Mosquitto::folder`] in them.
+    /// Starts a broker with additional configuration lines, in which `FOLDER` is replaced by
+    /// [`MosquittoTestBroker::dir`].
     ///
     /// # Panics
-    /// If the server is not installed, or does not start.
+    /// If the broker is not installed or fails to start.
     pub fn start_with(settings: &str) -> Self {
         Self::start_prepared(|_| settings.to_owned())
     }
 
-    /// Starts a server whose files `prepare` writes into its folder; it returns further lines of the configuration file.
+    /// Starts a broker after `prepare` has written files into its directory and returned additional
+    /// configuration lines.
     ///
     /// # Panics
-    /// If the server is not installed, or does not start.
+    /// If the broker is not installed or fails to start.
     pub fn start_prepared(prepare: impl FnOnce(&Path) -> String) -> Self {
         let mut server = Self {
-            daemon: Daemon::new(&PROGRAM),
+            daemon: ServerDaemon::new(&PROGRAM),
             port: free_port(),
         };
         let settings = prepare(server.folder());
-        let folder = server.folder().display().to_string();
-        // `root` keeps it from changing to a user that may not read the folder.
+        let directory = server.folder().display().to_string();
+        // `user root` prevents it from switching to a user that cannot read the directory.
         let text = format!(
             "listener {} 127.0.0.1\nallow_anonymous true\nuser root\n{}\n",
             server.port,
-            settings.replace("FOLDER", &folder)
+            settings.replace("FOLDER", &directory)
         );
         let file = server.folder().join("mosquitto.conf");
-        fs::write(file, text).expect("the configuration can be written");
+        fs::write(file, text).expect("failed to write the configuration file");
         server.launch();
         server
     }
 
-    /// Returns the server's port on 127.0.0.1.
+    /// Returns the broker's port on 127.0.0.1.
     pub fn port(&self) -> u16 {
         self.port
     }
 
-    /// Returns the server's address.
+    /// Returns the broker's URL.
     pub fn url(&self) -> String {
         format!("mqtt://127.0.0.1:{}", self.port)
     }
 
-    /// Returns the server's folder.
+    /// Returns the broker's directory.
     pub fn folder(&self) -> &Path {
-        self.daemon.folder()
+        self.daemon.dir()
     }
 
-    /// Publishes each line as a message with `mosquitto_pub`, an independent client, and returns once the server has confirmed all
-    /// of them. `arguments` say where and how: `-t orders -q 1`.
+    /// Publishes each line as a message with `mosquitto_pub`, an independent client, and returns
+    /// once the broker has acknowledged all of them. `arguments` select the topic and QoS, for
+    /// example `-t orders -q 1`.
     ///
     /// # Panics
     /// If the client fails.
@@ -119,61 +124,64 @@ impl Mosquitto {
             .arg("-l")
             .stdin(Stdio::piped())
             .spawn()
-            .expect("`mosquitto_pub` can be run");
-        let mut input = client.stdin.take().expect("it is piped");
-        input.write_all(lines.as_bytes()).expect("it reads");
+            .expect("failed to run `mosquitto_pub`");
+        let mut input = client.stdin.take().expect("stdin is piped");
+        input
+            .write_all(lines.as_bytes())
+            .expect("failed to write to `mosquitto_pub`");
         drop(input);
-        let ended = client.wait().expect("it is a child of ours");
-        assert!(ended.success(), "mosquitto_pub {arguments:?}: {ended}");
+        let status = client.wait().expect("failed to wait for `mosquitto_pub`");
+        assert!(status.success(), "mosquitto_pub {arguments:?}: {status}");
     }
 
-    /// Runs `mosquitto_sub`, an independent client, to its end, and returns what it prints.
+    /// Runs `mosquitto_sub`, an independent client, to completion and returns its output.
     ///
     /// # Panics
     /// If the client fails.
     pub fn subscribe(&self, arguments: &[&str]) -> String {
         let output = self.client("mosquitto_sub", arguments).output();
-        let output = output.expect("`mosquitto_sub` can be run");
+        let output = output.expect("failed to run `mosquitto_sub`");
         let errors = String::from_utf8_lossy(&output.stderr);
         assert!(
             output.status.success(),
             "mosquitto_sub {arguments:?}: {errors}"
         );
-        String::from_utf8(output.stdout).expect("it prints text")
+        String::from_utf8(output.stdout).expect("the output is not valid UTF-8")
     }
 
-    /// Runs `mosquitto_sub` until it prints the line `end`, and returns the lines before that.
+    /// Runs `mosquitto_sub` until it prints the line `end`, and returns the preceding lines.
     ///
     /// # Panics
-    /// If the client ends earlier.
+    /// If the client exits before that.
     pub fn listen(&self, arguments: &[&str], end: &str) -> Vec<String> {
         let mut client = self
             .client("mosquitto_sub", arguments)
             .stdout(Stdio::piped())
             .spawn()
-            .expect("`mosquitto_sub` can be run");
-        let output = BufReader::new(client.stdout.take().expect("it is piped"));
-        let (mut lines, mut has_ended) = (Vec::new(), false);
+            .expect("failed to run `mosquitto_sub`");
+        let output = BufReader::new(client.stdout.take().expect("stdout is piped"));
+        let (mut lines, mut saw_end) = (Vec::new(), false);
         for line in output.lines() {
-            let line = line.expect("it prints text");
-            has_ended = line == end;
-            if has_ended {
+            let line = line.expect("the output is not valid UTF-8");
+            saw_end = line == end;
+            if saw_end {
                 break;
             }
             lines.push(line);
         }
-        // It then takes its leave. Killed, it could take back what it has acknowledged last.
+        // SIGALRM makes it disconnect cleanly. If it were killed, its last acknowledgments could be
+        // lost.
         process::signal("ALRM", &[client.id()]);
-        client.wait().expect("it is a child of ours");
+        client.wait().expect("failed to wait for `mosquitto_sub`");
         assert!(
-            has_ended,
-            "mosquitto_sub {arguments:?} has ended before `{end}`"
+            saw_end,
+            "mosquitto_sub {arguments:?} exited before printing `{end}`"
         );
         lines
     }
 
     fn client(&self, name: &str, arguments: &[&str]) -> Command {
-        let mut command = Command::new(program(name));
+        let mut command = Command::new(find_binary(name));
         command
             .args(["-h", "127.0.0.1", "-p", &self.port.to_string()])
             .args(arguments)
@@ -181,42 +189,43 @@ impl Mosquitto {
         command
     }
 
-    /// Has the server write down what it keeps, and waits until it has.
+    /// Makes the broker write its persistence file, and waits until it has.
     ///
     /// # Panics
-    /// If it does not.
+    /// If the file is not written.
     pub fn save(&self) {
-        let store = self.folder().join(STORE);
-        // It writes a new file and puts it in the place of the old one.
+        let store = self.folder().join(PERSISTENCE_FILE);
+        // The broker writes a new file and renames it over the old one.
         fs::remove_file(&store).ok();
         self.daemon.signal("USR1");
-        let failure = || "mosquitto does not write its store".to_owned();
-        wait_until(WITHIN, || store.exists(), failure);
+        let failure = || "mosquitto did not write its persistence file".to_owned();
+        wait_until(START_STOP_TIMEOUT, || store.exists(), failure);
     }
 
-    /// Kills the server with SIGKILL, as a crash would.
+    /// Kills the broker with SIGKILL, simulating a crash.
     pub fn kill(&mut self) {
         self.daemon.kill();
     }
 
-    /// Ends the server as its administrator would: it writes down what it keeps.
+    /// Stops the broker gracefully, which writes its persistence file.
     pub fn end(&mut self) {
-        self.daemon.end();
+        self.daemon.stop();
     }
 
-    /// Starts the server again, on the same port and files.
+    /// Starts the broker again with the same port and files.
     ///
     /// # Panics
-    /// If it does not start.
+    /// If it fails to start.
     pub fn launch(&mut self) {
         let arguments = ["-c".to_owned(), "mosquitto.conf".to_owned()];
         let port = self.port;
         self.daemon
-            .launch(&program("mosquitto"), &arguments, || listens(port));
+            .launch(&find_binary("mosquitto"), &arguments, || is_listening(port));
     }
 }
 
-/// Debian's server stands where only root's `PATH` leads.
-fn program(name: &str) -> PathBuf {
+/// Locates a Mosquitto binary. Debian puts the broker in `/usr/sbin`, which is only on root's
+/// `PATH`.
+fn find_binary(name: &str) -> PathBuf {
     PROGRAM.find(name, ["/usr/sbin".into()]).join(name)
 }

@@ -6,55 +6,58 @@ use std::{
 };
 
 use crate::{
-    Canary, Databases, conda,
-    daemon::{Daemon, Program, prepare},
+    DatabaseServer, SourceCanary, conda,
+    daemon::{ServerDaemon, ServerProgram, run_setup_command},
     free_port, process,
 };
 
-static PROGRAM: Program = Program {
+static PROGRAM: ServerProgram = ServerProgram {
     title: "MySQL",
     user: None,
     package: "mysql-server",
-    end: "KILL",
+    stop_signal: "KILL",
 };
 
 /// Keeps the server's memory and files small.
-const SMALL: [&str; 2] = [
+const LOW_FOOTPRINT_ARGS: [&str; 2] = [
     "--innodb-redo-log-capacity=16M",
     "--innodb-buffer-pool-size=32M",
 ];
 
-/// A running MySQL 8.4 with its own data directory; user `root` without a password, database `test`.
+/// A running MySQL 8.4 server with its own data directory. The user is `root` with no password, and
+/// the database is `test`.
 ///
-/// Its settings are the stock ones (so GTIDs are off), except that the binlog names its columns, as CDC requires.
-pub struct MySql {
-    daemon: Daemon,
-    programs: PathBuf,
+/// It uses default settings (so GTIDs are off), except that the binlog includes column names, as
+/// CDC requires.
+pub struct MySqlTestServer {
+    daemon: ServerDaemon,
+    bin_dir: PathBuf,
     port: u16,
 }
 
-impl MySql {
-    /// Starts a server with further settings, named as in its option files, and waits until it accepts connections.
+impl MySqlTestServer {
+    /// Starts a server with additional settings, named as in option files, and waits until it
+    /// accepts connections.
     ///
     /// # Panics
-    /// If the server cannot be installed, or does not start.
+    /// If the server cannot be installed or fails to start.
     pub fn start_with(settings: &[(&str, &str)]) -> Self {
         let mut mysql = Self {
-            daemon: Daemon::new(&PROGRAM),
-            programs: conda::programs("mysql-8.4"),
+            daemon: ServerDaemon::new(&PROGRAM),
+            bin_dir: conda::bin_dir("mysql-8.4"),
             port: free_port(),
         };
-        let (server, folder) = (mysql.programs.join("mysqld"), mysql.daemon.folder());
+        let (server, directory) = (mysql.bin_dir.join("mysqld"), mysql.daemon.dir());
         let mut arguments = vec![
             "--no-defaults".to_owned(),
-            format!("--datadir={}", folder.join("data").display()),
+            format!("--datadir={}", directory.join("data").display()),
         ];
-        arguments.extend(SMALL.map(str::to_owned));
+        arguments.extend(LOW_FOOTPRINT_ARGS.map(str::to_owned));
         arguments.extend(process::is_root().then(|| "--user=root".to_owned()));
         let mut initialize = mysql.daemon.command(&server);
-        prepare(initialize.args(&arguments).arg("--initialize-insecure"));
+        run_setup_command(initialize.args(&arguments).arg("--initialize-insecure"));
         arguments.extend([
-            format!("--socket={}", folder.join("socket").display()),
+            format!("--socket={}", directory.join("socket").display()),
             format!("--port={}", mysql.port),
             "--bind-address=127.0.0.1".to_owned(),
             "--mysqlx=OFF".to_owned(),
@@ -75,27 +78,29 @@ impl MySql {
         self.port
     }
 
-    /// Returns the address of the database `test`.
+    /// Returns the URL of the `test` database.
     pub fn url(&self) -> String {
         self.address("test")
     }
 
-    /// Runs SQL in the database `test` with `mysql`, an independent client, and returns its rows with tabs between columns.
+    /// Runs SQL in the `test` database with `mysql`, an independent client, and returns
+    /// tab-separated rows.
     ///
     /// # Panics
     /// If the SQL fails.
     pub fn sql(&self, sql: &str) -> String {
-        let answer = self.run("test", sql);
-        answer.unwrap_or_else(|error| panic!("{error}"))
+        let result = self.run("test", sql);
+        result.unwrap_or_else(|error| panic!("{error}"))
     }
 
-    /// Starts a canary on the tables of a database. It takes every user other than `root` for Hermod.
-    pub fn canary(&self, database: &str) -> Canary {
-        Canary::mysql(&self.client("mysql"), database, false)
+    /// Starts a canary on a database's tables. It assumes that every user other than `root` is
+    /// Hermod.
+    pub fn canary(&self, database: &str) -> SourceCanary {
+        SourceCanary::mysql(&self.client("mysql"), database, false)
     }
 
     fn client(&self, database: &str) -> Command {
-        let mut client = Command::new(self.programs.join("mysql"));
+        let mut client = Command::new(self.bin_dir.join("mysql"));
         client
             .args(["--no-defaults", "--protocol=tcp", "--host=127.0.0.1"])
             .args(["--user=root", "--default-character-set=utf8mb4"])
@@ -107,7 +112,7 @@ impl MySql {
     }
 }
 
-impl Databases for MySql {
+impl DatabaseServer for MySqlTestServer {
     fn address(&self, database: &str) -> String {
         format!("mysql://root@127.0.0.1:{}/{database}", self.port)
     }
@@ -115,7 +120,7 @@ impl Databases for MySql {
     fn run(&self, database: &str, sql: &str) -> Result<String, String> {
         let mut client = self.client(database);
         let output = client.arg(format!("--execute={sql}")).output();
-        let output = output.expect("`mysql` can be run");
+        let output = output.expect("failed to run `mysql`");
         if !output.status.success() {
             let errors = String::from_utf8_lossy(&output.stderr);
             return Err(format!("mysql: {errors}"));

@@ -1,4 +1,4 @@
-//! A NATS server of the test's own, and one that all tests of a binary share.
+//! NATS servers for tests: dedicated, or shared by all tests in a binary.
 
 use std::{
     fs,
@@ -10,62 +10,64 @@ use std::{
 };
 
 use crate::{
-    daemon::{Daemon, Program},
+    daemon::{ServerDaemon, ServerProgram},
     free_port,
 };
 
-static PROGRAM: Program = Program {
+static PROGRAM: ServerProgram = ServerProgram {
     title: "NATS",
     user: None,
     package: "nats-server",
-    end: "KILL",
+    stop_signal: "KILL",
 };
 
-/// A running NATS with JetStream and its own folder of streams.
+/// A running NATS server with JetStream and its own storage directory.
 ///
-/// Where `go install` has put a server, it is that one, for it is newer than Debian's.
-pub struct Nats {
-    daemon: Daemon,
+/// A server installed with `go install` is preferred, because it is newer than Debian's.
+pub struct NatsTestServer {
+    daemon: ServerDaemon,
     port: u16,
 }
 
-impl Nats {
-    /// Returns the server that all tests of a binary share; it is started at the first call and ends with the
-    /// process of the tests, however that ends.
+impl NatsTestServer {
+    /// Returns the server shared by all tests in a binary. It starts on first use and stops when
+    /// the test process exits for any reason.
     ///
-    /// A test that kills a server or changes its settings starts one of its own.
+    /// A test that kills the server or changes its settings must start its own.
     ///
     /// # Panics
-    /// If the server is not installed, or does not start.
+    /// If the server is not installed or fails to start.
     pub fn shared() -> &'static Self {
-        // Not dropped, as no static is: the watchdog ends it.
-        static SERVER: LazyLock<Nats> = LazyLock::new(Nats::start);
+        // Statics are never dropped, so the watchdog stops the server.
+        static SERVER: LazyLock<NatsTestServer> = LazyLock::new(NatsTestServer::start);
         &SERVER
     }
 
-    /// Starts a server that lets everybody in, and waits until it takes connections.
+    /// Starts a server without authentication and waits until it accepts connections.
     ///
     /// # Panics
-    /// If the server is not installed, or does not start.
+    /// If the server is not installed or fails to start.
     pub fn start() -> Self {
         Self::start_with("")
     }
 
-    /// Starts a server with further lines of its configuration file. `FOLDER` stands for [`Nats::folder`] in them.
+    /// Starts a server with additional configuration lines, in which `FOLDER` is replaced by
+    /// [`NatsTestServer::dir`].
     ///
     /// # Panics
-    /// If the server is not installed, or does not start.
+    /// If the server is not installed or fails to start.
     pub fn start_with(settings: &str) -> Self {
         Self::start_prepared(|_| settings.to_owned())
     }
 
-    /// Starts a server whose files `prepare` writes into its folder; it returns further lines of the configuration file.
+    /// Starts a server after `prepare` has written files into its directory and returned additional
+    /// configuration lines.
     ///
     /// # Panics
-    /// If the server is not installed, or does not start.
+    /// If the server is not installed or fails to start.
     pub fn start_prepared(prepare: impl FnOnce(&Path) -> String) -> Self {
         let mut nats = Self {
-            daemon: Daemon::new(&PROGRAM),
+            daemon: ServerDaemon::new(&PROGRAM),
             port: free_port(),
         };
         let settings = prepare(nats.folder());
@@ -74,10 +76,10 @@ impl Nats {
         nats
     }
 
-    /// Starts three servers that keep streams together.
+    /// Starts a three-node JetStream cluster.
     ///
     /// # Panics
-    /// If the server is not installed, or one of them does not start.
+    /// If the server is not installed or a node fails to start.
     pub fn start_three() -> [Self; 3] {
         let routes = [(); 3].map(|()| free_port());
         let all = routes.map(|port| format!("nats://127.0.0.1:{port}"));
@@ -94,65 +96,69 @@ impl Nats {
         self.port
     }
 
-    /// Returns the server's address.
+    /// Returns the server's URL.
     pub fn url(&self) -> String {
         format!("nats://127.0.0.1:{}", self.port)
     }
 
-    /// Returns the server's folder.
+    /// Returns the server's directory.
     pub fn folder(&self) -> &Path {
-        self.daemon.folder()
+        self.daemon.dir()
     }
 
-    /// Returns the version that the server says it has.
+    /// Returns the version that the server reports.
     ///
     /// # Panics
-    /// If it does not answer.
+    /// If the server does not respond.
     pub fn version(&self) -> String {
-        let greeting = greeting(self.port).expect("the server greets");
+        let greeting = read_info_line(self.port).expect("the server did not send `INFO`");
         let version = greeting.split("\"version\":\"").nth(1);
         let version = version.and_then(|rest| rest.split('"').next());
-        version.expect("it says its version").to_owned()
+        version.expect("the `INFO` line has no version").to_owned()
     }
 
-    /// Kills the server with SIGKILL, as a crash would.
+    /// Kills the server with SIGKILL, simulating a crash.
     pub fn kill(&mut self) {
         self.daemon.kill();
     }
 
-    /// Starts the killed or running server again on the same port and data.
+    /// Restarts the server with the same port and data.
     ///
     /// # Panics
-    /// If it does not start.
+    /// If it fails to start.
     pub fn restart(&mut self) {
         self.kill();
         self.launch();
     }
 
-    /// Writes other lines into the configuration file, for the next [`Nats::restart`].
+    /// Replaces the additional configuration lines. Takes effect at the next
+    /// [`NatsTestServer::restart`].
     ///
     /// # Panics
     /// If the file cannot be written.
     pub fn configure(&self, settings: &str) {
-        let folder = self.folder().display().to_string();
-        let settings = settings.replace("FOLDER", &folder);
+        let directory = self.folder().display().to_string();
+        let settings = settings.replace("FOLDER", &directory);
         let text = format!(
-            "listen: \"127.0.0.1:{}\"\njetstream {{ store_dir: \"{folder}/streams\" }}\n{settings}\n",
+            "listen: \"127.0.0.1:{}\"\njetstream {{ store_dir: \"{directory}/streams\" }}\n{settings}\n",
             self.port
         );
-        fs::write(self.folder().join("nats.conf"), text).expect("the configuration can be written");
+        fs::write(self.folder().join("nats.conf"), text)
+            .expect("failed to write the configuration file");
     }
 
     fn launch(&mut self) {
         let arguments = ["-c".to_owned(), "nats.conf".to_owned()];
         let port = self.port;
-        self.daemon
-            .launch(&program(), &arguments, || greeting(port).is_some());
+        self.daemon.launch(&find_binary(), &arguments, || {
+            read_info_line(port).is_some()
+        });
     }
 }
 
-/// What the server says to whoever connects. Source: the page "Client Protocol" of its documentation.
-fn greeting(port: u16) -> Option<String> {
+/// Returns the `INFO` line that the server sends on connect. Source: "Client Protocol" in the NATS
+/// documentation.
+fn read_info_line(port: u16) -> Option<String> {
     let stream = TcpStream::connect(("127.0.0.1", port)).ok()?;
     stream.set_read_timeout(Some(Duration::from_secs(5))).ok()?;
     let mut line = String::new();
@@ -160,16 +166,17 @@ fn greeting(port: u16) -> Option<String> {
     line.starts_with("INFO ").then_some(line)
 }
 
-/// `go install` puts programs into these folders; Debian's server stands where only root's `PATH` leads.
-fn program() -> PathBuf {
+/// Locates `nats-server` in the `go install` directories, then in `/usr/sbin`, which is only on
+/// root's `PATH`.
+fn find_binary() -> PathBuf {
     let variable = |name: &str| std::env::var_os(name).map(PathBuf::from);
-    let places = [
+    let search_dirs = [
         variable("GOBIN"),
         variable("GOPATH").map(|path| path.join("bin")),
         variable("HOME").map(|path| path.join("go/bin")),
     ];
-    let places = places.into_iter().flatten();
+    let search_dirs = search_dirs.into_iter().flatten();
     let name = "nats-server";
-    let places = places.chain(std::iter::once("/usr/sbin".into()));
-    PROGRAM.find(name, places).join(name)
+    let search_dirs = search_dirs.chain(std::iter::once("/usr/sbin".into()));
+    PROGRAM.find(name, search_dirs).join(name)
 }

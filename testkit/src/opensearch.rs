@@ -1,4 +1,4 @@
-//! An OpenSearch of the test's own, and one that all tests of a binary share.
+//! OpenSearch servers for tests: dedicated, or shared by all tests in a binary.
 
 use std::{
     io,
@@ -8,21 +8,21 @@ use std::{
 };
 
 use crate::{
-    daemon::{Daemon, Program},
+    daemon::{ServerDaemon, ServerProgram},
     free_port,
-    request::ask,
+    request::http_request,
 };
 
-/// It keeps what it has confirmed without an orderly end.
-static PROGRAM: Program = Program {
+/// Acknowledged writes survive without a graceful shutdown.
+static PROGRAM: ServerProgram = ServerProgram {
     title: "OpenSearch",
     user: None,
     package: "default-jdk-headless maven",
-    end: "KILL",
+    stop_signal: "KILL",
 };
 
-/// Little memory, and a start that does not wait for the best code.
-const JAVA: &[&str] = &[
+/// JVM options for low memory use and fast startup.
+const JVM_OPTIONS_SMALL: &[&str] = &[
     "-Xms128m",
     "-Xmx384m",
     "-XX:+UseSerialGC",
@@ -30,72 +30,72 @@ const JAVA: &[&str] = &[
     "-Xlog:disable",
 ];
 
-/// As one that is used: the best code, once it has run for a while.
-const FAST_JAVA: &[&str] = &["-Xms1g", "-Xmx1g", "-Xlog:disable"];
+/// Production-like JVM options, with full JIT optimization after warm-up.
+const JVM_OPTIONS_FAST: &[&str] = &["-Xms1g", "-Xmx1g", "-Xlog:disable"];
 
-/// A running OpenSearch: one node with its own folder, without encryption and users.
-pub struct OpenSearch {
-    daemon: Daemon,
+/// A running single-node OpenSearch with its own directory, without TLS or authentication.
+pub struct OpenSearchTestServer {
+    daemon: ServerDaemon,
     port: u16,
-    java: &'static [&'static str],
+    jvm_options: &'static [&'static str],
     settings: Vec<String>,
 }
 
-impl OpenSearch {
-    /// Returns the server that all tests of a binary share; it is started at the first call and ends with the process of the
-    /// tests, however that ends. Each test has indexes of its own there.
+impl OpenSearchTestServer {
+    /// Returns the server shared by all tests in a binary. It starts on first use and stops when
+    /// the test process exits for any reason. Each test uses its own indexes.
     ///
     /// # Panics
-    /// If the server cannot be installed, or does not start.
+    /// If the server cannot be installed or fails to start.
     pub fn shared() -> &'static Self {
-        // Not dropped, as no static is: the watchdog ends it.
-        static SERVER: LazyLock<OpenSearch> = LazyLock::new(OpenSearch::start);
+        // Statics are never dropped, so the watchdog stops the server.
+        static SERVER: LazyLock<OpenSearchTestServer> = LazyLock::new(OpenSearchTestServer::start);
         &SERVER
     }
 
-    /// Starts a server and waits until it takes requests.
+    /// Starts a server and waits until it accepts requests.
     ///
     /// # Panics
-    /// If the server cannot be installed, or does not start.
+    /// If the server cannot be installed or fails to start.
     pub fn start() -> Self {
         Self::start_with(&[])
     }
 
-    /// Starts a server with further settings, named as in `opensearch.yml`.
+    /// Starts a server with additional settings, named as in `opensearch.yml`.
     ///
     /// # Panics
-    /// If the server cannot be installed, or does not start.
+    /// If the server cannot be installed or fails to start.
     pub fn start_with(settings: &[(&str, &str)]) -> Self {
-        Self::started(JAVA, settings)
+        Self::start_with_jvm_options(JVM_OPTIONS_SMALL, settings)
     }
 
-    /// Starts a server that is to be measured: it has more memory, and grows faster the longer it runs.
+    /// Starts a server for benchmarks. It has more memory and gets faster as the JIT warms up.
     ///
     /// # Panics
-    /// If the server cannot be installed, or does not start.
+    /// If the server cannot be installed or fails to start.
     pub fn start_for_speed() -> Self {
-        Self::started(FAST_JAVA, &[])
+        Self::start_with_jvm_options(JVM_OPTIONS_FAST, &[])
     }
 
-    fn started(java: &'static [&'static str], settings: &[(&str, &str)]) -> Self {
+    fn start_with_jvm_options(java: &'static [&'static str], settings: &[(&str, &str)]) -> Self {
         let port = free_port();
-        let usual = [
+        let defaults = [
             ("http.port", &*port.to_string()),
             ("transport.port", &*free_port().to_string()),
             ("network.host", "127.0.0.1"),
             ("discovery.type", "single-node"),
-            // How full the machine's disk is says nothing here.
+            // The host's disk usage must not affect tests.
             ("cluster.routing.allocation.disk.threshold_enabled", "false"),
         ]
         .map(|(name, value)| format!("{name}={value}"));
-        let further = settings
+        let overrides = settings
             .iter()
             .map(|(name, value)| format!("{name}={value}"));
         let mut server = Self {
-            daemon: Daemon::new(&PROGRAM),
+            daemon: ServerDaemon::new(&PROGRAM),
             port,
-            java,
-            settings: usual.into_iter().chain(further).collect(),
+            jvm_options: java,
+            settings: defaults.into_iter().chain(overrides).collect(),
         };
         server.launch();
         server
@@ -106,26 +106,27 @@ impl OpenSearch {
         self.port
     }
 
-    /// Returns the server's address.
+    /// Returns the server's URL.
     pub fn url(&self) -> String {
         format!("http://127.0.0.1:{}", self.port)
     }
 
-    /// Sends a request with a body of JSON, perhaps an empty one, and returns status and body of the answer.
+    /// Sends a request with a JSON body, which may be empty, and returns the response status and
+    /// body.
     ///
     /// # Errors
-    /// If there is no answer.
+    /// If the server does not respond.
     pub fn try_ask(&self, method: &str, path: &str, body: &str) -> io::Result<(u16, String)> {
-        ask(self.port, method, path, body)
+        http_request(self.port, method, path, body)
     }
 
-    /// Sends a request as [`OpenSearch::try_ask`] does, and returns the body of the answer.
+    /// Sends a request like [`OpenSearchTestServer::try_ask`] and returns the response body.
     ///
     /// # Panics
-    /// If there is none, or it tells of a failure.
+    /// If the server does not respond, or responds with an error status.
     pub fn ask(&self, method: &str, path: &str, body: &str) -> String {
-        let answer = self.try_ask(method, path, body);
-        let (status, text) = answer.unwrap_or_else(|error| panic!("{method} {path}: {error}"));
+        let result = self.try_ask(method, path, body);
+        let (status, text) = result.unwrap_or_else(|error| panic!("{method} {path}: {error}"));
         assert!(
             (200..300).contains(&status),
             "{method} {path}: {status} {text}"
@@ -133,52 +134,52 @@ impl OpenSearch {
         text
     }
 
-    /// Kills the server with SIGKILL, as a crash would.
+    /// Kills the server with SIGKILL, simulating a crash.
     pub fn kill(&mut self) {
         self.daemon.kill();
     }
 
-    /// Starts the killed or running server again on the same ports and data.
+    /// Restarts the server with the same ports and data.
     ///
     /// # Panics
-    /// If it does not start.
+    /// If it fails to start.
     pub fn restart(&mut self) {
         self.kill();
         self.launch();
     }
 
     fn launch(&mut self) {
-        let folder = installation();
-        let java = self.java.iter();
+        let directory = install_dir();
+        let java = self.jvm_options.iter();
         let mut arguments: Vec<String> = java.map(|&flag| flag.to_owned()).collect();
         arguments.extend([
-            format!("-XX:SharedArchiveFile={}/classes.jsa", folder.display()),
+            format!("-XX:SharedArchiveFile={}/classes.jsa", directory.display()),
             "-cp".to_owned(),
-            format!("{}/libs/*", folder.display()),
+            format!("{}/libs/*", directory.display()),
             "Server".to_owned(),
         ]);
         arguments.extend(self.settings.iter().cloned());
         let port = self.port;
         let program = PROGRAM.find("java", []).join("java");
-        // What was there before takes writes again, too.
+        // Also wait until existing indexes accept writes again.
         let health = "/_cluster/health?wait_for_status=yellow&wait_for_no_initializing_shards=true&timeout=1s";
         self.daemon.launch(&program, &arguments, || {
-            matches!(ask(port, "GET", health, ""), Ok((200, _)))
+            matches!(http_request(port, "GET", health, ""), Ok((200, _)))
         });
     }
 }
 
-/// Returns where the server is; the project's script installs it at the first call.
-fn installation() -> &'static Path {
-    static FOLDER: LazyLock<PathBuf> = LazyLock::new(|| {
+/// Returns the installation directory. `scripts/opensearch` installs the server on first use.
+fn install_dir() -> &'static Path {
+    static INSTALL_DIR: LazyLock<PathBuf> = LazyLock::new(|| {
         let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scripts/opensearch");
         let output = Command::new(script)
             .stdin(Stdio::null())
             .output()
-            .expect("`scripts/opensearch` can be run");
+            .expect("failed to run `scripts/opensearch`");
         let errors = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success(), "{errors}");
         String::from_utf8_lossy(&output.stdout).trim().into()
     });
-    &FOLDER
+    &INSTALL_DIR
 }

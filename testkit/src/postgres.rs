@@ -1,4 +1,4 @@
-//! A PostgreSQL server of the test's own, and one that all tests of a binary share.
+//! PostgreSQL servers for tests: dedicated, or shared by all tests in a binary.
 
 use std::{
     fmt::Write as _,
@@ -10,97 +10,104 @@ use std::{
 };
 
 use crate::{
-    Canary, Database, Databases, conda,
-    daemon::{Daemon, Program, WITHIN, prepare},
+    DatabaseServer, ScopedTestDatabase, SourceCanary, conda,
+    daemon::{START_STOP_TIMEOUT, ServerDaemon, ServerProgram, run_setup_command},
     free_port, process, wait_until,
 };
 
-/// `QUIT` is its immediate shutdown: it gives shared memory back, which a killed one leaves.
-static PROGRAM: Program = Program {
+/// `QUIT` triggers an immediate shutdown, which releases the shared memory that SIGKILL would leak.
+static PROGRAM: ServerProgram = ServerProgram {
     title: "PostgreSQL",
     user: Some("postgres"),
     package: "postgresql",
-    end: "QUIT",
+    stop_signal: "QUIT",
 };
 
-/// Settings of the shared server: logical replication, and capacity for many tests at once.
-const SHARED: &[(&str, &str)] = &[
+/// Settings of the shared server: logical replication, and capacity for many concurrent tests.
+const SHARED_SETTINGS: &[(&str, &str)] = &[
     ("wal_level", "logical"),
     ("max_replication_slots", "50"),
     ("max_wal_senders", "50"),
     ("max_connections", "300"),
 ];
 
-/// A client that is stopped in the middle of its work, with its connection open; it ends when it is dropped.
-pub struct Frozen(Child);
+/// A client suspended mid-statement with its connection open. It is killed on drop.
+pub struct FrozenPostgresClient(Child);
 
-impl Drop for Frozen {
+impl Drop for FrozenPostgresClient {
     fn drop(&mut self) {
         self.0.kill().ok();
         self.0.wait().ok();
     }
 }
 
-/// A running PostgreSQL with its own data directory; trust authentication, user and database `postgres`.
-pub struct Postgres {
-    daemon: Daemon,
-    programs: PathBuf,
+/// A running PostgreSQL server with its own data directory and trust authentication. The user and
+/// database are `postgres`.
+pub struct PostgresTestServer {
+    daemon: ServerDaemon,
+    bin_dir: PathBuf,
     port: u16,
 }
 
-impl Postgres {
-    /// Returns the server that all tests of a binary share, with logical replication; it is started at the first
-    /// call and ends with the process of the tests, however that ends.
+impl PostgresTestServer {
+    /// Returns the server shared by all tests in a binary, with logical replication enabled. It
+    /// starts on first use and stops when the test process exits for any reason.
     ///
-    /// A test that kills a server or changes its settings starts one of its own.
+    /// A test that kills the server or changes its settings must start its own.
     ///
     /// # Panics
-    /// If the server is not installed, or does not start.
+    /// If the server is not installed or fails to start.
     pub fn shared() -> &'static Self {
-        // Not dropped, as no static is: the watchdog ends it.
-        static SERVER: LazyLock<Postgres> = LazyLock::new(|| Postgres::start_with(SHARED));
+        // Statics are never dropped, so the watchdog stops the server.
+        static SERVER: LazyLock<PostgresTestServer> =
+            LazyLock::new(|| PostgresTestServer::start_with(SHARED_SETTINGS));
         &SERVER
     }
 
-    /// Starts a server and waits until it takes connections.
+    /// Starts a server and waits until it accepts connections.
     ///
     /// # Panics
-    /// If the server is not installed, or does not start.
+    /// If the server is not installed or fails to start.
     pub fn start() -> Self {
         Self::start_with(&[])
     }
 
-    /// Starts a server with further settings of `postgresql.conf`. It is the machine's own, unless `HERMOD_TEST_POSTGRES` names
-    /// a major version.
+    /// Starts a server with additional `postgresql.conf` settings. Uses the system's installation
+    /// unless `HERMOD_TEST_POSTGRES` names a major version.
     ///
     /// # Panics
-    /// If the server is not installed, or does not start.
+    /// If the server is not installed or fails to start.
     pub fn start_with(settings: &[(&str, &str)]) -> Self {
         match std::env::var("HERMOD_TEST_POSTGRES") {
-            Ok(major) => Self::start_version(major.parse().expect("a major version"), settings),
-            Err(_) => Self::start_from(programs(), settings),
+            Ok(major) => Self::start_version(
+                major
+                    .parse()
+                    .expect("`HERMOD_TEST_POSTGRES` must be a major version number"),
+                settings,
+            ),
+            Err(_) => Self::start_from(find_bin_dir(), settings),
         }
     }
 
-    /// Starts a major version from conda-forge, with further settings of `postgresql.conf`.
+    /// Starts the given major version from conda-forge, with additional `postgresql.conf` settings.
     ///
     /// # Panics
-    /// If the server cannot be installed, or does not start.
+    /// If the server cannot be installed or fails to start.
     pub fn start_version(major: u32, settings: &[(&str, &str)]) -> Self {
-        Self::start_from(conda::programs(&format!("postgresql-{major}")), settings)
+        Self::start_from(conda::bin_dir(&format!("postgresql-{major}")), settings)
     }
 
     /// Starts a canary on the tables of a schema.
-    pub fn canary(&self, database: &str, schema: &str) -> Canary {
-        let mut client = Command::new(self.programs.join("psql"));
+    pub fn canary(&self, database: &str, schema: &str) -> SourceCanary {
+        let mut client = Command::new(self.bin_dir.join("psql"));
         client.args(["-X", "-A", "-t", "-q", "-d", &self.address(database)]);
-        Canary::postgres(&client, schema)
+        SourceCanary::postgres(&client, schema)
     }
 
     fn start_from(programs: PathBuf, settings: &[(&str, &str)]) -> Self {
         let mut postgres = Self {
-            programs,
-            daemon: Daemon::new(&PROGRAM),
+            bin_dir: programs,
+            daemon: ServerDaemon::new(&PROGRAM),
             port: free_port(),
         };
         postgres.initialize(settings);
@@ -108,12 +115,12 @@ impl Postgres {
         postgres
     }
 
-    /// Makes a database for one test.
+    /// Creates a database for one test.
     ///
     /// # Panics
-    /// If the server refuses it.
-    pub fn database(&self) -> Database<'_, Self> {
-        Database::new(self)
+    /// If the server rejects the request.
+    pub fn database(&self) -> ScopedTestDatabase<'_, Self> {
+        ScopedTestDatabase::new(self)
     }
 
     /// Returns the server's port on 127.0.0.1.
@@ -121,112 +128,115 @@ impl Postgres {
         self.port
     }
 
-    /// Returns the address of the database `postgres`.
+    /// Returns the URL of the `postgres` database.
     pub fn url(&self) -> String {
         self.address("postgres")
     }
 
-    /// Returns the folder in which the server's certificate files may be put before [`Postgres::restart`].
+    /// Returns the data directory. Certificate files can be placed there before
+    /// [`PostgresTestServer::restart`].
     pub fn data_dir(&self) -> PathBuf {
-        self.daemon.folder().join("data")
+        self.daemon.dir().join("data")
     }
 
-    /// Gives a file in the data directory to the user that the server runs as.
+    /// Transfers ownership of a file in the data directory to the server's user.
     ///
     /// # Panics
-    /// If the file is not there.
+    /// If the file does not exist.
     pub fn give(&self, path: &Path) {
-        self.daemon.give(path);
+        self.daemon.chown_to_server(path);
     }
 
-    /// Runs SQL with `psql`, an independent client, and returns its rows: columns parted by `|`.
+    /// Runs SQL with `psql`, an independent client, and returns the rows with columns separated by
+    /// `|`.
     ///
     /// # Panics
     /// If the SQL fails.
     pub fn psql(&self, sql: &str) -> String {
-        let answer = self.run("postgres", sql);
-        answer.unwrap_or_else(|error| panic!("{error}"))
+        let result = self.run("postgres", sql);
+        result.unwrap_or_else(|error| panic!("{error}"))
     }
 
-    /// Runs SQL in a session of its own that ends in a `COPY … FROM STDIN`, and stops the client there.
+    /// Runs SQL that ends in `COPY … FROM STDIN` in a new session, and suspends the client at that
+    /// point.
     ///
     /// # Panics
-    /// If the server never gets to wait for its rows.
-    pub fn freeze(&self, sql: &str) -> Frozen {
-        let mut client = Command::new(self.programs.join("psql"))
+    /// If the server never starts waiting for rows.
+    pub fn freeze(&self, sql: &str) -> FrozenPostgresClient {
+        let mut client = Command::new(self.bin_dir.join("psql"))
             .args(["-X", "-q", "-v", "ON_ERROR_STOP=1"])
             .arg(self.url())
             .env("PGAPPNAME", "frozen")
             .stdin(Stdio::piped())
             .stdout(Stdio::null())
             .spawn()
-            .expect("`psql` can be run");
-        let input = client.stdin.as_mut().expect("it was asked for");
-        writeln!(input, "{sql}").expect("`psql` reads");
+            .expect("failed to run `psql`");
+        let input = client.stdin.as_mut().expect("stdin is piped");
+        writeln!(input, "{sql}").expect("failed to write to `psql`");
         let waiting = "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'frozen' \
                        AND query LIKE 'COPY%' AND wait_event = 'ClientRead'";
         wait_until(
-            WITHIN,
+            START_STOP_TIMEOUT,
             || self.psql(waiting) == "1",
-            || "the session does not wait for rows".to_owned(),
+            || "the session never started waiting for rows".to_owned(),
         );
         process::signal("STOP", &[client.id()]);
-        Frozen(client)
+        FrozenPostgresClient(client)
     }
 
-    /// Kills the postmaster and all of its children with SIGKILL, as a crash would.
+    /// Kills the postmaster and all its children with SIGKILL, simulating a crash.
     pub fn kill(&mut self) {
         self.daemon.kill();
     }
 
-    /// Starts the killed or stopped server again on the same port and data.
+    /// Restarts the server with the same port and data.
     ///
     /// # Panics
-    /// If it does not start.
+    /// If it fails to start.
     pub fn restart(&mut self) {
         self.kill();
         self.launch();
     }
 
     fn initialize(&self, settings: &[(&str, &str)]) {
-        let mut command = self.daemon.command(self.programs.join("initdb"));
+        let mut command = self.daemon.command(self.bin_dir.join("initdb"));
         command
             .args(["-A", "trust", "-U", "postgres", "-E", "UTF8", "--locale=C"])
             .env("TZ", "UTC")
             .args(["--no-sync", "-D"])
             .arg(self.data_dir());
-        prepare(&mut command);
+        run_setup_command(&mut command);
         let mut conf = format!(
             "\nlisten_addresses = '127.0.0.1'\nport = {}\nunix_socket_directories = ''\n",
             self.port
         );
         for (name, value) in settings {
             writeln!(conf, "{name} = '{}'", value.replace('\'', "''"))
-                .expect("text can be written to");
+                .expect("writing to a string cannot fail");
         }
         let path = self.data_dir().join("postgresql.conf");
-        let mut whole = fs::read_to_string(&path).expect("initdb wrote the settings");
-        whole.push_str(&conf);
-        fs::write(&path, whole).expect("the settings can be written");
+        let mut contents = fs::read_to_string(&path).expect("failed to read `postgresql.conf`");
+        contents.push_str(&conf);
+        fs::write(&path, contents).expect("failed to write `postgresql.conf`");
     }
 
     fn launch(&mut self) {
-        let (client, url) = (self.programs.join("psql"), self.url());
+        let (client, url) = (self.bin_dir.join("psql"), self.url());
         let arguments = ["-D".to_owned(), self.data_dir().display().to_string()];
         self.daemon
-            .launch(&self.programs.join("postgres"), &arguments, || {
+            .launch(&self.bin_dir.join("postgres"), &arguments, || {
                 query(&client, &url, "SELECT 1").status.success()
             });
     }
 }
 
-impl Databases for Postgres {
+impl DatabaseServer for PostgresTestServer {
     fn address(&self, database: &str) -> String {
         format!("postgres://postgres@127.0.0.1:{}/{database}", self.port)
     }
 
     fn run(&self, database: &str, sql: &str) -> Result<String, String> {
-        let output = query(&self.programs.join("psql"), &self.address(database), sql);
+        let output = query(&self.bin_dir.join("psql"), &self.address(database), sql);
         if !output.status.success() {
             return Err(format!("psql: {}", String::from_utf8_lossy(&output.stderr)));
         }
@@ -239,7 +249,8 @@ impl Databases for Postgres {
     }
 
     fn remove(&self, database: &str) {
-        // A slot that is read keeps its database; one that is not goes with it.
+        // An active replication slot prevents dropping its database; an inactive one is dropped
+        // with it.
         let readers = format!(
             "SELECT pg_terminate_backend(active_pid, 5000) FROM pg_replication_slots \
              WHERE active AND database = '{database}'"
@@ -256,11 +267,11 @@ fn query(client: &Path, url: &str, sql: &str) -> Output {
         .arg(url)
         .stdin(Stdio::null())
         .output()
-        .expect("`psql` can be run")
+        .expect("failed to run `psql`")
 }
 
-/// Finds the folder of the server's programs: the newest of Debian's, else the one in `PATH`.
-fn programs() -> PathBuf {
+/// Locates the server's binaries: the newest Debian installation, or else the one on `PATH`.
+fn find_bin_dir() -> PathBuf {
     let debian = fs::read_dir("/usr/lib/postgresql")
         .into_iter()
         .flatten()

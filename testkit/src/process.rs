@@ -1,18 +1,18 @@
-//! Processes and users as the system shows them.
+//! Process and user lookups through `/proc` and `/etc/passwd`.
 
 use std::{fmt::Write as _, fs, os::unix::fs::MetadataExt as _, process::Command};
 
-/// Sends a signal, by its name, to processes.
+/// Sends the named signal to the given processes.
 pub(crate) fn signal(name: &str, processes: &[u32]) {
     let ids: String = processes.iter().fold(String::new(), |mut ids, id| {
-        write!(ids, " {id}").expect("text can be written to");
+        write!(ids, " {id}").expect("writing to a string cannot fail");
         ids
     });
-    // The shell's own `kill`: a minimal system has no other.
+    // Use the shell builtin, because a minimal system has no `kill` binary.
     Command::new("sh")
         .args(["-c", &format!("kill -{name}{ids} 2>/dev/null")])
         .status()
-        .expect("`sh` can be run");
+        .expect("failed to run `sh`");
 }
 
 pub(crate) fn children(parent: u32) -> Vec<u32> {
@@ -27,7 +27,7 @@ pub(crate) fn is_running(process: u32) -> bool {
     stat(process).is_some_and(|(state, _)| state != 'Z')
 }
 
-/// Returns a process's state and its parent.
+/// Returns a process's state and parent PID.
 fn stat(process: u32) -> Option<(char, u32)> {
     let text = fs::read_to_string(format!("/proc/{process}/stat")).ok()?;
     let mut fields = text.rsplit_once(')')?.1.split_whitespace();
@@ -38,7 +38,7 @@ pub(crate) fn is_root() -> bool {
     fs::metadata("/proc/self").is_ok_and(|meta| meta.uid() == 0)
 }
 
-/// Returns the ids of a user and of its group.
+/// Returns a user's UID and GID.
 pub(crate) fn user(name: &str) -> Option<(u32, u32)> {
     let users = fs::read_to_string("/etc/passwd").ok()?;
     users.lines().find_map(|line| {

@@ -1,4 +1,4 @@
-//! A RabbitMQ server of the test's own, and one that all tests of a binary share.
+//! RabbitMQ brokers for tests: dedicated, or shared by all tests in a binary.
 
 use std::{
     fs,
@@ -14,94 +14,96 @@ use std::{
 use tokio::sync::RwLock;
 
 use crate::{
-    daemon::{Daemon, Program, listens},
+    daemon::{ServerDaemon, ServerProgram, is_listening},
     free_port,
 };
 
-static PROGRAM: Program = Program {
+static PROGRAM: ServerProgram = ServerProgram {
     title: "RabbitMQ",
     user: None,
     package: "rabbitmq-server",
-    end: "KILL",
+    stop_signal: "KILL",
 };
 
-/// Tells nodes of Erlang where others listen; the server asks for it before it starts.
-static NAMES: Program = Program {
+/// The Erlang port mapper daemon, which must be running before the broker starts.
+static EPMD: ServerProgram = ServerProgram {
     title: "epmd",
     user: None,
     package: "rabbitmq-server",
-    end: "KILL",
+    stop_signal: "KILL",
 };
 
-/// What lets programs of one owner speak to each other.
+/// The Erlang cookie, which lets nodes authenticate each other.
 const COOKIE: &str = "hermod";
 
-/// A running RabbitMQ with its own folder, without plugins, and with the user `guest` that it always has.
+/// A running RabbitMQ broker with its own directory, no plugins, and the default `guest` user.
 ///
-/// It starts in about ten seconds, nearly all of it work of the processor. [`RabbitMq::restart_softly`] takes one.
-pub struct RabbitMq {
-    daemon: Daemon,
-    _names: Daemon,
+/// Startup takes about ten seconds and is mostly CPU-bound. [`RabbitMqTestBroker::restart_softly`]
+/// takes about one.
+pub struct RabbitMqTestBroker {
+    daemon: ServerDaemon,
+    _epmd: ServerDaemon,
     port: u16,
-    names_port: u16,
-    own_port: u16,
+    epmd_port: u16,
+    distribution_port: u16,
 }
 
-impl RabbitMq {
-    /// Returns the server that all tests of a binary share; it is started at the first call and ends with the process of the
-    /// tests, however that ends.
+impl RabbitMqTestBroker {
+    /// Returns the broker shared by all tests in a binary. It starts on first use and stops when
+    /// the test process exits for any reason.
     ///
-    /// A test that only uses it reads the lock, and has queues of its own. One that restarts it writes the lock, and is alone.
+    /// A test that only uses the broker takes the read lock and uses its own queues. A test that
+    /// restarts it takes the write lock.
     ///
     /// # Panics
-    /// If the server is not installed, or does not start.
+    /// If the broker is not installed or fails to start.
     pub fn shared() -> &'static RwLock<Self> {
-        // Not dropped, as no static is: the watchdog ends it.
-        static SERVER: LazyLock<RwLock<RabbitMq>> =
-            LazyLock::new(|| RwLock::new(RabbitMq::start()));
+        // Statics are never dropped, so the watchdog stops the broker.
+        static SERVER: LazyLock<RwLock<RabbitMqTestBroker>> =
+            LazyLock::new(|| RwLock::new(RabbitMqTestBroker::start()));
         &SERVER
     }
 
-    /// Starts a server and waits until it takes connections.
+    /// Starts a broker and waits until it accepts connections.
     ///
     /// # Panics
-    /// If the server is not installed, or does not start.
+    /// If the broker is not installed or fails to start.
     pub fn start() -> Self {
-        let names_port = free_port();
-        let mut names = Daemon::new(&NAMES);
-        let arguments = ["-address", "127.0.0.1", "-port", &names_port.to_string()];
-        names.launch(
-            &NAMES.find("epmd", []).join("epmd"),
+        let epmd_port = free_port();
+        let mut epmd = ServerDaemon::new(&EPMD);
+        let arguments = ["-address", "127.0.0.1", "-port", &epmd_port.to_string()];
+        epmd.launch(
+            &EPMD.find("epmd", []).join("epmd"),
             &arguments.map(str::to_owned),
-            || listens(names_port),
+            || is_listening(epmd_port),
         );
         let mut server = Self {
-            daemon: Daemon::new(&PROGRAM),
-            _names: names,
+            daemon: ServerDaemon::new(&PROGRAM),
+            _epmd: epmd,
             port: free_port(),
-            names_port,
-            own_port: free_port(),
+            epmd_port,
+            distribution_port: free_port(),
         };
         server.launch();
         server
     }
 
-    /// Returns the server's port on 127.0.0.1.
+    /// Returns the broker's port on 127.0.0.1.
     pub fn port(&self) -> u16 {
         self.port
     }
 
-    /// Returns the server's address.
+    /// Returns the broker's URL.
     pub fn url(&self) -> String {
         format!("amqp://127.0.0.1:{}", self.port)
     }
 
-    /// Has the server run expressions of Erlang, and returns what the last of them is.
+    /// Evaluates Erlang expressions on the broker and returns the value of the last one.
     ///
     /// # Panics
-    /// If the server cannot be reached, or an expression fails.
+    /// If the broker is unreachable or an expression fails.
     pub fn eval(&self, expressions: &str) -> String {
-        // The server refuses a second caller of the same name.
+        // The broker rejects a second caller with the same node name.
         static CALLS: AtomicU32 = AtomicU32::new(0);
         let caller = format!(
             "test{}_{}",
@@ -110,30 +112,32 @@ impl RabbitMq {
         );
         let mut call = Command::new("erl_call")
             .args(["-c", COOKIE, "-h", &caller, "-n", "rabbit@localhost", "-e"])
-            .env("ERL_EPMD_PORT", self.names_port.to_string())
-            .env("HOME", self.daemon.folder())
+            .env("ERL_EPMD_PORT", self.epmd_port.to_string())
+            .env("HOME", self.daemon.dir())
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
             .spawn()
-            .expect("`erl_call` can be run");
-        let mut input = call.stdin.take().expect("it has an input");
+            .expect("failed to run `erl_call`");
+        let mut input = call.stdin.take().expect("stdin is piped");
         input
             .write_all(format!("{expressions}\n").as_bytes())
-            .expect("it reads expressions");
+            .expect("failed to write to `erl_call`");
         drop(input);
-        let output = call.wait_with_output().expect("it ends");
-        let (answer, errors) = (
+        let output = call
+            .wait_with_output()
+            .expect("failed to wait for `erl_call`");
+        let (response, errors) = (
             String::from_utf8_lossy(&output.stdout),
             String::from_utf8_lossy(&output.stderr),
         );
-        let answer = answer.trim();
-        let result = answer
+        let response = response.trim();
+        let result = response
             .strip_prefix("{ok, ")
             .and_then(|rest| rest.strip_suffix('}'));
         let result = result.filter(|_| output.status.success());
         result
-            .unwrap_or_else(|| panic!("{expressions}: {answer}{errors}"))
+            .unwrap_or_else(|| panic!("{expressions}: {response}{errors}"))
             .to_owned()
     }
 
@@ -142,45 +146,46 @@ impl RabbitMq {
         self.eval("[rabbit_networking:close_connection(P, \"cut\") || P <- rabbit_networking:connections()], ok.");
     }
 
-    /// Ends the server in good order and starts it again, within its process: in about a second.
+    /// Gracefully stops and restarts the broker within the same process, which takes about a
+    /// second.
     pub fn restart_softly(&self) {
         self.eval("rabbit:stop(), ok = rabbit:start().");
     }
 
-    /// Kills the server with SIGKILL, as a crash would.
+    /// Kills the broker with SIGKILL, simulating a crash.
     pub fn kill(&mut self) {
         self.daemon.kill();
     }
 
-    /// Starts the killed or running server again on the same port and data.
+    /// Restarts the broker with the same port and data.
     ///
     /// # Panics
-    /// If it does not start.
+    /// If it fails to start.
     pub fn restart(&mut self) {
         self.kill();
         self.launch();
     }
 
     fn launch(&mut self) {
-        let folder = self.daemon.folder().to_owned();
-        let plugins = folder.join("plugins");
-        fs::write(&plugins, "[].\n").expect("the list of plugins can be written");
-        let at = |name: &str| folder.join(name).display().to_string();
+        let directory = self.daemon.dir().to_owned();
+        let plugins = directory.join("plugins");
+        fs::write(&plugins, "[].\n").expect("failed to write the plugin list");
+        let path_of = |name: &str| directory.join(name).display().to_string();
         let port = self.port;
         let settings = [
-            ("HOME", at("")),
+            ("HOME", path_of("")),
             ("ERL_EPMD_ADDRESS", "127.0.0.1".to_owned()),
-            ("ERL_EPMD_PORT", self.names_port.to_string()),
+            ("ERL_EPMD_PORT", self.epmd_port.to_string()),
             ("RABBITMQ_NODENAME", "rabbit@localhost".to_owned()),
             ("RABBITMQ_NODE_IP_ADDRESS", "127.0.0.1".to_owned()),
             ("RABBITMQ_NODE_PORT", port.to_string()),
-            ("RABBITMQ_DIST_PORT", self.own_port.to_string()),
-            ("RABBITMQ_MNESIA_BASE", at("data")),
-            ("RABBITMQ_LOG_BASE", at("log")),
-            ("RABBITMQ_ENABLED_PLUGINS_FILE", at("plugins")),
-            ("RABBITMQ_CONFIG_FILE", at("none")),
+            ("RABBITMQ_DIST_PORT", self.distribution_port.to_string()),
+            ("RABBITMQ_MNESIA_BASE", path_of("data")),
+            ("RABBITMQ_LOG_BASE", path_of("log")),
+            ("RABBITMQ_ENABLED_PLUGINS_FILE", path_of("plugins")),
+            ("RABBITMQ_CONFIG_FILE", path_of("none")),
             ("RABBITMQ_CONF_ENV_FILE", "/dev/null".to_owned()),
-            // Else a shell stands between us and the server.
+            // Without this, the broker runs as the child of a wrapper shell.
             ("RUNNING_UNDER_SYSTEMD", "true".to_owned()),
             (
                 "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS",
@@ -191,17 +196,17 @@ impl RabbitMq {
             .into_iter()
             .map(|(name, value)| format!("{name}={value}"))
             .collect();
-        arguments.push(program().display().to_string());
+        arguments.push(find_binary().display().to_string());
         self.daemon
-            .launch(Path::new("/usr/bin/env"), &arguments, || listens(port));
+            .launch(Path::new("/usr/bin/env"), &arguments, || is_listening(port));
     }
 }
 
-/// Returns the server's own program. The one that Debian puts into the `PATH` changes to another user.
-fn program() -> PathBuf {
+/// Locates the real `rabbitmq-server` script. Debian's wrapper on `PATH` switches to another user.
+fn find_binary() -> PathBuf {
     let versions = fs::read_dir("/usr/lib/rabbitmq/lib");
     let versions = versions.into_iter().flatten().flatten();
-    let places = versions.map(|version| version.path().join("sbin"));
+    let search_dirs = versions.map(|version| version.path().join("sbin"));
     let name = "rabbitmq-server";
-    PROGRAM.find(name, places).join(name)
+    PROGRAM.find(name, search_dirs).join(name)
 }

@@ -1,4 +1,4 @@
-//! A Redis server of the test's own, and one that all tests of a binary share.
+//! Redis servers for tests: dedicated, or shared by all tests in a binary.
 
 use std::{
     path::{Path, PathBuf},
@@ -7,63 +7,63 @@ use std::{
 };
 
 use crate::{
-    daemon::{Daemon, Program},
+    daemon::{ServerDaemon, ServerProgram},
     free_port,
 };
 
-/// It keeps what it has confirmed without an orderly end.
-static PROGRAM: Program = Program {
+/// No graceful shutdown is needed to keep acknowledged writes.
+static PROGRAM: ServerProgram = ServerProgram {
     title: "Redis",
     user: None,
     package: "redis-server",
-    end: "KILL",
+    stop_signal: "KILL",
 };
 
-/// A running Redis with its own folder and stock settings.
-pub struct Redis {
-    daemon: Daemon,
+/// A running Redis server with its own directory and default settings.
+pub struct RedisTestServer {
+    daemon: ServerDaemon,
     port: u16,
     settings: Vec<String>,
 }
 
-impl Redis {
-    /// Returns the server that all tests of a binary share; it is started at the first call and ends with the
-    /// process of the tests, however that ends. Each test has keys of its own there.
+impl RedisTestServer {
+    /// Returns the server shared by all tests in a binary. It starts on first use and stops when
+    /// the test process exits for any reason. Each test uses its own keys.
     ///
-    /// A test that kills a server or changes its settings starts one of its own.
+    /// A test that kills the server or changes its settings must start its own.
     ///
     /// # Panics
-    /// If the server is not installed, or does not start.
+    /// If the server is not installed or fails to start.
     pub fn shared() -> &'static Self {
-        // Not dropped, as no static is: the watchdog ends it.
-        static SERVER: LazyLock<Redis> = LazyLock::new(Redis::start);
+        // Statics are never dropped, so the watchdog stops the server.
+        static SERVER: LazyLock<RedisTestServer> = LazyLock::new(RedisTestServer::start);
         &SERVER
     }
 
-    /// Starts a server and waits until it takes commands.
+    /// Starts a server and waits until it accepts commands.
     ///
     /// # Panics
-    /// If the server is not installed, or does not start.
+    /// If the server is not installed or fails to start.
     pub fn start() -> Self {
         Self::start_with(&[])
     }
 
-    /// Starts a server that syncs its append-only file before each reply, for tests of crashes.
+    /// Starts a server that syncs its append-only file before each reply, for crash tests.
     ///
     /// # Panics
-    /// If the server is not installed, or does not start.
+    /// If the server is not installed or fails to start.
     pub fn start_durable() -> Self {
         Self::start_with(&[("appendonly", "yes"), ("appendfsync", "always")])
     }
 
-    /// Starts a server with further settings, named as in `redis.conf`.
+    /// Starts a server with additional settings, named as in `redis.conf`.
     ///
     /// # Panics
-    /// If the server is not installed, or does not start.
+    /// If the server is not installed or fails to start.
     pub fn start_with(settings: &[(&str, &str)]) -> Self {
         let settings = settings.iter();
         let mut redis = Self {
-            daemon: Daemon::new(&PROGRAM),
+            daemon: ServerDaemon::new(&PROGRAM),
             port: free_port(),
             settings: settings
                 .flat_map(|(name, value)| [format!("--{name}"), (*value).to_owned()])
@@ -78,72 +78,72 @@ impl Redis {
         self.port
     }
 
-    /// Returns its address, `host:port`.
+    /// Returns the server's address as `host:port`.
     pub fn address(&self) -> String {
         format!("127.0.0.1:{}", self.port)
     }
 
-    /// Runs a command with `redis-cli`, an independent client, and returns the answer as it prints it for programs.
+    /// Runs a command with `redis-cli`, an independent client, and returns its raw output.
     ///
     /// # Panics
-    /// If the server cannot be reached, or the command fails.
+    /// If the server is unreachable or the command fails.
     pub fn cli(&self, arguments: &[&str]) -> String {
-        let output = ask(&program("redis-cli"), self.port, arguments);
-        let (answer, errors) = (
+        let output = run_cli(&find_binary("redis-cli"), self.port, arguments);
+        let (response, errors) = (
             String::from_utf8_lossy(&output.stdout),
             String::from_utf8_lossy(&output.stderr),
         );
-        assert!(output.status.success(), "redis-cli: {answer}{errors}");
-        answer.trim_end_matches('\n').to_owned()
+        assert!(output.status.success(), "redis-cli: {response}{errors}");
+        response.trim_end_matches('\n').to_owned()
     }
 
-    /// Kills the server with SIGKILL, as a crash would.
+    /// Kills the server with SIGKILL, simulating a crash.
     pub fn kill(&mut self) {
         self.daemon.kill();
     }
 
-    /// Starts the killed or stopped server again on the same port and files.
+    /// Restarts the server with the same port and files.
     ///
     /// # Panics
-    /// If it does not start.
+    /// If it fails to start.
     pub fn restart(&mut self) {
         self.kill();
         self.launch();
     }
 
     fn launch(&mut self) {
-        // Its defaults come first, so that a test's own settings win.
+        // Defaults come first, so that the test's settings override them.
         let fixed = [
             ("--port", self.port.to_string()),
             ("--bind", "127.0.0.1".to_owned()),
-            ("--dir", self.daemon.folder().display().to_string()),
+            ("--dir", self.daemon.dir().display().to_string()),
         ];
         let mut arguments: Vec<String> = fixed
             .into_iter()
             .flat_map(|(name, value)| [name.to_owned(), value])
             .collect();
         arguments.extend_from_slice(&self.settings);
-        let (client, port) = (program("redis-cli"), self.port);
+        let (client, port) = (find_binary("redis-cli"), self.port);
         self.daemon
-            .launch(&program("redis-server"), &arguments, || {
-                let answer = ask(&client, port, &["PING"]);
-                // Whoever asks for a password is ready too.
-                let text = String::from_utf8_lossy(&answer.stdout).into_owned()
-                    + &String::from_utf8_lossy(&answer.stderr);
+            .launch(&find_binary("redis-server"), &arguments, || {
+                let response = run_cli(&client, port, &["PING"]);
+                // A server that demands authentication is also ready.
+                let text = String::from_utf8_lossy(&response.stdout).into_owned()
+                    + &String::from_utf8_lossy(&response.stderr);
                 text.starts_with("PONG") || text.contains("NOAUTH")
             });
     }
 }
 
-fn ask(client: &Path, port: u16, arguments: &[&str]) -> Output {
+fn run_cli(client: &Path, port: u16, arguments: &[&str]) -> Output {
     Command::new(client)
         .args(["-h", "127.0.0.1", "-e", "-p", &port.to_string()])
         .args(arguments)
         .stdin(Stdio::null())
         .output()
-        .expect("`redis-cli` can be run")
+        .expect("failed to run `redis-cli`")
 }
 
-fn program(name: &str) -> PathBuf {
+fn find_binary(name: &str) -> PathBuf {
     PROGRAM.find(name, []).join(name)
 }

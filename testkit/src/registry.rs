@@ -1,4 +1,4 @@
-//! A schema registry that answers as Confluent's does: Apicurio Registry.
+//! Apicurio Registry, used as a Confluent-compatible schema registry.
 
 use std::{
     path::{Path, PathBuf},
@@ -6,20 +6,20 @@ use std::{
 };
 
 use crate::{
-    daemon::{Daemon, Program},
+    daemon::{ServerDaemon, ServerProgram},
     free_port,
-    request::ask,
+    request::http_request,
 };
 
-static PROGRAM: Program = Program {
+static PROGRAM: ServerProgram = ServerProgram {
     title: "Registry",
     user: None,
     package: "default-jdk-headless maven",
-    end: "KILL",
+    stop_signal: "KILL",
 };
 
-/// Little memory, and a start that does not wait for the best code.
-const JAVA: &[&str] = &[
+/// JVM options for low memory use and fast startup.
+const JVM_OPTIONS: &[&str] = &[
     "-Xms64m",
     "-Xmx384m",
     "-XX:+UseSerialGC",
@@ -27,41 +27,46 @@ const JAVA: &[&str] = &[
     "-Dquarkus.http.host=127.0.0.1",
 ];
 
-/// Where it answers as Confluent's registry does.
-const PLACE: &str = "/apis/ccompat/v7";
+/// Base path of the Confluent-compatible API.
+const CONFLUENT_API_PATH: &str = "/apis/ccompat/v7";
 
-/// A running Apicurio Registry, which keeps its schemas in memory.
-pub struct Registry {
-    daemon: Daemon,
+/// A running Apicurio Registry with in-memory storage.
+pub struct SchemaRegistryTestServer {
+    daemon: ServerDaemon,
     port: u16,
 }
 
-impl Registry {
-    /// Starts a server and waits until it takes requests.
+impl SchemaRegistryTestServer {
+    /// Starts a server and waits until it accepts requests.
     ///
     /// # Panics
-    /// If the server cannot be installed, or does not start.
+    /// If the server cannot be installed or fails to start.
     pub fn start() -> Self {
         let mut server = Self {
-            daemon: Daemon::new(&PROGRAM),
+            daemon: ServerDaemon::new(&PROGRAM),
             port: free_port(),
         };
         server.launch();
         server
     }
 
-    /// Returns the address under which it answers as Confluent's registry does.
+    /// Returns the base URL of the Confluent-compatible API.
     pub fn url(&self) -> String {
-        format!("http://127.0.0.1:{}{PLACE}", self.port)
+        format!("http://127.0.0.1:{}{CONFLUENT_API_PATH}", self.port)
     }
 
-    /// Sends a request with a body of JSON, perhaps an empty one, and returns the body of the answer.
+    /// Sends a request with a JSON body, which may be empty, and returns the response body.
     ///
     /// # Panics
-    /// If there is none, or it tells of a failure.
+    /// If the server does not respond, or responds with an error status.
     pub fn ask(&self, method: &str, path: &str, body: &str) -> String {
-        let answer = ask(self.port, method, &format!("{PLACE}{path}"), body);
-        let (status, text) = answer.unwrap_or_else(|error| panic!("{method} {path}: {error}"));
+        let result = http_request(
+            self.port,
+            method,
+            &format!("{CONFLUENT_API_PATH}{path}"),
+            body,
+        );
+        let (status, text) = result.unwrap_or_else(|error| panic!("{method} {path}: {error}"));
         assert!(
             (200..300).contains(&status),
             "{method} {path}: {status} {text}"
@@ -69,52 +74,55 @@ impl Registry {
         text
     }
 
-    /// Kills the server with SIGKILL, as a crash would. It forgets its schemas.
+    /// Kills the server with SIGKILL, simulating a crash. All schemas are lost.
     pub fn kill(&mut self) {
         self.daemon.kill();
     }
 
-    /// Starts the killed or running server again on the same port, without schemas.
+    /// Restarts the server on the same port, with no schemas.
     ///
     /// # Panics
-    /// If it does not start.
+    /// If it fails to start.
     pub fn restart(&mut self) {
         self.kill();
         self.launch();
     }
 
     fn launch(&mut self) {
-        let mut arguments: Vec<String> = JAVA.iter().map(ToString::to_string).collect();
+        let mut arguments: Vec<String> = JVM_OPTIONS.iter().map(ToString::to_string).collect();
         arguments.extend([
             format!("-Dquarkus.http.port={}", self.port),
             "-jar".to_owned(),
-            archive().display().to_string(),
+            jar_path().display().to_string(),
         ]);
         let port = self.port;
         let program = PROGRAM.find("java", []).join("java");
         self.daemon.launch(&program, &arguments, || {
             matches!(
-                ask(port, "GET", &format!("{PLACE}/subjects"), ""),
+                http_request(port, "GET", &format!("{CONFLUENT_API_PATH}/subjects"), ""),
                 Ok((200, _))
             )
         });
     }
 }
 
-/// Returns the server's program; the project's script installs it at the first call.
-fn archive() -> PathBuf {
+/// Returns the path of the server's JAR. `scripts/registry` installs it on first use.
+fn jar_path() -> PathBuf {
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scripts/registry");
     let output = Command::new(script)
         .stdin(Stdio::null())
         .output()
-        .expect("`scripts/registry` can be run");
+        .expect("failed to run `scripts/registry`");
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{errors}");
-    let folder = String::from_utf8_lossy(&output.stdout);
-    let files = Path::new(folder.trim())
+    let directory = String::from_utf8_lossy(&output.stdout);
+    let files = Path::new(directory.trim())
         .read_dir()
-        .expect("the folder can be read");
-    let mut files = files.map(|file| file.expect("the folder can be read").path());
+        .expect("failed to read the installation directory");
+    let mut files = files.map(|file| {
+        file.expect("failed to read the installation directory")
+            .path()
+    });
     let found = files.find(|file| file.to_string_lossy().ends_with("-runner.jar"));
-    found.expect("the registry has a program")
+    found.expect("the installation has no runner JAR")
 }

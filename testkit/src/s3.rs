@@ -1,4 +1,4 @@
-//! An S3 server of the test's own, and one that all tests of a binary share.
+//! An S3-compatible server shared by all tests in a binary.
 
 use std::{
     io::{self, Read as _, Write as _},
@@ -8,43 +8,44 @@ use std::{
 };
 
 use crate::{
-    daemon::{Daemon, Program},
+    daemon::{ServerDaemon, ServerProgram},
     free_port, pypi,
 };
 
-static PROGRAM: Program = Program {
+static PROGRAM: ServerProgram = ServerProgram {
     title: "moto",
     user: None,
     package: "python3-venv",
-    end: "KILL",
+    stop_signal: "KILL",
 };
 
-/// A running moto, which speaks S3 and holds objects in memory: what is killed is empty when it comes back.
-pub struct S3 {
-    _daemon: Daemon,
+/// A running moto server, which implements S3 and stores objects in memory, so they do not survive
+/// a restart.
+pub struct S3TestServer {
+    _daemon: ServerDaemon,
     port: u16,
 }
 
-impl S3 {
-    /// Id and secret of a key; the server takes any.
+impl S3TestServer {
+    /// Access key ID and secret. The server accepts any credentials.
     pub const KEY: (&str, &str) = ("test", "secret-of-a-test");
 
-    /// Returns the server that all tests of a binary share; it is started at the first call and ends with the process of the tests,
-    /// however that ends. Each test has a bucket of its own there.
+    /// Returns the server shared by all tests in a binary. It starts on first use and stops when
+    /// the test process exits for any reason. Each test uses its own bucket.
     ///
     /// # Panics
-    /// If the server cannot be installed, or does not start.
+    /// If the server cannot be installed or fails to start.
     pub fn shared() -> &'static Self {
-        // Not dropped, as no static is: the watchdog ends it.
-        static SERVER: LazyLock<S3> = LazyLock::new(S3::start);
+        // Statics are never dropped, so the watchdog stops the server.
+        static SERVER: LazyLock<S3TestServer> = LazyLock::new(S3TestServer::start);
         &SERVER
     }
 
     fn start() -> Self {
-        let (mut daemon, port) = (Daemon::new(&PROGRAM), free_port());
+        let (mut daemon, port) = (ServerDaemon::new(&PROGRAM), free_port());
         let arguments = ["-H", "127.0.0.1", "-p", &port.to_string()].map(str::to_owned);
-        daemon.launch(&pypi::program("moto"), &arguments, || {
-            ask(port, "GET", "/", &[], b"").is_ok_and(|(status, _)| status == 200)
+        daemon.launch(&pypi::binary_path("moto"), &arguments, || {
+            http_request(port, "GET", "/", &[], b"").is_ok_and(|(status, _)| status == 200)
         });
         Self {
             _daemon: daemon,
@@ -57,55 +58,63 @@ impl S3 {
         self.port
     }
 
-    /// Returns its address.
+    /// Returns the server's URL.
     pub fn url(&self) -> String {
         format!("http://127.0.0.1:{}", self.port)
     }
 
-    /// Makes a bucket.
+    /// Creates a bucket.
     ///
     /// # Panics
-    /// If that is refused.
+    /// If the request fails.
     pub fn make(&self, bucket: &str) {
-        self.ask("PUT", &format!("/{bucket}"), b"");
+        self.request("PUT", &format!("/{bucket}"), b"");
     }
 
     /// Writes an object.
     ///
     /// # Panics
-    /// If that is refused.
+    /// If the request fails.
     pub fn put(&self, bucket: &str, name: &str, content: &[u8]) {
-        self.ask("PUT", &format!("/{bucket}/{}", encoded(name)), content);
+        self.request(
+            "PUT",
+            &format!("/{bucket}/{}", percent_encode(name)),
+            content,
+        );
     }
 
-    /// Returns what an object holds.
+    /// Returns an object's contents.
     ///
     /// # Panics
-    /// If it is not there.
+    /// If the object does not exist.
     pub fn get(&self, bucket: &str, name: &str) -> Vec<u8> {
-        self.ask("GET", &format!("/{bucket}/{}", encoded(name)), b"")
+        self.request("GET", &format!("/{bucket}/{}", percent_encode(name)), b"")
     }
 
     /// Deletes an object.
     ///
     /// # Panics
-    /// If that is refused.
+    /// If the request fails.
     pub fn delete(&self, bucket: &str, name: &str) {
-        self.ask("DELETE", &format!("/{bucket}/{}", encoded(name)), b"");
+        self.request(
+            "DELETE",
+            &format!("/{bucket}/{}", percent_encode(name)),
+            b"",
+        );
     }
 
-    /// Returns the names of all objects, in order.
+    /// Returns the keys of all objects, in order.
     ///
     /// # Panics
-    /// If they cannot be listed.
+    /// If the request fails.
     pub fn list(&self, bucket: &str) -> Vec<String> {
         let mut names: Vec<String> = Vec::new();
         loop {
             let after = names.last().map_or_else(String::new, |name| {
-                format!("&start-after={}", encoded(name))
+                format!("&start-after={}", percent_encode(name))
             });
-            let page = self.ask("GET", &format!("/{bucket}?list-type=2{after}"), b"");
-            let page = String::from_utf8(page).expect("listings are text");
+            let page = self.request("GET", &format!("/{bucket}?list-type=2{after}"), b"");
+            let page = String::from_utf8(page).expect("the listing is not valid UTF-8");
             let keys = page.split("<Key>").skip(1);
             let keys =
                 keys.filter_map(|part| Some(part.split_once("</Key>")?.0.replace("&amp;", "&")));
@@ -116,24 +125,24 @@ impl S3 {
         }
     }
 
-    fn ask(&self, method: &str, path: &str, body: &[u8]) -> Vec<u8> {
+    fn request(&self, method: &str, path: &str, body: &[u8]) -> Vec<u8> {
         let key = format!("authorization: AWS {}:none", Self::KEY.0);
-        let answer = ask(self.port, method, path, &[&key], body);
-        let (status, text) = answer.unwrap_or_else(|error| panic!("{method} {path}: {error}"));
-        let shown = String::from_utf8_lossy(&text);
+        let response = http_request(self.port, method, path, &[&key], body);
+        let (status, text) = response.unwrap_or_else(|error| panic!("{method} {path}: {error}"));
+        let body_text = String::from_utf8_lossy(&text);
         assert!(
             (200..300).contains(&status),
-            "{method} {path}: {status} {shown}"
+            "{method} {path}: {status} {body_text}"
         );
         text
     }
 }
 
-fn encoded(name: &str) -> String {
-    let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"/-._~".contains(&byte);
+fn percent_encode(name: &str) -> String {
+    let is_unreserved = |byte: u8| byte.is_ascii_alphanumeric() || b"/-._~".contains(&byte);
     name.bytes()
         .map(|byte| {
-            if plain(byte) {
+            if is_unreserved(byte) {
                 char::from(byte).to_string()
             } else {
                 format!("%{byte:02X}")
@@ -142,8 +151,9 @@ fn encoded(name: &str) -> String {
         .collect()
 }
 
-/// Speaks HTTP by hand: what Hermod has written is read by something else than its own client.
-fn ask(
+/// Sends a request with a minimal hand-written client, so that Hermod's writes are verified
+/// independently of its own client.
+fn http_request(
     port: u16,
     method: &str,
     path: &str,
@@ -153,22 +163,22 @@ fn ask(
     let mut stream = TcpStream::connect(("127.0.0.1", port))?;
     stream.set_read_timeout(Some(Duration::from_mins(1)))?;
     let length = body.len();
-    let more = headers
-        .iter()
-        .fold(String::new(), |more, header| more + header + "\r\n");
+    let extra_headers = headers.iter().fold(String::new(), |extra_headers, header| {
+        extra_headers + header + "\r\n"
+    });
     let head = format!(
-        "{method} {path} HTTP/1.1\r\nhost: 127.0.0.1\r\nconnection: close\r\n{more}content-length: {length}\r\n\r\n"
+        "{method} {path} HTTP/1.1\r\nhost: 127.0.0.1\r\nconnection: close\r\n{extra_headers}content-length: {length}\r\n\r\n"
     );
     stream.write_all(head.as_bytes())?;
     stream.write_all(body)?;
-    let mut answer = Vec::new();
-    stream.read_to_end(&mut answer)?;
-    let end = answer.windows(4).position(|four| four == b"\r\n\r\n");
-    let status = answer
+    let mut response = Vec::new();
+    stream.read_to_end(&mut response)?;
+    let end = response.windows(4).position(|window| window == b"\r\n\r\n");
+    let status = response
         .get(9..12)
         .and_then(|text| str::from_utf8(text).ok()?.parse().ok());
     let (Some(end), Some(status)) = (end, status) else {
         return Err(io::ErrorKind::UnexpectedEof.into());
     };
-    Ok((status, answer.split_off(end + 4)))
+    Ok((status, response.split_off(end + 4)))
 }

@@ -1,65 +1,67 @@
-//! A mail server of the test's own.
+//! A dedicated SMTP server for a test.
 
 use std::fs;
 
 use tempfile::TempDir;
 
 use crate::{
-    daemon::{Daemon, Program, listens},
+    daemon::{ServerDaemon, ServerProgram, is_listening},
     free_port, pypi,
 };
 
-static PROGRAM: Program = Program {
+static PROGRAM: ServerProgram = ServerProgram {
     title: "aiosmtpd",
     user: None,
     package: "python3-venv",
-    end: "KILL",
+    stop_signal: "KILL",
 };
 
-/// A running aiosmtpd, which takes every mail and keeps it in a file.
-pub struct Smtp {
-    _daemon: Daemon,
+/// A running aiosmtpd server, which accepts every email and stores it in a file.
+pub struct SmtpTestServer {
+    _daemon: ServerDaemon,
     port: u16,
-    mails: TempDir,
+    maildir: TempDir,
 }
 
-impl Smtp {
-    /// Starts one.
+impl SmtpTestServer {
+    /// Starts the server.
     ///
     /// # Panics
-    /// If it cannot be installed, or does not start.
+    /// If it cannot be installed or fails to start.
     pub fn start() -> Self {
-        let mails = tempfile::tempdir().expect("a folder can be made");
-        let (mut daemon, port) = (Daemon::new(&PROGRAM), free_port());
-        let folder = mails.path().join("mails").display().to_string();
+        let mails = tempfile::tempdir().expect("failed to create a temporary directory");
+        let (mut daemon, port) = (ServerDaemon::new(&PROGRAM), free_port());
+        let directory = mails.path().join("mails").display().to_string();
         let listen = format!("127.0.0.1:{port}");
         let handler = "aiosmtpd.handlers.Mailbox";
-        let arguments = ["-n", "-l", &listen, "-c", handler, &folder].map(str::to_owned);
-        daemon.launch(&pypi::program("aiosmtpd"), &arguments, || listens(port));
+        let arguments = ["-n", "-l", &listen, "-c", handler, &directory].map(str::to_owned);
+        daemon.launch(&pypi::binary_path("aiosmtpd"), &arguments, || {
+            is_listening(port)
+        });
         Self {
             _daemon: daemon,
             port,
-            mails,
+            maildir: mails,
         }
     }
 
-    /// Returns its port on 127.0.0.1.
+    /// Returns the server's port on 127.0.0.1.
     pub fn port(&self) -> u16 {
         self.port
     }
 
-    /// Returns the mails that have come, as they came.
+    /// Returns the raw emails received so far.
     ///
     /// # Panics
     /// If one cannot be read.
     pub fn mails(&self) -> Vec<String> {
-        let Ok(folder) = fs::read_dir(self.mails.path().join("mails/new")) else {
+        let Ok(directory) = fs::read_dir(self.maildir.path().join("mails/new")) else {
             return Vec::new();
         };
         let read = |entry: std::io::Result<fs::DirEntry>| {
-            let path = entry.expect("the folder can be read").path();
-            fs::read_to_string(path).expect("mails are text")
+            let path = entry.expect("failed to read the mail directory").path();
+            fs::read_to_string(path).expect("failed to read an email as UTF-8")
         };
-        folder.map(read).collect()
+        directory.map(read).collect()
     }
 }

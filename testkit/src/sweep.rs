@@ -1,14 +1,14 @@
-//! What sweeps of kills share: numbers from a seed, and which seeds are run.
+//! Support for fault-injection sweeps: a seeded random number generator and seed selection.
 
 use std::{env, ops::Range};
 
-/// Numbers that are the same for the same seed.
-pub struct Dice(u64);
+/// A deterministic pseudorandom number generator.
+pub struct SweepRng(u64);
 
-impl Dice {
-    /// Makes those of a seed.
+impl SweepRng {
+    /// Creates a generator from a seed.
     pub fn of(seed: u64) -> Self {
-        // Seeds beside each other must not begin alike, and zero would stay zero.
+        // Scramble the seed so that adjacent seeds diverge, and avoid zero, which is a fixed point.
         Self(seed.wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1)
     }
 
@@ -23,15 +23,19 @@ impl Dice {
     }
 }
 
-/// Returns the seeds that are wanted: `HERMOD_SWEEP_SEED` alone, or `HERMOD_SWEEP_RUNS` from `HERMOD_SWEEP_FIRST` on. Without
-/// them there are `runs`, from 0 on.
+/// Returns the seeds to run: only `HERMOD_SWEEP_SEED` if set, otherwise `HERMOD_SWEEP_RUNS` seeds
+/// starting at `HERMOD_SWEEP_FIRST`. The default is `runs` seeds starting at 0.
 ///
 /// # Panics
-/// If one of them is no number.
+/// If one of the variables is not a number.
 pub fn sweep_seeds(runs: u64) -> Range<u64> {
     let number = |name: &str| {
         let value = env::var(name).ok()?;
-        Some(value.parse::<u64>().expect("a number"))
+        Some(
+            value
+                .parse::<u64>()
+                .expect("sweep variables must be numbers"),
+        )
     };
     let (first, runs) = match number("HERMOD_SWEEP_SEED") {
         Some(seed) => (seed, 1),

@@ -1,4 +1,4 @@
-//! The starters against the servers that they start.
+//! Tests the server launchers against the real servers they start.
 
 use std::{
     io::{BufRead as _, BufReader},
@@ -8,26 +8,27 @@ use std::{
 };
 
 use hermod_testkit::{
-    Kafka, KafkaRecord, MariaDb, Mosquitto, Nats, OpenSearch, Postgres, Redis, wait_until,
+    KafkaTestBroker, KafkaTestRecord, MariaDbTestServer, MosquittoTestBroker, NatsTestServer,
+    OpenSearchTestServer, PostgresTestServer, RedisTestServer, wait_until,
 };
 
 #[test]
-fn a_killed_postgres_comes_back_with_what_it_had_committed_and_leaves_nothing_behind() {
-    let mut postgres = Postgres::start();
-    let folder = postgres.data_dir();
+fn killed_postgres_recovers_committed_data_and_cleans_up() {
+    let mut postgres = PostgresTestServer::start();
+    let directory = postgres.data_dir();
     postgres.psql("CREATE TABLE t (n int); INSERT INTO t VALUES (7)");
     postgres.kill();
     assert!(std::net::TcpStream::connect(("127.0.0.1", postgres.port())).is_err());
     postgres.restart();
     assert_eq!(postgres.psql("SELECT n FROM t"), "7");
     drop(postgres);
-    assert!(!folder.parent().unwrap().exists());
+    assert!(!directory.parent().unwrap().exists());
 }
 
 #[test]
-fn a_killed_mariadb_comes_back_with_what_it_had_committed_and_leaves_nothing_behind() {
-    let mut mariadb = MariaDb::start_with(&[("binlog-row-image", "MINIMAL")]);
-    let folder = mariadb.data_dir();
+fn killed_mariadb_recovers_committed_data_and_cleans_up() {
+    let mut mariadb = MariaDbTestServer::start_with(&[("binlog-row-image", "MINIMAL")]);
+    let directory = mariadb.data_dir();
     mariadb.sql("CREATE TABLE t (n int); INSERT INTO t VALUES (7)");
     mariadb.kill();
     assert!(std::net::TcpStream::connect(("127.0.0.1", mariadb.port())).is_err());
@@ -35,13 +36,13 @@ fn a_killed_mariadb_comes_back_with_what_it_had_committed_and_leaves_nothing_beh
     assert_eq!(mariadb.sql("SELECT n FROM t"), "7");
     assert_eq!(mariadb.sql("SELECT @@binlog_row_image"), "MINIMAL");
     drop(mariadb);
-    assert!(!folder.parent().unwrap().exists());
+    assert!(!directory.parent().unwrap().exists());
 }
 
 #[test]
-fn a_killed_nats_comes_back_and_leaves_nothing_behind() {
-    let mut nats = Nats::start();
-    let folder = nats.folder().to_owned();
+fn killed_nats_restarts_and_cleans_up() {
+    let mut nats = NatsTestServer::start();
+    let directory = nats.folder().to_owned();
     let version = nats.version();
     assert!(version.starts_with("2."), "{version}");
     nats.kill();
@@ -50,27 +51,28 @@ fn a_killed_nats_comes_back_and_leaves_nothing_behind() {
     nats.restart();
     assert_eq!(nats.version(), version);
     drop(nats);
-    assert!(!folder.exists());
+    assert!(!directory.exists());
 }
 
 #[test]
-fn a_killed_opensearch_comes_back_with_what_it_had_confirmed() {
-    let mut server = OpenSearch::start_with(&[("node.name", "seven")]);
+fn killed_opensearch_recovers_acknowledged_data() {
+    let mut server = OpenSearchTestServer::start_with(&[("node.name", "seven")]);
     server.ask("PUT", "/a/_doc/1", r#"{"n":7}"#);
     server.kill();
     assert!(server.try_ask("GET", "/", "").is_err());
     server.restart();
     assert_eq!(server.ask("GET", "/a/_source/1", ""), r#"{"n":7}"#);
-    let about = server.ask("GET", "/", "");
+    let info = server.ask("GET", "/", "");
     assert!(
-        about.contains("\"seven\"") && about.contains("\"2.19.7\""),
-        "{about}"
+        info.contains("\"seven\"") && info.contains("\"2.19.7\""),
+        "{info}"
     );
 }
 
 #[test]
-fn a_killed_redis_comes_back_with_what_it_had_confirmed() {
-    let mut redis = Redis::start_with(&[("appendonly", "yes"), ("stream-node-max-entries", "7")]);
+fn killed_redis_recovers_acknowledged_data() {
+    let mut redis =
+        RedisTestServer::start_with(&[("appendonly", "yes"), ("stream-node-max-entries", "7")]);
     redis.cli(&["XADD", "s", "1-1", "a", "b"]);
     redis.kill();
     assert!(std::net::TcpStream::connect(("127.0.0.1", redis.port())).is_err());
@@ -81,21 +83,24 @@ fn a_killed_redis_comes_back_with_what_it_had_confirmed() {
 }
 
 #[test]
-fn a_killed_kafka_comes_back_with_what_it_had_taken() {
-    let mut kafka = Kafka::start_for_crashes();
+fn killed_kafka_recovers_acknowledged_records() {
+    let mut kafka = KafkaTestBroker::start_for_crashes();
     kafka.create("t", 3, &[("cleanup.policy", "compact")]);
-    let mut record = KafkaRecord::new("354afe16-939a-4ea8-8e17-8bb0840b6886", "one");
+    let mut record = KafkaTestRecord::new("354afe16-939a-4ea8-8e17-8bb0840b6886", "one");
     record.headers = vec![
         ("h".into(), None),
         ("h".into(), Some(vec![0xff])),
         ("é".into(), Some(Vec::new())),
     ];
-    let places = kafka.produce("t", &[record.clone()]);
+    let positions = kafka.produce("t", &[record.clone()]);
     kafka.kill();
     assert!(std::net::TcpStream::connect(kafka.address()).is_err());
     kafka.restart();
     let read = kafka.read("t");
-    assert_eq!((read[0].partition, read[0].offset), (Some(places[0].0), 0));
+    assert_eq!(
+        (read[0].partition, read[0].offset),
+        (Some(positions[0].0), 0)
+    );
     assert_eq!(
         (&read[0].key, &read[0].value, &read[0].headers),
         (&record.key, &record.value, &record.headers)
@@ -105,9 +110,9 @@ fn a_killed_kafka_comes_back_with_what_it_had_taken() {
 }
 
 #[test]
-fn databases_of_the_shared_postgres_are_apart_and_go_with_their_slots() {
-    let server = Postgres::shared();
-    assert!(std::ptr::eq(server, Postgres::shared()));
+fn shared_postgres_databases_are_isolated_and_dropped_with_their_slots() {
+    let server = PostgresTestServer::shared();
+    assert!(std::ptr::eq(server, PostgresTestServer::shared()));
     let (one, two) = (server.database(), server.database());
     one.sql("CREATE TABLE t (n int); INSERT INTO t VALUES (1)");
     two.sql("CREATE TABLE t (n int); INSERT INTO t VALUES (2)");
@@ -125,67 +130,78 @@ fn databases_of_the_shared_postgres_are_apart_and_go_with_their_slots() {
 }
 
 #[test]
-fn the_shared_mariadb_logs_whole_rows_with_the_names_of_their_columns() {
-    let database = MariaDb::shared().database();
+fn shared_mariadb_logs_full_row_images_with_column_names() {
+    let database = MariaDbTestServer::shared().database();
     database.sql("CREATE TABLE t (n int, é text); INSERT INTO t VALUES (1, 'ß')");
     assert_eq!(database.sql("SELECT * FROM t"), "1\tß");
     let settings = "SELECT @@log_bin, @@binlog_format, @@binlog_row_image, @@binlog_row_metadata";
     assert_eq!(database.sql(settings), "1\tROW\tFULL\tFULL");
 }
 
-/// Says to the test below that it is the process to be killed.
-const HOLDS: &str = "HERMOD_TESTKIT_HOLDS";
+/// Environment variable that makes the test below act as the child process to be killed.
+const CHILD_ENV_VAR: &str = "HERMOD_TESTKIT_HOLDS";
 
 #[test]
-fn shared_servers_end_with_the_process_of_the_tests_even_when_that_is_killed() {
-    let folders = || [Postgres::shared().data_dir(), MariaDb::shared().data_dir()];
-    if std::env::var_os(HOLDS).is_some() {
-        for folder in folders() {
-            eprintln!("holds {}", folder.parent().unwrap().display());
+fn shared_servers_exit_even_when_test_process_is_killed() {
+    let data_dirs = || {
+        [
+            PostgresTestServer::shared().data_dir(),
+            MariaDbTestServer::shared().data_dir(),
+        ]
+    };
+    if std::env::var_os(CHILD_ENV_VAR).is_some() {
+        for directory in data_dirs() {
+            eprintln!("holds {}", directory.parent().unwrap().display());
         }
         std::thread::park();
     }
-    let mut holder = Command::new(std::env::current_exe().unwrap())
+    let mut child = Command::new(std::env::current_exe().unwrap())
         .args(["--exact", "--nocapture"])
-        .arg("shared_servers_end_with_the_process_of_the_tests_even_when_that_is_killed")
-        .env(HOLDS, "1")
+        .arg("shared_servers_exit_even_when_test_process_is_killed")
+        .env(CHILD_ENV_VAR, "1")
         .stdout(Stdio::null())
         .stderr(Stdio::piped())
         .spawn()
         .unwrap();
-    let lines = BufReader::new(holder.stderr.take().unwrap()).lines();
-    let held: Vec<_> = lines
+    let lines = BufReader::new(child.stderr.take().unwrap()).lines();
+    let server_dirs: Vec<_> = lines
         .filter_map(|line| Some(line.unwrap().strip_prefix("holds ")?.to_owned()))
         .take(2)
         .collect();
-    assert_eq!(held.len(), 2, "the other process has started its servers");
-    let servers = held.iter().map(|folder| {
-        let pid = std::fs::read_to_string(Path::new(folder).join("pid")).unwrap();
+    assert_eq!(
+        server_dirs.len(),
+        2,
+        "the other process has started its servers"
+    );
+    let servers = server_dirs.iter().map(|directory| {
+        let pid = std::fs::read_to_string(Path::new(directory).join("pid")).unwrap();
         Path::new("/proc").join(pid.trim())
     });
     let servers: Vec<_> = servers.collect();
     assert!(servers.iter().all(|server| server.exists()));
 
-    holder.kill().unwrap();
-    holder.wait().unwrap();
-    let gone = |path: &Path| {
+    child.kill().unwrap();
+    child.wait().unwrap();
+    let has_exited = |path: &Path| {
         let status = std::fs::read_to_string(path.join("status")).unwrap_or_default();
         !path.exists() || status.contains("State:\tZ")
     };
     wait_until(
         Duration::from_mins(1),
         || {
-            let folders = held.iter().all(|folder| !Path::new(folder).exists());
-            folders && servers.iter().all(|server| gone(server))
+            let data_dirs = server_dirs
+                .iter()
+                .all(|directory| !Path::new(directory).exists());
+            data_dirs && servers.iter().all(|server| has_exited(server))
         },
-        || format!("left behind: {held:?}, {servers:?}"),
+        || format!("left behind: {server_dirs:?}, {servers:?}"),
     );
 }
 
 #[test]
-fn a_killed_mosquitto_comes_back_with_what_it_had_written_down_and_leaves_nothing_behind() {
-    let mut mosquitto = Mosquitto::start_persistent("");
-    let folder = mosquitto.folder().to_owned();
+fn killed_mosquitto_recovers_persisted_messages_and_cleans_up() {
+    let mut mosquitto = MosquittoTestBroker::start_persistent("");
+    let directory = mosquitto.folder().to_owned();
     let listener = ["-i", "reader", "-c", "-q", "1", "-t", "t"];
     mosquitto.subscribe(&[&listener[..], &["-E"]].concat());
     mosquitto.publish(&["-t", "t", "-q", "1"], "1\n2\nend");
@@ -199,5 +215,5 @@ fn a_killed_mosquitto_comes_back_with_what_it_had_written_down_and_leaves_nothin
     mosquitto.launch();
     assert_eq!(mosquitto.listen(&listener, "end"), ["3"]);
     drop(mosquitto);
-    assert!(!folder.exists());
+    assert!(!directory.exists());
 }

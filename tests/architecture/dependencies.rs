@@ -1,25 +1,26 @@
-//! Dependencies point down the table of `docs/architecture.md` only, and come from one table.
+//! Checks that dependencies only point down the table in `docs/architecture.md` and are all
+//! declared in the workspace manifest.
 
 use std::collections::BTreeMap;
 use std::process::Command;
 
 use serde_json::Value;
 
-use crate::{assert_none, read, root};
+use crate::{assert_no_findings, read, root};
 
-/// One package: its name, its directory, and the packages of this repository that it may use.
-struct Place {
+/// A package's name, its directory and the workspace packages it may depend on.
+struct PackageRule {
     package: &'static str,
     directory: &'static str,
-    may_use: &'static [&'static str],
+    allowed_dependencies: &'static [&'static str],
 }
 
-/// The table, from the top down.
-const PLACES: &[Place] = &[
-    Place {
+/// The dependency table, from top to bottom.
+const PACKAGE_RULES: &[PackageRule] = &[
+    PackageRule {
         package: "hermod-benches",
         directory: "benches",
-        may_use: &[
+        allowed_dependencies: &[
             "hermod",
             "hermod-api",
             "hermod-chaos",
@@ -34,10 +35,10 @@ const PLACES: &[Place] = &[
             "hermod-wal",
         ],
     },
-    Place {
+    PackageRule {
         package: "hermod-node",
         directory: "node",
-        may_use: &[
+        allowed_dependencies: &[
             "hermod-alerts",
             "hermod-api",
             "hermod-chaos",
@@ -51,21 +52,21 @@ const PLACES: &[Place] = &[
             "hermod-wal",
         ],
     },
-    // Whoever embeds it compiles neither the API nor the metadata store.
-    Place {
+    // Applications that embed the library compile neither the API nor the metadata store.
+    PackageRule {
         package: "hermod",
         directory: "",
-        may_use: &[
+        allowed_dependencies: &[
             "hermod-connectors",
             "hermod-engine",
             "hermod-sdk",
             "hermod-wal",
         ],
     },
-    Place {
+    PackageRule {
         package: "hermod-api",
         directory: "api",
-        may_use: &[
+        allowed_dependencies: &[
             "hermod-alerts",
             "hermod-engine",
             "hermod-history",
@@ -75,30 +76,30 @@ const PLACES: &[Place] = &[
             "hermod-storage",
         ],
     },
-    Place {
+    PackageRule {
         package: "hermod-alerts",
         directory: "alerts",
-        may_use: &["hermod-sdk", "hermod-testkit"],
+        allowed_dependencies: &["hermod-sdk", "hermod-testkit"],
     },
-    Place {
+    PackageRule {
         package: "hermod-history",
         directory: "history",
-        may_use: &[],
+        allowed_dependencies: &[],
     },
-    Place {
+    PackageRule {
         package: "hermod-chaos",
         directory: "chaos",
-        may_use: &["hermod-proto", "hermod-sdk"],
+        allowed_dependencies: &["hermod-proto", "hermod-sdk"],
     },
-    Place {
+    PackageRule {
         package: "hermod-storage",
         directory: "storage",
-        may_use: &["hermod-proto", "hermod-testkit", "hermod-wal"],
+        allowed_dependencies: &["hermod-proto", "hermod-testkit", "hermod-wal"],
     },
-    Place {
+    PackageRule {
         package: "hermod-engine",
         directory: "engine",
-        may_use: &[
+        allowed_dependencies: &[
             "hermod-formats",
             "hermod-language",
             "hermod-schemas",
@@ -106,45 +107,45 @@ const PLACES: &[Place] = &[
             "hermod-wal",
         ],
     },
-    Place {
+    PackageRule {
         package: "hermod-connectors",
         directory: "connectors",
-        may_use: &["hermod-formats", "hermod-sdk", "hermod-testkit"],
+        allowed_dependencies: &["hermod-formats", "hermod-sdk", "hermod-testkit"],
     },
-    Place {
+    PackageRule {
         package: "hermod-formats",
         directory: "formats",
-        may_use: &["hermod-schemas", "hermod-sdk", "hermod-testkit"],
+        allowed_dependencies: &["hermod-schemas", "hermod-sdk", "hermod-testkit"],
     },
-    Place {
+    PackageRule {
         package: "hermod-language",
         directory: "language",
-        may_use: &["hermod-sdk"],
+        allowed_dependencies: &["hermod-sdk"],
     },
-    Place {
+    PackageRule {
         package: "hermod-schemas",
         directory: "schemas",
-        may_use: &["hermod-sdk"],
+        allowed_dependencies: &["hermod-sdk"],
     },
-    Place {
+    PackageRule {
         package: "hermod-sdk",
         directory: "sdk",
-        may_use: &["hermod-testkit"],
+        allowed_dependencies: &["hermod-testkit"],
     },
-    Place {
+    PackageRule {
         package: "hermod-testkit",
         directory: "testkit",
-        may_use: &[],
+        allowed_dependencies: &[],
     },
-    Place {
+    PackageRule {
         package: "hermod-wal",
         directory: "wal",
-        may_use: &[],
+        allowed_dependencies: &[],
     },
-    Place {
+    PackageRule {
         package: "hermod-proto",
         directory: "proto",
-        may_use: &[],
+        allowed_dependencies: &[],
     },
 ];
 
@@ -164,91 +165,91 @@ fn packages() -> Vec<Value> {
 }
 
 #[test]
-fn every_package_stands_in_the_table_at_its_directory() {
+fn every_package_is_listed_with_its_directory() {
     let packages = packages();
     assert!(packages.len() >= 7, "cargo metadata lists the workspace");
     let mut findings = Vec::new();
     for package in &packages {
         let name = package["name"].as_str().unwrap();
-        let Some(place) = PLACES.iter().find(|place| place.package == name) else {
+        let Some(rule) = PACKAGE_RULES.iter().find(|rule| rule.package == name) else {
             findings.push(format!("`{name}` is not in the table"));
             continue;
         };
-        let manifest = root().join(place.directory).join("Cargo.toml");
+        let manifest = root().join(rule.directory).join("Cargo.toml");
         if package["manifest_path"].as_str() != manifest.to_str() {
-            findings.push(format!("`{name}` is not at `{}`", place.directory));
+            findings.push(format!("`{name}` is not at `{}`", rule.directory));
         }
-        if !name.starts_with("hermod") || place.directory.starts_with("hermod") {
+        if !name.starts_with("hermod") || rule.directory.starts_with("hermod") {
             findings.push(format!(
                 "`{name}`: the package has the prefix, the directory does not"
             ));
         }
     }
-    assert_none("packages", &findings);
+    assert_no_findings("packages", &findings);
 }
 
 #[test]
-fn dependencies_point_down_the_table_only() {
+fn dependencies_only_point_down_the_table() {
     let mut findings = Vec::new();
     for package in packages() {
         let name = package["name"].as_str().unwrap().to_owned();
-        let may_use = PLACES
+        let may_use = PACKAGE_RULES
             .iter()
-            .find(|place| place.package == name)
-            .map_or(&[][..], |place| place.may_use);
+            .find(|rule| rule.package == name)
+            .map_or(&[][..], |rule| rule.allowed_dependencies);
         for dependency in package["dependencies"].as_array().unwrap() {
             let used = dependency["name"].as_str().unwrap();
-            // Dependencies of builds and tests count as well: a crate that can only be tested with what stands
-            // above it is not below it.
-            let ours = used == "hermod" || used.starts_with("hermod-");
-            if ours && used != name && !may_use.contains(&used) {
+            // Build and dev dependencies count too: a crate that needs a higher layer for its tests
+            // is not really below it.
+            let is_internal = used == "hermod" || used.starts_with("hermod-");
+            if is_internal && used != name && !may_use.contains(&used) {
                 let kind = dependency["kind"].as_str().unwrap_or("normal");
                 findings.push(format!("`{name}` uses `{used}` ({kind})"));
             }
         }
     }
-    assert_none("dependencies that the table does not allow", &findings);
+    assert_no_findings("dependencies that the table does not allow", &findings);
 }
 
 #[test]
-fn no_user_compiles_the_servers_of_the_tests() {
+fn testkit_is_only_a_dev_or_optional_dependency() {
     let mut findings = Vec::new();
     for package in packages() {
         let name = package["name"].as_str().unwrap();
         for dependency in package["dependencies"].as_array().unwrap() {
             let for_tests = dependency["kind"] == "dev" || name == "hermod-benches";
-            let asked_for = dependency["optional"] == true;
-            if dependency["name"] == "hermod-testkit" && !for_tests && !asked_for {
+            let is_optional = dependency["optional"] == true;
+            if dependency["name"] == "hermod-testkit" && !for_tests && !is_optional {
                 findings.push(format!("`{name}`"));
             }
         }
     }
-    assert_none("packages that always build `hermod-testkit`", &findings);
+    assert_no_findings("packages that always build `hermod-testkit`", &findings);
 }
 
 #[test]
-fn the_table_has_no_cycle() {
-    let table: BTreeMap<_, _> = PLACES
+fn dependency_table_is_acyclic() {
+    let table: BTreeMap<_, _> = PACKAGE_RULES
         .iter()
         .enumerate()
-        .map(|(index, place)| (place.package, index))
+        .map(|(index, rule)| (rule.package, index))
         .collect();
-    for (index, place) in PLACES.iter().enumerate() {
-        for used in place.may_use {
+    for (index, rule) in PACKAGE_RULES.iter().enumerate() {
+        for used in rule.allowed_dependencies {
             assert!(
                 table[used] > index,
                 "`{used}` stands below `{}`",
-                place.package
+                rule.package
             );
         }
     }
 }
 
 #[test]
-fn every_dependency_comes_from_the_one_table() {
+fn every_dependency_is_inherited_from_workspace() {
     let mut findings = Vec::new();
-    for place in PLACES {
-        let manifest = root().join(place.directory).join("Cargo.toml");
+    for rule in PACKAGE_RULES {
+        let manifest = root().join(rule.directory).join("Cargo.toml");
         if !manifest.exists() {
             continue;
         }
@@ -260,16 +261,16 @@ fn every_dependency_comes_from_the_one_table() {
             for (name, entry) in dependencies {
                 let inherited = entry.get("workspace").and_then(toml::Value::as_bool);
                 if inherited != Some(true) {
-                    findings.push(format!("`{}`: {section}.{name}", place.package));
+                    findings.push(format!("`{}`: {section}.{name}", rule.package));
                 }
             }
         }
     }
-    assert_none("dependencies without `workspace = true`", &findings);
+    assert_no_findings("dependencies without `workspace = true`", &findings);
 }
 
 #[test]
-fn each_line_of_the_table_says_why_and_turns_default_features_off() {
+fn workspace_dependencies_state_a_reason_and_disable_default_features() {
     let manifest = read(&root().join("Cargo.toml"));
     let table = manifest
         .split("[workspace.dependencies]\n")
@@ -289,5 +290,5 @@ fn each_line_of_the_table_says_why_and_turns_default_features_off() {
         }
     }
     assert!(lines > 10, "the table was found");
-    assert_none("lines without a reason or with default features", &findings);
+    assert_no_findings("lines without a reason or with default features", &findings);
 }

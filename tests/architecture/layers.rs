@@ -1,10 +1,10 @@
-//! The layers of the log: a module uses its own and those below it.
+//! Checks the layering of the WAL crate: a module may only use its own layer and lower ones.
 
 use std::collections::BTreeMap;
 
-use crate::{assert_none, files_below, read, root, shown};
+use crate::{assert_no_findings, find_files, read, relative_path, root};
 
-/// The modules of `wal/src`, from the ground up.
+/// The modules of `wal/src`, from the lowest layer to the highest.
 const LAYERS: &[&str] = &[
     "seq",
     "error",
@@ -29,8 +29,9 @@ const LAYERS: &[&str] = &[
     "simulated",
 ];
 
-/// Returns the first names behind each `start` in a text: one, or those of a list in braces.
-fn names_behind<'a>(text: &'a str, start: &str) -> Vec<&'a str> {
+/// Returns the identifier after each occurrence of `start` in `text`, or all entries if a braced
+/// list follows.
+fn names_after<'a>(text: &'a str, start: &str) -> Vec<&'a str> {
     let mut names = Vec::new();
     for (at, _) in text.match_indices(start) {
         let rest = &text[at + start.len()..];
@@ -51,29 +52,29 @@ fn names_behind<'a>(text: &'a str, start: &str) -> Vec<&'a str> {
 }
 
 #[test]
-fn no_layer_of_the_log_uses_one_above_it() {
+fn no_wal_layer_uses_a_higher_layer() {
     let source = root().join("wal/src");
-    let face = read(&source.join("lib.rs"));
-    // What the crate shows belongs to the module that it comes from.
-    let mut homes = BTreeMap::new();
-    for shown in face.split("\npub use ").skip(1) {
-        let (path, _) = shown.split_once(';').unwrap();
+    let lib_rs = read(&source.join("lib.rs"));
+    // Attribute each re-export to the module that defines it.
+    let mut defining_modules = BTreeMap::new();
+    for export in lib_rs.split("\npub use ").skip(1) {
+        let (path, _) = export.split_once(';').unwrap();
         let module = path.split("::").next().unwrap();
         let (_, names) = path.rsplit_once("::").unwrap();
         for name in names.trim_matches(['{', '}']).split(',') {
-            homes.insert(name.trim(), module);
+            defining_modules.insert(name.trim(), module);
         }
     }
-    let floor = |name: &str| LAYERS.iter().position(|layer| *layer == name);
+    let layer_index = |name: &str| LAYERS.iter().position(|layer| *layer == name);
     let (mut checked, mut findings) = (0, Vec::new());
-    for path in files_below(&source, "rs") {
+    for path in find_files(&source, "rs") {
         if path.ends_with("lib.rs") || path.ends_with("tests.rs") {
             continue;
         }
-        let inside = path.strip_prefix(&source).unwrap().with_extension("");
-        let own = inside.iter().next().unwrap().to_str().unwrap();
-        let Some(own_floor) = floor(own) else {
-            findings.push(format!("{}: `{own}` is no layer", shown(&path)));
+        let relative = path.strip_prefix(&source).unwrap().with_extension("");
+        let own = relative.iter().next().unwrap().to_str().unwrap();
+        let Some(own_index) = layer_index(own) else {
+            findings.push(format!("{}: `{own}` is no layer", relative_path(&path)));
             continue;
         };
         let text = read(&path);
@@ -82,14 +83,14 @@ fn no_layer_of_the_log_uses_one_above_it() {
             .lines()
             .filter(|line| !line.trim_start().starts_with("//"))
             .collect();
-        for name in names_behind(&code.join("\n"), "crate::") {
-            let used = homes.get(name).copied().unwrap_or(name);
+        for name in names_after(&code.join("\n"), "crate::") {
+            let used = defining_modules.get(name).copied().unwrap_or(name);
             checked += 1;
-            if floor(used).is_none_or(|used| used > own_floor) {
-                findings.push(format!("{}: `{used}`", shown(&path)));
+            if layer_index(used).is_none_or(|used| used > own_index) {
+                findings.push(format!("{}: `{used}`", relative_path(&path)));
             }
         }
     }
     assert!(checked > 100, "uses were found");
-    assert_none("modules of the log that use a higher one", &findings);
+    assert_no_findings("modules of the log that use a higher one", &findings);
 }

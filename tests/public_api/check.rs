@@ -8,6 +8,7 @@
     warnings,
     clippy::all,
     clippy::pedantic,
+    clippy::let_underscore_must_use,
     reason = "generated code that is never run"
 )]
 mod f3fb254 {

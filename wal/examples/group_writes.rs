@@ -1,9 +1,10 @@
-//! Ways to make a group of records durable, beside each other: each writes and syncs groups into a file of zeros that is
-//! used again and again, for a moment, in turns. Prints the median time of a group in µs, over all turns and as the
-//! range of the turns' medians, and the ratio to the first way in the same turn (below 1: faster).
+//! Compares strategies for durably writing a group of records. In interleaved rounds, each strategy
+//! writes and syncs groups to a reused, zero-filled file for a short time. Prints the median time
+//! per group in µs across all rounds, the range of the per-round medians, and the ratio to the
+//! first strategy in the same round (below 1 is faster).
 //!
-//! `cargo run --release -p hermod-wal --example group_writes [DIR] [TURNS] [MILLISECONDS]`
-#![allow(clippy::print_stdout, reason = "an example that reports")]
+//! `cargo run --release -p hermod-wal --example group_writes [DIR] [ROUNDS] [MILLISECONDS]`
+#![allow(clippy::print_stdout, reason = "this example prints a report")]
 
 use std::error::Error;
 use std::fs::OpenOptions;
@@ -13,16 +14,16 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use hermod_wal::disk::{Access, Disk, File, Native, Uring};
+use hermod_wal::disk::{Disk, DiskFile, FileAccessMode, NativeDisk, UringDisk};
 use rand::seq::SliceRandom;
 use rustix::fs::OFlags;
 
 const FILE_BYTES: usize = 64 << 20;
 const PAGE: usize = 4096;
-/// A batch of one record of 1 KiB, as the log frames it.
+/// Framed size of a batch with one 1 KiB record.
 const RECORD: usize = 1088;
 
-/// What a group is, its bytes, and where the first begins.
+/// Label, size in bytes and starting offset of each group shape.
 const GROUPS: [(&str, usize, usize); 6] = [
     ("4 KiB", 4 << 10, 0),
     ("64 KiB", 64 << 10, 0),
@@ -32,27 +33,29 @@ const GROUPS: [(&str, usize, usize); 6] = [
     ("256 records", 256 * RECORD, RECORD),
 ];
 
-/// A way to write groups.
-struct Way {
+/// A strategy for writing groups.
+struct GroupWriteStrategy {
     name: &'static str,
-    sink: Sink,
-    /// Each group begins on a new page; if not, right behind the one before, whose last page is written again.
-    paged: bool,
+    target: GroupWriteTarget,
+    /// Whether each group starts on a new page. Otherwise it directly follows the previous group,
+    /// whose last page is rewritten.
+    page_aligned: bool,
 }
 
-enum Sink {
-    /// A file of the log.
-    Log(Arc<dyn File>),
-    /// Past the page cache; with `true` an fdatasync follows, without it the file was opened with O_DSYNC.
+enum GroupWriteTarget {
+    /// A file opened the way the log opens it.
+    Log(Arc<dyn DiskFile>),
+    /// Direct I/O. With `true`, each write is followed by fdatasync; otherwise the file was opened
+    /// with O_DSYNC.
     Direct(std::fs::File, bool),
 }
 
-impl Way {
-    fn write(&self, bytes: &[u8], at: usize) -> io::Result<()> {
-        match &self.sink {
-            Sink::Log(file) => file.write_and_sync(bytes, at as u64),
-            Sink::Direct(file, sync) => {
-                file.write_all_at(bytes, at as u64)?;
+impl GroupWriteStrategy {
+    fn write(&self, bytes: &[u8], offset: usize) -> io::Result<()> {
+        match &self.target {
+            GroupWriteTarget::Log(file) => file.write_and_sync(bytes, offset as u64),
+            GroupWriteTarget::Direct(file, sync) => {
+                file.write_all_at(bytes, offset as u64)?;
                 if *sync { file.sync_data() } else { Ok(()) }
             }
         }
@@ -62,36 +65,42 @@ impl Way {
 fn main() -> Result<(), Box<dyn Error>> {
     let mut args = std::env::args().skip(1);
     let dir = PathBuf::from(args.next().unwrap_or_else(|| "target/group-writes".into()));
-    let turns = args.next().map_or(Ok(15), |turns| turns.parse())?;
+    let rounds = args.next().map_or(Ok(15), |rounds| rounds.parse())?;
     let time = Duration::from_millis(args.next().map_or(Ok(60), |time| time.parse())?);
     std::fs::create_dir_all(&dir)?;
-    let ways = ways(&dir)?;
-    // Room to begin on a page in memory, which direct writes need.
+    let strategies = build_strategies(&dir)?;
+    // Over-allocate so that the buffer can be page-aligned, as direct I/O requires.
     let memory: Vec<u8> = (0..(1 << 20) + 2 * PAGE as u32)
         .map(|n| (n.wrapping_mul(0x9E37_79B9) >> 9) as u8)
         .collect();
     let aligned = &memory[memory.as_ptr().align_offset(PAGE)..];
-    let mut order: Vec<_> = (0..ways.len()).collect();
+    let mut order: Vec<_> = (0..strategies.len()).collect();
     for (name, bytes, start) in GROUPS {
         println!("\ngroups of {name}, {bytes} bytes");
-        let mut medians = vec![Vec::new(); ways.len()];
-        for _ in 0..turns {
-            // In another order each time: what the disk still has to do for the one before is felt.
+        let mut medians = vec![Vec::new(); strategies.len()];
+        for _ in 0..rounds {
+            // Shuffle each round, because disk work left over from one strategy affects the next.
             order.shuffle(&mut rand::rng());
-            for &at in &order {
-                medians[at].push(median_of_turn(&ways[at], aligned, bytes, start, time)?);
+            for &index in &order {
+                medians[index].push(measure_round(
+                    &strategies[index],
+                    aligned,
+                    bytes,
+                    start,
+                    time,
+                )?);
             }
         }
-        for (way, times) in ways.iter().zip(&medians) {
+        for (strategy, times) in strategies.iter().zip(&medians) {
             let ratios = times
                 .iter()
                 .zip(&medians[0])
                 .map(|(time, first)| time / first);
-            let [low, time, high] = spread(times.clone());
-            let [least, ratio, most] = spread(ratios.collect());
+            let [low, time, high] = min_median_max(times.clone());
+            let [ratio_min, ratio, ratio_max] = min_median_max(ratios.collect());
             println!(
-                "{:<32} {time:>6.0} ({low:>5.0} to {high:>5.0})   ratio {ratio:.2} ({least:.2} to {most:.2})",
-                way.name
+                "{:<32} {time:>6.0} ({low:>5.0} to {high:>5.0})   ratio {ratio:.2} ({ratio_min:.2} to {ratio_max:.2})",
+                strategy.name
             );
         }
     }
@@ -99,13 +108,13 @@ fn main() -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-fn ways(dir: &Path) -> Result<Vec<Way>, Box<dyn Error>> {
+fn build_strategies(dir: &Path) -> Result<Vec<GroupWriteStrategy>, Box<dyn Error>> {
     let zeros = |name: &str| -> io::Result<PathBuf> {
         let path = dir.join(name);
-        let file = Native.open(&path, Access::Fill)?;
+        let file = NativeDisk.open(&path, FileAccessMode::Fill)?;
         let step = vec![0; 1 << 20];
-        for at in (0..FILE_BYTES).step_by(step.len()) {
-            file.write_at(&step, at as u64)?;
+        for offset in (0..FILE_BYTES).step_by(step.len()) {
+            file.write_at(&step, offset as u64)?;
         }
         file.sync_data()?;
         Ok(path)
@@ -115,64 +124,80 @@ fn ways(dir: &Path) -> Result<Vec<Way>, Box<dyn Error>> {
         let mut options = OpenOptions::new();
         options.write(true).custom_flags(flags).open(zeros(name)?)
     };
-    let way = |name, paged, sink| Way { name, sink, paged };
-    let native = |name| Native.open(&zeros(name)?, Access::Write);
-    let mut ways = vec![
-        way("pwrite, fdatasync", false, Sink::Log(native("behind")?)),
-        way(
-            "the same, each on a new page",
-            true,
-            Sink::Log(native("paged")?),
+    let strategy = |name, paged, sink| GroupWriteStrategy {
+        name,
+        target: sink,
+        page_aligned: paged,
+    };
+    let native = |name| NativeDisk.open(&zeros(name)?, FileAccessMode::Write);
+    let mut strategies = vec![
+        strategy(
+            "pwrite, fdatasync",
+            false,
+            GroupWriteTarget::Log(native("behind")?),
         ),
-        way(
+        strategy(
+            "pwrite, fdatasync, new page",
+            true,
+            GroupWriteTarget::Log(native("paged")?),
+        ),
+        strategy(
             "O_DIRECT, fdatasync, new page",
             true,
-            Sink::Direct(direct("direct", OFlags::empty())?, true),
+            GroupWriteTarget::Direct(direct("direct", OFlags::empty())?, true),
         ),
-        way(
+        strategy(
             "O_DIRECT|O_DSYNC, new page",
             true,
-            Sink::Direct(direct("dsync", OFlags::DSYNC)?, false),
+            GroupWriteTarget::Direct(direct("dsync", OFlags::DSYNC)?, false),
         ),
     ];
-    match Uring::new() {
+    match UringDisk::new() {
         Ok(uring) => {
-            let file = uring.open(&zeros("uring")?, Access::Write)?;
-            ways.push(way("io_uring, linked", false, Sink::Log(file)));
+            let file = uring.open(&zeros("uring")?, FileAccessMode::Write)?;
+            strategies.push(strategy(
+                "io_uring, linked",
+                false,
+                GroupWriteTarget::Log(file),
+            ));
         }
-        Err(error) => println!("no io_uring here: {error}"),
+        Err(error) => println!("io_uring is unavailable: {error}"),
     }
-    Ok(ways)
+    Ok(strategies)
 }
 
-/// Writes groups for a while and returns the median time of one, in µs.
-fn median_of_turn(
-    way: &Way,
+/// Writes groups for the given duration and returns the median time per group, in µs.
+fn measure_round(
+    strategy: &GroupWriteStrategy,
     memory: &[u8],
     bytes: usize,
     start: usize,
     time: Duration,
 ) -> io::Result<f64> {
-    let mut at = if way.paged { 0 } else { start };
+    let mut offset = if strategy.page_aligned { 0 } else { start };
     let mut times = Vec::new();
-    let began = Instant::now();
-    while began.elapsed() < time || times.len() < 5 {
-        // As the log does: up to the end of the last page.
-        let end = (at + bytes).next_multiple_of(PAGE);
+    let started = Instant::now();
+    while started.elapsed() < time || times.len() < 5 {
+        // Write to the end of the last page, as the log does.
+        let end = (offset + bytes).next_multiple_of(PAGE);
         if end > FILE_BYTES {
-            at = if way.paged { 0 } else { start };
+            offset = if strategy.page_aligned { 0 } else { start };
             continue;
         }
         let group = Instant::now();
-        way.write(&memory[..end - at], at)?;
+        strategy.write(&memory[..end - offset], offset)?;
         times.push(group.elapsed().as_secs_f64() * 1e6);
-        at = if way.paged { end } else { at + bytes };
+        offset = if strategy.page_aligned {
+            end
+        } else {
+            offset + bytes
+        };
     }
-    Ok(spread(times)[1])
+    Ok(min_median_max(times)[1])
 }
 
-/// Least, median and greatest.
-fn spread(mut values: Vec<f64>) -> [f64; 3] {
+/// Returns the minimum, median and maximum.
+fn min_median_max(mut values: Vec<f64>) -> [f64; 3] {
     values.sort_by(f64::total_cmp);
     [
         values[0],

@@ -1,8 +1,9 @@
-//! One producer with 256 appends of 1 KiB in flight, beside the raw device: write and fdatasync of groups as they come, into
-//! a file of zeros that is used again and again. Prints both rates and their ratio, interleaved.
+//! Compares the log with the raw device for one producer with 256 appends of 1 KiB in flight. The
+//! baseline writes and fdatasyncs groups as they arrive, to a reused, zero-filled file. The runs
+//! are interleaved; prints both rates and their ratio.
 //!
 //! `cargo run --release -p hermod-wal --example in_flight [DIR] [SECONDS]`
-#![allow(clippy::print_stdout, reason = "an example that reports")]
+#![allow(clippy::print_stdout, reason = "this example prints a report")]
 
 use std::collections::VecDeque;
 use std::error::Error;
@@ -13,7 +14,7 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use hermod_wal::{Batch, Log, Options, Seq};
+use hermod_wal::{Batch, Log, LogOptions, Seq};
 
 const IN_FLIGHT: usize = 256;
 const RECORD_BYTES: usize = 1024;
@@ -29,7 +30,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let record: Vec<u8> = (0..RECORD_BYTES as u32)
         .map(|n| (n.wrapping_mul(0x9E37_79B9) >> 9) as u8)
         .collect();
-    let log = Log::open(Options::new(dir.join("log")))?;
+    let log = Log::open(LogOptions::new(dir.join("log")))?;
     let mut ratios = Vec::new();
     for _ in 0..5 {
         let raw_rate = raw_rate(&raw, &record, Duration::from_secs(seconds))?;
@@ -39,7 +40,8 @@ fn main() -> Result<(), Box<dyn Error>> {
         let groups = (after.groups - before.groups).max(1);
         let ratio = log_rate / raw_rate;
         println!(
-            "raw {raw_rate:>9.0}/s   log {log_rate:>9.0}/s   ratio {ratio:.2}   {} records a group, {} segments",
+            "raw {raw_rate:>9.0}/s   log {log_rate:>9.0}/s   ratio {ratio:.2}   {} records per \
+             group, {} segments",
             (after.records - before.records) / groups,
             after.segments,
         );
@@ -60,20 +62,21 @@ fn raw_file(dir: &Path) -> Result<File, Box<dyn Error>> {
         .truncate(true)
         .open(dir.join("raw"))?;
     let zeros = vec![0; 1 << 20];
-    for at in (0..RAW_BYTES).step_by(zeros.len()) {
-        file.write_all_at(&zeros, at)?;
+    for offset in (0..RAW_BYTES).step_by(zeros.len()) {
+        file.write_all_at(&zeros, offset)?;
     }
     file.sync_all()?;
     Ok(file)
 }
 
-/// One thread takes whatever is queued, frames it, writes it and syncs it; the producer is told once per group.
+/// Measures the baseline: one thread drains the queue, frames, writes and syncs the records, and
+/// notifies the producer once per group.
 fn raw_rate(file: &File, record: &[u8], time: Duration) -> Result<f64, Box<dyn Error>> {
     let (send, queue) = mpsc::sync_channel::<Vec<u8>>(IN_FLIGHT);
-    let (done, dones) = mpsc::channel::<usize>();
+    let (done, completions) = mpsc::channel::<usize>();
     thread::scope(|scope| {
         let writer = scope.spawn(move || -> std::io::Result<()> {
-            let (mut at, mut buffer) = (0, Vec::new());
+            let (mut offset, mut buffer) = (0, Vec::new());
             while let Ok(first) = queue.recv() {
                 buffer.clear();
                 let mut count = 0;
@@ -83,32 +86,32 @@ fn raw_rate(file: &File, record: &[u8], time: Duration) -> Result<f64, Box<dyn E
                     buffer.extend_from_slice(&record);
                     count += 1;
                 }
-                if at + buffer.len() as u64 > RAW_BYTES {
-                    at = 0;
+                if offset + buffer.len() as u64 > RAW_BYTES {
+                    offset = 0;
                 }
-                file.write_all_at(&buffer, at)?;
+                file.write_all_at(&buffer, offset)?;
                 file.sync_data()?;
-                at += buffer.len() as u64;
+                offset += buffer.len() as u64;
                 if done.send(count).is_err() {
                     break;
                 }
             }
             Ok(())
         });
-        let began = Instant::now();
+        let started = Instant::now();
         let (mut in_flight, mut finished) = (0, 0_u64);
-        while began.elapsed() < time {
+        while started.elapsed() < time {
             while in_flight < IN_FLIGHT {
                 send.send(record.to_vec())?;
                 in_flight += 1;
             }
-            let count = dones.recv()?;
+            let count = completions.recv()?;
             in_flight -= count;
             finished += count as u64;
         }
-        let rate = finished as f64 / began.elapsed().as_secs_f64();
+        let rate = finished as f64 / started.elapsed().as_secs_f64();
         drop(send);
-        drop(dones);
+        drop(completions);
         writer.join().map_err(|_| "the raw writer panicked")??;
         Ok(rate)
     })
@@ -116,16 +119,16 @@ fn raw_rate(file: &File, record: &[u8], time: Duration) -> Result<f64, Box<dyn E
 
 fn log_rate(log: &Log, record: &[u8], time: Duration) -> Result<f64, Box<dyn Error>> {
     let stream = log.stream("stream")?;
-    let began = Instant::now();
+    let started = Instant::now();
     let mut tickets = VecDeque::new();
     let (mut appended, mut finished) = (0_u64, 0_u64);
-    while began.elapsed() < time {
+    while started.elapsed() < time {
         while tickets.len() < IN_FLIGHT {
             let mut batch = Batch::with_capacity(RECORD_BYTES + 64);
             batch.append(stream, record);
             appended += 1;
             if appended % TRIM_EVERY == 0 {
-                // As a buffer is trimmed behind its consumer: its files are used again.
+                // Trim as a buffer does behind its consumer, so that segment files are reused.
                 let next = log.bounds(stream).map_or(0, |bounds| bounds.next.0);
                 batch.trim(stream, Seq(next.saturating_sub(TRIM_EVERY)));
             }
@@ -146,6 +149,6 @@ fn log_rate(log: &Log, record: &[u8], time: Duration) -> Result<f64, Box<dyn Err
             );
         }
     }
-    let rate = finished as f64 / began.elapsed().as_secs_f64();
+    let rate = finished as f64 / started.elapsed().as_secs_f64();
     Ok(rate)
 }

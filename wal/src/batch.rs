@@ -1,21 +1,21 @@
-//! A batch: what becomes durable together or not at all.
+//! Batches, the unit of atomicity and durability.
 
-use crate::format::frame::{FRAME_BYTES, Kind, OP_BYTES, Op, put_op};
-use crate::format::step::{Step, Steps};
+use crate::format::frame::{FRAME_BYTES, FrameOp, FrameOpKind, OP_BYTES, put_op};
+use crate::format::span::{FrameOpSpan, FrameOpSpans};
 use crate::format::{NAME_BYTES_MAX, REGISTER_BYTES_MAX, align8};
-use crate::seq::Extent;
+use crate::seq::SeqRange;
 use crate::{AppendError, Seq, StreamId};
 
-/// Records, registers, trims and rewinds that become durable together or not at all.
+/// Records, register writes, trims and rewinds that become durable atomically.
 ///
 /// Operations take effect in the order in which they were added.
 #[derive(Debug)]
 pub struct Batch {
-    /// A frame whose header, sequence numbers and checks are still to come.
+    /// The encoded frame. Its header, sequence numbers and checksums are filled in later.
     pub(crate) buffer: Vec<u8>,
-    pub(crate) steps: Steps,
+    pub(crate) spans: FrameOpSpans,
     pub(crate) reserved: bool,
-    pub(crate) fault: Option<AppendError>,
+    pub(crate) error: Option<AppendError>,
     records: usize,
 }
 
@@ -26,20 +26,21 @@ impl Default for Batch {
 }
 
 impl Batch {
-    /// An empty batch.
+    /// Creates an empty batch.
     pub fn new() -> Self {
         Self::with_capacity(256)
     }
 
-    /// An empty batch with room for `bytes` of records; each takes 24 bytes more than its payload.
+    /// Creates an empty batch with capacity for `bytes` of records. Each record takes 24 bytes in
+    /// addition to its payload.
     pub fn with_capacity(bytes: usize) -> Self {
         let mut buffer = Vec::with_capacity(bytes + FRAME_BYTES);
         buffer.resize(FRAME_BYTES, 0);
         Self {
             buffer,
-            steps: Steps::None,
+            spans: FrameOpSpans::None,
             reserved: false,
-            fault: None,
+            error: None,
             records: 0,
         }
     }
@@ -49,13 +50,14 @@ impl Batch {
         self.append_with(stream, |buffer| buffer.extend_from_slice(payload));
     }
 
-    /// Appends a record that `encode` writes straight behind what the buffer holds. It must only add bytes.
+    /// Appends a record that `encode` writes directly to the end of the buffer. `encode` must only
+    /// append bytes.
     pub fn append_with(&mut self, stream: StreamId, encode: impl FnOnce(&mut Vec<u8>)) {
         self.records += 1;
-        self.push(Kind::Append, stream, Seq::ZERO, encode);
+        self.push(FrameOpKind::Append, stream, Seq::ZERO, encode);
     }
 
-    /// Sets a register. Its value is at most 64 KiB, its name 512 bytes.
+    /// Sets a register. The value is limited to 64 KiB and the name to 512 bytes.
     pub fn set(&mut self, register: &str, value: &[u8]) {
         self.check_name(register);
         if value.len() > REGISTER_BYTES_MAX {
@@ -63,140 +65,150 @@ impl Batch {
                 bytes: value.len(),
                 max: REGISTER_BYTES_MAX,
             };
-            self.fault.get_or_insert(error);
+            self.error.get_or_insert(error);
             return;
         }
-        self.push(Kind::Set, StreamId(0), Seq::ZERO, |buffer| {
+        self.push(FrameOpKind::Set, StreamId(0), Seq::ZERO, |buffer| {
             buffer.extend_from_slice(&(register.len() as u16).to_le_bytes());
             buffer.extend_from_slice(register.as_bytes());
             buffer.extend_from_slice(value);
         });
     }
 
-    /// Removes a register; one that is not there is left alone.
+    /// Removes a register. Does nothing if it does not exist.
     pub fn unset(&mut self, register: &str) {
         self.check_name(register);
-        self.push(Kind::Unset, StreamId(0), Seq::ZERO, |buffer| {
+        self.push(FrameOpKind::Unset, StreamId(0), Seq::ZERO, |buffer| {
             buffer.extend_from_slice(register.as_bytes());
         });
     }
 
-    /// Drops the stream's records below `below`. Beyond the end it empties the stream and moves its next number forward.
+    /// Drops the stream's records below `below`. If `below` is past the end, empties the stream and
+    /// advances its next sequence number.
     pub fn trim(&mut self, stream: StreamId, below: Seq) {
-        self.push(Kind::Trim, stream, below, |_| {});
+        self.push(FrameOpKind::Trim, stream, below, |_| {});
     }
 
-    /// Cuts the stream back: its next number becomes `to`, but not less than its first. A `to` at or beyond the end changes nothing.
+    /// Truncates the stream so that its next sequence number is `to`, but not less than its first.
+    /// Does nothing if `to` is at or past the end.
     pub fn rewind(&mut self, stream: StreamId, to: Seq) {
-        self.push(Kind::Rewind, stream, to, |_| {});
+        self.push(FrameOpKind::Rewind, stream, to, |_| {});
     }
 
-    /// Lets an empty stream begin at `seq`.
+    /// Makes an empty stream start at `seq`.
     pub fn start_at(&mut self, stream: StreamId, seq: Seq) {
-        self.push(Kind::Start, stream, seq, |_| {});
+        self.push(FrameOpKind::Start, stream, seq, |_| {});
     }
 
-    /// Removes a stream with all it holds. Its number is not used again.
+    /// Removes a stream and all its records. Its ID is never reused.
     pub fn remove(&mut self, stream: StreamId) {
-        self.push(Kind::Remove, stream, Seq::ZERO, |_| {});
+        self.push(FrameOpKind::Remove, stream, Seq::ZERO, |_| {});
     }
 
-    /// Moves a record, which the stream holds, forward to this batch.
-    pub(crate) fn carry(&mut self, stream: StreamId, seq: Seq, payload: &[u8]) {
-        self.push(Kind::Move, stream, seq, |buffer| {
+    /// Relocates an existing record of the stream into this batch.
+    pub(crate) fn relocate(&mut self, stream: StreamId, seq: Seq, payload: &[u8]) {
+        self.push(FrameOpKind::Move, stream, seq, |buffer| {
             buffer.extend_from_slice(payload);
         });
     }
 
-    /// Writes records off as lost to damage in a segment; 0 if that is not known.
-    pub(crate) fn lose(&mut self, stream: StreamId, records: Extent, segment: u64) {
-        self.push(Kind::Lose, stream, records.first, |buffer| {
+    /// Marks records as lost to corruption in `segment`, which is 0 if unknown.
+    pub(crate) fn mark_lost(&mut self, stream: StreamId, records: SeqRange, segment: u64) {
+        self.push(FrameOpKind::Lose, stream, records.first, |buffer| {
             buffer.extend_from_slice(&records.next.0.to_le_bytes());
             buffer.extend_from_slice(&segment.to_le_bytes());
         });
     }
 
-    /// Lets the batch use the room kept for what must go through when the log is full.
+    /// Allows the batch to use the space reserved for writes that must succeed when the log is
+    /// full.
     pub fn reserved(&mut self) {
         self.reserved = true;
     }
 
-    /// Number of records.
+    /// Returns the number of records.
     pub fn len(&self) -> usize {
         self.records
     }
 
-    /// Whether the batch does nothing at all.
+    /// Returns whether the batch has no operations at all.
     pub fn is_empty(&self) -> bool {
-        self.steps.is_empty()
+        self.spans.is_empty()
     }
 
-    /// Bytes that the batch takes on disk.
+    /// Returns the batch's size on disk, in bytes.
     pub fn bytes(&self) -> usize {
         self.buffer.len()
     }
 
-    /// A batch that declares a new stream.
+    /// Creates a batch that declares a new stream.
     pub(crate) fn declare(stream: StreamId, name: &str) -> Self {
         let mut batch = Self::with_capacity(OP_BYTES + align8(name.len()));
         batch.reserved = true;
-        batch.push(Kind::Declare, stream, Seq::ZERO, |buffer| {
+        batch.push(FrameOpKind::Declare, stream, Seq::ZERO, |buffer| {
             buffer.extend_from_slice(name.as_bytes());
         });
         batch
     }
 
-    /// The mark of a clean close, or an empty frame that only says what is durable.
-    pub(crate) fn mark(close: bool) -> Self {
+    /// Creates a clean-close marker, or an empty frame that only records the durable position.
+    pub(crate) fn marker(close: bool) -> Self {
         let mut batch = Self::with_capacity(OP_BYTES);
         if close {
-            batch.push(Kind::Close, StreamId(0), Seq::ZERO, |_| {});
+            batch.push(FrameOpKind::Close, StreamId(0), Seq::ZERO, |_| {});
         }
         batch
     }
 
-    fn push(&mut self, kind: Kind, stream: StreamId, seq: Seq, encode: impl FnOnce(&mut Vec<u8>)) {
-        let at = self.buffer.len();
-        self.buffer.resize(at + OP_BYTES, 0);
+    fn push(
+        &mut self,
+        kind: FrameOpKind,
+        stream: StreamId,
+        seq: Seq,
+        encode: impl FnOnce(&mut Vec<u8>),
+    ) {
+        let offset = self.buffer.len();
+        self.buffer.resize(offset + OP_BYTES, 0);
         encode(&mut self.buffer);
-        let Some(payload_bytes) = self.buffer.len().checked_sub(at + OP_BYTES) else {
-            self.fault.get_or_insert(AppendError::Shortened);
-            self.buffer.resize(at, 0);
+        let Some(payload_bytes) = self.buffer.len().checked_sub(offset + OP_BYTES) else {
+            self.error.get_or_insert(AppendError::Shortened);
+            self.buffer.resize(offset, 0);
             return;
         };
         self.buffer.resize(align8(self.buffer.len()), 0);
         if u32::try_from(self.buffer.len()).is_err() {
-            // Far beyond any segment: `append` refuses it by its size.
+            // Far larger than any segment, so `append` will reject the batch as too large.
             return;
         }
         put_op(
             &mut self.buffer,
-            Op {
+            FrameOp {
                 kind,
                 stream,
                 seq,
-                at,
+                offset,
                 payload_bytes,
             },
         );
-        let (at, end) = (at as u32, self.buffer.len() as u32);
-        let follows = |last: &Step| {
-            let in_order = kind == Kind::Append || (kind == Kind::Move && last.next() == seq);
+        let (offset, end) = (offset as u32, self.buffer.len() as u32);
+        let continues = |last: &FrameOpSpan| {
+            let in_order =
+                kind == FrameOpKind::Append || (kind == FrameOpKind::Move && last.next() == seq);
             in_order && last.kind == kind && last.stream == stream
         };
-        match self.steps.last_mut() {
-            Some(last) if follows(last) => {
+        match self.spans.last_mut() {
+            Some(last) if continues(last) => {
                 last.count += 1;
                 last.end = end;
             }
             _ => {
-                let count = u32::from(matches!(kind, Kind::Append | Kind::Move));
-                self.steps.push(Step {
+                let count = u32::from(matches!(kind, FrameOpKind::Append | FrameOpKind::Move));
+                self.spans.push(FrameOpSpan {
                     kind,
                     stream,
                     seq,
                     count,
-                    at,
+                    start: offset,
                     end,
                 });
             }
@@ -209,7 +221,7 @@ impl Batch {
                 bytes: name.len(),
                 max: NAME_BYTES_MAX,
             };
-            self.fault.get_or_insert(error);
+            self.error.get_or_insert(error);
         }
     }
 }

@@ -1,5 +1,5 @@
-//! The few things a log asks of a disk, behind one small trait, so that a simulated disk and other ways of doing input and
-//! output fit in.
+//! The file system operations that the log needs, behind a small trait so that a simulated disk and
+//! other I/O backends can be plugged in.
 
 mod mirror;
 mod native;
@@ -12,87 +12,92 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::format::PAGE;
+use crate::format::PAGE_BYTES;
 
-pub use mirror::{Copies, Mirror, Piece, Restore};
-pub use native::Native;
+#[doc(hidden)]
+pub use crate::compat::disk::*;
+pub use mirror::{MirroredDisk, ReplicaRestorer, SegmentReplica, SegmentReplicaOp};
+pub use native::NativeDisk;
 #[cfg(feature = "sim")]
-pub use sim::{Counts, Fault, Faults, Moment, Sim};
-pub use uring::Uring;
+pub use sim::{SimDisk, SimDiskCounters, SimDiskFault, SimDiskSnapshot, SimFaultPlan};
+pub use uring::UringDisk;
 
-/// What a file is opened for.
+/// The mode in which a file is opened.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Access {
-    /// Reading an existing file.
+pub enum FileAccessMode {
+    /// Reads an existing file.
     Read,
-    /// Reading and writing an existing file.
+    /// Reads and writes an existing file.
     Write,
-    /// Filling a new file: what is written goes to the disk at once, without being durable.
+    /// Pre-fills a new file. Writes are sent to the disk immediately but are not yet durable.
     Fill,
 }
 
-/// An entry of a directory.
+/// A directory entry.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Listed {
-    /// Name within the directory.
+pub struct DiskDirEntry {
+    /// File name within the directory.
     pub name: String,
-    /// Size of the file.
+    /// File size in bytes.
     pub bytes: u64,
 }
 
-/// Room of a file system.
+/// Capacity of a file system.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Space {
-    /// Size of the file system.
+pub struct DiskCapacity {
+    /// Total size of the file system.
     pub total_bytes: u64,
-    /// Room that is left for this process.
+    /// Space available to this process.
     pub available_bytes: u64,
 }
 
 /// A lock on a directory, held until dropped.
-pub trait Held: Send + Sync + Debug {}
+pub trait DiskLockGuard: Send + Sync + Debug {}
 
 /// A file system.
 pub trait Disk: Send + Sync + Debug + 'static {
-    /// Makes a directory and its parents, durably. An existing one is fine.
+    /// Durably creates a directory and its parents. Succeeds if it already exists.
     fn create_dir(&self, dir: &Path) -> io::Result<()>;
     /// Lists the files of a directory.
-    fn list(&self, dir: &Path) -> io::Result<Vec<Listed>>;
-    /// Locks a file, making it if it is missing. `None`: another holds it.
-    fn lock(&self, path: &Path) -> io::Result<Option<Box<dyn Held>>>;
+    fn list(&self, dir: &Path) -> io::Result<Vec<DiskDirEntry>>;
+    /// Locks a file, creating it if needed. Returns `None` if it is already locked.
+    fn lock(&self, path: &Path) -> io::Result<Option<Box<dyn DiskLockGuard>>>;
     /// Opens a file.
-    fn open(&self, path: &Path, access: Access) -> io::Result<Arc<dyn File>>;
+    fn open(&self, path: &Path, access: FileAccessMode) -> io::Result<Arc<dyn DiskFile>>;
     /// Renames a file within its directory; durable after `sync_dir`.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
-    /// Gives a file a second name in its directory; durable after `sync_dir`.
+    /// Creates a hard link to a file in the same directory; durable after `sync_dir`.
     fn link(&self, from: &Path, to: &Path) -> io::Result<()>;
     /// Deletes a file; durable after `sync_dir`.
     fn remove(&self, path: &Path) -> io::Result<()>;
     /// Makes creations, renames and deletions in a directory durable.
     fn sync_dir(&self, dir: &Path) -> io::Result<()>;
-    /// Room of the file system that holds `dir`.
-    fn space(&self, dir: &Path) -> io::Result<Space>;
-    /// A number that has not been used before, for the salt of a segment.
+    /// Returns the capacity of the file system that holds `dir`.
+    fn space(&self, dir: &Path) -> io::Result<DiskCapacity>;
+    /// Returns a previously unused number, for a segment's salt.
     fn entropy(&self) -> u64;
 }
 
 /// An open file.
-pub trait File: Send + Sync + Debug {
-    /// Reads at an offset; fewer bytes than asked mean the end of the file.
+pub trait DiskFile: Send + Sync + Debug {
+    /// Reads at an offset. A short read means end of file.
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize>;
-    /// Reads so many bytes at an offset into a buffer in place of what it held; fewer mean the end of the file.
+    /// Reads `bytes` bytes at an offset, replacing the buffer's contents. A short read means end of
+    /// file.
     fn read_into(&self, buffer: &mut Vec<u8>, bytes: usize, offset: u64) -> io::Result<()> {
         buffer.resize(bytes, 0);
         let read = self.read_at(buffer, offset)?;
         buffer.truncate(read);
         Ok(())
     }
-    /// Gives an empty file a size, with room on the disk, that reads as zeros. It takes no time, but the first write to each place costs
-    /// more. `Unsupported` where the file system cannot.
+    /// Preallocates disk space for an empty file, which then reads as zeros. This is instant, but
+    /// the first write to each block is slower. Returns `Unsupported` if the file system cannot
+    /// preallocate.
     fn allocate(&self, _bytes: u64) -> io::Result<()> {
         Err(io::ErrorKind::Unsupported.into())
     }
-    /// Takes the end off a file that is about to be deleted. `Unsupported` where it is deleted just as well at once.
+    /// Truncates a file that is about to be deleted. Returns `Unsupported` if deleting it in one
+    /// step works just as well.
     fn shrink(&self, _bytes: u64) -> io::Result<()> {
         Err(io::ErrorKind::Unsupported.into())
     }
@@ -100,17 +105,19 @@ pub trait File: Send + Sync + Debug {
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
     /// Makes written data durable, with the metadata needed to read it (fdatasync).
     fn sync_data(&self) -> io::Result<()>;
-    /// Writes all of `bytes` at an offset and makes the file's data durable; an error says that either failed (I7).
+    /// Writes all of `bytes` at an offset and makes the file's data durable. An error means that
+    /// either step failed (I7).
     fn write_and_sync(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
         self.write_at(bytes, offset)?;
         self.sync_data()
     }
-    /// Size of the file.
+    /// Returns the file size.
     fn bytes(&self) -> io::Result<u64>;
 }
 
-/// Whether an error says that the medium cannot give back what lies in one place; what lies elsewhere may be readable.
-fn is_of_medium(error: &io::Error) -> bool {
+/// Returns whether an error is a localized media error, so that other parts of the file may still
+/// be readable.
+fn is_media_error(error: &io::Error) -> bool {
     use rustix::io::Errno;
     let errors = [
         Errno::IO,
@@ -121,25 +128,25 @@ fn is_of_medium(error: &io::Error) -> bool {
     ];
     errors
         .iter()
-        .any(|known| error.raw_os_error() == Some(known.raw_os_error()))
+        .any(|errno| error.raw_os_error() == Some(errno.raw_os_error()))
 }
 
-/// Reads at an offset around pages that the disk cannot read: they are filled with `0xFF`, and handed to `unreadable`. An error
-/// if nothing at all can be read.
-pub(crate) fn read_around(
-    file: &dyn File,
+/// Reads at an offset, skipping pages with media errors. Those pages are filled with `0xFF` and
+/// reported to `unreadable`. Fails if nothing at all can be read.
+pub(crate) fn read_skipping_bad_pages(
+    file: &dyn DiskFile,
     buffer: &mut [u8],
     offset: u64,
     mut unreadable: impl FnMut(u64, u64),
 ) -> io::Result<usize> {
     let error = match file.read_at(buffer, offset) {
-        Err(error) if is_of_medium(&error) => error,
+        Err(error) if is_media_error(&error) => error,
         read => return read,
     };
     let (mut done, mut any) = (0, false);
     while done < buffer.len() {
         let at = offset + done as u64;
-        let page = (u64::from(PAGE) - at % u64::from(PAGE)) as usize;
+        let page = (u64::from(PAGE_BYTES) - at % u64::from(PAGE_BYTES)) as usize;
         let to = buffer.len().min(done + page);
         match file.read_at(&mut buffer[done..to], at) {
             Ok(read) => {
@@ -148,7 +155,7 @@ pub(crate) fn read_around(
                     return Ok(done + read);
                 }
             }
-            Err(error) if is_of_medium(&error) => {
+            Err(error) if is_media_error(&error) => {
                 buffer[done..to].fill(0xFF);
                 unreadable(at, offset + to as u64);
             }
@@ -159,8 +166,9 @@ pub(crate) fn read_around(
     if any { Ok(done) } else { Err(error) }
 }
 
-/// Whether an error says that there is no room, which is a state and not a failure (I8).
-pub(crate) fn is_no_room(error: &io::Error) -> bool {
+/// Returns whether an error means that the disk is out of space, which is a state and not a failure
+/// (I8).
+pub(crate) fn is_out_of_space(error: &io::Error) -> bool {
     matches!(
         error.kind(),
         io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded

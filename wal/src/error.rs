@@ -1,140 +1,145 @@
-//! Errors, one small enum for each thing a caller does.
+//! Error types, one small enum per operation.
 
 use std::io;
 use std::path::PathBuf;
 
 use crate::{Seq, StreamId};
 
-/// Why a log could not be opened, inspected or verified.
+/// An error opening, inspecting or verifying a log.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
-pub enum OpenError {
-    /// The directory was written by a newer version of the format.
+pub enum LogOpenError {
+    /// The directory was written in a newer format version.
     #[error(
-        "log directory `{}` has format version {found}, this program reads up to {supported}: use a newer program",
+        "log directory `{}` has format version {found}, but this release supports only up to \
+         {supported}; upgrade Hermod",
         dir.display()
     )]
     NewerFormat {
         /// Directory of the log.
         dir: PathBuf,
-        /// Version found.
+        /// The format version found.
         found: u16,
-        /// Newest version that this program reads.
+        /// The newest supported format version.
         supported: u16,
     },
-    /// Another process or another open log holds the directory.
+    /// Another process or another open log has locked the directory.
     #[error("log directory `{}` is in use by another process", dir.display())]
     Locked {
         /// Directory of the log.
         dir: PathBuf,
     },
-    /// io_uring was asked for, and the kernel or the container forbids it.
-    #[error("the log cannot be written through io_uring here; choose the back end `std` or `auto`")]
+    /// io_uring was requested, but the kernel or container does not allow it.
+    #[error("io_uring is not available for the log; use the `std` or `auto` backend")]
     Uring {
-        /// What the system said.
+        /// The underlying error.
         #[source]
         source: io::Error,
     },
-    /// The directory is not there (only when inspecting).
+    /// The directory does not exist (only when inspecting).
     #[error("log directory `{}` does not exist", dir.display())]
     Missing {
         /// Directory of the log.
         dir: PathBuf,
     },
-    /// The log has no stream of this name (only when dumping).
+    /// The log has no stream with this name (only when dumping).
     #[error("the log in `{}` has no stream `{name}`", dir.display())]
     UnknownStream {
         /// Directory of the log.
         dir: PathBuf,
-        /// The name.
+        /// The stream name.
         name: String,
     },
-    /// Input or output failed.
-    #[error("cannot open the log: `{}`", path.display())]
+    /// An I/O operation failed.
+    #[error("cannot open the log at `{}`", path.display())]
     Io {
-        /// File or directory.
+        /// Path of the file or directory.
         path: PathBuf,
-        /// What the system said.
+        /// The underlying error.
         #[source]
         source: io::Error,
     },
 }
 
-impl OpenError {
-    pub(crate) fn io(path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> OpenError {
+impl LogOpenError {
+    pub(crate) fn io(path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> LogOpenError {
         let path = path.into();
-        move |source| OpenError::Io { path, source }
+        move |source| LogOpenError::Io { path, source }
     }
 }
 
-/// Why a batch was not appended, or did not become durable.
+/// An error appending a batch or making it durable.
 ///
-/// From [`Log::append`](crate::Log::append) an error means that nothing of the batch was or will be written. From a
-/// ticket, `Full` says the same; `Failed`, `Poisoned` and `Closed` mean that the batch is not
-/// durable, and that after a crash right now it may be there in whole or not at all.
+/// An error from [`Log::append`](crate::Log::append) means that no part of the batch was or will be
+/// written. `Full` from a ticket means the same. `Failed`, `Poisoned` and `Closed` from a ticket
+/// mean that the batch is not durable; after an immediate crash, it may be present in full or not
+/// at all.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum AppendError {
-    /// The disk or the quota is full. Wait for [`Log::room`](crate::Log::room).
+    /// The disk is full or the quota is exhausted. Wait for
+    /// [`Log::capacity`](crate::Log::capacity).
     #[error("the log is full")]
     Full,
-    /// The stream is at its quota. Trim it, or raise the quota.
-    #[error("stream `{stream}` is full, its quota is {max} bytes")]
+    /// The stream has reached its quota. Trim it or raise the quota.
+    #[error("stream `{stream}` is full; its quota is {max} bytes")]
     StreamFull {
         /// The stream.
         stream: StreamId,
         /// Its quota in bytes.
         max: u64,
     },
-    /// Too many bytes wait to become durable. Wait for a ticket or for [`Log::room`](crate::Log::room).
-    #[error("too much is waiting to become durable")]
+    /// Too many bytes are waiting to become durable. Wait for a ticket or for
+    /// [`Log::capacity`](crate::Log::capacity).
+    #[error("the log is busy: too much data is waiting to be synced")]
     Busy,
     /// The batch does not fit in a segment.
-    #[error("a batch of {bytes} bytes is too large, the limit is {max}")]
+    #[error("a batch of {bytes} bytes is too large; the limit is {max}")]
     TooLarge {
         /// Size of the batch on disk.
         bytes: usize,
         /// Largest size that fits.
         max: usize,
     },
-    /// The stream does not exist (any more).
+    /// The stream does not exist or was removed.
     #[error("stream `{stream}` is unknown")]
     UnknownStream {
         /// The stream.
         stream: StreamId,
     },
-    /// `start_at` on a stream that holds records.
+    /// `start_at` was used on a stream that holds records.
     #[error("stream `{stream}` is not empty")]
     NotEmpty {
         /// The stream.
         stream: StreamId,
     },
-    /// A register's value is over 64 KiB.
-    #[error("a register of {bytes} bytes is too large, the limit is {max}")]
+    /// A register value exceeds 64 KiB.
+    #[error("a register value of {bytes} bytes is too large; the limit is {max}")]
     RegisterTooLarge {
         /// Size of the value.
         bytes: usize,
-        /// Largest size.
+        /// Maximum size.
         max: usize,
     },
-    /// The name of a stream or register is empty or over 512 bytes.
-    #[error("a name of {bytes} bytes is empty or over the limit of {max}")]
+    /// A stream or register name is empty or exceeds 512 bytes.
+    #[error("a stream or register name must be 1 to {max} bytes long, got {bytes}")]
     BadName {
         /// Length of the name.
         bytes: usize,
-        /// Longest name.
+        /// Maximum length.
         max: usize,
     },
-    /// The table of streams and registers has no room for more.
+    /// The table of streams and registers is full.
     #[error("the table of streams and registers is full")]
     TableFull,
-    /// An encoder given to `append_with` removed bytes that were not its own.
-    #[error("an encoder shortened the batch")]
+    /// An encoder passed to `append_with` removed existing bytes from the buffer.
+    #[error("a record encoder truncated the batch buffer")]
     Shortened,
-    /// The write or sync of the batch's group failed, or of a batch that it follows on (I7). The log goes on.
-    #[error("the write or sync of the batch failed")]
+    /// The write or sync failed for the batch's group, or for an earlier batch that it depends on
+    /// (I7). The log remains usable.
+    #[error("failed to write or sync the batch")]
     Failed,
-    /// Writing failed twice in a row; the log takes nothing more until it is opened again (I7).
+    /// Writing failed twice in a row. The log accepts no more batches until it is reopened (I7).
     #[error("the log is poisoned by failed writes")]
     Poisoned,
     /// The log was closed.
@@ -142,44 +147,45 @@ pub enum AppendError {
     Closed,
 }
 
-/// Why records could not be read.
+/// An error reading records.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
-pub enum ReadError {
-    /// The records were trimmed; the stream begins at `first`.
-    #[error("the records were trimmed, the stream begins at `{first}`")]
+pub enum LogReadError {
+    /// The records were trimmed; the stream now starts at `first`.
+    #[error("the records were trimmed; the stream now starts at `{first}`")]
     Trimmed {
-        /// First record that is there.
+        /// The first available record.
         first: Seq,
     },
-    /// Records are damaged on disk (I6). What lies behind them can be read from `to` on.
+    /// Records are corrupt on disk (I6). Reading can resume at `to`.
     #[error(
-        "records `{from}` to before `{to}` of stream `{stream}` are damaged: segment {segment}, offset {offset}"
+        "records `{from}` up to but not including `{to}` of stream `{stream}` are damaged \
+         (segment {segment}, offset {offset})"
     )]
     Damaged {
         /// The stream.
         stream: StreamId,
         /// First damaged record.
         from: Seq,
-        /// First record behind the damage.
+        /// First record after the damage.
         to: Seq,
-        /// Number of the segment.
+        /// The segment number.
         segment: u64,
-        /// Where in the segment's file the damage begins.
+        /// Offset in the segment file at which the damage starts.
         offset: u64,
     },
-    /// The stream does not exist (any more).
+    /// The stream does not exist or was removed.
     #[error("stream `{stream}` is unknown")]
     UnknownStream {
         /// The stream.
         stream: StreamId,
     },
     /// Reading failed.
-    #[error("cannot read the log: `{}`", path.display())]
+    #[error("cannot read log file `{}`", path.display())]
     Io {
-        /// The file.
+        /// Path of the file.
         path: PathBuf,
-        /// What the system said.
+        /// The underlying error.
         #[source]
         source: io::Error,
     },
@@ -188,17 +194,17 @@ pub enum ReadError {
     Closed,
 }
 
-/// Why a wait for records ended without them.
+/// An error waiting for records.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[non_exhaustive]
-pub enum WaitError {
-    /// The stream does not exist (any more).
+pub enum LogWaitError {
+    /// The stream does not exist or was removed.
     #[error("stream `{stream}` is unknown")]
     UnknownStream {
         /// The stream.
         stream: StreamId,
     },
-    /// The log is poisoned: nothing more will come.
+    /// The log is poisoned, so no more records will arrive.
     #[error("the log is poisoned by failed writes")]
     Poisoned,
     /// The log was closed.
@@ -206,41 +212,41 @@ pub enum WaitError {
     Closed,
 }
 
-/// Why a log was not closed cleanly.
+/// An error closing a log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[non_exhaustive]
-pub enum CloseError {
-    /// What was not yet durable could not be made so; its tickets say the same.
-    #[error("the log could not write what was waiting")]
+pub enum LogCloseError {
+    /// Pending batches could not be made durable. Their tickets fail too.
+    #[error("the log could not write its pending batches")]
     Unwritten,
-    /// The log was poisoned before.
+    /// The log was already poisoned.
     #[error("the log is poisoned by failed writes")]
     Poisoned,
 }
 
-/// Why a log could not be repaired. The log itself is as it was.
+/// An error repairing a log. The original log is unchanged.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
-pub enum RepairError {
-    /// The log cannot be read, or the copy not be made.
+pub enum LogRepairError {
+    /// The log cannot be read, or the copy cannot be created.
     #[error(transparent)]
-    Open(#[from] OpenError),
-    /// There is something at the new place; a copy that was not finished is called `….partial` and may be deleted.
-    #[error("`{}` exists already", dir.display())]
+    Open(#[from] LogOpenError),
+    /// The destination already exists. An unfinished copy is named `….partial` and can be deleted.
+    #[error("`{}` already exists", dir.display())]
     Exists {
         /// The directory.
         dir: PathBuf,
     },
-    /// The disk of the new place is full.
-    #[error("there is no room for the copy")]
+    /// The destination disk is full.
+    #[error("not enough disk space for the copy")]
     NoRoom,
-    /// The copy did not take a batch.
+    /// The copy rejected a batch.
     #[error("cannot write the copy")]
     Append(#[source] AppendError),
     /// The copy could not be closed.
     #[error("cannot finish the copy")]
-    Close(#[from] CloseError),
-    /// The copy is damaged itself: its disk is not to be trusted.
+    Close(#[from] LogCloseError),
+    /// The copy is itself damaged, so the destination disk is unreliable.
     #[error("the copy in `{}` is damaged", dir.display())]
     Unhealthy {
         /// The directory.

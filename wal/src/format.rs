@@ -1,12 +1,12 @@
-//! Layout of a segment file, format version 2. All numbers are little-endian.
+//! On-disk layout of a segment file, format version 2. All integers are little-endian.
 //!
 //! ```text
 //! 0        header (64 bytes)            4096     copy of the header
 //! 8192     table of streams and registers, as they stood when the segment was opened
 //! then     frames, each 8-aligned; behind the last: zeros or old bytes
 //! ```
-//! The frames that were written together, a group, lie one behind the other. The next group begins on a new page of 4 KiB, with
-//! zeros before it, so that no page with confirmed frames is written again.
+//! Frames that are written together form a group and are contiguous. Each group starts on a new 4
+//! KiB page, preceded by zero padding, so that a page with acknowledged frames is never rewritten.
 //!
 //! **Header**
 //! ```text
@@ -18,10 +18,11 @@
 //! 16  8  number of the segment, from 1  56  8  number of the first frame
 //! 24  8  salt, new for each use
 //! ```
-//! Every other check is seeded by the salt, so that bytes of an earlier use of the file cannot pass: the state of
-//! the crc begins as the two halves of the salt, xored, instead of 0.
+//! All other checksums are seeded with the salt, so that stale bytes from an earlier use of the
+//! file cannot validate: the CRC's initial state is the XOR of the salt's two halves instead of 0.
 //!
-//! **Table**: `u32` streams, `u32` registers, `u32` number for the next new stream, `u32` zero; then
+//! **Table**: `u32` stream count, `u32` register count, `u32` ID for the next new stream, `u32`
+//! zero; then
 //! ```text
 //! stream    u32 number, u16 bytes of the name, u16 number of parts, u64 first, u64 next, u64 lowest `next`
 //!           in the previous segment, u64 last segment in which `next` moved back (0: none), u64 bytes of
@@ -31,7 +32,7 @@
 //! register  u16 bytes of the name, u16 zero, u32 bytes of the value, name, value
 //! ```
 //!
-//! **Frame**: one batch, all of it or nothing.
+//! **Frame**: one atomic batch.
 //! ```text
 //! 0   4  magic "HFRM"                   24  4  number of operations
 //! 4   4  bytes, a multiple of 8         28  4  bytes of the payloads, if they are packed; else zero
@@ -41,11 +42,12 @@
 //!        smaller number was synced
 //!        when this one was written
 //! ```
-//! In a packed frame the headers of all operations come first, unpacked, so that damage behind them can be named; then the `u32`
-//! length of an LZ4 block, and the block, which holds all payloads without their padding; then zeros up to a multiple of 8. The
-//! check of the body is then that of headers, length and block.
+//! A compressed frame starts with the uncompressed headers of all its operations, so that records
+//! lost to later damage can be identified. They are followed by the `u32` length of an LZ4 block,
+//! the block itself, which holds all payloads without padding, and zero padding to a multiple of 8.
+//! The body checksum then covers the headers, the length and the block.
 //!
-//! **Operation** (24 bytes, then the payload, then zeros up to a multiple of 8)
+//! **Operation** (24 bytes, then the payload, then zero padding to a multiple of 8)
 //! ```text
 //! 0   1  kind                           16  4  stream, 0 where there is none
 //! 1   3  zero                           20  4  check: crc32 of the (unseeded)
@@ -55,74 +57,78 @@
 //! | kind | | stream | sequence | payload |
 //! |---|---|---|---|---|
 //! | 1 | append | yes | of the record | the record |
-//! | 2 | declare | number of the new stream | – | its name |
+//! | 2 | declare | ID of the new stream | – | its name |
 //! | 3 | remove | yes | – | – |
-//! | 4 | trim | yes | first that stays | – |
-//! | 5 | rewind | yes | next from now on | – |
-//! | 6 | start | yes (empty) | first and next from now on | – |
-//! | 7 | set | – | – | `u16` bytes of the register's name, name, value |
-//! | 8 | unset | – | – | name of the register |
-//! | 9 | close | – | – | – (alone in its frame: the log was closed cleanly) |
-//! | 10 | move | yes | of the record | the record, which was appended before and whose segment is about to go |
-//! | 11 | lose | yes | first that is lost | `u64` first behind them, `u64` segment whose damage took them (0: unknown) |
+//! | 4 | trim | yes | first retained record | – |
+//! | 5 | rewind | yes | new `next` | – |
+//! | 6 | start | yes (empty) | new `first` and `next` | – |
+//! | 7 | set | – | – | `u16` length of the register name, name, value |
+//! | 8 | unset | – | – | register name |
+//! | 9 | close | – | – | – (alone in its frame; marks a clean close) |
+//! | 10 | move | yes | of the record | a previously appended record whose segment is about to be reclaimed |
+//! | 11 | lose | yes | first lost record | `u64` first record after the loss, `u64` damaged segment (0: unknown) |
 //!
 //! # Version 1
-//! It is still read, and never written: a log whose newest segment is of version 1 goes on in a new one. It has no bytes and no
-//! parts in the table's streams, no packed frames, and no operations above 9; in the check of an operation the payload's crc32
-//! comes last.
+//! Version 1 is still read but never written: a log whose newest segment has version 1 continues in
+//! a new segment. It has no byte counts or parts in the table's streams, no compressed frames, and
+//! no operation kinds above 9. In an operation's checksum, the payload's CRC-32 comes last.
 //!
-//! # What a check covers
-//! A record's check covers its header and payload; the body check ties the operations of a batch together; the padding is
-//! covered by nothing and means nothing. A frame is valid if its checks hold and its number is the expected one.
+//! # Checksum coverage
+//! A record's checksum covers its header and payload. The body checksum ties the operations of a
+//! batch together. Padding is not covered and has no meaning. A frame is valid if its checksums
+//! match and it has the expected number.
 //!
-//! # Torn or damaged
-//! With `SyncPolicy::Always` a group is written only after the one before it was synced, and every frame says up to where
-//! that holds (`durable`). So, in the newest segment, invalid bytes are
-//! - *damage*, if a valid frame behind them has a `durable` above the number expected at their place (a close mark is such a
-//!   frame for all before it);
-//! - a *torn tail* otherwise, which was never acknowledged as synced, and is cut: the frames found in it are overwritten
-//!   with zeros, so that they cannot be taken for later ones.
+//! # Torn writes versus damage
+//! With `SyncPolicy::Always`, a group is written only after the previous one was synced, and every
+//! frame records how far the log was synced (`durable`). Invalid bytes in the newest segment are
+//! therefore
+//! - *damage*, if a later valid frame has a `durable` above the frame number expected at their
+//!   position (a close marker is such a frame for everything before it);
+//! - a *torn tail* otherwise. A torn tail was never acknowledged as synced and is truncated: any
+//!   frames found in it are zeroed, so that they cannot be mistaken for later ones.
 //!
-//! In an older segment all bytes before its end, which the next header names, were synced: there, invalid bytes are damage.
-//! What remains undetectable: damage to the very last group after an unclean stop, which looks like a torn write of that
-//! group. A mark written behind it once the log is idle narrows this to groups younger than that moment.
+//! In an older segment, all bytes up to the end recorded in the next segment's header were synced,
+//! so invalid bytes are always damage. One case remains undetectable: damage to the very last group
+//! after an unclean shutdown looks like a torn write. A marker written once the log goes idle
+//! limits this to groups written since then.
 
+pub(crate) mod compression;
+pub(crate) mod contents;
+pub(crate) mod file_name;
 pub(crate) mod frame;
-pub(crate) mod holding;
-pub(crate) mod moved;
-pub(crate) mod name;
-pub(crate) mod pack;
+pub(crate) mod relocation;
 pub(crate) mod salvage;
-pub(crate) mod step;
+pub(crate) mod span;
 pub(crate) mod table;
 
 use crate::seq::Seq;
 
-/// Size of a page: the unit in which headers and the ends of writes are placed.
-pub(crate) const PAGE: u32 = 4096;
+/// Page size, to which headers and the ends of writes are aligned.
+pub(crate) const PAGE_BYTES: u32 = 4096;
 /// Size of the header.
 pub(crate) const HEADER_BYTES: usize = 64;
-/// Where the copy of the header lies: another page, so that one bad sector does not take both.
-pub(crate) const COPY_OFFSET: usize = 4096;
-/// Where the table lies.
+/// Offset of the header's backup copy. It is on a different page, so that one bad sector cannot
+/// destroy both.
+pub(crate) const BACKUP_HEADER_OFFSET: usize = 4096;
+/// Offset of the table.
 pub(crate) const TABLE_OFFSET: usize = 8192;
-/// Largest value of a register.
+/// Maximum size of a register value.
 pub(crate) const REGISTER_BYTES_MAX: usize = 64 << 10;
-/// Longest name of a stream or register.
+/// Maximum length of a stream or register name.
 pub(crate) const NAME_BYTES_MAX: usize = 512;
 
 const MAGIC: [u8; 8] = *b"HRMDSEG\0";
 
-/// Every version of the format there has been.
+/// All versions of the segment format.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[repr(u16)]
-pub(crate) enum Version {
+pub(crate) enum SegmentFormatVersion {
     V1 = 1,
     V2 = 2,
 }
 
-impl Version {
-    fn of(number: u16) -> Option<Self> {
+impl SegmentFormatVersion {
+    fn from_u16(number: u16) -> Option<Self> {
         match number {
             1 => Some(Self::V1),
             2 => Some(Self::V2),
@@ -132,40 +138,42 @@ impl Version {
 }
 
 /// The version that new segments are written in.
-pub(crate) const VERSION: Version = Version::V2;
+pub(crate) const VERSION: SegmentFormatVersion = SegmentFormatVersion::V2;
 
-/// Start of every check within a segment.
+/// The initial state of every checksum in a segment.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Seed {
+pub(crate) struct ChecksumSeed {
     state: u32,
-    version: Version,
+    version: SegmentFormatVersion,
 }
 
-impl Seed {
-    pub(crate) fn new(version: Version, salt: u64) -> Self {
+impl ChecksumSeed {
+    pub(crate) fn new(version: SegmentFormatVersion, salt: u64) -> Self {
         let state = (salt ^ (salt >> 32)) as u32;
         Self { state, version }
     }
 
-    pub(crate) fn check(self, bytes: &[u8]) -> u32 {
+    pub(crate) fn checksum(self, bytes: &[u8]) -> u32 {
         let mut hasher = crc32fast::Hasher::new_with_initial(self.state);
         hasher.update(bytes);
         hasher.finalize()
     }
 
-    /// The check of an operation: of its header's first 20 bytes and the crc32 of its payload.
+    /// Computes an operation's checksum from the first 20 bytes of its header and the CRC-32 of its
+    /// payload.
     ///
-    /// The payload's crc comes first. Behind the header, as in version 1, each bit of the header has one in the last 20 bytes of the
-    /// payload that undoes its change of the check.
-    pub(crate) fn check_operation(self, header: [u8; 20], payload_crc: u32) -> u32 {
+    /// The payload's CRC comes first. When it follows the header, as in version 1, each header bit
+    /// has a counterpart in the last 20 payload bytes whose flip cancels its effect on the
+    /// checksum.
+    pub(crate) fn operation_checksum(self, header: [u8; 20], payload_crc: u32) -> u32 {
         let mut bytes = [0; 24];
         let (payload_at, header_at) = match self.version {
-            Version::V1 => (20, 0),
-            Version::V2 => (0, 4),
+            SegmentFormatVersion::V1 => (20, 0),
+            SegmentFormatVersion::V2 => (0, 4),
         };
         put_u32(&mut bytes, payload_at, payload_crc);
         bytes[header_at..header_at + 20].copy_from_slice(&header);
-        self.check(&bytes)
+        self.checksum(&bytes)
     }
 }
 
@@ -204,32 +212,32 @@ pub(crate) fn put_u64(bytes: &mut [u8], at: usize, value: u64) {
 
 /// Header of a segment.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Header {
-    pub(crate) version: Version,
+pub(crate) struct SegmentHeader {
+    pub(crate) version: SegmentFormatVersion,
     pub(crate) number: u64,
     pub(crate) salt: u64,
     pub(crate) capacity: u32,
     pub(crate) table_bytes: u32,
-    pub(crate) table_check: u32,
+    pub(crate) table_checksum: u32,
     pub(crate) previous_end: u32,
     pub(crate) previous: u64,
     pub(crate) first_frame: u64,
 }
 
-/// What the first bytes of a file turned out to be.
+/// The result of decoding a segment's header.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Found {
-    Header(Header),
-    Newer(u16),
+pub(crate) enum SegmentHeaderStatus {
+    Valid(SegmentHeader),
+    NewerVersion(u16),
     Damaged,
 }
 
-impl Header {
-    pub(crate) fn seed(&self) -> Seed {
-        Seed::new(self.version, self.salt)
+impl SegmentHeader {
+    pub(crate) fn seed(&self) -> ChecksumSeed {
+        ChecksumSeed::new(self.version, self.salt)
     }
 
-    /// Where the frames begin.
+    /// Returns the offset of the first frame.
     pub(crate) fn frames_offset(&self) -> u32 {
         align8(TABLE_OFFSET + self.table_bytes as usize) as u32
     }
@@ -242,7 +250,7 @@ impl Header {
         put_u64(&mut bytes, 24, self.salt);
         put_u32(&mut bytes, 32, self.capacity);
         put_u32(&mut bytes, 36, self.table_bytes);
-        put_u32(&mut bytes, 40, self.table_check);
+        put_u32(&mut bytes, 40, self.table_checksum);
         put_u32(&mut bytes, 44, self.previous_end);
         put_u64(&mut bytes, 48, self.previous);
         put_u64(&mut bytes, 56, self.first_frame);
@@ -251,45 +259,52 @@ impl Header {
         bytes
     }
 
-    /// Reads the header from the first bytes of a file, or its copy if the header is damaged.
-    pub(crate) fn find(start: &[u8]) -> Found {
+    /// Decodes the header from the start of a file, falling back to the backup copy if the primary
+    /// is damaged.
+    pub(crate) fn find(start: &[u8]) -> SegmentHeaderStatus {
         let at = |offset: usize| start.get(offset..offset + HEADER_BYTES).map(Self::decode);
-        match (at(0), at(COPY_OFFSET)) {
-            (Some(Found::Header(header)), _) | (_, Some(Found::Header(header))) => {
-                Found::Header(header)
+        match (at(0), at(BACKUP_HEADER_OFFSET)) {
+            (Some(SegmentHeaderStatus::Valid(header)), _)
+            | (_, Some(SegmentHeaderStatus::Valid(header))) => SegmentHeaderStatus::Valid(header),
+            // A bit flip in one version field leaves the other copy valid, whereas a newer release
+            // writes the same version to both.
+            (
+                Some(SegmentHeaderStatus::NewerVersion(version)),
+                Some(SegmentHeaderStatus::NewerVersion(_)) | None,
+            )
+            | (None, Some(SegmentHeaderStatus::NewerVersion(version))) => {
+                SegmentHeaderStatus::NewerVersion(version)
             }
-            // A flipped bit in one version field leaves the copy valid; a newer program writes both alike.
-            (Some(Found::Newer(version)), Some(Found::Newer(_)) | None)
-            | (None, Some(Found::Newer(version))) => Found::Newer(version),
-            _ => Found::Damaged,
+            _ => SegmentHeaderStatus::Damaged,
         }
     }
 
-    /// Tells where the header or its copy differs from this header, which was read from the other: offset and bytes.
-    pub(crate) fn differing(&self, start: &[u8]) -> Option<(u64, u64)> {
-        let whole = self.encode();
-        [0, COPY_OFFSET].into_iter().find_map(|offset| {
-            let differs = |at: &usize| start.get(offset + at) != whole.get(*at);
+    /// Returns the offset and length of the bytes in which the primary or the backup differs from
+    /// this header, which was read from the other copy.
+    pub(crate) fn mismatched_range(&self, start: &[u8]) -> Option<(u64, u64)> {
+        let encoded = self.encode();
+        [0, BACKUP_HEADER_OFFSET].into_iter().find_map(|offset| {
+            let differs = |at: &usize| start.get(offset + at) != encoded.get(*at);
             let first = (0..HEADER_BYTES).find(differs)?;
             let last = (first..HEADER_BYTES).rfind(differs)?;
             Some(((offset + first) as u64, (last - first + 1) as u64))
         })
     }
 
-    fn decode(bytes: &[u8]) -> Found {
+    fn decode(bytes: &[u8]) -> SegmentHeaderStatus {
         if bytes[..8] != MAGIC {
-            return Found::Damaged;
+            return SegmentHeaderStatus::Damaged;
         }
-        let mut unchecked = [0; HEADER_BYTES];
-        unchecked.copy_from_slice(bytes);
-        put_u32(&mut unchecked, 12, 0);
+        let mut zeroed = [0; HEADER_BYTES];
+        zeroed.copy_from_slice(bytes);
+        put_u32(&mut zeroed, 12, 0);
         let number = u16_at(bytes, 8);
-        let whole = crc32fast::hash(&unchecked) == u32_at(bytes, 12);
-        let Some(version) = Version::of(number).filter(|_| whole) else {
+        let is_intact = crc32fast::hash(&zeroed) == u32_at(bytes, 12);
+        let Some(version) = SegmentFormatVersion::from_u16(number).filter(|_| is_intact) else {
             return if number > VERSION as u16 {
-                Found::Newer(number)
+                SegmentHeaderStatus::NewerVersion(number)
             } else {
-                Found::Damaged
+                SegmentHeaderStatus::Damaged
             };
         };
         let header = Self {
@@ -298,17 +313,17 @@ impl Header {
             salt: u64_at(bytes, 24),
             capacity: u32_at(bytes, 32),
             table_bytes: u32_at(bytes, 36),
-            table_check: u32_at(bytes, 40),
+            table_checksum: u32_at(bytes, 40),
             previous_end: u32_at(bytes, 44),
             previous: u64_at(bytes, 48),
             first_frame: u64_at(bytes, 56),
         };
-        let sane =
+        let is_plausible =
             u64::from(header.table_bytes) + TABLE_OFFSET as u64 <= u64::from(header.capacity);
-        if sane {
-            Found::Header(header)
+        if is_plausible {
+            SegmentHeaderStatus::Valid(header)
         } else {
-            Found::Damaged
+            SegmentHeaderStatus::Damaged
         }
     }
 }

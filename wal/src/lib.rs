@@ -1,17 +1,20 @@
-//! A durable log of many streams: atomic batches, registers and group commit in one physical log.
+//! A durable write-ahead log that multiplexes many streams in one physical log, with atomic
+//! batches, registers and group commit.
 //!
-//! - **Streams** are named, append-only sequences of records with dense numbers of their own, a trim point and a rewind.
-//! - **Registers** are small named values beside them.
-//! - A **batch** carries records for several streams, registers, trims and rewinds; after a crash all of it is there or
-//!   none.
-//! - **Group commit**: one thread writes. While one fdatasync is in flight the next group gathers. A [`Ticket`] is
-//!   ready once the batch's group is synced.
+//! - **Streams** are named, append-only sequences of records. Each has its own gapless sequence
+//!   numbers and can be trimmed and rewound.
+//! - **Registers** are small named values stored alongside the streams.
+//! - A **batch** holds records for several streams, register writes, trims and rewinds. It is
+//!   atomic: after a crash, all or none of it is present.
+//! - **Group commit**: a single thread writes. The next group accumulates while an fdatasync is in
+//!   flight. A [`AppendTicket`] completes once its batch's group is synced.
 //!
-//! It is synchronous and knows no async runtime; what can be waited for is both a [`Future`] and has a blocking `wait`.
+//! The crate is synchronous and independent of any async runtime. Everything that can be awaited is
+//! both a [`Future`] and has a blocking `wait`.
 //!
-//! It is not a database: there is no key lookup and no scan over streams. Limits: a batch fits in a segment (64 MiB by
-//! default), registers are at most 64 KiB each, and the table of streams and registers takes at most 1/8 of a segment
-//! (about 8 MiB: some 100,000 streams).
+//! It is not a database: there are no key lookups and no scans across streams. Limits: a batch must
+//! fit in a segment (64 MiB by default), a register holds at most 64 KiB, and the table of streams
+//! and registers takes at most 1/8 of a segment (about 8 MiB, or roughly 100,000 streams).
 //!
 //! ```
 //! use hermod_wal::{Batch, Log, Options, ReadLimit, Seq, Visibility};
@@ -35,16 +38,17 @@
 //! ```
 
 mod batch;
+mod capacity;
+mod compat;
 pub mod disk;
 mod error;
 mod format;
 mod lock;
 mod log;
+mod offline;
 mod options;
-mod outside;
 mod read;
 mod recover;
-mod room;
 mod segment;
 mod seq;
 mod shared;
@@ -58,18 +62,24 @@ mod waits;
 mod write;
 
 pub use batch::Batch;
-pub use error::{AppendError, CloseError, OpenError, ReadError, RepairError, WaitError};
+#[doc(hidden)]
+pub use compat::*;
+pub use error::{
+    AppendError, LogCloseError, LogOpenError, LogReadError, LogRepairError, LogWaitError,
+};
 pub use log::Log;
-pub use options::{Backend, Compression, Options, SyncPolicy};
-pub use outside::dump::{Dumped, dump};
-pub use outside::inspect::{Inspection, SegmentInfo, StreamTotal, Verification, inspect, verify};
-pub use outside::repair::{Repaired, repair};
-pub use read::{ReadLimit, Reader, Record, Visibility};
-pub use recover::Recovery;
-pub use recover::damage::{Damage, Lost, Part};
+pub use offline::dump::{StreamDumpItem, dump};
+pub use offline::inspect::{
+    LogInspection, LogStreamSummary, LogVerification, SegmentInfo, inspect, verify,
+};
+pub use offline::repair::{LogRepairReport, repair};
+pub use options::{BatchCompression, LogIoBackend, LogOptions, SyncPolicy};
+pub use read::{LogReadLimit, LogStreamReader, LogStreamRecord, ReadVisibility};
+pub use recover::LogRecoveryReport;
+pub use recover::damage::{DamagedSegmentPart, LogDamage, LostRecordRange};
 pub use seq::{Lsn, Seq, StreamId};
 pub use shared::quota::{QuotaGroup, QuotaUsage};
-pub use snapshot::{Snapshot, SnapshotFile};
-pub use stats::{Bounds, State, Stats, StreamInfo};
-pub use ticket::Ticket;
-pub use waits::{Arrival, Room};
+pub use snapshot::{LogSnapshot, LogSnapshotFile};
+pub use stats::{LogStats, LogStreamBounds, LogStreamInfo, LogWriteState};
+pub use ticket::AppendTicket;
+pub use waits::{LogCapacityFuture, RecordArrivalFuture};

@@ -1,4 +1,4 @@
-//! The handle on an open log.
+//! The handle to an open log.
 
 use std::io;
 use std::path::Path;
@@ -8,54 +8,56 @@ use std::thread::{self, JoinHandle};
 use bytes::Bytes;
 
 use crate::batch::Batch;
-use crate::disk::{Disk, Held, Native, Space, Uring};
-use crate::error::{AppendError, CloseError, OpenError, ReadError};
-use crate::format::name::{LOCK, Name};
-use crate::format::table::Table;
+use crate::capacity;
+use crate::disk::{Disk, DiskCapacity, DiskLockGuard, NativeDisk, UringDisk};
+use crate::error::{AppendError, LogCloseError, LogOpenError, LogReadError};
+use crate::format::file_name::{LOCK, LogFileName};
+use crate::format::table::SegmentTable;
 use crate::format::{TABLE_OFFSET, VERSION};
 use crate::lock::lock;
-use crate::options::{Backend, Options};
-use crate::read::{ReadLimit, Reader, Record, Visibility, read_once};
-use crate::recover::listing::Listing;
-use crate::recover::{End, Last, Recovery, recover};
-use crate::room;
-use crate::segment::{Active, Pin, Position, Spare, begin};
-use crate::shared::Shared;
-use crate::shared::ledger::{Ledger, Limits, Phase};
-use crate::shared::pool::Pool;
+use crate::options::{LogIoBackend, LogOptions};
+use crate::read::{LogReadLimit, LogStreamReader, LogStreamRecord, ReadVisibility, read_once};
+use crate::recover::listing::LogDirListing;
+use crate::recover::{LogRecoveryReport, RecoveredLog, RecoveredSegment, recover};
+use crate::segment::{ActiveSegment, NewSegmentPosition, SegmentPin, SpareFile, activate};
+use crate::shared::SharedLogState;
+use crate::shared::pool::SpareFilePool;
 use crate::shared::quota::{self, QuotaGroup, QuotaUsage};
-use crate::stats::{Bounds, State, Stats, StreamInfo};
-use crate::ticket::Ticket;
-use crate::waits::{Arrival, Room};
-use crate::write::{MARK_BYTES, Writer};
+use crate::shared::state::{LogMemoryState, LogPhase, LogSizeLimits};
+use crate::stats::{LogStats, LogStreamBounds, LogStreamInfo, LogWriteState};
+use crate::ticket::AppendTicket;
+use crate::waits::{LogCapacityFuture, RecordArrivalFuture};
+use crate::write::{LogSegmentWriter, MARKER_BYTES};
 use crate::{Lsn, Seq, StreamId};
 
-/// An open log. Clones are handles on the same one; when the last is dropped it is closed, best effort.
+/// An open log. Clones refer to the same log. Dropping the last one closes it on a best-effort
+/// basis.
 #[derive(Clone, Debug)]
-pub struct Log(Arc<Handle>);
+pub struct Log(Arc<LogInner>);
 
 #[derive(Debug)]
-struct Handle {
-    shared: Arc<Shared>,
-    running: Mutex<Option<Running>>,
+struct LogInner {
+    shared: Arc<SharedLogState>,
+    running: Mutex<Option<LogThreads>>,
 }
 
 #[derive(Debug)]
-struct Running {
+struct LogThreads {
     writer: JoinHandle<()>,
-    keeper: JoinHandle<()>,
-    /// Released last.
-    lock: Box<dyn Held>,
+    capacity: JoinHandle<()>,
+    /// The directory lock, which is released last.
+    lock: Box<dyn DiskLockGuard>,
 }
 
 impl Log {
-    /// Opens a log, or makes one. The directory is locked, and what a crash left is put in order.
-    pub fn open(options: Options) -> Result<Self, OpenError> {
+    /// Opens or creates a log. Locks the directory and recovers from any crash.
+    pub fn open(options: LogOptions) -> Result<Self, LogOpenError> {
         let (disk, name): (Arc<dyn Disk>, _) = match options.backend {
-            // Measured: linked requests of io_uring are not faster (docs/adr/20261217-log-back-ends.md).
-            Backend::Auto | Backend::Std => (Arc::new(Native), "std"),
-            Backend::Uring => {
-                let uring = Uring::new().map_err(|source| OpenError::Uring { source })?;
+            // Benchmarks show that linked io_uring requests are not faster
+            // (docs/adr/20261217-log-back-ends.md).
+            LogIoBackend::Auto | LogIoBackend::Std => (Arc::new(NativeDisk), "std"),
+            LogIoBackend::Uring => {
+                let uring = UringDisk::new().map_err(|source| LogOpenError::Uring { source })?;
                 (Arc::new(uring), "uring")
             }
         };
@@ -63,42 +65,48 @@ impl Log {
         Self::open_on(options, disk)
     }
 
-    /// Opens a log on another disk than the operating system's.
-    #[expect(clippy::needless_pass_by_value, reason = "the same as `open`")]
-    pub fn open_on(options: Options, disk: Arc<dyn Disk>) -> Result<Self, OpenError> {
-        Self::begin(&options, disk, None)
+    /// Opens a log on a custom disk implementation.
+    #[expect(
+        clippy::needless_pass_by_value,
+        reason = "matches the signature of `open`"
+    )]
+    pub fn open_on(options: LogOptions, disk: Arc<dyn Disk>) -> Result<Self, LogOpenError> {
+        Self::open_with_table(&options, disk, None)
     }
 
-    /// Opens a log; a new one begins with the `first` table, if there is one.
-    pub(crate) fn begin(
-        options: &Options,
+    /// Opens a log. A new log starts with the `first` table, if one is given.
+    pub(crate) fn open_with_table(
+        options: &LogOptions,
         disk: Arc<dyn Disk>,
-        first: Option<Table>,
-    ) -> Result<Self, OpenError> {
+        first: Option<SegmentTable>,
+    ) -> Result<Self, LogOpenError> {
         let dir = &options.dir;
-        disk.create_dir(dir).map_err(OpenError::io(dir))?;
+        disk.create_dir(dir).map_err(LogOpenError::io(dir))?;
         let lock_path = dir.join(LOCK);
-        let held = disk.lock(&lock_path).map_err(OpenError::io(&lock_path))?;
-        let held = held.ok_or_else(|| OpenError::Locked { dir: dir.clone() })?;
-        let listing = Listing::read(disk.as_ref(), dir)?;
-        let mut end = recover(disk.as_ref(), dir, &listing)?;
+        let dir_lock = disk
+            .lock(&lock_path)
+            .map_err(LogOpenError::io(&lock_path))?;
+        let dir_lock = dir_lock.ok_or_else(|| LogOpenError::Locked { dir: dir.clone() })?;
+        let listing = LogDirListing::read(disk.as_ref(), dir)?;
+        let mut recovered = recover(disk.as_ref(), dir, &listing)?;
         if let Some(table) = first.filter(|_| listing.live.is_empty()) {
-            end.table = table;
+            recovered.table = table;
         }
-        // A name that a crash left in memory only becomes durable before anything builds on it.
-        disk.sync_dir(dir).map_err(OpenError::io(dir))?;
-        let (shared, active, next_frame) = start(options, disk, &listing, end)?;
+        // Make directory entries that a crash left unsynced durable before anything depends on
+        // them.
+        disk.sync_dir(dir).map_err(LogOpenError::io(dir))?;
+        let (shared, active, next_frame) = start(options, disk, &listing, recovered)?;
         let shared = Arc::new(shared);
-        let writer = Writer::new(Arc::clone(&shared), active, next_frame, options);
+        let writer = LogSegmentWriter::new(Arc::clone(&shared), active, next_frame, options);
         let spawn = |name: &str, run: Box<dyn FnOnce() + Send>| {
             thread::Builder::new()
                 .name(name.into())
                 .spawn(run)
-                .map_err(OpenError::io(dir))
+                .map_err(LogOpenError::io(dir))
         };
-        let keeper = {
+        let capacity_thread = {
             let shared = Arc::clone(&shared);
-            spawn("wal-room", Box::new(move || room::run(&shared)))?
+            spawn("wal-room", Box::new(move || capacity::run(&shared)))?
         };
         let writer = match spawn("wal-writer", Box::new(move || writer.run())) {
             Ok(writer) => writer,
@@ -107,25 +115,25 @@ impl Log {
                 return Err(error);
             }
         };
-        let running = Mutex::new(Some(Running {
+        let running = Mutex::new(Some(LogThreads {
             writer,
-            keeper,
-            lock: held,
+            capacity: capacity_thread,
+            lock: dir_lock,
         }));
-        Ok(Self(Arc::new(Handle { shared, running })))
+        Ok(Self(Arc::new(LogInner { shared, running })))
     }
 
-    pub(crate) fn shared(&self) -> &Shared {
+    pub(crate) fn shared(&self) -> &SharedLogState {
         &self.0.shared
     }
 
-    /// Directory of the log.
+    /// Returns the log's directory.
     pub fn dir(&self) -> &Path {
         &self.0.shared.dir
     }
 
-    /// What opening found.
-    pub fn recovery(&self) -> &Recovery {
+    /// Returns the report of the recovery performed on open.
+    pub fn recovery(&self) -> &LogRecoveryReport {
         &self.0.shared.recovery
     }
 
@@ -134,25 +142,25 @@ impl Log {
     /// # Durability
     /// A new stream is durable with the first batch that touches it, or any later one.
     pub fn stream(&self, name: &str) -> Result<StreamId, AppendError> {
-        self.0.shared.ledger().create(name)
+        self.0.shared.state().create(name)
     }
 
     /// Finds a stream.
     pub fn find_stream(&self, name: &str) -> Option<StreamId> {
-        self.0.shared.ledger().find(name)
+        self.0.shared.state().find(name)
     }
 
-    /// All streams, by number.
-    pub fn streams(&self) -> Vec<StreamInfo> {
-        let ledger = self.0.shared.ledger();
-        let streams = ledger.streams.iter().filter(|(_, stream)| stream.exists);
+    /// Returns all streams, ordered by ID.
+    pub fn streams(&self) -> Vec<LogStreamInfo> {
+        let state = self.0.shared.state();
+        let streams = state.streams.iter().filter(|(_, stream)| stream.exists);
         let mut infos: Vec<_> = streams
-            .map(|(id, stream)| StreamInfo {
+            .map(|(id, stream)| LogStreamInfo {
                 id: *id,
                 name: stream.durable.name.to_string(),
                 first: stream.appended.first,
                 next: stream.appended.next,
-                lost: stream.durable.moved.lost(),
+                lost: stream.durable.relocations.lost_count(),
                 bytes: stream.appended.bytes,
             })
             .collect();
@@ -160,89 +168,93 @@ impl Log {
         infos
     }
 
-    /// What a stream holds.
-    pub fn bounds(&self, stream: StreamId) -> Option<Bounds> {
-        let ledger = self.0.shared.ledger();
-        let stream = ledger.stream(stream)?;
-        Some(Bounds {
+    /// Returns a stream's bounds.
+    pub fn bounds(&self, stream: StreamId) -> Option<LogStreamBounds> {
+        let state = self.0.shared.state();
+        let stream = state.stream(stream)?;
+        Some(LogStreamBounds {
             first: stream.appended.first,
             next: stream.appended.next,
-            durable: stream.durable.held.next,
+            durable: stream.durable.contents.next,
         })
     }
 
-    /// Bytes that the records of a stream take, with their headers; see [`StreamInfo::bytes`].
+    /// Returns the size of a stream's records including their headers; see
+    /// [`LogStreamInfo::bytes`].
     pub fn stream_bytes(&self, stream: StreamId) -> Option<u64> {
-        let ledger = self.0.shared.ledger();
-        ledger.stream(stream).map(|stream| stream.appended.bytes)
+        let state = self.0.shared.state();
+        state.stream(stream).map(|stream| stream.appended.bytes)
     }
 
-    /// How much of its room the log has taken, from 0 to 1: of its quota, or of the disk, whichever is fuller. A log that takes nothing more
-    /// has taken all.
+    /// Returns the used fraction of the quota or of the disk, whichever is higher, from 0 to 1.
+    /// Returns 1 if the log accepts no more batches.
     pub fn fullness(&self) -> f64 {
-        if self.state() != State::Open {
+        if self.state() != LogWriteState::Open {
             return 1.0;
         }
         let shared = &self.0.shared;
-        let of = |taken: u64, all: u64| {
+        let fraction = |used: u64, all: u64| {
             if all == 0 {
                 1.0
             } else {
-                taken as f64 / all as f64
+                used as f64 / all as f64
             }
         };
         let quota = shared.pool.quota_bytes;
-        let quota = quota.map_or(0.0, |quota| of(shared.disk_bytes(), quota));
+        let quota = quota.map_or(0.0, |quota| fraction(shared.disk_bytes(), quota));
         let disk = self.space().map_or(0.0, |space| {
-            let taken = space.total_bytes.saturating_sub(space.available_bytes);
-            of(taken, space.total_bytes)
+            let used = space.total_bytes.saturating_sub(space.available_bytes);
+            fraction(used, space.total_bytes)
         });
         quota.max(disk)
     }
 
-    /// Bounds what the records of a stream may take on disk, with their headers; `None`: only the log's own limit. A batch that would
-    /// go beyond it is refused with [`AppendError::StreamFull`], unless it is a reserved one. Not kept over a restart.
+    /// Limits the on-disk size of a stream's records, including their headers. With `None`, only
+    /// the log's own limit applies. A batch that would exceed the quota is rejected with
+    /// [`AppendError::StreamFull`] unless it is reserved. Quotas do not persist across restarts.
     pub fn set_quota(&self, stream: StreamId, bytes: Option<u64>) -> Result<(), AppendError> {
-        let mut ledger = self.0.shared.ledger();
-        let known = ledger.streams.get_mut(&stream).filter(|known| known.exists);
-        let known = known.ok_or(AppendError::UnknownStream { stream })?;
-        known.quota_bytes = bytes;
+        let mut state = self.0.shared.state();
+        let entry = state.streams.get_mut(&stream).filter(|entry| entry.exists);
+        let entry = entry.ok_or(AppendError::UnknownStream { stream })?;
+        entry.quota_bytes = bytes;
         Ok(())
     }
 
-    /// Puts streams under one quota. A batch that would exceed it is refused with [`AppendError::StreamFull`], unless it is a
-    /// reserved one. Not kept over a restart.
+    /// Places streams under a shared quota. A batch that would exceed it is rejected with
+    /// [`AppendError::StreamFull`] unless it is reserved. Quotas do not persist across restarts.
     pub fn set_quota_group(&self, group: QuotaGroup) {
         quota::set_group(self.shared(), group);
     }
 
     /// Returns the usage of the quota group that a stream belongs to, if it belongs to one.
     pub fn quota_usage(&self, stream: StreamId) -> Option<QuotaUsage> {
-        let ledger = self.shared().ledger();
-        let group = ledger.stream(stream)?.quota_group.as_ref()?;
-        Some(ledger.usage(group))
+        let state = self.shared().state();
+        let group = state.stream(stream)?.quota_group.as_ref()?;
+        Some(state.usage(group))
     }
 
-    /// The latest appended value of a register.
+    /// Returns the most recently appended value of a register.
     pub fn register(&self, name: &str) -> Option<Bytes> {
-        self.0.shared.ledger().register(name)
+        self.0.shared.state().register(name)
     }
 
-    /// The latest appended values of the registers whose names begin with `prefix`, by name.
+    /// Returns the most recently appended values of the registers whose names start with `prefix`,
+    /// ordered by name.
     pub fn registers(&self, prefix: &str) -> Vec<(String, Bytes)> {
-        self.0.shared.ledger().registers(prefix)
+        self.0.shared.state().registers(prefix)
     }
 
-    /// Appends a batch: gives its records their numbers and hands it to the writer. Never waits for the disk.
+    /// Appends a batch: assigns sequence numbers to its records and queues it for the writer. Never
+    /// blocks on disk I/O.
     ///
     /// # Durability
-    /// None yet: the ticket is ready once the batch is durable.
+    /// None on return. The ticket completes once the batch is durable.
     ///
     /// # Errors
-    /// After an error nothing of the batch was or will be written.
-    pub fn append(&self, batch: Batch) -> Result<Ticket, AppendError> {
+    /// After an error, no part of the batch was or will be written.
+    pub fn append(&self, batch: Batch) -> Result<AppendTicket, AppendError> {
         let shared = &self.0.shared;
-        let accepted = shared.ledger().append(batch);
+        let accepted = shared.state().append(batch);
         let accepted = accepted.inspect_err(|error| {
             if matches!(error, AppendError::StreamFull { .. }) {
                 // Disk space may have been freed since the default quota was computed.
@@ -250,9 +262,9 @@ impl Log {
             }
         })?;
         if accepted.wake_writer {
-            shared.work.notify_one();
+            shared.writer_wakeup.notify_one();
         }
-        Ok(Ticket::new(
+        Ok(AppendTicket::new(
             Arc::clone(shared),
             accepted.lsn,
             accepted.first,
@@ -260,65 +272,66 @@ impl Log {
         ))
     }
 
-    /// Returns how many bytes a batch may have.
+    /// Returns the maximum size of a batch, in bytes.
     pub fn batch_bytes_max(&self) -> usize {
-        self.0.shared.ledger().limits.batch
+        self.0.shared.state().limits.batch
     }
 
-    /// The durable watermark: every batch whose [`Ticket::lsn`] is below it is durable or has failed. For a producer that
-    /// keeps many batches in flight and asks once for all.
+    /// Returns the durable watermark: every batch whose [`AppendTicket::lsn`] is below it is
+    /// durable or has failed. Lets a producer with many batches in flight check them all at once.
     pub fn watermark(&self) -> Lsn {
-        Lsn(self.0.shared.decided())
+        Lsn(self.0.shared.resolved())
     }
 
-    /// Waits for room after `Busy` or `Full`.
-    pub fn room(&self) -> Room {
-        Room::new(Arc::clone(&self.0.shared))
+    /// Waits for capacity after `Busy` or `Full`.
+    pub fn room(&self) -> LogCapacityFuture {
+        LogCapacityFuture::new(Arc::clone(&self.0.shared))
     }
 
-    /// Reads records from `from` on: at least one if there is one, whatever its size.
+    /// Reads records starting at `from`. Returns at least one if any exists, regardless of its
+    /// size.
     pub fn read(
         &self,
         stream: StreamId,
         from: Seq,
-        limit: ReadLimit,
-        visibility: Visibility,
-    ) -> Result<Vec<Record>, ReadError> {
+        limit: LogReadLimit,
+        visibility: ReadVisibility,
+    ) -> Result<Vec<LogStreamRecord>, LogReadError> {
         read_once(&self.0.shared, stream, from, limit, visibility)
     }
 
-    /// Reads a stream in order, from `from` on; durable records only.
-    pub fn reader(&self, stream: StreamId, from: Seq) -> Reader {
-        Reader::new(Arc::clone(&self.0.shared), stream, from)
+    /// Returns a sequential reader of a stream's durable records, starting at `from`.
+    pub fn reader(&self, stream: StreamId, from: Seq) -> LogStreamReader {
+        LogStreamReader::new(Arc::clone(&self.0.shared), stream, from)
     }
 
-    /// Waits until the next durable number of a stream is above `beyond`.
-    pub fn arrival(&self, stream: StreamId, beyond: Seq) -> Arrival {
-        Arrival::new(Arc::clone(&self.0.shared), stream, beyond)
+    /// Waits until a stream's next durable sequence number exceeds `beyond`.
+    pub fn arrival(&self, stream: StreamId, beyond: Seq) -> RecordArrivalFuture {
+        RecordArrivalFuture::new(Arc::clone(&self.0.shared), stream, beyond)
     }
 
-    /// Whether the log takes batches.
-    pub fn state(&self) -> State {
+    /// Returns whether the log accepts batches.
+    pub fn state(&self) -> LogWriteState {
         let (phase, files) = {
-            let ledger = self.0.shared.ledger();
-            (ledger.phase, ledger.counts.poisoned_files)
+            let state = self.0.shared.state();
+            (state.phase, state.counts.poisoned_files)
         };
         match phase {
-            Phase::Open => State::Open,
-            Phase::Full => State::Full {
+            LogPhase::Open => LogWriteState::Open,
+            LogPhase::Full => LogWriteState::Full {
                 disk_bytes: self.0.shared.disk_bytes(),
             },
-            Phase::Poisoned => State::Poisoned { files },
-            Phase::Closing | Phase::Closed => State::Closed,
+            LogPhase::Poisoned => LogWriteState::Poisoned { files },
+            LogPhase::Closing | LogPhase::Closed => LogWriteState::Closed,
         }
     }
 
-    /// Counters and sizes.
-    pub fn stats(&self) -> Stats {
+    /// Returns the log's counters and sizes.
+    pub fn stats(&self) -> LogStats {
         let disk_bytes = self.0.shared.disk_bytes();
-        let ledger = self.0.shared.ledger();
-        let counts = ledger.counts;
-        Stats {
+        let state = self.0.shared.state();
+        let counts = state.counts;
+        LogStats {
             groups: counts.groups,
             syncs: counts.syncs,
             batches: counts.batches,
@@ -327,68 +340,69 @@ impl Log {
             failed_batches: counts.failed_batches,
             poisoned_files: counts.poisoned_files,
             damage: counts.damage,
-            segments: ledger.live.len() as u64,
+            segments: state.live.len() as u64,
             disk_bytes,
-            pending_bytes: ledger.pending_bytes() as u64,
+            pending_bytes: state.pending_bytes() as u64,
             moved_bytes: counts.moved_bytes,
         }
     }
 
-    /// Asks the file system that holds the log for its room.
-    pub fn space(&self) -> io::Result<Space> {
+    /// Returns the capacity of the file system that holds the log.
+    pub fn space(&self) -> io::Result<DiskCapacity> {
         let shared = &self.0.shared;
         shared.disk.space(&shared.dir)
     }
 
-    /// Writes what waits, marks the log as cleanly closed and ends its threads. Closing again does nothing.
+    /// Writes pending batches, marks the log as cleanly closed and stops its threads. Idempotent.
     ///
     /// # Durability
-    /// Everything appended before is durable, or its ticket says that it is not.
-    pub fn close(&self) -> Result<(), CloseError> {
+    /// Every batch appended earlier is durable, or its ticket reports an error.
+    pub fn close(&self) -> Result<(), LogCloseError> {
         self.0.close()
     }
 }
 
-impl Handle {
-    fn close(&self) -> Result<(), CloseError> {
-        let Some(Running {
+impl LogInner {
+    fn close(&self) -> Result<(), LogCloseError> {
+        let Some(LogThreads {
             writer,
-            keeper,
-            lock: held,
+            capacity: capacity_thread,
+            lock: dir_lock,
         }) = lock(&self.running).take()
         else {
             return Ok(());
         };
         let failed_before = {
-            let mut ledger = self.shared.ledger();
-            if matches!(ledger.phase, Phase::Open | Phase::Full) {
-                ledger.phase = Phase::Closing;
+            let mut state = self.shared.state();
+            if matches!(state.phase, LogPhase::Open | LogPhase::Full) {
+                state.phase = LogPhase::Closing;
             }
-            ledger.counts.failed_batches
+            state.counts.failed_batches
         };
-        self.shared.work.notify_all();
+        self.shared.writer_wakeup.notify_all();
         self.shared.pool.stop();
-        let here = thread::current().id();
+        let current_thread = thread::current().id();
         let mut panicked = false;
-        for joined in [writer, keeper] {
-            // The last handle may be dropped by a callback on the writer's own thread.
-            if joined.thread().id() != here {
-                panicked |= joined.join().is_err();
+        for handle in [writer, capacity_thread] {
+            // The last handle may be dropped by a callback on the writer thread, which cannot join
+            // itself.
+            if handle.thread().id() != current_thread {
+                panicked |= handle.join().is_err();
             }
         }
-        drop(held);
-        let ledger = self.shared.ledger();
-        match ledger.phase {
-            Phase::Poisoned => Err(CloseError::Poisoned),
-            _ if panicked || ledger.counts.failed_batches > failed_before => {
-                Err(CloseError::Unwritten)
+        drop(dir_lock);
+        let state = self.shared.state();
+        match state.phase {
+            LogPhase::Poisoned => Err(LogCloseError::Poisoned),
+            _ if panicked || state.counts.failed_batches > failed_before => {
+                Err(LogCloseError::Unwritten)
             }
             _ => Ok(()),
         }
     }
 }
 
-impl Drop for Handle {
+impl Drop for LogInner {
     fn drop(&mut self) {
         if let Err(error) = self.close() {
             tracing::error!(dir = %self.shared.dir.display(), %error, "the log was not closed cleanly");
@@ -396,52 +410,54 @@ impl Drop for Handle {
     }
 }
 
-/// Puts recovered state in memory and finds or makes the segment to write on.
+/// Loads the recovered state, and finds or creates the active segment.
 fn start(
-    options: &Options,
+    options: &LogOptions,
     disk: Arc<dyn Disk>,
-    listing: &Listing,
-    end: End,
-) -> Result<(Shared, Active, u64), OpenError> {
+    listing: &LogDirListing,
+    recovered: RecoveredLog,
+) -> Result<(SharedLogState, ActiveSegment, u64), LogOpenError> {
     let segment_bytes = options.effective_segment_bytes(disk.as_ref());
     let reserve = options.reserve_files(disk.as_ref(), segment_bytes);
-    let pool = Pool::new(
+    let pool = SpareFilePool::new(
         segment_bytes,
         reserve,
         options.spare_segments,
         options.quota_bytes,
     );
-    let End {
+    let RecoveredLog {
         table,
         report,
         last,
         next_frame,
-    } = end;
-    let mut ledger = Ledger::new(&table, limits(options, segment_bytes));
+    } = recovered;
+    let mut state = LogMemoryState::new(&table, limits(options, segment_bytes));
     for (number, bytes) in &listing.live {
-        ledger.live.insert(*number, Arc::new(Pin { bytes: *bytes }));
+        state
+            .live
+            .insert(*number, Arc::new(SegmentPin { bytes: *bytes }));
     }
-    if let Some((offset, bytes)) = last.as_ref().and_then(|last| last.differing) {
+    if let Some((offset, bytes)) = last.as_ref().and_then(|last| last.header_mismatch) {
         tracing::warn!(
             segment = listing.live.keys().next_back(),
             offset,
             bytes,
-            "a segment's header was read from its other copy; nothing is lost"
+            "a segment header was recovered from its second copy; no data was lost"
         );
     }
-    let met = report.damage.clone();
-    let shared = Shared::new(
+    let found = report.damage.clone();
+    let shared = SharedLogState::new(
         options.dir.clone(),
         disk,
         report,
         (segment_bytes, options.sync),
-        ledger,
+        state,
         pool,
         listing,
     );
-    for damage in &met {
-        // I6: reported when it is met.
-        shared.damaged(damage.segment, damage.offset);
+    for damage in &found {
+        // I6: damage is reported as soon as it is found.
+        shared.record_damage(damage.segment, damage.offset);
         let lost: Vec<_> = damage.lost.iter().map(ToString::to_string).collect();
         tracing::error!(
             segment = damage.segment,
@@ -449,102 +465,112 @@ fn start(
             bytes = damage.bytes,
             part = damage.part.as_str(),
             lost = lost.join(", "),
-            "damage in the log"
+            "found damage in the log"
         );
     }
-    let damaged = !met.is_empty();
-    tidy(&shared, listing)?;
+    let damaged = !found.is_empty();
+    clean_up_files(&shared, listing)?;
     let newest = listing.live.keys().next_back().copied().unwrap_or(0);
     let active = match last {
-        Some(last) if !damaged && last.header.version == VERSION => continue_on(&shared, last)?,
-        // A damaged segment is left as it is, and one of an older format finished: the log goes on in a new one.
+        Some(last) if !damaged && last.header.version == VERSION => resume_segment(&shared, last)?,
+        // Continue in a new segment if the last one is damaged, which is left untouched, or has an
+        // older format, which is sealed.
         last => {
             if let Some(last) = last.as_ref().filter(|_| !damaged) {
-                last.mend(shared.disk.as_ref())
-                    .map_err(OpenError::io(&last.path))?;
+                last.repair_tail(shared.disk.as_ref())
+                    .map_err(LogOpenError::io(&last.path))?;
             }
-            let position = Position {
+            let position = NewSegmentPosition {
                 number: newest + 1,
                 previous: newest,
                 previous_end: last.map_or(0, |last| last.end),
                 first_frame: next_frame,
             };
-            let active = first_segment(&shared, position)?;
-            drop(shared.ledger().begin_segment(active.clone()));
+            let active = create_first_segment(&shared, position)?;
+            drop(shared.state().begin_segment(active.clone()));
             active
         }
     };
     Ok((shared, active, next_frame))
 }
 
-fn limits(options: &Options, segment_bytes: u32) -> Limits {
+fn limits(options: &LogOptions, segment_bytes: u32) -> LogSizeLimits {
     let table = segment_bytes as usize / 8;
-    Limits {
-        batch: segment_bytes as usize - TABLE_OFFSET - table - 3 * MARK_BYTES,
+    LogSizeLimits {
+        batch: segment_bytes as usize - TABLE_OFFSET - table - 3 * MARKER_BYTES,
         pending: options.pending_bytes_max,
         tail: options.tail_bytes_max,
         table,
     }
 }
 
-/// Goes on writing in the newest segment.
-fn continue_on(shared: &Shared, last: Last) -> Result<Active, OpenError> {
+/// Resumes writing in the newest segment.
+fn resume_segment(
+    shared: &SharedLogState,
+    last: RecoveredSegment,
+) -> Result<ActiveSegment, LogOpenError> {
     let file = last
-        .mend(shared.disk.as_ref())
-        .map_err(OpenError::io(&last.path))?;
-    let mut ledger = shared.ledger();
+        .repair_tail(shared.disk.as_ref())
+        .map_err(LogOpenError::io(&last.path))?;
+    let mut state = shared.state();
     let bytes = u64::from(last.header.capacity);
-    let pin = ledger
+    let pin = state
         .live
         .entry(last.header.number)
-        .or_insert_with(|| Arc::new(Pin { bytes }));
-    let active = Active {
+        .or_insert_with(|| Arc::new(SegmentPin { bytes }));
+    let active = ActiveSegment {
         header: last.header,
         file,
         pin: Arc::clone(pin),
         end: last.end,
-        // Not known any more. If room was only allocated, syncs are slower until the segment is full.
+        // The previously written extent is unknown. If the space was only preallocated, syncs are
+        // slower until the segment is full.
         used: last.header.capacity,
     };
-    ledger.active = Some(active.clone());
-    ledger.index = last.index;
+    state.active = Some(active.clone());
+    state.index = last.index;
     Ok(active)
 }
 
-/// Takes over spare files and removes unfinished ones.
-fn tidy(shared: &Shared, listing: &Listing) -> Result<(), OpenError> {
-    let remove = |path: &std::path::Path| shared.disk.remove(path).map_err(OpenError::io(path));
-    for path in &listing.fillings {
+/// Adopts spare files, and removes unfinished files and stale indexes.
+fn clean_up_files(shared: &SharedLogState, listing: &LogDirListing) -> Result<(), LogOpenError> {
+    let remove = |path: &std::path::Path| shared.disk.remove(path).map_err(LogOpenError::io(path));
+    for path in &listing.unfinished {
         remove(path)?;
     }
     for number in &listing.indexes {
         if !listing.live.contains_key(number) {
-            shared.indexes.forget(*number);
+            shared.indexes.remove(*number);
         }
     }
     for (path, bytes) in &listing.spares {
         let number = path
             .file_name()
-            .and_then(|name| Name::parse(name.to_str()?));
-        let Some(Name::Spare(number)) = number else {
+            .and_then(|name| LogFileName::parse(name.to_str()?));
+        let Some(LogFileName::Spare(number)) = number else {
             continue;
         };
-        let spare = Spare::used(path.clone(), u32::try_from(*bytes).unwrap_or(0));
+        let spare = SpareFile::recycled(path.clone(), u32::try_from(*bytes).unwrap_or(0));
         shared.pool.adopt(spare, number);
     }
     Ok(())
 }
 
-fn first_segment(shared: &Shared, position: Position) -> Result<Active, OpenError> {
+fn create_first_segment(
+    shared: &SharedLogState,
+    position: NewSegmentPosition,
+) -> Result<ActiveSegment, LogOpenError> {
     let dir = &shared.dir;
-    let table = shared.ledger().durable_table().encode();
-    let need = (TABLE_OFFSET + table.len() + 4 * MARK_BYTES) as u64;
-    let capacity = room::FIRST_BYTES
+    let table = shared.state().durable_table().encode();
+    let need = (TABLE_OFFSET + table.len() + 4 * MARKER_BYTES) as u64;
+    let capacity = capacity::FIRST_SEGMENT_BYTES
         .min(shared.segment_bytes)
         .max(need.next_multiple_of(4096) as u32);
-    let made = match shared.pool.take(need, true) {
+    let file = match shared.pool.take(need, true) {
         Some(spare) => spare,
-        None => room::fill(shared, capacity, room::Use::Now).map_err(OpenError::io(dir))?,
+        None => capacity::create_zero_filled(shared, capacity, capacity::SpareFilePurpose::Urgent)
+            .map_err(LogOpenError::io(dir))?,
     };
-    begin(shared.disk.as_ref(), dir, &made, position, &table).map_err(OpenError::io(&made.path))
+    activate(shared.disk.as_ref(), dir, &file, position, &table)
+        .map_err(LogOpenError::io(&file.path))
 }

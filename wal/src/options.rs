@@ -1,4 +1,4 @@
-//! Settings of a log.
+//! Log options.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -11,71 +11,78 @@ const MIB: u32 = 1 << 20;
 /// When a batch counts as durable.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum SyncPolicy {
-    /// After the fdatasync of its group. The only policy that survives a power loss.
+    /// After the fdatasync of its group. This is the only policy that survives a power loss.
     #[default]
     Always,
-    /// After its write; the file is synced at this interval. A power loss takes what was acknowledged
-    /// since the last sync; the death of the process takes nothing.
+    /// After its write; the file is synced at this interval. A power loss loses everything
+    /// acknowledged since the last sync; a process crash loses nothing.
     Interval(Duration),
-    /// After its write; the operating system syncs when it likes, and segments are synced when full.
+    /// After its write; the operating system decides when to sync, and segments are synced when
+    /// full.
     Os,
 }
 
-/// Whether batches are packed on disk.
+/// Whether batches are compressed on disk.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub enum Compression {
-    /// As they are.
+pub enum BatchCompression {
+    /// No compression.
     #[default]
     Off,
-    /// With LZ4, batch by batch and only where that takes off at least an eighth. What does not shrink is tried ever less. Of a
-    /// packed batch that is damaged no record can be saved.
+    /// LZ4 per batch, used only where it saves at least an eighth. Attempts back off while data is
+    /// incompressible. No record can be salvaged from a damaged compressed batch.
     Lz4,
 }
 
-/// How groups are written.
+/// The I/O backend that writes groups.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub enum Backend {
-    /// What is known to be the fastest that works everywhere: `Std`.
+pub enum LogIoBackend {
+    /// The fastest backend known to work everywhere, currently `Std`.
     #[default]
     Auto,
-    /// With pwrite and fdatasync.
+    /// Uses pwrite and fdatasync.
     Std,
-    /// Through io_uring, write and sync in one call. Opening the log fails where the kernel or the container forbids it.
+    /// Uses io_uring to write and sync in one call. Opening the log fails if the kernel or
+    /// container does not allow io_uring.
     Uring,
 }
 
-/// Settings of a log; [`Options::new`] gives the defaults.
+/// Options for a log. [`LogOptions::new`] returns the defaults.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Options {
-    /// Directory of the log. It is made if it is missing, and belongs to one open log at a time.
+pub struct LogOptions {
+    /// The log's directory. It is created if missing, and only one open log can use it at a time.
     pub dir: PathBuf,
-    /// Size of a segment, 64 MiB. Lowered to 1/32 of the file system where that is less (but not below
-    /// 1 MiB) and to 1/8 of the quota, rounded down to 4 KiB, and never below 64 KiB.
+    /// Segment size. Defaults to 64 MiB. It is capped at 1/32 of the file system (but not below 1
+    /// MiB) and at 1/8 of the quota, rounded down to 4 KiB, and never less than 64 KiB.
     pub segment_bytes: u32,
-    /// Bytes that one write and sync cover at most, 512 KiB, unless one batch alone is larger. More would only make others wait on the
-    /// same disk.
+    /// Maximum bytes per write and sync, unless a single batch is larger. Defaults to 512 KiB;
+    /// larger groups would only delay other users of the disk.
     pub group_bytes_max: usize,
-    /// Bytes appended but not yet durable, 16 MiB. Beyond it, appends answer `Busy`.
+    /// Maximum bytes appended but not yet durable, beyond which appends return `Busy`. Defaults to
+    /// 16 MiB.
     pub pending_bytes_max: usize,
-    /// Bytes of durable records kept in memory for readers right behind the writer, 2 MiB: what a processor keeps in its own cache.
+    /// Bytes of durable records cached in memory for readers close behind the writer. Defaults to 2
+    /// MiB, which fits in the CPU cache.
     pub tail_bytes_max: usize,
-    /// Bytes that the log's files may take together; beyond it the log is full. `None`: the disk.
+    /// Maximum total size of the log's files, beyond which the log is full. With `None`, only the
+    /// disk limits it.
     pub quota_bytes: Option<u64>,
-    /// Room that only [`reserved`](crate::Batch::reserved) batches may use, 16 MiB, kept as allocated files;
-    /// rounded up to whole segments, but at most 1/16 of the file system and of the quota.
+    /// Space that only [`reserved`](crate::Batch::reserved) batches may use, held as preallocated
+    /// files. Defaults to 16 MiB. It is rounded up to whole segments, but capped at 1/16 of the
+    /// file system and of the quota.
     pub reserve_bytes: u64,
     /// When a batch counts as durable.
     pub sync: SyncPolicy,
-    /// Whether batches are packed on disk.
-    pub compression: Compression,
-    /// Segments kept ready in recycled files at most, 4; files beyond that are deleted.
+    /// Whether batches are compressed on disk.
+    pub compression: BatchCompression,
+    /// Maximum number of recycled files kept ready as segments; any more are deleted. Defaults
+    /// to 4.
     pub spare_segments: usize,
-    /// How groups are written. Without meaning to [`Log::open_on`](crate::Log::open_on), which is given a disk.
-    pub backend: Backend,
+    /// The I/O backend. Ignored by [`Log::open_on`](crate::Log::open_on), which is given a disk.
+    pub backend: LogIoBackend,
 }
 
-impl Options {
-    /// The defaults for a log in `dir`.
+impl LogOptions {
+    /// Returns the default options for a log in `dir`.
     pub fn new(dir: impl Into<PathBuf>) -> Self {
         Self {
             dir: dir.into(),
@@ -86,13 +93,13 @@ impl Options {
             quota_bytes: None,
             reserve_bytes: 16 * u64::from(MIB),
             sync: SyncPolicy::Always,
-            compression: Compression::Off,
+            compression: BatchCompression::Off,
             spare_segments: 4,
-            backend: Backend::Auto,
+            backend: LogIoBackend::Auto,
         }
     }
 
-    /// Size of a segment on this disk.
+    /// Returns the segment size to use on this disk.
     pub(crate) fn effective_segment_bytes(&self, disk: &dyn Disk) -> u32 {
         let by_space = match disk.space(&self.dir) {
             Ok(space) => u32::try_from(space.total_bytes / 32)
@@ -100,27 +107,29 @@ impl Options {
                 .max(MIB),
             Err(_) => u32::MAX,
         };
-        // A quota has to hold several: one to write on, one that waits to be reclaimed, and the reserve.
+        // The quota must fit several segments: the active one, one waiting to be reclaimed, and the
+        // reserve.
         let by_quota = self.quota_bytes.map_or(u32::MAX, |quota| {
             u32::try_from(quota / 8).unwrap_or(u32::MAX)
         });
         let bytes = self.segment_bytes.min(by_space).min(by_quota);
         let bytes = bytes.clamp(64 << 10, 1 << 31);
-        bytes - bytes % format::PAGE
+        bytes - bytes % format::PAGE_BYTES
     }
 
-    /// Size and number of the files that hold the reserve. They are segments, but not larger than needed; at most 1/16 of
-    /// the file system, and of the quota, together, unless a segment is larger.
+    /// Returns the size and number of the reserve files. They are segment files, but no larger than
+    /// needed. Together they take at most 1/16 of the file system and of the quota, unless one
+    /// segment is larger than that.
     pub(crate) fn reserve_files(&self, disk: &dyn Disk, segment_bytes: u32) -> (u32, usize) {
         let cap = disk
             .space(&self.dir)
             .map_or(u64::MAX, |space| space.total_bytes / 16)
             .min(self.quota_bytes.map_or(u64::MAX, |quota| quota / 16));
         let bytes = self.reserve_bytes.min(cap.max(u64::from(segment_bytes)));
-        // The table must fit with room to spare: it takes at most 1/8 of a segment.
-        let least = u64::from(segment_bytes / 4);
-        let file = bytes.clamp(least, u64::from(segment_bytes)) as u32;
-        let file = file.next_multiple_of(format::PAGE).min(segment_bytes);
+        // The table, which takes at most 1/8 of a segment, must fit with space to spare.
+        let min_bytes = u64::from(segment_bytes / 4);
+        let file = bytes.clamp(min_bytes, u64::from(segment_bytes)) as u32;
+        let file = file.next_multiple_of(format::PAGE_BYTES).min(segment_bytes);
         (file, bytes.div_ceil(u64::from(file)) as usize)
     }
 }

@@ -1,4 +1,4 @@
-//! Reading records: from the tail in memory, or from segments.
+//! Reads records from the in-memory tail or from segments.
 
 pub(crate) mod locate;
 pub(crate) mod record;
@@ -7,215 +7,229 @@ pub(crate) mod view;
 
 use std::sync::Arc;
 
-use crate::error::ReadError;
-use crate::format::moved::Place;
-use crate::read::locate::{Trace, Unreadable};
-use crate::segment::Active;
-use crate::segment::index::Run;
-use crate::shared::Shared;
-use crate::shared::ledger::{Ledger, Phase, Slice};
+use crate::error::LogReadError;
+use crate::format::relocation::RecordLocation;
+use crate::read::locate::{RecordLocator, SegmentAccessError};
+use crate::segment::ActiveSegment;
+use crate::segment::index::IndexRun;
+use crate::shared::SharedLogState;
+use crate::shared::state::{LogMemoryState, LogPhase, TailSlice};
 use crate::{Seq, StreamId};
 
-use record::Request;
-pub use record::{ReadLimit, Record, Visibility};
-use segments::{Failure, from_active, from_sealed};
-pub(crate) use segments::{Found, read_there};
+use record::RecordReadRequest;
+pub use record::{LogReadLimit, LogStreamRecord, ReadVisibility};
+pub(crate) use segments::{SegmentLookup, read_from_segment};
+use segments::{SegmentReadError, read_active, read_sealed};
 
-/// Runs copied at a time out of the index of the segment being written.
+/// Maximum number of runs copied at a time from the active segment's index.
 const RUNS_MAX: usize = 64;
 
-/// Reads a stream in order; durable records only.
+/// A sequential reader of a stream's durable records.
 ///
-/// It keeps the segment that it reads from, and holds it against deletion until it moves on or is dropped.
+/// It keeps its current segment open and pins it against deletion until it moves on or is dropped.
 #[derive(Debug)]
-pub struct Reader {
-    shared: Arc<Shared>,
+pub struct LogStreamReader {
+    shared: Arc<SharedLogState>,
     stream: StreamId,
     position: Seq,
-    place: segments::Place,
+    cursor: segments::SegmentReadCursor,
 }
 
-impl Reader {
-    pub(crate) fn new(shared: Arc<Shared>, stream: StreamId, from: Seq) -> Self {
+impl LogStreamReader {
+    pub(crate) fn new(shared: Arc<SharedLogState>, stream: StreamId, from: Seq) -> Self {
         Self {
             shared,
             stream,
             position: from,
-            place: segments::Place::default(),
+            cursor: segments::SegmentReadCursor::default(),
         }
     }
 
-    /// Reads on from the position: at least one record if there is one, none if there is none yet.
-    pub fn read(&mut self, limit: ReadLimit) -> Result<Vec<Record>, ReadError> {
-        let request = Request {
+    /// Reads from the current position. Returns at least one record if any is available, and none
+    /// otherwise.
+    pub fn read(&mut self, limit: LogReadLimit) -> Result<Vec<LogStreamRecord>, LogReadError> {
+        let request = RecordReadRequest {
             stream: self.stream,
             from: self.position,
             limit,
             durable_only: true,
         };
-        let records = read(&self.shared, request, &mut self.place)?;
+        let records = read(&self.shared, request, &mut self.cursor)?;
         if let Some(last) = records.last() {
             self.position = last.seq.next();
         }
         Ok(records)
     }
 
-    /// Number of the next record to be read.
+    /// Returns the sequence number of the next record to read.
     pub fn position(&self) -> Seq {
         self.position
     }
 
-    /// Goes to another record.
+    /// Moves to the given sequence number.
     pub fn seek(&mut self, seq: Seq) {
         self.position = seq;
     }
 
-    /// The stream.
+    /// Returns the stream being read.
     pub fn stream(&self) -> StreamId {
         self.stream
     }
 }
 
-/// Reads once, without keeping a place.
+/// Reads once, without keeping a cursor.
 pub(crate) fn read_once(
-    shared: &Shared,
+    shared: &SharedLogState,
     stream: StreamId,
     from: Seq,
-    limit: ReadLimit,
-    visibility: Visibility,
-) -> Result<Vec<Record>, ReadError> {
-    let durable_only = visibility == Visibility::Durable;
-    let request = Request {
+    limit: LogReadLimit,
+    visibility: ReadVisibility,
+) -> Result<Vec<LogStreamRecord>, LogReadError> {
+    let durable_only = visibility == ReadVisibility::Durable;
+    let request = RecordReadRequest {
         stream,
         from,
         limit,
         durable_only,
     };
-    read(shared, request, &mut segments::Place::default())
+    read(shared, request, &mut segments::SegmentReadCursor::default())
 }
 
-/// Where the records to be read are.
-enum Source {
-    Nothing,
-    Tail(Vec<Slice>),
-    /// In the segment being written: a copy of the runs, and where they end.
+/// Where the requested records are stored.
+enum RecordReadPlan {
+    Empty,
+    Tail(Vec<TailSlice>),
+    /// In the active segment. Holds a copy of the runs and the sequence number at which they end.
     Active {
-        active: Active,
-        runs: Vec<Run>,
+        active: ActiveSegment,
+        runs: Vec<IndexRun>,
         bound: Seq,
     },
     Sealed {
-        trace: Trace,
+        locator: RecordLocator,
         bound: Seq,
     },
 }
 
 fn read(
-    shared: &Shared,
-    request: Request,
-    place: &mut segments::Place,
-) -> Result<Vec<Record>, ReadError> {
-    // Begins anew only when a segment was recycled in the meantime; then the records were trimmed.
+    shared: &SharedLogState,
+    request: RecordReadRequest,
+    cursor: &mut segments::SegmentReadCursor,
+) -> Result<Vec<LogStreamRecord>, LogReadError> {
+    // Retries only if a segment was recycled concurrently, which means that its records were
+    // trimmed.
     for _ in 0..8 {
-        let source = find(&shared.ledger(), request)?;
-        let read = match source {
-            Source::Nothing => Ok(Vec::new()),
-            Source::Tail(slices) => {
-                // The segment is let go: the reader has caught up.
-                *place = segments::Place::default();
-                return Ok(cut(&slices, request.limit));
+        let location = plan_read(&shared.state(), request)?;
+        let read = match location {
+            RecordReadPlan::Empty => Ok(Vec::new()),
+            RecordReadPlan::Tail(slices) => {
+                // The reader has caught up, so release its segment.
+                *cursor = segments::SegmentReadCursor::default();
+                return Ok(read_tail(&slices, request.limit));
             }
-            Source::Active {
+            RecordReadPlan::Active {
                 active,
                 runs,
                 bound,
-            } => from_active(shared, request, place, &active, (&runs, bound)),
-            Source::Sealed { trace, bound } => from_sealed(shared, request, place, &trace, bound),
+            } => read_active(shared, request, cursor, &active, (&runs, bound)),
+            RecordReadPlan::Sealed { locator, bound } => {
+                read_sealed(shared, request, cursor, &locator, bound)
+            }
         };
         match read {
             Ok(records) => return Ok(records),
-            Err(Failure::Again) => *place = segments::Place::default(),
-            Err(Failure::Final(error)) => return Err(error),
+            Err(SegmentReadError::Retry) => *cursor = segments::SegmentReadCursor::default(),
+            Err(SegmentReadError::Fatal(error)) => return Err(error),
         }
     }
-    Err(Unreadable::Gone.into())
+    Err(SegmentAccessError::Recycled.into())
 }
 
-fn find(ledger: &Ledger, request: Request) -> Result<Source, ReadError> {
-    let Request {
+fn plan_read(
+    state: &LogMemoryState,
+    request: RecordReadRequest,
+) -> Result<RecordReadPlan, LogReadError> {
+    let RecordReadRequest {
         stream: id,
         from,
         limit,
         durable_only,
     } = request;
-    if ledger.phase == Phase::Closed {
-        return Err(ReadError::Closed);
+    if state.phase == LogPhase::Closed {
+        return Err(LogReadError::Closed);
     }
-    let unknown = ReadError::UnknownStream { stream: id };
-    let Some(stream) = ledger.streams.get(&id).filter(|s| s.exists || durable_only) else {
+    let unknown = LogReadError::UnknownStream { stream: id };
+    let Some(stream) = state.streams.get(&id).filter(|s| s.exists || durable_only) else {
         return Err(unknown);
     };
-    let held = if durable_only {
-        stream.durable.held
+    let contents = if durable_only {
+        stream.durable.contents
     } else {
         stream.appended
     };
-    if from < held.first {
-        return Err(ReadError::Trimmed { first: held.first });
+    if from < contents.first {
+        return Err(LogReadError::Trimmed {
+            first: contents.first,
+        });
     }
-    if from >= held.next || limit.records == 0 {
-        return Ok(Source::Nothing);
+    if from >= contents.next || limit.records == 0 {
+        return Ok(RecordReadPlan::Empty);
     }
-    let slices = ledger.slices(id, from, (limit.records, limit.bytes.max(1)), durable_only);
+    let slices = state.slices(id, from, (limit.records, limit.bytes.max(1)), durable_only);
     if !slices.is_empty() {
-        return Ok(Source::Tail(slices));
+        return Ok(RecordReadPlan::Tail(slices));
     }
     let bound = if durable_only {
-        held.next
+        contents.next
     } else {
-        ledger.agreed_until(stream).min(held.next)
+        state.stable_until(stream).min(contents.next)
     };
-    let moved = stream.durable.moved.find(from);
-    let number = match moved.map(|part| part.place) {
-        Some(Place::Lost(segment)) => {
-            return Err(ReadError::Damaged {
+    let relocated = stream.durable.relocations.find(from);
+    let number = match relocated.map(|part| part.location) {
+        Some(RecordLocation::Lost(segment)) => {
+            return Err(LogReadError::Damaged {
                 stream: id,
                 from,
-                to: moved.map_or(from, |part| part.records.next),
+                to: relocated.map_or(from, |part| part.records.next),
                 segment,
                 offset: 0,
             });
         }
-        Some(Place::Segment(number)) => Some(number),
+        Some(RecordLocation::Segment(number)) => Some(number),
         None => None,
     };
-    // Those with another place are looked for there, also when the ones before them turn out to be lost.
-    let end = moved.map(|part| part.records.next);
-    let end = end.or_else(|| stream.durable.moved.behind(from));
+    // Stop before relocated records, so that they are read from their new location even if the
+    // preceding ones turn out to be lost.
+    let end = relocated.map(|part| part.records.next);
+    let end = end.or_else(|| stream.durable.relocations.next_relocated(from));
     let bound = end.map_or(bound, |end| end.min(bound));
-    let active = ledger.active.as_ref().filter(|active| match number {
+    let active = state.active.as_ref().filter(|active| match number {
         Some(number) => active.header.number == number,
-        None => stream.durable.low <= from,
+        None => stream.durable.lowest_next <= from,
     });
     if let Some(active) = active {
-        let all = if moved.is_some() {
-            ledger.index.moved(id)
+        let runs_in_segment = if relocated.is_some() {
+            state.index.moved_runs(id)
         } else {
-            ledger.index.runs(id)
+            state.index.runs(id)
         };
-        let at = all.partition_point(|run| run.until <= from);
-        return Ok(Source::Active {
+        let index = runs_in_segment.partition_point(|run| run.until <= from);
+        return Ok(RecordReadPlan::Active {
             active: active.clone(),
-            runs: all[at..].iter().take(RUNS_MAX).copied().collect(),
+            runs: runs_in_segment[index..]
+                .iter()
+                .take(RUNS_MAX)
+                .copied()
+                .collect(),
             bound,
         });
     }
-    let trace = Trace::of(ledger, id, number).ok_or(unknown)?;
-    Ok(Source::Sealed { trace, bound })
+    let locator = RecordLocator::new(state, id, number).ok_or(unknown)?;
+    Ok(RecordReadPlan::Sealed { locator, bound })
 }
 
-/// Cuts records out of the tail.
-fn cut(slices: &[Slice], limit: ReadLimit) -> Vec<Record> {
+/// Collects records from the in-memory tail, up to `limit`.
+fn read_tail(slices: &[TailSlice], limit: LogReadLimit) -> Vec<LogStreamRecord> {
     let mut records = Vec::with_capacity(
         slices
             .iter()
@@ -224,12 +238,12 @@ fn cut(slices: &[Slice], limit: ReadLimit) -> Vec<Record> {
             .min(limit.records as u64) as usize,
     );
     let mut bytes = 0;
-    for (seq, payload) in slices.iter().flat_map(Slice::records) {
+    for (seq, payload) in slices.iter().flat_map(TailSlice::records) {
         if !records.is_empty() && bytes + payload.len() > limit.bytes {
             break;
         }
         bytes += payload.len();
-        records.push(Record { seq, payload });
+        records.push(LogStreamRecord { seq, payload });
     }
     records
 }

@@ -1,4 +1,4 @@
-//! Finds out what a directory holds: the state at the end of the log, torn tails and damage.
+//! Crash recovery: determines the state at the end of the log, and detects torn tails and damage.
 
 pub(crate) mod damage;
 pub(crate) mod listing;
@@ -7,101 +7,112 @@ pub(crate) mod replay;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::disk::{Access, Disk, File};
-use crate::error::OpenError;
-use crate::format::name::Name;
-use crate::format::table::Table;
-use crate::format::{Found, Header, PAGE, TABLE_OFFSET, VERSION};
-use crate::recover::damage::{Damage, Part};
-use crate::recover::listing::Listing;
-use crate::recover::replay::Replay;
-use crate::segment::index::Index;
-use crate::segment::{Opening, read_opening};
+use crate::disk::{Disk, DiskFile, FileAccessMode};
+use crate::error::LogOpenError;
+use crate::format::file_name::LogFileName;
+use crate::format::table::SegmentTable;
+use crate::format::{PAGE_BYTES, SegmentHeader, SegmentHeaderStatus, TABLE_OFFSET, VERSION};
+use crate::recover::damage::{DamagedSegmentPart, LogDamage};
+use crate::recover::listing::LogDirListing;
+use crate::recover::replay::LogReplay;
+use crate::segment::index::SegmentIndex;
+use crate::segment::{SegmentPreamble, read_preamble};
 
-/// Bytes that are written again in one go.
-const MENDED_AT_ONCE: u32 = 1 << 20;
+/// Number of bytes rewritten per write during tail repair.
+const REWRITE_CHUNK_BYTES: u32 = 1 << 20;
 
-/// What opening a log found.
+/// The result of the recovery performed when a log is opened.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Recovery {
-    /// Segments found.
+pub struct LogRecoveryReport {
+    /// Number of segments found.
     pub segments: usize,
     /// Whether the log had been closed cleanly.
     pub clean: bool,
-    /// Bytes of unfinished writes cut from the end.
+    /// Size of the truncated torn tail, in bytes.
     pub torn_bytes: u64,
-    /// Damage met (I6). Only the newest segment is read; [`verify`](crate::verify) reads all.
-    pub damage: Vec<Damage>,
+    /// Damage found (I6). Only the newest segment is read; [`verify`](crate::verify) reads all of
+    /// them.
+    pub damage: Vec<LogDamage>,
 }
 
-/// The end of a log, ready to be written on.
+/// The recovered state at the end of a log.
 #[derive(Debug)]
-pub(crate) struct End {
-    pub(crate) table: Table,
-    pub(crate) report: Recovery,
-    /// The newest segment, if its header can be read.
-    pub(crate) last: Option<Last>,
+pub(crate) struct RecoveredLog {
+    pub(crate) table: SegmentTable,
+    pub(crate) report: LogRecoveryReport,
+    /// The newest segment, if its header is readable.
+    pub(crate) last: Option<RecoveredSegment>,
     pub(crate) next_frame: u64,
 }
 
-/// The newest segment.
+/// The recovered newest segment.
 #[derive(Debug)]
-pub(crate) struct Last {
-    pub(crate) header: Header,
+pub(crate) struct RecoveredSegment {
+    pub(crate) header: SegmentHeader,
     pub(crate) path: PathBuf,
-    /// Behind the last valid frame.
+    /// Offset just past the last valid frame.
     pub(crate) end: u32,
-    /// Frames of a torn tail reach up to here.
+    /// End of the frames in the torn tail.
     pub(crate) dirty_end: u32,
-    /// Frames from here on are not known to have been synced.
+    /// Offset from which frames are not known to be synced.
     pub(crate) unsynced: u32,
-    pub(crate) index: Index,
-    /// Where its header or the copy is damaged, if the other was read: offset and bytes.
-    pub(crate) differing: Option<(u64, u64)>,
+    pub(crate) index: SegmentIndex,
+    /// Offset and length of the damage, if one of the two header copies is damaged.
+    pub(crate) header_mismatch: Option<(u64, u64)>,
 }
 
-/// One segment opened for replay.
-struct Opened {
-    file: Arc<dyn File>,
+/// A segment opened for replay.
+struct ReplaySegment {
+    file: Arc<dyn DiskFile>,
     path: PathBuf,
-    opening: Opening,
+    preamble: SegmentPreamble,
 }
 
-fn open(disk: &dyn Disk, dir: &Path, number: u64) -> Result<Opened, OpenError> {
-    let path = Name::Live(number).path(dir);
+fn open(disk: &dyn Disk, dir: &Path, number: u64) -> Result<ReplaySegment, LogOpenError> {
+    let path = LogFileName::Live(number).path(dir);
     let file = disk
-        .open(&path, Access::Read)
-        .map_err(OpenError::io(&path))?;
-    let opening = read_opening(file.as_ref()).map_err(OpenError::io(&path))?;
-    if let Found::Newer(found) = opening.found {
-        return Err(OpenError::NewerFormat {
+        .open(&path, FileAccessMode::Read)
+        .map_err(LogOpenError::io(&path))?;
+    let preamble = read_preamble(file.as_ref()).map_err(LogOpenError::io(&path))?;
+    if let SegmentHeaderStatus::NewerVersion(found) = preamble.header_status {
+        return Err(LogOpenError::NewerFormat {
             dir: dir.to_owned(),
             found,
             supported: VERSION as u16,
         });
     }
-    Ok(Opened {
+    Ok(ReplaySegment {
         file,
         path,
-        opening,
+        preamble,
     })
 }
 
-/// Recovers the end of the log. Only the newest segment is read, and the ones before it as far as its table is damaged.
-pub(crate) fn recover(disk: &dyn Disk, dir: &Path, listing: &Listing) -> Result<End, OpenError> {
-    let mut replay = Replay::new();
-    let mut report = Recovery {
+/// Recovers the end of the log. Reads only the newest segment, and earlier ones only as far back as
+/// needed to find an intact table.
+pub(crate) fn recover(
+    disk: &dyn Disk,
+    dir: &Path,
+    listing: &LogDirListing,
+) -> Result<RecoveredLog, LogOpenError> {
+    let mut replay = LogReplay::new();
+    let mut report = LogRecoveryReport {
         segments: listing.live.len(),
-        ..Recovery::default()
+        ..LogRecoveryReport::default()
     };
-    let (chain, has_table) = chain(disk, dir, listing, &mut replay)?;
+    let (chain, has_table) = segments_to_replay(disk, dir, listing, &mut replay)?;
     report.clean = chain.is_empty();
     let mut last = None;
     for at in (0..chain.len()).rev() {
         let (number, opened) = &chain[at];
         replay.table.begin_segment();
-        let Found::Header(header) = opened.opening.found else {
-            replay.note(*number, (0, listing.live[number]), Part::Header, Vec::new());
+        let SegmentHeaderStatus::Valid(header) = opened.preamble.header_status else {
+            replay.record_damage(
+                *number,
+                (0, listing.live[number]),
+                DamagedSegmentPart::Header,
+                Vec::new(),
+            );
             last = None;
             continue;
         };
@@ -111,37 +122,44 @@ pub(crate) fn recover(disk: &dyn Disk, dir: &Path, listing: &Listing) -> Result<
         }
         if !(oldest && has_table) {
             let extent = (TABLE_OFFSET as u64, u64::from(header.table_bytes));
-            replay.note(*number, extent, Part::Table, Vec::new());
+            replay.record_damage(*number, extent, DamagedSegmentPart::Table, Vec::new());
         }
-        // The segment before the newest is always kept, for the case that the newest table is damaged.
+        // The second-newest segment is always retained in case the newest table is damaged.
         if at == 0 && header.previous != 0 && !listing.live.contains_key(&header.previous) {
-            replay.note(header.previous, (0, 0), Part::File, Vec::new());
+            replay.record_damage(
+                header.previous,
+                (0, 0),
+                DamagedSegmentPart::File,
+                Vec::new(),
+            );
         }
-        let known_end = at
-            .checked_sub(1)
-            .and_then(|next| match chain[next].1.opening.found {
-                Found::Header(next) if next.previous == *number => Some(next.previous_end),
-                _ => None,
-            });
+        let known_end =
+            at.checked_sub(1)
+                .and_then(|next| match chain[next].1.preamble.header_status {
+                    SegmentHeaderStatus::Valid(next) if next.previous == *number => {
+                        Some(next.previous_end)
+                    }
+                    _ => None,
+                });
         let replayed = replay
-            .segment(opened.file.as_ref(), &header, known_end, at == 0)
-            .map_err(OpenError::io(&opened.path))?;
+            .replay_segment(opened.file.as_ref(), &header, known_end, at == 0)
+            .map_err(LogOpenError::io(&opened.path))?;
         if at == 0 {
             report.clean = replayed.closed;
             report.torn_bytes = replayed.torn_bytes;
-            last = Some(Last {
+            last = Some(RecoveredSegment {
                 header,
                 path: opened.path.clone(),
                 end: replayed.end,
                 dirty_end: replayed.dirty_end,
                 unsynced: replayed.unsynced,
                 index: replayed.index,
-                differing: opened.opening.differing,
+                header_mismatch: opened.preamble.header_mismatch,
             });
         }
     }
     report.damage = replay.damage;
-    Ok(End {
+    Ok(RecoveredLog {
         table: replay.table,
         report,
         last,
@@ -149,18 +167,18 @@ pub(crate) fn recover(disk: &dyn Disk, dir: &Path, listing: &Listing) -> Result<
     })
 }
 
-/// The segments to replay, newest first: back to the first whose table is whole, which `replay` then begins with. Tells
-/// whether there is one.
-fn chain(
+/// Returns the segments to replay, newest first, back to the first one with an intact table, which
+/// initializes `replay`. Also returns whether such a table was found.
+fn segments_to_replay(
     disk: &dyn Disk,
     dir: &Path,
-    listing: &Listing,
-    replay: &mut Replay,
-) -> Result<(Vec<(u64, Opened)>, bool), OpenError> {
+    listing: &LogDirListing,
+    replay: &mut LogReplay,
+) -> Result<(Vec<(u64, ReplaySegment)>, bool), LogOpenError> {
     let mut chain = Vec::new();
     for number in listing.live.keys().rev() {
         let mut opened = open(disk, dir, *number)?;
-        let table = opened.opening.table.take();
+        let table = opened.preamble.table.take();
         chain.push((*number, opened));
         if let Some(table) = table {
             replay.table = table;
@@ -170,18 +188,20 @@ fn chain(
     Ok((chain, false))
 }
 
-impl Last {
-    /// Makes the end of the segment fit to be written on: cuts a torn tail and syncs what may not have been.
+impl RecoveredSegment {
+    /// Prepares the segment for appending: truncates a torn tail and syncs any data that may be
+    /// unsynced.
     ///
-    /// Doing it again after a crash in the middle changes nothing: it removes frames that are cut anyway, and writes again
-    /// what is there.
-    pub(crate) fn mend(&self, disk: &dyn Disk) -> std::io::Result<Arc<dyn File>> {
-        let file = disk.open(&self.path, Access::Write)?;
-        // Whatever a failed sync left in the page cache marked as clean is written again, so that this sync covers it.
-        let mut bytes = vec![0; (self.end - self.unsynced).min(MENDED_AT_ONCE) as usize];
+    /// It is idempotent and therefore safe to repeat after a crash: it only erases frames that are
+    /// discarded anyway and rewrites existing bytes.
+    pub(crate) fn repair_tail(&self, disk: &dyn Disk) -> std::io::Result<Arc<dyn DiskFile>> {
+        let file = disk.open(&self.path, FileAccessMode::Write)?;
+        // A failed sync may have left unwritten pages marked clean. Rewrite them so that this sync
+        // covers them.
+        let mut bytes = vec![0; (self.end - self.unsynced).min(REWRITE_CHUNK_BYTES) as usize];
         let mut at = self.unsynced;
         while at < self.end {
-            let step = (self.end - at).min(MENDED_AT_ONCE);
+            let step = (self.end - at).min(REWRITE_CHUNK_BYTES);
             let read = file.read_at(&mut bytes[..step as usize], u64::from(at))?;
             if read == 0 {
                 break;
@@ -191,9 +211,11 @@ impl Last {
         }
         let zeros = vec![0; 64 << 10];
         let mut at = self.end;
-        let dirty_end = self
-            .dirty_end
-            .max(self.end.next_multiple_of(PAGE).min(self.header.capacity));
+        let dirty_end = self.dirty_end.max(
+            self.end
+                .next_multiple_of(PAGE_BYTES)
+                .min(self.header.capacity),
+        );
         while at < dirty_end {
             let step = (dirty_end - at).min(zeros.len() as u32);
             file.write_at(&zeros[..step as usize], u64::from(at))?;

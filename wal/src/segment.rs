@@ -1,4 +1,4 @@
-//! Segment files: how they are begun and how they are read.
+//! Segment files: how they are started and read.
 
 pub(crate) mod index;
 pub(crate) mod scan;
@@ -7,27 +7,31 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use crate::disk::{Access, Disk, File, read_around};
-use crate::format::name::Name;
-use crate::format::table::Table;
-use crate::format::{COPY_OFFSET, Found, HEADER_BYTES, Header, PAGE, TABLE_OFFSET, VERSION};
-use crate::segment::index::Index;
+use crate::disk::{Disk, DiskFile, FileAccessMode, read_skipping_bad_pages};
+use crate::format::file_name::LogFileName;
+use crate::format::table::SegmentTable;
+use crate::format::{
+    BACKUP_HEADER_OFFSET, HEADER_BYTES, PAGE_BYTES, SegmentHeader, SegmentHeaderStatus,
+    TABLE_OFFSET, VERSION,
+};
+use crate::segment::index::SegmentIndex;
 
-/// Where room is only allocated, zeros are written ahead to the next multiple of so many bytes.
-const AHEAD: u32 = 256 << 10;
+/// In preallocated but unwritten space, zeros are written ahead up to the next multiple of this
+/// size.
+const ZERO_AHEAD_BYTES: u32 = 256 << 10;
 
-/// A file of zeros or old bytes, ready to become a segment.
+/// A zeroed or recycled file that is ready to become a segment.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Spare {
+pub(crate) struct SpareFile {
     pub(crate) path: PathBuf,
     pub(crate) capacity: u32,
-    /// See [`Active::used`].
+    /// See [`ActiveSegment::recycled`].
     pub(crate) used: u32,
 }
 
-impl Spare {
-    /// A file that was written before, to its end.
-    pub(crate) fn used(path: PathBuf, capacity: u32) -> Self {
+impl SpareFile {
+    /// Describes a recycled file, which has been written in full before.
+    pub(crate) fn recycled(path: PathBuf, capacity: u32) -> Self {
         Self {
             path,
             capacity,
@@ -36,148 +40,162 @@ impl Spare {
     }
 }
 
-/// Held by whoever reads a segment: its file is not recycled or deleted meanwhile.
+/// Held by every reader of a segment to prevent its file from being recycled or deleted.
 #[derive(Debug)]
-pub(crate) struct Pin {
+pub(crate) struct SegmentPin {
     /// Size of the file.
     pub(crate) bytes: u64,
 }
 
-/// The segment that is written to.
+/// The segment that is being written.
 #[derive(Clone, Debug)]
-pub(crate) struct Active {
-    pub(crate) header: Header,
-    pub(crate) file: Arc<dyn File>,
-    pub(crate) pin: Arc<Pin>,
-    /// Where the next frame goes.
+pub(crate) struct ActiveSegment {
+    pub(crate) header: SegmentHeader,
+    pub(crate) file: Arc<dyn DiskFile>,
+    pub(crate) pin: Arc<SegmentPin>,
+    /// Offset of the next frame.
     pub(crate) end: u32,
-    /// Up to here the file was written at some time, if with zeros; behind it, its room is only allocated. The first sync of what is written
-    /// there is slower: it makes durable, too, what the file system then knows of the place.
+    /// Length of the prefix that has ever been written, if only with zeros. The rest is only
+    /// preallocated, and the first sync of a write there is slower because it must also persist the
+    /// file system's extent metadata.
     pub(crate) used: u32,
 }
 
-impl Active {
-    /// Where the next group begins.
+impl ActiveSegment {
+    /// Returns the offset at which the next group starts.
     pub(crate) fn next_page(&self) -> u32 {
-        self.end.next_multiple_of(PAGE).min(self.header.capacity)
+        self.end
+            .next_multiple_of(PAGE_BYTES)
+            .min(self.header.capacity)
     }
 
-    /// Up to where to write with zeros behind a group of `bytes` that ends at `end`: to the end of its page, for a page that is written whole need
-    /// not be read first; and a good way on where the room is only allocated, so that not every group has a slower sync.
+    /// Returns the offset to which a group of `bytes` that ends at `end` is zero-padded.
+    ///
+    /// Padding extends to the end of the page, because a fully written page need not be read first.
+    /// In preallocated space it extends well beyond that, so that not every group pays for a slower
+    /// sync.
     pub(crate) fn padded_end(&mut self, end: u32, bytes: usize) -> u32 {
         let capacity = self.header.capacity;
-        let step = if end > self.used && bytes <= AHEAD as usize / 2 {
-            AHEAD
+        let step = if end > self.used && bytes <= ZERO_AHEAD_BYTES as usize / 2 {
+            ZERO_AHEAD_BYTES
         } else {
-            PAGE
+            PAGE_BYTES
         };
         let padded = end.next_multiple_of(step).min(capacity);
         self.used = self.used.max(padded);
         padded
     }
 
-    /// Room for frames that is left.
-    pub(crate) fn room(&self) -> usize {
+    /// Returns the space left for frames.
+    pub(crate) fn remaining_bytes(&self) -> usize {
         (self.header.capacity - self.end) as usize
     }
 }
 
-/// A segment that is not written to any more, opened for reading.
+/// A sealed segment, opened for reading.
 #[derive(Debug)]
-pub(crate) struct Sealed {
-    pub(crate) header: Header,
-    pub(crate) file: Arc<dyn File>,
-    pub(crate) index: Arc<Index>,
+pub(crate) struct SealedSegment {
+    pub(crate) header: SegmentHeader,
+    pub(crate) file: Arc<dyn DiskFile>,
+    pub(crate) index: Arc<SegmentIndex>,
     /// Keeps the file from being recycled.
-    #[expect(dead_code, reason = "held for its count")]
-    pub(crate) pin: Arc<Pin>,
+    #[expect(dead_code, reason = "held only for its reference count")]
+    pub(crate) pin: Arc<SegmentPin>,
 }
 
-/// Header and table of a segment, as far as they can be read.
+/// A segment's header and table, to the extent that they are readable.
 #[derive(Debug)]
-pub(crate) struct Opening {
-    pub(crate) found: Found,
-    pub(crate) table: Option<Table>,
-    /// Where the header or its copy is damaged, if the other was read: offset and bytes.
-    pub(crate) differing: Option<(u64, u64)>,
+pub(crate) struct SegmentPreamble {
+    pub(crate) header_status: SegmentHeaderStatus,
+    pub(crate) table: Option<SegmentTable>,
+    /// Offset and length of the damage, if one of the two header copies is damaged.
+    pub(crate) header_mismatch: Option<(u64, u64)>,
 }
 
-/// Reads header and table.
-pub(crate) fn read_opening(file: &dyn File) -> io::Result<Opening> {
-    let mut start = vec![0; COPY_OFFSET + HEADER_BYTES];
-    let read = read_around(file, &mut start, 0, |_, _| {})?;
+/// Reads a segment's header and table.
+pub(crate) fn read_preamble(file: &dyn DiskFile) -> io::Result<SegmentPreamble> {
+    let mut start = vec![0; BACKUP_HEADER_OFFSET + HEADER_BYTES];
+    let read = read_skipping_bad_pages(file, &mut start, 0, |_, _| {})?;
     start.truncate(read);
-    let found = Header::find(&start);
-    let Found::Header(header) = found else {
-        return Ok(Opening {
-            found,
+    let header_status = SegmentHeader::find(&start);
+    let SegmentHeaderStatus::Valid(header) = header_status else {
+        return Ok(SegmentPreamble {
+            header_status,
             table: None,
-            differing: None,
+            header_mismatch: None,
         });
     };
-    let differing = header.differing(&start);
+    let header_mismatch = header.mismatched_range(&start);
     let mut bytes = vec![0; header.table_bytes as usize];
-    // A table of which nothing can be read is like a damaged one.
-    let read = read_around(file, &mut bytes, TABLE_OFFSET as u64, |_, _| {}).unwrap_or(0);
-    let whole = read == bytes.len() && header.seed().check(&bytes) == header.table_check;
-    let table = if whole {
-        Table::decode(header.version, &bytes)
+    // Treat a completely unreadable table as damaged.
+    let read =
+        read_skipping_bad_pages(file, &mut bytes, TABLE_OFFSET as u64, |_, _| {}).unwrap_or(0);
+    let is_intact = read == bytes.len() && header.seed().checksum(&bytes) == header.table_checksum;
+    let table = if is_intact {
+        SegmentTable::decode(header.version, &bytes)
     } else {
         None
     };
-    Ok(Opening {
-        found,
+    Ok(SegmentPreamble {
+        header_status,
         table,
-        differing,
+        header_mismatch,
     })
 }
 
-/// Where a new segment comes in the log.
+/// The position of a new segment in the log.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Position {
+pub(crate) struct NewSegmentPosition {
     pub(crate) number: u64,
     pub(crate) previous: u64,
     pub(crate) previous_end: u32,
     pub(crate) first_frame: u64,
 }
 
-/// Makes a zero-filled or recycled file the next segment: header and table are durable before the file has its name.
-pub(crate) fn begin(
+/// Turns a zero-filled or recycled file into the next segment. The header and table are made
+/// durable before the file is renamed.
+pub(crate) fn activate(
     disk: &dyn Disk,
     dir: &Path,
-    spare: &Spare,
-    position: Position,
+    spare: &SpareFile,
+    position: NewSegmentPosition,
     table: &[u8],
-) -> io::Result<Active> {
+) -> io::Result<ActiveSegment> {
     let capacity = spare.capacity;
-    let file = disk.open(&spare.path, Access::Write)?;
-    let mut header = Header {
+    let file = disk.open(&spare.path, FileAccessMode::Write)?;
+    let mut header = SegmentHeader {
         version: VERSION,
         number: position.number,
         salt: disk.entropy(),
         capacity,
         table_bytes: table.len() as u32,
-        table_check: 0,
+        table_checksum: 0,
         previous_end: position.previous_end,
         previous: position.previous,
         first_frame: position.first_frame,
     };
-    header.table_check = header.seed().check(table);
+    header.table_checksum = header.seed().checksum(table);
     let encoded = header.encode();
-    // The page in which the first frame will lie is written whole, so that no page is read back in.
-    let mut start = vec![0; header.frames_offset().next_multiple_of(PAGE).min(capacity) as usize];
+    // Write the whole page that will hold the first frame, so that no page has to be read back in.
+    let mut start = vec![
+        0;
+        header
+            .frames_offset()
+            .next_multiple_of(PAGE_BYTES)
+            .min(capacity) as usize
+    ];
     start[..HEADER_BYTES].copy_from_slice(&encoded);
-    start[COPY_OFFSET..COPY_OFFSET + HEADER_BYTES].copy_from_slice(&encoded);
+    start[BACKUP_HEADER_OFFSET..BACKUP_HEADER_OFFSET + HEADER_BYTES].copy_from_slice(&encoded);
     start[TABLE_OFFSET..TABLE_OFFSET + table.len()].copy_from_slice(table);
     file.write_at(&start, 0)?;
     file.sync_data()?;
-    let path = Name::Live(header.number).path(dir);
+    let path = LogFileName::Live(header.number).path(dir);
     disk.rename(&spare.path, &path)?;
     disk.sync_dir(dir)?;
-    let pin = Arc::new(Pin {
+    let pin = Arc::new(SegmentPin {
         bytes: u64::from(capacity),
     });
-    Ok(Active {
+    Ok(ActiveSegment {
         header,
         file,
         pin,
@@ -189,33 +207,33 @@ pub(crate) fn begin(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::disk::Native;
+    use crate::disk::NativeDisk;
 
-    fn begun(used: u32) -> Active {
+    fn active_segment(used: u32) -> ActiveSegment {
         let dir = tempfile::tempdir().expect("a directory");
         let path = dir.path().join("spare");
         std::fs::write(&path, []).expect("a file");
-        let spare = Spare {
+        let spare = SpareFile {
             path,
             capacity: 1 << 20,
             used,
         };
-        let position = Position {
+        let position = NewSegmentPosition {
             number: 1,
             previous: 0,
             previous_end: 0,
             first_frame: 0,
         };
-        begin(&Native, dir.path(), &spare, position, &[]).expect("a segment")
+        activate(&NativeDisk, dir.path(), &spare, position, &[]).expect("a segment")
     }
 
     #[test]
-    fn zeros_go_ahead_where_room_is_only_allocated() {
+    fn zeros_are_written_ahead_in_preallocated_space() {
         const KIB: u32 = 1 << 10;
-        let mut used = begun(1 << 20);
+        let mut used = active_segment(1 << 20);
         assert_eq!(used.padded_end(17 * KIB, 1024), 20 * KIB);
 
-        let mut allocated = begun(0);
+        let mut allocated = active_segment(0);
         assert_eq!(allocated.padded_end(17 * KIB, 1024), 256 * KIB);
         assert_eq!(allocated.padded_end(21 * KIB, 1024), 24 * KIB, "was used");
         assert_eq!(allocated.padded_end(257 * KIB, 1024), 512 * KIB);

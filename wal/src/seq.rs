@@ -1,15 +1,15 @@
-//! The numbers that name a stream, a record within it and a batch.
+//! Identifiers for streams, records and batches.
 
 use std::collections::HashMap;
 use std::fmt;
 use std::hash::{BuildHasherDefault, Hasher};
 
-/// Number of a stream, stable for the life of the log and never given to another stream.
+/// The ID of a stream. It is stable for the lifetime of the log and never reused.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct StreamId(pub(crate) u32);
 
 impl StreamId {
-    /// The number itself, as it stands on disk.
+    /// Returns the raw ID, as stored on disk.
     pub fn get(self) -> u32 {
         self.0
     }
@@ -21,11 +21,11 @@ impl fmt::Display for StreamId {
     }
 }
 
-/// Hashes stream numbers: they are dense, and nobody outside chooses them.
+/// A fast hasher for stream IDs, which are dense and not externally controlled.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct StreamHasher(u64);
+pub(crate) struct StreamIdHasher(u64);
 
-impl Hasher for StreamHasher {
+impl Hasher for StreamIdHasher {
     fn finish(&self) -> u64 {
         self.0
     }
@@ -42,24 +42,24 @@ impl Hasher for StreamHasher {
     }
 }
 
-/// Values by stream.
-pub(crate) type ByStream<T> = HashMap<StreamId, T, BuildHasherDefault<StreamHasher>>;
+/// A map keyed by stream ID.
+pub(crate) type StreamIdMap<T> = HashMap<StreamId, T, BuildHasherDefault<StreamIdHasher>>;
 
-/// Sequence number of a record within its stream. A stream's numbers are dense.
+/// The sequence number of a record within its stream. A stream's sequence numbers have no gaps.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct Seq(pub u64);
 
 impl Seq {
-    /// The first number of a stream that was not told to begin elsewhere.
+    /// The first sequence number of a stream, unless it was started elsewhere.
     pub const ZERO: Seq = Seq(0);
 
-    /// The number after this one.
+    /// Returns the next sequence number.
     #[must_use]
     pub fn next(self) -> Seq {
         self.plus(1)
     }
 
-    /// The number `n` places further; it stops at the largest.
+    /// Returns the sequence number `n` later, saturating at the maximum.
     #[must_use]
     pub fn plus(self, n: u64) -> Seq {
         Seq(self.0.saturating_add(n))
@@ -72,12 +72,12 @@ impl fmt::Display for Seq {
     }
 }
 
-/// Order of a batch among the batches appended since this log was opened.
+/// A log sequence number: the position of a batch among those appended since the log was opened.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Lsn(pub(crate) u64);
 
 impl Lsn {
-    /// The number itself.
+    /// Returns the raw number.
     pub fn get(self) -> u64 {
         self.0
     }
@@ -89,14 +89,14 @@ impl fmt::Display for Lsn {
     }
 }
 
-/// Consecutive records: from `first` up to, but not including, `next`.
+/// A range of records, from `first` up to but not including `next`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub(crate) struct Extent {
+pub(crate) struct SeqRange {
     pub(crate) first: Seq,
     pub(crate) next: Seq,
 }
 
-impl Extent {
+impl SeqRange {
     pub(crate) fn is_empty(self) -> bool {
         self.first >= self.next
     }

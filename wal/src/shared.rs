@@ -1,11 +1,11 @@
-//! What the handles, the writer and the room keeper of one log share.
+//! State shared by a log's handles, its writer and its capacity thread.
 
 pub(crate) mod cache;
 mod indexes;
-pub(crate) mod ledger;
 pub(crate) mod pool;
 pub(crate) mod quarantine;
 pub(crate) mod quota;
+pub(crate) mod state;
 
 use std::collections::{BTreeMap, HashSet};
 use std::io;
@@ -15,59 +15,60 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 
 use crate::AppendError;
 use crate::disk::Disk;
-use crate::format::name::Name;
+use crate::format::file_name::LogFileName;
 use crate::lock::lock;
 use crate::options::SyncPolicy;
-use crate::recover::Recovery;
-use crate::recover::listing::Listing;
-use crate::segment::index::Index;
-use crate::segment::{Active, Sealed};
-use crate::shared::cache::Caches;
-use crate::shared::indexes::Indexes;
-use crate::shared::ledger::{Ledger, Phase};
-use crate::shared::pool::Pool;
-use crate::shared::quarantine::Quarantine;
-use crate::signal::{Signal, Waiter};
+use crate::recover::LogRecoveryReport;
+use crate::recover::listing::LogDirListing;
+use crate::segment::index::SegmentIndex;
+use crate::segment::{ActiveSegment, SealedSegment};
+use crate::shared::cache::LogReadCaches;
+use crate::shared::indexes::IndexFileStore;
+use crate::shared::pool::SpareFilePool;
+use crate::shared::quarantine::SegmentQuarantine;
+use crate::shared::state::{LogMemoryState, LogPhase};
+use crate::signal::{BatchWaiter, LogWakeSignal};
 
-/// Ranges of failed batches that are remembered. Beyond it the oldest two are joined, batches between them included: a
-/// ticket that nobody asked for so long may then say `Failed` for a batch that is durable, never the other way round.
+/// Maximum number of failed batch ranges to retain. Beyond it, the oldest two are merged along with
+/// the batches between them. A ticket that is checked that late may then report `FailedLsnRanges`
+/// for a durable batch, but never the reverse.
 const FAILED_RANGES_MAX: usize = 4096;
 
-/// What the handles, the writer and the room keeper of one log share.
+/// State shared by a log's handles, its writer and its capacity thread.
 #[derive(Debug)]
-pub(crate) struct Shared {
+pub(crate) struct SharedLogState {
     pub(crate) dir: PathBuf,
     pub(crate) disk: Arc<dyn Disk>,
-    pub(crate) recovery: Recovery,
+    pub(crate) recovery: LogRecoveryReport,
     pub(crate) segment_bytes: u32,
     /// Whether each group is synced before it counts as durable.
     pub(crate) syncs_always: bool,
-    ledger: Mutex<Ledger>,
+    state: Mutex<LogMemoryState>,
     /// Wakes the writer.
-    pub(crate) work: Condvar,
-    pub(crate) pool: Pool,
-    pub(crate) caches: Caches,
-    pub(crate) indexes: Indexes,
-    /// All batches below are decided.
-    decided: AtomicU64,
+    pub(crate) writer_wakeup: Condvar,
+    pub(crate) pool: SpareFilePool,
+    pub(crate) caches: LogReadCaches,
+    pub(crate) indexes: IndexFileStore,
+    /// All batches below this LSN are resolved: durable or failed.
+    resolved: AtomicU64,
     any_failed: AtomicBool,
-    failed: Mutex<Failed>,
-    waiters: Mutex<BTreeMap<(u64, u64), Waiter>>,
-    /// Segments whose file failed (I7).
+    failed: Mutex<FailedLsnRanges>,
+    waiters: Mutex<BTreeMap<(u64, u64), BatchWaiter>>,
+    /// Segments whose file failed a write or sync (I7).
     poisoned: Mutex<HashSet<u64>>,
-    pub(crate) quarantine: Quarantine,
+    pub(crate) quarantine: SegmentQuarantine,
     next_waiter: AtomicU64,
 }
 
-/// Batches that failed, as ranges of numbers.
+/// Failed batches, as LSN ranges.
 #[derive(Debug, Default)]
-struct Failed(BTreeMap<u64, (u64, Option<AppendError>)>);
+struct FailedLsnRanges(BTreeMap<u64, (u64, Option<AppendError>)>);
 
-impl Failed {
+impl FailedLsnRanges {
     fn add(&mut self, lsn: u64, error: AppendError) {
-        if let Some((_, (until, known))) = self.0.range_mut(..=lsn).next_back()
+        if let Some((_, (until, existing))) = self.0.range_mut(..=lsn).next_back()
             && *until == lsn
-            && *known == Some(error)
+            && *existing == Some(error)
         {
             *until = lsn + 1;
             return;
@@ -87,50 +88,50 @@ impl Failed {
     }
 }
 
-impl Shared {
+impl SharedLogState {
     pub(crate) fn new(
         dir: PathBuf,
         disk: Arc<dyn Disk>,
-        recovery: Recovery,
+        recovery: LogRecoveryReport,
         (segment_bytes, sync): (u32, SyncPolicy),
-        ledger: Ledger,
-        pool: Pool,
-        listing: &Listing,
+        state: LogMemoryState,
+        pool: SpareFilePool,
+        listing: &LogDirListing,
     ) -> Self {
         let saved = listing.indexes.iter().copied();
-        let indexes = Indexes::of(Arc::clone(&disk), dir.clone(), saved);
+        let indexes = IndexFileStore::new(Arc::clone(&disk), dir.clone(), saved);
         Self {
             dir,
             disk,
             recovery,
             segment_bytes,
             syncs_always: sync == SyncPolicy::Always,
-            ledger: Mutex::new(ledger),
-            work: Condvar::new(),
+            state: Mutex::new(state),
+            writer_wakeup: Condvar::new(),
             pool,
-            caches: Caches::default(),
+            caches: LogReadCaches::default(),
             indexes,
-            decided: AtomicU64::new(0),
+            resolved: AtomicU64::new(0),
             any_failed: AtomicBool::new(false),
             failed: Mutex::default(),
             waiters: Mutex::default(),
             poisoned: Mutex::default(),
-            quarantine: Quarantine::of(listing.damaged.iter().copied()),
+            quarantine: SegmentQuarantine::new(listing.damaged.iter().copied()),
             next_waiter: AtomicU64::new(0),
         }
     }
 
-    pub(crate) fn ledger(&self) -> MutexGuard<'_, Ledger> {
-        lock(&self.ledger)
+    pub(crate) fn state(&self) -> MutexGuard<'_, LogMemoryState> {
+        lock(&self.state)
     }
 
-    /// Bytes that the files of the log take.
+    /// Returns the total size of the log's files.
     pub(crate) fn disk_bytes(&self) -> u64 {
-        let live: u64 = self.ledger().live.values().map(|pin| pin.bytes).sum();
+        let live: u64 = self.state().live.values().map(|pin| pin.bytes).sum();
         live + self.pool.bytes()
     }
 
-    /// I7: the segment's file is never written or synced again, nor recycled.
+    /// I7: marks a segment's file so that it is never written, synced or recycled again.
     pub(crate) fn poison_file(&self, number: u64) {
         lock(&self.poisoned).insert(number);
     }
@@ -139,67 +140,70 @@ impl Shared {
         lock(&self.poisoned).contains(&number)
     }
 
-    /// I6: damage was met. Counts it and keeps the segment's file from being recycled; `true` the first time.
-    pub(crate) fn damaged(&self, segment: u64, offset: u64) -> bool {
-        let (first, unknown) = self.quarantine.meet(segment, offset);
-        if unknown {
-            let linked = match self.link(segment) {
+    /// I6: counts damage and prevents the segment's file from being recycled. Returns `true` the
+    /// first time this damage is found.
+    pub(crate) fn record_damage(&self, segment: u64, offset: u64) -> bool {
+        let (first, is_new_segment) = self.quarantine.record(segment, offset);
+        if is_new_segment {
+            let linked = match self.link_quarantined(segment) {
                 Ok(()) => true,
                 Err(error) if error.kind() == io::ErrorKind::AlreadyExists => true,
                 Err(error) if error.kind() == io::ErrorKind::NotFound => return first,
                 Err(error) => {
-                    tracing::warn!(segment, %error, "a damaged segment gets no second name; it is renamed once it is not needed");
+                    tracing::warn!(segment, %error, "cannot create a quarantine link for a damaged segment; it will be renamed \
+                     when it is reclaimed");
                     false
                 }
             };
-            self.quarantine.keeps(segment, linked);
+            self.quarantine.insert(segment, linked);
         }
         if first {
-            self.ledger().counts.damage += 1;
+            self.state().counts.damage += 1;
         }
         first
     }
 
-    /// Gives a segment's file a second name, under which it stays when the log lets go of it.
-    fn link(&self, segment: u64) -> io::Result<()> {
-        let (live, kept) = (Name::Live(segment), Name::Damaged(segment));
+    /// Hard-links a segment's file under its quarantine name, which preserves it when the segment
+    /// is reclaimed.
+    fn link_quarantined(&self, segment: u64) -> io::Result<()> {
+        let (live, quarantined) = (LogFileName::Live(segment), LogFileName::Damaged(segment));
         self.disk
-            .link(&live.path(&self.dir), &kept.path(&self.dir))?;
+            .link(&live.path(&self.dir), &quarantined.path(&self.dir))?;
         self.disk.sync_dir(&self.dir)
     }
 
-    /// A segment is not written any more: whoever reads it need not index it anew.
-    pub(crate) fn sealed(&self, active: &Active, index: Index) {
+    /// Caches the index of a newly sealed segment, so that readers need not rebuild it.
+    pub(crate) fn on_segment_sealed(&self, active: &ActiveSegment, index: SegmentIndex) {
         if !index.damage.is_empty() {
             return;
         }
         let index = Arc::new(index);
-        self.caches.keep_sealed(&Arc::new(Sealed {
+        self.caches.insert_sealed(&Arc::new(SealedSegment {
             header: active.header,
             file: Arc::clone(&active.file),
             index: Arc::clone(&index),
             pin: Arc::clone(&active.pin),
         }));
-        self.indexes.keep(&active.header, active.end, index);
+        self.indexes.enqueue(&active.header, active.end, index);
     }
 
-    /// All batches below are decided.
-    pub(crate) fn decided(&self) -> u64 {
-        self.decided.load(Ordering::Acquire)
+    /// Returns the LSN below which all batches are resolved.
+    pub(crate) fn resolved(&self) -> u64 {
+        self.resolved.load(Ordering::Acquire)
     }
 
-    /// What became of a batch, if that is known.
+    /// Returns a batch's outcome, if it is resolved.
     pub(crate) fn outcome(&self, lsn: u64) -> Option<Result<(), AppendError>> {
         if self.any_failed.load(Ordering::Acquire)
             && let Some(error) = lock(&self.failed).get(lsn)
         {
             return Some(Err(error));
         }
-        (lsn < self.decided()).then_some(Ok(()))
+        (lsn < self.resolved()).then_some(Ok(()))
     }
 
-    /// Whether somebody waits for a batch.
-    pub(crate) fn is_waited_for(&self) -> bool {
+    /// Returns whether anything is waiting for a batch.
+    pub(crate) fn has_waiters(&self) -> bool {
         !lock(&self.waiters).is_empty()
     }
 
@@ -207,10 +211,17 @@ impl Shared {
         self.next_waiter.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// Registers a waiter of a batch, or replaces it; gives it back if the batch is decided.
-    pub(crate) fn wait_for(&self, lsn: u64, id: u64, waiter: Waiter) -> Result<(), Waiter> {
+    /// Registers or replaces a waiter for a batch. Returns the waiter if the batch is already
+    /// resolved.
+    pub(crate) fn wait_for(
+        &self,
+        lsn: u64,
+        id: u64,
+        waiter: BatchWaiter,
+    ) -> Result<(), BatchWaiter> {
         let mut waiters = lock(&self.waiters);
-        // Looked at under the lock: whoever decides takes the lock after the decision is visible.
+        // Checked under the lock, because the resolver takes the lock only after the outcome is
+        // visible.
         if self.outcome(lsn).is_some() {
             return Err(waiter);
         }
@@ -223,24 +234,26 @@ impl Shared {
         drop(waiter);
     }
 
-    /// All batches below `decided` are decided: wakes who waits for them, in bulk and outside of the locks. Returns how many did.
-    pub(crate) fn announce(&self, decided: u64) -> usize {
-        // I1: the only place where a batch becomes known as durable; called after its group was synced.
-        self.decided.fetch_max(decided, Ordering::AcqRel);
+    /// Marks all batches below the given LSN as resolved and wakes their waiters, in bulk and
+    /// outside the locks. Returns the number woken.
+    pub(crate) fn resolve_up_to(&self, resolved: u64) -> usize {
+        // I1: this is the only place where a batch is reported as durable. It is called after the
+        // batch's group was synced.
+        self.resolved.fetch_max(resolved, Ordering::AcqRel);
         let ready = {
             let mut waiters = lock(&self.waiters);
-            let later = waiters.split_off(&(decided, 0));
+            let later = waiters.split_off(&(resolved, 0));
             std::mem::replace(&mut *waiters, later)
         };
-        let told = ready.len();
+        let woken = ready.len();
         for ((lsn, _), waiter) in ready {
-            waiter.tell(lsn, self.outcome(lsn).unwrap_or(Err(AppendError::Failed)));
+            waiter.notify(lsn, self.outcome(lsn).unwrap_or(Err(AppendError::Failed)));
         }
-        told
+        woken
     }
 
-    /// Batches failed: remembers it and wakes who waits for them.
-    pub(crate) fn announce_failed(&self, lsns: &[u64], error: AppendError) {
+    /// Records that batches failed and wakes their waiters.
+    pub(crate) fn resolve_failed(&self, lsns: &[u64], error: AppendError) {
         if lsns.is_empty() {
             return;
         }
@@ -251,34 +264,38 @@ impl Shared {
             }
         }
         self.any_failed.store(true, Ordering::Release);
-        let mut told = Vec::new();
+        let mut woken = Vec::new();
         {
             let mut waiters = lock(&self.waiters);
             for lsn in lsns {
-                let mut behind = waiters.split_off(&(*lsn, 0));
-                let mut rest = behind.split_off(&(lsn + 1, 0));
+                let mut matching = waiters.split_off(&(*lsn, 0));
+                let mut rest = matching.split_off(&(lsn + 1, 0));
                 waiters.append(&mut rest);
-                told.extend(behind);
+                woken.extend(matching);
             }
         }
-        for ((lsn, _), waiter) in told {
-            waiter.tell(lsn, Err(error));
+        for ((lsn, _), waiter) in woken {
+            waiter.notify(lsn, Err(error));
         }
     }
 
-    /// Ends the log: nothing more is taken, written or waited for.
-    pub(crate) fn end(&self, phase: Phase, error: AppendError) -> Vec<Signal> {
-        let (failed, signals, decided) = {
-            let mut ledger = self.ledger();
-            ledger.phase = phase;
-            let failed = ledger.fail(|_, _| true);
-            // The declarations that were made anew go nowhere either.
-            let again = ledger.fail(|_, _| true);
-            let decided = ledger.tail().decided;
-            ([failed, again].concat(), ledger.take_waiters(), decided)
+    /// Terminates the log: no more batches are accepted, written or waited for.
+    pub(crate) fn terminate(&self, phase: LogPhase, error: AppendError) -> Vec<LogWakeSignal> {
+        let (failed, signals, resolved) = {
+            let mut state = self.state();
+            state.phase = phase;
+            let failed = state.fail(|_, _| true);
+            // Failing a batch re-queues stream declarations, so fail those too.
+            let redeclared = state.fail(|_, _| true);
+            let resolved = state.tail().resolved;
+            (
+                [failed, redeclared].concat(),
+                state.take_waiters(),
+                resolved,
+            )
         };
-        self.announce_failed(&failed, error);
-        self.announce(decided);
+        self.resolve_failed(&failed, error);
+        self.resolve_up_to(resolved);
         signals
     }
 }

@@ -1,4 +1,4 @@
-//! Waking whoever waits: a blocked thread, a task or a callback.
+//! Wakes waiters: blocked threads, tasks and callbacks.
 
 use std::fmt;
 use std::task::Waker;
@@ -9,14 +9,14 @@ use crate::{AppendError, Lsn};
 
 /// How a waiter is woken.
 #[derive(Clone, Debug)]
-pub(crate) enum Signal {
+pub(crate) enum LogWakeSignal {
     Thread(Thread),
     Task(Waker),
 }
 
-impl Signal {
-    /// Wakes the calling thread.
-    pub(crate) fn here() -> Self {
+impl LogWakeSignal {
+    /// Returns a signal that wakes the calling thread.
+    pub(crate) fn current_thread() -> Self {
         Self::Thread(thread::current())
     }
 
@@ -28,16 +28,16 @@ impl Signal {
     }
 }
 
-/// Called with what became of a batch.
-type Callback = Box<dyn FnOnce(Result<Lsn, AppendError>) + Send>;
+/// A callback that receives a batch's outcome.
+type BatchCallback = Box<dyn FnOnce(Result<Lsn, AppendError>) + Send>;
 
-/// Who waits for a batch.
-pub(crate) enum Waiter {
-    Signal(Signal),
-    Callback(Callback),
+/// A waiter for a batch's outcome.
+pub(crate) enum BatchWaiter {
+    Signal(LogWakeSignal),
+    Callback(BatchCallback),
 }
 
-impl fmt::Debug for Waiter {
+impl fmt::Debug for BatchWaiter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Signal(_) => "Signal",
@@ -46,8 +46,8 @@ impl fmt::Debug for Waiter {
     }
 }
 
-impl Waiter {
-    pub(crate) fn tell(self, lsn: u64, outcome: Result<(), AppendError>) {
+impl BatchWaiter {
+    pub(crate) fn notify(self, lsn: u64, outcome: Result<(), AppendError>) {
         match self {
             Self::Signal(signal) => signal.wake(),
             Self::Callback(callback) => callback(outcome.map(|()| Lsn(lsn))),
@@ -55,30 +55,31 @@ impl Waiter {
     }
 }
 
-/// Wakes all, outside of any lock.
-pub(crate) fn wake_all(signals: impl IntoIterator<Item = Signal>) {
+/// Wakes all `signals`. Must be called without holding a lock.
+pub(crate) fn wake_all(signals: impl IntoIterator<Item = LogWakeSignal>) {
     for signal in signals {
         signal.wake();
     }
 }
 
-/// Blocks until `poll`, which registers the signal it is given, has an answer, or until the deadline.
-pub(crate) fn block<T>(
+/// Blocks until `poll` returns a value or the deadline passes. `poll` must register the signal that
+/// it is given.
+pub(crate) fn block_on<T>(
     deadline: Option<Instant>,
-    mut poll: impl FnMut(Signal) -> Option<T>,
+    mut poll: impl FnMut(LogWakeSignal) -> Option<T>,
 ) -> Option<T> {
     loop {
-        if let Some(answer) = poll(Signal::here()) {
-            return Some(answer);
+        if let Some(result) = poll(LogWakeSignal::current_thread()) {
+            return Some(result);
         }
         match deadline {
             None => thread::park(),
             Some(deadline) => {
-                let left = deadline.saturating_duration_since(Instant::now());
-                if left == Duration::ZERO {
+                let remaining = deadline.saturating_duration_since(Instant::now());
+                if remaining == Duration::ZERO {
                     return None;
                 }
-                thread::park_timeout(left);
+                thread::park_timeout(remaining);
             }
         }
     }

@@ -3,23 +3,23 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::disk::Sim;
-use crate::outside::inspect::{inspect_on, verify_on};
-use crate::{Inspection, Log, OpenError, Options, Verification};
+use crate::disk::SimDisk;
+use crate::offline::inspect::{inspect_on, verify_on};
+use crate::{Log, LogInspection, LogOpenError, LogOptions, LogVerification};
 
-impl Sim {
+impl SimDisk {
     /// Opens a log on this disk.
-    pub fn open_log(&self, options: Options) -> Result<Log, OpenError> {
+    pub fn open_log(&self, options: LogOptions) -> Result<Log, LogOpenError> {
         Log::open_on(options, Arc::new(self.clone()))
     }
 
-    /// Looks at a log on this disk as [`inspect`](crate::inspect) does.
-    pub fn inspect(&self, dir: impl AsRef<Path>) -> Result<Inspection, OpenError> {
+    /// Inspects a log on this disk, like [`inspect`](crate::inspect).
+    pub fn inspect(&self, dir: impl AsRef<Path>) -> Result<LogInspection, LogOpenError> {
         inspect_on(self, dir.as_ref())
     }
 
-    /// Reads and checks a log on this disk as [`verify`](crate::verify) does.
-    pub fn verify(&self, dir: impl AsRef<Path>) -> Result<Verification, OpenError> {
+    /// Verifies a log on this disk, like [`verify`](crate::verify).
+    pub fn verify(&self, dir: impl AsRef<Path>) -> Result<LogVerification, LogOpenError> {
         verify_on(self, dir.as_ref())
     }
 }

@@ -1,57 +1,59 @@
-//! The files of a log that is open, held as they stand for whoever copies them.
+//! Pins the files of an open log so that they can be copied consistently.
 
 use std::sync::Arc;
 
 use crate::Log;
-use crate::format::name::Name;
-use crate::segment::Pin;
+use crate::format::file_name::LogFileName;
+use crate::segment::SegmentPin;
 
-/// A file of a log.
+/// A file in a log snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct SnapshotFile {
-    /// Its name in the log's directory.
+pub struct LogSnapshotFile {
+    /// The file name within the log directory.
     pub name: String,
-    /// How many bytes of it are to be copied, from its beginning on.
+    /// Number of bytes to copy from the start of the file.
     pub bytes: u64,
-    /// How long the file is; behind what is copied stand zeros.
+    /// The file's full length. Everything after the copied bytes is zeros.
     pub length: u64,
 }
 
-/// The files of a log at one moment: copies of them open as the log would after a loss of power at that moment.
+/// The files of a log at one point in time. A copy of them opens as the log would after a power
+/// loss at that point.
 ///
-/// As long as this lives none of them is recycled or deleted; the log needs more room meanwhile.
+/// While the snapshot exists, none of its files is recycled or deleted, so the log needs more disk
+/// space.
 #[derive(Debug)]
-pub struct Snapshot {
-    files: Vec<SnapshotFile>,
-    _pins: Vec<Arc<Pin>>,
+pub struct LogSnapshot {
+    files: Vec<LogSnapshotFile>,
+    _pins: Vec<Arc<SegmentPin>>,
 }
 
-impl Snapshot {
+impl LogSnapshot {
     /// Returns the files.
-    pub fn files(&self) -> &[SnapshotFile] {
+    pub fn files(&self) -> &[LogSnapshotFile] {
         &self.files
     }
 }
 
 impl Log {
-    /// Holds the files that have everything that is durable now.
-    pub fn snapshot(&self) -> Snapshot {
-        let ledger = self.shared().ledger();
-        let active = ledger.active.as_ref();
+    /// Pins the files that contain all currently durable data.
+    pub fn snapshot(&self) -> LogSnapshot {
+        let state = self.shared().state();
+        let active = state.active.as_ref();
         let newest = active.map(|active| (active.header.number, u64::from(active.end)));
-        let files = ledger.live.iter().map(|(number, pin)| {
+        let files = state.live.iter().map(|(number, pin)| {
             let written = newest.filter(|(newest, _)| newest == number);
-            let path = Name::Live(*number).path(std::path::Path::new(""));
-            SnapshotFile {
+            let path = LogFileName::Live(*number).path(std::path::Path::new(""));
+            LogSnapshotFile {
                 name: path.display().to_string(),
                 bytes: written.map_or(pin.bytes, |(_, end)| end),
                 length: pin.bytes,
             }
         });
-        Snapshot {
+        LogSnapshot {
             files: files.collect(),
-            _pins: ledger.live.values().cloned().collect(),
+            _pins: state.live.values().cloned().collect(),
         }
     }
 }

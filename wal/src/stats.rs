@@ -1,61 +1,62 @@
-//! What a log tells about itself.
+//! Statistics and status of a log.
 
 use crate::{Seq, StreamId};
 
-/// A stream.
+/// Information about a stream.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct StreamInfo {
-    /// Its number.
+pub struct LogStreamInfo {
+    /// The stream ID.
     pub id: StreamId,
-    /// Its name.
+    /// The stream name.
     pub name: String,
-    /// First record.
+    /// Sequence number of the first record.
     pub first: Seq,
-    /// Number of the next record to be appended.
+    /// Sequence number of the next record to be appended.
     pub next: Seq,
-    /// Records that are known to be lost to damage (I6).
+    /// Number of records known to be lost to damage (I6).
     pub lost: u64,
-    /// Bytes that its records take, with their headers. What a trim or a rewind took off is reckoned by the number of records.
+    /// Size of the records including their headers. The effect of a trim or rewind is estimated
+    /// from the number of records.
     pub bytes: u64,
 }
 
-/// What a stream holds.
+/// The sequence number bounds of a stream.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Bounds {
-    /// First record, with everything appended.
+pub struct LogStreamBounds {
+    /// The first record, taking all appended batches into account.
     pub first: Seq,
-    /// Number of the next record to be appended.
+    /// Sequence number of the next record to be appended.
     pub next: Seq,
-    /// Number of the next record to become durable: those below are.
+    /// Sequence number of the next record to become durable. All earlier records are durable.
     pub durable: Seq,
 }
 
-/// Whether a log takes batches.
+/// Whether a log accepts batches.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
-pub enum State {
-    /// It does.
+pub enum LogWriteState {
+    /// The log accepts batches.
     Open,
-    /// Disk or quota are full: only reserved batches are taken, until there is room (I8).
+    /// The disk or quota is full. Only reserved batches are accepted until space is available (I8).
     Full {
-        /// Bytes that the log's files take.
+        /// Total size of the log's files.
         disk_bytes: u64,
     },
-    /// Writing failed twice in a row: nothing is taken until the log is opened again (I7).
+    /// Writing failed twice in a row. No batches are accepted until the log is reopened (I7).
     Poisoned {
-        /// Files that failed since the log was opened.
+        /// Number of files that failed since the log was opened.
         files: u64,
     },
-    /// It was closed.
+    /// The log was closed.
     Closed,
 }
 
-/// Counters since the log was opened, and sizes as they are.
+/// Counters since the log was opened, and current sizes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Stats {
+pub struct LogStats {
     /// Groups written.
     pub groups: u64,
-    /// Syncs of groups.
+    /// Group syncs performed.
     pub syncs: u64,
     /// Batches that became durable.
     pub batches: u64,
@@ -67,14 +68,14 @@ pub struct Stats {
     pub failed_batches: u64,
     /// Files that failed (I7).
     pub poisoned_files: u64,
-    /// Damage met (I6).
+    /// Damaged locations found (I6).
     pub damage: u64,
-    /// Segments.
+    /// Current number of segments.
     pub segments: u64,
-    /// Bytes that the log's files take.
+    /// Total size of the log's files.
     pub disk_bytes: u64,
     /// Bytes appended and not yet durable.
     pub pending_bytes: u64,
-    /// Bytes of records that were moved out of old segments.
+    /// Bytes of records relocated from old segments by compaction.
     pub moved_bytes: u64,
 }

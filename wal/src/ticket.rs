@@ -5,26 +5,26 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use crate::shared::Shared;
-use crate::signal::{Signal, Waiter, block};
+use crate::shared::SharedLogState;
+use crate::signal::{BatchWaiter, LogWakeSignal, block_on};
 use crate::{AppendError, Lsn, Seq, StreamId};
 
-/// A batch on its way to the disk. It is ready once the batch is durable (I1), or failed.
+/// A handle to a pending batch. It completes once the batch is durable (I1) or has failed.
 ///
-/// Dropping a ticket does not take the batch back.
+/// Dropping a ticket does not cancel the batch.
 #[derive(Debug)]
-#[must_use = "an append is durable only once its ticket is ready"]
-pub struct Ticket {
-    shared: Arc<Shared>,
+#[must_use = "an append is durable only once its ticket completes"]
+pub struct AppendTicket {
+    shared: Arc<SharedLogState>,
     lsn: u64,
     first: Option<(StreamId, Seq)>,
     firsts: Vec<(StreamId, Seq)>,
     waiter: Option<u64>,
 }
 
-impl Ticket {
+impl AppendTicket {
     pub(crate) fn new(
-        shared: Arc<Shared>,
+        shared: Arc<SharedLogState>,
         lsn: u64,
         first: Option<(StreamId, Seq)>,
         firsts: Vec<(StreamId, Seq)>,
@@ -38,50 +38,56 @@ impl Ticket {
         }
     }
 
-    /// Place of the batch among all batches.
+    /// Returns the batch's position among all batches.
     pub fn lsn(&self) -> Lsn {
         Lsn(self.lsn)
     }
 
-    /// Number of the first record that the batch appended to a stream.
+    /// Returns the sequence number of the first record that the batch appended to a stream.
     pub fn first(&self, stream: StreamId) -> Option<Seq> {
         self.first
             .iter()
             .chain(&self.firsts)
-            .find_map(|(known, first)| (*known == stream).then_some(*first))
+            .find_map(|(id, first)| (*id == stream).then_some(*first))
     }
 
-    /// Whether the batch is durable or failed; never blocks.
+    /// Returns the batch's outcome if it is durable or has failed. Never blocks.
     pub fn outcome(&self) -> Option<Result<Lsn, AppendError>> {
         Some(self.shared.outcome(self.lsn)?.map(|()| Lsn(self.lsn)))
     }
 
     /// Blocks until the batch is durable.
     pub fn wait(mut self) -> Result<Lsn, AppendError> {
-        block(None, |signal| self.poll_with(signal)).unwrap_or(Err(AppendError::Failed))
+        block_on(None, |signal| self.poll_with(signal)).unwrap_or(Err(AppendError::Failed))
     }
 
-    /// Calls `then` once the batch is durable or failed: on the writer's thread, which it must not block, or at once
-    /// on this one if that is known already. Callbacks of batches that become durable are called in their order.
-    pub fn on_durable(self, then: impl FnOnce(Result<Lsn, AppendError>) + Send + 'static) {
+    /// Runs a callback once the batch is durable or has failed.
+    ///
+    /// The callback runs on the writer thread, which it must not block, or immediately on this
+    /// thread if the outcome is already known. Callbacks of batches that become durable run in
+    /// batch order.
+    pub fn on_durable(self, callback: impl FnOnce(Result<Lsn, AppendError>) + Send + 'static) {
         let id = self.shared.new_waiter_id();
-        let waiter = Waiter::Callback(Box::new(then));
+        let waiter = BatchWaiter::Callback(Box::new(callback));
         if let Err(waiter) = self.shared.wait_for(self.lsn, id, waiter) {
             let outcome = self.shared.outcome(self.lsn);
-            waiter.tell(self.lsn, outcome.unwrap_or(Err(AppendError::Failed)));
+            waiter.notify(self.lsn, outcome.unwrap_or(Err(AppendError::Failed)));
         }
     }
 
-    fn poll_with(&mut self, signal: Signal) -> Option<Result<Lsn, AppendError>> {
+    fn poll_with(&mut self, signal: LogWakeSignal) -> Option<Result<Lsn, AppendError>> {
         if let Some(outcome) = self.outcome() {
-            // Whoever decides takes the waiters out; at worst this one is woken once more.
+            // Resolving a batch removes its waiters; at worst, this one gets a spurious wakeup.
             self.waiter = None;
             return Some(outcome);
         }
         let id = *self
             .waiter
             .get_or_insert_with(|| self.shared.new_waiter_id());
-        match self.shared.wait_for(self.lsn, id, Waiter::Signal(signal)) {
+        match self
+            .shared
+            .wait_for(self.lsn, id, BatchWaiter::Signal(signal))
+        {
             Ok(()) => None,
             Err(_) => self.outcome(),
         }
@@ -95,19 +101,19 @@ impl Ticket {
 }
 
 /// # Cancel safety
-/// Dropping it unregisters it; the batch goes its way.
-impl Future for Ticket {
+/// Dropping the ticket unregisters its waiter. The batch is unaffected.
+impl Future for AppendTicket {
     type Output = Result<Lsn, AppendError>;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        match self.poll_with(Signal::Task(context.waker().clone())) {
+        match self.poll_with(LogWakeSignal::Task(context.waker().clone())) {
             Some(outcome) => Poll::Ready(outcome),
             None => Poll::Pending,
         }
     }
 }
 
-impl Drop for Ticket {
+impl Drop for AppendTicket {
     fn drop(&mut self) {
         self.unregister();
     }

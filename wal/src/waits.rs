@@ -1,4 +1,4 @@
-//! Waiting for records and for room.
+//! Futures that wait for records and for capacity.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -6,28 +6,28 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
-use crate::error::WaitError;
-use crate::shared::Shared;
-use crate::shared::ledger::{ArrivalWaiter, Ledger, Phase};
-use crate::signal::{Signal, block};
+use crate::error::LogWaitError;
+use crate::shared::SharedLogState;
+use crate::shared::state::{ArrivalWaiter, LogMemoryState, LogPhase};
+use crate::signal::{LogWakeSignal, block_on};
 use crate::{Seq, StreamId};
 
-/// Ready when a stream has a durable record with a number above `beyond`, or, should it have been trimmed, had one:
-/// when the stream's next durable number is above it.
+/// Completes once a stream's next durable sequence number exceeds `beyond`, even if the records
+/// have since been trimmed.
 ///
 /// # Cancel safety
-/// Dropping it unregisters it.
+/// Dropping the future unregisters its waiter.
 #[derive(Debug)]
-#[must_use = "it does nothing unless waited for"]
-pub struct Arrival {
-    shared: Arc<Shared>,
+#[must_use = "futures do nothing unless awaited or waited on"]
+pub struct RecordArrivalFuture {
+    shared: Arc<SharedLogState>,
     stream: StreamId,
     beyond: Seq,
     waiter: Option<u64>,
 }
 
-impl Arrival {
-    pub(crate) fn new(shared: Arc<Shared>, stream: StreamId, beyond: Seq) -> Self {
+impl RecordArrivalFuture {
+    pub(crate) fn new(shared: Arc<SharedLogState>, stream: StreamId, beyond: Seq) -> Self {
         Self {
             shared,
             stream,
@@ -36,40 +36,40 @@ impl Arrival {
         }
     }
 
-    /// Blocks until it is ready.
-    pub fn wait(mut self) -> Result<(), WaitError> {
-        block(None, |signal| self.poll_with(signal)).unwrap_or(Err(WaitError::Closed))
+    /// Blocks until the future completes.
+    pub fn wait(mut self) -> Result<(), LogWaitError> {
+        block_on(None, |signal| self.poll_with(signal)).unwrap_or(Err(LogWaitError::Closed))
     }
 
-    /// Blocks until it is ready, at most for `timeout`: `false` if that passed.
-    pub fn wait_timeout(mut self, timeout: Duration) -> Result<bool, WaitError> {
+    /// Blocks until the future completes or `timeout` elapses. Returns `false` on timeout.
+    pub fn wait_timeout(mut self, timeout: Duration) -> Result<bool, LogWaitError> {
         let deadline = Instant::now() + timeout;
-        match block(Some(deadline), |signal| self.poll_with(signal)) {
+        match block_on(Some(deadline), |signal| self.poll_with(signal)) {
             Some(outcome) => outcome.map(|()| true),
             None => Ok(false),
         }
     }
 
-    fn poll_with(&mut self, signal: Signal) -> Option<Result<(), WaitError>> {
-        let mut ledger = self.shared.ledger();
+    fn poll_with(&mut self, signal: LogWakeSignal) -> Option<Result<(), LogWaitError>> {
+        let mut state = self.shared.state();
         let id = match self.waiter {
             Some(id) => id,
-            None => *self.waiter.insert(ledger.waiter_id()),
+            None => *self.waiter.insert(state.waiter_id()),
         };
-        let phase = ledger.phase;
-        let Some(stream) = ledger.streams.get_mut(&self.stream) else {
-            return Some(Err(WaitError::UnknownStream {
+        let phase = state.phase;
+        let Some(stream) = state.streams.get_mut(&self.stream) else {
+            return Some(Err(LogWaitError::UnknownStream {
                 stream: self.stream,
             }));
         };
         stream.arrivals.retain(|waiter| waiter.id != id);
-        if stream.durable.held.next > self.beyond {
+        if stream.durable.contents.next > self.beyond {
             return Some(Ok(()));
         }
         match phase {
-            Phase::Poisoned => return Some(Err(WaitError::Poisoned)),
-            Phase::Closed => return Some(Err(WaitError::Closed)),
-            Phase::Open | Phase::Full | Phase::Closing => {}
+            LogPhase::Poisoned => return Some(Err(LogWaitError::Poisoned)),
+            LogPhase::Closed => return Some(Err(LogWaitError::Closed)),
+            LogPhase::Open | LogPhase::Full | LogPhase::Closing => {}
         }
         stream.arrivals.push(ArrivalWaiter {
             id,
@@ -80,93 +80,96 @@ impl Arrival {
     }
 }
 
-impl Future for Arrival {
-    type Output = Result<(), WaitError>;
+impl Future for RecordArrivalFuture {
+    type Output = Result<(), LogWaitError>;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        match self.poll_with(Signal::Task(context.waker().clone())) {
+        match self.poll_with(LogWakeSignal::Task(context.waker().clone())) {
             Some(outcome) => Poll::Ready(outcome),
             None => Poll::Pending,
         }
     }
 }
 
-impl Drop for Arrival {
+impl Drop for RecordArrivalFuture {
     fn drop(&mut self) {
         if let Some(id) = self.waiter {
-            let mut ledger = self.shared.ledger();
-            if let Some(stream) = ledger.streams.get_mut(&self.stream) {
+            let mut state = self.shared.state();
+            if let Some(stream) = state.streams.get_mut(&self.stream) {
                 stream.arrivals.retain(|waiter| waiter.id != id);
             }
         }
     }
 }
 
-/// Ready when an append that was refused as `Busy` or `Full` is worth another try: less than half of the pending bytes
-/// are taken and the log is not full; also when the log was closed or poisoned, which the append then says.
+/// Completes when an append that was rejected with `Busy` or `Full` is worth retrying: at most half
+/// of the pending byte limit is in use and the log is not full. Also completes if the log is closed
+/// or poisoned, which the retried append then reports.
 ///
 /// # Cancel safety
-/// Dropping it unregisters it.
+/// Dropping the future unregisters its waiter.
 #[derive(Debug)]
-#[must_use = "it does nothing unless waited for"]
-pub struct Room {
-    shared: Arc<Shared>,
+#[must_use = "futures do nothing unless awaited or waited on"]
+pub struct LogCapacityFuture {
+    shared: Arc<SharedLogState>,
     waiter: Option<u64>,
 }
 
-impl Room {
-    pub(crate) fn new(shared: Arc<Shared>) -> Self {
+impl LogCapacityFuture {
+    pub(crate) fn new(shared: Arc<SharedLogState>) -> Self {
         Self {
             shared,
             waiter: None,
         }
     }
 
-    /// Blocks until there is room.
+    /// Blocks until there is capacity.
     pub fn wait(mut self) {
-        block(None, |signal| self.poll_with(signal));
+        block_on(None, |signal| self.poll_with(signal));
     }
 
-    /// Blocks until there is room, at most for `timeout`: `false` if that passed.
+    /// Blocks until there is capacity or `timeout` elapses. Returns `false` on timeout.
     pub fn wait_timeout(mut self, timeout: Duration) -> bool {
         let deadline = Instant::now() + timeout;
-        block(Some(deadline), |signal| self.poll_with(signal)).is_some()
+        block_on(Some(deadline), |signal| self.poll_with(signal)).is_some()
     }
 
-    fn poll_with(&mut self, signal: Signal) -> Option<()> {
-        let mut ledger = self.shared.ledger();
+    fn poll_with(&mut self, signal: LogWakeSignal) -> Option<()> {
+        let mut state = self.shared.state();
         let id = match self.waiter {
             Some(id) => id,
-            None => *self.waiter.insert(ledger.waiter_id()),
+            None => *self.waiter.insert(state.waiter_id()),
         };
-        forget(&mut ledger, id);
-        if ledger.has_room() || matches!(ledger.phase, Phase::Poisoned | Phase::Closed) {
+        unregister(&mut state, id);
+        if state.has_capacity() || matches!(state.phase, LogPhase::Poisoned | LogPhase::Closed) {
             return Some(());
         }
-        ledger.rooms.push((id, signal));
+        state.capacity_waiters.push((id, signal));
         None
     }
 }
 
-fn forget(ledger: &mut Ledger, id: u64) {
-    ledger.rooms.retain(|(known, _)| *known != id);
+fn unregister(state: &mut LogMemoryState, id: u64) {
+    state
+        .capacity_waiters
+        .retain(|(waiter_id, _)| *waiter_id != id);
 }
 
-impl Future for Room {
+impl Future for LogCapacityFuture {
     type Output = ();
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Self::Output> {
-        match self.poll_with(Signal::Task(context.waker().clone())) {
+        match self.poll_with(LogWakeSignal::Task(context.waker().clone())) {
             Some(()) => Poll::Ready(()),
             None => Poll::Pending,
         }
     }
 }
 
-impl Drop for Room {
+impl Drop for LogCapacityFuture {
     fn drop(&mut self) {
         if let Some(id) = self.waiter {
-            forget(&mut self.shared.ledger(), id);
+            unregister(&mut self.shared.state(), id);
         }
     }
 }

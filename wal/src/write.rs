@@ -1,9 +1,11 @@
-//! The writer: the one thread that writes segments. While one sync is in flight the next group gathers.
+//! The writer, the only thread that writes segments. The next group accumulates while a sync is in
+//! flight.
 //!
-//! Measured with 256 records in flight from one thread, and no faster: gathering a group while its producer still appends,
-//! handing a large group to the disk in pieces and clearing the tail in memory meanwhile, a core of its own.
+//! The following were benchmarked with 256 records in flight from one thread and were no faster:
+//! assembling a group while its producer is still appending, writing a large group in chunks while
+//! evicting the in-memory tail, and a dedicated core.
 
-mod ahead;
+mod background_sync;
 mod failure;
 mod roll;
 
@@ -14,85 +16,87 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::batch::Batch;
-use crate::format::PAGE;
-use crate::format::frame::{FRAME_BYTES, Kind, pack_frame, seal};
-use crate::format::pack::Packer;
-use crate::options::{Compression, Options, SyncPolicy};
-use crate::room::settle;
-use crate::segment::Active;
-use crate::segment::index::FramePlace;
-use crate::shared::Shared;
-use crate::shared::ledger::{GroupLimits, Phase, Taken};
+use crate::capacity::publish_capacity;
+use crate::format::PAGE_BYTES;
+use crate::format::compression::FrameCompressor;
+use crate::format::frame::{FRAME_BYTES, FrameOpKind, compress_frame, seal};
+use crate::options::{BatchCompression, LogOptions, SyncPolicy};
+use crate::segment::ActiveSegment;
+use crate::segment::index::FrameLocation;
+use crate::shared::SharedLogState;
+use crate::shared::state::{DequeuedBatch, LogPhase, WriteGroupLimits};
 use crate::signal::wake_all;
-use crate::write::ahead::Ahead;
+use crate::write::background_sync::SegmentBackgroundSync;
 use crate::{AppendError, Seq};
 
-/// Kept free at the end of a segment: for marks.
-pub(crate) const MARK_BYTES: usize = PAGE as usize;
-/// Once the log was idle for so long, a mark says that the last group is durable.
-const IDLE: Duration = Duration::from_millis(100);
+/// Space reserved at the end of a segment for markers.
+pub(crate) const MARKER_BYTES: usize = PAGE_BYTES as usize;
+/// Idle time after which a marker is written to record that the last group is durable.
+const IDLE_MARKER_DELAY: Duration = Duration::from_millis(100);
 
-/// After a group the writer looks for the next one for so long, giving way to others: whoever was told often comes back at once, and
-/// waking a thread takes about as long.
-const AWAKE: Duration = Duration::from_micros(60);
+/// How long the writer spins, yielding, for the next batch after a group. A notified producer often
+/// appends again immediately, and waking a thread takes about as long.
+const SPIN_DURATION: Duration = Duration::from_micros(60);
 
-/// How often the writer gives way before a group.
-const YIELDS: u32 = 2;
-/// A group that does not fit is cut in two only if more than this part of the segment would be left empty.
-const WASTE: usize = 32;
+/// Maximum number of times the writer yields while assembling a group.
+const YIELDS_MAX: u32 = 2;
+/// A group that does not fit is split only if the unused space would exceed the segment size
+/// divided by this.
+const WASTE_DIVISOR: usize = 32;
 
 /// The thread that writes segments.
 #[derive(Debug)]
-pub(crate) struct Writer {
-    shared: Arc<Shared>,
-    active: Active,
-    /// `active` is not written again: its file failed (I7), or the next segment has begun.
+pub(crate) struct LogSegmentWriter {
+    shared: Arc<SharedLogState>,
+    active: ActiveSegment,
+    /// Whether `active` must not be written again, because its file failed (I7) or its successor
+    /// already exists.
     poisoned: bool,
     policy: SyncPolicy,
     group_bytes_max: usize,
     next_frame: u64,
-    /// All frames below were synced.
+    /// All frames below this number were synced.
     synced_frame: u64,
     last_sync: Instant,
-    /// A mark stands behind the last group.
+    /// Whether a marker follows the last group.
     marked: bool,
-    /// Writes that failed since the last that succeeded.
+    /// Number of consecutive failed writes.
     failures: u32,
-    /// Until then it looks for the next batch without going to sleep.
-    awake_until: Instant,
-    /// How many waited for the last group.
-    last_told: usize,
-    group: Vec<Taken>,
-    places: Vec<FramePlace>,
-    /// The frames of the group; those up to `sealed` have their numbers and checks.
+    /// Until this time, the writer spins for the next batch instead of sleeping.
+    spin_until: Instant,
+    /// Number of waiters that the last group woke.
+    last_woken: usize,
+    group: Vec<DequeuedBatch>,
+    locations: Vec<FrameLocation>,
+    /// The group's frames. Those up to `sealed` have their numbers and checksums.
     buffer: Vec<u8>,
     sealed: usize,
-    checks: Vec<u8>,
-    /// Packs frames, if that is wanted.
-    packer: Option<Packer>,
-    ahead: Ahead,
+    checksums: Vec<u8>,
+    /// The frame compressor, if compression is enabled.
+    compressor: Option<FrameCompressor>,
+    background_sync: SegmentBackgroundSync,
 }
 
-enum Task {
-    Group,
+enum LogWriterTask {
+    WriteGroup,
     Sync,
-    Mark,
+    WriteMarker,
     Close,
     Stop,
 }
 
-/// Why no new segment was begun.
-enum NoSegment {
-    NoRoom,
+/// Why a new segment could not be started.
+enum SegmentRollError {
+    OutOfSpace,
     Failed(io::Error),
 }
 
-impl Writer {
+impl LogSegmentWriter {
     pub(crate) fn new(
-        shared: Arc<Shared>,
-        active: Active,
+        shared: Arc<SharedLogState>,
+        active: ActiveSegment,
         next_frame: u64,
-        options: &Options,
+        options: &LogOptions,
     ) -> Self {
         Self {
             shared,
@@ -105,21 +109,22 @@ impl Writer {
             last_sync: Instant::now(),
             marked: true,
             failures: 0,
-            awake_until: Instant::now(),
-            last_told: 0,
+            spin_until: Instant::now(),
+            last_woken: 0,
             group: Vec::new(),
-            places: Vec::new(),
+            locations: Vec::new(),
             buffer: Vec::new(),
             sealed: 0,
-            checks: Vec::new(),
-            packer: (options.compression == Compression::Lz4).then(Packer::default),
-            ahead: Ahead::default(),
+            checksums: Vec::new(),
+            compressor: (options.compression == BatchCompression::Lz4)
+                .then(FrameCompressor::default),
+            background_sync: SegmentBackgroundSync::default(),
         }
     }
 
     /// Writes until the log is closed or poisoned.
     pub(crate) fn run(mut self) {
-        // I13: after a panic nobody may go on waiting for a write that will never happen.
+        // I13: after a panic, no waiter may be left waiting for a write that will never happen.
         if catch_unwind(AssertUnwindSafe(|| self.write_until_closed())).is_err() {
             self.poison_log(&std::io::Error::other("the writer thread panicked"));
         }
@@ -127,81 +132,86 @@ impl Writer {
 
     fn write_until_closed(&mut self) {
         loop {
-            match self.wait() {
-                Task::Group => self.write_next(),
-                Task::Sync => self.sync_late(),
-                Task::Mark => self.mark(false),
-                Task::Close => {
-                    self.mark(true);
-                    let signals = self.shared.end(Phase::Closed, AppendError::Closed);
+            match self.next_task() {
+                LogWriterTask::WriteGroup => self.write_next(),
+                LogWriterTask::Sync => self.sync_deferred(),
+                LogWriterTask::WriteMarker => self.write_marker(false),
+                LogWriterTask::Close => {
+                    self.write_marker(true);
+                    let signals = self.shared.terminate(LogPhase::Closed, AppendError::Closed);
                     wake_all(signals);
                     return;
                 }
-                Task::Stop => return,
+                LogWriterTask::Stop => return,
             }
         }
     }
 
-    fn wait(&mut self) -> Task {
+    fn next_task(&mut self) -> LogWriterTask {
         let shared = Arc::clone(&self.shared);
-        let mut ledger = shared.ledger();
+        let mut state = shared.state();
         let idle_since = Instant::now();
         loop {
-            if ledger.phase == Phase::Poisoned {
-                return Task::Stop;
+            if state.phase == LogPhase::Poisoned {
+                return LogWriterTask::Stop;
             }
-            let is_closing = ledger.phase == Phase::Closing;
-            let awake = self.awake_until > Instant::now();
-            if ledger.next_pending().is_none() {
+            let is_closing = state.phase == LogPhase::Closing;
+            let is_spinning = self.spin_until > Instant::now();
+            if state.next_pending().is_none() {
                 if is_closing {
-                    return Task::Close;
+                    return LogWriterTask::Close;
                 }
-            } else if !awake || is_closing || shared.is_waited_for() {
-                return Task::Group;
+            } else if !is_spinning || is_closing || shared.has_waiters() {
+                return LogWriterTask::WriteGroup;
             }
-            if awake {
-                // What nobody waits for, such as a trim, may share the sync of what comes in a moment.
-                drop(ledger);
+            if is_spinning {
+                // A batch with no waiter, such as a trim, can share the sync of a batch that
+                // arrives shortly.
+                drop(state);
                 thread::yield_now();
-                ledger = shared.ledger();
+                state = shared.state();
                 continue;
             }
             let due = match self.policy {
                 SyncPolicy::Interval(interval) if self.is_unsynced() => {
-                    Some((self.last_sync + interval, Task::Sync))
+                    Some((self.last_sync + interval, LogWriterTask::Sync))
                 }
-                SyncPolicy::Always if !self.marked => Some((idle_since + IDLE, Task::Mark)),
+                SyncPolicy::Always if !self.marked => {
+                    Some((idle_since + IDLE_MARKER_DELAY, LogWriterTask::WriteMarker))
+                }
                 _ => None,
             };
-            ledger.writer_sleeps = true;
+            state.writer_is_idle = true;
             let poisoned = std::sync::PoisonError::into_inner;
-            ledger = match due {
-                None => shared.work.wait(ledger).unwrap_or_else(poisoned),
+            state = match due {
+                None => shared.writer_wakeup.wait(state).unwrap_or_else(poisoned),
                 Some((at, task)) => {
-                    let left = at.saturating_duration_since(Instant::now());
-                    if left == Duration::ZERO {
-                        ledger.writer_sleeps = false;
+                    let remaining = at.saturating_duration_since(Instant::now());
+                    if remaining == Duration::ZERO {
+                        state.writer_is_idle = false;
                         return task;
                     }
-                    let waited = shared.work.wait_timeout(ledger, left);
+                    let waited = shared.writer_wakeup.wait_timeout(state, remaining);
                     waited.unwrap_or_else(std::sync::PoisonError::into_inner).0
                 }
             };
-            ledger.writer_sleeps = false;
+            state.writer_is_idle = false;
         }
     }
 
-    /// Writes the next group, into a new segment if it does not fit in this one.
+    /// Writes the next group, rolling to a new segment if it does not fit.
     fn write_next(&mut self) {
         if let SyncPolicy::Interval(interval) = self.policy
             && self.is_unsynced()
             && self.last_sync.elapsed() >= interval
         {
-            self.sync_late();
+            self.sync_deferred();
         }
         if self.policy != SyncPolicy::Always
             && !self.poisoned
-            && let Err(error) = self.ahead.written(&self.active.file, self.active.end)
+            && let Err(error) = self
+                .background_sync
+                .on_write(&self.active.file, self.active.end)
         {
             self.group.clear();
             self.fail_group(&error);
@@ -209,50 +219,59 @@ impl Writer {
         self.group.clear();
         self.buffer.clear();
         self.sealed = 0;
-        // One large batch does not keep its room for ever.
+        // Do not retain the allocation of one large batch forever.
         self.buffer.shrink_to(2 * self.group_bytes_max);
-        self.places.clear();
-        let room = if self.poisoned { 0 } else { self.room() };
-        let (need, reserved) = {
-            let mut ledger = self.shared.ledger();
-            // Half a group now would make two syncs of one, and of all that follow: what came back late shares no sync.
-            let whole = ledger.pending_bytes().min(self.group_bytes_max);
-            if room >= whole || room > self.active.header.capacity as usize / WASTE {
-                ledger.take_group(self.limits(room), &mut self.buffer, &mut self.group);
+        self.locations.clear();
+        let space = if self.poisoned {
+            0
+        } else {
+            self.available_space()
+        };
+        let (needed_bytes, reserved) = {
+            let mut state = self.shared.state();
+            // Splitting a group now would turn one sync into two, for this group and all later
+            // ones, because producers that are notified late no longer share a sync.
+            let full_group_bytes = state.pending_bytes().min(self.group_bytes_max);
+            if space >= full_group_bytes
+                || space > self.active.header.capacity as usize / WASTE_DIVISOR
+            {
+                state.take_group(self.limits(space), &mut self.buffer, &mut self.group);
             }
-            let next = ledger.next_pending();
-            next.map_or((0, true), |parcel| (parcel.bytes.len(), parcel.reserved))
+            let next = state.next_pending();
+            next.map_or((0, true), |batch| (batch.bytes.len(), batch.reserved))
         };
         if !self.group.is_empty() {
             let before = self.begin_page();
-            self.gather(room);
+            self.gather(space);
             self.write_group(before);
-        } else if need > 0 {
-            match self.roll(need, reserved) {
+        } else if needed_bytes > 0 {
+            match self.roll(needed_bytes, reserved) {
                 Ok(()) => {}
-                Err(NoSegment::NoRoom) => self.become_full(reserved),
-                Err(NoSegment::Failed(error)) => self.poison_log(&error),
+                Err(SegmentRollError::OutOfSpace) => self.become_full(reserved),
+                Err(SegmentRollError::Failed(error)) => self.poison_log(&error),
             }
         }
     }
 
-    /// Puts the frames of the group in the buffer, and of whatever was appended meanwhile. Where several were told together
-    /// by the last group they come back together: gives way a few times so that they share the sync. A lone producer is not
-    /// waited for: what it appends during this sync goes with the next.
-    fn gather(&mut self, room: usize) {
-        let mut yields = if self.last_told > 1 { YIELDS } else { 0 };
+    /// Seals the group's frames in the buffer and adds batches appended in the meantime.
+    ///
+    /// Producers that the last group woke together tend to append again together, so this yields a
+    /// few times to let them share the sync. It does not wait for a lone producer, whose appends
+    /// during this sync join the next group.
+    fn gather(&mut self, space: usize) {
+        let mut yields = if self.last_woken > 1 { YIELDS_MAX } else { 0 };
         let mut from = 0;
         loop {
             self.seal_from(from);
             from = self.group.len();
-            let limits = self.limits(room);
-            let mut ledger = self.shared.ledger();
-            ledger.take_group(limits, &mut self.buffer, &mut self.group);
-            drop(ledger);
+            let limits = self.limits(space);
+            let mut state = self.shared.state();
+            state.take_group(limits, &mut self.buffer, &mut self.group);
+            drop(state);
             if self.group.len() > from {
                 continue;
             }
-            if yields == 0 || from >= self.last_told {
+            if yields == 0 || from >= self.last_woken {
                 return;
             }
             yields -= 1;
@@ -260,28 +279,30 @@ impl Writer {
         }
     }
 
-    fn limits(&self, room: usize) -> GroupLimits {
-        GroupLimits {
+    fn limits(&self, space: usize) -> WriteGroupLimits {
+        WriteGroupLimits {
             bytes_max: self.group_bytes_max,
-            room,
-            // A frame that is packed ends elsewhere than it did.
-            copies: self.packer.is_none(),
+            segment_space: space,
+            // Compression changes a frame's length, so frames cannot be laid out in advance.
+            copy_inline: self.compressor.is_none(),
         }
     }
 
-    fn room(&self) -> usize {
-        let room = self.active.header.capacity - self.active.next_page();
-        (room as usize).saturating_sub(MARK_BYTES)
+    fn available_space(&self) -> usize {
+        let space = self.active.header.capacity - self.active.next_page();
+        (space as usize).saturating_sub(MARKER_BYTES)
     }
 
-    /// I1: a page with frames that were confirmed is not written again, for a disk may lose a page that it is writing when
-    /// its power fails. Returns where the segment ended.
+    /// Advances to a new page and returns the segment's previous end.
+    ///
+    /// I1: a page with acknowledged frames is never rewritten, because a disk can lose the page it
+    /// is writing when power fails.
     fn begin_page(&mut self) -> u32 {
         let next = self.active.next_page();
         std::mem::replace(&mut self.active.end, next)
     }
 
-    /// Writes and syncs the group that was taken, then wakes who waits for it.
+    /// Writes and syncs the assembled group, then wakes its waiters.
     fn write_group(&mut self, before: u32) {
         let end = self.active.end + self.buffer.len() as u32;
         let frames = self.group.len() as u64;
@@ -294,67 +315,70 @@ impl Writer {
         self.active.end = end;
         self.next_frame += frames;
         if sync {
-            self.note_sync();
+            self.record_sync();
         }
         self.marked = false;
         self.failures = 0;
-        let (published, starved) = {
-            let mut ledger = self.shared.ledger();
-            // I1: only now, behind the sync, is any of it visible as durable.
-            let published = ledger.publish(&self.group, &self.places, end);
-            ledger.counts.syncs += u64::from(sync);
-            (published, ledger.known_room.is_some())
+        let (published, out_of_space) = {
+            let mut state = self.shared.state();
+            // I1: nothing becomes visible as durable until after the sync.
+            let published = state.publish(&self.group, &self.locations, end);
+            state.counts.syncs += u64::from(sync);
+            (published, state.remaining_capacity.is_some())
         };
-        self.last_told = self.shared.announce(published.decided);
+        self.last_woken = self.shared.resolve_up_to(published.resolved);
         wake_all(published.signals);
-        self.awake_until = Instant::now() + AWAKE;
-        // Nobody waits for what follows.
+        self.spin_until = Instant::now() + SPIN_DURATION;
+        // The remaining work is off the latency path.
         self.group.clear();
-        let evicted = self.shared.ledger().evict();
+        let evicted = self.shared.state().evict();
         drop(evicted);
-        if starved {
-            settle(&self.shared);
+        if out_of_space {
+            publish_capacity(&self.shared);
         }
-        if self.shared.ledger().trimmed {
-            self.shared.pool.kick();
+        if self.shared.state().trimmed {
+            self.shared.pool.wake();
         }
         if self.active.end > self.active.header.capacity / 4 {
-            self.shared.pool.go_ahead();
+            self.shared.pool.enable_prefill();
         }
     }
 
-    /// Puts frames behind each other, with their numbers and checks.
+    /// Lays out the group's frames from index `from` on and fills in their numbers and checksums.
     fn seal_from(&mut self, from: usize) {
         let seed = self.active.header.seed();
-        for (at, taken) in self.group.iter().enumerate().skip(from) {
+        for (at, batch) in self.group.iter().enumerate().skip(from) {
             let start = self.sealed;
-            if let Some(frame) = &taken.frame {
+            if let Some(frame) = &batch.frame {
                 self.buffer.extend_from_slice(frame);
             }
             let numbers = (self.next_frame + at as u64, self.synced_frame);
-            let appends = taken.steps.iter().filter(|step| step.kind == Kind::Append);
-            let mut seqs = appends.flat_map(|step| step.seq.0..step.next().0);
-            let frame = &mut self.buffer[start..start + taken.bytes];
-            seal(seed, frame, numbers, &mut self.checks, |_| {
+            let appends = batch
+                .spans
+                .iter()
+                .filter(|span| span.kind == FrameOpKind::Append);
+            let mut seqs = appends.flat_map(|span| span.seq.0..span.next().0);
+            let frame = &mut self.buffer[start..start + batch.bytes];
+            seal(seed, frame, numbers, &mut self.checksums, |_| {
                 Seq(seqs.next().unwrap_or_default())
             });
-            self.sealed = start + taken.bytes;
-            let is_packed = match &mut self.packer {
-                Some(packer) => pack_frame(seed, &mut self.buffer, start, packer),
+            self.sealed = start + batch.bytes;
+            let is_compressed = match &mut self.compressor {
+                Some(compressor) => compress_frame(seed, &mut self.buffer, start, compressor),
                 None => false,
             };
-            if is_packed {
+            if is_compressed {
                 self.sealed = self.buffer.len();
             }
-            self.places.push(FramePlace {
-                at: self.active.end + start as u32,
+            self.locations.push(FrameLocation {
+                start: self.active.end + start as u32,
                 end: self.active.end + self.sealed as u32,
-                packed_from: is_packed.then_some(taken.bytes as u32),
+                uncompressed_bytes: is_compressed.then_some(batch.bytes as u32),
             });
         }
     }
 
-    /// Writes the buffer at the end of the segment, and zeros behind it.
+    /// Writes the buffer at the end of the segment, followed by zero padding.
     fn write_buffer(&mut self, sync: bool) -> io::Result<()> {
         let frames = self.buffer.len();
         let end = self.active.end + frames as u32;
@@ -362,35 +386,35 @@ impl Writer {
         self.buffer.resize(frames + (padded - end) as usize, 0);
         let (file, at) = (&self.active.file, u64::from(self.active.end));
         if sync {
-            // I1: before anybody is told.
+            // I1: sync before anything is acknowledged.
             file.write_and_sync(&self.buffer, at)
         } else {
             file.write_at(&self.buffer, at)
         }
     }
 
-    /// Whether a sync would make something durable. A file that failed is not synced again (I7).
+    /// Returns whether there is unsynced data. A failed file is never synced again (I7).
     fn is_unsynced(&self) -> bool {
         !self.poisoned && self.synced_frame < self.next_frame
     }
 
-    fn note_sync(&mut self) {
+    fn record_sync(&mut self) {
         self.synced_frame = self.next_frame;
         self.last_sync = Instant::now();
     }
 
-    /// Syncs the segment being written.
+    /// Syncs the active segment.
     fn sync(&mut self) -> io::Result<()> {
-        self.ahead.finish()?;
+        self.background_sync.finish()?;
         self.active.file.sync_data()
     }
 
-    /// Syncs what was written without a sync.
-    fn sync_late(&mut self) {
+    /// Syncs the data that was written without a sync.
+    fn sync_deferred(&mut self) {
         match self.sync() {
             Ok(()) => {
-                self.note_sync();
-                self.shared.ledger().counts.syncs += 1;
+                self.record_sync();
+                self.shared.state().counts.syncs += 1;
             }
             Err(error) => {
                 self.group.clear();
@@ -399,31 +423,35 @@ impl Writer {
         }
     }
 
-    /// Writes a frame without a batch of anybody: that all before it is durable, or that the log is closed.
-    fn mark(&mut self, close: bool) {
+    /// Writes a marker frame, which records that everything before it is durable or that the log is
+    /// closed.
+    fn write_marker(&mut self, close: bool) {
         self.marked = true;
         if self.poisoned || self.active.next_page() == self.active.header.capacity {
             return;
         }
         let before = self.begin_page();
         self.buffer.clear();
-        self.buffer.extend_from_slice(&Batch::mark(close).buffer);
+        self.buffer.extend_from_slice(&Batch::marker(close).buffer);
         let seed = self.active.header.seed();
         let numbers = (self.next_frame, self.synced_frame);
-        seal(seed, &mut self.buffer, numbers, &mut self.checks, |_| {
+        seal(seed, &mut self.buffer, numbers, &mut self.checksums, |_| {
             Seq::ZERO
         });
         debug_assert!(self.buffer.len() >= FRAME_BYTES);
         let end = self.active.end + self.buffer.len() as u32;
-        let written = self.ahead.finish().and_then(|()| self.write_buffer(close));
+        let written = self
+            .background_sync
+            .finish()
+            .and_then(|()| self.write_buffer(close));
         match written {
             Ok(()) => {
                 self.active.end = end;
                 self.next_frame += 1;
                 if close {
-                    self.note_sync();
+                    self.record_sync();
                 }
-                if let Some(active) = &mut self.shared.ledger().active {
+                if let Some(active) = &mut self.shared.state().active {
                     active.end = end;
                 }
             }

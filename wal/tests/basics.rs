@@ -1,39 +1,40 @@
-//! Streams, registers, trims and rewinds, across reopening.
+//! Streams, registers, trims and rewinds, including across a reopen.
 
 use std::io::Write;
 use std::ops::Range;
 
 use hermod_wal::{
-    AppendError, Batch, Log, Lsn, OpenError, Options, ReadError, ReadLimit, Record, Seq, StreamId,
-    Visibility,
+    AppendError, Batch, Log, LogOpenError, LogOptions, LogReadError, LogReadLimit, LogStreamRecord,
+    Lsn, ReadVisibility, Seq, StreamId,
 };
 use tempfile::TempDir;
 
-pub(crate) const ALL: ReadLimit = ReadLimit {
+pub(crate) const ALL: LogReadLimit = LogReadLimit {
     records: usize::MAX,
     bytes: usize::MAX,
 };
 
-/// Small files, so that tests are quick and meet the ends of segments; in `/log` of a simulated disk.
-pub(crate) fn small() -> Options {
-    Options {
+/// Returns options for `/log` on a simulated disk, with small segments so that tests are fast and
+/// cross segment boundaries.
+pub(crate) fn small_options() -> LogOptions {
+    LogOptions {
         segment_bytes: 64 << 10,
         reserve_bytes: 0,
         tail_bytes_max: 4 << 10,
-        ..Options::new("/log")
+        ..LogOptions::new("/log")
     }
 }
 
-/// The same in a directory of the operating system's.
-pub(crate) fn small_in(dir: &TempDir) -> Options {
-    Options {
+/// Like [`small_options`], but in a real directory.
+pub(crate) fn small_options_in(dir: &TempDir) -> LogOptions {
+    LogOptions {
         dir: dir.path().to_owned(),
-        ..small()
+        ..small_options()
     }
 }
 
 pub(crate) fn open(dir: &TempDir) -> Log {
-    Log::open(small_in(dir)).unwrap()
+    Log::open(small_options_in(dir)).unwrap()
 }
 
 pub(crate) fn append(log: &Log, stream: StreamId, payloads: &[&[u8]]) -> Lsn {
@@ -44,17 +45,17 @@ pub(crate) fn append(log: &Log, stream: StreamId, payloads: &[&[u8]]) -> Lsn {
     log.append(batch).unwrap().wait().unwrap()
 }
 
-pub(crate) fn run(log: &Log, fill: impl FnOnce(&mut Batch)) -> Result<Lsn, AppendError> {
+pub(crate) fn commit_batch(log: &Log, fill: impl FnOnce(&mut Batch)) -> Result<Lsn, AppendError> {
     let mut batch = Batch::new();
     fill(&mut batch);
     log.append(batch)?.wait()
 }
 
-/// Appends records of 1,000 bytes that repeat their number, in batches that fill their pages: of segments that are mostly empty the log
-/// moves the records on.
+/// Appends 1,000-byte records that repeat their number. The batches fill their pages, because the
+/// log relocates records out of mostly empty segments.
 pub(crate) fn append_numbered(log: &Log, stream: StreamId, mut numbers: Range<u64>) {
     while !numbers.is_empty() {
-        run(log, |batch| {
+        commit_batch(log, |batch| {
             for n in numbers.by_ref().take(15) {
                 batch.append(stream, &n.to_le_bytes().repeat(125));
             }
@@ -63,12 +64,12 @@ pub(crate) fn append_numbered(log: &Log, stream: StreamId, mut numbers: Range<u6
     }
 }
 
-/// All durable records from `from` on, read in small pieces.
-pub(crate) fn read_all(log: &Log, stream: StreamId, from: Seq) -> Vec<Record> {
+/// Reads all durable records starting at `from`, in small chunks.
+pub(crate) fn read_all(log: &Log, stream: StreamId, from: Seq) -> Vec<LogStreamRecord> {
     let mut reader = log.reader(stream, from);
     let mut records = Vec::new();
     loop {
-        let limit = ReadLimit {
+        let limit = LogReadLimit {
             records: 7,
             bytes: 2000,
         };
@@ -80,13 +81,13 @@ pub(crate) fn read_all(log: &Log, stream: StreamId, from: Seq) -> Vec<Record> {
     }
 }
 
-/// Says that a test cannot be done here, also where the output of tests that pass is not shown.
-pub(crate) fn skipped(why: &str) {
-    let line = format!("skipped: {why}\n");
+/// Reports that a test was skipped, even when the output of passing tests is captured.
+pub(crate) fn report_skipped(reason: &str) {
+    let line = format!("skipped: {reason}\n");
     std::io::stderr().write_all(line.as_bytes()).unwrap();
 }
 
-pub(crate) fn payloads(records: &[Record]) -> Vec<&[u8]> {
+pub(crate) fn payloads(records: &[LogStreamRecord]) -> Vec<&[u8]> {
     records
         .iter()
         .map(|record| record.payload.as_ref())
@@ -94,7 +95,7 @@ pub(crate) fn payloads(records: &[Record]) -> Vec<&[u8]> {
 }
 
 #[test]
-fn what_was_appended_is_read_and_is_there_after_reopening() {
+fn appended_records_are_readable_and_survive_reopen() {
     let dir = tempfile::tempdir().unwrap();
     {
         let log = open(&dir);
@@ -102,7 +103,7 @@ fn what_was_appended_is_read_and_is_there_after_reopening() {
         let a = log.stream("a").unwrap();
         let b = log.stream("b").unwrap();
         append(&log, a, &[b"one", b"two"]);
-        run(&log, |batch| {
+        commit_batch(&log, |batch| {
             batch.append(b, b"x");
             batch.append(a, b"three");
             batch.set("position", b"42");
@@ -173,16 +174,18 @@ fn many_segments_are_read_back_in_order() {
 }
 
 #[test]
-fn a_trim_hides_records_and_a_trim_beyond_the_end_moves_on() {
+fn trim_hides_records_and_trim_past_end_advances_stream() {
     let dir = tempfile::tempdir().unwrap();
     let log = open(&dir);
     let a = log.stream("a").unwrap();
     append(&log, a, &[b"0", b"1", b"2"]);
-    run(&log, |batch| batch.trim(a, Seq(2))).unwrap();
-    let error = log.read(a, Seq(1), ALL, Visibility::Durable).unwrap_err();
-    assert!(matches!(error, ReadError::Trimmed { first: Seq(2) }));
+    commit_batch(&log, |batch| batch.trim(a, Seq(2))).unwrap();
+    let error = log
+        .read(a, Seq(1), ALL, ReadVisibility::Durable)
+        .unwrap_err();
+    assert!(matches!(error, LogReadError::Trimmed { first: Seq(2) }));
     assert_eq!(payloads(&read_all(&log, a, Seq(2))), [b"2"]);
-    run(&log, |batch| batch.trim(a, Seq(10))).unwrap();
+    commit_batch(&log, |batch| batch.trim(a, Seq(10))).unwrap();
     assert_eq!(log.bounds(a).unwrap().next, Seq(10));
     append(&log, a, &[b"10"]);
     assert_eq!(read_all(&log, a, Seq(10))[0].seq, Seq(10));
@@ -193,19 +196,19 @@ fn a_trim_hides_records_and_a_trim_beyond_the_end_moves_on() {
 }
 
 #[test]
-fn an_empty_stream_may_begin_anywhere_and_only_an_empty_one() {
+fn only_an_empty_stream_can_start_at_any_sequence() {
     let dir = tempfile::tempdir().unwrap();
     let log = open(&dir);
     let a = log.stream("a").unwrap();
-    run(&log, |batch| {
+    commit_batch(&log, |batch| {
         batch.start_at(a, Seq(7));
         batch.append(a, b"seven");
     })
     .unwrap();
     assert_eq!(read_all(&log, a, Seq(7))[0].seq, Seq(7));
-    let error = run(&log, |batch| batch.start_at(a, Seq(1))).unwrap_err();
+    let error = commit_batch(&log, |batch| batch.start_at(a, Seq(1))).unwrap_err();
     assert_eq!(error, AppendError::NotEmpty { stream: a });
-    run(&log, |batch| {
+    commit_batch(&log, |batch| {
         batch.rewind(a, Seq(7));
         batch.start_at(a, Seq(1));
         batch.append(a, b"one");
@@ -218,33 +221,33 @@ fn an_empty_stream_may_begin_anywhere_and_only_an_empty_one() {
 }
 
 #[test]
-fn a_batch_that_is_refused_leaves_nothing() {
+fn rejected_batch_has_no_effect() {
     let dir = tempfile::tempdir().unwrap();
     let log = open(&dir);
     let a = log.stream("a").unwrap();
-    let gone = log.stream("gone").unwrap();
-    run(&log, |batch| batch.remove(gone)).unwrap();
-    let error = run(&log, |batch| {
+    let removed = log.stream("gone").unwrap();
+    commit_batch(&log, |batch| batch.remove(removed)).unwrap();
+    let error = commit_batch(&log, |batch| {
         batch.append(a, b"lost");
         batch.set("r", b"lost");
-        batch.append(gone, b"lost");
+        batch.append(removed, b"lost");
     })
     .unwrap_err();
-    assert_eq!(error, AppendError::UnknownStream { stream: gone });
+    assert_eq!(error, AppendError::UnknownStream { stream: removed });
     assert_eq!(log.bounds(a).unwrap().next, Seq::ZERO);
     assert_eq!(log.register("r"), None);
-    let error = run(&log, |batch| batch.set("r", &vec![0; (64 << 10) + 1])).unwrap_err();
+    let error = commit_batch(&log, |batch| batch.set("r", &vec![0; (64 << 10) + 1])).unwrap_err();
     assert!(matches!(error, AppendError::RegisterTooLarge { .. }));
-    let error = run(&log, |batch| batch.append(a, &vec![0; 64 << 10])).unwrap_err();
+    let error = commit_batch(&log, |batch| batch.append(a, &vec![0; 64 << 10])).unwrap_err();
     assert!(matches!(error, AppendError::TooLarge { .. }));
-    let again = log.stream("gone").unwrap();
-    assert_ne!(again, gone);
+    let recreated = log.stream("gone").unwrap();
+    assert_ne!(recreated, removed);
     append(&log, a, &[b"first"]);
     assert_eq!(read_all(&log, a, Seq::ZERO).len(), 1);
 }
 
 #[test]
-fn appended_records_are_seen_before_they_are_durable_only_if_asked_for() {
+fn records_are_visible_before_they_are_durable_only_on_request() {
     let dir = tempfile::tempdir().unwrap();
     let log = open(&dir);
     let a = log.stream("a").unwrap();
@@ -254,9 +257,11 @@ fn appended_records_are_seen_before_they_are_durable_only_if_asked_for() {
     batch.append(a, b"two");
     let ticket = log.append(batch).unwrap();
     assert_eq!(ticket.first(a), Some(Seq(2)));
-    let appended = log.read(a, Seq::ZERO, ALL, Visibility::Appended).unwrap();
+    let appended = log
+        .read(a, Seq::ZERO, ALL, ReadVisibility::Appended)
+        .unwrap();
     assert_eq!(appended.len().min(2), 2);
-    let two = log.read(a, Seq(2), ALL, Visibility::Appended).unwrap();
+    let two = log.read(a, Seq(2), ALL, ReadVisibility::Appended).unwrap();
     assert_eq!(payloads(&two), [b"two"]);
     ticket.wait().unwrap();
     let durable = read_all(&log, a, Seq::ZERO);
@@ -264,12 +269,12 @@ fn appended_records_are_seen_before_they_are_durable_only_if_asked_for() {
 }
 
 #[test]
-fn a_locked_directory_is_refused() {
+fn open_fails_on_locked_directory() {
     let dir = tempfile::tempdir().unwrap();
     let log = open(&dir);
     assert!(matches!(
-        Log::open(small_in(&dir)).unwrap_err(),
-        OpenError::Locked { .. }
+        Log::open(small_options_in(&dir)).unwrap_err(),
+        LogOpenError::Locked { .. }
     ));
     drop(log);
     open(&dir);
@@ -279,13 +284,13 @@ fn a_locked_directory_is_refused() {
 fn registers_are_listed_by_prefix_and_removed() {
     let dir = tempfile::tempdir().unwrap();
     let log = open(&dir);
-    run(&log, |batch| {
+    commit_batch(&log, |batch| {
         batch.set("a/1", b"1");
         batch.set("a/2", b"2");
         batch.set("b/1", b"3");
     })
     .unwrap();
-    run(&log, |batch| batch.unset("a/1")).unwrap();
+    commit_batch(&log, |batch| batch.unset("a/1")).unwrap();
     drop(log);
     let log = open(&dir);
     let names: Vec<_> = log
@@ -298,39 +303,39 @@ fn registers_are_listed_by_prefix_and_removed() {
 }
 
 #[test]
-fn a_stream_at_its_quota_refuses_until_it_is_trimmed_and_the_others_go_on() {
+fn stream_at_quota_rejects_appends_until_trimmed_without_affecting_others() {
     let dir = tempfile::tempdir().unwrap();
     let log = open(&dir);
     let [a, b] = ["a", "b"].map(|name| log.stream(name).unwrap());
     log.set_quota(a, Some(3000)).unwrap();
     append(&log, a, &[&[1; 1000], &[2; 1000]]);
-    let refused = run(&log, |batch| batch.append(a, &[3; 1000])).unwrap_err();
+    let error = commit_batch(&log, |batch| batch.append(a, &[3; 1000])).unwrap_err();
     assert_eq!(
-        refused,
+        error,
         AppendError::StreamFull {
             stream: a,
             max: 3000
         }
     );
     append(&log, b, &[&[4; 10_000]]);
-    run(&log, |batch| {
+    commit_batch(&log, |batch| {
         batch.append(a, &[5; 1000]);
         batch.reserved();
     })
     .unwrap();
-    run(&log, |batch| batch.trim(a, Seq(2))).unwrap();
+    commit_batch(&log, |batch| batch.trim(a, Seq(2))).unwrap();
     append(&log, a, &[&[6; 1000]]);
     let infos = log.streams();
     assert_eq!((infos[0].bytes, infos[1].bytes), (2 * 1024, 10_024));
     log.set_quota(a, None).unwrap();
     append(&log, a, &[&[7; 9000]]);
-    run(&log, |batch| batch.remove(a)).unwrap();
-    let refused = log.set_quota(a, None).unwrap_err();
-    assert_eq!(refused, AppendError::UnknownStream { stream: a });
+    commit_batch(&log, |batch| batch.remove(a)).unwrap();
+    let error = log.set_quota(a, None).unwrap_err();
+    assert_eq!(error, AppendError::UnknownStream { stream: a });
 }
 
 #[test]
-fn the_watermark_passes_a_batch_once_it_is_durable() {
+fn watermark_passes_batch_once_it_is_durable() {
     let dir = tempfile::tempdir().unwrap();
     let log = open(&dir);
     let a = log.stream("a").unwrap();

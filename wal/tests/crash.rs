@@ -2,11 +2,11 @@
 
 use std::path::PathBuf;
 
-use crate::basics::{append, payloads, read_all, run, small};
-use hermod_wal::disk::{Moment, Sim};
-use hermod_wal::{Batch, Log, Seq, StreamId, Ticket, verify};
+use crate::basics::{append, commit_batch, payloads, read_all, small_options};
+use hermod_wal::disk::{SimDisk, SimDiskSnapshot};
+use hermod_wal::{AppendTicket, Batch, Log, Seq, StreamId, verify};
 
-/// Offset of the last frame in a segment, and where it ends.
+/// Returns the start and end offsets of the last frame in a segment.
 fn last_frame(bytes: &[u8]) -> (usize, usize) {
     let magic = |at: &usize| &bytes[*at..*at + 4] == b"HFRM";
     let at = (8192..bytes.len() - 4).step_by(8).rfind(magic).unwrap();
@@ -15,12 +15,12 @@ fn last_frame(bytes: &[u8]) -> (usize, usize) {
 }
 
 #[test]
-fn an_atomic_batch_is_there_whole_or_not_at_all_wherever_it_was_cut() {
-    let disk = Sim::new(1);
-    let log = disk.open_log(small()).unwrap();
+fn batch_is_atomic_wherever_it_is_torn() {
+    let disk = SimDisk::new(1);
+    let log = disk.open_log(small_options()).unwrap();
     let a = log.stream("a").unwrap();
     let b = log.stream("b").unwrap();
-    run(&log, |batch| {
+    commit_batch(&log, |batch| {
         batch.append(a, b"0");
         batch.set("position", b"0");
     })
@@ -43,14 +43,15 @@ fn an_atomic_batch_is_there_whole_or_not_at_all_wherever_it_was_cut() {
     for cut in at..=end {
         let disk = image.copy();
         disk.change(&segment, |bytes| bytes[cut..end].fill(0));
-        // Bytes of zeros at the end are padding or a check that happens to end so; whole is whole.
-        let whole = disk.content(&segment) == image.content(&segment);
-        let log = disk.open_log(small()).unwrap();
+        // Trailing zeros are padding or a checksum that happens to end in zeros, so zeroing them
+        // leaves the frame intact.
+        let is_intact = disk.content(&segment) == image.content(&segment);
+        let log = disk.open_log(small_options()).unwrap();
         let [a, b] = ["a", "b"].map(|name| log.find_stream(name).unwrap());
         let position = log.register("position").unwrap();
         assert!(log.recovery().damage.is_empty());
         if position == "0" {
-            assert!(!whole);
+            assert!(!is_intact);
             assert_eq!(payloads(&read_all(&log, a, Seq::ZERO)), [b"0"]);
             assert_eq!(log.bounds(b).unwrap().next, Seq::ZERO);
         } else {
@@ -62,11 +63,11 @@ fn an_atomic_batch_is_there_whole_or_not_at_all_wherever_it_was_cut() {
             );
             assert_eq!(payloads(&read_all(&log, b, Seq::ZERO)), [b"two"]);
         }
-        // What is written now is found again, and nothing else.
+        // A subsequent append is recovered, and nothing else is.
         append(&log, a, &[b"next"]);
         let before = log.bounds(a).unwrap();
         drop(log);
-        let log = disk.open_log(small()).unwrap();
+        let log = disk.open_log(small_options()).unwrap();
         assert!(log.recovery().clean);
         assert_eq!(log.bounds(log.find_stream("a").unwrap()).unwrap(), before);
     }
@@ -74,25 +75,26 @@ fn an_atomic_batch_is_there_whole_or_not_at_all_wherever_it_was_cut() {
     ticket.wait().unwrap();
 }
 
-/// The disk at the moment when a group of three batches was written and not synced, and its segment.
-fn unsynced_group(payloads: [&[u8]; 3]) -> (Sim, PathBuf) {
-    let disk = Sim::new(2);
-    let log = disk.open_log(small()).unwrap();
+/// Returns a disk image in which a group of three batches is written but not synced, and the path
+/// of its segment.
+fn unsynced_group(payloads: [&[u8]; 3]) -> (SimDisk, PathBuf) {
+    let disk = SimDisk::new(2);
+    let log = disk.open_log(small_options()).unwrap();
     let a = log.stream("a").unwrap();
     append(&log, a, &[b"0"]);
     disk.hold_syncs(true);
-    let blocking = begin(&log, a, b"blocks");
+    let blocking = start_append(&log, a, b"blocks");
     disk.until_held();
     disk.record();
-    let group = payloads.map(|payload| begin(&log, a, payload));
+    let group = payloads.map(|payload| start_append(&log, a, payload));
     disk.hold_syncs(false);
     for ticket in group.into_iter().chain([blocking]) {
         ticket.wait().unwrap();
     }
     let segment = disk.segments().pop().unwrap();
     let moments = disk.recorded();
-    let images = moments.iter().map(Moment::copy);
-    let is_written = |image: &Sim| find(&image.content(&segment), payloads[2]).is_some();
+    let images = moments.iter().map(SimDiskSnapshot::copy);
+    let is_written = |image: &SimDisk| find(&image.content(&segment), payloads[2]).is_some();
     let image = images.into_iter().find(is_written).unwrap();
     for payload in payloads {
         assert!(
@@ -103,7 +105,7 @@ fn unsynced_group(payloads: [&[u8]; 3]) -> (Sim, PathBuf) {
     (image, segment)
 }
 
-fn begin(log: &Log, stream: StreamId, payload: &[u8]) -> Ticket {
+fn start_append(log: &Log, stream: StreamId, payload: &[u8]) -> AppendTicket {
     let mut batch = Batch::new();
     batch.append(stream, payload);
     log.append(batch).unwrap()
@@ -115,11 +117,12 @@ fn find(bytes: &[u8], payload: &[u8]) -> Option<usize> {
         .position(|found| found == payload)
 }
 
-/// Of a torn group the first batch is missing and the others are whole. Whoever comes next writes a batch with the number of the first
-/// one, so that the others would follow on it.
+/// The first batch of a torn group is lost and the others are intact. The next writer reuses the
+/// first batch's number, so the stale batches could appear to follow it.
 #[test]
-fn the_rest_of_a_torn_group_never_follows_on_what_is_written_later() {
-    // The second batch begins behind the first, or on the next page, where the next group begins too.
+fn remainder_of_torn_group_never_follows_later_writes() {
+    // The second batch starts either right after the first, or on the next page, where the next
+    // group also starts.
     for torn_bytes in [6, 4096 - 40 - 24] {
         let torn = [1, 2, 3].map(|n| vec![n; torn_bytes]);
         let (image, segment) = unsynced_group([&torn[0], &torn[1], &torn[2]]);
@@ -127,13 +130,13 @@ fn the_rest_of_a_torn_group_never_follows_on_what_is_written_later() {
         image.change(&segment, |bytes| bytes[at] ^= 1);
         for next_bytes in [6, 7, 100, 4096 - 40 - 24, 5000] {
             let disk = image.copy();
-            let log = disk.open_log(small()).unwrap();
+            let log = disk.open_log(small_options()).unwrap();
             assert!(log.recovery().damage.is_empty(), "{:?}", log.recovery());
             assert!(log.recovery().torn_bytes > 0);
             let a = log.find_stream("a").unwrap();
             append(&log, a, &[&vec![9; next_bytes]]);
-            // The process dies: nothing was written behind it.
-            let log = disk.copy().open_log(small()).unwrap();
+            // The process dies before writing anything after it.
+            let log = disk.copy().open_log(small_options()).unwrap();
             let found = read_all(&log, a, Seq::ZERO);
             assert_eq!(
                 payloads(&found),
@@ -144,35 +147,35 @@ fn the_rest_of_a_torn_group_never_follows_on_what_is_written_later() {
 }
 
 #[test]
-fn a_rewind_never_resurrects_not_even_from_a_recycled_file() {
-    let disk = Sim::new(9);
-    let log = disk.open_log(small()).unwrap();
+fn rewound_records_never_reappear_even_from_recycled_file() {
+    let disk = SimDisk::new(9);
+    let log = disk.open_log(small_options()).unwrap();
     let a = log.stream("a").unwrap();
-    // Two generations of the same numbers, in files that are used again and again.
+    // Each generation reuses the same sequence numbers, in repeatedly recycled files.
     for generation in 0..12_u8 {
         for n in 0..40_u8 {
             append(&log, a, &[&[generation, n].repeat(700)]);
         }
         let middle = disk.crash(u64::from(generation));
-        let check = middle.open_log(small()).unwrap();
+        let check = middle.open_log(small_options()).unwrap();
         let id = check.find_stream("a").unwrap();
         let first = check.bounds(id).unwrap().first;
         for record in read_all(&check, id, first) {
             assert_eq!(record.payload[0], generation, "{}", record.seq);
         }
-        run(&log, |batch| batch.rewind(a, Seq::ZERO)).unwrap();
+        commit_batch(&log, |batch| batch.rewind(a, Seq::ZERO)).unwrap();
         assert!(read_all(&log, a, Seq::ZERO).is_empty());
     }
     append(&log, a, &[b"only"]);
-    let log = disk.crash(99).open_log(small()).unwrap();
+    let log = disk.crash(99).open_log(small_options()).unwrap();
     let a = log.find_stream("a").unwrap();
     assert_eq!(payloads(&read_all(&log, a, Seq::ZERO)), [b"only"]);
-    // The recycled files were really used again.
+    // Check that files were actually recycled.
     assert!(disk.segments().len() < 12, "{}", disk.segments().len());
 }
 
 #[test]
-fn verifying_a_missing_directory_says_so() {
+fn verify_reports_missing_directory() {
     let error = verify("/nowhere/at/all").unwrap_err();
-    assert!(matches!(error, hermod_wal::OpenError::Missing { .. }));
+    assert!(matches!(error, hermod_wal::LogOpenError::Missing { .. }));
 }

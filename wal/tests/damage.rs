@@ -1,18 +1,21 @@
-//! I6: damage is found, named and never served.
+//! I6: corruption is detected, reported and never served.
 
-use crate::basics::{ALL, append, read_all, run, small};
-use hermod_wal::disk::Sim;
-use hermod_wal::{Batch, Damage, Log, Options, Part, ReadError, Seq, Visibility, inspect, verify};
+use crate::basics::{ALL, append, commit_batch, read_all, small_options};
+use hermod_wal::disk::SimDisk;
+use hermod_wal::{
+    Batch, DamagedSegmentPart, Log, LogDamage, LogOptions, LogReadError, ReadVisibility, Seq,
+    inspect, verify,
+};
 
-/// A log whose newest segment is small: two streams, a register, a trim.
-fn little() -> Sim {
-    let disk = Sim::new(1);
-    let log = disk.open_log(small()).unwrap();
+/// Builds a log whose newest segment is small, with two streams, a register and a trim.
+fn short_log() -> SimDisk {
+    let disk = SimDisk::new(1);
+    let log = disk.open_log(small_options()).unwrap();
     let a = log.stream("a").unwrap();
     let b = log.stream("b").unwrap();
     append(&log, a, &[b"a0", b"a1"]);
     append(&log, b, &[b"b0"]);
-    run(&log, |batch| {
+    commit_batch(&log, |batch| {
         batch.append(a, b"a2");
         batch.append(b, b"b1");
         batch.trim(b, Seq(1));
@@ -25,15 +28,16 @@ fn little() -> Sim {
     disk.copy()
 }
 
-/// Several segments of one stream, closed, newest last.
-fn long() -> (Sim, u64) {
-    let disk = Sim::new(2);
-    let log = disk.open_log(small()).unwrap();
+/// Builds a closed log with several segments. Returns the disk and the number of records per
+/// stream.
+fn multi_segment_log() -> (SimDisk, u64) {
+    let disk = SimDisk::new(2);
+    let log = disk.open_log(small_options()).unwrap();
     let a = log.stream("a").unwrap();
     let b = log.stream("b").unwrap();
-    // Batches that fill their pages: what leaves most of a segment empty is moved together.
+    // Use batches that fill their pages, because records in mostly empty segments get relocated.
     for start in (0..210).step_by(15) {
-        run(&log, |batch| {
+        commit_batch(&log, |batch| {
             for n in start..start + 15_u64 {
                 batch.append(a, &n.to_le_bytes().repeat(125));
                 batch.append(b, &n.to_le_bytes());
@@ -46,12 +50,12 @@ fn long() -> (Sim, u64) {
     (disk.copy(), 210)
 }
 
-fn expect(n: u64) -> Vec<u8> {
+fn expected_payload(n: u64) -> Vec<u8> {
     n.to_le_bytes().repeat(125)
 }
 
-/// Reads a stream to its end: what was served, and what was named as damaged.
-fn survey(log: &Log, name: &str) -> (Vec<u64>, Vec<(u64, u64, u64)>) {
+/// Reads a stream to its end and returns the records served and the ranges reported as damaged.
+fn scan_stream(log: &Log, name: &str) -> (Vec<u64>, Vec<(u64, u64, u64)>) {
     let id = log.find_stream(name).unwrap();
     let end = log.bounds(id).unwrap().durable;
     let mut reader = log.reader(id, Seq::ZERO);
@@ -66,7 +70,7 @@ fn survey(log: &Log, name: &str) -> (Vec<u64>, Vec<(u64, u64, u64)>) {
                     n
                 }));
             }
-            Err(ReadError::Damaged {
+            Err(LogReadError::Damaged {
                 from, to, segment, ..
             }) => {
                 damaged.push((from.0, to.0, segment));
@@ -79,33 +83,37 @@ fn survey(log: &Log, name: &str) -> (Vec<u64>, Vec<(u64, u64, u64)>) {
 }
 
 #[test]
-fn i6_a_damaged_record_in_an_old_segment_is_named_and_the_rest_is_served() {
-    let (disk, count) = long();
+fn i6_damaged_record_in_old_segment_is_reported_and_the_rest_is_served() {
+    let (disk, count) = multi_segment_log();
     let segments = disk.segments();
     assert!(segments.len() > 3);
     let victim = &segments[1];
     let content = disk.content(victim);
-    // The payload of some record of `a` in the middle of the segment.
+    // Corrupt the payload of a record of `a` in the middle of the segment.
     let n = (1..count)
-        .find(|n| content.windows(1000).any(|bytes| bytes == expect(*n)))
+        .find(|n| {
+            content
+                .windows(1000)
+                .any(|bytes| bytes == expected_payload(*n))
+        })
         .unwrap()
         + 9;
     let at = content
         .windows(1000)
-        .position(|bytes| bytes == expect(n))
+        .position(|bytes| bytes == expected_payload(n))
         .unwrap();
     disk.change(victim, |bytes| bytes[at + 500] ^= 0x10);
-    let log = disk.open_log(small()).unwrap();
+    let log = disk.open_log(small_options()).unwrap();
     assert!(
         log.recovery().damage.is_empty(),
         "an old segment is not read on opening"
     );
-    let (served, damaged) = survey(&log, "a");
+    let (served, damaged) = scan_stream(&log, "a");
     assert_eq!(damaged, [(n, n + 1, 2)]);
     assert_eq!(served.len() as u64, count - 1);
-    let (served, damaged) = survey(&log, "b");
+    let (served, damaged) = scan_stream(&log, "b");
     assert_eq!((served.len() as u64, damaged.len()), (count, 0));
-    survey(&log, "a");
+    scan_stream(&log, "a");
     assert_eq!(
         log.stats().damage,
         1,
@@ -114,17 +122,18 @@ fn i6_a_damaged_record_in_an_old_segment_is_named_and_the_rest_is_served() {
 }
 
 #[test]
-fn i6_a_damaged_segment_is_kept_when_nothing_needs_it_any_more() {
-    let (disk, count) = long();
+fn i6_damaged_segment_is_preserved_after_it_is_no_longer_needed() {
+    let (disk, count) = multi_segment_log();
     let victim = disk.segments()[1].clone();
     disk.change(&victim, |bytes| bytes[20_000] ^= 1);
-    let spoilt = disk.content(&victim);
-    let log = disk.open_log(small()).unwrap();
-    survey(&log, "a");
+    let corrupted = disk.content(&victim);
+    let log = disk.open_log(small_options()).unwrap();
+    scan_stream(&log, "a");
     log.close().unwrap();
     drop(log);
-    // The damage is not met again: what is kept is known from its second name.
-    let log = disk.open_log(small()).unwrap();
+    // The damage is not encountered again, so only the segment's `damaged-` hard link marks it for
+    // preservation.
+    let log = disk.open_log(small_options()).unwrap();
     let mut batch = Batch::new();
     for name in ["a", "b"] {
         batch.trim(log.find_stream(name).unwrap(), Seq(count));
@@ -132,24 +141,24 @@ fn i6_a_damaged_segment_is_kept_when_nothing_needs_it_any_more() {
     log.append(batch).unwrap().wait().unwrap();
     log.close().unwrap();
     drop(log);
-    let log = disk.open_log(small()).unwrap();
+    let log = disk.open_log(small_options()).unwrap();
     let a = log.find_stream("a").unwrap();
     while disk.segments().contains(&victim) {
         append(&log, a, &[&[7; 1000]]);
     }
     log.close().unwrap();
-    let kept = std::path::Path::new("/log/damaged-0000000000000002.wal");
-    assert_eq!(disk.content(kept), spoilt);
+    let quarantined = std::path::Path::new("/log/damaged-0000000000000002.wal");
+    assert_eq!(disk.content(quarantined), corrupted);
 }
 
 #[test]
-fn i6_a_destroyed_stretch_is_named_exactly_for_each_stream() {
-    let (disk, count) = long();
+fn i6_overwritten_range_is_reported_exactly_for_each_stream() {
+    let (disk, count) = multi_segment_log();
     let victim = disk.segments()[1].clone();
     disk.change(&victim, |bytes| bytes[20_000..32_000].fill(0xA5));
-    let log = disk.open_log(small()).unwrap();
+    let log = disk.open_log(small_options()).unwrap();
     for name in ["a", "b"] {
-        let (served, damaged) = survey(&log, name);
+        let (served, damaged) = scan_stream(&log, name);
         let lost: u64 = damaged.iter().map(|(from, to, _)| to - from).sum();
         assert!((8..16).contains(&lost), "{damaged:?}");
         assert_eq!(served.len() as u64 + lost, count);
@@ -158,17 +167,17 @@ fn i6_a_destroyed_stretch_is_named_exactly_for_each_stream() {
 }
 
 #[test]
-fn i6_a_segment_without_header_or_file_is_named_and_the_rest_is_served() {
+fn i6_missing_segment_or_header_is_reported_and_the_rest_is_served() {
     for missing in [false, true] {
-        let (disk, count) = long();
+        let (disk, count) = multi_segment_log();
         let victim = disk.segments()[1].clone();
         if missing {
             disk.delete(&victim);
         } else {
             disk.change(&victim, |bytes| bytes[..5000].fill(0));
         }
-        let log = disk.open_log(small()).unwrap();
-        let (served, damaged) = survey(&log, "a");
+        let log = disk.open_log(small_options()).unwrap();
+        let (served, damaged) = scan_stream(&log, "a");
         let lost: u64 = damaged.iter().map(|(from, to, _)| to - from).sum();
         assert!(lost > 10, "{damaged:?}");
         assert_eq!(damaged.len(), 1, "{damaged:?}");
@@ -177,12 +186,12 @@ fn i6_a_segment_without_header_or_file_is_named_and_the_rest_is_served() {
 }
 
 #[test]
-fn i6_damage_to_either_copy_of_a_header_is_named_and_costs_nothing() {
+fn i6_damage_to_either_header_copy_is_reported_and_loses_nothing() {
     for (offset, bytes) in [(8, 1), (20, 13), (0, 64), (4096 + 56, 4)] {
         let dir = tempfile::tempdir().unwrap();
-        let options = || Options {
+        let options = || LogOptions {
             dir: dir.path().to_owned(),
-            ..small()
+            ..small_options()
         };
         let log = Log::open(options()).unwrap();
         let a = log.stream("a").unwrap();
@@ -192,63 +201,63 @@ fn i6_damage_to_either_copy_of_a_header_is_named_and_costs_nothing() {
         log.close().unwrap();
         drop(log);
         let segments = inspect(dir.path()).unwrap().segments;
-        // An old segment and the newest.
+        // Check both an old segment and the newest one.
         for segment in [segments[1].number, segments.last().unwrap().number] {
             let path = dir.path().join(format!("segment-{segment:016x}.wal"));
-            let sound = std::fs::read(&path).unwrap();
-            let mut content = sound.clone();
+            let intact = std::fs::read(&path).unwrap();
+            let mut content = intact.clone();
             let extent = offset as usize..(offset + bytes) as usize;
             content[extent].iter_mut().for_each(|byte| *byte ^= 0x41);
             std::fs::write(&path, content).unwrap();
-            let named = [Damage {
+            let expected_damage = [LogDamage {
                 segment,
                 offset,
                 bytes,
-                part: Part::HeaderCopy,
+                part: DamagedSegmentPart::HeaderCopy,
                 lost: Vec::new(),
             }];
             let verified = verify(dir.path()).unwrap();
-            assert_eq!(verified.damage, named);
+            assert_eq!(verified.damage, expected_damage);
             assert!(!verified.healthy);
             assert_eq!(verified.inspection.streams[0].records, 200);
-            assert_eq!(inspect(dir.path()).unwrap().damage, named);
+            assert_eq!(inspect(dir.path()).unwrap().damage, expected_damage);
             let log = Log::open(options()).unwrap();
             assert!(log.recovery().clean && log.recovery().damage.is_empty());
-            assert_eq!(survey(&log, "a"), ((0..200).collect(), Vec::new()));
+            assert_eq!(scan_stream(&log, "a"), ((0..200).collect(), Vec::new()));
             log.close().unwrap();
-            std::fs::write(&path, sound).unwrap();
+            std::fs::write(&path, intact).unwrap();
         }
     }
 }
 
 #[test]
-fn i6_a_damaged_table_is_recovered_from_the_segment_before_and_reported() {
-    let (disk, count) = long();
+fn i6_damaged_table_is_recovered_from_previous_segment_and_reported() {
+    let (disk, count) = multi_segment_log();
     let newest = disk.segments().pop().unwrap();
     disk.change(&newest, |bytes| bytes[8192 + 30] ^= 4);
-    let log = disk.open_log(small()).unwrap();
+    let log = disk.open_log(small_options()).unwrap();
     assert!(
         log.recovery()
             .damage
             .iter()
-            .any(|damage| damage.part == Part::Table)
+            .any(|damage| damage.part == DamagedSegmentPart::Table)
     );
     for name in ["a", "b"] {
-        let (served, damaged) = survey(&log, name);
+        let (served, damaged) = scan_stream(&log, name);
         assert_eq!((served.len() as u64, damaged.len()), (count, 0));
     }
     append(&log, log.find_stream("a").unwrap(), &[&count.to_le_bytes()]);
     drop(log);
-    let log = disk.open_log(small()).unwrap();
-    assert_eq!(survey(&log, "a").0.len() as u64, count + 1);
+    let log = disk.open_log(small_options()).unwrap();
+    assert_eq!(scan_stream(&log, "a").0.len() as u64, count + 1);
 }
 
 #[test]
-fn a_damaged_table_in_the_oldest_segment_costs_nothing_and_nothing_is_said_to_be_lost() {
-    let (disk, count) = long();
-    let log = disk.open_log(small()).unwrap();
+fn damaged_table_in_oldest_segment_loses_nothing_and_reports_no_loss() {
+    let (disk, count) = multi_segment_log();
+    let log = disk.open_log(small_options()).unwrap();
     let segments = log.stats().segments;
-    run(&log, |batch| {
+    commit_batch(&log, |batch| {
         for name in ["a", "b"] {
             batch.trim(log.find_stream(name).unwrap(), Seq(100));
         }
@@ -264,21 +273,24 @@ fn a_damaged_table_in_the_oldest_segment_costs_nothing_and_nothing_is_said_to_be
     let [damage] = &found.damage[..] else {
         panic!("{:?}", found.damage)
     };
-    assert_eq!((damage.part, &damage.lost[..]), (Part::Table, &[][..]));
+    assert_eq!(
+        (damage.part, &damage.lost[..]),
+        (DamagedSegmentPart::Table, &[][..])
+    );
     for stream in found.inspection.streams {
         assert_eq!(stream.records, count - 100, "{}", stream.name);
     }
 }
 
 #[test]
-fn damage_before_the_last_group_is_not_taken_for_a_torn_tail() {
-    let disk = Sim::new(3);
-    let log = disk.open_log(small()).unwrap();
+fn damage_before_last_group_is_not_mistaken_for_torn_tail() {
+    let disk = SimDisk::new(3);
+    let log = disk.open_log(small_options()).unwrap();
     let a = log.stream("a").unwrap();
     for n in 0..10_u64 {
         append(&log, a, &[&n.to_le_bytes()]);
     }
-    // The process dies: no mark of a clean close.
+    // Simulate a crash, which leaves no clean-close marker.
     let disk = disk.copy();
     let segment = disk.segments().pop().unwrap();
     let content = disk.content(&segment);
@@ -287,26 +299,26 @@ fn damage_before_the_last_group_is_not_taken_for_a_torn_tail() {
         .filter(|at| &content[*at..at + 4] == b"HFRM")
         .collect();
     disk.change(&segment, |bytes| bytes[frames[5] + 40 + 24] ^= 1);
-    let log = disk.open_log(small()).unwrap();
+    let log = disk.open_log(small_options()).unwrap();
     assert!(!log.recovery().clean);
     assert_eq!(log.recovery().torn_bytes, 0);
     let [damage] = &log.recovery().damage[..] else {
         panic!("{:?}", log.recovery())
     };
-    assert_eq!(damage.part, Part::Frames);
+    assert_eq!(damage.part, DamagedSegmentPart::Frames);
     let [lost] = &damage.lost[..] else {
         panic!("{damage:?}")
     };
     assert_eq!((lost.name.as_str(), lost.to.0 - lost.from.0), ("a", 1));
-    let (served, damaged) = survey(&log, "a");
+    let (served, damaged) = scan_stream(&log, "a");
     assert_eq!(served.len(), 9);
     assert_eq!(damaged.len(), 1, "{damaged:?}");
     assert_eq!(damaged[0].0, lost.from.0);
 }
 
 #[test]
-fn a_clean_close_tells_damage_to_the_last_group_from_a_torn_tail() {
-    let disk = little();
+fn clean_close_distinguishes_damaged_last_group_from_torn_tail() {
+    let disk = short_log();
     let segment = disk.segments().pop().unwrap();
     let content = disk.content(&segment);
     let last = content
@@ -314,22 +326,24 @@ fn a_clean_close_tells_damage_to_the_last_group_from_a_torn_tail() {
         .rposition(|bytes| bytes == b"a3")
         .unwrap();
     disk.change(&segment, |bytes| bytes[last] ^= 1);
-    let log = disk.open_log(small()).unwrap();
+    let log = disk.open_log(small_options()).unwrap();
     assert_eq!(log.recovery().damage.len(), 1);
     let a = log.find_stream("a").unwrap();
-    // The number is not given again, and the record is named.
+    // The sequence number is not reused, and the record is reported as damaged.
     assert_eq!(log.bounds(a).unwrap().next, Seq(4));
     assert_eq!(
-        log.read(a, Seq::ZERO, ALL, Visibility::Durable)
+        log.read(a, Seq::ZERO, ALL, ReadVisibility::Durable)
             .unwrap()
             .len(),
         3
     );
-    let error = log.read(a, Seq(3), ALL, Visibility::Durable).unwrap_err();
+    let error = log
+        .read(a, Seq(3), ALL, ReadVisibility::Durable)
+        .unwrap_err();
     assert!(
         matches!(
             error,
-            ReadError::Damaged {
+            LogReadError::Damaged {
                 from: Seq(3),
                 to: Seq(4),
                 ..
@@ -341,17 +355,18 @@ fn a_clean_close_tells_damage_to_the_last_group_from_a_torn_tail() {
     assert_eq!(read_all(&log, a, Seq(4)).len(), 1);
 }
 
-/// Whichever file of a log with moved records is missing, all that is left is served, and the rest is named.
+/// Whichever segment is missing from a log with relocated records, the remaining records are served
+/// and the rest are reported.
 #[test]
-fn i6_a_missing_segment_among_moved_records_is_named_and_the_rest_is_served() {
-    let disk = Sim::new(1);
-    let log = disk.open_log(small()).unwrap();
+fn i6_missing_segment_with_relocated_records_is_reported_and_the_rest_is_served() {
+    let disk = SimDisk::new(1);
+    let log = disk.open_log(small_options()).unwrap();
     let [lags, a] = ["lags", "a"].map(|name| log.stream(name).unwrap());
     append(&log, lags, &[b"0", b"1"]);
     while log.stats().moved_bytes == 0 {
         append(&log, a, &[&[1; 3000]]);
         let next = log.bounds(a).unwrap().next;
-        run(&log, |batch| batch.trim(a, next)).unwrap();
+        commit_batch(&log, |batch| batch.trim(a, next)).unwrap();
     }
     let segments = log.stats().segments;
     while log.stats().segments < segments + 3 {
@@ -361,13 +376,13 @@ fn i6_a_missing_segment_among_moved_records_is_named_and_the_rest_is_served() {
     for missing in disk.segments() {
         let disk = disk.copy();
         disk.delete(&missing);
-        let log = disk.open_log(small()).unwrap();
+        let log = disk.open_log(small_options()).unwrap();
         for stream in log.streams() {
             let mut reader = log.reader(stream.id, stream.first);
             while reader.position() < stream.next {
                 match reader.read(ALL) {
                     Ok(records) => assert!(!records.is_empty()),
-                    Err(ReadError::Damaged { from, to, .. }) => {
+                    Err(LogReadError::Damaged { from, to, .. }) => {
                         assert!(from == reader.position() && to > from);
                         reader.seek(to);
                     }
@@ -379,12 +394,12 @@ fn i6_a_missing_segment_among_moved_records_is_named_and_the_rest_is_served() {
 }
 
 #[test]
-fn a_stream_whose_new_start_was_lost_begins_at_what_follows() {
-    let disk = Sim::new(1);
-    let log = disk.open_log(small()).unwrap();
+fn stream_with_lost_start_operation_begins_at_its_next_record() {
+    let disk = SimDisk::new(1);
+    let log = disk.open_log(small_options()).unwrap();
     let a = log.stream("a").unwrap();
-    run(&log, |batch| batch.start_at(a, Seq(100))).unwrap();
-    run(&log, |batch| batch.start_at(a, Seq(5))).unwrap();
+    commit_batch(&log, |batch| batch.start_at(a, Seq(100))).unwrap();
+    commit_batch(&log, |batch| batch.start_at(a, Seq(5))).unwrap();
     append(&log, a, &[b"5"]);
     log.close().unwrap();
     let disk = disk.copy();
@@ -394,7 +409,7 @@ fn a_stream_whose_new_start_was_lost_begins_at_what_follows() {
         bytes[at + 1] = 1;
     });
     assert_eq!(disk.verify("/log").unwrap().damage.len(), 1);
-    let log = disk.open_log(small()).unwrap();
+    let log = disk.open_log(small_options()).unwrap();
     assert_eq!(read_all(&log, a, Seq(5)).len(), 1);
     assert_eq!(log.bounds(a).unwrap().first, Seq(5));
 }

@@ -1,39 +1,44 @@
-//! I6: bits of a full segment of 64 KiB flipped, one at a time: one of each byte, or every bit where `HERMOD_WAL_STATES` is set.
+//! I6: flips bits in a full 64 KiB segment, one at a time: one bit per byte, or every bit if
+//! `HERMOD_WAL_STATES` is set.
 //!
-//! All of them are looked at by [`Sim::inspect`], which finds what the next opening would find: the records that are lost are named
-//! exactly, and the log counts on all others. Some of them, spread over the segment, are also opened and read to the end, and what is
-//! served is compared with what was written; that costs two threads each.
+//! Each flip is checked with [`SimDisk::inspect`], which sees what the next open would see: lost
+//! records are reported exactly, and the log still accounts for all others. For a sample of flips
+//! spread over the segment, the log is also opened and read to the end, and the records served are
+//! compared with those written. Each open costs two threads.
 
-mod place;
+mod layout;
 
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-use hermod_wal::disk::{Access, Disk, File, Sim};
+use hermod_wal::disk::{Disk, DiskFile, FileAccessMode, SimDisk};
 use hermod_wal::{
-    Batch, Compression, Damage, Inspection, Log, Options, Part, ReadError, Seq, StreamId,
+    Batch, BatchCompression, DamagedSegmentPart, Log, LogDamage, LogInspection, LogOptions,
+    LogReadError, Seq, StreamId,
 };
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
-use self::place::{Place, Records, joined, places};
-use crate::basics::{ALL, append, payloads, read_all, run, small};
+use self::layout::{RecordRanges, SegmentRegion, classify_bytes, merge_ranges};
+use crate::basics::{ALL, append, commit_batch, payloads, read_all, small_options};
 
 const SEGMENT_BYTES: usize = 64 << 10;
 const PAGE: usize = 4096;
 const DIR: &str = "/log";
-/// Of so many flipped bits one is opened; odd, so that each bit of a byte has its turn.
-const OPENED: usize = 101;
+/// The log is opened for one in this many flips. The value is odd, so that every bit position is
+/// covered.
+const OPEN_EVERY: usize = 101;
 
-/// Makes a log whose newest segment is full and was closed: records of several streams, some of them moved there, registers, trims, and
-/// a packed batch.
-fn fill(disk: &Sim) {
-    let log = disk.open_log(small()).unwrap();
+/// Builds a closed log whose newest segment is full. It contains records of several streams (some
+/// relocated), registers, trims and a compressed batch.
+fn fill(disk: &SimDisk) {
+    let log = disk.open_log(small_options()).unwrap();
     let [a, b, lags, bus] = ["a", "b", "lags", "bus"].map(|name| log.stream(name).unwrap());
-    // Far apart: a flipped bit does not make a record of one stream the next of another.
-    run(&log, |batch| {
+    // Start the streams far apart, so a bit flip cannot turn a record of one stream into the next
+    // record of another.
+    commit_batch(&log, |batch| {
         for (stream, first) in [(a, 1000), (b, 2000), (lags, 3000), (bus, 4000)] {
             batch.start_at(stream, Seq(first));
         }
@@ -42,44 +47,44 @@ fn fill(disk: &Sim) {
     append(&log, lags, &[b"first", b"second"]);
     while log.stats().moved_bytes == 0 {
         if log.stats().segments > 2 {
-            // They are moved now, by another thread.
+            // Wait for the background thread to relocate the records.
             thread::sleep(Duration::from_millis(1));
             continue;
         }
         append(&log, bus, &[&[7; 4000]]);
         let next = log.bounds(bus).unwrap().next;
-        run(&log, |batch| batch.trim(bus, next)).unwrap();
+        commit_batch(&log, |batch| batch.trim(bus, next)).unwrap();
     }
     drop(log);
-    let compression = Compression::Lz4;
+    let compression = BatchCompression::Lz4;
     let log = disk
-        .open_log(Options {
+        .open_log(LogOptions {
             compression,
-            ..small()
+            ..small_options()
         })
         .unwrap();
-    // A stream that has all of its records in this batch.
+    // A stream whose records are all in this batch.
     let new = log.stream("new").unwrap();
-    run(&log, |batch| {
+    commit_batch(&log, |batch| {
         for n in 0..9 {
             batch.append([a, new][n % 2], &[n as u8; 300]);
         }
     })
     .unwrap();
     drop(log);
-    let log = disk.open_log(small()).unwrap();
+    let log = disk.open_log(small_options()).unwrap();
     let newest = disk.segments().pop().unwrap();
-    let mut random = StdRng::seed_from_u64(1);
+    let mut rng = StdRng::seed_from_u64(1);
     loop {
-        let places = places(&disk.content(&newest));
-        let used = places
+        let regions = classify_bytes(&disk.content(&newest));
+        let used = regions
             .iter()
-            .rposition(|place| *place != Place::Nothing)
+            .rposition(|region| *region != SegmentRegion::Unused)
             .unwrap();
-        // The last page is kept for the mark of the close.
+        // Reserve the last page for the close marker.
         match (SEGMENT_BYTES - used) / PAGE {
             0 | 1 => break,
-            pages => append_group(disk, &log, pages.saturating_sub(3), &mut random),
+            pages => append_group(disk, &log, pages.saturating_sub(3), &mut rng),
         }
     }
     while log.stats().segments > 2 {
@@ -88,15 +93,16 @@ fn fill(disk: &Sim) {
     log.close().unwrap();
 }
 
-/// Appends a batch, and while that is being synced so many more, which are then written together.
-fn append_group(disk: &Sim, log: &Log, more: usize, random: &mut StdRng) {
+/// Appends one batch and, while it is being synced, `more` further batches, which are then written
+/// as one group.
+fn append_group(disk: &SimDisk, log: &Log, more: usize, rng: &mut StdRng) {
     let [a, b] = ["a", "b"].map(|name| log.stream(name).unwrap());
     disk.hold_syncs(true);
     let mut tickets = Vec::new();
     for _ in 0..=more {
         let mut batch = Batch::new();
         for n in 0..9 {
-            let payload: Vec<u8> = (0..n * 397 % 900).map(|_| random.random()).collect();
+            let payload: Vec<u8> = (0..n * 397 % 900).map(|_| rng.random()).collect();
             batch.append(if n % 3 == 1 { b } else { a }, &payload);
         }
         let next = log.bounds(b).unwrap().next;
@@ -111,38 +117,38 @@ fn append_group(disk: &Sim, log: &Log, more: usize, random: &mut StdRng) {
     }
 }
 
-/// A log, and what is known about it.
-struct Written {
-    disk: Sim,
+/// A log together with its known layout and contents.
+struct ReferenceLog {
+    disk: SimDisk,
     /// The segment whose bits are flipped.
     victim: PathBuf,
-    places: Vec<Place>,
-    streams: Vec<Stream>,
+    regions: Vec<SegmentRegion>,
+    streams: Vec<StreamContents>,
 }
 
-/// What a stream holds: its first record, and all payloads.
-struct Stream {
+/// A stream's contents: its first sequence number and all payloads.
+struct StreamContents {
     id: StreamId,
     first: Seq,
     payloads: Vec<Vec<u8>>,
 }
 
-fn number(stream: StreamId) -> u32 {
+fn stream_number(stream: StreamId) -> u32 {
     stream.to_string().parse().unwrap()
 }
 
-impl Written {
+impl ReferenceLog {
     fn new() -> Self {
-        let disk = Sim::new(1);
+        let disk = SimDisk::new(1);
         fill(&disk);
         let victim = disk.segments().pop().unwrap();
-        let places = places(&disk.content(&victim));
-        assert_eq!(places.len(), SEGMENT_BYTES);
-        assert!(places[SEGMENT_BYTES - PAGE..].contains(&Place::Mark));
-        let log = disk.copy().open_log(small()).unwrap();
+        let regions = classify_bytes(&disk.content(&victim));
+        assert_eq!(regions.len(), SEGMENT_BYTES);
+        assert!(regions[SEGMENT_BYTES - PAGE..].contains(&SegmentRegion::CloseMarker));
+        let log = disk.copy().open_log(small_options()).unwrap();
         let streams = log.streams().into_iter().map(|stream| {
             let records = read_all(&log, stream.id, stream.first);
-            Stream {
+            StreamContents {
                 id: stream.id,
                 first: stream.first,
                 payloads: payloads(&records)
@@ -155,25 +161,26 @@ impl Written {
         Self {
             disk,
             victim,
-            places,
+            regions,
             streams,
         }
     }
 
-    /// What is lost with a byte.
-    fn lost(&self, at: usize) -> Records {
-        match &self.places[at] {
-            Place::Frame(records) | Place::Moved(records) => records.clone(),
-            _ => Records::new(),
+    /// Returns the records that are lost if the byte at `at` is corrupted.
+    fn records_lost_at(&self, at: usize) -> RecordRanges {
+        match &self.regions[at] {
+            SegmentRegion::Frame(records) | SegmentRegion::Moved(records) => records.clone(),
+            _ => RecordRanges::new(),
         }
     }
 
-    /// Opens the log with a flipped bit: all that is not lost is served as it was written, and the rest is named.
+    /// Opens the log with one bit flipped, and asserts that lost records are reported and all
+    /// others are served as written.
     fn open(&self, at: usize, bit: usize) {
         let disk = self.disk.copy();
         disk.change(&self.victim, |bytes| bytes[at] ^= 1 << bit);
-        let log = disk.open_log(small()).unwrap();
-        let mut lost = Records::new();
+        let log = disk.open_log(small_options()).unwrap();
+        let mut lost = RecordRanges::new();
         for stream in &self.streams {
             let end = Seq(stream.first.0 + stream.payloads.len() as u64);
             let mut reader = log.reader(stream.id, stream.first);
@@ -182,13 +189,13 @@ impl Written {
                     Ok(records) => {
                         assert!(!records.is_empty(), "byte {at} bit {bit}");
                         for record in records {
-                            let written =
+                            let expected =
                                 &stream.payloads[(record.seq.0 - stream.first.0) as usize];
-                            assert!(record.payload == written, "byte {at} bit {bit}");
+                            assert!(record.payload == expected, "byte {at} bit {bit}");
                         }
                     }
-                    Err(ReadError::Damaged { from, to, .. }) => {
-                        lost.push((number(stream.id), from.0, to.0));
+                    Err(LogReadError::Damaged { from, to, .. }) => {
+                        lost.push((stream_number(stream.id), from.0, to.0));
                         reader.seek(to);
                     }
                     Err(error) => panic!("byte {at} bit {bit}: {error}"),
@@ -197,42 +204,45 @@ impl Written {
         }
         append(&log, self.streams[0].id, &[b"it goes on"]);
         assert_eq!(
-            joined(lost.into_iter()),
-            self.held(self.lost(at)),
+            merge_ranges(lost.into_iter()),
+            self.untrimmed(self.records_lost_at(at)),
             "byte {at} bit {bit}"
         );
     }
 
-    /// Those of the records that were not trimmed.
-    fn held(&self, records: Records) -> Records {
-        let held = records.into_iter().filter_map(|(id, from, to)| {
-            let stream = self.streams.iter().find(|stream| number(stream.id) == id)?;
+    /// Returns the subset of `records` that has not been trimmed.
+    fn untrimmed(&self, records: RecordRanges) -> RecordRanges {
+        let untrimmed = records.into_iter().filter_map(|(id, from, to)| {
+            let stream = self
+                .streams
+                .iter()
+                .find(|stream| stream_number(stream.id) == id)?;
             let from = from.max(stream.first.0);
             (from < to).then_some((id, from, to))
         });
-        held.collect()
+        untrimmed.collect()
     }
 }
 
-/// A copy of the log, in which single bits are flipped and flipped back.
-struct Copy<'a> {
-    written: &'a Written,
-    disk: Sim,
-    file: Arc<dyn File>,
-    sound: Inspection,
+/// A copy of the log in which single bits are flipped and then restored.
+struct ScratchLog<'a> {
+    reference: &'a ReferenceLog,
+    disk: SimDisk,
+    file: Arc<dyn DiskFile>,
+    baseline: LogInspection,
 }
 
-impl<'a> Copy<'a> {
-    fn new(written: &'a Written) -> Self {
-        let disk = written.disk.copy();
-        let file = disk.open(&written.victim, Access::Write).unwrap();
-        let sound = disk.inspect(DIR).unwrap();
-        assert!(sound.clean && sound.damage.is_empty());
+impl<'a> ScratchLog<'a> {
+    fn new(reference: &'a ReferenceLog) -> Self {
+        let disk = reference.disk.copy();
+        let file = disk.open(&reference.victim, FileAccessMode::Write).unwrap();
+        let baseline = disk.inspect(DIR).unwrap();
+        assert!(baseline.clean && baseline.damage.is_empty());
         Self {
-            written,
+            reference,
             disk,
             file,
-            sound,
+            baseline,
         }
     }
 
@@ -243,71 +253,92 @@ impl<'a> Copy<'a> {
         self.file.write_at(&byte, at as u64).unwrap();
     }
 
-    /// Compares what is found with what was hit.
+    /// Asserts that the reported damage matches the region that was corrupted.
     fn check(&self, at: usize, bit: usize) {
         let found = self.disk.inspect(DIR).unwrap();
-        let place = &self.written.places[at];
-        let part = match place {
-            Place::Nothing | Place::Mark => None,
-            Place::HeaderCopy => Some(Part::HeaderCopy),
-            Place::Table => Some(Part::Table),
-            Place::Frame(_) | Place::Moved(_) | Place::Change => Some(Part::Frames),
+        let region = &self.reference.regions[at];
+        let part = match region {
+            SegmentRegion::Unused | SegmentRegion::CloseMarker => None,
+            SegmentRegion::HeaderCopy => Some(DamagedSegmentPart::HeaderCopy),
+            SegmentRegion::Table => Some(DamagedSegmentPart::Table),
+            SegmentRegion::Frame(_) | SegmentRegion::Moved(_) | SegmentRegion::ControlOperation => {
+                Some(DamagedSegmentPart::Frames)
+            }
         };
-        let what = || format!("byte {at} bit {bit}, {place:?}: {:?}", found.damage);
-        self.assert_named(&found.damage, part, &what);
-        let lost = lost(&found.damage);
-        if let Place::Moved(records) = place {
-            assert!(lost.is_empty(), "{}", what());
+        let context = || format!("byte {at} bit {bit}, {region:?}: {:?}", found.damage);
+        self.assert_reported(&found.damage, part, &context);
+        let lost = lost_records(&found.damage);
+        if let SegmentRegion::Moved(records) = region {
+            assert!(lost.is_empty(), "{}", context());
             let verified = self.disk.verify(DIR).unwrap();
-            let what = || format!("byte {at} bit {bit}, {place:?}: {:?}", verified.damage);
-            self.assert_named(&verified.damage, part, &what);
-            assert_eq!(self::lost(&verified.damage), *records, "{}", what());
+            let context = || format!("byte {at} bit {bit}, {region:?}: {:?}", verified.damage);
+            self.assert_reported(&verified.damage, part, &context);
+            assert_eq!(
+                self::lost_records(&verified.damage),
+                *records,
+                "{}",
+                context()
+            );
         } else {
-            assert_eq!(lost, self.written.lost(at), "{}", what());
+            assert_eq!(lost, self.reference.records_lost_at(at), "{}", context());
         }
-        assert_eq!(found.clean, *place != Place::Mark, "{}", what());
-        if *place != Place::Change {
-            assert_eq!(found.streams, self.sound.streams, "{}", what());
-            assert_eq!(found.registers, self.sound.registers, "{}", what());
+        assert_eq!(
+            found.clean,
+            *region != SegmentRegion::CloseMarker,
+            "{}",
+            context()
+        );
+        if *region != SegmentRegion::ControlOperation {
+            assert_eq!(found.streams, self.baseline.streams, "{}", context());
+            assert_eq!(found.registers, self.baseline.registers, "{}", context());
         }
     }
 
-    fn assert_named(&self, damage: &[Damage], part: Option<Part>, what: &dyn Fn() -> String) {
-        let segment = self.sound.segments.last().map(|segment| segment.number);
-        let named = damage
+    fn assert_reported(
+        &self,
+        damage: &[LogDamage],
+        part: Option<DamagedSegmentPart>,
+        context: &dyn Fn() -> String,
+    ) {
+        let segment = self.baseline.segments.last().map(|segment| segment.number);
+        let reported = damage
             .iter()
             .map(|damage| (Some(damage.segment), damage.part));
-        assert!(named.eq(part.map(|part| (segment, part))), "{}", what());
+        assert!(
+            reported.eq(part.map(|part| (segment, part))),
+            "{}",
+            context()
+        );
     }
 }
 
-fn lost(damage: &[Damage]) -> Records {
+fn lost_records(damage: &[LogDamage]) -> RecordRanges {
     let lost = damage.iter().flat_map(|damage| &damage.lost);
-    joined(lost.map(|lost| (number(lost.stream), lost.from.0, lost.to.0)))
+    merge_ranges(lost.map(|lost| (stream_number(lost.stream), lost.from.0, lost.to.0)))
 }
 
 #[test]
-fn i6_a_flipped_bit_in_each_byte_of_a_full_segment_costs_what_it_hits_and_no_more() {
-    // Another one in the next byte, and in the same byte of the next page.
-    let is_turn = |at: usize, bit: usize| (at + at / PAGE) % 8 == bit;
+fn i6_bit_flip_anywhere_in_full_segment_loses_only_the_affected_records() {
+    // Pick a different bit in the next byte, and in the same byte of the next page.
+    let is_sampled = |at: usize, bit: usize| (at + at / PAGE) % 8 == bit;
     let is_long = std::env::var_os("HERMOD_WAL_STATES").is_some();
-    let written = Written::new();
+    let reference = ReferenceLog::new();
     let threads = thread::available_parallelism().map_or(1, usize::from);
     thread::scope(|scope| {
         for first in 0..threads {
-            let written = &written;
+            let reference = &reference;
             scope.spawn(move || {
-                let copy = Copy::new(written);
+                let copy = ScratchLog::new(reference);
                 for n in (first..SEGMENT_BYTES * 8).step_by(threads) {
                     let (at, bit) = (n / 8, n % 8);
-                    if !is_long && !is_turn(at, bit) {
+                    if !is_long && !is_sampled(at, bit) {
                         continue;
                     }
                     copy.flip(at, bit);
                     copy.check(at, bit);
                     copy.flip(at, bit);
-                    if n % OPENED == 0 {
-                        written.open(at, bit);
+                    if n % OPEN_EVERY == 0 {
+                        reference.open(at, bit);
                     }
                 }
             });

@@ -1,39 +1,41 @@
-//! The bytes on disk: golden files, and files of a newer program.
+//! The on-disk format: golden files, and files written by a newer version.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use hermod_wal::disk::Sim;
-use hermod_wal::{Log, OpenError, Options, Seq, SyncPolicy};
+use hermod_wal::disk::SimDisk;
+use hermod_wal::{Log, LogOpenError, LogOptions, Seq, SyncPolicy};
 
-use crate::basics::{append, payloads, read_all, run, small};
+use crate::basics::{append, commit_batch, payloads, read_all, small_options};
 
 const GOLDEN_V1: &[u8] = include_bytes!("../testdata/segment-v1.bin");
 const GOLDEN: &[u8] = include_bytes!("../testdata/segment-v2.bin");
 
-/// What the golden file was made of, on a disk whose salts are always the same.
+/// Rebuilds the contents of the golden file on a disk with deterministic salts.
 fn golden_log() -> Vec<u8> {
-    let mut made = (0..1000).map(|_| try_golden_log());
-    made.find_map(|made| made)
+    let mut attempts = (0..1000).map(|_| try_golden_log());
+    attempts
+        .find_map(|attempts| attempts)
         .expect("the writer is awake once")
 }
 
-/// Returns nothing where the writer slept when a stream was declared: nobody wakes it for that alone.
+/// Returns `None` if the writer was asleep when a stream was declared, because a declaration alone
+/// does not wake it.
 fn try_golden_log() -> Option<Vec<u8>> {
-    let disk = Sim::new(0x5EED);
-    // Without syncs there are no marks, whose time of writing is nobody's business here.
+    let disk = SimDisk::new(0x5EED);
+    // Without syncs there are no markers, whose timing would make the output nondeterministic.
     let log = disk
-        .open_log(Options {
+        .open_log(LogOptions {
             sync: SyncPolicy::Os,
-            ..small()
+            ..small_options()
         })
         .unwrap();
-    // A declaration may go with the batch behind it or alone: here it is always alone.
+    // A declaration may be written alone or with the next batch. Force it to be written alone.
     let declare = |name| {
         let before = log.stats().batches;
-        let (stream, began) = (log.stream(name).unwrap(), Instant::now());
+        let (stream, started) = (log.stream(name).unwrap(), Instant::now());
         while log.stats().batches == before {
-            if began.elapsed() > Duration::from_millis(100) {
+            if started.elapsed() > Duration::from_millis(100) {
                 return None;
             }
             std::thread::yield_now();
@@ -43,7 +45,7 @@ fn try_golden_log() -> Option<Vec<u8>> {
     let orders = declare("orders")?;
     append(&log, orders, &[b"one", b"", b"three"]);
     let other = declare("other")?;
-    run(&log, |batch| {
+    commit_batch(&log, |batch| {
         batch.append(other, b"x");
         batch.trim(orders, Seq(1));
         batch.set("source/position", b"\x00\x01");
@@ -53,13 +55,13 @@ fn try_golden_log() -> Option<Vec<u8>> {
         batch.append(orders, b"three again");
     })
     .unwrap();
-    run(&log, |batch| {
+    commit_batch(&log, |batch| {
         batch.remove(other);
         batch.reserved();
     })
     .unwrap();
     let third = declare("third")?;
-    run(&log, |batch| batch.start_at(third, Seq(100))).unwrap();
+    commit_batch(&log, |batch| batch.start_at(third, Seq(100))).unwrap();
     log.close().unwrap();
     let segment = disk.segments().pop().unwrap();
     let mut bytes = disk.content(&segment);
@@ -69,7 +71,7 @@ fn try_golden_log() -> Option<Vec<u8>> {
 }
 
 #[test]
-fn a_log_of_version_2_is_written_as_it_always_was() {
+fn version_2_output_matches_golden_file() {
     let bytes = golden_log();
     if let Ok(path) = std::env::var("HERMOD_WAL_WRITE_GOLDEN") {
         std::fs::write(path, &bytes).unwrap();
@@ -78,22 +80,22 @@ fn a_log_of_version_2_is_written_as_it_always_was() {
 }
 
 #[test]
-fn a_log_of_every_version_is_read() {
+fn reads_every_format_version() {
     for golden in [GOLDEN_V1, GOLDEN] {
-        assert_read(golden);
+        assert_golden_readable(golden);
     }
 }
 
-fn assert_read(golden: &[u8]) {
-    let disk = Sim::new(1);
-    let log = disk.open_log(small()).unwrap();
+fn assert_golden_readable(golden: &[u8]) {
+    let disk = SimDisk::new(1);
+    let log = disk.open_log(small_options()).unwrap();
     drop(log);
     let segment = disk.segments().pop().unwrap();
     disk.change(&segment, |bytes| {
         bytes.fill(0);
         bytes[..golden.len()].copy_from_slice(golden);
     });
-    let log = disk.open_log(small()).unwrap();
+    let log = disk.open_log(small_options()).unwrap();
     assert!(log.recovery().damage.is_empty());
     let orders = log.find_stream("orders").unwrap();
     let records = read_all(&log, orders, Seq(1));
@@ -106,9 +108,9 @@ fn assert_read(golden: &[u8]) {
 }
 
 #[test]
-fn a_newer_format_is_refused_and_named() {
-    let disk = Sim::new(2);
-    let log = disk.open_log(small()).unwrap();
+fn rejects_newer_format_with_descriptive_error() {
+    let disk = SimDisk::new(2);
+    let log = disk.open_log(small_options()).unwrap();
     append(&log, log.stream("a").unwrap(), &[b"x"]);
     drop(log);
     let segment = disk.segments().pop().unwrap();
@@ -117,8 +119,8 @@ fn a_newer_format_is_refused_and_named() {
         bytes[4096 + 8] = 3;
     });
     let before = disk.content(&segment);
-    let error = Log::open_on(small(), Arc::new(disk.clone())).unwrap_err();
-    let OpenError::NewerFormat {
+    let error = Log::open_on(small_options(), Arc::new(disk.clone())).unwrap_err();
+    let LogOpenError::NewerFormat {
         dir,
         found,
         supported,
@@ -129,9 +131,9 @@ fn a_newer_format_is_refused_and_named() {
     assert_eq!((dir.to_str(), *found, *supported), (Some("/log"), 3, 2));
     assert!(error.to_string().contains("/log"), "{error}");
     assert_eq!(disk.content(&segment), before);
-    // The lock was let go.
+    // The lock was released.
     assert!(matches!(
-        disk.open_log(small()).unwrap_err(),
-        OpenError::NewerFormat { .. }
+        disk.open_log(small_options()).unwrap_err(),
+        LogOpenError::NewerFormat { .. }
     ));
 }

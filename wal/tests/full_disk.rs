@@ -1,6 +1,7 @@
-//! I8 on real file systems, mounted from a file, which somebody else fills to the brim while the log is being written.
+//! I8 on real loop-mounted file systems, which are filled completely while the log is being
+//! written.
 //!
-//! Needs root, loop devices and `mkfs`; elsewhere the tests say that they are skipped.
+//! Requires root, loop devices and `mkfs`. Otherwise the tests report that they were skipped.
 
 use std::fs::{self, File};
 use std::io::Write;
@@ -10,24 +11,25 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
 use std::time::Duration;
 
-use hermod_wal::{AppendError, Log, Options, Seq, State, inspect, verify};
+use hermod_wal::{AppendError, Log, LogOptions, LogWriteState, Seq, inspect, verify};
 use rustix::fs::{FallocateFlags, fallocate};
 use tempfile::TempDir;
 
-use crate::basics::{read_all, run, skipped};
+use crate::basics::{commit_batch, read_all, report_skipped};
 
-const WAIT: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A file system in a file, unmounted when the test ends.
-struct Mounted {
-    at: PathBuf,
-    /// Removed after it is unmounted.
+/// A file system backed by an image file, unmounted when the test ends.
+struct LoopMount {
+    mount_point: PathBuf,
+    /// Removed after the file system is unmounted.
     _dir: TempDir,
 }
 
-impl Mounted {
-    /// Says why there is none if this user or machine cannot have one.
-    fn new(kind: &str, bytes: u64) -> Option<Self> {
+impl LoopMount {
+    /// Creates and mounts a file system. If this user or machine cannot, reports why and returns
+    /// `None`.
+    fn new(fs_type: &str, bytes: u64) -> Option<Self> {
         let dir = tempfile::tempdir().unwrap();
         let (image, at) = (dir.path().join("image"), dir.path().join("mounted"));
         File::create(&image).unwrap().set_len(bytes).unwrap();
@@ -39,31 +41,37 @@ impl Mounted {
                 .args(options)
                 .args(paths)
                 .output();
-            let why = match output {
+            let reason = match output {
                 Ok(output) if output.status.success() => return true,
                 Ok(output) => String::from_utf8_lossy(&output.stderr).trim().to_owned(),
                 Err(error) => error.to_string(),
             };
-            skipped(&format!("a full {kind}: `{name}` fails: {why}"));
+            report_skipped(&format!("a full {fs_type}: `{name}` fails: {reason}"));
             false
         };
-        let made = tool(&format!("mkfs.{kind}"), &["-q"], &[&image])
+        let is_mounted = tool(&format!("mkfs.{fs_type}"), &["-q"], &[&image])
             && tool("mount", &["-o", "loop"], &[&image, &at]);
-        made.then_some(Self { at, _dir: dir })
+        is_mounted.then_some(Self {
+            mount_point: at,
+            _dir: dir,
+        })
     }
 }
 
-impl Drop for Mounted {
+impl Drop for LoopMount {
     fn drop(&mut self) {
-        // Lazily: a log that a failed test left open does not keep it.
-        let unmounted = Command::new("umount").arg("-l").arg(&self.at).status();
+        // Unmount lazily, so that a log left open by a failed test does not block it.
+        let unmounted = Command::new("umount")
+            .arg("-l")
+            .arg(&self.mount_point)
+            .status();
         if !unmounted.is_ok_and(|status| status.success()) {
-            eprintln!("cannot unmount {}", self.at.display());
+            eprintln!("cannot unmount {}", self.mount_point.display());
         }
     }
 }
 
-/// Takes all the room that there is, to the last block.
+/// Uses up all free space, down to the last block.
 fn fill(path: &Path) {
     let mut file = File::create(path).unwrap();
     let (mut end, mut step) = (0, 64 << 20);
@@ -73,7 +81,7 @@ fn fill(path: &Path) {
             Err(_) => step /= 2,
         }
     }
-    // What was set aside for later is taken too.
+    // Also consume the space that the file system had reserved for later.
     file.sync_all().unwrap();
     std::io::Seek::seek(&mut file, std::io::SeekFrom::End(0)).unwrap();
     while file.write_all(&[1; 4096]).is_ok() {}
@@ -83,13 +91,14 @@ fn record(n: u64) -> Vec<u8> {
     n.to_le_bytes().repeat(1 + (n % 3000) as usize)
 }
 
-/// Appends numbered records until told to stop, and waits while the disk is full. `confirmed` tells how many are durable.
-fn write(log: &Log, confirmed: &AtomicU64, stop: &AtomicBool) {
+/// Appends numbered records until `stop` is set, waiting while the disk is full. Stores the number
+/// of durable records in the given counter.
+fn write(log: &Log, acknowledged: &AtomicU64, stop: &AtomicBool) {
     let stream = log.stream("records").unwrap();
     while !stop.load(Ordering::Relaxed) {
-        let n = confirmed.load(Ordering::Relaxed);
-        match run(log, |batch| batch.append(stream, &record(n))) {
-            Ok(_) => confirmed.store(n + 1, Ordering::Relaxed),
+        let n = acknowledged.load(Ordering::Relaxed);
+        match commit_batch(log, |batch| batch.append(stream, &record(n))) {
+            Ok(_) => acknowledged.store(n + 1, Ordering::Relaxed),
             Err(AppendError::Full) => {
                 log.room().wait_timeout(Duration::from_millis(100));
             }
@@ -98,67 +107,70 @@ fn write(log: &Log, confirmed: &AtomicU64, stop: &AtomicBool) {
     }
 }
 
-fn until(what: &str, mut condition: impl FnMut() -> bool) {
-    let deadline = std::time::Instant::now() + WAIT;
+fn wait_until(description: &str, mut condition: impl FnMut() -> bool) {
+    let deadline = std::time::Instant::now() + TIMEOUT;
     while !condition() {
         assert!(
             std::time::Instant::now() < deadline,
-            "waited in vain until {what}"
+            "waited in vain until {description}"
         );
         thread::sleep(Duration::from_millis(5));
     }
 }
 
 fn is_full(log: &Log) -> bool {
-    matches!(log.state(), State::Full { .. })
+    matches!(log.state(), LogWriteState::Full { .. })
 }
 
-fn assert_holds(log: &Log, confirmed: u64) {
+fn assert_contents(log: &Log, acknowledged: u64) {
     assert!(log.recovery().damage.is_empty(), "{:?}", log.recovery());
     let stream = log.find_stream("records").unwrap();
-    assert_eq!(log.bounds(stream).unwrap().durable, Seq(confirmed));
+    assert_eq!(log.bounds(stream).unwrap().durable, Seq(acknowledged));
     let found = read_all(log, stream, Seq::ZERO);
-    assert_eq!(found.len() as u64, confirmed);
+    assert_eq!(found.len() as u64, acknowledged);
     for found in found {
         assert!(found.payload == record(found.seq.0), "{}", found.seq);
     }
 }
 
-/// Ends the writer also when the test fails.
-struct Stop<'a>(&'a AtomicBool);
+/// Stops the writer on drop, even if the test fails.
+struct StopOnDrop<'a>(&'a AtomicBool);
 
-impl Drop for Stop<'_> {
+impl Drop for StopOnDrop<'_> {
     fn drop(&mut self) {
         self.0.store(true, Ordering::Relaxed);
     }
 }
 
-/// Does something while records are written.
-fn while_writing(log: &Log, confirmed: &AtomicU64, act: impl FnOnce()) {
+/// Runs an action while records are being written.
+fn while_writing(log: &Log, acknowledged: &AtomicU64, action: impl FnOnce()) {
     let stop = AtomicBool::new(false);
     thread::scope(|scope| {
-        scope.spawn(|| write(log, confirmed, &stop));
-        let _stop = Stop(&stop);
-        act();
+        scope.spawn(|| write(log, acknowledged, &stop));
+        let _stop = StopOnDrop(&stop);
+        action();
     });
 }
 
-fn fills_and_goes_on(kind: &str, bytes: u64) {
-    let Some(disk) = Mounted::new(kind, bytes) else {
+fn assert_recovers_from_full_disk(fs_type: &str, bytes: u64) {
+    let Some(disk) = LoopMount::new(fs_type, bytes) else {
         return;
     };
-    let (dir, ballast) = (disk.at.join("log"), disk.at.join("ballast"));
+    let (dir, ballast) = (
+        disk.mount_point.join("log"),
+        disk.mount_point.join("ballast"),
+    );
     let written = AtomicU64::new(0);
-    let confirmed = || written.load(Ordering::Relaxed);
-    let log = Log::open(Options::new(&dir)).unwrap();
+    let acknowledged = || written.load(Ordering::Relaxed);
+    let log = Log::open(LogOptions::new(&dir)).unwrap();
     while_writing(&log, &written, || {
-        // Two files are the reserve, one is for the next segment.
-        until("there is a reserve", || inspect(&dir).unwrap().spares > 2);
+        // Two spare files form the reserve, and one is for the next segment.
+        wait_until("there is a reserve", || inspect(&dir).unwrap().spares > 2);
         fill(&ballast);
-        until("the log is full", || is_full(&log));
+        wait_until("the log is full", || is_full(&log));
     });
-    // What has room of its own still goes through.
-    run(&log, |batch| {
+    // Reserved batches still succeed.
+    commit_batch(&log, |batch| {
         batch.set("cursor", b"7");
         batch.reserved();
     })
@@ -166,30 +178,30 @@ fn fills_and_goes_on(kind: &str, bytes: u64) {
     log.close().unwrap();
     drop(log);
 
-    // Opened again on the full disk.
-    let log = Log::open(Options::new(&dir)).unwrap();
-    assert_holds(&log, confirmed());
+    // Reopen the log on the full disk.
+    let log = Log::open(LogOptions::new(&dir)).unwrap();
+    assert_contents(&log, acknowledged());
     assert_eq!(log.register("cursor").unwrap(), "7");
     while_writing(&log, &written, || {
-        until("the log is full again", || is_full(&log));
-        let before = confirmed();
+        wait_until("the log is full again", || is_full(&log));
+        let before = acknowledged();
         fs::remove_file(&ballast).unwrap();
-        until("it goes on by itself", || confirmed() > before + 50);
+        wait_until("it goes on by itself", || acknowledged() > before + 50);
     });
-    assert_eq!(log.state(), State::Open);
+    assert_eq!(log.state(), LogWriteState::Open);
     log.close().unwrap();
     drop(log);
-    assert_holds(&Log::open(Options::new(&dir)).unwrap(), confirmed());
+    assert_contents(&Log::open(LogOptions::new(&dir)).unwrap(), acknowledged());
     assert!(verify(&dir).unwrap().healthy);
 }
 
 #[test]
-fn i8_a_full_ext4_holds_writers_back_and_loses_nothing() {
-    fills_and_goes_on("ext4", 32 << 20);
+fn i8_full_ext4_applies_backpressure_and_loses_nothing() {
+    assert_recovers_from_full_disk("ext4", 32 << 20);
 }
 
 #[test]
-fn i8_a_full_xfs_holds_writers_back_and_loses_nothing() {
-    // The smallest that mkfs.xfs makes.
-    fills_and_goes_on("xfs", 300 << 20);
+fn i8_full_xfs_applies_backpressure_and_loses_nothing() {
+    // The smallest size that `mkfs.xfs` supports.
+    assert_recovers_from_full_disk("xfs", 300 << 20);
 }

@@ -1,4 +1,4 @@
-//! SIGKILL of a writing process at random instants, again and again, on one directory.
+//! Repeatedly kills a writing process with SIGKILL at random times, reusing one directory.
 
 use std::io::{BufRead, BufReader};
 use std::os::unix::process::ExitStatusExt;
@@ -7,23 +7,23 @@ use std::process::{Command, Stdio};
 use std::thread;
 use std::time::Duration;
 
-use hermod_wal::{Backend, Batch, Log, Options, Seq};
+use hermod_wal::{Batch, Log, LogIoBackend, LogOptions, Seq};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
-use crate::basics::{read_all, run};
+use crate::basics::{commit_batch, read_all};
 
 const CHILD: &str = "HERMOD_WAL_TEST_CHILD";
-/// Set for a child that is to write through io_uring.
+/// Environment variable that makes the child write through io_uring.
 const URING: &str = "HERMOD_WAL_TEST_URING";
 
-fn options(dir: &Path, backend: Backend) -> Options {
-    Options {
+fn options(dir: &Path, backend: LogIoBackend) -> LogOptions {
+    LogOptions {
         backend,
         segment_bytes: 256 << 10,
         reserve_bytes: 0,
         tail_bytes_max: 16 << 10,
-        ..Options::new(dir)
+        ..LogOptions::new(dir)
     }
 }
 
@@ -31,15 +31,16 @@ fn record(n: u64) -> Vec<u8> {
     n.to_le_bytes().repeat(1 + (n % 90) as usize)
 }
 
-/// The child: appends numbered records with a position in the same batch, and says which are durable.
+/// The child process: appends numbered records with a position in the same batch, and prints which
+/// are durable.
 #[test]
 fn child_of_the_kill_test() {
     let Ok(dir) = std::env::var(CHILD) else {
         return;
     };
     let backend = match std::env::var_os(URING) {
-        Some(_) => Backend::Uring,
-        None => Backend::Std,
+        Some(_) => LogIoBackend::Uring,
+        None => LogIoBackend::Std,
     };
     let log = Log::open(options(Path::new(&dir), backend)).unwrap();
     let stream = log.stream("records").unwrap();
@@ -65,18 +66,18 @@ fn child_of_the_kill_test() {
 }
 
 #[test]
-fn i1_what_was_confirmed_survives_sigkill_at_random_instants() {
-    again_and_again(Backend::Std, 20);
+fn i1_acknowledged_records_survive_sigkill_at_random_times() {
+    run_kill_cycles(LogIoBackend::Std, 20);
 }
 
-/// Kills a process that writes, so many times.
-pub(crate) fn again_and_again(backend: Backend, kills: u64) {
+/// Kills a writing process `kills` times, checking the log after each kill.
+pub(crate) fn run_kill_cycles(backend: LogIoBackend, kills: u64) {
     let dir = tempfile::tempdir().unwrap();
-    let mut random = StdRng::seed_from_u64(7);
-    let mut confirmed = 0;
+    let mut rng = StdRng::seed_from_u64(7);
+    let mut acknowledged = 0;
     for cycle in 0..kills {
         let mut child = Command::new(std::env::current_exe().unwrap());
-        if backend == Backend::Uring {
+        if backend == LogIoBackend::Uring {
             child.env(URING, "1");
         }
         let mut child = child
@@ -95,14 +96,15 @@ pub(crate) fn again_and_again(backend: Backend, kills: u64) {
         let reader = thread::spawn(move || {
             let mut durable = 0;
             for line in lines.map_while(Result::ok) {
-                // The last line may have been cut by the kill: only whole ones with a number count.
+                // The kill may have truncated the last line, so only lines with a parsable number
+                // count.
                 if let Some(until) = line.rsplit("durable ").next().and_then(|n| n.parse().ok()) {
                     durable = durable.max(until);
                 }
             }
             durable
         });
-        thread::sleep(Duration::from_micros(random.random_range(20_000..120_000)));
+        thread::sleep(Duration::from_micros(rng.random_range(20_000..120_000)));
         child.kill().unwrap();
         let status = child.wait().unwrap();
         assert_eq!(
@@ -110,27 +112,30 @@ pub(crate) fn again_and_again(backend: Backend, kills: u64) {
             Some(9),
             "the child ended by itself in cycle {cycle}"
         );
-        confirmed = reader.join().unwrap().max(confirmed);
+        acknowledged = reader.join().unwrap().max(acknowledged);
         let log = Log::open(options(dir.path(), backend)).unwrap();
         assert!(log.recovery().damage.is_empty(), "{:?}", log.recovery());
         let Some(stream) = log.find_stream("records") else {
-            assert_eq!(confirmed, 0);
+            assert_eq!(acknowledged, 0);
             continue;
         };
         let bounds = log.bounds(stream).unwrap();
-        assert!(bounds.durable.0 >= confirmed, "{bounds:?} {confirmed}");
+        assert!(
+            bounds.durable.0 >= acknowledged,
+            "{bounds:?} {acknowledged}"
+        );
         let records = read_all(&log, stream, bounds.first);
         assert_eq!(records.len() as u64, bounds.next.0 - bounds.first.0);
         for found in &records {
             assert_eq!(found.payload, record(found.seq.0));
         }
-        // I2: the position is that of the last record, exactly.
+        // I2: the position matches the last record exactly.
         if let Some(position) = log.register("position") {
             assert_eq!(position[..], (bounds.next.0 - 1).to_le_bytes());
         }
         if cycle % 5 == 4 {
-            run(&log, |batch| batch.trim(stream, bounds.next)).unwrap();
+            commit_batch(&log, |batch| batch.trim(stream, bounds.next)).unwrap();
         }
     }
-    assert!(confirmed > 0);
+    assert!(acknowledged > 0);
 }

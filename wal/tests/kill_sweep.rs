@@ -1,25 +1,28 @@
-//! SIGKILL of a writing process at every call that changes its files: at the first write, at the second, and so on until the process
-//! ends by itself; the same for syncs, renames, deletions and second names.
+//! Kills a writing process with SIGKILL at every system call that modifies its files: at the first
+//! write, then the second, and so on until the process exits normally. Does the same for syncs,
+//! renames, unlinks and hard links.
 //!
-//! `make test` tries some of the places, `HERMOD_WAL_KILLS=all` each. Needs `strace` and the right to trace; elsewhere the test says
-//! that it is skipped.
+//! `make test` tries a sample of the kill points, and `HERMOD_WAL_KILLS=all` tries them all.
+//! Requires `strace` and permission to trace. Otherwise the test reports that it was skipped.
 
 use std::fs;
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
 use std::process::{Command, Output};
 
-use hermod_wal::{Log, Options, ReadError, Seq, State, Visibility};
+use hermod_wal::{Log, LogOptions, LogReadError, LogWriteState, ReadVisibility, Seq};
 
-use crate::basics::{ALL, append, read_all, run, skipped};
+use crate::basics::{ALL, append, commit_batch, read_all, report_skipped};
 
 const CHILD: &str = "HERMOD_WAL_TEST_SWEPT";
 const BATCHES: u64 = 70;
-/// Files are made ready by one thread while another writes; the calls of each thread are counted by themselves, and the first to
-/// reach the number ends the process. So the calls for a file on its way have a row of their own.
+/// Name prefix of files being preallocated. One thread preallocates files while another writes.
+/// Calls are counted per thread and the first to reach the count kills the process, so calls on
+/// these files need their own rows.
 const FILLING: &str = "filling";
 
-/// Calls that change files, as `strace` selects them; the files, if not all; and how far the kills of the short form are apart.
+/// System calls that modify files, as
+/// `(strace selector, file name prefix or empty for all, stride between kills in the short run)`.
 const CALLS: [(&str, &str, usize); 10] = [
     ("pwrite64", "", 19),
     ("fdatasync", "", 23),
@@ -33,13 +36,13 @@ const CALLS: [(&str, &str, usize); 10] = [
     ("/^rename", "segment", 3),
 ];
 
-fn options(dir: &Path) -> Options {
-    Options {
+fn options(dir: &Path) -> LogOptions {
+    LogOptions {
         segment_bytes: 64 << 10,
         reserve_bytes: 0,
         tail_bytes_max: 4 << 10,
         spare_segments: 1,
-        ..Options::new(dir)
+        ..LogOptions::new(dir)
     }
 }
 
@@ -47,13 +50,13 @@ fn record(n: u64) -> Vec<u8> {
     n.to_le_bytes().repeat(1 + (n % 400) as usize)
 }
 
-/// A log with a stream that lags, and one whose only record is damaged.
+/// Creates a log with a lagging stream and a stream whose only record is damaged.
 fn prepare(dir: &Path) {
     let log = Log::open(options(dir)).unwrap();
     let [lagging, damaged] = ["lagging", "damaged"].map(|name| log.stream(name).unwrap());
     append(&log, lagging, &[b"first", b"second"]);
     append(&log, damaged, &[b"to be damaged"]);
-    // The segment is not the newest any more.
+    // Write until the first segment is no longer the newest.
     let records = log.stream("records").unwrap();
     while log.stats().segments < 2 {
         append(
@@ -72,7 +75,8 @@ fn prepare(dir: &Path) {
     fs::write(path, bytes).unwrap();
 }
 
-/// The child: says which records are durable, and lets go of old ones, so that segments are recycled, moved and deleted.
+/// The child process: prints which records are durable and trims old ones, so that segments are
+/// recycled, cleaned and deleted.
 #[test]
 fn child_of_the_sweep() {
     let Ok(dir) = std::env::var(CHILD) else {
@@ -80,13 +84,16 @@ fn child_of_the_sweep() {
     };
     let log = Log::open(options(Path::new(&dir))).unwrap();
     let damaged = log.find_stream("damaged").unwrap();
-    let error = log.read(damaged, Seq::ZERO, ALL, Visibility::Durable);
-    assert!(matches!(error, Err(ReadError::Damaged { .. })), "{error:?}");
+    let error = log.read(damaged, Seq::ZERO, ALL, ReadVisibility::Durable);
+    assert!(
+        matches!(error, Err(LogReadError::Damaged { .. })),
+        "{error:?}"
+    );
     let records = log.stream("records").unwrap();
     for _ in 0..BATCHES {
         let next = log.bounds(records).unwrap().next.0;
         let until = next + 1 + next % 3;
-        run(&log, |batch| {
+        commit_batch(&log, |batch| {
             for n in next..until {
                 batch.append(records, &record(n));
                 batch.set("position", &n.to_le_bytes());
@@ -100,12 +107,12 @@ fn child_of_the_sweep() {
     }
     assert!(log.stats().moved_bytes > 0, "{:?}", log.stats());
     log.close().unwrap();
-    assert_eq!(log.state(), State::Closed);
+    assert_eq!(log.state(), LogWriteState::Closed);
     println!("done");
 }
 
-/// Why processes cannot be traced here, if they cannot.
-fn forbidden() -> Option<String> {
+/// Returns the reason processes cannot be traced here, if any.
+fn tracing_unavailable() -> Option<String> {
     let output = Command::new("strace")
         .args(["-o", "/dev/null", "true"])
         .output();
@@ -116,7 +123,7 @@ fn forbidden() -> Option<String> {
     }
 }
 
-/// Runs the child on a log, killed at the `nth` of its calls for some of the files.
+/// Runs the child on a log and kills it at its `nth` matching call on the selected files.
 fn run_child(dir: &Path, (call, files): (&str, &str), nth: usize) -> Output {
     let names = (1..100).map(|number| dir.join(format!("{files}-{number:016x}.wal")));
     let paths = names.filter(|_| !files.is_empty());
@@ -134,46 +141,55 @@ fn run_child(dir: &Path, (call, files): (&str, &str), nth: usize) -> Output {
         .unwrap()
 }
 
-/// What the child said before it was killed: the number behind the last durable record.
-fn confirmed(output: &Output) -> u64 {
-    let said = String::from_utf8_lossy(&output.stdout);
-    // The kill may have cut the last line.
-    let whole = said.rsplit_once('\n').map_or("", |(whole, _)| whole);
-    let numbers = whole
+/// Returns the sequence number after the last record that the child reported as durable.
+fn last_acknowledged(output: &Output) -> u64 {
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    // The kill may have truncated the last line.
+    let complete_lines = stdout
+        .rsplit_once('\n')
+        .map_or("", |(complete_lines, _)| complete_lines);
+    let numbers = complete_lines
         .lines()
         .filter_map(|line| line.rsplit("durable ").next()?.parse().ok());
     numbers.max().unwrap_or_default()
 }
 
-fn assert_holds(dir: &Path, confirmed: u64) {
+fn assert_contents(dir: &Path, acknowledged: u64) {
     let log = Log::open(options(dir)).unwrap();
     assert!(log.recovery().damage.is_empty(), "{:?}", log.recovery());
     let [lagging, damaged, records] =
         ["lagging", "damaged", "records"].map(|name| log.find_stream(name).unwrap());
     let bounds = log.bounds(records).unwrap();
-    assert!(bounds.durable.0 >= confirmed, "{bounds:?} {confirmed}");
+    assert!(
+        bounds.durable.0 >= acknowledged,
+        "{bounds:?} {acknowledged}"
+    );
     let found = read_all(&log, records, bounds.first);
     assert_eq!(found.len() as u64, bounds.next.0 - bounds.first.0);
     for found in found {
         assert!(found.payload == record(found.seq.0), "{}", found.seq);
     }
-    // I2: the position is that of the last record, exactly.
+    // I2: the position matches the last record exactly.
     if let Some(position) = log.register("position") {
         assert_eq!(position[..], (bounds.next.0 - 1).to_le_bytes());
     }
     assert_eq!(read_all(&log, lagging, Seq::ZERO).len(), 2);
-    // I6: what is lost is said, and its file is kept.
-    let error = log.read(damaged, Seq::ZERO, ALL, Visibility::Durable);
-    assert!(matches!(error, Err(ReadError::Damaged { .. })), "{error:?}");
-    let kept = ["segment", "damaged"].map(|name| dir.join(format!("{name}-0000000000000001.wal")));
-    assert!(kept.iter().any(|path| path.exists()));
+    // I6: the loss is reported and the damaged file is preserved.
+    let error = log.read(damaged, Seq::ZERO, ALL, ReadVisibility::Durable);
+    assert!(
+        matches!(error, Err(LogReadError::Damaged { .. })),
+        "{error:?}"
+    );
+    let candidates =
+        ["segment", "damaged"].map(|name| dir.join(format!("{name}-0000000000000001.wal")));
+    assert!(candidates.iter().any(|path| path.exists()));
     append(&log, records, &[b"next"]);
 }
 
 #[test]
-fn i1_what_was_confirmed_survives_sigkill_at_each_call_that_changes_a_file() {
-    if let Some(why) = forbidden() {
-        return skipped(&format!("kills at each call: `strace` fails: {why}"));
+fn i1_acknowledged_records_survive_sigkill_at_every_file_modifying_call() {
+    if let Some(reason) = tracing_unavailable() {
+        return report_skipped(&format!("kills at each call: `strace` fails: {reason}"));
     }
     let template = tempfile::tempdir().unwrap();
     prepare(template.path());
@@ -188,7 +204,7 @@ fn i1_what_was_confirmed_survives_sigkill_at_each_call_that_changes_a_file() {
                 fs::copy(file.path(), dir.path().join(file.file_name())).unwrap();
             }
             let output = run_child(dir.path(), (call, files), nth);
-            assert_holds(dir.path(), confirmed(&output));
+            assert_contents(dir.path(), last_acknowledged(&output));
             if output.status.signal() != Some(9) {
                 assert!(output.status.success(), "{output:?}");
                 break;

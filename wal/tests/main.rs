@@ -1,8 +1,9 @@
-//! Tests through the public API.
+//! Integration tests that use only the public API.
 #![allow(clippy::unwrap_used, reason = "a failed set-up is a failed test")]
 
 mod basics;
 mod cleaning;
+mod compression;
 mod crash;
 mod damage;
 mod dump;
@@ -14,11 +15,10 @@ mod full_disk;
 mod kill;
 mod kill_sweep;
 mod model;
-mod packed;
 mod power;
 mod quota;
 mod repair;
-mod room;
+mod segments;
 mod snapshot;
 mod torn_page;
 mod uring;

@@ -1,16 +1,17 @@
-//! Random operations on the log and on a plain model, compared after each reopening.
+//! Applies random operations to both the log and a simple model, and compares them after each
+//! reopen.
 
 use std::collections::BTreeMap;
 
-use crate::basics::small;
-use hermod_wal::disk::Sim;
+use crate::basics::small_options;
+use hermod_wal::disk::SimDisk;
 use hermod_wal::{
-    Batch, Log, Options, ReadError, ReadLimit, Seq, StreamId, SyncPolicy, Visibility,
+    Batch, Log, LogOptions, LogReadError, LogReadLimit, ReadVisibility, Seq, StreamId, SyncPolicy,
 };
 use proptest::prelude::*;
 
 #[derive(Clone, Debug)]
-enum Change {
+enum BatchChange {
     Append { stream: usize, bytes: usize },
     Trim { stream: usize, below: u64 },
     Rewind { stream: usize, to: u64 },
@@ -21,9 +22,9 @@ enum Change {
 }
 
 #[derive(Clone, Debug)]
-enum Step {
+enum ModelStep {
     Batch {
-        changes: Vec<Change>,
+        changes: Vec<BatchChange>,
         wait: bool,
     },
     Read {
@@ -32,53 +33,53 @@ enum Step {
         records: usize,
     },
     Reopen,
-    Die,
+    Crash,
     Check,
 }
 
-fn change() -> impl Strategy<Value = Change> {
+fn change() -> impl Strategy<Value = BatchChange> {
     let stream = 0..4_usize;
     prop_oneof![
         8 => (stream.clone(), prop_oneof![0..40_usize, 0..3000_usize])
-            .prop_map(|(stream, bytes)| Change::Append { stream, bytes }),
-        1 => (stream.clone(), 0..60_u64).prop_map(|(stream, below)| Change::Trim { stream, below }),
-        1 => (stream.clone(), 0..60_u64).prop_map(|(stream, to)| Change::Rewind { stream, to }),
-        1 => (stream.clone(), 0..60_u64).prop_map(|(stream, at)| Change::StartAt { stream, at }),
-        1 => stream.prop_map(|stream| Change::Remove { stream }),
+            .prop_map(|(stream, bytes)| BatchChange::Append { stream, bytes }),
+        1 => (stream.clone(), 0..60_u64).prop_map(|(stream, below)| BatchChange::Trim { stream, below }),
+        1 => (stream.clone(), 0..60_u64).prop_map(|(stream, to)| BatchChange::Rewind { stream, to }),
+        1 => (stream.clone(), 0..60_u64).prop_map(|(stream, at)| BatchChange::StartAt { stream, at }),
+        1 => stream.prop_map(|stream| BatchChange::Remove { stream }),
         1 => (0..3_usize, 0..300_usize)
-            .prop_map(|(register, bytes)| Change::Set { register, bytes }),
-        1 => (0..3_usize).prop_map(|register| Change::Unset { register }),
+            .prop_map(|(register, bytes)| BatchChange::Set { register, bytes }),
+        1 => (0..3_usize).prop_map(|register| BatchChange::Unset { register }),
     ]
 }
 
-fn step() -> impl Strategy<Value = Step> {
+fn step() -> impl Strategy<Value = ModelStep> {
     prop_oneof![
         12 => (prop::collection::vec(change(), 1..6), any::<bool>())
-            .prop_map(|(changes, wait)| Step::Batch { changes, wait }),
+            .prop_map(|(changes, wait)| ModelStep::Batch { changes, wait }),
         3 => (0..4_usize, 0..60_u64, 1..20_usize)
-            .prop_map(|(stream, from, records)| Step::Read { stream, from, records }),
-        1 => Just(Step::Reopen),
-        1 => Just(Step::Die),
-        1 => Just(Step::Check),
+            .prop_map(|(stream, from, records)| ModelStep::Read { stream, from, records }),
+        1 => Just(ModelStep::Reopen),
+        1 => Just(ModelStep::Crash),
+        1 => Just(ModelStep::Check),
     ]
 }
 
-/// A stream: its first number, and its records as they can be told apart.
+/// A stream's first sequence number, and the length and serial number that identify each record.
 #[derive(Clone, Default, Debug)]
-struct Stream {
+struct ModelStream {
     first: u64,
     records: Vec<(usize, u64)>,
 }
 
-impl Stream {
+impl ModelStream {
     fn next(&self) -> u64 {
         self.first + self.records.len() as u64
     }
 }
 
 #[derive(Default)]
-struct Model {
-    streams: BTreeMap<usize, Stream>,
+struct LogModel {
+    streams: BTreeMap<usize, ModelStream>,
     registers: BTreeMap<usize, Vec<u8>>,
     serial: u64,
 }
@@ -93,57 +94,64 @@ fn id(log: &Log, stream: usize) -> StreamId {
     log.stream(&format!("stream-{stream}")).unwrap()
 }
 
-impl Model {
-    /// Adds a change to a batch; one that the log would refuse is left out.
-    fn change(&mut self, log: &Log, batch: &mut Batch, change: &Change, removed: &mut Vec<usize>) {
+impl LogModel {
+    /// Adds a change to a batch, skipping it if the log would reject it.
+    fn change(
+        &mut self,
+        log: &Log,
+        batch: &mut Batch,
+        change: &BatchChange,
+        removed: &mut Vec<usize>,
+    ) {
         let stream = match change {
-            Change::Append { stream, .. }
-            | Change::Trim { stream, .. }
-            | Change::Rewind { stream, .. }
-            | Change::StartAt { stream, .. }
-            | Change::Remove { stream } => *stream,
-            Change::Set { register, bytes } => {
+            BatchChange::Append { stream, .. }
+            | BatchChange::Trim { stream, .. }
+            | BatchChange::Rewind { stream, .. }
+            | BatchChange::StartAt { stream, .. }
+            | BatchChange::Remove { stream } => *stream,
+            BatchChange::Set { register, bytes } => {
                 self.serial += 1;
                 let value = payload((*bytes, self.serial));
                 batch.set(&format!("register-{register}"), &value);
                 self.registers.insert(*register, value);
                 return;
             }
-            Change::Unset { register } => {
+            BatchChange::Unset { register } => {
                 batch.unset(&format!("register-{register}"));
                 self.registers.remove(register);
                 return;
             }
         };
-        // The batch is not appended yet: a name removed in it still means the old stream.
+        // The batch has not been appended yet, so a name removed in it still refers to the old
+        // stream.
         if removed.contains(&stream) {
             return;
         }
         let name = id(log, stream);
         let model = self.streams.entry(stream).or_default();
         match change {
-            Change::Append { bytes, .. } => {
+            BatchChange::Append { bytes, .. } => {
                 self.serial += 1;
                 batch.append(name, &payload((*bytes, self.serial)));
                 model.records.push((*bytes, self.serial));
             }
-            Change::Trim { below, .. } => {
+            BatchChange::Trim { below, .. } => {
                 batch.trim(name, Seq(*below));
-                let gone = below.saturating_sub(model.first) as usize;
-                model.records.drain(..gone.min(model.records.len()));
+                let trimmed = below.saturating_sub(model.first) as usize;
+                model.records.drain(..trimmed.min(model.records.len()));
                 model.first = model.first.max(*below);
             }
-            Change::Rewind { to, .. } => {
+            BatchChange::Rewind { to, .. } => {
                 batch.rewind(name, Seq(*to));
                 model
                     .records
                     .truncate(to.saturating_sub(model.first) as usize);
             }
-            Change::StartAt { at, .. } if model.records.is_empty() => {
+            BatchChange::StartAt { at, .. } if model.records.is_empty() => {
                 batch.start_at(name, Seq(*at));
                 model.first = *at;
             }
-            Change::Remove { .. } => {
+            BatchChange::Remove { .. } => {
                 batch.remove(name);
                 self.streams.remove(&stream);
                 removed.push(stream);
@@ -152,7 +160,7 @@ impl Model {
         }
     }
 
-    fn check(&self, log: &Log, visibility: Visibility) {
+    fn check(&self, log: &Log, visibility: ReadVisibility) {
         for (stream, model) in &self.streams {
             let id = log.find_stream(&format!("stream-{stream}"));
             let Some(id) = id else {
@@ -170,7 +178,7 @@ impl Model {
             );
             let (mut at, mut found) = (bounds.first, Vec::new());
             loop {
-                let limit = ReadLimit {
+                let limit = LogReadLimit {
                     records: 5,
                     bytes: 2000,
                 };
@@ -208,11 +216,11 @@ impl Model {
             return;
         };
         let model = self.streams.get(&stream).cloned().unwrap_or_default();
-        let limit = ReadLimit {
+        let limit = LogReadLimit {
             records,
             bytes: usize::MAX,
         };
-        match log.read(id, Seq(from), limit, Visibility::Appended) {
+        match log.read(id, Seq(from), limit, ReadVisibility::Appended) {
             Ok(read) => {
                 assert!(from >= model.first);
                 assert!(read.len() <= records);
@@ -222,7 +230,7 @@ impl Model {
                     assert_eq!(record.payload, payload(expected));
                 }
             }
-            Err(ReadError::Trimmed { first }) => {
+            Err(LogReadError::Trimmed { first }) => {
                 assert!(from < model.first);
                 assert_eq!(first.0, model.first);
             }
@@ -231,22 +239,23 @@ impl Model {
     }
 }
 
-/// Small segments and a tail that holds next to nothing, so that most reads come from files.
-fn options(tail: bool) -> Options {
-    Options {
+/// Uses small segments and, unless `tail` is set, no in-memory tail, so that most reads come from
+/// files.
+fn options(tail: bool) -> LogOptions {
+    LogOptions {
         tail_bytes_max: if tail { 1 << 20 } else { 0 },
-        ..small()
+        ..small_options()
     }
 }
 
-fn run(steps: &[Step], tail: bool) {
-    let mut disk = Sim::new(1);
+fn run(steps: &[ModelStep], tail: bool) {
+    let mut disk = SimDisk::new(1);
     let mut log = disk.open_log(options(tail)).unwrap();
-    let mut model = Model::default();
+    let mut model = LogModel::default();
     let mut last = None;
     for step in steps {
         match step {
-            Step::Batch { changes, wait } => {
+            ModelStep::Batch { changes, wait } => {
                 let mut batch = Batch::new();
                 let mut removed = Vec::new();
                 for change in changes {
@@ -259,30 +268,30 @@ fn run(steps: &[Step], tail: bool) {
                     last = Some(ticket);
                 }
             }
-            Step::Read {
+            ModelStep::Read {
                 stream,
                 from,
                 records,
             } => model.read(&log, *stream, *from, *records),
-            Step::Check => model.check(&log, Visibility::Appended),
-            Step::Reopen | Step::Die => {
+            ModelStep::Check => model.check(&log, ReadVisibility::Appended),
+            ModelStep::Reopen | ModelStep::Crash => {
                 drop(last.take());
-                if matches!(step, Step::Die) {
+                if matches!(step, ModelStep::Crash) {
                     log.append(Batch::new()).unwrap().wait().unwrap();
                     disk = disk.copy();
                 }
                 drop(log);
                 log = disk.open_log(options(tail)).unwrap();
                 assert!(log.recovery().damage.is_empty());
-                assert_eq!(log.recovery().clean, matches!(step, Step::Reopen));
-                model.check(&log, Visibility::Durable);
+                assert_eq!(log.recovery().clean, matches!(step, ModelStep::Reopen));
+                model.check(&log, ReadVisibility::Durable);
             }
         }
     }
     drop(last);
     log.append(Batch::new()).unwrap().wait().unwrap();
-    model.check(&log, Visibility::Durable);
-    assert_eq!(Options::new("x").sync, SyncPolicy::Always);
+    model.check(&log, ReadVisibility::Durable);
+    assert_eq!(LogOptions::new("x").sync, SyncPolicy::Always);
 }
 
 proptest! {

@@ -1,10 +1,10 @@
-//! Quotas that several streams share.
+//! Quotas shared by several streams.
 
 use std::time::{Duration, Instant};
 
-use hermod_wal::{AppendError, Batch, Log, Options, QuotaGroup, Seq, StreamId};
+use hermod_wal::{AppendError, Batch, Log, LogOptions, QuotaGroup, Seq, StreamId};
 
-use crate::basics::{open, small_in};
+use crate::basics::{open, small_options_in};
 
 const POLL: Duration = Duration::from_millis(2);
 
@@ -31,7 +31,7 @@ fn is_over_quota(written: Result<(), AppendError>) -> bool {
 }
 
 #[test]
-fn streams_of_a_group_share_its_limit_and_dependent_ones_cannot_block_it() {
+fn group_shares_its_limit_and_dependent_streams_cannot_block_it() {
     let dir = tempfile::tempdir().unwrap();
     let log = open(&dir);
     let [a, b, state] = ["a", "b", "state"].map(|name| log.stream(name).unwrap());
@@ -48,13 +48,13 @@ fn streams_of_a_group_share_its_limit_and_dependent_ones_cannot_block_it() {
 }
 
 #[test]
-fn i13_a_group_at_the_default_quota_leaves_the_log_usable_for_good() {
+fn i13_group_at_default_quota_never_blocks_the_rest_of_the_log() {
     let dir = tempfile::tempdir().unwrap();
-    let options = Options {
+    let options = LogOptions {
         quota_bytes: Some(32 << 20),
         segment_bytes: 4 << 20,
         reserve_bytes: 2 << 20,
-        ..small_in(&dir)
+        ..small_options_in(&dir)
     };
     let log = Log::open(options).unwrap();
     let [stuck, healthy] = ["stuck", "healthy"].map(|name| {
@@ -66,7 +66,7 @@ fn i13_a_group_at_the_default_quota_leaves_the_log_usable_for_good() {
     while !is_over_quota(write(&log, stuck, 100_000)) {}
     let used = log.quota_usage(stuck).unwrap().used_bytes;
     assert!((8 << 20..16 << 20).contains(&used), "{used}");
-    // Twice the log's size passes the records that stay.
+    // Write twice the log's capacity while the stuck records remain.
     for _ in 0..256 {
         let deadline = Instant::now() + Duration::from_mins(1);
         while let Err(error) = write(&log, healthy, 250_000) {

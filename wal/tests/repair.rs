@@ -1,22 +1,23 @@
-//! A copy of what is whole.
+//! Repair: copying the intact records to a new log.
 
 use std::path::{Path, PathBuf};
 
 use hermod_wal::{
-    Log, OpenError, Options, ReadError, RepairError, Seq, StreamId, Visibility, repair, verify,
+    Log, LogOpenError, LogOptions, LogReadError, LogRepairError, ReadVisibility, Seq, StreamId,
+    repair, verify,
 };
 
-use crate::basics::{ALL, append, payloads, read_all, run, small};
+use crate::basics::{ALL, append, commit_batch, payloads, read_all, small_options};
 
 fn open(dir: &Path) -> Log {
-    Log::open(Options {
+    Log::open(LogOptions {
         dir: dir.to_owned(),
-        ..small()
+        ..small_options()
     })
     .unwrap()
 }
 
-/// The bytes of all files of a directory but the lock.
+/// Returns the path and contents of every file in a directory.
 fn files(dir: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     let paths = std::fs::read_dir(dir)
         .unwrap()
@@ -28,12 +29,12 @@ fn files(dir: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     files
 }
 
-/// Makes a log of two streams, in which record 40 of the first is damaged.
-fn damaged(from: &Path) -> [StreamId; 2] {
+/// Creates a log with two streams, in which record 40 of the first is damaged.
+fn create_damaged_log(from: &Path) -> [StreamId; 2] {
     let log = open(from);
-    let [gone, a, b] = ["gone", "a", "b"].map(|name| log.stream(name).unwrap());
+    let [removed, a, b] = ["gone", "a", "b"].map(|name| log.stream(name).unwrap());
     for start in (0..200_u8).step_by(10) {
-        run(&log, |batch| {
+        commit_batch(&log, |batch| {
             for n in start..start + 10 {
                 batch.append(a, &[n; 700]);
                 batch.append(b, &[n]);
@@ -41,15 +42,15 @@ fn damaged(from: &Path) -> [StreamId; 2] {
         })
         .unwrap();
     }
-    run(&log, |batch| {
+    commit_batch(&log, |batch| {
         batch.trim(a, Seq(20));
-        batch.remove(gone);
+        batch.remove(removed);
         batch.set("cursor", b"17");
     })
     .unwrap();
     let error = repair(from, from.join("copy")).unwrap_err();
     assert!(
-        matches!(error, RepairError::Open(OpenError::Locked { .. })),
+        matches!(error, LogRepairError::Open(LogOpenError::Locked { .. })),
         "{error}"
     );
     log.close().unwrap();
@@ -64,10 +65,10 @@ fn damaged(from: &Path) -> [StreamId; 2] {
 }
 
 #[test]
-fn i6_a_repaired_copy_has_all_that_is_whole_under_its_old_numbers() {
+fn i6_repaired_copy_keeps_intact_records_and_their_sequence_numbers() {
     let dir = tempfile::tempdir().unwrap();
     let (from, to) = (dir.path().join("log"), dir.path().join("copy"));
-    let [a, b] = damaged(&from);
+    let [a, b] = create_damaged_log(&from);
     let before = files(&from);
 
     let repaired = repair(&from, &to).unwrap();
@@ -89,14 +90,16 @@ fn i6_a_repaired_copy_has_all_that_is_whole_under_its_old_numbers() {
     let bounds = log.bounds(a).unwrap();
     assert_eq!((bounds.first, bounds.next), (Seq(20), Seq(200)));
     assert_eq!(
-        log.read(a, Seq(41), ALL, Visibility::Durable).unwrap()[0].payload[0],
+        log.read(a, Seq(41), ALL, ReadVisibility::Durable).unwrap()[0].payload[0],
         41
     );
-    let error = log.read(a, Seq(40), ALL, Visibility::Durable).unwrap_err();
+    let error = log
+        .read(a, Seq(40), ALL, ReadVisibility::Durable)
+        .unwrap_err();
     assert!(
         matches!(
             error,
-            ReadError::Damaged {
+            LogReadError::Damaged {
                 from: Seq(40),
                 to: Seq(41),
                 ..
@@ -105,19 +108,19 @@ fn i6_a_repaired_copy_has_all_that_is_whole_under_its_old_numbers() {
         "{error}"
     );
     append(&log, a, &[b"goes on"]);
-    // A number that was given to a stream is not given to another one.
+    // Stream IDs are never reused.
     assert!(log.stream("new").unwrap() > b);
     drop(log);
     let error = repair(&from, &to).unwrap_err();
-    assert!(matches!(error, RepairError::Exists { .. }), "{error}");
+    assert!(matches!(error, LogRepairError::Exists { .. }), "{error}");
 }
 
 #[test]
-fn a_directory_without_a_log_is_not_repaired() {
+fn repair_fails_on_directory_without_log() {
     let dir = tempfile::tempdir().unwrap();
     let error = repair(dir.path().join("nothing"), dir.path().join("copy")).unwrap_err();
     assert!(
-        matches!(error, RepairError::Open(OpenError::Missing { .. })),
+        matches!(error, LogRepairError::Open(LogOpenError::Missing { .. })),
         "{error}"
     );
     assert!(!dir.path().join("copy").exists());

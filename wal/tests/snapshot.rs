@@ -1,4 +1,4 @@
-//! Copies of a log that is written to meanwhile.
+//! Copying a log while it is being written.
 
 use std::{
     fs::{self, File},
@@ -8,17 +8,17 @@ use std::{
     thread,
 };
 
-use hermod_wal::{Batch, Log, Options, ReadLimit, Seq, Snapshot, Visibility};
+use hermod_wal::{Batch, Log, LogOptions, LogReadLimit, LogSnapshot, ReadVisibility, Seq};
 
-fn options(dir: &Path) -> Options {
-    let mut options = Options::new(dir);
+fn options(dir: &Path) -> LogOptions {
+    let mut options = LogOptions::new(dir);
     options.segment_bytes = 256 << 10;
     options
 }
 
-fn copy(log: &Log, held: &Snapshot, to: &Path) {
+fn copy(log: &Log, snapshot: &LogSnapshot, to: &Path) {
     fs::create_dir(to).unwrap();
-    for file in held.files() {
+    for file in snapshot.files() {
         let from = File::open(log.dir().join(&file.name)).unwrap();
         let mut copy = File::create(to.join(&file.name)).unwrap();
         io::copy(&mut from.take(file.bytes), &mut copy).unwrap();
@@ -27,15 +27,15 @@ fn copy(log: &Log, held: &Snapshot, to: &Path) {
 }
 
 #[test]
-fn i1_a_copy_of_a_running_log_has_all_that_was_durable_and_nothing_is_damaged() {
+fn i1_copy_of_running_log_has_all_durable_records_and_no_damage() {
     let dir = tempfile::tempdir().unwrap();
     let log = Log::open(options(&dir.path().join("log"))).unwrap();
     let stream = log.stream("numbers").unwrap();
-    let (written, is_over) = (AtomicU64::new(0), AtomicBool::new(false));
+    let (written, stop) = (AtomicU64::new(0), AtomicBool::new(false));
     thread::scope(|scope| {
         scope.spawn(|| {
             let mut next = 0_u64;
-            while !is_over.load(SeqCst) {
+            while !stop.load(SeqCst) {
                 let mut batch = Batch::new();
                 for number in next..next + 20 {
                     batch.append(
@@ -45,7 +45,7 @@ fn i1_a_copy_of_a_running_log_has_all_that_was_durable_and_nothing_is_damaged() 
                 }
                 next += 20;
                 batch.set("next", &next.to_le_bytes());
-                // Most of it is soon of no use: files are recycled while they are copied.
+                // Trim aggressively, so that files are being recycled during the copy.
                 batch.trim(stream, Seq(next.saturating_sub(2000)));
                 log.append(batch).unwrap().wait().unwrap();
                 written.store(next, SeqCst);
@@ -54,12 +54,12 @@ fn i1_a_copy_of_a_running_log_has_all_that_was_durable_and_nothing_is_damaged() 
         for round in 0..25 {
             thread::sleep(std::time::Duration::from_millis(20));
             let before = written.load(SeqCst);
-            let held = log.snapshot();
-            // The log goes on, and would give these files to other segments.
+            let snapshot = log.snapshot();
+            // The log keeps running and would recycle these files if the snapshot did not pin them.
             thread::sleep(std::time::Duration::from_millis(30));
             let to = dir.path().join(round.to_string());
-            copy(&log, &held, &to);
-            drop(held);
+            copy(&log, &snapshot, &to);
+            drop(snapshot);
 
             let copy = Log::open(options(&to)).unwrap();
             assert!(copy.recovery().damage.is_empty(), "{:?}", copy.recovery());
@@ -72,18 +72,18 @@ fn i1_a_copy_of_a_running_log_has_all_that_was_durable_and_nothing_is_damaged() 
                 (bounds.first.0, bounds.next.0),
                 (next.saturating_sub(2000), next)
             );
-            let limit = ReadLimit {
+            let limit = LogReadLimit {
                 records: 5000,
                 bytes: 8 << 20,
             };
-            let records = copy.read(numbers, bounds.first, limit, Visibility::Durable);
+            let records = copy.read(numbers, bounds.first, limit, ReadVisibility::Durable);
             for (record, number) in records.unwrap().iter().zip(bounds.first.0..) {
                 assert_eq!(record.payload[..8], number.to_le_bytes());
             }
             copy.close().unwrap();
             fs::remove_dir_all(&to).unwrap();
         }
-        is_over.store(true, SeqCst);
+        stop.store(true, SeqCst);
     });
     assert!(written.load(SeqCst) > 5000, "files were recycled");
     log.close().unwrap();

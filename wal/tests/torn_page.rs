@@ -1,20 +1,20 @@
-//! What a power loss in the middle of writing a page does to what was confirmed.
+//! The effect of a power loss during a page write on acknowledged data.
 
-use crate::basics::small;
+use crate::basics::small_options;
 use crate::basics::{append, read_all};
-use hermod_wal::disk::Sim;
-use hermod_wal::{Batch, Options, Seq};
+use hermod_wal::disk::SimDisk;
+use hermod_wal::{Batch, LogOptions, Seq};
 
 const PAGE: usize = 4096;
 
-/// Some devices lose a page that they are writing when their power fails.
+/// Some devices lose the whole page they are writing when power fails.
 #[test]
-fn i1_a_page_lost_while_a_group_was_written_takes_nothing_that_was_confirmed() {
-    let disk = Sim::new(1);
-    // All in one segment.
-    let options = Options {
+fn i1_page_lost_during_group_write_loses_no_acknowledged_records() {
+    let disk = SimDisk::new(1);
+    // Keep everything in one segment.
+    let options = LogOptions {
         segment_bytes: 1 << 20,
-        ..small()
+        ..small_options()
     };
     let log = disk.open_log(options).unwrap();
     let a = log.stream("a").unwrap();
@@ -38,7 +38,7 @@ fn i1_a_page_lost_while_a_group_was_written_takes_nothing_that_was_confirmed() {
     image.change(&segment, |bytes| bytes[page..page + PAGE].fill(0x5a));
     disk.hold_syncs(false);
     ticket.wait().unwrap();
-    let log = image.open_log(small()).unwrap();
+    let log = image.open_log(small_options()).unwrap();
     let a = log.find_stream("a").unwrap();
     assert_eq!(
         read_all(&log, a, Seq::ZERO).len(),

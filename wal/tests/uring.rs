@@ -1,4 +1,5 @@
-//! The log on real files through io_uring: what holds for the other back end holds here.
+//! Tests the log on real files through io_uring, which must give the same guarantees as the
+//! standard backend.
 
 use std::io::{self, ErrorKind};
 use std::path::Path;
@@ -7,28 +8,32 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread;
 
-use hermod_wal::disk::{Access, Disk, File, Held, Listed, Space, Uring};
-use hermod_wal::{AppendError, Backend, Log, OpenError, Options, Seq, State, verify};
+use hermod_wal::disk::{
+    Disk, DiskCapacity, DiskDirEntry, DiskFile, DiskLockGuard, FileAccessMode, UringDisk,
+};
+use hermod_wal::{
+    AppendError, Log, LogIoBackend, LogOpenError, LogOptions, LogWriteState, Seq, verify,
+};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-use crate::basics::{append, payloads, read_all, run};
+use crate::basics::{append, commit_batch, payloads, read_all};
 use crate::kill;
 
 const CHILD: &str = "HERMOD_WAL_TEST_URING_CHILD";
 
-fn options(dir: &Path) -> Options {
-    Options {
+fn options(dir: &Path) -> LogOptions {
+    LogOptions {
         segment_bytes: 64 << 10,
         reserve_bytes: 0,
         tail_bytes_max: 4 << 10,
-        backend: Backend::Uring,
-        ..Options::new(dir)
+        backend: LogIoBackend::Uring,
+        ..LogOptions::new(dir)
     }
 }
 
-/// The disk, or `None` with a word on why the test is skipped.
-fn uring() -> Option<Uring> {
-    match Uring::new() {
+/// Returns the io_uring disk, or prints why the test is skipped and returns `None`.
+fn uring() -> Option<UringDisk> {
+    match UringDisk::new() {
         Ok(disk) => Some(disk),
         Err(error)
             if matches!(
@@ -43,7 +48,7 @@ fn uring() -> Option<Uring> {
     }
 }
 
-/// Runs a test of this file in a process of its own.
+/// Builds a command that runs one of this file's tests in a separate process.
 fn child(test: &str, dir: &Path) -> Command {
     let mut command = Command::new(std::env::current_exe().unwrap());
     command
@@ -58,7 +63,7 @@ fn child(test: &str, dir: &Path) -> Command {
 }
 
 #[test]
-fn groups_of_many_threads_are_there_after_reopening() {
+fn groups_from_many_threads_survive_reopen() {
     if uring().is_none() {
         return;
     }
@@ -70,7 +75,7 @@ fn groups_of_many_threads_are_there_after_reopening() {
             scope.spawn(move || {
                 let stream = log.stream(name).unwrap();
                 for n in 0..200_u64 {
-                    run(log, |batch| {
+                    commit_batch(log, |batch| {
                         batch.append(stream, &n.to_le_bytes().repeat(1 + n as usize % 60));
                         batch.set(name, &n.to_le_bytes());
                     })
@@ -83,9 +88,9 @@ fn groups_of_many_threads_are_there_after_reopening() {
     log.close().unwrap();
     drop(log);
     assert!(verify(dir.path()).unwrap().damage.is_empty());
-    // What one back end wrote the other reads and goes on with.
-    for backend in [Backend::Std, Backend::Uring, Backend::Auto] {
-        let log = Log::open(Options {
+    // Each backend can read and append to a log written by the other.
+    for backend in [LogIoBackend::Std, LogIoBackend::Uring, LogIoBackend::Auto] {
+        let log = Log::open(LogOptions {
             backend,
             ..options(dir.path())
         })
@@ -105,26 +110,27 @@ fn groups_of_many_threads_are_there_after_reopening() {
 }
 
 #[test]
-fn i1_what_was_confirmed_survives_sigkill() {
+fn i1_acknowledged_records_survive_sigkill() {
     if uring().is_some() {
-        kill::again_and_again(Backend::Uring, 8);
+        kill::run_kill_cycles(LogIoBackend::Uring, 8);
     }
 }
 
-/// io_uring whose next groups are written and then reported as failed: the worst that I7 has to cope with.
+/// An io_uring disk that writes the next groups and then reports them as failed, the worst case for
+/// I7.
 #[derive(Clone, Debug)]
-struct Failing {
-    disk: Uring,
+struct FailingDisk {
+    disk: UringDisk,
     failures: Arc<AtomicU32>,
 }
 
 #[derive(Debug)]
 struct FailingFile {
-    file: Arc<dyn File>,
+    file: Arc<dyn DiskFile>,
     failures: Arc<AtomicU32>,
 }
 
-impl File for FailingFile {
+impl DiskFile for FailingFile {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
         self.file.read_at(buffer, offset)
     }
@@ -150,17 +156,17 @@ impl File for FailingFile {
     }
 }
 
-impl Disk for Failing {
+impl Disk for FailingDisk {
     fn create_dir(&self, dir: &Path) -> io::Result<()> {
         self.disk.create_dir(dir)
     }
-    fn list(&self, dir: &Path) -> io::Result<Vec<Listed>> {
+    fn list(&self, dir: &Path) -> io::Result<Vec<DiskDirEntry>> {
         self.disk.list(dir)
     }
-    fn lock(&self, path: &Path) -> io::Result<Option<Box<dyn Held>>> {
+    fn lock(&self, path: &Path) -> io::Result<Option<Box<dyn DiskLockGuard>>> {
         self.disk.lock(path)
     }
-    fn open(&self, path: &Path, access: Access) -> io::Result<Arc<dyn File>> {
+    fn open(&self, path: &Path, access: FileAccessMode) -> io::Result<Arc<dyn DiskFile>> {
         Ok(Arc::new(FailingFile {
             file: self.disk.open(path, access)?,
             failures: Arc::clone(&self.failures),
@@ -178,7 +184,7 @@ impl Disk for Failing {
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
         self.disk.sync_dir(dir)
     }
-    fn space(&self, dir: &Path) -> io::Result<Space> {
+    fn space(&self, dir: &Path) -> io::Result<DiskCapacity> {
         self.disk.space(dir)
     }
     fn entropy(&self) -> u64 {
@@ -187,13 +193,13 @@ impl Disk for Failing {
 }
 
 #[test]
-fn i7_a_group_that_failed_is_not_confirmed_and_the_log_goes_on_in_a_new_file() {
+fn i7_failed_group_is_not_acknowledged_and_log_continues_in_new_file() {
     let Some(disk) = uring() else {
         return;
     };
     let dir = tempfile::tempdir().unwrap();
     let failures = Arc::new(AtomicU32::new(0));
-    let failing = Failing {
+    let failing = FailingDisk {
         disk,
         failures: Arc::clone(&failures),
     };
@@ -201,19 +207,16 @@ fn i7_a_group_that_failed_is_not_confirmed_and_the_log_goes_on_in_a_new_file() {
     let a = log.stream("a").unwrap();
     append(&log, a, &[b"0"]);
     failures.store(1, Ordering::SeqCst);
-    let failed = run(&log, |batch| batch.append(a, b"lost"));
+    let failed = commit_batch(&log, |batch| batch.append(a, b"lost"));
     assert_eq!(failed.unwrap_err(), AppendError::Failed);
-    assert_eq!(log.state(), State::Open);
+    assert_eq!(log.state(), LogWriteState::Open);
     append(&log, a, &[b"1"]);
     assert_eq!(log.stats().poisoned_files, 1);
     assert_eq!(payloads(&read_all(&log, a, Seq::ZERO)), [b"0", b"1"]);
     failures.store(u32::MAX, Ordering::SeqCst);
-    while !matches!(log.state(), State::Poisoned { .. }) {
-        let refused = run(&log, |batch| batch.append(a, b"lost")).unwrap_err();
-        assert!(matches!(
-            refused,
-            AppendError::Failed | AppendError::Poisoned
-        ));
+    while !matches!(log.state(), LogWriteState::Poisoned { .. }) {
+        let error = commit_batch(&log, |batch| batch.append(a, b"lost")).unwrap_err();
+        assert!(matches!(error, AppendError::Failed | AppendError::Poisoned));
     }
     drop(log);
     let log = Log::open(options(dir.path())).unwrap();
@@ -223,7 +226,7 @@ fn i7_a_group_that_failed_is_not_confirmed_and_the_log_goes_on_in_a_new_file() {
     assert_eq!(payloads(&records[..2]), [b"0", b"1"]);
 }
 
-/// The child: may open no more files, so that it gets no ring.
+/// The child process: cannot open any more files, so creating a ring fails.
 #[test]
 fn child_that_gets_no_ring() {
     let Ok(dir) = std::env::var(CHILD) else {
@@ -240,16 +243,19 @@ fn child_that_gets_no_ring() {
     .unwrap();
     let opened = Log::open(options(Path::new(&dir)));
     setrlimit(Resource::Nofile, limit).unwrap();
-    assert!(matches!(opened, Err(OpenError::Uring { .. })), "{opened:?}");
-    let auto = Options {
-        backend: Backend::Auto,
+    assert!(
+        matches!(opened, Err(LogOpenError::Uring { .. })),
+        "{opened:?}"
+    );
+    let auto = LogOptions {
+        backend: LogIoBackend::Auto,
         ..options(Path::new(&dir))
     };
     Log::open(auto).unwrap();
 }
 
 #[test]
-fn a_ring_that_was_asked_for_and_cannot_be_had_is_an_error() {
+fn open_fails_when_requested_io_uring_is_unavailable() {
     let dir = tempfile::tempdir().unwrap();
     let Output { status, stdout, .. } = child("child_that_gets_no_ring", dir.path())
         .output()

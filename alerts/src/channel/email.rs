@@ -1,4 +1,4 @@
-//! Mails over SMTP.
+//! Email notifications over SMTP.
 
 use std::net::IpAddr;
 
@@ -11,15 +11,18 @@ use lettre::{
     },
 };
 
-use super::{Notification, TIMEOUT};
-use crate::Notice;
+use super::{NotificationSettings, TIMEOUT};
+use crate::AlertNotification;
 
-/// Where mails are handed in: with TLS from the first byte, and with TLS that is asked for. Source: RFC 8314, section 3.3
-const PORTS: (u16, u16) = (465, 587);
+/// Mail submission ports for implicit TLS and STARTTLS. Source: RFC 8314, section 3.3
+const SUBMISSION_PORTS: (u16, u16) = (465, 587);
 
-pub(super) async fn send(notice: &Notice, settings: &Notification) -> Result<(), String> {
-    let message = message(notice, settings)?;
-    let transport = transport(settings)?;
+pub(super) async fn send(
+    notice: &AlertNotification,
+    settings: &NotificationSettings,
+) -> Result<(), String> {
+    let message = build_message(notice, settings)?;
+    let transport = build_transport(settings)?;
     let sent = transport.send(message).await;
     sent.map(drop).map_err(|error| {
         let mut text = error.to_string();
@@ -34,44 +37,54 @@ pub(super) async fn send(notice: &Notice, settings: &Notification) -> Result<(),
     })
 }
 
-fn message(notice: &Notice, settings: &Notification) -> Result<Message, String> {
-    let from = settings.text("smtp_from").or_else(|| {
-        let user = settings.text("smtp_user").filter(|user| user.contains('@'));
-        let host = settings.text("smtp_host")?;
+fn build_message(
+    notice: &AlertNotification,
+    settings: &NotificationSettings,
+) -> Result<Message, String> {
+    let from = settings.string("smtp_from").or_else(|| {
+        let user = settings
+            .string("smtp_user")
+            .filter(|user| user.contains('@'));
+        let host = settings.string("smtp_host")?;
         Some(user.unwrap_or_else(|| format!("hermod@{host}")))
     });
-    let from: Mailbox = parsed("smtp_from", &from.unwrap_or_default())?;
-    let to = settings.text("default_email").unwrap_or_default();
-    let to: Mailboxes = parsed("default_email", &to.replace(';', ","))?;
+    let from: Mailbox = parse_address("smtp_from", &from.unwrap_or_default())?;
+    let to = settings.string("default_email").unwrap_or_default();
+    let to: Mailboxes = parse_address("default_email", &to.replace(';', ","))?;
     let mut message = Message::builder().from(from).subject(notice.title());
     for mailbox in to {
         message = message.to(mailbox);
     }
     message
         .header(ContentType::TEXT_PLAIN)
-        .body(notice.body(settings.base().as_deref()))
+        .body(notice.body(settings.base_url().as_deref()))
         .map_err(|error| error.to_string())
 }
 
-fn parsed<T: std::str::FromStr<Err: std::fmt::Display>>(
+fn parse_address<T: std::str::FromStr<Err: std::fmt::Display>>(
     name: &str,
     text: &str,
 ) -> Result<T, String> {
     text.parse()
-        .map_err(|error| format!("`{name}` is no mail address: {error}"))
+        .map_err(|error| format!("`{name}` is not a valid email address: {error}"))
 }
 
-fn transport(settings: &Notification) -> Result<AsyncSmtpTransport<Tokio1Executor>, String> {
-    let host = settings.text("smtp_host").unwrap_or_default();
-    let is_wrapped = settings.is("smtp_ssl");
-    let port = match settings.text("smtp_port") {
-        None if is_wrapped => PORTS.0,
-        None => PORTS.1,
+fn build_transport(
+    settings: &NotificationSettings,
+) -> Result<AsyncSmtpTransport<Tokio1Executor>, String> {
+    let host = settings.string("smtp_host").unwrap_or_default();
+    let implicit_tls = settings.flag("smtp_ssl");
+    let port = match settings.string("smtp_port") {
+        None if implicit_tls => SUBMISSION_PORTS.0,
+        None => SUBMISSION_PORTS.1,
         Some(text) => text
             .parse()
-            .map_err(|_| "`smtp_port` is no port".to_owned())?,
+            .map_err(|_| "`smtp_port` is not a valid port number".to_owned())?,
     };
-    let credentials = match (settings.text("smtp_user"), settings.text("smtp_password")) {
+    let credentials = match (
+        settings.string("smtp_user"),
+        settings.string("smtp_password"),
+    ) {
         (Some(user), Some(password)) => Some(Credentials::new(user, password)),
         _ => None,
     };
@@ -81,11 +94,11 @@ fn transport(settings: &Notification) -> Result<AsyncSmtpTransport<Tokio1Executo
             .build()
             .map_err(|error| error.to_string())
     };
-    // Port 465 speaks TLS from the first byte, whatever was ticked.
-    let tls = if is_wrapped && port != PORTS.1 || port == PORTS.0 {
+    // Port 465 always uses implicit TLS, regardless of `smtp_ssl`.
+    let tls = if implicit_tls && port != SUBMISSION_PORTS.1 || port == SUBMISSION_PORTS.0 {
         Tls::Wrapper(parameters()?)
-    } else if credentials.is_some() && !is_here(&host) {
-        // I10: a password is not sent to who cannot encrypt.
+    } else if credentials.is_some() && !is_loopback(&host) {
+        // I10: never send a password to a remote server without TLS.
         Tls::Required(parameters()?)
     } else {
         Tls::Opportunistic(parameters()?)
@@ -100,8 +113,8 @@ fn transport(settings: &Notification) -> Result<AsyncSmtpTransport<Tokio1Executo
     Ok(transport.build())
 }
 
-/// Returns whether a server is on this machine.
-fn is_here(host: &str) -> bool {
+/// Returns whether `host` is `localhost` or a loopback address.
+fn is_loopback(host: &str) -> bool {
     let address = host.parse::<IpAddr>();
     address.map_or(host == "localhost", |address| address.is_loopback())
 }

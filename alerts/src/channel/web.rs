@@ -1,4 +1,4 @@
-//! Channels that are asked over HTTP.
+//! HTTP-based notification channels.
 
 use std::sync::Arc;
 
@@ -9,36 +9,37 @@ use rustls_platform_verifier::BuilderVerifierExt;
 use serde_json::{Value, json};
 
 use super::{
-    Channel, Notification, TIMEOUT,
-    text::{cut, for_discord, for_slack},
+    NotificationChannel, NotificationSettings, TIMEOUT,
+    escape::{escape_discord, escape_slack, truncate},
 };
-use crate::Notice;
+use crate::AlertNotification;
 
-/// Where bots of Telegram are asked. Source: <https://core.telegram.org/bots/api#making-requests>
-const TELEGRAM: &str = "https://api.telegram.org";
+/// Base URL of the Telegram Bot API. Source: <https://core.telegram.org/bots/api#making-requests>
+const TELEGRAM_API_URL: &str = "https://api.telegram.org";
 
-/// Characters that the services take. Sources: <https://discord.com/developers/docs/resources/webhook#execute-webhook>,
+/// Message length limits of the services, in characters. Sources:
+/// <https://discord.com/developers/docs/resources/webhook#execute-webhook>,
 /// <https://core.telegram.org/bots/api#sendmessage>
-const DISCORD_MAX: usize = 1_900;
-const TELEGRAM_MAX: usize = 4_000;
+const DISCORD_MAX_CHARS: usize = 1_900;
+const TELEGRAM_MAX_CHARS: usize = 4_000;
 
-/// Characters of an answer that are repeated.
-const ANSWER_MAX: usize = 200;
+/// Maximum number of response body characters quoted in an error.
+const MAX_RESPONSE_CHARS: usize = 200;
 
-/// Makes a client for services on the web that trusts what the machine trusts, and follows no redirect.
+/// Builds an HTTP client that uses the system certificate store and does not follow redirects.
 ///
 /// # Errors
-/// Where the machine's certificates cannot be read.
+/// Fails if the system certificate store cannot be read.
 pub fn client() -> Result<Client, String> {
     let tls = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
         .with_safe_default_protocol_versions()
         .and_then(BuilderVerifierExt::with_platform_verifier)
-        .map_err(|error| format!("the machine's certificate store cannot be used: {error}"))?
+        .map_err(|error| format!("cannot load the system certificate store: {error}"))?
         .with_no_client_auth();
     let client = Client::builder()
         .user_agent(concat!("hermod/", env!("CARGO_PKG_VERSION")))
         .timeout(TIMEOUT)
-        // An address with a secret in it is not told to another host.
+        // The URL may contain a secret, which a redirect could leak to another host.
         .redirect(Policy::none())
         .tls_backend_preconfigured(tls);
     client.build().map_err(|error| error.to_string())
@@ -46,12 +47,12 @@ pub fn client() -> Result<Client, String> {
 
 pub(super) async fn send(
     http: &Client,
-    channel: Channel,
-    notice: &Notice,
-    settings: &Notification,
+    channel: NotificationChannel,
+    notice: &AlertNotification,
+    settings: &NotificationSettings,
 ) -> Result<(), String> {
-    let setting = |name: &str| settings.text(name).ok_or(format!("`{name}` is missing"));
-    let base = settings.base();
+    let setting = |name: &str| settings.string(name).ok_or(format!("`{name}` is missing"));
+    let base = settings.base_url();
     let text = format!("{}\n{}", notice.title(), notice.body(base.as_deref()));
     let text = if notice.lines.len() == 1 {
         notice.body(base.as_deref())
@@ -59,31 +60,39 @@ pub(super) async fn send(
         text
     };
     let (url, body) = match channel {
-        Channel::Slack => (setting("slack_webhook")?, json!({"text": for_slack(&text)})),
-        Channel::Discord => {
-            let content = cut(for_discord(&text), DISCORD_MAX);
-            // Nobody is called, whatever the text says.
+        NotificationChannel::Slack => (
+            setting("slack_webhook")?,
+            json!({"text": escape_slack(&text)}),
+        ),
+        NotificationChannel::Discord => {
+            let content = truncate(escape_discord(&text), DISCORD_MAX_CHARS);
+            // Disable mentions, regardless of the content.
             let body = json!({"content": content, "allowed_mentions": {"parse": []}});
             (setting("discord_webhook")?, body)
         }
-        Channel::Telegram => {
-            let api = settings.text("telegram_api_url");
-            let api = api.as_deref().unwrap_or(TELEGRAM).trim_end_matches('/');
+        NotificationChannel::Telegram => {
+            let api = settings.string("telegram_api_url");
+            let api = api
+                .as_deref()
+                .unwrap_or(TELEGRAM_API_URL)
+                .trim_end_matches('/');
             let url = format!("{api}/bot{}/sendMessage", setting("telegram_token")?);
             let body = json!({
-                "chat_id": setting("telegram_chat_id")?, "text": cut(text, TELEGRAM_MAX),
+                "chat_id": setting("telegram_chat_id")?, "text": truncate(text, TELEGRAM_MAX_CHARS),
                 "link_preview_options": {"is_disabled": true},
             });
             (url, body)
         }
-        Channel::Email | Channel::Webhook => (setting("webhook_url")?, plain(notice, base)),
+        NotificationChannel::Email | NotificationChannel::Webhook => {
+            (setting("webhook_url")?, webhook_payload(notice, base))
+        }
     };
     let request = http.post(url).header("content-type", "application/json");
-    answered(request.body(body.to_string())).await
+    send_request(request.body(body.to_string())).await
 }
 
-/// The notice for programs.
-fn plain(notice: &Notice, base: Option<String>) -> Value {
+/// Builds the JSON payload for the generic webhook channel.
+fn webhook_payload(notice: &AlertNotification, base: Option<String>) -> Value {
     let base = base.unwrap_or_default();
     let base = base.trim_end_matches('/');
     let lines = notice.lines.iter().map(|line| {
@@ -95,22 +104,22 @@ fn plain(notice: &Notice, base: Option<String>) -> Value {
     })
 }
 
-async fn answered(request: RequestBuilder) -> Result<(), String> {
-    // I10: the address may be a secret.
-    let failed = |error: reqwest::Error| cause_of_request(&error.without_url());
-    let mut response = request.send().await.map_err(failed)?;
+async fn send_request(request: RequestBuilder) -> Result<(), String> {
+    // I10: the URL may be a secret.
+    let describe_error = |error: reqwest::Error| cause_of_request(&error.without_url());
+    let mut response = request.send().await.map_err(describe_error)?;
     let status = response.status();
     if status.is_success() {
         return Ok(());
     }
     // I9: only the start of the body is read.
-    let mut answer = Vec::new();
-    while answer.len() < 4 * ANSWER_MAX
+    let mut body = Vec::new();
+    while body.len() < 4 * MAX_RESPONSE_CHARS
         && let Ok(Some(chunk)) = response.chunk().await
     {
-        answer.extend_from_slice(&chunk);
+        body.extend_from_slice(&chunk);
     }
-    let answer = String::from_utf8_lossy(&answer);
-    let answer = cut(answer.replace(['\n', '\r'], " "), ANSWER_MAX);
-    Err(format!("it answers {status}: {answer}"))
+    let body = String::from_utf8_lossy(&body);
+    let body = truncate(body.replace(['\n', '\r'], " "), MAX_RESPONSE_CHARS);
+    Err(format!("the server responded with {status}: {body}"))
 }

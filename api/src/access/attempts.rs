@@ -1,4 +1,4 @@
-//! How often a login may fail.
+//! Rate limiting for failed logins.
 
 use std::{
     collections::HashMap,
@@ -7,86 +7,89 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// How long failures count.
+/// How long a failure counts toward the limits.
 const WINDOW: Duration = Duration::from_mins(15);
 
-/// Failures for one name from one address.
-const OF_BOTH_MAX: u32 = 10;
+/// Maximum failures for one username from one address.
+const MAX_FAILURES_PER_PAIR: u32 = 10;
 
-/// Failures from one address, and for one name from wherever: higher, so that a stranger does not easily keep somebody
-/// out, nor one behind a shared address all others.
-const OF_ONE_MAX: u32 = 100;
+/// Maximum failures per address, and per username across all addresses. This is higher so that an
+/// attacker cannot easily lock out a user, and one client behind a shared address cannot lock out
+/// the others.
+const MAX_FAILURES_PER_KEY: u32 = 100;
 
-/// Counters at a time (I9). A new one takes the place of the one that ends first.
-const COUNTERS_MAX: usize = 10_000;
+/// Maximum number of counters (I9). A new counter evicts the one that expires first.
+const MAX_COUNTERS: usize = 10_000;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-enum Counter {
-    Both(IpAddr, String),
+enum LoginCounterKey {
+    AddressAndName(IpAddr, String),
     Address(IpAddr),
     Name(String),
 }
 
-impl Counter {
-    fn max(&self) -> u32 {
+impl LoginCounterKey {
+    fn max_failures(&self) -> u32 {
         match self {
-            Self::Both(..) => OF_BOTH_MAX,
-            Self::Address(_) | Self::Name(_) => OF_ONE_MAX,
+            Self::AddressAndName(..) => MAX_FAILURES_PER_PAIR,
+            Self::Address(_) | Self::Name(_) => MAX_FAILURES_PER_KEY,
         }
     }
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Count {
+struct LoginFailureCount {
     failures: u32,
-    ends: Instant,
+    expires_at: Instant,
 }
 
-/// Counts failures. What proxies say of addresses is not believed: anybody could say it.
+/// Counts failed logins. Client addresses in proxy headers are not trusted, because anyone can
+/// forge them.
 #[derive(Debug, Default)]
-pub(crate) struct Attempts {
-    counts: Mutex<HashMap<Counter, Count>>,
+pub(crate) struct LoginRateLimiter {
+    counts: Mutex<HashMap<LoginCounterKey, LoginFailureCount>>,
 }
 
-impl Attempts {
-    /// Counts an attempt before it is made, so that many at once are not looked at all before one counts; returns how
-    /// long to wait where there were too many.
+impl LoginRateLimiter {
+    /// Counts an attempt up front, so that concurrent attempts cannot bypass the limit. Returns the
+    /// time to wait if the limit has been reached.
     pub(crate) fn begin(&self, address: IpAddr, name: &str) -> Result<(), Duration> {
         self.begin_at(Instant::now(), address, name)
     }
 
     fn begin_at(&self, now: Instant, address: IpAddr, name: &str) -> Result<(), Duration> {
         let mut counts = self.counts();
-        let counters = counters(address, name);
-        let over = counters.iter().filter_map(|counter| {
-            let count = counts.get(counter).filter(|count| now < count.ends)?;
-            (count.failures >= counter.max()).then(|| count.ends - now)
+        let counters = counter_keys(address, name);
+        let waits = counters.iter().filter_map(|counter| {
+            let count = counts.get(counter).filter(|count| now < count.expires_at)?;
+            (count.failures >= counter.max_failures()).then(|| count.expires_at - now)
         });
-        if let Some(wait) = over.max() {
+        if let Some(wait) = waits.max() {
             return Err(wait);
         }
         for counter in counters {
-            if !counts.contains_key(&counter) && counts.len() >= COUNTERS_MAX {
-                make_room(&mut counts, now);
+            if !counts.contains_key(&counter) && counts.len() >= MAX_COUNTERS {
+                evict(&mut counts, now);
             }
-            let fresh = Count {
+            let reset = LoginFailureCount {
                 failures: 0,
-                ends: now + WINDOW,
+                expires_at: now + WINDOW,
             };
-            let count = counts.entry(counter).or_insert(fresh);
-            if count.ends <= now {
-                *count = fresh;
+            let count = counts.entry(counter).or_insert(reset);
+            if count.expires_at <= now {
+                *count = reset;
             }
             count.failures += 1;
         }
         Ok(())
     }
 
-    /// Forgets the attempt, and those before it for the same name from the same address: it has succeeded.
+    /// Records a successful login, which uncounts this attempt and clears earlier failures for the
+    /// same username and address.
     pub(crate) fn succeeded(&self, address: IpAddr, name: &str) {
         let mut counts = self.counts();
-        for counter in counters(address, name) {
-            if matches!(counter, Counter::Both(..)) {
+        for counter in counter_keys(address, name) {
+            if matches!(counter, LoginCounterKey::AddressAndName(..)) {
                 counts.remove(&counter);
             } else if let Some(count) = counts.get_mut(&counter) {
                 count.failures = count.failures.saturating_sub(1);
@@ -94,48 +97,48 @@ impl Attempts {
         }
     }
 
-    /// Forgets failures for a name that were counted against a password that was replaced `age` ago.
+    /// Clears a username's failures from before its password was changed, `age` ago.
     pub(crate) fn password_replaced(&self, name: &str, age: Duration) {
         if age >= WINDOW {
             return;
         }
         let latest_end = Instant::now() + WINDOW.saturating_sub(age);
         self.counts().retain(|counter, count| match counter {
-            Counter::Both(_, counted) | Counter::Name(counted) => {
-                counted != name || count.ends > latest_end
+            LoginCounterKey::AddressAndName(_, counted) | LoginCounterKey::Name(counted) => {
+                counted != name || count.expires_at > latest_end
             }
-            Counter::Address(_) => true,
+            LoginCounterKey::Address(_) => true,
         });
     }
 
-    fn counts(&self) -> MutexGuard<'_, HashMap<Counter, Count>> {
+    fn counts(&self) -> MutexGuard<'_, HashMap<LoginCounterKey, LoginFailureCount>> {
         self.counts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-fn counters(address: IpAddr, name: &str) -> [Counter; 3] {
-    // One machine has a whole network of 64 bit at will.
+fn counter_keys(address: IpAddr, name: &str) -> [LoginCounterKey; 3] {
+    // A single host can use any address in its IPv6 /64.
     let address = match address.to_canonical() {
         IpAddr::V6(v6) => IpAddr::V6((v6.to_bits() & !u128::from(u64::MAX)).into()),
         v4 @ IpAddr::V4(_) => v4,
     };
-    // Names come from strangers; a long one is nobody's.
+    // Usernames are untrusted input, and no valid one is longer than this.
     let name = name.chars().take(64).collect::<String>();
     [
-        Counter::Both(address, name.clone()),
-        Counter::Address(address),
-        Counter::Name(name),
+        LoginCounterKey::AddressAndName(address, name.clone()),
+        LoginCounterKey::Address(address),
+        LoginCounterKey::Name(name),
     ]
 }
 
-fn make_room(counts: &mut HashMap<Counter, Count>, now: Instant) {
-    counts.retain(|_, count| now < count.ends);
-    while counts.len() >= COUNTERS_MAX {
-        let first = counts.iter().min_by_key(|(_, count)| count.ends);
-        let Some(first) = first.map(|(counter, _)| counter.clone()) else {
+fn evict(counts: &mut HashMap<LoginCounterKey, LoginFailureCount>, now: Instant) {
+    counts.retain(|_, count| now < count.expires_at);
+    while counts.len() >= MAX_COUNTERS {
+        let oldest = counts.iter().min_by_key(|(_, count)| count.expires_at);
+        let Some(oldest) = oldest.map(|(counter, _)| counter.clone()) else {
             return;
         };
-        counts.remove(&first);
+        counts.remove(&oldest);
     }
 }
 
@@ -143,38 +146,38 @@ fn make_room(counts: &mut HashMap<Counter, Count>, now: Instant) {
 mod tests {
     use super::*;
 
-    const HERE: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
+    const LOCALHOST: IpAddr = IpAddr::V4(std::net::Ipv4Addr::LOCALHOST);
 
     #[test]
-    fn failures_are_counted_for_a_while() {
-        let (attempts, now) = (Attempts::default(), Instant::now());
-        for _ in 0..OF_BOTH_MAX {
-            attempts.begin_at(now, HERE, "ann").unwrap();
+    fn failures_expire_after_window() {
+        let (attempts, now) = (LoginRateLimiter::default(), Instant::now());
+        for _ in 0..MAX_FAILURES_PER_PAIR {
+            attempts.begin_at(now, LOCALHOST, "ann").unwrap();
         }
-        let wait = attempts.begin_at(now, HERE, "ann").unwrap_err();
+        let wait = attempts.begin_at(now, LOCALHOST, "ann").unwrap_err();
         assert_eq!(wait, WINDOW);
-        attempts.begin_at(now, HERE, "bob").unwrap();
-        attempts.begin_at(now + wait, HERE, "ann").unwrap();
+        attempts.begin_at(now, LOCALHOST, "bob").unwrap();
+        attempts.begin_at(now + wait, LOCALHOST, "ann").unwrap();
     }
 
     #[test]
-    fn a_success_forgets() {
-        let attempts = Attempts::default();
-        for _ in 0..=OF_ONE_MAX {
-            attempts.begin(HERE, "ann").unwrap();
-            attempts.succeeded(HERE, "ann");
+    fn success_clears_failures() {
+        let attempts = LoginRateLimiter::default();
+        for _ in 0..=MAX_FAILURES_PER_KEY {
+            attempts.begin(LOCALHOST, "ann").unwrap();
+            attempts.succeeded(LOCALHOST, "ann");
         }
     }
 
     #[test]
-    fn i9_the_table_of_attempts_is_bounded() {
-        let (attempts, now) = (Attempts::default(), Instant::now());
-        for number in 0..(COUNTERS_MAX as u128 / 3 + 10) {
+    fn i9_attempt_table_is_bounded() {
+        let (attempts, now) = (LoginRateLimiter::default(), Instant::now());
+        for number in 0..(MAX_COUNTERS as u128 / 3 + 10) {
             let address = IpAddr::V6((number << 64).into());
             attempts
                 .begin_at(now, address, &number.to_string())
                 .unwrap();
         }
-        assert_eq!(attempts.counts().len(), COUNTERS_MAX);
+        assert_eq!(attempts.counts().len(), MAX_COUNTERS);
     }
 }

@@ -1,4 +1,4 @@
-//! Passwords: argon2id, a few at a time, away from the threads that answer.
+//! Argon2id password hashing, with bounded concurrency and off the request threads.
 
 use std::{sync::Arc, time::Duration};
 
@@ -9,48 +9,50 @@ use argon2::{
 use hermod_storage::registry::PasswordHash;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// Hashes at a time: each takes 19 MiB and some ten milliseconds of a core.
-const AT_A_TIME: usize = 2;
+/// Maximum number of concurrent hashes. Each takes 19 MiB and tens of milliseconds of CPU time.
+const MAX_CONCURRENT_HASHES: usize = 2;
 
-/// How long a login waits for its turn.
-const PATIENCE: Duration = Duration::from_secs(5);
+/// How long a login waits for a hashing permit.
+const PERMIT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Characters of a password at least. Source: NIST SP 800-63B, and some more.
-pub(crate) const LENGTH_MIN: usize = 12;
+/// Minimum password length, in characters. Source: NIST SP 800-63B, plus a margin.
+pub(crate) const MIN_PASSWORD_CHARS: usize = 12;
 
-/// Bytes of a password at most, so that nobody makes the hash work long.
-pub(crate) const LENGTH_MAX: usize = 256;
+/// Maximum password length, in bytes. Bounds the cost of hashing.
+pub(crate) const MAX_PASSWORD_BYTES: usize = 256;
 
-/// A password cannot be used.
+/// An error validating or hashing a password.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PasswordError {
-    /// It is too short or too long.
-    #[error("a password takes {LENGTH_MIN} characters at least and {LENGTH_MAX} bytes at most")]
+    /// The password is too short or too long.
+    #[error(
+        "the password must be at least {MIN_PASSWORD_CHARS} characters and at most {MAX_PASSWORD_BYTES} bytes long"
+    )]
     Length,
-    /// It says what everybody knows.
-    #[error("the password is the user's name")]
+    /// The password is the same as the username.
+    #[error("the password must not be the same as the username")]
     Name,
-    /// Too many logins wait for their turn.
-    #[error("too many logins at a time")]
+    /// Too many logins are waiting for a hashing permit.
+    #[error("too many concurrent logins")]
     Busy,
-    /// The system has no random numbers, or the hash cannot be made.
-    #[error("the password cannot be hashed")]
+    /// Hashing failed, or the system random number generator is unavailable.
+    #[error("cannot hash the password")]
     Failed,
 }
 
-/// Checks and hashes a password.
+/// Validates and hashes a password.
 ///
-/// It works for some ten milliseconds: not for a thread that answers requests.
+/// Blocks for tens of milliseconds, so do not call it on a request thread.
 ///
 /// # Errors
-/// [`PasswordError`] if it cannot be used.
+/// Returns [`PasswordError`] if the password is invalid or cannot be hashed.
 pub fn hash_password(username: &str, password: &str) -> Result<PasswordHash, PasswordError> {
-    check(username, password)?;
+    validate(username, password)?;
     hash(password)
 }
 
-fn check(username: &str, password: &str) -> Result<(), PasswordError> {
-    if password.chars().count() < LENGTH_MIN || password.len() > LENGTH_MAX {
+fn validate(username: &str, password: &str) -> Result<(), PasswordError> {
+    if password.chars().count() < MIN_PASSWORD_CHARS || password.len() > MAX_PASSWORD_BYTES {
         return Err(PasswordError::Length);
     }
     if password.eq_ignore_ascii_case(username) {
@@ -66,7 +68,7 @@ fn hash(password: &str) -> Result<PasswordHash, PasswordError> {
     Ok(PasswordHash::new(hash.to_string()))
 }
 
-fn fits(password: &str, phc: &str) -> bool {
+fn verify(password: &str, phc: &str) -> bool {
     phc::PasswordHash::new(phc).is_ok_and(|hash| {
         Argon2::default()
             .verify_password(password.as_bytes(), &hash)
@@ -74,67 +76,68 @@ fn fits(password: &str, phc: &str) -> bool {
     })
 }
 
-/// Hashes and compares passwords for many callers.
-pub(crate) struct Passwords {
-    turns: Arc<Semaphore>,
-    /// Compared with where there is no user, so that this takes as long.
-    nobody: PasswordHash,
+/// Hashes and verifies passwords with bounded concurrency.
+pub(crate) struct PasswordService {
+    permits: Arc<Semaphore>,
+    /// Verified against when the user does not exist, so that timing does not reveal this.
+    dummy_hash: PasswordHash,
 }
 
-impl Passwords {
-    /// Makes one; works for some ten milliseconds.
+impl PasswordService {
+    /// Creates the service. Blocks for tens of milliseconds.
     pub(crate) fn new() -> Result<Self, PasswordError> {
         Ok(Self {
-            turns: Arc::new(Semaphore::new(AT_A_TIME)),
-            nobody: hash("a password that nobody has")?,
+            permits: Arc::new(Semaphore::new(MAX_CONCURRENT_HASHES)),
+            dummy_hash: hash("a password that nobody has")?,
         })
     }
 
-    /// Checks and hashes a password.
+    /// Validates and hashes a password.
     pub(crate) async fn hash(
         &self,
         username: &str,
         password: &str,
     ) -> Result<PasswordHash, PasswordError> {
-        check(username, password)?;
-        let (turn, password) = (self.turn().await?, password.to_owned());
-        blocking(turn, move || hash(&password)).await?
+        validate(username, password)?;
+        let (permit, password) = (self.acquire_permit().await?, password.to_owned());
+        run_blocking(permit, move || hash(&password)).await?
     }
 
-    /// Returns whether a password fits; takes as long where there is no hash, and says no.
-    pub(crate) async fn fits(
+    /// Returns whether a password matches the stored hash. Without a hash, takes the same time and
+    /// returns `false`.
+    pub(crate) async fn verify(
         &self,
         password: &str,
-        kept: Option<&PasswordHash>,
+        stored: Option<&PasswordHash>,
     ) -> Result<bool, PasswordError> {
-        if password.len() > LENGTH_MAX {
+        if password.len() > MAX_PASSWORD_BYTES {
             return Ok(false);
         }
-        let (turn, password) = (self.turn().await?, password.to_owned());
-        let phc = kept.unwrap_or(&self.nobody).phc().to_owned();
-        let fitting = blocking(turn, move || fits(&password, &phc)).await?;
-        Ok(fitting && kept.is_some())
+        let (permit, password) = (self.acquire_permit().await?, password.to_owned());
+        let phc = stored.unwrap_or(&self.dummy_hash).phc().to_owned();
+        let matches = run_blocking(permit, move || verify(&password, &phc)).await?;
+        Ok(matches && stored.is_some())
     }
 
-    /// I9: memory and cores of hashing are bounded.
-    async fn turn(&self) -> Result<OwnedSemaphorePermit, PasswordError> {
-        match tokio::time::timeout(PATIENCE, self.turns.clone().acquire_owned()).await {
-            Ok(Ok(turn)) => Ok(turn),
+    /// I9: bounds the memory and CPU used for hashing.
+    async fn acquire_permit(&self) -> Result<OwnedSemaphorePermit, PasswordError> {
+        match tokio::time::timeout(PERMIT_TIMEOUT, self.permits.clone().acquire_owned()).await {
+            Ok(Ok(permit)) => Ok(permit),
             _ => Err(PasswordError::Busy),
         }
     }
 }
 
-async fn blocking<T: Send + 'static>(
-    turn: OwnedSemaphorePermit,
+async fn run_blocking<T: Send + 'static>(
+    permit: OwnedSemaphorePermit,
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, PasswordError> {
     let work = move || {
-        let _turn = turn;
+        let _permit = permit;
         work()
     };
-    let done = tokio::task::spawn_blocking(work).await;
-    done.map_err(|_| PasswordError::Failed)
+    let result = tokio::task::spawn_blocking(work).await;
+    result.map_err(|_| PasswordError::Failed)
 }
 
 #[cfg(test)]
@@ -142,15 +145,25 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn passwords_fit_their_own_hash_only() {
-        let passwords = Passwords::new().unwrap();
+    async fn password_matches_only_its_own_hash() {
+        let passwords = PasswordService::new().unwrap();
         let hash = passwords.hash("ann", "correct horse").await.unwrap();
         assert!(hash.phc().starts_with("$argon2id$v=19$m=19456,t=2,p=1$"));
-        assert!(passwords.fits("correct horse", Some(&hash)).await.unwrap());
-        assert!(!passwords.fits("correct house", Some(&hash)).await.unwrap());
+        assert!(
+            passwords
+                .verify("correct horse", Some(&hash))
+                .await
+                .unwrap()
+        );
         assert!(
             !passwords
-                .fits("a password that nobody has", None)
+                .verify("correct house", Some(&hash))
+                .await
+                .unwrap()
+        );
+        assert!(
+            !passwords
+                .verify("a password that nobody has", None)
                 .await
                 .unwrap()
         );

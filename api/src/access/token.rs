@@ -1,49 +1,52 @@
-//! Random texts that are shown to be let in. Only their hashes are kept.
+//! Random authentication tokens. Only their hashes are stored.
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use rand::{TryRng, rngs::SysRng};
 use sha2::{Digest, Sha256};
 
-/// What every API token begins with, so that scanners of code find one that got there.
+/// Prefix of every API token, so that secret scanners can detect leaked tokens.
 pub(crate) const API_TOKEN_PREFIX: &str = "hmd_";
 
-/// Random bytes of a token: 256 bit, nothing to be guessed.
-const BYTES: usize = 32;
+/// Number of random bytes in a token (256 bits).
+const TOKEN_BYTES: usize = 32;
 
-/// Characters of a token.
-const LENGTH: usize = 43;
+/// Length of an encoded token, in characters.
+const TOKEN_LEN: usize = 43;
 
-/// Makes a token. Fails where the system has no random numbers, and then nobody is let in.
-pub(crate) fn random() -> Result<String, rand::rngs::SysError> {
-    let mut bytes = [0; BYTES];
+/// Generates a token. Fails if the system random number generator is unavailable; there is no
+/// fallback.
+pub(crate) fn generate_token() -> Result<String, rand::rngs::SysError> {
+    let mut bytes = [0; TOKEN_BYTES];
     SysRng.try_fill_bytes(&mut bytes)?;
     Ok(URL_SAFE_NO_PAD.encode(bytes))
 }
 
-/// Returns whether a text can be a token at all; what cannot is not looked up.
+/// Returns whether `text` is a well-formed token. Malformed tokens are not looked up.
 pub(crate) fn is_token(text: &str) -> bool {
-    text.len() == LENGTH
+    text.len() == TOKEN_LEN
         && text
             .bytes()
             .all(|byte| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_')
 }
 
-/// Returns what is kept of a token. It has 256 bit of chance, so no salt and no slowness are needed.
-pub(crate) fn hash_of(token: &str) -> String {
-    hexadecimal(&Sha256::digest(token.as_bytes()))
+/// Returns the hash that is stored for a token. With 256 bits of entropy, it needs neither a salt
+/// nor a slow hash.
+pub(crate) fn hash_token(token: &str) -> String {
+    hex_encode(&Sha256::digest(token.as_bytes()))
 }
 
-/// Returns what a browser has to send besides a session's cookie: bound to the session, and of no use to find it.
-pub(crate) fn csrf_of(token: &str) -> String {
+/// Derives the CSRF token that a browser must send along with the session cookie. It is bound to
+/// the session but does not reveal the session token.
+pub(crate) fn derive_csrf_token(token: &str) -> String {
     let mut hash = Sha256::new();
     hash.update(b"hermod csrf\0");
     hash.update(token.as_bytes());
-    hexadecimal(&hash.finalize())
+    hex_encode(&hash.finalize())
 }
 
-/// Compares two texts in a time that says nothing about where they differ.
-pub(crate) fn same(one: &str, other: &str) -> bool {
-    // Hashes of the same length are compared; that their first difference shows says nothing about the texts.
+/// Compares two strings in constant time.
+pub(crate) fn constant_time_eq(one: &str, other: &str) -> bool {
+    // Compare fixed-length digests, so that timing reveals nothing about where the inputs differ.
     let difference = Sha256::digest(one.as_bytes())
         .iter()
         .zip(Sha256::digest(other.as_bytes()).iter())
@@ -51,7 +54,7 @@ pub(crate) fn same(one: &str, other: &str) -> bool {
     difference == 0
 }
 
-pub(crate) fn hexadecimal(bytes: &[u8]) -> String {
+pub(crate) fn hex_encode(bytes: &[u8]) -> String {
     let digit = |nibble: u8| char::from_digit(u32::from(nibble), 16).unwrap_or('0');
     let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]);
     digits.map(digit).collect()
@@ -63,12 +66,12 @@ mod tests {
 
     #[test]
     fn tokens_are_random_and_recognized() {
-        let (one, other) = (random().unwrap(), random().unwrap());
+        let (one, other) = (generate_token().unwrap(), generate_token().unwrap());
         assert_ne!(one, other);
         assert!(is_token(&one) && is_token(&other));
-        assert!(!is_token(&one[1..]) && !is_token(&"*".repeat(LENGTH)));
-        assert!(same(&one, &one.clone()) && !same(&one, &other));
-        assert_ne!(hash_of(&one), csrf_of(&one));
-        assert_eq!(hash_of("").len(), 64);
+        assert!(!is_token(&one[1..]) && !is_token(&"*".repeat(TOKEN_LEN)));
+        assert!(constant_time_eq(&one, &one.clone()) && !constant_time_eq(&one, &other));
+        assert_ne!(hash_token(&one), derive_csrf_token(&one));
+        assert_eq!(hash_token("").len(), 64);
     }
 }

@@ -13,9 +13,9 @@ const CLASSES: [(&str, AddressClass); 4] = [
     ("link-local", AddressClass::LinkLocal),
 ];
 
-/// A host of a configuration, normalized.
+/// A normalized host from a configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Host {
+pub(super) enum NormalizedHost {
     Ip(IpAddr),
     Name(String),
     /// A name such as `localhost`, whose class is known without DNS.
@@ -23,7 +23,7 @@ pub(super) enum Host {
     Malformed,
 }
 
-impl Host {
+impl NormalizedHost {
     /// Parses every notation that a resolver accepts, decimal, octal and hexadecimal IPv4 included.
     pub(super) fn parse(text: &str) -> Self {
         let bare = text.trim_matches(['[', ']']);
@@ -77,17 +77,21 @@ impl AddressRule {
             .collect()
     }
 
-    pub(super) fn allows(&self, host: &Host, port: Option<u16>) -> bool {
+    pub(super) fn allows(&self, host: &NormalizedHost, port: Option<u16>) -> bool {
         let matches = match (&self.hosts, host) {
             (HostPattern::Any, _) => true,
-            (HostPattern::Class(class), Host::Ip(ip)) => *class == AddressClass::of(*ip),
-            (HostPattern::Class(class), Host::WellKnown(_, known)) => class == known,
-            (HostPattern::Network(network), Host::Ip(ip)) => network.contains(ip),
-            (HostPattern::Network(network), Host::WellKnown(_, AddressClass::Loopback)) => {
-                network.contains(&IpAddr::V4(Ipv4Addr::LOCALHOST))
-            }
-            (HostPattern::Name(own), Host::Name(name) | Host::WellKnown(name, _)) => own == name,
-            (HostPattern::Subdomains(domain), Host::Name(name)) => name.ends_with(domain),
+            (HostPattern::Class(class), NormalizedHost::Ip(ip)) => *class == AddressClass::of(*ip),
+            (HostPattern::Class(class), NormalizedHost::WellKnown(_, known)) => class == known,
+            (HostPattern::Network(network), NormalizedHost::Ip(ip)) => network.contains(ip),
+            (
+                HostPattern::Network(network),
+                NormalizedHost::WellKnown(_, AddressClass::Loopback),
+            ) => network.contains(&IpAddr::V4(Ipv4Addr::LOCALHOST)),
+            (
+                HostPattern::Name(expected),
+                NormalizedHost::Name(name) | NormalizedHost::WellKnown(name, _),
+            ) => expected == name,
+            (HostPattern::Subdomains(domain), NormalizedHost::Name(name)) => name.ends_with(domain),
             _ => false,
         };
         matches && (self.port.is_none() || self.port == port)
@@ -109,7 +113,7 @@ impl TryFrom<String> for AddressRule {
     type Error = String;
 
     fn try_from(text: String) -> Result<Self, String> {
-        let wrong = || {
+        let invalid = || {
             format!(
                 "`{text}` is not an address rule; use a host, `*.domain`, an IP address, a network such as `10.0.0.0/8`, \
                  `public`, `private`, `loopback`, `link-local` or `*`, optionally followed by `:port`"
@@ -117,11 +121,11 @@ impl TryFrom<String> for AddressRule {
         };
         let (hosts, port) = match text.rsplit_once(':') {
             Some((hosts, port)) if !hosts.contains(':') || hosts.ends_with(']') => {
-                (hosts, Some(port.parse().map_err(|_| wrong())?))
+                (hosts, Some(port.parse().map_err(|_| invalid())?))
             }
             _ => (text.as_str(), None),
         };
-        let hosts = HostPattern::parse(hosts).ok_or_else(wrong)?;
+        let hosts = HostPattern::parse(hosts).ok_or_else(invalid)?;
         Ok(Self { text, hosts, port })
     }
 }
@@ -144,11 +148,13 @@ impl HostPattern {
             return Some(Self::Network(network));
         }
         let domain = text.strip_prefix("*.");
-        match (Host::parse(domain.unwrap_or(text)), domain) {
-            (Host::Ip(ip), None) => Some(Self::Network(ip.into())),
-            (Host::Name(name), _) if name.contains(['*', ',']) => None,
-            (Host::Name(name), Some(_)) => Some(Self::Subdomains(format!(".{name}"))),
-            (Host::Name(name) | Host::WellKnown(name, _), None) => Some(Self::Name(name)),
+        match (NormalizedHost::parse(domain.unwrap_or(text)), domain) {
+            (NormalizedHost::Ip(ip), None) => Some(Self::Network(ip.into())),
+            (NormalizedHost::Name(name), _) if name.contains(['*', ',']) => None,
+            (NormalizedHost::Name(name), Some(_)) => Some(Self::Subdomains(format!(".{name}"))),
+            (NormalizedHost::Name(name) | NormalizedHost::WellKnown(name, _), None) => {
+                Some(Self::Name(name))
+            }
             _ => None,
         }
     }
@@ -159,7 +165,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn i10_a_rule_allows_exactly_what_it_names() {
+    fn i10_rule_allows_only_matching_addresses() {
         for (rule, host, port, expected) in [
             ("db.example.com", "DB.example.com.", 1, true),
             ("db.example.com", "db.example.com.evil.test", 1, false),
@@ -177,11 +183,14 @@ mod tests {
             ("*:443", "anything", 80, false),
         ] {
             let parsed = AddressRule::try_from(rule.to_owned()).unwrap();
-            let allowed = parsed.allows(&Host::parse(host), Some(port));
+            let allowed = parsed.allows(&NormalizedHost::parse(host), Some(port));
             assert_eq!(allowed, expected, "{rule}: {host}:{port}");
         }
-        for wrong in ["", "a*.example", "10.0.0.0/33", "db:port", "a,b", "a/b"] {
-            assert!(AddressRule::try_from(wrong.to_owned()).is_err(), "{wrong}");
+        for invalid in ["", "a*.example", "10.0.0.0/33", "db:port", "a,b", "a/b"] {
+            assert!(
+                AddressRule::try_from(invalid.to_owned()).is_err(),
+                "{invalid}"
+            );
         }
     }
 }

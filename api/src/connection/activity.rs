@@ -1,4 +1,4 @@
-//! What a connection waits for, and for how long it may.
+//! Tracks connection activity for the request head and idle timeouts.
 
 use std::{
     io,
@@ -16,29 +16,30 @@ use tokio::{
     time::Instant,
 };
 
-use super::Stream;
-use crate::worker::Calls;
+use super::ClientTransport;
+use crate::worker::CallDirection;
 
-/// What the peer has done last.
+/// The most recent activity on a connection.
 ///
-/// One timer a connection looks at it now and then. A timer that is set anew for each request, as hyper's own would be,
-/// costs more than everything else that is done for a small request here.
-pub(super) struct Activity {
+/// A single timer per connection checks it periodically. Resetting a timer on every request, as
+/// hyper does, would cost more than all the other work for a small request.
+pub(super) struct ConnectionActivity {
     opened: Instant,
-    /// [`BUSY`], or milliseconds from `opened` on: twice as many, and one more while a head is coming.
+    /// Either [`BUSY`], or the milliseconds since `opened` shifted left by one, with the low bit
+    /// set while a request head is arriving.
     state: AtomicU64,
-    /// Set once the connection is to be a worker's own.
-    pub(super) worker: OnceLock<Calls>,
+    /// Set when the connection is upgraded to a worker connection.
+    pub(super) worker: OnceLock<CallDirection>,
 }
 
-/// A request is in hand.
+/// A request is in flight.
 const BUSY: u64 = u64::MAX;
 
-/// A request in hand; dropped when its answer is ready or nobody waits for it any more.
-pub(super) struct InHand(Arc<Activity>);
+/// Marks a request as in flight. Dropped when the response is ready or the request is cancelled.
+pub(super) struct InFlightRequestGuard(Arc<ConnectionActivity>);
 
-impl Activity {
-    /// Begins with a connection that was just opened, for its first request.
+impl ConnectionActivity {
+    /// Creates the state for a new connection that is waiting for its first request.
     pub(super) fn new() -> Self {
         Self {
             opened: Instant::now(),
@@ -47,8 +48,8 @@ impl Activity {
         }
     }
 
-    /// Returns when the connection has to end if nothing changes: the head of a request has `head` to come, and between two
-    /// requests there may be `idle`.
+    /// Returns when the connection times out if there is no further activity. `head` is the time
+    /// allowed to receive a request head, and `idle` the time allowed between requests.
     pub(super) fn deadline(&self, head: Duration, idle: Duration) -> Instant {
         match self.state.load(Ordering::Relaxed) {
             BUSY => Instant::now() + head,
@@ -59,38 +60,40 @@ impl Activity {
         }
     }
 
-    pub(super) fn begin(self: &Arc<Self>) -> InHand {
+    pub(super) fn begin(self: &Arc<Self>) -> InFlightRequestGuard {
         self.state.store(BUSY, Ordering::Relaxed);
-        InHand(self.clone())
+        InFlightRequestGuard(self.clone())
     }
 
-    fn millis(&self) -> u64 {
+    fn elapsed_ms(&self) -> u64 {
         self.opened.elapsed().as_millis() as u64
     }
 
-    /// Something came. Between two requests it is the first of the next one's head.
-    fn comes(&self) {
+    /// Records incoming bytes. On an idle connection, they start the next request head.
+    fn record_read(&self) {
         let state = self.state.load(Ordering::Relaxed);
         if state & 1 == 0 {
-            let begun = self.millis() << 1 | 1;
-            self.state.store(begun, Ordering::Relaxed);
+            let head_started = self.elapsed_ms() << 1 | 1;
+            self.state.store(head_started, Ordering::Relaxed);
         }
     }
 }
 
-impl Drop for InHand {
+impl Drop for InFlightRequestGuard {
     fn drop(&mut self) {
-        self.0.state.store(self.0.millis() << 1, Ordering::Relaxed);
+        self.0
+            .state
+            .store(self.0.elapsed_ms() << 1, Ordering::Relaxed);
     }
 }
 
-/// A stream that tells when something comes.
-pub(super) struct Watched {
-    pub(super) stream: Stream,
-    pub(super) activity: Arc<Activity>,
+/// A stream that records read activity.
+pub(super) struct ActivityTrackingStream {
+    pub(super) stream: ClientTransport,
+    pub(super) activity: Arc<ConnectionActivity>,
 }
 
-impl AsyncRead for Watched {
+impl AsyncRead for ActivityTrackingStream {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -99,13 +102,13 @@ impl AsyncRead for Watched {
         let before = buffer.filled().len();
         let read = ready!(Pin::new(&mut self.stream).poll_read(cx, buffer));
         if buffer.filled().len() > before {
-            self.activity.comes();
+            self.activity.record_read();
         }
         Poll::Ready(read)
     }
 }
 
-impl AsyncWrite for Watched {
+impl AsyncWrite for ActivityTrackingStream {
     fn poll_write(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -143,23 +146,30 @@ mod tests {
     const IDLE: Duration = Duration::from_secs(620);
 
     #[test]
-    fn a_connection_may_be_idle_longer_than_a_head_may_take() {
-        let activity = Arc::new(Activity::new());
+    fn idle_timeout_is_separate_from_head_timeout() {
+        let activity = Arc::new(ConnectionActivity::new());
         let state = || activity.state.load(Ordering::Relaxed);
-        let left = || activity.deadline(HEAD, IDLE) - activity.opened;
-        assert_eq!(left(), HEAD, "the first head is waited for no longer");
+        let time_to_deadline = || activity.deadline(HEAD, IDLE) - activity.opened;
+        assert_eq!(
+            time_to_deadline(),
+            HEAD,
+            "the first head is waited for no longer"
+        );
         drop(activity.begin());
         activity.state.store(10_000 << 1, Ordering::Relaxed);
-        assert_eq!(left(), Duration::from_secs(10) + IDLE);
-        activity.comes();
-        let begun = state();
-        assert_eq!(left(), Duration::from_millis(begun >> 1) + HEAD);
-        activity.comes();
-        assert_eq!(state(), begun, "a slow head wins no time");
-        let in_hand = activity.begin();
-        activity.comes();
+        assert_eq!(time_to_deadline(), Duration::from_secs(10) + IDLE);
+        activity.record_read();
+        let head_started = state();
+        assert_eq!(
+            time_to_deadline(),
+            Duration::from_millis(head_started >> 1) + HEAD
+        );
+        activity.record_read();
+        assert_eq!(state(), head_started, "a slow head wins no time");
+        let guard = activity.begin();
+        activity.record_read();
         assert_eq!(state(), BUSY, "a body is no head");
-        drop(in_hand);
+        drop(guard);
         assert_eq!(state() & 1, 0);
     }
 }

@@ -1,4 +1,4 @@
-//! What a connection goes over. One type, so that what serves it is compiled once.
+//! The transport of a connection. A single enum, so that the serving code is compiled only once.
 
 use std::{
     io,
@@ -12,25 +12,25 @@ use tokio::{
 };
 use tokio_rustls::server::TlsStream;
 
-/// A connection with a client.
-pub(crate) enum Stream {
+/// A client connection.
+pub(crate) enum ClientTransport {
     Tcp(TcpStream),
     Tls(Box<TlsStream<TcpStream>>),
     Unix(UnixStream),
 }
 
-/// Does the same with whatever it is.
+/// Evaluates an expression on the inner stream, whichever variant it is.
 macro_rules! each {
     ($stream:expr, $inner:ident => $done:expr) => {
         match $stream {
-            Stream::Tcp($inner) => $done,
-            Stream::Tls($inner) => $done,
-            Stream::Unix($inner) => $done,
+            ClientTransport::Tcp($inner) => $done,
+            ClientTransport::Tls($inner) => $done,
+            ClientTransport::Unix($inner) => $done,
         }
     };
 }
 
-impl AsyncRead for Stream {
+impl AsyncRead for ClientTransport {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -40,7 +40,7 @@ impl AsyncRead for Stream {
     }
 }
 
-impl AsyncWrite for Stream {
+impl AsyncWrite for ClientTransport {
     fn poll_write(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,

@@ -1,74 +1,80 @@
-//! Nodes, and what waits on their disks.
+//! Cluster membership and on-disk backlogs.
 
 use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// The cluster as one node knows it.
+/// The cluster as seen by one node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Cluster {
-    /// The node that says so.
+#[schemars(rename = "Cluster")]
+pub struct ClusterOverview {
+    /// The reporting node.
     pub node: String,
     /// The leader's name, if one is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leader: Option<String>,
-    /// The term, where the store has terms.
+    /// The current Raft term, if the store uses Raft.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub term: Option<u64>,
-    /// Whether a write would be taken now.
+    /// Whether a write would currently be accepted.
     pub writable: bool,
-    /// How many more nodes may be lost.
+    /// Number of additional node failures that the cluster can tolerate.
     pub survives: u32,
-    /// Its members.
-    pub members: Vec<Member>,
+    /// The cluster's members.
+    pub members: Vec<ClusterMemberInfo>,
 }
 
-impl Cluster {
-    /// A voter that has been silent for this long does not count towards the quorum.
+impl ClusterOverview {
+    /// A voter that has been silent for this long does not count toward the quorum.
     pub const HEARD_MAX: Duration = Duration::from_millis(1_500);
 
-    /// Returns whether a majority of the voters was heard lately.
+    /// Returns whether a majority of the voters has responded recently.
     pub fn hears_majority(&self) -> bool {
         self.reachable_voters() > self.voters() / 2
     }
 
-    /// Returns whether the store is a Raft group that accepts no change because too few of its voters are reachable.
+    /// Returns whether the store is a Raft group that rejects writes because too few voters are
+    /// reachable.
     pub fn is_quorum_lost(&self) -> bool {
         self.term.is_some() && !self.writable && !self.hears_majority()
     }
 
-    /// Says in words how many losses the cluster survives, or that its quorum is lost.
+    /// Describes the cluster's fault tolerance, or its loss of quorum.
     pub fn outlook(&self) -> String {
         if self.is_quorum_lost() {
             let cause = match self.voters() {
                 0 => "this node has not joined a cluster yet".to_owned(),
                 voters => format!(
-                    "this node reaches {} of {voters} voters, and {} are needed",
+                    "this node can reach {} of {voters} voters, but {} are required",
                     self.reachable_voters(),
                     voters / 2 + 1
                 ),
             };
             return format!(
-                "Quorum lost: {cause}. Nothing can be changed, and workflows stop when their leases expire."
+                "Quorum lost: {cause}. No changes can be made, and workflows will stop when \
+                 their leases expire."
             );
         }
         match (self.voters(), self.survives) {
-            (0, _) => "The nodes share a database: how many losses it survives is the database's affair.".to_owned(),
-            (1, _) => "Survives no loss: one node alone decides, and nothing can be changed while it is away.".to_owned(),
+            (0, _) => "The nodes share a database, so fault tolerance depends on that database.".to_owned(),
+            (1, _) => "No fault tolerance: there is only one voter, and no changes can be made while it is down.".to_owned(),
             (voters, 0) => format!(
-                "Survives no further loss: if one of the {voters} voters is lost, nothing can be changed until it is back."
+                "No remaining fault tolerance: if one of the {voters} voters fails, no changes \
+                 can be made until it recovers."
             ),
-            (voters, 1) => format!("Survives 1 more loss of {voters} voters."),
-            (voters, more) => format!("Survives {more} more losses of {voters} voters."),
+            (voters, 1) => format!("Tolerates 1 more failure among {voters} voters."),
+            (voters, more) => format!("Tolerates {more} more failures among {voters} voters."),
         }
     }
 
-    /// Says what would make it survive more, or as much with less.
+    /// Suggests how to improve fault tolerance, or keep it with fewer voters.
     pub fn advice(&self) -> Option<String> {
         if self.is_quorum_lost() {
             return Some(
-                "Start the missing voters, or restore the network to them. If they are gone for good, stop this node and run `hermod cluster recover`.".to_owned(),
+                "Start the missing voters, or restore network connectivity to them. If they are \
+                 permanently lost, stop this node and run `hermod cluster recover`."
+                    .to_owned(),
             );
         }
         let voters = self.voters();
@@ -76,25 +82,26 @@ impl Cluster {
             return None;
         }
         let learner = self.members.iter().find(|member| !member.voter);
-        let more = learner.map_or_else(
-            || "let a node join".to_owned(),
+        let remedy = learner.map_or_else(
+            || "add a node".to_owned(),
             |learner| {
                 format!(
-                    "give one more a vote (`hermod cluster promote {}`)",
+                    "promote a learner (`hermod cluster promote {}`)",
                     learner.name
                 )
             },
         );
         Some(format!(
-            "{voters} voters survive no more losses than {} would: {more}, or remove one.",
+            "{voters} voters tolerate no more failures than {} would: {remedy}, or remove a voter.",
             voters - 1
         ))
     }
 
     fn reachable_voters(&self) -> usize {
         let is_recent = |ago: u64| Duration::from_millis(ago) < Self::HEARD_MAX;
-        let is_reachable =
-            |member: &&Member| member.voter && member.heard_ms_ago.is_some_and(is_recent);
+        let is_reachable = |member: &&ClusterMemberInfo| {
+            member.voter && member.heard_ms_ago.is_some_and(is_recent)
+        };
         self.members.iter().filter(is_reachable).count()
     }
 
@@ -103,57 +110,59 @@ impl Cluster {
     }
 }
 
-/// A node of the cluster.
+/// A member of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Member {
-    /// Its name.
+#[schemars(rename = "Member")]
+pub struct ClusterMemberInfo {
+    /// Node name.
     pub name: String,
-    /// Its id, as sixteen hexadecimal digits.
+    /// Node ID, as 16 hexadecimal digits.
     pub id: String,
-    /// Where other nodes reach it.
+    /// The address at which other nodes reach this member.
     pub address: String,
     /// `leader`, `follower`, `learner`, `candidate` or `client`.
     pub role: String,
-    /// Whether it has a vote.
+    /// Whether the member is a voter.
     pub voter: bool,
-    /// How long ago it was last heard of; absent where nobody knows.
+    /// Time since the last contact, in milliseconds. Absent if unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub heard_ms_ago: Option<u64>,
-    /// Version of its program; absent where nobody knows.
+    /// The member's Hermod version. Absent if unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
-    /// The disk that holds its log; absent where nobody knows.
+    /// The disk that holds the member's write-ahead log. Absent if unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub disk: Option<DiskSpace>,
 }
 
-/// Room of a disk, as its node last said.
+/// Disk capacity, as last reported by the node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct DiskSpace {
     /// Size of the file system, in bytes.
     pub total_bytes: u64,
-    /// What is free for Hermod, in bytes.
+    /// Space available to Hermod, in bytes.
     pub free_bytes: u64,
 }
 
-/// A stream of level `durable` on a disk.
+/// The on-disk backlog of a `durable` stream.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Backlog {
-    /// Of which workflow.
+#[schemars(rename = "Backlog")]
+pub struct StreamBacklog {
+    /// The workflow that the stream belongs to.
     pub workflow: String,
-    /// Its name.
+    /// Stream name.
     pub stream: String,
-    /// The node whose disk holds it.
+    /// The node whose disk holds the stream.
     pub node: String,
-    /// Messages in it as last reported; absent where nobody knows.
+    /// Last reported number of messages. Absent if unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub messages: Option<u64>,
-    /// When that was reported, in milliseconds since 1970.
+    /// Time of that report, in milliseconds since the Unix epoch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reported_ms: Option<u64>,
-    /// Whether its node is away or has been overtaken.
+    /// Whether the backlog is orphaned because its node is down or has been fenced.
     pub stranded: bool,
-    /// Whether it was declared lost.
+    /// Whether the backlog was declared lost.
     pub barred: bool,
 }
 
@@ -161,18 +170,18 @@ pub struct Backlog {
 mod tests {
     use super::*;
 
-    fn cluster(voters: usize, learners: usize, survives: u32) -> Cluster {
-        let member = |at: usize| Member {
-            name: format!("n{at}"),
-            id: format!("{at:016x}"),
+    fn cluster(voters: usize, learners: usize, survives: u32) -> ClusterOverview {
+        let member = |index: usize| ClusterMemberInfo {
+            name: format!("n{index}"),
+            id: format!("{index:016x}"),
             address: String::new(),
             role: String::new(),
-            voter: at < voters,
+            voter: index < voters,
             heard_ms_ago: None,
             version: None,
             disk: None,
         };
-        Cluster {
+        ClusterOverview {
             node: "n0".to_owned(),
             leader: None,
             term: None,
@@ -183,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lost_quorum_is_told_from_an_election() {
+    fn distinguishes_lost_quorum_from_election() {
         let mut cluster = cluster(3, 1, 0);
         (cluster.term, cluster.writable) = (Some(2), false);
         for (member, ago) in cluster.members.iter_mut().zip([0, 9_000, 9_000, 0]) {
@@ -200,8 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn it_is_said_how_many_losses_are_survived_and_that_an_even_number_of_voters_is_none_the_better()
-     {
+    fn reports_fault_tolerance_and_advises_against_even_voter_count() {
         for (voters, survives, outlook, has_advice) in [
             (0, 0, "the database's affair", false),
             (1, 0, "Survives no loss", false),

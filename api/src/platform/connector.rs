@@ -1,52 +1,56 @@
-//! Kinds of sources and sinks.
+//! Source and sink connector types.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-/// Where messages go.
+/// Whether a connector is a source or a sink.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
-pub enum Direction {
-    /// They come in.
+#[schemars(rename = "Direction")]
+pub enum ConnectorDirection {
+    /// Brings messages in.
     Source,
-    /// They go out.
+    /// Writes messages out.
     Sink,
 }
 
-/// A kind of source or sink.
+/// A source or sink connector type.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-pub struct Connector {
+#[schemars(rename = "Connector")]
+pub struct ConnectorDescriptor {
     /// Source or sink.
-    pub direction: Direction,
-    /// What stands as `type`.
+    pub direction: ConnectorDirection,
+    /// The value to use as `type`.
     #[serde(rename = "type")]
     pub kind: String,
-    /// Its name for people.
+    /// Display name.
     pub title: String,
-    /// One sentence.
+    /// One-sentence description.
     pub summary: String,
-    /// How much it is to be trusted.
+    /// Stability level.
     pub stability: String,
-    /// JSON Schema of `config`; secrets have `writeOnly`.
+    /// JSON Schema of `config`. Secrets are marked `writeOnly`.
     pub schema: Value,
-    /// A configuration that works.
+    /// A working example configuration.
     pub example: Value,
-    /// What it promises: `confirms`, `repeats`, `rereadable` and such; `batch` is the size of a sink's batches where a
-    /// document says nothing of it and the engine's default does not hold.
+    /// The connector's guarantees, such as `confirms`, `repeats` and `rereadable`. `batch` is a
+    /// sink's default batch size, if it differs from the engine's default.
     pub promises: Value,
 }
 
-/// What came of trying a source or sink.
+/// The result of a connection test for a source or sink.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Probe {
-    /// Whether it works.
+#[schemars(rename = "Probe")]
+pub struct ConnectionTestResult {
+    /// Whether the test passed.
     pub ok: bool,
-    /// The step that failed, or what was tried.
+    /// The step that failed, or the check that was performed.
     pub step: String,
-    /// Why it failed, or what was found, a line for each file. It quotes no secret (I10).
+    /// The reason for the failure, or what the test found, with one line per file. Never contains
+    /// secrets (I10).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
-    /// How long it took.
+    /// Duration of the test, in milliseconds.
     pub took_ms: u64,
 }

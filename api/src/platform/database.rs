@@ -1,41 +1,41 @@
-//! Changes of the metadata store's configuration.
+//! Changes to the metadata store configuration.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::Database;
+use super::StoreConnectionSettings;
 
-/// What a change of the database configuration does to the existing state.
+/// The effect of a database configuration change on the existing state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum DatabaseEffect {
-    /// These are the settings in use.
+    /// These settings are already in use.
     Unchanged,
-    /// The database holds the store that is in use, and is reached differently from the next start on.
+    /// The database holds the current store. The new connection settings apply from the next start.
     Reconnect,
     /// The database is empty, and the next start copies everything into it.
     Copy,
 }
 
-/// A database configuration whose connection test has passed.
+/// A database configuration that has passed its connection test.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct DatabaseChange {
     /// The new configuration, with its password masked (I10).
     #[serde(flatten)]
-    pub database: Database,
+    pub database: StoreConnectionSettings,
     /// What happens to the existing state.
     pub effect: DatabaseEffect,
-    /// The same in words, and when it happens.
+    /// A description of the effect and when it applies.
     pub message: String,
-    /// What the administrator has to do for it to take effect.
+    /// Steps that the administrator must take for the change to take effect.
     pub warnings: Vec<String>,
 }
 
 impl DatabaseChange {
-    /// Describes a change, without warnings.
-    pub fn new(database: Database, effect: DatabaseEffect) -> Self {
+    /// Creates a change with no warnings.
+    pub fn new(database: StoreConnectionSettings, effect: DatabaseEffect) -> Self {
         let message = match effect {
             DatabaseEffect::Unchanged => {
                 "These are the settings in use. Saving them cancels any pending change."

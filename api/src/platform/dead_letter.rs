@@ -1,34 +1,34 @@
-//! Messages that could not be delivered, on whichever node they are.
+//! Dead letter queries and results, across all nodes.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::Payload;
+use super::EncodedPayload;
 
-/// Which dead letters to list.
+/// Filters for listing dead letters.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeadLetterQuery {
-    /// Only those of this node.
+    /// Only dead letters stored on this node.
     pub node: Option<String>,
-    /// Only those that this sink did not get.
+    /// Only dead letters that were not delivered to this sink.
     pub sink: Option<String>,
-    /// Only those of this kind of failure.
+    /// Only dead letters with this error kind.
     pub kind: Option<String>,
-    /// Only those of the message with this id.
+    /// Only dead letters for this message ID.
     #[serde(default)]
     pub message: Option<String>,
-    /// Only those that failed at this sink or node.
+    /// Only dead letters that failed at this sink or step.
     #[serde(default)]
     pub origin: Option<String>,
-    /// Only those that failed for this reason, as a group says it.
+    /// Only dead letters with this normalized reason, as reported by a group.
     #[serde(default)]
     pub reason: Option<String>,
-    /// Also those that were replayed or discarded.
+    /// Whether to include replayed and discarded dead letters.
     pub closed: bool,
-    /// Only numbers from this on.
+    /// Lowest sequence number to return.
     pub from: u64,
-    /// So many of each node at most.
+    /// Maximum number of results per node.
     pub limit: usize,
 }
 
@@ -36,64 +36,67 @@ pub struct DeadLetterQuery {
 #[derive(
     Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema,
 )]
-pub struct LetterOrigin {
-    /// `sink`, `node` of the graph, or `log`: it is lost to damage of the data log.
+#[schemars(rename = "LetterOrigin")]
+pub struct DeadLetterOriginView {
+    /// `sink`, `node` (a workflow step), or `log` (the message was lost to write-ahead log
+    /// corruption).
     pub at: String,
-    /// Id of the sink or node; the place of the damage in the log.
+    /// ID of the sink or step, or the location of the corruption in the log.
     pub id: String,
 }
 
-/// The dead letter that a message was before it was replayed.
+/// The earlier dead letter that a message was replayed from.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct ReplayOf {
-    /// The node whose disk holds it.
+#[schemars(rename = "ReplayOf")]
+pub struct ReplayedDeadLetter {
+    /// The node that stores the dead letter.
     pub node: String,
-    /// Its number there.
+    /// Sequence number on that node.
     pub seq: u64,
-    /// How often the message was tried until then, in all its lives.
+    /// Total delivery attempts up to that point, across all replays.
     pub attempts: u32,
 }
 
-/// A dead letter. Its name is its node and its number there.
+/// A dead letter, identified by its node and sequence number.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(bound(deserialize = "Before: Deserialize<'de>"))]
 #[schemars(rename = "DeadLetter")]
-pub struct DeadLetter<Before = ReplayOf> {
-    /// The node whose disk holds it.
+pub struct DeadLetterView<Before = ReplayedDeadLetter> {
+    /// The node that stores the dead letter.
     pub node: String,
-    /// Its number among the workflow's dead letters there.
+    /// Sequence number among the workflow's dead letters on that node.
     pub seq: u64,
-    /// Id of the message.
+    /// Message ID.
     pub message_id: String,
-    /// Why it could not be delivered, as the other side says it.
+    /// The error that prevented delivery.
     pub reason: String,
-    /// Kind of the failure.
+    /// Error kind.
     pub kind: String,
-    /// Where it failed.
-    pub origin: LetterOrigin,
-    /// Sinks that did not get it.
+    /// Where the message failed.
+    pub origin: DeadLetterOriginView,
+    /// The sinks that did not receive the message.
     pub sinks: Vec<String>,
-    /// How often it was tried.
+    /// Number of delivery attempts.
     pub attempts: u32,
-    /// When, in milliseconds since 1970.
+    /// Time of the failure, in milliseconds since the Unix epoch.
     pub at_ms: u64,
     /// `open`, `replayed` or `discarded`.
     pub state: String,
-    /// What it was before it was replayed and failed again.
+    /// The earlier dead letter, if the message was replayed and failed again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replay_of: Option<Before>,
-    /// The message; in lists it is absent.
+    /// The message. Omitted in lists.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<Value>,
-    /// The message's payload as it is, to be changed for a replay; in lists it is absent.
+    /// The raw payload, which can be edited for a replay. Omitted in lists.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub content: Option<Payload>,
+    pub content: Option<EncodedPayload>,
 }
 
-impl<Before> DeadLetter<Before> {
-    /// Returns it with what it was before in another form.
-    pub(super) fn map<Other>(self, other: impl FnOnce(Before) -> Other) -> DeadLetter<Other> {
-        DeadLetter {
+impl<Before> DeadLetterView<Before> {
+    /// Converts `replay_of` to another type.
+    pub(super) fn map<Other>(self, convert: impl FnOnce(Before) -> Other) -> DeadLetterView<Other> {
+        DeadLetterView {
             node: self.node,
             seq: self.seq,
             message_id: self.message_id,
@@ -104,39 +107,40 @@ impl<Before> DeadLetter<Before> {
             attempts: self.attempts,
             at_ms: self.at_ms,
             state: self.state,
-            replay_of: self.replay_of.map(other),
+            replay_of: self.replay_of.map(convert),
             message: self.message,
             content: self.content,
         }
     }
 }
 
-/// Whether a node has answered a question about its own data.
+/// Whether a node responded to a cluster-wide query.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct NodeAnswer {
-    /// Which node.
+#[schemars(rename = "NodeAnswer")]
+pub struct NodeResponseStatus {
+    /// Node name.
     pub node: String,
-    /// Whether it has answered; what a silent one holds is not known, and never counted as nothing.
+    /// Whether the node responded. If not, its data is unknown and must not be taken as empty.
     pub answered: bool,
 }
 
-/// Dead letters of all nodes, each node's ordered by number.
+/// Dead letters from all nodes, ordered by sequence number within each node.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "DeadLetterPage")]
-pub struct DeadLetterPage<Letter = DeadLetter> {
+pub struct DeadLetterPage<Letter = DeadLetterView> {
     /// The dead letters.
     pub data: Vec<Letter>,
-    /// How many there are that fit the question, on the nodes that answered.
+    /// Number of matching dead letters on the nodes that responded.
     pub total: u64,
-    /// Who was asked.
-    pub nodes: Vec<NodeAnswer>,
+    /// The nodes that were queried.
+    pub nodes: Vec<NodeResponseStatus>,
 }
 
 impl<Letter> DeadLetterPage<Letter> {
-    /// Returns it with its dead letters in another form.
-    pub(super) fn map<Other>(self, other: impl FnMut(Letter) -> Other) -> DeadLetterPage<Other> {
+    /// Converts the dead letters to another type.
+    pub(super) fn map<Other>(self, convert: impl FnMut(Letter) -> Other) -> DeadLetterPage<Other> {
         DeadLetterPage {
-            data: self.data.into_iter().map(other).collect(),
+            data: self.data.into_iter().map(convert).collect(),
             total: self.total,
             nodes: self.nodes,
         }
@@ -153,98 +157,104 @@ impl<Letter> Default for DeadLetterPage<Letter> {
     }
 }
 
-/// Which dead letters to replay or discard: by number on one node, or all open ones that fit.
+/// Selects dead letters to replay or discard: either by sequence number on one node, or all open
+/// ones that match the filters.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct Selection {
-    /// Only those of this node; needed with `seqs`.
+#[schemars(rename = "Selection")]
+pub struct DeadLetterSelection {
+    /// Only dead letters stored on this node. Required with `seqs`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
-    /// These numbers.
+    /// Sequence numbers of the dead letters to select.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 10_000))]
     pub seqs: Option<Vec<u64>>,
-    /// All open ones; either this or `seqs`.
+    /// Selects all open dead letters. Set either this or `seqs`.
     #[serde(default)]
     pub all: bool,
-    /// Of all: only those that this sink did not get.
+    /// With `all`, only dead letters that were not delivered to this sink.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sink: Option<String>,
-    /// Of all: only those of this kind of failure.
+    /// With `all`, only dead letters with this error kind.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kind: Option<String>,
-    /// Of all: only those that failed at this sink or node.
+    /// With `all`, only dead letters that failed at this sink or step.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<String>,
-    /// Of all: only those that failed for this reason, as a group says it.
+    /// With `all`, only dead letters with this normalized reason, as reported by a group.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
 }
 
-/// What came of a replay or a discard.
+/// The result of replaying or discarding dead letters.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Changed {
-    /// So many were changed.
+#[schemars(rename = "Changed")]
+pub struct DeadLetterActionResult {
+    /// Number of dead letters replayed or discarded.
     pub changed: u64,
-    /// So many were not open any more, or are not there.
+    /// Number of dead letters that were no longer open or did not exist.
     pub skipped: u64,
-    /// So many could not be changed, and are as they were.
+    /// Number of dead letters left unchanged because of an error.
     pub failed: u64,
-    /// Who was asked.
-    pub nodes: Vec<NodeAnswer>,
+    /// The nodes that were queried.
+    pub nodes: Vec<NodeResponseStatus>,
 }
 
-/// A replay of one dead letter.
+/// A request to replay one dead letter.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct Replay {
-    /// What the message says from now on; without, what it said. All else of it stays.
+#[schemars(rename = "Replay")]
+pub struct DeadLetterReplayRequest {
+    /// Replacement payload. If omitted, the original is used. The rest of the message is unchanged.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub message: Option<Payload>,
+    pub message: Option<EncodedPayload>,
 }
 
-/// Open dead letters of one cause: same workflow, same place, same kind, same reason.
+/// Open dead letters with the same workflow, origin, error kind and reason.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct LetterGroup {
-    /// Whose they are.
+#[schemars(rename = "LetterGroup")]
+pub struct DeadLetterGroup {
+    /// Workflow ID.
     pub workflow: String,
-    /// Where they failed.
-    pub origin: LetterOrigin,
-    /// Sinks that did not get them.
+    /// Where the messages failed.
+    pub origin: DeadLetterOriginView,
+    /// The sinks that did not receive the messages.
     pub sinks: Vec<String>,
-    /// Kind of the failure.
+    /// Error kind.
     pub kind: String,
-    /// Why: `#` stands for numbers, `…` for what was quoted.
+    /// The normalized reason, with numbers replaced by `#` and quoted text by `…`.
     pub reason: String,
-    /// The reason of the latest one, as the other side says it.
+    /// The verbatim reason of the most recent dead letter.
     pub example: String,
-    /// How many there are.
+    /// Number of dead letters in the group.
     pub count: u64,
-    /// When the first of them failed for the first time, in milliseconds since 1970.
+    /// Time of the earliest original failure, in milliseconds since the Unix epoch.
     pub first_ms: u64,
-    /// When the latest of them failed, in milliseconds since 1970.
+    /// Time of the most recent failure, in milliseconds since the Unix epoch.
     pub last_ms: u64,
 }
 
-/// The open dead letters of all nodes by their cause.
+/// The open dead letters of all nodes, grouped by cause.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[schemars(rename = "LetterGroups")]
-pub struct LetterGroups<Group = LetterGroup> {
-    /// The groups, the greatest first.
+pub struct DeadLetterGroups<Group = DeadLetterGroup> {
+    /// The groups, largest first.
     pub groups: Vec<Group>,
-    /// How many are open, on the nodes that answered.
+    /// Number of open dead letters on the nodes that responded.
     pub total: u64,
-    /// Who was asked.
-    pub nodes: Vec<NodeAnswer>,
-    /// Whether each of them is in one of the groups. There may be too many to look at, or too many causes.
+    /// The nodes that were queried.
+    pub nodes: Vec<NodeResponseStatus>,
+    /// Whether the groups cover every open dead letter. False if there are too many dead letters or
+    /// too many distinct causes.
     pub complete: bool,
 }
 
-impl<Group> LetterGroups<Group> {
-    /// Returns them in another form.
-    pub(super) fn map<Other>(self, other: impl FnMut(Group) -> Other) -> LetterGroups<Other> {
-        LetterGroups {
-            groups: self.groups.into_iter().map(other).collect(),
+impl<Group> DeadLetterGroups<Group> {
+    /// Converts the groups to another type.
+    pub(super) fn map<Other>(self, convert: impl FnMut(Group) -> Other) -> DeadLetterGroups<Other> {
+        DeadLetterGroups {
+            groups: self.groups.into_iter().map(convert).collect(),
             total: self.total,
             nodes: self.nodes,
             complete: self.complete,

@@ -1,65 +1,68 @@
-//! What a source or sink finds on its other side.
+//! Discovery of the datasets that a source or sink can access.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-/// Something that a check has found, with what mends it.
+/// A finding from a connector check, with a suggested fix.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
-pub struct Finding {
-    /// `note`, `warning`, or `fault` where it cannot run before this is mended.
+#[schemars(rename = "Finding")]
+pub struct ConnectorFindingView {
+    /// Severity: `note`, `warning`, or `fault` if the connector cannot run until it is fixed.
     pub weight: String,
-    /// What was found.
+    /// Description of the finding.
     pub text: String,
-    /// The statement or setting that mends it, ready to be copied.
+    /// The statement or setting that fixes it, ready to copy.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mend: Option<String>,
 }
 
-/// Something that can be read or written: a table, a topic, a file.
+/// A table, topic or file that can be read or written.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
-pub struct Dataset {
-    /// Namespace that it stands in, empty where there is none.
+#[schemars(rename = "Dataset")]
+pub struct DiscoveredDataset {
+    /// The containing namespace, or empty if there is none.
     pub schema: String,
-    /// Its name.
+    /// Dataset name.
     pub name: String,
-    /// What it is: `table`, `view`, `topic`.
+    /// Dataset type, such as `table`, `view` or `topic`.
     pub kind: String,
-    /// About how many rows it has, where that is known without counting.
+    /// Estimated row count, if available without counting.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rows: Option<u64>,
-    /// About how many bytes it takes.
+    /// Estimated size, in bytes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bytes: Option<u64>,
-    /// Its columns: `name`, `kind`, `key`, `nullable`, `native` and such.
+    /// The columns, with fields such as `name`, `kind`, `key`, `nullable` and `native`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub columns: Vec<Value>,
-    /// What to know before it is read.
+    /// Findings to review before reading the dataset.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub findings: Vec<Finding>,
+    pub findings: Vec<ConnectorFindingView>,
 }
 
-/// What a source or sink sees on its other side.
+/// The datasets that a source or sink can access.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
-pub struct Discovery {
-    /// All that the configured account sees.
-    pub datasets: Vec<Dataset>,
-    /// A few messages of the dataset that was asked for, as they would come.
+#[schemars(rename = "Discovery")]
+pub struct DiscoveryResponse {
+    /// All datasets visible to the configured account.
+    pub datasets: Vec<DiscoveredDataset>,
+    /// Sample messages from the requested dataset, as the source would produce them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sample: Vec<Value>,
 }
 
-impl Discovery {
-    /// Makes an answer.
-    pub fn new(datasets: Vec<Dataset>, sample: Vec<Value>) -> Self {
+impl DiscoveryResponse {
+    /// Creates a response.
+    pub fn new(datasets: Vec<DiscoveredDataset>, sample: Vec<Value>) -> Self {
         Self { datasets, sample }
     }
 
-    /// Leaves out what a list of thousands of datasets need not bring each time: their columns, or, where one of them is
-    /// named, all others.
+    /// Trims the response, which may list thousands of datasets. Keeps only the `named` dataset if
+    /// one is given, and otherwise drops all column details.
     #[must_use]
     pub fn brief(mut self, named: Option<&str>) -> Self {
         if let Some(named) = named {
@@ -73,55 +76,59 @@ impl Discovery {
     }
 }
 
-impl Dataset {
-    /// Returns whether `schema.name`, or a name without a schema, means this one.
+impl DiscoveredDataset {
+    /// Returns whether `name`, either `schema.name` or unqualified, refers to this dataset.
     pub fn is_called(&self, name: &str) -> bool {
         self.name == name || format!("{}.{}", self.schema, self.name) == name
     }
 }
 
-/// Which dataset a sample is wanted of, and how much.
+/// A request for sample messages from a dataset.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct SampleOf {
-    /// `schema.name`, or a name without a schema.
+pub struct DatasetSampleRequest {
+    /// `schema.name`, or an unqualified name.
     pub dataset: String,
-    /// Most messages.
+    /// Maximum number of messages.
     pub messages: usize,
 }
 
-impl SampleOf {
-    /// Asks for messages of a dataset.
+impl DatasetSampleRequest {
+    /// Creates a request for up to `messages` messages from `dataset`.
     pub fn new(dataset: String, messages: usize) -> Self {
         Self { dataset, messages }
     }
 }
 
-impl From<hermod_sdk::Finding> for Finding {
-    fn from(found: hermod_sdk::Finding) -> Self {
+impl From<hermod_sdk::PreflightFinding> for ConnectorFindingView {
+    fn from(source: hermod_sdk::PreflightFinding) -> Self {
         Self {
-            weight: json!(found.weight).as_str().unwrap_or_default().to_owned(),
-            text: found.text,
-            mend: found.mend,
+            weight: json!(source.weight).as_str().unwrap_or_default().to_owned(),
+            text: source.text,
+            mend: source.mend,
         }
     }
 }
 
-impl From<hermod_sdk::Dataset> for Dataset {
-    fn from(found: hermod_sdk::Dataset) -> Self {
-        let columns = found.shape.map(|shape| json!(shape.columns()));
+impl From<hermod_sdk::Dataset> for DiscoveredDataset {
+    fn from(source: hermod_sdk::Dataset) -> Self {
+        let columns = source.shape.map(|shape| json!(shape.columns()));
         let columns = match columns {
             Some(Value::Array(columns)) => columns,
             _ => Vec::new(),
         };
         Self {
-            schema: found.schema.to_string(),
-            name: found.name.to_string(),
-            kind: found.kind.to_string(),
-            rows: found.rows,
-            bytes: found.bytes,
+            schema: source.schema.to_string(),
+            name: source.name.to_string(),
+            kind: source.kind.to_string(),
+            rows: source.rows,
+            bytes: source.bytes,
             columns,
-            findings: found.findings.into_iter().map(Finding::from).collect(),
+            findings: source
+                .findings
+                .into_iter()
+                .map(ConnectorFindingView::from)
+                .collect(),
         }
     }
 }
@@ -130,16 +137,16 @@ impl From<hermod_sdk::Dataset> for Dataset {
 mod tests {
     use super::*;
 
-    fn dataset(schema: &str, name: &str) -> Dataset {
-        let found = hermod_sdk::Dataset::new("table", schema, name);
-        let mut dataset = Dataset::from(found);
+    fn dataset(schema: &str, name: &str) -> DiscoveredDataset {
+        let source = hermod_sdk::Dataset::new("table", schema, name);
+        let mut dataset = DiscoveredDataset::from(source);
         dataset.columns = vec![json!({"name": "id"})];
         dataset
     }
 
     #[test]
-    fn a_brief_answer_has_the_columns_of_the_one_that_is_named() {
-        let all = Discovery {
+    fn brief_keeps_columns_only_for_named_dataset() {
+        let all = DiscoveryResponse {
             datasets: vec![dataset("public", "orders"), dataset("crm", "people")],
             sample: Vec::new(),
         };

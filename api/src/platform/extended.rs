@@ -1,7 +1,8 @@
-//! Answers of the platform with what their released types have no field for.
+//! Platform responses with fields that were added after their base types were released.
 //!
-//! Whoever writes a [`Platform`](super::Platform) builds the released types, so none of them gets another field: what is new
-//! stands in `more` beside them. In JSON both are one object.
+//! Implementors of [`Platform`](super::Platform) construct the base types directly, so adding a
+//! field would be a breaking change. New fields go in `more` instead. Both parts serialize as one
+//! JSON object.
 
 use std::{
     borrow::Cow,
@@ -12,30 +13,32 @@ use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::Finding;
+use super::ConnectorFindingView;
+#[doc(hidden)]
+pub use crate::compat::platform_extended::*;
 
-/// A released type and what has come to it.
+/// A released type together with its extension fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct Extended<Released, More> {
-    /// What was released.
+pub struct WithExtension<Released, More> {
+    /// The released base type.
     #[serde(flatten)]
     pub released: Released,
-    /// What has come to it.
+    /// The extension fields.
     #[serde(flatten)]
     pub more: More,
 }
 
-impl<Released, More: Default> From<Released> for Extended<Released, More> {
-    fn from(released: Released) -> Self {
+impl<Released, More: Default> From<Released> for WithExtension<Released, More> {
+    fn from(base: Released) -> Self {
         Self {
-            released,
+            released: base,
             more: More::default(),
         }
     }
 }
 
-impl<Released, More> Deref for Extended<Released, More> {
+impl<Released, More> Deref for WithExtension<Released, More> {
     type Target = Released;
 
     fn deref(&self) -> &Released {
@@ -43,14 +46,14 @@ impl<Released, More> Deref for Extended<Released, More> {
     }
 }
 
-impl<Released, More> DerefMut for Extended<Released, More> {
+impl<Released, More> DerefMut for WithExtension<Released, More> {
     fn deref_mut(&mut self) -> &mut Released {
         &mut self.released
     }
 }
 
-/// It is described as the released type, with more properties.
-impl<Released: JsonSchema, More: JsonSchema> JsonSchema for Extended<Released, More> {
+/// Uses the schema of the base type, with the extension's properties added.
+impl<Released: JsonSchema, More: JsonSchema> JsonSchema for WithExtension<Released, More> {
     fn schema_name() -> Cow<'static, str> {
         Released::schema_name()
     }
@@ -60,174 +63,187 @@ impl<Released: JsonSchema, More: JsonSchema> JsonSchema for Extended<Released, M
     }
 
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
-        let mut whole = Released::json_schema(generator);
+        let mut extended = Released::json_schema(generator);
         let mut more = More::json_schema(generator);
         for part in ["properties", "required"] {
-            match (whole.get_mut(part), more.remove(part)) {
-                (Some(Value::Object(known)), Some(Value::Object(added))) => known.extend(added),
-                (Some(Value::Array(known)), Some(Value::Array(added))) => known.extend(added),
+            match (extended.get_mut(part), more.remove(part)) {
+                (Some(Value::Object(existing)), Some(Value::Object(added))) => {
+                    existing.extend(added)
+                }
+                (Some(Value::Array(existing)), Some(Value::Array(added))) => existing.extend(added),
                 _ => {}
             }
         }
-        whole
+        extended
     }
 }
 
-/// What came of a test of a source or sink.
-pub type Probe = Extended<super::Probe, ProbeMore>;
+/// The result of a connection test for a source or sink.
+pub type ExtendedConnectionTestResult =
+    WithExtension<super::ConnectionTestResult, ConnectionTestExtension>;
 
-/// What has come to [`Probe`](super::Probe).
+/// Extension fields for [`Probe`](super::Probe).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
-pub struct ProbeMore {
-    /// What the other side still needs, and what to know of it.
+#[schemars(rename = "ProbeMore")]
+pub struct ConnectionTestExtension {
+    /// Missing prerequisites and other findings about the external system.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub findings: Vec<Finding>,
+    pub findings: Vec<ConnectorFindingView>,
 }
 
-/// A workflow's status as its owner reported it.
-pub type WorkflowStatus = super::WorkflowStatus<SourceState, SinkState>;
+/// A workflow's status, as reported by its owner.
+pub type ExtendedWorkflowStatus = super::WorkflowStatus<ExtendedSourceState, ExtendedSinkState>;
 
-impl From<super::WorkflowStatus> for WorkflowStatus {
-    fn from(released: super::WorkflowStatus) -> Self {
-        released.map(Into::into, Into::into)
+impl From<super::WorkflowStatus> for ExtendedWorkflowStatus {
+    fn from(base: super::WorkflowStatus) -> Self {
+        base.map(Into::into, Into::into)
     }
 }
 
-impl From<WorkflowStatus> for super::WorkflowStatus {
-    fn from(whole: WorkflowStatus) -> Self {
-        whole.map(|source| source.released, |sink| sink.released)
+impl From<ExtendedWorkflowStatus> for super::WorkflowStatus {
+    fn from(extended: ExtendedWorkflowStatus) -> Self {
+        extended.map(|source| source.released, |sink| sink.released)
     }
 }
 
-/// A source's status as its owner reported it.
-pub type SourceState = Extended<super::SourceState, SourceMore>;
+/// A source's status, as reported by its owner.
+pub type ExtendedSourceState = WithExtension<super::SourceState, SourceStateExtension>;
 
-/// What has come to [`SourceState`](super::SourceState).
+/// Extension fields for [`ExtendedSourceState`](super::ExtendedSourceState).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
-pub struct SourceMore {
-    /// What it says of itself: `phase`, `gauges` with `name` and `value`, `warning`, and `snapshot` while it copies tables, with
-    /// `rows_done`, `rows`, `tables_done`, `tables` and `began_ms`.
+#[schemars(rename = "SourceMore")]
+pub struct SourceStateExtension {
+    /// The source's own report: `phase`, `gauges` (each with `name` and `value`) and `warning`.
+    /// During a snapshot it also has `snapshot`, with `rows_done`, `rows`, `tables_done`, `tables`
+    /// and `began_ms`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub report: Option<Value>,
 }
 
-/// A sink's status as its owner reported it.
-pub type SinkState = Extended<super::SinkState, SinkMore>;
+/// A sink's status, as reported by its owner.
+pub type ExtendedSinkState = WithExtension<super::SinkState, SinkStateExtension>;
 
-/// What has come to [`SinkState`](super::SinkState).
+/// Extension fields for [`ExtendedSinkState`](super::ExtendedSinkState).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
-pub struct SinkMore {
-    /// Messages that it has taken since this run began; absent where nobody knows.
+#[schemars(rename = "SinkMore")]
+pub struct SinkStateExtension {
+    /// Number of messages delivered in the current run. Absent if unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delivered: Option<u64>,
-    /// Whether it is written to: `closed` where it is, `open` while it is paused after outages, `half_open` while one small batch
-    /// tries whether it is back.
+    /// Circuit breaker state: `closed` during normal operation, `open` while writes are suspended
+    /// after an outage, or `half_open` while a small batch tests for recovery.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub breaker: Option<String>,
-    /// Most messages that it is given at once at this moment.
+    /// Current maximum batch size, in messages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub batch_messages: Option<u64>,
-    /// Whether somebody has paused it: it gets nothing, and what waits for it stays.
+    /// Whether a user has paused the sink. A paused sink receives nothing, and its backlog is
+    /// retained.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub paused: bool,
 }
 
-/// Dead letters of all nodes, each node's ordered by number.
-pub type DeadLetterPage = super::DeadLetterPage<DeadLetter>;
+/// Dead letters from all nodes, ordered by sequence number within each node.
+pub type ExtendedDeadLetterPage = super::DeadLetterPage<ExtendedDeadLetter>;
 
-impl From<super::DeadLetterPage> for DeadLetterPage {
-    fn from(released: super::DeadLetterPage) -> Self {
-        released.map(Into::into)
+impl From<super::DeadLetterPage> for ExtendedDeadLetterPage {
+    fn from(base: super::DeadLetterPage) -> Self {
+        base.map(Into::into)
     }
 }
 
-impl From<DeadLetterPage> for super::DeadLetterPage {
-    fn from(whole: DeadLetterPage) -> Self {
-        whole.map(Into::into)
+impl From<ExtendedDeadLetterPage> for super::DeadLetterPage {
+    fn from(extended: ExtendedDeadLetterPage) -> Self {
+        extended.map(Into::into)
     }
 }
 
-/// A dead letter. Its name is its node and its number there.
-pub type DeadLetter = super::DeadLetter<ReplayOf>;
+/// A dead letter, identified by its node and sequence number.
+pub type ExtendedDeadLetter = super::DeadLetterView<ExtendedReplayedDeadLetter>;
 
-impl From<super::DeadLetter> for DeadLetter {
-    fn from(released: super::DeadLetter) -> Self {
-        released.map(Into::into)
+impl From<super::DeadLetterView> for ExtendedDeadLetter {
+    fn from(base: super::DeadLetterView) -> Self {
+        base.map(Into::into)
     }
 }
 
-impl From<DeadLetter> for super::DeadLetter {
-    fn from(whole: DeadLetter) -> Self {
-        whole.map(|before| before.released)
+impl From<ExtendedDeadLetter> for super::DeadLetterView {
+    fn from(extended: ExtendedDeadLetter) -> Self {
+        extended.map(|previous| previous.released)
     }
 }
 
-/// The dead letter that a message was before it was replayed.
-pub type ReplayOf = Extended<super::ReplayOf, ReplayMore>;
+/// The earlier dead letter that a message was replayed from.
+pub type ExtendedReplayedDeadLetter =
+    WithExtension<super::ReplayedDeadLetter, ReplayedDeadLetterExtension>;
 
-/// What has come to [`ReplayOf`](super::ReplayOf).
+/// Extension fields for [`ReplayOf`](super::ReplayOf).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
-pub struct ReplayMore {
-    /// When it failed for the first time, in milliseconds since 1970; absent where nobody knows any more.
+#[schemars(rename = "ReplayMore")]
+pub struct ReplayedDeadLetterExtension {
+    /// Time of the original failure, in milliseconds since the Unix epoch. Absent if no longer
+    /// known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub first_ms: Option<u64>,
 }
 
-/// The open dead letters of all nodes by their cause.
-pub type LetterGroups = super::LetterGroups<LetterGroup>;
+/// The open dead letters of all nodes, grouped by cause.
+pub type ExtendedDeadLetterGroups = super::DeadLetterGroups<ExtendedDeadLetterGroup>;
 
-impl From<super::LetterGroups> for LetterGroups {
-    fn from(released: super::LetterGroups) -> Self {
-        released.map(Into::into)
+impl From<super::DeadLetterGroups> for ExtendedDeadLetterGroups {
+    fn from(base: super::DeadLetterGroups) -> Self {
+        base.map(Into::into)
     }
 }
 
-impl From<LetterGroups> for super::LetterGroups {
-    fn from(whole: LetterGroups) -> Self {
-        whole.map(|group| group.released)
+impl From<ExtendedDeadLetterGroups> for super::DeadLetterGroups {
+    fn from(extended: ExtendedDeadLetterGroups) -> Self {
+        extended.map(|group| group.released)
     }
 }
 
-/// Open dead letters of one cause: same workflow, same place, same kind, same reason.
-pub type LetterGroup = Extended<super::LetterGroup, GroupMore>;
+/// Open dead letters with the same workflow, origin, error kind and reason.
+pub type ExtendedDeadLetterGroup = WithExtension<super::DeadLetterGroup, DeadLetterGroupExtension>;
 
-/// What has come to [`LetterGroup`](super::LetterGroup).
+/// Extension fields for [`LetterGroup`](super::LetterGroup).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
-pub struct GroupMore {
-    /// How many of them were replayed before and have failed again.
+#[schemars(rename = "GroupMore")]
+pub struct DeadLetterGroupExtension {
+    /// Number of dead letters in the group that failed again after a replay.
     #[serde(default)]
     pub again: u64,
 }
 
-/// Work on many dead letters.
-pub type Job = super::Job<JobPart>;
+/// A background job that replays or discards dead letters.
+pub type ExtendedDeadLetterJob = super::DeadLetterJob<ExtendedJobNodeProgress>;
 
-impl From<super::Job> for Job {
-    fn from(released: super::Job) -> Self {
-        released.map(Into::into)
+impl From<super::DeadLetterJob> for ExtendedDeadLetterJob {
+    fn from(base: super::DeadLetterJob) -> Self {
+        base.map(Into::into)
     }
 }
 
-impl From<Job> for super::Job {
-    fn from(whole: Job) -> Self {
-        whole.map(|part| part.released)
+impl From<ExtendedDeadLetterJob> for super::DeadLetterJob {
+    fn from(extended: ExtendedDeadLetterJob) -> Self {
+        extended.map(|part| part.released)
     }
 }
 
-/// What a job does on one node.
-pub type JobPart = Extended<super::JobPart, PartMore>;
+/// A job's progress on one node.
+pub type ExtendedJobNodeProgress = WithExtension<super::JobNodeProgress, JobNodeProgressExtension>;
 
-/// What has come to [`JobPart`](super::JobPart).
+/// Extension fields for [`JobPart`](super::JobPart).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
-pub struct PartMore {
-    /// The number that the next dead letter had there when it began: what fails again comes back from it on. Absent until
-    /// that is known.
+#[schemars(rename = "PartMore")]
+pub struct JobNodeProgressExtension {
+    /// The node's next dead letter sequence number when the job started. Messages that fail again
+    /// are numbered from here. Absent until known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub end: Option<u64>,
 }

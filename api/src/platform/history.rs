@@ -1,52 +1,55 @@
-//! What was, as the node is asked for it.
+//! Queries for metrics history and event history.
 
-use hermod_history::{Course, Event, Scope};
+use hermod_history::{HistoryEvent, HistoryScope, MetricsTimeSeries};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::NodeAnswer;
+use super::NodeResponseStatus;
 
-/// Which figures are wanted.
+/// A query for metrics history.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CourseQuery {
-    /// Whose.
-    pub scope: Scope,
-    /// Of one node alone, by its name.
+pub struct MetricsHistoryQuery {
+    /// The scope of the metrics.
+    pub scope: HistoryScope,
+    /// Restricts the query to the node with this name.
     pub node: Option<String>,
-    /// From when, in milliseconds since 1970.
+    /// Start of the range, in milliseconds since the Unix epoch.
     pub from_ms: u64,
-    /// Until when.
+    /// End of the range, in milliseconds since the Unix epoch.
     pub until_ms: u64,
 }
 
-/// Which events are wanted.
+/// A query for event history.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EventQuery {
-    /// Of one workflow, and of the nodes.
+    /// Restricts the query to the events of one workflow, plus node events.
     pub workflow: Option<String>,
-    /// From when, in milliseconds since 1970; one that had begun before and lasted is among them.
+    /// Start of the range, in milliseconds since the Unix epoch. Includes earlier events that were
+    /// still ongoing at that time.
     pub from_ms: u64,
-    /// Until when.
+    /// End of the range, in milliseconds since the Unix epoch.
     pub until_ms: u64,
-    /// So many of each node at most, the newest.
+    /// Maximum number of events per node. The newest are returned.
     pub limit: usize,
 }
 
-/// Figures of all nodes over a time.
+/// Metrics history from all nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct History {
-    /// The figures.
+#[schemars(rename = "History")]
+pub struct MetricsHistoryResponse {
+    /// The time series.
     #[serde(flatten)]
-    pub course: Course,
-    /// Which nodes have answered: what a silent one has done is missing.
-    pub nodes: Vec<NodeAnswer>,
+    pub course: MetricsTimeSeries,
+    /// The nodes that were queried. Metrics from nodes that did not respond are missing.
+    pub nodes: Vec<NodeResponseStatus>,
 }
 
-/// What has happened, the newest first.
+/// Event history, newest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Timeline {
+#[schemars(rename = "Timeline")]
+pub struct EventHistoryResponse {
     /// The events.
-    pub data: Vec<Event>,
-    /// Which nodes have answered: what a silent one has seen is missing.
-    pub nodes: Vec<NodeAnswer>,
+    pub data: Vec<HistoryEvent>,
+    /// The nodes that were queried. Events from nodes that did not respond are missing.
+    pub nodes: Vec<NodeResponseStatus>,
 }

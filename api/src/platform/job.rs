@@ -1,155 +1,160 @@
-//! Work on many dead letters that goes on after it was asked for.
+//! Background jobs that replay or discard dead letters in bulk.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::Selection;
+use super::DeadLetterSelection;
 
-/// A job that was not written for so long has been left by its node. Whoever works writes every five seconds at least.
-const SILENCE_MS: u64 = 20_000;
+/// A job that has not been updated for this long is considered abandoned. Running jobs are updated
+/// at least every five seconds.
+const ABANDONED_AFTER_MS: u64 = 20_000;
 
-/// Numbers of dead letters that the record of a job names.
-const NUMBERS_KEPT: usize = 100;
+/// Maximum number of dead letter sequence numbers stored in a job's record.
+const MAX_STORED_SEQS: usize = 100;
 
-/// What is done with dead letters.
+/// The action to apply to dead letters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum JobAction {
-    /// They are put back into their workflow as new messages.
+    /// Replays them into their workflow as new messages.
     Replay,
-    /// They are dropped.
+    /// Discards them.
     Discard,
 }
 
-/// Where a job stands.
+/// The state of a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum JobState {
-    /// It works.
+    /// The job is running.
     Running,
-    /// It is through.
+    /// The job has finished.
     Done,
-    /// Somebody has ended it; what is done is done.
+    /// The job was cancelled. Completed work is not rolled back.
     Cancelled,
-    /// Something that it was to change could not be reached or changed; `message` says what.
+    /// Some dead letters could not be reached or changed. See `message` for details.
     Failed,
-    /// Its node has ended; what is done is done.
+    /// The job's node stopped. Completed work is not rolled back.
     Interrupted,
 }
 
-/// A job to be begun.
+/// A request to start a job.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct JobDraft {
-    /// What is to be done.
+#[schemars(rename = "JobDraft")]
+pub struct DeadLetterJobRequest {
+    /// The action to apply.
     pub action: JobAction,
-    /// With which.
-    pub which: Selection,
-    /// So many a second at most; without, as fast as the nodes can.
+    /// The dead letters to apply it to.
+    pub which: DeadLetterSelection,
+    /// Maximum number of dead letters per second. Unlimited if omitted.
     #[serde(default)]
     #[schemars(range(min = 1, max = 100_000))]
     pub rate_per_second: Option<u32>,
-    /// Whether they are only counted.
+    /// Whether to only count the matching dead letters.
     #[serde(default)]
     pub dry_run: bool,
 }
 
-/// What has come to [`JobDraft`].
+/// Extension fields for [`DeadLetterJobRequest`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct JobMore {
-    /// A program in the language of mappings that corrects each before it is put back.
+pub struct DeadLetterJobOptions {
+    /// A VRL program that corrects each message before it is replayed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub correct: Option<String>,
-    /// Only those in whose id, key or payload this stands.
+    /// Only dead letters whose ID, key or payload contains this string.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub contains: Option<String>,
 }
 
-impl JobMore {
-    /// Says how they are corrected, and what stands in them.
+impl DeadLetterJobOptions {
+    /// Creates options from a correction program and a substring filter.
     pub fn new(correct: Option<String>, contains: Option<String>) -> Self {
         Self { correct, contains }
     }
 }
 
-/// How many dead letters go to a sink.
+/// The number of dead letters destined for one sink.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct JobShare {
-    /// Which sink.
+#[schemars(rename = "JobShare")]
+pub struct JobSinkCount {
+    /// Sink ID.
     pub sink: String,
-    /// How many.
+    /// Number of dead letters.
     pub count: u64,
 }
 
-/// What a job does on one node.
+/// A job's progress on one node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct JobPart {
-    /// Which node.
+#[schemars(rename = "JobPart")]
+pub struct JobNodeProgress {
+    /// Node name.
     pub node: String,
-    /// Whether it has answered; what a silent one holds is not known, and never counted as nothing.
+    /// Whether the node responded. If not, its data is unknown and must not be taken as empty.
     pub answered: bool,
-    /// So many fit there.
+    /// Number of matching dead letters on the node.
     pub matched: u64,
-    /// So many of them were changed.
+    /// Number of those that were replayed or discarded.
     pub changed: u64,
 }
 
-/// Work on many dead letters.
+/// A background job that replays or discards dead letters.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(bound(deserialize = "Part: Deserialize<'de>"))]
 #[schemars(rename = "Job")]
-pub struct Job<Part = JobPart> {
-    /// Its id; a later one is greater.
+pub struct DeadLetterJob<Part = JobNodeProgress> {
+    /// Job ID. IDs sort by creation time.
     pub id: String,
-    /// Whose dead letters.
+    /// The workflow that the dead letters belong to.
     pub workflow: String,
-    /// What is done with them.
+    /// The action being applied.
     pub action: JobAction,
-    /// With which; of many numbers the first hundred.
-    pub which: Selection,
-    /// So many a second at most.
+    /// The selected dead letters. At most the first 100 sequence numbers are listed.
+    pub which: DeadLetterSelection,
+    /// Maximum number of dead letters per second.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rate_per_second: Option<u32>,
-    /// Whether they are only counted.
+    /// Whether the matching dead letters are only counted.
     pub dry_run: bool,
-    /// Where it stands.
+    /// Job state.
     pub state: JobState,
-    /// So many were open and fitted when it began.
+    /// Number of open dead letters that matched when the job started.
     pub matched: u64,
-    /// So many were changed.
+    /// Number of dead letters replayed or discarded.
     pub changed: u64,
-    /// So many were not there, or were not open any more when it came to them.
+    /// Number of dead letters that did not exist or were no longer open when the job reached them.
     pub skipped: u64,
-    /// So many could not be changed, and are as they were.
+    /// Number of dead letters left unchanged because of an error.
     pub failed: u64,
-    /// Where those that fit go when they are replayed. One may go to several sinks.
+    /// The sinks that the matching dead letters are replayed to. A dead letter may count toward
+    /// several sinks.
     #[serde(default)]
-    pub sinks: Vec<JobShare>,
-    /// Who was asked.
+    pub sinks: Vec<JobSinkCount>,
+    /// The nodes that were queried.
     #[serde(default)]
     #[schemars(extend("default" = []))]
     pub nodes: Vec<Part>,
-    /// Who began it.
+    /// The user who started the job.
     pub by: String,
-    /// When, in milliseconds since 1970.
+    /// Start time, in milliseconds since the Unix epoch.
     pub started_ms: u64,
-    /// When it ended, in milliseconds since 1970.
+    /// End time, in milliseconds since the Unix epoch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ended_ms: Option<u64>,
-    /// The node that sees to it.
+    /// The node that coordinates the job.
     pub node: String,
-    /// What there is to say about it.
+    /// Details about the job's state.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub message: Option<String>,
 }
 
-impl Job {
-    /// Makes a job that begins now.
+impl DeadLetterJob {
+    /// Creates a running job that starts at `now_ms`.
     pub fn new(
         id: String,
         workflow: &str,
-        draft: JobDraft,
+        draft: DeadLetterJobRequest,
         by: &str,
         node: &str,
         now_ms: u64,
@@ -177,8 +182,9 @@ impl Job {
     }
 }
 
-impl<Part> Job<Part> {
-    /// Returns the job as it is kept: a long list of numbers would be written again with every step.
+impl<Part> DeadLetterJob<Part> {
+    /// Returns the job as it is stored. The list of sequence numbers is truncated, because it is
+    /// rewritten on every update.
     #[must_use]
     pub fn record(&self) -> Self
     where
@@ -186,28 +192,30 @@ impl<Part> Job<Part> {
     {
         let mut record = self.clone();
         if let Some(seqs) = &mut record.which.seqs {
-            seqs.truncate(NUMBERS_KEPT);
+            seqs.truncate(MAX_STORED_SEQS);
         }
         record
     }
 
-    /// Returns the job as it is shown: one that its node writes no more is interrupted.
+    /// Returns the job as it is reported: a running job that its node has stopped updating becomes
+    /// interrupted.
     #[must_use]
     pub fn seen(mut self, changed_ms: u64, now_ms: u64) -> Self {
-        if self.state == JobState::Running && changed_ms + SILENCE_MS < now_ms {
+        if self.state == JobState::Running && changed_ms + ABANDONED_AFTER_MS < now_ms {
             self.state = JobState::Interrupted;
             self.ended_ms = Some(changed_ms);
             self.message = Some(format!(
-                "node `{}` has ended or cannot reach the store; more may be done than is counted",
+                "node `{}` has stopped or cannot reach the metadata store; more dead letters \
+                 may have been processed than the counts show",
                 self.node
             ));
         }
         self
     }
 
-    /// Returns it with its parts in another form.
-    pub(super) fn map<Other>(self, other: impl FnMut(Part) -> Other) -> Job<Other> {
-        Job {
+    /// Converts the per-node progress to another type.
+    pub(super) fn map<Other>(self, convert: impl FnMut(Part) -> Other) -> DeadLetterJob<Other> {
+        DeadLetterJob {
             id: self.id,
             workflow: self.workflow,
             action: self.action,
@@ -220,7 +228,7 @@ impl<Part> Job<Part> {
             skipped: self.skipped,
             failed: self.failed,
             sinks: self.sinks,
-            nodes: self.nodes.into_iter().map(other).collect(),
+            nodes: self.nodes.into_iter().map(convert).collect(),
             by: self.by,
             started_ms: self.started_ms,
             ended_ms: self.ended_ms,
@@ -235,20 +243,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_job_that_its_node_writes_no_more_is_interrupted_and_keeps_its_counts() {
-        let draft = JobDraft {
+    fn abandoned_job_is_interrupted_and_keeps_its_counts() {
+        let draft = DeadLetterJobRequest {
             action: JobAction::Replay,
-            which: Selection::default(),
+            which: DeadLetterSelection::default(),
             rate_per_second: None,
             dry_run: false,
         };
-        let mut job = Job::new("j".to_owned(), "w", draft, "ann", "n1", 1000);
+        let mut job = DeadLetterJob::new("j".to_owned(), "w", draft, "ann", "n1", 1000);
         job.changed = 7;
-        let fresh = job.clone().seen(1000, 1000 + SILENCE_MS);
+        let fresh = job.clone().seen(1000, 1000 + ABANDONED_AFTER_MS);
         assert_eq!(fresh, job);
-        let left = job.clone().seen(1000, 1001 + SILENCE_MS);
-        assert_eq!((left.state, left.changed), (JobState::Interrupted, 7));
-        assert_eq!(left.ended_ms, Some(1000));
+        let interrupted = job.clone().seen(1000, 1001 + ABANDONED_AFTER_MS);
+        assert_eq!(
+            (interrupted.state, interrupted.changed),
+            (JobState::Interrupted, 7)
+        );
+        assert_eq!(interrupted.ended_ms, Some(1000));
         job.state = JobState::Done;
         assert_eq!(job.clone().seen(0, u64::MAX).state, JobState::Done);
     }

@@ -1,56 +1,56 @@
-//! A message as it is shown to people: text, never parsed numbers.
+//! Messages rendered for display. Payloads stay text, so numbers are never reparsed.
 
 use std::collections::BTreeMap;
 
-use hermod_engine::Glimpse;
+use hermod_engine::MessagePreview;
 use hermod_sdk::{Message, Operation};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Encoding, Payload, ProblemAt};
+use super::{DocumentDiagnostic, EncodedPayload, PayloadTextEncoding};
 use crate::mask;
 
-/// A message as it is shown, long ones cut.
+/// A message rendered for display. Long messages are truncated.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct MessageView {
-    /// Its id.
+    /// Message ID.
     pub id: String,
-    /// What happened.
+    /// The operation that the message represents.
     pub operation: Operation,
-    /// The key by which order is kept.
+    /// The ordering key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key: Option<String>,
-    /// Where it came from, as far as the source says so: the database.
+    /// The source database, if the source provides one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub database: Option<String>,
-    /// The schema in the database.
+    /// The database schema.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub schema: Option<String>,
     /// The table, collection, topic or path.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub table: Option<String>,
-    /// Texts beside the payload.
+    /// Key-value metadata that accompanies the payload.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub metadata: BTreeMap<String, String>,
-    /// The payload as it is, byte for byte, as far as `truncated` and `encoding` do not say otherwise.
+    /// The payload, byte for byte, unless `truncated` or `encoding` is set.
     pub payload: String,
-    /// How the payload stands here; absent where it is text.
+    /// The encoding of `payload`. Absent for plain text.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub encoding: Option<Encoding>,
-    /// Bytes that were left out at the ends of long texts, above all of the payload.
+    pub encoding: Option<PayloadTextEncoding>,
+    /// Number of bytes cut from the ends of long values, mainly the payload.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub truncated: Option<u64>,
-    /// When it was taken in, in milliseconds since 1970.
+    /// Ingest time, in milliseconds since the Unix epoch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at_ms: Option<u64>,
 }
 
 impl MessageView {
-    /// Shows a message.
-    pub fn of(glimpse: &Glimpse) -> Self {
-        let message = &glimpse.message;
-        let said = |text: &str| (!text.is_empty()).then(|| text.to_owned());
-        let Payload { payload, encoding } = Payload::of(&message.payload.bytes());
+    /// Renders a message preview.
+    pub fn of(preview: &MessagePreview) -> Self {
+        let message = &preview.message;
+        let non_empty = |text: &str| (!text.is_empty()).then(|| text.to_owned());
+        let EncodedPayload { payload, encoding } = EncodedPayload::of(&message.payload.bytes());
         let metadata = message.metadata.iter();
         Self {
             id: message.id.to_string(),
@@ -59,38 +59,38 @@ impl MessageView {
                 .key
                 .as_ref()
                 .map(|key| String::from_utf8_lossy(key).into_owned()),
-            database: said(&message.database),
-            schema: said(&message.schema),
-            table: said(&message.table),
+            database: non_empty(&message.database),
+            schema: non_empty(&message.schema),
+            table: non_empty(&message.table),
             metadata: metadata
                 .map(|(name, value)| (name.to_string(), value.to_string()))
                 .collect(),
             payload,
             encoding,
-            truncated: (glimpse.left_out > 0).then_some(glimpse.left_out as u64),
+            truncated: (preview.left_out > 0).then_some(preview.left_out as u64),
             at_ms: u64::try_from(message.ingest_time_ms)
                 .ok()
                 .filter(|at| *at > 0),
         }
     }
 
-    /// Hides the values of members that look like credentials (I10).
+    /// Masks the values of fields that look like credentials (I10).
     #[must_use]
     pub fn masked(mut self) -> Self {
         if self.encoding.is_none() {
-            self.payload = mask::masked(&self.payload);
+            self.payload = mask::mask_credentials(&self.payload);
         }
         for (name, value) in &mut self.metadata {
             *value = if mask::is_credential(name) {
                 mask::MASK.to_owned()
             } else {
-                mask::masked(value)
+                mask::mask_credentials(value)
             };
         }
         self
     }
 
-    /// Returns whether a text stands in what is shown of the id, the key or the payload.
+    /// Returns whether the displayed ID, key or payload contains `text`.
     pub fn holds(&self, text: &str) -> bool {
         let key = self.key.as_deref().unwrap_or_default();
         [&self.id, key, &self.payload]
@@ -99,31 +99,32 @@ impl MessageView {
     }
 }
 
-/// A message that somebody makes up, or has seen somewhere.
+/// A sample message supplied by the user.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct Sample {
-    /// The payload as it would come.
+#[schemars(rename = "Sample")]
+pub struct SampleMessageInput {
+    /// The payload, as the source would produce it.
     pub payload: String,
-    /// How the payload stands here; absent where it is text.
+    /// The encoding of `payload`. Omit for plain text.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub encoding: Option<Encoding>,
-    /// Its id; `sample` unless told otherwise.
+    pub encoding: Option<PayloadTextEncoding>,
+    /// Message ID. Defaults to `sample`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1000))]
     pub id: Option<String>,
-    /// The key by which order is kept.
+    /// The ordering key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1000))]
     pub key: Option<String>,
-    /// What happened; `event` unless told otherwise.
+    /// The operation that the message represents. Defaults to `event`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub operation: Option<Operation>,
-    /// The database that it would come from.
+    /// The source database.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1000))]
     pub database: Option<String>,
-    /// The schema in the database.
+    /// The database schema.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1000))]
     pub schema: Option<String>,
@@ -131,24 +132,24 @@ pub struct Sample {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1000))]
     pub table: Option<String>,
-    /// Texts beside the payload.
+    /// Key-value metadata that accompanies the payload.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub metadata: BTreeMap<String, String>,
 }
 
-impl Sample {
-    /// Makes the message.
+impl SampleMessageInput {
+    /// Builds the message.
     ///
     /// # Errors
-    /// What is wrong with the payload, with a pointer into the sample.
-    pub fn message(&self) -> Result<Message, ProblemAt> {
-        let given = Payload {
+    /// Fails if the payload cannot be decoded, with a pointer into the sample.
+    pub fn message(&self) -> Result<Message, DocumentDiagnostic> {
+        let input = EncodedPayload {
             payload: self.payload.clone(),
             encoding: self.encoding,
         };
-        let payload = given.into_bytes().ok_or_else(|| ProblemAt {
+        let payload = input.into_bytes().ok_or_else(|| DocumentDiagnostic {
             pointer: "/payload".to_owned(),
-            message: "this is no base64".to_owned(),
+            message: "must be valid base64".to_owned(),
             warning: false,
         })?;
         let text = |text: &Option<String>| text.clone().unwrap_or_default().into();
@@ -169,47 +170,47 @@ impl Sample {
 mod tests {
     use super::*;
 
-    fn view(message: &Message, most: usize) -> MessageView {
-        MessageView::of(&Glimpse::of(message, most))
+    fn view(message: &Message, max_bytes: usize) -> MessageView {
+        MessageView::of(&MessagePreview::of(message, max_bytes))
     }
 
     #[test]
-    fn a_payload_is_shown_as_it_came() {
+    fn payload_is_rendered_verbatim() {
         let text = "{ \"n\": 9007199254740993, \"b\": 1E400, \"a\": 0.10 }";
-        let shown = view(&Message::new("m", text), 1000);
-        assert_eq!((&*shown.payload, shown.truncated), (text, None));
+        let rendered = view(&Message::new("m", text), 1000);
+        assert_eq!((&*rendered.payload, rendered.truncated), (text, None));
         let binary = view(&Message::new("m", vec![0xff, 0]), 1000);
         assert_eq!(
             (&*binary.payload, binary.encoding),
-            ("/wA=", Some(Encoding::Base64))
+            ("/wA=", Some(PayloadTextEncoding::Base64))
         );
     }
 
     #[test]
-    fn a_long_payload_is_cut_between_characters() {
-        let shown = view(&Message::new("m", "ä".repeat(100)), 52);
-        assert_eq!(shown.encoding, None);
-        assert_eq!(shown.payload, "ä".repeat(25));
-        assert_eq!(shown.truncated, Some(150));
+    fn long_payload_is_truncated_at_char_boundary() {
+        let rendered = view(&Message::new("m", "ä".repeat(100)), 52);
+        assert_eq!(rendered.encoding, None);
+        assert_eq!(rendered.payload, "ä".repeat(25));
+        assert_eq!(rendered.truncated, Some(150));
     }
 
     #[test]
-    fn i10_credentials_are_hidden_also_from_a_search() {
+    fn i10_masked_credentials_are_not_searchable() {
         let mut message = Message::new("m", r#"{"user":"ann","api_key":"sk-1"}"#);
         message.metadata.set("header.Authorization", "Bearer x");
         message.metadata.set("path", "/in");
-        let shown = view(&message, 1000).masked();
-        assert_eq!(shown.payload, r#"{"user":"ann","api_key":"***"}"#);
-        assert_eq!(shown.metadata["header.Authorization"], "***");
-        assert_eq!(shown.metadata["path"], "/in");
-        assert!(shown.holds("ann") && !shown.holds("sk-1"));
+        let rendered = view(&message, 1000).masked();
+        assert_eq!(rendered.payload, r#"{"user":"ann","api_key":"***"}"#);
+        assert_eq!(rendered.metadata["header.Authorization"], "***");
+        assert_eq!(rendered.metadata["path"], "/in");
+        assert!(rendered.holds("ann") && !rendered.holds("sk-1"));
     }
 
     #[test]
-    fn a_sample_that_is_shown_is_what_was_given() {
-        let given = Sample {
+    fn sample_round_trips_through_view() {
+        let input = SampleMessageInput {
             payload: "/wA=".to_owned(),
-            encoding: Some(Encoding::Base64),
+            encoding: Some(PayloadTextEncoding::Base64),
             id: Some("7".to_owned()),
             key: Some("k".to_owned()),
             operation: Some(Operation::Delete),
@@ -218,18 +219,18 @@ mod tests {
             table: Some("orders".to_owned()),
             metadata: BTreeMap::from([("a".to_owned(), "b".to_owned())]),
         };
-        let shown = view(&given.message().unwrap(), 1000);
-        assert_eq!(shown.payload, given.payload);
-        assert_eq!((Some(shown.id), shown.key), (given.id, given.key));
+        let rendered = view(&input.message().unwrap(), 1000);
+        assert_eq!(rendered.payload, input.payload);
+        assert_eq!((Some(rendered.id), rendered.key), (input.id, input.key));
         assert_eq!(
-            (shown.operation, shown.table),
-            (Operation::Delete, given.table)
+            (rendered.operation, rendered.table),
+            (Operation::Delete, input.table)
         );
-        assert_eq!(shown.metadata, given.metadata);
-        let wrong = Sample {
+        assert_eq!(rendered.metadata, input.metadata);
+        let invalid = SampleMessageInput {
             payload: "?".to_owned(),
             ..serde_json::from_str(r#"{"payload":"","encoding":"base64"}"#).unwrap()
         };
-        assert_eq!(wrong.message().unwrap_err().pointer, "/payload");
+        assert_eq!(invalid.message().unwrap_err().pointer, "/payload");
     }
 }

@@ -1,31 +1,33 @@
-//! Payloads in documents.
+//! Payloads embedded in JSON documents.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
 use bytes::Bytes;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// A payload as text: what is no UTF-8 is in base64.
+/// A payload as a string. Payloads that are not valid UTF-8 are base64-encoded.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct Payload {
+#[schemars(rename = "Payload")]
+pub struct EncodedPayload {
     /// The payload, byte for byte.
     pub payload: String,
-    /// Absent where the text is the payload.
+    /// The encoding of `payload`. Absent for plain text.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub encoding: Option<Encoding>,
+    pub encoding: Option<PayloadTextEncoding>,
 }
 
-/// How bytes stand as text.
+/// The encoding of a binary payload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
-pub enum Encoding {
-    /// In base64, with padding.
+#[schemars(rename = "Encoding")]
+pub enum PayloadTextEncoding {
+    /// Base64, with padding.
     Base64,
 }
 
-impl Payload {
-    /// Writes bytes down.
+impl EncodedPayload {
+    /// Encodes bytes as plain text if they are valid UTF-8, and as base64 otherwise.
     pub fn of(bytes: &[u8]) -> Self {
         match std::str::from_utf8(bytes) {
             Ok(text) => Self {
@@ -34,16 +36,16 @@ impl Payload {
             },
             Err(_) => Self {
                 payload: BASE64.encode(bytes),
-                encoding: Some(Encoding::Base64),
+                encoding: Some(PayloadTextEncoding::Base64),
             },
         }
     }
 
-    /// Returns the bytes; nothing where the text is not what `encoding` says.
+    /// Decodes the payload. Returns `None` if it is not valid for its `encoding`.
     pub fn into_bytes(self) -> Option<Bytes> {
         match self.encoding {
             None => Some(self.payload.into()),
-            Some(Encoding::Base64) => BASE64.decode(&self.payload).ok().map(Into::into),
+            Some(PayloadTextEncoding::Base64) => BASE64.decode(&self.payload).ok().map(Into::into),
         }
     }
 }

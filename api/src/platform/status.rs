@@ -1,83 +1,84 @@
-//! What a workflow does.
+//! Runtime status of workflows.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Where a workflow stands.
+/// The state of a workflow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum WorkflowState {
-    /// It is to run, and no node has it yet.
+    /// The workflow is enabled but not yet assigned to a node.
     Waiting,
     /// Sources and sinks are being tested.
     Probing,
-    /// Messages move.
+    /// The workflow is processing messages.
     Running,
-    /// Intake has stopped; the rest is being delivered.
+    /// Ingest has stopped, and the remaining messages are being delivered.
     Draining,
-    /// Ended on request.
+    /// The workflow was stopped on request.
     Stopped,
-    /// The source came to its end and everything is delivered.
+    /// The source is exhausted, and all messages have been delivered.
     Completed,
-    /// Ended by an error that a person must look at.
+    /// The workflow stopped with an error that needs attention.
     Failed,
-    /// Nobody knows: the node that had it has not been heard of.
+    /// The state is unknown because the workflow's node is not responding.
     Unknown,
 }
 
-/// A workflow's status as its owner reported it.
+/// A workflow's status, as reported by its owner.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(bound(deserialize = "Source: Deserialize<'de>, Sink: Deserialize<'de>"))]
 #[schemars(rename = "WorkflowStatus")]
 pub struct WorkflowStatus<Source = SourceState, Sink = SinkState> {
-    /// Which workflow.
+    /// Workflow ID.
     pub workflow: String,
-    /// Where it stands.
+    /// Current state.
     pub state: WorkflowState,
-    /// Why it is not simply running.
+    /// Why the workflow is not running normally.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
-    /// The node that says so.
+    /// The reporting node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
-    /// Epoch under which it runs (I5).
+    /// The epoch of the current run (I5).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub epoch: Option<u64>,
-    /// Version of the workflow that runs.
+    /// The workflow version that is running.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<u64>,
-    /// Since when its node runs this version, in milliseconds since 1970; absent where it does not.
+    /// When the node started running this version, in milliseconds since the Unix epoch. Absent if
+    /// it is not running.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since_ms: Option<u64>,
-    /// Messages that the buffer holds; absent where nobody knows.
+    /// Number of messages in the buffer. Absent if unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub buffered: Option<u64>,
-    /// Number that the next message will get.
+    /// Sequence number of the next message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<u64>,
-    /// Dead letters that are still open; absent where nobody knows.
+    /// Number of open dead letters. Absent if unknown.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub dead_letters: Option<u64>,
-    /// Its source; absent where the workflow never ran.
+    /// Source status. Absent if the workflow has never run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source: Option<Source>,
-    /// Its sinks.
+    /// Status of each sink.
     #[serde(default)]
     #[schemars(extend("default" = []))]
     pub sinks: Vec<Sink>,
-    /// What its nodes have handled since this run began. Only the status of one workflow has it, from the node that
-    /// runs it.
+    /// Message counts per step for the current run. Included only when the status of a single
+    /// workflow is fetched from the node that runs it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub nodes: Vec<NodeCount>,
-    /// What has taken its edges since this run began, as with `nodes`.
+    pub nodes: Vec<StepMessageCounts>,
+    /// Message counts per edge for the current run. Included whenever `nodes` is.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub edges: Vec<EdgeCount>,
-    /// When this was so, in milliseconds since 1970.
+    pub edges: Vec<EdgeMessageCount>,
+    /// Time of this status, in milliseconds since the Unix epoch.
     pub at_ms: u64,
 }
 
 impl WorkflowStatus {
-    /// Makes the status of a workflow of which only the state is known.
+    /// Creates a status in which only the state is known.
     pub fn new(workflow: impl Into<String>, state: WorkflowState, at_ms: u64) -> Self {
         Self {
             workflow: workflow.into(),
@@ -100,7 +101,7 @@ impl WorkflowStatus {
 }
 
 impl<Source, Sink> WorkflowStatus<Source, Sink> {
-    /// Returns it with its source and its sinks in another form.
+    /// Converts the source and sink statuses to other types.
     pub(super) fn map<OtherSource, OtherSink>(
         self,
         source: impl FnOnce(Source) -> OtherSource,
@@ -126,89 +127,95 @@ impl<Source, Sink> WorkflowStatus<Source, Sink> {
     }
 }
 
-/// What keeps a source or a sink from its work: from the first failure on, until it succeeds again.
+/// An ongoing outage of a source or sink, from its first failure until its next success.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Trouble {
-    /// Why it gives or takes nothing at the moment, as the latest failure says it.
+#[schemars(rename = "Trouble")]
+pub struct ConnectorOutageStatus {
+    /// The most recent error.
     pub blocked: String,
-    /// When the first failure was, in milliseconds since 1970.
+    /// Time of the first failure, in milliseconds since the Unix epoch.
     #[serde(default)]
     pub blocked_since_ms: u64,
-    /// When the latest one was, in milliseconds since 1970.
+    /// Time of the most recent failure, in milliseconds since the Unix epoch.
     #[serde(default)]
     pub blocked_latest_ms: u64,
-    /// How often it has failed since the first one.
+    /// Number of failures during the outage.
     #[serde(default)]
     pub failures: u64,
 }
 
-/// A source's status as its owner reported it.
+/// A source's status, as reported by its owner.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SourceState {
-    /// Which source.
+    /// Source ID.
     pub id: String,
-    /// Its kind.
+    /// Connector type.
     #[serde(rename = "type")]
     pub kind: String,
-    /// When the newest message came in, in milliseconds since 1970; absent before the first of this run.
+    /// Ingest time of the newest message, in milliseconds since the Unix epoch. Absent until the
+    /// first message of the current run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub newest_ms: Option<u64>,
-    /// What keeps it from giving messages.
+    /// The current outage, if any.
     #[serde(flatten)]
-    pub trouble: Option<Trouble>,
+    pub trouble: Option<ConnectorOutageStatus>,
 }
 
-/// A sink's status as its owner reported it.
+/// A sink's status, as reported by its owner.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct SinkState {
-    /// Which sink.
+    /// Sink ID.
     pub id: String,
-    /// Its kind.
+    /// Connector type.
     #[serde(rename = "type")]
     pub kind: String,
-    /// Messages that wait for it.
+    /// Number of messages waiting for delivery.
     pub backlog: u64,
-    /// When the oldest message came in that it is being given, in milliseconds since 1970.
+    /// Ingest time of the oldest message being delivered, in milliseconds since the Unix epoch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub oldest_ms: Option<u64>,
-    /// Number of the next message that it has to confirm; what is not meant for it is passed too, and so are dead letters.
+    /// Sequence number of the next message to confirm. Also advances past dead letters and messages
+    /// that are not routed to this sink.
     pub next: u64,
-    /// What keeps it from taking messages.
+    /// The current outage, if any.
     #[serde(flatten)]
-    pub trouble: Option<Trouble>,
-    /// Whether it catches up from the log by itself.
+    pub trouble: Option<ConnectorOutageStatus>,
+    /// Whether the sink has fallen behind and is catching up from the log independently.
     #[serde(default)]
     pub lagging: bool,
 }
 
-/// What a node of the graph has done since the run began; lower numbers than before are those of a new run.
+/// Message counts for a workflow step in the current run. Counts reset when a new run starts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct NodeCount {
-    /// Id of the node.
+#[schemars(rename = "NodeCount")]
+pub struct StepMessageCounts {
+    /// Step ID.
     pub id: String,
-    /// Messages that came to it.
+    /// Number of messages received.
     pub processed: u64,
-    /// Messages that it could not handle; those that a sink refuses for good are among them.
+    /// Number of messages that failed, including those that a sink rejected permanently.
     pub errors: u64,
-    /// The latest of them.
+    /// The most recent error.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub last_error: Option<LastError>,
+    pub last_error: Option<StepLastError>,
 }
 
-/// Why a node could not handle a message.
+/// The most recent error of a step.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct LastError {
-    /// The reason; no payload.
+#[schemars(rename = "LastError")]
+pub struct StepLastError {
+    /// The error message. Never contains payload data.
     pub message: String,
-    /// When, in milliseconds since 1970.
+    /// Time of the error, in milliseconds since the Unix epoch.
     pub at_ms: u64,
 }
 
-/// What has taken an edge of the graph since the run began.
+/// The message count for a workflow edge in the current run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct EdgeCount {
-    /// Id of the edge; one without is named after its ends, `FROM-TO` or `FROM-BRANCH-TO`.
+#[schemars(rename = "EdgeCount")]
+pub struct EdgeMessageCount {
+    /// Edge ID. An edge without an explicit ID is named `FROM-TO` or `FROM-BRANCH-TO`.
     pub id: String,
-    /// Messages that took it.
+    /// Number of messages that passed along the edge.
     pub passed: u64,
 }

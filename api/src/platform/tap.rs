@@ -1,68 +1,70 @@
-//! Messages that take an edge of a running workflow, for those who look.
+//! Live tap: samples the messages that pass along an edge of a running workflow.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::MessageView;
 
-/// A viewer's question, asked twice a second for as long as somebody looks.
+/// A poll for tapped messages, sent twice a second while a viewer is connected.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TapQuery {
-    /// The viewer: a text that nobody else has. Who does not ask for some seconds is forgotten.
+    /// Unique viewer ID. Viewers that stop polling expire after a few seconds.
     pub viewer: String,
-    /// Id of the edge.
+    /// Edge ID.
     pub edge: String,
-    /// Only messages in which this text stands, as they are shown.
+    /// Only messages whose displayed form contains this string.
     pub contains: Option<String>,
-    /// The run that is looked at; absent in the first question, and then as it was answered.
+    /// The epoch being tapped. Absent in the first poll, then copied from the response.
     pub epoch: Option<u64>,
 }
 
-/// What has taken the edge since the question before.
+/// The messages that passed along the edge since the previous poll.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Tapped {
-    /// The run that is looked at.
+pub struct TapPollResponse {
+    /// The epoch being tapped.
     pub epoch: u64,
-    /// Some of the messages, credentials in them masked (I10).
+    /// A sample of the messages, with credentials masked (I10).
     pub messages: Vec<TappedMessage>,
-    /// Messages that have taken the edge since the first question.
+    /// Number of messages that passed along the edge since the first poll.
     pub seen: u64,
-    /// Messages among them that were not looked at, or for which there was no room.
+    /// Number of those that were not sampled or did not fit in the tap's buffer.
     pub dropped: u64,
 }
 
-/// A message that has taken the edge.
+/// A message that passed along the tapped edge.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TappedMessage {
-    /// The how-manieth it was since somebody began to look, from 1.
+    /// Position among the messages seen since the tap started, counting from 1.
     pub seq: u64,
-    /// Its number in the workflow's buffer, counted as `next` of the workflow and of its sinks is.
+    /// Sequence number in the workflow's buffer, comparable with `next` of the workflow and its
+    /// sinks.
     pub number: u64,
-    /// The run whose buffer that is.
+    /// The epoch that `number` belongs to.
     pub epoch: u64,
-    /// When it took the edge, in milliseconds since 1970.
+    /// When the message passed along the edge, in milliseconds since the Unix epoch.
     pub at_ms: u64,
-    /// The message, at most 64 KiB of it, values that look like credentials masked.
+    /// The message, truncated to 64 KiB, with likely credentials masked.
     pub message: MessageView,
-    /// The message as the source gave it, likewise; absent where no node has changed it since.
+    /// The message as the source produced it, truncated and masked in the same way. Absent if no
+    /// step has modified it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub entered: Option<MessageView>,
 }
 
-/// How many messages have taken the edge since somebody began to look.
+/// Message counts for the edge since the tap started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TapCount {
-    /// All of them.
+    /// Total number of messages.
     pub seen: u64,
-    /// Those that were sent.
+    /// Number of messages sent to the viewer.
     pub shown: u64,
-    /// Those that were not looked at, because there were too many.
+    /// Number of messages skipped because the rate was too high.
     pub dropped: u64,
 }
 
-/// That nothing more comes.
+/// Signals the end of the tap.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TapEnd {
-    /// Why, for people.
+    /// Human-readable reason.
     pub reason: String,
 }

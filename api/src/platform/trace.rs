@@ -1,73 +1,74 @@
-//! What a workflow would do with one message.
+//! Dry run of one message through a workflow.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::MessageView;
 
-/// A message's way through a graph.
+/// The path of a message through a workflow graph.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct Trace {
-    /// Each time that a node was given a message, in that order.
+#[schemars(rename = "Trace")]
+pub struct WorkflowTraceView {
+    /// Each step invocation, in order.
     pub steps: Vec<TraceStep>,
-    /// Ids of the sinks that would be given the message, or what became of it.
+    /// IDs of the sinks that would receive the message or messages derived from it.
     pub sinks: Vec<String>,
-    /// Whether it goes on beyond the last step; only so many are told.
+    /// Whether the trace was truncated because it has too many steps.
     pub more: bool,
 }
 
-/// A node that was given a message.
+/// One invocation of a step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TraceStep {
-    /// Id of the node.
+    /// Step ID.
     pub node: String,
-    /// Type of the node.
+    /// Step type.
     #[serde(rename = "type")]
     pub kind: String,
-    /// What came to it.
+    /// The input message.
     pub input: MessageView,
-    /// What it let out, once for each edge that it takes.
+    /// The output messages, one for each edge taken.
     pub outputs: Vec<TraceOutput>,
-    /// What became of the message here.
+    /// The outcome of the step.
     pub outcome: TraceOutcome,
-    /// Why the node could not handle it.
+    /// The error, if the step failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<TraceError>,
 }
 
-/// What a node did with a message.
+/// The outcome of a step for one message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum TraceOutcome {
-    /// It let something out.
+    /// The step emitted at least one message.
     Passed,
-    /// It let nothing out, on purpose.
+    /// The step intentionally emitted nothing.
     Dropped,
-    /// It could not handle the message, which would become a dead letter.
+    /// The step failed, and the message would become a dead letter.
     Failed,
-    /// It is a sink, which would be given the message.
+    /// The step is a sink that would receive the message.
     Delivered,
 }
 
-/// A message that a node let out.
+/// A message emitted by a step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TraceOutput {
-    /// Id of the edge that it takes; absent where none leads on, and it ends here.
+    /// ID of the edge taken. Absent if there is no outgoing edge, so the message stops here.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub edge: Option<String>,
-    /// The branch, where the node has several.
+    /// The output branch, if the step has more than one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub branch: Option<String>,
     /// The message.
     pub message: MessageView,
 }
 
-/// Why a node could not handle a message.
+/// The error from a failed step.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct TraceError {
-    /// The reason.
+    /// The error message.
     pub message: String,
-    /// JSON pointer to the node in what was sent.
+    /// JSON pointer to the step in the request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pointer: Option<String>,
 }

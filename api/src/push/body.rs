@@ -1,4 +1,4 @@
-//! The body of a request, within its limits.
+//! Reads request bodies with size and time limits.
 
 use std::time::Duration;
 
@@ -10,88 +10,93 @@ use hyper::{
     header::CONTENT_LENGTH,
 };
 
-use crate::{Code, problem::Problem};
+use crate::{ErrorCode, problem::HttpProblem};
 
 /// Largest frame that is copied out of the connection's read buffer.
-const COPIED_BYTES_MAX: usize = 32 << 10;
+const MAX_COPIED_BYTES: usize = 32 << 10;
 
-/// Returns how many bytes a request says that it has.
-pub(super) fn declared(headers: &HeaderMap) -> Option<u64> {
+/// Returns the request's `Content-Length`.
+pub(super) fn content_length(headers: &HeaderMap) -> Option<u64> {
     let text = headers.get(CONTENT_LENGTH)?.to_str().ok()?;
     text.parse().ok()
 }
 
-/// Reads a body to its end, within a time, unless it says itself that it is too large.
+/// Reads a whole body within `timeout`. Fails early if `Content-Length` exceeds `limit`.
 pub(super) async fn read(
     headers: &HeaderMap,
     body: Incoming,
     limit: usize,
     timeout: Duration,
-) -> Result<Bytes, Problem> {
-    if declared(headers).is_some_and(|n| n > limit as u64) {
+) -> Result<Bytes, HttpProblem> {
+    if content_length(headers).is_some_and(|n| n > limit as u64) {
         return Err(too_large(limit));
     }
-    match tokio::time::timeout(timeout, gather(body, limit)).await {
+    match tokio::time::timeout(timeout, collect(body, limit)).await {
         Ok(body) => body,
-        Err(_) => Err(too_slow(timeout)),
+        Err(_) => Err(timed_out(timeout)),
     }
 }
 
-/// Reads a body to its end, counting what really comes, whatever the headers say.
-async fn gather(mut body: Incoming, limit: usize) -> Result<Bytes, Problem> {
-    let mut whole = Bytes::new();
-    let mut gathered = BytesMut::new();
+/// Reads a whole body, enforcing `limit` on the bytes actually received.
+async fn collect(mut body: Incoming, limit: usize) -> Result<Bytes, HttpProblem> {
+    let mut first_frame = Bytes::new();
+    let mut buffer = BytesMut::new();
     while let Some(frame) = body.frame().await {
-        let Ok(data) = frame.map_err(|_| cut_off())?.into_data() else {
+        let Ok(data) = frame.map_err(|_| truncated())?.into_data() else {
             continue; // trailers
         };
-        // I9: no more than the limit is held, chunked or not.
-        if whole.len() + gathered.len() + data.len() > limit {
+        // I9: never buffer more than the limit, whether or not the body is chunked.
+        if first_frame.len() + buffer.len() + data.len() > limit {
             return Err(too_large(limit));
         }
-        if whole.is_empty() && gathered.is_empty() {
-            // The usual case: one frame holds all of it. A small one is copied, because a slice would keep
-            // the connection's whole read buffer alive with it, and make hyper allocate another.
-            whole = if data.len() <= COPIED_BYTES_MAX {
+        if first_frame.is_empty() && buffer.is_empty() {
+            // Fast path: the body is a single frame. Copy it if it is small, because a slice would
+            // pin the connection's whole read buffer and force hyper to allocate a new one.
+            first_frame = if data.len() <= MAX_COPIED_BYTES {
                 Bytes::copy_from_slice(&data)
             } else {
                 data
             };
             continue;
         }
-        if gathered.is_empty() {
-            gathered.reserve(whole.len() + data.len());
-            gathered.extend_from_slice(&std::mem::take(&mut whole));
+        if buffer.is_empty() {
+            buffer.reserve(first_frame.len() + data.len());
+            buffer.extend_from_slice(&std::mem::take(&mut first_frame));
         }
-        gathered.extend_from_slice(&data);
+        buffer.extend_from_slice(&data);
     }
-    Ok(if gathered.is_empty() {
-        whole
+    Ok(if buffer.is_empty() {
+        first_frame
     } else {
-        gathered.freeze()
+        buffer.freeze()
     })
 }
 
-/// A body that is not read leaves the connection unusable for another request.
-pub(super) fn unread(body: &Incoming, problem: Problem) -> Problem {
+/// Closes the connection if the body is unread, since it cannot be reused for another request.
+pub(super) fn close_if_unread(body: &Incoming, problem: HttpProblem) -> HttpProblem {
     if body.is_end_stream() {
         problem
     } else {
-        problem.closing()
+        problem.close_connection()
     }
 }
 
-pub(super) fn too_large(limit: usize) -> Problem {
-    let detail = format!("the body is larger than the {limit} bytes that this source takes");
-    Problem::new(Code::BodyTooLarge, StatusCode::PAYLOAD_TOO_LARGE, detail).closing()
+pub(super) fn too_large(limit: usize) -> HttpProblem {
+    let detail = format!("the body exceeds this source's limit of {limit} bytes");
+    HttpProblem::new(
+        ErrorCode::BodyTooLarge,
+        StatusCode::PAYLOAD_TOO_LARGE,
+        detail,
+    )
+    .close_connection()
 }
 
-fn too_slow(limit: Duration) -> Problem {
-    let detail = format!("the body did not come within {} s", limit.as_secs());
-    Problem::new(Code::BodyTimeout, StatusCode::REQUEST_TIMEOUT, detail).closing()
+fn timed_out(limit: Duration) -> HttpProblem {
+    let detail = format!("the body was not received within {} s", limit.as_secs());
+    HttpProblem::new(ErrorCode::BodyTimeout, StatusCode::REQUEST_TIMEOUT, detail).close_connection()
 }
 
-fn cut_off() -> Problem {
-    let detail = "the body ended too early or its framing is not valid";
-    Problem::new(Code::Malformed, StatusCode::BAD_REQUEST, detail).closing()
+fn truncated() -> HttpProblem {
+    let detail = "the body is truncated or has invalid framing";
+    HttpProblem::new(ErrorCode::Malformed, StatusCode::BAD_REQUEST, detail).close_connection()
 }

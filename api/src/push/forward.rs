@@ -1,9 +1,10 @@
-//! Requests whose source lives on another node: handed to that node as they came, once, and its answer handed back.
+//! Forwards a request, unchanged and at most once, to the node that runs its source, and relays the
+//! response.
 
+mod budget;
 mod outcome;
 mod owner;
 mod request;
-mod room;
 
 use std::time::Duration;
 
@@ -15,128 +16,146 @@ use hyper::{
     http::request::Parts,
 };
 
+pub(crate) use self::{budget::ForwardBudget, request::end_to_end_headers};
 pub use self::{
-    owner::answer_forwarded,
-    request::{Forward, Forwarded, ForwardedAnswer},
+    owner::handle_forwarded,
+    request::{ForwardOutcome, ForwardedRequest, ForwardedResponse},
 };
-pub(crate) use self::{request::carried, room::Room};
-use super::{answer, body};
-use crate::{Code, Node, Whereabouts, connection::Shared, problem::Problem};
+use super::{body, response};
+use crate::{
+    ErrorCode, Node, PushSourceLocation, connection::HttpServerState, problem::HttpProblem,
+};
 
-/// Largest body that is handed on. A source may take less; its node says so.
-pub(crate) const BODY_BYTES_MAX: usize = 16 << 20;
+/// Maximum size of a forwarded body. The owning node enforces the source's own limit, which may be
+/// lower.
+pub(crate) const MAX_BODY_BYTES: usize = 16 << 20;
 
-/// How long the other node may take, where the sender sets no limit.
+/// Deadline for the owning node, if the client does not set one.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How much longer its answer is waited for, so that it is the other node that gives up.
+/// Extra time to wait for the response, so that the owning node times out first.
 const GRACE: Duration = Duration::from_secs(2);
 
-/// When to come back while it is being found out who has the workflow, or while it moves.
-const MOVE_WAIT: Duration = Duration::from_secs(1);
+/// `Retry-After` while a workflow is moving or its owner is unknown.
+const MOVE_RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// Answers a request that has not come in at the source's own address, here or through the node that has the source.
+/// Handles a request that did not arrive at the source's own endpoint, either locally or by
+/// forwarding it.
 ///
 /// # Cancel safety
-/// Dropping the future leaves it open whether the messages were kept.
-pub async fn answer_anywhere<N: Node>(node: &N, request: Forwarded) -> ForwardedAnswer {
+/// If the future is dropped, it is unknown whether the messages were stored.
+pub async fn handle_or_forward<N: Node>(node: &N, request: ForwardedRequest) -> ForwardedResponse {
     let protocol = request.protocol;
-    let answered = async {
-        let is_here = node.intake(protocol, &request.path).is_some()
-            || ask(node, protocol, &request.path).await?.is_some();
-        if is_here {
-            return Ok(answer_forwarded(node, request).await);
+    let result = async {
+        let is_local = node.intake(protocol, &request.path).is_some()
+            || locate_source(node, protocol, &request.path)
+                .await?
+                .is_some();
+        if is_local {
+            return Ok(handle_forwarded(node, request).await);
         }
         send(node, request).await
     };
-    match answered.await {
-        Ok(answer) => answer,
-        Err(problem) => ForwardedAnswer::read(answer::failure(protocol, problem)).await,
+    match result.await {
+        Ok(reply) => reply,
+        Err(problem) => {
+            ForwardedResponse::from_response(response::failure(protocol, problem)).await
+        }
     }
 }
 
-/// Hands a request of HTTP to the node that has its source.
-pub(super) async fn elsewhere<N: Node>(
-    shared: &Shared<N>,
+/// Forwards an HTTP request to the node that runs its source.
+pub(super) async fn forward_http<N: Node>(
+    shared: &HttpServerState<N>,
     protocol: PushProtocol,
     path: &str,
     head: &Parts,
     body: Incoming,
-) -> Result<Response<Body>, Problem> {
+) -> Result<Response<Body>, HttpProblem> {
     if head.method != Method::POST {
-        return Err(body::unread(&body, answer::wrong_method(protocol)));
+        return Err(body::close_if_unread(
+            &body,
+            response::method_not_allowed(protocol),
+        ));
     }
-    // A body that does not say its length may be as long as any.
-    let expected = body.size_hint().exact().unwrap_or(BODY_BYTES_MAX as u64);
-    let expected = usize::try_from(expected).map_or(BODY_BYTES_MAX, |n| n.min(BODY_BYTES_MAX));
-    let room = shared.room.hold(expected);
-    let mut room = room.map_err(|problem| body::unread(&body, problem))?;
+    // Without a declared length, reserve the maximum.
+    let expected = body.size_hint().exact().unwrap_or(MAX_BODY_BYTES as u64);
+    let expected = usize::try_from(expected).map_or(MAX_BODY_BYTES, |n| n.min(MAX_BODY_BYTES));
+    let reservation = shared.forward_budget.reserve(expected);
+    let mut reservation = reservation.map_err(|problem| body::close_if_unread(&body, problem))?;
     let timeout = shared.options.body_timeout;
-    let body = body::read(&head.headers, body, BODY_BYTES_MAX, timeout).await?;
-    // What is not needed is given back before the other node is asked, which may take long.
-    room::shrink(&mut room, body.len());
-    let request = Forwarded {
+    let body = body::read(&head.headers, body, MAX_BODY_BYTES, timeout).await?;
+    // Release the unused reservation before the potentially slow call to the other node.
+    budget::shrink(&mut reservation, body.len());
+    let request = ForwardedRequest {
         protocol,
         path: path.to_owned(),
         method: head.method.as_str().to_owned(),
         query: head.uri.query().unwrap_or_default().to_owned(),
-        headers: carried(&head.headers),
+        headers: end_to_end_headers(&head.headers),
         body,
         deadline_ms: TIMEOUT.as_millis() as u64,
     };
-    let answer = send(&*shared.node, request).await?;
-    answer.into_response().ok_or_else(not_understood)
+    let reply = send(&*shared.node, request).await?;
+    reply.into_response().ok_or_else(invalid_response)
 }
 
-/// Asks where a source is that this node does not have: `None` where another node may have it, and the source itself if
-/// it has come meanwhile.
-pub(super) async fn ask<N: Node>(
+/// Locates a source that is not running on this node. Returns `None` if another node may have it,
+/// or its ingress if it has since started here.
+pub(super) async fn locate_source<N: Node>(
     node: &N,
     protocol: PushProtocol,
     path: &str,
-) -> Result<Option<N::Intake>, Problem> {
+) -> Result<Option<N::Intake>, HttpProblem> {
     match node.whereabouts(protocol, path).await {
-        Whereabouts::Elsewhere => Ok(node.starting(protocol, path).await),
-        Whereabouts::Nowhere if node.is_stopped(protocol, path) => Err(answer::stopped()),
-        Whereabouts::Nowhere => Err(answer::nobody(protocol)),
-        // A sender that is told 404 does not come again.
-        Whereabouts::Unknown => Err(not_known_yet(MOVE_WAIT)),
+        PushSourceLocation::Elsewhere => Ok(node.starting(protocol, path).await),
+        PushSourceLocation::Nowhere if node.is_stopped(protocol, path) => Err(response::stopped()),
+        PushSourceLocation::Nowhere => Err(response::source_not_found(protocol)),
+        // Clients do not retry after a 404.
+        PushSourceLocation::Unknown => Err(owner_unknown(MOVE_RETRY_AFTER)),
     }
 }
 
-fn not_known_yet(retry_after: Duration) -> Problem {
-    let detail = "no node is known to run the workflow: it is starting, moving or has failed; nothing of this request was kept";
-    Problem::new(Code::Unavailable, StatusCode::SERVICE_UNAVAILABLE, detail)
-        .retry_after(Some(retry_after))
+fn owner_unknown(retry_after: Duration) -> HttpProblem {
+    let detail = "no node is known to be running the workflow, which is starting, moving or has failed; no \
+     messages were stored";
+    HttpProblem::new(
+        ErrorCode::Unavailable,
+        StatusCode::SERVICE_UNAVAILABLE,
+        detail,
+    )
+    .retry_after(Some(retry_after))
 }
 
-/// Hands a request on and waits for the answer.
+/// Forwards a request and waits for the response.
 pub(super) async fn send<N: Node>(
     node: &N,
-    request: Forwarded,
-) -> Result<ForwardedAnswer, Problem> {
+    request: ForwardedRequest,
+) -> Result<ForwardedResponse, HttpProblem> {
     let protocol = request.protocol;
     let limit = Duration::from_millis(request.deadline_ms) + GRACE;
     let unavailable = StatusCode::SERVICE_UNAVAILABLE;
     match tokio::time::timeout(limit, node.forward(request)).await {
-        Ok(Forward::Answer(answer)) => Ok(answer),
-        Ok(Forward::Nobody) => Err(answer::nobody(protocol)),
-        Ok(Forward::OwnerUnknown { retry_after }) => Err(not_known_yet(retry_after)),
-        Ok(Forward::OwnerUnreachable) => {
-            let detail = "the node that has the workflow cannot be reached; nothing of this request was kept";
-            Err(Problem::new(Code::NodeUnavailable, unavailable, detail)
-                .retry_after(Some(MOVE_WAIT)))
+        Ok(ForwardOutcome::Answer(reply)) => Ok(reply),
+        Ok(ForwardOutcome::Nobody) => Err(response::source_not_found(protocol)),
+        Ok(ForwardOutcome::OwnerUnknown { retry_after }) => Err(owner_unknown(retry_after)),
+        Ok(ForwardOutcome::OwnerUnreachable) => {
+            let detail = "the node that runs the workflow is unreachable; no messages were stored";
+            Err(
+                HttpProblem::new(ErrorCode::NodeUnavailable, unavailable, detail)
+                    .retry_after(Some(MOVE_RETRY_AFTER)),
+            )
         }
-        // I1, I7: no answer is no success and no refusal either.
-        Ok(Forward::OutcomeUnknown) | Err(_) => Err(answer::unknown(
-            "the node that has the workflow did not answer; the messages may have been kept",
+        // I1, I7: a missing response is neither a success nor a rejection.
+        Ok(ForwardOutcome::OutcomeUnknown) | Err(_) => Err(response::outcome_unknown(
+            "the node that runs the workflow did not respond; the messages may have been stored",
         )),
     }
 }
 
-/// An answer that is none. The messages may have been kept.
-pub(super) fn not_understood() -> Problem {
-    answer::unknown(
-        "the node that has the workflow answered what cannot be understood; the messages may have been kept",
+/// Returns the error for an unparseable response. The messages may have been stored.
+pub(super) fn invalid_response() -> HttpProblem {
+    response::outcome_unknown(
+        "the node that runs the workflow returned an invalid response; the messages may have been stored",
     )
 }

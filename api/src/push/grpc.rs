@@ -1,17 +1,17 @@
-//! `SourceService.Publish`, beside health and reflection.
+//! The gRPC ingress: `SourceService.Publish`, health checks and reflection.
 
 mod activity;
 mod codec;
 mod listener;
 mod status;
 mod tasks;
-mod timed;
+mod timeout;
 
 use std::{borrow::Cow, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use hermod_proto::source::grpc::v1::{DESCRIPTOR_SET, PublishResponse};
-use hermod_sdk::{Message, PushProtocol, Request};
+use hermod_sdk::{Message, PushProtocol, PushRequest};
 use hyper::{HeaderMap, Method, Response, StatusCode, body::Incoming, header::CONTENT_TYPE};
 use prost::Message as _;
 use tokio::{sync::Semaphore, time::Instant};
@@ -23,61 +23,63 @@ use tonic::{
 };
 use tonic_health::server::HealthReporter;
 
-pub(crate) use self::listener::Grpc;
-use self::{activity::InHand, codec::Raw, timed::Timed};
+pub(crate) use self::listener::GrpcIngressListener;
+use self::{activity::InFlightCallGuard, codec::RawRequestCodec, timeout::DeadlineBody};
 use super::{
-    forward::{self, Forwarded},
-    keep_or_wait,
+    forward::{self, ForwardedRequest},
+    ingest_or_wait,
 };
-use crate::{BindError, Code, Node, address, connection::Shared, problem::Problem};
+use crate::{
+    BindError, ErrorCode, Node, connection::HttpServerState, problem::HttpProblem, url_path,
+};
 
-/// The name of the service, as health knows it.
-pub(super) const SERVICE: &str = "hermod.source.grpc.v1.SourceService";
+/// The service name reported by health checks.
+pub(super) const SERVICE_NAME: &str = "hermod.source.grpc.v1.SourceService";
 
-/// Where messages are published.
-const PUBLISH: &str = "/hermod.source.grpc.v1.SourceService/Publish";
+/// Path of the `PublishCall` method.
+const PUBLISH_PATH: &str = "/hermod.source.grpc.v1.SourceService/Publish";
 
-/// The path of a request that names none.
+/// The source path used if a request does not specify one.
 const DEFAULT_PATH: &str = "grpc/default";
 
-/// What stands in the status of an answer: the workflow's level holds.
+/// The response status once the workflow's acknowledgment level has been reached.
 const ACCEPTED: &str = "accepted";
 
-/// The part of a `PublishRequest` that says where it goes. The source reads the rest.
+/// The routing part of a `PublishRequest`. The source decodes the rest.
 #[derive(Clone, PartialEq, prost::Message)]
-struct Addressed {
+struct PublishTarget {
     #[prost(string, tag = "1")]
     path: String,
 }
 
-type Answering = BoxFuture<Response<Body>, std::convert::Infallible>;
-type Tool = Box<dyn Fn(hyper::Request<Incoming>) -> Answering + Send + Sync>;
+type GrpcResponseFuture = BoxFuture<Response<Body>, std::convert::Infallible>;
+type BuiltinGrpcHandler = Box<dyn Fn(hyper::Request<Incoming>) -> GrpcResponseFuture + Send + Sync>;
 
-/// What answers the calls of all connections.
-pub(super) struct Service<N> {
-    shared: Arc<Shared<N>>,
-    /// Calls at a time (I9).
+/// Handles the calls of all connections.
+pub(super) struct GrpcIngressService<N> {
+    shared: Arc<HttpServerState<N>>,
+    /// Limits concurrent calls (I9).
     calls: Semaphore,
-    /// What is no ingress, by the beginning of its path.
-    tools: [(&'static str, Tool); 3],
+    /// The health and reflection services, by path prefix.
+    builtins: [(&'static str, BuiltinGrpcHandler); 3],
 }
 
-impl<N: Node> Service<N> {
-    /// Makes the services, and what says whether they are in order.
-    fn new(shared: Arc<Shared<N>>) -> Result<(Arc<Self>, HealthReporter), BindError> {
+impl<N: Node> GrpcIngressService<N> {
+    /// Creates the service and its health reporter.
+    fn new(shared: Arc<HttpServerState<N>>) -> Result<(Arc<Self>, HealthReporter), BindError> {
         let (reporter, health) = tonic_health::server::health_reporter();
         let descriptors = || {
             tonic_reflection::server::Builder::configure()
                 .register_encoded_file_descriptor_set(DESCRIPTOR_SET)
                 .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
         };
-        let unreadable = |error: tonic_reflection::server::Error| BindError::Descriptors {
+        let descriptor_error = |error: tonic_reflection::server::Error| BindError::Descriptors {
             reason: error.to_string(),
         };
-        let reflection = descriptors().build_v1().map_err(unreadable)?;
-        // Most clients still ask the older one.
-        let older = descriptors().build_v1alpha().map_err(unreadable)?;
-        let tools: [(&str, Tool); 3] = [
+        let reflection = descriptors().build_v1().map_err(descriptor_error)?;
+        // Most clients still use v1alpha.
+        let reflection_v1alpha = descriptors().build_v1alpha().map_err(descriptor_error)?;
+        let builtins: [(&str, BuiltinGrpcHandler); 3] = [
             (
                 "/grpc.health.v1.Health/",
                 Box::new(move |request| health.clone().call(request)),
@@ -88,22 +90,22 @@ impl<N: Node> Service<N> {
             ),
             (
                 "/grpc.reflection.v1alpha.ServerReflection/",
-                Box::new(move |request| older.clone().call(request)),
+                Box::new(move |request| reflection_v1alpha.clone().call(request)),
             ),
         ];
         let service = Self {
             calls: Semaphore::new(shared.options.connections_max),
             shared,
-            tools,
+            builtins,
         };
         Ok((Arc::new(service), reporter))
     }
 
-    /// Answers a call.
-    async fn answer(
+    /// Handles a call.
+    async fn handle(
         self: Arc<Self>,
         request: hyper::Request<Incoming>,
-        in_hand: InHand,
+        guard: InFlightCallGuard,
     ) -> Response<Body> {
         let content_type = request.headers().get(CONTENT_TYPE);
         if !content_type.is_some_and(|value| value.as_bytes().starts_with(b"application/grpc")) {
@@ -112,70 +114,81 @@ impl<N: Node> Service<N> {
             return response;
         }
         let path = request.uri().path();
-        if path == PUBLISH {
-            let response = self.answer_publish(request).await;
-            drop(in_hand);
+        if path == PUBLISH_PATH {
+            let response = self.handle_publish(request).await;
+            drop(guard);
             return response;
         }
-        let Some((_, tool)) = self.tools.iter().find(|(name, _)| path.starts_with(name)) else {
-            return Status::unimplemented("there is no such method here").into_http();
+        let Some((_, handler)) = self
+            .builtins
+            .iter()
+            .find(|(name, _)| path.starts_with(name))
+        else {
+            return Status::unimplemented("unknown method").into_http();
         };
-        match tool(request).await {
-            // Such answers may go on for long; their connection does not count as idle.
-            Ok(response) => response.map(|body| in_hand.held_by(body)),
+        match handler(request).await {
+            // These responses may be long-lived streams, during which the connection is not idle.
+            Ok(response) => response.map(|body| guard.attach_to(body)),
             Err(never) => match never {},
         }
     }
 
-    async fn answer_publish(self: Arc<Self>, request: hyper::Request<Incoming>) -> Response<Body> {
+    async fn handle_publish(self: Arc<Self>, request: hyper::Request<Incoming>) -> Response<Body> {
         let Ok(_permit) = self.calls.try_acquire() else {
-            let detail = "too many calls at a time; nothing was kept";
-            let busy = Problem::new(Code::Full, StatusCode::SERVICE_UNAVAILABLE, detail)
+            let detail = "too many concurrent calls; no messages were stored";
+            let busy = HttpProblem::new(ErrorCode::Full, StatusCode::SERVICE_UNAVAILABLE, detail)
                 .retry_after(Some(Duration::from_secs(1)));
-            return status::of(&busy).into_http();
+            return status::from_problem(&busy).into_http();
         };
         let arrived = Instant::now();
-        let patience = match timed::patience(request.headers()) {
-            Ok(patience) => patience,
+        let client_timeout = match timeout::client_timeout(request.headers()) {
+            Ok(client_timeout) => client_timeout,
             Err(status) => return status.into_http(),
         };
         let body_timeout = self.shared.options.body_timeout;
-        let until = arrived + patience.map_or(body_timeout, |patience| patience.min(body_timeout));
-        let request = request.map(|body| Timed::new(body, until));
-        let publish = Publish {
+        let until = arrived
+            + client_timeout.map_or(body_timeout, |client_timeout| {
+                client_timeout.min(body_timeout)
+            });
+        let request = request.map(|body| DeadlineBody::new(body, until));
+        let publish = PublishCall {
             service: self.clone(),
-            deadline: patience.map(|patience| arrived + patience),
+            deadline: client_timeout.map(|client_timeout| arrived + client_timeout),
         };
-        Call::new(Raw)
-            // A source may take less; it says so itself.
-            .max_decoding_message_size(forward::BODY_BYTES_MAX)
+        Call::new(RawRequestCodec)
+            // The source enforces its own limit, which may be lower.
+            .max_decoding_message_size(forward::MAX_BODY_BYTES)
             .unary(publish, request)
             .await
     }
 
-    async fn publish(&self, headers: HeaderMap, body: Bytes) -> Result<PublishResponse, Problem> {
-        let addressed = Addressed::decode(body.clone()).map_err(|_| {
-            let detail = "the message is no `PublishRequest`";
-            Problem::new(Code::Malformed, StatusCode::BAD_REQUEST, detail)
+    async fn publish(
+        &self,
+        headers: HeaderMap,
+        body: Bytes,
+    ) -> Result<PublishResponse, HttpProblem> {
+        let target = PublishTarget::decode(body.clone()).map_err(|_| {
+            let detail = "the message is not a valid `PublishRequest`";
+            HttpProblem::new(ErrorCode::Malformed, StatusCode::BAD_REQUEST, detail)
         })?;
-        let path = &*plain_path(&addressed.path);
+        let path = &*normalize_path(&target.path);
         let node = &*self.shared.node;
-        let mut intake = node.intake(PushProtocol::Grpc, path);
-        if intake.is_none() {
-            intake = forward::ask(node, PushProtocol::Grpc, path).await?;
+        let mut ingress = node.intake(PushProtocol::Grpc, path);
+        if ingress.is_none() {
+            ingress = forward::locate_source(node, PushProtocol::Grpc, path).await?;
         }
-        let Some(intake) = intake else {
+        let Some(ingress) = ingress else {
             return self.forward(path, &headers, body).await;
         };
-        let request = Request {
+        let request = PushRequest {
             method: &Method::POST,
             path,
             query: "",
             headers: &headers,
         };
-        let told = |messages: &[Message]| messages.first().map(|message| message.id.to_string());
-        // I1: there is an answer only after the submit.
-        let id = keep_or_wait(node, PushProtocol::Grpc, &intake, &request, body, told).await?;
+        let reply = |messages: &[Message]| messages.first().map(|message| message.id.to_string());
+        // I1: respond only after the submit has succeeded.
+        let id = ingest_or_wait(node, PushProtocol::Grpc, &ingress, &request, body, reply).await?;
         Ok(accepted(id.unwrap_or_default()))
     }
 
@@ -184,27 +197,29 @@ impl<N: Node> Service<N> {
         path: &str,
         headers: &HeaderMap,
         body: Bytes,
-    ) -> Result<PublishResponse, Problem> {
-        let _held = self.shared.room.hold(body.len())?;
-        let patience = timed::patience(headers).ok().flatten();
-        let timeout = patience.map_or(forward::TIMEOUT, |patience| patience.min(forward::TIMEOUT));
-        let request = Forwarded {
+    ) -> Result<PublishResponse, HttpProblem> {
+        let _reservation = self.shared.forward_budget.reserve(body.len())?;
+        let client_timeout = timeout::client_timeout(headers).ok().flatten();
+        let timeout = client_timeout.map_or(forward::TIMEOUT, |client_timeout| {
+            client_timeout.min(forward::TIMEOUT)
+        });
+        let request = ForwardedRequest {
             protocol: PushProtocol::Grpc,
             path: path.to_owned(),
             method: Method::POST.as_str().to_owned(),
             query: String::new(),
-            headers: forward::carried(headers),
+            headers: forward::end_to_end_headers(headers),
             body,
             deadline_ms: (timeout.as_millis() as u64).max(1),
         };
-        let answer = forward::send(&*self.shared.node, request).await?;
-        answer.outcome().map(accepted)
+        let reply = forward::send(&*self.shared.node, request).await?;
+        reply.outcome().map(accepted)
     }
 }
 
-/// Returns the path that a request or a source names, in its one spelling.
-pub(crate) fn plain_path(path: &str) -> Cow<'_, str> {
-    match address::plain(path.trim_matches('/')) {
+/// Normalizes the path of a request or source.
+pub(crate) fn normalize_path(path: &str) -> Cow<'_, str> {
+    match url_path::normalize(path.trim_matches('/')) {
         path if path.is_empty() => DEFAULT_PATH.into(),
         path => path,
     }
@@ -217,13 +232,13 @@ fn accepted(id: String) -> PublishResponse {
     }
 }
 
-/// One call.
-struct Publish<N> {
-    service: Arc<Service<N>>,
+/// A single `PublishCall` call.
+struct PublishCall<N> {
+    service: Arc<GrpcIngressService<N>>,
     deadline: Option<Instant>,
 }
 
-impl<N: Node> UnaryService<Bytes> for Publish<N> {
+impl<N: Node> UnaryService<Bytes> for PublishCall<N> {
     type Response = PublishResponse;
     type Future = BoxFuture<tonic::Response<PublishResponse>, Status>;
 
@@ -236,12 +251,12 @@ impl<N: Node> UnaryService<Bytes> for Publish<N> {
                 None => published.await,
                 Some(deadline) => match tokio::time::timeout_at(deadline, published).await {
                     Ok(published) => published,
-                    Err(_) => return Err(status::too_late()),
+                    Err(_) => return Err(status::deadline_exceeded()),
                 },
             };
             published.map(tonic::Response::new).map_err(|problem| {
-                let status = status::of(&problem);
-                tracing::debug!(code = ?status.code(), "published message refused");
+                let status = status::from_problem(&problem);
+                tracing::debug!(code = ?status.code(), "rejected published message");
                 status
             })
         })

@@ -1,102 +1,125 @@
-//! Alerts, the rules behind them, and the notices that tell of them.
+//! Handlers for alerts, alert rules and notifications.
 
 use std::{sync::Arc, time::Duration};
 
 use hermod_alerts::{
-    ALERTS, Alert, NOTICES, NOTIFICATION, Notice, Notification, RULES, Rules, Sender, TestResult,
+    ALERT_KEY_PREFIX, Alert, AlertNotification, AlertRules, ChannelTestResult, NOTICE_KEY_PREFIX,
+    NOTIFICATION_SETTING, NotificationSender, NotificationSettings, RULES_SETTING,
 };
 use hermod_storage::{
-    Key, Kind, Read,
-    registry::{Entity, Error},
+    Kind, ObjectKey, ReadConsistency,
+    registry::{RegistryEntity, RegistryError},
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::Value;
 
 use super::{
-    Shared,
-    call::{Call, Reply},
-    failure::{invalid_at, missing},
-    shape::Whole,
-    workflow::redact::for_caller,
+    ApiContext,
+    dto::UnpagedList,
+    error::{invalid_at, not_found},
+    request::{ApiRequest, ApiResponse},
+    workflow::redact::redact_for_caller,
 };
-use crate::{Code, problem::Problem};
+use crate::{ErrorCode, problem::HttpProblem};
 
-/// How long nobody is to be told of an alert.
+/// A request to silence an alert.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Silence {
-    /// Such as `4h`; a year at most.
+#[schemars(rename = "Silence")]
+pub(crate) struct SilenceAlertRequest {
+    /// How long to silence the alert, such as `4h`. At most one year.
     #[schemars(length(min = 1, max = 20))]
     r#for: String,
 }
 
-/// What a test of the notifications has come to, channel by channel in the order in which they are tried.
+/// The results of a notification test, in the order that the channels are tried.
 #[derive(Serialize, JsonSchema)]
-pub(crate) struct Tested {
-    /// The channels.
-    results: Vec<TestResult>,
+#[schemars(rename = "Tested")]
+pub(crate) struct NotificationTestResponse {
+    /// One result per channel.
+    results: Vec<ChannelTestResult>,
 }
 
-async fn kept<T: DeserializeOwned>(shared: &Shared, prefix: &str) -> Result<Vec<T>, Problem> {
-    let objects = shared.registry.below(Kind::Setting, prefix, Read::Local);
+async fn load_all<T: DeserializeOwned>(
+    shared: &ApiContext,
+    prefix: &str,
+) -> Result<Vec<T>, HttpProblem> {
+    let objects = shared
+        .registry
+        .below(Kind::Setting, prefix, ReadConsistency::Local);
     let objects = objects.await?.into_iter();
     Ok(objects
         .filter_map(|object| serde_json::from_slice(&object.document).ok())
         .collect())
 }
 
-pub(crate) async fn list(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    let mut data: Vec<Alert> = kept(&shared, ALERTS).await?;
+pub(crate) async fn list(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let mut data: Vec<Alert> = load_all(&shared, ALERT_KEY_PREFIX).await?;
     data.sort_by_key(|alert| {
         (
             !alert.lasts(),
             std::cmp::Reverse(alert.solved_ms.unwrap_or(alert.since_ms)),
         )
     });
-    let data = for_caller(&call, data);
-    Ok(Reply::json(&Whole { data }))
+    let data = redact_for_caller(&call, data);
+    Ok(ApiResponse::json(&UnpagedList { data }))
 }
 
-pub(crate) async fn notices(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    let mut data: Vec<Notice> = kept(&shared, NOTICES).await?;
+pub(crate) async fn notices(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let mut data: Vec<AlertNotification> = load_all(&shared, NOTICE_KEY_PREFIX).await?;
     data.reverse();
-    let data = for_caller(&call, data);
-    Ok(Reply::json(&Whole { data }))
+    let data = redact_for_caller(&call, data);
+    Ok(ApiResponse::json(&UnpagedList { data }))
 }
 
-pub(crate) async fn rules(shared: Arc<Shared>, _: Call) -> Result<Reply, Problem> {
-    let setting = shared.registry.find(Kind::Setting, RULES).await?;
+pub(crate) async fn rules(
+    shared: Arc<ApiContext>,
+    _: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let setting = shared.registry.find(Kind::Setting, RULES_SETTING).await?;
     let value = setting.and_then(|setting| setting.document.get("value").cloned());
-    let rules = value.and_then(|value| Rules::read(&value).ok());
-    Ok(Reply::json(&rules.unwrap_or_default()))
+    let rules = value.and_then(|value| AlertRules::read(&value).ok());
+    Ok(ApiResponse::json(&rules.unwrap_or_default()))
 }
 
-pub(crate) async fn silence(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
+pub(crate) async fn silence(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
     const YEAR: Duration = Duration::from_hours(366 * 24);
-    let given: Silence = call.body()?;
-    let time = hermod_sdk::parse_duration(&given.r#for).filter(|time| *time <= YEAR);
-    let time = time.ok_or_else(|| {
+    let request: SilenceAlertRequest = call.body()?;
+    let duration = hermod_sdk::parse_duration(&request.r#for).filter(|duration| *duration <= YEAR);
+    let duration = duration.ok_or_else(|| {
         invalid_at(
             "/for",
-            "must be a time such as `30m` or `4h`, a year at most",
+            "must be a duration such as `30m` or `4h`, at most one year",
         )
     })?;
-    let until = shared.registry.store().now_ms() + time.as_millis() as u64;
-    silenced(&shared, &call, "alert.silence", Some(until)).await
+    let until = shared.registry.store().now_ms() + duration.as_millis() as u64;
+    set_silence(&shared, &call, "alert.silence", Some(until)).await
 }
 
-pub(crate) async fn unsilence(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    silenced(&shared, &call, "alert.unsilence", None).await
+pub(crate) async fn unsilence(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    set_silence(&shared, &call, "alert.unsilence", None).await
 }
 
-async fn silenced(
-    shared: &Shared,
-    call: &Call,
+async fn set_silence(
+    shared: &ApiContext,
+    call: &ApiRequest,
     action: &'static str,
     until_ms: Option<u64>,
-) -> Result<Reply, Problem> {
-    let id = format!("{ALERTS}{}", call.id());
+) -> Result<ApiResponse, HttpProblem> {
+    let id = format!("{ALERT_KEY_PREFIX}{}", call.id());
     let audit = call.audit(action);
     let changed = shared
         .registry
@@ -109,50 +132,63 @@ async fn silenced(
         });
     match changed.await {
         Ok(_) => {}
-        Err(Error::Missing(_)) => return Err(missing("there is no such alert")),
+        Err(RegistryError::Missing(_)) => return Err(not_found("there is no such alert")),
         Err(error) => return Err(error.into()),
     }
     let found = shared.registry.latest(Kind::Setting, &id).await?;
     let document = found.map(|found| Value::Object(found.document));
     let alert: Option<Alert> = document.and_then(|document| serde_json::from_value(document).ok());
-    let alert = alert.ok_or_else(|| missing("there is no such alert"))?;
-    Ok(Reply::json(&alert))
+    let alert = alert.ok_or_else(|| not_found("there is no such alert"))?;
+    Ok(ApiResponse::json(&alert))
 }
 
-pub(crate) async fn test(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    let setting = shared.registry.latest(Kind::Setting, NOTIFICATION).await?;
+pub(crate) async fn test(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let setting = shared
+        .registry
+        .latest(Kind::Setting, NOTIFICATION_SETTING)
+        .await?;
     let value = setting.and_then(|setting| setting.document.get("value").cloned());
-    let key = Key::new(Kind::Setting, NOTIFICATION);
-    let opened = match value {
+    let key = ObjectKey::new(Kind::Setting, NOTIFICATION_SETTING);
+    let decrypted = match value {
         Some(value) => shared.platform.unseal(&key, &value)?,
         None => Value::Null,
     };
     let entry = call.audit("notification.test").draft(&key);
     shared.registry.record(entry).await?;
-    let sender = Sender::new().map_err(|error| {
+    let sender = NotificationSender::new().map_err(|error| {
         let status = hyper::StatusCode::SERVICE_UNAVAILABLE;
-        Problem::new(Code::NodeUnavailable, status, error)
+        HttpProblem::new(ErrorCode::NodeUnavailable, status, error)
     })?;
     let now_ms = shared.registry.store().now_ms();
-    let results = sender.test(now_ms, &Notification::new(opened)).await;
-    Ok(Reply::json(&Tested { results }))
+    let results = sender
+        .test(now_ms, &NotificationSettings::new(decrypted))
+        .await;
+    Ok(ApiResponse::json(&NotificationTestResponse { results }))
 }
 
-/// Returns whether a member of the setting with the channels is a secret though its name does not say so: who knows the address of such a
-/// webhook may write there.
+/// Returns whether a notification setting is a secret even though its name does not suggest it:
+/// anyone who knows a webhook URL can post to it.
 pub(crate) fn is_secret(setting: &str, name: &str) -> bool {
-    setting == NOTIFICATION && ["slack_webhook", "discord_webhook", "webhook_url"].contains(&name)
+    setting == NOTIFICATION_SETTING
+        && ["slack_webhook", "discord_webhook", "webhook_url"].contains(&name)
 }
 
-/// Checks settings that this platform knows before they are kept.
-pub(crate) async fn check(shared: &Shared, name: &str, value: &Value) -> Result<(), Problem> {
-    let faults = match name {
-        RULES => Rules::read(value).err(),
-        NOTIFICATION => Notification::check(value).err(),
+/// Validates a well-known setting before it is stored.
+pub(crate) async fn validate_setting(
+    shared: &ApiContext,
+    name: &str,
+    value: &Value,
+) -> Result<(), HttpProblem> {
+    let setting_errors = match name {
+        RULES_SETTING => AlertRules::read(value).err(),
+        NOTIFICATION_SETTING => NotificationSettings::check(value).err(),
         hermod_storage::registry::AUDIT_SINK => {
             let sink = value.as_str().unwrap_or_default();
-            let found: Option<Entity> = shared.registry.find(Kind::Sink, sink).await?;
-            let message = "must be the id of a sink";
+            let found: Option<RegistryEntity> = shared.registry.find(Kind::Sink, sink).await?;
+            let message = "must be the ID of a sink";
             return found.map(drop).ok_or_else(|| invalid_at("/value", message));
         }
         super::oidc::SETTING => {
@@ -160,22 +196,22 @@ pub(crate) async fn check(shared: &Shared, name: &str, value: &Value) -> Result<
             return if errors.is_empty() {
                 Ok(())
             } else {
-                Err(super::failure::invalid(errors))
+                Err(super::error::invalid(errors))
             };
         }
         _ => None,
     };
-    let faults = faults.into_iter().flatten();
-    let errors: Vec<_> = faults
-        .map(|fault| crate::platform::ProblemAt {
-            pointer: format!("/value{}", fault.pointer),
-            message: fault.message,
+    let setting_errors = setting_errors.into_iter().flatten();
+    let errors: Vec<_> = setting_errors
+        .map(|error| crate::platform::DocumentDiagnostic {
+            pointer: format!("/value{}", error.pointer),
+            message: error.message,
             warning: false,
         })
         .collect();
     if errors.is_empty() {
         Ok(())
     } else {
-        Err(super::failure::invalid(errors))
+        Err(super::error::invalid(errors))
     }
 }

@@ -1,18 +1,18 @@
-//! The journal of what was done by whom.
+//! Handlers for the audit log.
 
 use std::sync::Arc;
 
-use hermod_storage::{Entry, EntryQuery};
+use hermod_storage::{AuditEntry, AuditQuery};
 use serde_json::Value;
 
 use super::{
-    Shared,
-    call::{Call, Reply},
-    shape::{AuditPage, AuditView, Trim, Trimmed},
+    ApiContext,
+    dto::{AuditPage, AuditView, TrimAuditRequest, TrimAuditResponse},
+    request::{ApiRequest, ApiResponse},
 };
-use crate::{clock::rfc3339_ms, problem::Problem};
+use crate::{clock::rfc3339_ms, problem::HttpProblem};
 
-fn view(entry: &Entry) -> AuditView {
+fn view(entry: &AuditEntry) -> AuditView {
     AuditView {
         sequence: entry.sequence,
         at: rfc3339_ms(entry.at_ms as i64),
@@ -24,13 +24,16 @@ fn view(entry: &Entry) -> AuditView {
     }
 }
 
-pub(crate) async fn list(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    let text = |name| call.text(name).map(Into::into);
-    let limit = call.number("limit", 100) as usize;
-    let query = EntryQuery {
-        before: call.number("before", u64::MAX),
-        from_ms: call.number("from_ms", 0),
-        until_ms: call.number("until_ms", u64::MAX),
+pub(crate) async fn list(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let text = |name| call.query_param(name).map(Into::into);
+    let limit = call.query_number("limit", 100) as usize;
+    let query = AuditQuery {
+        before: call.query_number("before", u64::MAX),
+        from_ms: call.query_number("from_ms", 0),
+        until_ms: call.query_number("until_ms", u64::MAX),
         user: text("user"),
         action: text("action"),
         entity_kind: text("entity_kind"),
@@ -43,12 +46,15 @@ pub(crate) async fn list(shared: Arc<Shared>, call: Call) -> Result<Reply, Probl
         .map(|entry| entry.sequence)
         .filter(|_| entries.len() == limit);
     let data = entries.iter().map(view).collect();
-    Ok(Reply::json(&AuditPage { data, next }))
+    Ok(ApiResponse::json(&AuditPage { data, next }))
 }
 
-pub(crate) async fn trim(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    let given: Trim = call.body()?;
+pub(crate) async fn trim(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let request: TrimAuditRequest = call.body()?;
     let audit = call.audit("audit.trim");
-    let first = shared.registry.trim_journal(given.first, &audit).await?;
-    Ok(Reply::json(&Trimmed { first }))
+    let first = shared.registry.trim_journal(request.first, &audit).await?;
+    Ok(ApiResponse::json(&TrimAuditResponse { first }))
 }

@@ -1,61 +1,65 @@
-//! Sources and sinks.
+//! Handlers for sources and sinks.
 
 use std::sync::Arc;
 
 use hermod_storage::{
-    Expect, Key, Kind,
-    registry::{Audit, Entity},
+    Kind, ObjectKey, ObjectPrecondition,
+    registry::{AuditAction, RegistryEntity},
 };
 use serde_json::{Map, Value, json};
 
 use super::{
-    Shared,
-    call::{Call, Reply, etag},
-    dependents, endpoints,
-    failure::{conflict, invalid, invalid_at, missing, stale},
-    found::found,
+    ApiContext, dependents,
+    dto::DependentWorkflows,
+    endpoints,
+    error::{conflict, invalid, invalid_at, not_found, precondition_failed},
+    filter::list_filtered,
+    request::{ApiRequest, ApiResponse, etag},
     resources,
-    shape::Users,
 };
 use crate::{
     clock::rfc3339_ms,
-    platform::{Direction, ProblemAt, SampleOf},
-    problem::Problem,
+    platform::{ConnectorDirection, DatasetSampleRequest, DocumentDiagnostic},
+    problem::HttpProblem,
     secret,
 };
 
-/// Members that the API adds and takes back.
-const ADDED: [&str; 3] = ["etag", "created_at", "changed_at"];
+/// Fields that the API adds to responses and ignores in requests.
+const READ_ONLY_FIELDS: [&str; 3] = ["etag", "created_at", "changed_at"];
 
-/// Ids that would hide behind a path of the API.
-pub(crate) const RESERVED: [&str; 3] = ["test", "import", "validate"];
+/// IDs that would collide with API routes.
+pub(crate) const RESERVED_IDS: [&str; 3] = ["test", "import", "validate"];
 
-/// Returns the kind of object that a direction's documents are.
-pub(crate) fn kind_of(direction: Direction) -> Kind {
+/// Returns the object kind for sources or sinks.
+pub(crate) fn object_kind(direction: ConnectorDirection) -> Kind {
     match direction {
-        Direction::Source => Kind::Source,
-        Direction::Sink => Kind::Sink,
+        ConnectorDirection::Source => Kind::Source,
+        ConnectorDirection::Sink => Kind::Sink,
     }
 }
 
-fn name_of(direction: Direction) -> &'static str {
+fn direction_name(direction: ConnectorDirection) -> &'static str {
     match direction {
-        Direction::Source => "source",
-        Direction::Sink => "sink",
+        ConnectorDirection::Source => "source",
+        ConnectorDirection::Sink => "sink",
     }
 }
 
-/// Returns a source or sink as it may be shown.
-pub(crate) fn view(shared: &Shared, direction: Direction, entity: &Entity) -> Map<String, Value> {
-    // I10: one place, through which every answer with a source or sink goes.
+/// Returns a source or sink with its secrets masked.
+pub(crate) fn view(
+    shared: &ApiContext,
+    direction: ConnectorDirection,
+    entity: &RegistryEntity,
+) -> Map<String, Value> {
+    // I10: every response that contains a source or sink goes through here.
     let mut document = secret::masked(&*shared.platform, direction, &entity.document);
     document.insert("id".to_owned(), (*entity.id).into());
-    add_times(&mut document, entity);
+    add_metadata(&mut document, entity);
     document
 }
 
-/// Adds version and times.
-pub(crate) fn add_times(document: &mut Map<String, Value>, entity: &Entity) {
+/// Adds the `ETag` and timestamps.
+pub(crate) fn add_metadata(document: &mut Map<String, Value>, entity: &RegistryEntity) {
     let times = [
         ("etag", etag(entity.version)),
         ("created_at", rfc3339_ms(entity.created_ms as i64)),
@@ -66,46 +70,47 @@ pub(crate) fn add_times(document: &mut Map<String, Value>, entity: &Entity) {
     }
 }
 
-/// Takes a source or sink over from a request: checked, secrets sealed, what is absent of them as before.
-pub(crate) async fn taken(
-    shared: &Shared,
-    call: &Call,
-    direction: Direction,
+/// Prepares a submitted source or sink for storage: validates it, encrypts its secrets, and keeps
+/// the previous values of omitted secrets.
+pub(crate) async fn prepare(
+    shared: &ApiContext,
+    call: &ApiRequest,
+    direction: ConnectorDirection,
     id: &str,
     mut document: Map<String, Value>,
     before: Option<&Map<String, Value>>,
-) -> Result<Map<String, Value>, Problem> {
-    for name in ADDED {
+) -> Result<Map<String, Value>, HttpProblem> {
+    for name in READ_ONLY_FIELDS {
         document.remove(name);
     }
     document.insert("id".to_owned(), id.into());
-    let owner = Key::new(kind_of(direction), id);
+    let owner = ObjectKey::new(object_kind(direction), id);
     let (platform, given) = (&*shared.platform, document.get("config").cloned());
-    secret::take(platform, direction, &owner, &mut document, before)?;
-    if let Some(schema) = schema_of(shared, direction, &document) {
-        hermod_sdk::complete_new(&mut document, schema, before);
+    secret::prepare(platform, direction, &owner, &mut document, before)?;
+    if let Some(schema) = config_schema(shared, direction, &document) {
+        hermod_sdk::apply_new_defaults(&mut document, schema, before);
     }
-    // What is removed by `null` is not there.
+    // `null` removes a key.
     if let Some(Value::Object(config)) = document.get_mut("config") {
         config.retain(|_, value| !value.is_null());
     }
     if let Some(before) = before {
         let given = given.unwrap_or_default();
-        secret::refuse_redirected(platform, direction, &owner, (&given, &document), before)?;
+        secret::reject_redirected(platform, direction, &owner, (&given, &document), before)?;
     }
     resources::authorize_connection(shared, call, direction, &document, before).await?;
     let whole = Value::Object(document.clone());
-    let problems = errors(shared.platform.validate_connection(direction, &whole));
+    let problems = errors_only(shared.platform.validate_connection(direction, &whole));
     if !problems.is_empty() {
         return Err(invalid(problems));
     }
     Ok(document)
 }
 
-/// Returns the schema of a source's or sink's configuration, if there is such a connector.
-pub(crate) fn schema_of<'a>(
-    shared: &'a Shared,
-    direction: Direction,
+/// Returns the configuration schema of a source or sink, if its connector type exists.
+pub(crate) fn config_schema<'a>(
+    shared: &'a ApiContext,
+    direction: ConnectorDirection,
     document: &Map<String, Value>,
 ) -> Option<&'a Value> {
     let kind = document.get("type")?.as_str()?;
@@ -115,17 +120,17 @@ pub(crate) fn schema_of<'a>(
     found.map(|connector| &connector.schema)
 }
 
-/// Leaves warnings out.
-pub(crate) fn errors(mut problems: Vec<ProblemAt>) -> Vec<ProblemAt> {
+/// Filters out warnings.
+pub(crate) fn errors_only(mut problems: Vec<DocumentDiagnostic>) -> Vec<DocumentDiagnostic> {
     problems.retain(|problem| !problem.warning);
     problems
 }
 
-/// Returns the id of what is to be made.
-pub(crate) fn new_id(document: &Map<String, Value>) -> Result<String, Problem> {
+/// Returns the ID for a new object, generating one if the document has none.
+pub(crate) fn new_id(document: &Map<String, Value>) -> Result<String, HttpProblem> {
     match document.get("id").and_then(Value::as_str) {
-        Some(id) if RESERVED.contains(&id) => {
-            Err(invalid_at("/id", "this id is a word of the API"))
+        Some(id) if RESERVED_IDS.contains(&id) => {
+            Err(invalid_at("/id", "this ID is reserved by the API"))
         }
         Some(id) => Ok(id.to_owned()),
         None => Ok(uuid::Uuid::now_v7().to_string()),
@@ -133,214 +138,245 @@ pub(crate) fn new_id(document: &Map<String, Value>) -> Result<String, Problem> {
 }
 
 pub(crate) async fn list(
-    shared: Arc<Shared>,
-    call: Call,
-    side: Direction,
-) -> Result<Reply, Problem> {
-    let page = found(&shared, kind_of(side), &call).await?;
-    Ok(Reply::json(
-        &page.map(|entity| view(&shared, side, &entity)),
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+    direction: ConnectorDirection,
+) -> Result<ApiResponse, HttpProblem> {
+    let page = list_filtered(&shared, object_kind(direction), &call).await?;
+    Ok(ApiResponse::json(
+        &page.map(|entity| view(&shared, direction, &entity)),
     ))
 }
 
 pub(crate) async fn read(
-    shared: Arc<Shared>,
-    call: Call,
-    side: Direction,
-) -> Result<Reply, Problem> {
-    let entity = shared.registry.get(kind_of(side), call.id()).await?;
-    Ok(Reply::json(&view(&shared, side, &entity)).etag(entity.version))
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+    direction: ConnectorDirection,
+) -> Result<ApiResponse, HttpProblem> {
+    let entity = shared
+        .registry
+        .get(object_kind(direction), call.id())
+        .await?;
+    Ok(ApiResponse::json(&view(&shared, direction, &entity)).etag(entity.version))
 }
 
-/// Adds what is written to the journal entry, secrets hidden (I10).
-fn described(
-    shared: &Shared,
-    side: Direction,
-    audit: Audit,
+/// Adds the new document to the audit entry, with secrets masked (I10).
+fn with_document(
+    shared: &ApiContext,
+    direction: ConnectorDirection,
+    audit: AuditAction,
     document: &Map<String, Value>,
-) -> Audit {
-    audit.with("after", secret::masked(&*shared.platform, side, document))
+) -> AuditAction {
+    audit.with(
+        "after",
+        secret::masked(&*shared.platform, direction, document),
+    )
 }
 
 pub(crate) async fn create(
-    shared: Arc<Shared>,
-    mut call: Call,
-    side: Direction,
-) -> Result<Reply, Problem> {
-    let document = call.members();
+    shared: Arc<ApiContext>,
+    mut call: ApiRequest,
+    direction: ConnectorDirection,
+) -> Result<ApiResponse, HttpProblem> {
+    let document = call.take_object();
     let id = new_id(&document)?;
-    let document = taken(&shared, &call, side, &id, document, None).await?;
-    let audit = match side {
-        Direction::Source => call.audit("source.create"),
-        Direction::Sink => call.audit("sink.create"),
+    let document = prepare(&shared, &call, direction, &id, document, None).await?;
+    let audit = match direction {
+        ConnectorDirection::Source => call.audit("source.create"),
+        ConnectorDirection::Sink => call.audit("sink.create"),
     };
-    let audit = described(&shared, side, audit, &document);
-    let kind = kind_of(side);
+    let audit = with_document(&shared, direction, audit, &document);
+    let kind = object_kind(direction);
     shared
         .registry
-        .save_connection(kind, &id, document, Expect::Absent, &audit)
+        .save_connection(kind, &id, document, ObjectPrecondition::Absent, &audit)
         .await?;
     let entity = shared.registry.get(kind, &id).await?;
-    Ok(Reply::made(&view(&shared, side, &entity)).etag(entity.version))
+    Ok(ApiResponse::created(&view(&shared, direction, &entity)).etag(entity.version))
 }
 
 pub(crate) async fn update(
-    shared: Arc<Shared>,
-    mut call: Call,
-    side: Direction,
-) -> Result<Reply, Problem> {
-    let (kind, id) = (kind_of(side), call.id().to_owned());
+    shared: Arc<ApiContext>,
+    mut call: ApiRequest,
+    direction: ConnectorDirection,
+) -> Result<ApiResponse, HttpProblem> {
+    let (kind, id) = (object_kind(direction), call.id().to_owned());
     let before = shared.registry.get(kind, &id).await?;
-    let document = call.members();
-    same_id(&document, &id)?;
-    let document = taken(&shared, &call, side, &id, document, Some(&before.document)).await?;
-    let key = Key::new(kind, id.as_str());
+    let document = call.take_object();
+    ensure_same_id(&document, &id)?;
+    let document = prepare(
+        &shared,
+        &call,
+        direction,
+        &id,
+        document,
+        Some(&before.document),
+    )
+    .await?;
+    let key = ObjectKey::new(kind, id.as_str());
     dependents::check_change(&shared, &call, &[(&key, &document)], None).await?;
-    let list = format!("{}s", name_of(side));
+    let list = format!("{}s", direction_name(direction));
     let change = json!({ &list: [&document] });
     let relocate = |pointer: &str| pointer.replacen(&format!("/{list}/0"), "", 1);
     let _claim = endpoints::claim(&shared, &change, relocate).await?;
-    let audit = match side {
-        Direction::Source => call.audit("source.update"),
-        Direction::Sink => call.audit("sink.update"),
+    let audit = match direction {
+        ConnectorDirection::Source => call.audit("source.update"),
+        ConnectorDirection::Sink => call.audit("sink.update"),
     };
-    let shown = secret::masked(&*shared.platform, side, &before.document);
-    let audit = described(&shared, side, audit.with("before", shown), &document);
+    let masked = secret::masked(&*shared.platform, direction, &before.document);
+    let audit = with_document(&shared, direction, audit.with("before", masked), &document);
     let saved = shared
         .registry
-        .save_connection(kind, &id, document, call.expect(), &audit)
+        .save_connection(kind, &id, document, call.precondition(), &audit)
         .await;
-    saved.map_err(stale)?;
+    saved.map_err(precondition_failed)?;
     let entity = shared.registry.get(kind, &id).await?;
-    Ok(Reply::json(&view(&shared, side, &entity)).etag(entity.version))
+    Ok(ApiResponse::json(&view(&shared, direction, &entity)).etag(entity.version))
 }
 
-/// Refuses a document that names another id than its path.
-pub(crate) fn same_id(document: &Map<String, Value>, id: &str) -> Result<(), Problem> {
+/// Rejects a document whose ID differs from the one in the path.
+pub(crate) fn ensure_same_id(document: &Map<String, Value>, id: &str) -> Result<(), HttpProblem> {
     match document.get("id").and_then(Value::as_str) {
-        Some(other) if other != id => Err(invalid_at("/id", "an id is never changed")),
+        Some(other) if other != id => Err(invalid_at("/id", "the ID cannot be changed")),
         _ => Ok(()),
     }
 }
 
 pub(crate) async fn delete(
-    shared: Arc<Shared>,
-    call: Call,
-    side: Direction,
-) -> Result<Reply, Problem> {
-    let audit = match side {
-        Direction::Source => call.audit("source.delete"),
-        Direction::Sink => call.audit("sink.delete"),
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+    direction: ConnectorDirection,
+) -> Result<ApiResponse, HttpProblem> {
+    let audit = match direction {
+        ConnectorDirection::Source => call.audit("source.delete"),
+        ConnectorDirection::Sink => call.audit("sink.delete"),
     };
-    if dependents::is_audit_sink(&shared, &Key::new(kind_of(side), call.id())).await? {
+    if dependents::is_audit_sink(&shared, &ObjectKey::new(object_kind(direction), call.id()))
+        .await?
+    {
         return Err(conflict(
             "the sink receives the audit log; change the setting `audit_sink` first",
         ));
     }
-    let expect = call.expect();
-    let gone = shared
+    let expect = call.precondition();
+    let deleted = shared
         .registry
-        .delete_connection(kind_of(side), call.id(), expect, &audit)
+        .delete_connection(object_kind(direction), call.id(), expect, &audit)
         .await;
-    gone.map_err(stale)?;
-    Ok(Reply::done())
+    deleted.map_err(precondition_failed)?;
+    Ok(ApiResponse::no_content())
 }
 
 pub(crate) async fn users(
-    shared: Arc<Shared>,
-    call: Call,
-    side: Direction,
-) -> Result<Reply, Problem> {
-    let kind = kind_of(side);
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+    direction: ConnectorDirection,
+) -> Result<ApiResponse, HttpProblem> {
+    let kind = object_kind(direction);
     shared.registry.get(kind, call.id()).await?;
-    let key = Key::new(kind, call.id());
+    let key = ObjectKey::new(kind, call.id());
     let workflows = shared.registry.users_of(&key).await?;
-    Ok(Reply::json(&Users { workflows }))
+    Ok(ApiResponse::json(&DependentWorkflows { workflows }))
 }
 
-/// Tries a source or sink that is not saved; with the id of one that is, secrets that are absent are its own.
+/// Tests an unsaved source or sink. If it has the ID of a saved one, omitted secrets are taken from
+/// that one.
 pub(crate) async fn test(
-    shared: Arc<Shared>,
-    mut call: Call,
-    side: Direction,
-) -> Result<Reply, Problem> {
-    let audit = test_audit(&call, side);
-    let open = opened(&shared, &mut call, side, audit).await?;
-    Ok(Reply::json(
-        &shared.platform.test_extended(side, open).await,
+    shared: Arc<ApiContext>,
+    mut call: ApiRequest,
+    direction: ConnectorDirection,
+) -> Result<ApiResponse, HttpProblem> {
+    let audit = test_audit(&call, direction);
+    let decrypted = prepare_for_test(&shared, &mut call, direction, audit).await?;
+    Ok(ApiResponse::json(
+        &shared.platform.test_extended(direction, decrypted).await,
     ))
 }
 
-/// Lists what a source or sink sees on its other side; it needs not be saved, as in [`test`].
-pub(crate) async fn discover(shared: Arc<Shared>, mut call: Call) -> Result<Reply, Problem> {
-    let (side, audit) = match call.name("direction") {
-        "source" => (Direction::Source, call.audit("source.discover")),
-        "sink" => (Direction::Sink, call.audit("sink.discover")),
-        _ => return Err(missing("there are only `source` and `sink`")),
+/// Lists the datasets that a source or sink can access. As in [`test`], it does not have to be
+/// saved.
+pub(crate) async fn discover(
+    shared: Arc<ApiContext>,
+    mut call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let (direction, audit) = match call.path_param("direction") {
+        "source" => (ConnectorDirection::Source, call.audit("source.discover")),
+        "sink" => (ConnectorDirection::Sink, call.audit("sink.discover")),
+        _ => return Err(not_found("the direction must be `source` or `sink`")),
     };
-    let open = opened(&shared, &mut call, side, audit).await?;
-    let sample = call.text("sample").map(|dataset| SampleOf {
-        dataset: dataset.to_owned(),
-        messages: call.number("messages", 5).clamp(1, 100) as usize,
-    });
-    let found = shared.platform.discover(side, open, sample).await;
+    let decrypted = prepare_for_test(&shared, &mut call, direction, audit).await?;
+    let sample = call
+        .query_param("sample")
+        .map(|dataset| DatasetSampleRequest {
+            dataset: dataset.to_owned(),
+            messages: call.query_number("messages", 5).clamp(1, 100) as usize,
+        });
+    let found = shared.platform.discover(direction, decrypted, sample).await;
     let mut found = found.map_err(|error| invalid_at("/config", error))?;
-    if call.flag("brief") {
-        found = found.brief(call.text("sample"));
+    if call.query_flag("brief") {
+        found = found.brief(call.query_param("sample"));
     }
-    Ok(Reply::json(&found))
+    Ok(ApiResponse::json(&found))
 }
 
-fn test_audit(call: &Call, side: Direction) -> Audit {
-    match side {
-        Direction::Source => call.audit("source.test"),
-        Direction::Sink => call.audit("sink.test"),
+fn test_audit(call: &ApiRequest, direction: ConnectorDirection) -> AuditAction {
+    match direction {
+        ConnectorDirection::Source => call.audit("source.test"),
+        ConnectorDirection::Sink => call.audit("sink.test"),
     }
 }
 
-/// Takes a document from a request with its secrets open, and records the attempt in the audit log.
-async fn opened(
-    shared: &Shared,
-    call: &mut Call,
-    side: Direction,
-    audit: Audit,
-) -> Result<Value, Problem> {
-    let document = call.members();
+/// Returns the submitted document with its secrets decrypted, and records the attempt in the audit
+/// log.
+async fn prepare_for_test(
+    shared: &ApiContext,
+    call: &mut ApiRequest,
+    direction: ConnectorDirection,
+    audit: AuditAction,
+) -> Result<Value, HttpProblem> {
+    let document = call.take_object();
     let id = document
         .get("id")
         .and_then(Value::as_str)
         .unwrap_or("test")
         .to_owned();
-    let owner = Key::new(kind_of(side), id.as_str());
+    let owner = ObjectKey::new(object_kind(direction), id.as_str());
     let before = shared.registry.find(owner.kind, &id).await?;
     let before = before.as_ref().map(|entity| &entity.document);
-    let taken = taken(shared, call, side, &id, document, before).await;
-    // A refused document is left out: it may hold a secret under a misspelt key.
-    let audit = match &taken {
-        Ok(document) => audit.with("tested", secret::masked(&*shared.platform, side, document)),
+    let prepared = prepare(shared, call, direction, &id, document, before).await;
+    // Omit a rejected document, which may hold a secret under a misspelled key.
+    let audit = match &prepared {
+        Ok(document) => audit.with(
+            "tested",
+            secret::masked(&*shared.platform, direction, document),
+        ),
         Err(_) => audit.with("refused", true),
     };
     shared.registry.record(audit.draft(&owner)).await?;
-    let document = taken?;
-    Ok(secret::unsealed(
+    let document = prepared?;
+    Ok(secret::decrypt_all(
         &*shared.platform,
         &owner,
         &Value::Object(document),
     )?)
 }
 
-/// Tries a source or sink as it is saved.
+/// Tests a saved source or sink.
 pub(crate) async fn test_saved(
-    shared: Arc<Shared>,
-    call: Call,
-    side: Direction,
-) -> Result<Reply, Problem> {
-    let entity = shared.registry.get(kind_of(side), call.id()).await?;
-    let owner = Key::new(kind_of(side), call.id());
-    let audit = test_audit(&call, side);
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+    direction: ConnectorDirection,
+) -> Result<ApiResponse, HttpProblem> {
+    let entity = shared
+        .registry
+        .get(object_kind(direction), call.id())
+        .await?;
+    let owner = ObjectKey::new(object_kind(direction), call.id());
+    let audit = test_audit(&call, direction);
     shared.registry.record(audit.draft(&owner)).await?;
-    let open = secret::unsealed(&*shared.platform, &owner, &Value::Object(entity.document))?;
-    Ok(Reply::json(
-        &shared.platform.test_extended(side, open).await,
+    let decrypted =
+        secret::decrypt_all(&*shared.platform, &owner, &Value::Object(entity.document))?;
+    Ok(ApiResponse::json(
+        &shared.platform.test_extended(direction, decrypted).await,
     ))
 }

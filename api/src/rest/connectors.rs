@@ -1,50 +1,73 @@
-//! What this node is and can.
+//! Handlers for node information: connectors, version, database, OpenAPI document and logs.
 
 use std::sync::Arc;
 
 use super::{
-    Shared,
-    call::{Call, Reply},
-    failure::missing,
-    shape::{Connectors, Logs},
-    workflow::redact::for_caller,
+    ApiContext,
+    dto::{ConnectorListResponse, LogLinesResponse},
+    error::not_found,
+    request::{ApiRequest, ApiResponse},
+    workflow::redact::redact_for_caller,
 };
-use crate::{LogLevel, platform::Direction, problem::Problem};
+use crate::{LogLevel, platform::ConnectorDirection, problem::HttpProblem};
 
-pub(crate) async fn list(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
+pub(crate) async fn list(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
     let data = shared.platform.connectors();
-    Ok(Reply::long(&call, &Connectors { data }))
+    Ok(ApiResponse::compressed_json(
+        &call,
+        &ConnectorListResponse { data },
+    ))
 }
 
-pub(crate) async fn read(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    let side = match call.name("direction") {
-        "source" => Some(Direction::Source),
-        "sink" => Some(Direction::Sink),
+pub(crate) async fn read(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let direction = match call.path_param("direction") {
+        "source" => Some(ConnectorDirection::Source),
+        "sink" => Some(ConnectorDirection::Sink),
         _ => None,
     };
     let mut all = shared.platform.connectors().iter();
-    let found = all.find(|one| Some(one.direction) == side && one.kind == call.name("type"));
+    let found = all.find(|connector| {
+        Some(connector.direction) == direction && connector.kind == call.path_param("type")
+    });
     found.map_or_else(
-        || Err(missing("there is no such connector")),
-        |found| Ok(Reply::long(&call, found)),
+        || Err(not_found("there is no such connector")),
+        |found| Ok(ApiResponse::compressed_json(&call, found)),
     )
 }
 
-pub(crate) async fn version(shared: Arc<Shared>, _: Call) -> Result<Reply, Problem> {
-    Ok(Reply::json(&shared.platform.node()))
+pub(crate) async fn version(
+    shared: Arc<ApiContext>,
+    _: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    Ok(ApiResponse::json(&shared.platform.node()))
 }
 
-pub(crate) async fn database(shared: Arc<Shared>, _: Call) -> Result<Reply, Problem> {
-    Ok(Reply::json(&shared.platform.database()))
+pub(crate) async fn database(
+    shared: Arc<ApiContext>,
+    _: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    Ok(ApiResponse::json(&shared.platform.database()))
 }
 
-pub(crate) async fn openapi(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    Ok(Reply::long(&call, &shared.document))
+pub(crate) async fn openapi(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    Ok(ApiResponse::compressed_json(
+        &call,
+        &shared.openapi_document,
+    ))
 }
 
-/// Reads a level of the log; what is none is every level.
-pub(crate) fn level(call: &Call) -> LogLevel {
-    match call.text("level") {
+/// Parses the `level` query parameter. A missing or unknown value selects all levels.
+pub(crate) fn level(call: &ApiRequest) -> LogLevel {
+    match call.query_param("level") {
         Some("error") => LogLevel::Error,
         Some("warn") => LogLevel::Warn,
         Some("info") => LogLevel::Info,
@@ -52,20 +75,23 @@ pub(crate) fn level(call: &Call) -> LogLevel {
     }
 }
 
-pub(crate) async fn logs(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    let limit = call.number("limit", 200) as usize;
+pub(crate) async fn logs(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let limit = call.query_number("limit", 200) as usize;
     let (mut data, next) = shared
         .platform
         .logs()
-        .since(call.number("from", 0), usize::MAX);
-    let (least, workflow) = (level(&call), call.text("workflow"));
-    let times = call.number("from_ms", 0)..call.number("until_ms", u64::MAX);
+        .since(call.query_number("from", 0), usize::MAX);
+    let (min_level, workflow) = (level(&call), call.query_param("workflow"));
+    let times = call.query_number("from_ms", 0)..call.query_number("until_ms", u64::MAX);
     data.retain(|line| {
-        line.level >= least
+        line.level >= min_level
             && times.contains(&line.at_ms)
             && workflow.is_none_or(|id| line.workflow.as_deref() == Some(id))
     });
     data.drain(..data.len().saturating_sub(limit));
-    let data = for_caller(&call, data);
-    Ok(Reply::json(&Logs { data, next }))
+    let data = redact_for_caller(&call, data);
+    Ok(ApiResponse::json(&LogLinesResponse { data, next }))
 }

@@ -1,4 +1,4 @@
-//! What every answer says to browsers.
+//! CORS and security headers.
 
 use axum::body::Body;
 use hyper::{
@@ -14,16 +14,17 @@ use hyper::{
 
 use super::{ApiError, ApiOptions};
 
-/// For which hosts browsers are told to use HTTPS only, where they are told so.
+/// Settings for HTTP Strict Transport Security (HSTS).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct Hsts {
-    /// Whether it holds for all hosts below ours too: `HERMOD_HSTS_INCLUDE_SUBDOMAINS`. Others may run there without HTTPS.
+pub struct HstsOptions {
+    /// Whether HSTS also applies to subdomains (`HERMOD_HSTS_INCLUDE_SUBDOMAINS`). Other services
+    /// there may not support HTTPS.
     pub include_subdomains: bool,
 }
 
-impl Hsts {
-    /// Returns the header: for two years. Source: hstspreload.org.
+impl HstsOptions {
+    /// Returns the header value, with a `max-age` of two years. Source: hstspreload.org.
     fn header(self) -> HeaderValue {
         HeaderValue::from_static(if self.include_subdomains {
             "max-age=63072000; includeSubDomains"
@@ -33,35 +34,36 @@ impl Hsts {
     }
 }
 
-/// Origins whose pages may use the API.
-pub(crate) struct Origins(Vec<HeaderValue>);
+/// The origins that may make cross-origin requests.
+pub(crate) struct AllowedOrigins(Vec<HeaderValue>);
 
-impl Origins {
-    /// Takes exact origins, `https://host[:port]`; `*` and patterns are none.
+impl AllowedOrigins {
+    /// Parses exact origins of the form `https://host[:port]`. Rejects `*` and patterns.
     pub(crate) fn new(origins: &[String]) -> Result<Self, ApiError> {
-        let read = |text: &String| {
-            let unusable = |reason: &str| ApiError::Option {
+        let parse = |text: &String| {
+            let invalid = |reason: &str| ApiError::Option {
                 option: "HERMOD_CORS_ALLOW_ORIGINS",
                 reason: format!("`{text}` {reason}"),
             };
-            let url = url::Url::parse(text).map_err(|_| unusable("is no origin"))?;
-            // A star is a valid part of a host's name to the parser; whoever writes one means a pattern.
-            let plain = url.origin().ascii_serialization() == *text && !text.contains('*');
-            if !plain || !matches!(url.scheme(), "http" | "https") {
-                return Err(unusable(
-                    "is not written as browsers do: scheme, host and port only",
+            let url = url::Url::parse(text).map_err(|_| invalid("is not a valid origin"))?;
+            // The URL parser accepts `*` in a host name, but it was almost certainly meant as a
+            // wildcard.
+            let is_exact = url.origin().ascii_serialization() == *text && !text.contains('*');
+            if !is_exact || !matches!(url.scheme(), "http" | "https") {
+                return Err(invalid(
+                    "must contain only a scheme, host and port, exactly as browsers send it",
                 ));
             }
-            HeaderValue::from_str(text).map_err(|_| unusable("is no origin"))
+            HeaderValue::from_str(text).map_err(|_| invalid("is not a valid origin"))
         };
-        Ok(Self(origins.iter().map(read).collect::<Result<_, _>>()?))
+        Ok(Self(origins.iter().map(parse).collect::<Result<_, _>>()?))
     }
 
     fn allowed<'a>(&self, headers: &'a HeaderMap) -> Option<&'a HeaderValue> {
         headers.get(ORIGIN).filter(|origin| self.0.contains(origin))
     }
 
-    /// Answers a browser that asks before it sends.
+    /// Responds to a CORS preflight request.
     pub(crate) fn preflight(&self, method: &Method, headers: &HeaderMap) -> Option<Response<Body>> {
         if method != Method::OPTIONS || !headers.contains_key(ACCESS_CONTROL_REQUEST_METHOD) {
             return None;
@@ -69,7 +71,7 @@ impl Origins {
         let mut response = Response::new(Body::empty());
         *response.status_mut() = StatusCode::NO_CONTENT;
         if self.allowed(headers).is_some() {
-            let said = [
+            let response_headers = [
                 (ACCESS_CONTROL_ALLOW_METHODS, "GET, POST, PUT, DELETE"),
                 (
                     ACCESS_CONTROL_ALLOW_HEADERS,
@@ -77,7 +79,7 @@ impl Origins {
                 ),
                 (ACCESS_CONTROL_MAX_AGE, "600"),
             ];
-            for (name, value) in said {
+            for (name, value) in response_headers {
                 response
                     .headers_mut()
                     .insert(name, HeaderValue::from_static(value));
@@ -86,20 +88,20 @@ impl Origins {
         Some(response)
     }
 
-    /// Lets a page of an allowed origin read the answer.
+    /// Adds the CORS headers if the request's origin is allowed.
     pub(crate) fn allow(&self, headers: &HeaderMap, response: &mut Response<Body>) {
         if self.0.is_empty() {
             return;
         }
-        let said = response.headers_mut();
-        said.append(VARY, HeaderValue::from_static("origin"));
+        let response_headers = response.headers_mut();
+        response_headers.append(VARY, HeaderValue::from_static("origin"));
         if let Some(origin) = self.allowed(headers) {
-            said.insert(ACCESS_CONTROL_ALLOW_ORIGIN, origin.clone());
-            said.insert(
+            response_headers.insert(ACCESS_CONTROL_ALLOW_ORIGIN, origin.clone());
+            response_headers.insert(
                 ACCESS_CONTROL_ALLOW_CREDENTIALS,
                 HeaderValue::from_static("true"),
             );
-            said.insert(
+            response_headers.insert(
                 ACCESS_CONTROL_EXPOSE_HEADERS,
                 HeaderValue::from_static("etag, hermod-store-age-ms, retry-after"),
             );
@@ -107,20 +109,20 @@ impl Origins {
     }
 }
 
-/// Adds what protects pages.
-pub(crate) fn protect(
-    (options, hsts): (&ApiOptions, Hsts),
+/// Adds the security headers.
+pub(crate) fn add_security_headers(
+    (options, hsts): (&ApiOptions, HstsOptions),
     https: bool,
     response: &mut Response<Body>,
 ) {
-    let said = response.headers_mut();
+    let response_headers = response.headers_mut();
     if let Ok(policy) = HeaderValue::from_str(&options.content_security_policy) {
-        said.insert(CONTENT_SECURITY_POLICY, policy);
+        response_headers.insert(CONTENT_SECURITY_POLICY, policy);
     }
-    said.insert(X_FRAME_OPTIONS, HeaderValue::from_static("DENY"));
-    said.insert(REFERRER_POLICY, HeaderValue::from_static("no-referrer"));
-    said.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+    response_headers.insert(X_FRAME_OPTIONS, HeaderValue::from_static("DENY"));
+    response_headers.insert(REFERRER_POLICY, HeaderValue::from_static("no-referrer"));
+    response_headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     if options.hsts || https {
-        said.insert(STRICT_TRANSPORT_SECURITY, hsts.header());
+        response_headers.insert(STRICT_TRANSPORT_SECURITY, hsts.header());
     }
 }

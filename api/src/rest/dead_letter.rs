@@ -1,24 +1,27 @@
-//! Dead letters, on whichever node they are.
+//! Handlers for dead letters across all nodes.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
-use hermod_storage::{Kind, registry::Audit};
+use hermod_storage::{Kind, registry::AuditAction};
 
 use super::{
-    Shared,
-    call::{Call, Reply},
-    failure::{forbidden, invalid_at, missing},
-    workflow::redact::{for_caller, may_see_payloads},
+    ApiContext,
+    error::{forbidden, invalid_at, not_found},
+    request::{ApiRequest, ApiResponse},
+    workflow::redact::{may_see_payloads, redact_for_caller},
 };
 use crate::{
-    platform::{DeadLetterQuery, Payload, Replay, Selection},
-    problem::Problem,
+    platform::{DeadLetterQuery, DeadLetterReplayRequest, DeadLetterSelection, EncodedPayload},
+    problem::HttpProblem,
 };
 
-pub(crate) async fn list(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
+pub(crate) async fn list(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
     shared.registry.get(Kind::Workflow, call.id()).await?;
-    let text = |name| call.text(name).map(str::to_owned);
+    let text = |name| call.query_param(name).map(str::to_owned);
     let may_read = may_see_payloads(&call);
     let query = DeadLetterQuery {
         node: text("node"),
@@ -26,15 +29,16 @@ pub(crate) async fn list(shared: Arc<Shared>, call: Call) -> Result<Reply, Probl
         kind: text("kind"),
         message: text("message"),
         origin: text("origin"),
-        // I10: a Viewer's groups are by origin and kind alone, and a filter on the real reason would confirm guesses.
+        // I10: Viewers see groups by origin and kind only, and filtering by reason would let them
+        // confirm guesses.
         reason: text("reason").filter(|_| may_read),
-        closed: call.flag("closed"),
-        from: call.number("from", 0),
-        limit: call.number("limit", 50) as usize,
+        closed: call.query_flag("closed"),
+        from: call.query_number("from", 0),
+        limit: call.query_number("limit", 50) as usize,
     };
-    let contains = call.text("contains");
+    let contains = call.query_param("contains");
     if (contains.is_some() || query.message.is_some()) && !may_read {
-        let message = "searching by message content or message id needs the role Editor";
+        let message = "searching by message content or message ID requires the Editor role";
         return Err(forbidden(message));
     }
     let platform = &shared.platform;
@@ -42,101 +46,127 @@ pub(crate) async fn list(shared: Arc<Shared>, call: Call) -> Result<Reply, Probl
         Some(text) => platform.dead_letters_with(call.id(), &query, text).await?,
         None => platform.dead_letters_extended(call.id(), &query).await?,
     };
-    let is_shown = may_read && call.flag("preview");
-    for letter in &mut page.data {
-        letter.message = None;
-        letter.content = letter.content.take().filter(|_| is_shown);
+    let include_preview = may_read && call.query_flag("preview");
+    for dead_letter in &mut page.data {
+        dead_letter.message = None;
+        dead_letter.content = dead_letter.content.take().filter(|_| include_preview);
     }
-    page.data = for_caller(&call, page.data);
-    Ok(Reply::json(&page))
+    page.data = redact_for_caller(&call, page.data);
+    Ok(ApiResponse::json(&page))
 }
 
-pub(crate) async fn read(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
+pub(crate) async fn read(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
     shared.registry.get(Kind::Workflow, call.id()).await?;
-    let seq = call.number_named("seq")?;
+    let seq = call.path_number("seq")?;
     let found = shared
         .platform
-        .dead_letter_extended(call.id(), call.name("node"), seq)
+        .dead_letter_extended(call.id(), call.path_param("node"), seq)
         .await?;
     match found {
-        Some(found) => Ok(Reply::json(&found)),
-        None => Err(missing("there is no such dead letter (any more)")),
+        Some(found) => Ok(ApiResponse::json(&found)),
+        None => Err(not_found(
+            "the dead letter does not exist or has been removed",
+        )),
     }
 }
 
-/// Reads which are meant, and writes that into the journal before anything is done.
-async fn selected(
-    shared: &Shared,
-    call: &Call,
+/// Parses the selection and records it in the audit log before any action is taken.
+async fn audited_selection(
+    shared: &ApiContext,
+    call: &ApiRequest,
     action: &'static str,
-) -> Result<Selection, Problem> {
+) -> Result<DeadLetterSelection, HttpProblem> {
     shared.registry.get(Kind::Workflow, call.id()).await?;
-    let which: Selection = call.body()?;
-    is_one_choice(&which)?;
+    let selection: DeadLetterSelection = call.body()?;
+    validate_selection(&selection)?;
     let audit = call.audit(action);
-    let audit = with_choice(audit, &which);
+    let audit = with_selection(audit, &selection);
     shared
         .registry
         .record(audit.draft_of("workflow", call.id()))
         .await?;
-    Ok(which)
+    Ok(selection)
 }
 
-/// Makes sure that it is clear which dead letters are meant.
-pub(crate) fn is_one_choice(which: &Selection) -> Result<(), Problem> {
-    if which.all == which.seqs.is_some() {
-        return Err(invalid_at("", "either `all` or `seqs` says which"));
+/// Checks that a selection is unambiguous.
+pub(crate) fn validate_selection(selection: &DeadLetterSelection) -> Result<(), HttpProblem> {
+    if selection.all == selection.seqs.is_some() {
+        return Err(invalid_at("", "set exactly one of `all` and `seqs`"));
     }
-    if which.seqs.is_some() && which.node.is_none() {
+    if selection.seqs.is_some() && selection.node.is_none() {
         return Err(invalid_at(
             "",
-            "numbers are of one node; `node` says of which",
+            "`seqs` requires `node`, because sequence numbers are per node",
         ));
     }
     Ok(())
 }
 
-/// Adds to a journal entry which dead letters are meant.
-pub(crate) fn with_choice(mut audit: Audit, which: &Selection) -> Audit {
-    if let Ok(serde_json::Value::Object(members)) = serde_json::to_value(which) {
-        audit.details.extend(members);
+/// Adds the selection to an audit entry.
+pub(crate) fn with_selection(
+    mut audit: AuditAction,
+    selection: &DeadLetterSelection,
+) -> AuditAction {
+    if let Ok(serde_json::Value::Object(fields)) = serde_json::to_value(selection) {
+        audit.details.extend(fields);
     }
     audit
 }
 
-pub(crate) async fn replay(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    let which = selected(&shared, &call, "dead_letter.replay").await?;
-    Ok(Reply::json(
-        &shared.platform.replay(call.id(), &which).await?,
+pub(crate) async fn replay(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let selection = audited_selection(&shared, &call, "dead_letter.replay").await?;
+    Ok(ApiResponse::json(
+        &shared.platform.replay(call.id(), &selection).await?,
     ))
 }
 
-pub(crate) async fn discard(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    let which = selected(&shared, &call, "dead_letter.discard").await?;
-    Ok(Reply::json(
-        &shared.platform.discard(call.id(), &which).await?,
+pub(crate) async fn discard(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let selection = audited_selection(&shared, &call, "dead_letter.discard").await?;
+    Ok(ApiResponse::json(
+        &shared.platform.discard(call.id(), &selection).await?,
     ))
 }
 
-pub(crate) async fn groups(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
+pub(crate) async fn groups(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
     shared.registry.get(Kind::Workflow, call.id()).await?;
-    let of = Some(call.id());
-    let groups = shared.platform.dead_letter_groups_extended(of).await?;
-    Ok(Reply::json(&for_caller(&call, groups)))
+    let workflow = Some(call.id());
+    let groups = shared
+        .platform
+        .dead_letter_groups_extended(workflow)
+        .await?;
+    Ok(ApiResponse::json(&redact_for_caller(&call, groups)))
 }
 
-/// Counts those of all workflows.
-pub(crate) async fn all_groups(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
+/// Groups the dead letters of all workflows.
+pub(crate) async fn all_groups(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
     let groups = shared.platform.dead_letter_groups_extended(None).await?;
-    Ok(Reply::json(&for_caller(&call, groups)))
+    Ok(ApiResponse::json(&redact_for_caller(&call, groups)))
 }
 
-/// Puts one back, changed where another payload is given.
-pub(crate) async fn replay_one(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
+/// Replays one dead letter, optionally with a replacement payload.
+pub(crate) async fn replay_one(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
     shared.registry.get(Kind::Workflow, call.id()).await?;
-    let (node, seq) = (call.name("node"), call.number_named("seq")?);
-    let given: Replay = call.body()?;
-    let payload = given.message.map(bytes_of).transpose()?;
+    let (node, seq) = (call.path_param("node"), call.path_number("seq")?);
+    let input: DeadLetterReplayRequest = call.body()?;
+    let payload = input.message.map(decode_payload).transpose()?;
     let audit = call
         .audit("dead_letter.replay")
         .with("node", node)
@@ -149,11 +179,11 @@ pub(crate) async fn replay_one(shared: Arc<Shared>, call: Call) -> Result<Reply,
         .replay_one(call.id(), node, seq, payload)
         .await;
     replayed?;
-    Ok(Reply::done())
+    Ok(ApiResponse::no_content())
 }
 
-/// Returns a payload as it is given, byte for byte.
-fn bytes_of(given: Payload) -> Result<Bytes, Problem> {
-    let bytes = given.into_bytes();
-    bytes.ok_or_else(|| invalid_at("/message/payload", "this is no base64"))
+/// Decodes a submitted payload.
+fn decode_payload(input: EncodedPayload) -> Result<Bytes, HttpProblem> {
+    let bytes = input.into_bytes();
+    bytes.ok_or_else(|| invalid_at("/message/payload", "must be valid base64"))
 }

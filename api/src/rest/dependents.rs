@@ -1,26 +1,30 @@
-//! Keeps a change of a source or sink from breaking what depends on it: workflows, and the copy of the audit log.
+//! Prevents a change to a source or sink from breaking its dependents: workflows and audit log
+//! export.
 
 use std::collections::BTreeSet;
 
 use hermod_storage::{
-    Key, Kind,
+    Kind, ObjectKey,
     registry::{AUDIT_SINK, AccessRole, members_of},
 };
 use serde_json::{Map, Value};
 
 use super::{
-    Shared,
-    call::Call,
-    connection::errors,
-    failure::{forbidden, invalid},
+    ApiContext,
+    connection::errors_only,
+    error::{forbidden, invalid},
+    request::ApiRequest,
 };
-use crate::{platform::ProblemAt, problem::Problem};
+use crate::{platform::DocumentDiagnostic, problem::HttpProblem};
 
-/// A source or sink as it is to be saved.
-pub(super) type ChangedPart<'a> = (&'a Key, &'a Map<String, Value>);
+/// A source or sink that is about to be saved.
+pub(super) type ChangedPart<'a> = (&'a ObjectKey, &'a Map<String, Value>);
 
-/// Returns whether the audit log is copied to a sink, directly or through a group.
-pub(super) async fn is_audit_sink(shared: &Shared, key: &Key) -> Result<bool, Problem> {
+/// Returns whether the audit log is exported to this sink, directly or through a group.
+pub(super) async fn is_audit_sink(
+    shared: &ApiContext,
+    key: &ObjectKey,
+) -> Result<bool, HttpProblem> {
     let setting = shared.registry.find(Kind::Setting, AUDIT_SINK).await?;
     let id = setting.as_ref().and_then(|setting| setting.text("value"));
     let Some(id) = id.filter(|_| key.kind == Kind::Sink) else {
@@ -30,18 +34,18 @@ pub(super) async fn is_audit_sink(shared: &Shared, key: &Key) -> Result<bool, Pr
     Ok(id == &*key.id || sink.is_some_and(|sink| members_of(&sink.document).contains(key)))
 }
 
-/// Refuses changes that would make a valid workflow invalid, or that only an administrator may make.
+/// Rejects changes that would make a valid workflow invalid, or that require an administrator.
 ///
-/// `except` is a workflow that is saved with them, and has been validated already.
+/// `except` is a workflow that is saved along with the changes and has already been validated.
 pub(super) async fn check_change(
-    shared: &Shared,
-    call: &Call,
+    shared: &ApiContext,
+    call: &ApiRequest,
     parts: &[ChangedPart<'_>],
     except: Option<&str>,
-) -> Result<(), Problem> {
+) -> Result<(), HttpProblem> {
     let mut workflows = BTreeSet::new();
     for (key, _) in parts {
-        // I10: whoever can redirect this sink can read and suppress the audit log.
+        // I10: anyone who can redirect this sink can read or suppress the audit log.
         if call.caller()?.role < AccessRole::Administrator && is_audit_sink(shared, key).await? {
             return Err(forbidden(format!(
                 "sink `{}` receives the audit log, so only an administrator can change it",
@@ -55,18 +59,18 @@ pub(super) async fn check_change(
         if !problems.is_empty() {
             return Err(invalid(problems));
         }
-        // Validation does not yield, and a sink may serve thousands of workflows.
+        // Validation does not yield, and a sink may be used by thousands of workflows.
         tokio::task::yield_now().await;
     }
     Ok(())
 }
 
-/// Lists the errors that a workflow would have with the changed parts, and does not have now.
+/// Lists the errors that the changed parts would introduce into a workflow.
 async fn new_errors(
-    shared: &Shared,
+    shared: &ApiContext,
     workflow: &str,
     parts: &[ChangedPart<'_>],
-) -> Result<Vec<ProblemAt>, Problem> {
+) -> Result<Vec<DocumentDiagnostic>, HttpProblem> {
     let Some(entity) = shared.registry.find(Kind::Workflow, workflow).await? else {
         return Ok(Vec::new());
     };
@@ -75,9 +79,9 @@ async fn new_errors(
     for (key, document) in parts {
         replace(&mut after, key, document, false);
     }
-    // A group may name members that the workflow did not use so far.
+    // A group may reference members that the workflow did not use before.
     let sinks = after["sinks"].as_array().into_iter().flatten();
-    let members: BTreeSet<Key> = sinks
+    let members: BTreeSet<ObjectKey> = sinks
         .filter_map(Value::as_object)
         .flat_map(members_of)
         .collect();
@@ -88,12 +92,16 @@ async fn new_errors(
             replace(&mut after, &member, &stored.document, true);
         }
     }
-    let mut problems = errors(shared.platform.validate(&after));
+    let mut problems = errors_only(shared.platform.validate(&after));
     if !problems.is_empty() {
-        let known = errors(shared.platform.validate(&before));
-        problems.retain(|problem| known.iter().all(|known| known.message != problem.message));
+        let existing = errors_only(shared.platform.validate(&before));
+        problems.retain(|problem| {
+            existing
+                .iter()
+                .all(|existing| existing.message != problem.message)
+        });
     }
-    let describe = |problem: ProblemAt| ProblemAt {
+    let describe = |problem: DocumentDiagnostic| DocumentDiagnostic {
         pointer: String::new(),
         message: format!(
             "this would break workflow `{workflow}`: {}",
@@ -104,7 +112,7 @@ async fn new_errors(
     Ok(problems.into_iter().map(describe).collect())
 }
 
-fn replace(bundle: &mut Value, key: &Key, document: &Map<String, Value>, may_add: bool) {
+fn replace(bundle: &mut Value, key: &ObjectKey, document: &Map<String, Value>, may_add: bool) {
     let list = if key.kind == Kind::Source {
         "sources"
     } else {

@@ -1,103 +1,105 @@
-//! What people are making of workflows, kept by the server so that it outlives a browser.
+//! Workflow drafts, stored on the server so that they survive the browser session.
 
 use std::sync::Arc;
 
 use hermod_storage::{
-    Key, Read,
-    registry::{Entity, draft_key},
+    ObjectKey, ReadConsistency,
+    registry::{RegistryEntity, draft_key},
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use super::{
-    Shared,
-    call::{Call, Reply},
-    failure::{invalid, missing},
-    shape::Whole,
-    transfer::SIDES,
+    ApiContext,
+    bundle::CONNECTION_LISTS,
+    dto::UnpagedList,
+    error::{invalid, not_found},
+    request::{ApiRequest, ApiResponse},
 };
 use crate::{
-    problem::Problem,
+    problem::HttpProblem,
     secret::{self, mask_sealed},
 };
 
-/// What somebody is making of a workflow.
+/// A user's draft of a workflow.
 #[derive(Serialize, JsonSchema)]
 pub(crate) struct DraftView {
-    /// The workflow's version that it began with; absent where there was none.
+    /// The workflow version that the draft is based on. Absent for a new workflow.
     #[serde(skip_serializing_if = "Option::is_none")]
     base_version: Option<u64>,
-    /// What it says; a secret shows as `{"$secret": "set"}`.
+    /// The draft's content. Secrets appear as `{"$secret": "set"}`.
     document: Map<String, Value>,
-    /// When it was last written, in milliseconds since 1970.
+    /// When the draft was last saved, in milliseconds since the Unix epoch.
     changed_ms: u64,
 }
 
-/// A draft to be kept.
+/// A request to save a draft.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct DraftBody {
-    /// The workflow's version that it began with.
+    /// The workflow version that the draft is based on.
     #[serde(default)]
     base_version: Option<u64>,
-    /// What it says: anything, as far as the editor has come. Secrets of its `sources` and `sinks` are sealed.
+    /// The draft's content, which may be incomplete or invalid. Secrets in its `sources` and
+    /// `sinks` are stored encrypted.
     document: Map<String, Value>,
 }
 
-/// That there is a draft.
+/// A summary of a draft.
 #[derive(Serialize, JsonSchema)]
-pub(crate) struct DraftNote {
-    /// Of which workflow.
+#[schemars(rename = "DraftNote")]
+pub(crate) struct DraftSummary {
+    /// Workflow ID.
     workflow: String,
-    /// Whose.
+    /// The draft's author.
     user: String,
-    /// The workflow's version that it began with; absent where there was none.
+    /// The workflow version that the draft is based on. Absent for a new workflow.
     #[serde(skip_serializing_if = "Option::is_none")]
     base_version: Option<u64>,
-    /// When it was last written, in milliseconds since 1970.
+    /// When the draft was last saved, in milliseconds since the Unix epoch.
     changed_ms: u64,
 }
 
-fn base_version(entity: &Entity) -> Option<u64> {
+fn base_version(entity: &RegistryEntity) -> Option<u64> {
     entity.document.get("base_version").and_then(Value::as_u64)
 }
 
-fn content(entity: &Entity) -> Map<String, Value> {
+fn content(entity: &RegistryEntity) -> Map<String, Value> {
     let document = entity.document.get("document").and_then(Value::as_object);
     document.cloned().unwrap_or_default()
 }
 
-/// Returns the sources or sinks that a draft brings along, as a bundle does.
+/// Returns the sources or sinks embedded in a draft, which has the layout of a bundle.
 fn parts<'a>(document: &'a Map<String, Value>, name: &str) -> &'a [Value] {
-    let all = document.get(name).and_then(Value::as_array);
-    all.map_or(&[], Vec::as_slice)
+    let items = document.get(name).and_then(Value::as_array);
+    items.map_or(&[], Vec::as_slice)
 }
 
-/// Seals the secrets of sources and sinks in a draft, as is done where they are saved (I10).
-fn seal(
-    shared: &Shared,
-    owner: &Key,
+/// Encrypts the secrets of a draft's sources and sinks, just as saving them would (I10).
+fn encrypt_secrets(
+    shared: &ApiContext,
+    owner: &ObjectKey,
     document: &mut Map<String, Value>,
     before: &Map<String, Value>,
-) -> Result<(), Problem> {
+) -> Result<(), HttpProblem> {
     let mut problems = Vec::new();
-    for (name, side) in SIDES {
-        let Some(Value::Array(all)) = document.get_mut(name) else {
+    for (name, direction) in CONNECTION_LISTS {
+        let Some(Value::Array(items)) = document.get_mut(name) else {
             continue;
         };
-        for (at, one) in all.iter_mut().enumerate() {
-            let Value::Object(part) = one else { continue };
+        for (index, item) in items.iter_mut().enumerate() {
+            let Value::Object(part) = item else { continue };
             if !part.contains_key("config") {
                 continue;
             }
-            let same = |old: &&Value| old.get("id") == part.get("id");
-            let kept = parts(before, name).iter().find(same);
-            let kept = kept.and_then(Value::as_object);
-            let taken = secret::take(&*shared.platform, side, owner, part, kept);
-            if let Err(error) = taken {
-                let place = format!("/document/{name}/{at}");
-                problems.extend(Problem::from(error).errors_below(&place)?);
+            let same_id = |old: &&Value| old.get("id") == part.get("id");
+            let stored = parts(before, name).iter().find(same_id);
+            let stored = stored.and_then(Value::as_object);
+            let result = secret::prepare(&*shared.platform, direction, owner, part, stored);
+            if let Err(error) = result {
+                let pointer = format!("/document/{name}/{index}");
+                problems.extend(HttpProblem::from(error).into_prefixed_errors(&pointer)?);
             }
         }
     }
@@ -108,13 +110,13 @@ fn seal(
     }
 }
 
-/// Returns a draft's document as it may be shown (I10).
-fn shown(shared: &Shared, mut document: Map<String, Value>) -> Map<String, Value> {
-    for (name, side) in SIDES {
-        let all = document.get_mut(name).and_then(Value::as_array_mut);
-        for one in all.into_iter().flatten() {
-            if let Value::Object(part) = one {
-                *one = secret::masked(&*shared.platform, side, part).into();
+/// Returns a draft's document with its secrets masked (I10).
+fn mask_secrets(shared: &ApiContext, mut document: Map<String, Value>) -> Map<String, Value> {
+    for (name, direction) in CONNECTION_LISTS {
+        let items = document.get_mut(name).and_then(Value::as_array_mut);
+        for item in items.into_iter().flatten() {
+            if let Value::Object(part) = item {
+                *item = secret::masked(&*shared.platform, direction, part).into();
             }
         }
     }
@@ -122,19 +124,25 @@ fn shown(shared: &Shared, mut document: Map<String, Value>) -> Map<String, Value
     document
 }
 
-pub(crate) async fn read(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
+pub(crate) async fn read(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
     let user = &call.caller()?.user;
     let Some(entity) = shared.registry.draft(user, call.id()).await? else {
-        return Err(missing("you have no draft of this workflow"));
+        return Err(not_found("you have no draft of this workflow"));
     };
-    Ok(Reply::json(&DraftView {
+    Ok(ApiResponse::json(&DraftView {
         base_version: base_version(&entity),
-        document: shown(&shared, content(&entity)),
+        document: mask_secrets(&shared, content(&entity)),
         changed_ms: entity.changed_ms,
     }))
 }
 
-pub(crate) async fn save(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
+pub(crate) async fn save(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
     let DraftBody {
         base_version,
         mut document,
@@ -143,44 +151,57 @@ pub(crate) async fn save(shared: Arc<Shared>, call: Call) -> Result<Reply, Probl
     let before = shared.registry.draft(user, call.id()).await?;
     let before = before.as_ref().map(content).unwrap_or_default();
     let owner = draft_key(user, call.id());
-    seal(&shared, &owner, &mut document, &before)?;
-    let kept = json!({"base_version": base_version, "document": document});
-    if let Value::Object(kept) = &kept {
-        shared.registry.save_draft(user, call.id(), kept).await?;
+    encrypt_secrets(&shared, &owner, &mut document, &before)?;
+    let stored = json!({"base_version": base_version, "document": document});
+    if let Value::Object(stored) = &stored {
+        shared.registry.save_draft(user, call.id(), stored).await?;
     }
     read(shared, call).await
 }
 
-pub(crate) async fn delete(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
+pub(crate) async fn delete(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
     let user = &call.caller()?.user;
     shared.registry.delete_draft(user, call.id()).await?;
-    Ok(Reply::done())
+    Ok(ApiResponse::no_content())
 }
 
-/// Says who else is at a workflow.
-pub(crate) async fn others(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
+/// Lists other users' drafts of a workflow.
+pub(crate) async fn others(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
     let user = &call.caller()?.user;
     let drafts = shared.registry.drafts_for(call.id()).await?.into_iter();
-    let others = drafts.filter(|(whose, _)| whose != user);
+    let others = drafts.filter(|(author, _)| author != user);
     let data = others
-        .map(|(whose, entity)| DraftNote {
+        .map(|(author, entity)| DraftSummary {
             workflow: call.id().to_owned(),
-            user: whose,
+            user: author,
             base_version: base_version(&entity),
             changed_ms: entity.changed_ms,
         })
         .collect();
-    Ok(Reply::json(&Whole { data }))
+    Ok(ApiResponse::json(&UnpagedList { data }))
 }
 
-/// Lists one's own drafts.
-pub(crate) async fn list(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
+/// Lists the caller's drafts.
+pub(crate) async fn list(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
     let user = &call.caller()?.user;
     let mut data = Vec::new();
-    for object in shared.registry.drafts_of(user, Read::Local).await? {
-        let entity = Entity::read(&object)?;
+    for object in shared
+        .registry
+        .drafts_of(user, ReadConsistency::Local)
+        .await?
+    {
+        let entity = RegistryEntity::read(&object)?;
         let workflow = entity.id.split('/').next_back().unwrap_or_default();
-        data.push(DraftNote {
+        data.push(DraftSummary {
             workflow: workflow.to_owned(),
             user: user.clone(),
             base_version: base_version(&entity),
@@ -188,5 +209,5 @@ pub(crate) async fn list(shared: Arc<Shared>, call: Call) -> Result<Reply, Probl
         });
     }
     data.sort_by_key(|note| std::cmp::Reverse(note.changed_ms));
-    Ok(Reply::json(&Whole { data }))
+    Ok(ApiResponse::json(&UnpagedList { data }))
 }

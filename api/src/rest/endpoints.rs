@@ -1,24 +1,24 @@
-//! Keeps each push path and stream name with one workflow.
+//! Ensures that each push path and stream name belongs to only one workflow.
 
 use serde_json::Value;
 
-use super::{Shared, failure::invalid};
+use super::{ApiContext, error::invalid};
 use crate::{
-    platform::{EndpointClaim, ProblemAt},
-    problem::Problem,
+    platform::{DocumentDiagnostic, EndpointClaim},
+    problem::HttpProblem,
 };
 
-/// Claims the endpoints of a bundle that is about to be saved; keep the claim until it is.
+/// Claims the endpoints of a bundle. Hold the claim until the bundle has been saved.
 ///
-/// `relocate` turns a pointer into the bundle into one into the request.
+/// `relocate` maps a pointer into the bundle to a pointer into the request.
 pub(super) async fn claim(
-    shared: &Shared,
+    shared: &ApiContext,
     bundle: &Value,
     relocate: impl Fn(&str) -> String,
-) -> Result<EndpointClaim, Problem> {
+) -> Result<EndpointClaim, HttpProblem> {
     let claim = shared.platform.claim_endpoints(bundle).await;
     claim.map_err(|conflicts| {
-        let relocated = conflicts.into_iter().map(|conflict| ProblemAt {
+        let relocated = conflicts.into_iter().map(|conflict| DocumentDiagnostic {
             pointer: relocate(&conflict.pointer),
             ..conflict
         });
@@ -26,13 +26,13 @@ pub(super) async fn claim(
     })
 }
 
-/// Lists the endpoints of a bundle that another workflow holds.
-pub(super) async fn conflicts(shared: &Shared, bundle: &Value) -> Vec<ProblemAt> {
+/// Lists the endpoints of a bundle that belong to another workflow.
+pub(super) async fn conflicts(shared: &ApiContext, bundle: &Value) -> Vec<DocumentDiagnostic> {
     let claim = shared.platform.claim_endpoints(bundle).await;
     claim.err().unwrap_or_default()
 }
 
-/// Turns a pointer into a bundle into a pointer to the workflow's step that uses the source or sink.
+/// Maps a pointer into a bundle to the workflow step that uses that source or sink.
 pub(super) fn step_pointer(bundle: &Value, pointer: &str) -> String {
     let part: Vec<&str> = pointer.splitn(4, '/').take(3).collect();
     let id = bundle.pointer(&format!("{}/id", part.join("/")));

@@ -1,4 +1,4 @@
-//! Events: the status of workflows, and lines of the log.
+//! The event stream of workflow statuses and log lines.
 
 use std::{collections::VecDeque, sync::Arc};
 
@@ -8,72 +8,79 @@ use serde::Serialize;
 use tokio::time::Instant;
 
 use super::{
-    Shared,
-    call::{Call, Reply},
+    ApiContext,
     connectors::level,
-    latest::{Kept, Told},
-    stream::{self, Next, Teller, event},
+    request::{ApiRequest, ApiResponse},
+    status_cache::{SentStatusTracker, StatusCacheEntry},
+    stream::{self, EventProducer, StreamControl, event},
     workflow::redact::{Redact, may_see_payloads},
 };
-use crate::{LogLevel, LogRing, problem::Problem};
+use crate::{LogLevel, LogRing, problem::HttpProblem};
 
-/// Lines of the log that are sent at once; more are counted as missed.
-const LINES_MAX: usize = 200;
+/// Maximum number of log lines sent at once. The rest are reported as missed.
+const MAX_LOG_LINES: usize = 200;
 
-struct News {
+struct StatusEventProducer {
     ring: LogRing,
     level: LogLevel,
-    /// The only workflow that is told of, and what is known of it.
-    workflow: Option<(String, Arc<Kept>)>,
+    /// The workflow that the stream is restricted to, and its status cache.
+    workflow: Option<(String, Arc<StatusCacheEntry>)>,
     with_logs: bool,
     may_see_payloads: bool,
     next_line: u64,
-    told: Told,
+    tracker: SentStatusTracker,
 }
 
-pub(crate) async fn open(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
+pub(crate) async fn open(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
     let ring = shared.platform.logs();
-    let workflow = call.text("workflow");
-    let news = News {
+    let workflow = call.query_param("workflow");
+    let producer = StatusEventProducer {
         level: level(&call),
-        workflow: workflow.map(|id| (id.to_owned(), shared.latest.of(id))),
-        with_logs: call.flag("logs"),
+        workflow: workflow.map(|id| (id.to_owned(), shared.latest.entry(id))),
+        with_logs: call.query_flag("logs"),
         may_see_payloads: may_see_payloads(&call),
         next_line: ring.next(),
         ring,
-        told: Told::default(),
+        tracker: SentStatusTracker::default(),
     };
-    // I10: a stream with error details ends when its reader is demoted to Viewer.
-    let role = if news.may_see_payloads {
+    // I10: a stream with error details is closed if its client is demoted to Viewer.
+    let role = if producer.may_see_payloads {
         AccessRole::Editor
     } else {
         AccessRole::Viewer
     };
-    stream::open(shared, call, role, news)
+    stream::open(shared, call, role, producer)
 }
 
-impl Teller for News {
-    async fn look(&mut self, shared: &Shared, news: &mut VecDeque<Bytes>) -> Next {
+impl EventProducer for StatusEventProducer {
+    async fn poll_events(
+        &mut self,
+        shared: &ApiContext,
+        events: &mut VecDeque<Bytes>,
+    ) -> StreamControl {
         let statuses = match &self.workflow {
-            Some((id, kept)) => shared.latest.one(shared, id, kept).await,
+            Some((id, cache)) => shared.latest.one(shared, id, cache).await,
             None => shared.latest.all(shared).await,
         };
-        let fresh = self.told.fresh(&statuses, Instant::now());
-        if fresh.is_first || !fresh.statuses.is_empty() {
-            news.push_back(self.event("status", &fresh.statuses));
+        let delta = self.tracker.delta(&statuses, Instant::now());
+        if delta.is_first || !delta.statuses.is_empty() {
+            events.push_back(self.event("status", &delta.statuses));
         }
-        if !fresh.gone.is_empty() {
-            news.push_back(event("gone", &fresh.gone));
+        if !delta.removed.is_empty() {
+            events.push_back(event("gone", &delta.removed));
         }
         if self.with_logs {
-            self.look_at_logs(news);
+            self.poll_logs(events);
         }
-        Next::More
+        StreamControl::Continue
     }
 }
 
-impl News {
-    /// Makes an event of what this reader may see of the items.
+impl StatusEventProducer {
+    /// Builds an event from `items`, redacted according to the client's role.
     fn event<T: Clone + Redact + Serialize>(&self, name: &str, items: &[&T]) -> Bytes {
         if self.may_see_payloads {
             return event(name, &items);
@@ -83,21 +90,22 @@ impl News {
         event(name, &items)
     }
 
-    fn look_at_logs(&mut self, news: &mut VecDeque<Bytes>) {
-        let (lines, next) = self.ring.since(self.next_line, LINES_MAX);
+    fn poll_logs(&mut self, events: &mut VecDeque<Bytes>) {
+        let (lines, next) = self.ring.since(self.next_line, MAX_LOG_LINES);
         let missed = next - self.next_line - lines.len() as u64;
         self.next_line = next;
         if missed > 0 {
-            news.push_back(event("missed", &missed));
+            events.push_back(event("missed", &missed));
         }
-        let only = self.workflow.as_ref().map(|(id, _)| id);
-        let fits = |line: &&crate::LogLine| {
-            let ours = only.is_none() || line.workflow.as_ref() == only;
-            line.level >= self.level && ours
+        let workflow_filter = self.workflow.as_ref().map(|(id, _)| id);
+        let is_selected = |line: &&crate::LogLine| {
+            let workflow_matches =
+                workflow_filter.is_none() || line.workflow.as_ref() == workflow_filter;
+            line.level >= self.level && workflow_matches
         };
-        let lines: Vec<_> = lines.iter().filter(fits).collect();
+        let lines: Vec<_> = lines.iter().filter(is_selected).collect();
         if !lines.is_empty() {
-            news.push_back(self.event("logs", &lines));
+            events.push_back(self.event("logs", &lines));
         }
     }
 }

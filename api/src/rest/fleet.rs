@@ -1,29 +1,37 @@
-//! Workers, the cluster, and what waits on disks.
+//! Handlers for workers, the cluster and on-disk backlogs.
 
 use std::sync::Arc;
 
 use hermod_storage::{
-    Kind, Object,
-    registry::{Entity, Worker},
+    Kind, StoreObject,
+    registry::{RegistryEntity, WorkerRecord},
 };
 use serde_json::Value;
 
 use super::{
-    Shared,
-    call::{Call, Reply, etag},
-    failure::stale,
-    shape::{Backlogs, ClusterView, Loss, Whole, WorkerDraft, WorkerView},
-    workflow::Around,
+    ApiContext,
+    dto::{
+        BacklogListResponse, ClusterView, DeclareLostRequest, RegisterWorkerRequest, UnpagedList,
+        WorkerView,
+    },
+    error::precondition_failed,
+    request::{ApiRequest, ApiResponse, etag},
+    workflow::WorkflowViewContext,
 };
-use crate::{clock::rfc3339_ms, problem::Problem};
+use crate::{clock::rfc3339_ms, problem::HttpProblem};
 
-fn view(shared: &Shared, around: &Around, object: &Object, worker: Worker) -> WorkerView {
+fn view(
+    shared: &ApiContext,
+    context: &WorkflowViewContext,
+    object: &StoreObject,
+    worker: WorkerRecord,
+) -> WorkerView {
     let now_ms = shared.registry.store().now_ms();
     let alive = worker.is_alive(now_ms);
-    let held = worker
+    let workflow_count = worker
         .node
         .as_deref()
-        .map_or(0, |node| around.held_by(node));
+        .map_or(0, |node| context.lease_count(node));
     WorkerView {
         name: if worker.name.is_empty() {
             worker.id.clone()
@@ -35,63 +43,85 @@ fn view(shared: &Shared, around: &Around, object: &Object, worker: Worker) -> Wo
         alive,
         seen_at: worker.seen_ms.map(|seen| rfc3339_ms(seen as i64)),
         draining: worker.draining,
-        workflows: held,
+        workflows: workflow_count,
         details: worker.more,
         etag: etag(object.version),
     }
 }
 
-pub(crate) async fn workers(shared: Arc<Shared>, _: Call) -> Result<Reply, Problem> {
-    let around = Around::owners(&shared).await?;
+pub(crate) async fn workers(
+    shared: Arc<ApiContext>,
+    _: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let context = WorkflowViewContext::owners(&shared).await?;
     let workers = shared.registry.workers().await?.into_iter();
     let data = workers
-        .map(|(object, worker)| view(&shared, &around, &object, worker))
+        .map(|(object, worker)| view(&shared, &context, &object, worker))
         .collect();
-    Ok(Reply::json(&Whole { data }))
+    Ok(ApiResponse::json(&UnpagedList { data }))
 }
 
-async fn shown(shared: &Shared, id: &str) -> Result<(WorkerView, Entity), Problem> {
+async fn load_view(
+    shared: &ApiContext,
+    id: &str,
+) -> Result<(WorkerView, RegistryEntity), HttpProblem> {
     let entity = shared.registry.get(Kind::Worker, id).await?;
-    let around = Around::owners(shared).await?;
+    let context = WorkflowViewContext::owners(shared).await?;
     let workers = shared.registry.workers().await?;
     let found = workers.into_iter().find(|(_, worker)| worker.id == id);
     let Some((object, worker)) = found else {
-        return Err(super::failure::missing("there is no such worker"));
+        return Err(super::error::not_found("there is no such worker"));
     };
-    Ok((view(shared, &around, &object, worker), entity))
+    Ok((view(shared, &context, &object, worker), entity))
 }
 
-pub(crate) async fn worker(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    let (view, entity) = shown(&shared, call.id()).await?;
-    Ok(Reply::json(&view).etag(entity.version))
+pub(crate) async fn worker(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let (view, entity) = load_view(&shared, call.id()).await?;
+    Ok(ApiResponse::json(&view).etag(entity.version))
 }
 
-pub(crate) async fn register(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    let mut given: WorkerDraft = call.body()?;
-    given.name.get_or_insert_with(|| given.id.clone());
-    let id = given.id.clone();
-    let members = match serde_json::to_value(&given) {
-        Ok(Value::Object(members)) => members,
+pub(crate) async fn register(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let mut request: RegisterWorkerRequest = call.body()?;
+    request.name.get_or_insert_with(|| request.id.clone());
+    let id = request.id.clone();
+    let fields = match serde_json::to_value(&request) {
+        Ok(Value::Object(fields)) => fields,
         _ => serde_json::Map::new(),
     };
     let audit = call.audit("worker.register");
     shared
         .registry
-        .report_worker(&id, &members, Some(&audit))
+        .report_worker(&id, &fields, Some(&audit))
         .await?;
-    let (view, entity) = shown(&shared, &id).await?;
-    Ok(Reply::made(&view).etag(entity.version))
+    let (view, entity) = load_view(&shared, &id).await?;
+    Ok(ApiResponse::created(&view).etag(entity.version))
 }
 
-pub(crate) async fn drain(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    draining(shared, call, true).await
+pub(crate) async fn drain(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    set_draining(shared, call, true).await
 }
 
-pub(crate) async fn resume(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    draining(shared, call, false).await
+pub(crate) async fn resume(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    set_draining(shared, call, false).await
 }
 
-async fn draining(shared: Arc<Shared>, call: Call, draining: bool) -> Result<Reply, Problem> {
+async fn set_draining(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+    draining: bool,
+) -> Result<ApiResponse, HttpProblem> {
     let audit = call.audit(if draining {
         "worker.drain"
     } else {
@@ -104,19 +134,25 @@ async fn draining(shared: Arc<Shared>, call: Call, draining: bool) -> Result<Rep
     worker(shared, call).await
 }
 
-pub(crate) async fn remove_worker(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
+pub(crate) async fn remove_worker(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
     let audit = call.audit("worker.delete");
-    let gone = shared
+    let deleted = shared
         .registry
-        .delete_worker(call.id(), call.expect(), &audit)
+        .delete_worker(call.id(), call.precondition(), &audit)
         .await;
-    gone.map_err(stale)?;
-    Ok(Reply::done())
+    deleted.map_err(precondition_failed)?;
+    Ok(ApiResponse::no_content())
 }
 
-pub(crate) async fn cluster(shared: Arc<Shared>, _: Call) -> Result<Reply, Problem> {
+pub(crate) async fn cluster(
+    shared: Arc<ApiContext>,
+    _: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
     let cluster = shared.platform.cluster().await?;
-    Ok(Reply::json(&ClusterView {
+    Ok(ApiResponse::json(&ClusterView {
         outlook: Some(cluster.outlook()),
         advice: cluster.advice(),
         quorum_lost: Some(cluster.is_quorum_lost()),
@@ -124,38 +160,50 @@ pub(crate) async fn cluster(shared: Arc<Shared>, _: Call) -> Result<Reply, Probl
     }))
 }
 
-pub(crate) async fn remove_node(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    let node = call.name("name");
-    // The journal says it first: nothing is done that it does not know.
+pub(crate) async fn remove_node(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let node = call.path_param("name");
+    // Write the audit entry first, so that no action goes unrecorded.
     let entry = call.audit("cluster.remove").draft_of("node", node);
     shared.registry.record(entry).await?;
     shared.platform.cluster_remove(node).await?;
-    Ok(Reply::done())
+    Ok(ApiResponse::no_content())
 }
 
-pub(crate) async fn lead(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    let node = call.name("name");
+pub(crate) async fn transfer_leader(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let node = call.path_param("name");
     let entry = call.audit("cluster.transfer_leader").draft_of("node", node);
     shared.registry.record(entry).await?;
     shared.platform.transfer_leader(node).await?;
-    Ok(Reply::done())
+    Ok(ApiResponse::no_content())
 }
 
-pub(crate) async fn backlogs(shared: Arc<Shared>, _: Call) -> Result<Reply, Problem> {
+pub(crate) async fn backlogs(
+    shared: Arc<ApiContext>,
+    _: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
     let data = shared.platform.backlogs().await?;
-    Ok(Reply::json(&Backlogs { data }))
+    Ok(ApiResponse::json(&BacklogListResponse { data }))
 }
 
-pub(crate) async fn declare_lost(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    let given: Loss = call.body()?;
+pub(crate) async fn declare_lost(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let request: DeclareLostRequest = call.body()?;
     let audit = call
         .audit("backlog.declare_lost")
-        .with("workflow", given.workflow.as_str())
-        .with("reason", given.reason.as_str());
-    let entry = audit.draft_of("stream", &given.stream);
+        .with("workflow", request.workflow.as_str())
+        .with("reason", request.reason.as_str());
+    let entry = audit.draft_of("stream", &request.stream);
     shared
         .platform
-        .declare_lost(&given.workflow, &given.stream, entry)
+        .declare_lost(&request.workflow, &request.stream, entry)
         .await?;
-    Ok(Reply::done())
+    Ok(ApiResponse::no_content())
 }

@@ -1,56 +1,58 @@
-//! Who sends a request.
+//! Authenticates requests.
 
-use hermod_storage::registry::{AccessRole, Session};
+use hermod_storage::registry::{AccessRole, UserSession};
 use hyper::{
     HeaderMap, StatusCode,
     header::{AUTHORIZATION, COOKIE, HeaderValue},
 };
 
 use super::{
-    Shared,
-    call::{Call, Caller, Proof},
-    failure::sign_in,
-    route::{Access, Route},
-    scope::Scopes,
+    ApiContext,
+    error::unauthenticated,
+    request::{ApiCaller, ApiRequest, CallerCredential},
+    route::{ApiRoute, RouteAccess},
+    scope::TokenScopes,
 };
 use crate::{
-    access::{API_TOKEN_PREFIX, csrf_of, hash_of, is_token, is_username, same},
-    problem::Problem,
+    access::{
+        API_TOKEN_PREFIX, constant_time_eq, derive_csrf_token, hash_token, is_token, is_username,
+    },
+    problem::HttpProblem,
 };
 
-/// The cookie of a session. Its value is the user's name, `:`, and the token.
+/// The session cookie. Its value is `USERNAME:TOKEN`.
 pub(crate) const COOKIE_NAME: &str = "hermod_session";
 
-/// The header with which a worker registers.
-const REGISTRATION: &str = "x-worker-registration-token";
+/// The header that carries the worker registration token.
+const REGISTRATION_HEADER: &str = "x-worker-registration-token";
 
-/// How long a session lasts after its last use, in milliseconds.
-const IDLE_MS: u64 = 12 * 60 * 60 * 1000;
+/// Session idle timeout, in milliseconds.
+const IDLE_TIMEOUT_MS: u64 = 12 * 60 * 60 * 1000;
 
-/// How long a session lasts at most, in milliseconds.
-pub(crate) const SESSION_MS: u64 = 7 * 24 * 60 * 60 * 1000;
+/// Maximum session lifetime, in milliseconds.
+pub(crate) const SESSION_LIFETIME_MS: u64 = 7 * 24 * 60 * 60 * 1000;
 
-/// How exactly the last use is known, in milliseconds: a write for each request would be too many.
-const TOUCH_MS: u64 = 5 * 60 * 1000;
+/// Minimum interval between updates of a session's last use, in milliseconds. Avoids a write on
+/// every request.
+const TOUCH_INTERVAL_MS: u64 = 5 * 60 * 1000;
 
-impl Shared {
-    /// Finds out who sends a request; `None` where it shows nothing.
+impl ApiContext {
+    /// Authenticates a request. Returns `None` if it has no credentials.
     ///
     /// # Errors
-    /// What is shown and not valid is refused, and so is everybody while the store cannot be read: nobody is let in
-    /// because something does not work.
-    pub(crate) async fn identify(
+    /// Fails if the credentials are invalid. Also fails closed if the store cannot be read.
+    pub(crate) async fn authenticate(
         &self,
-        route: &Route,
+        route: &ApiRoute,
         headers: &HeaderMap,
-    ) -> Result<Option<Caller>, Problem> {
-        if route.access == Access::Registration
-            && let Some(shown) = headers.get(REGISTRATION)
+    ) -> Result<Option<ApiCaller>, HttpProblem> {
+        if route.access == RouteAccess::Registration
+            && let Some(presented) = headers.get(REGISTRATION_HEADER)
         {
-            return self.registering(shown.to_str().unwrap_or_default());
+            return self.by_registration_token(presented.to_str().unwrap_or_default());
         }
-        if let Some(shown) = headers.get(AUTHORIZATION) {
-            return self.by_token(bearer(shown)).await.map(Some);
+        if let Some(presented) = headers.get(AUTHORIZATION) {
+            return self.by_token(bearer(presented)).await.map(Some);
         }
         match cookie(headers) {
             Some((user, token)) => self.by_session(user, token).await.map(Some),
@@ -58,119 +60,123 @@ impl Shared {
         }
     }
 
-    /// Returns whether who has opened something lasting still has the role for it. While that cannot be read, they have.
-    pub(crate) async fn may_still_look(&self, call: &Call, role: AccessRole) -> bool {
-        let again = match (call.headers.get(AUTHORIZATION), cookie(&call.headers)) {
-            (Some(shown), _) => self.by_token(bearer(shown)).await,
+    /// Returns whether the client of a long-lived stream still has `role`. Assumes so while the
+    /// store cannot be read.
+    pub(crate) async fn is_still_authorized(&self, call: &ApiRequest, role: AccessRole) -> bool {
+        let result = match (call.headers.get(AUTHORIZATION), cookie(&call.headers)) {
+            (Some(presented), _) => self.by_token(bearer(presented)).await,
             (None, Some((user, token))) => self.by_session(user, token).await,
-            (None, None) => Err(sign_in()),
+            (None, None) => Err(unauthenticated()),
         };
-        match again {
+        match result {
             Ok(caller) => caller.role >= role,
             Err(problem) => problem.status() != StatusCode::UNAUTHORIZED,
         }
     }
 
-    fn registering(&self, shown: &str) -> Result<Option<Caller>, Problem> {
-        // Without a token of ours there is none that fits, an empty one least of all.
-        let fits = self
-            .registration
+    fn by_registration_token(&self, presented: &str) -> Result<Option<ApiCaller>, HttpProblem> {
+        // If no token is configured, nothing matches, not even an empty string.
+        let matches = self
+            .registration_token
             .as_ref()
-            .is_some_and(|token| same(token, shown));
-        if !fits {
-            return Err(sign_in());
+            .is_some_and(|token| constant_time_eq(token, presented));
+        if !matches {
+            return Err(unauthenticated());
         }
-        Ok(Some(Caller {
+        Ok(Some(ApiCaller {
             user: "worker".to_owned(),
             role: AccessRole::Viewer,
-            scopes: Scopes::default(),
-            proof: Proof::Registration,
+            scopes: TokenScopes::default(),
+            credential: CallerCredential::Registration,
         }))
     }
 
-    async fn by_token(&self, shown: &str) -> Result<Caller, Problem> {
-        let Some(secret) = shown
+    async fn by_token(&self, presented: &str) -> Result<ApiCaller, HttpProblem> {
+        let Some(secret) = presented
             .strip_prefix(API_TOKEN_PREFIX)
             .filter(|text| is_token(text))
         else {
-            return Err(sign_in());
+            return Err(unauthenticated());
         };
-        let hash = hash_of(secret);
+        let hash = hash_token(secret);
         let Some((_, scoped)) = self.registry.scoped_token(token_id(&hash)).await? else {
-            return Err(sign_in());
+            return Err(unauthenticated());
         };
         let token = scoped.token;
         let now_ms = self.registry.store().now_ms();
-        let ended = token.expires_ms.is_some_and(|end| end <= now_ms);
-        if !same(&token.hash, &hash) || ended {
-            return Err(sign_in());
+        let is_expired = token.expires_ms.is_some_and(|expiry| expiry <= now_ms);
+        if !constant_time_eq(&token.hash, &hash) || is_expired {
+            return Err(unauthenticated());
         }
-        // The role is read with every request: who was demoted is it at once, also by a token.
+        // The role is read on every request, so a demotion takes effect immediately, even for
+        // tokens.
         let role = self.role_of(&token.user).await?;
-        Ok(Caller {
+        Ok(ApiCaller {
             user: token.user,
             role: role.min(token.role),
-            scopes: Scopes::from(scoped.scopes),
-            proof: Proof::Token,
+            scopes: TokenScopes::from(scoped.scopes),
+            credential: CallerCredential::Token,
         })
     }
 
-    async fn by_session(&self, user: &str, token: &str) -> Result<Caller, Problem> {
-        let hash = hash_of(token);
+    async fn by_session(&self, user: &str, token: &str) -> Result<ApiCaller, HttpProblem> {
+        let hash = hash_token(token);
         let Some((version, session)) = self.registry.session(user, &hash).await? else {
-            return Err(sign_in());
+            return Err(unauthenticated());
         };
         let now_ms = self.registry.store().now_ms();
-        if is_over(&session, now_ms) {
-            return Err(sign_in());
+        if is_expired(&session, now_ms) {
+            return Err(unauthenticated());
         }
         let role = self.role_of(user).await?;
-        if session.seen_ms + TOUCH_MS <= now_ms {
-            let touched = Session {
+        if session.seen_ms + TOUCH_INTERVAL_MS <= now_ms {
+            let touched = UserSession {
                 seen_ms: now_ms,
                 ..session
             };
-            let done = self
+            let result = self
                 .registry
                 .touch_session(user, &hash, version, &touched)
                 .await;
-            // Somebody else has touched it, or nothing can be written now: it is tried again with the next request.
-            if let Err(error) = done {
-                tracing::debug!(%error, "the last use of a session is not known");
+            // Another request updated it first, or the store is not writable. The next request will
+            // retry.
+            if let Err(error) = result {
+                tracing::debug!(%error, "cannot record the last use of a session");
             }
         }
-        Ok(Caller {
+        Ok(ApiCaller {
             user: user.to_owned(),
             role,
-            scopes: Scopes::default(),
-            proof: Proof::Session {
+            scopes: TokenScopes::default(),
+            credential: CallerCredential::Session {
                 hash,
-                csrf: csrf_of(token),
+                csrf: derive_csrf_token(token),
             },
         })
     }
 
-    async fn role_of(&self, user: &str) -> Result<AccessRole, Problem> {
+    async fn role_of(&self, user: &str) -> Result<AccessRole, HttpProblem> {
         match self.registry.user(user).await? {
             Some((_, user)) if !user.disabled => Ok(user.role),
-            _ => Err(sign_in()),
+            _ => Err(unauthenticated()),
         }
     }
 }
 
-/// Returns whether a session has come to its end by itself.
-pub(crate) fn is_over(session: &Session, now_ms: u64) -> bool {
-    session.seen_ms + IDLE_MS <= now_ms || session.created_ms + SESSION_MS <= now_ms
+/// Returns whether a session has expired.
+pub(crate) fn is_expired(session: &UserSession, now_ms: u64) -> bool {
+    session.seen_ms + IDLE_TIMEOUT_MS <= now_ms
+        || session.created_ms + SESSION_LIFETIME_MS <= now_ms
 }
 
-/// Returns the id of a token with a hash: half of it, which is enough to find it.
+/// Derives a token's ID from the first half of its hash, which is enough to look it up.
 pub(crate) fn token_id(hash: &str) -> &str {
     &hash[..32]
 }
 
-/// Returns what a header carries as a bearer; nothing where it is of another kind.
-fn bearer(shown: &HeaderValue) -> &str {
-    let token = shown.to_str().ok().and_then(|text| {
+/// Returns the bearer token from an `Authorization` header, or an empty string for other schemes.
+fn bearer(presented: &HeaderValue) -> &str {
+    let token = presented.to_str().ok().and_then(|text| {
         let (scheme, token) = text.split_once(' ')?;
         scheme
             .eq_ignore_ascii_case("bearer")

@@ -1,86 +1,97 @@
-//! Work on many dead letters that goes on after it was asked for.
+//! Handlers for background jobs that replay or discard dead letters.
 
 use std::sync::Arc;
 
-use hermod_storage::{Key, Kind, Object, Read};
+use hermod_storage::{Kind, ObjectKey, ReadConsistency, StoreObject};
 use schemars::JsonSchema;
 use serde::Deserialize;
 use uuid::Uuid;
 
 use super::{
-    Shared,
-    call::{Call, Reply},
-    dead_letter::{is_one_choice, with_choice},
-    failure::{invalid_at, missing},
-    shape::Whole,
-    workflow::redact::for_caller,
+    ApiContext,
+    dead_letter::{validate_selection, with_selection},
+    dto::UnpagedList,
+    error::{invalid_at, not_found},
+    request::{ApiRequest, ApiResponse},
+    workflow::redact::redact_for_caller,
 };
 use crate::{
-    platform::{self, JobAction, JobDraft, JobMore, JobState, Selection, extended::Job},
-    problem::Problem,
+    platform::{
+        self, DeadLetterJobOptions, DeadLetterJobRequest, DeadLetterSelection, JobAction, JobState,
+        extended::ExtendedDeadLetterJob,
+    },
+    problem::HttpProblem,
 };
 
-/// Returns a job as it is shown; one of a newer version that cannot be read is left out.
-fn seen(shared: &Shared, object: &Object) -> Option<Job> {
+/// Decodes a job for display. Returns `None` for an unreadable job written by a newer version.
+fn decode(shared: &ApiContext, object: &StoreObject) -> Option<ExtendedDeadLetterJob> {
     let now_ms = shared.registry.store().now_ms();
-    let job: Job = serde_json::from_slice(&object.document).ok()?;
+    let job: ExtendedDeadLetterJob = serde_json::from_slice(&object.document).ok()?;
     Some(job.seen(object.changed_ms, now_ms))
 }
 
-async fn one(shared: &Shared, id: &str, read: Read) -> Result<Job, Problem> {
-    let key = Key::new(Kind::Job, id);
+async fn load(
+    shared: &ApiContext,
+    id: &str,
+    read: ReadConsistency,
+) -> Result<ExtendedDeadLetterJob, HttpProblem> {
+    let key = ObjectKey::new(Kind::Job, id);
     let object = match read {
-        Read::Local => shared.registry.object(&key).await?,
-        Read::Latest => shared.registry.store().get(&key, read).await?,
+        ReadConsistency::Local => shared.registry.object(&key).await?,
+        ReadConsistency::Latest => shared.registry.store().get(&key, read).await?,
     };
-    let job = object.and_then(|object| seen(shared, &object));
-    job.ok_or_else(|| missing(format!("there is no job `{id}` (any more)")))
+    let job = object.and_then(|object| decode(shared, &object));
+    job.ok_or_else(|| not_found(format!("job `{id}` does not exist or has been removed")))
 }
 
-/// A job to be begun.
+/// A request to start a job.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "JobDraft")]
 pub(crate) struct JobRequest {
-    /// What is to be done.
+    /// The action to apply.
     action: JobAction,
-    /// With which.
-    which: Selection,
-    /// Of these only those in whose id, key or payload this stands.
+    /// The dead letters to apply it to.
+    which: DeadLetterSelection,
+    /// Restricts the selection to dead letters whose ID, key or payload contains this string.
     #[serde(default)]
     #[schemars(length(min = 1, max = 200))]
     contains: Option<String>,
-    /// A program in the language of mappings that corrects the payload of each before it is replayed. One that it fails on stays as it is.
+    /// A VRL program that corrects each payload before it is replayed. If the program fails, the
+    /// dead letter is left unchanged.
     #[serde(default)]
     #[schemars(length(min = 1, max = 65_536))]
     correct: Option<String>,
-    /// So many a second at most; without, as fast as the nodes can.
+    /// Maximum number of dead letters per second. Unlimited if omitted.
     #[serde(default)]
     #[schemars(range(min = 1, max = 100_000))]
     rate_per_second: Option<u32>,
-    /// Whether they are only counted.
+    /// Whether to only count the matching dead letters.
     #[serde(default)]
     dry_run: bool,
 }
 
-pub(crate) async fn begin(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
+pub(crate) async fn start(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
     shared.registry.get(Kind::Workflow, call.id()).await?;
-    let asked: JobRequest = call.body()?;
-    is_one_choice(&asked.which)?;
-    if asked.correct.is_some() && asked.action == JobAction::Discard {
-        let message = "has no effect on what is discarded";
+    let request: JobRequest = call.body()?;
+    validate_selection(&request.which)?;
+    if request.correct.is_some() && request.action == JobAction::Discard {
+        let message = "cannot be used when discarding dead letters";
         return Err(invalid_at("/correct", message));
     }
-    let more = JobMore::new(asked.correct, asked.contains);
-    let draft = JobDraft {
-        action: asked.action,
-        which: asked.which,
-        rate_per_second: asked.rate_per_second,
-        dry_run: asked.dry_run,
+    let options = DeadLetterJobOptions::new(request.correct, request.contains);
+    let draft = DeadLetterJobRequest {
+        action: request.action,
+        which: request.which,
+        rate_per_second: request.rate_per_second,
+        dry_run: request.dry_run,
     };
     let (by, node) = (&call.caller()?.user, shared.platform.node().name);
     let now_ms = shared.registry.store().now_ms();
-    let job = platform::Job::new(
+    let job = platform::DeadLetterJob::new(
         Uuid::now_v7().to_string(),
         call.id(),
         draft,
@@ -94,36 +105,50 @@ pub(crate) async fn begin(shared: Arc<Shared>, call: Call) -> Result<Reply, Prob
         .with("action", serde_json::json!(job.action))
         .with("dry_run", job.dry_run)
         .with("rate_per_second", job.rate_per_second)
-        .with("contains", more.contains.clone())
-        .with("correct", more.correct.clone());
-    let entry = with_choice(audit, &job.which).draft_of("workflow", call.id());
-    shared.platform.begin_job_with(&job, &more, entry).await?;
-    Ok(Reply::begun(&job.record()))
+        .with("contains", options.contains.clone())
+        .with("correct", options.correct.clone());
+    let entry = with_selection(audit, &job.which).draft_of("workflow", call.id());
+    shared
+        .platform
+        .begin_job_with(&job, &options, entry)
+        .await?;
+    Ok(ApiResponse::accepted(&job.record()))
 }
 
-pub(crate) async fn list(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
+pub(crate) async fn list(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
     let objects = shared.registry.all(Kind::Job).await?;
-    let workflow = call.text("workflow");
-    let jobs = objects.iter().filter_map(|object| seen(&shared, object));
+    let workflow = call.query_param("workflow");
+    let jobs = objects.iter().filter_map(|object| decode(&shared, object));
     let mut data: Vec<_> = jobs
         .filter(|job| workflow.is_none_or(|workflow| job.workflow == workflow))
         .collect();
     data.sort_by(|a, b| b.id.cmp(&a.id));
-    let data = for_caller(&call, data);
-    Ok(Reply::json(&Whole { data }))
+    let data = redact_for_caller(&call, data);
+    Ok(ApiResponse::json(&UnpagedList { data }))
 }
 
-pub(crate) async fn read(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    let job = one(&shared, call.id(), Read::Local).await?;
-    Ok(Reply::json(&for_caller(&call, job)))
+pub(crate) async fn read(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let job = load(&shared, call.id(), ReadConsistency::Local).await?;
+    Ok(ApiResponse::json(&redact_for_caller(&call, job)))
 }
 
-pub(crate) async fn cancel(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    let job = one(&shared, call.id(), Read::Latest).await?;
+pub(crate) async fn cancel(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let job = load(&shared, call.id(), ReadConsistency::Latest).await?;
     if job.state != JobState::Running {
-        return Ok(Reply::json(&job));
+        return Ok(ApiResponse::json(&job));
     }
     shared.platform.cancel_job(&job.into()).await?;
-    // Its end stands in the store, written by the node that saw to it.
-    Ok(Reply::json(&one(&shared, call.id(), Read::Latest).await?))
+    // The coordinating node has written the final state to the store.
+    Ok(ApiResponse::json(
+        &load(&shared, call.id(), ReadConsistency::Latest).await?,
+    ))
 }

@@ -1,32 +1,33 @@
-//! What people mark workflows, sources and sinks with: tags, which all see, and favourites, which are one's own.
+//! Handlers for tags, which are shared, and favorites, which are per user.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
 
-use hermod_storage::{Key, Kind};
+use hermod_storage::{Kind, ObjectKey};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{
-    Shared,
-    call::{Call, Reply},
-    failure::missing,
-    found::tags,
+    ApiContext,
+    error::not_found,
+    filter::tags,
+    request::{ApiRequest, ApiResponse},
 };
-use crate::problem::Problem;
+use crate::problem::HttpProblem;
 
-/// The tags that there are, each with how many bear it.
+/// The tags in use, with the number of objects that have each one.
 #[derive(Serialize, JsonSchema)]
-pub(crate) struct Tags {
+#[schemars(rename = "Tags")]
+pub(crate) struct TagCounts {
     workflows: BTreeMap<String, usize>,
     sources: BTreeMap<String, usize>,
     sinks: BTreeMap<String, usize>,
 }
 
-/// Ids of what the caller has marked.
+/// IDs of the caller's favorites.
 #[derive(Serialize, JsonSchema)]
 #[schemars(rename = "Favourites")]
 pub(crate) struct FavouritesView {
@@ -35,15 +36,18 @@ pub(crate) struct FavouritesView {
     sinks: BTreeSet<String>,
 }
 
-async fn counted(shared: &Shared, kind: Kind) -> Result<BTreeMap<String, usize>, Problem> {
+async fn count_tags(
+    shared: &ApiContext,
+    kind: Kind,
+) -> Result<BTreeMap<String, usize>, HttpProblem> {
     #[derive(Default, Deserialize)]
     #[serde(default)]
-    struct Tagged {
+    struct TaggedDocument {
         tags: Value,
     }
     let mut counts = BTreeMap::new();
     for object in shared.registry.all(kind).await? {
-        let tagged: Tagged = serde_json::from_slice(&object.document).unwrap_or_default();
+        let tagged: TaggedDocument = serde_json::from_slice(&object.document).unwrap_or_default();
         let distinct: BTreeSet<_> = tags(&tagged.tags).collect();
         for tag in distinct {
             *counts.entry(tag.to_owned()).or_default() += 1;
@@ -52,48 +56,62 @@ async fn counted(shared: &Shared, kind: Kind) -> Result<BTreeMap<String, usize>,
     Ok(counts)
 }
 
-pub(crate) async fn read_tags(shared: Arc<Shared>, _: Call) -> Result<Reply, Problem> {
-    Ok(Reply::json(&Tags {
-        workflows: counted(&shared, Kind::Workflow).await?,
-        sources: counted(&shared, Kind::Source).await?,
-        sinks: counted(&shared, Kind::Sink).await?,
+pub(crate) async fn read_tags(
+    shared: Arc<ApiContext>,
+    _: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    Ok(ApiResponse::json(&TagCounts {
+        workflows: count_tags(&shared, Kind::Workflow).await?,
+        sources: count_tags(&shared, Kind::Source).await?,
+        sinks: count_tags(&shared, Kind::Sink).await?,
     }))
 }
 
-pub(crate) async fn favourites(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
+pub(crate) async fn favourites(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
     let mut all = shared.registry.favourites(&call.caller()?.user).await?;
-    let mut of = |kind: Kind| all.remove(kind.as_str()).unwrap_or_default();
-    Ok(Reply::json(&FavouritesView {
-        workflows: of(Kind::Workflow),
-        sources: of(Kind::Source),
-        sinks: of(Kind::Sink),
+    let mut ids_for = |kind: Kind| all.remove(kind.as_str()).unwrap_or_default();
+    Ok(ApiResponse::json(&FavouritesView {
+        workflows: ids_for(Kind::Workflow),
+        sources: ids_for(Kind::Source),
+        sinks: ids_for(Kind::Sink),
     }))
 }
 
-/// Returns what the path names.
-fn named(call: &Call) -> Result<Key, Problem> {
-    let kind = match call.name("kind") {
+/// Returns the key of the object named in the path.
+fn key_from_path(call: &ApiRequest) -> Result<ObjectKey, HttpProblem> {
+    let kind = match call.path_param("kind") {
         "workflows" => Kind::Workflow,
         "sources" => Kind::Source,
         "sinks" => Kind::Sink,
         _ => {
-            return Err(missing("favourites are `workflows`, `sources` and `sinks`"));
+            return Err(not_found(
+                "the kind must be `workflows`, `sources` or `sinks`",
+            ));
         }
     };
-    Ok(Key::new(kind, call.id()))
+    Ok(ObjectKey::new(kind, call.id()))
 }
 
-pub(crate) async fn mark(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    let key = named(&call)?;
+pub(crate) async fn mark(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let key = key_from_path(&call)?;
     shared.registry.get(key.kind, &key.id).await?;
     let user = &call.caller()?.user;
     shared.registry.mark(user, &key, true).await?;
-    Ok(Reply::done())
+    Ok(ApiResponse::no_content())
 }
 
-pub(crate) async fn unmark(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    let key = named(&call)?;
+pub(crate) async fn unmark(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let key = key_from_path(&call)?;
     let user = &call.caller()?.user;
     shared.registry.mark(user, &key, false).await?;
-    Ok(Reply::done())
+    Ok(ApiResponse::no_content())
 }

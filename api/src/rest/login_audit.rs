@@ -1,6 +1,7 @@
 //! Audit entries for failed logins.
 //!
-//! Anybody can cause them, and a full audit log blocks every administrative change, so they are rate-limited and capped (I9).
+//! Anyone can trigger them, and a full audit log blocks every administrative change, so they are
+//! rate-limited and capped (I9).
 
 use std::{
     collections::HashMap,
@@ -9,38 +10,40 @@ use std::{
 };
 
 use hermod_storage::{
-    EntryDraft, EntryQuery, Kind,
+    AuditEntryDraft, AuditQuery, Kind,
     limits::{ENTRIES_MAX, PAGE_MAX},
-    registry::{self, Identity, Registry},
+    registry::{self, ExternalIdentity, MetadataRegistry},
 };
 use tokio::time::{sleep, timeout};
 
-use super::{Shared, call::Call};
+use super::{ApiContext, request::ApiRequest};
 
 const ACTION: &str = "user.login_failed";
 
-/// Recorded as the user when no account matches. Not a valid user name; an empty one would mean the node itself.
+/// Recorded as the user when no account matches. It is not a valid username; an empty one would
+/// mean the node itself.
 const UNKNOWN_USER: &str = "(unknown)";
 
 /// The period that the rate limits apply to.
 const WINDOW: Duration = Duration::from_hours(1);
 
-/// Entries per window for one account and reason. Attempts that match no account count as one account.
+/// Maximum entries per window for one account and reason. Attempts that match no account count as
+/// one account.
 const PER_REASON_MAX: u32 = 20;
 
-/// The same for attempts during a lockout, which add little information.
+/// The corresponding limit for attempts during a lockout, which add little information.
 const LOCKED_OUT_MAX: u32 = 3;
 
-/// Entries per window for all existing accounts together.
+/// Maximum entries per window across all existing accounts.
 const ACCOUNTS_MAX: u32 = 200;
 
-/// Failed logins in the whole audit log: a tenth of its capacity.
+/// Maximum number of failed logins in the audit log: one tenth of its capacity.
 const STORED_MAX: usize = PAGE_MAX;
 
 /// Capacity of the audit log that failed logins never use.
 const RESERVED_ENTRIES: u64 = ENTRIES_MAX / 10;
 
-/// How long a response waits for its entry.
+/// How long a response waits for its entry to be written.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Why a login failed.
@@ -51,7 +54,7 @@ pub(super) enum LoginFailure {
     WrongSecondFactor,
     AccountDisabled,
     LockedOut,
-    /// The callback belongs to no sign-in that this browser started.
+    /// The callback does not match a sign-in that this browser started.
     InvalidState,
     /// The identity provider is unreachable or returned an error.
     ProviderError,
@@ -59,7 +62,7 @@ pub(super) enum LoginFailure {
     EmailUnverified,
     DomainNotAllowed,
     NoRole,
-    /// The user name is missing, or belongs to another account.
+    /// The username is missing or belongs to another account.
     NameUnavailable,
     /// The node could not read its settings or write to its store.
     InternalError,
@@ -90,10 +93,11 @@ pub(super) struct FailedLogin<'a> {
     /// `password` or `oidc`.
     pub(super) method: &'static str,
     pub(super) reason: LoginFailure,
-    /// The name of an existing account. I10: never what was typed, which may be a password in the wrong field.
+    /// The name of an existing account. I10: never the raw input, which may be a password typed
+    /// into the wrong field.
     pub(super) account: Option<&'a str>,
     /// The subject of a verified ID token.
-    pub(super) identity: Option<&'a Identity>,
+    pub(super) identity: Option<&'a ExternalIdentity>,
 }
 
 impl<'a> FailedLogin<'a> {
@@ -107,23 +111,23 @@ impl<'a> FailedLogin<'a> {
     }
 }
 
-/// This node's rate limit for the entries.
+/// This node's rate limiter for failed login entries.
 #[derive(Default)]
-pub(super) struct LoginAudit(Mutex<RateLimit>);
+pub(super) struct LoginAudit(Mutex<LoginAuditRateLimit>);
 
 impl LoginAudit {
-    fn lock(&self) -> MutexGuard<'_, RateLimit> {
+    fn lock(&self) -> MutexGuard<'_, LoginAuditRateLimit> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 #[derive(Default)]
-struct RateLimit {
+struct LoginAuditRateLimit {
     window_end: Option<Instant>,
     /// Bounded, because a key is added only together with an entry.
     recorded: HashMap<(Option<String>, LoginFailure), u32>,
     recorded_for_accounts: u32,
-    /// Failures without an entry since the last entry.
+    /// Number of failures suppressed since the last entry.
     suppressed: u64,
     last_write_time: Duration,
 }
@@ -132,11 +136,11 @@ struct RateLimit {
 #[derive(Debug, PartialEq, Eq)]
 struct EntryPermit {
     suppressed_before: u64,
-    /// Whether further failures like this one get no entry in this window.
+    /// Whether further failures of this kind are suppressed for the rest of the window.
     is_last: bool,
 }
 
-impl RateLimit {
+impl LoginAuditRateLimit {
     fn admit(
         &mut self,
         now: Instant,
@@ -153,11 +157,11 @@ impl RateLimit {
             _ => PER_REASON_MAX,
         };
         let key = (account.map(str::to_owned), reason);
-        let mut left = limit - self.recorded.get(&key).copied().unwrap_or_default();
+        let mut remaining = limit - self.recorded.get(&key).copied().unwrap_or_default();
         if account.is_some() {
-            left = left.min(ACCOUNTS_MAX - self.recorded_for_accounts);
+            remaining = remaining.min(ACCOUNTS_MAX - self.recorded_for_accounts);
         }
-        if left == 0 {
+        if remaining == 0 {
             self.suppressed += 1;
             return None;
         }
@@ -165,23 +169,24 @@ impl RateLimit {
         self.recorded_for_accounts += u32::from(account.is_some());
         Some(EntryPermit {
             suppressed_before: std::mem::take(&mut self.suppressed),
-            is_last: left == 1,
+            is_last: remaining == 1,
         })
     }
 }
 
 /// Logs a failed login and, within the limits, writes its audit entry. Errors do not change the response.
-pub(super) async fn record(shared: &Shared, call: &Call, failed: FailedLogin<'_>) {
+pub(super) async fn record(shared: &ApiContext, call: &ApiRequest, failed: FailedLogin<'_>) {
     let (started, limit) = (Instant::now(), &shared.login_audit);
     let permit = limit.lock().admit(started, failed.account, failed.reason);
     let (user, reason) = (failed.account.unwrap_or(UNKNOWN_USER), failed.reason);
-    // Nothing else limits these two, so they are logged only along with an entry.
+    // Nothing else rate-limits these two reasons, so log them only when an entry is written.
     let is_unlimited = matches!(reason, LoginFailure::LockedOut | LoginFailure::InvalidState);
     if permit.is_some() || !is_unlimited {
-        tracing::warn!(address = %call.address, user, reason = reason.as_str(), "a login has failed");
+        tracing::warn!(address = %call.address, user, reason = reason.as_str(), "login failed");
     }
     let Some(permit) = permit else {
-        // Takes as long as a write, or the response time would tell existing accounts from unknown names.
+        // Take as long as a write, so that the response time does not reveal whether the account
+        // exists.
         let pause = limit.lock().last_write_time;
         return sleep(pause).await;
     };
@@ -211,19 +216,22 @@ pub(super) async fn record(shared: &Shared, call: &Call, failed: FailedLogin<'_>
     }
 }
 
-async fn write(registry: &Registry, entry: EntryDraft) -> Result<(), registry::Error> {
+async fn write(
+    registry: &MetadataRegistry,
+    entry: AuditEntryDraft,
+) -> Result<(), registry::RegistryError> {
     let total = registry.store().health().entries;
-    let query = EntryQuery {
+    let query = AuditQuery {
         action: Some(ACTION.into()),
         limit: STORED_MAX,
-        ..EntryQuery::default()
+        ..AuditQuery::default()
     };
     let is_exhausted = total >= ENTRIES_MAX - RESERVED_ENTRIES
         || (total >= STORED_MAX as u64 && registry.entries(&query).await?.len() >= STORED_MAX);
     if is_exhausted {
         let reason = "the audit log has no capacity left for failed logins; trim it with `POST /api/audit/trim`";
         let reason = reason.to_owned();
-        return Err(registry::Error::Denied { reason });
+        return Err(registry::RegistryError::Denied { reason });
     }
     registry.record(entry).await.map(drop)
 }
@@ -232,13 +240,13 @@ async fn write(registry: &Registry, entry: EntryDraft) -> Result<(), registry::E
 mod tests {
     use std::sync::Arc;
 
-    use hermod_storage::{Memory, Transaction, registry::Audit};
+    use hermod_storage::{MemoryStore, StoreTransaction, registry::AuditAction};
 
     use super::*;
 
     #[test]
-    fn i9_a_flood_is_counted_and_hides_no_other_account() {
-        let (mut limit, now) = (RateLimit::default(), Instant::now());
+    fn i9_flood_is_counted_and_does_not_hide_other_accounts() {
+        let (mut limit, now) = (LoginAuditRateLimit::default(), Instant::now());
         let permits: Vec<_> = (0..1_000)
             .filter_map(|_| limit.admit(now, None, LoginFailure::UnknownUser))
             .collect();
@@ -257,15 +265,15 @@ mod tests {
 
     #[tokio::test]
     async fn i9_failed_logins_never_fill_the_audit_log() {
-        let registry = Registry::new(Arc::new(Memory::new()));
-        let entry = Audit::of_node(ACTION).draft_of("user", "");
+        let registry = MetadataRegistry::new(Arc::new(MemoryStore::new()));
+        let entry = AuditAction::of_node(ACTION).draft_of("user", "");
         for _ in 0..STORED_MAX / 100 {
             let entries = std::iter::repeat_n(entry.clone(), 100);
-            let transaction = entries.fold(Transaction::new(), Transaction::record);
+            let transaction = entries.fold(StoreTransaction::new(), StoreTransaction::record);
             registry.commit(transaction).await.unwrap();
         }
         assert!(write(&registry, entry.clone()).await.is_err());
-        let trim = Audit::of_node("audit.trim");
+        let trim = AuditAction::of_node("audit.trim");
         registry.trim_journal(1, &trim).await.unwrap();
         write(&registry, entry).await.unwrap();
     }

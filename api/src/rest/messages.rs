@@ -1,40 +1,46 @@
-//! Messages that a workflow has had, as far as its buffer keeps them.
+//! Handlers for the messages in a workflow's buffer.
 
 use std::sync::Arc;
 
 use hermod_storage::Kind;
 
 use super::{
-    Shared,
-    call::{Call, Reply},
-    failure::{invalid_at, missing},
+    ApiContext,
+    error::{invalid_at, not_found},
+    request::{ApiRequest, ApiResponse},
 };
 use crate::{
-    platform::{MessageQuery, SendAgain},
-    problem::Problem,
+    platform::{MessageQuery, ResendMessagesRequest},
+    problem::HttpProblem,
 };
 
-pub(crate) async fn list(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
+pub(crate) async fn list(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
     shared.registry.get(Kind::Workflow, call.id()).await?;
-    let given = |name| call.query.get(name).and_then(|text| text.parse().ok());
+    let param = |name| call.query.get(name).and_then(|text| text.parse().ok());
     let query = MessageQuery {
-        node: call.text("node").map(str::to_owned),
-        before: given("before"),
-        from_ms: given("from_ms"),
-        until_ms: given("until_ms"),
-        contains: call.text("contains").map(str::to_owned),
-        limit: call.number("limit", 50) as usize,
+        node: call.query_param("node").map(str::to_owned),
+        before: param("before"),
+        from_ms: param("from_ms"),
+        until_ms: param("until_ms"),
+        contains: call.query_param("contains").map(str::to_owned),
+        limit: call.query_number("limit", 50) as usize,
         is_whole: false,
     };
     let page = shared.platform.messages(call.id(), &query).await?;
-    Ok(Reply::json(&page))
+    Ok(ApiResponse::json(&page))
 }
 
-pub(crate) async fn read(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
+pub(crate) async fn read(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
     shared.registry.get(Kind::Workflow, call.id()).await?;
-    let seq = call.number_named("seq")?;
+    let seq = call.path_number("seq")?;
     let query = MessageQuery {
-        node: Some(call.name("node").to_owned()),
+        node: Some(call.path_param("node").to_owned()),
         before: Some(seq.saturating_add(1)),
         limit: 1,
         is_whole: true,
@@ -42,24 +48,28 @@ pub(crate) async fn read(shared: Arc<Shared>, call: Call) -> Result<Reply, Probl
     };
     let page = shared.platform.messages(call.id(), &query).await?;
     let found = page.data.into_iter().find(|message| message.seq == seq);
-    let found = found.ok_or_else(|| missing("the message is not there (any more)"))?;
-    Ok(Reply::json(&found))
+    let found =
+        found.ok_or_else(|| not_found("the message does not exist or is no longer retained"))?;
+    Ok(ApiResponse::json(&found))
 }
 
-pub(crate) async fn again(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
+pub(crate) async fn resend(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
     shared.registry.get(Kind::Workflow, call.id()).await?;
-    let which: SendAgain = call.body()?;
-    if which.from >= which.until {
-        return Err(invalid_at("/until", "must be above `from`"));
+    let request: ResendMessagesRequest = call.body()?;
+    if request.from >= request.until {
+        return Err(invalid_at("/until", "must be greater than `from`"));
     }
     let audit = call
         .audit("message.send_again")
-        .with("from", which.from)
-        .with("until", which.until)
-        .with("contains", which.contains.clone())
-        .with("sinks", which.sinks.clone());
+        .with("from", request.from)
+        .with("until", request.until)
+        .with("contains", request.contains.clone())
+        .with("sinks", request.sinks.clone());
     let entry = audit.draft_of("workflow", call.id());
     shared.registry.record(entry).await?;
-    let sent = shared.platform.send_again(call.id(), &which).await?;
-    Ok(Reply::json(&sent))
+    let sent = shared.platform.send_again(call.id(), &request).await?;
+    Ok(ApiResponse::json(&sent))
 }

@@ -1,4 +1,4 @@
-//! Signing in with OpenID Connect: the authorization code flow with PKCE, a state and a nonce.
+//! OpenID Connect sign-in: the authorization code flow with PKCE, state and nonce.
 
 mod account;
 mod claims;
@@ -13,8 +13,8 @@ use std::{fmt::Display, sync::Arc};
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use hermod_alerts::web_client;
 use hermod_storage::{
-    Key, Kind,
-    registry::{self, Identity},
+    Kind, ObjectKey,
+    registry::{self, ExternalIdentity},
 };
 use hyper::{
     StatusCode,
@@ -25,33 +25,33 @@ use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
 use super::{
-    Shared,
-    call::{Call, Reply},
+    ApiContext,
     login_audit::{self, FailedLogin, LoginFailure},
+    request::{ApiRequest, ApiResponse},
     session,
 };
 use crate::{
-    Code,
-    access::{random, same},
-    problem::Problem,
+    ErrorCode,
+    access::{constant_time_eq, generate_token},
+    problem::HttpProblem,
 };
-use provider::Provider;
+use provider::OidcProviderMetadata;
 use settings::OidcSettings;
 pub(crate) use settings::check;
 
 /// Name of the setting.
 pub(crate) const SETTING: &str = "oidc";
 
-/// The cookie of somebody who is on the way, and how long that may take.
+/// The cookie that holds a pending sign-in, and its lifetime.
 const COOKIE_NAME: &str = "hermod_oidc";
-const WAY_MS: u64 = 10 * 60 * 1_000;
+const SIGN_IN_TTL_MS: u64 = 10 * 60 * 1_000;
 
-/// Longest error message that is shown or logged, in characters.
+/// Maximum length of an error message that is shown or logged, in characters.
 const MESSAGE_MAX: usize = 300;
 
-/// What a browser keeps while it is away, sealed.
+/// The state of a pending sign-in, stored in an encrypted cookie.
 #[derive(Serialize, Deserialize)]
-struct OnTheWay {
+struct PendingSignIn {
     state: String,
     nonce: String,
     verifier: String,
@@ -64,10 +64,10 @@ struct SignInError {
     reason: LoginFailure,
     /// Shown on the login page.
     message: String,
-    /// The existing account that the attempt concerned.
+    /// The existing account that the attempt was for.
     account: Option<String>,
     /// Known once the ID token is verified.
-    identity: Option<Box<Identity>>,
+    identity: Option<Box<ExternalIdentity>>,
 }
 
 impl SignInError {
@@ -84,76 +84,90 @@ impl SignInError {
         Self::new(LoginFailure::InternalError, error)
     }
 
-    fn of_account(mut self, name: &str) -> Self {
+    fn with_account(mut self, name: &str) -> Self {
         self.account = Some(name.to_owned());
         self
     }
 }
 
-impl From<registry::Error> for SignInError {
-    fn from(error: registry::Error) -> Self {
+impl From<registry::RegistryError> for SignInError {
+    fn from(error: registry::RegistryError) -> Self {
         Self::internal(error)
     }
 }
 
-fn key() -> Key {
-    Key::new(Kind::Setting, SETTING)
+fn key() -> ObjectKey {
+    ObjectKey::new(Kind::Setting, SETTING)
 }
 
-async fn settings(shared: &Shared) -> Result<Option<OidcSettings>, Problem> {
+async fn settings(shared: &ApiContext) -> Result<Option<OidcSettings>, HttpProblem> {
     let Some(setting) = shared.registry.find(Kind::Setting, SETTING).await? else {
         return Ok(None);
     };
     let value = setting.document.get("value").cloned().unwrap_or_default();
-    let opened = shared.platform.unseal(&key(), &value)?;
-    Ok(serde_json::from_value(opened).ok())
+    let decrypted = shared.platform.unseal(&key(), &value)?;
+    Ok(serde_json::from_value(decrypted).ok())
 }
 
-/// Returns what the button says that leads to the provider; none where there is no provider.
-pub(crate) async fn name(shared: &Shared) -> Option<String> {
+/// Returns the label for the sign-in button, or `None` if no provider is configured.
+pub(crate) async fn provider_name(shared: &ApiContext) -> Option<String> {
     let settings = settings(shared).await.ok()??;
     let host = settings.issuer_url.host_str().map(str::to_owned);
     settings.name.or(host)
 }
 
-/// Sends a browser to the provider.
-pub(crate) async fn begin(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
+/// Redirects the browser to the provider.
+pub(crate) async fn begin(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
     let Some(settings) = settings(&shared).await? else {
-        return Err(super::failure::missing(
-            "no provider of identities is set up",
+        return Err(super::error::not_found(
+            "no identity provider is configured",
         ));
     };
-    let secret = || random().map_err(|_| unavailable("the system has no random numbers"));
-    let way = OnTheWay {
+    let secret = || {
+        generate_token()
+            .map_err(|_| unavailable("the system random number generator is unavailable"))
+    };
+    let pending = PendingSignIn {
         state: secret()?,
         nonce: secret()?,
         verifier: secret()?,
-        to: return_path::sanitize(call.text("to").unwrap_or_default()),
-        until_ms: shared.registry.store().now_ms() + WAY_MS,
+        to: return_path::sanitize(call.query_param("to").unwrap_or_default()),
+        until_ms: shared.registry.store().now_ms() + SIGN_IN_TTL_MS,
     };
     let http = web_client().map_err(|error| unavailable(&error))?;
-    let provider = Provider::discover(&http, &settings).await;
+    let provider = OidcProviderMetadata::discover(&http, &settings).await;
     let provider = provider.map_err(|error| unavailable(&error.message))?;
-    let challenge = URL_SAFE_NO_PAD.encode(Sha256::digest(way.verifier.as_bytes()));
-    let url = provider.authorization_url(&settings, (&way.state, &way.nonce, &challenge));
-    let sealed = shared.platform.seal(&key(), &json!(way))?;
+    let challenge = URL_SAFE_NO_PAD.encode(Sha256::digest(pending.verifier.as_bytes()));
+    let url = provider.authorization_url(&settings, (&pending.state, &pending.nonce, &challenge));
+    let sealed = shared.platform.seal(&key(), &json!(pending))?;
     let sealed = sealed
         .get("$sealed")
         .and_then(Value::as_str)
         .unwrap_or_default();
-    let cookie = cookie(&shared, &call, sealed, WAY_MS / 1_000);
-    Ok(Reply::moved(url.as_str()).header(SET_COOKIE, &cookie))
+    let cookie = cookie(&shared, &call, sealed, SIGN_IN_TTL_MS / 1_000);
+    Ok(ApiResponse::redirect(url.as_str()).header(SET_COOKIE, &cookie))
 }
 
 /// Handles the provider's callback.
-pub(crate) async fn finish(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
+pub(crate) async fn finish(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
     let reply = match settings(&shared).await {
         Ok(Some(settings)) => match sign_in(&shared, &call, &settings).await {
             Ok((user, to)) => {
-                let (cookie, _) =
-                    session::open(&shared, &call, (&user, hermod_storage::Expect::Present)).await?;
-                // Checked again: a member that runs an earlier release may have started the sign-in.
-                Reply::moved(&return_path::sanitize(&to)).header(SET_COOKIE, &cookie)
+                let (cookie, _) = session::open(
+                    &shared,
+                    &call,
+                    (&user, hermod_storage::ObjectPrecondition::Present),
+                )
+                .await?;
+                // Sanitize again, because a member running an older release may have started the
+                // sign-in.
+                ApiResponse::redirect(&return_path::sanitize(&to)).header(SET_COOKIE, &cookie)
             }
             Err(error) => reject(&shared, &call, &error).await,
         },
@@ -166,9 +180,9 @@ pub(crate) async fn finish(shared: Arc<Shared>, call: Call) -> Result<Reply, Pro
     Ok(reply.header(SET_COOKIE, &cookie(&shared, &call, "", 0)))
 }
 
-async fn reject(shared: &Shared, call: &Call, error: &SignInError) -> Reply {
+async fn reject(shared: &ApiContext, call: &ApiRequest, error: &SignInError) -> ApiResponse {
     if error.reason != LoginFailure::InvalidState {
-        tracing::warn!(address = %call.address, reason = error.message, "a sign-in through the provider has failed");
+        tracing::warn!(address = %call.address, reason = error.message, "OIDC sign-in failed");
     }
     let failed = FailedLogin {
         method: "oidc",
@@ -180,60 +194,65 @@ async fn reject(shared: &Shared, call: &Call, error: &SignInError) -> Reply {
     login_page(&error.message)
 }
 
-fn login_page(message: &str) -> Reply {
+fn login_page(message: &str) -> ApiResponse {
     let mut query = url::form_urlencoded::Serializer::new(String::new());
     query.append_pair("refused", message);
-    Reply::moved(&format!("/login?{}", query.finish()))
+    ApiResponse::redirect(&format!("/login?{}", query.finish()))
 }
 
-/// Returns the name of the user who signed in, and the page that they asked for.
+/// Returns the name of the user who signed in, and the page that they requested.
 async fn sign_in(
-    shared: &Shared,
-    call: &Call,
+    shared: &ApiContext,
+    call: &ApiRequest,
     settings: &OidcSettings,
 ) -> Result<(String, String), SignInError> {
-    let state = call.text("state").unwrap_or_default();
-    let way = on_the_way(shared, call).filter(|way| same(&way.state, state));
-    let way = way.ok_or_else(|| {
+    let state = call.query_param("state").unwrap_or_default();
+    let pending =
+        pending_sign_in(shared, call).filter(|pending| constant_time_eq(&pending.state, state));
+    let pending = pending.ok_or_else(|| {
         let message = "this sign-in has expired or was started in another browser; try again";
         SignInError::new(LoginFailure::InvalidState, message)
     })?;
-    let Some(code) = call.text("code").filter(|_| call.text("error").is_none()) else {
-        let error = call.text("error").unwrap_or("no authorization code");
-        let description = call.text("error_description").unwrap_or_default();
+    let Some(code) = call
+        .query_param("code")
+        .filter(|_| call.query_param("error").is_none())
+    else {
+        let error = call.query_param("error").unwrap_or("no authorization code");
+        let description = call.query_param("error_description").unwrap_or_default();
         let message = format!("the provider returned: {error} {description}");
         return Err(SignInError::new(LoginFailure::ProviderError, message));
     };
     let http = web_client().map_err(SignInError::internal)?;
-    let provider = Provider::discover(&http, settings).await?;
+    let provider = OidcProviderMetadata::discover(&http, settings).await?;
     let claims = provider
-        .exchange(&http, settings, (code, &way.verifier))
+        .exchange(&http, settings, (code, &pending.verifier))
         .await?;
     let now_s = shared.registry.store().now_ms() / 1_000;
-    claims.check(&provider.issuer, &settings.client_id, &way.nonce, now_s)?;
+    claims.check(&provider.issuer, &settings.client_id, &pending.nonce, now_s)?;
     let user = account::resolve(shared, call, settings, &claims).await;
     let user = user.map_err(|error| SignInError {
         identity: Some(Box::new(claims.identity())),
         ..error
     })?;
-    Ok((user, way.to))
+    Ok((user, pending.to))
 }
 
-fn on_the_way(shared: &Shared, call: &Call) -> Option<OnTheWay> {
+fn pending_sign_in(shared: &ApiContext, call: &ApiRequest) -> Option<PendingSignIn> {
     let cookies = call.headers.get_all(COOKIE).into_iter();
     let mut pairs = cookies
         .filter_map(|value| value.to_str().ok())
         .flat_map(|text| text.split(';'))
         .filter_map(|pair| pair.trim().split_once('='));
     let (_, sealed) = pairs.find(|(name, _)| *name == COOKIE_NAME)?;
-    let opened = shared.platform.unseal(&key(), &json!({"$sealed": sealed}));
-    let way: OnTheWay = serde_json::from_value(opened.ok()?).ok()?;
-    (shared.registry.store().now_ms() < way.until_ms).then_some(way)
+    let decrypted = shared.platform.unseal(&key(), &json!({"$sealed": sealed}));
+    let pending: PendingSignIn = serde_json::from_value(decrypted.ok()?).ok()?;
+    (shared.registry.store().now_ms() < pending.until_ms).then_some(pending)
 }
 
-/// It has to come along when the provider sends the browser back, so it is not strict.
-fn cookie(shared: &Shared, call: &Call, value: &str, seconds: u64) -> String {
-    let secure = if session::secure(shared, call) {
+/// Builds the cookie. It uses `SameSite=Lax` because it must be sent when the provider redirects
+/// back.
+fn cookie(shared: &ApiContext, call: &ApiRequest, value: &str, seconds: u64) -> String {
+    let secure = if session::needs_secure_cookie(shared, call) {
         "; Secure"
     } else {
         ""
@@ -243,7 +262,7 @@ fn cookie(shared: &Shared, call: &Call, value: &str, seconds: u64) -> String {
     )
 }
 
-fn unavailable(detail: &str) -> Problem {
+fn unavailable(detail: &str) -> HttpProblem {
     let status = StatusCode::SERVICE_UNAVAILABLE;
-    Problem::new(Code::NodeUnavailable, status, detail)
+    HttpProblem::new(ErrorCode::NodeUnavailable, status, detail)
 }

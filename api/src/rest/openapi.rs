@@ -1,13 +1,13 @@
-//! The OpenAPI 3.1 document, made from the table.
+//! Generates the OpenAPI 3.1 document from the route table.
 
 use schemars::generate::{SchemaGenerator, SchemaSettings};
 use serde_json::{Map, Value, json};
 
 use super::{
-    route::{Access, MakeSchema, Parameter, ParameterKind, Route, Success},
-    shape::{ID_PATTERN, ProblemShape},
+    dto::{ID_PATTERN, ProblemDetailsSchema},
+    route::{ApiRoute, MakeSchema, ParameterKind, QueryParameter, RouteAccess, SuccessResponse},
 };
-use crate::listening;
+use crate::sse;
 
 fn generator(serialize: bool) -> SchemaGenerator {
     let settings = SchemaSettings::draft2020_12().with(|settings| {
@@ -21,34 +21,34 @@ fn generator(serialize: bool) -> SchemaGenerator {
     }
 }
 
-/// Returns the schema of each operation's body, and the components that they refer to.
-pub(crate) fn request_schemas(routes: &[Route]) -> (Vec<(&'static str, Value)>, Value) {
+/// Returns the schema of each operation's request body, and the components they reference.
+pub(crate) fn request_schemas(routes: &[ApiRoute]) -> (Vec<(&'static str, Value)>, Value) {
     let mut generator = generator(false);
     let schemas = routes.iter().filter_map(|route| {
-        let make = route.request?;
-        Some((route.id, make(&mut generator).to_value()))
+        let make_schema = route.request?;
+        Some((route.id, make_schema(&mut generator).to_value()))
     });
     let schemas = schemas.collect();
     (schemas, Value::Object(generator.take_definitions(true)))
 }
 
-/// Makes the document.
-pub(crate) fn document(routes: &[Route]) -> Value {
+/// Builds the document.
+pub(crate) fn document(routes: &[ApiRoute]) -> Value {
     let (requests, inputs) = request_schemas(routes);
-    let mut answers = generator(true);
+    let mut response_schemas = generator(true);
     let mut paths: Map<String, Value> = Map::new();
     for route in routes {
         let body = requests.iter().find(|(id, _)| *id == route.id);
-        let operation = operation(route, body.map(|(_, schema)| schema), &mut answers);
+        let operation = operation(route, body.map(|(_, schema)| schema), &mut response_schemas);
         let path = paths.entry(route.path).or_insert_with(|| json!({}));
         if let Value::Object(methods) = path {
             methods.insert(route.method.as_str().to_lowercase(), operation);
         }
     }
-    paths.insert(listening::PATH.to_owned(), streams(&mut answers));
-    let mut schemas = answers.take_definitions(true);
-    // A type that is both taken and answered has what is taken under the same name; ours differ in nothing else than
-    // that an answer has every member.
+    paths.insert(sse::PATH.to_owned(), sse_path_item(&mut response_schemas));
+    let mut schemas = response_schemas.take_definitions(true);
+    // If a type is used in both requests and responses, the request schema wins. The two differ
+    // only in that responses always include every field.
     if let Value::Object(inputs) = inputs {
         for (name, schema) in inputs {
             schemas.insert(name, schema);
@@ -77,7 +77,11 @@ pub(crate) fn document(routes: &[Route]) -> Value {
     })
 }
 
-fn operation(route: &Route, body: Option<&Value>, answers: &mut SchemaGenerator) -> Value {
+fn operation(
+    route: &ApiRoute,
+    body: Option<&Value>,
+    response_schemas: &mut SchemaGenerator,
+) -> Value {
     let mut operation = json!({
         "operationId": route.id,
         "summary": route.summary,
@@ -85,7 +89,7 @@ fn operation(route: &Route, body: Option<&Value>, answers: &mut SchemaGenerator)
         "x-role": role(route.access),
         "security": security(route.access),
         "parameters": parameters(route),
-        "responses": responses(route, answers),
+        "responses": responses(route, response_schemas),
     });
     if let Some(schema) = body {
         operation["requestBody"] = json!({
@@ -96,66 +100,66 @@ fn operation(route: &Route, body: Option<&Value>, answers: &mut SchemaGenerator)
     operation
 }
 
-/// Returns the least role as the document says it.
-pub(crate) fn role(access: Access) -> &'static str {
+/// Returns the `x-role` value for an access level.
+pub(crate) fn role(access: RouteAccess) -> &'static str {
     match access {
-        Access::Public => "Public",
-        Access::Own => "Own",
-        Access::Role(role) => role.as_str(),
-        Access::Registration => "Registration",
+        RouteAccess::Public => "Public",
+        RouteAccess::Own => "Own",
+        RouteAccess::Role(role) => role.as_str(),
+        RouteAccess::Registration => "Registration",
     }
 }
 
-fn security(access: Access) -> Value {
+fn security(access: RouteAccess) -> Value {
     match access {
-        Access::Public => json!([]),
-        Access::Registration => json!([{"session": []}, {"token": []}, {"registration": []}]),
-        Access::Own | Access::Role(_) => json!([{"session": []}, {"token": []}]),
+        RouteAccess::Public => json!([]),
+        RouteAccess::Registration => json!([{"session": []}, {"token": []}, {"registration": []}]),
+        RouteAccess::Own | RouteAccess::Role(_) => json!([{"session": []}, {"token": []}]),
     }
 }
 
-fn parameters(route: &Route) -> Value {
-    let named = route.names().map(|name| {
+fn parameters(route: &ApiRoute) -> Value {
+    let path_params = route.path_params().map(|name| {
         let schema = match name {
             "version" | "seq" => json!({"type": "integer", "minimum": 0}),
             _ => json!({"type": "string", "pattern": ID_PATTERN}),
         };
         json!({"name": name, "in": "path", "required": true, "schema": schema})
     });
-    let asked = route.parameters.iter().map(|parameter| {
-        let mut asked = json!({
+    let query = route.parameters.iter().map(|parameter| {
+        let mut query = json!({
             "name": parameter.name,
             "in": "query",
             "description": parameter.summary,
             "schema": parameter_schema(parameter),
         });
-        if parameter.is_needed {
-            asked["required"] = true.into();
+        if parameter.is_required {
+            query["required"] = true.into();
         }
-        asked
+        query
     });
-    let mut all: Vec<Value> = named.chain(asked).collect();
+    let mut all: Vec<Value> = path_params.chain(query).collect();
     if route.if_match {
         all.push(json!({
             "name": "If-Match",
             "in": "header",
             "required": true,
-            "description": "The `ETag` of what the change is based on",
+            "description": "The `ETag` of the version that the change is based on",
             "schema": {"type": "string", "pattern": "^\"[0-9]+\"$"},
         }));
     }
-    if route.is_unsafe() && route.access != Access::Public {
+    if route.is_unsafe() && route.access != RouteAccess::Public {
         all.push(json!({
             "name": "X-CSRF-Token",
             "in": "header",
-            "description": "Needed with a session: the `csrf_token` of `GET /api/me`",
+            "description": "Required with a session: the `csrf_token` from `GET /api/me`",
             "schema": {"type": "string"},
         }));
     }
     all.into()
 }
 
-fn parameter_schema(parameter: &Parameter) -> Value {
+fn parameter_schema(parameter: &QueryParameter) -> Value {
     match parameter.kind {
         ParameterKind::Text => json!({"type": "string", "maxLength": 200}),
         ParameterKind::Flag => json!({"type": "boolean"}),
@@ -165,77 +169,86 @@ fn parameter_schema(parameter: &Parameter) -> Value {
     }
 }
 
-fn responses(route: &Route, answers: &mut SchemaGenerator) -> Value {
+fn responses(route: &ApiRoute, response_schemas: &mut SchemaGenerator) -> Value {
     let mut responses = Map::new();
-    let (status, mut good) = match route.success {
-        Success::Json(status, make) => {
-            (status, described("Done", "application/json", make, answers))
-        }
-        Success::Empty(status) => (status, json!({"description": "Done"})),
-        Success::Events(events) => (200, streamed(events, answers)),
+    let (status, mut success) = match route.success {
+        SuccessResponse::Json(status, make_schema) => (
+            status,
+            response_object("Success", "application/json", make_schema, response_schemas),
+        ),
+        SuccessResponse::Empty(status) => (status, json!({"description": "Success"})),
+        SuccessResponse::Events(events) => (200, event_stream_response(events, response_schemas)),
     };
     if route.etag {
-        good["headers"] = json!({"ETag": {"schema": {"type": "string"}}});
+        success["headers"] = json!({"ETag": {"schema": {"type": "string"}}});
     }
-    responses.insert(status.to_string(), good);
-    for status in route.refusal_statuses() {
+    responses.insert(status.to_string(), success);
+    for status in route.error_statuses() {
         let text = "A problem document";
-        let problem = |generator: &mut SchemaGenerator| generator.subschema_for::<ProblemShape>();
-        let refused = described(text, "application/problem+json", problem, answers);
-        responses.insert(status.to_string(), refused);
+        let problem =
+            |generator: &mut SchemaGenerator| generator.subschema_for::<ProblemDetailsSchema>();
+        let error_response =
+            response_object(text, "application/problem+json", problem, response_schemas);
+        responses.insert(status.to_string(), error_response);
     }
     responses.into()
 }
 
-/// Describes a stream. What its events carry stands in `x-events`, since `OpenAPI` has no word for it.
-fn streamed(events: &[(&str, MakeSchema)], answers: &mut SchemaGenerator) -> Value {
+/// Describes an event stream. Event payloads go in `x-events`, because `OpenAPI` cannot express
+/// them.
+fn event_stream_response(
+    events: &[(&str, MakeSchema)],
+    response_schemas: &mut SchemaGenerator,
+) -> Value {
     let names: Vec<_> = events.iter().map(|(name, _)| *name).collect();
-    let carried = events.iter().map(|(name, make)| {
-        let schema = make(answers).to_value();
+    let schemas = events.iter().map(|(name, make_schema)| {
+        let schema = make_schema(response_schemas).to_value();
         ((*name).to_owned(), schema)
     });
-    let carried: Map<String, Value> = carried.collect();
+    let schemas: Map<String, Value> = schemas.collect();
     json!({
         "description": format!("Server-sent events: `{}`", names.join("`, `")),
-        "content": {"text/event-stream": {"schema": {"type": "string"}, "x-events": carried}},
+        "content": {"text/event-stream": {"schema": {"type": "string"}, "x-events": schemas}},
     })
 }
 
-/// Describes the streams that sinks offer. They stand in no table: a node without an API has them too.
-fn streams(answers: &mut SchemaGenerator) -> Value {
-    let asked = [
+/// Describes the streams that sinks publish. They are not in the route table, because nodes without
+/// an API serve them too.
+fn sse_path_item(response_schemas: &mut SchemaGenerator) -> Value {
+    let query = [
         ("stream", "Name of the stream"),
         (
             "token",
-            "The stream's token, where it has one; `Authorization: Bearer` does as well",
+            "The stream's token, if it requires one. May be sent as `Authorization: Bearer` instead",
         ),
         (
             "last_event_id",
-            "Id of the last event that the reader has; the header `Last-Event-ID` goes before it",
+            "ID of the last event received. The `Last-Event-ID` header takes precedence",
         ),
     ];
-    let parameters = asked.map(|(name, summary)| {
+    let parameters = query.map(|(name, summary)| {
         let schema = json!({"type": "string", "maxLength": 1000});
         let required = name == "stream";
         json!({"name": name, "in": "query", "required": required, "description": summary, "schema": schema})
     });
     let mut responses = Map::new();
-    let text = "Server-sent events: a message each, `binary` where it is no text, `gap` where some are missing";
+    let text = "Server-sent events: one per message, `binary` for non-text messages, and `gap` if messages were missed";
     let stream = json!({"description": text, "content": {"text/event-stream": {"schema": {"type": "string"}}}});
     responses.insert("200".to_owned(), stream);
     for status in [400, 401, 404, 429, 503] {
-        let problem = |generator: &mut SchemaGenerator| generator.subschema_for::<ProblemShape>();
-        let refused = described(
+        let problem =
+            |generator: &mut SchemaGenerator| generator.subschema_for::<ProblemDetailsSchema>();
+        let error_response = response_object(
             "A problem document",
             "application/problem+json",
             problem,
-            answers,
+            response_schemas,
         );
-        responses.insert(status.to_string(), refused);
+        responses.insert(status.to_string(), error_response);
     }
     json!({"get": {
         "operationId": "readStream",
-        "summary": "Reads the stream of a sink `sse`",
+        "summary": "Subscribes to the stream of an `sse` sink",
         "tags": ["streams"],
         "x-role": "Public",
         "security": [],
@@ -244,7 +257,12 @@ fn streams(answers: &mut SchemaGenerator) -> Value {
     }})
 }
 
-fn described(text: &str, kind: &str, make: MakeSchema, answers: &mut SchemaGenerator) -> Value {
-    let schema = make(answers).to_value();
+fn response_object(
+    text: &str,
+    kind: &str,
+    make_schema: MakeSchema,
+    response_schemas: &mut SchemaGenerator,
+) -> Value {
+    let schema = make_schema(response_schemas).to_value();
     json!({"description": text, "content": {kind: {"schema": schema}}})
 }

@@ -1,4 +1,4 @@
-//! All workflows in one answer, each as short as the question "does it need somebody?" is.
+//! A compact summary of all workflows, enough to tell which ones need attention.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -9,45 +9,52 @@ use hermod_storage::Kind;
 use serde::Deserialize;
 
 use super::{
-    Shared,
-    call::{Call, Reply},
-    shape::{Overview, WorkflowBrief},
-    workflow::redact::for_caller,
+    ApiContext,
+    dto::{OverviewResponse, WorkflowOverviewEntry},
+    request::{ApiRequest, ApiResponse},
+    workflow::redact::redact_for_caller,
 };
-use crate::problem::Problem;
+use crate::problem::HttpProblem;
 
-/// The little that is read of a document.
+/// The document fields that the overview needs.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Said {
+struct OverviewFields {
     name: Option<String>,
     active: bool,
 }
 
-// I9: a registry holds a bounded number of workflows.
-pub(crate) async fn overview(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    let overview = Overview {
-        data: if call.flag("names") {
+// I9: the registry bounds the number of workflows.
+pub(crate) async fn overview(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let overview = OverviewResponse {
+        data: if call.query_flag("names") {
             Vec::new()
         } else {
-            briefs(&shared, &call).await?
+            summaries(&shared, &call).await?
         },
         sources: names(&shared, Kind::Source).await?,
         sinks: names(&shared, Kind::Sink).await?,
     };
-    Ok(Reply::long(&call, &overview))
+    Ok(ApiResponse::compressed_json(&call, &overview))
 }
 
-async fn briefs(shared: &Shared, call: &Call) -> Result<Vec<WorkflowBrief>, Problem> {
+async fn summaries(
+    shared: &ApiContext,
+    call: &ApiRequest,
+) -> Result<Vec<WorkflowOverviewEntry>, HttpProblem> {
     let workflows = shared.registry.all(Kind::Workflow).await?;
-    let statuses = for_caller(call, shared.platform.statuses_extended().await).into_iter();
+    let statuses = redact_for_caller(call, shared.platform.statuses_extended().await).into_iter();
     let mut statuses: HashMap<_, _> = statuses
         .map(|status| (status.workflow.clone(), status))
         .collect();
     let data = workflows.into_iter().map(|object| {
-        let Said { name, active } = serde_json::from_slice(&object.document).unwrap_or_default();
+        let OverviewFields { name, active } =
+            serde_json::from_slice(&object.document).unwrap_or_default();
         let id = object.key.id.to_string();
-        WorkflowBrief {
+        WorkflowOverviewEntry {
             status: statuses.remove(&id),
             id,
             name,
@@ -57,11 +64,12 @@ async fn briefs(shared: &Shared, call: &Call) -> Result<Vec<WorkflowBrief>, Prob
     Ok(data.collect())
 }
 
-/// Returns what people call the objects of a kind, by their ids.
-async fn names(shared: &Shared, kind: Kind) -> Result<BTreeMap<String, String>, Problem> {
+/// Returns the display names of all objects of a kind, by ID.
+async fn names(shared: &ApiContext, kind: Kind) -> Result<BTreeMap<String, String>, HttpProblem> {
     let all = shared.registry.all(kind).await?.into_iter();
     let named = all.filter_map(|object| {
-        let Said { name, .. } = serde_json::from_slice(&object.document).unwrap_or_default();
+        let OverviewFields { name, .. } =
+            serde_json::from_slice(&object.document).unwrap_or_default();
         let name = name.filter(|name| !name.is_empty())?;
         Some((object.key.id.to_string(), name))
     });

@@ -1,54 +1,57 @@
-//! Pages of lists.
+//! Pagination for lists.
 
 use super::{
-    call::Call,
-    route::{Parameter, ParameterKind},
-    shape::Page,
+    dto::PagedList,
+    request::ApiRequest,
+    route::{ParameterKind, QueryParameter},
 };
 
-/// Objects of a page at most.
-const LIMIT_MAX: u64 = 200;
+/// Maximum page size.
+const MAX_LIMIT: u64 = 200;
 
-/// Objects of a page unless told otherwise.
-const LIMIT: u64 = 50;
+/// Default page size.
+const DEFAULT_LIMIT: u64 = 50;
 
-/// What lists take.
-pub(crate) const PAGE: &[Parameter] = &[
-    Parameter {
+/// The query parameters of paginated lists.
+pub(crate) const PAGE_PARAMETERS: &[QueryParameter] = &[
+    QueryParameter {
         name: "page",
         kind: ParameterKind::Number(1, 100_000),
-        summary: "Which page; the first is 1",
-        is_needed: false,
+        summary: "Page number, starting at 1",
+        is_required: false,
     },
-    Parameter {
+    QueryParameter {
         name: "limit",
-        kind: ParameterKind::Number(1, LIMIT_MAX),
-        summary: "Objects of a page; 50 unless told otherwise",
-        is_needed: false,
+        kind: ParameterKind::Number(1, MAX_LIMIT),
+        summary: "Page size. Defaults to 50",
+        is_required: false,
     },
-    Parameter {
+    QueryParameter {
         name: "search",
         kind: ParameterKind::Text,
-        summary: "Only those whose id or name holds this",
-        is_needed: false,
+        summary: "Only objects whose ID or name contains this string",
+        is_required: false,
     },
 ];
 
-/// Cuts the page that is asked for out of everything.
-pub(crate) fn page_of<T>(call: &Call, all: Vec<T>) -> Page<T> {
-    let (page, limit) = (call.number("page", 1), call.number("limit", LIMIT) as usize);
+/// Returns the requested page of `all`.
+pub(crate) fn paginate<T>(call: &ApiRequest, all: Vec<T>) -> PagedList<T> {
+    let (page, limit) = (
+        call.query_number("page", 1),
+        call.query_number("limit", DEFAULT_LIMIT) as usize,
+    );
     let skip = (page.max(1) - 1) as usize * limit;
     let total = all.len();
-    Page {
+    PagedList {
         data: all.into_iter().skip(skip).take(limit).collect(),
         total,
     }
 }
 
-impl<T> Page<T> {
-    /// Makes a page of what is shown of its objects.
-    pub(crate) fn map<V>(self, view: impl FnMut(T) -> V) -> Page<V> {
-        Page {
+impl<T> PagedList<T> {
+    /// Maps the objects of the page.
+    pub(crate) fn map<V>(self, view: impl FnMut(T) -> V) -> PagedList<V> {
+        PagedList {
             data: self.data.into_iter().map(view).collect(),
             total: self.total,
         }

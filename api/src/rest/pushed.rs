@@ -1,4 +1,4 @@
-//! Sources that are pushed to, for somebody who has only the API: where senders reach them, and a message as from a sender.
+//! Handlers for push sources: look up their address, and send them a test message.
 
 use std::{net::SocketAddr, sync::Arc};
 
@@ -14,58 +14,63 @@ use serde::{Deserialize, Serialize};
 use sha2::Sha256;
 
 use super::{
-    Shared,
-    call::{Call, Reply},
-    failure::{conflict, invalid_at},
+    ApiContext,
+    error::{conflict, invalid_at},
+    request::{ApiRequest, ApiResponse},
 };
 use crate::{
-    Code, Forwarded,
-    access::hexadecimal,
-    problem::Problem,
+    ErrorCode, ForwardedRequest,
+    access::hex_encode,
+    problem::HttpProblem,
     push::{forward, path},
 };
 
-/// The addresses that senders have for themselves, with the ports that were really taken.
+/// The dedicated ingress addresses, with the ports that were actually bound.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Apart {
-    /// Of webhooks and GraphQL.
+pub(crate) struct IngressAddresses {
+    /// The address for webhooks and GraphQL.
     pub(crate) http: Option<SocketAddr>,
-    /// Of gRPC.
+    /// The address for gRPC.
     pub(crate) grpc: Option<SocketAddr>,
 }
 
-/// Where this node takes what is pushed to a source.
+/// The address at which this node accepts messages for a push source.
 #[derive(Serialize, JsonSchema)]
 pub(crate) struct SourceAddress {
-    /// Absent where the source is reached as the API is, and for gRPC on a node that has no port for it.
+    /// The port. Absent if the source shares the API's address, or if it uses gRPC and this node
+    /// has no gRPC port.
     #[serde(skip_serializing_if = "Option::is_none")]
     port: Option<u16>,
-    /// The IP address that has this port, as a URL spells it; absent where all of the machine's have it.
+    /// The IP address, formatted for use in a URL. Absent if the node listens on all interfaces.
     #[serde(skip_serializing_if = "Option::is_none")]
     host: Option<String>,
 }
 
-/// A message as a sender would publish it.
+/// A test message to publish as if it came from a client.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct TestMessage {
-    /// The message itself, usually JSON; for GraphQL the whole request.
+    /// The payload, usually JSON. For GraphQL, the whole request.
     payload: String,
-    /// The key that a gRPC or GraphQL source asks of its senders, if it has one.
+    /// The API key of a gRPC or GraphQL source, if it requires one.
     api_key: Option<String>,
-    /// The secret with which senders to a webhook sign, if it has one.
+    /// The signing secret of a webhook, if it requires one.
     secret: Option<String>,
 }
 
-/// A message that a workflow has acknowledged.
+/// A message that the workflow has acknowledged.
 #[derive(Serialize, JsonSchema)]
-pub(crate) struct Published {
-    /// The id that it was given; that of the first where the source has made several of it.
+#[schemars(rename = "Published")]
+pub(crate) struct PublishedMessage {
+    /// The assigned message ID. If the source produced several messages, the ID of the first.
     id: String,
 }
 
-/// Returns how a source is pushed to, and its path.
-async fn entry(shared: &Shared, id: &str) -> Result<(PushProtocol, String), Problem> {
+/// Returns a push source's protocol and path.
+async fn push_endpoint(
+    shared: &ApiContext,
+    id: &str,
+) -> Result<(PushProtocol, String), HttpProblem> {
     let source = shared.registry.get(Kind::Source, id).await?.document;
     let protocol = match source.get("type").and_then(|kind| kind.as_str()) {
         Some("webhook") => PushProtocol::Webhook,
@@ -73,65 +78,71 @@ async fn entry(shared: &Shared, id: &str) -> Result<(PushProtocol, String), Prob
         Some("grpc") => PushProtocol::Grpc,
         _ => {
             return Err(conflict(
-                "nothing is pushed to this source: its type is not `webhook`, `graphql` or `grpc`",
+                "this is not a push source; its type must be `webhook`, `graphql` or `grpc`",
             ));
         }
     };
-    let said = source
+    let configured = source
         .get("config")
         .and_then(|config| config["path"].as_str());
     Ok((
         protocol,
-        path::configured(protocol, said.unwrap_or_default()),
+        path::normalize_configured(protocol, configured.unwrap_or_default()),
     ))
 }
 
-pub(crate) async fn address(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    let apart = shared.apart.get().copied().unwrap_or_default();
-    let address = match entry(&shared, call.id()).await?.0 {
-        PushProtocol::Webhook | PushProtocol::Graphql => apart.http,
-        PushProtocol::Grpc => apart.grpc,
+pub(crate) async fn address(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let addresses = shared.ingress_address.get().copied().unwrap_or_default();
+    let address = match push_endpoint(&shared, call.id()).await?.0 {
+        PushProtocol::Webhook | PushProtocol::Graphql => addresses.http,
+        PushProtocol::Grpc => addresses.grpc,
     };
-    let named = address.filter(|address| !address.ip().is_unspecified());
-    Ok(Reply::json(&SourceAddress {
+    let specific = address.filter(|address| !address.ip().is_unspecified());
+    Ok(ApiResponse::json(&SourceAddress {
         port: address.map(|address| address.port()),
-        host: named.map(|address| match address {
+        host: specific.map(|address| match address {
             SocketAddr::V4(address) => address.ip().to_string(),
             SocketAddr::V6(address) => format!("[{}]", address.ip()),
         }),
     }))
 }
 
-pub(crate) async fn publish(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    let (protocol, path) = entry(&shared, call.id()).await?;
-    let request = request(protocol, path, call.body()?)?;
+pub(crate) async fn publish(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let (protocol, path) = push_endpoint(&shared, call.id()).await?;
+    let request = build_request(protocol, path, call.body()?)?;
     let entry = call.audit("source.publish").draft_of("source", call.id());
     shared.registry.record(entry).await?;
-    // I1: the answer is the one that a sender gets.
+    // I1: this is the same response that a real client gets.
     match shared.platform.push(request).await?.outcome() {
-        Ok(id) => Ok(Reply::json(&Published { id })),
-        // A 401 would say that the caller's session has ended.
-        Err(refused) if refused.code() == Code::Unauthenticated => {
-            Err(invalid_at(proof_of(protocol), refused.detail()))
+        Ok(id) => Ok(ApiResponse::json(&PublishedMessage { id })),
+        // A 401 would suggest that the caller's own session has expired.
+        Err(rejection) if rejection.code() == ErrorCode::Unauthenticated => {
+            Err(invalid_at(credential_pointer(protocol), rejection.detail()))
         }
-        Err(refused) => Err(refused),
+        Err(rejection) => Err(rejection),
     }
 }
 
-/// Returns the member with which a sender shows who it is.
-fn proof_of(protocol: PushProtocol) -> &'static str {
+/// Returns the pointer to the request field that holds the source's credential.
+fn credential_pointer(protocol: PushProtocol) -> &'static str {
     match protocol {
         PushProtocol::Webhook => "/secret",
         PushProtocol::Graphql | PushProtocol::Grpc => "/api_key",
     }
 }
 
-fn request(
+fn build_request(
     protocol: PushProtocol,
     path: String,
     message: TestMessage,
-) -> Result<Forwarded, Problem> {
-    let mut headers = Vec::from_iter(proof(protocol, &message)?);
+) -> Result<ForwardedRequest, HttpProblem> {
+    let mut headers = Vec::from_iter(auth_header(protocol, &message)?);
     let body = if protocol == PushProtocol::Grpc {
         let published = PublishRequest {
             path: path.clone(),
@@ -143,7 +154,7 @@ fn request(
         headers.push(("content-type".to_owned(), "application/json".into()));
         message.payload.into()
     };
-    Ok(Forwarded {
+    Ok(ForwardedRequest {
         protocol,
         path,
         method: Method::POST.as_str().to_owned(),
@@ -154,25 +165,26 @@ fn request(
     })
 }
 
-/// Returns the header with which a sender shows who it is, if it has something to show.
-fn proof(
+/// Returns the authentication header for the message, if a credential was provided.
+fn auth_header(
     protocol: PushProtocol,
     message: &TestMessage,
-) -> Result<Option<(String, Bytes)>, Problem> {
-    let given = |text: &Option<String>| text.clone().filter(|text| !text.is_empty());
+) -> Result<Option<(String, Bytes)>, HttpProblem> {
+    let non_empty = |text: &Option<String>| text.clone().filter(|text| !text.is_empty());
     if protocol == PushProtocol::Webhook {
-        let mac = given(&message.secret)
+        let mac = non_empty(&message.secret)
             .and_then(|secret| Hmac::<Sha256>::new_from_slice(secret.as_bytes()).ok());
         return Ok(mac.map(|mac| {
             let signed = mac.chain_update(&message.payload).finalize().into_bytes();
-            let signature = format!("sha256={}", hexadecimal(&signed));
+            let signature = format!("sha256={}", hex_encode(&signed));
             ("x-hub-signature-256".to_owned(), signature.into())
         }));
     }
-    match given(&message.api_key) {
-        Some(key) if HeaderValue::from_str(&key).is_err() => {
-            Err(invalid_at("/api_key", "must not hold control characters"))
-        }
+    match non_empty(&message.api_key) {
+        Some(key) if HeaderValue::from_str(&key).is_err() => Err(invalid_at(
+            "/api_key",
+            "must not contain control characters",
+        )),
         key => Ok(key.map(|key| ("x-api-key".to_owned(), key.into()))),
     }
 }

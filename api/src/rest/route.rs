@@ -1,4 +1,4 @@
-//! A route: everything that is to be known of it, in one place.
+//! Route definitions: the access rule, parameters, schemas and handler of each operation.
 
 use std::{future::Future, pin::Pin, sync::Arc};
 
@@ -7,108 +7,109 @@ use hyper::Method;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 
 use super::{
-    Shared,
-    call::{Call, Reply},
+    ApiContext,
+    request::{ApiRequest, ApiResponse},
 };
-use crate::problem::Problem;
+use crate::problem::HttpProblem;
 
 /// Who may use a route.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Access {
-    /// Everybody. What is public says so by itself, one by one; no prefix of paths makes anything public.
+pub(crate) enum RouteAccess {
+    /// No authentication. Each public route is declared individually; no path prefix is public.
     Public,
-    /// Everybody who is signed in, for what is their own.
+    /// Any authenticated user, for their own resources.
     Own,
-    /// Who has this role or a higher one.
+    /// Users with this role or a higher one.
     Role(AccessRole),
-    /// Administrators, and workers that show the registration token.
+    /// Administrators, and workers that present the registration token.
     Registration,
 }
 
-pub(crate) const VIEWER: Access = Access::Role(AccessRole::Viewer);
-pub(crate) const EDITOR: Access = Access::Role(AccessRole::Editor);
-pub(crate) const ADMINISTRATOR: Access = Access::Role(AccessRole::Administrator);
+pub(crate) const VIEWER: RouteAccess = RouteAccess::Role(AccessRole::Viewer);
+pub(crate) const EDITOR: RouteAccess = RouteAccess::Role(AccessRole::Editor);
+pub(crate) const ADMINISTRATOR: RouteAccess = RouteAccess::Role(AccessRole::Administrator);
 
-/// What a parameter of the query is.
+/// The type of a query parameter.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum ParameterKind {
-    /// Any text up to 200 characters.
+    /// A string of up to 200 characters.
     Text,
-    /// A whole number from the first to the second.
+    /// An integer in the given inclusive range.
     Number(u64, u64),
     /// `true` or `false`.
     Flag,
 }
 
-/// A parameter of the query.
+/// A query parameter.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Parameter {
+pub(crate) struct QueryParameter {
     pub(crate) name: &'static str,
     pub(crate) kind: ParameterKind,
     pub(crate) summary: &'static str,
-    pub(crate) is_needed: bool,
+    pub(crate) is_required: bool,
 }
 
-impl Parameter {
-    /// Refuses requests without it.
-    pub(crate) const fn needed(self) -> Self {
+impl QueryParameter {
+    /// Marks the parameter as required.
+    pub(crate) const fn required(self) -> Self {
         Self {
-            is_needed: true,
+            is_required: true,
             ..self
         }
     }
 }
 
-/// Makes the schema of a type.
+/// Generates the schema of a type.
 pub(crate) type MakeSchema = fn(&mut SchemaGenerator) -> Schema;
 
-/// What is answered when all went well.
+/// The response of a successful request.
 #[derive(Clone, Copy)]
-pub(crate) enum Success {
+pub(crate) enum SuccessResponse {
     /// A JSON document.
     Json(u16, MakeSchema),
-    /// Nothing but a status.
+    /// A status without a body.
     Empty(u16),
-    /// Server-sent events: their names, and what they carry.
+    /// Server-sent events, with the name and payload schema of each.
     Events(&'static [(&'static str, MakeSchema)]),
 }
 
-pub(crate) type Handling = Pin<Box<dyn Future<Output = Result<Reply, Problem>> + Send>>;
+pub(crate) type HandlerFuture =
+    Pin<Box<dyn Future<Output = Result<ApiResponse, HttpProblem>> + Send>>;
 
-/// Does what a route is for.
-pub(crate) type Handler = fn(Arc<Shared>, Call) -> Handling;
+/// A route's handler function.
+pub(crate) type RouteHandler = fn(Arc<ApiContext>, ApiRequest) -> HandlerFuture;
 
-/// A route.
-pub(crate) struct Route {
+/// An entry in the route table.
+pub(crate) struct ApiRoute {
     pub(crate) method: Method,
     pub(crate) path: &'static str,
     pub(crate) id: &'static str,
     pub(crate) summary: &'static str,
-    pub(crate) access: Access,
-    pub(crate) parameters: Vec<Parameter>,
+    pub(crate) access: RouteAccess,
+    pub(crate) parameters: Vec<QueryParameter>,
     pub(crate) request: Option<MakeSchema>,
-    pub(crate) success: Success,
-    /// Statuses beyond those that follow from the rest.
-    pub(crate) refusals: &'static [u16],
-    /// Whether `If-Match` is needed.
+    pub(crate) success: SuccessResponse,
+    /// Error statuses in addition to those implied by the other fields.
+    pub(crate) extra_errors: &'static [u16],
+    /// Whether `If-Match` is required.
     pub(crate) if_match: bool,
-    /// Whether the answer has an `ETag`.
+    /// Whether the response has an `ETag`.
     pub(crate) etag: bool,
-    /// Whether others add parameters to the query that nobody here knows.
+    /// Whether unknown query parameters are accepted.
     pub(crate) any_query: bool,
-    pub(crate) handler: Handler,
+    pub(crate) handler: RouteHandler,
 }
 
-/// Begins a route. Nobody can leave out who may use it.
+/// Creates a route. The access rule is a required argument, so that it cannot be forgotten.
 pub(crate) fn route(
     (method, path): (Method, &'static str),
     id: &'static str,
-    access: Access,
+    access: RouteAccess,
     summary: &'static str,
-    success: Success,
-    handler: Handler,
-) -> Route {
-    Route {
+    success: SuccessResponse,
+    handler: RouteHandler,
+) -> ApiRoute {
+    ApiRoute {
         method,
         path,
         id,
@@ -117,7 +118,7 @@ pub(crate) fn route(
         parameters: Vec::new(),
         request: None,
         success,
-        refusals: &[],
+        extra_errors: &[],
         if_match: false,
         etag: false,
         any_query: false,
@@ -125,88 +126,88 @@ pub(crate) fn route(
     }
 }
 
-/// Makes the schema of a type.
+/// Generates the schema of `T`.
 pub(crate) fn schema<T: JsonSchema>(generator: &mut SchemaGenerator) -> Schema {
     generator.subschema_for::<T>()
 }
 
-/// Answers with a JSON document of a type.
-pub(crate) fn json<T: JsonSchema>() -> Success {
-    Success::Json(200, schema::<T>)
+/// Declares a 200 response with a JSON body of type `T`.
+pub(crate) fn json<T: JsonSchema>() -> SuccessResponse {
+    SuccessResponse::Json(200, schema::<T>)
 }
 
-/// Answers that something was made, with a JSON document of a type.
-pub(crate) fn made<T: JsonSchema>() -> Success {
-    Success::Json(201, schema::<T>)
+/// Declares a 201 response with a JSON body of type `T`.
+pub(crate) fn created<T: JsonSchema>() -> SuccessResponse {
+    SuccessResponse::Json(201, schema::<T>)
 }
 
-/// Answers that something goes on, with a JSON document of a type.
-pub(crate) fn begun<T: JsonSchema>() -> Success {
-    Success::Json(202, schema::<T>)
+/// Declares a 202 response with a JSON body of type `T`.
+pub(crate) fn accepted<T: JsonSchema>() -> SuccessResponse {
+    SuccessResponse::Json(202, schema::<T>)
 }
 
-impl Route {
-    /// Returns the part of the API that it belongs to: the word after `/api/`.
+impl ApiRoute {
+    /// Returns the API area that the route belongs to, which is the path segment after `/api/`.
     pub(crate) fn area(&self) -> &'static str {
         self.path.split('/').nth(2).unwrap_or_default()
     }
 
-    /// Takes a body of a type.
-    pub(crate) fn takes<T: JsonSchema>(mut self) -> Self {
+    /// Declares a request body of type `T`.
+    pub(crate) fn body<T: JsonSchema>(mut self) -> Self {
         self.request = Some(schema::<T>);
         self
     }
 
-    /// Takes parameters in the query.
-    pub(crate) fn query(mut self, parameters: &[Parameter]) -> Self {
+    /// Adds query parameters.
+    pub(crate) fn query(mut self, parameters: &[QueryParameter]) -> Self {
         self.parameters.extend_from_slice(parameters);
         self
     }
 
-    /// Needs the version that a change is based on, and answers with the new one.
+    /// Requires an `If-Match` header with the version that the change is based on.
     pub(crate) fn if_match(mut self) -> Self {
         self.if_match = true;
         self
     }
 
-    /// Answers with the version.
+    /// Declares an `ETag` header in the response.
     pub(crate) fn etag(mut self) -> Self {
         self.etag = true;
         self
     }
 
-    /// Is called by others, with whatever they have to say.
+    /// Accepts unknown query parameters, for routes that third parties call.
     pub(crate) fn any_query(mut self) -> Self {
         self.any_query = true;
         self
     }
 
-    /// May answer with these statuses too.
-    pub(crate) fn refuses(mut self, statuses: &'static [u16]) -> Self {
-        self.refusals = statuses;
+    /// Declares additional error statuses.
+    pub(crate) fn errors(mut self, statuses: &'static [u16]) -> Self {
+        self.extra_errors = statuses;
         self
     }
 
-    /// Returns the names in the path.
-    pub(crate) fn names(&self) -> impl Iterator<Item = &'static str> {
+    /// Returns the names of the path parameters.
+    pub(crate) fn path_params(&self) -> impl Iterator<Item = &'static str> {
         self.path
             .split('/')
             .filter_map(|part| part.strip_prefix('{')?.strip_suffix('}'))
     }
 
-    /// Returns whether it changes something.
+    /// Returns whether the route can modify state.
     pub(crate) fn is_unsafe(&self) -> bool {
         self.method != Method::GET
     }
 
-    /// Returns every status that it may answer with, without that of success.
-    pub(crate) fn refusal_statuses(&self) -> Vec<u16> {
+    /// Returns all error statuses that the route can respond with.
+    pub(crate) fn error_statuses(&self) -> Vec<u16> {
         let mut statuses = vec![400, 500, 503, 504];
-        statuses.extend(self.refusals);
-        if self.access != Access::Public {
+        statuses.extend(self.extra_errors);
+        if self.access != RouteAccess::Public {
             statuses.extend([401, 403]);
         }
-        if self.names().next().is_some() {
+        if self.path_params().next().is_some() {
             statuses.push(404);
         }
         if self.request.is_some() {

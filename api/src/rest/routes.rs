@@ -1,4 +1,4 @@
-//! The table: every route with who may use it. What is not in it does not exist.
+//! The route table: every API operation and who may use it. No route exists outside this table.
 
 mod database;
 
@@ -7,55 +7,63 @@ use std::{future::Future, sync::Arc};
 use hyper::Method;
 
 use super::{
-    Shared,
-    alert::{self, Silence, Tested},
-    audit,
-    call::{Call, Reply},
-    connection, connectors, dead_letter,
-    draft::{self, DraftBody, DraftNote, DraftView},
+    ApiContext,
+    alert::{self, NotificationTestResponse, SilenceAlertRequest},
+    audit, bundle, connection, connectors, dead_letter,
+    draft::{self, DraftBody, DraftSummary, DraftView},
+    dto::{
+        AnyObject, AuditPage, BacklogListResponse, BundleDraft, BundleView, ClusterView,
+        ConnectionDraft, ConnectionView, ConnectorListResponse, CreatedTokenResponse,
+        CurrentUserView, DeclareLostRequest, DependentWorkflows, InitialSetupRequest,
+        LogLinesResponse, LoginRequest, NewToken, NewUser, OverviewResponse, PagedList,
+        PasswordChange, PasswordReset, RegisterWorkerRequest, SaveSettingRequest, SessionView,
+        SettingView, SetupState, TokenView, TrimAuditRequest, TrimAuditResponse, UnpagedList,
+        UserChange, UserView, ValidationResponse, WorkerView, WorkflowDraft, WorkflowVersionView,
+        WorkflowView,
+    },
     events,
-    factor::{self, FactorCode, FactorOffer, FactorState, PasswordProof, SpareCodes},
-    fleet,
-    found::{OF_CONNECTIONS, OF_WORKFLOWS},
-    hands, history,
+    filter::{CONNECTION_FILTERS, WORKFLOW_FILTERS},
+    fleet, history,
     job::{self, JobRequest},
-    label::{self, FavouritesView, Tags},
+    label::{self, FavouritesView, TagCounts},
     messages, oidc, overview,
-    page::PAGE,
-    pushed::{self, Published, SourceAddress, TestMessage},
+    page::PAGE_PARAMETERS,
+    pushed::{self, PublishedMessage, SourceAddress, TestMessage},
+    request::{ApiRequest, ApiResponse},
     route::{
-        ADMINISTRATOR, Access, EDITOR, Handling, MakeSchema, Parameter, ParameterKind, Route,
-        Success, VIEWER, begun, json, made, route, schema,
+        ADMINISTRATOR, ApiRoute, EDITOR, HandlerFuture, MakeSchema, ParameterKind, QueryParameter,
+        RouteAccess, SuccessResponse, VIEWER, accepted, created, json, route, schema,
     },
     schema::{self as schemas, SchemaDraft, SchemaSettings, SchemaVersionView, SchemaView},
-    session, sessions, setting,
-    shape::{
-        AnyObject, AuditPage, Backlogs, BundleDraft, BundleView, ClusterView, ConnectionDraft,
-        ConnectionView, Connectors, Findings, Login, Logs, Loss, Me, NewToken, NewUser, Overview,
-        Page, PasswordChange, PasswordReset, SessionView, SettingDraft, SettingView, Setup,
-        SetupState, TokenMade, TokenView, Trim, Trimmed, UserChange, UserView, Users, VersionView,
-        Whole, WorkerDraft, WorkerView, WorkflowDraft, WorkflowView,
-    },
-    tap, token,
+    session, sessions, setting, sink_control, tap, token,
     trace::{self, TraceRequest},
-    transfer, user,
+    two_factor::{
+        self, PasswordConfirmation, RecoveryCodesResponse, TwoFactorCodeRequest,
+        TwoFactorEnrollment, TwoFactorStatus,
+    },
+    user,
     workflow::{self, SnapshotRequest},
 };
 use database::{DatabaseDraft, PendingDatabase};
-use hermod_alerts::{Alert, Notice, Rules};
+use hermod_alerts::{Alert, AlertNotification, AlertRules};
 
 use crate::{
     LogLine,
     platform::{
-        Changed, Connector, Database, DatabaseChange, Direction, Discovery, History, KeptMessage,
-        KeptPage, NodeInfo, Replay, Selection, SendAgain, SentAgain, Skip, TapCount, TapEnd,
-        TappedMessage, Timeline, Trace,
-        extended::{DeadLetter, DeadLetterPage, Job, LetterGroups, Probe, WorkflowStatus},
+        BufferedMessagePage, BufferedMessageView, ConnectorDescriptor, ConnectorDirection,
+        DatabaseChange, DeadLetterActionResult, DeadLetterReplayRequest, DeadLetterSelection,
+        DiscoveryResponse, EventHistoryResponse, MetricsHistoryResponse, NodeInfo,
+        ResendMessagesRequest, ResendMessagesResponse, SkipBacklogRequest, StoreConnectionSettings,
+        TapCount, TapEnd, TappedMessage, WorkflowTraceView,
+        extended::{
+            ExtendedConnectionTestResult, ExtendedDeadLetter, ExtendedDeadLetterGroups,
+            ExtendedDeadLetterJob, ExtendedDeadLetterPage, ExtendedWorkflowStatus,
+        },
     },
-    problem::Problem,
+    problem::HttpProblem,
 };
 
-const DONE: Success = Success::Empty(204);
+const NO_CONTENT: SuccessResponse = SuccessResponse::Empty(204);
 
 fn get(path: &'static str) -> (Method, &'static str) {
     (Method::GET, path)
@@ -73,63 +81,63 @@ fn delete(path: &'static str) -> (Method, &'static str) {
     (Method::DELETE, path)
 }
 
-const fn text(name: &'static str, summary: &'static str) -> Parameter {
+const fn text(name: &'static str, summary: &'static str) -> QueryParameter {
     let kind = ParameterKind::Text;
-    Parameter {
+    QueryParameter {
         name,
         kind,
         summary,
-        is_needed: false,
+        is_required: false,
     }
 }
 
-const fn flag(name: &'static str, summary: &'static str) -> Parameter {
+const fn flag(name: &'static str, summary: &'static str) -> QueryParameter {
     let kind = ParameterKind::Flag;
-    Parameter {
+    QueryParameter {
         name,
         kind,
         summary,
-        is_needed: false,
+        is_required: false,
     }
 }
 
-const fn number(name: &'static str, from: u64, to: u64, summary: &'static str) -> Parameter {
+const fn number(name: &'static str, from: u64, to: u64, summary: &'static str) -> QueryParameter {
     let kind = ParameterKind::Number(from, to);
-    Parameter {
+    QueryParameter {
         name,
         kind,
         summary,
-        is_needed: false,
+        is_required: false,
     }
 }
 
-fn boxed<F>(doing: F) -> Handling
+fn boxed<F>(future: F) -> HandlerFuture
 where
-    F: Future<Output = Result<Reply, Problem>> + Send + 'static,
+    F: Future<Output = Result<ApiResponse, HttpProblem>> + Send + 'static,
 {
-    Box::pin(doing)
+    Box::pin(future)
 }
 
-/// Boxes what a handler does, so that handlers of all kinds fit the table.
+/// Boxes a handler's future, so that all handlers have the same type.
 macro_rules! by {
     ($handler:path) => {
-        |shared: Arc<Shared>, call: Call| boxed($handler(shared, call))
+        |shared: Arc<ApiContext>, call: ApiRequest| boxed($handler(shared, call))
     };
     ($handler:path, $side:path) => {
-        |shared: Arc<Shared>, call: Call| boxed($handler(shared, call, $side))
+        |shared: Arc<ApiContext>, call: ApiRequest| boxed($handler(shared, call, $side))
     };
 }
 
-/// Returns the table.
-pub(crate) fn routes() -> Vec<Route> {
+/// Returns the route table.
+pub(crate) fn routes() -> Vec<ApiRoute> {
     let mut table = account();
-    table.extend(people());
+    table.extend(users());
     table.extend(sources());
     table.extend(sinks());
     table.extend(schemas());
     table.extend(workflows());
-    table.extend(runs());
-    table.extend(letters());
+    table.extend(runtime());
+    table.extend(dead_letters());
     table.extend(drafts());
     table.extend(fleet());
     table.extend(platform());
@@ -137,387 +145,395 @@ pub(crate) fn routes() -> Vec<Route> {
 }
 
 #[rustfmt::skip]
-fn account() -> Vec<Route> {
+fn account() -> Vec<ApiRoute> {
     vec![
-        route(get("/api/setup"), "getSetup", Access::Public, "Says whether the platform has to be set up", json::<SetupState>(), by!(session::state)),
-        route(post("/api/setup"), "setUp", Access::Public, "Makes the first administrator, with the token that the node has printed", made::<Me>(), by!(session::setup))
-            .takes::<Setup>().refuses(&[403, 409, 429]),
-        route(post("/api/login"), "logIn", Access::Public, "Opens a session", json::<Me>(), by!(session::login))
-            .takes::<Login>().refuses(&[401, 429]),
-        route(post("/api/logout"), "logOut", Access::Own, "Ends the session", DONE, by!(session::logout)),
-        route(post("/api/logout-everywhere"), "logOutEverywhere", Access::Own, "Ends all sessions of the caller", DONE, by!(session::logout_everywhere)),
-        route(get("/api/me"), "getMe", Access::Own, "Says who is signed in and what they may do", json::<Me>(), by!(session::me)),
-        route(put("/api/me/password"), "changePassword", Access::Own, "Changes one's own password and ends one's other sessions", DONE, by!(session::change_password))
-            .takes::<PasswordChange>().refuses(&[404, 412, 429]),
-        route(get("/api/me/favourites"), "readFavourites", Access::Own, "Lists what one has marked", json::<FavouritesView>(), by!(label::favourites)),
-        route(put("/api/me/favourites/{kind}/{id}"), "setFavourite", Access::Own, "Marks a workflow, source or sink as a favourite; `kind` is `workflows`, `sources` or `sinks`", DONE, by!(label::mark)).refuses(&[409]),
-        route(delete("/api/me/favourites/{kind}/{id}"), "unsetFavourite", Access::Own, "Takes the mark of a favourite away", DONE, by!(label::unmark)).refuses(&[409]),
-        route(get("/api/auth/oidc"), "signInElsewhere", Access::Public, "Sends a browser to the provider of identities that the setting `oidc` names; `to` is the page that is wanted", Success::Empty(302), by!(oidc::begin))
-            .any_query().refuses(&[404]),
-        route(get("/api/auth/callback"), "comeBack", Access::Public, "Lets in whom the provider sends back", Success::Empty(302), by!(oidc::finish)).any_query(),
-        route(get("/api/me/second-factor"), "getSecondFactor", Access::Own, "Says whether one's own account has a second factor", json::<FactorState>(), by!(factor::state)),
-        route(post("/api/me/second-factor"), "beginSecondFactor", Access::Own, "Shows what an app makes codes of, this once; it counts from the first code on", made::<FactorOffer>(), by!(factor::begin))
-            .takes::<PasswordProof>().refuses(&[404, 409, 429]),
-        route(put("/api/me/second-factor"), "confirmSecondFactor", Access::Own, "Takes the first code, and shows spare codes this once", json::<SpareCodes>(), by!(factor::confirm))
-            .takes::<FactorCode>().refuses(&[404, 409, 429]),
-        route(post("/api/me/second-factor/end"), "endSecondFactor", Access::Own, "Ends one's own second factor", DONE, by!(factor::end))
-            .takes::<PasswordProof>().refuses(&[429]),
-        route(delete("/api/users/{id}/second-factor"), "resetSecondFactor", ADMINISTRATOR, "Ends the second factor of somebody who has lost it", DONE, by!(factor::reset)),
-        route(get("/api/sessions"), "listSessions", Access::Own, "Lists one's own open sessions, last used first; an administrator sees all", json::<Whole<SessionView>>(), by!(sessions::list)),
-        route(delete("/api/sessions/{id}"), "endSession", Access::Own, "Ends a session", DONE, by!(sessions::end)),
-        route(get("/api/tokens"), "listTokens", Access::Own, "Lists one's own API tokens; an administrator sees all", json::<Whole<TokenView>>(), by!(token::list)),
-        route(post("/api/tokens"), "createToken", Access::Own, "Makes an API token and shows it this once", made::<TokenMade>(), by!(token::create))
-            .takes::<NewToken>().refuses(&[409]),
-        route(delete("/api/tokens/{id}"), "deleteToken", Access::Own, "Revokes an API token", DONE, by!(token::delete)),
+        route(get("/api/setup"), "getSetup", RouteAccess::Public, "Returns whether initial setup is required", json::<SetupState>(), by!(session::state)),
+        route(post("/api/setup"), "setUp", RouteAccess::Public, "Creates the first administrator, using the setup token that the node printed", created::<CurrentUserView>(), by!(session::setup))
+            .body::<InitialSetupRequest>().errors(&[403, 409, 429]),
+        route(post("/api/login"), "logIn", RouteAccess::Public, "Logs in and creates a session", json::<CurrentUserView>(), by!(session::login))
+            .body::<LoginRequest>().errors(&[401, 429]),
+        route(post("/api/logout"), "logOut", RouteAccess::Own, "Logs out of the current session", NO_CONTENT, by!(session::logout)),
+        route(post("/api/logout-everywhere"), "logOutEverywhere", RouteAccess::Own, "Logs out of all of the caller's sessions", NO_CONTENT, by!(session::logout_everywhere)),
+        route(get("/api/me"), "getMe", RouteAccess::Own, "Returns the current user and their permissions", json::<CurrentUserView>(), by!(session::me)),
+        route(put("/api/me/password"), "changePassword", RouteAccess::Own, "Changes the caller's password and ends their other sessions", NO_CONTENT, by!(session::change_password))
+            .body::<PasswordChange>().errors(&[404, 412, 429]),
+        route(get("/api/me/favourites"), "readFavourites", RouteAccess::Own, "Lists the caller's favorites", json::<FavouritesView>(), by!(label::favourites)),
+        route(put("/api/me/favourites/{kind}/{id}"), "setFavourite", RouteAccess::Own, "Adds a workflow, source or sink to the caller's favorites; `kind` is `workflows`, `sources` or `sinks`", NO_CONTENT, by!(label::mark)).errors(&[409]),
+        route(delete("/api/me/favourites/{kind}/{id}"), "unsetFavourite", RouteAccess::Own, "Removes a favorite", NO_CONTENT, by!(label::unmark)).errors(&[409]),
+        route(get("/api/auth/oidc"), "signInElsewhere", RouteAccess::Public, "Redirects to the identity provider configured in the `oidc` setting; `to` is the page to return to", SuccessResponse::Empty(302), by!(oidc::begin))
+            .any_query().errors(&[404]),
+        route(get("/api/auth/callback"), "comeBack", RouteAccess::Public, "Completes a sign-in when the identity provider redirects back", SuccessResponse::Empty(302), by!(oidc::finish)).any_query(),
+        route(get("/api/me/second-factor"), "getSecondFactor", RouteAccess::Own, "Returns the caller's two-factor authentication status", json::<TwoFactorStatus>(), by!(two_factor::state)),
+        route(post("/api/me/second-factor"), "beginSecondFactor", RouteAccess::Own, "Starts two-factor enrollment and returns the secret, which is shown only once; it \
+         takes effect after confirmation", created::<TwoFactorEnrollment>(), by!(two_factor::enroll))
+            .body::<PasswordConfirmation>().errors(&[404, 409, 429]),
+        route(put("/api/me/second-factor"), "confirmSecondFactor", RouteAccess::Own, "Confirms two-factor enrollment with a first code and returns recovery codes, which are shown only once", json::<RecoveryCodesResponse>(), by!(two_factor::confirm))
+            .body::<TwoFactorCodeRequest>().errors(&[404, 409, 429]),
+        route(post("/api/me/second-factor/end"), "endSecondFactor", RouteAccess::Own, "Disables two-factor authentication for the caller", NO_CONTENT, by!(two_factor::disable))
+            .body::<PasswordConfirmation>().errors(&[429]),
+        route(delete("/api/users/{id}/second-factor"), "resetSecondFactor", ADMINISTRATOR, "Resets two-factor authentication for a user who has lost access", NO_CONTENT, by!(two_factor::reset)),
+        route(get("/api/sessions"), "listSessions", RouteAccess::Own, "Lists the caller's active sessions, most recently used first; administrators see all sessions", json::<UnpagedList<SessionView>>(), by!(sessions::list)),
+        route(delete("/api/sessions/{id}"), "endSession", RouteAccess::Own, "Revokes a session", NO_CONTENT, by!(sessions::revoke)),
+        route(get("/api/tokens"), "listTokens", RouteAccess::Own, "Lists the caller's API tokens; administrators see all tokens", json::<UnpagedList<TokenView>>(), by!(token::list)),
+        route(post("/api/tokens"), "createToken", RouteAccess::Own, "Creates an API token, which is shown only once", created::<CreatedTokenResponse>(), by!(token::create))
+            .body::<NewToken>().errors(&[409]),
+        route(delete("/api/tokens/{id}"), "deleteToken", RouteAccess::Own, "Revokes an API token", NO_CONTENT, by!(token::delete)),
     ]
 }
 
 #[rustfmt::skip]
-fn people() -> Vec<Route> {
+fn users() -> Vec<ApiRoute> {
     vec![
-        route(get("/api/users"), "listUsers", ADMINISTRATOR, "Lists people", json::<Page<UserView>>(), by!(user::list)).query(PAGE),
-        route(post("/api/users"), "createUser", ADMINISTRATOR, "Adds a person", made::<UserView>(), by!(user::create))
-            .takes::<NewUser>().etag().refuses(&[404, 409]),
-        route(get("/api/users/{id}"), "getUser", ADMINISTRATOR, "Shows a person", json::<UserView>(), by!(user::read)).etag(),
-        route(put("/api/users/{id}"), "updateUser", ADMINISTRATOR, "Changes a person", json::<UserView>(), by!(user::update))
-            .takes::<UserChange>().if_match().etag().refuses(&[409]),
-        route(delete("/api/users/{id}"), "deleteUser", ADMINISTRATOR, "Removes a person with their sessions and tokens", DONE, by!(user::delete))
-            .if_match().refuses(&[409]),
-        route(put("/api/users/{id}/password"), "resetPassword", ADMINISTRATOR, "Sets a person's password and ends their sessions", DONE, by!(user::reset_password))
-            .takes::<PasswordReset>().refuses(&[409]),
+        route(get("/api/users"), "listUsers", ADMINISTRATOR, "Lists users", json::<PagedList<UserView>>(), by!(user::list)).query(PAGE_PARAMETERS),
+        route(post("/api/users"), "createUser", ADMINISTRATOR, "Creates a user", created::<UserView>(), by!(user::create))
+            .body::<NewUser>().etag().errors(&[404, 409]),
+        route(get("/api/users/{id}"), "getUser", ADMINISTRATOR, "Returns a user", json::<UserView>(), by!(user::read)).etag(),
+        route(put("/api/users/{id}"), "updateUser", ADMINISTRATOR, "Updates a user", json::<UserView>(), by!(user::update))
+            .body::<UserChange>().if_match().etag().errors(&[409]),
+        route(delete("/api/users/{id}"), "deleteUser", ADMINISTRATOR, "Deletes a user, along with their sessions and tokens", NO_CONTENT, by!(user::delete))
+            .if_match().errors(&[409]),
+        route(put("/api/users/{id}/password"), "resetPassword", ADMINISTRATOR, "Resets a user's password and ends their sessions", NO_CONTENT, by!(user::reset_password))
+            .body::<PasswordReset>().errors(&[409]),
     ]
 }
 
 #[rustfmt::skip]
-fn sources() -> Vec<Route> {
+fn sources() -> Vec<ApiRoute> {
     vec![
-        route(get("/api/sources"), "listSources", VIEWER, "Lists sources", json::<Page<ConnectionView>>(), by!(connection::list, Direction::Source)).query(PAGE).query(OF_CONNECTIONS),
-        route(post("/api/sources"), "createSource", EDITOR, "Makes a source", made::<ConnectionView>(), by!(connection::create, Direction::Source))
-            .takes::<ConnectionDraft>().etag().refuses(&[404, 409]),
-        route(post("/api/sources/test"), "testSource", EDITOR, "Tries a source that is not saved", json::<Probe>(), by!(connection::test, Direction::Source))
-            .takes::<ConnectionDraft>(),
-        route(get("/api/sources/{id}"), "getSource", VIEWER, "Shows a source", json::<ConnectionView>(), by!(connection::read, Direction::Source)).etag(),
-        route(put("/api/sources/{id}"), "updateSource", EDITOR, "Changes a source", json::<ConnectionView>(), by!(connection::update, Direction::Source))
-            .takes::<ConnectionDraft>().if_match().etag(),
-        route(delete("/api/sources/{id}"), "deleteSource", EDITOR, "Removes a source that no workflow names", DONE, by!(connection::delete, Direction::Source))
-            .if_match().refuses(&[409]),
-        route(post("/api/sources/{id}/test"), "testSavedSource", EDITOR, "Tries a source", json::<Probe>(), by!(connection::test_saved, Direction::Source)),
-        route(get("/api/sources/{id}/address"), "getSourceAddress", VIEWER, "Says where this node takes what is pushed to a source", json::<SourceAddress>(), by!(pushed::address))
-            .refuses(&[409]),
-        route(post("/api/sources/{id}/publish"), "publishToSource", EDITOR, "Sends a message to a source that is pushed to, as a sender would, and answers once its workflow has acknowledged it", json::<Published>(), by!(pushed::publish))
-            .takes::<TestMessage>().refuses(&[409]),
-        route(get("/api/sources/{id}/workflows"), "listSourceWorkflows", VIEWER, "Lists the workflows that name a source", json::<Users>(), by!(connection::users, Direction::Source)),
+        route(get("/api/sources"), "listSources", VIEWER, "Lists sources", json::<PagedList<ConnectionView>>(), by!(connection::list, ConnectorDirection::Source)).query(PAGE_PARAMETERS).query(CONNECTION_FILTERS),
+        route(post("/api/sources"), "createSource", EDITOR, "Creates a source", created::<ConnectionView>(), by!(connection::create, ConnectorDirection::Source))
+            .body::<ConnectionDraft>().etag().errors(&[404, 409]),
+        route(post("/api/sources/test"), "testSource", EDITOR, "Tests an unsaved source", json::<ExtendedConnectionTestResult>(), by!(connection::test, ConnectorDirection::Source))
+            .body::<ConnectionDraft>(),
+        route(get("/api/sources/{id}"), "getSource", VIEWER, "Returns a source", json::<ConnectionView>(), by!(connection::read, ConnectorDirection::Source)).etag(),
+        route(put("/api/sources/{id}"), "updateSource", EDITOR, "Updates a source", json::<ConnectionView>(), by!(connection::update, ConnectorDirection::Source))
+            .body::<ConnectionDraft>().if_match().etag(),
+        route(delete("/api/sources/{id}"), "deleteSource", EDITOR, "Deletes a source that no workflow uses", NO_CONTENT, by!(connection::delete, ConnectorDirection::Source))
+            .if_match().errors(&[409]),
+        route(post("/api/sources/{id}/test"), "testSavedSource", EDITOR, "Tests a saved source", json::<ExtendedConnectionTestResult>(), by!(connection::test_saved, ConnectorDirection::Source)),
+        route(get("/api/sources/{id}/address"), "getSourceAddress", VIEWER, "Returns the address at which this node accepts messages for a push source", json::<SourceAddress>(), by!(pushed::address))
+            .errors(&[409]),
+        route(post("/api/sources/{id}/publish"), "publishToSource", EDITOR, "Sends a test message to a push source, and responds once the workflow has acknowledged it", json::<PublishedMessage>(), by!(pushed::publish))
+            .body::<TestMessage>().errors(&[409]),
+        route(get("/api/sources/{id}/workflows"), "listSourceWorkflows", VIEWER, "Lists the workflows that use a source", json::<DependentWorkflows>(), by!(connection::users, ConnectorDirection::Source)),
     ]
 }
 
 #[rustfmt::skip]
-fn sinks() -> Vec<Route> {
+fn sinks() -> Vec<ApiRoute> {
     vec![
-        route(get("/api/sinks"), "listSinks", VIEWER, "Lists sinks", json::<Page<ConnectionView>>(), by!(connection::list, Direction::Sink)).query(PAGE).query(OF_CONNECTIONS),
-        route(post("/api/sinks"), "createSink", EDITOR, "Makes a sink", made::<ConnectionView>(), by!(connection::create, Direction::Sink))
-            .takes::<ConnectionDraft>().etag().refuses(&[404, 409]),
-        route(post("/api/sinks/test"), "testSink", EDITOR, "Tries a sink that is not saved", json::<Probe>(), by!(connection::test, Direction::Sink))
-            .takes::<ConnectionDraft>(),
-        route(get("/api/sinks/{id}"), "getSink", VIEWER, "Shows a sink", json::<ConnectionView>(), by!(connection::read, Direction::Sink)).etag(),
-        route(put("/api/sinks/{id}"), "updateSink", EDITOR, "Changes a sink", json::<ConnectionView>(), by!(connection::update, Direction::Sink))
-            .takes::<ConnectionDraft>().if_match().etag(),
-        route(delete("/api/sinks/{id}"), "deleteSink", EDITOR, "Removes a sink that no workflow names", DONE, by!(connection::delete, Direction::Sink))
-            .if_match().refuses(&[409]),
-        route(post("/api/sinks/{id}/test"), "testSavedSink", EDITOR, "Tries a sink", json::<Probe>(), by!(connection::test_saved, Direction::Sink)),
-        route(get("/api/sinks/{id}/workflows"), "listSinkWorkflows", VIEWER, "Lists the workflows that name a sink", json::<Users>(), by!(connection::users, Direction::Sink)),
+        route(get("/api/sinks"), "listSinks", VIEWER, "Lists sinks", json::<PagedList<ConnectionView>>(), by!(connection::list, ConnectorDirection::Sink)).query(PAGE_PARAMETERS).query(CONNECTION_FILTERS),
+        route(post("/api/sinks"), "createSink", EDITOR, "Creates a sink", created::<ConnectionView>(), by!(connection::create, ConnectorDirection::Sink))
+            .body::<ConnectionDraft>().etag().errors(&[404, 409]),
+        route(post("/api/sinks/test"), "testSink", EDITOR, "Tests an unsaved sink", json::<ExtendedConnectionTestResult>(), by!(connection::test, ConnectorDirection::Sink))
+            .body::<ConnectionDraft>(),
+        route(get("/api/sinks/{id}"), "getSink", VIEWER, "Returns a sink", json::<ConnectionView>(), by!(connection::read, ConnectorDirection::Sink)).etag(),
+        route(put("/api/sinks/{id}"), "updateSink", EDITOR, "Updates a sink", json::<ConnectionView>(), by!(connection::update, ConnectorDirection::Sink))
+            .body::<ConnectionDraft>().if_match().etag(),
+        route(delete("/api/sinks/{id}"), "deleteSink", EDITOR, "Deletes a sink that no workflow uses", NO_CONTENT, by!(connection::delete, ConnectorDirection::Sink))
+            .if_match().errors(&[409]),
+        route(post("/api/sinks/{id}/test"), "testSavedSink", EDITOR, "Tests a saved sink", json::<ExtendedConnectionTestResult>(), by!(connection::test_saved, ConnectorDirection::Sink)),
+        route(get("/api/sinks/{id}/workflows"), "listSinkWorkflows", VIEWER, "Lists the workflows that use a sink", json::<DependentWorkflows>(), by!(connection::users, ConnectorDirection::Sink)),
     ]
 }
 
 #[rustfmt::skip]
-fn schemas() -> Vec<Route> {
+fn schemas() -> Vec<ApiRoute> {
     vec![
-        route(get("/api/schemas"), "listSchemas", VIEWER, "Lists schemas, without their texts", json::<Page<SchemaView>>(), by!(schemas::list)).query(PAGE),
-        route(post("/api/schemas"), "registerSchema", EDITOR, "Registers a version of a schema; one that says what the latest does is not made again", made::<SchemaView>(), by!(schemas::register))
-            .takes::<SchemaDraft>().etag().refuses(&[404, 409]),
-        route(post("/api/schemas/check"), "checkSchema", EDITOR, "Says whether a version could be registered, and what would get lost", json::<Findings>(), by!(schemas::check))
-            .takes::<SchemaDraft>().refuses(&[409]),
-        route(get("/api/schemas/{id}"), "getSchema", VIEWER, "Shows a schema with its latest version", json::<SchemaView>(), by!(schemas::read)).etag(),
-        route(put("/api/schemas/{id}"), "updateSchema", EDITOR, "Changes a schema's owner, description and compatibility", json::<SchemaView>(), by!(schemas::update))
-            .takes::<SchemaSettings>().if_match().etag().refuses(&[409]),
-        route(delete("/api/schemas/{id}"), "deleteSchema", EDITOR, "Removes a schema that no workflow names", DONE, by!(schemas::delete))
-            .if_match().refuses(&[409]),
-        route(get("/api/schemas/{id}/versions"), "listSchemaVersions", VIEWER, "Lists the versions of a schema, newest first", json::<Whole<SchemaVersionView>>(), by!(schemas::versions)),
-        route(get("/api/schemas/{id}/history"), "listSchemaHistory", VIEWER, "The versions under the name that the Go Hermod gives them", json::<Whole<SchemaVersionView>>(), by!(schemas::versions)),
-        route(get("/api/schemas/{id}/versions/{version}"), "getSchemaVersion", VIEWER, "Shows a version of a schema", json::<SchemaVersionView>(), by!(schemas::version)),
-        route(get("/api/schemas/{id}/workflows"), "listSchemaWorkflows", VIEWER, "Lists the workflows that name a schema", json::<Users>(), by!(schemas::users)),
+        route(get("/api/schemas"), "listSchemas", VIEWER, "Lists schemas, without their definitions", json::<PagedList<SchemaView>>(), by!(schemas::list)).query(PAGE_PARAMETERS),
+        route(post("/api/schemas"), "registerSchema", EDITOR, "Registers a schema version, unless it is identical to the latest one", created::<SchemaView>(), by!(schemas::register))
+            .body::<SchemaDraft>().etag().errors(&[404, 409]),
+        route(post("/api/schemas/check"), "checkSchema", EDITOR, "Checks whether a schema version could be registered, and reports incompatibilities", json::<ValidationResponse>(), by!(schemas::check))
+            .body::<SchemaDraft>().errors(&[409]),
+        route(get("/api/schemas/{id}"), "getSchema", VIEWER, "Returns a schema with its latest version", json::<SchemaView>(), by!(schemas::read)).etag(),
+        route(put("/api/schemas/{id}"), "updateSchema", EDITOR, "Updates a schema's owner, description and compatibility mode", json::<SchemaView>(), by!(schemas::update))
+            .body::<SchemaSettings>().if_match().etag().errors(&[409]),
+        route(delete("/api/schemas/{id}"), "deleteSchema", EDITOR, "Deletes a schema that no workflow uses", NO_CONTENT, by!(schemas::delete))
+            .if_match().errors(&[409]),
+        route(get("/api/schemas/{id}/versions"), "listSchemaVersions", VIEWER, "Lists the versions of a schema, newest first", json::<UnpagedList<SchemaVersionView>>(), by!(schemas::versions)),
+        route(get("/api/schemas/{id}/history"), "listSchemaHistory", VIEWER, "Lists the versions of a schema; an alias for compatibility with the Go version of Hermod", json::<UnpagedList<SchemaVersionView>>(), by!(schemas::versions)),
+        route(get("/api/schemas/{id}/versions/{version}"), "getSchemaVersion", VIEWER, "Returns a version of a schema", json::<SchemaVersionView>(), by!(schemas::version)),
+        route(get("/api/schemas/{id}/workflows"), "listSchemaWorkflows", VIEWER, "Lists the workflows that use a schema", json::<DependentWorkflows>(), by!(schemas::users)),
     ]
 }
 
-const MESSAGE: Parameter = text("message", "Why, for the list of versions");
-const REPLACE: Parameter = flag("replace", "Whether what exists is replaced");
-const DISCARD: Parameter = flag("discard", "Whether messages that wait are given up");
+const MESSAGE: QueryParameter = text(
+    "message",
+    "A description of the change, shown in the version history",
+);
+const REPLACE: QueryParameter = flag("replace", "Whether to replace existing objects");
+const DISCARD: QueryParameter = flag("discard", "Whether to discard undelivered messages");
 
 #[rustfmt::skip]
-fn workflows() -> Vec<Route> {
+fn workflows() -> Vec<ApiRoute> {
     vec![
-        route(get("/api/tags"), "readTags", VIEWER, "Lists the tags of workflows, sources and sinks, with how many bear each", json::<Tags>(), by!(label::read_tags)),
-        route(get("/api/overview"), "getOverview", VIEWER, "Says of all workflows at once how they are", json::<Overview>(), by!(overview::overview))
-            .query(&[flag("names", "Only what sources and sinks are called, and no workflow")]),
-        route(get("/api/workflows"), "listWorkflows", VIEWER, "Lists workflows", json::<Page<WorkflowView>>(), by!(workflow::list)).query(PAGE).query(OF_WORKFLOWS),
-        route(post("/api/workflows"), "createWorkflow", EDITOR, "Makes a workflow", made::<WorkflowView>(), by!(workflow::create))
-            .takes::<WorkflowDraft>().query(&[MESSAGE]).etag().refuses(&[404, 409]),
-        route(post("/api/workflows/validate"), "validateBundle", EDITOR, "Checks a bundle that is not saved", json::<Findings>(), by!(workflow::validate))
-            .takes::<AnyObject>(),
-        route(post("/api/workflows/trace"), "traceMessage", EDITOR, "Says what a workflow, saved or not, would do with a message; nothing is written", json::<Trace>(), by!(trace::trace))
-            .takes::<TraceRequest>(),
-        route(post("/api/workflows/import"), "importBundle", EDITOR, "Takes a bundle in, stopped, all or nothing", made::<WorkflowView>(), by!(transfer::import))
-            .takes::<BundleDraft>().query(&[REPLACE]).etag().refuses(&[404, 409]),
-        route(get("/api/workflows/{id}"), "getWorkflow", VIEWER, "Shows a workflow", json::<WorkflowView>(), by!(workflow::read)).etag(),
-        route(put("/api/workflows/{id}"), "updateWorkflow", EDITOR, "Saves a workflow as its next version", json::<WorkflowView>(), by!(workflow::update))
-            .takes::<WorkflowDraft>().query(&[MESSAGE]).if_match().etag().refuses(&[409]),
-        route(delete("/api/workflows/{id}"), "deleteWorkflow", EDITOR, "Removes a workflow that is stopped", DONE, by!(workflow::delete))
-            .query(&[DISCARD]).if_match().refuses(&[409]),
-        route(get("/api/workflows/{id}/versions"), "listVersions", VIEWER, "Lists the versions that are kept, newest first", json::<Whole<VersionView>>(), by!(workflow::versions)),
-        route(get("/api/workflows/{id}/versions/{version}"), "getVersion", VIEWER, "Shows a version", json::<VersionView>(), by!(workflow::version)),
-        route(post("/api/workflows/{id}/rollback/{version}"), "rollBack", EDITOR, "Saves an old version as the next one", json::<WorkflowView>(), by!(workflow::rollback))
-            .if_match().etag().refuses(&[409, 422]),
-        route(get("/api/workflows/{id}/export"), "exportBundle", VIEWER, "Shows a workflow with its sources and sinks, secrets left out", json::<BundleView>(), by!(transfer::export)),
+        route(get("/api/tags"), "readTags", VIEWER, "Lists the tags of workflows, sources and sinks, with usage counts", json::<TagCounts>(), by!(label::read_tags)),
+        route(get("/api/overview"), "getOverview", VIEWER, "Returns a status summary of all workflows", json::<OverviewResponse>(), by!(overview::overview))
+            .query(&[flag("names", "Whether to return only the names of sources and sinks, without workflows")]),
+        route(get("/api/workflows"), "listWorkflows", VIEWER, "Lists workflows", json::<PagedList<WorkflowView>>(), by!(workflow::list)).query(PAGE_PARAMETERS).query(WORKFLOW_FILTERS),
+        route(post("/api/workflows"), "createWorkflow", EDITOR, "Creates a workflow", created::<WorkflowView>(), by!(workflow::create))
+            .body::<WorkflowDraft>().query(&[MESSAGE]).etag().errors(&[404, 409]),
+        route(post("/api/workflows/validate"), "validateBundle", EDITOR, "Validates an unsaved bundle", json::<ValidationResponse>(), by!(workflow::validate))
+            .body::<AnyObject>(),
+        route(post("/api/workflows/trace"), "traceMessage", EDITOR, "Traces a message through a saved or unsaved workflow, without writing anything", json::<WorkflowTraceView>(), by!(trace::trace))
+            .body::<TraceRequest>(),
+        route(post("/api/workflows/import"), "importBundle", EDITOR, "Imports a bundle atomically, leaving the workflow stopped", created::<WorkflowView>(), by!(bundle::import))
+            .body::<BundleDraft>().query(&[REPLACE]).etag().errors(&[404, 409]),
+        route(get("/api/workflows/{id}"), "getWorkflow", VIEWER, "Returns a workflow", json::<WorkflowView>(), by!(workflow::read)).etag(),
+        route(put("/api/workflows/{id}"), "updateWorkflow", EDITOR, "Saves a new version of a workflow", json::<WorkflowView>(), by!(workflow::update))
+            .body::<WorkflowDraft>().query(&[MESSAGE]).if_match().etag().errors(&[409]),
+        route(delete("/api/workflows/{id}"), "deleteWorkflow", EDITOR, "Deletes a stopped workflow", NO_CONTENT, by!(workflow::delete))
+            .query(&[DISCARD]).if_match().errors(&[409]),
+        route(get("/api/workflows/{id}/versions"), "listVersions", VIEWER, "Lists the retained versions of a workflow, newest first", json::<UnpagedList<WorkflowVersionView>>(), by!(workflow::versions)),
+        route(get("/api/workflows/{id}/versions/{version}"), "getVersion", VIEWER, "Returns a version of a workflow", json::<WorkflowVersionView>(), by!(workflow::version)),
+        route(post("/api/workflows/{id}/rollback/{version}"), "rollBack", EDITOR, "Rolls back by saving an earlier version as a new one", json::<WorkflowView>(), by!(workflow::rollback))
+            .if_match().etag().errors(&[409, 422]),
+        route(get("/api/workflows/{id}/export"), "exportBundle", VIEWER, "Exports a workflow with its sources and sinks, without secrets", json::<BundleView>(), by!(bundle::export)),
     ]
 }
 
-const DEAD_LETTERS: &[Parameter] = &[
-    text("node", "Only those of this node"),
-    text("sink", "Only those that this sink did not get"),
-    text("kind", "Only those of this kind of failure"),
-    text("message", "Only those of the message with this id"),
-    text("origin", "Only those that failed at this sink or node"),
+const DEAD_LETTER_FILTERS: &[QueryParameter] = &[
+    text("node", "Only dead letters stored on this node"),
+    text(
+        "sink",
+        "Only dead letters that were not delivered to this sink",
+    ),
+    text("kind", "Only dead letters with this error kind"),
+    text("message", "Only dead letters for this message ID"),
+    text(
+        "origin",
+        "Only dead letters that failed at this sink or step",
+    ),
     text(
         "reason",
-        "Only those that failed for this reason, as a group says it",
+        "Only dead letters with this normalized reason, as reported by a group",
     ),
     text(
         "contains",
-        "Only those in whose id, key or payload this stands; it needs the role Editor",
+        "Only dead letters whose ID, key or payload contains this string. Requires the Editor role",
     ),
     flag(
         "preview",
-        "Whether `content` has the beginning of each payload; for those with the role Editor",
+        "Whether to include the start of each payload in `content`. Requires the Editor role",
     ),
     flag(
         "closed",
-        "Whether replayed and discarded ones are listed too",
+        "Whether to include replayed and discarded dead letters",
     ),
-    number("from", 0, u64::MAX, "Only numbers from this on"),
+    number("from", 0, u64::MAX, "Lowest sequence number to return"),
     number(
         "limit",
         1,
         1000,
-        "So many of each node at most; 50 unless told otherwise",
+        "Maximum number of results per node. Defaults to 50",
     ),
 ];
 
-const SAMPLE: Parameter = text(
-    "sample",
-    "Dataset that messages are shown of, as `schema.name`",
-);
-const MESSAGES: Parameter = number(
+const SAMPLE: QueryParameter = text("sample", "The dataset to sample, as `schema.name`");
+const MESSAGES: QueryParameter = number(
     "messages",
     1,
     100,
-    "Most messages of the sample, by default 5",
+    "Maximum number of sample messages. Defaults to 5",
 );
-const BRIEF: Parameter = flag(
+const BRIEF: QueryParameter = flag(
     "brief",
-    "Whether datasets come without their columns, and with `sample` the named one alone, with them",
+    "Whether to omit column details. With `sample`, returns only that dataset, including its columns",
 );
-const EDGE: Parameter = text("edge", "Id of the edge").needed();
-const CONTAINS: Parameter = text(
+const EDGE: QueryParameter = text("edge", "Edge ID").required();
+const CONTAINS: QueryParameter = text(
     "contains",
-    "Only messages in whose id, key or payload this stands, upper and lower case told apart",
+    "Only messages whose ID, key or payload contains this string (case-sensitive)",
 );
 
-/// What the tap of an edge sends.
-const TAP: &[(&str, MakeSchema)] = &[
+/// The events that a live tap sends.
+const TAP_EVENTS: &[(&str, MakeSchema)] = &[
     ("messages", schema::<Vec<TappedMessage>>),
     ("count", schema::<TapCount>),
     ("end", schema::<TapEnd>),
 ];
 
 #[rustfmt::skip]
-fn runs() -> Vec<Route> {
+fn runtime() -> Vec<ApiRoute> {
     vec![
-        route(post("/api/workflows/{id}/start"), "startWorkflow", EDITOR, "Lets a workflow run", json::<WorkflowView>(), by!(workflow::start))
-            .etag().refuses(&[409, 422]),
-        route(post("/api/workflows/{id}/stop"), "stopWorkflow", EDITOR, "Stops a workflow; what was taken is delivered", json::<WorkflowView>(), by!(workflow::stop))
-            .query(&[flag("drain", "Whether it first delivers everything that waits, however long that takes; it takes nothing more in meanwhile, and a start lets it go on")]).etag(),
-        route(get("/api/workflows/{id}/validate"), "validateWorkflow", VIEWER, "Checks a workflow as it is saved", json::<Findings>(), by!(workflow::validate_saved)),
-        route(get("/api/workflows/{id}/status"), "getStatus", VIEWER, "Shows how a workflow is", json::<WorkflowStatus>(), by!(workflow::status)).refuses(&[409, 422]),
-        route(post("/api/workflows/{id}/snapshot"), "takeSnapshot", EDITOR, "Lets the source of a running workflow copy its tables once more while changes go on", DONE, by!(workflow::snapshot))
-            .takes::<SnapshotRequest>().refuses(&[409, 422]),
-        route(get("/api/workflows/{id}/tap"), "tapEdge", EDITOR, "Sends some of the messages that take an edge, ten a second at most, credentials in them masked", Success::Events(TAP), by!(tap::open))
-            .query(&[EDGE, CONTAINS]).refuses(&[409, 422, 429]),
-        route(post("/api/workflows/{id}/sinks/{sink}/pause"), "pauseSink", EDITOR, "Pauses a sink of a workflow: it gets nothing, and what waits for it stays, until it is resumed", DONE, by!(hands::pause)).refuses(&[409]),
-        route(post("/api/workflows/{id}/sinks/{sink}/resume"), "resumeSink", EDITOR, "Lets a sink go on that was paused", DONE, by!(hands::resume)).refuses(&[409]),
-        route(post("/api/workflows/{id}/sinks/{sink}/try"), "trySink", EDITOR, "Has a sink that is away be tried at once", DONE, by!(hands::try_now)).refuses(&[409, 422]),
-        route(post("/api/workflows/{id}/sinks/{sink}/skip"), "skipSink", EDITOR, "Lets a sink skip what waits for it: it never gets that", DONE, by!(hands::skip))
-            .takes::<Skip>().refuses(&[409]),
-        route(get("/api/workflows/{id}/messages"), "listMessages", EDITOR, "Lists messages that the workflow's buffer has, newest first: those that wait, and with `keep` those that were delivered; credentials in them are masked", json::<KeptPage>(), by!(messages::list))
-            .query(&[CONTAINS, text("node", "Only those of this node"), number("before", 0, u64::MAX, "Only lower numbers; with `node` the next page"), FROM_MS_ALONE, UNTIL_MS,
-                number("limit", 1, 500, "So many of each node at most; 50 unless told otherwise")]).refuses(&[409, 422]),
-        route(get("/api/workflows/{id}/messages/{node}/{seq}"), "getMessage", EDITOR, "Shows a message that the workflow's buffer has, its first 64 KiB; credentials in it are masked", json::<KeptMessage>(), by!(messages::read)).refuses(&[409, 422]),
-        route(post("/api/workflows/{id}/messages/send-again"), "sendMessagesAgain", EDITOR, "Sends messages that the buffer of a running workflow has once more, as they came: to all of its sinks, or to some", json::<SentAgain>(), by!(messages::again))
-            .takes::<SendAgain>().refuses(&[409]),
+        route(post("/api/workflows/{id}/start"), "startWorkflow", EDITOR, "Starts a workflow", json::<WorkflowView>(), by!(workflow::start))
+            .etag().errors(&[409, 422]),
+        route(post("/api/workflows/{id}/stop"), "stopWorkflow", EDITOR, "Stops a workflow; accepted messages are still delivered", json::<WorkflowView>(), by!(workflow::stop))
+            .query(&[flag("drain", "Whether to deliver the whole backlog first, however long that takes. No new \
+             messages are accepted meanwhile, and starting the workflow cancels the drain")]).etag(),
+        route(get("/api/workflows/{id}/validate"), "validateWorkflow", VIEWER, "Validates a saved workflow", json::<ValidationResponse>(), by!(workflow::validate_saved)),
+        route(get("/api/workflows/{id}/status"), "getStatus", VIEWER, "Returns a workflow's status", json::<ExtendedWorkflowStatus>(), by!(workflow::status)).errors(&[409, 422]),
+        route(post("/api/workflows/{id}/snapshot"), "takeSnapshot", EDITOR, "Starts a new snapshot of a running workflow's source tables, while change capture continues", NO_CONTENT, by!(workflow::snapshot))
+            .body::<SnapshotRequest>().errors(&[409, 422]),
+        route(get("/api/workflows/{id}/tap"), "tapEdge", EDITOR, "Streams a sample of the messages that pass along an edge, at most ten per second, with \
+         credentials masked", SuccessResponse::Events(TAP_EVENTS), by!(tap::open))
+            .query(&[EDGE, CONTAINS]).errors(&[409, 422, 429]),
+        route(post("/api/workflows/{id}/sinks/{sink}/pause"), "pauseSink", EDITOR, "Pauses delivery to a sink; its backlog is retained until it is resumed", NO_CONTENT, by!(sink_control::pause)).errors(&[409]),
+        route(post("/api/workflows/{id}/sinks/{sink}/resume"), "resumeSink", EDITOR, "Resumes a paused sink", NO_CONTENT, by!(sink_control::resume)).errors(&[409]),
+        route(post("/api/workflows/{id}/sinks/{sink}/try"), "trySink", EDITOR, "Retries an unreachable sink immediately", NO_CONTENT, by!(sink_control::retry_now)).errors(&[409, 422]),
+        route(post("/api/workflows/{id}/sinks/{sink}/skip"), "skipSink", EDITOR, "Skips a sink's backlog; the skipped messages are never delivered to it", NO_CONTENT, by!(sink_control::skip))
+            .body::<SkipBacklogRequest>().errors(&[409]),
+        route(get("/api/workflows/{id}/messages"), "listMessages", EDITOR, "Lists the messages in a workflow's buffer, newest first, with credentials masked; \
+         includes delivered messages if `keep` is set", json::<BufferedMessagePage>(), by!(messages::list))
+            .query(&[CONTAINS, text("node", "Only messages on this node"), number("before", 0, u64::MAX, "Only lower sequence numbers. Use with `node` to fetch the next page"), FROM_MS_NO_DEFAULT, UNTIL_MS,
+                number("limit", 1, 500, "Maximum number of results per node. Defaults to 50")]).errors(&[409, 422]),
+        route(get("/api/workflows/{id}/messages/{node}/{seq}"), "getMessage", EDITOR, "Returns the first 64 KiB of a message in a workflow's buffer, with credentials masked", json::<BufferedMessageView>(), by!(messages::read)).errors(&[409, 422]),
+        route(post("/api/workflows/{id}/messages/send-again"), "sendMessagesAgain", EDITOR, "Resends buffered messages of a running workflow, as originally ingested, to some or all of its sinks", json::<ResendMessagesResponse>(), by!(messages::resend))
+            .body::<ResendMessagesRequest>().errors(&[409]),
     ]
 }
 
 #[rustfmt::skip]
-fn letters() -> Vec<Route> {
+fn dead_letters() -> Vec<ApiRoute> {
     vec![
-        route(get("/api/workflows/{id}/dead-letters"), "listDeadLetters", VIEWER, "Lists dead letters of all nodes, without their messages", json::<DeadLetterPage>(), by!(dead_letter::list))
-            .query(DEAD_LETTERS).refuses(&[409, 422]),
-        route(get("/api/workflows/{id}/dead-letters/{node}/{seq}"), "getDeadLetter", EDITOR, "Shows a dead letter with its message", json::<DeadLetter>(), by!(dead_letter::read))
-            .refuses(&[409, 422]),
-        route(post("/api/workflows/{id}/dead-letters/replay"), "replayDeadLetters", EDITOR, "Puts dead letters back as new messages", json::<Changed>(), by!(dead_letter::replay))
-            .takes::<Selection>().refuses(&[409]),
-        route(post("/api/workflows/{id}/dead-letters/discard"), "discardDeadLetters", EDITOR, "Drops dead letters", json::<Changed>(), by!(dead_letter::discard))
-            .takes::<Selection>().refuses(&[409]),
-        route(get("/api/workflows/{id}/dead-letters/groups"), "listDeadLetterGroups", VIEWER, "Counts the open dead letters of all nodes by their cause", json::<LetterGroups>(), by!(dead_letter::groups))
-            .refuses(&[409, 422]),
-        route(get("/api/dead-letters/groups"), "listAllDeadLetterGroups", VIEWER, "Counts the open dead letters of all workflows by their cause", json::<LetterGroups>(), by!(dead_letter::all_groups))
-            .refuses(&[409, 422]),
-        route(post("/api/workflows/{id}/dead-letters/{node}/{seq}/replay"), "replayDeadLetter", EDITOR, "Puts a dead letter back as a new message, with another payload if one is given", DONE, by!(dead_letter::replay_one))
-            .takes::<Replay>().refuses(&[409]),
-        route(post("/api/workflows/{id}/dead-letters/jobs"), "beginJob", EDITOR, "Begins to replay, discard or count many dead letters, and goes on by itself", begun::<Job>(), by!(job::begin))
-            .takes::<JobRequest>().refuses(&[409]),
-        route(get("/api/jobs"), "listJobs", VIEWER, "Lists the latest jobs, newest first", json::<Whole<Job>>(), by!(job::list)).query(&[WORKFLOW]),
-        route(get("/api/jobs/{id}"), "getJob", VIEWER, "Shows how far a job is", json::<Job>(), by!(job::read)),
-        route(post("/api/jobs/{id}/cancel"), "cancelJob", EDITOR, "Ends a job between two writes; it says what is done", json::<Job>(), by!(job::cancel)).refuses(&[409, 422]),
+        route(get("/api/workflows/{id}/dead-letters"), "listDeadLetters", VIEWER, "Lists the dead letters on all nodes, without their messages", json::<ExtendedDeadLetterPage>(), by!(dead_letter::list))
+            .query(DEAD_LETTER_FILTERS).errors(&[409, 422]),
+        route(get("/api/workflows/{id}/dead-letters/{node}/{seq}"), "getDeadLetter", EDITOR, "Returns a dead letter with its message", json::<ExtendedDeadLetter>(), by!(dead_letter::read))
+            .errors(&[409, 422]),
+        route(post("/api/workflows/{id}/dead-letters/replay"), "replayDeadLetters", EDITOR, "Replays dead letters as new messages", json::<DeadLetterActionResult>(), by!(dead_letter::replay))
+            .body::<DeadLetterSelection>().errors(&[409]),
+        route(post("/api/workflows/{id}/dead-letters/discard"), "discardDeadLetters", EDITOR, "Discards dead letters", json::<DeadLetterActionResult>(), by!(dead_letter::discard))
+            .body::<DeadLetterSelection>().errors(&[409]),
+        route(get("/api/workflows/{id}/dead-letters/groups"), "listDeadLetterGroups", VIEWER, "Groups a workflow's open dead letters on all nodes by cause", json::<ExtendedDeadLetterGroups>(), by!(dead_letter::groups))
+            .errors(&[409, 422]),
+        route(get("/api/dead-letters/groups"), "listAllDeadLetterGroups", VIEWER, "Groups the open dead letters of all workflows by cause", json::<ExtendedDeadLetterGroups>(), by!(dead_letter::all_groups))
+            .errors(&[409, 422]),
+        route(post("/api/workflows/{id}/dead-letters/{node}/{seq}/replay"), "replayDeadLetter", EDITOR, "Replays a dead letter as a new message, optionally with a replacement payload", NO_CONTENT, by!(dead_letter::replay_one))
+            .body::<DeadLetterReplayRequest>().errors(&[409]),
+        route(post("/api/workflows/{id}/dead-letters/jobs"), "beginJob", EDITOR, "Starts a background job that replays, discards or counts dead letters", accepted::<ExtendedDeadLetterJob>(), by!(job::start))
+            .body::<JobRequest>().errors(&[409]),
+        route(get("/api/jobs"), "listJobs", VIEWER, "Lists recent jobs, newest first", json::<UnpagedList<ExtendedDeadLetterJob>>(), by!(job::list)).query(&[WORKFLOW]),
+        route(get("/api/jobs/{id}"), "getJob", VIEWER, "Returns a job's progress", json::<ExtendedDeadLetterJob>(), by!(job::read)),
+        route(post("/api/jobs/{id}/cancel"), "cancelJob", EDITOR, "Cancels a job between two writes and returns its progress", json::<ExtendedDeadLetterJob>(), by!(job::cancel)).errors(&[409, 422]),
     ]
 }
 
 #[rustfmt::skip]
-fn drafts() -> Vec<Route> {
+fn drafts() -> Vec<ApiRoute> {
     vec![
-        route(get("/api/drafts"), "listDrafts", EDITOR, "Lists one's own drafts, latest first", json::<Whole<DraftNote>>(), by!(draft::list)),
-        route(get("/api/workflows/{id}/draft"), "getDraft", EDITOR, "Shows one's own draft of a workflow, which need not exist yet", json::<DraftView>(), by!(draft::read)),
-        route(put("/api/workflows/{id}/draft"), "saveDraft", EDITOR, "Keeps one's own draft of a workflow; it is no version and never run", json::<DraftView>(), by!(draft::save))
-            .takes::<DraftBody>().refuses(&[409]),
-        route(delete("/api/workflows/{id}/draft"), "deleteDraft", EDITOR, "Drops one's own draft of a workflow", DONE, by!(draft::delete)),
-        route(get("/api/workflows/{id}/drafts"), "listOthersDrafts", EDITOR, "Says who else is making something of a workflow", json::<Whole<DraftNote>>(), by!(draft::others)),
+        route(get("/api/drafts"), "listDrafts", EDITOR, "Lists the caller's drafts, most recent first", json::<UnpagedList<DraftSummary>>(), by!(draft::list)),
+        route(get("/api/workflows/{id}/draft"), "getDraft", EDITOR, "Returns the caller's draft of a workflow; the workflow does not have to exist yet", json::<DraftView>(), by!(draft::read)),
+        route(put("/api/workflows/{id}/draft"), "saveDraft", EDITOR, "Saves the caller's draft of a workflow; drafts are not versioned and never run", json::<DraftView>(), by!(draft::save))
+            .body::<DraftBody>().errors(&[409]),
+        route(delete("/api/workflows/{id}/draft"), "deleteDraft", EDITOR, "Deletes the caller's draft of a workflow", NO_CONTENT, by!(draft::delete)),
+        route(get("/api/workflows/{id}/drafts"), "listOthersDrafts", EDITOR, "Lists other users' drafts of a workflow", json::<UnpagedList<DraftSummary>>(), by!(draft::others)),
     ]
 }
 
 #[rustfmt::skip]
-fn fleet() -> Vec<Route> {
+fn fleet() -> Vec<ApiRoute> {
     vec![
-        route(get("/api/workers"), "listWorkers", VIEWER, "Lists workers", json::<Whole<WorkerView>>(), by!(fleet::workers)),
-        route(post("/api/workers"), "registerWorker", Access::Registration, "Registers a worker", made::<WorkerView>(), by!(fleet::register))
-            .takes::<WorkerDraft>().etag().refuses(&[404]),
-        route(get("/api/workers/{id}"), "getWorker", VIEWER, "Shows a worker", json::<WorkerView>(), by!(fleet::worker)).etag(),
-        route(delete("/api/workers/{id}"), "deleteWorker", ADMINISTRATOR, "Removes a worker's entry", DONE, by!(fleet::remove_worker)).if_match(),
-        route(post("/api/workers/{id}/drain"), "drainWorker", ADMINISTRATOR, "Lets a worker give its workflows away", json::<WorkerView>(), by!(fleet::drain)).etag(),
-        route(post("/api/workers/{id}/resume"), "resumeWorker", ADMINISTRATOR, "Lets a worker take workflows again", json::<WorkerView>(), by!(fleet::resume)).etag(),
-        route(get("/api/cluster"), "getCluster", VIEWER, "Shows the cluster as this node knows it", json::<ClusterView>(), by!(fleet::cluster)).refuses(&[404, 409, 422]),
-        route(delete("/api/cluster/nodes/{name}"), "removeNode", ADMINISTRATOR, "Removes a node from the cluster", DONE, by!(fleet::remove_node)).refuses(&[409, 422]),
-        route(post("/api/cluster/nodes/{name}/lead"), "transferLeader", ADMINISTRATOR, "Hands leadership to a node", DONE, by!(fleet::lead)).refuses(&[409, 422]),
-        route(get("/api/backlogs"), "listBacklogs", VIEWER, "Lists what waits on the disks of nodes", json::<Backlogs>(), by!(fleet::backlogs)).refuses(&[404, 409, 422]),
-        route(post("/api/backlogs/declare-lost"), "declareLost", ADMINISTRATOR, "Gives a stranded stream up, by name", DONE, by!(fleet::declare_lost))
-            .takes::<Loss>().refuses(&[404, 409]),
+        route(get("/api/workers"), "listWorkers", VIEWER, "Lists workers", json::<UnpagedList<WorkerView>>(), by!(fleet::workers)),
+        route(post("/api/workers"), "registerWorker", RouteAccess::Registration, "Registers a worker", created::<WorkerView>(), by!(fleet::register))
+            .body::<RegisterWorkerRequest>().etag().errors(&[404]),
+        route(get("/api/workers/{id}"), "getWorker", VIEWER, "Returns a worker", json::<WorkerView>(), by!(fleet::worker)).etag(),
+        route(delete("/api/workers/{id}"), "deleteWorker", ADMINISTRATOR, "Deletes a worker's registration", NO_CONTENT, by!(fleet::remove_worker)).if_match(),
+        route(post("/api/workers/{id}/drain"), "drainWorker", ADMINISTRATOR, "Drains a worker, moving its workflows to other workers", json::<WorkerView>(), by!(fleet::drain)).etag(),
+        route(post("/api/workers/{id}/resume"), "resumeWorker", ADMINISTRATOR, "Allows a drained worker to accept workflows again", json::<WorkerView>(), by!(fleet::resume)).etag(),
+        route(get("/api/cluster"), "getCluster", VIEWER, "Returns the cluster as seen by this node", json::<ClusterView>(), by!(fleet::cluster)).errors(&[404, 409, 422]),
+        route(delete("/api/cluster/nodes/{name}"), "removeNode", ADMINISTRATOR, "Removes a node from the cluster", NO_CONTENT, by!(fleet::remove_node)).errors(&[409, 422]),
+        route(post("/api/cluster/nodes/{name}/lead"), "transferLeader", ADMINISTRATOR, "Transfers leadership to a node", NO_CONTENT, by!(fleet::transfer_leader)).errors(&[409, 422]),
+        route(get("/api/backlogs"), "listBacklogs", VIEWER, "Lists the backlogs on the nodes' disks", json::<BacklogListResponse>(), by!(fleet::backlogs)).errors(&[404, 409, 422]),
+        route(post("/api/backlogs/declare-lost"), "declareLost", ADMINISTRATOR, "Declares an orphaned stream lost", NO_CONTENT, by!(fleet::declare_lost))
+            .body::<DeclareLostRequest>().errors(&[404, 409]),
     ]
 }
 
-const AUDIT: &[Parameter] = &[
+const AUDIT_FILTERS: &[QueryParameter] = &[
     number(
         "before",
         0,
         u64::MAX,
-        "Only lower numbers: `next` of the page before",
+        "Only lower sequence numbers. Use `next` from the previous page",
     ),
-    number(
-        "limit",
-        1,
-        1000,
-        "Entries of a page; 100 unless told otherwise",
-    ),
+    number("limit", 1, 1000, "Page size. Defaults to 100"),
     number(
         "from_ms",
         0,
         u64::MAX,
-        "Not before this, in milliseconds since 1970",
+        "Only entries at or after this time, in milliseconds since the Unix epoch",
     ),
     number(
         "until_ms",
         0,
         u64::MAX,
-        "Before this, in milliseconds since 1970",
+        "Only entries before this time, in milliseconds since the Unix epoch",
     ),
-    text("user", "Only of this person"),
-    text("action", "Only of this action"),
-    text("entity_kind", "Only done to this kind of thing"),
-    text("entity_id", "Only done to this thing"),
+    text("user", "Only entries for this user"),
+    text("action", "Only entries with this action"),
+    text("entity_kind", "Only entries for this kind of object"),
+    text("entity_id", "Only entries for the object with this ID"),
 ];
 
-const FROM_MS: Parameter = number(
+const FROM_MS: QueryParameter = number(
     "from_ms",
     0,
     u64::MAX,
-    "From when, in milliseconds since 1970; twelve hours before the end unless told otherwise",
+    "Start of the range, in milliseconds since the Unix epoch. Defaults to 12 hours before the end",
 );
-const FROM_MS_ALONE: Parameter = number(
+const FROM_MS_NO_DEFAULT: QueryParameter = number(
     "from_ms",
     0,
     u64::MAX,
-    "Only from this time on, in milliseconds since 1970",
+    "Start of the range, in milliseconds since the Unix epoch",
 );
-const UNTIL_MS: Parameter = number(
+const UNTIL_MS: QueryParameter = number(
     "until_ms",
     0,
     u64::MAX,
-    "Until when, in milliseconds since 1970; now unless told otherwise",
+    "End of the range, in milliseconds since the Unix epoch. Defaults to now",
 );
 
-const LEVEL: Parameter = text("level", "The least level: `debug`, `info`, `warn`, `error`");
-const WORKFLOW: Parameter = text("workflow", "Only of this workflow");
+const LEVEL: QueryParameter = text("level", "Minimum level: `debug`, `info`, `warn` or `error`");
+const WORKFLOW: QueryParameter = text("workflow", "Only results for this workflow");
 
-/// What the stream of events sends.
-const EVENTS: &[(&str, MakeSchema)] = &[
-    ("status", schema::<Vec<WorkflowStatus>>),
+/// The events that the status stream sends.
+const STATUS_EVENTS: &[(&str, MakeSchema)] = &[
+    ("status", schema::<Vec<ExtendedWorkflowStatus>>),
     ("gone", schema::<Vec<String>>),
     ("logs", schema::<Vec<LogLine>>),
     ("missed", schema::<u64>),
 ];
 
 #[rustfmt::skip]
-fn platform() -> Vec<Route> {
+fn platform() -> Vec<ApiRoute> {
     vec![
-        route(get("/api/connectors"), "listConnectors", VIEWER, "Lists connectors with their schemas", json::<Connectors<'static>>(), by!(connectors::list)),
-        route(get("/api/connectors/{direction}/{type}"), "getConnector", VIEWER, "Shows a connector", json::<Connector>(), by!(connectors::read)),
-        route(get("/api/audit"), "listAudit", ADMINISTRATOR, "Lists what was done by whom, newest first", json::<AuditPage>(), by!(audit::list)).query(AUDIT),
-        route(post("/api/audit/trim"), "trimAudit", ADMINISTRATOR, "Lets go of old entries", json::<Trimmed>(), by!(audit::trim)).takes::<Trim>(),
-        route(get("/api/settings"), "listSettings", ADMINISTRATOR, "Lists settings that are not at their default", json::<Whole<SettingView>>(), by!(setting::list)),
-        route(get("/api/settings/{name}"), "getSetting", ADMINISTRATOR, "Shows a setting", json::<SettingView>(), by!(setting::read)).etag(),
-        route(put("/api/settings/{name}"), "saveSetting", ADMINISTRATOR, "Writes a setting; one that has its default has the tag \"0\"", json::<SettingView>(), by!(setting::save))
-            .takes::<SettingDraft>().if_match().etag(),
-        route(post("/api/settings/test"), "testNotifications", ADMINISTRATOR, "Sends a test over all channels of the setting `notification_settings`, in their order; a slow one holds up the next for a second at most", json::<Tested>(), by!(alert::test)),
-        route(get("/api/alerts"), "listAlerts", VIEWER, "Lists alerts: those that last, then those that are over", json::<Whole<Alert>>(), by!(alert::list)),
-        route(get("/api/alerts/rules"), "getAlertRules", VIEWER, "Shows the rules as they are in force; the setting `alert_rules` changes them", json::<Rules>(), by!(alert::rules)),
-        route(post("/api/alerts/{id}/silence"), "silenceAlert", EDITOR, "Tells nobody of an alert for a while", json::<Alert>(), by!(alert::silence)).takes::<Silence>(),
-        route(delete("/api/alerts/{id}/silence"), "unsilenceAlert", EDITOR, "Tells people of an alert again", json::<Alert>(), by!(alert::unsilence)),
-        route(get("/api/notices"), "listNotices", VIEWER, "Lists what people were told lately, and whether it has arrived", json::<Whole<Notice>>(), by!(alert::notices)),
-        route(delete("/api/settings/{name}"), "deleteSetting", ADMINISTRATOR, "Puts a setting back to its default", DONE, by!(setting::delete)).if_match(),
-        route(post("/api/connectors/{direction}/discover"), "discover", EDITOR, "Lists what a source or sink sees on its other side, with a sample of one dataset if that is named", json::<Discovery>(), by!(connection::discover))
-            .takes::<ConnectionDraft>().query(&[SAMPLE, MESSAGES, BRIEF]).refuses(&[404]),
-        route(get("/api/config/database"), "getDatabase", ADMINISTRATOR, "Shows where the metadata is kept", json::<Database>(), by!(connectors::database)),
+        route(get("/api/connectors"), "listConnectors", VIEWER, "Lists connectors with their schemas", json::<ConnectorListResponse<'static>>(), by!(connectors::list)),
+        route(get("/api/connectors/{direction}/{type}"), "getConnector", VIEWER, "Returns a connector", json::<ConnectorDescriptor>(), by!(connectors::read)),
+        route(get("/api/audit"), "listAudit", ADMINISTRATOR, "Lists audit log entries, newest first", json::<AuditPage>(), by!(audit::list)).query(AUDIT_FILTERS),
+        route(post("/api/audit/trim"), "trimAudit", ADMINISTRATOR, "Deletes old audit log entries", json::<TrimAuditResponse>(), by!(audit::trim)).body::<TrimAuditRequest>(),
+        route(get("/api/settings"), "listSettings", ADMINISTRATOR, "Lists the settings that differ from their defaults", json::<UnpagedList<SettingView>>(), by!(setting::list)),
+        route(get("/api/settings/{name}"), "getSetting", ADMINISTRATOR, "Returns a setting", json::<SettingView>(), by!(setting::read)).etag(),
+        route(put("/api/settings/{name}"), "saveSetting", ADMINISTRATOR, "Saves a setting; a setting that is at its default has the `ETag` \"0\"", json::<SettingView>(), by!(setting::save))
+            .body::<SaveSettingRequest>().if_match().etag(),
+        route(post("/api/settings/test"), "testNotifications", ADMINISTRATOR, "Sends a test notification over every channel in `notification_settings`, in order; a \
+         slow channel delays the next by at most one second", json::<NotificationTestResponse>(), by!(alert::test)),
+        route(get("/api/alerts"), "listAlerts", VIEWER, "Lists alerts, firing ones first", json::<UnpagedList<Alert>>(), by!(alert::list)),
+        route(get("/api/alerts/rules"), "getAlertRules", VIEWER, "Returns the effective alert rules, which the `alert_rules` setting configures", json::<AlertRules>(), by!(alert::rules)),
+        route(post("/api/alerts/{id}/silence"), "silenceAlert", EDITOR, "Silences an alert for a period of time", json::<Alert>(), by!(alert::silence)).body::<SilenceAlertRequest>(),
+        route(delete("/api/alerts/{id}/silence"), "unsilenceAlert", EDITOR, "Removes an alert's silence", json::<Alert>(), by!(alert::unsilence)),
+        route(get("/api/notices"), "listNotices", VIEWER, "Lists recent notifications and their delivery status", json::<UnpagedList<AlertNotification>>(), by!(alert::notices)),
+        route(delete("/api/settings/{name}"), "deleteSetting", ADMINISTRATOR, "Resets a setting to its default", NO_CONTENT, by!(setting::delete)).if_match(),
+        route(post("/api/connectors/{direction}/discover"), "discover", EDITOR, "Lists the datasets that a source or sink can access, optionally with a sample of one", json::<DiscoveryResponse>(), by!(connection::discover))
+            .body::<ConnectionDraft>().query(&[SAMPLE, MESSAGES, BRIEF]).errors(&[404]),
+        route(get("/api/config/database"), "getDatabase", ADMINISTRATOR, "Returns the metadata store configuration", json::<StoreConnectionSettings>(), by!(connectors::database)),
         route(put("/api/config/database"), "saveDatabase", ADMINISTRATOR, "Tests a database configuration and saves it to `db_config.yaml` for this node's next start", json::<DatabaseChange>(), by!(database::save))
-            .takes::<DatabaseDraft>().refuses(&[409]),
-        route(post("/api/config/database/test"), "testDatabase", ADMINISTRATOR, "Tests a database configuration, and says what saving it would do to the existing state", json::<DatabaseChange>(), by!(database::test))
-            .takes::<DatabaseDraft>().refuses(&[409]),
-        route(get("/api/config/database/pending"), "getPendingDatabase", ADMINISTRATOR, "Shows the saved database configuration that waits for a restart", json::<PendingDatabase>(), by!(database::pending)),
-        route(get("/api/logs"), "listLogs", VIEWER, "Shows the latest lines of this node's log", json::<Logs>(), by!(connectors::logs))
-            .query(&[LEVEL, WORKFLOW, number("from", 0, u64::MAX, "Only numbers from this on"), number("limit", 1, 1000, "So many at most, the latest; 200 unless told otherwise"),
-                number("from_ms", 0, u64::MAX, "Only from this time on, in milliseconds since 1970"), number("until_ms", 0, u64::MAX, "Only before this time")]),
-        route(get("/api/events"), "streamEvents", VIEWER, "Sends the status of workflows as it changes, twice a second at most; with `workflow` also the counts of its nodes and edges", Success::Events(EVENTS), by!(events::open))
-            .query(&[LEVEL, WORKFLOW, flag("logs", "Whether lines of the log are sent too")]).refuses(&[429]),
-        route(get("/api/history"), "getHistory", VIEWER, "Shows how much was moved, waited and failed, step by step, for up to thirty days: in all, or of one workflow, source, sink or node", json::<History>(), by!(history::course))
-            .query(&[WORKFLOW, text("source", "Only of this source"), text("sink", "Only of this sink"), text("node", "Only of this node"), FROM_MS, UNTIL_MS]).refuses(&[404, 409, 422]),
-        route(get("/api/timeline"), "getTimeline", VIEWER, "Says what has happened, newest first: outages, restarts, takeovers, alerts, and what people have changed", json::<Timeline>(), by!(history::timeline))
-            .query(&[WORKFLOW, FROM_MS, UNTIL_MS, number("limit", 1, 1000, "So many at most, the newest; 200 unless told otherwise")]).refuses(&[404, 409, 422]),
-        route(get("/api/version"), "getVersionOfNode", Access::Public, "Says what this node is", json::<NodeInfo>(), by!(connectors::version)),
-        route(get("/api/openapi.json"), "getOpenApi", Access::Public, "Shows this document", json::<AnyObject>(), by!(connectors::openapi)),
+            .body::<DatabaseDraft>().errors(&[409]),
+        route(post("/api/config/database/test"), "testDatabase", ADMINISTRATOR, "Tests a database configuration, and reports how saving it would affect the existing state", json::<DatabaseChange>(), by!(database::test))
+            .body::<DatabaseDraft>().errors(&[409]),
+        route(get("/api/config/database/pending"), "getPendingDatabase", ADMINISTRATOR, "Returns the saved database configuration that is waiting for a restart", json::<PendingDatabase>(), by!(database::pending)),
+        route(get("/api/logs"), "listLogs", VIEWER, "Lists this node's recent log lines", json::<LogLinesResponse>(), by!(connectors::logs))
+            .query(&[LEVEL, WORKFLOW, number("from", 0, u64::MAX, "Lowest sequence number to return"), number("limit", 1, 1000, "Maximum number of lines; the most recent are returned. Defaults to 200"),
+                number("from_ms", 0, u64::MAX, "Only lines at or after this time, in milliseconds since the Unix epoch"), number("until_ms", 0, u64::MAX, "Only lines before this time, in milliseconds since the Unix epoch")]),
+        route(get("/api/events"), "streamEvents", VIEWER, "Streams workflow status changes, at most twice a second; with `workflow`, also \
+         includes step and edge counts", SuccessResponse::Events(STATUS_EVENTS), by!(events::open))
+            .query(&[LEVEL, WORKFLOW, flag("logs", "Whether to include log lines")]).errors(&[429]),
+        route(get("/api/history"), "getHistory", VIEWER, "Returns throughput, backlog and error metrics for up to 30 days, in total or for one \
+         workflow, source, sink or node", json::<MetricsHistoryResponse>(), by!(history::metrics))
+            .query(&[WORKFLOW, text("source", "Only metrics for this source"), text("sink", "Only metrics for this sink"), text("node", "Only metrics for this node"), FROM_MS, UNTIL_MS]).errors(&[404, 409, 422]),
+        route(get("/api/timeline"), "getTimeline", VIEWER, "Returns the event history, newest first: outages, restarts, takeovers, alerts and user changes", json::<EventHistoryResponse>(), by!(history::timeline))
+            .query(&[WORKFLOW, FROM_MS, UNTIL_MS, number("limit", 1, 1000, "Maximum number of events; the newest are returned. Defaults to 200")]).errors(&[404, 409, 422]),
+        route(get("/api/version"), "getVersionOfNode", RouteAccess::Public, "Returns this node's name, version and mode", json::<NodeInfo>(), by!(connectors::version)),
+        route(get("/api/openapi.json"), "getOpenApi", RouteAccess::Public, "Returns this OpenAPI document", json::<AnyObject>(), by!(connectors::openapi)),
     ]
 }

@@ -1,58 +1,58 @@
-//! Schemas that workflows name.
+//! Handlers for the schemas that workflows reference.
 
 use std::sync::Arc;
 
-use hermod_schemas::Compatibility;
-use hermod_storage::{Kind, Read, registry::Entity};
+use hermod_schemas::CompatibilityLevel;
+use hermod_storage::{Kind, ReadConsistency, registry::RegistryEntity};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::{
-    Shared,
-    call::{Call, Reply},
-    connection::{add_times, same_id},
-    failure::{conflict, invalid_at, stale},
-    found::found,
-    shape::{Findings, SCHEMA_NAME_PATTERN, Users, Whole},
+    ApiContext,
+    connection::{add_metadata, ensure_same_id},
+    dto::{DependentWorkflows, SCHEMA_NAME_PATTERN, UnpagedList, ValidationResponse},
+    error::{conflict, invalid_at, precondition_failed},
+    filter::list_filtered,
+    request::{ApiRequest, ApiResponse},
 };
 use crate::{
     clock::rfc3339_ms,
-    platform::ProblemAt,
-    problem::Problem,
+    platform::DocumentDiagnostic,
+    problem::HttpProblem,
     schemas::{NewSchema, SchemaError, check_schema, register_schema},
 };
 
-/// A schema.
+/// A registered schema.
 #[derive(JsonSchema)]
 #[expect(
     dead_code,
-    reason = "only its schema is used; documents keep what is not known"
+    reason = "used only for its schema; stored documents keep unknown fields"
 )]
 pub(crate) struct SchemaView {
-    /// Its name.
+    /// Schema name.
     id: String,
-    /// Its latest version.
+    /// Latest version number.
     version: u64,
-    /// What new versions have to keep.
+    /// The compatibility mode that new versions must satisfy.
     compatibility: String,
-    /// Who looks after it.
+    /// The person or team that maintains the schema.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     owner: Option<String>,
-    /// For people.
+    /// Human-readable description.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     description: Option<String>,
-    /// What the latest version is written in; in lists it is absent.
+    /// Format of the latest version. Omitted in lists.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     r#type: Option<String>,
-    /// The text of the latest version; in lists it is absent.
+    /// Definition of the latest version. Omitted in lists.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     schema: Option<String>,
-    /// The version of the object, as `If-Match` takes it.
+    /// Object version, for use in `If-Match`.
     etag: String,
-    /// When it was made.
+    /// Creation time.
     created_at: String,
-    /// When it was last changed.
+    /// Last modification time.
     changed_at: String,
 }
 
@@ -60,88 +60,89 @@ pub(crate) struct SchemaView {
 #[derive(JsonSchema)]
 #[expect(
     dead_code,
-    reason = "only its schema is used; documents keep what is not known"
+    reason = "used only for its schema; stored documents keep unknown fields"
 )]
 pub(crate) struct SchemaVersionView {
-    /// Its number.
+    /// Version number.
     version: u64,
-    /// What it is written in.
+    /// Schema format.
     r#type: String,
-    /// Its text.
+    /// Schema definition.
     schema: String,
-    /// What it refers to.
+    /// The schemas that this one references.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     references: Vec<SchemaReference>,
-    /// Who registered it.
+    /// The user who registered the version.
     author: String,
-    /// When.
+    /// Registration time.
     registered_at: String,
 }
 
-/// A schema that another one names.
+/// A schema that another schema references.
 #[derive(JsonSchema)]
 #[schemars(deny_unknown_fields)]
 #[expect(dead_code, reason = "only its schema is used")]
 pub(crate) struct SchemaReference {
-    /// As what the other one names it: the `$ref` of a JSON Schema, the full name of an Avro type, the path of an `import`.
+    /// The name by which it is referenced: the `$ref` in a JSON Schema, the full name of an Avro
+    /// type, or the path of a Protobuf `import`.
     #[schemars(length(min = 1, max = 500))]
     name: String,
-    /// Its text; what is JSON may stand there as such.
+    /// Schema definition. JSON definitions may be given inline instead of as a string.
     schema: Value,
 }
 
-/// A version to be registered.
+/// A request to register a schema version.
 #[derive(JsonSchema)]
 #[schemars(deny_unknown_fields)]
 #[expect(dead_code, reason = "only its schema is used")]
 pub(crate) struct SchemaDraft {
-    /// Name of the schema; one that is there gets another version.
+    /// Schema name. If the schema exists, a new version is added to it.
     #[schemars(regex(pattern = SCHEMA_NAME_PATTERN))]
     name: String,
-    /// What it is written in: `json`, `avro` or `protobuf`.
+    /// Schema format: `json`, `avro` or `protobuf`.
     #[schemars(regex(pattern = "^(json|avro|protobuf)$"))]
     r#type: String,
-    /// Its text; what is JSON may stand there as such.
+    /// Schema definition. JSON definitions may be given inline instead of as a string.
     schema: Value,
-    /// What it refers to.
+    /// The schemas that this one references.
     #[serde(default)]
     #[schemars(length(max = 100))]
     references: Vec<SchemaReference>,
-    /// Protobuf: the message that is meant; without it the first one of the file.
+    /// The Protobuf message to use. Defaults to the first one in the file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     message: Option<String>,
-    /// Who looks after it.
+    /// The person or team that maintains the schema.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 200))]
     owner: Option<String>,
-    /// For people.
+    /// Human-readable description.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 2000))]
     description: Option<String>,
-    /// What this and later versions have to keep: `backward` unless told otherwise, `forward`, `full`, each also with `_transitive`,
-    /// or `none`.
+    /// The compatibility mode for this and later versions: `backward` (the default), `forward` or
+    /// `full`, each optionally with the suffix `_transitive`, or `none`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     compatibility: Option<String>,
 }
 
-/// What a schema says beside its versions.
+/// The properties of a schema that are independent of its versions.
 #[derive(Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct SchemaSettings {
-    /// Who looks after it.
+    /// The person or team that maintains the schema.
     #[serde(default)]
     #[schemars(length(max = 200))]
     owner: Option<String>,
-    /// For people.
+    /// Human-readable description.
     #[serde(default)]
     #[schemars(length(max = 2000))]
     description: Option<String>,
-    /// What new versions have to keep.
+    /// The compatibility mode that new versions must satisfy.
     #[serde(default)]
     compatibility: Option<String>,
 }
 
-impl From<SchemaError> for Problem {
+impl From<SchemaError> for HttpProblem {
     fn from(error: SchemaError) -> Self {
         match error {
             SchemaError::Registry(error) => error.into(),
@@ -150,15 +151,18 @@ impl From<SchemaError> for Problem {
     }
 }
 
-fn view(entity: &Entity) -> Map<String, Value> {
+fn view(entity: &RegistryEntity) -> Map<String, Value> {
     let mut document = entity.document.clone();
     document.insert("id".to_owned(), (*entity.id).into());
-    add_times(&mut document, entity);
+    add_metadata(&mut document, entity);
     document
 }
 
-/// Returns a schema with the text of its latest version.
-async fn whole(shared: &Shared, name: &str) -> Result<(Map<String, Value>, Entity), Problem> {
+/// Returns a schema with the definition of its latest version.
+async fn with_latest_version(
+    shared: &ApiContext,
+    name: &str,
+) -> Result<(Map<String, Value>, RegistryEntity), HttpProblem> {
     let entity = shared.registry.get(Kind::Schema, name).await?;
     let mut document = view(&entity);
     let number = entity.document.get("version").and_then(Value::as_u64);
@@ -173,43 +177,55 @@ async fn whole(shared: &Shared, name: &str) -> Result<(Map<String, Value>, Entit
     Ok((document, entity))
 }
 
-/// Refuses what a member would trip over that is still to be upgraded.
-pub(crate) fn is_read_by_all(shared: &Shared) -> Result<(), Problem> {
-    let refused = shared.platform.schemas_unread();
-    refused.map_or(Ok(()), |reason| Err(conflict(reason)))
+/// Fails while any member has not been upgraded to a release that supports schemas.
+pub(crate) fn ensure_cluster_support(shared: &ApiContext) -> Result<(), HttpProblem> {
+    let blocker = shared.platform.schemas_unread();
+    blocker.map_or(Ok(()), |reason| Err(conflict(reason)))
 }
 
-pub(crate) async fn list(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    let page = found(&shared, Kind::Schema, &call).await?;
-    Ok(Reply::json(&page.map(|entity| view(&entity))))
+pub(crate) async fn list(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let page = list_filtered(&shared, Kind::Schema, &call).await?;
+    Ok(ApiResponse::json(&page.map(|entity| view(&entity))))
 }
 
-pub(crate) async fn read(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    let (document, entity) = whole(&shared, call.id()).await?;
-    Ok(Reply::json(&document).etag(entity.version))
+pub(crate) async fn read(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let (document, entity) = with_latest_version(&shared, call.id()).await?;
+    Ok(ApiResponse::json(&document).etag(entity.version))
 }
 
-pub(crate) async fn register(shared: Arc<Shared>, mut call: Call) -> Result<Reply, Problem> {
-    is_read_by_all(&shared)?;
-    let new = NewSchema::read(&call.members()).map_err(SchemaError::from)?;
+pub(crate) async fn register(
+    shared: Arc<ApiContext>,
+    mut call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    ensure_cluster_support(&shared)?;
+    let new = NewSchema::read(&call.take_object()).map_err(SchemaError::from)?;
     let audit = call.audit("schema.register");
-    let done = register_schema(&shared.registry, &new, &audit).await?;
-    let (document, entity) = whole(&shared, &new.name).await?;
-    let reply = Reply::json(&document).etag(entity.version);
-    Ok(if done.was_there {
+    let registered = register_schema(&shared.registry, &new, &audit).await?;
+    let (document, entity) = with_latest_version(&shared, &new.name).await?;
+    let reply = ApiResponse::json(&document).etag(entity.version);
+    Ok(if registered.was_there {
         reply
     } else {
-        reply.made_now()
+        reply.mark_created()
     })
 }
 
-pub(crate) async fn check(shared: Arc<Shared>, mut call: Call) -> Result<Reply, Problem> {
-    let new = NewSchema::read(&call.members()).map_err(SchemaError::from);
+pub(crate) async fn check(
+    shared: Arc<ApiContext>,
+    mut call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let new = NewSchema::read(&call.take_object()).map_err(SchemaError::from);
     let checked = match &new {
         Ok(new) => check_schema(&shared.registry, new).await,
         Err(_) => new.map(drop),
     };
-    let problem = |message: String| ProblemAt {
+    let problem = |message: String| DocumentDiagnostic {
         pointer: "/schema".to_owned(),
         message,
         warning: false,
@@ -217,64 +233,79 @@ pub(crate) async fn check(shared: Arc<Shared>, mut call: Call) -> Result<Reply, 
     let problems = match checked {
         Ok(()) => Vec::new(),
         Err(SchemaError::Incompatible { lines, .. }) => lines.into_iter().map(problem).collect(),
-        Err(SchemaError::Flaw(flaw)) => vec![problem(flaw.message)],
+        Err(SchemaError::Flaw(defect)) => vec![problem(defect.message)],
         Err(error) => return Err(error.into()),
     };
     let valid = problems.is_empty();
-    Ok(Reply::json(&Findings { valid, problems }))
+    Ok(ApiResponse::json(&ValidationResponse { valid, problems }))
 }
 
-pub(crate) async fn update(shared: Arc<Shared>, mut call: Call) -> Result<Reply, Problem> {
+pub(crate) async fn update(
+    shared: Arc<ApiContext>,
+    mut call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
     let name = call.id().to_owned();
-    let document = call.members();
-    same_id(&document, &name)?;
+    let document = call.take_object();
+    ensure_same_id(&document, &name)?;
     if let Some(mode) = document.get("compatibility").filter(|mode| !mode.is_null()) {
-        let known = Compatibility::deserialize(mode);
-        known.map_err(|error| invalid_at("/compatibility", error.to_string()))?;
+        let parsed = CompatibilityLevel::deserialize(mode);
+        parsed.map_err(|error| invalid_at("/compatibility", error.to_string()))?;
     }
     let mut settings = shared.registry.get(Kind::Schema, &name).await?.document;
     settings.extend(document);
     settings.retain(|_, value| !value.is_null());
-    let (expect, audit) = (call.expect(), call.audit("schema.update"));
+    let (expect, audit) = (call.precondition(), call.audit("schema.update"));
     let saved = shared
         .registry
         .save_schema(&name, settings, None, expect, &audit);
-    saved.await.map_err(stale)?;
+    saved.await.map_err(precondition_failed)?;
     read(shared, call).await
 }
 
-pub(crate) async fn delete(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    let (expect, audit) = (call.expect(), call.audit("schema.delete"));
-    let gone = shared.registry.delete_schema(call.id(), expect, &audit);
-    gone.await.map_err(stale)?;
-    Ok(Reply::done())
+pub(crate) async fn delete(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let (expect, audit) = (call.precondition(), call.audit("schema.delete"));
+    let deleted = shared.registry.delete_schema(call.id(), expect, &audit);
+    deleted.await.map_err(precondition_failed)?;
+    Ok(ApiResponse::no_content())
 }
 
-pub(crate) async fn users(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
+pub(crate) async fn users(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
     shared.registry.get(Kind::Schema, call.id()).await?;
     let workflows = shared.registry.users_of_schema(call.id()).await?;
-    Ok(Reply::json(&Users { workflows }))
+    Ok(ApiResponse::json(&DependentWorkflows { workflows }))
 }
 
-fn version_view(entity: Entity) -> Map<String, Value> {
+fn version_view(entity: RegistryEntity) -> Map<String, Value> {
     let at = rfc3339_ms(entity.created_ms as i64);
     let mut document = entity.document;
     document.insert("registered_at".to_owned(), at.into());
     document
 }
 
-pub(crate) async fn versions(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
+pub(crate) async fn versions(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
     shared.registry.get(Kind::Schema, call.id()).await?;
     let versions = shared
         .registry
-        .schema_versions(call.id(), Read::Local)
+        .schema_versions(call.id(), ReadConsistency::Local)
         .await?;
     let data = versions.into_iter().rev().map(version_view).collect();
-    Ok(Reply::json(&Whole { data }))
+    Ok(ApiResponse::json(&UnpagedList { data }))
 }
 
-pub(crate) async fn version(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    let number = call.number_named("version")?;
+pub(crate) async fn version(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let number = call.path_number("version")?;
     let version = shared.registry.schema_version(call.id(), number).await?;
-    Ok(Reply::json(&version_view(version)))
+    Ok(ApiResponse::json(&version_view(version)))
 }

@@ -1,53 +1,59 @@
-//! Scopes of API tokens. A request needs the scope of its route, and the scope of every object that it changes or exports.
+//! API token scopes. A request requires the scope of its route, and the scope of every object that
+//! it changes or exports.
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use hermod_storage::{Key, Kind};
+use hermod_storage::{Kind, ObjectKey};
 use schemars::{Schema, SchemaGenerator, json_schema};
 
 use super::{
-    Shared,
-    call::Call,
-    failure::forbidden,
-    route::{Access, Route},
+    ApiContext,
+    error::forbidden,
+    request::ApiRequest,
+    route::{ApiRoute, RouteAccess},
     routes,
 };
-use crate::problem::Problem;
+use crate::problem::HttpProblem;
 
-/// Where every caller learns who they are.
-const ALWAYS: &str = "me";
+/// The area that every token may access, so that callers can look up their own identity.
+const UNSCOPED_AREA: &str = "me";
 
-/// What a caller's token is for; everything where it names nothing.
+/// The scopes of a caller's token. An empty list allows everything.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Scopes(Vec<String>);
+pub(crate) struct TokenScopes(Vec<String>);
 
-impl From<Vec<String>> for Scopes {
+impl From<Vec<String>> for TokenScopes {
     fn from(names: Vec<String>) -> Self {
         Self(names)
     }
 }
 
-impl Scopes {
-    /// Returns whether a route is among them.
-    pub(crate) fn hold(&self, route: &Route) -> bool {
+impl TokenScopes {
+    /// Returns whether the scopes cover a route.
+    pub(crate) fn covers(&self, route: &ApiRoute) -> bool {
         let area = route.area();
-        area == ALWAYS || self.include(area)
+        area == UNSCOPED_AREA || self.contains(area)
     }
 
-    fn include(&self, scope: &str) -> bool {
+    fn contains(&self, scope: &str) -> bool {
         self.0.is_empty() || self.0.iter().any(|name| name == scope)
     }
 
-    /// Rejects an object outside of the scopes; `action` is a verb such as `export`.
-    pub(crate) fn admit_object(&self, action: &str, key: &Key) -> Result<(), Problem> {
+    /// Rejects an object outside the scopes. `action` is a verb such as `export`.
+    pub(crate) fn authorize_object(
+        &self,
+        action: &str,
+        key: &ObjectKey,
+    ) -> Result<(), HttpProblem> {
         self.check_object(action, key).map_err(forbidden)
     }
 
-    fn check_object(&self, action: &str, key: &Key) -> Result<(), String> {
+    fn check_object(&self, action: &str, key: &ObjectKey) -> Result<(), String> {
         let accepted = scopes_of(key);
         match accepted.first() {
-            Some(needed) if !accepted.iter().any(|scope| self.include(scope)) => Err(format!(
-                "this token cannot {action} {} `{}`: that needs the scope `{needed}`, and the token has `{}`",
+            Some(required) if !accepted.iter().any(|scope| self.contains(scope)) => Err(format!(
+                "this token cannot {action} {} `{}`: that requires the scope `{required}`, but \
+                 the token has `{}`",
                 key.kind,
                 key.id,
                 self.0.join("`, `")
@@ -56,20 +62,21 @@ impl Scopes {
         }
     }
 
-    /// Refuses a route that is not among them.
-    pub(crate) fn admit(&self, route: &Route) -> Result<(), Problem> {
-        if self.hold(route) {
+    /// Rejects a route outside the scopes.
+    pub(crate) fn authorize_route(&self, route: &ApiRoute) -> Result<(), HttpProblem> {
+        if self.covers(route) {
             return Ok(());
         }
         let (area, names) = (route.area(), self.0.join("`, `"));
         Err(forbidden(format!(
-            "this token is for `{names}`, and this needs `{area}`"
+            "this operation requires the scope `{area}`, but the token has `{names}`"
         )))
     }
 }
 
-/// Returns the scopes that cover an object; any one of them suffices. Empty where the route's own scope decides.
-fn scopes_of(key: &Key) -> &'static [&'static str] {
+/// Returns the scopes that cover an object, any one of which suffices. Empty if only the route's
+/// scope applies.
+fn scopes_of(key: &ObjectKey) -> &'static [&'static str] {
     match key.kind {
         Kind::Workflow | Kind::WorkflowVersion | Kind::Status | Kind::Checkpoint => &["workflows"],
         Kind::Source => &["sources"],
@@ -81,21 +88,22 @@ fn scopes_of(key: &Key) -> &'static [&'static str] {
         Kind::Draft => &["workflows", "users"],
         Kind::Job => &["jobs", "workflows"],
         Kind::Backlog | Kind::Barred => &["backlogs"],
-        // Internal records, such as favourites and paused sinks, which `/api/settings` does not expose.
+        // Internal records, such as favorites and paused sinks, which `/api/settings` does not
+        // expose.
         Kind::Setting if key.id.starts_with('.') => &[],
         Kind::Setting => &["settings"],
     }
 }
 
-/// Returns the state that a request's handler works with.
+/// Returns the context for a request's handler.
 ///
-/// I10: for a token with scopes the registry rejects every transaction that changes an object outside of them, whichever
-/// handler commits it.
+/// I10: for a scoped token, the registry rejects every transaction that changes an object outside
+/// its scopes, whichever handler commits it.
 pub(crate) async fn confine(
-    shared: &Arc<Shared>,
-    route: &Route,
-    call: &Call,
-) -> Result<Arc<Shared>, Problem> {
+    shared: &Arc<ApiContext>,
+    route: &ApiRoute,
+    call: &ApiRequest,
+) -> Result<Arc<ApiContext>, HttpProblem> {
     let scopes = call.caller.as_ref().map(|caller| &caller.scopes);
     let Some(scopes) = scopes.filter(|scopes| !scopes.0.is_empty()).cloned() else {
         return Ok(shared.clone());
@@ -103,34 +111,34 @@ pub(crate) async fn confine(
     if let Some(key) = discovered_connection(route, call)
         && shared.registry.object(&key).await?.is_some()
     {
-        scopes.admit_object("use", &key)?;
+        scopes.authorize_object("use", &key)?;
     }
-    let check = move |key: &Key| scopes.check_object("change", key);
-    Ok(Arc::new(Shared {
+    let check = move |key: &ObjectKey| scopes.check_object("change", key);
+    Ok(Arc::new(ApiContext {
         registry: shared.registry.with_write_check(check),
         services: shared.services.clone(),
     }))
 }
 
 /// Returns the source or sink whose stored secrets a discovery request would connect with.
-fn discovered_connection(route: &Route, call: &Call) -> Option<Key> {
-    let kind = match (route.area(), call.name("direction")) {
+fn discovered_connection(route: &ApiRoute, call: &ApiRequest) -> Option<ObjectKey> {
+    let kind = match (route.area(), call.path_param("direction")) {
         ("connectors", "source") => Kind::Source,
         ("connectors", "sink") => Kind::Sink,
         _ => return None,
     };
-    Some(Key::new(kind, call.body.get("id")?.as_str()?))
+    Some(ObjectKey::new(kind, call.body.get("id")?.as_str()?))
 }
 
-/// Returns what the scopes of a new token may be: whatever has a role in the table. What is about one's own account is for
-/// people, and for tokens that open all.
+/// Returns the schema of a new token's scopes: the areas that have role-protected routes. Account
+/// routes are available only to sessions and unscoped tokens.
 pub(crate) fn schema(_: &mut SchemaGenerator) -> Schema {
     let routes = routes::routes();
-    let is_for_roles = |route: &&Route| matches!(route.access, Access::Role(_));
+    let is_for_roles = |route: &&ApiRoute| matches!(route.access, RouteAccess::Role(_));
     let areas: BTreeSet<_> = routes
         .iter()
         .filter(is_for_roles)
-        .map(Route::area)
+        .map(ApiRoute::area)
         .collect();
     json_schema!({
         "type": ["array", "null"],

@@ -1,23 +1,23 @@
-//! Settings of the platform.
+//! Handlers for platform settings.
 
 mod destination;
 
 use std::sync::Arc;
 
-use hermod_storage::{Expect, Key, Kind, registry::Entity};
+use hermod_storage::{Kind, ObjectKey, ObjectPrecondition, registry::RegistryEntity};
 use serde_json::Value;
 
 use super::{
-    Shared, alert,
-    call::{Call, Reply, etag},
-    failure::{invalid_at, stale},
-    shape::{SettingDraft, SettingView, Whole},
+    ApiContext, alert,
+    dto::{SaveSettingRequest, SettingView, UnpagedList},
+    error::{invalid_at, precondition_failed},
+    request::{ApiRequest, ApiResponse, etag},
 };
 use crate::{
-    AccessPolicy, clock::rfc3339_ms, mask::is_credential, problem::Problem, secret::mask_sealed,
+    AccessPolicy, clock::rfc3339_ms, mask::is_credential, problem::HttpProblem, secret::mask_sealed,
 };
 
-fn view(entity: &Entity) -> SettingView {
+fn view(entity: &RegistryEntity) -> SettingView {
     let mut value = entity.document.get("value").cloned().unwrap_or(Value::Null);
     mask_sealed(&mut value);
     SettingView {
@@ -28,66 +28,77 @@ fn view(entity: &Entity) -> SettingView {
     }
 }
 
-pub(crate) async fn list(shared: Arc<Shared>, _: Call) -> Result<Reply, Problem> {
+pub(crate) async fn list(
+    shared: Arc<ApiContext>,
+    _: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
     let settings = shared.registry.settings().await?;
     let data = settings.iter().map(view).collect();
-    Ok(Reply::json(&Whole { data }))
+    Ok(ApiResponse::json(&UnpagedList { data }))
 }
 
-/// Returns a setting; those of the registry itself, which begin with a dot, are none.
-async fn one(shared: &Shared, name: &str) -> Result<Option<Entity>, Problem> {
+/// Returns a setting. Internal records, whose names start with a dot, are hidden.
+async fn find_public(
+    shared: &ApiContext,
+    name: &str,
+) -> Result<Option<RegistryEntity>, HttpProblem> {
     if name.starts_with('.') {
         return Ok(None);
     }
     Ok(shared.registry.find(Kind::Setting, name).await?)
 }
 
-pub(crate) async fn read(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    let Some(entity) = one(&shared, call.name("name")).await? else {
-        return Err(super::failure::missing("the setting has its default"));
+pub(crate) async fn read(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let Some(entity) = find_public(&shared, call.path_param("name")).await? else {
+        return Err(super::error::not_found(
+            "the setting is not set, so its default applies",
+        ));
     };
-    Ok(Reply::json(&view(&entity)).etag(entity.version))
+    Ok(ApiResponse::json(&view(&entity)).etag(entity.version))
 }
 
-/// Seals what a name says to be a secret; what is only shown is as it was.
-fn sealed(
-    shared: &Shared,
-    owner: &Key,
+/// Encrypts the values whose names look like credentials. Masked placeholders keep their stored
+/// value.
+fn encrypt_secrets(
+    shared: &ApiContext,
+    owner: &ObjectKey,
     name: &str,
     value: Value,
     old: Option<&Value>,
-) -> Result<Value, Problem> {
+) -> Result<Value, HttpProblem> {
     match value {
-        Value::Object(members) if members.contains_key("$sealed") => {
-            Err(invalid_at("/value", "`$sealed` is not for documents"))
-        }
-        Value::Object(members) if members.contains_key("$secret") => {
-            old.cloned().ok_or_else(|| {
-                invalid_at(
-                    "/value",
-                    "the secret has to be given; there is none to keep",
-                )
-            })
-        }
-        Value::Object(members) => {
+        Value::Object(fields) if fields.contains_key("$sealed") => Err(invalid_at(
+            "/value",
+            "`$sealed` is reserved and cannot be used in documents",
+        )),
+        Value::Object(fields) if fields.contains_key("$secret") => old.cloned().ok_or_else(|| {
+            invalid_at(
+                "/value",
+                "the secret must be provided, because there is no stored value to keep",
+            )
+        }),
+        Value::Object(fields) => {
             let seal = |(inner, value): (String, Value)| {
                 let old = old.and_then(|old| old.get(&inner));
-                let below = if is_credential(name) { name } else { &inner };
-                let value = if alert::is_secret(&owner.id, below) {
-                    sealed_as_secret(shared, owner, value, old)?
+                let effective_name = if is_credential(name) { name } else { &inner };
+                let value = if alert::is_secret(&owner.id, effective_name) {
+                    encrypt_as_secret(shared, owner, value, old)?
                 } else {
-                    sealed(shared, owner, below, value, old)?
+                    encrypt_secrets(shared, owner, effective_name, value, old)?
                 };
                 Ok((inner, value))
             };
-            let members = members
+            let fields = fields
                 .into_iter()
                 .map(seal)
-                .collect::<Result<_, Problem>>()?;
-            Ok(Value::Object(members))
+                .collect::<Result<_, HttpProblem>>()?;
+            Ok(Value::Object(fields))
         }
         Value::Array(items) => {
-            let seal = |item| sealed(shared, owner, name, item, None);
+            let seal = |item| encrypt_secrets(shared, owner, name, item, None);
             Ok(Value::Array(
                 items.into_iter().map(seal).collect::<Result<_, _>>()?,
             ))
@@ -98,96 +109,109 @@ fn sealed(
     }
 }
 
-/// Seals a text that is a secret whatever its name is; an empty one is none.
-fn sealed_as_secret(
-    shared: &Shared,
-    owner: &Key,
+/// Encrypts a value as a secret regardless of its name. Empty strings are left as they are.
+fn encrypt_as_secret(
+    shared: &ApiContext,
+    owner: &ObjectKey,
     value: Value,
     old: Option<&Value>,
-) -> Result<Value, Problem> {
+) -> Result<Value, HttpProblem> {
     match &value {
         Value::String(text) if text.is_empty() => Ok(value),
-        _ => sealed(shared, owner, "secret", value, old),
+        _ => encrypt_secrets(shared, owner, "secret", value, old),
     }
 }
 
-/// Settings can have any name, but a misspelt restriction must not look saved.
-fn refuse_misspelt(name: &str) -> Result<(), Problem> {
+/// Rejects near-misses of well-known names. Any name is allowed, but a misspelled restriction must
+/// not appear to be in effect.
+fn reject_misspelled(name: &str) -> Result<(), HttpProblem> {
     let known = [
         AccessPolicy::SETTING,
-        hermod_alerts::NOTIFICATION,
-        hermod_alerts::RULES,
+        hermod_alerts::NOTIFICATION_SETTING,
+        hermod_alerts::RULES_SETTING,
         hermod_storage::registry::AUDIT_SINK,
         super::oidc::SETTING,
     ];
     match hermod_sdk::nearest(&name.to_ascii_lowercase(), known) {
-        Some(meant) if meant != name => Err(invalid_at(
+        Some(suggestion) if suggestion != name => Err(invalid_at(
             "",
-            format!("the setting `{name}` would have no effect; did you mean `{meant}`?"),
+            format!("the setting `{name}` would have no effect; did you mean `{suggestion}`?"),
         )),
         _ => Ok(()),
     }
 }
 
-pub(crate) async fn save(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    let given: SettingDraft = call.body()?;
-    let name = call.name("name");
+pub(crate) async fn save(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let request: SaveSettingRequest = call.body()?;
+    let name = call.path_param("name");
     if name.starts_with('.') {
-        return Err(super::failure::missing("there is no such setting"));
+        return Err(super::error::not_found("there is no such setting"));
     }
-    let old = one(&shared, name).await?;
+    let old = find_public(&shared, name).await?;
     if old.is_none() {
-        refuse_misspelt(name)?;
+        reject_misspelled(name)?;
     }
-    let kept = old.as_ref().and_then(|entity| entity.document.get("value"));
-    let owner = Key::new(Kind::Setting, name);
-    let asked = given.value.clone();
+    let stored = old.as_ref().and_then(|entity| entity.document.get("value"));
+    let owner = ObjectKey::new(Kind::Setting, name);
+    let requested = request.value.clone();
     let value = if name == AccessPolicy::SETTING {
-        let policy = AccessPolicy::parse(&given.value);
-        policy.map_err(|why| invalid_at("/value", why))?.to_value()
+        let policy = AccessPolicy::parse(&request.value);
+        policy
+            .map_err(|reason| invalid_at("/value", reason))?
+            .to_value()
     } else {
-        sealed(&shared, &owner, name, given.value, kept)?
+        encrypt_secrets(&shared, &owner, name, request.value, stored)?
     };
-    alert::check(&shared, name, &asked).await?;
-    if let Some(refusal) = shared.platform.setting_refusal(name, &asked) {
-        return Err(invalid_at("/value", refusal));
+    alert::validate_setting(&shared, name, &requested).await?;
+    if let Some(rejection) = shared.platform.setting_refusal(name, &requested) {
+        return Err(invalid_at("/value", rejection));
     }
-    if let Some(kept) = kept {
-        destination::check(name, kept, &value, &asked)?;
+    if let Some(stored) = stored {
+        destination::check(name, stored, &value, &requested)?;
     }
-    let mut shown = value.clone();
-    mask_sealed(&mut shown);
-    let audit = call.audit("setting.update").with("after", shown);
-    // Version 0 is that of a setting that has its default.
-    let expect = match call.expected {
-        Some(version) if version.0 == 0 => Expect::Absent,
-        _ => call.expect(),
+    let mut masked = value.clone();
+    mask_sealed(&mut masked);
+    let audit = call.audit("setting.update").with("after", masked);
+    // Version 0 denotes a setting that is at its default.
+    let expect = match call.if_match {
+        Some(version) if version.0 == 0 => ObjectPrecondition::Absent,
+        _ => call.precondition(),
     };
     let saved = shared
         .registry
         .save_setting(name, &value, expect, &audit)
         .await;
-    saved.map_err(stale)?;
+    saved.map_err(precondition_failed)?;
     read(shared, call).await
 }
 
-pub(crate) async fn delete(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    let name = call.name("name");
+pub(crate) async fn delete(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let name = call.path_param("name");
     if name.starts_with('.') {
-        return Err(super::failure::missing("there is no such setting"));
+        return Err(super::error::not_found("there is no such setting"));
     }
     let audit = call.audit("setting.delete");
     if name == AccessPolicy::SETTING {
-        // Without the setting Editors would be unrestricted, as on an upgraded installation.
+        // Without the setting, Editors would be unrestricted, as on an upgraded installation.
         let (default, registry) = (AccessPolicy::default().to_value(), &shared.registry);
-        let expect = call.expected.map_or(Expect::Any, Expect::Version);
+        let expect = call
+            .if_match
+            .map_or(ObjectPrecondition::Any, ObjectPrecondition::Version);
         let reset = registry.save_setting(name, &default, expect, &audit).await;
-        return reset.map(|_| Reply::done()).map_err(stale);
+        return reset
+            .map(|_| ApiResponse::no_content())
+            .map_err(precondition_failed);
     }
-    let gone = shared
+    let deleted = shared
         .registry
-        .delete_setting(name, call.expect(), &audit)
+        .delete_setting(name, call.precondition(), &audit)
         .await;
-    gone.map_err(stale)?;
-    Ok(Reply::done())
+    deleted.map_err(precondition_failed)?;
+    Ok(ApiResponse::no_content())
 }

@@ -1,4 +1,5 @@
-//! Streams of server-sent events: how many there are, how often something is sent, and who may go on reading.
+//! Server-sent event streams, with a concurrency limit, rate limiting and periodic authorization
+//! checks.
 
 use std::{collections::VecDeque, convert::Infallible, future::Future, sync::Arc, time::Duration};
 
@@ -14,129 +15,132 @@ use tokio::{
 };
 
 use super::{
-    Busy, Shared,
-    call::{Call, Reply},
+    ApiContext, ConnectionBusyGuard,
+    request::{ApiRequest, ApiResponse},
 };
 use crate::{
-    Code,
-    problem::{Problem, answer},
+    ErrorCode,
+    problem::{HttpProblem, build_response},
 };
 
-/// At most twice a second something is sent; what changes oftener is sent as it is then.
-pub(crate) const PERIOD: Duration = Duration::from_millis(500);
+/// Interval between polls. Faster changes are coalesced into the latest state.
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// After so long without news a sign of life is sent.
+/// Idle time after which a keep-alive comment is sent.
 const HEARTBEAT: Duration = Duration::from_secs(15);
 
-/// So often it is looked whether the reader may still read.
-const RECHECK: Duration = Duration::from_secs(30);
+/// Interval between checks that the client is still authorized.
+const REAUTHORIZE_INTERVAL: Duration = Duration::from_secs(30);
 
-/// Whether a stream goes on.
+/// Whether a stream continues after a poll.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Next {
-    /// There may be more.
-    More,
-    /// What was found is the last.
+pub(crate) enum StreamControl {
+    /// More events may follow.
+    Continue,
+    /// The queued events are the last ones.
     End,
 }
 
-/// What a stream tells of.
-pub(crate) trait Teller: Send + 'static {
-    /// Looks for news and adds them, each made by [`event`].
-    fn look(
+/// Produces the events of a stream.
+pub(crate) trait EventProducer: Send + 'static {
+    /// Queues any new events, each encoded with [`event`].
+    fn poll_events(
         &mut self,
-        shared: &Shared,
+        shared: &ApiContext,
         news: &mut VecDeque<Bytes>,
-    ) -> impl Future<Output = Next> + Send;
+    ) -> impl Future<Output = StreamControl> + Send;
 }
 
-/// Makes an event.
+/// Encodes a server-sent event.
 pub(crate) fn event(name: &str, data: &impl Serialize) -> Bytes {
-    // JSON on one line: it holds no line break of its own.
+    // Compact JSON contains no line breaks, so it fits in one `data` line.
     let text = serde_json::to_string(data).unwrap_or_default();
     Bytes::from(format!("event: {name}\ndata: {text}\n\n"))
 }
 
-struct Stream<T> {
-    teller: T,
+struct ApiEventStream<T> {
+    producer: T,
     role: AccessRole,
-    shared: Arc<Shared>,
-    call: Call,
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
     ticks: Interval,
-    said: Instant,
-    checked: Instant,
-    ready: VecDeque<Bytes>,
-    next: Next,
+    last_sent: Instant,
+    last_authorized: Instant,
+    pending: VecDeque<Bytes>,
+    control: StreamControl,
     _permit: OwnedSemaphorePermit,
-    _busy: Option<Busy>,
+    _busy: Option<ConnectionBusyGuard>,
 }
 
-/// Opens a stream for somebody who has a role, and ends it when they do not have it any more.
+/// Opens a stream that stays open for as long as the caller has `role`.
 pub(crate) fn open(
-    shared: Arc<Shared>,
-    mut call: Call,
+    shared: Arc<ApiContext>,
+    mut call: ApiRequest,
     role: AccessRole,
-    teller: impl Teller,
-) -> Result<Reply, Problem> {
-    // I9: streams are bounded.
+    producer: impl EventProducer,
+) -> Result<ApiResponse, HttpProblem> {
+    // I9: the number of streams is bounded.
     let permit = shared.streams.clone().try_acquire_owned().map_err(|_| {
         let status = StatusCode::TOO_MANY_REQUESTS;
-        let detail = "too many streams of events are open";
-        Problem::new(Code::TooManyAttempts, status, detail).retry_after(Some(HEARTBEAT))
+        let detail = "too many event streams are open";
+        HttpProblem::new(ErrorCode::TooManyAttempts, status, detail).retry_after(Some(HEARTBEAT))
     })?;
-    let mut ticks = interval(PERIOD);
+    let mut ticks = interval(POLL_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let now = Instant::now();
-    let stream = Stream {
-        teller,
+    let stream = ApiEventStream {
+        producer,
         role,
         ticks,
-        said: now,
-        checked: now,
-        ready: VecDeque::new(),
-        next: Next::More,
+        last_sent: now,
+        last_authorized: now,
+        pending: VecDeque::new(),
+        control: StreamControl::Continue,
         _permit: permit,
         _busy: call.busy.take(),
         shared,
         call,
     };
     let events = stream::unfold(stream, |mut stream| async move {
-        let bytes = stream.next().await?;
+        let bytes = stream.next_event().await?;
         Some((Ok::<_, Infallible>(bytes), stream))
     });
     let body = Body::from_stream(events);
-    let reply = Reply(answer(StatusCode::OK, "text/event-stream", body));
+    let reply = ApiResponse(build_response(StatusCode::OK, "text/event-stream", body));
     Ok(reply
         .header(hyper::header::CACHE_CONTROL, "no-store")
-        // nginx would keep events until there are enough of them.
+        // Otherwise nginx buffers the events.
         .header(HeaderName::from_static("x-accel-buffering"), "no"))
 }
 
-impl<T: Teller> Stream<T> {
-    /// Returns the next events; `None` ends the stream.
-    async fn next(&mut self) -> Option<Bytes> {
+impl<T: EventProducer> ApiEventStream<T> {
+    /// Returns the next event, or `None` to end the stream.
+    async fn next_event(&mut self) -> Option<Bytes> {
         loop {
-            if let Some(bytes) = self.ready.pop_front() {
-                self.said = Instant::now();
+            if let Some(bytes) = self.pending.pop_front() {
+                self.last_sent = Instant::now();
                 return Some(bytes);
             }
-            if self.next == Next::End {
+            if self.control == StreamControl::End {
                 return None;
             }
             tokio::select! {
                 () = self.shared.options.stop.cancelled() => return None,
                 _ = self.ticks.tick() => {}
             }
-            if self.checked.elapsed() >= RECHECK {
-                self.checked = Instant::now();
-                // Who was demoted, removed or logged out reads no further.
-                if !self.shared.may_still_look(&self.call, self.role).await {
+            if self.last_authorized.elapsed() >= REAUTHORIZE_INTERVAL {
+                self.last_authorized = Instant::now();
+                // Close the stream if the user was demoted, deleted or logged out.
+                if !self.shared.is_still_authorized(&self.call, self.role).await {
                     return None;
                 }
             }
-            self.next = self.teller.look(&self.shared, &mut self.ready).await;
-            if self.ready.is_empty() && self.said.elapsed() >= HEARTBEAT {
-                self.ready.push_back(Bytes::from_static(b": alive\n\n"));
+            self.control = self
+                .producer
+                .poll_events(&self.shared, &mut self.pending)
+                .await;
+            if self.pending.is_empty() && self.last_sent.elapsed() >= HEARTBEAT {
+                self.pending.push_back(Bytes::from_static(b": alive\n\n"));
             }
         }
     }

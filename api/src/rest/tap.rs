@@ -1,4 +1,4 @@
-//! The tap of an edge: some of the messages that take it, as they come.
+//! Live tap: streams a sample of the messages that pass along an edge.
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
@@ -7,64 +7,71 @@ use hermod_storage::{Kind, registry::AccessRole};
 use tokio::time::Instant;
 
 use super::{
-    Shared,
-    call::{Call, Reply},
-    stream::{self, Next, Teller, event},
+    ApiContext,
+    request::{ApiRequest, ApiResponse},
+    stream::{self, EventProducer, StreamControl, event},
 };
 use crate::{
-    platform::{ErrorKind, TapCount, TapEnd, TapQuery, Tapped},
-    problem::Problem,
+    platform::{PlatformErrorKind, TapCount, TapEnd, TapPollResponse, TapQuery},
+    problem::HttpProblem,
 };
 
-/// So long the node that runs the workflow may be silent before nobody waits for it any more.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// How long the workflow's node may be unresponsive before the tap ends.
+const OWNER_TIMEOUT: Duration = Duration::from_secs(10);
 
-struct Viewer {
+struct TapEventProducer {
     workflow: String,
     query: TapQuery,
-    /// What the first question was answered.
-    first: Option<Tapped>,
+    /// The response to the first poll, until it has been sent.
+    first: Option<TapPollResponse>,
     shown: u64,
-    told: Option<TapCount>,
-    until: Instant,
-    heard: Instant,
+    last_count: Option<TapCount>,
+    deadline: Instant,
+    last_response: Instant,
 }
 
-pub(crate) async fn open(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
+pub(crate) async fn open(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
     let workflow = call.id().to_owned();
     shared.registry.get(Kind::Workflow, &workflow).await?;
     let mut query = TapQuery {
         viewer: uuid::Uuid::new_v4().simple().to_string(),
-        edge: call.text("edge").unwrap_or_default().to_owned(),
+        edge: call.query_param("edge").unwrap_or_default().to_owned(),
         contains: call
-            .text("contains")
+            .query_param("contains")
             .filter(|text| !text.is_empty())
             .map(str::to_owned),
         epoch: None,
     };
-    // Asked before the stream begins, so that what is wrong has an answer of its own.
+    // Poll once before the stream starts, so that errors are returned as HTTP errors.
     let first = shared.platform.tap(&workflow, &query).await?;
     query.epoch = Some(first.epoch);
     let user = call.caller()?.user.as_str();
-    tracing::info!(workflow, edge = query.edge, user, "messages are looked at");
+    tracing::info!(workflow, edge = query.edge, user, "live tap opened");
     let now = Instant::now();
-    let viewer = Viewer {
+    let viewer = TapEventProducer {
         workflow,
         query,
         first: Some(first),
         shown: 0,
-        told: None,
-        until: now + shared.options.tap_duration_max,
-        heard: now,
+        last_count: None,
+        deadline: now + shared.options.tap_duration_max,
+        last_response: now,
     };
     stream::open(shared, call, AccessRole::Editor, viewer)
 }
 
-impl Teller for Viewer {
-    async fn look(&mut self, shared: &Shared, news: &mut VecDeque<Bytes>) -> Next {
+impl EventProducer for TapEventProducer {
+    async fn poll_events(
+        &mut self,
+        shared: &ApiContext,
+        events: &mut VecDeque<Bytes>,
+    ) -> StreamControl {
         let now = Instant::now();
-        if now >= self.until {
-            return end("it has been open for as long as is allowed", news);
+        if now >= self.deadline {
+            return end("the live tap reached its maximum duration", events);
         }
         let tapped = match self.first.take() {
             Some(first) => Ok(first),
@@ -72,40 +79,42 @@ impl Teller for Viewer {
         };
         match tapped {
             Ok(tapped) => {
-                self.heard = now;
-                self.tell(&tapped, news);
-                Next::More
+                self.last_response = now;
+                self.enqueue(&tapped, events);
+                StreamControl::Continue
             }
             Err(error) => match error.kind {
-                ErrorKind::Unavailable | ErrorKind::Unknown if self.heard.elapsed() < PATIENCE => {
-                    Next::More
+                PlatformErrorKind::Unavailable | PlatformErrorKind::Unknown
+                    if self.last_response.elapsed() < OWNER_TIMEOUT =>
+                {
+                    StreamControl::Continue
                 }
-                _ => end(&error.message, news),
+                _ => end(&error.message, events),
             },
         }
     }
 }
 
-impl Viewer {
-    fn tell(&mut self, tapped: &Tapped, news: &mut VecDeque<Bytes>) {
+impl TapEventProducer {
+    fn enqueue(&mut self, tapped: &TapPollResponse, events: &mut VecDeque<Bytes>) {
         self.shown += tapped.messages.len() as u64;
         if !tapped.messages.is_empty() {
-            news.push_back(event("messages", &tapped.messages));
+            events.push_back(event("messages", &tapped.messages));
         }
         let count = TapCount {
             seen: tapped.seen,
             shown: self.shown,
             dropped: tapped.dropped,
         };
-        if self.told != Some(count) {
-            self.told = Some(count);
-            news.push_back(event("count", &count));
+        if self.last_count != Some(count) {
+            self.last_count = Some(count);
+            events.push_back(event("count", &count));
         }
     }
 }
 
-fn end(reason: &str, news: &mut VecDeque<Bytes>) -> Next {
+fn end(reason: &str, events: &mut VecDeque<Bytes>) -> StreamControl {
     let reason = reason.to_owned();
-    news.push_back(event("end", &TapEnd { reason }));
-    Next::End
+    events.push_back(event("end", &TapEnd { reason }));
+    StreamControl::End
 }

@@ -1,4 +1,4 @@
-//! What a workflow that need not be saved would do with a message.
+//! Traces a message through a workflow, which does not have to be saved.
 
 use std::sync::Arc;
 
@@ -8,26 +8,29 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 
 use super::{
-    Shared,
-    call::{Call, Reply},
-    failure::invalid,
+    ApiContext,
+    error::invalid,
+    request::{ApiRequest, ApiResponse},
 };
-use crate::{Code, platform::Sample, problem::Problem};
+use crate::{ErrorCode, platform::SampleMessageInput, problem::HttpProblem};
 
-/// Messages that are followed at a time (I9).
-pub(crate) const AT_A_TIME: usize = 2;
+/// Maximum number of concurrent traces (I9).
+pub(crate) const MAX_CONCURRENT_TRACES: usize = 2;
 
-/// A graph, and a message for it.
+/// A request to trace a message through a workflow.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct TraceRequest {
-    /// The workflow, saved or not; only its `nodes` and `edges` are looked at.
+    /// The workflow, which does not have to be saved. Only its `nodes` and `edges` are used.
     workflow: Map<String, Value>,
-    /// The message.
-    message: Sample,
+    /// The message to trace.
+    message: SampleMessageInput,
 }
 
-pub(crate) async fn trace(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
+pub(crate) async fn trace(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
     let TraceRequest {
         mut workflow,
         message,
@@ -41,24 +44,24 @@ pub(crate) async fn trace(shared: Arc<Shared>, call: Call) -> Result<Reply, Prob
         problem.pointer.insert_str(0, "/message");
         invalid(vec![problem])
     })?;
-    let busy = |()| {
-        let detail = "the message could not be followed";
-        Problem::new(
-            Code::NodeUnavailable,
+    let unavailable = |()| {
+        let detail = "cannot trace the message";
+        HttpProblem::new(
+            ErrorCode::NodeUnavailable,
             StatusCode::SERVICE_UNAVAILABLE,
             detail,
         )
     };
-    let turn = shared.traces.clone().acquire_owned().await;
-    let turn = turn.map_err(|_| busy(()))?;
+    let permit = shared.traces.clone().acquire_owned().await;
+    let permit = permit.map_err(|_| unavailable(()))?;
     let platform = shared.platform.clone();
-    let follow = move || {
-        let _turn = turn;
+    let run = move || {
+        let _permit = permit;
         platform.trace(&workflow.into(), message)
     };
-    let traced = tokio::task::spawn_blocking(follow).await;
-    match traced.map_err(|_| busy(()))? {
-        Ok(trace) => Ok(Reply::json(&trace)),
+    let traced = tokio::task::spawn_blocking(run).await;
+    match traced.map_err(|_| unavailable(()))? {
+        Ok(trace) => Ok(ApiResponse::json(&trace)),
         Err(problems) => Err(invalid(problems)),
     }
 }

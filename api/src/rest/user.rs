@@ -1,4 +1,4 @@
-//! People.
+//! Handlers for user management.
 
 use std::sync::Arc;
 
@@ -8,13 +8,13 @@ use hermod_storage::{
 };
 
 use super::{
-    Shared,
-    call::{Call, Reply, etag},
-    failure::{invalid_at, missing, password, stale},
-    page::page_of,
-    shape::{NewUser, PasswordReset, UserChange, UserView},
+    ApiContext,
+    dto::{NewUser, PasswordReset, UserChange, UserView},
+    error::{invalid_at, not_found, password_problem, precondition_failed},
+    page::paginate,
+    request::{ApiRequest, ApiResponse, etag},
 };
-use crate::{access::is_username, clock::rfc3339_ms, problem::Problem};
+use crate::{access::is_username, clock::rfc3339_ms, problem::HttpProblem};
 
 fn view(user: User, version: Revision, created_ms: u64, changed_ms: u64) -> UserView {
     UserView {
@@ -29,23 +29,26 @@ fn view(user: User, version: Revision, created_ms: u64, changed_ms: u64) -> User
     }
 }
 
-pub(crate) async fn list(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
+pub(crate) async fn list(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
     let mut users = shared.registry.users().await?;
-    if let Some(search) = call.text("search").map(str::to_lowercase) {
+    if let Some(search) = call.query_param("search").map(str::to_lowercase) {
         users.retain(|(_, user)| {
             user.username.contains(&search) || user.full_name.to_lowercase().contains(&search)
         });
     }
-    let page = page_of(&call, users);
-    Ok(Reply::json(&page.map(|(object, user)| {
+    let page = paginate(&call, users);
+    Ok(ApiResponse::json(&page.map(|(object, user)| {
         view(user, object.version, object.created_ms, object.changed_ms)
     })))
 }
 
-async fn shown(shared: &Shared, id: &str) -> Result<(UserView, Revision), Problem> {
+async fn load_view(shared: &ApiContext, id: &str) -> Result<(UserView, Revision), HttpProblem> {
     let entity = shared.registry.get(Kind::User, id).await?;
     let Some((version, user)) = shared.registry.user(id).await? else {
-        return Err(missing("there is no such user"));
+        return Err(not_found("there is no such user"));
     };
     Ok((
         view(user, version, entity.created_ms, entity.changed_ms),
@@ -53,51 +56,66 @@ async fn shown(shared: &Shared, id: &str) -> Result<(UserView, Revision), Proble
     ))
 }
 
-pub(crate) async fn read(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    let (user, version) = shown(&shared, call.id()).await?;
-    Ok(Reply::json(&user).etag(version))
+pub(crate) async fn read(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let (user, version) = load_view(&shared, call.id()).await?;
+    Ok(ApiResponse::json(&user).etag(version))
 }
 
-pub(crate) async fn create(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    let given: NewUser = call.body()?;
-    if !is_username(&given.username) {
-        return Err(invalid_at("/username", "a name has a letter or digit"));
+pub(crate) async fn create(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let request: NewUser = call.body()?;
+    if !is_username(&request.username) {
+        return Err(invalid_at(
+            "/username",
+            "the username must contain a letter or digit",
+        ));
     }
     let hashed = shared
         .passwords
-        .hash(&given.username, &given.password)
+        .hash(&request.username, &request.password)
         .await;
     let user = User {
-        username: given.username,
-        full_name: given.full_name,
-        email: given.email,
-        role: given.role.into(),
+        username: request.username,
+        full_name: request.full_name,
+        email: request.email,
+        role: request.role.into(),
         disabled: false,
-        password: hashed.map_err(|error| password(error, "/password"))?,
+        password: hashed.map_err(|error| password_problem(error, "/password"))?,
         password_changed_ms: shared.registry.store().now_ms(),
     };
     let audit = call.audit("user.create").with("role", user.role.as_str());
     shared.registry.add_user(&user, &audit).await?;
-    let (user, version) = shown(&shared, &user.username).await?;
-    Ok(Reply::made(&user).etag(version))
+    let (user, version) = load_view(&shared, &user.username).await?;
+    Ok(ApiResponse::created(&user).etag(version))
 }
 
-/// Returns a person and the version that the caller has seen.
-async fn seen(shared: &Shared, call: &Call) -> Result<(Revision, User), Problem> {
+/// Returns a user and the version that the caller's change is based on.
+async fn load_for_update(
+    shared: &ApiContext,
+    call: &ApiRequest,
+) -> Result<(Revision, User), HttpProblem> {
     let Some((version, user)) = shared.registry.user(call.id()).await? else {
-        return Err(missing("there is no such user"));
+        return Err(not_found("there is no such user"));
     };
-    Ok((call.expected.unwrap_or(version), user))
+    Ok((call.if_match.unwrap_or(version), user))
 }
 
-pub(crate) async fn update(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    let given: UserChange = call.body()?;
-    let (version, before) = seen(&shared, &call).await?;
+pub(crate) async fn update(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let request: UserChange = call.body()?;
+    let (version, before) = load_for_update(&shared, &call).await?;
     let user = User {
-        full_name: given.full_name,
-        email: given.email,
-        role: given.role.into(),
-        disabled: given.disabled,
+        full_name: request.full_name,
+        email: request.email,
+        role: request.role.into(),
+        disabled: request.disabled,
         ..before.clone()
     };
     let audit = call
@@ -105,33 +123,39 @@ pub(crate) async fn update(shared: Arc<Shared>, call: Call) -> Result<Reply, Pro
         .with("role_before", before.role.as_str())
         .with("role", user.role.as_str())
         .with("disabled", user.disabled);
-    // Who may not log in any more is out at once.
-    let keep = user.disabled.then_some("");
+    // Disabling an account ends its sessions immediately.
+    let kept_session = user.disabled.then_some("");
     let saved = shared
         .registry
-        .save_user(&user, version, keep, &audit)
+        .save_user(&user, version, kept_session, &audit)
         .await;
-    saved.map_err(stale)?;
-    let (user, version) = shown(&shared, call.id()).await?;
-    Ok(Reply::json(&user).etag(version))
+    saved.map_err(precondition_failed)?;
+    let (user, version) = load_view(&shared, call.id()).await?;
+    Ok(ApiResponse::json(&user).etag(version))
 }
 
-pub(crate) async fn delete(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    let (version, _) = seen(&shared, &call).await?;
+pub(crate) async fn delete(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let (version, _) = load_for_update(&shared, &call).await?;
     let audit = call.audit("user.delete");
-    let gone = shared
+    let deleted = shared
         .registry
         .delete_user(call.id(), version, &audit)
         .await;
-    gone.map_err(stale)?;
-    Ok(Reply::done())
+    deleted.map_err(precondition_failed)?;
+    Ok(ApiResponse::no_content())
 }
 
-pub(crate) async fn reset_password(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    let given: PasswordReset = call.body()?;
-    let (version, mut user) = seen(&shared, &call).await?;
-    let hashed = shared.passwords.hash(&user.username, &given.new).await;
-    user.password = hashed.map_err(|error| password(error, "/new"))?;
+pub(crate) async fn reset_password(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let request: PasswordReset = call.body()?;
+    let (version, mut user) = load_for_update(&shared, &call).await?;
+    let hashed = shared.passwords.hash(&user.username, &request.new).await;
+    user.password = hashed.map_err(|error| password_problem(error, "/new"))?;
     user.password_changed_ms = shared.registry.store().now_ms();
     let audit = call.audit("user.password_reset");
     let saved = shared
@@ -139,10 +163,10 @@ pub(crate) async fn reset_password(shared: Arc<Shared>, call: Call) -> Result<Re
         .save_user(&user, version, Some(""), &audit)
         .await;
     match saved {
-        Err(registry::Error::Conflict { .. }) => {
-            Err(super::failure::conflict("the user is being changed"))
-        }
-        other => other.map_err(Problem::from),
+        Err(registry::RegistryError::Conflict { .. }) => Err(super::error::conflict(
+            "the user is being modified concurrently; try again",
+        )),
+        other => other.map_err(HttpProblem::from),
     }?;
-    Ok(Reply::done())
+    Ok(ApiResponse::no_content())
 }

@@ -2,7 +2,8 @@
 
 use serde_json::{Map, Value};
 
-/// The configuration keys that decide it. They mean the same in every connector.
+/// The configuration keys that determine the destination. They have the same meaning in every
+/// connector.
 const KEYS: [&str; 23] = [
     "url",
     "uri",
@@ -29,26 +30,26 @@ const KEYS: [&str; 23] = [
     "filename",
 ];
 
-/// The destination of one configuration, in a form that can be compared.
+/// The destination of a configuration, normalized for comparison.
 #[derive(Debug, PartialEq)]
-pub(crate) struct Destination(Map<String, Value>);
+pub(crate) struct SecretDestination(Map<String, Value>);
 
-impl Destination {
-    /// Extracts it from a configuration whose secrets are decrypted.
-    pub(crate) fn of(config: &Value, schema: Option<&Value>) -> Self {
+impl SecretDestination {
+    /// Extracts the destination from a configuration whose secrets are decrypted.
+    pub(crate) fn from_config(config: &Value, schema: Option<&Value>) -> Self {
         let mut config = config.clone();
         let schema = schema.unwrap_or(&Value::Null);
         hermod_sdk::coerce(&mut config, schema);
         let mut keys = Map::new();
         for key in KEYS {
-            // Forms send defaults and nulls that a stored document leaves out.
+            // Forms send defaults and nulls that a stored document omits.
             let default = &schema["properties"][key]["default"];
             let mut value = config
                 .pointer(&format!("/{key}"))
                 .unwrap_or(default)
                 .clone();
-            if let Value::Object(members) = &mut value {
-                members.retain(|_, member| !member.is_null());
+            if let Value::Object(fields) = &mut value {
+                fields.retain(|_, field| !field.is_null());
             }
             keys.insert(key.to_owned(), value);
         }
@@ -64,7 +65,8 @@ impl Destination {
         Self(keys)
     }
 
-    /// Returns the first key that differs from an earlier destination and matters to the secret at `pointer`.
+    /// Returns the first key that differs from an earlier destination and affects the secret at
+    /// `pointer`.
     pub(crate) fn changed_key(&self, earlier: &Self, pointer: &str) -> Option<String> {
         let is_for_proxy = pointer.starts_with("/proxy/");
         let mut keys = self.0.keys().chain(earlier.0.keys());
@@ -82,13 +84,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_real_change_of_the_destination_counts() {
+    fn only_real_destination_changes_count() {
         let schema = json!({"properties": {"port": {"type": "integer", "default": 5432}}});
-        let of = |config: Value| Destination::of(&config, Some(&schema));
-        let saved = of(json!({"host": "a", "tls": {"ca_file": "ca"}, "table": "x"}));
+        let destination = |config: Value| SecretDestination::from_config(&config, Some(&schema));
+        let saved = destination(json!({"host": "a", "tls": {"ca_file": "ca"}, "table": "x"}));
         let same = json!({"host": "a", "port": "5432", "tls": {"ca_file": "ca", "key_file": null}});
-        assert_eq!(of(same).changed_key(&saved, "/password"), None);
-        let plain = of(json!({"host": "a"}));
+        assert_eq!(destination(same).changed_key(&saved, "/password"), None);
+        let plain = destination(json!({"host": "a"}));
         assert_eq!(plain.changed_key(&saved, "/password").unwrap(), "tls");
         assert_eq!(plain.changed_key(&saved, "/proxy/password"), None);
     }

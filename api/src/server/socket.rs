@@ -1,4 +1,4 @@
-//! Where connections come in: a port, or a Unix socket.
+//! Listening sockets: TCP or Unix domain.
 
 use std::{
     fs, io,
@@ -10,23 +10,23 @@ use std::{
 use tokio::net::{TcpListener, UnixListener, UnixSocket, UnixStream};
 
 use super::BindError;
-use crate::connection::Stream;
+use crate::connection::ClientTransport;
 
-/// Owner and group may connect, nobody else.
+/// Only the owner and the group may connect.
 const MODE: u32 = 0o660;
 
-/// Connections that wait until they are accepted, as for ports.
+/// Listen backlog, the same as for TCP listeners.
 const BACKLOG: u32 = 1024;
 
-/// A socket that listens.
-pub(super) enum Socket {
-    Port(TcpListener),
-    File(UnixListener, PathBuf),
+/// A listening socket.
+pub(super) enum ListenSocket {
+    Tcp(TcpListener),
+    Unix(UnixListener, PathBuf),
 }
 
-impl Socket {
-    /// Takes a path for a Unix socket. One that a crash has left behind is replaced.
-    pub(super) async fn at(path: &Path) -> Result<Self, BindError> {
+impl ListenSocket {
+    /// Binds a Unix socket at `path`, replacing a stale socket left by a crash.
+    pub(super) async fn bind_unix(path: &Path) -> Result<Self, BindError> {
         let unusable = |source| BindError::SocketUnusable {
             path: path.to_owned(),
             source,
@@ -39,10 +39,11 @@ impl Socket {
             }
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             Err(error) if error.kind() == io::ErrorKind::ConnectionRefused => {
-                // Other files refuse as well, and are somebody's.
-                let found = fs::symlink_metadata(path).map_err(unusable)?;
-                if !found.file_type().is_socket() {
-                    let reason = "there is a file that is no socket, and it stays";
+                // Connecting to a file that is not a socket is also refused, and such a file must
+                // not be deleted.
+                let metadata = fs::symlink_metadata(path).map_err(unusable)?;
+                if !metadata.file_type().is_socket() {
+                    let reason = "the path exists and is not a socket, so it was not replaced";
                     return Err(unusable(io::Error::other(reason)));
                 }
                 fs::remove_file(path).map_err(unusable)?;
@@ -51,39 +52,41 @@ impl Socket {
         }
         let socket = UnixSocket::new_stream().map_err(unusable)?;
         socket.bind(path).map_err(unusable)?;
-        // Nobody can connect before it listens, so there is no moment in which others could.
+        // Clients cannot connect before `listen`, so setting the permissions here is not racy.
         fs::set_permissions(path, fs::Permissions::from_mode(MODE)).map_err(unusable)?;
         let listener = socket.listen(BACKLOG).map_err(unusable)?;
-        Ok(Self::File(listener, path.to_owned()))
+        Ok(Self::Unix(listener, path.to_owned()))
     }
 
-    /// Waits for a connection, and returns who is at its other end. Whoever comes by a Unix socket is on this machine.
-    pub(super) async fn accept(&self) -> io::Result<(Stream, IpAddr)> {
+    /// Accepts a connection and returns it with the peer's IP address. Unix socket peers are
+    /// reported as localhost.
+    pub(super) async fn accept(&self) -> io::Result<(ClientTransport, IpAddr)> {
         match self {
-            Self::Port(listener) => {
+            Self::Tcp(listener) => {
                 let (stream, peer) = listener.accept().await?;
-                Ok((Stream::Tcp(stream), peer.ip()))
+                Ok((ClientTransport::Tcp(stream), peer.ip()))
             }
-            Self::File(listener, _) => {
+            Self::Unix(listener, _) => {
                 let (stream, _) = listener.accept().await?;
-                Ok((Stream::Unix(stream), Ipv4Addr::LOCALHOST.into()))
+                Ok((ClientTransport::Unix(stream), Ipv4Addr::LOCALHOST.into()))
             }
         }
     }
 }
 
-impl Drop for Socket {
-    /// The file goes while the socket still listens: another process replaces no live one, so it is ours.
+impl Drop for ListenSocket {
+    /// Removes the file while the socket is still listening. Other processes never replace a live
+    /// socket, so the file is still ours.
     fn drop(&mut self) {
-        if let Self::File(_, path) = self
+        if let Self::Unix(_, path) = self
             && let Err(error) = fs::remove_file(&*path)
         {
-            tracing::debug!(%error, "the socket's file was gone already");
+            tracing::debug!(%error, "socket file was already removed");
         }
     }
 }
 
-/// Takes an address; returns it with the port that was really taken.
+/// Binds `address` and returns the listener with the actual local address.
 pub(crate) async fn listen(address: SocketAddr) -> Result<(TcpListener, SocketAddr), BindError> {
     let unusable = |source: io::Error| match source.kind() {
         io::ErrorKind::AddrInUse => BindError::InUse { address },

@@ -1,4 +1,4 @@
-//! From PEM files to what rustls takes.
+//! Builds rustls configurations from PEM files.
 
 use std::{
     fs::File,
@@ -23,55 +23,55 @@ use x509_cert::{
 
 use super::TlsFiles;
 
-/// Most bytes of a file (I9); the authorities of all the web have a quarter of it.
+/// Maximum file size (I9). The full bundle of public web CAs is about a quarter of this.
 const FILE_BYTES_MAX: u64 = 1 << 20;
 
-/// The files of TLS cannot be used.
+/// Error returned when the TLS files cannot be loaded.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum TlsError {
     /// A file cannot be read.
-    #[error("`{}` cannot be read: {source}", path.display())]
+    #[error("cannot read `{}`: {source}", path.display())]
     Unreadable {
-        /// Which.
+        /// The file path.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         source: io::Error,
     },
-    /// A file does not hold what it has to.
-    #[error("`{}` holds no {what} in PEM", path.display())]
+    /// A file lacks the expected PEM item.
+    #[error("`{}` contains no {what} in PEM format", path.display())]
     Missing {
-        /// Which.
+        /// The file path.
         path: PathBuf,
-        /// What it has to hold.
+        /// The expected item.
         what: &'static str,
     },
-    /// A file holds something that cannot be used.
-    #[error("`{}` cannot be used: {reason}", path.display())]
+    /// A file has invalid or unsupported contents.
+    #[error("cannot use `{}`: {reason}", path.display())]
     Unusable {
-        /// Which.
+        /// The file path.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         reason: String,
     },
-    /// Certificate and key are not of each other.
-    #[error("the certificate `{}` and the key `{}` do not belong together", certificate.display(), key.display())]
+    /// The private key does not match the certificate.
+    #[error("the certificate `{}` does not match the private key `{}`", certificate.display(), key.display())]
     Mismatch {
-        /// The certificate.
+        /// The certificate path.
         certificate: PathBuf,
-        /// The key.
+        /// The private key path.
         key: PathBuf,
     },
 }
 
-/// What the files hold at a moment.
-pub(super) struct Contents {
+/// A snapshot of the raw contents of the TLS files.
+pub(super) struct TlsFileContents {
     certificate: Vec<u8>,
     key: Vec<u8>,
     client_authority: Option<Vec<u8>>,
 }
 
-impl Contents {
+impl TlsFileContents {
     pub(super) fn read(files: &TlsFiles) -> Result<Self, TlsError> {
         let client_authority = files.client_authority.as_deref().map(read).transpose()?;
         Ok(Self {
@@ -81,7 +81,7 @@ impl Contents {
         })
     }
 
-    /// Returns what tells them from others. It says nothing of the key (I10).
+    /// Returns a hash for detecting changes. It reveals nothing about the key (I10).
     pub(super) fn fingerprint(&self) -> [u8; 32] {
         let mut hasher = Sha256::new();
         let authority = self.client_authority.as_deref().unwrap_or_default();
@@ -109,25 +109,25 @@ fn read(path: &Path) -> Result<Vec<u8>, TlsError> {
     Ok(bytes)
 }
 
-/// Files that can be used.
+/// The rustls configurations built from a valid set of files.
 #[derive(Debug)]
-pub(super) struct Loaded {
+pub(super) struct LoadedTlsConfig {
     pub(super) http: Arc<ServerConfig>,
     pub(super) probes: Arc<ServerConfig>,
     pub(super) grpc: Arc<ServerConfig>,
     pub(super) name: Option<String>,
-    /// When the first certificate of the file ends, in seconds since 1970.
-    pub(super) ends: u64,
+    /// Earliest expiry in the certificate chain, as a Unix timestamp in seconds.
+    pub(super) expires_at: u64,
     pub(super) fingerprint: [u8; 32],
 }
 
-impl Loaded {
-    pub(super) fn new(files: &TlsFiles, contents: &Contents) -> Result<Self, TlsError> {
-        let chain = certificates(&files.certificate, &contents.certificate)?;
-        let (name, ends) = described(&files.certificate, &chain)?;
+impl LoadedTlsConfig {
+    pub(super) fn new(files: &TlsFiles, contents: &TlsFileContents) -> Result<Self, TlsError> {
+        let chain = parse_certificates(&files.certificate, &contents.certificate)?;
+        let (name, expires_at) = name_and_expiry(&files.certificate, &chain)?;
         let key = PrivateKeyDer::from_pem_slice(&contents.key).map_err(|_| TlsError::Missing {
             path: files.key.clone(),
-            what: "private key without a password",
+            what: "unencrypted private key",
         })?;
         let provider = ring::default_provider();
         let certified = CertifiedKey::from_der(chain, key, &provider).map_err(|error| {
@@ -145,10 +145,11 @@ impl Loaded {
             .as_deref()
             .zip(contents.client_authority.as_deref());
         let verifier = match authority {
-            Some((path, pem)) => Some(verifier(path, pem)?),
+            Some((path, pem)) => Some(build_client_verifier(path, pem)?),
             None => None,
         };
-        // Each has its own memory of sessions: none that began without a client's certificate goes on where one is needed.
+        // Each configuration has its own session cache, so a session established without a client
+        // certificate cannot be resumed where one is required.
         let config = |verifier: Option<&Arc<dyn ClientCertVerifier>>, protocol: &[u8]| {
             let builder = ServerConfig::builder_with_provider(Arc::new(provider.clone()))
                 .with_safe_default_protocol_versions()
@@ -167,7 +168,7 @@ impl Loaded {
             probes: config(None, b"http/1.1")?,
             grpc: config(verifier.as_ref(), b"h2")?,
             name,
-            ends,
+            expires_at,
             fingerprint: contents.fingerprint(),
         })
     }
@@ -180,8 +181,8 @@ fn unusable(path: &Path, reason: impl std::fmt::Display) -> TlsError {
     }
 }
 
-/// Reads the certificates of a file, at least one.
-fn certificates(path: &Path, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsError> {
+/// Parses the certificates in a PEM file. Fails if there are none.
+fn parse_certificates(path: &Path, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
     match all {
         Ok(all) if !all.is_empty() => Ok(all),
@@ -192,15 +193,19 @@ fn certificates(path: &Path, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>,
     }
 }
 
-/// Returns the name that a chain is made out to, and when the first of it ends.
-fn described(path: &Path, chain: &[CertificateDer<'_>]) -> Result<(Option<String>, u64), TlsError> {
+/// Returns the first non-wildcard DNS name of the leaf certificate and the earliest expiry in the
+/// chain.
+fn name_and_expiry(
+    path: &Path,
+    chain: &[CertificateDer<'_>],
+) -> Result<(Option<String>, u64), TlsError> {
     let read = |der: &CertificateDer<'_>| Certificate::from_der(der);
     let chain: Vec<_> = chain
         .iter()
         .map(read)
         .collect::<Result<_, _>>()
         .map_err(|error| unusable(path, error))?;
-    let ends = chain.iter().map(|certificate| {
+    let expires_at = chain.iter().map(|certificate| {
         let end = certificate.tbs_certificate.validity.not_after;
         end.to_unix_duration().as_secs()
     });
@@ -213,12 +218,12 @@ fn described(path: &Path, chain: &[CertificateDer<'_>]) -> Result<(Option<String
         GeneralName::DnsName(name) if !name.as_str().contains('*') => Some(name.to_string()),
         _ => None,
     });
-    Ok((name, ends.min().unwrap_or_default()))
+    Ok((name, expires_at.min().unwrap_or_default()))
 }
 
-fn verifier(path: &Path, pem: &[u8]) -> Result<Arc<dyn ClientCertVerifier>, TlsError> {
+fn build_client_verifier(path: &Path, pem: &[u8]) -> Result<Arc<dyn ClientCertVerifier>, TlsError> {
     let mut roots = RootCertStore::empty();
-    for certificate in certificates(path, pem)? {
+    for certificate in parse_certificates(path, pem)? {
         roots
             .add(certificate)
             .map_err(|error| unusable(path, error))?;

@@ -1,4 +1,4 @@
-//! Takes up changed files, and says in time that a certificate ends.
+//! Reloads changed TLS files and warns before the certificate expires.
 
 use std::{
     sync::{Arc, PoisonError},
@@ -10,121 +10,132 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     Tls,
-    files::{Contents, Loaded, TlsError},
+    files::{LoadedTlsConfig, TlsError, TlsFileContents},
 };
 use crate::clock;
 
-/// How long before its end a certificate is warned about: whatever renews it should have done so weeks before.
-const WARNED_BEFORE: Duration = Duration::from_hours(14 * 24);
+/// How long before expiry the warnings start. Automatic renewal should have run weeks earlier.
+const EXPIRY_WARNING_PERIOD: Duration = Duration::from_hours(14 * 24);
 
-/// How often that is repeated.
-const WARNED_EVERY: Duration = Duration::from_hours(24);
+/// Interval between expiry warnings.
+const EXPIRY_WARNING_INTERVAL: Duration = Duration::from_hours(24);
 
-/// When the certificate ends, for those who watch the node.
-pub(crate) struct Metrics(IntGauge);
+/// Gauge that exports the certificate's expiry time.
+pub(crate) struct TlsMetrics(IntGauge);
 
-impl Metrics {
+impl TlsMetrics {
     pub(crate) fn register(registry: &Registry) -> prometheus::Result<Self> {
-        let ends = IntGauge::new(
+        let expires_at = IntGauge::new(
             "hermod_tls_certificate_end_timestamp_seconds",
-            "When the certificate that clients are shown ends, in seconds since 1970",
+            "Expiry time of the server's TLS certificate, as a Unix timestamp in seconds",
         )?;
-        registry.register(Box::new(ends.clone()))?;
-        Ok(Self(ends))
+        registry.register(Box::new(expires_at.clone()))?;
+        Ok(Self(expires_at))
     }
 }
 
-/// What was said of the files and their certificate.
+/// Tracks logged warnings so that they are not repeated on every check.
 #[derive(Default)]
-struct Told {
-    /// What was wrong with the files when they were looked at last, and whether it is in the log.
-    fault: Option<(String, bool)>,
-    /// When the end of the certificate was spoken of, in seconds since 1970.
-    end: Option<u64>,
+struct TlsWarningState {
+    /// The error from the last check, and whether it has been logged.
+    last_error: Option<(String, bool)>,
+    /// Time of the last expiry warning, as a Unix timestamp in seconds.
+    expiry_warned_at: Option<u64>,
 }
 
 impl Tls {
-    /// Looks at the files again and again until `stop` is cancelled.
-    pub(crate) async fn follow(&self, metrics: &Metrics, stop: &CancellationToken) {
-        let mut told = Told::default();
+    /// Polls the files for changes until `stop` is cancelled.
+    pub(crate) async fn watch_files(&self, metrics: &TlsMetrics, stop: &CancellationToken) {
+        let mut warnings = TlsWarningState::default();
         loop {
-            let ends = self.loaded().ends;
-            metrics.0.set(ends as i64);
-            told.warn_of_end(ends, now());
+            let expires_at = self.loaded().expires_at;
+            metrics.0.set(expires_at as i64);
+            warnings.warn_on_expiry(expires_at, now());
             let pause = tokio::time::sleep(self.files.look_every);
             if stop.run_until_cancelled(pause).await.is_none() {
                 return;
             }
-            let (files, known) = (self.files.clone(), self.loaded().fingerprint);
-            // A file may be on a disk that does not answer.
-            let looked = tokio::task::spawn_blocking(move || {
-                let contents = Contents::read(&files)?;
-                let is_known = contents.fingerprint() == known;
-                let loaded = (!is_known).then(|| Loaded::new(&files, &contents));
+            let (files, previous) = (self.files.clone(), self.loaded().fingerprint);
+            // Reading can block on an unresponsive disk.
+            let reloaded = tokio::task::spawn_blocking(move || {
+                let contents = TlsFileContents::read(&files)?;
+                let is_unchanged = contents.fingerprint() == previous;
+                let loaded = (!is_unchanged).then(|| LoadedTlsConfig::new(&files, &contents));
                 loaded.transpose()
             });
-            match looked.await {
-                Ok(looked) => self.take_up(looked, &mut told),
-                Err(error) => tracing::error!(%error, "the files of TLS cannot be looked at"),
+            match reloaded.await {
+                Ok(reloaded) => self.apply_reload(reloaded, &mut warnings),
+                Err(error) => tracing::error!(%error, "failed to check the TLS files for changes"),
             }
         }
     }
 
-    fn take_up(&self, looked: Result<Option<Loaded>, TlsError>, told: &mut Told) {
-        match looked {
-            Ok(None) => told.fault = None,
+    fn apply_reload(
+        &self,
+        reloaded: Result<Option<LoadedTlsConfig>, TlsError>,
+        warnings: &mut TlsWarningState,
+    ) {
+        match reloaded {
+            Ok(None) => warnings.last_error = None,
             Ok(Some(loaded)) => {
                 tracing::info!(
                     certificate = %self.files.certificate.display(),
-                    ends = clock::rfc3339(UNIX_EPOCH + Duration::from_secs(loaded.ends)),
-                    "changed TLS files are in use"
+                    ends = clock::rfc3339(UNIX_EPOCH + Duration::from_secs(loaded.expires_at)),
+                    "reloaded the changed TLS files"
                 );
                 *self.loaded.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(loaded);
-                *told = Told::default();
+                *warnings = TlsWarningState::default();
             }
-            Err(error) => told.warn_of_fault(error.to_string()),
+            Err(error) => warnings.warn_on_load_error(error.to_string()),
         }
     }
 }
 
-impl Told {
-    /// Says once what is wrong. Who renews a certificate writes one file after the other, so it has to be so at two looks.
-    fn warn_of_fault(&mut self, fault: String) {
-        let known = self.fault.take().filter(|(known, _)| *known == fault);
-        let is_told = match known {
+impl TlsWarningState {
+    /// Logs a load error once. Renewal writes the files one at a time, so the error must persist
+    /// for two consecutive checks.
+    fn warn_on_load_error(&mut self, fault: String) {
+        let previous = self
+            .last_error
+            .take()
+            .filter(|(previous, _)| *previous == fault);
+        let is_logged = match previous {
             None => false,
             Some((_, true)) => true,
             Some((_, false)) => {
                 tracing::warn!(
                     error = fault,
-                    "changed TLS files cannot be used; those from before stay in use until they are mended"
+                    "cannot load the changed TLS files; the previous ones stay in use until this is fixed"
                 );
                 true
             }
         };
-        self.fault = Some((fault, is_told));
+        self.last_error = Some((fault, is_logged));
     }
 
-    /// Says once a day that a certificate ends soon, or has ended.
-    fn warn_of_end(&mut self, ends: u64, now: u64) {
-        let is_due = ends < now + WARNED_BEFORE.as_secs();
-        let was_told = self.end.is_some_and(|at| now < at + WARNED_EVERY.as_secs());
-        if !is_due || was_told {
+    /// Warns once a day if the certificate is about to expire or has expired.
+    fn warn_on_expiry(&mut self, ends: u64, now: u64) {
+        let is_due = ends < now + EXPIRY_WARNING_PERIOD.as_secs();
+        let warned_recently = self
+            .expiry_warned_at
+            .is_some_and(|at| now < at + EXPIRY_WARNING_INTERVAL.as_secs());
+        if !is_due || warned_recently {
             return;
         }
-        self.end = Some(now);
+        self.expiry_warned_at = Some(now);
         let at = clock::rfc3339(UNIX_EPOCH + Duration::from_secs(ends));
         if ends <= now {
             tracing::error!(
                 ended = at,
-                "the TLS certificate has ended, and clients refuse it; renew the file that `tls_cert` names"
+                "the TLS certificate has expired and clients will reject it; renew the \
+                 certificate in `tls_cert`"
             );
         } else {
             let days = (ends - now) / (24 * 60 * 60);
             tracing::warn!(
                 ends = at,
                 days,
-                "the TLS certificate ends soon; renew the file that `tls_cert` names"
+                "the TLS certificate expires soon; renew the certificate in `tls_cert`"
             );
         }
     }

@@ -1,4 +1,4 @@
-//! Certificates, and clients that look at them.
+//! Test certificates, and TLS clients that verify them.
 
 use std::{fs, io, net::SocketAddr, path::PathBuf, sync::Arc};
 
@@ -15,37 +15,41 @@ use tempfile::TempDir;
 use tokio::net::TcpStream;
 use tokio_rustls::{TlsConnector, client::TlsStream};
 
-/// Who makes certificates.
-pub(crate) struct Authority(CertifiedIssuer<'static, KeyPair>);
+/// A certificate authority.
+pub(crate) struct TestCertificateAuthority(CertifiedIssuer<'static, KeyPair>);
 
 /// A certificate and its key.
-pub(crate) struct Identity {
+pub(crate) struct TestTlsIdentity {
     certificate: rcgen::Certificate,
     key: KeyPair,
 }
 
-impl Authority {
+impl TestCertificateAuthority {
     pub(crate) fn new() -> Self {
         let mut params = CertificateParams::new(Vec::new()).unwrap();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         Self(CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap())
     }
 
-    pub(crate) fn issue(&self, name: &str) -> Identity {
+    pub(crate) fn issue(&self, name: &str) -> TestTlsIdentity {
         let mut params = CertificateParams::new(vec![name.to_owned()]).unwrap();
         params.extended_key_usages = vec![
             ExtendedKeyUsagePurpose::ServerAuth,
             ExtendedKeyUsagePurpose::ClientAuth,
         ];
         let key = KeyPair::generate().unwrap();
-        Identity {
+        TestTlsIdentity {
             certificate: params.signed_by(&key, &self.0).unwrap(),
             key,
         }
     }
 
-    /// Makes a client that trusts what this authority has made, and shows a certificate if it has one.
-    pub(crate) fn client(&self, identity: Option<&Identity>, protocol: &str) -> TlsConnector {
+    /// Creates a client that trusts this authority and presents `identity`, if given.
+    pub(crate) fn client(
+        &self,
+        identity: Option<&TestTlsIdentity>,
+        protocol: &str,
+    ) -> TlsConnector {
         let mut roots = RootCertStore::empty();
         roots.add(self.0.der().clone()).unwrap();
         let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
@@ -65,19 +69,19 @@ impl Authority {
     }
 }
 
-impl Identity {
+impl TestTlsIdentity {
     pub(crate) fn der(&self) -> CertificateDer<'static> {
         self.certificate.der().clone()
     }
 }
 
-/// Files of a server that changes them.
-pub(crate) struct Files {
+/// A server's certificate files, which tests can replace.
+pub(crate) struct TestCertificateFiles {
     directory: TempDir,
 }
 
-impl Files {
-    pub(crate) fn of(identity: &Identity) -> Self {
+impl TestCertificateFiles {
+    pub(crate) fn new(identity: &TestTlsIdentity) -> Self {
         let files = Self {
             directory: tempfile::tempdir().unwrap(),
         };
@@ -89,29 +93,29 @@ impl Files {
         self.directory.path().join(name)
     }
 
-    pub(crate) fn write(&self, identity: &Identity) {
+    pub(crate) fn write(&self, identity: &TestTlsIdentity) {
         fs::write(self.path("cert.pem"), identity.certificate.pem()).unwrap();
         fs::write(self.path("key.pem"), identity.key.serialize_pem()).unwrap();
     }
 
-    pub(crate) fn named(&self) -> TlsFiles {
+    pub(crate) fn tls_files(&self) -> TlsFiles {
         TlsFiles::new(self.path("cert.pem"), self.path("key.pem"))
     }
 
-    /// Asks for certificates of an authority's clients.
-    pub(crate) fn asking(&self, authority: &Authority) -> TlsFiles {
+    /// Returns TLS settings that require client certificates issued by `authority`.
+    pub(crate) fn with_client_auth(&self, authority: &TestCertificateAuthority) -> TlsFiles {
         fs::write(self.path("clients.pem"), authority.0.pem()).unwrap();
-        let mut files = self.named();
+        let mut files = self.tls_files();
         files.client_authority = Some(self.path("clients.pem"));
         files
     }
 
     pub(crate) fn tls(&self) -> Tls {
-        Tls::load(self.named()).unwrap()
+        Tls::load(self.tls_files()).unwrap()
     }
 }
 
-/// Connects to `localhost`, as the certificate has to say.
+/// Connects with the server name `localhost`, which the certificate must match.
 pub(crate) async fn connect(
     client: &TlsConnector,
     address: SocketAddr,

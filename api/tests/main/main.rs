@@ -1,12 +1,12 @@
-//! The server over real sockets, with a stand-in for the node.
+//! Tests of the server over real sockets, with a mock node.
 
-// The attribute tells clippy that these modules are tests as a whole.
+// The attribute tells Clippy that these modules contain only test code.
 #[cfg(test)]
 mod bounds;
 #[cfg(test)]
 mod certificate;
 #[cfg(test)]
-mod entrances;
+mod compatibility;
 #[cfg(test)]
 mod forwarding;
 #[cfg(test)]
@@ -14,18 +14,18 @@ mod graphql;
 #[cfg(test)]
 mod grpc;
 #[cfg(test)]
-mod listening;
+mod listeners;
 #[cfg(test)]
 mod node;
 #[cfg(test)]
 mod probes;
 #[cfg(test)]
-mod released;
+mod raw_http;
 #[cfg(test)]
 mod rest;
+#[cfg(test)]
+mod sse;
 #[cfg(test)]
 mod tls;
 #[cfg(test)]
 mod webhooks;
-#[cfg(test)]
-mod wire;

@@ -1,4 +1,4 @@
-//! A node without an engine, and a server around it.
+//! A mock node without an engine, and helpers to run a server on it.
 
 use std::{
     collections::HashMap,
@@ -9,11 +9,14 @@ use std::{
 
 use bytes::Bytes;
 use hermod_api::{
-    BindError, Engines, Forward, Forwarded, Heard, Intake, LeaseState, Limits, Listen, LogState,
-    Node, Options, Server, Whereabouts, answer_forwarded, answer_listener,
+    BindError, EngineCounts, ForwardOutcome, ForwardedRequest, LeaseState, LogState, Node, Options,
+    PushIngress, PushSourceLocation, Server, ServerLimits, SsePollRequest, SsePollResponse,
+    handle_forwarded, poll_local_stream,
 };
 use hermod_engine::SubmitError;
-use hermod_sdk::{Broadcasts, Message, PushProtocol, PushSource, Refusal, Request};
+use hermod_sdk::{
+    BroadcastRegistry, Message, PushProtocol, PushRejection, PushRequest, PushSource,
+};
 use prometheus::{Encoder, Registry, TextEncoder};
 use tokio::{
     sync::{Notify, Semaphore},
@@ -21,13 +24,13 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-/// Takes a body as one message whose id is the header `Idempotency-Key`.
-pub(crate) struct Source {
+/// Accepts a body as one message, using the `Idempotency-Key` header as its ID.
+pub(crate) struct MockPushSource {
     pub(crate) limit: usize,
-    pub(crate) refusal: Option<Refusal>,
+    pub(crate) rejection: Option<PushRejection>,
 }
 
-impl PushSource for Source {
+impl PushSource for MockPushSource {
     fn path(&self) -> &'static str {
         ""
     }
@@ -36,9 +39,13 @@ impl PushSource for Source {
         self.limit
     }
 
-    fn accept(&self, request: &Request<'_>, body: Bytes) -> Result<Vec<Message>, Refusal> {
-        if let Some(refusal) = &self.refusal {
-            return Err(refusal.clone());
+    fn accept(
+        &self,
+        request: &PushRequest<'_>,
+        body: Bytes,
+    ) -> Result<Vec<Message>, PushRejection> {
+        if let Some(rejection) = &self.rejection {
+            return Err(rejection.clone());
         }
         let id = request
             .headers
@@ -55,27 +62,27 @@ impl PushSource for Source {
     }
 }
 
-/// Keeps what it is given, once its gate lets it.
+/// Records submitted messages once its gate lets them through.
 #[derive(Clone)]
-pub(crate) struct Double {
-    pub(crate) source: Arc<Source>,
-    pub(crate) verdict: Result<(), SubmitError>,
-    pub(crate) kept: Arc<Mutex<Vec<Message>>>,
-    /// Each submit takes one permit.
+pub(crate) struct MockIntake {
+    pub(crate) source: Arc<MockPushSource>,
+    pub(crate) result: Result<(), SubmitError>,
+    pub(crate) submitted: Arc<Mutex<Vec<Message>>>,
+    /// Each submit consumes one permit.
     pub(crate) gate: Arc<Semaphore>,
-    /// Told of each submit before it takes its permit.
+    /// Notified on each submit, before it acquires its permit.
     pub(crate) entered: Arc<Notify>,
 }
 
-impl Double {
+impl MockIntake {
     pub(crate) fn new() -> Self {
         Self {
-            source: Arc::new(Source {
+            source: Arc::new(MockPushSource {
                 limit: 1 << 20,
-                refusal: None,
+                rejection: None,
             }),
-            verdict: Ok(()),
-            kept: Arc::default(),
+            result: Ok(()),
+            submitted: Arc::default(),
             gate: Arc::new(Semaphore::new(Semaphore::MAX_PERMITS)),
             entered: Arc::default(),
         }
@@ -83,18 +90,18 @@ impl Double {
 
     pub(crate) fn limited(limit: usize) -> Self {
         Self {
-            source: Arc::new(Source {
+            source: Arc::new(MockPushSource {
                 limit,
-                refusal: None,
+                rejection: None,
             }),
             ..Self::new()
         }
     }
 
-    pub(crate) fn refusing(refusal: Refusal) -> Self {
-        let source = Source {
+    pub(crate) fn rejecting(rejection: PushRejection) -> Self {
+        let source = MockPushSource {
             limit: 1 << 20,
-            refusal: Some(refusal),
+            rejection: Some(rejection),
         };
         Self {
             source: Arc::new(source),
@@ -104,7 +111,7 @@ impl Double {
 
     pub(crate) fn failing(error: SubmitError) -> Self {
         Self {
-            verdict: Err(error),
+            result: Err(error),
             ..Self::new()
         }
     }
@@ -117,7 +124,7 @@ impl Double {
     }
 
     pub(crate) fn payloads(&self) -> Vec<Bytes> {
-        self.kept
+        self.submitted
             .lock()
             .unwrap()
             .iter()
@@ -126,7 +133,7 @@ impl Double {
     }
 }
 
-impl Intake for Double {
+impl PushIngress for MockIntake {
     fn source(&self) -> &dyn PushSource {
         &*self.source
     }
@@ -134,85 +141,87 @@ impl Intake for Double {
     async fn submit(&self, messages: Vec<Message>) -> Result<(), SubmitError> {
         self.entered.notify_one();
         self.gate.acquire().await.unwrap().forget();
-        self.verdict.clone()?;
-        self.kept.lock().unwrap().extend(messages);
+        self.result.clone()?;
+        self.submitted.lock().unwrap().extend(messages);
         Ok(())
     }
 }
 
-/// What a node does with requests for sources that it does not have.
-pub(crate) enum Elsewhere {
-    /// It is alone.
-    Nowhere,
-    /// Their workflows are stopped.
+/// How the mock node routes requests for sources that it does not run.
+pub(crate) enum MockRouting {
+    /// There is no other node.
+    Standalone,
+    /// The sources' workflows are stopped.
     Stopped,
-    /// It does not know whether others have them.
+    /// The node does not know whether another node runs them.
     Unknown,
-    /// Another node has all of them.
-    Peer(Arc<Stand>),
-    /// It always comes to this.
-    Always(Forward),
-    /// It never comes to anything.
-    Never,
+    /// Another node runs all of them.
+    Peer(Arc<MockNode>),
+    /// Forwarding always has this outcome.
+    Always(ForwardOutcome),
+    /// Forwarding never completes.
+    Hang,
 }
 
-pub(crate) struct Stand {
-    pub(crate) sources: HashMap<(PushProtocol, String), Double>,
-    pub(crate) elsewhere: Elsewhere,
-    /// What takes the messages of a workflow that is back after a change.
-    pub(crate) next: Option<Double>,
-    /// What was to be handed on.
-    pub(crate) forwarded: Mutex<Vec<Forwarded>>,
+pub(crate) struct MockNode {
+    pub(crate) sources: HashMap<(PushProtocol, String), MockIntake>,
+    pub(crate) routing: MockRouting,
+    /// The intake of a workflow that is restarting after a change.
+    pub(crate) restarted: Option<MockIntake>,
+    /// Requests that the node was asked to forward.
+    pub(crate) forwarded: Mutex<Vec<ForwardedRequest>>,
     pub(crate) log: Mutex<LogState>,
-    pub(crate) engines: Engines,
+    pub(crate) engines: EngineCounts,
     pub(crate) leases: Option<LeaseState>,
     pub(crate) is_stopping: bool,
     pub(crate) registry: Registry,
-    /// The streams that are read here.
-    pub(crate) broadcasts: Broadcasts,
-    /// What readers of other streams hear.
-    pub(crate) heard: Heard,
+    /// Streams served by this node.
+    pub(crate) broadcasts: BroadcastRegistry,
+    /// The outcome of subscribing to any other stream.
+    pub(crate) remote_subscription: SsePollResponse,
 }
 
-impl Node for Stand {
-    type Intake = Double;
+impl Node for MockNode {
+    type Intake = MockIntake;
 
-    fn intake(&self, protocol: PushProtocol, path: &str) -> Option<Double> {
+    fn intake(&self, protocol: PushProtocol, path: &str) -> Option<MockIntake> {
         self.sources.get(&(protocol, path.to_owned())).cloned()
     }
 
-    async fn whereabouts(&self, _: PushProtocol, _: &str) -> Whereabouts {
-        match self.elsewhere {
-            Elsewhere::Nowhere | Elsewhere::Stopped => Whereabouts::Nowhere,
-            Elsewhere::Unknown => Whereabouts::Unknown,
-            _ => Whereabouts::Elsewhere,
+    async fn whereabouts(&self, _: PushProtocol, _: &str) -> PushSourceLocation {
+        match self.routing {
+            MockRouting::Standalone | MockRouting::Stopped => PushSourceLocation::Nowhere,
+            MockRouting::Unknown => PushSourceLocation::Unknown,
+            _ => PushSourceLocation::Elsewhere,
         }
     }
 
     fn is_stopped(&self, _: PushProtocol, _: &str) -> bool {
-        matches!(self.elsewhere, Elsewhere::Stopped)
+        matches!(self.routing, MockRouting::Stopped)
     }
 
-    async fn starting(&self, _: PushProtocol, _: &str) -> Option<Double> {
-        self.next.clone()
+    async fn starting(&self, _: PushProtocol, _: &str) -> Option<MockIntake> {
+        self.restarted.clone()
     }
 
-    async fn forward(&self, request: Forwarded) -> Forward {
+    async fn forward(&self, request: ForwardedRequest) -> ForwardOutcome {
         self.forwarded.lock().unwrap().push(request.clone());
-        match &self.elsewhere {
-            Elsewhere::Nowhere | Elsewhere::Stopped | Elsewhere::Unknown => {
+        match &self.routing {
+            MockRouting::Standalone | MockRouting::Stopped | MockRouting::Unknown => {
                 panic!("where nobody is known nothing is handed on")
             }
-            Elsewhere::Peer(peer) => Forward::Answer(answer_forwarded(&**peer, request).await),
-            Elsewhere::Always(forward) => forward.clone(),
-            Elsewhere::Never => std::future::pending().await,
+            MockRouting::Peer(peer) => {
+                ForwardOutcome::Answer(handle_forwarded(&**peer, request).await)
+            }
+            MockRouting::Always(forward) => forward.clone(),
+            MockRouting::Hang => std::future::pending().await,
         }
     }
 
-    async fn listen(&self, ask: Listen) -> Heard {
-        match self.broadcasts.find(&ask.stream) {
-            Some(reception) => answer_listener(&reception, &ask).await,
-            None => self.heard.clone(),
+    async fn listen(&self, request: SsePollRequest) -> SsePollResponse {
+        match self.broadcasts.find(&request.stream) {
+            Some(subscription) => poll_local_stream(&subscription, &request).await,
+            None => self.remote_subscription.clone(),
         }
     }
 
@@ -220,7 +229,7 @@ impl Node for Stand {
         self.log.lock().unwrap().clone()
     }
 
-    fn engines(&self) -> Engines {
+    fn engines(&self) -> EngineCounts {
         self.engines
     }
 
@@ -246,21 +255,23 @@ impl Node for Stand {
 }
 
 /// A running server.
-pub(crate) struct Running {
+pub(crate) struct RunningServer {
     pub(crate) address: SocketAddr,
     pub(crate) grpc: Option<SocketAddr>,
     pub(crate) stop: CancellationToken,
-    pub(crate) ended: JoinHandle<()>,
+    pub(crate) task: JoinHandle<()>,
 }
 
-pub(crate) fn stand(webhooks: impl IntoIterator<Item = (&'static str, Double)>) -> Stand {
-    let stand = Stand {
+pub(crate) fn mock_node(
+    webhooks: impl IntoIterator<Item = (&'static str, MockIntake)>,
+) -> MockNode {
+    let node = MockNode {
         sources: HashMap::new(),
-        elsewhere: Elsewhere::Nowhere,
-        next: None,
+        routing: MockRouting::Standalone,
+        restarted: None,
         forwarded: Mutex::default(),
         log: Mutex::new(LogState::Open),
-        engines: Engines {
+        engines: EngineCounts {
             probing: 0,
             running: 1,
             failed: 0,
@@ -268,27 +279,27 @@ pub(crate) fn stand(webhooks: impl IntoIterator<Item = (&'static str, Double)>) 
         leases: None,
         is_stopping: false,
         registry: Registry::new(),
-        broadcasts: Broadcasts::default(),
-        heard: Heard::Nowhere,
+        broadcasts: BroadcastRegistry::default(),
+        remote_subscription: SsePollResponse::Nowhere,
     };
-    webhooks.into_iter().fold(stand, |stand, (path, double)| {
-        stand.with(PushProtocol::Webhook, path, &double)
+    webhooks.into_iter().fold(node, |node, (path, intake)| {
+        node.with(PushProtocol::Webhook, path, &intake)
     })
 }
 
-impl Stand {
-    pub(crate) fn with(mut self, protocol: PushProtocol, path: &str, double: &Double) -> Self {
+impl MockNode {
+    pub(crate) fn with(mut self, protocol: PushProtocol, path: &str, intake: &MockIntake) -> Self {
         self.sources
-            .insert((protocol, path.to_owned()), double.clone());
+            .insert((protocol, path.to_owned()), intake.clone());
         self
     }
 }
 
-/// A node without sources.
-pub(crate) fn gateway(elsewhere: Elsewhere) -> Stand {
-    Stand {
-        elsewhere,
-        ..stand([])
+/// Returns a node without sources.
+pub(crate) fn gateway(routing: MockRouting) -> MockNode {
+    MockNode {
+        routing,
+        ..mock_node([])
     }
 }
 
@@ -300,38 +311,38 @@ pub(crate) fn options() -> Options {
 }
 
 pub(crate) async fn try_run(
-    stand: impl Into<Arc<Stand>>,
+    node: impl Into<Arc<MockNode>>,
     options: Options,
-) -> Result<Running, BindError> {
-    try_run_with(stand, options, Limits::default()).await
+) -> Result<RunningServer, BindError> {
+    try_run_with(node, options, ServerLimits::default()).await
 }
 
 pub(crate) async fn try_run_with(
-    stand: impl Into<Arc<Stand>>,
+    node: impl Into<Arc<MockNode>>,
     options: Options,
-    limits: Limits,
-) -> Result<Running, BindError> {
-    let server = Server::with_limits(options, limits, stand.into(), None).await?;
+    limits: ServerLimits,
+) -> Result<RunningServer, BindError> {
+    let server = Server::with_limits(options, limits, node.into(), None).await?;
     Ok(serve(server))
 }
 
-/// Lets a server run.
-pub(crate) fn serve(server: Server<Stand>) -> Running {
+/// Runs the server in a background task.
+pub(crate) fn serve(server: Server<MockNode>) -> RunningServer {
     let (address, stop) = (server.address(), CancellationToken::new());
     let grpc = server.grpc_address();
     #[allow(
         clippy::disallowed_methods,
         reason = "a test owns its tasks by their handles"
     )]
-    let ended = tokio::spawn(server.run(stop.clone()));
-    Running {
+    let task = tokio::spawn(server.run(stop.clone()));
+    RunningServer {
         address,
         grpc,
         stop,
-        ended,
+        task,
     }
 }
 
-pub(crate) async fn run(stand: impl Into<Arc<Stand>>) -> Running {
-    try_run(stand, options()).await.unwrap()
+pub(crate) async fn run(node: impl Into<Arc<MockNode>>) -> RunningServer {
+    try_run(node, options()).await.unwrap()
 }

@@ -1,17 +1,17 @@
-use hermod_api::{Engines, LeaseState, LogState};
+use hermod_api::{EngineCounts, LeaseState, LogState};
 
 use crate::{
-    node::{run, stand},
-    wire::request,
+    node::{mock_node, run},
+    raw_http::request,
 };
 
 #[tokio::test]
 async fn livez_is_always_200() {
-    let mut stand = stand([]);
-    *stand.log.get_mut().unwrap() = LogState::Failed {
+    let mut node = mock_node([]);
+    *node.log.get_mut().unwrap() = LogState::Failed {
         reason: "poisoned".to_owned(),
     };
-    let server = run(stand).await;
+    let server = run(node).await;
     assert_eq!(
         request(server.address, "GET", "/livez", "").await.status,
         200
@@ -19,17 +19,17 @@ async fn livez_is_always_200() {
 }
 
 #[tokio::test]
-async fn readyz_has_the_schema_v1() {
-    let mut stand = stand([]);
-    stand.engines = Engines {
+async fn readyz_matches_schema_v1() {
+    let mut node = mock_node([]);
+    node.engines = EngineCounts {
         probing: 0,
         running: 2,
         failed: 1,
     };
-    let server = run(stand).await;
-    let answer = request(server.address, "GET", "/readyz", "").await;
-    assert_eq!(answer.status, 200);
-    let json = answer.json();
+    let server = run(node).await;
+    let response = request(server.address, "GET", "/readyz", "").await;
+    assert_eq!(response.status, 200);
+    let json = response.json();
     assert_eq!(
         (&json["version"], &json["status"]),
         (&"v1".into(), &"ok".into())
@@ -37,7 +37,7 @@ async fn readyz_has_the_schema_v1() {
     assert!(json["time"].as_str().unwrap().ends_with('Z'));
     let checks = &json["checks"];
     assert_eq!(checks["db"]["ok"], true);
-    // A failed workflow is shown and does not gate.
+    // A failed workflow is reported but does not affect readiness.
     assert_eq!(
         (
             &checks["registry"]["ok"],
@@ -52,38 +52,38 @@ async fn readyz_has_the_schema_v1() {
 }
 
 #[tokio::test]
-async fn i8_a_full_log_is_ready_and_a_failed_one_is_not() {
-    let mut full = stand([]);
+async fn i8_full_log_is_ready_and_failed_log_is_not() {
+    let mut full = mock_node([]);
     *full.log.get_mut().unwrap() = LogState::Full;
-    let answer = request(run(full).await.address, "GET", "/readyz", "").await;
+    let response = request(run(full).await.address, "GET", "/readyz", "").await;
     assert_eq!(
-        (answer.status, &answer.json()["checks"]["db"]["state"]),
+        (response.status, &response.json()["checks"]["db"]["state"]),
         (200, &"full".into())
     );
 
-    let mut failed = stand([]);
+    let mut failed = mock_node([]);
     *failed.log.get_mut().unwrap() = LogState::Failed {
         reason: "poisoned".to_owned(),
     };
-    let answer = request(run(failed).await.address, "GET", "/readyz", "").await;
+    let response = request(run(failed).await.address, "GET", "/readyz", "").await;
     assert_eq!(
-        (answer.status, &answer.json()["status"]),
+        (response.status, &response.json()["status"]),
         (503, &"error".into())
     );
 }
 
 #[tokio::test]
-async fn a_node_that_ends_or_has_lost_a_lease_that_it_needs_is_not_ready() {
+async fn node_is_not_ready_when_stopping_or_after_losing_required_lease() {
     let status = async |lost: Option<bool>, is_stopping| {
-        let mut stand = stand([]);
-        stand.leases = lost.map(|required| LeaseState {
+        let mut node = mock_node([]);
+        node.leases = lost.map(|required| LeaseState {
             owned: 0,
             renewed: false,
             required,
         });
-        stand.is_stopping = is_stopping;
-        let answer = request(run(stand).await.address, "GET", "/readyz", "").await;
-        (answer.status, answer.json()["status"].to_string())
+        node.is_stopping = is_stopping;
+        let response = request(run(node).await.address, "GET", "/readyz", "").await;
+        (response.status, response.json()["status"].to_string())
     };
     let (ok, error) = ((200, "\"ok\"".to_owned()), (503, "\"error\"".to_owned()));
     assert_eq!(status(None, false).await, ok);
@@ -93,12 +93,12 @@ async fn a_node_that_ends_or_has_lost_a_lease_that_it_needs_is_not_ready() {
 }
 
 #[tokio::test]
-async fn metrics_show_the_probes() {
-    let server = run(stand([])).await;
+async fn metrics_include_readiness_checks() {
+    let server = run(mock_node([])).await;
     request(server.address, "GET", "/readyz", "").await;
-    let answer = request(server.address, "GET", "/metrics", "").await;
-    assert_eq!(answer.status, 200);
-    let text = String::from_utf8(answer.body).unwrap();
+    let response = request(server.address, "GET", "/metrics", "").await;
+    assert_eq!(response.status, 200);
+    let text = String::from_utf8(response.body).unwrap();
     assert!(
         text.contains("hermod_readiness_status{component=\"db\"} 1"),
         "{text}"
@@ -107,11 +107,17 @@ async fn metrics_show_the_probes() {
 }
 
 #[tokio::test]
-async fn everything_else_is_a_problem() {
-    let server = run(stand([])).await;
-    let answer = request(server.address, "GET", "/nothing", "").await;
-    assert_eq!((answer.status, answer.code().as_str()), (404, "HMD-0100"));
-    let answer = request(server.address, "POST", "/livez", "").await;
-    assert_eq!((answer.status, answer.code().as_str()), (405, "HMD-0101"));
-    assert!(answer.header("allow").unwrap().contains("GET"));
+async fn unknown_paths_and_methods_return_problem_details() {
+    let server = run(mock_node([])).await;
+    let response = request(server.address, "GET", "/nothing", "").await;
+    assert_eq!(
+        (response.status, response.code().as_str()),
+        (404, "HMD-0100")
+    );
+    let response = request(server.address, "POST", "/livez", "").await;
+    assert_eq!(
+        (response.status, response.code().as_str()),
+        (405, "HMD-0101")
+    );
+    assert!(response.header("allow").unwrap().contains("GET"));
 }

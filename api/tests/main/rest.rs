@@ -1,24 +1,24 @@
-//! The REST API over a store in memory, with a stand-in for the platform.
+//! Tests of the REST API, with an in-memory store and a mock platform.
 
 mod accounts;
 mod bodies;
 mod catalog;
-mod desk;
+mod dead_letters;
 mod drafts;
-mod factor;
 mod failed_logins;
+mod harness;
 mod headers;
 mod labels;
-mod letters;
-mod looking;
 mod oidc;
 mod operations;
 mod platform;
 mod proxies;
-mod refused;
 mod roles;
 mod schemas;
 mod scopes;
+mod security;
 mod setting_secrets;
 mod setup;
+mod tap_and_trace;
+mod two_factor;
 mod workflows;

@@ -1,4 +1,4 @@
-//! A sink and a source as the engine drives them: one call after the other, in batches of the size that it gives them by default.
+//! Drives a sink or a source as the engine does: sequential calls with the default batch size.
 
 use std::{
     sync::atomic::{AtomicU64, Ordering},
@@ -9,55 +9,57 @@ use anyhow::{Context as _, anyhow, bail, ensure};
 use bytes::Bytes;
 use hermod_engine::DeliveryPlan;
 use hermod_sdk::{
-    Batch, BatchSize, Message, Outcome, Read, ReadLimit, Record, SinkContext, SinkFactory,
-    SourceContext, SourceFactory, SourceOpener, Tenure, Text, Token, Written,
+    Batch, BatchSize, BatchToken, Message, ReadLimit, ReadOutcome, RecordOutcome, SinkContext,
+    SinkFactory, SinkOwnership, SinkRecord, SinkWriteResult, SourceContext, SourceFactory,
+    SourceOpener, Text,
 };
 use serde_json::Value;
 use tokio::runtime::Runtime;
 
 use crate::records::records;
 
-/// What the engine asks a source for at a time.
-const READ: ReadLimit = ReadLimit {
+/// The limit that the engine passes to each source read.
+const READ_LIMIT: ReadLimit = ReadLimit {
     messages: 4096,
     bytes: 1 << 20,
 };
 
-/// Writes so many messages to a sink, and returns how many of them it confirms in a second.
+/// Writes `count` messages to a sink and returns the confirmed messages per second.
 pub(super) fn write(
     runtime: &Runtime,
     kind: &str,
     config: &Value,
     count: usize,
 ) -> anyhow::Result<f64> {
-    let entry = hermod_connectors::sink(kind).context("there is no such sink")?;
-    let usual = DeliveryPlan::default().batch;
-    let usual = BatchSize::new(usual.messages, usual.bytes);
+    let entry = hermod_connectors::sink(kind).context("unknown sink type")?;
+    let default_size = DeliveryPlan::default().batch;
+    let default_size = BatchSize::new(default_size.messages, default_size.bytes);
     let factory = entry.configure(config);
     let factory = factory.map_err(|problems| anyhow!("{problems}"))?;
-    let name = fresh_name();
-    let batches = batches(&name, count, entry.batch().unwrap_or(usual));
-    let took = runtime.block_on(deliver(&*factory, &name, &batches))?;
-    Ok(count as f64 / took)
+    let name = unique_name();
+    let batches = batches(&name, count, entry.batch().unwrap_or(default_size));
+    let elapsed = runtime.block_on(deliver(&*factory, &name, &batches))?;
+    Ok(count as f64 / elapsed)
 }
 
-/// Reads so many messages from a source, and returns how many come in a second from the first on.
+/// Reads `count` messages from a source and returns the messages per second, timed from the first
+/// batch.
 pub(super) fn read(
     runtime: &Runtime,
     kind: &str,
     config: &Value,
     count: usize,
 ) -> anyhow::Result<f64> {
-    let entry = hermod_connectors::source(kind).context("there is no such source")?;
+    let entry = hermod_connectors::source(kind).context("unknown source type")?;
     let opener = entry.configure(config);
     match opener.map_err(|problems| anyhow!("{problems}"))? {
-        SourceOpener::Pull(factory) => runtime.block_on(take(&*factory, count)),
-        SourceOpener::Push { .. } => bail!("it is pushed to"),
+        SourceOpener::Pull(factory) => runtime.block_on(consume(&*factory, count)),
+        SourceOpener::Push { .. } => bail!("push sources are not supported"),
     }
 }
 
-/// Each run is a workflow of its own, so that no server takes its messages for repeats.
-fn fresh_name() -> Text {
+/// Returns a unique workflow name per run, so that servers do not drop its messages as duplicates.
+fn unique_name() -> Text {
     static RUNS: AtomicU64 = AtomicU64::new(0);
     let run = RUNS.fetch_add(1, Ordering::Relaxed);
     format!("bench-{}-{run}", std::process::id()).into()
@@ -73,35 +75,40 @@ async fn deliver(
         sink: Text::from_static("out"),
         stream: workflow.clone(),
         epoch: 1,
-        tenure: Tenure::Owner,
+        tenure: SinkOwnership::Owner,
     };
     let mut sink = factory.open(context).await?;
     let started = Instant::now();
     for batch in batches {
-        if let Written::Each(outcomes) = sink.write(batch).await? {
-            let refused = outcomes.iter().find(|found| **found != Outcome::Written);
-            ensure!(refused.is_none(), "not all was written: {refused:?}");
+        if let SinkWriteResult::Each(outcomes) = sink.write(batch).await? {
+            let rejected = outcomes
+                .iter()
+                .find(|outcome| **outcome != RecordOutcome::Written);
+            ensure!(
+                rejected.is_none(),
+                "a message was not written: {rejected:?}"
+            );
         }
     }
     sink.flush().await?;
-    let took = started.elapsed().as_secs_f64();
+    let elapsed = started.elapsed().as_secs_f64();
     sink.close().await?;
-    Ok(took)
+    Ok(elapsed)
 }
 
-async fn take(factory: &dyn SourceFactory, count: usize) -> anyhow::Result<f64> {
+async fn consume(factory: &dyn SourceFactory, count: usize) -> anyhow::Result<f64> {
     let context = SourceContext {
-        workflow: fresh_name(),
+        workflow: unique_name(),
         source: Text::from_static("in"),
         generation: 1,
     };
     let mut source = factory.open(None, context.clone()).await?;
-    // As the engine does it, but before sinks that keep their place in a transaction.
+    // Matches the engine's setting, except with sinks that commit their offset in a transaction.
     source.mark_each(false);
     let (mut seen, mut first) = (0, None);
     while seen < count {
-        let Read::Batch(batch) = source.read(READ).await? else {
-            bail!("the source has ended after {seen} messages");
+        let ReadOutcome::Batch(batch) = source.read(READ_LIMIT).await? else {
+            bail!("the source ended after {seen} messages");
         };
         seen += batch.messages.len();
         if seen > 0 && first.is_none() {
@@ -109,7 +116,7 @@ async fn take(factory: &dyn SourceFactory, count: usize) -> anyhow::Result<f64> 
         }
         source.acknowledge(&batch.position).await?;
     }
-    let (before, started) = first.context("nothing came")?;
+    let (before, started) = first.context("no messages were received")?;
     let rate = (seen - before) as f64 / started.elapsed().as_secs_f64();
     source.close().await?;
     factory.remove(&context).await?;
@@ -124,12 +131,12 @@ fn batches(name: &Text, count: usize, size: BatchSize) -> Vec<Batch> {
     };
     let messages = (size.bytes / message(0).size()).clamp(1, size.messages);
     let batch = |first: usize| {
-        let record = |n: usize| Record {
+        let record = |n: usize| SinkRecord {
             seq: n as u64,
             message: message(n),
         };
         let records: Vec<_> = (first..count.min(first + messages)).map(record).collect();
-        let token = Token {
+        let token = BatchToken {
             stream: name.clone(),
             epoch: 1,
             first: first as u64,

@@ -1,32 +1,32 @@
-//! NATS JetStream beside the bench of its command line.
+//! Compares the NATS JetStream connectors with `nats bench`.
 
 use std::{path::Path, process::Command};
 
-use hermod_testkit::Nats;
+use hermod_testkit::NatsTestServer;
 use serde_json::json;
 
 use super::{
-    Bench, connector,
-    tool::{figure, find, run as run_tool},
+    BrokerBench, connector,
+    tool::{find, parse_rate, run as run_tool},
 };
-use crate::{case::Case, records::RECORD_BYTES, report::Report};
+use crate::{case::BenchCase, records::RECORD_BYTES, report::BenchReport};
 
 const REFERENCE: &str = "nats bench";
 
-/// What the sink sends before the first is confirmed.
+/// The sink's limit on unacknowledged messages.
 const IN_FLIGHT: &str = "4096";
 
-/// The command line of NATS; the Makefile says where it is.
-struct Tool<'a> {
+/// The NATS CLI. The Makefile provides its path.
+struct NatsCli<'a> {
     program: String,
-    server: &'a Nats,
+    server: &'a NatsTestServer,
     home: &'a Path,
 }
 
-impl Tool<'_> {
+impl NatsCli<'_> {
     fn run(&self, arguments: &[&str]) -> anyhow::Result<String> {
         let mut command = Command::new(&self.program);
-        // It would read and write settings there.
+        // Keeps the CLI from reading and writing the user's settings.
         command
             .env("HOME", self.home)
             .env("XDG_CONFIG_HOME", self.home);
@@ -34,8 +34,8 @@ impl Tool<'_> {
         run_tool(command.args(arguments))
     }
 
-    fn make(&self, stream: &str) -> anyhow::Result<()> {
-        let made = self.run(&[
+    fn create_stream(&self, stream: &str) -> anyhow::Result<()> {
+        let output = self.run(&[
             "stream",
             "add",
             stream,
@@ -45,39 +45,39 @@ impl Tool<'_> {
             "file",
             "--defaults",
         ]);
-        made.map(drop)
+        output.map(drop)
     }
 
-    fn measure(&self, way: &[&str], stream: &str, count: &str) -> anyhow::Result<f64> {
+    fn measure(&self, mode: &[&str], stream: &str, count: &str) -> anyhow::Result<f64> {
         let size = RECORD_BYTES.to_string();
         let mut arguments = vec!["bench", "js"];
-        arguments.extend_from_slice(way);
+        arguments.extend_from_slice(mode);
         arguments.extend(["--stream", stream, "--msgs", count, "--size", &size]);
         arguments.push("--no-progress");
-        figure(&self.run(&arguments)?, "stats: ", " msgs/sec")
+        parse_rate(&self.run(&arguments)?, "stats: ", " msgs/sec")
     }
 }
 
-pub(super) fn run(bench: &Bench<'_>, report: &mut Report) -> anyhow::Result<()> {
+pub(super) fn run(bench: &BrokerBench<'_>, report: &mut BenchReport) -> anyhow::Result<()> {
     let Some(program) = find("HERMOD_NATS") else {
         return Ok(());
     };
-    let count = bench.pace.pick(50_000, 300_000);
-    let (server, home) = (Nats::start(), report.fresh_dir()?);
-    let tool = Tool {
+    let count = bench.options.pick(50_000, 300_000);
+    let (server, home) = (NatsTestServer::start(), report.fresh_dir()?);
+    let tool = NatsCli {
         program,
         server: &server,
         home: home.path(),
     };
-    let mut sinks = Case::new("nats-sink", "messages/s", REFERENCE);
-    let mut sources = Case::new("nats-source", "messages/s", REFERENCE);
-    for run in 0..bench.pace.runs {
+    let mut sinks = BenchCase::new("nats-sink", "messages/s", REFERENCE);
+    let mut sources = BenchCase::new("nats-source", "messages/s", REFERENCE);
+    for run in 0..bench.options.runs {
         let (theirs, ours) = (format!("theirs-{run}"), format!("ours-{run}"));
-        tool.make(&theirs)?;
-        tool.make(&ours)?;
+        tool.create_stream(&theirs)?;
+        tool.create_stream(&ours)?;
         let number = count.to_string();
-        let way = ["pub", "async", &theirs, "--batch", IN_FLIGHT, "--dedup"];
-        sinks.sample(REFERENCE, tool.measure(&way, &theirs, &number)?);
+        let mode = ["pub", "async", &theirs, "--batch", IN_FLIGHT, "--dedup"];
+        sinks.sample(REFERENCE, tool.measure(&mode, &theirs, &number)?);
         let config = json!({"url": server.url(), "subject": ours});
         let rate = connector::write(bench.runtime, "nats", &config, count)?;
         sinks.sample("hermod", rate);

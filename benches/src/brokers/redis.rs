@@ -1,36 +1,38 @@
-//! Redis streams beside `redis-benchmark`, once with a server that syncs every second, and once with one that syncs before each answer.
+//! Compares the Redis Streams connectors with `redis-benchmark`, once with an fsync every second
+//! and once with an fsync before each reply.
 //!
-//! The server syncs after what it has read at once, 16 KiB of the tool's commands; what the sink sends is one command.
+//! The server syncs after each read from the socket. That covers 16 KiB of the tool's commands,
+//! whereas the sink sends a batch as one command.
 
 use std::process::Command;
 
-use hermod_testkit::Redis;
+use hermod_testkit::RedisTestServer;
 use serde_json::json;
 
 use super::{
-    Bench, connector,
-    tool::{figure, run as run_tool},
+    BrokerBench, connector,
+    tool::{parse_rate, run as run_tool},
 };
-use crate::{case::Case, records::RECORD_BYTES, report::Report};
+use crate::{case::BenchCase, records::RECORD_BYTES, report::BenchReport};
 
 const REFERENCE: &str = "redis-benchmark";
 
-/// Entries that the sink adds with one command, and about as many as the source asks for.
-const AT_ONCE: usize = 800;
+/// Entries that the sink adds per command. The source reads about the same number.
+const BATCH_ENTRIES: usize = 800;
 
-pub(super) fn run(bench: &Bench<'_>, report: &mut Report) -> anyhow::Result<()> {
+pub(super) fn run(bench: &BrokerBench<'_>, report: &mut BenchReport) -> anyhow::Result<()> {
     for (workload, sync) in [("redis-sink", "everysec"), ("redis-synced", "always")] {
-        // It would begin to write its file anew in the middle of a measurement.
+        // Disables AOF rewrites, which would otherwise start in the middle of a measurement.
         let settings = [
             ("save", ""),
             ("appendonly", "yes"),
             ("appendfsync", sync),
             ("auto-aof-rewrite-percentage", "0"),
         ];
-        let server = Redis::start_with(&settings);
-        let mut sinks = Case::new(workload, "messages/s", REFERENCE);
-        let mut sources = Case::new("redis-source", "messages/s", REFERENCE);
-        for _ in 0..bench.pace.runs {
+        let server = RedisTestServer::start_with(&settings);
+        let mut sinks = BenchCase::new(workload, "messages/s", REFERENCE);
+        let mut sources = BenchCase::new("redis-source", "messages/s", REFERENCE);
+        for _ in 0..bench.options.runs {
             write(bench, &server, &mut sinks)?;
             if sync == "everysec" {
                 read(bench, &server, &mut sources)?;
@@ -43,19 +45,28 @@ pub(super) fn run(bench: &Bench<'_>, report: &mut Report) -> anyhow::Result<()> 
     Ok(())
 }
 
-fn count(bench: &Bench<'_>) -> usize {
-    bench.pace.pick(50_000, 300_000)
+fn count(bench: &BrokerBench<'_>) -> usize {
+    bench.options.pick(50_000, 300_000)
 }
 
-fn write(bench: &Bench<'_>, server: &Redis, case: &mut Case) -> anyhow::Result<()> {
+fn write(
+    bench: &BrokerBench<'_>,
+    server: &RedisTestServer,
+    case: &mut BenchCase,
+) -> anyhow::Result<()> {
     let (count, payload) = (count(bench), "x".repeat(RECORD_BYTES));
     let id = "bench-0000000-0-00000000";
     let add = ["XADD", "theirs", "*", "id", id, "payload", &payload];
-    case.sample(REFERENCE, ask(server, count, AT_ONCE, &add)?);
-    // The last one writes as the tool does: without a key that remembers each message.
-    for (subject, stream, remembers) in [("hermod", "ours", true), ("hermod-plain", "plain", false)]
+    case.sample(
+        REFERENCE,
+        run_benchmark(server, count, BATCH_ENTRIES, &add)?,
+    );
+    // The second subject writes like the reference tool, without a deduplication key per message.
+    for (subject, stream, deduplicate) in
+        [("hermod", "ours", true), ("hermod-plain", "plain", false)]
     {
-        let config = json!({"addr": server.address(), "stream": stream, "deduplicate": remembers});
+        let config =
+            json!({"addr": server.address(), "stream": stream, "deduplicate": deduplicate});
         case.sample(
             subject,
             connector::write(bench.runtime, "redis", &config, count)?,
@@ -64,11 +75,15 @@ fn write(bench: &Bench<'_>, server: &Redis, case: &mut Case) -> anyhow::Result<(
     Ok(())
 }
 
-fn read(bench: &Bench<'_>, server: &Redis, case: &mut Case) -> anyhow::Result<()> {
-    let (count, at_once) = (count(bench), AT_ONCE.to_string());
-    let question = ["XREAD", "COUNT", &at_once, "STREAMS", "plain", "0"];
-    let answers = ask(server, count / AT_ONCE, 1, &question)?;
-    case.sample(REFERENCE, answers * AT_ONCE as f64);
+fn read(
+    bench: &BrokerBench<'_>,
+    server: &RedisTestServer,
+    case: &mut BenchCase,
+) -> anyhow::Result<()> {
+    let (count, batch_size) = (count(bench), BATCH_ENTRIES.to_string());
+    let xread = ["XREAD", "COUNT", &batch_size, "STREAMS", "plain", "0"];
+    let replies_per_second = run_benchmark(server, count / BATCH_ENTRIES, 1, &xread)?;
+    case.sample(REFERENCE, replies_per_second * BATCH_ENTRIES as f64);
     let config = json!({"addr": server.address(), "stream": "plain"});
     case.sample(
         "hermod",
@@ -77,8 +92,13 @@ fn read(bench: &Bench<'_>, server: &Redis, case: &mut Case) -> anyhow::Result<()
     Ok(())
 }
 
-/// Returns how many commands are answered in a second.
-fn ask(server: &Redis, count: usize, pipeline: usize, ask: &[&str]) -> anyhow::Result<f64> {
+/// Runs `redis-benchmark` and returns the commands per second.
+fn run_benchmark(
+    server: &RedisTestServer,
+    count: usize,
+    pipeline: usize,
+    arguments: &[&str],
+) -> anyhow::Result<f64> {
     let (port, count, pipeline) = (
         server.port().to_string(),
         count.to_string(),
@@ -86,7 +106,7 @@ fn ask(server: &Redis, count: usize, pipeline: usize, ask: &[&str]) -> anyhow::R
     );
     let mut command = Command::new("redis-benchmark");
     command.args(["-h", "127.0.0.1", "-p", &port, "-c", "1", "-n", &count]);
-    command.args(["-P", &pipeline, "-q"]).args(ask);
-    let said = run_tool(&mut command)?.replace('\r', "\n");
-    figure(&said, ": ", " requests per second")
+    command.args(["-P", &pipeline, "-q"]).args(arguments);
+    let output = run_tool(&mut command)?.replace('\r', "\n");
+    parse_rate(&output, ": ", " requests per second")
 }

@@ -1,37 +1,40 @@
-//! Tools of others: run, and asked for the figure that they print.
+//! Runs third-party benchmark tools and parses the rates that they print.
 
 use std::process::{Command, Stdio};
 
 use anyhow::{Context as _, ensure};
 
-/// Returns where the Makefile has put a tool; nothing if it could not be had.
+/// Returns the path of a tool from the variable that the Makefile sets, or `None` if the tool is
+/// unavailable.
 pub(super) fn find(variable: &str) -> Option<String> {
     std::env::var(variable).ok().filter(|path| !path.is_empty())
 }
 
-/// Runs a tool and returns what it says.
+/// Runs a tool and returns its stdout followed by its stderr.
 pub(super) fn run(command: &mut Command) -> anyhow::Result<String> {
     let name = command.get_program().to_string_lossy().into_owned();
     let output = command
         .stdin(Stdio::null())
         .output()
         .with_context(|| format!("cannot run `{name}`"))?;
-    let said = String::from_utf8_lossy(&output.stdout).into_owned()
+    let text = String::from_utf8_lossy(&output.stdout).into_owned()
         + &String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "`{name}` failed: {said}");
-    Ok(said)
+    ensure!(output.status.success(), "`{name}` failed: {text}");
+    Ok(text)
 }
 
-/// Returns the last number that stands between two texts.
-pub(super) fn figure(said: &str, before: &str, after: &str) -> anyhow::Result<f64> {
+/// Returns the last number that appears between `before` and `after`.
+pub(super) fn parse_rate(output: &str, before: &str, after: &str) -> anyhow::Result<f64> {
     let number = |line: &str| {
         let end = line.rfind(after)?;
         let start = line[..end].rfind(before)? + before.len();
         let digits = line[start..end].replace(',', "");
         digits.trim().parse().ok()
     };
-    let found = said.lines().rev().find_map(number);
-    found.with_context(|| format!("no figure between `{before}` and `{after}`: {said}"))
+    let found = output.lines().rev().find_map(number);
+    found.with_context(|| {
+        format!("no number between `{before}` and `{after}` in the output: {output}")
+    })
 }
 
 #[cfg(test)]
@@ -39,17 +42,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_last_figure_counts() {
-        let said = "10 sent, 5.0 records/sec (x)\n20 sent, 1234.5 records/sec (y), 3 ms\nbye\n";
+    fn parses_last_matching_rate() {
+        let output = "10 sent, 5.0 records/sec (x)\n20 sent, 1234.5 records/sec (y), 3 ms\nbye\n";
         assert_eq!(
-            figure(said, "sent, ", " records/sec").unwrap().to_string(),
+            parse_rate(output, "sent, ", " records/sec")
+                .unwrap()
+                .to_string(),
             "1234.5"
         );
-        let said = "publisher stats: 41,234 msgs/sec ~ 40 MiB/sec";
+        let output = "publisher stats: 41,234 msgs/sec ~ 40 MiB/sec";
         assert_eq!(
-            figure(said, "stats: ", " msgs/sec").unwrap().to_string(),
+            parse_rate(output, "stats: ", " msgs/sec")
+                .unwrap()
+                .to_string(),
             "41234"
         );
-        assert!(figure("nothing", "stats: ", " msgs/sec").is_err());
+        assert!(parse_rate("nothing", "stats: ", " msgs/sec").is_err());
     }
 }

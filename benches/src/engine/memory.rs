@@ -1,4 +1,4 @@
-//! A source in memory that hands out prepared messages, and a sink that throws them away.
+//! An in-memory source that emits prepared messages, and a sink that discards them.
 
 use std::{
     future::ready,
@@ -13,19 +13,20 @@ use std::{
 use anyhow::Context as _;
 use async_trait::async_trait;
 use hermod_sdk::{
-    Batch, Confirms, ConnectorError, Locality, Message, Position, PositionError, Read, ReadLimit,
-    Repeats, Sink, SinkContext, SinkFactory, Source, SourceBatch, SourceContext, SourceFactory,
-    Spec, Stability, TypedPosition, Written,
+    Batch, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, DeliveryGuarantee,
+    Message, Position, PositionError, ReadLimit, ReadOutcome, Sink, SinkContext, SinkDurability,
+    SinkFactory, SinkWriteResult, Source, SourceBatch, SourceContext, SourceFactory, TypedPosition,
 };
 use serde::{Deserialize, Serialize};
 
-type Opening<'a, T> = Pin<Box<dyn Future<Output = Result<T, ConnectorError>> + Send + 'a>>;
+type BenchConnectorFuture<'a, T> =
+    Pin<Box<dyn Future<Output = Result<T, ConnectorError>> + Send + 'a>>;
 
-/// How many messages have been read.
+/// Source position: the number of messages read.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Index(pub(crate) u64);
+pub(crate) struct MessageIndex(pub(crate) u64);
 
-impl TypedPosition for Index {
+impl TypedPosition for MessageIndex {
     const VERSION: u16 = 1;
 
     fn covers(&self, other: &Self) -> bool {
@@ -33,69 +34,69 @@ impl TypedPosition for Index {
     }
 }
 
-/// What a sink or a source of this bench says of itself.
-pub(crate) const SPEC: Spec = Spec {
+/// Connector spec shared by the benchmark source and sink.
+pub(crate) const SPEC: ConnectorSpec = ConnectorSpec {
     kind: "bench",
     title: "Bench",
-    summary: "Hands messages out, or throws them away.",
-    stability: Stability::Experimental,
-    locality: Locality::Any,
-    confirms: Confirms::Durable,
-    repeats: Repeats::AtLeastOnce,
+    summary: "Emits or discards benchmark messages.",
+    stability: ConnectorStability::Experimental,
+    locality: ConnectorLocality::Any,
+    confirms: SinkDurability::Durable,
+    repeats: DeliveryGuarantee::AtLeastOnce,
     rereadable: true,
     partial: false,
 };
 
-/// When a source comes to its end.
+/// Determines when a source ends.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Extent {
-    /// After so many messages.
+pub(crate) enum SourceLimit {
+    /// After this many messages.
     Messages(u64),
-    /// When so much time has passed since it was opened.
+    /// After the source has been open for this long.
     Time(Duration),
 }
 
-/// A source with an end, and with so many of its messages unacknowledged at a time.
-pub(crate) struct Memory {
+/// Factory for a finite source that limits its number of unacknowledged messages.
+pub(crate) struct MemorySourceFactory {
     messages: Arc<Vec<Message>>,
-    extent: Extent,
+    limit: SourceLimit,
     in_flight_max: u64,
-    counts: Arc<Counts>,
+    counts: Arc<SourceCounters>,
     opened: OnceLock<Instant>,
 }
 
 #[derive(Default)]
-struct Counts {
-    handed_out: AtomicU64,
+struct SourceCounters {
+    emitted: AtomicU64,
     acknowledged: AtomicU64,
 }
 
-impl Memory {
-    pub(crate) fn new(messages: Arc<Vec<Message>>, extent: Extent, in_flight_max: u64) -> Self {
+impl MemorySourceFactory {
+    pub(crate) fn new(messages: Arc<Vec<Message>>, limit: SourceLimit, in_flight_max: u64) -> Self {
         let (counts, opened) = (Arc::default(), OnceLock::new());
         Self {
             messages,
-            extent,
+            limit,
             in_flight_max,
             counts,
             opened,
         }
     }
 
-    /// Opens the source at its beginning.
+    /// Opens the source at the first message.
     pub(crate) fn source(&self) -> impl Source + 'static {
-        Reading {
+        MemorySource {
             messages: self.messages.clone(),
             next: 0,
-            extent: self.extent,
+            limit: self.limit,
             opened: *self.opened.get_or_init(Instant::now),
             in_flight_max: self.in_flight_max,
             counts: self.counts.clone(),
         }
     }
 
-    pub(crate) fn handed_out(&self) -> u64 {
-        self.counts.handed_out.load(Ordering::Acquire)
+    pub(crate) fn emitted(&self) -> u64 {
+        self.counts.emitted.load(Ordering::Acquire)
     }
 
     pub(crate) fn acknowledged(&self) -> u64 {
@@ -111,73 +112,78 @@ impl Memory {
     }
 }
 
-impl SourceFactory for Memory {
-    fn open(&self, _: Option<Position>, _: SourceContext) -> Opening<'_, Box<dyn Source>> {
+impl SourceFactory for MemorySourceFactory {
+    fn open(
+        &self,
+        _: Option<Position>,
+        _: SourceContext,
+    ) -> BenchConnectorFuture<'_, Box<dyn Source>> {
         let source: Box<dyn Source> = Box::new(self.source());
         Box::pin(ready(Ok(source)))
     }
 
-    fn probe(&self) -> Opening<'_, ()> {
+    fn probe(&self) -> BenchConnectorFuture<'_, ()> {
         Box::pin(ready(Ok(())))
     }
 
     fn covers(&self, position: &Position, other: &Position) -> Result<bool, PositionError> {
-        position.covers::<Index>(other)
+        position.covers::<MessageIndex>(other)
     }
 }
 
-struct Reading {
+struct MemorySource {
     messages: Arc<Vec<Message>>,
     next: u64,
-    extent: Extent,
+    limit: SourceLimit,
     opened: Instant,
     in_flight_max: u64,
-    counts: Arc<Counts>,
+    counts: Arc<SourceCounters>,
 }
 
-impl Reading {
-    /// Returns how many messages are left, as far as that is known.
-    fn left(&self) -> u64 {
-        match self.extent {
-            Extent::Messages(count) => count - self.next,
-            Extent::Time(lasts) if self.opened.elapsed() >= lasts => 0,
-            Extent::Time(_) => u64::MAX,
+impl MemorySource {
+    /// Returns the number of remaining messages, or `u64::MAX` if it is unknown.
+    fn remaining(&self) -> u64 {
+        match self.limit {
+            SourceLimit::Messages(count) => count - self.next,
+            SourceLimit::Time(duration) if self.opened.elapsed() >= duration => 0,
+            SourceLimit::Time(_) => u64::MAX,
         }
     }
 }
 
 #[async_trait]
-impl Source for Reading {
-    async fn read(&mut self, limit: ReadLimit) -> Result<Read, ConnectorError> {
-        let left = self.left();
-        if left == 0 {
-            return Ok(Read::End);
+impl Source for MemorySource {
+    async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
+        let remaining = self.remaining();
+        if remaining == 0 {
+            return Ok(ReadOutcome::End);
         }
         let in_flight = self.next - self.counts.acknowledged.load(Ordering::Acquire);
-        let room = self.in_flight_max - in_flight;
-        if room == 0 {
-            // Only an acknowledgement makes room, and that is given to this very source: the caller has to stop this
-            // read for it.
+        let capacity = self.in_flight_max - in_flight;
+        if capacity == 0 {
+            // Only an acknowledgment frees capacity, and it is delivered to this same source, so
+            // the caller has to cancel this read first.
             std::future::pending::<()>().await;
         }
         let size = self.messages[0].size();
-        let most = limit.messages.min((limit.bytes / size).max(1)) as u64;
-        // A window is given out in parts, as it becomes free, so that one is written while another is synced.
-        let part = (self.in_flight_max / 4).max(1);
-        let end = self.next + most.min(room).min(part).min(left);
+        let batch_max = limit.messages.min((limit.bytes / size).max(1)) as u64;
+        // Emit the window in chunks as it frees up, so that one chunk is written while another is
+        // synced.
+        let chunk = (self.in_flight_max / 4).max(1);
+        let end = self.next + batch_max.min(capacity).min(chunk).min(remaining);
         let at = |n: u64| self.messages[n as usize % self.messages.len()].clone();
         let messages = (self.next..end).map(at).collect();
         self.next = end;
-        self.counts.handed_out.store(end, Ordering::Release);
-        Ok(Read::Batch(SourceBatch {
+        self.counts.emitted.store(end, Ordering::Release);
+        Ok(ReadOutcome::Batch(SourceBatch {
             messages,
-            position: Position::encode(1, &Index(end)),
+            position: Position::encode(1, &MessageIndex(end)),
         }))
     }
 
     async fn acknowledge(&mut self, position: &Position) -> Result<(), ConnectorError> {
-        // A position that is not ours must not pass for an acknowledgement: the count at the end tells.
-        if let Ok(Index(index)) = position.decode() {
+        // A foreign position must not count as an acknowledgment. The final count check catches it.
+        if let Ok(MessageIndex(index)) = position.decode() {
             self.counts.acknowledged.fetch_max(index, Ordering::Release);
         }
         Ok(())
@@ -188,46 +194,46 @@ impl Source for Reading {
     }
 }
 
-/// A sink that counts.
+/// Factory for a sink that counts messages and discards them.
 #[derive(Default)]
-pub(crate) struct Null {
+pub(crate) struct NullSinkFactory {
     count: Arc<AtomicU64>,
 }
 
-impl Null {
-    /// Returns how many messages were written.
+impl NullSinkFactory {
+    /// Returns the number of messages written.
     pub(crate) fn count(&self) -> u64 {
         self.count.load(Ordering::Acquire)
     }
 }
 
-impl SinkFactory for Null {
-    fn spec(&self) -> Spec {
+impl SinkFactory for NullSinkFactory {
+    fn spec(&self) -> ConnectorSpec {
         SPEC
     }
 
-    fn repeats(&self) -> Repeats {
+    fn repeats(&self) -> DeliveryGuarantee {
         SPEC.repeats
     }
 
-    fn open(&self, _: SinkContext) -> Opening<'_, Box<dyn Sink>> {
-        let sink: Box<dyn Sink> = Box::new(Counting(self.count.clone()));
+    fn open(&self, _: SinkContext) -> BenchConnectorFuture<'_, Box<dyn Sink>> {
+        let sink: Box<dyn Sink> = Box::new(CountingSink(self.count.clone()));
         Box::pin(ready(Ok(sink)))
     }
 
-    fn probe(&self) -> Opening<'_, ()> {
+    fn probe(&self) -> BenchConnectorFuture<'_, ()> {
         Box::pin(ready(Ok(())))
     }
 }
 
-struct Counting(Arc<AtomicU64>);
+struct CountingSink(Arc<AtomicU64>);
 
 #[async_trait]
-impl Sink for Counting {
-    async fn write(&mut self, batch: &Batch) -> Result<Written, ConnectorError> {
+impl Sink for CountingSink {
+    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         self.0
             .fetch_add(batch.records.len() as u64, Ordering::Release);
-        Ok(Written::All)
+        Ok(SinkWriteResult::All)
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {

@@ -1,25 +1,25 @@
-//! The bench's workflow: one source, one sink, nothing between.
+//! The benchmark workflow: one source connected directly to one sink.
 
 use std::sync::Arc;
 
 use hermod_engine::{
-    BufferPlan, DeliveryPlan, EdgeDocument, GraphDocument, Level, NodeDocument, SinkPlan,
-    SourcePlan, WorkflowPlan,
+    AcknowledgmentLevel, BufferPlan, DeliveryPlan, EdgeDocument, GraphDocument, SinkPlan,
+    SourcePlan, StepDocument, WorkflowPlan,
 };
 use hermod_sdk::{SinkFactory, SourceFactory, SourceOpener, Text};
 use serde_json::Map;
 
 use super::memory::SPEC;
 
-/// Makes the plan, with the delivery that a document gets without settings of its own.
+/// Builds the plan with the default delivery settings.
 pub(crate) fn plan(
     buffer: BufferPlan,
-    acknowledge: Level,
+    acknowledge: AcknowledgmentLevel,
     source: Arc<dyn SourceFactory>,
     sink: Arc<dyn SinkFactory>,
 ) -> WorkflowPlan {
     let text = Text::from_static;
-    let node = |id: &str, kind: &str, ref_id: &str| NodeDocument {
+    let node = |id: &str, kind: &str, ref_id: &str| StepDocument {
         id: id.to_owned(),
         kind: kind.to_owned(),
         ref_id: ref_id.to_owned(),

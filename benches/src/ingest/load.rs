@@ -1,13 +1,13 @@
-//! The load: `wrk`, and what it says.
+//! Generates load with `wrk` and parses its output.
 
 use std::{fs, process::Command};
 
 use anyhow::{Context as _, bail, ensure};
 use tempfile::TempDir;
 
-use super::Subject;
+use super::IngestSubject;
 
-/// Sends bodies of 1 KiB with an id of their own each. The ids of two runs differ by their first part, `PREFIX`.
+/// Sends 1 KiB bodies with unique IDs. A `PREFIX` keeps the IDs of different runs apart.
 const SCRIPT: &str = r#"
 local method, path, prefix
 local n = 0
@@ -28,43 +28,48 @@ function done(summary, latency, requests)
 end
 "#;
 
-/// How load is put on a subject.
-pub(super) struct Load {
+/// Runs `wrk` against a subject.
+pub(super) struct LoadGenerator {
     dir: TempDir,
     seconds: u64,
 }
 
-/// What came of it.
+/// Result of a load run.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) struct Measured {
-    /// Requests that were answered 200, the warm-up's included.
+pub(super) struct LoadResult {
+    /// Requests that returned 200, including the warm-up.
     pub(super) acknowledged: u64,
-    /// Such requests per second, without the warm-up.
+    /// Successful requests per second, excluding the warm-up.
     pub(super) rate: f64,
 }
 
-struct Counted {
+struct WrkResult {
     acknowledged: u64,
     rate: f64,
 }
 
-impl Load {
+impl LoadGenerator {
     pub(super) fn new(dir: TempDir, seconds: u64) -> anyhow::Result<Self> {
         fs::write(dir.path().join("load.lua"), SCRIPT)?;
         Ok(Self { dir, seconds })
     }
 
-    /// Warms the subject up for a second and measures it.
-    pub(super) fn run(&self, subject: &Subject) -> anyhow::Result<Measured> {
+    /// Warms the subject up for one second, then measures it.
+    pub(super) fn run(&self, subject: &IngestSubject) -> anyhow::Result<LoadResult> {
         let warm_up = self.wrk(subject, 1, "warm")?;
-        let Counted { acknowledged, rate } = self.wrk(subject, self.seconds, "main")?;
-        Ok(Measured {
+        let WrkResult { acknowledged, rate } = self.wrk(subject, self.seconds, "main")?;
+        Ok(LoadResult {
             acknowledged: warm_up.acknowledged + acknowledged,
             rate,
         })
     }
 
-    fn wrk(&self, subject: &Subject, seconds: u64, prefix: &str) -> anyhow::Result<Counted> {
+    fn wrk(
+        &self,
+        subject: &IngestSubject,
+        seconds: u64,
+        prefix: &str,
+    ) -> anyhow::Result<WrkResult> {
         let output = Command::new("wrk")
             .args(["-t1", "-c64", &format!("-d{seconds}s"), "-s"])
             .arg(self.dir.path().join("load.lua"))
@@ -78,32 +83,30 @@ impl Load {
             "wrk: {text}{}",
             String::from_utf8_lossy(&output.stderr)
         );
-        count(&text).with_context(|| format!("what wrk says of `{}`: {text}", subject.name))
+        parse_result(&text)
+            .with_context(|| format!("invalid wrk result for `{}`: {text}", subject.name))
     }
 }
 
-/// Reads the line that the script writes.
-fn count(text: &str) -> anyhow::Result<Counted> {
+/// Parses the result line that the script prints.
+fn parse_result(text: &str) -> anyhow::Result<WrkResult> {
     let line = text
         .lines()
         .find_map(|line| line.strip_prefix("RESULT "))
-        .context("no result")?;
+        .context("no `RESULT` line")?;
     let numbers: Result<Vec<u64>, _> = line.split(' ').map(str::parse).collect();
-    let [requests, micros, refused, broken] = numbers?[..] else {
-        bail!("`{line}` has not four numbers");
+    let [requests, micros, rejected, socket_errors] = numbers?[..] else {
+        bail!("expected four numbers in `{line}`");
     };
-    ensure!(broken == 0, "{broken} requests failed");
-    // wrk counts an answer of another status as a request too.
-    let acknowledged = requests - refused;
+    ensure!(socket_errors == 0, "{socket_errors} requests failed");
+    // The request count of wrk includes error responses.
+    let acknowledged = requests - rejected;
+    ensure!(acknowledged > 0, "none of {requests} requests returned 200");
     ensure!(
-        acknowledged > 0,
-        "none of {requests} requests was answered 200"
+        rejected == 0,
+        "{rejected} of {requests} requests were rejected"
     );
-    ensure!(
-        refused == 0,
-        "{refused} of {requests} requests were refused"
-    );
-    Ok(Counted {
+    Ok(WrkResult {
         acknowledged,
         rate: acknowledged as f64 / (micros as f64 / 1e6),
     })
@@ -114,12 +117,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_result_is_read_and_refusals_are_errors() {
-        let counted = count("Running 2s test\n\nRESULT 5000 2000000 0 0\n").unwrap();
-        assert_eq!((counted.acknowledged, counted.rate), (5000, 2500.0));
-        assert!(count("RESULT 5000 2000000 1 0\n").is_err());
-        assert!(count("RESULT 5000 2000000 0 1\n").is_err());
-        assert!(count("RESULT 5000 2000000 0\n").is_err());
-        assert!(count("Running 2s test\n").is_err());
+    fn parses_result_and_fails_on_rejected_requests() {
+        let result = parse_result("Running 2s test\n\nRESULT 5000 2000000 0 0\n").unwrap();
+        assert_eq!((result.acknowledged, result.rate), (5000, 2500.0));
+        assert!(parse_result("RESULT 5000 2000000 1 0\n").is_err());
+        assert!(parse_result("RESULT 5000 2000000 0 1\n").is_err());
+        assert!(parse_result("RESULT 5000 2000000 0\n").is_err());
+        assert!(parse_result("Running 2s test\n").is_err());
     }
 }

@@ -1,4 +1,4 @@
-//! Who takes the load.
+//! The servers under test.
 
 use std::{
     collections::HashSet,
@@ -13,53 +13,53 @@ use anyhow::{Context as _, ensure};
 use serde_json::json;
 use tempfile::TempDir;
 
-use crate::server::{Server, free_port};
+use crate::server::{BenchServer, free_port};
 
-/// How long the sink may take to write what is left after the load.
-const DRAIN_WITHIN: Duration = Duration::from_mins(1);
+/// Time allowed for the sink to write its backlog after the load ends.
+const DRAIN_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// A server, how it is pushed to, and its files.
-pub(super) struct Subject {
+/// A server under test, with its request method, path and working directory.
+pub(super) struct IngestSubject {
     pub(super) name: &'static str,
     pub(super) method: &'static str,
     pub(super) path: &'static str,
-    // The first is the one that is pushed to; dropped in order.
-    servers: Vec<Server>,
+    // The first server receives the requests. Fields are dropped in declaration order.
+    servers: Vec<BenchServer>,
     dir: TempDir,
 }
 
-impl Subject {
+impl IngestSubject {
     pub(super) fn port(&self) -> u16 {
         self.servers[0].port
     }
 }
 
-/// Hermod, whose sink can be looked into.
-pub(super) struct Hermod {
-    pub(super) subject: Subject,
+/// Hermod under test, with the path of its sink's output.
+pub(super) struct HermodSubject {
+    pub(super) subject: IngestSubject,
     delivered: PathBuf,
 }
 
-/// nginx: one worker, the body is read and thrown away.
-pub(super) fn nginx(dir: TempDir) -> anyhow::Result<Subject> {
+/// Starts nginx with one worker that reads and discards the body.
+pub(super) fn nginx(dir: TempDir) -> anyhow::Result<IngestSubject> {
     let port = free_port()?;
-    let place = dir.path().display();
+    let root = dir.path().display();
     let config = format!(
-        "daemon off;\nworker_processes 1;\npid {place}/nginx.pid;\nerror_log {place}/error.log;\n\
+        "daemon off;\nworker_processes 1;\npid {root}/nginx.pid;\nerror_log {root}/error.log;\n\
          events {{ worker_connections 1024; }}\nhttp {{\n access_log off;\n\
-         keepalive_requests 1000000000;\n client_body_temp_path {place}/body;\n\
-         proxy_temp_path {place}/proxy;\n fastcgi_temp_path {place}/fastcgi;\n\
-         uwsgi_temp_path {place}/uwsgi;\n scgi_temp_path {place}/scgi;\n\
+         keepalive_requests 1000000000;\n client_body_temp_path {root}/body;\n\
+         proxy_temp_path {root}/proxy;\n fastcgi_temp_path {root}/fastcgi;\n\
+         uwsgi_temp_path {root}/uwsgi;\n scgi_temp_path {root}/scgi;\n\
          server {{ listen 127.0.0.1:{port}; location / {{ return 200 \"ok\"; }} }}\n}}\n"
     );
     let file = dir.path().join("nginx.conf");
     fs::write(&file, config)?;
-    let mut command = Command::new(program("nginx").context(
+    let mut command = Command::new(find_executable("nginx").context(
         "`nginx`, the reference, is not installed; on Debian: apt-get install nginx-light",
     )?);
     command.arg("-c").arg(&file).arg("-p").arg(dir.path());
-    let server = Server::start("nginx", command, dir.path(), port)?;
-    Ok(Subject {
+    let server = BenchServer::start("nginx", command, dir.path(), port)?;
+    Ok(IngestSubject {
         name: "nginx",
         method: "POST",
         path: "/",
@@ -68,13 +68,14 @@ pub(super) fn nginx(dir: TempDir) -> anyhow::Result<Subject> {
     })
 }
 
-/// Returns whether both parts of the peer are there.
+/// Returns whether both Redis and webdis are installed.
 pub(super) fn redis_is_installed() -> bool {
-    program("redis-server").is_some() && program("webdis").is_some()
+    find_executable("redis-server").is_some() && find_executable("webdis").is_some()
 }
 
-/// Redis that syncs before it answers, behind webdis: two threads, eight connections.
-pub(super) fn redis(dir: TempDir) -> anyhow::Result<Subject> {
+/// Starts Redis with an fsync before each reply, behind webdis with two threads and eight
+/// connections.
+pub(super) fn redis(dir: TempDir) -> anyhow::Result<IngestSubject> {
     let (port, store_port) = (free_port()?, free_port()?);
     let mut command = Command::new("redis-server");
     command
@@ -88,7 +89,7 @@ pub(super) fn redis(dir: TempDir) -> anyhow::Result<Subject> {
         ])
         .args(["--appendonly", "yes", "--appendfsync", "always", "--dir"])
         .arg(dir.path());
-    let store = Server::start("redis", command, dir.path(), store_port)?;
+    let store = BenchServer::start("redis", command, dir.path(), store_port)?;
     let config = json!({
         "redis_host": "127.0.0.1", "redis_port": store_port, "redis_auth": null,
         "http_host": "127.0.0.1", "http_port": port, "threads": 2, "pool_size": 8,
@@ -99,8 +100,8 @@ pub(super) fn redis(dir: TempDir) -> anyhow::Result<Subject> {
     fs::write(&file, config.to_string())?;
     let mut command = Command::new("webdis");
     command.arg(&file);
-    let front = Server::start("webdis", command, dir.path(), port)?;
-    Ok(Subject {
+    let front = BenchServer::start("webdis", command, dir.path(), port)?;
+    Ok(IngestSubject {
         name: "redis",
         method: "PUT",
         path: "/XADD/s/*/d",
@@ -109,8 +110,8 @@ pub(super) fn redis(dir: TempDir) -> anyhow::Result<Subject> {
     })
 }
 
-/// Hermod: a webhook, a file, level `durable`.
-pub(super) fn hermod(dir: TempDir, program: &Path) -> anyhow::Result<Hermod> {
+/// Starts Hermod with a webhook source, a file sink and acknowledgment level `durable`.
+pub(super) fn hermod(dir: TempDir, binary: &Path) -> anyhow::Result<HermodSubject> {
     let port = free_port()?;
     let delivered = dir.path().canonicalize()?.join("delivered.ndjson");
     let bundle = json!({
@@ -126,7 +127,7 @@ pub(super) fn hermod(dir: TempDir, program: &Path) -> anyhow::Result<Hermod> {
         "sinks": [{"id": "file", "type": "file", "config": {"filename": delivered}}],
     });
     fs::write(dir.path().join("bundle.json"), bundle.to_string())?;
-    let mut command = Command::new(program);
+    let mut command = Command::new(binary);
     command.args([
         "run",
         "bundle.json",
@@ -135,32 +136,32 @@ pub(super) fn hermod(dir: TempDir, program: &Path) -> anyhow::Result<Hermod> {
         "--port",
         &port.to_string(),
     ]);
-    let server = Server::start("hermod", command, dir.path(), port)?;
+    let server = BenchServer::start("hermod", command, dir.path(), port)?;
     let servers = vec![server];
     let path = "/api/webhooks/bench";
-    let subject = Subject {
+    let subject = IngestSubject {
         name: "hermod",
         method: "POST",
         path,
         servers,
         dir,
     };
-    Ok(Hermod { subject, delivered })
+    Ok(HermodSubject { subject, delivered })
 }
 
-impl Hermod {
-    /// Waits until the sink's file has as many lines as were acknowledged, ends the node in order, and returns how many
-    /// different messages are there.
+impl HermodSubject {
+    /// Waits until the sink's file has `acknowledged` lines, shuts the node down gracefully, and
+    /// returns the number of distinct messages in the file.
     pub(super) fn drain(&mut self, acknowledged: u64) -> anyhow::Result<u64> {
         let started = Instant::now();
-        while lines(&self.delivered)? < acknowledged && started.elapsed() < DRAIN_WITHIN {
+        while line_count(&self.delivered)? < acknowledged && started.elapsed() < DRAIN_TIMEOUT {
             std::thread::sleep(Duration::from_millis(100));
         }
         let status = self.subject.servers[0].terminate()?;
         let log = self.subject.dir.path().join("hermod.log");
         ensure!(
             status.success(),
-            "hermod ended with {status}: {}",
+            "hermod failed with {status}: {}",
             fs::read_to_string(log).unwrap_or_default()
         );
         let mut ids = HashSet::new();
@@ -169,21 +170,22 @@ impl Hermod {
             let id = line
                 .strip_prefix(r#"{"id":""#)
                 .and_then(|rest| rest.split_once('"'));
-            let (id, _) = id.context("a line of the sink's file is none of the load's messages")?;
+            let (id, _) =
+                id.context("the sink's file contains a line that the load generator did not send")?;
             ids.insert(id.to_owned());
         }
         Ok(ids.len() as u64)
     }
 }
 
-/// Counts lines by the size of the file: all of them are as long.
-fn lines(path: &Path) -> anyhow::Result<u64> {
-    // Body and line break.
+/// Derives the line count from the file size, since all lines have the same length.
+fn line_count(path: &Path) -> anyhow::Result<u64> {
+    // 1 KiB of body plus a newline.
     Ok(fs::metadata(path)?.len() / 1025)
 }
 
-/// Finds a program, also where those for the superuser are.
-fn program(name: &str) -> Option<PathBuf> {
+/// Finds an executable on `PATH` or in the system directories.
+fn find_executable(name: &str) -> Option<PathBuf> {
     let path = std::env::var_os("PATH").unwrap_or_default();
     let system = ["/usr/sbin", "/usr/bin"].map(PathBuf::from);
     std::env::split_paths(&path)

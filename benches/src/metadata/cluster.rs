@@ -1,100 +1,101 @@
-//! Three nodes of the store, wired as three processes are.
+//! Three in-process store nodes, connected by the same transport as separate processes.
 
 use std::{path::Path, sync::Arc};
 
 use anyhow::{Context as _, ensure};
 use hermod_storage::{
-    Answer, Expect, Key, Kind, Operation, Raft, RaftOptions, Read, Role, Store, Transaction,
-    channel::{Connections, Identity, Listener, Router, Topic},
+    Kind, ObjectKey, ObjectPrecondition, OperationOutcome, RaftOptions, RaftStore, ReadConsistency,
+    Store, StoreOperation, StoreRole, StoreTransaction,
+    channel::{NodeTlsIdentity, RpcConnectionPool, RpcListener, RpcRouter, RpcTopic},
 };
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use super::{CLIENTS, Client, NODES, document, key};
+use super::{CLIENTS, NODES, PutClient, document, key};
 use crate::server::free_port;
 
-/// Running nodes.
-pub(super) struct Cluster {
-    nodes: Vec<Arc<Raft>>,
+/// A running Raft cluster.
+pub(super) struct RaftBenchCluster {
+    nodes: Vec<Arc<RaftStore>>,
     _listeners: JoinSet<()>,
 }
 
-/// Starts a cluster with the defaults.
-pub(super) async fn start(dir: &Path) -> anyhow::Result<Cluster> {
+/// Starts a cluster with the default settings.
+pub(super) async fn start(dir: &Path) -> anyhow::Result<RaftBenchCluster> {
     let mut founders = Vec::new();
-    for at in 0..NODES {
-        founders.push((format!("n{at}"), format!("127.0.0.1:{}", free_port()?)));
+    for index in 0..NODES {
+        founders.push((format!("n{index}"), format!("127.0.0.1:{}", free_port()?)));
     }
     let (mut nodes, mut listeners) = (Vec::new(), JoinSet::new());
     for (name, address) in &founders {
-        let identity = Identity::from_secret(b"the secret of the bench's cluster", name)?;
-        let router = Arc::new(Router::new());
-        let listener = Listener::bind(address, &identity, Arc::clone(&router) as _).await?;
+        let identity = NodeTlsIdentity::from_secret(b"the secret of the bench's cluster", name)?;
+        let router = Arc::new(RpcRouter::new());
+        let listener = RpcListener::bind(address, &identity, Arc::clone(&router) as _).await?;
         listeners.spawn(listener.run(CancellationToken::new()));
-        let channel = Arc::new(Connections::new(&identity));
+        let channel = Arc::new(RpcConnectionPool::new(&identity));
         let options = RaftOptions {
             address: Some(address.clone()),
             founders: founders.clone(),
             ..RaftOptions::new(dir.join(name), name, channel)
         };
-        let node = Raft::open(options).await?;
-        router.route(Topic::STORE, Arc::clone(&node) as _);
+        let node = RaftStore::open(options).await?;
+        router.route(RpcTopic::STORE, Arc::clone(&node) as _);
         router.admit_by(Arc::clone(&node) as _);
         nodes.push(node);
     }
     for node in &nodes {
         node.ready().await?;
     }
-    Ok(Cluster {
+    Ok(RaftBenchCluster {
         nodes,
         _listeners: listeners,
     })
 }
 
-impl Cluster {
-    /// A third of the clients at each node.
-    pub(super) fn clients(&self) -> Vec<Member> {
-        let client = |at: usize| Member(Arc::clone(&self.nodes[at % NODES]));
+impl RaftBenchCluster {
+    /// Returns the clients, spread evenly over the nodes.
+    pub(super) fn clients(&self) -> Vec<RaftPutClient> {
+        let client = |index: usize| RaftPutClient(Arc::clone(&self.nodes[index % NODES]));
         (0..CLIENTS).map(client).collect()
     }
 
-    /// Checks that each key holds what was answered last.
+    /// Checks that each key holds its last acknowledged value.
     pub(super) async fn check(&self, last: &[u64]) -> anyhow::Result<()> {
-        for (at, number) in last.iter().enumerate() {
-            let node = &self.nodes[(at + 1) % NODES];
-            let key = Key::new(Kind::Setting, key(at));
-            let object = node.get(&key, Read::Latest).await?;
-            let object = object.context("a key that was written is not there")?;
+        for (index, number) in last.iter().enumerate() {
+            let node = &self.nodes[(index + 1) % NODES];
+            let key = ObjectKey::new(Kind::Setting, key(index));
+            let object = node.get(&key, ReadConsistency::Latest).await?;
+            let object = object.context("a written key is missing")?;
             ensure!(
                 object.document == document(*number),
-                "`{}` is not what was answered last",
+                "`{}` does not hold its last acknowledged value",
                 key.id
             );
         }
         Ok(())
     }
 
-    /// The followers first: a leader hands over, which takes its time.
+    /// Closes the followers first, because closing the leader triggers a slow leadership transfer.
     pub(super) async fn close(self) {
         for node in self.nodes {
-            if node.health().role != Role::Leader {
+            if node.health().role != StoreRole::Leader {
                 node.close().await;
             }
         }
     }
 }
 
-/// A client at a node.
-pub(super) struct Member(Arc<Raft>);
+/// A client of one Raft node.
+pub(super) struct RaftPutClient(Arc<RaftStore>);
 
-impl Client for Member {
+impl PutClient for RaftPutClient {
     async fn put(&mut self, key: &str, number: u64) -> anyhow::Result<()> {
-        let (key, document) = (Key::new(Kind::Setting, key), document(number));
-        let put = Transaction::new().put(key, Expect::Any, document);
-        let answers = self.0.submit(vec![Operation::Commit(put)]).await?;
+        let (key, document) = (ObjectKey::new(Kind::Setting, key), document(number));
+        let put = StoreTransaction::new().put(key, ObjectPrecondition::Any, document);
+        let responses = self.0.submit(vec![StoreOperation::Commit(put)]).await?;
         ensure!(
-            matches!(answers[..], [Answer::Committed { .. }]),
-            "a put was refused: {answers:?}"
+            matches!(responses[..], [OperationOutcome::Committed { .. }]),
+            "a put was rejected: {responses:?}"
         );
         Ok(())
     }

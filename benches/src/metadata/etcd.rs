@@ -1,4 +1,4 @@
-//! Three servers of etcd, asked by gRPC.
+//! A three-node etcd cluster and a minimal gRPC client for it.
 
 use std::{process::Command, time::Instant};
 
@@ -11,17 +11,17 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use tempfile::TempDir;
 use tokio::{net::TcpStream, task::JoinSet};
 
-use super::{CLIENTS, Client, NODES, document};
-use crate::server::{Server, free_port};
+use super::{CLIENTS, NODES, PutClient, document};
+use crate::server::{BenchServer, free_port};
 
-/// Running servers. Dropped in order.
-pub(super) struct Servers {
-    servers: Vec<Server>,
+/// A running etcd cluster. Fields are dropped in declaration order.
+pub(super) struct EtcdCluster {
+    servers: Vec<BenchServer>,
     _dir: TempDir,
 }
 
-/// Starts a cluster with the defaults: every put is synced.
-pub(super) fn start(dir: TempDir) -> anyhow::Result<Servers> {
+/// Starts a cluster with the default settings, under which every put is synced.
+pub(super) fn start(dir: TempDir) -> anyhow::Result<EtcdCluster> {
     let mut ports = Vec::new();
     for _ in 0..NODES {
         ports.push((free_port()?, free_port()?));
@@ -29,55 +29,61 @@ pub(super) fn start(dir: TempDir) -> anyhow::Result<Servers> {
     let peers: Vec<_> = ports
         .iter()
         .enumerate()
-        .map(|(at, (_, peer))| format!("n{at}=http://127.0.0.1:{peer}"))
+        .map(|(index, (_, peer))| format!("n{index}=http://127.0.0.1:{peer}"))
         .collect();
     let mut servers = Vec::new();
-    for (at, (client, peer)) in ports.into_iter().enumerate() {
+    for (index, (client, peer)) in ports.into_iter().enumerate() {
         let (client_url, peer_url) = (
             format!("http://127.0.0.1:{client}"),
             format!("http://127.0.0.1:{peer}"),
         );
         let mut command = Command::new("etcd");
         command
-            .args(["--name", &format!("n{at}"), "--data-dir", &format!("d{at}")])
+            .args([
+                "--name",
+                &format!("n{index}"),
+                "--data-dir",
+                &format!("d{index}"),
+            ])
             .args(["--listen-client-urls", &client_url])
             .args(["--advertise-client-urls", &client_url])
             .args(["--listen-peer-urls", &peer_url])
             .args(["--initial-advertise-peer-urls", &peer_url])
             .args(["--initial-cluster", &peers.join(",")])
             .args(["--logger", "zap", "--log-level", "error"]);
-        let directory = dir.path().join(format!("n{at}"));
+        let directory = dir.path().join(format!("n{index}"));
         std::fs::create_dir(&directory)?;
-        // It listens for clients once it has joined; the first has nobody to join yet.
-        let server = Server::spawn("etcd", command, &directory, client)
-            .context("the reference; on Debian: apt-get install etcd-server")?;
+        // etcd accepts clients only after joining the cluster, so spawn all members before waiting
+        // for any.
+        let server = BenchServer::spawn("etcd", command, &directory, client)
+            .context("cannot start etcd, the reference; on Debian: apt-get install etcd-server")?;
         servers.push(server);
     }
     for server in &mut servers {
-        server.wait_until_it_listens()?;
+        server.wait_until_listening()?;
     }
-    Ok(Servers { servers, _dir: dir })
+    Ok(EtcdCluster { servers, _dir: dir })
 }
 
-impl Servers {
-    /// Connects all clients, a third of them to each server.
-    pub(super) async fn clients(&self) -> anyhow::Result<Vec<Connection>> {
+impl EtcdCluster {
+    /// Connects all clients, spread evenly over the servers.
+    pub(super) async fn clients(&self) -> anyhow::Result<Vec<EtcdConnection>> {
         let mut clients = Vec::new();
-        for at in 0..CLIENTS {
-            let port = self.servers[at % NODES].port;
-            clients.push(Connection::open(port).await?);
+        for index in 0..CLIENTS {
+            let port = self.servers[index % NODES].port;
+            clients.push(EtcdConnection::open(port).await?);
         }
         Ok(clients)
     }
 }
 
-/// A connection of one client.
-pub(super) struct Connection {
+/// One client's gRPC connection.
+pub(super) struct EtcdConnection {
     sender: SendRequest<Full<Bytes>>,
     _task: JoinSet<hyper::Result<()>>,
 }
 
-impl Connection {
+impl EtcdConnection {
     async fn open(port: u16) -> anyhow::Result<Self> {
         let stream = TcpStream::connect(("127.0.0.1", port)).await?;
         stream.set_nodelay(true)?;
@@ -92,19 +98,20 @@ impl Connection {
     }
 }
 
-impl Client for Connection {
+impl PutClient for EtcdConnection {
     async fn put(&mut self, key: &str, number: u64) -> anyhow::Result<()> {
         // etcdserverpb.PutRequest: key = 1, value = 2.
         let mut message = Vec::new();
-        field(&mut message, 1, key.as_bytes());
-        field(&mut message, 2, &document(number));
+        encode_field(&mut message, 1, key.as_bytes());
+        encode_field(&mut message, 2, &document(number));
         self.call("Put", &message).await?;
         Ok(())
     }
 }
 
-impl Connection {
-    /// Asks for the first documents under a prefix again and again; returns how long each answer took, in milliseconds.
+impl EtcdConnection {
+    /// Repeatedly fetches the first `limit` documents under `prefix` and returns each latency in
+    /// milliseconds.
     pub(super) async fn list(
         &mut self,
         prefix: &str,
@@ -113,26 +120,26 @@ impl Connection {
     ) -> anyhow::Result<Vec<f64>> {
         // etcdserverpb.RangeRequest: key = 1, range_end = 2, limit = 3.
         let mut message = Vec::new();
-        field(&mut message, 1, prefix.as_bytes());
+        encode_field(&mut message, 1, prefix.as_bytes());
         let mut end = prefix.as_bytes().to_vec();
         if let Some(last) = end.last_mut() {
             *last += 1;
         }
-        field(&mut message, 2, &end);
+        encode_field(&mut message, 2, &end);
         message.extend([3 << 3, limit & 0x7f | 0x80, limit >> 7]);
-        let mut took = Vec::new();
+        let mut latencies = Vec::new();
         for _ in 0..times {
-            let begun = Instant::now();
-            let answer = self.call("Range", &message).await?;
-            took.push(begun.elapsed().as_secs_f64() * 1e3);
-            let least = usize::from(limit) * super::DOCUMENT_BYTES;
+            let started = Instant::now();
+            let response = self.call("Range", &message).await?;
+            latencies.push(started.elapsed().as_secs_f64() * 1e3);
+            let min_bytes = usize::from(limit) * super::DOCUMENT_BYTES;
             ensure!(
-                answer.len() > least,
-                "etcd lists only {} bytes",
-                answer.len()
+                response.len() > min_bytes,
+                "etcd returned only {} bytes",
+                response.len()
             );
         }
-        Ok(took)
+        Ok(latencies)
     }
 
     async fn call(&mut self, method: &str, message: &[u8]) -> anyhow::Result<Bytes> {
@@ -151,14 +158,14 @@ impl Connection {
         let status = body.trailers().and_then(status).or(status(&head.headers));
         ensure!(
             status.as_ref().is_some_and(|status| status == "0"),
-            "etcd answers {status:?}"
+            "etcd returned gRPC status {status:?}"
         );
         Ok(body.to_bytes())
     }
 }
 
-/// A field of bytes as protobuf has it.
-fn field(message: &mut Vec<u8>, number: u8, value: &[u8]) {
+/// Appends a length-delimited Protobuf field.
+fn encode_field(message: &mut Vec<u8>, number: u8, value: &[u8]) {
     message.push(number << 3 | 2);
     let mut length = value.len();
     while length >= 0x80 {
@@ -174,10 +181,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_field_has_its_number_its_length_and_its_bytes() {
+    fn encodes_tag_length_and_value() {
         let mut message = Vec::new();
-        field(&mut message, 1, b"ab");
-        field(&mut message, 2, &[7; 300]);
+        encode_field(&mut message, 1, b"ab");
+        encode_field(&mut message, 2, &[7; 300]);
         assert_eq!(message[..4], [0x0a, 2, b'a', b'b']);
         assert_eq!(message[4..8], [0x12, 0xac, 0x02, 7]);
         assert_eq!(message.len(), 307);

@@ -1,4 +1,4 @@
-//! Three processes over their store, asked by HTTP.
+//! A cluster of three Hermod processes, called over the HTTP API.
 
 use std::{
     fs,
@@ -17,24 +17,24 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::{net::TcpStream, task::JoinSet};
 
-use super::{CLIENTS, Client, NODES, key};
-use crate::server::{Server, free_port};
+use super::{CLIENTS, NODES, PutClient, key};
+use crate::server::{BenchServer, free_port};
 
-/// How long the three may take until all of them are ready.
-const READY_WITHIN: Duration = Duration::from_secs(30);
+/// Time allowed for the nodes to become ready.
+const READY_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Running nodes. Dropped in order.
-pub(super) struct Nodes {
-    servers: Vec<Server>,
+/// A running cluster of processes. Fields are dropped in declaration order.
+pub(super) struct ProcessCluster {
+    servers: Vec<BenchServer>,
     token: String,
     _dir: TempDir,
 }
 
-/// Starts a cluster with the defaults, and makes its administrator.
-pub(super) async fn start(dir: TempDir, program: &Path) -> anyhow::Result<Nodes> {
+/// Starts a cluster with the default settings and creates its administrator.
+pub(super) async fn start(dir: TempDir, binary: &Path) -> anyhow::Result<ProcessCluster> {
     let mut peers = Vec::new();
-    for at in 0..NODES {
-        peers.push(format!("n{at}=127.0.0.1:{}", free_port()?));
+    for index in 0..NODES {
+        peers.push(format!("n{index}=127.0.0.1:{}", free_port()?));
     }
     fs::write(
         dir.path().join("secret"),
@@ -42,24 +42,26 @@ pub(super) async fn start(dir: TempDir, program: &Path) -> anyhow::Result<Nodes>
     )?;
     fs::write(dir.path().join("password"), "a password for the bench")?;
     let mut servers = Vec::new();
-    for (at, peer) in peers.iter().enumerate() {
-        let (name, listen) = peer.split_once('=').context("a peer has a name")?;
-        let (port, place) = (free_port()?, dir.path().join(format!("n{at}")));
-        fs::create_dir(&place)?;
-        let mut command = Command::new(program);
+    for (index, peer) in peers.iter().enumerate() {
+        let (name, listen) = peer
+            .split_once('=')
+            .context("a peer must have the form `name=address`")?;
+        let (port, node_dir) = (free_port()?, dir.path().join(format!("n{index}")));
+        fs::create_dir(&node_dir)?;
+        let mut command = Command::new(binary);
         command
             .args(["--mode=standalone", "--node-name", name, "--grpc-port=off"])
             .args(["--cluster-listen", listen, "--peers", &peers.join(",")])
             .args(["--cluster-secret-file", "../secret", "--log=warn"])
             .args(["--port", &port.to_string()]);
-        servers.push(Server::spawn("hermod", command, &place, port)?);
+        servers.push(BenchServer::spawn("hermod", command, &node_dir, port)?);
     }
     for server in &mut servers {
-        server.wait_until_it_listens()?;
-        until_ready(server.port).await?;
+        server.wait_until_listening()?;
+        wait_until_ready(server.port).await?;
     }
     let client = |arguments: &[&str], port: u16| {
-        let mut command = Command::new(program);
+        let mut command = Command::new(binary);
         command
             .args(arguments)
             .args(["--password-file", "../password"])
@@ -67,112 +69,119 @@ pub(super) async fn start(dir: TempDir, program: &Path) -> anyhow::Result<Nodes>
             .env("XDG_CONFIG_HOME", dir.path())
             .env("HERMOD_SERVER", format!("http://127.0.0.1:{port}"));
         let output = command.output()?;
-        let said = String::from_utf8_lossy(&output.stderr).into_owned();
-        ensure!(output.status.success(), "`hermod {arguments:?}`: {said}");
+        let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
+        ensure!(output.status.success(), "`hermod {arguments:?}`: {stderr}");
         Ok(())
     };
     let port = servers[0].port;
     client(&["setup"], port)?;
     client(&["login", "--user", "admin"], port)?;
-    let kept = fs::read_to_string(dir.path().join("hermod/client.toml"))?;
-    let token = kept.lines().find_map(|line| {
+    let client_config = fs::read_to_string(dir.path().join("hermod/client.toml"))?;
+    let token = client_config.lines().find_map(|line| {
         let value = line.strip_prefix("token = ")?;
         Some(value.trim_matches('"').to_owned())
     });
-    Ok(Nodes {
+    Ok(ProcessCluster {
         servers,
-        token: token.context("the login keeps no token")?,
+        token: token.context("`hermod login` stored no token")?,
         _dir: dir,
     })
 }
 
-async fn until_ready(port: u16) -> anyhow::Result<()> {
+async fn wait_until_ready(port: u16) -> anyhow::Result<()> {
     let started = Instant::now();
     loop {
-        let mut connection = Connection::open(port, "").await?;
-        let answer = connection.ask(Method::GET, "/readyz", None, None).await?;
-        if answer.status == StatusCode::OK {
+        let mut connection = ApiConnection::open(port, "").await?;
+        let response = connection.send(Method::GET, "/readyz", None, None).await?;
+        if response.status == StatusCode::OK {
             return Ok(());
         }
-        if started.elapsed() > READY_WITHIN {
+        if started.elapsed() > READY_TIMEOUT {
             bail!(
-                "a node is not ready: {}",
-                String::from_utf8_lossy(&answer.body)
+                "a node did not become ready: {}",
+                String::from_utf8_lossy(&response.body)
             );
         }
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }
 
-impl Nodes {
-    /// Makes the sources that are written to, and connects all clients, a third of them to each node.
-    pub(super) async fn clients(&self) -> anyhow::Result<Vec<Connection>> {
+impl ProcessCluster {
+    /// Creates the sources to be updated and connects all clients, spread evenly over the nodes.
+    pub(super) async fn clients(&self) -> anyhow::Result<Vec<ApiConnection>> {
         let mut clients = Vec::new();
-        for at in 0..CLIENTS {
-            let mut client = Connection::open(self.servers[at % NODES].port, &self.token).await?;
-            let body = source(&key(at), "first").to_string();
+        for index in 0..CLIENTS {
+            let mut client =
+                ApiConnection::open(self.servers[index % NODES].port, &self.token).await?;
+            let body = source(&key(index), "first").to_string();
             let path = "/api/sources";
-            let answer = client.ask(Method::POST, path, None, Some(body)).await?;
-            client.etag = answer.expect(StatusCode::CREATED)?.etag.unwrap_or_default();
+            let response = client.send(Method::POST, path, None, Some(body)).await?;
+            client.etag = response
+                .expect(StatusCode::CREATED)?
+                .etag
+                .unwrap_or_default();
             clients.push(client);
         }
         Ok(clients)
     }
 
-    /// Checks that every source is what was answered last, whichever node is asked.
-    pub(super) async fn check(&self, clients: Vec<Connection>) -> anyhow::Result<()> {
-        for (at, client) in clients.into_iter().enumerate() {
-            let port = self.servers[(at + 1) % NODES].port;
-            let mut other = Connection::open(port, &self.token).await?;
-            let path = format!("/api/sources/{}", key(at));
-            let answer = other.ask(Method::GET, &path, None, None).await?;
-            let etag = answer.expect(StatusCode::OK)?.etag;
+    /// Checks on a different node that every source is at its last acknowledged version.
+    pub(super) async fn check(&self, clients: Vec<ApiConnection>) -> anyhow::Result<()> {
+        for (index, client) in clients.into_iter().enumerate() {
+            let port = self.servers[(index + 1) % NODES].port;
+            let mut other = ApiConnection::open(port, &self.token).await?;
+            let path = format!("/api/sources/{}", key(index));
+            let response = other.send(Method::GET, &path, None, None).await?;
+            let etag = response.expect(StatusCode::OK)?.etag;
             ensure!(
                 etag.as_ref() == Some(&client.etag),
-                "{path} has the tag {etag:?}; what was answered last is {:?}",
+                "{path} has ETag {etag:?}, but the last acknowledged ETag is {:?}",
                 client.etag
             );
         }
         Ok(())
     }
 
-    /// Brings in workflows.
+    /// Imports `count` workflows.
     pub(super) async fn import(&self, count: usize) -> anyhow::Result<()> {
-        let mut connection = Connection::open(self.servers[0].port, &self.token).await?;
+        let mut connection = ApiConnection::open(self.servers[0].port, &self.token).await?;
         for number in 0..count {
             let (path, body) = ("/api/workflows/import", workflow(number).to_string());
-            let answer = connection.ask(Method::POST, path, None, Some(body)).await?;
+            let response = connection
+                .send(Method::POST, path, None, Some(body))
+                .await?;
             ensure!(
-                answer.status.is_success(),
-                "{path} answers {}: {}",
-                answer.status,
-                String::from_utf8_lossy(&answer.body)
+                response.status.is_success(),
+                "{path} returned {}: {}",
+                response.status,
+                String::from_utf8_lossy(&response.body)
             );
         }
         Ok(())
     }
 
-    /// Asks for a page of the list again and again; returns how long each answer took, in milliseconds.
-    pub(super) async fn list(&self, times: usize, of: usize) -> anyhow::Result<Vec<f64>> {
-        let mut took = Vec::new();
-        for at in 0..times {
-            let mut client = Connection::open(self.servers[at % NODES].port, &self.token).await?;
-            let begun = Instant::now();
+    /// Repeatedly fetches one page of workflows and returns each latency in milliseconds.
+    pub(super) async fn list(&self, times: usize, total: usize) -> anyhow::Result<Vec<f64>> {
+        let mut latencies = Vec::new();
+        for index in 0..times {
+            let mut client =
+                ApiConnection::open(self.servers[index % NODES].port, &self.token).await?;
+            let started = Instant::now();
             let path = "/api/workflows?limit=200";
-            let answer = client.ask(Method::GET, path, None, None).await?;
-            took.push(begun.elapsed().as_secs_f64() * 1e3);
-            let list: Value = serde_json::from_slice(&answer.expect(StatusCode::OK)?.body)?;
+            let response = client.send(Method::GET, path, None, None).await?;
+            latencies.push(started.elapsed().as_secs_f64() * 1e3);
+            let list: Value = serde_json::from_slice(&response.expect(StatusCode::OK)?.body)?;
             ensure!(
-                list["total"] == of,
-                "the list has {} of {of}",
+                list["total"] == total,
+                "the list reports {} workflows, expected {total}",
                 list["total"]
             );
         }
-        Ok(took)
+        Ok(latencies)
     }
 }
 
-/// A source of about as many bytes as etcd's documents.
+/// Returns a source definition of about the same size as the etcd documents.
 fn source(id: &str, name: &str) -> Value {
     let config = json!({"local_path": format!("/var/lib/bench/{}.ndjson", "x".repeat(115)), "format": "ndjson"});
     json!({"id": id, "name": name, "type": "file", "config": config})
@@ -194,26 +203,26 @@ fn workflow(number: usize) -> Value {
     })
 }
 
-/// A connection of one client.
-pub(super) struct Connection {
+/// One client's HTTP connection.
+pub(super) struct ApiConnection {
     sender: SendRequest<Full<Bytes>>,
     token: String,
-    /// The version that was answered last.
+    /// ETag of the last acknowledged write.
     etag: String,
     _task: JoinSet<hyper::Result<()>>,
 }
 
-struct Answer {
+struct BenchApiResponse {
     status: StatusCode,
     etag: Option<String>,
     body: Bytes,
 }
 
-impl Answer {
+impl BenchApiResponse {
     fn expect(self, status: StatusCode) -> anyhow::Result<Self> {
         ensure!(
             self.status == status,
-            "the answer is {}: {}",
+            "unexpected status {}: {}",
             self.status,
             String::from_utf8_lossy(&self.body)
         );
@@ -221,7 +230,7 @@ impl Answer {
     }
 }
 
-impl Connection {
+impl ApiConnection {
     async fn open(port: u16, token: &str) -> anyhow::Result<Self> {
         let stream = TcpStream::connect(("127.0.0.1", port)).await?;
         stream.set_nodelay(true)?;
@@ -236,13 +245,13 @@ impl Connection {
         })
     }
 
-    async fn ask(
+    async fn send(
         &mut self,
         method: Method,
         path: &str,
         etag: Option<&str>,
         body: Option<String>,
-    ) -> anyhow::Result<Answer> {
+    ) -> anyhow::Result<BenchApiResponse> {
         let mut request = Request::builder()
             .method(method)
             .uri(path)
@@ -260,7 +269,7 @@ impl Connection {
         let response = self.sender.send_request(request.body(body)?).await?;
         let (head, body) = response.into_parts();
         let etag = head.headers.get(header::ETAG);
-        Ok(Answer {
+        Ok(BenchApiResponse {
             status: head.status,
             etag: etag
                 .map(|etag| etag.to_str().map(str::to_owned))
@@ -270,14 +279,14 @@ impl Connection {
     }
 }
 
-impl Client for Connection {
+impl PutClient for ApiConnection {
     async fn put(&mut self, key: &str, number: u64) -> anyhow::Result<()> {
         let (path, etag) = (format!("/api/sources/{key}"), self.etag.clone());
         let body = source(key, &number.to_string()).to_string();
-        let answer = self
-            .ask(Method::PUT, &path, Some(&etag), Some(body))
+        let response = self
+            .send(Method::PUT, &path, Some(&etag), Some(body))
             .await?;
-        self.etag = answer.expect(StatusCode::OK)?.etag.unwrap_or_default();
+        self.etag = response.expect(StatusCode::OK)?.etag.unwrap_or_default();
         Ok(())
     }
 }

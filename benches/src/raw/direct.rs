@@ -1,4 +1,5 @@
-//! The reference `raw-direct`: as `raw-prealloc`, but past the page cache, and so in whole blocks.
+//! The `raw-direct` reference: like `raw-prealloc`, but with direct I/O, which requires whole
+//! blocks.
 
 use std::{
     fs::{File, OpenOptions},
@@ -11,27 +12,27 @@ use rustix::fs::{Advice, OFlags, fadvise};
 
 use super::{FILE_BYTES, zero_filled};
 
-/// Alignment of addresses, offsets and lengths that every device takes.
+/// Alignment of addresses, offsets and lengths that every device accepts.
 const BLOCK_BYTES: usize = 4096;
 
-/// The file, and where the next group goes.
-pub(crate) struct Direct {
+/// A preallocated file opened with `O_DIRECT`, and its write offset.
+pub(crate) struct DirectIoFile {
     file: File,
     bytes: u64,
-    at: u64,
-    /// One block longer than the longest group, for its aligned part is what is written.
+    offset: u64,
+    /// One block larger than the largest group, so that it contains an aligned slice to write from.
     buffer: Vec<u8>,
 }
 
-impl Direct {
-    /// Makes and fills the file that is used again and again.
+impl DirectIoFile {
+    /// Creates and zero-fills a file of the default size.
     pub(crate) fn create(dir: &Path) -> io::Result<Self> {
-        Self::sized(dir, FILE_BYTES)
+        Self::with_size(dir, FILE_BYTES)
     }
 
-    fn sized(dir: &Path, bytes: u64) -> io::Result<Self> {
+    fn with_size(dir: &Path, bytes: u64) -> io::Result<Self> {
         let path = dir.join("raw-direct");
-        // Pages that are left in the cache would have to be dropped by each write.
+        // Evict the cached pages now, or each write would have to invalidate them.
         fadvise(zero_filled(&path, bytes)?, 0, None, Advice::DontNeed)?;
         let file = OpenOptions::new()
             .write(true)
@@ -40,12 +41,12 @@ impl Direct {
         Ok(Self {
             file,
             bytes,
-            at: 0,
+            offset: 0,
             buffer: Vec::new(),
         })
     }
 
-    /// Writes a group, padded with zeros to whole blocks, and makes it durable.
+    /// Writes a group, zero-padded to whole blocks, and syncs it.
     pub(crate) fn commit(&mut self, group: &[u8]) -> io::Result<()> {
         let padded = group.len().next_multiple_of(BLOCK_BYTES);
         if self.buffer.len() < padded + BLOCK_BYTES {
@@ -55,11 +56,11 @@ impl Direct {
         let aligned = &mut self.buffer[from..from + padded];
         aligned[..group.len()].copy_from_slice(group);
         aligned[group.len()..].fill(0);
-        if self.at + padded as u64 > self.bytes {
-            self.at = 0;
+        if self.offset + padded as u64 > self.bytes {
+            self.offset = 0;
         }
-        self.file.write_all_at(aligned, self.at)?;
-        self.at += padded as u64;
+        self.file.write_all_at(aligned, self.offset)?;
+        self.offset += padded as u64;
         self.file.sync_data()
     }
 }
@@ -69,9 +70,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn groups_stand_in_whole_blocks() {
+    fn pads_groups_to_whole_blocks() {
         let dir = tempfile::tempdir().unwrap();
-        let mut direct = Direct::sized(dir.path(), 1 << 20).unwrap();
+        let mut direct = DirectIoFile::with_size(dir.path(), 1 << 20).unwrap();
         direct.commit(&[1; 5000]).unwrap();
         direct.commit(&[2; 10]).unwrap();
         let file = File::open(dir.path().join("raw-direct")).unwrap();

@@ -1,18 +1,18 @@
-//! Files as they are after a restart of the machine: not in the page cache.
+//! Simulates a cold page cache, as after a reboot.
 
 use std::{fs, io, path::Path};
 
 use rustix::fs::{Advice, fadvise};
 
-/// Drops the files of a directory, and of those in it, from the page cache.
-pub(super) fn forget(dir: &Path) -> io::Result<()> {
+/// Recursively evicts the files in `dir` from the page cache.
+pub(super) fn evict_from_cache(dir: &Path) -> io::Result<()> {
     for entry in fs::read_dir(dir)? {
         let path = entry?.path();
         if path.is_dir() {
-            forget(&path)?;
+            evict_from_cache(&path)?;
         } else {
             let file = fs::File::open(path)?;
-            // What is not on the disk yet would stay.
+            // Dirty pages would not be evicted.
             file.sync_data()?;
             fadvise(&file, 0, None, Advice::DontNeed)?;
         }

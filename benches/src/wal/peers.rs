@@ -1,7 +1,9 @@
-//! The peers: a program of its own, because what they depend on is none of the product's business.
+//! Runs the peer libraries in a separate binary, which keeps their dependencies out of the
+//! workspace.
 //!
-//! `benches/peers` says what each can do, and how it is set. One process per peer and workload prepares itself and then
-//! measures once for each line that it is sent, so that the repetitions of all subjects can be interleaved.
+//! `benches/peers` documents each peer's capabilities and settings. One process per peer and
+//! workload does its setup and then takes one measurement per input line, so that the repetitions
+//! of all subjects can be interleaved.
 
 use std::{
     io::{BufRead as _, BufReader, Write as _},
@@ -14,127 +16,139 @@ use serde::Deserialize;
 use tempfile::TempDir;
 
 use super::cold;
-use crate::report::Report;
+use crate::report::BenchReport;
 
-/// Where the program is; the Makefile sets it.
-const PROGRAM: &str = "HERMOD_PEERS";
+/// Environment variable with the path of the binary, set by the Makefile.
+const BINARY_VARIABLE: &str = "HERMOD_PEERS";
 
-/// The program, and what it offers.
-pub(super) struct Peers {
-    program: PathBuf,
-    /// Peer and workload.
-    offers: Vec<(&'static str, String)>,
+/// The peer binary and the workloads it supports.
+pub(super) struct PeerCatalog {
+    binary: PathBuf,
+    /// Pairs of peer name and workload.
+    supported: Vec<(&'static str, String)>,
 }
 
-/// A peer that is ready for one workload.
-pub(super) struct Peer {
+/// A peer process that is ready to run one workload.
+pub(super) struct PeerProcess {
     pub(super) name: &'static str,
     child: Child,
-    /// Closed to end it.
-    orders: Option<ChildStdin>,
-    figures: BufReader<ChildStdout>,
+    /// Closing this makes the process exit.
+    stdin: Option<ChildStdin>,
+    stdout: BufReader<ChildStdout>,
     is_cold: bool,
     dir: TempDir,
 }
 
 #[derive(Deserialize)]
-struct Figure {
+struct PeerMeasurement {
     value: f64,
 }
 
-impl Peers {
-    /// Asks the program what it offers. Without one there are no peers.
+impl PeerCatalog {
+    /// Queries the binary for its peers and workloads. Returns `None` if no binary is configured.
     pub(super) fn find() -> anyhow::Result<Option<Self>> {
-        let Some(program) = std::env::var_os(PROGRAM).filter(|path| !path.is_empty()) else {
+        let Some(binary) = std::env::var_os(BINARY_VARIABLE).filter(|path| !path.is_empty()) else {
             return Ok(None);
         };
-        let program = PathBuf::from(program);
-        let output = Command::new(&program)
+        let binary = PathBuf::from(binary);
+        let output = Command::new(&binary)
             .output()
-            .with_context(|| format!("cannot run `{}` ({PROGRAM})", program.display()))?;
-        ensure!(output.status.success(), "`{}` failed", program.display());
-        let offers = offers(&String::from_utf8(output.stdout)?)?;
-        Ok(Some(Self { program, offers }))
+            .with_context(|| format!("cannot run `{}` ({BINARY_VARIABLE})", binary.display()))?;
+        ensure!(output.status.success(), "`{}` failed", binary.display());
+        let offers = parse_supported(&String::from_utf8(output.stdout)?)?;
+        Ok(Some(Self {
+            binary,
+            supported: offers,
+        }))
     }
 
-    /// The peers that do a workload.
-    pub(super) fn of(&self, workload: &str) -> impl Iterator<Item = &'static str> {
-        let does =
+    /// Returns the peers that support `workload`.
+    pub(super) fn supporting(&self, workload: &str) -> impl Iterator<Item = &'static str> {
+        let supports =
             move |(name, offered): &(&'static str, String)| (offered == workload).then_some(*name);
-        self.offers.iter().filter_map(does)
+        self.supported.iter().filter_map(supports)
     }
 
-    /// Starts a peer and waits until it is ready. The extent is in seconds, or in MiB where a workload goes by size.
+    /// Starts a peer and waits until it is ready. `amount` is in seconds, or in MiB for size-based
+    /// workloads.
     pub(super) fn start(
         &self,
         name: &'static str,
         workload: &str,
-        extent: f64,
-        report: &Report,
-    ) -> anyhow::Result<Peer> {
+        amount: f64,
+        report: &BenchReport,
+    ) -> anyhow::Result<PeerProcess> {
         let dir = report.fresh_dir()?;
-        let mut child = Command::new(&self.program)
+        let mut child = Command::new(&self.binary)
             .args([name, workload])
             .arg(dir.path())
-            .arg(extent.to_string())
+            .arg(amount.to_string())
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .spawn()?;
-        let (orders, figures) = (child.stdin.take(), child.stdout.take());
-        let mut peer = Peer {
+        let (stdin, stdout) = (child.stdin.take(), child.stdout.take());
+        let mut peer = PeerProcess {
             name,
             child,
-            orders,
-            figures: BufReader::new(figures.context("its output is piped")?),
+            stdin,
+            stdout: BufReader::new(stdout.context("the peer's stdout is not piped")?),
             is_cold: workload == "open",
             dir,
         };
-        ensure!(peer.line()?.trim() == "ready", "it did not get ready");
+        ensure!(
+            peer.read_line()?.trim() == "ready",
+            "the peer did not report that it is ready"
+        );
         Ok(peer)
     }
 }
 
-impl Peer {
-    /// Measures once.
+impl PeerProcess {
+    /// Takes one measurement.
     pub(super) fn measure(&mut self) -> anyhow::Result<f64> {
         if self.is_cold {
-            cold::forget(self.dir.path())?;
+            cold::evict_from_cache(self.dir.path())?;
         }
-        let orders = self.orders.as_mut().context("its input is piped")?;
-        writeln!(orders)?;
-        let line = self.line()?;
-        let figure: Figure =
-            serde_json::from_str(&line).with_context(|| format!("it said `{}`", line.trim()))?;
-        Ok(figure.value)
+        let stdin = self
+            .stdin
+            .as_mut()
+            .context("the peer's stdin is not piped")?;
+        writeln!(stdin)?;
+        let line = self.read_line()?;
+        let measurement: PeerMeasurement = serde_json::from_str(&line)
+            .with_context(|| format!("unexpected output from the peer: `{}`", line.trim()))?;
+        Ok(measurement.value)
     }
 
-    fn line(&mut self) -> anyhow::Result<String> {
+    fn read_line(&mut self) -> anyhow::Result<String> {
         let mut line = String::new();
-        self.figures.read_line(&mut line)?;
-        // It has said on standard error why.
-        ensure!(!line.is_empty(), "it has ended");
+        self.stdout.read_line(&mut line)?;
+        // The peer has printed the cause to stderr.
+        ensure!(!line.is_empty(), "the peer exited");
         Ok(line)
     }
 }
 
-impl Drop for Peer {
+impl Drop for PeerProcess {
     fn drop(&mut self) {
-        drop(self.orders.take());
+        drop(self.stdin.take());
         if let Err(error) = self.child.wait() {
-            eprintln!("`{}` cannot be waited for: {error}", self.name);
+            eprintln!("cannot wait for `{}`: {error}", self.name);
         }
     }
 }
 
-/// Reads lines of a peer and a workload.
-fn offers(text: &str) -> anyhow::Result<Vec<(&'static str, String)>> {
-    let offer = |line: &str| {
-        let (peer, workload) = line.split_once(' ').context("a peer and a workload")?;
-        // Results name their subjects for as long as the program runs.
+/// Parses lines of the form `PEER WORKLOAD`.
+fn parse_supported(text: &str) -> anyhow::Result<Vec<(&'static str, String)>> {
+    let parse_line = |line: &str| {
+        let (peer, workload) = line
+            .split_once(' ')
+            .context("expected a peer name and a workload")?;
+        // Results hold subject names as `&'static str`.
         let peer: &'static str = peer.to_owned().leak();
         Ok((peer, workload.to_owned()))
     };
-    text.lines().map(offer).collect()
+    text.lines().map(parse_line).collect()
 }
 
 #[cfg(test)]
@@ -142,13 +156,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_peer_does_what_it_offers() {
-        let peers = Peers {
-            program: PathBuf::new(),
-            offers: offers("one w1\none w2-64\ntwo w1\n").unwrap(),
+    fn lists_peers_by_supported_workload() {
+        let peers = PeerCatalog {
+            binary: PathBuf::new(),
+            supported: parse_supported("one w1\none w2-64\ntwo w1\n").unwrap(),
         };
-        assert_eq!(peers.of("w1").collect::<Vec<_>>(), ["one", "two"]);
-        assert_eq!(peers.of("w2-64").collect::<Vec<_>>(), ["one"]);
-        assert!(offers("nonsense\n").is_err());
+        assert_eq!(peers.supporting("w1").collect::<Vec<_>>(), ["one", "two"]);
+        assert_eq!(peers.supporting("w2-64").collect::<Vec<_>>(), ["one"]);
+        assert!(parse_supported("nonsense\n").is_err());
     }
 }

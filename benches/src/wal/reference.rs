@@ -1,16 +1,17 @@
-//! The workloads on the raw file.
+//! Workload implementations for the raw file reference.
 
 use std::time::{Duration, Instant};
 
 use anyhow::ensure;
 
 use crate::{
-    drive::{median_us, megabytes, timed},
-    raw::Raw,
+    drive::{measure_latencies, median_us, megabytes_per_second},
+    raw::PreallocatedFile,
     records::frame_group,
 };
 
-/// `w1` and `group`: groups of `count` records, each committed by the producer itself. Returns the median in microseconds.
+/// Runs `w1` and `group`: groups of `count` records, each committed by the producer itself. Returns
+/// the median latency in microseconds.
 pub(super) fn groups(
     records: &[Vec<u8>],
     count: usize,
@@ -18,15 +19,19 @@ pub(super) fn groups(
     mut commit: impl FnMut(&[u8]) -> anyhow::Result<()>,
 ) -> anyhow::Result<f64> {
     let mut frames = Vec::new();
-    let latencies = timed(window, |call| {
+    let latencies = measure_latencies(window, |call| {
         frame_group(&mut frames, records, count, call);
         commit(&frames)
     })?;
     Ok(median_us(latencies))
 }
 
-/// `w3`: calls of 64 records, one sync at the end.
-pub(super) fn bulk(raw: &mut Raw, records: &[Vec<u8>], calls: usize) -> anyhow::Result<f64> {
+/// Runs `w3`: 64 records per call, with one sync at the end.
+pub(super) fn bulk(
+    raw: &mut PreallocatedFile,
+    records: &[Vec<u8>],
+    calls: usize,
+) -> anyhow::Result<f64> {
     let started = Instant::now();
     let mut frames = Vec::new();
     for call in 0..calls {
@@ -34,14 +39,18 @@ pub(super) fn bulk(raw: &mut Raw, records: &[Vec<u8>], calls: usize) -> anyhow::
         raw.write(&frames)?;
     }
     raw.sync()?;
-    Ok(megabytes(calls * 64, started.elapsed()))
+    Ok(megabytes_per_second(calls * 64, started.elapsed()))
 }
 
-/// `w5`: batches of 64, each synced.
-pub(super) fn batches(raw: &mut Raw, records: &[Vec<u8>], window: Duration) -> anyhow::Result<f64> {
+/// Runs `w5`: batches of 64, each synced.
+pub(super) fn batches(
+    raw: &mut PreallocatedFile,
+    records: &[Vec<u8>],
+    window: Duration,
+) -> anyhow::Result<f64> {
     let started = Instant::now();
     let mut frames = Vec::new();
-    let synced = timed(window, |call| {
+    let synced = measure_latencies(window, |call| {
         frame_group(&mut frames, records, 64, call);
         raw.write(&frames)?;
         Ok(raw.sync()?)
@@ -49,8 +58,12 @@ pub(super) fn batches(raw: &mut Raw, records: &[Vec<u8>], window: Duration) -> a
     Ok((synced.len() * 64) as f64 / started.elapsed().as_secs_f64())
 }
 
-/// Writes what `w4` reads.
-pub(super) fn fill(raw: &mut Raw, records: &[Vec<u8>], count: usize) -> anyhow::Result<()> {
+/// Writes the records for the `w4` workload.
+pub(super) fn fill(
+    raw: &mut PreallocatedFile,
+    records: &[Vec<u8>],
+    count: usize,
+) -> anyhow::Result<()> {
     let mut frames = Vec::new();
     for call in 0..count / 64 {
         frame_group(&mut frames, records, 64, call);
@@ -59,13 +72,13 @@ pub(super) fn fill(raw: &mut Raw, records: &[Vec<u8>], count: usize) -> anyhow::
     Ok(raw.sync()?)
 }
 
-/// `w4`: reads and checks all.
-pub(super) fn scan(raw: &Raw, count: usize) -> anyhow::Result<f64> {
+/// Runs `w4`: reads and verifies all records.
+pub(super) fn scan(raw: &PreallocatedFile, count: usize) -> anyhow::Result<f64> {
     let started = Instant::now();
     let scanned = raw.scan()?;
     ensure!(
         scanned == count as u64,
         "the reference has {scanned} of {count} records"
     );
-    Ok(megabytes(count, started.elapsed()))
+    Ok(megabytes_per_second(count, started.elapsed()))
 }

@@ -1,11 +1,12 @@
-//! Many asynchronous producers, as a node has them: each appends its next record when the last one is durable.
+//! Many async producers, as on a node. Each appends its next record once the previous one is
+//! durable.
 
 use std::{
     thread,
     time::{Duration, Instant},
 };
 
-use hermod_wal::{Batch, Log, Options, StreamId};
+use hermod_wal::{Batch, Log, LogOptions, StreamId};
 use tempfile::TempDir;
 use tokio::{runtime::Runtime, task::JoinSet};
 
@@ -14,11 +15,11 @@ use crate::{
     steady::{self, OPERATION_BYTES},
 };
 
-/// After so many records a stream lets go of what is durable, as one does whose consumer keeps up.
+/// Number of records after which a producer trims its stream, like a caught-up consumer.
 const RECORDS_PER_TRIM: usize = 64;
 
-/// A log with a stream for each producer.
-pub(super) struct Streams {
+/// A log with one stream per producer.
+pub(super) struct MultiStreamLog {
     log: Log,
     ids: Vec<StreamId>,
     records: &'static [Vec<u8>],
@@ -26,19 +27,19 @@ pub(super) struct Streams {
     _dir: TempDir,
 }
 
-impl Streams {
+impl MultiStreamLog {
     /// Opens a log and brings it into its steady state.
     pub(super) fn recycling(
         dir: TempDir,
         records: &'static [Vec<u8>],
         count: usize,
     ) -> anyhow::Result<Self> {
-        let log = Log::open(Options::new(dir.path().join("log")))?;
+        let log = Log::open(LogOptions::new(dir.path().join("log")))?;
         let ids: Result<Vec<_>, _> = (0..count)
             .map(|n| log.stream(&format!("bench-{n}")))
             .collect();
         let ids = ids?;
-        steady::reach(&log, ids[0], records)?;
+        steady::warm_up(&log, ids[0], records)?;
         Ok(Self {
             log,
             ids,
@@ -48,15 +49,16 @@ impl Streams {
         })
     }
 
-    /// Lets as many producers as there are streams append to the first `spread` streams. Returns records per second.
-    pub(super) fn produce(&self, spread: usize, window: Duration) -> anyhow::Result<f64> {
-        self.consume()?;
+    /// Runs one producer per stream, all appending to the first `stream_count` streams. Returns
+    /// records per second.
+    pub(super) fn produce(&self, stream_count: usize, window: Duration) -> anyhow::Result<f64> {
+        self.trim_all()?;
         let started = Instant::now();
         let total = self.runtime.block_on(async {
             let mut producers = JoinSet::new();
             for producer in 0..self.ids.len() {
                 let (log, records) = (self.log.clone(), self.records);
-                let stream = self.ids[producer % spread];
+                let stream = self.ids[producer % stream_count];
                 producers.spawn(async move {
                     let mut count = 0;
                     while started.elapsed() < window {
@@ -74,22 +76,22 @@ impl Streams {
                 });
             }
             let mut total = 0;
-            while let Some(ended) = producers.join_next().await {
-                total += ended??;
+            while let Some(result) = producers.join_next().await {
+                total += result??;
             }
             anyhow::Ok(total)
         })?;
         Ok(total as f64 / started.elapsed().as_secs_f64())
     }
 
-    /// Trims all streams, so that the files are used again.
-    fn consume(&self) -> anyhow::Result<()> {
+    /// Trims all streams so that their files are recycled.
+    fn trim_all(&self) -> anyhow::Result<()> {
         let mut batch = Batch::new();
         for info in self.log.streams() {
             batch.trim(info.id, info.next);
         }
         steady::wait(self.log.append(batch)?)?;
-        // Recycling goes on in the background, out of the measurement.
+        // Let background recycling finish outside the measurement.
         thread::sleep(Duration::from_millis(100));
         Ok(())
     }

@@ -1,63 +1,67 @@
-//! Who takes part in each workload, and in which state.
+//! Sets up the subjects and the initial state for each WAL workload.
 
 use anyhow::Context as _;
 
-use super::beside::{Beside, Load};
+use super::contention::{BackgroundLoad, ColocatedLogs};
 use super::{
-    Bench, LIMIT, OURS, RAW, Steady, Subject, memory, ours::Ours, reference, settle,
-    streams::Streams,
+    HERMOD, LIMIT, RAW, SteadyState, WalBench, WalSubject, hermod::BenchLog, memory, reference,
+    settle, streams::MultiStreamLog,
 };
 use crate::{
-    case::Case,
+    case::BenchCase,
     drive,
-    group::Commit as _,
-    raw::{Direct, Raw},
+    group_commit::CommitTarget as _,
+    raw::{DirectIoFile, PreallocatedFile},
     records::{RECORD_BYTES, framed_within},
-    report::Report,
+    report::BenchReport,
     steady,
 };
 
-/// With how many streams and producers `streams-1000` works.
+/// Number of streams and producers in `streams-1000`.
 const STREAMS: usize = 1000;
-/// What a process that serves 20 GiB may take, in MB.
+/// Memory limit for a process that serves a 20 GiB backlog, in MB.
 const MEMORY_MAX_MB: f64 = 64.0;
 
-impl Bench {
-    /// `w1`: each record awaited.
-    pub(super) fn lone(&mut self, case: &mut Case, report: &Report) -> anyhow::Result<()> {
+impl WalBench {
+    /// Runs `w1`: single records, each awaited.
+    pub(super) fn single_record(
+        &mut self,
+        case: &mut BenchCase,
+        report: &BenchReport,
+    ) -> anyhow::Result<()> {
         self.awaited(case, report, 1, None)
     }
 
-    /// `group`: as many records at a time as fit into so many bytes; also past the page cache.
+    /// Runs `group`: groups of as many records as fit in `bytes`. Also measures direct I/O.
     pub(super) fn grouped(
         &mut self,
-        case: &mut Case,
-        report: &Report,
+        case: &mut BenchCase,
+        report: &BenchReport,
         bytes: usize,
     ) -> anyhow::Result<()> {
         let dir = report.fresh_dir()?;
-        let direct = Direct::create(dir.path())?;
+        let direct = DirectIoFile::create(dir.path())?;
         self.awaited(case, report, framed_within(bytes), Some(direct))
     }
 
     fn awaited(
         &mut self,
-        case: &mut Case,
-        report: &Report,
+        case: &mut BenchCase,
+        report: &BenchReport,
         count: usize,
-        direct: Option<Direct>,
+        direct: Option<DirectIoFile>,
     ) -> anyhow::Result<()> {
         let (records, window) = (self.records, self.window);
         let mut steady = self.take_steady(report)?;
-        let Steady { raw, ours, .. } = &mut steady;
-        let raw = raw.as_mut().context("the reference is lent")?;
+        let SteadyState { raw, hermod, .. } = &mut steady;
+        let raw = raw.as_mut().context("the reference file is in use")?;
         let mut buffered = || reference::groups(records, count, window, |group| raw.commit(group));
-        let mut ours = || ours.groups(records, count, window);
-        let mut subjects: Vec<Subject<'_>> = vec![(RAW, &mut buffered), (OURS, &mut ours)];
-        let mut past_cache = direct.map(|mut direct| {
+        let mut hermod = || hermod.groups(records, count, window);
+        let mut subjects: Vec<WalSubject<'_>> = vec![(RAW, &mut buffered), (HERMOD, &mut hermod)];
+        let mut direct_io = direct.map(|mut direct| {
             move || reference::groups(records, count, window, |group| Ok(direct.commit(group)?))
         });
-        if let Some(measure) = &mut past_cache {
+        if let Some(measure) = &mut direct_io {
             subjects.push(("raw-direct", measure));
         }
         self.interleave(case, report, window.as_secs_f64(), &mut subjects)?;
@@ -65,69 +69,83 @@ impl Bench {
         Ok(())
     }
 
-    /// `w2`: so many threads, each record awaited.
-    pub(super) fn blocked(
+    /// Runs `w2`: `producers` threads that each wait for their record.
+    pub(super) fn blocking(
         &mut self,
-        case: &mut Case,
-        report: &Report,
+        case: &mut BenchCase,
+        report: &BenchReport,
         producers: usize,
     ) -> anyhow::Result<()> {
         let (records, window) = (self.records, self.window);
         let mut steady = self.take_steady(report)?;
-        let Steady { raw, ours, .. } = &mut steady;
-        let subjects: &mut [Subject<'_>] = &mut [
+        let SteadyState { raw, hermod, .. } = &mut steady;
+        let subjects: &mut [WalSubject<'_>] = &mut [
             (RAW, &mut || {
-                lend(raw, |raw| drive::blocked(raw, records, producers, window))
+                measure_by_value(raw, |raw| {
+                    drive::run_blocking(raw, records, producers, window)
+                })
             }),
-            (OURS, &mut || ours.blocked(records, producers, window)),
+            (HERMOD, &mut || hermod.blocking(records, producers, window)),
         ];
         self.interleave(case, report, window.as_secs_f64(), subjects)?;
         self.steady = Some(steady);
         Ok(())
     }
 
-    /// `w2p`: 256 records in flight.
-    pub(super) fn in_flight(&mut self, case: &mut Case, report: &Report) -> anyhow::Result<()> {
+    /// Runs `w2p`: 256 records in flight.
+    pub(super) fn pipelined(
+        &mut self,
+        case: &mut BenchCase,
+        report: &BenchReport,
+    ) -> anyhow::Result<()> {
         let (records, window) = (self.records, self.window);
         let mut steady = self.take_steady(report)?;
-        let Steady { raw, ours, .. } = &mut steady;
-        let subjects: &mut [Subject<'_>] = &mut [
+        let SteadyState { raw, hermod, .. } = &mut steady;
+        let subjects: &mut [WalSubject<'_>] = &mut [
             (RAW, &mut || {
-                lend(raw, |raw| drive::in_flight(raw, records, 256, window))
+                measure_by_value(raw, |raw| drive::run_pipelined(raw, records, 256, window))
             }),
-            (OURS, &mut || ours.in_flight(records, 256, window)),
+            (HERMOD, &mut || hermod.pipelined(records, 256, window)),
         ];
         self.interleave(case, report, window.as_secs_f64(), subjects)?;
         self.steady = Some(steady);
         Ok(())
     }
 
-    /// `w5`: a consumer beside the producer.
-    pub(super) fn consumed(&mut self, case: &mut Case, report: &Report) -> anyhow::Result<()> {
+    /// Runs `w5`: a producer with a concurrent consumer.
+    pub(super) fn with_consumer(
+        &mut self,
+        case: &mut BenchCase,
+        report: &BenchReport,
+    ) -> anyhow::Result<()> {
         let (records, window) = (self.records, self.window);
         let mut steady = self.take_steady(report)?;
-        let Steady { raw, ours, .. } = &mut steady;
-        let raw = raw.as_mut().context("the reference is lent")?;
-        let subjects: &mut [Subject<'_>] = &mut [
+        let SteadyState { raw, hermod, .. } = &mut steady;
+        let raw = raw.as_mut().context("the reference file is in use")?;
+        let subjects: &mut [WalSubject<'_>] = &mut [
             (RAW, &mut || reference::batches(raw, records, window)),
-            (OURS, &mut || ours.consumed(records, window)),
+            (HERMOD, &mut || hermod.with_consumer(records, window)),
         ];
         self.interleave(case, report, window.as_secs_f64(), subjects)?;
         self.steady = Some(steady);
         Ok(())
     }
 
-    /// `untrimmed`: a log that only grows, beside a file that is used again.
-    pub(super) fn untrimmed(&mut self, case: &mut Case, report: &Report) -> anyhow::Result<()> {
+    /// Runs `untrimmed`: compares a log that only grows with a reused file.
+    pub(super) fn untrimmed(
+        &mut self,
+        case: &mut BenchCase,
+        report: &BenchReport,
+    ) -> anyhow::Result<()> {
         self.steady = None;
         let (records, window) = (self.records, self.window);
         let dir = report.fresh_dir()?;
-        let mut raw = Raw::create(dir.path())?;
-        let before = self.pace.pick(steady::RECORDS / 8, steady::RECORDS);
-        let subjects: &mut [Subject<'_>] = &mut [
+        let mut raw = PreallocatedFile::create(dir.path())?;
+        let before = self.options.pick(steady::RECORDS / 8, steady::RECORDS);
+        let subjects: &mut [WalSubject<'_>] = &mut [
             (RAW, &mut || reference::batches(&mut raw, records, window)),
-            (OURS, &mut || {
-                let rate = Ours::untrimmed(report.fresh_dir()?, records, before, window)?;
+            (HERMOD, &mut || {
+                let rate = BenchLog::untrimmed(report.fresh_dir()?, records, before, window)?;
                 settle();
                 Ok(rate)
             }),
@@ -135,62 +153,90 @@ impl Bench {
         self.interleave(case, report, window.as_secs_f64(), subjects)
     }
 
-    /// `streams`: a stream for each producer, beside one for all.
-    pub(super) fn streams(&mut self, case: &mut Case, report: &Report) -> anyhow::Result<()> {
+    /// Runs `streams`: compares one stream per producer with a single shared stream.
+    pub(super) fn streams(
+        &mut self,
+        case: &mut BenchCase,
+        report: &BenchReport,
+    ) -> anyhow::Result<()> {
         self.steady = None;
         let window = self.window;
-        let log = Streams::recycling(report.fresh_dir()?, self.records, STREAMS)?;
-        let subjects: &mut [Subject<'_>] = &mut [
+        let log = MultiStreamLog::recycling(report.fresh_dir()?, self.records, STREAMS)?;
+        let subjects: &mut [WalSubject<'_>] = &mut [
             ("one-stream", &mut || log.produce(1, window)),
-            (OURS, &mut || log.produce(STREAMS, window)),
+            (HERMOD, &mut || log.produce(STREAMS, window)),
         ];
         self.interleave(case, report, window.as_secs_f64(), subjects)
     }
 
-    /// `beside`: the syncs of the metadata store's log while the data log is idle, in its steady state, and only growing.
-    pub(super) fn beside(&mut self, case: &mut Case, report: &Report) -> anyhow::Result<()> {
+    /// Runs `beside`: sync latency of the metadata store's log while the WAL is idle, in its steady
+    /// state, or only growing.
+    pub(super) fn contention(
+        &mut self,
+        case: &mut BenchCase,
+        report: &BenchReport,
+    ) -> anyhow::Result<()> {
         self.steady = None;
         let window = 2 * self.window;
-        let logs = Beside::recycling(report.fresh_dir()?, self.records)?;
-        let subjects: &mut [Subject<'_>] = &mut [
-            ("idle", &mut || logs.p99_us(Load::Idle, window)),
-            (OURS, &mut || logs.p99_us(Load::Recycled, window)),
-            ("untrimmed", &mut || logs.p99_us(Load::Untrimmed, window)),
+        let logs = ColocatedLogs::recycling(report.fresh_dir()?, self.records)?;
+        let subjects: &mut [WalSubject<'_>] = &mut [
+            ("idle", &mut || logs.p99_us(BackgroundLoad::Idle, window)),
+            (HERMOD, &mut || {
+                logs.p99_us(BackgroundLoad::Recycled, window)
+            }),
+            ("untrimmed", &mut || {
+                logs.p99_us(BackgroundLoad::Untrimmed, window)
+            }),
         ];
         self.interleave(case, report, window.as_secs_f64(), subjects)
     }
 
-    /// `w3`: calls of 64 records, written through.
-    pub(super) fn bulk(&mut self, case: &mut Case, report: &Report) -> anyhow::Result<()> {
+    /// Runs `w3`: 64 records per call, written through.
+    pub(super) fn bulk(
+        &mut self,
+        case: &mut BenchCase,
+        report: &BenchReport,
+    ) -> anyhow::Result<()> {
         self.steady = None;
-        let mib = self.pace.pick(64, 256);
+        let mib = self.options.pick(64, 256);
         let calls = (mib << 20) / (64 * RECORD_BYTES);
         let dir = report.fresh_dir()?;
-        let mut raw = Raw::sized(dir.path(), 288 << 20)?;
-        let mut ours = Some(Ours::recycling_unsynced(report.fresh_dir()?, self.records)?);
-        let subjects: &mut [Subject<'_>] = &mut [
+        let mut raw = PreallocatedFile::with_size(dir.path(), 288 << 20)?;
+        let mut hermod = Some(BenchLog::recycling_unsynced(
+            report.fresh_dir()?,
+            self.records,
+        )?);
+        let subjects: &mut [WalSubject<'_>] = &mut [
             (RAW, &mut || reference::bulk(&mut raw, self.records, calls)),
-            (OURS, &mut || {
-                lend(&mut ours, |ours| ours.bulk(self.records, calls))
+            (HERMOD, &mut || {
+                measure_by_value(&mut hermod, |hermod| hermod.bulk(self.records, calls))
             }),
         ];
         self.interleave(case, report, mib as f64, subjects)
     }
 
-    /// `w4`: what reading a backlog costs. The first repetition warms the page cache, and does not count.
-    pub(super) fn scanned(&mut self, case: &mut Case, report: &Report) -> anyhow::Result<()> {
+    /// Runs `w4`: the cost of reading a backlog. The first repetition warms the page cache and is
+    /// not counted.
+    pub(super) fn scan(
+        &mut self,
+        case: &mut BenchCase,
+        report: &BenchReport,
+    ) -> anyhow::Result<()> {
         self.steady = None;
-        let mib = self.pace.pick(128, 1024);
+        let mib = self.options.pick(128, 1024);
         let count = (mib << 20) / RECORD_BYTES;
         let dir = report.fresh_dir()?;
-        let mut raw = Raw::sized(dir.path(), count as u64 * (RECORD_BYTES as u64 + 16))?;
+        let mut raw =
+            PreallocatedFile::with_size(dir.path(), count as u64 * (RECORD_BYTES as u64 + 16))?;
         reference::fill(&mut raw, self.records, count)?;
-        let ours = Ours::fresh(report.fresh_dir()?)?;
-        ours.fill(self.records, count)?;
-        let mut ours = Some(ours.close_and_keep()?);
-        let subjects: &mut [Subject<'_>] = &mut [
+        let hermod = BenchLog::fresh(report.fresh_dir()?)?;
+        hermod.fill(self.records, count)?;
+        let mut hermod = Some(hermod.close_and_keep()?);
+        let subjects: &mut [WalSubject<'_>] = &mut [
             (RAW, &mut || reference::scan(&raw, count)),
-            (OURS, &mut || lend(&mut ours, |ours| ours.scan(count))),
+            (HERMOD, &mut || {
+                measure_by_value(&mut hermod, |hermod| hermod.scan(count))
+            }),
         ];
         for (_, warm) in &mut *subjects {
             warm()?;
@@ -198,54 +244,63 @@ impl Bench {
         self.interleave(case, report, mib as f64, subjects)
     }
 
-    /// `open`: what a restart of the machine costs with a backlog.
-    pub(super) fn opened(&mut self, case: &mut Case, report: &Report) -> anyhow::Result<()> {
+    /// Runs `open`: the time to open a log with a backlog after a reboot.
+    pub(super) fn cold_open(
+        &mut self,
+        case: &mut BenchCase,
+        report: &BenchReport,
+    ) -> anyhow::Result<()> {
         self.steady = None;
-        let mib = self.pace.pick(256, 2048);
-        let ours = Ours::fresh(report.fresh_dir()?)?;
-        ours.fill(self.records, (mib << 20) / RECORD_BYTES)?;
-        let mut ours = Some(ours.close_and_keep()?);
-        let subjects: &mut [Subject<'_>] =
-            &mut [(OURS, &mut || lend(&mut ours, super::ours::Closed::open))];
+        let mib = self.options.pick(256, 2048);
+        let hermod = BenchLog::fresh(report.fresh_dir()?)?;
+        hermod.fill(self.records, (mib << 20) / RECORD_BYTES)?;
+        let mut hermod = Some(hermod.close_and_keep()?);
+        let subjects: &mut [WalSubject<'_>] = &mut [(HERMOD, &mut || {
+            measure_by_value(&mut hermod, super::hermod::ClosedBenchLog::open)
+        })];
         self.interleave(case, report, mib as f64, subjects)
     }
 
-    /// `memory`: what it takes to serve a backlog. The reference is the limit.
-    pub(super) fn served(&mut self, case: &mut Case, report: &Report) -> anyhow::Result<()> {
+    /// Runs `memory`: the memory needed to serve a backlog, compared with a fixed limit.
+    pub(super) fn serving_memory(
+        &mut self,
+        case: &mut BenchCase,
+        report: &BenchReport,
+    ) -> anyhow::Result<()> {
         self.steady = None;
-        let mib = self.pace.pick(2048, 20 << 10);
-        let ours = Ours::fresh_unsynced(report.fresh_dir()?)?;
-        ours.fill(self.records, (mib << 20) / RECORD_BYTES)?;
-        let closed = ours.close_and_keep()?;
-        let subjects: &mut [Subject<'_>] = &mut [
+        let mib = self.options.pick(2048, 20 << 10);
+        let hermod = BenchLog::fresh_unsynced(report.fresh_dir()?)?;
+        hermod.fill(self.records, (mib << 20) / RECORD_BYTES)?;
+        let closed = hermod.close_and_keep()?;
+        let subjects: &mut [WalSubject<'_>] = &mut [
             (LIMIT, &mut || Ok(MEMORY_MAX_MB)),
-            (OURS, &mut || memory::of_serving(&closed.log_dir())),
+            (HERMOD, &mut || memory::measure_peak_mb(&closed.log_dir())),
         ];
         self.interleave(case, report, mib as f64, subjects)
     }
 
-    fn take_steady(&mut self, report: &Report) -> anyhow::Result<Steady> {
+    fn take_steady(&mut self, report: &BenchReport) -> anyhow::Result<SteadyState> {
         if let Some(steady) = self.steady.take() {
             return Ok(steady);
         }
         let dir = report.fresh_dir()?;
-        let raw = Some(Raw::create(dir.path())?);
-        let ours = Ours::recycling(report.fresh_dir()?, self.records)?;
-        Ok(Steady {
+        let raw = Some(PreallocatedFile::create(dir.path())?);
+        let hermod = BenchLog::recycling(report.fresh_dir()?, self.records)?;
+        Ok(SteadyState {
             raw,
-            ours,
+            hermod,
             _dir: dir,
         })
     }
 }
 
-/// Measures with something that is given away for as long as that takes.
-fn lend<T>(
+/// Moves the value out of `slot` for the duration of a measurement and then puts it back.
+fn measure_by_value<T>(
     slot: &mut Option<T>,
     measure: impl FnOnce(T) -> anyhow::Result<(T, f64)>,
 ) -> anyhow::Result<f64> {
-    let lent = slot.take().context("an earlier measurement has failed")?;
-    let (back, value) = measure(lent)?;
-    *slot = Some(back);
+    let subject = slot.take().context("an earlier measurement failed")?;
+    let (returned, value) = measure(subject)?;
+    *slot = Some(returned);
     Ok(value)
 }

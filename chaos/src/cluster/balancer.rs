@@ -10,29 +10,31 @@ use std::{
 
 use anyhow::Context as _;
 
-use super::process::Server;
+use super::process::ChildServer;
 
 /// A running HAProxy.
-pub(super) struct Balancer {
-    _server: Server,
+pub(super) struct LoadBalancer {
+    _server: ChildServer,
     address: SocketAddr,
 }
 
-impl Balancer {
+impl LoadBalancer {
     pub(super) fn start(dir: &Path, nodes: &[SocketAddr]) -> anyhow::Result<Self> {
         let port = crate::prove::node::free_port()?;
         let path = dir.join("haproxy.cfg");
-        fs::write(&path, settings(port, nodes))?;
-        // Debian puts it where not everyone's PATH leads.
-        let program = ["/usr/sbin/haproxy", "/usr/local/sbin/haproxy"]
+        fs::write(&path, haproxy_config(port, nodes))?;
+        // Debian installs it in a directory that is not on every user's `PATH`.
+        let binary = ["/usr/sbin/haproxy", "/usr/local/sbin/haproxy"]
             .into_iter()
             .find(|path| Path::new(path).exists())
             .unwrap_or("haproxy");
-        let server = Server::start(
-            Command::new(program).arg("-db").arg("-f").arg(&path),
+        let server = ChildServer::start(
+            Command::new(binary).arg("-db").arg("-f").arg(&path),
             &dir.join("haproxy.log"),
         )
-        .context("the balancer is HAProxy; Debian's package is `haproxy`")?;
+        .context(
+            "cannot start HAProxy, the load balancer; on Debian, install the `haproxy` package",
+        )?;
         Ok(Self {
             _server: server,
             address: SocketAddr::from((Ipv4Addr::LOCALHOST, port)),
@@ -44,10 +46,11 @@ impl Balancer {
     }
 }
 
-/// Checks twice a second, two failures: a node that is away or stands still is left out after a second and a half at
-/// most, and what waits for it is cut, so that its sender tries again elsewhere. Only a connection that was never made
-/// is tried again here: HAProxy cannot know what came of a request that was sent.
-fn settings(port: u16, nodes: &[SocketAddr]) -> String {
+/// Returns the HAProxy configuration. Health checks run twice a second and two failures mark a node
+/// down, so an unreachable or stalled node is removed within 1.5 s. Its sessions are then closed,
+/// so that senders retry elsewhere. HAProxy retries only failed connections, because it cannot know
+/// the outcome of a request that was sent.
+fn haproxy_config(port: u16, nodes: &[SocketAddr]) -> String {
     let mut text = format!(
         "global\n    maxconn 4096\n\
          defaults\n    mode http\n    timeout connect 500ms\n    timeout client 60s\n    timeout server 35s\n    \
@@ -57,7 +60,7 @@ fn settings(port: u16, nodes: &[SocketAddr]) -> String {
          listen hermod\n    bind 127.0.0.1:{port}\n    balance roundrobin\n"
     );
     for (index, node) in nodes.iter().enumerate() {
-        // Writing to a text does not fail.
+        // Writing to a `String` cannot fail.
         writeln!(text, "    server n{} {node} check", index + 1).ok();
     }
     text

@@ -1,4 +1,4 @@
-//! A client of the API.
+//! HTTP API client for the chaos test.
 
 use std::{
     net::SocketAddr,
@@ -8,133 +8,138 @@ use std::{
 use anyhow::{Context as _, bail, ensure};
 use serde_json::{Value, json};
 
-use crate::http::{Answer, Connection};
+use crate::http::{KeepAliveConnection, RawHttpResponse};
 
-/// How long one answer may take for those that wait for it; senders have times of their own.
-const ANSWER_WITHIN: Duration = Duration::from_secs(5);
+/// Default response timeout. The load senders set their own.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// One connection to an address, kept open while it can be.
-pub(super) struct Client {
+/// An API client with a single keep-alive connection.
+pub(super) struct ChaosApiClient {
     address: SocketAddr,
     token: String,
-    within: Duration,
-    connection: Option<Connection>,
+    timeout: Duration,
+    connection: Option<KeepAliveConnection>,
 }
 
-impl Client {
+impl ChaosApiClient {
     pub(super) fn new(address: SocketAddr, token: &str) -> Self {
         Self {
             address,
             token: token.to_owned(),
-            within: ANSWER_WITHIN,
+            timeout: RESPONSE_TIMEOUT,
             connection: None,
         }
     }
 
-    pub(super) fn within(mut self, within: Duration) -> Self {
-        self.within = within;
+    pub(super) fn with_timeout(mut self, timeout: Duration) -> Self {
+        self.timeout = timeout;
         self
     }
 
-    /// Asks once. An error that is not a refused connection leaves the outcome unknown.
+    /// Sends one request without retrying. Any error other than a refused connection leaves the
+    /// outcome unknown.
     pub(super) fn call(
         &mut self,
         method: &str,
         path: &str,
         headers: &str,
         body: &str,
-    ) -> std::io::Result<Answer> {
+    ) -> std::io::Result<RawHttpResponse> {
         let mut connection = match self.connection.take() {
             Some(connection) => connection,
-            None => Connection::open_at(self.address, self.within)?,
+            None => KeepAliveConnection::open_at(self.address, self.timeout)?,
         };
         let mut head = format!("{method} {path} HTTP/1.1\r\nContent-Type: application/json");
         if !self.token.is_empty() {
             head += &format!("\r\nAuthorization: Bearer {}", self.token);
         }
-        let answer = connection.request(&(head + headers), body)?;
-        if answer.keeps_open() {
+        let response = connection.request(&(head + headers), body)?;
+        if response.is_keep_alive() {
             self.connection = Some(connection);
         }
-        Ok(answer)
+        Ok(response)
     }
 
-    /// Reads a document.
+    /// Fetches a JSON document.
     pub(super) fn get(&mut self, path: &str) -> anyhow::Result<Value> {
-        let answer = self.call("GET", path, "", "")?;
+        let response = self.call("GET", path, "", "")?;
         ensure!(
-            answer.status == 200,
-            "`{path}` answers {}: {}",
-            answer.status,
-            text(&answer)
+            response.status == 200,
+            "`{path}` returned {}: {}",
+            response.status,
+            body_text(&response)
         );
-        Ok(serde_json::from_slice(&answer.body)?)
+        Ok(serde_json::from_slice(&response.body)?)
     }
 
-    /// Reads a document, again and again until it is there.
-    pub(super) fn get_within(&mut self, path: &str, within: Duration) -> anyhow::Result<Value> {
+    /// Fetches a JSON document, retrying until it succeeds or `timeout` has elapsed.
+    pub(super) fn get_with_retry(
+        &mut self,
+        path: &str,
+        timeout: Duration,
+    ) -> anyhow::Result<Value> {
         let started = Instant::now();
         loop {
             match self.get(path) {
                 Ok(value) => return Ok(value),
-                Err(error) if started.elapsed() > within => return Err(error),
+                Err(error) if started.elapsed() > timeout => return Err(error),
                 Err(_) => std::thread::sleep(Duration::from_millis(50)),
             }
         }
     }
 
-    /// Sends a document, again while the platform says that nothing was done.
+    /// Posts a JSON document, retrying on 503, which means that the request had no effect.
     pub(super) fn post(&mut self, path: &str, body: &Value) -> anyhow::Result<Value> {
         let started = Instant::now();
         loop {
-            let answer = self.call("POST", path, "", &body.to_string())?;
-            match answer.status {
-                200 | 201 => return Ok(serde_json::from_slice(&answer.body)?),
+            let response = self.call("POST", path, "", &body.to_string())?;
+            match response.status {
+                200 | 201 => return Ok(serde_json::from_slice(&response.body)?),
                 204 => return Ok(Value::Null),
                 503 if started.elapsed() < Duration::from_secs(20) => {
                     std::thread::sleep(Duration::from_millis(200));
                 }
-                status => bail!("`{path}` answers {status}: {}", text(&answer)),
+                status => bail!("`{path}` returned {status}: {}", body_text(&response)),
             }
         }
     }
 }
 
-/// Logs in and makes an API token.
-pub(super) fn token(address: SocketAddr, password: &str) -> anyhow::Result<String> {
-    let mut client = Client::new(address, "").within(Duration::from_secs(20));
+/// Logs in and creates an API token.
+pub(super) fn create_token(address: SocketAddr, password: &str) -> anyhow::Result<String> {
+    let mut client = ChaosApiClient::new(address, "").with_timeout(Duration::from_secs(20));
     let login = json!({"username": "admin", "password": password});
-    let answer = client.call("POST", "/api/login", "", &login.to_string())?;
+    let response = client.call("POST", "/api/login", "", &login.to_string())?;
     ensure!(
-        answer.status == 200,
-        "the login answers {}: {}",
-        answer.status,
-        text(&answer)
+        response.status == 200,
+        "login returned {}: {}",
+        response.status,
+        body_text(&response)
     );
-    let cookie = answer
+    let cookie = response
         .header("set-cookie")
         .and_then(|value| value.split(';').next())
-        .context("the login sets no cookie")?;
-    let me: Value = serde_json::from_slice(&answer.body)?;
+        .context("the login response sets no cookie")?;
+    let me: Value = serde_json::from_slice(&response.body)?;
     let csrf = me["csrf_token"]
         .as_str()
-        .context("the login has no CSRF token")?;
+        .context("the login response contains no CSRF token")?;
     let headers = format!("\r\nCookie: {cookie}\r\nX-CSRF-Token: {csrf}");
-    let wanted = json!({"name": "chaos", "role": "Administrator"});
-    let made = client.call("POST", "/api/tokens", &headers, &wanted.to_string())?;
+    let token_request = json!({"name": "chaos", "role": "Administrator"});
+    let created = client.call("POST", "/api/tokens", &headers, &token_request.to_string())?;
     ensure!(
-        made.status == 201,
-        "a new token answers {}: {}",
-        made.status,
-        text(&made)
+        created.status == 201,
+        "token creation returned {}: {}",
+        created.status,
+        body_text(&created)
     );
-    let made: Value = serde_json::from_slice(&made.body)?;
-    Ok(made["token"]
+    let created: Value = serde_json::from_slice(&created.body)?;
+    Ok(created["token"]
         .as_str()
-        .context("the answer has no token")?
+        .context("the response contains no token")?
         .to_owned())
 }
 
-fn text(answer: &Answer) -> String {
-    String::from_utf8_lossy(&answer.body).into_owned()
+fn body_text(response: &RawHttpResponse) -> String {
+    String::from_utf8_lossy(&response.body).into_owned()
 }

@@ -1,9 +1,10 @@
-//! The database that the sinks write, and what it remembers of each write.
+//! The PostgreSQL target of the sinks, and the history it records for each write.
 //!
-//! The tables of effects have no key, so that doubles show. Each row keeps the transaction that wrote it, and a trigger
-//! writes down each change of the sink's token with its transaction: so it is known under which epoch of which stream a
-//! row was written, whatever the token says later. The trigger runs under the token's row lock, so that its numbers
-//! are, for one stream, in the order of the commits.
+//! The output tables have no primary key, so duplicates stay visible. Each row stores the ID of the
+//! transaction that wrote it, and a trigger logs every change to the sink's committed offset along
+//! with its transaction ID. This shows under which stream and epoch each row was written,
+//! regardless of later offsets. The trigger runs under the offset row's lock, so its serial numbers
+//! follow commit order within a stream.
 
 use std::{
     fs,
@@ -16,9 +17,9 @@ use std::{
 
 use anyhow::{Context as _, bail};
 
-use super::process::{self, Server};
+use super::process::{self, ChildServer};
 
-const START_WITHIN: Duration = Duration::from_mins(1);
+const START_TIMEOUT: Duration = Duration::from_mins(1);
 
 const TABLES: &str = "\
 CREATE TABLE pushed (seq bigserial, id text NOT NULL, key text NOT NULL, n bigint NOT NULL,
@@ -39,30 +40,30 @@ INSERT INTO token_history (workflow, stream, epoch) SELECT workflow, stream, epo
 CREATE TRIGGER note_token AFTER INSERT OR UPDATE ON hermod_tokens FOR EACH ROW EXECUTE FUNCTION note_token();
 ";
 
-/// A running PostgreSQL of the run's own. Dropped, it and its files are gone.
-pub(super) struct Database {
-    _server: Server,
+/// A PostgreSQL server dedicated to one run. Dropping it stops the server and deletes its files.
+pub(super) struct ChaosDatabase {
+    _server: ChildServer,
     _dir: tempfile::TempDir,
-    programs: PathBuf,
+    bin_dir: PathBuf,
     host: Ipv4Addr,
     port: u16,
 }
 
-impl Database {
-    /// Starts a server on an address and makes the tables.
+impl ChaosDatabase {
+    /// Starts a server on `host` and creates the tables.
     pub(super) fn start(host: Ipv4Addr, log: &Path) -> anyhow::Result<Self> {
-        let programs =
-            programs().context("PostgreSQL is not installed; Debian's package is `postgresql`")?;
+        let bin_dir = find_bin_dir()
+            .context("PostgreSQL is not installed; on Debian, install the `postgresql` package")?;
         let dir = tempfile::Builder::new()
             .prefix("hermod-chaos-postgres-")
             .tempdir()?;
-        let owner = owner()?;
+        let owner = postgres_user()?;
         if let Some((user, group)) = owner {
             chown(dir.path(), Some(user), Some(group))?;
         }
         let data = dir.path().join("data");
         let command = |name: &str| {
-            let mut command = Command::new(programs.join(name));
+            let mut command = Command::new(bin_dir.join(name));
             if let Some((user, group)) = owner {
                 command.uid(user).gid(group);
             }
@@ -86,16 +87,16 @@ impl Database {
             serve.args(["-c", setting]);
         }
         let database = Self {
-            _server: Server::start(&mut serve, log)?,
+            _server: ChildServer::start(&mut serve, log)?,
             _dir: dir,
-            programs,
+            bin_dir,
             host,
             port,
         };
         let started = Instant::now();
         while database.sql("SELECT 1").is_err() {
-            if started.elapsed() > START_WITHIN {
-                bail!("PostgreSQL does not start; see `{}`", log.display());
+            if started.elapsed() > START_TIMEOUT {
+                bail!("PostgreSQL did not start; see `{}`", log.display());
             }
             std::thread::sleep(Duration::from_millis(50));
         }
@@ -110,8 +111,9 @@ impl Database {
         )
     }
 
-    /// Starts to write down the changes of tokens, once there is a table of them.
-    pub(super) fn watch_tokens(&self) -> anyhow::Result<bool> {
+    /// Installs the trigger that logs offset changes. Returns `false` if the offset table does not
+    /// exist yet.
+    pub(super) fn install_offset_trigger(&self) -> anyhow::Result<bool> {
         if self.sql("SELECT to_regclass('hermod_tokens') IS NOT NULL")? != "t\n" {
             return Ok(false);
         }
@@ -119,7 +121,7 @@ impl Database {
         Ok(true)
     }
 
-    /// Writes all tables into files of a directory, to look into.
+    /// Dumps all tables to files in `dir` for debugging.
     pub(super) fn dump(&self, dir: &Path) -> anyhow::Result<()> {
         for table in ["pushed", "generated", "token_history", "hermod_tokens"] {
             let rows = self.sql(&format!("SELECT * FROM {table} ORDER BY 1"))?;
@@ -128,9 +130,9 @@ impl Database {
         Ok(())
     }
 
-    /// Runs statements; returns the rows, columns parted by tabs.
+    /// Runs SQL statements and returns the rows with tab-separated columns.
     pub(super) fn sql(&self, text: &str) -> anyhow::Result<String> {
-        let mut command = Command::new(self.programs.join("psql"));
+        let mut command = Command::new(self.bin_dir.join("psql"));
         command
             .args(["-X", "-A", "-t", "-q", "-F", "\t", "-v", "ON_ERROR_STOP=1"])
             .args(["-f", "-"])
@@ -139,8 +141,8 @@ impl Database {
     }
 }
 
-/// Finds the programs: Debian keeps them away from the PATH.
-fn programs() -> Option<PathBuf> {
+/// Finds the directory with the PostgreSQL binaries, which Debian does not put on `PATH`.
+fn find_bin_dir() -> Option<PathBuf> {
     let debian = fs::read_dir("/usr/lib/postgresql").ok();
     let mut versions: Vec<PathBuf> = debian
         .into_iter()
@@ -157,8 +159,9 @@ fn programs() -> Option<PathBuf> {
         .find(|dir| dir.join("initdb").exists() && dir.join("psql").exists())
 }
 
-/// PostgreSQL refuses to run as root; then it runs as the user that its package has made.
-fn owner() -> anyhow::Result<Option<(u32, u32)>> {
+/// Returns the user and group IDs of `postgres` when running as root, since PostgreSQL refuses to
+/// run as root.
+fn postgres_user() -> anyhow::Result<Option<(u32, u32)>> {
     if !rustix::process::geteuid().is_root() {
         return Ok(None);
     }

@@ -1,4 +1,4 @@
-//! The wait until nothing waits any more, and the verdict.
+//! Waits for all backlogs to drain and produces the verdict.
 
 use std::{
     collections::HashSet,
@@ -9,34 +9,34 @@ use anyhow::{Context as _, bail, ensure};
 use serde_json::{Value, json};
 
 use super::{
-    Cluster, NODES, REGISTERS, SOON,
-    effects::{Effects, Verdict},
-    pushes::Sent,
-    registers::{self, Written},
-    report::Report,
+    ChaosCluster, NODES, OPERATION_TIMEOUT, REGISTERS,
+    effects::{DeliveryVerdict, SinkEffects},
+    pushes::PushHistory,
+    registers::{self, RegisterHistory},
+    report::ChaosReport,
 };
 
-/// How long a drain may take.
-const WITHIN: Duration = Duration::from_mins(4);
+/// Time allowed for draining.
+const DRAIN_TIMEOUT: Duration = Duration::from_mins(4);
 
-/// How long all nodes say that nothing waits, before what is missing is taken for lost.
-const QUIET: Duration = Duration::from_secs(20);
+/// How long all nodes must report an empty backlog before missing messages count as lost.
+const QUIET_PERIOD: Duration = Duration::from_secs(20);
 
-/// How many ids of each kind of fault a report lists.
-const LISTED: usize = 20;
+/// Maximum number of IDs that a report lists per kind of violation.
+const LISTED_IDS_MAX: usize = 20;
 
-/// Waits until all is delivered, and compares.
-pub(super) fn judge(
-    cluster: &mut Cluster,
-    sent: &Sent,
-    written: &Written,
-) -> anyhow::Result<Report> {
+/// Waits until all messages are delivered, then compares the effects with the recorded history.
+pub(super) fn drain_and_verify(
+    cluster: &mut ChaosCluster,
+    sent: &PushHistory,
+    written: &RegisterHistory,
+) -> anyhow::Result<ChaosReport> {
     for node in &mut cluster.nodes {
         node.wait_ready()?;
     }
     eprintln!("all nodes are up; draining");
     cluster
-        .anywhere()
+        .balanced_client()
         .post("/api/workflows/generated/stop", &json!({}))?;
     let (pushed, generated, dead) = drain(cluster, sent)?;
     let registers = registers::check(written, &last_values(cluster)?);
@@ -45,71 +45,83 @@ pub(super) fn judge(
         .iter()
         .filter(|push| push.acknowledged.is_some())
         .count();
-    let listed = |lists: [&Vec<String>; 2]| -> Vec<String> {
-        lists.into_iter().flatten().take(LISTED).cloned().collect()
+    let truncated = |lists: [&Vec<String>; 2]| -> Vec<String> {
+        lists
+            .into_iter()
+            .flatten()
+            .take(LISTED_IDS_MAX)
+            .cloned()
+            .collect()
     };
     let acknowledged_writes = written
         .writes
         .iter()
-        .filter(|write| write.outcome == registers::Outcome::Acknowledged)
+        .filter(|write| write.outcome == registers::RegisterWriteOutcome::Acknowledged)
         .count();
-    Ok(Report {
+    Ok(ChaosReport {
         nemesis: "",
         rounds: 0,
         sent: sent.pushes.len() as u64,
         acknowledged: acknowledged as u64,
         delivered: pushed.delivered,
         lost: (pushed.lost.len() + generated.lost.len()) as u64,
-        lost_ids: listed([&pushed.lost, &generated.lost]),
+        lost_ids: truncated([&pushed.lost, &generated.lost]),
         dead_lettered: dead as u64,
         duplicated: pushed.duplicated,
         duplicated_by_platform: (pushed.unexplained.len() + generated.unexplained.len()) as u64,
-        duplicated_ids: listed([&pushed.unexplained, &generated.unexplained]),
+        duplicated_ids: truncated([&pushed.unexplained, &generated.unexplained]),
         generated: generated.delivered,
         stale_effects: pushed.stale + generated.stale,
         inversions: (pushed.inversions.len() + generated.inversions.len()) as u64,
-        strangers: pushed.strangers.len() as u64,
+        strangers: pushed.unexpected.len() as u64,
         metadata_writes: acknowledged_writes as u64,
         metadata_violations: registers.violations.len() as u64,
-        metadata_faults: registers.violations.into_iter().take(LISTED).collect(),
+        metadata_faults: registers
+            .violations
+            .into_iter()
+            .take(LISTED_IDS_MAX)
+            .collect(),
         stale_reads: registers.stale_reads,
-        api_back_ms: super::Times::default(),
-        workflow_back_ms: super::Times::default(),
-        workflow_restarted_ms: super::Times::default(),
-        api_gap_ms: super::Times::default(),
-        workflow_gap_ms: super::Times::default(),
-        push_answers: sent.answers.clone(),
-        write_answers: written.answers.clone(),
+        api_back_ms: super::DurationSummary::default(),
+        workflow_back_ms: super::DurationSummary::default(),
+        workflow_restarted_ms: super::DurationSummary::default(),
+        api_gap_ms: super::DurationSummary::default(),
+        workflow_gap_ms: super::DurationSummary::default(),
+        push_answers: sent.status_counts.clone(),
+        write_answers: written.status_counts.clone(),
         victims: std::collections::BTreeMap::new(),
         seed: 0,
         duration_s: 0,
     })
 }
 
-fn drain(cluster: &mut Cluster, sent: &Sent) -> anyhow::Result<(Verdict, Verdict, usize)> {
+fn drain(
+    cluster: &mut ChaosCluster,
+    sent: &PushHistory,
+) -> anyhow::Result<(DeliveryVerdict, DeliveryVerdict, usize)> {
     let started = Instant::now();
     let mut quiet_since = None;
     loop {
         for node in &mut cluster.nodes {
             node.ensure_running()?;
         }
-        let waiting = waiting(cluster);
-        if matches!(&waiting, Ok(None)) {
+        let backlog = remaining_backlog(cluster);
+        if matches!(&backlog, Ok(None)) {
             let since = *quiet_since.get_or_insert_with(Instant::now);
             let (pushed, generated, dead) = compare(cluster, sent)?;
-            let whole = pushed.lost.is_empty() && generated.lost.is_empty();
-            if whole || since.elapsed() > QUIET {
+            let nothing_lost = pushed.lost.is_empty() && generated.lost.is_empty();
+            if nothing_lost || since.elapsed() > QUIET_PERIOD {
                 return Ok((pushed, generated, dead));
             }
         } else {
             quiet_since = None;
         }
-        if started.elapsed() > WITHIN {
+        if started.elapsed() > DRAIN_TIMEOUT {
             let (pushed, generated, _) = compare(cluster, sent)?;
             bail!(
-                "the cluster does not drain: {}; {} pushed and {} generated messages are missing",
-                match waiting {
-                    Ok(waiting) => waiting.unwrap_or_default(),
+                "the cluster did not drain: {}; {} pushed and {} generated messages are missing",
+                match backlog {
+                    Ok(backlog) => backlog.unwrap_or_default(),
                     Err(error) => format!("{error:#}"),
                 },
                 pushed.lost.len(),
@@ -120,9 +132,9 @@ fn drain(cluster: &mut Cluster, sent: &Sent) -> anyhow::Result<(Verdict, Verdict
     }
 }
 
-/// Says what waits on some node; nothing if nothing does.
-fn waiting(cluster: &Cluster) -> anyhow::Result<Option<String>> {
-    let mut client = cluster.anywhere();
+/// Describes the remaining backlog, or returns `None` if the cluster has drained.
+fn remaining_backlog(cluster: &ChaosCluster) -> anyhow::Result<Option<String>> {
+    let mut client = cluster.balanced_client();
     let backlogs = client.get("/api/backlogs")?;
     if backlogs["data"]
         .as_array()
@@ -141,52 +153,59 @@ fn waiting(cluster: &Cluster) -> anyhow::Result<Option<String>> {
     Ok(None)
 }
 
-fn compare(cluster: &Cluster, sent: &Sent) -> anyhow::Result<(Verdict, Verdict, usize)> {
+fn compare(
+    cluster: &ChaosCluster,
+    sent: &PushHistory,
+) -> anyhow::Result<(DeliveryVerdict, DeliveryVerdict, usize)> {
     let mut dead = HashSet::new();
-    dead_letters(cluster, "pushed", &mut dead)?;
-    dead_letters(cluster, "generated", &mut dead)?;
+    collect_dead_letters(cluster, "pushed", &mut dead)?;
+    collect_dead_letters(cluster, "generated", &mut dead)?;
     let database = &cluster.database;
-    let pushed = Effects::read(database, "pushed", "pushed", "key")?;
-    let generated = Effects::read(database, "generated", "generated", "'g'")?;
+    let pushed = SinkEffects::read(database, "pushed", "pushed", "key")?;
+    let generated = SinkEffects::read(database, "generated", "generated", "'g'")?;
     Ok((
-        pushed.judge_pushed(&sent.pushes, &dead),
-        generated.judge_generated(&dead),
+        pushed.verify_pushed(&sent.pushes, &dead),
+        generated.verify_generated(&dead),
         dead.len(),
     ))
 }
 
-fn dead_letters(
-    cluster: &Cluster,
+fn collect_dead_letters(
+    cluster: &ChaosCluster,
     workflow: &str,
     dead: &mut HashSet<String>,
 ) -> anyhow::Result<()> {
     let path = format!("/api/workflows/{workflow}/dead-letters?closed=true&limit=1000");
-    let page = cluster.anywhere().get(&path)?;
-    let silent = |node: &Value| node["answered"] != true;
-    let nodes = page["nodes"].as_array().context("no node was asked")?;
+    let page = cluster.balanced_client().get(&path)?;
+    let unresponsive = |node: &Value| node["answered"] != true;
+    let nodes = page["nodes"]
+        .as_array()
+        .context("the dead-letter response lists no nodes")?;
     ensure!(
-        !nodes.iter().any(silent),
-        "a node does not say its dead letters: {page}"
+        !nodes.iter().any(unresponsive),
+        "a node did not report its dead letters: {page}"
     );
-    let letters = page["data"].as_array().context("there is no list")?;
+    let entries = page["data"]
+        .as_array()
+        .context("the dead-letter response has no `data` array")?;
     ensure!(
-        letters.len() < 1000,
-        "there are more dead letters than can be listed"
+        entries.len() < 1000,
+        "the dead letters do not fit on one page"
     );
-    let ids = letters
+    let ids = entries
         .iter()
-        .filter_map(|letter| letter["message_id"].as_str());
+        .filter_map(|entry| entry["message_id"].as_str());
     dead.extend(ids.map(str::to_owned));
     Ok(())
 }
 
-/// Reads the registers' last values, on which all nodes must come to agree.
-fn last_values(cluster: &Cluster) -> anyhow::Result<Vec<u64>> {
+/// Reads the final register values, waiting until all nodes agree on them.
+fn last_values(cluster: &ChaosCluster) -> anyhow::Result<Vec<u64>> {
     let started = Instant::now();
     loop {
         let mut all = Vec::new();
         for node in 0..NODES {
-            let mut client = cluster.at(node);
+            let mut client = cluster.node_client(node);
             let values = (0..REGISTERS)
                 .map(|register| {
                     let path = format!("/api/workflows/{}", registers::name(register));
@@ -199,8 +218,8 @@ fn last_values(cluster: &Cluster) -> anyhow::Result<Vec<u64>> {
             return Ok(all.swap_remove(0));
         }
         ensure!(
-            started.elapsed() < SOON,
-            "the nodes do not agree on what was written: {all:?}"
+            started.elapsed() < OPERATION_TIMEOUT,
+            "the nodes disagree on the register values: {all:?}"
         );
         std::thread::sleep(Duration::from_millis(100));
     }

@@ -1,62 +1,62 @@
-//! What the sinks have written, against what was acknowledged.
+//! Checks the rows that the sinks wrote against the acknowledged messages.
 
 use std::collections::{HashMap, HashSet};
 
 use anyhow::Context as _;
 
 use super::{
-    database::Database,
-    pushes::{self, Push},
+    database::ChaosDatabase,
+    pushes::{self, PushRecord},
 };
 
-/// A row that a sink has written.
+/// A row written by a sink.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Effect {
-    /// Order of the rows of one transaction.
+pub(super) struct SinkRow {
+    /// Order of the rows within a transaction.
     pub(super) seq: u64,
     pub(super) xact: u64,
     pub(super) key: String,
     pub(super) n: u64,
 }
 
-/// A change of a token.
+/// An update of a sink's committed offset.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Change {
+pub(super) struct OffsetUpdate {
     pub(super) xact: u64,
     pub(super) stream: String,
     pub(super) epoch: u64,
 }
 
-/// The rows of one workflow, and the changes of its tokens in their order.
+/// One workflow's rows and its offset updates in commit order.
 #[derive(Default)]
-pub(super) struct Effects {
-    pub(super) rows: Vec<Effect>,
-    pub(super) changes: Vec<Change>,
+pub(super) struct SinkEffects {
+    pub(super) rows: Vec<SinkRow>,
+    pub(super) changes: Vec<OffsetUpdate>,
 }
 
-/// What came of the comparison.
+/// Result of checking one workflow's output.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Verdict {
-    /// Messages that are there, repeats not counted.
+pub(super) struct DeliveryVerdict {
+    /// Number of distinct messages in the table.
     pub(super) delivered: u64,
-    /// What is neither there nor a dead letter, although it was acknowledged.
+    /// Acknowledged messages that are in neither the table nor the dead-letter queue.
     pub(super) lost: Vec<String>,
-    /// Rows that repeat a message.
+    /// Number of duplicate rows.
     pub(super) duplicated: u64,
-    /// Repeats that the sender did not cause: more rows than it sent requests.
+    /// Messages with more rows than requests, whose duplicates the sender cannot have caused.
     pub(super) unexplained: Vec<String>,
-    /// Rows that were written under an epoch older than one that held for their stream already, or under none.
+    /// Rows written under a superseded epoch of their stream, or under no epoch.
     pub(super) stale: u64,
-    /// Messages that stand behind a later one of their key in the same stream.
+    /// Messages that appear after a later message with the same key in the same stream.
     pub(super) inversions: Vec<String>,
-    /// Rows that nobody sent.
-    pub(super) strangers: Vec<String>,
+    /// Rows that match no sent message.
+    pub(super) unexpected: Vec<String>,
 }
 
-impl Effects {
-    /// Reads what a workflow has written into a table.
+impl SinkEffects {
+    /// Reads a workflow's rows and offset updates from the database.
     pub(super) fn read(
-        database: &Database,
+        database: &ChaosDatabase,
         workflow: &str,
         table: &str,
         key: &str,
@@ -66,7 +66,7 @@ impl Effects {
         ))?;
         let row = |line: &str| {
             let mut columns = line.split('\t');
-            Some(Effect {
+            Some(SinkRow {
                 seq: columns.next()?.parse().ok()?,
                 xact: columns.next()?.parse().ok()?,
                 key: columns.next()?.to_owned(),
@@ -78,7 +78,7 @@ impl Effects {
         ))?;
         let change = |line: &str| {
             let mut columns = line.split('\t');
-            Some(Change {
+            Some(OffsetUpdate {
                 xact: columns.next()?.parse().ok()?,
                 epoch: columns.next()?.parse().ok()?,
                 stream: columns.next()?.to_owned(),
@@ -89,50 +89,54 @@ impl Effects {
                 .lines()
                 .map(row)
                 .collect::<Option<_>>()
-                .context("rows cannot be read")?,
+                .context("cannot parse the sink's rows")?,
             changes: changes
                 .lines()
                 .map(change)
                 .collect::<Option<_>>()
-                .context("tokens cannot be read")?,
+                .context("cannot parse the offset history")?,
         })
     }
 
-    /// Counts the rows of stale writers, and orders the others by stream.
-    fn by_stream(&self, verdict: &mut Verdict) -> HashMap<&str, Vec<&Effect>> {
+    /// Counts the rows from stale writers and groups the rows by stream in commit order.
+    fn by_stream(&self, verdict: &mut DeliveryVerdict) -> HashMap<&str, Vec<&SinkRow>> {
         let mut highest: HashMap<&str, u64> = HashMap::new();
         let mut written: HashMap<u64, (usize, &str)> = HashMap::new();
         let mut stale: HashSet<u64> = HashSet::new();
-        for (at, change) in self.changes.iter().enumerate() {
-            let held = highest.entry(&change.stream).or_default();
-            // I5: what is effective under an epoch keeps every older one out.
-            if change.epoch < *held {
+        for (index, change) in self.changes.iter().enumerate() {
+            let current_epoch = highest.entry(&change.stream).or_default();
+            // I5: once an epoch has committed a write, all older epochs are fenced.
+            if change.epoch < *current_epoch {
                 stale.insert(change.xact);
             }
-            *held = change.epoch.max(*held);
-            written.insert(change.xact, (at, &change.stream));
+            *current_epoch = change.epoch.max(*current_epoch);
+            written.insert(change.xact, (index, &change.stream));
         }
-        let mut streams: HashMap<&str, Vec<(usize, &Effect)>> = HashMap::new();
+        let mut streams: HashMap<&str, Vec<(usize, &SinkRow)>> = HashMap::new();
         for row in &self.rows {
             match written.get(&row.xact) {
                 None => verdict.stale += 1,
-                Some((at, stream)) => {
+                Some((index, stream)) => {
                     verdict.stale += u64::from(stale.contains(&row.xact));
-                    streams.entry(stream).or_default().push((*at, row));
+                    streams.entry(stream).or_default().push((*index, row));
                 }
             }
         }
         let mut ordered = HashMap::new();
         for (stream, mut rows) in streams {
-            rows.sort_by_key(|(at, row)| (*at, row.seq));
+            rows.sort_by_key(|(index, row)| (*index, row.seq));
             ordered.insert(stream, rows.into_iter().map(|(_, row)| row).collect());
         }
         ordered
     }
 
-    /// Judges what was pushed. `dead` are the ids of dead letters.
-    pub(super) fn judge_pushed(&self, pushes: &[Push], dead: &HashSet<String>) -> Verdict {
-        let mut verdict = Verdict::default();
+    /// Verifies the pushed messages. `dead` holds the IDs of the dead letters.
+    pub(super) fn verify_pushed(
+        &self,
+        pushes: &[PushRecord],
+        dead: &HashSet<String>,
+    ) -> DeliveryVerdict {
+        let mut verdict = DeliveryVerdict::default();
         let mut counts: HashMap<String, u64> = HashMap::new();
         for row in &self.rows {
             *counts.entry(format!("{}-{}", row.key, row.n)).or_default() += 1;
@@ -140,7 +144,7 @@ impl Effects {
         verdict.delivered = counts.len() as u64;
         verdict.duplicated = self.rows.len() as u64 - verdict.delivered;
         for push in pushes {
-            let id = pushes::id(push.key, push.n);
+            let id = pushes::message_id(push.key, push.n);
             let count = counts.remove(&id).unwrap_or(0);
             if count == 0 && push.acknowledged.is_some() && !dead.contains(&id) {
                 verdict.lost.push(id);
@@ -148,12 +152,12 @@ impl Effects {
                 verdict.unexplained.push(id);
             }
         }
-        verdict.strangers = counts.into_keys().collect();
+        verdict.unexpected = counts.into_keys().collect();
         for rows in self.by_stream(&mut verdict).into_values() {
             let mut keys: HashMap<&str, (u64, HashSet<u64>)> = HashMap::new();
             for row in rows {
                 let (largest, seen) = keys.entry(&row.key).or_default();
-                // A repeat may stand anywhere; what counts is where a message stands first.
+                // Duplicates may appear anywhere. Only the first occurrence counts for ordering.
                 if seen.insert(row.n) && row.n < *largest {
                     verdict.inversions.push(format!("{}-{}", row.key, row.n));
                 }
@@ -163,10 +167,10 @@ impl Effects {
         verdict
     }
 
-    /// Judges what was generated: numbers from 0 on, of which none may be missing, and none be there twice, since the
-    /// position stands in the sink.
-    pub(super) fn judge_generated(&self, dead: &HashSet<String>) -> Verdict {
-        let mut verdict = Verdict::default();
+    /// Verifies the generated messages. Their numbers must run from 0 without gaps or duplicates,
+    /// because the source position is committed in the sink.
+    pub(super) fn verify_generated(&self, dead: &HashSet<String>) -> DeliveryVerdict {
+        let mut verdict = DeliveryVerdict::default();
         let numbers: HashSet<u64> = self.rows.iter().map(|row| row.n).collect();
         verdict.delivered = numbers.len() as u64;
         verdict.duplicated = self.rows.len() as u64 - verdict.delivered;

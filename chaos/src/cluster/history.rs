@@ -1,18 +1,18 @@
-//! What happened when, on one clock.
+//! A shared clock for the run, and tracking of recovery times.
 
 use std::{
     sync::Mutex,
     time::{Duration, Instant},
 };
 
-/// Microseconds since the run began.
+/// Microseconds since the start of the run.
 pub(super) type Micros = u64;
 
-/// The run's clock.
+/// Monotonic clock of a run.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Clock(Instant);
+pub(super) struct RunClock(Instant);
 
-impl Clock {
+impl RunClock {
     pub(super) fn start() -> Self {
         Self(Instant::now())
     }
@@ -22,53 +22,60 @@ impl Clock {
     }
 }
 
-/// The successes of requests after a moment: the first that began after it, and the longest time without any.
+/// Tracks successful requests after a fault: the first one that started after it, and the longest
+/// gap without a success.
 #[derive(Debug, Default)]
-pub(super) struct First(Mutex<Held>);
+pub(super) struct RecoveryTracker(Mutex<RecoveryState>);
 
 #[derive(Clone, Copy, Debug, Default)]
-struct Held {
+struct RecoveryState {
     since: Micros,
     first: Option<Micros>,
     latest: Micros,
     gap: Micros,
 }
 
-impl First {
-    /// Forgets what was; from now on only what begins at `since` or later is the first.
+impl RecoveryTracker {
+    /// Resets the tracker. Only requests that start at or after `since` count as the first success.
     pub(super) fn arm(&self, since: Micros) {
-        *self.lock() = Held {
+        *self.lock() = RecoveryState {
             since,
             latest: since,
-            ..Held::default()
+            ..RecoveryState::default()
         };
     }
 
-    /// Takes down a success.
-    pub(super) fn succeeded(&self, began: Micros, ended: Micros) {
-        let mut held = self.lock();
-        held.gap = held.gap.max(ended.saturating_sub(held.latest));
-        held.latest = held.latest.max(ended);
-        if began >= held.since && held.first.is_none_or(|first| ended < first) {
-            held.first = Some(ended);
+    /// Records a successful request.
+    pub(super) fn record_success(&self, started: Micros, ended: Micros) {
+        let mut state = self.lock();
+        state.gap = state.gap.max(ended.saturating_sub(state.latest));
+        state.latest = state.latest.max(ended);
+        if started >= state.since
+            && state
+                .first
+                .is_none_or(|first_success| ended < first_success)
+        {
+            state.first = Some(ended);
         }
     }
 
-    /// Returns how long after the moment the first one ended.
-    pub(super) fn after(&self) -> Option<Duration> {
-        let held = *self.lock();
-        let first = held.first?;
-        Some(Duration::from_micros(first.saturating_sub(held.since)))
+    /// Returns the time from arming the tracker to the end of the first success.
+    pub(super) fn recovery_time(&self) -> Option<Duration> {
+        let state = *self.lock();
+        let first_success = state.first?;
+        Some(Duration::from_micros(
+            first_success.saturating_sub(state.since),
+        ))
     }
 
-    /// Returns the longest time between two successes since the moment, up to `now`.
-    pub(super) fn gap(&self, now: Micros) -> Duration {
-        let held = *self.lock();
-        Duration::from_micros(held.gap.max(now.saturating_sub(held.latest)))
+    /// Returns the longest gap between successes from arming the tracker until `now`.
+    pub(super) fn longest_gap(&self, now: Micros) -> Duration {
+        let state = *self.lock();
+        Duration::from_micros(state.gap.max(now.saturating_sub(state.latest)))
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, Held> {
-        // A sender that panicked leaves numbers, which are whole.
+    fn lock(&self) -> std::sync::MutexGuard<'_, RecoveryState> {
+        // The state holds plain numbers, which stay valid if a sender panics.
         self.0
             .lock()
             .unwrap_or_else(std::sync::PoisonError::into_inner)
@@ -80,27 +87,27 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_began_after_the_moment_counts_and_the_earliest_end_wins() {
-        let first = First::default();
-        first.arm(100);
-        first.succeeded(90, 120);
-        assert_eq!(first.after(), None);
-        first.succeeded(101, 400);
-        first.succeeded(150, 300);
-        assert_eq!(first.after(), Some(Duration::from_micros(200)));
-        first.arm(500);
-        assert_eq!(first.after(), None);
+    fn recovery_time_is_earliest_end_of_requests_started_after_arming() {
+        let tracker = RecoveryTracker::default();
+        tracker.arm(100);
+        tracker.record_success(90, 120);
+        assert_eq!(tracker.recovery_time(), None);
+        tracker.record_success(101, 400);
+        tracker.record_success(150, 300);
+        assert_eq!(tracker.recovery_time(), Some(Duration::from_micros(200)));
+        tracker.arm(500);
+        assert_eq!(tracker.recovery_time(), None);
     }
 
     #[test]
-    fn the_longest_gap_is_found_wherever_it_is() {
-        let first = First::default();
-        first.arm(100);
-        first.succeeded(100, 110);
-        first.succeeded(110, 200);
-        first.succeeded(190, 195);
-        first.succeeded(195, 210);
-        assert_eq!(first.gap(220), Duration::from_micros(90));
-        assert_eq!(first.gap(400), Duration::from_micros(190));
+    fn longest_gap_includes_inner_and_trailing_gaps() {
+        let tracker = RecoveryTracker::default();
+        tracker.arm(100);
+        tracker.record_success(100, 110);
+        tracker.record_success(110, 200);
+        tracker.record_success(190, 195);
+        tracker.record_success(195, 210);
+        assert_eq!(tracker.longest_gap(220), Duration::from_micros(90));
+        assert_eq!(tracker.longest_gap(400), Duration::from_micros(190));
     }
 }

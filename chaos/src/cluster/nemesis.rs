@@ -1,26 +1,26 @@
-//! What is done to a node, to which, and for how long.
+//! Chooses the fault, its victim and its duration.
 
 use std::time::Duration;
 
 use rand::{RngExt as _, rngs::StdRng};
 
-use super::network::Cut;
+use super::network::PartitionKind;
 
-/// What a run does to its nodes.
+/// The kind of fault that a run injects.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub enum Nemesis {
-    /// SIGKILL, and a start of the process again.
+    /// Kill the process with SIGKILL, then restart it.
     Kill,
-    /// SIGSTOP for longer than a lease lasts, then SIGCONT.
+    /// Pause the process with SIGSTOP for longer than the lease TTL, then send SIGCONT.
     Pause,
-    /// Cut off from the other nodes, or from everything, for longer than a lease lasts.
+    /// Partition the node from its peers, or from everything, for longer than the lease TTL.
     Partition,
-    /// Each of them in turn, at random.
+    /// Pick one of the other faults at random in each round.
     Mix,
 }
 
 impl Nemesis {
-    /// Returns its name as it is given.
+    /// Returns the name used on the command line.
     pub fn name(self) -> &'static str {
         match self {
             Self::Kill => "kill",
@@ -30,51 +30,52 @@ impl Nemesis {
         }
     }
 
-    /// Whether nodes need networks of their own.
-    pub(super) fn cuts(self) -> bool {
+    /// Returns whether each node needs its own network namespace.
+    pub(super) fn needs_namespaces(self) -> bool {
         matches!(self, Self::Partition | Self::Mix)
     }
 }
 
-/// Which node is meant; who that is, is asked at its moment.
+/// Selects the target node. Roles are resolved when the fault is injected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Victim {
+pub(super) enum VictimSelector {
     Leader,
     Owner,
     Any(usize),
 }
 
-/// What is done to it.
+/// The fault injected in one round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Deed {
-    /// Killed; it stays away until its work has been taken over, or is started again soon.
+pub(super) enum NodeFault {
+    /// Kills the node. It either stays down until its work has been taken over or is restarted
+    /// shortly after.
     Kill {
         until_taken_over: bool,
     },
     Pause,
-    Partition(Cut),
+    Partition(PartitionKind),
 }
 
-/// A round as it was drawn.
+/// The randomly chosen parameters of one round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Round {
-    pub(super) calm: Duration,
-    pub(super) victim: Victim,
-    pub(super) deed: Deed,
-    /// How long it lasts, beyond what it must.
+pub(super) struct RoundPlan {
+    pub(super) quiet_period: Duration,
+    pub(super) victim: VictimSelector,
+    pub(super) fault: NodeFault,
+    /// Time that the fault lasts beyond its required minimum.
     pub(super) hold: Duration,
 }
 
-impl Round {
-    pub(super) fn draw(nemesis: Nemesis, nodes: usize, random: &mut StdRng) -> Self {
+impl RoundPlan {
+    pub(super) fn sample(nemesis: Nemesis, nodes: usize, random: &mut StdRng) -> Self {
         let millis = |from: u64, to: u64, random: &mut StdRng| {
             Duration::from_millis(random.random_range(from..to))
         };
-        let calm = millis(200, 1500, random);
+        let quiet_period = millis(200, 1500, random);
         let victim = match random.random_range(0..4) {
-            0 => Victim::Leader,
-            1 | 2 => Victim::Owner,
-            _ => Victim::Any(random.random_range(0..nodes)),
+            0 => VictimSelector::Leader,
+            1 | 2 => VictimSelector::Owner,
+            _ => VictimSelector::Any(random.random_range(0..nodes)),
         };
         let which = match nemesis {
             Nemesis::Kill => 0,
@@ -82,21 +83,21 @@ impl Round {
             Nemesis::Partition => 2,
             Nemesis::Mix => random.random_range(0..3),
         };
-        let deed = match which {
-            0 => Deed::Kill {
+        let fault = match which {
+            0 => NodeFault::Kill {
                 until_taken_over: random.random_range(0..2) == 0,
             },
-            1 => Deed::Pause,
-            _ => Deed::Partition(match random.random_range(0..4) {
-                0 | 1 => Cut::Peers,
-                2 => Cut::All,
-                _ => Cut::Deaf,
+            1 => NodeFault::Pause,
+            _ => NodeFault::Partition(match random.random_range(0..4) {
+                0 | 1 => PartitionKind::Peers,
+                2 => PartitionKind::All,
+                _ => PartitionKind::Inbound,
             }),
         };
         Self {
-            calm,
+            quiet_period,
             victim,
-            deed,
+            fault,
             hold: millis(0, 2000, random),
         }
     }
@@ -109,35 +110,39 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_seed_gives_the_same_rounds_with_all_deeds_and_victims() {
+    fn rounds_are_deterministic_and_cover_all_faults_and_victims() {
         let draw = |seed| {
             let mut random = StdRng::seed_from_u64(seed);
             (0..200)
-                .map(|_| Round::draw(Nemesis::Mix, 3, &mut random))
+                .map(|_| RoundPlan::sample(Nemesis::Mix, 3, &mut random))
                 .collect::<Vec<_>>()
         };
         let rounds = draw(3);
         assert_eq!(rounds, draw(3));
         assert_ne!(rounds, draw(4));
         for victim in [
-            Victim::Leader,
-            Victim::Owner,
-            Victim::Any(0),
-            Victim::Any(2),
+            VictimSelector::Leader,
+            VictimSelector::Owner,
+            VictimSelector::Any(0),
+            VictimSelector::Any(2),
         ] {
             assert!(
                 rounds.iter().any(|round| round.victim == victim),
                 "{victim:?}"
             );
         }
-        for cut in [Cut::Peers, Cut::All, Cut::Deaf] {
+        for cut in [
+            PartitionKind::Peers,
+            PartitionKind::All,
+            PartitionKind::Inbound,
+        ] {
             assert!(
                 rounds
                     .iter()
-                    .any(|round| round.deed == Deed::Partition(cut)),
+                    .any(|round| round.fault == NodeFault::Partition(cut)),
                 "{cut:?}"
             );
         }
-        assert!(rounds.iter().any(|round| round.deed == Deed::Pause));
+        assert!(rounds.iter().any(|round| round.fault == NodeFault::Pause));
     }
 }

@@ -1,126 +1,133 @@
-//! Where the nodes' addresses are: on the loopback interface, or each in a network namespace of its own.
+//! Networking for the nodes: the loopback interface, or one network namespace per node.
 //!
-//! Namespaces need root and the programs `ip` and `nft`. The bridge between them stands in the namespace of this
-//! process, where the balancer and the database are too, so that a node can be cut off from the other nodes alone.
+//! Namespaces require root and the `ip` and `nft` tools. The bridge that connects them is in this
+//! process's namespace, along with the load balancer and the database, so a node can be partitioned
+//! from just its peers.
 
 use std::{net::Ipv4Addr, process::Command};
 
 use anyhow::{Context as _, bail};
 
-/// Which way a node is cut off.
+/// The kind of network partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Cut {
-    /// From the other nodes; balancer and database still reach it. The most dangerous one: it can still write.
+pub(super) enum PartitionKind {
+    /// Isolated from its peers but still connected to the load balancer and the database. This is
+    /// the most dangerous case, because the node can still write.
     Peers,
-    /// From everything.
+    /// Isolated from everything.
     All,
-    /// It does not hear the other nodes, and they hear it.
-    Deaf,
+    /// One-way partition: the node's packets reach its peers, but it receives none from them.
+    Inbound,
 }
 
 /// The network of a run.
-pub(super) enum Network {
+pub(super) enum ChaosNetwork {
     Loopback,
-    Namespaces(Namespaces),
+    Namespaces(BridgedNamespaces),
 }
 
-/// Namespaces with a bridge. Dropped, they are gone.
-pub(super) struct Namespaces {
-    /// Begins the names of all; interfaces have 15 letters at most.
+/// Network namespaces joined by a bridge. They are deleted on drop.
+pub(super) struct BridgedNamespaces {
+    /// Prefix of all names. Interface names are limited to 15 characters.
     prefix: String,
     subnet: [u8; 2],
     nodes: usize,
 }
 
-impl Network {
-    /// Makes namespaces for so many nodes.
+impl ChaosNetwork {
+    /// Creates one namespace per node.
     pub(super) fn namespaces(nodes: usize) -> anyhow::Result<Self> {
         let id = std::process::id();
-        let made = Namespaces {
+        let namespaces = BridgedNamespaces {
             prefix: format!("hc{}", id % 100_000),
-            // A part of 10.0.0.0/8 that is rarely in use.
+            // A rarely used part of 10.0.0.0/8.
             subnet: [231, (id % 250) as u8],
             nodes,
         };
-        made.make().context(
-            "network namespaces cannot be made; a partition needs root, `ip` (iproute2) and `nft` (nftables)",
+        namespaces.create().context(
+            "cannot create network namespaces; partitions require root, `ip` (iproute2) and `nft` (nftables)",
         )?;
-        Ok(Self::Namespaces(made))
+        Ok(Self::Namespaces(namespaces))
     }
 
     /// Returns a node's address.
-    pub(super) fn node(&self, index: usize) -> Ipv4Addr {
+    pub(super) fn node_address(&self, index: usize) -> Ipv4Addr {
         match self {
             Self::Loopback => Ipv4Addr::LOCALHOST,
-            Self::Namespaces(made) => made.address(index as u8 + 1),
+            Self::Namespaces(namespaces) => namespaces.address(index as u8 + 1),
         }
     }
 
-    /// Returns the address at which nodes reach what is no node.
-    pub(super) fn outside(&self) -> Ipv4Addr {
+    /// Returns the address at which nodes reach services on the host.
+    pub(super) fn host_address(&self) -> Ipv4Addr {
         match self {
             Self::Loopback => Ipv4Addr::LOCALHOST,
-            Self::Namespaces(made) => made.address(254),
+            Self::Namespaces(namespaces) => namespaces.address(254),
         }
     }
 
-    /// Returns a command that starts a program on a node's network.
+    /// Returns a command that runs `program` in a node's network.
     pub(super) fn command(&self, index: usize, program: &std::path::Path) -> Command {
         match self {
             Self::Loopback => Command::new(program),
-            Self::Namespaces(made) => {
-                // `ip netns exec` becomes the program: the child's id is the program's.
+            Self::Namespaces(namespaces) => {
+                // `ip netns exec` replaces itself with the command, so the child's PID is the
+                // node's.
                 let mut command = Command::new("ip");
                 command
-                    .args(["netns", "exec", &made.name(index)])
+                    .args(["netns", "exec", &namespaces.name(index)])
                     .arg(program);
                 command
             }
         }
     }
 
-    /// Cuts a node off.
-    pub(super) fn cut(&self, index: usize, cut: Cut) -> anyhow::Result<()> {
-        let Self::Namespaces(made) = self else {
-            bail!("a node on the loopback interface cannot be cut off");
+    /// Partitions a node.
+    pub(super) fn partition(&self, index: usize, partition: PartitionKind) -> anyhow::Result<()> {
+        let Self::Namespaces(namespaces) = self else {
+            bail!("cannot partition a node on the loopback interface");
         };
-        let peers: Vec<String> = (0..made.nodes)
+        let peers: Vec<String> = (0..namespaces.nodes)
             .filter(|other| *other != index)
-            .map(|other| made.address(other as u8 + 1).to_string())
+            .map(|other| namespaces.address(other as u8 + 1).to_string())
             .collect();
         let peers = peers.join(", ");
-        let hears = match cut {
-            Cut::All => "ip saddr != 127.0.0.0/8 drop".to_owned(),
-            Cut::Peers | Cut::Deaf => format!("ip saddr {{ {peers} }} drop"),
+        let input_rule = match partition {
+            PartitionKind::All => "ip saddr != 127.0.0.0/8 drop".to_owned(),
+            PartitionKind::Peers | PartitionKind::Inbound => format!("ip saddr {{ {peers} }} drop"),
         };
-        let speaks = match cut {
-            Cut::All => "ip daddr != 127.0.0.0/8 drop".to_owned(),
-            Cut::Peers => format!("ip daddr {{ {peers} }} drop"),
-            Cut::Deaf => String::new(),
+        let output_rule = match partition {
+            PartitionKind::All => "ip daddr != 127.0.0.0/8 drop".to_owned(),
+            PartitionKind::Peers => format!("ip daddr {{ {peers} }} drop"),
+            PartitionKind::Inbound => String::new(),
         };
         let rules = format!(
-            "table ip chaos {{\n chain hears {{ type filter hook input priority 0; {hears}; }}\n \
+            "table ip chaos {{\n chain hears {{ type filter hook input priority 0; {input_rule}; }}\n \
              chain speaks {{ type filter hook output priority 0; {}; }}\n}}\n",
-            if speaks.is_empty() { "accept" } else { &speaks }
+            if output_rule.is_empty() {
+                "accept"
+            } else {
+                &output_rule
+            }
         );
         run(
             "ip",
-            &["netns", "exec", &made.name(index), "nft", "-f", "-"],
+            &["netns", "exec", &namespaces.name(index), "nft", "-f", "-"],
             &rules,
         )
     }
 
-    /// Joins a node again.
+    /// Removes a node's partition.
     pub(super) fn heal(&self, index: usize) -> anyhow::Result<()> {
-        let Self::Namespaces(made) = self else {
+        let Self::Namespaces(namespaces) = self else {
             return Ok(());
         };
-        let delete = ["netns", "exec", &made.name(index), "nft", "-f", "-"];
+        let delete = ["netns", "exec", &namespaces.name(index), "nft", "-f", "-"];
         run("ip", &delete, "delete table ip chaos\n")
     }
 }
 
-impl Namespaces {
+impl BridgedNamespaces {
     fn name(&self, index: usize) -> String {
         format!("{}n{}", self.prefix, index + 1)
     }
@@ -130,7 +137,7 @@ impl Namespaces {
         Ipv4Addr::new(10, a, b, host)
     }
 
-    fn make(&self) -> anyhow::Result<()> {
+    fn create(&self) -> anyhow::Result<()> {
         let bridge = format!("{}b", self.prefix);
         let mut script = format!(
             "link add {bridge} type bridge\nlink set {bridge} up\naddr add {}/24 dev {bridge}\n",
@@ -146,7 +153,7 @@ impl Namespaces {
                 "-n {name} addr add {address}/24 dev eth0\n-n {name} link set eth0 up\n-n {name} link set lo up\n"
             );
         }
-        // One call a line: `ip -batch` cannot change the namespace.
+        // One invocation per line, because `ip -batch` cannot switch namespaces.
         for line in script.lines() {
             let words: Vec<&str> = line.split_whitespace().collect();
             run("ip", &words, "")?;
@@ -155,7 +162,7 @@ impl Namespaces {
     }
 }
 
-impl Drop for Namespaces {
+impl Drop for BridgedNamespaces {
     fn drop(&mut self) {
         for index in 0..self.nodes {
             run("ip", &["netns", "del", &self.name(index)], "").ok();

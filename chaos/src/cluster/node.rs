@@ -1,4 +1,4 @@
-//! A node of the cluster: its directory, its addresses, and the process that lives there at the moment.
+//! A cluster node: its directory, its addresses and its current process.
 
 use std::{
     fs,
@@ -12,37 +12,41 @@ use anyhow::{Context as _, bail, ensure};
 use rustix::process::Signal;
 use serde_json::json;
 
-use super::{client::Client, network::Network, process::Server};
+use super::{client::ChaosApiClient, network::ChaosNetwork, process::ChildServer};
 
-/// How long a node may take from its start until it is ready, on a machine that is busy with two others.
-const READY_WITHIN: Duration = Duration::from_mins(1);
+/// Time allowed for a node to become ready on a machine that it shares with two others.
+const READY_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// What all nodes are started with.
-pub(super) struct Settings {
+/// Settings shared by all nodes.
+pub(super) struct ClusterNodeSettings {
     pub(super) program: PathBuf,
     pub(super) lease_ttl: Duration,
     pub(super) secret: PathBuf,
-    /// `name=address` of all nodes.
+    /// Comma-separated `name=address` pairs of all nodes.
     pub(super) peers: String,
 }
 
-/// A node, running or not.
-pub(super) struct Node {
+/// A node, whether or not its process is running.
+pub(super) struct ChaosNode {
     pub(super) name: String,
     index: usize,
     dir: PathBuf,
     address: SocketAddr,
     cluster_address: SocketAddr,
-    server: Option<Server>,
+    server: Option<ChildServer>,
 }
 
-impl Node {
-    /// Takes addresses and a directory for a node.
-    pub(super) fn place(dir: &Path, index: usize, network: &Network) -> anyhow::Result<Self> {
+impl ChaosNode {
+    /// Allocates ports and a directory for a node, without starting it.
+    pub(super) fn allocate(
+        dir: &Path,
+        index: usize,
+        network: &ChaosNetwork,
+    ) -> anyhow::Result<Self> {
         let name = format!("n{}", index + 1);
         let dir = dir.join(&name);
         fs::create_dir_all(&dir)?;
-        let host = network.node(index);
+        let host = network.node_address(index);
         let port = crate::prove::node::free_port()?;
         let cluster_port = crate::prove::node::free_port()?;
         Ok(Self {
@@ -68,16 +72,21 @@ impl Node {
     }
 
     /// Starts the node's process.
-    pub(super) fn start(&mut self, settings: &Settings, network: &Network) -> anyhow::Result<()> {
-        // A file and not flags: who looks into a kept run can start the node again by its name alone.
+    pub(super) fn start(
+        &mut self,
+        settings: &ClusterNodeSettings,
+        network: &ChaosNetwork,
+    ) -> anyhow::Result<()> {
+        // Uses a config file instead of flags, so that the node of a preserved run can be restarted
+        // without arguments.
         fs::write(self.dir.join("hermod.toml"), self.configuration(settings))?;
         let mut command = network.command(self.index, &settings.program);
         command.current_dir(&self.dir);
-        self.server = Some(Server::start(&mut command, &self.log())?);
+        self.server = Some(ChildServer::start(&mut command, &self.log())?);
         Ok(())
     }
 
-    fn configuration(&self, settings: &Settings) -> String {
+    fn configuration(&self, settings: &ClusterNodeSettings) -> String {
         let lease_ttl = format!("{}s", settings.lease_ttl.as_secs());
         let text = [
             ("mode", "standalone"),
@@ -98,21 +107,22 @@ impl Node {
         format!("{text}port = {}\n", self.address.port())
     }
 
-    /// Waits until the node says that it is ready.
+    /// Waits until the node reports that it is ready.
     pub(super) fn wait_ready(&mut self) -> anyhow::Result<Duration> {
         let started = Instant::now();
         loop {
             self.ensure_running()?;
-            let mut client = Client::new(self.address, "").within(Duration::from_secs(2));
+            let mut client =
+                ChaosApiClient::new(self.address, "").with_timeout(Duration::from_secs(2));
             if client
                 .call("GET", "/readyz", "", "")
-                .is_ok_and(|answer| answer.status == 200)
+                .is_ok_and(|response| response.status == 200)
             {
                 return Ok(started.elapsed());
             }
             ensure!(
-                started.elapsed() < READY_WITHIN,
-                "`{}` does not get ready; see `{}`",
+                started.elapsed() < READY_TIMEOUT,
+                "`{}` did not become ready; see `{}`",
                 self.name,
                 self.log().display()
             );
@@ -120,15 +130,15 @@ impl Node {
         }
     }
 
-    /// Fails if the node is to run and has ended by itself.
+    /// Fails if the node should be running but has exited.
     pub(super) fn ensure_running(&mut self) -> anyhow::Result<()> {
         let log = self.log();
         let Some(server) = &mut self.server else {
             return Ok(());
         };
-        if let Some(status) = server.ended()? {
+        if let Some(status) = server.exit_status()? {
             bail!(
-                "`{}` ended by itself ({status}); see `{}`",
+                "`{}` exited unexpectedly ({status}); see `{}`",
                 self.name,
                 log.display()
             );
@@ -139,17 +149,24 @@ impl Node {
     /// Kills the node.
     pub(super) fn kill(&mut self) -> anyhow::Result<()> {
         self.ensure_running()?;
-        self.server.take().context("the node does not run")?.kill()
+        self.server
+            .take()
+            .context("the node is not running")?
+            .kill()
     }
 
-    /// Stops the process where it stands, or lets it go on.
+    /// Sends a signal to pause or resume the process.
     pub(super) fn signal(&self, signal: Signal) -> anyhow::Result<()> {
-        let server = self.server.as_ref().context("the node does not run")?;
+        let server = self.server.as_ref().context("the node is not running")?;
         server.signal(signal)
     }
 
-    /// Makes the user `admin` over the node's control socket.
-    pub(super) fn set_up(&self, settings: &Settings, password_file: &Path) -> anyhow::Result<()> {
+    /// Creates the `admin` user through the node's control socket.
+    pub(super) fn set_up(
+        &self,
+        settings: &ClusterNodeSettings,
+        password_file: &Path,
+    ) -> anyhow::Result<()> {
         let mut command = Command::new(&settings.program);
         command
             .arg("setup")

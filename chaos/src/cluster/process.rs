@@ -1,4 +1,4 @@
-//! Child processes that end with this one's work.
+//! Child processes that are cleaned up when the run ends.
 
 use std::{
     fs,
@@ -9,15 +9,15 @@ use std::{
 
 use anyhow::{Context as _, bail};
 
-/// A server that was started here. Dropped, it is killed.
-pub(super) struct Server(Child);
+/// A server process that is killed on drop.
+pub(super) struct ChildServer(Child);
 
-impl Server {
-    /// Starts a program whose output goes to the end of a file.
+impl ChildServer {
+    /// Starts a process and appends its output to `log`.
     pub(super) fn start(command: &mut Command, log: &Path) -> anyhow::Result<Self> {
         let log = fs::OpenOptions::new().create(true).append(true).open(log)?;
         for (name, _) in std::env::vars_os() {
-            // No settings but those of the command.
+            // Do not inherit Hermod settings from the environment.
             if name
                 .to_str()
                 .is_some_and(|name| name.starts_with("HERMOD_"))
@@ -34,8 +34,8 @@ impl Server {
         Ok(Self(child))
     }
 
-    /// Returns how it ended, if it has.
-    pub(super) fn ended(&mut self) -> anyhow::Result<Option<std::process::ExitStatus>> {
+    /// Returns the exit status if the process has exited.
+    pub(super) fn exit_status(&mut self) -> anyhow::Result<Option<std::process::ExitStatus>> {
         Ok(self.0.try_wait()?)
     }
 
@@ -44,11 +44,11 @@ impl Server {
         let pid = i32::try_from(self.0.id())
             .ok()
             .and_then(rustix::process::Pid::from_raw);
-        rustix::process::kill_process(pid.context("a child has no id")?, signal)?;
+        rustix::process::kill_process(pid.context("the child process has no valid PID")?, signal)?;
         Ok(())
     }
 
-    /// Kills it with SIGKILL and waits until it is gone, with its locks and its ports.
+    /// Sends SIGKILL and waits for the process to exit, which releases its locks and ports.
     pub(super) fn kill(mut self) -> anyhow::Result<()> {
         self.0.kill()?;
         self.0.wait()?;
@@ -56,15 +56,15 @@ impl Server {
     }
 }
 
-impl Drop for Server {
+impl Drop for ChildServer {
     fn drop(&mut self) {
-        // After `kill` both do nothing.
+        // Both calls are no-ops after `kill`.
         self.0.kill().ok();
         self.0.wait().ok();
     }
 }
 
-/// Runs a program to its end; returns what it printed.
+/// Runs a command to completion and returns its stdout.
 pub(super) fn run(command: &mut Command, input: &str) -> anyhow::Result<String> {
     let name = command.get_program().display().to_string();
     let mut child = command
@@ -74,13 +74,13 @@ pub(super) fn run(command: &mut Command, input: &str) -> anyhow::Result<String> 
         .spawn()
         .with_context(|| format!("cannot start `{name}`"))?;
     if let Some(mut stdin) = child.stdin.take() {
-        // One that reads nothing closes it.
+        // The write fails if the child closes stdin without reading.
         stdin.write_all(input.as_bytes()).ok();
     }
     let output = child.wait_with_output()?;
     if !output.status.success() {
         bail!(
-            "`{name}` ended with {}: {}",
+            "`{name}` failed with {}: {}",
             output.status,
             String::from_utf8_lossy(&output.stderr).trim()
         );

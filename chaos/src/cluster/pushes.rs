@@ -1,4 +1,4 @@
-//! Senders that push through the balancer, each message until it is acknowledged.
+//! Senders that push messages through the load balancer, retrying each until it is acknowledged.
 
 use std::{
     collections::BTreeMap,
@@ -14,66 +14,66 @@ use std::{
 use anyhow::{anyhow, ensure};
 
 use super::{
-    client::Client,
-    history::{Clock, First, Micros},
+    client::ChaosApiClient,
+    history::{Micros, RecoveryTracker, RunClock},
 };
 
-/// How long a sender waits for an answer before it takes the outcome for unknown.
-const ANSWER_WITHIN: Duration = Duration::from_secs(3);
+/// Response timeout, after which a sender treats the outcome as unknown.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Between two messages of a sender: the load is there to be lost, not to measure speed.
-const PACE: Duration = Duration::from_millis(15);
+/// Delay between a sender's messages. The load exists to detect loss, not to measure throughput.
+const SEND_INTERVAL: Duration = Duration::from_millis(15);
 
-/// After an answer that asks to come back, and after a cut connection.
-const PAUSE: Duration = Duration::from_millis(20);
+/// Delay after a retryable response or a dropped connection.
+const RETRY_DELAY: Duration = Duration::from_millis(20);
 
-/// How long the last messages may take once all nodes are left alone.
-const LAST_WITHIN: Duration = Duration::from_mins(1);
+/// Time allowed for the last messages once fault injection has stopped.
+const FINISH_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// A message, as its sender knows it. Its key and number are its id.
+/// A sender's record of one message. The key and number form its ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Push {
+pub(super) struct PushRecord {
     pub(super) key: u32,
     pub(super) n: u64,
-    /// How often it was sent.
+    /// Number of send attempts.
     pub(super) attempts: u32,
     pub(super) began: Micros,
-    /// When it was acknowledged.
+    /// Time of the acknowledgment.
     pub(super) acknowledged: Option<Micros>,
 }
 
-/// What the senders know in the end.
+/// The history that the senders recorded.
 #[derive(Default)]
-pub(super) struct Sent {
-    pub(super) pushes: Vec<Push>,
-    /// How often each answer came; 0 stands for none.
-    pub(super) answers: BTreeMap<u16, u64>,
+pub(super) struct PushHistory {
+    pub(super) pushes: Vec<PushRecord>,
+    /// Response counts by HTTP status. Status 0 means no response.
+    pub(super) status_counts: BTreeMap<u16, u64>,
 }
 
-/// Senders at work.
-pub(super) struct Pushes {
-    shared: Arc<Shared>,
-    senders: Vec<JoinHandle<anyhow::Result<Sent>>>,
+/// Handle to the running sender threads.
+pub(super) struct PushLoad {
+    shared: Arc<PushLoadState>,
+    senders: Vec<JoinHandle<anyhow::Result<PushHistory>>>,
 }
 
-struct Shared {
+struct PushLoadState {
     balancer: SocketAddr,
-    clock: Clock,
-    first: First,
+    clock: RunClock,
+    recovery: RecoveryTracker,
     acknowledged: AtomicU64,
-    ending: AtomicBool,
+    stopping: AtomicBool,
     abandoned: AtomicBool,
 }
 
-impl Pushes {
-    /// Starts senders; each has keys of its own.
-    pub(super) fn start(balancer: SocketAddr, clock: Clock, senders: u32, keys: u32) -> Self {
-        let shared = Arc::new(Shared {
+impl PushLoad {
+    /// Starts the senders, each with its own set of keys.
+    pub(super) fn start(balancer: SocketAddr, clock: RunClock, senders: u32, keys: u32) -> Self {
+        let shared = Arc::new(PushLoadState {
             balancer,
             clock,
-            first: First::default(),
+            recovery: RecoveryTracker::default(),
             acknowledged: AtomicU64::new(0),
-            ending: AtomicBool::new(false),
+            stopping: AtomicBool::new(false),
             abandoned: AtomicBool::new(false),
         });
         let sender = |index: u32| {
@@ -85,98 +85,99 @@ impl Pushes {
         Self { shared, senders }
     }
 
-    /// The first acknowledgement of a message that was sent after a moment.
-    pub(super) fn first(&self) -> &First {
-        &self.shared.first
+    /// Returns the recovery tracker for pushes.
+    pub(super) fn recovery(&self) -> &RecoveryTracker {
+        &self.shared.recovery
     }
 
     pub(super) fn acknowledged(&self) -> u64 {
         self.shared.acknowledged.load(Ordering::Acquire)
     }
 
-    /// Lets each sender get its last message acknowledged.
-    pub(super) fn finish(mut self) -> anyhow::Result<Sent> {
-        self.shared.ending.store(true, Ordering::Release);
-        let mut all = Sent::default();
+    /// Stops each sender once its last message is acknowledged and returns the combined history.
+    pub(super) fn finish(mut self) -> anyhow::Result<PushHistory> {
+        self.shared.stopping.store(true, Ordering::Release);
+        let mut all = PushHistory::default();
         for sender in std::mem::take(&mut self.senders) {
             let part = sender.join().map_err(|_| anyhow!("a sender panicked"))??;
             all.pushes.extend(part.pushes);
-            for (status, count) in part.answers {
-                *all.answers.entry(status).or_default() += count;
+            for (status, count) in part.status_counts {
+                *all.status_counts.entry(status).or_default() += count;
             }
         }
         Ok(all)
     }
 }
 
-impl Drop for Pushes {
+impl Drop for PushLoad {
     fn drop(&mut self) {
         self.shared.abandoned.store(true, Ordering::Release);
     }
 }
 
-impl Shared {
-    fn send(&self, keys: &[u32]) -> anyhow::Result<Sent> {
-        let mut sent = Sent::default();
-        let mut client = Client::new(self.balancer, "").within(ANSWER_WITHIN);
+impl PushLoadState {
+    fn send(&self, keys: &[u32]) -> anyhow::Result<PushHistory> {
+        let mut sent = PushHistory::default();
+        let mut client = ChaosApiClient::new(self.balancer, "").with_timeout(RESPONSE_TIMEOUT);
         for n in 1.. {
             for key in keys {
-                if self.ending.load(Ordering::Acquire) || self.abandoned.load(Ordering::Acquire) {
+                if self.stopping.load(Ordering::Acquire) || self.abandoned.load(Ordering::Acquire) {
                     return Ok(sent);
                 }
-                let push = self.until_acknowledged(*key, n, &mut client, &mut sent.answers)?;
+                let push =
+                    self.send_until_acknowledged(*key, n, &mut client, &mut sent.status_counts)?;
                 sent.pushes.push(push);
-                std::thread::sleep(PACE);
+                std::thread::sleep(SEND_INTERVAL);
             }
         }
         Ok(sent)
     }
 
-    fn until_acknowledged(
+    fn send_until_acknowledged(
         &self,
         key: u32,
         n: u64,
-        client: &mut Client,
-        answers: &mut BTreeMap<u16, u64>,
-    ) -> anyhow::Result<Push> {
-        let headers = format!("\r\nIdempotency-Key: {}", id(key, n));
+        client: &mut ChaosApiClient,
+        status_counts: &mut BTreeMap<u16, u64>,
+    ) -> anyhow::Result<PushRecord> {
+        let headers = format!("\r\nIdempotency-Key: {}", message_id(key, n));
         let body = format!("{{\"key\":\"k{key}\",\"n\":{n}}}");
-        let mut push = Push {
+        let mut push = PushRecord {
             key,
             n,
             attempts: 0,
             began: self.clock.now(),
             acknowledged: None,
         };
-        let mut ending_since = None;
+        let mut stopping_since = None;
         while !self.abandoned.load(Ordering::Acquire) {
-            if self.ending.load(Ordering::Acquire) {
-                let since = *ending_since.get_or_insert_with(Instant::now);
+            if self.stopping.load(Ordering::Acquire) {
+                let since = *stopping_since.get_or_insert_with(Instant::now);
                 ensure!(
-                    since.elapsed() < LAST_WITHIN,
-                    "message `{}` is not acknowledged by a healthy cluster",
-                    id(key, n)
+                    since.elapsed() < FINISH_TIMEOUT,
+                    "message `{}` was not acknowledged although the cluster is healthy",
+                    message_id(key, n)
                 );
             }
             push.attempts += 1;
-            let began = self.clock.now();
-            let answer = client.call("POST", "/api/webhooks/chaos", &headers, &body);
-            let status = answer.as_ref().map_or(0, |answer| answer.status);
-            *answers.entry(status).or_default() += 1;
+            let started = self.clock.now();
+            let response = client.call("POST", "/api/webhooks/chaos", &headers, &body);
+            let status = response.as_ref().map_or(0, |response| response.status);
+            *status_counts.entry(status).or_default() += 1;
             if status == 200 {
                 let now = self.clock.now();
                 push.acknowledged = Some(now);
-                self.first.succeeded(began, now);
+                self.recovery.record_success(started, now);
                 self.acknowledged.fetch_add(1, Ordering::Release);
                 break;
             }
-            std::thread::sleep(PAUSE);
+            std::thread::sleep(RETRY_DELAY);
         }
         Ok(push)
     }
 }
 
-/// The id of a message.
-pub(super) fn id(key: u32, n: u64) -> String {
+/// Returns the ID of a message.
+pub(super) fn message_id(key: u32, n: u64) -> String {
     format!("k{key}-{n}")
 }

@@ -1,8 +1,9 @@
-//! Writers that change workflows' documents, each change based on what was read, and the check of what came of them.
+//! Writers that update workflow documents with compare-and-swap, and the checker for their history.
 //!
-//! Each value is written once, and each write names the value on which it is based and is refused if that is not the
-//! present one. So what happened to a register is a chain from its first value to its last; a write that was
-//! acknowledged and is not in the chain is lost, and two of them on one value are a lost update.
+//! Each value is written once. Each write names the value it is based on and is rejected if that is
+//! not the current value. A register's history is therefore a chain from its first value to its
+//! last. An acknowledged write that is not in the chain is lost, and two writes based on the same
+//! value are a lost update.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -20,101 +21,101 @@ use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
 use serde_json::Value;
 
 use super::{
-    client::Client,
-    history::{Clock, First, Micros},
+    client::ChaosApiClient,
+    history::{Micros, RecoveryTracker, RunClock},
 };
 
-const ANSWER_WITHIN: Duration = Duration::from_secs(3);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Between two writes of a writer: each is an entry of the journal, which is bounded.
-const PACE: Duration = Duration::from_millis(150);
+/// Delay between a writer's writes. Each write adds an entry to the audit log, which is bounded.
+const WRITE_INTERVAL: Duration = Duration::from_millis(150);
 
-/// After a refusal, or a cut connection.
-const PAUSE: Duration = Duration::from_millis(20);
+/// Delay after a rejected write or a dropped connection.
+const RETRY_DELAY: Duration = Duration::from_millis(20);
 
-/// What came of a write.
+/// Outcome of a write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Outcome {
+pub(super) enum RegisterWriteOutcome {
     Acknowledged,
-    /// Answered in a way that says that nothing was done.
-    Refused,
+    /// The response guarantees that the write had no effect.
+    Rejected,
     Unknown,
 }
 
-/// A write of a value, based on another. Values are greater than 0, which is what a register begins with.
+/// A conditional write. Registers start at 0, and all written values are greater.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Write {
+pub(super) struct RegisterWrite {
     pub(super) register: usize,
     pub(super) value: u64,
     pub(super) based_on: u64,
     pub(super) began: Micros,
     pub(super) ended: Micros,
-    pub(super) outcome: Outcome,
+    pub(super) outcome: RegisterWriteOutcome,
 }
 
-/// A read of a value.
+/// A value that a read observed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Seen {
+pub(super) struct RegisterRead {
     pub(super) register: usize,
     pub(super) value: u64,
     pub(super) began: Micros,
 }
 
-/// What the writers know in the end.
+/// The history that the writers recorded.
 #[derive(Default)]
-pub(super) struct Written {
-    pub(super) writes: Vec<Write>,
-    pub(super) reads: Vec<Seen>,
-    /// How often each answer to a write came; 0 stands for none.
-    pub(super) answers: BTreeMap<u16, u64>,
+pub(super) struct RegisterHistory {
+    pub(super) writes: Vec<RegisterWrite>,
+    pub(super) reads: Vec<RegisterRead>,
+    /// Write response counts by HTTP status. Status 0 means no response.
+    pub(super) status_counts: BTreeMap<u16, u64>,
 }
 
-/// Writers at work.
-pub(super) struct Registers {
-    shared: Arc<Shared>,
-    writers: Vec<JoinHandle<Written>>,
+/// Handle to the running writer threads.
+pub(super) struct RegisterLoad {
+    shared: Arc<RegisterLoadState>,
+    writers: Vec<JoinHandle<RegisterHistory>>,
 }
 
-struct Shared {
+struct RegisterLoadState {
     balancer: SocketAddr,
     token: String,
-    clock: Clock,
-    first: First,
+    clock: RunClock,
+    recovery: RecoveryTracker,
     next: AtomicU64,
     registers: usize,
-    ending: AtomicBool,
+    stopping: AtomicBool,
 }
 
-/// Returns the id of a register's workflow.
+/// Returns the ID of the workflow that serves as a register.
 pub(super) fn name(register: usize) -> String {
     format!("register-{register}")
 }
 
-/// Reads the value out of a register's document.
+/// Extracts the value from a register's document.
 pub(super) fn value(document: &Value) -> anyhow::Result<u64> {
     let text = document["description"]
         .as_str()
         .context("a register has no `description`")?;
-    text.parse().context("a register holds no number")
+    text.parse().context("a register's value is not a number")
 }
 
-impl Registers {
+impl RegisterLoad {
     pub(super) fn start(
         balancer: SocketAddr,
         token: &str,
-        clock: Clock,
+        clock: RunClock,
         writers: u64,
         registers: usize,
         seed: u64,
     ) -> Self {
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(RegisterLoadState {
             balancer,
             token: token.to_owned(),
             clock,
-            first: First::default(),
+            recovery: RecoveryTracker::default(),
             next: AtomicU64::new(1),
             registers,
-            ending: AtomicBool::new(false),
+            stopping: AtomicBool::new(false),
         });
         let writer = |index: u64| {
             let shared = shared.clone();
@@ -124,87 +125,88 @@ impl Registers {
         Self { shared, writers }
     }
 
-    /// The first acknowledged write that was begun after a moment.
-    pub(super) fn first(&self) -> &First {
-        &self.shared.first
+    /// Returns the recovery tracker for writes.
+    pub(super) fn recovery(&self) -> &RecoveryTracker {
+        &self.shared.recovery
     }
 
-    pub(super) fn finish(mut self) -> anyhow::Result<Written> {
-        self.shared.ending.store(true, Ordering::Release);
-        let mut all = Written::default();
+    pub(super) fn finish(mut self) -> anyhow::Result<RegisterHistory> {
+        self.shared.stopping.store(true, Ordering::Release);
+        let mut all = RegisterHistory::default();
         for writer in std::mem::take(&mut self.writers) {
             let part = writer.join().map_err(|_| anyhow!("a writer panicked"))?;
             all.writes.extend(part.writes);
             all.reads.extend(part.reads);
-            for (status, count) in part.answers {
-                *all.answers.entry(status).or_default() += count;
+            for (status, count) in part.status_counts {
+                *all.status_counts.entry(status).or_default() += count;
             }
         }
         Ok(all)
     }
 }
 
-impl Drop for Registers {
+impl Drop for RegisterLoad {
     fn drop(&mut self) {
-        self.shared.ending.store(true, Ordering::Release);
+        self.shared.stopping.store(true, Ordering::Release);
     }
 }
 
-impl Shared {
-    fn write(&self, mut random: StdRng) -> Written {
-        let mut written = Written::default();
-        let mut client = Client::new(self.balancer, &self.token).within(ANSWER_WITHIN);
-        while !self.ending.load(Ordering::Acquire) {
+impl RegisterLoadState {
+    fn write(&self, mut random: StdRng) -> RegisterHistory {
+        let mut history = RegisterHistory::default();
+        let mut client =
+            ChaosApiClient::new(self.balancer, &self.token).with_timeout(RESPONSE_TIMEOUT);
+        while !self.stopping.load(Ordering::Acquire) {
             let register = random.random_range(0..self.registers);
-            match self.change(register, &mut client, &mut written) {
-                Some(Outcome::Acknowledged) => std::thread::sleep(PACE),
-                _ => std::thread::sleep(PAUSE),
+            match self.read_modify_write(register, &mut client, &mut history) {
+                Some(RegisterWriteOutcome::Acknowledged) => std::thread::sleep(WRITE_INTERVAL),
+                _ => std::thread::sleep(RETRY_DELAY),
             }
         }
-        written
+        history
     }
 
-    fn change(
+    fn read_modify_write(
         &self,
         register: usize,
-        client: &mut Client,
-        written: &mut Written,
-    ) -> Option<Outcome> {
+        client: &mut ChaosApiClient,
+        history: &mut RegisterHistory,
+    ) -> Option<RegisterWriteOutcome> {
         let path = format!("/api/workflows/{}", name(register));
-        let began = self.clock.now();
-        let answer = client.call("GET", &path, "", "").ok()?;
-        if answer.status != 200 {
+        let started = self.clock.now();
+        let response = client.call("GET", &path, "", "").ok()?;
+        if response.status != 200 {
             return None;
         }
-        let etag = answer.header("etag")?.to_owned();
-        let mut document: Value = serde_json::from_slice(&answer.body).ok()?;
+        let etag = response.header("etag")?.to_owned();
+        let mut document: Value = serde_json::from_slice(&response.body).ok()?;
         let based_on = value(&document).ok()?;
-        written.reads.push(Seen {
+        history.reads.push(RegisterRead {
             register,
             value: based_on,
-            began,
+            began: started,
         });
         let value = self.next.fetch_add(1, Ordering::Relaxed);
         document["description"] = value.to_string().into();
-        let began = self.clock.now();
+        let started = self.clock.now();
         let headers = format!("\r\nIf-Match: {etag}");
-        let answer = client.call("PUT", &path, &headers, &document.to_string());
-        let status = answer.as_ref().map_or(0, |answer| answer.status);
-        *written.answers.entry(status).or_default() += 1;
+        let response = client.call("PUT", &path, &headers, &document.to_string());
+        let status = response.as_ref().map_or(0, |response| response.status);
+        *history.status_counts.entry(status).or_default() += 1;
         let ended = self.clock.now();
         let outcome = match status {
-            200 => Outcome::Acknowledged,
-            400..=499 | 503 => Outcome::Refused,
-            _ => Outcome::Unknown,
+            200 => RegisterWriteOutcome::Acknowledged,
+            400..=499 | 503 => RegisterWriteOutcome::Rejected,
+            _ => RegisterWriteOutcome::Unknown,
         };
-        if outcome == Outcome::Acknowledged {
-            self.first.succeeded(began, ended);
+        if outcome == RegisterWriteOutcome::Acknowledged {
+            self.recovery.record_success(started, ended);
         }
-        written.writes.push(Write {
+        history.writes.push(RegisterWrite {
             register,
             value,
             based_on,
-            began,
+            began: started,
             ended,
             outcome,
         });
@@ -212,27 +214,28 @@ impl Shared {
     }
 }
 
-/// What came of the check.
+/// Result of checking the register history.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Verdict {
-    /// Acknowledged writes that are not in the chain, values that nobody wrote or that were refused, and writes that
-    /// took effect before one that had ended when they began.
+pub(super) struct RegisterVerdict {
+    /// Acknowledged writes missing from the chain, values that were rejected or never written, and
+    /// writes ordered before one that had completed when they started.
     pub(super) violations: Vec<String>,
-    /// Reads that did not show a write which was acknowledged before they began: reads are local, so they may.
+    /// Reads that missed a write acknowledged before they started. This is allowed, because reads
+    /// are served locally.
     pub(super) stale_reads: u64,
 }
 
-/// Checks the writes of all registers against the values that they hold in the end.
-pub(super) fn check(written: &Written, last: &[u64]) -> Verdict {
-    let mut verdict = Verdict::default();
+/// Checks the history of all registers against their final values.
+pub(super) fn check(history: &RegisterHistory, last: &[u64]) -> RegisterVerdict {
+    let mut verdict = RegisterVerdict::default();
     for (register, last) in last.iter().enumerate() {
-        let writes: HashMap<u64, &Write> = written
+        let writes: HashMap<u64, &RegisterWrite> = history
             .writes
             .iter()
             .filter(|write| write.register == register)
             .map(|write| (write.value, write))
             .collect();
-        let reads = written
+        let reads = history
             .reads
             .iter()
             .filter(|read| read.register == register);
@@ -242,10 +245,10 @@ pub(super) fn check(written: &Written, last: &[u64]) -> Verdict {
 }
 
 fn check_register<'a>(
-    writes: &HashMap<u64, &Write>,
-    reads: impl Iterator<Item = &'a Seen>,
+    writes: &HashMap<u64, &RegisterWrite>,
+    reads: impl Iterator<Item = &'a RegisterRead>,
     last: u64,
-    verdict: &mut Verdict,
+    verdict: &mut RegisterVerdict,
 ) {
     let mut chain = Vec::new();
     let mut value = last;
@@ -256,32 +259,37 @@ fn check_register<'a>(
                 .push(format!("value {value} was never written"));
             return;
         };
-        if write.outcome == Outcome::Refused {
+        if write.outcome == RegisterWriteOutcome::Rejected {
             verdict
                 .violations
-                .push(format!("value {value} was refused and is there"));
+                .push(format!("value {value} was rejected but took effect"));
         }
         chain.push(value);
         value = write.based_on;
     }
     chain.push(0);
     chain.reverse();
-    let place: HashMap<u64, usize> = chain.iter().enumerate().map(|(at, v)| (*v, at)).collect();
+    let positions: HashMap<u64, usize> = chain
+        .iter()
+        .enumerate()
+        .map(|(index, v)| (*v, index))
+        .collect();
     for write in writes
         .values()
-        .filter(|write| write.outcome == Outcome::Acknowledged)
+        .filter(|write| write.outcome == RegisterWriteOutcome::Acknowledged)
     {
-        if !place.contains_key(&write.value) {
+        if !positions.contains_key(&write.value) {
             verdict
                 .violations
-                .push(format!("acknowledged value {} is lost", write.value));
+                .push(format!("acknowledged value {} was lost", write.value));
         }
     }
-    // The last place that was acknowledged before a moment: acknowledged writes in the order of their ends.
+    // Finds the highest chain position acknowledged before a given time, using the acknowledged
+    // writes sorted by end time.
     let mut ends: Vec<(Micros, usize)> = writes
         .values()
-        .filter(|write| write.outcome == Outcome::Acknowledged)
-        .filter_map(|write| Some((write.ended, *place.get(&write.value)?)))
+        .filter(|write| write.outcome == RegisterWriteOutcome::Acknowledged)
+        .filter_map(|write| Some((write.ended, *positions.get(&write.value)?)))
         .collect();
     ends.sort_unstable();
     let mut highest = 0;
@@ -289,24 +297,25 @@ fn check_register<'a>(
         highest = highest.max(end.1);
         end.1 = highest;
     }
-    let known_at = |moment: Micros| match ends.partition_point(|(end, _)| *end < moment) {
+    let acknowledged_before = |time: Micros| match ends.partition_point(|(end, _)| *end < time) {
         0 => 0,
         n => ends[n - 1].1,
     };
-    for (at, value) in chain.iter().enumerate().skip(1) {
-        if at <= known_at(writes[value].began) {
+    for (index, value) in chain.iter().enumerate().skip(1) {
+        if index <= acknowledged_before(writes[value].began) {
             verdict.violations.push(format!(
-                "value {value} took effect before one that was acknowledged when its write began"
+                "value {value} is ordered before a write that was acknowledged before it started"
             ));
         }
     }
     for read in reads {
-        match place.get(&read.value) {
-            Some(at) if *at < known_at(read.began) => verdict.stale_reads += 1,
+        match positions.get(&read.value) {
+            Some(index) if *index < acknowledged_before(read.began) => verdict.stale_reads += 1,
             Some(_) => {}
-            None => verdict
-                .violations
-                .push(format!("value {} was read and is not there", read.value)),
+            None => verdict.violations.push(format!(
+                "value {} was read but is not in the final history",
+                read.value
+            )),
         }
     }
 }

@@ -1,27 +1,27 @@
-//! What a run says.
+//! The report of a chaos run.
 
 use std::{collections::BTreeMap, time::Duration};
 
 use serde::Serialize;
 
-/// Times in milliseconds.
+/// Summary of a set of durations, in milliseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct Times {
-    /// How many were measured.
+pub struct DurationSummary {
+    /// Number of samples.
     pub n: usize,
-    /// Half took no longer.
+    /// Median.
     pub p50: u64,
-    /// 99 of 100 took no longer.
+    /// 99th percentile.
     pub p99: u64,
-    /// The longest.
+    /// Maximum.
     pub max: u64,
 }
 
-impl Times {
-    /// Sums up what was measured; nearest rank.
-    pub(super) fn of(mut times: Vec<Duration>) -> Self {
+impl DurationSummary {
+    /// Summarizes the samples using nearest-rank percentiles.
+    pub(super) fn from_samples(mut times: Vec<Duration>) -> Self {
         times.sort_unstable();
-        let at = |percent: usize| {
+        let percentile = |percent: usize| {
             let rank = (times.len() * percent).div_ceil(100).max(1);
             times
                 .get(rank - 1)
@@ -29,82 +29,84 @@ impl Times {
         };
         Self {
             n: times.len(),
-            p50: at(50),
-            p99: at(99),
-            max: at(100),
+            p50: percentile(50),
+            p99: percentile(99),
+            max: percentile(100),
         }
     }
 }
 
 /// The result of a run.
 #[derive(Clone, Debug, Serialize)]
-pub struct Report {
-    /// What was done to the nodes.
+pub struct ChaosReport {
+    /// The kind of fault that was injected.
     pub nemesis: &'static str,
-    /// How often.
+    /// Number of rounds.
     pub rounds: u32,
-    /// Messages that were pushed, repeats not counted.
+    /// Distinct messages pushed.
     pub sent: u64,
-    /// Pushed messages that were answered 200.
+    /// Pushed messages that got a 200 response.
     pub acknowledged: u64,
-    /// Pushed messages that are in the table, repeats not counted.
+    /// Distinct pushed messages in the table.
     pub delivered: u64,
-    /// Acknowledged or generated messages that are neither in their table nor dead letters.
+    /// Acknowledged or generated messages that are in neither their table nor the dead-letter
+    /// queue.
     pub lost: u64,
-    /// The first of them.
+    /// IDs of the first lost messages.
     pub lost_ids: Vec<String>,
-    /// Dead letters.
+    /// Number of dead letters.
     pub dead_lettered: u64,
-    /// Rows that repeat a pushed message.
+    /// Duplicate rows of pushed messages.
     pub duplicated: u64,
-    /// Rows, pushed or generated, that repeat a message more often than its sender sent it.
+    /// Duplicates of pushed or generated messages that sender retries do not explain.
     pub duplicated_by_platform: u64,
-    /// The first of them.
+    /// IDs of the first unexplained duplicates.
     pub duplicated_ids: Vec<String>,
-    /// Messages that the generator made and that are in the table.
+    /// Generated messages in the table.
     pub generated: u64,
-    /// Rows that were written under an epoch older than one that held already.
+    /// Rows written under a superseded epoch.
     pub stale_effects: u64,
-    /// Messages that stand behind a later one of their key in one stream.
+    /// Messages that appear after a later message with the same key in the same stream.
     pub inversions: u64,
-    /// Rows that nobody sent.
+    /// Rows that match no sent message.
     pub strangers: u64,
-    /// Writes of metadata that were acknowledged.
+    /// Acknowledged metadata writes.
     pub metadata_writes: u64,
-    /// Writes of metadata that are lost, doubled, out of order, or were refused and are there.
+    /// Metadata writes that were lost, duplicated, reordered, or applied despite being rejected.
     pub metadata_violations: u64,
-    /// The first of them.
+    /// Descriptions of the first metadata violations.
     pub metadata_faults: Vec<String>,
-    /// Reads that did not show an acknowledged write yet; reads are local, so they may.
+    /// Reads that missed an acknowledged write. This is allowed, because reads are served locally.
     pub stale_reads: u64,
-    /// From a deed to the end of the first successful write that began after it.
-    pub api_back_ms: Times,
-    /// From a deed against the owner to the end of the first acknowledged push that began after it, where the owner
-    /// stayed away.
-    pub workflow_back_ms: Times,
-    /// The same where the killed owner was started again at once.
-    pub workflow_restarted_ms: Times,
-    /// The longest time without a successful write, of each round.
-    pub api_gap_ms: Times,
-    /// The longest time without an acknowledged push, of each round whose victim was the owner and stayed away. An owner
-    /// that is cut off from the other nodes alone goes on until its lease ends, so that this is what tells.
-    pub workflow_gap_ms: Times,
-    /// How often each answer to a push came; 0 stands for none.
+    /// Time from a fault to the end of the first successful write that started after it.
+    pub api_back_ms: DurationSummary,
+    /// Time from a fault on the owner to the end of the first acknowledged push that started after
+    /// it, in rounds where the owner stayed down.
+    pub workflow_back_ms: DurationSummary,
+    /// The same, in rounds where the killed owner was restarted immediately.
+    pub workflow_restarted_ms: DurationSummary,
+    /// Longest gap without a successful write, per round.
+    pub api_gap_ms: DurationSummary,
+    /// Longest gap without an acknowledged push, per round in which the owner was the victim and
+    /// stayed down. This is the best measure of downtime, because an owner partitioned only from
+    /// its peers keeps working until its lease expires.
+    pub workflow_gap_ms: DurationSummary,
+    /// Push response counts by HTTP status. Status 0 means no response.
     pub push_answers: BTreeMap<u16, u64>,
-    /// How often each answer to a write came; 0 stands for none.
+    /// Write response counts by HTTP status. Status 0 means no response.
     pub write_answers: BTreeMap<u16, u64>,
-    /// How often each kind of node was the victim.
+    /// Number of rounds by the victim's role.
     pub victims: BTreeMap<&'static str, u32>,
-    /// Seed of all choices.
+    /// Seed for all random choices.
     pub seed: u64,
-    /// How long the run took, in seconds.
+    /// Duration of the run, in seconds.
     pub duration_s: u64,
 }
 
-impl Report {
-    /// Returns whether the cluster kept its promises.
+impl ChaosReport {
+    /// Returns whether the cluster upheld its guarantees.
     pub fn holds(&self) -> bool {
-        let faults = [
+        let violations = [
             self.lost,
             self.duplicated_by_platform,
             self.stale_effects,
@@ -112,7 +114,7 @@ impl Report {
             self.strangers,
             self.metadata_violations,
         ];
-        faults.iter().all(|count| *count == 0)
+        violations.iter().all(|count| *count == 0)
     }
 }
 
@@ -121,14 +123,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn percentiles_are_of_the_nearest_rank() {
-        let times = Times::of((1..=200).rev().map(Duration::from_millis).collect());
+    fn percentiles_use_nearest_rank() {
+        let times =
+            DurationSummary::from_samples((1..=200).rev().map(Duration::from_millis).collect());
         assert_eq!(
             (times.p50, times.p99, times.max, times.n),
             (100, 198, 200, 200)
         );
-        let one = Times::of(vec![Duration::from_millis(7)]);
+        let one = DurationSummary::from_samples(vec![Duration::from_millis(7)]);
         assert_eq!((one.p50, one.p99, one.max), (7, 7, 7));
-        assert_eq!(Times::of(vec![]), Times::default());
+        assert_eq!(
+            DurationSummary::from_samples(vec![]),
+            DurationSummary::default()
+        );
     }
 }

@@ -1,4 +1,5 @@
-//! The rounds: a deed, the wait until all works without the victim, and its return.
+//! Runs the rounds: inject a fault, wait until the cluster works without the victim, then restore
+//! it.
 
 use std::{
     collections::BTreeMap,
@@ -10,132 +11,140 @@ use rand::rngs::StdRng;
 use rustix::process::Signal;
 
 use super::{
-    Cluster, NODES, SOON,
-    history::{Clock, First},
-    nemesis::{Deed, Nemesis, Round, Victim},
-    pushes::Pushes,
-    registers::Registers,
+    ChaosCluster, NODES, OPERATION_TIMEOUT,
+    history::{RecoveryTracker, RunClock},
+    nemesis::{Nemesis, NodeFault, RoundPlan, VictimSelector},
+    pushes::PushLoad,
+    registers::RegisterLoad,
 };
 
-/// How much longer than a lease a node is away, so that it has been taken over when it returns.
-const BEYOND_THE_LEASE: Duration = Duration::from_secs(2);
+/// How long a fault lasts beyond the lease TTL, so that takeover has happened before the node
+/// returns.
+const LEASE_MARGIN: Duration = Duration::from_secs(2);
 
-/// What was measured in all rounds.
+/// Measurements from all rounds.
 #[derive(Default)]
-pub(super) struct Measured {
-    pub(super) api_back: Vec<Duration>,
-    pub(super) workflow_back: Vec<Duration>,
+pub(super) struct RoundMeasurements {
+    pub(super) api_recovery: Vec<Duration>,
+    pub(super) workflow_recovery: Vec<Duration>,
     pub(super) workflow_restarted: Vec<Duration>,
     pub(super) api_gap: Vec<Duration>,
     pub(super) workflow_gap: Vec<Duration>,
     pub(super) victims: BTreeMap<&'static str, u32>,
 }
 
-/// The rounds of a run.
-pub(super) struct Rounds<'a> {
-    cluster: &'a mut Cluster,
-    pushes: &'a Pushes,
-    registers: &'a Registers,
-    clock: Clock,
-    measured: Measured,
-    played: u32,
+/// Runs the rounds and collects their measurements.
+pub(super) struct RoundRunner<'a> {
+    cluster: &'a mut ChaosCluster,
+    pushes: &'a PushLoad,
+    registers: &'a RegisterLoad,
+    clock: RunClock,
+    measurements: RoundMeasurements,
+    completed: u32,
 }
 
-/// Who a node is at a moment.
-struct Roles {
+/// Indexes of the current Raft leader and workflow owner.
+struct NodeRoles {
     leader: usize,
     owner: usize,
 }
 
-impl<'a> Rounds<'a> {
+impl<'a> RoundRunner<'a> {
     pub(super) fn new(
-        cluster: &'a mut Cluster,
-        pushes: &'a Pushes,
-        registers: &'a Registers,
-        clock: Clock,
+        cluster: &'a mut ChaosCluster,
+        pushes: &'a PushLoad,
+        registers: &'a RegisterLoad,
+        clock: RunClock,
     ) -> Self {
         Self {
             cluster,
             pushes,
             registers,
             clock,
-            measured: Measured::default(),
-            played: 0,
+            measurements: RoundMeasurements::default(),
+            completed: 0,
         }
     }
 
-    pub(super) fn finish(self) -> Measured {
-        self.measured
+    pub(super) fn finish(self) -> RoundMeasurements {
+        self.measurements
     }
 
-    /// Waits until messages are acknowledged and documents are written.
+    /// Waits until both pushes and register writes succeed.
     pub(super) fn wait_until_busy(&mut self) -> anyhow::Result<()> {
         self.arm();
-        self.wait_for(self.pushes.first(), "no message is acknowledged")?;
-        self.wait_for(self.registers.first(), "no document can be written")?;
+        self.wait_for(self.pushes.recovery(), "no message was acknowledged")?;
+        self.wait_for(self.registers.recovery(), "no document write succeeded")?;
         Ok(())
     }
 
-    /// Plays one round.
-    pub(super) fn play(&mut self, nemesis: Nemesis, random: &mut StdRng) -> anyhow::Result<()> {
-        let round = Round::draw(nemesis, NODES, random);
-        std::thread::sleep(round.calm);
+    /// Runs one round.
+    pub(super) fn run_round(
+        &mut self,
+        nemesis: Nemesis,
+        random: &mut StdRng,
+    ) -> anyhow::Result<()> {
+        let round = RoundPlan::sample(nemesis, NODES, random);
+        std::thread::sleep(round.quiet_period);
         let roles = self.roles()?;
         let victim = match round.victim {
-            Victim::Leader => roles.leader,
-            Victim::Owner => roles.owner,
-            Victim::Any(index) => index,
+            VictimSelector::Leader => roles.leader,
+            VictimSelector::Owner => roles.owner,
+            VictimSelector::Any(index) => index,
         };
-        let owned = victim == roles.owner;
-        self.count(&roles, victim);
+        let is_owner = victim == roles.owner;
+        self.count_victim(&roles, victim);
 
-        self.strike(round.deed, victim)?;
+        self.inject_fault(round.fault, victim)?;
         self.arm();
-        let restarted_at_once = matches!(
-            round.deed,
-            Deed::Kill {
+        let restarted_immediately = matches!(
+            round.fault,
+            NodeFault::Kill {
                 until_taken_over: false
             }
         );
-        match round.deed {
-            Deed::Kill { until_taken_over } => {
-                if until_taken_over && owned {
-                    self.wait_for(self.pushes.first(), "the workflow is not taken over")?;
+        match round.fault {
+            NodeFault::Kill { until_taken_over } => {
+                if until_taken_over && is_owner {
+                    self.wait_for(self.pushes.recovery(), "the workflow was not taken over")?;
                 }
                 std::thread::sleep(round.hold);
             }
-            Deed::Pause | Deed::Partition(_) => {
+            NodeFault::Pause | NodeFault::Partition(_) => {
                 let lease = self.cluster.settings.lease_ttl;
-                std::thread::sleep(lease + BEYOND_THE_LEASE + round.hold);
+                std::thread::sleep(lease + LEASE_MARGIN + round.hold);
             }
         }
-        self.relent(round.deed, victim)?;
-        let api = self.wait_for(self.registers.first(), "no document can be written")?;
-        let workflow = self.wait_for(self.pushes.first(), "no message is acknowledged")?;
-        self.measured.api_back.push(api);
-        if owned && restarted_at_once {
-            self.measured.workflow_restarted.push(workflow);
-        } else if owned {
-            self.measured.workflow_back.push(workflow);
+        self.clear_fault(round.fault, victim)?;
+        let api = self.wait_for(self.registers.recovery(), "no document write succeeded")?;
+        let workflow = self.wait_for(self.pushes.recovery(), "no message was acknowledged")?;
+        self.measurements.api_recovery.push(api);
+        if is_owner && restarted_immediately {
+            self.measurements.workflow_restarted.push(workflow);
+        } else if is_owner {
+            self.measurements.workflow_recovery.push(workflow);
         }
         let ready = self.cluster.nodes[victim].wait_ready()?;
         let now = self.clock.now();
-        self.measured.api_gap.push(self.registers.first().gap(now));
-        let gap = self.pushes.first().gap(now);
-        if owned && !restarted_at_once {
-            self.measured.workflow_gap.push(gap);
+        self.measurements
+            .api_gap
+            .push(self.registers.recovery().longest_gap(now));
+        let gap = self.pushes.recovery().longest_gap(now);
+        if is_owner && !restarted_immediately {
+            self.measurements.workflow_gap.push(gap);
         }
-        // With all three there again, everything works.
+        // Check that everything works with all three nodes back up.
         self.arm();
-        self.wait_for(self.pushes.first(), "no message is acknowledged")?;
-        self.wait_for(self.registers.first(), "no document can be written")?;
-        self.played += 1;
+        self.wait_for(self.pushes.recovery(), "no message was acknowledged")?;
+        self.wait_for(self.registers.recovery(), "no document write succeeded")?;
+        self.completed += 1;
         eprintln!(
-            "round {}: {:?} of n{}{}{}; API back in {} ms, pushes in {} ms (longest gap {} ms), ready in {} ms; {} acknowledged",
-            self.played,
-            round.deed,
+            "round {}: {:?} on n{}{}{}; API recovered in {} ms, pushes in {} ms (longest gap {} \
+             ms), ready in {} ms; {} acknowledged",
+            self.completed,
+            round.fault,
             victim + 1,
-            if owned { ", owner" } else { "" },
+            if is_owner { ", owner" } else { "" },
             if victim == roles.leader {
                 ", leader"
             } else {
@@ -150,45 +159,45 @@ impl<'a> Rounds<'a> {
         Ok(())
     }
 
-    fn count(&mut self, roles: &Roles, victim: usize) {
-        let who = match (victim == roles.leader, victim == roles.owner) {
+    fn count_victim(&mut self, roles: &NodeRoles, victim: usize) {
+        let role = match (victim == roles.leader, victim == roles.owner) {
             (true, true) => "leader_and_owner",
             (true, false) => "leader",
             (false, true) => "owner",
             (false, false) => "neither",
         };
-        *self.measured.victims.entry(who).or_default() += 1;
+        *self.measurements.victims.entry(role).or_default() += 1;
     }
 
-    fn strike(&mut self, deed: Deed, victim: usize) -> anyhow::Result<()> {
-        match deed {
-            Deed::Kill { .. } => self.cluster.nodes[victim].kill(),
-            Deed::Pause => self.cluster.nodes[victim].signal(Signal::STOP),
-            Deed::Partition(cut) => self.cluster.network.cut(victim, cut),
+    fn inject_fault(&mut self, fault: NodeFault, victim: usize) -> anyhow::Result<()> {
+        match fault {
+            NodeFault::Kill { .. } => self.cluster.nodes[victim].kill(),
+            NodeFault::Pause => self.cluster.nodes[victim].signal(Signal::STOP),
+            NodeFault::Partition(cut) => self.cluster.network.partition(victim, cut),
         }
     }
 
-    fn relent(&mut self, deed: Deed, victim: usize) -> anyhow::Result<()> {
-        let Cluster {
+    fn clear_fault(&mut self, fault: NodeFault, victim: usize) -> anyhow::Result<()> {
+        let ChaosCluster {
             nodes,
             settings,
             network,
             ..
         } = &mut *self.cluster;
-        match deed {
-            Deed::Kill { .. } => nodes[victim].start(settings, network),
-            Deed::Pause => nodes[victim].signal(Signal::CONT),
-            Deed::Partition(_) => network.heal(victim),
+        match fault {
+            NodeFault::Kill { .. } => nodes[victim].start(settings, network),
+            NodeFault::Pause => nodes[victim].signal(Signal::CONT),
+            NodeFault::Partition(_) => network.heal(victim),
         }
     }
 
-    /// Asks who leads, and who owns the workflow that is pushed to.
-    fn roles(&self) -> anyhow::Result<Roles> {
+    /// Queries the current leader and the owner of the push workflow.
+    fn roles(&self) -> anyhow::Result<NodeRoles> {
         let started = Instant::now();
         loop {
-            let mut client = self.cluster.anywhere();
-            let cluster = client.get_within("/api/cluster", SOON)?;
-            let workflow = client.get_within("/api/workflows/pushed", SOON)?;
+            let mut client = self.cluster.balanced_client();
+            let cluster = client.get_with_retry("/api/cluster", OPERATION_TIMEOUT)?;
+            let workflow = client.get_with_retry("/api/workflows/pushed", OPERATION_TIMEOUT)?;
             let index = |name: Option<&str>| {
                 let nodes = &self.cluster.nodes;
                 nodes
@@ -200,11 +209,11 @@ impl<'a> Rounds<'a> {
                 index(workflow["owner"].as_str()),
             );
             if let (Some(leader), Some(owner)) = (leader, owner) {
-                return Ok(Roles { leader, owner });
+                return Ok(NodeRoles { leader, owner });
             }
             ensure!(
-                started.elapsed() < SOON,
-                "there is no leader or no owner: {cluster} {workflow}"
+                started.elapsed() < OPERATION_TIMEOUT,
+                "timed out waiting for a leader and an owner: {cluster} {workflow}"
             );
             std::thread::sleep(Duration::from_millis(50));
         }
@@ -212,25 +221,28 @@ impl<'a> Rounds<'a> {
 
     fn arm(&self) {
         let now = self.clock.now();
-        self.pushes.first().arm(now);
-        self.registers.first().arm(now);
+        self.pushes.recovery().arm(now);
+        self.registers.recovery().arm(now);
     }
 
-    fn wait_for(&mut self, first: &First, otherwise: &str) -> anyhow::Result<Duration> {
+    fn wait_for(&mut self, tracker: &RecoveryTracker, failure: &str) -> anyhow::Result<Duration> {
         let started = Instant::now();
         loop {
             for node in &mut self.cluster.nodes {
                 node.ensure_running()?;
             }
-            if let Some(after) = first.after() {
-                return Ok(after);
+            if let Some(recovery_time) = tracker.recovery_time() {
+                return Ok(recovery_time);
             }
-            if started.elapsed() > SOON {
-                let seen = match self.cluster.anywhere().get("/api/workflows/pushed") {
+            if started.elapsed() > OPERATION_TIMEOUT {
+                let status = match self.cluster.balanced_client().get("/api/workflows/pushed") {
                     Ok(workflow) => workflow.to_string(),
                     Err(error) => format!("{error:#}"),
                 };
-                bail!("{otherwise} within {} s: {seen}", SOON.as_secs());
+                bail!(
+                    "{failure} within {} s: {status}",
+                    OPERATION_TIMEOUT.as_secs()
+                );
             }
             std::thread::sleep(Duration::from_millis(5));
         }

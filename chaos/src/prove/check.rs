@@ -1,57 +1,58 @@
-//! The checker: what a sink's file holds against what was acknowledged.
+//! Checks the sink's file against the acknowledged messages.
 
 use serde::Serialize;
 
-use super::message::{Messages, Name};
+use super::message::{RunMessageKey, RunMessages};
 
-/// How many ids of each kind of fault a verdict lists.
-const LISTED: usize = 20;
+/// Maximum number of IDs that a verdict lists per kind of violation.
+const LISTED_IDS_MAX: usize = 20;
 
-/// What the sender knows of one key.
+/// The sender's progress for one key.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Sent {
-    /// Messages 1 to this were sent, once or more often.
+pub(super) struct KeyProgress {
+    /// Messages 1 through this number were sent at least once.
     pub(super) sent: u64,
-    /// Messages 1 to this were acknowledged: a key's next one is sent only after the last was.
+    /// Messages 1 through this number were acknowledged. A key's next message is sent only after
+    /// the previous one is acknowledged.
     pub(super) acknowledged: u64,
 }
 
-/// What came of the comparison.
+/// Result of comparing the sink's file with the acknowledged messages.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct Verdict {
-    /// Messages that are there, repeats not counted.
+pub struct CrashTestVerdict {
+    /// Number of distinct messages in the file.
     pub delivered: u64,
-    /// Acknowledged messages that are not there.
+    /// Acknowledged messages missing from the file.
     pub lost: u64,
-    /// The first of them.
+    /// IDs of the first lost messages.
     pub lost_ids: Vec<String>,
-    /// Lines that repeat a message which is there already; allowed by at-least-once delivery.
+    /// Duplicate lines, which at-least-once delivery allows.
     pub duplicated: u64,
-    /// Messages whose first occurrence stands behind that of a later message of the same key.
+    /// Messages that first appear after a later message with the same key.
     pub order_inversions: u64,
-    /// The first of them.
+    /// IDs of the first out-of-order messages.
     pub inverted_ids: Vec<String>,
-    /// Lines that are no message that was sent, byte for byte.
+    /// Lines that do not exactly match any sent message.
     pub altered: u64,
 }
 
-/// Reads a sink's lines in order.
-pub(super) struct Checker {
-    messages: Messages,
-    keys: Vec<Key>,
+/// Checks a sink's output line by line.
+pub(super) struct OutputChecker {
+    messages: RunMessages,
+    keys: Vec<KeyCheckState>,
     missing: u64,
-    so_far: Verdict,
+    partial: CrashTestVerdict,
 }
 
-struct Key {
-    sent: Sent,
+struct KeyCheckState {
+    sent: KeyProgress,
     seen: Vec<u64>,
     largest: u64,
 }
 
-impl Key {
-    /// Marks a number as seen; returns whether it is new.
-    fn see(&mut self, n: u64) -> bool {
+impl KeyCheckState {
+    /// Marks `n` as seen and returns whether it is new.
+    fn mark_seen(&mut self, n: u64) -> bool {
         let (word, bit) = ((n / 64) as usize, 1 << (n % 64));
         if word >= self.seen.len() {
             self.seen.resize(word + 1, 0);
@@ -61,17 +62,17 @@ impl Key {
         new
     }
 
-    fn has(&self, n: u64) -> bool {
+    fn has_seen(&self, n: u64) -> bool {
         self.seen
             .get((n / 64) as usize)
             .is_some_and(|word| word & (1 << (n % 64)) != 0)
     }
 }
 
-impl Checker {
-    pub(super) fn new(messages: Messages, keys: &[Sent]) -> Self {
+impl OutputChecker {
+    pub(super) fn new(messages: RunMessages, keys: &[KeyProgress]) -> Self {
         let missing = keys.iter().map(|key| key.acknowledged).sum();
-        let key = |sent: &Sent| Key {
+        let key = |sent: &KeyProgress| KeyCheckState {
             sent: *sent,
             seen: Vec::new(),
             largest: 0,
@@ -81,53 +82,55 @@ impl Checker {
             messages,
             keys,
             missing,
-            so_far: Verdict::default(),
+            partial: CrashTestVerdict::default(),
         }
     }
 
-    /// Takes the next line, without its line break.
-    pub(super) fn line(&mut self, line: &[u8]) {
-        let known = self.messages.name(line).and_then(|name| {
-            let key = self.keys.get_mut(name.key)?;
-            (1..=key.sent.sent).contains(&name.n).then_some((name, key))
+    /// Checks the next line, given without its newline.
+    pub(super) fn check_line(&mut self, line: &[u8]) {
+        let matched = self.messages.identify(line).and_then(|identity| {
+            let key = self.keys.get_mut(identity.key)?;
+            (1..=key.sent.sent)
+                .contains(&identity.n)
+                .then_some((identity, key))
         });
-        let Some((name, key)) = known else {
-            self.so_far.altered += 1;
+        let Some((identity, key)) = matched else {
+            self.partial.altered += 1;
             return;
         };
-        if !key.see(name.n) {
-            self.so_far.duplicated += 1;
+        if !key.mark_seen(identity.n) {
+            self.partial.duplicated += 1;
             return;
         }
-        self.so_far.delivered += 1;
-        self.missing -= u64::from(name.n <= key.sent.acknowledged);
-        if name.n < key.largest {
-            self.so_far.order_inversions += 1;
-            if self.so_far.inverted_ids.len() < LISTED {
-                self.so_far.inverted_ids.push(self.messages.id(name));
+        self.partial.delivered += 1;
+        self.missing -= u64::from(identity.n <= key.sent.acknowledged);
+        if identity.n < key.largest {
+            self.partial.order_inversions += 1;
+            if self.partial.inverted_ids.len() < LISTED_IDS_MAX {
+                self.partial.inverted_ids.push(self.messages.id(identity));
             }
         }
-        key.largest = key.largest.max(name.n);
+        key.largest = key.largest.max(identity.n);
     }
 
-    /// Returns how many acknowledged messages have not come yet.
+    /// Returns the number of acknowledged messages not seen yet.
     pub(super) fn missing(&self) -> u64 {
         self.missing
     }
 
-    /// Judges what has come.
-    pub(super) fn verdict(mut self) -> Verdict {
+    /// Returns the verdict for the lines checked so far.
+    pub(super) fn verdict(mut self) -> CrashTestVerdict {
         for (index, key) in self.keys.iter().enumerate() {
-            for n in (1..=key.sent.acknowledged).filter(|n| !key.has(*n)) {
-                self.so_far.lost += 1;
-                if self.so_far.lost_ids.len() < LISTED {
-                    self.so_far
+            for n in (1..=key.sent.acknowledged).filter(|n| !key.has_seen(*n)) {
+                self.partial.lost += 1;
+                if self.partial.lost_ids.len() < LISTED_IDS_MAX {
+                    self.partial
                         .lost_ids
-                        .push(self.messages.id(Name { key: index, n }));
+                        .push(self.messages.id(RunMessageKey { key: index, n }));
                 }
             }
         }
-        self.so_far
+        self.partial
     }
 }
 
@@ -135,12 +138,12 @@ impl Checker {
 mod tests {
     use super::*;
 
-    const RUN: Messages = Messages { run: 9 };
+    const RUN: RunMessages = RunMessages { run: 9 };
 
-    fn judge(keys: &[Sent], lines: &[(usize, u64)]) -> Verdict {
-        let mut checker = Checker::new(RUN, keys);
+    fn check_lines(keys: &[KeyProgress], lines: &[(usize, u64)]) -> CrashTestVerdict {
+        let mut checker = OutputChecker::new(RUN, keys);
         for (key, n) in lines {
-            checker.line(RUN.text(Name { key: *key, n: *n }).as_bytes());
+            checker.check_line(RUN.text(RunMessageKey { key: *key, n: *n }).as_bytes());
         }
         let missing = checker.missing();
         let verdict = checker.verdict();
@@ -148,71 +151,77 @@ mod tests {
         verdict
     }
 
-    const TWO_KEYS: [Sent; 2] = [
-        Sent {
+    const TWO_KEYS: [KeyProgress; 2] = [
+        KeyProgress {
             sent: 3,
             acknowledged: 3,
         },
-        Sent {
+        KeyProgress {
             sent: 2,
             acknowledged: 1,
         },
     ];
 
     #[test]
-    fn all_in_order_is_a_clean_verdict() {
-        let verdict = judge(&TWO_KEYS, &[(0, 1), (1, 1), (0, 2), (0, 3)]);
+    fn in_order_output_passes() {
+        let verdict = check_lines(&TWO_KEYS, &[(0, 1), (1, 1), (0, 2), (0, 3)]);
         assert_eq!(
             verdict,
-            Verdict {
+            CrashTestVerdict {
                 delivered: 4,
-                ..Verdict::default()
+                ..CrashTestVerdict::default()
             }
         );
     }
 
     #[test]
-    fn a_planted_loss_is_found_and_named() {
-        let verdict = judge(&TWO_KEYS, &[(0, 1), (0, 3), (1, 1)]);
+    fn reports_lost_message_by_id() {
+        let verdict = check_lines(&TWO_KEYS, &[(0, 1), (0, 3), (1, 1)]);
         assert_eq!((verdict.lost, verdict.delivered), (1, 3));
-        assert_eq!(verdict.lost_ids, [RUN.id(Name { key: 0, n: 2 })]);
+        assert_eq!(verdict.lost_ids, [RUN.id(RunMessageKey { key: 0, n: 2 })]);
     }
 
     #[test]
-    fn a_message_that_was_sent_but_not_acknowledged_may_be_there_or_not() {
+    fn unacknowledged_message_may_be_present_or_absent() {
         assert_eq!(
-            judge(&TWO_KEYS, &[(0, 1), (0, 2), (0, 3), (1, 1), (1, 2)]).lost,
+            check_lines(&TWO_KEYS, &[(0, 1), (0, 2), (0, 3), (1, 1), (1, 2)]).lost,
             0
         );
-        assert_eq!(judge(&TWO_KEYS, &[(0, 1), (0, 2), (0, 3), (1, 1)]).lost, 0);
+        assert_eq!(
+            check_lines(&TWO_KEYS, &[(0, 1), (0, 2), (0, 3), (1, 1)]).lost,
+            0
+        );
     }
 
     #[test]
-    fn a_planted_duplicate_is_counted_and_is_no_inversion() {
-        let verdict = judge(&TWO_KEYS, &[(0, 1), (0, 2), (0, 3), (0, 2), (0, 3), (1, 1)]);
+    fn counts_duplicates_without_reporting_inversions() {
+        let verdict = check_lines(&TWO_KEYS, &[(0, 1), (0, 2), (0, 3), (0, 2), (0, 3), (1, 1)]);
         assert_eq!((verdict.duplicated, verdict.delivered), (2, 4));
         assert_eq!((verdict.lost, verdict.order_inversions), (0, 0));
     }
 
     #[test]
-    fn a_planted_inversion_is_found_and_keys_do_not_mix() {
-        let verdict = judge(&TWO_KEYS, &[(0, 1), (0, 3), (1, 1), (0, 2)]);
+    fn detects_inversions_per_key() {
+        let verdict = check_lines(&TWO_KEYS, &[(0, 1), (0, 3), (1, 1), (0, 2)]);
         assert_eq!((verdict.order_inversions, verdict.lost), (1, 0));
-        assert_eq!(verdict.inverted_ids, [RUN.id(Name { key: 0, n: 2 })]);
         assert_eq!(
-            judge(&TWO_KEYS, &[(0, 1), (0, 2), (1, 1), (0, 3)]).order_inversions,
+            verdict.inverted_ids,
+            [RUN.id(RunMessageKey { key: 0, n: 2 })]
+        );
+        assert_eq!(
+            check_lines(&TWO_KEYS, &[(0, 1), (0, 2), (1, 1), (0, 3)]).order_inversions,
             0
         );
     }
 
     #[test]
-    fn what_was_never_sent_or_is_changed_is_altered() {
-        let mut checker = Checker::new(RUN, &TWO_KEYS);
-        checker.line(RUN.text(Name { key: 1, n: 3 }).as_bytes());
-        checker.line(RUN.text(Name { key: 2, n: 1 }).as_bytes());
-        checker.line(RUN.text(Name { key: 0, n: 0 }).as_bytes());
-        checker.line(b"{\"key\":0,\"n\":1}");
-        checker.line(b"");
+    fn counts_unsent_or_modified_lines_as_altered() {
+        let mut checker = OutputChecker::new(RUN, &TWO_KEYS);
+        checker.check_line(RUN.text(RunMessageKey { key: 1, n: 3 }).as_bytes());
+        checker.check_line(RUN.text(RunMessageKey { key: 2, n: 1 }).as_bytes());
+        checker.check_line(RUN.text(RunMessageKey { key: 0, n: 0 }).as_bytes());
+        checker.check_line(b"{\"key\":0,\"n\":1}");
+        checker.check_line(b"");
         let verdict = checker.verdict();
         assert_eq!(
             (verdict.altered, verdict.delivered, verdict.lost),
@@ -221,14 +230,14 @@ mod tests {
     }
 
     #[test]
-    fn ids_are_listed_up_to_a_limit_and_all_are_counted() {
-        let verdict = judge(
-            &[Sent {
+    fn limits_listed_ids_but_counts_all() {
+        let verdict = check_lines(
+            &[KeyProgress {
                 sent: 100,
                 acknowledged: 100,
             }],
             &[(0, 50)],
         );
-        assert_eq!((verdict.lost, verdict.lost_ids.len()), (99, LISTED));
+        assert_eq!((verdict.lost, verdict.lost_ids.len()), (99, LISTED_IDS_MAX));
     }
 }

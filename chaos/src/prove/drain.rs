@@ -1,4 +1,4 @@
-//! The sink's file, and the wait until all that was acknowledged is in it.
+//! Tails the sink's file until it contains all acknowledged messages.
 
 use std::{
     fs::File,
@@ -9,43 +9,44 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 
-use super::{check::Checker, node::Node};
+use super::{check::OutputChecker, node::CrashTestNode};
 use crate::http;
 
-/// How long the sink's file stays as it is, while messages are missing, before the node is asked what it holds.
-const QUIET: Duration = Duration::from_secs(5);
+/// How long the file may stop growing, with messages still missing, before the node's backlog is
+/// checked.
+const QUIET_PERIOD: Duration = Duration::from_secs(5);
 
-/// How long the drain may take although it goes on.
-const WITHIN: Duration = Duration::from_mins(10);
+/// Overall time limit for draining, even while it makes progress.
+const DRAIN_TIMEOUT: Duration = Duration::from_mins(10);
 
-/// The sink's file, read from its beginning to its growing end.
-pub(super) struct Delivered {
+/// Reads the sink's file incrementally as it grows.
+pub(super) struct SinkFileReader {
     path: PathBuf,
     file: Option<File>,
-    /// The beginning of a line whose end has not come yet.
-    rest: Vec<u8>,
+    /// The incomplete last line.
+    partial_line: Vec<u8>,
     bytes: u64,
 }
 
-impl Delivered {
+impl SinkFileReader {
     pub(super) fn open(path: PathBuf) -> Self {
         Self {
             path,
             file: None,
-            rest: Vec::new(),
+            partial_line: Vec::new(),
             bytes: 0,
         }
     }
 
-    /// Gives the checker the whole lines that have come since; returns whether there were new bytes.
-    pub(super) fn read(&mut self, checker: &mut Checker) -> anyhow::Result<bool> {
-        let place = || format!("cannot read `{}`", self.path.display());
+    /// Passes new complete lines to the checker. Returns whether any bytes were read.
+    pub(super) fn read(&mut self, checker: &mut OutputChecker) -> anyhow::Result<bool> {
+        let context = || format!("cannot read `{}`", self.path.display());
         if self.file.is_none() {
             match File::open(&self.path) {
                 Ok(file) => self.file = Some(file),
-                // The sink makes it with its first message.
+                // The sink creates the file on its first write.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
-                Err(error) => return Err(error).with_context(place),
+                Err(error) => return Err(error).with_context(context),
             }
         }
         let Some(file) = &mut self.file else {
@@ -63,29 +64,31 @@ impl Delivered {
             self.bytes += n as u64;
             let mut lines = chunk[..n].split(|byte| *byte == b'\n').peekable();
             while let Some(part) = lines.next() {
-                self.rest.extend_from_slice(part);
+                self.partial_line.extend_from_slice(part);
                 if lines.peek().is_some() {
-                    checker.line(&self.rest);
-                    self.rest.clear();
+                    checker.check_line(&self.partial_line);
+                    self.partial_line.clear();
                 }
             }
         }
     }
 
-    /// Returns whether the last line has no end.
-    pub(super) fn ends_torn(&self) -> bool {
-        !self.rest.is_empty()
+    /// Returns whether the file ends with an incomplete line.
+    pub(super) fn has_partial_line(&self) -> bool {
+        !self.partial_line.is_empty()
     }
 }
 
-/// Waits until all acknowledged messages are in the file, or none of the missing ones can come any more.
+/// Waits until all acknowledged messages are in the file, or until the missing ones can no longer
+/// arrive.
 ///
 /// # Errors
-/// If the node still holds messages when it should not: then nothing can be said about them.
+/// Fails if the node's backlog does not drain in time, which leaves the outcome of those messages
+/// unknown.
 pub(super) fn wait(
-    node: &Node<'_>,
-    delivered: &mut Delivered,
-    checker: &mut Checker,
+    node: &CrashTestNode<'_>,
+    delivered: &mut SinkFileReader,
+    checker: &mut OutputChecker,
     stuck_after: Duration,
 ) -> anyhow::Result<()> {
     let started = Instant::now();
@@ -98,17 +101,18 @@ pub(super) fn wait(
             return Ok(());
         }
         node.ensure_running()?;
-        let is_late = started.elapsed() > WITHIN;
-        if is_late || quiet_since.elapsed() > QUIET {
-            let held = held(node.port()).context("the node's backlog cannot be asked for")?;
-            if held == 0 {
-                // It says itself that it has nothing left to deliver: what is missing is lost.
+        let timed_out = started.elapsed() > DRAIN_TIMEOUT;
+        if timed_out || quiet_since.elapsed() > QUIET_PERIOD {
+            let buffered = query_backlog(node.port()).context("cannot query the node's backlog")?;
+            if buffered == 0 {
+                // The node reports an empty backlog, so the missing messages are lost.
                 return Ok(());
             }
             ensure!(
-                !is_late && quiet_since.elapsed() < stuck_after,
-                node.failure(&format!(
-                    "the node does not deliver: {} acknowledged messages are missing, it holds {held}",
+                !timed_out && quiet_since.elapsed() < stuck_after,
+                node.with_log_tail(&format!(
+                    "delivery has stalled: {} acknowledged messages are missing and the node's \
+                     backlog is {buffered}",
                     checker.missing()
                 ))
             );
@@ -118,16 +122,20 @@ pub(super) fn wait(
     }
 }
 
-/// Asks the node how many messages it has not delivered.
-fn held(port: u16) -> anyhow::Result<u64> {
-    let answer = http::get(port, "/metrics")?;
-    ensure!(answer.status == 200, "`/metrics` answers {}", answer.status);
-    backlog(&String::from_utf8_lossy(&answer.body))
-        .context("`/metrics` does not tell the backlog of the workflow")
+/// Queries the number of messages that the node has not delivered yet.
+fn query_backlog(port: u16) -> anyhow::Result<u64> {
+    let response = http::get(port, "/metrics")?;
+    ensure!(
+        response.status == 200,
+        "`/metrics` returned {}",
+        response.status
+    );
+    parse_backlog(&String::from_utf8_lossy(&response.body))
+        .context("`/metrics` does not report the workflow's backlog")
 }
 
-/// Reads the backlog out of Prometheus' text format.
-fn backlog(text: &str) -> Option<u64> {
+/// Parses the backlog from the Prometheus text format.
+fn parse_backlog(text: &str) -> Option<u64> {
     let mut lines = text
         .lines()
         .filter(|line| line.starts_with("hermod_engine_buffered_messages{"));
@@ -140,40 +148,40 @@ mod tests {
 
     use super::*;
     use crate::prove::{
-        check::Sent,
-        message::{Messages, Name},
+        check::KeyProgress,
+        message::{RunMessageKey, RunMessages},
     };
 
     #[test]
-    fn lines_that_come_in_pieces_are_read_once_and_whole() {
+    fn reassembles_lines_across_partial_reads() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("delivered.ndjson");
-        let messages = Messages::new(5);
-        let mut checker = Checker::new(
+        let messages = RunMessages::new(5);
+        let mut checker = OutputChecker::new(
             messages,
-            &[Sent {
+            &[KeyProgress {
                 sent: 3,
                 acknowledged: 3,
             }],
         );
-        let mut delivered = Delivered::open(path.clone());
+        let mut delivered = SinkFileReader::open(path.clone());
         assert!(
             !delivered.read(&mut checker).unwrap(),
             "there is no file yet"
         );
         let text: String = (1..=3)
-            .map(|n| messages.text(Name { key: 0, n }) + "\n")
+            .map(|n| messages.text(RunMessageKey { key: 0, n }) + "\n")
             .collect();
         let mut file = File::create(&path).unwrap();
-        for (at, byte) in text.bytes().enumerate() {
+        for (index, byte) in text.bytes().enumerate() {
             file.write_all(&[byte]).unwrap();
-            assert!(delivered.read(&mut checker).unwrap(), "{at}");
+            assert!(delivered.read(&mut checker).unwrap(), "{index}");
         }
         assert!(!delivered.read(&mut checker).unwrap());
-        assert!(!delivered.ends_torn());
+        assert!(!delivered.has_partial_line());
         file.write_all(b"{\"key\":0,").unwrap();
         assert!(delivered.read(&mut checker).unwrap());
-        assert!(delivered.ends_torn());
+        assert!(delivered.has_partial_line());
         let verdict = checker.verdict();
         assert_eq!(
             (verdict.delivered, verdict.lost, verdict.altered),
@@ -182,10 +190,10 @@ mod tests {
     }
 
     #[test]
-    fn the_backlog_is_read_from_the_metrics() {
+    fn parses_backlog_from_metrics() {
         let text = "# TYPE hermod_engine_buffered_messages gauge\n\
                     hermod_engine_buffered_messages{workflow_id=\"prove\"} 12\n";
-        assert_eq!(backlog(text), Some(12));
-        assert_eq!(backlog("hermod_other 1\n"), None);
+        assert_eq!(parse_backlog(text), Some(12));
+        assert_eq!(parse_backlog("hermod_other 1\n"), None);
     }
 }

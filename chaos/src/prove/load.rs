@@ -1,4 +1,4 @@
-//! The senders, and the ledger of what was acknowledged to them.
+//! The sender threads and their record of acknowledged messages.
 
 use std::{
     sync::{
@@ -12,38 +12,39 @@ use std::{
 use anyhow::{anyhow, bail, ensure};
 
 use super::{
-    Options,
-    check::Sent,
-    message::{Messages, Name},
+    CrashTestOptions,
+    check::KeyProgress,
+    message::{RunMessageKey, RunMessages},
 };
-use crate::http::Connection;
+use crate::http::KeepAliveConnection;
 
-/// Pause after a connection was refused or cut; a node is away for some ten milliseconds at a time.
-const PAUSE: Duration = Duration::from_millis(2);
+/// Delay after a refused or dropped connection. A node is down for only tens of milliseconds at a
+/// time.
+const RECONNECT_DELAY: Duration = Duration::from_millis(2);
 
-/// Pause after the node asked to come back later. Its `Retry-After` counts in whole seconds, longer than most
-/// of its lives here.
-const REFUSED_PAUSE: Duration = Duration::from_millis(50);
+/// Delay after a retryable response. `Retry-After` is ignored because it is in whole seconds,
+/// longer than most node lifetimes in this test.
+const RETRY_DELAY: Duration = Duration::from_millis(50);
 
-/// How long the last message of each connection may take once the node is left alone.
-const LAST_WITHIN: Duration = Duration::from_mins(1);
+/// Time allowed for each connection's last message once the kills have stopped.
+const FINISH_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// Senders at work, one thread for each connection.
-pub(super) struct Load {
-    shared: Arc<Shared>,
-    senders: Vec<JoinHandle<anyhow::Result<Part>>>,
+/// Handle to the running senders, one thread per connection.
+pub(super) struct CrashTestLoad {
+    shared: Arc<CrashTestLoadState>,
+    senders: Vec<JoinHandle<anyhow::Result<SenderProgress>>>,
 }
 
-/// What all senders together know.
+/// The combined history of all senders.
 #[derive(Debug)]
-pub(super) struct Ledger {
-    /// By key.
-    pub(super) keys: Vec<Sent>,
-    /// Requests that were sent again.
+pub(super) struct SendHistory {
+    /// Progress of each key, indexed by key.
+    pub(super) keys: Vec<KeyProgress>,
+    /// Number of retried requests.
     pub(super) repeated: u64,
 }
 
-impl Ledger {
+impl SendHistory {
     pub(super) fn sent(&self) -> u64 {
         self.keys.iter().map(|key| key.sent).sum()
     }
@@ -53,42 +54,43 @@ impl Ledger {
     }
 }
 
-struct Shared {
+struct CrashTestLoadState {
     node_port: u16,
-    messages: Messages,
+    messages: RunMessages,
     acknowledged: AtomicU64,
-    /// No message is begun any more; the last ones are sent until they are acknowledged.
-    ending: AtomicBool,
-    /// The run is over without a verdict.
+    /// Set when senders should start no new messages and only retry their last one until it is
+    /// acknowledged.
+    stopping: AtomicBool,
+    /// Set when the run has ended without a verdict.
     abandoned: AtomicBool,
-    /// Why a sender gave up.
+    /// The error that stopped a sender.
     failure: OnceLock<String>,
 }
 
-struct Part {
-    keys: Vec<(usize, Sent)>,
+struct SenderProgress {
+    keys: Vec<(usize, KeyProgress)>,
     repeated: u64,
 }
 
-impl Load {
-    pub(super) fn start(options: &Options, node_port: u16, messages: Messages) -> Self {
-        let shared = Arc::new(Shared {
+impl CrashTestLoad {
+    pub(super) fn start(options: &CrashTestOptions, node_port: u16, messages: RunMessages) -> Self {
+        let shared = Arc::new(CrashTestLoadState {
             node_port,
             messages,
             acknowledged: AtomicU64::new(0),
-            ending: AtomicBool::new(false),
+            stopping: AtomicBool::new(false),
             abandoned: AtomicBool::new(false),
             failure: OnceLock::new(),
         });
         let sender = |index: usize| {
             let keys = (index..options.keys).step_by(options.connections);
-            let part = Part {
-                keys: keys.map(|key| (key, Sent::default())).collect(),
+            let progress = SenderProgress {
+                keys: keys.map(|key| (key, KeyProgress::default())).collect(),
                 repeated: 0,
             };
             let shared = shared.clone();
             std::thread::spawn(move || {
-                shared.send(part).inspect_err(|error| {
+                shared.send(progress).inspect_err(|error| {
                     shared.failure.get_or_init(|| error.to_string());
                 })
             })
@@ -97,59 +99,59 @@ impl Load {
         Self { shared, senders }
     }
 
-    /// Returns how many messages were acknowledged up to now.
+    /// Returns the number of messages acknowledged so far.
     pub(super) fn acknowledged(&self) -> u64 {
         self.shared.acknowledged.load(Ordering::Acquire)
     }
 
-    /// Fails if a sender has stopped, which it only does for an answer that leaves no verdict.
+    /// Fails if a sender has stopped, which happens only after a response that rules out a verdict.
     pub(super) fn ensure_running(&self) -> anyhow::Result<()> {
         match self.shared.failure.get() {
             None => Ok(()),
-            Some(failure) => bail!("a sender gave up: {failure}"),
+            Some(failure) => bail!("a sender failed: {failure}"),
         }
     }
 
-    /// Lets each sender get its last message acknowledged, and returns what they know.
-    pub(super) fn finish(mut self) -> anyhow::Result<Ledger> {
-        self.shared.ending.store(true, Ordering::Release);
-        let mut ledger = Ledger {
+    /// Stops each sender once its last message is acknowledged and returns the combined history.
+    pub(super) fn finish(mut self) -> anyhow::Result<SendHistory> {
+        self.shared.stopping.store(true, Ordering::Release);
+        let mut history = SendHistory {
             keys: Vec::new(),
             repeated: 0,
         };
         for sender in std::mem::take(&mut self.senders) {
-            let part = sender.join().map_err(|_| anyhow!("a sender panicked"))??;
-            ledger.repeated += part.repeated;
-            for (key, sent) in part.keys {
-                ledger
+            let progress = sender.join().map_err(|_| anyhow!("a sender panicked"))??;
+            history.repeated += progress.repeated;
+            for (key, sent) in progress.keys {
+                history
                     .keys
-                    .resize(ledger.keys.len().max(key + 1), Sent::default());
-                ledger.keys[key] = sent;
+                    .resize(history.keys.len().max(key + 1), KeyProgress::default());
+                history.keys[key] = sent;
             }
         }
-        Ok(ledger)
+        Ok(history)
     }
 }
 
-impl Drop for Load {
+impl Drop for CrashTestLoad {
     fn drop(&mut self) {
         self.shared.abandoned.store(true, Ordering::Release);
     }
 }
 
-impl Shared {
-    /// Sends the messages of some keys in turn, each until it is acknowledged.
-    fn send(&self, mut part: Part) -> anyhow::Result<Part> {
-        let Part { keys, repeated } = &mut part;
+impl CrashTestLoadState {
+    /// Sends messages round-robin over the sender's keys, retrying each until it is acknowledged.
+    fn send(&self, mut progress: SenderProgress) -> anyhow::Result<SenderProgress> {
+        let SenderProgress { keys, repeated } = &mut progress;
         let mut connection = None;
         for turn in (0..keys.len()).cycle() {
-            if self.ending.load(Ordering::Acquire) || self.abandoned.load(Ordering::Acquire) {
+            if self.stopping.load(Ordering::Acquire) || self.abandoned.load(Ordering::Acquire) {
                 break;
             }
             let (key, sent) = &mut keys[turn];
             sent.sent += 1;
-            let attempts = self.until_acknowledged(
-                Name {
+            let attempts = self.send_until_acknowledged(
+                RunMessageKey {
                     key: *key,
                     n: sent.sent,
                 },
@@ -159,54 +161,55 @@ impl Shared {
             sent.acknowledged = sent.sent;
             self.acknowledged.fetch_add(1, Ordering::Release);
         }
-        Ok(part)
+        Ok(progress)
     }
 
-    /// Sends one message until it is acknowledged; returns how often a request was sent.
-    fn until_acknowledged(
+    /// Sends one message until it is acknowledged and returns the number of attempts.
+    fn send_until_acknowledged(
         &self,
-        name: Name,
-        connection: &mut Option<Connection>,
+        identity: RunMessageKey,
+        connection: &mut Option<KeepAliveConnection>,
     ) -> anyhow::Result<u64> {
-        let (id, text) = (self.messages.id(name), self.messages.text(name));
+        let (id, text) = (self.messages.id(identity), self.messages.text(identity));
         let head = format!(
             "POST /api/webhooks/prove HTTP/1.1\r\nContent-Type: application/json\r\nIdempotency-Key: {id}"
         );
-        let (mut attempts, mut ending_since) = (0, None);
+        let (mut attempts, mut stopping_since) = (0, None);
         loop {
             if self.abandoned.load(Ordering::Acquire) {
-                bail!("the run was given up");
+                bail!("the run was aborted");
             }
-            if self.ending.load(Ordering::Acquire) {
-                let since = *ending_since.get_or_insert_with(Instant::now);
+            if self.stopping.load(Ordering::Acquire) {
+                let since = *stopping_since.get_or_insert_with(Instant::now);
                 ensure!(
-                    since.elapsed() < LAST_WITHIN,
-                    "message `{id}` is not acknowledged"
+                    since.elapsed() < FINISH_TIMEOUT,
+                    "message `{id}` was not acknowledged"
                 );
             }
             if connection.is_none() {
-                *connection = Connection::open(self.node_port).ok();
+                *connection = KeepAliveConnection::open(self.node_port).ok();
             }
             let Some(open) = connection else {
-                std::thread::sleep(PAUSE);
+                std::thread::sleep(RECONNECT_DELAY);
                 continue;
             };
             attempts += 1;
-            let Ok(answer) = open.request(&head, &text) else {
-                // Unknown outcome: the node may or may not have kept it, so the same message goes again.
+            let Ok(response) = open.request(&head, &text) else {
+                // The outcome is unknown: the node may or may not have stored the message, so
+                // resend it.
                 *connection = None;
-                std::thread::sleep(PAUSE);
+                std::thread::sleep(RECONNECT_DELAY);
                 continue;
             };
-            if !answer.keeps_open() {
+            if !response.is_keep_alive() {
                 *connection = None;
             }
-            match answer.status {
+            match response.status {
                 200 => return Ok(attempts),
-                503 | 504 => std::thread::sleep(REFUSED_PAUSE),
+                503 | 504 => std::thread::sleep(RETRY_DELAY),
                 status => {
-                    let body = String::from_utf8_lossy(&answer.body);
-                    bail!("the node answers {status} to a valid message: {body}");
+                    let body = String::from_utf8_lossy(&response.body);
+                    bail!("the node returned {status} for a valid message: {body}");
                 }
             }
         }

@@ -1,48 +1,52 @@
-//! The messages of a proof: their text follows from key and number, so that any change of it is found.
+//! Crash test messages. The payload is derived from the key and number, so any modification is
+//! detected.
 
 use serde::Deserialize;
 
-/// Bytes that a message's text is filled up to.
-const BYTES: usize = 200;
+/// Size to which a payload is padded.
+const PAYLOAD_BYTES: usize = 200;
 
-/// Makes and recognises the messages of one run.
+/// Generates and recognizes the messages of one run.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Messages {
-    /// Tells this run's messages from those of any other.
+pub(super) struct RunMessages {
+    /// Distinguishes this run's messages from those of other runs.
     pub(super) run: u64,
 }
 
-/// Which message a text is.
+/// Identifies a message within a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Name {
+pub(super) struct RunMessageKey {
     pub(super) key: usize,
-    /// Number within the key; the first is 1.
+    /// Sequence number within the key, starting at 1.
     pub(super) n: u64,
 }
 
 #[derive(Deserialize)]
-struct Head {
+struct IdentityFields {
     key: usize,
     n: u64,
 }
 
-impl Messages {
+impl RunMessages {
     pub(super) fn new(run: u64) -> Self {
         Self { run }
     }
 
-    /// Returns the message's id, unique over all runs.
-    pub(super) fn id(self, Name { key, n }: Name) -> String {
+    /// Returns the message ID, which is unique across runs.
+    pub(super) fn id(self, RunMessageKey { key, n }: RunMessageKey) -> String {
         format!("{:016x}-{key}-{n}", self.run)
     }
 
-    /// Returns the message's text: one line of JSON without the line break.
-    pub(super) fn text(self, name: Name) -> String {
-        let Name { key, n } = name;
-        let mut text = format!(r#"{{"key":{key},"n":{n},"id":"{}","fill":""#, self.id(name));
-        // Digits that differ from message to message: a mix-up of bytes cannot pass for the right text.
+    /// Returns the payload: one line of JSON without a newline.
+    pub(super) fn text(self, identity: RunMessageKey) -> String {
+        let RunMessageKey { key, n } = identity;
+        let mut text = format!(
+            r#"{{"key":{key},"n":{n},"id":"{}","fill":""#,
+            self.id(identity)
+        );
+        // The padding differs between messages, so misplaced bytes cannot pass as a valid payload.
         let mut digit = n.wrapping_mul(0x9e37_79b9_7f4a_7c15) ^ self.run;
-        while text.len() < BYTES - 2 {
+        while text.len() < PAYLOAD_BYTES - 2 {
             digit = digit.rotate_left(5).wrapping_add(n);
             text.push(char::from(b'a' + (digit % 26) as u8));
         }
@@ -50,11 +54,12 @@ impl Messages {
         text
     }
 
-    /// Returns which message a line is; `None` if it is none of this run's, or not exactly as it was sent.
-    pub(super) fn name(self, line: &[u8]) -> Option<Name> {
-        let Head { key, n } = serde_json::from_slice(line).ok()?;
-        let name = Name { key, n };
-        (self.text(name).as_bytes() == line).then_some(name)
+    /// Identifies the message on a line. Returns `None` if it is from another run or differs from
+    /// what was sent.
+    pub(super) fn identify(self, line: &[u8]) -> Option<RunMessageKey> {
+        let IdentityFields { key, n } = serde_json::from_slice(line).ok()?;
+        let identity = RunMessageKey { key, n };
+        (self.text(identity).as_bytes() == line).then_some(identity)
     }
 }
 
@@ -63,18 +68,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_text_is_recognised_and_any_changed_byte_is_not() {
-        let messages = Messages::new(42);
-        let name = Name { key: 3, n: 17 };
-        let text = messages.text(name).into_bytes();
-        assert_eq!(text.len(), BYTES);
-        assert_eq!(messages.name(&text), Some(name));
-        for at in 0..text.len() {
+    fn recognizes_payload_and_rejects_any_changed_byte() {
+        let messages = RunMessages::new(42);
+        let identity = RunMessageKey { key: 3, n: 17 };
+        let text = messages.text(identity).into_bytes();
+        assert_eq!(text.len(), PAYLOAD_BYTES);
+        assert_eq!(messages.identify(&text), Some(identity));
+        for index in 0..text.len() {
             let mut changed = text.clone();
-            changed[at] ^= 1;
-            assert_eq!(messages.name(&changed), None, "byte {at}");
+            changed[index] ^= 1;
+            assert_eq!(messages.identify(&changed), None, "byte {index}");
         }
-        assert_eq!(messages.name(&text[..text.len() - 1]), None);
-        assert_eq!(Messages::new(43).name(&text), None);
+        assert_eq!(messages.identify(&text[..text.len() - 1]), None);
+        assert_eq!(RunMessages::new(43).identify(&text), None);
     }
 }

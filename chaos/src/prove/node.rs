@@ -1,4 +1,4 @@
-//! The node under proof: a child process on the run's directory.
+//! The node under test: a child process that runs in the test's directory.
 
 use std::{
     fs,
@@ -14,14 +14,14 @@ use rand::RngExt as _;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
 
-/// Bytes of the node's log that an error shows.
-const LOG_SHOWN: u64 = 4096;
+/// Size of the log tail included in errors.
+const LOG_TAIL_BYTES: u64 = 4096;
 
-/// Ports to choose from: below those that systems give to outgoing connections, because a sender that looks for
-/// the node while it is away could be given the node's port (Linux: 32768 and up).
+/// Candidate ports, below the ephemeral range (32768 and up on Linux). Otherwise a sender that
+/// reconnects while the node is down could be assigned the node's port.
 const PORTS: std::ops::Range<u16> = 20_000..32_000;
 
-/// Returns a port that nobody listens on at this moment.
+/// Returns a port that is currently free.
 pub(crate) fn free_port() -> anyhow::Result<u16> {
     let mut random = rand::rng();
     for _ in 0..100 {
@@ -37,20 +37,20 @@ pub(crate) fn free_port() -> anyhow::Result<u16> {
     )
 }
 
-/// Where the node's lives take place.
-pub(super) struct Place {
+/// The directory, binary and port that all restarts of the node share.
+pub(super) struct CrashTestSetup {
     dir: PathBuf,
     program: PathBuf,
     port: u16,
 }
 
-impl Place {
-    /// Writes the node's workflow into `dir`.
-    pub(super) fn make(dir: &Path, program: &Path, port: u16) -> anyhow::Result<Self> {
-        // The child gets another working directory.
+impl CrashTestSetup {
+    /// Writes the node's workflow to `dir`.
+    pub(super) fn create(dir: &Path, program: &Path, port: u16) -> anyhow::Result<Self> {
+        // The path must be absolute, because the child has a different working directory.
         let dir =
             fs::canonicalize(dir).with_context(|| format!("cannot find `{}`", dir.display()))?;
-        let place = Self {
+        let setup = Self {
             dir,
             program: program.to_owned(),
             port,
@@ -70,19 +70,19 @@ impl Place {
                 {"id": "webhook", "type": "webhook", "config": {"path": "prove", "key_field": "key"}},
             ],
             "sinks": [
-                {"id": "file", "type": "file", "config": {"filename": place.delivered()}},
+                {"id": "file", "type": "file", "config": {"filename": setup.sink_path()}},
             ],
         });
-        fs::write(place.bundle(), format!("{bundle:#}\n")).context("cannot write the workflow")?;
-        Ok(place)
+        fs::write(setup.bundle(), format!("{bundle:#}\n")).context("cannot write the workflow")?;
+        Ok(setup)
     }
 
     pub(super) fn port(&self) -> u16 {
         self.port
     }
 
-    /// Returns the sink's file.
-    pub(super) fn delivered(&self) -> PathBuf {
+    /// Returns the path of the sink's file.
+    pub(super) fn sink_path(&self) -> PathBuf {
         self.dir.join("delivered.ndjson")
     }
 
@@ -94,105 +94,109 @@ impl Place {
         self.dir.join("node.log")
     }
 
-    /// Puts the end of the node's log behind what went wrong.
-    pub(super) fn failure(&self, what: &str) -> String {
+    /// Appends the tail of the node's log to an error message.
+    pub(super) fn with_log_tail(&self, message: &str) -> String {
         let read = || -> std::io::Result<String> {
             let mut file = fs::File::open(self.log())?;
             let bytes = file.metadata()?.len();
-            file.seek(SeekFrom::Start(bytes.saturating_sub(LOG_SHOWN)))?;
-            let mut end = Vec::new();
-            file.read_to_end(&mut end)?;
-            Ok(String::from_utf8_lossy(&end).into_owned())
+            file.seek(SeekFrom::Start(bytes.saturating_sub(LOG_TAIL_BYTES)))?;
+            let mut tail = Vec::new();
+            file.read_to_end(&mut tail)?;
+            Ok(String::from_utf8_lossy(&tail).into_owned())
         };
         format!(
-            "{what}; the end of its log:\n{}",
+            "{message}; last lines of the node's log:\n{}",
             read().unwrap_or_default()
         )
     }
 }
 
-/// One life of the node. Dropped, it is killed.
-pub(super) struct Node<'a> {
-    place: &'a Place,
+/// One node process, which is killed on drop.
+pub(super) struct CrashTestNode<'a> {
+    setup: &'a CrashTestSetup,
     child: Child,
 }
 
-impl<'a> Node<'a> {
-    pub(super) fn start(place: &'a Place) -> anyhow::Result<Self> {
+impl<'a> CrashTestNode<'a> {
+    pub(super) fn start(setup: &'a CrashTestSetup) -> anyhow::Result<Self> {
         let log = fs::OpenOptions::new()
             .create(true)
             .append(true)
-            .open(place.log())?;
-        let mut command = Command::new(&place.program);
+            .open(setup.log())?;
+        let mut command = Command::new(&setup.program);
         command
             .arg("run")
-            .arg(place.bundle())
+            .arg(setup.bundle())
             .arg("--data-dir")
-            .arg(place.dir.join("data"))
-            .args(["--port", &place.port.to_string()])
-            // No settings but these: neither a `hermod.toml` of the caller's directory nor his environment.
-            .current_dir(&place.dir)
+            .arg(setup.dir.join("data"))
+            .args(["--port", &setup.port.to_string()])
+            // Do not inherit settings from the caller's `hermod.toml` or environment.
+            .current_dir(&setup.dir)
             .stdin(Stdio::null())
             .stdout(log.try_clone()?)
             .stderr(log);
-        let ours = |name: &str| name.starts_with("HERMOD_");
-        for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_str().is_some_and(ours)) {
+        let is_hermod_variable = |name: &str| name.starts_with("HERMOD_");
+        for (name, _) in
+            std::env::vars_os().filter(|(name, _)| name.to_str().is_some_and(is_hermod_variable))
+        {
             command.env_remove(name);
         }
         let child = command
             .spawn()
-            .with_context(|| format!("cannot start `{}`", place.program.display()))?;
-        Ok(Self { place, child })
+            .with_context(|| format!("cannot start `{}`", setup.program.display()))?;
+        Ok(Self { setup, child })
     }
 
     pub(super) fn port(&self) -> u16 {
-        self.place.port
+        self.setup.port
     }
 
-    pub(super) fn failure(&self, what: &str) -> String {
-        self.place.failure(what)
+    pub(super) fn with_log_tail(&self, message: &str) -> String {
+        self.setup.with_log_tail(message)
     }
 
-    /// Fails if the node has ended by itself.
+    /// Fails if the node has exited.
     pub(super) fn ensure_running(&self) -> anyhow::Result<()> {
-        // A child that has ended stays in state Z until it is waited for, which only `kill` and `end` do.
+        // An exited child stays in state Z until it is reaped, which only `kill` and
+        // `wait_for_exit` do.
         let stat = fs::read_to_string(format!("/proc/{}/stat", self.child.id()));
         let state = stat
             .ok()
             .and_then(|text| text.rsplit_once(") ")?.1.chars().next());
         ensure!(
             !matches!(state, None | Some('Z' | 'X')),
-            self.failure("the node ended by itself")
+            self.with_log_tail("the node exited unexpectedly")
         );
         Ok(())
     }
 
-    /// Kills the node with SIGKILL and waits until it is gone, with its locks and its port.
+    /// Sends SIGKILL and waits for the node to exit, which releases its locks and port.
     pub(super) fn kill(mut self) -> anyhow::Result<()> {
         self.child.kill().context("cannot kill the node")?;
         let status = self.child.wait()?;
         ensure!(
             std::os::unix::process::ExitStatusExt::signal(&status) == Some(9),
-            self.failure(&format!(
-                "the node ended by itself before it was killed ({status})"
-            ))
+            self.with_log_tail(&format!("the node exited before it was killed ({status})"))
         );
         Ok(())
     }
 
-    /// Asks the node to end and waits until it has, with exit code 0.
-    pub(super) fn terminate(mut self, within: Duration) -> anyhow::Result<()> {
+    /// Sends SIGTERM and waits for the node to exit with code 0.
+    pub(super) fn terminate(mut self, timeout: Duration) -> anyhow::Result<()> {
         let pid = i32::try_from(self.child.id()).ok().and_then(Pid::from_raw);
-        kill_process(pid.context("a child has no id")?, Signal::TERM)?;
-        let status = self.end(within)?;
+        kill_process(
+            pid.context("the child process has no valid PID")?,
+            Signal::TERM,
+        )?;
+        let status = self.wait_for_exit(timeout)?;
         ensure!(
             status.success(),
-            self.failure(&format!("the node ended with {status}"))
+            self.with_log_tail(&format!("the node exited with {status}"))
         );
         Ok(())
     }
 
-    fn end(&mut self, within: Duration) -> anyhow::Result<ExitStatus> {
+    fn wait_for_exit(&mut self, timeout: Duration) -> anyhow::Result<ExitStatus> {
         let started = Instant::now();
         loop {
             if let Some(status) = self.child.try_wait()? {
@@ -200,17 +204,18 @@ impl<'a> Node<'a> {
             }
             let waited = started.elapsed();
             ensure!(
-                waited < within,
-                self.failure("the node does not end after SIGTERM")
+                waited < timeout,
+                self.with_log_tail("the node did not exit after SIGTERM")
             );
             std::thread::sleep(Duration::from_millis(5));
         }
     }
 }
 
-impl Drop for Node<'_> {
+impl Drop for CrashTestNode<'_> {
     fn drop(&mut self) {
-        // After `kill` and `terminate` both do nothing; they fail only when there is nothing to end.
+        // Both calls are no-ops after `kill` or `terminate`. They fail only if the process is
+        // already gone.
         self.child.kill().ok();
         self.child.wait().ok();
     }

@@ -1,46 +1,46 @@
-//! What a proof says.
+//! The report of a crash test.
 
 use serde::Serialize;
 
-use super::check::Verdict;
-use crate::Machine;
+use super::check::CrashTestVerdict;
+use crate::MachineInfo;
 
-/// The result of a proof.
+/// Result of a crash test.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Report {
-    /// How often the node was started to be killed.
+pub struct CrashTestReport {
+    /// Number of start-and-kill cycles.
     pub cycles: u32,
-    /// How often it was killed with SIGKILL.
+    /// Number of times the node was killed with SIGKILL.
     pub kills: u32,
-    /// Messages that were sent, repeats not counted.
+    /// Distinct messages sent.
     pub sent: u64,
-    /// Messages that were answered 200.
+    /// Messages that got a 200 response.
     pub acknowledged: u64,
-    /// Requests that were sent again, because the connection was cut or the node asked for it.
+    /// Requests retried after a dropped connection or a retryable response.
     pub repeated: u64,
-    /// What the checker found.
+    /// The checker's verdict.
     #[serde(flatten)]
-    pub verdict: Verdict,
-    /// Seed of the moments of the kills.
+    pub verdict: CrashTestVerdict,
+    /// Seed for the kill times.
     pub seed: u64,
-    /// Connections that pushed.
+    /// Number of concurrent connections.
     pub connections: usize,
-    /// Keys over which the messages were spread.
+    /// Number of message keys.
     pub keys: usize,
-    /// When it began, RFC 3339.
+    /// Start time in RFC 3339 format.
     pub started_at: String,
-    /// How long it took, in seconds.
+    /// Duration in seconds.
     pub duration_s: f64,
-    /// What it ran on.
-    pub machine: Machine,
-    /// How it was called.
+    /// The machine that ran the test.
+    pub machine: MachineInfo,
+    /// The command line of the run.
     pub command: String,
 }
 
-impl Report {
-    /// Returns whether the node kept its promises: nothing lost, nothing out of order, nothing altered.
+impl CrashTestReport {
+    /// Returns whether the node upheld its guarantees: no message was lost, reordered or altered.
     pub fn holds(&self) -> bool {
-        let Verdict {
+        let CrashTestVerdict {
             lost,
             order_inversions,
             altered,

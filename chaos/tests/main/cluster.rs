@@ -1,13 +1,14 @@
-//! What three nodes do is tried by `make chaos`; here, that the harness says so when they do nothing.
+//! `make chaos` tests a real three-node cluster. This only checks that the harness reports nodes
+//! that fail to start.
 
 use std::time::Duration;
 
-use hermod_chaos::cluster::{Nemesis, Options, run};
+use hermod_chaos::cluster::{ChaosOptions, Nemesis, run};
 
 #[test]
-fn nodes_that_do_not_start_leave_no_verdict_and_the_run_is_kept() {
+fn startup_failure_gives_no_verdict_and_keeps_run_directory() {
     let dir = tempfile::tempdir().unwrap();
-    let options = Options {
+    let options = ChaosOptions {
         program: "/bin/false".into(),
         nemesis: Nemesis::Kill,
         rounds: 1,

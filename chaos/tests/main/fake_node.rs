@@ -1,4 +1,5 @@
-//! A node that keeps its promises by writing straight into the sink's file, or breaks one of them.
+//! A fake node that meets the guarantees by writing directly to the sink's file, or violates one of
+//! them.
 
 use std::{
     fs::{self, File},
@@ -9,13 +10,14 @@ use std::{
     time::Duration,
 };
 
-/// Names the planted fault.
+/// Environment variable that names the injected fault.
 pub(crate) const FAULT: &str = "FAKE_NODE_FAULT";
 
-/// Makes this test program a node, with these arguments.
+/// Environment variable that makes this test binary run as a node. Its value is the node's
+/// arguments.
 pub(crate) const LIFE: &str = "FAKE_NODE_LIFE";
 
-/// One life of the node; nothing when the tests are run.
+/// Runs the fake node until it is terminated. Does nothing in a normal test run.
 #[test]
 fn life() {
     let Ok(arguments) = std::env::var(LIFE) else {
@@ -35,10 +37,10 @@ fn life() {
         .append(true)
         .open(file)
         .unwrap();
-    let sink = Arc::new(Sink {
+    let sink = Arc::new(FakeSink {
         fault,
         file,
-        held: Mutex::default(),
+        pending: Mutex::default(),
     });
     let listener = TcpListener::bind(("127.0.0.1", port.parse().unwrap())).unwrap();
     let accepting = sink.clone();
@@ -52,7 +54,7 @@ fn life() {
     std::thread::spawn(move || {
         loop {
             std::thread::sleep(Duration::from_millis(40));
-            writing.write_later();
+            writing.flush_pending();
         }
     });
     let runtime = tokio::runtime::Builder::new_current_thread()
@@ -63,25 +65,25 @@ fn life() {
         let kind = tokio::signal::unix::SignalKind::terminate();
         tokio::signal::unix::signal(kind).unwrap().recv().await;
     });
-    sink.write_later();
+    sink.flush_pending();
     std::process::exit(0);
 }
 
-struct Sink {
+struct FakeSink {
     fault: String,
     file: File,
-    held: Mutex<Vec<Vec<u8>>>,
+    pending: Mutex<Vec<Vec<u8>>>,
 }
 
-impl Sink {
+impl FakeSink {
     fn serve(&self, stream: TcpStream) {
-        let mut answers = stream.try_clone().unwrap();
-        let mut requests = BufReader::new(stream);
+        let mut writer = stream.try_clone().unwrap();
+        let mut reader = BufReader::new(stream);
         loop {
             let (mut line, mut is_post, mut length) = (String::new(), false, 0);
             loop {
                 line.clear();
-                if requests.read_line(&mut line).unwrap_or(0) == 0 {
+                if reader.read_line(&mut line).unwrap_or(0) == 0 {
                     return;
                 }
                 is_post |= line.starts_with("POST /api/webhooks/prove ");
@@ -93,33 +95,35 @@ impl Sink {
                 }
             }
             let mut body = vec![0; length];
-            requests.read_exact(&mut body).unwrap();
-            let (status, answer) = if is_post {
-                (self.take(body), String::from("{}"))
+            reader.read_exact(&mut body).unwrap();
+            let (status, response_body) = if is_post {
+                (self.accept_message(body), String::from("{}"))
             } else {
-                let held = self.held.lock().unwrap().len();
+                let pending = self.pending.lock().unwrap().len();
                 (
                     200,
-                    format!("hermod_engine_buffered_messages{{workflow_id=\"prove\"}} {held}\n"),
+                    format!("hermod_engine_buffered_messages{{workflow_id=\"prove\"}} {pending}\n"),
                 )
             };
-            let length = answer.len();
-            // In one piece: many small ones would each wait for the other side.
-            let whole = format!("HTTP/1.1 {status} X\r\nContent-Length: {length}\r\n\r\n{answer}");
-            answers.write_all(whole.as_bytes()).ok();
+            let length = response_body.len();
+            // Sends the response in one write, because each small write would wait for the peer's
+            // ACK.
+            let http_response =
+                format!("HTTP/1.1 {status} X\r\nContent-Length: {length}\r\n\r\n{response_body}");
+            writer.write_all(http_response.as_bytes()).ok();
         }
     }
 
-    fn take(&self, mut line: Vec<u8>) -> u16 {
+    fn accept_message(&self, mut line: Vec<u8>) -> u16 {
         line.push(b'\n');
         match self.fault.as_str() {
             "refuses" => return 422,
-            "forgets" | "holds" => self.held.lock().unwrap().push(line),
+            "forgets" | "holds" => self.pending.lock().unwrap().push(line),
             "swaps" => {
-                let mut held = self.held.lock().unwrap();
-                held.push(line);
-                if held.len() == 8 {
-                    held.drain(..).rev().for_each(|line| self.write(&line));
+                let mut pending = self.pending.lock().unwrap();
+                pending.push(line);
+                if pending.len() == 8 {
+                    pending.drain(..).rev().for_each(|line| self.write(&line));
                 }
             }
             "changes" => {
@@ -135,11 +139,11 @@ impl Sink {
         200
     }
 
-    fn write_later(&self) {
+    fn flush_pending(&self) {
         if self.fault == "holds" {
             return;
         }
-        self.held
+        self.pending
             .lock()
             .unwrap()
             .drain(..)

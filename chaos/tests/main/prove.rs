@@ -1,13 +1,15 @@
-//! The proof must hold for an honest node, find each planted fault, and refuse a verdict where there is none.
+//! The crash test must pass a correct node, detect each injected fault, and give no verdict when a
+//! run is inconclusive.
 
 use std::{fs, os::unix::fs::PermissionsExt as _, path::Path, time::Duration};
 
-use hermod_chaos::prove::{Options, Report, run};
+use hermod_chaos::prove::{CrashTestOptions, CrashTestReport, run};
 
 use crate::fake_node::{FAULT, LIFE};
 
-/// Proves a fake node with a fault; the program is a script that becomes this test program again.
-fn prove(fault: &str) -> anyhow::Result<Report> {
+/// Runs the crash test against a fake node with `fault`. The node binary is a script that
+/// re-executes this test binary.
+fn prove(fault: &str) -> anyhow::Result<CrashTestReport> {
     let dir = tempfile::tempdir().unwrap();
     let program = dir.path().join("node");
     let tests = std::env::current_exe().unwrap();
@@ -17,20 +19,20 @@ fn prove(fault: &str) -> anyhow::Result<Report> {
     );
     fs::write(&program, script).unwrap();
     fs::set_permissions(&program, fs::Permissions::from_mode(0o755)).unwrap();
-    let options = Options {
+    let options = CrashTestOptions {
         cycles: 3,
         seed: Some(11),
         stuck_after: Duration::from_secs(7),
         connections: 4,
         keys: 4,
         dir: Some(dir.path().join("run")),
-        ..Options::new(program)
+        ..CrashTestOptions::new(program)
     };
     run(&options)
 }
 
 #[test]
-fn an_honest_node_is_proved() {
+fn correct_node_passes() {
     let report = prove("none").unwrap();
     assert!(report.holds(), "{report:?}");
     assert_eq!((report.cycles, report.kills, report.seed), (3, 3, 11));
@@ -42,7 +44,7 @@ fn an_honest_node_is_proved() {
 }
 
 #[test]
-fn a_node_that_answers_before_it_writes_is_found() {
+fn detects_acknowledgment_before_write() {
     let report = prove("forgets").unwrap();
     assert!(!report.holds());
     assert!(report.verdict.lost > 0, "{report:?}");
@@ -50,14 +52,14 @@ fn a_node_that_answers_before_it_writes_is_found() {
 }
 
 #[test]
-fn a_node_that_turns_the_order_round_is_found() {
+fn detects_reordering() {
     let report = prove("swaps").unwrap();
     assert!(!report.holds());
     assert!(report.verdict.order_inversions > 0, "{report:?}");
 }
 
 #[test]
-fn a_node_that_writes_twice_is_counted_and_may() {
+fn duplicates_are_counted_but_allowed() {
     let report = prove("repeats").unwrap();
     assert!(report.holds(), "{report:?}");
     assert!(
@@ -67,27 +69,27 @@ fn a_node_that_writes_twice_is_counted_and_may() {
 }
 
 #[test]
-fn a_node_that_changes_a_message_is_found() {
+fn detects_altered_message() {
     let report = prove("changes").unwrap();
     assert!(!report.holds());
     assert!(report.verdict.altered > 0, "{report:?}");
 }
 
 #[test]
-fn a_node_that_refuses_leaves_no_verdict() {
+fn rejecting_node_gives_no_verdict() {
     let error = prove("refuses").unwrap_err();
     assert!(format!("{error:#}").contains("422"), "{error:#}");
 }
 
 #[test]
-fn a_node_that_does_not_start_leaves_no_verdict_and_its_log_is_shown() {
+fn startup_failure_gives_no_verdict_and_shows_node_log() {
     let error = prove("ends").unwrap_err();
     assert!(format!("{error:#}").contains("planted end"), "{error:#}");
 }
 
 #[test]
-fn a_node_that_never_delivers_leaves_no_verdict() {
-    // What it holds is missing, but not lost.
+fn node_that_never_delivers_gives_no_verdict() {
+    // The buffered messages are undelivered, but not lost.
     let error = prove("holds").unwrap_err();
     assert!(
         format!("{error:#}").contains("does not deliver"),
@@ -96,12 +98,12 @@ fn a_node_that_never_delivers_leaves_no_verdict() {
 }
 
 #[test]
-fn a_directory_with_something_in_it_is_refused() {
+fn rejects_non_empty_directory() {
     let dir = tempfile::tempdir().unwrap();
     fs::write(dir.path().join("delivered.ndjson"), "").unwrap();
-    let options = Options {
+    let options = CrashTestOptions {
         dir: Some(dir.path().to_owned()),
-        ..Options::new("/bin/true")
+        ..CrashTestOptions::new("/bin/true")
     };
     assert!(format!("{:#}", run(&options).unwrap_err()).contains("is not empty"));
     assert!(Path::new(dir.path()).join("delivered.ndjson").exists());

@@ -1,70 +1,77 @@
-//! The keys `tls` and `auth`, which all connectors have alike.
+//! The `tls` and `auth` settings shared by all connectors.
 
 use std::path::PathBuf;
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
-use hermod_sdk::{ConnectorError, Problems, Secret};
+use hermod_sdk::{ConfigProblems, ConnectorError, Secret};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{
     proxy::ProxySettings,
-    tls::{Identity, Trust},
+    tls::{ServerTrust, TlsClientIdentity},
 };
 
-/// Certificates of a connection.
+/// TLS certificates for the connection.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct TlsSettings {
-    /// PEM file of the authorities that may vouch for the server, in place of the machine's own store.
+    /// Path to a PEM file with the CA certificates used to verify the server, instead of the system
+    /// trust store.
     #[serde(default)]
     pub ca_file: Option<PathBuf>,
-    /// PEM file with Hermod's own certificate, for servers that ask for one.
+    /// Path to a PEM file with the client certificate, for servers that require mutual TLS.
     #[serde(default)]
     pub certificate_file: Option<PathBuf>,
-    /// PEM file with the key of that certificate.
+    /// Path to a PEM file with the private key of the client certificate.
     #[serde(default)]
     pub key_file: Option<PathBuf>,
 }
 
 impl TlsSettings {
-    /// Adds what is wrong with it; `pointer` is its place.
-    fn check(&self, pointer: &str, problems: &mut Problems) {
+    /// Validates the settings, reporting errors at `pointer`.
+    fn check(&self, pointer: &str, problems: &mut ConfigProblems) {
         let missing = match (&self.certificate_file, &self.key_file) {
             (Some(_), None) => "key_file",
             (None, Some(_)) => "certificate_file",
             _ => return,
         };
-        let message = format!("`{missing}` is missing: a certificate and its key go together");
+        let message = format!(
+            "`{missing}` is missing: a client certificate and its key must be set together"
+        );
         problems.add(pointer, message);
     }
 
-    pub(crate) fn trust(&self) -> Trust {
+    pub(crate) fn trust(&self) -> ServerTrust {
         match &self.ca_file {
-            Some(path) => Trust::Authority(path.clone()),
-            None => Trust::Platform,
+            Some(path) => ServerTrust::CaFile(path.clone()),
+            None => ServerTrust::Platform,
         }
     }
 
-    pub(crate) fn identity(&self) -> Option<Identity> {
-        Some(Identity {
+    pub(crate) fn identity(&self) -> Option<TlsClientIdentity> {
+        Some(TlsClientIdentity {
             certificate: self.certificate_file.clone()?,
             key: self.key_file.clone()?,
         })
     }
 }
 
-/// Adds what is wrong with the way to a server. `ca` is the older key that names the authorities, if it is given.
-pub(crate) fn check_way(
+/// Validates the TLS and proxy settings. `legacy_ca_key` is the name of the legacy CA file key, if
+/// that key is set.
+pub(crate) fn check_transport(
     (tls, proxy): (Option<&TlsSettings>, Option<&ProxySettings>),
-    ca: Option<&str>,
-    problems: &mut Problems,
+    legacy_ca_key: Option<&str>,
+    problems: &mut ConfigProblems,
 ) {
     if let Some(tls) = tls {
         tls.check("/tls", problems);
-        if let (Some(_), Some(name)) = (&tls.ca_file, ca) {
-            problems.add("/tls/ca_file", format!("stands in `{name}` already"));
+        if let (Some(_), Some(name)) = (&tls.ca_file, legacy_ca_key) {
+            problems.add(
+                "/tls/ca_file",
+                format!("conflicts with `{name}`; set only one of them"),
+            );
         }
     }
     if let Some(proxy) = proxy {
@@ -72,28 +79,28 @@ pub(crate) fn check_way(
     }
 }
 
-/// How Hermod proves to a web service who it is.
+/// The authentication strategy for HTTP requests.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "type", rename_all = "snake_case", deny_unknown_fields)]
 #[non_exhaustive]
 pub enum AuthSettings {
-    /// A user with a password.
+    /// Basic authentication with a username and password.
     Basic {
-        /// Name of the user.
+        /// The username.
         username: String,
-        /// Password of that user.
+        /// The password.
         #[serde(default)]
         password: Option<Secret>,
     },
-    /// A token.
+    /// Bearer token authentication.
     Bearer {
-        /// The token, without the word `Bearer`.
+        /// The token, without the `Bearer` prefix.
         token: Secret,
     },
 }
 
 impl AuthSettings {
-    /// Resolves secrets and returns the value of the header `Authorization`.
+    /// Resolves secrets and returns the value of the `Authorization` header.
     pub(crate) fn header(&self) -> Result<String, ConnectorError> {
         Ok(match self {
             Self::Basic { username, password } => {
@@ -105,7 +112,7 @@ impl AuthSettings {
         })
     }
 
-    /// Returns what gives it away by itself, beside the header's value.
+    /// Returns any secret that must be redacted in addition to the header value.
     pub(crate) fn credentials(&self) -> Result<Option<String>, ConnectorError> {
         match self {
             Self::Basic { password, .. } => {

@@ -1,17 +1,18 @@
-//! Blocking state that is worked on by the pool of blocking threads, one call at a time.
+//! Runs calls against blocking state on Tokio's blocking thread pool, one at a time.
 
 use hermod_sdk::{ConnectorError, ErrorKind};
 use tokio::task::{JoinHandle, spawn_blocking};
 
-/// A state that moves to a blocking thread for each call and comes back with the answer.
+/// State that moves to a blocking thread for each call and is returned with the result.
 ///
-/// A call that is still running when its future is dropped is not lost: its handle stays here.
-pub(crate) struct Offload<T, R> {
+/// If the future is dropped while a call is running, the call's handle is kept here so that it is
+/// not lost.
+pub(crate) struct BlockingState<T, R> {
     state: Option<T>,
     running: Option<JoinHandle<(T, R)>>,
 }
 
-impl<T: Send + 'static, R: Send + 'static> Offload<T, R> {
+impl<T: Send + 'static, R: Send + 'static> BlockingState<T, R> {
     pub(crate) fn new(state: T) -> Self {
         Self {
             state: Some(state),
@@ -19,10 +20,11 @@ impl<T: Send + 'static, R: Send + 'static> Offload<T, R> {
         }
     }
 
-    /// Runs `call` after a call that a dropped future left behind, whose answer is thrown away.
+    /// Runs `call`. If a cancelled call is still pending, waits for it first and discards its
+    /// result.
     ///
     /// # Cancel safety
-    /// The call itself goes on; the next one waits for it.
+    /// The call keeps running if the future is dropped, and the next call waits for it.
     pub(crate) async fn run(
         &mut self,
         call: impl FnOnce(&mut T) -> R + Send + 'static,
@@ -34,10 +36,10 @@ impl<T: Send + 'static, R: Send + 'static> Offload<T, R> {
         self.finish().await
     }
 
-    /// Returns the answer of a call that a dropped future left behind, or runs `call`.
+    /// Returns the result of a cancelled call if one is pending, and otherwise runs `call`.
     ///
     /// # Cancel safety
-    /// No answer is lost: the next call of this function returns it.
+    /// No result is lost: the next call of this method returns it.
     pub(crate) async fn resume_or(
         &mut self,
         call: impl FnOnce(&mut T) -> R + Send + 'static,
@@ -51,32 +53,37 @@ impl<T: Send + 'static, R: Send + 'static> Offload<T, R> {
     fn start(&mut self, call: impl FnOnce(&mut T) -> R + Send + 'static) {
         if let Some(mut state) = self.state.take() {
             self.running = Some(spawn_blocking(move || {
-                let answer = call(&mut state);
-                (state, answer)
+                let result = call(&mut state);
+                (state, result)
             }));
         }
     }
 
     async fn finish(&mut self) -> Result<R, ConnectorError> {
-        let lost = || ConnectorError::new(ErrorKind::Internal, "an earlier call did not return");
-        let handle = self.running.as_mut().ok_or_else(lost)?;
+        let state_lost = || {
+            ConnectorError::new(
+                ErrorKind::Internal,
+                "a previous blocking call did not complete",
+            )
+        };
+        let handle = self.running.as_mut().ok_or_else(state_lost)?;
         let joined = handle.await;
         self.running = None;
         match joined {
-            Ok((state, answer)) => {
+            Ok((state, result)) => {
                 self.state = Some(state);
-                Ok(answer)
+                Ok(result)
             }
-            Err(error) => Err(lost().with_source(error)),
+            Err(error) => Err(state_lost().with_source(error)),
         }
     }
 }
 
-/// Runs one call on a blocking thread.
+/// Runs a single call on a blocking thread.
 pub(crate) async fn blocking<R: Send + 'static>(
     call: impl FnOnce() -> R + Send + 'static,
 ) -> Result<R, ConnectorError> {
-    Offload::new(()).run(move |()| call()).await
+    BlockingState::new(()).run(move |()| call()).await
 }
 
 #[cfg(test)]
@@ -86,9 +93,9 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn an_answer_whose_future_was_dropped_comes_back() {
+    async fn resumes_result_of_cancelled_call() {
         let (go, wait) = mpsc::channel();
-        let mut offload = Offload::new(7);
+        let mut offload = BlockingState::new(7);
         {
             let mut call = Box::pin(offload.resume_or(move |state| {
                 wait.recv().unwrap();
@@ -104,8 +111,8 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_panic_is_an_internal_error_for_ever() {
-        let mut offload: Offload<i32, i32> = Offload::new(0);
+    async fn panic_causes_permanent_internal_error() {
+        let mut offload: BlockingState<i32, i32> = BlockingState::new(0);
         for _ in 0..2 {
             let error = offload.run(|_| panic!("as intended")).await.unwrap_err();
             assert_eq!(error.kind(), ErrorKind::Internal);

@@ -1,8 +1,8 @@
-//! The key `proxy`, which all connectors that go out have alike, and TCP connections through it.
+//! The `proxy` setting shared by all outbound connectors, and TCP connections through a proxy.
 
 use std::{fmt, io, sync::Arc};
 
-use hermod_sdk::{ConnectorError, ErrorKind, Problems, Secret, access::resolve_host};
+use hermod_sdk::{ConfigProblems, ConnectorError, ErrorKind, Secret, access::resolve_host};
 use http::Uri;
 use hyper_util::{
     client::{
@@ -20,92 +20,92 @@ use tokio::net::TcpStream;
 use tower_service::Service;
 use url::Url;
 
-/// Stands for the proxies that the process's environment names.
+/// Value of `url` that selects the proxies from the environment.
 const ENVIRONMENT: &str = "environment";
 
-/// A proxy on the way to the other side. Without one Hermod connects directly, whatever the environment says.
+/// Proxy for outbound connections. If unset, Hermod connects directly and ignores proxy environment
+/// variables.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct ProxySettings {
-    /// Address of the proxy, `http://host:port` or `socks5://host:port`; or `environment`, which takes it from
+    /// The proxy URL: `http://host:port` or `socks5://host:port`. Set to `environment` to use
     /// `HTTPS_PROXY`, `HTTP_PROXY`, `ALL_PROXY` and `NO_PROXY`.
     #[schemars(example = "http://proxy.example.com:3128")]
     pub url: String,
-    /// User at the proxy.
+    /// The username for proxy authentication.
     #[serde(default)]
     pub username: Option<String>,
-    /// Password of that user.
+    /// The password for proxy authentication.
     #[serde(default)]
     pub password: Option<Secret>,
 }
 
 impl ProxySettings {
-    /// Adds what is wrong with it; `pointer` is its place.
-    pub(super) fn check(&self, pointer: &str, problems: &mut Problems) {
-        let at = format!("{pointer}/url");
+    /// Validates the settings, reporting errors at `pointer`.
+    pub(super) fn check(&self, pointer: &str, problems: &mut ConfigProblems) {
+        let url_pointer = format!("{pointer}/url");
         if self.url == ENVIRONMENT {
             if self.username.is_some() || self.password.is_some() {
-                let message = "with `environment` user and password stand there too";
-                problems.add(at, message);
+                let message = "with `environment`, put the username and password in the environment variables instead";
+                problems.add(url_pointer, message);
             }
             return;
         }
         let Ok(url) = Url::parse(&self.url) else {
             let message =
-                "is no address; write `http://host:port`, `socks5://host:port` or `environment`";
-            problems.add(at, message);
+                "is not a valid URL; use `http://host:port`, `socks5://host:port` or `environment`";
+            problems.add(url_pointer, message);
             return;
         };
         if !matches!(url.scheme(), "http" | "socks5" | "socks5h") {
             let message = format!("scheme `{}` is not `http` or `socks5`", url.scheme());
-            problems.add(at, message);
+            problems.add(url_pointer, message);
         } else if url.host_str().is_none_or(str::is_empty) {
-            problems.add(at, "names no host");
+            problems.add(url_pointer, "has no host");
         }
-        // I10: an address is shown in errors and logs, so it holds no credentials.
+        // I10: URLs appear in errors and logs, so they must not contain credentials.
         if !url.username().is_empty() || url.password().is_some() {
-            let message =
-                "must not hold a user or password; put them into `username` and `password`";
+            let message = "must not contain credentials; use `username` and `password` instead";
             problems.add(format!("{pointer}/url"), message);
         }
     }
 
-    /// Resolves secrets.
-    pub(crate) fn open(&self) -> Result<Proxy, ConnectorError> {
+    /// Resolves secrets and builds the proxy matcher.
+    pub(crate) fn open(&self) -> Result<ProxySelector, ConnectorError> {
         if self.url == ENVIRONMENT {
-            return Ok(Proxy(Matcher::from_env().into()));
+            return Ok(ProxySelector(Matcher::from_env().into()));
         }
-        let wrong = || ConnectorError::new(ErrorKind::Internal, "the proxy's address is no URL");
-        let mut url = Url::parse(&self.url).map_err(|_| wrong())?;
+        let invalid_url = || ConnectorError::new(ErrorKind::Internal, "the proxy URL is invalid");
+        let mut url = Url::parse(&self.url).map_err(|_| invalid_url())?;
         if let Some(name) = &self.username {
-            url.set_username(name).map_err(|()| wrong())?;
+            url.set_username(name).map_err(|()| invalid_url())?;
         }
         let password = self.password.as_ref().map(Secret::resolve).transpose()?;
         url.set_password(password.as_deref())
-            .map_err(|()| wrong())?;
-        Ok(Proxy(
+            .map_err(|()| invalid_url())?;
+        Ok(ProxySelector(
             Matcher::builder().all(url.to_string()).build().into(),
         ))
     }
 }
 
-/// Which proxy leads to which server.
+/// Selects the proxy to use for a destination.
 #[derive(Clone)]
-pub(crate) struct Proxy(Arc<Matcher>);
+pub(crate) struct ProxySelector(Arc<Matcher>);
 
-impl Proxy {
-    /// Returns what an HTTP client is told of the proxy that stands before an address, if one does.
-    pub(crate) fn of_client(
+impl ProxySelector {
+    /// Returns the `reqwest` proxy configuration for `address`, if a proxy applies to it.
+    pub(crate) fn for_http_client(
         &self,
         address: &Url,
     ) -> Result<Option<reqwest::Proxy>, reqwest::Error> {
-        let found = address.as_str().parse::<Uri>().ok();
-        let Some(found) = found.and_then(|address| self.0.intercept(&address)) else {
+        let intercept = address.as_str().parse::<Uri>().ok();
+        let Some(intercept) = intercept.and_then(|address| self.0.intercept(&address)) else {
             return Ok(None);
         };
-        let proxy = reqwest::Proxy::all(found.uri().to_string())?;
-        Ok(Some(match (found.basic_auth(), found.raw_auth()) {
+        let proxy = reqwest::Proxy::all(intercept.uri().to_string())?;
+        Ok(Some(match (intercept.basic_auth(), intercept.raw_auth()) {
             (Some(header), _) => proxy.custom_http_auth(header.clone()),
             (None, Some((user, password))) => proxy.basic_auth(user, password),
             (None, None) => proxy,
@@ -113,31 +113,35 @@ impl Proxy {
     }
 }
 
-/// Without credentials (I10).
-impl fmt::Debug for Proxy {
+/// Omits credentials (I10).
+impl fmt::Debug for ProxySelector {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Proxy")
     }
 }
 
-/// Connects to a server, through the proxy that stands before it.
-pub(crate) async fn dial(proxy: Option<&Proxy>, host: &str, port: u16) -> io::Result<TcpStream> {
+/// Opens a TCP connection to a server, through a proxy if one applies.
+pub(crate) async fn dial(
+    proxy: Option<&ProxySelector>,
+    host: &str,
+    port: u16,
+) -> io::Result<TcpStream> {
     let Some(proxy) = proxy else {
         return TcpStream::connect(&*resolve_host(host, port).await?).await;
     };
-    let place = if host.contains(':') {
+    let target = if host.contains(':') {
         format!("[{host}]:{port}")
     } else {
         format!("{host}:{port}")
     };
-    // A database is reached as a site with `https` is: through a tunnel.
-    let address: Uri = format!("https://{place}")
+    // Match as `https`, so that protocols other than HTTP are tunneled too.
+    let address: Uri = format!("https://{target}")
         .parse()
         .map_err(io::Error::other)?;
-    let Some(found) = proxy.0.intercept(&address) else {
+    let Some(intercept) = proxy.0.intercept(&address) else {
         return TcpStream::connect(&*resolve_host(host, port).await?).await;
     };
-    let shown = found
+    let proxy_address = intercept
         .uri()
         .authority()
         .map_or_else(String::new, |authority| {
@@ -148,32 +152,38 @@ pub(crate) async fn dial(proxy: Option<&Proxy>, host: &str, port: u16) -> io::Re
                 .unwrap_or_default()
                 .to_owned()
         });
-    let stream = through(&found, address).await;
+    let stream = connect_via_proxy(&intercept, address).await;
     stream.map_err(|error| {
         io::Error::other(format!(
-            "the proxy `{shown}` does not lead to `{place}`: {error}"
+            "cannot reach `{target}` through proxy `{proxy_address}`: {error}"
         ))
     })
 }
 
-async fn through(proxy: &Intercept, address: Uri) -> Result<TcpStream, String> {
+async fn connect_via_proxy(proxy: &Intercept, address: Uri) -> Result<TcpStream, String> {
     let mut connector = HttpConnector::new();
     connector.enforce_http(false);
-    let to = proxy.uri().clone();
-    let stream = match to.scheme_str() {
+    let proxy_uri = proxy.uri().clone();
+    let stream = match proxy_uri.scheme_str() {
         Some("http") => {
-            let mut tunnel = Tunnel::new(to, connector);
+            let mut tunnel = Tunnel::new(proxy_uri, connector);
             if let Some(credentials) = proxy.basic_auth() {
                 tunnel = tunnel.with_auth(credentials.clone());
             }
-            tunnel.call(address).await.map_err(|error| told(&error))?
+            tunnel
+                .call(address)
+                .await
+                .map_err(|error| format_error_chain(&error))?
         }
         Some("socks5" | "socks5h") => {
-            let mut socks = SocksV5::new(to, connector);
+            let mut socks = SocksV5::new(proxy_uri, connector);
             if let Some((user, password)) = proxy.raw_auth() {
                 socks = socks.with_auth(user.to_owned(), password.to_owned());
             }
-            socks.call(address).await.map_err(|error| told(&error))?
+            socks
+                .call(address)
+                .await
+                .map_err(|error| format_error_chain(&error))?
         }
         scheme => {
             let scheme = scheme.unwrap_or_default();
@@ -183,20 +193,21 @@ async fn through(proxy: &Intercept, address: Uri) -> Result<TcpStream, String> {
     Ok(TokioIo::into_inner(stream))
 }
 
-/// Returns the kind of a failure to connect: `Auth` if a proxy refused its credentials, so that they are read again.
-pub(crate) fn failure_kind(error: &dyn std::error::Error) -> ErrorKind {
-    // hyper-util does not export the types of these errors.
-    let refusals = ["proxy authorization required", "credentials not accepted"];
-    let text = told(error);
-    if refusals.iter().any(|refusal| text.contains(refusal)) {
+/// Classifies a connection error. Returns `Auth` if a proxy rejected the credentials, so that they
+/// are reloaded.
+pub(crate) fn connect_error_kind(error: &dyn std::error::Error) -> ErrorKind {
+    // hyper-util does not export these error types, so match on their text.
+    let auth_failures = ["proxy authorization required", "credentials not accepted"];
+    let text = format_error_chain(error);
+    if auth_failures.iter().any(|pattern| text.contains(pattern)) {
         ErrorKind::Auth
     } else {
         ErrorKind::Unavailable
     }
 }
 
-/// Writes an error with its causes.
-fn told(error: &dyn std::error::Error) -> String {
+/// Formats an error with its chain of sources.
+fn format_error_chain(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();
     while let Some(error) = cause {

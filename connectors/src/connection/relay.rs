@@ -1,9 +1,11 @@
-//! A source whose other side is spoken to by a task of its own, which goes on while nobody reads.
+//! Support for sources whose connection is driven by a background task, which keeps running between
+//! reads.
 
 use std::future::Future;
 
 use hermod_sdk::{
-    ConnectorError, ErrorKind, Position, Read, ReadLimit, SourceBatch, SourceReport, TypedPosition,
+    ConnectorError, ErrorKind, Position, ReadLimit, ReadOutcome, SourceBatch, SourceReport,
+    TypedPosition,
 };
 use tokio::{
     sync::{
@@ -13,137 +15,141 @@ use tokio::{
     task::JoinSet,
 };
 
-use super::steps::Steps;
+use super::message_queue::PositionedMessages;
 
-/// What people are told of the task.
+/// Status that the background task reports to users.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Told {
-    /// What it does, in a few words.
+pub(crate) struct RelayStatus {
+    /// Short description of the current activity.
     pub(crate) phase: &'static str,
-    /// What a person should look at.
+    /// A condition that needs attention.
     pub(crate) warning: Option<String>,
 }
 
-/// What the task hands over: messages with the place behind each, or nothing where there will never be more.
-pub(crate) type Parcel<P> = Result<Option<Steps<P>>, ConnectorError>;
+/// An item from the task: messages with their positions, or `None` at the end of the stream.
+pub(crate) type RelayItem<P> = Result<Option<PositionedMessages<P>>, ConnectorError>;
 
-/// The task's end of it.
-pub(crate) struct Outlet<P> {
-    parcels: Sender<Parcel<P>>,
-    told: watch::Sender<Told>,
+/// The background task's half of the relay.
+pub(crate) struct RelaySender<P> {
+    items: Sender<RelayItem<P>>,
+    status: watch::Sender<RelayStatus>,
 }
 
-impl<P> Outlet<P> {
-    /// Hands messages over, and waits until there is room. Returns false if nobody wants them.
-    pub(crate) async fn give(&self, steps: Steps<P>) -> bool {
-        steps.is_empty() || self.parcels.send(Ok(Some(steps))).await.is_ok()
+impl<P> RelaySender<P> {
+    /// Sends messages, waiting for channel capacity. Returns `false` if the reader is gone.
+    pub(crate) async fn send(&self, messages: PositionedMessages<P>) -> bool {
+        messages.is_empty() || self.items.send(Ok(Some(messages))).await.is_ok()
     }
 
-    /// Waits until there is room; nothing if nobody wants messages.
+    /// Waits for channel capacity. Returns `None` if the reader is gone.
     ///
     /// # Cancel safety
-    /// Nothing is handed over before [`Room::fill`].
-    pub(crate) async fn room(&self) -> Option<Room<'_, P>> {
-        self.parcels.reserve().await.ok().map(Room)
+    /// Nothing is sent until [`RelayPermit::send`] is called.
+    pub(crate) async fn reserve(&self) -> Option<RelayPermit<'_, P>> {
+        self.items.reserve().await.ok().map(RelayPermit)
     }
 
-    /// Hands over how it ends. Whoever is gone needs no reason.
-    pub(crate) async fn end(&self, end: Result<(), ConnectorError>) {
-        self.parcels.send(end.map(|()| None)).await.ok();
+    /// Sends the end of the stream or the final error. Does nothing if the reader is gone.
+    pub(crate) async fn finish(&self, end: Result<(), ConnectorError>) {
+        self.items.send(end.map(|()| None)).await.ok();
     }
 
-    /// Says what the task does.
-    pub(crate) fn tell(&self, phase: &'static str) {
-        self.told.send_modify(|told| told.phase = phase);
+    /// Updates the reported phase.
+    pub(crate) fn set_phase(&self, phase: &'static str) {
+        self.status.send_modify(|status| status.phase = phase);
     }
 
-    /// Says what a person should look at, or that there is nothing any more.
-    pub(crate) fn warn(&self, warning: Option<String>) {
-        self.told.send_modify(|told| told.warning = warning);
-    }
-}
-
-/// Room for messages.
-pub(crate) struct Room<'a, P>(Permit<'a, Parcel<P>>);
-
-impl<P> Room<'_, P> {
-    /// Hands messages over.
-    pub(crate) fn fill(self, steps: Steps<P>) {
-        self.0.send(Ok(Some(steps)));
+    /// Sets or clears the reported warning.
+    pub(crate) fn set_warning(&self, warning: Option<String>) {
+        self.status.send_modify(|status| status.warning = warning);
     }
 }
 
-/// The reader's end.
-pub(crate) struct Relay<P> {
-    parcels: Receiver<Parcel<P>>,
-    ready: Steps<P>,
+/// A reserved slot in the relay channel.
+pub(crate) struct RelayPermit<'a, P>(Permit<'a, RelayItem<P>>);
+
+impl<P> RelayPermit<'_, P> {
+    /// Sends messages in the reserved slot.
+    pub(crate) fn send(self, messages: PositionedMessages<P>) {
+        self.0.send(Ok(Some(messages)));
+    }
+}
+
+/// The reader's half of the relay.
+pub(crate) struct SourceRelay<P> {
+    items: Receiver<RelayItem<P>>,
+    ready: PositionedMessages<P>,
     has_ended: bool,
     generation: u64,
     marks_each: bool,
-    is_short: fn(&P) -> bool,
-    told: watch::Receiver<Told>,
-    /// Ends with the source.
+    is_compact: fn(&P) -> bool,
+    status: watch::Receiver<RelayStatus>,
+    /// Aborted when the source is dropped.
     task: JoinSet<()>,
 }
 
-impl<P: TypedPosition> Relay<P> {
-    /// Starts the task. A position that is not `short` is written with the last message of a read only.
+impl<P: TypedPosition> SourceRelay<P> {
+    /// Spawns the task. A position for which `is_compact` is false is attached only to the last
+    /// message of a read.
     pub(crate) fn start<F: Future<Output = ()> + Send + 'static>(
         generation: u64,
-        is_short: fn(&P) -> bool,
-        run: impl FnOnce(Outlet<P>) -> F,
+        is_compact: fn(&P) -> bool,
+        run: impl FnOnce(RelaySender<P>) -> F,
     ) -> Self {
-        // One parcel is on its way while another one is taken.
-        let (sender, parcels) = channel(1);
-        let told = watch::Sender::default();
-        let listener = told.subscribe();
+        // A capacity of one lets the task fetch the next item while the current one is consumed.
+        let (sender, items) = channel(1);
+        let status = watch::Sender::default();
+        let status_receiver = status.subscribe();
         let mut task = JoinSet::new();
-        task.spawn(run(Outlet {
-            parcels: sender,
-            told,
+        task.spawn(run(RelaySender {
+            items: sender,
+            status,
         }));
         Self {
-            parcels,
-            ready: Steps::default(),
+            items,
+            ready: PositionedMessages::default(),
             has_ended: false,
             generation,
             marks_each: true,
-            is_short,
-            told: listener,
+            is_compact,
+            status: status_receiver,
             task,
         }
     }
 
+    /// Returns the next batch from the task.
+    ///
     /// # Cancel safety
-    /// What was taken from the task stays here until it is returned.
-    pub(crate) async fn read(&mut self, limit: ReadLimit) -> Result<Read, ConnectorError> {
+    /// Messages received from the task stay buffered here until they are returned.
+    pub(crate) async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
         while self.ready.is_empty() {
             if self.has_ended {
-                return Ok(Read::End);
+                return Ok(ReadOutcome::End);
             }
-            let parcel = self.parcels.recv().await.ok_or_else(|| {
-                ConnectorError::new(ErrorKind::Unavailable, "the connection has ended")
+            let item = self.items.recv().await.ok_or_else(|| {
+                ConnectorError::new(ErrorKind::Unavailable, "the connection was closed")
             })?;
-            match parcel? {
+            match item? {
                 Some(steps) => self.ready = steps,
                 None => self.has_ended = true,
             }
         }
-        let (mut messages, places) = self.ready.take(limit);
-        let last = places.back().ok_or_else(|| {
-            ConnectorError::new(ErrorKind::Internal, "a message has no place behind it")
+        let (mut messages, positions) = self.ready.take(limit);
+        let last = positions.back().ok_or_else(|| {
+            ConnectorError::new(ErrorKind::Internal, "a message has no source position")
         })?;
-        let encode = |place| Position::encode(self.generation, place);
+        let encode = |message_position| Position::encode(self.generation, message_position);
         let position = encode(last);
         if self.marks_each {
-            for (message, place) in messages.iter_mut().zip(&places) {
-                message.position = (self.is_short)(place).then(|| encode(place));
+            for (message, message_position) in messages.iter_mut().zip(&positions) {
+                message.position =
+                    (self.is_compact)(message_position).then(|| encode(message_position));
             }
         }
         if let Some(last) = messages.last_mut() {
             last.position = Some(position.clone());
         }
-        Ok(Read::Batch(SourceBatch { messages, position }))
+        Ok(ReadOutcome::Batch(SourceBatch { messages, position }))
     }
 
     pub(crate) fn mark_each(&mut self, each: bool) {
@@ -155,10 +161,10 @@ impl<P: TypedPosition> Relay<P> {
     }
 
     pub(crate) fn report(&self) -> SourceReport {
-        let told = self.told.borrow();
+        let status = self.status.borrow();
         let mut report = SourceReport::default();
-        report.phase = told.phase.into();
-        report.warning.clone_from(&told.warning);
+        report.phase = status.phase.into();
+        report.warning.clone_from(&status.warning);
         report
     }
 }

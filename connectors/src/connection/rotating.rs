@@ -1,4 +1,4 @@
-//! A secret that incoming requests are checked against, and that follows its file when that is rotated.
+//! A secret for verifying incoming requests that is reloaded when its file is rotated.
 
 use std::{
     sync::{Arc, Mutex, PoisonError},
@@ -7,29 +7,30 @@ use std::{
 
 use hermod_sdk::{ConnectorError, ErrorKind, Secret};
 
-/// How long a value is used before its file is read again, so that a revoked secret stops working.
+/// How long a value is cached before its file is read again, so that a revoked secret stops
+/// working.
 const MAX_AGE: Duration = Duration::from_secs(1);
 
-/// What is derived from a secret, such as a key for signatures.
+/// A value derived from a secret, such as a signing key.
 pub(crate) struct RotatingSecret<T> {
     secret: Secret,
     derive: fn(&str) -> Result<T, ConnectorError>,
-    /// The value in use, and when the secret was last resolved.
+    /// The current value and the time when the secret was last resolved.
     current: Mutex<(Arc<T>, Instant)>,
 }
 
 impl<T> RotatingSecret<T> {
-    /// Resolves a secret, which `name` describes in errors.
+    /// Resolves the secret. `name` identifies it in errors.
     ///
     /// # Errors
-    /// If it cannot be resolved or is empty.
+    /// Fails if the secret cannot be resolved or is empty.
     pub(crate) fn open(
         secret: &Secret,
         name: &str,
         derive: fn(&str) -> Result<T, ConnectorError>,
     ) -> Result<Self, ConnectorError> {
         let text = secret.resolve()?;
-        // An empty secret would let everybody in.
+        // An empty secret would let anyone authenticate.
         if text.is_empty() {
             return Err(ConnectorError::new(
                 ErrorKind::Auth,
@@ -43,7 +44,7 @@ impl<T> RotatingSecret<T> {
         })
     }
 
-    /// Checks a request. If that fails, the secret is resolved again and the request gets a second chance.
+    /// Verifies a request. On failure, resolves the secret again and retries once.
     pub(crate) fn verify<E>(&self, check: impl Fn(&T) -> Result<(), E>) -> Result<(), E> {
         let (value, resolved) = self
             .current
@@ -59,7 +60,8 @@ impl<T> RotatingSecret<T> {
         check(&self.reload())
     }
 
-    /// A file that is missing or empty is being replaced: the previous value stays in use.
+    /// Resolves the secret again. A missing or empty file is assumed to be mid-rotation, so the
+    /// previous value stays in use.
     fn reload(&self) -> Arc<T> {
         let text = self.secret.resolve().ok().filter(|text| !text.is_empty());
         let fresh = text.and_then(|text| (self.derive)(&text).ok());
@@ -77,24 +79,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_rotated_secret_works_at_once_and_the_old_one_expires() {
+    fn rotated_secret_applies_immediately_and_old_one_expires() {
         let file = tempfile::NamedTempFile::new().unwrap();
         let write = |text: &str| std::fs::write(file.path(), text).unwrap();
         write("one");
         let reference = Secret::new(format!("${{file:{}}}", file.path().display()));
         let secret = RotatingSecret::open(&reference, "key", |text| Ok(text.to_owned())).unwrap();
-        let admits = |shown: &str| {
+        let accepts = |presented: &str| {
             secret
-                .verify(|key| (key == shown).then_some(()).ok_or(()))
+                .verify(|key| (key == presented).then_some(()).ok_or(()))
                 .is_ok()
         };
-        assert!(admits("one") && !admits("two"));
+        assert!(accepts("one") && !accepts("two"));
         write("two");
-        assert!(admits("two") && !admits("one"));
+        assert!(accepts("two") && !accepts("one"));
         write("");
-        assert!(!admits("") && admits("two"));
+        assert!(!accepts("") && accepts("two"));
         write("three");
         secret.current.lock().unwrap().1 -= MAX_AGE;
-        assert!(!admits("two"));
+        assert!(!accepts("two"));
     }
 }

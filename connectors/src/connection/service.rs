@@ -1,8 +1,8 @@
-//! The keys that all connectors have alike which go out to a web service, and what follows from them.
+//! Settings shared by all connectors that call a web service, and the clients built from them.
 
 use std::{collections::BTreeMap, io, sync::Arc, time::Duration};
 
-use hermod_sdk::{ConnectorError, ErrorKind, Problems, Secret};
+use hermod_sdk::{ConfigProblems, ConnectorError, ErrorKind, Secret};
 use reqwest::{
     Client,
     header::{AUTHORIZATION, HeaderMap, HeaderName},
@@ -19,36 +19,39 @@ use tokio_rustls::TlsConnector;
 use url::Url;
 
 use super::{
-    access::{AuthSettings, TlsSettings, check_way},
-    proxy::{Proxy, ProxySettings, dial, failure_kind},
-    tls::{Trust, Versions, client_config_as},
-    watch::watch_as_usual,
-    web::{Headers, Way, shown, unsendable},
+    access::{AuthSettings, TlsSettings, check_transport},
+    keepalive::set_default_keepalive,
+    proxy::{ProxySelector, ProxySettings, connect_error_kind, dial},
+    tls::{DisabledTlsVersions, ServerTrust, build_client_config},
+    web::{HttpClientOptions, SensitiveHeaders, display_url, invalid_header_error},
 };
 
-/// Who Hermod is at a web service, and the way there.
+/// Authentication and connection settings for a web service.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct WebAccess {
-    /// Headers of every request, an object or text `NAME:VALUE,NAME:VALUE`. Their values are treated as secrets;
-    /// `${env:NAME}` and `${file:PATH}` are resolved when the connector is opened.
+    /// Headers added to every request, as an object or a `NAME:VALUE,NAME:VALUE` string. Values are
+    /// treated as secrets. `${env:NAME}` and `${file:PATH}` are resolved when the connector is
+    /// opened.
     #[serde(default)]
     pub headers: BTreeMap<String, Secret>,
-    /// Parameters that are added to the address, an object or text `NAME:VALUE,NAME:VALUE`. Their values are treated as secrets.
+    /// Query parameters added to the URL, as an object or a `NAME:VALUE,NAME:VALUE` string. Values
+    /// are treated as secrets.
     #[serde(default)]
     pub parameters: BTreeMap<String, Secret>,
-    /// Proves to the service who Hermod is.
+    /// The authentication strategy for requests to the service.
     #[serde(default)]
     pub auth: Option<AuthSettings>,
-    /// Certificates, where the machine's own store is not enough.
+    /// TLS settings, for a custom CA or a client certificate.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub tls: Option<TlsSettings>,
-    /// Proxy on the way to the service. Without it Hermod connects directly, whatever the environment says.
+    /// Proxy used to reach the service. If unset, Hermod connects directly and ignores proxy
+    /// environment variables.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub proxy: Option<ProxySettings>,
-    /// Longest time for connecting, TLS included, in milliseconds.
+    /// Timeout for establishing a connection, including the TLS handshake, in milliseconds.
     #[serde(default = "default_connect_timeout_ms")]
     #[schemars(range(min = 1, max = 600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
     pub connect_timeout_ms: u64,
@@ -72,17 +75,18 @@ impl Default for WebAccess {
 }
 
 impl WebAccess {
-    /// Adds what is wrong with it. `own` are the headers that the connector sets itself, in lower case.
-    pub(crate) fn check(&self, own: &[&str], problems: &mut Problems) {
-        check_headers(&self.headers, own, problems);
+    /// Validates the settings. `reserved` lists the headers that the connector sets itself, in
+    /// lowercase.
+    pub(crate) fn check(&self, reserved: &[&str], problems: &mut ConfigProblems) {
+        check_headers(&self.headers, reserved, problems);
         check_auth(self.auth.as_ref(), &self.headers, problems);
-        check_way((self.tls.as_ref(), self.proxy.as_ref()), None, problems);
+        check_transport((self.tls.as_ref(), self.proxy.as_ref()), None, problems);
     }
 
-    /// Returns an address with its parameters, and the headers of every request.
-    pub(crate) fn open(&self, url: &str) -> Result<(Url, Headers), ConnectorError> {
+    /// Returns the URL with the query parameters applied, and the headers for every request.
+    pub(crate) fn open(&self, url: &str) -> Result<(Url, SensitiveHeaders), ConnectorError> {
         let mut url = Url::parse(url).map_err(|error| {
-            ConnectorError::new(ErrorKind::Internal, "the address is not a URL").with_source(error)
+            ConnectorError::new(ErrorKind::Internal, "the URL is invalid").with_source(error)
         })?;
         let mut headers = self.headers()?;
         for (name, secret) in &self.parameters {
@@ -93,13 +97,13 @@ impl WebAccess {
         Ok((url, headers))
     }
 
-    /// Resolves secrets.
-    pub(crate) fn headers(&self) -> Result<Headers, ConnectorError> {
-        let mut headers = Headers::default();
+    /// Resolves secrets and returns the headers for every request.
+    pub(crate) fn headers(&self) -> Result<SensitiveHeaders, ConnectorError> {
+        let mut headers = SensitiveHeaders::default();
         for (name, secret) in &self.headers {
-            let known = HeaderName::from_bytes(name.as_bytes());
-            let known = known.map_err(|_| unsendable(name))?;
-            headers.add(known, &secret.resolve()?)?;
+            let parsed_name = HeaderName::from_bytes(name.as_bytes());
+            let parsed_name = parsed_name.map_err(|_| invalid_header_error(name))?;
+            headers.add(parsed_name, &secret.resolve()?)?;
         }
         if let Some(auth) = &self.auth {
             headers.add(AUTHORIZATION, &auth.header()?)?;
@@ -108,43 +112,44 @@ impl WebAccess {
         Ok(headers)
     }
 
-    /// Returns how the service is believed to be who it says it is, and what Hermod shows it.
-    fn encryption(&self, url: &Url) -> Result<ClientConfig, ConnectorError> {
+    /// Returns the TLS client configuration: server verification and client certificate.
+    fn tls_config(&self, url: &Url) -> Result<ClientConfig, ConnectorError> {
         let tls = self.tls.as_ref();
         let trust = if is_encrypted(url) {
-            tls.map_or(Trust::Platform, TlsSettings::trust)
+            tls.map_or(ServerTrust::Platform, TlsSettings::trust)
         } else {
-            // Without TLS the client would still load the machine's certificates, and fail where there are none.
-            Trust::Nobody
+            // Otherwise the client would load the system trust store even for plain HTTP, and fail
+            // on hosts that have none.
+            ServerTrust::RejectAll
         };
         let identity = tls.and_then(TlsSettings::identity);
-        client_config_as(&trust, identity.as_ref(), Versions::default())
+        build_client_config(&trust, identity.as_ref(), DisabledTlsVersions::default())
     }
 
-    fn proxy(&self) -> Result<Option<Proxy>, ConnectorError> {
+    fn proxy(&self) -> Result<Option<ProxySelector>, ConnectorError> {
         self.proxy.as_ref().map(ProxySettings::open).transpose()
     }
 
-    /// Makes the client that sends requests to an address.
+    /// Builds the HTTP client for `url`.
     pub(crate) fn client(
         &self,
         url: &Url,
         headers: HeaderMap,
         timeout: Option<Duration>,
     ) -> Result<Client, ConnectorError> {
-        let way = Way {
-            tls: self.encryption(url)?,
+        let options = HttpClientOptions {
+            tls: self.tls_config(url)?,
             proxy: self.proxy()?,
             timeout,
             connect_timeout: Duration::from_millis(self.connect_timeout_ms),
         };
-        way.client(url, headers)
+        options.client(url, headers)
     }
 
-    /// Connects to an address, with TLS where its scheme says so.
-    pub(crate) async fn connect(&self, url: &Url) -> Result<Box<dyn Stream>, ConnectorError> {
+    /// Connects to `url`, using TLS if its scheme requires it.
+    pub(crate) async fn connect(&self, url: &Url) -> Result<Box<dyn WebStream>, ConnectorError> {
         let tls = is_encrypted(url)
-            .then(|| self.encryption(url))
+            .then(|| self.tls_config(url))
             .transpose()?;
         let proxy = self.proxy()?;
         let limit = Duration::from_millis(self.connect_timeout_ms);
@@ -152,15 +157,17 @@ impl WebAccess {
             .await
             .unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
             .map_err(|error| {
-                let message = format!("`{}` cannot be reached", shown(url));
-                ConnectorError::new(failure_kind(&error), message).with_source(error)
+                let message = format!("cannot connect to `{}`", display_url(url));
+                ConnectorError::new(connect_error_kind(&error), message).with_source(error)
             })
     }
 }
 
-/// Sets a parameter of an address, in place of those of its name.
+/// Sets a query parameter, replacing any existing ones with that name.
 pub(crate) fn set_parameter(url: &mut Url, name: &str, value: &str) {
-    let others = url.query_pairs().filter(|(known, _)| known != name);
+    let others = url
+        .query_pairs()
+        .filter(|(parsed_name, _)| parsed_name != name);
     let others: Vec<(String, String)> = others
         .map(|(name, value)| (name.into_owned(), value.into_owned()))
         .collect();
@@ -172,21 +179,21 @@ fn is_encrypted(url: &Url) -> bool {
     matches!(url.scheme(), "https" | "wss")
 }
 
-/// A connection, encrypted or not.
-pub(crate) trait Stream: AsyncRead + AsyncWrite + Send + Sync + Unpin {}
+/// A TCP or TLS stream.
+pub(crate) trait WebStream: AsyncRead + AsyncWrite + Send + Sync + Unpin {}
 
-impl<T: AsyncRead + AsyncWrite + Send + Sync + Unpin> Stream for T {}
+impl<T: AsyncRead + AsyncWrite + Send + Sync + Unpin> WebStream for T {}
 
 async fn open(
     url: &Url,
-    proxy: Option<&Proxy>,
+    proxy: Option<&ProxySelector>,
     tls: Option<ClientConfig>,
-) -> io::Result<Box<dyn Stream>> {
+) -> io::Result<Box<dyn WebStream>> {
     let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
     let port = url.port_or_known_default().unwrap_or_default();
     let stream: TcpStream = dial(proxy, host, port).await?;
     stream.set_nodelay(true)?;
-    watch_as_usual(&stream)?;
+    set_default_keepalive(&stream)?;
     let Some(tls) = tls else {
         return Ok(Box::new(stream));
     };
@@ -195,10 +202,10 @@ async fn open(
     Ok(Box::new(stream.await?))
 }
 
-/// Adds what is wrong with an address. `schemes` are the plain and the encrypted one.
-pub(crate) fn check_url(text: &str, schemes: [&str; 2], problems: &mut Problems) {
+/// Validates a URL. `schemes` holds the plaintext scheme and the TLS scheme.
+pub(crate) fn check_url(text: &str, schemes: [&str; 2], problems: &mut ConfigProblems) {
     let Ok(url) = Url::parse(text) else {
-        problems.add("/url", "is not a URL");
+        problems.add("/url", "is not a valid URL");
         return;
     };
     if !schemes.contains(&url.scheme()) {
@@ -209,24 +216,25 @@ pub(crate) fn check_url(text: &str, schemes: [&str; 2], problems: &mut Problems)
         );
         problems.add("/url", message);
     }
-    // I10: an address is shown in errors and logs, so it holds no credentials.
+    // I10: URLs appear in errors and logs, so they must not contain credentials.
     if !url.username().is_empty() || url.password().is_some() {
-        let message = "must not hold a user or password; put `Authorization` into `headers`";
+        let message = "must not contain credentials; set `Authorization` in `headers` instead";
         problems.add("/url", message);
     }
 }
 
-/// Adds what is wrong with headers. `own` are those that the connector sets itself, in lower case.
+/// Validates header names. `reserved` lists the headers that the connector sets itself, in
+/// lowercase.
 pub(crate) fn check_headers(
     headers: &BTreeMap<String, Secret>,
-    own: &[&str],
-    problems: &mut Problems,
+    reserved: &[&str],
+    problems: &mut ConfigProblems,
 ) {
     for name in headers.keys() {
         let message = match HeaderName::from_bytes(name.as_bytes()) {
-            Err(_) => format!("`{name}` is not a header's name"),
-            Ok(known) if own.contains(&known.as_str()) => {
-                format!("`{known}` is set by Hermod itself")
+            Err(_) => format!("`{name}` is not a valid header name"),
+            Ok(parsed_name) if reserved.contains(&parsed_name.as_str()) => {
+                format!("`{parsed_name}` is set by Hermod and cannot be overridden")
             }
             Ok(_) => continue,
         };
@@ -235,17 +243,17 @@ pub(crate) fn check_headers(
     }
 }
 
-/// Adds a problem if the header `Authorization` is told twice.
+/// Reports an error if both `auth` and an `Authorization` header are set.
 pub(crate) fn check_auth(
     auth: Option<&AuthSettings>,
     headers: &BTreeMap<String, Secret>,
-    problems: &mut Problems,
+    problems: &mut ConfigProblems,
 ) {
     let mut names = headers.keys();
     if auth.is_some() && names.any(|name| name.eq_ignore_ascii_case("authorization")) {
         problems.add(
             "/auth",
-            "the header `Authorization` stands in `headers` already",
+            "conflicts with the `Authorization` header in `headers`; set only one of them",
         );
     }
 }

@@ -1,4 +1,4 @@
-//! TLS of outgoing connections: rustls with ring, and what it trusts.
+//! TLS for outbound connections: rustls with ring, and server verification policies.
 
 use std::{
     path::{Path, PathBuf},
@@ -22,147 +22,153 @@ use rustls::{
 };
 use rustls_platform_verifier::BuilderVerifierExt as _;
 
-/// Which servers are believed to be who they say they are.
+/// How the server's certificate is verified.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Trust {
-    /// Those whose certificate the machine's own store vouches for.
+pub(crate) enum ServerTrust {
+    /// Verify against the system trust store.
     Platform,
-    /// Those whose certificate is signed by an authority in this PEM file.
-    Authority(PathBuf),
-    /// Those whose certificate is signed by an authority in this PEM file, whatever name it is made out to.
-    AnyNameOf(PathBuf),
-    /// None of them: for a client that must not use TLS at all.
-    Nobody,
-    /// All of them: encryption against eavesdroppers, none against impostors.
-    Anyone,
+    /// Verify against the CA certificates in this PEM file.
+    CaFile(PathBuf),
+    /// Verify against the CA certificates in this PEM file, but skip hostname verification.
+    CaFileAnyHostname(PathBuf),
+    /// Trust no server. For clients that must not use TLS at all.
+    RejectAll,
+    /// Trust any server. This protects against eavesdropping but not against impersonation.
+    AcceptAll,
 }
 
-/// A client's certificate and its key, two PEM files.
+/// Paths of the PEM files with a client certificate and its key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Identity {
+pub(crate) struct TlsClientIdentity {
     pub(crate) certificate: PathBuf,
     pub(crate) key: PathBuf,
 }
 
-/// Which versions of TLS are left out; older ones than 1.2 are never spoken.
+/// The TLS versions that are disabled. Versions before 1.2 are never supported.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Versions {
-    pub(crate) is_1_2_off: bool,
-    pub(crate) is_1_3_off: bool,
+pub(crate) struct DisabledTlsVersions {
+    pub(crate) tls12_disabled: bool,
+    pub(crate) tls13_disabled: bool,
 }
 
-impl Versions {
-    fn spoken(self) -> Vec<&'static SupportedProtocolVersion> {
-        let all = [(&TLS13, self.is_1_3_off), (&TLS12, self.is_1_2_off)];
-        let spoken = all.into_iter().filter(|(_, is_off)| !is_off);
-        spoken.map(|(version, _)| version).collect()
+impl DisabledTlsVersions {
+    fn enabled(self) -> Vec<&'static SupportedProtocolVersion> {
+        let all = [(&TLS13, self.tls13_disabled), (&TLS12, self.tls12_disabled)];
+        let enabled = all.into_iter().filter(|(_, is_off)| !is_off);
+        enabled.map(|(version, _)| version).collect()
     }
 }
 
-/// Makes a client's configuration, perhaps with a certificate of its own.
-pub(crate) fn client_config_as(
-    trust: &Trust,
-    identity: Option<&Identity>,
-    versions: Versions,
+/// Builds a TLS client configuration, optionally with a client certificate.
+pub(crate) fn build_client_config(
+    trust: &ServerTrust,
+    identity: Option<&TlsClientIdentity>,
+    versions: DisabledTlsVersions,
 ) -> Result<ClientConfig, ConnectorError> {
     let provider = Arc::new(ring::default_provider());
     let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
-        .with_protocol_versions(&versions.spoken())
-        .map_err(|error| failed("TLS cannot be set up", error))?;
+        .with_protocol_versions(&versions.enabled())
+        .map_err(|error| tls_error("cannot set up TLS", error))?;
     let builder = match trust {
-        Trust::Platform => builder.with_platform_verifier().map_err(|error| {
-            failed(
-                "the machine's certificate store cannot be used; install `ca-certificates` or name a CA file",
+        ServerTrust::Platform => builder.with_platform_verifier().map_err(|error| {
+            tls_error(
+                "cannot load the system trust store; install `ca-certificates` or configure a CA file",
                 error,
             )
         })?,
-        Trust::Authority(path) => builder.with_root_certificates(authorities(path)?),
-        Trust::AnyNameOf(path) => {
-            let roots = Arc::new(authorities(path)?);
+        ServerTrust::CaFile(path) => builder.with_root_certificates(load_root_store(path)?),
+        ServerTrust::CaFileAnyHostname(path) => {
+            let roots = Arc::new(load_root_store(path)?);
             let verifier = WebPkiServerVerifier::builder_with_provider(roots, provider)
                 .build()
-                .map_err(|error| failed("TLS cannot be set up", error))?;
+                .map_err(|error| tls_error("cannot set up TLS", error))?;
             builder
                 .dangerous()
-                .with_custom_certificate_verifier(Arc::new(Unnamed(verifier)))
+                .with_custom_certificate_verifier(Arc::new(AnyHostnameVerifier(verifier)))
         }
-        Trust::Nobody => builder.with_root_certificates(RootCertStore::empty()),
-        Trust::Anyone => builder
+        ServerTrust::RejectAll => builder.with_root_certificates(RootCertStore::empty()),
+        ServerTrust::AcceptAll => builder
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(Unverified(provider))),
+            .with_custom_certificate_verifier(Arc::new(AnyCertificateVerifier(provider))),
     };
-    let Some(Identity { certificate, key }) = identity else {
+    let Some(TlsClientIdentity { certificate, key }) = identity else {
         return Ok(builder.with_no_client_auth());
     };
-    let chain = certificates(certificate, "client certificate")?;
-    let secret = PrivateKeyDer::from_pem_slice(&pem(key, "client key")?)
-        .map_err(|error| unreadable(key, "client key", error))?;
+    let chain = read_certificates(certificate, "client certificate")?;
+    let private_key = PrivateKeyDer::from_pem_slice(&read_pem(key, "client key")?)
+        .map_err(|error| pem_error(key, "client key", error))?;
     builder
-        .with_client_auth_cert(chain, secret)
+        .with_client_auth_cert(chain, private_key)
         .map_err(|error| {
             let message = format!(
-                "the client certificate `{}` and the key `{}` do not go together",
+                "the client certificate `{}` does not match the key `{}`",
                 certificate.display(),
                 key.display()
             );
-            failed(message, error)
+            tls_error(message, error)
         })
 }
 
-fn authorities(path: &Path) -> Result<RootCertStore, ConnectorError> {
+fn load_root_store(path: &Path) -> Result<RootCertStore, ConnectorError> {
     let mut roots = RootCertStore::empty();
-    for certificate in certificates(path, "CA file")? {
+    for certificate in read_certificates(path, "CA file")? {
         roots.add(certificate).map_err(|error| {
-            let message = format!("a certificate in `{}` cannot be used", path.display());
-            failed(message, error)
+            let message = format!("`{}` contains an invalid certificate", path.display());
+            tls_error(message, error)
         })?;
     }
     Ok(roots)
 }
 
-/// Reads the certificates of a file, at least one.
-fn certificates(path: &Path, what: &str) -> Result<Vec<CertificateDer<'static>>, ConnectorError> {
-    let text = pem(path, what)?;
+/// Reads the certificates in a PEM file. Fails if there are none.
+fn read_certificates(
+    path: &Path,
+    description: &str,
+) -> Result<Vec<CertificateDer<'static>>, ConnectorError> {
+    let text = read_pem(path, description)?;
     let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&text).collect();
-    let all = all.map_err(|error| unreadable(path, what, error))?;
+    let all = all.map_err(|error| pem_error(path, description, error))?;
     if all.is_empty() {
-        let message = format!("the {what} `{}` holds no certificate", path.display());
+        let message = format!(
+            "the {description} `{}` contains no certificate",
+            path.display()
+        );
         return Err(ConnectorError::new(ErrorKind::Auth, message));
     }
     Ok(all)
 }
 
-/// Reads a PEM file. What an editor put before its first line, a byte-order mark, is no part of it.
-fn pem(path: &Path, what: &str) -> Result<Vec<u8>, ConnectorError> {
+/// Reads a PEM file, stripping any byte order mark that an editor added.
+fn read_pem(path: &Path, description: &str) -> Result<Vec<u8>, ConnectorError> {
     let bytes = check_path(path, FileAccess::Read).and_then(|()| std::fs::read(path));
-    let bytes = bytes.map_err(|error| unreadable(path, what, error))?;
+    let bytes = bytes.map_err(|error| pem_error(path, description, error))?;
     Ok(match bytes.strip_prefix(b"\xef\xbb\xbf") {
         Some(rest) => rest.to_vec(),
         None => bytes,
     })
 }
 
-fn unreadable(
+fn pem_error(
     path: &Path,
-    what: &str,
+    description: &str,
     error: impl std::error::Error + Send + Sync + 'static,
 ) -> ConnectorError {
-    let message = format!("the {what} `{}` cannot be read as PEM", path.display());
-    failed(message, error)
+    let message = format!("cannot read the {description} `{}` as PEM", path.display());
+    tls_error(message, error)
 }
 
-fn failed(
+fn tls_error(
     message: impl Into<String>,
     error: impl std::error::Error + Send + Sync + 'static,
 ) -> ConnectorError {
     ConnectorError::new(ErrorKind::Auth, message).with_source(error)
 }
 
-/// Takes a certificate of a known authority, made out to any name.
+/// Verifies the certificate chain but accepts any hostname.
 #[derive(Debug)]
-struct Unnamed(Arc<WebPkiServerVerifier>);
+struct AnyHostnameVerifier(Arc<WebPkiServerVerifier>);
 
-impl ServerCertVerifier for Unnamed {
+impl ServerCertVerifier for AnyHostnameVerifier {
     fn verify_server_cert(
         &self,
         certificate: &CertificateDer<'_>,
@@ -175,7 +181,8 @@ impl ServerCertVerifier for Unnamed {
             .0
             .verify_server_cert(certificate, intermediates, name, ocsp, now);
         match verified {
-            // The name is looked at last: signature, dates and authority are in order.
+            // The hostname is checked last, so the signature, validity period and issuer are
+            // already verified.
             Err(Error::InvalidCertificate(
                 CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
             )) => Ok(ServerCertVerified::assertion()),
@@ -208,11 +215,11 @@ impl ServerCertVerifier for Unnamed {
     }
 }
 
-/// Takes any certificate, but still checks that the server holds its key.
+/// Accepts any certificate, but still verifies that the server holds its private key.
 #[derive(Debug)]
-struct Unverified(Arc<CryptoProvider>);
+struct AnyCertificateVerifier(Arc<CryptoProvider>);
 
-impl ServerCertVerifier for Unverified {
+impl ServerCertVerifier for AnyCertificateVerifier {
     fn verify_server_cert(
         &self,
         _: &CertificateDer<'_>,

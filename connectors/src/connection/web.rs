@@ -1,9 +1,10 @@
-//! What all that speaks to web services needs alike: the client, its headers, and answers that are read up to a limit.
+//! HTTP building blocks shared by connectors: the client, its headers, and size-limited response
+//! bodies.
 
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use hermod_sdk::{ConnectorError, ErrorKind, RefusalKind, cause_of_request};
+use hermod_sdk::{ConnectorError, ErrorKind, PushRejectionKind, cause_of_request};
 use reqwest::{
     Client, Response,
     header::{HeaderMap, HeaderName, HeaderValue},
@@ -11,29 +12,30 @@ use reqwest::{
 use rustls::ClientConfig;
 use url::Url;
 
-use super::{coding::unpack, proxy::Proxy, resolver::PolicyResolver};
+use super::{content_encoding::decompress, proxy::ProxySelector, resolver::PolicyResolver};
 
-/// Shorter header values are no credentials, and blotting them out would blot out words.
+/// Minimum length of a credential. Redacting shorter values would also remove ordinary words.
 const CREDENTIAL_BYTES_MIN: usize = 6;
 
-/// What is looked for in the other side's words before they are shown: some services repeat what they were sent (I10).
+/// Secrets to redact from server responses before they are shown, because some services echo the
+/// request (I10).
 #[derive(Default)]
-pub(crate) struct Credentials(Vec<String>);
+pub(crate) struct SecretRedactor(Vec<String>);
 
-impl Credentials {
+impl SecretRedactor {
     pub(crate) fn extend(&mut self, more: impl IntoIterator<Item = String>) {
         self.0.extend(more);
     }
 
-    /// Adds one, unless it is so short that it may be a word.
-    pub(crate) fn add(&mut self, one: String) {
-        if one.len() >= CREDENTIAL_BYTES_MIN {
-            self.0.push(one);
+    /// Adds a secret, unless it is short enough to be an ordinary word.
+    pub(crate) fn add(&mut self, secret: String) {
+        if secret.len() >= CREDENTIAL_BYTES_MIN {
+            self.0.push(secret);
         }
     }
 
-    /// Returns a text without them.
-    pub(crate) fn blot_out(&self, mut text: String) -> String {
+    /// Replaces all known secrets in `text` with `[redacted]`.
+    pub(crate) fn redact(&self, mut text: String) -> String {
         for credential in &self.0 {
             if text.contains(credential.as_str()) {
                 text = text.replace(credential.as_str(), "[redacted]");
@@ -43,20 +45,21 @@ impl Credentials {
     }
 }
 
-/// The headers of every request.
+/// Headers sent with every request, and the secrets they contain.
 #[derive(Default)]
-pub(crate) struct Headers {
+pub(crate) struct SensitiveHeaders {
     pub(crate) all: HeaderMap,
-    pub(crate) credentials: Credentials,
+    pub(crate) credentials: SecretRedactor,
 }
 
-impl Headers {
-    /// Adds a header whose value nobody is shown.
+impl SensitiveHeaders {
+    /// Adds a header whose value is treated as a secret.
     pub(crate) fn add(&mut self, name: HeaderName, text: &str) -> Result<(), ConnectorError> {
-        let mut value = HeaderValue::from_str(text).map_err(|_| unsendable(name.as_str()))?;
+        let mut value =
+            HeaderValue::from_str(text).map_err(|_| invalid_header_error(name.as_str()))?;
         value.set_sensitive(true);
         self.all.insert(name, value);
-        // `Bearer TOKEN`: the token alone gives it away as well.
+        // In `Bearer TOKEN`, the token must also be redacted when it appears alone.
         let parts = text.split_whitespace();
         let parts = parts.filter(|part| part.len() >= CREDENTIAL_BYTES_MIN);
         self.credentials.extend(parts.map(str::to_owned));
@@ -64,23 +67,24 @@ impl Headers {
     }
 }
 
-pub(crate) fn unsendable(name: &str) -> ConnectorError {
-    let message = format!("the value of the header `{name}` cannot be sent");
+pub(crate) fn invalid_header_error(name: &str) -> ConnectorError {
+    let message = format!("header `{name}` has a value that is not valid in HTTP");
     ConnectorError::new(ErrorKind::Auth, message)
 }
 
-/// How a service is reached.
-pub(crate) struct Way {
+/// Transport settings for an HTTP client.
+pub(crate) struct HttpClientOptions {
     pub(crate) tls: ClientConfig,
-    pub(crate) proxy: Option<Proxy>,
-    /// Longest time for one request, unless its answer has no end.
+    pub(crate) proxy: Option<ProxySelector>,
+    /// Timeout for a whole request, or `None` for streaming responses.
     pub(crate) timeout: Option<Duration>,
-    /// Longest time for connecting.
+    /// Timeout for establishing a connection.
     pub(crate) connect_timeout: Duration,
 }
 
-impl Way {
-    /// Makes the client of an address. It follows no redirect, and takes no proxy but the one that is configured.
+impl HttpClientOptions {
+    /// Builds the client for `url`. It does not follow redirects and uses only the configured
+    /// proxy.
     pub(crate) fn client(
         mut self,
         url: &Url,
@@ -98,59 +102,60 @@ impl Way {
         if let Some(timeout) = self.timeout {
             builder = builder.timeout(timeout);
         }
-        let failed = |error: reqwest::Error| {
-            ConnectorError::new(ErrorKind::Internal, "the HTTP client cannot be made")
+        let build_error = |error: reqwest::Error| {
+            ConnectorError::new(ErrorKind::Internal, "cannot create the HTTP client")
                 .with_source(error.without_url())
         };
         if let Some(proxy) = self.proxy
-            && let Some(proxy) = proxy.of_client(url).map_err(failed)?
+            && let Some(proxy) = proxy.for_http_client(url).map_err(build_error)?
         {
             builder = builder.proxy(proxy);
         }
-        builder.build().map_err(failed)
+        builder.build().map_err(build_error)
     }
 }
 
-/// The body of an answer.
-pub(crate) struct Body {
+/// A response body, read up to a size limit.
+pub(crate) struct LimitedBody {
     pub(crate) bytes: Bytes,
-    /// Whether it was longer than what was read of it.
-    pub(crate) cut: bool,
+    /// Whether the body exceeded the limit.
+    pub(crate) truncated: bool,
 }
 
-impl Body {
-    /// Reads it up to a limit: an endless answer is not read to its end (I9).
+impl LimitedBody {
+    /// Reads at most `bytes_max` bytes, so that an endless response cannot exhaust memory (I9).
     pub(crate) async fn read(
         response: &mut Response,
         bytes_max: usize,
     ) -> Result<Self, reqwest::Error> {
-        let mut read = BytesMut::new();
-        let mut cut = false;
-        while !cut && let Some(chunk) = response.chunk().await? {
-            let room = bytes_max - read.len();
-            cut = chunk.len() > room;
-            read.extend_from_slice(&chunk[..chunk.len().min(room)]);
+        let mut buffer = BytesMut::new();
+        let mut truncated = false;
+        while !truncated && let Some(chunk) = response.chunk().await? {
+            let remaining = bytes_max - buffer.len();
+            truncated = chunk.len() > remaining;
+            buffer.extend_from_slice(&chunk[..chunk.len().min(remaining)]);
         }
-        let read = read.freeze();
-        // Some proxies pack answers though nobody has asked them to, and what failed may stand in there.
-        let unpacked = unpack(response.headers(), read.clone(), bytes_max);
-        cut |= unpacked
+        let buffer = buffer.freeze();
+        // Some proxies compress responses without being asked to, and the body may hold the error
+        // details.
+        let decompressed = decompress(response.headers(), buffer.clone(), bytes_max);
+        truncated |= decompressed
             .as_ref()
-            .is_err_and(|refusal| refusal.kind == RefusalKind::TooLarge);
+            .is_err_and(|rejection| rejection.kind == PushRejectionKind::TooLarge);
         Ok(Self {
-            bytes: unpacked.unwrap_or(read),
-            cut,
+            bytes: decompressed.unwrap_or(buffer),
+            truncated,
         })
     }
 }
 
-/// Says why a request has failed. The address is left out: its query may be a secret (I10).
-pub(crate) fn why(error: reqwest::Error) -> String {
+/// Describes why a request failed. Omits the URL, whose query may contain secrets (I10).
+pub(crate) fn describe_request_error(error: reqwest::Error) -> String {
     cause_of_request(&error.without_url())
 }
 
-/// Returns an address without user, password, query and fragment.
-pub(crate) fn shown(url: &Url) -> String {
+/// Formats a URL without its credentials, query and fragment.
+pub(crate) fn display_url(url: &Url) -> String {
     let port = url
         .port()
         .map_or_else(String::new, |port| format!(":{port}"));
@@ -158,8 +163,8 @@ pub(crate) fn shown(url: &Url) -> String {
     format!("{}://{host}{port}{}", url.scheme(), url.path())
 }
 
-/// Returns the last part of an address's path, which names what stands there; else the host.
-pub(crate) fn last_part(url: &Url) -> String {
+/// Returns the last path segment of a URL as a resource name, or the host if the path is empty.
+pub(crate) fn resource_name(url: &Url) -> String {
     let mut parts = url.path().rsplit('/');
     let last = parts.find(|part| !part.is_empty());
     last.or(url.host_str()).unwrap_or_default().to_owned()

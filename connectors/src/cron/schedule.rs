@@ -1,4 +1,4 @@
-//! When a schedule is due, in the time of a place.
+//! Evaluates cron schedules in a time zone.
 
 use croner::{
     Cron,
@@ -6,53 +6,55 @@ use croner::{
 };
 use jiff::{Timestamp, tz::TimeZone};
 
-/// A cron expression and the time zone whose clocks it means.
+/// A cron expression and the time zone in which it is evaluated.
 #[derive(Clone, Debug)]
-pub(crate) struct Schedule {
+pub(crate) struct CronSchedule {
     cron: Cron,
     zone: TimeZone,
 }
 
-impl Schedule {
-    pub(crate) fn cron(text: &str) -> Result<Cron, String> {
-        // Where clocks are put back, "at 2:30" comes once, and where they are put forward, it is not left out.
+impl CronSchedule {
+    pub(crate) fn parse_cron(text: &str) -> Result<Cron, String> {
+        // Across DST changes, a fixed time such as 2:30 fires once when clocks go back and is not
+        // skipped when they go forward.
         let rule = FixedTimeRule::NoWildcard;
         let parser = CronParser::builder().fixed_time_rule(rule).build();
         parser.parse(text.trim()).map_err(|error| {
             let reason = error.to_string().to_lowercase();
             let reason = reason.trim_end_matches('.');
-            format!("`{text}` is no schedule of minute, hour, day, month and weekday: {reason}")
+            format!("`{text}` is not a valid cron expression (minute, hour, day, month, weekday): {reason}")
         })
     }
 
-    pub(crate) fn zone(name: &str) -> Result<TimeZone, String> {
-        TimeZone::get(name.trim())
-            .map_err(|_| format!("`{name}` is no time zone; names are like `Europe/Berlin`"))
+    pub(crate) fn parse_zone(name: &str) -> Result<TimeZone, String> {
+        TimeZone::get(name.trim()).map_err(|_| {
+            format!("unknown time zone `{name}`; use an IANA name such as `Europe/Berlin`")
+        })
     }
 
     pub(crate) fn new(text: &str, zone: &str) -> Result<Self, String> {
         Ok(Self {
-            cron: Self::cron(text)?,
-            zone: Self::zone(zone)?,
+            cron: Self::parse_cron(text)?,
+            zone: Self::parse_zone(zone)?,
         })
     }
 
-    /// Returns the first time behind another; nothing if there is none.
+    /// Returns the first occurrence after `after`, if there is one.
     pub(crate) fn next(&self, after: Timestamp) -> Option<Timestamp> {
         let after = after.to_zoned_datetime(self.zone.clone());
         let next = self.cron.find_next_occurrence(&after, false);
         next.ok().map(|next| next.timestamp())
     }
 
-    /// Returns the last time up to another.
+    /// Returns the last occurrence at or before `until`.
     pub(crate) fn latest(&self, until: Timestamp) -> Option<Timestamp> {
         let until = until.to_zoned_datetime(self.zone.clone());
         let latest = self.cron.find_previous_occurrence(&until, true);
         latest.ok().map(|latest| latest.timestamp())
     }
 
-    /// Spells a time as clocks of the place show it.
-    pub(crate) fn spell(&self, at: Timestamp) -> String {
+    /// Formats a time as RFC 3339 in the schedule's time zone.
+    pub(crate) fn format_time(&self, at: Timestamp) -> String {
         at.to_zoned_datetime(self.zone.clone())
             .strftime("%Y-%m-%dT%H:%M:%S%:z")
             .to_string()
@@ -64,18 +66,18 @@ mod tests {
     use super::*;
 
     fn times(cron: &str, zone: &str, after: &str, count: usize) -> Vec<String> {
-        let schedule = Schedule::new(cron, zone).unwrap();
+        let schedule = CronSchedule::new(cron, zone).unwrap();
         let mut at: Timestamp = after.parse().unwrap();
         let mut next = || {
             at = schedule.next(at)?;
             assert_eq!(schedule.latest(at), Some(at));
-            Some(schedule.spell(at))
+            Some(schedule.format_time(at))
         };
         std::iter::from_fn(&mut next).take(count).collect()
     }
 
     #[test]
-    fn a_schedule_follows_the_clocks_of_its_place() {
+    fn evaluates_schedule_in_its_time_zone() {
         let berlin = |cron, after| times(cron, "Europe/Berlin", after, 2);
         assert_eq!(
             berlin("0 9 * * MON-FRI", "2026-12-18T12:00:00Z"),
@@ -92,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn days_are_named_as_the_page_says() {
+    fn supports_documented_day_syntax() {
         let utc = |cron| times(cron, "UTC", "2026-01-31T12:00:00Z", 1);
         assert_eq!(utc("0 0 L * *"), ["2026-02-28T00:00:00+00:00"]);
         assert_eq!(utc("0 0 15W * *"), ["2026-02-16T00:00:00+00:00"]);
@@ -102,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn where_clocks_are_changed_a_fixed_time_comes_once() {
+    fn fixed_time_fires_once_across_dst_changes() {
         let nights = |after| times("30 2 * * *", "Europe/Berlin", after, 2);
         assert_eq!(
             nights("2026-03-28T12:00:00Z"),
@@ -115,17 +117,17 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_schedule_is_refused_with_the_reason() {
-        let refusal = |text| Schedule::cron(text).unwrap_err();
-        assert!(refusal("every day").starts_with("`every day` is no schedule of minute, hour"));
-        assert!(refusal("61 * * * *").ends_with("number out of bounds"));
-        let error = Schedule::zone("Berlin").unwrap_err();
+    fn rejects_invalid_schedule_with_reason() {
+        let parse_error = |text| CronSchedule::parse_cron(text).unwrap_err();
+        assert!(parse_error("every day").starts_with("`every day` is no schedule of minute, hour"));
+        assert!(parse_error("61 * * * *").ends_with("number out of bounds"));
+        let error = CronSchedule::parse_zone("Berlin").unwrap_err();
         assert_eq!(
             error,
             "`Berlin` is no time zone; names are like `Europe/Berlin`"
         );
-        // The thirtieth of February.
-        let never = Schedule::new("0 0 30 2 *", "UTC").unwrap();
+        // February 30 never occurs.
+        let never = CronSchedule::new("0 0 30 2 *", "UTC").unwrap();
         assert_eq!(never.next(Timestamp::UNIX_EPOCH), None);
     }
 }

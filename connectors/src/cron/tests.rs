@@ -5,7 +5,7 @@ const LIMIT: ReadLimit = ReadLimit {
     bytes: 1 << 20,
 };
 
-async fn open(missed: CronMissed, until: Option<&str>) -> CronSource {
+async fn open(missed: CronCatchUp, until: Option<&str>) -> CronSource {
     let config = json!({"schedule": "0 * * * *", "missed": missed});
     let position = until.map(|until| {
         let until: Timestamp = until.parse().unwrap();
@@ -26,52 +26,52 @@ fn ids(messages: &[Message]) -> Vec<&str> {
 }
 
 #[tokio::test]
-async fn what_was_missed_comes_once_as_a_whole_or_not_at_all() {
+async fn missed_ticks_follow_catch_up_policy() {
     let (until, now) = (Some("2026-01-01T00:00:00Z"), "2026-01-01T03:30:00Z");
     let now: Timestamp = now.parse().unwrap();
     let hour = |hour: u32| format!("hours/2026-01-01T{hour:02}:00:00+00:00");
 
-    let mut last = open(CronMissed::Last, until).await;
-    assert_eq!(ids(&last.due(now, LIMIT)), [hour(3)]);
-    assert_eq!(last.due(now, LIMIT), []);
+    let mut last = open(CronCatchUp::Last, until).await;
+    assert_eq!(ids(&last.take_due(now, LIMIT)), [hour(3)]);
+    assert_eq!(last.take_due(now, LIMIT), []);
 
-    let mut all = open(CronMissed::All, until).await;
+    let mut all = open(CronCatchUp::All, until).await;
     let two = ReadLimit {
         messages: 2,
         ..LIMIT
     };
-    assert_eq!(ids(&all.due(now, two)), [hour(1), hour(2)]);
-    assert_eq!(ids(&all.due(now, two)), [hour(3)]);
-    let mut all = open(CronMissed::All, until).await;
+    assert_eq!(ids(&all.take_due(now, two)), [hour(1), hour(2)]);
+    assert_eq!(ids(&all.take_due(now, two)), [hour(3)]);
+    let mut all = open(CronCatchUp::All, until).await;
     let short = ReadLimit { bytes: 1, ..LIMIT };
-    assert_eq!(ids(&all.due(now, short)), [hour(1)]);
+    assert_eq!(ids(&all.take_due(now, short)), [hour(1)]);
 
-    let mut none = open(CronMissed::Skip, until).await;
-    assert_eq!(none.due(Timestamp::now(), LIMIT), []);
+    let mut none = open(CronCatchUp::Skip, until).await;
+    assert_eq!(none.take_due(Timestamp::now(), LIMIT), []);
 }
 
 #[tokio::test]
-async fn a_clock_that_is_put_back_repeats_nothing() {
-    let mut source = open(CronMissed::All, Some("2026-01-01T02:00:00Z")).await;
+async fn clock_moving_backward_repeats_no_ticks() {
+    let mut source = open(CronCatchUp::All, Some("2026-01-01T02:00:00Z")).await;
     let earlier = "2026-01-01T01:00:00Z".parse().unwrap();
-    assert_eq!(source.due(earlier, LIMIT), []);
+    assert_eq!(source.take_due(earlier, LIMIT), []);
 }
 
 #[tokio::test]
-async fn a_place_is_stored_before_the_first_message() {
+async fn position_is_stored_before_first_message() {
     let before = Timestamp::now().as_millisecond();
-    let mut source = open(CronMissed::Last, None).await;
-    let Read::Batch(batch) = source.read(LIMIT).await.unwrap() else {
+    let mut source = open(CronCatchUp::Last, None).await;
+    let ReadOutcome::Batch(batch) = source.read(LIMIT).await.unwrap() else {
         panic!("the source has more")
     };
     assert_eq!(batch.messages, []);
-    let place = batch.position.decode::<CronPosition>().unwrap();
-    assert!((before..=Timestamp::now().as_millisecond()).contains(&place.until_ms));
+    let position = batch.position.decode::<CronPosition>().unwrap();
+    assert!((before..=Timestamp::now().as_millisecond()).contains(&position.until_ms));
 }
 
 #[tokio::test]
-async fn a_body_is_what_is_wanted_or_the_time() {
-    let mut source = open(CronMissed::Last, None).await;
+async fn payload_is_configured_value_or_tick_time() {
+    let mut source = open(CronCatchUp::Last, None).await;
     let at = "2026-01-01T00:00:00Z".parse().unwrap();
     let mut body = |payload: Value| {
         source.payload = payload;
@@ -85,7 +85,7 @@ async fn a_body_is_what_is_wanted_or_the_time() {
 }
 
 #[tokio::test]
-async fn a_schedule_that_is_never_due_is_refused() {
+async fn rejects_schedule_that_never_fires() {
     let config = json!({"schedule": "0 0 30 2 *"});
     let context = SourceContext {
         workflow: "w".into(),

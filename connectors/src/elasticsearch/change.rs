@@ -1,125 +1,140 @@
-//! What a message does to a document.
+//! Converts messages to document changes.
 
 use bytes::Bytes;
-use hermod_sdk::{Format, Message, Operation, Text};
+use hermod_sdk::{Message, Operation, OutputFormat, Text};
 use serde_json::{Map, Value};
 
 use super::{
-    name,
+    index_name,
     options::{ElasticsearchOperation, ElasticsearchOptions},
 };
 use crate::text::{
-    moment,
-    places::{Look, Places, key},
+    event_time,
+    interpolation::{MessageTextTemplate, TemplateMessageContext, key},
 };
 
-/// Longest id. One that is longer has the whole request refused. Source: `IndexRequest.validate` of both.
+/// Maximum ID length. A longer ID fails the whole request. Source: `IndexRequest.validate` in
+/// Elasticsearch and OpenSearch.
 const ID_BYTES_MAX: usize = 512;
 
-/// What data streams know a document's time by.
+/// The field that data streams use as a document's timestamp.
 const TIMESTAMP: &str = "@timestamp";
 
-/// What happens to the document.
+/// The operation on a document.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Act {
-    /// It is put there; in its stead goes what was there before, if anything may.
+pub(super) enum IndexChangeAction {
+    /// Writes the document, replacing any existing one unless the operation is `create`.
     Put(Bytes),
     Delete,
 }
 
-/// What a message does to a document.
+/// The change that one message makes to a document.
 #[derive(Clone, Debug)]
-pub(super) struct Change<'a> {
+pub(super) struct IndexChange<'a> {
     pub(super) index: Text,
     pub(super) id: Text,
-    pub(super) act: Act,
-    /// Fields that stay as they are, and that the message does not bring.
+    pub(super) action: IndexChangeAction,
+    /// Unchanged fields whose values the message does not include.
     pub(super) unchanged: Vec<&'a str>,
     pub(super) version: Option<u64>,
 }
 
-/// How documents are made of messages.
+/// Rules for mapping messages to documents.
 #[derive(Clone, Debug)]
-pub(super) struct Target {
-    pub(super) index: Places,
-    id: Option<Places>,
+pub(super) struct DocumentMapper {
+    pub(super) index: MessageTextTemplate,
+    id: Option<MessageTextTemplate>,
     pub(super) operation: ElasticsearchOperation,
-    pub(super) format: Format,
+    pub(super) format: OutputFormat,
     time: Option<String>,
 }
 
-impl Target {
-    pub(super) fn of(options: &ElasticsearchOptions) -> Result<Self, String> {
+impl DocumentMapper {
+    pub(super) fn from_options(options: &ElasticsearchOptions) -> Result<Self, String> {
         Ok(Self {
-            index: name::parse(&options.index)?,
-            id: options.id.as_deref().map(Places::parse).transpose()?,
+            index: index_name::parse(&options.index)?,
+            id: options
+                .id
+                .as_deref()
+                .map(MessageTextTemplate::parse)
+                .transpose()?,
             operation: options.operation,
             format: options.format,
             time: options.time.clone(),
         })
     }
 
-    pub(super) fn only_adds(&self) -> bool {
+    pub(super) fn is_append_only(&self) -> bool {
         self.operation == ElasticsearchOperation::Create
     }
 
-    /// Reads what a message does, or says why it cannot be done.
-    pub(super) fn change<'a>(&self, message: &'a Message) -> Result<Change<'a>, String> {
-        let look = Look::into(message, self.time.as_deref());
-        let index = name::fill(&self.index, &look)?;
+    /// Converts a message to a document change, or returns why it is invalid.
+    pub(super) fn to_change<'a>(&self, message: &'a Message) -> Result<IndexChange<'a>, String> {
+        let context = TemplateMessageContext::new(message, self.time.as_deref());
+        let index = index_name::render(&self.index, &context)?;
         let id = match &self.id {
-            Some(places) => places.fill(&look)?,
-            None => self.usual_id(message)?,
+            Some(template) => template.render(&context)?,
+            None => self.default_id(message)?,
         };
         if id.is_empty() {
-            return Err("the message has no id for its document".to_owned());
+            return Err("the document ID for this message is empty".to_owned());
         }
         if id.len() > ID_BYTES_MAX {
             let length = id.len();
             return Err(format!(
-                "the document's `_id` has {length} bytes, and {ID_BYTES_MAX} is the most"
+                "the document's `_id` is {length} bytes long; the limit is {ID_BYTES_MAX}"
             ));
         }
         let is_delete = message.operation == Operation::Delete || message.payload.is_absent();
-        let act = if is_delete && !self.only_adds() {
-            Act::Delete
+        let action = if is_delete && !self.is_append_only() {
+            IndexChangeAction::Delete
         } else {
-            Act::Put(self.document(message, &look)?)
+            IndexChangeAction::Put(self.document(message, &context)?)
         };
-        let row = message.row().filter(|_| !is_delete && !self.only_adds());
+        let row = message
+            .row()
+            .filter(|_| !is_delete && !self.is_append_only());
         let unchanged = row.into_iter().flat_map(|row| {
             let columns = row.shape().columns();
-            let at = row.unchanged().iter();
-            at.filter_map(|at| columns.get(usize::from(*at)).map(|column| &*column.name))
+            let indexes = row.unchanged().iter();
+            indexes.filter_map(|indexes| {
+                columns
+                    .get(usize::from(*indexes))
+                    .map(|column| &*column.name)
+            })
         });
-        Ok(Change {
+        Ok(IndexChange {
             index,
             id,
-            act,
+            action,
             unchanged: unchanged.collect(),
             version: None,
         })
     }
 
-    /// Rows are known by their key, and everything else by the message.
-    fn usual_id(&self, message: &Message) -> Result<Text, String> {
+    /// Returns the default document ID: the key for table rows, and the message ID otherwise.
+    fn default_id(&self, message: &Message) -> Result<Text, String> {
         let is_row = message.operation != Operation::Event;
-        if self.only_adds() || (!is_row && !message.payload.is_absent()) {
+        if self.is_append_only() || (!is_row && !message.payload.is_absent()) {
             return Ok(message.id.clone());
         }
         match key(message)? {
             Some(key) if is_row => Ok(key),
             None if matches!(message.operation, Operation::Create | Operation::Snapshot) => Ok(message.id.clone()),
-            None if is_row => Err("the row has no key by which its document is found; set `id`".to_owned()),
-            _ => Err("the message has no payload; with `id: \"{key}\"` it deletes the document of its key".to_owned()),
+            None if is_row => Err("the row has no key to identify its document; set `id`".to_owned()),
+            _ => Err("the message has no payload; set `id: \"{key}\"` to delete the document with its key".to_owned()),
         }
     }
 
-    fn document(&self, message: &Message, look: &Look<'_>) -> Result<Bytes, String> {
+    fn document(
+        &self,
+        message: &Message,
+        context: &TemplateMessageContext<'_>,
+    ) -> Result<Bytes, String> {
         let is_delete = message.operation == Operation::Delete || message.payload.is_absent();
-        if self.format == Format::Payload && is_delete {
+        if self.format == OutputFormat::Payload && is_delete {
             return Err(
-                "a delete is no document to add; with `format: json` it is one that says so"
+                "a delete cannot be appended as a document; set `format: json` to record it as an event"
                     .to_owned(),
             );
         }
@@ -130,19 +145,19 @@ impl Target {
         let document = line.slice_ref(line.trim_ascii());
         if !document.starts_with(b"{") {
             return Err(
-                "the payload is no JSON object, which a document must be; set `format: json`"
+                "the payload is not a JSON object, so it cannot be indexed; set `format: json`"
                     .to_owned(),
             );
         }
-        if !self.only_adds() || has_timestamp(&document) {
+        if !self.is_append_only() || has_timestamp(&document) {
             return Ok(document);
         }
-        let time = moment::spelled(look.time_ms()?);
+        let time = event_time::format_rfc3339(context.time_ms()?);
         let rest = document[1..].trim_ascii_start();
         let comma = if rest.starts_with(b"}") { "" } else { "," };
-        let mut whole = format!("{{\"{TIMESTAMP}\":\"{time}\"{comma}").into_bytes();
-        whole.extend_from_slice(rest);
-        Ok(whole.into())
+        let mut with_timestamp = format!("{{\"{TIMESTAMP}\":\"{time}\"{comma}").into_bytes();
+        with_timestamp.extend_from_slice(rest);
+        Ok(with_timestamp.into())
     }
 }
 
@@ -150,7 +165,7 @@ fn has_timestamp(document: &[u8]) -> bool {
     if memchr::memmem::find(document, TIMESTAMP.as_bytes()).is_none() {
         return false;
     }
-    // The name may stand deeper, or in a text.
+    // The name may occur in a nested object or inside a string.
     let fields = serde_json::from_slice::<Map<String, Value>>(document);
     fields.map_or(true, |fields| fields.contains_key(TIMESTAMP))
 }

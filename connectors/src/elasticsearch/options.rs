@@ -1,112 +1,118 @@
-//! Configuration of the sink `elasticsearch`.
+//! Configuration for the `elasticsearch` sink.
 
-use hermod_sdk::{ConnectorConfig, Format, Problems, Secret};
+use hermod_sdk::{ConfigProblems, ConnectorConfig, OutputFormat, Secret};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use url::Url;
 
-use super::{change::Target, name};
+use super::{change::DocumentMapper, index_name};
 use crate::{
     connection::{
-        access::{TlsSettings, check_way},
+        access::{TlsSettings, check_transport},
         proxy::ProxySettings,
     },
-    text::places::Places,
+    text::interpolation::MessageTextTemplate,
 };
 
-/// What becomes of the documents that are there.
+/// The bulk action used to write documents.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum ElasticsearchOperation {
-    /// A later message replaces the document of its id, and a delete removes it.
+    /// A later message replaces the document with the same ID, and a delete removes it.
     #[default]
     Index,
-    /// Documents are only added. Data streams take nothing else.
+    /// Documents are only appended. Required for data streams.
     Create,
 }
 
-/// Configuration of the sink `elasticsearch`.
+/// Configuration for the `elasticsearch` sink.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct ElasticsearchOptions {
-    /// Address of the cluster, `https://host:9200`. Several nodes are parted by commas; where one does not answer, the next one
-    /// is asked.
+    /// The URL of the cluster, such as `https://host:9200`. Separate multiple nodes with commas. If
+    /// one does not respond, the next is tried.
     #[schemars(example = "https://search.example.com:9200")]
     pub url: String,
-    /// Index, alias or data stream that documents go to. `{table}`, `{schema}`, `{database}`, `{operation}` and `{key}` stand for
-    /// those of the message, `{payload.NAME}` for a field of its payload, and `{yyyy.MM.dd}` for the day of its time (`{yyyy.MM}` and
-    /// `{yyyy.MM.dd.HH}` likewise).
+    /// The index, alias or data stream to write to. `{table}`, `{schema}`, `{database}`,
+    /// `{operation}` and `{key}` are replaced with the message's values, `{payload.NAME}` with a
+    /// payload field, and `{yyyy.MM.dd}` with the date of the message's timestamp (`{yyyy.MM}` and
+    /// `{yyyy.MM.dd.HH}` also work).
     #[schemars(example = "logs-{yyyy.MM.dd}")]
     pub index: String,
-    /// `index` keeps the last state of each document: a later message of the same id replaces it, a delete removes it. `create` only
-    /// adds documents, as data streams want it.
+    /// `index` keeps the latest state of each document: a later message with the same ID replaces
+    /// it, and a delete removes it. `create` only appends documents, as data streams require.
     #[serde(default)]
     pub operation: ElasticsearchOperation,
-    /// Id of the document (`_id`), with places as in `index`, and `{id}` for the message's id. Without it that is the key for rows of
-    /// tables, and the message's id for all else.
+    /// Template for the document ID (`_id`). Supports the placeholders of `index`, plus `{id}` for
+    /// the message ID. Defaults to the key for table rows and to the message ID otherwise.
     #[serde(default)]
     #[schemars(example = "{payload.customer}")]
     pub id: Option<String>,
-    /// What is written of each message: `payload` is its payload, which must be a JSON object; `json` is the whole message as one.
+    /// The document contents: `payload` writes the payload, which must be a JSON object, and `json`
+    /// writes the whole message as a JSON object.
     #[serde(default)]
-    pub format: Format,
-    /// Field of the payload that holds the message's time, as text (`2026-12-20T10:00:00Z`) or as a number since 1970. Without it
-    /// that is the time at its origin, or when Hermod took it in where the origin tells none.
+    pub format: OutputFormat,
+    /// The payload field that holds the message's timestamp, as a string (`2026-12-20T10:00:00Z`)
+    /// or a Unix timestamp. Defaults to the event time from the source, or to the ingest time if
+    /// the source provides none.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub time: Option<String>,
-    /// User, where the cluster knows users by name.
+    /// The username for basic authentication.
     #[serde(default)]
     pub username: Option<String>,
-    /// Password of that user.
+    /// The password for basic authentication.
     #[serde(default)]
     pub password: Option<Secret>,
-    /// Key of the API, as the cluster gives it out encoded, instead of a user.
+    /// An API key in the encoded form that the cluster issues. Use instead of `username`.
     #[serde(default)]
     pub api_key: Option<Secret>,
-    /// Whether documents get the message's number as their version, so that an older write never replaces a newer one. Without it the
-    /// last one to arrive stays.
-    #[serde(default = "yes")]
+    /// Whether to use the message's sequence number as an external document version, so that an
+    /// older write never replaces a newer one. If disabled, the last write to arrive wins.
+    #[serde(default = "default_versions")]
     #[schemars(extend("x-advanced" = true))]
     pub versions: bool,
-    /// Whether `index` must be an alias: a mistyped one is then refused, and no index of that name is made.
+    /// Whether `index` must be an alias. A mistyped name is then rejected instead of creating a new
+    /// index.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub require_alias: bool,
-    /// Ingest pipeline that documents go through at the cluster, in place of the index's own.
+    /// The ingest pipeline to apply to documents, instead of the index's default pipeline.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub pipeline: Option<String>,
-    /// Most bytes of one request. Where the cluster takes less, the sink finds out and keeps to it.
+    /// Maximum size of a bulk request, in bytes. If the cluster's limit is lower, the sink detects
+    /// this and sends smaller requests.
     #[serde(default = "default_request_bytes_max")]
     #[schemars(range(min = 1024, max = 104_857_600), extend("x-advanced" = true, "x-unit" = "bytes"))]
     pub request_bytes_max: usize,
-    /// Longest time for one request, from its start to the end of its answer, in milliseconds.
+    /// Timeout for a whole request, including reading the response, in milliseconds.
     #[serde(default = "default_timeout_ms")]
     #[schemars(range(min = 1, max = 3_600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
     pub timeout_ms: u64,
-    /// Longest time for connecting, TLS included, in milliseconds.
+    /// Timeout for establishing a connection, including the TLS handshake, in milliseconds.
     #[serde(default = "default_connect_timeout_ms")]
     #[schemars(range(min = 1, max = 600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
     pub connect_timeout_ms: u64,
-    /// Certificates, where the machine's own store is not enough.
+    /// TLS settings, for a custom CA or a client certificate.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub tls: Option<TlsSettings>,
-    /// Proxy on the way to the cluster. Without it Hermod connects directly, whatever the environment says.
+    /// Proxy used to reach the cluster. If unset, Hermod connects directly and ignores proxy
+    /// environment variables.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub proxy: Option<ProxySettings>,
 }
 
-fn yes() -> bool {
+fn default_versions() -> bool {
     true
 }
 
-/// The makers of Elasticsearch advise requests of 5 to 15 MB.
+/// Elastic recommends bulk requests of 5 to 15 MB.
 fn default_request_bytes_max() -> usize {
     10 << 20
 }
@@ -120,14 +126,14 @@ fn default_connect_timeout_ms() -> u64 {
 }
 
 impl ElasticsearchOptions {
-    /// Returns the defaults for an address and an index.
+    /// Creates options for a URL and an index, with defaults for everything else.
     pub fn new(url: impl Into<String>, index: impl Into<String>) -> Self {
         Self {
             url: url.into(),
             index: index.into(),
             operation: ElasticsearchOperation::default(),
             id: None,
-            format: Format::default(),
+            format: OutputFormat::default(),
             time: None,
             username: None,
             password: None,
@@ -143,57 +149,63 @@ impl ElasticsearchOptions {
         }
     }
 
-    /// Returns the addresses of the nodes.
+    /// Returns the URLs of the cluster's nodes.
     pub(super) fn urls(&self) -> Result<Vec<Url>, String> {
         let parts = self.url.split(',').map(str::trim);
-        let urls = parts.filter(|part| !part.is_empty()).map(node);
+        let urls = parts.filter(|part| !part.is_empty()).map(parse_node_url);
         let urls: Vec<Url> = urls.collect::<Result<_, _>>()?;
         if urls.is_empty() {
-            return Err("names no server".to_owned());
+            return Err("must contain at least one URL".to_owned());
         }
         Ok(urls)
     }
 
-    pub(super) fn target(&self) -> Result<Target, String> {
-        Target::of(self)
+    pub(super) fn mapper(&self) -> Result<DocumentMapper, String> {
+        DocumentMapper::from_options(self)
     }
 }
 
-fn node(text: &str) -> Result<Url, String> {
+fn parse_node_url(text: &str) -> Result<Url, String> {
     let url = Url::parse(text);
-    let url = url.map_err(|_| format!("`{text}` is no address; write `https://host:9200`"))?;
+    let url = url.map_err(|_| format!("`{text}` is not a valid URL; use `https://host:9200`"))?;
     if !matches!(url.scheme(), "http" | "https") {
         let scheme = url.scheme();
         return Err(format!("scheme `{scheme}` is not `http` or `https`"));
     }
-    // I10: an address is shown in errors and logs, so it holds no credentials.
+    // I10: URLs appear in errors and logs, so they must not contain credentials.
     if !url.username().is_empty() || url.password().is_some() {
-        let message = "must not hold a user or password; put them into `username` and `password`";
+        let message = "must not contain credentials; use `username` and `password` instead";
         return Err(message.to_owned());
     }
     Ok(url)
 }
 
 impl ConnectorConfig for ElasticsearchOptions {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         if let Err(message) = self.urls() {
             problems.add("/url", message);
         }
-        if let Err(message) = name::parse(&self.index) {
+        if let Err(message) = index_name::parse(&self.index) {
             problems.add("/index", message);
         }
-        match self.id.as_deref().map(Places::parse).transpose() {
+        match self
+            .id
+            .as_deref()
+            .map(MessageTextTemplate::parse)
+            .transpose()
+        {
             Ok(Some(id)) if id.has_time() => {
-                let message =
-                    "a time is no part of an id: the next message of it would be another document";
+                let message = "must not contain a date placeholder, because a later message for the same \
+                     entity would create another document";
                 problems.add("/id", message);
             }
             Ok(Some(id)) if id.fixed().is_some() => {
-                let message = "is the same for all messages; write `{key}` or `{payload.NAME}`";
+                let message = "is the same for all messages; use `{key}` or `{payload.NAME}`";
                 problems.add("/id", message);
             }
             Ok(Some(id)) if self.operation == ElasticsearchOperation::Create && !id.has_id() => {
-                let message = "must hold `{id}` where documents are only added: of two messages with one id the second is taken for a repeat";
+                let message = "must contain `{id}` with `operation: create`, because a second message with \
+                 the same document ID is treated as a duplicate";
                 problems.add("/id", message);
             }
             Ok(_) => {}
@@ -202,13 +214,13 @@ impl ConnectorConfig for ElasticsearchOptions {
         if self.api_key.is_some() && self.username.is_some() {
             problems.add(
                 "/api_key",
-                "is given beside `username`; one of them is enough",
+                "conflicts with `username`; set only one of them",
             );
         }
         if self.password.is_some() && self.username.is_none() {
-            problems.add("/password", "is whose? `username` is missing");
+            problems.add("/password", "requires `username`");
         }
-        check_way((self.tls.as_ref(), self.proxy.as_ref()), None, problems);
+        check_transport((self.tls.as_ref(), self.proxy.as_ref()), None, problems);
     }
 
     fn example() -> Value {

@@ -1,67 +1,68 @@
-//! Changes as bulk requests, as many as their size asks for.
+//! Sends changes as bulk requests, split by size.
 
 use bytes::Bytes;
-use hermod_sdk::{ConnectorError, ErrorKind, Outcome};
+use hermod_sdk::{ConnectorError, ErrorKind, RecordOutcome};
 use serde::Serialize;
 
 use super::{
-    answer::Reply,
-    change::{Act, Change, Target},
-    link::{Link, Silence},
+    change::{DocumentMapper, IndexChange, IndexChangeAction},
+    client::{ElasticsearchClient, ElasticsearchTransportError},
     options::ElasticsearchOptions,
+    response::BulkResponse,
 };
 
-/// Longest answer, and how much more of it there may be for each item.
-const ANSWER_BYTES_MAX: usize = 64 << 10;
+/// Base limit on the response size, and the additional allowance per item.
+const RESPONSE_BYTES_MAX: usize = 64 << 10;
 const ITEM_BYTES_MAX: usize = 8 << 10;
 
-/// Requests that are shorter than this are taken by every cluster.
-const SURE_BYTES: usize = 64 << 10;
+/// Every cluster accepts requests smaller than this.
+const ALWAYS_ACCEPTED_BYTES: usize = 64 << 10;
 
-/// A connection that ends so many times while a request is on its way, at a cluster that answers others, does so for its size.
-const BREAKS_MAX: u32 = 2;
+/// If the connection is reset this many times mid-request while the cluster answers other requests,
+/// the request is assumed to be too large.
+const RESETS_MAX: u32 = 2;
 
-/// The line before a document.
+/// The action line that precedes a document.
 #[derive(Serialize)]
 #[serde(rename_all = "snake_case")]
-enum Action<'a> {
-    Index(Named<'a>),
-    Create(Named<'a>),
-    Delete(Named<'a>),
+enum BulkAction<'a> {
+    Index(BulkActionMetadata<'a>),
+    Create(BulkActionMetadata<'a>),
+    Delete(BulkActionMetadata<'a>),
 }
 
 #[derive(Serialize)]
-struct Named<'a> {
+struct BulkActionMetadata<'a> {
     #[serde(rename = "_index")]
     index: &'a str,
     #[serde(rename = "_id")]
     id: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
     version: Option<u64>,
-    // A repeat of the same change has the same version, and is no conflict.
+    // With `external_gte`, a retry of the same change has the same version and does not conflict.
     #[serde(skip_serializing_if = "Option::is_none")]
     version_type: Option<&'static str>,
 }
 
-/// How changes are sent.
-pub(super) struct Sender {
+/// Sends bulk requests and adapts their size to the cluster's limit.
+pub(super) struct BulkSender {
     path: String,
     bytes_max: usize,
-    /// How often the connection has ended in the middle of a request.
-    breaks: u32,
+    /// Number of connection resets in the middle of a request.
+    resets: u32,
 }
 
-/// What became of a request.
-enum End {
-    Answered(Reply),
-    /// The cluster takes none of this size.
+/// Result of one bulk request.
+enum BulkRequestOutcome {
+    Completed(BulkResponse),
+    /// The request exceeds the cluster's size limit.
     TooLarge,
 }
 
-impl Sender {
-    pub(super) fn of(options: &ElasticsearchOptions) -> Self {
+impl BulkSender {
+    pub(super) fn new(options: &ElasticsearchOptions) -> Self {
         let mut query = url::form_urlencoded::Serializer::new(String::new());
-        // Of what was written nothing else is wanted.
+        // Only each item's status and error are needed from the response.
         query.append_pair("filter_path", "items.*.status,items.*.error");
         if options.require_alias {
             query.append_pair("require_alias", "true");
@@ -72,35 +73,41 @@ impl Sender {
         Self {
             path: format!("_bulk?{}", query.finish()),
             bytes_max: options.request_bytes_max,
-            breaks: 0,
+            resets: 0,
         }
     }
 
-    /// Sends changes, and returns what became of each.
+    /// Sends the changes and returns the outcome of each.
     pub(super) async fn send(
         &mut self,
-        link: &Link,
-        target: &Target,
-        changes: &[Change<'_>],
-    ) -> Result<Vec<Outcome>, ConnectorError> {
+        client: &ElasticsearchClient,
+        target: &DocumentMapper,
+        changes: &[IndexChange<'_>],
+    ) -> Result<Vec<RecordOutcome>, ConnectorError> {
         let mut outcomes = Vec::with_capacity(changes.len());
         while outcomes.len() < changes.len() {
             let rest = &changes[outcomes.len()..];
-            let (count, body) = fill(target, rest, self.bytes_max);
+            let (count, body) = encode_request(target, rest, self.bytes_max);
             let length = body.len();
-            match self.exchange(link, body, count).await {
-                Ok(End::Answered(reply)) => outcomes.extend(reply.outcomes(target, &rest[..count])),
-                Ok(End::TooLarge) if count > 1 => {
-                    self.bytes_max = length / 2;
-                    tracing::warn!(bytes = length, "the cluster takes no request of this size; sending smaller ones");
+            match self.send_request(client, body, count).await {
+                Ok(BulkRequestOutcome::Completed(bulk_response)) => {
+                    outcomes.extend(bulk_response.outcomes(target, &rest[..count]))
                 }
-                Ok(End::TooLarge) => outcomes.push(Outcome::Rejected {
+                Ok(BulkRequestOutcome::TooLarge) if count > 1 => {
+                    self.bytes_max = length / 2;
+                    tracing::warn!(
+                        bytes = length,
+                        "the bulk request exceeds the cluster's size limit; sending smaller requests"
+                    );
+                }
+                Ok(BulkRequestOutcome::TooLarge) => outcomes.push(RecordOutcome::Rejected {
                     reason: format!(
-                        "with {length} bytes the document is larger than the cluster takes; to mend it: raise `http.max_content_length`"
+                        "the document is {length} bytes, which exceeds the cluster's request \
+                         size limit; to fix it: raise `http.max_content_length`"
                     ),
                 }),
                 Err(error) if outcomes.is_empty() => return Err(error),
-                Err(error) => outcomes.resize_with(changes.len(), || Outcome::Retry {
+                Err(error) => outcomes.resize_with(changes.len(), || RecordOutcome::Retry {
                     reason: error.report(),
                     after: error.retry_after(),
                 }),
@@ -109,85 +116,94 @@ impl Sender {
         Ok(outcomes)
     }
 
-    async fn exchange(
+    async fn send_request(
         &mut self,
-        link: &Link,
+        client: &ElasticsearchClient,
         body: Bytes,
         count: usize,
-    ) -> Result<End, ConnectorError> {
+    ) -> Result<BulkRequestOutcome, ConnectorError> {
         let length = body.len();
-        let bytes_max = ANSWER_BYTES_MAX + count * ITEM_BYTES_MAX;
-        let answer = match link.send(&self.path, body, bytes_max).await {
-            Ok(answer) => answer,
-            Err(silence) if silence.is_broken_off && length > SURE_BYTES => {
-                self.breaks += 1;
-                // Some end the connection where others answer 413.
-                if self.breaks >= BREAKS_MAX && knock(link).await.is_ok() {
-                    self.breaks = 0;
-                    return Ok(End::TooLarge);
+        let bytes_max = RESPONSE_BYTES_MAX + count * ITEM_BYTES_MAX;
+        let response = match client.post_ndjson(&self.path, body, bytes_max).await {
+            Ok(response) => response,
+            Err(failure) if failure.is_connection_reset && length > ALWAYS_ACCEPTED_BYTES => {
+                self.resets += 1;
+                // Some servers close the connection instead of returning 413.
+                if self.resets >= RESETS_MAX && ping(client).await.is_ok() {
+                    self.resets = 0;
+                    return Ok(BulkRequestOutcome::TooLarge);
                 }
-                return Err(silence.into());
+                return Err(failure.into());
             }
-            Err(silence) => return Err(silence.into()),
+            Err(failure) => return Err(failure.into()),
         };
-        self.breaks = 0;
-        if answer.status.as_u16() == 413 {
-            return Ok(End::TooLarge);
+        self.resets = 0;
+        if response.status.as_u16() == 413 {
+            return Ok(BulkRequestOutcome::TooLarge);
         }
-        let body = answer.success("writing documents")?;
-        let reply = Reply::read(&body, count).map(End::Answered);
-        reply.ok_or_else(|| {
-            let message = format!("the answer does not say what became of {count} documents");
+        let body = response.into_body("writing documents")?;
+        let bulk_response = BulkResponse::parse(&body, count).map(BulkRequestOutcome::Completed);
+        bulk_response.ok_or_else(|| {
+            let message =
+                format!("the response is not a valid bulk response for {count} documents");
             let error = ConnectorError::new(ErrorKind::Auth, message);
-            error.with_mend("check whether `url` leads to Elasticsearch or OpenSearch")
+            error.with_mend("check that `url` points to Elasticsearch or OpenSearch")
         })
     }
 }
 
-/// Sends a bulk request without items, which changes nothing and needs no right but to be let in.
-pub(super) async fn knock(link: &Link) -> Result<(), ConnectorError> {
-    let nothing = Bytes::from_static(b"\n");
-    let answer = link.send("_bulk", nothing, ANSWER_BYTES_MAX).await;
-    let answer = answer.map_err(Silence::at_first)?;
-    // It says that there is nothing to do.
-    if answer.status.as_u16() == 400 {
+/// Sends an empty bulk request, which has no effect and requires only authentication.
+pub(super) async fn ping(client: &ElasticsearchClient) -> Result<(), ConnectorError> {
+    let empty_body = Bytes::from_static(b"\n");
+    let response = client
+        .post_ndjson("_bulk", empty_body, RESPONSE_BYTES_MAX)
+        .await;
+    let response = response.map_err(ElasticsearchTransportError::with_tls_hint)?;
+    // The cluster rejects an empty bulk request with 400, which shows that it is reachable.
+    if response.status.as_u16() == 400 {
         return Ok(());
     }
-    answer.success("asking for a sign of life").map(drop)
+    response.into_body("checking connectivity").map(drop)
 }
 
-/// Writes as many changes as fit into a request, and at least one.
-fn fill(target: &Target, changes: &[Change<'_>], bytes_max: usize) -> (usize, Bytes) {
-    let size = |change: &Change<'_>| match &change.act {
-        Act::Put(document) => document.len() + 160,
-        Act::Delete => 160,
+/// Encodes as many changes as fit in one request, and at least one.
+fn encode_request(
+    target: &DocumentMapper,
+    changes: &[IndexChange<'_>],
+    bytes_max: usize,
+) -> (usize, Bytes) {
+    let size = |change: &IndexChange<'_>| match &change.action {
+        IndexChangeAction::Put(document) => document.len() + 160,
+        IndexChangeAction::Delete => 160,
     };
     let expected: usize = changes.iter().map(size).sum();
     let mut body = Vec::with_capacity(expected.min(bytes_max + (64 << 10)));
     for (count, change) in changes.iter().enumerate() {
-        let begin = body.len();
-        write(target, change, &mut body);
+        let start = body.len();
+        encode_change(target, change, &mut body);
         if count > 0 && body.len() > bytes_max {
-            body.truncate(begin);
+            body.truncate(start);
             return (count, body.into());
         }
     }
     (changes.len(), body.into())
 }
 
-fn write(target: &Target, change: &Change<'_>, body: &mut Vec<u8>) {
-    let named = Named {
+fn encode_change(target: &DocumentMapper, change: &IndexChange<'_>, body: &mut Vec<u8>) {
+    let metadata = BulkActionMetadata {
         index: &change.index,
         id: &change.id,
         version: change.version,
         version_type: change.version.map(|_| "external_gte"),
     };
-    let (action, document) = match &change.act {
-        Act::Delete => (Action::Delete(named), None),
-        Act::Put(document) if target.only_adds() => (Action::Create(named), Some(document)),
-        Act::Put(document) => (Action::Index(named), Some(document)),
+    let (action, document) = match &change.action {
+        IndexChangeAction::Delete => (BulkAction::Delete(metadata), None),
+        IndexChangeAction::Put(document) if target.is_append_only() => {
+            (BulkAction::Create(metadata), Some(document))
+        }
+        IndexChangeAction::Put(document) => (BulkAction::Index(metadata), Some(document)),
     };
-    // Text and numbers can always be written into memory.
+    // Serializing strings and numbers to memory cannot fail.
     serde_json::to_writer(&mut *body, &action).ok();
     body.push(b'\n');
     if let Some(document) = document {

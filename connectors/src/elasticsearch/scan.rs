@@ -1,96 +1,103 @@
-//! All documents of an index.
+//! Reads all documents of an index with the Scroll API.
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use hermod_sdk::{ConnectorError, ErrorKind, Scan};
+use hermod_sdk::{ConnectorError, ErrorKind, TargetScan};
 use serde::Deserialize;
 use serde_json::{json, value::RawValue};
 
-use super::{link::Link, options::ElasticsearchOptions};
+use super::{client::ElasticsearchClient, options::ElasticsearchOptions};
 
-/// Documents that are read at once, and the longest answer with them.
-const CHUNK: usize = 500;
-const ANSWER_BYTES_MAX: usize = 256 << 20;
-/// How long the cluster keeps the place between two questions.
-const KEPT: &str = "2m";
+/// Number of documents per page, and the maximum response size.
+const PAGE_SIZE: usize = 500;
+const RESPONSE_BYTES_MAX: usize = 256 << 20;
+/// How long the cluster keeps the scroll context between requests.
+const SCROLL_KEEP_ALIVE: &str = "2m";
 
 #[derive(Deserialize)]
-struct Answer<'a> {
+struct ScrollResponse<'a> {
     #[serde(rename = "_scroll_id")]
     place: String,
     #[serde(borrow)]
-    hits: Hits<'a>,
+    hits: ScrollHits<'a>,
 }
 
 #[derive(Deserialize)]
-struct Hits<'a> {
+struct ScrollHits<'a> {
     #[serde(borrow)]
-    hits: Vec<Hit<'a>>,
+    hits: Vec<ScrollHit<'a>>,
 }
 
 #[derive(Deserialize)]
-struct Hit<'a> {
+struct ScrollHit<'a> {
     #[serde(borrow, rename = "_source")]
     source: Option<&'a RawValue>,
 }
 
-/// The documents that there were when this was opened.
-pub(super) struct Documents {
-    link: Link,
+/// A scan over the documents that existed when it was opened.
+pub(super) struct IndexScan {
+    client: ElasticsearchClient,
     index: String,
-    place: Option<String>,
+    scroll_id: Option<String>,
 }
 
-impl Documents {
-    pub(super) async fn of(options: &ElasticsearchOptions) -> Result<Self, ConnectorError> {
-        let wrong = |message| ConnectorError::new(ErrorKind::Internal, message);
-        let target = options.target().map_err(wrong)?;
-        let index = target.index.fixed().filter(|_| !target.only_adds());
+impl IndexScan {
+    pub(super) async fn open(options: &ElasticsearchOptions) -> Result<Self, ConnectorError> {
+        let internal_error = |message| ConnectorError::new(ErrorKind::Internal, message);
+        let target = options.mapper().map_err(internal_error)?;
+        let index = target.index.fixed().filter(|_| !target.is_append_only());
         let index = index.ok_or_else(|| {
             let message =
-                "what it writes has no last state in one index, so it cannot be read back";
+                "cannot read the data back, because the sink does not keep the latest state of \
+                 each document in a single index";
             ConnectorError::new(ErrorKind::Invalid, message)
-                .with_mend("name one `index`, with `operation: index`")
+                .with_mend("set `index` to a fixed name and use `operation: index`")
         })?;
-        let link = Link::of(options)?;
-        // What was written last can be found only then. Who may not ask for it finds what is a second old.
+        let client = ElasticsearchClient::new(options)?;
+        // Recent writes become searchable only after a refresh. Without permission to refresh, the
+        // results may lag by about a second.
         let path = format!("{index}/_refresh");
-        link.ask(&path, Bytes::new(), ANSWER_BYTES_MAX).await?;
+        client
+            .post_json(&path, Bytes::new(), RESPONSE_BYTES_MAX)
+            .await?;
         Ok(Self {
-            link,
+            client,
             index: index.to_string(),
-            place: None,
+            scroll_id: None,
         })
     }
 }
 
 #[async_trait]
-impl Scan for Documents {
+impl TargetScan for IndexScan {
     async fn next(&mut self) -> Result<Vec<Bytes>, ConnectorError> {
-        let (path, question) = match &self.place {
+        let (path, request) = match &self.scroll_id {
             None => (
-                format!("{}/_search?scroll={KEPT}", self.index),
-                json!({"size": CHUNK, "sort": ["_doc"]}),
+                format!("{}/_search?scroll={SCROLL_KEEP_ALIVE}", self.index),
+                json!({"size": PAGE_SIZE, "sort": ["_doc"]}),
             ),
-            Some(place) => (
+            Some(scroll_id) => (
                 "_search/scroll".to_owned(),
-                json!({"scroll": KEPT, "scroll_id": place}),
+                json!({"scroll": SCROLL_KEEP_ALIVE, "scroll_id": scroll_id}),
             ),
         };
-        let question = question.to_string().into();
-        let answer = self.link.ask(&path, question, ANSWER_BYTES_MAX).await?;
-        if self.place.is_none() && answer.status.as_u16() == 404 {
+        let request = request.to_string().into();
+        let response = self
+            .client
+            .post_json(&path, request, RESPONSE_BYTES_MAX)
+            .await?;
+        if self.scroll_id.is_none() && response.status.as_u16() == 404 {
             return Ok(Vec::new());
         }
-        let answer = answer.success("reading back")?;
-        let answer: Answer<'_> = serde_json::from_slice(&answer).map_err(|error| {
-            let message = "the cluster's answer to a search is none";
+        let response = response.into_body("reading documents back")?;
+        let response: ScrollResponse<'_> = serde_json::from_slice(&response).map_err(|error| {
+            let message = "cannot parse the cluster's search response";
             ConnectorError::new(ErrorKind::Unavailable, message).with_source(error)
         })?;
-        let sources = answer.hits.hits.iter().filter_map(|hit| hit.source);
+        let sources = response.hits.hits.iter().filter_map(|hit| hit.source);
         let sources = sources.map(|source| Bytes::copy_from_slice(source.get().as_bytes()));
         let sources = sources.collect();
-        self.place = Some(answer.place);
+        self.scroll_id = Some(response.place);
         Ok(sources)
     }
 }

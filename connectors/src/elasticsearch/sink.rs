@@ -1,56 +1,58 @@
-//! The sink `elasticsearch`: messages as documents.
+//! The `elasticsearch` sink: writes messages as documents.
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Batch, BatchSize, Confirms, ConnectorError, Dataset, ErrorKind, Finding, Locality, Outcome,
-    Repeats, Scan, Sink, SinkConnector, SinkContext, SinkTerms, Spec, Stability, Written,
+    Batch, BatchSize, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
+    Dataset, DeliveryGuarantee, ErrorKind, PreflightFinding, RecordOutcome, Sink, SinkCapabilities,
+    SinkConnector, SinkContext, SinkDurability, SinkWriteResult, TargetScan,
 };
 
 use super::{
-    advice,
-    change::Target,
-    fold::Folded,
-    link::Link,
+    change::DocumentMapper,
+    client::ElasticsearchClient,
+    coalesce::CoalescedBatch,
+    inspect,
     options::{ElasticsearchOperation, ElasticsearchOptions},
-    request::{Sender, knock},
-    rest,
-    scan::Documents,
-    version::Versions,
+    request::{BulkSender, ping},
+    scan::IndexScan,
+    unchanged,
+    version::DocumentVersioner,
 };
 
-/// Writes messages as documents of Elasticsearch or OpenSearch.
+/// Writes messages as documents to Elasticsearch or OpenSearch.
 ///
 /// # Durability
-/// It confirms `durable`: the cluster syncs its log of changes before it answers, unless an index is told otherwise
-/// (`index.translog.durability: async`), which the connection test says.
-pub struct ElasticsearchDocuments {
-    link: Link,
-    target: Target,
-    sender: Sender,
-    versions: Option<Versions>,
+/// Confirms at level `durable`: the cluster syncs its translog before responding, unless the index
+/// sets `index.translog.durability: async`. The connection test warns about that setting.
+pub struct ElasticsearchSink {
+    client: ElasticsearchClient,
+    mapper: DocumentMapper,
+    sender: BulkSender,
+    versions: Option<DocumentVersioner>,
 }
 
 #[async_trait]
-impl Sink for ElasticsearchDocuments {
-    async fn write(&mut self, batch: &Batch) -> Result<Written, ConnectorError> {
+impl Sink for ElasticsearchSink {
+    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         let base = self.versions.as_mut().map(|versions| versions.base(batch));
-        let mut folded = Folded::of(&self.target, base, batch);
-        rest::fetch(&self.link, &mut folded.changes, self.target.format).await?;
+        let mut coalesced = CoalescedBatch::new(&self.mapper, base, batch);
+        unchanged::fetch_and_merge(&self.client, &mut coalesced.changes, self.mapper.format)
+            .await?;
         let sent = self
             .sender
-            .send(&self.link, &self.target, &folded.changes)
+            .send(&self.client, &self.mapper, &coalesced.changes)
             .await?;
-        let outcomes = folded.outcomes(&sent);
-        let is_written = |outcome: &Outcome| *outcome == Outcome::Written;
+        let outcomes = coalesced.outcomes(&sent);
+        let is_written = |outcome: &RecordOutcome| *outcome == RecordOutcome::Written;
         Ok(if outcomes.iter().all(is_written) {
-            Written::All
+            SinkWriteResult::All
         } else {
-            Written::Each(outcomes)
+            SinkWriteResult::Each(outcomes)
         })
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
-        // Every document has its answer when a write returns.
+        // `write` returns only after every document has a result, so nothing is pending.
         Ok(())
     }
 
@@ -60,39 +62,41 @@ impl Sink for ElasticsearchDocuments {
 }
 
 #[async_trait]
-impl SinkConnector for ElasticsearchDocuments {
-    const SPEC: Spec = Spec {
+impl SinkConnector for ElasticsearchSink {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "elasticsearch",
         title: "Elasticsearch, OpenSearch",
-        summary: "Writes documents to Elasticsearch or OpenSearch; an older change never replaces a newer one.",
-        stability: Stability::Experimental,
-        locality: Locality::Any,
-        confirms: Confirms::Durable,
-        repeats: Repeats::Idempotent,
+        summary: "Writes documents to Elasticsearch or OpenSearch. An older change never overwrites a newer one.",
+        stability: ConnectorStability::Experimental,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Durable,
+        repeats: DeliveryGuarantee::Idempotent,
         rereadable: false,
-        // A batch has one change of each document, so nothing in it can be overtaken.
+        // A batch holds one change per document, so nothing within it can be reordered.
         partial: false,
     };
-    const VERIFIED: Option<&'static str> = Some("OpenSearch 2.19, not a real Elasticsearch");
+    const VERIFIED: Option<&'static str> =
+        Some("OpenSearch 2.19; not tested against Elasticsearch itself");
     type Config = ElasticsearchOptions;
     const BATCH: Option<BatchSize> = Some(BatchSize::new(5000, 8 << 20));
 
     async fn open(options: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {
-        let wrong = |message| ConnectorError::new(ErrorKind::Internal, message);
-        let target = options.target().map_err(wrong)?;
-        let has_versions = options.versions && !target.only_adds();
+        let internal_error = |message| ConnectorError::new(ErrorKind::Internal, message);
+        let target = options.mapper().map_err(internal_error)?;
+        let has_versions = options.versions && !target.is_append_only();
         Ok(Self {
-            link: Link::of(&options)?,
-            sender: Sender::of(&options),
-            versions: has_versions.then(|| Versions::of(&cx)),
-            target,
+            client: ElasticsearchClient::new(&options)?,
+            sender: BulkSender::new(&options),
+            versions: has_versions.then(|| DocumentVersioner::new(&cx)),
+            mapper: target,
         })
     }
 
-    fn terms(options: &Self::Config) -> SinkTerms {
-        let terms = SinkTerms::new();
+    fn terms(options: &Self::Config) -> SinkCapabilities {
+        let terms = SinkCapabilities::new();
         if options.versions {
-            // Versions are counted from the first message that is written, and a slower lane begins before it.
+            // No parallel lanes: versions count from the first message written, and a slower lane
+            // could start before that message.
             terms
         } else {
             terms.in_lanes()
@@ -100,26 +104,26 @@ impl SinkConnector for ElasticsearchDocuments {
     }
 
     async fn probe(options: &Self::Config) -> Result<(), ConnectorError> {
-        knock(&Link::of(options)?).await
+        ping(&ElasticsearchClient::new(options)?).await
     }
 
-    fn repeats(options: &Self::Config) -> Repeats {
+    fn repeats(options: &Self::Config) -> DeliveryGuarantee {
         match options.operation {
-            ElasticsearchOperation::Index => Repeats::Idempotent,
-            // A data stream knows an id only within the newest of its indexes.
-            ElasticsearchOperation::Create => Repeats::AtLeastOnce,
+            ElasticsearchOperation::Index => DeliveryGuarantee::Idempotent,
+            // A data stream detects duplicate IDs only within its newest backing index.
+            ElasticsearchOperation::Create => DeliveryGuarantee::AtLeastOnce,
         }
     }
 
-    async fn scan(options: &Self::Config) -> Result<Option<Box<dyn Scan>>, ConnectorError> {
-        Ok(Some(Box::new(Documents::of(options).await?)))
+    async fn scan(options: &Self::Config) -> Result<Option<Box<dyn TargetScan>>, ConnectorError> {
+        Ok(Some(Box::new(IndexScan::open(options).await?)))
     }
 
-    async fn check(options: &Self::Config) -> Result<Vec<Finding>, ConnectorError> {
-        advice::of(options).await
+    async fn check(options: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
+        inspect::check_target(options).await
     }
 
     async fn discover(options: &Self::Config) -> Result<Vec<Dataset>, ConnectorError> {
-        advice::targets(&Link::of(options)?).await
+        inspect::list_targets(&ElasticsearchClient::new(options)?).await
     }
 }

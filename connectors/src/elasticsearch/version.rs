@@ -1,9 +1,10 @@
-//! Which of two writes of a document is the newer one.
+//! External document versions, which order the writes to a document.
 //!
-//! A version is made of the epoch under which the sink's owner delivers and of the message's number, so that it grows from message to
-//! message, from one start to the next, and from one node to another, whose buffers begin to count anew. A repeat after a start has a
-//! higher version than the first try, and so has everything behind it. Source: "External versioning" in the pages "Index API" of
-//! Elasticsearch and OpenSearch.
+//! A version combines the epoch of the sink's owner with the message's sequence number. It
+//! therefore increases from message to message, across restarts, and across nodes, whose buffers
+//! restart their numbering. A redelivery after a restart has a higher version than the first
+//! attempt, and so does every later message. Source: "External versioning" in the "Index API" pages
+//! of Elasticsearch and OpenSearch.
 
 use std::{
     collections::HashMap,
@@ -12,68 +13,72 @@ use std::{
 
 use hermod_sdk::{Batch, SinkContext};
 
-/// Messages that fit between two epochs, which are milliseconds, as a power of two: more than can be written in one.
+/// Log2 of the number of messages that fit between two epochs. Epochs are milliseconds, and this is
+/// more than can be written in one.
 const MESSAGES_BITS: u32 = 15;
-/// Versions between two messages, as a power of two. Whoever else changes a document raises its version by one each time.
+/// Log2 of the gap between the versions of consecutive messages. It leaves room for other writers,
+/// whose updates each raise the version by one.
 const CHANGES_BITS: u32 = 6;
 
-/// The numbers with which epochs began, by workflow and sink: a sink that is opened once more under its epoch goes on counting.
-static FIRSTS: LazyLock<Mutex<HashMap<String, (u64, u64)>>> = LazyLock::new(Mutex::default);
+/// The current epoch and its first sequence number, per workflow and sink, so that a sink reopened
+/// in the same epoch continues counting.
+static EPOCH_STARTS: LazyLock<Mutex<HashMap<String, (u64, u64)>>> = LazyLock::new(Mutex::default);
 
-/// Gives versions to the messages of a sink.
+/// Assigns versions to a sink's messages.
 #[derive(Debug)]
-pub(super) struct Versions {
+pub(super) struct DocumentVersioner {
     owner: String,
-    /// An epoch with its first number.
-    known: Option<(u64, u64)>,
+    /// The cached epoch and its first sequence number.
+    cached: Option<(u64, u64)>,
 }
 
-impl Versions {
-    pub(super) fn of(cx: &SinkContext) -> Self {
+impl DocumentVersioner {
+    pub(super) fn new(cx: &SinkContext) -> Self {
         Self {
             owner: format!("{}/{}/{:?}", cx.workflow, cx.sink, cx.tenure),
-            known: None,
+            cached: None,
         }
     }
 
-    /// Takes notice of a batch that is about to be written, and returns what its versions are counted from.
-    pub(super) fn base(&mut self, batch: &Batch) -> Base {
+    /// Returns the version base for a batch that is about to be written, recording the start of a
+    /// new epoch.
+    pub(super) fn base(&mut self, batch: &Batch) -> VersionBase {
         let epoch = batch.token.epoch;
-        let known = self.known.filter(|(known, _)| *known == epoch);
-        let (epoch, first) = known.unwrap_or_else(|| {
+        let cached = self.cached.filter(|(cached, _)| *cached == epoch);
+        let (epoch, first) = cached.unwrap_or_else(|| {
             let first = batch.records.first().map_or(0, |record| record.seq);
-            let mut firsts = FIRSTS.lock().unwrap_or_else(PoisonError::into_inner);
-            let stored = firsts.entry(self.owner.clone()).or_insert((epoch, first));
+            let mut starts = EPOCH_STARTS.lock().unwrap_or_else(PoisonError::into_inner);
+            let stored = starts.entry(self.owner.clone()).or_insert((epoch, first));
             if stored.0 != epoch {
                 *stored = (epoch, first);
             }
             *stored
         });
-        self.known = Some((epoch, first));
-        Base { epoch, first }
+        self.cached = Some((epoch, first));
+        VersionBase { epoch, first }
     }
 }
 
-/// What versions are counted from.
+/// The epoch and sequence number from which versions are counted.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Base {
+pub(super) struct VersionBase {
     epoch: u64,
     first: u64,
 }
 
-impl Base {
-    /// Returns the version of a message.
-    pub(super) fn version(self, number: u64) -> u64 {
+impl VersionBase {
+    /// Returns the version of the message with the given sequence number.
+    pub(super) fn version(self, seq: u64) -> u64 {
         let epoch = u128::from(self.epoch) << MESSAGES_BITS;
-        let version = (epoch + u128::from(number.saturating_sub(self.first))) << CHANGES_BITS;
-        // The other side's numbers have a sign.
+        let version = (epoch + u128::from(seq.saturating_sub(self.first))) << CHANGES_BITS;
+        // Elasticsearch versions are signed 64-bit integers.
         version.min(i64::MAX as u128) as u64
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use hermod_sdk::{Message, Record, Tenure, Token};
+    use hermod_sdk::{BatchToken, Message, SinkOwnership, SinkRecord};
 
     use super::*;
 
@@ -83,14 +88,14 @@ mod tests {
             sink: sink.to_owned().into(),
             stream: "s".into(),
             epoch,
-            tenure: Tenure::Owner,
+            tenure: SinkOwnership::Owner,
         };
         let batch = Batch {
-            records: vec![Record {
+            records: vec![SinkRecord {
                 seq: number,
                 message: Message::new("1", "{}"),
             }],
-            token: Token {
+            token: BatchToken {
                 stream: "s".into(),
                 epoch,
                 first: number,
@@ -98,13 +103,15 @@ mod tests {
                 position: None,
             },
         };
-        Versions::of(&context).base(&batch).version(number)
+        DocumentVersioner::new(&context)
+            .base(&batch)
+            .version(number)
     }
 
     #[test]
-    fn versions_grow_with_numbers_epochs_and_openings() {
+    fn versions_increase_across_messages_epochs_and_reopens() {
         let epoch = 1_766_224_800_000;
-        // A stream that has had many messages before, and then another node's, which counts from zero.
+        // A stream with a long history, followed by another node's stream that starts at zero.
         let first = version("a", epoch, 1 << 50);
         let later = version("a", epoch, (1 << 50) + 1_000_000);
         let other = version("a", epoch + 1000, 0);

@@ -1,4 +1,4 @@
-//! What the file connectors share: errors that name a path, and syncing of directories.
+//! Shared by the file connectors: I/O errors that include the path, and directory syncing.
 
 use std::{
     fs::{self, File},
@@ -11,7 +11,7 @@ use hermod_sdk::{
     access::{FileAccess, check_path},
 };
 
-/// Makes an error out of what the system says about a path.
+/// Wraps an I/O error with the action and the path.
 pub(crate) fn error(action: &str, path: &Path, source: io::Error) -> ConnectorError {
     let kind = match source.kind() {
         io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => ErrorKind::Auth,
@@ -20,18 +20,18 @@ pub(crate) fn error(action: &str, path: &Path, source: io::Error) -> ConnectorEr
     ConnectorError::new(kind, format!("cannot {action} `{}`", path.display())).with_source(source)
 }
 
-/// Refuses the node's own files (I10).
+/// Denies access to the node's own files (I10).
 pub(crate) fn check_access(path: &Path, access: FileAccess) -> Result<(), ConnectorError> {
     check_path(path, access).map_err(|source| error("use", path, source))
 }
 
-/// Opens a file for reading, unless it is one of the node's own (I10).
+/// Opens a file for reading, unless it is one of the node's own files (I10).
 pub(crate) fn open(path: &Path) -> io::Result<File> {
     check_path(path, FileAccess::Read)?;
     File::open(path)
 }
 
-/// Returns the directory that holds `path`.
+/// Returns the directory that contains `path`.
 pub(crate) fn parent(path: &Path) -> &Path {
     match path.parent() {
         Some(parent) if !parent.as_os_str().is_empty() => parent,
@@ -39,14 +39,14 @@ pub(crate) fn parent(path: &Path) -> &Path {
     }
 }
 
-/// Makes names in a directory durable.
+/// Makes a directory's entries durable.
 pub(crate) fn sync_directory(path: &Path) -> Result<(), ConnectorError> {
     File::open(path)
         .and_then(|directory| directory.sync_all())
         .map_err(|source| error("sync the directory", path, source))
 }
 
-/// Makes a directory and those above it, each of them durably.
+/// Durably creates a directory and any missing ancestors.
 pub(crate) fn create_directories(path: &Path) -> Result<(), ConnectorError> {
     let missing: Vec<PathBuf> = path
         .ancestors()
@@ -57,7 +57,7 @@ pub(crate) fn create_directories(path: &Path) -> Result<(), ConnectorError> {
         check_access(path, FileAccess::Write)?;
         match fs::create_dir(path) {
             Err(source) if source.kind() != io::ErrorKind::AlreadyExists => {
-                return Err(error("make the directory", path, source));
+                return Err(error("create the directory", path, source));
             }
             _ => sync_directory(parent(path))?,
         }

@@ -1,63 +1,65 @@
-//! Sink `file`: appends messages to a local file, a batch with one write and one `fdatasync`.
+//! The `file` sink: appends messages to a local file with one write and one `fdatasync` per batch.
 
 use std::path::PathBuf;
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Batch, BatchSize, Confirms, ConnectorError, ErrorKind, Format, Locality, Repeats, Scan, Sink,
-    SinkConnector, SinkContext, SinkTerms, Spec, Stability, Written,
+    Batch, BatchSize, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
+    DeliveryGuarantee, ErrorKind, OutputFormat, Sink, SinkCapabilities, SinkConnector, SinkContext,
+    SinkDurability, SinkWriteResult, TargetScan,
 };
 
 use crate::{
-    connection::offload::{Offload, blocking},
-    text::{lines::Lines, table::Table},
+    connection::offload::{BlockingState, blocking},
+    text::{csv_records::CsvRecordEncoder, lines::EncodedLines},
 };
 
 mod last_row;
+mod output;
 mod scan;
 mod settings;
-mod target;
 
-use scan::Files;
+use output::OutputFile;
+use scan::SinkFileScan;
 pub use settings::{FileFormat, FileSinkConfig, FileSinkSettings};
-use target::Target;
 
-/// Appends messages to a file that it holds alone.
+/// Appends messages to an exclusively locked file.
 ///
 /// # Durability
-/// A batch is confirmed after `fdatasync`. The file is held by `flock`; held elsewhere is `Unavailable`. A last row
-/// without a line end is ended on open, unless a crash in the middle of a write has left it cut: then it is moved to
-/// `FILE.torn-TIME`. A write that fails, for example because the disk is full, is taken back as a whole. Batches that
-/// are written again stand there twice.
+/// A batch is confirmed after `fdatasync`. The file is locked with `flock`, and a lock held
+/// elsewhere yields `Unavailable`. On open, a last row without a line terminator is terminated,
+/// unless a crash in the middle of a write truncated it, in which case it is moved to
+/// `FILE.torn-TIME`. A failed write, for example on a full disk, is rolled back completely.
+/// Redelivered batches appear twice in the file.
 pub struct FileAppender {
-    encoding: Encoding,
-    target: Offload<Target, Result<(), ConnectorError>>,
+    encoding: FileSinkEncoding,
+    target: BlockingState<OutputFile, Result<(), ConnectorError>>,
 }
 
-enum Encoding {
-    Lines(Format),
-    Table(Table),
+enum FileSinkEncoding {
+    Lines(OutputFormat),
+    Table(CsvRecordEncoder),
 }
 
 #[async_trait]
 impl Sink for FileAppender {
-    async fn write(&mut self, batch: &Batch) -> Result<Written, ConnectorError> {
+    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         let (header, lines) = match &mut self.encoding {
-            Encoding::Lines(format) => (Vec::new(), Lines::of(*format, batch)),
-            Encoding::Table(table) => {
+            FileSinkEncoding::Lines(format) => (Vec::new(), EncodedLines::encode(*format, batch)),
+            FileSinkEncoding::Table(table) => {
                 let lines = table.lines(batch);
                 (table.header_line(), lines)
             }
         };
         if !lines.text.is_empty() {
-            let append = move |target: &mut Target| target.append(&header, &lines.text);
+            let append = move |target: &mut OutputFile| target.append(&header, &lines.text);
             self.target.run(append).await??;
         }
         Ok(lines.written)
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
-        // Each write has synced its batch; what is left is a write whose future was dropped.
+        // Every write syncs its own batch, so this only waits for a write whose future was dropped.
         self.target.run(|_| Ok(())).await?
     }
 
@@ -73,69 +75,71 @@ impl Sink for FileAppender {
 
 #[async_trait]
 impl SinkConnector for FileAppender {
-    const SPEC: Spec = Spec {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "file",
         title: "File",
-        summary: "Appends messages to a local file, as lines or CSV, synced batch by batch.",
-        stability: Stability::Stable,
-        locality: Locality::Node,
-        confirms: Confirms::Durable,
-        repeats: Repeats::AtLeastOnce,
+        summary: "Appends messages to a local file as lines or CSV, syncing after each batch.",
+        stability: ConnectorStability::Stable,
+        locality: ConnectorLocality::Node,
+        confirms: SinkDurability::Durable,
+        repeats: DeliveryGuarantee::AtLeastOnce,
         rereadable: false,
         partial: false,
     };
     type Config = FileSinkSettings;
-    // Each batch costs a sync, however long it is.
+    // Each batch costs one sync regardless of its size.
     const BATCH: Option<BatchSize> = Some(BatchSize::new(65_536, 8 << 20));
 
     async fn open(config: Self::Config, _cx: SinkContext) -> Result<Self, ConnectorError> {
-        let mut target = Target::new(&config);
-        // Columns that the operator has chosen must be those of a file that is there already.
-        let chosen = Table::new(config.table(), None).header_line();
+        let mut target = OutputFile::new(&config);
+        // Configured columns must match the header of an existing file.
+        let configured_header = CsvRecordEncoder::new(config.table(), None).header_line();
         let (target, first) = blocking(move || {
-            let first = target.open(&chosen);
+            let first = target.open(&configured_header);
             (target, first)
         })
         .await?;
         let first = first?;
         let encoding = match config.format {
-            FileFormat::Payload => Encoding::Lines(Format::Payload),
-            FileFormat::Json => Encoding::Lines(Format::Json),
-            FileFormat::Csv => Encoding::Table(Table::new(config.table(), first.as_deref())),
+            FileFormat::Payload => FileSinkEncoding::Lines(OutputFormat::Payload),
+            FileFormat::Json => FileSinkEncoding::Lines(OutputFormat::Json),
+            FileFormat::Csv => {
+                FileSinkEncoding::Table(CsvRecordEncoder::new(config.table(), first.as_deref()))
+            }
         };
         Ok(Self {
             encoding,
-            target: Offload::new(target),
+            target: BlockingState::new(target),
         })
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
-        let target = Target::new(config);
+        let target = OutputFile::new(config);
         blocking(move || target.probe()).await?
     }
 
-    fn terms(_config: &Self::Config) -> SinkTerms {
-        SinkTerms::new().appending()
+    fn terms(_config: &Self::Config) -> SinkCapabilities {
+        SinkCapabilities::new().appending()
     }
 
-    async fn scan(config: &Self::Config) -> Result<Option<Box<dyn Scan>>, ConnectorError> {
+    async fn scan(config: &Self::Config) -> Result<Option<Box<dyn TargetScan>>, ConnectorError> {
         if config.format == FileFormat::Csv {
-            let message = "rows of CSV cannot be read back as messages";
+            let message = "CSV rows cannot be read back as messages";
             let error = ConnectorError::new(ErrorKind::Invalid, message);
-            return Err(error.with_mend("write `format: json`"));
+            return Err(error.with_mend("set `format: json`"));
         }
         let path = PathBuf::from(&config.filename);
-        let files = blocking(move || Files::of(&path)).await??;
-        Ok(Some(Box::new(Offload::new(files))))
+        let files = blocking(move || SinkFileScan::new(&path)).await??;
+        Ok(Some(Box::new(BlockingState::new(files))))
     }
 }
 
-/// A [`FileAppender`] for programs that build a [`FileSinkConfig`].
+/// A [`FileAppender`] for code that builds a [`FileSinkConfig`].
 pub struct FileSink(FileAppender);
 
 #[async_trait]
 impl Sink for FileSink {
-    async fn write(&mut self, batch: &Batch) -> Result<Written, ConnectorError> {
+    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         self.0.write(batch).await
     }
 
@@ -150,7 +154,7 @@ impl Sink for FileSink {
 
 #[async_trait]
 impl SinkConnector for FileSink {
-    const SPEC: Spec = FileAppender::SPEC;
+    const SPEC: ConnectorSpec = FileAppender::SPEC;
     type Config = FileSinkConfig;
 
     async fn open(config: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {

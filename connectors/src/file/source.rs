@@ -1,109 +1,113 @@
-//! Source `file`: the records of a local file, once or as they come, through rotation and truncation.
+//! The `file` source: reads the records of local files, once or continuously, across rotation and
+//! truncation.
 //!
-//! - [`local_files`]: the source and its configuration; what stands in this file is the way of older programs
-//!   into it.
-//! - [`places`]: what is remembered of each file, and [`position`]: of a place in one, so that it is known again;
-//!   [`behind`]: up to when files that are not named there count as read.
-//! - [`identity`]: what tells one file from another.
-//! - [`succession`]: which files there are and which comes after another, under whatever name it is by now;
-//!   [`packed`]: files that were packed since.
-//! - [`pattern`] and [`natural`]: which names are meant, and their order.
-//! - [`lookup`]: records of a file that nodes ask for by a key.
-//! - [`look`]: a look at the beginning of a file. What it says, where records end, and how they become payloads, is
-//!   known to [`hermod_formats::records`].
-//! - [`window`]: bytes, and whether they are still those that were read; [`text`]: these bytes, unpacked and in an
-//!   encoding in which records can be found.
-//! - [`current`]: a file that is being read; [`lineage`]: a file and those that take its place.
-//! - [`lineages`]: whose turn it is; [`load`]: what one read has room for; [`reader`]: all of it put together.
+//! - [`local_files`]: the source and its configuration. This file holds the older single-file API
+//!   that wraps it.
+//! - [`checkpoints`]: the checkpoints of all files; [`position`]: a position in one file, with a
+//!   fingerprint to recognize that file; [`watermarks`]: watermarks for files that the checkpoints
+//!   do not list.
+//! - [`identity`]: file identity and fingerprints.
+//! - [`discovery`]: file discovery and rotation order, across renames; [`compressed`]: files that
+//!   were compressed after rotation.
+//! - [`pattern`] and [`natural`]: file name matching and ordering.
+//! - [`lookup`]: keyed lookups of a file's records, for workflow steps.
+//! - [`detect`]: format detection from the start of a file. The detection rules, record splitting
+//!   and payload conversion are in [`hermod_formats::records`].
+//! - [`window`]: the read buffer, with detection of rewritten bytes; [`text`]: decompression and
+//!   transcoding of those bytes so that records can be split.
+//! - [`open_file`]: the open file being read; [`follower`]: one file and its successors.
+//! - [`scheduler`]: scheduling across files; [`batch`]: the limits of one read; [`reader`]: ties
+//!   everything together.
 
 use async_trait::async_trait;
 use hermod_formats::records::RecordFormat;
 use hermod_sdk::{
-    ConnectorConfig, ConnectorError, Position, Problems, Read, ReadLimit, Source, SourceConnector,
-    SourceContext, Spec,
+    ConfigProblems, ConnectorConfig, ConnectorError, ConnectorSpec, Position, ReadLimit,
+    ReadOutcome, Source, SourceConnector, SourceContext,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-mod behind;
-mod current;
+mod batch;
+mod checkpoints;
+mod compressed;
+mod detect;
+mod discovery;
+mod follower;
 mod identity;
-mod lineage;
-mod lineages;
-mod load;
 mod local_files;
-mod look;
 mod lookup;
 mod natural;
-mod packed;
+mod open_file;
 mod pattern;
-mod places;
 mod position;
 mod reader;
-mod succession;
+mod scheduler;
 mod text;
+mod watermarks;
 mod window;
 
-pub use local_files::{LocalFiles, LocalFilesConfig};
+pub use checkpoints::FileCheckpoints;
+pub use local_files::{LocalFilesConfig, LocalFilesSource};
 pub(crate) use pattern::files_to_vet;
-pub use places::FilePlaces;
 pub use position::FilePosition;
 
-/// Configuration of a [`FileSource`].
+/// Configuration for a [`FileSource`].
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct FileSourceConfig {
-    /// Path of the file on the node that runs the workflow, or of a directory if there is a `pattern`.
+    /// Path of the file on the node that runs the workflow, or of a directory if `pattern` is set.
     #[schemars(length(min = 1), example = &"/var/log/shop/orders.ndjson")]
     pub local_path: String,
-    /// Which files of the directory are read: `*` stands for any characters, `?` for one. Those that are new at one
-    /// look are read in the order of their names, and all of them for as long as they grow.
+    /// Glob pattern that selects files in the directory: `*` matches any characters and `?` matches
+    /// one. Files discovered in the same scan are read in name order, and every file is followed
+    /// for as long as it grows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1), example = &"orders-*.ndjson")]
     pub pattern: Option<String>,
-    /// What a record is.
+    /// The record format.
     #[serde(default)]
     pub format: RecordFormat,
-    /// Whether the source ends with the file or waits for more.
+    /// Whether the source stops at the end of the file or waits for more data.
     #[serde(default)]
     pub mode: ReadMode,
-    /// CSV: the one character between fields.
+    /// CSV: the field delimiter, a single character.
     #[serde(default = "default_delimiter")]
     #[schemars(length(min = 1, max = 1), extend("x-group" = "CSV"))]
     pub delimiter: String,
-    /// CSV: whether each file begins with a record of column names.
+    /// CSV: whether each file starts with a header row of column names.
     #[serde(default = "default_has_header")]
     #[schemars(extend("x-group" = "CSV"))]
     pub has_header: bool,
-    /// CSV: names of the columns of files without a header; without them they are `column_1`, `column_2`, …
+    /// CSV: column names for files without a header. Defaults to `column_1`, `column_2`, and so on.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(inner(length(min = 1)), extend("x-group" = "CSV"))]
     pub columns: Vec<String>,
-    /// CSV: whether a field of no characters is null. An empty text in quotes stays an empty text.
+    /// CSV: whether an empty field is read as null. A quoted empty string stays an empty string.
     #[serde(default)]
     #[schemars(extend("x-group" = "CSV"))]
     pub null_if_empty: bool,
-    /// NDJSON and CSV: dotted path of the field that becomes the ordering key. A record without it has no
-    /// key, and its order is kept over the whole stream.
+    /// NDJSON and CSV: dotted path of the field used as the ordering key. A record without this
+    /// field has no key and is ordered relative to the whole stream.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1), extend("x-advanced" = true))]
     pub key_field: Option<String>,
-    /// Longest record that is read.
+    /// Maximum size of a record, in bytes.
     #[serde(default = "default_line_bytes_max")]
     #[schemars(range(min = 1, max = 16_777_216), extend("x-unit" = "bytes", "x-advanced" = true))]
     pub line_bytes_max: usize,
-    /// What happens to a longer record.
+    /// How to handle a record that exceeds the maximum size.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
-    pub oversized: Oversized,
-    /// Longest wait between two looks at a file that has nothing new. After new records the looks are close
-    /// together at first.
+    pub oversized: OversizedRecordPolicy,
+    /// Maximum interval between polls of an idle file, in milliseconds. Polling is more frequent
+    /// right after new records arrive.
     #[serde(default = "default_poll_interval_ms")]
     #[schemars(range(min = 1, max = 3_600_000), extend("x-unit" = "ms", "x-advanced" = true))]
     pub poll_interval_ms: u64,
-    /// How long a file that was replaced by another must have had nothing new before it is left: programs
-    /// go on writing to the old file for a moment after a rotation.
+    /// How long a rotated file must be idle before the source moves on, in milliseconds.
+    /// Applications often keep writing to the old file briefly after a rotation.
     #[serde(default = "default_rotate_wait_ms")]
     #[schemars(range(max = 3_600_000), extend("x-unit" = "ms", "x-advanced" = true))]
     pub rotate_wait_ms: u64,
@@ -129,32 +133,33 @@ fn default_rotate_wait_ms() -> u64 {
     2000
 }
 
-/// Whether a source ends.
+/// Whether the source stops at the end of its input.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ReadMode {
-    /// Waits for new records and goes through rotations. A last line without a line break is incomplete and
-    /// waited for.
+    /// Wait for new records and follow rotations. A last line without a line break is treated as
+    /// incomplete until the rest arrives.
     #[default]
     Follow,
-    /// Ends at the end of the file, or of the last file that fits the pattern. A last line without a line
-    /// break counts.
+    /// Stop at the end of the file, or of the last file that matches the pattern. A last line
+    /// without a line break is read as a record.
     Once,
 }
 
-/// What happens to a record that is too long.
+/// How to handle a record that exceeds the maximum size.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum Oversized {
-    /// The workflow stops before it, with an error that names file and offset.
+#[schemars(rename = "Oversized")]
+pub enum OversizedRecordPolicy {
+    /// Stop the workflow before the record, with an error that gives the file and offset.
     #[default]
     Stop,
-    /// It is left out, with a warning in the log that names file and offset.
+    /// Skip the record and log a warning with the file and offset.
     Skip,
 }
 
 impl FileSourceConfig {
-    /// Makes a configuration with defaults for all but the path.
+    /// Creates a configuration for `local_path` with default settings.
     pub fn new(local_path: impl Into<String>) -> Self {
         Self {
             local_path: local_path.into(),
@@ -167,7 +172,7 @@ impl FileSourceConfig {
             null_if_empty: false,
             key_field: None,
             line_bytes_max: default_line_bytes_max(),
-            oversized: Oversized::default(),
+            oversized: OversizedRecordPolicy::default(),
             poll_interval_ms: default_poll_interval_ms(),
             rotate_wait_ms: default_rotate_wait_ms(),
         }
@@ -175,7 +180,7 @@ impl FileSourceConfig {
 }
 
 impl ConnectorConfig for FileSourceConfig {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         LocalFilesConfig::from(self.clone()).check(problems);
     }
 
@@ -184,26 +189,29 @@ impl ConnectorConfig for FileSourceConfig {
     }
 }
 
-/// Reads files as its configuration says, without a look at what stands in them.
+/// Reads files exactly as configured, without format detection.
 ///
-/// [`LocalFiles`] is what the source `file` of a workflow is; both read alike but for that, and for positions: one of
-/// this source is in one file. Where several grow at once, some of their records come again after a restart.
+/// Workflows use [`LocalFilesSource`] for the `file` source. The two differ only in format
+/// detection and in their positions: a position of this source refers to a single file. If several
+/// files grow at the same time, some of their records are redelivered after a restart.
 pub struct FileSource {
-    files: LocalFiles,
-    /// The last place that a [`FilePosition`] can say.
+    files: LocalFilesSource,
+    /// The last position that can be expressed as a [`FilePosition`].
     last: Option<Position>,
 }
 
 impl FileSource {
-    /// Returns a position as the place in one file.
-    fn in_one_file(&mut self, position: Position) -> Position {
-        let places = position.decode::<FilePlaces>().ok();
-        let at = places.and_then(|places| Some(places.first()?.1));
-        let at = at.map(|at| Position::encode(position.generation(), &at));
-        if at.is_some() {
-            self.last = at;
+    /// Converts a multi-file position to a single-file position.
+    fn single_file_position(&mut self, position: Position) -> Position {
+        let checkpoints = position.decode::<FileCheckpoints>().ok();
+        let file_position =
+            checkpoints.and_then(|checkpoints| Some(checkpoints.single_file_position()?.1));
+        let file_position = file_position
+            .map(|file_position| Position::encode(position.generation(), &file_position));
+        if file_position.is_some() {
+            self.last = file_position;
         }
-        // What this source is opened with may say more than it writes.
+        // The position this source was opened with may hold more detail than the ones it emits.
         self.last.clone().unwrap_or(position)
     }
 }
@@ -211,17 +219,17 @@ impl FileSource {
 #[async_trait]
 impl Source for FileSource {
     /// # Cancel safety
-    /// A look at the file that a dropped future left behind is finished by the next read.
-    async fn read(&mut self, limit: ReadLimit) -> Result<Read, ConnectorError> {
-        let Read::Batch(mut batch) = self.files.read(limit).await? else {
-            return Ok(Read::End);
+    /// If the future is dropped during a poll of the file, the next read completes that poll.
+    async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
+        let ReadOutcome::Batch(mut batch) = self.files.read(limit).await? else {
+            return Ok(ReadOutcome::End);
         };
         for message in &mut batch.messages {
             let position = message.position.take();
-            message.position = position.map(|position| self.in_one_file(position));
+            message.position = position.map(|position| self.single_file_position(position));
         }
-        batch.position = self.in_one_file(batch.position);
-        Ok(Read::Batch(batch))
+        batch.position = self.single_file_position(batch.position);
+        Ok(ReadOutcome::Batch(batch))
     }
 
     fn mark_each(&mut self, each: bool) {
@@ -239,7 +247,7 @@ impl Source for FileSource {
 
 #[async_trait]
 impl SourceConnector for FileSource {
-    const SPEC: Spec = LocalFiles::SPEC;
+    const SPEC: ConnectorSpec = LocalFilesSource::SPEC;
     type Config = FileSourceConfig;
     type At = FilePosition;
 
@@ -248,12 +256,12 @@ impl SourceConnector for FileSource {
         position: Option<Position>,
         cx: SourceContext,
     ) -> Result<Self, ConnectorError> {
-        let files = LocalFiles::open(config.into(), position, cx).await?;
+        let files = LocalFilesSource::open(config.into(), position, cx).await?;
         Ok(Self { files, last: None })
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
-        LocalFiles::probe(&config.clone().into()).await
+        LocalFilesSource::probe(&config.clone().into()).await
     }
 }
 

@@ -21,13 +21,13 @@ async fn open(config: &GeneratorConfig, position: Option<Position>) -> Generator
 
 async fn batch(source: &mut GeneratorSource, limit: ReadLimit) -> SourceBatch {
     match source.read(limit).await.unwrap() {
-        Read::Batch(batch) => batch,
-        Read::End => panic!("the source has more"),
+        ReadOutcome::Batch(batch) => batch,
+        ReadOutcome::End => panic!("the source has more"),
     }
 }
 
 #[tokio::test]
-async fn a_message_is_a_function_of_seed_and_index() {
+async fn messages_are_determined_by_seed_and_index() {
     let config = GeneratorConfig {
         rate: 0,
         ..GeneratorConfig::default()
@@ -47,7 +47,7 @@ async fn a_message_is_a_function_of_seed_and_index() {
 }
 
 #[tokio::test]
-async fn payloads_are_json_of_the_asked_length_and_keys_repeat() {
+async fn payloads_are_json_of_configured_size_and_keys_repeat() {
     let config = GeneratorConfig {
         rate: 0,
         size: 100_000,
@@ -72,7 +72,7 @@ async fn payloads_are_json_of_the_asked_length_and_keys_repeat() {
 }
 
 #[tokio::test]
-async fn it_ends_after_count_also_when_reopened_there() {
+async fn ends_after_count_even_when_reopened() {
     let config = GeneratorConfig {
         rate: 0,
         count: 150,
@@ -82,30 +82,30 @@ async fn it_ends_after_count_also_when_reopened_there() {
     assert_eq!(batch(&mut source, LIMIT).await.messages.len(), 100);
     let last = batch(&mut source, LIMIT).await;
     assert_eq!(last.messages.len(), 50);
-    assert_eq!(source.read(LIMIT).await.unwrap(), Read::End);
-    let mut again = open(&config, Some(last.position)).await;
-    assert_eq!(again.read(LIMIT).await.unwrap(), Read::End);
+    assert_eq!(source.read(LIMIT).await.unwrap(), ReadOutcome::End);
+    let mut reopened = open(&config, Some(last.position)).await;
+    assert_eq!(reopened.read(LIMIT).await.unwrap(), ReadOutcome::End);
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_rate_holds_and_a_held_back_stream_catches_up_by_a_second_at_most() {
+async fn respects_rate_and_catches_up_at_most_one_second() {
     let config = GeneratorConfig {
         rate: 10,
         ..GeneratorConfig::default()
     };
     let mut source = open(&config, None).await;
-    let begin = Instant::now();
-    let mut made = 0;
-    while made < 31 {
-        made += batch(&mut source, LIMIT).await.messages.len();
+    let started = Instant::now();
+    let mut produced = 0;
+    while produced < 31 {
+        produced += batch(&mut source, LIMIT).await.messages.len();
     }
-    assert_eq!((made, begin.elapsed().as_secs()), (31, 3));
+    assert_eq!((produced, started.elapsed().as_secs()), (31, 3));
     tokio::time::sleep(Duration::from_hours(1)).await;
     assert!(batch(&mut source, LIMIT).await.messages.len() <= 11);
 }
 
 #[tokio::test]
-async fn a_position_that_cannot_be_read_is_corrupt() {
+async fn undecodable_position_is_corrupt() {
     let bytes = [&7_u64.to_le_bytes()[..], b"{\"v\":1,\"at\":{\"nex\":3}}"].concat();
     let position = Position::from_bytes(&bytes.into()).unwrap();
     let opened = GeneratorSource::open(GeneratorConfig::default(), Some(position), context(1));

@@ -1,63 +1,64 @@
-//! What a group names, and what it promises.
+//! Configuration and specs of the sink groups.
 
 use std::{sync::Arc, time::Duration};
 
 use hermod_sdk::{
-    Confirms, ConnectorConfig, Locality, Member, MemberId, Problems, Repeats, SinkFactory,
-    SinkGroup, Spec, Stability,
+    ConfigProblems, ConnectorConfig, ConnectorLocality, ConnectorSpec, ConnectorStability,
+    DeliveryGuarantee, SinkDurability, SinkFactory, SinkGroup, SinkGroupMember, SinkMemberRef,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::sink::{Group, Turn};
+use super::sink::{GroupSinkFactory, MemberSelection};
 
-/// Fewest sinks of a group: with one there is nothing to choose.
+/// Minimum number of sinks in a group; with only one there is no choice to make.
 const MEMBERS_MIN: usize = 2;
 
-/// Configuration of the sink `failover`.
+/// Configuration for the `failover` sink.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct FailoverConfig {
-    /// Id of the sink that is written to as long as it works.
+    /// ID of the sink to write to while it is healthy.
     #[schemars(length(min = 1), extend("x-refers" = "sink"))]
     pub primary_id: String,
-    /// Ids of the sinks that take over, in this order.
+    /// IDs of the sinks to fail over to, in order.
     #[schemars(length(min = 1, max = 15), inner(length(min = 1)), extend("x-refers" = "sink"))]
     pub fallback_ids: Vec<String>,
-    /// Whether the first one that works gets everything, or each gets a batch in turn.
+    /// Whether all batches go to the first healthy sink or are distributed across the sinks in
+    /// turn.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub strategy: FailoverStrategy,
-    /// How often a sink that failed is asked whether it works again.
+    /// Interval between health checks of a failed sink.
     #[serde(default = "check_interval_ms")]
     #[schemars(range(min = 100, max = 3_600_000), extend("x-unit" = "ms", "x-advanced" = true))]
     pub check_interval_ms: u64,
 }
 
-/// How a group chooses.
+/// How a group selects the sink for a batch.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum FailoverStrategy {
-    /// The first one that works gets everything.
+    /// Send all batches to the first healthy sink.
     #[default]
     Failover,
-    /// Each gets a batch in turn, as with the sink `round_robin`.
+    /// Send batches to each sink in turn, like the `round_robin` sink.
     #[serde(alias = "round-robin")]
     RoundRobin,
 }
 
-/// Configuration of the sink `round_robin`.
+/// Configuration for the `round_robin` sink.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct RoundRobinConfig {
-    /// Ids of the sinks that get a batch in turn. One that does not work is left out until it does.
+    /// IDs of the sinks that receive batches in turn. A failed sink is skipped until it recovers.
     #[schemars(length(min = 2, max = 16), inner(length(min = 1)), extend("x-refers" = "sink"))]
     pub sink_ids: Vec<String>,
-    /// How often a sink that failed is asked whether it works again.
+    /// Interval between health checks of a failed sink.
     #[serde(default = "check_interval_ms")]
     #[schemars(range(min = 100, max = 3_600_000), extend("x-unit" = "ms", "x-advanced" = true))]
     pub check_interval_ms: u64,
@@ -68,8 +69,8 @@ fn check_interval_ms() -> u64 {
 }
 
 impl ConnectorConfig for FailoverConfig {
-    fn check(&self, problems: &mut Problems) {
-        refuse_doubles(self, problems);
+    fn check(&self, problems: &mut ConfigProblems) {
+        check_duplicates(self, problems);
     }
 
     fn example() -> Value {
@@ -78,8 +79,8 @@ impl ConnectorConfig for FailoverConfig {
 }
 
 impl ConnectorConfig for RoundRobinConfig {
-    fn check(&self, problems: &mut Problems) {
-        refuse_doubles(self, problems);
+    fn check(&self, problems: &mut ConfigProblems) {
+        check_duplicates(self, problems);
     }
 
     fn example() -> Value {
@@ -87,68 +88,85 @@ impl ConnectorConfig for RoundRobinConfig {
     }
 }
 
-fn refuse_doubles(group: &impl SinkGroup, problems: &mut Problems) {
+fn check_duplicates(group: &impl SinkGroup, problems: &mut ConfigProblems) {
     let members = group.members();
-    for (at, member) in members.iter().enumerate() {
-        if members.iter().take(at).any(|other| other.id == member.id) {
-            let message = format!("sink `{}` stands twice", member.id);
+    for (index, member) in members.iter().enumerate() {
+        if members
+            .iter()
+            .take(index)
+            .any(|other| other.id == member.id)
+        {
+            let message = format!("sink `{}` is listed twice", member.id);
             problems.add(member.pointer.clone(), message);
         }
     }
-    debug_assert!(members.len() >= MEMBERS_MIN, "the schema asks for them");
+    debug_assert!(
+        members.len() >= MEMBERS_MIN,
+        "the schema enforces the minimum"
+    );
 }
 
-fn listed<'a>(key: &'a str, ids: &'a [String]) -> impl Iterator<Item = MemberId> + 'a {
+fn member_ids<'a>(key: &'a str, ids: &'a [String]) -> impl Iterator<Item = SinkMemberRef> + 'a {
     let ids = ids.iter().enumerate();
-    ids.map(move |(at, id)| MemberId::new(format!("/{key}/{at}"), id.as_str()))
+    ids.map(move |(index, id)| SinkMemberRef::new(format!("/{key}/{index}"), id.as_str()))
 }
 
-const FAILOVER: Spec = Spec {
+const FAILOVER: ConnectorSpec = ConnectorSpec {
     kind: "failover",
     title: "Failover",
-    summary: "Writes to one sink, and to others while that one does not work.",
-    stability: Stability::Stable,
-    locality: Locality::Any,
-    confirms: Confirms::Accepted,
-    repeats: Repeats::AtLeastOnce,
+    summary: "Writes to a primary sink and fails over to others while it is down.",
+    stability: ConnectorStability::Stable,
+    locality: ConnectorLocality::Any,
+    confirms: SinkDurability::Accepted,
+    repeats: DeliveryGuarantee::AtLeastOnce,
     rereadable: false,
     partial: false,
 };
 
 impl SinkGroup for FailoverConfig {
-    const SPEC: Spec = FAILOVER;
+    const SPEC: ConnectorSpec = FAILOVER;
 
-    fn members(&self) -> Vec<MemberId> {
-        let first = MemberId::new("/primary_id", self.primary_id.as_str());
+    fn members(&self) -> Vec<SinkMemberRef> {
+        let first = SinkMemberRef::new("/primary_id", self.primary_id.as_str());
         let mut members = vec![first];
-        members.extend(listed("fallback_ids", &self.fallback_ids));
+        members.extend(member_ids("fallback_ids", &self.fallback_ids));
         members
     }
 
-    fn over(&self, members: Vec<Member>) -> Arc<dyn SinkFactory> {
-        let turn = match self.strategy {
-            FailoverStrategy::Failover => Turn::First,
-            FailoverStrategy::RoundRobin => Turn::Next,
+    fn over(&self, members: Vec<SinkGroupMember>) -> Arc<dyn SinkFactory> {
+        let selection = match self.strategy {
+            FailoverStrategy::Failover => MemberSelection::First,
+            FailoverStrategy::RoundRobin => MemberSelection::Next,
         };
         let interval = Duration::from_millis(self.check_interval_ms);
-        Arc::new(Group::new(Self::SPEC, members, turn, interval))
+        Arc::new(GroupSinkFactory::new(
+            Self::SPEC,
+            members,
+            selection,
+            interval,
+        ))
     }
 }
 
 impl SinkGroup for RoundRobinConfig {
-    const SPEC: Spec = Spec {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "round_robin",
         title: "Round robin",
-        summary: "Writes batches to several sinks in turn, leaving out those that do not work.",
+        summary: "Distributes batches across several sinks in turn, skipping those that are down.",
         ..FAILOVER
     };
 
-    fn members(&self) -> Vec<MemberId> {
-        listed("sink_ids", &self.sink_ids).collect()
+    fn members(&self) -> Vec<SinkMemberRef> {
+        member_ids("sink_ids", &self.sink_ids).collect()
     }
 
-    fn over(&self, members: Vec<Member>) -> Arc<dyn SinkFactory> {
+    fn over(&self, members: Vec<SinkGroupMember>) -> Arc<dyn SinkFactory> {
         let interval = Duration::from_millis(self.check_interval_ms);
-        Arc::new(Group::new(Self::SPEC, members, Turn::Next, interval))
+        Arc::new(GroupSinkFactory::new(
+            Self::SPEC,
+            members,
+            MemberSelection::Next,
+            interval,
+        ))
     }
 }

@@ -1,44 +1,51 @@
-//! Writes a batch to one of several sinks.
+//! Writes each batch to one of several sinks.
 
 use std::{future::Future, mem, pin::Pin, time::Duration};
 
 use async_trait::async_trait;
 use futures_util::future::join_all;
 use hermod_sdk::{
-    Batch, Committed, Confirms, ConnectorError, ErrorKind, Finding, Host, Member, Order, Outcome,
-    Policy, Repeats, Sink, SinkContext, SinkFactory, SinkTerms, Spec, Weight, Written,
+    Batch, CommittedOffset, ConnectorError, ConnectorSpec, DeliveryGuarantee, ErrorKind,
+    ErrorPolicy, FindingSeverity, PreflightFinding, RecordOutcome, Sink, SinkCapabilities,
+    SinkContext, SinkDurability, SinkFactory, SinkGroupMember, SinkHost, SinkOrdering,
+    SinkWriteResult,
 };
 
-use super::place::Place;
+use super::member::GroupMemberState;
 
-/// Longest wait for a sink to open, so that one that hangs does not hold up the others.
-const OPEN_TIME_MAX: Duration = Duration::from_secs(10);
+/// Timeout for opening a sink, so that one that hangs does not block the others.
+const OPEN_TIMEOUT: Duration = Duration::from_secs(10);
 
-type Opening<'a, T> = Pin<Box<dyn Future<Output = Result<T, ConnectorError>> + Send + 'a>>;
+type GroupFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, ConnectorError>> + Send + 'a>>;
 
-/// Which of the sinks that work gets the next batch.
+/// Which healthy sink receives the next batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Turn {
-    /// The first.
+pub(super) enum MemberSelection {
+    /// The first in the list.
     First,
-    /// The one behind the last.
+    /// The one after the sink that was used last.
     Next,
 }
 
-/// A group, put over its sinks.
-pub(super) struct Group {
-    spec: Spec,
-    members: Vec<Member>,
-    turn: Turn,
+/// A sink factory that combines the factories of a group's members.
+pub(super) struct GroupSinkFactory {
+    spec: ConnectorSpec,
+    members: Vec<SinkGroupMember>,
+    selection: MemberSelection,
     interval: Duration,
 }
 
-impl Group {
-    pub(super) fn new(spec: Spec, members: Vec<Member>, turn: Turn, interval: Duration) -> Self {
+impl GroupSinkFactory {
+    pub(super) fn new(
+        spec: ConnectorSpec,
+        members: Vec<SinkGroupMember>,
+        selection: MemberSelection,
+        interval: Duration,
+    ) -> Self {
         Self {
             spec,
             members,
-            turn,
+            selection,
             interval,
         }
     }
@@ -46,40 +53,41 @@ impl Group {
     fn open_all<'a>(
         &'a self,
         cx: SinkContext,
-        host: Option<&'a Host>,
-    ) -> Opening<'a, Box<dyn Sink>> {
+        host: Option<&'a SinkHost>,
+    ) -> GroupFuture<'a, Box<dyn Sink>> {
         Box::pin(async move {
-            let places = self.members.iter().cloned();
-            let mut places: Vec<Place> =
-                places.map(|member| Place::new(member, &cx, host)).collect();
-            let opening = places.iter_mut().map(|place| async {
-                match tokio::time::timeout(OPEN_TIME_MAX, place.open()).await {
+            let states = self.members.iter().cloned();
+            let mut states: Vec<GroupMemberState> = states
+                .map(|member| GroupMemberState::new(member, &cx, host))
+                .collect();
+            let opening = states.iter_mut().map(|place| async {
+                match tokio::time::timeout(OPEN_TIMEOUT, place.open()).await {
                     Ok(opened) => opened.err(),
                     Err(_) => Some(ConnectorError::new(
                         ErrorKind::Unavailable,
-                        "did not open in time",
+                        "timed out while opening",
                     )),
                 }
             });
             let mut reports = Vec::new();
-            for (at, failure) in join_all(opening).await.into_iter().enumerate() {
+            for (index, failure) in join_all(opening).await.into_iter().enumerate() {
                 match failure {
                     None => {}
-                    Some(error) if error.kind().policy() == Policy::Stop => return Err(error),
+                    Some(error) if error.kind().policy() == ErrorPolicy::Stop => return Err(error),
                     Some(error) => {
-                        places[at].fail(&error.report());
-                        reports.push(told(places[at].id(), &error));
+                        states[index].mark_failed(&error.report());
+                        reports.push(describe_failure(states[index].id(), &error));
                     }
                 }
             }
-            if reports.len() == places.len() {
-                return Err(none_works(&reports));
+            if reports.len() == states.len() {
+                return Err(all_failed_error(&reports));
             }
-            let committed = places.iter().flat_map(|place| place.committed().to_vec());
+            let committed = states.iter().flat_map(|place| place.committed().to_vec());
             let sink: Box<dyn Sink> = Box::new(GroupSink {
                 committed: committed.collect(),
-                places,
-                turn: self.turn,
+                members: states,
+                selection: self.selection,
                 interval: self.interval,
                 last: None,
             });
@@ -88,16 +96,16 @@ impl Group {
     }
 }
 
-impl SinkFactory for Group {
-    /// It promises what the weakest of its sinks does.
-    fn spec(&self) -> Spec {
+impl SinkFactory for GroupSinkFactory {
+    /// The group offers the guarantees of its weakest member.
+    fn spec(&self) -> ConnectorSpec {
         let specs = self.members.iter().map(|member| member.factory.spec());
         specs.fold(
-            Spec {
-                confirms: Confirms::Durable,
+            ConnectorSpec {
+                confirms: SinkDurability::Durable,
                 ..self.spec
             },
-            |all, one| Spec {
+            |all, one| ConnectorSpec {
                 confirms: all.confirms.min(one.confirms),
                 partial: all.partial || one.partial,
                 ..all
@@ -105,48 +113,61 @@ impl SinkFactory for Group {
         )
     }
 
-    /// A batch whose answer was lost is written once more, perhaps to another sink.
-    fn repeats(&self) -> Repeats {
-        Repeats::AtLeastOnce
+    /// A batch whose response was lost is written again, possibly to another sink.
+    fn repeats(&self) -> DeliveryGuarantee {
+        DeliveryGuarantee::AtLeastOnce
     }
 
-    fn terms(&self) -> SinkTerms {
-        // No event of a whole table: only one of the sinks would follow it.
-        let orders = self.members.iter().map(|one| one.factory.terms().order);
-        let order = orders.reduce(|all, one| if all == one { all } else { Order::Key });
-        let terms = SinkTerms::new().ordered_by(order.unwrap_or_default());
+    fn terms(&self) -> SinkCapabilities {
+        // Table-level events are not supported, because only one member would apply them.
+        let orders = self
+            .members
+            .iter()
+            .map(|member| member.factory.terms().order);
+        let order = orders.reduce(|all, member| {
+            if all == member {
+                all
+            } else {
+                SinkOrdering::Key
+            }
+        });
+        let terms = SinkCapabilities::new().ordered_by(order.unwrap_or_default());
         let mut members = self.members.iter();
-        if members.any(|one| one.factory.terms().appends) {
+        if members.any(|member| member.factory.terms().appends) {
             terms.appending()
         } else {
             terms
         }
     }
 
-    fn open(&self, cx: SinkContext) -> Opening<'_, Box<dyn Sink>> {
+    fn open(&self, cx: SinkContext) -> GroupFuture<'_, Box<dyn Sink>> {
         self.open_all(cx, None)
     }
 
-    fn open_in<'a>(&'a self, cx: SinkContext, host: &'a Host) -> Opening<'a, Box<dyn Sink>> {
+    fn open_in<'a>(
+        &'a self,
+        cx: SinkContext,
+        host: &'a SinkHost,
+    ) -> GroupFuture<'a, Box<dyn Sink>> {
         self.open_all(cx, Some(host))
     }
 
-    fn probe(&self) -> Opening<'_, ()> {
+    fn probe(&self) -> GroupFuture<'_, ()> {
         Box::pin(async {
             let probes = self.members.iter().map(|member| member.factory.probe());
             let mut reports = Vec::new();
             for (member, probed) in self.members.iter().zip(join_all(probes).await) {
                 match probed {
                     Ok(()) => return Ok(()),
-                    Err(error) => reports.push(told(&member.id, &error)),
+                    Err(error) => reports.push(describe_failure(&member.id, &error)),
                 }
             }
-            Err(none_works(&reports))
+            Err(all_failed_error(&reports))
         })
     }
 
-    /// What its sinks need, and which of them does not answer.
-    fn check(&self) -> Opening<'_, Vec<Finding>> {
+    /// Collects the members' findings and adds a warning for each unreachable member.
+    fn check(&self) -> GroupFuture<'_, Vec<PreflightFinding>> {
         Box::pin(async {
             let checks = self.members.iter().map(|member| async {
                 match member.factory.probe().await {
@@ -160,7 +181,10 @@ impl SinkFactory for Group {
                 match found {
                     Ok(found) => findings.extend(found),
                     Err(error) => {
-                        findings.push(Finding::new(Weight::Warning, told(&member.id, &error)));
+                        findings.push(PreflightFinding::new(
+                            FindingSeverity::Warning,
+                            describe_failure(&member.id, &error),
+                        ));
                     }
                 }
             }
@@ -170,176 +194,181 @@ impl SinkFactory for Group {
 }
 
 struct GroupSink {
-    places: Vec<Place>,
-    committed: Vec<Committed>,
-    turn: Turn,
+    members: Vec<GroupMemberState>,
+    committed: Vec<CommittedOffset>,
+    selection: MemberSelection,
     interval: Duration,
-    /// The one that was written to last.
+    /// The member that was written to last.
     last: Option<usize>,
 }
 
 impl GroupSink {
-    /// Returns which of the sinks to try, in order: those that work, then the others.
-    fn order(&mut self) -> Vec<usize> {
-        let count = self.places.len();
-        let first = match self.turn {
-            Turn::First => 0,
-            Turn::Next => self.last.map_or(0, |last| last + 1),
+    /// Returns the order in which to try the members: healthy ones first, then the rest.
+    fn attempt_order(&mut self) -> Vec<usize> {
+        let count = self.members.len();
+        let first = match self.selection {
+            MemberSelection::First => 0,
+            MemberSelection::Next => self.last.map_or(0, |last| last + 1),
         };
-        let (mut well, mut away) = (Vec::new(), Vec::new());
-        for at in (first..first + count).map(|at| at % count) {
-            if self.places[at].is_well(self.interval) {
-                well.push(at);
+        let (mut healthy, mut failed) = (Vec::new(), Vec::new());
+        for index in (first..first + count).map(|index| index % count) {
+            if self.members[index].is_healthy(self.interval) {
+                healthy.push(index);
             } else {
-                away.push(at);
+                failed.push(index);
             }
         }
-        well.append(&mut away);
-        well
+        healthy.append(&mut failed);
+        healthy
     }
 }
 
 #[async_trait]
 impl Sink for GroupSink {
-    async fn write(&mut self, batch: &Batch) -> Result<Written, ConnectorError> {
-        let mut part = Part::of(batch);
+    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+        let mut pending = GroupBatchProgress::new(batch);
         let mut failures = Vec::new();
-        for at in self.order() {
-            let place = &mut self.places[at];
-            match place.write(&part.batch).await {
+        for index in self.attempt_order() {
+            let member = &mut self.members[index];
+            match member.write(&pending.batch).await {
                 Ok(written) => {
-                    self.last = Some(at);
-                    if let Some(reason) = part.settle(written) {
-                        place.fail(&reason);
-                        failures.push(format!("`{}`: {reason}", place.id()));
+                    self.last = Some(index);
+                    if let Some(reason) = pending.apply_outcomes(written) {
+                        member.mark_failed(&reason);
+                        failures.push(format!("`{}`: {reason}", member.id()));
                     }
-                    if part.is_done() {
+                    if pending.is_done() {
                         break;
                     }
                 }
-                Err(error) if error.kind().policy() == Policy::Pause => {
-                    place.fail(&error.report());
-                    failures.push(told(place.id(), &error));
+                Err(error) if error.kind().policy() == ErrorPolicy::Pause => {
+                    member.mark_failed(&error.report());
+                    failures.push(describe_failure(member.id(), &error));
                 }
-                // Nothing of the batch stands anywhere: the engine is told as it is.
-                Err(error) if part.is_whole() => return Err(error),
+                // No part of the batch was written, so pass the error on to the engine unchanged.
+                Err(error) if pending.has_no_outcomes() => return Err(error),
                 Err(error) => {
-                    part.refuse(&error);
+                    pending.retry_remaining(&error);
                     break;
                 }
             }
         }
-        if part.is_whole() {
-            return Err(none_works(&failures));
+        if pending.has_no_outcomes() {
+            return Err(all_failed_error(&failures));
         }
-        Ok(part.written())
+        Ok(pending.into_written())
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
-        for place in &mut self.places {
-            place.flush().await?;
+        for member in &mut self.members {
+            member.flush().await?;
         }
         Ok(())
     }
 
     async fn close(&mut self) -> Result<(), ConnectorError> {
-        let closing = self.places.iter_mut().map(Place::close);
+        let closing = self.members.iter_mut().map(GroupMemberState::close);
         join_all(closing).await.into_iter().collect()
     }
 
-    fn committed(&self) -> &[Committed] {
+    fn committed(&self) -> &[CommittedOffset] {
         &self.committed
     }
 
     async fn rewind(&mut self, last: Option<u64>) -> Result<(), ConnectorError> {
-        for place in &mut self.places {
-            place.rewind(last).await?;
+        for member in &mut self.members {
+            member.rewind(last).await?;
         }
         Ok(())
     }
 }
 
-/// What of a batch no sink has taken yet, and what became of the rest.
-struct Part {
+/// The records of a batch that no sink has accepted yet, and the outcomes of the rest.
+struct GroupBatchProgress {
     batch: Batch,
-    /// Where each of its records stands in the whole batch.
-    places: Vec<usize>,
-    outcomes: Vec<Option<Outcome>>,
+    /// The index of each pending record in the original batch.
+    indices: Vec<usize>,
+    outcomes: Vec<Option<RecordOutcome>>,
 }
 
-impl Part {
-    fn of(batch: &Batch) -> Self {
+impl GroupBatchProgress {
+    fn new(batch: &Batch) -> Self {
         Self {
             batch: batch.clone(),
-            places: (0..batch.records.len()).collect(),
+            indices: (0..batch.records.len()).collect(),
             outcomes: vec![None; batch.records.len()],
         }
     }
 
-    /// Takes over what a sink answered. What it did not take stays; returns why, where it took nothing.
-    fn settle(&mut self, written: Written) -> Option<String> {
-        let Written::Each(outcomes) = written else {
-            for at in self.places.drain(..) {
-                self.outcomes[at] = Some(Outcome::Written);
+    /// Records a sink's outcomes; records to retry stay pending. Returns the reason if the sink
+    /// accepted nothing.
+    fn apply_outcomes(&mut self, written: SinkWriteResult) -> Option<String> {
+        let SinkWriteResult::Each(outcomes) = written else {
+            for index in self.indices.drain(..) {
+                self.outcomes[index] = Some(RecordOutcome::Written);
             }
             self.batch.records.clear();
             return None;
         };
-        let mut refusal = None;
-        let all = self.batch.records.len();
+        let mut retry_reason = None;
+        let total = self.batch.records.len();
         let records = mem::take(&mut self.batch.records);
-        let places = mem::take(&mut self.places);
-        for ((record, at), outcome) in records.into_iter().zip(places).zip(outcomes) {
-            if let Outcome::Retry { reason, .. } = &outcome {
-                refusal.get_or_insert_with(|| reason.clone());
+        let indices = mem::take(&mut self.indices);
+        for ((record, index), outcome) in records.into_iter().zip(indices).zip(outcomes) {
+            if let RecordOutcome::Retry { reason, .. } = &outcome {
+                retry_reason.get_or_insert_with(|| reason.clone());
                 self.batch.records.push(record);
-                self.places.push(at);
+                self.indices.push(index);
             }
-            self.outcomes[at] = Some(outcome);
+            self.outcomes[index] = Some(outcome);
         }
-        refusal.filter(|_| self.places.len() == all)
+        retry_reason.filter(|_| self.indices.len() == total)
     }
 
-    /// Whether every sink failed before it said anything of any message.
-    fn is_whole(&self) -> bool {
+    /// Returns whether every sink failed without reporting an outcome for any message.
+    fn has_no_outcomes(&self) -> bool {
         self.outcomes.iter().all(Option::is_none)
     }
 
     fn is_done(&self) -> bool {
-        self.places.is_empty()
+        self.indices.is_empty()
     }
 
-    /// Leaves to the engine what a sink refuses while others have the rest of the batch.
-    fn refuse(&mut self, error: &ConnectorError) {
-        for at in self.places.drain(..) {
-            self.outcomes[at] = Some(Outcome::Retry {
+    /// Hands the pending records back to the engine for retry, after a sink rejected them while
+    /// others accepted the rest of the batch.
+    fn retry_remaining(&mut self, error: &ConnectorError) {
+        for index in self.indices.drain(..) {
+            self.outcomes[index] = Some(RecordOutcome::Retry {
                 reason: error.report(),
                 after: error.retry_after(),
             });
         }
     }
 
-    fn written(self) -> Written {
+    fn into_written(self) -> SinkWriteResult {
         let outcomes = self.outcomes.into_iter().map(|outcome| {
-            outcome.unwrap_or_else(|| Outcome::Retry {
-                reason: "no sink took it".to_owned(),
+            outcome.unwrap_or_else(|| RecordOutcome::Retry {
+                reason: "no sink in the group accepted the message".to_owned(),
                 after: None,
             })
         });
         let outcomes: Vec<_> = outcomes.collect();
-        if outcomes.iter().all(|outcome| *outcome == Outcome::Written) {
-            Written::All
+        if outcomes
+            .iter()
+            .all(|outcome| *outcome == RecordOutcome::Written)
+        {
+            SinkWriteResult::All
         } else {
-            Written::Each(outcomes)
+            SinkWriteResult::Each(outcomes)
         }
     }
 }
 
-fn told(id: &str, error: &ConnectorError) -> String {
+fn describe_failure(id: &str, error: &ConnectorError) -> String {
     format!("`{id}`: {}", error.report())
 }
 
-fn none_works(reports: &[String]) -> ConnectorError {
-    let message = format!("none of the sinks works: {}", reports.join("; "));
+fn all_failed_error(reports: &[String]) -> ConnectorError {
+    let message = format!("all sinks in the group failed: {}", reports.join("; "));
     ConnectorError::new(ErrorKind::Unavailable, message)
 }

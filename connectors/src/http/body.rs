@@ -1,44 +1,44 @@
-//! Batches as request bodies, and the keys by which a receiver knows them again.
+//! Encodes batches as request bodies, with the idempotency keys that receivers deduplicate on.
 
 use bytes::Bytes;
-use hermod_sdk::{Batch, Format, Message, Metadata, Outcome, Written};
+use hermod_sdk::{Batch, Message, MessageMetadata, OutputFormat, RecordOutcome, SinkWriteResult};
 use serde_json::value::RawValue;
 use sha2::{Digest as _, Sha256};
 
 use super::HttpMode;
 
-/// The body of a request for a batch.
+/// The request body for a batch.
 pub(super) struct BatchBody {
     pub(super) bytes: Bytes,
-    /// How many messages it holds.
+    /// Number of messages in the body.
     pub(super) count: usize,
     pub(super) key: String,
-    /// By record of the batch, in order: why it is not in the body.
-    refused: Vec<Option<String>>,
+    /// For each record of the batch, in order: the reason it was left out of the body, if it was.
+    rejections: Vec<Option<String>>,
 }
 
 impl BatchBody {
-    pub(super) fn of(mode: HttpMode, format: Format, batch: &Batch) -> Self {
+    pub(super) fn encode(mode: HttpMode, format: OutputFormat, batch: &Batch) -> Self {
         let mut bytes = Vec::new();
         let mut digest = Sha256::new();
-        let mut refused = Vec::with_capacity(batch.records.len());
+        let mut rejections = Vec::with_capacity(batch.records.len());
         let mut count = 0;
         if mode == HttpMode::JsonArray {
             bytes.push(b'[');
         }
         for record in &batch.records {
-            let part = match part(mode, format, &record.message) {
-                Ok(part) => part,
+            let encoded = match encode_message(mode, format, &record.message) {
+                Ok(encoded) => encoded,
                 Err(reason) => {
-                    refused.push(Some(reason));
+                    rejections.push(Some(reason));
                     continue;
                 }
             };
-            refused.push(None);
+            rejections.push(None);
             if mode == HttpMode::JsonArray && count > 0 {
                 bytes.push(b',');
             }
-            bytes.extend_from_slice(&part);
+            bytes.extend_from_slice(&encoded);
             if mode == HttpMode::Ndjson {
                 bytes.push(b'\n');
             }
@@ -53,47 +53,55 @@ impl BatchBody {
             bytes: bytes.into(),
             count,
             key: hex(&digest.finalize()),
-            refused,
+            rejections,
         }
     }
 
     /// Returns the messages that are in the body, in order.
     pub(super) fn messages<'a>(&self, batch: &'a Batch) -> Vec<&'a Message> {
-        let records = batch.records.iter().zip(&self.refused);
+        let records = batch.records.iter().zip(&self.rejections);
         records
-            .filter(|(_, refused)| refused.is_none())
+            .filter(|(_, rejections)| rejections.is_none())
             .map(|(record, _)| &record.message)
             .collect()
     }
 
-    /// Puts what became of the messages in the body together with those that are not in it.
-    pub(super) fn merge(self, written: Written) -> Written {
-        if self.count == self.refused.len() {
+    /// Merges the outcomes of the messages in the body with those of the messages that were left
+    /// out.
+    pub(super) fn merge(self, written: SinkWriteResult) -> SinkWriteResult {
+        if self.count == self.rejections.len() {
             return written;
         }
         let mut sent = match written {
-            Written::All => vec![Outcome::Written; self.count],
-            Written::Each(outcomes) => outcomes,
+            SinkWriteResult::All => vec![RecordOutcome::Written; self.count],
+            SinkWriteResult::Each(outcomes) => outcomes,
         }
         .into_iter();
-        let merged = self.refused.into_iter().map(|refused| match refused {
-            Some(reason) => Outcome::Rejected { reason },
-            None => sent.next().unwrap_or(Outcome::Retry {
-                reason: "the sink has no result for this message".to_owned(),
-                after: None,
-            }),
-        });
-        Written::Each(merged.collect())
+        let merged = self
+            .rejections
+            .into_iter()
+            .map(|rejections| match rejections {
+                Some(reason) => RecordOutcome::Rejected { reason },
+                None => sent.next().unwrap_or(RecordOutcome::Retry {
+                    reason: "the sink has no result for this message".to_owned(),
+                    after: None,
+                }),
+            });
+        SinkWriteResult::Each(merged.collect())
     }
 }
 
-fn part(mode: HttpMode, format: Format, message: &Message) -> Result<Bytes, String> {
-    if mode == HttpMode::JsonArray && format == Format::Payload {
+fn encode_message(
+    mode: HttpMode,
+    format: OutputFormat,
+    message: &Message,
+) -> Result<Bytes, String> {
+    if mode == HttpMode::JsonArray && format == OutputFormat::Payload {
         let bytes = message.payload.bytes();
         return match serde_json::from_slice::<&RawValue>(&bytes) {
             Ok(_) => Ok(bytes),
             Err(_) => Err(
-                "payload is not JSON, so it cannot be an element of an array; use `format: json`"
+                "payload is not valid JSON and cannot be an array element; use `format: json`"
                     .to_owned(),
             ),
         };
@@ -101,14 +109,14 @@ fn part(mode: HttpMode, format: Format, message: &Message) -> Result<Bytes, Stri
     format.line(message).map_err(|error| error.to_string())
 }
 
-/// Returns what a payload is, as its sender called it.
+/// Returns the content type that the sender declared for the payload.
 pub(super) fn content_type(message: &Message) -> Option<&str> {
-    /// What `curl -d` says of all that it sends.
+    /// The content type that `curl -d` sends for any data.
     const FORM: &str = "application/x-www-form-urlencoded";
 
     let metadata = &message.metadata;
-    let label = metadata.get(Metadata::CONTENT_TYPE);
-    // Other sources may take a header over by its own name.
+    let label = metadata.get(MessageMetadata::CONTENT_TYPE);
+    // Other sources may copy the header under its original name.
     let label = label.or_else(|| metadata.get("content-type"))?;
     let payload = message.payload.bytes();
     let is_json = label.starts_with(FORM)
@@ -117,8 +125,8 @@ pub(super) fn content_type(message: &Message) -> Option<&str> {
     Some(if is_json { "application/json" } else { label })
 }
 
-/// Returns a message's id as a header can carry it: what is not printable ASCII stands as `%XX`.
-pub(super) fn key_of(id: &str) -> String {
+/// Returns a message ID as a valid header value, percent-encoding everything but printable ASCII.
+pub(super) fn idempotency_key(id: &str) -> String {
     let mut key = String::with_capacity(id.len());
     for byte in id.bytes() {
         if byte.is_ascii_graphic() && byte != b'%' {

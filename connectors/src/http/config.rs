@@ -1,41 +1,41 @@
-//! Configuration of the sink `http`.
+//! Configuration for the `http` sink.
 
 use std::{collections::BTreeMap, path::PathBuf};
 
-use hermod_sdk::{ConnectorConfig, Format, Problems, Secret};
+use hermod_sdk::{ConfigProblems, ConnectorConfig, OutputFormat, Secret};
 use reqwest::header::HeaderValue;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::connection::{
-    access::{AuthSettings, TlsSettings, check_way},
+    access::{AuthSettings, TlsSettings, check_transport},
     proxy::ProxySettings,
     service::{WebAccess, check_auth, check_headers, check_url},
 };
 
 /// Headers that the sink sets itself.
-const OWN_HEADERS: [&str; 4] = [
+const RESERVED_HEADERS: [&str; 4] = [
     "content-length",
     "transfer-encoding",
     "connection",
     "idempotency-key",
 ];
 
-/// How messages are put into requests.
+/// How messages are grouped into requests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum HttpMode {
-    /// One request per message, one after the other.
+    /// One request per message, sent sequentially.
     #[default]
     Single,
-    /// One request per batch: one line per message.
+    /// One request per batch, with one line per message.
     Ndjson,
-    /// One request per batch: one JSON array with an element per message.
+    /// One request per batch, as a JSON array with one element per message.
     JsonArray,
 }
 
-/// Method of the requests.
+/// The HTTP request method.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum HttpMethod {
     /// `POST`.
@@ -47,70 +47,75 @@ pub enum HttpMethod {
     Put,
 }
 
-/// Configuration of the sink `http`.
+/// Configuration for the `http` sink.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct HttpSinkConfig {
-    /// Address that is written to, `http` or `https`. Credentials belong into `headers`.
+    /// The `http` or `https` URL to send to. Put credentials in `headers`.
     #[schemars(url, example = "https://example.com/ingest")]
     pub url: String,
-    /// Method of the requests.
+    /// The HTTP request method.
     #[serde(default)]
     pub method: HttpMethod,
-    /// Headers of every request, an object or text `NAME:VALUE,NAME:VALUE`. Their values are treated as secrets;
-    /// `${env:NAME}` and `${file:PATH}` are resolved when the sink is opened.
+    /// Headers to add to every request, as an object or a string of the form
+    /// `NAME:VALUE,NAME:VALUE`. Values are treated as secrets; `${env:NAME}` and `${file:PATH}` are
+    /// resolved when the sink is opened.
     #[serde(default)]
     pub headers: BTreeMap<String, Secret>,
-    /// How messages are put into requests: `single` is one request per message, `ndjson` and `json_array` one
-    /// per batch.
+    /// How messages are grouped into requests: `single` sends one request per message; `ndjson` and
+    /// `json_array` send one per batch.
     #[serde(default)]
     pub mode: HttpMode,
-    /// What is sent of each message: `payload` is the payload as it came, `json` is the whole message as one
-    /// JSON object.
+    /// How each message is encoded: `payload` sends the payload unchanged, and `json` sends the
+    /// whole message as a JSON object.
     #[serde(default)]
-    pub format: Format,
-    /// Content type of the requests. By default: `application/x-ndjson` for `ndjson`, else `application/json`;
-    /// for `single` with `format: payload` the message's own comes first, if its metadata has a `content_type`.
+    pub format: OutputFormat,
+    /// The content type of requests. Defaults to `application/x-ndjson` for `ndjson` and
+    /// `application/json` otherwise. With `single` and `format: payload`, a `content_type` in the
+    /// message metadata takes precedence over the default.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub content_type: Option<String>,
-    /// JSON pointer to the list of results in an answer to a batch, one element per message, in order (for
-    /// example `/items`). An element's status is the number under `status`, or under `status` of its only
-    /// field: `{"index": {"status": 201}}`. Without it the usual places are looked at: a list with a result for each
-    /// message, alone or in a field, and a list of `errors`.
+    /// JSON pointer to the array of results in a batch response (for example `/items`), with one
+    /// element per message, in order. An element's status is the number in its `status` field, or
+    /// in the `status` of its only field: `{"index": {"status": 201}}`. If unset, common layouts
+    /// are detected: an array with one result per message, at the top level or in a field, and an
+    /// `errors` array.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub items: Option<String>,
-    /// Longest time for one request, from its start to the end of its answer, in milliseconds.
+    /// Request timeout in milliseconds, from the start of the request to the end of the response.
     #[serde(default = "default_timeout_ms")]
     #[schemars(range(min = 1, max = 3_600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
     pub timeout_ms: u64,
-    /// Longest time for connecting, TLS included, in milliseconds.
+    /// Connection timeout in milliseconds, including the TLS handshake.
     #[serde(default = "default_connect_timeout_ms")]
     #[schemars(range(min = 1, max = 600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
     pub connect_timeout_ms: u64,
-    /// PEM file of the authorities that may vouch for the server, in place of the machine's own store.
+    /// PEM file of the CA certificates used to verify the server, instead of the system trust
+    /// store.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub tls_ca_file: Option<PathBuf>,
 }
 
-/// Configuration of the sink `http`.
+/// Configuration for the `http` sink.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(extend("additionalProperties" = false))]
 #[non_exhaustive]
 pub struct HttpOptions {
-    /// What is sent, and where to.
+    /// What to send, and where.
     #[serde(flatten)]
     pub requests: HttpSinkConfig,
-    /// Proves to the service who Hermod is.
+    /// How to authenticate with the service.
     #[serde(default)]
     pub auth: Option<AuthSettings>,
-    /// Certificates, where the machine's own store is not enough.
+    /// TLS certificates, for when the system trust store is not sufficient.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub tls: Option<TlsSettings>,
-    /// Proxy on the way to the service. Without it Hermod connects directly, whatever the environment says.
+    /// The proxy to connect through. If unset, Hermod connects directly and ignores proxy
+    /// environment variables.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub proxy: Option<ProxySettings>,
@@ -128,7 +133,7 @@ impl From<HttpSinkConfig> for HttpOptions {
 }
 
 impl HttpOptions {
-    /// Returns who Hermod is at the service, and the way there.
+    /// Returns the authentication, TLS and proxy settings.
     pub(super) fn access(&self) -> WebAccess {
         let mut access = WebAccess::default();
         access.headers.clone_from(&self.requests.headers);
@@ -136,8 +141,8 @@ impl HttpOptions {
         access.tls.clone_from(&self.tls);
         access.proxy.clone_from(&self.proxy);
         access.connect_timeout_ms = self.requests.connect_timeout_ms;
-        if let Some(authorities) = &self.requests.tls_ca_file {
-            access.tls.get_or_insert_default().ca_file = Some(authorities.clone());
+        if let Some(ca_file) = &self.requests.tls_ca_file {
+            access.tls.get_or_insert_default().ca_file = Some(ca_file.clone());
         }
         access
     }
@@ -152,9 +157,9 @@ fn default_connect_timeout_ms() -> u64 {
 }
 
 impl ConnectorConfig for HttpSinkConfig {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         check_url(&self.url, ["http", "https"], problems);
-        check_headers(&self.headers, &OWN_HEADERS, problems);
+        check_headers(&self.headers, &RESERVED_HEADERS, problems);
         for name in self.headers.keys() {
             if name.eq_ignore_ascii_case("content-type") {
                 problems.add(format!("/headers/{name}"), "set `content_type` instead");
@@ -163,16 +168,16 @@ impl ConnectorConfig for HttpSinkConfig {
         if let Some(text) = &self.content_type
             && HeaderValue::from_str(text).is_err()
         {
-            problems.add("/content_type", "is not a header's value");
+            problems.add("/content_type", "is not a valid header value");
         }
         if let Some(pointer) = &self.items {
             if !pointer.is_empty() && !pointer.starts_with('/') {
-                let message = format!("`{pointer}` is not a JSON pointer; write `/items`");
+                let message = format!("`{pointer}` is not a JSON pointer, such as `/items`");
                 problems.add("/items", message);
             }
             if self.mode == HttpMode::Single {
-                let message = "only an answer to a batch has a list of results; set `mode` to \
-                               `ndjson` or `json_array`, or remove `items`";
+                let message = "only batch responses have an array of results; set `mode` to `ndjson` or \
+                 `json_array`, or remove `items`";
                 problems.add("/items", message);
             }
         }
@@ -188,11 +193,11 @@ impl ConnectorConfig for HttpSinkConfig {
 }
 
 impl ConnectorConfig for HttpOptions {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         self.requests.check(problems);
         check_auth(self.auth.as_ref(), &self.requests.headers, problems);
         let ca = self.requests.tls_ca_file.as_ref().map(|_| "tls_ca_file");
-        check_way((self.tls.as_ref(), self.proxy.as_ref()), ca, problems);
+        check_transport((self.tls.as_ref(), self.proxy.as_ref()), ca, problems);
     }
 
     fn example() -> Value {

@@ -1,33 +1,35 @@
-//! The connector `http`: the client, what it trusts and proves, and the way to the service.
+//! The `http` sink connector, which builds the client with its TLS, authentication and proxy
+//! settings.
 
 use std::time::Duration;
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Batch, Confirms, ConnectorError, ErrorKind, Locality, Repeats, Sink, SinkConnector,
-    SinkContext, SinkTerms, Spec, Stability, Written,
+    Batch, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, DeliveryGuarantee,
+    ErrorKind, Sink, SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult,
 };
 use reqwest::{Method, header::HeaderValue};
 use url::Url;
 
 use super::{HttpMethod, HttpOptions, HttpSink, HttpSinkConfig};
-use crate::connection::web::Headers;
+use crate::connection::web::SensitiveHeaders;
 
-/// Sends messages to a web service, with all that the way there may need.
+/// Sends messages to an HTTP service, with support for authentication, TLS and proxies.
 ///
 /// # Durability
-/// It confirms `accepted`: the service said 2xx. What it does with the message then is its own affair.
-pub struct HttpRequests(HttpSink);
+/// Confirms `accepted`: the service responded with 2xx. Durability beyond that is up to the
+/// service.
+pub struct HttpSinkConnector(HttpSink);
 
-fn parsed(options: &HttpOptions) -> Result<Url, ConnectorError> {
+fn parse_url(options: &HttpOptions) -> Result<Url, ConnectorError> {
     Url::parse(&options.requests.url).map_err(|error| {
-        ConnectorError::new(ErrorKind::Internal, "the address is not a URL").with_source(error)
+        ConnectorError::new(ErrorKind::Internal, "`url` is not a valid URL").with_source(error)
     })
 }
 
 #[async_trait]
-impl Sink for HttpRequests {
-    async fn write(&mut self, batch: &Batch) -> Result<Written, ConnectorError> {
+impl Sink for HttpSinkConnector {
+    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         self.0.write(batch).await
     }
 
@@ -41,24 +43,24 @@ impl Sink for HttpRequests {
 }
 
 #[async_trait]
-impl SinkConnector for HttpRequests {
-    const SPEC: Spec = Spec {
+impl SinkConnector for HttpSinkConnector {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "http",
         title: "HTTP",
-        summary: "Sends messages to a web service, one by one or in batches.",
-        stability: Stability::Stable,
-        locality: Locality::Any,
-        confirms: Confirms::Accepted,
-        repeats: Repeats::AtLeastOnce,
+        summary: "Sends messages to an HTTP endpoint, individually or in batches.",
+        stability: ConnectorStability::Stable,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Accepted,
+        repeats: DeliveryGuarantee::AtLeastOnce,
         rereadable: false,
         partial: true,
     };
     type Config = HttpOptions;
 
     async fn open(options: Self::Config, _cx: SinkContext) -> Result<Self, ConnectorError> {
-        let url = parsed(&options)?;
+        let url = parse_url(&options)?;
         let access = options.access();
-        let Headers { all, credentials } = access.headers()?;
+        let SensitiveHeaders { all, credentials } = access.headers()?;
         let config = options.requests;
         let client = access.client(&url, all, Some(Duration::from_millis(config.timeout_ms)))?;
         let content_type = config.content_type.as_deref();
@@ -75,20 +77,20 @@ impl SinkConnector for HttpRequests {
             items: config.items,
             timeout: Duration::from_millis(config.timeout_ms),
             unanswered: None,
-            refused: (String::new(), 0),
+            rejections: (String::new(), 0),
             credentials,
         }))
     }
 
-    /// Connects, with TLS where the address says so, and closes the connection again. No request is made:
-    /// there is none that every service takes without effect.
+    /// Connects, using TLS if the URL requires it, and disconnects. No request is sent, because
+    /// none is free of side effects on every service.
     async fn probe(options: &Self::Config) -> Result<(), ConnectorError> {
-        let url = parsed(options)?;
+        let url = parse_url(options)?;
         options.access().connect(&url).await.map(drop)
     }
 
-    fn terms(_options: &Self::Config) -> SinkTerms {
-        SinkTerms::new().appending().in_lanes()
+    fn terms(_options: &Self::Config) -> SinkCapabilities {
+        SinkCapabilities::new().appending().in_lanes()
     }
 
     fn partial(options: &Self::Config) -> bool {
@@ -98,16 +100,16 @@ impl SinkConnector for HttpRequests {
 
 #[async_trait]
 impl SinkConnector for HttpSink {
-    const SPEC: Spec = HttpRequests::SPEC;
+    const SPEC: ConnectorSpec = HttpSinkConnector::SPEC;
     type Config = HttpSinkConfig;
 
     async fn open(config: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {
-        let requests = HttpRequests::open(config.into(), cx).await?;
+        let requests = HttpSinkConnector::open(config.into(), cx).await?;
         Ok(requests.0)
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
-        HttpRequests::probe(&config.clone().into()).await
+        HttpSinkConnector::probe(&config.clone().into()).await
     }
 
     fn partial(config: &Self::Config) -> bool {

@@ -1,82 +1,88 @@
-//! What an answer says of single messages: a request can succeed while some of what it brought failed.
+//! Per-message results in a response. A request can succeed even though some of its messages
+//! failed.
 //!
-//! Services say so in many ways: a list with a result per message, alone or in a field (`items`, `results`,
-//! `responses`, `Records`, …), a list of `errors` with or without their places, `errors: true`, `success: false`, a
-//! status in the body that differs from the answer's. Whatever says "failed" is no delivery (I3). Where it is
-//! not said which messages failed, the request counts as refused, and the engine halves it until each message
-//! at fault stands alone.
+//! Services report this in many ways: an array with one result per message, at the top level or in
+//! a field (`items`, `results`, `responses`, `Records`, …), an `errors` array with or without
+//! indices, `errors: true`, `success: false`, or a status in the body that differs from the HTTP
+//! status. A message that is reported as failed in any of these ways does not count as delivered
+//! (I3). If the response does not identify the failed messages, the request counts as rejected, and
+//! the engine bisects it to isolate them.
 
 use std::time::Duration;
 
-use hermod_sdk::{ConnectorError, ErrorKind, Message, Outcome, Written};
+use hermod_sdk::{ConnectorError, ErrorKind, Message, RecordOutcome, SinkWriteResult};
 use reqwest::StatusCode;
 use serde_json::{Map, Value};
 
 use super::{
-    answer::{Answer, first_line, own_words},
-    sign::{failure_in, failure_in_text, is_result_name, passes, status_of},
+    failure_markers::{failure_in, failure_in_text, is_result_name, is_transient_error, status_of},
+    response::{HttpSinkResponse, first_line, server_message},
 };
 
-/// What BigQuery calls its list of errors, whose places count from 0.
-const FROM_ZERO: &str = "insertErrors";
+/// The name of BigQuery's error array, whose indices are 0-based.
+const ZERO_BASED_ERRORS_FIELD: &str = "insertErrors";
 
-/// A failure that stands in the body of an answer.
-struct Failed {
+/// A failure reported in a response body.
+struct BodyFailure {
     kind: ErrorKind,
     reason: String,
 }
 
-impl Answer {
-    /// Returns what became of each message of a request that succeeded as a whole.
+impl HttpSinkResponse {
+    /// Returns the outcome of each message in a request that succeeded overall.
     ///
     /// # Errors
-    /// `Rejected` where messages failed and it is not said which; `Auth` where the status says that messages have
-    /// results of their own and none can be found.
-    pub(super) fn results(&self, sent: &[&Message]) -> Result<Written, ConnectorError> {
+    /// `Rejected` if messages failed but are not identified; `Auth` if the status announces
+    /// per-message results and none are found.
+    pub(super) fn detect_outcomes(
+        &self,
+        sent: &[&Message],
+    ) -> Result<SinkWriteResult, ConnectorError> {
         if let Some(document) = self.json() {
-            if let Some(list) = results_in(&document, sent.len()) {
+            if let Some(list) = find_results(&document, sent.len()) {
                 let outcomes = list.iter().zip(sent);
-                return Ok(in_order(
-                    outcomes.map(|(item, message)| self.result(item, message)),
+                return Ok(preserve_order(
+                    outcomes.map(|(item, message)| self.outcome_by_result(item, message)),
                 ));
             }
-            if let Some(places) = failed_places(&document, sent.len()) {
-                return Ok(in_order(places.into_iter()));
+            if let Some(by_index) = outcomes_from_error_indices(&document, sent.len()) {
+                return Ok(preserve_order(by_index.into_iter()));
             }
-            let whole = failed(&document, sent);
-            if let Some(failed) = whole.or_else(|| failed_somewhere(&document, sent)) {
-                return Err(self.refuted(failed.kind, &failed.reason));
+            let overall = detect_failure(&document, sent);
+            if let Some(failed) = overall.or_else(|| find_any_failure(&document, sent)) {
+                return Err(self.body_failure_error(failed.kind, &failed.reason));
             }
-        } else if !self.cut
+        } else if !self.truncated
             && let Some(kind) = failure_in_text(&self.body)
         {
-            let words = first_line(&self.body);
-            let words = words.unwrap_or_else(|| "it is an error document".to_owned());
-            return Err(self.refuted(kind, &words));
+            let detail = first_line(&self.body);
+            let detail = detail.unwrap_or_else(|| "the body is an error document".to_owned());
+            return Err(self.body_failure_error(kind, &detail));
         }
-        // I3: halved, the batch has an answer that is short enough to be read.
-        if self.cut && sent.len() > 1 && tells_of_errors(&self.body) {
+        // I3: bisecting the batch yields responses that are short enough to read.
+        if self.truncated && sent.len() > 1 && has_errors_flag(&self.body) {
             let message = format!(
-                "the answer is {} and says that messages failed, and is too long to see which",
+                "the {} response reports failed messages but is too long to identify them",
                 self.status
             );
             return Err(ConnectorError::new(ErrorKind::Rejected, message));
         }
         if self.status == StatusCode::MULTI_STATUS {
             let message = format!(
-                "the answer is {}, so each message has a result of its own, but there is no list of {} results in it; say in `items` where it stands",
+                "the {} response announces per-message results but has no array of {} results; \
+                 set `items` to the array's JSON pointer",
                 self.status,
                 sent.len()
             );
             return Err(ConnectorError::new(ErrorKind::Auth, message));
         }
-        Ok(Written::All)
+        Ok(SinkWriteResult::All)
     }
 
-    /// The error of a success that is none.
-    fn refuted(&self, kind: ErrorKind, words: &str) -> ConnectorError {
+    /// Returns the error for a successful status whose body reports a failure.
+    fn body_failure_error(&self, kind: ErrorKind, detail: &str) -> ConnectorError {
         let message = format!(
-            "the answer is {} but its body tells of a failure: {words}",
+            "the response status is {} but the body reports a failure: {detail}",
             self.status
         );
         let error = ConnectorError::new(kind, message);
@@ -86,75 +92,83 @@ impl Answer {
         }
     }
 
-    /// Returns what became of a message by a result of its own.
-    pub(super) fn result(&self, item: &Value, message: &Message) -> Outcome {
-        outcome(failed(item, &[message]), self.retry_after)
+    /// Returns the outcome of a message from its individual result.
+    pub(super) fn outcome_by_result(&self, item: &Value, message: &Message) -> RecordOutcome {
+        outcome(detect_failure(item, &[message]), self.retry_after)
     }
 }
 
-/// Returns what becomes of a message of which an answer says this.
-fn outcome(failed: Option<Failed>, after: Option<Duration>) -> Outcome {
+/// Converts a reported failure, if any, into a message outcome.
+fn outcome(failed: Option<BodyFailure>, after: Option<Duration>) -> RecordOutcome {
     match failed {
-        None => Outcome::Written,
-        Some(Failed { kind, reason }) => match kind {
-            ErrorKind::Unavailable | ErrorKind::Throttled => Outcome::Retry { reason, after },
-            // The request as a whole was let in, so this is about the message, also for 401, 403 and 404.
-            _ => Outcome::Rejected { reason },
+        None => RecordOutcome::Written,
+        Some(BodyFailure { kind, reason }) => match kind {
+            ErrorKind::Unavailable | ErrorKind::Throttled => RecordOutcome::Retry { reason, after },
+            // The request as a whole was accepted, so this concerns the message, even for 401, 403
+            // and 404.
+            _ => RecordOutcome::Rejected { reason },
         },
     }
 }
 
-/// Returns what became of the one message that a text answers, where there is no status beside the text.
-pub(crate) fn fate(answer: &[u8], message: &Message) -> Outcome {
+/// Returns the outcome of a single message from a reply that has no status code.
+pub(crate) fn outcome_from_reply(response: &[u8], message: &Message) -> RecordOutcome {
     let sent = [message];
-    let failed = match serde_json::from_slice(answer) {
-        Ok(document) => failed(&document, &sent).or_else(|| failed_somewhere(&document, &sent)),
-        Err(_) => failure_in_text(answer).map(|kind| Failed {
+    let failed = match serde_json::from_slice(response) {
+        Ok(document) => {
+            detect_failure(&document, &sent).or_else(|| find_any_failure(&document, &sent))
+        }
+        Err(_) => failure_in_text(response).map(|kind| BodyFailure {
             kind,
-            reason: first_line(answer).unwrap_or_else(|| "it is an error document".to_owned()),
+            reason: first_line(response)
+                .unwrap_or_else(|| "the reply is an error document".to_owned()),
         }),
     };
     outcome(failed, None)
 }
 
-/// Returns whether the beginning of a long JSON answer says `"errors": true`, as bulk interfaces do.
-fn tells_of_errors(text: &[u8]) -> bool {
+/// Returns whether the start of a truncated JSON response contains `"errors": true`, as bulk APIs
+/// report.
+fn has_errors_flag(text: &[u8]) -> bool {
     let text = text.iter().filter(|byte| !byte.is_ascii_whitespace());
     let text: Vec<u8> = text.copied().collect();
-    let said = b"\"errors\":true";
-    text.first() == Some(&b'{') && text.windows(said.len()).any(|part| part == said)
+    let marker = b"\"errors\":true";
+    text.first() == Some(&b'{') && text.windows(marker.len()).any(|part| part == marker)
 }
 
-/// I4: what comes behind a message that must be sent again is sent again after it.
-fn in_order(outcomes: impl Iterator<Item = Outcome>) -> Written {
-    let mut again = false;
+/// I4: messages that follow a retried message are resent after it.
+fn preserve_order(outcomes: impl Iterator<Item = RecordOutcome>) -> SinkWriteResult {
+    let mut retrying = false;
     let outcomes: Vec<_> = outcomes
         .map(|outcome| match outcome {
-            Outcome::Written if again => Outcome::Retry {
-                reason: "a message before it was not taken".to_owned(),
+            RecordOutcome::Written if retrying => RecordOutcome::Retry {
+                reason: "an earlier message in the batch was not accepted".to_owned(),
                 after: None,
             },
-            Outcome::Retry { .. } => {
-                again = true;
+            RecordOutcome::Retry { .. } => {
+                retrying = true;
                 outcome
             }
             _ => outcome,
         })
         .collect();
-    if outcomes.iter().all(|outcome| *outcome == Outcome::Written) {
-        return Written::All;
+    if outcomes
+        .iter()
+        .all(|outcome| *outcome == RecordOutcome::Written)
+    {
+        return SinkWriteResult::All;
     }
-    Written::Each(outcomes)
+    SinkWriteResult::Each(outcomes)
 }
 
-/// Returns the list that has a result for each message: the answer itself, or one of its fields.
-fn results_in(document: &Value, count: usize) -> Option<&[Value]> {
+/// Finds the array with one result per message: the response itself, or one of its fields.
+fn find_results(document: &Value, count: usize) -> Option<&[Value]> {
     let fits = |list: &&Vec<Value>| list.len() == count && list.iter().any(is_result);
     if let Some(list) = document.as_array() {
         return Some(list).filter(fits).map(Vec::as_slice);
     }
     let fields = document.as_object()?;
-    // A list of `errors` that happens to be as long as the batch has only the failed ones.
+    // An `errors` array lists only failures, even if it happens to be as long as the batch.
     let lists = fields
         .iter()
         .filter(|(name, _)| !name.to_ascii_lowercase().ends_with("errors"));
@@ -162,7 +176,7 @@ fn results_in(document: &Value, count: usize) -> Option<&[Value]> {
     lists.find(fits).map(Vec::as_slice)
 }
 
-/// Returns whether an element says how a message fared.
+/// Returns whether an element looks like a per-message result.
 fn is_result(item: &Value) -> bool {
     let Some(fields) = result_fields(item) else {
         return false;
@@ -170,12 +184,14 @@ fn is_result(item: &Value) -> bool {
     status_of(fields).is_some() || fields.keys().any(|name| is_result_name(name))
 }
 
-/// Returns the first failure in a list of results that does not fit the messages one by one.
-fn failed_somewhere(document: &Value, sent: &[&Message]) -> Option<Failed> {
-    let own = document.as_array().into_iter();
+/// Returns the first failure in a result array that does not map one-to-one to the messages.
+fn find_any_failure(document: &Value, sent: &[&Message]) -> Option<BodyFailure> {
+    let top_level = document.as_array().into_iter();
     let fields = document.as_object().into_iter().flat_map(Map::values);
-    let mut items = own.chain(fields.filter_map(Value::as_array)).flatten();
-    items.find_map(|item| failed(item, sent))
+    let mut items = top_level
+        .chain(fields.filter_map(Value::as_array))
+        .flatten();
+    items.find_map(|item| detect_failure(item, sent))
 }
 
 /// Returns the fields of a result: `{"status": 201}`, or `{"index": {"status": 201}}`.
@@ -190,10 +206,12 @@ fn result_fields(item: &Value) -> Option<&Map<String, Value>> {
     )
 }
 
-/// Returns what became of each message by the places in a list of errors: `{"errors": [{"index": 0, …}]}`.
+/// Returns the outcome of each message from the indices in an error array:
+/// `{"errors": [{"index": 0, …}]}`.
 ///
-/// Some count from 0 and some from 1. Only a list that can be read in one way is taken.
-fn failed_places(document: &Value, count: usize) -> Option<Vec<Outcome>> {
+/// Indices are 0-based for some services and 1-based for others, so the array is used only if its
+/// base is unambiguous.
+fn outcomes_from_error_indices(document: &Value, count: usize) -> Option<Vec<RecordOutcome>> {
     let fields = document.as_object()?;
     let mut lists = fields
         .iter()
@@ -202,61 +220,64 @@ fn failed_places(document: &Value, count: usize) -> Option<Vec<Outcome>> {
         let list = list.as_array().filter(|list| !list.is_empty())?;
         Some((name, list))
     })?;
-    let places: Vec<_> = errors
+    let indices: Vec<_> = errors
         .iter()
         .map(|error| usize::try_from(error.get("index")?.as_u64()?).ok())
         .collect::<Option<_>>()?;
-    let (least, most) = (*places.iter().min()?, *places.iter().max()?);
-    let first = match (least == 0 || name == FROM_ZERO, most == count) {
-        (true, false) if most < count => 0,
-        (_, true) if least > 0 => 1,
+    let (min, max) = (*indices.iter().min()?, *indices.iter().max()?);
+    let base = match (min == 0 || name == ZERO_BASED_ERRORS_FIELD, max == count) {
+        (true, false) if max < count => 0,
+        (_, true) if min > 0 => 1,
         _ => return None,
     };
-    let mut outcomes = vec![Outcome::Written; count];
-    for (place, error) in places.iter().zip(errors) {
-        let words = words_of(error).unwrap_or_else(|| "no reason is given".to_owned());
-        let reason = format!("the answer has an error for this message: {words}");
-        outcomes[place - first] = if passes(error) {
+    let mut outcomes = vec![RecordOutcome::Written; count];
+    for (index, error) in indices.iter().zip(errors) {
+        let detail = error_message(error).unwrap_or_else(|| "no reason given".to_owned());
+        let reason = format!("the response reports an error for this message: {detail}");
+        outcomes[index - base] = if is_transient_error(error) {
             let after = None;
-            Outcome::Retry { reason, after }
+            RecordOutcome::Retry { reason, after }
         } else {
-            Outcome::Rejected { reason }
+            RecordOutcome::Rejected { reason }
         };
     }
     Some(outcomes)
 }
 
-/// Returns the failure that a result, or the body of an answer, tells of.
-fn failed(document: &Value, sent: &[&Message]) -> Option<Failed> {
+/// Returns the failure that a result or a response body reports.
+fn detect_failure(document: &Value, sent: &[&Message]) -> Option<BodyFailure> {
     let fields = result_fields(document)?;
     let (kind, status) = failure_in(fields, sent.len())?;
-    if sent.iter().any(|message| repeats(fields, message)) {
+    if sent.iter().any(|message| echoes_message(fields, message)) {
         return None;
     }
     let mut reason = match status {
         Some(status) => format!("the result is {status}"),
         None => "the result is an error".to_owned(),
     };
-    if let Some(words) = words_of(document).or_else(|| words_of(&Value::Object(fields.clone()))) {
+    if let Some(detail) =
+        error_message(document).or_else(|| error_message(&Value::Object(fields.clone())))
+    {
         reason.push_str(": ");
-        reason.push_str(&words);
+        reason.push_str(&detail);
     }
-    Some(Failed { kind, reason })
+    Some(BodyFailure { kind, reason })
 }
 
-/// Returns what an error says of itself, or what the first in one of its lists does.
-fn words_of(error: &Value) -> Option<String> {
+/// Returns an error's message, or that of the first element in one of its arrays.
+fn error_message(error: &Value) -> Option<String> {
     let fields = error.as_object().into_iter().flat_map(Map::values);
     let mut firsts = fields.filter_map(|value| value.get(0));
-    own_words(error).or_else(|| {
-        firsts.find_map(|first| own_words(first).or_else(|| first.as_str().map(str::to_owned)))
+    server_message(error).or_else(|| {
+        firsts.find_map(|base| server_message(base).or_else(|| base.as_str().map(str::to_owned)))
     })
 }
 
-/// Returns whether an answer gives back the message itself: its fields then tell nothing of its fate.
-fn repeats(fields: &Map<String, Value>, message: &Message) -> bool {
+/// Returns whether a response echoes the message, in which case its fields say nothing about the
+/// outcome.
+fn echoes_message(fields: &Map<String, Value>, message: &Message) -> bool {
     let sent = serde_json::from_slice::<Map<String, Value>>(&message.payload.bytes());
-    // A message of one field could be a result by chance.
+    // A message with a single field could match a result by chance.
     sent.is_ok_and(|sent| {
         sent.len() > 1
             && sent

@@ -1,50 +1,54 @@
-//! Source `http`: a web service that is asked for its records, again and again.
+//! The `http` source, which polls a service for records.
 //!
-//! One *look* reads all pages of a list. What it gives first counts as read for good only once the whole look is done: services
-//! sort as they like, and a token for a page lives for minutes. So the position is what the last whole look has settled, and how
-//! many records of the current one were given, with a number that stands for them.
+//! One *poll* reads all pages of a list. Its records count as durably read only once the whole poll
+//! completes, because services sort arbitrarily and page tokens expire within minutes. The position
+//! therefore holds the state committed by the last complete poll, plus the count and a fingerprint
+//! of the records emitted by the current one.
 //!
-//! - [`config`]: what a user sets; [`check`]: what is looked at before.
-//! - [`look`]: the task that looks; [`ask`]: one request; [`pages`]: from one page to the next.
-//! - [`lookup`]: documents that nodes ask for by a key.
-//! - [`records`]: what an answer holds; [`mark`]: times and numbers that tell changes; [`position`]: how far all that has come.
+//! - [`config`]: user configuration; [`check`]: preflight checks.
+//! - [`poller`]: the polling task; [`request`]: a single request; [`pagination`]: pagination.
+//! - [`lookup`]: keyed document lookups for workflow steps.
+//! - [`records`]: response parsing; [`watermark`]: timestamps and numbers that track changes;
+//!   [`position`]: the source position.
 
-mod ask;
 mod check;
 mod config;
-mod look;
 mod lookup;
-mod mark;
-mod pages;
+mod pagination;
+mod poller;
 mod position;
 mod records;
+mod request;
+mod watermark;
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Confirms, ConnectorError, Dataset, Finding, Locality, Lookup, Message, Position, Problems,
-    Question, Read, ReadLimit, Repeats, Source, SourceConnector, SourceContext, SourceReport, Spec,
-    Stability,
+    ConfigProblems, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset,
+    DeliveryGuarantee, Lookup, LookupQuery, Message, Position, PreflightFinding, ReadLimit,
+    ReadOutcome, SinkDurability, Source, SourceConnector, SourceContext, SourceReport,
 };
 
-use self::{look::Looker, lookup::HttpLookup};
-use crate::connection::relay::Relay;
+use self::{lookup::HttpLookup, poller::HttpPoller};
+use crate::connection::relay::SourceRelay;
 
 pub use config::{
-    HttpAsking, HttpChanges, HttpFormat, HttpPages, HttpSourceConfig, HttpSpelling, HttpTimeUnit,
+    HttpChangeTracking, HttpFormat, HttpPagination, HttpSourceConfig, HttpSourceMethod,
+    HttpTimeFormat, HttpTimeUnit,
 };
 pub use position::HttpPosition;
 
-/// So many known records may stand in the position of each message; longer ones are written once for each read.
-const KNOWN_SHORT: usize = 32;
+/// Maximum number of seen records for which every message carries a position. Larger positions are
+/// written once per read.
+const PER_MESSAGE_SEEN_MAX: usize = 32;
 
-/// Asks a web service for its records, again and again.
-pub struct HttpPolling(Relay<HttpPosition>);
+/// Polls an HTTP service for records.
+pub struct HttpPollingSource(SourceRelay<HttpPosition>);
 
 #[async_trait]
-impl Source for HttpPolling {
-    async fn read(&mut self, limit: ReadLimit) -> Result<Read, ConnectorError> {
+impl Source for HttpPollingSource {
+    async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
         self.0.read(limit).await
     }
 
@@ -52,7 +56,7 @@ impl Source for HttpPolling {
         self.0.mark_each(each);
     }
 
-    /// The service keeps its records, whoever has read them.
+    /// Does nothing: the service keeps its records regardless of who has read them.
     async fn acknowledge(&mut self, _position: &Position) -> Result<(), ConnectorError> {
         Ok(())
     }
@@ -68,15 +72,15 @@ impl Source for HttpPolling {
 }
 
 #[async_trait]
-impl SourceConnector for HttpPolling {
-    const SPEC: Spec = Spec {
+impl SourceConnector for HttpPollingSource {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "http",
         title: "HTTP polling",
-        summary: "Asks a web service for its records, again and again, page by page.",
-        stability: Stability::Experimental,
-        locality: Locality::Any,
-        confirms: Confirms::Durable,
-        repeats: Repeats::AtLeastOnce,
+        summary: "Polls an HTTP API for records, with support for pagination.",
+        stability: ConnectorStability::Experimental,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Durable,
+        repeats: DeliveryGuarantee::AtLeastOnce,
         rereadable: true,
         partial: false,
     };
@@ -88,14 +92,17 @@ impl SourceConnector for HttpPolling {
         position: Option<Position>,
         cx: SourceContext,
     ) -> Result<Self, ConnectorError> {
-        let place = position.map(|position| position.decode()).transpose()?;
-        let looker = Looker::open(&config, place.unwrap_or_default())?;
-        let is_short = |place: &HttpPosition| place.known.len() <= KNOWN_SHORT;
-        let run = |outlet| looker.run(outlet);
-        Ok(Self(Relay::start(cx.generation, is_short, run)))
+        let resume_at = position.map(|position| position.decode()).transpose()?;
+        let poller = HttpPoller::open(&config, resume_at.unwrap_or_default())?;
+        let is_short = |resume_at: &HttpPosition| resume_at.known.len() <= PER_MESSAGE_SEEN_MAX;
+        let run = |sender| poller.run(sender);
+        Ok(Self(SourceRelay::start(cx.generation, is_short, run)))
     }
 
-    fn lookup(config: &Self::Config, question: &Question) -> Result<Arc<dyn Lookup>, Problems> {
+    fn lookup(
+        config: &Self::Config,
+        question: &LookupQuery,
+    ) -> Result<Arc<dyn Lookup>, ConfigProblems> {
         Ok(Arc::new(HttpLookup::new(config, question)?))
     }
 
@@ -103,7 +110,7 @@ impl SourceConnector for HttpPolling {
         check::probe(config).await
     }
 
-    async fn check(config: &Self::Config) -> Result<Vec<Finding>, ConnectorError> {
+    async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
         check::check(config).await
     }
 

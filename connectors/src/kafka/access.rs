@@ -1,8 +1,8 @@
-//! How a cluster is reached: its servers, TLS, and who Hermod is there.
+//! Cluster connection settings: brokers, TLS and authentication.
 
 use std::time::Duration;
 
-use hermod_sdk::{ConnectorError, ErrorKind, Problems, Secret};
+use hermod_sdk::{ConfigProblems, ConnectorError, ErrorKind, Secret};
 use krafka::{
     Kafka,
     auth::{AuthConfig, TlsConfig},
@@ -10,15 +10,15 @@ use krafka::{
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::failure::connector_error;
-use crate::connection::access::{TlsSettings, check_way};
+use super::error::connector_error;
+use crate::connection::access::{TlsSettings, check_transport};
 
-/// How long a connection may take to be made.
+/// Timeout for establishing a connection.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a server may take for one answer.
+/// Timeout for a single broker request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How a password is shown to the cluster.
+/// The SASL mechanism.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub enum KafkaMechanism {
@@ -29,27 +29,27 @@ pub enum KafkaMechanism {
     /// SCRAM-SHA-256: the password itself is never sent.
     #[serde(rename = "scram_sha_256")]
     ScramSha256,
-    /// PLAIN: the password is sent as it is, so use it with `tls` only.
+    /// PLAIN: the password is sent in cleartext, so use it only with `tls`.
     #[serde(rename = "plain")]
     Plain,
 }
 
-/// How Hermod proves to the cluster who it is, by SASL.
+/// SASL authentication with the cluster.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct KafkaAuth {
-    /// How the password is shown. `plain` sends it as it is, so use that with `tls` only.
+    /// The SASL mechanism. `plain` sends the password in cleartext, so use it only with `tls`.
     #[serde(default)]
     pub mechanism: KafkaMechanism,
-    /// Name of the user.
+    /// The SASL username.
     pub username: String,
-    /// Password of that user.
+    /// The SASL password.
     pub password: Secret,
 }
 
 impl KafkaAuth {
-    /// Names a user, whose password is never sent.
+    /// Creates credentials for the default mechanism, which never sends the password.
     pub fn new(username: impl Into<String>, password: Secret) -> Self {
         Self {
             mechanism: KafkaMechanism::default(),
@@ -59,56 +59,57 @@ impl KafkaAuth {
     }
 }
 
-/// What source and sink have alike.
+/// The connection settings shared by the source and the sink.
 #[derive(Clone, Copy)]
-pub(super) struct Access<'a> {
+pub(super) struct KafkaAccess<'a> {
     pub(super) brokers: &'a [String],
     pub(super) tls: Option<&'a TlsSettings>,
     pub(super) auth: Option<&'a KafkaAuth>,
 }
 
-impl Access<'_> {
-    pub(super) fn check(&self, problems: &mut Problems) {
+impl KafkaAccess<'_> {
+    pub(super) fn check(&self, problems: &mut ConfigProblems) {
         if self.brokers.is_empty() {
-            problems.add("/brokers", "name at least one server as `host:port`");
+            problems.add("/brokers", "list at least one broker as `host:port`");
         }
         for (index, broker) in self.brokers.iter().enumerate() {
             let port = broker.rsplit_once(':').map(|(_, port)| port.parse::<u16>());
             if !matches!(port, Some(Ok(1..))) {
-                let message = format!("`{broker}` is not `host:port`");
+                let message = format!("`{broker}` is not in the form `host:port`");
                 problems.add(format!("/brokers/{index}"), message);
             }
         }
-        check_way((self.tls, None), None, problems);
+        check_transport((self.tls, None), None, problems);
     }
 
-    /// Connects and asks for the cluster's servers.
+    /// Connects and fetches the cluster's broker list.
     pub(super) async fn connect(&self) -> Result<Kafka, ConnectorError> {
         let builder = Kafka::builder(self.brokers.join(","))
             .client_id("hermod")
             .connect_timeout(CONNECT_TIMEOUT)
             .request_timeout(REQUEST_TIMEOUT)
-            // The cluster closes those that are quiet; the library's own task for it would outlive us by a minute.
+            // Brokers close idle connections anyway, and the library's idle reaper task would
+            // outlive us by a minute.
             .connections_max_idle(None)
             .security(self.security()?);
         builder.connect().await.map_err(|error| {
             let error = connector_error(&error);
-            let place = self.brokers.join("`, `");
-            let message = format!("cannot use the cluster at `{place}`: {error}");
-            let mend = match (self.tls, error.kind()) {
+            let brokers = self.brokers.join("`, `");
+            let message = format!("cannot connect to the cluster at `{brokers}`: {error}");
+            let remedy = match (self.tls, error.kind()) {
                 (_, ErrorKind::Auth) => {
-                    "check `auth` and `tls`: the user, its password, and the authority of the server's certificate"
+                    "check `auth` and `tls`: the username, the password, and the CA of the broker's certificate"
                 }
-                (None, _) => "check that a server listens there; one that speaks TLS needs `tls: {}`",
-                (Some(_), _) => "check that a server listens there and speaks TLS; for one that does not, leave `tls` out",
+                (None, _) => "check that a broker is listening at that address; if it uses TLS, set `tls: {}`",
+                (Some(_), _) => "check that a broker is listening at that address and uses TLS; if it does not, remove `tls`",
             };
-            ConnectorError::new(error.kind(), message).with_mend(mend)
+            ConnectorError::new(error.kind(), message).with_mend(remedy)
         })
     }
 
     fn security(&self) -> Result<AuthConfig, ConnectorError> {
         if let Some(tls) = self.tls {
-            // The client library opens these itself.
+            // The client library opens these files itself.
             let files = [&tls.ca_file, &tls.certificate_file, &tls.key_file];
             for path in files.into_iter().flatten() {
                 crate::file::disk::check_access(path, hermod_sdk::access::FileAccess::Read)?;
@@ -120,8 +121,10 @@ impl Access<'_> {
                 None => TlsConfig::new().with_native_roots(),
             };
             match settings.identity() {
-                Some(own) => tls
-                    .with_client_cert(own.certificate.to_string_lossy(), own.key.to_string_lossy()),
+                Some(identity) => tls.with_client_cert(
+                    identity.certificate.to_string_lossy(),
+                    identity.key.to_string_lossy(),
+                ),
                 None => tls,
             }
         });

@@ -1,6 +1,6 @@
-//! What a cluster says before anything runs: its topics, and what is missing.
+//! Preflight checks against a cluster: topic discovery and configuration problems.
 
-use hermod_sdk::{ConnectorError, Dataset, Finding, Weight};
+use hermod_sdk::{ConnectorError, Dataset, FindingSeverity, PreflightFinding};
 use krafka::{
     Kafka,
     admin::{
@@ -9,10 +9,10 @@ use krafka::{
 };
 
 use super::{
-    failure::connector_error,
+    error::connector_error,
     sink::KafkaSinkConfig,
     source::KafkaSourceConfig,
-    topic::{Rules, describe},
+    topic::{KafkaTopicLimits, describe},
 };
 
 /// Lists the topics of a cluster.
@@ -35,31 +35,38 @@ pub(super) async fn discover(kafka: &Kafka) -> Result<Vec<Dataset>, ConnectorErr
     Ok(datasets.collect())
 }
 
-/// Says what a person should know of the topic that a sink writes to.
-pub(super) async fn sink(config: &KafkaSinkConfig) -> Result<Vec<Finding>, ConnectorError> {
+/// Checks the topic that a sink writes to.
+pub(super) async fn sink(
+    config: &KafkaSinkConfig,
+) -> Result<Vec<PreflightFinding>, ConnectorError> {
     let kafka = config.access().connect().await?;
     let topic = match describe(&kafka, &config.topic).await {
         Ok(topic) => topic,
         Err(error) => return Ok(vec![fault(&error)]),
     };
     let mut findings = findings(&topic);
-    if Rules::ask(&kafka, &config.topic).await?.is_compacted {
+    if KafkaTopicLimits::fetch(&kafka, &config.topic)
+        .await?
+        .is_compacted
+    {
         let text = "the topic is compacted: messages without a key become dead letters";
-        findings.push(Finding::new(Weight::Note, text));
+        findings.push(PreflightFinding::new(FindingSeverity::Note, text));
     }
     Ok(findings)
 }
 
-/// Says what a person should know of the topics that a source reads.
-pub(super) async fn source(config: &KafkaSourceConfig) -> Result<Vec<Finding>, ConnectorError> {
+/// Checks the topics that a source reads.
+pub(super) async fn source(
+    config: &KafkaSourceConfig,
+) -> Result<Vec<PreflightFinding>, ConnectorError> {
     let kafka = config.access().connect().await?;
     let mut found = Vec::new();
     for name in &config.topics {
-        let ours = match describe(&kafka, name).await {
+        let topic_findings = match describe(&kafka, name).await {
             Ok(topic) => findings(&topic),
             Err(error) => vec![fault(&error)],
         };
-        found.extend(ours.into_iter().map(|mut finding| {
+        found.extend(topic_findings.into_iter().map(|mut finding| {
             finding.text = format!("`{name}`: {}", finding.text);
             finding
         }));
@@ -77,31 +84,38 @@ pub(super) async fn source(config: &KafkaSourceConfig) -> Result<Vec<Finding>, C
     Ok(found)
 }
 
-fn fault(error: &ConnectorError) -> Finding {
-    let finding = Finding::new(Weight::Fault, error.to_string());
+fn fault(error: &ConnectorError) -> PreflightFinding {
+    let finding = PreflightFinding::new(FindingSeverity::Fault, error.to_string());
     match error.mend() {
-        Some(mend) => finding.with_mend(mend),
+        Some(remedy) => finding.with_mend(remedy),
         None => finding,
     }
 }
 
-fn findings(topic: &TopicDescription) -> Vec<Finding> {
+fn findings(topic: &TopicDescription) -> Vec<PreflightFinding> {
     let mut findings = Vec::new();
     let partitions = &topic.partitions;
     let count = partitions.len();
-    let text = format!("it has {count} partitions; order holds within each");
+    let text =
+        format!("the topic has {count} partitions; ordering is guaranteed only within a partition");
     if count > 1 {
-        findings.push(Finding::new(Weight::Note, text));
+        findings.push(PreflightFinding::new(FindingSeverity::Note, text));
     }
-    let leaderless = partitions.iter().filter(|one| one.leader.is_none()).count();
+    let leaderless = partitions
+        .iter()
+        .filter(|partition| partition.leader.is_none())
+        .count();
     if leaderless > 0 {
         let text =
-            format!("{leaderless} of {count} partitions have no leader: servers are missing");
-        findings.push(Finding::new(Weight::Warning, text));
+            format!("{leaderless} of {count} partitions have no leader because brokers are down");
+        findings.push(PreflightFinding::new(FindingSeverity::Warning, text));
     }
-    if partitions.iter().any(|one| one.replicas.len() == 1) {
-        let text = "it has one replica only: what a server loses with its disk is gone";
-        findings.push(Finding::new(Weight::Warning, text));
+    if partitions
+        .iter()
+        .any(|partition| partition.replicas.len() == 1)
+    {
+        let text = "the topic has only one replica, so a broker disk failure loses data";
+        findings.push(PreflightFinding::new(FindingSeverity::Warning, text));
     }
     findings
 }

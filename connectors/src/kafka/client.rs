@@ -1,4 +1,4 @@
-//! What is asked of the client library to write, so that another one could do it.
+//! The producer interface, which keeps the client library replaceable.
 
 use std::{sync::Arc, time::Duration};
 
@@ -10,55 +10,57 @@ use krafka::{
 };
 
 use super::{
-    failure::{again, connector_error, is_refusal},
-    record::Record,
+    error::{connector_error, fenced_as_retryable, is_record_rejection},
+    record::OutgoingKafkaRecord,
 };
 
-/// How long a record may wait for its confirmation; then it counts as an outage.
+/// How long a record may wait for its acknowledgment before that counts as an outage.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(30);
-/// How long the library may take to give up what it still holds.
-const GOODBYE: Duration = Duration::from_secs(2);
-/// Bytes of records that wait to be sent.
+/// How long the library may take to discard pending records on close.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
+/// Size of the buffer for unsent records.
 const BUFFER_BYTES: usize = 64 << 20;
-/// Bytes of one batch for one partition.
+/// Size of one batch for one partition.
 const BATCH_BYTES: usize = 256 << 10;
 
-/// A record with the topic that it goes to.
-pub(super) struct Placed {
+/// A record and its destination topic.
+pub(super) struct TopicRecord {
     pub(super) topic: Arc<str>,
-    pub(super) record: Record,
+    pub(super) record: OutgoingKafkaRecord,
 }
 
-/// Writes records. Those of one partition keep their order.
+/// Produces records, preserving their order within each partition.
 #[async_trait]
-pub(super) trait Writer: Send + Sync {
-    /// Writes records and waits until all replicas in sync have them. Says of each why it is refused, if it is.
+pub(super) trait KafkaProducer: Send + Sync {
+    /// Writes records and waits until all in-sync replicas have them. Returns the rejection reason,
+    /// if any, for each record.
     ///
     /// # Errors
-    /// Nothing is known of any of them, and the writer must be closed. [`ErrorKind::Fenced`] says that another one may have
-    /// taken its place.
-    async fn write(&self, records: Vec<Placed>) -> Result<Vec<Option<String>>, ConnectorError>;
+    /// The outcome of all records is unknown, and the producer must be closed.
+    /// [`ErrorKind::Fenced`] means that another producer may have taken over.
+    async fn write(&self, records: Vec<TopicRecord>)
+    -> Result<Vec<Option<String>>, ConnectorError>;
 
-    /// Gives up what is not sent, and ends.
+    /// Discards unsent records and closes the producer.
     async fn close(&self);
 }
 
-/// How records are packed and how large a batch of them may be.
+/// The compression and maximum size of record batches.
 #[derive(Clone, Copy)]
-pub(super) struct Packing {
+pub(super) struct ProducerBatching {
     pub(super) compression: Compression,
-    /// The topic's limit.
+    /// The topic's size limit.
     pub(super) bytes_max: usize,
 }
 
-impl Packing {
+impl ProducerBatching {
     fn producer(self, kafka: &Kafka) -> ProducerBuilder {
-        // The library guesses the size of a batch before it is packed.
-        let room = (self.bytes_max / 4 * 3).max(1);
+        // The library estimates the size of a batch before compressing it.
+        let batch_bytes_max = (self.bytes_max / 4 * 3).max(1);
         kafka
             .producer()
             .compression(self.compression)
-            .batch_size(BATCH_BYTES.min(room))
+            .batch_size(BATCH_BYTES.min(batch_bytes_max))
             .buffer_memory(BUFFER_BYTES.max(2 * self.bytes_max))
             .delivery_timeout(DELIVERY_TIMEOUT)
             .max_block(DELIVERY_TIMEOUT)
@@ -66,23 +68,29 @@ impl Packing {
     }
 }
 
-/// Writes each record by itself; the cluster drops what the library sends twice.
-pub(super) struct Apart(Producer);
+/// Produces records independently; the cluster deduplicates the library's retries.
+pub(super) struct KafkaIdempotentProducer(Producer);
 
-impl Apart {
-    pub(super) async fn open(kafka: &Kafka, packing: Packing) -> Result<Self, ConnectorError> {
-        let producer = packing.producer(kafka).build().await;
+impl KafkaIdempotentProducer {
+    pub(super) async fn open(
+        kafka: &Kafka,
+        batching: ProducerBatching,
+    ) -> Result<Self, ConnectorError> {
+        let producer = batching.producer(kafka).build().await;
         Ok(Self(producer.map_err(|error| connector_error(&error))?))
     }
 }
 
 #[async_trait]
-impl Writer for Apart {
-    async fn write(&self, records: Vec<Placed>) -> Result<Vec<Option<String>>, ConnectorError> {
+impl KafkaProducer for KafkaIdempotentProducer {
+    async fn write(
+        &self,
+        records: Vec<TopicRecord>,
+    ) -> Result<Vec<Option<String>>, ConnectorError> {
         let mut sent = Vec::with_capacity(records.len());
         let mut failure = None;
         for record in records {
-            match self.0.enqueue(library_record(record)).await {
+            match self.0.enqueue(to_library_record(record)).await {
                 Ok(handle) => sent.push(handle),
                 Err(error) => {
                     failure = Some(error);
@@ -90,7 +98,7 @@ impl Writer for Apart {
                 }
             }
         }
-        // Where one fails, the others still have to be waited for: what comes later must not come before them.
+        // Wait for the other records even if one failed, so that later writes cannot overtake them.
         self.0
             .flush()
             .await
@@ -99,7 +107,7 @@ impl Writer for Apart {
         for handle in sent {
             match handle.await {
                 Ok(_) => outcomes.push(None),
-                Err(KrafkaError::Broker { code, message }) if is_refusal(code) => {
+                Err(KrafkaError::Broker { code, message }) if is_record_rejection(code) => {
                     outcomes.push(Some(format!("{code:?}: {message}")));
                 }
                 Err(error) => failure = Some(error),
@@ -112,44 +120,47 @@ impl Writer for Apart {
     }
 
     async fn close(&self) {
-        // Nobody waits for what is left.
-        let options = CloseOptions::new().timeout(GOODBYE);
+        // No caller is waiting for the remaining records.
+        let options = CloseOptions::new().timeout(CLOSE_TIMEOUT);
         self.0.close_with(options).await.ok();
     }
 }
 
-/// Writes all records in one transaction, or none.
-pub(super) struct Together(TransactionalProducer);
+/// Produces all records atomically in one transaction.
+pub(super) struct KafkaTransactionalProducer(TransactionalProducer);
 
-impl Together {
-    /// Takes over from whoever has written under the same id; what that has left open is undone.
+impl KafkaTransactionalProducer {
+    /// Fences any earlier producer with the same transactional ID and aborts its open transaction.
     pub(super) async fn open(
         kafka: &Kafka,
-        packing: Packing,
+        batching: ProducerBatching,
         id: &str,
     ) -> Result<Self, ConnectorError> {
-        let producer = packing.producer(kafka).build_transactional(id).await;
-        let producer = producer.map_err(|error| again(connector_error(&error)))?;
+        let producer = batching.producer(kafka).build_transactional(id).await;
+        let producer = producer.map_err(|error| fenced_as_retryable(connector_error(&error)))?;
         Ok(Self(producer))
     }
 
-    async fn commit(&self, records: Vec<Placed>) -> Result<(), KrafkaError> {
+    async fn commit(&self, records: Vec<TopicRecord>) -> Result<(), KrafkaError> {
         self.0.begin()?;
         for record in records {
-            // The commit waits for all of them, and refuses if one has failed.
-            drop(self.0.enqueue(library_record(record)).await?);
+            // The commit waits for all records and fails if any of them did.
+            drop(self.0.enqueue(to_library_record(record)).await?);
         }
         self.0.commit().await
     }
 }
 
 #[async_trait]
-impl Writer for Together {
-    async fn write(&self, records: Vec<Placed>) -> Result<Vec<Option<String>>, ConnectorError> {
+impl KafkaProducer for KafkaTransactionalProducer {
+    async fn write(
+        &self,
+        records: Vec<TopicRecord>,
+    ) -> Result<Vec<Option<String>>, ConnectorError> {
         let count = records.len();
         match self.commit(records).await {
             Ok(()) => Ok(vec![None; count]),
-            // Brokers since 4.0 also say so to a producer whose id another one has taken.
+            // Since Kafka 4.0, a fenced producer also gets this error.
             Err(error) if error.requires_abort() => {
                 Err(ConnectorError::new(ErrorKind::Fenced, error.to_string()))
             }
@@ -158,19 +169,19 @@ impl Writer for Together {
     }
 
     async fn close(&self) {
-        let options = CloseOptions::new().timeout(GOODBYE);
+        let options = CloseOptions::new().timeout(CLOSE_TIMEOUT);
         self.0.close_with(options).await.ok();
     }
 }
 
-fn library_record(placed: Placed) -> krafka::Record {
-    let Record {
+fn to_library_record(routed: TopicRecord) -> krafka::Record {
+    let OutgoingKafkaRecord {
         key,
         value,
         headers,
         timestamp,
-    } = placed.record;
-    let mut record = krafka::Record::new(&*placed.topic, value.clone().unwrap_or_default());
+    } = routed.record;
+    let mut record = krafka::Record::new(&*routed.topic, value.clone().unwrap_or_default());
     if value.is_none() {
         record = record.without_value();
     }

@@ -1,80 +1,91 @@
-//! Sink `kafka`.
+//! The `kafka` sink.
 
 mod config;
-mod ledger;
+mod offset_store;
 mod session;
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Batch, BatchSize, Committed, Confirms, ConnectorError, Dataset, ErrorKind, Finding, Journal,
-    JournalName, Locality, Repeats, Scan, Sink, SinkConnector, SinkContext, SinkTerms, Spec,
-    Stability, Written,
+    Batch, BatchSize, CommittedOffset, ConnectorError, ConnectorLocality, ConnectorSpec,
+    ConnectorStability, Dataset, DeliveryGuarantee, ErrorKind, PreflightFinding, RemoteLog,
+    RemoteLogName, Sink, SinkCapabilities, SinkConnector, SinkContext, SinkDurability,
+    SinkWriteResult, TargetScan,
 };
 
-use super::{check, failure::again, journal::TopicJournal, topic::describe, whole::Whole};
+use super::{
+    check, error::fenced_as_retryable, remote_buffer::KafkaRemoteBuffer,
+    scanner::KafkaTopicScanner, topic::describe,
+};
 pub use config::{KafkaCompression, KafkaSinkConfig};
-use session::{Place, Session};
+use session::{KafkaSinkSession, KafkaSinkTarget};
 
-/// Records that are read back at once.
-const SCANNED: usize = 500;
+/// Number of records to read back at a time.
+const SCAN_BATCH_RECORDS: usize = 500;
 
-/// Writes messages into a topic of Apache Kafka.
+/// Writes messages to an Apache Kafka topic.
 ///
 /// # Durability
-/// It confirms `durable`: all replicas in sync have the message. Kafka itself leaves it to the machine when they sync it.
+/// Confirms `durable`: all in-sync replicas have the message. Kafka leaves it to the operating
+/// system when they flush it to disk.
 ///
 /// # Cancel safety
-/// A dropped `write` ends its session. Whether its transaction was committed is found out from the token by the next one.
+/// Dropping a `write` ends its session. The next session reads the committed offset to find out
+/// whether the transaction committed.
 pub struct KafkaSink {
-    place: Place,
-    is_once: bool,
-    session: Option<Session>,
-    committed: Vec<Committed>,
+    target: KafkaSinkTarget,
+    exactly_once: bool,
+    session: Option<KafkaSinkSession>,
+    committed: Vec<CommittedOffset>,
 }
 
 impl KafkaSink {
-    async fn session(&mut self) -> Result<Session, ConnectorError> {
+    async fn session(&mut self) -> Result<KafkaSinkSession, ConnectorError> {
         if let Some(session) = self.session.take() {
             return Ok(session);
         }
-        if !self.is_once {
-            return Session::apart(&self.place).await;
+        if !self.exactly_once {
+            return KafkaSinkSession::open_at_least_once(&self.target).await;
         }
-        let (session, committed) = Session::together(&self.place).await?;
+        let (session, committed) = KafkaSinkSession::open_exactly_once(&self.target).await?;
         self.committed = committed;
         Ok(session)
     }
 
-    /// Ends a session that has failed, and says what is to be done about it.
-    async fn fail(&mut self, session: Session, error: ConnectorError) -> ConnectorError {
+    /// Closes a failed session and returns the error to report to the engine.
+    async fn handle_failure(
+        &mut self,
+        session: KafkaSinkSession,
+        error: ConnectorError,
+    ) -> ConnectorError {
         session.close().await;
-        if error.kind() != ErrorKind::Fenced || !self.is_once {
+        if error.kind() != ErrorKind::Fenced || !self.exactly_once {
             return error;
         }
-        // I5: somebody may have taken our id. Only a newer owner is a reason to stop.
+        // I5: another producer may have taken our transactional ID. Stop only if it belongs to a
+        // newer owner.
         match self.session().await {
             Ok(session) => self.session = Some(session),
             Err(error) => return error,
         }
-        again(error)
+        fenced_as_retryable(error)
     }
 }
 
 #[async_trait]
 impl Sink for KafkaSink {
-    async fn write(&mut self, batch: &Batch) -> Result<Written, ConnectorError> {
+    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         let mut session = self.session().await?;
-        match session.write(&self.place, batch).await {
+        match session.write(&self.target, batch).await {
             Ok(written) => {
                 self.session = Some(session);
                 Ok(written)
             }
-            Err(error) => Err(self.fail(session, error).await),
+            Err(error) => Err(self.handle_failure(session, error).await),
         }
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
-        // Nothing is held back: `write` returns after the confirmation.
+        // Nothing is buffered: `write` returns only after the acknowledgment.
         Ok(())
     }
 
@@ -85,32 +96,32 @@ impl Sink for KafkaSink {
         Ok(())
     }
 
-    fn committed(&self) -> &[Committed] {
+    fn committed(&self) -> &[CommittedOffset] {
         &self.committed
     }
 
     async fn rewind(&mut self, last: Option<u64>) -> Result<(), ConnectorError> {
         let mut session = self.session().await?;
-        match session.rewind(&self.place, last).await {
+        match session.rewind(&self.target, last).await {
             Ok(()) => {
                 self.session = Some(session);
                 Ok(())
             }
-            Err(error) => Err(self.fail(session, error).await),
+            Err(error) => Err(self.handle_failure(session, error).await),
         }
     }
 }
 
 #[async_trait]
 impl SinkConnector for KafkaSink {
-    const SPEC: Spec = Spec {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "kafka",
         title: "Apache Kafka",
-        summary: "Writes messages into a topic, each batch in one transaction with its token.",
-        stability: Stability::Experimental,
-        locality: Locality::Any,
-        confirms: Confirms::Durable,
-        repeats: Repeats::Transactional,
+        summary: "Writes messages to a topic. Each batch is committed in one transaction with its offset.",
+        stability: ConnectorStability::Experimental,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Durable,
+        repeats: DeliveryGuarantee::Transactional,
         rereadable: false,
         partial: false,
     };
@@ -122,8 +133,8 @@ impl SinkConnector for KafkaSink {
         let kafka = config.access().connect().await?;
         describe(&kafka, &config.topic).await?;
         let mut sink = Self {
-            place: Place::new(kafka, &config, cx),
-            is_once: config.exactly_once,
+            target: KafkaSinkTarget::new(kafka, &config, cx),
+            exactly_once: config.exactly_once,
             session: None,
             committed: Vec::new(),
         };
@@ -136,10 +147,10 @@ impl SinkConnector for KafkaSink {
         describe(&kafka, &config.topic).await.map(drop)
     }
 
-    fn terms(config: &Self::Config) -> SinkTerms {
-        let terms = SinkTerms::new().appending();
+    fn terms(config: &Self::Config) -> SinkCapabilities {
+        let terms = SinkCapabilities::new().appending();
         if config.exactly_once {
-            // One token counts all messages.
+            // A single committed offset covers all messages, so they cannot be split into lanes.
             terms
         } else {
             terms.in_lanes()
@@ -148,26 +159,26 @@ impl SinkConnector for KafkaSink {
 
     async fn journal(
         config: &Self::Config,
-        name: &JournalName,
-    ) -> Result<Option<Box<dyn Journal>>, ConnectorError> {
-        Ok(Some(Box::new(TopicJournal::open(config, name).await?)))
+        name: &RemoteLogName,
+    ) -> Result<Option<Box<dyn RemoteLog>>, ConnectorError> {
+        Ok(Some(Box::new(KafkaRemoteBuffer::open(config, name).await?)))
     }
 
-    async fn scan(config: &Self::Config) -> Result<Option<Box<dyn Scan>>, ConnectorError> {
+    async fn scan(config: &Self::Config) -> Result<Option<Box<dyn TargetScan>>, ConnectorError> {
         let kafka = config.access().connect().await?;
-        let whole = Whole::open(&kafka, &config.topic, SCANNED).await?;
-        Ok(Some(Box::new(whole)))
+        let scanner = KafkaTopicScanner::open(&kafka, &config.topic, SCAN_BATCH_RECORDS).await?;
+        Ok(Some(Box::new(scanner)))
     }
 
-    fn repeats(config: &Self::Config) -> Repeats {
+    fn repeats(config: &Self::Config) -> DeliveryGuarantee {
         if config.exactly_once {
-            Repeats::Transactional
+            DeliveryGuarantee::Transactional
         } else {
-            Repeats::AtLeastOnce
+            DeliveryGuarantee::AtLeastOnce
         }
     }
 
-    async fn check(config: &Self::Config) -> Result<Vec<Finding>, ConnectorError> {
+    async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
         check::sink(config).await
     }
 

@@ -1,14 +1,15 @@
-//! Source `kafka`: a member of a group that keeps its own place.
+//! The `kafka` source: a consumer group member that tracks its own position.
 //!
-//! [`pump`] polls in a task of its own, so that the member lives on while the log is full. [`parts`] is what source and task
-//! know of the partitions together, [`group`] what happens when the group gives or takes some, [`start`] where a partition
-//! is begun, [`range`] whether it still can be.
+//! [`poller`] polls in a separate task, so that the member stays alive while the log is full.
+//! [`partitions`] is the partition state shared by the source and that task, [`group`] handles
+//! rebalances, [`start`] chooses the offset at which a partition starts, and [`range`] checks that
+//! the offset still exists.
 
 mod config;
 mod group;
-mod parts;
+mod partitions;
+mod poller;
 mod position;
-mod pump;
 mod range;
 mod sample;
 mod start;
@@ -17,9 +18,9 @@ use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Confirms, ConnectorError, Dataset, ErrorKind, Finding, Locality, Message, Position, Read,
-    ReadLimit, Repeats, Source, SourceBatch, SourceConnector, SourceContext, SourceReport, Spec,
-    Stability, Text,
+    ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset,
+    DeliveryGuarantee, ErrorKind, Message, Position, PreflightFinding, ReadLimit, ReadOutcome,
+    SinkDurability, Source, SourceBatch, SourceConnector, SourceContext, SourceReport, Text,
 };
 use krafka::consumer::Consumer;
 use tokio::{
@@ -33,50 +34,51 @@ use tokio::{
 
 use super::{
     check,
-    record::{message_of, size_of},
+    record::{estimated_message_size, record_to_message},
     topic::describe,
 };
-use config::own_group;
-pub use config::{KafkaLoss, KafkaSourceConfig, KafkaStart};
-use group::Member;
-use parts::Parts;
+use config::default_group_id;
+pub use config::{KafkaLossPolicy, KafkaSourceConfig, KafkaStart};
+use group::KafkaGroupMember;
+use partitions::KafkaPartitionTracker;
+use poller::{KafkaFetchResult, KafkaPollTask, PartitionRecords};
 pub use position::KafkaOffset;
-use pump::{Parcel, Pump, Run};
 
-/// How many parcels may wait for the reader.
-const PARCELS: usize = 4;
-/// How long the task may take to commit and to leave the group.
-const GOODBYE: Duration = Duration::from_secs(5);
+/// Number of fetch results that may be queued for the reader.
+const FETCH_QUEUE_CAPACITY: usize = 4;
+/// Time allowed for the task to commit and leave the group.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Reads topics of Apache Kafka as a member of a group.
+/// Reads Apache Kafka topics as a member of a consumer group.
 pub struct KafkaSource {
     consumer: Arc<Consumer>,
-    parcels: Receiver<Parcel>,
-    ready: VecDeque<Run>,
-    parts: Arc<Parts>,
+    fetched: Receiver<KafkaFetchResult>,
+    ready: VecDeque<PartitionRecords>,
+    partitions: Arc<KafkaPartitionTracker>,
     generation: u64,
     marks_each: bool,
     report: watch::Receiver<SourceReport>,
-    /// Asks the task to end.
-    end: watch::Sender<bool>,
+    /// Signals the task to stop.
+    shutdown: watch::Sender<bool>,
     tasks: JoinSet<()>,
 }
 
 impl KafkaSource {
-    /// Takes what is ready, up to the limit; nothing if all of it belongs to partitions that are no longer ours.
-    fn take(&mut self, limit: ReadLimit) -> Result<Option<SourceBatch>, ConnectorError> {
+    /// Takes buffered records up to the limit. Returns `None` if they all belong to partitions that
+    /// are no longer assigned.
+    fn take_batch(&mut self, limit: ReadLimit) -> Result<Option<SourceBatch>, ConnectorError> {
         let (mut messages, mut bytes) = (Vec::new(), 0);
         let mut position: Option<Position> = None;
         let mut is_full = false;
-        let mut parts = self.parts.lock();
+        let mut partitions = self.partitions.lock();
         while !is_full && let Some(run) = self.ready.front_mut() {
-            let Some(part) = parts.readable(&run.place) else {
+            let Some(partition) = partitions.readable(&run.partition) else {
                 self.ready.pop_front();
                 continue;
             };
             let before = messages.len();
             while let Some(record) = run.records.front() {
-                bytes += size_of(record);
+                bytes += estimated_message_size(record);
                 is_full = messages.len() >= limit.messages.max(1) || bytes > limit.bytes;
                 if is_full && !messages.is_empty() {
                     break;
@@ -84,29 +86,29 @@ impl KafkaSource {
                 let Some(record) = run.records.pop_front() else {
                     break;
                 };
-                // After a rebalance a record may lie here twice.
-                if record.offset < part.next {
+                // After a rebalance a record may be buffered twice.
+                if record.offset < partition.next {
                     continue;
                 }
-                part.next = record.offset + 1;
-                let mut message = message_of(record);
+                partition.next = record.offset + 1;
+                let mut message = record_to_message(record);
                 if self.marks_each {
-                    message.position = Some(part.position(self.generation, &run.place)?);
+                    message.position = Some(partition.position(self.generation, &run.partition)?);
                 }
                 messages.push(message);
             }
             if messages.len() > before {
-                let behind = part.position(self.generation, &run.place)?;
+                let after = partition.position(self.generation, &run.partition)?;
                 match &mut position {
-                    Some(position) => position.merge(&behind),
-                    None => position = Some(behind),
+                    Some(position) => position.merge(&after),
+                    None => position = Some(after),
                 }
             }
             if run.records.is_empty() {
                 self.ready.pop_front();
             }
         }
-        drop(parts);
+        drop(partitions);
         let Some(position) = position else {
             return Ok(None);
         };
@@ -120,22 +122,23 @@ impl KafkaSource {
 #[async_trait]
 impl Source for KafkaSource {
     /// # Cancel safety
-    /// What was received waits in `ready` until it is returned, without an await in between.
-    async fn read(&mut self, limit: ReadLimit) -> Result<Read, ConnectorError> {
+    /// Received records are moved to `ready` without an intervening await and stay there until they
+    /// are returned.
+    async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
         loop {
-            if let Some(position) = self.parts.take_news(self.generation)? {
+            if let Some(position) = self.partitions.take_position_changes(self.generation)? {
                 let messages = Vec::new();
-                return Ok(Read::Batch(SourceBatch { messages, position }));
+                return Ok(ReadOutcome::Batch(SourceBatch { messages, position }));
             }
-            if let Some(batch) = self.take(limit)? {
-                return Ok(Read::Batch(batch));
+            if let Some(batch) = self.take_batch(limit)? {
+                return Ok(ReadOutcome::Batch(batch));
             }
             tokio::select! {
                 biased;
-                () = self.parts.has_news() => {}
-                parcel = self.parcels.recv() => {
-                    let ended = || ConnectorError::new(ErrorKind::Unavailable, "the member has left its group");
-                    self.ready = parcel.ok_or_else(ended)??.into();
+                () = self.partitions.position_changed() => {}
+                fetched = self.fetched.recv() => {
+                    let ended = || ConnectorError::new(ErrorKind::Unavailable, "the consumer has left its group");
+                    self.ready = fetched.ok_or_else(ended)??.into();
                 }
             }
         }
@@ -146,17 +149,19 @@ impl Source for KafkaSource {
     }
 
     async fn acknowledge(&mut self, position: &Position) -> Result<(), ConnectorError> {
-        self.parts.acknowledge(position)
+        self.partitions.acknowledge(position)
     }
 
     async fn close(&mut self) -> Result<(), ConnectorError> {
-        self.end.send_replace(true);
+        self.shutdown.send_replace(true);
         self.consumer.wakeup();
-        self.parcels.close();
-        while self.parcels.try_recv().is_ok() {}
+        self.fetched.close();
+        while self.fetched.try_recv().is_ok() {}
         let ended = async { while self.tasks.join_next().await.is_some() {} };
-        if timeout(GOODBYE, ended).await.is_err() {
-            tracing::debug!("the group does not say goodbye; it finds out by itself");
+        if timeout(SHUTDOWN_TIMEOUT, ended).await.is_err() {
+            tracing::debug!(
+                "timed out leaving the consumer group; the membership expires on its own"
+            );
             self.tasks.shutdown().await;
         }
         Ok(())
@@ -169,14 +174,14 @@ impl Source for KafkaSource {
 
 #[async_trait]
 impl SourceConnector for KafkaSource {
-    const SPEC: Spec = Spec {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "kafka",
         title: "Apache Kafka",
-        summary: "Reads topics as a member of a group, and commits only what is safe.",
-        stability: Stability::Experimental,
-        locality: Locality::Any,
-        confirms: Confirms::Durable,
-        repeats: Repeats::AtLeastOnce,
+        summary: "Reads topics as a consumer group member and commits offsets only for messages that are safely stored.",
+        stability: ConnectorStability::Experimental,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Durable,
+        repeats: DeliveryGuarantee::AtLeastOnce,
         rereadable: true,
         partial: false,
     };
@@ -191,31 +196,31 @@ impl SourceConnector for KafkaSource {
     ) -> Result<Self, ConnectorError> {
         let stored = position.as_ref().map(position::decode).transpose()?;
         let kafka = config.access().connect().await?;
-        let parts = Parts::new(stored.unwrap_or_default(), config.on_loss);
+        let partitions = KafkaPartitionTracker::new(stored.unwrap_or_default(), config.on_loss);
         for topic in &config.topics {
-            parts.admit(topic, &describe(&kafka, topic).await?)?;
+            partitions.register_topic(topic, &describe(&kafka, topic).await?)?;
         }
-        let parts = Arc::new(parts);
-        let member = Member::new(kafka, &config, &cx, Arc::clone(&parts));
+        let partitions = Arc::new(partitions);
+        let member = KafkaGroupMember::new(kafka, &config, &cx, Arc::clone(&partitions));
         let consumer = member.join(&config, &cx).await?;
-        let (sender, parcels) = channel(PARCELS);
-        let (end, ends) = watch::channel(false);
-        // Whoever says nothing at first is not asked again.
-        let mut first = SourceReport::default();
-        first.phase = "joins its group".into();
-        let (told, report) = watch::channel(first);
+        let (sender, receiver) = channel(FETCH_QUEUE_CAPACITY);
+        let (shutdown, shutdown_rx) = watch::channel(false);
+        // A source whose first report is empty is not asked for reports again.
+        let mut initial = SourceReport::default();
+        initial.phase = "joining the consumer group".into();
+        let (report_tx, report) = watch::channel(initial);
         let mut tasks = JoinSet::new();
-        let pump = Pump::new(Arc::clone(&consumer), member, sender);
-        tasks.spawn(pump.run(ends, told));
+        let poller = KafkaPollTask::new(Arc::clone(&consumer), member, sender);
+        tasks.spawn(poller.run(shutdown_rx, report_tx));
         Ok(Self {
             consumer,
-            parcels,
+            fetched: receiver,
             ready: VecDeque::new(),
-            parts,
+            partitions,
             generation: cx.generation,
             marks_each: false,
             report,
-            end,
+            shutdown,
             tasks,
         })
     }
@@ -228,7 +233,7 @@ impl SourceConnector for KafkaSource {
         Ok(())
     }
 
-    async fn check(config: &Self::Config) -> Result<Vec<Finding>, ConnectorError> {
+    async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
         check::source(config).await
     }
 
@@ -246,11 +251,11 @@ impl SourceConnector for KafkaSource {
 
     fn traces(config: &Self::Config, cx: &SourceContext) -> Option<Text> {
         let is_own = config.group_id.is_none();
-        is_own.then(|| format!("group `{}`", own_group(cx)).into())
+        is_own.then(|| format!("group `{}`", default_group_id(cx)).into())
     }
 
     async fn remove(config: &Self::Config, cx: &SourceContext) -> Result<(), ConnectorError> {
         let kafka = config.access().connect().await?;
-        group::forget(&kafka, &own_group(cx)).await
+        group::delete_group(&kafka, &default_group_id(cx)).await
     }
 }

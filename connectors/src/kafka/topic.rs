@@ -1,4 +1,4 @@
-//! What a topic takes, so that a record that it refuses is known before it stops a transaction.
+//! Topic constraints, used to detect an invalid record before it aborts a transaction.
 
 use hermod_sdk::{ConnectorError, ErrorKind};
 use krafka::{
@@ -10,42 +10,44 @@ use krafka::{
     error::ErrorCode,
 };
 
-use super::{failure::connector_error, record::Record};
+use super::{error::connector_error, record::OutgoingKafkaRecord};
 
-/// Settings of a topic that refuse records.
+/// The topic settings that can cause a record to be rejected.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Rules {
-    /// Most bytes of a batch.
+pub(super) struct KafkaTopicLimits {
+    /// Maximum size of a record batch.
     pub(super) bytes_max: usize,
-    /// Whether only the last record of each key is kept.
+    /// Whether the topic keeps only the last record for each key.
     pub(super) is_compacted: bool,
-    /// How far a record's time may lie behind and ahead of the server's, in milliseconds; nothing where the server sets it.
-    pub(super) times: Option<(i64, i64)>,
+    /// How far a record's timestamp may be behind and ahead of the broker's clock, in milliseconds.
+    /// `None` if the broker assigns timestamps.
+    pub(super) timestamp_tolerance: Option<(i64, i64)>,
 }
 
-impl Default for Rules {
-    /// What holds where nobody has set anything.
+impl Default for KafkaTopicLimits {
+    /// Kafka's default settings.
     fn default() -> Self {
         Self {
             bytes_max: 1_048_588,
             is_compacted: false,
-            times: Some((i64::MAX, 3_600_000)),
+            timestamp_tolerance: Some((i64::MAX, 3_600_000)),
         }
     }
 }
 
-impl Rules {
-    /// Asks the cluster. Where Hermod may not know, the defaults of Kafka hold.
-    pub(super) async fn ask(kafka: &Kafka, topic: &str) -> Result<Self, ConnectorError> {
+impl KafkaTopicLimits {
+    /// Fetches the settings from the cluster. Falls back to Kafka's defaults if Hermod is not
+    /// authorized to read them.
+    pub(super) async fn fetch(kafka: &Kafka, topic: &str) -> Result<Self, ConnectorError> {
         let admin = kafka.admin();
         let resource = ConfigResource::topic(topic);
         let options = DescribeConfigsOptions::default();
-        let told = admin.describe_configs([resource], options).await;
-        let entries = told
+        let described = admin.describe_configs([resource], options).await;
+        let entries = described
             .map(|mut all| all.drain().next().map(|(_, entries)| entries))
             .map_err(|error| connector_error(&error))?;
         match entries {
-            Some(Ok(entries)) => Ok(Self::of(&entries)),
+            Some(Ok(entries)) => Ok(Self::from_config(&entries)),
             None
             | Some(Err(KrafkaError::Broker {
                 code: ErrorCode::TopicAuthorizationFailed,
@@ -55,18 +57,19 @@ impl Rules {
         }
     }
 
-    fn of(entries: &[ConfigEntry]) -> Self {
+    fn from_config(entries: &[ConfigEntry]) -> Self {
         let value = |name: &str| {
             let entry = entries.iter().find(|entry| entry.name == name)?;
             entry.value.as_deref()
         };
         let number = |name: &str| value(name).and_then(|text| text.parse::<i64>().ok());
-        let own = Self::default();
-        let is_servers = value("message.timestamp.type") == Some("LogAppendTime");
+        let defaults = Self::default();
+        let uses_append_time = value("message.timestamp.type") == Some("LogAppendTime");
         Self {
-            bytes_max: number("max.message.bytes").map_or(own.bytes_max, |bytes| bytes as usize),
+            bytes_max: number("max.message.bytes")
+                .map_or(defaults.bytes_max, |bytes| bytes as usize),
             is_compacted: value("cleanup.policy").is_some_and(|text| text.contains("compact")),
-            times: (!is_servers).then(|| {
+            timestamp_tolerance: (!uses_append_time).then(|| {
                 (
                     number("message.timestamp.before.max.ms").unwrap_or(i64::MAX),
                     number("message.timestamp.after.max.ms").unwrap_or(3_600_000),
@@ -75,27 +78,33 @@ impl Rules {
         }
     }
 
-    /// Returns why the topic refuses a record, if it does. `now` is in milliseconds since 1970.
-    pub(super) fn refusal(&self, record: &Record, now: i64) -> Option<String> {
+    /// Returns why the topic would reject a record, if it would. `now` is in milliseconds since the
+    /// Unix epoch.
+    pub(super) fn rejection_reason(
+        &self,
+        record: &OutgoingKafkaRecord,
+        now: i64,
+    ) -> Option<String> {
         let size = record.size();
-        // As Java's client does, before it is packed.
+        // Check the uncompressed size, as the Java client does.
         if size > self.bytes_max {
-            let most = self.bytes_max;
+            let limit = self.bytes_max;
             return Some(format!(
-                "it takes {size} bytes, and the topic's `max.message.bytes` is {most}"
+                "the record is {size} bytes, but the topic's `max.message.bytes` is {limit}"
             ));
         }
         if self.is_compacted && record.key.is_none() {
-            return Some("the topic is compacted, and the message has no key".to_owned());
+            return Some("the topic is compacted, but the message has no key".to_owned());
         }
-        let (time, (before, after)) = (record.timestamp?, self.times?);
-        let is_off = now.saturating_sub(time) > before || time.saturating_sub(now) > after;
-        is_off
-            .then(|| format!("its time {time} is further from the server's than the topic allows"))
+        let (time, (before, after)) = (record.timestamp?, self.timestamp_tolerance?);
+        let is_out_of_range = now.saturating_sub(time) > before || time.saturating_sub(now) > after;
+        is_out_of_range.then(|| {
+            format!("the timestamp {time} is further from the broker's clock than the topic allows")
+        })
     }
 }
 
-/// Describes a topic; one that is missing is an error that says how it is made.
+/// Describes a topic. If it does not exist, the error explains how to create it.
 pub(super) async fn describe(
     kafka: &Kafka,
     name: &str,
@@ -109,17 +118,17 @@ pub(super) async fn describe(
         | Some(Err(KrafkaError::Broker {
             code: ErrorCode::UnknownTopicOrPartition,
             ..
-        })) => Err(missing(name)),
+        })) => Err(missing_topic_error(name)),
         Some(Err(error)) => Err(connector_error(&error)),
     }
 }
 
-/// Makes a topic; one that is there stays as it is.
-pub(super) async fn make(kafka: &Kafka, topic: NewTopic) -> Result<(), ConnectorError> {
+/// Creates a topic unless it already exists.
+pub(super) async fn create_topic(kafka: &Kafka, topic: NewTopic) -> Result<(), ConnectorError> {
     let admin = kafka.admin();
-    let made = admin.create_topics([topic], CreateTopicsOptions::default());
-    let made = made.await.map_err(|error| connector_error(&error))?;
-    match made.into_values().next() {
+    let created = admin.create_topics([topic], CreateTopicsOptions::default());
+    let created = created.await.map_err(|error| connector_error(&error))?;
+    match created.into_values().next() {
         Some(Err(KrafkaError::Broker {
             code: ErrorCode::TopicAlreadyExists,
             ..
@@ -129,8 +138,8 @@ pub(super) async fn make(kafka: &Kafka, topic: NewTopic) -> Result<(), Connector
     }
 }
 
-fn missing(name: &str) -> ConnectorError {
-    let message = format!("the topic `{name}` is missing");
-    let mend = format!("kafka-topics.sh --create --topic {name}");
-    ConnectorError::new(ErrorKind::Unavailable, message).with_mend(mend)
+fn missing_topic_error(name: &str) -> ConnectorError {
+    let message = format!("the topic `{name}` does not exist");
+    let remedy = format!("kafka-topics.sh --create --topic {name}");
+    ConnectorError::new(ErrorKind::Unavailable, message).with_mend(remedy)
 }

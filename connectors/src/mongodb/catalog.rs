@@ -1,53 +1,64 @@
-//! Which collections there are.
+//! Lists collections.
 
 use bson::{RawDocumentBuf, rawdoc};
 use hermod_sdk::{ConnectorError, Dataset};
 
-use super::{failure::number, link::Link};
+use super::{connection::MongodbConnection, error::get_number};
 
-/// How many collections are counted at most.
+/// Maximum number of collections whose documents are counted.
 const COUNTED_MAX: usize = 200;
 
-/// The name under which the server gives out the rest of a long list.
-const LIST: &str = "$cmd.listCollections";
+/// The cursor namespace for fetching the rest of a long collection list.
+const LIST_COLLECTIONS_NAMESPACE: &str = "$cmd.listCollections";
 
-impl Link {
-    /// Lists the collections and views of the database, without those that are the server's own.
+impl MongodbConnection {
+    /// Lists the collections and views of the database, excluding system collections.
     pub(super) async fn collections(&mut self) -> Result<Vec<Dataset>, ConnectorError> {
-        let question =
+        let command =
             rawdoc! {"listCollections": 1, "nameOnly": true, "authorizedCollections": true};
         let found = self
-            .documents(LIST, question, "listing collections")
+            .fetch_all(LIST_COLLECTIONS_NAMESPACE, command, "listing collections")
             .await?;
         let database = self.database.clone();
         let mut datasets: Vec<Dataset> = found
             .iter()
-            .filter_map(|one| {
-                let (name, kind) = (one.get_str("name").ok()?, one.get_str("type"));
+            .filter_map(|entry| {
+                let (name, kind) = (entry.get_str("name").ok()?, entry.get_str("type"));
                 let kind = kind.unwrap_or("collection");
-                let is_own = name.starts_with("system.");
-                (!is_own).then(|| Dataset::new(kind, database.clone(), name))
+                let is_system = name.starts_with("system.");
+                (!is_system).then(|| Dataset::new(kind, database.clone(), name))
             })
             .collect();
-        datasets.sort_by(|one, other| one.name.cmp(&other.name));
-        let collections = datasets.iter_mut().filter(|one| one.kind == "collection");
+        datasets.sort_by(|entry, other| entry.name.cmp(&other.name));
+        let collections = datasets
+            .iter_mut()
+            .filter(|entry| entry.kind == "collection");
         for dataset in collections.take(COUNTED_MAX) {
-            // The server knows it without counting; whoever may not ask sees the names.
-            let answer = self.ask(rawdoc! {"count": &*dataset.name}, None).await;
-            let rows = answer.ok().and_then(|answer| number(&answer, "n"));
+            // The server answers this from metadata. Without permission to count, only the names
+            // are listed.
+            let response = self
+                .run_command(rawdoc! {"count": &*dataset.name}, None)
+                .await;
+            let rows = response
+                .ok()
+                .and_then(|response| get_number(&response, "n"));
             dataset.rows = rows.and_then(|rows| u64::try_from(rows).ok());
         }
         Ok(datasets)
     }
 
-    /// Returns what the server says of a collection: its `type` and its `options`; nothing if there is none.
+    /// Returns a collection's `type` and `options`, or `None` if it does not exist.
     pub(super) async fn collection(
         &mut self,
         name: &str,
     ) -> Result<Option<RawDocumentBuf>, ConnectorError> {
-        let question = rawdoc! {"listCollections": 1, "filter": {"name": name}};
+        let command = rawdoc! {"listCollections": 1, "filter": {"name": name}};
         let found = self
-            .documents(LIST, question, "looking at a collection")
+            .fetch_all(
+                LIST_COLLECTIONS_NAMESPACE,
+                command,
+                "describing a collection",
+            )
             .await?;
         Ok(found.into_iter().next())
     }

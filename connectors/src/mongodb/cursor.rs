@@ -1,28 +1,28 @@
-//! Documents that the server gives out in parts.
+//! Server-side cursors, which return documents in batches.
 
 use bson::{RawDocument, RawDocumentBuf, rawdoc};
 use hermod_sdk::{ConnectorError, ErrorKind};
 
 use super::{
-    failure::{Trouble, number},
-    link::Link,
+    connection::MongodbConnection,
+    error::{MongodbCommandError, get_number},
 };
 
-/// One part of them.
+/// One batch from a cursor.
 #[derive(Debug)]
-pub(super) struct Part {
-    /// By which the next part is asked for; zero behind the last one.
+pub(super) struct MongodbCursorBatch {
+    /// The cursor ID for fetching the next batch; zero after the last one.
     pub(super) cursor: i64,
     pub(super) documents: Vec<RawDocumentBuf>,
-    /// Where a change stream stands behind this part.
-    pub(super) token: Option<RawDocumentBuf>,
+    /// The change stream's resume token after this batch.
+    pub(super) resume_token: Option<RawDocumentBuf>,
 }
 
-impl Part {
-    /// Reads the answer to a question or to one for more.
-    pub(super) fn read(answer: &RawDocument) -> Result<Self, ConnectorError> {
-        let read = || {
-            let cursor = answer.get_document("cursor").ok()?;
+impl MongodbCursorBatch {
+    /// Parses the response to a query or a `getMore`.
+    pub(super) fn parse(response: &RawDocument) -> Result<Self, ConnectorError> {
+        let parse = || {
+            let cursor = response.get_document("cursor").ok()?;
             let documents = cursor
                 .get_array("firstBatch")
                 .or_else(|_| cursor.get_array("nextBatch"));
@@ -32,51 +32,61 @@ impl Part {
             });
             let token = cursor.get_document("postBatchResumeToken");
             Some(Self {
-                cursor: number(cursor, "id")?,
+                cursor: get_number(cursor, "id")?,
                 documents: documents.collect::<Option<_>>()?,
-                token: token.ok().map(ToOwned::to_owned),
+                resume_token: token.ok().map(ToOwned::to_owned),
             })
         };
-        read().ok_or_else(|| {
-            ConnectorError::new(ErrorKind::Unavailable, "the server's answer cannot be read")
+        parse().ok_or_else(|| {
+            ConnectorError::new(
+                ErrorKind::Unavailable,
+                "cannot parse the server's cursor response",
+            )
         })
     }
 }
 
-impl Link {
-    /// Asks for the first part.
-    pub(super) async fn first(&mut self, question: RawDocumentBuf) -> Result<Part, Trouble> {
-        Ok(Part::read(&self.ask(question, None).await?)?)
+impl MongodbConnection {
+    /// Runs a query and returns its first batch.
+    pub(super) async fn first_batch(
+        &mut self,
+        command: RawDocumentBuf,
+    ) -> Result<MongodbCursorBatch, MongodbCommandError> {
+        Ok(MongodbCursorBatch::parse(
+            &self.run_command(command, None).await?,
+        )?)
     }
 
-    /// Asks for the next part. `wait_ms` is how long the server may wait for something to give out.
-    pub(super) async fn next(
+    /// Fetches the next batch. `wait_ms` is how long the server may wait for new data.
+    pub(super) async fn next_batch(
         &mut self,
         cursor: i64,
         collection: &str,
         wait_ms: Option<i64>,
-    ) -> Result<Part, Trouble> {
-        let mut question = rawdoc! {"getMore": cursor, "collection": collection};
+    ) -> Result<MongodbCursorBatch, MongodbCommandError> {
+        let mut command = rawdoc! {"getMore": cursor, "collection": collection};
         if let Some(wait) = wait_ms {
-            question.append(bson::raw::cstr!("maxTimeMS"), wait);
+            command.append(bson::raw::cstr!("maxTimeMS"), wait);
         }
-        Ok(Part::read(&self.ask(question, None).await?)?)
+        Ok(MongodbCursorBatch::parse(
+            &self.run_command(command, None).await?,
+        )?)
     }
 
-    /// Returns all documents that answer a question about a collection.
-    pub(super) async fn documents(
+    /// Runs a query on a collection and returns all its documents.
+    pub(super) async fn fetch_all(
         &mut self,
         collection: &str,
-        question: RawDocumentBuf,
-        doing: &str,
+        command: RawDocumentBuf,
+        action: &str,
     ) -> Result<Vec<RawDocumentBuf>, ConnectorError> {
-        let failed = |trouble: Trouble| trouble.error(doing);
-        let mut part = self.first(question).await.map_err(failed)?;
-        let mut documents = std::mem::take(&mut part.documents);
-        while part.cursor != 0 {
-            let next = self.next(part.cursor, collection, None).await;
-            part = next.map_err(failed)?;
-            documents.append(&mut part.documents);
+        let failed = |failure: MongodbCommandError| failure.into_connector_error(action);
+        let mut batch = self.first_batch(command).await.map_err(failed)?;
+        let mut documents = std::mem::take(&mut batch.documents);
+        while batch.cursor != 0 {
+            let next = self.next_batch(batch.cursor, collection, None).await;
+            batch = next.map_err(failed)?;
+            documents.append(&mut batch.documents);
         }
         Ok(documents)
     }

@@ -1,4 +1,4 @@
-//! A login with SCRAM-SHA-256: neither side tells the other the password.
+//! SCRAM-SHA-256 authentication, in which neither side sends the password.
 //!
 //! Source: RFC 5802, RFC 7677.
 
@@ -6,80 +6,83 @@ use base64::{Engine as _, prelude::BASE64_STANDARD};
 use hmac::{Hmac, KeyInit, Mac};
 use sha2::{Digest, Sha256};
 
-/// Fewer rounds than the RFC wants protect no password, and more keep a client busy for minutes.
-const ROUNDS: std::ops::RangeInclusive<u32> = 4096..=1_000_000;
+/// Accepted iteration counts. Fewer than the RFC's minimum do not protect the password, and more
+/// would keep the client busy for minutes.
+const ITERATIONS: std::ops::RangeInclusive<u32> = 4096..=1_000_000;
 
-type Key = [u8; 32];
+type ScramKey = [u8; 32];
 
-/// A login that has begun.
-pub(super) struct Login {
-    /// The first message without its header.
-    first: String,
+/// A SCRAM exchange that is waiting for the server's challenge.
+pub(super) struct MongodbScramClient {
+    /// The client-first message without its GS2 header.
+    client_first_bare: String,
     nonce: String,
     password: String,
 }
 
-/// A login whose other side still has to prove that it knows the user.
-pub(super) struct Proof {
-    /// The last message of this side.
+/// A SCRAM exchange in which the server has yet to prove that it knows the user's credentials.
+pub(super) struct MongodbScramProof {
+    /// The client-final message.
     pub(super) message: String,
-    signature: Key,
+    server_signature: ScramKey,
 }
 
-impl Login {
-    /// Begins. The nonce is one that was never used.
+impl MongodbScramClient {
+    /// Starts an exchange. The nonce must never be reused.
     pub(super) fn new(user: &str, password: &str, nonce: &[u8]) -> Self {
         // Source: RFC 5802, section 5.1.
         let user = user.replace('=', "=3D").replace(',', "=2C");
         let nonce = BASE64_STANDARD.encode(nonce);
         let prepared = stringprep::saslprep(password).map(std::borrow::Cow::into_owned);
         Self {
-            first: format!("n={user},r={nonce}"),
+            client_first_bare: format!("n={user},r={nonce}"),
             nonce,
-            // The server has prepared the one that it knows as far as it could.
+            // If SASLprep fails, the server will have stored the password unprepared too.
             password: prepared.unwrap_or_else(|_| password.to_owned()),
         }
     }
 
-    /// Returns the first message.
-    pub(super) fn message(&self) -> String {
-        format!("n,,{}", self.first)
+    /// Returns the client-first message.
+    pub(super) fn client_first(&self) -> String {
+        format!("n,,{}", self.client_first_bare)
     }
 
-    /// Answers what the server has said; nothing if that is no answer to the first message.
-    pub(super) fn answer(self, server: &str) -> Option<Proof> {
-        let [nonce, salt, rounds] = fields(server, ["r=", "s=", "i="])?;
+    /// Responds to the server's challenge. Returns `None` if it is not a valid reply to the
+    /// client-first message.
+    pub(super) fn respond(self, server: &str) -> Option<MongodbScramProof> {
+        let [nonce, salt, iterations] = fields(server, ["r=", "s=", "i="])?;
         let salt = BASE64_STANDARD.decode(salt).ok()?;
-        let rounds = rounds
+        let iterations = iterations
             .parse()
             .ok()
-            .filter(|rounds| ROUNDS.contains(rounds))?;
+            .filter(|iterations| ITERATIONS.contains(iterations))?;
         if !nonce.starts_with(&self.nonce) || nonce.len() == self.nonce.len() {
             return None;
         }
-        let salted = salted(self.password.as_bytes(), &salt, rounds);
+        let salted = salted_password(self.password.as_bytes(), &salt, iterations);
         let last = format!("c=biws,r={nonce}");
-        let said = format!("{},{server},{last}", self.first);
+        let auth_message = format!("{},{server},{last}", self.client_first_bare);
         let key = mac(&salted, b"Client Key");
-        let signature = mac(&Sha256::digest(key), said.as_bytes());
+        let signature = mac(&Sha256::digest(key), auth_message.as_bytes());
         let proof: Vec<u8> = key.iter().zip(signature).map(|(a, b)| a ^ b).collect();
         let proof = BASE64_STANDARD.encode(proof);
-        Some(Proof {
+        Some(MongodbScramProof {
             message: format!("{last},p={proof}"),
-            signature: mac(&mac(&salted, b"Server Key"), said.as_bytes()),
+            server_signature: mac(&mac(&salted, b"Server Key"), auth_message.as_bytes()),
         })
     }
 }
 
-impl Proof {
-    /// Returns whether the server knows the user's password as well.
-    pub(super) fn is_met(&self, server: &str) -> bool {
+impl MongodbScramProof {
+    /// Verifies the server's signature, which proves that it knows the user's credentials too.
+    pub(super) fn verify_server(&self, server: &str) -> bool {
         let signature = fields(server, ["v="]).map(|[signature]| signature);
-        signature.is_some_and(|signature| signature == BASE64_STANDARD.encode(self.signature))
+        signature
+            .is_some_and(|signature| signature == BASE64_STANDARD.encode(self.server_signature))
     }
 }
 
-/// Returns the values of fields that stand in this order.
+/// Returns the values of the given attributes, which must appear in this order.
 fn fields<'a, const N: usize>(text: &'a str, names: [&str; N]) -> Option<[&'a str; N]> {
     let mut parts = text.split(',');
     let mut values = [""; N];
@@ -89,20 +92,20 @@ fn fields<'a, const N: usize>(text: &'a str, names: [&str; N]) -> Option<[&'a st
     Some(values)
 }
 
-fn mac(key: &[u8], text: &[u8]) -> Key {
-    let mut mac = keyed(key);
+fn mac(key: &[u8], text: &[u8]) -> ScramKey {
+    let mut mac = new_hmac(key);
     mac.update(text);
     mac.finalize().into_bytes().into()
 }
 
-fn keyed(key: &[u8]) -> Hmac<Sha256> {
-    Hmac::new_from_slice(key).expect("a key may have any length")
+fn new_hmac(key: &[u8]) -> Hmac<Sha256> {
+    Hmac::new_from_slice(key).expect("HMAC accepts keys of any length")
 }
 
-/// The function `Hi` of RFC 5802, section 2.2.
-fn salted(password: &[u8], salt: &[u8], rounds: u32) -> Key {
-    let keyed = keyed(password);
-    let next = |text: &[&[u8]]| -> Key {
+/// The `Hi` function from RFC 5802, section 2.2.
+fn salted_password(password: &[u8], salt: &[u8], iterations: u32) -> ScramKey {
+    let keyed = new_hmac(password);
+    let next = |text: &[&[u8]]| -> ScramKey {
         let mut mac = keyed.clone();
         for part in text {
             mac.update(part);
@@ -111,7 +114,7 @@ fn salted(password: &[u8], salt: &[u8], rounds: u32) -> Key {
     };
     let mut last = next(&[salt, &1_u32.to_be_bytes()]);
     let mut sum = last;
-    for _ in 1..rounds {
+    for _ in 1..iterations {
         last = next(&[&last]);
         sum.iter_mut()
             .zip(last)
@@ -126,25 +129,25 @@ mod tests {
 
     /// Source: RFC 7677, section 3.
     #[test]
-    fn the_example_of_the_rfc_comes_out() {
-        let mut login = Login::new("user", "pencil", b"");
+    fn matches_rfc_test_vector() {
+        let mut login = MongodbScramClient::new("user", "pencil", b"");
         login.nonce = "rOprNGfwEbeRWgbNEkqO".to_owned();
-        login.first = format!("n=user,r={}", login.nonce);
+        login.client_first_bare = format!("n=user,r={}", login.nonce);
         let server = "r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096";
-        let proof = login.answer(server).unwrap();
+        let proof = login.respond(server).unwrap();
         assert_eq!(
             proof.message,
             "c=biws,r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ="
         );
-        assert!(proof.is_met("v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4="));
-        assert!(!proof.is_met("v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G8="));
-        assert!(!proof.is_met("e=other-error"));
+        assert!(proof.verify_server("v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4="));
+        assert!(!proof.verify_server("v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G8="));
+        assert!(!proof.verify_server("e=other-error"));
     }
 
     #[test]
-    fn a_server_that_answers_somebody_else_gets_no_proof() {
-        let login = || Login::new("a=b,c", "x", b"nonce");
-        let message = login().message();
+    fn rejects_invalid_server_challenge() {
+        let login = || MongodbScramClient::new("a=b,c", "x", b"nonce");
+        let message = login().client_first();
         assert_eq!(message, "n,,n=a=3Db=2Cc,r=bm9uY2U=");
         for server in [
             "",
@@ -153,8 +156,8 @@ mod tests {
             "r=bm9uY2U=x,s=W22Z,i=1",
             "r=bm9uY2U=x,s=W22Z,i=4000000000",
         ] {
-            assert!(login().answer(server).is_none(), "{server}");
+            assert!(login().respond(server).is_none(), "{server}");
         }
-        assert!(login().answer("r=bm9uY2U=x,s=W22Z,i=4096").is_some());
+        assert!(login().respond("r=bm9uY2U=x,s=W22Z,i=4096").is_some());
     }
 }

@@ -1,98 +1,102 @@
-//! The sink `mongodb`: messages as documents.
+//! The `mongodb` sink, which writes messages as documents.
 
 mod bulk;
 mod change;
 mod check;
+mod config;
 mod fold;
 mod name;
-mod options;
 mod read_back;
-mod rest;
+mod unchanged;
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Batch, BatchSize, Confirms, ConnectorError, Dataset, ErrorKind, Finding, Locality, Outcome,
-    ReadBack, Repeats, Sink, SinkConnector, SinkContext, SinkTerms, Spec, Stability, Written,
+    Batch, BatchSize, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
+    Dataset, DeliveryGuarantee, ErrorKind, PreflightFinding, ReadBack, RecordOutcome, Sink,
+    SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult,
 };
 
-use super::{link::Link, server::Way};
-use change::Target;
-use fold::Folded;
+use super::{connection::MongodbConnection, server::MongodbConnectOptions};
+use change::MongodbDocumentMapper;
+use fold::FoldedMongodbBatch;
 
-pub use options::{MongodbDocument, MongodbIdType, MongodbOperation, MongodbSinkConfig};
+pub use config::{MongodbDocumentLayout, MongodbIdType, MongodbOperation, MongodbSinkConfig};
 
-/// Writes messages as documents of MongoDB.
+/// Writes messages to MongoDB as documents.
 ///
 /// # Durability
-/// It confirms `durable`: a majority of the replica set has each write in its journal before it counts.
-pub struct MongodbDocuments {
-    way: Way,
-    target: Target,
-    /// It is opened with the first batch, and anew after every failure.
-    link: Option<Link>,
+/// Confirms `durable`: a write counts only once a majority of the replica set has journaled it.
+pub struct MongodbSink {
+    connect_options: MongodbConnectOptions,
+    target: MongodbDocumentMapper,
+    /// Opened for the first batch, and reopened after every failure.
+    connection: Option<MongodbConnection>,
 }
 
-impl MongodbDocuments {
-    async fn try_write(&mut self, batch: &Batch) -> Result<Vec<Outcome>, ConnectorError> {
-        let mut folded = Folded::of(&self.target, batch);
-        let link = match self.link.take() {
-            Some(link) => link,
-            None => Link::open(&self.way).await?,
+impl MongodbSink {
+    async fn try_write(&mut self, batch: &Batch) -> Result<Vec<RecordOutcome>, ConnectorError> {
+        let mut folded = FoldedMongodbBatch::new(&self.target, batch);
+        let connection = match self.connection.take() {
+            Some(connection) => connection,
+            None => MongodbConnection::open(&self.connect_options).await?,
         };
-        // It comes back when all went well: after a failure the primary may be another one.
-        let link = self.link.insert(link);
-        rest::fetch(link, &mut folded.changes, self.target.format).await?;
-        let written = bulk::write(link, &folded.changes, self.target.only_adds()).await?;
+        // The connection is kept only on success, because the primary may have changed after a
+        // failure.
+        let connection = self.connection.insert(connection);
+        unchanged::fill_unchanged(connection, &mut folded.changes, self.target.format).await?;
+        let written =
+            bulk::write(connection, &folded.changes, self.target.is_insert_only()).await?;
         Ok(folded.outcomes(&written))
     }
 }
 
 #[async_trait]
-impl Sink for MongodbDocuments {
-    async fn write(&mut self, batch: &Batch) -> Result<Written, ConnectorError> {
-        // A write that was dropped half way has left its answer on the connection.
-        self.link.take_if(|link| !link.is_ready());
-        let was_open = self.link.is_some();
+impl Sink for MongodbSink {
+    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+        // A canceled write leaves an unread response on the connection.
+        self.connection.take_if(|connection| !connection.is_ready());
+        let was_open = self.connection.is_some();
         let mut written = self.try_write(batch).await;
         if written.is_err() {
-            self.link = None;
-            // A connection that was quiet for long is often ended by somebody on the way. All of it can be repeated.
+            self.connection = None;
+            // Middleboxes often close idle connections. Every write is idempotent, so retry once.
             if was_open {
                 written = self.try_write(batch).await;
             }
         }
-        let outcomes = written.inspect_err(|_| self.link = None)?;
-        let is_written = |outcome: &Outcome| *outcome == Outcome::Written;
+        let outcomes = written.inspect_err(|_| self.connection = None)?;
+        let is_written = |outcome: &RecordOutcome| *outcome == RecordOutcome::Written;
         Ok(if outcomes.iter().all(is_written) {
-            Written::All
+            SinkWriteResult::All
         } else {
-            Written::Each(outcomes)
+            SinkWriteResult::Each(outcomes)
         })
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
-        // Every document has its answer when a write returns.
+        // Nothing is buffered: every document is acknowledged before `write` returns.
         Ok(())
     }
 
     async fn close(&mut self) -> Result<(), ConnectorError> {
-        self.link = None;
+        self.connection = None;
         Ok(())
     }
 }
 
 #[async_trait]
-impl SinkConnector for MongodbDocuments {
-    const SPEC: Spec = Spec {
+impl SinkConnector for MongodbSink {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "mongodb",
         title: "MongoDB",
-        summary: "Keeps documents of MongoDB as their last message has them; tested against FerretDB, not verified against MongoDB itself.",
-        stability: Stability::Experimental,
-        locality: Locality::Any,
-        confirms: Confirms::Durable,
-        repeats: Repeats::Idempotent,
+        summary: "Upserts and deletes MongoDB documents to match the latest message for each; tested \
+         against FerretDB, not verified against MongoDB itself.",
+        stability: ConnectorStability::Experimental,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Durable,
+        repeats: DeliveryGuarantee::Idempotent,
         rereadable: false,
-        // A batch has one change of each document, so nothing in it can be overtaken.
+        // A batch is folded to one change per document, so no change can overtake another.
         partial: false,
     };
     const VERIFIED: Option<&'static str> = Some("FerretDB 1.24, not a real MongoDB");
@@ -100,32 +104,36 @@ impl SinkConnector for MongodbDocuments {
     const BATCH: Option<BatchSize> = Some(BatchSize::new(5000, 8 << 20));
 
     async fn open(config: Self::Config, _: SinkContext) -> Result<Self, ConnectorError> {
-        let target = Target::of(&config);
+        let target = MongodbDocumentMapper::from_config(&config);
         Ok(Self {
-            way: config.server.way()?,
+            connect_options: config.server.connect_options()?,
             target: target.map_err(|message| ConnectorError::new(ErrorKind::Internal, message))?,
-            link: None,
+            connection: None,
         })
     }
 
-    fn terms(_config: &Self::Config) -> SinkTerms {
-        SinkTerms::new().in_lanes()
+    fn terms(_config: &Self::Config) -> SinkCapabilities {
+        SinkCapabilities::new().in_lanes()
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
-        Link::open(&config.server.way()?).await.map(drop)
+        MongodbConnection::open(&config.server.connect_options()?)
+            .await
+            .map(drop)
     }
 
-    async fn check(config: &Self::Config) -> Result<Vec<Finding>, ConnectorError> {
-        check::of(config).await
+    async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
+        check::run(config).await
     }
 
     async fn read_back(config: &Self::Config) -> Result<Option<Box<dyn ReadBack>>, ConnectorError> {
-        Ok(Some(Box::new(read_back::Documents::of(config)?)))
+        Ok(Some(Box::new(read_back::MongodbReadBack::from_config(
+            config,
+        )?)))
     }
 
     async fn discover(config: &Self::Config) -> Result<Vec<Dataset>, ConnectorError> {
-        let mut link = Link::open(&config.server.way()?).await?;
-        link.collections().await
+        let mut connection = MongodbConnection::open(&config.server.connect_options()?).await?;
+        connection.collections().await
     }
 }

@@ -1,9 +1,9 @@
-//! The source `mongodb`: the documents of a collection, and their changes.
+//! The `mongodb` source, which snapshots a collection and follows its change stream.
 
 mod check;
 mod config;
 mod event;
-mod place;
+mod position;
 mod reader;
 mod repair;
 
@@ -11,40 +11,40 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Confirms, ConnectorError, Dataset, ErrorKind, Finding, Locality, Message, Position, Read,
-    ReadLimit, Repeats, Source, SourceBatch, SourceConnector, SourceContext, SourceReport, Spec,
-    Stability,
+    ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset,
+    DeliveryGuarantee, ErrorKind, Message, Position, PreflightFinding, ReadLimit, ReadOutcome,
+    SinkDurability, Source, SourceBatch, SourceConnector, SourceContext, SourceReport,
 };
 
-use super::link::Link;
-use crate::connection::steps::Steps;
-use reader::{Fetched, Fetching, Reader};
+use super::connection::MongodbConnection;
+use crate::connection::message_queue::PositionedMessages;
+use reader::{MongodbCollectionReader, MongodbFetchFuture, MongodbFetchResult};
 
 pub use config::{MongodbImages, MongodbSnapshot, MongodbSourceConfig};
-pub use place::MongodbPlace;
+pub use position::MongodbPosition;
 
-/// Reads the documents of a collection, and their changes.
-pub struct MongodbChanges {
-    /// It is away while it asks, and for good once it has failed.
-    reader: Option<Reader>,
-    fetching: Option<Fetching>,
-    ready: Steps<MongodbPlace>,
-    /// A place that is to be stored before anything comes.
-    alone: Option<MongodbPlace>,
+/// Reads the documents of a collection and their changes.
+pub struct MongodbSource {
+    /// `None` while a fetch is in progress, and permanently after a failure.
+    reader: Option<MongodbCollectionReader>,
+    fetching: Option<MongodbFetchFuture>,
+    ready: PositionedMessages<MongodbPosition>,
+    /// A position without messages, which must be stored before anything else is emitted.
+    pending_position: Option<MongodbPosition>,
     generation: u64,
     marks_each: bool,
     report: SourceReport,
 }
 
-impl MongodbChanges {
-    /// Waits for what the server has next.
+impl MongodbSource {
+    /// Waits for the next batch from the server.
     ///
     /// # Cancel safety
-    /// What is on its way stays here.
+    /// The in-flight fetch is stored in `self` and resumed by the next call.
     async fn fetch(&mut self) -> Result<(), ConnectorError> {
         if self.fetching.is_none() {
             let reader = self.reader.take().ok_or_else(|| {
-                let message = "the connection has failed before; the source has to be opened anew";
+                let message = "the connection failed earlier; the source must be reopened";
                 ConnectorError::new(ErrorKind::Unavailable, message)
             })?;
             self.fetching = Some(Box::pin(reader.fetch()));
@@ -52,50 +52,50 @@ impl MongodbChanges {
         let Some(fetching) = &mut self.fetching else {
             return Ok(());
         };
-        let answer = fetching.await;
+        let response = fetching.await;
         self.fetching = None;
-        let (reader, fetched) = answer?;
-        self.take(reader, fetched);
+        let (reader, fetched) = response?;
+        self.apply_fetched(reader, fetched);
         Ok(())
     }
 
-    fn take(&mut self, reader: Reader, fetched: Fetched) {
+    fn apply_fetched(&mut self, reader: MongodbCollectionReader, fetched: MongodbFetchResult) {
         self.report.phase = reader.phase().into();
         self.report.snapshot.clone_from(&reader.progress);
         self.report.warning.clone_from(&reader.warning);
         self.reader = Some(reader);
         self.ready.append(fetched.steps);
-        self.alone = fetched.alone;
+        self.pending_position = fetched.bare_position;
     }
 
-    fn position(&self, place: &MongodbPlace) -> Result<Position, ConnectorError> {
-        Position::try_encode(self.generation, place).map_err(|error| {
-            ConnectorError::new(ErrorKind::Internal, "a position cannot be written")
+    fn position(&self, at: &MongodbPosition) -> Result<Position, ConnectorError> {
+        Position::try_encode(self.generation, at).map_err(|error| {
+            ConnectorError::new(ErrorKind::Internal, "cannot encode the source position")
                 .with_source(error)
         })
     }
 }
 
 #[async_trait]
-impl Source for MongodbChanges {
-    async fn read(&mut self, limit: ReadLimit) -> Result<Read, ConnectorError> {
+impl Source for MongodbSource {
+    async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
         loop {
-            if let Some(place) = self.alone.take() {
-                let position = self.position(&place)?;
+            if let Some(at) = self.pending_position.take() {
+                let position = self.position(&at)?;
                 let messages = Vec::new();
-                return Ok(Read::Batch(SourceBatch { messages, position }));
+                return Ok(ReadOutcome::Batch(SourceBatch { messages, position }));
             }
-            let (mut messages, places) = self.ready.take(limit);
-            if let Some(last) = places.back() {
+            let (mut messages, positions) = self.ready.take(limit);
+            if let Some(last) = positions.back() {
                 let position = self.position(last)?;
                 if self.marks_each {
-                    for (message, place) in messages.iter_mut().zip(&places) {
-                        message.position = Some(self.position(place)?);
+                    for (message, at) in messages.iter_mut().zip(&positions) {
+                        message.position = Some(self.position(at)?);
                     }
                 } else if let Some(message) = messages.last_mut() {
                     message.position = Some(position.clone());
                 }
-                return Ok(Read::Batch(SourceBatch { messages, position }));
+                return Ok(ReadOutcome::Batch(SourceBatch { messages, position }));
             }
             self.fetch().await?;
         }
@@ -106,7 +106,7 @@ impl Source for MongodbChanges {
     }
 
     async fn acknowledge(&mut self, _: &Position) -> Result<(), ConnectorError> {
-        // The server keeps nothing for us.
+        // The server retains nothing on our behalf.
         Ok(())
     }
 
@@ -121,56 +121,59 @@ impl Source for MongodbChanges {
 }
 
 #[async_trait]
-impl SourceConnector for MongodbChanges {
-    const SPEC: Spec = Spec {
+impl SourceConnector for MongodbSource {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "mongodb",
         title: "MongoDB",
-        summary: "Copies the documents of a collection of MongoDB, then follows their changes; not verified against MongoDB itself.",
-        stability: Stability::Experimental,
-        locality: Locality::Any,
-        confirms: Confirms::Durable,
-        repeats: Repeats::AtLeastOnce,
+        summary: "Takes a snapshot of a MongoDB collection, then follows its change stream; not verified \
+         against MongoDB itself.",
+        stability: ConnectorStability::Experimental,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Durable,
+        repeats: DeliveryGuarantee::AtLeastOnce,
         rereadable: true,
         partial: false,
     };
-    const VERIFIED: Option<&'static str> = Some("a script in place of a MongoDB");
+    const VERIFIED: Option<&'static str> = Some("a scripted mock, not a real MongoDB");
     type Config = MongodbSourceConfig;
-    type At = MongodbPlace;
+    type At = MongodbPosition;
 
     async fn open(
         config: Self::Config,
         position: Option<Position>,
         cx: SourceContext,
     ) -> Result<Self, ConnectorError> {
-        let place = position.map(|position| position.decode::<MongodbPlace>());
-        let place = place.transpose()?;
+        let at = position.map(|position| position.decode::<MongodbPosition>());
+        let at = at.transpose()?;
         let now = SystemTime::now().duration_since(UNIX_EPOCH);
         let now_ms = now.unwrap_or_default().as_millis() as i64;
-        let (reader, fetched) = Reader::open(config, place, now_ms).await?;
+        let (reader, fetched) = MongodbCollectionReader::open(config, at, now_ms).await?;
         let mut source = Self {
             reader: None,
             fetching: None,
-            ready: Steps::default(),
-            alone: None,
+            ready: PositionedMessages::default(),
+            pending_position: None,
             generation: cx.generation,
             marks_each: true,
             report: SourceReport::default(),
         };
-        source.take(reader, fetched);
+        source.apply_fetched(reader, fetched);
         Ok(source)
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
-        Link::open(&config.server.way()?).await.map(drop)
+        MongodbConnection::open(&config.server.connect_options()?)
+            .await
+            .map(drop)
     }
 
-    async fn check(config: &Self::Config) -> Result<Vec<Finding>, ConnectorError> {
-        check::of(config).await
+    async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
+        check::run(config).await
     }
 
     async fn discover(config: &Self::Config) -> Result<Vec<Dataset>, ConnectorError> {
-        let mut link = Link::open(&config.server.way()?).await?;
-        link.collections().await
+        let mut connection = MongodbConnection::open(&config.server.connect_options()?).await?;
+        connection.collections().await
     }
 
     async fn sample(

@@ -1,4 +1,4 @@
-//! JSON as BSON, each value with the type that holds it exactly.
+//! Converts JSON to BSON, choosing for each value a type that represents it exactly.
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use bson::{
@@ -7,66 +7,67 @@ use bson::{
     raw::{CStr, RawArrayBuf, RawBson, RawDocumentBuf},
     spec::BinarySubtype,
 };
-use hermod_sdk::{Column, ColumnKind, Shape};
+use hermod_sdk::{Column, ColumnKind, RowSchema};
 use jiff::Timestamp;
 use serde_json::{Map, Value};
 
-/// What the shape of a row calls the ids that MongoDB gives.
+/// The native type name of an ObjectId in a row schema.
 pub(super) const OBJECT_ID: &str = "objectId";
 
-/// Lists and objects within each other that a server takes.
+/// Maximum nesting depth of arrays and objects that the server accepts.
 ///
-/// Source: the page "MongoDB Limits and Thresholds" of its manual.
+/// Source: "MongoDB Limits and Thresholds" in the MongoDB manual.
 const NESTING_MAX: usize = 100;
 
-/// Adds fields to a document. `is_extended` reads what MongoDB's Extended JSON says of types.
-pub(super) fn fill(
+/// Appends fields to a document. If `is_extended` is set, Extended JSON type annotations are
+/// interpreted.
+pub(super) fn append_fields(
     document: &mut RawDocumentBuf,
     fields: &Map<String, Value>,
-    shape: Option<&Shape>,
+    shape: Option<&RowSchema>,
     is_extended: bool,
 ) -> Result<(), String> {
-    let reader = Reader { is_extended };
-    let columns = shape.map_or(&[][..], Shape::columns);
-    for (at, (name, value)) in fields.iter().enumerate() {
-        // Fields come in the order of the columns, as a rule.
-        let column = columns.get(at).filter(|column| column.name == *name);
+    let converter = JsonToBsonConverter { is_extended };
+    let columns = shape.map_or(&[][..], RowSchema::columns);
+    for (index, (name, value)) in fields.iter().enumerate() {
+        // Fields usually arrive in column order.
+        let column = columns.get(index).filter(|column| column.name == *name);
         let column = column.or_else(|| columns.iter().find(|column| column.name == *name));
         let value = match column {
-            Some(column) => reader.typed(value, column),
-            None => reader.value(value, 1),
+            Some(column) => converter.typed(value, column),
+            None => converter.value(value, 1),
         };
         document.append(
-            key(name)?,
+            field_name(name)?,
             value.map_err(|reason| format!("`{name}` {reason}"))?,
         );
     }
     Ok(())
 }
 
-/// Reads one value, as [`fill`] does.
-pub(super) fn one(value: &Value, is_extended: bool) -> Result<RawBson, String> {
-    Reader { is_extended }.value(value, 1)
+/// Converts a single value in the same way as [`append_fields`].
+pub(super) fn to_bson(value: &Value, is_extended: bool) -> Result<RawBson, String> {
+    JsonToBsonConverter { is_extended }.value(value, 1)
 }
 
-/// Returns a name that a field can have.
-pub(super) fn key(name: &str) -> Result<&CStr, String> {
+/// Validates a BSON field name.
+pub(super) fn field_name(name: &str) -> Result<&CStr, String> {
     <&CStr>::try_from(name).map_err(|_| {
-        "a field's name holds the character U+0000, which no name can have there".to_owned()
+        "a field name contains the character U+0000, which MongoDB does not allow".to_owned()
     })
 }
 
-/// Returns the id that the text of a key stands for, given the columns of the key.
-pub(super) fn keyed(text: &str, shape: &Shape) -> Result<RawBson, String> {
-    let reader = Reader { is_extended: false };
+/// Converts the text of a key to a document ID, using the types of the key columns.
+pub(super) fn id_from_key(text: &str, shape: &RowSchema) -> Result<RawBson, String> {
+    let converter = JsonToBsonConverter { is_extended: false };
     let columns: Vec<&Column> = shape.key().collect();
     if let [column] = columns[..] {
         if column.kind == ColumnKind::Json
             && let Ok(value) = hermod_sdk::parse_json(text.as_bytes())
         {
-            return one(&value, true);
+            return to_bson(&value, true);
         }
-        // It is the text of the value, without the quotes that JSON would give it.
+        // A single-column key is the value's text, without JSON quotes.
         let is_number = matches!(
             column.kind,
             ColumnKind::Integer | ColumnKind::Unsigned | ColumnKind::Decimal | ColumnKind::Float
@@ -75,7 +76,7 @@ pub(super) fn keyed(text: &str, shape: &Shape) -> Result<RawBson, String> {
             Some(number) => Value::Number(number),
             None => Value::String(text.to_owned()),
         };
-        return reader.typed(&value, column);
+        return converter.typed(&value, column);
     }
     let values: Option<Vec<Value>> =
         hermod_sdk::parse_json(text.as_bytes())
@@ -89,22 +90,22 @@ pub(super) fn keyed(text: &str, shape: &Shape) -> Result<RawBson, String> {
     };
     let mut id = RawDocumentBuf::new();
     for (column, value) in columns.iter().zip(values) {
-        id.append(key(&column.name)?, reader.typed(&value, column)?);
+        id.append(field_name(&column.name)?, converter.typed(&value, column)?);
     }
     Ok(id.into())
 }
 
-/// Returns the id that text stands for, where it is one that MongoDB gives.
+/// Parses an ObjectId, if the text is one.
 pub(super) fn object_id(text: &str) -> Option<ObjectId> {
     ObjectId::parse_str(text).ok()
 }
 
-struct Reader {
+struct JsonToBsonConverter {
     is_extended: bool,
 }
 
-impl Reader {
-    /// Reads a value of a column.
+impl JsonToBsonConverter {
+    /// Converts a value using its column's type.
     fn typed(&self, value: &Value, column: &Column) -> Result<RawBson, String> {
         if let (Value::Array(items), true) = (value, column.list) {
             let mut array = RawArrayBuf::new();
@@ -114,24 +115,24 @@ impl Reader {
             return Ok(array.into());
         }
         let typed = match value {
-            Value::Number(number) => of_kind(number.as_str(), column),
-            Value::String(text) => text_of_kind(text, column),
+            Value::Number(number) => number_for_column(number.as_str(), column),
+            Value::String(text) => string_for_column(text, column),
             _ => None,
         };
-        // A workflow may have put another value there.
+        // A workflow step may have replaced the value with one of another type.
         typed.map_or_else(|| self.value(value, 1), Ok)
     }
 
     fn value(&self, value: &Value, depth: usize) -> Result<RawBson, String> {
         if depth > NESTING_MAX {
             return Err(format!(
-                "is nested deeper than {NESTING_MAX} levels, which no document there may be"
+                "is nested more than {NESTING_MAX} levels deep, which MongoDB does not allow"
             ));
         }
         Ok(match value {
             Value::Null => RawBson::Null,
-            Value::Bool(is) => (*is).into(),
-            Value::Number(number) => of_number(number.as_str())?,
+            Value::Bool(flag) => (*flag).into(),
+            Value::Number(number) => exact_number(number.as_str())?,
             Value::String(text) => text.as_str().into(),
             Value::Array(items) => {
                 let mut array = RawArrayBuf::new();
@@ -148,7 +149,7 @@ impl Reader {
                 }
                 let mut document = RawDocumentBuf::new();
                 for (name, item) in fields {
-                    document.append(key(name)?, self.value(item, depth + 1)?);
+                    document.append(field_name(name)?, self.value(item, depth + 1)?);
                 }
                 document.into()
             }
@@ -156,7 +157,7 @@ impl Reader {
     }
 }
 
-/// Reads an object that stands for a value of a type which JSON does not know: `{"$oid": "…"}`.
+/// Converts an Extended JSON object that represents a BSON-only type, such as `{"$oid": "…"}`.
 fn extended(fields: &Map<String, Value>) -> Option<RawBson> {
     if !fields.keys().next()?.starts_with('$') {
         return None;
@@ -167,12 +168,12 @@ fn extended(fields: &Map<String, Value>) -> Option<RawBson> {
     }
 }
 
-/// Reads a number of a column that says what its numbers are.
-fn of_kind(text: &str, column: &Column) -> Option<RawBson> {
+/// Converts a number using its column's type.
+fn number_for_column(text: &str, column: &Column) -> Option<RawBson> {
     match column.kind {
         ColumnKind::Float => text.parse::<f64>().ok().map(RawBson::Double),
         ColumnKind::Decimal => text.parse::<Decimal128>().ok().map(RawBson::Decimal128),
-        // All rows of a table have one type.
+        // Use the same type for all rows of a table.
         ColumnKind::Integer | ColumnKind::Unsigned => {
             let sign = u32::from(column.kind == ColumnKind::Integer);
             let is_small = column.size.is_some_and(|bits| bits < 32 + sign);
@@ -183,8 +184,8 @@ fn of_kind(text: &str, column: &Column) -> Option<RawBson> {
     }
 }
 
-/// Reads a text of a column that says what its texts stand for.
-fn text_of_kind(text: &str, column: &Column) -> Option<RawBson> {
+/// Converts a string using its column's type.
+fn string_for_column(text: &str, column: &Column) -> Option<RawBson> {
     let binary = |subtype, bytes| RawBson::Binary(Binary { subtype, bytes });
     match column.kind {
         ColumnKind::Bytes => {
@@ -199,7 +200,7 @@ fn text_of_kind(text: &str, column: &Column) -> Option<RawBson> {
             let instant: Timestamp = text.parse().ok()?;
             Some(DateTime::from_millis(instant.as_millisecond()).into())
         }
-        // Not a number, and infinities.
+        // NaN and the infinities.
         ColumnKind::Float => text.parse::<f64>().ok().map(RawBson::Double),
         ColumnKind::Decimal => text.parse::<Decimal128>().ok().map(RawBson::Decimal128),
         ColumnKind::Other if column.native == OBJECT_ID => object_id(text).map(RawBson::ObjectId),
@@ -207,10 +208,10 @@ fn text_of_kind(text: &str, column: &Column) -> Option<RawBson> {
     }
 }
 
-/// Returns a number as the smallest type that holds it exactly.
-fn of_number(text: &str) -> Result<RawBson, String> {
-    let is_whole = !text.contains(['.', 'e', 'E']);
-    if is_whole && text != "-0" {
+/// Converts a number to the smallest type that represents it exactly.
+fn exact_number(text: &str) -> Result<RawBson, String> {
+    let is_integer = !text.contains(['.', 'e', 'E']);
+    if is_integer && text != "-0" {
         if let Ok(number) = text.parse::<i32>() {
             return Ok(number.into());
         }
@@ -225,27 +226,28 @@ fn of_number(text: &str) -> Result<RawBson, String> {
     }
     let decimal = text.parse::<Decimal128>();
     decimal.map(RawBson::Decimal128).map_err(|_| {
-        "is a number that no type there holds exactly: decimals have 34 digits at most".to_owned()
+        "is a number that no BSON type can represent exactly; decimals have at most 34 digits"
+            .to_owned()
     })
 }
 
-/// Returns the digits of a number without zeros around them, and the power of ten of the last one.
+/// Returns the significant digits of a number and the decimal exponent of the last one.
 fn digits(text: &str) -> (String, i64) {
     let text = text.trim_start_matches('-');
-    let (number, power) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
-    let (whole, places) = number.split_once('.').unwrap_or((number, ""));
-    let all = format!("{whole}{places}");
+    let (number, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
+    let (integer, fraction) = number.split_once('.').unwrap_or((number, ""));
+    let all = format!("{integer}{fraction}");
     let significant = all.trim_end_matches('0');
     let zeros = (all.len() - significant.len()) as i64;
     let significant = significant.trim_start_matches('0').to_owned();
     if significant.is_empty() {
         return (significant, 0);
     }
-    let power = power
+    let exponent = exponent
         .trim_start_matches('+')
         .parse()
         .unwrap_or(i64::MAX / 2);
-    (significant, power - places.len() as i64 + zeros)
+    (significant, exponent - fraction.len() as i64 + zeros)
 }
 
 #[cfg(test)]

@@ -1,74 +1,78 @@
-//! Properties of messages as headers, in both directions.
+//! Conversion between MQTT properties and message headers.
 //!
-//! User properties are headers as they are: names may repeat and keep their order. What the protocol itself knows of a message has
-//! headers with names of its own.
+//! User properties map directly to headers: names may repeat, and order is preserved. Properties
+//! defined by the protocol use dedicated header names.
 
 use bytes::Bytes;
-use hermod_sdk::{Message, Metadata, Text};
+use hermod_sdk::{Message, MessageMetadata, Text};
 
 use super::packet::{
-    Publish,
+    PublishPacket,
     properties::{
-        CONTENT_TYPE, CORRELATION_DATA, MESSAGE_EXPIRY, Properties, RESPONSE_TOPIC, USER_PROPERTY,
-        Value,
+        CONTENT_TYPE, CORRELATION_DATA, MESSAGE_EXPIRY, MqttProperties, MqttPropertyValue,
+        RESPONSE_TOPIC, USER_PROPERTY,
     },
 };
 
-/// How the media type of a payload is called in headers.
-const MEDIA_TYPE: &str = "Content-Type";
-const ANSWER_TO: &str = "MQTT-Response-Topic";
-const CORRELATION: &str = "MQTT-Correlation-Data";
-const EXPIRY: &str = "MQTT-Message-Expiry";
+/// The header for the payload's content type.
+const CONTENT_TYPE_HEADER: &str = "Content-Type";
+const RESPONSE_TOPIC_HEADER: &str = "MQTT-Response-Topic";
+const CORRELATION_HEADER: &str = "MQTT-Correlation-Data";
+const EXPIRY_HEADER: &str = "MQTT-Message-Expiry";
 
-/// Metadata that marks what the server had kept: the last value of a topic, not an event.
+/// Metadata key that marks a retained message, which is a topic's last value rather than an event.
 const RETAINED: &str = "mqtt_retained";
 
-/// Returns the properties that a message is sent with, or why it cannot be.
-pub(super) fn of(message: &Message) -> Result<Properties, String> {
+/// Returns the properties to publish a message with, or the reason it cannot be published.
+pub(super) fn to_properties(message: &Message) -> Result<MqttProperties, String> {
     let mut properties = Vec::new();
-    let media_type = message.metadata.get(Metadata::CONTENT_TYPE);
+    let media_type = message.metadata.get(MessageMetadata::CONTENT_TYPE);
     let mut media_type = media_type.map(ToString::to_string);
     for (name, value) in message.headers() {
-        if name.eq_ignore_ascii_case(CORRELATION) {
-            properties.push((CORRELATION_DATA, Value::Bytes(value.clone())));
+        if name.eq_ignore_ascii_case(CORRELATION_HEADER) {
+            properties.push((CORRELATION_DATA, MqttPropertyValue::Bytes(value.clone())));
             continue;
         }
         let text = std::str::from_utf8(value).ok();
         let text = text.filter(|text| !text.contains('\0') && !name.contains('\0'));
         let text = text.ok_or_else(|| {
-            format!("the header `{name}` is no text, which is all that MQTT carries")
+            format!("the header `{name}` is not a valid UTF-8 string without NUL characters, which MQTT requires")
         })?;
         let text = text.to_owned();
-        if name.eq_ignore_ascii_case(MEDIA_TYPE) {
+        if name.eq_ignore_ascii_case(CONTENT_TYPE_HEADER) {
             media_type = Some(text);
-        } else if name.eq_ignore_ascii_case(ANSWER_TO) {
-            properties.push((RESPONSE_TOPIC, Value::Text(text)));
-        } else if name.eq_ignore_ascii_case(EXPIRY) {
+        } else if name.eq_ignore_ascii_case(RESPONSE_TOPIC_HEADER) {
+            properties.push((RESPONSE_TOPIC, MqttPropertyValue::Text(text)));
+        } else if name.eq_ignore_ascii_case(EXPIRY_HEADER) {
             let seconds = text.parse();
             let seconds = seconds.map_err(|_| {
-                format!("the header `{name}` is `{text}`, which is no number of seconds")
+                format!("the header `{name}` must be a number of seconds, but is `{text}`")
             })?;
-            properties.push((MESSAGE_EXPIRY, Value::Number(seconds)));
+            properties.push((MESSAGE_EXPIRY, MqttPropertyValue::Number(seconds)));
         } else {
-            properties.push((USER_PROPERTY, Value::Pair(name.to_string(), text)));
+            properties.push((
+                USER_PROPERTY,
+                MqttPropertyValue::Pair(name.to_string(), text),
+            ));
         }
     }
     if let Some(media_type) = media_type {
-        properties.push((CONTENT_TYPE, Value::Text(media_type)));
+        properties.push((CONTENT_TYPE, MqttPropertyValue::Text(media_type)));
     }
-    Ok(Properties(properties))
+    Ok(MqttProperties(properties))
 }
 
-/// Makes a message with its topic as table and key: MQTT keeps order, and people look for order, by topic.
-pub(super) fn message(id: String, publish: Publish) -> Message {
+/// Converts a PUBLISH to a message. The topic becomes both table and key, because MQTT orders
+/// messages per topic and users expect that order.
+pub(super) fn to_message(id: String, publish: PublishPacket) -> Message {
     let topic = Text::from(publish.topic);
     let key = topic.as_bytes().clone();
     let mut message = Message::new(id, publish.payload)
         .with_table(topic)
         .with_key(key);
-    if let Some(what) = publish.malformed {
+    if let Some(defect) = publish.malformed {
         let reason = format!(
-            "an MQTT message on `{}` cannot be read: {what}",
+            "cannot read an MQTT message on `{}`: {defect}",
             message.table.escape_debug()
         );
         message = message.with_unreadable(reason);
@@ -78,15 +82,21 @@ pub(super) fn message(id: String, publish: Publish) -> Message {
     }
     for (property, value) in publish.properties.0 {
         let (name, value) = match (property, value) {
-            (USER_PROPERTY, Value::Pair(name, value)) => (name, Bytes::from(value)),
-            (CONTENT_TYPE, Value::Text(text)) => {
-                message.metadata.set(Metadata::CONTENT_TYPE, text.clone());
-                (MEDIA_TYPE.to_owned(), Bytes::from(text))
+            (USER_PROPERTY, MqttPropertyValue::Pair(name, value)) => (name, Bytes::from(value)),
+            (CONTENT_TYPE, MqttPropertyValue::Text(text)) => {
+                message
+                    .metadata
+                    .set(MessageMetadata::CONTENT_TYPE, text.clone());
+                (CONTENT_TYPE_HEADER.to_owned(), Bytes::from(text))
             }
-            (RESPONSE_TOPIC, Value::Text(text)) => (ANSWER_TO.to_owned(), Bytes::from(text)),
-            (CORRELATION_DATA, Value::Bytes(bytes)) => (CORRELATION.to_owned(), bytes),
-            (MESSAGE_EXPIRY, Value::Number(seconds)) => {
-                (EXPIRY.to_owned(), Bytes::from(seconds.to_string()))
+            (RESPONSE_TOPIC, MqttPropertyValue::Text(text)) => {
+                (RESPONSE_TOPIC_HEADER.to_owned(), Bytes::from(text))
+            }
+            (CORRELATION_DATA, MqttPropertyValue::Bytes(bytes)) => {
+                (CORRELATION_HEADER.to_owned(), bytes)
+            }
+            (MESSAGE_EXPIRY, MqttPropertyValue::Number(seconds)) => {
+                (EXPIRY_HEADER.to_owned(), Bytes::from(seconds.to_string()))
             }
             _ => continue,
         };
@@ -100,18 +110,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn properties_come_out_as_they_went_in() {
-        let pair = |value: &str| (USER_PROPERTY, Value::Pair("trace".into(), value.into()));
-        let properties = Properties(vec![
-            (MESSAGE_EXPIRY, Value::Number(60)),
+    fn properties_round_trip_through_headers() {
+        let pair = |value: &str| {
+            (
+                USER_PROPERTY,
+                MqttPropertyValue::Pair("trace".into(), value.into()),
+            )
+        };
+        let properties = MqttProperties(vec![
+            (MESSAGE_EXPIRY, MqttPropertyValue::Number(60)),
             pair("1"),
-            (CORRELATION_DATA, Value::Bytes(Bytes::from_static(b"\xff"))),
+            (
+                CORRELATION_DATA,
+                MqttPropertyValue::Bytes(Bytes::from_static(b"\xff")),
+            ),
             pair("2"),
-            (RESPONSE_TOPIC, Value::Text("answers".into())),
-            (CONTENT_TYPE, Value::Text("text/csv".into())),
+            (RESPONSE_TOPIC, MqttPropertyValue::Text("answers".into())),
+            (CONTENT_TYPE, MqttPropertyValue::Text("text/csv".into())),
         ]);
-        let publish = Publish {
-            is_again: false,
+        let publish = PublishPacket {
+            is_duplicate: false,
             qos: 1,
             retain: true,
             topic: "a/b".into(),
@@ -120,22 +138,29 @@ mod tests {
             payload: Bytes::from_static(b"x"),
             malformed: None,
         };
-        let message = message("1".into(), publish);
+        let message = to_message("1".into(), publish);
         assert_eq!(
             (&*message.table, message.key.as_deref()),
             ("a/b", Some(&b"a/b"[..]))
         );
-        let known = |name| message.metadata.get(name).map(ToString::to_string);
-        assert_eq!(known(RETAINED).as_deref(), Some("true"));
-        assert_eq!(known(Metadata::CONTENT_TYPE).as_deref(), Some("text/csv"));
-        assert_eq!(of(&message), Ok(properties));
+        let metadata = |name| message.metadata.get(name).map(ToString::to_string);
+        assert_eq!(metadata(RETAINED).as_deref(), Some("true"));
+        assert_eq!(
+            metadata(MessageMetadata::CONTENT_TYPE).as_deref(),
+            Some("text/csv")
+        );
+        assert_eq!(to_properties(&message), Ok(properties));
     }
 
     #[test]
-    fn a_header_that_is_no_text_is_refused_with_its_name() {
-        for (name, value) in [("x", &b"\xff"[..]), ("x", b"a\0"), (EXPIRY, b"soon")] {
+    fn rejects_invalid_header_and_names_it() {
+        for (name, value) in [("x", &b"\xff"[..]), ("x", b"a\0"), (EXPIRY_HEADER, b"soon")] {
             let message = Message::new("1", "").with_header(name, value.to_vec());
-            assert!(of(&message).unwrap_err().contains(&format!("`{name}`")));
+            assert!(
+                to_properties(&message)
+                    .unwrap_err()
+                    .contains(&format!("`{name}`"))
+            );
         }
     }
 }

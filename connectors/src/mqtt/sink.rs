@@ -1,132 +1,138 @@
-//! The sink `mqtt`: messages to topics, each confirmed.
+//! The `mqtt` sink, which publishes messages and waits for their acknowledgments.
 
 mod config;
 mod delivery;
-mod unfinished;
+mod in_flight;
 
 use std::time::Duration;
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Batch, BatchSize, Confirms, ConnectorError, Dataset, Finding, Locality, Repeats, Sink,
-    SinkConnector, SinkContext, Spec, Stability, Written,
+    Batch, BatchSize, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
+    Dataset, DeliveryGuarantee, PreflightFinding, Sink, SinkConnector, SinkContext, SinkDurability,
+    SinkWriteResult,
 };
 use tokio::time::timeout;
 
 use super::{
-    advice,
-    link::{Client, Link},
+    check,
+    connection::{MqttClientOptions, MqttConnection},
     packet::MqttVersion,
 };
-use delivery::{Delivery, Desk};
-use unfinished::Unfinished;
+use delivery::{MqttBatchDelivery, MqttSinkState};
+use in_flight::Qos2Exchanges;
 
 pub use config::MqttSinkConfig;
 
-/// How long the server keeps what it knows of unfinished messages, in seconds.
-const SESSION_S: u32 = 24 * 3600;
+/// How long the broker keeps the state of incomplete QoS 2 exchanges, in seconds.
+const SESSION_EXPIRY_S: u32 = 24 * 3600;
 
-/// How long a broker may take to answer the MQTT 5 connection that asks for its in-flight limit.
+/// Timeout for the MQTT 5 connection that queries the broker's in-flight limit.
 const LIMIT_QUERY_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Sends messages to topics.
+/// Publishes messages to MQTT topics.
 ///
 /// # Durability
-/// It confirms `accepted`: the server has the message, and whether it survives its crash is up to the server.
-pub struct MqttTopics {
-    desk: Desk,
-    client: String,
-    link: Option<Link>,
+/// Confirms `accepted`: the broker has the message. Whether it survives a broker crash depends on
+/// the broker.
+pub struct MqttSink {
+    state: MqttSinkState,
+    client_id: String,
+    connection: Option<MqttConnection>,
 }
 
-impl MqttTopics {
-    /// Connects. With QoS 2 the server keeps which messages it has begun.
-    async fn connect(&mut self) -> Result<Link, ConnectorError> {
-        let config = &self.desk.config;
-        let client = Client {
-            id: &self.client,
-            session_s: (config.qos == 2).then_some(SESSION_S),
+impl MqttSink {
+    /// Connects to the broker. QoS 2 uses a persistent session, so that the broker remembers
+    /// incomplete exchanges.
+    async fn connect(&mut self) -> Result<MqttConnection, ConnectorError> {
+        let config = &self.state.config;
+        let client = MqttClientOptions {
+            id: &self.client_id,
+            session_s: (config.qos == 2).then_some(SESSION_EXPIRY_S),
             receive_max: 1,
         };
-        let link = Link::open(&config.access, client).await?;
-        if !link.grants.is_known {
-            self.desk.unfinished.clear();
+        let connection = MqttConnection::open(&config.access, client).await?;
+        if !connection.capabilities.session_present {
+            self.state.unfinished.clear();
         }
-        Ok(link)
+        Ok(connection)
     }
 
     /// Returns how many QoS 2 messages the broker accepts in flight from an MQTT 3.1.1 client.
     ///
-    /// I3: 3.1.1 can neither announce that limit nor reject a message, and Mosquitto acknowledges and drops whatever exceeds
-    /// `max_inflight_messages`. The same limit is announced as Receive Maximum to MQTT 5 clients, so the sink asks that way. One
-    /// message at a time is the only safe window for a broker that does not say.
+    /// I3: 3.1.1 can neither announce that limit nor reject a message, and Mosquitto acknowledges
+    /// and drops anything beyond `max_inflight_messages`. It announces the same limit to MQTT 5
+    /// clients as Receive Maximum, so the sink queries it that way. If the broker does not announce
+    /// it, the only safe window is one message.
     async fn in_flight_limit(&self) -> u16 {
-        let mut access = self.desk.config.access.clone();
+        let mut access = self.state.config.access.clone();
         access.version = MqttVersion::V5;
-        let client = Client {
-            id: &self.client,
+        let client = MqttClientOptions {
+            id: &self.client_id,
             session_s: None,
             receive_max: 1,
         };
-        let Ok(Ok(mut link)) = timeout(LIMIT_QUERY_TIMEOUT, Link::open(&access, client)).await
+        let Ok(Ok(mut connection)) =
+            timeout(LIMIT_QUERY_TIMEOUT, MqttConnection::open(&access, client)).await
         else {
             tracing::info!(
                 "the broker does not announce an in-flight limit over MQTT 5; sending QoS 2 messages one at a time"
             );
             return 1;
         };
-        link.close().await;
-        link.grants.receive_max
+        connection.close().await;
+        connection.capabilities.receive_max
     }
 
-    /// Has the server forget what an earlier opening has begun: the same ids stand for other messages.
-    async fn forget(&self) -> Result<(), ConnectorError> {
-        let client = Client {
-            id: &self.client,
+    /// Clears the session left by an earlier run, whose packet identifiers referred to other
+    /// messages.
+    async fn clear_session(&self) -> Result<(), ConnectorError> {
+        let client = MqttClientOptions {
+            id: &self.client_id,
             session_s: None,
             receive_max: 1,
         };
-        let access = &self.desk.config.access;
-        Link::open(access, client).await?.close().await;
+        let access = &self.state.config.access;
+        MqttConnection::open(access, client).await?.close().await;
         Ok(())
     }
 }
 
 #[async_trait]
-impl Sink for MqttTopics {
-    async fn write(&mut self, batch: &Batch) -> Result<Written, ConnectorError> {
-        // A connection whose write was given up is given up with it.
-        let mut link = match self.link.take() {
-            Some(link) => link,
+impl Sink for MqttSink {
+    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+        // Take the connection, so that canceling the write drops it too.
+        let mut connection = match self.connection.take() {
+            Some(connection) => connection,
             None => self.connect().await?,
         };
-        let mut delivery = Delivery::new(&mut self.desk, batch);
-        let sent = delivery.send(&mut link).await;
-        match sent {
+        let mut delivery = MqttBatchDelivery::new(&mut self.state, batch);
+        let result = delivery.send(&mut connection).await;
+        match result {
             Ok(()) => {
-                // The next attempt reconnects, and so reads the credentials again.
+                // The next attempt reconnects, which also rereads the credentials.
                 if delivery.is_unauthorized() {
-                    link.close().await;
+                    connection.close().await;
                 } else {
-                    self.link = Some(link);
+                    self.connection = Some(connection);
                 }
-                Ok(delivery.written(None))
+                Ok(delivery.into_written(None))
             }
-            Err(error) if delivery.has_outcome() => Ok(delivery.written(Some(&error))),
+            Err(error) if delivery.has_outcome() => Ok(delivery.into_written(Some(&error))),
             Err(error) => Err(error),
         }
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
-        // Every message of a write is confirmed when it returns.
+        // Nothing is buffered: every message is acknowledged before `write` returns.
         Ok(())
     }
 
     async fn close(&mut self) -> Result<(), ConnectorError> {
-        if let Some(mut link) = self.link.take() {
-            link.close().await;
-            if self.desk.config.qos == 2 && self.desk.unfinished.is_empty() {
-                self.forget().await?;
+        if let Some(mut connection) = self.connection.take() {
+            connection.close().await;
+            if self.state.config.qos == 2 && self.state.unfinished.is_empty() {
+                self.clear_session().await?;
             }
         }
         Ok(())
@@ -134,15 +140,15 @@ impl Sink for MqttTopics {
 }
 
 #[async_trait]
-impl SinkConnector for MqttTopics {
-    const SPEC: Spec = Spec {
+impl SinkConnector for MqttSink {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "mqtt",
         title: "MQTT",
-        summary: "Sends messages to topics of MQTT 3.1.1 or 5, each confirmed by the server.",
-        stability: Stability::Experimental,
-        locality: Locality::Any,
-        confirms: Confirms::Accepted,
-        repeats: Repeats::AtLeastOnce,
+        summary: "Publishes messages to MQTT 3.1.1 or 5 topics and waits for the broker to acknowledge each one.",
+        stability: ConnectorStability::Experimental,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Accepted,
+        repeats: DeliveryGuarantee::AtLeastOnce,
         rereadable: false,
         partial: false,
     };
@@ -153,36 +159,36 @@ impl SinkConnector for MqttTopics {
     async fn open(config: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {
         let client = config.client_id(&cx);
         let mut sink = Self {
-            desk: Desk {
-                route: config.route()?,
+            state: MqttSinkState {
+                topic_template: config.topic_template()?,
                 window: config.max_in_flight,
                 config,
-                unfinished: Unfinished::default(),
+                unfinished: Qos2Exchanges::default(),
                 last_id: 0,
-                is_unheard: false,
+                warned_no_subscribers: false,
             },
-            client,
-            link: None,
+            client_id: client,
+            connection: None,
         };
-        if sink.desk.config.qos == 2 {
-            sink.forget().await?;
-            if sink.desk.config.access.version == MqttVersion::V3 && sink.desk.window > 1 {
-                sink.desk.window = sink.desk.window.min(sink.in_flight_limit().await);
+        if sink.state.config.qos == 2 {
+            sink.clear_session().await?;
+            if sink.state.config.access.version == MqttVersion::V3 && sink.state.window > 1 {
+                sink.state.window = sink.state.window.min(sink.in_flight_limit().await);
             }
         }
-        sink.link = Some(sink.connect().await?);
+        sink.connection = Some(sink.connect().await?);
         Ok(sink)
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
-        advice::probe(&config.access).await
+        check::probe(&config.access).await
     }
 
-    async fn check(config: &Self::Config) -> Result<Vec<Finding>, ConnectorError> {
-        advice::of_sink(config, &config.route()?).await
+    async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
+        check::check_sink(config, &config.topic_template()?).await
     }
 
     async fn discover(config: &Self::Config) -> Result<Vec<Dataset>, ConnectorError> {
-        advice::topics(&config.access).await
+        check::topics(&config.access).await
     }
 }

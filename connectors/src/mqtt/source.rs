@@ -1,34 +1,34 @@
-//! The source `mqtt`: topics, each message answered once it is stored.
+//! The `mqtt` source, which acknowledges each message once it is stored.
 
 mod config;
-mod place;
+mod position;
 mod reader;
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Confirms, ConnectorError, Dataset, Finding, Locality, Message, Position, Read, ReadLimit,
-    Repeats, Resumes, Source, SourceConnector, SourceContext, SourceReport, SourceTerms, Spec,
-    Stability, Text,
+    ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset,
+    DeliveryGuarantee, Message, Position, PreflightFinding, ReadLimit, ReadOutcome, ResumeMode,
+    SinkDurability, Source, SourceCapabilities, SourceConnector, SourceContext, SourceReport, Text,
 };
 
 use super::{
-    advice,
-    link::{Client, Link},
+    check,
+    connection::{MqttClientOptions, MqttConnection},
 };
-use reader::Reader;
+use reader::MqttSourceReader;
 
 pub use config::MqttSourceConfig;
-pub use place::MqttPlace;
+pub use position::MqttPosition;
 
-pub(super) use config::{NAME_BYTES_MAX, default_qos};
+pub(super) use config::{CLIENT_ID_BYTES_MAX, default_qos};
 
-/// Listens to topics.
-pub struct MqttSource(Reader);
+/// Subscribes to MQTT topics.
+pub struct MqttSource(MqttSourceReader);
 
 #[async_trait]
 impl Source for MqttSource {
-    async fn read(&mut self, limit: ReadLimit) -> Result<Read, ConnectorError> {
-        self.0.read(limit).await.map(Read::Batch)
+    async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
+        self.0.read(limit).await.map(ReadOutcome::Batch)
     }
 
     fn mark_each(&mut self, each: bool) {
@@ -51,21 +51,22 @@ impl Source for MqttSource {
 
 #[async_trait]
 impl SourceConnector for MqttSource {
-    // The server forgets what was answered, so nothing can be read again: answers wait for the log, not for the sinks.
-    const SPEC: Spec = Spec {
+    // The broker discards acknowledged messages, so nothing can be reread. Acknowledgments
+    // therefore wait for the log, not for the sinks.
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "mqtt",
         title: "MQTT",
-        summary: "Listens to topics of MQTT 3.1.1 or 5, in a session that the server keeps.",
-        stability: Stability::Experimental,
-        locality: Locality::Any,
-        confirms: Confirms::Accepted,
-        repeats: Repeats::AtLeastOnce,
+        summary: "Subscribes to MQTT 3.1.1 or 5 topics using a persistent session.",
+        stability: ConnectorStability::Experimental,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Accepted,
+        repeats: DeliveryGuarantee::AtLeastOnce,
         rereadable: false,
         partial: false,
     };
     const VERIFIED: Option<&'static str> = Some("Mosquitto 2.0");
     type Config = MqttSourceConfig;
-    type At = MqttPlace;
+    type At = MqttPosition;
 
     async fn open(
         config: Self::Config,
@@ -74,29 +75,29 @@ impl SourceConnector for MqttSource {
     ) -> Result<Self, ConnectorError> {
         let stored = position.map(|position| position.decode()).transpose()?;
         let client = config.client_id(&cx);
-        let reader = Reader::open(config, client, stored, cx.generation).await?;
+        let reader = MqttSourceReader::open(config, client, stored, cx.generation).await?;
         Ok(Self(reader))
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
-        advice::probe(&config.access).await
+        check::probe(&config.access).await
     }
 
-    fn terms(config: &Self::Config) -> SourceTerms {
-        let resumes = if config.is_kept() {
-            Resumes::Redelivers
+    fn terms(config: &Self::Config) -> SourceCapabilities {
+        let resumes = if config.has_persistent_session() {
+            ResumeMode::Redelivers
         } else {
-            Resumes::Never
+            ResumeMode::Never
         };
-        SourceTerms::of(&Self::SPEC).resumes(resumes)
+        SourceCapabilities::of(&Self::SPEC).resumes(resumes)
     }
 
-    async fn check(config: &Self::Config) -> Result<Vec<Finding>, ConnectorError> {
-        advice::of_source(config).await
+    async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
+        check::check_source(config).await
     }
 
     async fn discover(config: &Self::Config) -> Result<Vec<Dataset>, ConnectorError> {
-        advice::topics(&config.access).await
+        check::topics(&config.access).await
     }
 
     async fn sample(
@@ -104,22 +105,25 @@ impl SourceConnector for MqttSource {
         dataset: &Dataset,
         messages: usize,
     ) -> Result<Vec<Message>, ConnectorError> {
-        advice::sample(&config.access, &dataset.name, messages).await
+        check::sample(&config.access, &dataset.name, messages).await
     }
 
     fn traces(config: &Self::Config, cx: &SourceContext) -> Option<Text> {
         let session = || format!("session `{}`", config.client_id(cx));
-        config.is_kept().then(|| session().into())
+        config.has_persistent_session().then(|| session().into())
     }
 
     async fn remove(config: &Self::Config, cx: &SourceContext) -> Result<(), ConnectorError> {
-        // A session ends with the next one that is to be forgotten.
+        // Connecting with a clean session deletes the persistent one.
         let id = config.client_id(cx);
-        let client = Client {
+        let client = MqttClientOptions {
             session_s: None,
-            ..config.client(&id)
+            ..config.client_options(&id)
         };
-        Link::open(&config.access, client).await?.close().await;
+        MqttConnection::open(&config.access, client)
+            .await?
+            .close()
+            .await;
         Ok(())
     }
 }

@@ -1,4 +1,4 @@
-//! Topics that a client listens to, and what the server says to that.
+//! Subscriptions and the broker's responses to them.
 
 use std::collections::VecDeque;
 
@@ -6,97 +6,104 @@ use hermod_sdk::{ConnectorError, ErrorKind};
 use mqttbytes_core::primitives::Error;
 
 use super::{
-    failure,
-    link::Link,
-    packet::{Come, MqttVersion, Reason},
+    connection::MqttConnection,
+    error,
+    packet::{IncomingMqttPacket, MqttReason, MqttVersion},
 };
 
-/// Requests are answered one by one, so they share an id. Messages have ids of their own: the server gives them.
-const REQUEST: u16 = 1;
+/// Requests are made one at a time, so they share a packet identifier. Incoming messages use
+/// identifiers assigned by the broker.
+const REQUEST_PACKET_ID: u16 = 1;
 
-/// Topics with their QoS.
+/// Topic filters and their QoS.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Filters<'a> {
-    pub(super) all: &'a [&'a str],
+pub(super) struct TopicFilters<'a> {
+    pub(super) topics: &'a [&'a str],
     pub(super) qos: u8,
 }
 
-impl Link {
-    /// Listens to topics, and returns what the server says to each. What comes before its answer is put behind `early`.
+impl MqttConnection {
+    /// Subscribes and returns the reason code for each filter. Packets that arrive before the
+    /// response are appended to `buffered`.
     pub(super) async fn subscribe(
         &mut self,
-        filters: Filters<'_>,
-        early: &mut VecDeque<Come>,
+        filters: TopicFilters<'_>,
+        buffered: &mut VecDeque<IncomingMqttPacket>,
     ) -> Result<Vec<u8>, ConnectorError> {
-        // Retained messages come once, and not again whenever a session goes on. Version 3.1.1 cannot be told so.
+        // Request retained messages only for a new subscription, not whenever a session resumes.
+        // Version 3.1.1 has no such option.
         let retained = if self.version == MqttVersion::V5 {
             1 << 4
         } else {
             0
         };
         let options = filters.qos | retained;
-        let packet = self.version.subscribe(REQUEST, filters.all, options);
-        self.send(packet.map_err(unsendable)?).await?;
+        let packet = self
+            .version
+            .subscribe(REQUEST_PACKET_ID, filters.topics, options);
+        self.send(packet.map_err(encode_error)?).await?;
         loop {
-            match self.answer().await? {
-                Come::Subscribed(REQUEST, reasons) if reasons.len() == filters.all.len() => {
+            match self.recv_response().await? {
+                IncomingMqttPacket::SubAck(REQUEST_PACKET_ID, reasons)
+                    if reasons.len() == filters.topics.len() =>
+                {
                     return Ok(reasons);
                 }
-                Come::Subscribed(..) => return Err(self.confused()),
-                come => early.push_back(come),
+                IncomingMqttPacket::SubAck(..) => return Err(self.unexpected_packet_error()),
+                come => buffered.push_back(come),
             }
         }
     }
 
-    /// Listens to topics no more.
+    /// Unsubscribes from topic filters.
     pub(super) async fn unsubscribe(
         &mut self,
         filters: &[&str],
-        early: &mut VecDeque<Come>,
+        buffered: &mut VecDeque<IncomingMqttPacket>,
     ) -> Result<(), ConnectorError> {
-        let packet = self.version.unsubscribe(REQUEST, filters);
-        self.send(packet.map_err(unsendable)?).await?;
+        let packet = self.version.unsubscribe(REQUEST_PACKET_ID, filters);
+        self.send(packet.map_err(encode_error)?).await?;
         loop {
-            match self.answer().await? {
-                Come::Unsubscribed(_) => return Ok(()),
-                come => early.push_back(come),
+            match self.recv_response().await? {
+                IncomingMqttPacket::UnsubAck(_) => return Ok(()),
+                come => buffered.push_back(come),
             }
         }
     }
 }
 
-fn unsendable(error: Error) -> ConnectorError {
-    ConnectorError::new(ErrorKind::Auth, "a topic cannot be sent to the server").with_source(error)
+fn encode_error(error: Error) -> ConnectorError {
+    ConnectorError::new(ErrorKind::Auth, "cannot encode a topic filter").with_source(error)
 }
 
-/// Returns what people should know of what was granted.
+/// Checks the SUBACK reason codes and returns a warning if the QoS was downgraded.
 ///
 /// # Errors
-/// If the server does not let Hermod listen to a topic.
-pub(super) fn granted(
-    filters: Filters<'_>,
+/// Fails if the broker rejects a subscription.
+pub(super) fn check_granted(
+    filters: TopicFilters<'_>,
     reasons: &[u8],
 ) -> Result<Option<String>, ConnectorError> {
-    let each = filters.all.iter().zip(reasons);
-    if let Some((filter, code)) = each.clone().find(|(_, reason)| **reason >= 0x80) {
-        let reason = failure::words(&Reason {
+    let results = filters.topics.iter().zip(reasons);
+    if let Some((filter, code)) = results.clone().find(|(_, reason)| **reason >= 0x80) {
+        let reason = error::describe_reason(&MqttReason {
             code: *code,
-            words: None,
+            text: None,
         });
-        let message = format!("the server does not let Hermod listen to `{filter}`: {reason}");
+        let message = format!("the broker rejected the subscription to `{filter}`: {reason}");
         return Err(ConnectorError::new(ErrorKind::Auth, message));
     }
-    let mut each = each;
-    let less = each.find(|(_, qos)| **qos < filters.qos);
-    Ok(less.map(|(filter, qos)| {
-        let (wanted, lost) = (
+    let mut results = results;
+    let downgraded = results.find(|(_, qos)| **qos < filters.qos);
+    Ok(downgraded.map(|(filter, qos)| {
+        let (requested, loss_note) = (
             filters.qos,
             if *qos == 0 {
-                ": what gets lost on its way is gone"
+                ", so messages lost in transit are not resent"
             } else {
                 ""
             },
         );
-        format!("the server grants QoS {qos} for `{filter}`, not {wanted}{lost}")
+        format!("the broker granted QoS {qos} for `{filter}` instead of {requested}{loss_note}")
     }))
 }

@@ -1,58 +1,59 @@
-//! Topics that are sent to, perhaps with places that the message fills, and filters that are listened to.
+//! Topic names for publishing, optionally with placeholders filled from the message, and topic
+//! filters for subscribing.
 
 use hermod_sdk::Message;
 use mqttbytes_core::{has_wildcards, valid_filter, valid_topic};
 
-use crate::text::template::Template;
+use crate::text::template::TopicNameTemplate;
 
-/// The topic that messages are sent to.
+/// The topic that messages are published to.
 #[derive(Clone, Debug)]
-pub(super) struct Route(Template);
+pub(super) struct MqttTopicTemplate(TopicNameTemplate);
 
-impl Route {
-    /// Reads a topic with places.
+impl MqttTopicTemplate {
+    /// Parses a topic template.
     pub(super) fn parse(text: &str) -> Result<Self, String> {
-        let template = Template::parse(text)?;
-        if !is_topic(&template.specimen()) {
+        let template = TopicNameTemplate::parse(text)?;
+        if !is_topic(&template.example()) {
             return Err(format!(
-                "`{text}` is no topic to send to; write `orders/new`, or `orders/{{table}}`"
+                "`{text}` is not a valid topic name; use a name such as `orders/new` or `orders/{{table}}`"
             ));
         }
         Ok(Self(template))
     }
 
-    /// Returns the topic that every message goes to, if it is the same.
+    /// Returns the topic if it is the same for every message.
     pub(super) fn fixed(&self) -> Option<&str> {
         self.0.fixed()
     }
 
-    /// Returns the topic that a message goes to, or why there is none.
+    /// Returns the topic for a message, or the reason it is invalid.
     pub(super) fn topic(&self, message: &Message) -> Result<String, String> {
         if let Some(fixed) = self.0.fixed() {
             return Ok(fixed.to_owned());
         }
-        let topic = self.0.fill(message, "topic")?;
+        let topic = self.0.render(message, "topic")?;
         if !is_topic(&topic) {
-            return Err(format!("`{topic}` is no topic that can be sent to"));
+            return Err(format!("`{topic}` is not a valid topic name"));
         }
-        // What stands in a message is no order to the server.
+        // Message content must not be able to address the broker's control topics.
         if topic.starts_with('$') && !self.0.text().starts_with('$') {
-            return Err(format!("`{topic}` is the server's own topic"));
+            return Err(format!("`{topic}` is reserved for the broker"));
         }
         Ok(topic)
     }
 }
 
-fn fits(text: &str) -> bool {
+fn is_mqtt_string(text: &str) -> bool {
     !text.is_empty() && u16::try_from(text.len()).is_ok() && !text.contains('\0')
 }
 
 fn is_topic(text: &str) -> bool {
-    fits(text) && valid_topic(text)
+    is_mqtt_string(text) && valid_topic(text)
 }
 
-/// Whether it can be listened to: `+` stands for one level, `#` for all further ones, and `$share/GROUP/` lets the members of a
-/// group have each message once.
+/// Returns whether `text` is a valid topic filter. `+` matches one level, `#` matches all remaining
+/// levels, and `$share/GROUP/` delivers each message to one member of a group.
 pub(super) fn is_filter(text: &str) -> bool {
     let filter = match text
         .strip_prefix("$share/")
@@ -62,7 +63,7 @@ pub(super) fn is_filter(text: &str) -> bool {
         Some(_) => return false,
         None => text,
     };
-    fits(text) && valid_filter(filter)
+    is_mqtt_string(text) && valid_filter(filter)
 }
 
 #[cfg(test)]
@@ -70,10 +71,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn places_are_filled_and_a_message_gives_the_server_no_orders() {
+    fn fills_placeholders_and_rejects_reserved_topics() {
         let topic = |route: &str, table: &'static str| {
             let message = Message::new("1", "").with_table(table);
-            Route::parse(route).unwrap().topic(&message)
+            MqttTopicTemplate::parse(route).unwrap().topic(&message)
         };
         assert_eq!(
             topic("cdc/{table}/{operation}", "a/b").unwrap(),
@@ -88,12 +89,12 @@ mod tests {
             assert_eq!(topic(route, table).unwrap_err(), reason);
         }
         for text in ["", "a/+", "a/#", "a\0", "a/{column}", "a/{table"] {
-            assert!(Route::parse(text).is_err(), "{text}");
+            assert!(MqttTopicTemplate::parse(text).is_err(), "{text}");
         }
     }
 
     #[test]
-    fn filters_have_wildcards_and_groups() {
+    fn validates_wildcards_and_shared_subscriptions() {
         for text in [
             "a",
             "a/+/b",

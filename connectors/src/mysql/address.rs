@@ -1,4 +1,4 @@
-//! Where a server is, who we are there, and how the connection is encrypted.
+//! Connection settings: server address, credentials and TLS.
 
 use std::{
     fmt,
@@ -16,31 +16,31 @@ use url::Url;
 
 use crate::connection::{
     access::TlsSettings,
-    proxy::Proxy,
-    tls::{Identity, Trust, Versions, client_config_as},
+    proxy::ProxySelector,
+    tls::{DisabledTlsVersions, ServerTrust, TlsClientIdentity, build_client_config},
 };
 
-/// Whether and how the connection is encrypted.
+/// The TLS mode of the connection.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum MysqlTlsMode {
-    /// Never.
+    /// Never use TLS.
     Disable,
-    /// If the server offers it; its certificate is not looked at.
+    /// Use TLS if the server offers it, without verifying its certificate.
     #[default]
     Prefer,
-    /// Always; the server's certificate is not looked at unless `sslrootcert` is given.
+    /// Always use TLS. The server's certificate is verified only if `sslrootcert` is set.
     Require,
-    /// Always, and the certificate must be signed by an authority of `sslrootcert`.
+    /// Always use TLS, and verify that the certificate is signed by a CA in `sslrootcert`.
     VerifyCa,
-    /// Always, and the certificate must be the named host's.
+    /// Always use TLS, and verify both the certificate and the host name.
     VerifyFull,
 }
 
-/// Everything that connecting needs.
+/// Everything needed to connect.
 #[derive(Clone)]
-pub(super) struct Address {
+pub(super) struct MysqlConnectOptions {
     /// Host name, IP address, or the path of a Unix socket.
     pub(super) host: String,
     pub(super) port: u16,
@@ -50,14 +50,14 @@ pub(super) struct Address {
     pub(super) mode: MysqlTlsMode,
     /// Present unless the mode is `disable`.
     pub(super) tls: Option<Arc<ClientConfig>>,
-    pub(super) proxy: Option<Proxy>,
-    /// Longest time for connecting, and for the answer to a small question.
-    pub(super) limit: Duration,
+    pub(super) proxy: Option<ProxySelector>,
+    /// Timeout for connecting and for short queries.
+    pub(super) timeout: Duration,
 }
 
-/// What an address is made of; secrets are resolved.
+/// The inputs to the connection options, with secrets resolved.
 #[derive(Default)]
-pub(super) struct Parts {
+pub(super) struct MysqlConnectParams {
     pub(super) url: Option<String>,
     pub(super) host: Option<String>,
     pub(super) port: Option<u16>,
@@ -65,35 +65,38 @@ pub(super) struct Parts {
     pub(super) password: Option<String>,
     pub(super) database: Option<String>,
     pub(super) mode: Option<MysqlTlsMode>,
-    pub(super) authorities: Option<PathBuf>,
+    pub(super) ca_file: Option<PathBuf>,
     pub(super) tls: TlsSettings,
-    pub(super) proxy: Option<Proxy>,
+    pub(super) proxy: Option<ProxySelector>,
 }
 
-const PORT: u16 = 3306;
+const DEFAULT_PORT: u16 = 3306;
 
-impl Address {
-    /// Reads the certificates that are named.
-    pub(super) fn of(parts: Parts, limit: Duration) -> Result<Self, ConnectorError> {
-        let wrong = |message: String| ConnectorError::new(ErrorKind::Auth, message);
-        let url = parts.url.as_deref().map(read_url).transpose();
-        let parts = match url.map_err(wrong)? {
+impl MysqlConnectOptions {
+    /// Builds the options, loading the configured certificates.
+    pub(super) fn from_params(
+        parts: MysqlConnectParams,
+        timeout: Duration,
+    ) -> Result<Self, ConnectorError> {
+        let invalid = |message: String| ConnectorError::new(ErrorKind::Auth, message);
+        let url = parts.url.as_deref().map(parse_url).transpose();
+        let parts = match url.map_err(invalid)? {
             Some(url) => parts.with_url(&url),
             None => parts,
         };
         let mode = parts.mode.unwrap_or_default();
-        let authorities = parts.authorities.or(parts.tls.ca_file.clone());
-        let tls = encryption(mode, authorities.as_deref(), parts.tls.identity().as_ref())?;
+        let ca_file = parts.ca_file.or(parts.tls.ca_file.clone());
+        let tls = tls_config(mode, ca_file.as_deref(), parts.tls.identity().as_ref())?;
         Ok(Self {
             host: parts.host.unwrap_or_else(|| "localhost".to_owned()),
-            port: parts.port.unwrap_or(PORT),
+            port: parts.port.unwrap_or(DEFAULT_PORT),
             user: parts.user.unwrap_or_else(|| "root".to_owned()),
             password: parts.password,
             database: parts.database,
             mode,
             tls: tls.map(Arc::new),
             proxy: parts.proxy,
-            limit,
+            timeout,
         })
     }
 
@@ -102,8 +105,8 @@ impl Address {
     }
 }
 
-/// `host:port`, or the socket's path: for messages.
-impl fmt::Display for Address {
+/// Formats the server as `host:port` or the socket path, for use in messages.
+impl fmt::Display for MysqlConnectOptions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &*self.host {
             socket if self.is_local() => f.write_str(socket),
@@ -113,16 +116,16 @@ impl fmt::Display for Address {
     }
 }
 
-/// Reads `mysql://user:password@host:port/database`; `mariadb://` means the same.
-pub(super) fn read_url(text: &str) -> Result<Url, String> {
-    // What the parser says may repeat a part of the text, which may be the password.
+/// Parses `mysql://user:password@host:port/database`. The scheme `mariadb://` is equivalent.
+pub(super) fn parse_url(text: &str) -> Result<Url, String> {
+    // Discard the parser's error, because it may quote part of the password.
     let url = Url::parse(text.trim()).map_err(|_| {
-        "the connection string is no address: write `mysql://user:password@host:3306/database`, \
-         with `%40` for an `@` in the password"
+        "the connection string is not a valid URL; use \
+         `mysql://user:password@host:3306/database`, with `%40` for an `@` in the password"
             .to_owned()
     })?;
     if !matches!(url.scheme(), "mysql" | "mariadb") {
-        return Err("the connection string must begin with `mysql://` or `mariadb://`".to_owned());
+        return Err("the connection string must start with `mysql://` or `mariadb://`".to_owned());
     }
     Ok(url)
 }
@@ -132,37 +135,39 @@ pub(crate) fn connection_targets(
     text: &str,
     port: Option<u16>,
 ) -> Option<crate::connection::ConnectionTargets> {
-    let parts = Parts::default().with_url(&read_url(text).ok()?);
-    let port = port.or(parts.port).unwrap_or(PORT);
+    let parts = MysqlConnectParams::default().with_url(&parse_url(text).ok()?);
+    let port = port.or(parts.port).unwrap_or(DEFAULT_PORT);
     let server = (parts.host.unwrap_or_default(), port);
-    Some((vec![server], parts.authorities.into_iter().collect()))
+    Some((vec![server], parts.ca_file.into_iter().collect()))
 }
 
-impl Parts {
-    /// What stands in a key of its own counts more.
+impl MysqlConnectParams {
+    /// Fills in unset options from a URL. Options that are set separately take precedence.
     fn with_url(self, url: &Url) -> Self {
         let decoded = |text: &str| percent_decode_str(text).decode_utf8_lossy().into_owned();
-        let present = |text: &str| (!text.is_empty()).then(|| decoded(text));
-        let pair = |names: &[&str]| {
+        let non_empty = |text: &str| (!text.is_empty()).then(|| decoded(text));
+        let parameter = |names: &[&str]| {
             let mut pairs = url.query_pairs();
             pairs.find_map(|(name, value)| names.contains(&&*name).then(|| value.into_owned()))
         };
         let host = url.host_str().map(|host| host.trim_matches(['[', ']']));
-        let socket = pair(&["socket", "unix_socket"]);
+        let socket = parameter(&["socket", "unix_socket"]);
         Self {
-            host: self.host.or(socket).or_else(|| present(host?)),
+            host: self.host.or(socket).or_else(|| non_empty(host?)),
             port: self.port.or(url.port()),
-            user: self.user.or_else(|| present(url.username())),
+            user: self.user.or_else(|| non_empty(url.username())),
             password: self.password.or_else(|| url.password().map(decoded)),
             database: self
                 .database
-                .or_else(|| present(url.path().trim_start_matches('/'))),
+                .or_else(|| non_empty(url.path().trim_start_matches('/'))),
             mode: self.mode.or_else(|| {
-                mode_named(&pair(&["sslmode", "ssl-mode", "ssl_mode"])?.to_ascii_lowercase())
+                parse_tls_mode(
+                    &parameter(&["sslmode", "ssl-mode", "ssl_mode"])?.to_ascii_lowercase(),
+                )
             }),
-            authorities: self
-                .authorities
-                .or_else(|| pair(&["sslrootcert", "ssl-ca", "ssl_ca"]).map(PathBuf::from)),
+            ca_file: self
+                .ca_file
+                .or_else(|| parameter(&["sslrootcert", "ssl-ca", "ssl_ca"]).map(PathBuf::from)),
             url: None,
             tls: self.tls,
             proxy: self.proxy,
@@ -170,8 +175,8 @@ impl Parts {
     }
 }
 
-/// Reads the words of our configuration, and those of the server's own clients.
-fn mode_named(name: &str) -> Option<MysqlTlsMode> {
+/// Parses a TLS mode, accepting both Hermod's names and those of the MySQL clients.
+fn parse_tls_mode(name: &str) -> Option<MysqlTlsMode> {
     Some(match name {
         "disable" | "disabled" => MysqlTlsMode::Disable,
         "prefer" | "preferred" => MysqlTlsMode::Prefer,
@@ -182,72 +187,73 @@ fn mode_named(name: &str) -> Option<MysqlTlsMode> {
     })
 }
 
-fn encryption(
+fn tls_config(
     mode: MysqlTlsMode,
-    authorities: Option<&Path>,
-    identity: Option<&Identity>,
+    ca_file: Option<&Path>,
+    identity: Option<&TlsClientIdentity>,
 ) -> Result<Option<ClientConfig>, ConnectorError> {
-    let trust = match (mode, authorities) {
+    let trust = match (mode, ca_file) {
         (MysqlTlsMode::Disable, _) => return Ok(None),
-        (MysqlTlsMode::VerifyFull, None) => Trust::Platform,
-        (MysqlTlsMode::VerifyFull, Some(file)) => Trust::Authority(file.to_owned()),
+        (MysqlTlsMode::VerifyFull, None) => ServerTrust::Platform,
+        (MysqlTlsMode::VerifyFull, Some(file)) => ServerTrust::CaFile(file.to_owned()),
         (MysqlTlsMode::VerifyCa, None) => {
-            let message = "`sslmode: verify-ca` needs `sslrootcert`; or write `verify-full`";
+            let message =
+                "`sslmode: verify-ca` requires `sslrootcert`; set it, or use `verify-full`";
             return Err(ConnectorError::new(ErrorKind::Auth, message));
         }
         (MysqlTlsMode::VerifyCa | MysqlTlsMode::Require, Some(file)) => {
-            Trust::AnyNameOf(file.to_owned())
+            ServerTrust::CaFileAnyHostname(file.to_owned())
         }
-        (MysqlTlsMode::Prefer | MysqlTlsMode::Require, _) => Trust::Anyone,
+        (MysqlTlsMode::Prefer | MysqlTlsMode::Require, _) => ServerTrust::AcceptAll,
     };
-    client_config_as(&trust, identity, Versions::default()).map(Some)
+    build_client_config(&trust, identity, DisabledTlsVersions::default()).map(Some)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn address(parts: Parts) -> Address {
-        Address::of(parts, Duration::from_secs(1)).unwrap()
+    fn address(parts: MysqlConnectParams) -> MysqlConnectOptions {
+        MysqlConnectOptions::from_params(parts, Duration::from_secs(1)).unwrap()
     }
 
     #[test]
-    fn a_connection_string_is_read_and_keys_of_their_own_count_more() {
+    fn separate_options_override_connection_string() {
         let url = "mysql://us%40er:p%3Ass@db.example.com:3307/shop?ssl-mode=REQUIRED";
-        let whole = address(Parts {
+        let from_url = address(MysqlConnectParams {
             url: Some(url.to_owned()),
-            ..Parts::default()
+            ..MysqlConnectParams::default()
         });
-        assert_eq!(whole.to_string(), "db.example.com:3307");
-        assert_eq!(whole.user, "us@er");
-        assert_eq!(whole.password.as_deref(), Some("p:ss"));
-        assert_eq!(whole.database.as_deref(), Some("shop"));
-        assert_eq!(whole.mode, MysqlTlsMode::Require);
-        let beside = address(Parts {
+        assert_eq!(from_url.to_string(), "db.example.com:3307");
+        assert_eq!(from_url.user, "us@er");
+        assert_eq!(from_url.password.as_deref(), Some("p:ss"));
+        assert_eq!(from_url.database.as_deref(), Some("shop"));
+        assert_eq!(from_url.mode, MysqlTlsMode::Require);
+        let overridden = address(MysqlConnectParams {
             url: Some(url.to_owned()),
             host: Some("::1".to_owned()),
             mode: Some(MysqlTlsMode::Disable),
-            ..Parts::default()
+            ..MysqlConnectParams::default()
         });
-        assert_eq!(beside.to_string(), "[::1]:3307");
-        assert!(beside.tls.is_none());
+        assert_eq!(overridden.to_string(), "[::1]:3307");
+        assert!(overridden.tls.is_none());
     }
 
     #[test]
-    fn a_socket_stands_for_the_host() {
+    fn socket_parameter_replaces_host() {
         let url = "mysql://root@localhost/?socket=/run/mysqld/mysqld.sock".to_owned();
-        let address = address(Parts {
+        let address = address(MysqlConnectParams {
             url: Some(url),
-            ..Parts::default()
+            ..MysqlConnectParams::default()
         });
         assert!(address.is_local());
         assert_eq!(address.database, None);
     }
 
     #[test]
-    fn what_is_said_of_a_wrong_address_repeats_no_password() {
+    fn invalid_url_error_does_not_leak_password() {
         for text in ["mysql://u:secret@host:port/", "postgres://u:secret@host/"] {
-            let error = read_url(text).unwrap_err();
+            let error = parse_url(text).unwrap_err();
             assert!(!error.contains("secret"), "{error}");
         }
     }

@@ -1,13 +1,14 @@
-//! One connection to a server: login, statements, and the stream of its log.
+//! A connection to a MySQL server: authentication, queries, and the binlog stream.
 //!
-//! Packets of the login and their scrambles are those of `mysql_common`. The connection itself is ours: `mysql_async` has TLS
-//! only with a list of authorities whose licence is not allowed here, and takes no configuration of TLS but its own.
+//! Handshake packets and password scrambling come from `mysql_common`. The connection is
+//! implemented here because `mysql_async` supports TLS only with a root certificate bundle whose
+//! license Hermod does not allow, and does not accept a custom TLS configuration.
 //!
 //! Source: MySQL Internals, "Client/Server Protocol"; MariaDB, "Client/Server Protocol".
 
-mod login;
+mod auth;
+mod counting;
 mod packets;
-mod pulse;
 mod rows;
 
 use std::{
@@ -22,38 +23,38 @@ use bytes::Bytes;
 use mysql_common::{constants::Command, io::ParseBuf, packets::Column};
 use tokio::time::timeout;
 
-use super::{address::Address, failure::Failure};
-use packets::Packets;
-use pulse::Pulse;
-pub(super) use rows::{TextRow, length, named, quoted};
+use super::{address::MysqlConnectOptions, error::MysqlSessionError};
+use counting::ByteCountingTransport;
+use packets::MysqlPacketStream;
+pub(super) use rows::{MysqlTextRow, quote_identifier, quote_literal, read_length_encoded};
 
-/// An open session. It is closed when it is dropped.
-pub(super) struct Session {
-    packets: Packets,
-    /// Version, as the server spells it.
+/// An open session, closed on drop.
+pub(super) struct MysqlSession {
+    packets: MysqlPacketStream,
+    /// The server's version string.
     pub(super) version: String,
-    /// How long a small question may take.
-    limit: Duration,
-    /// How many bytes have come.
-    heard: Arc<AtomicU64>,
+    /// Timeout for short queries.
+    query_timeout: Duration,
+    /// Total number of bytes received.
+    bytes_received: Arc<AtomicU64>,
 }
 
-impl Session {
-    /// Connects and sets the session up: text in UTF-8, instants in UTC.
-    pub(super) async fn connect(address: &Address) -> Result<Self, Failure> {
-        let limit = address.limit;
-        let connected = timeout(limit, login::connect(address)).await;
-        let (mut packets, version) = connected.map_err(|_| Failure::Late {
+impl MysqlSession {
+    /// Connects and sets the session to UTF-8 and UTC.
+    pub(super) async fn connect(address: &MysqlConnectOptions) -> Result<Self, MysqlSessionError> {
+        let time_limit = address.timeout;
+        let connected = timeout(time_limit, auth::connect(address)).await;
+        let (mut packets, version) = connected.map_err(|_| MysqlSessionError::Timeout {
             server: address.to_string(),
-            limit,
+            limit: time_limit,
         })??;
         let mut session = Self {
-            heard: Pulse::of(&mut packets.wire),
+            bytes_received: ByteCountingTransport::wrap(&mut packets.transport),
             packets,
             version,
-            limit,
+            query_timeout: time_limit,
         };
-        // What the server's defaults are must not change what we read.
+        // Results must not depend on the server's defaults.
         session
             .run("SET NAMES utf8mb4, time_zone = '+00:00', sql_mode = ''")
             .await?;
@@ -64,160 +65,185 @@ impl Session {
         self.version.contains("MariaDB")
     }
 
-    /// Runs a statement that has no rows.
-    pub(super) async fn run(&mut self, sql: &str) -> Result<(), Failure> {
+    /// Runs a statement that returns no rows.
+    pub(super) async fn run(&mut self, sql: &str) -> Result<(), MysqlSessionError> {
         self.rows(sql).await.map(|_| ())
     }
 
-    /// Runs a statement and returns all of its rows; for small answers.
-    pub(super) async fn rows(&mut self, sql: &str) -> Result<Vec<TextRow>, Failure> {
-        let limit = self.limit;
-        let answer = async {
+    /// Runs a query and collects all rows. Intended for small results.
+    pub(super) async fn rows(&mut self, sql: &str) -> Result<Vec<MysqlTextRow>, MysqlSessionError> {
+        let time_limit = self.query_timeout;
+        let response = async {
             let mut rows = Vec::new();
-            if self.ask(sql).await? {
+            if self.query(sql).await? {
                 while let Some(row) = self.next_row().await? {
                     rows.push(row);
                 }
             }
             Ok(rows)
         };
-        match timeout(limit, answer).await {
-            Ok(answer) => answer,
-            Err(_) => Err(self.late(limit)),
+        match timeout(time_limit, response).await {
+            Ok(response) => response,
+            Err(_) => Err(self.timeout_error(time_limit)),
         }
     }
 
-    fn late(&self, limit: Duration) -> Failure {
-        Failure::Late {
+    fn timeout_error(&self, time_limit: Duration) -> MysqlSessionError {
+        MysqlSessionError::Timeout {
             server: self.packets.server.clone(),
-            limit,
+            limit: time_limit,
         }
     }
 
-    /// Like [`ask`](Self::ask), with a deadline for the start of the answer.
-    pub(super) async fn ask_within(&mut self, sql: &str, limit: Duration) -> Result<bool, Failure> {
-        let answer = timeout(limit, self.ask(sql)).await;
-        answer.unwrap_or_else(|_| Err(self.late(limit)))
-    }
-
-    /// Like [`next_row`](Self::next_row), but fails once the server has been silent for so long.
-    pub(super) async fn next_row_within(
+    /// Like [`query`](Self::query), with a timeout for the start of the response.
+    pub(super) async fn query_with_timeout(
         &mut self,
-        silence: Duration,
-    ) -> Result<Option<TextRow>, Failure> {
-        let packet = self.next_packet(silence).await?;
-        Ok((!rows::is_end(&packet)).then(|| TextRow::new(packet)))
+        sql: &str,
+        time_limit: Duration,
+    ) -> Result<bool, MysqlSessionError> {
+        let response = timeout(time_limit, self.query(sql)).await;
+        response.unwrap_or_else(|_| Err(self.timeout_error(time_limit)))
     }
 
-    /// Waits for a packet, for as long as bytes keep coming.
+    /// Like [`next_row`](Self::next_row), but fails if no data arrives for `idle_timeout`.
+    pub(super) async fn next_row_with_timeout(
+        &mut self,
+        idle_timeout: Duration,
+    ) -> Result<Option<MysqlTextRow>, MysqlSessionError> {
+        let packet = self.next_packet(idle_timeout).await?;
+        Ok((!rows::is_eof(&packet)).then(|| MysqlTextRow::new(packet)))
+    }
+
+    /// Waits for a packet as long as data keeps arriving.
     #[inline]
-    async fn next_packet(&mut self, silence: Duration) -> Result<Bytes, Failure> {
+    async fn next_packet(&mut self, idle_timeout: Duration) -> Result<Bytes, MysqlSessionError> {
         loop {
             if self.packets.has_packet() {
-                return self.packets.answer().await;
+                return self.packets.receive().await;
             }
-            let heard = self.heard.load(Ordering::Relaxed);
-            match timeout(silence, self.packets.answer()).await {
+            let received = self.bytes_received.load(Ordering::Relaxed);
+            match timeout(idle_timeout, self.packets.receive()).await {
                 Ok(packet) => return packet,
-                Err(_) if self.heard.load(Ordering::Relaxed) > heard => {}
-                Err(_) => return Err(self.late(silence)),
+                Err(_) if self.bytes_received.load(Ordering::Relaxed) > received => {}
+                Err(_) => return Err(self.timeout_error(idle_timeout)),
             }
         }
     }
 
-    /// Returns the first row of an answer.
-    pub(super) async fn row(&mut self, sql: &str) -> Result<Option<TextRow>, Failure> {
+    /// Runs a query and returns its first row.
+    pub(super) async fn row(
+        &mut self,
+        sql: &str,
+    ) -> Result<Option<MysqlTextRow>, MysqlSessionError> {
         Ok(self.rows(sql).await?.into_iter().next())
     }
 
-    /// Sends a statement. Returns whether rows follow, which must be read to their end.
-    pub(super) async fn ask(&mut self, sql: &str) -> Result<bool, Failure> {
+    /// Sends a statement. Returns whether a result set follows, which must be read to the end.
+    pub(super) async fn query(&mut self, sql: &str) -> Result<bool, MysqlSessionError> {
         self.packets
             .command(Command::COM_QUERY as u8, sql.as_bytes())
             .await?;
-        let head = self.packets.answer().await?;
-        match head.first() {
+        let header = self.packets.receive().await?;
+        match header.first() {
             Some(0) => Ok(false),
-            Some(0xfb) | None => Err(self.packets.unreadable("no answer to a statement")),
+            Some(0xfb) | None => Err(self
+                .packets
+                .protocol_error("an invalid response to a statement")),
             Some(_) => {
-                // Definitions of the columns, up to the end mark.
-                while !rows::is_end(&self.packets.answer().await?) {}
+                // Skip the column definitions, up to the EOF packet.
+                while !rows::is_eof(&self.packets.receive().await?) {}
                 Ok(true)
             }
         }
     }
 
-    /// Has the server read a statement without running it. Returns how many places for values it has, and the columns of its
-    /// rows.
-    pub(super) async fn describe(&mut self, sql: &str) -> Result<(u16, Vec<Column>), Failure> {
+    /// Prepares a statement without executing it. Returns its parameter count and result columns.
+    pub(super) async fn describe(
+        &mut self,
+        sql: &str,
+    ) -> Result<(u16, Vec<Column>), MysqlSessionError> {
         self.packets
             .command(Command::COM_STMT_PREPARE as u8, sql.as_bytes())
             .await?;
-        let head = self.packets.answer().await?;
-        let Some(head) = head.first_chunk::<9>().filter(|head| head[0] == 0) else {
-            return Err(self.packets.unreadable("no answer to a statement"));
+        let header = self.packets.receive().await?;
+        let Some(header) = header.first_chunk::<9>().filter(|header| header[0] == 0) else {
+            return Err(self
+                .packets
+                .protocol_error("an invalid response to a statement"));
         };
-        let number = |at: usize| u16::from_le_bytes([head[at], head[at + 1]]);
-        let (columns, places) = (number(5), number(7));
-        if places > 0 {
-            while !rows::is_end(&self.packets.answer().await?) {}
+        let number = |at: usize| u16::from_le_bytes([header[at], header[at + 1]]);
+        let (columns, parameters) = (number(5), number(7));
+        if parameters > 0 {
+            while !rows::is_eof(&self.packets.receive().await?) {}
         }
         let mut described = Vec::with_capacity(columns.into());
         if columns > 0 {
             loop {
-                let packet = self.packets.answer().await?;
-                if rows::is_end(&packet) {
+                let packet = self.packets.receive().await?;
+                if rows::is_eof(&packet) {
                     break;
                 }
                 let column = ParseBuf(&packet).parse::<Column>(());
-                let column = column.map_err(|_| self.packets.unreadable("a column without a form"));
+                let column = column
+                    .map_err(|_| self.packets.protocol_error("a malformed column definition"));
                 described.push(column?);
             }
         }
-        // It has no answer.
+        // This command has no response.
         self.packets
-            .command(Command::COM_STMT_CLOSE as u8, &head[1..5])
+            .command(Command::COM_STMT_CLOSE as u8, &header[1..5])
             .await?;
-        Ok((places, described))
+        Ok((parameters, described))
     }
 
-    /// Reads the next row of the answer to [`ask`](Self::ask); nothing behind the last.
-    pub(super) async fn next_row(&mut self) -> Result<Option<TextRow>, Failure> {
-        let packet = self.packets.answer().await?;
-        Ok((!rows::is_end(&packet)).then(|| TextRow::new(packet)))
+    /// Reads the next row of the result of [`query`](Self::query), or returns `None` after the last
+    /// one.
+    pub(super) async fn next_row(&mut self) -> Result<Option<MysqlTextRow>, MysqlSessionError> {
+        let packet = self.packets.receive().await?;
+        Ok((!rows::is_eof(&packet)).then(|| MysqlTextRow::new(packet)))
     }
 
-    /// Sends a command whose answer is a plain yes.
-    pub(super) async fn register(&mut self, body: &[u8]) -> Result<(), Failure> {
+    /// Registers this session as a replica.
+    pub(super) async fn register(&mut self, body: &[u8]) -> Result<(), MysqlSessionError> {
         self.packets
             .command(Command::COM_REGISTER_SLAVE as u8, body)
             .await?;
-        self.next_packet(self.limit).await.map(|_| ())
+        self.next_packet(self.query_timeout).await.map(|_| ())
     }
 
-    /// Asks for the server's log; from then on only [`next_event`](Self::next_event) may be called.
-    pub(super) async fn dump(&mut self, command: Command, body: &[u8]) -> Result<(), Failure> {
+    /// Requests the binlog stream. Only [`next_event`](Self::next_event) may be called afterward.
+    pub(super) async fn dump(
+        &mut self,
+        command: Command,
+        body: &[u8],
+    ) -> Result<(), MysqlSessionError> {
         self.packets.command(command as u8, body).await
     }
 
-    /// Waits for the next event of the log; nothing where the server ends it. It may take any time as long as something comes:
-    /// only a server that is silent for so long is gone.
+    /// Waits for the next binlog event, or returns `None` if the server ends the stream. An event
+    /// may take arbitrarily long while data keeps arriving. The call fails only after
+    /// `idle_timeout` without any data.
     ///
     /// # Cancel safety
-    /// Dropping the future loses nothing.
-    pub(super) async fn next_event(&mut self, silence: Duration) -> Result<Option<Bytes>, Failure> {
-        let mut packet = self.next_packet(silence).await?;
+    /// This method is cancel safe.
+    pub(super) async fn next_event(
+        &mut self,
+        idle_timeout: Duration,
+    ) -> Result<Option<Bytes>, MysqlSessionError> {
+        let mut packet = self.next_packet(idle_timeout).await?;
         match packet.first() {
             Some(0) => {
                 packet = packet.slice(1..);
                 Ok(Some(packet))
             }
             Some(0xfe) if packet.len() < 9 => Ok(None),
-            _ => Err(self.packets.unreadable("something that is no event")),
+            _ => Err(self
+                .packets
+                .protocol_error("a packet that is not a binlog event")),
         }
     }
 
-    /// Returns whether a whole event has come already.
+    /// Returns whether a complete event is already buffered.
     pub(super) fn has_event(&self) -> bool {
         self.packets.has_packet()
     }
@@ -229,28 +255,28 @@ mod tests {
 
     use super::*;
 
-    /// Sends an event of a hundred bytes, one a second, and then nothing.
+    /// Sends a 100-byte event at one byte per second, then goes silent.
     #[tokio::test(start_paused = true)]
-    async fn a_large_event_on_a_slow_line_is_no_silence() {
-        let (ours, mut theirs) = tokio::io::duplex(1 << 10);
-        let mut packets = Packets::new(Box::new(ours), "db:1".to_owned());
-        let mut session = Session {
-            heard: Pulse::of(&mut packets.wire),
+    async fn slow_event_does_not_trigger_idle_timeout() {
+        let (client, mut server) = tokio::io::duplex(1 << 10);
+        let mut packets = MysqlPacketStream::new(Box::new(client), "db:1".to_owned());
+        let mut session = MysqlSession {
+            bytes_received: ByteCountingTransport::wrap(&mut packets.transport),
             packets,
             version: String::new(),
-            limit: Duration::from_secs(1),
+            query_timeout: Duration::from_secs(1),
         };
         let sends = async {
-            theirs.write_all(&[100, 0, 0, 0]).await.unwrap();
+            server.write_all(&[100, 0, 0, 0]).await.unwrap();
             for _ in 0..100 {
                 sleep(Duration::from_secs(1)).await;
-                theirs.write_all(&[0]).await.unwrap();
+                server.write_all(&[0]).await.unwrap();
             }
         };
         let silence = Duration::from_secs(30);
         let (event, ()) = tokio::join!(session.next_event(silence), sends);
         assert_eq!(event.unwrap().unwrap().len(), 99);
-        let failure = session.next_event(silence).await.unwrap_err();
-        assert_eq!(failure.to_string(), "`db:1` did not answer within 30 s");
+        let error = session.next_event(silence).await.unwrap_err();
+        assert_eq!(error.to_string(), "`db:1` did not answer within 30 s");
     }
 }

@@ -1,48 +1,53 @@
-//! Sink `mysql`: rows of tables in MySQL and MariaDB, each batch in one transaction with its token.
+//! The `mysql` sink. Writes rows to MySQL and MariaDB, committing each batch and its offset in one
+//! transaction.
 //!
-//! [`options`] is its configuration, [`check`] what speaks against it. [`store`] is what the sink of all SQL databases asks
-//! for: [`describe`] looks at tables, [`kind`] names types, [`literal`] spells values, [`statement`] makes statements of
-//! them, and [`refusal`] says what the server means by an error.
+//! [`options`] holds the configuration and [`check`] the preflight checks. [`store`] implements the
+//! backend for the generic SQL sink: [`describe`] inspects tables, [`types`] maps types,
+//! [`literal`] formats values, [`statement`] builds statements, and [`error`] classifies server
+//! errors.
 
 mod check;
 mod describe;
-mod kind;
+mod error;
 mod literal;
 mod options;
-mod refusal;
 mod statement;
 mod store;
+mod types;
 
 use std::time::Duration;
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Batch, Committed, Confirms, ConnectorError, Dataset, Finding, Locality, ReadBack, Repeats,
-    Sink, SinkConnector, SinkContext, SinkTerms, Spec, Stability, Written,
+    Batch, CommittedOffset, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
+    Dataset, DeliveryGuarantee, PreflightFinding, ReadBack, Sink, SinkCapabilities, SinkConnector,
+    SinkContext, SinkDurability, SinkWriteResult,
 };
 
-use self::store::Server;
-use crate::sql::{read_back::Documents, tables::Tables};
+use self::store::MysqlSinkTarget;
+use crate::sql::{read_back::DocumentTableReader, table_sink::SqlTableSink};
 pub use options::MysqlOptions;
 
-/// Writes messages into tables of MySQL or MariaDB.
+/// Writes messages to MySQL or MariaDB tables.
 ///
 /// # Durability
-/// It confirms `durable`: the commit that holds the message was answered. A server with a weak
-/// `innodb_flush_log_at_trx_commit` or `sync_binlog` breaks that promise; the sink warns of it.
+/// Confirms at the `durable` level, once the server has acknowledged the commit that contains the
+/// message. Relaxed `innodb_flush_log_at_trx_commit` or `sync_binlog` settings void this guarantee,
+/// and the sink warns about them.
 ///
 /// # Cancel safety
-/// A dropped `write` ends its connection. Whether its transaction was committed is found out from the token by the next one.
-pub struct MysqlTables(Tables<Server>);
+/// Dropping a `write` closes its connection. The next `write` uses the committed offset to
+/// determine whether the transaction was committed.
+pub struct MysqlSink(SqlTableSink<MysqlSinkTarget>);
 
 #[async_trait]
-impl Sink for MysqlTables {
-    async fn write(&mut self, batch: &Batch) -> Result<Written, ConnectorError> {
+impl Sink for MysqlSink {
+    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         self.0.write(batch).await
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
-        // Nothing is held back: `write` returns after the commit.
+        // Nothing is buffered: `write` returns after the commit.
         Ok(())
     }
 
@@ -51,7 +56,7 @@ impl Sink for MysqlTables {
         Ok(())
     }
 
-    fn committed(&self) -> &[Committed] {
+    fn committed(&self) -> &[CommittedOffset] {
         self.0.committed()
     }
 
@@ -61,25 +66,25 @@ impl Sink for MysqlTables {
 }
 
 #[async_trait]
-impl SinkConnector for MysqlTables {
-    const SPEC: Spec = Spec {
+impl SinkConnector for MysqlSink {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "mysql",
-        title: "MySQL, MariaDB",
-        summary: "Writes messages into tables, each batch in one transaction with its token.",
-        stability: Stability::Stable,
-        locality: Locality::Any,
-        confirms: Confirms::Durable,
-        repeats: Repeats::Transactional,
+        title: "MySQL and MariaDB",
+        summary: "Writes messages to tables, committing each batch and its offset in one transaction.",
+        stability: ConnectorStability::Stable,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Durable,
+        repeats: DeliveryGuarantee::Transactional,
         rereadable: false,
         partial: false,
     };
-    const VERIFIED: Option<&'static str> = Some("MariaDB 10.11, not a real MySQL");
+    const VERIFIED: Option<&'static str> = Some("MariaDB 10.11 (not tested against MySQL)");
     type Config = MysqlOptions;
 
     async fn open(options: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {
         let limit = Duration::from_millis(options.timeout_ms);
-        let server = Server::of(&options)?;
-        let tables = Tables::open(server, options.rules()?, cx, limit).await?;
+        let server = MysqlSinkTarget::new(&options)?;
+        let tables = SqlTableSink::open(server, options.rules()?, cx, limit).await?;
         Ok(Self(tables))
     }
 
@@ -87,12 +92,12 @@ impl SinkConnector for MysqlTables {
         check::probe(options).await
     }
 
-    fn terms(options: &Self::Config) -> SinkTerms {
+    fn terms(options: &Self::Config) -> SinkCapabilities {
         let rules = options.rules();
-        rules.map_or_else(|_| SinkTerms::new(), |rules| rules.terms())
+        rules.map_or_else(|_| SinkCapabilities::new(), |rules| rules.terms())
     }
 
-    async fn check(options: &Self::Config) -> Result<Vec<Finding>, ConnectorError> {
+    async fn check(options: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
         check::check(options).await
     }
 
@@ -100,7 +105,8 @@ impl SinkConnector for MysqlTables {
         options: &Self::Config,
     ) -> Result<Option<Box<dyn ReadBack>>, ConnectorError> {
         let limit = Duration::from_millis(options.timeout_ms);
-        let documents = Documents::of(Server::of(options)?, &options.rules()?, limit)?;
+        let documents =
+            DocumentTableReader::new(MysqlSinkTarget::new(options)?, &options.rules()?, limit)?;
         Ok(Some(Box::new(documents)))
     }
 

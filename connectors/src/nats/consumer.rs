@@ -1,4 +1,5 @@
-//! The consumer on the server: made anew behind our own position at each opening, so that it does not matter where it stood.
+//! Manages the server-side consumer. It is recreated from Hermod's stored position on every open,
+//! so its own position is irrelevant.
 
 use async_nats::jetstream::{
     Context, ErrorCode,
@@ -7,19 +8,19 @@ use async_nats::jetstream::{
 };
 use hermod_sdk::{ConnectorError, SourceContext};
 
-use super::failure;
+use super::error;
 use crate::text::name;
 
-/// Longest name that the server takes. Source: `JSMaxNameLen` of nats-server.
-const NAME_BYTES_MAX: usize = 255;
+/// Maximum name length that the server accepts. Source: `JSMaxNameLen` in nats-server.
+const MAX_NAME_BYTES: usize = 255;
 
-/// Returns a name that no other source has.
-pub(super) fn own_name(cx: &SourceContext) -> String {
-    name::own(&[&cx.workflow, &cx.source], NAME_BYTES_MAX / 2)
+/// Returns a consumer name that is unique to this source.
+pub(super) fn default_name(cx: &SourceContext) -> String {
+    name::unique_name(&[&cx.workflow, &cx.source], MAX_NAME_BYTES / 2)
 }
 
-/// Makes the consumer `name` that begins with message `first`.
-pub(super) async fn make(
+/// Recreates the consumer `name`, starting at sequence `first`.
+pub(super) async fn recreate(
     stream: &Stream<Info>,
     name: &str,
     filter: Option<&str>,
@@ -30,24 +31,24 @@ pub(super) async fn make(
         remove(stream, name).await?;
         return create(stream, config(name)).await;
     }
-    // Such a stream forgets what no consumer waits for, so another one waits while this one is away. One that a crash has left
-    // behind has waited since then.
-    let stand_in = stand_in_of(name);
-    if stream.consumer_info(&stand_in).await.is_err() {
-        create(stream, config(&stand_in)).await?;
+    // An interest-based stream drops messages that no consumer wants, so a placeholder consumer
+    // holds them in the meantime. A placeholder left by a crash has held them since then.
+    let placeholder = placeholder_name(name);
+    if stream.consumer_info(&placeholder).await.is_err() {
+        create(stream, config(&placeholder)).await?;
     }
     remove(stream, name).await?;
     let consumer = create(stream, config(name)).await?;
-    remove(stream, &stand_in).await?;
+    remove(stream, &placeholder).await?;
     Ok(consumer)
 }
 
 fn config(stream: &Stream<Info>, name: &str, filter: Option<&str>, first: u64) -> pull::Config {
-    // A queue gives everything that it has, and wants each message acknowledged by itself.
-    let is_queue = is_queue(stream.cached_info());
+    // A work queue delivers all of its messages and requires an explicit acknowledgment for each.
+    let is_queue = is_work_queue(stream.cached_info());
     pull::Config {
         durable_name: Some(name.to_owned()),
-        description: Some("Hermod; made anew whenever its workflow starts".to_owned()),
+        description: Some("Managed by Hermod; recreated whenever its workflow starts".to_owned()),
         deliver_policy: if is_queue {
             DeliverPolicy::All
         } else {
@@ -60,7 +61,8 @@ fn config(stream: &Stream<Info>, name: &str, filter: Option<&str>, first: u64) -
         } else {
             AckPolicy::All
         },
-        // What is not acknowledged yet waits in Hermod, perhaps for a sink that is away; to have it again helps nobody.
+        // Unacknowledged messages are already in Hermod, possibly waiting for an unreachable sink,
+        // so redelivery would not help.
         ack_wait: std::time::Duration::from_hours(1),
         max_ack_pending: -1,
         filter_subject: filter.unwrap_or_default().to_owned(),
@@ -68,8 +70,8 @@ fn config(stream: &Stream<Info>, name: &str, filter: Option<&str>, first: u64) -
     }
 }
 
-/// Whether the stream forgets a message once it is acknowledged.
-pub(super) fn is_queue(info: &Info) -> bool {
+/// Returns whether the stream deletes messages once they are acknowledged.
+pub(super) fn is_work_queue(info: &Info) -> bool {
     info.config.retention == RetentionPolicy::WorkQueue
 }
 
@@ -79,35 +81,35 @@ async fn create(
 ) -> Result<Consumer<pull::Config>, ConnectorError> {
     let name = config.durable_name.clone().unwrap_or_default();
     let created = stream.create_consumer(config).await;
-    created.map_err(|error| failure::of_consumer(&name, &error))
+    created.map_err(|error| error::consumer_error(&name, &error))
 }
 
-/// Removes a consumer; one that is not there is a success.
+/// Deletes a consumer. Succeeds if it does not exist.
 pub(super) async fn remove(stream: &Stream<Info>, name: &str) -> Result<(), ConnectorError> {
     match stream.delete_consumer(name).await {
-        Err(error) if !is_missing(&error.kind()) => Err(failure::of_consumer(name, &error)),
+        Err(error) if !is_missing(&error.kind()) => Err(error::consumer_error(name, &error)),
         _ => Ok(()),
     }
 }
 
-/// Removes what a source has made; what is gone already, perhaps with its stream, is a success.
-pub(super) async fn forget(
+/// Deletes the consumers that a source created. Succeeds if they or their stream no longer exist.
+pub(super) async fn remove_all(
     context: &Context,
     stream: &str,
     name: String,
 ) -> Result<(), ConnectorError> {
-    for name in [stand_in_of(&name), name] {
+    for name in [placeholder_name(&name), name] {
         let deleted = context.delete_consumer_from_stream(&name, stream).await;
         if let Err(error) = deleted
             && !is_missing(&error.kind())
         {
-            return Err(failure::of_consumer(&name, &error));
+            return Err(error::consumer_error(&name, &error));
         }
     }
     Ok(())
 }
 
-fn stand_in_of(name: &str) -> String {
+fn placeholder_name(name: &str) -> String {
     format!("{name}-stand-in")
 }
 
@@ -124,9 +126,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_of_different_sources_stay_different() {
+    fn consumer_names_are_unique_per_source() {
         let name = |workflow: &'static str| {
-            own_name(&SourceContext {
+            default_name(&SourceContext {
                 workflow: workflow.into(),
                 source: "in".into(),
                 generation: 1,

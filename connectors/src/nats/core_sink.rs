@@ -1,55 +1,59 @@
-//! The sink `nats_core`: messages to whoever listens at the moment.
+//! The `nats_core` sink, which publishes to the current subscribers of a subject.
 
 use async_nats::{PublishErrorKind, header::NATS_MESSAGE_ID};
 use async_trait::async_trait;
 use hermod_sdk::{
-    Batch, BatchSize, Confirms, ConnectorConfig, ConnectorError, ErrorKind, Format, Locality,
-    Outcome, Problems, Repeats, Sink, SinkConnector, SinkContext, SinkTerms, Spec, Stability,
-    Written,
+    Batch, BatchSize, ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality,
+    ConnectorSpec, ConnectorStability, DeliveryGuarantee, ErrorKind, OutputFormat, RecordOutcome,
+    Sink, SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{access::NatsAccess, headers, link::Link, subject::Route};
+use super::{
+    access::NatsConnectionConfig, connection::NatsConnection, headers, subject::NatsSubjectRoute,
+};
 
-/// Configuration of the sink `nats_core`.
+/// Configuration for the `nats_core` sink.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(extend("additionalProperties" = false))]
 #[non_exhaustive]
 pub struct NatsCoreOptions {
-    /// Where the servers are, and who Hermod is there.
+    /// Server addresses and credentials.
     #[serde(flatten)]
-    pub access: NatsAccess,
-    /// Subject that messages are sent to. Not durable: a message that nobody listens for is gone; `nats` sends to streams,
-    /// which keep it. `{table}`, `{schema}`, `{database}`, `{operation}` and `{key}` stand for those of the message.
+    pub access: NatsConnectionConfig,
+    /// The subject to publish to. Delivery is not durable: a message without subscribers is lost.
+    /// Use the `nats` sink to publish to a stream. `{table}`, `{schema}`, `{database}`,
+    /// `{operation}` and `{key}` are replaced with the message's values.
     #[schemars(example = "orders.{table}")]
     pub subject: String,
-    /// What is sent of each message: `payload` is the payload as it came, `json` is the whole message as one JSON object.
+    /// The message encoding: `payload` sends the unmodified payload, and `json` sends the entire
+    /// message as a JSON object.
     #[serde(default)]
-    pub format: Format,
+    pub format: OutputFormat,
 }
 
 impl NatsCoreOptions {
-    /// Returns the defaults for an address and a subject.
+    /// Creates a default configuration for a URL and subject.
     pub fn new(url: impl Into<String>, subject: impl Into<String>) -> Self {
         Self {
-            access: NatsAccess::new(url),
+            access: NatsConnectionConfig::new(url),
             subject: subject.into(),
-            format: Format::default(),
+            format: OutputFormat::default(),
         }
     }
 
-    fn route(&self) -> Result<Route, ConnectorError> {
-        let wrong = |message| ConnectorError::new(ErrorKind::Internal, message);
-        Route::parse(&self.subject).map_err(wrong)
+    fn route(&self) -> Result<NatsSubjectRoute, ConnectorError> {
+        let internal_error = |message| ConnectorError::new(ErrorKind::Internal, message);
+        NatsSubjectRoute::parse(&self.subject).map_err(internal_error)
     }
 }
 
 impl ConnectorConfig for NatsCoreOptions {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         self.access.check(problems);
-        if let Err(message) = Route::parse(&self.subject) {
+        if let Err(message) = NatsSubjectRoute::parse(&self.subject) {
             problems.add("/subject", message);
         }
     }
@@ -59,64 +63,69 @@ impl ConnectorConfig for NatsCoreOptions {
     }
 }
 
-/// Sends messages to subjects.
+/// Publishes messages to Core NATS subjects.
 ///
 /// # Durability
-/// None: it confirms that the server has taken a message, which passes it on to those who listen, and keeps nothing.
-pub struct NatsCoreSubjects {
+/// None. A confirmation means only that the server received the message. It forwards the message to
+/// current subscribers and stores nothing.
+pub struct NatsCoreSink {
     options: NatsCoreOptions,
-    route: Route,
-    link: Option<Link>,
+    route: NatsSubjectRoute,
+    connection: Option<NatsConnection>,
 }
 
-impl NatsCoreSubjects {
-    async fn send(&mut self, batch: &Batch) -> Result<Written, ConnectorError> {
-        let link = match &self.link {
-            Some(link) => link,
-            None => self.link.insert(Link::open(&self.options.access).await?),
+impl NatsCoreSink {
+    async fn send(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+        let connection = match &self.connection {
+            Some(connection) => connection,
+            None => self
+                .connection
+                .insert(NatsConnection::open(&self.options.access).await?),
         };
         let mut outcomes = Vec::with_capacity(batch.records.len());
         for record in &batch.records {
             let message = &record.message;
             let prepared = self.route.subject(message).and_then(|subject| {
-                let mut headers = headers::of(message)?;
+                let mut headers = headers::encode(message)?;
                 headers.insert(NATS_MESSAGE_ID, &*message.id);
                 Ok((subject, headers))
             });
             let (subject, headers) = match prepared {
                 Ok(prepared) => prepared,
                 Err(reason) => {
-                    outcomes.push(Outcome::Rejected { reason });
+                    outcomes.push(RecordOutcome::Rejected { reason });
                     continue;
                 }
             };
             let payload = self.options.format.body(message);
             let sending = async {
-                let sent = link.client.publish_with_headers(subject, headers, payload);
+                let sent = connection
+                    .client
+                    .publish_with_headers(subject, headers, payload);
                 match sent.await {
-                    Ok(()) => Ok(Outcome::Written),
+                    Ok(()) => Ok(RecordOutcome::Written),
                     Err(error) if error.kind() == PublishErrorKind::Send => {
-                        let message = "a message cannot be sent";
+                        let message = "cannot publish the message";
                         Err(ConnectorError::new(ErrorKind::Unavailable, message).with_source(error))
                     }
-                    Err(error) => Ok(Outcome::Rejected {
+                    Err(error) => Ok(RecordOutcome::Rejected {
                         reason: error.to_string(),
                     }),
                 }
             };
-            outcomes.push(link.run(sending).await?);
+            outcomes.push(connection.run(sending).await?);
         }
-        link.settle().await?;
-        Ok(Written::Each(outcomes))
+        connection.round_trip().await?;
+        Ok(SinkWriteResult::Each(outcomes))
     }
 }
 
 #[async_trait]
-impl Sink for NatsCoreSubjects {
-    async fn write(&mut self, batch: &Batch) -> Result<Written, ConnectorError> {
+impl Sink for NatsCoreSink {
+    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         let written = self.send(batch).await;
         if written.is_err() {
-            self.link = None;
+            self.connection = None;
         }
         written
     }
@@ -126,21 +135,21 @@ impl Sink for NatsCoreSubjects {
     }
 
     async fn close(&mut self) -> Result<(), ConnectorError> {
-        self.link = None;
+        self.connection = None;
         Ok(())
     }
 }
 
 #[async_trait]
-impl SinkConnector for NatsCoreSubjects {
-    const SPEC: Spec = Spec {
+impl SinkConnector for NatsCoreSink {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "nats_core",
-        title: "NATS core (not durable)",
-        summary: "Sends messages to whoever listens on a subject of NATS. Not durable: nothing is kept for those who do not.",
-        stability: Stability::Experimental,
-        locality: Locality::Any,
-        confirms: Confirms::Accepted,
-        repeats: Repeats::AtLeastOnce,
+        title: "Core NATS (not durable)",
+        summary: "Publishes messages to a NATS subject. Not durable: only connected subscribers receive them.",
+        stability: ConnectorStability::Experimental,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Accepted,
+        repeats: DeliveryGuarantee::AtLeastOnce,
         rereadable: false,
         partial: false,
     };
@@ -151,16 +160,19 @@ impl SinkConnector for NatsCoreSubjects {
     async fn open(options: Self::Config, _cx: SinkContext) -> Result<Self, ConnectorError> {
         Ok(Self {
             route: options.route()?,
-            link: Some(Link::open(&options.access).await?),
+            connection: Some(NatsConnection::open(&options.access).await?),
             options,
         })
     }
 
-    fn terms(_options: &Self::Config) -> SinkTerms {
-        SinkTerms::new().appending().in_lanes()
+    fn terms(_options: &Self::Config) -> SinkCapabilities {
+        SinkCapabilities::new().appending().in_lanes()
     }
 
     async fn probe(options: &Self::Config) -> Result<(), ConnectorError> {
-        Link::open(&options.access).await?.settle().await
+        NatsConnection::open(&options.access)
+            .await?
+            .round_trip()
+            .await
     }
 }

@@ -1,4 +1,4 @@
-//! The source `nats_core`: what is sent to a subject while we listen.
+//! The `nats_core` source, which receives messages published while it is subscribed.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -6,38 +6,40 @@ use async_nats::{Message as Come, Subscriber};
 use async_trait::async_trait;
 use futures_util::{FutureExt as _, StreamExt as _};
 use hermod_sdk::{
-    Confirms, ConnectorConfig, ConnectorError, ErrorKind, Finding, Locality, Message, Position,
-    Problems, Read, ReadLimit, Repeats, Resumes, Source, SourceBatch, SourceConnector,
-    SourceContext, SourceReport, SourceTerms, Spec, Stability, TypedPosition, Weight,
+    ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality, ConnectorSpec,
+    ConnectorStability, DeliveryGuarantee, ErrorKind, FindingSeverity, Message, Position,
+    PreflightFinding, ReadLimit, ReadOutcome, ResumeMode, SinkDurability, Source, SourceBatch,
+    SourceCapabilities, SourceConnector, SourceContext, SourceReport, TypedPosition,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{access::NatsAccess, link::Link, source, subject::is_filter};
+use super::{access::NatsConnectionConfig, connection::NatsConnection, source, subject::is_filter};
 
-/// Configuration of the source `nats_core`.
+/// Configuration for the `nats_core` source.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(extend("additionalProperties" = false))]
 #[non_exhaustive]
 pub struct NatsCoreConfig {
-    /// Where the servers are, and who Hermod is there.
+    /// Server addresses and credentials.
     #[serde(flatten)]
-    pub access: NatsAccess,
-    /// Subject that is listened to, `prices.eur`, `prices.*` or `prices.>`. Not durable: what is sent while the workflow does
-    /// not run, or its connection is away, is gone; `nats` reads streams, which keep it.
+    pub access: NatsConnectionConfig,
+    /// The subject to subscribe to, such as `prices.eur`, `prices.*` or `prices.>`. Delivery is not
+    /// durable: messages published while the workflow is stopped or disconnected are lost. Use the
+    /// `nats` source to read from a stream.
     #[schemars(example = "prices.>")]
     pub subject: String,
-    /// Name of a group of listeners, of which one gets each message.
+    /// The queue group to join. Each message is delivered to one member of the group.
     #[serde(default)]
     pub queue: Option<String>,
 }
 
 impl NatsCoreConfig {
-    /// Returns the defaults for an address and a subject.
+    /// Creates a default configuration for a URL and subject.
     pub fn new(url: impl Into<String>, subject: impl Into<String>) -> Self {
         Self {
-            access: NatsAccess::new(url),
+            access: NatsConnectionConfig::new(url),
             subject: subject.into(),
             queue: None,
         }
@@ -45,16 +47,15 @@ impl NatsCoreConfig {
 }
 
 impl ConnectorConfig for NatsCoreConfig {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         self.access.check(problems);
         if !is_filter(&self.subject) {
-            let message =
-                "is no subject to listen to; write `prices.eur`, `prices.*` or `prices.>`";
+            let message = "is not a valid subject filter; use a form such as `prices.eur`, `prices.*` or `prices.>`";
             problems.add("/subject", message);
         }
         let queue = self.queue.as_deref();
         if queue.is_some_and(|name| name.is_empty() || name.contains(char::is_whitespace)) {
-            problems.add("/queue", "must be a name without white space");
+            problems.add("/queue", "must not be empty or contain whitespace");
         }
     }
 
@@ -63,18 +64,18 @@ impl ConnectorConfig for NatsCoreConfig {
     }
 }
 
-/// How many messages had come since the source began to listen. Nothing can be read again from there; it only tells later
-/// messages from earlier ones.
+/// The number of messages received since the source subscribed. It only orders messages and cannot
+/// be used to read them again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[non_exhaustive]
-pub struct NatsCorePlace {
-    /// When the source began to listen, in milliseconds since 1970.
+pub struct NatsCoreSequence {
+    /// When the source subscribed, in milliseconds since the Unix epoch.
     pub since_ms: i64,
-    /// Number of the message since then.
+    /// Sequence number of the message within that subscription.
     pub number: u64,
 }
 
-impl TypedPosition for NatsCorePlace {
+impl TypedPosition for NatsCoreSequence {
     const VERSION: u16 = 1;
 
     fn covers(&self, other: &Self) -> bool {
@@ -82,75 +83,75 @@ impl TypedPosition for NatsCorePlace {
     }
 }
 
-/// Listens to a subject.
+/// Subscribes to a Core NATS subject.
 pub struct NatsCoreSource {
-    link: Link,
+    connection: NatsConnection,
     subscriber: Subscriber,
     generation: u64,
-    place: NatsCorePlace,
-    /// Makes ids that no other opening gives.
-    opening: String,
-    held: Option<Message>,
+    position: NatsCoreSequence,
+    /// Prefix that makes message IDs unique to this subscription.
+    id_prefix: String,
+    pending: Option<Message>,
 }
 
 impl NatsCoreSource {
-    fn take(&mut self, come: &Come) -> Result<Message, ConnectorError> {
-        self.place.number += 1;
-        let id = format!("{}-{}", self.opening, self.place.number);
-        let payload = come.payload.clone();
-        let message = source::message(id, &come.subject, payload, come.headers.as_ref());
-        let position = Position::try_encode(self.generation, &self.place);
+    fn convert(&mut self, received: &Come) -> Result<Message, ConnectorError> {
+        self.position.number += 1;
+        let id = format!("{}-{}", self.id_prefix, self.position.number);
+        let payload = received.payload.clone();
+        let message = source::message(id, &received.subject, payload, received.headers.as_ref());
+        let position = Position::try_encode(self.generation, &self.position);
         let position = position.map_err(|error| {
-            ConnectorError::new(ErrorKind::Internal, "a position cannot be written")
+            ConnectorError::new(ErrorKind::Internal, "cannot encode the source position")
                 .with_source(error)
         })?;
         Ok(message.with_position(position))
     }
 
     /// # Cancel safety
-    /// Nothing is waited for once a message has come.
-    async fn next(&mut self) -> Result<Message, ConnectorError> {
-        let come = tokio::select! {
+    /// There is no await point after a message is received.
+    async fn next_message(&mut self) -> Result<Message, ConnectorError> {
+        let received = tokio::select! {
             biased;
-            come = self.subscriber.next() => come,
-            trouble = self.link.trouble() => return Err(trouble),
+            received = self.subscriber.next() => received,
+            error = self.connection.wait_for_fault() => return Err(error),
         };
-        let ended = || ConnectorError::new(ErrorKind::Unavailable, "the subscription has ended");
-        self.take(&come.ok_or_else(ended)?)
+        let ended = || ConnectorError::new(ErrorKind::Unavailable, "the subscription was closed");
+        self.convert(&received.ok_or_else(ended)?)
     }
 }
 
 #[async_trait]
 impl Source for NatsCoreSource {
-    async fn read(&mut self, limit: ReadLimit) -> Result<Read, ConnectorError> {
-        let first = match self.held.take() {
-            Some(held) => held,
-            None => self.next().await?,
+    async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
+        let first = match self.pending.take() {
+            Some(pending) => pending,
+            None => self.next_message().await?,
         };
         let mut bytes = first.size();
         let mut messages = vec![first];
         while messages.len() < limit.messages {
-            let Some(Some(come)) = self.subscriber.next().now_or_never() else {
+            let Some(Some(received)) = self.subscriber.next().now_or_never() else {
                 break;
             };
-            let next = self.take(&come)?;
+            let next = self.convert(&received)?;
             bytes += next.size();
             if bytes > limit.bytes {
-                self.held = Some(next);
+                self.pending = Some(next);
                 break;
             }
             messages.push(next);
         }
         let last = messages.last().and_then(|last| last.position.clone());
-        let unmarked = || ConnectorError::new(ErrorKind::Internal, "a message has no position");
-        Ok(Read::Batch(SourceBatch {
-            position: last.ok_or_else(unmarked)?,
+        let no_position = || ConnectorError::new(ErrorKind::Internal, "a message has no position");
+        Ok(ReadOutcome::Batch(SourceBatch {
+            position: last.ok_or_else(no_position)?,
             messages,
         }))
     }
 
     async fn acknowledge(&mut self, _position: &Position) -> Result<(), ConnectorError> {
-        // Nobody waits for it.
+        // Core NATS has no acknowledgments.
         Ok(())
     }
 
@@ -160,10 +161,10 @@ impl Source for NatsCoreSource {
 
     fn report(&self) -> SourceReport {
         let mut report = SourceReport::default();
-        report.phase = "listens".into();
-        let dropped = self.link.dropped();
+        report.phase = "listening".into();
+        let dropped = self.connection.dropped();
         if dropped > 0 {
-            let text = "messages came faster than the workflow took them and are gone";
+            let text = "messages were dropped because they arrived faster than the workflow could ingest them";
             report.warning = Some(format!("{dropped} {text}"));
         }
         report
@@ -172,71 +173,77 @@ impl Source for NatsCoreSource {
 
 #[async_trait]
 impl SourceConnector for NatsCoreSource {
-    const SPEC: Spec = Spec {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "nats_core",
-        title: "NATS core (not durable)",
-        summary: "Listens to a subject of NATS. Not durable: what is sent while nobody listens is gone.",
-        stability: Stability::Experimental,
-        locality: Locality::Any,
-        confirms: Confirms::Accepted,
-        repeats: Repeats::AtLeastOnce,
+        title: "Core NATS (not durable)",
+        summary: "Subscribes to a NATS subject. Not durable: messages published while the source is not \
+         subscribed are lost.",
+        stability: ConnectorStability::Experimental,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Accepted,
+        repeats: DeliveryGuarantee::AtLeastOnce,
         rereadable: false,
         partial: false,
     };
     const VERIFIED: Option<&'static str> = Some("nats-server 2.15 and 2.9");
     type Config = NatsCoreConfig;
-    type At = NatsCorePlace;
+    type At = NatsCoreSequence;
 
     async fn open(
         config: Self::Config,
         position: Option<Position>,
         cx: SourceContext,
     ) -> Result<Self, ConnectorError> {
-        let earlier = position.map(|position| position.decode::<NatsCorePlace>());
-        let earlier = earlier.transpose()?.map_or(0, |place| place.since_ms);
-        let link = Link::open(&config.access).await?;
+        let previous = position.map(|position| position.decode::<NatsCoreSequence>());
+        let previous = previous.transpose()?.map_or(0, |place| place.since_ms);
+        let connection = NatsConnection::open(&config.access).await?;
         let subject = config.subject.clone();
         let subscribing = async {
             let subscribed = match config.queue.clone() {
-                Some(queue) => link.client.queue_subscribe(subject, queue).await,
-                None => link.client.subscribe(subject).await,
+                Some(queue) => connection.client.queue_subscribe(subject, queue).await,
+                None => connection.client.subscribe(subject).await,
             };
             subscribed.map_err(|error| {
-                let message = format!("`{}` cannot be listened to", config.subject);
+                let message = format!("cannot subscribe to `{}`", config.subject);
                 ConnectorError::new(ErrorKind::Unavailable, message).with_source(error)
             })
         };
-        let subscriber = link.run(subscribing).await?;
-        // From here on nothing passes by.
-        link.settle().await?;
+        let subscriber = connection.run(subscribing).await?;
+        // After this round trip, the subscription is active on the server.
+        connection.round_trip().await?;
         let now = SystemTime::now().duration_since(UNIX_EPOCH);
         let now = now.map_or(0, |now| now.as_millis() as i64);
-        let inbox = link.client.new_inbox();
+        let inbox = connection.client.new_inbox();
         Ok(Self {
             subscriber,
             generation: cx.generation,
-            place: NatsCorePlace {
-                // A clock may be put back.
-                since_ms: now.max(earlier + 1),
+            position: NatsCoreSequence {
+                // The clock may have been set back.
+                since_ms: now.max(previous + 1),
                 number: 0,
             },
-            opening: inbox.rsplit('.').next().unwrap_or_default().to_owned(),
-            held: None,
-            link,
+            id_prefix: inbox.rsplit('.').next().unwrap_or_default().to_owned(),
+            pending: None,
+            connection,
         })
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
-        Link::open(&config.access).await?.settle().await
+        NatsConnection::open(&config.access)
+            .await?
+            .round_trip()
+            .await
     }
 
-    fn terms(_config: &Self::Config) -> SourceTerms {
-        SourceTerms::of(&Self::SPEC).resumes(Resumes::Never)
+    fn terms(_config: &Self::Config) -> SourceCapabilities {
+        SourceCapabilities::of(&Self::SPEC).resumes(ResumeMode::Never)
     }
 
-    async fn check(_config: &Self::Config) -> Result<Vec<Finding>, ConnectorError> {
-        let text = "what is sent while the workflow does not listen is gone";
-        let mend = "let a stream take the subject, and read it with the source `nats`";
-        Ok(vec![Finding::new(Weight::Warning, text).with_mend(mend)])
+    async fn check(_config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
+        let text = "messages published while the workflow is not subscribed are lost";
+        let fix = "bind a stream to the subject and read it with the `nats` source";
+        Ok(vec![
+            PreflightFinding::new(FindingSeverity::Warning, text).with_mend(fix),
+        ])
     }
 }

@@ -1,7 +1,7 @@
-//! A buffer's journal: a stream of its own that one owner writes.
+//! A remote buffer backed by a dedicated stream with a single writer.
 //!
-//! Each message names the last one before it, so that the server refuses whoever does not know that the journal has another owner. After
-//! an outage the stream itself says what of the last messages it has.
+//! Each message carries the expected previous sequence, so the server rejects writes from a fenced
+//! owner. After an outage, the stream is read to find out which of the last messages were stored.
 
 mod reader;
 
@@ -18,265 +18,282 @@ use async_nats::{
 };
 use async_trait::async_trait;
 use bytes::Bytes;
-use hermod_sdk::{ConnectorError, ErrorKind, Journal, JournalName, JournalPromise, JournalReader};
+use hermod_sdk::{
+    ConnectorError, ErrorKind, RemoteLog, RemoteLogDurability, RemoteLogName, RemoteLogReader,
+};
 
-use super::{failure, link::Link, sink::NatsOptions};
-use reader::{Place, Session, StreamReader, read_entries};
+use super::{connection::NatsConnection, error, sink::NatsOptions};
+use reader::{NatsBufferLocation, NatsBufferReader, NatsBufferSession, read_entries};
 
-/// Messages that are read at once.
-const CHUNK: usize = 32;
-/// Longest entry: longer ones only make repeats dearer.
-const ENTRY_BYTES_MAX: usize = 512 << 10;
-/// Room for headers in what the server takes at once.
+/// Number of messages fetched at a time.
+const FETCH_SIZE: usize = 32;
+/// Maximum entry size. Larger entries only make retries more expensive.
+const MAX_ENTRY_BYTES: usize = 512 << 10;
+/// Part of the server's maximum payload reserved for headers.
 const HEADER_BYTES: usize = 1 << 10;
-/// How often the journal is taken over from somebody who writes at the same moment.
-const TRIES: usize = 20;
+/// Number of takeover attempts while another node is still writing.
+const TAKEOVER_ATTEMPTS: usize = 20;
 
-/// A stream that has a buffer.
-pub(super) struct StreamJournal {
+/// A remote buffer stored in a JetStream stream.
+pub(super) struct NatsRemoteBuffer {
     options: NatsOptions,
-    place: Place,
-    session: Option<Session>,
-    promise: JournalPromise,
-    entry_bytes_max: usize,
-    /// Tells this owner's messages from others'.
+    location: NatsBufferLocation,
+    session: Option<NatsBufferSession>,
+    guarantee: RemoteLogDurability,
+    max_entry_bytes: usize,
+    /// Distinguishes this owner's messages from those of other owners.
     owner: String,
-    /// How many messages this owner has in the stream.
+    /// Number of messages that this owner has written.
     count: u64,
-    /// The last message of the stream.
-    last: u64,
-    /// How many entries of the call that is being repeated are there.
-    done: usize,
-    /// Whether entries may be there of which that is not known.
-    doubt: bool,
-    /// The next message to be read, and the first one behind.
+    /// Sequence of the last message in the stream.
+    last_sequence: u64,
+    /// Number of entries already stored from the append being retried.
+    stored_before_retry: usize,
+    /// Whether unacknowledged entries may have been stored.
+    in_doubt: bool,
+    /// Half-open range of the sequences that are still to be read.
     unread: (u64, u64),
 }
 
-impl StreamJournal {
-    /// Takes the journal over, making it if it is missing.
+impl NatsRemoteBuffer {
+    /// Takes ownership of the buffer, creating its stream if necessary.
     pub(super) async fn open(
         options: &NatsOptions,
-        name: &JournalName,
+        name: &RemoteLogName,
     ) -> Result<Self, ConnectorError> {
-        let place = Place::of(options, name)?;
-        let link = Link::open(&options.access).await?;
-        let context = link.jetstream(&options.access, options.domain.as_deref());
-        let info = link
-            .run(find_or_make(&context, &place, name.copies))
+        let location = NatsBufferLocation::new(options, name)?;
+        let connection = NatsConnection::open(&options.access).await?;
+        let context = connection.jetstream(&options.access, options.domain.as_deref());
+        let info = connection
+            .run(get_or_create_stream(&context, &location, name.copies))
             .await?;
-        let copies = info.config.num_replicas.max(1);
+        let replicas = info.config.num_replicas.max(1);
         if name
             .copies
-            .is_some_and(|wanted| copies < usize::from(wanted))
+            .is_some_and(|required| replicas < usize::from(required))
         {
-            let message = format!("stream `{}` has {copies} copies only", place.stream);
-            let wanted = name.copies.unwrap_or(1);
-            let mend = format!("nats stream edit {} --replicas {wanted}", place.stream);
-            return Err(ConnectorError::new(ErrorKind::Invalid, message).with_mend(mend));
+            let message = format!(
+                "stream `{}` has too few replicas ({replicas})",
+                location.stream
+            );
+            let required = name.copies.unwrap_or(1);
+            let fix = format!("nats stream edit {} --replicas {required}", location.stream);
+            return Err(ConnectorError::new(ErrorKind::Invalid, message).with_mend(fix));
         }
-        let room = link
+        let max_payload = connection
             .client
             .server_info()
             .max_payload
             .saturating_sub(HEADER_BYTES);
         let mut journal = Self {
             session: None,
-            promise: promise(copies as u32),
-            entry_bytes_max: room.clamp(HEADER_BYTES, ENTRY_BYTES_MAX),
-            owner: link.client.new_inbox(),
+            guarantee: durability_guarantee(replicas as u32),
+            max_entry_bytes: max_payload.clamp(HEADER_BYTES, MAX_ENTRY_BYTES),
+            owner: connection.client.new_inbox(),
             count: 0,
-            last: info.state.last_sequence,
-            done: 0,
-            doubt: false,
+            last_sequence: info.state.last_sequence,
+            stored_before_retry: 0,
+            in_doubt: false,
             unread: (info.state.first_sequence.max(1), 0),
             options: options.clone(),
-            place,
+            location,
         };
-        drop(link);
+        drop(connection);
         journal.take_over().await?;
-        journal.unread.1 = journal.last;
+        journal.unread.1 = journal.last_sequence;
         Ok(journal)
     }
 
-    /// Writes a message of this owner's behind whatever is there: nobody else writes from then on.
+    /// Appends a marker message from this owner, which fences all other writers.
     async fn take_over(&mut self) -> Result<(), ConnectorError> {
-        for _ in 0..TRIES {
+        for _ in 0..TAKEOVER_ATTEMPTS {
             let session = self.session().await?;
             let info = session.stream.get_info();
             let info = session
-                .link
-                .run(async { info.await.map_err(|error| failure::silent(&error)) });
-            self.last = info.await?.state.last_sequence;
-            self.doubt = false;
+                .connection
+                .run(async { info.await.map_err(|error| error::request_error(&error)) });
+            self.last_sequence = info.await?.state.last_sequence;
+            self.in_doubt = false;
             match self.append(&[Bytes::new()]).await {
                 Ok(()) => return Ok(()),
                 Err(error) => {
-                    tracing::debug!(error = error.report(), "the journal is still written");
+                    tracing::debug!(
+                        error = error.report(),
+                        "remote buffer is still being written by another owner"
+                    );
                 }
             }
-            self.done = 0;
+            self.stored_before_retry = 0;
         }
-        let message = format!("`{}` is written by others all the time", self.place.stream);
+        let message = format!(
+            "cannot take over `{}`: another node keeps writing to it",
+            self.location.stream
+        );
         Err(ConnectorError::new(ErrorKind::Unavailable, message))
     }
 
-    async fn session(&mut self) -> Result<&mut Session, ConnectorError> {
+    async fn session(&mut self) -> Result<&mut NatsBufferSession, ConnectorError> {
         let session = match self.session.take() {
             Some(session) => session,
-            None => Session::open(&self.options, &self.place).await?,
+            None => NatsBufferSession::open(&self.options, &self.location).await?,
         };
         Ok(self.session.insert(session))
     }
 
-    /// Finds out which of the entries are there that were sent without an answer.
-    async fn settle(&mut self) -> Result<(), ConnectorError> {
-        // What is still on its way on the old connection is refused, or known by its id.
+    /// Determines which of the unacknowledged entries were stored.
+    async fn resolve_in_doubt(&mut self) -> Result<(), ConnectorError> {
+        // Messages still in flight on the old connection will be rejected or deduplicated by ID.
         self.session = None;
-        let (owner, mut count, mut last) = (self.owner.clone(), self.count, self.last);
+        let (owner, mut count, mut last) = (self.owner.clone(), self.count, self.last_sequence);
         let session = self.session().await?;
-        let looking = async {
+        let lookup = async {
             let info = session.stream.get_info().await;
             let end = info
-                .map_err(|error| failure::silent(&error))?
+                .map_err(|error| error::request_error(&error))?
                 .state
                 .last_sequence;
             while last < end {
                 let found = session.stream.get_raw_message(last + 1).await;
                 let id = match &found {
                     Ok(found) => found.headers.get(NATS_MESSAGE_ID),
-                    Err(error) => return Err(failure::silent(error)),
+                    Err(error) => return Err(error::request_error(error)),
                 };
                 if id.is_none_or(|id| id.as_str() != format!("{owner}:{}", count + 1)) {
                     return Err(ConnectorError::new(
                         ErrorKind::Fenced,
-                        "another node has taken the buffer over",
+                        "another node has taken over the buffer",
                     ));
                 }
                 (last, count) = (last + 1, count + 1);
             }
             Ok((last, count))
         };
-        let (last, count) = session.link.run(looking).await?;
-        self.done += (count - self.count) as usize;
-        (self.last, self.count) = (last, count);
-        self.doubt = false;
+        let (last, count) = session.connection.run(lookup).await?;
+        self.stored_before_retry += (count - self.count) as usize;
+        (self.last_sequence, self.count) = (last, count);
+        self.in_doubt = false;
         Ok(())
     }
 
-    /// Sends entries, each behind the one before it; returns how many are confirmed.
+    /// Publishes entries, each conditional on the previous sequence, and waits for all
+    /// acknowledgments.
     async fn send(&mut self, entries: &[Bytes]) -> Result<(), ConnectorError> {
-        let (owner, count, last) = (self.owner.clone(), self.count, self.last);
-        let subject = self.place.subject.clone();
+        let (owner, count, last) = (self.owner.clone(), self.count, self.last_sequence);
+        let subject = self.location.subject.clone();
         let session = self.session().await?;
         let sending = async {
-            let mut answers = Vec::with_capacity(entries.len());
+            let mut acks = Vec::with_capacity(entries.len());
             for (entry, at) in entries.iter().zip(0_u64..) {
                 let message = PublishMessage::build()
                     .payload(entry.clone())
                     .message_id(format!("{owner}:{}", count + at + 1))
                     .expected_last_sequence(last + at);
                 let sent = session.context.send_publish(subject.clone(), message).await;
-                let sent = sent.map_err(|error| unconfirmed(&error))?;
-                answers.push(sent.into_future());
+                let sent = sent.map_err(|error| publish_error(&error))?;
+                acks.push(sent.into_future());
             }
-            for (answer, at) in answers.into_iter().zip(1..) {
-                let stored = answer.await.map_err(|error| unconfirmed(&error))?;
+            for (ack, at) in acks.into_iter().zip(1..) {
+                let stored = ack.await.map_err(|error| publish_error(&error))?;
                 if stored.sequence != last + at {
-                    let message = "the journal has an entry in another place than expected";
+                    let message = "a remote buffer entry was stored at an unexpected sequence";
                     return Err(ConnectorError::new(ErrorKind::Unavailable, message));
                 }
             }
             Ok(())
         };
-        session.link.run(sending).await
+        session.connection.run(sending).await
     }
 }
 
-/// The server's own answer is told: a full stream says so here.
-fn unconfirmed(error: &async_nats::error::Error<PublishErrorKind>) -> ConnectorError {
+/// Converts a publish error, including the server's reason, such as a full stream.
+fn publish_error(error: &async_nats::error::Error<PublishErrorKind>) -> ConnectorError {
     let cause =
         std::error::Error::source(error).map_or_else(String::new, |cause| format!(": {cause}"));
-    let message = format!("an entry of the journal was sent and not confirmed: {error}{cause}");
+    let message = format!("a remote buffer entry was sent but not acknowledged: {error}{cause}");
     ConnectorError::new(ErrorKind::Unavailable, message)
 }
 
-fn promise(copies: u32) -> JournalPromise {
-    let words = match copies {
-        1 => "one NATS server has each message, and syncs it within two minutes unless `sync_interval: always` is set there".to_owned(),
-        copies => format!(
-            "a majority of {copies} NATS servers has each message, and syncs it within two minutes unless `sync_interval: always` is set there"
+fn durability_guarantee(replicas: u32) -> RemoteLogDurability {
+    let description = match replicas {
+        1 => {
+            "each message is stored on one NATS server, which syncs it to disk within two minutes, \
+         or immediately with `sync_interval: always`"
+                .to_owned()
+        }
+        replicas => format!(
+            "each message is stored on a majority of {replicas} NATS servers, which sync it to \
+             disk within two minutes, or immediately with `sync_interval: always`"
         ),
     };
-    JournalPromise::new(copies, false, words)
+    RemoteLogDurability::new(replicas, false, description)
 }
 
-async fn find_or_make(
+async fn get_or_create_stream(
     context: &Context,
-    place: &Place,
-    copies: Option<u8>,
+    location: &NatsBufferLocation,
+    replicas: Option<u8>,
 ) -> Result<async_nats::jetstream::stream::Info, ConnectorError> {
-    if let Ok(stream) = context.get_stream(&place.stream).await {
+    if let Ok(stream) = context.get_stream(&location.stream).await {
         return Ok(stream.cached_info().clone());
     }
     let config = Config {
-        name: place.stream.clone(),
-        subjects: vec![place.subject.clone()],
-        num_replicas: copies.map_or(1, usize::from),
-        // What does not fit is refused, and nothing old goes for it.
+        name: location.stream.clone(),
+        subjects: vec![location.subject.clone()],
+        num_replicas: replicas.map_or(1, usize::from),
+        // When the stream is full, reject new messages instead of discarding old ones.
         discard: DiscardPolicy::New,
         duplicate_window: Duration::from_mins(2),
         description: Some("Buffer of a workflow of Hermod; written by its owner only".to_owned()),
         ..Config::default()
     };
-    let made = context.create_stream(config).await;
-    let stream = made.map_err(|error| match error.kind() {
+    let created = context.create_stream(config).await;
+    let stream = created.map_err(|error| match error.kind() {
         CreateStreamErrorKind::JetStream(error) => {
-            failure::of_api(&format!("stream `{}`", place.stream), &error)
+            error::api_error(&format!("stream `{}`", location.stream), &error)
         }
-        _ => failure::silent(&error),
+        _ => error::request_error(&error),
     })?;
     Ok(stream.cached_info().clone())
 }
 
 #[async_trait]
-impl Journal for StreamJournal {
+impl RemoteLog for NatsRemoteBuffer {
     fn entry_bytes_max(&self) -> usize {
-        self.entry_bytes_max
+        self.max_entry_bytes
     }
 
-    fn promise(&self) -> JournalPromise {
-        self.promise.clone()
+    fn promise(&self) -> RemoteLogDurability {
+        self.guarantee.clone()
     }
 
     async fn read(&mut self) -> Result<Vec<(u64, Bytes)>, ConnectorError> {
         let (next, end) = self.unread;
-        let subject = self.place.subject.clone();
+        let subject = self.location.subject.clone();
         let session = self.session().await?;
-        let found = read_entries(session, &subject, next..end, CHUNK).await;
+        let found = read_entries(session, &subject, next..end, FETCH_SIZE).await;
         let found = found.inspect_err(|_| self.session = None)?;
         self.unread.0 = found.last().map_or(end, |(last, _)| last + 1);
         Ok(found)
     }
 
     async fn end(&mut self) -> Result<u64, ConnectorError> {
-        Ok(self.last + 1)
+        Ok(self.last_sequence + 1)
     }
 
     async fn append(&mut self, entries: &[Bytes]) -> Result<(), ConnectorError> {
-        if self.doubt {
-            self.settle().await?;
+        if self.in_doubt {
+            self.resolve_in_doubt().await?;
         }
-        let rest = entries.get(self.done..).unwrap_or_default();
+        let rest = entries.get(self.stored_before_retry..).unwrap_or_default();
         if !rest.is_empty() {
             if let Err(error) = self.send(rest).await {
-                self.doubt = true;
+                self.in_doubt = true;
                 return Err(error);
             }
             self.count += rest.len() as u64;
-            self.last += rest.len() as u64;
+            self.last_sequence += rest.len() as u64;
         }
-        self.done = 0;
+        self.stored_before_retry = 0;
         Ok(())
     }
 
@@ -284,16 +301,18 @@ impl Journal for StreamJournal {
         let session = self.session().await?;
         let purging = async {
             let purged = session.stream.purge().sequence(before).await;
-            purged.map(drop).map_err(|error| failure::silent(&error))
+            purged
+                .map(drop)
+                .map_err(|error| error::request_error(&error))
         };
-        let purged = session.link.run(purging).await;
+        let purged = session.connection.run(purging).await;
         purged.inspect_err(|_| self.session = None)
     }
 
-    fn reader(&self) -> Option<Box<dyn JournalReader>> {
-        Some(Box::new(StreamReader {
+    fn reader(&self) -> Option<Box<dyn RemoteLogReader>> {
+        Some(Box::new(NatsBufferReader {
             options: self.options.clone(),
-            place: self.place.clone(),
+            location: self.location.clone(),
             session: None,
         }))
     }

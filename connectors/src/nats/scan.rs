@@ -1,4 +1,4 @@
-//! What a stream holds of a subject, read from its oldest message on.
+//! Reads back the messages that a stream holds for a subject, oldest first.
 
 use std::time::Duration;
 
@@ -10,44 +10,48 @@ use async_nats::jetstream::{
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures_util::StreamExt as _;
-use hermod_sdk::{ConnectorError, ErrorKind, Scan};
+use hermod_sdk::{ConnectorError, ErrorKind, TargetScan};
 
-use super::{failure, link::Link, sink::NatsOptions};
+use super::{connection::NatsConnection, error, sink::NatsOptions};
 
-/// Messages that are read at once.
-const CHUNK: u64 = 500;
+/// Number of messages fetched at a time.
+const FETCH_SIZE: u64 = 500;
 
-/// Messages that are still to be read.
-pub(super) struct Messages {
-    link: Link,
-    /// Nothing where no stream takes the subject yet.
+/// A scan over the stored messages of a subject.
+pub(super) struct NatsSubjectScan {
+    connection: NatsConnection,
+    /// `None` if no stream is bound to the subject yet.
     consumer: Option<Consumer<pull::Config>>,
-    left: u64,
+    remaining: u64,
 }
 
-impl Messages {
-    pub(super) async fn of(options: &NatsOptions) -> Result<Self, ConnectorError> {
+impl NatsSubjectScan {
+    pub(super) async fn open(options: &NatsOptions) -> Result<Self, ConnectorError> {
         let invalid = |message: String| ConnectorError::new(ErrorKind::Invalid, message);
         let route = options.route()?;
         let subject = route.fixed().ok_or_else(|| {
-            let message = "its messages go to several subjects, so they cannot be read back";
-            invalid(message.to_owned()).with_mend("name one `subject`")
+            let message =
+                "the sink publishes to multiple subjects, so its messages cannot be read back";
+            invalid(message.to_owned()).with_mend("set a fixed `subject`")
         })?;
-        let link = Link::open(&options.access).await?;
-        let context = link.jetstream(&options.access, options.domain.as_deref());
-        let finding = async {
+        let connection = NatsConnection::open(&options.access).await?;
+        let context = connection.jetstream(&options.access, options.domain.as_deref());
+        let lookup = async {
             let name = match context.stream_by_subject(subject).await {
                 Ok(name) => name,
                 Err(error) if error.kind() == GetStreamByNameErrorKind::NotFound => {
                     return Ok(None);
                 }
-                Err(error) => return Err(failure::silent(&error)),
+                Err(error) => return Err(error::request_error(&error)),
             };
             let stream = context.get_stream(&name).await;
-            let stream = stream.map_err(|error| failure::of_stream(&name, &error))?;
+            let stream = stream.map_err(|error| error::stream_error(&name, &error))?;
             if stream.cached_info().config.retention != RetentionPolicy::Limits {
-                let message = format!("stream `{name}` is a queue, and cannot be read back");
-                return Err(invalid(message).with_mend("take one with `--retention limits`"));
+                let message =
+                    format!("stream `{name}` deletes consumed messages, so it cannot be read back");
+                return Err(
+                    invalid(message).with_mend("use a stream created with `--retention limits`")
+                );
             }
             let config = pull::Config {
                 deliver_policy: DeliverPolicy::All,
@@ -58,43 +62,46 @@ impl Messages {
                 ..pull::Config::default()
             };
             let consumer = stream.create_consumer(config).await;
-            let consumer = consumer.map_err(|error| failure::of_consumer(&name, &error))?;
+            let consumer = consumer.map_err(|error| error::consumer_error(&name, &error))?;
             Ok(Some(consumer))
         };
-        let consumer = link.run(finding).await?;
+        let consumer = connection.run(lookup).await?;
         let pending = consumer.as_ref().map(|one| one.cached_info().num_pending);
         Ok(Self {
-            link,
+            connection,
             consumer,
-            left: pending.unwrap_or(0),
+            remaining: pending.unwrap_or(0),
         })
     }
 }
 
 #[async_trait]
-impl Scan for Messages {
+impl TargetScan for NatsSubjectScan {
     async fn next(&mut self) -> Result<Vec<Bytes>, ConnectorError> {
-        let Some(consumer) = self.consumer.as_ref().filter(|_| self.left > 0) else {
+        let Some(consumer) = self.consumer.as_ref().filter(|_| self.remaining > 0) else {
             return Ok(Vec::new());
         };
-        // Not one more: the server does not always say that there are no more.
-        let count = self.left.min(CHUNK);
+        // Request the exact count, since the server does not always signal that there are no more
+        // messages.
+        let count = self.remaining.min(FETCH_SIZE);
         let fetching = async {
             let fetched = consumer.fetch().max_messages(count as usize).messages();
-            let mut messages = fetched.await.map_err(|error| failure::silent(&error))?;
+            let mut messages = fetched
+                .await
+                .map_err(|error| error::request_error(&error))?;
             let mut payloads = Vec::new();
             while let Some(message) = messages.next().await {
-                let message = message.map_err(|error| failure::silent(&*error))?;
+                let message = message.map_err(|error| error::request_error(&*error))?;
                 payloads.push(message.message.payload);
             }
             Ok(payloads)
         };
-        let payloads = self.link.run(fetching).await?;
-        // What the stream has let go of meanwhile does not come.
-        self.left = if payloads.is_empty() {
+        let payloads = self.connection.run(fetching).await?;
+        // Messages that the stream has discarded in the meantime will not arrive.
+        self.remaining = if payloads.is_empty() {
             0
         } else {
-            self.left - count
+            self.remaining - count
         };
         Ok(payloads)
     }

@@ -1,82 +1,90 @@
-//! The sink `nats`: messages into streams, each confirmed.
+//! The `nats` sink, which publishes to JetStream and waits for acknowledgments.
 
 mod options;
-mod stage;
+mod publisher;
 
 use std::time::Instant;
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Batch, BatchSize, Confirms, ConnectorError, Dataset, Finding, Journal, JournalName, Locality,
-    Repeats, Scan, Sink, SinkConnector, SinkContext, SinkTerms, Spec, Stability, Written,
+    Batch, BatchSize, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
+    Dataset, DeliveryGuarantee, PreflightFinding, RemoteLog, RemoteLogName, Sink, SinkCapabilities,
+    SinkConnector, SinkContext, SinkDurability, SinkWriteResult, TargetScan,
 };
 
-use super::{advice, journal::StreamJournal, link::Link, scan::Messages, subject::Route};
-use stage::{Doubt, Stage};
+use super::{
+    connection::NatsConnection, hints, journal::NatsRemoteBuffer, scan::NatsSubjectScan,
+    subject::NatsSubjectRoute,
+};
+use publisher::{JetStreamPublisher, UnacknowledgedPublishes};
 
 pub use options::NatsOptions;
 
-/// Sends messages to subjects of streams, and waits for each to be stored.
+/// Publishes messages to JetStream and waits for each one to be stored.
 ///
 /// # Durability
-/// It confirms `accepted`: the stream has the message, on a majority of its replicas. The server syncs its files only every two
-/// minutes unless it is told otherwise, so that a loss of power may take what one server alone holds.
-pub struct NatsSubjects {
+/// Confirms at the `accepted` level: a majority of the stream's replicas have the message. By
+/// default, the server syncs to disk only every two minutes, so a power failure can lose messages
+/// that only one server holds.
+pub struct NatsJetStreamSink {
     options: NatsOptions,
-    route: Route,
-    stage: Option<Stage>,
-    doubt: Doubt,
+    route: NatsSubjectRoute,
+    publisher: Option<JetStreamPublisher>,
+    unacknowledged: UnacknowledgedPublishes,
 }
 
 #[async_trait]
-impl Sink for NatsSubjects {
-    async fn write(&mut self, batch: &Batch) -> Result<Written, ConnectorError> {
-        let began = Instant::now();
+impl Sink for NatsJetStreamSink {
+    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+        let started = Instant::now();
         let written = self.send(batch).await;
         if written.is_ok() {
-            self.doubt = Doubt::None;
+            self.unacknowledged = UnacknowledgedPublishes::None;
         } else {
-            // I4: what follows on the same connection might be stored without what was lost before it.
-            self.stage = None;
-            if let Doubt::None = self.doubt {
-                self.doubt = Doubt::Since(began);
+            // I4: on the same connection, later messages might be stored although earlier ones were
+            // lost.
+            self.publisher = None;
+            if let UnacknowledgedPublishes::None = self.unacknowledged {
+                self.unacknowledged = UnacknowledgedPublishes::Since(started);
             }
         }
         written
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
-        // Every message of a write is confirmed when it returns.
+        // `write` returns only after every message is acknowledged.
         Ok(())
     }
 
     async fn close(&mut self) -> Result<(), ConnectorError> {
-        self.stage = None;
+        self.publisher = None;
         Ok(())
     }
 }
 
-impl NatsSubjects {
-    async fn send(&mut self, batch: &Batch) -> Result<Written, ConnectorError> {
-        let stage = match &mut self.stage {
-            Some(stage) => stage,
-            none => none.insert(Stage::open(&self.options).await?),
+impl NatsJetStreamSink {
+    async fn send(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+        let publisher = match &mut self.publisher {
+            Some(publisher) => publisher,
+            none => none.insert(JetStreamPublisher::open(&self.options).await?),
         };
-        stage.recall(&self.route, batch, self.doubt).await?;
-        stage.send(&self.route, batch).await
+        publisher
+            .load_recent_ids(&self.route, batch, self.unacknowledged)
+            .await?;
+        publisher.send(&self.route, batch).await
     }
 }
 
 #[async_trait]
-impl SinkConnector for NatsSubjects {
-    const SPEC: Spec = Spec {
+impl SinkConnector for NatsJetStreamSink {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "nats",
         title: "NATS JetStream",
-        summary: "Sends messages to streams of NATS, each confirmed and known again by its id.",
-        stability: Stability::Experimental,
-        locality: Locality::Any,
-        confirms: Confirms::Accepted,
-        repeats: Repeats::Idempotent,
+        summary: "Publishes messages to NATS JetStream, with acknowledgments and deduplication by message ID.",
+        stability: ConnectorStability::Experimental,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Accepted,
+        repeats: DeliveryGuarantee::Idempotent,
         rereadable: false,
         partial: false,
     };
@@ -86,39 +94,39 @@ impl SinkConnector for NatsSubjects {
 
     async fn open(options: Self::Config, _cx: SinkContext) -> Result<Self, ConnectorError> {
         let route = options.route()?;
-        let stage = Stage::open(&options).await?;
+        let publisher = JetStreamPublisher::open(&options).await?;
         Ok(Self {
             options,
             route,
-            stage: Some(stage),
-            doubt: Doubt::FromBefore,
+            publisher: Some(publisher),
+            unacknowledged: UnacknowledgedPublishes::FromPreviousRun,
         })
     }
 
     async fn probe(options: &Self::Config) -> Result<(), ConnectorError> {
-        Link::open(&options.access).await.map(drop)
+        NatsConnection::open(&options.access).await.map(drop)
     }
 
-    fn terms(_options: &Self::Config) -> SinkTerms {
-        SinkTerms::new().appending()
+    fn terms(_options: &Self::Config) -> SinkCapabilities {
+        SinkCapabilities::new().appending()
     }
 
     async fn journal(
         options: &Self::Config,
-        name: &JournalName,
-    ) -> Result<Option<Box<dyn Journal>>, ConnectorError> {
-        Ok(Some(Box::new(StreamJournal::open(options, name).await?)))
+        name: &RemoteLogName,
+    ) -> Result<Option<Box<dyn RemoteLog>>, ConnectorError> {
+        Ok(Some(Box::new(NatsRemoteBuffer::open(options, name).await?)))
     }
 
-    async fn scan(options: &Self::Config) -> Result<Option<Box<dyn Scan>>, ConnectorError> {
-        Ok(Some(Box::new(Messages::of(options).await?)))
+    async fn scan(options: &Self::Config) -> Result<Option<Box<dyn TargetScan>>, ConnectorError> {
+        Ok(Some(Box::new(NatsSubjectScan::open(options).await?)))
     }
 
-    async fn check(options: &Self::Config) -> Result<Vec<Finding>, ConnectorError> {
-        advice::of_sink(options, &options.route()?).await
+    async fn check(options: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
+        hints::check_sink(options, &options.route()?).await
     }
 
     async fn discover(options: &Self::Config) -> Result<Vec<Dataset>, ConnectorError> {
-        advice::subjects(&options.access, options.domain.as_deref()).await
+        hints::discover_subjects(&options.access, options.domain.as_deref()).await
     }
 }

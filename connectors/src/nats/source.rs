@@ -1,4 +1,4 @@
-//! The source `nats`: a stream, from our own position on.
+//! The `nats` source, which reads a stream from Hermod's stored position.
 
 mod config;
 mod message;
@@ -11,39 +11,43 @@ use async_nats::jetstream::{
 };
 use async_trait::async_trait;
 use hermod_sdk::{
-    Confirms, ConnectorError, Dataset, Finding, Locality, Message, Position, Read, ReadLimit,
-    Repeats, Source, SourceConnector, SourceContext, SourceReport, Spec, Stability, Text,
+    ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset,
+    DeliveryGuarantee, Message, Position, PreflightFinding, ReadLimit, ReadOutcome, SinkDurability,
+    Source, SourceConnector, SourceContext, SourceReport, Text,
 };
 
-use super::{advice, consumer, failure, link::Link, place::NatsPlace};
-use reader::Reader;
+use super::{connection::NatsConnection, consumer, error, hints, position::NatsStreamPosition};
+use reader::JetStreamReader;
 
-pub use config::{NatsConfig, NatsLoss, NatsStart};
+pub use config::{NatsConfig, NatsLossPolicy, NatsStart};
 
 pub(super) use message::message;
 
-/// Reads a stream of JetStream.
-pub struct NatsStream(Reader);
+/// Reads a JetStream stream.
+pub struct NatsJetStreamSource(JetStreamReader);
 
-/// Connects, and finds the stream that is to be read.
-pub(super) async fn find(
+/// Connects and looks up the configured stream.
+pub(super) async fn open_stream(
     config: &NatsConfig,
-) -> Result<(Link, Context, Stream<Info>), ConnectorError> {
-    let link = Link::open(&config.access).await?;
-    let context = link.jetstream(&config.access, config.domain.as_deref());
-    let stream = link.run(stream(config, &context)).await?;
-    Ok((link, context, stream))
+) -> Result<(NatsConnection, Context, Stream<Info>), ConnectorError> {
+    let connection = NatsConnection::open(&config.access).await?;
+    let context = connection.jetstream(&config.access, config.domain.as_deref());
+    let stream = connection.run(get_stream(config, &context)).await?;
+    Ok((connection, context, stream))
 }
 
-async fn stream(config: &NatsConfig, context: &Context) -> Result<Stream<Info>, ConnectorError> {
+async fn get_stream(
+    config: &NatsConfig,
+    context: &Context,
+) -> Result<Stream<Info>, ConnectorError> {
     let found = context.get_stream(&config.stream).await;
-    found.map_err(|error| failure::of_stream(&config.stream, &error))
+    found.map_err(|error| error::stream_error(&config.stream, &error))
 }
 
 #[async_trait]
-impl Source for NatsStream {
-    async fn read(&mut self, limit: ReadLimit) -> Result<Read, ConnectorError> {
-        self.0.read(limit).await.map(Read::Batch)
+impl Source for NatsJetStreamSource {
+    async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
+        self.0.read(limit).await.map(ReadOutcome::Batch)
     }
 
     fn mark_each(&mut self, each: bool) {
@@ -51,8 +55,8 @@ impl Source for NatsStream {
     }
 
     async fn acknowledge(&mut self, position: &Position) -> Result<(), ConnectorError> {
-        let place: NatsPlace = position.decode()?;
-        self.0.acknowledge(place.sequence).await
+        let decoded: NatsStreamPosition = position.decode()?;
+        self.0.acknowledge(decoded.sequence).await
     }
 
     async fn close(&mut self) -> Result<(), ConnectorError> {
@@ -65,46 +69,47 @@ impl Source for NatsStream {
 }
 
 #[async_trait]
-impl SourceConnector for NatsStream {
-    const SPEC: Spec = Spec {
+impl SourceConnector for NatsJetStreamSource {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "nats",
         title: "NATS JetStream",
-        summary: "Reads a stream of NATS, without gap from where it stopped.",
-        stability: Stability::Experimental,
-        locality: Locality::Any,
-        confirms: Confirms::Durable,
-        repeats: Repeats::AtLeastOnce,
+        summary: "Reads a NATS JetStream stream and resumes where it stopped, without gaps.",
+        stability: ConnectorStability::Experimental,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Durable,
+        repeats: DeliveryGuarantee::AtLeastOnce,
         rereadable: true,
         partial: false,
     };
     const VERIFIED: Option<&'static str> = Some("nats-server 2.15 and 2.9");
     type Config = NatsConfig;
-    type At = NatsPlace;
+    type At = NatsStreamPosition;
 
     async fn open(
         config: Self::Config,
         position: Option<Position>,
         cx: SourceContext,
     ) -> Result<Self, ConnectorError> {
-        let place = position.map(|position| position.decode::<NatsPlace>());
-        let place = place.transpose()?;
-        let (link, _, stream) = find(&config).await?;
-        let name = config.consumer(&cx);
-        let reader = Reader::open(link, stream, &config, name, place, cx.generation).await?;
+        let start = position.map(|position| position.decode::<NatsStreamPosition>());
+        let start = start.transpose()?;
+        let (connection, _, stream) = open_stream(&config).await?;
+        let name = config.consumer_name(&cx);
+        let reader =
+            JetStreamReader::open(connection, stream, &config, name, start, cx.generation).await?;
         Ok(Self(reader))
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
-        find(config).await.map(drop)
+        open_stream(config).await.map(drop)
     }
 
-    async fn check(config: &Self::Config) -> Result<Vec<Finding>, ConnectorError> {
-        let (_link, _, stream) = find(config).await?;
-        Ok(advice::of_source(config, stream.cached_info()))
+    async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
+        let (_connection, _, stream) = open_stream(config).await?;
+        Ok(hints::check_source(config, stream.cached_info()))
     }
 
     async fn discover(config: &Self::Config) -> Result<Vec<Dataset>, ConnectorError> {
-        advice::streams(&config.access, config.domain.as_deref()).await
+        hints::discover_streams(&config.access, config.domain.as_deref()).await
     }
 
     async fn sample(
@@ -114,18 +119,18 @@ impl SourceConnector for NatsStream {
     ) -> Result<Vec<Message>, ConnectorError> {
         let mut config = config.clone();
         config.stream = dataset.name.to_string();
-        let (link, _, stream) = find(&config).await?;
-        link.run(message::sample(&stream, messages)).await
+        let (connection, _, stream) = open_stream(&config).await?;
+        connection.run(message::sample(&stream, messages)).await
     }
 
     fn traces(config: &Self::Config, cx: &SourceContext) -> Option<Text> {
-        Some(format!("consumer `{}`", config.consumer(cx)).into())
+        Some(format!("consumer `{}`", config.consumer_name(cx)).into())
     }
 
     async fn remove(config: &Self::Config, cx: &SourceContext) -> Result<(), ConnectorError> {
-        let link = Link::open(&config.access).await?;
-        let context = link.jetstream(&config.access, config.domain.as_deref());
-        let removing = consumer::forget(&context, &config.stream, config.consumer(cx));
-        link.run(removing).await
+        let connection = NatsConnection::open(&config.access).await?;
+        let context = connection.jetstream(&config.access, config.domain.as_deref());
+        let removing = consumer::remove_all(&context, &config.stream, config.consumer_name(cx));
+        connection.run(removing).await
     }
 }

@@ -1,30 +1,31 @@
-//! Subjects of messages, perhaps with places that the message fills.
+//! Subject templates and validation.
 
 use async_nats::Subject;
 use hermod_sdk::Message;
 
-use crate::text::template::Template;
+use crate::text::template::TopicNameTemplate;
 
-/// The subject that messages are sent to.
+/// A template for the subject that messages are published to.
 #[derive(Clone, Debug)]
-pub(super) struct Route {
-    template: Template,
-    /// The subject itself, where every message has the same.
+pub(super) struct NatsSubjectRoute {
+    template: TopicNameTemplate,
+    /// The subject, if the template has no placeholders.
     fixed: Option<Subject>,
 }
 
-impl Route {
-    /// Reads a subject with places.
+impl NatsSubjectRoute {
+    /// Parses a subject template.
     pub(super) fn parse(text: &str) -> Result<Self, String> {
-        let template = Template::parse(text)?;
-        if !is_subject(&template.specimen()) {
+        let template = TopicNameTemplate::parse(text)?;
+        if !is_subject(&template.example()) {
             return Err(format!(
-                "`{text}` is no subject to send to; write `orders.new`, or `orders.{{table}}`"
+                "`{text}` is not a valid subject to publish to; use a form such as `orders.new` \
+                 or `orders.{{table}}`"
             ));
         }
-        if ["$JS", "$SYS"].contains(&first(text)) {
+        if ["$JS", "$SYS"].contains(&first_token(text)) {
             return Err(format!(
-                "`{text}` is the server's own: what is sent there is an order to it"
+                "`{text}` is a reserved subject: the server treats messages sent to it as commands"
             ));
         }
         Ok(Self {
@@ -33,49 +34,54 @@ impl Route {
         })
     }
 
-    /// Returns the subject that every message goes to, if it is the same.
+    /// Returns the subject if it is the same for all messages.
     pub(super) fn fixed(&self) -> Option<&str> {
         self.fixed.as_deref()
     }
 
-    /// Returns the subject that a message goes to, or why there is none.
+    /// Returns the subject for a message, or the reason it is invalid.
     pub(super) fn subject(&self, message: &Message) -> Result<Subject, String> {
         if let Some(fixed) = &self.fixed {
             return Ok(fixed.clone());
         }
-        let subject = self.template.fill(message, "subject")?;
+        let subject = self.template.render(message, "subject")?;
         if !is_subject(&subject) {
-            return Err(format!("`{subject}` is no subject that can be sent to"));
+            return Err(format!("`{subject}` is not a valid subject to publish to"));
         }
-        // What stands in a message is no order to the server, and no answer to a question.
-        let beginning = first(&subject);
-        let is_special = beginning.starts_with('$') || beginning == "_INBOX";
-        if is_special && beginning != first(self.template.text()) {
-            return Err(format!("`{subject}` is the server's own subject"));
+        // Message content must not be able to issue server commands or forge replies.
+        let root = first_token(&subject);
+        let is_special = root.starts_with('$') || root == "_INBOX";
+        if is_special && root != first_token(self.template.text()) {
+            return Err(format!("`{subject}` is a reserved subject"));
         }
         Ok(subject.into())
     }
 }
 
-fn first(subject: &str) -> &str {
+fn first_token(subject: &str) -> &str {
     subject.split('.').next().unwrap_or_default()
 }
 
-/// Whether it can be sent to: parts without white space and wildcards, none of them empty.
+/// Returns whether a subject is valid for publishing: all tokens are non-empty and free of
+/// whitespace and wildcards.
 ///
-/// Source: the page "Subject-Based Messaging" of the documentation of NATS.
+/// Source: NATS documentation, "Subject-Based Messaging".
 fn is_subject(text: &str) -> bool {
-    let is_part = |part: &str| {
-        let is_odd = |c: char| c.is_whitespace() || c.is_control() || c == '*' || c == '>';
-        !part.is_empty() && !part.contains(is_odd)
+    let is_token = |token: &str| {
+        let is_invalid = |c: char| c.is_whitespace() || c.is_control() || c == '*' || c == '>';
+        !token.is_empty() && !token.contains(is_invalid)
     };
-    text.split('.').all(is_part)
+    text.split('.').all(is_token)
 }
 
-/// Whether it can be listened to: `*` may stand for a part, and `>` for all further ones.
+/// Returns whether a subject is valid for subscribing, where `*` matches one token and `>` all
+/// remaining ones.
 pub(super) fn is_filter(text: &str) -> bool {
     let text = text.strip_suffix(".>").unwrap_or(text);
-    text == ">" || text.split('.').all(|part| part == "*" || is_subject(part))
+    text == ">"
+        || text
+            .split('.')
+            .all(|token| token == "*" || is_subject(token))
 }
 
 #[cfg(test)]
@@ -85,8 +91,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn places_are_filled_from_the_message() {
-        let route = Route::parse("cdc.{schema}.{table}.{operation}").unwrap();
+    fn fills_placeholders_from_message() {
+        let route = NatsSubjectRoute::parse("cdc.{schema}.{table}.{operation}").unwrap();
         let mut message = Message::new("1", "").with_operation(Operation::Update);
         message.schema = "shop".into();
         message.table = "{key}".into();
@@ -108,10 +114,10 @@ mod tests {
     }
 
     #[test]
-    fn a_message_gives_the_server_no_orders() {
+    fn message_cannot_target_reserved_subjects() {
         let subject = |route: &str, table: &'static str| {
             let message = Message::new("1", "").with_table(table);
-            let subject = Route::parse(route).unwrap().subject(&message);
+            let subject = NatsSubjectRoute::parse(route).unwrap().subject(&message);
             subject.map(|subject| subject.to_string())
         };
         for (route, table) in [
@@ -124,13 +130,13 @@ mod tests {
         }
         let kept = subject("$KV.tables.{table}", "$JS.x").unwrap();
         assert_eq!(kept, "$KV.tables.$JS.x");
-        assert!(Route::parse("$JS.API.STREAM.DELETE.{table}").is_err());
+        assert!(NatsSubjectRoute::parse("$JS.API.STREAM.DELETE.{table}").is_err());
     }
 
     #[test]
-    fn what_is_no_subject_is_told_at_once() {
+    fn rejects_invalid_subjects_when_parsing() {
         assert_eq!(
-            Route::parse("orders.new").unwrap().fixed(),
+            NatsSubjectRoute::parse("orders.new").unwrap().fixed(),
             Some("orders.new")
         );
         for text in [
@@ -143,7 +149,7 @@ mod tests {
             "a.{table",
             "a.}",
         ] {
-            assert!(Route::parse(text).is_err(), "{text}");
+            assert!(NatsSubjectRoute::parse(text).is_err(), "{text}");
         }
         for text in [">", "a", "a.*", "a.*.c", "a.>", "*.>"] {
             assert!(is_filter(text), "{text}");

@@ -1,4 +1,4 @@
-//! A bucket: what sink and source do there.
+//! Bucket operations shared by the sink and the source.
 
 use std::{fmt, fs::File, io, os::unix::fs::FileExt as _, str::FromStr, sync::Arc};
 
@@ -12,39 +12,40 @@ use object_store::{
 };
 
 use super::{
-    failure::{failure, refusal},
-    wire::OddNames,
+    error::{bucket_error, error_response},
+    transport::InvalidObjectNames,
 };
 use crate::connection::offload::blocking;
 
-/// Longer objects are written in parts: a request that fails is repeated as a whole.
-const PUT_BYTES_MAX: u64 = 16 << 20;
-/// Shortest part. Some services want all parts but the last to be equally long.
-const PART_BYTES_MIN: u64 = 8 << 20;
-/// S3 takes 10,000 parts.
-const PARTS_MAX: u64 = 9000;
-/// How many parts are on their way at a time, each held in memory (I9).
-const PARTS_AT_ONCE: usize = 4;
-/// How often a name is tried that somebody else is just writing to.
-const CONFLICTS_MAX: usize = 3;
+/// Larger objects use a multipart upload, because a failed request is retried in full.
+const MAX_SINGLE_PUT_BYTES: u64 = 16 << 20;
+/// Minimum part size. Some services require all parts but the last to have the same size.
+const MIN_PART_BYTES: u64 = 8 << 20;
+/// Maximum number of parts, below S3's limit of 10,000.
+const MAX_PARTS: u64 = 9000;
+/// Maximum number of parts uploaded concurrently, each held in memory (I9).
+const MAX_CONCURRENT_PARTS: usize = 4;
+/// Maximum number of attempts when another client writes the same key concurrently.
+const MAX_CONFLICT_ATTEMPTS: usize = 3;
 
-/// Name of what the sink notes with each object.
-const SEAL: &str = "hermod";
+/// Metadata key under which the sink stores each object's content marker.
+const MARKER_KEY: &str = "hermod";
 
-/// What an object holds: the number of its last message, and a digest of all of them.
+/// Identifies an object's contents by the sequence number of its last message and a digest of all
+/// messages.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Seal {
+pub(super) struct ObjectContentMarker {
     pub(super) last: u64,
     pub(super) digest: String,
 }
 
-impl fmt::Display for Seal {
+impl fmt::Display for ObjectContentMarker {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {}", self.last, self.digest)
     }
 }
 
-impl FromStr for Seal {
+impl FromStr for ObjectContentMarker {
     type Err = ();
 
     fn from_str(text: &str) -> Result<Self, ()> {
@@ -56,25 +57,25 @@ impl FromStr for Seal {
     }
 }
 
-/// What stands under a name.
+/// The result of looking up an object key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum There {
-    Nothing,
-    /// An object, with its seal if a sink has written it.
-    Object(Option<Seal>),
-    /// Nobody may know it with these credentials.
+pub(super) enum ObjectLookup {
+    Missing,
+    /// The object exists. It has a marker if a sink wrote it.
+    Found(Option<ObjectContentMarker>),
+    /// The credentials do not permit the lookup.
     Unknown,
 }
 
-/// The bytes of an object.
+/// The body of an object.
 #[derive(Debug)]
-pub(super) enum Content {
+pub(super) enum ObjectBody {
     Memory(Bytes),
-    /// A file without a name, and its length.
+    /// An anonymous temporary file and its length.
     File(Arc<File>, u64),
 }
 
-impl Content {
+impl ObjectBody {
     pub(super) fn length(&self) -> u64 {
         match self {
             Self::Memory(bytes) => bytes.len() as u64,
@@ -82,8 +83,8 @@ impl Content {
         }
     }
 
-    /// Returns a part of it.
-    async fn part(&self, from: u64, length: u64) -> Result<Bytes, ConnectorError> {
+    /// Reads a byte range.
+    async fn read_range(&self, from: u64, length: u64) -> Result<Bytes, ConnectorError> {
         let length = length.min(self.length() - from) as usize;
         match self {
             Self::Memory(bytes) => {
@@ -98,7 +99,7 @@ impl Content {
                     io::Result::Ok(Bytes::from(part))
                 };
                 blocking(read).await?.map_err(|error| {
-                    let message = "an object that was gathered on disk cannot be read again";
+                    let message = "cannot read a spooled object back from disk";
                     ConnectorError::new(ErrorKind::Unavailable, message).with_source(error)
                 })
             }
@@ -106,121 +107,143 @@ impl Content {
     }
 }
 
-/// An object that is to be written.
-pub(super) struct Object<'a> {
+/// An object to be uploaded.
+pub(super) struct ObjectUpload<'a> {
     pub(super) name: &'a str,
-    pub(super) content: &'a Content,
-    pub(super) seal: &'a Seal,
+    pub(super) content: &'a ObjectBody,
+    pub(super) marker: &'a ObjectContentMarker,
     pub(super) content_type: &'a str,
 }
 
-impl Object<'_> {
+impl ObjectUpload<'_> {
     fn attributes(&self) -> Attributes {
         let attributes = [
             (Attribute::ContentType, self.content_type.to_owned()),
-            (Attribute::Metadata(SEAL.into()), self.seal.to_string()),
+            (
+                Attribute::Metadata(MARKER_KEY.into()),
+                self.marker.to_string(),
+            ),
         ];
         attributes.into_iter().collect()
     }
 }
 
-/// A bucket and the way to it.
+/// A client for one bucket.
 #[derive(Clone)]
-pub struct Bucket {
+pub struct ObjectBucket {
     pub(super) store: Arc<dyn ObjectStore>,
-    /// What people call it.
+    /// Display name for messages.
     pub(super) title: Arc<str>,
-    pub(super) odd: OddNames,
+    pub(super) invalid_names: InvalidObjectNames,
 }
 
-impl Bucket {
-    pub(super) fn new(store: Arc<dyn ObjectStore>, title: String, odd: OddNames) -> Self {
+impl ObjectBucket {
+    pub(super) fn new(
+        store: Arc<dyn ObjectStore>,
+        title: String,
+        invalid_names: InvalidObjectNames,
+    ) -> Self {
         Self {
             store,
             title: title.into(),
-            odd,
+            invalid_names,
         }
     }
 
-    pub(super) fn failure(&self, doing: &str, error: &Error) -> ConnectorError {
-        failure(&self.title, doing, error)
+    pub(super) fn error(&self, action: &str, error: &Error) -> ConnectorError {
+        bucket_error(&self.title, action, error)
     }
 
-    /// Returns the library's form of a name.
+    /// Converts an object key to the library's path type.
     pub(super) fn path(name: &str) -> Result<Path, ConnectorError> {
         Path::parse(name).map_err(|_| {
-            let message = format!("`{name}` is no name that an object can have");
+            let message = format!("`{name}` is not a valid object key");
             ConnectorError::new(ErrorKind::Invalid, message)
         })
     }
 
-    /// Looks what stands under a name.
-    pub(super) async fn look(&self, name: &str) -> Result<There, ConnectorError> {
+    /// Looks up an object's metadata.
+    pub(super) async fn head(&self, name: &str) -> Result<ObjectLookup, ConnectorError> {
         let options = GetOptions::new().with_head(true);
         match self.store.get_opts(&Self::path(name)?, options).await {
             Ok(found) => {
-                let seal = found.attributes.get(&Attribute::Metadata(SEAL.into()));
-                Ok(There::Object(seal.and_then(|seal| seal.parse().ok())))
+                let marker = found
+                    .attributes
+                    .get(&Attribute::Metadata(MARKER_KEY.into()));
+                Ok(ObjectLookup::Found(
+                    marker.and_then(|marker| marker.parse().ok()),
+                ))
             }
-            Err(Error::NotFound { .. }) => Ok(There::Nothing),
-            // Who may not list a bucket is told that also where nothing is.
-            Err(error) if is_forbidden(&error) => Ok(There::Unknown),
-            Err(error) => Err(self.failure(&format!("looking for `{name}`"), &error)),
+            Err(Error::NotFound { .. }) => Ok(ObjectLookup::Missing),
+            // Without permission to list the bucket, a missing object is also reported as
+            // forbidden.
+            Err(error) if is_forbidden(&error) => Ok(ObjectLookup::Unknown),
+            Err(error) => Err(self.error(&format!("looking up `{name}`"), &error)),
         }
     }
 
-    /// Writes an object where there is none, and returns whether it is there: false means that something else is, or may be.
+    /// Writes an object unless its key is taken. Returns `true` if the object now exists, and
+    /// `false` if a different one does or might.
     ///
-    /// An answer that got lost does no harm: what is there already is recognised by its seal.
+    /// A lost response is harmless, because an existing object is recognized by its marker.
     pub(super) async fn create(
         &self,
-        object: &Object<'_>,
+        object: &ObjectUpload<'_>,
         is_conditional: bool,
     ) -> Result<bool, ConnectorError> {
-        for _ in 0..CONFLICTS_MAX {
-            if !is_conditional || object.content.length() > PUT_BYTES_MAX {
-                match self.look(object.name).await? {
-                    There::Nothing => return self.replace(object).await.map(|()| true),
-                    There::Object(seal) => return Ok(seal.as_ref() == Some(object.seal)),
-                    There::Unknown => return Ok(false),
+        for _ in 0..MAX_CONFLICT_ATTEMPTS {
+            if !is_conditional || object.content.length() > MAX_SINGLE_PUT_BYTES {
+                match self.head(object.name).await? {
+                    ObjectLookup::Missing => return self.replace(object).await.map(|()| true),
+                    ObjectLookup::Found(marker) => {
+                        return Ok(marker.as_ref() == Some(object.marker));
+                    }
+                    ObjectLookup::Unknown => return Ok(false),
                 }
             }
             match self.put(object, PutMode::Create).await {
                 Ok(()) => return Ok(true),
                 Err(Error::AlreadyExists { .. }) => {}
                 Err(error) => {
-                    return Err(self.failure(&format!("writing `{}`", object.name), &error));
+                    return Err(self.error(&format!("writing `{}`", object.name), &error));
                 }
             }
-            match self.look(object.name).await? {
-                // The service says the same of two writes that met, of which it has taken none.
-                There::Nothing => {}
-                There::Object(seal) => return Ok(seal.as_ref() == Some(object.seal)),
-                There::Unknown => return Ok(false),
+            match self.head(object.name).await? {
+                // The service also reports this for two concurrent writes of which neither
+                // succeeded.
+                ObjectLookup::Missing => {}
+                ObjectLookup::Found(marker) => return Ok(marker.as_ref() == Some(object.marker)),
+                ObjectLookup::Unknown => return Ok(false),
             }
         }
-        let message = format!("somebody else writes to `{}` at the same time", object.name);
+        let message = format!(
+            "another client is writing to `{}` concurrently",
+            object.name
+        );
         Err(ConnectorError::new(ErrorKind::Unavailable, message))
     }
 
-    /// Writes an object, whatever is there.
-    pub(super) async fn replace(&self, object: &Object<'_>) -> Result<(), ConnectorError> {
+    /// Writes an object, overwriting any existing one.
+    pub(super) async fn replace(&self, object: &ObjectUpload<'_>) -> Result<(), ConnectorError> {
         let name = object.name;
-        if object.content.length() > PUT_BYTES_MAX {
-            return self.put_in_parts(object).await;
+        if object.content.length() > MAX_SINGLE_PUT_BYTES {
+            return self.put_multipart(object).await;
         }
         let written = self.put(object, PutMode::Overwrite).await;
-        written.map_err(|error| self.failure(&format!("writing `{name}`"), &error))
+        written.map_err(|error| self.error(&format!("writing `{name}`"), &error))
     }
 
-    async fn put(&self, object: &Object<'_>, mode: PutMode) -> Result<(), Error> {
+    async fn put(&self, object: &ObjectUpload<'_>, mode: PutMode) -> Result<(), Error> {
         let generic = |error: ConnectorError| Error::Generic {
             store: "spool",
             source: Box::new(error),
         };
         let path = Self::path(object.name).map_err(generic)?;
         let content = object.content;
-        let bytes = content.part(0, content.length()).await.map_err(generic)?;
+        let bytes = content
+            .read_range(0, content.length())
+            .await
+            .map_err(generic)?;
         let options = PutOptions {
             mode,
             attributes: object.attributes(),
@@ -232,9 +255,9 @@ impl Bucket {
             .map(drop)
     }
 
-    async fn put_in_parts(&self, object: &Object<'_>) -> Result<(), ConnectorError> {
-        let Object { name, content, .. } = object;
-        let failed = |error| self.failure(&format!("writing `{name}`"), &error);
+    async fn put_multipart(&self, object: &ObjectUpload<'_>) -> Result<(), ConnectorError> {
+        let ObjectUpload { name, content, .. } = object;
+        let to_error = |error| self.error(&format!("writing `{name}`"), &error);
         let options = PutMultipartOptions {
             attributes: object.attributes(),
             ..PutMultipartOptions::default()
@@ -244,92 +267,94 @@ impl Bucket {
             .store
             .put_multipart_opts(&path, options)
             .await
-            .map_err(failed)?;
+            .map_err(to_error)?;
         let length = content.length();
-        let part = PART_BYTES_MIN.max(length.div_ceil(PARTS_MAX));
+        let part = MIN_PART_BYTES.max(length.div_ceil(MAX_PARTS));
         let written = async {
-            let begins = (0..length).step_by(part as usize);
-            let parts = stream::iter(begins).then(|from| content.part(from, part));
-            // They are numbered in this order, whichever arrives first.
+            let offsets = (0..length).step_by(part as usize);
+            let parts = stream::iter(offsets).then(|from| content.read_range(from, part));
+            // Parts are numbered in this order, regardless of which finishes first.
             let parts = parts.map_ok(|part| upload.put_part(part.into()));
             parts
-                .try_for_each_concurrent(
-                    PARTS_AT_ONCE,
-                    |sent| async move { sent.await.map_err(failed) },
-                )
+                .try_for_each_concurrent(MAX_CONCURRENT_PARTS, |sent| async move {
+                    sent.await.map_err(to_error)
+                })
                 .await
         };
         let written = match written.await {
-            Ok(()) => upload.complete().await.map(drop).map_err(failed),
+            Ok(()) => upload.complete().await.map(drop).map_err(to_error),
             Err(error) => Err(error),
         };
         if written.is_err() {
-            // Parts cost money until somebody takes them away. Where this fails too, a rule of the bucket does it.
+            // Incomplete uploads incur storage costs. If the abort fails too, a lifecycle rule has
+            // to remove them.
             upload.abort().await.ok();
         }
         written
     }
 
-    /// Makes sure that a bucket is there and takes these credentials, as far as a narrow account may know.
-    pub(super) async fn knock(&self, name: &str) -> Result<(), ConnectorError> {
+    /// Checks that the bucket exists and accepts the credentials, as far as a least-privilege
+    /// account can tell.
+    pub(super) async fn check_access(&self, name: &str) -> Result<(), ConnectorError> {
         let path = Self::path(name)?;
         match self.store.get(&path).await {
             Ok(_) | Err(Error::NotFound { .. }) => Ok(()),
             Err(error) if is_denied(&error) => Ok(()),
-            Err(error) => Err(self.failure("asking for an object", &error)),
+            Err(error) => Err(self.error("requesting an object", &error)),
         }
     }
 
-    /// Returns the objects whose names begin with a prefix and come behind a name, in no certain order.
+    /// Lists the objects whose keys have a prefix and sort after the given key, in no particular
+    /// order.
     pub(super) fn list(
         &self,
         prefix: &str,
-        behind: Option<&str>,
+        start_after: Option<&str>,
     ) -> Result<stream::BoxStream<'static, Result<ObjectMeta, Error>>, ConnectorError> {
-        // The library knows whole folders only.
-        let folder = prefix.rsplit_once('/').map(|(folder, _)| folder);
-        let folder = folder.map(Self::path).transpose()?;
-        let folder = folder.as_ref().filter(|folder| !folder.is_root());
-        let all = match behind {
-            Some(name) => self.store.list_with_offset(folder, &Self::path(name)?),
-            None => self.store.list(folder),
+        // The library supports only whole directories as prefixes.
+        let directory = prefix.rsplit_once('/').map(|(directory, _)| directory);
+        let directory = directory.map(Self::path).transpose()?;
+        let directory = directory.as_ref().filter(|directory| !directory.is_root());
+        let all = match start_after {
+            Some(name) => self.store.list_with_offset(directory, &Self::path(name)?),
+            None => self.store.list(directory),
         };
         let prefix = prefix.to_owned();
         Ok(all
             .try_filter(move |found| {
-                let is_meant = found.location.as_ref().starts_with(&prefix);
-                futures_util::future::ready(is_meant)
+                let has_prefix = found.location.as_ref().starts_with(&prefix);
+                futures_util::future::ready(has_prefix)
             })
             .boxed())
     }
 
-    /// Lists folders and objects directly below a prefix.
+    /// Lists the directories and objects directly under a prefix.
     pub(super) async fn discover(&self, prefix: &str) -> Result<Vec<Dataset>, ConnectorError> {
-        let folder = prefix.rsplit_once('/').map(|(folder, _)| folder);
-        let folder = folder.map(Self::path).transpose()?;
-        let listed = self.store.list_with_delimiter(folder.as_ref()).await;
-        let listed = listed.map_err(|error| self.failure("listing objects", &error))?;
-        let folders = listed.common_prefixes.into_iter();
-        let folders = folders.map(|path| Dataset::new("folder", "", format!("{path}/")));
+        let directory = prefix.rsplit_once('/').map(|(directory, _)| directory);
+        let directory = directory.map(Self::path).transpose()?;
+        let listed = self.store.list_with_delimiter(directory.as_ref()).await;
+        let listed = listed.map_err(|error| self.error("listing objects", &error))?;
+        let directories = listed.common_prefixes.into_iter();
+        let directories = directories.map(|path| Dataset::new("folder", "", format!("{path}/")));
         let objects = listed.objects.into_iter().map(|found| {
             let mut dataset = Dataset::new("object", "", found.location.to_string());
             dataset.bytes = Some(found.size);
             dataset
         });
-        Ok(folders.chain(objects).collect())
+        Ok(directories.chain(objects).collect())
     }
 }
 
 pub(super) fn is_forbidden(error: &Error) -> bool {
-    refusal(error).is_some_and(|refusal| refusal.status == StatusCode::FORBIDDEN)
+    error_response(error).is_some_and(|response| response.status == StatusCode::FORBIDDEN)
 }
 
-/// Whether the credentials are known, and are not allowed to do this.
+/// Returns whether the credentials are valid but lack permission for the operation.
 fn is_denied(error: &Error) -> bool {
-    refusal(error).is_some_and(|refusal| {
-        refusal.status == StatusCode::FORBIDDEN
+    error_response(error).is_some_and(|response| {
+        response.status == StatusCode::FORBIDDEN
             && matches!(
-                &*refusal.code,
+                &*response.code,
                 "AccessDenied" | "AuthorizationPermissionMismatch"
             )
     })

@@ -1,4 +1,4 @@
-//! The services that keep objects: what they have in common.
+//! Settings and behavior shared by all object storage services.
 
 mod azure_blob;
 mod gcs;
@@ -6,7 +6,7 @@ mod s3;
 
 use std::{sync::Arc, time::Duration};
 
-use hermod_sdk::{ConnectorError, ErrorKind, Problems, Secret};
+use hermod_sdk::{ConfigProblems, ConnectorError, ErrorKind, Secret};
 use object_store::{BackoffConfig, ObjectStore, RetryConfig};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -14,19 +14,20 @@ use serde_json::Value;
 use url::Url;
 
 use super::{
-    bucket::Bucket,
-    wire::{Connector, OddNames},
+    bucket::ObjectBucket,
+    transport::{InvalidObjectNames, ObjectStoreClientFactory},
 };
 use crate::connection::{
-    access::{TlsSettings, check_way},
+    access::{TlsSettings, check_transport},
     proxy::ProxySettings,
-    tls::{Trust, Versions, client_config_as},
-    web::{Way, shown},
+    tls::{DisabledTlsVersions, ServerTrust, build_client_config},
+    web::{HttpClientOptions, display_url},
 };
 
 pub use self::{azure_blob::AzureBlob, gcs::Gcs, s3::S3};
 
-/// How often the client library repeats a request by itself. After that the engine pauses, says why, and goes on trying.
+/// Retry policy of the client library. Once it is exhausted, the engine reports the error, backs
+/// off and keeps retrying.
 const RETRIES: RetryConfig = RetryConfig {
     backoff: BackoffConfig {
         init_backoff: Duration::from_millis(100),
@@ -37,48 +38,50 @@ const RETRIES: RetryConfig = RetryConfig {
     retry_timeout: Duration::from_mins(1),
 };
 
-/// A bucket of a service: its address, and who Hermod is there.
+/// The location of a bucket on a storage service, and the credentials for it.
 pub trait ObjectService:
     Clone + Serialize + DeserializeOwned + JsonSchema + Send + Sync + 'static
 {
-    /// Type of its sources and sinks in documents.
+    /// The connector type, as used in workflow definitions.
     const KIND: &'static str;
-    /// Its name.
+    /// The display name.
     const TITLE: &'static str;
-    /// What its sink does, in a sentence.
+    /// A one-sentence summary of the sink.
     const SINK: &'static str;
-    /// What its source does.
+    /// A one-sentence summary of the source.
     const SOURCE: &'static str;
-    /// What it is tested with.
+    /// What the connector was tested against.
     const VERIFIED: &'static str;
 
-    /// Adds what is wrong with it.
-    fn check(&self, problems: &mut Problems);
+    /// Validates the configuration.
+    fn check(&self, problems: &mut ConfigProblems);
 
-    /// Makes the client of the bucket, and connects to nobody yet.
-    fn open(&self, road: &Road) -> Result<Bucket, ConnectorError>;
+    /// Creates the bucket client without connecting.
+    fn open(&self, road: &ObjectTransportConfig) -> Result<ObjectBucket, ConnectorError>;
 
-    /// Returns an example that passes its own validation.
+    /// Returns a valid example configuration.
     fn example() -> Value;
 }
 
-/// The way to a service.
+/// Network settings for connecting to the service.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
-pub struct Road {
-    /// Longest time for one request, from its start to the end of its answer, in milliseconds.
+#[schemars(rename = "Road")]
+pub struct ObjectTransportConfig {
+    /// The timeout for a request, including reading the whole response, in milliseconds.
     #[serde(default = "default_timeout_ms")]
     #[schemars(range(min = 1, max = 3_600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
     pub timeout_ms: u64,
-    /// Longest time for connecting, TLS included, in milliseconds.
+    /// The timeout for connecting, including the TLS handshake, in milliseconds.
     #[serde(default = "default_connect_timeout_ms")]
     #[schemars(range(min = 1, max = 600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
     pub connect_timeout_ms: u64,
-    /// Certificates, where the machine's own store is not enough.
+    /// TLS settings, for when the system trust store is not sufficient.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub tls: Option<TlsSettings>,
-    /// Proxy on the way to the service. Without it Hermod connects directly, whatever the environment says.
+    /// The proxy to connect through. If unset, Hermod connects directly and ignores proxy
+    /// environment variables.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub proxy: Option<ProxySettings>,
@@ -92,7 +95,7 @@ fn default_connect_timeout_ms() -> u64 {
     10_000
 }
 
-impl Default for Road {
+impl Default for ObjectTransportConfig {
     fn default() -> Self {
         Self {
             timeout_ms: default_timeout_ms(),
@@ -103,35 +106,41 @@ impl Default for Road {
     }
 }
 
-/// What makes the client of a service.
-type Open = Box<dyn FnOnce(Connector) -> object_store::Result<Arc<dyn ObjectStore>>>;
+/// Builds the client for a service.
+type ObjectStoreFactory =
+    Box<dyn FnOnce(ObjectStoreClientFactory) -> object_store::Result<Arc<dyn ObjectStore>>>;
 
-impl Road {
-    /// Adds what is wrong with it.
-    pub(super) fn check(&self, problems: &mut Problems) {
-        check_way((self.tls.as_ref(), self.proxy.as_ref()), None, problems);
+impl ObjectTransportConfig {
+    /// Validates the settings.
+    pub(super) fn check(&self, problems: &mut ConfigProblems) {
+        check_transport((self.tls.as_ref(), self.proxy.as_ref()), None, problems);
     }
 
-    /// Makes the client of a bucket, and connects to nobody yet.
-    fn to(&self, title: &str, address: &str, open: Open) -> Result<Bucket, ConnectorError> {
-        let wrong = |message| ConnectorError::new(ErrorKind::Invalid, message);
-        let url = url(address).map_err(wrong)?;
+    /// Creates a bucket client without connecting.
+    fn open_bucket(
+        &self,
+        title: &str,
+        address: &str,
+        open: ObjectStoreFactory,
+    ) -> Result<ObjectBucket, ConnectorError> {
+        let invalid = |message| ConnectorError::new(ErrorKind::Invalid, message);
+        let url = parse_endpoint(address).map_err(invalid)?;
         let client = self.client(&url, self.proxy.as_ref())?;
         let direct = self.client(&url, None)?;
-        let odd = OddNames::default();
-        let connector = Connector {
+        let invalid_names = InvalidObjectNames::default();
+        let connector = ObjectStoreClientFactory {
             client,
             direct,
-            odd: odd.clone(),
+            invalid_names: invalid_names.clone(),
         };
         let store = open(connector).map_err(|error| {
-            // It has words for what is missing, and no secrets.
-            wrong(format!("the way to {title} cannot be set up: {error}"))
+            // The library's message names the missing setting and contains no secrets.
+            invalid(format!("cannot create a client for {title}: {error}"))
         })?;
-        Ok(Bucket::new(
+        Ok(ObjectBucket::new(
             store,
-            format!("{title} at `{}`", shown(&url)),
-            odd,
+            format!("{title} at `{}`", display_url(&url)),
+            invalid_names,
         ))
     }
 
@@ -141,54 +150,60 @@ impl Road {
         proxy: Option<&ProxySettings>,
     ) -> Result<reqwest::Client, ConnectorError> {
         let tls = self.tls.as_ref();
-        // Without TLS the client would still load the machine's certificates, and fail where there are none.
+        // Even without TLS, the client would load the system certificates and fail if there are
+        // none.
         let trust = match url.scheme() {
-            "https" => tls.map_or(Trust::Platform, TlsSettings::trust),
-            _ => Trust::Nobody,
+            "https" => tls.map_or(ServerTrust::Platform, TlsSettings::trust),
+            _ => ServerTrust::RejectAll,
         };
         let identity = tls.and_then(TlsSettings::identity);
-        let way = Way {
-            tls: client_config_as(&trust, identity.as_ref(), Versions::default())?,
+        let settings = HttpClientOptions {
+            tls: build_client_config(&trust, identity.as_ref(), DisabledTlsVersions::default())?,
             proxy: proxy.map(ProxySettings::open).transpose()?,
             timeout: Some(Duration::from_millis(self.timeout_ms)),
             connect_timeout: Duration::from_millis(self.connect_timeout_ms),
         };
-        way.client(url, http::HeaderMap::new())
+        settings.client(url, http::HeaderMap::new())
     }
 }
 
-/// Reads an address of a service.
-fn url(text: &str) -> Result<Url, String> {
-    let url = Url::parse(text).map_err(|_| {
-        format!("`{text}` is no address; write `https://host` or `http://host:9000`")
-    })?;
+/// Parses and validates an endpoint URL.
+fn parse_endpoint(text: &str) -> Result<Url, String> {
+    let url = Url::parse(text)
+        .map_err(|_| format!("invalid URL `{text}`; use `https://host` or `http://host:9000`"))?;
     if !matches!(url.scheme(), "http" | "https") || url.host_str().is_none_or(str::is_empty) {
-        return Err(format!("`{text}` is no address of a web service"));
+        return Err(format!("`{text}` is not an HTTP or HTTPS URL"));
     }
-    // I10: an address is shown in errors and logs, so it holds no credentials.
+    // I10: the URL appears in errors and logs, so it must not contain credentials.
     if !url.username().is_empty() || url.password().is_some() {
-        return Err("must not hold a user or password; there are keys for them".to_owned());
+        return Err(
+            "must not contain a user or password; use the credential options instead".to_owned(),
+        );
     }
     Ok(url)
 }
 
-/// Adds what is wrong with keys that stand beside a machine's own credentials.
-fn check_keys(is_of_machine: bool, keys: &[(&str, bool)], problems: &mut Problems) {
+/// Rejects static credentials that are set together with `instance_credentials`.
+fn check_keys(
+    uses_instance_credentials: bool,
+    keys: &[(&str, bool)],
+    problems: &mut ConfigProblems,
+) {
     for (name, is_given) in keys {
-        if is_of_machine && *is_given {
-            let message = "is given beside `instance_credentials`; one of them is enough";
+        if uses_instance_credentials && *is_given {
+            let message = "conflicts with `instance_credentials`; set only one of them";
             problems.add(format!("/{name}"), message);
         }
     }
 }
 
-fn check_address(pointer: &str, address: Option<&String>, problems: &mut Problems) {
-    if let Some(Err(message)) = address.map(|address| url(address)) {
+fn check_endpoint(pointer: &str, address: Option<&String>, problems: &mut ConfigProblems) {
+    if let Some(Err(message)) = address.map(|address| parse_endpoint(address)) {
         problems.add(pointer, message);
     }
 }
 
-fn resolved(secret: Option<&Secret>) -> Result<String, ConnectorError> {
+fn resolve_secret(secret: Option<&Secret>) -> Result<String, ConnectorError> {
     let text = secret.map(Secret::resolve).transpose()?;
     Ok(text.unwrap_or_default().trim().to_owned())
 }

@@ -1,23 +1,26 @@
-//! Sinks of object storage: messages are gathered, and written as objects with the next flush.
+//! Object storage sinks. Messages are buffered and written as objects on the next flush.
 //!
-//! - [`rules`]: how objects are made and named; [`window`]: the objects of one flush, each a [`draft`].
-//! - [`pack`]: a draft as the bytes of its object, of [`parquet`] too.
-//! - [`gatherer`] gathers; [`connector`]: the sink. [`recall`]: whether something is there already. [`advice`]: what a connection test finds.
+//! - [`settings`]: object format and naming. [`window`]: the objects of one flush, each a
+//!   [`pending`].
+//! - [`encode`]: encodes a buffered object, including as [`parquet`].
+//! - [`writer`]: drives buffering and uploads. [`connector`]: the sink itself. [`existing`]:
+//!   detects data that is already stored. [`hints`]: the connection test.
 //!
-//! An object has the number of its first message in its name, and notes the last one and a digest. So a sink that is given
-//! messages again, after a crash for example, begins with the same names, finds what it has written before, ends its objects
-//! where they ended then, and writes nothing that is there.
+//! An object's key contains the sequence number of its first message, and its metadata records the
+//! last one and a digest. When messages are redelivered, for example after a crash, the sink
+//! generates the same keys, finds its earlier objects, ends new ones at the same boundaries, and
+//! skips those that already exist.
 
-mod advice;
 pub(super) mod connector;
-mod draft;
-mod gatherer;
-mod pack;
+mod encode;
+mod existing;
+mod hints;
 #[cfg(feature = "parquet")]
 mod parquet;
-mod recall;
-pub(super) mod rules;
+mod pending;
+pub(super) mod settings;
 mod window;
+mod writer;
 
 #[cfg(test)]
 mod tests;

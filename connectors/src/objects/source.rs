@@ -1,16 +1,17 @@
-//! Sources of object storage: objects are listed, and those that are new are read whole.
+//! Object storage sources. They list objects and read each new one in full.
 //!
-//! - [`rules`]: what is read and in which order; [`position`]: what is remembered of that.
-//! - [`listing`]: which objects are new; [`current`]: the one that is read; [`reader`]: all of it put together; [`connector`]: the source.
-//! - [`advice`]: what a connection test finds.
+//! - [`settings`]: which objects are read, and in what order. [`position`]: tracks progress.
+//! - [`listing`]: finds new objects. [`current`]: parses the current object. [`reader`]: the read
+//!   loop. [`connector`]: the source itself.
+//! - [`hints`]: the connection test.
 
-mod advice;
 pub(super) mod connector;
 mod current;
 mod fetch;
+mod hints;
 mod listing;
 #[cfg(feature = "parquet")]
 mod parquet;
 pub(super) mod position;
 mod reader;
-pub(super) mod rules;
+pub(super) mod settings;

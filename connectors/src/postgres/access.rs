@@ -1,42 +1,43 @@
-//! What a configuration says of the way to its database.
+//! Connection settings shared by the configurations of all PostgreSQL connectors.
 
 use std::path::Path;
 
-use hermod_sdk::{ConnectorError, ErrorKind, Problems, Secret};
+use hermod_sdk::{ConfigProblems, ConnectorError, ErrorKind, Secret};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{conninfo, keyword::Settings};
+use super::{conninfo, keyword::ConninfoSettings};
 use crate::connection::{
-    access::{TlsSettings, check_way},
+    access::{TlsSettings, check_transport},
     proxy::ProxySettings,
 };
 
-/// Whether and how the connection is encrypted, as libpq names it.
+/// TLS mode of the connection. The values are those of libpq's `sslmode`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum PostgresTlsMode {
-    /// Never.
+    /// Never use TLS.
     Disable,
-    /// Only if the server insists; its certificate is not looked at.
+    /// Use TLS only if the server requires it. The server certificate is not verified.
     Allow,
-    /// If the server offers it; its certificate is not looked at unless `sslrootcert` is given.
+    /// Use TLS if the server supports it. The server certificate is verified only if `sslrootcert`
+    /// is set.
     Prefer,
-    /// Always; the server's certificate is not looked at unless `sslrootcert` is given.
+    /// Always use TLS. The server certificate is verified only if `sslrootcert` is set.
     Require,
-    /// Always, and the certificate must be signed by an authority of `sslrootcert`.
+    /// Always use TLS, and verify that the server certificate is signed by a CA in `sslrootcert`.
     VerifyCa,
-    /// Always, and the certificate must be the named host's.
+    /// Always use TLS, and verify the server certificate and its host name.
     VerifyFull,
 }
 
 impl PostgresTlsMode {
-    /// Every name, for messages.
+    /// All mode names, for error messages.
     pub(super) const NAMES: &'static str =
         "`disable`, `allow`, `prefer`, `require`, `verify-ca` or `verify-full`";
 
-    pub(super) fn named(name: &str) -> Option<Self> {
+    pub(super) fn parse(name: &str) -> Option<Self> {
         Some(match name {
             "disable" => Self::Disable,
             "allow" => Self::Allow,
@@ -49,10 +50,10 @@ impl PostgresTlsMode {
     }
 }
 
-/// The keys that every configuration of a connector to PostgreSQL has.
+/// The connection fields common to all PostgreSQL connector configurations.
 #[derive(Clone, Copy)]
-pub(super) struct Access<'a> {
-    /// Stands in place of `host` and the keys that go with it.
+pub(super) struct PgConnectionFields<'a> {
+    /// Alternative to `host` and its related fields.
     pub(super) connection_string: Option<&'a Secret>,
     pub(super) host: Option<&'a str>,
     pub(super) port: u16,
@@ -84,15 +85,15 @@ pub(super) fn default_connect_timeout_ms() -> u64 {
     10_000
 }
 
-impl<'a> Access<'a> {
-    /// Returns the file of the authorities that may vouch for the server.
-    pub(super) fn authorities(&self) -> Option<&'a Path> {
+impl<'a> PgConnectionFields<'a> {
+    /// Returns the path of the CA file used to verify the server.
+    pub(super) fn ca_file(&self) -> Option<&'a Path> {
         let other = self.tls.and_then(|tls| tls.ca_file.as_deref());
         self.sslrootcert.or(other)
     }
 
-    /// Adds what is wrong with it, without resolving secrets.
-    pub(super) fn check(&self, problems: &mut Problems) {
+    /// Validates the settings without resolving secrets.
+    pub(super) fn check(&self, problems: &mut ConfigProblems) {
         let verifies = [
             PostgresTlsMode::Require,
             PostgresTlsMode::VerifyCa,
@@ -100,68 +101,70 @@ impl<'a> Access<'a> {
         ];
         let may_verify = match self.sslmode {
             Some(mode) => verifies.contains(&mode),
-            // It may stand in there.
+            // The connection string may set the mode.
             None => self.connection_string.is_some(),
         };
         let ca = self.sslrootcert.map(|_| "sslrootcert");
-        check_way((self.tls, self.proxy), ca, problems);
+        check_transport((self.tls, self.proxy), ca, problems);
         let pointer = ca.map_or("/tls/ca_file", |_| "/sslrootcert");
-        if self.authorities().is_some() && !may_verify {
-            let message =
-                "has an effect with `sslmode: require`, `verify-ca` and `verify-full` only";
+        if self.ca_file().is_some() && !may_verify {
+            let message = "only applies when `sslmode` is `require`, `verify-ca` or `verify-full`";
             problems.add(pointer, message);
         }
         if self.sslmode == Some(PostgresTlsMode::VerifyCa)
-            && self.authorities().is_none()
+            && self.ca_file().is_none()
             && self.connection_string.is_none()
         {
-            let message = "`verify-ca` needs `sslrootcert`, for any site has a certificate of some \
-                           public authority; or write `verify-full`";
+            let message = "`verify-ca` requires `sslrootcert`, because anyone can obtain a certificate from a \
+             public CA; set it, or use `verify-full`";
             problems.add("/sslmode", message);
         }
         let Some(text) = self.connection_string else {
             return;
         };
-        let beside = [
+        let conflicting = [
             ("/host", self.host.is_some()),
             ("/user", self.user.is_some()),
             ("/password", self.password.is_some()),
             ("/dbname", self.dbname.is_some()),
         ];
-        for (pointer, given) in beside {
-            if given {
-                problems.add(pointer, "stands in `connection_string` already");
+        for (pointer, is_set) in conflicting {
+            if is_set {
+                problems.add(
+                    pointer,
+                    "cannot be combined with `connection_string`; set it there instead",
+                );
             }
         }
-        // What it refers to is read when the connector is opened.
+        // A secret reference is resolved only when the connector is opened.
         if let Some(text) = text.literal() {
-            let read = conninfo::read(text).map_err(|error| error.to_string());
-            if let Err(message) = read.and_then(|pairs| Settings::of(&pairs)) {
+            let parsed = conninfo::parse(text).map_err(|error| error.to_string());
+            if let Err(message) = parsed.and_then(|pairs| ConninfoSettings::from_pairs(&pairs)) {
                 problems.add("/connection_string", message);
             }
         }
     }
 
-    /// Resolves secrets, and reads the connection string if there is one.
-    pub(super) fn settings(&self) -> Result<Settings, ConnectorError> {
+    /// Resolves secrets and parses the connection string, if there is one.
+    pub(super) fn settings(&self) -> Result<ConninfoSettings, ConnectorError> {
         let Some(secret) = self.connection_string else {
-            return self.fields();
+            return self.settings_from_fields();
         };
-        let wrong = |message: String| ConnectorError::new(ErrorKind::Auth, message);
-        let pairs = conninfo::read(&secret.resolve()?);
-        let pairs = pairs.map_err(|error| wrong(error.to_string()))?;
-        Settings::of(&pairs).map_err(wrong)
+        let config_error = |message: String| ConnectorError::new(ErrorKind::Auth, message);
+        let pairs = conninfo::parse(&secret.resolve()?);
+        let pairs = pairs.map_err(|error| config_error(error.to_string()))?;
+        ConninfoSettings::from_pairs(&pairs).map_err(config_error)
     }
 
-    fn fields(&self) -> Result<Settings, ConnectorError> {
+    fn settings_from_fields(&self) -> Result<ConninfoSettings, ConnectorError> {
         let hosts = self.host.unwrap_or_default().split(',');
-        Ok(Settings {
+        Ok(ConninfoSettings {
             hosts: hosts.map(|host| host.trim().to_owned()).collect(),
             ports: vec![Some(self.port)],
             user: self.user.map(str::to_owned),
             password: self.password.map(Secret::resolve).transpose()?,
             dbname: self.dbname.map(str::to_owned),
-            ..Settings::default()
+            ..ConninfoSettings::default()
         })
     }
 }

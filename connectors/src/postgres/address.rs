@@ -1,4 +1,4 @@
-//! Where the database is and how it is spoken to.
+//! Resolved connection settings: servers, driver options and TLS.
 
 use std::{io, net::IpAddr, path::Path, time::Duration};
 
@@ -11,53 +11,55 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 
 use super::{
     PostgresTlsMode,
-    access::{Access, default_application_name, default_connect_timeout_ms},
-    keyword::{Keepalive, Settings, TlsSettings},
+    access::{PgConnectionFields, default_application_name, default_connect_timeout_ms},
+    keyword::{ConninfoKeepalive, ConninfoSettings, ConninfoTls},
 };
 use crate::connection::{
     self,
-    proxy::{Proxy, ProxySettings},
-    tls::{Trust, client_config_as},
-    watch::{self, COUNT, IDLE, INTERVAL},
+    keepalive::{self, COUNT, IDLE, INTERVAL},
+    proxy::{ProxySelector, ProxySettings},
+    tls::{ServerTrust, build_client_config},
 };
 
-/// Longest time for connecting to one server: without any limit nobody would hear of it.
-const CONNECT_MAX: Duration = Duration::from_mins(10);
+/// Upper bound on the connect timeout for one server. Without one, a hung attempt would never be
+/// reported.
+const CONNECT_TIMEOUT_MAX: Duration = Duration::from_mins(10);
 
-/// A database's address with everything that connecting needs.
+/// Everything needed to connect to a database.
 #[derive(Clone)]
-pub(super) struct Address {
-    pub(super) servers: Vec<Server>,
-    /// Whether they are tried in a random order.
+pub(super) struct PgConnectSettings {
+    pub(super) servers: Vec<PgHost>,
+    /// Whether the servers are tried in random order.
     pub(super) is_random: bool,
-    /// User, database and so on, without a server.
+    /// Driver options such as user and database, without a host.
     pub(super) options: tokio_postgres::Config,
-    /// What is tried on each server: the next only where the server refuses the one before for how it is encrypted.
+    /// TLS modes to try on each server. The next one is tried only if the server rejects the
+    /// previous one because of its encryption.
     pub(super) modes: &'static [SslMode],
     pub(super) tls: MakeRustlsConnect,
-    pub(super) proxy: Option<Proxy>,
-    /// Longest time for connecting to one server.
-    pub(super) limit: Duration,
-    /// `host:port/database`, for errors.
-    pub(super) shown: String,
+    pub(super) proxy: Option<ProxySelector>,
+    /// Connect timeout for one server.
+    pub(super) connect_timeout: Duration,
+    /// `host:port/database`, for error messages.
+    pub(super) display_name: String,
 }
 
-/// One of the servers that may hold the database.
+/// One of the servers that may host the database.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Server {
-    /// Host name, IP address, or the folder of a Unix socket.
+pub(super) struct PgHost {
+    /// Host name, IP address, or Unix socket directory.
     pub(super) host: String,
-    /// Where it is, if that is not to be found out from its name.
+    /// IP address to use instead of resolving the host name.
     pub(super) address: Option<IpAddr>,
     pub(super) port: u16,
 }
 
-impl Server {
-    pub(super) fn is_local(&self) -> bool {
+impl PgHost {
+    pub(super) fn is_unix_socket(&self) -> bool {
         self.host.starts_with('/')
     }
 
-    pub(super) fn shown(&self) -> String {
+    pub(super) fn display_name(&self) -> String {
         let Self { host, port, .. } = self;
         if host.contains(':') {
             return format!("[{host}]:{port}");
@@ -66,15 +68,15 @@ impl Server {
     }
 }
 
-impl Address {
-    /// Resolves secrets and reads the certificates that are named.
-    pub(super) fn of(access: &Access<'_>) -> Result<Self, ConnectorError> {
-        let wrong = |message: String| ConnectorError::new(ErrorKind::Auth, message);
+impl PgConnectSettings {
+    /// Resolves secrets and loads the configured certificates.
+    pub(super) fn resolve(access: &PgConnectionFields<'_>) -> Result<Self, ConnectorError> {
+        let config_error = |message: String| ConnectorError::new(ErrorKind::Auth, message);
         let mut settings = access.settings()?;
-        // What stands in a key of its own counts more.
+        // Separate fields take precedence over the connection string.
         settings.tls.mode = access.sslmode.or(settings.tls.mode);
-        if let Some(authorities) = access.authorities() {
-            settings.tls.authorities = Some(authorities.to_owned());
+        if let Some(ca_file) = access.ca_file() {
+            settings.tls.ca_file = Some(ca_file.to_owned());
         }
         if let Some(identity) = access
             .tls
@@ -90,20 +92,20 @@ impl Address {
         if access.application_name != default_application_name() {
             settings.application_name = Some(access.application_name.to_owned());
         }
-        let servers = servers(&settings).map_err(wrong)?;
+        let servers = servers(&settings).map_err(config_error)?;
         let timeout = Duration::from_millis(access.timeout_ms);
-        let mut options = options(&settings, timeout);
-        let (modes, tls) = encryption(&settings.tls)?;
+        let mut options = driver_options(&settings, timeout);
+        let (modes, tls) = tls_config(&settings.tls)?;
         if settings.tls.is_direct {
             options.ssl_negotiation(SslNegotiation::Direct);
         }
-        let ours = Duration::from_millis(default_connect_timeout_ms());
+        let default_timeout = Duration::from_millis(default_connect_timeout_ms());
         Ok(Self {
-            shown: shown(&servers, &options),
+            display_name: display_name(&servers, &options),
             proxy: access.proxy.map(ProxySettings::open).transpose()?,
-            limit: settings
+            connect_timeout: settings
                 .connect_timeout
-                .map_or(ours, |limit| limit.min(CONNECT_MAX)),
+                .map_or(default_timeout, |limit| limit.min(CONNECT_TIMEOUT_MAX)),
             is_random: settings.is_random,
             tls: MakeRustlsConnect::new(tls),
             servers,
@@ -112,8 +114,8 @@ impl Address {
         })
     }
 
-    /// Has the machine find out that the server vanished without a word.
-    pub(super) fn watch(&self, stream: &TcpStream) -> io::Result<()> {
+    /// Enables TCP keepalive and the user timeout, so that the OS detects a dead server.
+    pub(super) fn set_keepalive(&self, stream: &TcpStream) -> io::Result<()> {
         let options = &self.options;
         let mut keepalive = TcpKeepalive::new().with_time(options.get_keepalives_idle());
         if let Some(interval) = options.get_keepalives_interval() {
@@ -123,43 +125,44 @@ impl Address {
             keepalive = keepalive.with_retries(count);
         }
         let keepalive = options.get_keepalives().then_some(&keepalive);
-        watch::watch(stream, keepalive, options.get_tcp_user_timeout().copied())
+        keepalive::set_keepalive(stream, keepalive, options.get_tcp_user_timeout().copied())
     }
 }
 
 /// Returns the servers and TLS files of a connection string; `None` if it is malformed.
 pub(crate) fn connection_targets(text: &str) -> Option<connection::ConnectionTargets> {
-    let settings = Settings::of(&super::conninfo::read(text).ok()?).ok()?;
+    let settings = ConninfoSettings::from_pairs(&super::conninfo::parse(text).ok()?).ok()?;
     let mut hosts = Vec::new();
     for server in servers(&settings).ok()? {
-        if server.address.is_none() || server.is_local() {
+        if server.address.is_none() || server.is_unix_socket() {
             hosts.push((server.host, server.port));
         }
         hosts.extend(server.address.map(|ip| (ip.to_string(), server.port)));
     }
     let tls = settings.tls;
-    let files = [tls.authorities, tls.certificate, tls.key];
+    let files = [tls.ca_file, tls.certificate, tls.key];
     Some((hosts, files.into_iter().flatten().collect()))
 }
 
-/// Pairs hosts, their addresses and their ports, as libpq does.
-fn servers(settings: &Settings) -> Result<Vec<Server>, String> {
+/// Pairs hosts with their IP addresses and ports, as libpq does.
+fn servers(settings: &ConninfoSettings) -> Result<Vec<PgHost>, String> {
     let (hosts, addresses, ports) = (&settings.hosts, &settings.addresses, &settings.ports);
     let count = hosts.len().max(addresses.len()).max(1);
     let differs = |length: usize| length > 1 && length != count;
     if differs(hosts.len()) || differs(addresses.len()) || differs(ports.len()) {
         return Err(format!(
-            "the address names {} hosts, {} IP addresses and {} ports, which do not go together; name one port, or one for each host",
+            "the connection settings list {} hosts, {} IP addresses and {} ports, which do not \
+             match; specify either one port or one per host",
             hosts.len(),
             addresses.len(),
             ports.len()
         ));
     }
-    let server = |at: usize| {
-        let address = addresses.get(at).copied().flatten();
-        let host = hosts.get(at).filter(|host| !host.is_empty()).cloned();
-        let port = ports.get(at).or(ports.first()).copied().flatten();
-        Server {
+    let server = |index: usize| {
+        let address = addresses.get(index).copied().flatten();
+        let host = hosts.get(index).filter(|host| !host.is_empty()).cloned();
+        let port = ports.get(index).or(ports.first()).copied().flatten();
+        PgHost {
             host: host.unwrap_or_else(|| {
                 address.map_or_else(|| "localhost".to_owned(), |address| address.to_string())
             }),
@@ -170,12 +173,12 @@ fn servers(settings: &Settings) -> Result<Vec<Server>, String> {
     Ok((0..count).map(server).collect())
 }
 
-fn options(settings: &Settings, timeout: Duration) -> tokio_postgres::Config {
+fn driver_options(settings: &ConninfoSettings, timeout: Duration) -> tokio_postgres::Config {
     let mut options = tokio_postgres::Config::new();
     if let Some(user) = &settings.user {
         options.user(user);
     }
-    // Without one, the server is to say that it wants one.
+    // Without a password, send an empty one, so that the server reports that one is required.
     options.password(settings.password.as_deref().unwrap_or_default());
     if let Some(dbname) = &settings.dbname {
         options.dbname(dbname);
@@ -189,8 +192,8 @@ fn options(settings: &Settings, timeout: Duration) -> tokio_postgres::Config {
     let name = settings.application_name.clone();
     let name = name.or_else(|| settings.fallback_application_name.clone());
     options.application_name(name.unwrap_or_else(default_application_name));
-    // A server that vanished without a word is noticed, whether something is sent or not.
-    let Keepalive {
+    // Detect a dead server on both idle and busy connections.
+    let ConninfoKeepalive {
         is_off,
         idle,
         interval,
@@ -206,16 +209,18 @@ fn options(settings: &Settings, timeout: Duration) -> tokio_postgres::Config {
     options
 }
 
-fn encryption(
-    settings: &TlsSettings,
+fn tls_config(
+    settings: &ConninfoTls,
 ) -> Result<(&'static [SslMode], ClientConfig), ConnectorError> {
     use PostgresTlsMode::{Allow, Disable, Prefer, Require, VerifyCa, VerifyFull};
-    let wrong = |message: &str| ConnectorError::new(ErrorKind::Auth, message);
-    let authorities = settings.authorities.as_deref();
-    let trusts_machine = authorities == Some(Path::new("system"));
-    let mode = settings
-        .mode
-        .unwrap_or(if trusts_machine { VerifyFull } else { Prefer });
+    let config_error = |message: &str| ConnectorError::new(ErrorKind::Auth, message);
+    let ca_file = settings.ca_file.as_deref();
+    let uses_system_roots = ca_file == Some(Path::new("system"));
+    let mode = settings.mode.unwrap_or(if uses_system_roots {
+        VerifyFull
+    } else {
+        Prefer
+    });
     let modes: &[SslMode] = match mode {
         Disable => &[SslMode::Disable],
         Allow => &[SslMode::Disable, SslMode::Require],
@@ -223,39 +228,42 @@ fn encryption(
         Require | VerifyCa | VerifyFull => &[SslMode::Require],
     };
     if settings.is_direct && modes != [SslMode::Require] {
-        return Err(wrong(
-            "`sslnegotiation=direct` needs `sslmode` `require` or stronger",
+        return Err(config_error(
+            "`sslnegotiation=direct` requires an `sslmode` of `require` or stronger",
         ));
     }
-    let trust = match (mode, authorities) {
-        (Disable, _) => Trust::Nobody,
-        (VerifyFull, None) => Trust::Platform,
-        (VerifyFull, Some(_)) if trusts_machine => Trust::Platform,
-        (_, Some(_)) if trusts_machine => {
-            return Err(wrong(
-                "`sslrootcert=system` needs `sslmode=verify-full`: any site has a certificate of some public authority",
+    let trust = match (mode, ca_file) {
+        (Disable, _) => ServerTrust::RejectAll,
+        (VerifyFull, None) => ServerTrust::Platform,
+        (VerifyFull, Some(_)) if uses_system_roots => ServerTrust::Platform,
+        (_, Some(_)) if uses_system_roots => {
+            return Err(config_error(
+                "`sslrootcert=system` requires `sslmode=verify-full`, because anyone can obtain \
+                 a certificate from a public CA",
             ));
         }
-        (VerifyFull, Some(file)) => Trust::Authority(file.to_owned()),
+        (VerifyFull, Some(file)) => ServerTrust::CaFile(file.to_owned()),
         (VerifyCa, None) => {
-            return Err(wrong(
-                "`sslmode=verify-ca` needs `sslrootcert`; or write `verify-full`",
+            return Err(config_error(
+                "`sslmode=verify-ca` requires `sslrootcert`; set it, or use `verify-full`",
             ));
         }
-        (_, Some(file)) => Trust::AnyNameOf(file.to_owned()),
-        (Allow | Prefer | Require, None) => Trust::Anyone,
+        (_, Some(file)) => ServerTrust::CaFileAnyHostname(file.to_owned()),
+        (Allow | Prefer | Require, None) => ServerTrust::AcceptAll,
     };
-    let identity = settings.identity().map_err(|message| wrong(&message))?;
-    let mut tls = client_config_as(&trust, identity.as_ref(), settings.versions)?;
-    tls.enable_sni = !settings.hides_name;
+    let identity = settings
+        .identity()
+        .map_err(|message| config_error(&message))?;
+    let mut tls = build_client_config(&trust, identity.as_ref(), settings.versions)?;
+    tls.enable_sni = !settings.is_sni_disabled;
     if settings.is_direct {
         tls.alpn_protocols = vec![b"postgresql".to_vec()];
     }
     Ok((modes, tls))
 }
 
-fn shown(servers: &[Server], options: &tokio_postgres::Config) -> String {
-    let servers: Vec<_> = servers.iter().map(Server::shown).collect();
+fn display_name(servers: &[PgHost], options: &tokio_postgres::Config) -> String {
+    let servers: Vec<_> = servers.iter().map(PgHost::display_name).collect();
     let servers = servers.join(",");
     match options.get_dbname().or(options.get_user()) {
         Some(name) => format!("{servers}/{name}"),

@@ -1,4 +1,4 @@
-//! Reaching a server, and setting the session up for what is done there: rows are written, or only read.
+//! Connects to a server and configures the session for writing or for read-only use.
 
 use std::{
     hash::{BuildHasher as _, RandomState},
@@ -16,175 +16,182 @@ use tokio_postgres::{
 };
 
 use super::{
-    address::{Address, Server},
-    failure::{connector_error, timed_out},
+    address::{PgConnectSettings, PgHost},
+    error::{connector_error, timed_out},
 };
-use crate::connection::proxy::{Proxy, dial};
+use crate::connection::proxy::{ProxySelector, dial};
 
-/// How long a transaction may wait for its client. It ends the transaction of an owner that is suspended while
-/// it holds the token's row, so that the next owner does not wait for it.
+/// Idle-in-transaction timeout. It aborts the transaction of an owner that is suspended while
+/// holding the lock on the offset row, so that the next owner is not blocked.
 const IDLE_IN_TRANSACTION: Duration = Duration::from_secs(15);
 
-/// Settings of the session by which the server finds out that this machine is gone, even in the middle of a COPY,
-/// for which the limit above does not count: after 10 s without a word it asks, and gives up after 15 s more.
+/// Keepalive settings that let the server detect a dead client even during a COPY, where the
+/// timeout above does not apply. The server probes after 10 s of inactivity and gives up 15 s
+/// later.
 const KEEPALIVE: &str = "('tcp_keepalives_idle', '10'), ('tcp_keepalives_interval', '5'), \
                          ('tcp_keepalives_count', '3'), ('tcp_user_timeout', '25000')";
 
-/// Settings of a session that only reads: values are spelled as captures have them, whatever the server's defaults are.
-const READING: &str = "SET default_transaction_read_only = on; SET TimeZone = 'UTC'; SET DateStyle = 'ISO, YMD'; \
+/// Settings of a read-only session. Values use the same text format as in CDC, regardless of the
+/// server's defaults.
+const READ_ONLY_SETTINGS: &str = "SET default_transaction_read_only = on; SET TimeZone = 'UTC'; SET DateStyle = 'ISO, YMD'; \
                        SET IntervalStyle = 'postgres'; SET bytea_output = 'hex'; SET extra_float_digits = 3";
 
-/// What a session is for.
+/// Whether a session writes or only reads.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Purpose {
-    Writing,
-    Reading,
+enum PgAccessMode {
+    ReadWrite,
+    ReadOnly,
 }
 
-/// A connection and the task that drives it. Dropping the task ends the connection.
-pub(super) type Connected = (Client, JoinSet<()>);
+/// A client and the task that drives its connection. Dropping the task closes the connection.
+pub(super) type PgClientHandle = (Client, JoinSet<()>);
 
-/// Connects to the first server that takes writes.
+/// Connects to the first writable server.
 pub(super) async fn connect(
-    address: &Address,
+    settings: &PgConnectSettings,
     statement_timeout_ms: u64,
-) -> Result<Connected, ConnectorError> {
-    connect_for(Purpose::Writing, address, statement_timeout_ms).await
+) -> Result<PgClientHandle, ConnectorError> {
+    connect_any(PgAccessMode::ReadWrite, settings, statement_timeout_ms).await
 }
 
-/// Connects to the first server that answers, which may be a standby, and writes nothing there.
-pub(super) async fn connect_to_read(
-    address: &Address,
+/// Opens a read-only session on the first reachable server, which may be a standby.
+pub(super) async fn connect_read_only(
+    settings: &PgConnectSettings,
     statement_timeout_ms: u64,
-) -> Result<Connected, ConnectorError> {
-    connect_for(Purpose::Reading, address, statement_timeout_ms).await
+) -> Result<PgClientHandle, ConnectorError> {
+    connect_any(PgAccessMode::ReadOnly, settings, statement_timeout_ms).await
 }
 
-async fn connect_for(
-    purpose: Purpose,
-    address: &Address,
+async fn connect_any(
+    access_mode: PgAccessMode,
+    settings: &PgConnectSettings,
     statement_timeout_ms: u64,
-) -> Result<Connected, ConnectorError> {
-    let mut servers: Vec<_> = address.servers.iter().collect();
-    if address.is_random {
+) -> Result<PgClientHandle, ConnectorError> {
+    let mut servers: Vec<_> = settings.servers.iter().collect();
+    if settings.is_random {
         let random = RandomState::new();
-        servers.sort_by_cached_key(|server| random.hash_one(server.shown()));
+        servers.sort_by_cached_key(|server| random.hash_one(server.display_name()));
     }
-    let mut failures = Vec::new();
+    let mut errors = Vec::new();
     for server in servers {
-        let reaching = reach(purpose, address, server, statement_timeout_ms);
-        let reached = timeout(address.limit, reaching).await;
-        let what = || format!("connecting to `{}`", server.shown());
-        match reached.unwrap_or_else(|_| Err(timed_out(&what(), address.limit))) {
+        let attempt = connect_to(access_mode, settings, server, statement_timeout_ms);
+        let result = timeout(settings.connect_timeout, attempt).await;
+        let operation = || format!("connecting to `{}`", server.display_name());
+        match result.unwrap_or_else(|_| Err(timed_out(&operation(), settings.connect_timeout))) {
             Ok(connected) => return Ok(connected),
-            Err(error) => failures.push(error),
+            Err(error) => errors.push(error),
         }
     }
-    if failures.len() > 1 {
-        let reports: Vec<_> = failures.iter().map(ConnectorError::report).collect();
+    if errors.len() > 1 {
+        let reports: Vec<_> = errors.iter().map(ConnectorError::report).collect();
         let message = format!(
-            "no server of `{}` can be used: {}",
-            address.shown,
+            "cannot connect to any server of `{}`: {}",
+            settings.display_name,
             reports.join("; ")
         );
-        return Err(ConnectorError::new(failures[0].kind(), message));
+        return Err(ConnectorError::new(errors[0].kind(), message));
     }
-    let nobody = || ConnectorError::new(ErrorKind::Internal, "the address names no server");
-    Err(failures.pop().unwrap_or_else(nobody))
+    let no_hosts = || ConnectorError::new(ErrorKind::Internal, "no host is configured");
+    Err(errors.pop().unwrap_or_else(no_hosts))
 }
 
-async fn reach(
-    purpose: Purpose,
-    address: &Address,
-    server: &Server,
+async fn connect_to(
+    access_mode: PgAccessMode,
+    settings: &PgConnectSettings,
+    server: &PgHost,
     statement_timeout_ms: u64,
-) -> Result<Connected, ConnectorError> {
-    let mut options = address.options.clone();
+) -> Result<PgClientHandle, ConnectorError> {
+    let mut options = settings.options.clone();
     options.host(&server.host).port(server.port);
     if let Some(ip) = server.address {
         options.hostaddr(ip);
     }
-    // A Unix socket is not encrypted.
-    let modes = if server.is_local() {
+    // Unix sockets do not use TLS.
+    let modes = if server.is_unix_socket() {
         &[SslMode::Disable]
     } else {
-        address.modes
+        settings.modes
     };
     let mut modes = modes.iter().peekable();
     let (client, task) = loop {
         let Some(mode) = modes.next() else {
             return Err(ConnectorError::new(
                 ErrorKind::Internal,
-                "no way to connect is left",
+                "no TLS mode is left to try",
             ));
         };
-        let stream = match &address.proxy {
-            Some(proxy) if !server.is_local() => Some(detour(address, server, proxy).await?),
+        let stream = match &settings.proxy {
+            Some(proxy) if !server.is_unix_socket() => {
+                Some(connect_via_proxy(settings, server, proxy).await?)
+            }
             _ => None,
         };
-        match open(address, server, options.ssl_mode(*mode), stream).await {
+        match open(settings, server, options.ssl_mode(*mode), stream).await {
             Ok(connected) => break connected,
-            // `pg_hba.conf` may want it encrypted, or not.
+            // `pg_hba.conf` may require the other TLS mode.
             Err(error)
                 if modes.peek().is_some()
                     && error.code() == Some(&SqlState::INVALID_AUTHORIZATION_SPECIFICATION) => {}
-            Err(error) => return Err(reach_error(address, server, error)),
+            Err(error) => return Err(connect_error(settings, server, error)),
         }
     };
-    if purpose == Purpose::Reading {
-        let limit = format!("SET statement_timeout = {statement_timeout_ms}; {READING}");
+    if access_mode == PgAccessMode::ReadOnly {
+        let limit = format!("SET statement_timeout = {statement_timeout_ms}; {READ_ONLY_SETTINGS}");
         let set = client.batch_execute(&limit).await;
         set.map_err(connector_error)?;
         return Ok((client, task));
     }
-    refuse_standby(&client, server).await?;
-    set_up(&client, statement_timeout_ms)
+    ensure_writable(&client, server).await?;
+    configure_session(&client, statement_timeout_ms)
         .await
         .map_err(connector_error)?;
     Ok((client, task))
 }
 
 /// Connects through a proxy.
-async fn detour(
-    address: &Address,
-    server: &Server,
-    proxy: &Proxy,
+async fn connect_via_proxy(
+    settings: &PgConnectSettings,
+    server: &PgHost,
+    proxy: &ProxySelector,
 ) -> Result<TcpStream, ConnectorError> {
     let ip = server.address.map(|ip| ip.to_string());
-    let place = ip.as_deref().unwrap_or(&server.host);
-    let stream = dial(Some(proxy), place, server.port).await;
+    let host = ip.as_deref().unwrap_or(&server.host);
+    let stream = dial(Some(proxy), host, server.port).await;
     stream
         .and_then(|stream| {
             stream.set_nodelay(true)?;
-            address.watch(&stream)?;
+            settings.set_keepalive(&stream)?;
             Ok(stream)
         })
         .map_err(|error| {
-            let message = format!("connecting to `{}` failed", server.shown());
-            ConnectorError::new(crate::connection::proxy::failure_kind(&error), message)
-                .with_source(error)
+            let message = format!("cannot connect to `{}`", server.display_name());
+            ConnectorError::new(
+                crate::connection::proxy::connect_error_kind(&error),
+                message,
+            )
+            .with_source(error)
         })
 }
 
-/// Logs in, over a stream that is open already or over one of the driver's own.
+/// Authenticates over the given stream, or lets the driver open its own.
 async fn open(
-    address: &Address,
-    server: &Server,
+    settings: &PgConnectSettings,
+    server: &PgHost,
     options: &tokio_postgres::Config,
     stream: Option<TcpStream>,
-) -> Result<Connected, Error> {
+) -> Result<PgClientHandle, Error> {
     let Some(stream) = stream else {
-        let (client, connection) = options.connect(address.tls.clone()).await?;
-        return Ok((client, driven(connection)));
+        let (client, connection) = options.connect(settings.tls.clone()).await?;
+        return Ok((client, spawn_connection(connection)));
     };
-    let mut tls = address.tls.clone();
+    let mut tls = settings.tls.clone();
     let Ok(tls) = MakeTlsConnect::<TcpStream>::make_tls_connect(&mut tls, &server.host);
     let (client, connection) = options.connect_raw(stream, tls).await?;
-    Ok((client, driven(connection)))
+    Ok((client, spawn_connection(connection)))
 }
 
-/// Drives a connection until the task is dropped.
-fn driven<S, T>(connection: Connection<S, T>) -> JoinSet<()>
+/// Spawns a task that drives a connection until the task is dropped.
+fn spawn_connection<S, T>(connection: Connection<S, T>) -> JoinSet<()>
 where
     Connection<S, T>: Future<Output = Result<(), Error>> + Send + 'static,
 {
@@ -197,8 +204,8 @@ where
     task
 }
 
-/// Says why a server cannot be reached, and what a person may look at.
-fn reach_error(address: &Address, server: &Server, error: Error) -> ConnectorError {
+/// Converts a connection failure into an error with a troubleshooting hint.
+fn connect_error(settings: &PgConnectSettings, server: &PgHost, error: Error) -> ConnectorError {
     if error.as_db_error().is_some() {
         return connector_error(error);
     }
@@ -206,24 +213,25 @@ fn reach_error(address: &Address, server: &Server, error: Error) -> ConnectorErr
     let cause = source.and_then(|source| source.downcast_ref::<io::Error>());
     let hint = match cause.map(io::Error::kind) {
         Some(io::ErrorKind::ConnectionRefused) => {
-            "; nothing listens there: is the server running, and are host and port right?"
+            "; check that the server is running and that the host and port are correct"
         }
-        Some(io::ErrorKind::NotFound) => "; the folder has no socket of this port",
+        Some(io::ErrorKind::NotFound) => "; the socket directory has no socket for this port",
         Some(io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset) => {
-            "; it hung up: is it a PostgreSQL server, and does `sslmode` suit it?"
+            "; the server closed the connection, so check that it is PostgreSQL and supports \
+             the configured `sslmode`"
         }
         _ => "",
     };
-    let name = address.options.get_dbname().map(|name| format!("/{name}"));
+    let name = settings.options.get_dbname().map(|name| format!("/{name}"));
     let message = format!(
-        "connecting to `{}{}` failed{hint}",
-        server.shown(),
+        "cannot connect to `{}{}`{hint}",
+        server.display_name(),
         name.unwrap_or_default()
     );
     ConnectorError::new(ErrorKind::Unavailable, message).with_source(error)
 }
 
-async fn refuse_standby(client: &Client, server: &Server) -> Result<(), ConnectorError> {
+async fn ensure_writable(client: &Client, server: &PgHost) -> Result<(), ConnectorError> {
     let query = "SELECT pg_is_in_recovery(), current_setting('transaction_read_only') = 'on'";
     let row = client
         .query_one(query, &[])
@@ -231,23 +239,23 @@ async fn refuse_standby(client: &Client, server: &Server) -> Result<(), Connecto
         .map_err(connector_error)?;
     let is_standby: bool = row.try_get(0).map_err(connector_error)?;
     let is_read_only: bool = row.try_get(1).map_err(connector_error)?;
-    let why = match (is_standby, is_read_only) {
+    let reason = match (is_standby, is_read_only) {
         (true, _) => {
-            "it is a standby; name the primary, or all servers with commas between them, and the primary is found"
+            "it is a standby; connect to the primary, or list all servers separated by commas \
+             so that Hermod can find it"
         }
-        (false, true) => {
-            "`default_transaction_read_only` is on, for the server, the database or the user"
-        }
+        (false, true) => "`default_transaction_read_only` is on for the server, database or user",
         (false, false) => return Ok(()),
     };
-    let message = format!("`{}` takes no writes: {why}", server.shown());
+    let message = format!("`{}` is read-only: {reason}", server.display_name());
     Err(ConnectorError::new(ErrorKind::Unavailable, message))
 }
 
-async fn set_up(client: &Client, statement_timeout_ms: u64) -> Result<(), Error> {
+async fn configure_session(client: &Client, statement_timeout_ms: u64) -> Result<(), Error> {
     let idle = IDLE_IN_TRANSACTION.as_millis();
-    // Times without a zone are read as UTC, whatever the server's zone is. I3: a commit that is not on disk, here
-    // and on the standbys that the server waits for, is no confirmation, so a weaker default is not taken over.
+    // Interpret timestamps without a time zone as UTC, regardless of the server's time zone. I3: a
+    // commit confirms a write only once it is on disk, on the primary and on its synchronous
+    // standbys, so override a weaker `synchronous_commit` default.
     client
         .batch_execute(&format!(
             "SET statement_timeout = {statement_timeout_ms}; SET idle_in_transaction_session_timeout = {idle}; \

@@ -1,64 +1,64 @@
-//! How a connection string is written: as a URL, or as pairs of keyword and value.
+//! Parser for connection strings in URL or keyword/value form.
 //!
-//! Source: PostgreSQL manual, "Connection Strings". Where libpq refuses text that can mean only one thing (a `/`
-//! or an `@` in a URL's password), it is read.
+//! Source: PostgreSQL manual, "Connection Strings". Unlike libpq, it accepts unambiguous input such
+//! as an unescaped `/` or `@` in a URL's password.
 
 use percent_encoding::percent_decode_str;
 
-/// Keywords with their values, in the order in which they stand. The last of a keyword counts.
-pub(super) type Pairs = Vec<(String, String)>;
+/// Keyword/value pairs in input order. The last occurrence of a keyword wins.
+pub(super) type ConninfoPairs = Vec<(String, String)>;
 
-/// Text is not a connection string. I10: none of it is repeated, for a password may stand anywhere in it.
+/// A malformed connection string. I10: the error never quotes the input, because a password may be
+/// anywhere in it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum Malformed {
+pub(super) enum ConninfoParseError {
     #[error(
-        "the connection string is neither a URL (`postgres://user:password@host:5432/db`) nor pairs (`host=… user=…`)"
+        "the connection string is neither a URL (`postgres://user:password@host:5432/db`) nor a \
+         list of keyword/value pairs (`host=… user=…`)"
     )]
-    Neither,
+    UnknownFormat,
+    #[error("the connection string must use the scheme `postgres://` or `postgresql://`")]
+    UnsupportedScheme,
+    #[error("value {0} of the connection string has an unterminated quote")]
+    UnterminatedQuote(usize),
     #[error(
-        "the connection string begins with another scheme than `postgres://` or `postgresql://`"
+        "parameter {0} of the connection string has no `=`; encode `&` and `?` in values as `%26` and `%3F`"
     )]
-    Scheme,
-    #[error("value {0} of the connection string has a quote that never closes")]
-    OpenQuote(usize),
-    #[error(
-        "parameter {0} of the connection string has no `=`; write `&` and `?` inside of a value as `%26` and `%3F`"
-    )]
-    NoEquals(usize),
-    #[error("the connection string holds bytes that are not UTF-8")]
-    NotText,
-    #[error("the connection string has a `[` without its `]`")]
-    OpenBracket,
+    MissingEquals(usize),
+    #[error("the connection string is not valid UTF-8")]
+    InvalidUtf8,
+    #[error("the connection string has a `[` without a matching `]`")]
+    UnclosedBracket,
 }
 
-/// Reads a connection string.
-pub(super) fn read(text: &str) -> Result<Pairs, Malformed> {
+/// Parses a connection string.
+pub(super) fn parse(text: &str) -> Result<ConninfoPairs, ConninfoParseError> {
     let text = text.trim();
     for scheme in ["postgres://", "postgresql://"] {
         if let Some(rest) = text.strip_prefix(scheme) {
-            return url(rest);
+            return parse_url(rest);
         }
     }
     let first = text.split(['=', ' ']).next().unwrap_or_default();
     if first.contains("://") {
-        return Err(Malformed::Scheme);
+        return Err(ConninfoParseError::UnsupportedScheme);
     }
-    pairs(text)
+    parse_pairs(text)
 }
 
-fn url(text: &str) -> Result<Pairs, Malformed> {
-    let mut found = Pairs::new();
-    let (credentials, rest) = credentials(text);
+fn parse_url(text: &str) -> Result<ConninfoPairs, ConninfoParseError> {
+    let mut parsed = ConninfoPairs::new();
+    let (credentials, rest) = split_credentials(text);
     if let Some(credentials) = credentials {
         let (user, password) = match credentials.split_once(':') {
             Some((user, password)) => (user, Some(password)),
             None => (credentials, None),
         };
         if !user.is_empty() {
-            found.push(("user".to_owned(), decoded(user)?));
+            parsed.push(("user".to_owned(), percent_decode_text(user)?));
         }
         if let Some(password) = password {
-            found.push(("password".to_owned(), decoded(password)?));
+            parsed.push(("password".to_owned(), percent_decode_text(password)?));
         }
     }
     let (rest, parameters) = rest.split_once('?').unwrap_or((rest, ""));
@@ -67,30 +67,30 @@ fn url(text: &str) -> Result<Pairs, Malformed> {
         let (mut hosts, mut ports) = (Vec::new(), Vec::new());
         for server in servers.split(',') {
             let (host, port) = host_and_port(server)?;
-            hosts.push(decoded(host)?);
-            ports.push(decoded(port)?);
+            hosts.push(percent_decode_text(host)?);
+            ports.push(percent_decode_text(port)?);
         }
-        found.push(("host".to_owned(), hosts.join(",")));
+        parsed.push(("host".to_owned(), hosts.join(",")));
         if ports.iter().any(|port| !port.is_empty()) {
-            found.push(("port".to_owned(), ports.join(",")));
+            parsed.push(("port".to_owned(), ports.join(",")));
         }
     }
     if !dbname.is_empty() {
-        found.push(("dbname".to_owned(), decoded(dbname)?));
+        parsed.push(("dbname".to_owned(), percent_decode_text(dbname)?));
     }
     let parameters = parameters.split('&').enumerate();
-    for (at, parameter) in parameters.filter(|(_, parameter)| !parameter.is_empty()) {
+    for (index, parameter) in parameters.filter(|(_, parameter)| !parameter.is_empty()) {
         let (keyword, value) = parameter
             .split_once('=')
-            .ok_or(Malformed::NoEquals(at + 1))?;
-        found.push((decoded(keyword)?, decoded(value)?));
+            .ok_or(ConninfoParseError::MissingEquals(index + 1))?;
+        parsed.push((percent_decode_text(keyword)?, percent_decode_text(value)?));
     }
-    Ok(found)
+    Ok(parsed)
 }
 
-/// Takes the part before the `@` that parts user and password from the servers. That is the first one, unless
-/// another follows before the path: no host has an `@` in its name, but a password may.
-fn credentials(text: &str) -> (Option<&str>, &str) {
+/// Splits the credentials from the servers. The separator is the first `@`, unless another follows
+/// before the path: a host name cannot contain `@`, but a password can.
+fn split_credentials(text: &str) -> (Option<&str>, &str) {
     let Some(first) = text.find('@') else {
         return (None, text);
     };
@@ -104,53 +104,60 @@ fn credentials(text: &str) -> (Option<&str>, &str) {
     let path = servers.find(['/', '?']).unwrap_or(servers.len());
     let last = servers[..path]
         .rfind('@')
-        .map_or(first, |at| first + 1 + at);
+        .map_or(first, |index| first + 1 + index);
     (Some(&text[..last]), &text[last + 1..])
 }
 
-fn host_and_port(server: &str) -> Result<(&str, &str), Malformed> {
+fn host_and_port(server: &str) -> Result<(&str, &str), ConninfoParseError> {
     let Some(address) = server.strip_prefix('[') else {
         return Ok(server.split_once(':').unwrap_or((server, "")));
     };
-    let (host, rest) = address.split_once(']').ok_or(Malformed::OpenBracket)?;
+    let (host, rest) = address
+        .split_once(']')
+        .ok_or(ConninfoParseError::UnclosedBracket)?;
     Ok((host, rest.strip_prefix(':').unwrap_or(rest)))
 }
 
-fn decoded(text: &str) -> Result<String, Malformed> {
+fn percent_decode_text(text: &str) -> Result<String, ConninfoParseError> {
     let text = percent_decode_str(text).decode_utf8();
-    Ok(text.map_err(|_| Malformed::NotText)?.into_owned())
+    Ok(text
+        .map_err(|_| ConninfoParseError::InvalidUtf8)?
+        .into_owned())
 }
 
-fn pairs(text: &str) -> Result<Pairs, Malformed> {
-    let mut found = Pairs::new();
+fn parse_pairs(text: &str) -> Result<ConninfoPairs, ConninfoParseError> {
+    let mut parsed = ConninfoPairs::new();
     let mut rest = text.trim_start();
     while !rest.is_empty() {
-        let (keyword, after) = rest.split_once('=').ok_or(Malformed::Neither)?;
+        let (keyword, after) = rest
+            .split_once('=')
+            .ok_or(ConninfoParseError::UnknownFormat)?;
         let keyword = keyword.trim_end();
         if keyword.is_empty() || keyword.contains(char::is_whitespace) {
-            return Err(Malformed::Neither);
+            return Err(ConninfoParseError::UnknownFormat);
         }
-        let (value, after) =
-            value(after.trim_start()).ok_or(Malformed::OpenQuote(found.len() + 1))?;
-        found.push((keyword.to_owned(), value));
+        let (value, after) = parse_value(after.trim_start())
+            .ok_or(ConninfoParseError::UnterminatedQuote(parsed.len() + 1))?;
+        parsed.push((keyword.to_owned(), value));
         rest = after.trim_start();
     }
-    Ok(found)
+    Ok(parsed)
 }
 
-/// Takes a value from the front of text: a word, or text in single quotes; `\` escapes the next character.
-fn value(text: &str) -> Option<(String, &str)> {
+/// Parses a leading value: a bare word or a single-quoted string. A backslash escapes the next
+/// character.
+fn parse_value(text: &str) -> Option<(String, &str)> {
     let (is_quoted, text) = match text.strip_prefix('\'') {
         Some(inside) => (true, inside),
         None => (false, text),
     };
     let mut value = String::new();
     let mut characters = text.char_indices();
-    while let Some((at, character)) = characters.next() {
+    while let Some((index, character)) = characters.next() {
         match character {
             '\\' => value.extend(characters.next().map(|(_, escaped)| escaped)),
-            '\'' if is_quoted => return Some((value, &text[at + 1..])),
-            _ if !is_quoted && character.is_whitespace() => return Some((value, &text[at..])),
+            '\'' if is_quoted => return Some((value, &text[index + 1..])),
+            _ if !is_quoted && character.is_whitespace() => return Some((value, &text[index..])),
             _ => value.push(character),
         }
     }
@@ -161,8 +168,8 @@ fn value(text: &str) -> Option<(String, &str)> {
 mod tests {
     use super::*;
 
-    fn shown(text: &str) -> String {
-        let pairs = read(text).unwrap_or_else(|error| panic!("{text}: {error}"));
+    fn parse_and_format(text: &str) -> String {
+        let pairs = parse(text).unwrap_or_else(|error| panic!("{text}: {error}"));
         let pairs = pairs
             .iter()
             .map(|(keyword, value)| format!("{keyword}={value}"));
@@ -170,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn both_forms_are_read() {
+    fn parses_url_and_keyword_forms() {
         for (text, expected) in [
             ("postgresql://", ""),
             ("postgresql://localhost", "host=localhost"),
@@ -196,7 +203,7 @@ mod tests {
                 "postgresql://h/d?options=a@b",
                 "host=h dbname=d options=a@b",
             ),
-            // Passwords that nobody encoded.
+            // Passwords that are not percent-encoded.
             (
                 "postgresql://u:p@ss@h/d",
                 "user=u password=p@ss host=h dbname=d",
@@ -216,24 +223,39 @@ mod tests {
             ("host='' user=a\\ b", "host= user=a b"),
             ("", ""),
         ] {
-            assert_eq!(shown(text), expected, "{text}");
+            assert_eq!(parse_and_format(text), expected, "{text}");
         }
     }
 
     #[test]
-    fn i10_what_is_no_connection_string_is_refused_without_being_repeated() {
+    fn i10_rejects_malformed_input_without_echoing_it() {
         for (text, expected) in [
-            ("hunter2", Malformed::Neither),
-            ("host=h hunter2", Malformed::Neither),
-            ("=hunter2", Malformed::Neither),
-            ("mysql://u:hunter2@h/d", Malformed::Scheme),
-            ("jdbc:postgresql://h/d?password=hunter2", Malformed::Scheme),
-            ("host=h password='hunter2", Malformed::OpenQuote(2)),
-            ("postgres://h/d?a=b&hunter2", Malformed::NoEquals(2)),
-            ("postgres://u:hunter2@[::1/d", Malformed::OpenBracket),
-            ("postgres://u:hunter2%ff@h", Malformed::NotText),
+            ("hunter2", ConninfoParseError::UnknownFormat),
+            ("host=h hunter2", ConninfoParseError::UnknownFormat),
+            ("=hunter2", ConninfoParseError::UnknownFormat),
+            (
+                "mysql://u:hunter2@h/d",
+                ConninfoParseError::UnsupportedScheme,
+            ),
+            (
+                "jdbc:postgresql://h/d?password=hunter2",
+                ConninfoParseError::UnsupportedScheme,
+            ),
+            (
+                "host=h password='hunter2",
+                ConninfoParseError::UnterminatedQuote(2),
+            ),
+            (
+                "postgres://h/d?a=b&hunter2",
+                ConninfoParseError::MissingEquals(2),
+            ),
+            (
+                "postgres://u:hunter2@[::1/d",
+                ConninfoParseError::UnclosedBracket,
+            ),
+            ("postgres://u:hunter2%ff@h", ConninfoParseError::InvalidUtf8),
         ] {
-            let error = read(text).unwrap_err();
+            let error = parse(text).unwrap_err();
             assert_eq!(error, expected, "{text}");
             assert!(!error.to_string().contains("hunter2"));
         }

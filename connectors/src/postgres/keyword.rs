@@ -1,4 +1,5 @@
-//! The keywords of libpq's connection strings: what each one sets, or why it is refused.
+//! libpq connection string keywords: the setting each one controls, or the reason it is
+//! unsupported.
 //!
 //! Source: PostgreSQL manual, "Parameter Key Words", versions 12 to 18.
 
@@ -6,16 +7,16 @@ use std::{net::IpAddr, path::PathBuf, time::Duration};
 
 use tokio_postgres::config::ChannelBinding;
 
-use super::{PostgresTlsMode, conninfo::Pairs};
-use crate::connection::tls::{Identity, Versions};
+use super::{PostgresTlsMode, conninfo::ConninfoPairs};
+use crate::connection::tls::{DisabledTlsVersions, TlsClientIdentity};
 
-/// What a connection string asks for.
+/// The settings parsed from a connection string.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Settings {
+pub(super) struct ConninfoSettings {
     pub(super) hosts: Vec<String>,
     pub(super) addresses: Vec<Option<IpAddr>>,
     pub(super) ports: Vec<Option<u16>>,
-    /// Whether the servers are tried in a random order.
+    /// Whether the servers are tried in random order.
     pub(super) is_random: bool,
     pub(super) user: Option<String>,
     pub(super) password: Option<String>,
@@ -23,16 +24,16 @@ pub(super) struct Settings {
     pub(super) options: Option<String>,
     pub(super) application_name: Option<String>,
     pub(super) fallback_application_name: Option<String>,
-    /// The greatest duration is no limit.
+    /// `Duration::MAX` means no timeout.
     pub(super) connect_timeout: Option<Duration>,
     pub(super) channel_binding: Option<ChannelBinding>,
-    pub(super) keepalive: Keepalive,
-    pub(super) tls: TlsSettings,
+    pub(super) keepalive: ConninfoKeepalive,
+    pub(super) tls: ConninfoTls,
 }
 
-/// How the machine finds out that the server is gone.
+/// TCP keepalive settings, for detecting a dead server.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Keepalive {
+pub(super) struct ConninfoKeepalive {
     pub(super) is_off: bool,
     pub(super) idle: Option<Duration>,
     pub(super) interval: Option<Duration>,
@@ -40,162 +41,173 @@ pub(super) struct Keepalive {
     pub(super) user_timeout: Option<Duration>,
 }
 
-/// What a connection string says of TLS.
+/// The TLS settings of a connection string.
 #[derive(Clone, Debug, Default)]
-pub(super) struct TlsSettings {
+pub(super) struct ConninfoTls {
     pub(super) mode: Option<PostgresTlsMode>,
     /// A PEM file, or `system`.
-    pub(super) authorities: Option<PathBuf>,
+    pub(super) ca_file: Option<PathBuf>,
     pub(super) certificate: Option<PathBuf>,
     pub(super) key: Option<PathBuf>,
-    pub(super) hides_certificate: bool,
-    pub(super) hides_name: bool,
+    pub(super) is_client_cert_disabled: bool,
+    pub(super) is_sni_disabled: bool,
     pub(super) is_direct: bool,
-    pub(super) versions: Versions,
+    pub(super) versions: DisabledTlsVersions,
 }
 
-impl TlsSettings {
-    /// Returns the certificate that is shown to the server.
-    pub(super) fn identity(&self) -> Result<Option<Identity>, String> {
+impl ConninfoTls {
+    /// Returns the client certificate and key.
+    pub(super) fn identity(&self) -> Result<Option<TlsClientIdentity>, String> {
         match (&self.certificate, &self.key) {
-            _ if self.hides_certificate => Ok(None),
+            _ if self.is_client_cert_disabled => Ok(None),
             (None, None) => Ok(None),
-            (Some(certificate), Some(key)) => Ok(Some(Identity {
+            (Some(certificate), Some(key)) => Ok(Some(TlsClientIdentity {
                 certificate: certificate.clone(),
                 key: key.clone(),
             })),
-            _ => Err("`sslcert` and `sslkey` go together: name both".to_owned()),
+            _ => Err("`sslcert` and `sslkey` must be set together".to_owned()),
         }
     }
 }
 
-/// What a value must be, for people.
-type Wanted = &'static str;
+/// Describes the accepted values, for error messages.
+type ExpectedValue = &'static str;
 
-enum Meaning {
-    Sets(fn(&mut Settings, &str) -> Result<(), Wanted>),
-    /// Refused, with what to do instead.
-    Refused(&'static str),
-    /// Refused unless it has one of these values, which ask for nothing.
-    Only(&'static [&'static str], &'static str),
+enum KeywordHandling {
+    Apply(fn(&mut ConninfoSettings, &str) -> Result<(), ExpectedValue>),
+    /// Rejected, with an explanation or alternative.
+    Unsupported(&'static str),
+    /// Rejected unless the value is one of these, which have no effect.
+    OnlyValues(&'static [&'static str], &'static str),
 }
 
-use Meaning::{Only, Refused, Sets};
+use KeywordHandling::{Apply, OnlyValues, Unsupported};
 
-const NO_KERBEROS: &str = "Kerberos is not spoken; use a password or a client certificate";
-const NO_OAUTH: &str = "OAuth is not spoken; use a password or a client certificate";
-const NO_SERVICE: &str = "service files are not read; write their settings here";
-const NO_REVOCATION: &str = "revocation lists are not read";
+const NO_KERBEROS: &str = "Kerberos is not supported; use a password or a client certificate";
+const NO_OAUTH: &str = "OAuth is not supported; use a password or a client certificate";
+const NO_SERVICE: &str =
+    "service files are not supported; put their settings in the connection string";
+const NO_REVOCATION: &str = "certificate revocation lists are not supported";
 
-/// Every keyword, ordered by name.
-static KEYWORDS: &[(&str, Meaning)] = &[
+/// All keywords, sorted by name.
+static KEYWORDS: &[(&str, KeywordHandling)] = &[
     (
         "application_name",
-        Sets(|s, v| {
-            s.application_name = text(v);
+        Apply(|s, v| {
+            s.application_name = non_empty(v);
             Ok(())
         }),
     ),
-    ("channel_binding", Sets(channel_binding)),
+    ("channel_binding", Apply(channel_binding)),
     (
         "client_encoding",
-        Only(
+        OnlyValues(
             &["utf8", "utf-8", "unicode", "auto"],
-            "messages are written as `UTF8`",
+            "only `UTF8` is supported",
         ),
     ),
-    ("connect_timeout", Sets(connect_timeout)),
+    ("connect_timeout", Apply(connect_timeout)),
     (
         "dbname",
-        Sets(|s, v| {
-            s.dbname = text(v);
+        Apply(|s, v| {
+            s.dbname = non_empty(v);
             Ok(())
         }),
     ),
     (
         "fallback_application_name",
-        Sets(|s, v| {
-            s.fallback_application_name = text(v);
+        Apply(|s, v| {
+            s.fallback_application_name = non_empty(v);
             Ok(())
         }),
     ),
-    ("gssdelegation", Only(&["0"], NO_KERBEROS)),
-    ("gssencmode", Only(&["disable", "prefer"], NO_KERBEROS)),
-    ("gsslib", Refused(NO_KERBEROS)),
+    ("gssdelegation", OnlyValues(&["0"], NO_KERBEROS)),
+    (
+        "gssencmode",
+        OnlyValues(&["disable", "prefer"], NO_KERBEROS),
+    ),
+    ("gsslib", Unsupported(NO_KERBEROS)),
     (
         "host",
-        Sets(|s, v| {
-            s.hosts = list(v);
+        Apply(|s, v| {
+            s.hosts = split_list(v);
             Ok(())
         }),
     ),
-    ("hostaddr", Sets(addresses)),
+    ("hostaddr", Apply(addresses)),
     (
         "keepalives",
-        Sets(|s, v| flag(v).map(|is_on| s.keepalive.is_off = !is_on)),
+        Apply(|s, v| parse_flag(v).map(|is_on| s.keepalive.is_off = !is_on)),
     ),
-    ("keepalives_count", Sets(keepalives_count)),
+    ("keepalives_count", Apply(keepalives_count)),
     (
         "keepalives_idle",
-        Sets(|s, v| seconds(&mut s.keepalive.idle, v)),
+        Apply(|s, v| set_seconds(&mut s.keepalive.idle, v)),
     ),
     (
         "keepalives_interval",
-        Sets(|s, v| seconds(&mut s.keepalive.interval, v)),
+        Apply(|s, v| set_seconds(&mut s.keepalive.interval, v)),
     ),
-    // The name that the client library gives to `keepalives_count`.
-    ("keepalives_retries", Sets(keepalives_count)),
-    ("krbsrvname", Refused(NO_KERBEROS)),
-    ("load_balance_hosts", Sets(load_balance_hosts)),
+    // The driver's name for `keepalives_count`.
+    ("keepalives_retries", Apply(keepalives_count)),
+    ("krbsrvname", Unsupported(NO_KERBEROS)),
+    ("load_balance_hosts", Apply(load_balance_hosts)),
     (
         "max_protocol_version",
-        Only(&["3.0", "3.2", "latest"], "protocol 3.0 is spoken"),
+        OnlyValues(
+            &["3.0", "3.2", "latest"],
+            "only protocol version 3.0 is supported",
+        ),
     ),
     (
         "min_protocol_version",
-        Only(&["3.0"], "protocol 3.0 is spoken"),
+        OnlyValues(&["3.0"], "only protocol version 3.0 is supported"),
     ),
-    ("oauth_client_id", Refused(NO_OAUTH)),
-    ("oauth_client_secret", Refused(NO_OAUTH)),
-    ("oauth_issuer", Refused(NO_OAUTH)),
-    ("oauth_scope", Refused(NO_OAUTH)),
+    ("oauth_client_id", Unsupported(NO_OAUTH)),
+    ("oauth_client_secret", Unsupported(NO_OAUTH)),
+    ("oauth_issuer", Unsupported(NO_OAUTH)),
+    ("oauth_scope", Unsupported(NO_OAUTH)),
     (
         "options",
-        Sets(|s, v| {
-            s.options = text(v);
+        Apply(|s, v| {
+            s.options = non_empty(v);
             Ok(())
         }),
     ),
     (
         "passfile",
-        Refused(
-            "password files are not read; write `password`, or refer to a file with the password alone: `${file:/path}`",
+        Unsupported(
+            "password files are not supported; set `password`, or reference a file that \
+             contains only the password: `${file:/path}`",
         ),
     ),
     (
         "password",
-        Sets(|s, v| {
-            s.password = text(v);
+        Apply(|s, v| {
+            s.password = non_empty(v);
             Ok(())
         }),
     ),
-    ("port", Sets(ports)),
+    ("port", Apply(ports)),
     (
         "replication",
-        Only(&["false", "off", "no", "0"], "a sink writes rows"),
+        OnlyValues(
+            &["false", "off", "no", "0"],
+            "replication connections cannot be requested here; remove it",
+        ),
     ),
     (
         "require_auth",
-        Refused("the server decides how it is logged in; leave it out"),
+        Unsupported("the server chooses the authentication method; remove it"),
     ),
     (
         "requirepeer",
-        Refused("the server's user is not looked at; leave it out"),
+        Unsupported("the server's operating system user is not checked; remove it"),
     ),
     (
         "requiressl",
-        Sets(|s, v| {
-            flag(v).map(|is_on| {
+        Apply(|s, v| {
+            parse_flag(v).map(|is_on| {
                 s.tls.mode = Some(if is_on {
                     PostgresTlsMode::Require
                 } else {
@@ -204,26 +216,26 @@ static KEYWORDS: &[(&str, Meaning)] = &[
             })
         }),
     ),
-    ("scram_client_key", Refused("write `password` instead")),
-    ("scram_server_key", Refused("write `password` instead")),
-    ("service", Refused(NO_SERVICE)),
-    ("servicefile", Refused(NO_SERVICE)),
-    // As drivers of other languages write it.
+    ("scram_client_key", Unsupported("use `password` instead")),
+    ("scram_server_key", Unsupported("use `password` instead")),
+    ("service", Unsupported(NO_SERVICE)),
+    ("servicefile", Unsupported(NO_SERVICE)),
+    // An alias used by drivers in other languages.
     (
         "ssl",
-        Sets(|s, v| match v {
+        Apply(|s, v| match v {
             "true" => {
                 s.tls.mode = Some(PostgresTlsMode::Require);
                 Ok(())
             }
-            _ => Err("`true`; else write `sslmode`"),
+            _ => Err("`true`; for other modes use `sslmode`"),
         }),
     ),
     (
         "ssl_max_protocol_version",
-        Sets(|s, v| match v {
+        Apply(|s, v| match v {
             "TLSv1.2" => {
-                s.tls.versions.is_1_3_off = true;
+                s.tls.versions.tls13_disabled = true;
                 Ok(())
             }
             "TLSv1.3" | "" => Ok(()),
@@ -232,58 +244,61 @@ static KEYWORDS: &[(&str, Meaning)] = &[
     ),
     (
         "ssl_min_protocol_version",
-        Sets(|s, v| match v {
+        Apply(|s, v| match v {
             "TLSv1.3" => {
-                s.tls.versions.is_1_2_off = true;
+                s.tls.versions.tls12_disabled = true;
                 Ok(())
             }
-            // Older ones than 1.2 are never spoken.
+            // Versions below TLS 1.2 are never used.
             "TLSv1" | "TLSv1.1" | "TLSv1.2" | "" => Ok(()),
             _ => Err("`TLSv1.2` or `TLSv1.3`"),
         }),
     ),
     (
         "sslcert",
-        Sets(|s, v| {
-            s.tls.certificate = text(v).map(PathBuf::from);
+        Apply(|s, v| {
+            s.tls.certificate = non_empty(v).map(PathBuf::from);
             Ok(())
         }),
     ),
     (
         "sslcertmode",
-        Sets(|s, v| match v {
+        Apply(|s, v| match v {
             "disable" => {
-                s.tls.hides_certificate = true;
+                s.tls.is_client_cert_disabled = true;
                 Ok(())
             }
             "allow" => Ok(()),
             _ => Err("`disable` or `allow`"),
         }),
     ),
-    ("sslcompression", Only(&["0"], "TLS is never compressed")),
-    ("sslcrl", Refused(NO_REVOCATION)),
-    ("sslcrldir", Refused(NO_REVOCATION)),
+    (
+        "sslcompression",
+        OnlyValues(&["0"], "TLS compression is not supported"),
+    ),
+    ("sslcrl", Unsupported(NO_REVOCATION)),
+    ("sslcrldir", Unsupported(NO_REVOCATION)),
     (
         "sslkey",
-        Sets(|s, v| {
-            s.tls.key = text(v).map(PathBuf::from);
+        Apply(|s, v| {
+            s.tls.key = non_empty(v).map(PathBuf::from);
             Ok(())
         }),
     ),
     (
         "sslkeylogfile",
-        Refused("keys of a connection are never written down"),
+        Unsupported("TLS key logging is not supported"),
     ),
     (
         "sslmode",
-        Sets(|s, v| {
-            s.tls.mode = Some(PostgresTlsMode::named(v).ok_or(PostgresTlsMode::NAMES)?);
+        Apply(|s, v| {
+            s.tls.mode = Some(PostgresTlsMode::parse(v).ok_or(PostgresTlsMode::NAMES)?);
             Ok(())
         }),
     ),
     (
         "sslnegotiation",
-        Sets(|s, v| match v {
+        Apply(|s, v| match v {
             "postgres" => Ok(()),
             "direct" => {
                 s.tls.is_direct = true;
@@ -294,68 +309,71 @@ static KEYWORDS: &[(&str, Meaning)] = &[
     ),
     (
         "sslpassword",
-        Refused(
-            "a client key with a passphrase is not read; keep it without one, readable by Hermod alone",
+        Unsupported(
+            "encrypted client keys are not supported; remove the passphrase and make the key \
+             readable only by Hermod",
         ),
     ),
     (
         "sslrootcert",
-        Sets(|s, v| {
-            s.tls.authorities = text(v).map(PathBuf::from);
+        Apply(|s, v| {
+            s.tls.ca_file = non_empty(v).map(PathBuf::from);
             Ok(())
         }),
     ),
     (
         "sslsni",
-        Sets(|s, v| flag(v).map(|is_on| s.tls.hides_name = !is_on)),
+        Apply(|s, v| parse_flag(v).map(|is_on| s.tls.is_sni_disabled = !is_on)),
     ),
-    // A sink always looks for a server that it can write to.
+    // The sink always looks for a writable server.
     (
         "target_session_attrs",
-        Only(
+        OnlyValues(
             &["any", "read-write", "primary"],
-            "a sink needs a server that takes writes: `read-write`, `primary` or `any`",
+            "a writable server is required; use `read-write`, `primary` or `any`",
         ),
     ),
     (
         "tcp_user_timeout",
-        Sets(|s, v| {
-            s.keepalive.user_timeout = positive(v)?.map(Duration::from_millis);
+        Apply(|s, v| {
+            s.keepalive.user_timeout = parse_positive(v)?.map(Duration::from_millis);
             Ok(())
         }),
     ),
     (
         "user",
-        Sets(|s, v| {
-            s.user = text(v);
+        Apply(|s, v| {
+            s.user = non_empty(v);
             Ok(())
         }),
     ),
 ];
 
-impl Settings {
-    /// Understands every keyword, or says what is wrong with the first that cannot be taken.
+impl ConninfoSettings {
+    /// Applies all keywords, or returns an error for the first invalid one.
     ///
-    /// I10: no value is repeated. An unknown keyword is not either: it may be the end of a password.
-    pub(super) fn of(pairs: &Pairs) -> Result<Self, String> {
+    /// I10: errors never quote a value. They do not quote an unknown keyword either, because it may
+    /// be the tail of a password.
+    pub(super) fn from_pairs(pairs: &ConninfoPairs) -> Result<Self, String> {
         let mut settings = Self::default();
-        for (at, (keyword, value)) in pairs.iter().enumerate() {
-            let Ok(found) = KEYWORDS.binary_search_by_key(&keyword.as_str(), |(name, _)| name)
+        for (index, (keyword, value)) in pairs.iter().enumerate() {
+            let Ok(keyword_index) =
+                KEYWORDS.binary_search_by_key(&keyword.as_str(), |(name, _)| name)
             else {
-                let known: Vec<_> = KEYWORDS.iter().map(|(name, _)| *name).collect();
+                let supported: Vec<_> = KEYWORDS.iter().map(|(name, _)| *name).collect();
                 return Err(format!(
-                    "part {} of the connection string has a keyword that PostgreSQL does not know; known are `{}`",
-                    at + 1,
-                    known.join("`, `")
+                    "parameter {} of the connection string has an unknown keyword; expected one of `{}`",
+                    index + 1,
+                    supported.join("`, `")
                 ));
             };
-            match &KEYWORDS[found].1 {
-                Sets(set) => set(&mut settings, value).map_err(|wanted| {
-                    format!("`{keyword}` in the connection string takes {wanted}")
+            match &KEYWORDS[keyword_index].1 {
+                Apply(set) => set(&mut settings, value).map_err(|expected| {
+                    format!("`{keyword}` in the connection string must be {expected}")
                 })?,
-                Only(harmless, _) if harmless.contains(&value.to_lowercase().as_str()) => {}
-                Only(_, why) | Refused(why) => {
-                    return Err(format!("`{keyword}` in the connection string: {why}"));
+                OnlyValues(allowed, _) if allowed.contains(&value.to_lowercase().as_str()) => {}
+                OnlyValues(_, reason) | Unsupported(reason) => {
+                    return Err(format!("`{keyword}` in the connection string: {reason}"));
                 }
             }
         }
@@ -363,16 +381,16 @@ impl Settings {
     }
 }
 
-/// What is empty counts as not given.
-fn text(value: &str) -> Option<String> {
+/// Treats an empty value as unset.
+fn non_empty(value: &str) -> Option<String> {
     (!value.is_empty()).then(|| value.to_owned())
 }
 
-fn list(value: &str) -> Vec<String> {
+fn split_list(value: &str) -> Vec<String> {
     value.split(',').map(str::to_owned).collect()
 }
 
-fn flag(value: &str) -> Result<bool, Wanted> {
+fn parse_flag(value: &str) -> Result<bool, ExpectedValue> {
     match value {
         "0" => Ok(false),
         "1" => Ok(true),
@@ -380,28 +398,29 @@ fn flag(value: &str) -> Result<bool, Wanted> {
     }
 }
 
-/// Reads a number; what is not above zero stands for the default.
-fn positive(value: &str) -> Result<Option<u64>, Wanted> {
-    let number: i64 = value.trim().parse().map_err(|_| "a whole number")?;
+/// Parses an integer. Zero or a negative value selects the default.
+fn parse_positive(value: &str) -> Result<Option<u64>, ExpectedValue> {
+    let number: i64 = value.trim().parse().map_err(|_| "an integer")?;
     Ok(u64::try_from(number).ok().filter(|number| *number > 0))
 }
 
-fn seconds(place: &mut Option<Duration>, value: &str) -> Result<(), Wanted> {
-    *place = positive(value)?.map(Duration::from_secs);
+fn set_seconds(target: &mut Option<Duration>, value: &str) -> Result<(), ExpectedValue> {
+    *target = parse_positive(value)?.map(Duration::from_secs);
     Ok(())
 }
 
-fn keepalives_count(settings: &mut Settings, value: &str) -> Result<(), Wanted> {
-    settings.keepalive.count = positive(value)?.and_then(|count| u32::try_from(count).ok());
+fn keepalives_count(settings: &mut ConninfoSettings, value: &str) -> Result<(), ExpectedValue> {
+    settings.keepalive.count = parse_positive(value)?.and_then(|count| u32::try_from(count).ok());
     Ok(())
 }
 
-fn connect_timeout(settings: &mut Settings, value: &str) -> Result<(), Wanted> {
-    settings.connect_timeout = Some(positive(value)?.map_or(Duration::MAX, Duration::from_secs));
+fn connect_timeout(settings: &mut ConninfoSettings, value: &str) -> Result<(), ExpectedValue> {
+    settings.connect_timeout =
+        Some(parse_positive(value)?.map_or(Duration::MAX, Duration::from_secs));
     Ok(())
 }
 
-fn channel_binding(settings: &mut Settings, value: &str) -> Result<(), Wanted> {
+fn channel_binding(settings: &mut ConninfoSettings, value: &str) -> Result<(), ExpectedValue> {
     settings.channel_binding = Some(match value {
         "disable" => ChannelBinding::Disable,
         "prefer" => ChannelBinding::Prefer,
@@ -411,7 +430,7 @@ fn channel_binding(settings: &mut Settings, value: &str) -> Result<(), Wanted> {
     Ok(())
 }
 
-fn load_balance_hosts(settings: &mut Settings, value: &str) -> Result<(), Wanted> {
+fn load_balance_hosts(settings: &mut ConninfoSettings, value: &str) -> Result<(), ExpectedValue> {
     settings.is_random = match value {
         "disable" => false,
         "random" => true,
@@ -420,23 +439,27 @@ fn load_balance_hosts(settings: &mut Settings, value: &str) -> Result<(), Wanted
     Ok(())
 }
 
-fn addresses(settings: &mut Settings, value: &str) -> Result<(), Wanted> {
-    let each = list(value).into_iter().map(|one| match one.as_str() {
-        "" => Ok(None),
-        one => one.parse().map(Some).map_err(|_| "IP addresses"),
-    });
-    settings.addresses = each.collect::<Result<_, _>>()?;
+fn addresses(settings: &mut ConninfoSettings, value: &str) -> Result<(), ExpectedValue> {
+    let parsed = split_list(value)
+        .into_iter()
+        .map(|entry| match entry.as_str() {
+            "" => Ok(None),
+            entry => entry.parse().map(Some).map_err(|_| "IP addresses"),
+        });
+    settings.addresses = parsed.collect::<Result<_, _>>()?;
     Ok(())
 }
 
-fn ports(settings: &mut Settings, value: &str) -> Result<(), Wanted> {
-    let each = list(value).into_iter().map(|one| match one.trim() {
-        "" => Ok(None),
-        one => match one.parse() {
-            Ok(port) if port > 0 => Ok(Some(port)),
-            _ => Err("numbers from 1 to 65535"),
-        },
-    });
-    settings.ports = each.collect::<Result<_, _>>()?;
+fn ports(settings: &mut ConninfoSettings, value: &str) -> Result<(), ExpectedValue> {
+    let parsed = split_list(value)
+        .into_iter()
+        .map(|entry| match entry.trim() {
+            "" => Ok(None),
+            entry => match entry.parse() {
+                Ok(port) if port > 0 => Ok(Some(port)),
+                _ => Err("numbers from 1 to 65535"),
+            },
+        });
+    settings.ports = parsed.collect::<Result<_, _>>()?;
     Ok(())
 }

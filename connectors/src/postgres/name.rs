@@ -1,51 +1,53 @@
-//! Names of tables and columns, as SQL spells them.
+//! Parsing and quoting of table and column names.
 
 use std::{fmt, str::FromStr};
 
-use crate::sql::name::part;
+use crate::sql::name::split_identifier;
 
-/// A table's name as it stands in a configuration: perhaps with a schema, case kept.
+/// A configured table name, optionally schema-qualified. Case is preserved.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct TableName {
+pub(super) struct PgTableName {
     pub(super) schema: Option<String>,
     pub(super) table: String,
 }
 
-/// Most bytes that a name has; the server cuts what is longer, and then means another table or column.
+/// Maximum length of an identifier, in bytes. The server truncates longer names, which may then
+/// refer to a different table or column.
 ///
-/// Source: PostgreSQL manual, "Identifiers and Key Words" (`NAMEDATALEN` less one).
+/// Source: PostgreSQL manual, "Identifiers and Key Words" (`NAMEDATALEN` minus one).
 const BYTES_MAX: usize = 63;
 
-/// Text is not a name.
+/// An invalid table or column name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum NotAName {
+pub(super) enum PgNameError {
     #[error(
-        "`{0}` is not a table's name; write `table`, `schema.table`, or parts with dots in double quotes"
+        "`{0}` is not a valid table name; use `table` or `schema.table`, and put double quotes \
+         around any part that contains a dot"
     )]
     Table(String),
     #[error(
-        "`{name}` has {} bytes, and PostgreSQL cuts names after {BYTES_MAX}; give it a shorter one",
+        "`{name}` is {} bytes long, but PostgreSQL truncates names to {BYTES_MAX} bytes; use a shorter name",
         name.len()
     )]
     TooLong { name: String },
 }
 
-/// Refuses a name that the server would cut.
-pub(super) fn check_length(name: &str) -> Result<(), NotAName> {
+/// Rejects a name that the server would truncate.
+pub(super) fn check_length(name: &str) -> Result<(), PgNameError> {
     if name.len() > BYTES_MAX {
-        return Err(NotAName::TooLong {
+        return Err(PgNameError::TooLong {
             name: name.to_owned(),
         });
     }
     Ok(())
 }
 
-impl FromStr for TableName {
-    type Err = NotAName;
+impl FromStr for PgTableName {
+    type Err = PgNameError;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let wrong = || NotAName::Table(text.to_owned());
-        let (first, rest) = part(text).ok_or_else(wrong)?;
+        let invalid = || PgNameError::Table(text.to_owned());
+        let (first, rest) = split_identifier(text).ok_or_else(invalid)?;
         check_length(&first)?;
         if rest.is_empty() {
             return Ok(Self {
@@ -53,9 +55,12 @@ impl FromStr for TableName {
                 table: first,
             });
         }
-        let (second, rest) = rest.strip_prefix('.').and_then(part).ok_or_else(wrong)?;
+        let (second, rest) = rest
+            .strip_prefix('.')
+            .and_then(split_identifier)
+            .ok_or_else(invalid)?;
         if !rest.is_empty() {
-            return Err(wrong());
+            return Err(invalid());
         }
         check_length(&second)?;
         Ok(Self {
@@ -65,7 +70,7 @@ impl FromStr for TableName {
     }
 }
 
-impl fmt::Display for TableName {
+impl fmt::Display for PgTableName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(schema) = &self.schema {
             write!(f, "{}.", quoted(schema))?;
@@ -84,7 +89,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_quoted_as_they_are() {
+    fn quotes_names_verbatim() {
         let cases = [
             ("orders", "\"orders\""),
             ("Shop.Orders", "\"Shop\".\"Orders\""),
@@ -92,32 +97,32 @@ mod tests {
             ("x; DROP TABLE y", "\"x; DROP TABLE y\""),
         ];
         for (text, sql) in cases {
-            assert_eq!(text.parse::<TableName>().unwrap().to_string(), sql);
+            assert_eq!(text.parse::<PgTableName>().unwrap().to_string(), sql);
         }
     }
 
     #[test]
-    fn what_is_no_name_is_refused() {
+    fn rejects_invalid_names() {
         for text in [
             "", ".", "a.", ".a", "a.b.c", "\"a", "a\"b", "\"\"", " a", "a\0",
         ] {
-            assert!(text.parse::<TableName>().is_err(), "{text:?}");
+            assert!(text.parse::<PgTableName>().is_err(), "{text:?}");
         }
     }
 
     #[test]
-    fn a_name_that_the_server_would_cut_is_refused() {
+    fn rejects_name_that_server_would_truncate() {
         // 21 characters of three bytes each.
         let longest = "漢".repeat(21);
         for text in [longest.clone(), format!("{longest}.{longest}")] {
-            assert!(text.parse::<TableName>().is_ok());
+            assert!(text.parse::<PgTableName>().is_ok());
         }
         for text in [
             format!("{longest}a"),
             format!("s.{longest}a"),
             format!("{longest}a.t"),
         ] {
-            let error = text.parse::<TableName>().unwrap_err();
+            let error = text.parse::<PgTableName>().unwrap_err();
             assert!(error.to_string().contains("64 bytes"), "{error}");
         }
     }

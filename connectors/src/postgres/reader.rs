@@ -1,9 +1,9 @@
-//! PostgreSQL as a database whose rows are asked for: see [`sql_query`](crate::sql_query).
+//! The PostgreSQL backend of the [`sql_query`](crate::sql_query) source.
 
 use async_trait::async_trait;
 use bytes::BytesMut;
 use futures_util::TryStreamExt as _;
-use hermod_sdk::{Column, ColumnKind, ConnectorError, Dataset, ErrorKind, Problems};
+use hermod_sdk::{Column, ColumnKind, ConfigProblems, ConnectorError, Dataset, ErrorKind};
 use tokio::task::JoinSet;
 use tokio_postgres::{
     Client, Error, SimpleQueryMessage, SimpleQueryRow,
@@ -11,36 +11,39 @@ use tokio_postgres::{
 };
 
 use super::{
-    access::{Access, default_application_name, default_port},
-    address::Address,
-    capture::spelled::{Spelled, column},
-    connect::connect_to_read,
-    failure::connector_error,
+    access::{PgConnectionFields, default_application_name, default_port},
+    address::PgConnectSettings,
+    cdc::query_columns::{PgValueEncoder, column},
+    connect::connect_read_only,
+    error::connector_error,
     name::quoted,
 };
 use crate::sql_query::{
     SqlQueryConfig,
-    reader::{Answer, Mark, Origin, Reader},
-    rows::Rows,
-    select::Select,
+    reader::{SqlCursorValue, SqlQueryOrigin, SqlQueryReader, SqlResultDescription},
+    rows::SqlRowEncoder,
+    select::BoundSelect,
 };
 
-/// One session that reads.
+/// A read-only session.
 pub(crate) struct PostgresReader {
     client: Client,
-    /// Drives the connection, and ends it when it is dropped.
+    /// Drives the connection, and closes it when dropped.
     _connection: JoinSet<()>,
-    columns: Vec<(ColumnKind, Spelled)>,
-    /// The table that is read, if it is one.
+    columns: Vec<(ColumnKind, PgValueEncoder)>,
+    /// OID of the table being read, if the source reads a table.
     relation: Option<u32>,
     is_standby: bool,
-    /// Whether values are those of messages, and not of rows that were read.
-    takes_any: bool,
+    /// Whether query parameters come from messages, rather than from previously read rows.
+    has_message_params: bool,
 }
 
-fn with_access<T>(config: &SqlQueryConfig, then: impl FnOnce(&Access<'_>) -> T) -> T {
+fn with_connection_fields<T>(
+    config: &SqlQueryConfig,
+    callback: impl FnOnce(&PgConnectionFields<'_>) -> T,
+) -> T {
     let name = default_application_name();
-    then(&Access {
+    callback(&PgConnectionFields {
         connection_string: config.connection_string.as_ref(),
         host: config.host.as_deref(),
         port: config.port.unwrap_or(default_port()),
@@ -57,51 +60,51 @@ fn with_access<T>(config: &SqlQueryConfig, then: impl FnOnce(&Access<'_>) -> T) 
     })
 }
 
-/// Adds what is wrong with the way to the server.
-pub(crate) fn check(config: &SqlQueryConfig, problems: &mut Problems) {
-    with_access(config, |access| access.check(problems));
+/// Validates the connection settings.
+pub(crate) fn check(config: &SqlQueryConfig, problems: &mut ConfigProblems) {
+    with_connection_fields(config, |access| access.check(problems));
 }
 
-/// Says what the server refuses, and what mends it.
+/// Converts a query error, adding a remedy where one is known.
 ///
 /// Source: PostgreSQL manual, appendix A.
-fn refused(error: Error) -> ConnectorError {
+fn query_error(error: Error) -> ConnectorError {
     let Some(db) = error.as_db_error() else {
         return connector_error(error);
     };
     let code = db.code().code().to_owned();
-    let mend = match &*code {
-        "42P01" => "correct `table` or the `query`; names keep their upper and lower case",
-        "42703" => "correct the `query`, `key` or `incremental_column`",
-        "42501" => "GRANT SELECT ON the table TO the user, and USAGE on its schema",
+    let remedy = match &*code {
+        "42P01" => "correct `table` or `query`; names are case-sensitive",
+        "42703" => "correct `query`, `key` or `incremental_column`",
+        "42501" => "grant the user SELECT on the table and USAGE on its schema",
         "42601" | "42702" | "42P10" => {
-            "correct the `query`: it is one SELECT, which names each column once"
+            "correct `query`: it must be a single SELECT with unique column names"
         }
-        "25006" => "the `query` may only read",
-        "57014" => "make an index on the columns that put the rows in order, or raise `timeout_ms`",
+        "25006" => "`query` must be read-only",
+        "57014" => "create an index on the ordering columns, or raise `timeout_ms`",
         _ => return connector_error(error),
     };
-    let message = format!("PostgreSQL says: {} ({code})", db.message());
+    let message = format!("PostgreSQL error: {} ({code})", db.message());
     let kind = connector_error(error).kind();
-    ConnectorError::new(kind, message).with_mend(mend)
+    ConnectorError::new(kind, message).with_mend(remedy)
 }
 
 impl PostgresReader {
     pub(crate) async fn connect(config: &SqlQueryConfig) -> Result<Self, ConnectorError> {
-        let address = with_access(config, Address::of)?;
-        let (client, connection) = connect_to_read(&address, config.timeout_ms).await?;
+        let address = with_connection_fields(config, PgConnectSettings::resolve)?;
+        let (client, connection) = connect_read_only(&address, config.timeout_ms).await?;
         Ok(Self {
             client,
             _connection: connection,
             columns: Vec::new(),
             relation: None,
             is_standby: false,
-            takes_any: false,
+            has_message_params: false,
         })
     }
 
     async fn rows(&self, sql: &str) -> Result<Vec<SimpleQueryRow>, ConnectorError> {
-        let messages = self.client.simple_query(sql).await.map_err(refused)?;
+        let messages = self.client.simple_query(sql).await.map_err(query_error)?;
         let row = |message| match message {
             SimpleQueryMessage::Row(row) => Some(row),
             _ => None,
@@ -109,35 +112,39 @@ impl PostgresReader {
         Ok(messages.into_iter().filter_map(row).collect())
     }
 
-    /// Returns how the server spells types, given by their ids and modifiers.
-    async fn natives(&self, ids: &str, modifiers: &str) -> Result<Vec<String>, ConnectorError> {
-        self.names(&format!(
+    /// Returns the SQL names of types, given their OIDs and modifiers.
+    async fn type_names(&self, ids: &str, modifiers: &str) -> Result<Vec<String>, ConnectorError> {
+        self.query_strings(&format!(
             "SELECT format_type(id, modifier) FROM unnest('{{{ids}}}'::oid[], '{{{modifiers}}}'::int[]) \
              WITH ORDINALITY AS t (id, modifier, at) ORDER BY at"
         ))
         .await
     }
 
-    /// Says what the server refuses of a statement with values.
-    fn refused_with_values(&self, error: Error) -> ConnectorError {
+    /// Converts an error of a parameterized statement.
+    fn parameter_error(&self, error: Error) -> ConnectorError {
         let code = error.code().map(|code| code.code().to_owned());
         // Data exceptions.
-        match code.filter(|code| self.takes_any && code.starts_with("22")) {
+        match code.filter(|code| self.has_message_params && code.starts_with("22")) {
             Some(code) => {
-                let message = format!("PostgreSQL cannot compare such a value ({code})");
+                let message = format!("PostgreSQL cannot compare the given value ({code})");
                 ConnectorError::new(ErrorKind::Rejected, message)
             }
-            None => refused(error),
+            None => query_error(error),
         }
     }
 
-    async fn names(&self, sql: &str) -> Result<Vec<String>, ConnectorError> {
+    async fn query_strings(&self, sql: &str) -> Result<Vec<String>, ConnectorError> {
         let rows = self.rows(sql).await?;
         Ok(rows.iter().map(|row| text(row, 0)).collect())
     }
 
-    /// Adds what the catalog says of a table.
-    async fn look_up(&mut self, table: u32, answer: &mut Answer) -> Result<(), ConnectorError> {
+    /// Adds a table's name, nullability and key from the catalog.
+    async fn load_table_info(
+        &mut self,
+        table: u32,
+        description: &mut SqlResultDescription,
+    ) -> Result<(), ConnectorError> {
         let rows = self
             .rows(&format!(
                 "SELECT n.nspname, c.relname, c.relkind IN ('r', 'p') FROM pg_class c \
@@ -145,20 +152,20 @@ impl PostgresReader {
             ))
             .await?;
         if let Some(row) = rows.first() {
-            answer.schema = text(row, 0).into();
-            answer.table = text(row, 1).into();
+            description.schema = text(row, 0).into();
+            description.table = text(row, 1).into();
             self.relation = (text(row, 2) == "t").then_some(table);
         }
         let required = self
-            .names(&format!(
+            .query_strings(&format!(
                 "SELECT attname FROM pg_attribute WHERE attrelid = {table} AND attnum > 0 AND attnotnull"
             ))
             .await?;
-        for column in &mut answer.columns {
+        for column in &mut description.columns {
             column.nullable = !required.iter().any(|name| column.name == **name);
         }
-        answer.key = self
-            .names(&format!(
+        description.key = self
+            .query_strings(&format!(
                 "SELECT a.attname FROM (SELECT i.indkey, i.indnkeyatts FROM pg_index i WHERE i.indrelid = {table} \
                  AND i.indisunique AND i.indisvalid AND i.indimmediate AND i.indpred IS NULL AND i.indexprs IS NULL \
                  AND NOT EXISTS (SELECT FROM pg_attribute n WHERE n.attrelid = {table} AND n.attnum = ANY (i.indkey) \
@@ -171,152 +178,186 @@ impl PostgresReader {
     }
 }
 
-fn text(row: &SimpleQueryRow, at: usize) -> String {
-    row.get(at).unwrap_or_default().to_owned()
+fn text(row: &SimpleQueryRow, index: usize) -> String {
+    row.get(index).unwrap_or_default().to_owned()
 }
 
-fn mark(kind: ColumnKind, value: &str) -> Mark {
+fn mark(kind: ColumnKind, value: &str) -> SqlCursorValue {
     match kind {
-        // Digits of bytes, whose order is theirs.
-        ColumnKind::Uuid | ColumnKind::Bytes => Mark::Plain(value.to_owned()),
-        _ => Mark::of(kind, value.as_bytes()),
+        // Hex digits sort in the same order as the bytes they encode.
+        ColumnKind::Uuid | ColumnKind::Bytes => SqlCursorValue::Plain(value.to_owned()),
+        _ => SqlCursorValue::from_text(kind, value.as_bytes()),
     }
 }
 
 #[async_trait]
-impl Reader for PostgresReader {
-    async fn describe(&mut self, origin: &Origin) -> Result<Answer, ConnectorError> {
+impl SqlQueryReader for PostgresReader {
+    async fn describe(
+        &mut self,
+        origin: &SqlQueryOrigin,
+    ) -> Result<SqlResultDescription, ConnectorError> {
         let sql = match origin {
-            Origin::Table(name) => format!("SELECT * FROM {}", name.quoted(quoted)),
-            Origin::Query(query) => query.clone(),
+            SqlQueryOrigin::Table(name) => format!("SELECT * FROM {}", name.quoted(quoted)),
+            SqlQueryOrigin::Query(query) => query.clone(),
         };
-        let statement = self.client.prepare(&sql).await.map_err(refused)?;
+        let statement = self.client.prepare(&sql).await.map_err(query_error)?;
         if !statement.params().is_empty() {
-            let message = "the `query` has places for values, and none are given";
+            let message = "`query` contains parameter placeholders, but no values are bound";
             return Err(ConnectorError::new(ErrorKind::Auth, message)
-                .with_mend("leave `$1` out: what was read already is left out around the query"));
+                .with_mend("remove `$1`; Hermod wraps the query in its own filter for rows that were already read"));
         }
-        let known = statement.columns();
-        let listed = |value: &dyn Fn(&tokio_postgres::Column) -> String| {
-            known.iter().map(value).collect::<Vec<_>>().join(",")
+        let driver_column = statement.columns();
+        let join_with = |value: &dyn Fn(&tokio_postgres::Column) -> String| {
+            driver_column
+                .iter()
+                .map(value)
+                .collect::<Vec<_>>()
+                .join(",")
         };
-        let ids = listed(&|column| column.type_().oid().to_string());
-        let modifiers = listed(&|column| column.type_modifier().to_string());
-        let natives = self.natives(&ids, &modifiers).await?;
-        let described = known.iter().zip(natives).map(|(known, native)| {
-            column(known.name(), (known.type_(), known.type_modifier()), native)
-        });
-        let (columns, spelled): (Vec<Column>, Vec<Spelled>) = described.unzip();
+        let ids = join_with(&|column| column.type_().oid().to_string());
+        let modifiers = join_with(&|column| column.type_modifier().to_string());
+        let type_names = self.type_names(&ids, &modifiers).await?;
+        let described = driver_column
+            .iter()
+            .zip(type_names)
+            .map(|(driver_column, type_name)| {
+                column(
+                    driver_column.name(),
+                    (driver_column.type_(), driver_column.type_modifier()),
+                    type_name,
+                )
+            });
+        let (columns, encoder): (Vec<Column>, Vec<PgValueEncoder>) = described.unzip();
         let kinds = columns.iter().map(|column| column.kind);
-        self.columns = kinds.zip(spelled).collect();
+        self.columns = kinds.zip(encoder).collect();
         let server = self
             .rows("SELECT current_database(), pg_is_in_recovery()")
             .await?;
-        let mut answer = Answer {
+        let mut description = SqlResultDescription {
             columns,
-            ..Answer::default()
+            ..SqlResultDescription::default()
         };
         if let Some(row) = server.first() {
-            answer.database = text(row, 0).into();
+            description.database = text(row, 0).into();
             self.is_standby = text(row, 1) == "t";
         }
         self.relation = None;
-        let table = known.first().and_then(tokio_postgres::Column::table_oid);
-        if let (Origin::Table(_), Some(table)) = (origin, table) {
-            self.look_up(table, &mut answer).await?;
+        let table = driver_column
+            .first()
+            .and_then(tokio_postgres::Column::table_oid);
+        if let (SqlQueryOrigin::Table(_), Some(table)) = (origin, table) {
+            self.load_table_info(table, &mut description).await?;
         }
-        Ok(answer)
+        Ok(description)
     }
 
-    fn named(&self, name: &str) -> String {
+    fn quote_identifier(&self, name: &str) -> String {
         quoted(name)
     }
 
-    fn place(&self, number: usize, column: &Column) -> String {
+    fn placeholder(&self, number: usize, column: &Column) -> String {
         format!("${number}::{}", column.native)
     }
 
-    async fn places(&mut self, sql: &str, _: usize) -> Result<Vec<Column>, ConnectorError> {
-        self.takes_any = true;
-        let statement = self.client.prepare(sql).await.map_err(refused)?;
+    async fn describe_parameters(
+        &mut self,
+        sql: &str,
+        _: usize,
+    ) -> Result<Vec<Column>, ConnectorError> {
+        self.has_message_params = true;
+        let statement = self.client.prepare(sql).await.map_err(query_error)?;
         let types = statement.params();
-        let listed =
+        let join_with =
             |value: &dyn Fn(&Type) -> String| types.iter().map(value).collect::<Vec<_>>().join(",");
-        let ids = listed(&|kind| kind.oid().to_string());
-        let natives = self.natives(&ids, &listed(&|_| "-1".to_owned())).await?;
-        let described = types.iter().zip(natives);
+        let ids = join_with(&|kind| kind.oid().to_string());
+        let type_names = self
+            .type_names(&ids, &join_with(&|_| "-1".to_owned()))
+            .await?;
+        let described = types.iter().zip(type_names);
         Ok(described
-            .map(|(kind, native)| column("", (kind, -1), native).0)
+            .map(|(kind, type_name)| column("", (kind, -1), type_name).0)
             .collect())
     }
 
-    fn null(&self, column: &Column) -> String {
+    fn typed_null(&self, column: &Column) -> String {
         format!("NULL::{}", column.native)
     }
 
-    async fn read(&mut self, select: &Select, rows: &mut Rows) -> Result<(), ConnectorError> {
-        // Values come as the server spells them where the protocol is the simple one, and that one takes none: they are bound to
-        // a cursor.
+    async fn read(
+        &mut self,
+        select: &BoundSelect,
+        rows: &mut SqlRowEncoder,
+    ) -> Result<(), ConnectorError> {
+        // Only the simple query protocol returns values in text format, and it has no parameters,
+        // so bind them to a cursor.
         let mut fetch = &*select.sql;
         if !select.values.is_empty() {
-            let texts: Vec<&str> = select.values.iter().map(Mark::text).collect();
+            let texts: Vec<&str> = select.values.iter().map(SqlCursorValue::text).collect();
             let values = texts
                 .iter()
                 .map(|text| (text as &(dyn ToSql + Sync), Type::TEXT));
             let values: Vec<_> = values.collect();
             let declare = format!("DECLARE hermod_rows NO SCROLL CURSOR FOR {}", select.sql);
-            let begun = self.client.batch_execute("BEGIN READ ONLY").await;
-            begun.map_err(refused)?;
+            let started = self.client.batch_execute("BEGIN READ ONLY").await;
+            started.map_err(query_error)?;
             let declared = self.client.execute_typed(&declare, &values).await;
-            declared.map_err(|error| self.refused_with_values(error))?;
+            declared.map_err(|error| self.parameter_error(error))?;
             fetch = "FETCH ALL FROM hermod_rows";
         }
-        let refused = |error| self.refused_with_values(error);
-        let messages = self.client.simple_query_raw(fetch).await.map_err(refused)?;
+        let to_error = |error| self.parameter_error(error);
+        let messages = self
+            .client
+            .simple_query_raw(fetch)
+            .await
+            .map_err(to_error)?;
         let mut messages = std::pin::pin!(messages);
-        let mut room = BytesMut::new();
-        while let Some(message) = messages.try_next().await.map_err(refused)? {
+        let mut buffer = BytesMut::new();
+        while let Some(message) = messages.try_next().await.map_err(to_error)? {
             let SimpleQueryMessage::Row(row) = message else {
                 continue;
             };
-            for (at, (kind, spelled)) in self.columns.iter().enumerate() {
-                let Some(value) = row.get(at) else {
+            for (index, (kind, encoder)) in self.columns.iter().enumerate() {
+                let Some(value) = row.get(index) else {
                     rows.null();
                     continue;
                 };
                 rows.value(
                     || mark(*kind, value),
                     |out| {
-                        room.clear();
-                        let is_json_null = spelled.write(&mut room, value.as_bytes());
-                        out.extend_from_slice(&room);
+                        buffer.clear();
+                        let is_json_null = encoder.write(&mut buffer, value.as_bytes());
+                        out.extend_from_slice(&buffer);
                         is_json_null
                     },
                 );
             }
-            rows.end();
+            rows.finish_row();
         }
         if !select.values.is_empty() {
-            self.client.batch_execute("COMMIT").await.map_err(refused)?;
+            self.client
+                .batch_execute("COMMIT")
+                .await
+                .map_err(to_error)?;
         }
         Ok(())
     }
 
-    async fn peek(
+    async fn first_value(
         &mut self,
-        select: &Select,
+        select: &BoundSelect,
         column: &Column,
-    ) -> Result<Option<Mark>, ConnectorError> {
+    ) -> Result<Option<SqlCursorValue>, ConnectorError> {
         let rows = self.rows(&select.sql).await?;
         let value = rows.first().and_then(|row| row.get(0));
         Ok(value.map(|value| mark(column.kind, value)))
     }
 
-    /// Whoever adds a row to a table holds a lock on it from before the row gets its number until the end of the transaction.
+    /// A transaction that inserts into a table holds a lock on it from before the row gets its
+    /// sequence number until the transaction ends.
     ///
-    /// Source: PostgreSQL manual, "Table-Level Locks"; `FirstNormalObjectId` of `access/transam.h`.
-    async fn writers(&mut self) -> Result<Option<Vec<String>>, ConnectorError> {
-        // A standby does not know them.
+    /// Source: PostgreSQL manual, "Table-Level Locks"; `FirstNormalObjectId` in `access/transam.h`.
+    async fn open_transactions(&mut self) -> Result<Option<Vec<String>>, ConnectorError> {
+        // A standby cannot see the primary's writers.
         if self.is_standby {
             return Ok(None);
         }
@@ -332,11 +373,11 @@ impl Reader for PostgresReader {
              AND mode IN ('RowExclusiveLock', 'ShareRowExclusiveLock', 'ExclusiveLock', 'AccessExclusiveLock') \
              AND database = (SELECT oid FROM pg_database WHERE datname = current_database()) AND relation {tables}"
         );
-        self.names(&sql).await.map(Some)
+        self.query_strings(&sql).await.map(Some)
     }
 
-    fn mend_of_writers(&self) -> &'static str {
-        "name the primary, or set `lag_ms` to the longest time of a transaction"
+    fn open_transactions_hint(&self) -> &'static str {
+        "connect to the primary, or set `lag_ms` to the maximum transaction duration"
     }
 
     async fn tables(&mut self) -> Result<Vec<Dataset>, ConnectorError> {
@@ -351,7 +392,7 @@ impl Reader for PostgresReader {
             .await?;
         let dataset = |row: &SimpleQueryRow| {
             let mut dataset = Dataset::new(text(row, 2), text(row, 0), text(row, 1));
-            // -1 where nobody has counted them.
+            // `reltuples` is -1 if the table has never been analyzed.
             dataset.rows = text(row, 3).parse().ok();
             dataset.bytes = text(row, 4).parse().ok();
             dataset

@@ -1,39 +1,41 @@
-//! Sink `postgres`: rows of a table, each batch in one transaction with its token.
+//! The `postgres` sink: writes each batch in one transaction, together with its committed offset.
 //!
-//! There are two ways. Where `table` names one table and its columns are given or are `id` and `data`, [`one`] copies rows
-//! into it. Where messages choose their tables, or fill columns by name, the sink is the one that all SQL databases share,
-//! over [`store`].
+//! It has two implementations. If `table` names a single table whose columns are either configured
+//! or `id` and `data`, [`single_table`] loads rows into it with COPY. If messages select their
+//! tables or fill columns by name, the shared SQL sink runs on top of [`store`].
 //!
-//! Without `columns` the one table has the columns `id` and `data`, and a message replaces the row of its id. A
-//! batch is copied into the table, or through a temporary one where keys are there already. The token, a row of
-//! `hermod_tokens` in the same schema, is locked and written in the same transaction: a batch that is written
-//! again has no second effect, and an owner that another one has overtaken is refused (I5).
+//! Without `columns`, the single table has the columns `id` and `data`, and a message replaces the
+//! row with its ID. A batch is copied directly into the table, or through a staging table if some
+//! keys already exist. The committed offset, a row of `hermod_tokens` in the same schema, is locked
+//! and updated in the same transaction, so a repeated batch has no effect and a fenced owner is
+//! rejected (I5).
 //!
-//! What an error means is said in `postgres/failure.rs` by its SQLSTATE, and in `sql/blame.rs` where that does not tell
-//! whether a row or the table is at fault: a bad row rejects the one message that it is about, and nothing behind it
-//! is written until that message is dead-lettered; a bad table pauses the sink until a person has looked. The outcome
-//! of a commit whose answer was lost is found out from the token.
+//! Errors are classified by SQLSTATE in `postgres/error.rs`, and in `sql/fault.rs` if the SQLSTATE
+//! does not show whether a row or the table is at fault. A bad row rejects only its own message,
+//! and nothing after it is written until that message is dead-lettered. A bad table pauses the sink
+//! until a user intervenes. If the response to a commit is lost, the committed offset reveals the
+//! outcome.
 
 mod check;
 mod config;
 mod eviction;
 mod load;
-mod one;
+mod offsets;
 mod options;
 mod read_back;
 mod row;
 mod session;
+mod single_table;
 mod statement;
 mod store;
 mod table;
 mod target;
-mod token;
 mod yugabyte;
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Batch, Committed, ConnectorError, ReadBack, Sink, SinkConnector, SinkContext, SinkTerms, Spec,
-    Written,
+    Batch, CommittedOffset, ConnectorError, ConnectorSpec, ReadBack, Sink, SinkCapabilities,
+    SinkConnector, SinkContext, SinkWriteResult,
 };
 
 pub use config::{
@@ -43,13 +45,13 @@ pub use options::{PostgresMissing, PostgresOptions};
 pub use table::PostgresTable;
 pub use yugabyte::{YugabyteOptions, YugabyteTables};
 
-/// Writes messages into a table of PostgreSQL, as [`PostgresTable`] does, with the configuration
+/// Writes messages to a PostgreSQL table. Equivalent to [`PostgresTable`], but configured with
 /// [`PostgresSinkConfig`].
 pub struct PostgresSink(PostgresTable);
 
 #[async_trait]
 impl Sink for PostgresSink {
-    async fn write(&mut self, batch: &Batch) -> Result<Written, ConnectorError> {
+    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         self.0.write(batch).await
     }
 
@@ -61,7 +63,7 @@ impl Sink for PostgresSink {
         self.0.close().await
     }
 
-    fn committed(&self) -> &[Committed] {
+    fn committed(&self) -> &[CommittedOffset] {
         self.0.committed()
     }
 
@@ -72,7 +74,7 @@ impl Sink for PostgresSink {
 
 #[async_trait]
 impl SinkConnector for PostgresSink {
-    const SPEC: Spec = PostgresTable::SPEC;
+    const SPEC: ConnectorSpec = PostgresTable::SPEC;
     type Config = PostgresSinkConfig;
 
     async fn open(config: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {
@@ -83,7 +85,7 @@ impl SinkConnector for PostgresSink {
         PostgresTable::probe(&config.clone().into()).await
     }
 
-    fn terms(config: &Self::Config) -> SinkTerms {
+    fn terms(config: &Self::Config) -> SinkCapabilities {
         PostgresTable::terms(&config.clone().into())
     }
 

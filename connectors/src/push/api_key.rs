@@ -1,31 +1,34 @@
-//! The API key of a push source, compared in constant time and kept nowhere.
+//! The API key of a push source. It is compared in constant time and never stored.
 
-use hermod_sdk::{ConnectorError, ErrorKind, Problems, Refusal, RefusalKind, Secret};
+use hermod_sdk::{
+    ConfigProblems, ConnectorError, ErrorKind, PushRejection, PushRejectionKind, Secret,
+};
 use hmac::{Hmac, KeyInit, Mac};
 use http::{HeaderMap, header::AUTHORIZATION};
 use sha2::Sha256;
 
 use crate::connection::rotating::RotatingSecret;
 
-/// Header that carries the key, as the Go Hermod spells it. `Authorization: Bearer KEY` does as well.
+/// Header that carries the key, as in the Go version of Hermod. `Authorization: Bearer KEY` is also
+/// accepted.
 const HEADER: &str = "x-api-key";
 
-/// What is signed with a key, so that keys are compared by their signatures of it.
-const SIGNED: &[u8] = b"hermod api key";
+/// The fixed message signed with each key. Keys are compared by the resulting HMACs.
+const HMAC_INPUT: &[u8] = b"hermod api key";
 
-/// What requests must show.
+/// The key that requests must present.
 pub(crate) struct ApiKey {
-    /// Signature under the right key: it tells nobody the key, and comparing it takes the same time for all keys.
+    /// HMAC under the correct key. It does not reveal the key, and is compared in constant time.
     expected: RotatingSecret<[u8; 32]>,
 }
 
 impl ApiKey {
-    /// Adds what is wrong with a key before it is resolved.
-    pub(crate) fn check_configured(key: Option<&Secret>, problems: &mut Problems) {
+    /// Validates a configured key without resolving it.
+    pub(crate) fn check_configured(key: Option<&Secret>, problems: &mut ConfigProblems) {
         if key.is_some_and(Secret::is_empty) {
             problems.add(
                 "/api_key",
-                "is empty; leave it out to take requests without one",
+                "must not be empty; omit it to accept requests without a key",
             );
         }
     }
@@ -33,49 +36,52 @@ impl ApiKey {
     /// Resolves a key.
     ///
     /// # Errors
-    /// [`ConnectorError`] if it cannot be resolved or is empty.
+    /// Returns a [`ConnectorError`] if the key cannot be resolved or is empty.
     pub(crate) fn open(key: &Secret, path: &str) -> Result<Self, ConnectorError> {
-        Self::named(key, &format!("`api_key` of the source at `{path}`"))
+        Self::open_with_name(key, &format!("`api_key` of the source at `{path}`"))
     }
 
-    /// Resolves a key, which `name` describes in errors.
+    /// Resolves a key, using `name` to describe it in errors.
     ///
     /// # Errors
-    /// As [`open`](Self::open).
-    pub(crate) fn named(key: &Secret, name: &str) -> Result<Self, ConnectorError> {
+    /// Same as [`open`](Self::open).
+    pub(crate) fn open_with_name(key: &Secret, name: &str) -> Result<Self, ConnectorError> {
         let expected = RotatingSecret::open(key, name, signature)?;
         Ok(Self { expected })
     }
 
-    /// Refuses a request that does not show the key.
+    /// Rejects a request that does not present the key.
     ///
     /// # Errors
-    /// A [`Refusal`] that tells how to show it.
-    pub(crate) fn check(&self, headers: &HeaderMap) -> Result<(), Refusal> {
-        let mut shown = false;
+    /// Returns a [`PushRejection`] that explains how to send it.
+    pub(crate) fn check(&self, headers: &HeaderMap) -> Result<(), PushRejection> {
+        let mut is_present = false;
         let plain = headers
             .get_all(HEADER)
             .iter()
             .map(http::HeaderValue::as_bytes);
         let bearers = headers.get_all(AUTHORIZATION).iter().filter_map(bearer);
         for key in plain.chain(bearers) {
-            shown = true;
-            if self.is_right(key) {
+            is_present = true;
+            if self.matches(key) {
                 return Ok(());
             }
         }
-        let message = if shown {
-            "API key is wrong"
+        let message = if is_present {
+            "API key is invalid"
         } else {
             "API key is missing; send `X-API-Key: KEY` or `Authorization: Bearer KEY`"
         };
-        Err(Refusal::new(RefusalKind::Unauthenticated, message))
+        Err(PushRejection::new(
+            PushRejectionKind::Unauthenticated,
+            message,
+        ))
     }
 
-    /// Returns whether it is this key.
-    pub(crate) fn is_right(&self, key: &[u8]) -> bool {
+    /// Returns whether `key` is the expected key.
+    pub(crate) fn matches(&self, key: &[u8]) -> bool {
         Hmac::<Sha256>::new_from_slice(key).is_ok_and(|mac| {
-            let mac = mac.chain_update(SIGNED);
+            let mac = mac.chain_update(HMAC_INPUT);
             self.expected
                 .verify(|expected| mac.clone().verify_slice(expected))
                 .is_ok()
@@ -84,13 +90,15 @@ impl ApiKey {
 }
 
 fn signature(key: &str) -> Result<[u8; 32], ConnectorError> {
-    let refused =
-        |error| ConnectorError::new(ErrorKind::Internal, "HMAC refuses the key").with_source(error);
-    let mac = Hmac::<Sha256>::new_from_slice(key.as_bytes()).map_err(refused)?;
-    Ok(mac.chain_update(SIGNED).finalize().into_bytes().into())
+    let hmac_error = |error| {
+        ConnectorError::new(ErrorKind::Internal, "cannot initialize HMAC with the key")
+            .with_source(error)
+    };
+    let mac = Hmac::<Sha256>::new_from_slice(key.as_bytes()).map_err(hmac_error)?;
+    Ok(mac.chain_update(HMAC_INPUT).finalize().into_bytes().into())
 }
 
-/// Returns the token of `Bearer TOKEN`; the scheme's case does not matter.
+/// Extracts the token from `Bearer TOKEN`. The scheme is case-insensitive.
 fn bearer(value: &http::HeaderValue) -> Option<&[u8]> {
     let (scheme, token) = value.as_bytes().split_at_checked("bearer ".len())?;
     scheme
@@ -102,7 +110,7 @@ fn bearer(value: &http::HeaderValue) -> Option<&[u8]> {
 mod tests {
     use super::*;
 
-    fn shows(pairs: &[(&'static str, &'static str)]) -> Result<(), Refusal> {
+    fn check_headers(pairs: &[(&'static str, &'static str)]) -> Result<(), PushRejection> {
         let key = ApiKey::open(&Secret::new("hunter2"), "orders").unwrap();
         let mut headers = HeaderMap::new();
         for &(name, value) in pairs {
@@ -112,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn either_header_opens_and_nothing_else_does() {
+    fn accepts_only_correct_key_in_either_header() {
         for pairs in [
             &[("x-api-key", "hunter2")][..],
             &[("authorization", "Bearer hunter2")],
@@ -123,7 +131,7 @@ mod tests {
                 ("x-api-key", "hunter2"),
             ],
         ] {
-            assert_eq!(shows(pairs), Ok(()), "{pairs:?}");
+            assert_eq!(check_headers(pairs), Ok(()), "{pairs:?}");
         }
         for pairs in [
             &[][..],
@@ -136,15 +144,19 @@ mod tests {
             &[("authorization", "Bearer ")],
             &[("authorization", "Basic hunter2")],
         ] {
-            let refusal = shows(pairs).unwrap_err();
-            assert_eq!(refusal.kind, RefusalKind::Unauthenticated, "{pairs:?}");
+            let rejection = check_headers(pairs).unwrap_err();
+            assert_eq!(
+                rejection.kind,
+                PushRejectionKind::Unauthenticated,
+                "{pairs:?}"
+            );
             // I10
-            assert!(!refusal.message.contains("hunter"), "{refusal}");
+            assert!(!rejection.message.contains("hunter"), "{rejection}");
         }
     }
 
     #[test]
-    fn an_empty_key_does_not_open() {
+    fn rejects_empty_key() {
         let file = tempfile::NamedTempFile::new().unwrap();
         let reference = Secret::new(format!("${{file:{}}}", file.path().display()));
         let error = ApiKey::open(&reference, "orders").err().unwrap();

@@ -1,10 +1,11 @@
-//! Source `graphql`: takes the body of each `POST /api/graphql/PATH` as one message.
+//! The `graphql` source: ingests the body of each `POST /api/graphql/PATH` as one message.
 
 use bytes::Bytes;
 use hermod_sdk::{
-    Confirms, ConnectorConfig, ConnectorError, Locality, Message, Metadata, Payload, Problems,
-    PushConnector, PushProtocol, PushSource, Refusal, RefusalKind, Repeats, Request, Secret, Spec,
-    Stability, Text,
+    ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality, ConnectorSpec,
+    ConnectorStability, DeliveryGuarantee, Message, MessageMetadata, Payload, PushConnector,
+    PushProtocol, PushRejection, PushRejectionKind, PushRequest, PushSource, Secret,
+    SinkDurability, Text,
 };
 use http::{HeaderMap, Method};
 use schemars::JsonSchema;
@@ -12,35 +13,37 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::{
-    push::{self, Body, api_key::ApiKey},
+    push::{self, PushBody, api_key::ApiKey},
     text::key::ordering_key,
 };
 
-/// Configuration of the source `graphql`.
+/// Configuration of the `graphql` source.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct GraphqlConfig {
-    /// Path below `/api/graphql/` at which the source is reached.
+    /// Path of the endpoint under `/api/graphql/`.
     #[schemars(length(min = 1, max = 200), example = &"orders")]
     pub path: String,
-    /// Key that each request must show, as `X-API-Key: KEY` or `Authorization: Bearer KEY`. Without it anybody can send.
+    /// API key that each request must send as `X-API-Key: KEY` or `Authorization: Bearer KEY`. If
+    /// unset, requests are not authenticated.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub api_key: Option<Secret>,
-    /// Longest body that is taken, also once it is unpacked; a longer one is refused with 413.
+    /// Maximum size of a request body, both before and after decompression. Larger requests are
+    /// rejected with status 413.
     #[serde(default = "push::default_body_bytes_max")]
     #[schemars(range(min = 1, max = 16_777_216), extend("x-unit" = "bytes", "x-advanced" = true))]
     pub body_bytes_max: usize,
-    /// Header that names the message. A request repeated with the same value has the same id, so that
-    /// sinks can recognise it. Without the header a new id (UUIDv7) is made.
+    /// Header that carries the message ID. Retries with the same value get the same ID, so that
+    /// sinks can deduplicate them. If the header is absent, a UUIDv7 is generated.
     #[serde(default = "push::default_id_header")]
     #[schemars(extend("x-advanced" = true))]
     pub id_header: String,
-    /// Dotted path of the field in the body that becomes the ordering key, for example `variables.customer.id`. A body
-    /// without it has no key, and its order is kept over the whole stream.
+    /// Dotted path of the body field to use as the ordering key, such as `variables.customer.id`. A
+    /// message without this field has no key, and is ordered relative to the whole stream.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1), extend("x-advanced" = true))]
     pub key_field: Option<String>,
-    /// Header that becomes the ordering key. Only one of `key_field` and `key_header` can be given.
+    /// Header to use as the ordering key. Cannot be combined with `key_field`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1), extend("x-advanced" = true))]
     pub key_header: Option<String>,
@@ -53,13 +56,16 @@ impl GraphqlConfig {
 }
 
 impl ConnectorConfig for GraphqlConfig {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         push::check_path(self.clean_path(), problems);
         ApiKey::check_configured(self.api_key.as_ref(), problems);
         push::check_header("/id_header", Some(&self.id_header), problems);
         push::check_header("/key_header", self.key_header.as_ref(), problems);
         if self.key_field.is_some() && self.key_header.is_some() {
-            problems.add("/key_header", "excludes `key_field`; give only one of them");
+            problems.add(
+                "/key_header",
+                "cannot be combined with `key_field`; set only one of them",
+            );
         }
     }
 
@@ -72,11 +78,12 @@ impl ConnectorConfig for GraphqlConfig {
     }
 }
 
-/// An open GraphQL endpoint: it authenticates and checks the form; the engine appends and answers.
+/// An open GraphQL endpoint. It authenticates and validates requests; the engine appends the
+/// messages and responds.
 ///
-/// No query is carried out. The payload is the whole body, so `query`, `variables` and `operationName` are fields of it;
-/// a body that is only a query becomes `{"query": …}`. `table` is the path, the payload's content type stands in the metadata
-/// as `content_type`.
+/// Queries are not executed. The payload is the whole body, so `query`, `variables` and
+/// `operationName` are its fields; a bare query becomes `{"query": …}`. `table` is set to the path,
+/// and the payload's content type is stored in the `content_type` metadata.
 pub struct GraphqlSource {
     config: GraphqlConfig,
     table: Text,
@@ -102,65 +109,74 @@ impl PushSource for GraphqlSource {
         self.config.body_bytes_max
     }
 
-    fn accept(&self, request: &Request<'_>, body: Bytes) -> Result<Vec<Message>, Refusal> {
+    fn accept(
+        &self,
+        request: &PushRequest<'_>,
+        body: Bytes,
+    ) -> Result<Vec<Message>, PushRejection> {
         if request.method != Method::POST {
-            return Err(malformed("only `POST` is taken here"));
+            return Err(malformed("only `POST` is supported"));
         }
         if body.len() > self.config.body_bytes_max {
-            let most = self.config.body_bytes_max;
-            let message = format!("body is longer than {most} bytes");
-            return Err(Refusal::new(RefusalKind::TooLarge, message));
+            let limit = self.config.body_bytes_max;
+            let message = format!("body exceeds the limit of {limit} bytes");
+            return Err(PushRejection::new(PushRejectionKind::TooLarge, message));
         }
-        // Before anything is parsed.
+        // Authenticate before parsing anything.
         if let Some(key) = &self.api_key {
             key.check(request.headers)?;
         }
-        let id = push::id(request.headers, &self.config.id_header)?;
-        let body = Body::read(request.headers, body, self.config.body_bytes_max)?;
-        let (mut payload, content_type) = payload(&body)?;
+        let id = push::message_id(request.headers, &self.config.id_header)?;
+        let body = PushBody::decode(request.headers, body, self.config.body_bytes_max)?;
+        let (mut payload, content_type) = parse_payload(&body)?;
         let key = self.key(request.headers, &mut payload);
         let mut message = Message::new(id, payload).with_table(self.table.clone());
         message.key = key;
-        message.metadata.set(Metadata::CONTENT_TYPE, content_type);
+        message
+            .metadata
+            .set(MessageMetadata::CONTENT_TYPE, content_type);
         Ok(vec![message])
     }
 }
 
-/// Reads a body by its content type; returns it as JSON, with the content type that it has then.
-fn payload<'a>(body: &'a Body<'_>) -> Result<(Payload, &'a str), Refusal> {
+/// Parses a body according to its content type. Returns the JSON payload and its resulting content
+/// type.
+fn parse_payload<'a>(body: &'a PushBody<'_>) -> Result<(Payload, &'a str), PushRejection> {
     let content_type = body.content_type.as_deref().unwrap_or_default();
     let media_type = content_type.split(';').next().unwrap_or_default().trim();
     if media_type.eq_ignore_ascii_case("application/json") {
         let mut payload = Payload::from(body.bytes.clone());
-        check_form(&mut payload)?;
+        validate_request(&mut payload)?;
         return Ok((payload, content_type));
     }
     if media_type.eq_ignore_ascii_case("application/graphql") {
         let query = std::str::from_utf8(&body.bytes);
         let query = query.map_err(|_| malformed("the query is not UTF-8"))?;
         check_query(query)?;
-        // Bytes, for that is what goes to the log.
+        // Serialize now, because the log stores bytes.
         let payload = Payload::from(json!({ "query": query }).to_string());
         return Ok((payload, "application/json"));
     }
-    Err(Refusal::new(
-        RefusalKind::UnsupportedType,
-        "send `application/json`, or a query alone as `application/graphql`",
+    Err(PushRejection::new(
+        PushRejectionKind::UnsupportedType,
+        "send `application/json`, or a bare query as `application/graphql`",
     ))
 }
 
-/// Refuses JSON that is no GraphQL request.
-fn check_form(payload: &mut Payload) -> Result<(), Refusal> {
-    let not_json = |error: hermod_sdk::NotJson| {
+/// Rejects JSON that is not a GraphQL request.
+fn validate_request(payload: &mut Payload) -> Result<(), PushRejection> {
+    let not_json = |error: hermod_sdk::PayloadParseError| {
         let (line, column) = (error.0.line(), error.0.column());
-        malformed(format!("body is not JSON (line {line}, column {column})"))
+        malformed(format!(
+            "body is not valid JSON (line {line}, column {column})"
+        ))
     };
     let Some(request) = payload.value().map_err(not_json)?.as_object() else {
         return Err(malformed("body is not a JSON object"));
     };
     match request.get("query") {
         Some(Value::String(query)) => check_query(query)?,
-        Some(_) => return Err(malformed("`query` is not a text")),
+        Some(_) => return Err(malformed("`query` is not a string")),
         None => return Err(malformed("`query` is missing")),
     }
     match request.get("variables") {
@@ -169,26 +185,26 @@ fn check_form(payload: &mut Payload) -> Result<(), Refusal> {
     }
 }
 
-fn check_query(query: &str) -> Result<(), Refusal> {
+fn check_query(query: &str) -> Result<(), PushRejection> {
     if query.trim().is_empty() {
         return Err(malformed("`query` is empty"));
     }
     Ok(())
 }
 
-fn malformed(message: impl Into<String>) -> Refusal {
-    Refusal::new(RefusalKind::Malformed, message)
+fn malformed(message: impl Into<String>) -> PushRejection {
+    PushRejection::new(PushRejectionKind::Malformed, message)
 }
 
 impl PushConnector for GraphqlSource {
-    const SPEC: Spec = Spec {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "graphql",
         title: "GraphQL",
-        summary: "Takes the body of each GraphQL POST as one message and answers once it is safe.",
-        stability: Stability::Stable,
-        locality: Locality::Any,
-        confirms: Confirms::Accepted,
-        repeats: Repeats::AtLeastOnce,
+        summary: "Receives each GraphQL POST request as one message, and responds once it is safely accepted.",
+        stability: ConnectorStability::Stable,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Accepted,
+        repeats: DeliveryGuarantee::AtLeastOnce,
         rereadable: false,
         partial: false,
     };
@@ -209,7 +225,7 @@ impl PushConnector for GraphqlSource {
     fn warning(config: &Self::Config) -> Option<String> {
         config.api_key.is_none().then(|| {
             let path = config.clean_path();
-            format!("graphql `{path}` has no `api_key`: anybody who reaches it can send messages")
+            format!("graphql `{path}` has no `api_key`: anyone who can reach it can send messages")
         })
     }
 }

@@ -1,50 +1,52 @@
-//! Source `grpc`: takes each `SourceService.Publish` as one message.
+//! The `grpc` source: ingests each `SourceService.Publish` call as one message.
 
 mod request;
 
 use bytes::Bytes;
 use hermod_sdk::{
-    Confirms, ConnectorConfig, ConnectorError, Locality, Message, Operation, Payload, Problems,
-    PushConnector, PushProtocol, PushSource, Refusal, RefusalKind, Repeats, Request, Secret, Spec,
-    Stability, Text,
+    ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality, ConnectorSpec,
+    ConnectorStability, DeliveryGuarantee, Message, Operation, Payload, PushConnector,
+    PushProtocol, PushRejection, PushRejectionKind, PushRequest, PushSource, Secret,
+    SinkDurability, Text,
 };
 use prost::Message as _;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use self::request::Publish;
+use self::request::GrpcPublishRequest;
 use crate::{
     push::{self, api_key::ApiKey},
     text::key::ordering_key,
 };
 
-/// Metadata under names that begin so is the engine's.
-const RESERVED: &str = "_hermod_";
+/// Prefix of the metadata keys that are reserved for the engine.
+const RESERVED_PREFIX: &str = "_hermod_";
 
-/// Configuration of the source `grpc`.
+/// Configuration of the `grpc` source.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct GrpcConfig {
-    /// Path that requests name, with or without a leading slash. A request without a path means `/grpc/default`.
+    /// Path that requests specify, with or without a leading slash. A request without a path uses
+    /// `/grpc/default`.
     #[serde(default = "default_path")]
     #[schemars(length(min = 1, max = 200), example = &"/orders")]
     pub path: String,
-    /// Key that each request must show, as the metadata `x-api-key: KEY` or `authorization: Bearer KEY`. Without it anybody
-    /// can send.
+    /// API key that each request must send in the metadata, as `x-api-key: KEY` or
+    /// `authorization: Bearer KEY`. If unset, requests are not authenticated.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub api_key: Option<Secret>,
-    /// Longest request that is taken; a longer one is refused with `OUT_OF_RANGE`.
+    /// Maximum size of a request. Larger requests are rejected with `OUT_OF_RANGE`.
     #[serde(default = "push::default_body_bytes_max")]
     #[schemars(range(min = 1, max = 16_777_216), extend("x-unit" = "bytes", "x-advanced" = true))]
     pub body_bytes_max: usize,
-    /// Dotted path of the field in a JSON payload that becomes the ordering key. A message without it has no key, and its
-    /// order is kept over the whole stream.
+    /// Dotted path of the JSON payload field to use as the ordering key. A message without this
+    /// field has no key, and is ordered relative to the whole stream.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1), extend("x-advanced" = true))]
     pub key_field: Option<String>,
-    /// Name in the request's `metadata` whose text becomes the ordering key. Only one of `key_field` and `key_metadata` can
-    /// be given.
+    /// Entry of the request's `metadata` to use as the ordering key. Cannot be combined with
+    /// `key_field`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1), extend("x-advanced" = true))]
     pub key_metadata: Option<String>,
@@ -61,13 +63,13 @@ impl GrpcConfig {
 }
 
 impl ConnectorConfig for GrpcConfig {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         push::check_path(self.clean_path(), problems);
         ApiKey::check_configured(self.api_key.as_ref(), problems);
         if self.key_field.is_some() && self.key_metadata.is_some() {
             problems.add(
                 "/key_metadata",
-                "excludes `key_field`; give only one of them",
+                "cannot be combined with `key_field`; set only one of them",
             );
         }
     }
@@ -81,10 +83,11 @@ impl ConnectorConfig for GrpcConfig {
     }
 }
 
-/// An open gRPC source: it authenticates and reads the request; the engine appends and answers.
+/// An open gRPC source. It authenticates and decodes requests; the engine appends the messages and
+/// responds.
 ///
-/// It is given the encoded `PublishRequest` as the body and the gRPC metadata as the headers. The bytes of `payload` (or
-/// `after`) and `before` are kept as they came.
+/// It receives the encoded `PublishRequest` as the body and the gRPC metadata as the headers. The
+/// bytes of `payload` (or `after`) and `before` are preserved unchanged.
 pub struct GrpcSource {
     config: GrpcConfig,
     path: Text,
@@ -92,9 +95,9 @@ pub struct GrpcSource {
 }
 
 impl GrpcSource {
-    fn message(&self, request: Publish) -> Result<Message, Refusal> {
+    fn build_message(&self, request: GrpcPublishRequest) -> Result<Message, PushRejection> {
         check_id(&request.id)?;
-        let operation = operation(&request.operation)?;
+        let operation = parse_operation(&request.operation)?;
         for (name, image) in [
             ("`payload`", &request.payload),
             ("`after`", &request.after),
@@ -105,7 +108,7 @@ impl GrpcSource {
         let mut payload = Payload::from(match (request.payload, request.after) {
             (payload, after) if after.is_empty() => payload,
             (payload, after) if payload.is_empty() => after,
-            _ => return Err(malformed("give only one of `payload` and `after`")),
+            _ => return Err(malformed("set only one of `payload` and `after`")),
         });
         let needs_row = match operation {
             Operation::Create | Operation::Update | Operation::Snapshot => true,
@@ -113,16 +116,14 @@ impl GrpcSource {
         };
         if needs_row && payload.is_empty() {
             let name = operation.name();
-            return Err(malformed(format!(
-                "`{name}` has neither `after` nor `payload`"
-            )));
+            return Err(malformed(format!("`{name}` requires `after` or `payload`")));
         }
         if request
             .metadata
             .keys()
-            .any(|name| name.starts_with(RESERVED))
+            .any(|name| name.starts_with(RESERVED_PREFIX))
         {
-            let message = format!("`metadata` has a name that begins with `{RESERVED}`");
+            let message = format!("`metadata` keys must not start with `{RESERVED_PREFIX}`");
             return Err(malformed(message));
         }
         let key = match (&self.config.key_metadata, &self.config.key_field) {
@@ -160,57 +161,62 @@ impl PushSource for GrpcSource {
         self.config.body_bytes_max
     }
 
-    fn accept(&self, request: &Request<'_>, body: Bytes) -> Result<Vec<Message>, Refusal> {
+    fn accept(
+        &self,
+        request: &PushRequest<'_>,
+        body: Bytes,
+    ) -> Result<Vec<Message>, PushRejection> {
         if body.len() > self.config.body_bytes_max {
-            let most = self.config.body_bytes_max;
-            let message = format!("request is longer than {most} bytes");
-            return Err(Refusal::new(RefusalKind::TooLarge, message));
+            let limit = self.config.body_bytes_max;
+            let message = format!("request exceeds the limit of {limit} bytes");
+            return Err(PushRejection::new(PushRejectionKind::TooLarge, message));
         }
         if let Some(key) = &self.api_key {
             key.check(request.headers)?;
         }
-        let request =
-            Publish::decode(body).map_err(|_| malformed("request is no `PublishRequest`"))?;
-        Ok(vec![self.message(request)?])
+        let request = GrpcPublishRequest::decode(body)
+            .map_err(|_| malformed("request is not a valid `PublishRequest`"))?;
+        Ok(vec![self.build_message(request)?])
     }
 }
 
-/// Without an id the engine gives a fresh one, and counts that the sender gave none.
-fn check_id(id: &str) -> Result<(), Refusal> {
+/// Validates a message ID. If it is empty, the engine generates one and counts the message as
+/// having no client-supplied ID.
+fn check_id(id: &str) -> Result<(), PushRejection> {
     if id.len() > push::ID_BYTES_MAX {
         return Err(malformed("`id` is longer than 255 bytes"));
     }
     if id.chars().any(char::is_control) {
-        return Err(malformed("`id` holds control characters"));
+        return Err(malformed("`id` contains control characters"));
     }
     Ok(())
 }
 
-fn operation(name: &str) -> Result<Operation, Refusal> {
+fn parse_operation(name: &str) -> Result<Operation, PushRejection> {
     if name.is_empty() {
         return Ok(Operation::Event);
     }
     let found = Operation::ALL
         .into_iter()
-        .find(|known| known.name() == name);
+        .find(|candidate| candidate.name() == name);
     found.ok_or_else(|| {
         malformed("`operation` is not one of `create`, `update`, `delete`, `snapshot`, or empty")
     })
 }
 
-fn malformed(message: impl Into<String>) -> Refusal {
-    Refusal::new(RefusalKind::Malformed, message)
+fn malformed(message: impl Into<String>) -> PushRejection {
+    PushRejection::new(PushRejectionKind::Malformed, message)
 }
 
 impl PushConnector for GrpcSource {
-    const SPEC: Spec = Spec {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "grpc",
         title: "gRPC",
-        summary: "Takes each `SourceService.Publish` as one message and answers once it is safe.",
-        stability: Stability::Stable,
-        locality: Locality::Any,
-        confirms: Confirms::Accepted,
-        repeats: Repeats::AtLeastOnce,
+        summary: "Receives each `SourceService.Publish` call as one message, and responds once it is safely accepted.",
+        stability: ConnectorStability::Stable,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Accepted,
+        repeats: DeliveryGuarantee::AtLeastOnce,
         rereadable: false,
         partial: false,
     };
@@ -231,7 +237,7 @@ impl PushConnector for GrpcSource {
     fn warning(config: &Self::Config) -> Option<String> {
         config.api_key.is_none().then(|| {
             let path = config.clean_path();
-            format!("grpc `{path}` has no `api_key`: anybody who reaches it can send messages")
+            format!("grpc `{path}` has no `api_key`: anyone who can reach it can send messages")
         })
     }
 }

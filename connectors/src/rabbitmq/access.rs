@@ -1,44 +1,45 @@
-//! Where the server is, and who asks: keys that all connectors of RabbitMQ have alike.
+//! Connection settings shared by all RabbitMQ connectors.
 
 use std::time::Duration;
 
-use hermod_sdk::{ConnectorError, ErrorKind, Problems, Secret};
+use hermod_sdk::{ConfigProblems, ConnectorError, ErrorKind, Secret};
 use percent_encoding::percent_decode_str;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use url::Url;
 
 use crate::connection::{
-    access::{TlsSettings, check_way},
+    access::{TlsSettings, check_transport},
     proxy::ProxySettings,
 };
 
-/// The server and the account.
+/// The server address and credentials.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct RabbitmqAccess {
-    /// Address of the server: `amqp://host:5672`, or `amqps://host:5671` for TLS. A virtual host may stand behind it,
-    /// `amqp://host:5672/shop`.
+    /// Server URL: `amqp://host:5672`, or `amqps://host:5671` for TLS. It may include a virtual
+    /// host, as in `amqp://host:5672/shop`.
     #[schemars(example = "amqp://rabbitmq.example.com:5672")]
     pub url: String,
-    /// User of the server; without one it is `guest`, whom servers let in from their own machine only.
+    /// User name. Defaults to `guest`, which RabbitMQ accepts only from localhost.
     #[serde(default)]
     pub username: Option<String>,
-    /// Password of that user.
+    /// The user's password.
     #[serde(default)]
     pub password: Option<Secret>,
-    /// Virtual host; by default that of the address, else `/`.
+    /// Virtual host. Defaults to the one in the URL, or `/`.
     #[serde(default)]
     pub vhost: Option<String>,
-    /// Certificates, where the machine's own store is not enough.
+    /// TLS settings, for when the system trust store is not sufficient.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub tls: Option<TlsSettings>,
-    /// Proxy on the way to the server. Without it Hermod connects directly, whatever the environment says.
+    /// Proxy to connect through. If unset, Hermod connects directly and ignores proxy environment
+    /// variables.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub proxy: Option<ProxySettings>,
-    /// Longest time for connecting, and for an answer, in milliseconds.
+    /// Timeout for connecting and for each response, in milliseconds.
     #[serde(default = "default_timeout_ms")]
     #[schemars(range(min = 100, max = 600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
     pub timeout_ms: u64,
@@ -48,9 +49,9 @@ fn default_timeout_ms() -> u64 {
     30_000
 }
 
-/// The address in its parts.
+/// A parsed server URL.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Address {
+pub(super) struct AmqpEndpoint {
     pub(super) host: String,
     pub(super) port: u16,
     pub(super) vhost: String,
@@ -58,7 +59,7 @@ pub(super) struct Address {
 }
 
 impl RabbitmqAccess {
-    /// Returns the defaults for an address.
+    /// Returns the default settings for a URL.
     pub fn new(url: impl Into<String>) -> Self {
         Self {
             url: url.into(),
@@ -71,72 +72,76 @@ impl RabbitmqAccess {
         }
     }
 
-    pub(super) fn check(&self, problems: &mut Problems) {
-        if let Err(message) = self.parts() {
+    pub(super) fn check(&self, problems: &mut ConfigProblems) {
+        if let Err(message) = self.parse_url() {
             problems.add("/url", message);
         }
         if self.username.is_some() != self.password.is_some() {
-            let (given, missing) = match self.username {
+            let (present, missing) = match self.username {
                 Some(_) => ("username", "password"),
                 None => ("password", "username"),
             };
-            let message = format!("has no `{missing}` beside it");
-            problems.add(format!("/{given}"), message);
+            let message = format!("must be set together with `{missing}`");
+            problems.add(format!("/{present}"), message);
         }
-        check_way((self.tls.as_ref(), self.proxy.as_ref()), None, problems);
+        check_transport((self.tls.as_ref(), self.proxy.as_ref()), None, problems);
     }
 
-    pub(super) fn address(&self) -> Result<Address, ConnectorError> {
-        let wrong = |message| ConnectorError::new(ErrorKind::Internal, message);
-        self.parts().map_err(wrong)
+    pub(super) fn address(&self) -> Result<AmqpEndpoint, ConnectorError> {
+        let invalid = |message| ConnectorError::new(ErrorKind::Internal, message);
+        self.parse_url().map_err(invalid)
     }
 
-    pub(super) fn limit(&self) -> Duration {
+    pub(super) fn timeout(&self) -> Duration {
         Duration::from_millis(self.timeout_ms)
     }
 
-    fn parts(&self) -> Result<Address, String> {
-        let wrong = || "is no address; write `amqp://host:port` or `amqps://host:port`".to_owned();
-        let url = Url::parse(&self.url).map_err(|_| wrong())?;
+    fn parse_url(&self) -> Result<AmqpEndpoint, String> {
+        let invalid =
+            || "is not a valid URL; use `amqp://host:port` or `amqps://host:port`".to_owned();
+        let url = Url::parse(&self.url).map_err(|_| invalid())?;
         let is_encrypted = match url.scheme() {
             "amqp" if self.tls.is_some() => {
-                return Err("`tls` is set, so write `amqps://`".to_owned());
+                return Err("must use `amqps://`, because `tls` is set".to_owned());
             }
             "amqp" => false,
             "amqps" => true,
             scheme => return Err(format!("scheme `{scheme}` is not `amqp` or `amqps`")),
         };
-        // I10: an address is shown in errors and logs, so it holds no credentials.
+        // I10: the URL appears in errors and logs, so it must not contain credentials.
         if !url.username().is_empty() || url.password().is_some() {
             let message =
-                "must not hold a user or password; put them into `username` and `password`";
+                "must not contain a user name or password; put them in `username` and `password`";
             return Err(message.to_owned());
         }
         if url.query().is_some() || url.fragment().is_some() {
-            return Err("has parts behind the virtual host that have no meaning here".to_owned());
+            return Err("must not contain a query string or fragment".to_owned());
         }
         let host = url.host_str().filter(|host| !host.is_empty());
-        let host = host.ok_or_else(wrong)?.trim_matches(['[', ']']).to_owned();
+        let host = host
+            .ok_or_else(invalid)?
+            .trim_matches(['[', ']'])
+            .to_owned();
         let path = url.path().strip_prefix('/').unwrap_or_default();
-        let named = percent_decode_str(path)
+        let url_vhost = percent_decode_str(path)
             .decode_utf8()
-            .map_err(|_| wrong())?;
-        let named = Some(named.into_owned()).filter(|named| !named.is_empty());
-        if let (Some(named), Some(vhost)) = (&named, &self.vhost)
-            && named != vhost
+            .map_err(|_| invalid())?;
+        let url_vhost = Some(url_vhost.into_owned()).filter(|url_vhost| !url_vhost.is_empty());
+        if let (Some(url_vhost), Some(vhost)) = (&url_vhost, &self.vhost)
+            && url_vhost != vhost
         {
             return Err(format!(
-                "names the virtual host `{named}`, and `vhost` is `{vhost}`"
+                "specifies the virtual host `{url_vhost}`, but `vhost` is `{vhost}`"
             ));
         }
-        let usual = if is_encrypted { 5671 } else { 5672 };
-        Ok(Address {
+        let default_port = if is_encrypted { 5671 } else { 5672 };
+        Ok(AmqpEndpoint {
             host,
-            port: url.port().unwrap_or(usual),
+            port: url.port().unwrap_or(default_port),
             vhost: self
                 .vhost
                 .clone()
-                .or(named)
+                .or(url_vhost)
                 .unwrap_or_else(|| "/".to_owned()),
             is_encrypted,
         })
@@ -148,7 +153,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_are_read_in_all_their_spellings() {
+    fn parses_url_variants() {
         for (url, expected) in [
             ("amqp://localhost", ("localhost", 5672, "/", false)),
             ("amqp://localhost/", ("localhost", 5672, "/", false)),
@@ -159,14 +164,19 @@ mod tests {
                 ("mq.example.com", 5671, "a/b", true),
             ),
         ] {
-            let found = RabbitmqAccess::new(url).parts().unwrap();
-            let found = (&*found.host, found.port, &*found.vhost, found.is_encrypted);
-            assert_eq!(found, expected, "{url}");
+            let parsed = RabbitmqAccess::new(url).parse_url().unwrap();
+            let parsed = (
+                &*parsed.host,
+                parsed.port,
+                &*parsed.vhost,
+                parsed.is_encrypted,
+            );
+            assert_eq!(parsed, expected, "{url}");
         }
     }
 
     #[test]
-    fn what_is_no_address_is_refused_without_showing_a_password() {
+    fn rejects_invalid_url_without_leaking_password() {
         for (url, part) in [
             ("amqp://joe:swordfish@mq:5672", "put them into `username`"),
             ("http://mq:5672", "scheme `http`"),
@@ -174,7 +184,7 @@ mod tests {
             ("", "write `amqp://host:port`"),
             ("amqp://mq/?heartbeat=5", "have no meaning here"),
         ] {
-            let message = RabbitmqAccess::new(url).parts().unwrap_err();
+            let message = RabbitmqAccess::new(url).parse_url().unwrap_err();
             assert!(message.contains(part), "{url}: {message}");
             assert!(!message.contains("swordfish"), "{message}");
         }

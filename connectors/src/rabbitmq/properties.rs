@@ -1,60 +1,63 @@
-//! Messages as AMQP carries them, in both directions.
+//! Converts between messages and AMQP properties.
 //!
-//! Headers there are a table: each name stands once, without order among names. Where a message has several headers of one name,
-//! they become a list, which comes back as several headers.
+//! AMQP headers are an unordered table with unique names. Repeated headers are therefore sent as an
+//! array, which is expanded into separate headers on receipt.
 
 use bytes::Bytes;
-use hermod_sdk::{Message, Metadata, Text};
+use hermod_sdk::{Message, MessageMetadata, Text};
 use lapin::{
     BasicProperties,
     types::{AMQPValue, FieldArray, FieldTable, LongString, ShortString},
 };
 
-use super::{feed::Delivery, sanitizer::Defect, target::short};
+use super::{consumer::AmqpDelivery, sanitizer::DeliveryDefect, target::short_string};
 
-/// The server writes such a message to its disk.
+/// Delivery mode that makes the broker write the message to disk.
 const PERSISTENT: u8 = 2;
 
-/// Where a stream's messages say where they stand.
+/// Header that carries a message's offset in its stream.
 const OFFSET: &str = "x-stream-offset";
 
-/// Metadata of a dead letter: what its unreadable properties held, one per line.
+/// Dead-letter metadata key for the original values of unreadable properties, one per line.
 const ORIGINAL_VALUES: &str = "amqp_original_values";
 
-/// Headers that the server adds: they tell of a delivery, and not of the message.
-const OWN: [&str; 3] = [OFFSET, "x-delivery-count", "x-acquired-count"];
+/// Headers added by the broker. They describe the delivery rather than the message.
+const BROKER_HEADERS: [&str; 3] = [OFFSET, "x-delivery-count", "x-acquired-count"];
 
-type Get = fn(&BasicProperties) -> &Option<ShortString>;
+type AmqpPropertyGetter = fn(&BasicProperties) -> &Option<ShortString>;
 
-/// Properties that a message keeps beside its payload, under these names.
-const KEPT: [(&str, Get); 5] = [
-    (Metadata::CONTENT_TYPE, BasicProperties::content_type),
+/// Properties that are copied into message metadata, with their metadata keys.
+const METADATA_GETTERS: [(&str, AmqpPropertyGetter); 5] = [
+    (MessageMetadata::CONTENT_TYPE, BasicProperties::content_type),
     ("correlation_id", BasicProperties::correlation_id),
     ("reply_to", BasicProperties::reply_to),
     ("type", BasicProperties::kind),
     ("app_id", BasicProperties::app_id),
 ];
 
-type Set = fn(BasicProperties, ShortString) -> BasicProperties;
+type AmqpPropertySetter = fn(BasicProperties, ShortString) -> BasicProperties;
 
-/// The same ones, on the way out.
-const SET: [(&str, Set); 5] = [
-    (Metadata::CONTENT_TYPE, BasicProperties::with_content_type),
+/// Setters for the same properties, used when publishing.
+const METADATA_SETTERS: [(&str, AmqpPropertySetter); 5] = [
+    (
+        MessageMetadata::CONTENT_TYPE,
+        BasicProperties::with_content_type,
+    ),
     ("correlation_id", BasicProperties::with_correlation_id),
     ("reply_to", BasicProperties::with_reply_to),
     ("type", BasicProperties::with_type),
     ("app_id", BasicProperties::with_app_id),
 ];
 
-/// Returns what a message is sent with, or why it cannot be.
-pub(super) fn of(message: &Message) -> Result<BasicProperties, String> {
-    let id = short(&message.id).map_err(|reason| format!("its id {reason}"))?;
+/// Builds the AMQP properties for a message, or returns the reason it cannot be sent.
+pub(super) fn from_message(message: &Message) -> Result<BasicProperties, String> {
+    let id = short_string(&message.id).map_err(|reason| format!("the message ID {reason}"))?;
     let mut properties = BasicProperties::default()
         .with_delivery_mode(PERSISTENT)
         .with_message_id(id);
-    // Metadata of other origins may have such a name too, and another size.
-    let text = |name: &str| short(message.metadata.get(name)?).ok();
-    for (name, set) in SET {
+    // Metadata from another source may use the same key for a value that is too long for AMQP.
+    let text = |name: &str| short_string(message.metadata.get(name)?).ok();
+    for (name, set) in METADATA_SETTERS {
         if let Some(value) = text(name) {
             properties = set(properties, value);
         }
@@ -74,27 +77,28 @@ pub(super) fn of(message: &Message) -> Result<BasicProperties, String> {
 fn headers(all: &[(Text, Bytes)]) -> Result<FieldTable, String> {
     let mut table = FieldTable::default();
     for (at, (name, value)) in all.iter().enumerate() {
-        if OWN.contains(&&**name) || all[..at].iter().any(|(earlier, _)| earlier == name) {
+        if BROKER_HEADERS.contains(&&**name) || all[..at].iter().any(|(earlier, _)| earlier == name)
+        {
             continue;
         }
-        let name = short(name).map_err(|reason| format!("the name of a header {reason}"))?;
+        let name = short_string(name).map_err(|reason| format!("a header name {reason}"))?;
         let text = |value: &Bytes| AMQPValue::LongString(LongString::from(value.to_vec()));
         let same = all[at + 1..]
             .iter()
             .filter(|(other, _)| *other == *name.as_str());
-        let mut several: Vec<_> = same.map(|(_, value)| text(value)).collect();
-        let value = if several.is_empty() {
+        let mut repeated: Vec<_> = same.map(|(_, value)| text(value)).collect();
+        let value = if repeated.is_empty() {
             text(value)
         } else {
-            several.insert(0, text(value));
-            AMQPValue::FieldArray(FieldArray::from(several))
+            repeated.insert(0, text(value));
+            AMQPValue::FieldArray(FieldArray::from(repeated))
         };
         table.insert(name, value);
     }
     Ok(table)
 }
 
-/// Returns where a message stands in its stream, if it comes from one.
+/// Returns the stream offset of a message, if it came from a stream.
 pub(super) fn offset(properties: &BasicProperties) -> Option<u64> {
     let headers = properties.headers().as_ref()?;
     match headers.inner().get(OFFSET)? {
@@ -103,14 +107,14 @@ pub(super) fn offset(properties: &BasicProperties) -> Option<u64> {
     }
 }
 
-/// Returns the id that the sender gave a message.
+/// Returns the message ID set by the publisher.
 pub(super) fn id(properties: &BasicProperties) -> Option<&str> {
     let id = properties.message_id().as_ref()?.as_str();
     Some(id).filter(|id| !id.is_empty())
 }
 
-/// Returns a delivery as a message of a queue.
-pub(super) fn message(delivery: Delivery, id: Text, queue: &str) -> Message {
+/// Converts a delivery from `queue` into a message.
+pub(super) fn message(delivery: AmqpDelivery, id: Text, queue: &str) -> Message {
     let properties = delivery.properties;
     let mut message = Message::new(id, delivery.data).with_table(queue.to_owned());
     let metadata = &mut message.metadata;
@@ -122,7 +126,7 @@ pub(super) fn message(delivery: Delivery, id: Text, queue: &str) -> Message {
             metadata.set(name, text.to_owned());
         }
     }
-    for (name, property) in KEPT {
+    for (name, property) in METADATA_GETTERS {
         if let Some(text) = property(&properties) {
             metadata.set(name, text.as_str().to_owned());
         }
@@ -133,7 +137,7 @@ pub(super) fn message(delivery: Delivery, id: Text, queue: &str) -> Message {
     message.event_time_ms = seconds.and_then(|seconds| seconds.checked_mul(1000));
     let headers = properties.headers().as_ref().map(FieldTable::inner);
     for (name, value) in headers.into_iter().flatten() {
-        if OWN.contains(&name.as_str()) {
+        if BROKER_HEADERS.contains(&name.as_str()) {
             continue;
         }
         let values = match value {
@@ -147,8 +151,8 @@ pub(super) fn message(delivery: Delivery, id: Text, queue: &str) -> Message {
     with_defects(message, &delivery.defects)
 }
 
-/// I13: a delivery with parts that could not be read becomes a dead letter.
-fn with_defects(mut message: Message, defects: &[Defect]) -> Message {
+/// I13: a delivery with unreadable fields becomes a dead letter.
+fn with_defects(mut message: Message, defects: &[DeliveryDefect]) -> Message {
     let Some(first) = defects.first() else {
         return message;
     };
@@ -163,13 +167,13 @@ fn with_defects(mut message: Message, defects: &[Defect]) -> Message {
         .metadata
         .set(ORIGINAL_VALUES, originals.collect::<Vec<_>>().join("\n"));
     let reason = format!(
-        "message `{}` of `{}` cannot be read: {what}",
+        "cannot read message `{}` from `{}`: {what}",
         message.id, message.table
     );
     message.with_unreadable(reason)
 }
 
-/// Returns a value as text, or as the bytes that it is.
+/// Returns string and byte values unchanged, and formats any other value as text.
 fn bytes(value: &AMQPValue) -> Bytes {
     match value {
         AMQPValue::LongString(text) => text.as_bytes().to_vec().into(),
@@ -193,7 +197,7 @@ fn value_text(value: &AMQPValue) -> String {
         AMQPValue::Double(value) => value.to_string(),
         AMQPValue::Timestamp(value) => value.to_string(),
         AMQPValue::DecimalValue(value) => decimal(value.value as i32, value.scale),
-        // Tables within tables, as the server's own `x-death` has them.
+        // Nested tables, such as those in the broker's `x-death` header.
         value => json(value).to_string(),
     }
 }
@@ -231,34 +235,40 @@ fn json(value: &AMQPValue) -> serde_json::Value {
 mod tests {
     use super::*;
 
-    fn back(message: &Message) -> Message {
-        let delivery = Delivery {
-            properties: of(message).unwrap(),
+    fn round_trip(message: &Message) -> Message {
+        let delivery = AmqpDelivery {
+            properties: from_message(message).unwrap(),
             data: b"{}".to_vec(),
-            ..Delivery::default()
+            ..AmqpDelivery::default()
         };
         super::message(delivery, message.id.clone(), "q")
     }
 
     #[test]
-    fn headers_come_back_with_their_bytes_also_where_a_name_repeats() {
+    fn binary_and_repeated_headers_round_trip() {
         let mut message = Message::new("1", "{}")
             .with_header("a", vec![0xff, 0])
             .with_header("b", "1")
             .with_header("b", "2");
-        message.metadata.set(Metadata::CONTENT_TYPE, "text/plain");
+        message
+            .metadata
+            .set(MessageMetadata::CONTENT_TYPE, "text/plain");
         message.metadata.set("correlation_id", "c");
         message.event_time_ms = Some(1_767_225_600_123);
-        let back = back(&message);
-        assert_eq!(back.headers(), message.headers());
-        assert_eq!(back.metadata.get("content_type").unwrap(), "text/plain");
-        assert_eq!(back.metadata.get("correlation_id").unwrap(), "c");
-        assert_eq!(back.event_time_ms, Some(1_767_225_600_000), "whole seconds");
+        let received = round_trip(&message);
+        assert_eq!(received.headers(), message.headers());
+        assert_eq!(received.metadata.get("content_type").unwrap(), "text/plain");
+        assert_eq!(received.metadata.get("correlation_id").unwrap(), "c");
+        assert_eq!(
+            received.event_time_ms,
+            Some(1_767_225_600_000),
+            "whole seconds"
+        );
     }
 
     #[test]
-    fn what_amqp_does_not_carry_is_refused_and_told() {
-        let reason = of(&Message::new("x".repeat(256), "{}")).unwrap_err();
+    fn rejects_id_longer_than_amqp_limit() {
+        let reason = from_message(&Message::new("x".repeat(256), "{}")).unwrap_err();
         assert!(reason.contains("longer than the 255 bytes"), "{reason}");
     }
 

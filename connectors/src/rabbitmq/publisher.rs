@@ -1,13 +1,17 @@
-//! Sends messages, and waits until the server has each.
+//! Publishes messages and waits for publisher confirms.
 //!
-//! Many are on their way at a time. Where the server refuses one for now, such as a full queue does, later ones may have been taken:
-//! all from there on come again, so that the last that is said of a key is right. Then they go one by one, and more at a time as
-//! long as all are taken. So it is on a new connection, too: a server that was just started finds its streams one after the other.
+//! Publishes are pipelined. When the broker nacks one, for example because the queue is full, it
+//! may still have accepted later ones. Everything from the nacked message onward is therefore
+//! retried, so that the last message for each key is the right one. The in-flight window then
+//! shrinks to one and grows again with each ack. A new connection also starts with a window of one,
+//! because a broker that has just started brings its streams online one at a time.
 
 use std::collections::{HashMap, VecDeque};
 
 use futures_util::future::BoxFuture;
-use hermod_sdk::{Batch, ConnectorError, ErrorKind, Format, Message, Outcome, Written};
+use hermod_sdk::{
+    Batch, ConnectorError, ErrorKind, Message, OutputFormat, RecordOutcome, SinkWriteResult,
+};
 use lapin::{
     Channel, Confirmation,
     options::{BasicPublishOptions, ConfirmSelectOptions},
@@ -16,39 +20,42 @@ use lapin::{
 
 use super::{
     access::RabbitmqAccess,
-    held::Held,
-    link::Link,
+    connection::AmqpClient,
+    erased::TypeErased,
     properties,
-    target::{self, Kind, short},
+    target::{self, AmqpQueueKind, short_string},
 };
 
-/// Most messages that are on their way where nobody has said otherwise.
+/// Default maximum number of unconfirmed messages.
 pub(super) fn default_max_in_flight() -> usize {
     1000
 }
 
-/// Where messages go.
+/// Exchange and routing key that messages are published to.
 #[derive(Clone, Debug)]
-pub(super) struct Route {
-    /// The empty one leads to the queue that the routing key names.
+pub(super) struct RabbitmqRoute {
+    /// The empty name is the default exchange, which routes to the queue named by the routing key.
     pub(super) exchange: ShortString,
     pub(super) key: String,
-    /// Whether the key is a queue's name as it stands.
+    /// Whether the key is a literal queue name rather than a template.
     pub(super) is_queue: bool,
 }
 
-/// What a message fills.
-const PLACES: [&str; 4] = ["{database}", "{schema}", "{table}", "{operation}"];
+/// Routing key placeholders that are filled from the message.
+const PLACEHOLDERS: [&str; 4] = ["{database}", "{schema}", "{table}", "{operation}"];
 
-impl Route {
+impl RabbitmqRoute {
     pub(super) fn is_fixed(&self) -> bool {
-        self.is_queue || !PLACES.iter().any(|place| self.key.contains(place))
+        self.is_queue
+            || !PLACEHOLDERS
+                .iter()
+                .any(|placeholder| self.key.contains(placeholder))
     }
 
-    /// Returns the routing key of a message, or why there is none.
+    /// Renders the routing key for a message, or returns the reason it cannot be rendered.
     fn key(&self, message: &Message) -> Result<ShortString, String> {
         if self.is_fixed() {
-            return short(&self.key);
+            return short_string(&self.key);
         }
         let values = [
             &*message.database,
@@ -59,75 +66,76 @@ impl Route {
         let mut key = String::with_capacity(self.key.len() + 32);
         let mut rest = &self.key[..];
         while let Some(at) = rest.find('{') {
-            let (before, place) = rest.split_at(at);
+            let (before, placeholder) = rest.split_at(at);
             key.push_str(before);
-            let mut known = PLACES.iter().zip(values);
-            match known.find(|(name, _)| place.starts_with(**name)) {
+            let mut substitutions = PLACEHOLDERS.iter().zip(values);
+            match substitutions.find(|(name, _)| placeholder.starts_with(**name)) {
                 Some((name, "")) => {
                     return Err(format!("the message has no {name} for its routing key"));
                 }
                 Some((name, value)) => {
                     key.push_str(value);
-                    rest = &place[name.len()..];
+                    rest = &placeholder[name.len()..];
                 }
                 None => {
                     key.push('{');
-                    rest = &place[1..];
+                    rest = &placeholder[1..];
                 }
             }
         }
         key.push_str(rest);
-        short(&key).map_err(|reason| format!("its routing key {reason}"))
+        short_string(&key).map_err(|reason| format!("the routing key {reason}"))
     }
 
-    fn describe(&self) -> String {
+    fn describe_unroutable(&self) -> String {
         if self.is_queue {
-            format!("there is no queue `{}`", self.key)
+            format!("queue `{}` does not exist", self.key)
         } else {
             format!(
-                "exchange `{}` leads to no queue for the routing key `{}`",
+                "exchange `{}` has no queue bound for routing key `{}`",
                 self.exchange, self.key
             )
         }
     }
 }
 
-pub(super) struct Publisher {
+pub(super) struct RabbitmqPublisher {
     pub(super) access: RabbitmqAccess,
-    pub(super) route: Route,
-    pub(super) format: Format,
-    /// Makes the queue that is named, if there is none.
-    pub(super) create: Option<Kind>,
+    pub(super) route: RabbitmqRoute,
+    pub(super) format: OutputFormat,
+    /// Type of queue to create if the named queue does not exist.
+    pub(super) create: Option<AmqpQueueKind>,
     pub(super) max_in_flight: usize,
     window: usize,
-    open: Option<Open>,
+    session: Option<PublisherSession>,
 }
 
-struct Open {
-    link: Link,
-    channel: Held<Channel>,
+struct PublisherSession {
+    connection: AmqpClient,
+    channel: TypeErased<Channel>,
 }
 
-/// The server's answer to a message, when it comes.
-type Confirming = BoxFuture<'static, lapin::Result<Confirmation>>;
+/// Resolves to the broker's ack or nack for one message.
+type PendingConfirm = BoxFuture<'static, lapin::Result<Confirmation>>;
 
-/// What is known of a batch while it is sent.
-struct Progress<'a> {
+/// State of a batch that is being published.
+struct PublishProgress<'a> {
     batch: &'a Batch,
-    outcomes: Vec<Outcome>,
-    sent: VecDeque<(usize, Confirming)>,
-    /// Why the server gave messages back, by their ids: it hands them out with whatever it confirms next.
+    outcomes: Vec<RecordOutcome>,
+    sent: VecDeque<(usize, PendingConfirm)>,
+    /// Reply text of each returned message, by message ID. A return arrives with the next confirm,
+    /// which may belong to another message.
     returned: HashMap<String, String>,
-    /// The first message that is refused for now, and why.
-    refused: Option<(usize, String)>,
+    /// Index of the first message that must be retried, and the reason.
+    first_retry: Option<(usize, String)>,
 }
 
-impl Publisher {
+impl RabbitmqPublisher {
     pub(super) fn new(
         access: RabbitmqAccess,
-        route: Route,
-        format: Format,
-        create: Option<Kind>,
+        route: RabbitmqRoute,
+        format: OutputFormat,
+        create: Option<AmqpQueueKind>,
         max_in_flight: usize,
     ) -> Self {
         Self {
@@ -137,76 +145,86 @@ impl Publisher {
             create,
             max_in_flight,
             window: 1,
-            open: None,
+            session: None,
         }
     }
 
-    /// Connects, if there is no connection.
-    pub(super) async fn ready(&mut self) -> Result<(), ConnectorError> {
-        if self.open.is_none() {
-            self.open = Some(self.connect().await?);
+    /// Connects unless already connected.
+    pub(super) async fn ensure_connected(&mut self) -> Result<(), ConnectorError> {
+        if self.session.is_none() {
+            self.session = Some(self.connect().await?);
         }
         Ok(())
     }
 
-    async fn connect(&mut self) -> Result<Open, ConnectorError> {
+    async fn connect(&mut self) -> Result<PublisherSession, ConnectorError> {
         self.window = 1;
-        let link = Link::open(&self.access).await?;
+        let link = AmqpClient::open(&self.access).await?;
         if let Some(kind) = self.create {
-            target::ensure(&link, &target::checked(&self.route.key)?, kind).await?;
+            target::ensure(&link, &target::validated_name(&self.route.key)?, kind).await?;
         }
         let channel = link.channel().await?;
         let confirming = channel.confirm_select(ConfirmSelectOptions::default());
-        link.ask("asking for confirmations", confirming).await?;
-        Ok(Open { link, channel })
+        link.request("enabling publisher confirms", confirming)
+            .await?;
+        Ok(PublisherSession {
+            connection: link,
+            channel,
+        })
     }
 
-    pub(super) async fn write(&mut self, batch: &Batch) -> Result<Written, ConnectorError> {
-        // Taken out: nothing goes on with a connection on which a write has failed or was dropped half way (I4).
-        let open = match self.open.take() {
-            Some(open) => open,
+    pub(super) async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+        // I4: take the session out, so that a connection is never reused after a failed or canceled
+        // write.
+        let session = match self.session.take() {
+            Some(session) => session,
             None => self.connect().await?,
         };
-        let written = self.send(&open, batch).await?;
-        self.open = Some(open);
+        let written = self.send(&session, batch).await?;
+        self.session = Some(session);
         Ok(written)
     }
 
-    async fn send(&mut self, open: &Open, batch: &Batch) -> Result<Written, ConnectorError> {
-        let mut progress = Progress {
+    async fn send(
+        &mut self,
+        session: &PublisherSession,
+        batch: &Batch,
+    ) -> Result<SinkWriteResult, ConnectorError> {
+        let mut progress = PublishProgress {
             batch,
-            outcomes: vec![Outcome::Written; batch.records.len()],
+            outcomes: vec![RecordOutcome::Written; batch.records.len()],
             sent: VecDeque::new(),
             returned: HashMap::new(),
-            refused: None,
+            first_retry: None,
         };
         for (index, record) in batch.records.iter().enumerate() {
             while progress.sent.len() >= self.window {
-                self.confirm(open, &mut progress).await?;
+                self.confirm(session, &mut progress).await?;
             }
-            if progress.refused.is_some() || self.route.is_fixed() && !progress.returned.is_empty()
+            if progress.first_retry.is_some()
+                || self.route.is_fixed() && !progress.returned.is_empty()
             {
                 break;
             }
-            match self.publish(open, &record.message).await {
+            match self.publish(session, &record.message).await {
                 Ok(Ok(confirm)) => progress.sent.push_back((index, confirm)),
-                Ok(Err(reason)) => progress.outcomes[index] = Outcome::Rejected { reason },
-                Err(error) => return Err(progress.cause(open).await.unwrap_or(error)),
+                Ok(Err(reason)) => progress.outcomes[index] = RecordOutcome::Rejected { reason },
+                Err(error) => return Err(progress.channel_error(session).await.unwrap_or(error)),
             }
         }
         while !progress.sent.is_empty() {
-            self.confirm(open, &mut progress).await?;
+            self.confirm(session, &mut progress).await?;
         }
         progress.finish(&self.route)
     }
 
     async fn publish(
         &self,
-        open: &Open,
+        session: &PublisherSession,
         message: &Message,
-    ) -> Result<Result<Confirming, String>, ConnectorError> {
-        let prepared = properties::of(message);
-        let prepared = prepared.and_then(|found| Ok((found, self.route.key(message)?)));
+    ) -> Result<Result<PendingConfirm, String>, ConnectorError> {
+        let prepared = properties::from_message(message);
+        let prepared = prepared.and_then(|props| Ok((props, self.route.key(message)?)));
         let (properties, key) = match prepared {
             Ok(prepared) => prepared,
             Err(reason) => return Ok(Err(reason)),
@@ -217,23 +235,30 @@ impl Publisher {
         };
         let body = self.format.body(message);
         let exchange = self.route.exchange.clone();
-        let sending = open
+        let sending = session
             .channel
             .basic_publish(exchange, key, options, &body, properties);
-        let sent = open.link.ask("sending a message", sending).await?;
+        let sent = session
+            .connection
+            .request("publishing a message", sending)
+            .await?;
         Ok(Ok(Box::pin(sent)))
     }
 
-    /// Waits for the answer to the oldest message that has none.
+    /// Waits for the confirm of the oldest unconfirmed message.
     async fn confirm(
         &mut self,
-        open: &Open,
-        progress: &mut Progress<'_>,
+        session: &PublisherSession,
+        progress: &mut PublishProgress<'_>,
     ) -> Result<(), ConnectorError> {
         let Some((index, confirm)) = progress.sent.pop_front() else {
             return Ok(());
         };
-        let returned = match open.link.ask("waiting for a confirmation", confirm).await? {
+        let returned = match session
+            .connection
+            .request("waiting for a publisher confirm", confirm)
+            .await?
+        {
             Confirmation::Ack(returned) => {
                 self.window = (self.window + 1).min(self.max_in_flight);
                 returned
@@ -241,12 +266,12 @@ impl Publisher {
             Confirmation::Nack(returned) => {
                 self.window = 1;
                 let reason =
-                    "the queue takes no more messages for now: it is full, or its nodes are away";
-                progress.refuse(index, reason.to_owned());
+                    "the queue is not accepting messages: it is full or its nodes are down";
+                progress.retry_from(index, reason.to_owned());
                 returned
             }
             Confirmation::NotRequested => {
-                let message = "a message was sent without being confirmed";
+                let message = "a message was published without publisher confirms";
                 return Err(ConnectorError::new(ErrorKind::Unavailable, message));
             }
         };
@@ -260,66 +285,71 @@ impl Publisher {
     }
 
     pub(super) async fn close(&mut self) {
-        if let Some(open) = self.open.take() {
-            open.link.close().await;
+        if let Some(open) = self.session.take() {
+            open.connection.close().await;
         }
     }
 }
 
-impl Progress<'_> {
-    /// Returns why the server has ended the channel: it says so to an earlier message.
-    async fn cause(&mut self, open: &Open) -> Option<ConnectorError> {
+impl PublishProgress<'_> {
+    /// Returns the reason the broker closed the channel, which is reported on an earlier message's
+    /// confirm.
+    async fn channel_error(&mut self, open: &PublisherSession) -> Option<ConnectorError> {
         while let Some((_, confirm)) = self.sent.pop_front() {
-            if let Err(error) = open.link.ask("sending a message", confirm).await {
+            if let Err(error) = open
+                .connection
+                .request("publishing a message", confirm)
+                .await
+            {
                 return Some(error);
             }
         }
         None
     }
 
-    fn refuse(&mut self, index: usize, reason: String) {
+    fn retry_from(&mut self, index: usize, reason: String) {
         if self
-            .refused
+            .first_retry
             .as_ref()
             .is_none_or(|(first, _)| index < *first)
         {
-            self.refused = Some((index, reason));
+            self.first_retry = Some((index, reason));
         }
     }
 
-    /// Says what became of the batch.
-    fn finish(mut self, route: &Route) -> Result<Written, ConnectorError> {
+    /// Returns the outcome of the batch.
+    fn finish(mut self, route: &RabbitmqRoute) -> Result<SinkWriteResult, ConnectorError> {
         if !self.returned.is_empty() {
             for (index, record) in self.batch.records.iter().enumerate() {
                 let Some(reason) = self.returned.get(&*record.message.id) else {
                     continue;
                 };
                 if route.is_fixed() {
-                    // It is so for all of them, until somebody makes the queue.
-                    self.refuse(index, route.describe());
+                    // A fixed route fails for every message until the queue is created.
+                    self.retry_from(index, route.describe_unroutable());
                     break;
                 }
-                let reason = format!("no queue takes it: {reason}");
-                self.outcomes[index] = Outcome::Rejected { reason };
+                let reason = format!("the message is unroutable: {reason}");
+                self.outcomes[index] = RecordOutcome::Rejected { reason };
             }
         }
-        if let Some((first, reason)) = self.refused {
+        if let Some((first, reason)) = self.first_retry {
             if first == 0 {
                 return Err(ConnectorError::new(ErrorKind::Unavailable, reason));
             }
             for outcome in &mut self.outcomes[first..] {
-                if *outcome == Outcome::Written {
+                if *outcome == RecordOutcome::Written {
                     let reason = reason.clone();
                     let after = None;
-                    *outcome = Outcome::Retry { reason, after };
+                    *outcome = RecordOutcome::Retry { reason, after };
                 }
             }
         }
-        let is_written = |outcome: &Outcome| *outcome == Outcome::Written;
+        let is_written = |outcome: &RecordOutcome| *outcome == RecordOutcome::Written;
         Ok(if self.outcomes.iter().all(is_written) {
-            Written::All
+            SinkWriteResult::All
         } else {
-            Written::Each(self.outcomes)
+            SinkWriteResult::Each(self.outcomes)
         })
     }
 }
@@ -329,8 +359,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_message_fills_the_routing_key() {
-        let route = |key: &str| Route {
+    fn renders_routing_key_from_message() {
+        let route = |key: &str| RabbitmqRoute {
             exchange: "x".into(),
             key: key.to_owned(),
             is_queue: false,

@@ -1,32 +1,36 @@
-//! The sink `rabbitmq_queue`: messages into queues, each confirmed.
+//! The `rabbitmq_queue` sink, which publishes to queues with publisher confirms.
 
 mod options;
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Batch, Confirms, ConnectorError, Dataset, Finding, Locality, ReadBack, Repeats, Sink,
-    SinkConnector, SinkContext, SinkTerms, Spec, Stability, Written,
+    Batch, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset,
+    DeliveryGuarantee, PreflightFinding, ReadBack, Sink, SinkCapabilities, SinkConnector,
+    SinkContext, SinkDurability, SinkWriteResult,
 };
 
-use super::{advice, link::Link, publisher::Publisher, read_back::Letters};
+use super::{
+    connection::AmqpClient, preflight, publisher::RabbitmqPublisher, read_back::RabbitmqReadBack,
+};
 
 pub use options::RabbitmqQueueOptions;
 
-/// Sends messages to a queue or an exchange, and waits until each is taken.
+/// Publishes messages to a queue or an exchange and waits for each to be confirmed.
 ///
 /// # Durability
-/// It confirms `accepted`. Messages are persistent: a quorum queue has them on the disks of most of its nodes, a classic queue on one
-/// disk, which newer servers do not sync. A queue that is not durable keeps nothing.
-pub struct RabbitmqQueueSink(Publisher);
+/// Confirms at the `accepted` level. Messages are persistent: a quorum queue writes them to disk on
+/// a majority of its nodes, and a classic queue writes them to one disk, which newer brokers do not
+/// fsync. A non-durable queue persists nothing.
+pub struct RabbitmqQueueSink(RabbitmqPublisher);
 
 #[async_trait]
 impl Sink for RabbitmqQueueSink {
-    async fn write(&mut self, batch: &Batch) -> Result<Written, ConnectorError> {
+    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         self.0.write(batch).await
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
-        // Every message of a write is confirmed when it returns.
+        // `write` returns only after every message has been confirmed.
         Ok(())
     }
 
@@ -38,14 +42,14 @@ impl Sink for RabbitmqQueueSink {
 
 #[async_trait]
 impl SinkConnector for RabbitmqQueueSink {
-    const SPEC: Spec = Spec {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "rabbitmq_queue",
         title: "RabbitMQ queue",
-        summary: "Sends messages to a queue or an exchange of RabbitMQ, each confirmed.",
-        stability: Stability::Experimental,
-        locality: Locality::Any,
-        confirms: Confirms::Accepted,
-        repeats: Repeats::AtLeastOnce,
+        summary: "Publishes messages to a RabbitMQ queue or exchange, with publisher confirms.",
+        stability: ConnectorStability::Experimental,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Accepted,
+        repeats: DeliveryGuarantee::AtLeastOnce,
         rereadable: false,
         partial: false,
     };
@@ -54,23 +58,23 @@ impl SinkConnector for RabbitmqQueueSink {
 
     async fn open(options: Self::Config, _cx: SinkContext) -> Result<Self, ConnectorError> {
         let mut publisher = options.publisher()?;
-        publisher.ready().await?;
+        publisher.ensure_connected().await?;
         Ok(Self(publisher))
     }
 
-    fn terms(_options: &Self::Config) -> SinkTerms {
-        SinkTerms::new().in_lanes()
+    fn terms(_options: &Self::Config) -> SinkCapabilities {
+        SinkCapabilities::new().in_lanes()
     }
 
     async fn probe(options: &Self::Config) -> Result<(), ConnectorError> {
-        let link = Link::open(&options.access).await?;
+        let link = AmqpClient::open(&options.access).await?;
         link.close().await;
         Ok(())
     }
 
-    async fn check(options: &Self::Config) -> Result<Vec<Finding>, ConnectorError> {
-        let link = Link::open(&options.access).await?;
-        let findings = advice::of_queue_sink(&link, options).await;
+    async fn check(options: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
+        let link = AmqpClient::open(&options.access).await?;
+        let findings = preflight::check_queue_sink(&link, options).await;
         link.close().await;
         findings
     }
@@ -78,12 +82,12 @@ impl SinkConnector for RabbitmqQueueSink {
     async fn read_back(
         options: &Self::Config,
     ) -> Result<Option<Box<dyn ReadBack>>, ConnectorError> {
-        Ok(Some(Box::new(Letters::of(options)?)))
+        Ok(Some(Box::new(RabbitmqReadBack::new(options)?)))
     }
 
     async fn discover(options: &Self::Config) -> Result<Vec<Dataset>, ConnectorError> {
         match &options.exchange {
-            None => advice::named(&options.access, "queue", &options.queue_name).await,
+            None => preflight::discover_named(&options.access, "queue", &options.queue_name).await,
             Some(_) => Ok(Vec::new()),
         }
     }

@@ -1,29 +1,30 @@
-//! The source `rabbitmq_queue`: a queue, which gives again what was not acknowledged.
+//! The `rabbitmq_queue` source, which consumes a queue and relies on redelivery of unacknowledged
+//! messages.
 
 mod config;
-mod place;
+mod position;
 mod reader;
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Confirms, ConnectorError, Dataset, ErrorKind, Finding, Locality, Position, Read, ReadLimit,
-    Repeats, Resumes, Source, SourceConnector, SourceContext, SourceReport, SourceTerms, Spec,
-    Stability,
+    ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset,
+    DeliveryGuarantee, ErrorKind, Position, PreflightFinding, ReadLimit, ReadOutcome, ResumeMode,
+    SinkDurability, Source, SourceCapabilities, SourceConnector, SourceContext, SourceReport,
 };
 
-use super::{advice, link::Link, target};
-use reader::Reader;
+use super::{connection::AmqpClient, preflight, target};
+use reader::RabbitmqQueueReader;
 
 pub use config::{RabbitmqQueueConfig, RabbitmqQueueType};
-pub use place::RabbitmqQueuePlace;
+pub use position::RabbitmqQueuePosition;
 
-/// Reads a queue.
-pub struct RabbitmqQueueSource(Reader);
+/// Consumes a RabbitMQ queue.
+pub struct RabbitmqQueueSource(RabbitmqQueueReader);
 
 #[async_trait]
 impl Source for RabbitmqQueueSource {
-    async fn read(&mut self, limit: ReadLimit) -> Result<Read, ConnectorError> {
-        self.0.read(limit).await.map(Read::Batch)
+    async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
+        self.0.read(limit).await.map(ReadOutcome::Batch)
     }
 
     async fn acknowledge(&mut self, position: &Position) -> Result<(), ConnectorError> {
@@ -41,59 +42,59 @@ impl Source for RabbitmqQueueSource {
 
 #[async_trait]
 impl SourceConnector for RabbitmqQueueSource {
-    const SPEC: Spec = Spec {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "rabbitmq_queue",
         title: "RabbitMQ queue",
-        summary: "Reads a queue of RabbitMQ, and acknowledges what is safe.",
-        stability: Stability::Experimental,
-        locality: Locality::Any,
-        confirms: Confirms::Durable,
-        repeats: Repeats::AtLeastOnce,
+        summary: "Consumes a RabbitMQ queue and acknowledges messages once they are safely stored.",
+        stability: ConnectorStability::Experimental,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Durable,
+        repeats: DeliveryGuarantee::AtLeastOnce,
         rereadable: true,
         partial: false,
     };
     const VERIFIED: Option<&'static str> = Some("RabbitMQ 3.10");
     type Config = RabbitmqQueueConfig;
-    type At = RabbitmqQueuePlace;
+    type At = RabbitmqQueuePosition;
 
     async fn open(
         config: Self::Config,
         position: Option<Position>,
         cx: SourceContext,
     ) -> Result<Self, ConnectorError> {
-        let place = position.map(|position| position.decode::<RabbitmqQueuePlace>());
-        let reader = Reader::open(&config, place.transpose()?, cx.generation).await?;
+        let stored = position.map(|position| position.decode::<RabbitmqQueuePosition>());
+        let reader = RabbitmqQueueReader::open(&config, stored.transpose()?, cx.generation).await?;
         Ok(Self(reader))
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
-        let link = Link::open(&config.access).await?;
+        let link = AmqpClient::open(&config.access).await?;
         let found = target::find(&link, &config.queue()?).await;
         link.close().await;
         if found?.is_some() || config.create.is_some() {
             return Ok(());
         }
-        Err(missing(&config.queue_name))
+        Err(queue_not_found(&config.queue_name))
     }
 
-    fn terms(_config: &Self::Config) -> SourceTerms {
-        SourceTerms::of(&Self::SPEC).resumes(Resumes::Redelivers)
+    fn terms(_config: &Self::Config) -> SourceCapabilities {
+        SourceCapabilities::of(&Self::SPEC).resumes(ResumeMode::Redelivers)
     }
 
-    async fn check(config: &Self::Config) -> Result<Vec<Finding>, ConnectorError> {
-        let link = Link::open(&config.access).await?;
-        let findings = advice::of_queue_source(&link, config).await;
+    async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
+        let link = AmqpClient::open(&config.access).await?;
+        let findings = preflight::check_queue_source(&link, config).await;
         link.close().await;
         findings
     }
 
     async fn discover(config: &Self::Config) -> Result<Vec<Dataset>, ConnectorError> {
-        advice::named(&config.access, "queue", &config.queue_name).await
+        preflight::discover_named(&config.access, "queue", &config.queue_name).await
     }
 }
 
-fn missing(queue: &str) -> ConnectorError {
-    let message = format!("there is no queue `{queue}`");
+fn queue_not_found(queue: &str) -> ConnectorError {
+    let message = format!("queue `{queue}` does not exist");
     ConnectorError::new(ErrorKind::Auth, message)
-        .with_mend("make the queue, or set `create` to `quorum` or `classic`")
+        .with_mend("create the queue, or set `create` to `quorum` or `classic`")
 }

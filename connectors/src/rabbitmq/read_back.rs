@@ -1,4 +1,5 @@
-//! What a queue holds, read back: dead letters are kept there as messages that follow one another, and the last of an id counts.
+//! Reads dead letters back from a queue. Each update is a separate message, and the last message
+//! with a given ID wins.
 
 use std::{
     collections::{BTreeMap, btree_map::Entry},
@@ -7,146 +8,150 @@ use std::{
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use hermod_sdk::{ConnectorError, ErrorKind, Kept, ReadBack};
+use hermod_sdk::{ConnectorError, ErrorKind, ReadBack, ReadBackMessage};
 
 use super::{
     access::RabbitmqAccess,
-    feed::{Delivery, Feed, Manner},
-    link::Link,
+    connection::AmqpClient,
+    consumer::{AmqpConsumeSettings, AmqpConsumer, AmqpDelivery},
     properties,
-    publisher::Route,
+    publisher::RabbitmqRoute,
     queue_sink::RabbitmqQueueOptions,
     target,
 };
 
-/// Most bytes that are held of a queue (I9). What has no room is read with the next look.
+/// Maximum bytes cached from a queue (I9). The next scan picks up whatever did not fit.
 const BYTES_MAX: usize = 64 << 20;
 
-/// How long the next message may take.
-const PATIENCE: Duration = Duration::from_secs(5);
+/// Maximum time to wait for the next message.
+const DELIVERY_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A queue of messages with ids.
-pub(super) struct Letters {
+/// Reads back the messages of a queue by ID.
+pub(super) struct RabbitmqReadBack {
     access: RabbitmqAccess,
-    route: Route,
-    /// Each look at the queue is another delivery of all its messages, so one serves many reads.
-    shelf: Option<Shelf>,
+    route: RabbitmqRoute,
+    /// Each scan redelivers every message in the queue, so its result is reused across reads.
+    cache: Option<QueueScanCache>,
 }
 
-/// The last message of each id, in the order of ids.
-struct Shelf {
+/// The latest message for each ID, sorted by ID.
+struct QueueScanCache {
     prefix: String,
     after: String,
-    kept: BTreeMap<String, Bytes>,
+    payloads: BTreeMap<String, Bytes>,
     bytes: usize,
     bytes_max: usize,
-    /// From this id on something had no room.
+    /// The first ID that did not fit, if any.
     end: Option<String>,
 }
 
-impl Letters {
-    pub(super) fn of(options: &RabbitmqQueueOptions) -> Result<Self, ConnectorError> {
+impl RabbitmqReadBack {
+    pub(super) fn new(options: &RabbitmqQueueOptions) -> Result<Self, ConnectorError> {
         let route = options.route()?;
         if !route.is_queue {
-            let message = "its messages go to an exchange, so they cannot be read back";
+            let message = "messages published to an exchange cannot be read back";
             return Err(ConnectorError::new(ErrorKind::Invalid, message)
-                .with_mend("name a queue, and no `exchange`"));
+                .with_mend("set `queue_name` to a queue and remove `exchange`"));
         }
         Ok(Self {
             access: options.access.clone(),
             route,
-            shelf: None,
+            cache: None,
         })
     }
 
-    async fn look(&self, prefix: &str, after: &str) -> Result<Shelf, ConnectorError> {
-        let mut found = Shelf::new(prefix, after, BYTES_MAX);
-        let queue = target::checked(&self.route.key)?;
-        let link = Link::open(&self.access).await?;
-        // A target that is not there yet holds nothing.
-        let there = target::find(&link, &queue).await?;
-        let count = there.map_or(0, |there| there.message_count());
+    async fn scan(&self, prefix: &str, after: &str) -> Result<QueueScanCache, ConnectorError> {
+        let mut found = QueueScanCache::new(prefix, after, BYTES_MAX);
+        let queue = target::validated_name(&self.route.key)?;
+        let link = AmqpClient::open(&self.access).await?;
+        // A queue that does not exist yet is treated as empty.
+        let declared = target::find(&link, &queue).await?;
+        let count = declared.map_or(0, |declared| declared.message_count());
         if count == 0 {
             return Ok(found);
         }
-        let manner = Manner {
+        let consume_options = AmqpConsumeSettings {
             queue,
             exclusive: true,
-            // As many as there are.
+            // Unlimited.
             prefetch: 0,
             offset: None,
         };
-        let mut feed = Feed::open(&link, &manner).await?;
+        let mut feed = AmqpConsumer::open(&link, &consume_options).await?;
         for number in 0..count {
-            let come = feed.next_within(&link, PATIENCE).await?;
-            let Some(delivery) = come else {
+            let received = feed.recv_timeout(&link, DELIVERY_TIMEOUT).await?;
+            let Some(delivery) = received else {
                 let message = format!(
-                    "queue `{}` gives {number} of its {count} messages to whoever does not acknowledge them",
-                    manner.queue
+                    "queue `{}` delivered only {number} of its {count} messages without acknowledgment",
+                    consume_options.queue
                 );
                 return Err(ConnectorError::new(ErrorKind::Invalid, message)
-                    .with_mend("end its other consumers, or take a classic queue"));
+                    .with_mend("stop its other consumers, or use a classic queue"));
             };
             found.put(delivery);
         }
-        // All of them go back to their places with the connection; a quorum queue would mix up what is given back one by one.
+        // Closing the connection requeues all messages in order. A quorum queue would reorder them
+        // if they were requeued one by one.
         link.close().await;
         Ok(found)
     }
 }
 
 #[async_trait]
-impl ReadBack for Letters {
+impl ReadBack for RabbitmqReadBack {
     async fn read(
         &mut self,
         prefix: &str,
         after: &str,
         limit: usize,
-    ) -> Result<Vec<Kept>, ConnectorError> {
-        let known = self.shelf.take().filter(|known| known.has(prefix, after));
-        let known = match known {
-            Some(known) => known,
-            None => self.look(prefix, after).await?,
+    ) -> Result<Vec<ReadBackMessage>, ConnectorError> {
+        let cached = self
+            .cache
+            .take()
+            .filter(|cached| cached.covers(prefix, after));
+        let cached = match cached {
+            Some(cached) => cached,
+            None => self.scan(prefix, after).await?,
         };
-        let kept = known.list(after, limit);
-        self.shelf = Some(known);
-        Ok(kept)
+        let entries = cached.list(after, limit);
+        self.cache = Some(cached);
+        Ok(entries)
     }
 }
 
-impl Shelf {
+impl QueueScanCache {
     fn new(prefix: &str, after: &str, bytes_max: usize) -> Self {
         Self {
             prefix: prefix.to_owned(),
             after: after.to_owned(),
-            kept: BTreeMap::new(),
+            payloads: BTreeMap::new(),
             bytes: 0,
             bytes_max,
             end: None,
         }
     }
 
-    fn put(&mut self, delivery: Delivery) {
+    fn put(&mut self, delivery: AmqpDelivery) {
         let Some(id) = properties::id(&delivery.properties) else {
             return;
         };
-        let is_wanted = id.starts_with(&self.prefix) && id > &*self.after;
-        if !is_wanted || self.end.as_deref().is_some_and(|end| id >= end) {
+        let in_range = id.starts_with(&self.prefix) && id > &*self.after;
+        if !in_range || self.end.as_deref().is_some_and(|end| id >= end) {
             return;
         }
         let (id, payload) = (id.to_owned(), Bytes::from(delivery.data));
         self.bytes += id.len() + payload.len();
-        match self.kept.entry(id) {
-            Entry::Vacant(place) => {
-                place.insert(payload);
+        match self.payloads.entry(id) {
+            Entry::Vacant(slot) => {
+                slot.insert(payload);
             }
-            Entry::Occupied(mut place) => {
-                self.bytes -= place.key().len() + place.get().len();
-                place.insert(payload);
+            Entry::Occupied(mut slot) => {
+                self.bytes -= slot.key().len() + slot.get().len();
+                slot.insert(payload);
             }
         }
-        while self.bytes > self.bytes_max && self.kept.len() > 1 {
-            let Some((id, payload)) = self.kept.pop_last() else {
+        while self.bytes > self.bytes_max && self.payloads.len() > 1 {
+            let Some((id, payload)) = self.payloads.pop_last() else {
                 break;
             };
             self.bytes -= id.len() + payload.len();
@@ -154,21 +159,22 @@ impl Shelf {
         }
     }
 
-    /// Whether it knows what comes after an id.
-    fn has(&self, prefix: &str, after: &str) -> bool {
-        let is_left = || {
-            self.kept
+    /// Returns whether the cache can answer a read that starts after the given ID.
+    fn covers(&self, prefix: &str, after: &str) -> bool {
+        let has_more = || {
+            self.payloads
                 .keys()
                 .next_back()
                 .is_some_and(|last| &**last > after)
         };
-        self.prefix == prefix && *self.after <= *after && (self.end.is_none() || is_left())
+        self.prefix == prefix && *self.after <= *after && (self.end.is_none() || has_more())
     }
 
-    fn list(&self, after: &str, limit: usize) -> Vec<Kept> {
+    fn list(&self, after: &str, limit: usize) -> Vec<ReadBackMessage> {
         let after = (std::ops::Bound::Excluded(after), std::ops::Bound::Unbounded);
-        let kept = self.kept.range::<str, _>(after).take(limit);
-        kept.map(|(id, payload)| Kept::new(id.clone(), payload.clone()))
+        let entries = self.payloads.range::<str, _>(after).take(limit);
+        entries
+            .map(|(id, payload)| ReadBackMessage::new(id.clone(), payload.clone()))
             .collect()
     }
 }
@@ -179,20 +185,20 @@ mod tests {
 
     use super::*;
 
-    fn put(shelf: &mut Shelf, id: &str, payload: &str) {
-        shelf.put(Delivery {
+    fn put(cache: &mut QueueScanCache, id: &str, payload: &str) {
+        cache.put(AmqpDelivery {
             properties: BasicProperties::default().with_message_id(id.into()),
             data: payload.as_bytes().to_vec(),
-            ..Delivery::default()
+            ..AmqpDelivery::default()
         });
     }
 
     #[test]
-    fn the_last_of_an_id_counts_whatever_there_is_room_for() {
-        for room in [1, 12, usize::MAX] {
+    fn last_message_per_id_wins_at_any_cache_size() {
+        for capacity in [1, 12, usize::MAX] {
             let (mut after, mut all) = (String::new(), Vec::new());
             loop {
-                let mut shelf = Shelf::new("w/", &after, room);
+                let mut cache = QueueScanCache::new("w/", &after, capacity);
                 for (id, payload) in [
                     ("w/3", "old"),
                     ("v/1", "other"),
@@ -200,22 +206,22 @@ mod tests {
                     ("w/3", "new"),
                     ("w/2", "two"),
                 ] {
-                    put(&mut shelf, id, payload);
+                    put(&mut cache, id, payload);
                 }
-                while shelf.has("w/", &after) {
-                    let Some(next) = shelf.list(&after, 1).pop() else {
+                while cache.covers("w/", &after) {
+                    let Some(next) = cache.list(&after, 1).pop() else {
                         break;
                     };
                     after = next.id.to_string();
                     all.push(next);
                 }
-                if shelf.end.is_none() {
+                if cache.end.is_none() {
                     break;
                 }
             }
             let expected = [("w/1", "one"), ("w/2", "two"), ("w/3", "new")];
-            let expected = expected.map(|(id, payload)| Kept::new(id, payload));
-            assert_eq!(all, expected, "room for {room} bytes");
+            let expected = expected.map(|(id, payload)| ReadBackMessage::new(id, payload));
+            assert_eq!(all, expected, "room for {capacity} bytes");
         }
     }
 }

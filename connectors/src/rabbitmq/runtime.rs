@@ -1,4 +1,4 @@
-//! What the client library runs on: tokio, over a connection that is opened here.
+//! Tokio runtime adapter for the AMQP client, over a connection that Hermod opens itself.
 
 use std::{
     future::ready,
@@ -13,55 +13,57 @@ use async_rs::{Runtime, Tokio, traits::Reactor, util::RuntimeParts};
 use futures_util::Stream;
 use tokio::{sync::watch, time::sleep};
 
-use crate::connection::wire::Wire;
+use crate::connection::transport::TransportStream;
 
-/// A connection as the library takes it.
-pub(super) type Socket = Compat<Box<dyn Wire>>;
+/// The connection type that the client expects.
+pub(super) type AmqpSocket = Compat<Box<dyn TransportStream>>;
 
-/// Keeps time, and opens no connections.
+/// A reactor that provides timers only and never opens connections.
 #[derive(Clone, Debug)]
-pub(super) struct Clock {
+pub(super) struct TimerOnlyReactor {
     tokio: Tokio,
-    held: watch::Receiver<()>,
+    alive: watch::Receiver<()>,
 }
 
-/// The library's tasks look whether their connection has ended only when they wake up. Once it has, they sleep no longer than this.
-const NAP: Duration = Duration::from_millis(20);
+/// Maximum sleep after the connection has closed. The client's tasks notice a closed connection
+/// only when they wake up.
+const SHUTDOWN_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-pub(super) type Kit = RuntimeParts<Tokio, Clock>;
+pub(super) type AmqpRuntimeParts = RuntimeParts<Tokio, TimerOnlyReactor>;
 
-/// Returns a runtime within that of the caller, for a connection that lasts as long as somebody holds the sender.
-pub(super) fn runtime(held: &watch::Sender<()>) -> Runtime<Kit> {
-    let (tokio, held) = (Tokio::current(), held.subscribe());
-    let clock = Clock {
+/// Returns a runtime on top of the caller's, for a connection that lives as long as the sender
+/// does.
+pub(super) fn runtime(alive: &watch::Sender<()>) -> Runtime<AmqpRuntimeParts> {
+    let (tokio, alive) = (Tokio::current(), alive.subscribe());
+    let clock = TimerOnlyReactor {
         tokio: tokio.clone(),
-        held,
+        alive,
     };
-    Runtime::new(Kit::new(tokio, clock))
+    Runtime::new(AmqpRuntimeParts::new(tokio, clock))
 }
 
 fn unsupported() -> io::Error {
-    io::Error::new(io::ErrorKind::Unsupported, "the connection is open already")
+    io::Error::new(io::ErrorKind::Unsupported, "the connection is already open")
 }
 
-impl Reactor for Clock {
-    type TcpStream = Socket;
+impl Reactor for TimerOnlyReactor {
+    type TcpStream = AmqpSocket;
     type Sleep = Pin<Box<dyn Future<Output = ()> + Send>>;
 
     #[expect(
         refining_impl_trait_internal,
-        reason = "nothing is registered, so it does not matter what that would be"
+        reason = "nothing is ever registered, so the concrete type does not matter"
     )]
-    fn register<H: Read + Write + Send + 'static>(&self, _socket: H) -> io::Result<Socket> {
+    fn register<H: Read + Write + Send + 'static>(&self, _socket: H) -> io::Result<AmqpSocket> {
         Err(unsupported())
     }
 
     fn sleep(&self, duration: Duration) -> Self::Sleep {
-        let mut held = self.held.clone();
+        let mut alive = self.alive.clone();
         Box::pin(async move {
             tokio::select! {
                 () = sleep(duration) => {}
-                _ = held.changed() => sleep(duration.min(NAP)).await,
+                _ = alive.changed() => sleep(duration.min(SHUTDOWN_POLL_INTERVAL)).await,
             }
         })
     }

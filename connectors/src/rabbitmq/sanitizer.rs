@@ -17,18 +17,19 @@ use std::{
 use bytes::{Buf as _, BytesMut};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-use crate::{connection::wire::Wire, unreadable::escaped};
+use crate::{connection::transport::TransportStream, unreadable::escaped};
 
 const METHOD_FRAME: u8 = 1;
 const HEADER_FRAME: u8 = 2;
 /// Type, channel and size.
 const FRAME_HEAD_BYTES: usize = 7;
-/// Brokers default to 128 KiB. Anything beyond this is not AMQP, and is left to the library to reject.
+/// Brokers default to 128 KiB. A larger frame than this limit is not AMQP and is left for the
+/// library to reject.
 const FRAME_BYTES_MAX: usize = 128 << 20;
 const READ_BYTES: usize = 16_000;
 /// Below the 64 levels of nested tables that the library parses.
 const NESTING_MAX: usize = 60;
-/// Most defects that are recorded for one delivery (I9).
+/// Maximum number of defects recorded per delivery (I9).
 const DEFECTS_MAX: usize = 16;
 
 /// The name of the property that identifies a message.
@@ -36,14 +37,15 @@ pub(super) const MESSAGE_ID: &str = "message_id";
 
 /// A part of a delivery that was overwritten.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Defect {
+pub(super) struct DeliveryDefect {
     /// The property or field.
     pub(super) field: &'static str,
-    /// What it held, with invalid bytes escaped; `None` for headers that are nested too deeply.
+    /// The original value, with invalid bytes escaped. `None` for headers that are nested too
+    /// deeply.
     pub(super) original: Option<String>,
 }
 
-type DefectsByDelivery = HashMap<(u16, u64), Vec<Defect>>;
+type DefectsByDelivery = HashMap<(u16, u64), Vec<DeliveryDefect>>;
 
 /// The defects of deliveries that have not been consumed yet, by channel and delivery tag.
 #[derive(Clone, Debug, Default)]
@@ -51,7 +53,7 @@ pub(super) struct DefectLog(Arc<Mutex<DefectsByDelivery>>);
 
 impl DefectLog {
     /// Removes and returns the defects of a delivery.
-    pub(super) fn take(&self, channel: u16, tag: u64) -> Vec<Defect> {
+    pub(super) fn take(&self, channel: u16, tag: u64) -> Vec<DeliveryDefect> {
         self.lock().remove(&(channel, tag)).unwrap_or_default()
     }
 
@@ -62,9 +64,9 @@ impl DefectLog {
 
 /// A connection whose incoming frames are sanitized.
 pub(super) struct SanitizedStream {
-    inner: Box<dyn Wire>,
+    inner: Box<dyn TransportStream>,
     buffer: BytesMut,
-    /// How many bytes at the start of the buffer are ready for the library.
+    /// Number of bytes at the start of the buffer that are ready for the library.
     ready: usize,
     /// The tag of the delivery whose content header comes next, by channel.
     deliveries: HashMap<u16, u64>,
@@ -72,7 +74,7 @@ pub(super) struct SanitizedStream {
 }
 
 impl SanitizedStream {
-    pub(super) fn new(inner: Box<dyn Wire>, log: DefectLog) -> Self {
+    pub(super) fn new(inner: Box<dyn TransportStream>, log: DefectLog) -> Self {
         Self {
             inner,
             buffer: BytesMut::new(),
@@ -93,7 +95,7 @@ impl SanitizedStream {
                 return;
             }
             let start = self.ready + FRAME_HEAD_BYTES;
-            // One more byte ends the frame.
+            // The payload is followed by a frame-end byte.
             if self.buffer.len() <= start + size {
                 return;
             }
@@ -104,9 +106,11 @@ impl SanitizedStream {
                 defects: Vec::new(),
             };
             let tag = match (kind, frame.take(4).as_deref()) {
-                // channel.open-ok: delivery tags start again.
+                // channel.open-ok: delivery tags restart.
                 (METHOD_FRAME, Some([0, 20, 0, 11])) => {
-                    self.log.lock().retain(|(known, _), _| *known != channel);
+                    self.log
+                        .lock()
+                        .retain(|(logged_channel, _), _| *logged_channel != channel);
                     None
                 }
                 (METHOD_FRAME, Some([0, 60, 0, 60])) => frame.deliver().inspect(|tag| {
@@ -132,7 +136,7 @@ impl SanitizedStream {
 /// Walks the payload of a frame. Its methods return `None` where the frame is truncated.
 struct FrameCursor<'a> {
     rest: &'a mut [u8],
-    defects: Vec<Defect>,
+    defects: Vec<DeliveryDefect>,
 }
 
 impl<'a> FrameCursor<'a> {
@@ -151,7 +155,7 @@ impl<'a> FrameCursor<'a> {
 
     fn record(&mut self, field: &'static str, original: Option<String>) {
         if self.defects.len() < DEFECTS_MAX || field == MESSAGE_ID {
-            self.defects.push(Defect { field, original });
+            self.defects.push(DeliveryDefect { field, original });
         }
     }
 
@@ -177,7 +181,7 @@ impl<'a> FrameCursor<'a> {
         Some(tag)
     }
 
-    /// Walks a content header from its body size on.
+    /// Walks a content header, starting at the body size.
     fn content_header(&mut self) -> Option<()> {
         const PROPERTIES: [&str; 14] = [
             "content_type",

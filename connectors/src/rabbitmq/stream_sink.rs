@@ -1,9 +1,10 @@
-//! The sink `rabbitmq`: messages into a stream, each confirmed.
+//! The `rabbitmq` sink, which publishes to a stream with publisher confirms.
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Batch, Confirms, ConnectorConfig, ConnectorError, Dataset, Finding, Format, Locality, Problems,
-    Repeats, Sink, SinkConnector, SinkContext, Spec, Stability, Written,
+    Batch, ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality, ConnectorSpec,
+    ConnectorStability, Dataset, DeliveryGuarantee, OutputFormat, PreflightFinding, Sink,
+    SinkConnector, SinkContext, SinkDurability, SinkWriteResult,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -11,50 +12,52 @@ use serde_json::{Value, json};
 
 use super::{
     access::RabbitmqAccess,
-    advice,
-    link::Link,
-    publisher::{Publisher, Route, default_max_in_flight},
-    target::{self, Kind},
+    connection::AmqpClient,
+    preflight,
+    publisher::{RabbitmqPublisher, RabbitmqRoute, default_max_in_flight},
+    target::{self, AmqpQueueKind},
 };
 
-/// Configuration of the sink `rabbitmq`.
+/// Configuration for the `rabbitmq` sink.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(extend("additionalProperties" = false))]
 #[non_exhaustive]
 pub struct RabbitmqStreamOptions {
-    /// The server and the account.
+    /// Broker address and credentials.
     #[serde(flatten)]
     pub access: RabbitmqAccess,
-    /// Stream that messages are added to.
+    /// The stream to publish to.
     #[schemars(example = &"orders")]
     pub stream_name: String,
-    /// Whether the stream is made where there is none. It then keeps all that it gets, until a policy of the server limits it.
+    /// Whether to create the stream if it does not exist. The new stream retains all messages
+    /// unless a broker policy limits it.
     #[serde(default)]
     pub create: bool,
-    /// What is sent of each message: `payload` is the payload as it came, `json` is the whole message as one JSON object.
+    /// The encoding of the message body: `payload` sends the payload unchanged, and `json` sends
+    /// the whole message as a JSON object.
     #[serde(default)]
-    pub format: Format,
-    /// Most messages that are sent before the first of them is confirmed.
+    pub format: OutputFormat,
+    /// The maximum number of unconfirmed messages.
     #[serde(default = "default_max_in_flight")]
     #[schemars(range(min = 1, max = 100_000), extend("x-advanced" = true))]
     pub max_in_flight: usize,
 }
 
 impl RabbitmqStreamOptions {
-    /// Returns the defaults for an address and a stream.
+    /// Creates options for the given URL and stream, with defaults for everything else.
     pub fn new(url: impl Into<String>, stream_name: impl Into<String>) -> Self {
         Self {
             access: RabbitmqAccess::new(url),
             stream_name: stream_name.into(),
             create: false,
-            format: Format::default(),
+            format: OutputFormat::default(),
             max_in_flight: default_max_in_flight(),
         }
     }
 }
 
 impl ConnectorConfig for RabbitmqStreamOptions {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         self.access.check(problems);
         target::check_name("/stream_name", &self.stream_name, problems);
     }
@@ -69,21 +72,22 @@ impl ConnectorConfig for RabbitmqStreamOptions {
     }
 }
 
-/// Adds messages to a stream, and waits until each is taken.
+/// Publishes messages to a stream and waits for each to be confirmed.
 ///
 /// # Durability
-/// It confirms `accepted`: most nodes of the stream have the message, in their memory. No server syncs a stream, so that a crash of
-/// all of its machines can take what was confirmed last.
-pub struct RabbitmqStreamSink(Publisher);
+/// Confirms at the `accepted` level: a majority of the stream's nodes have the message in memory.
+/// RabbitMQ never fsyncs streams, so the most recently confirmed messages can be lost if all of
+/// those machines crash.
+pub struct RabbitmqStreamSink(RabbitmqPublisher);
 
 #[async_trait]
 impl Sink for RabbitmqStreamSink {
-    async fn write(&mut self, batch: &Batch) -> Result<Written, ConnectorError> {
+    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         self.0.write(batch).await
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
-        // Every message of a write is confirmed when it returns.
+        // `write` returns only after every message has been confirmed.
         Ok(())
     }
 
@@ -95,14 +99,14 @@ impl Sink for RabbitmqStreamSink {
 
 #[async_trait]
 impl SinkConnector for RabbitmqStreamSink {
-    const SPEC: Spec = Spec {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "rabbitmq",
         title: "RabbitMQ stream",
-        summary: "Adds messages to a stream of RabbitMQ, each confirmed.",
-        stability: Stability::Experimental,
-        locality: Locality::Any,
-        confirms: Confirms::Accepted,
-        repeats: Repeats::AtLeastOnce,
+        summary: "Publishes messages to a RabbitMQ stream, with publisher confirms.",
+        stability: ConnectorStability::Experimental,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Accepted,
+        repeats: DeliveryGuarantee::AtLeastOnce,
         rereadable: false,
         partial: false,
     };
@@ -110,37 +114,37 @@ impl SinkConnector for RabbitmqStreamSink {
     type Config = RabbitmqStreamOptions;
 
     async fn open(options: Self::Config, _cx: SinkContext) -> Result<Self, ConnectorError> {
-        let route = Route {
+        let route = RabbitmqRoute {
             exchange: "".into(),
             key: options.stream_name,
             is_queue: true,
         };
-        let mut publisher = Publisher::new(
+        let mut publisher = RabbitmqPublisher::new(
             options.access,
             route,
             options.format,
-            options.create.then_some(Kind::Stream),
+            options.create.then_some(AmqpQueueKind::Stream),
             options.max_in_flight,
         );
-        publisher.ready().await?;
+        publisher.ensure_connected().await?;
         Ok(Self(publisher))
     }
 
     async fn probe(options: &Self::Config) -> Result<(), ConnectorError> {
-        let link = Link::open(&options.access).await?;
+        let link = AmqpClient::open(&options.access).await?;
         link.close().await;
         Ok(())
     }
 
-    async fn check(options: &Self::Config) -> Result<Vec<Finding>, ConnectorError> {
-        let link = Link::open(&options.access).await?;
-        let stream = target::checked(&options.stream_name)?;
-        let findings = advice::of_stream_sink(&link, &stream, options.create).await;
+    async fn check(options: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
+        let link = AmqpClient::open(&options.access).await?;
+        let stream = target::validated_name(&options.stream_name)?;
+        let findings = preflight::check_stream_sink(&link, &stream, options.create).await;
         link.close().await;
         findings
     }
 
     async fn discover(options: &Self::Config) -> Result<Vec<Dataset>, ConnectorError> {
-        advice::named(&options.access, "stream", &options.stream_name).await
+        preflight::discover_named(&options.access, "stream", &options.stream_name).await
     }
 }

@@ -1,29 +1,30 @@
-//! The source `rabbitmq`: a stream, from our own position on.
+//! The `rabbitmq` source, which reads a stream from a position that Hermod stores.
 
 mod config;
-mod edge;
-mod place;
+mod position;
 mod reader;
+mod seek;
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Confirms, ConnectorError, Dataset, ErrorKind, Finding, Locality, Message, Position, Read,
-    ReadLimit, Repeats, Source, SourceConnector, SourceContext, SourceReport, Spec, Stability,
+    ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset,
+    DeliveryGuarantee, ErrorKind, Message, Position, PreflightFinding, ReadLimit, ReadOutcome,
+    SinkDurability, Source, SourceConnector, SourceContext, SourceReport,
 };
 
-use super::{advice, link::Link, target};
-use reader::Reader;
+use super::{connection::AmqpClient, preflight, target};
+use reader::RabbitmqStreamReader;
 
-pub use config::{RabbitmqLoss, RabbitmqStart, RabbitmqStreamConfig};
-pub use place::RabbitmqStreamPlace;
+pub use config::{RabbitmqLossPolicy, RabbitmqStartFrom, RabbitmqStreamConfig};
+pub use position::RabbitmqStreamPosition;
 
-/// Reads a stream.
-pub struct RabbitmqStreamSource(Reader);
+/// Reads a RabbitMQ stream.
+pub struct RabbitmqStreamSource(RabbitmqStreamReader);
 
 #[async_trait]
 impl Source for RabbitmqStreamSource {
-    async fn read(&mut self, limit: ReadLimit) -> Result<Read, ConnectorError> {
-        self.0.read(limit).await.map(Read::Batch)
+    async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
+        self.0.read(limit).await.map(ReadOutcome::Batch)
     }
 
     fn mark_each(&mut self, each: bool) {
@@ -31,7 +32,7 @@ impl Source for RabbitmqStreamSource {
     }
 
     async fn acknowledge(&mut self, _position: &Position) -> Result<(), ConnectorError> {
-        // The server keeps nothing for us.
+        // The broker stores no offset for this consumer.
         Ok(())
     }
 
@@ -47,47 +48,49 @@ impl Source for RabbitmqStreamSource {
 
 #[async_trait]
 impl SourceConnector for RabbitmqStreamSource {
-    const SPEC: Spec = Spec {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "rabbitmq",
         title: "RabbitMQ stream",
-        summary: "Reads a stream of RabbitMQ, without gap from where it stopped.",
-        stability: Stability::Experimental,
-        locality: Locality::Any,
-        confirms: Confirms::Durable,
-        repeats: Repeats::AtLeastOnce,
+        summary: "Reads a RabbitMQ stream and resumes where it left off, without gaps.",
+        stability: ConnectorStability::Experimental,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Durable,
+        repeats: DeliveryGuarantee::AtLeastOnce,
         rereadable: true,
         partial: false,
     };
     const VERIFIED: Option<&'static str> = Some("RabbitMQ 3.10");
     type Config = RabbitmqStreamConfig;
-    type At = RabbitmqStreamPlace;
+    type At = RabbitmqStreamPosition;
 
     async fn open(
         config: Self::Config,
         position: Option<Position>,
         cx: SourceContext,
     ) -> Result<Self, ConnectorError> {
-        let place = position.map(|position| position.decode::<RabbitmqStreamPlace>());
-        let reader = Reader::open(config, place.transpose()?, cx.generation).await?;
+        let stored = position.map(|position| position.decode::<RabbitmqStreamPosition>());
+        let reader = RabbitmqStreamReader::open(config, stored.transpose()?, cx.generation).await?;
         Ok(Self(reader))
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
-        let link = Link::open(&config.access).await?;
+        let link = AmqpClient::open(&config.access).await?;
         let found = target::find(&link, &config.stream()?).await;
         link.close().await;
-        found?.map(drop).ok_or_else(|| missing(&config.stream_name))
+        found?
+            .map(drop)
+            .ok_or_else(|| stream_not_found(&config.stream_name))
     }
 
-    async fn check(config: &Self::Config) -> Result<Vec<Finding>, ConnectorError> {
-        let link = Link::open(&config.access).await?;
-        let findings = advice::of_stream(&link, &config.stream()?).await;
+    async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
+        let link = AmqpClient::open(&config.access).await?;
+        let findings = preflight::check_stream_source(&link, &config.stream()?).await;
         link.close().await;
         findings
     }
 
     async fn discover(config: &Self::Config) -> Result<Vec<Dataset>, ConnectorError> {
-        advice::named(&config.access, "stream", &config.stream_name).await
+        preflight::discover_named(&config.access, "stream", &config.stream_name).await
     }
 
     async fn sample(
@@ -101,8 +104,8 @@ impl SourceConnector for RabbitmqStreamSource {
     }
 }
 
-fn missing(stream: &str) -> ConnectorError {
-    let message = format!("there is no stream `{stream}`");
+fn stream_not_found(stream: &str) -> ConnectorError {
+    let message = format!("stream `{stream}` does not exist");
     ConnectorError::new(ErrorKind::Auth, message)
-        .with_mend("make a durable queue with the argument `x-queue-type: stream`")
+        .with_mend("create a durable queue with the argument `x-queue-type: stream`")
 }

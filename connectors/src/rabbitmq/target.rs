@@ -1,6 +1,6 @@
-//! Queues as the server has them.
+//! Queue lookup, creation and inspection.
 
-use hermod_sdk::{ConnectorError, ErrorKind, Problems};
+use hermod_sdk::{ConfigProblems, ConnectorError, ErrorKind};
 use lapin::{
     Queue,
     options::QueueDeclareOptions,
@@ -8,19 +8,19 @@ use lapin::{
 };
 
 use super::{
-    failure::{self, code},
-    link::Link,
+    connection::AmqpClient,
+    error::{self, code},
 };
 
-/// A kind of queue.
+/// A RabbitMQ queue type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum AmqpQueueKind {
     Classic,
     Quorum,
     Stream,
 }
 
-impl Kind {
+impl AmqpQueueKind {
     pub(super) const fn name(self) -> &'static str {
         match self {
             Self::Classic => "classic",
@@ -37,121 +37,136 @@ impl Kind {
     }
 }
 
-/// Returns a name as AMQP carries it.
-pub(super) fn short(text: &str) -> Result<ShortString, String> {
-    let wrong = |_| format!("`{text}` is longer than the 255 bytes that AMQP carries");
-    let short = ShortString::try_new(text).map_err(wrong)?;
+/// Converts a name into an AMQP short string.
+pub(super) fn short_string(text: &str) -> Result<ShortString, String> {
+    let too_long = |_| format!("`{text}` is longer than the 255 bytes that AMQP allows");
+    let short = ShortString::try_new(text).map_err(too_long)?;
     if text.contains('\0') {
-        return Err("has a zero byte, which AMQP does not carry".to_owned());
+        return Err("contains a NUL byte, which AMQP does not allow".to_owned());
     }
     Ok(short)
 }
 
-/// Adds what is wrong with the name of a queue or stream.
-pub(super) fn check_name(pointer: &str, name: &str, problems: &mut Problems) {
+/// Validates a queue or stream name and records any problem.
+pub(super) fn check_name(pointer: &str, name: &str, problems: &mut ConfigProblems) {
     if name.is_empty() {
         problems.add(pointer, "is empty");
-    } else if let Err(message) = short(name) {
+    } else if let Err(message) = short_string(name) {
         problems.add(pointer, message);
     }
 }
 
-/// As [`short`], for what was checked with the configuration.
-pub(super) fn checked(text: &str) -> Result<ShortString, ConnectorError> {
-    short(text).map_err(|message| ConnectorError::new(ErrorKind::Invalid, message))
+/// Like [`short_string`], for names that were already validated with the configuration.
+pub(super) fn validated_name(text: &str) -> Result<ShortString, ConnectorError> {
+    short_string(text).map_err(|message| ConnectorError::new(ErrorKind::Invalid, message))
 }
 
-/// Looks at a queue; nothing if there is none.
-pub(super) async fn find(link: &Link, name: &ShortString) -> Result<Option<Queue>, ConnectorError> {
+/// Looks up a queue. Returns `None` if it does not exist.
+pub(super) async fn find(
+    link: &AmqpClient,
+    name: &ShortString,
+) -> Result<Option<Queue>, ConnectorError> {
     let options = QueueDeclareOptions {
         passive: true,
         ..QueueDeclareOptions::default()
     };
-    // The server ends the channel on which it is asked for a queue that it does not have.
+    // Use a separate channel, because the broker closes it if the queue does not exist.
     let channel = link.channel().await?;
-    let doing = format!("looking for `{name}`");
+    let operation = format!("looking up `{name}`");
     let mut is_missing = false;
-    let looking = async {
+    let lookup = async {
         let found = channel.queue_declare(name.clone(), options, FieldTable::default());
         found.await.inspect_err(|error| {
-            let refusal = failure::refusal(error);
-            is_missing = refusal.is_some_and(|refusal| refusal.get_id() == code::NOT_FOUND);
+            let amqp_error = error::server_error(error);
+            is_missing =
+                amqp_error.is_some_and(|amqp_error| amqp_error.get_id() == code::NOT_FOUND);
         })
     };
-    match link.ask(&doing, looking).await {
+    match link.request(&operation, lookup).await {
         Ok(queue) => Ok(Some(queue)),
         Err(_) if is_missing => Ok(None),
         Err(error) => Err(error),
     }
 }
 
-/// Makes a durable queue if there is none.
+/// Creates a durable queue if it does not exist.
 pub(super) async fn ensure(
-    link: &Link,
+    link: &AmqpClient,
     name: &ShortString,
-    kind: Kind,
+    kind: AmqpQueueKind,
 ) -> Result<(), ConnectorError> {
     if find(link, name).await?.is_some() {
         return Ok(());
     }
     let channel = link.channel().await?;
     let options = QueueDeclareOptions::durable();
-    let making = channel.queue_declare(name.clone(), options, kind.arguments());
-    let made = link.ask(&format!("making `{name}`"), making).await?;
+    let declaring = channel.queue_declare(name.clone(), options, kind.arguments());
+    let declared = link
+        .request(&format!("creating `{name}`"), declaring)
+        .await?;
     tracing::info!(
-        queue = made.name().as_str(),
+        queue = declared.name().as_str(),
         kind = kind.name(),
-        "made a queue"
+        "created queue"
     );
     Ok(())
 }
 
-/// What is known of a queue that is there.
+/// Properties of an existing queue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Nature {
-    pub(super) kind: Option<Kind>,
-    /// Whether it has no arguments beside its kind, such as one that names a dead-letter exchange.
+pub(super) struct AmqpQueueInfo {
+    pub(super) kind: Option<AmqpQueueKind>,
+    /// Whether the queue has no arguments other than its type, such as a dead-letter exchange.
     pub(super) is_plain: bool,
 }
 
-/// Finds out of what kind a queue is. Nobody may ask for that, but who declares it as another one is told the difference.
-pub(super) async fn nature(link: &Link, name: &ShortString) -> Result<Nature, ConnectorError> {
+/// Determines the type of a queue. AMQP has no query for this, but redeclaring the queue with
+/// another type produces an error that names the actual one.
+pub(super) async fn inspect(
+    link: &AmqpClient,
+    name: &ShortString,
+) -> Result<AmqpQueueInfo, ConnectorError> {
     let channel = link.channel().await?;
     let options = QueueDeclareOptions::durable();
-    let asked = Kind::Quorum;
-    let mut said = String::new();
+    let requested = AmqpQueueKind::Quorum;
+    let mut reply_text = String::new();
     let declaring = async {
-        let declared = channel.queue_declare(name.clone(), options, asked.arguments());
+        let declared = channel.queue_declare(name.clone(), options, requested.arguments());
         declared.await.inspect_err(|error| {
-            if let Some(refusal) = failure::refusal(error) {
-                refusal.get_message().as_str().clone_into(&mut said);
+            if let Some(amqp_error) = error::server_error(error) {
+                amqp_error
+                    .get_message()
+                    .as_str()
+                    .clone_into(&mut reply_text);
             }
         })
     };
-    let answer = link.ask(&format!("looking at `{name}`"), declaring).await;
-    if said.is_empty() {
-        answer?;
-        return Ok(Nature {
-            kind: Some(asked),
+    let result = link
+        .request(&format!("inspecting `{name}`"), declaring)
+        .await;
+    if reply_text.is_empty() {
+        result?;
+        return Ok(AmqpQueueInfo {
+            kind: Some(requested),
             is_plain: true,
         });
     }
-    Ok(Nature {
-        kind: kind_of(&said),
+    Ok(AmqpQueueInfo {
+        kind: parse_queue_kind(&reply_text),
         is_plain: false,
     })
 }
 
-/// Reads what the server says of a difference.
-fn kind_of(said: &str) -> Option<Kind> {
-    let (_, rest) = said.split_once("inequivalent arg 'x-queue-type'")?;
+/// Extracts the queue type from the broker's "inequivalent arg" error.
+fn parse_queue_kind(reply_text: &str) -> Option<AmqpQueueKind> {
+    let (_, rest) = reply_text.split_once("inequivalent arg 'x-queue-type'")?;
     let (_, current) = rest.split_once("but current is ")?;
     Some(if current.contains("stream") {
-        Kind::Stream
+        AmqpQueueKind::Stream
     } else if current.contains("quorum") {
-        Kind::Quorum
+        AmqpQueueKind::Quorum
     } else {
-        Kind::Classic
+        AmqpQueueKind::Classic
     })
 }
 
@@ -160,16 +175,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_kind_is_read_from_what_the_server_says() {
-        let said = |current: &str| {
+    fn parses_queue_type_from_broker_error() {
+        let reply_text = |current: &str| {
             format!(
                 "PRECONDITION_FAILED - inequivalent arg 'x-queue-type' for queue 'q' in vhost '/': received the value 'quorum' of type 'longstr' but current is {current}"
             )
         };
-        assert_eq!(kind_of(&said("none")), Some(Kind::Classic));
-        let stream = said("the value 'stream' of type 'longstr'");
-        assert_eq!(kind_of(&stream), Some(Kind::Stream));
+        assert_eq!(
+            parse_queue_kind(&reply_text("none")),
+            Some(AmqpQueueKind::Classic)
+        );
+        let stream = reply_text("the value 'stream' of type 'longstr'");
+        assert_eq!(parse_queue_kind(&stream), Some(AmqpQueueKind::Stream));
         let other = "PRECONDITION_FAILED - inequivalent arg 'durable' for queue 'q' in vhost '/'";
-        assert_eq!(kind_of(other), None);
+        assert_eq!(parse_queue_kind(other), None);
     }
 }

@@ -1,4 +1,4 @@
-//! Entries of streams: their ids, how the server writes them, and the messages that they are.
+//! Stream entries: IDs, reply parsing and conversion to messages.
 
 use std::{fmt, str::FromStr};
 
@@ -7,79 +7,80 @@ use hermod_sdk::{ConnectorError, ErrorKind, Message, Text};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use serde_json::Map;
 
-use super::protocol::Value;
+use super::protocol::RespValue;
 use crate::unreadable::escaped;
 
-/// The id of an entry: two numbers, `1700000000000-0`. The first is usually the time in milliseconds.
+/// A stream entry ID such as `1700000000000-0`. The first number is usually a timestamp in
+/// milliseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) struct EntryId {
-    first: u64,
-    second: u64,
+pub(super) struct RedisEntryId {
+    millis: u64,
+    sequence: u64,
 }
 
-impl EntryId {
-    /// Comes before every entry.
+impl RedisEntryId {
+    /// Sorts before every entry.
     pub(super) const ZERO: Self = Self {
-        first: 0,
-        second: 0,
+        millis: 0,
+        sequence: 0,
     };
 
-    /// Earlier times are numbers of somebody's own.
-    const TIMES_FROM_MS: u64 = 1_000_000_000_000;
+    /// Smaller values are treated as application-assigned IDs rather than timestamps.
+    const MIN_TIMESTAMP_MS: u64 = 1_000_000_000_000;
 
     fn time_ms(self) -> Option<i64> {
-        let time = Some(self.first).filter(|first| *first >= Self::TIMES_FROM_MS);
+        let time = Some(self.millis).filter(|first| *first >= Self::MIN_TIMESTAMP_MS);
         time.and_then(|time| i64::try_from(time).ok())
     }
 
-    /// Reads an id that the server has written.
-    pub(super) fn read(value: &Value) -> Result<Self, ConnectorError> {
+    /// Parses an ID from a reply.
+    pub(super) fn from_reply(value: &RespValue) -> Result<Self, ConnectorError> {
         let id = text(value).and_then(|text| text.parse().ok());
-        id.ok_or_else(unreadable)
+        id.ok_or_else(unexpected_reply)
     }
 }
 
-impl fmt::Display for EntryId {
+impl fmt::Display for RedisEntryId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}-{}", self.first, self.second)
+        write!(f, "{}-{}", self.millis, self.sequence)
     }
 }
 
-impl FromStr for EntryId {
+impl FromStr for RedisEntryId {
     type Err = ();
 
     fn from_str(text: &str) -> Result<Self, ()> {
         let (first, second) = text.split_once('-').ok_or(())?;
         Ok(Self {
-            first: first.parse().map_err(drop)?,
-            second: second.parse().map_err(drop)?,
+            millis: first.parse().map_err(drop)?,
+            sequence: second.parse().map_err(drop)?,
         })
     }
 }
 
-impl Serialize for EntryId {
+impl Serialize for RedisEntryId {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_str(self)
     }
 }
 
-impl<'de> Deserialize<'de> for EntryId {
+impl<'de> Deserialize<'de> for RedisEntryId {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = String::deserialize(deserializer)?;
-        let wrong = |()| de::Error::custom(format!("`{text}` is not the id of an entry"));
-        text.parse().map_err(wrong)
+        let invalid = |()| de::Error::custom(format!("`{text}` is not a valid stream entry ID"));
+        text.parse().map_err(invalid)
     }
 }
 
-/// An entry as it was read.
+/// An entry read from a stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Entry {
-    pub(super) id: EntryId,
-    /// Names with their values, in order; a name may stand several times.
+pub(super) struct RedisStreamEntry {
+    pub(super) id: RedisEntryId,
+    /// Field names and values, in order. Names may repeat.
     pub(super) fields: Vec<(Bytes, Bytes)>,
 }
 
-impl Entry {
+impl RedisStreamEntry {
     pub(super) fn size(&self) -> usize {
         let sizes = self
             .fields
@@ -88,16 +89,17 @@ impl Entry {
         32 + sizes.sum::<usize>()
     }
 
-    /// Makes the message. What stands in the field `payload` is the payload, and the other fields are headers; an entry
-    /// without that field is a JSON object of its fields.
-    pub(super) fn message(self, stream: &Text, payload: &str) -> Message {
+    /// Converts the entry into a message. The field named by `payload` becomes the payload and the
+    /// other fields become headers. Without that field, the payload is a JSON object of the entry's
+    /// fields.
+    pub(super) fn into_message(self, stream: &Text, payload: &str) -> Message {
         let id = Text::from(format!("{stream}:{}", self.id));
         let time = self.id.time_ms();
         let found = self.fields.iter().position(|(name, _)| name == payload);
         let mut fields = self.fields;
         let mut message = match found {
             Some(at) => Message::new(id, fields.remove(at).1),
-            None => Message::new(id, object(&mut fields)),
+            None => Message::new(id, take_json_fields(&mut fields)),
         };
         for (name, value) in fields {
             message = if let Ok(name) = Text::try_from(name.clone()) {
@@ -105,7 +107,7 @@ impl Entry {
             } else {
                 let name = escaped(&name);
                 let reason = format!(
-                    "entry `{}` cannot be read: the field name `{name}` is not valid UTF-8",
+                    "cannot read entry `{}`: the field name `{name}` is not valid UTF-8",
                     message.id
                 );
                 message.with_header(name, value).with_unreadable(reason)
@@ -116,8 +118,9 @@ impl Entry {
     }
 }
 
-/// Takes the fields out that a JSON object can hold: text, under a name that stands once.
-fn object(fields: &mut Vec<(Bytes, Bytes)>) -> serde_json::Value {
+/// Moves the fields that JSON can represent into an object: UTF-8 names and values, and only the
+/// first occurrence of each name.
+fn take_json_fields(fields: &mut Vec<(Bytes, Bytes)>) -> serde_json::Value {
     let mut object = Map::new();
     fields.retain(|(name, value)| {
         let pair = (std::str::from_utf8(name), std::str::from_utf8(value));
@@ -133,89 +136,96 @@ fn object(fields: &mut Vec<(Bytes, Bytes)>) -> serde_json::Value {
     object.into()
 }
 
-/// Returns the text of an answer.
-pub(super) fn text(value: &Value) -> Option<&str> {
+/// Returns a reply as a string, if it is one.
+pub(super) fn text(value: &RespValue) -> Option<&str> {
     match value {
-        Value::Text(bytes) => std::str::from_utf8(bytes).ok(),
+        RespValue::Text(bytes) => std::str::from_utf8(bytes).ok(),
         _ => None,
     }
 }
 
-/// Entries of one stream, as a server lists them. Of one that was removed while somebody had it in hand, only the id is left.
+/// Entries of one stream, as returned by the server. For pending entries that have been deleted,
+/// only the ID remains.
 #[derive(Debug, Default)]
-pub(super) struct Listed {
-    pub(super) entries: Vec<Entry>,
-    pub(super) removed: Vec<EntryId>,
+pub(super) struct RedisEntryList {
+    pub(super) entries: Vec<RedisStreamEntry>,
+    pub(super) removed: Vec<RedisEntryId>,
 }
 
-impl Listed {
-    /// Reads a list of entries.
-    pub(super) fn read(list: Value) -> Result<Self, ConnectorError> {
-        let mut listed = Self::default();
-        let list = sequence(list)?;
-        listed.entries.reserve(list.len());
+impl RedisEntryList {
+    /// Parses an array of entries.
+    pub(super) fn from_reply(list: RespValue) -> Result<Self, ConnectorError> {
+        let mut entry_list = Self::default();
+        let list = expect_array(list)?;
+        entry_list.entries.reserve(list.len());
         for item in list {
-            if item == Value::Nil {
-                // So does version 6.2 list what it claims and does not have.
+            if item == RespValue::Nil {
+                // Redis 6.2 returns nil for a claimed entry that no longer exists.
                 continue;
             }
-            let mut parts = sequence(item)?.into_iter();
+            let mut parts = expect_array(item)?.into_iter();
             let (Some(id), Some(fields)) = (parts.next(), parts.next()) else {
-                return Err(unreadable());
+                return Err(unexpected_reply());
             };
-            let id = EntryId::read(&id)?;
-            if fields == Value::Nil {
-                listed.removed.push(id);
+            let id = RedisEntryId::from_reply(&id)?;
+            if fields == RespValue::Nil {
+                entry_list.removed.push(id);
                 continue;
             }
-            let mut fields = sequence(fields)?.into_iter();
+            let mut fields = expect_array(fields)?.into_iter();
             let mut pairs = Vec::with_capacity(fields.len() / 2);
             while let (Some(name), Some(value)) = (fields.next(), fields.next()) {
-                pairs.push((bytes(name)?, bytes(value)?));
+                pairs.push((expect_bytes(name)?, expect_bytes(value)?));
             }
-            listed.entries.push(Entry { id, fields: pairs });
+            entry_list
+                .entries
+                .push(RedisStreamEntry { id, fields: pairs });
         }
-        Ok(listed)
+        Ok(entry_list)
     }
 
-    /// Returns the last id of the list.
-    pub(super) fn last(&self) -> Option<EntryId> {
+    /// Returns the highest ID in the list.
+    pub(super) fn last_id(&self) -> Option<RedisEntryId> {
         let entries = self.entries.iter().map(|entry| entry.id);
         entries.chain(self.removed.iter().copied()).max()
     }
 }
 
-/// Reads what `XREAD` answers: the streams that have something, by their name.
-pub(super) fn by_stream(answer: Value) -> Result<Vec<(Bytes, Listed)>, ConnectorError> {
-    if answer == Value::Nil {
+/// Parses an `XREAD` reply into the entries of each stream that has any, by stream name.
+pub(super) fn parse_xread_reply(
+    reply: RespValue,
+) -> Result<Vec<(Bytes, RedisEntryList)>, ConnectorError> {
+    if reply == RespValue::Nil {
         return Ok(Vec::new());
     }
-    let streams = sequence(answer)?.into_iter().map(|stream| {
-        let mut parts = sequence(stream)?.into_iter();
+    let streams = expect_array(reply)?.into_iter().map(|stream| {
+        let mut parts = expect_array(stream)?.into_iter();
         match (parts.next(), parts.next()) {
-            (Some(name), Some(entries)) => Ok((bytes(name)?, Listed::read(entries)?)),
-            _ => Err(unreadable()),
+            (Some(name), Some(entries)) => {
+                Ok((expect_bytes(name)?, RedisEntryList::from_reply(entries)?))
+            }
+            _ => Err(unexpected_reply()),
         }
     });
     streams.collect()
 }
 
-pub(super) fn sequence(value: Value) -> Result<Vec<Value>, ConnectorError> {
+pub(super) fn expect_array(value: RespValue) -> Result<Vec<RespValue>, ConnectorError> {
     match value {
-        Value::Array(values) => Ok(values),
-        _ => Err(unreadable()),
+        RespValue::Array(values) => Ok(values),
+        _ => Err(unexpected_reply()),
     }
 }
 
-fn bytes(value: Value) -> Result<Bytes, ConnectorError> {
+fn expect_bytes(value: RespValue) -> Result<Bytes, ConnectorError> {
     match value {
-        Value::Text(bytes) => Ok(bytes),
-        _ => Err(unreadable()),
+        RespValue::Text(bytes) => Ok(bytes),
+        _ => Err(unexpected_reply()),
     }
 }
 
-pub(super) fn unreadable() -> ConnectorError {
-    let message = "the server's answer has another form than Redis gives it";
+pub(super) fn unexpected_reply() -> ConnectorError {
+    let message = "the server sent a reply in an unexpected format";
     ConnectorError::new(ErrorKind::Internal, message)
 }
 
@@ -223,26 +233,26 @@ pub(super) fn unreadable() -> ConnectorError {
 mod tests {
     use super::*;
 
-    fn entry(fields: &[(&str, &[u8])]) -> Entry {
+    fn entry(fields: &[(&str, &[u8])]) -> RedisStreamEntry {
         let pair = |(name, value): &(&str, &[u8])| {
             (
                 Bytes::copy_from_slice(name.as_bytes()),
                 Bytes::copy_from_slice(value),
             )
         };
-        Entry {
+        RedisStreamEntry {
             id: "1700000000000-3".parse().unwrap(),
             fields: fields.iter().map(pair).collect(),
         }
     }
 
     #[test]
-    fn i13_an_invalid_field_name_makes_a_dead_letter_that_names_it() {
+    fn i13_invalid_field_name_is_named_in_dead_letter() {
         let mut entry = entry(&[("a", b"1")]);
         entry
             .fields
             .push((Bytes::from_static(b"n\xe9"), Bytes::from_static(b"2")));
-        let message = entry.message(&"orders".into(), "payload");
+        let message = entry.into_message(&"orders".into(), "payload");
         let reason = message.unreadable().unwrap();
         assert!(
             reason.contains("orders:1700000000000-3") && reason.contains(r"`n\xe9`"),
@@ -251,21 +261,21 @@ mod tests {
     }
 
     #[test]
-    fn ids_are_ordered_as_numbers() {
-        let id = |text: &str| text.parse::<EntryId>().unwrap();
+    fn ids_sort_numerically() {
+        let id = |text: &str| text.parse::<RedisEntryId>().unwrap();
         assert!(id("9-1") < id("10-0"));
         assert!(id("10-9") < id("10-10"));
         assert_eq!(
             id("18446744073709551615-0").to_string(),
             "18446744073709551615-0"
         );
-        assert!("5".parse::<EntryId>().is_err());
+        assert!("5".parse::<RedisEntryId>().is_err());
     }
 
     #[test]
-    fn a_payload_has_the_other_fields_as_headers_in_their_order() {
+    fn other_fields_become_headers_in_order() {
         let fields: &[(&str, &[u8])] = &[("trace", b"\xff"), ("payload", b"{}"), ("trace", b"2")];
-        let message = entry(fields).message(&"orders".into(), "payload");
+        let message = entry(fields).into_message(&"orders".into(), "payload");
         assert_eq!(message.id, "orders:1700000000000-3");
         assert_eq!(&message.payload.bytes()[..], b"{}");
         assert_eq!(message.event_time_ms, Some(1_700_000_000_000));
@@ -278,9 +288,9 @@ mod tests {
     }
 
     #[test]
-    fn without_a_payload_the_fields_are_an_object_and_what_it_cannot_hold_is_not_lost() {
+    fn entry_without_payload_field_becomes_json_object_and_headers() {
         let fields: &[(&str, &[u8])] = &[("b", b"1"), ("a", b"\xff"), ("b", b"2"), ("c", b"x")];
-        let message = entry(fields).message(&"orders".into(), "payload");
+        let message = entry(fields).into_message(&"orders".into(), "payload");
         assert_eq!(&message.payload.bytes()[..], br#"{"b":"1","c":"x"}"#);
         let headers: Vec<(&str, &[u8])> = message
             .headers()

@@ -1,87 +1,87 @@
-//! The protocol of Redis, RESP2: commands as they are sent, and answers as they come.
+//! The Redis protocol, RESP2: command encoding and reply decoding.
 //!
 //! Source: <https://redis.io/docs/latest/develop/reference/protocol-spec/>
 
 use bytes::{Buf as _, Bytes, BytesMut};
 use hermod_sdk::ConnectorError;
 
-use super::{entry::unreadable, failure::Refusal};
+use super::{entry::unexpected_reply, error::RedisErrorReply};
 
-/// Answers lie in one another so often at most; entries of streams within a transaction need six.
+/// Maximum nesting depth of a reply. Stream entries inside a transaction need six levels.
 const DEPTH_MAX: usize = 16;
 
-/// Commands that are sent at once. Each has an answer of its own.
+/// A pipeline of commands, each of which gets its own reply.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Commands {
-    sealed: Vec<u8>,
+pub(super) struct RedisPipeline {
+    encoded: Vec<u8>,
     count: usize,
-    /// The last command, whose number of parts is not known yet.
+    /// The last command, whose argument count is not known yet.
     last: Vec<u8>,
     parts: usize,
 }
 
-/// Begins a command.
-pub(super) fn cmd(name: &str) -> Commands {
-    let mut commands = Commands::default();
+/// Starts a pipeline with one command.
+pub(super) fn cmd(name: &str) -> RedisPipeline {
+    let mut commands = RedisPipeline::default();
     commands.cmd(name);
     commands
 }
 
-impl Commands {
-    /// Begins the next command.
+impl RedisPipeline {
+    /// Starts the next command.
     pub(super) fn cmd(&mut self, name: &str) -> &mut Self {
-        self.seal();
+        self.finish_command();
         self.count += 1;
         self.arg(name)
     }
 
-    /// Adds a part to the last command.
+    /// Appends an argument to the last command.
     pub(super) fn arg(&mut self, part: impl AsRef<[u8]>) -> &mut Self {
         let part = part.as_ref();
         self.parts += 1;
-        head(&mut self.last, b'$', part.len());
+        write_header(&mut self.last, b'$', part.len());
         self.last.extend_from_slice(part);
         self.last.extend_from_slice(b"\r\n");
         self
     }
 
-    /// Adds a number to the last command.
+    /// Appends an integer argument to the last command.
     pub(super) fn number(&mut self, number: impl TryInto<u64>) -> &mut Self {
         self.arg(number.try_into().unwrap_or(u64::MAX).to_string())
     }
 
-    /// Adds other commands behind these.
+    /// Appends the commands of another pipeline.
     pub(super) fn append(&mut self, mut others: Self) -> &mut Self {
-        self.seal();
-        others.seal();
-        self.sealed.append(&mut others.sealed);
+        self.finish_command();
+        others.finish_command();
+        self.encoded.append(&mut others.encoded);
         self.count += others.count;
         self
     }
 
-    /// How many answers will come.
+    /// Returns the number of replies to expect.
     pub(super) fn count(&self) -> usize {
         self.count
     }
 
-    /// Returns them as they are sent.
+    /// Returns the commands in wire format.
     pub(super) fn into_bytes(mut self) -> Vec<u8> {
-        self.seal();
-        self.sealed
+        self.finish_command();
+        self.encoded
     }
 
-    fn seal(&mut self) {
+    fn finish_command(&mut self) {
         if self.parts > 0 {
-            head(&mut self.sealed, b'*', self.parts);
-            self.sealed.extend_from_slice(&self.last);
+            write_header(&mut self.encoded, b'*', self.parts);
+            self.encoded.extend_from_slice(&self.last);
             self.last.clear();
             self.parts = 0;
         }
     }
 }
 
-fn head(bytes: &mut Vec<u8>, kind: u8, mut count: usize) {
-    // Formatting would take as long as all the rest of a command.
+fn write_header(bytes: &mut Vec<u8>, kind: u8, mut count: usize) {
+    // Using `format!` here would cost as much as encoding the rest of the command.
     let (mut digits, mut first) = ([0; 20], 20);
     loop {
         first -= 1;
@@ -96,18 +96,18 @@ fn head(bytes: &mut Vec<u8>, kind: u8, mut count: usize) {
     bytes.extend_from_slice(b"\r\n");
 }
 
-/// An answer, or a part of one.
+/// A reply, or an element of one.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Value {
+pub(super) enum RespValue {
     Nil,
     Int(i64),
     Text(Bytes),
-    Array(Vec<Value>),
-    /// The server refuses the command.
-    Refused(Refusal),
+    Array(Vec<RespValue>),
+    /// An error reply.
+    Error(RedisErrorReply),
 }
 
-impl Value {
+impl RespValue {
     pub(super) fn as_array(&self) -> Option<&[Self]> {
         match self {
             Self::Array(values) => Some(values),
@@ -116,82 +116,83 @@ impl Value {
     }
 }
 
-/// Answers as they come in.
+/// Incremental decoder for replies.
 #[derive(Debug)]
-pub(super) struct Answers {
+pub(super) struct RespDecoder {
     bytes: BytesMut,
-    /// Up to where the next answer is looked through.
-    seen: usize,
-    /// How many values of it are still to come.
-    open: usize,
+    /// Number of bytes of the next reply that have been scanned.
+    scanned: usize,
+    /// Number of values still missing from that reply.
+    remaining: usize,
 }
 
-impl Default for Answers {
+impl Default for RespDecoder {
     fn default() -> Self {
         Self {
             bytes: BytesMut::new(),
-            seen: 0,
-            open: 1,
+            scanned: 0,
+            remaining: 1,
         }
     }
 }
 
-impl Answers {
-    /// What has come is put there.
+impl RespDecoder {
+    /// Returns the buffer that received bytes are appended to.
     pub(super) fn bytes_mut(&mut self) -> &mut BytesMut {
         &mut self.bytes
     }
 
-    /// Returns the next answer once all of it is here.
-    pub(super) fn next(&mut self) -> Result<Option<Value>, ConnectorError> {
-        while self.open > 0 {
-            let Some((kind, line)) = line(&self.bytes[self.seen..]) else {
+    /// Returns the next reply once it is complete.
+    pub(super) fn next_reply(&mut self) -> Result<Option<RespValue>, ConnectorError> {
+        while self.remaining > 0 {
+            let Some((kind, line)) = first_line(&self.bytes[self.scanned..]) else {
                 return Ok(None);
             };
-            let mut end = self.seen + line.len() + 3;
-            match (kind, count(kind, line)?) {
+            let mut end = self.scanned + line.len() + 3;
+            match (kind, announced_length(kind, line)?) {
                 (b'$', Some(bytes)) => end = end.saturating_add(bytes).saturating_add(2),
-                (_, Some(values)) => self.open = self.open.saturating_add(values),
+                (_, Some(values)) => self.remaining = self.remaining.saturating_add(values),
                 (_, None) => {}
             }
             if end > self.bytes.len() {
                 return Ok(None);
             }
-            self.seen = end;
-            self.open -= 1;
+            self.scanned = end;
+            self.remaining -= 1;
         }
-        let mut whole = self.bytes.split_to(self.seen).freeze();
-        (self.seen, self.open) = (0, 1);
-        value(&mut whole, 0).map(Some)
+        let mut frame = self.bytes.split_to(self.scanned).freeze();
+        (self.scanned, self.remaining) = (0, 1);
+        parse_value(&mut frame, 0).map(Some)
     }
 }
 
-/// Returns the first line with its kind, if it is here.
-fn line(bytes: &[u8]) -> Option<(u8, &[u8])> {
+/// Returns the type byte and contents of the first line, if it is complete.
+fn first_line(bytes: &[u8]) -> Option<(u8, &[u8])> {
     let (kind, rest) = bytes.split_first()?;
     let end = memchr::memchr(b'\r', rest)?;
-    // The second byte of the line's end.
+    // Require the LF that follows the CR.
     rest.get(end + 1)?;
     Some((*kind, &rest[..end]))
 }
 
-/// Returns how many bytes or values follow a line, where it says so; nothing for a null.
-fn count(kind: u8, line: &[u8]) -> Result<Option<usize>, ConnectorError> {
+/// Returns the number of bytes or values that a line announces, or `None` for nulls and simple
+/// types.
+fn announced_length(kind: u8, line: &[u8]) -> Result<Option<usize>, ConnectorError> {
     match kind {
         b'$' | b'*' if line == b"-1" => Ok(None),
         b'$' | b'*' => {
             let count = std::str::from_utf8(line).ok().and_then(|n| n.parse().ok());
-            count.map(Some).ok_or_else(unreadable)
+            count.map(Some).ok_or_else(unexpected_reply)
         }
         b'+' | b'-' | b':' => Ok(None),
-        _ => Err(unreadable()),
+        _ => Err(unexpected_reply()),
     }
 }
 
-/// Reads one value of an answer that is all here. What it holds are parts of the answer.
-fn value(rest: &mut Bytes, depth: usize) -> Result<Value, ConnectorError> {
-    let (kind, text) = line(rest).ok_or_else(unreadable)?;
-    let (length, count) = (text.len(), count(kind, text)?);
+/// Parses one value from a complete reply. Strings are zero-copy slices of the reply.
+fn parse_value(rest: &mut Bytes, depth: usize) -> Result<RespValue, ConnectorError> {
+    let (kind, text) = first_line(rest).ok_or_else(unexpected_reply)?;
+    let (length, count) = (text.len(), announced_length(kind, text)?);
     rest.advance(1);
     let text = rest.split_to(length);
     rest.advance(2);
@@ -199,24 +200,24 @@ fn value(rest: &mut Bytes, depth: usize) -> Result<Value, ConnectorError> {
         (b'$', Some(count)) => {
             let bytes = rest.split_to(count);
             rest.advance(2);
-            Value::Text(bytes)
+            RespValue::Text(bytes)
         }
-        (b'*', Some(_)) if depth == DEPTH_MAX => return Err(unreadable()),
+        (b'*', Some(_)) if depth == DEPTH_MAX => return Err(unexpected_reply()),
         (b'*', Some(count)) => {
-            // All of them are here, so there are no more than bytes.
+            // The reply is complete, so the count cannot exceed its size in bytes.
             let mut values = Vec::with_capacity(count);
             for _ in 0..count {
-                values.push(value(rest, depth + 1)?);
+                values.push(parse_value(rest, depth + 1)?);
             }
-            Value::Array(values)
+            RespValue::Array(values)
         }
-        (b'+', _) => Value::Text(text),
-        (b'-', _) => Value::Refused(Refusal::parse(&String::from_utf8_lossy(&text))),
+        (b'+', _) => RespValue::Text(text),
+        (b'-', _) => RespValue::Error(RedisErrorReply::parse(&String::from_utf8_lossy(&text))),
         (b':', _) => {
             let number = std::str::from_utf8(&text).ok().and_then(|n| n.parse().ok());
-            Value::Int(number.ok_or_else(unreadable)?)
+            RespValue::Int(number.ok_or_else(unexpected_reply)?)
         }
-        _ => Value::Nil,
+        _ => RespValue::Nil,
     })
 }
 
@@ -224,12 +225,12 @@ fn value(rest: &mut Bytes, depth: usize) -> Result<Value, ConnectorError> {
 mod tests {
     use super::*;
 
-    fn text(text: &str) -> Value {
-        Value::Text(Bytes::copy_from_slice(text.as_bytes()))
+    fn text(text: &str) -> RespValue {
+        RespValue::Text(Bytes::copy_from_slice(text.as_bytes()))
     }
 
     #[test]
-    fn commands_say_how_many_parts_they_have() {
+    fn encodes_commands_with_argument_counts() {
         let mut commands = cmd("MULTI");
         commands.cmd("XADD").arg("s").number(7_u64);
         commands.append(cmd("EXEC"));
@@ -240,24 +241,24 @@ mod tests {
     }
 
     #[test]
-    fn answers_are_whole_however_they_are_cut() {
-        let come = "+OK\r\n*4\r\n$3\r\na\r\n\r\n*2\r\n:-3\r\n$-1\r\n*-1\r\n$0\r\n\r\n-WRONGTYPE Operation\r\n*0\r\n";
-        let refusal = Refusal {
+    fn decodes_replies_at_any_chunk_size() {
+        let input = "+OK\r\n*4\r\n$3\r\na\r\n\r\n*2\r\n:-3\r\n$-1\r\n*-1\r\n$0\r\n\r\n-WRONGTYPE Operation\r\n*0\r\n";
+        let error_reply = RedisErrorReply {
             code: "WRONGTYPE".to_owned(),
             detail: "Operation".to_owned(),
         };
-        let inner = Value::Array(vec![Value::Int(-3), Value::Nil]);
+        let inner = RespValue::Array(vec![RespValue::Int(-3), RespValue::Nil]);
         let expected = [
             text("OK"),
-            Value::Array(vec![text("a\r\n"), inner, Value::Nil, text("")]),
-            Value::Refused(refusal),
-            Value::Array(Vec::new()),
+            RespValue::Array(vec![text("a\r\n"), inner, RespValue::Nil, text("")]),
+            RespValue::Error(error_reply),
+            RespValue::Array(Vec::new()),
         ];
-        for size in 1..come.len() {
-            let (mut answers, mut found) = (Answers::default(), Vec::new());
-            for part in come.as_bytes().chunks(size) {
-                answers.bytes_mut().extend_from_slice(part);
-                while let Some(value) = answers.next().unwrap() {
+        for size in 1..input.len() {
+            let (mut decoder, mut found) = (RespDecoder::default(), Vec::new());
+            for part in input.as_bytes().chunks(size) {
+                decoder.bytes_mut().extend_from_slice(part);
+                while let Some(value) = decoder.next_reply().unwrap() {
                     found.push(value);
                 }
             }
@@ -266,12 +267,12 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_answer_is_refused() {
+    fn rejects_malformed_replies() {
         let deep = "*1\r\n".repeat(100) + "+x\r\n";
-        for come in ["HTTP/1.1 400\r\n", "$x\r\n", "*-7\r\n", ":x\r\n", &deep] {
-            let mut answers = Answers::default();
-            answers.bytes_mut().extend_from_slice(come.as_bytes());
-            assert!(answers.next().is_err(), "{come}");
+        for input in ["HTTP/1.1 400\r\n", "$x\r\n", "*-7\r\n", ":x\r\n", &deep] {
+            let mut decoder = RespDecoder::default();
+            decoder.bytes_mut().extend_from_slice(input.as_bytes());
+            assert!(decoder.next_reply().is_err(), "{input}");
         }
     }
 }

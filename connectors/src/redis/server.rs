@@ -1,44 +1,46 @@
-//! Where the server is, and who asks: keys that source and sink have alike.
+//! Connection settings shared by the source and the sink.
 
 use std::time::Duration;
 
-use hermod_sdk::{ConnectorError, Problems, Secret};
+use hermod_sdk::{ConfigProblems, ConnectorError, Secret};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::connection::{
-    access::{TlsSettings, check_way},
+    access::{TlsSettings, check_transport},
     proxy::ProxySettings,
 };
 
 const PORT: u16 = 6379;
 
-/// The server and the account.
+/// Server address and credentials.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct RedisServer {
-    /// Address of the server: `host:port`, `redis://host:port/0`, or `rediss://host:port/0` for TLS.
+    /// The server address: `host:port`, `redis://host:port/0`, or `rediss://host:port/0` for TLS.
     #[schemars(example = "redis.example.com:6379")]
     pub addr: String,
-    /// User of the server's access list; without one it is `default`.
+    /// The ACL username. Defaults to `default`.
     #[serde(default)]
     pub username: Option<String>,
-    /// Password of that user.
+    /// The user's password.
     #[serde(default)]
     pub password: Option<Secret>,
-    /// Number of the database; by default that of the address, else 0.
+    /// The database number. Defaults to the one in the address, or 0.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub db: Option<u32>,
-    /// Certificates, where the machine's own store is not enough. With `host:port` as the address it turns TLS on.
+    /// TLS certificates, for when the system trust store is not sufficient. With a `host:port`
+    /// address, setting this enables TLS.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub tls: Option<TlsSettings>,
-    /// Proxy on the way to the server. Without it Hermod connects directly, whatever the environment says.
+    /// The proxy to connect through. If unset, Hermod connects directly and ignores proxy
+    /// environment variables.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub proxy: Option<ProxySettings>,
-    /// Longest time for connecting, and for the answer to a command, in milliseconds.
+    /// The timeout for connecting and for each command, in milliseconds.
     #[serde(default = "default_timeout_ms")]
     #[schemars(range(min = 100, max = 600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
     pub timeout_ms: u64,
@@ -48,9 +50,9 @@ fn default_timeout_ms() -> u64 {
     30_000
 }
 
-/// The address in its parts.
+/// A parsed server address.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Address {
+pub(super) struct RedisAddress {
     pub(super) host: String,
     pub(super) port: u16,
     pub(super) db: u32,
@@ -58,7 +60,7 @@ pub(super) struct Address {
 }
 
 impl RedisServer {
-    /// Returns the defaults for a server.
+    /// Creates settings for the given address, with defaults for everything else.
     pub fn new(addr: impl Into<String>) -> Self {
         Self {
             addr: addr.into(),
@@ -71,29 +73,29 @@ impl RedisServer {
         }
     }
 
-    pub(super) fn check(&self, problems: &mut Problems) {
-        if let Err(message) = self.parts() {
+    pub(super) fn check(&self, problems: &mut ConfigProblems) {
+        if let Err(message) = self.parse_address() {
             problems.add("/addr", message);
         }
         if self.username.is_some() && self.password.is_none() {
-            problems.add("/username", "has no `password` beside it");
+            problems.add("/username", "requires `password`");
         }
-        check_way((self.tls.as_ref(), self.proxy.as_ref()), None, problems);
+        check_transport((self.tls.as_ref(), self.proxy.as_ref()), None, problems);
     }
 
-    pub(super) fn address(&self) -> Result<Address, ConnectorError> {
-        let wrong = |message| ConnectorError::new(hermod_sdk::ErrorKind::Internal, message);
-        self.parts().map_err(wrong)
+    pub(super) fn address(&self) -> Result<RedisAddress, ConnectorError> {
+        let invalid = |message| ConnectorError::new(hermod_sdk::ErrorKind::Internal, message);
+        self.parse_address().map_err(invalid)
     }
 
-    pub(super) fn limit(&self) -> Duration {
+    pub(super) fn timeout(&self) -> Duration {
         Duration::from_millis(self.timeout_ms)
     }
 
-    fn parts(&self) -> Result<Address, String> {
+    fn parse_address(&self) -> Result<RedisAddress, String> {
         let (text, is_encrypted) = match self.addr.split_once("://") {
             Some(("redis", _)) if self.tls.is_some() => {
-                return Err("`tls` is set, so write `rediss://`".to_owned());
+                return Err("must use `rediss://` when `tls` is set".to_owned());
             }
             Some(("redis", rest)) => (rest, false),
             Some(("rediss", rest)) => (rest, true),
@@ -102,37 +104,41 @@ impl RedisServer {
             }
             None => (&*self.addr, self.tls.is_some()),
         };
-        // I10: an address is shown in errors and logs, so it holds no credentials.
+        // I10: the address appears in errors and logs, so it must not contain credentials.
         if text.contains('@') {
             let message =
-                "must not hold a user or password; put them into `username` and `password`";
+                "must not contain a username or password; put them into `username` and `password`";
             return Err(message.to_owned());
         }
-        let wrong = || "is no address; write `host:port` or `redis://host:port`".to_owned();
-        // Any scheme that has no port of its own, for the rules of hosts and ports.
-        let url = url::Url::parse(&format!("redis://{text}")).map_err(|_| wrong())?;
+        let invalid =
+            || "is not a valid address; use `host:port` or `redis://host:port`".to_owned();
+        // Any scheme without a default port will do; only host and port parsing is needed.
+        let url = url::Url::parse(&format!("redis://{text}")).map_err(|_| invalid())?;
         let host = url.host_str().filter(|host| !host.is_empty());
-        let host = host.ok_or_else(wrong)?.trim_matches(['[', ']']).to_owned();
+        let host = host
+            .ok_or_else(invalid)?
+            .trim_matches(['[', ']'])
+            .to_owned();
         let path = url.path().trim_matches('/');
-        let named = match path {
+        let url_db = match path {
             "" => None,
             path => Some(
                 path.parse()
-                    .map_err(|_| format!("`{path}` is not the number of a database"))?,
+                    .map_err(|_| format!("`{path}` is not a valid database number"))?,
             ),
         };
         if url.query().is_some() || url.fragment().is_some() {
-            return Err("has parts behind the database that have no meaning here".to_owned());
+            return Err("must not contain a query or fragment".to_owned());
         }
-        if let (Some(named), Some(db)) = (named, self.db)
-            && named != db
+        if let (Some(url_db), Some(db)) = (url_db, self.db)
+            && url_db != db
         {
-            return Err(format!("names database {named}, and `db` is {db}"));
+            return Err(format!("specifies database {url_db}, but `db` is {db}"));
         }
-        Ok(Address {
+        Ok(RedisAddress {
             host,
             port: url.port().unwrap_or(PORT),
-            db: self.db.or(named).unwrap_or(0),
+            db: self.db.or(url_db).unwrap_or(0),
             is_encrypted,
         })
     }
@@ -143,12 +149,12 @@ mod tests {
     use super::*;
 
     fn parts(addr: &str) -> Result<(String, u16, u32, bool), String> {
-        let found = RedisServer::new(addr).parts()?;
+        let found = RedisServer::new(addr).parse_address()?;
         Ok((found.host, found.port, found.db, found.is_encrypted))
     }
 
     #[test]
-    fn addresses_are_read_in_all_their_spellings() {
+    fn parses_all_address_forms() {
         for (addr, expected) in [
             ("localhost", ("localhost", 6379, 0, false)),
             ("db.example.com:7000", ("db.example.com", 7000, 0, false)),
@@ -166,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_address_is_refused_without_showing_a_password() {
+    fn rejects_invalid_address_without_revealing_password() {
         for (addr, part) in [
             ("redis://:swordfish@db:6379", "put them into `username`"),
             ("http://db:6379", "scheme `http`"),

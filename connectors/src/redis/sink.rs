@@ -1,8 +1,9 @@
-//! Sink `redis`: adds messages to streams, each once.
+//! The `redis` sink, which appends messages to streams and deduplicates them.
 //!
-//! A batch is one transaction at the server: in its append-only file the entries and what remembers them stand in one `MULTI`, which
-//! the server takes back whole if a crash has cut it off. So nothing is remembered that is not there, and what failed can be written
-//! again.
+//! Each batch is one transaction. The entries and their deduplication records share one `MULTI`
+//! block in the append-only file, and the server discards the whole block if a crash truncates it.
+//! A message is therefore never recorded as written unless it was, and failed writes are safe to
+//! retry.
 
 mod config;
 mod entries;
@@ -10,261 +11,280 @@ mod scan;
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Batch, BatchSize, Confirms, ConnectorError, Dataset, Finding, Locality, Outcome, Repeats, Scan,
-    Sink, SinkConnector, SinkContext, SinkTerms, Spec, Stability, Written,
+    Batch, BatchSize, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
+    Dataset, DeliveryGuarantee, PreflightFinding, RecordOutcome, Sink, SinkCapabilities,
+    SinkConnector, SinkContext, SinkDurability, SinkWriteResult, TargetScan,
 };
 
-use self::entries::{Entries, Shape};
+use self::entries::{RedisEntryBatch, RedisEntryEncoder};
 use super::{
     check,
-    entry::unreadable,
-    failure::Refusal,
-    link::Link,
-    protocol::{Value, cmd},
+    connection::RedisConnection,
+    entry::unexpected_reply,
+    error::RedisErrorReply,
+    protocol::{RespValue, cmd},
     server::RedisServer,
 };
 
 pub use config::{RedisFields, RedisSinkConfig};
 
-/// Adds messages to streams.
+/// Appends messages to Redis streams.
 ///
 /// # Durability
-/// It confirms `accepted`: the server has the entries, and whether they outlive its crash is for its settings to say. With
-/// `appendfsync always` they are on its disk.
+/// Confirms at the `accepted` level: the server has the entries, and its persistence settings
+/// determine whether they survive a crash. With `appendfsync always`, they are on disk.
 pub struct RedisStreamSink {
     server: RedisServer,
-    shape: Shape,
-    link: Option<Link>,
-    /// Whether messages may come that are there already: on a new connection, and as long as some do.
-    is_doubtful: bool,
+    encoder: RedisEntryEncoder,
+    connection: Option<RedisConnection>,
+    /// Whether the next batch may contain duplicates. Set on a new connection and for as long as
+    /// duplicates keep appearing.
+    expect_duplicates: bool,
 }
 
-/// So many messages are always looked for before they are added: the question costs nothing, and nobody sees entries come and go.
-const FEW: usize = 100;
+/// Batches smaller than this are always checked for duplicates first. The check is cheap, and
+/// readers never see a duplicate entry appear and disappear.
+const ALWAYS_CHECK_BELOW: usize = 100;
 
 impl RedisStreamSink {
-    async fn link(&mut self) -> Result<Link, ConnectorError> {
-        if let Some(link) = &self.link {
+    async fn connection(&mut self) -> Result<RedisConnection, ConnectorError> {
+        if let Some(link) = &self.connection {
             return Ok(link.clone());
         }
-        let link = Link::open(&self.server).await?;
-        self.shape.value_bytes_max = value_bytes_max(&link).await?;
-        if let Some(attempt) = self.shape.attempt() {
-            // I3: found out behind the entries, it would double them with each try.
-            let answers = link.ask_all(attempt, REMEMBERING).await?;
-            let refusals = answers.into_iter().filter_map(Result::err);
-            if let Some(refusal) = refusals
+        let link = RedisConnection::open(&self.server).await?;
+        self.encoder.value_bytes_max = value_bytes_max(&link).await?;
+        if let Some(permission_check) = self.encoder.permission_probe() {
+            // I3: check permissions up front. Failing after the entries were added would duplicate
+            // them on every retry.
+            let replies = link.pipeline(permission_check, DEDUP_OPERATION).await?;
+            let errors = replies.into_iter().filter_map(Result::err);
+            if let Some(error_reply) = errors
                 .into_iter()
-                .find(|refusal| refusal.code == "NOPERM")
+                .find(|error_reply| error_reply.code == "NOPERM")
             {
-                return Err(refusal.error(REMEMBERING));
+                return Err(error_reply.to_error(DEDUP_OPERATION));
             }
         }
-        self.link = Some(link.clone());
-        self.is_doubtful = true;
+        self.connection = Some(link.clone());
+        self.expect_duplicates = true;
         Ok(link)
     }
 
-    /// Takes those entries out that are there already.
-    async fn leave_out_repeats(
+    /// Removes the entries that have already been written.
+    async fn remove_duplicates(
         &mut self,
-        link: &Link,
-        entries: &mut Entries<'_>,
+        link: &RedisConnection,
+        entries: &mut RedisEntryBatch<'_>,
     ) -> Result<(), ConnectorError> {
-        let is_doubtful = self.is_doubtful || entries.len() < FEW;
-        let Some(question) = is_doubtful.then(|| entries.question()).flatten() else {
+        let check_duplicates = self.expect_duplicates || entries.len() < ALWAYS_CHECK_BELOW;
+        let Some(command) = check_duplicates
+            .then(|| entries.duplicate_query())
+            .flatten()
+        else {
             return Ok(());
         };
-        let answer = link.ask(question, "looking for repeats").await;
-        let repeated = places(&answer.inspect_err(|_| self.link = None)?)?;
-        self.is_doubtful = !repeated.is_empty();
+        let reply = link.query(command, "checking for duplicates").await;
+        let repeated = parse_indexes(&reply.inspect_err(|_| self.connection = None)?)?;
+        self.expect_duplicates = !repeated.is_empty();
         if !repeated.is_empty() {
-            tracing::debug!(repeated = repeated.len(), "messages were there already");
-            entries.leave_out(&repeated);
+            tracing::debug!(
+                repeated = repeated.len(),
+                "skipping messages that were already written"
+            );
+            entries.remove_duplicates(&repeated);
         }
         Ok(())
     }
 
-    /// Adds all entries, and says of each why it is refused, if it is.
+    /// Appends all entries and returns the error, if any, for each.
     async fn add(
         &mut self,
-        link: &Link,
-        entries: &Entries<'_>,
-    ) -> Result<Vec<Option<Refusal>>, ConnectorError> {
-        let answers = link.ask_all(entries.transaction(), ADDING).await;
-        // What became of it is unknown, and the connection is of no use any more.
-        let mut answers = answers.inspect_err(|_| self.link = None)?;
-        let mut done = match answers.pop().ok_or_else(unreadable)? {
-            Ok(Value::Array(done)) => done,
-            Ok(_) => return Err(unreadable()),
-            // Nothing was done: the first that was not taken into the transaction says why.
+        link: &RedisConnection,
+        entries: &RedisEntryBatch<'_>,
+    ) -> Result<Vec<Option<RedisErrorReply>>, ConnectorError> {
+        let replies = link.pipeline(entries.transaction(), APPEND_OPERATION).await;
+        // The outcome is unknown, and the connection can no longer be used.
+        let mut replies = replies.inspect_err(|_| self.connection = None)?;
+        let mut results = match replies.pop().ok_or_else(unexpected_reply)? {
+            Ok(RespValue::Array(results)) => results,
+            Ok(_) => return Err(unexpected_reply()),
+            // The transaction was aborted. The first command that failed to queue has the reason.
             Err(refusal) => {
-                let first = answers.into_iter().find_map(Result::err);
-                return Err(first.unwrap_or(refusal).error(ADDING));
+                let first = replies.into_iter().find_map(Result::err);
+                return Err(first.unwrap_or(refusal).to_error(APPEND_OPERATION));
             }
         };
-        match done.get(entries.len()) {
-            Some(Value::Refused(refusal)) => {
-                tracing::warn!(%refusal, "entries were added, and a repeat of them will not be recognised");
+        match results.get(entries.len()) {
+            Some(RespValue::Error(refusal)) => {
+                tracing::warn!(%refusal, "entries were added but not recorded for deduplication, so duplicates of them \
+                 will not be detected");
             }
-            Some(Value::Array(repeated)) => self.is_doubtful |= !repeated.is_empty(),
+            Some(RespValue::Array(repeated)) => self.expect_duplicates |= !repeated.is_empty(),
             _ => {}
         }
-        done.truncate(entries.len());
+        results.truncate(entries.len());
         let refusal = |value| match value {
-            Value::Refused(refusal) => Some(refusal),
+            RespValue::Error(refusal) => Some(refusal),
             _ => None,
         };
-        Ok(done.into_iter().map(refusal).collect())
+        Ok(results.into_iter().map(refusal).collect())
     }
 }
 
-const ADDING: &str = "adding to streams";
-const REMEMBERING: &str = "remembering messages";
+const APPEND_OPERATION: &str = "appending to streams";
+const DEDUP_OPERATION: &str = "recording message IDs for deduplication";
 
-/// Reads places in a list.
-fn places(answer: &Value) -> Result<Vec<usize>, ConnectorError> {
-    let places = answer.as_array().ok_or_else(unreadable)?;
-    let place = |value: &Value| match value {
-        Value::Int(place) => usize::try_from(*place).map_err(|_| unreadable()),
-        _ => Err(unreadable()),
+/// Parses a reply that is an array of indexes.
+fn parse_indexes(reply: &RespValue) -> Result<Vec<usize>, ConnectorError> {
+    let indexes = reply.as_array().ok_or_else(unexpected_reply)?;
+    let index = |value: &RespValue| match value {
+        RespValue::Int(index) => usize::try_from(*index).map_err(|_| unexpected_reply()),
+        _ => Err(unexpected_reply()),
     };
-    places.iter().map(place).collect()
+    indexes.iter().map(index).collect()
 }
 
-/// Returns the longest value that the server takes, where it tells.
-async fn value_bytes_max(link: &Link) -> Result<usize, ConnectorError> {
-    // What it is where nobody has changed it.
-    const USUAL: usize = 512 << 20;
-    let mut question = cmd("CONFIG");
-    question.arg("GET").arg("proto-max-bulk-len");
-    let answer = link.try_ask(question, "reading a setting").await?;
-    let told = match answer.as_ref().map(Value::as_array) {
-        Ok(Some([_, Value::Text(text)])) => std::str::from_utf8(text).ok(),
+/// Returns the server's maximum value size, or the default if it cannot be read.
+async fn value_bytes_max(link: &RedisConnection) -> Result<usize, ConnectorError> {
+    // The Redis default.
+    const DEFAULT_BYTES_MAX: usize = 512 << 20;
+    let mut command = cmd("CONFIG");
+    command.arg("GET").arg("proto-max-bulk-len");
+    let reply = link.try_query(command, "reading a setting").await?;
+    let configured = match reply.as_ref().map(RespValue::as_array) {
+        Ok(Some([_, RespValue::Text(text)])) => std::str::from_utf8(text).ok(),
         _ => None,
     };
-    Ok(told.and_then(|text| text.parse().ok()).unwrap_or(USUAL))
+    Ok(configured
+        .and_then(|text| text.parse().ok())
+        .unwrap_or(DEFAULT_BYTES_MAX))
 }
 
 #[async_trait]
 impl Sink for RedisStreamSink {
-    async fn write(&mut self, batch: &Batch) -> Result<Written, ConnectorError> {
-        // The limits of the server are known once it is reached.
-        let link = self.link().await?;
-        let shape = self.shape.clone();
-        let mut entries = Entries::of(&shape, batch);
-        let is_whole = entries.len() == batch.records.len();
+    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+        // Connect first, because encoding depends on the server's limits.
+        let link = self.connection().await?;
+        let encoder = self.encoder.clone();
+        let mut entries = RedisEntryBatch::encode(&encoder, batch);
+        let all_encoded = entries.len() == batch.records.len();
         let mut outcomes = entries.outcomes();
         if !entries.is_empty() {
-            self.leave_out_repeats(&link, &mut entries).await?;
+            self.remove_duplicates(&link, &mut entries).await?;
         }
         if !entries.is_empty() {
-            let refusals = self.add(&link, &entries).await?;
-            // Where messages choose their stream, one that is none is the fault of those that chose it.
-            let is_own =
-                |refusal: &Refusal| refusal.code == "WRONGTYPE" && !self.shape.route.is_fixed();
-            let is_refused = refusals.iter().any(Option::is_some);
-            for (number, (index, refusal)) in entries.places().zip(refusals).enumerate() {
-                let Some(refusal) = refusal else { continue };
-                let error = refusal.error(&format!("adding to `{}`", entries.stream(number)));
-                if !is_own(&refusal) {
-                    // It holds for the whole stream, and so for all that comes behind.
+            let errors = self.add(&link, &entries).await?;
+            // With a templated stream name, a key of the wrong type affects only the messages
+            // routed to it.
+            let is_message_fault = |error_reply: &RedisErrorReply| {
+                error_reply.code == "WRONGTYPE" && !self.encoder.route.is_fixed()
+            };
+            let any_rejected = errors.iter().any(Option::is_some);
+            for (number, (index, error_reply)) in entries.batch_indexes().zip(errors).enumerate() {
+                let Some(error_reply) = error_reply else {
+                    continue;
+                };
+                let error =
+                    error_reply.to_error(&format!("appending to `{}`", entries.stream(number)));
+                if !is_message_fault(&error_reply) {
+                    // The error applies to the whole stream, and therefore to all later messages.
                     return Err(error);
                 }
                 let reason = error.report();
-                outcomes[index] = Outcome::Rejected { reason };
+                outcomes[index] = RecordOutcome::Rejected { reason };
             }
-            if is_refused {
-                return Ok(Written::Each(outcomes));
+            if any_rejected {
+                return Ok(SinkWriteResult::Each(outcomes));
             }
         }
-        Ok(if is_whole {
-            Written::All
+        Ok(if all_encoded {
+            SinkWriteResult::All
         } else {
-            Written::Each(outcomes)
+            SinkWriteResult::Each(outcomes)
         })
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
-        // Nothing is held back: `write` returns with the answer.
+        // Nothing is buffered: `write` waits for the reply.
         Ok(())
     }
 
     async fn close(&mut self) -> Result<(), ConnectorError> {
-        self.link = None;
+        self.connection = None;
         Ok(())
     }
 }
 
 #[async_trait]
 impl SinkConnector for RedisStreamSink {
-    const SPEC: Spec = Spec {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "redis",
-        title: "Redis streams",
-        summary: "Adds messages to streams of Redis, each once.",
-        stability: Stability::Experimental,
-        locality: Locality::Any,
-        confirms: Confirms::Accepted,
-        repeats: Repeats::Idempotent,
+        title: "Redis Streams",
+        summary: "Appends messages to Redis streams, with deduplication.",
+        stability: ConnectorStability::Experimental,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Accepted,
+        repeats: DeliveryGuarantee::Idempotent,
         rereadable: false,
         partial: false,
     };
     const VERIFIED: Option<&'static str> = Some("Redis 7.0");
     type Config = RedisSinkConfig;
-    // One script holds the server up for a few milliseconds at most.
+    // Keeps each script from blocking the server for more than a few milliseconds.
     const BATCH: Option<BatchSize> = Some(BatchSize::new(1000, 1 << 20));
 
     async fn open(config: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {
-        let shape = Shape::of(&config, &cx)?;
+        let encoder = RedisEntryEncoder::new(&config, &cx)?;
         let mut sink = Self {
             server: config.server,
-            shape,
-            link: None,
-            is_doubtful: true,
+            encoder,
+            connection: None,
+            expect_duplicates: true,
         };
-        sink.link().await?;
+        sink.connection().await?;
         Ok(sink)
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
-        let link = Link::open(&config.server).await?;
-        link.ask(cmd("PING"), "asking for a sign of life").await?;
+        let link = RedisConnection::open(&config.server).await?;
+        link.query(cmd("PING"), "pinging the server").await?;
         Ok(())
     }
 
-    fn terms(config: &Self::Config) -> SinkTerms {
-        let terms = SinkTerms::new().appending();
+    fn terms(config: &Self::Config) -> SinkCapabilities {
+        let terms = SinkCapabilities::new().appending();
         if config.deduplicate {
-            // Repeats are looked for until a batch has none: that is sound only while they come one after another.
+            // Duplicate checks stop after the first batch without any, which is sound only if
+            // batches are written sequentially.
             terms
         } else {
             terms.in_lanes()
         }
     }
 
-    async fn scan(config: &Self::Config) -> Result<Option<Box<dyn Scan>>, ConnectorError> {
-        Ok(Some(Box::new(scan::Entries::of(config).await?)))
+    async fn scan(config: &Self::Config) -> Result<Option<Box<dyn TargetScan>>, ConnectorError> {
+        Ok(Some(Box::new(scan::RedisStreamScan::open(config).await?)))
     }
 
-    fn repeats(config: &Self::Config) -> Repeats {
+    fn repeats(config: &Self::Config) -> DeliveryGuarantee {
         if config.deduplicate {
-            Repeats::Idempotent
+            DeliveryGuarantee::Idempotent
         } else {
-            Repeats::AtLeastOnce
+            DeliveryGuarantee::AtLeastOnce
         }
     }
 
-    async fn check(config: &Self::Config) -> Result<Vec<Finding>, ConnectorError> {
-        let link = Link::open(&config.server).await?;
+    async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
+        let link = RedisConnection::open(&config.server).await?;
         let mut findings = check::server(&link).await?;
         findings.extend(check::durability(&link).await?);
         if let Some(stream) = config.route().ok().and_then(|route| route.fixed()) {
-            findings.extend(check::target(&link, &stream).await?);
+            findings.extend(check::sink_stream(&link, &stream).await?);
         }
         Ok(findings)
     }
 
     async fn discover(config: &Self::Config) -> Result<Vec<Dataset>, ConnectorError> {
-        check::streams(&Link::open(&config.server).await?).await
+        check::streams(&RedisConnection::open(&config.server).await?).await
     }
 }

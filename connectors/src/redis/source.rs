@@ -1,108 +1,117 @@
-//! Source `redis`: reads entries of streams, with a place of its own or as one reader of a group.
+//! The `redis` source, which reads streams either from its own stored position or as a member of a
+//! consumer group.
 
 mod config;
 mod cursor;
 mod fetch;
 mod group;
-mod log;
 mod open;
-mod place;
+mod position;
+mod standalone;
 
 use std::collections::VecDeque;
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Confirms, ConnectorError, Dataset, ErrorKind, Finding, Gauge, Locality, Message, Position,
-    Read, ReadLimit, Repeats, Resumes, Source, SourceBatch, SourceConnector, SourceContext,
-    SourceReport, SourceTerms, Spec, Stability, Text,
+    ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset,
+    DeliveryGuarantee, ErrorKind, Message, Position, PreflightFinding, ReadLimit, ReadOutcome,
+    ResumeMode, SinkDurability, Source, SourceBatch, SourceCapabilities, SourceConnector,
+    SourceContext, SourceGauge, SourceReport, Text,
 };
 
 use self::{
-    fetch::{Fetched, Fetching, Measure},
-    group::{Group, InHand},
-    log::Log,
-    place::Place,
+    fetch::{EntrySizeEstimator, FetchedRedisEntries, RedisPendingFetch},
+    group::{RedisGroupConsumer, RedisPendingEntries},
+    position::RedisPositionKind,
+    standalone::RedisStandaloneReader,
 };
-use super::{check, entry::Entry, link::Link, protocol::cmd};
+use super::{check, connection::RedisConnection, entry::RedisStreamEntry, protocol::cmd};
 
-pub(super) use log::about_of;
+pub(super) use standalone::parse_stream_info;
 
-pub use config::{RedisLoss, RedisSourceConfig, RedisStart};
-pub use place::RedisPlace;
+pub use config::{RedisLossPolicy, RedisSourceConfig, RedisStartFrom};
+pub use position::RedisStreamPosition;
 
-/// How entries are asked for.
-enum Reader {
-    Log {
-        log: Log,
-        fetching: Option<Fetching<(Log, Fetched)>>,
+/// How entries are read: with `XREAD` or through a consumer group.
+enum RedisReadMode {
+    Standalone {
+        log: RedisStandaloneReader,
+        fetching: Option<RedisPendingFetch<(RedisStandaloneReader, FetchedRedisEntries)>>,
     },
     Group {
-        group: Group,
-        fetching: Option<Fetching<(Group, Fetched)>>,
-        opening: u64,
-        in_hand: Vec<InHand>,
-        /// Not the connection that waits for entries: what is acknowledged there would wait as well.
-        acknowledges: Link,
+        group: RedisGroupConsumer,
+        fetching: Option<RedisPendingFetch<(RedisGroupConsumer, FetchedRedisEntries)>>,
+        session_id: u64,
+        pending: Vec<RedisPendingEntries>,
+        /// A separate connection, because acknowledgments would queue behind the blocking read on
+        /// the main one.
+        ack_connection: RedisConnection,
     },
 }
 
-/// Reads entries of streams.
+/// Reads entries from Redis streams.
 pub struct RedisStreamSource {
-    link: Link,
-    reader: Reader,
+    connection: RedisConnection,
+    reader: RedisReadMode,
     streams: Vec<Text>,
-    /// Entries that are here and were not returned yet, each lot of one stream.
-    ready: VecDeque<(usize, VecDeque<Entry>)>,
-    /// Places that are to be stored before anything comes.
-    places: VecDeque<Position>,
-    measure: Measure,
+    /// Fetched entries that have not been returned yet, in chunks that each belong to one stream.
+    ready: VecDeque<(usize, VecDeque<RedisStreamEntry>)>,
+    /// Positions to store before any entry is read.
+    initial_positions: VecDeque<Position>,
+    size_estimator: EntrySizeEstimator,
     payload_field: String,
     generation: u64,
     marks_each: bool,
 }
 
 impl RedisStreamSource {
-    /// Waits for entries. Where more are waiting, they are asked for at once, and come while these become messages.
+    /// Waits for entries. If more are available, prefetches them while the current ones are
+    /// converted to messages.
     ///
     /// # Cancel safety
-    /// What is on its way stays here.
+    /// A request in flight is kept for the next call.
     async fn fetch(&mut self, limit: ReadLimit) -> Result<(), ConnectorError> {
-        let (link, streams) = (&self.link, self.streams.len());
-        let count = self.measure.count(limit, streams);
+        let (link, streams) = (&self.connection, self.streams.len());
+        let count = self.size_estimator.count(limit, streams);
         let fetched = match &mut self.reader {
-            Reader::Log { log, fetching } => {
-                let question = || Fetching::new(count, log.clone().fetch(link.clone(), count));
-                let answer = fetching.get_or_insert_with(question).answer().await;
-                let asked = fetching.take();
-                let (now, fetched) = answer?;
-                *log = now;
-                self.measure.learn(&fetched);
-                if asked.is_some_and(|asked| asked.is_full(&fetched)) {
-                    let (next, count) = (log.behind(&fetched), self.measure.count(limit, streams));
-                    let next = Fetching::new(count, next.fetch(link.clone(), count));
-                    *fetching = Some(next.asked());
+            RedisReadMode::Standalone { log, fetching } => {
+                let request =
+                    || RedisPendingFetch::new(count, log.clone().fetch(link.clone(), count));
+                let result = fetching.get_or_insert_with(request).wait().await;
+                let completed = fetching.take();
+                let (updated, fetched) = result?;
+                *log = updated;
+                self.size_estimator.observe(&fetched);
+                if completed.is_some_and(|completed| completed.is_full(&fetched)) {
+                    let (next, count) = (
+                        log.advanced_past(&fetched),
+                        self.size_estimator.count(limit, streams),
+                    );
+                    let next = RedisPendingFetch::new(count, next.fetch(link.clone(), count));
+                    *fetching = Some(next.start());
                 }
                 fetched
             }
-            Reader::Group {
+            RedisReadMode::Group {
                 group,
                 fetching,
-                in_hand,
+                pending,
                 ..
             } => {
-                let question = || Fetching::new(count, group.clone().fetch(link.clone(), count));
-                let answer = fetching.get_or_insert_with(question).answer().await;
-                let asked = fetching.take();
-                let (now, mut fetched) = answer?;
-                *group = now;
-                self.measure.learn(&fetched);
-                if asked.is_some_and(|asked| asked.is_full(&fetched)) {
-                    let (next, count) = (group.clone(), self.measure.count(limit, streams));
-                    let next = Fetching::new(count, next.fetch(link.clone(), count));
-                    *fetching = Some(next.asked());
+                let request =
+                    || RedisPendingFetch::new(count, group.clone().fetch(link.clone(), count));
+                let result = fetching.get_or_insert_with(request).wait().await;
+                let completed = fetching.take();
+                let (updated, mut fetched) = result?;
+                *group = updated;
+                self.size_estimator.observe(&fetched);
+                if completed.is_some_and(|completed| completed.is_full(&fetched)) {
+                    let (next, count) = (group.clone(), self.size_estimator.count(limit, streams));
+                    let next = RedisPendingFetch::new(count, next.fetch(link.clone(), count));
+                    *fetching = Some(next.start());
                 }
                 for (index, entries) in &mut fetched {
-                    in_hand[*index].take(entries);
+                    pending[*index].register(entries);
                 }
                 fetched
             }
@@ -115,41 +124,50 @@ impl RedisStreamSource {
         Ok(())
     }
 
-    /// Moves behind an entry, and returns the place there.
-    fn pass(&mut self, index: usize, entry: &Entry) -> Place {
+    /// Advances past an entry and returns the new position.
+    fn advance(&mut self, index: usize, entry: &RedisStreamEntry) -> RedisPositionKind {
         let id = entry.id;
         match &mut self.reader {
-            Reader::Log { log, .. } => {
+            RedisReadMode::Standalone { log, .. } => {
                 let cursor = &mut log.cursors[index];
-                cursor.pass(id);
+                cursor.advance(id);
                 let number = cursor.number;
-                Place::Entry { id, number }
+                RedisPositionKind::Entry { id, number }
             }
-            Reader::Group {
+            RedisReadMode::Group {
                 group,
-                opening,
-                in_hand,
+                session_id: opening,
+                pending,
                 ..
-            } => Place::Given {
+            } => RedisPositionKind::Given {
                 group: group.name.clone(),
                 opening: *opening,
-                count: in_hand[index].hand_on(id),
+                count: pending[index].record_emitted(id),
                 id,
             },
         }
     }
 
-    fn position(&self, index: usize, place: Place) -> Result<Position, ConnectorError> {
+    fn position(
+        &self,
+        index: usize,
+        entry_position: RedisPositionKind,
+    ) -> Result<Position, ConnectorError> {
         let stream = self.streams[index].clone();
-        let position = Position::of_part(self.generation, stream, &RedisPlace(place));
+        let position = Position::of_part(
+            self.generation,
+            stream,
+            &RedisStreamPosition(entry_position),
+        );
         position.map_err(|error| {
-            ConnectorError::new(ErrorKind::Internal, "a position cannot be written")
+            ConnectorError::new(ErrorKind::Internal, "cannot encode the source position")
                 .with_source(error)
         })
     }
 
-    /// Returns what is here, of one stream at a time: each has its own position.
-    fn take(&mut self, limit: ReadLimit) -> Result<Option<SourceBatch>, ConnectorError> {
+    /// Returns buffered entries from one stream at a time, because each stream has its own
+    /// position.
+    fn take_ready(&mut self, limit: ReadLimit) -> Result<Option<SourceBatch>, ConnectorError> {
         let Some((index, mut entries)) = self.ready.pop_front() else {
             return Ok(None);
         };
@@ -165,20 +183,20 @@ impl RedisStreamSource {
             let Some(entry) = entries.pop_front() else {
                 break;
             };
-            let place = self.pass(index, &entry);
-            let mut message = entry.message(&self.streams[index], &self.payload_field);
+            let entry_position = self.advance(index, &entry);
+            let mut message = entry.into_message(&self.streams[index], &self.payload_field);
             if self.marks_each {
-                message.position = Some(self.position(index, place)?);
+                message.position = Some(self.position(index, entry_position)?);
             } else {
-                position = Some(place);
+                position = Some(entry_position);
             }
             messages.push(message);
         }
         if !entries.is_empty() {
             self.ready.push_front((index, entries));
         }
-        if let (Some(place), Some(last)) = (position, messages.last_mut()) {
-            last.position = Some(self.position(index, place)?);
+        if let (Some(entry_position), Some(last)) = (position, messages.last_mut()) {
+            last.position = Some(self.position(index, entry_position)?);
         }
         let position = messages.last().and_then(|last| last.position.clone());
         Ok(position.map(|position| SourceBatch { messages, position }))
@@ -187,14 +205,14 @@ impl RedisStreamSource {
 
 #[async_trait]
 impl Source for RedisStreamSource {
-    async fn read(&mut self, limit: ReadLimit) -> Result<Read, ConnectorError> {
-        if let Some(position) = self.places.pop_front() {
+    async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
+        if let Some(position) = self.initial_positions.pop_front() {
             let messages = Vec::new();
-            return Ok(Read::Batch(SourceBatch { messages, position }));
+            return Ok(ReadOutcome::Batch(SourceBatch { messages, position }));
         }
         loop {
-            if let Some(batch) = self.take(limit)? {
-                return Ok(Read::Batch(batch));
+            if let Some(batch) = self.take_ready(limit)? {
+                return Ok(ReadOutcome::Batch(batch));
             }
             self.fetch(limit).await?;
         }
@@ -205,30 +223,32 @@ impl Source for RedisStreamSource {
     }
 
     async fn acknowledge(&mut self, position: &Position) -> Result<(), ConnectorError> {
-        let Reader::Group {
+        let RedisReadMode::Group {
             group,
-            opening,
-            in_hand,
-            acknowledges,
+            session_id: opening,
+            pending,
+            ack_connection,
             ..
         } = &mut self.reader
         else {
-            // The server keeps nothing for us.
+            // Without a group, the server stores no state for this source.
             return Ok(());
         };
-        for (stream, in_hand) in self.streams.iter().zip(in_hand) {
+        for (stream, pending) in self.streams.iter().zip(pending) {
             let Some(part) = position.part(stream) else {
                 continue;
             };
-            if let RedisPlace(Place::Given {
-                opening: its,
+            if let RedisStreamPosition(RedisPositionKind::Given {
+                opening: acked_session,
                 count,
                 ..
             }) = part.decode()?
-                && its == *opening
+                && acked_session == *opening
             {
-                let place = (&*group.name, &**stream);
-                in_hand.acknowledge(acknowledges, place, count).await?;
+                let group_and_stream = (&*group.name, &**stream);
+                pending
+                    .acknowledge(ack_connection, group_and_stream, count)
+                    .await?;
             }
         }
         Ok(())
@@ -236,9 +256,9 @@ impl Source for RedisStreamSource {
 
     async fn close(&mut self) -> Result<(), ConnectorError> {
         match &mut self.reader {
-            Reader::Log { fetching, .. } => *fetching = None,
-            // The reader stays known to the group: what it has in hand would go with it.
-            Reader::Group { fetching, .. } => *fetching = None,
+            RedisReadMode::Standalone { fetching, .. } => *fetching = None,
+            // Leave the consumer in the group: deleting it would discard its pending entries.
+            RedisReadMode::Group { fetching, .. } => *fetching = None,
         }
         Ok(())
     }
@@ -246,22 +266,22 @@ impl Source for RedisStreamSource {
     fn report(&self) -> SourceReport {
         let mut report = SourceReport::default();
         match &self.reader {
-            Reader::Log { log, .. } => {
-                report.phase = "reads entries".into();
+            RedisReadMode::Standalone { log, .. } => {
+                report.phase = "reading entries".into();
                 let behind = log
-                    .waiting
-                    .map(|waiting| Gauge::new("entries_behind", waiting as f64));
+                    .backlog
+                    .map(|waiting| SourceGauge::new("entries_behind", waiting as f64));
                 report.gauges.extend(behind);
                 report.warning.clone_from(&log.lost);
             }
-            Reader::Group { group, .. } => {
-                report.phase = "reads entries of the group".into();
+            RedisReadMode::Group { group, .. } => {
+                report.phase = "reading entries as a consumer group member".into();
                 let removed = group.removed;
                 report
                     .gauges
-                    .push(Gauge::new("entries_lost", removed as f64));
+                    .push(SourceGauge::new("entries_lost", removed as f64));
                 report.warning = (removed > 0).then(|| {
-                    format!("{removed} entries were trimmed or removed before they were delivered")
+                    format!("{removed} entries were trimmed or deleted before they were delivered")
                 });
             }
         }
@@ -271,20 +291,20 @@ impl Source for RedisStreamSource {
 
 #[async_trait]
 impl SourceConnector for RedisStreamSource {
-    const SPEC: Spec = Spec {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "redis",
-        title: "Redis streams",
-        summary: "Reads entries of streams of Redis, alone or as one reader of a consumer group.",
-        stability: Stability::Experimental,
-        locality: Locality::Any,
-        confirms: Confirms::Durable,
-        repeats: Repeats::AtLeastOnce,
+        title: "Redis Streams",
+        summary: "Reads Redis streams, either directly or as a member of a consumer group.",
+        stability: ConnectorStability::Experimental,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Durable,
+        repeats: DeliveryGuarantee::AtLeastOnce,
         rereadable: true,
         partial: false,
     };
     const VERIFIED: Option<&'static str> = Some("Redis 7.0");
     type Config = RedisSourceConfig;
-    type At = RedisPlace;
+    type At = RedisStreamPosition;
 
     async fn open(
         config: Self::Config,
@@ -295,30 +315,30 @@ impl SourceConnector for RedisStreamSource {
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
-        let link = Link::open(&config.server).await?;
-        link.ask(cmd("PING"), "asking for a sign of life").await?;
+        let link = RedisConnection::open(&config.server).await?;
+        link.query(cmd("PING"), "pinging the server").await?;
         Ok(())
     }
 
-    fn terms(config: &Self::Config) -> SourceTerms {
-        let terms = SourceTerms::of(&Self::SPEC);
+    fn terms(config: &Self::Config) -> SourceCapabilities {
+        let terms = SourceCapabilities::of(&Self::SPEC);
         match config.group {
-            Some(_) => terms.resumes(Resumes::Redelivers),
+            Some(_) => terms.resumes(ResumeMode::Redelivers),
             None => terms,
         }
     }
 
-    async fn check(config: &Self::Config) -> Result<Vec<Finding>, ConnectorError> {
-        let link = Link::open(&config.server).await?;
+    async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
+        let link = RedisConnection::open(&config.server).await?;
         let mut findings = check::server(&link).await?;
         for stream in config.streams() {
-            findings.extend(check::origin(&link, &stream).await?);
+            findings.extend(check::source_stream(&link, &stream).await?);
         }
         Ok(findings)
     }
 
     async fn discover(config: &Self::Config) -> Result<Vec<Dataset>, ConnectorError> {
-        check::streams(&Link::open(&config.server).await?).await
+        check::streams(&RedisConnection::open(&config.server).await?).await
     }
 
     async fn sample(
@@ -326,7 +346,7 @@ impl SourceConnector for RedisStreamSource {
         dataset: &Dataset,
         messages: usize,
     ) -> Result<Vec<Message>, ConnectorError> {
-        let link = Link::open(&config.server).await?;
+        let link = RedisConnection::open(&config.server).await?;
         check::sample(&link, &dataset.name, messages, &config.payload_field).await
     }
 }

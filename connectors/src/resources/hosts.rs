@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use hermod_sdk::access::{FileAccess, Resource};
+use hermod_sdk::access::{ExternalResource, FileAccess};
 use url::Url;
 
 pub(super) fn is_database(kind: &str) -> bool {
@@ -32,42 +32,42 @@ pub(super) fn default_port(name: &str, driver: Option<&str>) -> Option<u16> {
 }
 
 /// Returns a TLS file; `system` is libpq's name for the machine's trust store.
-pub(super) fn tls_file(path: &Path) -> Option<Resource> {
-    (path != Path::new("system")).then(|| Resource::TlsFile(path.to_owned()))
+pub(super) fn tls_file(path: &Path) -> Option<ExternalResource> {
+    (path != Path::new("system")).then(|| ExternalResource::TlsFile(path.to_owned()))
 }
 
-/// Returns a host, or the Unix socket that database clients take an absolute path for.
-pub(super) fn server(host: &str, port: Option<u16>) -> Resource {
+/// Returns a host, or a Unix socket for an absolute path, as database clients interpret it.
+pub(super) fn server(host: &str, port: Option<u16>) -> ExternalResource {
     if host.starts_with('/') {
-        return Resource::Path(host.into(), FileAccess::Write);
+        return ExternalResource::Path(host.into(), FileAccess::Write);
     }
     let host = if host.is_empty() { "localhost" } else { host };
-    Resource::Address {
+    ExternalResource::Address {
         host: host.to_owned(),
         port,
     }
 }
 
 /// Parses comma-separated hosts, `host:port` pairs or URLs.
-pub(super) fn of_list(list: &str, port: Option<u16>) -> Vec<Resource> {
-    let one = |entry: &str| {
+pub(super) fn from_list(list: &str, port: Option<u16>) -> Vec<ExternalResource> {
+    let parse_entry = |entry: &str| {
         if entry.starts_with('/') {
             return server(entry, port);
         }
         if entry.contains("://") {
-            return of_url(entry, port);
+            return from_url(entry, port);
         }
         let is_bare_ipv6 = !entry.starts_with('[') && entry.matches(':').count() > 1;
         if is_bare_ipv6 || entry.is_empty() {
             return server(entry, port);
         }
-        of_url(&format!("server://{entry}"), port)
+        from_url(&format!("server://{entry}"), port)
     };
-    list.split(',').map(str::trim).map(one).collect()
+    list.split(',').map(str::trim).map(parse_entry).collect()
 }
 
 /// Parses a URL. A malformed one becomes a host that no rule but `*` allows.
-pub(super) fn of_url(text: &str, port: Option<u16>) -> Resource {
+pub(super) fn from_url(text: &str, port: Option<u16>) -> ExternalResource {
     let url = Url::parse(text).ok();
     let host = url.as_ref().and_then(Url::host_str).unwrap_or("?");
     let own_port = url.as_ref().and_then(|url| {
@@ -77,13 +77,13 @@ pub(super) fn of_url(text: &str, port: Option<u16>) -> Resource {
     server(host, own_port.or(port))
 }
 
-/// Parses a connection string. `port` is the connector's key of that name.
-pub(super) fn of_connection_string(
+/// Parses a connection string. `port` is the value of the connector's `port` key.
+pub(super) fn from_connection_string(
     kind: &str,
     driver: Option<&str>,
     text: &str,
     port: Option<u16>,
-) -> Vec<Resource> {
+) -> Vec<ExternalResource> {
     let scheme = text.trim_start().split(':').next().unwrap_or_default();
     let protocol = match (kind, driver, scheme) {
         ("sql_query", Some(driver), _) => driver,
@@ -92,7 +92,7 @@ pub(super) fn of_connection_string(
         ("sql_query" | "postgres_cdc" | "yugabyte", ..) => "postgres",
         _ => kind,
     };
-    // A string that its parser refuses is refused by validation too.
+    // A string that fails to parse here is also rejected by validation.
     let (servers, tls_files) = match protocol {
         "postgres" => crate::postgres::connection_targets(text).unwrap_or_default(),
         "mysql" => crate::mysql::connection_targets(text, port).unwrap_or_default(),
@@ -100,11 +100,11 @@ pub(super) fn of_connection_string(
         "mongodb" => crate::mongodb::connection_targets(text, port).unwrap_or_default(),
         "sqlite" => {
             let path = crate::sqlite::reader::path_in(text);
-            return vec![Resource::Path(path, FileAccess::Read)];
+            return vec![ExternalResource::Path(path, FileAccess::Read)];
         }
-        "nats" | "nats_core" => return of_list(text, default_port("nats", None)),
-        "mqtt" => return vec![of_url(text, default_port("mqtts", None))],
-        _ => return vec![of_url(text, None)],
+        "nats" | "nats_core" => return from_list(text, default_port("nats", None)),
+        "mqtt" => return vec![from_url(text, default_port("mqtts", None))],
+        _ => return vec![from_url(text, None)],
     };
     let servers = servers.iter().map(|(host, port)| server(host, Some(*port)));
     let tls_files = tls_files.iter().filter_map(|path| tls_file(path));

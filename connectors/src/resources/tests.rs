@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::*;
 
-/// Text keys that name no file and no server.
+/// String keys that refer to neither a file nor a server.
 const PLAIN_KEYS: &str = "access_key allowed_origins application_name auth.username auth_source changes.field \
     changes.parameter changes.start changes.template client_id collection columns columns.data_type columns.source_field \
     columns.target_column consumer container content_type data_path database dbname delimiter domain durable_name encoding \
@@ -14,21 +14,21 @@ const PLAIN_KEYS: &str = "access_key allowed_origins application_name auth.usern
     queue queue_name schedule sheet sink_ids slot_name stream stream_name subject subprotocols suffix table tables time \
     timezone token_topic topic topics user username vhost";
 
-/// Text keys that the finder reads.
+/// String keys that resource discovery inspects.
 const RESOURCE_KEYS: &str = "account addr brokers bucket connection_string endpoint filename host local_path path \
     proxy.url region spool_dir sslrootcert tls.ca_file tls.certificate_file tls.key_file tls_ca_file uri url";
 
-fn text_keys(schema: &Value, name: &str, found: &mut BTreeSet<String>) {
+fn collect_string_keys(schema: &Value, name: &str, found: &mut BTreeSet<String>) {
     let branches = ["anyOf", "oneOf", "allOf"].map(|key| schema[key].as_array());
     for branch in branches.into_iter().flatten().flatten() {
-        text_keys(branch, name, found);
+        collect_string_keys(branch, name, found);
     }
     if let Some(items) = schema.get("items") {
-        text_keys(items, name, found);
+        collect_string_keys(items, name, found);
     }
     for (key, property) in schema["properties"].as_object().into_iter().flatten() {
         let key = format!("{name}.{key}");
-        text_keys(property, key.trim_start_matches('.'), found);
+        collect_string_keys(property, key.trim_start_matches('.'), found);
     }
     let is_free_text = schema["type"].to_string().contains("string")
         && ["enum", "const", "writeOnly"].map(|key| schema.get(key)) == [None; 3];
@@ -38,11 +38,11 @@ fn text_keys(schema: &Value, name: &str, found: &mut BTreeSet<String>) {
 }
 
 #[test]
-fn i10_every_text_key_of_every_connector_is_classified() {
+fn i10_every_string_key_of_every_connector_is_classified() {
     let mut keys = BTreeSet::new();
     let sources = SOURCES.iter().map(hermod_sdk::SourceEntry::schema);
     for schema in sources.chain(SINKS.iter().map(hermod_sdk::SinkEntry::schema)) {
-        text_keys(&schema, "", &mut keys);
+        collect_string_keys(&schema, "", &mut keys);
     }
     assert!(keys.contains("tls.key_file"));
     for known in PLAIN_KEYS.split(' ').chain(RESOURCE_KEYS.split(' ')) {
@@ -51,7 +51,7 @@ fn i10_every_text_key_of_every_connector_is_classified() {
     assert_eq!(keys, BTreeSet::new(), "do these name a file or a server?");
 }
 
-fn described(kind: &str, config: &Value) -> String {
+fn describe_resources(kind: &str, config: &Value) -> String {
     let document = json!({"type": kind, "config": config});
     let is_source = SOURCES.iter().any(|entry| entry.spec.kind == kind);
     let find = if is_source {
@@ -60,11 +60,11 @@ fn described(kind: &str, config: &Value) -> String {
         sink_resources
     };
     let describe = |found: ResourceUse| match found.resource {
-        Resource::Address { host, port } => format!("{host}:{}", port.unwrap_or_default()),
-        Resource::Path(path, _) => format!("path {}", path.display()),
-        Resource::TlsFile(path) => format!("tls {}", path.display()),
-        Resource::SecretFile(path) => format!("secret {}", path.display()),
-        Resource::Variable(name) => format!("env {name}"),
+        ExternalResource::Address { host, port } => format!("{host}:{}", port.unwrap_or_default()),
+        ExternalResource::Path(path, _) => format!("path {}", path.display()),
+        ExternalResource::TlsFile(path) => format!("tls {}", path.display()),
+        ExternalResource::SecretFile(path) => format!("secret {}", path.display()),
+        ExternalResource::Variable(name) => format!("env {name}"),
         other => format!("{other:?}"),
     };
     let found: Vec<_> = find(&document).into_iter().map(describe).collect();
@@ -72,7 +72,7 @@ fn described(kind: &str, config: &Value) -> String {
 }
 
 #[test]
-fn resources_are_found_in_every_notation() {
+fn finds_resources_in_every_config_notation() {
     let table = json!([
         ["http", {"url": "https://a.example/x", "headers": "A:${env:A},B:${file:/b}"}, "env A, secret /b, a.example:443"],
         ["http", {"url": "http://a/", "proxy": {"url": "socks5://p"}}, "a:80, p:1080"],
@@ -94,7 +94,7 @@ fn resources_are_found_in_every_notation() {
         ["s3", {"bucket": "a.example/", "endpoint": "http://e", "path_style": false}, "a.example:80"],
     ]);
     for row in table.as_array().unwrap() {
-        let found = described(row[0].as_str().unwrap(), &row[1]);
+        let found = describe_resources(row[0].as_str().unwrap(), &row[1]);
         assert_eq!(found, row[2], "{row}");
     }
 }

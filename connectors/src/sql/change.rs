@@ -1,31 +1,31 @@
-//! What one message does to one row.
+//! The change that one message makes to one row.
 
-use super::{mapping::Mapping, value::Cell};
+use super::{mapping::SqlTableMapping, value::SqlRowCell};
 
-/// What a message does.
+/// The operation that a message performs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Act {
+pub(crate) enum RowOperation {
     /// Empties the table.
     Truncate {
-        /// Whether the numbers that the database gives begin anew.
+        /// Whether identity and auto-increment counters restart.
         restart: bool,
     },
-    /// Takes the row away.
+    /// Deletes the row.
     Delete,
     /// Marks the row as deleted.
-    Mark,
-    /// Puts the row, or changes it.
+    SoftDelete,
+    /// Inserts or updates the row.
     Write {
-        /// Whether the row was not there before.
+        /// Whether the row did not exist before.
         is_new: bool,
     },
 }
 
-/// What one message does to one row.
+/// The change that one message makes to one row.
 #[derive(Clone, Debug)]
-pub(crate) struct Change<'a> {
-    pub(crate) mapping: &'a Mapping,
-    pub(crate) act: Act,
-    /// One for each column of the table.
-    pub(crate) cells: Vec<Cell<'a>>,
+pub(crate) struct SqlRowChange<'a> {
+    pub(crate) mapping: &'a SqlTableMapping,
+    pub(crate) operation: RowOperation,
+    /// One cell per table column.
+    pub(crate) cells: Vec<SqlRowCell<'a>>,
 }

@@ -1,34 +1,40 @@
-//! Statements that make tables out of shapes.
+//! Generates DDL from row schemas.
 
 use hermod_sdk::{Column, ColumnKind, ConnectorError};
 
 use super::{
-    mapping::MARK,
-    name::Name,
-    options::{Rules, SqlDelete},
-    store::Store,
-    table::Table,
+    mapping::SOFT_DELETE_COLUMN,
+    name::SqlTableName,
+    options::{SqlDelete, SqlWriteSettings},
+    store::SqlSinkConnection,
+    table::SqlTargetTable,
 };
 
-/// Returns the columns that a table is to have.
-pub(crate) fn wanted(columns: &[Column], rules: &Rules) -> Vec<Column> {
+/// Returns the columns that a table needs, including the soft-delete and history columns.
+pub(crate) fn required_columns(columns: &[Column], settings: &SqlWriteSettings) -> Vec<Column> {
     let mut columns = columns.to_vec();
-    let has_mark = columns.iter().any(|column| column.name == MARK);
-    if rules.on_delete == SqlDelete::Mark && !has_mark {
-        columns.push(Column::new(MARK, ColumnKind::Boolean));
+    let has_mark = columns
+        .iter()
+        .any(|column| column.name == SOFT_DELETE_COLUMN);
+    if settings.on_delete == SqlDelete::Mark && !has_mark {
+        columns.push(Column::new(SOFT_DELETE_COLUMN, ColumnKind::Boolean));
     }
-    if let Some(history) = &rules.history {
-        let own = history.columns();
-        columns.retain(|column| own.iter().all(|own| own.name != column.name));
-        columns.extend(own);
+    if let Some(history) = &settings.history {
+        let history_columns = history.columns();
+        columns.retain(|column| {
+            history_columns
+                .iter()
+                .all(|history_columns| history_columns.name != column.name)
+        });
+        columns.extend(history_columns);
     }
     columns
 }
 
-/// Returns the statements that create a table, and its schema where that is missing.
-pub(crate) async fn create_sql(
-    store: &mut impl Store,
-    name: &Name,
+/// Returns the statements that create a table, and its schema if that does not exist.
+pub(crate) async fn create_table_sql(
+    store: &mut impl SqlSinkConnection,
+    name: &SqlTableName,
     columns: &[Column],
 ) -> Result<Vec<String>, ConnectorError> {
     let mut statements = Vec::new();
@@ -40,9 +46,9 @@ pub(crate) async fn create_sql(
     }
     let types = store.types(columns).await?;
     let column = |(column, type_name): (&Column, String)| {
-        // Only the key must have values: a source may stop sending any other column.
-        let end = if column.key { " NOT NULL" } else { "" };
-        format!("{} {type_name}{end}", store.quoted(&column.name))
+        // Only key columns are NOT NULL, because a source may stop sending any other column.
+        let constraint = if column.key { " NOT NULL" } else { "" };
+        format!("{} {type_name}{constraint}", store.quoted(&column.name))
     };
     let mut parts: Vec<_> = columns.iter().zip(types).map(column).collect();
     let keys = columns.iter().filter(|column| column.key);
@@ -54,15 +60,15 @@ pub(crate) async fn create_sql(
         "CREATE TABLE IF NOT EXISTS {} ({}){}",
         name.quoted(|name| store.quoted(name)),
         parts.join(", "),
-        store.table_end()
+        store.create_table_suffix()
     ));
     Ok(statements)
 }
 
 /// Returns the statements that add columns to a table.
-pub(crate) async fn add_sql(
-    store: &mut impl Store,
-    table: &Table,
+pub(crate) async fn add_columns_sql(
+    store: &mut impl SqlSinkConnection,
+    table: &SqlTargetTable,
     columns: &[Column],
 ) -> Result<Vec<String>, ConnectorError> {
     let types = store.types(columns).await?;

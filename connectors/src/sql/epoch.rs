@@ -1,30 +1,31 @@
-//! Numbers that stand for a time, spelled so that PostgreSQL reads them as one.
+//! Formats numeric timestamps as text that PostgreSQL can parse.
 //!
-//! A number counts from 1970-01-01 00:00 UTC, backwards if it is negative, in a unit that its size tells:
+//! A number is an offset from 1970-01-01 00:00 UTC and may be negative. Its unit is inferred from
+//! its magnitude:
 //!
-//! | digits before the point | unit | times that can be meant |
+//! | Integer digits | Unit | Representable times |
 //! |---|---|---|
-//! | up to 11 | seconds | all from 1200 BC to 5138 |
-//! | 12 to 14 | milliseconds | but those from 1966-10-31 to 1973-03-03 |
-//! | 15 to 17 | microseconds | the same |
-//! | 18 to 20 | nanoseconds | the same |
+//! | up to 11 | seconds | 1200 BC to 5138 |
+//! | 12 to 14 | milliseconds | the same, except 1966-10-31 to 1973-03-03 |
+//! | 15 to 17 | microseconds | as for milliseconds |
+//! | 18 to 20 | nanoseconds | as for milliseconds |
 //!
-//! Eight digits that spell a day of the years 1900 to 2199 (`20240229`) are that day, and fourteen that spell a
-//! second of it (`20240229100000`) are that second.
+//! Eight digits that form a valid date in the years 1900 to 2199 (`20240229`) are read as that
+//! date, and fourteen that form a date and time (`20240229100000`) as that timestamp.
 
-use hermod_sdk::date_of;
+use hermod_sdk::civil_from_days;
 
-/// A number stands for no time.
-pub(crate) const TOO_LARGE: &str = "a number is too large for a time";
+/// Error for a number that is out of range.
+pub(crate) const TOO_LARGE: &str = "a number is too large to be a timestamp";
 
-/// How many digits text has before its point at least to be taken for a number: what is shorter may be a date
-/// that the server reads itself, like `20240229`.
+/// Minimum number of integer digits for a string to be treated as an epoch number. A shorter one
+/// may be a date that the server parses itself, such as `20240229`.
 const TEXT_DIGITS_MIN: usize = 9;
 
-/// Spells the time that a number stands for.
-pub(crate) fn of_number(number: &str) -> Result<String, &'static str> {
-    if let Some(spelled) = digits_of_a_date(number) {
-        return Ok(spelled);
+/// Formats a number as a timestamp.
+pub(crate) fn format_number(number: &str) -> Result<String, &'static str> {
+    if let Some(formatted) = parse_compact_date(number) {
+        return Ok(formatted);
     }
     let (is_negative, number) = match number.strip_prefix('-') {
         Some(rest) => (true, rest),
@@ -43,11 +44,11 @@ pub(crate) fn of_number(number: &str) -> Result<String, &'static str> {
     } else {
         nanoseconds
     };
-    Ok(spelled(nanoseconds.div_euclid(1_000)))
+    Ok(format_micros(nanoseconds.div_euclid(1_000)))
 }
 
-/// Spells the time that text stands for, if it is a number that cannot be a date as the server reads them.
-pub(crate) fn of_text(text: &str) -> Option<String> {
+/// Formats a numeric string as a timestamp, unless the server could parse it as a date.
+pub(crate) fn format_numeric_text(text: &str) -> Option<String> {
     let number = text.trim();
     let digits = number.strip_prefix('-').unwrap_or(number);
     let (whole, fraction) = digits.split_once('.').unwrap_or((digits, "0"));
@@ -57,10 +58,10 @@ pub(crate) fn of_text(text: &str) -> Option<String> {
     if !is_number || whole.len() < TEXT_DIGITS_MIN {
         return None;
     }
-    of_number(number).ok()
+    format_number(number).ok()
 }
 
-/// Reads a JSON number without its sign as billionths; what is smaller is cut off.
+/// Parses an unsigned JSON number into billionths, truncating any finer precision.
 fn billionths(number: &str) -> Option<i128> {
     let (mantissa, exponent) = number.split_once(['e', 'E']).unwrap_or((number, "0"));
     let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
@@ -70,12 +71,12 @@ fn billionths(number: &str) -> Option<i128> {
     if zeros == digits.len() {
         return Some(0);
     }
-    // Where the last digit that counts would stand.
+    // Index just past the last digit that is kept.
     let end = exponent
         .checked_add(i64::try_from(whole.len()).ok()?)?
         .checked_add(9)?;
     let end = usize::try_from(end).unwrap_or(0);
-    // Twenty digits before the point, nine behind it.
+    // At most twenty integer digits and nine fractional digits.
     if end > zeros + 30 {
         return None;
     }
@@ -83,15 +84,15 @@ fn billionths(number: &str) -> Option<i128> {
     Some((zeros..end).fold(0, |value, at| 10 * value + digit(at)))
 }
 
-fn spelled(microseconds: i128) -> String {
+fn format_micros(microseconds: i128) -> String {
     const DAY: i128 = 86_400_000_000;
-    // Twenty digits of nanoseconds are far from the limits of 64 bits.
+    // Twenty digits of nanoseconds give a day count that easily fits in 64 bits.
     let days = microseconds.div_euclid(DAY) as i64;
     let rest = microseconds.rem_euclid(DAY);
-    let (year, month, day) = date_of(days);
+    let (year, month, day) = civil_from_days(days);
     let (seconds, fraction) = (rest / 1_000_000, rest % 1_000_000);
     let (hour, minute, second) = (seconds / 3600, seconds / 60 % 60, seconds % 60);
-    // There is no year 0: it is 1 BC.
+    // There is no year 0; the year before 1 is 1 BC.
     let (year, era) = if year > 0 {
         (year, "")
     } else {
@@ -100,7 +101,7 @@ fn spelled(microseconds: i128) -> String {
     format!("{year:04}-{month:02}-{day:02} {hour:02}:{minute:02}:{second:02}.{fraction:06}+00{era}")
 }
 
-fn digits_of_a_date(number: &str) -> Option<String> {
+fn parse_compact_date(number: &str) -> Option<String> {
     if !matches!(number.len(), 8 | 14) || !number.bytes().all(|byte| byte.is_ascii_digit()) {
         return None;
     }
@@ -133,7 +134,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn case_sql7_a_number_is_read_in_the_unit_that_its_size_tells() {
+    fn case_sql7_infers_epoch_unit_from_magnitude() {
         for (number, time) in [
             ("0", "1970-01-01 00:00:00.000000+00"),
             ("-1", "1969-12-31 23:59:59.000000+00"),
@@ -146,7 +147,7 @@ mod tests {
             ("1709200800123456789", "2024-02-29 10:00:00.123456+00"),
             ("-1709200800000", "1915-11-03 14:00:00.000000+00"),
             ("-0.0000001", "1969-12-31 23:59:59.999999+00"),
-            // The edges of the units.
+            // Boundaries between units.
             ("99999999999", "5138-11-16 09:46:39.000000+00"),
             ("100000000000", "1973-03-03 09:46:40.000000+00"),
             ("99999999999999", "5138-11-16 09:46:39.999000+00"),
@@ -154,26 +155,34 @@ mod tests {
             ("99999999999999999999", "5138-11-16 09:46:39.999999+00"),
             ("-100000000000", "1966-10-31 14:13:20.000000+00"),
             ("-99999999999", "1200-02-15 14:13:21.000000+00 BC"),
-            // Digits that spell a date.
+            // Compact dates.
             ("20240229", "2024-02-29"),
             ("20240229100000", "2024-02-29 10:00:00+00"),
             ("20230229", "1970-08-23 03:30:29.000000+00"),
         ] {
-            assert_eq!(of_number(number).as_deref(), Ok(time), "{number}");
+            assert_eq!(format_number(number).as_deref(), Ok(time), "{number}");
         }
         for number in ["100000000000000000000", "1e300", "1e99999999999999999999"] {
-            assert_eq!(of_number(number), Err(TOO_LARGE), "{number}");
+            assert_eq!(format_number(number), Err(TOO_LARGE), "{number}");
         }
         assert_eq!(
-            of_number("1e-300").unwrap(),
+            format_number("1e-300").unwrap(),
             "1970-01-01 00:00:00.000000+00"
         );
     }
 
     #[test]
-    fn text_is_a_number_only_where_it_cannot_be_a_date() {
-        assert!(of_text("1709200800").unwrap().starts_with("2024-02-29"));
-        assert!(of_text(" 1709200800.5 ").unwrap().starts_with("2024-02-29"));
+    fn text_is_an_epoch_only_if_it_cannot_be_a_date() {
+        assert!(
+            format_numeric_text("1709200800")
+                .unwrap()
+                .starts_with("2024-02-29")
+        );
+        assert!(
+            format_numeric_text(" 1709200800.5 ")
+                .unwrap()
+                .starts_with("2024-02-29")
+        );
         for text in [
             "20240229",
             "240229",
@@ -184,7 +193,7 @@ mod tests {
             "",
             "1709200800.",
         ] {
-            assert_eq!(of_text(text), None, "{text}");
+            assert_eq!(format_numeric_text(text), None, "{text}");
         }
     }
 }

@@ -1,12 +1,12 @@
-//! Errors as findings.
+//! Converts errors into findings.
 
-use hermod_sdk::{ConnectorError, Finding, Weight};
+use hermod_sdk::{ConnectorError, FindingSeverity, PreflightFinding};
 
-/// Says what an error says, with what mends it.
-pub(crate) fn finding(weight: Weight, error: &ConnectorError) -> Finding {
-    let finding = Finding::new(weight, error.to_string());
+/// Converts an error and its hint into a finding.
+pub(crate) fn finding(weight: FindingSeverity, error: &ConnectorError) -> PreflightFinding {
+    let finding = PreflightFinding::new(weight, error.to_string());
     match error.mend() {
-        Some(mend) => finding.with_mend(mend),
+        Some(hint) => finding.with_mend(hint),
         None => finding,
     }
 }

@@ -1,34 +1,37 @@
-//! Tables that keep what was beside what is: a change closes the version of its row that holds, and adds one that holds from then on.
+//! History tables, which keep every version of a row. A change closes the current version and
+//! inserts a new one.
 //!
 //! Source: Kimball, Ross, The Data Warehouse Toolkit, "slowly changing dimensions", type 2.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use hermod_sdk::{ColumnKind, ConnectorError, ErrorKind, Message, Problems};
+use hermod_sdk::{ColumnKind, ConfigProblems, ConnectorError, ErrorKind, Message};
 
 use super::{
-    fold::{Action, Step},
+    coalesce::{SqlStatementKind, SqlWriteStep},
     options::SqlDelete,
-    table::{Column, Table, Written},
+    table::{ColumnWritability, SqlTableColumn, SqlTargetTable},
 };
 
-/// How versions of rows are kept.
+/// Settings for keeping row history (slowly changing dimensions, type 2).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 #[non_exhaustive]
 pub struct SqlHistory {
-    /// Column that says from when on a version holds.
+    /// The column that holds the time from which a version is valid.
     #[schemars(length(min = 1))]
     pub from: String,
-    /// Column that says until when; it is NULL in the version that holds.
+    /// The column that holds the time until which a version is valid. It is NULL for the current
+    /// version.
     #[schemars(length(min = 1))]
     pub to: String,
-    /// Columns whose changes make a new version. Without them those of all do; changes of the others are written into the version that
-    /// holds.
+    /// The columns to track. A change to one of them creates a new version, while changes to other
+    /// columns update the current version in place. By default, all columns are tracked.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub of: Vec<String>,
-    /// Columns in which the versions of one thing are the same. Without them those of the table's key beside `from` are.
+    /// The columns that identify an entity across its versions. Defaults to the table's primary key
+    /// without the `from` column.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub by: Vec<String>,
 }
@@ -45,7 +48,7 @@ impl Default for SqlHistory {
 }
 
 impl SqlHistory {
-    /// Returns the columns that a table has for it: the first one belongs to the key.
+    /// Returns the two validity columns. The first is part of the primary key.
     pub(crate) fn columns(&self) -> [hermod_sdk::Column; 2] {
         let column = |name: &str| {
             let mut column = hermod_sdk::Column::new(name.to_owned(), ColumnKind::Instant);
@@ -57,29 +60,33 @@ impl SqlHistory {
         [from, to]
     }
 
-    /// Returns a table as one of versions: its key is what those of one thing have in common.
+    /// Adapts a table for history, replacing its key with the columns that identify an entity.
     ///
     /// # Errors
-    /// Why it cannot hold several versions.
-    pub(crate) fn table(&self, mut table: Table) -> Result<Table, ConnectorError> {
-        let refused = |message: String, mend: String| {
-            Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(mend))
+    /// Fails if the table cannot hold multiple versions of a row.
+    pub(crate) fn adapt_table(
+        &self,
+        mut table: SqlTargetTable,
+    ) -> Result<SqlTargetTable, ConnectorError> {
+        let config_error = |message: String, hint: String| {
+            Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(hint))
         };
-        // A table that lacks them gets them before anything is written, if it can hold several versions at all.
-        let (from, to) = (table.place(&self.from), table.place(&self.to));
+        // Missing validity columns are added before the first write, provided that the table can
+        // hold multiple versions at all.
+        let (from, to) = (table.column_index(&self.from), table.column_index(&self.to));
         let name = &table.name;
         let mut key = Vec::new();
         for column in &self.by {
-            let Some(at) = table.place(column) else {
+            let Some(at) = table.column_index(column) else {
                 if from.is_none() || to.is_none() {
-                    // This one may come with them.
+                    // This column may be added along with them.
                     return Ok(table);
                 }
                 let message =
-                    format!("the table `{name}` has no column `{column}`, which `by` names");
-                return refused(
+                    format!("table `{name}` has no column `{column}`, which is listed in `by`");
+                return config_error(
                     message,
-                    "name the columns that tell one thing from another".to_owned(),
+                    "set `by` to the columns that identify an entity".to_owned(),
                 );
             };
             key.push(at);
@@ -87,131 +94,137 @@ impl SqlHistory {
         if key.is_empty() {
             key.extend(table.key.iter().copied().filter(|at| Some(*at) != from));
             if key.is_empty() {
-                let message =
-                    format!("the table `{name}` has no key that tells one thing from another");
-                return refused(message, "name its columns in `by`".to_owned());
+                let message = format!("table `{name}` has no key that identifies an entity");
+                return config_error(message, "list the identifying columns in `by`".to_owned());
             }
         }
         key.sort_unstable();
         if table.key.iter().all(|at| key.contains(at)) && !table.key.is_empty() {
             let message =
-                format!("the key of the table `{name}` lets each thing have one row only");
-            let mend = format!(
-                "let `{}` belong to its primary key, or name another `table`",
+                format!("the primary key of table `{name}` allows only one row per entity");
+            let hint = format!(
+                "add `{}` to the primary key, or use a different `table`",
                 self.from
             );
-            return refused(message, mend);
+            return config_error(message, hint);
         }
         let (Some(from), Some(to)) = (from, to) else {
             return Ok(table);
         };
         for (at, column) in table.columns.iter_mut().enumerate() {
-            column.is.key = key.contains(&at);
+            column.spec.key = key.contains(&at);
         }
-        let is_followed = |column: &Column| {
-            let mut of = self.of.iter();
-            self.of.is_empty() || of.any(|name| name.eq_ignore_ascii_case(&column.is.name))
+        let is_tracked = |column: &SqlTableColumn| {
+            let mut tracked = self.of.iter();
+            self.of.is_empty() || tracked.any(|name| name.eq_ignore_ascii_case(&column.spec.name))
         };
-        table.versions = Some(Versions {
+        table.versions = Some(HistoryColumns {
             from,
             to,
-            of: table.columns.iter().map(is_followed).collect(),
+            tracked: table.columns.iter().map(is_tracked).collect(),
         });
         table.key = key;
         Ok(table)
     }
 }
 
-/// Checks what a configuration says of versions.
+/// Validates the history settings.
 pub(crate) fn check_history(
     history: Option<&SqlHistory>,
     on_delete: SqlDelete,
-    problems: &mut Problems,
+    problems: &mut ConfigProblems,
 ) {
     let Some(history) = history else { return };
     if history.from.eq_ignore_ascii_case(&history.to) {
-        problems.add("/history/to", "is the column `from`");
+        problems.add("/history/to", "must be a different column than `from`");
     }
     if on_delete == SqlDelete::Mark {
-        let message = "stands beside `history`, which says when a row was deleted; leave it out";
+        let message = "cannot be `mark` when `history` is set, which already records when a row was deleted; remove it";
         problems.add("/on_delete", message);
     }
 }
 
-/// Where a table says when its versions hold.
+/// Indexes of a history table's validity columns.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Versions {
+pub(crate) struct HistoryColumns {
     pub(crate) from: usize,
     pub(crate) to: usize,
-    /// For each column: whether its changes make a new version.
-    of: Vec<bool>,
+    /// For each column, whether a change to it creates a new version.
+    tracked: Vec<bool>,
 }
 
-/// Returns when a message's change took place, in milliseconds since 1970.
-pub(crate) fn time_of(message: &Message) -> i64 {
+/// Returns the time of a message's change, in milliseconds since the Unix epoch.
+pub(crate) fn change_time_ms(message: &Message) -> i64 {
     message.event_time_ms.unwrap_or(message.ingest_time_ms)
 }
 
-/// How a database spells what is done with rows that stand in a table `s`, and those of the table itself, `t`.
-pub(crate) trait Spelling {
-    /// Returns a name.
+/// Database-specific SQL for history statements. The incoming rows have the alias `s`, and the
+/// target table has the alias `t`.
+pub(crate) trait HistorySqlDialect {
+    /// Quotes an identifier.
     fn name(&self, name: &str) -> String;
 
-    /// Returns the value of `s` for a column.
+    /// Returns the expression for a column of `s`.
     fn value(&self, at: usize) -> String;
 
-    /// Returns the rows, as a table with the name `s`.
+    /// Returns the incoming rows as a table expression with the alias `s`.
     fn rows(&self) -> &str;
 
-    /// Changes rows of a table that meet one of `s`.
+    /// Returns a statement that updates the rows of a table that match a row of `s`.
     fn update(&self, table: &str, set: &[(String, String)], meet: &str) -> String;
 
-    /// Deletes them.
+    /// Returns a statement that deletes the matching rows.
     fn delete(&self, table: &str, meet: &str) -> String;
 
-    /// Returns whether two values of a column differ, where NULL is one.
-    fn differs(&self, column: &Column, one: &str, other: &str) -> String;
+    /// Returns a condition that is true if two values of a column differ, treating NULL as a value.
+    fn differs(&self, column: &SqlTableColumn, one: &str, other: &str) -> String;
 
-    /// Returns what stands between the columns of an insert and its values.
+    /// Returns the clause that goes between an insert's column list and its values.
     fn before_values(&self) -> &'static str {
         ""
     }
 }
 
-/// Returns the statements of a step that writes versions; nothing for another one.
-pub(crate) fn statements(step: &Step<'_>, spelling: &impl Spelling) -> Option<Vec<String>> {
+/// Returns the statements for a step that writes history, or `None` for any other step.
+pub(crate) fn statements(
+    step: &SqlWriteStep<'_>,
+    dialect: &impl HistorySqlDialect,
+) -> Option<Vec<String>> {
     let table = step.table;
     let versions = table.versions.as_ref()?;
-    let column = |at: usize| spelling.name(&table.columns[at].is.name);
+    let column = |at: usize| dialect.name(&table.columns[at].spec.name);
     let (from, to) = (column(versions.from), column(versions.to));
-    let begins = spelling.value(versions.from);
-    let same = |alias: &str| {
-        let equal = |at: &usize| format!("{alias}.{} = {}", column(*at), spelling.value(*at));
+    let valid_from = dialect.value(versions.from);
+    let key_matches = |alias: &str| {
+        let equal = |at: &usize| format!("{alias}.{} = {}", column(*at), dialect.value(*at));
         let key = step.columns.iter().filter(|at| table.key.contains(at));
         key.map(equal).collect::<Vec<_>>()
     };
-    let holds = |alias: &str| {
-        let mut terms = same(alias);
+    let is_current = |alias: &str| {
+        let mut terms = key_matches(alias);
         terms.push(format!("{alias}.{to} IS NULL"));
         terms.join(" AND ")
     };
     let close = |differs: &str| {
-        let meet = format!("{} AND t.{from} < {begins}{differs}", holds("t"));
-        spelling.update(&table.sql, &[(to.clone(), begins.clone())], &meet)
+        let condition = format!("{} AND t.{from} < {valid_from}{differs}", is_current("t"));
+        dialect.update(&table.sql, &[(to.clone(), valid_from.clone())], &condition)
     };
-    if step.action == Action::End {
-        // What began at the same time was never there.
-        return Some(vec![close(""), spelling.delete(&table.sql, &holds("t"))]);
+    if step.action == SqlStatementKind::CloseVersion {
+        // A version that starts at the same instant was never valid, so it is deleted.
+        return Some(vec![
+            close(""),
+            dialect.delete(&table.sql, &is_current("t")),
+        ]);
     }
-    if step.action != Action::Version {
+    if step.action != SqlStatementKind::AddVersion {
         return None;
     }
     let values = step.columns.iter().copied();
     let values = values.filter(|at| !table.key.contains(at) && *at != versions.from);
     let values: Vec<usize> = values.collect();
-    let differ = values.iter().filter(|at| versions.of[**at]).map(|at| {
-        let known = format!("t.{}", column(*at));
-        spelling.differs(&table.columns[*at], &known, &spelling.value(*at))
+    let differ = values.iter().filter(|at| versions.tracked[**at]).map(|at| {
+        let current = format!("t.{}", column(*at));
+        dialect.differs(&table.columns[*at], &current, &dialect.value(*at))
     });
     let differ: Vec<_> = differ.collect();
     let mut statements = Vec::new();
@@ -220,28 +233,28 @@ pub(crate) fn statements(step: &Step<'_>, spelling: &impl Spelling) -> Option<Ve
     }
     let set = values
         .iter()
-        .filter(|at| table.columns[**at].written == Written::Always);
-    let set: Vec<_> = set.map(|at| (column(*at), spelling.value(*at))).collect();
+        .filter(|at| table.columns[**at].writability == ColumnWritability::Always);
+    let set: Vec<_> = set.map(|at| (column(*at), dialect.value(*at))).collect();
     if !set.is_empty() {
-        statements.push(spelling.update(&table.sql, &set, &holds("t")));
+        statements.push(dialect.update(&table.sql, &set, &is_current("t")));
     }
-    let kept = step.kept.iter();
-    let names = step.columns.iter().chain(kept.clone());
+    let inherited = step.inherited.iter();
+    let names = step.columns.iter().chain(inherited.clone());
     let names: Vec<_> = names.map(|at| column(*at)).collect();
-    let brought = step.columns.iter().map(|at| spelling.value(*at));
-    let brought = brought.chain(kept.map(|at| format!("p.{}", column(*at))));
+    let selected = step.columns.iter().map(|at| dialect.value(*at));
+    let selected = selected.chain(inherited.map(|at| format!("p.{}", column(*at))));
     let key = column(table.key[0]);
-    let mut before = same("p");
-    before.push(format!("p.{to} = {begins}"));
+    let mut previous = key_matches("p");
+    previous.push(format!("p.{to} = {valid_from}"));
     statements.push(format!(
         "INSERT INTO {} ({}){} SELECT {} FROM {} LEFT JOIN {0} p ON {} LEFT JOIN {0} h ON {} WHERE h.{key} IS NULL",
         table.sql,
         names.join(", "),
-        spelling.before_values(),
-        brought.collect::<Vec<_>>().join(", "),
-        spelling.rows(),
-        before.join(" AND "),
-        holds("h"),
+        dialect.before_values(),
+        selected.collect::<Vec<_>>().join(", "),
+        dialect.rows(),
+        previous.join(" AND "),
+        is_current("h"),
     ));
     Some(statements)
 }

@@ -1,117 +1,126 @@
-//! Which field of a message fills which column of its table.
+//! Maps message fields to table columns.
 
 use std::{borrow::Cow, fmt, sync::Arc};
 
 use bytes::Bytes;
-use hermod_sdk::{Column, ColumnKind, Format, Message, Operation, Shape, TableEvent, Text};
+use hermod_sdk::{
+    Column, ColumnKind, Message, Operation, OutputFormat, RowSchema, TableEvent, Text,
+};
 use serde::de::{DeserializeSeed, Deserializer, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
 use super::{
-    change::{Act, Change},
+    change::{RowOperation, SqlRowChange},
     history,
-    options::{Rules, SqlDelete, SqlMapping, SqlNewColumn},
-    table::{self, Table, Written},
-    value::Cell,
+    options::{SqlDelete, SqlMapping, SqlNewColumn, SqlWriteSettings},
+    table::{self, ColumnWritability, SqlTargetTable},
+    value::SqlRowCell,
 };
 
-/// Column that says whether a row is deleted, where deletes only mark.
-pub(crate) const MARK: &str = "_deleted";
+/// Name of the soft-delete column.
+pub(crate) const SOFT_DELETE_COLUMN: &str = "_deleted";
 
-/// Where the fields of one shape go in one table.
+/// The mapping from one row schema to one table.
 #[derive(Clone, Debug)]
-pub(crate) struct Mapping {
-    pub(crate) table: Arc<Table>,
-    fields: Vec<Field>,
-    /// For each column of the table: whether a whole row brings it.
+pub(crate) struct SqlTableMapping {
+    pub(crate) table: Arc<SqlTargetTable>,
+    fields: Vec<MappedField>,
+    /// For each table column, whether a complete row has a value for it.
     pub(crate) expected: Vec<bool>,
     kind: SqlMapping,
-    format: Format,
+    format: OutputFormat,
     on_delete: SqlDelete,
-    mark: Option<usize>,
-    refuses_deletes: bool,
-    inserts: bool,
-    /// What becomes of a field that a workflow has added to the columns of the shape; nothing where there is no shape.
-    strangers: Option<SqlNewColumn>,
+    soft_delete_column: Option<usize>,
+    rejects_deletes: bool,
+    insert_only: bool,
+    /// Policy for fields that a workflow added beyond the row schema. `None` if there is no row
+    /// schema.
+    extra_fields: Option<SqlNewColumn>,
 }
 
 #[derive(Clone, Debug)]
-struct Field {
+struct MappedField {
     name: Text,
     column: Option<usize>,
     kind: ColumnKind,
 }
 
-impl Mapping {
-    /// Maps the columns of a shape, or the fields that have a column's name.
-    pub(crate) fn new(table: Arc<Table>, shape: Option<&Shape>, rules: &Rules) -> Self {
-        let written = |at: &usize| table.columns[*at].written != Written::Never;
-        let fields: Vec<_> = if let Some(shape) = shape {
-            let columns = shape.columns().iter();
-            let field = |column: &Column| Field {
+impl SqlTableMapping {
+    /// Maps the columns of a row schema or, without one, the fields that match a column name.
+    pub(crate) fn new(
+        table: Arc<SqlTargetTable>,
+        row_schema: Option<&RowSchema>,
+        settings: &SqlWriteSettings,
+    ) -> Self {
+        let written = |at: &usize| table.columns[*at].writability != ColumnWritability::Never;
+        let fields: Vec<_> = if let Some(row_schema) = row_schema {
+            let columns = row_schema.columns().iter();
+            let field = |column: &Column| MappedField {
                 name: column.name.clone(),
-                column: table.place(&column.name).filter(written),
+                column: table.column_index(&column.name).filter(written),
                 kind: column.kind,
             };
             columns.map(field).collect()
         } else {
             let columns = table.columns.iter().enumerate();
-            let field = |(at, column): (usize, &table::Column)| Field {
-                name: column.is.name.clone(),
+            let field = |(at, column): (usize, &table::SqlTableColumn)| MappedField {
+                name: column.spec.name.clone(),
                 column: Some(at).filter(written),
                 kind: ColumnKind::Other,
             };
             columns.map(field).collect()
         };
         let columns = table.columns.iter();
-        let mut expected: Vec<_> = columns.map(table::Column::is_required).collect();
-        if shape.is_some() {
+        let mut expected: Vec<_> = columns.map(table::SqlTableColumn::is_required).collect();
+        if row_schema.is_some() {
             for at in fields.iter().filter_map(|field| field.column) {
                 expected[at] = true;
             }
         }
-        let mark = (rules.on_delete == SqlDelete::Mark).then(|| table.place(MARK));
+        let mark =
+            (settings.on_delete == SqlDelete::Mark).then(|| table.column_index(SOFT_DELETE_COLUMN));
         Self {
             fields,
             expected,
-            kind: rules.mapping,
-            format: rules.format,
-            on_delete: rules.on_delete,
-            mark: mark.flatten(),
-            refuses_deletes: rules.refuses_deletes,
-            inserts: rules.inserts,
-            strangers: shape.map(|_| rules.new_column),
+            kind: settings.mapping,
+            format: settings.format,
+            on_delete: settings.on_delete,
+            soft_delete_column: mark.flatten(),
+            rejects_deletes: settings.rejects_deletes,
+            insert_only: settings.insert_only,
+            extra_fields: row_schema.map(|_| settings.new_column),
             table,
         }
     }
 
-    /// Returns whether rows are only added.
-    pub(crate) fn inserts(&self) -> bool {
-        self.inserts || self.table.key.is_empty()
+    /// Returns whether rows are only ever inserted.
+    pub(crate) fn is_insert_only(&self) -> bool {
+        self.insert_only || self.table.key.is_empty()
     }
 
-    /// Returns the columns that a new version has from the one before it: those that the source leaves out because they have not
-    /// changed, and those that it does not know and the database does not fill.
-    pub(crate) fn kept(&self, cells: &[Cell<'_>]) -> Vec<usize> {
+    /// Returns the columns that a new version inherits from the previous one: those that the source
+    /// omitted as unchanged, and those unknown to the source that have no default.
+    pub(crate) fn inherited_columns(&self, cells: &[SqlRowCell<'_>]) -> Vec<usize> {
         let Some(versions) = &self.table.versions else {
             return Vec::new();
         };
-        let is_kept = |at: &usize| {
+        let is_inherited = |at: &usize| {
             let column = &self.table.columns[*at];
-            cells[*at] == Cell::Absent
+            cells[*at] == SqlRowCell::Absent
                 && *at != versions.to
-                && column.written != Written::Never
+                && column.writability != ColumnWritability::Never
                 && (self.expected[*at] || !column.has_default)
         };
-        (0..cells.len()).filter(is_kept).collect()
+        (0..cells.len()).filter(is_inherited).collect()
     }
 
-    /// Returns whether a field of the messages goes into a column.
+    /// Returns whether any field maps to the given column.
     pub(crate) fn fills(&self, at: usize) -> bool {
         self.fields.iter().any(|field| field.column == Some(at))
     }
 
-    /// Returns what of a message holds its row: a deleted one's is what it was before.
+    /// Returns the part of a message that holds the row. For a delete, this may be the before
+    /// image.
     pub(crate) fn body(&self, message: &Message) -> Bytes {
         match &message.before {
             _ if self.kind == SqlMapping::Document => self.format.body(message),
@@ -124,18 +133,19 @@ impl Mapping {
         }
     }
 
-    /// Reads what a message does, if it does anything; says why it cannot be done. Adds the columns that it has values for
-    /// and that the table lacks and should get.
-    pub(crate) fn read<'a>(
+    /// Converts a message into a row change, or `None` if it has no effect. The error is the reason
+    /// for rejecting the message. Columns that should be added to the table are appended to
+    /// `missing_columns`.
+    pub(crate) fn decode_change<'a>(
         &'a self,
         message: &'a Message,
         body: &'a [u8],
-        lacking: &mut Vec<Column>,
-    ) -> Result<Option<Change<'a>>, String> {
+        missing_columns: &mut Vec<Column>,
+    ) -> Result<Option<SqlRowChange<'a>>, String> {
         let change = |act, cells| {
-            Ok(Some(Change {
+            Ok(Some(SqlRowChange {
                 mapping: self,
-                act,
+                operation: act,
                 cells,
             }))
         };
@@ -145,10 +155,10 @@ impl Mapping {
                 restart_identity, ..
             }) => {
                 let restart = *restart_identity;
-                let mut cells = vec![Cell::Absent; self.table.columns.len()];
-                self.date(message, &mut cells);
+                let mut cells = vec![SqlRowCell::Absent; self.table.columns.len()];
+                self.set_validity(message, &mut cells);
                 return match self.on_delete {
-                    SqlDelete::Delete => change(Act::Truncate { restart }, cells),
+                    SqlDelete::Delete => change(RowOperation::Truncate { restart }, cells),
                     _ => Ok(None),
                 };
             }
@@ -156,11 +166,11 @@ impl Mapping {
             None if is_delete && self.on_delete == SqlDelete::Ignore => return Ok(None),
             None => {}
         }
-        // Of a row that goes, only the key counts.
-        let lacking = Some(lacking).filter(|_| !is_delete);
-        let mut cells = self.cells(message, body, lacking)?;
+        // Only the key matters for a delete.
+        let missing_columns = Some(missing_columns).filter(|_| !is_delete);
+        let mut cells = self.cells(message, body, missing_columns)?;
         let is_changed = is_delete
-            || (message.operation == Operation::Update && !self.inserts)
+            || (message.operation == Operation::Update && !self.insert_only)
             || self.table.versions.is_some();
         if is_changed {
             self.check_key(is_delete, &cells)?;
@@ -168,106 +178,107 @@ impl Mapping {
         if is_delete {
             for (at, cell) in cells.iter_mut().enumerate() {
                 if !self.table.key.contains(&at) {
-                    *cell = Cell::Absent;
+                    *cell = SqlRowCell::Absent;
                 }
             }
         }
-        if let Some(mark) = self.mark {
-            cells[mark] = Cell::Json(if is_delete { "true" } else { "false" });
+        if let Some(mark) = self.soft_delete_column {
+            cells[mark] = SqlRowCell::Json(if is_delete { "true" } else { "false" });
         }
-        self.date(message, &mut cells);
+        self.set_validity(message, &mut cells);
         let act = match (is_delete, self.on_delete) {
-            (true, SqlDelete::Mark) => Act::Mark,
-            (true, _) => Act::Delete,
-            (false, _) => Act::Write {
+            (true, SqlDelete::Mark) => RowOperation::SoftDelete,
+            (true, _) => RowOperation::Delete,
+            (false, _) => RowOperation::Write {
                 is_new: !is_changed,
             },
         };
         change(act, cells)
     }
 
-    /// Reads what a message has for each column.
+    /// Extracts the value of each column from a message.
     fn cells<'a>(
         &self,
         message: &'a Message,
         body: &'a [u8],
-        lacking: Option<&mut Vec<Column>>,
-    ) -> Result<Vec<Cell<'a>>, String> {
-        let mut cells = vec![Cell::Absent; self.table.columns.len()];
+        missing_columns: Option<&mut Vec<Column>>,
+    ) -> Result<Vec<SqlRowCell<'a>>, String> {
+        let mut cells = vec![SqlRowCell::Absent; self.table.columns.len()];
         if self.kind == SqlMapping::Document {
             for (at, column) in self.table.columns.iter().enumerate() {
-                cells[at] = match &*column.is.name {
-                    "id" => Cell::Text(&message.id),
-                    "data" => Cell::Bytes(body),
-                    _ => Cell::Absent,
+                cells[at] = match &*column.spec.name {
+                    "id" => SqlRowCell::Text(&message.id),
+                    "data" => SqlRowCell::Bytes(body),
+                    _ => SqlRowCell::Absent,
                 };
             }
         } else {
-            self.fill(body, &mut cells, lacking)?;
+            self.fill(body, &mut cells, missing_columns)?;
             let row = message.row();
             for at in row.map_or(&[][..], |row| row.json_nulls()) {
                 let field = self.fields.get(usize::from(*at));
-                // A workflow may have put another value there, or taken it away.
+                // A workflow may have replaced or removed the value.
                 if let Some(column) = field.and_then(|field| field.column)
-                    && cells[column] == Cell::Null
+                    && cells[column] == SqlRowCell::Null
                 {
-                    cells[column] = Cell::Document("null");
+                    cells[column] = SqlRowCell::Document("null");
                 }
             }
         }
         Ok(cells)
     }
 
-    /// Writes when a change took place, where versions are kept.
-    fn date(&self, message: &Message, cells: &mut [Cell<'_>]) {
+    /// Sets the validity columns of a history table.
+    fn set_validity(&self, message: &Message, cells: &mut [SqlRowCell<'_>]) {
         if let Some(versions) = &self.table.versions {
-            cells[versions.from] = Cell::Time(history::time_of(message));
-            cells[versions.to] = Cell::Absent;
+            cells[versions.from] = SqlRowCell::Time(history::change_time_ms(message));
+            cells[versions.to] = SqlRowCell::Absent;
         }
     }
 
-    fn check_key(&self, is_delete: bool, cells: &[Cell<'_>]) -> Result<(), String> {
+    fn check_key(&self, is_delete: bool, cells: &[SqlRowCell<'_>]) -> Result<(), String> {
         let what = if is_delete { "a delete" } else { "an update" };
-        if is_delete && self.refuses_deletes {
+        if is_delete && self.rejects_deletes {
             return Err(format!(
                 "the message is {what}, which `operation_mode` does not allow"
             ));
         }
         if self.table.key.is_empty() {
             return Err(format!(
-                "the message is {what}, and the table {} has no key by which its row is found; to mend it: ALTER TABLE {0} ADD PRIMARY KEY (...)",
+                "the message is {what}, but table {} has no primary key to identify the row; to \
+                 fix this, run: ALTER TABLE {0} ADD PRIMARY KEY (...)",
                 self.table.sql
             ));
         }
-        let is_missing = |at: &&usize| matches!(cells[**at], Cell::Absent | Cell::Null);
+        let is_missing = |at: &&usize| matches!(cells[**at], SqlRowCell::Absent | SqlRowCell::Null);
         match self.table.key.iter().find(is_missing) {
             Some(at) => Err(format!(
-                "the message is {what} without a value for the key `{}`",
-                self.table.columns[*at].is.name
+                "the message is {what} with no value for key column `{}`",
+                self.table.columns[*at].spec.name
             )),
             None => Ok(()),
         }
     }
 
-    /// Reads the fields of a JSON object into the cells of their columns.
+    /// Parses the fields of a JSON object into the cells of their columns.
     fn fill<'a>(
         &self,
         body: &'a [u8],
-        cells: &mut [Cell<'a>],
-        lacking: Option<&mut Vec<Column>>,
+        cells: &mut [SqlRowCell<'a>],
+        missing_columns: Option<&mut Vec<Column>>,
     ) -> Result<(), String> {
         let mut reader = serde_json::Deserializer::from_slice(body);
-        let filler = Filler {
+        let visitor = RowCellsVisitor {
             mapping: self,
             cells,
-            lacking,
+            missing_columns,
         };
-        let read = filler.deserialize(&mut reader).and_then(|()| reader.end());
+        let read = visitor.deserialize(&mut reader).and_then(|()| reader.end());
         read.map_err(|error| {
             let what = if error.is_data() {
-                "is no JSON object, whose fields could fill columns"
+                "must be a JSON object for its fields to be mapped to columns"
             } else {
-                "is not JSON"
+                "is not valid JSON"
             };
             format!(
                 "payload {what} (line {}, column {})",
@@ -278,42 +289,43 @@ impl Mapping {
     }
 }
 
-struct Filler<'m, 'a> {
-    mapping: &'m Mapping,
-    cells: &'m mut [Cell<'a>],
-    lacking: Option<&'m mut Vec<Column>>,
+struct RowCellsVisitor<'m, 'a> {
+    mapping: &'m SqlTableMapping,
+    cells: &'m mut [SqlRowCell<'a>],
+    missing_columns: Option<&'m mut Vec<Column>>,
 }
 
-impl<'a> Filler<'_, 'a> {
-    /// Takes a value that a workflow has added to a row: the shape does not know of it, and the table may.
-    fn take_stranger(&mut self, name: &str, text: &'a str) {
-        let (table, rule) = (&self.mapping.table, self.mapping.strangers);
-        let Some(rule) = rule else { return };
-        if let Some(at) = table.place(name) {
-            let is_free = self.cells[at] == Cell::Absent;
-            if is_free && table.columns[at].written != Written::Never {
+impl<'a> RowCellsVisitor<'_, 'a> {
+    /// Handles a field that a workflow added to the row. It is not in the row schema, but the table
+    /// may have a column for it.
+    fn visit_extra_field(&mut self, name: &str, text: &'a str) {
+        let (table, policy) = (&self.mapping.table, self.mapping.extra_fields);
+        let Some(policy) = policy else { return };
+        if let Some(at) = table.column_index(name) {
+            let is_free = self.cells[at] == SqlRowCell::Absent;
+            if is_free && table.columns[at].writability != ColumnWritability::Never {
                 self.cells[at] = cell(text, ColumnKind::Other);
             }
-        } else if let Some(lacking) = &mut self.lacking
-            && rule != SqlNewColumn::Ignore
+        } else if let Some(missing_columns) = &mut self.missing_columns
+            && policy != SqlNewColumn::Ignore
             && text != "null"
         {
-            lacking.push(Column::new(name.to_owned(), kind_of(text)));
+            missing_columns.push(Column::new(name.to_owned(), infer_kind(text)));
         }
     }
 }
 
-fn cell(text: &str, kind: ColumnKind) -> Cell<'_> {
+fn cell(text: &str, kind: ColumnKind) -> SqlRowCell<'_> {
     match (text, kind) {
-        ("null", _) => Cell::Null,
-        (text, ColumnKind::Bytes) => Cell::Base64(text),
-        (text, ColumnKind::Json) => Cell::Document(text),
-        (text, _) => Cell::Json(text),
+        ("null", _) => SqlRowCell::Null,
+        (text, ColumnKind::Bytes) => SqlRowCell::Base64(text),
+        (text, ColumnKind::Json) => SqlRowCell::Document(text),
+        (text, _) => SqlRowCell::Json(text),
     }
 }
 
-/// Returns what a column holds whose first value is this one.
-fn kind_of(text: &str) -> ColumnKind {
+/// Infers a column type from its first value.
+fn infer_kind(text: &str) -> ColumnKind {
     match text.as_bytes().first() {
         Some(b'"') => ColumnKind::Text,
         Some(b't' | b'f') => ColumnKind::Boolean,
@@ -323,7 +335,7 @@ fn kind_of(text: &str) -> ColumnKind {
     }
 }
 
-impl<'a> DeserializeSeed<'a> for Filler<'_, 'a> {
+impl<'a> DeserializeSeed<'a> for RowCellsVisitor<'_, 'a> {
     type Value = ();
 
     fn deserialize<D: Deserializer<'a>>(self, deserializer: D) -> Result<(), D::Error> {
@@ -331,7 +343,7 @@ impl<'a> DeserializeSeed<'a> for Filler<'_, 'a> {
     }
 }
 
-impl<'a> Visitor<'a> for Filler<'_, 'a> {
+impl<'a> Visitor<'a> for RowCellsVisitor<'_, 'a> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -339,67 +351,67 @@ impl<'a> Visitor<'a> for Filler<'_, 'a> {
     }
 
     fn visit_map<A: MapAccess<'a>>(mut self, mut map: A) -> Result<(), A::Error> {
-        // Fields come in the order of the shape, as a rule.
+        // Fields usually arrive in row schema order.
         let mut next = 0;
         let fields = &self.mapping.fields[..];
-        while let Some(found) = map.next_key_seed(Find { fields, next })? {
+        while let Some(found) = map.next_key_seed(FieldNameSeed { fields, next })? {
             let value: &'a RawValue = map.next_value()?;
             match found {
-                Found::Field(at) => {
+                FieldLookupResult::Field(at) => {
                     next = at + 1;
                     if let Some(column) = fields[at].column {
                         self.cells[column] = cell(value.get(), fields[at].kind);
                     }
                 }
-                Found::Stranger(name) => self.take_stranger(&name, value.get()),
+                FieldLookupResult::Extra(name) => self.visit_extra_field(&name, value.get()),
             }
         }
         Ok(())
     }
 }
 
-/// What a name in a payload means.
-enum Found<'a> {
-    /// The field at this place.
+/// The result of looking up a payload key.
+enum FieldLookupResult<'a> {
+    /// The mapped field at this index.
     Field(usize),
-    /// No field.
-    Stranger(Cow<'a, str>),
+    /// A key that is not a mapped field.
+    Extra(Cow<'a, str>),
 }
 
-/// Finds the place of a field by its name.
-struct Find<'m> {
-    fields: &'m [Field],
+/// Looks up a field's index by name.
+struct FieldNameSeed<'m> {
+    fields: &'m [MappedField],
     next: usize,
 }
 
-impl<'a> DeserializeSeed<'a> for Find<'_> {
-    type Value = Found<'a>;
+impl<'a> DeserializeSeed<'a> for FieldNameSeed<'_> {
+    type Value = FieldLookupResult<'a>;
 
     fn deserialize<D: Deserializer<'a>>(self, deserializer: D) -> Result<Self::Value, D::Error> {
         deserializer.deserialize_str(self)
     }
 }
 
-impl<'a> Visitor<'a> for Find<'_> {
-    type Value = Found<'a>;
+impl<'a> Visitor<'a> for FieldNameSeed<'_> {
+    type Value = FieldLookupResult<'a>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a field's name")
+        f.write_str("a field name")
     }
 
     fn visit_borrowed_str<E>(self, name: &'a str) -> Result<Self::Value, E> {
-        let found = self.place(name).map(Found::Field);
-        Ok(found.unwrap_or(Found::Stranger(Cow::Borrowed(name))))
+        let found = self.index_of(name).map(FieldLookupResult::Field);
+        Ok(found.unwrap_or(FieldLookupResult::Extra(Cow::Borrowed(name))))
     }
 
     fn visit_str<E>(self, name: &str) -> Result<Self::Value, E> {
-        let found = self.place(name).map(Found::Field);
-        Ok(found.unwrap_or_else(|| Found::Stranger(Cow::Owned(name.to_owned()))))
+        let found = self.index_of(name).map(FieldLookupResult::Field);
+        Ok(found.unwrap_or_else(|| FieldLookupResult::Extra(Cow::Owned(name.to_owned()))))
     }
 }
 
-impl Find<'_> {
-    fn place(&self, name: &str) -> Option<usize> {
+impl FieldNameSeed<'_> {
+    fn index_of(&self, name: &str) -> Option<usize> {
         let expected = self.fields.get(self.next);
         if expected.is_some_and(|field| *field.name == *name) {
             return Some(self.next);

@@ -1,18 +1,18 @@
-//! Names of tables, and where a message says which one it means.
+//! Table names and table name templates.
 
 use std::fmt;
 
 use hermod_sdk::Message;
 
-/// A table's name: perhaps with a schema, which MySQL calls a database; case kept.
+/// A case-preserving table name with an optional schema, which MySQL calls a database.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Name {
+pub(crate) struct SqlTableName {
     pub(crate) schema: Option<String>,
     pub(crate) table: String,
 }
 
-/// As people read it.
-impl fmt::Display for Name {
+/// Formats the name for display, without quoting.
+impl fmt::Display for SqlTableName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.schema {
             Some(schema) => write!(f, "{schema}.{}", self.table),
@@ -21,8 +21,8 @@ impl fmt::Display for Name {
     }
 }
 
-impl Name {
-    /// Returns the name as SQL spells it.
+impl SqlTableName {
+    /// Returns the name quoted for use in SQL.
     pub(crate) fn quoted(&self, quoted: impl Fn(&str) -> String) -> String {
         match &self.schema {
             Some(schema) => format!("{}.{}", quoted(schema), quoted(&self.table)),
@@ -31,26 +31,28 @@ impl Name {
     }
 }
 
-/// The name of the table that a message goes to, perhaps with places that the message fills.
+/// The name of a target table, optionally with placeholders that are filled from the message.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Route {
+pub(crate) struct TableNameTemplate {
     schema: Option<String>,
     table: String,
 }
 
-/// What a message fills.
-const PLACES: [&str; 3] = ["{database}", "{schema}", "{table}"];
+/// Placeholders that are filled from the message.
+const PLACEHOLDERS: [&str; 3] = ["{database}", "{schema}", "{table}"];
 
-impl Route {
-    /// Reads `table`, `schema.table`, or parts with dots in double quotes.
+impl TableNameTemplate {
+    /// Parses `table` or `schema.table`. Parts that contain dots must be double-quoted.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
-        let wrong = || {
+        let invalid = || {
             format!(
-                "`{text}` is not a table's name; write `table`, `schema.table`, or parts with dots in double quotes; `{{schema}}` and `{{table}}` stand for the message's"
+                "`{text}` is not a valid table name; use `table` or `schema.table`, and \
+                 double-quote parts that contain dots; `{{schema}}` and `{{table}}` are replaced \
+                 with values from the message"
             )
         };
-        let (first, rest) = part(text).ok_or_else(wrong)?;
-        let route = match rest.strip_prefix('.').map(part) {
+        let (first, rest) = split_identifier(text).ok_or_else(invalid)?;
+        let route = match rest.strip_prefix('.').map(split_identifier) {
             None if rest.is_empty() => Self {
                 schema: None,
                 table: first,
@@ -59,38 +61,38 @@ impl Route {
                 schema: Some(first),
                 table,
             },
-            _ => return Err(wrong()),
+            _ => return Err(invalid()),
         };
         let parts = route.schema.iter().chain([&route.table]);
         for part in parts {
-            let rest = PLACES
-                .iter()
-                .fold(part.clone(), |rest, place| rest.replace(place, ""));
+            let rest = PLACEHOLDERS.iter().fold(part.clone(), |rest, placeholder| {
+                rest.replace(placeholder, "")
+            });
             if rest.contains(['{', '}']) {
                 return Err(format!(
-                    "`{part}` has a place that nothing fills; there are `{}`",
-                    PLACES.join("`, `")
+                    "`{part}` contains an unknown placeholder; the supported ones are `{}`",
+                    PLACEHOLDERS.join("`, `")
                 ));
             }
         }
         Ok(route)
     }
 
-    /// Returns whether every message goes to the same table.
+    /// Returns whether all messages go to the same table.
     pub(crate) fn is_fixed(&self) -> bool {
         let mut parts = self.schema.iter().chain([&self.table]);
         !parts.any(|part| part.contains('{'))
     }
 
-    /// Returns the table that every message goes to, if it is the same.
-    pub(crate) fn fixed(&self) -> Option<Name> {
-        self.is_fixed().then(|| Name {
+    /// Returns the table name if it has no placeholders.
+    pub(crate) fn fixed(&self) -> Option<SqlTableName> {
+        self.is_fixed().then(|| SqlTableName {
             schema: self.schema.clone(),
             table: self.table.clone(),
         })
     }
 
-    /// Returns whether tables of different names go to different ones.
+    /// Returns whether differently named source tables map to different target tables.
     pub(crate) fn has_table(&self) -> bool {
         let mut parts = self.schema.iter().chain([&self.table]);
         parts.any(|part| part.contains("{table}"))
@@ -101,40 +103,40 @@ impl Route {
         self.schema.is_some()
     }
 
-    /// Returns the schema that all tables stand in, if it is named.
+    /// Returns the schema of all target tables, if it is fixed.
     pub(crate) fn schema(&self) -> Option<&str> {
         self.schema
             .as_deref()
             .filter(|schema| !schema.contains('{'))
     }
 
-    /// Returns the table that a message goes to.
-    pub(crate) fn name(&self, message: &Message) -> Result<Name, String> {
-        let filled = |part: &String| {
+    /// Renders the table name for a message.
+    pub(crate) fn render(&self, message: &Message) -> Result<SqlTableName, String> {
+        let render = |part: &String| {
             let values = [&message.database, &message.schema, &message.table];
-            let places = PLACES.iter().zip(values);
-            places.fold(part.clone(), |part, (place, value)| {
-                part.replace(place, value)
+            let substitutions = PLACEHOLDERS.iter().zip(values);
+            substitutions.fold(part.clone(), |part, (placeholder, value)| {
+                part.replace(placeholder, value)
             })
         };
-        let table = filled(&self.table);
+        let table = render(&self.table);
         if table.is_empty() {
             return Err(
-                "the message does not say which table it is from; name one with `table`".to_owned(),
+                "the message has no source table name; set `table` to a fixed name".to_owned(),
             );
         }
-        // Sources without schemas go where the database looks first.
+        // Sources without schemas use the database's default schema.
         let schema = self
             .schema
             .as_ref()
-            .map(filled)
+            .map(render)
             .filter(|schema| !schema.is_empty());
-        Ok(Name { schema, table })
+        Ok(SqlTableName { schema, table })
     }
 }
 
-/// Takes one part from the front of a dotted name.
-pub(crate) fn part(text: &str) -> Option<(String, &str)> {
+/// Splits the first identifier off a dotted name.
+pub(crate) fn split_identifier(text: &str) -> Option<(String, &str)> {
     let Some(quoted) = text.strip_prefix('"') else {
         let end = text.find('.').unwrap_or(text.len());
         let name = &text[..end];
@@ -168,27 +170,27 @@ mod tests {
     }
 
     #[test]
-    fn a_message_fills_the_places_of_its_tables_name() {
+    fn fills_placeholders_from_message() {
         for (route, schema, table, expected) in [
             ("{schema}.{table}", "shop", "orders", "shop.orders"),
             ("{schema}.{table}", "", "orders", "orders"),
             ("copy.{schema}_{table}", "shop", "a.b", "copy.shop_a.b"),
             ("public.orders", "shop", "lines", "public.orders"),
         ] {
-            let route = Route::parse(route).unwrap();
-            let name = route.name(&message(schema, table)).unwrap();
+            let route = TableNameTemplate::parse(route).unwrap();
+            let name = route.render(&message(schema, table)).unwrap();
             assert_eq!(name.to_string(), expected);
         }
-        let route = Route::parse("{table}").unwrap();
-        assert!(route.name(&message("shop", "")).is_err());
+        let route = TableNameTemplate::parse("{table}").unwrap();
+        assert!(route.render(&message("shop", "")).is_err());
     }
 
     #[test]
-    fn what_is_no_name_or_names_an_unknown_place_is_refused() {
+    fn rejects_invalid_names_and_unknown_placeholders() {
         for text in ["", "a.b.c", "{tabel}", "a.{schema", "a."] {
-            assert!(Route::parse(text).is_err(), "{text}");
+            assert!(TableNameTemplate::parse(text).is_err(), "{text}");
         }
-        assert!(Route::parse("a.b").unwrap().is_fixed());
-        assert!(!Route::parse("{schema}.b").unwrap().is_fixed());
+        assert!(TableNameTemplate::parse("a.b").unwrap().is_fixed());
+        assert!(!TableNameTemplate::parse("{schema}.b").unwrap().is_fixed());
     }
 }

@@ -1,25 +1,27 @@
-//! What the configurations of the SQL sinks have in common.
+//! Configuration shared by the SQL sinks.
 
-use hermod_sdk::{Column, ColumnKind, Format, SinkTerms, TableEventKind};
+use hermod_sdk::{Column, ColumnKind, OutputFormat, SinkCapabilities, TableEventKind};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{history::SqlHistory, name::Route};
+use super::{history::SqlHistory, name::TableNameTemplate};
 
-/// What of a message goes into its table.
+/// How messages are mapped to table rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 #[non_exhaustive]
 pub enum SqlMapping {
-    /// Each field of the payload goes into the column of its name. Keys are those of the table.
+    /// Write each payload field to the column with the same name. Rows are identified by the
+    /// table's key.
     Auto,
-    /// The message's id goes into the column `id`, its payload into the column `data`.
+    /// Write the message ID to the `id` column and the payload to the `data` column.
     Document,
 }
 
 impl SqlMapping {
-    /// Returns the mapping of a sink whose configuration names none: one table for all takes documents.
-    pub(crate) fn by_default(route: &Route) -> Self {
+    /// Returns the mapping to use when none is configured: `document` for a single fixed table,
+    /// otherwise `auto`.
+    pub(crate) fn default_for(route: &TableNameTemplate) -> Self {
         if route.is_fixed() {
             Self::Document
         } else {
@@ -28,78 +30,79 @@ impl SqlMapping {
     }
 }
 
-/// What becomes of a column that a row has and its table has not.
+/// What to do when a row has a column that its table lacks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 #[non_exhaustive]
 pub enum SqlNewColumn {
-    /// The table gets it.
+    /// Add the column to the table.
     #[default]
     Add,
-    /// Its values are left out.
+    /// Discard the column's values.
     Ignore,
-    /// The sink waits until a person has added it.
+    /// Pause the sink until the column is added manually.
     Refuse,
 }
 
-/// What a delete does to its row.
+/// How deletes are applied.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 #[non_exhaustive]
 pub enum SqlDelete {
-    /// The row is deleted.
+    /// Delete the row.
     #[default]
     Delete,
-    /// The row stays as it is.
+    /// Leave the row unchanged.
     Ignore,
-    /// The row stays, and its column `_deleted` becomes true.
+    /// Keep the row and set its `_deleted` column to true.
     Mark,
 }
 
-/// The rules under which messages become rows.
+/// Settings that control how messages become rows.
 #[derive(Clone, Debug)]
-pub(crate) struct Rules {
-    pub(crate) route: Route,
+pub(crate) struct SqlWriteSettings {
+    pub(crate) route: TableNameTemplate,
     pub(crate) mapping: SqlMapping,
-    /// What is written into the column `data` of a document.
-    pub(crate) format: Format,
-    /// Columns of a table of documents.
-    pub(crate) document: Vec<Column>,
+    /// Encoding of the `data` column in document mapping.
+    pub(crate) format: OutputFormat,
+    /// Columns of a document table.
+    pub(crate) document_columns: Vec<Column>,
     /// Whether missing tables are created.
-    pub(crate) creates: bool,
+    pub(crate) create_table: bool,
     pub(crate) new_column: SqlNewColumn,
     pub(crate) on_delete: SqlDelete,
-    /// Whether a delete is refused.
-    pub(crate) refuses_deletes: bool,
-    /// Whether rows are only added.
-    pub(crate) inserts: bool,
-    /// How versions of rows are kept, if they are.
+    /// Whether deletes are rejected.
+    pub(crate) rejects_deletes: bool,
+    /// Whether rows are only ever inserted.
+    pub(crate) insert_only: bool,
+    /// Row history settings, if history is enabled.
     pub(crate) history: Option<SqlHistory>,
 }
 
-impl Rules {
-    /// Returns the terms of a sink under these rules.
-    pub(crate) fn terms(&self) -> SinkTerms {
-        if self.understands_truncate() {
-            SinkTerms::new().understanding(&[TableEventKind::Truncate])
+impl SqlWriteSettings {
+    /// Returns the sink terms that follow from these settings.
+    pub(crate) fn terms(&self) -> SinkCapabilities {
+        if self.supports_truncate() {
+            SinkCapabilities::new().understanding(&[TableEventKind::Truncate])
         } else {
-            SinkTerms::new()
+            SinkCapabilities::new()
         }
     }
 
-    /// Documents of several tables may stand in one, and nobody can tell which of them go when one of those is emptied. Where rows
-    /// of several may, the sink knows of it by their [`origins`](super::origins).
-    fn understands_truncate(&self) -> bool {
+    /// Documents from several source tables may share one target table, with no way to tell which
+    /// of them a truncate should remove. For mapped rows, the sink detects shared tables through
+    /// their [`origins`](super::origins).
+    fn supports_truncate(&self) -> bool {
         self.mapping == SqlMapping::Auto || self.route.has_table()
     }
 
-    /// Returns whether a table is emptied when one of the source is.
-    pub(crate) fn empties(&self) -> bool {
-        self.understands_truncate() && self.on_delete == SqlDelete::Delete
+    /// Returns whether a truncate at the source truncates the target table.
+    pub(crate) fn applies_truncate(&self) -> bool {
+        self.supports_truncate() && self.on_delete == SqlDelete::Delete
     }
 
-    /// Returns the columns of a table that holds messages as they are, by the kind of the column `data`.
-    pub(crate) fn document(kind: ColumnKind, native: &str) -> Vec<Column> {
+    /// Returns the columns of a document table, given the type of its `data` column.
+    pub(crate) fn document_table_columns(kind: ColumnKind, native: &str) -> Vec<Column> {
         let mut id = Column::new("id", ColumnKind::Text);
         (id.key, id.nullable) = (true, false);
         let mut data = Column::new("data", kind);

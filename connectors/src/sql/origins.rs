@@ -1,27 +1,28 @@
-//! From which tables of the source the rows of a table are.
+//! Tracks which source tables feed each target table.
 //!
-//! Several may go to one, and no row says whose it is. So when one of them is emptied at the source, the rows of the others must
-//! not go with its own. The sink notes all of them in its fence, where they outlive a restart.
+//! Several source tables may feed one target, and rows do not record where they came from.
+//! Truncating one of them at the source must not remove the rows of the others. The sink stores
+//! these origins in its fence row so that they survive a restart.
 
 use std::collections::BTreeSet;
 
 use hermod_sdk::{ConnectorError, ErrorKind, Message, fingerprint};
 
-/// A table here and one at the source, each by a number that stands for its name.
-pub(crate) type Origin = (u64, u64);
+/// A target table and a source table, each identified by a hash of its name.
+pub(crate) type TableOrigin = (u64, u64);
 
-/// More than any target has; beyond it every table may have others.
+/// Limit well above what any target needs. Once it is reached, every table is assumed to be shared.
 const ORIGINS_MAX: usize = 65_536;
 
-/// First byte of the notes.
-const FORM: u8 = 1;
+/// Format version, the first byte of the encoding.
+const FORMAT_VERSION: u8 = 1;
 
-/// Which tables go where.
+/// The set of source-to-target table pairs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Origins(BTreeSet<Origin>);
+pub(crate) struct TableOriginSet(BTreeSet<TableOrigin>);
 
-/// Returns what stands for a message's table, and for the one that it goes to, as SQL spells it.
-pub(crate) fn origin(table: &str, message: &Message) -> Origin {
+/// Returns the origin for a message's source table and the quoted name of its target table.
+pub(crate) fn origin(table: &str, message: &Message) -> TableOrigin {
     let source = [&*message.database, &*message.schema, &*message.table];
     (
         fingerprint(table.as_bytes()),
@@ -29,28 +30,28 @@ pub(crate) fn origin(table: &str, message: &Message) -> Origin {
     )
 }
 
-impl Origins {
-    pub(crate) fn insert(&mut self, origin: Origin) {
+impl TableOriginSet {
+    pub(crate) fn insert(&mut self, origin: TableOrigin) {
         if self.0.len() < ORIGINS_MAX {
             self.0.insert(origin);
         }
     }
 
-    /// Adds others. Returns whether one of them is new.
-    pub(crate) fn add(&mut self, others: &Self) -> bool {
-        let known = self.0.len();
+    /// Adds other origins. Returns whether any of them was new.
+    pub(crate) fn merge(&mut self, others: &Self) -> bool {
+        let previous_len = self.0.len();
         for other in &others.0 {
             self.insert(*other);
         }
-        self.0.len() > known
+        self.0.len() > previous_len
     }
 
-    pub(crate) fn has(&self, others: &Self) -> bool {
+    pub(crate) fn contains_all(&self, others: &Self) -> bool {
         others.0.is_subset(&self.0)
     }
 
-    /// Returns whether rows of another table may be where those of this one are.
-    pub(crate) fn is_shared(&self, (table, source): Origin) -> bool {
+    /// Returns whether the target table may also hold rows from another source table.
+    pub(crate) fn is_shared(&self, (table, source): TableOrigin) -> bool {
         let mut all = self.0.range((table, 0)..=(table, u64::MAX));
         all.any(|(_, other)| *other != source) || self.0.len() >= ORIGINS_MAX
     }
@@ -58,24 +59,23 @@ impl Origins {
     pub(crate) fn to_bytes(&self) -> Vec<u8> {
         let numbers = self.0.iter().flat_map(|(table, source)| [table, source]);
         let bytes = numbers.flat_map(|number| number.to_be_bytes());
-        [FORM].into_iter().chain(bytes).collect()
+        [FORMAT_VERSION].into_iter().chain(bytes).collect()
     }
 
-    /// Reads notes; there are none in a fence of earlier versions.
+    /// Decodes stored origins. Fence rows written by earlier versions have none.
     pub(crate) fn from_bytes(bytes: &[u8]) -> Result<Self, ConnectorError> {
         let (numbers, rest) = match bytes {
             [] => return Ok(Self::default()),
-            [FORM, notes @ ..] => notes.as_chunks::<8>(),
+            [FORMAT_VERSION, encoded @ ..] => encoded.as_chunks::<8>(),
             _ => (&[][..], bytes),
         };
-        let (pairs, odd) = numbers.as_chunks::<2>();
-        if !rest.is_empty() || !odd.is_empty() {
-            let message = "the table of tokens holds notes on tables that cannot be read";
-            return Err(
-                ConnectorError::new(ErrorKind::Corrupt, message).with_mend(
-                    "UPDATE hermod_tokens SET position = NULL WHERE stream = ''; the next TRUNCATE then empties tables whole",
-                ),
-            );
+        let (pairs, remainder) = numbers.as_chunks::<2>();
+        if !rest.is_empty() || !remainder.is_empty() {
+            let message = "the offset table contains unreadable table origins";
+            return Err(ConnectorError::new(ErrorKind::Corrupt, message).with_mend(
+                "UPDATE hermod_tokens SET position = NULL WHERE stream = ''; the next \
+                     TRUNCATE will then remove all rows from its target table",
+            ));
         }
         let number = |bytes: &[u8; 8]| u64::from_be_bytes(*bytes);
         let pairs = pairs
@@ -90,29 +90,32 @@ mod tests {
     use super::*;
 
     #[test]
-    fn notes_come_back_as_they_were_and_tell_who_is_alone() {
+    fn origins_round_trip_and_detect_shared_tables() {
         let message = |schema: &str, table: &str| {
             let mut message = Message::new("1", "").with_table(table.to_owned());
             message.schema = schema.to_owned().into();
             message
         };
         let (a, b) = (message("s", "a"), message("s", "b"));
-        let mut origins = Origins::default();
+        let mut origins = TableOriginSet::default();
         for (table, message) in [("all", &a), ("all", &b), ("a", &a)] {
             origins.insert(origin(table, message));
         }
-        let read = Origins::from_bytes(&origins.to_bytes()).unwrap();
+        let read = TableOriginSet::from_bytes(&origins.to_bytes()).unwrap();
         assert_eq!(read, origins);
         assert!(read.is_shared(origin("all", &a)) && read.is_shared(origin("a", &b)));
         assert!(!read.is_shared(origin("a", &a)) && !read.is_shared(origin("b", &b)));
-        // What a member of another version reads stays the same.
+        // The hashes must stay stable, because members running other versions read them.
         assert_eq!(
             origin("a", &a),
             (0xaf63_dc4c_8601_ec8c, 0x9362_567e_a396_fcb7)
         );
-        assert_eq!(Origins::from_bytes(&[]).unwrap(), Origins::default());
+        assert_eq!(
+            TableOriginSet::from_bytes(&[]).unwrap(),
+            TableOriginSet::default()
+        );
         for damaged in [&[2][..], &[1, 0], &[1, 0, 0, 0, 0, 0, 0, 0, 0]] {
-            assert!(Origins::from_bytes(damaged).is_err(), "{damaged:?}");
+            assert!(TableOriginSet::from_bytes(damaged).is_err(), "{damaged:?}");
         }
     }
 }

@@ -1,77 +1,83 @@
-//! What a transaction means for the token and for each message.
+//! Derives the committed offset and per-message outcomes from a transaction's progress.
 
-use hermod_sdk::{Batch, Outcome, Position, Record, Written};
+use hermod_sdk::{Batch, Position, RecordOutcome, SinkRecord, SinkWriteResult};
 
-/// How far a transaction got.
-pub(crate) struct Reached {
-    /// How many of the fresh records are written: all of them, or those before the refused one's number.
+/// How much of a batch a transaction wrote.
+pub(crate) struct TransactionProgress {
+    /// Number of new records written: all of them, or those before the rejected record's sequence
+    /// number.
     pub(crate) count: usize,
-    pub(crate) refused: Option<Refused>,
+    pub(crate) rejected: Option<RejectedSqlRecord>,
 }
 
 /// The record at which a transaction stopped.
-pub(crate) struct Refused {
-    /// Its place among the fresh records.
+pub(crate) struct RejectedSqlRecord {
+    /// Index among the new records.
     pub(crate) index: usize,
     pub(crate) reason: String,
 }
 
-/// Returns the sequence number and the position that the token has after this transaction; `None` if they are
-/// what it has already, or nothing of the batch stands before a refused record.
-pub(crate) fn new_token<'a>(
+/// Returns the sequence number and position to commit with this transaction. Returns `None` if they
+/// are already committed, or if no record precedes the rejected one.
+pub(crate) fn offset_to_commit<'a>(
     batch: &'a Batch,
-    held: Option<u64>,
-    fresh: &[&'a Record],
-    reached: &Reached,
+    committed: Option<u64>,
+    fresh: &[&'a SinkRecord],
+    progress: &TransactionProgress,
 ) -> Option<(u64, Option<&'a Position>)> {
-    let Some(refused) = &reached.refused else {
-        let is_new = held.is_none_or(|held| batch.token.last > held);
+    let Some(rejected) = &progress.rejected else {
+        let is_new = committed.is_none_or(|committed| batch.token.last > committed);
         return is_new.then_some((batch.token.last, batch.token.position.as_ref()));
     };
-    // Behind a refused message nothing is written until its dead letter is on disk: the token stops just
-    // before it. Numbers without a record there were filtered on purpose.
-    let done = &fresh[..reached.count];
-    let refused = fresh.get(refused.index)?;
+    // Nothing after a rejected message is written until its dead letter is durable, so the offset
+    // stops just before it. Sequence numbers with no record were filtered out on purpose.
+    let done = &fresh[..progress.count];
+    let rejected = fresh.get(rejected.index)?;
     let mut latest = done.iter().rev();
     let position = latest.find_map(|record| record.message.position.as_ref());
-    (!done.is_empty()).then(|| (refused.seq - 1, position))
+    (!done.is_empty()).then(|| (rejected.seq - 1, position))
 }
 
-/// Says what became of each message.
-pub(crate) fn written(batch: &Batch, held: Option<u64>, reached: &Reached) -> Written {
-    let Some(refused) = &reached.refused else {
-        return Written::All;
+/// Returns the outcome of each message.
+pub(crate) fn batch_outcome(
+    batch: &Batch,
+    committed: Option<u64>,
+    progress: &TransactionProgress,
+) -> SinkWriteResult {
+    let Some(rejected) = &progress.rejected else {
+        return SinkWriteResult::All;
     };
     let mut fresh = 0..;
     let outcomes = batch.records.iter().map(|record| {
-        if held.is_some_and(|last| record.seq <= last) {
-            return Outcome::Written;
+        if committed.is_some_and(|last| record.seq <= last) {
+            return RecordOutcome::Written;
         }
         match fresh.next() {
-            Some(index) if index < reached.count => Outcome::Written,
-            Some(index) if index == refused.index => Outcome::Rejected {
-                reason: refused.reason.clone(),
+            Some(index) if index < progress.count => RecordOutcome::Written,
+            Some(index) if index == rejected.index => RecordOutcome::Rejected {
+                reason: rejected.reason.clone(),
             },
-            _ => Outcome::Retry {
-                reason: "a message before it, or of the same number, is refused".to_owned(),
+            _ => RecordOutcome::Retry {
+                reason: "an earlier message, or one with the same sequence number, was rejected"
+                    .to_owned(),
                 after: None,
             },
         }
     });
-    Written::Each(outcomes.collect())
+    SinkWriteResult::Each(outcomes.collect())
 }
 
-/// Returns where the records of one number begin. A workflow may make several messages of one: the token counts
-/// them as one, so they are written together or not at all.
-pub(crate) fn number_start(records: &[&Record], mut index: usize) -> usize {
+/// Returns the index of the first record with the same sequence number. A workflow may turn one
+/// message into several. The offset counts them as one, so they are written together or not at all.
+pub(crate) fn seq_group_start(records: &[&SinkRecord], mut index: usize) -> usize {
     while index > 0 && records[index - 1].seq == records[index].seq {
         index -= 1;
     }
     index
 }
 
-/// Returns where the records of one number end.
-pub(crate) fn number_end(records: &[&Record], index: usize) -> usize {
+/// Returns the index just past the last record with the same sequence number.
+pub(crate) fn seq_group_end(records: &[&SinkRecord], index: usize) -> usize {
     let seq = records[index].seq;
     let more = records[index..]
         .iter()

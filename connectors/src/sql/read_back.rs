@@ -1,85 +1,91 @@
-//! Documents that a sink has written into one table, read back.
+//! Reads back the documents that a sink wrote to a table.
 
 use std::time::Duration;
 
 use async_trait::async_trait;
-use hermod_sdk::{ConnectorError, ErrorKind, Kept, ReadBack};
+use hermod_sdk::{ConnectorError, ErrorKind, ReadBack, ReadBackMessage};
 use tokio::time::timeout;
 
 use super::{
-    ledger::{Console, TextRow},
-    name::Name,
-    options::{Rules, SqlMapping},
-    store::{Database, Store},
+    name::SqlTableName,
+    offset_table::{SqlTextClient, SqlTextRow},
+    options::{SqlMapping, SqlWriteSettings},
+    store::{SqlSinkConnection, SqlSinkDatabase},
 };
 
-/// A connection that answers questions in text.
+/// A connection that returns query results as text.
 #[async_trait]
-pub(crate) trait Select: Store {
-    /// The column `id`, compared byte by byte.
+pub(crate) trait SqlTextSelect: SqlSinkConnection {
+    /// Expression for the `id` column that compares bytewise.
     const ID: &'static str = "id";
 
     /// Returns the rows of a SELECT.
-    async fn select(&mut self, sql: &str) -> Result<Vec<TextRow>, ConnectorError>;
+    async fn select(&mut self, sql: &str) -> Result<Vec<SqlTextRow>, ConnectorError>;
 
-    /// Returns text as SQL spells it.
-    fn text(&self, text: &str) -> String;
+    /// Quotes a string as a SQL literal.
+    fn quote_text(&self, text: &str) -> String;
 }
 
 #[async_trait]
-impl<C: Console + Store> Select for C {
-    async fn select(&mut self, sql: &str) -> Result<Vec<TextRow>, ConnectorError> {
-        self.ask(sql).await
+impl<C: SqlTextClient + SqlSinkConnection> SqlTextSelect for C {
+    async fn select(&mut self, sql: &str) -> Result<Vec<SqlTextRow>, ConnectorError> {
+        self.query_as_text(sql).await
     }
 
-    fn text(&self, text: &str) -> String {
+    fn quote_text(&self, text: &str) -> String {
         self.literal(text)
     }
 }
 
-/// A table of documents.
-pub(crate) struct Documents<D> {
+/// Reads back a document table.
+pub(crate) struct DocumentTableReader<D> {
     database: D,
-    table: Name,
-    limit: Duration,
+    table: SqlTableName,
+    timeout: Duration,
 }
 
-impl<D: Database> Documents<D> {
-    /// Finds the table into which a sink puts all messages as documents.
+impl<D: SqlSinkDatabase> DocumentTableReader<D> {
+    /// Creates a reader for the table to which a sink writes all messages as documents.
     ///
     /// # Errors
-    /// What has to be changed where they stand in no such table.
-    pub(crate) fn of(database: D, rules: &Rules, limit: Duration) -> Result<Self, ConnectorError> {
-        let fixed = rules.route.fixed();
-        let is_one_each = rules.mapping == SqlMapping::Document && rules.history.is_none();
-        let table = fixed.filter(|_| is_one_each);
+    /// Fails with a hint if the sink is not configured that way.
+    pub(crate) fn new(
+        database: D,
+        settings: &SqlWriteSettings,
+        limit: Duration,
+    ) -> Result<Self, ConnectorError> {
+        let fixed = settings.route.fixed();
+        let is_row_per_message =
+            settings.mapping == SqlMapping::Document && settings.history.is_none();
+        let table = fixed.filter(|_| is_row_per_message);
         let table = table.ok_or_else(|| {
             let message =
-                "its messages do not stand in one table as documents, so they cannot be read back";
+                "the sink does not write messages to a single document table, so they cannot be read back";
             ConnectorError::new(ErrorKind::Invalid, message).with_mend(
-                "name one `table`, without `columns` and `history`, and with `mapping: document`",
+                "use a `table` without placeholders, set `mapping: document`, and remove \
+                 `columns` and `history`",
             )
         })?;
         Ok(Self {
             database,
             table,
-            limit,
+            timeout: limit,
         })
     }
 }
 
 #[async_trait]
-impl<D> ReadBack for Documents<D>
+impl<D> ReadBack for DocumentTableReader<D>
 where
-    D: Database,
-    D::Store: Select,
+    D: SqlSinkDatabase,
+    D::Store: SqlTextSelect,
 {
     async fn read(
         &mut self,
         prefix: &str,
         after: &str,
         limit: usize,
-    ) -> Result<Vec<Kept>, ConnectorError> {
+    ) -> Result<Vec<ReadBackMessage>, ConnectorError> {
         let Self {
             database, table, ..
         } = self;
@@ -88,28 +94,25 @@ where
             if store.describe(table).await?.is_none() {
                 return Ok(Vec::new());
             }
-            let id = <D::Store as Select>::ID;
+            let id = <D::Store as SqlTextSelect>::ID;
             let name = table.quoted(|name| store.quoted(name));
-            // No text that begins with the prefix stands behind the highest character there is.
-            let end = store.text(&format!("{prefix}\u{10ffff}"));
-            let after = store.text(after.max(prefix));
+            // Upper bound: the prefix followed by the highest code point.
+            let end = store.quote_text(&format!("{prefix}\u{10ffff}"));
+            let after = store.quote_text(after.max(prefix));
             let rows = store
                 .select(&format!(
                     "SELECT id, data FROM {name} WHERE {id} > {after} AND {id} < {end} ORDER BY {id} LIMIT {limit}"
                 ))
                 .await?;
             store.close().await;
-            let kept = rows.into_iter().filter_map(|row| {
+            let documents = rows.into_iter().filter_map(|row| {
                 let mut fields = row.into_iter().flatten();
-                Some(Kept::new(fields.next()?, fields.next()?))
+                Some(ReadBackMessage::new(fields.next()?, fields.next()?))
             });
-            Ok(kept.collect())
+            Ok(documents.collect())
         };
-        timeout(self.limit, read).await.map_err(|_| {
-            ConnectorError::new(
-                ErrorKind::Unavailable,
-                "no answer in time to what is read back",
-            )
+        timeout(self.timeout, read).await.map_err(|_| {
+            ConnectorError::new(ErrorKind::Unavailable, "timed out reading documents back")
         })?
     }
 }

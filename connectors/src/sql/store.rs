@@ -1,95 +1,117 @@
-//! The few things that each database does in its own way.
+//! The database-specific operations that the SQL sinks need.
 
 use async_trait::async_trait;
-use hermod_sdk::{Batch, Committed, ConnectorError, Position, SinkContext};
+use hermod_sdk::{Batch, CommittedOffset, ConnectorError, Position, SinkContext};
 
 use super::{
-    failure::Failure, fold::Step, name::Name, origins::Origins, table::Table, token::Held,
+    coalesce::SqlWriteStep, error::SqlTransactionError, name::SqlTableName,
+    offset::LockedSqlOffset, origins::TableOriginSet, table::SqlTargetTable,
 };
 
-/// A database that sinks write into.
+/// A database that a sink can write to.
 #[async_trait]
-pub(crate) trait Database: Send + Sync + 'static {
+pub(crate) trait SqlSinkDatabase: Send + Sync + 'static {
     /// An open connection.
-    type Store: Store;
+    type Store: SqlSinkConnection;
 
-    /// Connects, and makes the table of tokens if it is missing and may be made.
+    /// Connects, and creates the offset table if it is missing and creating it is allowed.
     async fn connect(&self) -> Result<Self::Store, ConnectorError>;
 }
 
-/// An open connection. Dropping it ends the connection, and with it a transaction that is under way.
+/// An open connection. Dropping it closes the connection and aborts any open transaction.
 #[async_trait]
-pub(crate) trait Store: Send + 'static {
-    /// Returns a name as SQL spells it.
+pub(crate) trait SqlSinkConnection: Send + 'static {
+    /// Quotes an identifier.
     fn quoted(&self, name: &str) -> String;
 
-    /// Looks at a table; `None` if it is not there.
-    async fn describe(&mut self, name: &Name) -> Result<Option<Table>, ConnectorError>;
+    /// Describes a table. Returns `None` if it does not exist.
+    async fn describe(
+        &mut self,
+        name: &SqlTableName,
+    ) -> Result<Option<SqlTargetTable>, ConnectorError>;
 
-    /// Returns the types that columns of a source have here.
+    /// Returns this database's type for each source column.
     async fn types(
         &mut self,
         columns: &[hermod_sdk::Column],
     ) -> Result<Vec<String>, ConnectorError>;
 
-    /// Returns what stands behind the columns where a table is created.
-    fn table_end(&self) -> &'static str {
+    /// Returns the table options that follow the column list in `CREATE TABLE`.
+    fn create_table_suffix(&self) -> &'static str {
         ""
     }
 
-    /// Returns whether there is a schema of a name.
+    /// Returns whether a schema exists.
     async fn has_schema(&mut self, name: &str) -> Result<bool, ConnectorError>;
 
-    /// Runs statements that make or change tables, outside of a transaction.
-    async fn define(&mut self, table: &Name, statements: &[String]) -> Result<(), ConnectorError>;
+    /// Runs DDL statements outside a transaction.
+    async fn execute_ddl(
+        &mut self,
+        table: &SqlTableName,
+        statements: &[String],
+    ) -> Result<(), ConnectorError>;
 
-    /// Takes the sink's rows in the table of tokens under the lease's epoch, and returns what they say.
-    async fn take(&mut self, cx: &SinkContext) -> Result<Vec<Committed>, ConnectorError>;
+    /// Acquires the sink's rows in the offset table at the lease's epoch, and returns their
+    /// committed offsets.
+    async fn acquire_offsets(
+        &mut self,
+        cx: &SinkContext,
+    ) -> Result<Vec<CommittedOffset>, ConnectorError>;
 
-    /// Ends what an earlier connection of ours may still hold.
-    async fn free(&mut self, cx: &SinkContext) -> Result<(), ConnectorError> {
+    /// Releases any locks still held by one of this sink's earlier connections.
+    async fn release_stale_locks(&mut self, cx: &SinkContext) -> Result<(), ConnectorError> {
         let _ = cx;
         Ok(())
     }
 
-    /// Lets the stream's row hold an earlier number.
+    /// Resets the stream's offset to an earlier sequence number.
     async fn rewind(&mut self, cx: &SinkContext, last: Option<u64>) -> Result<(), ConnectorError>;
 
-    /// Adds origins to those that the sink's fence notes, and returns all of them.
-    async fn note(&mut self, cx: &SinkContext, new: &Origins) -> Result<Origins, ConnectorError>;
+    /// Adds origins to those recorded in the sink's fence row, and returns the combined set.
+    async fn record_origins(
+        &mut self,
+        cx: &SinkContext,
+        new: &TableOriginSet,
+    ) -> Result<TableOriginSet, ConnectorError>;
 
-    /// Begins a transaction and locks the token's row.
-    async fn begin(&mut self, cx: &SinkContext, batch: &Batch) -> Result<Held, ConnectorError>;
+    /// Starts a transaction and locks the stream's offset row.
+    async fn begin(
+        &mut self,
+        cx: &SinkContext,
+        batch: &Batch,
+    ) -> Result<LockedSqlOffset, ConnectorError>;
 
-    /// Does some steps in the open transaction, in this order.
-    async fn apply(&mut self, steps: &[Step<'_>]) -> Result<(), Failure>;
+    /// Runs steps in order in the open transaction.
+    async fn apply(&mut self, steps: &[SqlWriteStep<'_>]) -> Result<(), SqlTransactionError>;
 
     /// Runs a statement in the open transaction.
-    async fn execute(&mut self, sql: &str) -> Result<(), Failure>;
+    async fn execute(&mut self, sql: &str) -> Result<(), SqlTransactionError>;
 
-    /// Lets rules that are looked at in the end be looked at after each statement.
-    async fn be_strict(&mut self) -> Result<(), Failure> {
+    /// Makes the database check deferred constraints after each statement.
+    async fn check_constraints_immediately(&mut self) -> Result<(), SqlTransactionError> {
         Ok(())
     }
 
-    /// Returns what offends rules at which the database looks in the end only, each by what stays the same when its row is put
-    /// anew; nothing where [`be_strict`](Self::be_strict) has them looked at earlier.
-    async fn offences(&mut self) -> Result<Vec<String>, ConnectorError> {
+    /// Returns the current violations of deferred constraints, each identified in a way that is
+    /// stable when its row is rewritten. Empty for databases where
+    /// [`check_constraints_immediately`](Self::check_constraints_immediately) makes the checks
+    /// immediate.
+    async fn deferred_violations(&mut self) -> Result<Vec<String>, ConnectorError> {
         Ok(Vec::new())
     }
 
-    /// Writes the token in the data's own transaction, and commits: both stand, or neither does.
+    /// Stores the offset in the same transaction as the data and commits both atomically.
     async fn commit(
         &mut self,
         cx: &SinkContext,
         batch: &Batch,
         last: u64,
         position: Option<&Position>,
-    ) -> Result<(), Failure>;
+    ) -> Result<(), SqlTransactionError>;
 
-    /// Returns whether the connection is known to be gone.
+    /// Returns whether the connection is known to be closed.
     fn is_closed(&self) -> bool;
 
-    /// Ends the connection in good order.
+    /// Closes the connection gracefully.
     async fn close(self);
 }

@@ -1,119 +1,123 @@
-//! Tables, as a database describes them.
+//! Table metadata, as reported by the database.
 
 use std::sync::Arc;
 
-use hermod_sdk::{Dataset, Shape};
+use hermod_sdk::{Dataset, RowSchema};
 
-use super::{history::Versions, name::Name};
+use super::{history::HistoryColumns, name::SqlTableName};
 
 /// A column of a table.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Column {
-    /// Name, kind, size and type, and whether it belongs to the key.
-    pub(crate) is: hermod_sdk::Column,
-    /// How the sink's own statements name its type.
+pub(crate) struct SqlTableColumn {
+    /// Name, kind, size, native type and key membership.
+    pub(crate) spec: hermod_sdk::Column,
+    /// The type name used in the sink's statements.
     pub(crate) type_name: String,
-    /// Whether its values consist of others, so that a list of them is no list of plain values.
+    /// Whether its values are composite, so that an array of them is not an array of scalars.
     pub(crate) is_nested: bool,
-    /// Whether a row that says nothing of it gets a value from the database.
+    /// Whether the database supplies a value when a row omits the column.
     pub(crate) has_default: bool,
-    pub(crate) written: Written,
+    pub(crate) writability: ColumnWritability,
 }
 
-/// When a column is written.
+/// When a column can be written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Written {
+pub(crate) enum ColumnWritability {
     Always,
-    /// By an insert; it is never changed.
+    /// On insert only; it is never updated.
     Once,
-    /// Never: the database makes it from others.
+    /// Never, because it is a generated column.
     Never,
 }
 
-impl Column {
-    /// Describes a plain column.
-    pub(crate) fn new(is: hermod_sdk::Column, type_name: String) -> Self {
+impl SqlTableColumn {
+    /// Creates a plain, writable column.
+    pub(crate) fn new(spec: hermod_sdk::Column, type_name: String) -> Self {
         Self {
-            is,
+            spec,
             type_name,
             is_nested: false,
             has_default: false,
-            written: Written::Always,
+            writability: ColumnWritability::Always,
         }
     }
 
-    /// Whether a new row must bring a value.
+    /// Returns whether an insert must supply a value.
     pub(crate) fn is_required(&self) -> bool {
-        !self.is.nullable && !self.has_default && self.written != Written::Never
+        !self.spec.nullable && !self.has_default && self.writability != ColumnWritability::Never
     }
 }
 
-/// A table.
+/// A table in the target database.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Table {
-    pub(crate) name: Name,
-    /// Its name as SQL spells it.
+pub(crate) struct SqlTargetTable {
+    pub(crate) name: SqlTableName,
+    /// The quoted name, for use in SQL.
     pub(crate) sql: String,
-    pub(crate) columns: Vec<Column>,
-    /// Places of the columns by which rows are found: the primary key, or else a unique index without NULL.
+    pub(crate) columns: Vec<SqlTableColumn>,
+    /// Indexes of the columns that identify a row: the primary key, or else a unique index on
+    /// non-nullable columns.
     pub(crate) key: Vec<usize>,
-    /// Names of further unique indexes.
-    pub(crate) uniques: Vec<String>,
-    /// Tables that it refers to, as SQL spells them.
+    /// Names of any other unique indexes.
+    pub(crate) unique_indexes: Vec<String>,
+    /// Quoted names of the tables that it references.
     pub(crate) parents: Vec<String>,
-    /// Where it says when its rows hold, if it keeps versions of them; the key is what those of one thing have in common then.
-    pub(crate) versions: Option<Versions>,
-    /// Whether rows may be poured in past the rules that statements obey.
-    pub(crate) takes_bulk: bool,
+    /// The validity columns, if this is a history table. `key` then identifies an entity across its
+    /// versions.
+    pub(crate) versions: Option<HistoryColumns>,
+    /// Whether rows may be bulk loaded, which bypasses rules that apply to statements.
+    pub(crate) allows_bulk_load: bool,
 }
 
-impl Table {
-    /// Describes a table without a key.
-    pub(crate) fn new(name: Name, sql: String, columns: Vec<Column>) -> Self {
+impl SqlTargetTable {
+    /// Creates a table without a key.
+    pub(crate) fn new(name: SqlTableName, sql: String, columns: Vec<SqlTableColumn>) -> Self {
         Self {
             name,
             sql,
             columns,
             key: Vec::new(),
-            uniques: Vec::new(),
+            unique_indexes: Vec::new(),
             parents: Vec::new(),
             versions: None,
-            takes_bulk: true,
+            allows_bulk_load: true,
         }
     }
 
-    /// Sets the columns of the key, in the order of the table.
+    /// Sets the key columns, in table order.
     #[must_use]
     pub(crate) fn with_key(mut self, names: &[String]) -> Self {
         for (at, column) in self.columns.iter_mut().enumerate() {
-            column.is.key = names.iter().any(|name| *name == *column.is.name);
-            if column.is.key {
+            column.spec.key = names.iter().any(|name| *name == *column.spec.name);
+            if column.spec.key {
                 self.key.push(at);
             }
         }
         self
     }
 
-    /// Returns the place of a column: of that very name, or else of the only one that differs in upper and lower case alone.
-    pub(crate) fn place(&self, name: &str) -> Option<usize> {
+    /// Returns the index of the column with this exact name or, failing that, of the only
+    /// case-insensitive match.
+    pub(crate) fn column_index(&self, name: &str) -> Option<usize> {
         let columns = || self.columns.iter().enumerate();
-        if let Some((at, _)) = columns().find(|(_, column)| column.is.name == name) {
+        if let Some((at, _)) = columns().find(|(_, column)| column.spec.name == name) {
             return Some(at);
         }
         let name = name.to_lowercase();
-        let mut alike = columns().filter(|(_, column)| column.is.name.to_lowercase() == name);
-        match (alike.next(), alike.next()) {
+        let mut candidates =
+            columns().filter(|(_, column)| column.spec.name.to_lowercase() == name);
+        match (candidates.next(), candidates.next()) {
             (Some((at, _)), None) => Some(at),
             _ => None,
         }
     }
 
-    /// Returns the table as people see it before they choose one.
+    /// Returns the table as a dataset for discovery.
     pub(crate) fn dataset(&self) -> Dataset {
         let schema = self.name.schema.clone().unwrap_or_default();
         let mut dataset = Dataset::new("table", schema, self.name.table.clone());
-        let columns = self.columns.iter().map(|column| column.is.clone());
-        dataset.shape = Some(Shape::new(columns.collect()) as Arc<Shape>);
+        let columns = self.columns.iter().map(|column| column.spec.clone());
+        dataset.shape = Some(RowSchema::new(columns.collect()) as Arc<RowSchema>);
         dataset
     }
 }

@@ -1,141 +1,148 @@
-//! What a message has for a column, and what that is as a value.
+//! Cells extracted from messages, and their conversion to SQL values.
 
 use std::borrow::Cow;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use hermod_sdk::ColumnKind;
 
-use super::{moment, table::Column};
+use super::{table::SqlTableColumn, timestamp};
 
-/// What a message has for a column.
+/// A message's raw value for one column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Cell<'a> {
-    /// Nothing: the column is left alone.
+pub(crate) enum SqlRowCell<'a> {
+    /// No value. The column is left unchanged.
     Absent,
     /// NULL.
     Null,
-    /// A JSON value, as its text.
+    /// A JSON value, as raw text.
     Json(&'a str),
-    /// A JSON value, as its text, whose strings are bytes in base64.
+    /// A JSON value, as raw text, whose strings are base64-encoded bytes.
     Base64(&'a str),
-    /// A JSON value out of a column of documents, as its text: a string is one with its quotes.
+    /// A value from a JSON column, as raw text. A string includes its quotes.
     Document(&'a str),
     /// Text.
     Text(&'a str),
-    /// Bytes as they came.
+    /// Raw bytes.
     Bytes(&'a [u8]),
-    /// A time, in milliseconds since 1970.
+    /// A timestamp in milliseconds since the Unix epoch.
     Time(i64),
 }
 
-/// A value that a statement can bring.
+/// A value that can be passed to a statement.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Value<'a> {
+pub(crate) enum SqlParameterValue<'a> {
     Null,
     Boolean(bool),
-    /// The number's own text: nothing passes through a float.
+    /// The number's original text, so that it never passes through a float.
     Number(&'a str),
     Text(Cow<'a, str>),
     Bytes(Cow<'a, [u8]>),
-    /// A document, as its text.
+    /// A JSON document, as text.
     Json(Cow<'a, str>),
 }
 
-impl<'a> Cell<'a> {
-    /// Returns the value for a column; says why there is none.
-    pub(crate) fn value(self, column: &Column) -> Result<Value<'a>, String> {
-        let name = &column.is.name;
-        let is_json = column.is.kind == ColumnKind::Json;
+impl<'a> SqlRowCell<'a> {
+    /// Converts the cell to a value for the column, or returns the reason it cannot be converted.
+    pub(crate) fn value(self, column: &SqlTableColumn) -> Result<SqlParameterValue<'a>, String> {
+        let name = &column.spec.name;
+        let is_json = column.spec.kind == ColumnKind::Json;
         let (text, is_base64) = match self {
-            Cell::Absent | Cell::Null => return Ok(Value::Null),
-            Cell::Text(text) if is_json => {
-                return Ok(Value::Json(
+            SqlRowCell::Absent | SqlRowCell::Null => return Ok(SqlParameterValue::Null),
+            SqlRowCell::Text(text) if is_json => {
+                return Ok(SqlParameterValue::Json(
                     serde_json::Value::from(text).to_string().into(),
                 ));
             }
-            Cell::Text(text) => return Ok(Value::Text(text.into())),
-            Cell::Time(ms) => return Ok(Value::Text(moment::text(ms).into())),
-            Cell::Bytes(bytes) if column.is.kind == ColumnKind::Bytes => {
-                return Ok(Value::Bytes(bytes.into()));
+            SqlRowCell::Text(text) => return Ok(SqlParameterValue::Text(text.into())),
+            SqlRowCell::Time(ms) => {
+                return Ok(SqlParameterValue::Text(timestamp::format_millis(ms).into()));
             }
-            Cell::Bytes(bytes) if is_json => {
+            SqlRowCell::Bytes(bytes) if column.spec.kind == ColumnKind::Bytes => {
+                return Ok(SqlParameterValue::Bytes(bytes.into()));
+            }
+            SqlRowCell::Bytes(bytes) if is_json => {
                 let document = serde_json::from_slice::<&serde_json::value::RawValue>(bytes);
-                let document = document
-                    .map_err(|_| format!("payload is not JSON, which the column `{name}` needs"))?;
-                return Ok(Value::Json(document.get().into()));
-            }
-            Cell::Bytes(bytes) => {
-                let text = std::str::from_utf8(bytes).map_err(|_| {
-                    format!("the value for the column `{name}` is not UTF-8; use a column of bytes")
+                let document = document.map_err(|_| {
+                    format!("the payload is not valid JSON, which column `{name}` requires")
                 })?;
-                return Ok(Value::Text(text.into()));
+                return Ok(SqlParameterValue::Json(document.get().into()));
             }
-            Cell::Document(text) => return Ok(Value::Json(text.into())),
-            Cell::Json(text) => (text, false),
-            Cell::Base64(text) => (text, true),
+            SqlRowCell::Bytes(bytes) => {
+                let text = std::str::from_utf8(bytes).map_err(|_| {
+                    format!("the value for column `{name}` is not valid UTF-8; use a binary column")
+                })?;
+                return Ok(SqlParameterValue::Text(text.into()));
+            }
+            SqlRowCell::Document(text) => return Ok(SqlParameterValue::Json(text.into())),
+            SqlRowCell::Json(text) => (text, false),
+            SqlRowCell::Base64(text) => (text, true),
         };
         if is_json {
-            return Ok(Value::Json(text.into()));
+            return Ok(SqlParameterValue::Json(text.into()));
         }
         Ok(match text.as_bytes().first() {
             Some(b'"') => {
                 let text = unquoted(text);
-                match column.is.kind {
+                match column.spec.kind {
                     ColumnKind::Bytes if is_base64 => {
                         let bytes = STANDARD.decode(&*text);
                         let bytes = bytes.map_err(|_| {
-                            format!("the value for the column `{name}` is not base64")
+                            format!("the value for column `{name}` is not valid base64")
                         })?;
-                        Value::Bytes(bytes.into())
+                        SqlParameterValue::Bytes(bytes.into())
                     }
-                    ColumnKind::Bytes => Value::Bytes(match text {
+                    ColumnKind::Bytes => SqlParameterValue::Bytes(match text {
                         Cow::Borrowed(text) => Cow::Borrowed(text.as_bytes()),
                         Cow::Owned(text) => Cow::Owned(text.into_bytes()),
                     }),
-                    _ => Value::Text(text),
+                    _ => SqlParameterValue::Text(text),
                 }
             }
-            Some(b't') => Value::Boolean(true),
-            Some(b'f') => Value::Boolean(false),
-            // A document's null in a column that takes no documents.
-            Some(b'n') | None => Value::Null,
-            Some(b'{' | b'[') => Value::Json(text.into()),
-            Some(_) => Value::Number(text),
+            Some(b't') => SqlParameterValue::Boolean(true),
+            Some(b'f') => SqlParameterValue::Boolean(false),
+            // A JSON null in a non-JSON column.
+            Some(b'n') | None => SqlParameterValue::Null,
+            Some(b'{' | b'[') => SqlParameterValue::Json(text.into()),
+            Some(_) => SqlParameterValue::Number(text),
         })
     }
 
-    /// Adds what tells one key from another.
+    /// Appends the bytes that identify this cell in a key.
     pub(crate) fn add_to_key(self, key: &mut Vec<u8>) {
         match self {
-            Cell::Absent | Cell::Null => {}
-            Cell::Json(text) | Cell::Base64(text) if text.starts_with('"') => {
+            SqlRowCell::Absent | SqlRowCell::Null => {}
+            SqlRowCell::Json(text) | SqlRowCell::Base64(text) if text.starts_with('"') => {
                 key.extend_from_slice(unquoted(text).as_bytes());
             }
-            Cell::Json(text) | Cell::Base64(text) | Cell::Document(text) | Cell::Text(text) => {
+            SqlRowCell::Json(text)
+            | SqlRowCell::Base64(text)
+            | SqlRowCell::Document(text)
+            | SqlRowCell::Text(text) => {
                 key.extend_from_slice(text.as_bytes());
             }
-            Cell::Bytes(bytes) => key.extend_from_slice(bytes),
-            Cell::Time(ms) => key.extend_from_slice(&ms.to_be_bytes()),
+            SqlRowCell::Bytes(bytes) => key.extend_from_slice(bytes),
+            SqlRowCell::Time(ms) => key.extend_from_slice(&ms.to_be_bytes()),
         }
         key.push(0);
     }
 }
 
-/// Returns the text of a JSON string.
+/// Returns the unescaped contents of a JSON string.
 pub(crate) fn unquoted(text: &str) -> Cow<'_, str> {
     let inside = text
         .strip_prefix('"')
         .and_then(|text| text.strip_suffix('"'));
     match inside {
         Some(inside) if !inside.contains('\\') => Cow::Borrowed(inside),
-        // It was read as JSON before, so it is a string.
+        // The text was already parsed as JSON, so it is a valid string.
         _ => Cow::Owned(serde_json::from_str(text).unwrap_or_default()),
     }
 }
 
-/// Returns a number as databases read whole ones, if it is one: `5.0` and `1e3` are.
-pub(crate) fn whole(number: &str) -> Cow<'_, str> {
-    /// A float holds as many digits exactly.
+/// Rewrites an integral number such as `5.0` or `1e3` as an integer literal. Other numbers are
+/// returned unchanged.
+pub(crate) fn integer_literal(number: &str) -> Cow<'_, str> {
+    /// Number of digits that an `f64` represents exactly.
     const EXACT_MAX: usize = 15;
     let is_plain = !number.contains(['.', 'e', 'E']);
     let value = number
@@ -148,51 +155,52 @@ pub(crate) fn whole(number: &str) -> Cow<'_, str> {
     }
 }
 
-/// Returns whether text is a number that is not whole: `1.7` and `15e-1` are, `5.0` and `1.5e1` are not.
-pub(crate) fn has_places(text: &str) -> bool {
+/// Returns whether the text is a number with a fractional part, like `1.7` and `15e-1` but unlike
+/// `5.0` and `1.5e1`.
+pub(crate) fn has_fraction(text: &str) -> bool {
     if text.parse::<f64>().is_err() {
         return false;
     }
-    let (number, power) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
-    let (whole, places) = number.split_once('.').unwrap_or((number, ""));
-    // One that is no such number is far out on its side.
-    let far = if power.starts_with('-') {
+    let (number, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
+    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
+    // Saturate an exponent that overflows.
+    let saturated = if exponent.starts_with('-') {
         i32::MIN
     } else {
         i32::MAX
     };
-    let power = i64::from(power.parse::<i32>().unwrap_or(far));
-    let places = places.trim_end_matches('0');
-    let last = if places.is_empty() {
+    let exponent = i64::from(exponent.parse::<i32>().unwrap_or(saturated));
+    let fraction = fraction.trim_end_matches('0');
+    let last = if fraction.is_empty() {
         let digits = whole.trim_start_matches(['+', '-', '0']);
         if digits.is_empty() {
             return false;
         }
         (digits.len() - digits.trim_end_matches('0').len()) as i64
     } else {
-        -(places.len() as i64)
+        -(fraction.len() as i64)
     };
-    last + power < 0
+    last + exponent < 0
 }
 
-/// Refuses text that is longer than its column, and returns the length that it needs.
-pub(crate) fn check_length(text: &str, column: &Column) -> Result<(), (String, usize)> {
-    let Some(most) = column
-        .is
+/// Rejects text that is too long for its column. The error includes the required length.
+pub(crate) fn check_length(text: &str, column: &SqlTableColumn) -> Result<(), (String, usize)> {
+    let Some(max_length) = column
+        .spec
         .size
-        .filter(|_| column.is.kind == ColumnKind::Text)
+        .filter(|_| column.spec.kind == ColumnKind::Text)
     else {
         return Ok(());
     };
-    let most = most as usize;
-    // Blanks at the end are cut by the database, as its standard says.
-    if text.len() <= most || text.trim_end_matches(' ').chars().count() <= most {
+    let max_length = max_length as usize;
+    // The database trims excess trailing spaces, as the SQL standard specifies.
+    if text.len() <= max_length || text.trim_end_matches(' ').chars().count() <= max_length {
         return Ok(());
     }
     let length = text.chars().count();
-    let name = &column.is.name;
+    let name = &column.spec.name;
     let reason = format!(
-        "text is too long: the column `{name}` holds {most} characters, this value has {length}"
+        "text is too long: column `{name}` holds {max_length} characters, but the value has {length}"
     );
     Err((reason, length))
 }
@@ -201,12 +209,12 @@ pub(crate) fn check_length(text: &str, column: &Column) -> Result<(), (String, u
 mod tests {
     use super::*;
 
-    fn column(kind: ColumnKind) -> Column {
-        Column::new(hermod_sdk::Column::new("c", kind), String::new())
+    fn column(kind: ColumnKind) -> SqlTableColumn {
+        SqlTableColumn::new(hermod_sdk::Column::new("c", kind), String::new())
     }
 
     #[test]
-    fn whole_numbers_are_told_from_others_however_they_are_spelt() {
+    fn detects_fractions_in_any_notation() {
         for whole in [
             "5",
             "-5.0",
@@ -223,7 +231,7 @@ mod tests {
             "2024-01-01",
             "1e99999999999",
         ] {
-            assert!(!has_places(whole), "{whole}");
+            assert!(!has_fraction(whole), "{whole}");
         }
         for other in [
             "1.7",
@@ -234,55 +242,67 @@ mod tests {
             "12345678901234567890.1",
             "1e-99999999999",
         ] {
-            assert!(has_places(other), "{other}");
+            assert!(has_fraction(other), "{other}");
         }
     }
 
     #[test]
-    fn a_cell_is_what_its_column_takes() {
+    fn converts_cells_according_to_column_type() {
         let number = "123456789012345678901234567890.10";
         for (cell, kind, expected) in [
             (
-                Cell::Json(number),
+                SqlRowCell::Json(number),
                 ColumnKind::Decimal,
-                Value::Number(number),
+                SqlParameterValue::Number(number),
             ),
             (
-                Cell::Json(r#""a\u00e9\n""#),
+                SqlRowCell::Json(r#""a\u00e9\n""#),
                 ColumnKind::Text,
-                Value::Text("aé\n".into()),
+                SqlParameterValue::Text("aé\n".into()),
             ),
             (
-                Cell::Json(r#""a""#),
+                SqlRowCell::Json(r#""a""#),
                 ColumnKind::Json,
-                Value::Json(r#""a""#.into()),
+                SqlParameterValue::Json(r#""a""#.into()),
             ),
             (
-                Cell::Base64(r#""AP8=""#),
+                SqlRowCell::Base64(r#""AP8=""#),
                 ColumnKind::Bytes,
-                Value::Bytes(vec![0, 255].into()),
+                SqlParameterValue::Bytes(vec![0, 255].into()),
             ),
             (
-                Cell::Base64(r#""AP8=""#),
+                SqlRowCell::Base64(r#""AP8=""#),
                 ColumnKind::Text,
-                Value::Text("AP8=".into()),
+                SqlParameterValue::Text("AP8=".into()),
             ),
             (
-                Cell::Json("null"),
+                SqlRowCell::Json("null"),
                 ColumnKind::Json,
-                Value::Json("null".into()),
+                SqlParameterValue::Json("null".into()),
             ),
-            (Cell::Json("null"), ColumnKind::Text, Value::Null),
-            (Cell::Null, ColumnKind::Json, Value::Null),
             (
-                Cell::Document(r#""a""#),
+                SqlRowCell::Json("null"),
                 ColumnKind::Text,
-                Value::Json(r#""a""#.into()),
+                SqlParameterValue::Null,
             ),
-            (Cell::Json("true"), ColumnKind::Text, Value::Boolean(true)),
+            (SqlRowCell::Null, ColumnKind::Json, SqlParameterValue::Null),
+            (
+                SqlRowCell::Document(r#""a""#),
+                ColumnKind::Text,
+                SqlParameterValue::Json(r#""a""#.into()),
+            ),
+            (
+                SqlRowCell::Json("true"),
+                ColumnKind::Text,
+                SqlParameterValue::Boolean(true),
+            ),
         ] {
             assert_eq!(cell.value(&column(kind)).unwrap(), expected);
         }
-        assert!(Cell::Bytes(b"{").value(&column(ColumnKind::Json)).is_err());
+        assert!(
+            SqlRowCell::Bytes(b"{")
+                .value(&column(ColumnKind::Json))
+                .is_err()
+        );
     }
 }

@@ -1,115 +1,125 @@
-//! What a person should know before the source runs.
+//! Preflight checks, discovery and sampling.
 
-use hermod_sdk::{ColumnKind, ConnectorError, Dataset, Finding, Message, Shape, Weight};
+use hermod_sdk::{
+    ColumnKind, ConnectorError, Dataset, FindingSeverity, Message, PreflightFinding, RowSchema,
+};
 
 use super::{
     SqlQueryConfig, SqlQueryPosition,
-    poller::{Poller, no_value},
-    reader::{Answer, Origin},
-    rows::Rows,
-    select::Ordered,
-    settled::BLIND,
+    poller::{SqlQueryPoller, null_sort_key},
+    reader::{SqlQueryOrigin, SqlResultDescription},
+    rows::SqlRowEncoder,
+    select::OrderedSelectBuilder,
+    watermark::NO_TRANSACTION_INFO,
 };
-use crate::sql::{finding::finding, name::Name};
+use crate::sql::{finding::finding, name::SqlTableName};
 
-/// Lists what speaks against the source as it is configured, and how it would read.
-pub(super) async fn check(config: &SqlQueryConfig) -> Result<Vec<Finding>, ConnectorError> {
-    // Whether the server can be reached at all is no finding.
+/// Reports problems with the configuration, and describes how the source would read.
+pub(super) async fn check(
+    config: &SqlQueryConfig,
+) -> Result<Vec<PreflightFinding>, ConnectorError> {
+    // An unreachable server is an error rather than a finding.
     drop(config.connect().await?);
-    let mut poller = match Poller::open(config, SqlQueryPosition::default()).await {
+    let mut poller = match SqlQueryPoller::open(config, SqlQueryPosition::default()).await {
         Ok(poller) => poller,
-        Err(error) => return Ok(vec![finding(Weight::Fault, &error)]),
+        Err(error) => return Ok(vec![finding(FindingSeverity::Fault, &error)]),
     };
     let order = poller.order.clone();
-    let names = order.names(&poller.answer);
-    let mut findings = vec![Finding::new(
-        Weight::Note,
-        format!("rows are read in the order of `{}`", names.join("`, `")),
+    let names = order.names(&poller.description);
+    let mut findings = vec![PreflightFinding::new(
+        FindingSeverity::Note,
+        format!("rows are ordered by `{}`", names.join("`, `")),
     )];
     for at in &order.columns {
-        if poller.answer.columns[*at].nullable {
-            let select = poller.ordered().without(*at);
-            if poller.peek(&select).await?.is_some() {
-                let error = no_value(&poller.answer.columns[*at].name);
-                findings.push(finding(Weight::Fault, &error));
+        if poller.description.columns[*at].nullable {
+            let select = poller.select_builder().null_probe(*at);
+            if poller.first_value(&select).await?.is_some() {
+                let error = null_sort_key(&poller.description.columns[*at].name);
+                findings.push(finding(FindingSeverity::Fault, &error));
             }
         }
     }
-    if !order.grows {
-        let text = "all rows are read each time: name a column that grows with `incremental_column` to read new ones only";
+    if !order.is_incremental {
+        let text = "every poll reads all rows; set `incremental_column` to an incrementing column to read only new ones";
         if !config.once {
-            findings.push(Finding::new(Weight::Note, text));
+            findings.push(PreflightFinding::new(FindingSeverity::Note, text));
         }
         return Ok(findings);
     }
-    let column = &poller.answer.columns[order.columns[0]];
+    let column = &poller.description.columns[order.columns[0]];
     if column.kind == ColumnKind::Text && !column.native.is_empty() {
         let text = format!(
-            "`{}` is text, which grows sign by sign: `10` comes before `9`",
+            "`{}` is a text column, which sorts lexicographically: `10` comes before `9`",
             column.name
         );
         findings.push(
-            Finding::new(Weight::Warning, text)
-                .with_mend("CAST it in a `query`, unless all have the same length"),
+            PreflightFinding::new(FindingSeverity::Warning, text)
+                .with_mend("CAST it in a `query`, unless all values have the same length"),
         );
     }
-    if poller.reader.writers().await?.is_none() {
-        let mend = poller.reader.mend_of_writers();
-        findings.push(Finding::new(Weight::Warning, BLIND).with_mend(mend));
+    if poller.reader.open_transactions().await?.is_none() {
+        let hint = poller.reader.open_transactions_hint();
+        findings.push(
+            PreflightFinding::new(FindingSeverity::Warning, NO_TRANSACTION_INFO).with_mend(hint),
+        );
     }
     Ok(findings)
 }
 
-/// Lists the tables and views that the account sees.
+/// Lists the tables and views visible to the account.
 pub(super) async fn discover(config: &SqlQueryConfig) -> Result<Vec<Dataset>, ConnectorError> {
     let mut reader = config.connect().await?;
     let mut datasets = reader.tables().await?;
     for dataset in &mut datasets {
         match reader.describe(&origin(dataset)).await {
-            Ok(answer) => dataset.shape = Some(Shape::new(keyed(answer).columns)),
-            // Such as a view whose table is gone.
-            Err(error) => dataset.findings.push(finding(Weight::Fault, &error)),
+            Ok(description) => {
+                dataset.shape = Some(RowSchema::new(with_key_flags(description).columns))
+            }
+            // For example, a view whose table has been dropped.
+            Err(error) => dataset
+                .findings
+                .push(finding(FindingSeverity::Fault, &error)),
         }
     }
     Ok(datasets)
 }
 
-fn keyed(mut answer: Answer) -> Answer {
-    for column in &mut answer.columns {
-        column.key = answer.key.iter().any(|name| column.name == **name);
+fn with_key_flags(mut description: SqlResultDescription) -> SqlResultDescription {
+    for column in &mut description.columns {
+        column.key = description.key.iter().any(|name| column.name == **name);
     }
-    answer
+    description
 }
 
-fn origin(dataset: &Dataset) -> Origin {
+fn origin(dataset: &Dataset) -> SqlQueryOrigin {
     let schema = Some(dataset.schema.to_string()).filter(|schema| !schema.is_empty());
-    Origin::Table(Name {
+    SqlQueryOrigin::Table(SqlTableName {
         schema,
         table: dataset.name.to_string(),
     })
 }
 
-/// Reads a few rows of a table, whichever they are.
+/// Reads a few arbitrary rows from a table.
 pub(super) async fn sample(
     config: &SqlQueryConfig,
     dataset: &Dataset,
     messages: usize,
 ) -> Result<Vec<Message>, ConnectorError> {
     let (origin, mut reader) = (origin(dataset), config.connect().await?);
-    let answer = reader.describe(&origin).await?;
-    let place = |name: &String| {
-        let mut columns = answer.columns.iter();
+    let description = reader.describe(&origin).await?;
+    let column_index = |name: &String| {
+        let mut columns = description.columns.iter();
         columns.position(|column| column.name == **name)
     };
-    let key: Vec<usize> = answer.key.iter().filter_map(place).collect();
-    let mut rows = Rows::new(&answer, key.clone(), key, true);
-    let select = Ordered {
+    let key: Vec<usize> = description.key.iter().filter_map(column_index).collect();
+    let mut rows = SqlRowEncoder::new(&description, key.clone(), key, true);
+    let select = OrderedSelectBuilder {
         reader: &*reader,
         origin: &origin,
-        columns: &answer.columns,
+        columns: &description.columns,
         order: &[],
     }
-    .any(messages);
+    .sample(messages);
     reader.read(&select, &mut rows).await?;
     let (lines, _) = rows.take();
     Ok(lines.into_iter().map(|line| line.message).collect())

@@ -1,118 +1,123 @@
-//! Configuration of the source `sql_query`.
+//! Configuration for the `sql_query` source.
 
 use std::path::PathBuf;
 
-use hermod_sdk::{ConnectorConfig, ConnectorError, ErrorKind, Problems, Secret};
+use hermod_sdk::{ConfigProblems, ConnectorConfig, ConnectorError, ErrorKind, Secret};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::reader::{Origin, Reader};
+use super::reader::{SqlQueryOrigin, SqlQueryReader};
 use crate::{
     connection::{access::TlsSettings, proxy::ProxySettings},
     mysql::reader::MysqlReader,
     postgres::{PostgresTlsMode, reader::PostgresReader},
-    sql::name::{Name, Route},
+    sql::name::{SqlTableName, TableNameTemplate},
     sqlite::reader::SqliteReader,
 };
 
-/// A database that can be asked.
+/// The type of database to query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 #[non_exhaustive]
 pub enum SqlDriver {
-    /// PostgreSQL, and what speaks its protocol.
+    /// PostgreSQL and wire-compatible databases.
     Postgres,
     /// MySQL and MariaDB.
     Mysql,
-    /// A file of SQLite.
+    /// A SQLite file.
     Sqlite,
 }
 
-/// Configuration of the source `sql_query`.
+/// Configuration for the `sql_query` source.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct SqlQueryConfig {
-    /// Which database it is: needed with `host`. Else it is what the connection string begins with, or SQLite where `path` is
-    /// given.
+    /// The type of database. Required with `host`. Otherwise, it is inferred from the connection
+    /// string's scheme, or is SQLite if `path` is set.
     #[serde(default)]
     pub driver: Option<SqlDriver>,
-    /// Address of the database: `postgres://user:password@host:5432/db`, `mysql://user:password@host:3306/db`, or
-    /// `sqlite:/path/to/file`. Either this, or `host` and the keys that go with it, or `path`.
+    /// The database URL: `postgres://user:password@host:5432/db`,
+    /// `mysql://user:password@host:3306/db`, or `sqlite:/path/to/file`. Set one of this, `host` and
+    /// its related keys, or `path`.
     #[serde(default)]
     pub connection_string: Option<Secret>,
-    /// File of a SQLite database. It is only read, and may be another program's.
+    /// The path of a SQLite database file. It is opened read-only and may belong to another
+    /// application.
     #[serde(default)]
     pub path: Option<PathBuf>,
-    /// Host name, IP address, or the place of a Unix socket; by default `localhost`.
+    /// The hostname, IP address or Unix socket path. Defaults to `localhost`.
     #[serde(default)]
     pub host: Option<String>,
-    /// Port of the server; by default the usual one of the database.
+    /// The server port. Defaults to the database's standard port.
     #[serde(default)]
     #[schemars(range(min = 1))]
     pub port: Option<u16>,
-    /// User. The right to SELECT is enough.
+    /// The username. Only the SELECT privilege is required.
     #[serde(default)]
     pub user: Option<String>,
-    /// Password of that user.
+    /// The user's password.
     #[serde(default)]
     pub password: Option<Secret>,
-    /// Name of the database.
+    /// The database name.
     #[serde(default)]
     pub dbname: Option<String>,
-    /// Whether the connection is encrypted; `prefer` unless the connection string says otherwise. Only
-    /// `verify-full` keeps out impostors.
+    /// The TLS mode. Defaults to `prefer` unless the connection string specifies one. Only
+    /// `verify-full` protects against server impersonation.
     #[serde(default)]
     pub sslmode: Option<PostgresTlsMode>,
-    /// PEM file of the authorities that may vouch for the server, in place of the machine's own store.
+    /// A PEM file of certificate authorities to trust instead of the system trust store.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub sslrootcert: Option<PathBuf>,
-    /// Certificates of the connection: Hermod's own, for users who log in with one, and the authorities, which may stand in
-    /// `sslrootcert` as well.
+    /// TLS settings: the client certificate, for certificate authentication, and the trusted
+    /// certificate authorities, which can also be set with `sslrootcert`.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub tls: Option<TlsSettings>,
-    /// Proxy on the way to the server. Without it Hermod connects directly, whatever the environment says.
+    /// The proxy to connect through. If unset, Hermod connects directly and ignores proxy
+    /// environment variables.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub proxy: Option<ProxySettings>,
-    /// Table or view that is read, `table` or `schema.table`. Beside `query` it is the name that the rows go by.
+    /// The table or view to read, as `table` or `schema.table`. If `query` is set, this is only the
+    /// table name given to the messages.
     #[schemars(example = "public.orders")]
     pub table: String,
-    /// Statement whose rows are read, a SELECT without an end and without places for values: what was read already is left out
-    /// around it.
+    /// A SELECT statement to read rows from, without a terminator or parameter placeholders. Hermod
+    /// wraps it in a query that filters out rows already read.
     #[serde(default)]
     #[schemars(example = "SELECT id, total FROM orders WHERE total > 100")]
     pub query: Option<String>,
-    /// Column that is higher in each row that is new or changed: an id, or the time of the last change. Only rows behind the last
-    /// one are read then. Without it all rows are read each time.
+    /// A column whose value increases for every new or changed row, such as an ID or a
+    /// last-modified timestamp. If set, only rows after the last one read are returned. Otherwise,
+    /// every poll reads all rows.
     #[serde(default)]
     #[schemars(example = &"updated_at")]
     pub incremental_column: Option<String>,
-    /// Columns that tell the rows apart; by default the key of the `table`.
+    /// The columns that uniquely identify a row. Defaults to the key of `table`.
     #[serde(default)]
     #[schemars(example = ["id"])]
     pub key: Vec<String>,
-    /// Whether the source ends once it has read what is there.
+    /// Whether the source stops after reading the existing rows.
     #[serde(default)]
     pub once: bool,
-    /// Time between the end of one look and the next, in milliseconds.
+    /// The interval between the end of one poll and the start of the next, in milliseconds.
     #[serde(default = "default_poll_interval_ms")]
     #[schemars(range(min = 10, max = 604_800_000), extend("x-unit" = "ms"))]
     pub poll_interval_ms: u64,
-    /// With `incremental_column`, how long a new row is left to others that come before it and are not committed yet, in
-    /// milliseconds. By default 1000 where the database tells which transactions are open, which are then waited for as well, and
-    /// 10000 elsewhere.
+    /// With `incremental_column`, how long to hold back a new row so that uncommitted rows with
+    /// lower values can appear first, in milliseconds. Defaults to 1000 if the database reports its
+    /// open transactions, which are then also waited for, and to 10000 otherwise.
     #[serde(default)]
     #[schemars(range(max = 86_400_000), extend("x-advanced" = true, "x-unit" = "ms"))]
     pub lag_ms: Option<u64>,
-    /// Longest time for one statement, in milliseconds.
+    /// The statement timeout, in milliseconds.
     #[serde(default = "default_timeout_ms")]
     #[schemars(range(min = 100, max = 86_400_000), extend("x-advanced" = true, "x-unit" = "ms"))]
     pub timeout_ms: u64,
-    /// Longest time for connecting, in milliseconds.
+    /// The connection timeout, in milliseconds.
     #[serde(default = "default_connect_timeout_ms")]
     #[schemars(range(min = 100, max = 600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
     pub connect_timeout_ms: u64,
@@ -131,7 +136,7 @@ fn default_connect_timeout_ms() -> u64 {
 }
 
 impl SqlQueryConfig {
-    /// Returns the defaults for a table of a database.
+    /// Creates a configuration for the given database and table, with defaults for everything else.
     pub fn new(address: Secret, table: impl Into<String>) -> Self {
         Self {
             driver: None,
@@ -158,7 +163,7 @@ impl SqlQueryConfig {
         }
     }
 
-    /// Returns which database it is, by its address once that is resolved.
+    /// Determines the type of database, given the resolved connection string.
     pub(super) fn driver(&self, address: Option<&str>) -> Option<SqlDriver> {
         let scheme = address.and_then(|address| address.trim_start().split_once(':'));
         self.driver.or(match scheme.map(|(scheme, _)| scheme) {
@@ -171,8 +176,8 @@ impl SqlQueryConfig {
         })
     }
 
-    /// Opens a session that only reads.
-    pub(super) async fn connect(&self) -> Result<Box<dyn Reader>, ConnectorError> {
+    /// Opens a read-only session.
+    pub(super) async fn connect(&self) -> Result<Box<dyn SqlQueryReader>, ConnectorError> {
         let address = self.connection_string.as_ref().map(Secret::resolve);
         let address = address.transpose()?;
         Ok(match self.driver(address.as_deref()) {
@@ -180,44 +185,44 @@ impl SqlQueryConfig {
             Some(SqlDriver::Mysql) => Box::new(MysqlReader::connect(self).await?),
             Some(SqlDriver::Sqlite) => Box::new(SqliteReader::connect(self).await?),
             None => {
-                let message = "the connection string does not say which database it is";
+                let message = "cannot determine the type of database from the connection string";
                 return Err(ConnectorError::new(ErrorKind::Auth, message)
                     .with_mend("set `driver` to `postgres`, `mysql` or `sqlite`"));
             }
         })
     }
 
-    /// Returns the user's statement without what ends it.
+    /// Returns the configured query without trailing semicolons or whitespace.
     pub(super) fn query(&self) -> Option<&str> {
         let query = self.query.as_deref()?;
         Some(query.trim_end_matches(|c: char| c.is_whitespace() || c == ';'))
     }
 
-    pub(super) fn origin(&self) -> Result<Origin, ConnectorError> {
+    pub(super) fn origin(&self) -> Result<SqlQueryOrigin, ConnectorError> {
         if let Some(query) = self.query() {
-            return Ok(Origin::Query(query.to_owned()));
+            return Ok(SqlQueryOrigin::Query(query.to_owned()));
         }
-        self.name().map(Origin::Table)
+        self.name().map(SqlQueryOrigin::Table)
     }
 
-    /// Returns the name that the rows go by.
-    pub(super) fn name(&self) -> Result<Name, ConnectorError> {
-        let name = Route::parse(&self.table).ok();
+    /// Returns the table name given to the messages.
+    pub(super) fn name(&self) -> Result<SqlTableName, ConnectorError> {
+        let name = TableNameTemplate::parse(&self.table).ok();
         name.and_then(|route| route.fixed()).ok_or_else(|| {
-            let message = format!("`{}` is no table's name", self.table);
+            let message = format!("`{}` is not a valid table name", self.table);
             ConnectorError::new(ErrorKind::Auth, message)
         })
     }
 }
 
 impl ConnectorConfig for SqlQueryConfig {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         let address = self.connection_string.as_ref();
-        // What it refers to is read when the connector is opened.
-        let is_known = address.is_some_and(|address| address.literal().is_none());
+        // A secret reference is not resolved until the connector is opened.
+        let is_reference = address.is_some_and(|address| address.literal().is_none());
         let driver = self.driver(address.and_then(Secret::literal));
-        if driver.is_none() && !is_known {
-            let message = "say which database it is: `postgres`, `mysql` or `sqlite`";
+        if driver.is_none() && !is_reference {
+            let message = "must be set to `postgres`, `mysql` or `sqlite`";
             problems.add("/driver", message);
         }
         match driver {
@@ -228,32 +233,33 @@ impl ConnectorConfig for SqlQueryConfig {
         if self.path.is_some() && (self.host.is_some() || address.is_some()) {
             problems.add(
                 "/path",
-                "stands beside the address of a server; give one of them",
+                "cannot be used together with `host` or `connection_string`",
             );
         }
         if self.path.is_some() && driver != Some(SqlDriver::Sqlite) {
-            problems.add("/path", "is for SQLite only");
+            problems.add("/path", "applies only to SQLite");
         }
         if driver == Some(SqlDriver::Sqlite) && self.path.is_none() && address.is_none() {
-            problems.add("/path", "names no file");
+            problems.add("/path", "is required for SQLite");
         }
-        match Route::parse(&self.table) {
+        match TableNameTemplate::parse(&self.table) {
             Err(message) => problems.add("/table", message),
             Ok(route) if !route.is_fixed() => {
-                problems.add("/table", "is one table's name and has no places");
+                problems.add("/table", "must name a single table, without placeholders");
             }
             Ok(_) => {}
         }
         match self.query() {
             Some("") => problems.add("/query", "is empty"),
             Some(_) if self.key.is_empty() => {
-                let message = "name the columns that tell the rows of `query` apart, so that none is left out or read twice";
+                let message = "must list the columns that uniquely identify the rows of `query`, so that none \
+                 is skipped or read twice";
                 problems.add("/key", message);
             }
             _ => {}
         }
         if self.lag_ms.is_some() && self.incremental_column.is_none() {
-            problems.add("/lag_ms", "has an effect with `incremental_column` only");
+            problems.add("/lag_ms", "requires `incremental_column`");
         }
     }
 

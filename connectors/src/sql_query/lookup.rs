@@ -1,12 +1,12 @@
-//! Rows that nodes ask for by a key.
+//! Row lookups by key, for workflow steps.
 //!
-//! Each key has a SELECT of its own, so that the database compares as it always does, whatever it takes for equal; those of many keys
-//! are joined to one statement, which numbers them.
+//! Each key gets its own SELECT, so that the database applies its usual equality rules. The SELECTs
+//! for many keys are combined into one statement that tags each result with the index of its key.
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Column, ColumnKind, ConnectorError, Decimal, ErrorKind, Fact, Lookup, Policy, Problems,
-    Question, Secret,
+    Column, ColumnKind, ConfigProblems, ConnectorError, Decimal, ErrorKind, ErrorPolicy, Lookup,
+    LookupQuery, LookupResult, Secret,
 };
 use serde_json::Value;
 use tokio::sync::Mutex;
@@ -14,51 +14,62 @@ use tokio::sync::Mutex;
 use super::{
     SqlQueryConfig,
     config::SqlDriver,
-    places::Statement,
-    reader::{Answer, Mark, Origin, Reader},
-    rows::Rows,
-    select::Select,
+    placeholders::SqlStatementTemplate,
+    reader::{SqlCursorValue, SqlQueryOrigin, SqlQueryReader, SqlResultDescription},
+    rows::SqlRowEncoder,
+    select::BoundSelect,
 };
 
-/// Keys of one statement at most: SQLite joins no more than 500.
+/// Maximum number of keys per statement. SQLite allows at most 500 terms in a compound SELECT.
 const KEYS_MAX: usize = 100;
 
-/// Column that numbers the keys.
-const NUMBER: &str = "hermod_key";
+/// Column that holds the index of the key.
+const KEY_INDEX_COLUMN: &str = "hermod_key";
 
-/// Asks a database for rows by their keys.
+/// Looks up database rows by key.
 pub(super) struct SqlLookup {
     config: SqlQueryConfig,
-    question: Question,
-    /// Open from the first question on; whoever asks takes it out, so that nobody meets what a dropped question left behind.
-    session: Mutex<Option<Session>>,
+    request: LookupQuery,
+    /// Opened on first use. Each lookup takes the session out, so that a canceled lookup never
+    /// leaves it in an unknown state for the next one.
+    session: Mutex<Option<SqlLookupSession>>,
 }
 
-struct Session {
-    reader: Box<dyn Reader>,
-    statement: Statement,
-    /// What is compared with each value of a key.
-    places: Vec<Column>,
-    answer: Answer,
+struct SqlLookupSession {
+    reader: Box<dyn SqlQueryReader>,
+    statement: SqlStatementTemplate,
+    /// The column that each value of a key is compared with.
+    parameters: Vec<Column>,
+    description: SqlResultDescription,
 }
 
 impl SqlLookup {
-    pub(super) fn new(config: &SqlQueryConfig, question: &Question) -> Result<Self, Problems> {
-        let mut problems = Problems::default();
-        if question.path.is_some() {
-            problems.add("/path", "is for `http`; a database is asked by a `query`");
+    pub(super) fn new(
+        config: &SqlQueryConfig,
+        request: &LookupQuery,
+    ) -> Result<Self, ConfigProblems> {
+        let mut problems = ConfigProblems::default();
+        if request.path.is_some() {
+            problems.add(
+                "/path",
+                "applies only to `http`; use `query` for a database",
+            );
         }
-        if let Some(query) = &question.query {
+        if let Some(query) = &request.query {
             let address = config.connection_string.as_ref().and_then(Secret::literal);
             let statement = parse(query, config.driver(address));
-            let keys = question.by.len();
-            let missing = (0..keys).find(|index| !statement.has(*index));
+            let keys = request.by.len();
+            let missing = (0..keys).find(|index| !statement.uses_parameter(*index));
             if let Some(index) = missing {
-                let message = format!("has no `${}`, where that value is to stand", index + 1);
+                let message = format!(
+                    "is missing the placeholder `${}` for the corresponding key",
+                    index + 1
+                );
                 problems.add("/query", message);
-            } else if statement.width() > keys {
-                let width = statement.width();
-                let message = format!("has a `${width}`, and there are only {keys} `keys`");
+            } else if statement.parameter_count() > keys {
+                let width = statement.parameter_count();
+                let message =
+                    format!("uses the placeholder `${width}`, but there are only {keys} `keys`");
                 problems.add("/query", message);
             }
         }
@@ -67,47 +78,47 @@ impl SqlLookup {
         }
         Ok(Self {
             config: config.clone(),
-            question: question.clone(),
+            request: request.clone(),
             session: Mutex::default(),
         })
     }
 
-    /// Asks with one statement.
-    async fn ask(&self, keys: &[Vec<Value>]) -> Result<Vec<Fact>, ConnectorError> {
-        let mut place = self.session.lock().await;
-        let kept = place.take();
-        let is_old = kept.is_some();
-        let mut session = match kept {
+    /// Looks up keys with a single statement.
+    async fn query_keys(&self, keys: &[Vec<Value>]) -> Result<Vec<LookupResult>, ConnectorError> {
+        let mut slot = self.session.lock().await;
+        let cached = slot.take();
+        let is_reused = cached.is_some();
+        let mut session = match cached {
             Some(session) => session,
-            None => Session::open(&self.config, &self.question).await?,
+            None => SqlLookupSession::open(&self.config, &self.request).await?,
         };
-        let found = match session.ask(keys).await {
-            // A server ends connections that rest for long.
-            Err(error) if is_old && error.kind() == ErrorKind::Unavailable => {
-                session = Session::open(&self.config, &self.question).await?;
-                session.ask(keys).await?
+        let found = match session.query_keys(keys).await {
+            // Servers close connections that stay idle for long.
+            Err(error) if is_reused && error.kind() == ErrorKind::Unavailable => {
+                session = SqlLookupSession::open(&self.config, &self.request).await?;
+                session.query_keys(keys).await?
             }
             found => found?,
         };
-        *place = Some(session);
+        *slot = Some(session);
         Ok(found)
     }
 }
 
 #[async_trait]
 impl Lookup for SqlLookup {
-    async fn find(&self, keys: &[Vec<Value>]) -> Result<Vec<Fact>, ConnectorError> {
+    async fn find(&self, keys: &[Vec<Value>]) -> Result<Vec<LookupResult>, ConnectorError> {
         let mut found = Vec::with_capacity(keys.len());
-        for some in keys.chunks(KEYS_MAX) {
-            match self.ask(some).await {
+        for chunk in keys.chunks(KEYS_MAX) {
+            match self.query_keys(chunk).await {
                 Ok(facts) => found.extend(facts),
-                // One of them is at fault, and the others are not to suffer for it.
-                Err(error) if error.kind().policy() == Policy::DeadLetter => {
-                    for one in some {
-                        found.push(match self.ask(std::slice::from_ref(one)).await {
-                            Ok(mut facts) => facts.pop().unwrap_or(Fact::Nothing),
-                            Err(error) if error.kind().policy() == Policy::DeadLetter => {
-                                Fact::Refused(error.report())
+                // One key is at fault. Retry them individually so that the others still succeed.
+                Err(error) if error.kind().policy() == ErrorPolicy::DeadLetter => {
+                    for key in chunk {
+                        found.push(match self.query_keys(std::slice::from_ref(key)).await {
+                            Ok(mut facts) => facts.pop().unwrap_or(LookupResult::Nothing),
+                            Err(error) if error.kind().policy() == ErrorPolicy::DeadLetter => {
+                                LookupResult::Refused(error.report())
                             }
                             Err(error) => return Err(error),
                         });
@@ -120,77 +131,94 @@ impl Lookup for SqlLookup {
     }
 }
 
-impl Session {
-    async fn open(config: &SqlQueryConfig, question: &Question) -> Result<Self, ConnectorError> {
+impl SqlLookupSession {
+    async fn open(config: &SqlQueryConfig, request: &LookupQuery) -> Result<Self, ConnectorError> {
         let mut reader = config.connect().await?;
-        let (sql, columns) = if let Some(query) = &question.query {
+        let (sql, columns) = if let Some(query) = &request.query {
             let end = |c: char| c.is_whitespace() || c == ';';
             (query.trim_end_matches(end).to_owned(), None)
         } else {
             let origin = config.origin()?;
-            let answer = reader.describe(&origin).await?;
-            let columns = question.by.iter().map(|name| column(&answer, name));
+            let description = reader.describe(&origin).await?;
+            let columns = request
+                .by
+                .iter()
+                .map(|name| find_column(&description, name));
             let columns = columns.collect::<Result<Vec<_>, _>>()?;
-            (by_names(&*reader, &origin, &columns), Some(columns))
+            (equality_query(&*reader, &origin, &columns), Some(columns))
         };
         let address = config.connection_string.as_ref().map(Secret::resolve);
         let statement = parse(&sql, config.driver(address.transpose()?.as_deref()));
-        let numbered = statement.spelled(|index| format!("${}", index + 1));
-        let mut places = reader.places(&numbered, statement.width()).await?;
-        for (place, column) in places.iter_mut().zip(columns.into_iter().flatten()) {
-            if place.native.is_empty() && reader.is_typed() {
-                *place = column;
+        let numbered = statement.render(|index| format!("${}", index + 1));
+        let mut parameters = reader
+            .describe_parameters(&numbered, statement.parameter_count())
+            .await?;
+        for (parameter, column) in parameters.iter_mut().zip(columns.into_iter().flatten()) {
+            if parameter.native.is_empty() && reader.is_typed() {
+                *parameter = column;
             }
         }
-        let empty = statement.spelled(|index| reader.null(&places[index]));
-        let described =
-            format!("SELECT 0 AS {NUMBER}, hermod_rows.* FROM ({empty}\n) AS hermod_rows");
+        let empty = statement.render(|index| reader.typed_null(&parameters[index]));
+        let described = format!(
+            "SELECT 0 AS {KEY_INDEX_COLUMN}, hermod_rows.* FROM ({empty}\n) AS hermod_rows"
+        );
         Ok(Self {
-            answer: reader.describe(&Origin::Query(described)).await?,
+            description: reader.describe(&SqlQueryOrigin::Query(described)).await?,
             reader,
             statement,
-            places,
+            parameters,
         })
     }
 
-    async fn ask(&mut self, keys: &[Vec<Value>]) -> Result<Vec<Fact>, ConnectorError> {
-        let mut found = vec![Fact::Nothing; keys.len()];
+    async fn query_keys(
+        &mut self,
+        keys: &[Vec<Value>],
+    ) -> Result<Vec<LookupResult>, ConnectorError> {
+        let mut found = vec![LookupResult::Nothing; keys.len()];
         let (mut selects, mut values) = (Vec::new(), Vec::new());
-        let listed = self.answer.columns.iter().skip(1);
-        let listed = listed.map(|column| self.reader.listed(column));
-        let listed = listed.collect::<Vec<_>>().join(", ");
+        let select_list = self.description.columns.iter().skip(1);
+        let select_list = select_list.map(|column| self.reader.select_item(column));
+        let select_list = select_list.collect::<Vec<_>>().join(", ");
         for (number, key) in keys.iter().enumerate() {
-            let marks = key.iter().zip(&self.places);
-            let marks: Option<Vec<_>> = marks.map(|(value, place)| mark(value, place)).collect();
-            // What is no number stands in no column of numbers.
-            let Some(marks) = marks else { continue };
-            let sql = self.statement.spelled(|index| {
-                let (mark, column) = &marks[index];
-                values.push(mark.clone());
-                self.reader.place(values.len(), column)
+            let bindings = key.iter().zip(&self.parameters);
+            let bindings: Option<Vec<_>> = bindings
+                .map(|(value, parameter)| bind_value(value, parameter))
+                .collect();
+            // A non-numeric value cannot match a numeric column.
+            let Some(bindings) = bindings else { continue };
+            let sql = self.statement.render(|index| {
+                let (bound_value, column) = &bindings[index];
+                values.push(bound_value.clone());
+                self.reader.placeholder(values.len(), column)
             });
             selects.push(format!(
-                "SELECT * FROM (SELECT {number} AS {NUMBER}, {listed} FROM ({sql}\n) AS hermod_rows LIMIT 1) AS hermod_{number}"
+                "SELECT * FROM (SELECT {number} AS {KEY_INDEX_COLUMN}, {select_list} FROM ({sql}\n) AS hermod_rows LIMIT 1) AS hermod_{number}"
             ));
         }
         if selects.is_empty() {
             return Ok(found);
         }
         let sql = selects.join(" UNION ALL ");
-        let mut rows = Rows::new(&self.answer, Vec::new(), Vec::new(), false);
-        self.reader.read(&Select { sql, values }, &mut rows).await?;
-        for mut line in rows.take().0 {
-            let internal = |_| ConnectorError::new(ErrorKind::Internal, "a row is not JSON");
-            let is_unreadable = line.message.unreadable().is_some();
-            let row = line.message.payload.value_mut().map_err(internal)?;
-            let number = row.as_object_mut().and_then(|row| row.shift_remove(NUMBER));
+        let mut rows = SqlRowEncoder::new(&self.description, Vec::new(), Vec::new(), false);
+        self.reader
+            .read(&BoundSelect { sql, values }, &mut rows)
+            .await?;
+        for mut fetched in rows.take().0 {
+            let internal = |_| ConnectorError::new(ErrorKind::Internal, "a row is not valid JSON");
+            let is_unreadable = fetched.message.unreadable().is_some();
+            let row = fetched.message.payload.value_mut().map_err(internal)?;
+            let number = row
+                .as_object_mut()
+                .and_then(|row| row.shift_remove(KEY_INDEX_COLUMN));
             let number =
                 number.and_then(|number| number.to_string().trim_matches('"').parse().ok());
             if let Some(fact) = number.and_then(|number: usize| found.get_mut(number)) {
                 *fact = if is_unreadable {
-                    Fact::Refused("a column of its row is not valid UTF-8".to_owned())
+                    LookupResult::Refused(
+                        "a column of the matching row is not valid UTF-8".to_owned(),
+                    )
                 } else {
-                    Fact::Found(row.take())
+                    LookupResult::Found(row.take())
                 };
             }
         }
@@ -198,58 +226,79 @@ impl Session {
     }
 }
 
-fn parse(sql: &str, driver: Option<SqlDriver>) -> Statement {
-    Statement::parse(sql, driver == Some(SqlDriver::Mysql))
+fn parse(sql: &str, driver: Option<SqlDriver>) -> SqlStatementTemplate {
+    SqlStatementTemplate::parse(sql, driver == Some(SqlDriver::Mysql))
 }
 
-fn column(answer: &Answer, name: &str) -> Result<Column, ConnectorError> {
-    let found = answer.columns.iter().find(|column| *column.name == *name);
+fn find_column(description: &SqlResultDescription, name: &str) -> Result<Column, ConnectorError> {
+    let found = description
+        .columns
+        .iter()
+        .find(|column| *column.name == *name);
     found.cloned().ok_or_else(|| {
-        let names: Vec<&str> = answer.columns.iter().map(|column| &*column.name).collect();
+        let names: Vec<&str> = description
+            .columns
+            .iter()
+            .map(|column| &*column.name)
+            .collect();
         let message = format!(
-            "there is no column `{name}`; there are `{}`",
+            "column `{name}` does not exist; the available columns are `{}`",
             names.join("`, `")
         );
-        ConnectorError::new(ErrorKind::Auth, message).with_mend("correct `by` of the node `lookup`")
+        ConnectorError::new(ErrorKind::Auth, message).with_mend("correct `by` in the `lookup` step")
     })
 }
 
-/// Returns the statement for rows whose columns have certain values.
-fn by_names(reader: &dyn Reader, origin: &Origin, columns: &[Column]) -> String {
+/// Returns a statement that selects rows by equality on the given columns.
+fn equality_query(
+    reader: &dyn SqlQueryReader,
+    origin: &SqlQueryOrigin,
+    columns: &[Column],
+) -> String {
     let from = match origin {
-        Origin::Table(name) => name.quoted(|part| reader.named(part)),
-        Origin::Query(query) => format!("({query}\n) AS hermod_origin"),
+        SqlQueryOrigin::Table(name) => name.quoted(|part| reader.quote_identifier(part)),
+        SqlQueryOrigin::Query(query) => format!("({query}\n) AS hermod_origin"),
     };
     let columns = columns.iter().enumerate();
-    let equal = columns.map(|(at, column)| format!("{} = ${}", reader.named(&column.name), at + 1));
+    let equal = columns
+        .map(|(at, column)| format!("{} = ${}", reader.quote_identifier(&column.name), at + 1));
     let equal: Vec<_> = equal.collect();
     format!("SELECT * FROM {from} WHERE {}", equal.join(" AND "))
 }
 
-/// Returns a value as it is bound, and what it is compared as; nothing if no value of the column can be equal to it.
-fn mark(value: &Value, place: &Column) -> Option<(Mark, Column)> {
+/// Returns the value to bind and the column to compare it as, or `None` if no value in the column
+/// could equal it.
+fn bind_value(value: &Value, parameter: &Column) -> Option<(SqlCursorValue, Column)> {
     let text = match value {
-        Value::Bool(flag) if place.kind != ColumnKind::Text => u8::from(*flag).to_string(),
+        Value::Bool(flag) if parameter.kind != ColumnKind::Text => u8::from(*flag).to_string(),
         Value::String(text) => text.clone(),
         other => other.to_string(),
     };
     let number = Decimal::parse(text.trim());
     let whole = number.as_ref().and_then(|number| number.unscaled(0));
-    Some(match place.kind {
-        ColumnKind::Integer | ColumnKind::Unsigned => (Mark::Number(whole?), place.clone()),
+    Some(match parameter.kind {
+        ColumnKind::Integer | ColumnKind::Unsigned => {
+            (SqlCursorValue::Number(whole?), parameter.clone())
+        }
         ColumnKind::Decimal | ColumnKind::Float => {
             number?;
-            (Mark::Number(text.trim().to_owned()), place.clone())
+            (
+                SqlCursorValue::Number(text.trim().to_owned()),
+                parameter.clone(),
+            )
         }
-        // Nobody says what it is compared with: it is what it is in the message.
-        ColumnKind::Other if place.native.is_empty() && !value.is_string() => {
+        // The parameter's type is unknown, so use the type of the message's value.
+        ColumnKind::Other if parameter.native.is_empty() && !value.is_string() => {
             let kind = match &whole {
                 Some(whole) if whole.starts_with('-') => ColumnKind::Integer,
                 Some(_) => ColumnKind::Unsigned,
                 None => ColumnKind::Decimal,
             };
-            (Mark::Number(whole.unwrap_or(text)), Column::new("", kind))
+            (
+                SqlCursorValue::Number(whole.unwrap_or(text)),
+                Column::new("", kind),
+            )
         }
-        _ => (Mark::Text(text), place.clone()),
+        _ => (SqlCursorValue::Text(text), parameter.clone()),
     })
 }

@@ -1,50 +1,56 @@
-//! By which columns rows are put in order.
+//! Determines the columns that rows are ordered by.
 
 use hermod_sdk::{Column, ColumnKind, ConnectorError, ErrorKind};
 
-use super::{SqlQueryConfig, reader::Answer};
+use super::{SqlQueryConfig, reader::SqlResultDescription};
 
-/// Indexes of columns.
+/// The sort order, as column indexes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Order {
-    /// The column that grows, if there is one, and the key behind it.
+pub(super) struct SqlSortOrder {
+    /// The incremental column, if any, followed by the key columns.
     pub(super) columns: Vec<usize>,
     pub(super) key: Vec<usize>,
-    pub(super) grows: bool,
+    pub(super) is_incremental: bool,
 }
 
-impl Order {
-    /// Finds the columns that are named, and refuses what cannot be put in order.
-    pub(super) fn of(config: &SqlQueryConfig, answer: &Answer) -> Result<Self, ConnectorError> {
+impl SqlSortOrder {
+    /// Resolves the configured columns, and rejects those that cannot be sorted by.
+    pub(super) fn resolve(
+        config: &SqlQueryConfig,
+        description: &SqlResultDescription,
+    ) -> Result<Self, ConnectorError> {
         let names = if config.key.is_empty() {
-            &answer.key
+            &description.key
         } else {
             &config.key
         };
         if names.is_empty() {
             let message = format!(
-                "the table `{}` has no key that tells its rows apart",
-                answer.table
+                "table `{}` has no key that uniquely identifies its rows",
+                description.table
             );
-            return Err(ConnectorError::new(ErrorKind::Auth, message)
-                .with_mend("name columns that do with `key`, or give the table a primary key"));
+            return Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(
+                "set `key` to columns that are unique together, or add a primary key to the table",
+            ));
         }
-        let places = names.iter().map(|name| place(answer, name));
-        let key = places.collect::<Result<Vec<_>, _>>()?;
+        let indexes = names
+            .iter()
+            .map(|name| sortable_column_index(description, name));
+        let key = indexes.collect::<Result<Vec<_>, _>>()?;
         let mut columns = Vec::new();
         if let Some(name) = &config.incremental_column {
-            let at = place(answer, name)?;
-            let kind = answer.columns[at].kind;
+            let at = sortable_column_index(description, name)?;
+            let kind = description.columns[at].kind;
             if matches!(
                 kind,
                 ColumnKind::Date | ColumnKind::Boolean | ColumnKind::Time
             ) {
                 let message = format!(
-                    "`{name}` does not grow with each row: its type is {}",
-                    type_of(&answer.columns[at])
+                    "`{name}` cannot be an incremental column: its type, {}, does not increase with each row",
+                    type_name(&description.columns[at])
                 );
                 return Err(ConnectorError::new(ErrorKind::Auth, message)
-                    .with_mend("name a number that counts on, or a time of the day and hour"));
+                    .with_mend("use an incrementing number or a timestamp"));
             }
             columns.push(at);
         }
@@ -53,53 +59,61 @@ impl Order {
                 columns.push(*at);
             }
         }
-        // Behind a key that grows by itself nothing is left to put in order.
+        // If the incremental column is the key, no tiebreaker is needed.
         if key.len() == 1 && columns.first() == key.first() {
             columns.truncate(1);
         }
         Ok(Self {
             columns,
             key,
-            grows: config.incremental_column.is_some(),
+            is_incremental: config.incremental_column.is_some(),
         })
     }
 
-    /// Returns the names of the columns that put rows in order.
-    pub(super) fn names(&self, answer: &Answer) -> Vec<String> {
-        let name = |at: &usize| answer.columns[*at].name.to_string();
+    /// Returns the names of the sort columns.
+    pub(super) fn names(&self, description: &SqlResultDescription) -> Vec<String> {
+        let name = |at: &usize| description.columns[*at].name.to_string();
         self.columns.iter().map(name).collect()
     }
 }
 
-fn type_of(column: &Column) -> String {
+fn type_name(column: &Column) -> String {
     if column.native.is_empty() {
         return format!("{:?}", column.kind).to_lowercase();
     }
     column.native.to_string()
 }
 
-fn place(answer: &Answer, name: &str) -> Result<usize, ConnectorError> {
-    let mut columns = answer.columns.iter();
+fn sortable_column_index(
+    description: &SqlResultDescription,
+    name: &str,
+) -> Result<usize, ConnectorError> {
+    let mut columns = description.columns.iter();
     let Some(at) = columns.position(|column| column.name == name) else {
-        let known: Vec<_> = answer.columns.iter().map(|column| &*column.name).collect();
-        let message = format!("the rows have no column `{name}`");
+        let available: Vec<_> = description
+            .columns
+            .iter()
+            .map(|column| &*column.name)
+            .collect();
+        let message = format!("column `{name}` does not exist");
         return Err(ConnectorError::new(ErrorKind::Auth, message)
-            .with_mend(format!("name one of `{}`", known.join("`, `"))));
+            .with_mend(format!("use one of `{}`", available.join("`, `"))));
     };
-    let column = &answer.columns[at];
-    // A float is compared with more digits than it shows, an enumeration in another order than it is sorted by.
-    let is_enumeration = column.native.starts_with("enum(") || column.native.starts_with("set(");
+    let column = &description.columns[at];
+    // A float is compared with more digits than it displays, and an enum is compared in a different
+    // order than it is sorted.
+    let is_enum = column.native.starts_with("enum(") || column.native.starts_with("set(");
     let is_ordered = !matches!(
         column.kind,
         ColumnKind::Float | ColumnKind::Json | ColumnKind::Interval
     );
-    if !is_ordered || column.list || is_enumeration {
+    if !is_ordered || column.list || is_enum {
         let message = format!(
-            "rows cannot be put in order by `{name}`, whose type is {}",
-            type_of(column)
+            "cannot order rows by `{name}`, which has type {}",
+            type_name(column)
         );
         return Err(ConnectorError::new(ErrorKind::Auth, message)
-            .with_mend("name another column, or CAST it in a `query`"));
+            .with_mend("use a different column, or CAST it in a `query`"));
     }
     Ok(at)
 }

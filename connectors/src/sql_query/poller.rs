@@ -1,4 +1,4 @@
-//! The task that asks for rows, page by page.
+//! The task that polls for rows, one page at a time.
 
 use std::time::Duration;
 
@@ -10,185 +10,189 @@ use tokio::{
 
 use super::{
     SqlQueryConfig,
-    order::Order,
-    position::{Mark, SqlQueryPosition},
-    reader::{Answer, Origin, Reader},
-    rows::{Line, Rows},
-    select::{Ordered, Select},
+    order::SqlSortOrder,
+    position::{SqlCursorValue, SqlQueryPosition},
+    reader::{SqlQueryOrigin, SqlQueryReader, SqlResultDescription},
+    rows::{FetchedSqlRow, SqlRowEncoder},
+    select::{BoundSelect, OrderedSelectBuilder},
 };
 
-/// Bytes that a page is to have, as far as the last one tells.
+/// Target page size in bytes, estimated from the previous page.
 const PAGE_BYTES: usize = 4 << 20;
-const FIRST_ROWS: usize = 100;
-/// Servers end connections that rest for long.
-const REST_MAX: Duration = Duration::from_mins(5);
+const INITIAL_PAGE_ROWS: usize = 100;
+/// Poll interval from which the poller reconnects each time. Servers close connections that stay
+/// idle for long.
+const RECONNECT_AFTER_IDLE: Duration = Duration::from_mins(5);
 const ROWS_MAX: usize = 10_000;
 
-/// What the source is given.
-pub(super) enum Parcel {
-    /// Rows, each with the place behind it.
+/// An event sent from the poller to the source.
+pub(super) enum SqlPollEvent {
+    /// Rows, each with the position after it.
     Rows(Vec<(Message, SqlQueryPosition)>),
     End,
 }
 
-/// What people are told.
+/// The status reported to users.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Told {
+pub(super) struct SqlPollerStatus {
     pub(super) phase: &'static str,
     pub(super) warning: Option<String>,
 }
 
-pub(super) struct Poller {
-    pub(super) reader: Box<dyn Reader>,
-    pub(super) origin: Origin,
-    pub(super) answer: Answer,
-    pub(super) order: Order,
-    pub(super) place: SqlQueryPosition,
-    pub(super) told: watch::Sender<Told>,
+pub(super) struct SqlQueryPoller {
+    pub(super) reader: Box<dyn SqlQueryReader>,
+    pub(super) origin: SqlQueryOrigin,
+    pub(super) description: SqlResultDescription,
+    pub(super) order: SqlSortOrder,
+    pub(super) position: SqlQueryPosition,
+    pub(super) status: watch::Sender<SqlPollerStatus>,
     pub(super) config: SqlQueryConfig,
-    /// Rows of the next page.
-    count: usize,
+    /// Number of rows to request in the next page.
+    page_rows: usize,
 }
 
-impl Poller {
-    /// Connects, and looks at what the rows are.
+impl SqlQueryPoller {
+    /// Connects and describes the rows.
     pub(super) async fn open(
         config: &SqlQueryConfig,
-        place: SqlQueryPosition,
+        position: SqlQueryPosition,
     ) -> Result<Self, ConnectorError> {
         let origin = config.origin()?;
         let mut reader = config.connect().await?;
-        let (answer, order) = look(config, &origin, &mut *reader).await?;
-        place.check(&order.names(&answer))?;
+        let (description, order) = describe_and_order(config, &origin, &mut *reader).await?;
+        position.check(&order.names(&description))?;
         Ok(Self {
             reader,
             origin,
-            answer,
+            description,
             order,
-            place,
-            told: watch::Sender::default(),
+            position,
+            status: watch::Sender::default(),
             config: config.clone(),
-            count: FIRST_ROWS,
+            page_rows: INITIAL_PAGE_ROWS,
         })
     }
 
-    pub(super) fn ordered(&self) -> Ordered<'_> {
-        Ordered {
+    pub(super) fn select_builder(&self) -> OrderedSelectBuilder<'_> {
+        OrderedSelectBuilder {
             reader: &*self.reader,
             origin: &self.origin,
-            columns: &self.answer.columns,
+            columns: &self.description.columns,
             order: &self.order.columns,
         }
     }
 
-    pub(super) fn rows(&self) -> Rows {
-        let Order {
+    pub(super) fn row_encoder(&self) -> SqlRowEncoder {
+        let SqlSortOrder {
             columns,
             key,
-            grows,
+            is_incremental: grows,
         } = self.order.clone();
-        Rows::new(&self.answer, key, columns, !grows)
+        SqlRowEncoder::new(&self.description, key, columns, !grows)
     }
 
-    pub(super) async fn run(mut self, parcels: Sender<Result<Parcel, ConnectorError>>) {
-        if let Err(error) = self.poll(&parcels).await {
-            // Whoever is gone needs no reason.
-            parcels.send(Err(error)).await.ok();
+    pub(super) async fn run(mut self, events: Sender<Result<SqlPollEvent, ConnectorError>>) {
+        if let Err(error) = self.poll(&events).await {
+            // The error is irrelevant if the source has been dropped.
+            events.send(Err(error)).await.ok();
         }
     }
 
     async fn poll(
         &mut self,
-        parcels: &Sender<Result<Parcel, ConnectorError>>,
+        events: &Sender<Result<SqlPollEvent, ConnectorError>>,
     ) -> Result<(), ConnectorError> {
-        // All rows were read once, and that was all.
-        if self.config.once && !self.order.grows && self.place.pass > 0 {
-            parcels.send(Ok(Parcel::End)).await.ok();
+        // With `once`, a completed pass means there is nothing left to read.
+        if self.config.once && !self.order.is_incremental && self.position.pass > 0 {
+            events.send(Ok(SqlPollEvent::End)).await.ok();
             return Ok(());
         }
         loop {
-            self.refuse_nulls().await?;
-            if self.order.grows {
-                let up_to = self.settled().await?;
+            self.reject_nulls().await?;
+            if self.order.is_incremental {
+                let up_to = self.wait_for_watermark().await?;
                 if let Some(up_to) = up_to
-                    && !self.pages(Some(&up_to), parcels).await?
+                    && !self.read_pages(Some(&up_to), events).await?
                 {
                     return Ok(());
                 }
-            } else if !self.pages(None, parcels).await? {
+            } else if !self.read_pages(None, events).await? {
                 return Ok(());
             }
             if self.config.once {
                 break;
             }
-            self.tell("waits for new rows");
-            let rest = Duration::from_millis(self.config.poll_interval_ms);
-            sleep(rest).await;
-            if rest >= REST_MAX {
+            self.set_phase("waiting for new rows");
+            let interval = Duration::from_millis(self.config.poll_interval_ms);
+            sleep(interval).await;
+            if interval >= RECONNECT_AFTER_IDLE {
                 self.reader = self.config.connect().await?;
-                self.look_again().await?;
+                self.refresh_description().await?;
             }
         }
-        parcels.send(Ok(Parcel::End)).await.ok();
+        events.send(Ok(SqlPollEvent::End)).await.ok();
         Ok(())
     }
 
-    /// Looks whether the rows have other columns than they had. Returns whether it is so.
-    async fn look_again(&mut self) -> Result<bool, ConnectorError> {
-        let (answer, order) = look(&self.config, &self.origin, &mut *self.reader).await?;
-        let names = order.names(&answer);
-        if names != self.order.names(&self.answer) {
-            self.place.check(&names)?;
+    /// Describes the rows again, and returns whether their columns have changed.
+    async fn refresh_description(&mut self) -> Result<bool, ConnectorError> {
+        let (description, order) =
+            describe_and_order(&self.config, &self.origin, &mut *self.reader).await?;
+        let names = order.names(&description);
+        if names != self.order.names(&self.description) {
+            self.position.check(&names)?;
         }
-        let is_new = answer.columns != self.answer.columns;
-        (self.answer, self.order) = (answer, order);
+        let is_new = description.columns != self.description.columns;
+        (self.description, self.order) = (description, order);
         Ok(is_new)
     }
 
-    /// Reads pages until there are no more rows. Returns false if nobody wants them.
-    async fn pages(
+    /// Reads pages until there are no more rows. Returns `false` if the receiver has been dropped.
+    async fn read_pages(
         &mut self,
-        up_to: Option<&Mark>,
-        parcels: &Sender<Result<Parcel, ConnectorError>>,
+        up_to: Option<&SqlCursorValue>,
+        events: &Sender<Result<SqlPollEvent, ConnectorError>>,
     ) -> Result<bool, ConnectorError> {
-        self.tell("reads rows");
-        let mut rows = self.rows();
+        self.set_phase("reading rows");
+        let mut rows = self.row_encoder();
         loop {
-            // One row more says whether others follow, and shows two that have the same place.
-            let select = self
-                .ordered()
-                .page(&self.place.after, up_to, self.count + 1);
+            // Fetch one extra row to learn whether more follow, and to detect duplicate sort keys
+            // across pages.
+            let select =
+                self.select_builder()
+                    .page(&self.position.after, up_to, self.page_rows + 1);
             self.read(&select, &mut rows).await?;
-            let (mut lines, bytes) = rows.take();
-            // A column that came before a row is seen behind it.
-            if !lines.is_empty() && self.look_again().await? {
-                rows = self.rows();
+            let (mut page, bytes) = rows.take();
+            // Describing after the read catches any column that was added before these rows were
+            // written.
+            if !page.is_empty() && self.refresh_description().await? {
+                rows = self.row_encoder();
                 continue;
             }
-            self.refuse_twins(&lines)?;
-            let is_last = lines.len() <= self.count;
-            let average = bytes / lines.len().max(1) + 1;
-            lines.truncate(self.count);
-            self.count = (PAGE_BYTES / average).clamp(1, ROWS_MAX.min(10 * self.count));
-            let (begin, last) = (self.place.clone(), lines.len());
-            let by = self.order.names(&self.answer);
-            let place = |(nth, line): (usize, Line)| {
-                let ends = is_last && nth + 1 == last && !self.order.grows;
-                let place = if ends {
-                    begin.next()
+            self.reject_duplicates(&page)?;
+            let is_last = page.len() <= self.page_rows;
+            let average = bytes / page.len().max(1) + 1;
+            page.truncate(self.page_rows);
+            self.page_rows = (PAGE_BYTES / average).clamp(1, ROWS_MAX.min(10 * self.page_rows));
+            let (start, last) = (self.position.clone(), page.len());
+            let by = self.order.names(&self.description);
+            let position = |(nth, fetched): (usize, FetchedSqlRow)| {
+                let ends = is_last && nth + 1 == last && !self.order.is_incremental;
+                let position = if ends {
+                    start.next_pass()
                 } else {
-                    begin.behind(&by, line.after)
+                    start.after_row(&by, fetched.after)
                 };
-                (line.message, place)
+                (fetched.message, position)
             };
-            let lines: Vec<_> = lines.into_iter().enumerate().map(place).collect();
-            if let Some((_, place)) = lines.last() {
-                self.place = place.clone();
-                if parcels.send(Ok(Parcel::Rows(lines))).await.is_err() {
+            let page: Vec<_> = page.into_iter().enumerate().map(position).collect();
+            if let Some((_, position)) = page.last() {
+                self.position = position.clone();
+                if events.send(Ok(SqlPollEvent::Rows(page))).await.is_err() {
                     return Ok(false);
                 }
-            } else if !self.order.grows {
-                self.place = self.place.next();
+            } else if !self.order.is_incremental {
+                self.position = self.position.next_pass();
             }
             if is_last {
                 return Ok(true);
@@ -196,84 +200,92 @@ impl Poller {
         }
     }
 
-    async fn read(&mut self, select: &Select, rows: &mut Rows) -> Result<(), ConnectorError> {
-        in_time(&self.config, self.reader.read(select, rows)).await
+    async fn read(
+        &mut self,
+        select: &BoundSelect,
+        rows: &mut SqlRowEncoder,
+    ) -> Result<(), ConnectorError> {
+        with_timeout(&self.config, self.reader.read(select, rows)).await
     }
 
-    /// Returns the first value of a statement.
-    pub(super) async fn peek(&mut self, select: &Select) -> Result<Option<Mark>, ConnectorError> {
-        let column = &self.answer.columns[self.order.columns[0]];
-        in_time(&self.config, self.reader.peek(select, column)).await
+    /// Returns the first value of a statement's result.
+    pub(super) async fn first_value(
+        &mut self,
+        select: &BoundSelect,
+    ) -> Result<Option<SqlCursorValue>, ConnectorError> {
+        let column = &self.description.columns[self.order.columns[0]];
+        with_timeout(&self.config, self.reader.first_value(select, column)).await
     }
 
-    /// A row without a place in the order would never be read.
-    async fn refuse_nulls(&mut self) -> Result<(), ConnectorError> {
+    /// Fails if a sort column contains NULL, because such a row would never be read.
+    async fn reject_nulls(&mut self) -> Result<(), ConnectorError> {
         for at in self.order.columns.clone() {
-            if !self.answer.columns[at].nullable {
+            if !self.description.columns[at].nullable {
                 continue;
             }
-            let select = self.ordered().without(at);
-            if self.peek(&select).await?.is_some() {
-                return Err(no_value(&self.answer.columns[at].name));
+            let select = self.select_builder().null_probe(at);
+            if self.first_value(&select).await?.is_some() {
+                return Err(null_sort_key(&self.description.columns[at].name));
             }
         }
         Ok(())
     }
 
-    /// Of two rows in one place, one could be left out.
-    fn refuse_twins(&self, lines: &[Line]) -> Result<(), ConnectorError> {
-        // One that came a moment ago.
-        let is_whole = |line: &Line| line.after.len() == self.order.columns.len();
-        if !lines.iter().all(is_whole) {
-            return Err(no_value(&self.order.names(&self.answer).join("` or `")));
+    /// Fails if two rows have the same sort key, because one of them could be skipped.
+    fn reject_duplicates(&self, page: &[FetchedSqlRow]) -> Result<(), ConnectorError> {
+        // A row with a NULL may have been inserted since the last check.
+        let has_all_values =
+            |fetched: &FetchedSqlRow| fetched.after.len() == self.order.columns.len();
+        if !page.iter().all(has_all_values) {
+            return Err(null_sort_key(
+                &self.order.names(&self.description).join("` or `"),
+            ));
         }
-        if lines.windows(2).all(|pair| pair[0].after != pair[1].after) {
+        if page.windows(2).all(|pair| pair[0].after != pair[1].after) {
             return Ok(());
         }
-        let names = self.order.names(&self.answer).join("`, `");
-        let message = format!("two rows have the same `{names}`");
+        let names = self.order.names(&self.description).join("`, `");
+        let message = format!("two rows have the same value of `{names}`");
         Err(ConnectorError::new(ErrorKind::Auth, message)
-            .with_mend("name the columns that tell rows apart with `key`"))
+            .with_mend("set `key` to columns that uniquely identify a row"))
     }
 
-    pub(super) fn tell(&self, phase: &'static str) {
-        self.told.send_modify(|told| told.phase = phase);
+    pub(super) fn set_phase(&self, phase: &'static str) {
+        self.status.send_modify(|status| status.phase = phase);
     }
 }
 
-pub(super) fn no_value(name: &str) -> ConnectorError {
-    let message = format!("there are rows without a value in `{name}`, and by it they are read");
-    ConnectorError::new(ErrorKind::Auth, message)
-        .with_mend("fill it, or leave those rows out: `query: SELECT … WHERE … IS NOT NULL`")
+pub(super) fn null_sort_key(name: &str) -> ConnectorError {
+    let message = format!("some rows have NULL in `{name}`, which is used to order them");
+    ConnectorError::new(ErrorKind::Auth, message).with_mend(
+        "fill in the values, or exclude those rows with `query: SELECT … WHERE … IS NOT NULL`",
+    )
 }
 
-/// Asks what the rows are, and finds the columns that put them in order.
-async fn look(
+/// Describes the rows and resolves their sort columns.
+async fn describe_and_order(
     config: &SqlQueryConfig,
-    origin: &Origin,
-    reader: &mut dyn Reader,
-) -> Result<(Answer, Order), ConnectorError> {
-    let mut answer = in_time(config, reader.describe(origin)).await?;
-    let order = Order::of(config, &answer)?;
-    if matches!(origin, Origin::Query(_)) {
+    origin: &SqlQueryOrigin,
+    reader: &mut dyn SqlQueryReader,
+) -> Result<(SqlResultDescription, SqlSortOrder), ConnectorError> {
+    let mut description = with_timeout(config, reader.describe(origin)).await?;
+    let order = SqlSortOrder::resolve(config, &description)?;
+    if matches!(origin, SqlQueryOrigin::Query(_)) {
         let name = config.name()?;
-        answer.schema = name.schema.unwrap_or_default().into();
-        answer.table = name.table.into();
+        description.schema = name.schema.unwrap_or_default().into();
+        description.table = name.table.into();
     }
-    Ok((answer, order))
+    Ok((description, order))
 }
 
-async fn in_time<T>(
+async fn with_timeout<T>(
     config: &SqlQueryConfig,
-    asked: impl Future<Output = Result<T, ConnectorError>>,
+    statement: impl Future<Output = Result<T, ConnectorError>>,
 ) -> Result<T, ConnectorError> {
     let limit = Duration::from_millis(config.timeout_ms);
-    timeout(limit, asked).await.unwrap_or_else(|_| {
-        let message = format!("a statement took more than {} ms", limit.as_millis());
-        Err(
-            ConnectorError::new(ErrorKind::Unavailable, message).with_mend(
-                "make an index on the columns that put the rows in order, or raise `timeout_ms`",
-            ),
-        )
+    timeout(limit, statement).await.unwrap_or_else(|_| {
+        let message = format!("a statement timed out after {} ms", limit.as_millis());
+        Err(ConnectorError::new(ErrorKind::Unavailable, message)
+            .with_mend("create an index on the sort columns, or raise `timeout_ms`"))
     })
 }

@@ -1,38 +1,38 @@
-//! How far the rows are read.
+//! Source position for `sql_query`.
 
 use std::cmp::Ordering;
 
 use hermod_sdk::{ColumnKind, ConnectorError, ErrorKind, TypedPosition};
 use serde::{Deserialize, Serialize};
 
-use crate::sql::ledger::bytes_of;
+use crate::sql::offset_table::decode_hex;
 
-/// Where a source `sql_query` stands: behind one row, by the values that put the rows in order.
+/// The position of a `sql_query` source: the sort column values of the last row read.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SqlQueryPosition {
-    /// How often all rows were read, where they are read again and again.
+    /// Number of completed passes, when every poll reads all rows.
     pub(super) pass: u64,
-    /// Names of the columns whose values follow.
+    /// Names of the sort columns.
     pub(super) by: Vec<String>,
-    /// Nothing at the beginning.
-    pub(super) after: Vec<Mark>,
-    /// Whether the database has told its open transactions until here.
+    /// Their values in the last row read. Empty at the start.
+    pub(super) after: Vec<SqlCursorValue>,
+    /// Whether the database has reported its open transactions so far.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) sees: bool,
 }
 
 impl SqlQueryPosition {
-    /// Returns the place before the first row of the next pass.
-    pub(super) fn next(&self) -> Self {
+    /// Returns the position at the start of the next pass.
+    pub(super) fn next_pass(&self) -> Self {
         Self {
             pass: self.pass + 1,
             ..Self::default()
         }
     }
 
-    /// Returns the place behind a row of this pass.
-    pub(super) fn behind(&self, by: &[String], after: Vec<Mark>) -> Self {
+    /// Returns the position after a row of this pass.
+    pub(super) fn after_row(&self, by: &[String], after: Vec<SqlCursorValue>) -> Self {
         Self {
             pass: self.pass,
             by: by.to_vec(),
@@ -41,54 +41,56 @@ impl SqlQueryPosition {
         }
     }
 
-    /// Refuses to go on in another order, in which other rows stand behind the place, or behind a value that is damaged.
+    /// Fails if a stored value is corrupt, or if the sort order has changed so that different rows
+    /// would follow the position.
     pub(super) fn check(&self, by: &[String]) -> Result<(), ConnectorError> {
         if self.after.is_empty() || self.by == by {
             let mut damaged = self.by.iter().zip(&self.after);
-            let damaged = damaged.find(|(_, value)| !value.is_whole());
-            return damaged.map_or(Ok(()), |(name, value)| Err(value.damaged(name)));
+            let damaged = damaged.find(|(_, value)| !value.is_valid());
+            return damaged.map_or(Ok(()), |(name, value)| Err(value.corrupt_error(name)));
         }
         let message = format!(
-            "rows were read in the order of `{}`, and are now to be read in that of `{}`",
+            "the sort order changed from `{}` to `{}`",
             self.by.join("`, `"),
             by.join("`, `")
         );
         Err(ConnectorError::new(ErrorKind::Corrupt, message).with_mend(
-            "put `incremental_column` and `key` back, or reset the position to read all rows anew",
+            "restore `incremental_column` and `key`, or reset the position to read all rows again",
         ))
     }
 }
 
-/// A value by which rows are put in order, as the database spells it.
+/// A value of a sort column, as the database formats it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Mark {
+pub(crate) enum SqlCursorValue {
     Number(String),
-    /// Text whose order is that of its signs, at every database: a time, a UUID.
+    /// Text that sorts by character in every database, such as a timestamp or a UUID.
     Plain(String),
-    /// Text whose order only the database knows.
+    /// Text whose order depends on the database's collation.
     Text(String),
-    /// Bytes, in hexadecimal digits.
+    /// Bytes, hex-encoded.
     Bytes(String),
 }
 
-impl Mark {
-    /// Returns the mark of a value that is text on its way.
-    pub(crate) fn of(kind: ColumnKind, value: &[u8]) -> Self {
+impl SqlCursorValue {
+    /// Creates a value from the database's text format.
+    pub(crate) fn from_text(kind: ColumnKind, value: &[u8]) -> Self {
         let text = || String::from_utf8_lossy(value).into_owned();
         match kind {
             ColumnKind::Integer | ColumnKind::Unsigned | ColumnKind::Decimal => {
                 Self::Number(text())
             }
             ColumnKind::Date | ColumnKind::DateTime | ColumnKind::Instant => {
-                Self::of_moment(text())
+                Self::from_timestamp(text())
             }
             _ => Self::Text(text()),
         }
     }
 
-    /// Returns the mark of a time; `infinity`, and years that have more or fewer digits, have an order of their own.
-    pub(crate) fn of_moment(text: String) -> Self {
+    /// Creates a value from a timestamp. `infinity` and years without exactly four digits do not
+    /// sort by character.
+    pub(crate) fn from_timestamp(text: String) -> Self {
         let year = text.split('-').next().unwrap_or_default();
         let is_usual = year.len() == 4
             && text
@@ -101,41 +103,41 @@ impl Mark {
         }
     }
 
-    pub(crate) fn of_bytes(value: &[u8]) -> Self {
+    pub(crate) fn from_bytes(value: &[u8]) -> Self {
         let digits = value.iter().map(|byte| format!("{byte:02x}"));
         Self::Bytes(digits.collect())
     }
 
-    /// Returns whether the text is one that stands for a value of its sort.
-    fn is_whole(&self) -> bool {
+    /// Returns whether the text is valid for this kind of value.
+    fn is_valid(&self) -> bool {
         match self {
             Self::Number(text) => text.parse::<f64>().is_ok(),
-            Self::Bytes(digits) => bytes_of(digits).is_some(),
+            Self::Bytes(digits) => decode_hex(digits).is_some(),
             Self::Plain(_) | Self::Text(_) => true,
         }
     }
 
-    /// Returns the error of a value that is damaged: with a part of it, other rows would stand behind the place.
-    pub(crate) fn damaged(&self, name: &str) -> ConnectorError {
-        let what = match self {
-            Self::Bytes(_) => "bytes in hexadecimal digits",
+    /// Returns the error for a corrupt value. Using only part of it would select the wrong rows.
+    pub(crate) fn corrupt_error(&self, name: &str) -> ConnectorError {
+        let expected = match self {
+            Self::Bytes(_) => "hex-encoded bytes",
             _ => "a number",
         };
         let message = format!(
-            "the position is damaged: behind `{name}` = `{}`, which is not {what}",
+            "the position is corrupt: the value of `{name}` is `{}`, which is not {expected}",
             self.text()
         );
         ConnectorError::new(ErrorKind::Corrupt, message)
-            .with_mend("reset the position to read all rows anew")
+            .with_mend("reset the position to read all rows again")
     }
 
-    /// Returns the value's text; of bytes their digits.
+    /// Returns the value as text, hex-encoded for bytes.
     pub(crate) fn text(&self) -> &str {
         let (Self::Number(text) | Self::Plain(text) | Self::Text(text) | Self::Bytes(text)) = self;
         text
     }
 
-    /// Compares as the database does, where that is known here.
+    /// Compares values as the database would, or returns `None` if only the database can.
     pub(super) fn compare(&self, other: &Self) -> Option<Ordering> {
         match (self, other) {
             _ if self == other => Some(Ordering::Equal),
@@ -148,27 +150,27 @@ impl Mark {
     }
 }
 
-/// Compares two numbers by their digits, however many they are.
+/// Compares two numbers of any length digit by digit.
 fn compare_numbers(one: &str, other: &str) -> Option<Ordering> {
     let parts = |text: &'_ str| -> Option<(bool, String, String)> {
         let (is_negative, text) = match text.strip_prefix('-') {
             Some(rest) => (true, rest),
             None => (false, text),
         };
-        let (whole, places) = text.split_once('.').unwrap_or((text, ""));
+        let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
         let is_number = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
         let whole = whole.trim_start_matches('0').to_owned();
-        let places = places.trim_end_matches('0').to_owned();
-        (is_number(&whole) && is_number(&places)).then(|| {
-            let is_zero = whole.is_empty() && places.is_empty();
-            (is_negative && !is_zero, whole, places)
+        let fraction = fraction.trim_end_matches('0').to_owned();
+        (is_number(&whole) && is_number(&fraction)).then(|| {
+            let is_zero = whole.is_empty() && fraction.is_empty();
+            (is_negative && !is_zero, whole, fraction)
         })
     };
-    let ((minus, whole, places), (other_minus, other_whole, other_places)) =
+    let ((minus, whole, fraction), (other_minus, other_whole, other_fraction)) =
         (parts(one)?, parts(other)?);
     let magnitude = (whole.len().cmp(&other_whole.len()))
         .then_with(|| whole.cmp(&other_whole))
-        .then_with(|| places.cmp(&other_places));
+        .then_with(|| fraction.cmp(&other_fraction));
     Some(match (minus, other_minus) {
         (false, false) => magnitude,
         (true, true) => magnitude.reverse(),
@@ -180,7 +182,8 @@ fn compare_numbers(one: &str, other: &str) -> Option<Ordering> {
 impl TypedPosition for SqlQueryPosition {
     const VERSION: u16 = 1;
 
-    /// What only the database could compare is not covered: such a row is written again, never left out.
+    /// Values that only the database can compare count as not covered, so such a row may be written
+    /// twice but is never skipped.
     fn covers(&self, other: &Self) -> bool {
         if self.pass != other.pass {
             return self.pass > other.pass;
@@ -202,13 +205,13 @@ impl TypedPosition for SqlQueryPosition {
 mod tests {
     use super::*;
 
-    fn at(after: &[Mark]) -> SqlQueryPosition {
-        SqlQueryPosition::default().behind(&[], after.to_vec())
+    fn at(after: &[SqlCursorValue]) -> SqlQueryPosition {
+        SqlQueryPosition::default().after_row(&[], after.to_vec())
     }
 
     #[test]
-    fn places_are_compared_as_the_database_compares_them_or_not_at_all() {
-        let number = |text: &str| Mark::Number(text.to_owned());
+    fn positions_compare_like_the_database_or_not_at_all() {
+        let number = |text: &str| SqlCursorValue::Number(text.to_owned());
         let ascending = [
             "-20",
             "-3.5",
@@ -221,12 +224,12 @@ mod tests {
             "18446744073709551615",
         ];
         for (index, one) in ascending.iter().enumerate() {
-            for (place, other) in ascending.iter().enumerate() {
+            for (other_index, other) in ascending.iter().enumerate() {
                 let covers = at(&[number(one)]).covers(&at(&[number(other)]));
-                assert_eq!(covers, index >= place, "{one} {other}");
+                assert_eq!(covers, index >= other_index, "{one} {other}");
             }
         }
-        let moment = |text: &str| Mark::of(ColumnKind::Instant, text.as_bytes());
+        let moment = |text: &str| SqlCursorValue::from_text(ColumnKind::Instant, text.as_bytes());
         let (early, late) = (
             moment("2026-12-20 10:00:00+00"),
             moment("2026-12-20 10:00:00.5+00"),
@@ -234,15 +237,15 @@ mod tests {
         assert!(at(&[late.clone(), number("1")]).covers(&at(&[early.clone(), number("2")])));
         assert!(!at(&[early.clone(), number("1")]).covers(&at(&[early, number("2")])));
         assert!(!at(&[moment("infinity")]).covers(&at(&[late])));
-        let text = |text: &str| Mark::Text(text.to_owned());
+        let text = |text: &str| SqlCursorValue::Text(text.to_owned());
         assert!(!at(&[text("b")]).covers(&at(&[text("a")])));
         assert!(at(&[text("b")]).covers(&at(&[text("b")])));
     }
 
     #[test]
-    fn a_later_pass_covers_an_earlier_one_and_any_place_the_beginning() {
-        let row = at(&[Mark::Number("7".to_owned())]);
-        let next = row.next();
+    fn later_pass_covers_earlier_pass_and_any_row_covers_the_start() {
+        let row = at(&[SqlCursorValue::Number("7".to_owned())]);
+        let next = row.next_pass();
         assert!(next.covers(&row) && !row.covers(&next));
         assert!(row.covers(&at(&[])) && !at(&[]).covers(&row));
     }

@@ -1,87 +1,100 @@
-//! What a database does in its own way.
+//! The database-specific interface of the `sql_query` source.
 
 use async_trait::async_trait;
 use hermod_sdk::{Column, ColumnKind, ConnectorError, Dataset, Text};
 
-use super::{rows::Rows, select::Select};
-use crate::sql::name::Name;
+use super::{rows::SqlRowEncoder, select::BoundSelect};
+use crate::sql::name::SqlTableName;
 
-pub(crate) use super::position::Mark;
+pub(crate) use super::position::SqlCursorValue;
 
-/// Where rows come from.
+/// The table or query that rows are read from.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Origin {
-    Table(Name),
-    /// A statement of the user's, without what ends it.
+pub(crate) enum SqlQueryOrigin {
+    Table(SqlTableName),
+    /// A user-written statement, without its terminator.
     Query(String),
 }
 
-/// What the rows of an origin are.
+/// Describes the rows of a table or query.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Answer {
+pub(crate) struct SqlResultDescription {
     pub(crate) database: Text,
-    /// Schema and name of the table, where it is one.
+    /// Schema and name of the table, if the origin is one.
     pub(crate) schema: Text,
     pub(crate) table: Text,
     pub(crate) columns: Vec<Column>,
-    /// Names of the columns that tell a table's rows apart, in the order of their index.
+    /// Names of the columns that uniquely identify a table's rows, in index order.
     pub(crate) key: Vec<String>,
 }
 
-/// A session that only reads.
+/// A read-only database session.
 #[async_trait]
-pub(crate) trait Reader: Send {
-    /// Says what the rows of an origin are. Pages are those of the origin that was described last.
-    async fn describe(&mut self, origin: &Origin) -> Result<Answer, ConnectorError>;
+pub(crate) trait SqlQueryReader: Send {
+    /// Describes the rows of an origin. Later reads apply to the origin described last.
+    async fn describe(
+        &mut self,
+        origin: &SqlQueryOrigin,
+    ) -> Result<SqlResultDescription, ConnectorError>;
 
-    /// Spells a name.
-    fn named(&self, name: &str) -> String;
+    /// Quotes an identifier.
+    fn quote_identifier(&self, name: &str) -> String;
 
-    /// Spells the place of a value that is bound, so that it is compared as one of its column's.
-    fn place(&self, number: usize, column: &Column) -> String;
+    /// Returns the placeholder for a bound value, cast so that it is compared with the column's
+    /// type.
+    fn placeholder(&self, number: usize, column: &Column) -> String;
 
-    /// Spells a column in the list of what is read.
-    fn listed(&self, column: &Column) -> String {
-        self.named(&column.name)
+    /// Returns the expression for a column in a select list.
+    fn select_item(&self, column: &Column) -> String {
+        self.quote_identifier(&column.name)
     }
 
-    /// Returns what the places `$1`, `$2`, … of a statement are compared with, where the database says so. Messages fill them from
-    /// then on: a value that cannot be compared is `Rejected`.
-    async fn places(&mut self, sql: &str, count: usize) -> Result<Vec<Column>, ConnectorError> {
+    /// Returns the types of a statement's `$1`, `$2`, … placeholders, if the database reports them.
+    /// From then on, bound values come from messages, and one that cannot be compared is
+    /// `Rejected`.
+    async fn describe_parameters(
+        &mut self,
+        sql: &str,
+        count: usize,
+    ) -> Result<Vec<Column>, ConnectorError> {
         let _ = sql;
         Ok(vec![Column::new("", ColumnKind::Other); count])
     }
 
-    /// Returns whether all values of a column are of its type.
+    /// Returns whether all values in a column have the column's declared type.
     fn is_typed(&self) -> bool {
         true
     }
 
-    /// Spells NULL where a value of a column's type can stand.
-    fn null(&self, column: &Column) -> String {
+    /// Returns a NULL literal of the column's type.
+    fn typed_null(&self, column: &Column) -> String {
         let _ = column;
         "NULL".to_owned()
     }
 
-    /// Reads all rows of a statement for [`Answer::columns`].
-    async fn read(&mut self, select: &Select, rows: &mut Rows) -> Result<(), ConnectorError>;
-
-    /// Returns the first value of a statement's first row; nothing if there is none.
-    async fn peek(
+    /// Reads all rows of a statement that selects [`SqlResultDescription::columns`].
+    async fn read(
         &mut self,
-        select: &Select,
+        select: &BoundSelect,
+        rows: &mut SqlRowEncoder,
+    ) -> Result<(), ConnectorError>;
+
+    /// Returns the first value of a statement's first row, or `None` if there are no rows.
+    async fn first_value(
+        &mut self,
+        select: &BoundSelect,
         column: &Column,
-    ) -> Result<Option<Mark>, ConnectorError>;
+    ) -> Result<Option<SqlCursorValue>, ConnectorError>;
 
-    /// Returns what stands for each transaction that may have changed rows of the origin and is still open; nothing where the
-    /// database does not say.
-    async fn writers(&mut self) -> Result<Option<Vec<String>>, ConnectorError>;
+    /// Returns an identifier for each open transaction that may have changed the origin's rows, or
+    /// `None` if the database does not report them.
+    async fn open_transactions(&mut self) -> Result<Option<Vec<String>>, ConnectorError>;
 
-    /// Says what makes the database tell its open transactions.
-    fn mend_of_writers(&self) -> &'static str {
-        "set `lag_ms` to the longest time of a transaction"
+    /// Returns a hint on how to make the database report its open transactions.
+    fn open_transactions_hint(&self) -> &'static str {
+        "set `lag_ms` to the duration of the longest transaction"
     }
 
-    /// Lists what could be read, without its columns.
+    /// Lists the readable tables and views, without their columns.
     async fn tables(&mut self) -> Result<Vec<Dataset>, ConnectorError>;
 }

@@ -1,84 +1,85 @@
-//! Messages from rows.
+//! Converts rows to messages.
 
 use std::{ops::Range, sync::Arc};
 
 use bytes::Bytes;
-use hermod_sdk::{Column, Message, Operation, Row, Shape, Text, fingerprint};
+use hermod_sdk::{Column, Message, Operation, RowMetadata, RowSchema, Text, fingerprint};
 
-use super::{position::Mark, reader::Answer};
+use super::{position::SqlCursorValue, reader::SqlResultDescription};
 
 /// A row that was read.
-pub(crate) struct Line {
+pub(crate) struct FetchedSqlRow {
     pub(super) message: Message,
-    /// What puts it in order.
-    pub(super) after: Vec<Mark>,
+    /// The values of its sort columns.
+    pub(super) after: Vec<SqlCursorValue>,
 }
 
-/// Writes rows, value by value in the order of the columns.
-pub(crate) struct Rows {
-    /// The names of the columns as fields of an object, with their colon.
+/// Encodes rows as messages, one value at a time in column order.
+pub(crate) struct SqlRowEncoder {
+    /// Each column name as a JSON object key, including the colon.
     labels: Vec<Box<[u8]>>,
-    shape: Arc<Shape>,
-    /// What all messages begin as.
-    message: Message,
+    shape: Arc<RowSchema>,
+    /// The template that every message is cloned from.
+    template: Message,
     order: Vec<usize>,
     key: Vec<usize>,
-    /// Whether a row that changes keeps its place in the order, so that only its values tell one state from another.
-    is_marked: bool,
+    /// Whether a changed row keeps its sort key, so that only its values distinguish its versions.
+    hash_into_id: bool,
     out: Vec<u8>,
-    spots: Vec<Range<usize>>,
+    value_ranges: Vec<Range<usize>>,
     json_nulls: Vec<u16>,
-    after: Vec<Option<Mark>>,
+    after: Vec<Option<SqlCursorValue>>,
     /// The first column of the current row that is not valid UTF-8.
     invalid: Option<Text>,
-    lines: Vec<Line>,
+    rows: Vec<FetchedSqlRow>,
     bytes: usize,
 }
 
-impl Rows {
-    /// `key` and `order` are indexes of columns; rows are `marked` where nothing in their order tells that they changed.
+impl SqlRowEncoder {
+    /// `key` and `order` are column indexes. Set `hash_into_id` if the sort key does not reveal
+    /// that a row has changed.
     pub(super) fn new(
-        answer: &Answer,
+        description: &SqlResultDescription,
         key: Vec<usize>,
         order: Vec<usize>,
-        is_marked: bool,
+        hash_into_id: bool,
     ) -> Self {
-        let mut columns = answer.columns.clone();
+        let mut columns = description.columns.clone();
         for (at, column) in columns.iter_mut().enumerate() {
             column.key = key.contains(&at);
             column.nullable &= !column.key;
         }
-        let shape = Shape::new(columns);
+        let shape = RowSchema::new(columns);
         let label = |column: &Column| {
-            // Text is JSON whatever it holds.
+            // Serializing a string cannot fail.
             let name = serde_json::to_vec(&*column.name).unwrap_or_default();
             [&name, &b":"[..]].concat().into()
         };
         let mut message = Message::new(Text::new(), hermod_sdk::Payload::absent())
             .with_operation(Operation::Snapshot)
-            .with_table(answer.table.clone())
-            .with_row(Row::new(Arc::clone(&shape)));
-        message.database = answer.database.clone();
-        message.schema = answer.schema.clone();
+            .with_table(description.table.clone())
+            .with_row(RowMetadata::new(Arc::clone(&shape)));
+        message.database = description.database.clone();
+        message.schema = description.schema.clone();
         Self {
-            labels: answer.columns.iter().map(label).collect(),
+            labels: description.columns.iter().map(label).collect(),
             after: vec![None; order.len()],
             shape,
-            message,
+            template: message,
             order,
             key,
-            is_marked,
+            hash_into_id,
             out: Vec::new(),
-            spots: Vec::new(),
+            value_ranges: Vec::new(),
             json_nulls: Vec::new(),
             invalid: None,
-            lines: Vec::new(),
+            rows: Vec::new(),
             bytes: 0,
         }
     }
 
     pub(crate) fn null(&mut self) {
-        self.put(
+        self.push_value(
             || None,
             |out| {
                 out.extend_from_slice(b"null");
@@ -87,110 +88,111 @@ impl Rows {
         );
     }
 
-    /// Writes the next value as JSON; `write` says whether it is JSON's `null`, which is not NULL.
+    /// Writes the next value as JSON. `write` returns whether it wrote JSON `null`, as distinct
+    /// from SQL NULL.
     pub(crate) fn value(
         &mut self,
-        mark: impl FnOnce() -> Mark,
+        cursor_value: impl FnOnce() -> SqlCursorValue,
         write: impl FnOnce(&mut Vec<u8>) -> bool,
     ) {
-        self.put(|| Some(mark()), write);
+        self.push_value(|| Some(cursor_value()), write);
     }
 
-    fn put(
+    fn push_value(
         &mut self,
-        mark: impl FnOnce() -> Option<Mark>,
+        cursor_value: impl FnOnce() -> Option<SqlCursorValue>,
         write: impl FnOnce(&mut Vec<u8>) -> bool,
     ) {
-        let at = self.spots.len();
+        let at = self.value_ranges.len();
         self.out.push(if at == 0 { b'{' } else { b',' });
         if let Some(label) = self.labels.get(at) {
             self.out.extend_from_slice(label);
         }
-        if let Some(place) = self.order.iter().position(|column| *column == at) {
-            self.after[place] = mark();
+        if let Some(sort_index) = self.order.iter().position(|column| *column == at) {
+            self.after[sort_index] = cursor_value();
         }
-        let begin = self.out.len();
+        let start = self.out.len();
         if write(&mut self.out) {
             self.json_nulls.push(at as u16);
         }
-        self.spots.push(begin..self.out.len());
+        self.value_ranges.push(start..self.out.len());
     }
 
-    /// Notes that the next value is not valid UTF-8, which makes the row a dead letter (I13). Returns false if the column orders the
-    /// rows: no position could be stored after such a row.
+    /// Records that the next value is not valid UTF-8, which makes the row a dead letter (I13).
+    /// Returns `false` for a sort column, because no position could be stored after such a row.
     pub(crate) fn mark_invalid(&mut self, column: &Column) -> bool {
         self.invalid.get_or_insert_with(|| column.name.clone());
-        !self.order.contains(&self.spots.len())
+        !self.order.contains(&self.value_ranges.len())
     }
 
-    /// Ends a row.
-    pub(crate) fn end(&mut self) {
-        if self.spots.is_empty() {
+    /// Finishes the current row.
+    pub(crate) fn finish_row(&mut self) {
+        if self.value_ranges.is_empty() {
             self.out.push(b'{');
         }
         self.out.push(b'}');
         let after: Vec<_> = self.after.iter_mut().filter_map(Option::take).collect();
-        let mut message = self.message.clone();
+        let mut message = self.template.clone();
         message.key = self.key();
         message.id = self.id(&after);
         if !self.json_nulls.is_empty() {
-            let row = Row::new(Arc::clone(&self.shape));
+            let row = RowMetadata::new(Arc::clone(&self.shape));
             message.set_row(Some(row.with_json_nulls(self.json_nulls.drain(..))));
         }
         if let Some(column) = self.invalid.take() {
             let reason = format!(
-                "row `{}` cannot be read: the column `{column}` is not valid UTF-8",
+                "cannot read row `{}`: column `{column}` is not valid UTF-8",
                 message.id
             );
             message = message.with_unreadable(reason);
         }
-        self.spots.clear();
+        self.value_ranges.clear();
         self.bytes += self.out.len();
         message.payload = std::mem::take(&mut self.out).into();
-        self.lines.push(Line { message, after });
+        self.rows.push(FetchedSqlRow { message, after });
     }
 
-    /// Returns the rows that were read since the last time, and how many bytes they have.
-    pub(super) fn take(&mut self) -> (Vec<Line>, usize) {
+    /// Returns the rows encoded since the last call, and their size in bytes.
+    pub(super) fn take(&mut self) -> (Vec<FetchedSqlRow>, usize) {
         let bytes = std::mem::take(&mut self.bytes);
-        (std::mem::take(&mut self.lines), bytes)
+        (std::mem::take(&mut self.rows), bytes)
     }
 
-    /// Returns the text of the key's column, or a list of several.
+    /// Returns the message key: the value of the key column, or a JSON array for a composite key.
     fn key(&self) -> Option<Bytes> {
-        let value = |at: &usize| &self.out[self.spots[*at].clone()];
+        let value = |at: &usize| &self.out[self.value_ranges[*at].clone()];
         match &self.key[..] {
             [] => None,
             [only] => Some(match value(only) {
-                // It was written as JSON a moment ago.
+                // The value was just written as JSON, so it parses.
                 quoted @ [b'"', ..] => {
                     let text: String = serde_json::from_slice(quoted).unwrap_or_default();
                     text.into()
                 }
                 plain => Bytes::copy_from_slice(plain),
             }),
-            several => {
-                let values: Vec<_> = several.iter().map(value).collect();
+            multiple => {
+                let values: Vec<_> = multiple.iter().map(value).collect();
                 Some([&b"["[..], &values.join(&b','), b"]"].concat().into())
             }
         }
     }
 
-    /// Returns what is the same whenever the row is read again as it is: its place in the order, and a number that stands for
-    /// its values where the place stays when they change.
-    fn id(&self, after: &[Mark]) -> Text {
-        let mut id = self.message.table.to_string();
+    /// Returns an ID that is the same whenever the unchanged row is read again: its sort key, plus
+    /// a hash of its values if the sort key does not change with them.
+    fn id(&self, after: &[SqlCursorValue]) -> Text {
+        let mut id = self.template.table.to_string();
         if !id.is_empty() {
             id.push(':');
         }
         match after {
             [only] => id.push_str(only.text()),
-            several => {
-                let texts: Vec<_> = several.iter().map(Mark::text).collect();
+            multiple => {
+                let texts: Vec<_> = multiple.iter().map(SqlCursorValue::text).collect();
                 id.push_str(&serde_json::to_string(&texts).unwrap_or_default());
             }
         }
-        if self.is_marked {
+        if self.hash_into_id {
             id.push_str(&format!(":{:016x}", fingerprint(&self.out)));
         }
         id.into()

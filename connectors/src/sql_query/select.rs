@@ -1,76 +1,85 @@
-//! Statements that read.
+//! Builds SELECT statements.
 
 use hermod_sdk::Column;
 
-use super::reader::{Mark, Origin, Reader};
+use super::reader::{SqlCursorValue, SqlQueryOrigin, SqlQueryReader};
 
-/// A statement, and the values of its places in their order.
+/// A statement and its bound values, in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Select {
+pub(crate) struct BoundSelect {
     pub(crate) sql: String,
-    pub(crate) values: Vec<Mark>,
+    pub(crate) values: Vec<SqlCursorValue>,
 }
 
-impl Select {
+impl BoundSelect {
     pub(crate) fn plain(sql: String) -> Self {
         let values = Vec::new();
         Self { sql, values }
     }
 }
 
-/// The user's rows, and the columns that put them in order.
-pub(crate) struct Ordered<'a> {
-    pub(crate) reader: &'a dyn Reader,
-    pub(crate) origin: &'a Origin,
+/// Builds statements over a table or query with a given sort order.
+pub(crate) struct OrderedSelectBuilder<'a> {
+    pub(crate) reader: &'a dyn SqlQueryReader,
+    pub(crate) origin: &'a SqlQueryOrigin,
     pub(crate) columns: &'a [Column],
-    /// Indexes of the columns, the first one first.
+    /// Indexes of the sort columns, most significant first.
     pub(crate) order: &'a [usize],
 }
 
-impl Ordered<'_> {
-    fn from(&self) -> String {
+impl OrderedSelectBuilder<'_> {
+    fn table_expression(&self) -> String {
         match self.origin {
-            Origin::Table(name) => name.quoted(|part| self.reader.named(part)),
-            // A comment may end it.
-            Origin::Query(query) => format!("({query}\n) AS hermod_rows"),
+            SqlQueryOrigin::Table(name) => name.quoted(|part| self.reader.quote_identifier(part)),
+            // The newline ends any trailing line comment.
+            SqlQueryOrigin::Query(query) => format!("({query}\n) AS hermod_rows"),
         }
     }
 
     fn name(&self, at: usize) -> String {
-        self.reader.named(&self.columns[at].name)
+        self.reader.quote_identifier(&self.columns[at].name)
     }
 
-    /// Reads so many rows behind one, up to a value of the first column.
-    pub(crate) fn page(&self, after: &[Mark], up_to: Option<&Mark>, limit: usize) -> Select {
+    /// Selects up to `limit` rows after a position, with an optional upper bound on the first sort
+    /// column.
+    pub(crate) fn page(
+        &self,
+        after: &[SqlCursorValue],
+        up_to: Option<&SqlCursorValue>,
+        limit: usize,
+    ) -> BoundSelect {
         let mut values = Vec::new();
-        let mut place = |at: usize, value: &Mark| {
+        let mut bind = |at: usize, value: &SqlCursorValue| {
             values.push(value.clone());
-            self.reader.place(values.len(), &self.columns[at])
+            self.reader.placeholder(values.len(), &self.columns[at])
         };
         let mut conditions = Vec::new();
         if let Some(up_to) = up_to {
             let at = self.order[0];
-            conditions.push(format!("{} <= {}", self.name(at), place(at, up_to)));
+            conditions.push(format!("{} <= {}", self.name(at), bind(at, up_to)));
         }
-        // `a >= 1 AND (a > 1 OR b >= 2 AND (b > 2 …))`: servers find their way by an index with this form, not with
-        // `(a, b) > (1, 2)`.
+        // Expand to `a >= 1 AND (a > 1 OR b >= 2 AND (b > 2 …))`. Servers use an index for this
+        // form, but not for `(a, b) > (1, 2)`.
         let pairs = self.order.iter().copied().zip(after);
-        let (mut behind, mut open) = (String::new(), 0);
+        let (mut keyset, mut open_parens) = (String::new(), 0);
         for (nth, (at, value)) in pairs.enumerate() {
             let name = self.name(at);
             if nth + 1 == after.len() {
-                behind.push_str(&format!("{name} > {}", place(at, value)));
+                keyset.push_str(&format!("{name} > {}", bind(at, value)));
             } else {
-                let (first, again) = (place(at, value), place(at, value));
-                behind.push_str(&format!("{name} >= {first} AND ({name} > {again} OR "));
-                open += 1;
+                let (first, second) = (bind(at, value), bind(at, value));
+                keyset.push_str(&format!("{name} >= {first} AND ({name} > {second} OR "));
+                open_parens += 1;
             }
         }
-        if !behind.is_empty() {
-            conditions.push(behind + &")".repeat(open));
+        if !keyset.is_empty() {
+            conditions.push(keyset + &")".repeat(open_parens));
         }
-        let listed = self.columns.iter().map(|column| self.reader.listed(column));
-        let listed = listed.collect::<Vec<_>>().join(", ");
+        let select_list = self
+            .columns
+            .iter()
+            .map(|column| self.reader.select_item(column));
+        let select_list = select_list.collect::<Vec<_>>().join(", ");
         let order = self.order.iter().map(|at| self.name(*at));
         let order = order.collect::<Vec<_>>().join(", ");
         let condition = if conditions.is_empty() {
@@ -79,37 +88,40 @@ impl Ordered<'_> {
             format!(" WHERE {}", conditions.join(" AND "))
         };
         let sql = format!(
-            "SELECT {listed} FROM {}{condition} ORDER BY {order} LIMIT {limit}",
-            self.from()
+            "SELECT {select_list} FROM {}{condition} ORDER BY {order} LIMIT {limit}",
+            self.table_expression()
         );
-        Select { sql, values }
+        BoundSelect { sql, values }
     }
 
-    /// Reads the last value of the first column.
-    pub(crate) fn last(&self) -> Select {
+    /// Selects the highest value of the first sort column.
+    pub(crate) fn max_value(&self) -> BoundSelect {
         let name = self.name(self.order[0]);
-        Select::plain(format!(
+        BoundSelect::plain(format!(
             "SELECT {name} FROM {} WHERE {name} IS NOT NULL ORDER BY {name} DESC LIMIT 1",
-            self.from()
+            self.table_expression()
         ))
     }
 
-    /// Looks for a row that has no place in the order.
-    pub(crate) fn without(&self, at: usize) -> Select {
+    /// Selects a row that has NULL in the given column.
+    pub(crate) fn null_probe(&self, at: usize) -> BoundSelect {
         let name = self.name(at);
-        Select::plain(format!(
+        BoundSelect::plain(format!(
             "SELECT 1 FROM {} WHERE {name} IS NULL LIMIT 1",
-            self.from()
+            self.table_expression()
         ))
     }
 
-    /// Reads some rows, whichever they are.
-    pub(crate) fn any(&self, limit: usize) -> Select {
-        let listed = self.columns.iter().map(|column| self.reader.listed(column));
-        let listed = listed.collect::<Vec<_>>().join(", ");
-        Select::plain(format!(
-            "SELECT {listed} FROM {} LIMIT {limit}",
-            self.from()
+    /// Selects a few arbitrary rows.
+    pub(crate) fn sample(&self, limit: usize) -> BoundSelect {
+        let select_list = self
+            .columns
+            .iter()
+            .map(|column| self.reader.select_item(column));
+        let select_list = select_list.collect::<Vec<_>>().join(", ");
+        BoundSelect::plain(format!(
+            "SELECT {select_list} FROM {} LIMIT {limit}",
+            self.table_expression()
         ))
     }
 }

@@ -1,12 +1,13 @@
-//! The contract of sources, kept by a database that is asked again and again.
+//! The source trait implementation for a polled database.
 
 use std::{collections::VecDeque, sync::Arc};
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Confirms, ConnectorError, Dataset, ErrorKind, Finding, Locality, Lookup, Message, Position,
-    Problems, Question, Read, ReadLimit, Repeats, Source, SourceBatch, SourceConnector,
-    SourceContext, SourceReport, Spec, Stability,
+    ConfigProblems, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, Dataset,
+    DeliveryGuarantee, ErrorKind, Lookup, LookupQuery, Message, Position, PreflightFinding,
+    ReadLimit, ReadOutcome, SinkDurability, Source, SourceBatch, SourceConnector, SourceContext,
+    SourceReport,
 };
 use tokio::{
     sync::{
@@ -19,34 +20,34 @@ use tokio::{
 use super::{
     SqlQueryConfig, SqlQueryPosition, check,
     lookup::SqlLookup,
-    poller::{Parcel, Poller, Told},
+    poller::{SqlPollEvent, SqlPollerStatus, SqlQueryPoller},
 };
 
-/// Reads the rows of a table or a query, again and again.
-pub struct SqlQuery {
-    parcels: Receiver<Result<Parcel, ConnectorError>>,
+/// Polls a table or a query for rows.
+pub struct SqlQuerySource {
+    events: Receiver<Result<SqlPollEvent, ConnectorError>>,
     ready: VecDeque<(Message, SqlQueryPosition)>,
     has_ended: bool,
     generation: u64,
     marks_each: bool,
-    told: watch::Receiver<Told>,
-    /// Ends with the source.
+    status: watch::Receiver<SqlPollerStatus>,
+    /// Aborted when the source is dropped.
     poller: JoinSet<()>,
 }
 
 #[async_trait]
-impl Source for SqlQuery {
-    async fn read(&mut self, limit: ReadLimit) -> Result<Read, ConnectorError> {
+impl Source for SqlQuerySource {
+    async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
         while self.ready.is_empty() {
             if self.has_ended {
-                return Ok(Read::End);
+                return Ok(ReadOutcome::End);
             }
-            let parcel = self.parcels.recv().await.ok_or_else(|| {
-                ConnectorError::new(ErrorKind::Unavailable, "the session has ended")
+            let event = self.events.recv().await.ok_or_else(|| {
+                ConnectorError::new(ErrorKind::Unavailable, "the database session has ended")
             })?;
-            match parcel? {
-                Parcel::Rows(rows) => self.ready = rows.into(),
-                Parcel::End => self.has_ended = true,
+            match event? {
+                SqlPollEvent::Rows(rows) => self.ready = rows.into(),
+                SqlPollEvent::End => self.has_ended = true,
             }
         }
         let (mut messages, mut bytes) = (Vec::new(), 0);
@@ -57,24 +58,24 @@ impl Source for SqlQuery {
             if is_full && !messages.is_empty() {
                 break;
             }
-            let Some((mut message, place)) = self.ready.pop_front() else {
+            let Some((mut message, row_position)) = self.ready.pop_front() else {
                 break;
             };
             if self.marks_each {
-                message.position = Some(Position::encode(self.generation, &place));
+                message.position = Some(Position::encode(self.generation, &row_position));
             }
-            position = Some(place);
+            position = Some(row_position);
             messages.push(message);
         }
         let position = Position::encode(self.generation, &position.unwrap_or_default());
-        Ok(Read::Batch(SourceBatch { messages, position }))
+        Ok(ReadOutcome::Batch(SourceBatch { messages, position }))
     }
 
     fn mark_each(&mut self, each: bool) {
         self.marks_each = each;
     }
 
-    /// The database keeps its rows, whoever has read them.
+    /// Does nothing: reading does not remove rows from the database.
     async fn acknowledge(&mut self, _position: &Position) -> Result<(), ConnectorError> {
         Ok(())
     }
@@ -85,24 +86,24 @@ impl Source for SqlQuery {
     }
 
     fn report(&self) -> SourceReport {
-        let told = self.told.borrow();
+        let status = self.status.borrow();
         let mut report = SourceReport::default();
-        report.phase = told.phase.into();
-        report.warning.clone_from(&told.warning);
+        report.phase = status.phase.into();
+        report.warning.clone_from(&status.warning);
         report
     }
 }
 
 #[async_trait]
-impl SourceConnector for SqlQuery {
-    const SPEC: Spec = Spec {
+impl SourceConnector for SqlQuerySource {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "sql_query",
         title: "SQL query",
-        summary: "Reads the rows of a table or a query of PostgreSQL, MySQL, MariaDB or SQLite, again and again.",
-        stability: Stability::Experimental,
-        locality: Locality::Any,
-        confirms: Confirms::Durable,
-        repeats: Repeats::AtLeastOnce,
+        summary: "Polls a table or a query in PostgreSQL, MySQL, MariaDB or SQLite for rows.",
+        stability: ConnectorStability::Experimental,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Durable,
+        repeats: DeliveryGuarantee::AtLeastOnce,
         rereadable: true,
         partial: false,
     };
@@ -115,35 +116,38 @@ impl SourceConnector for SqlQuery {
         position: Option<Position>,
         cx: SourceContext,
     ) -> Result<Self, ConnectorError> {
-        let place = position.map(|position| position.decode()).transpose()?;
-        let poller = Poller::open(&config, place.unwrap_or_default()).await?;
-        // One page is on its way while another one is taken.
-        let (sender, parcels) = channel(1);
-        let told = poller.told.subscribe();
+        let row_position = position.map(|position| position.decode()).transpose()?;
+        let poller = SqlQueryPoller::open(&config, row_position.unwrap_or_default()).await?;
+        // Prefetch one page while the previous one is being consumed.
+        let (sender, events) = channel(1);
+        let status = poller.status.subscribe();
         let mut tasks = JoinSet::new();
         tasks.spawn(poller.run(sender));
         Ok(Self {
-            parcels,
+            events,
             ready: VecDeque::new(),
             has_ended: false,
             generation: cx.generation,
             marks_each: true,
-            told,
+            status,
             poller: tasks,
         })
     }
 
-    fn lookup(config: &Self::Config, question: &Question) -> Result<Arc<dyn Lookup>, Problems> {
+    fn lookup(
+        config: &Self::Config,
+        question: &LookupQuery,
+    ) -> Result<Arc<dyn Lookup>, ConfigProblems> {
         Ok(Arc::new(SqlLookup::new(config, question)?))
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
-        Poller::open(config, SqlQueryPosition::default())
+        SqlQueryPoller::open(config, SqlQueryPosition::default())
             .await
             .map(drop)
     }
 
-    async fn check(config: &Self::Config) -> Result<Vec<Finding>, ConnectorError> {
+    async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
         check::check(config).await
     }
 

@@ -1,13 +1,13 @@
-//! What a file says of a table.
+//! Reads table metadata from a SQLite file.
 
 use hermod_sdk::Column;
 use sqlx::{AssertSqlSafe, Row as _, SqliteConnection, sqlite::SqliteRow};
 
-use super::{kind, statement::named};
+use super::{statement::quote_identifier, types};
 use crate::sql::{
     self,
-    name::Name,
-    table::{Table, Written},
+    name::SqlTableName,
+    table::{ColumnWritability, SqlTargetTable},
 };
 
 async fn rows(
@@ -21,12 +21,12 @@ async fn rows(
         .await
 }
 
-/// Looks at a table; `None` if it is not there.
+/// Describes a table. Returns `None` if it does not exist.
 pub(super) async fn describe(
     connection: &mut SqliteConnection,
-    name: &Name,
-) -> sqlx::Result<Option<Table>> {
-    // Names of tables differ in more than upper and lower case.
+    name: &SqlTableName,
+) -> sqlx::Result<Option<SqlTargetTable>> {
+    // Table names are case-insensitive.
     let found = "SELECT name FROM sqlite_schema WHERE type = 'table' AND name = ?1 COLLATE NOCASE";
     let Some(found) = rows(connection, found, &name.table).await?.pop() else {
         return Ok(None);
@@ -42,25 +42,25 @@ pub(super) async fn describe(
     let mut described = Vec::with_capacity(columns.len());
     for row in &columns {
         let (column, declared): (String, String) = (row.try_get(0)?, row.try_get(1)?);
-        let place: i64 = row.try_get(4)?;
-        let mut is = Column::new(column.clone(), kind::of(&declared));
-        is.nullable = !row.try_get::<bool, _>(2)? && place == 0;
-        is.native = declared.clone().into();
-        let mut column = sql::table::Column::new(is, declared.clone());
-        // A key of one INTEGER is the row's own number, which SQLite gives.
+        let key_position: i64 = row.try_get(4)?;
+        let mut spec = Column::new(column.clone(), types::from_declared(&declared));
+        spec.nullable = !row.try_get::<bool, _>(2)? && key_position == 0;
+        spec.native = declared.clone().into();
+        let mut column = sql::table::SqlTableColumn::new(spec, declared.clone());
+        // An INTEGER primary key is an alias for the rowid, which SQLite assigns.
         column.has_default =
-            row.try_get(3)? || (place > 0 && declared.eq_ignore_ascii_case("INTEGER"));
+            row.try_get(3)? || (key_position > 0 && declared.eq_ignore_ascii_case("INTEGER"));
         if row.try_get::<i64, _>(5)? > 1 {
-            column.written = Written::Never;
+            column.writability = ColumnWritability::Never;
         }
-        if place > 0 {
-            key.push((place, column.is.name.to_string()));
+        if key_position > 0 {
+            key.push((key_position, column.spec.name.to_string()));
         }
         described.push(column);
     }
     key.sort();
     let mut key: Vec<String> = key.into_iter().map(|(_, name)| name).collect();
-    let mut uniques = Vec::new();
+    let mut unique_indexes = Vec::new();
     let indexes = "SELECT name FROM pragma_index_list(?1) WHERE \"unique\" AND origin <> 'pk' AND NOT partial ORDER BY seq DESC";
     for row in rows(connection, indexes, &found).await? {
         let index: String = row.try_get(0)?;
@@ -69,33 +69,34 @@ pub(super) async fn describe(
             .iter()
             .map(|row| row.try_get(0))
             .collect::<Result<_, _>>()?;
-        let tells_apart = columns.iter().all(|name| {
-            let mut known = described.iter();
-            known.any(|column| Some(&*column.is.name) == name.as_deref() && !column.is.nullable)
+        let is_usable_key = columns.iter().all(|name| {
+            let mut candidates = described.iter();
+            candidates
+                .any(|column| Some(&*column.spec.name) == name.as_deref() && !column.spec.nullable)
         });
-        if key.is_empty() && tells_apart {
+        if key.is_empty() && is_usable_key {
             key = columns.into_iter().flatten().collect();
         } else {
-            uniques.push(index);
+            unique_indexes.push(index);
         }
     }
     let parents = "SELECT DISTINCT \"table\" FROM pragma_foreign_key_list(?1)";
     let parents = rows(connection, parents, &found).await?;
     let parents = parents
         .iter()
-        .map(|row| Ok(named(&row.try_get::<String, _>(0)?)));
+        .map(|row| Ok(quote_identifier(&row.try_get::<String, _>(0)?)));
     let parents = parents.collect::<sqlx::Result<_>>()?;
-    let name = Name {
+    let name = SqlTableName {
         schema: None,
         table: found.clone(),
     };
-    let mut table = Table::new(name, named(&found), described).with_key(&key);
-    (table.uniques, table.parents) = (uniques, parents);
+    let mut table = SqlTargetTable::new(name, quote_identifier(&found), described).with_key(&key);
+    (table.unique_indexes, table.parents) = (unique_indexes, parents);
     Ok(Some(table))
 }
 
-/// Names of the tables that there are.
-pub(super) async fn names(connection: &mut SqliteConnection) -> sqlx::Result<Vec<String>> {
+/// Returns the names of all tables.
+pub(super) async fn table_names(connection: &mut SqliteConnection) -> sqlx::Result<Vec<String>> {
     sqlx::query_scalar(
         "SELECT name FROM sqlite_schema WHERE type = 'table' AND name NOT LIKE 'sqlite\\_%' ESCAPE '\\' \
          AND name <> 'hermod_tokens' ORDER BY name LIMIT 1000",

@@ -1,7 +1,8 @@
-//! Why a file cannot be written, or not safely.
+//! Detects files that cannot be written, or not safely.
 //!
-//! A file that SQLite may have open in this process is never opened and closed here: the system then drops every lock that the process has on it,
-//! and another process that closes the file takes the log beside it away, with what was committed last. Source: SQLite, "How To Corrupt An SQLite
+//! Never open and then close a file that SQLite may have open in this process. Closing it releases
+//! all of the process's locks on the file, after which another process that closes the database
+//! deletes its WAL file, along with the latest commits. Source: SQLite, "How To Corrupt An SQLite
 //! Database File", section 2.2.
 
 use std::{
@@ -15,10 +16,10 @@ use std::{
 use hermod_sdk::{ConnectorError, ErrorKind, access::FileAccess};
 use rustix::fs::Access;
 
-/// File systems that are on another machine, or on the host of this one.
+/// File systems that are on another machine or on this virtual machine's host.
 ///
 /// Source: `statfs(2)` and `linux/magic.h`.
-const REMOTE: &[(u64, &str)] = &[
+const NETWORK_FILE_SYSTEMS: &[(u64, &str)] = &[
     (0x6969, "NFS"),
     (0x517b, "SMB"),
     (0xff53_4d42, "CIFS"),
@@ -29,7 +30,8 @@ const REMOTE: &[(u64, &str)] = &[
     (0x6573_5546, "FUSE"),
 ];
 
-/// Refuses the node's own files (I10), and names that SQLite would take for the URI of another file.
+/// Rejects the node's own files (I10), and names that SQLite would interpret as the URI of another
+/// file.
 pub(super) fn check_access(path: &Path, access: FileAccess) -> Result<(), ConnectorError> {
     if path.as_os_str().as_encoded_bytes().starts_with(b"file:") {
         let message = "SQLite URIs (`file:…`) are not supported";
@@ -38,27 +40,27 @@ pub(super) fn check_access(path: &Path, access: FileAccess) -> Result<(), Connec
     crate::file::disk::check_access(path, access)
 }
 
-/// Says why a file cannot be opened or made, as far as that is known before SQLite tries.
-pub(super) fn look(path: &Path, creates: bool) -> Result<(), ConnectorError> {
+/// Checks whether a file can be opened or created, as far as that is possible before SQLite tries.
+pub(super) fn check_writable(path: &Path, creates: bool) -> Result<(), ConnectorError> {
     check_access(path, FileAccess::Write)?;
-    let refused = |message: String, mend: &str| {
-        Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(mend))
+    let config_error = |message: String, hint: &str| {
+        Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(hint))
     };
-    let shown = path.display();
-    let folder = crate::file::disk::parent(path);
-    if !folder.is_dir() {
-        let message = format!("the folder `{}` does not exist", folder.display());
-        return refused(message, "make the folder, or correct `path`");
+    let display_path = path.display();
+    let directory = crate::file::disk::parent(path);
+    if !directory.is_dir() {
+        let message = format!("directory `{}` does not exist", directory.display());
+        return config_error(message, "create the directory, or correct `path`");
     }
     if path.is_dir() {
-        let message = format!("`{shown}` is a folder");
-        return refused(message, "name a file in it with `path`");
+        let message = format!("`{display_path}` is a directory");
+        return config_error(message, "set `path` to a file");
     }
-    match allows(path, Access::WRITE_OK) {
+    match check_permission(path, Access::WRITE_OK) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             if !creates {
-                let message = format!("the file `{shown}` does not exist");
-                return refused(message, "set `create_table`, or correct `path`");
+                let message = format!("file `{display_path}` does not exist");
+                return config_error(message, "set `create_table`, or correct `path`");
             }
         }
         Err(error)
@@ -67,57 +69,60 @@ pub(super) fn look(path: &Path, creates: bool) -> Result<(), ConnectorError> {
                 io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem
             ) =>
         {
-            let message = format!("the file `{shown}` is read-only for this user");
-            return refused(
+            let message = format!("file `{display_path}` is read-only for this user");
+            return config_error(
                 message,
-                "give the user the right to write it, and its folder",
+                "give the user write permission on the file and its directory",
             );
         }
         Err(error) => return Err(crate::file::disk::error("open", path, error)),
         Ok(()) => {}
     }
-    // The log that stands beside the file is memory that all writers share, which no network shares.
-    if let Some(kind) = remote(folder)
-        && uses_log(path)
+    // WAL mode relies on shared memory between writers, which does not work over a network.
+    if let Some(kind) = network_file_system(directory)
+        && is_wal_mode(path)
     {
         let message = format!(
-            "the file `{shown}` is on a network drive ({kind}), where writers with a log beside the file damage it"
+            "file `{display_path}` is on a network file system ({kind}), where writing in WAL mode corrupts it"
         );
-        return refused(
+        return config_error(
             message,
-            "move the file to a disk of this machine, or run, with nobody else connected: PRAGMA journal_mode = DELETE",
+            "move the file to a local disk, or close all other connections and run: PRAGMA \
+             journal_mode = DELETE",
         );
     }
     Ok(())
 }
 
-/// Asks whether this user may read or write a file, without opening it.
-pub(super) fn allows(path: &Path, access: Access) -> io::Result<()> {
+/// Checks whether this user may read or write a file, without opening it.
+pub(super) fn check_permission(path: &Path, access: Access) -> io::Result<()> {
     Ok(rustix::fs::access(path, access)?)
 }
 
-/// Returns the name of a folder's file system if it is on another machine.
-pub(super) fn remote(folder: &Path) -> Option<&'static str> {
-    let kind = rustix::fs::statfs(folder).ok()?.f_type as u64 & 0xffff_ffff;
-    let found = REMOTE.iter().find(|(known, _)| *known == kind);
+/// Returns the name of a directory's file system if it is a network file system.
+pub(super) fn network_file_system(directory: &Path) -> Option<&'static str> {
+    let kind = rustix::fs::statfs(directory).ok()?.f_type as u64 & 0xffff_ffff;
+    let found = NETWORK_FILE_SYSTEMS
+        .iter()
+        .find(|(existing, _)| *existing == kind);
     found.map(|(_, name)| *name)
 }
 
-/// Whether a database keeps its log in a file beside it.
+/// Returns whether a database is in WAL mode.
 ///
 /// Source: SQLite, "Database File Format", offset 18.
-fn uses_log(path: &Path) -> bool {
+fn is_wal_mode(path: &Path) -> bool {
     let mut header = [0; 19];
-    read_beginning(path, &mut header).is_ok() && header[18] == 2
+    read_header(path, &mut header).is_ok() && header[18] == 2
 }
 
-/// Reads the first bytes of a file, and leaves it open for as long as the process lives.
-fn read_beginning(path: &Path, bytes: &mut [u8]) -> io::Result<()> {
+/// Reads the first bytes of a file, and keeps it open for the lifetime of the process.
+fn read_header(path: &Path, bytes: &mut [u8]) -> io::Result<()> {
     static OPEN: Mutex<BTreeMap<(u64, u64), fs::File>> = Mutex::new(BTreeMap::new());
     let found = fs::metadata(path)?;
     let mut open = OPEN.lock().unwrap_or_else(PoisonError::into_inner);
     let file = match open.entry((found.dev(), found.ino())) {
-        Entry::Occupied(known) => known.into_mut(),
+        Entry::Occupied(existing) => existing.into_mut(),
         Entry::Vacant(new) => new.insert(fs::File::open(path)?),
     };
     file.read_exact_at(bytes, 0)

@@ -1,56 +1,61 @@
-//! Configuration of the sink `sqlite`.
+//! Configuration for the `sqlite` sink.
 
 use std::path::PathBuf;
 
-use hermod_sdk::{ColumnKind, ConnectorConfig, ConnectorError, ErrorKind, Format, Problems};
+use hermod_sdk::{
+    ColumnKind, ConfigProblems, ConnectorConfig, ConnectorError, ErrorKind, OutputFormat,
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::sql::{
-    SqlDelete, SqlHistory, SqlMapping, SqlNewColumn, history::check_history, name::Route,
-    options::Rules,
+    SqlDelete, SqlHistory, SqlMapping, SqlNewColumn, history::check_history,
+    name::TableNameTemplate, options::SqlWriteSettings,
 };
 
-/// Configuration of the sink `sqlite`.
+/// Configuration for the `sqlite` sink.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
-pub struct SqliteOptions {
-    /// File of the database, on a disk of this machine.
+#[schemars(rename = "SqliteOptions")]
+pub struct SqliteSinkOptions {
+    /// The path of the database file, which must be on a local disk.
     #[schemars(example = "/var/lib/shop/shop.db")]
     pub path: PathBuf,
-    /// Table that is written. `{schema}` and `{table}` stand for those that a message comes from, so that each table has its own
-    /// here.
+    /// The table to write to. `{schema}` and `{table}` are replaced with values from the message,
+    /// so that each source table can have its own target table.
     #[serde(default = "default_table")]
     #[schemars(example = "{schema}_{table}")]
     pub table: String,
-    /// What of a message goes into its table: `auto` puts each field of the payload into the column of its name, `document`
-    /// the message's id into the column `id` and the payload into `data`. By default `auto` where `table` has a `{place}`, else
-    /// `document`.
+    /// How messages are mapped to rows: `auto` writes each payload field to the column with the
+    /// same name, and `document` writes the message ID to `id` and the payload to `data`. Defaults
+    /// to `auto` if `table` contains a placeholder, otherwise `document`.
     #[serde(default)]
     pub mapping: Option<SqlMapping>,
-    /// What is written into the column `data` of a document: `payload` is the payload as it came, `json` is the whole message
-    /// as one JSON object.
+    /// The encoding of the `data` column in `document` mapping: `payload` writes the payload
+    /// unchanged, and `json` writes the whole message as a JSON object.
     #[serde(default)]
-    pub format: Format,
-    /// Whether a missing file and missing tables are created, by what the messages say of their columns, and the table
-    /// `hermod_tokens`.
+    pub format: OutputFormat,
+    /// Whether to create the file, the target tables and the `hermod_tokens` table if they do not
+    /// exist. Target tables are created from the messages' row schemas.
     #[serde(default = "default_create_table")]
     pub create_table: bool,
-    /// What becomes of a column that a row has and its table has not: `add` gives it to the table, `ignore` leaves its values
-    /// out, `refuse` waits until a person has added it.
+    /// What to do when a row has a column that its table lacks: `add` adds the column, `ignore`
+    /// discards its values, and `refuse` pauses the sink until the column is added manually.
     #[serde(default)]
     pub on_new_column: SqlNewColumn,
-    /// What a delete does to its row: `delete`, `ignore`, or `mark`, which makes its column `_deleted` 1. Where it is not
-    /// `delete`, a table that is emptied at the source stays as it is.
+    /// How deletes are applied: `delete`, `ignore`, or `mark`, which sets the row's `_deleted`
+    /// column to 1. With any value other than `delete`, truncates at the source are not applied.
     #[serde(default)]
     pub on_delete: SqlDelete,
-    /// Keeps what was beside what is: a change closes the version of its row that holds, and adds one that holds from then on; a delete
-    /// only closes it. `{}` is enough, and gives each version the columns `valid_from` and `valid_to`.
+    /// Keeps row history (slowly changing dimensions, type 2). A change closes the current version
+    /// of a row and inserts a new one, and a delete only closes it. Set to `{}` to use the default
+    /// columns, `valid_from` and `valid_to`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub history: Option<SqlHistory>,
-    /// Longest time for writing one batch, in milliseconds; half of it may be spent waiting for other writers of the file.
+    /// The timeout for writing one batch, in milliseconds. Up to half of it may be spent waiting
+    /// for other writers of the file.
     #[serde(default = "default_timeout_ms")]
     #[schemars(range(min = 100, max = 3_600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
     pub timeout_ms: u64,
@@ -68,14 +73,14 @@ fn default_timeout_ms() -> u64 {
     60_000
 }
 
-impl SqliteOptions {
-    /// Returns the defaults for a file: each table of the source has its own of the same name.
+impl SqliteSinkOptions {
+    /// Creates options for the given file that write each source table to a table of the same name.
     pub fn new(path: impl Into<PathBuf>) -> Self {
         Self {
             path: path.into(),
             table: default_table(),
             mapping: None,
-            format: Format::default(),
+            format: OutputFormat::default(),
             create_table: default_create_table(),
             on_new_column: SqlNewColumn::default(),
             on_delete: SqlDelete::default(),
@@ -84,38 +89,39 @@ impl SqliteOptions {
         }
     }
 
-    pub(super) fn rules(&self) -> Result<Rules, ConnectorError> {
-        let route = Route::parse(&self.table);
+    pub(super) fn write_settings(&self) -> Result<SqlWriteSettings, ConnectorError> {
+        let route = TableNameTemplate::parse(&self.table);
         let route = route.map_err(|message| ConnectorError::new(ErrorKind::Internal, message))?;
-        let by_default = SqlMapping::by_default(&route);
-        Ok(Rules {
+        let default_mapping = SqlMapping::default_for(&route);
+        Ok(SqlWriteSettings {
             route,
-            mapping: self.mapping.unwrap_or(by_default),
+            mapping: self.mapping.unwrap_or(default_mapping),
             format: self.format,
-            document: Rules::document(ColumnKind::Text, ""),
-            creates: self.create_table,
+            document_columns: SqlWriteSettings::document_table_columns(ColumnKind::Text, ""),
+            create_table: self.create_table,
             new_column: self.on_new_column,
             on_delete: self.on_delete,
-            refuses_deletes: false,
-            inserts: false,
+            rejects_deletes: false,
+            insert_only: false,
             history: self.history.clone(),
         })
     }
 }
 
-impl ConnectorConfig for SqliteOptions {
-    fn check(&self, problems: &mut Problems) {
-        match Route::parse(&self.table) {
+impl ConnectorConfig for SqliteSinkOptions {
+    fn check(&self, problems: &mut ConfigProblems) {
+        match TableNameTemplate::parse(&self.table) {
             Err(message) => problems.add("/table", message),
             Ok(route) if route.has_schema() => problems.add(
                 "/table",
-                "tables of a SQLite file stand in no schema; join the names with a line, as in `{schema}_{table}`",
+                "must not have a schema, because SQLite has none; join the names with an \
+                 underscore, as in `{schema}_{table}`",
             ),
             Ok(_) => {}
         }
         check_history(self.history.as_ref(), self.on_delete, problems);
         if self.path.as_os_str().is_empty() {
-            problems.add("/path", "names no file");
+            problems.add("/path", "must specify a file");
         }
         if self
             .path

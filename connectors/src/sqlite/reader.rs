@@ -1,7 +1,8 @@
-//! A SQLite file as a database whose rows are asked for: see [`sql_query`](crate::sql_query).
+//! Reads rows from a SQLite file for [`sql_query`](crate::sql_query).
 //!
-//! It may be another program's, so it is opened for reading alone, and no read stays open longer than a page takes: it would keep
-//! others from writing, or their log from being taken in.
+//! The file may belong to another application, so it is opened read-only, and no read transaction
+//! stays open for longer than one page. A long read would block other writers or their WAL
+//! checkpoints.
 
 use std::{
     io,
@@ -22,25 +23,25 @@ use sqlx::{
     sqlite::{SqliteArguments, SqliteConnectOptions, SqliteRow},
 };
 
-use super::{file, kind, refusal::connector_error, statement::named};
+use super::{error::connector_error, file, statement::quote_identifier, types};
 use crate::{
-    sql::ledger::bytes_of,
+    sql::offset_table::decode_hex,
     sql_query::{
         SqlQueryConfig,
-        reader::{Answer, Mark, Origin, Reader},
-        rows::Rows,
-        select::Select,
+        reader::{SqlCursorValue, SqlQueryOrigin, SqlQueryReader, SqlResultDescription},
+        rows::SqlRowEncoder,
+        select::BoundSelect,
     },
 };
 
-/// What the user's statement is called in the session, where its columns can be looked at.
+/// Name of the temporary view through which the columns of the user's statement are inspected.
 const VIEW: &str = "hermod_described";
 
-/// One connection that reads.
+/// A read-only connection.
 pub(crate) struct SqliteReader {
     path: PathBuf,
-    /// Number of the file that is open: another one may take its name.
-    file: u64,
+    /// Inode of the open file, to detect when another file replaces it.
+    inode: u64,
     connection: SqliteConnection,
     columns: Vec<Column>,
 }
@@ -64,10 +65,11 @@ pub(crate) fn path_in(connection_string: &str) -> PathBuf {
     path.into_owned().into()
 }
 
-/// Refuses SQL with a further statement that would open another file (I10). The driver runs every statement of a text.
+/// Rejects SQL with an additional statement that could open another file (I10). The driver runs
+/// every statement in the text.
 fn confined(sql: String) -> Result<AssertSqlSafe<String>, ConnectorError> {
-    let further = sql.split_once(';').map_or("", |(_, rest)| rest);
-    let mut words = further.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+    let trailing = sql.split_once(';').map_or("", |(_, rest)| rest);
+    let mut words = trailing.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
     let opens_files = |word: &str| {
         let keywords = ["ATTACH", "VACUUM", "PRAGMA"];
         keywords.iter().any(|key| word.eq_ignore_ascii_case(key))
@@ -79,122 +81,125 @@ fn confined(sql: String) -> Result<AssertSqlSafe<String>, ConnectorError> {
     Ok(AssertSqlSafe(sql))
 }
 
-/// Returns what tells a file from others, whatever their names; 0 if it is gone.
-async fn number(path: &Path) -> u64 {
+/// Returns the inode of a file, or 0 if it does not exist.
+async fn file_inode(path: &Path) -> u64 {
     let found = tokio::fs::metadata(path).await;
     found.map_or(0, |found| found.ino())
 }
 
-/// Says why a file cannot be read, as far as that is known before SQLite tries.
-fn look(path: &Path) -> Result<(), ConnectorError> {
+/// Checks whether a file can be read, as far as that is possible before SQLite tries.
+fn check_readable(path: &Path) -> Result<(), ConnectorError> {
     file::check_access(path, hermod_sdk::access::FileAccess::Read)?;
-    let shown = path.display();
-    let (message, mend) = match file::allows(path, Access::READ_OK) {
-        Ok(()) if path.is_dir() => (format!("`{shown}` is a folder"), "name a file in it"),
+    let display_path = path.display();
+    let (message, hint) = match file::check_permission(path, Access::READ_OK) {
+        Ok(()) if path.is_dir() => (
+            format!("`{display_path}` is a directory"),
+            "specify the path of a database file",
+        ),
         Ok(()) => return Ok(()),
         Err(error) if error.kind() == io::ErrorKind::NotFound => (
-            format!("the file `{shown}` does not exist"),
-            "correct `path`; a source makes no file",
+            format!("file `{display_path}` does not exist"),
+            "correct `path`; the source does not create the file",
         ),
         Err(error) if error.kind() == io::ErrorKind::PermissionDenied => (
-            format!("the file `{shown}` is closed to this user"),
-            "give the user the right to read it",
+            format!("file `{display_path}` is not readable by this user"),
+            "give the user read permission on the file",
         ),
         Err(error) => return Err(crate::file::disk::error("open", path, error)),
     };
-    Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(mend))
+    Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(hint))
 }
 
-/// Says what SQLite refuses.
-fn refused(error: sqlx::Error) -> ConnectorError {
-    let said = error
+/// Converts a SQLite error into a connector error.
+fn query_error(error: sqlx::Error) -> ConnectorError {
+    let sqlite_message = error
         .as_database_error()
         .map(|error| error.message().to_owned());
     let error = connector_error(error);
-    match said {
+    match sqlite_message {
         // `no such table: t`, `no such column: c`, `near "FORM": syntax error`.
-        Some(said) if error.kind() == ErrorKind::Auth => {
-            ConnectorError::new(ErrorKind::Auth, format!("SQLite says: {said}"))
-                .with_mend("correct `table`, the `query`, `key` or `incremental_column`")
+        Some(sqlite_message) if error.kind() == ErrorKind::Auth => {
+            ConnectorError::new(ErrorKind::Auth, format!("SQLite error: {sqlite_message}"))
+                .with_mend("correct `table`, `query`, `key` or `incremental_column`")
         }
         _ => error,
     }
 }
 
-/// Returns what a column holds, by the type that it was declared with.
+/// Returns the column kind for a declared type.
 fn kind_of(declared: &str) -> ColumnKind {
     let declared = declared.to_ascii_uppercase();
     let has = |part| declared.contains(part);
     if has("BOOL") {
         ColumnKind::Boolean
     } else if has("DATE") || has("TIME") || declared == "JSON" {
-        // Text, a count of seconds or of days: whatever the program writes there.
+        // May hold text, seconds or days, depending on the application.
         ColumnKind::Text
     } else {
-        kind::of(&declared)
+        types::from_declared(&declared)
     }
 }
 
 impl SqliteReader {
     pub(crate) async fn connect(config: &SqlQueryConfig) -> Result<Self, ConnectorError> {
         let path = path(config)?;
-        let looked = path.clone();
-        let looked = tokio::task::spawn_blocking(move || look(&looked)).await;
-        looked.map_err(|error| {
-            ConnectorError::new(ErrorKind::Internal, "looking at the file failed")
+        let checked = path.clone();
+        let checked = tokio::task::spawn_blocking(move || check_readable(&checked)).await;
+        checked.map_err(|error| {
+            ConnectorError::new(ErrorKind::Internal, "cannot check the database file")
                 .with_source(error)
         })??;
         let options = SqliteConnectOptions::new()
             .filename(&path)
             .read_only(true)
-            // Another program may write the file for a while.
+            // Another application may hold the write lock for a while.
             .busy_timeout(Duration::from_millis(config.timeout_ms / 2));
-        let file = number(&path).await;
+        let file = file_inode(&path).await;
         let connection = SqliteConnection::connect_with(&options).await;
         Ok(Self {
             path,
-            file,
+            inode: file,
             connection: connection.map_err(connector_error)?,
             columns: Vec::new(),
         })
     }
 
-    async fn refuse_another(&self) -> Result<(), ConnectorError> {
-        if number(&self.path).await == self.file {
+    async fn ensure_same_file(&self) -> Result<(), ConnectorError> {
+        if file_inode(&self.path).await == self.inode {
             return Ok(());
         }
-        let message = format!(
-            "the file `{}` was replaced by another one",
-            self.path.display()
-        );
+        let message = format!("file `{}` was replaced", self.path.display());
         Err(ConnectorError::new(ErrorKind::Unavailable, message)
-            .with_mend("it is opened again by itself"))
+            .with_mend("no action is needed; the source reopens it automatically"))
     }
 
     async fn rows(&mut self, sql: String) -> Result<Vec<SqliteRow>, ConnectorError> {
         let query = sqlx::query(confined(sql)?);
-        query.fetch_all(&mut self.connection).await.map_err(refused)
+        query
+            .fetch_all(&mut self.connection)
+            .await
+            .map_err(query_error)
     }
 
-    /// Adds the kinds of columns that are computed: what the first row has.
-    async fn look_into_rows(&mut self) -> Result<(), ConnectorError> {
-        let open = self.columns.iter().enumerate();
-        let open = open.filter(|(_, column)| column.kind == ColumnKind::Other);
-        let open: Vec<usize> = open.map(|(at, _)| at).collect();
-        if open.is_empty() {
+    /// Infers the kinds of computed columns from the first row.
+    async fn infer_computed_kinds(&mut self) -> Result<(), ConnectorError> {
+        let untyped = self.columns.iter().enumerate();
+        let untyped = untyped.filter(|(_, column)| column.kind == ColumnKind::Other);
+        let untyped: Vec<usize> = untyped.map(|(at, _)| at).collect();
+        if untyped.is_empty() {
             return Ok(());
         }
-        let types = open
+        let types = untyped
             .iter()
-            .map(|at| format!("typeof({})", named(&self.columns[*at].name)));
+            .map(|at| format!("typeof({})", quote_identifier(&self.columns[*at].name)));
         let types = types.collect::<Vec<_>>().join(", ");
         let rows = self
             .rows(format!("SELECT {types} FROM temp.{VIEW} LIMIT 1"))
             .await?;
-        for (place, at) in open.into_iter().enumerate() {
+        for (position, at) in untyped.into_iter().enumerate() {
             let found = rows
                 .first()
-                .and_then(|row| row.try_get::<String, _>(place).ok());
+                .and_then(|row| row.try_get::<String, _>(position).ok());
             let column = &mut self.columns[at];
             column.kind = match found.as_deref() {
                 Some("integer") => ColumnKind::Integer,
@@ -207,8 +212,8 @@ impl SqliteReader {
     }
 }
 
-/// A value as it is kept, whatever its column was declared as.
-enum Kept {
+/// A value in its storage class, regardless of the column's declared type.
+enum SqliteStoredValue {
     Null,
     Integer(i64),
     Real(f64),
@@ -216,8 +221,8 @@ enum Kept {
     Blob(Vec<u8>),
 }
 
-impl Kept {
-    fn of(row: &SqliteRow, at: usize) -> sqlx::Result<Self> {
+impl SqliteStoredValue {
+    fn from_row(row: &SqliteRow, at: usize) -> sqlx::Result<Self> {
         let raw = row.try_get_raw(at)?;
         if raw.is_null() {
             return Ok(Self::Null);
@@ -231,13 +236,13 @@ impl Kept {
         })
     }
 
-    fn mark(&self) -> Option<Mark> {
+    fn cursor_value(&self) -> Option<SqlCursorValue> {
         Some(match self {
             Self::Null => return None,
-            Self::Integer(number) => Mark::Number(number.to_string()),
-            Self::Real(number) => Mark::Number(number.to_string()),
-            Self::Text(text) => Mark::of_moment(text.clone()),
-            Self::Blob(bytes) => Mark::of_bytes(bytes),
+            Self::Integer(number) => SqlCursorValue::Number(number.to_string()),
+            Self::Real(number) => SqlCursorValue::Number(number.to_string()),
+            Self::Text(text) => SqlCursorValue::from_timestamp(text.clone()),
+            Self::Blob(bytes) => SqlCursorValue::from_bytes(bytes),
         })
     }
 
@@ -249,7 +254,7 @@ impl Kept {
             }
             Self::Integer(number) => out.extend_from_slice(number.to_string().as_bytes()),
             Self::Real(number) if number.is_finite() => {
-                // Writing into memory cannot fail.
+                // Writing to a `Vec` cannot fail.
                 serde_json::to_writer(out, number).ok();
             }
             Self::Real(number) => out.extend_from_slice(format!("\"{number}\"").as_bytes()),
@@ -263,40 +268,45 @@ impl Kept {
     }
 }
 
-/// Binds a value; nothing where it is damaged.
-fn bound<'q>(
+/// Binds a value. Returns `None` if it is corrupt.
+fn bind_cursor_value<'q>(
     query: Query<'q, Sqlite, SqliteArguments>,
-    value: &Mark,
+    value: &SqlCursorValue,
 ) -> Option<Query<'q, Sqlite, SqliteArguments>> {
     Some(match value {
-        // Numbers are kept as numbers, and text that looks like one is none.
-        Mark::Number(text) => match text.parse::<i64>() {
+        // Bind numbers: SQLite does not treat numeric text as equal to them.
+        SqlCursorValue::Number(text) => match text.parse::<i64>() {
             Ok(number) => query.bind(number),
             Err(_) => query.bind(text.parse::<f64>().ok()?),
         },
-        Mark::Plain(text) | Mark::Text(text) => query.bind(text.clone()),
-        Mark::Bytes(digits) => query.bind(bytes_of(digits)?),
+        SqlCursorValue::Plain(text) | SqlCursorValue::Text(text) => query.bind(text.clone()),
+        SqlCursorValue::Bytes(digits) => query.bind(decode_hex(digits)?),
     })
 }
 
 #[async_trait]
-impl Reader for SqliteReader {
-    async fn describe(&mut self, origin: &Origin) -> Result<Answer, ConnectorError> {
+impl SqlQueryReader for SqliteReader {
+    async fn describe(
+        &mut self,
+        origin: &SqlQueryOrigin,
+    ) -> Result<SqlResultDescription, ConnectorError> {
         let sql = match origin {
-            Origin::Table(name) => format!("SELECT * FROM {}", name.quoted(named)),
-            Origin::Query(query) => query.clone(),
+            SqlQueryOrigin::Table(name) => {
+                format!("SELECT * FROM {}", name.quoted(quote_identifier))
+            }
+            SqlQueryOrigin::Query(query) => query.clone(),
         };
-        // What is temporary stands in no file.
+        // Temporary objects are not stored in the file.
         self.rows(format!("DROP VIEW IF EXISTS temp.{VIEW}"))
             .await?;
         self.rows(format!("CREATE TEMP VIEW {VIEW} AS {sql}"))
             .await?;
-        // Only now it is looked at what the statement names.
+        // SQLite resolves the names in a view only when it is queried.
         self.rows(format!("SELECT * FROM temp.{VIEW} LIMIT 0"))
             .await?;
         let described = match origin {
-            Origin::Table(name) => &name.table,
-            Origin::Query(_) => VIEW,
+            SqlQueryOrigin::Table(name) => &name.table,
+            SqlQueryOrigin::Query(_) => VIEW,
         };
         let sql =
             "SELECT name, type, \"notnull\", pk FROM pragma_table_xinfo(?1) WHERE hidden <> 1";
@@ -304,77 +314,83 @@ impl Reader for SqliteReader {
             .bind(described)
             .fetch_all(&mut self.connection)
             .await;
-        let mut answer = Answer::default();
+        let mut description = SqlResultDescription::default();
         let mut key = Vec::new();
         self.columns.clear();
-        for row in rows.map_err(refused)? {
+        for row in rows.map_err(query_error)? {
             let (name, declared): (String, String) = (
-                row.try_get(0).map_err(refused)?,
-                row.try_get(1).map_err(refused)?,
+                row.try_get(0).map_err(query_error)?,
+                row.try_get(1).map_err(query_error)?,
             );
-            let is_required: bool = row.try_get(2).map_err(refused)?;
-            let place: i64 = row.try_get(3).map_err(refused)?;
+            let is_required: bool = row.try_get(2).map_err(query_error)?;
+            let position: i64 = row.try_get(3).map_err(query_error)?;
             let mut column = Column::new(name.clone(), kind_of(&declared));
-            // A key may be NULL in SQLite, unless it is the row's own number.
-            let is_number = place > 0 && declared.eq_ignore_ascii_case("INTEGER");
-            column.nullable = !(is_required || is_number);
+            // A SQLite primary key may be NULL, unless it is an alias for the rowid.
+            let is_rowid = position > 0 && declared.eq_ignore_ascii_case("INTEGER");
+            column.nullable = !(is_required || is_rowid);
             if column.kind == ColumnKind::Integer {
                 column.size = Some(64);
             }
             self.columns.push(column);
-            if place > 0 {
-                key.push((place, name));
+            if position > 0 {
+                key.push((position, name));
             }
         }
         key.sort();
-        answer.key = key.into_iter().map(|(_, name)| name).collect();
-        if let Origin::Table(name) = origin {
-            answer.table = name.table.clone().into();
+        description.key = key.into_iter().map(|(_, name)| name).collect();
+        if let SqlQueryOrigin::Table(name) = origin {
+            description.table = name.table.clone().into();
         }
-        self.look_into_rows().await?;
-        answer.columns.clone_from(&self.columns);
-        Ok(answer)
+        self.infer_computed_kinds().await?;
+        description.columns.clone_from(&self.columns);
+        Ok(description)
     }
 
-    fn named(&self, name: &str) -> String {
-        named(name)
+    fn quote_identifier(&self, name: &str) -> String {
+        quote_identifier(name)
     }
 
-    /// A column keeps anything, and compares it as its own type has it where that is possible.
+    /// A column can hold values of any type, and its affinity is applied in comparisons where
+    /// possible.
     fn is_typed(&self) -> bool {
         false
     }
 
-    fn place(&self, number: usize, _column: &Column) -> String {
+    fn placeholder(&self, number: usize, _column: &Column) -> String {
         format!("?{number}")
     }
 
-    async fn read(&mut self, select: &Select, rows: &mut Rows) -> Result<(), ConnectorError> {
-        self.refuse_another().await?;
+    async fn read(
+        &mut self,
+        select: &BoundSelect,
+        rows: &mut SqlRowEncoder,
+    ) -> Result<(), ConnectorError> {
+        self.ensure_same_file().await?;
         let query = sqlx::query(confined(select.sql.clone())?);
         let mut values = select.values.iter().enumerate();
-        let bind = |query, (at, value): (usize, &Mark)| {
-            bound(query, value).ok_or_else(|| value.damaged(&format!("?{}", at + 1)))
+        let bind = |query, (at, value): (usize, &SqlCursorValue)| {
+            bind_cursor_value(query, value)
+                .ok_or_else(|| value.corrupt_error(&format!("?{}", at + 1)))
         };
         let query = values.try_fold(query, bind)?;
         let mut found = query.fetch(&mut self.connection);
-        while let Some(row) = found.try_next().await.map_err(refused)? {
+        while let Some(row) = found.try_next().await.map_err(query_error)? {
             for (at, column) in self.columns.iter().enumerate() {
-                let value = Kept::of(&row, at).or_else(|error| {
+                let value = SqliteStoredValue::from_row(&row, at).or_else(|error| {
                     match row.try_get_unchecked::<&[u8], _>(at) {
                         Ok(bytes) if rows.mark_invalid(column) => {
-                            Ok(Kept::Text(crate::unreadable::escaped(bytes)))
+                            Ok(SqliteStoredValue::Text(crate::unreadable::escaped(bytes)))
                         }
                         _ => Err(error),
                     }
                 });
                 let value = value.map_err(|error| {
-                    let message = format!("a value of the column `{}` is no text", column.name);
+                    let message = format!("a value in column `{}` is not valid text", column.name);
                     ConnectorError::new(ErrorKind::Auth, message)
                         .with_source(error)
-                        .with_mend("leave the column out with a `query`, or CAST it to BLOB there")
+                        .with_mend("use a `query` that omits the column or CASTs it to BLOB")
                 })?;
-                match value.mark() {
+                match value.cursor_value() {
                     None => rows.null(),
                     Some(mark) => rows.value(
                         || mark,
@@ -385,20 +401,29 @@ impl Reader for SqliteReader {
                     ),
                 }
             }
-            rows.end();
+            rows.finish_row();
         }
         Ok(())
     }
 
-    async fn peek(&mut self, select: &Select, _: &Column) -> Result<Option<Mark>, ConnectorError> {
-        self.refuse_another().await?;
+    async fn first_value(
+        &mut self,
+        select: &BoundSelect,
+        _: &Column,
+    ) -> Result<Option<SqlCursorValue>, ConnectorError> {
+        self.ensure_same_file().await?;
         let rows = self.rows(select.sql.clone()).await?;
-        let value = rows.first().map(|row| Kept::of(row, 0)).transpose();
-        Ok(value.map_err(refused)?.and_then(|value| value.mark()))
+        let value = rows
+            .first()
+            .map(|row| SqliteStoredValue::from_row(row, 0))
+            .transpose();
+        Ok(value
+            .map_err(query_error)?
+            .and_then(|value| value.cursor_value()))
     }
 
-    /// One writes at a time, and has its numbers only then.
-    async fn writers(&mut self) -> Result<Option<Vec<String>>, ConnectorError> {
+    /// SQLite has one writer at a time, and values are assigned only while it holds the lock.
+    async fn open_transactions(&mut self) -> Result<Option<Vec<String>>, ConnectorError> {
         Ok(Some(Vec::new()))
     }
 
@@ -411,6 +436,6 @@ impl Reader for SqliteReader {
             Ok(Dataset::new(kind, "", name))
         };
         let datasets: sqlx::Result<_> = rows.iter().map(dataset).collect();
-        datasets.map_err(refused)
+        datasets.map_err(query_error)
     }
 }

@@ -1,28 +1,28 @@
-//! Statements that do a step, with their values.
+//! Builds the statements and bound values for a write step.
 
 use hermod_sdk::ColumnKind;
 
 use crate::sql::{
-    fold::{Action, Step},
-    history::{self, Spelling},
-    table::{Column, Table},
-    value::{Cell, Value, whole},
+    coalesce::{SqlStatementKind, SqlWriteStep},
+    history::{self, HistorySqlDialect},
+    table::{SqlTableColumn, SqlTargetTable},
+    value::{SqlParameterValue, SqlRowCell, integer_literal},
 };
 
-/// Most values of one statement.
+/// Maximum number of bound values per statement.
 ///
 /// Source: SQLite, "Implementation Limits", `SQLITE_MAX_VARIABLE_NUMBER`.
 const VALUES_MAX: usize = 32_766;
 
-/// A statement with its values.
-pub(super) struct Prepared {
+/// A statement and its bound values.
+pub(super) struct SqliteBoundStatement {
     pub(super) sql: String,
-    pub(super) values: Vec<Bound>,
+    pub(super) values: Vec<SqliteBindValue>,
 }
 
-/// A value as SQLite keeps it.
+/// A value in one of SQLite's storage classes.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Bound {
+pub(super) enum SqliteBindValue {
     Null,
     Integer(i64),
     Real(f64),
@@ -30,31 +30,33 @@ pub(super) enum Bound {
     Blob(Vec<u8>),
 }
 
-/// Returns a name as SQL spells it.
-pub(super) fn named(name: &str) -> String {
+/// Quotes an identifier.
+pub(super) fn quote_identifier(name: &str) -> String {
     format!("\"{}\"", name.replace('"', "\"\""))
 }
 
-/// Returns the statements of a step, as many rows in each as it can have.
-pub(super) fn prepared(step: &Step<'_>) -> Result<Vec<Prepared>, String> {
+/// Returns the statements for a step, each with as many rows as fit.
+pub(super) fn build_statements(
+    step: &SqlWriteStep<'_>,
+) -> Result<Vec<SqliteBoundStatement>, String> {
     let table = &step.table.sql;
-    let names = list(step, ", ", |_| true, str::to_owned);
-    let keys = list(step, ", ", is_key, str::to_owned);
-    let chunk = |head: &str, tail: &str| chunks(step, head, tail);
+    let names = join_columns(step, ", ", |_| true, str::to_owned);
+    let keys = join_columns(step, ", ", is_key, str::to_owned);
+    let chunk = |head: &str, tail: &str| chunked_statements(step, head, tail);
     match step.action {
-        Action::Truncate { .. } => Ok(vec![Prepared {
+        SqlStatementKind::Truncate { .. } => Ok(vec![SqliteBoundStatement {
             sql: format!("DELETE FROM {table}"),
             values: Vec::new(),
         }]),
         _ if step.rows.is_empty() => Ok(Vec::new()),
-        Action::Version | Action::End => versions(step),
-        Action::Delete => chunk(
+        SqlStatementKind::AddVersion | SqlStatementKind::CloseVersion => history_statements(step),
+        SqlStatementKind::Delete => chunk(
             &format!("DELETE FROM {table} WHERE ({keys}) IN (VALUES "),
             ")",
         ),
-        Action::Insert => chunk(&format!("INSERT INTO {table} ({names}) VALUES "), ""),
-        Action::Upsert => {
-            let set = list(step, ", ", is_set, |name| {
+        SqlStatementKind::Insert => chunk(&format!("INSERT INTO {table} ({names}) VALUES "), ""),
+        SqlStatementKind::Upsert => {
+            let set = join_columns(step, ", ", is_non_key, |name| {
                 format!("{name} = excluded.{name}")
             });
             let action = match &*set {
@@ -64,17 +66,17 @@ pub(super) fn prepared(step: &Step<'_>) -> Result<Vec<Prepared>, String> {
             let head = format!("INSERT INTO {table} ({names}) VALUES ");
             chunk(&head, &format!(" ON CONFLICT ({keys}) {action}"))
         }
-        // `ON CONFLICT` wants a value for every column that is NOT NULL, even if it only updates.
-        Action::Patch | Action::Update => one_by_one(step, &names),
+        // `ON CONFLICT` requires a value for every NOT NULL column, even when it only updates.
+        SqlStatementKind::Patch | SqlStatementKind::Update => per_row_statements(step, &names),
     }
 }
 
-/// Statements whose rows stand in a table of their own.
-struct Rows(String);
+/// History statements that read the incoming rows from a `VALUES` subquery.
+struct SqliteHistoryDialect(String);
 
-impl Spelling for Rows {
+impl HistorySqlDialect for SqliteHistoryDialect {
     fn name(&self, name: &str) -> String {
-        named(name)
+        quote_identifier(name)
     }
 
     fn value(&self, at: usize) -> String {
@@ -85,32 +87,36 @@ impl Spelling for Rows {
         &self.0
     }
 
-    fn update(&self, table: &str, set: &[(String, String)], meet: &str) -> String {
+    fn update(&self, table: &str, set: &[(String, String)], condition: &str) -> String {
         let set = set.iter().map(|(name, value)| format!("{name} = {value}"));
         let set = set.collect::<Vec<_>>().join(", ");
-        format!("UPDATE {table} AS t SET {set} FROM {} WHERE {meet}", self.0)
-    }
-
-    fn delete(&self, table: &str, meet: &str) -> String {
         format!(
-            "DELETE FROM {table} AS t WHERE EXISTS (SELECT 1 FROM {} WHERE {meet})",
+            "UPDATE {table} AS t SET {set} FROM {} WHERE {condition}",
             self.0
         )
     }
 
-    fn differs(&self, _: &Column, one: &str, other: &str) -> String {
+    fn delete(&self, table: &str, condition: &str) -> String {
+        format!(
+            "DELETE FROM {table} AS t WHERE EXISTS (SELECT 1 FROM {} WHERE {condition})",
+            self.0
+        )
+    }
+
+    fn differs(&self, _: &SqlTableColumn, one: &str, other: &str) -> String {
         format!("{one} IS NOT {other}")
     }
 }
 
-fn versions(step: &Step<'_>) -> Result<Vec<Prepared>, String> {
+fn history_statements(step: &SqlWriteStep<'_>) -> Result<Vec<SqliteBoundStatement>, String> {
     let names = step.columns.iter().enumerate();
     let names = names.map(|(nth, at)| format!("column{} AS c{at}", nth + 1));
     let names = names.collect::<Vec<_>>().join(", ");
     let mut all = Vec::new();
-    for part in chunks(step, &format!("(SELECT {names} FROM (VALUES "), ")) AS s")? {
-        let statements = history::statements(step, &Rows(part.sql)).unwrap_or_default();
-        all.extend(statements.into_iter().map(|sql| Prepared {
+    for part in chunked_statements(step, &format!("(SELECT {names} FROM (VALUES "), ")) AS s")? {
+        let statements =
+            history::statements(step, &SqliteHistoryDialect(part.sql)).unwrap_or_default();
+        all.extend(statements.into_iter().map(|sql| SqliteBoundStatement {
             sql,
             values: part.values.clone(),
         }));
@@ -118,39 +124,42 @@ fn versions(step: &Step<'_>) -> Result<Vec<Prepared>, String> {
     Ok(all)
 }
 
-fn one_by_one(step: &Step<'_>, names: &str) -> Result<Vec<Prepared>, String> {
+fn per_row_statements(
+    step: &SqlWriteStep<'_>,
+    names: &str,
+) -> Result<Vec<SqliteBoundStatement>, String> {
     let table = &step.table.sql;
-    // Each value has the number of its column, so that both statements can name it.
+    // Number the parameters by column, so that both statements can share the same values.
     let number = |name: &str| {
         let columns = step.columns.iter().map(|at| &step.table.columns[*at]);
-        let place = columns
+        let index = columns
             .into_iter()
-            .position(|column| named(&column.is.name) == name);
-        format!("?{}", place.unwrap_or_default() + 1)
+            .position(|column| quote_identifier(&column.spec.name) == name);
+        format!("?{}", index.unwrap_or_default() + 1)
     };
-    let equal = list(step, " AND ", is_key, |name| {
+    let equal = join_columns(step, " AND ", is_key, |name| {
         format!("{name} = {}", number(name))
     });
-    let set = list(step, ", ", is_set, |name| {
+    let set = join_columns(step, ", ", is_non_key, |name| {
         format!("{name} = {}", number(name))
     });
-    let values = list(step, ", ", |_| true, number);
+    let values = join_columns(step, ", ", |_| true, number);
     let mut statements = Vec::new();
     for row in &step.rows {
         let bound = step
             .columns
             .iter()
-            .map(|at| bound(row[*at], step.table, *at));
+            .map(|at| bind_value(row[*at], step.table, *at));
         let bound = bound.collect::<Result<Vec<_>, _>>()?;
         if !set.is_empty() {
-            statements.push(Prepared {
+            statements.push(SqliteBoundStatement {
                 sql: format!("UPDATE {table} SET {set} WHERE {equal}"),
                 values: bound.clone(),
             });
         }
-        if step.action == Action::Patch {
+        if step.action == SqlStatementKind::Patch {
             let missing = format!("NOT EXISTS (SELECT 1 FROM {table} WHERE {equal})");
-            statements.push(Prepared {
+            statements.push(SqliteBoundStatement {
                 sql: format!("INSERT INTO {table} ({names}) SELECT {values} WHERE {missing}"),
                 values: bound,
             });
@@ -159,19 +168,23 @@ fn one_by_one(step: &Step<'_>, names: &str) -> Result<Vec<Prepared>, String> {
     Ok(statements)
 }
 
-fn chunks(step: &Step<'_>, head: &str, tail: &str) -> Result<Vec<Prepared>, String> {
+fn chunked_statements(
+    step: &SqlWriteStep<'_>,
+    head: &str,
+    tail: &str,
+) -> Result<Vec<SqliteBoundStatement>, String> {
     let width = step.columns.len().max(1);
-    let places = format!("({})", vec!["?"; width].join(","));
+    let placeholders = format!("({})", vec!["?"; width].join(","));
     let chunks = step.rows.chunks((VALUES_MAX / width).max(1));
-    let statement = |rows: &[std::borrow::Cow<'_, [Cell<'_>]>]| {
+    let statement = |rows: &[std::borrow::Cow<'_, [SqlRowCell<'_>]>]| {
         let mut values = Vec::with_capacity(rows.len() * width);
         for row in rows {
             for at in &step.columns {
-                values.push(bound(row[*at], step.table, *at)?);
+                values.push(bind_value(row[*at], step.table, *at)?);
             }
         }
-        let rows = vec![&*places; rows.len()].join(",");
-        Ok(Prepared {
+        let rows = vec![&*placeholders; rows.len()].join(",");
+        Ok(SqliteBoundStatement {
             sql: format!("{head}{rows}{tail}"),
             values,
         })
@@ -179,72 +192,82 @@ fn chunks(step: &Step<'_>, head: &str, tail: &str) -> Result<Vec<Prepared>, Stri
     chunks.map(statement).collect()
 }
 
-/// Returns what a cell is in its column; refuses what the column would change.
+/// Converts a cell for its column, and rejects values that the column would alter.
 ///
-/// Source: SQLite, "Datatypes In SQLite", section 3: a column of numbers makes numbers of text that looks like one.
-fn bound(cell: Cell<'_>, table: &Table, at: usize) -> Result<Bound, String> {
+/// Source: SQLite, "Datatypes In SQLite", section 3: a column with numeric affinity converts text
+/// that looks like a number.
+fn bind_value(
+    cell: SqlRowCell<'_>,
+    table: &SqlTargetTable,
+    at: usize,
+) -> Result<SqliteBindValue, String> {
     let column = &table.columns[at];
-    let kind = column.is.kind;
+    let kind = column.spec.kind;
     let is_number = matches!(
         kind,
         ColumnKind::Integer | ColumnKind::Float | ColumnKind::Decimal
     );
-    let changed = |what: &str| {
-        let (name, native) = (&column.is.name, &column.is.native);
+    let lossy = |what: &str| {
+        let (name, native) = (&column.spec.name, &column.spec.native);
         Err(format!(
-            "the column `{name}` of {} is declared {native}, which would change {what}: declare it TEXT",
+            "column `{name}` of {} is declared as {native}, which would alter {what}; declare it as TEXT",
             table.sql
         ))
     };
     Ok(match cell.value(column)? {
-        Value::Null => Bound::Null,
-        Value::Boolean(value) if kind == ColumnKind::Text => Bound::Text(value.to_string()),
-        Value::Boolean(value) => Bound::Integer(i64::from(value)),
-        Value::Number(number) if kind == ColumnKind::Text => Bound::Text(number.to_owned()),
-        Value::Number(number) => {
-            if let Ok(integer) = whole(number).parse() {
-                return Ok(Bound::Integer(integer));
+        SqlParameterValue::Null => SqliteBindValue::Null,
+        SqlParameterValue::Boolean(value) if kind == ColumnKind::Text => {
+            SqliteBindValue::Text(value.to_string())
+        }
+        SqlParameterValue::Boolean(value) => SqliteBindValue::Integer(i64::from(value)),
+        SqlParameterValue::Number(number) if kind == ColumnKind::Text => {
+            SqliteBindValue::Text(number.to_owned())
+        }
+        SqlParameterValue::Number(number) => {
+            if let Ok(integer) = integer_literal(number).parse() {
+                return Ok(SqliteBindValue::Integer(integer));
             }
             let digits = number.bytes().filter(u8::is_ascii_digit).count();
             match number.parse::<f64>() {
-                // A float holds as many digits exactly; a source of floats gives no more than 17 that matter.
+                // An `f64` holds 15 digits exactly. Values from a float source have at most 17
+                // significant digits.
                 Ok(real) if real.is_finite() && (digits <= 15 || kind == ColumnKind::Float) => {
-                    Bound::Real(real)
+                    SqliteBindValue::Real(real)
                 }
-                _ => return changed("a number of so many digits"),
+                _ => return lossy("a number with this many digits"),
             }
         }
-        Value::Text(text) => {
-            let is_changed = |number: f64| {
+        SqlParameterValue::Text(text) => {
+            let is_lossy = |number: f64| {
                 let integer = text.parse::<i64>().ok().map(|integer| integer.to_string());
                 integer.unwrap_or_else(|| number.to_string()) != *text
             };
-            if is_number && text.trim().parse::<f64>().is_ok_and(is_changed) {
-                return changed("text that looks like a number");
+            if is_number && text.trim().parse::<f64>().is_ok_and(is_lossy) {
+                return lossy("text that looks like a number");
             }
-            Bound::Text(text.into_owned())
+            SqliteBindValue::Text(text.into_owned())
         }
-        Value::Json(text) => Bound::Text(text.into_owned()),
-        Value::Bytes(bytes) => Bound::Blob(bytes.into_owned()),
+        SqlParameterValue::Json(text) => SqliteBindValue::Text(text.into_owned()),
+        SqlParameterValue::Bytes(bytes) => SqliteBindValue::Blob(bytes.into_owned()),
     })
 }
 
-fn list(
-    step: &Step<'_>,
-    between: &str,
-    wanted: impl Fn(&Column) -> bool,
-    piece: impl Fn(&str) -> String,
+fn join_columns(
+    step: &SqlWriteStep<'_>,
+    separator: &str,
+    include: impl Fn(&SqlTableColumn) -> bool,
+    render: impl Fn(&str) -> String,
 ) -> String {
     let columns = step.columns.iter().map(|at| &step.table.columns[*at]);
-    let pieces = columns.filter(|column| wanted(column));
-    let pieces = pieces.map(|column| piece(&named(&column.is.name)));
-    pieces.collect::<Vec<_>>().join(between)
+    let items = columns.filter(|column| include(column));
+    let items = items.map(|column| render(&quote_identifier(&column.spec.name)));
+    items.collect::<Vec<_>>().join(separator)
 }
 
-fn is_key(column: &Column) -> bool {
-    column.is.key
+fn is_key(column: &SqlTableColumn) -> bool {
+    column.spec.key
 }
 
-fn is_set(column: &Column) -> bool {
-    !column.is.key
+fn is_non_key(column: &SqlTableColumn) -> bool {
+    !column.spec.key
 }

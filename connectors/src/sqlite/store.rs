@@ -1,65 +1,68 @@
-//! A SQLite file as a database of many tables, which messages choose.
+//! The SQLite implementation of the shared SQL sink's interface.
 
 use std::{path::PathBuf, time::Duration};
 
 use async_trait::async_trait;
-use hermod_sdk::{Batch, Column, Committed, ConnectorError, ErrorKind, Position, SinkContext};
+use hermod_sdk::{
+    Batch, Column, CommittedOffset, ConnectorError, ErrorKind, Position, SinkContext,
+};
 use sqlx::{
     AssertSqlSafe, Connection as _, Executor as _, Row as _, SqliteConnection,
     sqlite::{SqliteConnectOptions, SqliteJournalMode, SqliteSynchronous},
 };
 
 use super::{
-    SqliteOptions, describe, file,
-    kind::type_of,
-    offence,
-    refusal::{connector_error, failure},
-    statement::{Bound, Prepared, named, prepared},
+    SqliteSinkOptions, describe,
+    error::{classify_write_error, connector_error},
+    file, foreign_keys,
+    statement::{SqliteBindValue, SqliteBoundStatement, build_statements, quote_identifier},
+    types::sqlite_type,
 };
 use crate::sql::{
-    failure::{Failure, Refusal},
-    fold::Step,
-    ledger::{self, Console, TextRow},
-    name::Name,
-    origins::Origins,
-    store::{Database, Store},
-    table::Table,
-    token::Held,
+    coalesce::SqlWriteStep,
+    error::{SqlRowRejection, SqlTransactionError},
+    name::SqlTableName,
+    offset::LockedSqlOffset,
+    offset_table::{self, SqlTextClient, SqlTextRow},
+    origins::TableOriginSet,
+    store::{SqlSinkConnection, SqlSinkDatabase},
+    table::SqlTargetTable,
 };
 
-/// The file, and how patient we are with others who write it.
-pub(super) struct File {
+/// The database file and the settings for opening it.
+pub(super) struct SqliteDatabaseFile {
     path: PathBuf,
-    patience: Duration,
-    creates: bool,
+    busy_timeout: Duration,
+    create_missing: bool,
 }
 
-impl File {
-    pub(super) fn of(options: &SqliteOptions) -> Self {
+impl SqliteDatabaseFile {
+    pub(super) fn new(options: &SqliteSinkOptions) -> Self {
         Self {
             path: options.path.clone(),
-            patience: Duration::from_millis(options.timeout_ms / 2),
-            creates: options.create_table,
+            busy_timeout: Duration::from_millis(options.timeout_ms / 2),
+            create_missing: options.create_table,
         }
     }
 
-    /// Opens the file for writing; makes it where that is wanted and there is none.
+    /// Opens the file for writing, and creates it if requested.
     pub(super) async fn open(&self, creates: bool) -> Result<SqliteConnection, ConnectorError> {
         let (path, is_new) = (self.path.clone(), !self.path.exists());
-        let looked = tokio::task::spawn_blocking(move || file::look(&path, creates)).await;
-        looked.map_err(|error| {
-            ConnectorError::new(ErrorKind::Internal, "looking at the file failed")
+        let checked =
+            tokio::task::spawn_blocking(move || file::check_writable(&path, creates)).await;
+        checked.map_err(|error| {
+            ConnectorError::new(ErrorKind::Internal, "cannot check the database file")
                 .with_source(error)
         })??;
         let mut options = SqliteConnectOptions::new()
             .filename(&self.path)
             .create_if_missing(creates)
-            .busy_timeout(self.patience)
-            // I3: with less, the last commits may be lost with the machine's power.
+            .busy_timeout(self.busy_timeout)
+            // I3: at any lower level, a power failure can lose the latest commits.
             .synchronous(SqliteSynchronous::Full);
-        // A file remembers how it is written. The faster way wants a disk of this machine.
-        let folder = crate::file::disk::parent(&self.path);
-        if is_new && creates && file::remote(folder).is_none() {
+        // The journal mode is stored in the file. WAL is faster but requires a local disk.
+        let directory = crate::file::disk::parent(&self.path);
+        if is_new && creates && file::network_file_system(directory).is_none() {
             options = options.journal_mode(SqliteJournalMode::Wal);
         }
         SqliteConnection::connect_with(&options)
@@ -68,40 +71,41 @@ impl File {
     }
 }
 
-/// One connection. Dropping it ends the connection, and with it a transaction that is under way.
-pub(super) struct Connection(SqliteConnection);
+/// An open connection. Dropping it closes the connection and aborts any open transaction.
+pub(super) struct SqliteSinkConnection(SqliteConnection);
 
-const TOKENS: &str = "CREATE TABLE IF NOT EXISTS hermod_tokens (workflow TEXT NOT NULL, sink TEXT NOT NULL, \
+const CREATE_OFFSET_TABLE: &str = "CREATE TABLE IF NOT EXISTS hermod_tokens (workflow TEXT NOT NULL, sink TEXT NOT NULL, \
                       stream TEXT NOT NULL, epoch INTEGER NOT NULL, sequence INTEGER, position BLOB, \
                       updated_at TEXT NOT NULL DEFAULT CURRENT_TIMESTAMP, PRIMARY KEY (workflow, sink, stream)) STRICT";
 
 #[async_trait]
-impl Database for File {
-    type Store = Connection;
+impl SqlSinkDatabase for SqliteDatabaseFile {
+    type Store = SqliteSinkConnection;
 
-    async fn connect(&self) -> Result<Connection, ConnectorError> {
-        let mut connection = Connection(self.open(self.creates).await?);
+    async fn connect(&self) -> Result<SqliteSinkConnection, ConnectorError> {
+        let mut connection = SqliteSinkConnection(self.open(self.create_missing).await?);
         let found = "SELECT name FROM sqlite_schema WHERE name = 'hermod_tokens'";
-        if connection.ask(found).await?.is_empty() {
-            if !self.creates {
-                let message = "the table `hermod_tokens` does not exist";
-                let mend = format!("set `create_table`, or run: {TOKENS}");
-                return Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(mend));
+        if connection.query_as_text(found).await?.is_empty() {
+            if !self.create_missing {
+                let message = "table `hermod_tokens` does not exist";
+                let hint = format!("set `create_table`, or run: {CREATE_OFFSET_TABLE}");
+                return Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(hint));
             }
-            connection.ask(TOKENS).await?;
+            connection.query_as_text(CREATE_OFFSET_TABLE).await?;
         }
         Ok(connection)
     }
 }
 
 #[async_trait]
-impl Console for Connection {
-    // A transaction that reads first and writes then fails at once where another one has written meanwhile.
+impl SqlTextClient for SqliteSinkConnection {
+    // A deferred transaction that reads and then writes fails immediately if another one has
+    // written in between.
     const BEGIN: &'static str = "BEGIN IMMEDIATE";
     const LOCK: &'static str = "";
-    const KEEP: &'static str = "ON CONFLICT DO NOTHING";
+    const ON_CONFLICT_IGNORE: &'static str = "ON CONFLICT DO NOTHING";
 
-    async fn ask(&mut self, sql: &str) -> Result<Vec<TextRow>, ConnectorError> {
+    async fn query_as_text(&mut self, sql: &str) -> Result<Vec<SqlTextRow>, ConnectorError> {
         let statement = sqlx::raw_sql(AssertSqlSafe(sql.to_owned()));
         let rows = self.0.fetch_all(statement).await.map_err(connector_error)?;
         let text = |row: &sqlx::sqlite::SqliteRow| {
@@ -115,28 +119,31 @@ impl Console for Connection {
         format!("'{}'", text.replace('\'', "''"))
     }
 
-    fn tokens(&self) -> &'static str {
+    fn offset_table_name(&self) -> &'static str {
         "hermod_tokens"
     }
 }
 
 #[async_trait]
-impl Store for Connection {
+impl SqlSinkConnection for SqliteSinkConnection {
     fn quoted(&self, name: &str) -> String {
-        named(name)
+        quote_identifier(name)
     }
 
-    async fn describe(&mut self, name: &Name) -> Result<Option<Table>, ConnectorError> {
+    async fn describe(
+        &mut self,
+        name: &SqlTableName,
+    ) -> Result<Option<SqlTargetTable>, ConnectorError> {
         let described = describe::describe(&mut self.0, name).await;
         described.map_err(connector_error)
     }
 
     async fn types(&mut self, columns: &[Column]) -> Result<Vec<String>, ConnectorError> {
-        let types = columns.iter().map(|column| type_of(column).to_owned());
+        let types = columns.iter().map(|column| sqlite_type(column).to_owned());
         Ok(types.collect())
     }
 
-    fn table_end(&self) -> &'static str {
+    fn create_table_suffix(&self) -> &'static str {
         " STRICT"
     }
 
@@ -144,69 +151,89 @@ impl Store for Connection {
         Ok(true)
     }
 
-    async fn define(&mut self, _: &Name, statements: &[String]) -> Result<(), ConnectorError> {
+    async fn execute_ddl(
+        &mut self,
+        _: &SqlTableName,
+        statements: &[String],
+    ) -> Result<(), ConnectorError> {
         for sql in statements {
-            self.ask(sql).await?;
+            self.query_as_text(sql).await?;
         }
         Ok(())
     }
 
-    async fn take(&mut self, cx: &SinkContext) -> Result<Vec<Committed>, ConnectorError> {
-        ledger::take(self, cx).await
+    async fn acquire_offsets(
+        &mut self,
+        cx: &SinkContext,
+    ) -> Result<Vec<CommittedOffset>, ConnectorError> {
+        offset_table::acquire(self, cx).await
     }
 
     async fn rewind(&mut self, cx: &SinkContext, last: Option<u64>) -> Result<(), ConnectorError> {
-        ledger::rewind(self, cx, last).await
+        offset_table::rewind(self, cx, last).await
     }
 
-    async fn note(&mut self, cx: &SinkContext, new: &Origins) -> Result<Origins, ConnectorError> {
-        ledger::note(self, cx, new).await
+    async fn record_origins(
+        &mut self,
+        cx: &SinkContext,
+        new: &TableOriginSet,
+    ) -> Result<TableOriginSet, ConnectorError> {
+        offset_table::record_origins(self, cx, new).await
     }
 
-    async fn begin(&mut self, cx: &SinkContext, batch: &Batch) -> Result<Held, ConnectorError> {
-        ledger::begin(self, cx, batch).await
+    async fn begin(
+        &mut self,
+        cx: &SinkContext,
+        batch: &Batch,
+    ) -> Result<LockedSqlOffset, ConnectorError> {
+        offset_table::begin(self, cx, batch).await
     }
 
-    async fn apply(&mut self, steps: &[Step<'_>]) -> Result<(), Failure> {
+    async fn apply(&mut self, steps: &[SqlWriteStep<'_>]) -> Result<(), SqlTransactionError> {
         for step in steps {
-            let statements = prepared(step).map_err(|reason| {
-                Failure::Refused(Refusal {
-                    unique: false,
+            let statements = build_statements(step).map_err(|reason| {
+                SqlTransactionError::Rejected(SqlRowRejection {
+                    is_unique_violation: false,
                     reason,
-                    doubt: None,
+                    ambiguous: None,
                 })
             })?;
-            for Prepared { sql, values } in statements {
-                // The text of most is made for their number of rows, and does not come again.
+            for SqliteBoundStatement { sql, values } in statements {
+                // Most statements are generated for a specific row count and never reused, so do
+                // not cache them.
                 let mut statement = sqlx::query(AssertSqlSafe(sql)).persistent(false);
                 for value in values {
                     statement = match value {
-                        Bound::Null => statement.bind(None::<i64>),
-                        Bound::Integer(value) => statement.bind(value),
-                        Bound::Real(value) => statement.bind(value),
-                        Bound::Text(value) => statement.bind(value),
-                        Bound::Blob(value) => statement.bind(value),
+                        SqliteBindValue::Null => statement.bind(None::<i64>),
+                        SqliteBindValue::Integer(value) => statement.bind(value),
+                        SqliteBindValue::Real(value) => statement.bind(value),
+                        SqliteBindValue::Text(value) => statement.bind(value),
+                        SqliteBindValue::Blob(value) => statement.bind(value),
                     };
                 }
-                statement.execute(&mut self.0).await.map_err(failure)?;
+                statement
+                    .execute(&mut self.0)
+                    .await
+                    .map_err(classify_write_error)?;
             }
         }
         Ok(())
     }
 
-    async fn execute(&mut self, sql: &str) -> Result<(), Failure> {
+    async fn execute(&mut self, sql: &str) -> Result<(), SqlTransactionError> {
         let statement = sqlx::raw_sql(AssertSqlSafe(sql.to_owned()));
-        let ran = self.0.execute(statement).await;
-        match ran.map(drop).map_err(failure) {
-            // Some errors take the transaction back by themselves.
-            Err(Failure::Refused(_)) if sql == "ROLLBACK" => Ok(()),
-            ran => ran,
+        let result = self.0.execute(statement).await;
+        match result.map(drop).map_err(classify_write_error) {
+            // Some errors roll back the transaction automatically.
+            Err(SqlTransactionError::Rejected(_)) if sql == "ROLLBACK" => Ok(()),
+            result => result,
         }
     }
 
-    async fn offences(&mut self) -> Result<Vec<String>, ConnectorError> {
-        // Foreign keys that are `DEFERRABLE INITIALLY DEFERRED`; nothing can make them speak up earlier.
-        offence::offences(self).await
+    async fn deferred_violations(&mut self) -> Result<Vec<String>, ConnectorError> {
+        // Foreign keys that are `DEFERRABLE INITIALLY DEFERRED` cannot be made to report violations
+        // earlier.
+        foreign_keys::foreign_key_violations(self).await
     }
 
     async fn commit(
@@ -215,8 +242,8 @@ impl Store for Connection {
         batch: &Batch,
         last: u64,
         position: Option<&Position>,
-    ) -> Result<(), Failure> {
-        let update = ledger::update(self, cx, batch, last, position)?;
+    ) -> Result<(), SqlTransactionError> {
+        let update = offset_table::update_offset_sql(self, cx, batch, last, position)?;
         self.execute(&update).await?;
         self.execute("COMMIT").await
     }
@@ -227,7 +254,7 @@ impl Store for Connection {
 
     async fn close(self) {
         if let Err(error) = self.0.close().await {
-            tracing::debug!(%error, "the file was not closed in good order");
+            tracing::debug!(%error, "cannot close the SQLite connection cleanly");
         }
     }
 }

@@ -1,6 +1,6 @@
-//! Configuration of the source `sse`.
+//! Configuration for the `sse` source.
 
-use hermod_sdk::{ConnectorConfig, Problems};
+use hermod_sdk::{ConfigProblems, ConnectorConfig};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::connection::service::{WebAccess, check_url};
 
 /// Headers that the source sets itself.
-const OWN_HEADERS: [&str; 5] = [
+const RESERVED_HEADERS: [&str; 5] = [
     "accept",
     "connection",
     "content-length",
@@ -16,27 +16,30 @@ const OWN_HEADERS: [&str; 5] = [
     "transfer-encoding",
 ];
 
-/// Configuration of the source `sse`.
+/// Configuration for the `sse` source.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(extend("additionalProperties" = false))]
 #[non_exhaustive]
 pub struct SseSourceConfig {
-    /// Address of the stream, `http` or `https`. Credentials belong into `headers`, `auth` or `parameters`.
+    /// The `http` or `https` URL of the stream. Put credentials in `headers`, `auth` or
+    /// `parameters` rather than in the URL.
     #[schemars(url, example = "https://stream.example.com/v2/changes")]
     pub url: String,
-    /// Who Hermod is there.
+    /// Authentication and connection settings.
     #[serde(flatten)]
     pub access: WebAccess,
-    /// Names of the events that are read; without them all are. An event without a name is a `message`.
+    /// The event types to read. By default, all events are read. An event without a type has the
+    /// type `message`.
     #[serde(default)]
     #[schemars(inner(length(min = 1)))]
     pub events: Vec<String>,
-    /// Most bytes of one event.
+    /// The maximum size of an event, in bytes.
     #[serde(default = "default_event_bytes_max")]
     #[schemars(range(min = 1024, max = 16_777_216), extend("x-advanced" = true, "x-unit" = "bytes"))]
     pub event_bytes_max: usize,
-    /// Longest time without a byte, in milliseconds, for services that send something regularly: the connection is then taken for lost.
-    /// Without it only the machine notices that the other side is gone.
+    /// How long the stream may be silent before the connection is considered lost, in milliseconds.
+    /// Use this for servers that send data regularly. If unset, only the operating system detects a
+    /// dead peer.
     #[serde(default)]
     #[schemars(range(min = 100, max = 86_400_000), extend("x-advanced" = true, "x-unit" = "ms"))]
     pub idle_timeout_ms: Option<u64>,
@@ -47,7 +50,7 @@ fn default_event_bytes_max() -> usize {
 }
 
 impl SseSourceConfig {
-    /// Returns the defaults for an address.
+    /// Creates a configuration for the given URL, with defaults for everything else.
     pub fn new(url: impl Into<String>) -> Self {
         Self {
             url: url.into(),
@@ -60,9 +63,9 @@ impl SseSourceConfig {
 }
 
 impl ConnectorConfig for SseSourceConfig {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         check_url(&self.url, ["http", "https"], problems);
-        self.access.check(&OWN_HEADERS, problems);
+        self.access.check(&RESERVED_HEADERS, problems);
     }
 
     fn example() -> Value {

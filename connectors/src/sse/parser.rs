@@ -1,4 +1,4 @@
-//! Events in the bytes of a stream.
+//! Incremental parser for server-sent events.
 //!
 //! Source: HTML Living Standard, section 9.2.6, "Interpreting an event stream".
 
@@ -6,56 +6,56 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-/// A byte order mark, which may stand before the first line.
-const MARK: &[u8] = b"\xef\xbb\xbf";
+/// The byte order mark, which may precede the first line.
+const BOM: &[u8] = b"\xef\xbb\xbf";
 
-/// An event.
+/// A parsed event.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Event {
-    /// Its name; `message` where it has none.
+pub(super) struct ParsedSseEvent {
+    /// The event type, which defaults to `message`.
     pub(super) name: String,
     pub(super) data: Bytes,
-    /// Whether it came with an id of its own.
+    /// Whether the event had its own ID.
     pub(super) has_id: bool,
-    /// The last id up to it: behind it the stream begins again.
+    /// The last event ID so far, from which the stream resumes.
     pub(super) last_id: String,
     /// Whether it exceeded the size limit, so that its data was discarded.
     pub(super) is_too_long: bool,
 }
 
-/// Finds events, wherever the stream is cut into pieces.
+/// Parses events from a stream that may be split at any byte.
 #[expect(
     clippy::struct_excessive_bools,
     reason = "independent states of the line and the event"
 )]
-pub(super) struct Parser {
+pub(super) struct SseEventParser {
     bytes_max: usize,
-    /// What is there of a line.
+    /// The partial current line.
     line: Vec<u8>,
-    /// Whether the last byte was CR: LF belongs to it.
-    is_behind_cr: bool,
-    is_begun: bool,
+    /// Whether the last byte was CR, so that a following LF is part of the same line ending.
+    after_cr: bool,
+    seen_first_line: bool,
     /// Whether the rest of the current line is discarded.
     skips_line: bool,
     /// Whether the data of the current event is discarded.
     is_too_long: bool,
     name: Vec<u8>,
-    /// Lines of data, each with its end.
+    /// The data lines so far, each followed by LF.
     data: Vec<u8>,
     has_id: bool,
     pub(super) last_id: String,
-    /// How long to wait before connecting again, if the service says so.
+    /// The reconnection delay requested by the server, if any.
     pub(super) retry: Option<Duration>,
 }
 
-impl Parser {
-    /// Begins a stream behind an id.
+impl SseEventParser {
+    /// Creates a parser for a stream that resumes after the given ID.
     pub(super) fn new(last_id: String, bytes_max: usize) -> Self {
         Self {
             bytes_max,
             line: Vec::new(),
-            is_behind_cr: false,
-            is_begun: false,
+            after_cr: false,
+            seen_first_line: false,
             skips_line: false,
             is_too_long: false,
             name: Vec::new(),
@@ -66,24 +66,24 @@ impl Parser {
         }
     }
 
-    /// Takes the next bytes, and returns the events that end in them.
-    pub(super) fn feed(&mut self, mut bytes: &[u8]) -> Vec<Event> {
+    /// Consumes the next bytes and returns the events that they complete.
+    pub(super) fn feed(&mut self, mut bytes: &[u8]) -> Vec<ParsedSseEvent> {
         let mut events = Vec::new();
         while !bytes.is_empty() {
-            if std::mem::take(&mut self.is_behind_cr) && bytes[0] == b'\n' {
+            if std::mem::take(&mut self.after_cr) && bytes[0] == b'\n' {
                 bytes = &bytes[1..];
                 continue;
             }
             let end = memchr::memchr2(b'\n', b'\r', bytes);
             self.append(&bytes[..end.unwrap_or(bytes.len())]);
             let Some(end) = end else { break };
-            self.is_behind_cr = bytes[end] == b'\r';
+            self.after_cr = bytes[end] == b'\r';
             bytes = &bytes[end + 1..];
             let line = std::mem::take(&mut self.line);
             if !std::mem::take(&mut self.skips_line) {
-                events.extend(self.take(&line));
+                events.extend(self.process_line(&line));
             }
-            // Its room serves the next line.
+            // Reuse the allocation for the next line.
             self.line = line;
             self.line.clear();
         }
@@ -106,13 +106,13 @@ impl Parser {
         }
     }
 
-    /// Takes a line; an empty one ends an event.
-    fn take(&mut self, mut line: &[u8]) -> Option<Event> {
-        if !std::mem::replace(&mut self.is_begun, true) {
-            line = line.strip_prefix(MARK).unwrap_or(line);
+    /// Processes a line. An empty line completes an event.
+    fn process_line(&mut self, mut line: &[u8]) -> Option<ParsedSseEvent> {
+        if !std::mem::replace(&mut self.seen_first_line, true) {
+            line = line.strip_prefix(BOM).unwrap_or(line);
         }
         if line.is_empty() {
-            return self.end();
+            return self.finish_event();
         }
         let (field, value) = match memchr::memchr(b':', line) {
             Some(at) => (&line[..at], &line[at + 1..]),
@@ -125,7 +125,7 @@ impl Parser {
                 self.data.push(b'\n');
             }
             b"event" => self.name = value.to_vec(),
-            // One with control characters could not be sent back in `Last-Event-ID`.
+            // An ID with control characters could not be sent back in `Last-Event-ID`.
             b"id"
                 if !value
                     .iter()
@@ -138,13 +138,13 @@ impl Parser {
                 let text = std::str::from_utf8(value).unwrap_or_default();
                 self.retry = text.parse().ok().map(Duration::from_millis).or(self.retry);
             }
-            // A comment begins with a colon.
+            // Comments, which start with a colon, and unknown fields.
             _ => {}
         }
         None
     }
 
-    fn end(&mut self) -> Option<Event> {
+    fn finish_event(&mut self) -> Option<ParsedSseEvent> {
         let (name, mut data) = (
             std::mem::take(&mut self.name),
             std::mem::take(&mut self.data),
@@ -154,7 +154,7 @@ impl Parser {
         if !is_too_long {
             data.pop()?;
         }
-        Some(Event {
+        Some(ParsedSseEvent {
             name: if name.is_empty() {
                 "message".to_owned()
             } else {
@@ -174,14 +174,14 @@ mod tests {
 
     use super::*;
 
-    fn parse(pieces: &[&[u8]]) -> Vec<Event> {
-        let mut parser = Parser::new(String::new(), 1000);
-        let events = pieces.iter().map(|piece| parser.feed(piece));
+    fn parse(chunks: &[&[u8]]) -> Vec<ParsedSseEvent> {
+        let mut parser = SseEventParser::new(String::new(), 1000);
+        let events = chunks.iter().map(|chunk| parser.feed(chunk));
         events.flatten().collect()
     }
 
     fn texts(stream: &str) -> Vec<(String, String, String)> {
-        let text = |event: Event| {
+        let text = |event: ParsedSseEvent| {
             let data = String::from_utf8(event.data.to_vec()).unwrap();
             (event.name, data, event.last_id)
         };
@@ -192,9 +192,9 @@ mod tests {
         (name.to_owned(), data.to_owned(), id.to_owned())
     }
 
-    /// The examples of the standard.
+    /// The examples from the standard.
     #[test]
-    fn events_are_what_the_standard_says() {
+    fn parses_examples_from_the_standard() {
         let stocks = "data: YHOO\ndata: +2\ndata: 10\n\n";
         assert_eq!(texts(stocks), [event("message", "YHOO\n+2\n10", "")]);
         let ids = ": test stream\n\ndata: first event\nid: 1\n\ndata:second event\nid\n\ndata:  third event\n\n";
@@ -225,22 +225,23 @@ mod tests {
     }
 
     #[test]
-    fn the_time_to_wait_is_a_number_or_nothing() {
-        let mut parser = Parser::new(String::new(), 100);
+    fn ignores_non_numeric_retry() {
+        let mut parser = SseEventParser::new(String::new(), 100);
         parser.feed(b"retry: 250\nretry: soon\nretry:\n");
         assert_eq!(parser.retry, Some(Duration::from_millis(250)));
     }
 
     #[test]
-    fn i9_an_oversized_event_is_discarded_and_its_neighbours_are_read() {
+    fn i9_oversized_event_is_discarded_and_neighbors_are_read() {
         for data in [
             "data: 1234\n".repeat(200),
             format!("data: {}\n", "x".repeat(2000)),
         ] {
             let stream = format!("data: a\n\n{data}id: 2\n\ndata: c\n\n");
-            for piece in [1, 7, 5000] {
-                let (mut parser, mut events) = (Parser::new(String::new(), 100), Vec::new());
-                for bytes in stream.as_bytes().chunks(piece) {
+            for chunk in [1, 7, 5000] {
+                let (mut parser, mut events) =
+                    (SseEventParser::new(String::new(), 100), Vec::new());
+                for bytes in stream.as_bytes().chunks(chunk) {
                     events.extend(parser.feed(bytes));
                     assert!(parser.line.len() + parser.data.len() <= 100);
                 }
@@ -265,10 +266,10 @@ mod tests {
             mark in any::<bool>(),
         ) {
             let plain: String = lines.iter().flat_map(|line| [line, "\n"]).collect();
-            let mut stream = if mark { MARK.to_vec() } else { Vec::new() };
+            let mut stream = if mark { BOM.to_vec() } else { Vec::new() };
             for (line, end) in lines.iter().zip(&ends) {
                 stream.extend_from_slice(line.as_bytes());
-                // An empty line ended by LF would be the second half of CRLF.
+                // An empty line ending in LF would be read as the second half of a CRLF.
                 let is_half = line.is_empty() && *end == "\n" && stream.last() == Some(&b'\r');
                 stream.extend_from_slice(if is_half { b"\r" } else { end.as_bytes() });
             }

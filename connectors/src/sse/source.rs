@@ -1,12 +1,12 @@
-//! The source `sse`: events of a stream, from behind the last one on.
+//! The `sse` source, which reads an event stream and resumes after the last event ID.
 
 use std::time::Duration;
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Confirms, ConnectorError, ErrorKind, Finding, Locality, Message, Position, Read, ReadLimit,
-    Repeats, Source, SourceConnector, SourceContext, SourceReport, Spec, Stability, Text,
-    TypedPosition, Weight,
+    ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, DeliveryGuarantee,
+    ErrorKind, FindingSeverity, Message, Position, PreflightFinding, ReadLimit, ReadOutcome,
+    SinkDurability, Source, SourceConnector, SourceContext, SourceReport, Text, TypedPosition,
 };
 use jiff::Timestamp;
 use reqwest::{
@@ -19,38 +19,38 @@ use url::Url;
 
 use super::{
     SseSourceConfig,
-    parser::{Event, Parser},
+    parser::{ParsedSseEvent, SseEventParser},
 };
 use crate::{
     connection::{
-        relay::{Outlet, Relay},
-        steps::Steps,
-        web::{Body, Credentials, last_part, shown, why},
+        message_queue::PositionedMessages,
+        relay::{RelaySender, SourceRelay},
+        web::{LimitedBody, SecretRedactor, describe_request_error, display_url, resource_name},
     },
-    http::refusal,
+    http::response_error,
 };
 
 const LAST_EVENT_ID: HeaderName = HeaderName::from_static("last-event-id");
-/// Wait before connecting again, unless the service says another one.
+/// Reconnection delay, unless the server specifies one.
 const RETRY: Duration = Duration::from_secs(1);
-/// Longest wait that the service can ask for.
+/// Maximum reconnection delay that the server can request.
 const RETRY_MAX: Duration = Duration::from_hours(1);
-/// How much of a refusal is read.
-const REFUSAL_BYTES_MAX: usize = 64 << 10;
+/// Maximum number of bytes read from an error response.
+const ERROR_BODY_BYTES_MAX: usize = 64 << 10;
 /// How long the response headers may take, beyond connecting, unless `idle_timeout_ms` is set.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(20);
-/// How long a check waits for an event to look at.
-const LOOK: Duration = Duration::from_secs(3);
-/// What people are told where nothing can be asked for again.
-const NO_IDS: &str = "the events have no ids: what is sent while the connection is away, or the workflow does not run, is gone";
+/// How long a check or sample waits for events.
+const SAMPLE_TIMEOUT: Duration = Duration::from_secs(3);
+/// Warning for a stream that cannot be resumed.
+const NO_IDS: &str = "the events have no IDs, so events sent while the connection is down or the workflow is stopped are lost";
 
-/// Where a source `sse` stands.
+/// The position of an `sse` source.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SsePosition {
-    /// How many events were read.
+    /// Number of events read.
     pub(super) number: u64,
-    /// Id of the last event that had one. Behind it the stream begins again.
+    /// ID of the last event that had one, from which the stream resumes.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(super) last_id: String,
 }
@@ -63,35 +63,35 @@ impl TypedPosition for SsePosition {
     }
 }
 
-/// Listens to a stream of events.
-pub struct SseSource(Relay<SsePosition>);
+/// Reads a stream of server-sent events.
+pub struct SseSource(SourceRelay<SsePosition>);
 
-/// How a stream ended.
-enum End {
-    /// It is to be opened again.
+/// How a connection ended.
+enum SseConnectionEnd {
+    /// The connection closed and should be reopened.
     Closed,
-    /// The service says that there will be no more.
-    Over,
-    /// Nobody wants events.
-    Unwanted,
+    /// The server indicated that there will be no more events.
+    Finished,
+    /// The source was dropped.
+    ReceiverDropped,
 }
 
-struct Listener {
+struct SseListener {
     config: SseSourceConfig,
     client: Client,
     url: Url,
-    credentials: Credentials,
+    credentials: SecretRedactor,
     table: Text,
-    /// Makes ids for events that have none, which no other opening gives.
-    opening: String,
-    place: SsePosition,
+    /// ID prefix for events that have no ID, unique to this session.
+    session_id: String,
+    position: SsePosition,
     retry: Duration,
 }
 
-impl Listener {
+impl SseListener {
     fn open(
         config: &SseSourceConfig,
-        place: SsePosition,
+        stream_position: SsePosition,
         source: &str,
     ) -> Result<Self, ConnectorError> {
         let (url, mut headers) = config.access.open(&config.url)?;
@@ -100,16 +100,17 @@ impl Listener {
         Ok(Self {
             client: config.access.client(&url, headers.all, None)?,
             credentials: headers.credentials,
-            table: last_part(&url).into(),
-            opening: format!("{source}:{}", Timestamp::now().as_microsecond()),
+            table: resource_name(&url).into(),
+            session_id: format!("{source}:{}", Timestamp::now().as_microsecond()),
             url,
             config: config.clone(),
-            place,
+            position: stream_position,
             retry: RETRY,
         })
     }
 
-    /// Opens the stream behind the last event; nothing where the service says that there is none any more.
+    /// Opens the stream after the last event. Returns `None` if the server indicates that the
+    /// stream has ended.
     async fn connect(&self) -> Result<Option<Response>, ConnectorError> {
         // Some services send their response headers only with the first event or keep-alive.
         let limit = self
@@ -118,7 +119,7 @@ impl Listener {
             .map_or(RESPONSE_TIMEOUT, Duration::from_millis)
             + Duration::from_millis(self.config.access.connect_timeout_ms);
         timeout(limit, self.request()).await.unwrap_or_else(|_| {
-            let message = format!("`{}` did not respond within {} ms", shown(&self.url), limit.as_millis());
+            let message = format!("`{}` did not respond within {} ms", display_url(&self.url), limit.as_millis());
             Err(ConnectorError::new(ErrorKind::Unavailable, message)
                 .with_mend("if the service responds only with its first event, set `idle_timeout_ms` above the longest gap between events"))
         })
@@ -126,75 +127,89 @@ impl Listener {
 
     async fn request(&self) -> Result<Option<Response>, ConnectorError> {
         let mut request = self.client.get(self.url.clone());
-        if !self.place.last_id.is_empty() {
-            let id = HeaderValue::from_bytes(self.place.last_id.as_bytes());
+        if !self.position.last_id.is_empty() {
+            let id = HeaderValue::from_bytes(self.position.last_id.as_bytes());
             let id = id.map_err(|error| {
-                let message = format!("the last id `{}` cannot be sent", self.place.last_id);
+                let message = format!("cannot send the last event ID `{}`", self.position.last_id);
                 ConnectorError::new(ErrorKind::Corrupt, message).with_source(error)
             })?;
             request = request.header(LAST_EVENT_ID, id);
         }
-        let mut response = request.send().await.map_err(|error| self.lost(error))?;
+        let mut response = request
+            .send()
+            .await
+            .map_err(|error| self.request_error(error))?;
         let status = response.status();
         if status == StatusCode::NO_CONTENT {
             return Ok(None);
         }
         if !status.is_success() {
-            let body = Body::read(&mut response, REFUSAL_BYTES_MAX).await;
-            let body = body.map_err(|error| self.lost(error))?;
-            let request = format!("`GET {}`", shown(&self.url));
-            let told = refusal(
+            let body = LimitedBody::read(&mut response, ERROR_BODY_BYTES_MAX).await;
+            let body = body.map_err(|error| self.request_error(error))?;
+            let request = format!("`GET {}`", display_url(&self.url));
+            let status_error = response_error(
                 &request,
                 status,
                 response.headers(),
                 body,
                 &self.credentials,
             );
-            return Err(told);
+            return Err(status_error);
         }
         let media_type = media_type(response.headers());
         if media_type != "text/event-stream" {
             let message = format!(
-                "`{}` answers with `{media_type}`, which is no stream of events",
-                shown(&self.url)
+                "`{}` responded with `{media_type}`, which is not an event stream",
+                display_url(&self.url)
             );
-            return Err(ConnectorError::new(ErrorKind::Auth, message)
-                .with_mend("set `url` to the stream; the source `http` reads other answers"));
+            return Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(
+                "set `url` to an event stream, or use the `http` source for other responses",
+            ));
         }
         Ok(Some(response))
     }
 
-    fn lost(&self, error: reqwest::Error) -> ConnectorError {
-        let message = format!("no stream from `{}`", shown(&self.url));
-        ConnectorError::new(crate::connection::proxy::failure_kind(&error), message)
-            .with_source(why(error))
+    fn request_error(&self, error: reqwest::Error) -> ConnectorError {
+        let message = format!(
+            "cannot open the event stream at `{}`",
+            display_url(&self.url)
+        );
+        ConnectorError::new(
+            crate::connection::proxy::connect_error_kind(&error),
+            message,
+        )
+        .with_source(describe_request_error(error))
     }
 
-    async fn run(mut self, outlet: Outlet<SsePosition>) {
+    async fn run(mut self, sender: RelaySender<SsePosition>) {
         let end = loop {
-            match self.listen(&outlet).await {
-                Ok(End::Closed) => {
-                    outlet.tell("waits to connect again");
+            match self.listen(&sender).await {
+                Ok(SseConnectionEnd::Closed) => {
+                    sender.set_phase("waiting to reconnect");
                     sleep(self.retry).await;
                 }
-                Ok(End::Over) => break Ok(()),
-                Ok(End::Unwanted) => return,
+                Ok(SseConnectionEnd::Finished) => break Ok(()),
+                Ok(SseConnectionEnd::ReceiverDropped) => return,
                 Err(error) => {
                     let wait = error.retry_after().unwrap_or(self.retry);
                     break Err(error.with_retry_after(wait));
                 }
             }
         };
-        outlet.end(end).await;
+        sender.finish(end).await;
     }
 
-    async fn listen(&mut self, outlet: &Outlet<SsePosition>) -> Result<End, ConnectorError> {
-        outlet.tell("connects");
+    async fn listen(
+        &mut self,
+        sender: &RelaySender<SsePosition>,
+    ) -> Result<SseConnectionEnd, ConnectorError> {
+        sender.set_phase("connecting");
         let Some(mut response) = self.connect().await? else {
-            return Ok(End::Over);
+            return Ok(SseConnectionEnd::Finished);
         };
-        outlet.tell("listens");
-        let mut parser = Parser::new(self.place.last_id.clone(), self.config.event_bytes_max);
+        sender.set_phase("listening");
+        let mut parser =
+            SseEventParser::new(self.position.last_id.clone(), self.config.event_bytes_max);
         let idle = self.config.idle_timeout_ms.map(Duration::from_millis);
         loop {
             let next = response.chunk();
@@ -202,42 +217,42 @@ impl Listener {
                 Some(idle) => timeout(idle, next).await.unwrap_or(Ok(None)),
                 None => next.await,
             };
-            // A service ends its streams now and then; that is no outage unless it cannot be reached again.
+            // Servers close streams routinely. It is an outage only if reconnecting fails.
             let Ok(Some(bytes)) = next else {
-                return Ok(End::Closed);
+                return Ok(SseConnectionEnd::Closed);
             };
             let events = parser.feed(&bytes);
             if let Some(retry) = parser.retry {
                 self.retry = retry.min(RETRY_MAX);
             }
-            let mut steps = Steps::with_capacity(events.len());
+            let mut steps = PositionedMessages::with_capacity(events.len());
             for event in events {
-                self.place.number += 1;
-                self.place.last_id.clone_from(&event.last_id);
-                if self.is_wanted(&event) {
-                    steps.push(self.message(event), self.place.clone());
+                self.position.number += 1;
+                self.position.last_id.clone_from(&event.last_id);
+                if self.matches_filter(&event) {
+                    steps.push(self.message(event), self.position.clone());
                 }
             }
             if !steps.is_empty() {
-                let has_ids = !self.place.last_id.is_empty();
-                outlet.warn((!has_ids).then(|| NO_IDS.to_owned()));
+                let has_ids = !self.position.last_id.is_empty();
+                sender.set_warning((!has_ids).then(|| NO_IDS.to_owned()));
             }
-            if !outlet.give(steps).await {
-                return Ok(End::Unwanted);
+            if !sender.send(steps).await {
+                return Ok(SseConnectionEnd::ReceiverDropped);
             }
         }
     }
 
-    fn is_wanted(&self, event: &Event) -> bool {
+    fn matches_filter(&self, event: &ParsedSseEvent) -> bool {
         let names = &self.config.events;
         names.is_empty() || names.contains(&event.name)
     }
 
-    fn message(&self, event: Event) -> Message {
+    fn message(&self, event: ParsedSseEvent) -> Message {
         let id = if event.has_id && !event.last_id.is_empty() {
             format!("{}:{}", self.table, event.last_id)
         } else {
-            format!("{}:{}", self.opening, self.place.number)
+            format!("{}:{}", self.session_id, self.position.number)
         };
         let mut message = if event.is_too_long {
             let limit = self.config.event_bytes_max;
@@ -266,7 +281,7 @@ fn media_type(headers: &HeaderMap) -> String {
 
 #[async_trait]
 impl Source for SseSource {
-    async fn read(&mut self, limit: ReadLimit) -> Result<Read, ConnectorError> {
+    async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
         self.0.read(limit).await
     }
 
@@ -274,7 +289,7 @@ impl Source for SseSource {
         self.0.mark_each(each);
     }
 
-    /// The service is not told what was read.
+    /// Does nothing: the protocol has no acknowledgments.
     async fn acknowledge(&mut self, _position: &Position) -> Result<(), ConnectorError> {
         Ok(())
     }
@@ -291,14 +306,14 @@ impl Source for SseSource {
 
 #[async_trait]
 impl SourceConnector for SseSource {
-    const SPEC: Spec = Spec {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "sse",
         title: "Server-sent events",
-        summary: "Listens to a stream of events over HTTP, and goes on behind the last one if they have ids.",
-        stability: Stability::Experimental,
-        locality: Locality::Any,
-        confirms: Confirms::Durable,
-        repeats: Repeats::AtLeastOnce,
+        summary: "Reads server-sent events over HTTP and resumes after the last event if the events have IDs.",
+        stability: ConnectorStability::Experimental,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Durable,
+        repeats: DeliveryGuarantee::AtLeastOnce,
         rereadable: true,
         partial: false,
     };
@@ -310,37 +325,40 @@ impl SourceConnector for SseSource {
         position: Option<Position>,
         cx: SourceContext,
     ) -> Result<Self, ConnectorError> {
-        let place = position.map(|position| position.decode()).transpose()?;
+        let stream_position = position.map(|position| position.decode()).transpose()?;
         let name = format!("{}/{}", cx.workflow, cx.source);
-        let listener = Listener::open(&config, place.unwrap_or_default(), &name)?;
-        let run = |outlet| listener.run(outlet);
-        Ok(Self(Relay::start(cx.generation, |_| true, run)))
+        let listener = SseListener::open(&config, stream_position.unwrap_or_default(), &name)?;
+        let run = |sender| listener.run(sender);
+        Ok(Self(SourceRelay::start(cx.generation, |_| true, run)))
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
-        let listener = Listener::open(config, SsePosition::default(), "")?;
+        let listener = SseListener::open(config, SsePosition::default(), "")?;
         listener.connect().await.map(drop)
     }
 
-    async fn check(config: &Self::Config) -> Result<Vec<Finding>, ConnectorError> {
-        let found = first(config, 1).await?;
+    async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
+        let found = sample_events(config, 1).await?;
         let Some(event) = found.first() else {
-            let text = "no event came while the check was listening";
-            return Ok(vec![Finding::new(Weight::Note, text)]);
+            let text = "no events arrived during the check";
+            return Ok(vec![PreflightFinding::new(FindingSeverity::Note, text)]);
         };
         let name = event.metadata.get("sse_event").map_or("", |name| &**name);
-        let mut findings = vec![Finding::new(
-            Weight::Note,
-            format!("an event `{name}` came with {} bytes", event.payload.size()),
+        let mut findings = vec![PreflightFinding::new(
+            FindingSeverity::Note,
+            format!(
+                "received an event of type `{name}` with {} bytes",
+                event.payload.size()
+            ),
         )];
         if event.metadata.get("sse_id").is_none_or(|id| id.is_empty()) {
-            findings.push(Finding::new(Weight::Warning, NO_IDS));
+            findings.push(PreflightFinding::new(FindingSeverity::Warning, NO_IDS));
         }
         Ok(findings)
     }
 
     async fn discover(config: &Self::Config) -> Result<Vec<hermod_sdk::Dataset>, ConnectorError> {
-        let listener = Listener::open(config, SsePosition::default(), "")?;
+        let listener = SseListener::open(config, SsePosition::default(), "")?;
         Ok(vec![hermod_sdk::Dataset::new("stream", "", listener.table)])
     }
 
@@ -349,14 +367,17 @@ impl SourceConnector for SseSource {
         _dataset: &hermod_sdk::Dataset,
         messages: usize,
     ) -> Result<Vec<Message>, ConnectorError> {
-        first(config, messages).await
+        sample_events(config, messages).await
     }
 }
 
-/// Returns the next events, as many as come in a short time.
-async fn first(config: &SseSourceConfig, count: usize) -> Result<Vec<Message>, ConnectorError> {
-    let listener = Listener::open(config, SsePosition::default(), "sample")?;
-    let mut relay = Relay::start(0, |_| false, |outlet| listener.run(outlet));
+/// Returns up to `count` events that arrive within a short time.
+async fn sample_events(
+    config: &SseSourceConfig,
+    count: usize,
+) -> Result<Vec<Message>, ConnectorError> {
+    let listener = SseListener::open(config, SsePosition::default(), "sample")?;
+    let mut relay = SourceRelay::start(0, |_| false, |sender| listener.run(sender));
     let mut found = Vec::new();
     let listening = async {
         while found.len() < count {
@@ -365,13 +386,13 @@ async fn first(config: &SseSourceConfig, count: usize) -> Result<Vec<Message>, C
                 bytes: usize::MAX,
             };
             match relay.read(limit).await? {
-                Read::Batch(batch) => found.extend(batch.messages),
-                Read::End => break,
+                ReadOutcome::Batch(batch) => found.extend(batch.messages),
+                ReadOutcome::End => break,
             }
         }
         Ok::<_, ConnectorError>(())
     };
-    timeout(LOOK, listening).await.unwrap_or(Ok(()))?;
+    timeout(SAMPLE_TIMEOUT, listening).await.unwrap_or(Ok(()))?;
     relay.close().await;
     Ok(found)
 }

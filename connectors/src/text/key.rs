@@ -1,11 +1,11 @@
-//! The key by which order is kept, taken from a field.
+//! Extracts an ordering key from a payload field.
 
 use bytes::Bytes;
 use hermod_sdk::{Payload, get_path};
 use serde_json::Value;
 
-/// Returns the value at a dotted path of a JSON payload: a text as it is, anything else as JSON. There is no
-/// key where there is no such field, where it is null, and where the payload is not JSON.
+/// Returns the value at a dotted path in a JSON payload: a string as is, and anything else as JSON.
+/// Returns `None` if the field is missing or null, or if the payload is not JSON.
 pub(crate) fn ordering_key(payload: &mut Payload, path: &str) -> Option<Bytes> {
     match get_path(payload.value().ok()?, path)? {
         Value::Null => None,

@@ -1,21 +1,21 @@
-//! A batch as lines of text.
+//! Encodes a batch as lines of text.
 
-use hermod_sdk::{Batch, Format, Outcome, Written};
+use hermod_sdk::{Batch, OutputFormat, RecordOutcome, SinkWriteResult};
 
-/// The lines of a batch in one buffer, and what is already known of each message.
-pub(crate) struct Lines {
-    /// The text, each line with its line break.
+/// The lines of a batch in one buffer, along with the outcome of each message.
+pub(crate) struct EncodedLines {
+    /// The text, with a line break after each line.
     pub(crate) text: Vec<u8>,
-    /// What becomes of the batch once the text is written.
-    pub(crate) written: Written,
+    /// The outcome of the batch once the text has been written.
+    pub(crate) written: SinkWriteResult,
 }
 
-impl Lines {
-    /// Puts a batch into lines; a message that cannot stand on a line is rejected by itself.
-    pub(crate) fn of(format: Format, batch: &Batch) -> Self {
+impl EncodedLines {
+    /// Encodes a batch. A message that cannot be written on one line is rejected individually.
+    pub(crate) fn encode(format: OutputFormat, batch: &Batch) -> Self {
         let size: usize = batch.records.iter().map(|r| r.message.payload.size()).sum();
         let mut text = Vec::with_capacity(size + batch.records.len());
-        let mut outcomes = Outcomes::new(batch.records.len());
+        let mut outcomes = OutcomeCollector::new(batch.records.len());
         for record in &batch.records {
             match format.line(&record.message) {
                 Ok(line) => {
@@ -33,14 +33,14 @@ impl Lines {
     }
 }
 
-/// Collects outcomes and allocates for them only once something is rejected.
-pub(crate) struct Outcomes {
+/// Collects outcomes, and allocates only once a message is rejected.
+pub(crate) struct OutcomeCollector {
     count: usize,
     written: usize,
-    each: Vec<Outcome>,
+    each: Vec<RecordOutcome>,
 }
 
-impl Outcomes {
+impl OutcomeCollector {
     pub(crate) fn new(count: usize) -> Self {
         Self {
             count,
@@ -52,23 +52,23 @@ impl Outcomes {
     pub(crate) fn written(&mut self) {
         self.written += 1;
         if !self.each.is_empty() {
-            self.each.push(Outcome::Written);
+            self.each.push(RecordOutcome::Written);
         }
     }
 
     pub(crate) fn rejected(&mut self, reason: String) {
         if self.each.is_empty() {
             self.each.reserve(self.count);
-            self.each.resize(self.written, Outcome::Written);
+            self.each.resize(self.written, RecordOutcome::Written);
         }
-        self.each.push(Outcome::Rejected { reason });
+        self.each.push(RecordOutcome::Rejected { reason });
     }
 
-    pub(crate) fn finish(self) -> Written {
+    pub(crate) fn finish(self) -> SinkWriteResult {
         if self.each.is_empty() {
-            Written::All
+            SinkWriteResult::All
         } else {
-            Written::Each(self.each)
+            SinkWriteResult::Each(self.each)
         }
     }
 }

@@ -1,17 +1,19 @@
-//! Names under which other systems know a workflow's source or sink.
+//! Generates the names that identify a workflow's source or sink in external systems.
 
-/// Returns a name that nobody else has, of letters that names may have everywhere, with about so many bytes at most.
-pub(crate) fn own(parts: &[&str], bytes_max: usize) -> String {
-    let whole = format!("hermod-{}", parts.join("-"));
-    let is_fine = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
-    if whole.chars().all(is_fine) && whole.len() <= bytes_max {
-        return whole;
+/// Returns a unique name that uses only universally allowed characters and is at most about
+/// `bytes_max` bytes long.
+pub(crate) fn unique_name(parts: &[&str], bytes_max: usize) -> String {
+    let full_name = format!("hermod-{}", parts.join("-"));
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
+    if full_name.chars().all(is_allowed) && full_name.len() <= bytes_max {
+        return full_name;
     }
-    let name: String = whole
+    let name: String = full_name
         .chars()
-        .map(|c| if is_fine(c) { c } else { '_' })
+        .map(|c| if is_allowed(c) { c } else { '_' })
         .take(bytes_max)
         .collect();
-    // What was replaced or cut off may be all that tells two of them apart.
-    format!("{name}-{:08x}", crc32fast::hash(whole.as_bytes()))
+    // Append a hash, because the replaced or truncated characters may be all that distinguishes two
+    // names.
+    format!("{name}-{:08x}", crc32fast::hash(full_name.as_bytes()))
 }

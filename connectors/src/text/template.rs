@@ -1,51 +1,53 @@
-//! Names with places that a message fills: subjects of NATS, topics of MQTT.
+//! Name templates with placeholders that are filled from a message, for NATS subjects and MQTT
+//! topics.
 
 use hermod_sdk::Message;
 
-/// What a message fills.
-const PLACES: [&str; 5] = ["{database}", "{schema}", "{table}", "{operation}", "{key}"];
+/// Placeholders that are filled from the message.
+const PLACEHOLDERS: [&str; 5] = ["{database}", "{schema}", "{table}", "{operation}", "{key}"];
 
-/// A name, perhaps with places.
+/// A name, optionally with placeholders.
 #[derive(Clone, Debug)]
-pub(crate) struct Template {
+pub(crate) struct TopicNameTemplate {
     text: String,
-    has_places: bool,
+    has_placeholders: bool,
 }
 
-impl Template {
-    /// Reads a name with places.
+impl TopicNameTemplate {
+    /// Parses a template.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
         let template = Self {
             text: text.to_owned(),
-            has_places: text.contains('{'),
+            has_placeholders: text.contains('{'),
         };
-        if template.specimen().contains(['{', '}']) {
+        if template.example().contains(['{', '}']) {
             return Err(format!(
-                "`{text}` has a place that nothing fills; there are `{}`",
-                PLACES.join("`, `")
+                "`{text}` contains an unknown placeholder; the supported ones are `{}`",
+                PLACEHOLDERS.join("`, `")
             ));
         }
         Ok(template)
     }
 
-    /// Returns the name as it was given.
+    /// Returns the template as configured.
     pub(crate) fn text(&self) -> &str {
         &self.text
     }
 
-    /// Returns the name itself, if it is the same for every message.
+    /// Returns the name if it has no placeholders.
     pub(crate) fn fixed(&self) -> Option<&str> {
-        (!self.has_places).then_some(&*self.text)
+        (!self.has_placeholders).then_some(&*self.text)
     }
 
-    /// Returns a name that a message might have, to see whether such names are allowed.
-    pub(crate) fn specimen(&self) -> String {
-        let filled = |rest: String, place: &&str| rest.replace(place, "x");
-        PLACES.iter().fold(self.text.clone(), filled)
+    /// Returns an example of a rendered name, for validation.
+    pub(crate) fn example(&self) -> String {
+        let substitute = |rest: String, placeholder: &&str| rest.replace(placeholder, "x");
+        PLACEHOLDERS.iter().fold(self.text.clone(), substitute)
     }
 
-    /// Returns the name that a message has, or why it has none; `what` says what the name is for.
-    pub(crate) fn fill(&self, message: &Message, what: &str) -> Result<String, String> {
+    /// Renders the name for a message, or returns the reason it cannot be rendered. `what`
+    /// describes the name in that reason.
+    pub(crate) fn render(&self, message: &Message, what: &str) -> Result<String, String> {
         let key = message.key.as_deref().map(String::from_utf8_lossy);
         let values = [
             &*message.database,
@@ -57,17 +59,17 @@ impl Template {
         let mut name = String::with_capacity(self.text.len() + 32);
         let mut rest = &self.text[..];
         while let Some(at) = rest.find('{') {
-            let (before, place) = rest.split_at(at);
+            let (before, placeholder) = rest.split_at(at);
             name.push_str(before);
-            // It was parsed: one of them stands here.
-            let known = PLACES.iter().zip(values);
-            for (known, value) in known {
-                if let Some(behind) = place.strip_prefix(known) {
+            // Parsing guarantees that a known placeholder starts here.
+            let candidate = PLACEHOLDERS.iter().zip(values);
+            for (candidate, value) in candidate {
+                if let Some(remainder) = placeholder.strip_prefix(candidate) {
                     if value.is_empty() {
-                        return Err(format!("the message has no {known} for its {what}"));
+                        return Err(format!("the message has no {candidate} for its {what}"));
                     }
                     name.push_str(value);
-                    rest = behind;
+                    rest = remainder;
                     break;
                 }
             }

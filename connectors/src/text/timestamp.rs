@@ -1,17 +1,18 @@
-//! Times as people write them.
+//! Human-readable timestamps.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use hermod_sdk::date_of;
+use hermod_sdk::civil_from_days;
 
-/// Length of [`utc_basic`]'s text.
+/// Length of the text that [`utc_basic`] returns.
 pub(crate) const LENGTH: usize = "20260102T030405.678Z".len();
 
-/// Returns a time as `20260102T030405.678Z`: UTC, in ISO 8601's basic form, which sorts by time.
+/// Formats a time as `20260102T030405.678Z`: UTC in ISO 8601 basic format, which sorts
+/// chronologically.
 pub(crate) fn utc_basic(time: SystemTime) -> String {
     let since = time.duration_since(UNIX_EPOCH).unwrap_or_default();
     let (seconds, milliseconds) = (since.as_secs(), since.subsec_millis());
-    let (year, month, day) = date_of((seconds / 86_400) as i64);
+    let (year, month, day) = civil_from_days((seconds / 86_400) as i64);
     let (hour, minute, second) = (seconds / 3600 % 24, seconds / 60 % 60, seconds % 60);
     format!("{year:04}{month:02}{day:02}T{hour:02}{minute:02}{second:02}.{milliseconds:03}Z")
 }
@@ -34,7 +35,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn known_times_are_spelled_right() {
+    fn formats_known_timestamps() {
         for (seconds, text) in [
             (0, "19700101T000000.000Z"),
             (951_782_400, "20000229T000000.000Z"),
@@ -42,9 +43,9 @@ mod tests {
             (4_107_542_399, "21000228T235959.000Z"),
             (4_107_542_400, "21000301T000000.000Z"),
         ] {
-            let spelled = utc_basic(UNIX_EPOCH + Duration::from_secs(seconds));
-            assert_eq!(spelled, text);
-            assert!(is_utc_basic(&spelled));
+            let formatted = utc_basic(UNIX_EPOCH + Duration::from_secs(seconds));
+            assert_eq!(formatted, text);
+            assert!(is_utc_basic(&formatted));
         }
         assert!(!is_utc_basic("20260102T030405.678"));
         assert!(!is_utc_basic("torn-20260102T03040Z"));

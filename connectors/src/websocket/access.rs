@@ -1,19 +1,19 @@
-//! The keys that source and sink `websocket` share.
+//! Connection settings shared by the `websocket` source and sink.
 
 use std::time::Duration;
 
-use hermod_sdk::{Problems, Text};
+use hermod_sdk::{ConfigProblems, Text};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use url::Url;
 
 use crate::connection::{
     service::{WebAccess, check_url},
-    web::last_part,
+    web::resource_name,
 };
 
-/// Headers that belong to the protocol.
-const OWN_HEADERS: [&str; 9] = [
+/// Headers that the protocol reserves.
+const RESERVED_HEADERS: [&str; 9] = [
     "connection",
     "content-length",
     "host",
@@ -25,26 +25,27 @@ const OWN_HEADERS: [&str; 9] = [
     "upgrade",
 ];
 
-/// How the other side is reached, and who Hermod is there.
+/// Server URL, authentication and connection settings.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct WebSocketAccess {
-    /// Address, `ws` or `wss`. Credentials belong into `headers`, `auth` or `parameters`.
+    /// The `ws` or `wss` URL. Put credentials in `headers`, `auth` or `parameters` rather than in
+    /// the URL.
     #[schemars(url, example = "wss://stream.example.com/prices")]
     pub url: String,
-    /// Who Hermod is there.
+    /// Authentication and connection settings.
     #[serde(flatten)]
     pub web: WebAccess,
-    /// Subprotocols that Hermod offers, of which the server takes one.
+    /// The subprotocols to offer, of which the server selects one.
     #[serde(default)]
     #[schemars(inner(length(min = 1)))]
     pub subprotocols: Vec<String>,
-    /// Time without a word after which the other side is asked whether it is still there, in milliseconds. If it says nothing for as long again,
-    /// the connection is taken for lost.
+    /// The idle time after which Hermod sends a ping, in milliseconds. If the server stays silent
+    /// for another such interval, the connection is considered lost.
     #[serde(default = "default_heartbeat_interval_ms")]
     #[schemars(range(min = 100, max = 3_600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
     pub heartbeat_interval_ms: u64,
-    /// Most bytes of one message that is taken in.
+    /// The maximum size of an incoming message, in bytes.
     #[serde(default = "default_max_message_bytes")]
     #[schemars(range(min = 1, max = 16_777_216), extend("x-advanced" = true, "x-unit" = "bytes"))]
     pub max_message_bytes: usize,
@@ -59,7 +60,7 @@ fn default_max_message_bytes() -> usize {
 }
 
 impl WebSocketAccess {
-    /// Returns the defaults for an address.
+    /// Creates settings for the given URL, with defaults for everything else.
     pub fn new(url: impl Into<String>) -> Self {
         Self {
             url: url.into(),
@@ -70,9 +71,9 @@ impl WebSocketAccess {
         }
     }
 
-    pub(super) fn check(&self, problems: &mut Problems) {
+    pub(super) fn check(&self, problems: &mut ConfigProblems) {
         check_url(&self.url, ["ws", "wss"], problems);
-        self.web.check(&OWN_HEADERS, problems);
+        self.web.check(&RESERVED_HEADERS, problems);
         let is_token = |name: &String| {
             let fits = |byte| {
                 matches!(byte, b'!' | b'#'..=b'\'' | b'*' | b'+' | b'-' | b'.' | b'^'..=b'`' | b'|' | b'~')
@@ -83,15 +84,17 @@ impl WebSocketAccess {
         if !self.subprotocols.iter().all(is_token) {
             problems.add(
                 "/subprotocols",
-                "a name of a subprotocol has no blanks or commas",
+                "a subprotocol name must not contain spaces, commas or other separators",
             );
         }
     }
 
-    /// Returns the name that messages from there go by: the last part of the address.
+    /// Returns the table name given to incoming messages: the last segment of the URL.
     pub(super) fn table(&self) -> Text {
         let url = Url::parse(&self.url).ok();
-        url.map(|url| last_part(&url)).unwrap_or_default().into()
+        url.map(|url| resource_name(&url))
+            .unwrap_or_default()
+            .into()
     }
 
     pub(super) fn heartbeat(&self) -> Duration {

@@ -1,12 +1,13 @@
-//! The sink `websocket`: messages to whoever is at the other end.
+//! The `websocket` sink, which sends messages to a WebSocket server.
 
 use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use hermod_sdk::{
-    Batch, Confirms, ConnectorConfig, ConnectorError, ErrorKind, Format, Locality, Outcome,
-    Problems, Repeats, Sink, SinkConnector, SinkContext, Spec, Stability, Written,
+    Batch, ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality, ConnectorSpec,
+    ConnectorStability, DeliveryGuarantee, ErrorKind, OutputFormat, RecordOutcome, Sink,
+    SinkConnector, SinkContext, SinkDurability, SinkWriteResult,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -14,25 +15,27 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, timeout};
 use tokio_tungstenite::tungstenite::{Message, Utf8Bytes};
 
-use super::{access::WebSocketAccess, link::Link};
-use crate::http::fate;
+use super::{access::WebSocketAccess, connection::WebSocketClientConnection};
+use crate::http::outcome_from_reply;
 
-/// Configuration of the sink `websocket`.
+/// Configuration for the `websocket` sink.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(extend("additionalProperties" = false))]
 #[non_exhaustive]
 pub struct WebSocketOptions {
-    /// How the other side is reached.
+    /// Server URL and connection settings.
     #[serde(flatten)]
     pub access: WebSocketAccess,
-    /// What is sent of each message: `payload` is the payload as it came, `json` is the whole message as one JSON object.
+    /// The encoding of each WebSocket message: `payload` sends the payload unchanged, and `json`
+    /// sends the whole message as a JSON object.
     #[serde(default)]
-    pub format: Format,
-    /// Whether the other side answers each message, in order. One that it answers with an error is refused. Without it a message counts as
-    /// delivered once the other side has received it, whatever it does with it: not durable.
+    pub format: OutputFormat,
+    /// Whether the server replies to each message, in order. A message that gets an error reply is
+    /// rejected. Otherwise, a message counts as delivered as soon as the server has received it,
+    /// which is not durable.
     #[serde(default)]
     pub require_ack: bool,
-    /// Longest time for such an answer, in milliseconds.
+    /// The timeout for each reply, in milliseconds.
     #[serde(default = "default_ack_timeout_ms")]
     #[schemars(range(min = 1, max = 3_600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
     pub ack_timeout_ms: u64,
@@ -43,11 +46,11 @@ fn default_ack_timeout_ms() -> u64 {
 }
 
 impl WebSocketOptions {
-    /// Returns the defaults for an address.
+    /// Creates options for the given URL, with defaults for everything else.
     pub fn new(url: impl Into<String>) -> Self {
         Self {
             access: WebSocketAccess::new(url),
-            format: Format::default(),
+            format: OutputFormat::default(),
             require_ack: false,
             ack_timeout_ms: default_ack_timeout_ms(),
         }
@@ -55,7 +58,7 @@ impl WebSocketOptions {
 }
 
 impl ConnectorConfig for WebSocketOptions {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         self.access.check(problems);
     }
 
@@ -64,80 +67,93 @@ impl ConnectorConfig for WebSocketOptions {
     }
 }
 
-/// Sends messages to the other side.
+/// Sends messages to a WebSocket server.
 ///
 /// # Durability
-/// It confirms `accepted`: the other side has received a message, or has answered it. What it does with the message then is its own affair.
+/// Confirms at the `accepted` level: the server has received the message or replied to it. Whether
+/// it stores the message is up to the server.
 pub struct WebSocketSink {
     options: WebSocketOptions,
-    /// The connection, and when it was used last.
-    link: Option<(Link, Instant)>,
+    /// The connection and the time it was last used.
+    connection: Option<(WebSocketClientConnection, Instant)>,
 }
 
-/// Returns a message as it is sent: text where it is text.
+/// Returns a text frame if the body is valid UTF-8, and a binary frame otherwise.
 fn frame(body: Bytes) -> Message {
     Utf8Bytes::try_from(body.clone()).map_or(Message::Binary(body), Message::Text)
 }
 
 impl WebSocketSink {
-    /// Sends all messages, and waits until the other side has received them.
-    async fn send_all(&self, link: &mut Link, batch: &Batch) -> Result<Written, ConnectorError> {
+    /// Sends all messages and waits until the server has received them.
+    async fn send_all(
+        &self,
+        connection: &mut WebSocketClientConnection,
+        batch: &Batch,
+    ) -> Result<SinkWriteResult, ConnectorError> {
         for record in &batch.records {
-            link.feed(frame(self.options.format.body(&record.message)))
+            connection
+                .feed(frame(self.options.format.body(&record.message)))
                 .await?;
         }
-        link.settle().await?;
-        Ok(Written::All)
+        connection.flush_with_ping().await?;
+        Ok(SinkWriteResult::All)
     }
 
-    /// Sends one message after the other, up to the first that is not taken: what comes behind it must not overtake it (I4).
-    async fn send_each(&self, link: &mut Link, batch: &Batch) -> Result<Written, ConnectorError> {
+    /// Sends messages one at a time and stops at the first that is not accepted, so that later ones
+    /// cannot overtake it (I4).
+    async fn send_each(
+        &self,
+        connection: &mut WebSocketClientConnection,
+        batch: &Batch,
+    ) -> Result<SinkWriteResult, ConnectorError> {
         let limit = Duration::from_millis(self.options.ack_timeout_ms);
         let mut outcomes = Vec::with_capacity(batch.records.len());
         for record in &batch.records {
-            link.send(frame(self.options.format.body(&record.message)))
+            connection
+                .send(frame(self.options.format.body(&record.message)))
                 .await?;
-            let answer = timeout(limit, link.next()).await.map_err(|_| {
-                let message = format!("a message had no answer within {} ms", limit.as_millis());
+            let reply = timeout(limit, connection.recv()).await.map_err(|_| {
+                let message = format!("no reply to a message within {} ms", limit.as_millis());
                 ConnectorError::new(ErrorKind::Unavailable, message)
-                    .with_mend("leave `require_ack` out if the other side gives none")
+                    .with_mend("remove `require_ack` if the server does not send replies")
             })??;
-            let outcome = fate(&answer.into_data(), &record.message);
-            let is_written = outcome == Outcome::Written;
+            let outcome = outcome_from_reply(&reply.into_data(), &record.message);
+            let is_written = outcome == RecordOutcome::Written;
             outcomes.push(outcome);
             if !is_written {
                 break;
             }
         }
-        outcomes.resize_with(batch.records.len(), || Outcome::Retry {
-            reason: "a message before it was not taken".to_owned(),
+        outcomes.resize_with(batch.records.len(), || RecordOutcome::Retry {
+            reason: "an earlier message was not accepted".to_owned(),
             after: None,
         });
-        Ok(Written::Each(outcomes))
+        Ok(SinkWriteResult::Each(outcomes))
     }
 }
 
 #[async_trait]
 impl Sink for WebSocketSink {
-    async fn write(&mut self, batch: &Batch) -> Result<Written, ConnectorError> {
-        // Nobody has answered the other side while the connection rested, so that it may have given it up.
+    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+        // Pings go unanswered while the connection is idle, so the server may have dropped it.
         let is_fresh = |used: &Instant| used.elapsed() < self.options.access.heartbeat();
-        // A call that is dropped, or fails, leaves no connection behind: an answer on its way would be taken for that to another message.
-        let mut link = match self.link.take() {
-            Some((link, used)) if is_fresh(&used) => link,
-            rested => {
-                if let Some((link, _)) = rested {
-                    link.close().await;
+        // A canceled or failed call must not leave the connection behind: a reply in flight would
+        // be mistaken for the next message's.
+        let mut connection = match self.connection.take() {
+            Some((connection, used)) if is_fresh(&used) => connection,
+            idle => {
+                if let Some((connection, _)) = idle {
+                    connection.close().await;
                 }
-                Link::open(&self.options.access).await?
+                WebSocketClientConnection::open(&self.options.access).await?
             }
         };
         let written = if self.options.require_ack {
-            self.send_each(&mut link, batch).await?
+            self.send_each(&mut connection, batch).await?
         } else {
-            self.send_all(&mut link, batch).await?
+            self.send_all(&mut connection, batch).await?
         };
-        self.link = Some((link, Instant::now()));
+        self.connection = Some((connection, Instant::now()));
         Ok(written)
     }
 
@@ -146,8 +162,8 @@ impl Sink for WebSocketSink {
     }
 
     async fn close(&mut self) -> Result<(), ConnectorError> {
-        if let Some((link, _)) = self.link.take() {
-            link.close().await;
+        if let Some((connection, _)) = self.connection.take() {
+            connection.close().await;
         }
         Ok(())
     }
@@ -155,31 +171,31 @@ impl Sink for WebSocketSink {
 
 #[async_trait]
 impl SinkConnector for WebSocketSink {
-    const SPEC: Spec = Spec {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "websocket",
         title: "WebSocket",
-        summary: "Sends messages to a WebSocket as a client, with an answer to each if the other side gives one.",
-        stability: Stability::Experimental,
-        locality: Locality::Any,
-        confirms: Confirms::Accepted,
-        repeats: Repeats::AtLeastOnce,
+        summary: "Sends messages to a WebSocket server, optionally waiting for a reply to each.",
+        stability: ConnectorStability::Experimental,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Accepted,
+        repeats: DeliveryGuarantee::AtLeastOnce,
         rereadable: false,
         partial: false,
     };
     type Config = WebSocketOptions;
 
     async fn open(options: Self::Config, _cx: SinkContext) -> Result<Self, ConnectorError> {
-        let link = Link::open(&options.access).await?;
+        let connection = WebSocketClientConnection::open(&options.access).await?;
         Ok(Self {
-            link: Some((link, Instant::now())),
+            connection: Some((connection, Instant::now())),
             options,
         })
     }
 
     async fn probe(options: &Self::Config) -> Result<(), ConnectorError> {
-        let mut link = Link::open(&options.access).await?;
-        link.settle().await?;
-        link.close().await;
+        let mut connection = WebSocketClientConnection::open(&options.access).await?;
+        connection.flush_with_ping().await?;
+        connection.close().await;
         Ok(())
     }
 }

@@ -1,10 +1,11 @@
-//! The source `websocket`: what the other side sends while we listen.
+//! The `websocket` source: receives messages from a WebSocket server while connected.
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Confirms, ConnectorConfig, ConnectorError, Finding, Locality, Message, Position, Problems,
-    Read, ReadLimit, Repeats, Resumes, Source, SourceConnector, SourceContext, SourceReport,
-    SourceTerms, Spec, Stability, Text, TypedPosition, Weight,
+    ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality, ConnectorSpec,
+    ConnectorStability, DeliveryGuarantee, FindingSeverity, Message, Position, PreflightFinding,
+    ReadLimit, ReadOutcome, ResumeMode, SinkDurability, Source, SourceCapabilities,
+    SourceConnector, SourceContext, SourceReport, Text, TypedPosition,
 };
 use jiff::Timestamp;
 use schemars::JsonSchema;
@@ -12,30 +13,33 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio_tungstenite::tungstenite;
 
-use super::{access::WebSocketAccess, link::Link};
+use super::{access::WebSocketAccess, connection::WebSocketClientConnection};
 use crate::connection::{
-    relay::{Outlet, Relay},
-    steps::Steps,
+    message_queue::PositionedMessages,
+    relay::{RelaySender, SourceRelay},
 };
 
-/// Most bytes of messages that wait for the workflow while the connection is kept alive; beyond that the other side has to wait.
-const WAITING_BYTES_MAX: usize = 8 << 20;
+/// Maximum bytes buffered for the workflow while the connection is kept alive. Beyond this, the
+/// server is backpressured.
+const PENDING_BYTES_MAX: usize = 8 << 20;
 
-/// Configuration of the source `websocket`.
+/// Configuration for the `websocket` source.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(extend("additionalProperties" = false))]
 #[non_exhaustive]
 pub struct WebSocketConfig {
-    /// How the other side is reached. Not durable: what it sends while the workflow does not run, or the connection is away, is gone.
+    /// Connection settings. This source is not durable: messages sent while the workflow is stopped
+    /// or the connection is down are lost.
     #[serde(flatten)]
     pub access: WebSocketAccess,
-    /// Messages that are sent once the connection is there, such as a subscription: text as it is, anything else as JSON.
+    /// Messages to send after connecting, such as a subscription request. Strings are sent as is,
+    /// and other values are sent as JSON.
     #[serde(default)]
     pub subscribe: Vec<Value>,
 }
 
 impl WebSocketConfig {
-    /// Returns the defaults for an address.
+    /// Creates a configuration for `url` with default settings.
     pub fn new(url: impl Into<String>) -> Self {
         Self {
             access: WebSocketAccess::new(url),
@@ -43,8 +47,8 @@ impl WebSocketConfig {
         }
     }
 
-    async fn connect(&self) -> Result<Link, ConnectorError> {
-        let mut link = Link::open(&self.access).await?;
+    async fn connect(&self) -> Result<WebSocketClientConnection, ConnectorError> {
+        let mut link = WebSocketClientConnection::open(&self.access).await?;
         for message in &self.subscribe {
             let text = match message {
                 Value::String(text) => text.clone(),
@@ -57,7 +61,7 @@ impl WebSocketConfig {
 }
 
 impl ConnectorConfig for WebSocketConfig {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         self.access.check(problems);
     }
 
@@ -69,14 +73,14 @@ impl ConnectorConfig for WebSocketConfig {
     }
 }
 
-/// How many messages had come since the source began to listen. Nothing can be read again from there; it only tells later
-/// messages from earlier ones.
+/// Number of messages received since the source connected. It only orders messages; the source
+/// cannot resume from it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct WebSocketPosition {
-    /// When the source began to listen, in microseconds since 1970.
+    /// Time the source connected, in microseconds since the Unix epoch.
     pub since_us: i64,
-    /// Number of the message since then.
+    /// Sequence number of the message on this connection.
     pub number: u64,
 }
 
@@ -88,64 +92,65 @@ impl TypedPosition for WebSocketPosition {
     }
 }
 
-/// Listens to the other side.
-pub struct WebSocketSource(Relay<WebSocketPosition>);
+/// Receives messages from a WebSocket server.
+pub struct WebSocketSource(SourceRelay<WebSocketPosition>);
 
-struct Listener {
-    link: Link,
-    place: WebSocketPosition,
+struct WebSocketReader {
+    link: WebSocketClientConnection,
+    position: WebSocketPosition,
     name: String,
     table: Text,
 }
 
-impl Listener {
-    async fn run(mut self, outlet: Outlet<WebSocketPosition>) {
-        outlet.tell("listens");
-        let mut waiting = Steps::default();
+impl WebSocketReader {
+    async fn run(mut self, sender: RelaySender<WebSocketPosition>) {
+        sender.set_phase("listening");
+        let mut pending = PositionedMessages::default();
         let error = loop {
             tokio::select! {
                 biased;
-                room = outlet.room(), if !waiting.is_empty() => match room {
-                    Some(room) => room.fill(std::mem::take(&mut waiting)),
-                    // Nobody wants messages.
+                permit = sender.reserve(), if !pending.is_empty() => match permit {
+                    Some(permit) => permit.send(std::mem::take(&mut pending)),
+                    // The receiver has been dropped.
                     None => return self.link.close().await,
                 },
-                next = self.link.next(), if waiting.bytes() < WAITING_BYTES_MAX => match next {
+                next = self.link.recv(), if pending.bytes() < PENDING_BYTES_MAX => match next {
                     Ok(message) => {
-                        let message = self.take(message);
-                        waiting.push(message, self.place);
+                        let message = self.convert_message(message);
+                        pending.push(message, self.position);
                     }
                     Err(error) => break error,
                 },
             }
         };
-        // I13: the protocol ends the connection at such a message. A dead letter records that it was lost.
-        if let Some(what) = self.link.unreadable.take() {
+        // I13: the protocol closes the connection on an unreadable message. A dead letter records
+        // the loss.
+        if let Some(cause) = self.link.unreadable.take() {
             let id = self.next_id();
-            let reason = format!("message `{id}` cannot be read: {what}");
-            waiting.push(
+            let reason = format!("message `{id}` cannot be read: {cause}");
+            pending.push(
                 crate::unreadable::placeholder(id, self.table.clone(), reason),
-                self.place,
+                self.position,
             );
         }
-        outlet.give(waiting).await;
-        outlet.end(Err(error)).await;
+        sender.send(pending).await;
+        sender.finish(Err(error)).await;
     }
 
-    fn take(&mut self, message: tungstenite::Message) -> Message {
+    fn convert_message(&mut self, message: tungstenite::Message) -> Message {
         Message::new(self.next_id(), message.into_data()).with_table(self.table.clone())
     }
 
     fn next_id(&mut self) -> String {
-        self.place.number += 1;
-        let WebSocketPosition { since_us, number } = self.place;
+        self.position.number += 1;
+        let WebSocketPosition { since_us, number } = self.position;
         format!("{}:{since_us}.{number}", self.name)
     }
 }
 
 #[async_trait]
 impl Source for WebSocketSource {
-    async fn read(&mut self, limit: ReadLimit) -> Result<Read, ConnectorError> {
+    async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
         self.0.read(limit).await
     }
 
@@ -154,7 +159,7 @@ impl Source for WebSocketSource {
     }
 
     async fn acknowledge(&mut self, _position: &Position) -> Result<(), ConnectorError> {
-        // Nobody waits for it.
+        // The server does not expect acknowledgments.
         Ok(())
     }
 
@@ -170,14 +175,15 @@ impl Source for WebSocketSource {
 
 #[async_trait]
 impl SourceConnector for WebSocketSource {
-    const SPEC: Spec = Spec {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "websocket",
         title: "WebSocket (not durable)",
-        summary: "Listens to a WebSocket as a client. Not durable: what is sent while nobody listens is gone.",
-        stability: Stability::Experimental,
-        locality: Locality::Any,
-        confirms: Confirms::Accepted,
-        repeats: Repeats::AtLeastOnce,
+        summary: "Receives messages from a WebSocket server. Not durable: messages sent while the source \
+         is disconnected are lost.",
+        stability: ConnectorStability::Experimental,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Accepted,
+        repeats: DeliveryGuarantee::AtLeastOnce,
         rereadable: false,
         partial: false,
     };
@@ -189,35 +195,35 @@ impl SourceConnector for WebSocketSource {
         position: Option<Position>,
         cx: SourceContext,
     ) -> Result<Self, ConnectorError> {
-        let earlier = position.map(|position| position.decode::<WebSocketPosition>());
-        let earlier = earlier.transpose()?.map_or(0, |place| place.since_us);
-        let listener = Listener {
+        let previous = position.map(|position| position.decode::<WebSocketPosition>());
+        let previous = previous.transpose()?.map_or(0, |place| place.since_us);
+        let listener = WebSocketReader {
             link: config.connect().await?,
-            place: WebSocketPosition {
-                // A clock may be put back.
-                since_us: Timestamp::now().as_microsecond().max(earlier + 1),
+            position: WebSocketPosition {
+                // The clock may have moved backward.
+                since_us: Timestamp::now().as_microsecond().max(previous + 1),
                 number: 0,
             },
             name: format!("{}/{}", cx.workflow, cx.source),
             table: config.access.table(),
         };
-        let run = |outlet| listener.run(outlet);
-        Ok(Self(Relay::start(cx.generation, |_| true, run)))
+        let run = |sender| listener.run(sender);
+        Ok(Self(SourceRelay::start(cx.generation, |_| true, run)))
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
-        let link = Link::open(&config.access).await?;
+        let link = WebSocketClientConnection::open(&config.access).await?;
         link.close().await;
         Ok(())
     }
 
-    fn terms(_config: &Self::Config) -> SourceTerms {
-        SourceTerms::of(&Self::SPEC).resumes(Resumes::Never)
+    fn terms(_config: &Self::Config) -> SourceCapabilities {
+        SourceCapabilities::of(&Self::SPEC).resumes(ResumeMode::Never)
     }
 
-    async fn check(config: &Self::Config) -> Result<Vec<Finding>, ConnectorError> {
+    async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
         Self::probe(config).await?;
-        let text = "what is sent while the workflow does not listen is gone";
-        Ok(vec![Finding::new(Weight::Warning, text)])
+        let text = "messages sent while the workflow is not connected are lost";
+        Ok(vec![PreflightFinding::new(FindingSeverity::Warning, text)])
     }
 }

@@ -1,33 +1,33 @@
-//! Who is let in, whom we believe, and what is no cluster.
+//! Authentication, TLS, and endpoints that are not Elasticsearch.
 
-use hermod_sdk::{ErrorKind, Message, Outcome};
-use hermod_testkit::{Answer, Http, OpenSearch, free_port};
+use hermod_sdk::{ErrorKind, Message, RecordOutcome};
+use hermod_testkit::{MockHttpAction, MockHttpServer, OpenSearchTestServer, free_port};
 use serde_json::{Value, json};
 
-use super::{batch, factory, held, name, open, write};
-use crate::http::tls::Shield;
+use super::{batch, factory, open, stored_documents, unique_name, write};
+use crate::http::tls::TlsProxy;
 
-async fn refusal(url: &str, more: Value) -> (ErrorKind, String) {
-    let probed = factory(url, "i", more).probe().await;
+async fn probe_error(url: &str, config: Value) -> (ErrorKind, String) {
+    let probed = factory(url, "i", config).probe().await;
     let error = probed.expect_err("it cannot work");
     (error.kind(), error.report())
 }
 
 #[tokio::test]
-async fn a_wrong_password_is_told_and_not_shown() {
-    // The security plugin has no package; these are its answers.
-    let server = Http::start_with(|seen| match seen.header("authorization") {
-        // `ann:secret` in base 64.
-        Some("Basic YW5uOnNlY3JldA==") => Answer::status(400),
-        _ => Answer::status(401).with_body(format!("{:?}", seen.headers)),
+async fn wrong_password_is_reported_without_being_shown() {
+    // The security plugin is not available as a package, so this mock imitates its responses.
+    let server = MockHttpServer::start_with(|request| match request.header("authorization") {
+        // `ann:secret` in Base64.
+        Some("Basic YW5uOnNlY3JldA==") => MockHttpAction::status(400),
+        _ => MockHttpAction::status(401).with_body(format!("{:?}", request.headers)),
     });
     let user = |password: &str| json!({"username": "ann", "password": password});
     factory(&server.url(""), "i", user("secret"))
         .probe()
         .await
         .unwrap();
-    for wrong in [user("guessed"), json!({"api_key": "guessed"}), json!({})] {
-        let (kind, report) = refusal(&server.url(""), wrong).await;
+    for credentials in [user("guessed"), json!({"api_key": "guessed"}), json!({})] {
+        let (kind, report) = probe_error(&server.url(""), credentials).await;
         assert_eq!(kind, ErrorKind::Auth);
         assert!(report.contains("does not let Hermod in"), "{report}");
         assert!(!report.contains("guessed"), "{report}");
@@ -35,21 +35,23 @@ async fn a_wrong_password_is_told_and_not_shown() {
 }
 
 #[tokio::test]
-async fn another_service_and_none_at_all_are_told_apart() {
-    let site = Http::start_with(|_| Answer::status(404).with_body("<html>"));
-    let (kind, report) = refusal(&site.url("/shop"), json!({})).await;
+async fn distinguishes_wrong_service_from_unreachable_server() {
+    let web_server =
+        MockHttpServer::start_with(|_| MockHttpAction::status(404).with_body("<html>"));
+    let (kind, report) = probe_error(&web_server.url("/shop"), json!({})).await;
     assert_eq!(kind, ErrorKind::Auth);
     assert!(
         report.contains("leads to Elasticsearch or OpenSearch"),
         "{report}"
     );
-    assert_eq!(site.seen()[0].target, "/shop/_bulk");
-    let (kind, report) = refusal(&format!("http://127.0.0.1:{}", free_port()), json!({})).await;
+    assert_eq!(web_server.seen()[0].target, "/shop/_bulk");
+    let (kind, report) = probe_error(&format!("http://127.0.0.1:{}", free_port()), json!({})).await;
     assert_eq!(kind, ErrorKind::Unavailable);
     assert!(report.contains("cannot be reached"), "{report}");
-    // One that answers everything with a page takes no message.
-    let site = Http::start_with(|_| Answer::status(200).with_body("<html>"));
-    let mut sink = open(&*factory(&site.url(""), "i", json!({}))).await;
+    // A server that answers every request with an HTML page must not count as accepting messages.
+    let web_server =
+        MockHttpServer::start_with(|_| MockHttpAction::status(200).with_body("<html>"));
+    let mut sink = open(&*factory(&web_server.url(""), "i", json!({}))).await;
     let error = sink
         .write(&batch([Message::new("a", "{}")]))
         .await
@@ -58,33 +60,37 @@ async fn another_service_and_none_at_all_are_told_apart() {
 }
 
 #[tokio::test]
-async fn encryption_is_checked_and_its_lack_is_named() {
-    let server = Http::start();
-    let shield = Shield::before(&server).await;
-    let sealed = format!("https://{}", shield.address);
-    factory(&sealed, "i", json!({"tls": {"ca_file": shield.authority}}))
-        .probe()
-        .await
-        .unwrap();
-    let (kind, report) = refusal(&sealed, json!({})).await;
+async fn verifies_certificate_and_reports_plaintext_to_tls_port() {
+    let server = MockHttpServer::start();
+    let tls_proxy = TlsProxy::in_front_of(&server).await;
+    let https_url = format!("https://{}", tls_proxy.address);
+    factory(
+        &https_url,
+        "i",
+        json!({"tls": {"ca_file": tls_proxy.ca_file}}),
+    )
+    .probe()
+    .await
+    .unwrap();
+    let (kind, report) = probe_error(&https_url, json!({})).await;
     assert_eq!(kind, ErrorKind::Unavailable);
     assert!(report.contains("UnknownIssuer"), "{report}");
-    let (_, report) = refusal(&format!("http://{}", shield.address), json!({})).await;
+    let (_, report) = probe_error(&format!("http://{}", tls_proxy.address), json!({})).await;
     assert!(report.contains("write `https`"), "{report}");
 }
 
 #[tokio::test]
-async fn where_one_node_does_not_answer_the_next_is_asked() {
-    let (server, index) = (OpenSearch::shared(), name());
+async fn fails_over_to_next_node() {
+    let (server, index) = (OpenSearchTestServer::shared(), unique_name());
     let urls = format!("http://127.0.0.1:{}, {}", free_port(), server.url());
     let mut sink = open(&*factory(&urls, &index, json!({}))).await;
     let one = batch([Message::new("a", "{}")]);
-    assert_eq!(write(&mut *sink, &one).await, [Outcome::Written]);
-    assert_eq!(held(server, &index).len(), 1);
+    assert_eq!(write(&mut *sink, &one).await, [RecordOutcome::Written]);
+    assert_eq!(stored_documents(server, &index).len(), 1);
 }
 
 #[test]
-fn what_cannot_work_is_told_before_it_is_tried() {
+fn rejects_invalid_config() {
     let entry = hermod_connectors::sink("elasticsearch").unwrap();
     let url = "https://a:9200";
     for (config, pointer) in [

@@ -1,46 +1,47 @@
-//! The contract suite.
+//! The sink contract suite.
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Format, Message, SinkFactory,
-    testkit::{Effect, SinkDriver, check_sink},
+    Message, OutputFormat, SinkFactory,
+    testkit::{SinkDriver, TargetEffect, check_sink},
 };
-use hermod_testkit::OpenSearch;
+use hermod_testkit::OpenSearchTestServer;
 use serde_json::{Value, json};
 use tokio::sync::MutexGuard;
 
-use super::{factory, held, killable, make, name};
+use super::{create_index, factory, killable_server, stored_documents, unique_name};
 
-/// An index that keeps documents and looks into none.
-struct Index {
-    server: MutexGuard<'static, OpenSearch>,
+/// Drives the sink against an index that stores documents without parsing them.
+struct ElasticsearchSinkDriver {
+    server: MutexGuard<'static, OpenSearchTestServer>,
     name: String,
     operation: &'static str,
 }
 
 #[async_trait]
-impl SinkDriver for Index {
+impl SinkDriver for ElasticsearchSinkDriver {
     async fn reset(&mut self) -> Arc<dyn SinkFactory> {
-        self.name = name();
-        make(&self.server, &self.name, &json!({"enabled": false}));
-        let more = json!({"operation": self.operation});
-        factory(&self.server.url(), &self.name, more)
+        self.name = unique_name();
+        create_index(&self.server, &self.name, &json!({"enabled": false}));
+        let config = json!({"operation": self.operation});
+        factory(&self.server.url(), &self.name, config)
     }
 
-    async fn effects(&mut self) -> Vec<Effect> {
-        let held = held(&self.server, &self.name).into_iter();
-        held.map(|(id, text)| Effect {
-            id: id.into(),
-            payload: text.into(),
-        })
-        .collect()
+    async fn effects(&mut self) -> Vec<TargetEffect> {
+        let documents = stored_documents(&self.server, &self.name).into_iter();
+        documents
+            .map(|(id, text)| TargetEffect {
+                id: id.into(),
+                payload: text.into(),
+            })
+            .collect()
     }
 
     fn form(&self, payload: &[u8]) -> Option<Vec<u8>> {
         let message = Message::new("x", payload.to_vec());
-        let line = Format::Payload.line(&message).ok()?;
+        let line = OutputFormat::Payload.line(&message).ok()?;
         let is_object = serde_json::from_slice::<Value>(&line).is_ok_and(|value| value.is_object());
         let text = std::str::from_utf8(&line).ok().filter(|_| is_object)?;
         Some(match self.operation {
@@ -63,12 +64,12 @@ impl SinkDriver for Index {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn sink_elasticsearch() {
-    let mut index = Index {
-        server: killable().await,
+    let mut driver = ElasticsearchSinkDriver {
+        server: killable_server().await,
         name: String::new(),
         operation: "index",
     };
-    check_sink(&mut index).await;
-    index.operation = "create";
-    check_sink(&mut index).await;
+    check_sink(&mut driver).await;
+    driver.operation = "create";
+    check_sink(&mut driver).await;
 }

@@ -1,7 +1,8 @@
-//! Interruptions of every kind at any moment while changes of documents are written. In the end each document is what its last change
-//! has made of it, and none is missing.
+//! Injects every kind of interruption at random points while document changes are written, and
+//! checks that every document exists and reflects its last change.
 //!
-//! `make sweep-elasticsearch` runs more of it. A run is made from its seed; how the server and its client take turns is not.
+//! `make sweep-elasticsearch` runs more seeds. The seed determines a run, except for how the server
+//! and the client interleave.
 
 use std::{
     collections::BTreeMap,
@@ -10,9 +11,10 @@ use std::{
 };
 
 use hermod_sdk::{
-    Batch, ConnectorError, Message, Operation, Outcome, Payload, Policy, Sink, SinkFactory, Written,
+    Batch, ConnectorError, ErrorPolicy, Message, Operation, Payload, RecordOutcome, Sink,
+    SinkFactory, SinkWriteResult,
 };
-use hermod_testkit::{Dice, OpenSearch, Wire, sweep_seeds};
+use hermod_testkit::{OpenSearchTestServer, SeverableTcpProxy, SweepRng, sweep_seeds};
 use serde_json::json;
 use tokio::{
     sync::MutexGuard,
@@ -20,27 +22,30 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 
-use super::{context, factory, held, killable, make, name, numbered};
+use super::{
+    context, create_index, factory, killable_server, numbered_batch, stored_documents, unique_name,
+};
 
-/// Runs that every test of the whole repository makes.
+/// Number of seeds in a regular test run.
 const RUNS: u64 = 1;
-/// Messages of a run.
+/// Number of messages per run.
 const MESSAGES: u64 = 6000;
-/// Documents that are changed again and again; every other message is one of its own.
+/// Number of documents that are updated repeatedly. Every second message creates a unique document
+/// instead.
 const KEYS: u64 = 40;
-/// How long anything may take to go on.
-const PATIENCE: Duration = Duration::from_mins(2);
+/// Maximum time to wait for progress.
+const TIMEOUT: Duration = Duration::from_mins(2);
 
-type Server = MutexGuard<'static, OpenSearch>;
+type ServerGuard = MutexGuard<'static, OpenSearchTestServer>;
 
-/// Returns the key of a message, and what its document is then.
+/// Returns a message's key and the resulting document, or `None` for a delete.
 fn change(number: u64) -> (String, Option<String>) {
     if number.is_multiple_of(2) {
         return (format!("own-{number}"), Some(format!("{{\"n\":{number}}}")));
     }
     let key = format!("key-{}", number / 2 % KEYS);
-    let is_gone = (number / 2 / KEYS).is_multiple_of(5);
-    (key, (!is_gone).then(|| format!("{{\"n\":{number}}}")))
+    let is_deleted = (number / 2 / KEYS).is_multiple_of(5);
+    (key, (!is_deleted).then(|| format!("{{\"n\":{number}}}")))
 }
 
 fn message(number: u64) -> Message {
@@ -54,144 +59,141 @@ fn message(number: u64) -> Message {
         .with_operation(operation)
 }
 
-struct Sweep {
+struct SweepRun {
     seed: u64,
-    dice: Dice,
+    rng: SweepRng,
     factory: Arc<dyn SinkFactory>,
-    wire: Wire,
-    /// It is away while it is killed.
-    server: Option<Server>,
+    proxy: SeverableTcpProxy,
+    /// `None` while the server is being restarted.
+    server: Option<ServerGuard>,
     epoch: u64,
-    /// Everything before it is confirmed, and that is stored.
-    stored: u64,
-    ends: BTreeMap<&'static str, u32>,
+    /// The stored cursor. All messages before it are confirmed.
+    cursor: u64,
+    interruptions: BTreeMap<&'static str, u32>,
 }
 
-impl Sweep {
-    /// Fails unless it is an error after which the engine tries again.
-    async fn forgive(&self, error: &ConnectorError) {
+impl SweepRun {
+    /// Asserts that the engine would retry after this error, then waits briefly.
+    async fn assert_retryable(&self, error: &ConnectorError) {
         let (seed, report) = (self.seed, error.report());
         assert_eq!(
             error.kind().policy(),
-            Policy::Pause,
+            ErrorPolicy::Pause,
             "seed {seed}: {report}"
         );
         sleep(Duration::from_millis(10)).await;
     }
 
-    /// Writes a batch until all of it is confirmed, as the engine does.
-    async fn write(&self, sink: &mut dyn Sink, mut left: Batch) {
-        let deadline = Instant::now() + PATIENCE;
-        while !left.records.is_empty() {
+    /// Retries a batch until every message is confirmed, as the engine does.
+    async fn write(&self, sink: &mut dyn Sink, mut remaining: Batch) {
+        let deadline = Instant::now() + TIMEOUT;
+        while !remaining.records.is_empty() {
             assert!(
                 Instant::now() < deadline,
                 "seed {}: nothing is written",
                 self.seed
             );
-            match sink.write(&left).await {
-                Ok(Written::All) => break,
-                Ok(Written::Each(outcomes)) => {
+            match sink.write(&remaining).await {
+                Ok(SinkWriteResult::All) => break,
+                Ok(SinkWriteResult::Each(outcomes)) => {
                     let mut outcomes = outcomes.into_iter();
-                    left.records.retain(|_| match outcomes.next() {
-                        Some(Outcome::Rejected { reason }) => {
+                    remaining.records.retain(|_| match outcomes.next() {
+                        Some(RecordOutcome::Rejected { reason }) => {
                             panic!("seed {}: {reason}", self.seed)
                         }
-                        outcome => outcome != Some(Outcome::Written),
+                        outcome => outcome != Some(RecordOutcome::Written),
                     });
                 }
-                Err(error) => self.forgive(&error).await,
+                Err(error) => self.assert_retryable(&error).await,
             }
         }
     }
 
-    /// Writes until something ends it.
-    async fn life(&mut self) {
+    /// Opens the sink and writes until it crashes or finishes.
+    async fn run_until_crash(&mut self) {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
-        // As the engine gives them out.
+        // Assigns the epoch as the engine does.
         self.epoch = (self.epoch + 1).max(now.as_millis() as u64);
         let workflow = format!("sweep-{}", self.seed);
         let mut sink = match self.factory.open(context(&workflow, self.epoch)).await {
             Ok(sink) => sink,
-            Err(error) => return self.forgive(&error).await,
+            Err(error) => return self.assert_retryable(&error).await,
         };
-        let mut next = self.stored;
+        let mut next = self.cursor;
         while next < MESSAGES {
-            let last = (next + 1 + self.dice.roll(250)).min(MESSAGES);
-            let batch = numbered(self.epoch, next, (next..last).map(message));
-            let moment = Duration::from_micros(self.dice.roll(30_000));
-            let end = match self.dice.roll(100) {
-                // One in each run is sure.
+            let last = (next + 1 + self.rng.roll(250)).min(MESSAGES);
+            let batch = numbered_batch(self.epoch, next, (next..last).map(message));
+            let delay = Duration::from_micros(self.rng.roll(30_000));
+            let interruption = match self.rng.roll(100) {
+                // The second arm guarantees one server kill per run.
                 0 => "killed the server",
-                _ if self.stored < MESSAGES / 2 && last >= MESSAGES / 2 => "killed the server",
+                _ if self.cursor < MESSAGES / 2 && last >= MESSAGES / 2 => "killed the server",
                 1..=8 => "cut the connections",
                 9..=15 => "crashed while writing",
                 16..=20 => "crashed between batches",
                 _ => "",
             };
-            if !end.is_empty() {
-                *self.ends.entry(end).or_default() += 1;
+            if !interruption.is_empty() {
+                *self.interruptions.entry(interruption).or_default() += 1;
             }
-            match end {
+            match interruption {
                 "killed the server" => {
                     let mut server = self.server.take().expect("it is back");
-                    let strike = async {
-                        sleep(moment).await;
+                    let kill = async {
+                        sleep(delay).await;
                         let restarted = spawn_blocking(move || {
                             server.restart();
                             server
                         });
                         restarted.await.expect("the server comes back")
                     };
-                    let ((), server) = tokio::join!(self.write(&mut *sink, batch), strike);
+                    let ((), server) = tokio::join!(self.write(&mut *sink, batch), kill);
                     self.server = Some(server);
                 }
                 "cut the connections" => {
                     let cut = async {
-                        sleep(moment).await;
-                        self.wire.cut();
+                        sleep(delay).await;
+                        self.proxy.cut();
                     };
                     tokio::join!(self.write(&mut *sink, batch), cut);
                 }
                 "crashed while writing" => {
-                    if timeout(moment, self.write(&mut *sink, batch))
-                        .await
-                        .is_err()
-                    {
+                    if timeout(delay, self.write(&mut *sink, batch)).await.is_err() {
                         return;
                     }
                 }
                 _ => self.write(&mut *sink, batch).await,
             }
             next = last;
-            if end == "crashed between batches" {
-                // Not all that was confirmed is stored by then.
+            if interruption == "crashed between batches" {
+                // The crash happens before the cursor of the confirmed batch is stored.
                 return;
             }
-            if self.dice.roll(3) > 0 {
-                self.stored = next;
+            if self.rng.roll(3) > 0 {
+                self.cursor = next;
             }
         }
-        self.stored = next;
+        self.cursor = next;
     }
 }
 
-async fn sweep(seed: u64, server: Server) -> (Server, BTreeMap<&'static str, u32>) {
-    let index = name();
-    make(&server, &index, &json!({}));
-    let wire = Wire::to(server.port()).await;
-    let url = format!("http://127.0.0.1:{}", wire.port());
-    let mut sweep = Sweep {
+async fn sweep(seed: u64, server: ServerGuard) -> (ServerGuard, BTreeMap<&'static str, u32>) {
+    let index = unique_name();
+    create_index(&server, &index, &json!({}));
+    let proxy = SeverableTcpProxy::to(server.port()).await;
+    let url = format!("http://127.0.0.1:{}", proxy.port());
+    let mut sweep = SweepRun {
         seed,
-        dice: Dice::of(seed),
+        rng: SweepRng::of(seed),
         factory: factory(&url, &index, json!({})),
-        wire,
+        proxy,
         server: Some(server),
         epoch: 0,
-        stored: 0,
-        ends: BTreeMap::new(),
+        cursor: 0,
+        interruptions: BTreeMap::new(),
     };
-    while sweep.stored < MESSAGES {
-        sweep.life().await;
+    while sweep.cursor < MESSAGES {
+        sweep.run_until_crash().await;
     }
     let mut expected = BTreeMap::new();
     for (key, state) in (0..MESSAGES).map(change) {
@@ -201,31 +203,31 @@ async fn sweep(seed: u64, server: Server) -> (Server, BTreeMap<&'static str, u32
         };
     }
     let server = sweep.server.expect("it is back");
-    let found: BTreeMap<_, _> = held(&server, &index).into_iter().collect();
+    let actual: BTreeMap<_, _> = stored_documents(&server, &index).into_iter().collect();
     for (key, text) in &expected {
-        assert_eq!(found.get(key), Some(text), "seed {seed}: document `{key}`");
+        assert_eq!(actual.get(key), Some(text), "seed {seed}: document `{key}`");
     }
     assert_eq!(
-        found.len(),
+        actual.len(),
         expected.len(),
         "seed {seed}: deleted documents are back"
     );
     server.ask("DELETE", &format!("/{index}"), "");
-    (server, sweep.ends)
+    (server, sweep.interruptions)
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whatever_is_killed_each_document_is_what_its_last_change_has_made_of_it() {
-    let mut ends: BTreeMap<_, u32> = BTreeMap::new();
+async fn every_document_reflects_its_last_change_after_any_interruption() {
+    let mut interruptions: BTreeMap<_, u32> = BTreeMap::new();
     let seeds = sweep_seeds(RUNS);
-    let mut server = killable().await;
+    let mut server = killable_server().await;
     for seed in seeds.clone() {
         println!("seed {seed}");
-        let (back, these) = sweep(seed, server).await;
-        server = back;
-        for (end, count) in these {
-            *ends.entry(end).or_default() += count;
+        let (returned, counts) = sweep(seed, server).await;
+        server = returned;
+        for (interruption, count) in counts {
+            *interruptions.entry(interruption).or_default() += count;
         }
     }
-    println!("seeds {seeds:?}: {ends:?}");
+    println!("seeds {seeds:?}: {interruptions:?}");
 }

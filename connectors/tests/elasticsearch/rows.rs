@@ -1,10 +1,16 @@
-//! Rows of tables: changes, deletes, and what a change leaves as it is.
+//! Table rows: updates, deletes, and unchanged columns.
 
-use hermod_sdk::{Column, ColumnKind, ErrorKind, Message, Operation, Outcome, Payload, Row, Shape};
-use hermod_testkit::OpenSearch;
+use hermod_sdk::{
+    Column, ColumnKind, ErrorKind, Message, Operation, Payload, RecordOutcome, RowMetadata,
+    RowSchema,
+};
+use hermod_testkit::OpenSearchTestServer;
 use serde_json::json;
 
-use super::{factory, held, make, name, numbered, open, rejected, write};
+use super::{
+    create_index, factory, numbered_batch, open, rejection_reason, stored_documents, unique_name,
+    write,
+};
 
 fn row(operation: Operation, key: &str, payload: impl Into<Payload>) -> Message {
     Message::new("m", payload)
@@ -21,8 +27,8 @@ fn texts(pairs: &[(&str, &str)]) -> Vec<(String, String)> {
 }
 
 #[tokio::test]
-async fn rows_come_change_and_go_under_their_keys() {
-    let (server, prefix) = (OpenSearch::shared(), name());
+async fn rows_are_created_updated_and_deleted_by_key() {
+    let (server, prefix) = (OpenSearchTestServer::shared(), unique_name());
     let index = format!("{prefix}-orders");
     let mut sink = open(&*factory(
         &server.url(),
@@ -30,108 +36,117 @@ async fn rows_come_change_and_go_under_their_keys() {
         json!({}),
     ))
     .await;
-    let odd = "a/b \"c\"\n%41 ü";
+    let special_key = "a/b \"c\"\n%41 ü";
     let first = [
         row(Operation::Snapshot, "1", r#"{"id":1,"n":1}"#),
         row(Operation::Create, "2", r#"{"id":2,"n":1.10}"#),
-        row(Operation::Create, odd, r#"{"id":3}"#),
+        row(Operation::Create, special_key, r#"{"id":3}"#),
     ];
     assert_eq!(
-        write(&mut *sink, &numbered(1, 1, first)).await,
-        vec![Outcome::Written; 3]
+        write(&mut *sink, &numbered_batch(1, 1, first)).await,
+        vec![RecordOutcome::Written; 3]
     );
     assert_eq!(
-        held(server, &index),
+        stored_documents(server, &index),
         texts(&[
             ("1", r#"{"id":1,"n":1}"#),
             ("2", r#"{"id":2,"n":1.10}"#),
-            (odd, r#"{"id":3}"#)
+            (special_key, r#"{"id":3}"#)
         ])
     );
     let second = [
         row(Operation::Update, "1", r#"{"id":1,"n":2}"#),
         row(Operation::Delete, "2", Payload::absent()),
         row(Operation::Delete, "never there", Payload::absent()),
-        row(Operation::Delete, odd, Payload::absent()),
-        row(Operation::Create, odd, r#"{"id":4}"#),
+        row(Operation::Delete, special_key, Payload::absent()),
+        row(Operation::Create, special_key, r#"{"id":4}"#),
     ];
     assert_eq!(
-        write(&mut *sink, &numbered(1, 4, second)).await,
-        vec![Outcome::Written; 5]
+        write(&mut *sink, &numbered_batch(1, 4, second)).await,
+        vec![RecordOutcome::Written; 5]
     );
     assert_eq!(
-        held(server, &index),
-        texts(&[("1", r#"{"id":1,"n":2}"#), (odd, r#"{"id":4}"#)])
+        stored_documents(server, &index),
+        texts(&[("1", r#"{"id":1,"n":2}"#), (special_key, r#"{"id":4}"#)])
     );
     let mut keyless = row(Operation::Update, "", "{}");
     keyless.key = None;
-    let outcomes = write(&mut *sink, &numbered(1, 9, [keyless])).await;
-    assert!(rejected(&outcomes[0]).contains("no key"));
+    let outcomes = write(&mut *sink, &numbered_batch(1, 9, [keyless])).await;
+    assert!(rejection_reason(&outcomes[0]).contains("no key"));
 }
 
 #[tokio::test]
-async fn a_column_that_a_change_leaves_as_it_is_stays() {
-    let (server, index) = (OpenSearch::shared(), name());
+async fn unchanged_column_keeps_its_value() {
+    let (server, index) = (OpenSearchTestServer::shared(), unique_name());
     let columns = ["id", "large", "n"].map(|name| Column::new(name, ColumnKind::Text));
-    let shape = Shape::new(columns.into());
+    let schema = RowSchema::new(columns.into());
     let change = |key: &str, payload: &'static str| {
-        let unchanged = Row::new(shape.clone()).with_unchanged([1]);
+        let unchanged = RowMetadata::new(schema.clone()).with_unchanged([1]);
         row(Operation::Update, key, payload).with_row(unchanged)
     };
     for format in ["payload", "json"] {
         let index = format!("{index}-{format}");
         let mut sink = open(&*factory(&server.url(), &index, json!({"format": format}))).await;
-        let whole = row(
+        let full_row = row(
             Operation::Create,
             "1",
             r#"{"id":1,"large":9007199254740993,"n":1}"#,
         );
-        write(&mut *sink, &numbered(1, 1, [whole])).await;
+        write(&mut *sink, &numbered_batch(1, 1, [full_row])).await;
         let changes = [
             change("1", r#"{"id":1,"n":2}"#),
             change("2", r#"{"id":2,"n":2}"#),
         ];
         assert_eq!(
-            write(&mut *sink, &numbered(1, 2, changes)).await,
-            vec![Outcome::Written; 2]
+            write(&mut *sink, &numbered_batch(1, 2, changes)).await,
+            vec![RecordOutcome::Written; 2]
         );
-        let held = held(server, &index);
+        let documents = stored_documents(server, &index);
         assert!(
-            held[0]
+            documents[0]
                 .1
                 .contains(r#"{"id":1,"n":2,"large":9007199254740993}"#),
-            "{held:?}"
+            "{documents:?}"
         );
-        // Nobody knows it where the row was never there.
-        assert!(held[1].1.contains(r#"{"id":2,"n":2}"#), "{held:?}");
+        // The value is unknown if the row was never stored.
+        assert!(
+            documents[1].1.contains(r#"{"id":2,"n":2}"#),
+            "{documents:?}"
+        );
     }
 }
 
 #[tokio::test]
-async fn a_document_that_cannot_be_read_is_not_taken_for_one_that_is_missing() {
-    let (server, all) = (OpenSearch::shared(), name());
-    // Behind an alias of two indexes the server looks for no document.
-    for (part, is_written) in [("old", false), ("new", true)] {
-        let index = format!("{all}-{part}");
-        make(server, &index, &json!({}));
-        let alias = json!({"is_write_index": is_written}).to_string();
-        server.ask("PUT", &format!("/{index}/_alias/{all}"), &alias);
+async fn unreadable_document_is_not_treated_as_missing() {
+    let (server, alias_name) = (OpenSearchTestServer::shared(), unique_name());
+    // The server cannot fetch a document by ID through an alias of two indexes.
+    for (part, is_write_index) in [("old", false), ("new", true)] {
+        let index = format!("{alias_name}-{part}");
+        create_index(server, &index, &json!({}));
+        let alias = json!({"is_write_index": is_write_index}).to_string();
+        server.ask("PUT", &format!("/{index}/_alias/{alias_name}"), &alias);
     }
-    let mut sink = open(&*factory(&server.url(), &all, json!({}))).await;
-    let whole = row(Operation::Create, "1", r#"{"id":1,"large":"x"}"#);
+    let mut sink = open(&*factory(&server.url(), &alias_name, json!({}))).await;
+    let full_row = row(Operation::Create, "1", r#"{"id":1,"large":"x"}"#);
     assert_eq!(
-        write(&mut *sink, &numbered(1, 1, [whole])).await,
-        [Outcome::Written]
+        write(&mut *sink, &numbered_batch(1, 1, [full_row])).await,
+        [RecordOutcome::Written]
     );
     let columns = ["id", "large"].map(|name| Column::new(name, ColumnKind::Text));
-    let unchanged = Row::new(Shape::new(columns.into())).with_unchanged([1]);
+    let unchanged = RowMetadata::new(RowSchema::new(columns.into())).with_unchanged([1]);
     let change = row(Operation::Update, "1", r#"{"id":1}"#).with_row(unchanged);
-    let error = sink.write(&numbered(1, 2, [change])).await.unwrap_err();
+    let error = sink
+        .write(&numbered_batch(1, 2, [change]))
+        .await
+        .unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Auth);
     assert!(
         error.report().contains("does not give the document `1`"),
         "{}",
         error.report()
     );
-    assert_eq!(held(server, &all)[0].1, r#"{"id":1,"large":"x"}"#);
+    assert_eq!(
+        stored_documents(server, &alias_name)[0].1,
+        r#"{"id":1,"large":"x"}"#
+    );
 }

@@ -1,14 +1,16 @@
-//! Indexes by time, data streams, aliases, and the list of all.
+//! Time-based indexes, data streams, aliases, and discovery.
 
-use hermod_sdk::{Message, Outcome, Weight};
-use hermod_testkit::OpenSearch;
+use hermod_sdk::{FindingSeverity, Message, RecordOutcome};
+use hermod_testkit::OpenSearchTestServer;
 use serde_json::{Value, json};
 
-use super::{batch, factory, held, make, name, open, retried, write};
+use super::{
+    batch, create_index, factory, open, retry_reason, stored_documents, unique_name, write,
+};
 
 #[tokio::test]
-async fn a_message_goes_to_the_index_of_its_own_day() {
-    let (server, prefix) = (OpenSearch::shared(), name());
+async fn message_goes_to_daily_index_of_its_timestamp() {
+    let (server, prefix) = (OpenSearchTestServer::shared(), unique_name());
     let pattern = format!("{prefix}-{{yyyy.MM.dd}}");
     let mut sink = open(&*factory(&server.url(), &pattern, json!({"time": "at"}))).await;
     let texts = [
@@ -21,18 +23,24 @@ async fn a_message_goes_to_the_index_of_its_own_day() {
         .zip(["a", "b", "c"])
         .map(|(text, id)| Message::new(id, *text));
     let outcomes = write(&mut *sink, &batch(messages)).await;
-    assert_eq!(outcomes[..2], [Outcome::Written, Outcome::Written]);
+    assert_eq!(
+        outcomes[..2],
+        [RecordOutcome::Written, RecordOutcome::Written]
+    );
     assert!(
-        matches!(&outcomes[2], Outcome::Rejected { reason } if reason.contains("`at` is no time"))
+        matches!(&outcomes[2], RecordOutcome::Rejected { reason } if reason.contains("`at` is no time"))
     );
     for (day, id) in [("2020.06.09", "a"), ("2020.06.10", "b")] {
-        assert_eq!(held(server, &format!("{prefix}-{day}"))[0].0, id);
+        assert_eq!(
+            stored_documents(server, &format!("{prefix}-{day}"))[0].0,
+            id
+        );
     }
 }
 
 #[tokio::test]
-async fn a_data_stream_takes_new_documents_with_their_time() {
-    let (server, stream) = (OpenSearch::shared(), name());
+async fn data_stream_accepts_new_documents_with_timestamp() {
+    let (server, stream) = (OpenSearchTestServer::shared(), unique_name());
     let template = json!({"index_patterns": [stream], "data_stream": {}, "template": {"settings": {"number_of_replicas": 0}}});
     server.ask(
         "PUT",
@@ -48,13 +56,16 @@ async fn a_data_stream_takes_new_documents_with_their_time() {
         message("a", r#"{"n":1}"#),
         message("b", r#"{"@timestamp":"2020-06-09","n":2}"#),
     ]);
-    let adding = factory(&server.url(), &stream, json!({"operation": "create"}));
-    let mut sink = open(&*adding).await;
+    let create_mode = factory(&server.url(), &stream, json!({"operation": "create"}));
+    let mut sink = open(&*create_mode).await;
     for _ in 0..2 {
-        assert_eq!(write(&mut *sink, &both).await, vec![Outcome::Written; 2]);
+        assert_eq!(
+            write(&mut *sink, &both).await,
+            vec![RecordOutcome::Written; 2]
+        );
     }
-    let held = held(server, &stream);
-    let texts: Vec<_> = held.iter().map(|(_, text)| &**text).collect();
+    let documents = stored_documents(server, &stream);
+    let texts: Vec<_> = documents.iter().map(|(_, text)| &**text).collect();
     assert_eq!(
         texts,
         [
@@ -62,36 +73,39 @@ async fn a_data_stream_takes_new_documents_with_their_time() {
             r#"{"@timestamp":"2020-06-09","n":2}"#
         ]
     );
-    assert!(adding.check().await.unwrap().is_empty());
+    assert!(create_mode.check().await.unwrap().is_empty());
 
-    let replacing = factory(&server.url(), &stream, json!({}));
-    let findings = replacing.check().await.unwrap();
+    let index_mode = factory(&server.url(), &stream, json!({}));
+    let findings = index_mode.check().await.unwrap();
     assert_eq!(
         (findings[0].weight, findings[0].mend.as_deref()),
-        (Weight::Fault, Some("operation: create"))
+        (FindingSeverity::Fault, Some("operation: create"))
     );
-    let outcomes = write(&mut *open(&*replacing).await, &both).await;
-    assert!(retried(&outcomes[0]).contains("data stream; set `operation: create`"));
+    let outcomes = write(&mut *open(&*index_mode).await, &both).await;
+    assert!(retry_reason(&outcomes[0]).contains("data stream; set `operation: create`"));
 }
 
 #[tokio::test]
-async fn a_mistyped_alias_makes_no_index() {
-    let (server, index) = (OpenSearch::shared(), name());
-    make(server, &index, &json!({}));
+async fn mistyped_alias_creates_no_index() {
+    let (server, index) = (OpenSearchTestServer::shared(), unique_name());
+    create_index(server, &index, &json!({}));
     server.ask("PUT", &format!("/{index}/_alias/{index}-all"), "");
-    let one = batch([Message::new("a", "{}")]);
+    let single = batch([Message::new("a", "{}")]);
     let config = json!({"require_alias": true});
-    let right = factory(&server.url(), &format!("{index}-all"), config.clone());
-    assert!(right.check().await.unwrap().is_empty());
+    let correct = factory(&server.url(), &format!("{index}-all"), config.clone());
+    assert!(correct.check().await.unwrap().is_empty());
     assert_eq!(
-        write(&mut *open(&*right).await, &one).await,
-        [Outcome::Written]
+        write(&mut *open(&*correct).await, &single).await,
+        [RecordOutcome::Written]
     );
-    let wrong = factory(&server.url(), &format!("{index}-al"), config);
-    assert_eq!(wrong.check().await.unwrap()[0].weight, Weight::Fault);
-    let outcomes = write(&mut *open(&*wrong).await, &one).await;
+    let mistyped = factory(&server.url(), &format!("{index}-al"), config);
+    assert_eq!(
+        mistyped.check().await.unwrap()[0].weight,
+        FindingSeverity::Fault
+    );
+    let outcomes = write(&mut *open(&*mistyped).await, &single).await;
     assert!(
-        retried(&outcomes[0]).contains("not an alias"),
+        retry_reason(&outcomes[0]).contains("not an alias"),
         "{outcomes:?}"
     );
     assert_eq!(
@@ -104,26 +118,26 @@ async fn a_mistyped_alias_makes_no_index() {
 }
 
 #[tokio::test]
-async fn what_can_be_written_to_is_listed_and_what_weakens_it_is_told() {
-    let (server, index) = (OpenSearch::shared(), name());
-    make(server, &index, &json!({}));
+async fn discovery_lists_targets_and_check_warns_about_async_translog() {
+    let (server, index) = (OpenSearchTestServer::shared(), unique_name());
+    create_index(server, &index, &json!({}));
     server.ask("PUT", &format!("/{index}/_alias/{index}-all"), "");
     server.ask("PUT", &format!("/{index}/_doc/1?refresh=true"), "{}");
     let settings = json!({"index.translog.durability": "async"}).to_string();
     server.ask("PUT", &format!("/{index}/_settings"), &settings);
     let factory = factory(&server.url(), &index, json!({}));
     let all = factory.discover().await.unwrap();
-    let find = |name: &str| all.iter().find(|one| one.name == name).unwrap();
+    let find = |name: &str| all.iter().find(|dataset| dataset.name == name).unwrap();
     let found = find(&index);
     assert_eq!((&*found.kind, found.rows), ("index", Some(1)));
     assert!(found.bytes.is_some_and(|bytes| bytes > 0));
     assert_eq!(find(&format!("{index}-all")).kind, "alias");
     let findings = factory.check().await.unwrap();
-    assert_eq!(findings[0].weight, Weight::Warning);
-    // What mends it can be copied.
-    let mend = findings[0].mend.clone().unwrap();
-    let (place, body) = mend.strip_prefix("PUT ").unwrap().split_once(' ').unwrap();
+    assert_eq!(findings[0].weight, FindingSeverity::Warning);
+    // The suggested fix can be run as is.
+    let fix = findings[0].mend.clone().unwrap();
+    let (path, body) = fix.strip_prefix("PUT ").unwrap().split_once(' ').unwrap();
     assert!(serde_json::from_str::<Value>(body).is_ok());
-    server.ask("PUT", &format!("/{place}"), body);
+    server.ask("PUT", &format!("/{path}"), body);
     assert!(factory.check().await.unwrap().is_empty());
 }

@@ -1,9 +1,9 @@
-//! TLS: who is believed.
+//! TLS certificate verification.
 
 use std::{fs, net::SocketAddr, path::PathBuf, sync::Arc};
 
-use hermod_sdk::{ErrorKind, Written};
-use hermod_testkit::Http;
+use hermod_sdk::{ErrorKind, SinkWriteResult};
+use hermod_testkit::MockHttpServer;
 use rustls::{
     ServerConfig,
     crypto::ring,
@@ -19,31 +19,33 @@ use tokio_rustls::TlsAcceptor;
 
 use super::{factory, open, texts};
 
-/// Puts TLS in front of a server, with a certificate of its own making.
-pub(crate) struct Shield {
+/// A TLS-terminating proxy with a self-signed certificate.
+pub(crate) struct TlsProxy {
     pub(crate) address: SocketAddr,
-    pub(crate) authority: PathBuf,
+    pub(crate) ca_file: PathBuf,
     _directory: TempDir,
     _tasks: JoinSet<()>,
 }
 
-impl Shield {
-    pub(crate) async fn before(server: &Http) -> Self {
-        Self::to(server.port()).await
+impl TlsProxy {
+    pub(crate) async fn in_front_of(server: &MockHttpServer) -> Self {
+        Self::for_port(server.port()).await
     }
 
-    /// Leads to a port of this machine.
-    pub(crate) async fn to(port: u16) -> Self {
-        let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
+    /// Starts a proxy to a local port.
+    pub(crate) async fn for_port(port: u16) -> Self {
+        let certified = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
         let directory = tempfile::tempdir().unwrap();
-        let authority = directory.path().join("ca.pem");
-        fs::write(&authority, made.cert.pem()).unwrap();
-        let key = PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(made.signing_key.serialize_der()));
+        let ca_file = directory.path().join("ca.pem");
+        fs::write(&ca_file, certified.cert.pem()).unwrap();
+        let key = PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(
+            certified.signing_key.serialize_der(),
+        ));
         let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
             .with_safe_default_protocol_versions()
             .unwrap()
             .with_no_client_auth()
-            .with_single_cert(vec![made.cert.der().clone()], key)
+            .with_single_cert(vec![certified.cert.der().clone()], key)
             .unwrap();
         let acceptor = TlsAcceptor::from(Arc::new(config));
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -51,19 +53,19 @@ impl Shield {
         let mut tasks = JoinSet::new();
         tasks.spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
-                // A client that does not believe the certificate ends the handshake.
-                let Ok(mut outside) = acceptor.accept(stream).await else {
+                // A client that does not trust the certificate aborts the handshake.
+                let Ok(mut client) = acceptor.accept(stream).await else {
                     continue;
                 };
-                let mut inside = TcpStream::connect(("127.0.0.1", port)).await.unwrap();
-                tokio::io::copy_bidirectional(&mut outside, &mut inside)
+                let mut upstream = TcpStream::connect(("127.0.0.1", port)).await.unwrap();
+                tokio::io::copy_bidirectional(&mut client, &mut upstream)
                     .await
                     .ok();
             }
         });
         Self {
             address,
-            authority,
+            ca_file,
             _directory: directory,
             _tasks: tasks,
         }
@@ -71,23 +73,29 @@ impl Shield {
 }
 
 #[tokio::test]
-async fn a_server_is_believed_if_the_named_authority_vouches_for_it() {
-    let server = Http::start();
-    let shield = Shield::before(&server).await;
-    let url = format!("https://{}/in", shield.address);
-    let config = json!({"url": url, "tls_ca_file": shield.authority});
+async fn trusts_server_signed_by_configured_ca() {
+    let server = MockHttpServer::start();
+    let proxy = TlsProxy::in_front_of(&server).await;
+    let url = format!("https://{}/in", proxy.address);
+    let config = json!({"url": url, "tls_ca_file": proxy.ca_file});
     factory(&config).probe().await.unwrap();
     let mut sink = open(config).await;
-    assert_eq!(sink.write(&texts(&["1"])).await.unwrap(), Written::All);
+    assert_eq!(
+        sink.write(&texts(&["1"])).await.unwrap(),
+        SinkWriteResult::All
+    );
     assert_eq!(server.seen().len(), 1);
 }
 
 #[tokio::test]
-async fn an_impostor_gets_nothing() {
-    let server = Http::start();
-    let (shield, other) = (Shield::before(&server).await, Shield::before(&server).await);
-    let url = format!("https://{}/in", shield.address);
-    let config = json!({"url": url, "tls_ca_file": other.authority});
+async fn sends_nothing_to_untrusted_server() {
+    let server = MockHttpServer::start();
+    let (proxy, other) = (
+        TlsProxy::in_front_of(&server).await,
+        TlsProxy::in_front_of(&server).await,
+    );
+    let url = format!("https://{}/in", proxy.address);
+    let config = json!({"url": url, "tls_ca_file": other.ca_file});
     let error = factory(&config).probe().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Unavailable);
     let mut sink = open(config).await;
@@ -97,7 +105,7 @@ async fn an_impostor_gets_nothing() {
 }
 
 #[tokio::test]
-async fn a_ca_file_that_is_none_is_named() {
+async fn invalid_ca_file_is_named_in_error() {
     for content in ["", "no certificate\n"] {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("ca.pem");

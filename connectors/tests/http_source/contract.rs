@@ -1,4 +1,4 @@
-//! The contract suite.
+//! The source contract suite.
 
 use std::sync::Arc;
 
@@ -7,50 +7,51 @@ use hermod_sdk::{
     SourceFactory,
     testkit::{SourceDriver, check_source},
 };
-use hermod_testkit::Http;
+use hermod_testkit::MockHttpServer;
 use serde_json::{Value, json};
 
-use super::{Records, config, parameter, reply};
+use super::{MockRecords, config, parameter, reply};
 use crate::reader::source;
 
-/// A list of which a page has at most seven records; four of them each have the same time.
-struct List {
-    records: Records,
-    server: Http,
-    more: Value,
+/// Drives the source against a list with up to seven records per page. Every four records share a
+/// timestamp.
+struct HttpSourceDriver {
+    records: MockRecords,
+    server: MockHttpServer,
+    overrides: Value,
 }
 
-impl List {
-    fn new(more: Value) -> Self {
-        let records = Records::default();
+impl HttpSourceDriver {
+    fn new(overrides: Value) -> Self {
+        let records = MockRecords::default();
         Self {
             server: serve(&records),
             records,
-            more,
+            overrides,
         }
     }
 }
 
-fn serve(records: &Records) -> Http {
+fn serve(records: &MockRecords) -> MockHttpServer {
     let records = records.clone();
-    Http::start_with(move |seen| {
-        let since = parameter(seen, "since").unwrap_or_default();
-        let later = |record: &Value| record["at"].as_str() >= Some(&*since);
-        let all: Vec<_> = records.all().into_iter().filter(later).collect();
-        let number = |name| parameter(seen, name).and_then(|text| text.parse::<usize>().ok());
-        let at = number("skip").unwrap_or(0);
-        let page: Vec<_> = all.iter().skip(at).take(7).collect();
-        let next = (at + 7 < all.len()).then(|| (at + 7).to_string());
+    MockHttpServer::start_with(move |request| {
+        let since = parameter(request, "since").unwrap_or_default();
+        let is_recent = |record: &Value| record["at"].as_str() >= Some(&*since);
+        let all: Vec<_> = records.all().into_iter().filter(is_recent).collect();
+        let number = |name| parameter(request, name).and_then(|text| text.parse::<usize>().ok());
+        let offset = number("skip").unwrap_or(0);
+        let page: Vec<_> = all.iter().skip(offset).take(7).collect();
+        let next = (offset + 7 < all.len()).then(|| (offset + 7).to_string());
         reply(&json!({"data": page, "next": next}))
     })
 }
 
 #[async_trait]
-impl SourceDriver for List {
+impl SourceDriver for HttpSourceDriver {
     async fn reset(&mut self) -> Arc<dyn SourceFactory> {
-        self.records = Records::default();
+        self.records = MockRecords::default();
         self.server = serve(&self.records);
-        let mut config = config(&self.server, &self.more);
+        let mut config = config(&self.server, &self.overrides);
         config["data_path"] = "data".into();
         source("http", &config)
     }
@@ -71,23 +72,26 @@ impl SourceDriver for List {
 }
 
 #[tokio::test]
-async fn source_http_by_changes() {
+async fn source_http_with_change_tracking() {
     let changes = json!({"field": "at", "parameter": "since", "lag_ms": 1000});
     let cursor = json!({"type": "cursor", "path": "next", "parameter": "skip"});
-    let more = json!({"id": "id", "changes": changes, "pages": cursor});
-    check_source(&mut List::new(more)).await;
+    let overrides = json!({"id": "id", "changes": changes, "pages": cursor});
+    check_source(&mut HttpSourceDriver::new(overrides)).await;
 }
 
 #[tokio::test]
-async fn source_http_by_changes_in_ascending_order() {
+async fn source_http_with_ascending_change_tracking() {
     let changes = json!({"field": "at", "parameter": "since", "ascending": true});
     let offset = json!({"type": "offset", "parameter": "skip"});
-    let more = json!({"id": "id", "changes": changes, "pages": offset});
-    check_source(&mut List::new(more)).await;
+    let overrides = json!({"id": "id", "changes": changes, "pages": offset});
+    check_source(&mut HttpSourceDriver::new(overrides)).await;
 }
 
 #[tokio::test]
-async fn source_http_by_ids() {
+async fn source_http_with_id_tracking() {
     let cursor = json!({"type": "cursor", "path": "next", "parameter": "skip"});
-    check_source(&mut List::new(json!({"id": "id", "pages": cursor}))).await;
+    check_source(&mut HttpSourceDriver::new(
+        json!({"id": "id", "pages": cursor}),
+    ))
+    .await;
 }

@@ -1,59 +1,61 @@
-//! Interruptions of every kind at any moment while a list grows. In the end each record was read once.
+//! Injects every kind of interruption at random points while a list grows, and checks that each
+//! record is read exactly once.
 //!
-//! `make sweep-http` runs more of it. A run is made from its seed; how the server and its clients take turns is not.
+//! `make sweep-http` runs more seeds. The seed determines a run, except for how the server and its
+//! clients interleave.
 
-use hermod_sdk::{Policy, ReadLimit};
-use hermod_testkit::{Answer, Dice, sweep_seeds};
+use hermod_sdk::{ErrorPolicy, ReadLimit};
+use hermod_testkit::{MockHttpAction, SweepRng, sweep_seeds};
 use serde_json::json;
 
-use super::{Records, config, open, parameter, reply};
+use super::{MockRecords, config, open, parameter, reply};
 
-/// Runs that every test of the whole repository makes.
+/// Number of seeds in a regular test run.
 const RUNS: u64 = 1;
-/// Records of a run.
+/// Number of records per run.
 const RECORDS: usize = 1000;
 
 async fn sweep(seed: u64) {
-    let mut dice = Dice::of(seed);
-    let records = Records::default();
+    let mut rng = SweepRng::of(seed);
+    let records = MockRecords::default();
     let listed = records.clone();
-    let mut troubles = Dice::of(seed + 1000);
-    let mut server = hermod_testkit::Http::start_with(move |seen| {
-        match troubles.roll(20) {
-            0 => return Answer::Close,
-            1 => return Answer::status(503).with_header("Retry-After", "0"),
-            2 => return Answer::status(200),
+    let mut fault_rng = SweepRng::of(seed + 1000);
+    let mut server = hermod_testkit::MockHttpServer::start_with(move |request| {
+        match fault_rng.roll(20) {
+            0 => return MockHttpAction::Close,
+            1 => return MockHttpAction::status(503).with_header("Retry-After", "0"),
+            2 => return MockHttpAction::status(200),
             _ => {}
         }
-        let since = parameter(seen, "since").unwrap_or_default();
-        let later = |record: &serde_json::Value| record["at"].as_str() >= Some(&*since);
-        let all: Vec<_> = listed.all().into_iter().filter(later).collect();
-        let skip = parameter(seen, "after").map_or(0, |text| text.parse().unwrap());
+        let since = parameter(request, "since").unwrap_or_default();
+        let is_recent = |record: &serde_json::Value| record["at"].as_str() >= Some(&*since);
+        let all: Vec<_> = listed.all().into_iter().filter(is_recent).collect();
+        let skip = parameter(request, "after").map_or(0, |text| text.parse().unwrap());
         let page: Vec<_> = all.iter().skip(skip).take(100).collect();
         let next = (skip + 100 < all.len()).then_some(skip + 100);
         reply(&json!({"data": page, "next": next}))
     });
-    let more = json!({
+    let overrides = json!({
         "data_path": "data", "id": "id",
         "changes": {"field": "at", "parameter": "since", "lag_ms": 3000, "ascending": seed.is_multiple_of(2)},
         "pages": {"type": "cursor", "path": "next", "parameter": "after"},
     });
-    let config = config(&server, &more);
-    let (mut made, mut read, mut position) = (0, Vec::new(), None);
+    let config = config(&server, &overrides);
+    let (mut produced, mut read, mut position) = (0, Vec::new(), None);
     while read.len() < RECORDS {
         let mut reader = open(&config, position.clone()).await;
         loop {
-            for _ in 0..(1 + dice.roll(200)).min((RECORDS - made) as u64) {
-                let second = made / 10;
+            for _ in 0..(1 + rng.roll(200)).min((RECORDS - produced) as u64) {
+                let second = produced / 10;
                 let at = format!("2026-12-20T10:{:02}:{:02}Z", second / 60, second % 60);
-                records.add(json!({"id": made, "at": at}));
-                made += 1;
+                records.add(json!({"id": produced, "at": at}));
+                produced += 1;
             }
             let limit = ReadLimit {
-                messages: 1 + dice.roll(150) as usize,
+                messages: 1 + rng.roll(150) as usize,
                 bytes: 1 << 20,
             };
-            match reader.limited(limit).await {
+            match reader.read_with_limit(limit).await {
                 Ok(messages) => {
                     let id = |message: hermod_sdk::Message| message.key.unwrap();
                     read.extend(messages.unwrap().into_iter().map(id));
@@ -63,16 +65,16 @@ async fn sweep(seed: u64) {
                     let report = error.report();
                     assert_eq!(
                         error.kind().policy(),
-                        Policy::Pause,
+                        ErrorPolicy::Pause,
                         "seed {seed}: {report}"
                     );
                     break;
                 }
             }
-            if read.len() >= RECORDS || dice.roll(6) == 0 {
+            if read.len() >= RECORDS || rng.roll(6) == 0 {
                 break;
             }
-            if dice.roll(6) == 0 {
+            if rng.roll(6) == 0 {
                 server.restart();
             }
         }
@@ -84,7 +86,7 @@ async fn sweep(seed: u64) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whatever_is_killed_each_record_is_read_once() {
+async fn each_record_is_read_once_after_any_interruption() {
     let seeds = sweep_seeds(RUNS);
     for seed in seeds.clone() {
         println!("seed {seed}");

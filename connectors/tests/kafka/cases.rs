@@ -1,15 +1,15 @@
-//! What has gone wrong elsewhere.
+//! Regression tests for failures known from other Kafka clients.
 
 use std::time::Duration;
 
-use hermod_sdk::{Message, Outcome, Policy, SourceReport, Written};
-use hermod_testkit::KafkaRecord;
+use hermod_sdk::{ErrorPolicy, Message, RecordOutcome, SinkWriteResult, SourceReport};
+use hermod_testkit::KafkaTestRecord;
 use serde_json::json;
 
-use super::{batch, config, mortal, open, shared, source};
+use super::{batch, config, killable_server, open, shared, source};
 
 #[tokio::test]
-async fn case_k8_a_key_goes_to_the_partition_that_java_gives_it() {
+async fn case_k8_partitions_keys_like_java_client() {
     let server = shared();
     server.create("k8", 10, &[]);
     let mut sink = open(&config(server, "k8", json!({}))).await;
@@ -22,31 +22,34 @@ async fn case_k8_a_key_goes_to_the_partition_that_java_gives_it() {
 }
 
 #[tokio::test]
-async fn case_k5_a_message_over_the_limit_is_refused_with_both_sizes_and_the_others_pass() {
+async fn case_k5_rejects_only_oversized_message_and_reports_both_sizes() {
     let server = shared();
-    for is_once in [true, false] {
-        let topic = format!("k5-{is_once}");
+    for exactly_once in [true, false] {
+        let topic = format!("k5-{exactly_once}");
         server.create(&topic, 1, &[("max.message.bytes", "100000")]);
-        let more = json!({"exactly_once": is_once});
-        let mut sink = open(&config(server, &topic, more)).await;
+        let overrides = json!({"exactly_once": exactly_once});
+        let mut sink = open(&config(server, &topic, overrides)).await;
         let message = |size| Message::new("1", vec![b'x'; size]);
-        let given = batch(0, vec![message(1), message(200_000), message(3)]);
-        let Written::Each(outcomes) = sink.write(&given).await.unwrap() else {
+        let input = batch(0, vec![message(1), message(200_000), message(3)]);
+        let SinkWriteResult::Each(outcomes) = sink.write(&input).await.unwrap() else {
             panic!("one of them is too large");
         };
-        let Outcome::Rejected { reason } = &outcomes[1] else {
+        let RecordOutcome::Rejected { reason } = &outcomes[1] else {
             panic!("{outcomes:?}");
         };
         assert!(
             reason.contains("200072") && reason.contains("100000"),
             "{reason}"
         );
-        if is_once {
-            // What stands behind it waits until its dead letter is on disk.
-            assert!(matches!(outcomes[2], Outcome::Retry { .. }), "{outcomes:?}");
+        if exactly_once {
+            // Later messages wait until the rejected one's dead letter is on disk.
+            assert!(
+                matches!(outcomes[2], RecordOutcome::Retry { .. }),
+                "{outcomes:?}"
+            );
             let mut rest = batch(2, vec![message(3)]);
             rest.token.first = 1;
-            assert_eq!(sink.write(&rest).await.unwrap(), Written::All);
+            assert_eq!(sink.write(&rest).await.unwrap(), SinkWriteResult::All);
         }
         sink.close().await.unwrap();
         let sizes = server.read(&topic).into_iter();
@@ -55,9 +58,10 @@ async fn case_k5_a_message_over_the_limit_is_refused_with_both_sizes_and_the_oth
     }
 }
 
-/// Headers that repeat, bytes that are no text, a tombstone and times, from topic to topic, packed in every way.
+/// Copies duplicate headers, binary data, a tombstone and timestamps between topics with every
+/// compression codec.
 #[tokio::test]
-async fn case_k9_records_come_out_as_they_went_in() {
+async fn case_k9_records_round_trip_unchanged() {
     let server = shared();
     server.create("k9", 1, &[]);
     let headers: Vec<(String, Option<Vec<u8>>)> = vec![
@@ -65,85 +69,92 @@ async fn case_k9_records_come_out_as_they_went_in() {
         ("h".into(), None),
         ("é".into(), Some(Vec::new())),
     ];
-    let record = |key: Option<&[u8]>, value: Option<&[u8]>| KafkaRecord {
+    let record = |key: Option<&[u8]>, value: Option<&[u8]>| KafkaTestRecord {
         timestamp: Some(1_700_000_000_123),
         key: key.map(Into::into),
         value: value.map(Into::into),
         headers: headers.clone(),
-        ..KafkaRecord::default()
+        ..KafkaTestRecord::default()
     };
-    let given = [
+    let records = [
         record(Some(b"\xfe"), Some(b"\x00\xff")),
         record(Some(b""), Some(b"")),
         record(None, Some(&[b'x'; 5000])),
         record(Some(b"gone"), None),
     ];
-    server.produce("k9", &given);
+    server.produce("k9", &records);
     let expected = server.read("k9");
     let mut reader = source::open(server, "k9", json!({}), None).await;
-    let messages = reader.read(given.len()).await;
+    let messages = reader.read(records.len()).await;
     reader.source.close().await.unwrap();
     assert_eq!(messages[0].event_time_ms, Some(1_700_000_000_123));
     for compression in ["none", "gzip", "snappy", "lz4", "zstd"] {
         let topic = format!("k9-{compression}");
         server.create(&topic, 1, &[]);
-        let more = json!({"compression": compression});
-        let mut sink = open(&config(server, &topic, more)).await;
+        let overrides = json!({"compression": compression});
+        let mut sink = open(&config(server, &topic, overrides)).await;
         let written = sink.write(&batch(0, messages.clone())).await.unwrap();
-        assert_eq!(written, Written::All, "{compression}");
+        assert_eq!(written, SinkWriteResult::All, "{compression}");
         sink.close().await.unwrap();
         assert_eq!(server.read(&topic), expected, "{compression}");
     }
 }
 
 #[tokio::test]
-async fn case_k4_the_end_of_a_transaction_is_no_lag_and_an_open_one_is_named() {
+async fn case_k4_commit_marker_is_not_lag_and_open_transaction_is_reported() {
     let server = shared();
     server.create("k4", 1, &[]);
-    let record = [KafkaRecord::new("k", "v")];
+    let record = [KafkaTestRecord::new("k", "v")];
     server.produce_in("k4", &record, "k4-closed", "commit");
     let mut reader = source::open(server, "k4", json!({}), None).await;
     reader.read(1).await;
-    let is_behind_by_none = |report: &SourceReport| {
+    let has_zero_lag = |report: &SourceReport| {
         let mut gauges = report.gauges.iter();
         gauges
             .any(|gauge| gauge.name == "lag_records" && gauge.value == 0.0)
             .then_some(())
     };
-    reader.shows(is_behind_by_none).await;
+    reader.wait_for_report(has_zero_lag).await;
     server.produce_in("k4", &record, "k4-open", "open");
-    let warning = reader.shows(|report| report.warning.clone()).await;
+    let warning = reader
+        .wait_for_report(|report| report.warning.clone())
+        .await;
     assert_eq!(warning, "`k4/0` waits for another producer's transaction");
     server.end("k4-open", "abort");
     reader.source.close().await.unwrap();
 }
 
 #[tokio::test]
-async fn case_k6_an_outage_longer_than_any_patience_loses_nothing() {
-    let mut server = mortal().await;
+async fn case_k6_outage_longer_than_all_timeouts_loses_nothing() {
+    let mut server = killable_server().await;
     let second = batch(1, vec![Message::new("2", "b")]);
     let mut sinks = Vec::new();
-    for (topic, is_once) in [("k6-once", true), ("k6-apart", false)] {
+    for (topic, exactly_once) in [("k6-once", true), ("k6-apart", false)] {
         server.create(topic, 1, &[]);
-        let mut sink = open(&config(&server, topic, json!({"exactly_once": is_once}))).await;
+        let mut sink = open(&config(
+            &server,
+            topic,
+            json!({"exactly_once": exactly_once}),
+        ))
+        .await;
         let first = batch(0, vec![Message::new("1", "a")]);
         sink.write(&first).await.unwrap();
         sinks.push((topic, sink));
     }
     server.kill();
-    // The clock jumps on whenever there is nothing to do but wait.
+    // With time paused, the clock auto-advances whenever the runtime is idle.
     tokio::time::pause();
     for (topic, sink) in &mut sinks {
         let error = sink.write(&second).await.expect_err("nobody is there");
         let policy = error.kind().policy();
-        assert_eq!(policy, Policy::Pause, "{topic}: {}", error.report());
+        assert_eq!(policy, ErrorPolicy::Pause, "{topic}: {}", error.report());
     }
     tokio::time::resume();
     server.restart();
     for (topic, mut sink) in sinks {
         while let Err(error) = sink.write(&second).await {
             let policy = error.kind().policy();
-            assert_eq!(policy, Policy::Pause, "{topic}: {}", error.report());
+            assert_eq!(policy, ErrorPolicy::Pause, "{topic}: {}", error.report());
         }
         sink.close().await.unwrap();
         let records = server.read(topic).into_iter();
@@ -153,14 +164,14 @@ async fn case_k6_an_outage_longer_than_any_patience_loses_nothing() {
 }
 
 #[tokio::test]
-async fn case_k10_a_topic_is_known_again_after_a_long_silence() {
+async fn case_k10_refreshes_topic_metadata_after_long_idle_period() {
     let server = shared();
     server.create("silent", 1, &[]);
     let mut sink = open(&config(server, "silent", json!({}))).await;
     for number in 0..3 {
-        let given = batch(number, vec![Message::new("1", "x")]);
-        assert_eq!(sink.write(&given).await.unwrap(), Written::All);
-        // What the client knows of topics is kept for five minutes.
+        let input = batch(number, vec![Message::new("1", "x")]);
+        assert_eq!(sink.write(&input).await.unwrap(), SinkWriteResult::All);
+        // The client caches topic metadata for five minutes.
         tokio::time::pause();
         tokio::time::advance(Duration::from_mins(20)).await;
         tokio::time::resume();

@@ -1,44 +1,44 @@
-//! The contract suite.
+//! Runs the sink contract suite.
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use hermod_sdk::{
     SinkFactory,
-    testkit::{Effect, SinkDriver, check_sink},
+    testkit::{SinkDriver, TargetEffect, check_sink},
 };
-use hermod_testkit::Kafka;
+use hermod_testkit::KafkaTestBroker;
 use serde_json::json;
 use tokio::sync::MutexGuard;
 
-use super::{config, factory, mortal};
+use super::{config, factory, killable_server};
 
-/// Topics of a server of the suite's own, which it kills.
-struct Topic {
-    server: MutexGuard<'static, Kafka>,
-    is_once: bool,
+/// Creates topics on the killable broker, which the suite restarts.
+struct KafkaSinkDriver {
+    server: MutexGuard<'static, KafkaTestBroker>,
+    exactly_once: bool,
     resets: usize,
 }
 
-impl Topic {
+impl KafkaSinkDriver {
     fn name(&self) -> String {
-        format!("sink-{}-{}", self.is_once, self.resets)
+        format!("sink-{}-{}", self.exactly_once, self.resets)
     }
 }
 
 #[async_trait]
-impl SinkDriver for Topic {
+impl SinkDriver for KafkaSinkDriver {
     async fn reset(&mut self) -> Arc<dyn SinkFactory> {
         self.resets += 1;
         self.server.create(&self.name(), 1, &[]);
-        let more = json!({"exactly_once": self.is_once});
-        factory(&config(&self.server, &self.name(), more))
+        let overrides = json!({"exactly_once": self.exactly_once});
+        factory(&config(&self.server, &self.name(), overrides))
     }
 
-    async fn effects(&mut self) -> Vec<Effect> {
+    async fn effects(&mut self) -> Vec<TargetEffect> {
         let records = self.server.read(&self.name()).into_iter();
         records
-            .map(|record| Effect {
+            .map(|record| TargetEffect {
                 id: "".into(),
                 payload: record.value.expect("no message is a tombstone"),
             })
@@ -53,19 +53,19 @@ impl SinkDriver for Topic {
 
 #[tokio::test]
 async fn sink_kafka() {
-    let mut topic = Topic {
-        server: mortal().await,
-        is_once: true,
+    let mut topic = KafkaSinkDriver {
+        server: killable_server().await,
+        exactly_once: true,
         resets: 0,
     };
     check_sink(&mut topic).await;
-    topic.is_once = false;
+    topic.exactly_once = false;
     check_sink(&mut topic).await;
 }
 
 #[tokio::test]
-async fn a_topic_keeps_a_buffer() {
-    let mut server = mortal().await;
+async fn topic_works_as_remote_buffer() {
+    let mut server = killable_server().await;
     let factory = factory(&config(&server, "buffers", json!({})));
-    crate::journal::check(&*factory, || server.restart()).await;
+    crate::remote_buffer::check(&*factory, || server.restart()).await;
 }

@@ -1,83 +1,84 @@
-//! A topic is copied while source, sink, connections and server are killed; every record arrives once, and each partition keeps its
-//! order.
+//! Copies a topic while the source, sink, connections and broker are killed. Every record must
+//! arrive exactly once and in partition order.
 //!
-//! `make sweep-kafka` runs more of it. A run is made from its seed; how server and clients take turns is not.
+//! `make sweep-kafka` runs more seeds. The seed determines the faults, but not the interleaving of
+//! broker and clients.
 
 use std::{collections::BTreeMap, time::Duration};
 
 use hermod_sdk::{
-    ConnectorError, Message, Policy, Position, Read, ReadLimit, Sink, Source, SourceContext,
-    Written,
+    ConnectorError, ErrorPolicy, Message, Position, ReadLimit, ReadOutcome, Sink, SinkWriteResult,
+    Source, SourceContext,
 };
-use hermod_testkit::{Dice, Kafka, KafkaRecord, Wire, sweep_seeds};
+use hermod_testkit::{KafkaTestBroker, KafkaTestRecord, SeverableTcpProxy, SweepRng, sweep_seeds};
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout};
 
-use super::{batch, context, mortal, source};
+use super::{batch, context, killable_server, source};
 
-/// Runs that every test of the whole repository makes.
+/// Number of seeds in a regular test run.
 const RUNS: u64 = 1;
 const PARTITIONS: i32 = 3;
 const RECORDS: usize = 3000;
-const PATIENCE: Duration = Duration::from_mins(4);
+const TIMEOUT: Duration = Duration::from_mins(4);
 
-/// What the engine keeps: messages with the position behind them, written together.
+/// Stand-in for the engine's log, which stores messages and their source position atomically.
 #[derive(Default)]
-struct Log {
+struct CopiedRecordLog {
     messages: Vec<Message>,
     position: Option<Position>,
-    /// How many the sink has confirmed.
+    /// Number of messages the sink has confirmed.
     written: usize,
 }
 
-struct Sweep<'a> {
+struct KafkaSweep<'a> {
     seed: u64,
-    dice: Dice,
-    server: &'a mut Kafka,
-    wire: Wire,
+    rng: SweepRng,
+    server: &'a mut KafkaTestBroker,
+    proxy: SeverableTcpProxy,
     source: Value,
     sink: Value,
-    log: Log,
-    /// The server is killed once that many are written.
+    log: CopiedRecordLog,
+    /// Number of written messages at which the broker is killed.
     kill_at: Option<usize>,
-    ends: BTreeMap<&'static str, u32>,
-    begun: Instant,
+    faults: BTreeMap<&'static str, u32>,
+    started: Instant,
 }
 
-impl Sweep<'_> {
-    /// Fails unless it is an error after which the engine tries again.
-    fn forgive(&self, error: &ConnectorError) {
-        self.tell(&error.report());
+impl KafkaSweep<'_> {
+    /// Panics unless the engine would retry after this error.
+    fn assert_retryable(&self, error: &ConnectorError) {
+        self.log_event(&error.report());
         let policy = error.kind().policy();
         assert_eq!(
             policy,
-            Policy::Pause,
+            ErrorPolicy::Pause,
             "seed {}: {}",
             self.seed,
             error.report()
         );
     }
 
-    fn tell(&self, what: &str) {
-        let (after, log) = (self.begun.elapsed().as_secs_f32(), &self.log);
+    fn log_event(&self, event: &str) {
+        let (elapsed, log) = (self.started.elapsed().as_secs_f32(), &self.log);
         let (read, written) = (log.messages.len(), log.written);
-        println!("  {after:5.1} s, {read} read, {written} written: {what}");
+        println!("  {elapsed:5.1} s, {read} read, {written} written: {event}");
     }
 
-    fn count(&mut self, end: &'static str) {
-        self.tell(end);
-        *self.ends.entry(end).or_default() += 1;
+    fn record_fault(&mut self, fault: &'static str) {
+        self.log_event(fault);
+        *self.faults.entry(fault).or_default() += 1;
     }
 
-    fn disturb(&mut self) {
+    fn inject_faults(&mut self) {
         if self.kill_at.is_some_and(|at| self.log.written >= at) {
             self.kill_at = None;
             self.server.restart();
-            self.count("killed the server");
+            self.record_fault("killed the server");
         }
-        if self.dice.roll(12) == 0 {
-            self.wire.cut();
-            self.count("cut the connections");
+        if self.rng.roll(12) == 0 {
+            self.proxy.cut();
+            self.record_fault("cut the connections");
         }
     }
 
@@ -89,26 +90,26 @@ impl Sweep<'_> {
         };
         let factory = source::factory(&self.source);
         let opened = factory.open(self.log.position.clone(), cx).await;
-        opened.map_err(|error| self.forgive(&error)).ok()
+        opened.map_err(|error| self.assert_retryable(&error)).ok()
     }
 
     async fn open_sink(&mut self) -> Option<Box<dyn Sink>> {
         let mut cx = context(1);
         cx.workflow = format!("sweep-{}", self.seed).into();
         let opened = super::factory(&self.sink).open(cx).await;
-        opened.map_err(|error| self.forgive(&error)).ok()
+        opened.map_err(|error| self.assert_retryable(&error)).ok()
     }
 
-    /// Reads for a moment; returns false if the source is to be opened again.
+    /// Reads for a short time. Returns false if the source must be reopened.
     async fn read(&mut self, source: &mut dyn Source) -> bool {
-        let wait = Duration::from_millis(1 + self.dice.roll(400));
+        let wait = Duration::from_millis(1 + self.rng.roll(400));
         let limit = ReadLimit {
-            messages: 1 + self.dice.roll(500) as usize,
+            messages: 1 + self.rng.roll(500) as usize,
             ..source::LIMIT
         };
         match timeout(wait, source.read(limit)).await {
             Err(_) => {}
-            Ok(Ok(Read::Batch(batch))) => {
+            Ok(Ok(ReadOutcome::Batch(batch))) => {
                 self.log.messages.extend(batch.messages);
                 match &mut self.log.position {
                     Some(position) => position.merge(&batch.position),
@@ -116,43 +117,43 @@ impl Sweep<'_> {
                 }
                 source.acknowledge(&batch.position).await.unwrap();
             }
-            Ok(Ok(Read::End)) => panic!("a topic never ends"),
+            Ok(Ok(ReadOutcome::End)) => panic!("a topic never ends"),
             Ok(Err(error)) => {
-                self.forgive(&error);
+                self.assert_retryable(&error);
                 return false;
             }
         }
-        // Dropped without a word, as a killed process is.
-        let dies = self.dice.roll(12) == 0;
-        if dies {
-            self.count("dropped the source");
+        // Drop the source without closing it, to simulate a killed process.
+        let crashes = self.rng.roll(12) == 0;
+        if crashes {
+            self.record_fault("dropped the source");
         }
-        !dies
+        !crashes
     }
 
-    /// Writes a part of what was read; returns false if the sink is to be opened again.
+    /// Writes some of the pending messages. Returns false if the sink must be reopened.
     async fn write(&mut self, sink: &mut dyn Sink) -> bool {
         let log = &self.log;
-        let most = 1 + self.dice.roll(400) as usize;
-        let count = (log.messages.len() - log.written).min(most);
+        let max_count = 1 + self.rng.roll(400) as usize;
+        let count = (log.messages.len() - log.written).min(max_count);
         if count == 0 {
             return true;
         }
         let part = log.messages[log.written..][..count].to_vec();
-        let given = batch(log.written as u64, part);
-        let wait = match self.dice.roll(4) {
-            0 => Duration::from_millis(self.dice.roll(30)),
-            _ => PATIENCE,
+        let input = batch(log.written as u64, part);
+        let wait = match self.rng.roll(4) {
+            0 => Duration::from_millis(self.rng.roll(30)),
+            _ => TIMEOUT,
         };
-        match timeout(wait, sink.write(&given)).await {
+        match timeout(wait, sink.write(&input)).await {
             Ok(Ok(written)) => {
-                assert_eq!(written, Written::All, "seed {}", self.seed);
+                assert_eq!(written, SinkWriteResult::All, "seed {}", self.seed);
                 self.log.written += count;
             }
-            Ok(Err(error)) => self.forgive(&error),
-            // Whether it was committed finds out the next one.
+            Ok(Err(error)) => self.assert_retryable(&error),
+            // The next sink instance finds out whether the transaction committed.
             Err(_) => {
-                self.count("dropped the sink while it wrote");
+                self.record_fault("dropped the sink while it wrote");
                 return false;
             }
         }
@@ -161,7 +162,7 @@ impl Sweep<'_> {
 
     async fn run(&mut self) {
         let (mut source, mut sink) = (None, None);
-        let deadline = self.begun + PATIENCE;
+        let deadline = self.started + TIMEOUT;
         while self.log.written < RECORDS {
             let written = self.log.written;
             assert!(
@@ -169,7 +170,7 @@ impl Sweep<'_> {
                 "seed {}: {written} are written",
                 self.seed
             );
-            self.disturb();
+            self.inject_faults();
             if self.log.messages.len() < RECORDS {
                 if source.is_none() {
                     source = self.open_source().await;
@@ -192,8 +193,9 @@ impl Sweep<'_> {
     }
 }
 
-/// Returns the records of each partition in their order, without their places: transactions leave holes there.
-fn held(server: &Kafka, topic: &str) -> Vec<KafkaRecord> {
+/// Returns each partition's records in order, with offsets zeroed because transactions leave gaps
+/// in them.
+fn normalized_records(server: &KafkaTestBroker, topic: &str) -> Vec<KafkaTestRecord> {
     let mut records = server.read(topic);
     records.sort_by_key(|record| (record.partition, record.offset));
     for record in &mut records {
@@ -202,53 +204,60 @@ fn held(server: &Kafka, topic: &str) -> Vec<KafkaRecord> {
     records
 }
 
-async fn sweep(server: &mut Kafka, seed: u64) -> BTreeMap<&'static str, u32> {
+async fn sweep(server: &mut KafkaTestBroker, seed: u64) -> BTreeMap<&'static str, u32> {
     let (from, to) = (format!("from-{seed}"), format!("to-{seed}"));
     server.create(&from, PARTITIONS as u32, &[]);
     server.create(&to, PARTITIONS as u32, &[]);
     let records = (0..RECORDS)
-        .map(|number| KafkaRecord::new(&format!("k{}", number % 50), &number.to_string()));
+        .map(|number| KafkaTestRecord::new(&format!("k{}", number % 50), &number.to_string()));
     server.produce(&from, &records.collect::<Vec<_>>());
 
-    let (told, waits) = server.wire();
-    let wire = Wire::between(told, waits).await;
-    let brokers = [format!("127.0.0.1:{told}")];
-    let mut dice = Dice::of(seed);
-    let kill_at = RECORDS / 4 + dice.roll(RECORDS as u64 / 2) as usize;
+    let (advertised_port, broker_port) = server.wire();
+    let proxy = SeverableTcpProxy::between(advertised_port, broker_port).await;
+    let brokers = [format!("127.0.0.1:{advertised_port}")];
+    let mut rng = SweepRng::of(seed);
+    let kill_at = RECORDS / 4 + rng.roll(RECORDS as u64 / 2) as usize;
     let sink = json!({"brokers": brokers});
-    let mut sweep = Sweep {
+    let mut sweep = KafkaSweep {
         seed,
-        dice,
-        wire,
+        rng,
+        proxy,
         source: json!({"brokers": brokers, "topics": [from]}),
         sink: super::config(server, &to, sink),
-        log: Log::default(),
+        log: CopiedRecordLog::default(),
         kill_at: Some(kill_at),
-        ends: BTreeMap::new(),
-        begun: Instant::now(),
+        faults: BTreeMap::new(),
+        started: Instant::now(),
         server,
     };
     sweep.run().await;
-    let ends = sweep.ends;
-    let (expected, found) = (held(server, &from), held(server, &to));
+    let faults = sweep.faults;
+    let (expected, found) = (
+        normalized_records(server, &from),
+        normalized_records(server, &to),
+    );
     let mut pairs = expected.iter().zip(&found);
-    let differs = pairs.position(|(one, other)| one != other);
-    assert_eq!((found.len(), differs), (RECORDS, None), "seed {seed}");
+    let first_mismatch = pairs.position(|(one, other)| one != other);
+    assert_eq!(
+        (found.len(), first_mismatch),
+        (RECORDS, None),
+        "seed {seed}"
+    );
     server.remove(&from);
     server.remove(&to);
-    ends
+    faults
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_record_arrives_once_whatever_is_killed() {
-    let mut server = mortal().await;
-    let mut ends: BTreeMap<_, u32> = BTreeMap::new();
+async fn every_record_arrives_exactly_once_despite_kills() {
+    let mut server = killable_server().await;
+    let mut faults: BTreeMap<_, u32> = BTreeMap::new();
     let seeds = sweep_seeds(RUNS);
     for seed in seeds.clone() {
         println!("seed {seed}");
-        for (end, count) in sweep(&mut server, seed).await {
-            *ends.entry(end).or_default() += count;
+        for (fault, count) in sweep(&mut server, seed).await {
+            *faults.entry(fault).or_default() += count;
         }
     }
-    println!("seeds {seeds:?}: {ends:?}");
+    println!("seeds {seeds:?}: {faults:?}");
 }

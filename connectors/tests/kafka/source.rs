@@ -1,19 +1,19 @@
-//! The contract suite of the source, and what a group does to it.
+//! Runs the source contract suite and tests consumer group rebalancing.
 
 use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use hermod_sdk::{
-    ConnectorError, Message, Position, Read, ReadLimit, Source, SourceContext, SourceFactory,
-    SourceOpener, SourceReport,
+    ConnectorError, Message, Position, ReadLimit, ReadOutcome, Source, SourceContext,
+    SourceFactory, SourceOpener, SourceReport,
     testkit::{SourceDriver, check_source},
 };
-use hermod_testkit::{Kafka, KafkaRecord};
+use hermod_testkit::{KafkaTestBroker, KafkaTestRecord};
 use serde_json::{Value, json};
 use tokio::sync::MutexGuard;
 
-use super::{mortal, shared};
+use super::{killable_server, shared};
 
 pub(super) const LIMIT: ReadLimit = ReadLimit {
     messages: 1000,
@@ -28,32 +28,37 @@ pub(super) fn factory(config: &Value) -> Arc<dyn SourceFactory> {
     }
 }
 
-pub(super) async fn open(server: &Kafka, topic: &str, more: Value, at: Option<Position>) -> Reader {
+pub(super) async fn open(
+    server: &KafkaTestBroker,
+    topic: &str,
+    overrides: Value,
+    position: Option<Position>,
+) -> KafkaTestReader {
     let mut config = json!({"brokers": [server.address()], "topics": [topic]});
-    let (Value::Object(fields), Value::Object(more)) = (&mut config, more) else {
+    let (Value::Object(fields), Value::Object(overrides)) = (&mut config, overrides) else {
         panic!("a configuration is an object");
     };
-    fields.extend(more);
+    fields.extend(overrides);
     let cx = SourceContext {
         workflow: topic.into(),
         source: "s".into(),
         generation: 1,
     };
-    let opened = factory(&config).open(at.clone(), cx).await;
-    Reader {
+    let opened = factory(&config).open(position.clone(), cx).await;
+    KafkaTestReader {
         source: opened.unwrap_or_else(|error| panic!("{}", error.report())),
-        at,
+        position,
     }
 }
 
-/// A source that is read as the engine does it.
-pub(super) struct Reader {
+/// Drives a source the way the engine does.
+pub(super) struct KafkaTestReader {
     pub(super) source: Box<dyn Source>,
-    pub(super) at: Option<Position>,
+    pub(super) position: Option<Position>,
 }
 
-impl Reader {
-    /// Reads until there are messages, and makes them safe.
+impl KafkaTestReader {
+    /// Reads until messages arrive, and acknowledges them.
     async fn next(&mut self) -> Vec<Message> {
         let next = self.try_next().await;
         next.unwrap_or_else(|error| panic!("{}", error.report()))
@@ -61,12 +66,12 @@ impl Reader {
 
     pub(super) async fn try_next(&mut self) -> Result<Vec<Message>, ConnectorError> {
         loop {
-            let Read::Batch(batch) = self.source.read(LIMIT).await? else {
+            let ReadOutcome::Batch(batch) = self.source.read(LIMIT).await? else {
                 panic!("a topic never ends");
             };
-            match &mut self.at {
-                Some(at) => at.merge(&batch.position),
-                None => self.at = Some(batch.position.clone()),
+            match &mut self.position {
+                Some(position) => position.merge(&batch.position),
+                None => self.position = Some(batch.position.clone()),
             }
             self.source.acknowledge(&batch.position).await.unwrap();
             if !batch.messages.is_empty() {
@@ -75,10 +80,13 @@ impl Reader {
         }
     }
 
-    /// Reads until the report shows what is wanted.
-    pub(super) async fn shows<T>(&mut self, wanted: impl Fn(&SourceReport) -> Option<T>) -> T {
+    /// Keeps reading until the closure finds a value in the source's report.
+    pub(super) async fn wait_for_report<T>(
+        &mut self,
+        probe: impl Fn(&SourceReport) -> Option<T>,
+    ) -> T {
         loop {
-            if let Some(found) = wanted(&self.source.report()) {
+            if let Some(found) = probe(&self.source.report()) {
                 return found;
             }
             let read = self.source.read(LIMIT);
@@ -95,21 +103,21 @@ impl Reader {
     }
 }
 
-/// A topic of a server of the suite's own, which it kills.
-struct Topic {
-    server: MutexGuard<'static, Kafka>,
+/// Creates topics on the killable broker, which the suite restarts.
+struct KafkaSourceDriver {
+    server: MutexGuard<'static, KafkaTestBroker>,
     resets: usize,
-    made: usize,
+    produced: usize,
 }
 
-impl Topic {
+impl KafkaSourceDriver {
     fn name(&self) -> String {
         format!("source-{}", self.resets)
     }
 }
 
 #[async_trait]
-impl SourceDriver for Topic {
+impl SourceDriver for KafkaSourceDriver {
     async fn reset(&mut self) -> Arc<dyn SourceFactory> {
         self.resets += 1;
         self.server.create(&self.name(), 1, &[]);
@@ -121,11 +129,12 @@ impl SourceDriver for Topic {
     }
 
     async fn produce(&mut self, count: usize) {
-        let made = self.made..self.made + count;
-        let records = made.map(|number| KafkaRecord::new("key", &format!("record {number}")));
-        let records: Vec<KafkaRecord> = records.collect();
+        let numbers = self.produced..self.produced + count;
+        let records =
+            numbers.map(|number| KafkaTestRecord::new("key", &format!("record {number}")));
+        let records: Vec<KafkaTestRecord> = records.collect();
         self.server.produce(&self.name(), &records);
-        self.made += count;
+        self.produced += count;
     }
 
     async fn restart(&mut self) -> bool {
@@ -145,23 +154,23 @@ impl SourceDriver for Topic {
 
 #[tokio::test]
 async fn source_kafka() {
-    let mut topic = Topic {
-        server: mortal().await,
+    let mut topic = KafkaSourceDriver {
+        server: killable_server().await,
         resets: 0,
-        made: 0,
+        produced: 0,
     };
     check_source(&mut topic).await;
 }
 
 #[tokio::test]
-async fn case_k10_a_partition_that_moves_has_one_owner_and_only_its_part_is_dropped() {
+async fn case_k10_moved_partition_has_one_owner_and_only_its_offset_is_dropped() {
     let server = shared();
     server.create("shared-out", 4, &[]);
-    let record = |partition: i32, value: &str| KafkaRecord {
+    let record = |partition: i32, value: &str| KafkaTestRecord {
         partition: Some(partition),
-        ..KafkaRecord::new("k", value)
+        ..KafkaTestRecord::new("k", value)
     };
-    let round = |value: &str| -> Vec<KafkaRecord> {
+    let round = |value: &str| -> Vec<KafkaTestRecord> {
         (0..4).map(|partition| record(partition, value)).collect()
     };
     server.produce("shared-out", &round("first"));
@@ -169,11 +178,11 @@ async fn case_k10_a_partition_that_moves_has_one_owner_and_only_its_part_is_drop
     assert_eq!(ours.read(4).await.len(), 4);
     server.join("both", "shared-out");
     while server.assigned("both") < 2 {
-        // What is taken away is told without a message.
+        // A revocation arrives as a batch without messages.
         let read = tokio::time::timeout(std::time::Duration::from_millis(200), ours.next()).await;
         assert!(read.is_err(), "nothing is new: {read:?}");
     }
-    let parts = ours.at.as_ref().and_then(Position::settled).unwrap();
+    let parts = ours.position.as_ref().and_then(Position::settled).unwrap();
     assert_eq!(parts.parts().count(), 2, "{}", parts.text());
     server.produce("shared-out", &round("second"));
     let mut seen: Vec<String> = Vec::new();

@@ -1,19 +1,21 @@
-//! Documents of web services.
+//! Lookups in HTTP services.
 
-use hermod_testkit::{Answer, Http};
+use hermod_testkit::{MockHttpAction, MockHttpServer};
 
 use super::*;
 
-fn served(body: &Value) -> Answer {
-    Answer::status(200).with_body(body.to_string())
+fn json_response(body: &Value) -> MockHttpAction {
+    MockHttpAction::status(200).with_body(body.to_string())
 }
 
 #[tokio::test]
-async fn a_key_is_one_part_of_the_address_whatever_it_holds() {
-    let server = Http::start_with(|seen| served(&json!({"data": {"at": seen.target}})));
+async fn key_cannot_escape_its_url_segment() {
+    let server = MockHttpServer::start_with(|received| {
+        json_response(&json!({"data": {"at": received.target}}))
+    });
     let config = json!({"url": server.url("/v1/customers?limit=1"), "data_path": "data"});
-    let question = Question::by(["id"]).with_path("{1}/address?lang=de&of={1}");
-    let by_path = lookup("http", &config, &question);
+    let request = LookupQuery::by(["id"]).with_path("{1}/address?lang=de&of={1}");
+    let by_path = lookup("http", &config, &request);
     let keys = [
         json!(7),
         json!("a/b?c=d&e#%2f {1}é"),
@@ -21,7 +23,7 @@ async fn a_key_is_one_part_of_the_address_whatever_it_holds() {
         json!(""),
         json!("../x"),
     ];
-    let facts = found(&by_path, &keys).await;
+    let facts = find_rendered(&by_path, &keys).await;
     assert_eq!(
         facts[0],
         r#"{"at":"/v1/customers/7/address?limit=1&lang=de&of=7"}"#
@@ -37,57 +39,63 @@ async fn a_key_is_one_part_of_the_address_whatever_it_holds() {
         "{facts:?}"
     );
 
-    let by_name = lookup("http", &config, &Question::by(["id", "country"]));
+    let by_name = lookup("http", &config, &LookupQuery::by(["id", "country"]));
     let facts = by_name
         .find(&[vec![json!("a&b=c"), json!("DE")]])
         .await
         .unwrap();
     let expected = json!({"at": "/v1/customers?limit=1&id=a%26b%3Dc&country=DE"});
-    assert_eq!(facts, [Fact::Found(expected)]);
+    assert_eq!(facts, [LookupResult::Found(expected)]);
 }
 
 #[tokio::test]
-async fn nothing_one_and_several_are_told_apart() {
-    let server = Http::start_with(|seen| match seen.target.rsplit('/').next().unwrap() {
-        "gone" => Answer::status(404).with_body("{}"),
-        "silent" => Answer::status(204),
-        "none" => served(&json!([])),
-        "null" => served(&json!(null)),
-        "one" => served(&json!([{"n": 1}])),
-        "two" => served(&json!([{"n": 1}, {"n": 2}])),
-        "odd" => Answer::status(400).with_body("odd"),
-        _ => Answer::status(302).with_header("location", "http://elsewhere.example/"),
-    });
+async fn distinguishes_zero_one_and_multiple_matches() {
+    let server =
+        MockHttpServer::start_with(
+            |received| match received.target.rsplit('/').next().unwrap() {
+                "gone" => MockHttpAction::status(404).with_body("{}"),
+                "silent" => MockHttpAction::status(204),
+                "none" => json_response(&json!([])),
+                "null" => json_response(&json!(null)),
+                "one" => json_response(&json!([{"n": 1}])),
+                "two" => json_response(&json!([{"n": 1}, {"n": 2}])),
+                "odd" => MockHttpAction::status(400).with_body("odd"),
+                _ => {
+                    MockHttpAction::status(302).with_header("location", "http://elsewhere.example/")
+                }
+            },
+        );
     let config = json!({"url": server.url("/c")});
-    let lookup = lookup("http", &config, &Question::by(["id"]).with_path("/{1}"));
+    let lookup = lookup("http", &config, &LookupQuery::by(["id"]).with_path("/{1}"));
     let odd = [vec![json!("odd")]];
-    // Until it has answered once, it may refuse all that it is asked.
+    // Before the first success, a 400 may mean that the service rejects every request.
     let error = lookup.find(&odd).await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Auth);
     assert!(!error.report().contains("odd`"), "{}", error.report());
     let keys = ["gone", "silent", "none", "null", "one", "two"].map(Value::from);
-    let facts = found(&lookup, &keys).await;
+    let facts = find_rendered(&lookup, &keys).await;
     assert_eq!(facts[..5], ["-", "-", "-", "-", r#"{"n":1}"#]);
     assert!(facts[5].contains("2 records for it, not one"), "{facts:?}");
-    assert!(found(&lookup, &[json!("odd")]).await[0].starts_with('!'));
+    assert!(find_rendered(&lookup, &[json!("odd")]).await[0].starts_with('!'));
     let moved = lookup.find(&[vec![json!("moved")]]).await.unwrap_err();
     assert_eq!(moved.kind(), ErrorKind::Auth, "a redirect is not followed");
 }
 
 #[tokio::test]
-async fn an_outage_says_how_long_to_wait_and_shows_no_key() {
-    let server = Http::start_with(|_| Answer::status(503).with_header("retry-after", "7"));
+async fn outage_error_has_retry_after_and_omits_key() {
+    let server =
+        MockHttpServer::start_with(|_| MockHttpAction::status(503).with_header("retry-after", "7"));
     let config = json!({"url": server.url("/c")});
-    let question = Question::by(["id"]).with_path("/{1}");
-    let error = lookup("http", &config, &question)
+    let request = LookupQuery::by(["id"]).with_path("/{1}");
+    let error = lookup("http", &config, &request)
         .find(&[vec![json!("4711")]])
         .await
         .unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Unavailable);
     assert_eq!(error.retry_after(), Some(std::time::Duration::from_secs(7)));
     assert!(!error.report().contains("4711"), "{}", error.report());
-    let question = Question::by(["a", "b"]).with_path("/{1}");
-    let problems = wrong("http", &config, &question);
+    let request = LookupQuery::by(["a", "b"]).with_path("/{1}");
+    let problems = validation_errors("http", &config, &request);
     assert_eq!(
         problems,
         ["/path: has no `{2}`, where that value is to stand"]

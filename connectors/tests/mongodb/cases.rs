@@ -1,4 +1,4 @@
-//! What users of other programs have met, where they write.
+//! Regression tests for problems that users of other MongoDB sinks have reported.
 
 use std::sync::{
     Arc, Mutex,
@@ -6,40 +6,43 @@ use std::sync::{
 };
 
 use bson::{Bson, Document, RawDocumentBuf, doc};
-use hermod_sdk::{ErrorKind, Message, Operation, Outcome, Payload, Written};
-use hermod_testkit::{FakeMongodb, FerretDb, MongodbCommand};
+use hermod_sdk::{ErrorKind, Message, Operation, Payload, RecordOutcome, SinkWriteResult};
+use hermod_testkit::{FakeMongodb, FerretDbTestServer, RawMongodbCommand};
 use serde_json::json;
 
-use super::{ask, batch, factory, held, name, numbered, open, rejected, write};
+use super::{
+    batch, batch_from, factory, open, rejection_reason, run_command, stored_documents, unique_name,
+    write,
+};
 
 fn documents(texts: impl IntoIterator<Item = String>) -> impl Iterator<Item = Message> {
     let numbered = texts.into_iter().enumerate();
-    numbered.map(|(at, text)| Message::new(format!("id-{at:03}"), text))
+    numbered.map(|(index, text)| Message::new(format!("id-{index:03}"), text))
 }
 
-fn read(bytes: &[u8]) -> Document {
+fn parse_document(bytes: &[u8]) -> Document {
     let document = RawDocumentBuf::from_bytes(bytes.to_vec()).unwrap();
     document.try_into().unwrap()
 }
 
-/// A script that lets Hermod in, and answers everything else as the function says.
-fn script(
-    answer: impl Fn(&Document, &MongodbCommand) -> Option<Document> + Send + Sync + 'static,
+/// Starts a mock server that completes the handshake and passes every other command to the closure.
+fn mock_server(
+    reply: impl Fn(&Document, &RawMongodbCommand) -> Option<Document> + Send + Sync + 'static,
 ) -> FakeMongodb {
     FakeMongodb::start(move |command| {
-        let body = read(&command.body);
-        let answer = if body.contains_key("hello") {
+        let body = parse_document(&command.body);
+        let reply = if body.contains_key("hello") {
             doc! {"isWritablePrimary": true, "setName": "rs0", "ok": 1.0}
         } else {
-            answer(&body, command)?
+            reply(&body, command)?
         };
-        Some(RawDocumentBuf::try_from(answer).unwrap().into_bytes())
+        Some(RawDocumentBuf::try_from(reply).unwrap().into_bytes())
     })
 }
 
 #[tokio::test]
-async fn case_order_of_several_changes_in_one_batch_the_last_one_stays() {
-    let (server, collection) = (FerretDb::shared(), name());
+async fn case_last_change_to_key_in_batch_wins() {
+    let (server, collection) = (FerretDbTestServer::shared(), unique_name());
     let mut sink = open(&*factory(&server.address(), &collection, &json!({}))).await;
     let change = |operation, n: u32| {
         let message = Message::new(n.to_string(), format!("{{\"n\":{n}}}"));
@@ -52,52 +55,61 @@ async fn case_order_of_several_changes_in_one_batch_the_last_one_stays() {
     ];
     assert_eq!(
         write(&mut *sink, &batch(changes)).await,
-        vec![Outcome::Written; 3]
+        vec![RecordOutcome::Written; 3]
     );
-    assert_eq!(held(server, &collection), [doc! {"_id": "a", "n": 3}]);
+    assert_eq!(
+        stored_documents(server, &collection),
+        [doc! {"_id": "a", "n": 3}]
+    );
 }
 
 #[tokio::test]
-async fn case_replay_of_inserts_what_is_there_of_an_earlier_try_is_written() {
-    let (server, collection) = (FerretDb::shared(), name());
-    let more = json!({"operation": "insert"});
-    let mut sink = open(&*factory(&server.address(), &collection, &more)).await;
+async fn case_replayed_inserts_count_existing_documents_as_written() {
+    let (server, collection) = (FerretDbTestServer::shared(), unique_name());
+    let overrides = json!({"operation": "insert"});
+    let mut sink = open(&*factory(&server.address(), &collection, &overrides)).await;
     let message = |n: u64| Message::new("m", format!("{{\"n\":{n}}}"));
-    write(&mut *sink, &numbered(2, [message(2)])).await;
-    let all = numbered(1, (1..=5).map(message));
-    assert_eq!(write(&mut *sink, &all).await, vec![Outcome::Written; 5]);
-    assert_eq!(write(&mut *sink, &all).await, vec![Outcome::Written; 5]);
-    let found = held(server, &collection);
+    write(&mut *sink, &batch_from(2, [message(2)])).await;
+    let all = batch_from(1, (1..=5).map(message));
+    assert_eq!(
+        write(&mut *sink, &all).await,
+        vec![RecordOutcome::Written; 5]
+    );
+    assert_eq!(
+        write(&mut *sink, &all).await,
+        vec![RecordOutcome::Written; 5]
+    );
+    let found = stored_documents(server, &collection);
     let numbers: Vec<_> = found.iter().map(|one| one.get_i32("n").unwrap()).collect();
     assert_eq!(numbers, [1, 2, 3, 4, 5]);
 }
 
 #[tokio::test]
-async fn case_dollar_names_have_the_same_outcome_each_time() {
-    let (server, collection) = (FerretDb::shared(), name());
+async fn case_dollar_prefixed_fields_are_rejected_consistently() {
+    let (server, collection) = (FerretDbTestServer::shared(), unique_name());
     let mut sink = open(&*factory(&server.address(), &collection, &json!({}))).await;
-    let odd = || {
+    let dollar_batch = || {
         let texts = [r#"{"$schema":1}"#, r#"{"n":1}"#].map(str::to_owned);
         batch(documents(texts))
     };
     for _ in 0..2 {
-        let outcomes = write(&mut *sink, &odd()).await;
-        assert!(rejected(&outcomes[0]).contains("`$schema`"));
-        assert_eq!(outcomes[1], Outcome::Written);
+        let outcomes = write(&mut *sink, &dollar_batch()).await;
+        assert!(rejection_reason(&outcomes[0]).contains("`$schema`"));
+        assert_eq!(outcomes[1], RecordOutcome::Written);
     }
 }
 
 #[tokio::test]
-async fn case_11000_on_another_field_is_a_dead_letter_and_the_rest_is_written() {
-    let (server, collection) = (FerretDb::shared(), name());
+async fn case_11000_on_non_id_field_dead_letters_only_that_message() {
+    let (server, collection) = (FerretDbTestServer::shared(), unique_name());
     let index = doc! {"key": {"mail": 1}, "name": "mail_1", "unique": true};
-    ask(
+    run_command(
         server,
         doc! {"createIndexes": &collection, "indexes": [index]},
     );
     for operation in ["upsert", "insert"] {
-        let more = json!({"operation": operation});
-        let mut sink = open(&*factory(&server.address(), &collection, &more)).await;
+        let overrides = json!({"operation": operation});
+        let mut sink = open(&*factory(&server.address(), &collection, &overrides)).await;
         let texts = (0..6).map(|n| {
             let mail = if n == 4 { 1 } else { n };
             format!("{{\"mail\":\"{operation}-{mail}\"}}")
@@ -106,21 +118,21 @@ async fn case_11000_on_another_field_is_a_dead_letter_and_the_rest_is_written() 
         for (at, outcome) in outcomes.iter().enumerate() {
             match at {
                 4 => assert!(
-                    rejected(outcome).contains("only one may have"),
+                    rejection_reason(outcome).contains("only one may have"),
                     "{outcome:?}"
                 ),
-                _ => assert_eq!(*outcome, Outcome::Written, "{at}"),
+                _ => assert_eq!(*outcome, RecordOutcome::Written, "{at}"),
             }
         }
     }
-    assert_eq!(held(server, &collection).len(), 10);
+    assert_eq!(stored_documents(server, &collection).len(), 10);
 }
 
 #[tokio::test]
-async fn case_unique_values_that_move_from_one_document_to_another_in_a_batch_are_written() {
-    let (server, collection) = (FerretDb::shared(), name());
+async fn case_unique_values_can_move_between_documents_in_one_batch() {
+    let (server, collection) = (FerretDbTestServer::shared(), unique_name());
     let index = doc! {"key": {"seat": 1}, "name": "seat_1", "unique": true};
-    ask(
+    run_command(
         server,
         doc! {"createIndexes": &collection, "indexes": [index]},
     );
@@ -132,19 +144,19 @@ async fn case_unique_values_that_move_from_one_document_to_another_in_a_batch_ar
             .with_key(key.to_owned())
     };
     write(&mut *sink, &batch([row("a", 1), row("b", 2), row("c", 3)])).await;
-    let gone = Message::new("m", Payload::absent()).with_operation(Operation::Delete);
-    // What is left of `b` stands before what makes room for it.
+    let delete = Message::new("m", Payload::absent()).with_operation(Operation::Delete);
+    // The collapsed change to `b` comes before the change that frees its unique value.
     let changes = [
         row("b", 7),
         row("a", 9),
         row("b", 1),
-        gone.with_key("c"),
+        delete.with_key("c"),
         row("d", 3),
     ];
-    let outcomes = write(&mut *sink, &numbered(4, changes)).await;
-    assert_eq!(outcomes, vec![Outcome::Written; 5]);
+    let outcomes = write(&mut *sink, &batch_from(4, changes)).await;
+    assert_eq!(outcomes, vec![RecordOutcome::Written; 5]);
     assert_eq!(
-        held(server, &collection),
+        stored_documents(server, &collection),
         [
             doc! {"_id": "a", "seat": 9},
             doc! {"_id": "b", "seat": 1},
@@ -154,28 +166,29 @@ async fn case_unique_values_that_move_from_one_document_to_another_in_a_batch_ar
 }
 
 #[tokio::test]
-async fn case_a_document_beyond_16_mib_is_refused_alone() {
-    let (server, collection) = (FerretDb::shared(), name());
-    let more = json!({"document": "text"});
-    let mut sink = open(&*factory(&server.address(), &collection, &more)).await;
+async fn case_rejects_only_document_over_16_mib() {
+    let (server, collection) = (FerretDbTestServer::shared(), unique_name());
+    let overrides = json!({"document": "text"});
+    let mut sink = open(&*factory(&server.address(), &collection, &overrides)).await;
     let texts = [1, 17 << 20, 2].map(|length| "x".repeat(length));
     let outcomes = write(&mut *sink, &batch(documents(texts))).await;
     assert!(
-        rejected(&outcomes[1]).contains("16777216 is the most"),
+        rejection_reason(&outcomes[1]).contains("16777216 is the most"),
         "{:?}",
         outcomes[1]
     );
-    assert_eq!([&outcomes[0], &outcomes[2]], [&Outcome::Written; 2]);
-    assert_eq!(held(server, &collection).len(), 2);
+    assert_eq!([&outcomes[0], &outcomes[2]], [&RecordOutcome::Written; 2]);
+    assert_eq!(stored_documents(server, &collection).len(), 2);
 }
 
 #[tokio::test]
-async fn case_a_majority_with_its_journal_confirms_whatever_the_address_says() {
-    let seen = Arc::new(Mutex::new(Vec::new()));
-    let kept = Arc::clone(&seen);
-    let server = script(move |body, command| {
-        let documents = command.lists[0].1.iter().map(|one| read(one));
-        kept.lock()
+async fn case_write_concern_is_journaled_majority_regardless_of_uri() {
+    let received = Arc::new(Mutex::new(Vec::new()));
+    let recorder = Arc::clone(&received);
+    let server = mock_server(move |body, command| {
+        let documents = command.lists[0].1.iter().map(|one| parse_document(one));
+        recorder
+            .lock()
             .unwrap()
             .push((body.clone(), documents.collect::<Vec<_>>()));
         Some(doc! {"n": 1, "nModified": 0, "ok": 1.0})
@@ -186,13 +199,13 @@ async fn case_a_majority_with_its_journal_confirms_whatever_the_address_says() {
     );
     let mut sink = open(&*factory("", "c", &json!({"uri": uri, "host": null}))).await;
     let one = batch([Message::new("a", r#"{"price":1e400}"#)]);
-    assert_eq!(write(&mut *sink, &one).await, [Outcome::Written]);
-    let seen = seen.lock().unwrap();
-    let (command, updates) = &seen[0];
+    assert_eq!(write(&mut *sink, &one).await, [RecordOutcome::Written]);
+    let received = received.lock().unwrap();
+    let (command, updates) = &received[0];
     let concern = command.get_document("writeConcern").unwrap();
     assert_eq!(concern.get("w"), Some(&Bson::from("majority")));
     assert_eq!(concern.get("j"), Some(&Bson::from(true)));
-    // No `$inc` and no `$set`: the whole document, by its id.
+    // No `$inc` or `$set`: the whole document is replaced by ID.
     let price: bson::Decimal128 = "1E+400".parse().unwrap();
     let whole = doc! {"_id": "a", "price": price};
     assert_eq!(
@@ -202,16 +215,16 @@ async fn case_a_majority_with_its_journal_confirms_whatever_the_address_says() {
 }
 
 #[tokio::test]
-async fn case_a_write_that_no_majority_has_confirmed_is_written_again() {
-    let tries = Arc::new(AtomicU32::new(0));
-    let count = Arc::clone(&tries);
-    let server = script(move |_, _| {
-        let mut answer = doc! {"n": 1, "ok": 1.0};
+async fn case_retries_write_not_confirmed_by_majority() {
+    let attempts = Arc::new(AtomicU32::new(0));
+    let count = Arc::clone(&attempts);
+    let server = mock_server(move |_, _| {
+        let mut response = doc! {"n": 1, "ok": 1.0};
         if count.fetch_add(1, Ordering::Relaxed) == 0 {
             let error = doc! {"code": 64, "codeName": "WriteConcernTimeout", "errmsg": "waiting for replication timed out"};
-            answer.insert("writeConcernError", error);
+            response.insert("writeConcernError", error);
         }
-        Some(answer)
+        Some(response)
     });
     let mut sink = open(&*factory(&server.address(), "c", &json!({}))).await;
     let one = batch([Message::new("a", "{}")]);
@@ -222,13 +235,13 @@ async fn case_a_write_that_no_majority_has_confirmed_is_written_again() {
         "{}",
         error.report()
     );
-    assert_eq!(sink.write(&one).await.unwrap(), Written::All);
-    assert_eq!(tries.load(Ordering::Relaxed), 2);
+    assert_eq!(sink.write(&one).await.unwrap(), SinkWriteResult::All);
+    assert_eq!(attempts.load(Ordering::Relaxed), 2);
 }
 
 #[tokio::test]
-async fn case_codes_of_a_change_of_primary_pause_and_those_of_rights_name_them() {
-    let server = script(|body, _| {
+async fn case_failover_errors_pause_and_permission_errors_name_role() {
+    let server = mock_server(|body, _| {
         let code = match body.get_str("update").unwrap() {
             "stepdown" => 10107,
             "rights" => 13,
@@ -248,25 +261,25 @@ async fn case_codes_of_a_change_of_primary_pause_and_those_of_rights_name_them()
         assert_eq!(error.kind(), kind);
         assert!(error.report().contains(part), "{}", error.report());
     }
-    // What a server says of a whole command is believed of a document alone.
+    // A command-level error is attributed to a document only when it was sent on its own.
     let mut sink = open(&*factory(&server.address(), "other", &json!({}))).await;
     let texts = ["{}", "{}"].map(str::to_owned);
     let outcomes = write(&mut *sink, &batch(documents(texts))).await;
     assert!(
         outcomes
             .iter()
-            .all(|outcome| rejected(outcome).contains("validator"))
+            .all(|outcome| rejection_reason(outcome).contains("validator"))
     );
 }
 
 #[tokio::test]
-async fn dead_letters_that_are_kept_there_come_back() {
-    let (server, collection) = (FerretDb::shared(), name());
-    for (document, more) in [("fields", json!({})), ("text", json!({"document": "text"}))] {
+async fn reads_back_stored_dead_letters() {
+    let (server, collection) = (FerretDbTestServer::shared(), unique_name());
+    for (document, overrides) in [("fields", json!({})), ("text", json!({"document": "text"}))] {
         let collection = format!("{collection}_{document}");
-        let factory = factory(&server.address(), &collection, &more);
-        let mut reading = factory.read_back().await.unwrap().unwrap();
-        assert!(reading.read("w/", "", 10).await.unwrap().is_empty());
+        let factory = factory(&server.address(), &collection, &overrides);
+        let mut reader = factory.read_back().await.unwrap().unwrap();
+        assert!(reader.read("w/", "", 10).await.unwrap().is_empty());
         let mut sink = open(&*factory).await;
         let letter = |id: &str| {
             let payload = format!(r#"{{"id":"{id}","record":"BAEM"}}"#);
@@ -275,18 +288,18 @@ async fn dead_letters_that_are_kept_there_come_back() {
         };
         let ids = ["w/a/1", "w/a/2", "w/b/1", "x/a/1"];
         write(&mut *sink, &batch(ids.map(letter))).await;
-        let first = reading.read("w/", "", 2).await.unwrap();
-        let rest = reading.read("w/", &first[1].id, 10).await.unwrap();
-        let kept: Vec<_> = first.iter().chain(&rest).collect();
-        assert_eq!(kept.len(), 3);
-        for (kept, id) in kept.into_iter().zip(ids) {
+        let first = reader.read("w/", "", 2).await.unwrap();
+        let rest = reader.read("w/", &first[1].id, 10).await.unwrap();
+        let stored: Vec<_> = first.iter().chain(&rest).collect();
+        assert_eq!(stored.len(), 3);
+        for (stored, id) in stored.into_iter().zip(ids) {
             assert_eq!(
-                (&*kept.id, &kept.payload),
+                (&*stored.id, &stored.payload),
                 (id, &letter(id).payload.bytes())
             );
         }
     }
-    let several = factory(&server.address(), "{table}", &json!({}));
-    let error = several.read_back().await.err().unwrap();
+    let templated = factory(&server.address(), "{table}", &json!({}));
+    let error = templated.read_back().await.err().unwrap();
     assert_eq!(error.kind(), ErrorKind::Invalid);
 }

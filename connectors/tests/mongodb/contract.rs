@@ -1,4 +1,4 @@
-//! The contract suites: the sink's against FerretDB, the source's against a script.
+//! Runs the contract suites: the sink against FerretDB, the source against a mock replica set.
 
 use std::sync::Arc;
 
@@ -7,46 +7,50 @@ use bson::Bson;
 use bytes::Bytes;
 use hermod_sdk::{
     Message, SinkFactory, SourceFactory,
-    testkit::{Effect, SinkDriver, SourceDriver, check_sink, check_source},
+    testkit::{SinkDriver, SourceDriver, TargetEffect, check_sink, check_source},
 };
-use hermod_testkit::FerretDb;
+use hermod_testkit::FerretDbTestServer;
 use serde_json::json;
 use tokio::sync::MutexGuard;
 
-use super::{factory, held, killable, name, replica_set::ReplicaSet, source::reading};
+use super::{
+    factory, killable_server, replica_set::MockReplicaSet, source::source_factory,
+    stored_documents, unique_name,
+};
 
-/// A collection that holds payloads as text.
-struct Collection {
-    server: MutexGuard<'static, FerretDb>,
+/// A collection that stores payloads as strings.
+struct MongodbSinkDriver {
+    server: MutexGuard<'static, FerretDbTestServer>,
     name: String,
     operation: &'static str,
 }
 
 #[async_trait]
-impl SinkDriver for Collection {
+impl SinkDriver for MongodbSinkDriver {
     async fn reset(&mut self) -> Arc<dyn SinkFactory> {
-        self.name = name();
-        let more = json!({"operation": self.operation, "document": "text"});
-        factory(&self.server.address(), &self.name, &more)
+        self.name = unique_name();
+        let overrides = json!({"operation": self.operation, "document": "text"});
+        factory(&self.server.address(), &self.name, &overrides)
     }
 
-    async fn effects(&mut self) -> Vec<Effect> {
-        let held = held(&self.server, &self.name).into_iter();
-        held.map(|document| {
-            // One that is only added stands behind its place in the log.
-            let id = document.get_str("_id").unwrap();
-            let id = id.rsplit('/').next().unwrap().to_owned();
-            let payload = match document.get("data").unwrap() {
-                Bson::String(text) => text.clone().into_bytes(),
-                Bson::Binary(binary) => binary.bytes.clone(),
-                other => panic!("{other}"),
-            };
-            Effect {
-                id: id.into(),
-                payload,
-            }
-        })
-        .collect()
+    async fn effects(&mut self) -> Vec<TargetEffect> {
+        let documents = stored_documents(&self.server, &self.name).into_iter();
+        documents
+            .map(|document| {
+                // In insert mode, the ID is prefixed with the message's log position.
+                let id = document.get_str("_id").unwrap();
+                let id = id.rsplit('/').next().unwrap().to_owned();
+                let payload = match document.get("data").unwrap() {
+                    Bson::String(text) => text.clone().into_bytes(),
+                    Bson::Binary(binary) => binary.bytes.clone(),
+                    other => panic!("{other}"),
+                };
+                TargetEffect {
+                    id: id.into(),
+                    payload,
+                }
+            })
+            .collect()
     }
 
     fn keeps_order(&self) -> bool {
@@ -61,8 +65,8 @@ impl SinkDriver for Collection {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn sink_mongodb_against_ferretdb() {
-    let mut collection = Collection {
-        server: killable().await,
+    let mut collection = MongodbSinkDriver {
+        server: killable_server().await,
         name: String::new(),
         operation: "upsert",
     };
@@ -71,14 +75,14 @@ async fn sink_mongodb_against_ferretdb() {
     check_sink(&mut collection).await;
 }
 
-/// A script in the place of a replica set.
-struct Script(ReplicaSet);
+/// Drives the source against a mock replica set.
+struct MongodbSourceDriver(MockReplicaSet);
 
 #[async_trait]
-impl SourceDriver for Script {
+impl SourceDriver for MongodbSourceDriver {
     async fn reset(&mut self) -> Arc<dyn SourceFactory> {
-        self.0 = ReplicaSet::start();
-        reading(&self.0, &json!({}))
+        self.0 = MockReplicaSet::start();
+        source_factory(&self.0, &json!({}))
     }
 
     async fn produce(&mut self, count: usize) {
@@ -86,11 +90,11 @@ impl SourceDriver for Script {
     }
 
     async fn restart(&mut self) -> bool {
-        self.0.cut();
+        self.0.disconnect_all();
         true
     }
 
-    /// A document that was copied once may come as a change the next time.
+    /// A document first read by the snapshot may arrive as a change event the next time.
     fn identity(&self, message: &Message) -> (String, Bytes) {
         let key = message.key.clone().unwrap_or_default();
         (format!("{key:?}"), message.payload.bytes())
@@ -99,5 +103,5 @@ impl SourceDriver for Script {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn source_mongodb_against_a_script() {
-    check_source(&mut Script(ReplicaSet::start())).await;
+    check_source(&mut MongodbSourceDriver(MockReplicaSet::start())).await;
 }

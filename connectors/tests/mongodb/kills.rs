@@ -1,7 +1,9 @@
-//! Interruptions of every kind at any moment. In the end each document is what its last change has made of it, and none is missing: in
-//! a FerretDB that is written, and in a mirror of what the source reads from a script.
+//! Injects every kind of fault at random times. Afterward no document may be missing, and each must
+//! reflect its last change. The sink is checked in FerretDB, and the source in a mirror of what it
+//! reads from a mock replica set.
 //!
-//! `make sweep-mongodb` runs more of it. A run is made from its seed; how the server and its client take turns is not.
+//! `make sweep-mongodb` runs more seeds. The seed determines the faults, but not the interleaving
+//! of server and client.
 
 use std::{
     collections::BTreeMap,
@@ -11,10 +13,10 @@ use std::{
 
 use bson::doc;
 use hermod_sdk::{
-    Batch, ConnectorError, Message, Operation, Outcome, Payload, Policy, Position, Read, ReadLimit,
-    Sink, SinkFactory, Written,
+    Batch, ConnectorError, ErrorPolicy, Message, Operation, Payload, Position, ReadLimit,
+    ReadOutcome, RecordOutcome, Sink, SinkFactory, SinkWriteResult,
 };
-use hermod_testkit::{Dice, FerretDb, Wire, sweep_seeds};
+use hermod_testkit::{FerretDbTestServer, SeverableTcpProxy, SweepRng, sweep_seeds};
 use serde_json::json;
 use tokio::{
     sync::MutexGuard,
@@ -23,30 +25,32 @@ use tokio::{
 };
 
 use super::{
-    context, factory, held, killable, name, numbered,
-    replica_set::ReplicaSet,
-    source::{context as source_context, reading},
+    batch_from, context, factory, killable_server,
+    replica_set::MockReplicaSet,
+    source::{context as source_context, source_factory},
+    stored_documents, unique_name,
 };
 
-/// Runs that every test of the whole repository makes.
+/// Number of seeds in a regular test run.
 const RUNS: u64 = 1;
-/// Messages of a run.
+/// Number of messages per run.
 const MESSAGES: u64 = 800;
-/// Documents that are changed again and again; every other message is one of its own.
+/// Number of documents that are updated repeatedly. Every second message has a document of its own
+/// instead.
 const KEYS: u64 = 20;
-/// How long anything may take to go on.
-const PATIENCE: Duration = Duration::from_mins(2);
+/// Maximum time to wait for progress.
+const TIMEOUT: Duration = Duration::from_mins(2);
 
-type Server = MutexGuard<'static, FerretDb>;
+type FerretDbGuard = MutexGuard<'static, FerretDbTestServer>;
 
-/// Returns the key of a message, and what its document holds then.
+/// Returns a message's key and the value of its document after that message.
 fn change(number: u64) -> (String, Option<i64>) {
     if number.is_multiple_of(2) {
         return (format!("own-{number}"), Some(number as i64));
     }
     let key = format!("key-{}", number / 2 % KEYS);
-    let is_gone = (number / 2 / KEYS).is_multiple_of(5);
-    (key, (!is_gone).then_some(number as i64))
+    let is_deleted = (number / 2 / KEYS).is_multiple_of(5);
+    (key, (!is_deleted).then_some(number as i64))
 }
 
 fn message(number: u64) -> Message {
@@ -60,141 +64,141 @@ fn message(number: u64) -> Message {
         .with_operation(operation)
 }
 
-struct Sweep {
+struct MongodbSweep {
     seed: u64,
-    dice: Dice,
+    rng: SweepRng,
     factory: Arc<dyn SinkFactory>,
-    wire: Wire,
-    /// It is away while it is killed.
-    server: Option<Server>,
+    proxy: SeverableTcpProxy,
+    /// `None` while the server is restarting.
+    server: Option<FerretDbGuard>,
     epoch: u64,
-    /// Everything before it is confirmed, and that is stored.
-    stored: u64,
-    ends: BTreeMap<&'static str, u32>,
+    /// Checkpoint: all earlier messages are confirmed.
+    checkpoint: u64,
+    faults: BTreeMap<&'static str, u32>,
 }
 
-impl Sweep {
-    /// Fails unless it is an error after which the engine tries again.
-    async fn forgive(&self, error: &ConnectorError) {
+impl MongodbSweep {
+    /// Panics unless the engine would retry after this error.
+    async fn assert_retryable(&self, error: &ConnectorError) {
         let (seed, report) = (self.seed, error.report());
         assert_eq!(
             error.kind().policy(),
-            Policy::Pause,
+            ErrorPolicy::Pause,
             "seed {seed}: {report}"
         );
         sleep(Duration::from_millis(10)).await;
     }
 
-    /// Writes a batch until all of it is confirmed, as the engine does.
-    async fn write(&self, sink: &mut dyn Sink, mut left: Batch) {
-        let deadline = Instant::now() + PATIENCE;
-        while !left.records.is_empty() {
+    /// Retries a batch until all of it is confirmed, as the engine does.
+    async fn write(&self, sink: &mut dyn Sink, mut remaining: Batch) {
+        let deadline = Instant::now() + TIMEOUT;
+        while !remaining.records.is_empty() {
             assert!(
                 Instant::now() < deadline,
                 "seed {}: nothing is written",
                 self.seed
             );
-            match sink.write(&left).await {
-                Ok(Written::All) => break,
-                Ok(Written::Each(outcomes)) => {
+            match sink.write(&remaining).await {
+                Ok(SinkWriteResult::All) => break,
+                Ok(SinkWriteResult::Each(outcomes)) => {
                     let mut outcomes = outcomes.into_iter();
-                    left.records.retain(|_| match outcomes.next() {
-                        Some(Outcome::Rejected { reason }) => {
+                    remaining.records.retain(|_| match outcomes.next() {
+                        Some(RecordOutcome::Rejected { reason }) => {
                             panic!("seed {}: {reason}", self.seed)
                         }
-                        outcome => outcome != Some(Outcome::Written),
+                        outcome => outcome != Some(RecordOutcome::Written),
                     });
                 }
-                Err(error) => self.forgive(&error).await,
+                Err(error) => self.assert_retryable(&error).await,
             }
         }
     }
 
-    /// Writes until something ends it.
-    async fn life(&mut self) {
+    /// Opens the sink and writes until it finishes or a simulated crash stops it.
+    async fn run_until_crash(&mut self) {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
-        // As the engine gives them out.
+        // Assign epochs the way the engine does.
         self.epoch = (self.epoch + 1).max(now.as_millis() as u64);
         let workflow = format!("sweep-{}", self.seed);
         let mut sink = match self.factory.open(context(&workflow, self.epoch)).await {
             Ok(sink) => sink,
-            Err(error) => return self.forgive(&error).await,
+            Err(error) => return self.assert_retryable(&error).await,
         };
-        let mut next = self.stored;
+        let mut next = self.checkpoint;
         while next < MESSAGES {
-            let last = (next + 1 + self.dice.roll(60)).min(MESSAGES);
-            let batch = numbered(next, (next..last).map(message));
-            let moment = Duration::from_micros(self.dice.roll(30_000));
-            let end = match self.dice.roll(100) {
-                // One in each run is sure.
+            let last = (next + 1 + self.rng.roll(60)).min(MESSAGES);
+            let batch = batch_from(next, (next..last).map(message));
+            let delay = Duration::from_micros(self.rng.roll(30_000));
+            let fault = match self.rng.roll(100) {
+                // Every run kills the server at least once.
                 0 => "killed the server",
-                _ if self.stored < MESSAGES / 2 && last >= MESSAGES / 2 => "killed the server",
+                _ if self.checkpoint < MESSAGES / 2 && last >= MESSAGES / 2 => "killed the server",
                 1..=8 => "cut the connections",
                 9..=15 => "crashed while writing",
                 16..=20 => "crashed between batches",
                 _ => "",
             };
-            if !end.is_empty() {
-                *self.ends.entry(end).or_default() += 1;
+            if !fault.is_empty() {
+                *self.faults.entry(fault).or_default() += 1;
             }
-            match end {
+            match fault {
                 "killed the server" => {
                     let mut server = self.server.take().expect("it is back");
-                    let strike = async {
-                        sleep(moment).await;
+                    let kill = async {
+                        sleep(delay).await;
                         let restarted = spawn_blocking(move || {
                             server.restart();
                             server
                         });
                         restarted.await.expect("the server comes back")
                     };
-                    let ((), server) = tokio::join!(self.write(&mut *sink, batch), strike);
+                    let ((), server) = tokio::join!(self.write(&mut *sink, batch), kill);
                     self.server = Some(server);
                 }
                 "cut the connections" => {
                     let cut = async {
-                        sleep(moment).await;
-                        self.wire.cut();
+                        sleep(delay).await;
+                        self.proxy.cut();
                     };
                     tokio::join!(self.write(&mut *sink, batch), cut);
                 }
                 "crashed while writing" => {
                     let writing = self.write(&mut *sink, batch);
-                    if timeout(moment, writing).await.is_err() {
+                    if timeout(delay, writing).await.is_err() {
                         return;
                     }
                 }
                 _ => self.write(&mut *sink, batch).await,
             }
             next = last;
-            if end == "crashed between batches" {
-                // Not all that was confirmed is stored by then.
+            if fault == "crashed between batches" {
+                // Some confirmed messages have not been checkpointed yet.
                 return;
             }
-            if self.dice.roll(3) > 0 {
-                self.stored = next;
+            if self.rng.roll(3) > 0 {
+                self.checkpoint = next;
             }
         }
-        self.stored = next;
+        self.checkpoint = next;
     }
 }
 
-async fn sweep(seed: u64, server: Server) -> (Server, BTreeMap<&'static str, u32>) {
-    let collection = name();
-    let wire = Wire::to(server.port()).await;
-    let address = format!("127.0.0.1:{}", wire.port());
-    let mut sweep = Sweep {
+async fn sweep(seed: u64, server: FerretDbGuard) -> (FerretDbGuard, BTreeMap<&'static str, u32>) {
+    let collection = unique_name();
+    let proxy = SeverableTcpProxy::to(server.port()).await;
+    let address = format!("127.0.0.1:{}", proxy.port());
+    let mut sweep = MongodbSweep {
         seed,
-        dice: Dice::of(seed),
+        rng: SweepRng::of(seed),
         factory: factory(&address, &collection, &json!({})),
-        wire,
+        proxy,
         server: Some(server),
         epoch: 0,
-        stored: 0,
-        ends: BTreeMap::new(),
+        checkpoint: 0,
+        faults: BTreeMap::new(),
     };
-    while sweep.stored < MESSAGES {
-        sweep.life().await;
+    while sweep.checkpoint < MESSAGES {
+        sweep.run_until_crash().await;
     }
     let mut expected = BTreeMap::new();
     for (key, state) in (0..MESSAGES).map(change) {
@@ -204,45 +208,47 @@ async fn sweep(seed: u64, server: Server) -> (Server, BTreeMap<&'static str, u32
         };
     }
     let server = sweep.server.expect("it is back");
-    let found = held(&server, &collection).into_iter().map(|one| {
-        let n = one.get_i32("n").unwrap();
-        (one.get_str("_id").unwrap().to_owned(), i64::from(n))
-    });
+    let found = stored_documents(&server, &collection)
+        .into_iter()
+        .map(|one| {
+            let n = one.get_i32("n").unwrap();
+            (one.get_str("_id").unwrap().to_owned(), i64::from(n))
+        });
     let found: BTreeMap<_, _> = found.collect();
     assert_eq!(found, expected, "seed {seed}");
-    (server, sweep.ends)
+    (server, sweep.faults)
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whatever_is_killed_each_document_is_what_its_last_change_has_made_of_it() {
-    let mut ends: BTreeMap<_, u32> = BTreeMap::new();
+async fn each_document_reflects_last_change_despite_kills() {
+    let mut faults: BTreeMap<_, u32> = BTreeMap::new();
     let seeds = sweep_seeds(RUNS);
-    let mut server = killable().await;
+    let mut server = killable_server().await;
     for seed in seeds.clone() {
         println!("seed {seed}");
-        let (back, these) = sweep(seed, server).await;
-        server = back;
-        for (end, count) in these {
-            *ends.entry(end).or_default() += count;
+        let (returned_server, run_faults) = sweep(seed, server).await;
+        server = returned_server;
+        for (fault, count) in run_faults {
+            *faults.entry(fault).or_default() += count;
         }
     }
-    println!("seeds {seeds:?}: {ends:?}");
+    println!("seeds {seeds:?}: {faults:?}");
 }
 
-/// Documents that are there before the source is opened.
-const COPIED: usize = 300;
-/// Changes that are made while it reads.
+/// Number of documents that exist before the source is opened.
+const SNAPSHOT_DOCUMENTS: usize = 300;
+/// Number of changes made while the source is reading.
 const CHANGES: u64 = 1000;
 
-/// What the source has told of each document, and where it stands: stored together.
+/// The latest emitted state of each document and the source position, stored atomically.
 #[derive(Default)]
-struct Mirror {
+struct CollectionMirror {
     documents: BTreeMap<i64, String>,
     position: Option<Position>,
 }
 
-impl Mirror {
-    fn take(&mut self, messages: Vec<Message>) {
+impl CollectionMirror {
+    fn apply(&mut self, messages: Vec<Message>) {
         for message in messages {
             let key = message.key.as_deref().unwrap();
             let id: i64 = std::str::from_utf8(key).unwrap().parse().unwrap();
@@ -255,7 +261,7 @@ impl Mirror {
     }
 }
 
-fn mirrored(server: &ReplicaSet) -> BTreeMap<i64, String> {
+fn expected_documents(server: &MockReplicaSet) -> BTreeMap<i64, String> {
     let text = |id: i64, one: &bson::Document| {
         let n = one.get_str("n").unwrap();
         format!(r#"{{"_id":{id},"n":"{n}"}}"#)
@@ -268,61 +274,66 @@ fn mirrored(server: &ReplicaSet) -> BTreeMap<i64, String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whatever_is_cut_a_mirror_of_the_script_has_what_it_has() {
+async fn mirror_converges_despite_disconnects() {
     for seed in sweep_seeds(RUNS) {
         println!("seed {seed}");
-        let mut dice = Dice::of(seed);
-        let server = ReplicaSet::start();
-        server.insert(COPIED);
-        let factory = reading(&server, &json!({"heartbeat_ms": 100}));
-        let mut mirror = Mirror::default();
-        let (mut made, mut openings) = (0, 0);
-        let deadline = Instant::now() + PATIENCE;
-        while made < CHANGES || mirror.documents != mirrored(&server) {
+        let mut rng = SweepRng::of(seed);
+        let server = MockReplicaSet::start();
+        server.insert(SNAPSHOT_DOCUMENTS);
+        let factory = source_factory(&server, &json!({"heartbeat_ms": 100}));
+        let mut mirror = CollectionMirror::default();
+        let (mut changes_made, mut open_count) = (0, 0);
+        let deadline = Instant::now() + TIMEOUT;
+        while changes_made < CHANGES || mirror.documents != expected_documents(&server) {
             assert!(
                 Instant::now() < deadline,
                 "seed {seed}: the mirror has not all"
             );
-            openings += 1;
+            open_count += 1;
             let Ok(mut source) = factory
                 .open(mirror.position.clone(), source_context())
                 .await
             else {
                 continue;
             };
-            for _ in 0..dice.roll(20) {
-                for _ in 0..dice.roll(30).min(CHANGES - made) {
-                    made += 1;
-                    let id = dice.roll(COPIED as u64 * 2) as i64;
-                    match dice.roll(4) {
+            for _ in 0..rng.roll(20) {
+                for _ in 0..rng.roll(30).min(CHANGES - changes_made) {
+                    changes_made += 1;
+                    let id = rng.roll(SNAPSHOT_DOCUMENTS as u64 * 2) as i64;
+                    match rng.roll(4) {
                         0 => server.remove(id),
-                        _ => server.put(doc! {"_id": id, "n": format!("change {made}")}),
+                        _ => server.put(doc! {"_id": id, "n": format!("change {changes_made}")}),
                     }
                 }
-                if dice.roll(15) == 0 {
-                    server.cut();
+                if rng.roll(15) == 0 {
+                    server.disconnect_all();
                 }
                 let limit = ReadLimit {
-                    messages: 1 + dice.roll(50) as usize,
+                    messages: 1 + rng.roll(50) as usize,
                     bytes: 1 << 20,
                 };
-                // Nothing may have happened.
-                let reading = timeout(Duration::from_millis(20), source.read(limit)).await;
-                match reading {
-                    Ok(Ok(Read::Batch(batch))) => {
-                        mirror.take(batch.messages);
+                // There may be no new changes.
+                let result = timeout(Duration::from_millis(20), source.read(limit)).await;
+                match result {
+                    Ok(Ok(ReadOutcome::Batch(batch))) => {
+                        mirror.apply(batch.messages);
                         mirror.position = Some(batch.position);
                     }
-                    Ok(Ok(Read::End)) => panic!("it never ends"),
+                    Ok(Ok(ReadOutcome::End)) => panic!("it never ends"),
                     Ok(Err(error)) => {
                         let policy = error.kind().policy();
-                        assert_eq!(policy, Policy::Pause, "seed {seed}: {}", error.report());
+                        assert_eq!(
+                            policy,
+                            ErrorPolicy::Pause,
+                            "seed {seed}: {}",
+                            error.report()
+                        );
                         break;
                     }
                     Err(_) => {}
                 }
             }
         }
-        println!("{openings} openings");
+        println!("{open_count} openings");
     }
 }

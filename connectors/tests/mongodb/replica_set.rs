@@ -1,5 +1,5 @@
-//! A script that behaves as a replica set does towards a source, as far as MongoDB's manual tells. It is no MongoDB, and what passes
-//! here may still fail there.
+//! A mock replica set for source tests, modeled on the MongoDB manual. It is not MongoDB, so a test
+//! that passes here may still fail against a real server.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -8,64 +8,64 @@ use std::{
 };
 
 use bson::{Bson, Document, RawDocumentBuf, Timestamp, doc};
-use hermod_testkit::{FakeMongodb, MongodbCommand};
+use hermod_testkit::{FakeMongodb, RawMongodbCommand};
 
-/// Events that are given out at a time.
-const PART: usize = 3;
+/// Number of change events per response.
+const EVENTS_PER_BATCH: usize = 3;
 
 /// Text that is sent with the byte 0xE9, which is not valid UTF-8, in place of its last character.
 pub(super) const NOT_UTF8: &str = "Latin1-X";
 
-enum Cursor {
+enum MockCursor {
     Documents(Vec<Document>),
-    /// Changes from this number on.
+    /// A change stream positioned at this oplog index.
     Changes(usize),
 }
 
 #[derive(Default)]
-struct State {
+struct ReplicaSetState {
     documents: BTreeMap<i64, Document>,
-    /// Every change, in the form in which the server gives it out.
-    log: Vec<Vec<Document>>,
-    /// How many changes are forgotten.
-    forgotten: usize,
-    cursors: HashMap<i64, Cursor>,
-    count: i64,
-    /// Answers to stages of a pipeline and to commands, by name, in place of the usual ones.
+    /// Every change, in the format the server sends.
+    oplog: Vec<Vec<Document>>,
+    /// Number of changes truncated from the oplog.
+    truncated: usize,
+    cursors: HashMap<i64, MockCursor>,
+    last_cursor_id: i64,
+    /// Errors to return instead of the normal response, keyed by command or pipeline stage name.
     errors: HashMap<String, Document>,
-    /// Every command that came.
-    seen: Vec<Document>,
+    /// Every command received.
+    commands: Vec<Document>,
 }
 
-type Shared = Arc<(Mutex<State>, Condvar)>;
+type SharedReplicaSetState = Arc<(Mutex<ReplicaSetState>, Condvar)>;
 
-/// The script with its server.
-pub(super) struct ReplicaSet {
+/// A mock replica set: the server and its scripted state.
+pub(super) struct MockReplicaSet {
     server: FakeMongodb,
-    state: Shared,
+    state: SharedReplicaSetState,
 }
 
-fn lock(shared: &Shared) -> MutexGuard<'_, State> {
+fn lock(shared: &SharedReplicaSetState) -> MutexGuard<'_, ReplicaSetState> {
     shared.0.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Returns what the server calls the place behind so many changes.
-pub(super) fn token(count: usize) -> Document {
+/// Returns the resume token for the position after `count` changes.
+pub(super) fn resume_token(count: usize) -> Document {
     doc! {"_data": format!("8265A1B2C3{count:08X}")}
 }
 
-fn place(token: &Document) -> usize {
+fn oplog_index(token: &Document) -> usize {
     let text = &token.get_str("_data").unwrap()[10..];
     usize::from_str_radix(text, 16).unwrap()
 }
 
-impl ReplicaSet {
+impl MockReplicaSet {
     pub(super) fn start() -> Self {
-        let state = Shared::default();
+        let state = SharedReplicaSetState::default();
         let shared = Arc::clone(&state);
         let server = FakeMongodb::start(move |command| {
-            let answer = answer(&shared, command)?;
-            let mut bytes = RawDocumentBuf::try_from(answer).unwrap().into_bytes();
+            let response = handle_command(&shared, command)?;
+            let mut bytes = RawDocumentBuf::try_from(response).unwrap().into_bytes();
             while let Some(at) = memchr::memmem::find(&bytes, NOT_UTF8.as_bytes()) {
                 bytes[at + NOT_UTF8.len() - 1] = 0xe9;
             }
@@ -78,42 +78,43 @@ impl ReplicaSet {
         self.server.address()
     }
 
-    /// Ends all connections, and what the server knows of them.
-    pub(super) fn cut(&self) {
+    /// Closes all connections and drops their cursors.
+    pub(super) fn disconnect_all(&self) {
         lock(&self.state).cursors.clear();
         self.server.cut();
     }
 
-    /// Forgets all changes so far.
-    pub(super) fn forget(&self) {
+    /// Truncates all changes so far from the oplog.
+    pub(super) fn truncate_oplog(&self) {
         let mut state = lock(&self.state);
-        state.forgotten = state.log.len();
+        state.truncated = state.oplog.len();
         state.cursors.clear();
         drop(state);
         self.server.cut();
     }
 
-    /// Answers a command, or a stage of a pipeline, with an error from now on.
-    pub(super) fn refuse(&self, name: &str, code: i32, words: &str) {
-        let error = doc! {"ok": 0.0, "code": code, "errmsg": words};
+    /// Makes a command or pipeline stage fail from now on.
+    pub(super) fn inject_error(&self, name: &str, code: i32, message: &str) {
+        let error = doc! {"ok": 0.0, "code": code, "errmsg": message};
         lock(&self.state).errors.insert(name.to_owned(), error);
     }
 
-    /// Returns the commands of a name that came.
-    pub(super) fn seen(&self, name: &str) -> Vec<Document> {
+    /// Returns the received commands with the given name.
+    pub(super) fn received(&self, name: &str) -> Vec<Document> {
         let state = lock(&self.state);
-        let seen = state.seen.iter();
-        seen.filter(|command| command.contains_key(name))
+        let commands = state.commands.iter();
+        commands
+            .filter(|command| command.contains_key(name))
             .cloned()
             .collect()
     }
 
-    /// Returns the documents that are there.
+    /// Returns the current documents.
     pub(super) fn documents(&self) -> BTreeMap<i64, Document> {
         lock(&self.state).documents.clone()
     }
 
-    /// Adds documents.
+    /// Inserts `count` new documents.
     pub(super) fn insert(&self, count: usize) {
         for _ in 0..count {
             let state = lock(&self.state);
@@ -123,7 +124,7 @@ impl ReplicaSet {
         }
     }
 
-    /// Puts a document, and tells of it.
+    /// Upserts a document and emits the change event.
     pub(super) fn put(&self, document: Document) {
         let id = document.get_i64("_id").unwrap();
         let mut state = lock(&self.state);
@@ -134,31 +135,31 @@ impl ReplicaSet {
             "insert"
         };
         drop(state);
-        self.tell(doc! {
+        self.emit(doc! {
             "operationType": kind,
             "documentKey": {"_id": id},
             "fullDocument": document,
         });
     }
 
-    /// Removes a document, and tells of it.
+    /// Deletes a document and emits the change event.
     pub(super) fn remove(&self, id: i64) {
         lock(&self.state).documents.remove(&id);
-        self.tell(doc! {"operationType": "delete", "documentKey": {"_id": id}});
+        self.emit(doc! {"operationType": "delete", "documentKey": {"_id": id}});
     }
 
-    /// Tells of a change.
-    pub(super) fn tell(&self, event: Document) {
-        self.tell_in_parts(vec![event]);
+    /// Emits a change event.
+    pub(super) fn emit(&self, event: Document) {
+        self.emit_fragments(vec![event]);
     }
 
-    /// Tells of a change that is too large for one answer.
-    pub(super) fn tell_in_parts(&self, mut parts: Vec<Document>) {
+    /// Emits a change event that is split into fragments because it is too large for one response.
+    pub(super) fn emit_fragments(&self, mut parts: Vec<Document>) {
         let mut state = lock(&self.state);
-        let count = state.log.len() + 1;
-        let of = parts.len() as i32;
+        let count = state.oplog.len() + 1;
+        let total = parts.len() as i32;
         for (part, at) in parts.iter_mut().zip(1..) {
-            part.insert("_id", token(count));
+            part.insert("_id", resume_token(count));
             part.insert(
                 "clusterTime",
                 Timestamp {
@@ -167,22 +168,22 @@ impl ReplicaSet {
                 },
             );
             part.insert("ns", doc! {"db": "shop", "coll": "orders"});
-            if of > 1 {
-                part.insert("splitEvent", doc! {"fragment": at, "of": of});
+            if total > 1 {
+                part.insert("splitEvent", doc! {"fragment": at, "of": total});
             }
         }
-        state.log.push(parts);
+        state.oplog.push(parts);
         drop(state);
         self.state.1.notify_all();
     }
 }
 
-fn answer(shared: &Shared, command: &MongodbCommand) -> Option<Document> {
+fn handle_command(shared: &SharedReplicaSetState, command: &RawMongodbCommand) -> Option<Document> {
     let body = RawDocumentBuf::from_bytes(command.body.clone()).unwrap();
     let body = Document::try_from(body).unwrap();
     let name = body.keys().next()?.clone();
     let mut state = lock(shared);
-    state.seen.push(body.clone());
+    state.commands.push(body.clone());
     if let Some(error) = state.errors.get(&name) {
         return Some(error.clone());
     }
@@ -190,17 +191,17 @@ fn answer(shared: &Shared, command: &MongodbCommand) -> Option<Document> {
         "hello" => doc! {"isWritablePrimary": true, "setName": "rs0", "ok": 1.0},
         "count" => doc! {"n": state.documents.len() as i32, "ok": 1.0},
         "find" => {
-            let least = body
+            let min_id = body
                 .get_document("min")
                 .map(|min| min.get_i64("_id").unwrap());
-            let range = least.unwrap_or(i64::MIN)..;
+            let range = min_id.unwrap_or(i64::MIN)..;
             let found: Vec<Document> = state
                 .documents
                 .range(range)
                 .map(|(_, one)| one.clone())
                 .collect();
             let size = body.get_i32("batchSize").unwrap_or(101) as usize;
-            state.documents(found, "firstBatch", size)
+            state.document_batch(found, "firstBatch", size)
         }
         "aggregate" => state.aggregate(&body),
         "killCursors" => doc! {"ok": 1.0},
@@ -210,16 +211,16 @@ fn answer(shared: &Shared, command: &MongodbCommand) -> Option<Document> {
                 None => {
                     doc! {"ok": 0.0, "code": 43, "codeName": "CursorNotFound", "errmsg": "cursor not found"}
                 }
-                Some(Cursor::Documents(rest)) => state.documents(rest, "nextBatch", 1000),
-                Some(Cursor::Changes(at)) => {
+                Some(MockCursor::Documents(rest)) => state.document_batch(rest, "nextBatch", 1000),
+                Some(MockCursor::Changes(at)) => {
                     let wait = body.get_i64("maxTimeMS").unwrap_or(1000) as u64;
-                    let is_idle = |state: &mut State| state.log.len() <= at;
+                    let is_idle = |state: &mut ReplicaSetState| state.oplog.len() <= at;
                     let waited =
                         shared
                             .1
                             .wait_timeout_while(state, Duration::from_millis(wait), is_idle);
                     state = waited.unwrap_or_else(PoisonError::into_inner).0;
-                    state.changes(at, "nextBatch")
+                    state.change_batch(at, "nextBatch")
                 }
             }
         }
@@ -229,22 +230,22 @@ fn answer(shared: &Shared, command: &MongodbCommand) -> Option<Document> {
     })
 }
 
-impl State {
-    fn cursor(&mut self, cursor: Cursor) -> i64 {
-        self.count += 1;
-        self.cursors.insert(self.count, cursor);
-        self.count
+impl ReplicaSetState {
+    fn open_cursor(&mut self, cursor: MockCursor) -> i64 {
+        self.last_cursor_id += 1;
+        self.cursors.insert(self.last_cursor_id, cursor);
+        self.last_cursor_id
     }
 
-    fn documents(&mut self, mut found: Vec<Document>, part: &str, size: usize) -> Document {
+    fn document_batch(&mut self, mut found: Vec<Document>, field: &str, size: usize) -> Document {
         let rest = found.split_off(found.len().min(size));
         let id = if rest.is_empty() {
             0
         } else {
-            self.cursor(Cursor::Documents(rest))
+            self.open_cursor(MockCursor::Documents(rest))
         };
         let mut cursor = doc! {"id": id, "ns": "shop.orders"};
-        cursor.insert(part, found);
+        cursor.insert(field, found);
         doc! {"cursor": cursor, "ok": 1.0}
     }
 
@@ -256,37 +257,38 @@ impl State {
                 return error.clone();
             }
             if let Ok(stream) = stage.get_document("$changeStream") {
-                let after = stream.get_document("startAfter").map(place);
-                let at = after.unwrap_or(self.log.len());
-                if at < self.forgotten {
+                let after = stream.get_document("startAfter").map(oplog_index);
+                let at = after.unwrap_or(self.oplog.len());
+                if at < self.truncated {
                     return doc! {"ok": 0.0, "code": 286, "codeName": "ChangeStreamHistoryLost", "errmsg": "the resume point may no longer be in the oplog"};
                 }
-                return self.changes(at, "firstBatch");
+                return self.change_batch(at, "firstBatch");
             }
         }
         doc! {"ok": 0.0, "code": 9, "errmsg": "no change stream"}
     }
 
-    fn changes(&mut self, at: usize, part: &str) -> Document {
-        let is_end = |event: &Document| {
+    fn change_batch(&mut self, start: usize, field: &str) -> Document {
+        let is_invalidate = |event: &Document| {
             event
                 .get_str("operationType")
                 .is_ok_and(|kind| kind == "invalidate")
         };
-        let part_of_log = &self.log[at..(at + PART).min(self.log.len())];
+        let pending = &self.oplog[start..(start + EVENTS_PER_BATCH).min(self.oplog.len())];
         // The stream ends with its collection.
-        let over = part_of_log
+        let invalidated_at = pending
             .iter()
-            .position(|parts| parts.iter().any(is_end));
-        let end = at + over.map_or(part_of_log.len(), |over| over + 1);
-        let events: Vec<Document> = self.log[at..end].concat();
-        let id = if over.is_some() {
+            .position(|parts| parts.iter().any(is_invalidate));
+        let end = start + invalidated_at.map_or(pending.len(), |invalidated_at| invalidated_at + 1);
+        let events: Vec<Document> = self.oplog[start..end].concat();
+        let id = if invalidated_at.is_some() {
             0
         } else {
-            self.cursor(Cursor::Changes(end))
+            self.open_cursor(MockCursor::Changes(end))
         };
-        let mut cursor = doc! {"id": id, "ns": "shop.orders", "postBatchResumeToken": token(end)};
-        cursor.insert(part, events);
+        let mut cursor =
+            doc! {"id": id, "ns": "shop.orders", "postBatchResumeToken": resume_token(end)};
+        cursor.insert(field, events);
         doc! {"cursor": cursor, "ok": 1.0}
     }
 }

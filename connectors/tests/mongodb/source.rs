@@ -1,28 +1,28 @@
-//! The source, against a script in the place of a replica set.
+//! Tests the source against a mock replica set.
 
 use std::{sync::Arc, time::Duration};
 
 use bson::{DateTime, Document, doc, oid::ObjectId};
 use hermod_sdk::{
-    ColumnKind, ErrorKind, Message, Operation, Position, Read, ReadLimit, Source, SourceContext,
-    SourceFactory, SourceOpener, Weight,
+    ColumnKind, ErrorKind, FindingSeverity, Message, Operation, Position, ReadLimit, ReadOutcome,
+    Source, SourceContext, SourceFactory, SourceOpener,
 };
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
-use super::replica_set::{NOT_UTF8, ReplicaSet, token};
+use super::replica_set::{MockReplicaSet, NOT_UTF8, resume_token};
 
 const LIMIT: ReadLimit = ReadLimit {
     messages: 1000,
     bytes: 16 << 20,
 };
 
-/// How long anything may take.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// Maximum time to wait for any operation.
+const TIMEOUT: Duration = Duration::from_secs(30);
 
-pub(super) fn reading(server: &ReplicaSet, more: &Value) -> Arc<dyn SourceFactory> {
+pub(super) fn source_factory(server: &MockReplicaSet, overrides: &Value) -> Arc<dyn SourceFactory> {
     let mut config = json!({"host": server.address(), "database": "shop", "collection": "orders"});
-    for (name, value) in more.as_object().expect("an object") {
+    for (name, value) in overrides.as_object().expect("an object") {
         config[name] = value.clone();
     }
     let entry = hermod_connectors::source("mongodb").expect("it is registered");
@@ -46,33 +46,33 @@ async fn open(factory: &dyn SourceFactory, position: Option<Position>) -> Box<dy
     source.unwrap_or_else(|error| panic!("{}", error.report()))
 }
 
-/// Reads so many messages; returns them with the last position.
+/// Reads `count` messages and returns them with the last position.
 async fn read(source: &mut dyn Source, count: usize) -> (Vec<Message>, Position) {
     let mut messages = Vec::new();
     loop {
-        let read = timeout(PATIENCE, source.read(LIMIT)).await;
+        let read = timeout(TIMEOUT, source.read(LIMIT)).await;
         match read.expect("there is more") {
-            Ok(Read::Batch(batch)) => {
+            Ok(ReadOutcome::Batch(batch)) => {
                 messages.extend(batch.messages);
                 if messages.len() >= count {
                     assert_eq!(messages.len(), count);
                     return (messages, batch.position);
                 }
             }
-            Ok(Read::End) => panic!("it never ends"),
+            Ok(ReadOutcome::End) => panic!("it never ends"),
             Err(error) => panic!("{}", error.report()),
         }
     }
 }
 
-async fn failure(source: &mut dyn Source) -> hermod_sdk::ConnectorError {
+async fn read_error(source: &mut dyn Source) -> hermod_sdk::ConnectorError {
     loop {
-        match timeout(PATIENCE, source.read(LIMIT))
+        match timeout(TIMEOUT, source.read(LIMIT))
             .await
             .expect("it fails")
         {
-            Ok(Read::Batch(batch)) => assert!(batch.messages.is_empty()),
-            Ok(Read::End) => panic!("it never ends"),
+            Ok(ReadOutcome::Batch(batch)) => assert!(batch.messages.is_empty()),
+            Ok(ReadOutcome::End) => panic!("it never ends"),
             Err(error) => return error,
         }
     }
@@ -90,19 +90,19 @@ fn update(id: i64, after: Option<Document>) -> Document {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn documents_come_first_and_then_what_happens_to_them() {
-    let server = ReplicaSet::start();
+async fn emits_snapshot_then_changes() {
+    let server = MockReplicaSet::start();
     let when = DateTime::from_millis(1_797_760_800_250);
     server.put(doc! {"_id": 1_i64, "at": when, "by": ObjectId::parse_str("5e56aabbccddeeff00112233").unwrap()});
-    let mut source = open(&*reading(&server, &json!({})), None).await;
-    let (copied, _) = read(&mut *source, 1).await;
-    assert_eq!(copied[0].operation, Operation::Snapshot);
+    let mut source = open(&*source_factory(&server, &json!({})), None).await;
+    let (snapshot, _) = read(&mut *source, 1).await;
+    assert_eq!(snapshot[0].operation, Operation::Snapshot);
     assert_eq!(
-        copied[0].payload.bytes(),
+        snapshot[0].payload.bytes(),
         r#"{"_id":1,"at":"2026-12-20T10:00:00.25Z","by":"5e56aabbccddeeff00112233"}"#
     );
-    let shape = copied[0].row().unwrap().shape();
-    let columns: Vec<_> = shape
+    let schema = snapshot[0].row().unwrap().shape();
+    let columns: Vec<_> = schema
         .columns()
         .iter()
         .map(|one| (&*one.name, one.kind, one.key))
@@ -116,7 +116,7 @@ async fn documents_come_first_and_then_what_happens_to_them() {
         ]
     );
     server.put(doc! {"_id": 2_i64, "n": 1});
-    server.tell(update(2, Some(doc! {"_id": 2_i64, "n": 2})));
+    server.emit(update(2, Some(doc! {"_id": 2_i64, "n": 2})));
     server.remove(1);
     let (changes, _) = read(&mut *source, 3).await;
     let found: Vec<_> = changes
@@ -145,10 +145,14 @@ async fn documents_come_first_and_then_what_happens_to_them() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn case_vanished_an_update_whose_document_is_gone_says_so_and_what_it_was() {
-    let server = ReplicaSet::start();
-    let mut source = open(&*reading(&server, &json!({"snapshot": "never"})), None).await;
-    server.tell(update(7, None));
+async fn case_update_of_deleted_document_is_flagged_and_lists_changed_fields() {
+    let server = MockReplicaSet::start();
+    let mut source = open(
+        &*source_factory(&server, &json!({"snapshot": "never"})),
+        None,
+    )
+    .await;
+    server.emit(update(7, None));
     server.remove(7);
     let (changes, _) = read(&mut *source, 2).await;
     let metadata = |name| changes[0].metadata.get(name).map(|text| &**text);
@@ -162,16 +166,16 @@ async fn case_vanished_an_update_whose_document_is_gone_says_so_and_what_it_was(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn case_token_too_old_stops_and_says_what_is_missing() {
-    let server = ReplicaSet::start();
-    let factory = reading(&server, &json!({"snapshot": "never"}));
+async fn case_expired_resume_token_stops_source_and_reports_gap() {
+    let server = MockReplicaSet::start();
+    let factory = source_factory(&server, &json!({"snapshot": "never"}));
     let mut source = open(&*factory, None).await;
     server.insert(1);
     let (_, position) = read(&mut *source, 1).await;
     server.insert(1);
-    server.forget();
+    server.truncate_oplog();
     let mut source = open(&*factory, Some(position)).await;
-    let error = failure(&mut *source).await;
+    let error = read_error(&mut *source).await;
     assert!(error.is_gap());
     let report = error.report();
     for part in [
@@ -183,55 +187,55 @@ async fn case_token_too_old_stops_and_says_what_is_missing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn case_oversized_event_comes_in_parts_or_is_named() {
-    let server = ReplicaSet::start();
-    let factory = reading(&server, &json!({"snapshot": "never"}));
+async fn case_oversized_event_is_reassembled_or_reported() {
+    let server = MockReplicaSet::start();
+    let factory = source_factory(&server, &json!({"snapshot": "never"}));
     let mut source = open(&*factory, None).await;
     let whole = update(1, Some(doc! {"_id": 1_i64, "large": "x"}));
-    let part = |names: &[&str]| {
+    let fragment = |names: &[&str]| {
         let fields = whole.iter().filter(|(name, _)| names.contains(&&***name));
         fields
             .map(|(name, value)| (name.clone(), value.clone()))
             .collect()
     };
-    server.tell_in_parts(vec![
-        part(&["operationType", "documentKey"]),
-        part(&["updateDescription"]),
-        part(&["fullDocument"]),
+    server.emit_fragments(vec![
+        fragment(&["operationType", "documentKey"]),
+        fragment(&["updateDescription"]),
+        fragment(&["fullDocument"]),
     ]);
     server.insert(1);
     let (changes, _) = read(&mut *source, 2).await;
     assert_eq!(changes[0].payload.bytes(), r#"{"_id":1,"large":"x"}"#);
-    // A server that cannot do so is asked without.
-    server.refuse(
+    // If the server does not support the stage, the source retries without it.
+    server.inject_error(
         "$changeStreamSplitLargeEvent",
         40_324,
         "Unrecognized pipeline stage name",
     );
     let mut source = open(&*factory, None).await;
-    server.refuse("getMore", 10_334, "BSONObj size: 17000000 is invalid");
-    let error = failure(&mut *source).await;
+    server.inject_error("getMore", 10_334, "BSONObj size: 17000000 is invalid");
+    let error = read_error(&mut *source).await;
     assert_eq!(error.kind(), ErrorKind::Corrupt);
     assert!(error.report().contains("6.0.9"), "{}", error.report());
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn case_a_collection_that_is_dropped_or_renamed_is_read_on_when_it_is_back() {
-    let server = ReplicaSet::start();
-    let factory = reading(&server, &json!({"snapshot": "never"}));
+async fn case_resumes_after_dropped_or_renamed_collection_is_recreated() {
+    let server = MockReplicaSet::start();
+    let factory = source_factory(&server, &json!({"snapshot": "never"}));
     let mut source = open(&*factory, None).await;
-    server.tell(doc! {"operationType": "drop"});
-    server.tell(doc! {"operationType": "invalidate"});
+    server.emit(doc! {"operationType": "drop"});
+    server.emit(doc! {"operationType": "invalidate"});
     server.insert(1);
     let (_, position) = read(&mut *source, 1).await;
     assert!(source.report().warning.unwrap().contains("is gone (drop)"));
-    // The stream had ended, and began anew behind its end.
-    let streams = server.seen("aggregate");
+    // The stream was invalidated and restarted after the invalidate event.
+    let streams = server.received("aggregate");
     let last = streams.last().unwrap().get_array("pipeline").unwrap()[0]
         .as_document()
         .unwrap();
     let stream = last.get_document("$changeStream").unwrap();
-    assert_eq!(stream.get_document("startAfter").unwrap(), &token(2));
+    assert_eq!(stream.get_document("startAfter").unwrap(), &resume_token(2));
     server.insert(1);
     let mut source = open(&*factory, Some(position)).await;
     assert_eq!(
@@ -241,34 +245,34 @@ async fn case_a_collection_that_is_dropped_or_renamed_is_read_on_when_it_is_back
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn case_an_idle_collection_keeps_its_place_in_the_history() {
-    let server = ReplicaSet::start();
-    let factory = reading(&server, &json!({"heartbeat_ms": 100}));
+async fn case_idle_collection_advances_resume_token() {
+    let server = MockReplicaSet::start();
+    let factory = source_factory(&server, &json!({"heartbeat_ms": 100}));
     let mut source = open(&*factory, None).await;
     server.insert(1);
     let (_, position) = read(&mut *source, 1).await;
     let mut idle = position.clone();
     while idle == position {
-        let Ok(Ok(Read::Batch(batch))) = timeout(PATIENCE, source.read(LIMIT)).await else {
+        let Ok(Ok(ReadOutcome::Batch(batch))) = timeout(TIMEOUT, source.read(LIMIT)).await else {
             panic!("a place comes alone");
         };
         assert!(batch.messages.is_empty());
         idle = batch.position;
-        // Things happen in other collections.
-        server.tell(doc! {"operationType": "create"});
+        // Simulate activity in other collections.
+        server.emit(doc! {"operationType": "create"});
     }
     assert!(factory.covers(&idle, &position).unwrap());
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn case_a_server_that_stands_alone_has_no_history() {
-    let server = ReplicaSet::start();
-    server.refuse(
+async fn case_standalone_server_has_no_change_streams() {
+    let server = MockReplicaSet::start();
+    server.inject_error(
         "$changeStream",
         40_573,
         "The $changeStream stage is only supported on replica sets",
     );
-    let factory = reading(&server, &json!({}));
+    let factory = source_factory(&server, &json!({}));
     let error = factory.open(None, context()).await.err().unwrap();
     assert_eq!(error.kind(), ErrorKind::Auth);
     assert!(
@@ -280,26 +284,26 @@ async fn case_a_server_that_stands_alone_has_no_history() {
     assert!(
         findings
             .iter()
-            .all(|finding| finding.weight < Weight::Fault),
+            .all(|finding| finding.weight < FindingSeverity::Fault),
         "{findings:?}"
     );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn recorded_images_are_asked_for_and_given() {
-    let server = ReplicaSet::start();
+async fn requests_and_emits_pre_and_post_images() {
+    let server = MockReplicaSet::start();
     let config = json!({"snapshot": "never", "images": "recorded", "extended_json": true});
-    let mut source = open(&*reading(&server, &config), None).await;
+    let mut source = open(&*source_factory(&server, &config), None).await;
     let mut event = update(1, Some(doc! {"_id": 1_i64, "n": 2_i64}));
     event.insert("fullDocumentBeforeChange", doc! {"_id": 1_i64, "n": 1_i64});
-    server.tell(event);
+    server.emit(event);
     let (changes, _) = read(&mut *source, 1).await;
     assert_eq!(
         changes[0].before.as_deref(),
         Some(&br#"{"_id":{"$numberLong":"1"},"n":{"$numberLong":"1"}}"#[..])
     );
-    let asked = &server.seen("aggregate")[0];
-    let stage = asked.get_array("pipeline").unwrap()[0]
+    let command = &server.received("aggregate")[0];
+    let stage = command.get_array("pipeline").unwrap()[0]
         .as_document()
         .unwrap();
     let stream = stage.get_document("$changeStream").unwrap();
@@ -310,8 +314,8 @@ async fn recorded_images_are_asked_for_and_given() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn i13_invalid_utf8_makes_one_dead_letter_in_the_snapshot_and_in_the_change_stream() {
-    let server = ReplicaSet::start();
+async fn i13_invalid_utf8_dead_letters_one_document_in_snapshot_and_change_stream() {
+    let server = MockReplicaSet::start();
     let insert = |first: i64| {
         server.put(doc! {"_id": first});
         server.put(doc! {"_id": first + 1, "user": {"name": NOT_UTF8}});
@@ -319,17 +323,17 @@ async fn i13_invalid_utf8_makes_one_dead_letter_in_the_snapshot_and_in_the_chang
         server.put(doc! {"_id": first + 3});
     };
     insert(10);
-    let factory = reading(&server, &json!({}));
+    let factory = source_factory(&server, &json!({}));
     let mut source = open(&*factory, None).await;
     let (snapshot, _) = read(&mut *source, 4).await;
     insert(20);
     let (changes, position) = read(&mut *source, 4).await;
     for (messages, first) in [(snapshot, 10), (changes, 20)] {
-        let reason = |at: usize| messages[at].unreadable().map(ToString::to_string);
+        let reason = |index: usize| messages[index].unreadable().map(ToString::to_string);
         assert_eq!((reason(0), reason(3)), (None, None));
-        for (at, field) in [(1, "user.name` is"), (2, r"Latin1-\xe9` is")] {
-            let reason = reason(at).unwrap();
-            let document = format!("document `{}` of `orders`", first + at);
+        for (index, field) in [(1, "user.name` is"), (2, r"Latin1-\xe9` is")] {
+            let reason = reason(index).unwrap();
+            let document = format!("document `{}` of `orders`", first + index);
             assert!(
                 reason.contains(&document) && reason.contains(field),
                 "{reason}"

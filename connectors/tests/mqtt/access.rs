@@ -1,30 +1,30 @@
-//! Who is let in, and whom we believe.
+//! Authentication and TLS verification.
 
 use std::{fs, process::Command};
 
-use hermod_sdk::{ErrorKind, Policy};
-use hermod_testkit::Mosquitto;
+use hermod_sdk::{ErrorKind, ErrorPolicy};
+use hermod_testkit::MosquittoTestBroker;
 use serde_json::{Value, json};
 
-use super::{VERSIONS, sink, with};
+use super::{VERSIONS, broker_config, sink};
 
-/// Tests the connection to a server, and returns what it says if it fails.
-async fn probe(server: &Mosquitto, more: &Value) -> Result<(), (ErrorKind, String)> {
-    let mut config = with(server, more);
+/// Probes the broker and returns the error kind and message on failure.
+async fn probe(server: &MosquittoTestBroker, overrides: &Value) -> Result<(), (ErrorKind, String)> {
+    let mut config = broker_config(server, overrides);
     config["topic"] = "x".into();
     let probed = sink(&config).probe().await;
     probed.map_err(|error| (error.kind(), error.report()))
 }
 
 #[tokio::test]
-async fn a_user_is_let_in_and_a_wrong_password_is_told() {
-    let server = Mosquitto::start_prepared(|folder| {
-        let made = Command::new("mosquitto_passwd")
+async fn accepts_valid_user_and_reports_wrong_password() {
+    let server = MosquittoTestBroker::start_prepared(|dir| {
+        let status = Command::new("mosquitto_passwd")
             .args(["-b", "-c"])
-            .arg(folder.join("users"))
+            .arg(dir.join("users"))
             .args(["ann", "swordfish"])
             .status();
-        assert!(made.unwrap().success());
+        assert!(status.unwrap().success());
         "allow_anonymous false\npassword_file FOLDER/users".to_owned()
     });
     for version in VERSIONS {
@@ -43,36 +43,36 @@ async fn a_user_is_let_in_and_a_wrong_password_is_told() {
 }
 
 #[tokio::test]
-async fn a_certificate_is_believed_if_its_authority_is_known() {
-    let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
-    let server = Mosquitto::start_prepared(|folder| {
-        fs::write(folder.join("cert.pem"), made.cert.pem()).unwrap();
-        fs::write(folder.join("key.pem"), made.signing_key.serialize_pem()).unwrap();
+async fn accepts_certificate_from_trusted_ca() {
+    let self_signed = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
+    let server = MosquittoTestBroker::start_prepared(|dir| {
+        fs::write(dir.join("cert.pem"), self_signed.cert.pem()).unwrap();
+        fs::write(dir.join("key.pem"), self_signed.signing_key.serialize_pem()).unwrap();
         "certfile FOLDER/cert.pem\nkeyfile FOLDER/key.pem".to_owned()
     });
     let encrypted = format!("mqtts://127.0.0.1:{}", server.port());
-    let known = json!({"ca_file": server.folder().join("cert.pem")});
-    probe(&server, &json!({"url": encrypted, "tls": known}))
+    let trusted = json!({"ca_file": server.folder().join("cert.pem")});
+    probe(&server, &json!({"url": encrypted, "tls": trusted}))
         .await
         .unwrap();
     let (kind, report) = probe(&server, &json!({"url": encrypted}))
         .await
         .unwrap_err();
-    assert_eq!(kind.policy(), Policy::Pause);
+    assert_eq!(kind.policy(), ErrorPolicy::Pause);
     assert!(report.contains("`tls.ca_file`"), "{report}");
     let (_, report) = probe(&server, &json!({})).await.unwrap_err();
     assert!(report.contains("write `mqtts://`"), "{report}");
-    let plain = Mosquitto::shared();
+    let plain = MosquittoTestBroker::shared();
     let encrypted = format!("mqtts://127.0.0.1:{}", plain.port());
-    let (_, report) = probe(plain, &json!({"url": encrypted, "tls": known}))
+    let (_, report) = probe(plain, &json!({"url": encrypted, "tls": trusted}))
         .await
         .unwrap_err();
     assert!(report.contains("write `mqtt://`"), "{report}");
 }
 
 #[test]
-fn what_cannot_work_is_told_before_it_is_tried() {
-    let found = |problems: hermod_sdk::Problems| {
+fn rejects_invalid_config_before_connecting() {
+    let error_pointers = |problems: hermod_sdk::ConfigProblems| {
         assert!(!problems.to_string().contains("swordfish"), "{problems}");
         let pointers = problems.iter().map(|problem| problem.pointer.clone());
         pointers.collect::<Vec<_>>()
@@ -97,12 +97,12 @@ fn what_cannot_work_is_told_before_it_is_tried() {
         ),
     ] {
         let problems = entry.configure(&config).err().expect("it cannot work");
-        assert_eq!(found(problems), [pointer]);
+        assert_eq!(error_pointers(problems), [pointer]);
     }
     let entry = hermod_connectors::source("mqtt").unwrap();
     for (topics, pointer) in [(json!([]), "/topics"), (json!(["a/#", "a#"]), "/topics/1")] {
         let config = json!({"url": "mqtt://a", "topics": topics});
         let problems = entry.configure(&config).err().expect("it cannot work");
-        assert_eq!(found(problems), [pointer]);
+        assert_eq!(error_pointers(problems), [pointer]);
     }
 }

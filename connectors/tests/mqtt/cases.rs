@@ -1,40 +1,47 @@
-//! What went wrong for others. The names are those of the list of cases.
+//! Regression tests for failures known from other MQTT clients. Test names follow the case list.
 
-use hermod_sdk::{Message, Outcome};
-use hermod_testkit::Mosquitto;
+use hermod_sdk::{Message, RecordOutcome};
+use hermod_testkit::MosquittoTestBroker;
 use serde_json::json;
 
-use super::{Reader, VERSIONS, batch, name, open_sink, payload, sink, source, with, write};
+use super::{
+    MqttTestReader, VERSIONS, batch, broker_config, open_sink, payload, sink, source, unique_name,
+    write,
+};
 
 #[tokio::test]
-async fn case_m1_a_large_message_comes_and_the_rest_flows() {
-    let (server, large) = (Mosquitto::shared(), "x".repeat(1 << 20));
+async fn case_m1_large_message_is_delivered_and_does_not_block_others() {
+    let (server, large) = (MosquittoTestBroker::shared(), "x".repeat(1 << 20));
     for version in VERSIONS {
-        let topic = name("large");
+        let topic = unique_name("large");
         let config = json!({"topics": [topic], "client_id": topic, "version": version});
-        let config = with(server, &config);
-        let position = Reader::open(&config, None).await.close().await;
+        let config = broker_config(server, &config);
+        let position = MqttTestReader::open(&config, None).await.close().await;
         let lines = format!("before\n{large}\nbehind");
         server.publish(&["-t", &topic, "-q", "1"], &lines);
-        let mut reader = Reader::open(&config, position).await;
+        let mut reader = MqttTestReader::open(&config, position).await;
         let payloads = reader.payloads(3).await;
         assert!(payloads == ["before", &large, "behind"]);
     }
 }
 
 #[tokio::test]
-async fn case_m2_an_answer_belongs_to_its_connection() {
-    let (server, topic) = (Mosquitto::shared(), name("late"));
-    let config = with(server, &json!({"topics": [topic], "client_id": topic}));
-    let mut reader = Reader::open(&config, None).await;
+async fn case_m2_acknowledgment_from_previous_connection_is_ignored() {
+    let (server, topic) = (MosquittoTestBroker::shared(), unique_name("late"));
+    let config = broker_config(server, &json!({"topics": [topic], "client_id": topic}));
+    let mut reader = MqttTestReader::open(&config, None).await;
     server.publish(&["-t", &topic, "-q", "1"], "one");
     assert_eq!(reader.payloads(1).await, ["one"]);
-    let late = reader.close().await;
-    let mut reader = Reader::open(&config, late.clone()).await;
+    let stale_position = reader.close().await;
+    let mut reader = MqttTestReader::open(&config, stale_position.clone()).await;
     assert_eq!(reader.payloads(1).await, ["one"]);
-    reader.source.acknowledge(&late.unwrap()).await.unwrap();
+    reader
+        .source
+        .acknowledge(&stale_position.unwrap())
+        .await
+        .unwrap();
     let position = reader.close().await;
-    let mut reader = Reader::open(&config, position).await;
+    let mut reader = MqttTestReader::open(&config, position).await;
     assert_eq!(
         reader.payloads(1).await,
         ["one"],
@@ -43,58 +50,63 @@ async fn case_m2_an_answer_belongs_to_its_connection() {
     reader.acknowledge().await;
     let position = reader.close().await;
     server.publish(&["-t", &topic, "-q", "1"], "two");
-    let mut reader = Reader::open(&config, position).await;
+    let mut reader = MqttTestReader::open(&config, position).await;
     assert_eq!(reader.payloads(1).await, ["two"]);
 }
 
 #[tokio::test]
-async fn case_m3_a_forbidden_topic_is_a_dead_letter_and_an_unheard_one_is_written() {
-    let server = Mosquitto::start_prepared(|folder| {
-        std::fs::write(folder.join("rights"), "topic readwrite open/#\n").unwrap();
+async fn case_m3_forbidden_topic_is_dead_lettered_and_topic_without_subscribers_is_written() {
+    let server = MosquittoTestBroker::start_prepared(|dir| {
+        std::fs::write(dir.join("rights"), "topic readwrite open/#\n").unwrap();
         "acl_file FOLDER/rights".to_owned()
     });
     for qos in [1, 2] {
         let config = json!({"topic": "{table}", "version": "v5", "qos": qos});
-        let mut out = open_sink(&with(&server, &config)).await;
+        let mut writer = open_sink(&broker_config(&server, &config)).await;
         let to = |topic: &'static str| Message::new(topic, "x").with_table(topic);
-        let outcomes = write(&mut *out, &batch([to("open/1"), to("shut"), to("open/2")])).await;
+        let outcomes = write(
+            &mut *writer,
+            &batch([to("open/1"), to("shut"), to("open/2")]),
+        )
+        .await;
         let [
-            Outcome::Written,
-            Outcome::Rejected { reason },
-            Outcome::Written,
+            RecordOutcome::Written,
+            RecordOutcome::Rejected { reason },
+            RecordOutcome::Written,
         ] = &outcomes[..]
         else {
             panic!("{outcomes:?}");
         };
         assert!(reason.contains("not authorized"), "{reason}");
-        // Where every message would be refused, all of them wait for a person.
+        // If every message would be rejected, all are retried until an operator intervenes.
         let config = json!({"topic": "shut", "version": "v5", "qos": qos});
-        let mut out = open_sink(&with(&server, &config)).await;
-        let outcomes = write(&mut *out, &batch([to("a"), to("b")])).await;
-        let waits = |outcome: &Outcome| matches!(outcome, Outcome::Retry { .. });
-        assert!(outcomes.iter().all(waits), "{outcomes:?}");
+        let mut writer = open_sink(&broker_config(&server, &config)).await;
+        let outcomes = write(&mut *writer, &batch([to("a"), to("b")])).await;
+        let is_retry = |outcome: &RecordOutcome| matches!(outcome, RecordOutcome::Retry { .. });
+        assert!(outcomes.iter().all(is_retry), "{outcomes:?}");
     }
 }
 
-/// mosquitto 2.0 hangs up without a word also with version 5; where a server says why, the workflow stops.
+/// Mosquitto 2.0 disconnects without a reason code, even with MQTT 5. If a broker does send the
+/// reason, the workflow stops.
 #[tokio::test]
-async fn case_m4_a_client_id_that_is_in_use_is_named() {
-    let (server, topic) = (Mosquitto::shared(), name("two"));
+async fn case_m4_reports_client_id_in_use() {
+    let (server, topic) = (MosquittoTestBroker::shared(), unique_name("two"));
     for version in VERSIONS {
         let config = json!({"topics": [topic], "client_id": topic, "version": version});
-        let config = with(server, &config);
-        let mut first = Reader::open(&config, None).await;
-        let mut second = Reader::open(&config, None).await;
+        let config = broker_config(server, &config);
+        let mut first = MqttTestReader::open(&config, None).await;
+        let mut second = MqttTestReader::open(&config, None).await;
         let error = loop {
-            // The first read may bring a position alone.
+            // The first read may return only a position.
             match first.read().await {
                 Ok(messages) => assert_eq!(messages, []),
                 Err(error) => break error,
             }
         };
         let report = error.report();
-        let named = format!("another program uses the client id `{topic}`");
-        assert!(report.contains(&named), "{report}");
+        let expected = format!("another program uses the client id `{topic}`");
+        assert!(report.contains(&expected), "{report}");
         server.publish(&["-t", &topic, "-q", "1"], "x");
         assert_eq!(second.payloads(1).await, ["x"]);
         second.acknowledge().await;
@@ -103,16 +115,16 @@ async fn case_m4_a_client_id_that_is_in_use_is_named() {
 }
 
 #[tokio::test]
-async fn case_m5_topics_that_are_no_longer_wanted_do_not_come() {
-    let server = Mosquitto::shared();
+async fn case_m5_removed_topics_are_no_longer_delivered() {
+    let server = MosquittoTestBroker::shared();
     for version in VERSIONS {
-        let root = name("changed");
+        let root = unique_name("changed");
         let config = |topics: &[&str]| {
             let topics: Vec<_> = topics
                 .iter()
                 .map(|topic| format!("{root}/{topic}"))
                 .collect();
-            with(
+            broker_config(
                 server,
                 &json!({"topics": topics, "client_id": root, "version": version}),
             )
@@ -120,12 +132,12 @@ async fn case_m5_topics_that_are_no_longer_wanted_do_not_come() {
         let send = |topic: &str| {
             server.publish(&["-t", &format!("{root}/{topic}"), "-q", "1"], topic);
         };
-        let mut reader = Reader::open(&config(&["a/#", "c"]), None).await;
+        let mut reader = MqttTestReader::open(&config(&["a/#", "c"]), None).await;
         send("a/1");
         assert_eq!(reader.payloads(1).await, ["a/1"]);
         reader.acknowledge().await;
         let position = reader.close().await;
-        let mut reader = Reader::open(&config(&["b/#", "c"]), position).await;
+        let mut reader = MqttTestReader::open(&config(&["b/#", "c"]), position).await;
         send("a/2");
         send("b/1");
         send("c");
@@ -134,20 +146,20 @@ async fn case_m5_topics_that_are_no_longer_wanted_do_not_come() {
 }
 
 #[tokio::test]
-async fn case_m6_the_check_says_what_mosquitto_drops() {
-    let server = Mosquitto::start();
-    let topic = name("away");
-    let config = with(&server, &json!({"topics": [topic], "client_id": topic}));
+async fn case_m6_check_warns_about_mosquitto_queue_limit() {
+    let server = MosquittoTestBroker::start();
+    let topic = unique_name("away");
+    let config = broker_config(&server, &json!({"topics": [topic], "client_id": topic}));
     let findings = source(&config).check().await.unwrap();
     let found = findings
         .iter()
         .any(|found| found.text.contains("keeps 1,000 messages"));
     assert!(found, "{findings:?}");
-    let position = Reader::open(&config, None).await.close().await;
+    let position = MqttTestReader::open(&config, None).await.close().await;
     let numbers = 1..=1500;
     let lines: Vec<_> = numbers.map(|number| number.to_string()).collect();
     server.publish(&["-t", &topic, "-q", "1"], &lines.join("\n"));
-    let mut reader = Reader::open(&config, position).await;
+    let mut reader = MqttTestReader::open(&config, position).await;
     let mut read = Vec::new();
     while read.len() < 1000 {
         read.extend(reader.payloads(1).await);
@@ -159,11 +171,11 @@ async fn case_m6_the_check_says_what_mosquitto_drops() {
 }
 
 #[tokio::test]
-async fn case_m7_what_a_server_confirms_and_throws_away_is_caught_before() {
-    let server = Mosquitto::start_with("message_size_limit 1000");
-    let topic = name("limit");
-    let listener = with(&server, &json!({"topics": [topic], "client_id": topic}));
-    let mut reader = Reader::open(&listener, None).await;
+async fn case_m7_rejects_messages_that_broker_would_acknowledge_and_drop() {
+    let server = MosquittoTestBroker::start_with("message_size_limit 1000");
+    let topic = unique_name("limit");
+    let listener = broker_config(&server, &json!({"topics": [topic], "client_id": topic}));
+    let mut reader = MqttTestReader::open(&listener, None).await;
     let messages = || {
         let message = |id, payload: String| Message::new(id, payload);
         batch([
@@ -172,7 +184,7 @@ async fn case_m7_what_a_server_confirms_and_throws_away_is_caught_before() {
             message("3", "c".into()),
         ])
     };
-    for (more, reason) in [
+    for (overrides, reason) in [
         (
             json!({"max_message_bytes": 1000}),
             "2000 bytes, and `max_message_bytes` is 1000",
@@ -180,23 +192,23 @@ async fn case_m7_what_a_server_confirms_and_throws_away_is_caught_before() {
         (json!({"version": "v5"}), "too large"),
         (json!({"version": "v5", "qos": 2}), "too large"),
     ] {
-        let mut config = with(&server, &more);
+        let mut config = broker_config(&server, &overrides);
         config["topic"] = topic.clone().into();
-        let mut out = open_sink(&config).await;
-        let outcomes = write(&mut *out, &messages()).await;
+        let mut writer = open_sink(&config).await;
+        let outcomes = write(&mut *writer, &messages()).await;
         let [
-            Outcome::Written,
-            Outcome::Rejected { reason: told },
-            Outcome::Written,
+            RecordOutcome::Written,
+            RecordOutcome::Rejected { reason: actual },
+            RecordOutcome::Written,
         ] = &outcomes[..]
         else {
             panic!("{outcomes:?}");
         };
-        assert!(told.contains(reason), "{told}");
+        assert!(actual.contains(reason), "{actual}");
         let read: Vec<_> = reader.messages(2).await.iter().map(payload).collect();
         assert_eq!(read, ["a", "c"]);
     }
-    let config = with(&server, &json!({"topic": topic}));
+    let config = broker_config(&server, &json!({"topic": topic}));
     let findings = sink(&config).check().await.unwrap();
     let found = findings
         .iter()
@@ -206,22 +218,26 @@ async fn case_m7_what_a_server_confirms_and_throws_away_is_caught_before() {
 
 /// Mosquitto acknowledges and drops QoS 2 messages of an MQTT 3.1.1 client beyond its in-flight limit.
 #[tokio::test]
-async fn i3_a_burst_arrives_whole_whatever_the_in_flight_limit_of_the_broker() {
-    let strict = Mosquitto::start_with("max_inflight_messages 3");
-    for (server, count) in [(Mosquitto::shared(), 300), (&strict, 30)] {
+async fn i3_burst_is_delivered_in_full_regardless_of_broker_in_flight_limit() {
+    let strict = MosquittoTestBroker::start_with("max_inflight_messages 3");
+    for (server, count) in [(MosquittoTestBroker::shared(), 300), (&strict, 30)] {
         for (version, qos) in VERSIONS
             .into_iter()
             .flat_map(|version| [(version, 1), (version, 2)])
         {
-            let topic = name("burst");
+            let topic = unique_name("burst");
             let listener = ["-i", &topic, "-c", "-q", "1", "-t", &topic];
             server.subscribe(&[&listener[..], &["-E"]].concat());
             let sent: Vec<String> = (0..count).map(|n: u32| n.to_string()).collect();
             let messages = sent.iter().map(|n| Message::new(n.clone(), n.clone()));
             let config = json!({"topic": topic, "version": version, "qos": qos});
-            let mut out = open_sink(&with(server, &config)).await;
-            let outcomes = write(&mut *out, &batch(messages)).await;
-            assert!(outcomes.iter().all(|outcome| *outcome == Outcome::Written));
+            let mut writer = open_sink(&broker_config(server, &config)).await;
+            let outcomes = write(&mut *writer, &batch(messages)).await;
+            assert!(
+                outcomes
+                    .iter()
+                    .all(|outcome| *outcome == RecordOutcome::Written)
+            );
             server.publish(&["-t", &topic, "-q", "1"], "end");
             assert_eq!(
                 server.listen(&listener, "end"),
@@ -233,15 +249,15 @@ async fn i3_a_burst_arrives_whole_whatever_the_in_flight_limit_of_the_broker() {
 }
 
 #[tokio::test]
-async fn a_burst_is_read_whole_and_in_order_from_a_stock_broker() {
-    let server = Mosquitto::shared();
+async fn reads_burst_in_full_and_in_order_from_default_broker() {
+    let server = MosquittoTestBroker::shared();
     for (version, qos) in VERSIONS
         .into_iter()
         .flat_map(|version| [(version, 1), (version, 2)])
     {
-        let topic = name("burst");
+        let topic = unique_name("burst");
         let config = json!({"topics": [topic], "client_id": topic, "version": version, "qos": qos});
-        let mut reader = Reader::open(&with(server, &config), None).await;
+        let mut reader = MqttTestReader::open(&broker_config(server, &config), None).await;
         let sent: Vec<String> = (0..300).map(|n| n.to_string()).collect();
         server.publish(&["-t", &topic, "-q", "2"], &sent.join("\n"));
         let mut read = Vec::new();

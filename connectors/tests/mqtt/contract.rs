@@ -1,4 +1,4 @@
-//! The contract suites.
+//! Runs the sink and source contract suites.
 
 use std::sync::Arc;
 
@@ -6,53 +6,54 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use hermod_sdk::{
     Message, SinkFactory, SourceFactory,
-    testkit::{Effect, SinkDriver, SourceDriver, check_sink, check_source},
+    testkit::{SinkDriver, SourceDriver, TargetEffect, check_sink, check_source},
 };
-use hermod_testkit::Mosquitto;
+use hermod_testkit::MosquittoTestBroker;
 use serde_json::{Value, json};
 
-use super::{name, sink, source, with};
+use super::{broker_config, sink, source, unique_name};
 
-/// A topic of a server of the suite's own, which it kills, and a session of another client that has listened to it from the beginning.
-struct Topic {
-    server: Mosquitto,
-    more: Value,
+/// A topic on a dedicated broker that the suite kills, with a second client's session subscribed
+/// from the start.
+struct MqttDriver {
+    server: MosquittoTestBroker,
+    overrides: Value,
     name: String,
     produced: usize,
-    effects: Vec<Effect>,
+    effects: Vec<TargetEffect>,
 }
 
-impl Topic {
-    fn new(more: Value) -> Self {
-        Self::on(Mosquitto::start_persistent(""), more)
+impl MqttDriver {
+    fn new(overrides: Value) -> Self {
+        Self::with_server(MosquittoTestBroker::start_persistent(""), overrides)
     }
 
-    fn on(server: Mosquitto, more: Value) -> Self {
+    fn with_server(server: MosquittoTestBroker, overrides: Value) -> Self {
         Self {
             server,
-            more,
+            overrides,
             name: String::new(),
             produced: 0,
             effects: Vec::new(),
         }
     }
 
-    /// Begins a topic, with a session that listens to it.
-    fn begin(&mut self) {
-        self.name = name("topic");
+    /// Switches to a new topic and subscribes a persistent session to it.
+    fn new_topic(&mut self) {
+        self.name = unique_name("topic");
         self.effects.clear();
         self.server
             .subscribe(&["-i", &self.name, "-c", "-q", "2", "-t", &self.name, "-E"]);
     }
 
-    fn config(&self, more: &Value) -> Value {
-        let mut config = with(&self.server, &self.more);
+    fn config(&self, overrides: &Value) -> Value {
+        let mut config = broker_config(&self.server, &self.overrides);
         let fields = config.as_object_mut().expect("it is an object");
-        fields.extend(more.as_object().expect("it is an object").clone());
+        fields.extend(overrides.as_object().expect("it is an object").clone());
         config
     }
 
-    /// A crash, of a server that had written down what it kept.
+    /// Makes the broker persist its state, then kills and restarts it.
     fn crash(&mut self) {
         self.server.save();
         self.server.kill();
@@ -61,20 +62,20 @@ impl Topic {
 }
 
 #[async_trait]
-impl SinkDriver for Topic {
+impl SinkDriver for MqttDriver {
     async fn reset(&mut self) -> Arc<dyn SinkFactory> {
-        self.begin();
+        self.new_topic();
         sink(&self.config(&json!({"topic": self.name})))
     }
 
-    async fn effects(&mut self) -> Vec<Effect> {
-        let end = name("that is all");
+    async fn effects(&mut self) -> Vec<TargetEffect> {
+        let end = unique_name("that is all");
         self.server.publish(&["-q", "2", "-t", &self.name], &end);
         let arguments = [
             "-i", &self.name, "-c", "-q", "2", "-t", &self.name, "-F", "%x",
         ];
         let payloads = self.server.listen(&arguments, &hex(end.as_bytes()));
-        let effect = |payload: String| Effect {
+        let effect = |payload: String| TargetEffect {
             id: "".into(),
             payload: unhex(&payload),
         };
@@ -104,9 +105,9 @@ fn unhex(text: &str) -> Vec<u8> {
 }
 
 #[async_trait]
-impl SourceDriver for Topic {
+impl SourceDriver for MqttDriver {
     async fn reset(&mut self) -> Arc<dyn SourceFactory> {
-        self.begin();
+        self.new_topic();
         source(&self.config(&json!({"topics": [self.name], "client_id": self.name})))
     }
 
@@ -123,7 +124,7 @@ impl SourceDriver for Topic {
         true
     }
 
-    /// The protocol has no name for a message that comes again.
+    /// MQTT has no ID that is stable across redeliveries.
     fn identity(&self, message: &Message) -> (String, Bytes) {
         (message.table.to_string(), message.payload.bytes())
     }
@@ -131,25 +132,25 @@ impl SourceDriver for Topic {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn sink_mqtt() {
-    check_sink(&mut Topic::new(json!({}))).await;
+    check_sink(&mut MqttDriver::new(json!({}))).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn sink_mqtt_5_once() {
-    check_sink(&mut Topic::new(json!({"version": "v5", "qos": 2}))).await;
+async fn sink_mqtt_5_exactly_once() {
+    check_sink(&mut MqttDriver::new(json!({"version": "v5", "qos": 2}))).await;
 }
 
 /// The suite reads 40 messages before it acknowledges, and with MQTT 3.1.1 only the broker can allow that.
 #[tokio::test(flavor = "multi_thread")]
 async fn source_mqtt() {
-    let server = Mosquitto::start_persistent("max_inflight_messages 40");
-    check_source(&mut Topic::on(server, json!({}))).await;
+    let server = MosquittoTestBroker::start_persistent("max_inflight_messages 40");
+    check_source(&mut MqttDriver::with_server(server, json!({}))).await;
 }
 
-/// The suite reads more than the default before it answers.
+/// The suite reads more than the default `max_in_flight` before it acknowledges.
 #[tokio::test(flavor = "multi_thread")]
-async fn source_mqtt_5_once() {
-    check_source(&mut Topic::new(
+async fn source_mqtt_5_exactly_once() {
+    check_source(&mut MqttDriver::new(
         json!({"version": "v5", "qos": 2, "max_in_flight": 100}),
     ))
     .await;

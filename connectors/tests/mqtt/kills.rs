@@ -1,10 +1,13 @@
-//! Interruptions of every kind at any moment while messages go from some topics to others.
+//! Injects every kind of fault at random times while messages are copied between topics.
 //!
-//! With QoS 1 everything arrives, each topic in its order; after an interruption some comes again. With QoS 2 it arrives once, also where
-//! connections break and source and sink are opened anew; a restart of mosquitto repeats some of it. mosquitto keeps sessions in memory, so that its own crash takes what it has confirmed
-//! since it last wrote them down: here it writes them down before it is killed.
+//! With QoS 1, every message arrives in topic order, and some are redelivered after a fault. With
+//! QoS 2, each arrives exactly once, even if connections break and the source and sink are
+//! reopened, but a Mosquitto restart causes some duplicates. Mosquitto keeps sessions in memory, so
+//! a crash loses whatever it has acknowledged since it last persisted them. These tests make it
+//! persist them before they kill it.
 //!
-//! `make sweep-mqtt` runs more of it. A run is made from its seed; how the server and its clients take turns is not.
+//! `make sweep-mqtt` runs more seeds. The seed determines the faults, but not the interleaving of
+//! broker and clients.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,230 +15,233 @@ use std::{
 };
 
 use hermod_sdk::{
-    Batch, ConnectorError, Outcome, Policy, Position, ReadLimit, Sink, SinkContext, Written,
+    Batch, ConnectorError, ErrorPolicy, Position, ReadLimit, RecordOutcome, Sink, SinkContext,
+    SinkWriteResult,
 };
-use hermod_testkit::{Dice, Mosquitto, Wire, sweep_seeds};
+use hermod_testkit::{MosquittoTestBroker, SeverableTcpProxy, SweepRng, sweep_seeds};
 use serde_json::{Value, json};
 use tokio::task::spawn_blocking;
 
-use super::{Reader, batch, name, payload, sink, sink_context};
+use super::{MqttTestReader, batch, payload, sink, sink_context, unique_name};
 
-/// Runs that every test of the whole repository makes.
+/// Number of seeds in a regular test run.
 const RUNS: u64 = 4;
-/// Messages of each topic.
+/// Number of messages per topic.
 const MESSAGES: usize = 300;
-/// Topics.
+/// Number of topics.
 const TOPICS: usize = 5;
 
-/// What has become of a batch.
-enum End {
+/// Outcome of writing a batch.
+enum SweepWriteOutcome {
     Confirmed,
-    /// The engine was gone before it knew.
+    /// The engine crashed before it learned the outcome.
     Crashed,
 }
 
-struct Sweep {
+struct MqttSweep {
     seed: u64,
-    dice: Dice,
-    server: Option<Mosquitto>,
-    wire: Wire,
+    rng: SweepRng,
+    server: Option<MosquittoTestBroker>,
+    proxy: SeverableTcpProxy,
     source: Value,
     sink: Value,
-    /// Whether each message is to arrive once.
-    is_once: bool,
-    stored: Option<Position>,
-    /// Topics and numbers of messages that were confirmed.
-    moved: BTreeSet<(String, String)>,
-    ends: BTreeMap<&'static str, u32>,
+    /// Whether each message must arrive exactly once.
+    exactly_once: bool,
+    stored_position: Option<Position>,
+    /// Topic and number of each confirmed message.
+    confirmed: BTreeSet<(String, String)>,
+    faults: BTreeMap<&'static str, u32>,
 }
 
-impl Sweep {
-    /// Fails unless it is an error after which the engine tries again.
-    async fn forgive(&self, error: &ConnectorError) {
+impl MqttSweep {
+    /// Panics unless the engine would retry after this error.
+    async fn assert_retryable(&self, error: &ConnectorError) {
         let report = error.report();
-        let pauses = error.kind().policy() == Policy::Pause;
+        let pauses = error.kind().policy() == ErrorPolicy::Pause;
         assert!(pauses, "seed {}: {report}", self.seed);
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
 
-    fn count(&mut self, end: &'static str) {
-        *self.ends.entry(end).or_default() += 1;
+    fn record_fault(&mut self, fault: &'static str) {
+        *self.faults.entry(fault).or_default() += 1;
     }
 
-    /// A crash of the server, which has written down what it keeps.
-    fn crash(&mut self) {
-        if !self.is_once && self.dice.roll(20) == 0 {
+    /// Occasionally kills and restarts the broker, after it has persisted its state.
+    fn maybe_crash_broker(&mut self) {
+        if !self.exactly_once && self.rng.roll(20) == 0 {
             let server = self.server.as_mut().unwrap();
             server.save();
             server.kill();
             server.launch();
-            self.count("killed the server");
+            self.record_fault("killed the server");
         }
     }
 
-    /// Writes a batch, while something happens to server or connections.
-    async fn write_once(
+    /// Makes one write attempt, possibly while the broker restarts or the connections are cut.
+    async fn write_with_fault(
         &mut self,
         sink: &mut dyn Sink,
         batch: &Batch,
-    ) -> Result<Written, ConnectorError> {
-        let pause = Duration::from_micros(self.dice.roll(4000));
-        match self.dice.roll(16) {
-            0 if !self.is_once => {
+    ) -> Result<SinkWriteResult, ConnectorError> {
+        let delay = Duration::from_micros(self.rng.roll(4000));
+        match self.rng.roll(16) {
+            0 if !self.exactly_once => {
                 let mut server = self.server.take().unwrap();
-                let strike = async {
-                    tokio::time::sleep(pause).await;
-                    let strike = move || {
+                let fault = async {
+                    tokio::time::sleep(delay).await;
+                    let fault = move || {
                         server.end();
                         server.launch();
                         server
                     };
-                    spawn_blocking(strike).await.unwrap()
+                    spawn_blocking(fault).await.unwrap()
                 };
-                let (written, server) = tokio::join!(sink.write(batch), strike);
+                let (written, server) = tokio::join!(sink.write(batch), fault);
                 self.server = Some(server);
-                self.count("restarted the server");
+                self.record_fault("restarted the server");
                 written
             }
             1..=3 => {
-                let strike = async {
-                    tokio::time::sleep(pause).await;
-                    self.wire.cut();
+                let fault = async {
+                    tokio::time::sleep(delay).await;
+                    self.proxy.cut();
                 };
-                let (written, ()) = tokio::join!(sink.write(batch), strike);
-                self.count("cut the connections");
+                let (written, ()) = tokio::join!(sink.write(batch), fault);
+                self.record_fault("cut the connections");
                 written
             }
             _ => sink.write(batch).await,
         }
     }
 
-    /// Writes a batch until all of it is confirmed, as the engine does.
-    async fn write(&mut self, sink: &mut dyn Sink, mut left: Batch) -> End {
-        while !left.records.is_empty() {
-            let patience = Duration::from_micros(self.dice.roll(4000));
-            let dies = !self.is_once && self.dice.roll(12) == 0;
-            let written = if dies {
-                match tokio::time::timeout(patience, sink.write(&left)).await {
+    /// Retries a batch until all of it is confirmed, as the engine does.
+    async fn write(&mut self, sink: &mut dyn Sink, mut remaining: Batch) -> SweepWriteOutcome {
+        while !remaining.records.is_empty() {
+            let crash_after = Duration::from_micros(self.rng.roll(4000));
+            let crashes = !self.exactly_once && self.rng.roll(12) == 0;
+            let written = if crashes {
+                match tokio::time::timeout(crash_after, sink.write(&remaining)).await {
                     Ok(written) => written,
-                    Err(_) => return End::Crashed,
+                    Err(_) => return SweepWriteOutcome::Crashed,
                 }
             } else {
-                self.write_once(sink, &left).await
+                self.write_with_fault(sink, &remaining).await
             };
             match written {
-                Ok(Written::All) => break,
-                Ok(Written::Each(outcomes)) => {
+                Ok(SinkWriteResult::All) => break,
+                Ok(SinkWriteResult::Each(outcomes)) => {
                     let mut outcomes = outcomes.into_iter();
-                    left.records.retain(|_| match outcomes.next() {
-                        Some(Outcome::Rejected { reason }) => panic!("{reason}"),
-                        outcome => outcome != Some(Outcome::Written),
+                    remaining.records.retain(|_| match outcomes.next() {
+                        Some(RecordOutcome::Rejected { reason }) => panic!("{reason}"),
+                        outcome => outcome != Some(RecordOutcome::Written),
                     });
                 }
-                Err(error) => self.forgive(&error).await,
+                Err(error) => self.assert_retryable(&error).await,
             }
         }
-        End::Confirmed
+        SweepWriteOutcome::Confirmed
     }
 
-    /// Moves messages until something ends it.
-    async fn life(&mut self) {
-        let mut reader = match Reader::try_open(&self.source, self.stored.clone()).await {
-            Ok(reader) => reader,
-            Err(error) => return self.forgive(&error).await,
-        };
-        // The same one each time: it finds what it has left behind.
+    /// Copies messages until all are confirmed, or until an error or simulated crash.
+    async fn run_until_crash(&mut self) {
+        let mut reader =
+            match MqttTestReader::try_open(&self.source, self.stored_position.clone()).await {
+                Ok(reader) => reader,
+                Err(error) => return self.assert_retryable(&error).await,
+            };
+        // Use the same stream each time, so that the sink resumes its previous session.
         let context = SinkContext {
             stream: "test/1".into(),
             ..sink_context()
         };
         let mut sink = match sink(&self.sink).open(context).await {
             Ok(sink) => sink,
-            Err(error) => return self.forgive(&error).await,
+            Err(error) => return self.assert_retryable(&error).await,
         };
-        while self.moved.len() < TOPICS * MESSAGES {
+        while self.confirmed.len() < TOPICS * MESSAGES {
             let limit = ReadLimit {
-                messages: 1 + self.dice.roll(100) as usize,
+                messages: 1 + self.rng.roll(100) as usize,
                 bytes: 1 << 20,
             };
-            let messages = match reader.limited(limit).await {
+            let messages = match reader.read_with_limit(limit).await {
                 Ok(messages) => messages,
-                Err(error) => return self.forgive(&error).await,
+                Err(error) => return self.assert_retryable(&error).await,
             };
-            self.crash();
-            let named = messages.iter();
-            let named = named.map(|message| (message.table.to_string(), payload(message)));
-            let named: Vec<_> = named.collect();
-            if let End::Crashed = self.write(&mut *sink, batch(messages)).await {
-                return self.count("crashed while writing");
+            self.maybe_crash_broker();
+            let ids = messages.iter();
+            let ids = ids.map(|message| (message.table.to_string(), payload(message)));
+            let ids: Vec<_> = ids.collect();
+            if let SweepWriteOutcome::Crashed = self.write(&mut *sink, batch(messages)).await {
+                return self.record_fault("crashed while writing");
             }
-            self.stored.clone_from(&reader.position);
-            self.moved.extend(named);
-            if self.dice.roll(20) == 0 {
-                return self.count("crashed between batches");
+            self.stored_position.clone_from(&reader.position);
+            self.confirmed.extend(ids);
+            if self.rng.roll(20) == 0 {
+                return self.record_fault("crashed between batches");
             }
-            let position = self.stored.clone().unwrap();
+            let position = self.stored_position.clone().unwrap();
             if let Err(error) = reader.source.acknowledge(&position).await {
-                return self.forgive(&error).await;
+                return self.assert_retryable(&error).await;
             }
         }
     }
 }
 
-/// Checks what has arrived of one topic.
-fn check(seed: u64, is_once: bool, topic: &str, numbers: &[usize]) {
+/// Checks the messages received on one topic.
+fn check_topic(seed: u64, exactly_once: bool, topic: &str, numbers: &[usize]) {
     let mut next = 0;
     for number in numbers {
-        let is_again = *number < next && !is_once;
+        let is_redelivery = *number < next && !exactly_once;
         assert!(
-            *number == next || is_again,
+            *number == next || is_redelivery,
             "seed {seed}: `{topic}` has {number} where {next} belongs"
         );
-        // What comes again does so from there on.
+        // A redelivery replays everything from that point on.
         next = number + 1;
     }
     assert_eq!(next, MESSAGES, "seed {seed}: `{topic}` ends too early");
 }
 
 async fn sweep(seed: u64) -> BTreeMap<&'static str, u32> {
-    let is_once = seed % 2 == 1;
-    // All messages wait for a client that is offline, before and after they are moved.
-    let server = Mosquitto::start_persistent("max_queued_messages 100000");
-    let wire = Wire::to(server.port()).await;
+    let exactly_once = seed % 2 == 1;
+    // Raise the queue limit, because all messages are queued for an offline client both before and
+    // after the copy.
+    let server = MosquittoTestBroker::start_persistent("max_queued_messages 100000");
+    let wire = SeverableTcpProxy::to(server.port()).await;
     let url = format!("mqtt://127.0.0.1:{}", wire.port());
-    let qos = if is_once { 2 } else { 1 };
+    let qos = if exactly_once { 2 } else { 1 };
     let version = super::VERSIONS[usize::from(seed % 4 < 2)];
-    let more = json!({"url": url, "qos": qos, "version": version, "timeout_ms": 10_000});
-    let with = |one: &str, value: Value| {
-        let mut config = more.clone();
-        config[one] = value;
+    let base = json!({"url": url, "qos": qos, "version": version, "timeout_ms": 10_000});
+    let config_with = |key: &str, value: Value| {
+        let mut config = base.clone();
+        config[key] = value;
         config
     };
-    let end = name("end");
+    let end = unique_name("end");
     let listener = ["-i", "end", "-c", "-q", "2", "-t", "to/#", "-F", "%t %p"];
     server.subscribe(&[&listener[..], &["-E"]].concat());
-    let mut sweep = Sweep {
+    let mut sweep = MqttSweep {
         seed,
-        dice: Dice::of(seed),
-        source: with("topics", json!(["from/+"])),
-        sink: with("topic", "to/{table}".into()),
-        wire,
-        is_once,
-        stored: None,
-        moved: BTreeSet::new(),
-        ends: BTreeMap::new(),
+        rng: SweepRng::of(seed),
+        source: config_with("topics", json!(["from/+"])),
+        sink: config_with("topic", "to/{table}".into()),
+        proxy: wire,
+        exactly_once,
+        stored_position: None,
+        confirmed: BTreeSet::new(),
+        faults: BTreeMap::new(),
         server: None,
     };
-    let first = Reader::open(&sweep.source, None).await;
-    sweep.stored = first.close().await;
+    let first = MqttTestReader::open(&sweep.source, None).await;
+    sweep.stored_position = first.close().await;
     let numbers: Vec<_> = (0..MESSAGES).map(|number| number.to_string()).collect();
     for topic in 0..TOPICS {
         let topic = format!("from/{topic}");
         server.publish(&["-t", &topic, "-q", "2"], &numbers.join("\n"));
     }
     sweep.server = Some(server);
-    while sweep.moved.len() < TOPICS * MESSAGES {
-        sweep.life().await;
+    while sweep.confirmed.len() < TOPICS * MESSAGES {
+        sweep.run_until_crash().await;
     }
     let server = sweep.server.take().unwrap();
     server.publish(&["-t", "to/end", "-q", "2"], &end);
@@ -247,20 +253,20 @@ async fn sweep(seed: u64) -> BTreeMap<&'static str, u32> {
     }
     assert_eq!(arrived.len(), TOPICS, "seed {seed}");
     for (topic, numbers) in arrived {
-        check(seed, is_once, &topic, &numbers);
+        check_topic(seed, exactly_once, &topic, &numbers);
     }
-    sweep.ends
+    sweep.faults
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whatever_is_killed_each_message_arrives_in_order_and_with_qos_2_once() {
-    let mut ends: BTreeMap<_, u32> = BTreeMap::new();
+async fn messages_arrive_in_order_despite_kills_and_exactly_once_with_qos_2() {
+    let mut faults: BTreeMap<_, u32> = BTreeMap::new();
     let seeds = sweep_seeds(RUNS);
     for seed in seeds.clone() {
         println!("seed {seed}");
-        for (end, count) in sweep(seed).await {
-            *ends.entry(end).or_default() += count;
+        for (fault, count) in sweep(seed).await {
+            *faults.entry(fault).or_default() += count;
         }
     }
-    println!("seeds {seeds:?}: {ends:?}");
+    println!("seeds {seeds:?}: {faults:?}");
 }

@@ -1,25 +1,25 @@
-//! The contract suite.
+//! Runs the sink contract suite.
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use hermod_sdk::{
     SinkFactory,
-    testkit::{Effect, SinkDriver, check_sink},
+    testkit::{SinkDriver, TargetEffect, check_sink},
 };
-use hermod_testkit::MariaDb;
+use hermod_testkit::MariaDbTestServer;
 use serde_json::json;
 
 use super::{config, factory};
 
-/// A table of a server of the suite's own, which it kills.
-struct Table {
-    server: MariaDb,
+/// Creates tables on a dedicated server that the suite kills.
+struct MysqlSinkDriver {
+    server: MariaDbTestServer,
     resets: usize,
 }
 
 #[async_trait]
-impl SinkDriver for Table {
+impl SinkDriver for MysqlSinkDriver {
     async fn reset(&mut self) -> Arc<dyn SinkFactory> {
         self.resets += 1;
         self.server.sql("DROP TABLE IF EXISTS hermod_tokens");
@@ -27,12 +27,12 @@ impl SinkDriver for Table {
         factory(&config(&self.server.url(), json!({"table": table})))
     }
 
-    async fn effects(&mut self) -> Vec<Effect> {
+    async fn effects(&mut self) -> Vec<TargetEffect> {
         let rows = self.server.sql(&format!(
             "SELECT id, HEX(data) FROM suite_{} ORDER BY id",
             self.resets
         ));
-        let digits = |hex: &str| -> Vec<u8> {
+        let decode_hex = |hex: &str| -> Vec<u8> {
             let pairs = (0..hex.len()).step_by(2);
             let byte = |at: usize| u8::from_str_radix(&hex[at..at + 2], 16).unwrap();
             pairs.map(byte).collect()
@@ -40,9 +40,9 @@ impl SinkDriver for Table {
         rows.lines()
             .map(|line| {
                 let (id, hex) = line.split_once('\t').unwrap_or((line, ""));
-                Effect {
+                TargetEffect {
                     id: id.to_owned().into(),
-                    payload: digits(hex),
+                    payload: decode_hex(hex),
                 }
             })
             .collect()
@@ -65,8 +65,8 @@ impl SinkDriver for Table {
 
 #[tokio::test]
 async fn sink_mysql() {
-    let mut table = Table {
-        server: MariaDb::start(),
+    let mut table = MysqlSinkDriver {
+        server: MariaDbTestServer::start(),
         resets: 0,
     };
     check_sink(&mut table).await;

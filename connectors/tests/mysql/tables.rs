@@ -1,11 +1,14 @@
-//! Tables that messages choose, and rows whose columns they fill by name.
+//! Routing messages to tables and mapping fields to columns by name.
 
-use hermod_sdk::{ColumnKind, Message, Operation, Row, Shape, TableEvent, Written};
-use hermod_testkit::MariaDb;
+use hermod_sdk::{
+    ColumnKind, Message, Operation, RowMetadata, RowSchema, SinkWriteResult, TableEvent,
+};
+use hermod_testkit::MariaDbTestServer;
 use serde_json::json;
 
 use super::{
-    batch, change, column, config, context, factory, key, letters, noted, open, rows, write,
+    batch, change, column, config, context, factory, key, note_change, open, outcome_codes, rows,
+    write,
 };
 
 const CREATE: Operation = Operation::Create;
@@ -13,40 +16,40 @@ const UPDATE: Operation = Operation::Update;
 const DELETE: Operation = Operation::Delete;
 
 #[tokio::test]
-async fn with_an_address_alone_each_table_of_the_source_has_its_own_of_the_same_name() {
-    let database = MariaDb::shared().database();
+async fn mirrors_source_table_names_by_default() {
+    let database = MariaDbTestServer::shared().database();
     let mut sink = open(&database, json!({})).await;
     let first = batch(
         1,
         [
-            noted("Orders", Operation::Snapshot, 1, "a"),
-            noted("lines", CREATE, 1, "x"),
-            noted("Orders", CREATE, 2, "b"),
-            noted("Orders", UPDATE, 1, "c"),
-            noted("lines", DELETE, 1, "x"),
+            note_change("Orders", Operation::Snapshot, 1, "a"),
+            note_change("lines", CREATE, 1, "x"),
+            note_change("Orders", CREATE, 2, "b"),
+            note_change("Orders", UPDATE, 1, "c"),
+            note_change("lines", DELETE, 1, "x"),
         ],
     );
-    assert_eq!(sink.write(&first).await.unwrap(), Written::All);
+    assert_eq!(sink.write(&first).await.unwrap(), SinkWriteResult::All);
     assert_eq!(
         rows(&database, "SELECT * FROM Orders ORDER BY id"),
         "1|c 2|b"
     );
     assert_eq!(rows(&database, "SELECT count(*) FROM `lines`"), "0");
-    // A repeat has no second effect, and what follows comes on top.
+    // Replayed changes are not applied twice, and new ones are applied on top.
     let second = batch(
         4,
         [
-            noted("Orders", UPDATE, 1, "c"),
-            noted("lines", DELETE, 1, "x"),
-            noted("Orders", DELETE, 2, "b"),
-            noted("Orders", CREATE, 2, "new"),
-            noted("Orders", DELETE, 1, "c"),
+            note_change("Orders", UPDATE, 1, "c"),
+            note_change("lines", DELETE, 1, "x"),
+            note_change("Orders", DELETE, 2, "b"),
+            note_change("Orders", CREATE, 2, "new"),
+            note_change("Orders", DELETE, 1, "c"),
         ],
     );
-    assert_eq!(sink.write(&second).await.unwrap(), Written::All);
+    assert_eq!(sink.write(&second).await.unwrap(), SinkWriteResult::All);
     assert_eq!(rows(&database, "SELECT * FROM Orders"), "2|new");
-    let token = "SELECT epoch, sequence FROM hermod_tokens WHERE stream <> ''";
-    assert_eq!(rows(&database, token), "1|8");
+    let offset_query = "SELECT epoch, sequence FROM hermod_tokens WHERE stream <> ''";
+    assert_eq!(rows(&database, offset_query), "1|8");
     sink.close().await.unwrap();
     let sink = factory(&config(&database.url(), json!({})))
         .open(context(2))
@@ -55,11 +58,11 @@ async fn with_an_address_alone_each_table_of_the_source_has_its_own_of_the_same_
 }
 
 #[tokio::test]
-async fn tables_have_the_types_of_their_source_and_values_arrive_exactly() {
-    let database = MariaDb::shared().database();
+async fn creates_tables_with_source_types_and_preserves_values() {
+    let database = MariaDbTestServer::shared().database();
     let mut price = column("price", ColumnKind::Decimal, "numeric(12,2)", Some(12));
     price.scale = Some(2);
-    let shape = Shape::new(vec![
+    let schema = RowSchema::new(vec![
         key("id"),
         column("big", ColumnKind::Unsigned, "bigint unsigned", Some(64)),
         price,
@@ -83,11 +86,11 @@ async fn tables_have_the_types_of_their_source_and_values_arrive_exactly() {
         "doc":{"a":[0.10,"é"]},"flag":true}"#;
     let mut sink = open(&database, json!({})).await;
     for (first, operation) in [(1, Operation::Snapshot), (2, UPDATE)] {
-        let mut message = change("all", operation, &shape, &json!({}));
+        let mut message = change("all", operation, &schema, &json!({}));
         message.payload = row.to_owned().into();
         assert_eq!(
             sink.write(&batch(first, [message])).await.unwrap(),
-            Written::All
+            SinkWriteResult::All
         );
         let select = "SELECT id, big, price, ratio, code = 'a\\'\"\\\\\\n😀', HEX(raw), at, stamp, day, span, doc, flag FROM `all`";
         assert_eq!(
@@ -104,23 +107,26 @@ async fn tables_have_the_types_of_their_source_and_values_arrive_exactly() {
 }
 
 #[tokio::test]
-async fn an_unchanged_column_keeps_its_value() {
-    let database = MariaDb::shared().database();
+async fn unchanged_column_keeps_its_value() {
+    let database = MariaDbTestServer::shared().database();
     let mut sink = open(&database, json!({})).await;
-    let shape = super::notes();
+    let schema = super::notes_schema();
     let unchanged = |id| {
-        let row = Row::new(shape.clone()).with_unchanged([1]);
-        change("t", UPDATE, &shape, &json!({"id": id})).with_row(row)
+        let row = RowMetadata::new(schema.clone()).with_unchanged([1]);
+        change("t", UPDATE, &schema, &json!({"id": id})).with_row(row)
     };
     let first = [
-        noted("t", CREATE, 1, "one"),
-        noted("t", CREATE, 2, "two"),
+        note_change("t", CREATE, 1, "one"),
+        note_change("t", CREATE, 2, "two"),
         unchanged(2),
     ];
-    assert_eq!(letters(&write(&mut sink, &batch(1, first)).await), "www");
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(1, first)).await),
+        "www"
+    );
     database.sql("ALTER TABLE t MODIFY note longtext NOT NULL");
     assert_eq!(
-        letters(&write(&mut sink, &batch(4, [unchanged(1)])).await),
+        outcome_codes(&write(&mut sink, &batch(4, [unchanged(1)])).await),
         "w"
     );
     assert_eq!(
@@ -130,64 +136,76 @@ async fn an_unchanged_column_keeps_its_value() {
 }
 
 #[tokio::test]
-async fn children_live_on_while_their_parent_is_written_and_a_truncate_is_followed() {
-    let database = MariaDb::shared().database();
+async fn parent_upsert_keeps_child_rows_and_truncate_is_applied() {
+    let database = MariaDbTestServer::shared().database();
     database.sql(
         "CREATE TABLE parent (id bigint PRIMARY KEY, note text); \
          CREATE TABLE child (id bigint PRIMARY KEY, note text, FOREIGN KEY (id) REFERENCES parent (id) ON DELETE CASCADE)",
     );
     let mut sink = open(&database, json!({})).await;
     let first = [
-        noted("child", CREATE, 1, "c"),
-        noted("parent", CREATE, 1, "p"),
+        note_change("child", CREATE, 1, "c"),
+        note_change("parent", CREATE, 1, "p"),
     ];
-    assert_eq!(letters(&write(&mut sink, &batch(1, first)).await), "ww");
-    // The same row once more, and a change of it: neither deletes it first.
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(1, first)).await),
+        "ww"
+    );
+    // Neither rewriting the same row nor updating it deletes it first.
     let second = [
-        noted("parent", Operation::Snapshot, 1, "p"),
-        noted("parent", UPDATE, 1, "q"),
+        note_change("parent", Operation::Snapshot, 1, "p"),
+        note_change("parent", UPDATE, 1, "q"),
     ];
-    assert_eq!(letters(&write(&mut sink, &batch(3, second)).await), "ww");
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(3, second)).await),
+        "ww"
+    );
     assert_eq!(rows(&database, "SELECT * FROM child"), "1|c");
     database.sql(
         "CREATE TABLE grandchild (id bigint PRIMARY KEY, FOREIGN KEY (id) REFERENCES child (id)); \
          INSERT INTO grandchild VALUES (1)",
     );
-    let empty = |table: &'static str| {
+    let truncate = |table: &'static str| {
         Message::of_table("t", TableEvent::truncate(false, false)).with_table(table)
     };
-    // A server says the parent first, too.
+    // A source database also reports the parent first.
     let third = [
-        empty("parent"),
-        empty("child"),
-        empty("grandchild"),
-        empty("never_seen"),
-        noted("parent", CREATE, 2, "r"),
+        truncate("parent"),
+        truncate("child"),
+        truncate("grandchild"),
+        truncate("never_seen"),
+        note_change("parent", CREATE, 2, "r"),
     ];
-    assert_eq!(letters(&write(&mut sink, &batch(5, third)).await), "wwwww");
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(5, third)).await),
+        "wwwww"
+    );
     assert_eq!(rows(&database, "SELECT * FROM parent"), "2|r");
 }
 
 #[tokio::test]
-async fn a_table_is_emptied_with_the_only_one_that_goes_there_and_not_with_one_of_several() {
-    let database = MariaDb::shared().database();
+async fn truncates_target_only_if_it_has_single_source_table() {
+    let database = MariaDbTestServer::shared().database();
     let config = json!({"table": "everything", "mapping": "auto"});
-    let empty = || Message::of_table("t", TableEvent::truncate(false, false)).with_table("a");
+    let truncate = || Message::of_table("t", TableEvent::truncate(false, false)).with_table("a");
     let mut sink = open(&database, config.clone()).await;
     let alone = [
-        noted("a", CREATE, 1, ""),
-        empty(),
-        noted("a", CREATE, 2, ""),
+        note_change("a", CREATE, 1, ""),
+        truncate(),
+        note_change("a", CREATE, 2, ""),
     ];
-    assert_eq!(letters(&write(&mut sink, &batch(1, alone)).await), "www");
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(1, alone)).await),
+        "www"
+    );
     assert_eq!(rows(&database, "SELECT id FROM everything"), "2");
-    let other = batch(4, [noted("b", CREATE, 3, "")]);
-    assert_eq!(letters(&write(&mut sink, &other).await), "w");
+    let other = batch(4, [note_change("b", CREATE, 3, "")]);
+    assert_eq!(outcome_codes(&write(&mut sink, &other).await), "w");
     drop(sink);
-    // What was seen before a restart counts.
+    // Source tables seen before a restart still count.
     let mut sink = open(&database, config).await;
-    let outcomes = write(&mut sink, &batch(5, [empty()])).await;
-    assert_eq!(letters(&outcomes), "x");
+    let outcomes = write(&mut sink, &batch(5, [truncate()])).await;
+    assert_eq!(outcome_codes(&outcomes), "x");
     assert_eq!(
         rows(&database, "SELECT id FROM everything ORDER BY id"),
         "2 3"
@@ -195,28 +213,34 @@ async fn a_table_is_emptied_with_the_only_one_that_goes_there_and_not_with_one_o
 }
 
 #[tokio::test]
-async fn a_delete_may_mark_its_row_and_a_new_column_is_added() {
-    let database = MariaDb::shared().database();
+async fn soft_deletes_rows_and_adds_new_column() {
+    let database = MariaDbTestServer::shared().database();
     let mut sink = open(&database, json!({"on_delete": "mark"})).await;
     let first = [
-        noted("t", CREATE, 1, "a"),
-        noted("t", CREATE, 2, "b"),
-        noted("t", DELETE, 2, "b"),
+        note_change("t", CREATE, 1, "a"),
+        note_change("t", CREATE, 2, "b"),
+        note_change("t", DELETE, 2, "b"),
     ];
-    assert_eq!(letters(&write(&mut sink, &batch(1, first)).await), "www");
-    let columns = super::notes().columns().to_vec();
-    let more = column("more", ColumnKind::Integer, "int", Some(32));
-    let shape = Shape::new([columns, vec![more]].concat());
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(1, first)).await),
+        "www"
+    );
+    let columns = super::notes_schema().columns().to_vec();
+    let extra = column("more", ColumnKind::Integer, "int", Some(32));
+    let schema = RowSchema::new([columns, vec![extra]].concat());
     let second = [
-        noted("t", DELETE, 1, "a"),
+        note_change("t", DELETE, 1, "a"),
         change(
             "t",
             CREATE,
-            &shape,
+            &schema,
             &json!({"id": 3, "note": "c", "more": 5}),
         ),
     ];
-    assert_eq!(letters(&write(&mut sink, &batch(4, second)).await), "ww");
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(4, second)).await),
+        "ww"
+    );
     assert_eq!(
         rows(
             &database,
@@ -227,17 +251,17 @@ async fn a_delete_may_mark_its_row_and_a_new_column_is_added() {
 }
 
 #[tokio::test]
-async fn a_new_column_is_written_where_rows_go_through_another_table_first() {
-    let database = MariaDb::shared().database();
+async fn writes_new_column_through_staging_table() {
+    let database = MariaDbTestServer::shared().database();
     database.sql("CREATE TABLE users (id bigint PRIMARY KEY, note varchar(50) UNIQUE)");
     let mut sink = open(&database, json!({})).await;
-    let first = batch(1, [noted("users", UPDATE, 1, "a")]);
-    assert_eq!(letters(&write(&mut sink, &first).await), "w");
-    let more = column("more", ColumnKind::Integer, "int", Some(32));
-    let shape = Shape::new([super::notes().columns(), &[more]].concat());
+    let first = batch(1, [note_change("users", UPDATE, 1, "a")]);
+    assert_eq!(outcome_codes(&write(&mut sink, &first).await), "w");
+    let extra = column("more", ColumnKind::Integer, "int", Some(32));
+    let schema = RowSchema::new([super::notes_schema().columns(), &[extra]].concat());
     let row = json!({"id": 2, "note": "b", "more": 5});
-    let second = batch(2, [change("users", UPDATE, &shape, &row)]);
-    assert_eq!(letters(&write(&mut sink, &second).await), "w");
+    let second = batch(2, [change("users", UPDATE, &schema, &row)]);
+    assert_eq!(outcome_codes(&write(&mut sink, &second).await), "w");
     assert_eq!(
         rows(&database, "SELECT * FROM users ORDER BY id"),
         "1|a|NULL 2|b|5"
@@ -245,8 +269,8 @@ async fn a_new_column_is_written_where_rows_go_through_another_table_first() {
 }
 
 #[tokio::test]
-async fn tokens_of_another_sink_do_not_get_among_the_own() {
-    let database = MariaDb::shared().database();
+async fn rejects_replicated_rows_for_own_offset_table() {
+    let database = MariaDbTestServer::shared().database();
     let mut sink = open(&database, json!({})).await;
     let text = |name| {
         let mut text = column(name, ColumnKind::Text, "varchar(255)", Some(255));
@@ -254,34 +278,37 @@ async fn tokens_of_another_sink_do_not_get_among_the_own() {
         text
     };
     let number = |name| column(name, ColumnKind::Integer, "bigint", Some(64));
-    let shape = Shape::new(vec![
+    let schema = RowSchema::new(vec![
         text("workflow"),
         text("sink"),
         text("stream"),
         number("epoch"),
         number("sequence"),
     ]);
-    let token =
+    let offset_row =
         json!({"workflow": "w", "sink": "s", "stream": "n1/1", "epoch": 1, "sequence": 900});
-    let foreign = change("hermod_tokens", CREATE, &shape, &token);
-    let all = [noted("t", CREATE, 1, "a"), foreign];
-    assert_eq!(letters(&write(&mut sink, &batch(1, all)).await), "wx");
-    let last = batch(3, [noted("t", CREATE, 2, "b")]);
-    assert_eq!(letters(&write(&mut sink, &last).await), "w");
+    let foreign = change("hermod_tokens", CREATE, &schema, &offset_row);
+    let all = [note_change("t", CREATE, 1, "a"), foreign];
+    assert_eq!(outcome_codes(&write(&mut sink, &batch(1, all)).await), "wx");
+    let last = batch(3, [note_change("t", CREATE, 2, "b")]);
+    assert_eq!(outcome_codes(&write(&mut sink, &last).await), "w");
     assert_eq!(rows(&database, "SELECT * FROM t ORDER BY id"), "1|a 2|b");
 }
 
 #[tokio::test]
-async fn case_sql6_times_with_an_offset_are_written_in_utc() {
-    let database = MariaDb::shared().database();
+async fn case_sql6_converts_timestamps_with_offset_to_utc() {
+    let database = MariaDbTestServer::shared().database();
     database.sql("CREATE TABLE t (id int PRIMARY KEY, at datetime(3))");
     let mut sink = open(&database, json!({"table": "t", "mapping": "auto"})).await;
-    let rows_in = [
+    let payloads = [
         r#"{"id": 1, "at": "2024-03-01T01:30:00.5+05:30"}"#,
         r#"{"id": 2, "at": 1709200800123}"#,
     ];
-    let messages = rows_in.map(|payload| Message::new("x", payload));
-    assert_eq!(letters(&write(&mut sink, &batch(1, messages)).await), "ww");
+    let messages = payloads.map(|payload| Message::new("x", payload));
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(1, messages)).await),
+        "ww"
+    );
     assert_eq!(
         rows(&database, "SELECT * FROM t"),
         "1|2024-02-29 20:00:00.500 2|2024-02-29 10:00:00.123"
@@ -289,8 +316,8 @@ async fn case_sql6_times_with_an_offset_are_written_in_utc() {
 }
 
 #[tokio::test]
-async fn the_last_change_of_a_key_wins_however_it_is_spelled() {
-    let database = MariaDb::shared().database();
+async fn last_change_wins_for_keys_that_compare_equal() {
+    let database = MariaDbTestServer::shared().database();
     database.sql(
         "CREATE TABLE words (k varchar(9) COLLATE utf8mb4_general_ci PRIMARY KEY, note text); \
          CREATE TABLE numbers (k int PRIMARY KEY, note text); \
@@ -317,7 +344,7 @@ async fn the_last_change_of_a_key_wins_however_it_is_spelled() {
         row("exact", UPDATE, r#"{"k": "a", "note": "lowest"}"#),
     ];
     assert_eq!(
-        letters(&write(&mut sink, &batch(1, all)).await),
+        outcome_codes(&write(&mut sink, &batch(1, all)).await),
         "wwwwwwwwwwww"
     );
     assert_eq!(

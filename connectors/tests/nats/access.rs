@@ -1,34 +1,34 @@
-//! Who is let in, and whom we believe.
+//! Authentication and TLS verification.
 
 use std::fs;
 
 use async_nats::jetstream::stream;
 use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
-use hermod_sdk::{ErrorKind, Message, Outcome, Policy};
-use hermod_testkit::Nats;
+use hermod_sdk::{ErrorKind, ErrorPolicy, Message, RecordOutcome};
+use hermod_testkit::NatsTestServer;
 use nkeys::KeyPair;
 use serde_json::{Value, json};
 
-use super::{Hand, batch, open_sink, sink, write};
+use super::{NatsTestClient, batch, open_sink, sink, write};
 
-/// Tests the connection to a server, and returns what it says if it fails.
-async fn probe(server: &Nats, mut more: Value) -> Result<(), (ErrorKind, String)> {
-    if more.get("url").is_none() {
-        more["url"] = server.url().into();
+/// Probes the server and returns the error kind and message on failure.
+async fn probe(server: &NatsTestServer, mut config: Value) -> Result<(), (ErrorKind, String)> {
+    if config.get("url").is_none() {
+        config["url"] = server.url().into();
     }
-    more["subject"] = "x".into();
-    let probed = sink("nats_core", &more).probe().await;
+    config["subject"] = "x".into();
+    let probed = sink("nats_core", &config).probe().await;
     probed.map_err(|error| (error.kind(), error.report()))
 }
 
 #[tokio::test]
-async fn user_token_and_key_open_the_door_and_wrong_ones_are_told() {
+async fn authenticates_with_password_token_or_nkey_and_reports_wrong_ones() {
     let key = KeyPair::new_user();
     let users = format!(
         "authorization {{ users: [ {{user: ann, password: secret}}, {{nkey: {}}} ] }}",
         key.public_key()
     );
-    let server = Nats::start_with(&users);
+    let server = NatsTestServer::start_with(&users);
     probe(&server, json!({"username": "ann", "password": "secret"}))
         .await
         .unwrap();
@@ -47,52 +47,55 @@ async fn user_token_and_key_open_the_door_and_wrong_ones_are_told() {
         assert!(report.contains("does not let Hermod in"), "{report}");
         assert!(!report.contains("guessed"), "{report}");
     }
-    let server = Nats::start_with("authorization { token: \"s3cret\" }");
+    let server = NatsTestServer::start_with("authorization { token: \"s3cret\" }");
     probe(&server, json!({"token": "s3cret"})).await.unwrap();
     assert!(probe(&server, json!({"token": "guessed"})).await.is_err());
 }
 
-/// Returns claims as `nsc` signs them. Source: the page "JWT" of the documentation of NATS.
-fn claims(issuer: &KeyPair, subject: &KeyPair, what: &Value) -> String {
+/// Returns a JWT signed the way `nsc` signs it. Source: the "JWT" page of the NATS documentation.
+fn sign_jwt(issuer: &KeyPair, subject: &KeyPair, nats_claims: &Value) -> String {
     let encode = |value: Value| BASE64_URL_SAFE_NO_PAD.encode(value.to_string());
-    let head = encode(json!({"typ": "JWT", "alg": "ed25519-nkey"}));
+    let header = encode(json!({"typ": "JWT", "alg": "ed25519-nkey"}));
     let body = encode(json!({
         "jti": "1", "iat": 1_700_000_000, "iss": issuer.public_key(), "sub": subject.public_key(),
-        "name": "test", "nats": what,
+        "name": "test", "nats": nats_claims,
     }));
-    let signature = issuer.sign(format!("{head}.{body}").as_bytes()).unwrap();
-    format!("{head}.{body}.{}", BASE64_URL_SAFE_NO_PAD.encode(signature))
+    let signature = issuer.sign(format!("{header}.{body}").as_bytes()).unwrap();
+    format!(
+        "{header}.{body}.{}",
+        BASE64_URL_SAFE_NO_PAD.encode(signature)
+    )
 }
 
 #[tokio::test]
-async fn a_credentials_file_opens_the_door() {
+async fn authenticates_with_credentials_file() {
     let (operator, system) = (KeyPair::new_operator(), KeyPair::new_account());
     let (account, user) = (KeyPair::new_account(), KeyPair::new_user());
     let limits = json!({
         "subs": -1, "data": -1, "payload": -1, "imports": -1, "exports": -1, "wildcards": true, "conn": -1, "leaf": -1,
     });
-    let of_account = |account| {
-        let what = json!({"type": "account", "version": 2, "limits": limits});
-        claims(&operator, account, &what)
+    let account_jwt = |account| {
+        let nats_claims = json!({"type": "account", "version": 2, "limits": limits});
+        sign_jwt(&operator, account, &nats_claims)
     };
     let settings = format!(
         "operator: {}\nsystem_account: {system}\nresolver: MEMORY\nresolver_preload: {{ {system}: {}, {}: {} }}",
-        claims(
+        sign_jwt(
             &operator,
             &operator,
             &json!({"type": "operator", "version": 2})
         ),
-        of_account(&system),
+        account_jwt(&system),
         account.public_key(),
-        of_account(&account),
+        account_jwt(&account),
         system = system.public_key(),
     );
-    let server = Nats::start_with(&settings);
-    let what = json!({"type": "user", "version": 2, "subs": -1, "data": -1, "payload": -1});
+    let server = NatsTestServer::start_with(&settings);
+    let nats_claims = json!({"type": "user", "version": 2, "subs": -1, "data": -1, "payload": -1});
     let text = format!(
         "-----BEGIN NATS USER JWT-----\n{}\n------END NATS USER JWT------\n\n\
          -----BEGIN USER NKEY SEED-----\n{}\n------END USER NKEY SEED------\n",
-        claims(&account, &user, &what),
+        sign_jwt(&account, &user, &nats_claims),
         user.seed().unwrap()
     );
     let file = server.folder().join("hermod.creds");
@@ -113,51 +116,56 @@ async fn a_credentials_file_opens_the_door() {
 }
 
 #[tokio::test]
-async fn a_certificate_is_believed_if_its_authority_is_known() {
-    let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
-    let server = Nats::start_prepared(|folder| {
-        fs::write(folder.join("cert.pem"), made.cert.pem()).unwrap();
-        fs::write(folder.join("key.pem"), made.signing_key.serialize_pem()).unwrap();
+async fn accepts_certificate_from_trusted_ca() {
+    let self_signed = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
+    let server = NatsTestServer::start_prepared(|dir| {
+        fs::write(dir.join("cert.pem"), self_signed.cert.pem()).unwrap();
+        fs::write(dir.join("key.pem"), self_signed.signing_key.serialize_pem()).unwrap();
         "tls { cert_file: \"FOLDER/cert.pem\", key_file: \"FOLDER/key.pem\" }".to_owned()
     });
-    let known = json!({"ca_file": server.folder().join("cert.pem")});
+    let trusted = json!({"ca_file": server.folder().join("cert.pem")});
     let encrypted = server.url().replace("nats://", "tls://");
     for url in [server.url(), encrypted.clone()] {
-        probe(&server, json!({"url": url, "tls": known}))
+        probe(&server, json!({"url": url, "tls": trusted}))
             .await
             .unwrap();
         let (kind, report) = probe(&server, json!({"url": url})).await.unwrap_err();
-        assert_eq!(kind.policy(), Policy::Pause);
+        assert_eq!(kind.policy(), ErrorPolicy::Pause);
         assert!(report.contains("`tls.ca_file`"), "{report}");
     }
-    // A server without encryption gets no message from those who want it.
-    let plain = Nats::shared();
+    // A client that requires TLS never falls back to plaintext.
+    let plain = NatsTestServer::shared();
     let url = plain.url().replace("nats://", "tls://");
     let (_, report) = probe(plain, json!({"url": url})).await.unwrap_err();
     assert!(report.contains("does not offer it"), "{report}");
 }
 
 #[tokio::test]
-async fn a_user_that_may_only_send_can_do_so_and_a_forbidden_subject_is_named() {
-    let server = Nats::start_with(
+async fn publish_only_user_can_write_and_forbidden_subject_is_reported() {
+    let server = NatsTestServer::start_with(
         "authorization { users: [ {user: root, password: r}, {user: ann, password: a, permissions: \
          {publish: [\"allowed.>\"], subscribe: [\"_INBOX.>\"]}} ] }",
     );
-    let address = server.url();
+    let url = server.url();
     let root = async_nats::ConnectOptions::with_user_and_password("root".into(), "r".into());
-    let hand = Hand {
-        context: async_nats::jetstream::new(root.connect(&address).await.unwrap()),
-        url: address.clone(),
+    let client = NatsTestClient {
+        context: async_nats::jetstream::new(root.connect(&url).await.unwrap()),
+        url: url.clone(),
     };
-    hand.named("allowed", stream::Config::default()).await;
-    hand.named("other", stream::Config::default()).await;
-    let config = |subject: &str| json!({"url": address, "subject": subject, "username": "ann", "password": "a"});
-    let mut out = open_sink(&*sink("nats", &config("allowed.x"))).await;
+    client
+        .create_named_stream("allowed", stream::Config::default())
+        .await;
+    client
+        .create_named_stream("other", stream::Config::default())
+        .await;
+    let config =
+        |subject: &str| json!({"url": url, "subject": subject, "username": "ann", "password": "a"});
+    let mut writer = open_sink(&*sink("nats", &config("allowed.x"))).await;
     let one = batch([Message::new("1", "x")]);
-    assert_eq!(write(&mut *out, &one).await, [Outcome::Written]);
-    assert_eq!(hand.held("allowed").await.len(), 1);
-    let mut out = open_sink(&*sink("nats", &config("other.x"))).await;
-    let error = out.write(&one).await.unwrap_err();
+    assert_eq!(write(&mut *writer, &one).await, [RecordOutcome::Written]);
+    assert_eq!(client.stored_messages("allowed").await.len(), 1);
+    let mut writer = open_sink(&*sink("nats", &config("other.x"))).await;
+    let error = writer.write(&one).await.unwrap_err();
     let report = error.report();
     assert_eq!(error.kind(), ErrorKind::Auth, "{report}");
     assert!(
@@ -167,7 +175,7 @@ async fn a_user_that_may_only_send_can_do_so_and_a_forbidden_subject_is_named() 
 }
 
 #[test]
-fn what_cannot_work_is_told_before_it_is_tried() {
+fn rejects_invalid_config_before_connecting() {
     let entry = hermod_connectors::sink("nats").unwrap();
     for (config, pointer) in [
         (json!({"url": "http://a:4222", "subject": "x"}), "/url"),
@@ -197,6 +205,6 @@ fn what_cannot_work_is_told_before_it_is_tried() {
         assert_eq!(found, [pointer], "{problems}");
         assert!(!problems.to_string().contains("secret"));
     }
-    let several = json!({"url": "nats://a:4222, tls://b", "subject": "x"});
-    assert!(entry.configure(&several).is_ok());
+    let multiple_servers = json!({"url": "nats://a:4222, tls://b", "subject": "x"});
+    assert!(entry.configure(&multiple_servers).is_ok());
 }

@@ -1,4 +1,4 @@
-//! The contract suites.
+//! Runs the sink and source contract suites.
 
 use std::{sync::Arc, time::Duration};
 
@@ -6,57 +6,58 @@ use async_nats::jetstream::stream;
 use async_trait::async_trait;
 use hermod_sdk::{
     SinkFactory, SourceFactory,
-    testkit::{Effect, SinkDriver, SourceDriver, check_sink, check_source},
+    testkit::{SinkDriver, SourceDriver, TargetEffect, check_sink, check_source},
 };
-use hermod_testkit::Nats;
+use hermod_testkit::NatsTestServer;
 use serde_json::json;
 
-use super::{Hand, plain};
+use super::{NatsTestClient, no_overrides};
 
-/// A stream of a server of the suite's own, which it kills.
-struct Stream {
-    server: Nats,
-    hand: Hand,
+/// Creates streams on a dedicated server that the suite kills.
+struct JetStreamDriver {
+    server: NatsTestServer,
+    client: NatsTestClient,
     name: String,
-    more: stream::Config,
+    stream_config: stream::Config,
     produced: usize,
 }
 
-impl Stream {
-    async fn new(more: stream::Config) -> Self {
-        let server = Nats::start();
+impl JetStreamDriver {
+    async fn new(stream_config: stream::Config) -> Self {
+        let server = NatsTestServer::start();
         Self {
-            hand: Hand::on(&server).await,
+            client: NatsTestClient::connect(&server).await,
             server,
             name: String::new(),
-            more,
+            stream_config,
             produced: 0,
         }
     }
 
     async fn restart(&mut self) {
         self.server.restart();
-        // The client connects again by itself.
-        while self.hand.context.get_stream(&self.name).await.is_err() {
+        // The client reconnects automatically.
+        while self.client.context.get_stream(&self.name).await.is_err() {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     }
 }
 
 #[async_trait]
-impl SinkDriver for Stream {
+impl SinkDriver for JetStreamDriver {
     async fn reset(&mut self) -> Arc<dyn SinkFactory> {
-        self.name = self.hand.stream(self.more.clone()).await;
-        self.hand.sink(&format!("{}.all", self.name), plain())
+        self.name = self.client.create_stream(self.stream_config.clone()).await;
+        self.client
+            .sink(&format!("{}.all", self.name), no_overrides())
     }
 
-    async fn effects(&mut self) -> Vec<Effect> {
-        let held = self.hand.held(&self.name).await;
-        let effect = |(_, id, payload): (String, String, Vec<u8>)| Effect {
+    async fn effects(&mut self) -> Vec<TargetEffect> {
+        let stored = self.client.stored_messages(&self.name).await;
+        let effect = |(_, id, payload): (String, String, Vec<u8>)| TargetEffect {
             id: id.into(),
             payload,
         };
-        held.into_iter().map(effect).collect()
+        stored.into_iter().map(effect).collect()
     }
 
     async fn restart(&mut self) -> bool {
@@ -66,16 +67,16 @@ impl SinkDriver for Stream {
 }
 
 #[async_trait]
-impl SourceDriver for Stream {
+impl SourceDriver for JetStreamDriver {
     async fn reset(&mut self) -> Arc<dyn SourceFactory> {
-        self.name = self.hand.stream(self.more.clone()).await;
-        self.hand.source(&self.name, plain())
+        self.name = self.client.create_stream(self.stream_config.clone()).await;
+        self.client.source(&self.name, no_overrides())
     }
 
     async fn produce(&mut self, count: usize) {
         for number in self.produced..self.produced + count {
             let subject = format!("{}.{}", self.name, number % 3);
-            self.hand.send(subject, format!("message {number}")).await;
+            self.client.send(subject, format!("message {number}")).await;
         }
         self.produced += count;
     }
@@ -86,7 +87,7 @@ impl SourceDriver for Stream {
     }
 
     async fn forget(&mut self) -> bool {
-        let stream = self.hand.context.get_stream(&self.name).await.unwrap();
+        let stream = self.client.context.get_stream(&self.name).await.unwrap();
         stream.purge().await.unwrap();
         true
     }
@@ -94,20 +95,20 @@ impl SourceDriver for Stream {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn sink_nats() {
-    check_sink(&mut Stream::new(stream::Config::default()).await).await;
+    check_sink(&mut JetStreamDriver::new(stream::Config::default()).await).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn source_nats() {
-    check_source(&mut Stream::new(stream::Config::default()).await).await;
+    check_source(&mut JetStreamDriver::new(stream::Config::default()).await).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stream_keeps_a_buffer() {
-    let mut server = Nats::start();
+async fn stream_works_as_remote_buffer() {
+    let mut server = NatsTestServer::start();
     let factory = super::sink(
         "nats",
         &json!({"url": server.url(), "subject": "hermod.buffer"}),
     );
-    crate::journal::check(&*factory, || server.restart()).await;
+    crate::remote_buffer::check(&*factory, || server.restart()).await;
 }

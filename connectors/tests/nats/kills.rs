@@ -1,36 +1,37 @@
-//! Interruptions of every kind at any moment while messages go from one stream into another. What the second holds in the end is
-//! what the first has: everything, once, in the order of each key.
+//! Injects every kind of fault at random times while messages are copied between two streams.
+//! Afterward the target must contain every source message exactly once, in order per key.
 //!
-//! `make sweep-nats` runs more of it. A run is made from its seed; how the server and its clients take turns is not.
+//! `make sweep-nats` runs more seeds. The seed determines the faults, but not the interleaving of
+//! server and clients.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use async_nats::jetstream::{context::PublishError, message::PublishMessage, stream};
 use hermod_sdk::{
-    Batch, ConnectorError, Outcome, Policy, Position, ReadLimit, Sink, SinkFactory, SourceFactory,
-    Written,
+    Batch, ConnectorError, ErrorPolicy, Position, ReadLimit, RecordOutcome, Sink, SinkFactory,
+    SinkWriteResult, SourceFactory,
 };
-use hermod_testkit::{Dice, Nats, Wire, sweep_seeds};
+use hermod_testkit::{NatsTestServer, SeverableTcpProxy, SweepRng, sweep_seeds};
 use serde_json::json;
 use tokio::task::JoinSet;
 
-use super::{Hand, Reader, batch, sink, sink_context, source};
+use super::{NatsTestClient, NatsTestReader, batch, sink, sink_context, source};
 
-/// Runs that every test of the whole repository makes.
+/// Number of seeds in a regular test run.
 const RUNS: u64 = 2;
-/// Messages of a run.
+/// Number of messages per run.
 const MESSAGES: u64 = 4000;
-/// Different keys among them.
+/// Number of distinct keys.
 const KEYS: u64 = 7;
 
-/// Sends each message until the server says that it has it.
-async fn fill(hand: Hand, subject: String) {
+/// Publishes all messages, retrying each until the server acknowledges it.
+async fn publish_all(client: NatsTestClient, subject: String) {
     let publish = async |number: u64| -> Result<(), PublishError> {
         let message = PublishMessage::build()
             .payload(number.to_string().into())
             .message_id(number.to_string());
         let subject = format!("{subject}.{}", number % KEYS);
-        let sent = hand.context.send_publish(subject, message).await?;
+        let sent = client.context.send_publish(subject, message).await?;
         sent.await.map(drop)
     };
     for number in 0..MESSAGES {
@@ -40,153 +41,157 @@ async fn fill(hand: Hand, subject: String) {
     }
 }
 
-/// What has become of a batch.
-enum End {
+/// Outcome of writing a batch.
+enum NatsWriteOutcome {
     Stored,
-    /// The engine was gone before it knew.
+    /// The engine crashed before it learned the outcome.
     Crashed,
 }
 
-struct Sweep {
+struct NatsSweep {
     seed: u64,
-    dice: Dice,
-    server: Nats,
-    wire: Wire,
+    rng: SweepRng,
+    server: NatsTestServer,
+    proxy: SeverableTcpProxy,
     source: Arc<dyn SourceFactory>,
     sink: Arc<dyn SinkFactory>,
-    stored: Option<Position>,
-    moved: usize,
-    ends: BTreeMap<&'static str, u32>,
+    stored_position: Option<Position>,
+    copied: usize,
+    faults: BTreeMap<&'static str, u32>,
 }
 
-impl Sweep {
-    /// Fails unless it is an error after which the engine tries again.
-    async fn forgive(&self, error: &ConnectorError) {
+impl NatsSweep {
+    /// Panics unless the engine would retry after this error.
+    async fn assert_retryable(&self, error: &ConnectorError) {
         let report = error.report();
         assert_eq!(
             error.kind().policy(),
-            Policy::Pause,
+            ErrorPolicy::Pause,
             "seed {}: {report}",
             self.seed
         );
         tokio::time::sleep(Duration::from_millis(5)).await;
     }
 
-    fn disturb(&mut self) {
-        let what = match self.dice.roll(24) {
+    fn inject_fault(&mut self) {
+        let fault = match self.rng.roll(24) {
             0 => {
                 self.server.restart();
                 "killed the server"
             }
             1..=3 => {
-                self.wire.cut();
+                self.proxy.cut();
                 "cut the connections"
             }
             _ => return,
         };
-        *self.ends.entry(what).or_default() += 1;
+        *self.faults.entry(fault).or_default() += 1;
     }
 
-    /// Writes a batch until all of it is confirmed, as the engine does.
-    async fn write(&mut self, sink: &mut dyn Sink, mut left: Batch) -> End {
-        while !left.records.is_empty() {
-            let patience = Duration::from_micros(self.dice.roll(40_000));
-            let dies = self.dice.roll(12) == 0;
-            let written = if dies {
-                match tokio::time::timeout(patience, sink.write(&left)).await {
+    /// Retries a batch until all of it is confirmed, as the engine does.
+    async fn write(&mut self, sink: &mut dyn Sink, mut remaining: Batch) -> NatsWriteOutcome {
+        while !remaining.records.is_empty() {
+            let crash_after = Duration::from_micros(self.rng.roll(40_000));
+            let crashes = self.rng.roll(12) == 0;
+            let written = if crashes {
+                match tokio::time::timeout(crash_after, sink.write(&remaining)).await {
                     Ok(written) => written,
-                    Err(_) => return End::Crashed,
+                    Err(_) => return NatsWriteOutcome::Crashed,
                 }
             } else {
-                sink.write(&left).await
+                sink.write(&remaining).await
             };
             match written {
-                Ok(Written::All) => break,
-                Ok(Written::Each(outcomes)) => {
+                Ok(SinkWriteResult::All) => break,
+                Ok(SinkWriteResult::Each(outcomes)) => {
                     let mut outcomes = outcomes.into_iter();
-                    left.records.retain(|_| match outcomes.next() {
-                        Some(Outcome::Rejected { reason }) => panic!("{reason}"),
-                        outcome => outcome != Some(Outcome::Written),
+                    remaining.records.retain(|_| match outcomes.next() {
+                        Some(RecordOutcome::Rejected { reason }) => panic!("{reason}"),
+                        outcome => outcome != Some(RecordOutcome::Written),
                     });
                 }
-                Err(error) => self.forgive(&error).await,
+                Err(error) => self.assert_retryable(&error).await,
             }
         }
-        End::Stored
+        NatsWriteOutcome::Stored
     }
 
-    /// Moves messages until something ends it.
-    async fn life(&mut self) {
-        let mut reader = match Reader::try_open(&*self.source, self.stored.clone()).await {
-            Ok(reader) => reader,
-            Err(error) => return self.forgive(&error).await,
-        };
+    /// Copies messages until all are confirmed, or until an error or simulated crash.
+    async fn run_until_crash(&mut self) {
+        let mut reader =
+            match NatsTestReader::try_open(&*self.source, self.stored_position.clone()).await {
+                Ok(reader) => reader,
+                Err(error) => return self.assert_retryable(&error).await,
+            };
         let mut sink = match self.sink.open(sink_context()).await {
             Ok(sink) => sink,
-            Err(error) => return self.forgive(&error).await,
+            Err(error) => return self.assert_retryable(&error).await,
         };
-        while self.moved < MESSAGES as usize {
+        while self.copied < MESSAGES as usize {
             let limit = ReadLimit {
-                messages: 1 + self.dice.roll(300) as usize,
+                messages: 1 + self.rng.roll(300) as usize,
                 bytes: 1 << 20,
             };
-            let messages = match reader.limited(limit).await {
+            let messages = match reader.read_with_limit(limit).await {
                 Ok(messages) => messages,
-                Err(error) => return self.forgive(&error).await,
+                Err(error) => return self.assert_retryable(&error).await,
             };
-            self.disturb();
+            self.inject_fault();
             let count = messages.len();
-            if let End::Crashed = self.write(&mut *sink, batch(messages)).await {
-                *self.ends.entry("crashed while writing").or_default() += 1;
+            if let NatsWriteOutcome::Crashed = self.write(&mut *sink, batch(messages)).await {
+                *self.faults.entry("crashed while writing").or_default() += 1;
                 return;
             }
-            self.stored.clone_from(&reader.position);
-            self.moved += count;
-            if self.dice.roll(20) == 0 {
-                *self.ends.entry("crashed between batches").or_default() += 1;
+            self.stored_position.clone_from(&reader.position);
+            self.copied += count;
+            if self.rng.roll(20) == 0 {
+                *self.faults.entry("crashed between batches").or_default() += 1;
                 return;
             }
-            let position = self.stored.clone().unwrap();
+            let position = self.stored_position.clone().unwrap();
             if let Err(error) = reader.source.acknowledge(&position).await {
-                return self.forgive(&error).await;
+                return self.assert_retryable(&error).await;
             }
         }
     }
 }
 
 async fn sweep(seed: u64) -> BTreeMap<&'static str, u32> {
-    let server = Nats::start();
-    let hand = Hand::on(&server).await;
+    let server = NatsTestServer::start();
+    let client = NatsTestClient::connect(&server).await;
     let (from, to) = (
-        hand.stream(stream::Config::default()).await,
-        hand.stream(stream::Config::default()).await,
+        client.create_stream(stream::Config::default()).await,
+        client.create_stream(stream::Config::default()).await,
     );
-    let wire = Wire::to(server.port()).await;
+    let wire = SeverableTcpProxy::to(server.port()).await;
     let url = format!("nats://127.0.0.1:{}", wire.port());
-    let mut sweep = Sweep {
+    let mut sweep = NatsSweep {
         seed,
-        dice: Dice::of(seed),
+        rng: SweepRng::of(seed),
         source: source("nats", &json!({"url": url, "stream": from})),
         sink: sink(
             "nats",
             &json!({"url": url, "subject": format!("{to}.{{table}}")}),
         ),
-        wire,
-        stored: None,
-        moved: 0,
-        ends: BTreeMap::new(),
+        proxy: wire,
+        stored_position: None,
+        copied: 0,
+        faults: BTreeMap::new(),
         server,
     };
-    let mut filling = JoinSet::new();
-    filling.spawn(fill(Hand::on(&sweep.server).await, from.clone()));
-    while sweep.moved < MESSAGES as usize {
-        sweep.life().await;
+    let mut producers = JoinSet::new();
+    producers.spawn(publish_all(
+        NatsTestClient::connect(&sweep.server).await,
+        from.clone(),
+    ));
+    while sweep.copied < MESSAGES as usize {
+        sweep.run_until_crash().await;
     }
-    filling.join_all().await;
+    producers.join_all().await;
     let mut next: BTreeMap<String, u64> = (0..KEYS)
         .map(|key| (format!("{to}.{from}.{key}"), key))
         .collect();
-    for (subject, _, payload) in hand.held(&to).await {
+    for (subject, _, payload) in client.stored_messages(&to).await {
         let number: u64 = String::from_utf8(payload).unwrap().parse().unwrap();
         let next = next.get_mut(&subject).unwrap();
         assert_eq!(
@@ -201,18 +206,18 @@ async fn sweep(seed: u64) -> BTreeMap<&'static str, u32> {
             "seed {seed}: `{subject}` ends before {next}"
         );
     }
-    sweep.ends
+    sweep.faults
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whatever_is_killed_each_message_arrives_once_and_in_order() {
-    let mut ends: BTreeMap<_, u32> = BTreeMap::new();
+async fn messages_arrive_exactly_once_and_in_order_despite_kills() {
+    let mut faults: BTreeMap<_, u32> = BTreeMap::new();
     let seeds = sweep_seeds(RUNS);
     for seed in seeds.clone() {
         println!("seed {seed}");
-        for (end, count) in sweep(seed).await {
-            *ends.entry(end).or_default() += count;
+        for (fault, count) in sweep(seed).await {
+            *faults.entry(fault).or_default() += count;
         }
     }
-    println!("seeds {seeds:?}: {ends:?}");
+    println!("seeds {seeds:?}: {faults:?}");
 }

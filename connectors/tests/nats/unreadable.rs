@@ -3,17 +3,17 @@
 use std::time::Duration;
 
 use async_nats::jetstream::stream::{Config, RetentionPolicy};
-use hermod_testkit::Nats;
+use hermod_testkit::NatsTestServer;
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
     net::TcpStream,
     time::timeout,
 };
 
-use super::{Hand, Reader, plain};
+use super::{NatsTestClient, NatsTestReader, no_overrides};
 
-/// Publishes a message by hand, and waits until the stream has it.
-async fn publish(server: &Nats, subject: &[u8], headers: &[u8], payload: &str) {
+/// Publishes a message over a raw connection and waits for the stream's acknowledgment.
+async fn publish_raw(server: &NatsTestServer, subject: &[u8], headers: &[u8], payload: &str) {
     let mut stream = TcpStream::connect(("127.0.0.1", server.port()))
         .await
         .unwrap();
@@ -45,23 +45,23 @@ async fn publish(server: &Nats, subject: &[u8], headers: &[u8], payload: &str) {
 }
 
 #[tokio::test]
-async fn i13_an_unreadable_subject_or_header_makes_one_dead_letter() {
-    let server = Nats::shared();
-    let hand = Hand::on(server).await;
+async fn i13_unreadable_subject_or_header_produces_one_dead_letter() {
+    let server = NatsTestServer::shared();
+    let client = NatsTestClient::connect(server).await;
     for retention in [
         RetentionPolicy::Limits,
         RetentionPolicy::Interest,
         RetentionPolicy::WorkQueue,
     ] {
-        let name = hand
-            .stream(Config {
+        let name = client
+            .create_stream(Config {
                 retention,
                 ..Config::default()
             })
             .await;
-        let factory = hand.source(&name, plain());
-        // An interest stream keeps only what a consumer waits for.
-        drop(Reader::open(&*factory, None).await);
+        let factory = client.source(&name, no_overrides());
+        // An interest stream retains messages only while a consumer exists.
+        drop(NatsTestReader::open(&*factory, None).await);
         let messages: [(&[u8], &[u8], &str); 7] = [
             (b"a", b"A: 1", "1"),
             (b"a", b"A: Ren\xe9", "!2"),
@@ -72,7 +72,7 @@ async fn i13_an_unreadable_subject_or_header_makes_one_dead_letter() {
             (b"a", b"A: 1", "7"),
         ];
         for (subject, headers, payload) in messages {
-            publish(
+            publish_raw(
                 server,
                 &[name.as_bytes(), b".", subject].concat(),
                 headers,
@@ -84,9 +84,9 @@ async fn i13_an_unreadable_subject_or_header_makes_one_dead_letter() {
         let reading = async {
             // As the engine does: reopen at the stored position after every error.
             while read.len() < messages.len() {
-                let mut reader = Reader::open(&*factory, position.take()).await;
+                let mut reader = NatsTestReader::open(&*factory, position.take()).await;
                 while read.len() < messages.len()
-                    && let Ok(batch) = reader.batch().await
+                    && let Ok(batch) = reader.read_batch().await
                 {
                     read.extend(batch);
                 }

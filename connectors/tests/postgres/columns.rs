@@ -1,39 +1,41 @@
-//! Columns that the server fills, and fields that a message does not have.
+//! Server-generated columns and missing message fields.
 
 use hermod_connectors::{PostgresMissing, PostgresOptions};
-use hermod_sdk::{Column, ColumnKind, ErrorKind, Message, Operation, Row, Shape, complete_new};
-use hermod_testkit::Postgres;
+use hermod_sdk::{
+    Column, ColumnKind, ErrorKind, Message, Operation, RowMetadata, RowSchema, apply_new_defaults,
+};
+use hermod_testkit::PostgresTestServer;
 use serde_json::{Value, json};
 
-use super::{batch, context, letters, message, open, open_as, schema, shared, write};
+use super::{batch, context, create_schema, message, open, open_as, outcome_codes, shared, write};
 
-/// A configuration as new documents have it.
-fn config(server: &Postgres, table: &str, mut more: Value) -> Value {
-    if more.get("missing").is_none() {
-        more["missing"] = "default".into();
+/// Builds a configuration with the defaults of a newly created sink.
+fn config(server: &PostgresTestServer, table: &str, mut overrides: Value) -> Value {
+    if overrides.get("missing").is_none() {
+        overrides["missing"] = "default".into();
     }
-    super::config(server, table, more)
+    super::config(server, table, overrides)
 }
 
-/// Columns of the same names as the fields; the first is the key.
+/// Maps each field to a column of the same name. The first is the key.
 fn columns(names: &[&str]) -> Value {
     let column = |name: &&str| json!({"source_field": name, "target_column": name, "is_primary_key": *name == names[0]});
     names.iter().map(column).collect()
 }
 
 #[tokio::test]
-async fn identity_keys_that_are_always_generated_take_the_messages_values() {
-    let schema = schema();
+async fn identity_keys_generated_always_use_message_values() {
+    let schema = create_schema();
     let table = format!("{schema}.t");
     shared().psql(&format!(
         "CREATE TABLE {table} (id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, item text NOT NULL); \
          CREATE TABLE {schema}.u (item text PRIMARY KEY, id bigint GENERATED ALWAYS AS IDENTITY)"
     ));
     for mode in ["auto", "upsert"] {
-        let more = json!({"columns": columns(&["id", "item"]), "operation_mode": mode});
-        let mut sink = open(&config(shared(), &table, more)).await;
+        let overrides = json!({"columns": columns(&["id", "item"]), "operation_mode": mode});
+        let mut sink = open(&config(shared(), &table, overrides)).await;
         let start = if mode == "auto" { 1 } else { 11 };
-        // Copied; merged; merged with a field that is missing.
+        // Covers `COPY`, a merge, and a merge with a missing field.
         for (at, payload) in [
             r#"{"id": 41, "item": "book"}"#,
             r#"{"id": 41, "item": "big book"}"#,
@@ -44,23 +46,27 @@ async fn identity_keys_that_are_always_generated_take_the_messages_values() {
         .enumerate()
         {
             let batch = batch(start + at as u64, [message("x", payload)]);
-            assert_eq!(letters(&write(&mut sink, &batch).await), "w", "{payload}");
+            assert_eq!(
+                outcome_codes(&write(&mut sink, &batch).await),
+                "w",
+                "{payload}"
+            );
         }
     }
     let found = shared().psql(&format!("SELECT id, item FROM {table} ORDER BY id"));
     assert_eq!(found, "1|numbered\n2|numbered\n41|big book");
 
-    // Beside the key, an identity is written once.
-    let more = json!({"columns": columns(&["item", "id"])});
+    // An identity column outside the key is written only on insert.
+    let overrides = json!({"columns": columns(&["item", "id"])});
     let mut cx = context(1);
     cx.sink = "u".into();
-    let mut sink = open_as(&config(shared(), &format!("{schema}.u"), more), cx)
+    let mut sink = open_as(&config(shared(), &format!("{schema}.u"), overrides), cx)
         .await
         .unwrap();
     for (start, id) in [(1, 7), (2, 8)] {
         let payload = format!(r#"{{"item": "book", "id": {id}}}"#);
         assert_eq!(
-            letters(&write(&mut sink, &batch(start, [message("x", &payload)])).await),
+            outcome_codes(&write(&mut sink, &batch(start, [message("x", &payload)])).await),
             "w"
         );
     }
@@ -71,14 +77,14 @@ async fn identity_keys_that_are_always_generated_take_the_messages_values() {
 }
 
 #[tokio::test]
-async fn a_generated_column_is_refused_by_name() {
-    let schema = schema();
+async fn rejects_generated_column_by_name() {
+    let schema = create_schema();
     let table = format!("{schema}.t");
     shared().psql(&format!(
         "CREATE TABLE {table} (id int PRIMARY KEY, twice int GENERATED ALWAYS AS (2 * id) STORED)"
     ));
-    let more = json!({"columns": columns(&["id", "twice"])});
-    let error = open_as(&config(shared(), &table, more), context(1))
+    let overrides = json!({"columns": columns(&["id", "twice"])});
+    let error = open_as(&config(shared(), &table, overrides), context(1))
         .await
         .err()
         .unwrap();
@@ -91,15 +97,15 @@ async fn a_generated_column_is_refused_by_name() {
     ))
     .await;
     assert_eq!(
-        letters(&write(&mut sink, &batch(1, [message("x", r#"{"id": 4}"#)])).await),
+        outcome_codes(&write(&mut sink, &batch(1, [message("x", r#"{"id": 4}"#)])).await),
         "w"
     );
     assert_eq!(shared().psql(&format!("SELECT * FROM {table}")), "4|8");
 }
 
 #[tokio::test]
-async fn a_missing_field_takes_the_default_or_leaves_the_column_and_null_is_null() {
-    let schema = schema();
+async fn missing_field_uses_default_or_keeps_value_and_explicit_null_is_null() {
+    let schema = create_schema();
     for (missing, expected) in [
         (
             json!({"missing": "default"}),
@@ -115,9 +121,9 @@ async fn a_missing_field_takes_the_default_or_leaves_the_column_and_null_is_null
              CREATE TABLE {table} (id int PRIMARY KEY, n int DEFAULT 5, note text, state text DEFAULT 'new'); \
              INSERT INTO {table} VALUES (4, 7, 'other', 'new')"
         ));
-        let mut more = missing.clone();
-        more["columns"] = columns(&["id", "n", "note", "state"]);
-        let mut sink = open(&config(shared(), &table, more)).await;
+        let mut overrides = missing.clone();
+        overrides["columns"] = columns(&["id", "n", "note", "state"]);
+        let mut sink = open(&config(shared(), &table, overrides)).await;
         let messages = [
             r#"{"id": 1, "note": "note"}"#,
             r#"{"id": 2}"#,
@@ -127,7 +133,7 @@ async fn a_missing_field_takes_the_default_or_leaves_the_column_and_null_is_null
         ];
         let messages = messages.map(|payload| message("x", payload));
         assert_eq!(
-            letters(&write(&mut sink, &batch(1, messages)).await),
+            outcome_codes(&write(&mut sink, &batch(1, messages)).await),
             "wwwww"
         );
         let found = shared().psql(&format!("SELECT * FROM {table} ORDER BY id"));
@@ -136,40 +142,40 @@ async fn a_missing_field_takes_the_default_or_leaves_the_column_and_null_is_null
 }
 
 #[test]
-fn new_sinks_leave_columns_alone_and_stored_ones_write_null() {
+fn new_sinks_use_defaults_for_missing_fields_and_existing_sinks_write_null() {
     let schema = hermod_connectors::sink("postgres").unwrap().schema();
     let mut new = json!({"type": "postgres", "config": {"table": "t"}});
     let stored: PostgresOptions = serde_json::from_value(new["config"].clone()).unwrap();
     assert_eq!(stored.missing, PostgresMissing::Null);
-    complete_new(new.as_object_mut().unwrap(), &schema, None);
+    apply_new_defaults(new.as_object_mut().unwrap(), &schema, None);
     let new: PostgresOptions = serde_json::from_value(new["config"].clone()).unwrap();
     assert_eq!(new.missing, PostgresMissing::Default);
 }
 
 #[tokio::test]
-async fn an_update_needs_no_value_for_a_column_that_must_not_be_null() {
-    let schema = schema();
+async fn update_can_omit_not_null_column() {
+    let schema = create_schema();
     let table = format!("{schema}.t");
     shared().psql(&format!(
         "CREATE DOMAIN {schema}.word AS text NOT NULL CHECK (VALUE <> ''); \
          CREATE TABLE {table} (id int PRIMARY KEY, name text NOT NULL, word {schema}.word, price int); \
          INSERT INTO {table} VALUES (1, 'one', 'w', 1)"
     ));
-    let more = json!({"columns": columns(&["id", "name", "word", "price"])});
-    let mut sink = open(&config(shared(), &table, more)).await;
+    let overrides = json!({"columns": columns(&["id", "name", "word", "price"])});
+    let mut sink = open(&config(shared(), &table, overrides)).await;
     let messages = [
         r#"{"id": 1, "price": 2}"#,
         r#"{"id": 2, "price": 2}"#,
         r#"{"id": 1, "price": 3}"#,
     ];
     let messages = messages.map(|payload| message("x", payload).with_operation(Operation::Update));
-    // The second has no row yet, and no name for a new one.
+    // The second message has no existing row to update and no `name` to insert one.
     assert_eq!(
-        letters(&write(&mut sink, &batch(1, messages.clone())).await),
+        outcome_codes(&write(&mut sink, &batch(1, messages.clone())).await),
         "wxr"
     );
     assert_eq!(
-        letters(&write(&mut sink, &batch(3, messages.into_iter().skip(2))).await),
+        outcome_codes(&write(&mut sink, &batch(3, messages.into_iter().skip(2))).await),
         "w"
     );
     assert_eq!(
@@ -179,14 +185,14 @@ async fn an_update_needs_no_value_for_a_column_that_must_not_be_null() {
 }
 
 #[tokio::test]
-async fn inserts_take_defaults_in_the_order_of_the_log() {
-    let schema = schema();
+async fn inserts_apply_defaults_in_log_order() {
+    let schema = create_schema();
     let table = format!("{schema}.t");
     shared().psql(&format!(
         "CREATE TABLE {table} (no serial, item text, at timestamptz DEFAULT '2000-01-01', n int DEFAULT 5)"
     ));
-    let more = json!({"operation_mode": "insert", "columns": columns(&["item", "at", "n"])});
-    let mut sink = open(&config(shared(), &table, more)).await;
+    let overrides = json!({"operation_mode": "insert", "columns": columns(&["item", "at", "n"])});
+    let mut sink = open(&config(shared(), &table, overrides)).await;
     let messages = [
         r#"{"item": "a", "at": 0, "n": 1}"#,
         r#"{"item": "b"}"#,
@@ -195,7 +201,7 @@ async fn inserts_take_defaults_in_the_order_of_the_log() {
     ];
     let messages = messages.map(|payload| message("x", payload));
     assert_eq!(
-        letters(&write(&mut sink, &batch(1, messages)).await),
+        outcome_codes(&write(&mut sink, &batch(1, messages)).await),
         "wwww"
     );
     assert_eq!(
@@ -206,16 +212,17 @@ async fn inserts_take_defaults_in_the_order_of_the_log() {
     );
 }
 
-/// Makes messages that look random: a few keys, fields that are there, null or missing, now and then a delete.
+/// Generates pseudorandom messages with a few keys, fields that are set, null or missing, and
+/// occasional deletes.
 fn random_messages(state: &mut u32, count: usize) -> Vec<Message> {
-    let mut below = |limit: u32| {
-        // Numerical Recipes' generator.
+    let mut next_below = |limit: u32| {
+        // Linear congruential generator from Numerical Recipes.
         *state = state.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
         (*state >> 8) % limit
     };
-    let mut one = || {
+    let mut next_message = || {
         // `01` and `1` are the same key.
-        let key = ["1", "\"01\"", "2", "3"][below(4) as usize];
+        let key = ["1", "\"01\"", "2", "3"][next_below(4) as usize];
         let mut payload = format!("{{\"id\": {key}");
         for (name, value) in [
             ("n", "7"),
@@ -223,39 +230,43 @@ fn random_messages(state: &mut u32, count: usize) -> Vec<Message> {
             ("list", "\"{1,2}\""),
             ("doc", "{\"a\": [1]}"),
         ] {
-            match below(5) {
+            match next_below(5) {
                 0 => payload += &format!(", \"{name}\": null"),
                 1 | 2 => payload += &format!(", \"{name}\": {value}"),
                 _ => {}
             }
         }
         let message = message("x", &(payload + "}"));
-        match below(6) {
+        match next_below(6) {
             0 => message.with_operation(Operation::Delete),
             1 => message.with_operation(Operation::Update),
             _ => message,
         }
     };
-    (0..count).map(|_| one()).collect()
+    (0..count).map(|_| next_message()).collect()
 }
 
 #[tokio::test]
-async fn a_batch_has_the_result_that_one_after_the_other_has() {
-    let schema = schema();
+async fn batch_has_same_result_as_writing_messages_individually() {
+    let schema = create_schema();
     let mut sinks = Vec::new();
     for name in ["whole", "single"] {
         let table = format!("{schema}.{name}");
         shared().psql(&format!(
             "CREATE TABLE {table} (id int PRIMARY KEY, n int NOT NULL DEFAULT 5, note text DEFAULT 'd', list int[], doc jsonb)"
         ));
-        let more = json!({"columns": columns(&["id", "n", "note", "list", "doc"])});
+        let overrides = json!({"columns": columns(&["id", "n", "note", "list", "doc"])});
         let mut cx = context(1);
         cx.sink = name.into();
-        sinks.push(open_as(&config(shared(), &table, more), cx).await.unwrap());
+        sinks.push(
+            open_as(&config(shared(), &table, overrides), cx)
+                .await
+                .unwrap(),
+        );
     }
     let (mut state, mut seq) = (11, 1);
     for round in 0..40 {
-        // A null in `n` is refused; here it is about what is written.
+        // A null in `n` would be rejected, and this test only compares written rows.
         let mut messages = random_messages(&mut state, 1 + round % 9);
         messages.retain(|message| {
             !String::from_utf8_lossy(&message.payload.bytes()).contains("\"n\": null")
@@ -267,10 +278,10 @@ async fn a_batch_has_the_result_that_one_after_the_other_has() {
             continue;
         };
         let whole = batch(seq, messages.clone());
-        assert!(!letters(&write(&mut sinks[0], &whole).await).contains(['x', 'r']));
+        assert!(!outcome_codes(&write(&mut sinks[0], &whole).await).contains(['x', 'r']));
         for (at, message) in (seq..).zip(messages.clone()) {
             assert_eq!(
-                letters(&write(&mut sinks[1], &batch(at, [message])).await),
+                outcome_codes(&write(&mut sinks[1], &batch(at, [message])).await),
                 "w"
             );
         }
@@ -281,14 +292,14 @@ async fn a_batch_has_the_result_that_one_after_the_other_has() {
 }
 
 #[tokio::test]
-async fn case_sql7_epoch_numbers_become_times() {
-    let schema = schema();
+async fn case_sql7_converts_epoch_numbers_to_timestamps() {
+    let schema = create_schema();
     let table = format!("{schema}.t");
     shared().psql(&format!(
         "CREATE TABLE {table} (id int PRIMARY KEY, tz timestamptz, ts timestamp, day date)"
     ));
-    let more = json!({"columns": columns(&["id", "tz", "ts", "day"])});
-    let mut sink = open(&config(shared(), &table, more)).await;
+    let overrides = json!({"columns": columns(&["id", "tz", "ts", "day"])});
+    let mut sink = open(&config(shared(), &table, overrides)).await;
     let numbers = [
         "1709200800",
         "1709200800123",
@@ -306,7 +317,7 @@ async fn case_sql7_epoch_numbers_become_times() {
         )
     });
     assert_eq!(
-        letters(&write(&mut sink, &batch(1, messages)).await),
+        outcome_codes(&write(&mut sink, &batch(1, messages)).await),
         "wwwwwwww"
     );
     let found = shared().psql(&format!(
@@ -326,14 +337,14 @@ async fn case_sql7_epoch_numbers_become_times() {
 }
 
 #[tokio::test]
-async fn lists_become_arrays_and_whole_numbers_stay_whole() {
-    let schema = schema();
+async fn converts_json_arrays_and_rejects_fractional_integers() {
+    let schema = create_schema();
     let table = format!("{schema}.t");
     shared().psql(&format!(
         "CREATE TABLE {table} (id bigint PRIMARY KEY, tags text[], grid int[], facts jsonb[], days date[])"
     ));
-    let more = json!({"columns": columns(&["id", "tags", "grid", "facts", "days"])});
-    let mut sink = open(&config(shared(), &table, more)).await;
+    let overrides = json!({"columns": columns(&["id", "tags", "grid", "facts", "days"])});
+    let mut sink = open(&config(shared(), &table, overrides)).await;
     let rows = [
         r#"{"id": 1.0, "tags": ["a,b", "\"\\", null, "NULL", "\t\n"], "grid": [[1, 2.0], [3, 4]], "facts": [{"a": [1]}, "x"], "days": ["2024-02-29", 0]}"#,
         r#"{"id": 2e0, "tags": [], "grid": [], "facts": [], "days": null}"#,
@@ -342,7 +353,7 @@ async fn lists_become_arrays_and_whole_numbers_stay_whole() {
     ];
     let messages = rows.iter().map(|row| message("x", row));
     assert_eq!(
-        letters(&write(&mut sink, &batch(1, messages)).await),
+        outcome_codes(&write(&mut sink, &batch(1, messages)).await),
         "wwxr"
     );
     let found = shared().psql(&format!(
@@ -354,12 +365,12 @@ async fn lists_become_arrays_and_whole_numbers_stay_whole() {
         "1|t|{{1,2},{3,4}}|[1]|\"x\"|{2024-02-29,1970-01-01}\n2|f|{}|||"
     );
     let last = batch(4, [message("x", rows[3])]);
-    assert_eq!(letters(&write(&mut sink, &last).await), "x");
+    assert_eq!(outcome_codes(&write(&mut sink, &last).await), "x");
 }
 
 #[tokio::test]
-async fn binary_columns_of_the_source_arrive_as_bytes() {
-    let schema = schema();
+async fn binary_source_columns_are_written_as_bytes() {
+    let schema = create_schema();
     let table = format!("{schema}.t");
     shared().psql(&format!(
         "CREATE TABLE {table} (id bytea PRIMARY KEY, raw bytea, list bytea[], spelled text, word bytea)"
@@ -369,7 +380,7 @@ async fn binary_columns_of_the_source_arrive_as_bytes() {
         column.list = list;
         column
     };
-    let shape = Shape::new(vec![
+    let row_schema = RowSchema::new(vec![
         column("id", ColumnKind::Bytes, false),
         column("raw", ColumnKind::Bytes, false),
         column("list", ColumnKind::Bytes, true),
@@ -378,12 +389,12 @@ async fn binary_columns_of_the_source_arrive_as_bytes() {
     let row = |operation, payload: &str| {
         message("x", payload)
             .with_operation(operation)
-            .with_row(Row::new(shape.clone()))
+            .with_row(RowMetadata::new(row_schema.clone()))
     };
     let mut mapped = columns(&["id", "raw", "list", "word"]);
     mapped[1]["source_field"] = "/raw".into();
-    let spelled = json!({"source_field": "raw", "target_column": "spelled"});
-    mapped.as_array_mut().unwrap().push(spelled);
+    let as_text = json!({"source_field": "raw", "target_column": "spelled"});
+    mapped.as_array_mut().unwrap().push(as_text);
     let mut sink = open(&config(shared(), &table, json!({"columns": mapped}))).await;
     let all = [
         row(
@@ -392,12 +403,12 @@ async fn binary_columns_of_the_source_arrive_as_bytes() {
         ),
         row(Operation::Create, r#"{"id": "AA==", "raw": null}"#),
         row(Operation::Delete, r#"{"id": "AA=="}"#),
-        // Not a captured row: text is text.
+        // Not a CDC row, so the string is not base64-decoded.
         message("x", r#"{"id": "AP8=", "raw": "AP8="}"#),
         row(Operation::Create, r#"{"id": "AQ==", "raw": "no base64"}"#),
     ];
     let outcomes = write(&mut sink, &batch(1, all)).await;
-    assert_eq!(letters(&outcomes), "wwwwx");
+    assert_eq!(outcome_codes(&outcomes), "wwwwx");
     let reason = format!("{:?}", outcomes[4]);
     assert!(reason.contains("`raw` is not base64"), "{reason}");
     let rows = shared().psql(&format!("SELECT * FROM {table} ORDER BY id"));

@@ -1,31 +1,31 @@
-//! The contract suite.
+//! Runs the sink contract suite.
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use hermod_sdk::{
     SinkFactory,
-    testkit::{Effect, SinkDriver, check_sink},
+    testkit::{SinkDriver, TargetEffect, check_sink},
 };
-use hermod_testkit::Postgres;
+use hermod_testkit::PostgresTestServer;
 use serde_json::{json, value::RawValue};
 
 use super::{config, factory};
 
-/// A table of a server of the suite's own, which it kills.
-struct Table {
-    server: Postgres,
+/// Creates tables on a dedicated server that the suite kills.
+struct PostgresSinkDriver {
+    server: PostgresTestServer,
     data_type: &'static str,
     resets: usize,
 }
 
-impl Table {
+impl PostgresSinkDriver {
     fn name(&self) -> String {
         format!("suite_{}_{}", self.data_type, self.resets)
     }
 
-    /// Returns bytes that `psql` printed as hexadecimal digits.
-    fn bytes(hex: &str) -> Vec<u8> {
+    /// Decodes hexadecimal output from `psql`.
+    fn decode_hex(hex: &str) -> Vec<u8> {
         let digits: Vec<char> = hex.chars().collect();
         let byte = |pair: &[char]| u8::from_str_radix(&String::from_iter(pair), 16).unwrap();
         digits.chunks(2).map(byte).collect()
@@ -33,15 +33,15 @@ impl Table {
 }
 
 #[async_trait]
-impl SinkDriver for Table {
+impl SinkDriver for PostgresSinkDriver {
     async fn reset(&mut self) -> Arc<dyn SinkFactory> {
         self.resets += 1;
         self.server.psql("DROP TABLE IF EXISTS hermod_tokens");
-        let more = json!({"data_type": self.data_type});
-        factory(&config(&self.server, &self.name(), more))
+        let overrides = json!({"data_type": self.data_type});
+        factory(&config(&self.server, &self.name(), overrides))
     }
 
-    async fn effects(&mut self) -> Vec<Effect> {
+    async fn effects(&mut self) -> Vec<TargetEffect> {
         let bytes = match self.data_type {
             "bytea" => "data",
             _ => "convert_to(data::text, 'UTF8')",
@@ -53,9 +53,9 @@ impl SinkDriver for Table {
         rows.lines()
             .map(|line| {
                 let (id, hex) = line.split_once('|').unwrap();
-                Effect {
+                TargetEffect {
                     id: id.to_owned().into(),
-                    payload: Self::bytes(hex),
+                    payload: Self::decode_hex(hex),
                 }
             })
             .collect()
@@ -71,14 +71,14 @@ impl SinkDriver for Table {
             "json" => serde_json::from_slice::<&RawValue>(payload)
                 .is_ok()
                 .then(|| payload.to_vec()),
-            // By value: the server says how it spells the document.
+            // `jsonb` normalizes documents, so ask the server for the normalized form.
             _ => {
                 serde_json::from_slice::<&RawValue>(payload).ok()?;
                 let text = text.filter(|text| !text.contains("\\u0000"))?;
                 let sql = format!(
                     "SELECT encode(convert_to(($doc${text}$doc$::jsonb)::text, 'UTF8'), 'hex')"
                 );
-                Some(Self::bytes(&self.server.psql(&sql)))
+                Some(Self::decode_hex(&self.server.psql(&sql)))
             }
         }
     }
@@ -95,8 +95,8 @@ impl SinkDriver for Table {
 
 #[tokio::test]
 async fn sink_postgres() {
-    let mut table = Table {
-        server: Postgres::start(),
+    let mut table = PostgresSinkDriver {
+        server: PostgresTestServer::start(),
         data_type: "",
         resets: 0,
     };

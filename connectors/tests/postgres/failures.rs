@@ -1,29 +1,29 @@
-//! A server that is down, killed, or not as it should be.
+//! Servers that are down, killed or misconfigured.
 
 use std::time::{Duration, Instant};
 
-use hermod_sdk::{Batch, ConnectorError, ErrorKind, Sink, Written};
-use hermod_testkit::Postgres;
+use hermod_sdk::{Batch, ConnectorError, ErrorKind, Sink, SinkWriteResult};
+use hermod_testkit::PostgresTestServer;
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 
-use super::{batch, config, context, factory, message, open, open_as, schema, shared};
+use super::{batch, config, context, create_schema, factory, message, open, open_as, shared};
 
-async fn refusal(config: &Value) -> ConnectorError {
+async fn open_error(config: &Value) -> ConnectorError {
     open_as(config, context(1))
         .await
         .err()
         .expect("it cannot be opened")
 }
 
-/// Writes until it is written, as the engine does.
-async fn insist(sink: &mut Box<dyn Sink>, batch: &Batch) -> u32 {
+/// Retries a batch until it is written, as the engine does. Returns the number of failed attempts.
+async fn write_with_retries(sink: &mut Box<dyn Sink>, batch: &Batch) -> u32 {
     let deadline = Instant::now() + Duration::from_mins(2);
     for failures in 0.. {
         assert!(Instant::now() < deadline, "the batch is never written");
         match sink.write(batch).await {
             Ok(written) => {
-                assert_eq!(written, Written::All);
+                assert_eq!(written, SinkWriteResult::All);
                 return failures;
             }
             Err(error) => assert_eq!(error.kind(), ErrorKind::Unavailable, "{}", error.report()),
@@ -34,9 +34,9 @@ async fn insist(sink: &mut Box<dyn Sink>, batch: &Batch) -> u32 {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn i3_nothing_written_is_missing_or_double_after_the_server_is_killed() {
-    let mut server = Postgres::start();
-    // Without a key: a row that is written twice would stand there twice.
+async fn i3_no_rows_are_lost_or_duplicated_when_server_is_killed() {
+    let mut server = PostgresTestServer::start();
+    // The table has no key, so a duplicate write would show up as a second row.
     let config = config(
         &server,
         "log",
@@ -52,7 +52,7 @@ async fn i3_nothing_written_is_missing_or_double_after_the_server_is_killed() {
         let mut failures = 0;
         for start in (1..).step_by(200) {
             let messages = (start..start + 200).map(|n| message("x", &format!("{{\"n\": {n}}}")));
-            failures += insist(&mut sink, &batch(start, messages)).await;
+            failures += write_with_retries(&mut sink, &batch(start, messages)).await;
             if done.send(start + 199).is_err() {
                 return (start + 199, failures);
             }
@@ -65,7 +65,7 @@ async fn i3_nothing_written_is_missing_or_double_after_the_server_is_killed() {
             .wait_for(|done| *done > reached + 1000)
             .await
             .unwrap();
-        // While a batch is under way, wherever it is just then.
+        // Kill the server at an arbitrary point while a batch is in flight.
         server = tokio::task::spawn_blocking(move || {
             server.kill();
             server.restart();
@@ -84,18 +84,18 @@ async fn i3_nothing_written_is_missing_or_double_after_the_server_is_killed() {
     assert!(failures > 0, "no kill was noticed");
     let found = server.psql("SELECT count(*), count(DISTINCT n), min(n), max(n) FROM log");
     assert_eq!(found, format!("{last}|{last}|1|{last}"));
-    let token = server.psql("SELECT sequence FROM hermod_tokens WHERE stream = 'n1/1'");
-    assert_eq!(token, last.to_string());
+    let offset = server.psql("SELECT sequence FROM hermod_tokens WHERE stream = 'n1/1'");
+    assert_eq!(offset, last.to_string());
 }
 
 #[tokio::test]
-async fn a_server_that_is_down_is_unavailable_and_comes_back() {
-    let mut server = Postgres::start();
+async fn reports_outage_as_unavailable_and_recovers() {
+    let mut server = PostgresTestServer::start();
     let config = config(&server, "t", json!({}));
     let mut sink = open(&config).await;
     assert_eq!(
         sink.write(&batch(1, [message("a", "1")])).await.unwrap(),
-        Written::All
+        SinkWriteResult::All
     );
     server.kill();
     let error = sink
@@ -103,18 +103,18 @@ async fn a_server_that_is_down_is_unavailable_and_comes_back() {
         .await
         .unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Unavailable);
-    assert_eq!(refusal(&config).await.kind(), ErrorKind::Unavailable);
+    assert_eq!(open_error(&config).await.kind(), ErrorKind::Unavailable);
     let error = factory(&config).probe().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Unavailable);
     server.restart();
-    insist(&mut sink, &batch(2, [message("b", "1")])).await;
+    write_with_retries(&mut sink, &batch(2, [message("b", "1")])).await;
     assert_eq!(server.psql("SELECT count(*) FROM t"), "2");
     assert_eq!(open(&config).await.committed()[0].last, 2);
 }
 
 #[tokio::test]
-async fn a_dropped_write_is_rolled_back_or_found_in_the_token() {
-    let schema = schema();
+async fn canceled_write_is_rolled_back_or_covered_by_committed_offset() {
+    let schema = create_schema();
     let table = format!("{schema}.t");
     let config = config(
         shared(),
@@ -131,24 +131,24 @@ async fn a_dropped_write_is_rolled_back_or_found_in_the_token() {
     let whole = batch(1, messages);
     for polls in [1, 2, 3, 5, 8, 13, 21] {
         let mut write = sink.write(&whole);
-        let mut left = polls;
+        let mut polls_left = polls;
         std::future::poll_fn(|cx| {
-            left -= 1;
+            polls_left -= 1;
             match write.as_mut().poll(cx) {
-                std::task::Poll::Pending if left > 0 => std::task::Poll::Pending,
+                std::task::Poll::Pending if polls_left > 0 => std::task::Poll::Pending,
                 _ => std::task::Poll::Ready(()),
             }
         })
         .await;
     }
-    insist(&mut sink, &whole).await;
+    write_with_retries(&mut sink, &whole).await;
     let found = shared().psql(&format!("SELECT count(*), count(DISTINCT n) FROM {table}"));
     assert_eq!(found, "2000|2000");
 }
 
 #[tokio::test]
-async fn what_is_wrong_with_the_target_pauses_and_says_so() {
-    let schema = schema();
+async fn unusable_target_pauses_with_reason() {
+    let schema = create_schema();
     shared().psql(&format!(
         "CREATE TABLE {schema}.keyless (id text, data jsonb); CREATE TABLE {schema}.other (key text PRIMARY KEY); \
          CREATE UNLOGGED TABLE {schema}.brittle (id text PRIMARY KEY, data jsonb); \
@@ -168,13 +168,17 @@ async fn what_is_wrong_with_the_target_pauses_and_says_so() {
         ("brittle", json!({}), "UNLOGGED"),
         ("seen", json!({}), "not a table"),
     ];
-    for (table, more, word) in cases {
-        let error = refusal(&config(shared(), &format!("{schema}.{table}"), more)).await;
+    for (table, overrides, expected) in cases {
+        let error = open_error(&config(shared(), &format!("{schema}.{table}"), overrides)).await;
         assert_eq!(error.kind(), ErrorKind::Auth, "{table}");
-        assert!(error.report().contains(word), "{table}: {}", error.report());
+        assert!(
+            error.report().contains(expected),
+            "{table}: {}",
+            error.report()
+        );
     }
     let url = shared().url();
-    for (connection, word) in [
+    for (connection, expected) in [
         (
             format!("{}nowhere", url.strip_suffix("postgres").unwrap()),
             "3D000",
@@ -186,15 +190,15 @@ async fn what_is_wrong_with_the_target_pauses_and_says_so() {
     ] {
         let config =
             json!({"connection_string": connection, "table": format!("{schema}.keyless2")});
-        let error = refusal(&config).await;
+        let error = open_error(&config).await;
         assert_eq!(error.kind(), ErrorKind::Auth);
-        assert!(error.report().contains(word), "{}", error.report());
+        assert!(error.report().contains(expected), "{}", error.report());
     }
 }
 
 #[tokio::test]
-async fn a_table_that_vanishes_pauses_and_dead_letters_nothing() {
-    let schema = schema();
+async fn missing_column_pauses_without_dead_letters() {
+    let schema = create_schema();
     let table = format!("{schema}.t");
     let mut sink = open(&config(shared(), &table, json!({"create_table": true}))).await;
     shared().psql(&format!("ALTER TABLE {table} RENAME COLUMN data TO info"));
@@ -208,13 +212,13 @@ async fn a_table_that_vanishes_pauses_and_dead_letters_nothing() {
     shared().psql(&format!("ALTER TABLE {table} RENAME COLUMN info TO data"));
     assert_eq!(
         sink.write(&batch(1, [message("a", "1")])).await.unwrap(),
-        Written::All
+        SinkWriteResult::All
     );
 }
 
 #[tokio::test]
-async fn under_row_level_security_rows_go_through_the_staging_table() {
-    let schema = schema();
+async fn row_level_security_uses_staging_table() {
+    let schema = create_schema();
     let table = format!("{schema}.t");
     shared().psql(&format!(
         "CREATE ROLE {schema}_tenant LOGIN; GRANT ALL ON SCHEMA {schema} TO {schema}_tenant; \
@@ -242,14 +246,17 @@ async fn under_row_level_security_rows_go_through_the_staging_table() {
             message(&format!("{mode}1"), "1"),
             message(&format!("{mode}2"), "2"),
         ];
-        assert_eq!(sink.write(&batch(1, messages)).await.unwrap(), Written::All);
+        assert_eq!(
+            sink.write(&batch(1, messages)).await.unwrap(),
+            SinkWriteResult::All
+        );
     }
     assert_eq!(super::rows(&table), "auto1=1 auto2=2 insert1=1 insert2=2");
 }
 
 #[tokio::test]
-async fn an_unsafe_default_of_the_server_is_not_taken_over() {
-    let schema = schema();
+async fn overrides_unsafe_synchronous_commit_default() {
+    let schema = create_schema();
     shared().psql(&format!(
         "CREATE ROLE {schema}_hasty LOGIN; ALTER ROLE {schema}_hasty SET synchronous_commit = off; \
          GRANT ALL ON SCHEMA {schema} TO {schema}_hasty"
@@ -257,7 +264,7 @@ async fn an_unsafe_default_of_the_server_is_not_taken_over() {
     let connection = shared()
         .url()
         .replace("postgres@", &format!("{schema}_hasty@"));
-    // The table's own default shows what the session's setting is.
+    // The column default captures the session's setting.
     shared().psql(&format!(
         "CREATE TABLE {schema}.t (id text PRIMARY KEY, data jsonb, \
          how text DEFAULT current_setting('synchronous_commit')); GRANT ALL ON {schema}.t TO {schema}_hasty"
@@ -266,13 +273,13 @@ async fn an_unsafe_default_of_the_server_is_not_taken_over() {
     let mut sink = open(&config).await;
     assert_eq!(
         sink.write(&batch(1, [message("a", "1")])).await.unwrap(),
-        Written::All
+        SinkWriteResult::All
     );
     assert_eq!(shared().psql(&format!("SELECT how FROM {schema}.t")), "on");
 }
 
 #[test]
-fn every_mistake_of_a_configuration_is_named() {
+fn reports_every_config_error() {
     let problems = hermod_connectors::sink("postgres")
         .unwrap()
         .configure(&json!({

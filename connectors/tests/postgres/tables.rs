@@ -1,19 +1,22 @@
-//! Tables that messages choose, and rows whose columns they fill by name.
+//! Routing messages to tables and mapping fields to columns by name.
 
 mod columns;
-mod rights;
+mod privileges;
 mod yugabyte;
 
 use std::sync::Arc;
 
 use hermod_sdk::{
-    Column, ColumnKind, ErrorKind, Message, Operation, Row, Shape, TableEvent, Written,
+    Column, ColumnKind, ErrorKind, Message, Operation, RowMetadata, RowSchema, SinkWriteResult,
+    TableEvent,
 };
 use serde_json::{Value, json};
 
-use super::{batch, config, context, factory, letters, open, open_as, schema, shared, write};
+use super::{
+    batch, config, context, create_schema, factory, open, open_as, outcome_codes, shared, write,
+};
 
-/// A column of a shape, as a capture tells it.
+/// Builds a row schema column as a CDC source would report it.
 fn column(name: &str, kind: ColumnKind, native: &str) -> Column {
     let mut column = Column::new(name.to_owned(), kind);
     column.native = native.to_owned().into();
@@ -32,34 +35,34 @@ fn note(size: Option<u32>) -> Column {
     note
 }
 
-fn notes() -> Arc<Shape> {
-    Shape::new(vec![key("id"), note(None)])
+fn notes_schema() -> Arc<RowSchema> {
+    RowSchema::new(vec![key("id"), note(None)])
 }
 
-/// A change as a capture tells it.
+/// Builds a change event as a CDC source would emit it.
 fn change(
     schema: &str,
     table: &str,
     operation: Operation,
-    shape: &Arc<Shape>,
+    row_schema: &Arc<RowSchema>,
     row: &Value,
 ) -> Message {
     let mut message = Message::new(format!("{schema}.{table}"), row.to_string())
         .with_operation(operation)
         .with_table(table.to_owned())
-        .with_row(Row::new(shape.clone()));
+        .with_row(RowMetadata::new(row_schema.clone()));
     message.schema = schema.to_owned().into();
     message
 }
 
-/// A change of a table with the columns `id` and `note`.
-fn noted(schema: &str, table: &str, operation: Operation, id: u64, note: &str) -> Message {
+/// Builds a change event for a table with the columns `id` and `note`.
+fn note_change(schema: &str, table: &str, operation: Operation, id: u64, note: &str) -> Message {
     let row = json!({"id": id, "note": note});
-    change(schema, table, operation, &notes(), &row)
+    change(schema, table, operation, &notes_schema(), &row)
 }
 
-/// What a capture tells when a table is emptied.
-fn emptied(schema: &str, table: &'static str) -> Message {
+/// Builds the event that a CDC source emits for a `TRUNCATE`.
+fn truncate_event(schema: &str, table: &'static str) -> Message {
     let event = TableEvent::truncate(false, false);
     let mut message = Message::of_table("t", event).with_table(table);
     message.schema = schema.to_owned().into();
@@ -70,19 +73,20 @@ fn select(sql: &str) -> String {
     shared().psql(sql).replace('\n', " ")
 }
 
-/// The sink with an address and nothing else, but for the schema of its tokens, which tests do not share.
-fn plain(schema: &str, more: Value) -> Value {
-    config(shared(), &format!("{schema}.{{table}}"), more)
+/// Builds a minimal sink configuration. It names a schema only so that tests do not share an offset
+/// table.
+fn minimal_config(schema: &str, overrides: Value) -> Value {
+    config(shared(), &format!("{schema}.{{table}}"), overrides)
 }
 
 #[tokio::test]
-async fn without_a_table_each_table_of_the_source_has_its_own_of_the_same_name() {
+async fn mirrors_source_table_names_by_default() {
     let server = shared().database();
     let config = json!({"connection_string": server.url(), "sslmode": "disable"});
     let mut sink = open(&config).await;
     let (create, update, delete) = (Operation::Create, Operation::Update, Operation::Delete);
-    let order = |operation, id, note| noted("shop", "Orders", operation, id, note);
-    let line = |operation| noted("public", "lines", operation, 1, "x");
+    let order = |operation, id, note| note_change("shop", "Orders", operation, id, note);
+    let line = |operation| note_change("public", "lines", operation, 1, "x");
     let first = [
         order(Operation::Snapshot, 1, "a"),
         line(create),
@@ -91,13 +95,13 @@ async fn without_a_table_each_table_of_the_source_has_its_own_of_the_same_name()
         line(delete),
     ];
     let first = batch(1, first);
-    assert_eq!(sink.write(&first).await.unwrap(), Written::All);
+    assert_eq!(sink.write(&first).await.unwrap(), SinkWriteResult::All);
     assert_eq!(
         server.sql("SELECT * FROM shop.\"Orders\" ORDER BY id"),
         "1|c\n2|b"
     );
     assert_eq!(server.sql("SELECT count(*) FROM public.lines"), "0");
-    // A repeat has no second effect, and what follows comes on top.
+    // Replayed changes are not applied twice, and new ones are applied on top.
     let second = [
         order(update, 1, "c"),
         line(delete),
@@ -106,22 +110,22 @@ async fn without_a_table_each_table_of_the_source_has_its_own_of_the_same_name()
         order(delete, 1, "c"),
     ];
     let second = batch(4, second);
-    assert_eq!(sink.write(&second).await.unwrap(), Written::All);
+    assert_eq!(sink.write(&second).await.unwrap(), SinkWriteResult::All);
     assert_eq!(server.sql("SELECT * FROM shop.\"Orders\""), "2|new");
-    let token = "SELECT sequence FROM public.hermod_tokens WHERE stream <> ''";
-    assert_eq!(server.sql(token), "8");
+    let offset_query = "SELECT sequence FROM public.hermod_tokens WHERE stream <> ''";
+    assert_eq!(server.sql(offset_query), "8");
     sink.close().await.unwrap();
 }
 
 #[tokio::test]
-async fn a_truncate_empties_the_table_between_what_stands_before_and_behind_it() {
-    let schema = schema();
-    let shape = notes();
+async fn truncate_is_applied_in_order_within_batch() {
+    let schema = create_schema();
+    let row_schema = notes_schema();
     shared().psql(&format!(
         "CREATE TABLE {schema}.parent (id bigint PRIMARY KEY, note text); \
          CREATE TABLE {schema}.child (id bigint PRIMARY KEY REFERENCES {schema}.parent, note text)"
     ));
-    let config = plain(&schema, json!({}));
+    let config = minimal_config(&schema, json!({}));
     assert_eq!(factory(&config).terms().events.len(), 1);
     let mut sink = open(&config).await;
     let row = |table, id| {
@@ -129,62 +133,68 @@ async fn a_truncate_empties_the_table_between_what_stands_before_and_behind_it()
             &schema,
             table,
             Operation::Create,
-            &shape,
+            &row_schema,
             &json!({"id": id, "note": ""}),
         )
     };
-    let empty = |table: &'static str| emptied(&schema, table);
+    let truncate = |table: &'static str| truncate_event(&schema, table);
     let all = [
-        // Children are read before their parents here, as a first copy of tables may do.
+        // Child rows arrive before their parents, as they may in an initial snapshot.
         row("child", 1),
         row("parent", 1),
-        empty("parent"),
-        empty("child"),
-        empty("never_seen"),
+        truncate("parent"),
+        truncate("child"),
+        truncate("never_seen"),
         row("parent", 2),
     ];
-    assert_eq!(letters(&write(&mut sink, &batch(1, all)).await), "wwwwww");
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(1, all)).await),
+        "wwwwww"
+    );
     assert_eq!(select(&format!("SELECT * FROM {schema}.parent")), "2|");
     assert_eq!(select(&format!("SELECT * FROM {schema}.child")), "");
 }
 
 #[tokio::test]
-async fn a_table_is_emptied_with_the_only_one_that_goes_there_and_not_with_one_of_several() {
-    let schema = schema();
+async fn truncates_target_only_if_it_has_single_source_table() {
+    let schema = create_schema();
     let table = format!("{schema}.all");
     let config = config(shared(), &table, json!({"mapping": "auto"}));
-    let row = |schema, id| noted(schema, "t", Operation::Create, id, "");
+    let row = |schema, id| note_change(schema, "t", Operation::Create, id, "");
     let mut sink = open(&config).await;
-    let alone = [row("a", 1), emptied("a", "t"), row("a", 2)];
-    assert_eq!(letters(&write(&mut sink, &batch(1, alone)).await), "www");
+    let single_source = [row("a", 1), truncate_event("a", "t"), row("a", 2)];
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(1, single_source)).await),
+        "www"
+    );
     let rows = format!("SELECT id FROM {table} ORDER BY id");
     assert_eq!(select(&rows), "2");
     let other = batch(4, [row("b", 3)]);
-    assert_eq!(letters(&write(&mut sink, &other).await), "w");
+    assert_eq!(outcome_codes(&write(&mut sink, &other).await), "w");
     drop(sink);
-    // What was seen before a restart counts.
+    // Source tables seen before a restart still count.
     let mut sink = open(&config).await;
-    let outcomes = write(&mut sink, &batch(5, [emptied("b", "t")])).await;
-    assert_eq!(letters(&outcomes), "x");
+    let outcomes = write(&mut sink, &batch(5, [truncate_event("b", "t")])).await;
+    assert_eq!(outcome_codes(&outcomes), "x");
     let reason = format!("{outcomes:?}");
     assert!(reason.contains("rows of others as well"), "{reason}");
     assert_eq!(select(&rows), "2 3");
 }
 
 #[tokio::test]
-async fn case_sql2_a_unique_value_may_move_from_row_to_row_and_may_not_be_taken() {
-    let schema = schema();
+async fn case_sql2_unique_value_can_move_between_rows_but_conflict_is_rejected() {
+    let schema = create_schema();
     shared().psql(&format!(
         "CREATE TABLE {schema}.users (id bigint PRIMARY KEY, note text UNIQUE)"
     ));
-    let shape = notes();
-    let mut sink = open(&plain(&schema, json!({}))).await;
+    let row_schema = notes_schema();
+    let mut sink = open(&minimal_config(&schema, json!({}))).await;
     let row = |operation, id, note: &str| {
         change(
             &schema,
             "users",
             operation,
-            &shape,
+            &row_schema,
             &json!({"id": id, "note": note}),
         )
     };
@@ -192,36 +202,45 @@ async fn case_sql2_a_unique_value_may_move_from_row_to_row_and_may_not_be_taken(
         row(Operation::Create, 1, "a"),
         row(Operation::Create, 2, "b"),
     ];
-    assert_eq!(letters(&write(&mut sink, &batch(1, first)).await), "ww");
-    // Folded, the last two would take each other's value at once.
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(1, first)).await),
+        "ww"
+    );
+    // If the batch were collapsed by key, the last two changes would swap values in one statement.
     let second = [
         row(Operation::Update, 1, "free"),
         row(Operation::Update, 2, "a"),
         row(Operation::Update, 1, "b"),
     ];
-    assert_eq!(letters(&write(&mut sink, &batch(3, second)).await), "www");
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(3, second)).await),
+        "www"
+    );
     let rows = format!("SELECT id, note FROM {schema}.users ORDER BY id");
     assert_eq!(select(&rows), "1|b 2|a");
     let third = [
         row(Operation::Create, 44, "a"),
         row(Operation::Create, 3, "c"),
     ];
-    assert_eq!(letters(&write(&mut sink, &batch(6, third)).await), "xr");
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(6, third)).await),
+        "xr"
+    );
     assert_eq!(select(&rows), "1|b 2|a");
 }
 
 #[tokio::test]
-async fn a_delete_may_mark_its_row_or_leave_it() {
-    let shape = notes();
+async fn on_delete_marks_row_or_ignores_delete() {
+    let row_schema = notes_schema();
     for (rule, expected) in [("mark", "1|a|t 2|new|f 3|c|t"), ("ignore", "1|a 2|new 3|c")] {
-        let schema = schema();
-        let mut sink = open(&plain(&schema, json!({"on_delete": rule}))).await;
+        let schema = create_schema();
+        let mut sink = open(&minimal_config(&schema, json!({"on_delete": rule}))).await;
         let row = |operation, id, note: &str| {
             change(
                 &schema,
                 "t",
                 operation,
-                &shape,
+                &row_schema,
                 &json!({"id": id, "note": note}),
             )
         };
@@ -231,14 +250,20 @@ async fn a_delete_may_mark_its_row_or_leave_it() {
             row(Operation::Create, 3, "c"),
             row(Operation::Delete, 3, "c"),
         ];
-        assert_eq!(letters(&write(&mut sink, &batch(1, first)).await), "wwww");
+        assert_eq!(
+            outcome_codes(&write(&mut sink, &batch(1, first)).await),
+            "wwww"
+        );
         let second = [
             row(Operation::Delete, 1, "a"),
             row(Operation::Delete, 2, "b"),
             row(Operation::Create, 2, "new"),
             row(Operation::Delete, 77, "never there"),
         ];
-        assert_eq!(letters(&write(&mut sink, &batch(5, second)).await), "wwww");
+        assert_eq!(
+            outcome_codes(&write(&mut sink, &batch(5, second)).await),
+            "wwww"
+        );
         assert_eq!(
             select(&format!("SELECT * FROM {schema}.t ORDER BY id")),
             expected
@@ -247,8 +272,8 @@ async fn a_delete_may_mark_its_row_or_leave_it() {
 }
 
 #[tokio::test]
-async fn messages_without_a_shape_fill_the_columns_of_a_table_that_is_there() {
-    let schema = schema();
+async fn schemaless_messages_fill_columns_of_existing_table() {
+    let schema = create_schema();
     shared().psql(&format!(
         "CREATE TABLE {schema}.t (id bigserial PRIMARY KEY, \"Name\" text NOT NULL, at date, twice text GENERATED ALWAYS AS (\"Name\" || \"Name\") STORED)"
     ));
@@ -263,9 +288,12 @@ async fn messages_without_a_shape_fill_the_columns_of_a_table_that_is_there() {
     let mut all = all.map(|payload| Message::new("x", payload));
     all[1].operation = Operation::Update;
     let outcomes = write(&mut sink, &batch(1, all.clone())).await;
-    assert_eq!(letters(&outcomes), "wwxr");
+    assert_eq!(outcome_codes(&outcomes), "wwxr");
     let [.., last] = all;
-    assert_eq!(letters(&write(&mut sink, &batch(4, [last])).await), "w");
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(4, [last])).await),
+        "w"
+    );
     assert_eq!(
         select(&format!("SELECT * FROM {schema}.t ORDER BY id")),
         "1|a|2024-02-29|aa 2|b||bb"
@@ -273,16 +301,16 @@ async fn messages_without_a_shape_fill_the_columns_of_a_table_that_is_there() {
 }
 
 #[tokio::test]
-async fn i5_a_stale_owner_writes_into_no_table() {
-    let schema = schema();
-    let config = plain(&schema, json!({}));
+async fn i5_stale_owner_cannot_write_to_any_table() {
+    let schema = create_schema();
+    let config = minimal_config(&schema, json!({}));
     let mut old = open(&config).await;
     let new = open_as(&config, context(2)).await.unwrap();
     let row = change(
         &schema,
         "t",
         Operation::Create,
-        &notes(),
+        &notes_schema(),
         &json!({"id": 1, "note": "a"}),
     );
     let error = old.write(&batch(1, [row])).await.unwrap_err();

@@ -1,22 +1,22 @@
-//! TLS to the server, by `sslmode`.
+//! TLS connections in each `sslmode`.
 
 use std::{fs, os::unix::fs::PermissionsExt};
 
-use hermod_sdk::{ErrorKind, SinkFactory, Written};
-use hermod_testkit::Postgres;
+use hermod_sdk::{ErrorKind, SinkFactory, SinkWriteResult};
+use hermod_testkit::PostgresTestServer;
 use serde_json::{Value, json};
 
-use super::{batch, config, factory, message, open, open_as, schema, shared};
+use super::{batch, config, create_schema, factory, message, open, open_as, shared};
 
 fn certificate() -> (String, String) {
-    let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()])
+    let generated = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()])
         .expect("a certificate can be made");
-    (made.cert.pem(), made.signing_key.serialize_pem())
+    (generated.cert.pem(), generated.signing_key.serialize_pem())
 }
 
-/// Starts a server that offers TLS.
-fn start() -> (Postgres, String) {
-    let mut server = Postgres::start();
+/// Starts a server with TLS enabled and returns it with its certificate.
+fn start_with_tls() -> (PostgresTestServer, String) {
+    let mut server = PostgresTestServer::start();
     let (certificate, key) = certificate();
     server.psql("ALTER SYSTEM SET ssl = on");
     for (name, text) in [("server.crt", &certificate), ("server.key", &key)] {
@@ -29,60 +29,60 @@ fn start() -> (Postgres, String) {
     (server, certificate)
 }
 
-fn with(server: &Postgres, sslmode: &str, more: &Value) -> Value {
-    let mut config = config(server, "t", more.clone());
+fn tls_config(server: &PostgresTestServer, sslmode: &str, overrides: &Value) -> Value {
+    let mut config = config(server, "t", overrides.clone());
     config["sslmode"] = sslmode.into();
     config
 }
 
 #[tokio::test]
-async fn each_sslmode_does_what_it_says() {
-    let (server, certificate) = start();
+async fn each_sslmode_encrypts_and_verifies_as_documented() {
+    let (server, certificate) = start_with_tls();
     let directory = tempfile::tempdir().unwrap();
-    let (right, wrong) = (
+    let (trusted, untrusted) = (
         directory.path().join("right.pem"),
         directory.path().join("wrong.pem"),
     );
-    fs::write(&right, certificate).unwrap();
-    fs::write(&wrong, self::certificate().0).unwrap();
+    fs::write(&trusted, certificate).unwrap();
+    fs::write(&untrusted, self::certificate().0).unwrap();
 
-    let verified = json!({"sslrootcert": right});
+    let verified = json!({"sslrootcert": trusted});
     let encrypted = "SELECT ssl FROM pg_stat_ssl JOIN pg_stat_activity USING (pid) WHERE application_name = 'hermod'";
-    for (mode, more, ssl) in [
+    for (mode, overrides, ssl) in [
         ("disable", json!({}), "f"),
         ("prefer", json!({}), "t"),
         ("require", json!({}), "t"),
         ("verify-full", verified.clone(), "t"),
     ] {
-        let mut sink = open(&with(&server, mode, &more)).await;
+        let mut sink = open(&tls_config(&server, mode, &overrides)).await;
         assert_eq!(server.psql(encrypted), ssl, "{mode}");
         sink.close().await.unwrap();
     }
 
-    let impostor = with(&server, "verify-full", &json!({"sslrootcert": wrong}));
+    let impostor = tls_config(&server, "verify-full", &json!({"sslrootcert": untrusted}));
     let error = open_as(&impostor, super::context(1)).await.err().unwrap();
     assert_eq!(error.kind(), ErrorKind::Unavailable);
-    let weaker = with(&server, "require", &json!({"sslrootcert": wrong}));
+    let weaker = tls_config(&server, "require", &json!({"sslrootcert": untrusted}));
     assert!(factory(&weaker).probe().await.is_err());
-    // By the name `localhost` it is the same certificate, made out to another host.
-    let mut unnamed = with(&server, "verify-ca", &verified);
-    unnamed["connection_string"] = server.url().replace("127.0.0.1", "localhost").into();
-    factory(&unnamed).probe().await.unwrap();
-    let mut misnamed = with(&server, "verify-full", &verified);
-    misnamed["connection_string"] = server.url().replace("127.0.0.1", "localhost").into();
-    let error = factory(&misnamed).probe().await.unwrap_err();
+    // Connecting as `localhost` gets the same certificate, which was issued for another host name.
+    let mut ca_only = tls_config(&server, "verify-ca", &verified);
+    ca_only["connection_string"] = server.url().replace("127.0.0.1", "localhost").into();
+    factory(&ca_only).probe().await.unwrap();
+    let mut wrong_host = tls_config(&server, "verify-full", &verified);
+    wrong_host["connection_string"] = server.url().replace("127.0.0.1", "localhost").into();
+    let error = factory(&wrong_host).probe().await.unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Unavailable);
 }
 
 #[tokio::test]
-async fn prefer_does_without_where_there_is_no_tls_and_require_does_not() {
-    let schema = schema();
+async fn prefer_falls_back_to_plaintext_and_require_does_not() {
+    let schema = create_schema();
     let mut config = config(shared(), &format!("{schema}.t"), json!({}));
     config["sslmode"] = "prefer".into();
     let mut sink = open(&config).await;
     assert_eq!(
         sink.write(&batch(1, [message("a", "1")])).await.unwrap(),
-        Written::All
+        SinkWriteResult::All
     );
     config["sslmode"] = "require".into();
     let error = factory(&config).probe().await.unwrap_err();
@@ -90,7 +90,7 @@ async fn prefer_does_without_where_there_is_no_tls_and_require_does_not() {
 }
 
 #[tokio::test]
-async fn sslmode_may_stand_in_the_connection_string() {
+async fn reads_sslmode_from_connection_string() {
     let mut config = config(shared(), "t", json!({}));
     config["connection_string"] = format!("{}?sslmode=require", shared().url()).into();
     let factory: std::sync::Arc<dyn SinkFactory> = {
@@ -101,19 +101,19 @@ async fn sslmode_may_stand_in_the_connection_string() {
 }
 
 #[tokio::test]
-async fn a_client_certificate_is_shown_and_a_byte_order_mark_is_no_part_of_it() {
-    let (mut server, _) = start();
-    let (ours, key) = certificate();
+async fn presents_client_certificate_and_ignores_byte_order_mark() {
+    let (mut server, _) = start_with_tls();
+    let (client_pem, key) = certificate();
     let directory = tempfile::tempdir().unwrap();
     let file = |name: &str, text: &str| {
         let path = directory.path().join(name);
         fs::write(&path, format!("\u{feff}{text}")).unwrap();
         path.display().to_string()
     };
-    let (certificate, key) = (file("client.crt", &ours), file("client.key", &key));
-    let known = server.data_dir().join("clients.crt");
-    fs::write(&known, ours).unwrap();
-    server.give(&known);
+    let (certificate, key) = (file("client.crt", &client_pem), file("client.key", &key));
+    let client_ca = server.data_dir().join("clients.crt");
+    fs::write(&client_ca, client_pem).unwrap();
+    server.give(&client_ca);
     let rules = server.data_dir().join("pg_hba.conf");
     let old = fs::read_to_string(&rules).unwrap();
     let rule = "hostssl all all all trust clientcert=verify-ca";
@@ -127,8 +127,8 @@ async fn a_client_certificate_is_shown_and_a_byte_order_mark_is_no_part_of_it() 
         factory(&config).probe().await
     };
     assert!(probe(connection.clone()).await.is_err());
-    let shown = format!("{connection}&sslcert={certificate}&sslkey={key}");
-    probe(shown).await.unwrap();
-    // Unless TLS is asked for, the server takes it as it comes.
+    let with_certificate = format!("{connection}&sslcert={certificate}&sslkey={key}");
+    probe(with_certificate).await.unwrap();
+    // Without an explicit `sslmode`, the server also accepts a plaintext connection.
     probe(server.url()).await.unwrap();
 }

@@ -1,11 +1,14 @@
-//! What comes out is what went in, and what cannot go in rejects only itself.
+//! Values round-trip unchanged, and an invalid value rejects only its own message.
 
-use hermod_sdk::{Message, Outcome, Record, Written};
+use hermod_sdk::{Message, RecordOutcome, SinkRecord, SinkWriteResult};
 use serde_json::json;
 
-use super::{batch, config, letters, message, open, rows, schema, shared, token, write};
+use super::{
+    batch, committed_offsets, config, create_schema, message, open, outcome_codes, rows, shared,
+    write,
+};
 
-const TRICKY: [&str; 8] = [
+const EDGE_CASES: [&str; 8] = [
     "9007199254740993",
     "123456789012345678901234567890.000000000000000000010",
     "-0.10",
@@ -17,18 +20,21 @@ const TRICKY: [&str; 8] = [
 ];
 
 #[tokio::test]
-async fn values_come_out_as_they_went_in() {
+async fn values_round_trip_unchanged() {
     for kind in ["jsonb", "json", "text"] {
-        let schema = schema();
+        let schema = create_schema();
         let table = format!("{schema}.t");
         let mut sink = open(&config(shared(), &table, json!({"data_type": kind}))).await;
-        let mut payloads: Vec<String> = TRICKY.iter().map(|text| (*text).to_owned()).collect();
+        let mut payloads: Vec<String> = EDGE_CASES.iter().map(|text| (*text).to_owned()).collect();
         payloads.push(format!("{}1{}", "[".repeat(500), "]".repeat(500)));
         let messages = payloads
             .iter()
             .enumerate()
             .map(|(n, text)| message(&format!("k{n} \t\\é'\n"), text));
-        assert_eq!(sink.write(&batch(1, messages)).await.unwrap(), Written::All);
+        assert_eq!(
+            sink.write(&batch(1, messages)).await.unwrap(),
+            SinkWriteResult::All
+        );
         for (n, text) in payloads.iter().enumerate() {
             let escaped = text.replace('\'', "''");
             let equal = match kind {
@@ -45,13 +51,13 @@ async fn values_come_out_as_they_went_in() {
         let numbers = shared().psql(&format!(
             "SELECT data::text FROM {table} WHERE id LIKE 'k1 %'"
         ));
-        assert_eq!(numbers, TRICKY[1], "{kind}");
+        assert_eq!(numbers, EDGE_CASES[1], "{kind}");
     }
 }
 
 #[tokio::test]
-async fn every_byte_comes_out_as_it_went_in() {
-    let schema = schema();
+async fn all_byte_values_round_trip_unchanged() {
+    let schema = create_schema();
     let table = format!("{schema}.t");
     let mut sink = open(&config(shared(), &table, json!({"data_type": "bytea"}))).await;
     let bytes: Vec<u8> = (0..=255).collect();
@@ -63,7 +69,10 @@ async fn every_byte_comes_out_as_it_went_in() {
         Message::new("uuid-like", vec![7; 16]),
         Message::new("empty", Vec::new()),
     ];
-    assert_eq!(sink.write(&batch(1, messages)).await.unwrap(), Written::All);
+    assert_eq!(
+        sink.write(&batch(1, messages)).await.unwrap(),
+        SinkWriteResult::All
+    );
     let found = shared().psql(&format!(
         "SELECT id, encode(data, 'hex') FROM {table} ORDER BY id"
     ));
@@ -74,14 +83,14 @@ async fn every_byte_comes_out_as_it_went_in() {
 }
 
 #[tokio::test]
-async fn case_sql9_rejected_message_rejects_only_itself() {
-    let schema = schema();
+async fn case_sql9_rejects_only_invalid_message() {
+    let schema = create_schema();
     let table = format!("{schema}.t");
     let mut sink = open(&config(shared(), &table, json!({}))).await;
     shared().psql(&format!(
         "ALTER TABLE {table} ADD CONSTRAINT small CHECK (data <> '\"too large\"')"
     ));
-    // Found before it is sent; by the server while it reads; by the server while it writes.
+    // Detected by the client, by the server while parsing, and by the server while writing.
     for (round, bad) in ["{", r#""\u0000""#, "\"too large\""]
         .into_iter()
         .enumerate()
@@ -90,12 +99,12 @@ async fn case_sql9_rejected_message_rejects_only_itself() {
         let messages =
             (0..10).map(|n| message(&format!("{round}-{n}"), if n == 6 { bad } else { "1" }));
         let outcomes = write(&mut sink, &batch(start, messages)).await;
-        assert_eq!(letters(&outcomes), "wwwwwwxrrr", "{bad}");
-        assert_eq!(token(&schema), format!("n1/1|1|{}", start + 5));
+        assert_eq!(outcome_codes(&outcomes), "wwwwwwxrrr", "{bad}");
+        assert_eq!(committed_offsets(&schema), format!("n1/1|1|{}", start + 5));
         // The engine dead-letters it and sends the rest.
         let rest = (7..10).map(|n| message(&format!("{round}-{n}"), "1"));
         assert_eq!(
-            letters(&write(&mut sink, &batch(start + 7, rest)).await),
+            outcome_codes(&write(&mut sink, &batch(start + 7, rest)).await),
             "www"
         );
     }
@@ -104,14 +113,14 @@ async fn case_sql9_rejected_message_rejects_only_itself() {
 }
 
 #[tokio::test]
-async fn messages_of_one_number_are_written_together_or_not_at_all() {
-    let schema = schema();
+async fn messages_with_same_sequence_number_are_committed_atomically() {
+    let schema = create_schema();
     let table = format!("{schema}.t");
     let mut sink = open(&config(shared(), &table, json!({}))).await;
     shared().psql(&format!(
         "ALTER TABLE {table} ADD CONSTRAINT small CHECK (data <> '\"too large\"')"
     ));
-    // One message that the workflow made several of: number 2 stands for b, c and d.
+    // The workflow split one message into several: b, c and d share sequence number 2.
     for bad in ["{", "\"too large\""] {
         let payloads = [("a", "1"), ("b", "1"), ("c", bad), ("d", "1"), ("e", "1")];
         let mut batch = batch(1, payloads.map(|(id, payload)| message(id, payload)));
@@ -119,13 +128,17 @@ async fn messages_of_one_number_are_written_together_or_not_at_all() {
             record.seq = seq;
         }
         batch.token.last = 3;
-        assert_eq!(letters(&write(&mut sink, &batch).await), "wrxrr", "{bad}");
         assert_eq!(
-            (rows(&table).as_str(), &*token(&schema)),
+            outcome_codes(&write(&mut sink, &batch).await),
+            "wrxrr",
+            "{bad}"
+        );
+        assert_eq!(
+            (rows(&table).as_str(), &*committed_offsets(&schema)),
             ("a=1", "n1/1|1|1")
         );
         batch.records.remove(2);
-        assert_eq!(letters(&write(&mut sink, &batch).await), "wwww");
+        assert_eq!(outcome_codes(&write(&mut sink, &batch).await), "wwww");
         assert_eq!(rows(&table), "a=1 b=1 d=1 e=1");
         shared().psql(&format!(
             "TRUNCATE {table}; UPDATE {schema}.hermod_tokens SET sequence = NULL"
@@ -134,8 +147,8 @@ async fn messages_of_one_number_are_written_together_or_not_at_all() {
 }
 
 #[tokio::test]
-async fn wherever_the_refused_messages_stand_all_others_are_written_once() {
-    let schema = schema();
+async fn valid_messages_are_written_once_wherever_rejections_occur() {
+    let schema = create_schema();
     let table = format!("{schema}.t");
     let columns = json!([
         {"source_field": "n", "target_column": "n", "data_type": "int"},
@@ -147,22 +160,22 @@ async fn wherever_the_refused_messages_stand_all_others_are_written_once() {
         json!({"columns": columns, "operation_mode": "insert"}),
     ))
     .await;
-    // A fixed sequence that looks random (Numerical Recipes' generator).
+    // A deterministic pseudorandom sequence (the generator from Numerical Recipes).
     let mut state = 7_u32;
-    let mut below = |limit: u32| {
+    let mut next_below = |limit: u32| {
         state = state.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
         (state >> 8) % limit
     };
     let (mut seq, mut good) = (0, Vec::new());
     for round in 0..40 {
         let mut batch = batch(seq + 1, []);
-        for place in 0..=below(25) {
-            // Now and then the workflow made several messages of one.
-            if place == 0 || below(4) > 0 {
+        for index in 0..=next_below(25) {
+            // Occasionally reuse a sequence number, as when the workflow splits a message.
+            if index == 0 || next_below(4) > 0 {
                 seq += 1;
             }
-            let id = format!("{round}-{place}");
-            let payload = match below(8) {
+            let id = format!("{round}-{index}");
+            let payload = match next_below(8) {
                 0 => "{",
                 1 => r#"{"n": "x"}"#,
                 _ => r#"{"n": 1}"#,
@@ -171,15 +184,15 @@ async fn wherever_the_refused_messages_stand_all_others_are_written_once() {
                 good.push(id.clone());
             }
             let message = message(&id, payload);
-            batch.records.push(Record { seq, message });
+            batch.records.push(SinkRecord { seq, message });
         }
         batch.token.last = seq;
         while !batch.records.is_empty() {
             let outcomes = write(&mut sink, &batch).await;
-            let mut left = outcomes.iter();
+            let mut remaining = outcomes.iter();
             batch
                 .records
-                .retain(|_| matches!(left.next(), Some(Outcome::Retry { .. })));
+                .retain(|_| matches!(remaining.next(), Some(RecordOutcome::Retry { .. })));
         }
     }
     good.sort();
@@ -191,8 +204,8 @@ async fn wherever_the_refused_messages_stand_all_others_are_written_once() {
 }
 
 #[tokio::test]
-async fn i10_a_reason_names_the_column_and_the_rule_but_no_value() {
-    let schema = schema();
+async fn i10_rejection_reason_names_column_and_constraint_but_not_value() {
+    let schema = create_schema();
     let table = format!("{schema}.t");
     let columns = json!([
         {"source_field": "id", "target_column": "id", "is_primary_key": true, "data_type": "int"},
@@ -207,23 +220,24 @@ async fn i10_a_reason_names_the_column_and_the_rule_but_no_value() {
         &batch(1, [message("x", r#"{"id": 1, "mail": "hunter2"}"#)]),
     )
     .await;
-    assert_eq!(letters(&outcomes), "w");
+    assert_eq!(outcome_codes(&outcomes), "w");
     let cases = [
         (r#"{"id": "hunter2"}"#, "`id`"),
         (
             r#"{"id": 3, "mail": "hunter2hunter2hunter2hunter2"}"#,
             "`mail`",
         ),
-        // Another unique rule than the key's is an error, never an overwritten row.
+        // A conflict on a unique constraint other than the key is an error and never overwrites a
+        // row.
         (r#"{"id": 2, "mail": "hunter2"}"#, "one_mail"),
         (r#"{"mail": "hunter2hunter2"}"#, "\"id\""),
     ];
-    for (payload, word) in cases {
+    for (payload, expected) in cases {
         let outcomes = write(&mut sink, &batch(2, [message("x", payload)])).await;
-        let Outcome::Rejected { reason } = &outcomes[0] else {
+        let RecordOutcome::Rejected { reason } = &outcomes[0] else {
             panic!("{payload}: {outcomes:?}");
         };
-        assert!(reason.contains(word), "{reason}");
+        assert!(reason.contains(expected), "{reason}");
         assert!(!reason.contains("hunter2"), "{reason}");
     }
     assert_eq!(
@@ -233,8 +247,8 @@ async fn i10_a_reason_names_the_column_and_the_rule_but_no_value() {
 }
 
 #[tokio::test]
-async fn a_constraint_that_is_deferred_rejects_only_its_message() {
-    let schema = schema();
+async fn deferred_constraint_rejects_only_violating_message() {
+    let schema = create_schema();
     let table = format!("{schema}.t");
     let mut sink = open(&config(shared(), &table, json!({}))).await;
     shared().psql(&format!(
@@ -242,17 +256,20 @@ async fn a_constraint_that_is_deferred_rejects_only_its_message() {
          ALTER TABLE {table} ADD FOREIGN KEY (id) REFERENCES {schema}.known DEFERRABLE INITIALLY DEFERRED"
     ));
     let messages = ["a", "b", "c"].map(|id| message(id, "1"));
-    assert_eq!(letters(&write(&mut sink, &batch(1, messages)).await), "wxr");
     assert_eq!(
-        letters(&write(&mut sink, &batch(3, [message("c", "1")])).await),
+        outcome_codes(&write(&mut sink, &batch(1, messages)).await),
+        "wxr"
+    );
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(3, [message("c", "1")])).await),
         "w"
     );
     assert_eq!(rows(&table), "a=1 c=1");
 }
 
 #[tokio::test]
-async fn inserts_refuse_a_key_that_is_there() {
-    let schema = schema();
+async fn insert_mode_rejects_duplicate_key() {
+    let schema = create_schema();
     let table = format!("{schema}.t");
     let mut sink = open(&config(
         shared(),
@@ -262,17 +279,20 @@ async fn inserts_refuse_a_key_that_is_there() {
     .await;
     let messages = ["a", "b", "a", "c"].map(|id| message(id, "1"));
     assert_eq!(
-        letters(&write(&mut sink, &batch(1, messages)).await),
+        outcome_codes(&write(&mut sink, &batch(1, messages)).await),
         "wwxr"
     );
     let rest = [super::delete("a"), message("c", "1")];
-    assert_eq!(letters(&write(&mut sink, &batch(4, rest)).await), "xr");
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(4, rest)).await),
+        "xr"
+    );
     assert_eq!(rows(&table), "a=1 b=1");
 }
 
 #[tokio::test]
-async fn a_trigger_of_the_table_may_refuse_a_message() {
-    let schema = schema();
+async fn trigger_can_reject_message() {
+    let schema = create_schema();
     let table = format!("{schema}.t");
     let mut sink = open(&config(shared(), &table, json!({}))).await;
     shared().psql(&format!(
@@ -282,6 +302,6 @@ async fn a_trigger_of_the_table_may_refuse_a_message() {
     ));
     let messages = ["a", "b", "c"].map(|id| message(id, "\"hunter2\""));
     let outcomes = write(&mut sink, &batch(1, messages)).await;
-    assert_eq!(letters(&outcomes), "wxr");
+    assert_eq!(outcome_codes(&outcomes), "wxr");
     assert!(!format!("{outcomes:?}").contains("hunter2"));
 }

@@ -1,24 +1,24 @@
-//! Who is let in, and how the way there is protected.
+//! Authentication, permissions, TLS and proxies.
 
 use std::fs;
 
 use hermod_sdk::ErrorKind;
-use hermod_testkit::{Proxy, RabbitMq, free_port};
+use hermod_testkit::{ForwardTestProxy, RabbitMqTestBroker, free_port};
 use rcgen::generate_simple_self_signed;
 use serde_json::{Value, json};
 
-use super::{config, fresh, open_sink, sink_factory, texts, write};
+use super::{config, open_sink, sink_factory, text_batch, unique_name, write};
 
-async fn probe(port: u16, more: Value) -> Result<(), (ErrorKind, String)> {
-    let mut config = config(port, &more);
+async fn probe(port: u16, overrides: Value) -> Result<(), (ErrorKind, String)> {
+    let mut config = config(port, &overrides);
     config["queue_name"] = "orders".into();
     let probed = sink_factory("rabbitmq_queue", &config).probe().await;
     probed.map_err(|error| (error.kind(), error.report()))
 }
 
 #[tokio::test]
-async fn a_user_needs_the_right_password_and_rights() {
-    let server = RabbitMq::shared().read().await;
+async fn requires_valid_password_and_permissions() {
+    let server = RabbitMqTestBroker::shared().read().await;
     let port = server.port();
     server.eval(
         "rabbit_auth_backend_internal:add_user(<<\"joe\">>, <<\"swordfish\">>, <<\"t\">>), \
@@ -32,10 +32,10 @@ async fn a_user_needs_the_right_password_and_rights() {
     assert!(!report.contains("salmon"), "{report}");
     let joe = json!({"username": "joe", "password": "swordfish"});
     probe(port, joe.clone()).await.unwrap();
-    let mut making = config(port, &joe);
-    making["queue_name"] = fresh("mine").into();
-    making["create"] = "classic".into();
-    let factory = sink_factory("rabbitmq_queue", &making);
+    let mut create_config = config(port, &joe);
+    create_config["queue_name"] = unique_name("mine").into();
+    create_config["create"] = "classic".into();
+    let factory = sink_factory("rabbitmq_queue", &create_config);
     let opened = factory.open(super::sink_context()).await;
     let error = opened.map(drop).unwrap_err();
     assert_eq!(error.kind(), ErrorKind::Auth);
@@ -44,8 +44,8 @@ async fn a_user_needs_the_right_password_and_rights() {
 }
 
 #[tokio::test]
-async fn a_virtual_host_that_is_missing_is_named() {
-    let server = RabbitMq::shared().read().await;
+async fn reports_missing_virtual_host() {
+    let server = RabbitMqTestBroker::shared().read().await;
     let (kind, report) = probe(server.port(), json!({"vhost": "shop"}))
         .await
         .unwrap_err();
@@ -56,16 +56,13 @@ async fn a_virtual_host_that_is_missing_is_named() {
 }
 
 #[tokio::test]
-async fn a_server_with_tls_is_believed_if_the_named_authority_vouches_for_it() {
-    let server = RabbitMq::shared().read().await;
-    let made = generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
-    let folder = tempfile::tempdir().unwrap();
-    let (authority, secret) = (
-        folder.path().join("cert.pem"),
-        folder.path().join("key.pem"),
-    );
-    fs::write(&authority, made.cert.pem()).unwrap();
-    fs::write(&secret, made.signing_key.serialize_pem()).unwrap();
+async fn accepts_certificate_from_configured_ca() {
+    let server = RabbitMqTestBroker::shared().read().await;
+    let self_signed = generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
+    let dir = tempfile::tempdir().unwrap();
+    let (authority, secret) = (dir.path().join("cert.pem"), dir.path().join("key.pem"));
+    fs::write(&authority, self_signed.cert.pem()).unwrap();
+    fs::write(&secret, self_signed.signing_key.serialize_pem()).unwrap();
     let port = free_port();
     server.eval(&format!(
         "{{ok, _}} = application:ensure_all_started(ssl), rabbit_networking:start_ssl_listener({{\"127.0.0.1\", {port}}}, [{{certfile, {authority:?}}}, {{keyfile, {secret:?}}}], 1).",
@@ -85,15 +82,15 @@ async fn a_server_with_tls_is_believed_if_the_named_authority_vouches_for_it() {
 }
 
 #[tokio::test]
-async fn a_proxy_leads_to_the_server() {
-    let server = RabbitMq::shared().read().await;
-    let proxy = Proxy::start().await;
+async fn connects_through_proxy() {
+    let server = RabbitMqTestBroker::shared().read().await;
+    let proxy = ForwardTestProxy::start().await;
     let url = format!("socks5://127.0.0.1:{}", proxy.port());
-    let more = json!({
-        "queue_name": fresh("proxied"), "create": "classic",
+    let overrides = json!({
+        "queue_name": unique_name("proxied"), "create": "classic",
         "proxy": {"url": url, "username": "u", "password": "p"},
     });
-    let mut sink = open_sink("rabbitmq_queue", &config(server.port(), &more)).await;
-    write(&mut *sink, &texts(&["1"])).await;
+    let mut sink = open_sink("rabbitmq_queue", &config(server.port(), &overrides)).await;
+    write(&mut *sink, &text_batch(&["1"])).await;
     assert_eq!(proxy.seen().await, [format!("127.0.0.1:{}", server.port())]);
 }

@@ -1,36 +1,36 @@
-//! The contract suite.
+//! Runs the sink and source contract suites.
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use hermod_sdk::{
     SinkFactory, SourceFactory,
-    testkit::{Effect, SinkDriver, SourceDriver, check_sink, check_source},
+    testkit::{SinkDriver, SourceDriver, TargetEffect, check_sink, check_source},
 };
-use hermod_testkit::RabbitMq;
+use hermod_testkit::RabbitMqTestBroker;
 use lapin::message::Delivery;
 use serde_json::json;
 use tokio::sync::RwLockWriteGuard;
 
-use super::{Peer, config, fresh, numbers, sink_factory, source_factory};
+use super::{AmqpTestClient, config, numbers, sink_factory, source_factory, unique_name};
 
-/// A queue or stream of a server that nobody else uses meanwhile.
-struct Place {
-    server: RwLockWriteGuard<'static, RabbitMq>,
+/// Creates queues or streams while holding exclusive access to the server.
+struct RabbitmqDriver {
+    server: RwLockWriteGuard<'static, RabbitMqTestBroker>,
     kind: &'static str,
     name: String,
-    made: u64,
-    /// Whether the server is killed and not only restarted.
+    produced: u64,
+    /// Whether a restart kills the server instead of stopping it gracefully.
     kills: bool,
 }
 
-impl Place {
-    async fn of(kind: &'static str, kills: bool) -> Self {
+impl RabbitmqDriver {
+    async fn new(kind: &'static str, kills: bool) -> Self {
         Self {
-            server: RabbitMq::shared().write().await,
+            server: RabbitMqTestBroker::shared().write().await,
             kind,
             name: String::new(),
-            made: 0,
+            produced: 0,
             kills,
         }
     }
@@ -39,11 +39,11 @@ impl Place {
         self.kind == "stream"
     }
 
-    /// Returns the type of source and sink, and their configuration.
-    async fn anew(&mut self) -> (&'static str, serde_json::Value) {
-        self.name = fresh("suite");
-        let peer = Peer::of(&self.server).await;
-        peer.declare(&self.name, self.kind, &[]).await;
+    /// Declares a new queue or stream, and returns the connector type and configuration for it.
+    async fn declare_new(&mut self) -> (&'static str, serde_json::Value) {
+        self.name = unique_name("suite");
+        let client = AmqpTestClient::connect(&self.server).await;
+        client.declare(&self.name, self.kind, &[]).await;
         let (kind, key) = if self.is_stream() {
             ("rabbitmq", "stream_name")
         } else {
@@ -54,7 +54,8 @@ impl Place {
 
     fn restart(&mut self) -> bool {
         if self.kills {
-            // The server writes down a little later that there is a queue. Its messages are synced before they are confirmed.
+            // The server persists queue declarations asynchronously. Messages are synced before
+            // they are confirmed.
             self.server.eval("mnesia:sync_log().");
             self.server.restart();
         } else {
@@ -65,22 +66,22 @@ impl Place {
 }
 
 #[async_trait]
-impl SinkDriver for Place {
+impl SinkDriver for RabbitmqDriver {
     async fn reset(&mut self) -> Arc<dyn SinkFactory> {
-        let (kind, config) = self.anew().await;
+        let (kind, config) = self.declare_new().await;
         sink_factory(kind, &config)
     }
 
-    async fn effects(&mut self) -> Vec<Effect> {
-        let peer = Peer::of(&self.server).await;
+    async fn effects(&mut self) -> Vec<TargetEffect> {
+        let client = AmqpTestClient::connect(&self.server).await;
         let all = if self.is_stream() {
-            peer.list_stream(&self.name).await
+            client.list_stream(&self.name).await
         } else {
-            peer.list(&self.name).await
+            client.list(&self.name).await
         };
         let effect = |delivery: Delivery| {
             let id = delivery.properties.message_id().as_ref();
-            Effect {
+            TargetEffect {
                 id: id.expect("it has an id").as_str().to_owned().into(),
                 payload: delivery.data,
             }
@@ -94,17 +95,17 @@ impl SinkDriver for Place {
 }
 
 #[async_trait]
-impl SourceDriver for Place {
+impl SourceDriver for RabbitmqDriver {
     async fn reset(&mut self) -> Arc<dyn SourceFactory> {
-        let (kind, config) = self.anew().await;
+        let (kind, config) = self.declare_new().await;
         source_factory(kind, &config)
     }
 
     async fn produce(&mut self, count: usize) {
-        let peer = Peer::of(&self.server).await;
-        let next = self.made + count as u64;
-        peer.send(&self.name, numbers(self.made..next)).await;
-        self.made = next;
+        let client = AmqpTestClient::connect(&self.server).await;
+        let next = self.produced + count as u64;
+        client.send(&self.name, numbers(self.produced..next)).await;
+        self.produced = next;
     }
 
     async fn restart(&mut self) -> bool {
@@ -112,33 +113,33 @@ impl SourceDriver for Place {
     }
 
     async fn forget(&mut self) -> bool {
-        let peer = Peer::of(&self.server).await;
-        peer.delete(&self.name).await;
-        peer.declare(&self.name, self.kind, &[]).await;
+        let client = AmqpTestClient::connect(&self.server).await;
+        client.delete(&self.name).await;
+        client.declare(&self.name, self.kind, &[]).await;
         true
     }
 }
 
-/// What the server has confirmed is there after it was killed.
+/// Confirmed messages survive a server crash.
 #[tokio::test]
 async fn sink_rabbitmq_queue() {
-    check_sink(&mut Place::of("classic", true).await).await;
+    check_sink(&mut RabbitmqDriver::new("classic", true).await).await;
 }
 
-/// A stream is not synced, so the server ends in good order.
+/// Streams are not synced, so the server is stopped gracefully.
 #[tokio::test]
 async fn sink_rabbitmq() {
-    check_sink(&mut Place::of("stream", false).await).await;
+    check_sink(&mut RabbitmqDriver::new("stream", false).await).await;
 }
 
 #[tokio::test]
 async fn source_rabbitmq_queue() {
     for kind in ["classic", "quorum"] {
-        check_source(&mut Place::of(kind, false).await).await;
+        check_source(&mut RabbitmqDriver::new(kind, false).await).await;
     }
 }
 
 #[tokio::test]
 async fn source_rabbitmq() {
-    check_source(&mut Place::of("stream", false).await).await;
+    check_source(&mut RabbitmqDriver::new("stream", false).await).await;
 }

@@ -1,38 +1,41 @@
-//! Interruptions of every kind at any moment while messages go into queues and streams and out of them. In the end each was read, the
-//! first time in order.
+//! Injects every kind of fault at random times while messages pass through queues and streams.
+//! Every message must be read, and first deliveries must be in order.
 //!
-//! `make sweep-rabbitmq` runs more of it. A run is made from its seed; how server, writers and readers take turns is not.
+//! `make sweep-rabbitmq` runs more seeds. The seed determines the faults, but not the interleaving
+//! of server, writers and readers.
 //!
-//! The server ends in good order here: it never syncs a stream, so that after a crash the end of it may be gone. What a queue has
-//! confirmed outlives a crash, which the contract suite looks at.
+//! The server is stopped gracefully here because it never syncs streams, so a crash may lose their
+//! tail. The contract suite checks that messages confirmed by a queue survive a crash.
 
 use std::{collections::BTreeSet, time::Duration};
 
-use hermod_sdk::{Batch, ConnectorError, Message, Policy, Sink, Written};
-use hermod_testkit::{Dice, RabbitMq, Wire, sweep_seeds};
+use hermod_sdk::{Batch, ConnectorError, ErrorPolicy, Message, Sink, SinkWriteResult};
+use hermod_testkit::{RabbitMqTestBroker, SeverableTcpProxy, SweepRng, sweep_seeds};
 use serde_json::{Value, json};
 use tokio::{
     task::block_in_place,
     time::{Instant, sleep, timeout},
 };
 
-use super::{Peer, Reader, batch, config, payload, sink_context, sink_factory};
+use super::{
+    AmqpTestClient, RabbitmqTestReader, batch, config, payload, sink_context, sink_factory,
+};
 
-/// Runs that every test of the whole repository makes.
+/// Number of seeds in a regular test run.
 const RUNS: u64 = 1;
-/// Messages of one run, for each queue.
+/// Number of messages per queue and run.
 const MESSAGES: u64 = 1500;
-/// How often the server or connections are ended in one run.
-const STRIKES: u64 = 10;
-/// How long anything may take to go on.
-const PATIENCE: Duration = Duration::from_mins(1);
+/// Number of server restarts and disconnects per run.
+const FAULTS: u64 = 10;
+/// Maximum time to wait for progress.
+const TIMEOUT: Duration = Duration::from_mins(1);
 
-/// Fails unless it is an error after which the engine tries again.
-fn forgive(seed: u64, error: &ConnectorError) {
+/// Panics unless the engine would retry after this error.
+fn assert_retryable(seed: u64, error: &ConnectorError) {
     let report = error.report();
     assert_eq!(
         error.kind().policy(),
-        Policy::Pause,
+        ErrorPolicy::Pause,
         "seed {seed}: {report}"
     );
 }
@@ -43,13 +46,13 @@ fn messages(range: std::ops::Range<u64>) -> Batch {
     batch(range.map(message))
 }
 
-/// Opens as the engine does it: again and again.
+/// Opens the sink, retrying as the engine does.
 async fn open(seed: u64, kind: &str, config: &Value) -> Box<dyn Sink> {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     loop {
         match sink_factory(kind, config).open(sink_context()).await {
             Ok(sink) => return sink,
-            Err(error) => forgive(seed, &error),
+            Err(error) => assert_retryable(seed, &error),
         }
         assert!(
             Instant::now() < deadline,
@@ -59,30 +62,30 @@ async fn open(seed: u64, kind: &str, config: &Value) -> Box<dyn Sink> {
     }
 }
 
-/// Writes all messages, while writes are dropped and the sink is opened anew.
+/// Writes all messages while randomly canceling writes and reopening the sink.
 async fn write(seed: u64, kind: &str, config: &Value) {
-    let mut dice = Dice::of(seed);
+    let mut rng = SweepRng::of(seed);
     let mut sink = open(seed, kind, config).await;
     let mut next = 0;
     while next < MESSAGES {
-        // After a crash the engine begins a little earlier, and cuts its batches otherwise.
-        let first = next - dice.roll(30).min(next);
-        let last = (next + 1 + dice.roll(100)).min(MESSAGES);
+        // After a crash, the engine resumes slightly earlier and with different batch boundaries.
+        let first = next - rng.roll(30).min(next);
+        let last = (next + 1 + rng.roll(100)).min(MESSAGES);
         let batch = messages(first..last);
-        let limit = match dice.roll(15) {
-            0 => Duration::from_micros(dice.roll(5000)),
-            _ => PATIENCE,
+        let limit = match rng.roll(15) {
+            0 => Duration::from_micros(rng.roll(5000)),
+            _ => TIMEOUT,
         };
         match timeout(limit, sink.write(&batch)).await {
-            Ok(Ok(Written::All)) => {
+            Ok(Ok(SinkWriteResult::All)) => {
                 next = last;
                 continue;
             }
-            Ok(Ok(Written::Each(outcomes))) => panic!("seed {seed}: {outcomes:?}"),
-            Ok(Err(error)) => forgive(seed, &error),
+            Ok(Ok(SinkWriteResult::Each(outcomes))) => panic!("seed {seed}: {outcomes:?}"),
+            Ok(Err(error)) => assert_retryable(seed, &error),
             Err(_) => {}
         }
-        if dice.roll(2) == 0 {
+        if rng.roll(2) == 0 {
             drop(sink);
             sink = open(seed, kind, config).await;
         } else {
@@ -91,52 +94,52 @@ async fn write(seed: u64, kind: &str, config: &Value) {
     }
 }
 
-/// Reads until every message came, and returns them in the order in which they were stored. What was read is stored together
-/// with its place, or not at all.
+/// Reads until every message has arrived, and returns them in stored order. Messages and their
+/// position are stored atomically.
 async fn read(seed: u64, kind: &str, config: &Value) -> Vec<u64> {
-    let mut dice = Dice::of(seed ^ 1 << 32);
-    let (mut stored, mut known, mut position) = (Vec::new(), BTreeSet::new(), None);
-    let deadline = Instant::now() + 2 * PATIENCE;
-    while (known.len() as u64) < MESSAGES {
-        let count = known.len();
+    let mut rng = SweepRng::of(seed ^ 1 << 32);
+    let (mut stored, mut distinct, mut position) = (Vec::new(), BTreeSet::new(), None);
+    let deadline = Instant::now() + 2 * TIMEOUT;
+    while (distinct.len() as u64) < MESSAGES {
+        let count = distinct.len();
         assert!(Instant::now() < deadline, "seed {seed}: {count} were read");
-        let mut reader = match Reader::try_open(kind, config, position.clone()).await {
+        let mut reader = match RabbitmqTestReader::try_open(kind, config, position.clone()).await {
             Ok(reader) => reader,
             Err(error) => {
-                forgive(seed, &error);
+                assert_retryable(seed, &error);
                 sleep(Duration::from_millis(20)).await;
                 continue;
             }
         };
-        while (known.len() as u64) < MESSAGES && dice.roll(40) > 0 {
-            // Most reads are dropped now and then, as those of the engine are.
-            let limit = Duration::from_millis(1 + dice.roll(50));
-            let messages = match timeout(limit, reader.batch()).await {
+        while (distinct.len() as u64) < MESSAGES && rng.roll(40) > 0 {
+            // Cancel reads at random times, as the engine does.
+            let limit = Duration::from_millis(1 + rng.roll(50));
+            let messages = match timeout(limit, reader.read_batch()).await {
                 Ok(Ok(messages)) => messages,
                 Ok(Err(error)) => {
-                    forgive(seed, &error);
+                    assert_retryable(seed, &error);
                     break;
                 }
                 Err(_) => Vec::new(),
             };
-            let count = known.len();
+            let count = distinct.len();
             assert!(Instant::now() < deadline, "seed {seed}: {count} were read");
-            if dice.roll(30) == 0 {
-                // A crash before it was stored.
+            if rng.roll(30) == 0 {
+                // Simulate a crash before the batch is stored.
                 break;
             }
             let numbers = messages
                 .iter()
                 .map(|message| payload(message).parse().unwrap());
             let numbers: Vec<u64> = numbers.collect();
-            known.extend(numbers.iter().copied());
+            distinct.extend(numbers.iter().copied());
             stored.extend(numbers);
             position.clone_from(&reader.position);
-            let safe = position.as_ref().filter(|_| dice.roll(3) == 0);
-            if let Some(safe) = safe
-                && let Err(error) = reader.source.acknowledge(safe).await
+            let durable = position.as_ref().filter(|_| rng.roll(3) == 0);
+            if let Some(durable) = durable
+                && let Err(error) = reader.source.acknowledge(durable).await
             {
-                forgive(seed, &error);
+                assert_retryable(seed, &error);
                 break;
             }
         }
@@ -144,57 +147,75 @@ async fn read(seed: u64, kind: &str, config: &Value) -> Vec<u64> {
     stored
 }
 
-/// Passes all messages through one queue or stream.
-async fn pass(seed: u64, wire: &Wire, kind: &'static str, more: Value, max_in_flight: usize) {
-    let config = config(wire.port(), &more);
-    let mut writing = config.clone();
-    writing["max_in_flight"] = max_in_flight.into();
-    let ((), stored) = tokio::join!(write(seed, kind, &writing), read(seed, kind, &config));
+/// Sends all messages through one queue or stream and checks their order.
+async fn round_trip(
+    seed: u64,
+    proxy: &SeverableTcpProxy,
+    kind: &'static str,
+    overrides: Value,
+    max_in_flight: usize,
+) {
+    let config = config(proxy.port(), &overrides);
+    let mut sink_config = config.clone();
+    sink_config["max_in_flight"] = max_in_flight.into();
+    let ((), stored) = tokio::join!(write(seed, kind, &sink_config), read(seed, kind, &config));
     let mut next = 0;
     for number in stored {
         assert!(
             number <= next,
-            "seed {seed}: {more}: {number} came before {next}"
+            "seed {seed}: {overrides}: {number} came before {next}"
         );
         next = next.max(number + 1);
     }
     assert_eq!(next, MESSAGES);
 }
 
-async fn sweep(server: &RabbitMq, seed: u64) {
-    let peer = Peer::of(server).await;
+async fn sweep(server: &RabbitMqTestBroker, seed: u64) {
+    let client = AmqpTestClient::connect(server).await;
     let [classic, quorum, stream] =
         ["classic", "quorum", "stream"].map(|kind| (format!("sweep-{kind}-{seed}"), kind));
     for (name, kind) in [&classic, &quorum, &stream] {
-        peer.declare(name, kind, &[]).await;
+        client.declare(name, kind, &[]).await;
     }
-    drop(peer);
-    let wire = Wire::to(server.port()).await;
-    let strikes = async {
-        let mut dice = Dice::of(seed ^ 1 << 33);
-        for _ in 0..STRIKES {
-            sleep(Duration::from_millis(100 + dice.roll(600))).await;
-            match dice.roll(4) {
+    drop(client);
+    let proxy = SeverableTcpProxy::to(server.port()).await;
+    let faults = async {
+        let mut rng = SweepRng::of(seed ^ 1 << 33);
+        for _ in 0..FAULTS {
+            sleep(Duration::from_millis(100 + rng.roll(600))).await;
+            match rng.roll(4) {
                 0 => block_in_place(|| server.restart_softly()),
                 1 => block_in_place(|| server.cut_connections()),
-                _ => wire.cut(),
+                _ => proxy.cut(),
             }
         }
     };
-    let of_queue = |queue: &str| json!({"queue_name": queue});
-    let of_stream = json!({"stream_name": stream.0});
+    let queue_config = |queue: &str| json!({"queue_name": queue});
+    let stream_config = json!({"stream_name": stream.0});
     tokio::join!(
-        strikes,
-        pass(seed, &wire, "rabbitmq_queue", of_queue(&classic.0), 1000),
-        // While its server ends, a quorum queue refuses messages and takes later ones.
-        pass(seed + 1, &wire, "rabbitmq_queue", of_queue(&quorum.0), 1),
-        pass(seed + 2, &wire, "rabbitmq", of_stream, 1000),
+        faults,
+        round_trip(
+            seed,
+            &proxy,
+            "rabbitmq_queue",
+            queue_config(&classic.0),
+            1000
+        ),
+        // During shutdown, a quorum queue may reject messages and accept later ones.
+        round_trip(
+            seed + 1,
+            &proxy,
+            "rabbitmq_queue",
+            queue_config(&quorum.0),
+            1
+        ),
+        round_trip(seed + 2, &proxy, "rabbitmq", stream_config, 1000),
     );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whatever_is_killed_each_message_is_read_in_order() {
-    let server = RabbitMq::shared().write().await;
+async fn messages_are_read_in_order_despite_kills() {
+    let server = RabbitMqTestBroker::shared().write().await;
     for seed in sweep_seeds(RUNS) {
         println!("seed {seed}");
         sweep(&server, seed).await;

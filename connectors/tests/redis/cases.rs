@@ -1,107 +1,109 @@
-//! What users of other products met.
+//! Regression tests for problems that users of other products have reported.
 
 use std::time::Duration;
 
 use hermod_sdk::{Message, ReadLimit};
-use hermod_testkit::Redis;
+use hermod_testkit::RedisTestServer;
 use serde_json::json;
 
-use super::{Reader, add, batch, config, key, open_sink, texts, write};
+use super::{RedisTestReader, batch, config, open_sink, text_batch, unique_key, write, xadd};
 
-/// A client that gives a question up before the server answers it leaves what came in between to nobody.
+/// A client that abandons a blocking read before the server replies loses the entries in that
+/// reply.
 #[tokio::test]
-async fn case_r3_an_entry_that_comes_while_the_source_waits_is_there_at_once_and_once() {
-    for more in [
+async fn case_r3_entry_added_during_blocking_read_arrives_promptly_and_once() {
+    for overrides in [
         json!({"timeout_ms": 1000}),
         json!({"timeout_ms": 1000, "group": "g"}),
     ] {
-        let (server, stream) = (Redis::shared(), key("r3"));
-        let config = config(server, &stream, &more);
-        let mut reader = Reader::open(&config, None).await;
-        // Longer than the client's own limit.
-        let waits = tokio::time::timeout(Duration::from_millis(1500), reader.batch()).await;
-        assert!(waits.is_err(), "{waits:?}");
-        add(server, &stream, "1-0", "1");
+        let (server, stream) = (RedisTestServer::shared(), unique_key("r3"));
+        let config = config(server, &stream, &overrides);
+        let mut reader = RedisTestReader::open(&config, None).await;
+        // Longer than the client's timeout.
+        let pending = tokio::time::timeout(Duration::from_millis(1500), reader.read_batch()).await;
+        assert!(pending.is_err(), "{pending:?}");
+        xadd(server, &stream, "1-0", "1");
         let read = tokio::time::timeout(Duration::from_secs(2), reader.payloads(1)).await;
         assert_eq!(read.expect("it comes at once"), ["1"]);
-        add(server, &stream, "2-0", "2");
+        xadd(server, &stream, "2-0", "2");
         assert_eq!(reader.payloads(1).await, ["2"]);
     }
 }
 
-/// Servers that remember writers by themselves keep a hundred ids for a hundred seconds.
+/// Servers with built-in producer deduplication remember only 100 IDs for 100 seconds.
 #[tokio::test]
-async fn case_r5_a_late_repeat_is_recognised_behind_many_other_messages() {
-    let (server, stream) = (Redis::shared(), key("r5"));
+async fn case_r5_detects_duplicate_after_many_other_messages() {
+    let (server, stream) = (RedisTestServer::shared(), unique_key("r5"));
     let mut sink = open_sink(&config(server, &stream, &json!({}))).await;
-    write(&mut *sink, &texts(&["first"])).await;
+    write(&mut *sink, &text_batch(&["first"])).await;
     let others = (0..500).map(|n| Message::new(format!("{n}"), "x"));
     write(&mut *sink, &batch(others)).await;
-    write(&mut *sink, &texts(&["first"])).await;
+    write(&mut *sink, &text_batch(&["first"])).await;
     assert_eq!(server.cli(&["XLEN", &stream]), "501");
 }
 
-/// What the server remembers of a reader may go back in time with a restart; the place that counts is ours.
+/// Server-side consumer state can roll back on a restart, so Hermod's own position is
+/// authoritative.
 #[tokio::test]
-async fn case_redis4_a_restart_of_the_server_brings_nothing_again() {
-    let mut server = Redis::start_durable();
-    add(&server, "orders", "1-0", "1");
+async fn case_redis4_server_restart_causes_no_redelivery() {
+    let mut server = RedisTestServer::start_durable();
+    xadd(&server, "orders", "1-0", "1");
     let config = config(&server, "orders", &json!({}));
-    let mut reader = Reader::open(&config, None).await;
+    let mut reader = RedisTestReader::open(&config, None).await;
     reader.payloads(1).await;
     server.restart();
-    add(&server, "orders", "2-0", "2");
-    let mut reader = Reader::open(&config, reader.position).await;
+    xadd(&server, "orders", "2-0", "2");
+    let mut reader = RedisTestReader::open(&config, reader.position).await;
     assert_eq!(reader.payloads(1).await, ["2"]);
 }
 
 #[tokio::test]
-async fn case_r6_a_server_that_came_back_empty_is_told() {
-    let mut server = Redis::start_with(&[("appendonly", "no")]);
+async fn case_r6_reports_server_that_restarted_empty() {
+    let mut server = RedisTestServer::start_with(&[("appendonly", "no")]);
     for n in 5..8 {
-        add(&server, "orders", &format!("{n}-0"), "x");
+        xadd(&server, "orders", &format!("{n}-0"), "x");
     }
-    let stops = config(&server, "orders", &json!({}));
-    let mut reader = Reader::open(&stops, None).await;
+    let strict = config(&server, "orders", &json!({}));
+    let mut reader = RedisTestReader::open(&strict, None).await;
     reader.payloads(3).await;
     server.restart();
-    let error = Reader::open(&stops, reader.position.clone())
+    let error = RedisTestReader::open(&strict, reader.position.clone())
         .await
-        .batch()
+        .read_batch()
         .await;
     let report = error.unwrap_err().report();
     assert!(report.contains("stream `orders` is gone"), "{report}");
-    add(&server, "orders", "1-0", "again");
-    let error = Reader::open(&stops, reader.position.clone())
+    xadd(&server, "orders", "1-0", "again");
+    let error = RedisTestReader::open(&strict, reader.position.clone())
         .await
-        .batch()
+        .read_batch()
         .await;
     let report = error.unwrap_err().report();
     assert!(report.contains("was made anew"), "{report}");
-    let goes_on = config(&server, "orders", &json!({"on_loss": "continue"}));
-    let mut reader = Reader::open(&goes_on, reader.position).await;
+    let tolerant = config(&server, "orders", &json!({"on_loss": "continue"}));
+    let mut reader = RedisTestReader::open(&tolerant, reader.position).await;
     assert_eq!(reader.payloads(1).await, ["again"]);
 }
 
-/// The server counts by stream: of three streams it would give three times as much as there is room for.
+/// `COUNT` applies per stream, so reading three streams could return three times the limit.
 #[tokio::test]
-async fn case_r7_many_streams_together_keep_to_the_limit() {
-    let server = Redis::shared();
-    let streams = [key("r7"), key("r7"), key("r7")];
+async fn case_r7_read_limit_applies_across_all_streams() {
+    let server = RedisTestServer::shared();
+    let streams = [unique_key("r7"), unique_key("r7"), unique_key("r7")];
     for stream in &streams {
         for n in 1..=40 {
-            add(server, stream, &format!("{n}-0"), "x");
+            xadd(server, stream, &format!("{n}-0"), "x");
         }
     }
     let config = config(server, &streams.join(","), &json!({}));
-    let mut reader = Reader::open(&config, None).await;
+    let mut reader = RedisTestReader::open(&config, None).await;
     let limit = ReadLimit {
         messages: 10,
         bytes: 1 << 20,
     };
     let mut count = 0;
     while count < 120 {
-        let hermod_sdk::Read::Batch(batch) = reader.source.read(limit).await.unwrap() else {
+        let hermod_sdk::ReadOutcome::Batch(batch) = reader.source.read(limit).await.unwrap() else {
             panic!("the source ended");
         };
         assert!(batch.messages.len() <= 10);

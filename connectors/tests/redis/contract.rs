@@ -1,52 +1,54 @@
-//! The contract suite.
+//! Runs the sink and source contract suites.
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use hermod_sdk::{
     SinkFactory, SourceFactory,
-    testkit::{Effect, SinkDriver, SourceDriver, check_sink, check_source},
+    testkit::{SinkDriver, SourceDriver, TargetEffect, check_sink, check_source},
 };
-use hermod_testkit::Redis;
+use hermod_testkit::RedisTestServer;
 use serde_json::{Value, json};
 
-use super::{config, key, sink_factory, source_factory};
+use super::{config, sink_factory, source_factory, unique_key};
 
-/// Lists id and payload of all entries as hexadecimal digits: both may be any bytes.
-const LIST: &str = "local hex = function(text) return (text:gsub('.', function(c) return string.format('%02x', c:byte()) end)) end \
+/// Lists the ID and payload of every entry in hexadecimal, because both may be binary.
+const LIST_ENTRIES_SCRIPT: &str = "local hex = function(text) return (text:gsub('.', function(c) return string.format('%02x', c:byte()) end)) end \
     local lines = {} \
     for _, entry in ipairs(redis.call('XRANGE', KEYS[1], '-', '+')) do \
       local f = {} for i = 1, #entry[2], 2 do f[entry[2][i]] = entry[2][i + 1] end \
       lines[#lines + 1] = hex(f.id) .. ' ' .. hex(f.payload) \
     end return lines";
 
-fn bytes(hex: &str) -> Vec<u8> {
+fn decode_hex(hex: &str) -> Vec<u8> {
     let digits: Vec<char> = hex.chars().collect();
     let byte = |pair: &[char]| u8::from_str_radix(&String::from_iter(pair), 16).unwrap();
     digits.chunks(2).map(byte).collect()
 }
 
-/// A stream of a server of the suite's own, which it kills.
-struct Target {
-    server: Redis,
+/// Creates streams on a dedicated server that the suite kills.
+struct RedisSinkDriver {
+    server: RedisTestServer,
     stream: String,
-    more: Value,
+    overrides: Value,
 }
 
 #[async_trait]
-impl SinkDriver for Target {
+impl SinkDriver for RedisSinkDriver {
     async fn reset(&mut self) -> Arc<dyn SinkFactory> {
-        self.stream = key("suite");
-        sink_factory(&config(&self.server, &self.stream, &self.more))
+        self.stream = unique_key("suite");
+        sink_factory(&config(&self.server, &self.stream, &self.overrides))
     }
 
-    async fn effects(&mut self) -> Vec<Effect> {
-        let lines = self.server.cli(&["EVAL", LIST, "1", &self.stream]);
+    async fn effects(&mut self) -> Vec<TargetEffect> {
+        let lines = self
+            .server
+            .cli(&["EVAL", LIST_ENTRIES_SCRIPT, "1", &self.stream]);
         let lines = lines.lines().map(|line| line.split_once(' ').unwrap());
         lines
-            .map(|(id, payload)| Effect {
-                id: String::from_utf8(bytes(id)).unwrap().into(),
-                payload: bytes(payload),
+            .map(|(id, payload)| TargetEffect {
+                id: String::from_utf8(decode_hex(id)).unwrap().into(),
+                payload: decode_hex(payload),
             })
             .collect()
     }
@@ -59,47 +61,51 @@ impl SinkDriver for Target {
 
 #[tokio::test]
 async fn sink_redis() {
-    let mut target = Target {
-        server: Redis::start_durable(),
+    let mut target = RedisSinkDriver {
+        server: RedisTestServer::start_durable(),
         stream: String::new(),
-        more: json!({}),
+        overrides: json!({}),
     };
     check_sink(&mut target).await;
-    target.more = json!({"deduplicate": false});
+    target.overrides = json!({"deduplicate": false});
     check_sink(&mut target).await;
 }
 
-/// Streams that the suite fills by turns.
-struct Origin {
-    server: Redis,
+/// Fills its streams round-robin.
+struct RedisSourceDriver {
+    server: RedisTestServer,
     streams: Vec<String>,
-    more: Value,
-    made: usize,
+    overrides: Value,
+    produced: usize,
 }
 
 #[async_trait]
-impl SourceDriver for Origin {
+impl SourceDriver for RedisSourceDriver {
     async fn reset(&mut self) -> Arc<dyn SourceFactory> {
         for stream in &mut self.streams {
-            *stream = key("suite");
+            *stream = unique_key("suite");
         }
-        source_factory(&config(&self.server, &self.streams.join(","), &self.more))
+        source_factory(&config(
+            &self.server,
+            &self.streams.join(","),
+            &self.overrides,
+        ))
     }
 
     async fn produce(&mut self, count: usize) {
         let add = "for i = 1, ARGV[2] do redis.call('XADD', KEYS[i % #KEYS + 1], '*', 'payload', ARGV[1] + i) end";
-        let (count, from) = (count.to_string(), self.made.to_string());
+        let (count, from) = (count.to_string(), self.produced.to_string());
         let number = self.streams.len().to_string();
         let mut command = vec!["EVAL", add, &number];
         command.extend(self.streams.iter().map(String::as_str));
         command.extend([&*from, &*count]);
         self.server.cli(&command);
-        self.made += count.parse::<usize>().unwrap();
+        self.produced += count.parse::<usize>().unwrap();
     }
 
     async fn restart(&mut self) -> bool {
-        // A group gives again what was not acknowledged, so the suite would see it twice.
-        if self.more.get("group").is_some() {
+        // A group redelivers unacknowledged entries, so the suite would see duplicates.
+        if self.overrides.get("group").is_some() {
             return false;
         }
         self.server.restart();
@@ -107,7 +113,7 @@ impl SourceDriver for Origin {
     }
 
     async fn forget(&mut self) -> bool {
-        if self.more.get("group").is_some() {
+        if self.overrides.get("group").is_some() {
             return false;
         }
         for stream in &self.streams {
@@ -119,13 +125,13 @@ impl SourceDriver for Origin {
 
 #[tokio::test]
 async fn source_redis() {
-    let mut origin = Origin {
-        server: Redis::start_durable(),
+    let mut origin = RedisSourceDriver {
+        server: RedisTestServer::start_durable(),
         streams: vec![String::new()],
-        more: json!({}),
-        made: 0,
+        overrides: json!({}),
+        produced: 0,
     };
     check_source(&mut origin).await;
-    origin.more = json!({"group": "readers"});
+    origin.overrides = json!({"group": "readers"});
     check_source(&mut origin).await;
 }

@@ -1,47 +1,47 @@
-//! Reading as one of a consumer group.
+//! Reading as a member of a consumer group.
 
 use std::time::Duration;
 
-use hermod_testkit::{Redis, wait_until};
+use hermod_testkit::{RedisTestServer, wait_until};
 use serde_json::json;
 
-use super::{PATIENCE, Reader, add, config, key};
+use super::{RedisTestReader, TIMEOUT, config, unique_key, xadd};
 
-/// Returns how many entries are in hand in the group `g`.
-fn pending(server: &Redis, stream: &str) -> u32 {
-    let answer = server.cli(&["XPENDING", stream, "g"]);
-    answer.lines().next().unwrap().parse().unwrap()
+/// Returns the number of pending entries in group `g`.
+fn pending(server: &RedisTestServer, stream: &str) -> u32 {
+    let reply = server.cli(&["XPENDING", stream, "g"]);
+    reply.lines().next().unwrap().parse().unwrap()
 }
 
 #[tokio::test]
-async fn what_was_in_hand_comes_again_first_and_what_is_acknowledged_does_not() {
-    let (server, stream) = (Redis::shared(), key("group"));
+async fn redelivers_pending_entries_first_but_not_acknowledged_ones() {
+    let (server, stream) = (RedisTestServer::shared(), unique_key("group"));
     for n in 1..=5 {
-        add(server, &stream, &format!("{n}-0"), &format!("{n}"));
+        xadd(server, &stream, &format!("{n}-0"), &format!("{n}"));
     }
     let config = config(server, &stream, &json!({"group": "g"}));
-    let mut reader = Reader::open(&config, None).await;
+    let mut reader = RedisTestReader::open(&config, None).await;
     assert_eq!(reader.payloads(5).await, ["1", "2", "3", "4", "5"]);
     assert_eq!(pending(server, &stream), 5);
-    // As after a crash: nothing was said of the place.
+    // Simulate a crash before the position was stored or acknowledged.
     drop(reader);
-    add(server, &stream, "6-0", "6");
-    let mut reader = Reader::open(&config, None).await;
+    xadd(server, &stream, "6-0", "6");
+    let mut reader = RedisTestReader::open(&config, None).await;
     assert_eq!(reader.payloads(6).await, ["1", "2", "3", "4", "5", "6"]);
     reader.acknowledge().await;
     assert_eq!(pending(server, &stream), 0);
     let position = reader.position.clone();
     drop(reader);
-    add(server, &stream, "7-0", "7");
-    let mut reader = Reader::open(&config, position).await;
+    xadd(server, &stream, "7-0", "7");
+    let mut reader = RedisTestReader::open(&config, position).await;
     assert_eq!(reader.payloads(1).await, ["7"]);
 }
 
 #[tokio::test]
-async fn case_redis3_what_a_dead_reader_left_behind_is_taken_over() {
-    let (server, stream) = (Redis::shared(), key("dead"));
+async fn case_redis3_claims_entries_of_dead_consumer() {
+    let (server, stream) = (RedisTestServer::shared(), unique_key("dead"));
     for n in 1..=3 {
-        add(server, &stream, &format!("{n}-0"), &format!("{n}"));
+        xadd(server, &stream, &format!("{n}-0"), &format!("{n}"));
     }
     server.cli(&["XGROUP", "CREATE", &stream, "g", "0"]);
     server.cli(&[
@@ -60,7 +60,7 @@ async fn case_redis3_what_a_dead_reader_left_behind_is_taken_over() {
         &stream,
         &json!({"group": "g", "claim_idle_ms": 200}),
     );
-    let mut reader = Reader::open(&config, None).await;
+    let mut reader = RedisTestReader::open(&config, None).await;
     let mut all = reader.payloads(3).await;
     all.sort();
     assert_eq!(all, ["1", "2", "3"]);
@@ -69,36 +69,36 @@ async fn case_redis3_what_a_dead_reader_left_behind_is_taken_over() {
 }
 
 #[tokio::test]
-async fn a_slow_sink_does_not_make_the_source_take_over_from_itself() {
-    let (server, stream) = (Redis::shared(), key("slow"));
-    add(server, &stream, "1-0", "1");
+async fn slow_sink_does_not_make_source_claim_its_own_entries() {
+    let (server, stream) = (RedisTestServer::shared(), unique_key("slow"));
+    xadd(server, &stream, "1-0", "1");
     let config = config(
         server,
         &stream,
         &json!({"group": "g", "claim_idle_ms": 100}),
     );
-    let mut reader = Reader::open(&config, None).await;
+    let mut reader = RedisTestReader::open(&config, None).await;
     assert_eq!(reader.payloads(1).await, ["1"]);
-    let nothing = tokio::time::timeout(Duration::from_millis(500), reader.batch()).await;
+    let nothing = tokio::time::timeout(Duration::from_millis(500), reader.read_batch()).await;
     assert!(nothing.is_err(), "{nothing:?}");
-    add(server, &stream, "2-0", "2");
+    xadd(server, &stream, "2-0", "2");
     assert_eq!(reader.payloads(1).await, ["2"]);
     reader.acknowledge().await;
     assert_eq!(pending(server, &stream), 0);
 }
 
 #[tokio::test]
-async fn case_redis1_an_entry_that_was_trimmed_while_in_hand_is_told_and_passed() {
-    let (server, stream) = (Redis::shared(), key("trimmed"));
+async fn case_redis1_reports_and_skips_trimmed_pending_entries() {
+    let (server, stream) = (RedisTestServer::shared(), unique_key("trimmed"));
     for n in 1..=3 {
-        add(server, &stream, &format!("{n}-0"), &format!("{n}"));
+        xadd(server, &stream, &format!("{n}-0"), &format!("{n}"));
     }
     let config = config(server, &stream, &json!({"group": "g"}));
-    let mut reader = Reader::open(&config, None).await;
+    let mut reader = RedisTestReader::open(&config, None).await;
     reader.payloads(3).await;
     drop(reader);
     server.cli(&["XTRIM", &stream, "MAXLEN", "1"]);
-    let mut reader = Reader::open(&config, None).await;
+    let mut reader = RedisTestReader::open(&config, None).await;
     assert_eq!(reader.payloads(1).await, ["3"]);
     let warning = reader.source.report().warning.unwrap();
     assert!(warning.starts_with("2 entries"), "{warning}");
@@ -107,34 +107,34 @@ async fn case_redis1_an_entry_that_was_trimmed_while_in_hand_is_told_and_passed(
 }
 
 #[tokio::test]
-async fn case_r4_an_acknowledgement_goes_out_while_the_source_waits() {
-    let (server, stream) = (Redis::shared(), key("quiet"));
-    add(server, &stream, "1-0", "1");
+async fn case_r4_acknowledges_during_blocking_read() {
+    let (server, stream) = (RedisTestServer::shared(), unique_key("quiet"));
+    xadd(server, &stream, "1-0", "1");
     let config = config(server, &stream, &json!({"group": "g"}));
-    let mut reader = Reader::open(&config, None).await;
+    let mut reader = RedisTestReader::open(&config, None).await;
     reader.payloads(1).await;
-    let dropped = tokio::time::timeout(Duration::from_millis(100), reader.batch()).await;
+    let dropped = tokio::time::timeout(Duration::from_millis(100), reader.read_batch()).await;
     assert!(dropped.is_err());
-    // The question for the next entry waits at the server for seconds.
+    // The read for the next entry blocks on the server for several seconds.
     let quick = tokio::time::timeout(Duration::from_secs(2), reader.acknowledge()).await;
     quick.expect("it does not wait for the next entry");
-    wait_until(PATIENCE, || pending(server, &stream) == 0, String::new);
+    wait_until(TIMEOUT, || pending(server, &stream) == 0, String::new);
 }
 
 #[tokio::test]
-async fn case_r1_a_group_that_was_lost_is_told_and_begins_at_the_front() {
-    let (server, stream) = (Redis::shared(), key("lost"));
-    add(server, &stream, "1-0", "1");
-    let stops = config(server, &stream, &json!({"group": "g"}));
-    let mut reader = Reader::open(&stops, None).await;
+async fn case_r1_reports_lost_group_and_restarts_from_beginning() {
+    let (server, stream) = (RedisTestServer::shared(), unique_key("lost"));
+    xadd(server, &stream, "1-0", "1");
+    let strict = config(server, &stream, &json!({"group": "g"}));
+    let mut reader = RedisTestReader::open(&strict, None).await;
     reader.payloads(1).await;
     reader.acknowledge().await;
     server.cli(&["DEL", &stream]);
-    add(server, &stream, "5-0", "5");
-    let error = reader.batch().await.unwrap_err();
+    xadd(server, &stream, "5-0", "5");
+    let error = reader.read_batch().await.unwrap_err();
     assert!(error.report().contains("NOGROUP"), "{}", error.report());
     let position = reader.position.clone();
-    let error = Reader::try_open(&stops, position.clone())
+    let error = RedisTestReader::try_open(&strict, position.clone())
         .await
         .err()
         .unwrap();
@@ -144,26 +144,27 @@ async fn case_r1_a_group_that_was_lost_is_told_and_begins_at_the_front() {
         "{}",
         error.report()
     );
-    let goes_on = config(
+    let tolerant = config(
         server,
         &stream,
         &json!({"group": "g", "on_loss": "continue"}),
     );
-    let mut reader = Reader::open(&goes_on, position).await;
+    let mut reader = RedisTestReader::open(&tolerant, position).await;
     assert_eq!(reader.payloads(1).await, ["5"]);
 }
 
 #[tokio::test]
-async fn a_place_of_its_own_is_where_a_new_group_begins() {
-    let (server, stream) = (Redis::shared(), key("joins"));
-    add(server, &stream, "1-0", "1");
-    let mut reader = Reader::open(&config(server, &stream, &json!({})), None).await;
+async fn new_group_starts_at_stored_position() {
+    let (server, stream) = (RedisTestServer::shared(), unique_key("joins"));
+    xadd(server, &stream, "1-0", "1");
+    let mut reader = RedisTestReader::open(&config(server, &stream, &json!({})), None).await;
     reader.payloads(1).await;
-    add(server, &stream, "2-0", "2");
+    xadd(server, &stream, "2-0", "2");
     let grouped = config(server, &stream, &json!({"group": "g"}));
-    let mut reader = Reader::open(&grouped, reader.position.clone()).await;
+    let mut reader = RedisTestReader::open(&grouped, reader.position.clone()).await;
     assert_eq!(reader.payloads(1).await, ["2"]);
-    let alone = Reader::try_open(&config(server, &stream, &json!({})), reader.position).await;
-    let report = alone.err().unwrap().report();
+    let without_group =
+        RedisTestReader::try_open(&config(server, &stream, &json!({})), reader.position).await;
+    let report = without_group.err().unwrap().report();
     assert!(report.contains("set `group` again"), "{report}");
 }

@@ -1,37 +1,38 @@
-//! Interruptions of every kind at any moment while messages go into a stream and out of it. In the end each is there once, in
-//! order, and each was read.
+//! Injects every kind of fault at random times while messages pass through a stream. Afterward the
+//! stream must contain each message exactly once and in order, and each must have been read.
 //!
-//! `make sweep-redis` runs more of it. A run is made from its seed; how server, writer and readers take turns is not.
+//! `make sweep-redis` runs more seeds. The seed determines the faults, but not the interleaving of
+//! server, writer and readers.
 
 use std::{collections::BTreeSet, time::Duration};
 
-use hermod_sdk::{Batch, ConnectorError, Message, Policy, Sink, Written};
-use hermod_testkit::{Dice, Redis, sweep_seeds};
+use hermod_sdk::{Batch, ConnectorError, ErrorPolicy, Message, Sink, SinkWriteResult};
+use hermod_testkit::{RedisTestServer, SweepRng, sweep_seeds};
 use serde_json::{Value, json};
 use tokio::{
     task::spawn_blocking,
     time::{Instant, sleep, timeout},
 };
 
-use super::{Reader, batch, payload, sink_factory};
+use super::{RedisTestReader, batch, payload, sink_factory};
 
-/// Runs that every test of the whole repository makes.
+/// Number of seeds in a regular test run.
 const RUNS: u64 = 2;
-/// Messages of one run.
+/// Number of messages per run.
 const MESSAGES: u64 = 6000;
-/// How long anything may take to go on.
-const PATIENCE: Duration = Duration::from_mins(1);
+/// Maximum time to wait for progress.
+const TIMEOUT: Duration = Duration::from_mins(1);
 
-async fn pause(dice: &mut Dice, micros: u64) {
-    sleep(Duration::from_micros(dice.roll(micros))).await;
+async fn random_sleep(rng: &mut SweepRng, micros: u64) {
+    sleep(Duration::from_micros(rng.roll(micros))).await;
 }
 
-/// Fails unless it is an error after which the engine tries again.
-fn forgive(seed: u64, error: &ConnectorError) {
+/// Panics unless the engine would retry after this error.
+fn assert_retryable(seed: u64, error: &ConnectorError) {
     let report = error.report();
     assert_eq!(
         error.kind().policy(),
-        Policy::Pause,
+        ErrorPolicy::Pause,
         "seed {seed}: {report}"
     );
 }
@@ -42,20 +43,20 @@ fn messages(range: std::ops::Range<u64>) -> Batch {
     batch(range.map(message))
 }
 
-/// Opens as the engine does it: again and again.
+/// Opens the sink, retrying as the engine does.
 async fn open(seed: u64, config: &Value) -> Box<dyn Sink> {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     loop {
         let context = hermod_sdk::SinkContext {
             workflow: "w".into(),
             sink: "s".into(),
             stream: "n1/1".into(),
             epoch: 1,
-            tenure: hermod_sdk::Tenure::Owner,
+            tenure: hermod_sdk::SinkOwnership::Owner,
         };
         match sink_factory(config).open(context).await {
             Ok(sink) => return sink,
-            Err(error) => forgive(seed, &error),
+            Err(error) => assert_retryable(seed, &error),
         }
         assert!(
             Instant::now() < deadline,
@@ -66,51 +67,51 @@ async fn open(seed: u64, config: &Value) -> Box<dyn Sink> {
 }
 
 /// Writes all messages while the server is killed, connections are cut, and the sink is dropped.
-async fn write(seed: u64, config: Value, mut server: Redis) -> Redis {
-    let mut dice = Dice::of(seed);
+async fn write(seed: u64, config: Value, mut server: RedisTestServer) -> RedisTestServer {
+    let mut rng = SweepRng::of(seed);
     let mut sink = open(seed, &config).await;
     let mut next = 0;
     while next < MESSAGES {
-        // After a crash the engine begins a little earlier, and cuts its batches otherwise.
-        let first = next - dice.roll(30).min(next);
-        let last = (next + 1 + dice.roll(200)).min(MESSAGES);
+        // After a crash, the engine resumes slightly earlier and with different batch boundaries.
+        let first = next - rng.roll(30).min(next);
+        let last = (next + 1 + rng.roll(200)).min(MESSAGES);
         let batch = messages(first..last);
-        let ends = dice.roll(12);
-        let written = match ends {
+        let fault_kind = rng.roll(12);
+        let written = match fault_kind {
             0 => {
-                let limit = Duration::from_micros(dice.roll(3000));
+                let limit = Duration::from_micros(rng.roll(3000));
                 timeout(limit, sink.write(&batch)).await.ok()
             }
             1 | 2 => {
-                let strike = async {
-                    pause(&mut dice, 3000).await;
-                    let strike = move || {
-                        if ends == 1 {
+                let fault = async {
+                    random_sleep(&mut rng, 3000).await;
+                    let fault = move || {
+                        if fault_kind == 1 {
                             server.restart();
                         } else {
                             server.cli(&["CLIENT", "KILL", "TYPE", "normal", "SKIPME", "yes"]);
                         }
                         server
                     };
-                    spawn_blocking(strike).await.expect("the server comes back")
+                    spawn_blocking(fault).await.expect("the server comes back")
                 };
-                let (written, back) = tokio::join!(sink.write(&batch), strike);
-                server = back;
+                let (written, restarted) = tokio::join!(sink.write(&batch), fault);
+                server = restarted;
                 Some(written)
             }
             _ => Some(sink.write(&batch).await),
         };
         let is_dropped = written.is_none();
         match written {
-            Some(Ok(Written::All)) => {
+            Some(Ok(SinkWriteResult::All)) => {
                 next = last;
                 continue;
             }
-            Some(Ok(Written::Each(outcomes))) => panic!("seed {seed}: {outcomes:?}"),
-            Some(Err(error)) => forgive(seed, &error),
+            Some(Ok(SinkWriteResult::Each(outcomes))) => panic!("seed {seed}: {outcomes:?}"),
+            Some(Err(error)) => assert_retryable(seed, &error),
             None => {}
         }
-        if dice.roll(2) == 0 || is_dropped {
+        if rng.roll(2) == 0 || is_dropped {
             drop(sink);
             sink = open(seed, &config).await;
         } else {
@@ -120,60 +121,61 @@ async fn write(seed: u64, config: Value, mut server: Redis) -> Redis {
     server
 }
 
-/// Reads until every message came, and returns them in the order in which they were stored. What was read is stored together
-/// with its place, or not at all.
+/// Reads until every message has arrived, and returns them in stored order. Messages and their
+/// position are stored atomically.
 async fn read(seed: u64, config: Value, acknowledges: bool) -> Vec<u64> {
-    let mut dice = Dice::of(seed ^ 1 << 32);
-    let (mut stored, mut known, mut position) = (Vec::new(), BTreeSet::new(), None);
-    let deadline = Instant::now() + PATIENCE;
-    while (known.len() as u64) < MESSAGES {
+    let mut rng = SweepRng::of(seed ^ 1 << 32);
+    let (mut stored, mut distinct, mut position) = (Vec::new(), BTreeSet::new(), None);
+    let deadline = Instant::now() + TIMEOUT;
+    while (distinct.len() as u64) < MESSAGES {
         assert!(
             Instant::now() < deadline,
             "seed {seed}: {} were read",
-            known.len()
+            distinct.len()
         );
-        let mut reader = match Reader::try_open(&config, position.clone()).await {
+        let mut reader = match RedisTestReader::try_open(&config, position.clone()).await {
             Ok(reader) => reader,
             Err(error) => {
-                forgive(seed, &error);
+                assert_retryable(seed, &error);
                 sleep(Duration::from_millis(20)).await;
                 continue;
             }
         };
-        while (known.len() as u64) < MESSAGES && dice.roll(25) > 0 {
-            // Reads are dropped now and then, as those of the engine are; some may take what a busy machine needs.
-            let limit = match dice.roll(4) {
+        while (distinct.len() as u64) < MESSAGES && rng.roll(25) > 0 {
+            // Cancel reads at random times, as the engine does. Some get enough time to finish even
+            // on a busy machine.
+            let limit = match rng.roll(4) {
                 0 => Duration::from_secs(1),
-                _ => Duration::from_micros(500 + dice.roll(20_000)),
+                _ => Duration::from_micros(500 + rng.roll(20_000)),
             };
-            let Ok(read) = timeout(limit, reader.batch()).await else {
+            let Ok(read) = timeout(limit, reader.read_batch()).await else {
                 continue;
             };
             let messages = match read {
                 Ok(messages) => messages,
                 Err(error) => {
-                    forgive(seed, &error);
+                    assert_retryable(seed, &error);
                     break;
                 }
             };
-            if dice.roll(20) == 0 {
-                // A crash before it was stored.
+            if rng.roll(20) == 0 {
+                // Simulate a crash before the batch is stored.
                 break;
             }
             let numbers = messages
                 .iter()
                 .map(|message| payload(message).parse().unwrap());
             let numbers: Vec<u64> = numbers.collect();
-            known.extend(numbers.iter().copied());
+            distinct.extend(numbers.iter().copied());
             stored.extend(numbers);
             position.clone_from(&reader.position);
-            let safe = position
+            let durable = position
                 .as_ref()
-                .filter(|_| acknowledges && dice.roll(3) == 0);
-            if let Some(safe) = safe
-                && let Err(error) = reader.source.acknowledge(safe).await
+                .filter(|_| acknowledges && rng.roll(3) == 0);
+            if let Some(durable) = durable
+                && let Err(error) = reader.source.acknowledge(durable).await
             {
-                forgive(seed, &error);
+                assert_retryable(seed, &error);
                 break;
             }
         }
@@ -181,12 +183,12 @@ async fn read(seed: u64, config: Value, acknowledges: bool) -> Vec<u64> {
     stored
 }
 
-async fn sweep(server: Redis, seed: u64) -> Redis {
+async fn sweep(server: RedisTestServer, seed: u64) -> RedisTestServer {
     let stream = format!("sweep-{seed}");
     let config = super::config(&server, &stream, &json!({}));
     let mut grouped = config.clone();
     grouped["group"] = json!("g");
-    let (server, alone, in_group) = tokio::join!(
+    let (server, standalone, in_group) = tokio::join!(
         write(seed, config.clone(), server),
         read(seed, config, false),
         read(seed, grouped, true)
@@ -201,9 +203,9 @@ async fn sweep(server: Redis, seed: u64) -> Redis {
         entries.len()
     );
     assert!(
-        alone == expected,
+        standalone == expected,
         "seed {seed}: {} messages were read",
-        alone.len()
+        standalone.len()
     );
     let in_group: BTreeSet<u64> = in_group.into_iter().collect();
     assert!(
@@ -215,8 +217,8 @@ async fn sweep(server: Redis, seed: u64) -> Redis {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whatever_is_killed_each_message_is_there_once_and_is_read() {
-    let mut server = Redis::start_durable();
+async fn each_message_is_stored_once_and_read_despite_kills() {
+    let mut server = RedisTestServer::start_durable();
     for seed in sweep_seeds(RUNS) {
         println!("seed {seed}");
         server = sweep(server, seed).await;

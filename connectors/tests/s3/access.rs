@@ -1,32 +1,34 @@
-//! Who is let in, and what is said to those who are not.
+//! Credentials, permissions and connection errors.
 
-use hermod_sdk::{ErrorKind, Weight};
-use hermod_testkit::{Answer, Http, Proxy, S3};
+use hermod_sdk::{ErrorKind, FindingSeverity};
+use hermod_testkit::{ForwardTestProxy, MockHttpAction, MockHttpServer, S3TestServer};
 use serde_json::json;
 
 use super::{
-    all_lines, bucket, config, counted, flush, open, shared, sink_factory, source_factory, write,
+    all_lines, config, create_bucket, flush, numbered_batch, open, shared_config, sink_factory,
+    source_factory, write,
 };
 
-/// Returns what is told of a refusal.
-async fn told(status: u16, code: &str, region: Option<&str>) -> (ErrorKind, String) {
+/// Probes a mock service that returns the given S3 error, and returns the resulting error kind and
+/// message.
+async fn probe_error(status: u16, code: &str, region: Option<&str>) -> (ErrorKind, String) {
     let body = format!("<Error><Code>{code}</Code><Message>No.</Message></Error>");
-    let mut answer = Answer::status(status).with_body(body);
+    let mut response = MockHttpAction::status(status).with_body(body);
     if let Some(region) = region {
-        answer = answer.with_header("x-amz-bucket-region", region);
+        response = response.with_header("x-amz-bucket-region", region);
     }
-    let service = Http::start_with(move |_| answer.clone());
+    let service = MockHttpServer::start_with(move |_| response.clone());
     let error = sink_factory(&config(&service.url(""), "shop", &json!({})))
         .probe()
         .await
         .unwrap_err();
     let report = error.report();
-    assert!(!report.contains(S3::KEY.1), "{report}");
+    assert!(!report.contains(S3TestServer::KEY.1), "{report}");
     (error.kind(), report)
 }
 
 #[tokio::test]
-async fn refusals_say_what_is_wrong_and_what_mends_it() {
+async fn service_errors_report_cause_and_fix() {
     for (status, code, region, kind, expected) in [
         (
             403,
@@ -64,48 +66,52 @@ async fn refusals_say_what_is_wrong_and_what_mends_it() {
             "`region: eu-west-1`",
         ),
     ] {
-        let (found, report) = told(status, code, region).await;
+        let (found, report) = probe_error(status, code, region).await;
         assert!(report.contains(expected), "{report}");
         assert_eq!(found, kind, "{report}");
     }
 }
 
 #[tokio::test]
-async fn a_narrow_account_passes_the_test_and_writes() {
-    // It may write, and nothing else.
-    let service = Http::start_with(|seen| match &*seen.method {
-        "PUT" => Answer::status(200).with_header("etag", "\"1\""),
-        "HEAD" => Answer::status(403),
-        _ => Answer::status(403).with_body("<Error><Code>AccessDenied</Code></Error>"),
+async fn write_only_account_passes_probe_and_writes() {
+    // The account may only write.
+    let service = MockHttpServer::start_with(|received| match &*received.method {
+        "PUT" => MockHttpAction::status(200).with_header("etag", "\"1\""),
+        "HEAD" => MockHttpAction::status(403),
+        _ => MockHttpAction::status(403).with_body("<Error><Code>AccessDenied</Code></Error>"),
     });
     let config = config(&service.url(""), "b", &json!({}));
     let factory = sink_factory(&config);
     factory.probe().await.unwrap();
     let findings = factory.check().await.unwrap();
     let weights: Vec<_> = findings.iter().map(|finding| finding.weight).collect();
-    assert_eq!(weights, [Weight::Warning, Weight::Note], "{findings:?}");
+    assert_eq!(
+        weights,
+        [FindingSeverity::Warning, FindingSeverity::Note],
+        "{findings:?}"
+    );
     let mut sink = open(&config).await;
-    write(&mut *sink, &counted(0..3)).await;
+    write(&mut *sink, &numbered_batch(0..3)).await;
     flush(&mut *sink).await;
 }
 
 #[tokio::test]
-async fn a_test_of_the_sink_leaves_nothing() {
-    let bucket = bucket();
-    let factory = sink_factory(&shared(
+async fn probe_and_check_leave_no_objects() {
+    let bucket = create_bucket();
+    let factory = sink_factory(&shared_config(
         &bucket,
         &json!({"key_prefix": "a/dt={yyyy-MM-dd}/"}),
     ));
     factory.probe().await.unwrap();
     assert_eq!(factory.check().await.unwrap(), []);
-    assert!(S3::shared().list(&bucket).is_empty());
+    assert!(S3TestServer::shared().list(&bucket).is_empty());
 }
 
 #[tokio::test]
-async fn a_service_that_is_not_there_is_waited_for() {
-    let mut gone = Http::start();
-    gone.kill();
-    let config = config(&gone.url(""), "b", &json!({"connect_timeout_ms": 500}));
+async fn unreachable_service_is_unavailable() {
+    let mut stopped = MockHttpServer::start();
+    stopped.kill();
+    let config = config(&stopped.url(""), "b", &json!({"connect_timeout_ms": 500}));
     for error in [
         sink_factory(&config).probe().await.unwrap_err(),
         source_factory(&config).probe().await.unwrap_err(),
@@ -117,12 +123,12 @@ async fn a_service_that_is_not_there_is_waited_for() {
 }
 
 #[tokio::test]
-async fn the_way_leads_through_a_proxy() {
-    let (proxy, bucket) = (Proxy::start().await, bucket());
-    let address = format!("socks5://127.0.0.1:{}", proxy.port());
-    let more = json!({"proxy": {"url": address, "username": "u", "password": "p"}});
-    let mut sink = open(&shared(&bucket, &more)).await;
-    write(&mut *sink, &counted(0..1)).await;
+async fn connects_through_proxy() {
+    let (proxy, bucket) = (ForwardTestProxy::start().await, create_bucket());
+    let proxy_url = format!("socks5://127.0.0.1:{}", proxy.port());
+    let overrides = json!({"proxy": {"url": proxy_url, "username": "u", "password": "p"}});
+    let mut sink = open(&shared_config(&bucket, &overrides)).await;
+    write(&mut *sink, &numbered_batch(0..1)).await;
     flush(&mut *sink).await;
     assert_eq!(all_lines(&bucket).len(), 1);
     assert!(
@@ -130,24 +136,25 @@ async fn the_way_leads_through_a_proxy() {
             .seen()
             .await
             .iter()
-            .all(|place| place.ends_with(&S3::shared().port().to_string()))
+            .all(|target| target.ends_with(&S3TestServer::shared().port().to_string()))
     );
 }
 
-/// Left to itself, the client library would ask the machine's cloud for credentials where none are given.
+/// By default, the client library would query the instance metadata service when no credentials are
+/// configured.
 #[tokio::test]
-async fn without_keys_requests_are_not_signed_and_nobody_is_asked_for_some() {
+async fn requests_are_unsigned_and_no_credentials_are_fetched_without_keys() {
     for kind in ["s3", "gcs", "azure_blob"] {
-        let service = Http::start_with(|_| Answer::status(404));
+        let service = MockHttpServer::start_with(|_| MockHttpAction::status(404));
         let mut config = json!({"bucket": "b", "endpoint": service.url("")});
         if kind == "azure_blob" {
             config = json!({"account": "a", "container": "b", "endpoint": service.url("")});
         }
         let factory = hermod_connectors::sink(kind).unwrap().configure(&config);
         factory.unwrap().probe().await.unwrap();
-        let seen = service.seen();
-        assert_eq!(seen.len(), 1, "{kind}");
-        assert_eq!(seen[0].header("authorization"), None, "{kind}");
+        let received = service.seen();
+        assert_eq!(received.len(), 1, "{kind}");
+        assert_eq!(received[0].header("authorization"), None, "{kind}");
     }
     let config = json!({"bucket": "b", "instance_credentials": true, "access_key": "x"});
     let problems = hermod_connectors::sink("s3")
@@ -159,9 +166,9 @@ async fn without_keys_requests_are_not_signed_and_nobody_is_asked_for_some() {
     assert_eq!(pointers, ["/access_key", "/secret_key"]);
 }
 
-/// Both speak a little otherwise; what the sink sends is the same.
+/// The protocols differ slightly, but the sink sends the same content.
 #[tokio::test]
-async fn google_and_azure_take_objects_on_the_same_condition() {
+async fn gcs_and_azure_use_conditional_writes() {
     let key = json!({
         "type": "service_account", "disable_oauth": true, "client_email": "a@b", "private_key_id": "", "private_key": "",
     });
@@ -176,11 +183,11 @@ async fn google_and_azure_take_objects_on_the_same_condition() {
         ),
     ];
     for (kind, mut config) in configs {
-        let service = Http::start_with(|seen| match &*seen.method {
-            "PUT" => Answer::status(201)
+        let service = MockHttpServer::start_with(|received| match &*received.method {
+            "PUT" => MockHttpAction::status(201)
                 .with_header("etag", "\"1\"")
                 .with_header("x-goog-generation", "1"),
-            _ => Answer::status(404),
+            _ => MockHttpAction::status(404),
         });
         config["endpoint"] = service.url("").into();
         let factory = hermod_connectors::sink(kind)
@@ -192,14 +199,17 @@ async fn google_and_azure_take_objects_on_the_same_condition() {
             sink: "s".into(),
             stream: "n".into(),
             epoch: 1,
-            tenure: hermod_sdk::Tenure::Owner,
+            tenure: hermod_sdk::SinkOwnership::Owner,
         };
         let opened = factory.open(context).await;
         let mut sink = opened.unwrap_or_else(|error| panic!("{kind}: {}", error.report()));
-        write(&mut *sink, &counted(0..2)).await;
+        write(&mut *sink, &numbered_batch(0..2)).await;
         flush(&mut *sink).await;
-        let seen = service.seen();
-        let put = seen.iter().find(|seen| seen.method == "PUT").unwrap();
+        let received = service.seen();
+        let put = received
+            .iter()
+            .find(|received| received.method == "PUT")
+            .unwrap();
         assert_eq!(put.text(), "{\"n\":0}\n{\"n\":1}\n", "{kind}");
         let is_conditional = put.header("if-none-match") == Some("*")
             || put.header("x-goog-if-generation-match") == Some("0");

@@ -1,38 +1,38 @@
-//! The contract suite.
+//! Runs the sink and source contract suites.
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Format, Message, SinkFactory, SourceFactory,
-    testkit::{Effect, SinkDriver, SourceDriver, check_sink, check_source},
+    Message, OutputFormat, SinkFactory, SourceFactory,
+    testkit::{SinkDriver, SourceDriver, TargetEffect, check_sink, check_source},
 };
-use hermod_testkit::S3;
+use hermod_testkit::S3TestServer;
 use serde_json::{Value, json};
 
-use super::{bucket, shared, sink_factory, source_factory};
+use super::{create_bucket, shared_config, sink_factory, source_factory};
 
-/// A bucket of lines.
-struct Target {
+/// A bucket of line-delimited objects.
+struct S3SinkDriver {
     bucket: String,
-    more: Value,
+    overrides: Value,
 }
 
 #[async_trait]
-impl SinkDriver for Target {
+impl SinkDriver for S3SinkDriver {
     async fn reset(&mut self) -> Arc<dyn SinkFactory> {
-        self.bucket = bucket();
-        sink_factory(&shared(&self.bucket, &self.more))
+        self.bucket = create_bucket();
+        sink_factory(&shared_config(&self.bucket, &self.overrides))
     }
 
-    async fn effects(&mut self) -> Vec<Effect> {
-        let server = S3::shared();
+    async fn effects(&mut self) -> Vec<TargetEffect> {
+        let server = S3TestServer::shared();
         let texts = server.list(&self.bucket).into_iter();
         let text: Vec<u8> = texts
             .flat_map(|name| server.get(&self.bucket, &name))
             .collect();
         let lines = text.split_inclusive(|&byte| byte == b'\n');
-        let effect = |line: &[u8]| Effect {
+        let effect = |line: &[u8]| TargetEffect {
             id: "".into(),
             payload: line.strip_suffix(b"\n").unwrap_or(line).to_vec(),
         };
@@ -41,47 +41,47 @@ impl SinkDriver for Target {
 
     fn form(&self, payload: &[u8]) -> Option<Vec<u8>> {
         let message = Message::new("", payload.to_vec());
-        let line = Format::Payload.line(&message).ok()?;
+        let line = OutputFormat::Payload.line(&message).ok()?;
         Some(line.to_vec())
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn sink_s3() {
-    let mut target = Target {
+    let mut target = S3SinkDriver {
         bucket: String::new(),
-        more: json!({}),
+        overrides: json!({}),
     };
     check_sink(&mut target).await;
 }
 
-/// Objects that come one after the other.
-struct Origin {
+/// Adds objects to a bucket in sequence.
+struct S3SourceDriver {
     bucket: String,
-    more: Value,
-    made: usize,
+    overrides: Value,
+    produced: usize,
 }
 
 #[async_trait]
-impl SourceDriver for Origin {
+impl SourceDriver for S3SourceDriver {
     async fn reset(&mut self) -> Arc<dyn SourceFactory> {
-        self.bucket = bucket();
-        source_factory(&shared(&self.bucket, &self.more))
+        self.bucket = create_bucket();
+        source_factory(&shared_config(&self.bucket, &self.overrides))
     }
 
     async fn produce(&mut self, count: usize) {
-        let first = self.made;
-        self.made += count;
+        let first = self.produced;
+        self.produced += count;
         let lines = |range: std::ops::Range<usize>| -> String {
             let lines: Vec<_> = range.map(|n| format!("{{\"n\":{n}}}\n")).collect();
             lines.concat()
         };
-        // Two objects, where there is enough for them.
+        // Split the messages into two objects if there are enough.
         let middle = first + count / 3;
-        for range in [first..middle, middle..self.made] {
+        for range in [first..middle, middle..self.produced] {
             if !range.is_empty() {
                 let name = format!("in/{:06}.ndjson", range.start);
-                S3::shared().put(&self.bucket, &name, lines(range).as_bytes());
+                S3TestServer::shared().put(&self.bucket, &name, lines(range).as_bytes());
             }
         }
     }
@@ -90,10 +90,10 @@ impl SourceDriver for Origin {
 #[tokio::test(flavor = "multi_thread")]
 async fn source_s3() {
     for order in ["time", "name"] {
-        let mut origin = Origin {
+        let mut origin = S3SourceDriver {
             bucket: String::new(),
-            more: json!({"key_prefix": "in/", "poll_interval_ms": 10, "order": order}),
-            made: 0,
+            overrides: json!({"key_prefix": "in/", "poll_interval_ms": 10, "order": order}),
+            produced: 0,
         };
         check_source(&mut origin).await;
     }

@@ -1,136 +1,140 @@
-//! Interruptions of every kind at any moment while messages are written as objects, and read again. In the end every message is
-//! there, in the order of its numbers, and was read once.
+//! Injects every kind of fault at random times while messages are written to objects and read back.
+//! Afterward every message must be present in sequence order, and each stored line must have been
+//! read exactly once.
 //!
-//! `make sweep-s3` runs more of it. A run is made from its seed; how the server and its clients take turns is not.
+//! `make sweep-s3` runs more seeds. The seed determines the faults, but not the interleaving of
+//! server and clients.
 
 use std::{collections::BTreeMap, time::Duration};
 
-use hermod_sdk::{ConnectorError, Policy, Position, ReadLimit, Sink};
-use hermod_testkit::{Dice, S3, Wire, sweep_seeds};
+use hermod_sdk::{ConnectorError, ErrorPolicy, Position, ReadLimit, Sink};
+use hermod_testkit::{S3TestServer, SeverableTcpProxy, SweepRng, sweep_seeds};
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
-use super::{Reader, bucket, config, counted, lines, open_of, payload};
+use super::{S3TestReader, config, create_bucket, lines, numbered_batch, open_at_epoch, payload};
 
-/// Runs that every test of the whole repository makes.
+/// Number of seeds in a regular test run.
 const RUNS: u64 = 2;
-/// Messages of one run.
+/// Number of messages per run.
 const MESSAGES: u64 = 3000;
 
-/// Fails unless it is an error after which the engine tries again.
-fn forgive(seed: u64, error: &ConnectorError) {
+/// Panics unless the engine would retry after this error.
+fn assert_retryable(seed: u64, error: &ConnectorError) {
     let report = error.report();
     assert_eq!(
         error.kind().policy(),
-        Policy::Pause,
+        ErrorPolicy::Pause,
         "seed {seed}: {report}"
     );
 }
 
-/// What ends the life of a sink.
-enum End {
-    /// All is written.
+/// Why a sink instance stopped.
+enum SinkRunOutcome {
+    /// All messages are written.
     Done,
-    /// It failed, or the process did.
-    Lost,
+    /// The sink failed or the process crashed.
+    Interrupted,
 }
 
-struct Sweep {
+struct S3Sweep {
     seed: u64,
-    dice: Dice,
-    wire: Wire,
+    rng: SweepRng,
+    proxy: SeverableTcpProxy,
     config: Value,
-    /// Messages that the engine has noted as delivered.
-    passed: u64,
+    /// Number of messages the engine has checkpointed as delivered.
+    checkpoint: u64,
     epoch: u64,
 }
 
-impl Sweep {
-    /// Waits for a call, cuts connections under it, or dies before it ends.
-    async fn during<T>(
+impl S3Sweep {
+    /// Awaits a call, but may cancel it or cut its connections. Returns `None` if it fails or is
+    /// canceled.
+    async fn with_fault<T>(
         &mut self,
         call: impl Future<Output = Result<T, ConnectorError>>,
     ) -> Option<T> {
-        let patience = Duration::from_micros(self.dice.roll(30_000));
-        let done = match self.dice.roll(8) {
-            0 => timeout(patience, call).await.ok()?,
+        let delay = Duration::from_micros(self.rng.roll(30_000));
+        let result = match self.rng.roll(8) {
+            0 => timeout(delay, call).await.ok()?,
             1 | 2 => {
                 let cut = async {
-                    sleep(patience).await;
-                    self.wire.cut();
+                    sleep(delay).await;
+                    self.proxy.cut();
                 };
                 tokio::join!(call, cut).0
             }
             _ => call.await,
         };
-        match done {
-            Ok(done) => Some(done),
+        match result {
+            Ok(result) => Some(result),
             Err(error) => {
-                forgive(self.seed, &error);
+                assert_retryable(self.seed, &error);
                 None
             }
         }
     }
 
-    /// Writes until something ends it, as the engine does.
-    async fn life(&mut self) -> End {
+    /// Opens the sink and writes as the engine does, until it finishes, fails or crashes.
+    async fn run_until_crash(&mut self) -> SinkRunOutcome {
         self.epoch += 1;
-        let mut sink: Box<dyn Sink> = open_of(&self.config, self.epoch).await;
-        let mut next = self.passed;
+        let mut sink: Box<dyn Sink> = open_at_epoch(&self.config, self.epoch).await;
+        let mut next = self.checkpoint;
         while next < MESSAGES {
-            let last = (next + 1 + self.dice.roll(200)).min(MESSAGES);
+            let last = (next + 1 + self.rng.roll(200)).min(MESSAGES);
             if self
-                .during(sink.write(&counted(next..last)))
+                .with_fault(sink.write(&numbered_batch(next..last)))
                 .await
                 .is_none()
             {
-                return End::Lost;
+                return SinkRunOutcome::Interrupted;
             }
             next = last;
-            if self.dice.roll(3) > 0 && next < MESSAGES {
+            if self.rng.roll(3) > 0 && next < MESSAGES {
                 continue;
             }
-            if self.during(sink.flush()).await.is_none() {
-                return End::Lost;
+            if self.with_fault(sink.flush()).await.is_none() {
+                return SinkRunOutcome::Interrupted;
             }
-            if self.dice.roll(6) == 0 {
-                // The process ends before this is noted.
-                return End::Lost;
+            if self.rng.roll(6) == 0 {
+                // Simulate a crash before the checkpoint.
+                return SinkRunOutcome::Interrupted;
             }
-            self.passed = next;
+            self.checkpoint = next;
         }
-        End::Done
+        SinkRunOutcome::Done
     }
 }
 
-/// Reads all objects while connections are cut and the source is dropped. What was read is stored with its place, or not at all.
-async fn read(sweep: &mut Sweep) -> Vec<u64> {
+/// Reads all objects while connections are cut and the source is dropped. Messages and their
+/// position are stored atomically.
+async fn read(sweep: &mut S3Sweep) -> Vec<u64> {
     let (mut stored, mut position): (Vec<u64>, Option<Position>) = (Vec::new(), None);
     sweep.config["mode"] = "once".into();
     sweep.config["order"] = "name".into();
-    let reading = super::source_factory(&sweep.config);
+    let factory = super::source_factory(&sweep.config);
     loop {
         let context = hermod_sdk::SourceContext {
             workflow: "w".into(),
             source: "r".into(),
             generation: 1,
         };
-        let source = reading.open(position.clone(), context).await;
+        let source = factory.open(position.clone(), context).await;
         let source = source.unwrap_or_else(|error| panic!("{}", error.report()));
-        let mut reader = Reader { source, position };
+        let mut reader = S3TestReader { source, position };
         loop {
             let limit = ReadLimit {
-                messages: 1 + sweep.dice.roll(100) as usize,
+                messages: 1 + sweep.rng.roll(100) as usize,
                 bytes: 1 << 20,
             };
             let before = reader.position.clone();
-            match sweep.during(reader.batch(limit)).await {
-                Some(Some(messages)) if sweep.dice.roll(20) > 0 => {
+            match sweep.with_fault(reader.read_batch(limit)).await {
+                Some(Some(messages)) if sweep.rng.roll(20) > 0 => {
                     let number = |text: String| text[5..text.len() - 1].parse::<u64>().unwrap();
                     stored.extend(messages.iter().map(payload).map(number));
                 }
                 Some(None) => return stored,
-                // What was read is not stored.
+                // Simulate a crash before the batch is stored.
                 _ => {
                     position = before;
                     break;
@@ -141,28 +145,28 @@ async fn read(sweep: &mut Sweep) -> Vec<u64> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn everything_that_was_written_is_there_and_is_read_once() {
+async fn all_messages_are_stored_and_read_once_despite_faults() {
     for seed in sweep_seeds(RUNS) {
-        let (bucket, mut dice) = (bucket(), Dice::of(seed));
-        let wire = Wire::to(S3::shared().port()).await;
-        let url = format!("http://127.0.0.1:{}", wire.port());
-        let compression = ["none", "gzip"][dice.roll(2) as usize];
-        let more = json!({"timeout_ms": 2000});
-        let mut config = config(&url, &bucket, &more);
+        let (bucket, mut rng) = (create_bucket(), SweepRng::of(seed));
+        let proxy = SeverableTcpProxy::to(S3TestServer::shared().port()).await;
+        let url = format!("http://127.0.0.1:{}", proxy.port());
+        let compression = ["none", "gzip"][rng.roll(2) as usize];
+        let overrides = json!({"timeout_ms": 2000});
+        let mut config = config(&url, &bucket, &overrides);
         config["compression"] = compression.into();
-        let mut sweep = Sweep {
+        let mut sweep = S3Sweep {
             seed,
-            dice,
-            wire,
+            rng,
+            proxy,
             config,
-            passed: 0,
+            checkpoint: 0,
             epoch: 0,
         };
-        while matches!(sweep.life().await, End::Lost) {}
+        while matches!(sweep.run_until_crash().await, SinkRunOutcome::Interrupted) {}
 
         let mut found: BTreeMap<u64, u32> = BTreeMap::new();
         let mut written = Vec::new();
-        for name in S3::shared().list(&bucket) {
+        for name in S3TestServer::shared().list(&bucket) {
             let numbers = lines(&bucket, &name).into_iter();
             let numbers: Vec<u64> = numbers
                 .map(|text| text[5..text.len() - 1].parse().unwrap())
@@ -175,9 +179,9 @@ async fn everything_that_was_written_is_there_and_is_read_once() {
         }
         let missing: Vec<u64> = (0..MESSAGES).filter(|n| !found.contains_key(n)).collect();
         assert!(missing.is_empty(), "seed {seed}: {missing:?} are missing");
-        let twice = found.values().filter(|count| **count > 1).count();
+        let duplicates = found.values().filter(|count| **count > 1).count();
         println!(
-            "seed {seed}: {} lives, {twice} messages stand there twice",
+            "seed {seed}: {} lives, {duplicates} messages stand there twice",
             sweep.epoch
         );
 

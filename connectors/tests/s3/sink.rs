@@ -1,32 +1,35 @@
-//! What the sink writes, and under which names.
+//! Object contents and names written by the sink.
 
 use hermod_sdk::Message;
-use hermod_testkit::S3;
+use hermod_testkit::S3TestServer;
 use serde_json::json;
 
-use super::{all_lines, bucket, counted, flush, lines, numbered, open, open_of, shared, write};
+use super::{
+    all_lines, batch_from, create_bucket, flush, lines, numbered_batch, open, open_at_epoch,
+    shared_config, write,
+};
 
 #[tokio::test]
-async fn objects_stand_in_folders_by_the_time_of_their_messages() {
-    let bucket = bucket();
-    let more = json!({
+async fn partitions_objects_by_event_time() {
+    let bucket = create_bucket();
+    let overrides = json!({
         "key_prefix": "{table}/dt={yyyy-MM-dd}/",
         "compression": "gzip",
     });
-    let mut sink = open(&shared(&bucket, &more)).await;
+    let mut sink = open(&shared_config(&bucket, &overrides)).await;
     let message = |n: i64| {
         let mut message = Message::new(n.to_string(), n.to_string()).with_table("orders");
         message.event_time_ms = Some(1_766_275_199_000 + n * 600);
         message
     };
-    let refused = write(&mut *sink, &numbered(7, (0..4).map(message))).await;
-    assert_eq!(refused, [const { None }; 4]);
+    let rejections = write(&mut *sink, &batch_from(7, (0..4).map(message))).await;
+    assert_eq!(rejections, [const { None }; 4]);
     assert!(
-        S3::shared().list(&bucket).is_empty(),
+        S3TestServer::shared().list(&bucket).is_empty(),
         "nothing is there before the flush"
     );
     flush(&mut *sink).await;
-    let names = S3::shared().list(&bucket);
+    let names = S3TestServer::shared().list(&bucket);
     let [first, second] = &names[..] else {
         panic!("{names:?}");
     };
@@ -41,25 +44,26 @@ async fn objects_stand_in_folders_by_the_time_of_their_messages() {
 }
 
 #[tokio::test]
-async fn a_repeat_after_a_crash_is_the_same_object_whatever_its_batches_are() {
+async fn redelivery_after_crash_does_not_duplicate_objects_for_any_batching() {
     for compression in ["none", "gzip", "zstd"] {
-        let bucket = bucket();
-        let config = shared(&bucket, &json!({"compression": compression}));
+        let bucket = create_bucket();
+        let config = shared_config(&bucket, &json!({"compression": compression}));
         let mut sink = open(&config).await;
         for range in [0..10, 10..25] {
-            write(&mut *sink, &counted(range)).await;
+            write(&mut *sink, &numbered_batch(range)).await;
             flush(&mut *sink).await;
         }
-        let before = S3::shared().list(&bucket);
+        let before = S3TestServer::shared().list(&bucket);
         assert_eq!(before.len(), 2);
-        // The process ends before the engine has noted anything. What comes again comes in other batches, and is flushed at other
-        // times: before the end of the first object, and within the second one.
-        let mut sink = open_of(&config, 2).await;
+        // Simulate a crash before any checkpoint. The messages are redelivered in different batches
+        // and flushed at different points: before the end of the first object and inside the
+        // second.
+        let mut sink = open_at_epoch(&config, 2).await;
         for range in [0..4, 4..17, 17..20, 20..40] {
-            write(&mut *sink, &counted(range)).await;
+            write(&mut *sink, &numbered_batch(range)).await;
             flush(&mut *sink).await;
         }
-        let after = S3::shared().list(&bucket);
+        let after = S3TestServer::shared().list(&bucket);
         assert_eq!(after[..2], before[..], "{compression}");
         assert_eq!(after.len(), 3, "{compression}: {after:?}");
         if compression != "zstd" {
@@ -69,18 +73,18 @@ async fn a_repeat_after_a_crash_is_the_same_object_whatever_its_batches_are() {
     }
 }
 
-/// A data directory that was put back to an earlier state gives numbers a second time.
+/// A data directory restored from a backup reuses sequence numbers.
 #[tokio::test]
-async fn i3_other_messages_of_the_same_numbers_replace_nothing() {
-    let bucket = bucket();
-    let config = shared(&bucket, &json!({}));
+async fn i3_reused_sequence_numbers_do_not_overwrite_objects() {
+    let bucket = create_bucket();
+    let config = shared_config(&bucket, &json!({}));
     let mut sink = open(&config).await;
-    write(&mut *sink, &counted(0..10)).await;
+    write(&mut *sink, &numbered_batch(0..10)).await;
     flush(&mut *sink).await;
     for length in [5, 10, 20] {
-        let mut sink = open_of(&config, 2 + length).await;
+        let mut sink = open_at_epoch(&config, 2 + length).await;
         let others = (0..length).map(|n| Message::new(n.to_string(), format!("other {n}")));
-        write(&mut *sink, &numbered(0, others)).await;
+        write(&mut *sink, &batch_from(0, others)).await;
         flush(&mut *sink).await;
     }
     let lines = all_lines(&bucket);
@@ -89,29 +93,29 @@ async fn i3_other_messages_of_the_same_numbers_replace_nothing() {
 }
 
 #[tokio::test]
-async fn objects_longer_than_the_memory_for_them_are_gathered_on_disk_and_sent_in_parts() {
-    let bucket = bucket();
-    let folder = tempfile::tempdir().unwrap();
-    let more = json!({"object_bytes": 200 << 20, "spool_dir": folder.path()});
-    let config = shared(&bucket, &more);
+async fn large_objects_are_spooled_to_disk_and_uploaded_in_parts() {
+    let bucket = create_bucket();
+    let dir = tempfile::tempdir().unwrap();
+    let overrides = json!({"object_bytes": 200 << 20, "spool_dir": dir.path()});
+    let config = shared_config(&bucket, &overrides);
     let mut sink = open(&config).await;
-    // 18 MB: more than one request takes.
+    // 18 MB, which is too large for a single request.
     let text = "x".repeat(9000);
     let message = |n: u64| Message::new(n.to_string(), format!("{n} {text}"));
     for first in [0, 1000] {
         write(
             &mut *sink,
-            &numbered(first, (first..first + 1000).map(message)),
+            &batch_from(first, (first..first + 1000).map(message)),
         )
         .await;
     }
     assert_eq!(
-        std::fs::read_dir(folder.path()).unwrap().count(),
+        std::fs::read_dir(dir.path()).unwrap().count(),
         0,
         "the file has no name"
     );
     flush(&mut *sink).await;
-    let names = S3::shared().list(&bucket);
+    let names = S3TestServer::shared().list(&bucket);
     assert_eq!(names.len(), 1);
     let found = lines(&bucket, &names[0]);
     assert_eq!(found.len(), 2000);
@@ -122,30 +126,30 @@ async fn objects_longer_than_the_memory_for_them_are_gathered_on_disk_and_sent_i
             .all(|(n, line)| *line == format!("{n} {text}"))
     );
 
-    // Once more, it is known.
-    let mut sink = open_of(&config, 2).await;
-    write(&mut *sink, &numbered(0, (0..2000).map(message))).await;
+    // A redelivery is recognized as a duplicate.
+    let mut sink = open_at_epoch(&config, 2).await;
+    write(&mut *sink, &batch_from(0, (0..2000).map(message))).await;
     flush(&mut *sink).await;
-    assert_eq!(S3::shared().list(&bucket), names);
+    assert_eq!(S3TestServer::shared().list(&bucket), names);
 }
 
 #[tokio::test]
-async fn a_message_that_cannot_stand_there_rejects_only_itself() {
-    let bucket = bucket();
-    let config = shared(
+async fn rejects_only_messages_with_invalid_object_key() {
+    let bucket = create_bucket();
+    let config = shared_config(
         &bucket,
         &json!({"key_prefix": "{payload.kind}/", "format": "csv"}),
     );
     let mut sink = open(&config).await;
-    let texts = [
+    let payloads = [
         r#"{"kind":"a","n":1}"#,
         r#"{"kind":"../..","n":2}"#,
         r#"{"n":3}"#,
         "[4]",
         r#"{"kind":"a","n":5}"#,
     ];
-    let messages = texts.map(|text| Message::new(text, text));
-    let refused = write(&mut *sink, &numbered(0, messages)).await;
+    let messages = payloads.map(|text| Message::new(text, text));
+    let rejections = write(&mut *sink, &batch_from(0, messages)).await;
     let expected = [
         None,
         Some("is no name for an object"),
@@ -153,10 +157,10 @@ async fn a_message_that_cannot_stand_there_rejects_only_itself() {
         Some("no `kind`"),
         None,
     ];
-    for (refused, expected) in refused.iter().zip(expected) {
-        match (refused, expected) {
+    for (rejections, expected) in rejections.iter().zip(expected) {
+        match (rejections, expected) {
             (Some(reason), Some(expected)) => assert!(reason.contains(expected), "{reason}"),
-            (refused, expected) => assert_eq!(refused.as_deref(), expected),
+            (rejections, expected) => assert_eq!(rejections.as_deref(), expected),
         }
     }
     flush(&mut *sink).await;

@@ -1,28 +1,28 @@
-//! What the source reads, and in which order.
+//! Object formats and read order of the source.
 
 use std::io::Write as _;
 
 use flate2::{Compression, write::GzEncoder};
 use hermod_sdk::{Dataset, ReadLimit};
-use hermod_testkit::S3;
+use hermod_testkit::S3TestServer;
 use serde_json::{Value, json};
 
-use super::{Reader, bucket, payload, shared, source_factory};
+use super::{S3TestReader, create_bucket, payload, shared_config, source_factory};
 
-fn once(bucket: &str, more: &Value) -> Value {
-    let mut config = shared(bucket, more);
+fn once_config(bucket: &str, overrides: &Value) -> Value {
+    let mut config = shared_config(bucket, overrides);
     config["mode"] = "once".into();
     config
 }
 
 #[tokio::test]
-async fn objects_are_read_whatever_they_are_packed_in() {
-    let (server, bucket) = (S3::shared(), bucket());
+async fn reads_objects_with_any_compression() {
+    let (server, bucket) = (S3TestServer::shared(), create_bucket());
     let text = "id;name\n1;Ann\n2;\"Be\nn\"\n";
-    let mut packer = GzEncoder::new(Vec::new(), Compression::fast());
-    packer.write_all(text.as_bytes()).unwrap();
+    let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
+    encoder.write_all(text.as_bytes()).unwrap();
     server.put(&bucket, "in/1.csv", text.as_bytes());
-    server.put(&bucket, "in/2.csv.gz", &packer.finish().unwrap());
+    server.put(&bucket, "in/2.csv.gz", &encoder.finish().unwrap());
     server.put(
         &bucket,
         "in/3.csv.zst",
@@ -31,31 +31,31 @@ async fn objects_are_read_whatever_they_are_packed_in() {
     server.put(&bucket, "in/4.csv", b"");
     server.put(&bucket, "in/5.csv", b"id;name\n");
     server.put(&bucket, "other/6.csv", text.as_bytes());
-    let config = once(&bucket, &json!({"key_prefix": "in/", "format": "csv"}));
-    let mut reader = Reader::open(&config, None).await;
-    let all = reader.rest().await;
+    let config = once_config(&bucket, &json!({"key_prefix": "in/", "format": "csv"}));
+    let mut reader = S3TestReader::open(&config, None).await;
+    let all = reader.read_to_end().await;
     let rows = [r#"{"id":"1","name":"Ann"}"#, r#"{"id":"2","name":"Be\nn"}"#];
     assert_eq!(all, [rows, rows, rows].concat());
 
-    // Nothing comes again, and what is new comes.
+    // Only the new object is read.
     server.put(&bucket, "in/0.csv", text.as_bytes());
-    let mut reader = Reader::open(&config, reader.position).await;
-    assert_eq!(reader.rest().await, rows);
+    let mut reader = S3TestReader::open(&config, reader.position).await;
+    assert_eq!(reader.read_to_end().await, rows);
 }
 
 #[tokio::test]
-async fn a_compressed_object_is_entered_in_its_middle() {
-    let (server, bucket) = (S3::shared(), bucket());
+async fn resumes_in_middle_of_compressed_object() {
+    let (server, bucket) = (S3TestServer::shared(), create_bucket());
     let lines: Vec<_> = (0..5000).map(|n| format!("{{\"n\":{n}}}\n")).collect();
     let lines = lines.concat();
-    let mut packer = GzEncoder::new(Vec::new(), Compression::fast());
-    packer.write_all(lines.as_bytes()).unwrap();
-    server.put(&bucket, "a.gz", &packer.finish().unwrap());
-    let config = once(&bucket, &json!({}));
-    let mut reader = Reader::open(&config, None).await;
+    let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
+    encoder.write_all(lines.as_bytes()).unwrap();
+    server.put(&bucket, "a.gz", &encoder.finish().unwrap());
+    let config = once_config(&bucket, &json!({}));
+    let mut reader = S3TestReader::open(&config, None).await;
     let mut all = reader.payloads(1234).await;
-    let mut reader = Reader::open(&config, reader.position).await;
-    all.extend(reader.rest().await);
+    let mut reader = S3TestReader::open(&config, reader.position).await;
+    all.extend(reader.read_to_end().await);
     assert_eq!(all.len(), 5000);
     assert!(
         all.iter()
@@ -65,8 +65,8 @@ async fn a_compressed_object_is_entered_in_its_middle() {
 }
 
 #[tokio::test]
-async fn an_object_that_cannot_be_read_stops_the_source_or_is_left_out() {
-    let (server, bucket) = (S3::shared(), bucket());
+async fn unreadable_object_stops_source_or_is_skipped() {
+    let (server, bucket) = (S3TestServer::shared(), create_bucket());
     server.put(&bucket, "1.json", b"{\"n\":1}\n");
     let mut damaged = GzEncoder::new(Vec::new(), Compression::fast());
     damaged.write_all(b"{\"n\":2}\n").unwrap();
@@ -74,11 +74,11 @@ async fn an_object_that_cannot_be_read_stops_the_source_or_is_left_out() {
     damaged.truncate(damaged.len() - 6);
     server.put(&bucket, "2.json.gz", &damaged);
     server.put(&bucket, "3.json", b"{\"n\":3}\n");
-    let config = once(&bucket, &json!({"order": "name", "on_trouble": "stop"}));
-    let mut reader = Reader::open(&config, None).await;
-    // What stands before the damage is whole.
+    let config = once_config(&bucket, &json!({"order": "name", "on_trouble": "stop"}));
+    let mut reader = S3TestReader::open(&config, None).await;
+    // Records before the corruption are intact.
     assert_eq!(reader.payloads(2).await, ["{\"n\":1}", "{\"n\":2}"]);
-    let error = reader.batch(super::LIMIT).await.unwrap_err();
+    let error = reader.read_batch(super::LIMIT).await.unwrap_err();
     let report = error.report();
     assert_eq!(error.kind(), hermod_sdk::ErrorKind::Corrupt, "{report}");
     assert!(
@@ -86,19 +86,19 @@ async fn an_object_that_cannot_be_read_stops_the_source_or_is_left_out() {
         "{report}"
     );
 
-    let config = once(&bucket, &json!({"order": "name", "on_trouble": "skip"}));
-    let mut reader = Reader::open(&config, reader.position).await;
-    assert_eq!(reader.rest().await, ["!2.json.gz", "{\"n\":3}"]);
+    let config = once_config(&bucket, &json!({"order": "name", "on_trouble": "skip"}));
+    let mut reader = S3TestReader::open(&config, reader.position).await;
+    assert_eq!(reader.read_to_end().await, ["!2.json.gz", "{\"n\":3}"]);
     let warning = reader.source.report().warning.unwrap();
     assert!(warning.contains("`2.json.gz`"), "{warning}");
 }
 
 #[tokio::test]
-async fn objects_and_folders_are_shown_with_a_sample_of_them() {
-    let (server, bucket) = (S3::shared(), bucket());
+async fn discovers_and_samples_objects_and_folders() {
+    let (server, bucket) = (S3TestServer::shared(), create_bucket());
     server.put(&bucket, "in/a.csv", b"id,total\n7,1.50\n8,2\n");
     server.put(&bucket, "in/b/c.csv", b"id,total\n9,3\n");
-    let factory = source_factory(&shared(
+    let factory = source_factory(&shared_config(
         &bucket,
         &json!({"key_prefix": "in/", "format": "csv"}),
     ));
@@ -114,8 +114,8 @@ async fn objects_and_folders_are_shown_with_a_sample_of_them() {
         sample.iter().map(payload).collect::<Vec<_>>(),
         [r#"{"id":"7","total":"1.50"}"#]
     );
-    let folder = Dataset::new("folder", "", "in/b/");
-    assert_eq!(factory.sample(&folder, 5).await.unwrap().len(), 1);
+    let folder_dataset = Dataset::new("folder", "", "in/b/");
+    assert_eq!(factory.sample(&folder_dataset, 5).await.unwrap().len(), 1);
     let findings = factory.check().await.unwrap();
     assert!(
         findings[0].text.contains("2 objects are there to be read"),
@@ -124,26 +124,26 @@ async fn objects_and_folders_are_shown_with_a_sample_of_them() {
 }
 
 #[tokio::test]
-async fn rows_keep_their_ids_however_they_are_read() {
-    let (server, bucket) = (S3::shared(), bucket());
+async fn message_ids_do_not_depend_on_batch_size() {
+    let (server, bucket) = (S3TestServer::shared(), create_bucket());
     server.put(&bucket, "a.json", b"{\"k\":1}\n{\"k\":2}\n{\"k\":3}\n");
-    let config = once(&bucket, &json!({"key_field": "k"}));
-    let mut seen = Vec::new();
+    let config = once_config(&bucket, &json!({"key_field": "k"}));
+    let mut runs = Vec::new();
     for messages in [1, 100] {
-        let mut reader = Reader::open(&config, None).await;
+        let mut reader = S3TestReader::open(&config, None).await;
         let limit = ReadLimit {
             messages,
             bytes: 1 << 20,
         };
         let mut ids = Vec::new();
-        while let Some(batch) = reader.batch(limit).await.unwrap() {
+        while let Some(batch) = reader.read_batch(limit).await.unwrap() {
             for message in batch {
                 assert_eq!(&*message.table, "a.json");
                 ids.push((message.id.to_string(), message.key.unwrap()));
             }
         }
-        seen.push(ids);
+        runs.push(ids);
     }
-    assert_eq!(seen[0].len(), 3);
-    assert_eq!(seen[0], seen[1]);
+    assert_eq!(runs[0].len(), 3);
+    assert_eq!(runs[0], runs[1]);
 }

@@ -1,31 +1,31 @@
-//! Objects that are listed and cannot be read.
+//! Objects that are listed but cannot be read.
 
 use std::fmt::Write as _;
 
 use hermod_sdk::ErrorKind;
-use hermod_testkit::{Answer, Http};
+use hermod_testkit::{MockHttpAction, MockHttpServer};
 use serde_json::json;
 
-use super::{LIMIT, Reader, config};
+use super::{LIMIT, S3TestReader, config};
 
-/// Plays a bucket. The name of an object says how a request for it is refused.
-fn bucket_with(names: &'static [&'static str]) -> Http {
-    Http::start_with(move |seen| {
-        if seen.target.contains("list-type=2") {
+/// Starts a mock bucket in which each object's name determines the error it returns.
+fn mock_bucket(names: &'static [&'static str]) -> MockHttpServer {
+    MockHttpServer::start_with(move |received| {
+        if received.target.contains("list-type=2") {
             let mut listing = "<ListBucketResult><IsTruncated>false</IsTruncated>".to_owned();
             for name in names {
                 let details = "<LastModified>2026-01-01T00:00:00.000Z</LastModified><ETag>\"1\"</ETag><Size>2</Size>";
                 write!(listing, "<Contents><Key>{name}</Key>{details}</Contents>").unwrap();
             }
-            return Answer::status(200).with_body(listing + "</ListBucketResult>");
+            return MockHttpAction::status(200).with_body(listing + "</ListBucketResult>");
         }
-        let (status, code) = match seen.target.rsplit('-').next().unwrap() {
+        let (status, code) = match received.target.rsplit('-').next().unwrap() {
             "archived" => (403, "InvalidObjectState"),
             "forbidden" => (403, "AccessDenied"),
             "encrypted" => (400, "InvalidRequest"),
             "gone" => (404, "NoSuchKey"),
             _ => {
-                return Answer::status(if seen.header("range").is_some() {
+                return MockHttpAction::status(if received.header("range").is_some() {
                     206
                 } else {
                     200
@@ -36,13 +36,13 @@ fn bucket_with(names: &'static [&'static str]) -> Http {
                 .with_body("7\n");
             }
         };
-        Answer::status(status).with_body(format!("<Error><Code>{code}</Code></Error>"))
+        MockHttpAction::status(status).with_body(format!("<Error><Code>{code}</Code></Error>"))
     })
 }
 
 #[tokio::test]
 async fn i13_an_archived_forbidden_or_deleted_object_is_one_dead_letter() {
-    let server = bucket_with(&[
+    let server = mock_bucket(&[
         "1-forbidden",
         "2-archived",
         "3-fine",
@@ -52,7 +52,7 @@ async fn i13_an_archived_forbidden_or_deleted_object_is_one_dead_letter() {
         "7-forbidden",
     ]);
     let config = config(&server.url(""), "b", &json!({"mode": "once"}));
-    let mut reader = Reader::open(&config, None).await;
+    let mut reader = S3TestReader::open(&config, None).await;
     let expected = [
         "!1-forbidden",
         "!2-archived",
@@ -62,11 +62,11 @@ async fn i13_an_archived_forbidden_or_deleted_object_is_one_dead_letter() {
         "7",
         "!7-forbidden",
     ];
-    assert_eq!(reader.rest().await, expected);
+    assert_eq!(reader.read_to_end().await, expected);
     assert!(
-        Reader::open(&config, reader.position)
+        S3TestReader::open(&config, reader.position)
             .await
-            .rest()
+            .read_to_end()
             .await
             .is_empty()
     );
@@ -74,10 +74,10 @@ async fn i13_an_archived_forbidden_or_deleted_object_is_one_dead_letter() {
 
 #[tokio::test]
 async fn a_missing_permission_on_all_objects_pauses_the_source() {
-    let server = bucket_with(&["1-forbidden", "2-forbidden"]);
-    let mut reader = Reader::open(&config(&server.url(""), "b", &json!({})), None).await;
+    let server = mock_bucket(&["1-forbidden", "2-forbidden"]);
+    let mut reader = S3TestReader::open(&config(&server.url(""), "b", &json!({})), None).await;
     assert_eq!(
-        reader.batch(LIMIT).await.unwrap_err().kind(),
+        reader.read_batch(LIMIT).await.unwrap_err().kind(),
         ErrorKind::Auth
     );
 }

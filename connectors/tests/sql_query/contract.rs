@@ -1,4 +1,4 @@
-//! The contract suite.
+//! Runs the source contract suite.
 
 use std::sync::Arc;
 
@@ -7,46 +7,46 @@ use hermod_sdk::{
     SourceFactory,
     testkit::{SourceDriver, check_source},
 };
-use hermod_testkit::{MariaDb, Postgres};
+use hermod_testkit::{MariaDbTestServer, PostgresTestServer};
 use serde_json::json;
 use tempfile::TempDir;
 
-use super::{address_of, config, factory, sqlite};
+use super::{config, factory, sqlite, sqlite_url};
 
-/// A system that the suite fills, and perhaps kills.
-enum System {
-    Postgres(Postgres),
-    MariaDb(MariaDb),
-    File(TempDir),
+/// The database that the suite fills and, if it is a server, kills.
+enum SqlTestBackend {
+    Postgres(PostgresTestServer),
+    MariaDb(MariaDbTestServer),
+    Sqlite(TempDir),
 }
 
-/// A table in which four rows each have the same time.
-struct Table {
-    system: System,
+/// A table in which every four rows share a timestamp.
+struct SqlQueryDriver {
+    backend: SqlTestBackend,
     resets: usize,
     rows: usize,
 }
 
-impl Table {
-    fn new(system: System) -> Self {
+impl SqlQueryDriver {
+    fn new(backend: SqlTestBackend) -> Self {
         Self {
-            system,
+            backend,
             resets: 0,
             rows: 0,
         }
     }
 
     fn sql(&self, sql: &str) {
-        match &self.system {
-            System::Postgres(server) => drop(server.psql(sql)),
-            System::MariaDb(server) => drop(server.sql(sql)),
-            System::File(folder) => drop(sqlite(&folder.path().join("suite.db"), sql)),
+        match &self.backend {
+            SqlTestBackend::Postgres(server) => drop(server.psql(sql)),
+            SqlTestBackend::MariaDb(server) => drop(server.sql(sql)),
+            SqlTestBackend::Sqlite(dir) => drop(sqlite(&dir.path().join("suite.db"), sql)),
         }
     }
 }
 
 #[async_trait]
-impl SourceDriver for Table {
+impl SourceDriver for SqlQueryDriver {
     async fn reset(&mut self) -> Arc<dyn SourceFactory> {
         self.resets += 1;
         self.rows = 0;
@@ -54,13 +54,13 @@ impl SourceDriver for Table {
         self.sql(&format!(
             "CREATE TABLE {table} (id integer PRIMARY KEY, at timestamp NOT NULL, note varchar(20))"
         ));
-        let address = match &self.system {
-            System::Postgres(server) => server.url(),
-            System::MariaDb(server) => server.url(),
-            System::File(folder) => address_of(&folder.path().join("suite.db")),
+        let url = match &self.backend {
+            SqlTestBackend::Postgres(server) => server.url(),
+            SqlTestBackend::MariaDb(server) => server.url(),
+            SqlTestBackend::Sqlite(dir) => sqlite_url(&dir.path().join("suite.db")),
         };
         factory(&config(
-            &address,
+            &url,
             json!({"table": table, "incremental_column": "at"}),
         ))
     }
@@ -84,29 +84,29 @@ impl SourceDriver for Table {
     }
 
     async fn restart(&mut self) -> bool {
-        match &mut self.system {
-            System::Postgres(server) => server.restart(),
-            System::MariaDb(server) => server.restart(),
-            System::File(_) => return false,
+        match &mut self.backend {
+            SqlTestBackend::Postgres(server) => server.restart(),
+            SqlTestBackend::MariaDb(server) => server.restart(),
+            SqlTestBackend::Sqlite(_) => return false,
         }
         true
     }
 }
 
 #[tokio::test]
-async fn source_sql_query_of_postgres() {
-    let server = Postgres::start();
-    check_source(&mut Table::new(System::Postgres(server))).await;
+async fn source_sql_query_postgres() {
+    let server = PostgresTestServer::start();
+    check_source(&mut SqlQueryDriver::new(SqlTestBackend::Postgres(server))).await;
 }
 
 #[tokio::test]
-async fn source_sql_query_of_mariadb() {
-    let server = MariaDb::start();
-    check_source(&mut Table::new(System::MariaDb(server))).await;
+async fn source_sql_query_mariadb() {
+    let server = MariaDbTestServer::start();
+    check_source(&mut SqlQueryDriver::new(SqlTestBackend::MariaDb(server))).await;
 }
 
 #[tokio::test]
-async fn source_sql_query_of_sqlite() {
-    let folder = tempfile::tempdir().unwrap();
-    check_source(&mut Table::new(System::File(folder))).await;
+async fn source_sql_query_sqlite() {
+    let dir = tempfile::tempdir().unwrap();
+    check_source(&mut SqlQueryDriver::new(SqlTestBackend::Sqlite(dir))).await;
 }

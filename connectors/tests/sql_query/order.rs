@@ -1,4 +1,4 @@
-//! No row is left out and none is read twice, whatever its place in the order.
+//! No row is skipped or read twice, regardless of its place in the sort order.
 
 use std::{
     io::{Read as _, Write as _},
@@ -6,22 +6,25 @@ use std::{
     time::Duration,
 };
 
-use hermod_sdk::{Position, Read};
-use hermod_testkit::{MariaDb, Postgres};
+use hermod_sdk::{Position, ReadOutcome};
+use hermod_testkit::{MariaDbTestServer, PostgresTestServer};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use super::{
-    LIMIT, PATIENCE, address_of, config, field, open, payloads, read, read_all, sqlite, try_open,
+    LIMIT, TIMEOUT, config, field, open, payloads, read, read_all, sqlite, sqlite_url, try_open,
 };
 
 #[tokio::test]
-async fn rows_of_one_time_are_all_read_once_across_pages_and_restarts() {
-    let (postgres, maria) = (Postgres::shared().database(), MariaDb::shared().database());
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("shop.db");
+async fn rows_with_equal_timestamps_are_read_once_across_pages_and_restarts() {
+    let (postgres, maria) = (
+        PostgresTestServer::shared().database(),
+        MariaDbTestServer::shared().database(),
+    );
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("shop.db");
     let create = "CREATE TABLE t (region varchar(9), no int, at timestamp NOT NULL, PRIMARY KEY (region, no))";
-    // 3 regions with 400 rows each, of two times.
+    // Three regions with 400 rows each, sharing two timestamps.
     let insert = |region: &str| {
         let row = |no: usize| format!("('{region}', {no}, '2026-12-20 10:00:0{}')", no % 2);
         let rows: Vec<_> = (0..400).map(row).collect();
@@ -39,18 +42,18 @@ async fn rows_of_one_time_are_all_read_once_across_pages_and_restarts() {
         sqlite(&file, &sql);
     }
     maria.sql(exact);
-    for address in [postgres.url(), maria.url(), address_of(&file)] {
-        let config = config(&address, json!({"table": "t", "incremental_column": "at"}));
+    for url in [postgres.url(), maria.url(), sqlite_url(&file)] {
+        let config = config(&url, json!({"table": "t", "incremental_column": "at"}));
         let mut source = open(&config).await;
         let mut all = Vec::new();
         while all.len() < 1200 {
-            // As after a crash: the position was stored, and nothing else is known.
-            let part = read(&mut source, 240.min(1200 - all.len())).await;
-            let position = part.last().unwrap().position.clone();
+            // Simulate a crash: only the stored position survives.
+            let page = read(&mut source, 240.min(1200 - all.len())).await;
+            let position = page.last().unwrap().position.clone();
             let stored = position.map(|position| bytes::Bytes::from(position.to_bytes()));
             let stored = stored.map(|bytes| Position::from_bytes(&bytes).unwrap());
             assert!(stored.as_ref().unwrap().to_bytes().len() < 200);
-            all.extend(part);
+            all.extend(page);
             drop(source);
             source = try_open(&config, stored).await.unwrap();
         }
@@ -58,38 +61,38 @@ async fn rows_of_one_time_are_all_read_once_across_pages_and_restarts() {
         assert!(all.is_sorted_by_key(|message| field(message, "at").to_string()));
         ids.sort();
         ids.dedup();
-        assert_eq!(ids.len(), 1200, "{address}");
-        // Another one of the last time, whose key is the highest.
-        let more = "INSERT INTO t VALUES ('zone', 1, '2026-12-20 10:00:01')";
-        match &*address {
-            address if address.starts_with("sqlite") => drop(sqlite(&file, more)),
-            address if address.starts_with("mysql") => drop(maria.sql(more)),
-            _ => drop(postgres.sql(more)),
+        assert_eq!(ids.len(), 1200, "{url}");
+        // Add a row with the latest timestamp and the highest key.
+        let extra_row = "INSERT INTO t VALUES ('zone', 1, '2026-12-20 10:00:01')";
+        match &*url {
+            url if url.starts_with("sqlite") => drop(sqlite(&file, extra_row)),
+            url if url.starts_with("mysql") => drop(maria.sql(extra_row)),
+            _ => drop(postgres.sql(extra_row)),
         }
         assert_eq!(field(&read(&mut source, 1).await[0], "region"), "zone");
     }
 }
 
 /// Runs SQL in a database.
-type Sql<'a> = &'a dyn Fn(&str) -> String;
+type SqlExecutor<'a> = &'a dyn Fn(&str) -> String;
 
-/// An independent client in the middle of a transaction.
-struct Holder(Child, ChildStdin);
+/// A separate database client with an open transaction.
+struct OpenTransactionClient(Child, ChildStdin);
 
-impl Holder {
+impl OpenTransactionClient {
     fn begin(mut command: Command, sql: &str) -> Self {
         command.stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut child = command.spawn().unwrap();
         let mut input = child.stdin.take().unwrap();
         writeln!(input, "BEGIN; {sql}; SELECT 'x';").unwrap();
         input.flush().unwrap();
-        let mut answer = Vec::new();
-        // Until the row is there: what stands before it are words of the client.
-        while answer.last() != Some(&b'x') {
-            answer.push(0);
-            let last = answer.len() - 1;
+        let mut reply = Vec::new();
+        // Skip the client's other output until the marker row appears.
+        while reply.last() != Some(&b'x') {
+            reply.push(0);
+            let last = reply.len() - 1;
             let output = child.stdout.as_mut().unwrap();
-            output.read_exact(&mut answer[last..]).unwrap();
+            output.read_exact(&mut reply[last..]).unwrap();
         }
         Self(child, input)
     }
@@ -102,45 +105,49 @@ impl Holder {
 }
 
 #[tokio::test]
-async fn a_row_whose_transaction_is_committed_later_than_that_of_a_higher_id_is_not_left_out() {
-    let (postgres, maria) = (Postgres::shared().database(), MariaDb::shared().database());
+async fn does_not_skip_row_committed_after_row_with_higher_id() {
+    let (postgres, maria) = (
+        PostgresTestServer::shared().database(),
+        MariaDbTestServer::shared().database(),
+    );
     let mut psql = Command::new("psql");
     psql.args(["-qtAX", &postgres.url()]);
     let mut client = Command::new("mariadb");
     client
         .args(["--no-defaults", "--protocol=tcp", "--host=127.0.0.1"])
         .args(["--user=root", "--unbuffered", "--skip-column-names"])
-        .arg(format!("--port={}", MariaDb::shared().port()))
+        .arg(format!("--port={}", MariaDbTestServer::shared().port()))
         .arg(maria.name());
     postgres.sql("CREATE TABLE t (id bigserial PRIMARY KEY, note text)");
     maria.sql("CREATE TABLE t (id bigint AUTO_INCREMENT PRIMARY KEY, note text)");
-    let run: [(String, Command, Sql<'_>); 2] = [
+    let run: [(String, Command, SqlExecutor<'_>); 2] = [
         (postgres.url(), psql, &|sql| postgres.sql(sql)),
         (maria.url(), client, &|sql| maria.sql(sql)),
     ];
-    for (address, command, sql) in run {
-        let holder = Holder::begin(command, "INSERT INTO t (note) VALUES ('late')");
+    for (url, command, sql) in run {
+        let transaction =
+            OpenTransactionClient::begin(command, "INSERT INTO t (note) VALUES ('late')");
         sql("INSERT INTO t (note) VALUES ('early')");
-        let config = config(&address, json!({"table": "t", "incremental_column": "id"}));
+        let config = config(&url, json!({"table": "t", "incremental_column": "id"}));
         let mut source = open(&config).await;
-        // It has seen the higher one, and holds it back.
-        let waits = async {
+        // The source has seen the higher ID and is holding it back.
+        let wait_for_phase = async {
             while source.report().phase != "waits for open transactions" {
                 let read = timeout(Duration::from_millis(10), source.read(LIMIT)).await;
                 assert!(read.is_err(), "{read:?}");
             }
         };
-        timeout(PATIENCE, waits).await.expect("it waits");
-        holder.commit();
+        timeout(TIMEOUT, wait_for_phase).await.expect("it waits");
+        transaction.commit();
         let rows = read(&mut source, 2).await;
         let notes: Vec<Value> = rows.iter().map(|row| field(row, "note")).collect();
-        assert_eq!(notes, ["late", "early"], "{address}");
+        assert_eq!(notes, ["late", "early"], "{url}");
     }
 }
 
 #[tokio::test]
-async fn a_table_is_read_once_and_an_interrupted_reading_goes_on() {
-    let database = Postgres::shared().database();
+async fn once_mode_reads_table_once_and_resumes_after_interruption() {
+    let database = PostgresTestServer::shared().database();
     database.sql(
         "CREATE TABLE t (a int, b int, c text, PRIMARY KEY (c, a, b)); \
          INSERT INTO t SELECT a, b, c FROM generate_series(1, 12) a, generate_series(1, 12) b, \
@@ -162,29 +169,29 @@ async fn a_table_is_read_once_and_an_interrupted_reading_goes_on() {
     };
     let found: Vec<_> = all.iter().map(text).collect();
     assert_eq!(found.join("\n"), expected);
-    // Another order has other rows behind the place.
+    // The position is meaningless under a different sort order.
     let mut other = config.clone();
     other["key"] = json!(["a", "b", "c"]);
     let error = try_open(&other, all[0].position.clone()).await.err();
     let report = error.expect("it is refused").report();
     assert!(report.contains("order of `c`, `a`, `b`"), "{report}");
-    // It has ended for good, whenever it is opened again.
+    // Once finished, the source stays finished when it is reopened.
     let position = all.last().unwrap().position.clone();
     let mut source = try_open(&config, position).await.unwrap();
-    assert_eq!(source.read(LIMIT).await.unwrap(), Read::End);
+    assert_eq!(source.read(LIMIT).await.unwrap(), ReadOutcome::End);
 }
 
 #[tokio::test]
-async fn a_query_that_is_read_again_and_again_gives_a_row_the_same_id_until_it_changes() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("shop.db");
+async fn polled_query_keeps_row_id_until_row_changes() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("shop.db");
     sqlite(
         &file,
         "CREATE TABLE orders (id INTEGER PRIMARY KEY, region TEXT, total REAL); \
          INSERT INTO orders VALUES (1, 'north', 1.5), (2, 'north', 2), (3, 'south', 4.25)",
     );
     let config = config(
-        &address_of(&file),
+        &sqlite_url(&file),
         json!({
             "query": "SELECT region, sum(total) AS total, count(*) AS orders FROM orders GROUP BY region -- all\n;\n",
             "table": "sums",
@@ -211,15 +218,15 @@ async fn a_query_that_is_read_again_and_again_gives_a_row_the_same_id_until_it_c
             }
         }
     };
-    let changed = timeout(PATIENCE, changed).await.unwrap();
+    let changed = timeout(TIMEOUT, changed).await.unwrap();
     assert_eq!(changed[0].id, first[0].id);
     assert_ne!(changed[1].id, first[1].id);
     assert_eq!(changed[1].key, first[1].key);
 }
 
 #[tokio::test]
-async fn a_column_that_goes_back_is_told() {
-    let database = Postgres::shared().database();
+async fn warns_when_incremental_column_decreases() {
+    let database = PostgresTestServer::shared().database();
     database.sql(
         "CREATE TABLE t (id serial PRIMARY KEY); INSERT INTO t SELECT FROM generate_series(1, 9)",
     );
@@ -230,14 +237,16 @@ async fn a_column_that_goes_back_is_told() {
     let mut source = open(&config).await;
     read(&mut source, 9).await;
     database.sql("TRUNCATE t RESTART IDENTITY; INSERT INTO t SELECT FROM generate_series(1, 5)");
-    let told = async {
+    let wait_for_warning = async {
         while source.report().warning.is_none() {
             let read = timeout(Duration::from_millis(10), source.read(LIMIT)).await;
             assert!(read.is_err(), "{read:?}");
         }
         source.report().warning.unwrap()
     };
-    let warning = timeout(PATIENCE, told).await.expect("it is told");
+    let warning = timeout(TIMEOUT, wait_for_warning)
+        .await
+        .expect("it is told");
     assert!(
         warning.contains("`id` ends at 5, and was read up to 9"),
         "{warning}"
@@ -245,14 +254,17 @@ async fn a_column_that_goes_back_is_told() {
 }
 
 #[tokio::test]
-async fn keys_that_are_no_numbers_put_rows_in_order_as_well() {
-    let (postgres, maria) = (Postgres::shared().database(), MariaDb::shared().database());
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("shop.db");
+async fn paginates_by_non_numeric_keys() {
+    let (postgres, maria) = (
+        PostgresTestServer::shared().database(),
+        MariaDbTestServer::shared().database(),
+    );
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("shop.db");
     let digits = |nth: u32| format!("{:032x}", u128::from(nth.wrapping_mul(2_654_435_761)) << 90);
-    let insert = |spelled: &dyn Fn(String) -> String| {
+    let insert = |literal: &dyn Fn(String) -> String| {
         let rows: Vec<_> = (0..300)
-            .map(|nth| format!("({})", spelled(digits(nth))))
+            .map(|nth| format!("({})", literal(digits(nth))))
             .collect();
         format!("INSERT INTO t VALUES {}", rows.join(", "))
     };
@@ -264,19 +276,19 @@ async fn keys_that_are_no_numbers_put_rows_in_order_as_well() {
     maria.sql(&insert(&bytes));
     sqlite(&file, "CREATE TABLE t (k BLOB PRIMARY KEY)");
     sqlite(&file, &insert(&bytes));
-    for address in [postgres.url(), maria.url(), address_of(&file)] {
-        let config = config(&address, json!({"table": "t", "once": true}));
+    for url in [postgres.url(), maria.url(), sqlite_url(&file)] {
+        let config = config(&url, json!({"table": "t", "once": true}));
         let all = read_all(&mut open(&config).await).await;
         let mut keys: Vec<_> = all.iter().map(|row| field(row, "k").to_string()).collect();
         keys.sort();
         keys.dedup();
-        assert_eq!((all.len(), keys.len()), (300, 300), "{address}");
+        assert_eq!((all.len(), keys.len()), (300, 300), "{url}");
     }
 }
 
 #[tokio::test]
-async fn a_column_that_a_table_gets_comes_along_with_the_next_rows() {
-    let database = Postgres::shared().database();
+async fn added_column_appears_in_later_rows() {
+    let database = PostgresTestServer::shared().database();
     database.sql("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)");
     let config = config(
         &database.url(),

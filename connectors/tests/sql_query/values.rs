@@ -1,10 +1,10 @@
-//! Rows have the types of their database, and their values arrive exactly in the tables that sinks make.
+//! Rows carry their database types, and values arrive unchanged in the tables that sinks create.
 
-use hermod_sdk::{Message, Sink, Written};
-use hermod_testkit::{MariaDb, Postgres};
+use hermod_sdk::{Message, Sink, SinkWriteResult};
+use hermod_testkit::{MariaDbTestServer, PostgresTestServer};
 use serde_json::{Value, json};
 
-use super::{address_of, config, open, payloads, read, sqlite};
+use super::{config, open, payloads, read, sqlite, sqlite_url};
 use crate::postgres::{batch, context};
 
 async fn sink(kind: &str, config: Value) -> Box<dyn Sink> {
@@ -18,12 +18,15 @@ async fn sink(kind: &str, config: Value) -> Box<dyn Sink> {
 async fn write(sink: &mut Box<dyn Sink>, rows: Vec<Message>) {
     let written = sink.write(&batch(1, rows)).await;
     let written = written.unwrap_or_else(|error| panic!("{}", error.report()));
-    assert_eq!(written, Written::All);
+    assert_eq!(written, SinkWriteResult::All);
 }
 
 #[tokio::test]
-async fn rows_of_postgres_become_the_same_rows_elsewhere() {
-    let (source, target) = (Postgres::shared().database(), Postgres::shared().database());
+async fn postgres_rows_round_trip_through_sink() {
+    let (source, target) = (
+        PostgresTestServer::shared().database(),
+        PostgresTestServer::shared().database(),
+    );
     source.sql(
         "CREATE TYPE mood AS ENUM ('glad', 'sad'); CREATE DOMAIN money2 AS numeric(12,2); \
          CREATE TABLE \"All\" (id bigint PRIMARY KEY, price numeric(12,2), cost money2, ratio real, code varchar(9), raw bytea, \
@@ -52,8 +55,11 @@ async fn rows_of_postgres_become_the_same_rows_elsewhere() {
 }
 
 #[tokio::test]
-async fn rows_of_mariadb_become_the_same_rows_elsewhere() {
-    let (source, target) = (MariaDb::shared().database(), MariaDb::shared().database());
+async fn mariadb_rows_round_trip_through_sink() {
+    let (source, target) = (
+        MariaDbTestServer::shared().database(),
+        MariaDbTestServer::shared().database(),
+    );
     source.sql(
         "CREATE TABLE t (id bigint unsigned PRIMARY KEY, price decimal(12,2), ratio float, code varchar(9), raw blob, at datetime(3), \
          stamp timestamp NULL, day date, span time, mood enum('glad','sad'), bits bit(9)) CHARACTER SET latin1; \
@@ -69,7 +75,7 @@ async fn rows_of_mariadb_become_the_same_rows_elsewhere() {
     write(&mut sink, rows).await;
     let all = "SELECT id, price, ratio * 1e0, code, HEX(raw), at, stamp, day, span, mood, bits + 0 FROM t";
     assert_eq!(target.sql(all), source.sql(all));
-    // What is computed has a type as well.
+    // Computed columns have types too.
     let query = json!({
         "table": "computed",
         "query": "SELECT id, price * 2 AS twice, count(*) AS n, concat(code, 'x') AS code, max(at) AS at FROM t GROUP BY id",
@@ -81,17 +87,17 @@ async fn rows_of_mariadb_become_the_same_rows_elsewhere() {
 }
 
 #[tokio::test]
-async fn rows_of_a_file_are_what_is_kept_there() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("shop.db");
+async fn sqlite_rows_keep_their_stored_values() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("shop.db");
     sqlite(
         &file,
         "CREATE TABLE t (id INTEGER PRIMARY KEY, price DECIMAL(12,2), ratio REAL, note TEXT, raw BLOB, at DATETIME, paid BOOLEAN, free); \
          INSERT INTO t VALUES (9007199254740993, 12.5, 0.1, 'é\"', x'00ff', '2026-12-20 10:00:00', 1, 7)",
     );
-    let target = Postgres::shared().database();
+    let target = PostgresTestServer::shared().database();
     let rows = read(
-        &mut open(&config(&address_of(&file), json!({"table": "t"}))).await,
+        &mut open(&config(&sqlite_url(&file), json!({"table": "t"}))).await,
         1,
     )
     .await;
@@ -106,14 +112,14 @@ async fn rows_of_a_file_are_what_is_kept_there() {
 }
 
 #[tokio::test]
-async fn i13_sqlite_text_that_is_not_utf8_makes_one_dead_letter() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("people.db");
+async fn i13_non_utf8_sqlite_text_produces_one_dead_letter() {
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("people.db");
     sqlite(
         &file,
         "CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT); INSERT INTO t VALUES (1, 'a'), (2, CAST(x'52e9' AS TEXT)), (3, 'c')",
     );
-    let mut source = open(&config(&address_of(&file), json!({"table": "t"}))).await;
+    let mut source = open(&config(&sqlite_url(&file), json!({"table": "t"}))).await;
     let messages = read(&mut source, 3).await;
     let reasons: Vec<_> = messages[..3].iter().map(Message::unreadable).collect();
     let [None, Some(reason), None] = reasons[..] else {

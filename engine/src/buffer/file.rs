@@ -1,4 +1,4 @@
-//! A buffer that is a stream of the data log.
+//! A buffer backed by a stream in the write-ahead log.
 
 use std::sync::{
     Arc,
@@ -6,13 +6,13 @@ use std::sync::{
 };
 
 use hermod_sdk::{Message, Position, Text};
-use hermod_wal::{Batch, ReadLimit, Seq, StreamId, Ticket, Visibility};
+use hermod_wal::{AppendTicket, Batch, LogReadLimit, ReadVisibility, Seq, StreamId};
 
-use super::{ChunkLimit, Entry, Found, Hole, ReadError};
+use super::{BufferEntry, BufferRead, BufferReadError, ChunkLimit, LostRange};
 use crate::{
-    envelope::{self, Form, ReplayOf},
+    envelope::{self, ReplayOf, RowSchemaEncoding},
     log::{DataLog, LogError},
-    shapes::Shapes,
+    row_schemas::BufferRowSchemas,
     source_position,
 };
 
@@ -23,14 +23,14 @@ pub(crate) struct FileBuffer {
     log: DataLog,
     name: Text,
     stream: StreamId,
-    shapes: Arc<Shapes>,
-    // 0 until a message comes.
+    shapes: Arc<BufferRowSchemas>,
+    // 0 until the first message arrives.
     newest_ms: AtomicI64,
 }
 
 impl FileBuffer {
     pub(crate) fn new(log: DataLog, name: Text, stream: StreamId) -> Self {
-        let shapes = Arc::new(Shapes::new(log.log().clone(), name.clone()));
+        let shapes = Arc::new(BufferRowSchemas::new(log.log().clone(), name.clone()));
         Self {
             log,
             name,
@@ -63,15 +63,17 @@ impl FileBuffer {
         self.newest_ms.load(Ordering::Relaxed)
     }
 
-    /// Enqueues messages, and the position behind them with the name of its register, as one atomic batch.
+    /// Enqueues messages in one atomic batch, together with the source position that follows them
+    /// and the name of its register.
     ///
-    /// Returns the ticket and the number after the last message. With `exceeds_quota` the workflow's quota does not apply.
+    /// Returns the ticket and the sequence number after the last message. `exceeds_quota` bypasses
+    /// the workflow's quota.
     pub(crate) async fn enqueue(
         &self,
         messages: &[Message],
-        behind: Option<(&str, &Position)>,
+        position_entry: Option<(&str, &Position)>,
         exceeds_quota: bool,
-    ) -> Result<(Ticket, u64), LogError> {
+    ) -> Result<(AppendTicket, u64), LogError> {
         let bytes: usize = messages.iter().map(|message| message.size() + 64).sum();
         let ticket = self
             .log
@@ -82,11 +84,11 @@ impl FileBuffer {
                 }
                 for message in messages {
                     batch.append_with(self.stream, |out| {
-                        envelope::encode(message, None, Form::Numbered, out);
+                        envelope::encode(message, None, RowSchemaEncoding::ById, out);
                     });
                 }
-                if let Some((key, position)) = behind {
-                    // I2: the position stands in the same atomic write as the messages before it.
+                if let Some((key, position)) = position_entry {
+                    // I2: the position is written atomically with the messages that precede it.
                     source_position::put(&mut batch, key, position);
                 }
                 if exceeds_quota {
@@ -103,7 +105,7 @@ impl FileBuffer {
     }
 
     /// Removes a register.
-    pub(crate) async fn forget(&self, name: &str) -> Result<(), LogError> {
+    pub(crate) async fn remove_register(&self, name: &str) -> Result<(), LogError> {
         let append = self.log.append(|| {
             let mut batch = Batch::new();
             batch.unset(name);
@@ -114,20 +116,23 @@ impl FileBuffer {
     }
 
     pub(crate) fn replay_of(&self, seq: u64) -> Option<ReplayOf> {
-        let one = ReadLimit {
+        let one = LogReadLimit {
             records: 1,
             bytes: 1,
         };
         let log = self.log.log();
-        // A record that cannot be read has been reported by the reader of the buffer.
-        let record = log.read(self.stream, Seq(seq), one, Visibility::Durable);
+        // The buffer reader has already reported any unreadable record.
+        let record = log.read(self.stream, Seq(seq), one, ReadVisibility::Durable);
         let record = record.ok()?.pop()?;
         let find = |id| self.shapes.find(id);
-        envelope::decode(&record.payload, &find).ok()?.replay?.of
+        envelope::decode(&record.payload, &find)
+            .ok()?
+            .replay?
+            .origin
     }
 
-    pub(crate) fn reader(&self, from: u64) -> FileReader {
-        FileReader {
+    pub(crate) fn reader(&self, from: u64) -> FileBufferReader {
+        FileBufferReader {
             log: self.log.clone(),
             name: self.name.clone(),
             stream: self.stream,
@@ -138,19 +143,19 @@ impl FileBuffer {
     }
 }
 
-pub(crate) struct FileReader {
+pub(crate) struct FileBufferReader {
     log: DataLog,
     name: Text,
     stream: StreamId,
-    shapes: Arc<Shapes>,
-    // Taken out while a blocking thread uses it; a cancelled read makes it anew at `next`.
-    reader: Option<hermod_wal::Reader>,
+    shapes: Arc<BufferRowSchemas>,
+    // Moved out while a blocking thread uses it. After a canceled read, it is recreated at `next`.
+    reader: Option<hermod_wal::LogStreamReader>,
     next: u64,
 }
 
-impl FileReader {
-    pub(crate) async fn read(&mut self, limit: ChunkLimit) -> Result<Found, ReadError> {
-        let limit = ReadLimit {
+impl FileBufferReader {
+    pub(crate) async fn read(&mut self, limit: ChunkLimit) -> Result<BufferRead, BufferReadError> {
+        let limit = LogReadLimit {
             records: limit.messages,
             bytes: limit.bytes,
         };
@@ -162,7 +167,7 @@ impl FileReader {
                 Ok(records) => break records,
                 Err(hole) => {
                     self.next = hole.to;
-                    return Ok(Found::Lost(hole));
+                    return Ok(BufferRead::Lost(hole));
                 }
             }
         };
@@ -171,20 +176,20 @@ impl FileReader {
         for record in records {
             let envelope =
                 envelope::decode(&record.payload, &find).map_err(|error| self.unreadable(error))?;
-            entries.push(Entry {
+            entries.push(BufferEntry {
                 seq: record.seq.0,
                 message: envelope.message,
                 replay: envelope.replay,
             });
         }
         self.next = entries.last().map_or(self.next, |entry| entry.seq + 1);
-        Ok(Found::Entries(entries))
+        Ok(BufferRead::Entries(entries))
     }
 
     async fn read_records(
         &mut self,
-        limit: ReadLimit,
-    ) -> Result<Result<Vec<hermod_wal::Record>, Hole>, ReadError> {
+        limit: LogReadLimit,
+    ) -> Result<Result<Vec<hermod_wal::LogStreamRecord>, LostRange>, BufferReadError> {
         let from = Seq(self.next);
         let mut reader = match self.reader.take() {
             Some(reader) if reader.position() == from => reader,
@@ -210,14 +215,15 @@ impl FileReader {
         };
         match result {
             Ok(records) => Ok(Ok(records)),
-            // I6: damage is named; whoever reads decides what becomes of it, and nothing skips it silently.
-            Err(hermod_wal::ReadError::Damaged {
+            // I6: damage is reported to the caller, which decides how to handle it. It is never
+            // skipped silently.
+            Err(hermod_wal::LogReadError::Damaged {
                 from,
                 to,
                 segment,
                 offset,
                 ..
-            }) => Ok(Err(Hole {
+            }) => Ok(Err(LostRange {
                 stream: self.name.clone(),
                 from: from.0,
                 to: to.0,
@@ -228,9 +234,9 @@ impl FileReader {
         }
     }
 
-    fn unreadable(&self, reason: impl std::fmt::Display) -> ReadError {
+    fn unreadable(&self, reason: impl std::fmt::Display) -> BufferReadError {
         let reason = reason.to_string();
-        ReadError::Unreadable {
+        BufferReadError::Unreadable {
             stream: self.name.clone(),
             seq: self.next,
             reason,

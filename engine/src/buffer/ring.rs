@@ -1,4 +1,4 @@
-//! A bounded ring of messages in memory.
+//! A bounded in-memory ring buffer of messages.
 
 use std::{
     collections::VecDeque,
@@ -8,35 +8,35 @@ use std::{
 use hermod_sdk::{Message, Text};
 use tokio::sync::Notify;
 
-use super::{ChunkLimit, Entry};
-use crate::envelope::{Replay, ReplayOf};
+use super::{BufferEntry, ChunkLimit};
+use crate::envelope::{ReplayInfo, ReplayOf};
 
-/// How much a ring holds at most (I9).
+/// Capacity of a ring (I9).
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RingLimits {
     pub(crate) messages: usize,
     pub(crate) bytes: usize,
 }
 
-pub(crate) struct Ring {
+pub(crate) struct RingBuffer {
     name: Text,
     limits: RingLimits,
-    state: Mutex<State>,
+    state: Mutex<RingState>,
     arrived: Notify,
     freed: Notify,
 }
 
 #[derive(Default)]
-struct State {
-    entries: VecDeque<Entry>,
-    // Number of the first entry; the next number is `first + entries.len()`.
+struct RingState {
+    entries: VecDeque<BufferEntry>,
+    // Sequence number of the first entry; the next one is `first + entries.len()`.
     first: u64,
     bytes: usize,
-    // 0 until a message comes.
+    // 0 until the first message arrives.
     newest_ms: i64,
 }
 
-impl Ring {
+impl RingBuffer {
     pub(crate) fn new(name: Text, limits: RingLimits) -> Self {
         Self {
             name,
@@ -60,8 +60,8 @@ impl Ring {
         self.lock().newest_ms
     }
 
-    /// Puts messages in, as many as there is room for at a time, and returns the number after the last.
-    pub(crate) async fn push(&self, messages: Vec<Message>, replay: Option<&Replay>) -> u64 {
+    /// Appends messages as capacity allows, and returns the sequence number after the last.
+    pub(crate) async fn push(&self, messages: Vec<Message>, replay: Option<&ReplayInfo>) -> u64 {
         let mut messages = messages.into_iter().peekable();
         loop {
             let freed = self.freed.notified();
@@ -78,7 +78,7 @@ impl Ring {
         }
     }
 
-    /// Puts messages in if there is room for all of them now.
+    /// Appends the messages only if all of them fit now.
     pub(crate) fn try_push(&self, messages: Vec<Message>) -> Result<u64, Vec<Message>> {
         let next = {
             let mut state = self.lock();
@@ -100,14 +100,14 @@ impl Ring {
     fn push_some(
         &self,
         messages: &mut std::iter::Peekable<impl Iterator<Item = Message>>,
-        replay: Option<&Replay>,
+        replay: Option<&ReplayInfo>,
     ) -> (usize, u64) {
         let mut state = self.lock();
         let before = state.entries.len();
         while let Some(message) = messages.peek() {
             let full = state.entries.len() >= self.limits.messages
                 || state.bytes + message.size() > self.limits.bytes;
-            // One message larger than the whole ring still goes through, alone.
+            // A message larger than the whole ring is still accepted when the ring is empty.
             if full && !state.entries.is_empty() {
                 break;
             }
@@ -121,8 +121,8 @@ impl Ring {
         )
     }
 
-    /// Waits for messages from `from` on.
-    pub(crate) async fn read(&self, from: u64, limit: ChunkLimit) -> Vec<Entry> {
+    /// Waits for messages starting at `from`.
+    pub(crate) async fn read(&self, from: u64, limit: ChunkLimit) -> Vec<BufferEntry> {
         loop {
             let arrived = self.arrived.notified();
             tokio::pin!(arrived);
@@ -135,7 +135,7 @@ impl Ring {
         }
     }
 
-    fn read_now(&self, from: u64, limit: ChunkLimit) -> Vec<Entry> {
+    fn read_now(&self, from: u64, limit: ChunkLimit) -> Vec<BufferEntry> {
         let state = self.lock();
         let skip = from.saturating_sub(state.first) as usize;
         let available = state.entries.len().saturating_sub(skip).min(limit.messages);
@@ -154,7 +154,7 @@ impl Ring {
     pub(crate) fn replay_of(&self, seq: u64) -> Option<ReplayOf> {
         let state = self.lock();
         let at = usize::try_from(seq.checked_sub(state.first)?).ok()?;
-        state.entries.get(at)?.replay.as_ref()?.of
+        state.entries.get(at)?.replay.as_ref()?.origin
     }
 
     /// Frees everything below `below`.
@@ -162,7 +162,7 @@ impl Ring {
         let freed = {
             let mut state = self.lock();
             let count = (below.saturating_sub(state.first) as usize).min(state.entries.len());
-            let freed: Vec<Entry> = state.entries.drain(..count).collect();
+            let freed: Vec<BufferEntry> = state.entries.drain(..count).collect();
             state.first += count as u64;
             state.bytes -= freed
                 .iter()
@@ -175,17 +175,17 @@ impl Ring {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
+    fn lock(&self) -> MutexGuard<'_, RingState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl State {
-    fn push(&mut self, message: Message, replay: Option<Replay>) {
+impl RingState {
+    fn push(&mut self, message: Message, replay: Option<ReplayInfo>) {
         let seq = self.first + self.entries.len() as u64;
         self.bytes += message.size();
         self.newest_ms = self.newest_ms.max(message.ingest_time_ms);
-        self.entries.push_back(Entry {
+        self.entries.push_back(BufferEntry {
             seq,
             message,
             replay,
@@ -209,8 +209,8 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn numbers_are_dense_and_survive_trims() {
-        let ring = Ring::new(
+    async fn sequence_numbers_stay_contiguous_across_trims() {
+        let ring = RingBuffer::new(
             "r".into(),
             RingLimits {
                 messages: 10,
@@ -231,8 +231,8 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn i9_a_full_ring_makes_the_writer_wait_and_frees_it_on_trim() {
-        let ring = std::sync::Arc::new(Ring::new(
+    async fn i9_full_ring_blocks_writer_until_trimmed() {
+        let ring = std::sync::Arc::new(RingBuffer::new(
             "r".into(),
             RingLimits {
                 messages: 2,

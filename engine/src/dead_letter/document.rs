@@ -1,32 +1,32 @@
-//! A dead letter as other systems hold it: one JSON document, format 1.
+//! The external representation of a dead letter: one JSON document, format 1.
 //!
-//! `docs/formats/dead-letter.md` is the page for people and other programs.
+//! The format is specified in `docs/formats/dead-letter.md`.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
-use hermod_sdk::{Format, Message, Operation, Text, parse_stored_json};
+use hermod_sdk::{Message, Operation, OutputFormat, Text, parse_stored_json};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, value::RawValue};
 
-use super::{DeadLetter, Entry, Origin, record};
+use super::{DeadLetter, DeadLetterEntry, DeadLetterOrigin, record};
 use crate::wire::WireError;
 
 const FORMAT: u32 = 1;
 
-/// What a document says of its letter.
+/// The state of a dead letter, as recorded in its document.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Standing {
-    /// Nobody has decided yet.
+pub(crate) enum ExportedLetterState {
+    /// Not yet replayed or discarded.
     Open,
-    /// Another node has taken it over.
+    /// Taken over by another node.
     Taken,
-    /// It was replayed or discarded. Targets that delete do not show it.
+    /// Replayed or discarded. Targets that support deletes remove the document.
     Closed,
 }
 
-impl Standing {
-    /// Returns the word that documents have for it.
+impl ExportedLetterState {
+    /// Returns the name used in documents.
     pub(crate) const fn name(self) -> &'static str {
         match self {
             Self::Open => "open",
@@ -36,11 +36,11 @@ impl Standing {
     }
 }
 
-/// A letter outside of its log, as it is read.
+/// An exported dead letter, for deserialization.
 #[derive(Deserialize)]
-pub(crate) struct Document {
+pub(crate) struct DeadLetterDocument {
     hermod_dead_letter: u32,
-    pub(crate) state: Standing,
+    pub(crate) state: ExportedLetterState,
     pub(crate) workflow: String,
     pub(crate) node: String,
     pub(crate) number: u64,
@@ -49,96 +49,100 @@ pub(crate) struct Document {
     record: Option<String>,
 }
 
-/// The same as it is written.
+/// An exported dead letter, for serialization.
 #[derive(Serialize)]
-struct Written<'a> {
+struct DeadLetterDocumentRef<'a> {
     hermod_dead_letter: u32,
-    state: Standing,
+    state: ExportedLetterState,
     workflow: &'a str,
     node: &'a str,
     number: u64,
     #[serde(flatten)]
-    said: Option<Said<'a>>,
+    said: Option<OpenLetterDetails<'a>>,
 }
 
-/// What only an open letter says.
+/// Fields that only an open dead letter has.
 #[derive(Serialize)]
-struct Said<'a> {
+struct OpenLetterDetails<'a> {
     time_ms: i64,
     first_time_ms: i64,
     attempts: u32,
     kind: &'a str,
     reason: &'a str,
-    failed_at: &'a Origin,
+    failed_at: &'a DeadLetterOrigin,
     sinks: Vec<&'a str>,
     message: Value,
-    /// The letter as the log holds it, in base64: nothing of it is lost on the way.
+    /// The log record in base64, so that the round trip is lossless.
     record: String,
 }
 
-/// Why a document cannot be taken over.
+/// An error reading an exported dead letter.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Unreadable {
-    #[error("it is no dead letter: {0}")]
+pub(crate) enum DeadLetterDocumentError {
+    #[error("not a dead-letter document: {0}")]
     Json(#[from] serde_json::Error),
-    #[error("it has format {0}, and this version reads format {FORMAT}")]
+    #[error("the document has format {0}, but this version supports only format {FORMAT}")]
     Newer(u32),
-    #[error("its `record` is missing or damaged")]
+    #[error("the `record` field is missing or corrupt")]
     Record,
     #[error(transparent)]
     Wire(#[from] WireError),
 }
 
-/// Returns what the ids of a workflow's letters begin with.
+/// Returns the ID prefix of a workflow's dead letters.
 pub(crate) fn prefix(workflow: &str) -> String {
     format!("{workflow}/")
 }
 
-/// Returns the id of a letter. Ids of a node sort as its letters do.
-pub(crate) fn id_of(workflow: &str, node: &str, number: u64) -> Text {
+/// Returns the ID of a dead letter. A node's IDs sort in sequence order.
+pub(crate) fn document_id(workflow: &str, node: &str, number: u64) -> Text {
     format!("{workflow}/{node}/{number:020}").into()
 }
 
-/// A letter of a workflow on a node, by its number.
-pub(crate) struct Named<'a> {
+/// Identifies a dead letter by workflow, node and sequence number.
+pub(crate) struct DeadLetterRef<'a> {
     pub(crate) workflow: &'a str,
     pub(crate) node: &'a str,
     pub(crate) number: u64,
 }
 
-impl Named<'_> {
-    fn message(&self, state: Standing, said: Option<Said<'_>>) -> Message {
+impl DeadLetterRef<'_> {
+    fn message(
+        &self,
+        state: ExportedLetterState,
+        details: Option<OpenLetterDetails<'_>>,
+    ) -> Message {
         let Self {
             workflow,
             node,
             number,
         } = *self;
-        let written = Written {
+        let written = DeadLetterDocumentRef {
             hermod_dead_letter: FORMAT,
             state,
             workflow,
             node,
             number,
-            said,
+            said: details,
         };
-        let id = id_of(workflow, node, number);
+        let id = document_id(workflow, node, number);
         let payload = serde_json::to_vec(&written).unwrap_or_default();
         let mut message = Message::new(id.clone(), payload).with_table("dead_letters");
         message.key = Some(id.into_bytes());
         message.operation = match state {
-            Standing::Open => Operation::Create,
-            Standing::Taken => Operation::Update,
-            Standing::Closed => Operation::Delete,
+            ExportedLetterState::Open => Operation::Create,
+            ExportedLetterState::Taken => Operation::Update,
+            ExportedLetterState::Closed => Operation::Delete,
         };
         message
     }
 
-    /// Returns the message that puts the letter into a sink while it is open.
+    /// Returns the message that exports an open dead letter to a sink.
     pub(crate) fn open(&self, letter: &DeadLetter) -> Message {
-        let mut whole = Vec::new();
-        record::encode(&letter.clone().into(), &mut whole);
-        let message = Format::Json.body(&letter.message);
-        let said = Said {
+        let mut encoded = Vec::new();
+        record::encode(&letter.clone().into(), &mut encoded);
+        let message = OutputFormat::Json.body(&letter.message);
+        let details = OpenLetterDetails {
             time_ms: letter.time_ms,
             first_time_ms: letter.first_ms(),
             attempts: letter.attempts_in_all(),
@@ -147,59 +151,65 @@ impl Named<'_> {
             failed_at: &letter.origin,
             sinks: letter.sinks.iter().map(|sink| &**sink).collect(),
             message: parse_stored_json(&message).unwrap_or_default(),
-            record: STANDARD.encode(whole),
+            record: STANDARD.encode(encoded),
         };
-        self.message(Standing::Open, Some(said))
+        self.message(ExportedLetterState::Open, Some(details))
     }
 
-    /// Returns the message that says that another node has it.
+    /// Returns the message that marks the dead letter as taken over by another node.
     pub(crate) fn taken(&self) -> Message {
-        self.message(Standing::Taken, None)
+        self.message(ExportedLetterState::Taken, None)
     }
 
-    /// Returns the message that takes it out of a sink.
+    /// Returns the message that deletes the dead letter from a sink.
     pub(crate) fn closed(&self) -> Message {
-        self.message(Standing::Closed, None)
+        self.message(ExportedLetterState::Closed, None)
     }
 }
 
-impl Document {
-    /// Reads a document, also where the sink has put the whole message around it.
-    pub(crate) fn read(bytes: &[u8]) -> Result<Self, Unreadable> {
+impl DeadLetterDocument {
+    /// Parses a document, including one that the sink wrapped in a message envelope.
+    pub(crate) fn parse(bytes: &[u8]) -> Result<Self, DeadLetterDocumentError> {
         #[derive(Deserialize)]
-        struct Wrapped<'a> {
+        struct WrappedDocument<'a> {
             #[serde(borrow)]
             payload: &'a RawValue,
         }
         let document: Self = match serde_json::from_slice(bytes) {
             Ok(document) => document,
-            Err(error) => match serde_json::from_slice::<Wrapped<'_>>(bytes) {
+            Err(error) => match serde_json::from_slice::<WrappedDocument<'_>>(bytes) {
                 Ok(wrapped) => serde_json::from_str(wrapped.payload.get())?,
                 Err(_) => return Err(error.into()),
             },
         };
         if document.hermod_dead_letter > FORMAT {
-            return Err(Unreadable::Newer(document.hermod_dead_letter));
+            return Err(DeadLetterDocumentError::Newer(document.hermod_dead_letter));
         }
         Ok(document)
     }
 
-    /// Returns the letter as one of this node. When it failed first and how often it was tried stay.
-    pub(crate) fn entry(&self) -> Result<Entry, Unreadable> {
-        let whole = self.record.as_ref().ok_or(Unreadable::Record)?;
-        let whole = STANDARD.decode(whole).map_err(|_| Unreadable::Record)?;
-        let entry = record::decode(&Bytes::from(whole))?;
-        Ok(Entry {
+    /// Converts the document to a local dead letter, preserving the first failure time and the
+    /// attempt count.
+    pub(crate) fn entry(&self) -> Result<DeadLetterEntry, DeadLetterDocumentError> {
+        let encoded = self
+            .record
+            .as_ref()
+            .ok_or(DeadLetterDocumentError::Record)?;
+        let encoded = STANDARD
+            .decode(encoded)
+            .map_err(|_| DeadLetterDocumentError::Record)?;
+        let entry = record::decode(&Bytes::from(encoded))?;
+        Ok(DeadLetterEntry {
             time_ms: self.first_time_ms.unwrap_or(entry.time_ms),
             attempts: self.attempts.unwrap_or(entry.attempts),
-            // Numbers of letters are those of the node that wrote them.
+            // Sequence numbers are local to the node that wrote them.
             replay_of: None,
             ..entry
         })
     }
 }
 
-impl From<DeadLetter> for Entry {
+impl From<DeadLetter> for DeadLetterEntry {
     fn from(letter: DeadLetter) -> Self {
         Self {
             message: letter.message,
@@ -217,7 +227,7 @@ impl From<DeadLetter> for Entry {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{dead_letter::Fate, envelope::ReplayOf};
+    use crate::{dead_letter::DeadLetterState, envelope::ReplayOf};
 
     fn letter() -> DeadLetter {
         let mut message = Message::new("7", r#"{"n": 1.50, "t": "é"}"#).with_key(vec![0xff, 0]);
@@ -226,12 +236,12 @@ mod tests {
             seq: 17,
             message,
             reason: "column `n` is too narrow".to_owned(),
-            origin: Origin::Sink("lake".into()),
+            origin: DeadLetterOrigin::Sink("lake".into()),
             sinks: vec!["lake".into()],
             kind: "rejected".into(),
             attempts: 4,
             time_ms: 1_767_225_600_000,
-            state: Fate::Open,
+            state: DeadLetterState::Open,
             replay_of: Some(ReplayOf {
                 seq: 3,
                 attempts: 8,
@@ -241,13 +251,13 @@ mod tests {
     }
 
     #[test]
-    fn a_letter_comes_back_whole_also_where_the_target_spells_json_anew() {
-        let named = Named {
+    fn round_trips_even_if_target_reformats_json() {
+        let id_parts = DeadLetterRef {
             workflow: "w",
             node: "node",
             number: 17,
         };
-        let message = named.open(&letter());
+        let message = id_parts.open(&letter());
         assert_eq!(&*message.id, "w/node/00000000000000000017");
         let value: serde_json::Value = serde_json::from_slice(&message.payload.bytes()).unwrap();
         assert_eq!(value["message"]["payload"]["t"], "é");
@@ -255,11 +265,14 @@ mod tests {
             value["failed_at"],
             serde_json::json!({"at": "sink", "id": "lake"})
         );
-        let anew = serde_json::to_vec_pretty(&value).unwrap();
-        let whole = Format::Json.body(&message);
-        for text in [&anew[..], &whole] {
-            let document = Document::read(text).unwrap();
-            assert_eq!((document.state, document.number), (Standing::Open, 17));
+        let reformatted = serde_json::to_vec_pretty(&value).unwrap();
+        let encoded = OutputFormat::Json.body(&message);
+        for text in [&reformatted[..], &encoded] {
+            let document = DeadLetterDocument::parse(text).unwrap();
+            assert_eq!(
+                (document.state, document.number),
+                (ExportedLetterState::Open, 17)
+            );
             let entry = document.entry().unwrap();
             assert_eq!(entry.message, letter().message);
             assert_eq!((entry.time_ms, entry.attempts), (1_767_225_000_000, 12));
@@ -271,20 +284,23 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_letter_of_ours_is_named() {
-        for (text, why) in [
+    fn rejects_foreign_documents_with_reason() {
+        for (text, expected) in [
             ("{}", "it is no dead letter"),
             (
                 r#"{"hermod_dead_letter":2,"state":"open","workflow":"w","node":"n","number":1}"#,
                 "it has format 2",
             ),
         ] {
-            let said = Document::read(text.as_bytes()).err().unwrap().to_string();
-            assert!(said.starts_with(why), "{said}");
+            let error = DeadLetterDocument::parse(text.as_bytes())
+                .err()
+                .unwrap()
+                .to_string();
+            assert!(error.starts_with(expected), "{error}");
         }
         let open =
             r#"{"hermod_dead_letter":1,"state":"open","workflow":"w","node":"n","number":1}"#;
-        let read = Document::read(open.as_bytes()).unwrap();
+        let read = DeadLetterDocument::parse(open.as_bytes()).unwrap();
         assert_eq!(
             read.entry().unwrap_err().to_string(),
             "its `record` is missing or damaged"

@@ -1,65 +1,68 @@
-//! Why dead letters cannot be read or changed.
+//! Dead-letter queue errors.
 
 use hermod_sdk::Text;
 
 use crate::log::LogError;
 
-/// Dead letters cannot be read or changed.
+/// An error reading or updating dead letters.
 #[derive(Debug, thiserror::Error)]
 pub enum DeadLetterError {
-    /// There is no dead letter of this number (any more).
+    /// No dead letter has this sequence number, or it has been trimmed.
     #[error(
-        "there is no dead letter {seq}; the first that is kept is {first}, the next would be {next}"
+        "dead letter {seq} does not exist; the first retained is {first} and the next will be {next}"
     )]
     Missing {
-        /// Number that was asked for.
+        /// The requested sequence number.
         seq: u64,
-        /// First number that is kept.
+        /// First retained sequence number.
         first: u64,
-        /// Number that the next dead letter will get.
+        /// Next sequence number to be assigned.
         next: u64,
     },
-    /// It was replayed or discarded before.
-    #[error("dead letter {seq} is not open any more")]
+    /// The dead letter has already been replayed or discarded.
+    #[error("dead letter {seq} has already been replayed or discarded")]
     Closed {
-        /// Its number.
+        /// Sequence number of the dead letter.
         seq: u64,
     },
-    /// It stands for messages that damage took, or for one that the log could not hold, so there is nothing to put back.
+    /// The dead letter is a placeholder for damaged messages or for one too large for the log, so
+    /// there is nothing to replay.
     #[error(
-        "dead letter {seq} has no content to replay, for it was damaged or too large for the data log: mend the target from the source, then discard it"
+        "dead letter {seq} has no content to replay because the message was damaged or too \
+         large for the write-ahead log; repair the target from the source, then discard the dead \
+         letter"
     )]
     Lost {
-        /// Its number.
+        /// Sequence number of the dead letter.
         seq: u64,
     },
-    /// Its sinks are not in the workflow any more, so it would go nowhere.
+    /// All of the dead letter's sinks have been removed from the workflow, so a replay would go
+    /// nowhere.
     #[error(
-        "dead letter {seq} is for sink `{sink}`, which is not in the workflow any more: put the sink back, or discard the letter"
+        "dead letter {seq} belongs to sink `{sink}`, which is no longer in the workflow; \
+         restore the sink or discard the dead letter"
     )]
     NoSink {
-        /// Its number.
+        /// Sequence number of the dead letter.
         seq: u64,
-        /// The sink that did not get it.
+        /// The sink that did not receive the message.
         sink: Text,
     },
-    /// The record is damaged; its neighbours are not affected (I6).
-    #[error("dead letter {seq} cannot be read: {reason}")]
+    /// The record is damaged. Adjacent records are not affected (I6).
+    #[error("cannot read dead letter {seq}: {reason}")]
     Damaged {
-        /// Its number.
+        /// Sequence number of the dead letter.
         seq: u64,
-        /// What is damaged.
+        /// Description of the damage.
         reason: String,
     },
-    /// The workflow keeps its messages in memory, so a replay needs it to run.
-    #[error(
-        "workflow `{workflow}` keeps its messages in memory, so dead letters are replayed while it runs"
-    )]
+    /// The workflow uses an in-memory buffer, so it must be running for a replay.
+    #[error("workflow `{workflow}` buffers messages in memory; start it to replay dead letters")]
     NeedsRunning {
-        /// Id of the workflow.
+        /// ID of the workflow.
         workflow: String,
     },
-    /// The log did not take the change.
+    /// The log rejected the write.
     #[error(transparent)]
     Log(#[from] LogError),
 }

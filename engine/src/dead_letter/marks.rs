@@ -1,24 +1,24 @@
-//! What became of dead letters: two bits each, 8,192 of them in a register of 2 KiB.
+//! Dead-letter states, stored as two bits each, 8,192 to a 2 KiB register.
 
 use bytes::Bytes;
 use hermod_wal::{Batch, Log};
 
-use super::Fate;
+use super::DeadLetterState;
 use crate::keys;
 
 /// Dead letters per register.
 const CHUNK: u64 = 8192;
 const BYTES: usize = (CHUNK / 4) as usize;
 
-/// Reads marks of letters that stand near each other: a register is looked up once.
-pub(super) struct Fates<'a> {
+/// Reads the marks of nearby dead letters, caching the current register.
+pub(super) struct MarkReader<'a> {
     log: &'a Log,
     workflow: &'a str,
     chunk: Option<(u64, Option<Bytes>)>,
 }
 
-impl<'a> Fates<'a> {
-    pub(super) fn of(log: &'a Log, workflow: &'a str) -> Self {
+impl<'a> MarkReader<'a> {
+    pub(super) fn new(log: &'a Log, workflow: &'a str) -> Self {
         Self {
             log,
             workflow,
@@ -26,19 +26,19 @@ impl<'a> Fates<'a> {
         }
     }
 
-    /// Returns what became of a dead letter.
-    pub(super) fn fate(&mut self, seq: u64) -> Fate {
+    /// Returns the state of a dead letter.
+    pub(super) fn state(&mut self, seq: u64) -> DeadLetterState {
         let number = seq / CHUNK;
         if self
             .chunk
             .as_ref()
-            .is_none_or(|(known, _)| *known != number)
+            .is_none_or(|(cached, _)| *cached != number)
         {
             let found = self.log.register(&keys::marks(self.workflow, number));
             self.chunk = Some((number, found));
         }
         let bytes = self.chunk.as_ref().and_then(|(_, bytes)| bytes.as_ref());
-        bytes.map_or(Fate::Open, |bytes| at(bytes, seq))
+        bytes.map_or(DeadLetterState::Open, |bytes| get(bytes, seq))
     }
 }
 
@@ -51,7 +51,7 @@ pub(super) fn count_open(log: &Log, workflow: &str, first: u64, next: u64) -> u6
             None => open += end - seq,
             Some(chunk) => {
                 open += (seq..end)
-                    .filter(|seq| at(&chunk, *seq) == Fate::Open)
+                    .filter(|seq| get(&chunk, *seq) == DeadLetterState::Open)
                     .count() as u64;
             }
         }
@@ -60,14 +60,14 @@ pub(super) fn count_open(log: &Log, workflow: &str, first: u64, next: u64) -> u6
     open
 }
 
-/// Adds the marks to a batch; returns the number below which nothing is open any more.
+/// Adds the marks to a batch and returns the lowest sequence number that is still open.
 ///
-/// Registers of chunks that are gone altogether are removed in the same batch.
+/// Registers of fully trimmed chunks are removed in the same batch.
 pub(super) fn put(
     log: &Log,
     workflow: &str,
     seqs: &[u64],
-    fate: Fate,
+    new_state: DeadLetterState,
     (first, next): (u64, u64),
     batch: &mut Batch,
 ) -> u64 {
@@ -77,25 +77,25 @@ pub(super) fn put(
         let bytes = chunks
             .entry(chunk)
             .or_insert_with(|| load(log, workflow, chunk));
-        set(bytes, *seq, fate);
+        set(bytes, *seq, new_state);
     }
-    let mut fates = Fates::of(log, workflow);
+    let mut reader = MarkReader::new(log, workflow);
     let mut state = |seq: u64| match chunks.get(&(seq / CHUNK)) {
-        Some(bytes) => at(bytes, seq),
-        None => fates.fate(seq),
+        Some(bytes) => get(bytes, seq),
+        None => reader.state(seq),
     };
-    let kept = (first..next)
-        .find(|seq| state(*seq) == Fate::Open)
+    let first_open = (first..next)
+        .find(|seq| state(*seq) == DeadLetterState::Open)
         .unwrap_or(next);
     for (chunk, bytes) in &chunks {
-        if *chunk >= kept / CHUNK {
+        if *chunk >= first_open / CHUNK {
             batch.set(&keys::marks(workflow, *chunk), bytes);
         }
     }
-    for chunk in first / CHUNK..kept / CHUNK {
+    for chunk in first / CHUNK..first_open / CHUNK {
         batch.unset(&keys::marks(workflow, chunk));
     }
-    kept
+    first_open
 }
 
 fn load(log: &Log, workflow: &str, chunk: u64) -> Vec<u8> {
@@ -106,26 +106,26 @@ fn load(log: &Log, workflow: &str, chunk: u64) -> Vec<u8> {
     bytes
 }
 
-fn place(seq: u64) -> (usize, u32) {
+fn bit_position(seq: u64) -> (usize, u32) {
     let index = seq % CHUNK;
     ((index / 4) as usize, (index % 4) as u32 * 2)
 }
 
-fn at(bytes: &[u8], seq: u64) -> Fate {
-    let (byte, shift) = place(seq);
+fn get(bytes: &[u8], seq: u64) -> DeadLetterState {
+    let (byte, shift) = bit_position(seq);
     match bytes.get(byte).map_or(0, |byte| byte >> shift & 3) {
-        0 => Fate::Open,
-        1 => Fate::Replayed,
-        _ => Fate::Discarded,
+        0 => DeadLetterState::Open,
+        1 => DeadLetterState::Replayed,
+        _ => DeadLetterState::Discarded,
     }
 }
 
-fn set(bytes: &mut [u8], seq: u64, fate: Fate) {
-    let (byte, shift) = place(seq);
-    let bits = match fate {
-        Fate::Open => 0,
-        Fate::Replayed => 1,
-        Fate::Discarded => 2,
+fn set(bytes: &mut [u8], seq: u64, new_state: DeadLetterState) {
+    let (byte, shift) = bit_position(seq);
+    let bits = match new_state {
+        DeadLetterState::Open => 0,
+        DeadLetterState::Replayed => 1,
+        DeadLetterState::Discarded => 2,
     };
     if let Some(byte) = bytes.get_mut(byte) {
         *byte = *byte & !(3 << shift) | bits << shift;

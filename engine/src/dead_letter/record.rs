@@ -1,54 +1,55 @@
-//! The durable form of a dead letter.
+//! The on-disk format of a dead letter.
 //!
 //! | field | type | note |
 //! |---|---|---|
-//! | format | u8 | 1; 2 where the origin is 3; 3 where there is a replay of, 4 where that has a first failure |
-//! | origin | u8 | 1 sink, 2 node, 3 data log |
+//! | format | u8 | 1; 2 if origin is 3; 3 with "replay of"; 4 with "first failure" |
+//! | origin | u8 | 1 sink, 2 step, 3 write-ahead log |
 //! | attempts | u32 | |
-//! | time | i64 | milliseconds since 1970 |
+//! | time | i64 | milliseconds since the Unix epoch |
 //! | origin id, kind, reason | text each | |
 //! | sinks | u16 count, text each | |
-//! | replay of | u64, u32 | only from format 3 on: the dead letter that it was before, how often it was tried until then |
-//! | first failure | i64 | only in format 4: milliseconds since 1970 |
-//! | message | the rest | an envelope |
+//! | replay of | u64, u32 | format 3 and later: the earlier dead letter and the attempts up to then |
+//! | first failure | i64 | format 4 only: milliseconds since the Unix epoch |
+//! | message | remaining bytes | an envelope |
 
 use bytes::Bytes;
 use hermod_sdk::{Message, Text};
 
-use super::{DeadLetter, Fate, Origin};
+use super::{DeadLetter, DeadLetterOrigin, DeadLetterState};
 use crate::{
-    envelope::{self, Form, ReplayOf},
-    wire::{Fields, WireError, put_bytes},
+    envelope::{self, ReplayOf, RowSchemaEncoding},
+    wire::{WireError, WireFieldReader, put_bytes},
 };
 
 const FORMAT: u8 = 4;
 
-/// Returns the oldest format that holds an entry, so that older nodes read as much as they can.
-fn format_of(entry: &Entry) -> u8 {
+/// Returns the oldest format that can represent an entry, so that older nodes can read as much as
+/// possible.
+fn min_format(entry: &DeadLetterEntry) -> u8 {
     match (&entry.replay_of, &entry.origin) {
         (Some(before), _) if before.first_ms.is_some() => 4,
         (Some(_), _) => 3,
-        (None, Origin::Log(_)) => 2,
-        (None, Origin::Sink(_) | Origin::Node(_)) => 1,
+        (None, DeadLetterOrigin::Log(_)) => 2,
+        (None, DeadLetterOrigin::Sink(_) | DeadLetterOrigin::Node(_)) => 1,
     }
 }
 
-/// A dead letter before it has a number.
+/// A dead letter that has not been assigned a sequence number yet.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) struct Entry {
+pub(crate) struct DeadLetterEntry {
     pub(crate) message: Message,
-    pub(crate) origin: Origin,
+    pub(crate) origin: DeadLetterOrigin,
     pub(crate) sinks: Vec<Text>,
     pub(crate) kind: Text,
     pub(crate) reason: String,
     pub(crate) attempts: u32,
     pub(crate) time_ms: i64,
-    /// What the message was before it was replayed.
+    /// The earlier dead letter, if the message was replayed.
     pub(crate) replay_of: Option<ReplayOf>,
 }
 
-impl Entry {
-    pub(super) fn into_letter(self, seq: u64, state: Fate) -> DeadLetter {
+impl DeadLetterEntry {
+    pub(super) fn into_letter(self, seq: u64, state: DeadLetterState) -> DeadLetter {
         let Self {
             message,
             origin,
@@ -74,13 +75,13 @@ impl Entry {
     }
 }
 
-pub(super) fn encode(entry: &Entry, out: &mut Vec<u8>) {
+pub(super) fn encode(entry: &DeadLetterEntry, out: &mut Vec<u8>) {
     let (origin, id) = match &entry.origin {
-        Origin::Sink(id) => (1, id),
-        Origin::Node(id) => (2, id),
-        Origin::Log(place) => (3, place),
+        DeadLetterOrigin::Sink(id) => (1, id),
+        DeadLetterOrigin::Node(id) => (2, id),
+        DeadLetterOrigin::Log(location) => (3, location),
     };
-    out.push(format_of(entry));
+    out.push(min_format(entry));
     out.push(origin);
     out.extend_from_slice(&entry.attempts.to_le_bytes());
     out.extend_from_slice(&entry.time_ms.to_le_bytes());
@@ -98,22 +99,22 @@ pub(super) fn encode(entry: &Entry, out: &mut Vec<u8>) {
     if let Some(replay_of) = entry.replay_of {
         envelope::put_replay_of(replay_of, out);
     }
-    envelope::encode(&entry.message, None, Form::Whole, out);
+    envelope::encode(&entry.message, None, RowSchemaEncoding::Inline, out);
 }
 
-pub(super) fn decode(bytes: &Bytes) -> Result<Entry, WireError> {
-    let mut fields = Fields::new(bytes);
+pub(super) fn decode(bytes: &Bytes) -> Result<DeadLetterEntry, WireError> {
+    let mut fields = WireFieldReader::new(bytes);
     let mut entry = read_failure(&mut fields)?;
     entry.message = envelope::decode(&fields.rest(), &|_| None)?.message;
     Ok(entry)
 }
 
-/// Reads all but the message, which is empty.
-pub(super) fn decode_failure(bytes: &Bytes) -> Result<Entry, WireError> {
-    read_failure(&mut Fields::new(bytes))
+/// Decodes everything except the message, which is left empty.
+pub(super) fn decode_failure(bytes: &Bytes) -> Result<DeadLetterEntry, WireError> {
+    read_failure(&mut WireFieldReader::new(bytes))
 }
 
-fn read_failure(fields: &mut Fields<'_>) -> Result<Entry, WireError> {
+fn read_failure(fields: &mut WireFieldReader<'_>) -> Result<DeadLetterEntry, WireError> {
     let format = fields.u8()?;
     if format == 0 || format > FORMAT {
         return Err(WireError::Newer {
@@ -122,15 +123,15 @@ fn read_failure(fields: &mut Fields<'_>) -> Result<Entry, WireError> {
             supported: FORMAT,
         });
     }
-    let at = fields.at();
+    let at = fields.offset();
     let origin = fields.u8()?;
     let attempts = fields.u32()?;
     let time_ms = fields.i64()?;
     let id = fields.text()?;
     let origin = match origin {
-        1 => Origin::Sink(id),
-        2 => Origin::Node(id),
-        3 if format >= 2 => Origin::Log(id),
+        1 => DeadLetterOrigin::Sink(id),
+        2 => DeadLetterOrigin::Node(id),
+        3 if format >= 2 => DeadLetterOrigin::Log(id),
         other => {
             return Err(WireError::Unknown {
                 what: "origin",
@@ -147,7 +148,7 @@ fn read_failure(fields: &mut Fields<'_>) -> Result<Entry, WireError> {
         .collect::<Result<Vec<_>, _>>()?;
     let replay_of = (format >= 3).then(|| envelope::read_replay_of(fields, format >= 4));
     let replay_of = replay_of.transpose()?;
-    Ok(Entry {
+    Ok(DeadLetterEntry {
         message: Message::new(Text::new(), Bytes::new()),
         origin,
         sinks,
@@ -163,8 +164,8 @@ fn read_failure(fields: &mut Fields<'_>) -> Result<Entry, WireError> {
 mod tests {
     use super::*;
 
-    fn entry(origin: Origin) -> Entry {
-        Entry {
+    fn entry(origin: DeadLetterOrigin) -> DeadLetterEntry {
+        DeadLetterEntry {
             message: Message::new("7", vec![0xff, 0]),
             origin,
             sinks: vec!["a".into(), "b".into()],
@@ -176,37 +177,37 @@ mod tests {
         }
     }
 
-    fn again() -> Entry {
+    fn replayed_entry() -> DeadLetterEntry {
         let replay_of = ReplayOf {
             seq: 17,
             attempts: 8,
             first_ms: None,
         };
-        Entry {
+        DeadLetterEntry {
             replay_of: Some(replay_of),
-            ..entry(Origin::Sink("lake".into()))
+            ..entry(DeadLetterOrigin::Sink("lake".into()))
         }
     }
 
-    fn again_since(first_ms: i64) -> Entry {
-        let replay_of = again().replay_of.map(|before| ReplayOf {
+    fn replayed_entry_since(first_ms: i64) -> DeadLetterEntry {
+        let replay_of = replayed_entry().replay_of.map(|before| ReplayOf {
             first_ms: Some(first_ms),
             ..before
         });
-        Entry {
+        DeadLetterEntry {
             replay_of,
-            ..again()
+            ..replayed_entry()
         }
     }
 
     #[test]
-    fn round_trip_and_every_prefix_refused() {
+    fn round_trips_and_rejects_truncated_records() {
         for entry in [
-            entry(Origin::Sink("lake".into())),
-            entry(Origin::Node("n3".into())),
-            entry(Origin::Log("segment 3, offset 99".into())),
-            again(),
-            again_since(-1),
+            entry(DeadLetterOrigin::Sink("lake".into())),
+            entry(DeadLetterOrigin::Node("n3".into())),
+            entry(DeadLetterOrigin::Log("segment 3, offset 99".into())),
+            replayed_entry(),
+            replayed_entry_since(-1),
         ] {
             let mut bytes = Vec::new();
             encode(&entry, &mut bytes);
@@ -222,13 +223,13 @@ mod tests {
     }
 
     #[test]
-    fn golden_file_of_format_4_is_written_and_read_byte_for_byte() {
+    fn format_4_matches_golden_file() {
         let path = concat!(
             env!("CARGO_MANIFEST_DIR"),
             "/testdata/dead_letter/format-4.bin"
         );
         let golden = Bytes::from(std::fs::read(path).expect("golden file"));
-        let since = again_since(1_767_225_500_000);
+        let since = replayed_entry_since(1_767_225_500_000);
         let mut bytes = Vec::new();
         encode(&since, &mut bytes);
         assert_eq!(bytes, golden);
@@ -236,26 +237,26 @@ mod tests {
     }
 
     #[test]
-    fn golden_file_of_format_3_is_written_and_read_byte_for_byte() {
+    fn format_3_matches_golden_file() {
         let path = concat!(
             env!("CARGO_MANIFEST_DIR"),
             "/testdata/dead_letter/format-3.bin"
         );
         let golden = Bytes::from(std::fs::read(path).expect("golden file"));
         let mut bytes = Vec::new();
-        encode(&again(), &mut bytes);
+        encode(&replayed_entry(), &mut bytes);
         assert_eq!(bytes, golden);
-        assert_eq!(decode(&golden).unwrap(), again());
+        assert_eq!(decode(&golden).unwrap(), replayed_entry());
     }
 
     #[test]
-    fn golden_file_of_format_2_is_written_and_read_byte_for_byte() {
+    fn format_2_matches_golden_file() {
         let path = concat!(
             env!("CARGO_MANIFEST_DIR"),
             "/testdata/dead_letter/format-2.bin"
         );
         let golden = Bytes::from(std::fs::read(path).expect("golden file"));
-        let lost = entry(Origin::Log("segment 3, offset 99".into()));
+        let lost = entry(DeadLetterOrigin::Log("segment 3, offset 99".into()));
         let mut bytes = Vec::new();
         encode(&lost, &mut bytes);
         assert_eq!(bytes, golden);
@@ -263,15 +264,18 @@ mod tests {
     }
 
     #[test]
-    fn golden_file_of_format_1_is_written_and_read_byte_for_byte() {
+    fn format_1_matches_golden_file() {
         let path = concat!(
             env!("CARGO_MANIFEST_DIR"),
             "/testdata/dead_letter/format-1.bin"
         );
         let golden = Bytes::from(std::fs::read(path).expect("golden file"));
         let mut bytes = Vec::new();
-        encode(&entry(Origin::Sink("lake".into())), &mut bytes);
+        encode(&entry(DeadLetterOrigin::Sink("lake".into())), &mut bytes);
         assert_eq!(bytes, golden);
-        assert_eq!(decode(&golden).unwrap(), entry(Origin::Sink("lake".into())));
+        assert_eq!(
+            decode(&golden).unwrap(),
+            entry(DeadLetterOrigin::Sink("lake".into()))
+        );
     }
 }

@@ -1,38 +1,42 @@
-//! Dead letters that are put back into their workflow as new messages.
+//! Replays dead letters into their workflow as new messages.
 
 use bytes::Bytes;
 use hermod_sdk::Message;
 use hermod_wal::Batch;
 
 use super::{
-    DeadLetter, DeadLetterError, DeadLetters, Fate, Origin, QUARANTINED, UNDECODED, place::Place,
+    DeadLetter, DeadLetterError, DeadLetterOrigin, DeadLetterQueue, DeadLetterState, QUARANTINED,
+    UNDECODED, replay_buffer::ReplayBuffer,
 };
 use crate::{
-    envelope::{self, Form, Replay, ReplayOf, Target},
+    envelope::{self, ReplayInfo, ReplayOf, ReplayTarget, RowSchemaEncoding},
     log::LogError,
 };
 
 impl DeadLetter {
-    /// Returns the letter with another payload. All else of its message stays.
-    pub(crate) fn saying(mut self, payload: Option<Bytes>) -> Self {
+    /// Replaces the payload, if one is given. The rest of the message is unchanged.
+    pub(crate) fn with_payload(mut self, payload: Option<Bytes>) -> Self {
         if let Some(payload) = payload {
             self.message.payload = payload.into();
         }
         self
     }
 
-    /// Returns the message to put back, and what a replay adds to it.
-    pub(crate) fn again(&self) -> (Message, Replay) {
+    /// Returns the message to replay and its replay metadata.
+    pub(crate) fn to_replay(&self) -> (Message, ReplayInfo) {
         let mut message = self.message.clone();
-        // A replayed dead letter carries no position: it must not move or be skipped by a stored one.
+        // A replayed dead letter has no position: it must neither advance the stored position nor
+        // be skipped because of it.
         message.position = None;
         let target = match &self.origin {
-            Origin::Sink(_) => Target::Sinks(self.sinks.clone()),
-            Origin::Node(_) if [UNDECODED, QUARANTINED].contains(&&*self.kind) => {
-                Target::Decoder(self.sinks.clone())
+            DeadLetterOrigin::Sink(_) => ReplayTarget::Sinks(self.sinks.clone()),
+            DeadLetterOrigin::Node(_) if [UNDECODED, QUARANTINED].contains(&&*self.kind) => {
+                ReplayTarget::Decoder(self.sinks.clone())
             }
-            // One of `Log` has no message and is refused before.
-            Origin::Node(_) | Origin::Log(_) => Target::Graph(self.sinks.clone()),
+            // A `Log` dead letter has no message and was rejected earlier.
+            DeadLetterOrigin::Node(_) | DeadLetterOrigin::Log(_) => {
+                ReplayTarget::Graph(self.sinks.clone())
+            }
         };
         let of = ReplayOf {
             seq: self.seq,
@@ -40,71 +44,73 @@ impl DeadLetter {
             first_ms: Some(self.first_ms()),
         };
         let of = Some(of);
-        (message, Replay { target, of })
+        (message, ReplayInfo { target, origin: of })
     }
 
-    /// Returns when the message failed for the first time, in all its lives, in milliseconds since 1970.
+    /// Returns the time of the first failure across all replays, in milliseconds since the Unix
+    /// epoch.
     pub fn first_ms(&self) -> i64 {
-        let before = self.replay_of.and_then(|before| before.first_ms);
-        before.unwrap_or(self.time_ms)
+        let previous = self.replay_of.and_then(|previous| previous.first_ms);
+        previous.unwrap_or(self.time_ms)
     }
 
-    /// Returns how often the message was tried, in all its lives.
+    /// Returns the total number of attempts across all replays.
     pub fn attempts_in_all(&self) -> u32 {
-        let before = self.replay_of.map_or(0, |before| before.attempts);
-        before.saturating_add(self.attempts)
+        let previous = self.replay_of.map_or(0, |previous| previous.attempts);
+        previous.saturating_add(self.attempts)
     }
 }
 
-impl DeadLetters {
-    /// Returns the open ones among `seqs` with their messages, refusing the whole request as [`Self::open_ones`]
-    /// does, or if one has no message.
+impl DeadLetterQueue {
+    /// Returns the dead letters in `seqs` for replay. Fails like [`Self::get_open`], or if any of
+    /// them has no message.
     pub(crate) fn replayable(&self, seqs: &[u64]) -> Result<Vec<DeadLetter>, DeadLetterError> {
-        let letters = self.open_ones(seqs)?;
+        let letters = self.get_open(seqs)?;
         match letters.iter().find(|letter| letter.is_lost()) {
             Some(letter) => Err(DeadLetterError::Lost { seq: letter.seq }),
             None => Ok(letters),
         }
     }
 
-    /// Puts dead letters back while their workflow does not run here: message and mark are one atomic write. Returns
-    /// how many.
+    /// Replays dead letters while their workflow is not running on this node, and returns their
+    /// count. Messages and marks are written atomically.
     ///
     /// # Errors
-    /// [`DeadLetterError::NeedsRunning`] for a workflow that keeps its messages in memory.
+    /// Returns [`DeadLetterError::NeedsRunning`] if the workflow uses an in-memory buffer.
     pub async fn replay_offline(&self, seqs: &[u64]) -> Result<u64, DeadLetterError> {
-        let said: Vec<_> = seqs.iter().map(|seq| (*seq, None)).collect();
-        self.replay_offline_saying(&said).await
+        let overrides: Vec<_> = seqs.iter().map(|seq| (*seq, None)).collect();
+        self.replay_offline_saying(&overrides).await
     }
 
-    /// Puts dead letters back as [`Self::replay_offline`] does, each with another payload where one is given.
+    /// Like [`Self::replay_offline`], but replaces each payload for which a new one is given.
     ///
     /// # Errors
-    /// As [`Self::replay_offline`].
+    /// See [`Self::replay_offline`].
     pub async fn replay_offline_saying(
         &self,
-        said: &[(u64, Option<Bytes>)],
+        overrides: &[(u64, Option<Bytes>)],
     ) -> Result<u64, DeadLetterError> {
-        let _changing = self.changing().await;
-        self.put_back(self.saying(said)?).await
+        let _guard = self.lock_updates().await;
+        self.replay_letters(self.replayable_with_payloads(overrides)?)
+            .await
     }
 
-    /// Returns dead letters as they are to be put back, as [`Self::replayable`] does.
-    pub(crate) fn saying(
+    /// Like [`Self::replayable`], but applies the given replacement payloads.
+    pub(crate) fn replayable_with_payloads(
         &self,
-        said: &[(u64, Option<Bytes>)],
+        overrides: &[(u64, Option<Bytes>)],
     ) -> Result<Vec<DeadLetter>, DeadLetterError> {
-        let seqs: Vec<_> = said.iter().map(|(seq, _)| *seq).collect();
-        let letters = self.replayable(&seqs)?.into_iter().zip(said);
+        let seqs: Vec<_> = overrides.iter().map(|(seq, _)| *seq).collect();
+        let letters = self.replayable(&seqs)?.into_iter().zip(overrides);
         Ok(letters
-            .map(|(letter, (_, payload))| letter.saying(payload.clone()))
+            .map(|(letter, (_, payload))| letter.with_payload(payload.clone()))
             .collect())
     }
 
-    /// Puts one back as [`Self::replay_offline`] does, with another payload.
+    /// Like [`Self::replay_offline`], but replays one dead letter with a new payload.
     ///
     /// # Errors
-    /// As [`Self::replay_offline`].
+    /// See [`Self::replay_offline`].
     pub async fn replay_offline_as(
         &self,
         seq: u64,
@@ -113,61 +119,61 @@ impl DeadLetters {
         self.replay_offline_saying(&[(seq, Some(payload))]).await
     }
 
-    async fn put_back(&self, letters: Vec<DeadLetter>) -> Result<u64, DeadLetterError> {
-        let place = if self.elsewhere {
-            Place::aside(self.log.log(), &self.workflow)?
+    async fn replay_letters(&self, letters: Vec<DeadLetter>) -> Result<u64, DeadLetterError> {
+        let buffer = if self.is_owned_elsewhere {
+            ReplayBuffer::orphaned(self.log.log(), &self.workflow)?
         } else {
-            self.in_use()?
+            self.active_buffer()?
         };
-        place.has_sinks(self.log.log(), &letters)?;
-        self.replay_into(&place, &letters).await?;
+        buffer.check_sinks(self.log.log(), &letters)?;
+        self.replay_into(&buffer, &letters).await?;
         Ok(letters.len() as u64)
     }
 
-    /// Appends the messages to a buffer and marks them, in one atomic batch.
+    /// Appends the messages to a buffer and marks them as replayed, in one atomic batch.
     pub(crate) async fn replay_into(
         &self,
-        place: &Place,
+        buffer: &ReplayBuffer,
         letters: &[DeadLetter],
     ) -> Result<(), LogError> {
-        let replays: Vec<_> = letters.iter().map(DeadLetter::again).collect();
+        let replays: Vec<_> = letters.iter().map(DeadLetter::to_replay).collect();
         let log = self.log.log();
-        let make = || {
+        let build_batch = || {
             let mut batch = Batch::new();
             for (message, replay) in &replays {
-                let stream = place.stream;
+                let stream = buffer.stream;
                 batch.append_with(stream, |out| {
-                    envelope::encode(message, Some(replay), Form::Whole, out);
+                    envelope::encode(message, Some(replay), RowSchemaEncoding::Inline, out);
                 });
             }
-            place.record(log, letters, &mut batch);
-            self.put_marks(letters, Fate::Replayed, &mut batch);
+            buffer.record(log, letters, &mut batch);
+            self.put_marks(letters, DeadLetterState::Replayed, &mut batch);
             batch
         };
-        let enqueued = self.log.enqueue_by(|log| {
-            // I4: no sink comes to them before it is known where they stand.
-            self.lines.put_back(letters, || {
-                let ticket = log.append(make())?;
-                let first = ticket.first(place.stream).map_or(0, |first| first.0);
+        let enqueued = self.log.enqueue_with(|log| {
+            // I4: record their sequence numbers before any sink can read them.
+            self.key_queues.append_replays(letters, || {
+                let ticket = log.append(build_batch())?;
+                let first = ticket.first(buffer.stream).map_or(0, |first| first.0);
                 Ok((first, ticket))
             })
         });
         let (first, ticket) = enqueued.await?;
         let synced = ticket.await.map_err(LogError::from);
-        synced.inspect_err(|_| self.lines.stayed(letters))?;
+        synced.inspect_err(|_| self.key_queues.on_replay_failed(letters))?;
         let mut batch = Batch::new();
-        place.record_end(log, first + letters.len() as u64, &mut batch);
+        buffer.record_end(log, first + letters.len() as u64, &mut batch);
         if !batch.is_empty() {
-            // Nobody has to wait for it: until it is there, the buffer counts as one with replays.
+            // No need to wait: until this write lands, the buffer is assumed to contain replays.
             drop(log.append(batch));
         }
         Ok(())
     }
 
-    /// Returns the buffer of a workflow that is this node's.
-    pub(crate) fn in_use(&self) -> Result<Place, DeadLetterError> {
-        let place = Place::in_use(self.log.log(), &self.workflow);
-        place.ok_or_else(|| DeadLetterError::NeedsRunning {
+    /// Returns the buffer of a workflow that this node owns.
+    pub(crate) fn active_buffer(&self) -> Result<ReplayBuffer, DeadLetterError> {
+        let buffer = ReplayBuffer::active(self.log.log(), &self.workflow);
+        buffer.ok_or_else(|| DeadLetterError::NeedsRunning {
             workflow: self.workflow.to_string(),
         })
     }

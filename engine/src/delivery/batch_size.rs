@@ -1,94 +1,99 @@
-//! How many messages a sink is given at once: fewer where its answers take long, and again more where they do not.
+//! Adaptive batch sizing: shrinks batches when a sink responds slowly, and grows them when it
+//! recovers.
 
 use std::{
     sync::{Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
-/// A write should not take longer: most sinks give up on an answer after 10 to 30 s, and half of a batch is then written twice.
-/// It is far above what a full batch takes elsewhere, so a sink that is well always gets full ones.
-const TARGET: Duration = Duration::from_secs(5);
+/// Target upper bound on write latency. Most sinks time out after 10 to 30 s, and part of the batch
+/// is then written twice. This is far above the normal latency of a full batch, so a healthy sink
+/// always gets full batches.
+const TARGET_LATENCY: Duration = Duration::from_secs(5);
 
-/// After an outage a sink begins with this part of a full batch: one that has just come back is not flooded.
-const AFTER_OUTAGE: usize = 10;
+/// After an outage, the batch size is capped at the maximum divided by this, so that a recovering
+/// sink is not flooded.
+const OUTAGE_DIVISOR: usize = 10;
 
-/// The size of a sink's batches, between one message and what a person has set.
+/// A sink's batch size, between one message and the configured maximum.
 #[derive(Debug)]
-pub(super) struct BatchSize {
-    most: usize,
-    state: Mutex<State>,
+pub(super) struct AdaptiveBatchSize {
+    max: usize,
+    state: Mutex<BatchSizeState>,
 }
 
 #[derive(Debug)]
-struct State {
-    present: usize,
+struct BatchSizeState {
+    current: usize,
     target: Duration,
-    /// The batch that took too long, until the next one shows whether fewer messages take less.
+    /// Size and latency of the last slow batch, kept until the next write shows whether a smaller
+    /// batch is faster.
     slow: Option<(usize, Duration)>,
 }
 
-impl BatchSize {
-    /// Begins with full batches: they become smaller on evidence only.
-    pub(super) fn new(most: usize) -> Self {
-        let most = most.max(1);
+impl AdaptiveBatchSize {
+    /// Starts at the maximum. Batches shrink only in response to observed problems.
+    pub(super) fn new(max: usize) -> Self {
+        let max = max.max(1);
         Self {
-            most,
-            state: Mutex::new(State {
-                present: most,
-                target: TARGET,
+            max,
+            state: Mutex::new(BatchSizeState {
+                current: max,
+                target: TARGET_LATENCY,
                 slow: None,
             }),
         }
     }
 
-    pub(super) fn present(&self) -> usize {
-        self.lock().present
+    pub(super) fn current(&self) -> usize {
+        self.lock().current
     }
 
-    /// Notes how long the sink took for a batch.
-    pub(super) fn took(&self, messages: usize, time: Duration) {
+    /// Records the latency of a batch.
+    pub(super) fn record_latency(&self, messages: usize, elapsed: Duration) {
         let mut state = self.lock();
         if let Some((before, slow)) = state.slow.take()
             && messages <= before
-            && time > slow.mul_f64(0.75)
+            && elapsed > slow.mul_f64(0.75)
         {
-            // The time does not hang on the size: with fewer messages at once it would only be spent more often.
-            state.present = before.max(state.present);
+            // Latency does not depend on the size, so smaller batches would only incur it more
+            // often.
+            state.current = before.max(state.current);
             state.target = slow * 2;
             return;
         }
-        if time < TARGET / 2 {
-            state.target = TARGET;
+        if elapsed < TARGET_LATENCY / 2 {
+            state.target = TARGET_LATENCY;
         }
-        if time > state.target {
-            state.slow = (messages > 1).then_some((messages, time));
+        if elapsed > state.target {
+            state.slow = (messages > 1).then_some((messages, elapsed));
             state.halve(messages);
-        } else if messages >= state.present && time < state.target / 2 {
-            state.present = (state.present + state.present.div_ceil(10)).min(self.most);
+        } else if messages >= state.current && elapsed < state.target / 2 {
+            state.current = (state.current + state.current.div_ceil(10)).min(self.max);
         }
     }
 
-    /// Notes that the sink did not take a batch as a whole.
-    pub(super) fn refused(&self, messages: usize) {
+    /// Records that the sink rejected a whole batch.
+    pub(super) fn record_rejection(&self, messages: usize) {
         self.lock().halve(messages);
     }
 
-    /// Notes that the sink is away.
-    pub(super) fn away(&self) {
+    /// Records that the sink is unreachable.
+    pub(super) fn record_outage(&self) {
         let mut state = self.lock();
-        state.present = state.present.min(self.most.div_ceil(AFTER_OUTAGE));
+        state.current = state.current.min(self.max.div_ceil(OUTAGE_DIVISOR));
         state.slow = None;
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
+    fn lock(&self) -> MutexGuard<'_, BatchSizeState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl State {
+impl BatchSizeState {
     fn halve(&mut self, messages: usize) {
-        // A batch may be smaller than it could be: then half of it is what counts.
-        self.present = (self.present.min(messages) / 2).max(1);
+        // The batch may have been below the limit, so halve its actual size.
+        self.current = (self.current.min(messages) / 2).max(1);
     }
 }
 
@@ -96,63 +101,63 @@ impl State {
 mod tests {
     use super::*;
 
-    const QUICK: Duration = Duration::from_millis(20);
+    const FAST: Duration = Duration::from_millis(20);
 
     #[test]
-    fn a_quick_sink_gets_full_batches_from_the_first_one_on() {
-        let size = BatchSize::new(500);
+    fn fast_sink_always_gets_full_batches() {
+        let size = AdaptiveBatchSize::new(500);
         for messages in [500, 3, 500] {
-            assert_eq!(size.present(), 500);
-            size.took(messages, QUICK);
+            assert_eq!(size.current(), 500);
+            size.record_latency(messages, FAST);
         }
-        assert_eq!(size.present(), 500);
+        assert_eq!(size.current(), 500);
     }
 
     #[test]
-    fn batches_shrink_while_they_take_too_long_and_grow_again() {
-        let size = BatchSize::new(500);
+    fn batches_shrink_when_slow_and_grow_back() {
+        let size = AdaptiveBatchSize::new(500);
         let per_message = Duration::from_millis(40);
-        let mut seen = Vec::new();
+        let mut sizes = Vec::new();
         for _ in 0..4 {
-            let messages = size.present();
-            size.took(messages, per_message * messages as u32);
-            seen.push(size.present());
+            let messages = size.current();
+            size.record_latency(messages, per_message * messages as u32);
+            sizes.push(size.current());
         }
-        assert_eq!(seen, [250, 125, 125, 125]);
-        // A batch that was not full says nothing of larger ones.
-        size.took(10, QUICK);
-        assert_eq!(size.present(), 125);
-        size.took(125, QUICK);
-        assert_eq!(size.present(), 138);
+        assert_eq!(sizes, [250, 125, 125, 125]);
+        // A partial batch says nothing about larger ones.
+        size.record_latency(10, FAST);
+        assert_eq!(size.current(), 125);
+        size.record_latency(125, FAST);
+        assert_eq!(size.current(), 138);
         for _ in 0..20 {
-            size.took(size.present(), QUICK);
+            size.record_latency(size.current(), FAST);
         }
-        assert_eq!(size.present(), 500);
+        assert_eq!(size.current(), 500);
     }
 
     #[test]
-    fn a_sink_that_takes_as_long_for_few_messages_keeps_its_full_batches() {
-        let size = BatchSize::new(500);
-        let always = Duration::from_secs(8);
-        let mut seen = Vec::new();
+    fn sink_with_constant_latency_keeps_full_batches() {
+        let size = AdaptiveBatchSize::new(500);
+        let latency = Duration::from_secs(8);
+        let mut sizes = Vec::new();
         for _ in 0..5 {
-            size.took(size.present(), always);
-            seen.push(size.present());
+            size.record_latency(size.current(), latency);
+            sizes.push(size.current());
         }
-        assert_eq!(seen, [250, 500, 500, 500, 500]);
+        assert_eq!(sizes, [250, 500, 500, 500, 500]);
     }
 
     #[test]
-    fn refusals_halve_a_batch_and_an_outage_leaves_a_tenth() {
-        let size = BatchSize::new(500);
-        size.refused(500);
-        assert_eq!(size.present(), 250);
-        size.away();
-        assert_eq!(size.present(), 50);
-        size.refused(1);
-        assert_eq!(size.present(), 1);
-        size.away();
-        size.took(1, QUICK);
-        assert_eq!(size.present(), 2);
+    fn rejection_halves_size_and_outage_caps_it_at_a_tenth() {
+        let size = AdaptiveBatchSize::new(500);
+        size.record_rejection(500);
+        assert_eq!(size.current(), 250);
+        size.record_outage();
+        assert_eq!(size.current(), 50);
+        size.record_rejection(1);
+        assert_eq!(size.current(), 1);
+        size.record_outage();
+        size.record_latency(1, FAST);
+        assert_eq!(size.current(), 2);
     }
 }

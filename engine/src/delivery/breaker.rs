@@ -1,6 +1,8 @@
-//! Pauses a sink that is away, and tries it with one small batch before it gets everything again.
+//! Circuit breaker: pauses an unreachable sink, then probes it with one small batch before
+//! resuming.
 //!
-//! Nothing says that it is open: its state follows from what the sink answered and when, so it can neither stick nor get lost.
+//! There is no explicit "open" flag. The state is derived from the outcomes and times of writes, so
+//! it can neither get stuck nor be lost.
 
 use std::{
     collections::VecDeque,
@@ -17,35 +19,37 @@ use tokio::{
 
 use crate::backoff::Backoff;
 
-/// So many outages in a row pause a sink.
-const IN_ROW: u32 = 5;
+/// Number of consecutive failures that opens the breaker.
+const CONSECUTIVE_FAILURES_MAX: u32 = 5;
 
-/// So many writes of late are looked at: half of them failed, and the sink is paused.
-const WRITES: usize = 20;
+/// Number of recent writes tracked. The breaker opens if half of them failed.
+const WINDOW_WRITES: usize = 20;
 
-/// What was longer ago says nothing of now.
-const WITHIN: Duration = Duration::from_secs(30);
+/// Writes older than this are ignored.
+const WINDOW_DURATION: Duration = Duration::from_secs(30);
 
-/// First and longest pause: long enough for a restart of the other side, and never so long that its return goes unseen.
-const PAUSE: Duration = Duration::from_secs(1);
+/// Initial and maximum pause: long enough for the target to restart, but short enough to notice its
+/// recovery.
+const PAUSE_INITIAL: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_mins(1);
 
-/// Whether a sink is written to.
+/// The state of a sink's circuit breaker.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum BreakerState {
-    /// It is.
+    /// The sink is written to normally.
     #[default]
     Closed,
-    /// It is away: nothing is written, and its messages wait in the buffer.
+    /// The sink is unreachable. Nothing is written, and its messages wait in the buffer.
     Open,
-    /// The pause is over, and the next write is one small batch that shows whether the sink is back.
+    /// The pause has elapsed. The next write is a small batch that tests whether the sink has
+    /// recovered.
     HalfOpen,
 }
 
 impl BreakerState {
-    /// Returns the name that the API gives it.
+    /// Returns the name used in the API.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Closed => "closed",
@@ -55,55 +59,55 @@ impl BreakerState {
     }
 }
 
-/// What all writers of one sink know of its outages.
+/// Outage tracking shared by all writers of one sink.
 #[derive(Debug)]
-pub(super) struct Breaker {
-    history: Mutex<History>,
-    /// Tells writers that wait for another one's trial.
-    tried: Notify,
+pub(super) struct CircuitBreaker {
+    history: Mutex<BreakerHistory>,
+    /// Wakes writers that are waiting for another writer's probe.
+    probe_finished: Notify,
 }
 
 #[derive(Debug)]
-struct History {
-    /// Outages since the sink last answered.
-    in_row: u32,
-    /// When the latest writes ended, and whether each was an outage.
+struct BreakerHistory {
+    /// Failures since the sink last responded.
+    consecutive_failures: u32,
+    /// End time of each recent write, and whether it failed with an outage.
     recent: VecDeque<(Instant, bool)>,
-    /// The pause after the latest outage, until the sink answers again.
-    pause: Option<Pause>,
-    pauses: Backoff,
-    /// Whether one writer tries the sink at this moment.
-    is_tried: bool,
+    /// The pause after the latest failure. Cleared when the sink responds again.
+    pause: Option<BreakerPause>,
+    backoff: Backoff,
+    /// Whether a writer is currently probing the sink.
+    is_probing: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Pause {
+struct BreakerPause {
     since: Instant,
     until: Instant,
 }
 
-/// The right to write the one small batch; it ends when it is dropped.
-pub(super) struct Trial<'a>(&'a Breaker);
+/// Permission to write the probe batch. Released on drop.
+pub(super) struct BreakerProbePermit<'a>(&'a CircuitBreaker);
 
-impl Drop for Trial<'_> {
+impl Drop for BreakerProbePermit<'_> {
     fn drop(&mut self) {
-        self.0.lock().is_tried = false;
-        self.0.tried.notify_waiters();
+        self.0.lock().is_probing = false;
+        self.0.probe_finished.notify_waiters();
     }
 }
 
-impl Breaker {
-    /// Makes the breaker of a sink that has not failed yet; no pause is longer than `longest`.
-    pub(super) fn new(longest: Duration) -> Self {
+impl CircuitBreaker {
+    /// Creates a closed breaker whose pauses do not exceed the given maximum.
+    pub(super) fn new(max_pause: Duration) -> Self {
         Self {
-            history: Mutex::new(History {
-                in_row: 0,
-                recent: VecDeque::with_capacity(WRITES),
+            history: Mutex::new(BreakerHistory {
+                consecutive_failures: 0,
+                recent: VecDeque::with_capacity(WINDOW_WRITES),
                 pause: None,
-                pauses: Backoff::new(PAUSE.min(longest), PAUSE_MAX.min(longest)),
-                is_tried: false,
+                backoff: Backoff::new(PAUSE_INITIAL.min(max_pause), PAUSE_MAX.min(max_pause)),
+                is_probing: false,
             }),
-            tried: Notify::new(),
+            probe_finished: Notify::new(),
         }
     }
 
@@ -115,78 +119,83 @@ impl Breaker {
         }
     }
 
-    /// Waits until the sink may be written to; with a trial that is one small batch.
-    pub(super) async fn admit(&self) -> Option<Trial<'_>> {
+    /// Waits until the sink may be written to. If a permit is returned, the write must be a small
+    /// probe batch.
+    pub(super) async fn admit(&self) -> Option<BreakerProbePermit<'_>> {
         loop {
-            let mut tried = pin!(self.tried.notified());
-            tried.as_mut().enable();
+            let mut probe_finished = pin!(self.probe_finished.notified());
+            probe_finished.as_mut().enable();
             let until = {
                 let mut history = self.lock();
                 let pause = history.pause?;
-                let is_over = pause.until <= Instant::now();
-                if is_over && !history.is_tried {
-                    history.is_tried = true;
-                    return Some(Trial(self));
+                let has_elapsed = pause.until <= Instant::now();
+                if has_elapsed && !history.is_probing {
+                    history.is_probing = true;
+                    return Some(BreakerProbePermit(self));
                 }
-                (!is_over).then_some(pause.until)
+                (!has_elapsed).then_some(pause.until)
             };
             match until {
                 Some(until) => tokio::select! {
                     () = sleep_until(until) => {}
-                    () = tried => {}
+                    () = probe_finished => {}
                 },
-                None => tried.await,
+                None => probe_finished.await,
             }
         }
     }
 
-    /// Notes that the sink has answered a write that began then, whatever it said of the messages.
-    pub(super) fn answered(&self, began: Instant) {
+    /// Records that the sink responded to a write started at the given time, whether or not it
+    /// accepted the messages.
+    pub(super) fn record_response(&self, started: Instant) {
         let mut history = self.lock();
-        history.note(false);
-        history.in_row = 0;
-        // An answer from before the outage does not end it.
-        if history.pause.is_some_and(|pause| began >= pause.since) {
+        history.record(false);
+        history.consecutive_failures = 0;
+        // A response to a write from before the outage does not close the breaker.
+        if history.pause.is_some_and(|pause| started >= pause.since) {
             history.pause = None;
             history.recent.clear();
-            history.pauses.reset();
+            history.backoff.reset();
             drop(history);
-            self.tried.notify_waiters();
+            self.probe_finished.notify_waiters();
         }
     }
 
-    /// Notes an outage of something that began then, and returns whether it pauses the sink. The pause lasts for `wait` at least,
-    /// and with `only` no longer.
-    pub(super) fn failed(&self, began: Instant, wait: Duration, only: bool) -> bool {
+    /// Records the failure of an operation started at the given time, and returns whether the
+    /// breaker is open. The pause lasts at least `wait`, or exactly `wait` if the flag is set.
+    pub(super) fn record_failure(&self, started: Instant, wait: Duration, is_exact: bool) -> bool {
         let mut history = self.lock();
-        history.note(true);
-        if history.pause.is_some_and(|pause| began < pause.since) {
-            // It was under way when the sink was paused, and tells nothing new.
+        history.record(true);
+        if history.pause.is_some_and(|pause| started < pause.since) {
+            // The write was already in flight when the breaker opened, so it adds no information.
             return true;
         }
-        history.in_row = history.in_row.saturating_add(1);
-        if history.pause.is_none() && history.in_row < IN_ROW && !history.half_fails() {
+        history.consecutive_failures = history.consecutive_failures.saturating_add(1);
+        if history.pause.is_none()
+            && history.consecutive_failures < CONSECUTIVE_FAILURES_MAX
+            && !history.is_failure_rate_exceeded()
+        {
             return false;
         }
-        let pause = history.pauses.next_delay();
+        let pause = history.backoff.next_delay();
         let since = Instant::now();
-        history.pause = Some(Pause {
+        history.pause = Some(BreakerPause {
             since,
-            until: since + if only { wait } else { wait.max(pause) },
+            until: since + if is_exact { wait } else { wait.max(pause) },
         });
         true
     }
 
-    /// Ends the pause, so that the next write tries the sink.
-    pub(super) fn hurry(&self) {
+    /// Ends the pause, so that the next write probes the sink.
+    pub(super) fn retry_now(&self) {
         if let Some(pause) = &mut self.lock().pause {
             pause.until = Instant::now();
         }
-        self.tried.notify_waiters();
+        self.probe_finished.notify_waiters();
     }
 
-    /// Waits after an outage: for `wait`, or until the pause is over.
-    pub(super) async fn rest(&self, wait: Duration) {
+    /// Waits after a failure: until the pause ends if the breaker is open, otherwise for `wait`.
+    pub(super) async fn wait_after_failure(&self, wait: Duration) {
         let pause = self.lock().pause;
         match pause {
             Some(pause) => sleep_until(pause.until).await,
@@ -194,26 +203,26 @@ impl Breaker {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, History> {
+    fn lock(&self) -> MutexGuard<'_, BreakerHistory> {
         self.history.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl History {
-    fn note(&mut self, is_outage: bool) {
-        if self.recent.len() >= WRITES {
+impl BreakerHistory {
+    fn record(&mut self, is_outage: bool) {
+        if self.recent.len() >= WINDOW_WRITES {
             self.recent.pop_front();
         }
         self.recent.push_back((Instant::now(), is_outage));
     }
 
-    fn half_fails(&self) -> bool {
+    fn is_failure_rate_exceeded(&self) -> bool {
         let recent = self.recent.iter();
         let failed = recent.filter(|(_, is_outage)| *is_outage).count();
-        let is_recent = |(at, _): &(Instant, bool)| at.elapsed() <= WITHIN;
-        self.recent.len() >= WRITES
+        let is_recent = |(at, _): &(Instant, bool)| at.elapsed() <= WINDOW_DURATION;
+        self.recent.len() >= WINDOW_WRITES
             && self.recent.front().is_some_and(is_recent)
-            && failed * 2 >= WRITES
+            && failed * 2 >= WINDOW_WRITES
     }
 }
 
@@ -223,84 +232,86 @@ mod tests {
 
     const WAIT: Duration = Duration::from_millis(10);
 
-    fn fail(breaker: &Breaker) -> bool {
-        breaker.failed(Instant::now(), WAIT, false)
+    fn fail(breaker: &CircuitBreaker) -> bool {
+        breaker.record_failure(Instant::now(), WAIT, false)
     }
 
     #[tokio::test(start_paused = true)]
-    async fn opens_after_outages_in_a_row_and_closes_with_the_first_answer() {
-        let breaker = Breaker::new(Duration::from_hours(1));
-        for _ in 1..IN_ROW {
+    async fn opens_after_consecutive_failures_and_closes_on_first_response() {
+        let breaker = CircuitBreaker::new(Duration::from_hours(1));
+        for _ in 1..CONSECUTIVE_FAILURES_MAX {
             assert!(!fail(&breaker));
         }
         assert_eq!(breaker.state(), BreakerState::Closed);
         assert!(breaker.admit().await.is_none());
-        let mut longest = PAUSE;
+        let mut max_pause = PAUSE_INITIAL;
         for _ in 0..8 {
             assert!(fail(&breaker));
             assert_eq!(breaker.state(), BreakerState::Open);
-            let begun = Instant::now();
-            let trial = breaker.admit().await;
-            assert!(trial.is_some());
+            let start = Instant::now();
+            let probe = breaker.admit().await;
+            assert!(probe.is_some());
             assert_eq!(breaker.state(), BreakerState::HalfOpen);
-            let paused = begun.elapsed();
+            let paused = start.elapsed();
             assert!(
-                (longest / 2..=longest + Duration::from_millis(1)).contains(&paused),
+                (max_pause / 2..=max_pause + Duration::from_millis(1)).contains(&paused),
                 "{paused:?}"
             );
-            longest = (longest * 2).min(PAUSE_MAX);
+            max_pause = (max_pause * 2).min(PAUSE_MAX);
         }
-        breaker.answered(Instant::now());
+        breaker.record_response(Instant::now());
         assert_eq!(breaker.state(), BreakerState::Closed);
         assert!(!fail(&breaker));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn opens_when_half_of_the_latest_writes_fail() {
-        let breaker = Breaker::new(Duration::from_hours(1));
+    async fn opens_when_half_of_recent_writes_fail() {
+        let breaker = CircuitBreaker::new(Duration::from_hours(1));
         let write = |n: usize, step: Duration| {
             if n.is_multiple_of(2) {
-                breaker.answered(Instant::now());
+                breaker.record_response(Instant::now());
                 return (false, step);
             }
             (fail(&breaker), step)
         };
-        // Too slow a sequence: what is half a minute old does not count.
-        for n in 0..WRITES * 2 {
+        // These writes are too far apart: anything older than 30 s does not count.
+        for n in 0..WINDOW_WRITES * 2 {
             let (is_paused, step) = write(n, Duration::from_secs(2));
             assert!(!is_paused);
             sleep(step).await;
         }
-        sleep(WITHIN).await;
-        let opened = (0..WRITES).map(|n| write(n, WAIT).0).position(|open| open);
-        assert_eq!(opened, Some(WRITES - 1));
+        sleep(WINDOW_DURATION).await;
+        let opened = (0..WINDOW_WRITES)
+            .map(|n| write(n, WAIT).0)
+            .position(|open| open);
+        assert_eq!(opened, Some(WINDOW_WRITES - 1));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn one_writer_tries_and_the_others_wait_for_what_comes_of_it() {
-        let breaker = Breaker::new(Duration::from_hours(1));
-        let began = Instant::now();
-        for _ in 0..IN_ROW {
+    async fn one_writer_probes_while_others_wait() {
+        let breaker = CircuitBreaker::new(Duration::from_hours(1));
+        let started = Instant::now();
+        for _ in 0..CONSECUTIVE_FAILURES_MAX {
             fail(&breaker);
         }
-        let trial = breaker.admit().await;
-        assert!(trial.is_some());
+        let probe = breaker.admit().await;
+        assert!(probe.is_some());
         let other = breaker.admit();
         let mut other = pin!(other);
         let waited = tokio::time::timeout(Duration::from_mins(10), &mut other).await;
         assert!(waited.is_err());
-        // An answer to what was written before the outage does not end it.
-        breaker.answered(began - WAIT);
+        // A response to a write from before the outage does not close the breaker.
+        breaker.record_response(started - WAIT);
         assert_eq!(breaker.state(), BreakerState::HalfOpen);
-        breaker.answered(Instant::now());
-        drop(trial);
+        breaker.record_response(Instant::now());
+        drop(probe);
         assert!(other.await.is_none());
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_trial_that_is_given_up_is_another_ones() {
-        let breaker = Breaker::new(Duration::ZERO);
-        for _ in 0..IN_ROW {
+    async fn abandoned_probe_passes_to_another_writer() {
+        let breaker = CircuitBreaker::new(Duration::ZERO);
+        for _ in 0..CONSECUTIVE_FAILURES_MAX {
             fail(&breaker);
         }
         drop(breaker.admit().await);
@@ -308,13 +319,13 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn the_wait_that_the_other_side_asks_for_counts() {
-        let breaker = Breaker::new(Duration::from_secs(5));
-        for _ in 0..IN_ROW {
-            breaker.failed(Instant::now(), Duration::from_mins(5), false);
+    async fn honors_retry_after() {
+        let breaker = CircuitBreaker::new(Duration::from_secs(5));
+        for _ in 0..CONSECUTIVE_FAILURES_MAX {
+            breaker.record_failure(Instant::now(), Duration::from_mins(5), false);
         }
-        let begun = Instant::now();
+        let start = Instant::now();
         drop(breaker.admit().await);
-        assert!(begun.elapsed() >= Duration::from_mins(5));
+        assert!(start.elapsed() >= Duration::from_mins(5));
     }
 }

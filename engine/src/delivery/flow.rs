@@ -1,121 +1,127 @@
-//! How a sink is written to at this moment: whether at all, and how much at once.
+//! Flow control for a sink: whether it is written to, and with what batch size.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 
 use super::{
-    batch_size::BatchSize,
-    breaker::{Breaker, BreakerState, Trial},
-    hands::Hands,
+    batch_size::AdaptiveBatchSize,
+    breaker::{BreakerProbePermit, BreakerState, CircuitBreaker},
+    controls::SinkControls,
 };
 use crate::document::{DeliveryPlan, OnOutage};
 
-/// How a sink is written to at one moment.
+/// A snapshot of a sink's flow control state.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct SinkFlow {
-    /// Whether it is written to, or paused because it is away.
+    /// State of the circuit breaker.
     pub breaker: BreakerState,
-    /// Most messages that it is given at once; the document sets the upper limit.
+    /// Current maximum number of messages per batch, up to the limit in the workflow definition.
     pub batch_messages: usize,
-    /// Whether somebody has paused it.
+    /// Whether a user has paused the sink.
     pub is_paused: bool,
 }
 
-/// What the answers of a sink say of it, for all who write it.
+/// Flow control state shared by all writers of a sink.
 #[derive(Debug)]
-pub(crate) struct Flow {
-    breaker: Breaker,
-    size: BatchSize,
-    /// Whether messages wait for as long as an outage lasts.
-    waits: bool,
-    hands: Hands,
+pub(crate) struct FlowControl {
+    breaker: CircuitBreaker,
+    size: AdaptiveBatchSize,
+    /// Whether messages wait for the whole duration of an outage.
+    waits_for_recovery: bool,
+    controls: SinkControls,
 }
 
-impl Flow {
+impl FlowControl {
     pub(crate) fn new(plan: &DeliveryPlan) -> Self {
         Self {
-            breaker: Breaker::new(plan.retry.interval_max()),
-            size: BatchSize::new(plan.batch.messages),
-            waits: plan.on_outage == OnOutage::Wait,
-            hands: Hands::default(),
+            breaker: CircuitBreaker::new(plan.retry.interval_max()),
+            size: AdaptiveBatchSize::new(plan.batch.messages),
+            waits_for_recovery: plan.on_outage == OnOutage::Wait,
+            controls: SinkControls::default(),
         }
     }
 
-    /// Returns what people are shown.
-    pub(crate) fn shown(&self) -> SinkFlow {
+    /// Returns the state shown to users.
+    pub(crate) fn snapshot(&self) -> SinkFlow {
         SinkFlow {
             breaker: self.breaker.state(),
-            batch_messages: self.size.present(),
-            is_paused: self.hands.is_paused(),
+            batch_messages: self.size.current(),
+            is_paused: self.controls.is_paused(),
         }
     }
 
-    /// Pauses the sink, or lets it go on.
-    pub(crate) fn pause(&self, is_paused: bool) {
-        self.hands.pause(is_paused);
+    /// Pauses or resumes the sink.
+    pub(crate) fn set_paused(&self, is_paused: bool) {
+        self.controls.set_paused(is_paused);
     }
 
-    /// Has a sink that is away be tried at once.
-    pub(crate) fn hurry(&self) {
-        self.breaker.hurry();
-        self.hands.hurry();
+    /// Retries an unreachable sink immediately.
+    pub(crate) fn retry_now(&self) {
+        self.breaker.retry_now();
+        self.controls.retry_now();
     }
 
-    /// Lets the sink pass everything below a number, at once also where it is away.
+    /// Skips all messages below `until`, immediately even if the sink is unreachable.
     pub(crate) fn skip(&self, until: u64) {
-        self.hands.skip(until);
-        self.hurry();
+        self.controls.skip(until);
+        self.retry_now();
     }
 
-    /// Returns the number below which everything is given up.
+    /// Returns the sequence number below which all messages are skipped.
     pub(super) fn skipped(&self) -> u64 {
-        self.hands.skipped()
+        self.controls.skipped()
     }
 
-    /// Returns how many messages a batch has at most.
+    /// Returns the current maximum number of messages per batch.
     pub(super) fn batch_messages(&self) -> usize {
-        self.size.present()
+        self.size.current()
     }
 
-    /// Waits until the sink may be written to; with a trial it says how many messages are enough to try it.
-    pub(super) async fn admit(&self) -> Option<(Trial<'_>, usize)> {
-        self.hands.free().await;
-        let trial = self.breaker.admit().await?;
-        // Who gives messages up after an outage does so with the batches that there are.
-        let enough = if self.waits {
-            self.size.present()
+    /// Waits until the sink may be written to. For a probe, returns the permit and the number of
+    /// messages to probe with.
+    pub(super) async fn admit(&self) -> Option<(BreakerProbePermit<'_>, usize)> {
+        self.controls.wait_until_resumed().await;
+        let probe = self.breaker.admit().await?;
+        // A sink that gives up on messages during an outage keeps its batches whole.
+        let probe_size = if self.waits_for_recovery {
+            self.size.current()
         } else {
             usize::MAX
         };
-        Some((trial, enough))
+        Some((probe, probe_size))
     }
 
-    /// Notes that the sink has taken messages of a write that began then.
-    pub(super) fn took(&self, messages: usize, began: Instant) {
-        self.size.took(messages, began.elapsed());
-        self.breaker.answered(began);
+    /// Records that the sink accepted messages in a write started at the given time.
+    pub(super) fn record_success(&self, messages: usize, started: Instant) {
+        self.size.record_latency(messages, started.elapsed());
+        self.breaker.record_response(started);
     }
 
-    /// Notes that the sink has answered, and taken nothing.
-    pub(super) fn answered(&self, began: Instant) {
-        self.breaker.answered(began);
+    /// Records that the sink responded without accepting anything.
+    pub(super) fn record_response(&self, started: Instant) {
+        self.breaker.record_response(started);
     }
 
-    /// Notes that the sink refuses a batch as a whole.
-    pub(super) fn refused(&self, messages: usize) {
-        self.size.refused(messages);
+    /// Records that the sink rejected a whole batch.
+    pub(super) fn record_rejection(&self, messages: usize) {
+        self.size.record_rejection(messages);
     }
 
-    /// Notes an outage of something that began then, and waits: for `wait`, or for as long as the sink is paused.
-    pub(super) async fn failed(&self, began: Instant, wait: Duration) {
-        if self.breaker.failed(began, wait, !self.waits) && self.waits {
-            self.size.away();
+    /// Records the failure of an operation started at the given time, then waits for `wait` or
+    /// until the breaker's pause ends.
+    pub(super) async fn back_off(&self, started: Instant, wait: Duration) {
+        if self
+            .breaker
+            .record_failure(started, wait, !self.waits_for_recovery)
+            && self.waits_for_recovery
+        {
+            self.size.record_outage();
         }
         tokio::select! {
-            () = self.breaker.rest(wait) => {}
-            () = self.hands.hurried() => {}
+            () = self.breaker.wait_after_failure(wait) => {}
+            () = self.controls.wait_for_retry_request() => {}
         }
     }
 }

@@ -1,63 +1,64 @@
-//! What of a message says to which lane it goes.
+//! The partitioning key that assigns a message to a lane.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use hermod_sdk::{Message, Payload, get_path};
 use serde_json::Value;
 
-/// Words for people.
-const KNOWN: &str =
+/// The valid key forms, for error messages.
+const VALID_FORMS: &str =
     "a path into the payload such as `customer.id`, `key`, `@id`, or `@metadata.NAME`";
 
-/// The key of a message: those that share it are written in the order of the log.
+/// The part of a message used as its key. Messages with the same key are written in log order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum LaneKey {
     /// The message's own key.
     Key,
-    /// Its id.
+    /// The message ID.
     Id,
-    /// An entry of its metadata.
+    /// A metadata entry.
     Metadata(String),
-    /// A value in its payload.
+    /// A value in the payload.
     Payload(String),
 }
 
-/// Where a message goes.
+/// The lane assignment of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Way {
-    /// To the lane of this number.
+pub(super) enum LaneRoute {
+    /// The lane with this index.
     Lane(usize),
-    /// It concerns others, or nobody can tell which: all lanes have written what came before, and wait until it is written.
-    Alone,
+    /// The message affects other keys, or unknown ones. All lanes finish their earlier messages,
+    /// then wait until it is written.
+    Barrier,
 }
 
 impl LaneKey {
-    /// Reads one as a document spells it.
+    /// Parses a key as written in a workflow definition.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
-        let Some(own) = text.strip_prefix('@') else {
+        let Some(builtin) = text.strip_prefix('@') else {
             return Ok(match text {
                 "key" => Self::Key,
                 path => Self::Payload(path.to_owned()),
             });
         };
-        let metadata = own.strip_prefix("metadata.");
-        match (own, metadata.filter(|name| !name.is_empty())) {
+        let metadata = builtin.strip_prefix("metadata.");
+        match (builtin, metadata.filter(|name| !name.is_empty())) {
             ("key", _) => Ok(Self::Key),
             ("id", _) => Ok(Self::Id),
             (_, Some(name)) => Ok(Self::Metadata(name.to_owned())),
-            _ => Err(format!("`{text}` is no key; it is {KNOWN}")),
+            _ => Err(format!("`{text}` is not a valid key; use {VALID_FORMS}")),
         }
     }
 
-    /// Whether it is looked for in the payload, which has to be JSON then.
+    /// Returns whether the key is read from the payload, which must then be JSON.
     pub(crate) fn is_in_payload(&self) -> bool {
         matches!(self, Self::Payload(_))
     }
 
-    /// Returns where a message of a source goes. Those without the key share the first lane.
-    pub(super) fn way(&self, source: &str, message: &Message, lanes: usize) -> Way {
+    /// Returns the lane for a message from `source`. Messages without the key share the first lane.
+    pub(super) fn route(&self, source: &str, message: &Message, lanes: usize) -> LaneRoute {
         if message.table_event().is_some() {
-            return Way::Alone;
+            return LaneRoute::Barrier;
         }
         let hash = |key: &[u8]| {
             let mut hasher = DefaultHasher::new();
@@ -73,7 +74,7 @@ impl LaneKey {
                 .map(|value| hash(value.as_bytes())),
             Self::Payload(path) => {
                 let is_absent = message.payload.is_absent();
-                // Cheap: the bytes are shared, and what is parsed here is not kept.
+                // Cheap: the bytes are shared, and the parsed value is not kept.
                 let row = if is_absent {
                     message.before.clone().map(Payload::from)
                 } else {
@@ -81,17 +82,18 @@ impl LaneKey {
                 };
                 let key = row.and_then(|mut row| text_at(row.value().ok()?, path));
                 if key.is_none() && is_absent {
-                    // I4: a deletion that tells only which row goes may not overtake what was written of it.
-                    return Way::Alone;
+                    // I4: a delete that carries only the row's identity must not overtake earlier
+                    // writes to that row.
+                    return LaneRoute::Barrier;
                 }
                 key.map(|key| hash(key.as_bytes()))
             }
         };
-        Way::Lane(found.map_or(0, |hash| (hash % lanes.max(1) as u64) as usize))
+        LaneRoute::Lane(found.map_or(0, |hash| (hash % lanes.max(1) as u64) as usize))
     }
 }
 
-/// Returns the value at a path as text: a number and its text are one key.
+/// Returns the value at a path as a string, so that a number and its string form are the same key.
 fn text_at(root: &Value, path: &str) -> Option<String> {
     match get_path(root, path)? {
         Value::Null => None,
@@ -106,41 +108,44 @@ mod tests {
 
     use super::*;
 
-    fn way(key: &str, message: &Message) -> Way {
+    fn route(key: &str, message: &Message) -> LaneRoute {
         let key = LaneKey::parse(key).unwrap();
-        key.way("in", message, 32)
+        key.route("in", message, 32)
     }
 
     #[test]
-    fn i4_what_has_one_key_goes_one_way() {
+    fn i4_same_key_maps_to_same_lane() {
         let one = Message::new("1", r#"{"customer":{"id":7},"n":1}"#).with_key("a");
         let two = Message::new("2", r#"{"customer":{"id":"7"},"n":2}"#).with_key("b");
-        assert_eq!(way("customer.id", &one), way("customer.id", &two));
-        assert_ne!(way("n", &one), way("n", &two));
-        assert_ne!(way("key", &one), way("key", &two));
-        assert_eq!(way("key", &one), way("@key", &one));
+        assert_eq!(route("customer.id", &one), route("customer.id", &two));
+        assert_ne!(route("n", &one), route("n", &two));
+        assert_ne!(route("key", &one), route("key", &two));
+        assert_eq!(route("key", &one), route("@key", &one));
         for message in [&one, &two] {
-            assert_eq!(way("nothing.here", message), Way::Lane(0));
-            assert_eq!(way("@metadata.tenant", message), Way::Lane(0));
+            assert_eq!(route("nothing.here", message), LaneRoute::Lane(0));
+            assert_eq!(route("@metadata.tenant", message), LaneRoute::Lane(0));
         }
     }
 
     #[test]
-    fn i4_a_deletion_goes_after_what_was_written_of_its_row() {
+    fn i4_delete_follows_earlier_writes_to_its_row() {
         let written = Message::new("1", r#"{"customer":7}"#);
         let mut deleted = Message::new("1", "");
         deleted.payload = Payload::absent();
-        assert_eq!(way("customer", &deleted), Way::Alone);
+        assert_eq!(route("customer", &deleted), LaneRoute::Barrier);
         deleted.before = Some(r#"{"customer":7}"#.into());
-        assert_eq!(way("customer", &deleted), way("customer", &written));
+        assert_eq!(route("customer", &deleted), route("customer", &written));
         let event = Message::of_table("t", TableEvent::truncate(false, false));
-        assert_eq!(way("key", &event), Way::Alone);
+        assert_eq!(route("key", &event), LaneRoute::Barrier);
     }
 
     #[test]
-    fn a_key_that_no_message_has_is_refused() {
+    fn rejects_invalid_keys() {
         for text in ["@metadata.", "@operation", "@"] {
-            assert!(LaneKey::parse(text).unwrap_err().contains(KNOWN), "{text}");
+            assert!(
+                LaneKey::parse(text).unwrap_err().contains(VALID_FORMS),
+                "{text}"
+            );
         }
     }
 }

@@ -1,62 +1,66 @@
-//! Several writers of one sink: each has keys of its own, and writes them in the order of the log (I4).
+//! Parallel writers for one sink. Each lane owns a subset of the keys and writes them in log order
+//! (I4).
 //!
-//! A sink's feed is divided among them. What one cannot write yet holds up its lane alone, until the others are too far ahead.
+//! The sink's feed is partitioned across the lanes. A stalled lane blocks only itself until the
+//! others get too far ahead.
 
 use std::sync::Arc;
 
-use hermod_sdk::{Record, Repeats, SinkFactory, Text};
+use hermod_sdk::{DeliveryGuarantee, SinkFactory, SinkRecord, Text};
 use tokio::{sync::mpsc, time::Instant};
 
 use super::{
-    Delivery,
-    gather::Gather,
-    lane_key::{LaneKey, Way},
-    prefix::Prefix,
-    unconfirmed::Unconfirmed,
+    SinkDelivery,
+    batcher::SinkBatcher,
+    lane_key::{LaneKey, LaneRoute},
+    lane_progress::LaneProgress,
+    unconfirmed::UnconfirmedWrites,
 };
 use crate::{
-    graph::STOPS,
-    pass::{Feed, Work},
-    progress::Mark,
-    stop::Stop,
+    dispatcher::{SinkFeed, SinkWork},
+    graph::STOP_REASON,
+    progress::ProgressMark,
+    stop::StopReason,
 };
 
-/// The lanes of a sink, as its document says.
+/// A sink's parallelism settings from the workflow definition.
 #[derive(Clone, Debug)]
 pub(crate) struct LanePlan {
     pub(crate) count: usize,
     pub(crate) key: LaneKey,
 }
 
-/// Says why a sink cannot have several writers; none if it can.
-pub(crate) fn refusal(factory: &dyn SinkFactory) -> Option<&'static str> {
-    if factory.repeats() == Repeats::Transactional {
+/// Returns why a sink cannot have parallel writers, or `None` if it can.
+pub(crate) fn lanes_unsupported_reason(factory: &dyn SinkFactory) -> Option<&'static str> {
+    if factory.repeats() == DeliveryGuarantee::Transactional {
         return Some(
-            "its token counts one sequence of messages, and would take what a slower lane brings for repeats",
+            "its committed offset tracks a single sequence, so messages from a slower lane \
+             would be treated as duplicates",
         );
     }
-    (!factory.terms().lanes).then_some("its target has one writer at a time")
+    (!factory.terms().lanes).then_some("its target supports only one writer at a time")
 }
 
-/// Where a writer notes how far it has come.
+/// Where a writer records its progress.
 #[derive(Clone)]
-pub(super) enum Cursor {
-    /// It writes everything that the sink gets.
+pub(super) enum WriterCursor {
+    /// The writer handles all of the sink's messages.
     Whole,
-    /// It has one lane.
-    Lane(Arc<Prefix>),
+    /// The writer handles one lane.
+    Lane(Arc<LaneProgress>),
 }
 
-/// What comes to one lane.
-pub(super) struct Lane {
-    // Without a limit of its own: `Prefix::room` bounds what waits in all lanes together (I9).
-    queue: mpsc::UnboundedReceiver<Work>,
+/// The receiving end of a lane.
+pub(super) struct LaneReceiver {
+    // Unbounded here, because `LaneProgress::wait_for_capacity` bounds the total across all lanes
+    // (I9).
+    queue: mpsc::UnboundedReceiver<SinkWork>,
 }
 
-impl Lane {
-    /// Makes a lane that ends after some work.
+impl LaneReceiver {
+    /// Creates a lane that yields the given work and then ends.
     #[cfg(test)]
-    pub(super) fn of(work: impl IntoIterator<Item = Work>) -> Self {
+    pub(super) fn from_work(work: impl IntoIterator<Item = SinkWork>) -> Self {
         let (sender, queue) = mpsc::unbounded_channel();
         for work in work {
             sender.send(work).expect("the lane is open");
@@ -64,11 +68,11 @@ impl Lane {
         Self { queue }
     }
 
-    pub(super) async fn next(&mut self) -> Option<Work> {
+    pub(super) async fn next(&mut self) -> Option<SinkWork> {
         self.queue.recv().await
     }
 
-    pub(super) async fn next_until(&mut self, until: Option<Instant>) -> Option<Work> {
+    pub(super) async fn next_until(&mut self, until: Option<Instant>) -> Option<SinkWork> {
         match until {
             None => self.queue.try_recv().ok(),
             Some(until) => tokio::time::timeout_at(until, self.queue.recv())
@@ -77,50 +81,50 @@ impl Lane {
         }
     }
 
-    pub(super) fn is_over(&self) -> bool {
+    pub(super) fn is_finished(&self) -> bool {
         self.queue.is_closed() && self.queue.is_empty()
     }
 }
 
-/// What a sink's feed goes to.
-pub(crate) enum Writer {
-    /// One that writes everything.
-    One(Box<Delivery>),
-    /// The writers of its lanes.
-    Lanes(Box<Divider>),
+/// The consumer of a sink's feed.
+pub(crate) enum FeedConsumer {
+    /// A single writer.
+    Single(Box<SinkDelivery>),
+    /// One writer per lane.
+    Lanes(Box<LaneRouter>),
 }
 
-impl Writer {
+impl FeedConsumer {
     /// Runs until the feed ends.
-    pub(crate) async fn run(self, feed: Feed) -> Result<(), Stop> {
+    pub(crate) async fn run(self, feed: SinkFeed) -> Result<(), StopReason> {
         match self {
-            Self::One(delivery) => delivery.run(feed).await,
-            Self::Lanes(divider) => divider.run(feed).await,
+            Self::Single(delivery) => delivery.run(feed).await,
+            Self::Lanes(router) => router.run(feed).await,
         }
     }
 }
 
 /// Writes one lane.
 pub(crate) struct LaneWriter {
-    delivery: Delivery,
-    lane: Lane,
+    delivery: SinkDelivery,
+    lane: LaneReceiver,
 }
 
-/// Divides what a sink gets among its lanes.
-pub(crate) struct Divider {
-    delivery: Delivery,
+/// Partitions a sink's messages across its lanes.
+pub(crate) struct LaneRouter {
+    delivery: SinkDelivery,
     key: LaneKey,
     source: Text,
-    prefix: Arc<Prefix>,
-    lanes: Vec<mpsc::UnboundedSender<Work>>,
+    tracker: Arc<LaneProgress>,
+    lanes: Vec<mpsc::UnboundedSender<SinkWork>>,
 }
 
-impl Delivery {
-    /// Divides the delivery from a cursor on.
-    pub(crate) fn divide(self, plan: LanePlan, cursor: u64) -> (Divider, Vec<LaneWriter>) {
+impl SinkDelivery {
+    /// Splits the delivery into lanes, starting at `cursor`.
+    pub(crate) fn into_lanes(self, plan: LanePlan, cursor: u64) -> (LaneRouter, Vec<LaneWriter>) {
         let progress = (self.index, self.progress.clone());
-        let prefix = Prefix::new(progress, (plan.count, cursor), &self.plan.batch);
-        let prefix = Arc::new(prefix);
+        let tracker = LaneProgress::new(progress, (plan.count, cursor), &self.plan.batch);
+        let tracker = Arc::new(tracker);
         let (mut lanes, mut writers) = (Vec::new(), Vec::new());
         for lane in 0..plan.count {
             let (sender, queue) = mpsc::unbounded_channel();
@@ -128,134 +132,135 @@ impl Delivery {
             writers.push(LaneWriter {
                 delivery: Self {
                     lane,
-                    cursor: Cursor::Lane(prefix.clone()),
+                    cursor: WriterCursor::Lane(tracker.clone()),
                     ..self.clone()
                 },
-                lane: Lane { queue },
+                lane: LaneReceiver { queue },
             });
         }
-        let divider = Divider {
+        let router = LaneRouter {
             source: self.source.clone(),
             delivery: self,
             key: plan.key,
-            prefix,
+            tracker,
             lanes,
         };
-        (divider, writers)
+        (router, writers)
     }
 
-    /// Returns the sink's id.
+    /// Returns the sink ID.
     pub(crate) fn id(&self) -> &Text {
         &self.id
     }
 
-    /// Lets the cursor pass what is written, or a dead letter on disk (I3).
-    pub(super) fn advance(&self, mark: Mark) {
+    /// Advances the cursor past messages that are written or durably dead-lettered (I3).
+    pub(super) fn advance(&self, mark: ProgressMark) {
         match &self.cursor {
-            Cursor::Whole => self.progress.advance(self.index, mark),
-            Cursor::Lane(prefix) => prefix.finish(self.lane, mark.next),
+            WriterCursor::Whole => self.progress.advance(self.index, mark),
+            WriterCursor::Lane(tracker) => tracker.finish(self.lane, mark.next),
         }
     }
 }
 
 impl LaneWriter {
     /// Writes until the lane ends, then flushes and closes the sink.
-    pub(crate) async fn run(self) -> Result<(), Stop> {
+    pub(crate) async fn run(self) -> Result<(), StopReason> {
         let Self { delivery, mut lane } = self;
-        // The first work stands for nothing: it says that the sink answers.
+        // The first work item is empty; it only signals that the sink is reachable.
         if lane.next().await.is_none() {
             return Ok(());
         }
         let terms = delivery.factory.terms();
         let shape = (delivery.factory.spec().partial, terms);
-        let mut gather = Gather::new(lane, &delivery.plan, shape);
-        let mut unconfirmed = Unconfirmed::new(None, delivery.backoff());
+        let mut batcher = SinkBatcher::new(lane, &delivery.plan, shape);
+        let mut unconfirmed = UnconfirmedWrites::new(None, delivery.backoff());
         let Some(mut sink) = delivery.open().await? else {
             return Ok(());
         };
         let is_written = delivery
-            .write_all(&mut *sink, &mut gather, &mut unconfirmed)
+            .write_all(&mut *sink, &mut batcher, &mut unconfirmed)
             .await?;
         if is_written && delivery.finish(&mut *sink, &mut unconfirmed).await? {
             return Ok(());
         }
-        // Only a sink that confirms later loses what it had taken, and that has one writer.
-        let reason = format!("sink `{}` lost what it had confirmed", delivery.id);
-        Err(Stop::failed(reason))
+        // Only a sink with deferred confirmation can lose accepted messages, and such a sink has a
+        // single writer.
+        let reason = format!("sink `{}` lost messages that it had confirmed", delivery.id);
+        Err(StopReason::failed(reason))
     }
 }
 
-impl Divider {
-    /// Divides until the feed ends.
-    pub(crate) async fn run(self, mut feed: Feed) -> Result<(), Stop> {
+impl LaneRouter {
+    /// Routes messages until the feed ends.
+    pub(crate) async fn run(self, mut feed: SinkFeed) -> Result<(), StopReason> {
         for lane in &self.lanes {
-            // A closed lane means that its writer has stopped; the pipeline ends then.
-            drop(lane.send(Work::default()));
+            // A closed lane means that its writer has stopped, which stops the pipeline.
+            drop(lane.send(SinkWork::default()));
         }
         while let Some(work) = feed.next().await? {
-            self.prefix.room().await;
-            self.divide(work).await?;
+            self.tracker.wait_for_capacity().await;
+            self.route(work).await?;
         }
         Ok(())
     }
 
-    async fn divide(&self, work: Work) -> Result<(), Stop> {
-        if let Some(hole) = &work.lost {
-            // I4: what is lost keeps its place in the order.
-            self.prefix.idle().await;
-            self.delivery.name_lost(hole).await?;
-            self.prefix.handed_out(work.next);
+    async fn route(&self, work: SinkWork) -> Result<(), StopReason> {
+        if let Some(lost) = &work.lost {
+            // I4: a lost range keeps its place in the order.
+            self.tracker.wait_until_idle().await;
+            self.delivery.record_lost(lost).await?;
+            self.tracker.mark_dispatched(work.next);
             return Ok(());
         }
         let count = self.lanes.len();
-        let mut parts: Vec<Vec<Record>> = vec![Vec::new(); count];
-        let mut is_alone = false;
+        let mut parts: Vec<Vec<SinkRecord>> = vec![Vec::new(); count];
+        let mut in_barrier = false;
         for mut record in work.records {
             let message = &record.message;
-            let way = match message.metadata.get(STOPS) {
-                Some(_) => Way::Alone,
-                None => self.key.way(&self.source, message, count),
+            let route = match message.metadata.get(STOP_REASON) {
+                Some(_) => LaneRoute::Barrier,
+                None => self.key.route(&self.source, message, count),
             };
-            if is_alone || way == Way::Alone {
-                // What comes alone waits for all lanes, and all that comes behind it waits for that.
-                if is_alone != (way == Way::Alone) {
-                    self.hand_out(&mut parts, record.seq);
-                    self.prefix.idle().await;
+            if in_barrier || route == LaneRoute::Barrier {
+                // A barrier waits for all lanes to drain, and later messages wait for the barrier.
+                if in_barrier != (route == LaneRoute::Barrier) {
+                    self.dispatch(&mut parts, record.seq);
+                    self.tracker.wait_until_idle().await;
                 }
-                is_alone = way == Way::Alone;
+                in_barrier = route == LaneRoute::Barrier;
             }
             if let Some(position) = record.message.position.take() {
-                self.prefix.follow(record.seq + 1, position);
+                self.tracker.record_position(record.seq + 1, position);
             }
-            let lane = match way {
-                Way::Lane(lane) => lane,
-                Way::Alone => 0,
+            let lane = match route {
+                LaneRoute::Lane(lane) => lane,
+                LaneRoute::Barrier => 0,
             };
             parts[lane].push(record);
         }
         if let Some(position) = work.position {
-            self.prefix.follow(work.next, position);
+            self.tracker.record_position(work.next, position);
         }
-        self.hand_out(&mut parts, work.next);
-        if is_alone {
-            self.prefix.idle().await;
+        self.dispatch(&mut parts, work.next);
+        if in_barrier {
+            self.tracker.wait_until_idle().await;
         }
         Ok(())
     }
 
-    /// Gives each lane its part; with them everything below `end` is handed out.
-    fn hand_out(&self, parts: &mut [Vec<Record>], end: u64) {
-        // I3: known as open in every lane before one of them can finish its part.
+    /// Sends each lane its records. After this, everything below `end` has been dispatched.
+    fn dispatch(&self, parts: &mut [Vec<SinkRecord>], end: u64) {
+        // I3: register the records in every lane before any lane can finish its share.
         for (lane, records) in parts.iter().enumerate() {
-            self.prefix.open(lane, records);
+            self.tracker.register(lane, records);
         }
-        self.prefix.handed_out(end);
+        self.tracker.mark_dispatched(end);
         for (lane, records) in self.lanes.iter().zip(parts) {
             let Some(last) = records.last() else { continue };
-            let work = Work {
+            let work = SinkWork {
                 next: last.seq + 1,
                 records: std::mem::take(records),
-                ..Work::default()
+                ..SinkWork::default()
             };
             drop(lane.send(work));
         }

@@ -1,16 +1,19 @@
-//! What comes behind a dead letter of its key.
+//! Holds back messages that follow a dead letter with the same key.
 
 use hermod_sdk::{ErrorKind, Text};
 
-use super::{Delivery, part::Part};
-use crate::{dead_letter::WAITS, stop::Stop};
+use super::{SinkDelivery, pending_batch::PendingBatch};
+use crate::{dead_letter::WAITS, stop::StopReason};
 
-impl Delivery {
-    /// Makes dead letters of messages whose key has an earlier one that is open, where such letters are put back by themselves:
-    /// written before it, they would be overwritten by an older value.
-    pub(super) async fn keep_order(&self, part: &mut Part) -> Result<(), Stop> {
+impl SinkDelivery {
+    /// Dead-letters messages whose key has an earlier open dead letter, if automatic replay is
+    /// enabled. Otherwise the replay would overwrite them with an older value.
+    pub(super) async fn enforce_key_order(
+        &self,
+        part: &mut PendingBatch,
+    ) -> Result<(), StopReason> {
         let letters = self.dead_letters.as_ref();
-        let Some(letters) = letters.filter(|letters| !letters.lines().is_idle()) else {
+        let Some(letters) = letters.filter(|letters| !letters.key_queues().is_idle()) else {
             return Ok(());
         };
         let mut waiting = Vec::new();
@@ -18,14 +21,20 @@ impl Delivery {
             let seq = attempt.record.seq;
             let message = (seq, &attempt.record.message);
             let replay_of = || self.buffer.replay_of(seq);
-            let Some(behind) = letters.lines().behind(&self.id, message, replay_of) else {
-                part.put(attempt);
+            let Some(blocker) = letters
+                .key_queues()
+                .find_blocker(&self.id, message, replay_of)
+            else {
+                part.push(attempt);
                 continue;
             };
-            let reason = format!("waits for dead letter {} of the same key", behind.seq);
-            let mut entry = self.entry(attempt, ErrorKind::Rejected, &reason);
+            let reason = format!(
+                "waiting for dead letter {}, which has the same key",
+                blocker.seq
+            );
+            let mut entry = self.dead_letter_entry(attempt, ErrorKind::Rejected, &reason);
             entry.kind = Text::from_static(WAITS);
-            entry.time_ms = entry.time_ms.max(behind.since_ms);
+            entry.time_ms = entry.time_ms.max(blocker.since_ms);
             waiting.push(entry);
         }
         self.dead_letter(waiting).await

@@ -4,11 +4,12 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Batch, Committed, ConnectorError, ErrorKind, Host, Policy, Sink, SinkContext, SinkFactory,
-    Written,
+    Batch, CommittedOffset, ConnectorError, ErrorKind, ErrorPolicy, Sink, SinkContext, SinkFactory,
+    SinkHost, SinkWriteResult,
 };
 
-/// The kind of a sink that an embedding program passes as an object. It cannot be opened a second time.
+/// Kind of a sink that an embedding application passes as an object. Such a sink cannot be
+/// reopened.
 pub const OBJECT_SINK_KIND: &str = "embedded";
 
 /// A sink that is closed and opened again before the first call that follows an [`ErrorKind::Auth`] error. If opening fails, that
@@ -17,9 +18,10 @@ pub(super) struct ReauthenticatingSink {
     sink: Option<Box<dyn Sink>>,
     factory: Arc<dyn SinkFactory>,
     context: SinkContext,
-    host: Host,
-    is_refused: bool,
-    /// I3: a sink that holds messages it has not confirmed is not replaced here. The delivery reopens it and sends them again.
+    host: SinkHost,
+    has_auth_failed: bool,
+    /// I3: a sink with unconfirmed messages is not replaced here. The sink writer reopens it and
+    /// resends them.
     has_unconfirmed: bool,
 }
 
@@ -28,7 +30,7 @@ impl ReauthenticatingSink {
         sink: Box<dyn Sink>,
         factory: &Arc<dyn SinkFactory>,
         context: &SinkContext,
-        host: &Host,
+        host: &SinkHost,
     ) -> Box<dyn Sink> {
         if factory.spec().kind == OBJECT_SINK_KIND {
             return sink;
@@ -38,18 +40,18 @@ impl ReauthenticatingSink {
             factory: factory.clone(),
             context: context.clone(),
             host: host.clone(),
-            is_refused: false,
+            has_auth_failed: false,
             has_unconfirmed: false,
         })
     }
 
     async fn current(&mut self) -> Result<&mut Box<dyn Sink>, ConnectorError> {
-        if std::mem::take(&mut self.is_refused)
+        if std::mem::take(&mut self.has_auth_failed)
             && !self.has_unconfirmed
-            && let Some(mut refused) = self.sink.take()
+            && let Some(mut stale) = self.sink.take()
         {
-            // Closing may be refused as well; nothing depends on it.
-            drop(refused.close().await);
+            // Closing may fail authentication too, which is harmless.
+            drop(stale.close().await);
         }
         let sink = if let Some(sink) = self.sink.take() {
             sink
@@ -57,21 +59,23 @@ impl ReauthenticatingSink {
             let opened = self.factory.open_in(self.context.clone(), &self.host).await;
             opened.map_err(|error| match error.kind().policy() {
                 // A malformed secret, for example, is not the fault of the messages.
-                Policy::DeadLetter => ConnectorError::new(ErrorKind::Unavailable, error.report()),
-                Policy::Pause | Policy::Stop => error,
+                ErrorPolicy::DeadLetter => {
+                    ConnectorError::new(ErrorKind::Unavailable, error.report())
+                }
+                ErrorPolicy::Pause | ErrorPolicy::Stop => error,
             })?
         };
         Ok(self.sink.insert(sink))
     }
 
     fn observe<T>(&mut self, result: Result<T, ConnectorError>) -> Result<T, ConnectorError> {
-        result.inspect_err(|error| self.is_refused = error.kind() == ErrorKind::Auth)
+        result.inspect_err(|error| self.has_auth_failed = error.kind() == ErrorKind::Auth)
     }
 }
 
 #[async_trait]
 impl Sink for ReauthenticatingSink {
-    async fn write(&mut self, batch: &Batch) -> Result<Written, ConnectorError> {
+    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         let written = self.current().await?.write(batch).await;
         self.has_unconfirmed |= written.is_ok() && self.factory.terms().confirms_later.is_some();
         self.observe(written)
@@ -90,7 +94,7 @@ impl Sink for ReauthenticatingSink {
         }
     }
 
-    fn committed(&self) -> &[Committed] {
+    fn committed(&self) -> &[CommittedOffset] {
         match &self.sink {
             Some(sink) => sink.committed(),
             None => &[],

@@ -1,73 +1,74 @@
-//! What a sink has taken and confirms with its next flush only.
+//! Tracks writes that a sink has accepted but confirms only on its next flush.
 
 use std::time::Duration;
 
-use hermod_sdk::Uncommitted;
+use hermod_sdk::UnflushedLimits;
 use tokio::time::Instant;
 
-use crate::{backoff::Backoff, progress::Mark};
+use crate::{backoff::Backoff, progress::ProgressMark};
 
-/// Marks that the cursor may not pass yet.
-pub(super) struct Unconfirmed {
-    limit: Option<Uncommitted>,
+/// Progress that the cursor must not reflect until the next flush.
+pub(super) struct UnconfirmedWrites {
+    limit: Option<UnflushedLimits>,
     bytes: usize,
-    // When the first of them must be flushed.
-    until: Option<Instant>,
-    mark: Option<Mark>,
-    /// How long to wait after a flush that failed: all of it is given to the sink again each time.
+    // Flush deadline of the oldest write.
+    deadline: Option<Instant>,
+    mark: Option<ProgressMark>,
+    /// Backoff after a failed flush. Every retry resends all unconfirmed messages.
     pub(super) backoff: Backoff,
 }
 
-impl Unconfirmed {
-    pub(super) fn new(limit: Option<Uncommitted>, backoff: Backoff) -> Self {
+impl UnconfirmedWrites {
+    pub(super) fn new(limit: Option<UnflushedLimits>, backoff: Backoff) -> Self {
         Self {
             limit,
             bytes: 0,
-            until: None,
+            deadline: None,
             mark: None,
             backoff,
         }
     }
 
-    /// Takes in what was written; returns the mark that the cursor may pass at once.
-    pub(super) fn take(&mut self, mark: Mark, bytes: usize) -> Option<Mark> {
+    /// Records a write, and returns its mark if the cursor may advance immediately.
+    pub(super) fn record(&mut self, mark: ProgressMark, bytes: usize) -> Option<ProgressMark> {
         let Some(limit) = self.limit else {
             return Some(mark);
         };
         if bytes == 0 && self.mark.is_none() {
-            // Everything was filtered, and nothing is under way.
+            // Everything was filtered out, and nothing is pending.
             return Some(mark);
         }
         self.bytes += bytes;
         let age = Duration::from_millis(limit.age_max_ms);
-        self.until.get_or_insert_with(|| Instant::now() + age);
+        self.deadline.get_or_insert_with(|| Instant::now() + age);
         match &mut self.mark {
-            Some(before) => before.follow(mark),
+            Some(before) => before.advance_to(mark),
             None => self.mark = Some(mark),
         }
         None
     }
 
-    /// Whether there is something to confirm.
-    pub(super) fn is_some(&self) -> bool {
+    /// Returns whether any write is unconfirmed.
+    pub(super) fn has_pending(&self) -> bool {
         self.mark.is_some()
     }
 
-    /// When it must be flushed at the latest.
-    pub(super) fn until(&self) -> Option<Instant> {
-        self.until
+    /// Returns the flush deadline.
+    pub(super) fn deadline(&self) -> Option<Instant> {
+        self.deadline
     }
 
-    /// Whether it must be flushed before more is written.
+    /// Returns whether a flush is required before the next write.
     pub(super) fn is_due(&self) -> bool {
         let bytes_max = self.limit.map_or(usize::MAX, |limit| limit.bytes_max);
-        self.bytes >= bytes_max || self.until.is_some_and(|until| until <= Instant::now())
+        self.bytes >= bytes_max || self.deadline.is_some_and(|until| until <= Instant::now())
     }
 
-    /// Gives out the mark that a flush has confirmed, or that is given up.
-    pub(super) fn settle(&mut self) -> Option<Mark> {
+    /// Resets the state and returns the pending mark, after a flush has confirmed it or the writes
+    /// were abandoned.
+    pub(super) fn take_mark(&mut self) -> Option<ProgressMark> {
         self.bytes = 0;
-        self.until = None;
+        self.deadline = None;
         self.mark.take()
     }
 }

@@ -1,45 +1,47 @@
-//! Writes one part of a sink's work until each of its messages is written or a dead letter.
+//! Writes one batch until each of its messages is written or dead-lettered.
 
 use std::{sync::atomic::Ordering, time::Duration};
 
-use hermod_sdk::{ConnectorError, ErrorKind, Outcome, Policy, Sink, Written};
+use hermod_sdk::{ConnectorError, ErrorKind, ErrorPolicy, RecordOutcome, Sink, SinkWriteResult};
 use tokio::time::Instant;
 
-use super::{Delivery, part::Part};
-use crate::{backoff::Backoff, clock, document::OnOutage, progress::Mark, stop::Stop};
+use super::{SinkDelivery, pending_batch::PendingBatch};
+use crate::{
+    backoff::Backoff, clock, document::OnOutage, progress::ProgressMark, stop::StopReason,
+};
 
-/// How the writing of a part ended.
-pub(super) enum End {
-    /// Everything is settled; the cursor may pass.
-    Done(Mark),
-    /// The sink refuses the part as a whole; nothing of it is written.
-    Refused(Part),
-    /// The sink was away, and is tried with the first of these before it gets the rest.
-    Small(Part, Part),
-    /// The sink failed, and with it what it had taken before without confirming it.
+/// The outcome of writing a batch.
+pub(super) enum BatchWriteEnd {
+    /// Every message is settled, so the cursor may advance.
+    Done(ProgressMark),
+    /// The sink rejected the whole batch and wrote none of it.
+    Rejected(PendingBatch),
+    /// The sink was unreachable. Probe it with the first batch before sending the second.
+    Probe(PendingBatch, PendingBatch),
+    /// The sink failed and lost the messages it had accepted but not confirmed.
     Lost,
 }
 
-/// What a round of writing left to do.
-enum Round {
-    /// Something was written or settled; begin the backoff anew.
+/// The outcome of one write attempt.
+enum AttemptOutcome {
+    /// Some messages were written or settled; reset the backoff.
     Progress,
-    /// Nothing moved; wait at least this long.
+    /// No progress; wait at least this long.
     Wait(Duration),
-    /// The sink is away; wait at least this long.
-    Away(Duration),
-    /// The sink is away, and messages became dead letters for that reason.
-    GivenUp,
+    /// The sink is unreachable; wait at least this long.
+    Unreachable(Duration),
+    /// The sink is unreachable, so the messages were dead-lettered.
+    GaveUp,
 }
 
-/// What came of the tries before.
-pub(super) struct Tries {
+/// Retry state of a batch.
+pub(super) struct BatchRetryState {
     backoff: Backoff,
-    /// How often in a row the sink was away.
+    /// Number of consecutive attempts that failed with an outage.
     outages: u32,
 }
 
-impl Tries {
+impl BatchRetryState {
     pub(super) fn new(backoff: Backoff) -> Self {
         Self {
             backoff,
@@ -48,87 +50,93 @@ impl Tries {
     }
 }
 
-impl Delivery {
-    pub(super) async fn write_part(
+impl SinkDelivery {
+    pub(super) async fn write_batch(
         &self,
         sink: &mut dyn Sink,
-        mut part: Part,
-        tries: &mut Tries,
+        mut part: PendingBatch,
+        attempts: &mut BatchRetryState,
         has_unconfirmed: bool,
-    ) -> Result<End, Stop> {
-        let (given, confirms_later) = (part.len(), self.factory.terms().confirms_later.is_some());
-        self.board.hold((self.index, self.lane), part.oldest_ms());
+    ) -> Result<BatchWriteEnd, StopReason> {
+        let (initial_len, confirms_later) =
+            (part.len(), self.factory.terms().confirms_later.is_some());
+        self.status
+            .set_oldest_in_flight((self.index, self.lane), part.oldest_ms());
         self.quarantine(&mut part).await?;
         loop {
-            self.keep_order(&mut part).await?;
+            self.enforce_key_order(&mut part).await?;
             self.skip(&mut part);
             if part.is_empty() {
                 break;
             }
-            let trial = self.flow.admit().await;
-            // It may have been paused for long.
+            let probe = self.flow.admit().await;
+            // Check again, because the sink may have been paused for a long time.
             if self.skip(&mut part) > 0 {
                 continue;
             }
-            if let Some((_, enough)) = &trial {
-                match part.begin_with(*enough) {
-                    (first, Some(rest)) => return Ok(End::Small(first, rest)),
+            if let Some((_, probe_size)) = &probe {
+                match part.split_leading(*probe_size) {
+                    (first, Some(rest)) => return Ok(BatchWriteEnd::Probe(first, rest)),
                     (whole, None) => part = whole,
                 }
             }
             let messages = part.len();
-            if let Some(pace) = &self.pace {
-                pace.wait(messages).await;
+            if let Some(limiter) = &self.rate_limiter {
+                limiter.wait(messages).await;
             }
             let mut batch = part.lend(&self.context.stream, self.context.epoch);
-            self.complete(&mut batch.token);
-            let began = Instant::now();
+            self.fill_partitions(&mut batch.token);
+            let started = Instant::now();
             let result = self.write_guarded(sink, &batch, part.is_isolated()).await;
-            part.take_back(batch);
+            part.restore(batch);
             if let Ok(written) = &result {
-                self.trace(&part, written, began);
+                self.trace(&part, written, started);
             }
             let round = match result {
-                Ok(Written::All) => {
-                    self.confirmed(messages, part.oldest_ms());
+                Ok(SinkWriteResult::All) => {
+                    self.record_confirmed(messages, part.oldest_ms());
                     part.clear();
-                    Round::Progress
+                    AttemptOutcome::Progress
                 }
-                Ok(Written::Each(outcomes)) => {
-                    self.settle(&mut part, outcomes, &mut tries.outages).await?
+                Ok(SinkWriteResult::Each(outcomes)) => {
+                    self.settle(&mut part, outcomes, &mut attempts.outages)
+                        .await?
                 }
                 Err(error) => match error.kind().policy() {
-                    Policy::DeadLetter if part.divisible() => {
-                        self.flow.answered(began);
-                        return Ok(End::Refused(part));
+                    ErrorPolicy::DeadLetter if part.is_divisible() => {
+                        self.flow.record_response(started);
+                        return Ok(BatchWriteEnd::Rejected(part));
                     }
-                    Policy::DeadLetter => self.refused(&mut part, &error).await?,
-                    Policy::Pause if self.gives_up(tries.outages) => {
+                    ErrorPolicy::DeadLetter => self.handle_rejection(&mut part, &error).await?,
+                    ErrorPolicy::Pause if self.should_give_up(attempts.outages) => {
                         self.give_up(&mut part, &error).await?;
-                        Round::GivenUp
+                        AttemptOutcome::GaveUp
                     }
-                    Policy::Pause | Policy::Stop => {
-                        tries.outages += 1;
-                        self.pause(&error, "write", (began, &mut tries.backoff))
+                    ErrorPolicy::Pause | ErrorPolicy::Stop => {
+                        attempts.outages += 1;
+                        self.back_off(&error, "write", (started, &mut attempts.backoff))
                             .await?;
-                        // I3: what it took of this part and has not confirmed may be lost with the failure too.
-                        if has_unconfirmed || (confirms_later && part.len() < given) {
-                            return Ok(End::Lost);
+                        // I3: the failure may also have lost accepted but unconfirmed messages of
+                        // this batch.
+                        if has_unconfirmed || (confirms_later && part.len() < initial_len) {
+                            return Ok(BatchWriteEnd::Lost);
                         }
                         continue;
                     }
                 },
             };
-            self.go_on_after(round, (messages, began), &part, tries)
+            self.finish_attempt(round, (messages, started), &part, attempts)
                 .await;
         }
-        self.board.block_lane((self.index, self.lane), None);
-        self.board.hold((self.index, self.lane), None);
-        Ok(End::Done(part.mark()))
+        self.status.set_lane_error((self.index, self.lane), None);
+        self.status
+            .set_oldest_in_flight((self.index, self.lane), None);
+        Ok(BatchWriteEnd::Done(part.mark()))
     }
 
-    /// Leaves out what somebody has given up for this sink (I3: on purpose, and counted); returns how many that are.
-    fn skip(&self, part: &mut Part) -> usize {
+    /// Removes the messages that a user chose to skip for this sink, and returns their count (I3:
+    /// deliberate and counted).
+    fn skip(&self, part: &mut PendingBatch) -> usize {
         let until = self.flow.skipped();
         for record in part
             .records()
@@ -137,79 +145,79 @@ impl Delivery {
         {
             self.progress.exclude(record.seq..record.seq + 1);
         }
-        let skipped = part.pass_below(until);
+        let skipped = part.remove_below(until);
         if skipped > 0 {
             self.skipped.inc_by(skipped as u64);
             tracing::info!(
                 workflow = %self.workflow, sink = %self.id, messages = skipped,
-                "messages were skipped, as somebody has asked for"
+                "skipped messages as requested"
             );
         }
         skipped
     }
 
-    /// Notes what a write of so many messages, which began then, says of the sink, and waits where nothing moved.
-    async fn go_on_after(
+    /// Updates flow control with the outcome of a write, and backs off if it made no progress.
+    async fn finish_attempt(
         &self,
-        round: Round,
-        (messages, began): (usize, Instant),
-        rest: &Part,
-        tries: &mut Tries,
+        round: AttemptOutcome,
+        (messages, started): (usize, Instant),
+        rest: &PendingBatch,
+        attempts: &mut BatchRetryState,
     ) {
         match round {
-            Round::Progress => {
-                self.flow.took(messages, began);
-                tries.backoff.reset();
+            AttemptOutcome::Progress => {
+                self.flow.record_success(messages, started);
+                attempts.backoff.reset();
             }
-            Round::GivenUp => {
-                self.flow.failed(began, Duration::ZERO).await;
-                tries.backoff.reset();
+            AttemptOutcome::GaveUp => {
+                self.flow.back_off(started, Duration::ZERO).await;
+                attempts.backoff.reset();
             }
-            Round::Wait(least) => {
-                self.flow.answered(began);
+            AttemptOutcome::Wait(min_wait) => {
+                self.flow.record_response(started);
                 if !rest.is_empty() {
-                    tokio::time::sleep(least.max(tries.backoff.next_delay())).await;
+                    tokio::time::sleep(min_wait.max(attempts.backoff.next_delay())).await;
                 }
             }
-            Round::Away(least) => {
-                let wait = least.max(tries.backoff.next_delay());
-                self.flow.failed(began, wait).await;
+            AttemptOutcome::Unreachable(min_wait) => {
+                let wait = min_wait.max(attempts.backoff.next_delay());
+                self.flow.back_off(started, wait).await;
             }
         }
     }
 
-    /// Makes what became of messages a part of their traces.
-    fn trace(&self, part: &Part, written: &Written, began: Instant) {
+    /// Records each message's outcome in its trace.
+    fn trace(&self, part: &PendingBatch, written: &SinkWriteResult, started: Instant) {
         let spans = self.metrics.spans();
-        if !spans.are_wanted() {
+        if !spans.is_enabled() {
             return;
         }
-        let (place, took) = ((&self.workflow, &self.id), began.elapsed());
+        let (labels, elapsed) = ((&self.workflow, &self.id), started.elapsed());
         for (at, message) in part.messages().enumerate() {
             let outcome = match written {
-                Written::All => Some(&Outcome::Written),
-                Written::Each(outcomes) => outcomes.get(at),
+                SinkWriteResult::All => Some(&RecordOutcome::Written),
+                SinkWriteResult::Each(outcomes) => outcomes.get(at),
             };
             match outcome {
-                Some(Outcome::Written) => spans.delivered(place, message, took, None),
-                Some(Outcome::Rejected { reason }) => {
-                    spans.delivered(place, message, took, Some(reason));
+                Some(RecordOutcome::Written) => spans.delivered(labels, message, elapsed, None),
+                Some(RecordOutcome::Rejected { reason }) => {
+                    spans.delivered(labels, message, elapsed, Some(reason));
                 }
-                // It is written again.
-                Some(Outcome::Retry { .. }) | None => {}
+                // The message will be retried.
+                Some(RecordOutcome::Retry { .. }) | None => {}
             }
         }
     }
 
-    fn gives_up(&self, outage: u32) -> bool {
-        self.plan.on_outage == OnOutage::DeadLetter && outage >= self.plan.retry.outage_retries()
+    fn should_give_up(&self, outages: u32) -> bool {
+        self.plan.on_outage == OnOutage::DeadLetter && outages >= self.plan.retry.outage_retries()
     }
 
-    fn confirmed(&self, messages: usize, oldest_ms: Option<i64>) {
+    fn record_confirmed(&self, messages: usize, oldest_ms: Option<i64>) {
         self.writes.inc_by(messages as u64);
-        self.board.count_delivered(self.index, messages as u64);
-        if self.is_away.swap(false, Ordering::Relaxed) {
-            self.recovery.is_over(&self.id);
+        self.status.count_delivered(self.index, messages as u64);
+        if self.is_unreachable.swap(false, Ordering::Relaxed) {
+            self.recovery.record_recovered(&self.id);
         }
         if let Some(oldest) = oldest_ms {
             self.duration
@@ -217,108 +225,134 @@ impl Delivery {
         }
     }
 
-    /// Applies the outcomes of a batch; what stays in the part must be written again.
+    /// Applies per-message outcomes. Records left in the batch must be retried.
     async fn settle(
         &self,
-        part: &mut Part,
-        outcomes: Vec<Outcome>,
-        outage: &mut u32,
-    ) -> Result<Round, Stop> {
+        part: &mut PendingBatch,
+        outcomes: Vec<RecordOutcome>,
+        outages: &mut u32,
+    ) -> Result<AttemptOutcome, StopReason> {
         if outcomes.len() != part.len() {
             let (got, want) = (outcomes.len(), part.len());
-            let reason = format!("sink `{}` gave {got} outcomes for {want} messages", self.id);
-            return Err(Stop::failed(reason));
+            let reason = format!(
+                "sink `{}` returned {got} outcomes for {want} messages",
+                self.id
+            );
+            return Err(StopReason::failed(reason));
         }
         let oldest = part.oldest_ms();
-        let give_up = self.gives_up(*outage);
+        let give_up = self.should_give_up(*outages);
         let (mut written, mut wait, mut blocked) = (0, Duration::ZERO, None);
         let (mut retried, mut rejected) = (false, false);
-        let mut dead = Vec::new();
+        let mut dead_letters = Vec::new();
         for (mut attempt, outcome) in part.drain().zip(outcomes) {
             match outcome {
-                Outcome::Written => written += 1,
-                Outcome::Rejected { reason } => {
+                RecordOutcome::Written => written += 1,
+                RecordOutcome::Rejected { reason } => {
                     rejected = true;
                     self.count_failure();
-                    attempt.refusals += 1;
-                    if attempt.refusals > self.plan.retry.rejection_retries() {
-                        dead.push(self.entry(attempt, ErrorKind::Rejected, &reason));
+                    attempt.rejections += 1;
+                    if attempt.rejections > self.plan.retry.rejection_retries() {
+                        dead_letters.push(self.dead_letter_entry(
+                            attempt,
+                            ErrorKind::Rejected,
+                            &reason,
+                        ));
                     } else {
                         blocked.get_or_insert(reason);
-                        part.put(attempt);
+                        part.push(attempt);
                     }
                 }
-                Outcome::Retry { reason, .. } if give_up => {
-                    dead.push(self.entry(attempt, ErrorKind::Unavailable, &reason));
+                RecordOutcome::Retry { reason, .. } if give_up => {
+                    dead_letters.push(self.dead_letter_entry(
+                        attempt,
+                        ErrorKind::Unavailable,
+                        &reason,
+                    ));
                 }
-                Outcome::Retry { reason, after } => {
-                    // What stands behind a rejected message was not tried: that is no failure, and no outage.
+                RecordOutcome::Retry { reason, after } => {
+                    // Messages after a rejected one were not attempted, so this is neither a
+                    // failure nor an outage.
                     if !rejected {
                         self.count_failure();
                     }
                     retried = true;
                     wait = wait.max(after.unwrap_or_default());
                     blocked.get_or_insert(reason);
-                    part.put(attempt);
+                    part.push(attempt);
                 }
             }
         }
-        let moved = written > 0 || !dead.is_empty();
-        let down = retried && !rejected;
-        if down {
-            self.is_away.store(true, Ordering::Relaxed);
+        let made_progress = written > 0 || !dead_letters.is_empty();
+        let is_outage = retried && !rejected;
+        if is_outage {
+            self.is_unreachable.store(true, Ordering::Relaxed);
         }
         if give_up {
-            self.recovery.gave_up(&self.id);
+            self.recovery.record_retries_exhausted(&self.id);
         }
-        *outage = if moved { 0 } else { *outage + u32::from(down) };
-        if let Some(reason) = blocked.as_ref().filter(|_| down && !moved) {
+        *outages = if made_progress {
+            0
+        } else {
+            *outages + u32::from(is_outage)
+        };
+        if let Some(reason) = blocked.as_ref().filter(|_| is_outage && !made_progress) {
             tracing::warn!(
                 workflow = %self.workflow, sink = %self.id, error = %reason,
-                "sink takes no message now; trying again"
+                "sink is not accepting messages; retrying"
             );
         }
         if written > 0 {
-            self.confirmed(written, oldest);
+            self.record_confirmed(written, oldest);
         }
-        self.board.block_lane((self.index, self.lane), blocked);
-        self.dead_letter(dead).await?;
+        self.status.set_lane_error((self.index, self.lane), blocked);
+        self.dead_letter(dead_letters).await?;
         Ok(if give_up && written == 0 && !rejected {
-            Round::GivenUp
-        } else if moved && wait.is_zero() {
-            Round::Progress
-        } else if down && !moved {
-            Round::Away(wait)
+            AttemptOutcome::GaveUp
+        } else if made_progress && wait.is_zero() {
+            AttemptOutcome::Progress
+        } else if is_outage && !made_progress {
+            AttemptOutcome::Unreachable(wait)
         } else {
-            Round::Wait(wait)
+            AttemptOutcome::Wait(wait)
         })
     }
 
-    /// Handles a message that the sink refuses though it is alone.
-    async fn refused(&self, part: &mut Part, error: &ConnectorError) -> Result<Round, Stop> {
+    /// Handles the rejection of a single-message batch.
+    async fn handle_rejection(
+        &self,
+        part: &mut PendingBatch,
+        error: &ConnectorError,
+    ) -> Result<AttemptOutcome, StopReason> {
         self.count_failure();
-        let mut dead = Vec::new();
+        let mut dead_letters = Vec::new();
         for mut attempt in part.drain() {
-            attempt.refusals += 1;
-            if attempt.refusals > self.plan.retry.rejection_retries() {
-                dead.push(self.entry(attempt, error.kind(), &error.report()));
+            attempt.rejections += 1;
+            if attempt.rejections > self.plan.retry.rejection_retries() {
+                dead_letters.push(self.dead_letter_entry(attempt, error.kind(), &error.report()));
             } else {
-                part.put(attempt);
+                part.push(attempt);
             }
         }
-        self.board
-            .block_lane((self.index, self.lane), Some(error.report()));
-        self.dead_letter(dead).await?;
-        Ok(Round::Wait(error.retry_after().unwrap_or_default()))
+        self.status
+            .set_lane_error((self.index, self.lane), Some(error.report()));
+        self.dead_letter(dead_letters).await?;
+        Ok(AttemptOutcome::Wait(
+            error.retry_after().unwrap_or_default(),
+        ))
     }
 
-    async fn give_up(&self, part: &mut Part, error: &ConnectorError) -> Result<(), Stop> {
-        self.is_away.store(true, Ordering::Relaxed);
-        self.recovery.gave_up(&self.id);
+    async fn give_up(
+        &self,
+        part: &mut PendingBatch,
+        error: &ConnectorError,
+    ) -> Result<(), StopReason> {
+        self.is_unreachable.store(true, Ordering::Relaxed);
+        self.recovery.record_retries_exhausted(&self.id);
         let report = error.report();
-        let dead = part
+        let dead_letters = part
             .drain()
-            .map(|attempt| self.entry(attempt, error.kind(), &report));
-        self.dead_letter(dead.collect()).await
+            .map(|attempt| self.dead_letter_entry(attempt, error.kind(), &report));
+        self.dead_letter(dead_letters.collect()).await
     }
 }

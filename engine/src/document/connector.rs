@@ -1,66 +1,69 @@
-//! Sources and sinks of a document.
+//! Parses the sources and sinks of a workflow definition.
 
-use hermod_sdk::{Problems, SinkEntry, SourceOpener, Text, nearest};
+use hermod_sdk::{ConfigProblems, SinkEntry, SourceOpener, Text, nearest};
 use serde_json::{Map, Value};
 
 use super::{
-    Catalog, DeliveryPlan, SinkPlan, SourcePlan,
-    custom::{LANES, ON_OVERSIZED, ON_TABLE_EVENT, OVERSIZED, RATE_LIMIT, TABLE_EVENT},
+    ConnectorCatalog, DeliveryPlan, SinkPlan, SourcePlan,
     delivery::delivery,
+    extra_settings::{
+        LANES, ON_OVERSIZED, ON_TABLE_EVENT, OVERSIZED_OPTIONS, RATE_LIMIT, TABLE_EVENT_OPTIONS,
+    },
     keys, lanes,
-    report::Report,
-    section::{Section, escape, is_empty},
+    report::ValidationReport,
+    section::{DocumentSection, escape, is_empty},
 };
 use crate::graph::{DECODE, ENCODE};
 
-/// Longest id, in bytes: ids stand in names of the data log.
+/// Maximum ID length in bytes. IDs are part of stream names in the log.
 const ID_BYTES_MAX: usize = 100;
 
-/// Checks an id: it stands in names of streams, file names, labels and addresses.
-pub(super) fn check_id(id: &str, pointer: &str, report: &mut Report) {
+/// Validates an ID, which is used in stream names, file names, labels and URLs.
+pub(super) fn check_id(id: &str, pointer: &str, report: &mut ValidationReport) {
     let allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '-' | '_' | '.');
-    let begins_well = id.starts_with(|c: char| c.is_ascii_alphanumeric());
-    if id.len() > ID_BYTES_MAX || !begins_well || !id.chars().all(allowed) {
+    let has_valid_start = id.starts_with(|c: char| c.is_ascii_alphanumeric());
+    if id.len() > ID_BYTES_MAX || !has_valid_start || !id.chars().all(allowed) {
         let message = format!(
-            "id `{id}` is not allowed; use up to {ID_BYTES_MAX} letters, digits, `-`, `_`, `.`, first a letter or digit"
+            "ID `{id}` is invalid; use up to {ID_BYTES_MAX} letters, digits, `-`, `_` or `.`, \
+             starting with a letter or digit"
         );
-        report.refuse(pointer, message);
+        report.error(pointer, message);
     }
 }
 
-/// A source or sink of the document, with its plan if it has no problem.
-pub(super) struct Listed<T> {
+/// A source or sink in the definition, with its plan if it is valid.
+pub(super) struct DeclaredConnector<T> {
     pub(super) id: String,
     pub(super) pointer: String,
     pub(super) plan: Option<T>,
-    /// What is told to the node that stands for it.
-    pub(super) node: Map<String, Value>,
+    /// Settings passed on to the step that refers to it.
+    pub(super) step_settings: Map<String, Value>,
 }
 
-/// Reads the sources.
+/// Parses the sources.
 pub(super) fn sources(
-    whole: &mut Section<'_>,
-    catalog: &Catalog,
-    report: &mut Report,
-) -> Vec<Listed<SourcePlan>> {
+    root: &mut DocumentSection<'_>,
+    catalog: &ConnectorCatalog,
+    report: &mut ValidationReport,
+) -> Vec<DeclaredConnector<SourcePlan>> {
     let kinds = catalog.sources.iter();
     let kinds: Vec<_> = kinds
         .map(|entry| (entry.spec.kind, entry.is_built()))
         .collect();
     let mut found = Vec::new();
-    for mut section in whole
+    for mut section in root
         .sections("sources", report)
         .into_iter()
         .flatten()
         .flatten()
     {
-        let common = Common::read(&mut section, "source", &kinds, report);
+        let common = ConnectorFields::read(&mut section, "source", &kinds, report);
         let entry = common.as_ref().and_then(|common| {
             let mut entries = catalog.sources.iter();
             entries.find(|entry| entry.is_built() && entry.spec.kind == common.kind)
         });
         if entry.is_some_and(|entry| entry.push.is_some()) {
-            without_state(&mut section, report);
+            warn_of_push_state(&mut section, report);
         }
         let mut node = format(
             &mut section,
@@ -68,11 +71,17 @@ pub(super) fn sources(
             |settings| hermod_formats::decoder(settings).map(drop),
             report,
         );
-        choice(&mut section, ON_OVERSIZED, OVERSIZED, &mut node, report);
-        section.judge(&keys::SOURCE, report);
+        choice(
+            &mut section,
+            ON_OVERSIZED,
+            OVERSIZED_OPTIONS,
+            &mut node,
+            report,
+        );
+        section.check_unread_keys(&keys::SOURCE, report);
         let Some(mut common) = common else { continue };
         if let Some(entry) = entry {
-            without_empty_secrets(&mut common.config, &entry.schema());
+            remove_empty_secrets(&mut common.config, &entry.schema());
             warn_of_embedded_references(&common.config, &section.at("config"), report);
         }
         let config = Value::Object(common.config);
@@ -104,28 +113,28 @@ pub(super) fn sources(
     found
 }
 
-/// Messages that a sink may be limited to in a second.
-const RATES: std::ops::RangeInclusive<u64> = 1..=10_000_000;
+/// Valid range of a sink's rate limit, in messages per second.
+const RATE_LIMIT_RANGE: std::ops::RangeInclusive<u64> = 1..=10_000_000;
 
-/// Reads the sinks; `defaults` are the workflow's own.
+/// Parses the sinks. `defaults` are the workflow-level delivery settings.
 pub(super) fn sinks(
-    whole: &mut Section<'_>,
-    catalog: &Catalog,
+    root: &mut DocumentSection<'_>,
+    catalog: &ConnectorCatalog,
     defaults: &DeliveryPlan,
-    report: &mut Report,
-) -> Vec<Listed<SinkPlan>> {
+    report: &mut ValidationReport,
+) -> Vec<DeclaredConnector<SinkPlan>> {
     let kinds = catalog.sinks.iter();
     let kinds: Vec<_> = kinds
         .map(|entry| (entry.spec.kind, entry.is_built()))
         .collect();
     let mut found = Vec::new();
-    for mut section in whole
+    for mut section in root
         .sections("sinks", report)
         .into_iter()
         .flatten()
         .flatten()
     {
-        let common = Common::read(&mut section, "sink", &kinds, report);
+        let common = ConnectorFields::read(&mut section, "sink", &kinds, report);
         let entry = common.as_ref().and_then(|common| {
             let mut entries = catalog.sinks.iter();
             entries.find(|entry| entry.is_built() && entry.spec.kind == common.kind)
@@ -141,21 +150,27 @@ pub(super) fn sinks(
             |settings| hermod_formats::encoder(settings).map(drop),
             report,
         );
-        choice(&mut section, ON_TABLE_EVENT, TABLE_EVENT, &mut node, report);
-        if let Some(limit) = section.number(RATE_LIMIT, RATES, report) {
+        choice(
+            &mut section,
+            ON_TABLE_EVENT,
+            TABLE_EVENT_OPTIONS,
+            &mut node,
+            report,
+        );
+        if let Some(limit) = section.number(RATE_LIMIT, RATE_LIMIT_RANGE, report) {
             node.insert(RATE_LIMIT.to_owned(), limit.into());
-            // A batch is never more than a second's worth.
-            let most = usize::try_from(limit).unwrap_or(usize::MAX);
-            delivery.batch.messages = delivery.batch.messages.min(most);
+            // A batch never exceeds one second's worth of messages.
+            let max = usize::try_from(limit).unwrap_or(usize::MAX);
+            delivery.batch.messages = delivery.batch.messages.min(max);
         }
-        if let Some(count) = section.number(LANES, lanes::COUNT, report) {
+        if let Some(count) = section.number(LANES, lanes::COUNT_RANGE, report) {
             node.insert(LANES.to_owned(), count.into());
         }
-        section.judge(&keys::SINK, report);
+        section.check_unread_keys(&keys::SINK, report);
         let Some(mut common) = common else { continue };
         let factory = entry.and_then(|entry| {
-            let complete = moved(&mut common.config, entry, &section, report);
-            without_empty_secrets(&mut common.config, &entry.schema());
+            let complete = reject_misplaced_keys(&mut common.config, entry, &section, report);
+            remove_empty_secrets(&mut common.config, &entry.schema());
             warn_of_embedded_references(&common.config, &section.at("config"), report);
             let config = Value::Object(common.config);
             let factory = configured(entry.configure(&config), section.pointer(), report);
@@ -179,25 +194,26 @@ pub(super) fn sinks(
     found
 }
 
-/// Reads one of two words for the node.
+/// Parses a two-valued option into the step settings.
 fn choice(
-    section: &mut Section<'_>,
+    section: &mut DocumentSection<'_>,
     key: &'static str,
-    words: [&'static str; 2],
+    options: [&'static str; 2],
     node: &mut Map<String, Value>,
-    report: &mut Report,
+    report: &mut ValidationReport,
 ) {
-    if let Some(word) = section.one_of(key, &words.map(|word| (word, word)), report) {
+    if let Some(word) = section.one_of(key, &options.map(|word| (word, word)), report) {
         node.insert(key.to_owned(), word.into());
     }
 }
 
-/// Reads for the node how messages are decoded or encoded; nothing where that is wrong.
+/// Parses the decoding or encoding options into step settings, which are empty if the options are
+/// invalid.
 fn format(
-    section: &mut Section<'_>,
+    section: &mut DocumentSection<'_>,
     key: &'static str,
-    check: fn(&Map<String, Value>) -> Result<(), Problems>,
-    report: &mut Report,
+    check: fn(&Map<String, Value>) -> Result<(), ConfigProblems>,
+    report: &mut ValidationReport,
 ) -> Map<String, Value> {
     let (at, mut node) = (section.at(key), Map::new());
     match section.value(key) {
@@ -206,23 +222,29 @@ fn format(
             Ok(()) => {
                 node.insert(key.to_owned(), Value::Object(settings.clone()));
             }
-            Err(part) => report.problems.add_below(&at, part),
+            Err(problems) => report.problems.add_below(&at, problems),
         },
-        Some(_) => report.refuse(at, "is not an object; it is `{format: …}`"),
+        Some(_) => report.error(at, "must be an object of the form `{format: …}`"),
     }
     node
 }
 
-/// The Go Hermod keeps a state for every source; where messages are pushed there is no position to take over.
-fn without_state(section: &mut Section<'_>, report: &mut Report) {
+/// Warns about `state` on a push source. Go Hermod stores state for every source, but a push source
+/// has no position to import.
+fn warn_of_push_state(section: &mut DocumentSection<'_>, report: &mut ValidationReport) {
     if section.value("state").is_some_and(|state| !is_empty(state)) {
-        let message = "`state` is dropped: a source that is pushed to has no position";
+        let message = "`state` is ignored because a push source has no position";
         report.warn(section.at("state"), message);
     }
 }
 
-/// Warns of text such as `Bearer ${env:TOKEN}`, which is sent as it is. The text is not quoted: it may be a secret (I10).
-fn warn_of_embedded_references(config: &Map<String, Value>, pointer: &str, report: &mut Report) {
+/// Warns about strings such as `Bearer ${env:TOKEN}`, which are sent literally. The warning omits
+/// the string because it may be a secret (I10).
+fn warn_of_embedded_references(
+    config: &Map<String, Value>,
+    pointer: &str,
+    report: &mut ValidationReport,
+) {
     for (key, value) in config {
         let pointer = format!("{pointer}/{}", escape(key));
         match value {
@@ -233,7 +255,8 @@ fn warn_of_embedded_references(config: &Map<String, Value>, pointer: &str, repor
                 if (text.contains("${env:") || text.contains("${file:"))
                     && hermod_sdk::Secret::new(text).literal().is_some() =>
             {
-                let message = "a reference is resolved only if it is the whole value of a secret; this text is used as it is";
+                let message = "a reference is resolved only if it is the entire value of a secret; this \
+                 string is used literally";
                 report.warn(pointer, message);
             }
             _ => {}
@@ -241,97 +264,106 @@ fn warn_of_embedded_references(config: &Map<String, Value>, pointer: &str, repor
     }
 }
 
-/// Takes out secrets that were never filled in, as the Go Hermod exports them; a required one is left to be named.
-fn without_empty_secrets(config: &mut Map<String, Value>, schema: &Value) {
+/// Removes the empty secrets that Go Hermod exports. A required secret is kept so that it gets
+/// reported.
+fn remove_empty_secrets(config: &mut Map<String, Value>, schema: &Value) {
     let required = schema["required"].as_array();
     config.retain(|key, value| {
         let secret = schema["properties"][key]["x-secret"] == true;
-        let needed = required.is_some_and(|names| names.iter().any(|name| name == key));
-        !(secret && !needed && value.as_str() == Some(""))
+        let is_required = required.is_some_and(|names| names.iter().any(|name| name == key));
+        !(secret && !is_required && value.as_str() == Some(""))
     });
 }
 
 fn add<T>(
-    found: &mut Vec<Listed<T>>,
-    what: &str,
+    found: &mut Vec<DeclaredConnector<T>>,
+    role: &str,
     id: &str,
-    section: &Section<'_>,
+    section: &DocumentSection<'_>,
     (plan, node): (Option<T>, Map<String, Value>),
-    report: &mut Report,
+    report: &mut ValidationReport,
 ) {
-    if found.iter().any(|known| known.id == id) {
-        report.refuse(section.at("id"), format!("{what} `{id}` stands twice"));
+    if found.iter().any(|candidate| candidate.id == id) {
+        report.error(
+            section.at("id"),
+            format!("{role} `{id}` is defined more than once"),
+        );
     }
-    found.push(Listed {
+    found.push(DeclaredConnector {
         id: id.to_owned(),
         pointer: section.pointer().to_owned(),
         plan,
-        node,
+        step_settings: node,
     });
 }
 
-fn configured<T>(result: Result<T, Problems>, pointer: &str, report: &mut Report) -> Option<T> {
+fn configured<T>(
+    result: Result<T, ConfigProblems>,
+    pointer: &str,
+    report: &mut ValidationReport,
+) -> Option<T> {
     match result {
         Ok(configured) => Some(configured),
-        Err(part) => {
+        Err(problems) => {
             report
                 .problems
-                .add_below(&format!("{pointer}/config"), part);
+                .add_below(&format!("{pointer}/config"), problems);
             None
         }
     }
 }
 
-/// Takes out of a sink's `config` what belongs beside it, and says so; returns whether there was nothing.
-fn moved(
+/// Removes and reports keys in a sink's `config` that belong next to it. Returns true if there were
+/// none.
+fn reject_misplaced_keys(
     config: &mut Map<String, Value>,
     entry: &SinkEntry,
-    section: &Section<'_>,
-    report: &mut Report,
+    section: &DocumentSection<'_>,
+    report: &mut ValidationReport,
 ) -> bool {
     let schema = entry.schema();
     let mut complete = true;
-    for (key, where_to) in keys::MOVED_FROM_SINK {
-        let is_its_own = schema
+    for (key, advice) in keys::MOVED_FROM_SINK {
+        let is_connector_key = schema
             .pointer(&format!("/properties/{}", escape(key)))
             .is_some();
-        if !is_its_own && config.shift_remove(*key).is_some() {
-            report.refuse(format!("{}/{key}", section.at("config")), *where_to);
+        if !is_connector_key && config.shift_remove(*key).is_some() {
+            report.error(format!("{}/{key}", section.at("config")), *advice);
             complete = false;
         }
     }
     complete
 }
 
-/// What sources and sinks have in common.
-struct Common<'a> {
+/// Fields shared by sources and sinks.
+struct ConnectorFields<'a> {
     id: &'a str,
     kind: &'a str,
     config: Map<String, Value>,
 }
 
-impl<'a> Common<'a> {
-    /// `kinds` are all that are known, each with whether it is built into this binary.
+impl<'a> ConnectorFields<'a> {
+    /// `kinds` lists all known types, each with whether it is built into this binary.
     fn read(
-        section: &mut Section<'a>,
-        what: &str,
+        section: &mut DocumentSection<'a>,
+        role: &str,
         kinds: &[(&str, bool)],
-        report: &mut Report,
+        report: &mut ValidationReport,
     ) -> Option<Self> {
         let name = section.text("name", report);
         let id = section.text("id", report).or(name);
         match id {
             Some(id) => check_id(id, &section.at("id"), report),
-            None => report.refuse(section.pointer(), "`id` is missing"),
+            None => report.error(section.pointer(), "`id` is missing"),
         }
         if section.flag("active", report) == Some(false) {
             let message =
-                format!("`active` of a {what} is kept and has no effect; a workflow has its own");
+                format!("`active` has no effect on a {role}; set it on the workflow instead");
             report.warn(section.at("active"), message);
         }
         let kind = section.required("type", report);
-        if let Some(message) = kind.and_then(|kind| refusal(kind, what, kinds)) {
-            report.refuse(section.at("type"), message);
+        if let Some(message) = kind.and_then(|kind| unavailable_reason(kind, role, kinds)) {
+            report.error(section.at("type"), message);
         }
         let config = section.map("config", report);
         Some(Self {
@@ -342,19 +374,21 @@ impl<'a> Common<'a> {
     }
 }
 
-/// Says why no source or sink can be of a kind; none if it can.
-fn refusal(kind: &str, what: &str, kinds: &[(&str, bool)]) -> Option<String> {
-    match kinds.iter().find(|(known, _)| *known == kind) {
+/// Returns why a connector type cannot be used, or `None` if it can.
+fn unavailable_reason(kind: &str, role: &str, kinds: &[(&str, bool)]) -> Option<String> {
+    match kinds.iter().find(|(candidate, _)| *candidate == kind) {
         Some((_, true)) => None,
-        Some((_, false)) => Some(format!("`{kind}` is known, but not built into this binary")),
+        Some((_, false)) => Some(format!(
+            "`{kind}` is a known type, but it is not built into this binary"
+        )),
         None => {
-            let meant = nearest(kind, kinds.iter().map(|(known, _)| *known))
-                .map_or_else(String::new, |near| format!("; `{near}` may be meant"));
+            let suggestion = nearest(kind, kinds.iter().map(|(candidate, _)| *candidate))
+                .map_or_else(String::new, |near| format!(" (did you mean `{near}`?)"));
             let built = kinds.iter().filter(|(_, is_built)| *is_built);
-            let built: Vec<_> = built.map(|(known, _)| *known).collect();
+            let built: Vec<_> = built.map(|(candidate, _)| *candidate).collect();
             let built = built.join("`, `");
             Some(format!(
-                "there is no {what} of type `{kind}`{meant}; there are `{built}`"
+                "unknown {role} type `{kind}`{suggestion}; available types are `{built}`"
             ))
         }
     }

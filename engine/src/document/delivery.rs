@@ -1,40 +1,43 @@
-//! What stands beside a sink's `config`: how the sink is written to, the same for every type.
+//! Delivery settings, which appear next to a sink's `config` and are the same for every sink type.
 
 use std::ops::RangeInclusive;
 
 use super::{
-    DeliveryPlan, OnOutage, OnSlowSink, RetryPlan, keys::Keys, report::Report, section::Section,
+    DeliveryPlan, OnOutage, OnSlowSink, RetryPlan, keys::UnparsedKeys, report::ValidationReport,
+    section::DocumentSection,
 };
 
-/// Messages of one batch: what a sink is given at once must fit into memory beside everything else (I9).
+/// Valid messages per batch. A batch must fit in memory alongside everything else (I9).
 const BATCH_MESSAGES: RangeInclusive<u64> = 1..=100_000;
 
-/// Bytes of one batch (I9).
+/// Valid bytes per batch (I9).
 const BATCH_BYTES: RangeInclusive<u64> = 1..=(64 << 20);
 
-/// Longest wait for a batch to fill, in milliseconds: messages lie unwritten meanwhile.
+/// Valid time to wait for a batch to fill, in milliseconds. Messages remain unwritten in the
+/// meantime.
 const BATCH_WAIT_MS: RangeInclusive<u64> = 0..=600_000;
 
-/// Longest wait between two attempts, in milliseconds: a day.
+/// Valid delay between retries, in milliseconds: up to one day.
 const INTERVAL_MS: RangeInclusive<u64> = 0..=86_400_000;
 
-/// Attempts after the first.
+/// Valid number of retries after the first attempt.
 const RETRIES: RangeInclusive<u64> = 0..=(u32::MAX as u64);
 
-/// Retries where no number is given: during an outage with `on_outage: dead_letter`, and with a `retry` section that sets only intervals.
+/// Number of retries if none is configured. Applies during an outage with `on_outage: dead_letter`,
+/// and with a `retry` section that sets only intervals.
 const DEFAULT_RETRIES: u32 = 3;
 
 impl RetryPlan {
-    /// The value of [`max_retries`](Self::max_retries) when it has not been set. A message that a sink rejects then becomes a dead
-    /// letter at once, and [`OnOutage::DeadLetter`] gives up after 3 retries.
+    /// The value of [`max_retries`](Self::max_retries) when it is not set. A rejected message then
+    /// becomes a dead letter immediately, and [`OnOutage::DeadLetter`] gives up after 3 retries.
     pub const UNSET: u32 = u32::MAX - 1;
 
-    /// Returns how often a message is retried that the sink has rejected.
+    /// Returns the number of retries for a message that the sink rejected.
     pub fn rejection_retries(&self) -> u32 {
         self.explicit_retries().unwrap_or(0)
     }
 
-    /// Returns how often a write is retried during an outage before [`OnOutage::DeadLetter`] gives up.
+    /// Returns the number of retries during an outage before [`OnOutage::DeadLetter`] gives up.
     pub fn outage_retries(&self) -> u32 {
         self.explicit_retries().unwrap_or(DEFAULT_RETRIES)
     }
@@ -44,11 +47,11 @@ impl RetryPlan {
     }
 }
 
-/// Reads how a sink is written to.
+/// Parses a sink's delivery settings.
 pub(super) fn delivery(
-    section: &mut Section<'_>,
+    section: &mut DocumentSection<'_>,
     defaults: &DeliveryPlan,
-    report: &mut Report,
+    report: &mut ValidationReport,
 ) -> DeliveryPlan {
     let mut plan = defaults.clone();
     if let Some(mut batch) = section.section("batch", report) {
@@ -61,23 +64,23 @@ pub(super) fn delivery(
         if let Some(wait) = batch.duration_ms("wait", BATCH_WAIT_MS, report) {
             plan.batch.wait_ms = wait;
         }
-        batch.judge(&Keys::NONE, report);
+        batch.check_unread_keys(&UnparsedKeys::NONE, report);
     }
     if let Some(mut retry) = section.section("retry", report) {
         let inherited = plan.retry.outage_retries();
         plan.retry = retry_plan(&mut retry, "max_retries", "interval", &plan.retry, report);
         plan.retry.max_retries = plan.retry.explicit_retries().unwrap_or(inherited);
-        if let Some(longest) = retry.duration_ms("interval_max", INTERVAL_MS, report) {
-            if longest < plan.retry.interval_ms {
+        if let Some(max) = retry.duration_ms("interval_max", INTERVAL_MS, report) {
+            if max < plan.retry.interval_ms {
                 let message = format!(
-                    "is less than `interval`, which is {}ms",
+                    "must not be less than `interval` ({}ms)",
                     plan.retry.interval_ms
                 );
-                report.refuse(retry.at("interval_max"), message);
+                report.error(retry.at("interval_max"), message);
             }
-            plan.retry.interval_ms_max = longest;
+            plan.retry.interval_ms_max = max;
         }
-        retry.judge(&Keys::NONE, report);
+        retry.check_unread_keys(&UnparsedKeys::NONE, report);
     }
     let outage = [
         ("wait", OnOutage::Wait),
@@ -90,8 +93,8 @@ pub(super) fn delivery(
     if let Some(on_slow_sink) = section.one_of("on_slow_sink", &slow, report) {
         if (on_slow_sink, defaults.on_slow_sink) == (OnSlowSink::Lag, OnSlowSink::Block) {
             let message =
-                "a ring buffer has nothing to read again, so a slow sink can only `block`";
-            report.refuse(section.at("on_slow_sink"), message);
+                "must be `block` with a ring buffer, because a slow sink cannot re-read from it";
+            report.error(section.at("on_slow_sink"), message);
         }
         plan.on_slow_sink = on_slow_sink;
     }
@@ -99,13 +102,14 @@ pub(super) fn delivery(
     plan
 }
 
-/// Reads attempts and the first wait; a first wait beyond the longest raises that. Attempts that are not given stay unset.
+/// Parses the retry count and initial interval. An initial interval above the maximum raises the
+/// maximum. An omitted retry count stays unset.
 pub(super) fn retry_plan(
-    section: &mut Section<'_>,
+    section: &mut DocumentSection<'_>,
     retries: &'static str,
     interval: &'static str,
     defaults: &RetryPlan,
-    report: &mut Report,
+    report: &mut ValidationReport,
 ) -> RetryPlan {
     let mut plan = defaults.clone();
     plan.max_retries = match section.number(retries, RETRIES, report) {

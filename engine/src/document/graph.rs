@@ -1,32 +1,34 @@
-//! The graph as it is stored: normalised, so that a backlog can be evaluated under the version that
-//! accepted it.
+//! The stored form of the workflow graph. It is normalized so that a backlog can be evaluated with
+//! the version that accepted it.
 
-use hermod_sdk::{Question, Text};
+use hermod_sdk::{LookupQuery, Text};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use super::{
-    connector::Listed,
-    custom::{LANES, OF_WORKFLOW, ON_OVERSIZED, ON_TABLE_EVENT, RATE_LIMIT, SHARD_KEY},
+    connector::DeclaredConnector,
+    extra_settings::{
+        LANES, ON_OVERSIZED, ON_TABLE_EVENT, RATE_LIMIT, SHARD_KEY, WORKFLOW_SETTINGS,
+    },
     keys,
-    notes::{self, Kept},
-    report::Report,
-    section::{Section, check_label},
+    notes::{self, GraphWithoutNotes},
+    report::ValidationReport,
+    section::{DocumentSection, check_label},
 };
-use crate::graph::{self, DECODE, ENCODE, Goal, Graph};
+use crate::graph::{self, CompiledGraph, DECODE, ENCODE, GraphTarget};
 
-/// Nodes and edges.
+/// The steps and edges of a workflow.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct GraphDocument {
-    /// The nodes.
-    pub nodes: Vec<NodeDocument>,
-    /// The edges between them.
+    /// The steps.
+    pub nodes: Vec<StepDocument>,
+    /// The edges between the steps.
     pub edges: Vec<EdgeDocument>,
 }
 
 impl GraphDocument {
-    /// Reads a graph that was stored; numbers in what nodes are told keep their text, so that it equals what it was
-    /// made from.
+    /// Parses a stored graph. Numbers in step configurations keep their original text, so the
+    /// result equals the graph that was stored.
     pub(crate) fn from_stored(text: &[u8]) -> Result<Self, serde_json::Error> {
         let value = hermod_sdk::parse_stored_json(text)?;
         let mut graph = Self::deserialize(&value)?;
@@ -39,43 +41,43 @@ impl GraphDocument {
     }
 }
 
-/// A node.
+/// A step in the graph.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct NodeDocument {
-    /// Its id.
+pub struct StepDocument {
+    /// Step ID.
     pub id: String,
-    /// Its type.
+    /// Step type.
     #[serde(rename = "type")]
     pub kind: String,
-    /// The source or sink that it stands for; empty for others.
+    /// ID of the source or sink that the step refers to. Empty for other steps.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub ref_id: String,
-    /// Its configuration.
+    /// Step configuration.
     #[serde(default, skip_serializing_if = "Map::is_empty")]
     pub config: Map<String, Value>,
 }
 
-/// An edge.
+/// An edge between two steps.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(from = "Raw")]
+#[serde(from = "RawEdge")]
 pub struct EdgeDocument {
-    /// Its id; may be empty.
+    /// Edge ID. May be empty.
     pub id: String,
-    /// Node that it leaves.
+    /// ID of the upstream step.
     pub source_id: String,
-    /// Node that it enters.
+    /// ID of the downstream step.
     pub target_id: String,
-    /// Branch that it stands for; empty where the node has only one.
+    /// Output branch of the upstream step. Empty if the step has only one.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub label: String,
-    /// Where in the drawing it leaves its node; stands in for a label that is missing.
+    /// Editor handle at which the edge leaves its step. Used as the branch if there is no label.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub source_handle: String,
 }
 
-/// An edge as the Go Hermod writes it, with the label in `config`.
+/// An edge as Go Hermod writes it, with the label in `config`.
 #[derive(Deserialize)]
-struct Raw {
+struct RawEdge {
     #[serde(default)]
     id: String,
     source_id: String,
@@ -85,17 +87,17 @@ struct Raw {
     #[serde(default)]
     source_handle: Option<String>,
     #[serde(default)]
-    config: Option<RawConfig>,
+    config: Option<RawEdgeConfig>,
 }
 
 #[derive(Default, Deserialize)]
-struct RawConfig {
+struct RawEdgeConfig {
     #[serde(default)]
     label: Option<String>,
 }
 
-impl From<Raw> for EdgeDocument {
-    fn from(raw: Raw) -> Self {
+impl From<RawEdge> for EdgeDocument {
+    fn from(raw: RawEdge) -> Self {
         let in_config = raw.config.unwrap_or_default().label.unwrap_or_default();
         Self {
             id: raw.id,
@@ -112,7 +114,7 @@ impl From<Raw> for EdgeDocument {
 }
 
 impl EdgeDocument {
-    /// Returns the branch that it names: its label, else its handle.
+    /// Returns the branch name: the label, or else the handle.
     pub(crate) fn branch(&self) -> &str {
         if self.label.is_empty() {
             &self.source_handle
@@ -122,152 +124,178 @@ impl EdgeDocument {
     }
 }
 
-/// The graph of a document as far as it has the form of one.
-pub(super) struct Drawn(Kept);
+/// A workflow graph that has been parsed but not yet validated.
+pub(super) struct DraftGraph(GraphWithoutNotes);
 
-/// Reads `nodes` and `edges` of a workflow.
-pub(super) fn read(section: &mut Section<'_>, report: &mut Report) -> Option<Drawn> {
-    read_with(section, referring_node, report)
+/// Parses a workflow's `nodes` and `edges`.
+pub(super) fn read(
+    section: &mut DocumentSection<'_>,
+    report: &mut ValidationReport,
+) -> Option<DraftGraph> {
+    read_with(section, step_with_reference, report)
 }
 
-/// Reads `nodes` and `edges` of a workflow whose sources and sinks may still be missing.
-pub(super) fn read_sketch(section: &mut Section<'_>, report: &mut Report) -> Option<Drawn> {
+/// Parses the `nodes` and `edges` of a workflow whose sources and sinks may not be defined yet.
+pub(super) fn read_sketch(
+    section: &mut DocumentSection<'_>,
+    report: &mut ValidationReport,
+) -> Option<DraftGraph> {
     read_with(section, node, report)
 }
 
 fn read_with(
-    section: &mut Section<'_>,
-    node: fn(&mut Section<'_>, &mut Report) -> Option<NodeDocument>,
-    report: &mut Report,
-) -> Option<Drawn> {
+    section: &mut DocumentSection<'_>,
+    node: fn(&mut DocumentSection<'_>, &mut ValidationReport) -> Option<StepDocument>,
+    report: &mut ValidationReport,
+) -> Option<DraftGraph> {
     let nodes = section.list("nodes", node, report);
     let edges = section.list("edges", edge, report);
-    Some(Drawn(Kept::of(nodes?, edges?, report)))
+    Some(DraftGraph(GraphWithoutNotes::new(nodes?, edges?, report)))
 }
 
-impl Drawn {
-    /// Puts what stands beside the `config` of sources or sinks into the nodes that stand for them. So what waits in the log is
-    /// decoded and encoded as it was accepted.
-    pub(super) fn tell<T>(&mut self, kind: &str, listed: &[Listed<T>]) {
+impl DraftGraph {
+    /// Copies the settings next to each connector's `config` into the steps that refer to it, so
+    /// that a backlog is decoded and encoded with the settings it was accepted under.
+    pub(super) fn apply_connector_settings<T>(
+        &mut self,
+        kind: &str,
+        listed: &[DeclaredConnector<T>],
+    ) {
         let nodes = self.0.nodes.iter_mut().flatten();
         for node in nodes.filter(|node| node.kind == kind) {
-            let known = listed.iter().find(|listed| listed.id == node.ref_id);
-            node.config
-                .extend(known.into_iter().flat_map(|known| known.node.clone()));
+            let connector = listed.iter().find(|listed| listed.id == node.ref_id);
+            node.config.extend(
+                connector
+                    .into_iter()
+                    .flat_map(|connector| connector.step_settings.clone()),
+            );
         }
     }
 
-    /// Puts what the workflow says of its dead letters into the node of its source.
-    pub(super) fn tell_source(&mut self, said: &Map<String, Value>) {
+    /// Copies workflow-level settings into the source step.
+    pub(super) fn apply_workflow_settings(&mut self, settings: &Map<String, Value>) {
         let mut nodes = self.0.nodes.iter_mut().flatten();
         if let Some(node) = nodes.find(|node| node.kind == "source") {
-            node.config.extend(said.clone());
+            node.config.extend(settings.clone());
         }
     }
 
-    /// Changes what the nodes are told that stand for a sink.
-    pub(super) fn tell_sink(&mut self, id: &str, mut change: impl FnMut(&mut Map<String, Value>)) {
+    /// Updates the configuration of the steps that refer to a sink.
+    pub(super) fn update_sink_steps(
+        &mut self,
+        id: &str,
+        mut change: impl FnMut(&mut Map<String, Value>),
+    ) {
         let nodes = self.0.nodes.iter_mut().flatten();
         for node in nodes.filter(|node| node.kind == "sink" && node.ref_id == id) {
             change(&mut node.config);
         }
     }
 
-    /// Returns the nodes of a type that can be read, with their place in the document.
-    pub(super) fn nodes_of<'a>(
+    /// Returns the successfully parsed steps of a type, with their index in the definition.
+    pub(super) fn steps_of_kind<'a>(
         &'a self,
         kind: &'a str,
-    ) -> impl Iterator<Item = (usize, &'a NodeDocument)> {
+    ) -> impl Iterator<Item = (usize, &'a StepDocument)> {
         let nodes = self.0.nodes.iter().enumerate();
         nodes.filter_map(move |(at, node)| {
             let node = node.as_ref().filter(|node| node.kind == kind)?;
-            Some((self.0.place(at), node))
+            Some((self.0.original_index(at), node))
         })
     }
 
-    /// Returns what nodes ask of sources that no messages are read from: the node's place in the document, the source, and the question.
-    pub(super) fn questions(&self) -> impl Iterator<Item = (usize, String, Question)> {
+    /// Returns the queries against lookup sources: the step's index in the definition, the source
+    /// ID, and the query.
+    pub(super) fn lookup_queries(&self) -> impl Iterator<Item = (usize, String, LookupQuery)> {
         let nodes = self.0.nodes.iter().enumerate();
         nodes.filter_map(|(at, node)| {
-            let (source, question) = graph::asked(node.as_ref()?)?;
-            Some((self.0.place(at), source, question))
+            let (source, query) = graph::lookup_query(node.as_ref()?)?;
+            Some((self.0.original_index(at), source, query))
         })
     }
 
-    /// Notes the unknown keys of all steps, whether or not the graph compiles.
-    pub(super) fn find_unknown_keys(&self, report: &mut Report) {
+    /// Records the unknown keys of all steps, whether or not the graph compiles.
+    pub(super) fn find_unknown_keys(&self, report: &mut ValidationReport) {
         for (at, node) in self.0.nodes.iter().enumerate() {
-            let pointer = format!("/workflow/nodes/{}", self.0.place(at));
+            let pointer = format!("/workflow/nodes/{}", self.0.original_index(at));
             let found = node.iter().flat_map(|node| node.unknown_keys(&pointer));
             report.unknown_keys.extend(found);
         }
     }
 
-    /// Checks the graph as a whole, or its nodes alone where one of them or an edge cannot be read.
-    pub(super) fn check(self, sinks: &[Text], report: &mut Report) -> Option<GraphDocument> {
-        let (document, compiled) = self.compile(Goal::Sinks(sinks), report)?;
-        self.0
-            .warn(graph::warnings(&document, Goal::Sinks(sinks)), report);
-        check_ways(&document, &compiled, &self.0, report);
-        Some(graph::normal(&document))
+    /// Validates the whole graph, or only the individual steps if a step or edge failed to parse.
+    pub(super) fn check(
+        self,
+        sinks: &[Text],
+        report: &mut ValidationReport,
+    ) -> Option<GraphDocument> {
+        let (document, compiled) = self.compile(GraphTarget::Sinks(sinks), report)?;
+        self.0.warn(
+            graph::warnings(&document, GraphTarget::Sinks(sinks)),
+            report,
+        );
+        check_reachability(&document, &compiled, &self.0, report);
+        Some(graph::normalize(&document))
     }
 
-    /// Returns where a node of the compiled graph stands in the document.
-    pub(super) fn place(&self, node: usize) -> usize {
-        self.0.place(node)
+    /// Maps a step's index in the compiled graph to its index in the definition.
+    pub(super) fn original_index(&self, node: usize) -> usize {
+        self.0.original_index(node)
     }
 
-    /// Compiles the graph; all that keeps it from that is reported.
+    /// Compiles the graph, reporting every error.
     pub(super) fn compile(
         &self,
-        goal: Goal<'_>,
-        report: &mut Report,
-    ) -> Option<(GraphDocument, Graph)> {
-        let kept = &self.0;
-        let whole: Option<Vec<_>> = kept.nodes.iter().cloned().collect();
-        let edges: Option<Vec<_>> = kept.edges.iter().cloned().collect();
-        let (Some(nodes), Some(edges)) = (whole, edges) else {
-            kept.report(&graph::check_nodes(&kept.nodes, goal), report);
+        goal: GraphTarget<'_>,
+        report: &mut ValidationReport,
+    ) -> Option<(GraphDocument, CompiledGraph)> {
+        let filtered = &self.0;
+        let all_nodes: Option<Vec<_>> = filtered.nodes.iter().cloned().collect();
+        let edges: Option<Vec<_>> = filtered.edges.iter().cloned().collect();
+        let (Some(nodes), Some(edges)) = (all_nodes, edges) else {
+            filtered.report(&graph::check_steps(&filtered.nodes, goal), report);
             return None;
         };
         let document = GraphDocument { nodes, edges };
-        match Graph::compile(&document, goal) {
+        match CompiledGraph::compile(&document, goal) {
             Ok(compiled) => Some((document, compiled)),
-            Err(part) => {
-                kept.report(&part, report);
+            Err(problems) => {
+                filtered.report(&problems, report);
                 None
             }
         }
     }
 }
 
-/// Looks for what no message comes to, and for what leads nowhere.
-fn check_ways(document: &GraphDocument, compiled: &Graph, kept: &Kept, report: &mut Report) {
-    let nodes = document.nodes.iter().zip(compiled.reached());
+/// Reports unreachable steps and dead ends.
+fn check_reachability(
+    document: &GraphDocument,
+    compiled: &CompiledGraph,
+    filtered: &GraphWithoutNotes,
+    report: &mut ValidationReport,
+) {
+    let nodes = document.nodes.iter().zip(compiled.reachable());
     for (index, (node, reached)) in nodes.enumerate() {
-        let at = format!("/workflow/nodes/{}", kept.place(index));
+        let at = format!("/workflow/nodes/{}", filtered.original_index(index));
         let (id, kind) = (&node.id, node.kind.as_str());
         match (reached, kind) {
             (false, "sink") => {
                 let message =
-                    format!("nothing leads to sink node `{id}`, so its sink gets nothing from it");
-                report.refuse(at, message);
+                    format!("sink step `{id}` is unreachable, so it delivers nothing to its sink");
+                report.error(at, message);
             }
-            (false, _) => report.warn(
-                at,
-                format!("nothing leads to node `{id}`; it has no effect"),
-            ),
-            (true, "source") if compiled.sinks_below(index).is_empty() => {
-                report.refuse(
+            (false, _) => report.warn(at, format!("step `{id}` is unreachable and has no effect")),
+            (true, "source") if compiled.downstream_sinks(index).is_empty() => {
+                report.error(
                     at,
-                    "no sink can be reached from here, so nothing is delivered",
+                    "no sink can be reached from this step, so nothing is delivered",
                 );
             }
             (true, "source" | "sink") => {}
-            (true, _) if compiled.sinks_below(index).is_empty() => {
+            (true, _) if compiled.downstream_sinks(index).is_empty() => {
                 report.warn(
                     at,
-                    format!("node `{id}` leads to no sink; what comes to it is dropped"),
+                    format!("step `{id}` does not lead to a sink, so its messages are dropped"),
                 );
             }
             (true, _) => {}
@@ -275,8 +303,11 @@ fn check_ways(document: &GraphDocument, compiled: &Graph, kept: &Kept, report: &
     }
 }
 
-/// Reads a node; one that stands for a source or sink has to say for which.
-fn referring_node(section: &mut Section<'_>, report: &mut Report) -> Option<NodeDocument> {
+/// Parses a step, requiring `ref_id` on source and sink steps.
+fn step_with_reference(
+    section: &mut DocumentSection<'_>,
+    report: &mut ValidationReport,
+) -> Option<StepDocument> {
     let node = node(section, report);
     let mut text = |key| {
         section
@@ -285,17 +316,18 @@ fn referring_node(section: &mut Section<'_>, report: &mut Report) -> Option<Node
             .unwrap_or_default()
     };
     if let (kind @ ("source" | "sink"), "") = (text("type"), text("ref_id")) {
-        let message = format!("`ref_id` is missing; it names the {kind} that the node stands for");
-        report.refuse(section.at("ref_id"), message);
+        let message =
+            format!("`ref_id` is missing; set it to the ID of the {kind} that this step refers to");
+        report.error(section.at("ref_id"), message);
     }
     node
 }
 
-fn node(section: &mut Section<'_>, report: &mut Report) -> Option<NodeDocument> {
+fn node(section: &mut DocumentSection<'_>, report: &mut ValidationReport) -> Option<StepDocument> {
     if section.value("type").and_then(Value::as_str) == Some(notes::KIND) {
-        // Whatever it says, it is dropped.
+        // Notes are dropped, so their content is not validated.
         let id = section.text("id", report).unwrap_or_default();
-        return Some(NodeDocument {
+        return Some(StepDocument {
             id: id.to_owned(),
             kind: notes::KIND.to_owned(),
             ref_id: String::new(),
@@ -309,25 +341,25 @@ fn node(section: &mut Section<'_>, report: &mut Report) -> Option<NodeDocument> 
     let kind = section.required("type", report);
     let ref_id = section.text("ref_id", report).unwrap_or_default();
     let mut config = section.map("config", report);
-    let of_workflow = OF_WORKFLOW.map(|key| ("source", key, "to the workflow"));
-    let beside = [
-        ("source", DECODE, "beside the `config` of the source"),
-        ("source", ON_OVERSIZED, "beside the `config` of the source"),
-        ("sink", ENCODE, "beside the `config` of the sink"),
-        ("sink", ON_TABLE_EVENT, "beside the `config` of the sink"),
-        ("sink", RATE_LIMIT, "beside the `config` of the sink"),
-        ("sink", LANES, "beside the `config` of the sink"),
-        ("sink", SHARD_KEY, "to the workflow"),
+    let of_workflow = WORKFLOW_SETTINGS.map(|key| ("source", key, "at the workflow level"));
+    let misplaced = [
+        ("source", DECODE, "next to the source's `config`"),
+        ("source", ON_OVERSIZED, "next to the source's `config`"),
+        ("sink", ENCODE, "next to the sink's `config`"),
+        ("sink", ON_TABLE_EVENT, "next to the sink's `config`"),
+        ("sink", RATE_LIMIT, "next to the sink's `config`"),
+        ("sink", LANES, "next to the sink's `config`"),
+        ("sink", SHARD_KEY, "at the workflow level"),
     ];
-    for (end, key, place) in beside.into_iter().chain(of_workflow) {
-        let config = config.as_mut().filter(|_| kind == Some(end));
+    for (step_kind, key, location) in misplaced.into_iter().chain(of_workflow) {
+        let config = config.as_mut().filter(|_| kind == Some(step_kind));
         if config.is_some_and(|config| config.shift_remove(key).is_some()) {
-            let message = format!("belongs {place}, not into its node");
-            report.refuse(format!("{}/{key}", section.at("config")), message);
+            let message = format!("belongs {location}, not in the step");
+            report.error(format!("{}/{key}", section.at("config")), message);
         }
     }
-    section.judge(&keys::NODE, report);
-    Some(NodeDocument {
+    section.check_unread_keys(&keys::NODE, report);
+    Some(StepDocument {
         id: id?.to_owned(),
         kind: kind?.to_owned(),
         ref_id: ref_id.to_owned(),
@@ -335,28 +367,33 @@ fn node(section: &mut Section<'_>, report: &mut Report) -> Option<NodeDocument> 
     })
 }
 
-fn edge(section: &mut Section<'_>, report: &mut Report) -> Option<EdgeDocument> {
+fn edge(section: &mut DocumentSection<'_>, report: &mut ValidationReport) -> Option<EdgeDocument> {
     let id = section.text("id", report).unwrap_or_default();
     check_label(id, &section.at("id"), report);
     let source_id = section.required("source_id", report);
     let target_id = section.required("target_id", report);
-    let own = section.text("label", report).unwrap_or_default();
+    let own_label = section.text("label", report).unwrap_or_default();
     let handle = section.text("source_handle", report).unwrap_or_default();
     let mut in_config = "";
     if let Some(mut config) = section.section("config", report) {
         in_config = config.text("label", report).unwrap_or_default();
-        config.judge(&keys::EDGE_CONFIG, report);
+        config.check_unread_keys(&keys::EDGE_CONFIG, report);
     }
-    if !own.is_empty() && !in_config.is_empty() && own != in_config {
-        let message = format!("differs from `label`, which is `{own}`");
-        report.refuse(format!("{}/label", section.at("config")), message);
+    if !own_label.is_empty() && !in_config.is_empty() && own_label != in_config {
+        let message = format!("conflicts with `label`, which is `{own_label}`");
+        report.error(format!("{}/label", section.at("config")), message);
     }
-    section.judge(&keys::EDGE, report);
+    section.check_unread_keys(&keys::EDGE, report);
     Some(EdgeDocument {
         id: id.to_owned(),
         source_id: source_id?.to_owned(),
         target_id: target_id?.to_owned(),
-        label: if own.is_empty() { in_config } else { own }.to_owned(),
+        label: if own_label.is_empty() {
+            in_config
+        } else {
+            own_label
+        }
+        .to_owned(),
         source_handle: handle.to_owned(),
     })
 }

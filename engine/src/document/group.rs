@@ -1,48 +1,50 @@
-//! Sinks that write through other sinks of the document.
+//! Sink groups, which write through other sinks in the definition.
 
 use std::collections::{BTreeMap, HashSet};
 
-use hermod_sdk::{Member, Text};
+use hermod_sdk::{SinkGroupMember, Text};
 
-use super::{SinkPlan, connector::Listed, report::Report};
+use super::{SinkPlan, connector::DeclaredConnector, report::ValidationReport};
 
-/// Puts groups over their members, which then belong to them alone: they get nothing else, and are no sinks of the workflow.
+/// Binds each group to its members. A member belongs exclusively to its group: it receives nothing
+/// else and is no longer a sink of the workflow.
 ///
-/// `used` are the sinks that stand in a node or get dead letters.
+/// `used` holds the sinks that a step refers to or that receive dead letters.
 pub(super) fn bind(
-    sinks: Vec<Listed<SinkPlan>>,
+    sinks: Vec<DeclaredConnector<SinkPlan>>,
     used: &HashSet<&str>,
-    report: &mut Report,
-) -> Vec<Listed<SinkPlan>> {
+    report: &mut ValidationReport,
+) -> Vec<DeclaredConnector<SinkPlan>> {
     let mut owners: BTreeMap<Text, Text> = BTreeMap::new();
     let mut bound = Vec::new();
     for listed in &sinks {
         let Some(plan) = listed.plan.as_ref().filter(|_| used.contains(&*listed.id)) else {
             continue;
         };
-        let wanted = plan.factory.members();
-        if wanted.is_empty() {
+        let references = plan.factory.members();
+        if references.is_empty() {
             continue;
         }
-        let (count, mut members) = (wanted.len(), Vec::new());
-        for one in wanted {
-            let member = sinks.iter().find(|sink| *sink.id == *one.id);
+        let (count, mut members) = (references.len(), Vec::new());
+        for reference in references {
+            let member = sinks.iter().find(|sink| *sink.id == *reference.id);
             let problem = match member {
-                None => Some(format!("there is no sink `{}`", one.id)),
-                Some(member) => unfit(member, used, owners.get(&one.id)),
+                None => Some(format!("sink `{}` does not exist", reference.id)),
+                Some(member) => ineligible_reason(member, used, owners.get(&reference.id)),
             };
             if let Some(problem) = problem {
-                let pointer = format!("{}/config{}", listed.pointer, one.pointer);
-                report.refuse(pointer, problem);
+                let pointer = format!("{}/config{}", listed.pointer, reference.pointer);
+                report.error(pointer, problem);
                 continue;
             }
-            owners.insert(one.id.clone(), plan.id.clone());
-            // What is wrong with the member itself is told where it stands.
+            owners.insert(reference.id.clone(), plan.id.clone());
+            // Errors in the member itself are reported at its own location.
             let plan = member.and_then(|member| member.plan.as_ref());
-            members.extend(plan.map(|plan| Member::new(one.id, plan.factory.clone())));
+            members
+                .extend(plan.map(|plan| SinkGroupMember::new(reference.id, plan.factory.clone())));
         }
-        let whole = (members.len() == count).then(|| plan.factory.over(members));
-        bound.push((listed.id.clone(), whole.flatten()));
+        let group_factory = (members.len() == count).then(|| plan.factory.over(members));
+        bound.push((listed.id.clone(), group_factory.flatten()));
     }
     let mut sinks = sinks;
     sinks.retain(|sink| !owners.contains_key(sink.id.as_str()));
@@ -58,26 +60,34 @@ pub(super) fn bind(
     sinks
 }
 
-/// Says why a sink cannot be written through.
-fn unfit(member: &Listed<SinkPlan>, used: &HashSet<&str>, owner: Option<&Text>) -> Option<String> {
+/// Returns why a sink cannot be a group member, if so.
+fn ineligible_reason(
+    member: &DeclaredConnector<SinkPlan>,
+    used: &HashSet<&str>,
+    owner: Option<&Text>,
+) -> Option<String> {
     let id = &member.id;
     let is_group = member
         .plan
         .as_ref()
         .is_some_and(|plan| !plan.factory.members().is_empty());
     if is_group {
-        return Some(format!("sink `{id}` writes through others itself"));
+        return Some(format!(
+            "sink `{id}` is itself a group, and groups cannot be nested"
+        ));
     }
     if used.contains(id.as_str()) {
         return Some(format!(
-            "sink `{id}` gets messages of its own; name one that stands in no node"
+            "sink `{id}` already receives messages directly; choose a sink that no step uses"
         ));
     }
     if let Some(owner) = owner {
-        return Some(format!("sink `{owner}` writes through `{id}` already"));
+        return Some(format!(
+            "sink `{id}` is already a member of group `{owner}`"
+        ));
     }
-    let key = member.node.keys().next()?;
+    let key = member.step_settings.keys().next()?;
     Some(format!(
-        "`{key}` of sink `{id}` would have no effect; say it of this sink instead"
+        "`{key}` has no effect on group member `{id}`; set it on the group instead"
     ))
 }

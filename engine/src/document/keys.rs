@@ -1,37 +1,37 @@
-//! What becomes of the keys of the Go Hermod's documents that are not read.
+//! Handling of Go Hermod keys that this implementation does not parse.
 
-/// Keys of one place in a document that are known and not read; all others are errors.
-pub(crate) struct Keys {
-    /// Kept, without effect on data here, and warned about.
+/// The keys of one section that are recognized but not parsed. Any other unparsed key is an error.
+pub(crate) struct UnparsedKeys {
+    /// Keys that are kept but have no effect. They produce a warning.
     pub(crate) inert: &'static [&'static str],
-    /// About people and drawings only; kept without a word.
+    /// Descriptive and layout keys, which are kept without a warning.
     pub(crate) silent: &'static [&'static str],
-    /// Keys whose effect is not built yet, with the reason: refused unless they ask for nothing.
-    pub(crate) not_built: &'static [(&'static str, &'static str)],
+    /// Keys for unimplemented features, with the error message. They are rejected unless empty.
+    pub(crate) unsupported: &'static [(&'static str, &'static str)],
 }
 
-impl Keys {
-    /// No key beside those that are read.
+impl UnparsedKeys {
+    /// Allows no keys other than those that are parsed.
     pub(crate) const NONE: Self = Self {
         inert: &[],
         silent: &[],
-        not_built: &[],
+        unsupported: &[],
     };
 }
 
-/// Which worker is to run it: read by workers that share a store.
+/// The worker that should run the workflow. Read by workers that share a metadata store.
 const WORKER: &str = "worker_id";
 
-/// What lists find it by.
+/// Tags for filtering lists.
 const TAGS: &str = "tags";
 
-/// What the workflow does with messages that people have written down.
+/// User-defined test cases for the workflow.
 pub(crate) const TESTS: &str = "tests";
 
-/// Whether a version is refused for which one of them fails.
+/// Whether a version is rejected if one of its tests fails.
 pub(crate) const TESTS_MUST_PASS: &str = "tests_must_pass";
 
-pub(super) const WORKFLOW: Keys = Keys {
+pub(super) const WORKFLOW: UnparsedKeys = UnparsedKeys {
     inert: &[
         "vhost",
         "tier",
@@ -63,17 +63,20 @@ pub(super) const WORKFLOW: Keys = Keys {
         TESTS,
         TESTS_MUST_PASS,
     ],
-    not_built: &[
+    unsupported: &[
         (
             "dlq_threshold",
-            "alarms on dead letters are not built yet; alert on `hermod_engine_dead_letters_open`",
+            "dead-letter thresholds are not supported yet; alert on `hermod_engine_dead_letters_open` instead",
         ),
         (
             "dry_run",
-            "a dry run is not built yet; use `hermod validate`",
+            "dry runs are not supported yet; use `hermod validate`",
         ),
-        ("cron", "schedules are not built yet"),
-        ("idle_timeout", "parking of idle workflows is not built yet"),
+        ("cron", "schedules are not supported yet"),
+        (
+            "idle_timeout",
+            "suspending idle workflows is not supported yet",
+        ),
     ],
 };
 
@@ -86,64 +89,65 @@ const CONNECTOR_INERT: &[&str] = &[
     "updated_at",
 ];
 
-pub(super) const SOURCE: Keys = Keys {
+pub(super) const SOURCE: UnparsedKeys = UnparsedKeys {
     inert: CONNECTOR_INERT,
     silent: &["description", TAGS, WORKER],
-    not_built: &[(
+    unsupported: &[(
         "state",
-        "taking over a position of the Go Hermod is not built yet; without it the source begins where its `config` says",
+        "importing a Go Hermod position is not supported yet; without it, the source starts \
+         where its `config` specifies",
     )],
 };
 
-pub(super) const SINK: Keys = Keys {
+pub(super) const SINK: UnparsedKeys = UnparsedKeys {
     inert: CONNECTOR_INERT,
     silent: &["description", TAGS, WORKER],
-    not_built: &[],
+    unsupported: &[],
 };
 
-pub(super) const NODE: Keys = Keys {
+pub(super) const NODE: UnparsedKeys = UnparsedKeys {
     inert: &["unit_tests"],
     silent: &["x", "y"],
-    not_built: &[],
+    unsupported: &[],
 };
 
-pub(super) const EDGE: Keys = Keys {
+pub(super) const EDGE: UnparsedKeys = UnparsedKeys {
     inert: &[],
     silent: &["target_handle"],
-    not_built: &[],
+    unsupported: &[],
 };
 
-pub(super) const EDGE_CONFIG: Keys = Keys {
+pub(super) const EDGE_CONFIG: UnparsedKeys = UnparsedKeys {
     inert: &["breakpoint"],
     silent: &[],
-    not_built: &[],
+    unsupported: &[],
 };
 
-/// Keys that the Go Hermod writes into a sink's `config`, and where they belong.
+/// Keys that Go Hermod writes into a sink's `config`, with advice on where they belong.
 pub(super) const MOVED_FROM_SINK: &[(&str, &str)] = &[
     (
         "batch_size",
-        "belongs beside `config`: `batch: {messages: …}`",
+        "belongs next to `config`: `batch: {messages: …}`",
     ),
     (
         "batch_bytes",
-        "belongs beside `config`: `batch: {bytes: …}`",
+        "belongs next to `config`: `batch: {bytes: …}`",
     ),
     (
         "batch_timeout",
-        "belongs beside `config`: `batch: {wait: …}`",
+        "belongs next to `config`: `batch: {wait: …}`",
     ),
     (
         "max_retries",
-        "belongs beside `config`: `retry: {max_retries: …}`",
+        "belongs next to `config`: `retry: {max_retries: …}`",
     ),
     (
         "retry_interval",
-        "belongs beside `config`: `retry: {interval: …}`",
+        "belongs next to `config`: `retry: {interval: …}`",
     ),
     (
         "retry_intervals",
-        "a list of waits is not built yet; beside `config` there is `retry: {interval: …, interval_max: …}`",
+        "a list of intervals is not supported yet; use `retry: {interval: …, interval_max: …}` next to `config`",
     ),
     ("backpressure_buffer", BACKPRESSURE),
     ("backpressure_strategy", BACKPRESSURE),
@@ -155,14 +159,16 @@ pub(super) const MOVED_FROM_SINK: &[(&str, &str)] = &[
     ("circuit_cool_off", BREAKER),
     (
         "shard_count",
-        "belongs beside `config`: `lanes: …`; the workflow says by what key, `shard_key: …`",
+        "belongs next to `config`: `lanes: …`; set the partitioning key on the workflow with `shard_key: …`",
     ),
     (
         "shard_key_meta",
-        "belongs to the workflow, where it has the same name; `shard_key: \"@id\"` there takes the messages' ids",
+        "belongs at the workflow level, under the same name; to partition by message ID, set \
+         `shard_key: \"@id\"` there",
     ),
 ];
 
-const BACKPRESSURE: &str = "nothing is dropped here: a slow sink reads on from the buffer (`on_slow_sink`, beside `config`)";
+const BACKPRESSURE: &str = "is not needed: messages are never dropped, and a slow sink catches up from the buffer (see \
+ `on_slow_sink`, next to `config`)";
 
-const BREAKER: &str = "needs no setting: an outage pauses the sink and messages stay in the buffer (`on_outage`, beside `config`)";
+const BREAKER: &str = "is not needed: an outage pauses the sink and messages stay in the buffer (see `on_outage`, next to `config`)";

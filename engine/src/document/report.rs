@@ -1,27 +1,28 @@
-//! What is said about a document.
+//! Validation results for a workflow definition.
 
-use hermod_sdk::{Problem, Problems};
+use hermod_sdk::{ConfigProblem, ConfigProblems};
 
-/// Everything that is said about a document, in the order in which it was found.
+/// All errors and warnings for a definition, in the order they were found.
 #[derive(Debug, Default)]
-pub(crate) struct Report {
-    /// What keeps the document from being used.
-    pub(crate) problems: Problems,
-    /// What people should know.
-    pub(crate) warnings: Vec<Problem>,
-    /// Unknown keys in the configuration of steps: errors in a new document, ignored in a stored one.
-    pub(crate) unknown_keys: Vec<Problem>,
+pub(crate) struct ValidationReport {
+    /// Errors that make the definition unusable.
+    pub(crate) problems: ConfigProblems,
+    /// Warnings for the user.
+    pub(crate) warnings: Vec<ConfigProblem>,
+    /// Unknown keys in step configurations: errors in a new definition, but ignored in a stored
+    /// one.
+    pub(crate) unknown_keys: Vec<ConfigProblem>,
 }
 
-impl Report {
-    /// Refuses what stands at a pointer.
-    pub(crate) fn refuse(&mut self, pointer: impl Into<String>, message: impl Into<String>) {
+impl ValidationReport {
+    /// Reports an error at a JSON pointer.
+    pub(crate) fn error(&mut self, pointer: impl Into<String>, message: impl Into<String>) {
         self.problems.add(pointer, message);
     }
 
-    /// Warns about what stands at a pointer.
+    /// Reports a warning at a JSON pointer.
     pub(crate) fn warn(&mut self, pointer: impl Into<String>, message: impl Into<String>) {
-        self.warnings.push(Problem {
+        self.warnings.push(ConfigProblem {
             pointer: pointer.into(),
             message: message.into(),
         });

@@ -1,54 +1,61 @@
-//! The schema that a workflow holds its messages against: `schema_type`, `schema` and `schema_drift`, and the schemas that a bundle
-//! brings along for it.
+//! The schema that a workflow validates messages against: `schema_type`, `schema` and
+//! `schema_drift`, and the schemas included in the bundle.
 
-use hermod_schemas::{Definition, Reference, Schema, SchemaKind};
+use hermod_schemas::{ReferencedSchema, Schema, SchemaDefinition, SchemaKind};
 use serde_json::{Map, Value, json};
 
-use super::{keys::Keys, nearest, report::Report, section::Section};
-use crate::graph::{Drift, SCHEMA};
+use super::{keys::UnparsedKeys, nearest, report::ValidationReport, section::DocumentSection};
+use crate::graph::{SCHEMA, SchemaDriftPolicy};
 
-/// Stands in front of the name of a schema that is kept elsewhere.
-const REGISTRY: &str = "registry:";
+/// Prefix of a reference to a schema in the registry.
+const REGISTRY_PREFIX: &str = "registry:";
 
-/// A schema that a bundle brings along.
-pub(super) struct Kept {
+/// A schema included in a bundle.
+pub(super) struct BundledSchema {
     name: String,
     version: Option<u64>,
-    definition: Definition,
+    definition: SchemaDefinition,
 }
 
-/// Reads the `schemas` of a bundle.
-pub(super) fn listed(whole: &mut Section<'_>, report: &mut Report) -> Vec<Kept> {
-    if whole.value("schemas").is_none() {
+/// Parses a bundle's `schemas`.
+pub(super) fn read_bundled(
+    root: &mut DocumentSection<'_>,
+    report: &mut ValidationReport,
+) -> Vec<BundledSchema> {
+    if root.value("schemas").is_none() {
         return Vec::new();
     }
-    let sections = whole.sections("schemas", report).into_iter().flatten();
-    let kept = sections.flatten().filter_map(|mut section| {
+    let sections = root.sections("schemas", report).into_iter().flatten();
+    let bundled = sections.flatten().filter_map(|mut section| {
         let name = section.required("name", report);
         let version = section.number("version", 1..=u64::MAX, report);
         let kind = kind(&mut section, "type", report);
         let definition = definition(&mut section, kind, report);
-        section.judge(&Keys::NONE, report);
-        Some(Kept {
+        section.check_unread_keys(&UnparsedKeys::NONE, report);
+        Some(BundledSchema {
             name: name?.to_owned(),
             version,
             definition: definition?,
         })
     });
-    kept.collect()
+    bundled.collect()
 }
 
-fn kind(section: &mut Section<'_>, key: &'static str, report: &mut Report) -> Option<SchemaKind> {
-    let words = SchemaKind::ALL.map(|kind| (kind.as_str(), kind));
-    section.one_of(key, &words, report)
+fn kind(
+    section: &mut DocumentSection<'_>,
+    key: &'static str,
+    report: &mut ValidationReport,
+) -> Option<SchemaKind> {
+    let options = SchemaKind::ALL.map(|kind| (kind.as_str(), kind));
+    section.one_of(key, &options, report)
 }
 
-/// Reads a schema with all that it refers to.
+/// Parses a schema and its references.
 fn definition(
-    section: &mut Section<'_>,
+    section: &mut DocumentSection<'_>,
     kind: Option<SchemaKind>,
-    report: &mut Report,
-) -> Option<Definition> {
+    report: &mut ValidationReport,
+) -> Option<SchemaDefinition> {
     let text = text(section, report)?;
     let message = section.text("message", report);
     let references = section.value("references").map_or_else(Vec::new, |_| {
@@ -56,28 +63,28 @@ fn definition(
         let references = references.flatten().filter_map(|mut reference| {
             let name = reference.required("name", report);
             let text = self::text(&mut reference, report);
-            reference.judge(&Keys::NONE, report);
-            Some(Reference::new(name?, text?))
+            reference.check_unread_keys(&UnparsedKeys::NONE, report);
+            Some(ReferencedSchema::new(name?, text?))
         });
         references.collect()
     });
     let Some(kind) = kind else {
-        let known = SchemaKind::ALL.map(SchemaKind::as_str).join("`, `");
-        report.refuse(
+        let kinds = SchemaKind::ALL.map(SchemaKind::as_str).join("`, `");
+        report.error(
             section.pointer(),
-            format!("the type of the schema is missing: `{known}`"),
+            format!("the schema type is missing; use one of `{kinds}`"),
         );
         return None;
     };
-    let definition = Definition::new(kind, text).with_references(references);
+    let definition = SchemaDefinition::new(kind, text).with_references(references);
     Some(match message {
         Some(message) => definition.with_message(message),
         None => definition,
     })
 }
 
-/// Reads the text of a schema; what is JSON may stand there as such.
-fn text(section: &mut Section<'_>, report: &mut Report) -> Option<String> {
+/// Reads the schema text. A JSON schema may also be given inline as a JSON value.
+fn text(section: &mut DocumentSection<'_>, report: &mut ValidationReport) -> Option<String> {
     match section.value("schema") {
         Some(value @ (Value::Object(_) | Value::Array(_) | Value::Bool(_))) => {
             Some(value.to_string())
@@ -86,18 +93,18 @@ fn text(section: &mut Section<'_>, report: &mut Report) -> Option<String> {
     }
 }
 
-/// Reads what a workflow says of its schema, as the node of its source keeps it.
+/// Parses a workflow's schema settings into the form stored in its source step.
 pub(super) fn read(
-    section: &mut Section<'_>,
-    listed: &[Kept],
+    section: &mut DocumentSection<'_>,
+    listed: &[BundledSchema],
     custom: &mut Map<String, Value>,
-    report: &mut Report,
+    report: &mut ValidationReport,
 ) {
-    let words = Drift::ALL.map(|drift| (drift.as_str(), drift));
-    let drift = section.one_of("schema_drift", &words, report);
+    let options = SchemaDriftPolicy::ALL.map(|drift| (drift.as_str(), drift));
+    let drift = section.one_of("schema_drift", &options, report);
     let kind = kind(section, "schema_type", report);
     let message = section.text("schema_message", report);
-    // What was never filled in stands as empty text.
+    // Unset fields are exported as empty strings.
     let given = section
         .value("schema")
         .filter(|given| given.as_str() != Some(""));
@@ -109,44 +116,41 @@ pub(super) fn read(
         return;
     };
     let at = section.at("schema");
-    let named = given
+    let reference = given
         .as_str()
-        .and_then(|text| text.trim().strip_prefix(REGISTRY));
-    let kept = named.map(|named| find(named, listed, &at, report));
-    let definition = match (kept, kind) {
-        // It is said already what is wrong.
+        .and_then(|text| text.trim().strip_prefix(REGISTRY_PREFIX));
+    let bundled = reference.map(|reference| find(reference, listed, &at, report));
+    let definition = match (bundled, kind) {
+        // The error has already been reported.
         (Some(None), _) => return,
-        (Some(Some(kept)), _) => kept.definition.clone(),
+        (Some(Some(bundled)), _) => bundled.definition.clone(),
         (None, Some(kind)) => {
             let text = given.as_str().map(str::to_owned);
-            Definition::new(kind, text.unwrap_or_else(|| given.to_string()))
+            SchemaDefinition::new(kind, text.unwrap_or_else(|| given.to_string()))
         }
         (None, None) => {
-            let known = SchemaKind::ALL.map(SchemaKind::as_str).join("`, `");
-            let message = format!("`schema_type` is missing; it is one of `{known}`");
-            report.refuse(section.pointer(), message);
+            let kinds = SchemaKind::ALL.map(SchemaKind::as_str).join("`, `");
+            let message = format!("`schema_type` is missing; use one of `{kinds}`");
+            report.error(section.pointer(), message);
             return;
         }
     };
     if let Some(kind) = kind.filter(|kind| *kind != definition.kind) {
-        let message = format!(
-            "the schema is written in `{}`, not in `{kind}`",
-            definition.kind
-        );
-        report.refuse(section.at("schema_type"), message);
+        let message = format!("the schema is of type `{}`, not `{kind}`", definition.kind);
+        report.error(section.at("schema_type"), message);
     }
     let definition = match message {
         Some(message) => definition.with_message(message),
         None => definition,
     };
-    if let Err(flaw) = Schema::compile(&definition) {
-        report.refuse(at, flaw.message);
+    if let Err(error) = Schema::compile(&definition) {
+        report.error(at, error.message);
         return;
     }
     let mut stored = json!(definition);
-    if let Some(kept) = kept.flatten() {
-        stored["name"] = kept.name.as_str().into();
-        if let Some(version) = kept.version {
+    if let Some(bundled) = bundled.flatten() {
+        stored["name"] = bundled.name.as_str().into();
+        if let Some(version) = bundled.version {
             stored["version"] = version.into();
         }
     }
@@ -156,27 +160,38 @@ pub(super) fn read(
     custom.insert(SCHEMA.to_owned(), stored);
 }
 
-/// Finds a schema by `NAME` or `NAME@VERSION`; without a version it is the latest that there is.
-fn find<'a>(named: &str, listed: &'a [Kept], at: &str, report: &mut Report) -> Option<&'a Kept> {
-    let (name, pinned) = named.rsplit_once('@').unwrap_or((named, ""));
+/// Finds a schema by `NAME` or `NAME@VERSION`. Without a version, returns the latest.
+fn find<'a>(
+    reference: &str,
+    listed: &'a [BundledSchema],
+    at: &str,
+    report: &mut ValidationReport,
+) -> Option<&'a BundledSchema> {
+    let (name, pinned) = reference.rsplit_once('@').unwrap_or((reference, ""));
     let version: Option<u64> = pinned.parse().ok();
     if !pinned.is_empty() && version.is_none() {
-        let message = format!("`{pinned}` is no version; write `{REGISTRY}{name}@3`");
-        report.refuse(at, message);
+        let message =
+            format!("`{pinned}` is not a version number; use the form `{REGISTRY_PREFIX}{name}@3`");
+        report.error(at, message);
         return None;
     }
-    let is_meant =
-        |kept: &&Kept| kept.name == name && (version.is_none() || kept.version == version);
-    let meant = listed.iter().filter(is_meant);
-    let found = meant.max_by_key(|kept| kept.version);
+    let is_match = |bundled: &&BundledSchema| {
+        bundled.name == name && (version.is_none() || bundled.version == version)
+    };
+    let candidates = listed.iter().filter(is_match);
+    let found = candidates.max_by_key(|bundled| bundled.version);
     if found.is_none() {
-        let which = version.map_or_else(String::new, |version| format!(" with version {version}"));
-        let near = nearest(name, listed.iter().map(|kept| &*kept.name));
-        let more = near.filter(|near| *near != name).map_or_else(
-            || "; register it, or bring it along in the bundle's `schemas`".to_owned(),
-            |near| format!("; `{near}` may be meant"),
+        let version_suffix =
+            version.map_or_else(String::new, |version| format!(" with version {version}"));
+        let near = nearest(name, listed.iter().map(|bundled| &*bundled.name));
+        let hint = near.filter(|near| *near != name).map_or_else(
+            || "; register it, or include it in the bundle's `schemas`".to_owned(),
+            |near| format!("; did you mean `{near}`?"),
         );
-        report.refuse(at, format!("there is no schema `{name}`{which}{more}"));
+        report.error(
+            at,
+            format!("schema `{name}`{version_suffix} does not exist{hint}"),
+        );
     }
     found
 }

@@ -1,38 +1,42 @@
-//! Reads the fields of one object of a document, and knows which were read.
+//! Reads the fields of one object in a definition and tracks which ones were read.
 
 use std::{collections::BTreeSet, ops::RangeInclusive};
 
 use hermod_sdk::coerce;
 use serde_json::{Map, Value, json};
 
-use super::{keys::Keys, report::Report, unknown_keys::describe};
+use super::{keys::UnparsedKeys, report::ValidationReport, unknown_keys::describe};
 
-/// Longest id of a node or an edge, in bytes: it stands in metrics and dead letters.
+/// Maximum length of a step or edge ID, in bytes. IDs appear in metrics and dead letters.
 const LABEL_BYTES_MAX: usize = 256;
 
-/// Most entries of a list (I9): beyond the limits of everything that is listed, and few enough to say of each
-/// what is wrong with it.
+/// Maximum number of array entries (I9): above every other limit on array sizes, but small enough
+/// to report an error for each entry.
 const LIST_MAX: usize = 10_000;
 
-/// One object of a document.
-pub(crate) struct Section<'a> {
+/// One JSON object in a definition.
+pub(crate) struct DocumentSection<'a> {
     map: &'a Map<String, Value>,
     pointer: String,
     read: BTreeSet<&'a str>,
 }
 
-impl<'a> Section<'a> {
-    /// Begins to read the object at `pointer`, or says that it is none.
-    pub(crate) fn new(value: &'a Value, pointer: &str, report: &mut Report) -> Option<Self> {
+impl<'a> DocumentSection<'a> {
+    /// Starts reading the object at `pointer`, or reports that the value is not an object.
+    pub(crate) fn new(
+        value: &'a Value,
+        pointer: &str,
+        report: &mut ValidationReport,
+    ) -> Option<Self> {
         let map = value.as_object();
         if map.is_none() {
-            report.refuse(pointer, "is not an object");
+            report.error(pointer, "must be an object");
         }
-        Some(Self::of(map?, pointer))
+        Some(Self::from_map(map?, pointer))
     }
 
-    /// Begins to read an object that stands at `pointer`.
-    pub(crate) fn of(map: &'a Map<String, Value>, pointer: &str) -> Self {
+    /// Starts reading the object at `pointer`.
+    pub(crate) fn from_map(map: &'a Map<String, Value>, pointer: &str) -> Self {
         Self {
             map,
             pointer: pointer.to_owned(),
@@ -50,22 +54,23 @@ impl<'a> Section<'a> {
         format!("{}/{}", self.pointer, escape(key))
     }
 
-    /// Returns what stands under a key, `null` included.
-    pub(crate) fn present(&mut self, key: &'static str) -> Option<&'a Value> {
+    /// Returns the value of a key, including `null`.
+    pub(crate) fn raw_value(&mut self, key: &'static str) -> Option<&'a Value> {
         self.read.insert(key);
         self.map.get(key)
     }
 
-    /// Returns what stands under a key; `null` counts as nothing.
+    /// Returns the value of a key, treating `null` as absent.
     pub(crate) fn value(&mut self, key: &'static str) -> Option<&'a Value> {
-        self.present(key).filter(|value| !value.is_null())
+        self.raw_value(key).filter(|value| !value.is_null())
     }
 
-    /// Takes everything that was not read yet, but for some keys.
-    pub(crate) fn rest(&mut self, but: &[&str]) -> Map<String, Value> {
+    /// Consumes all unread keys except the given ones.
+    pub(crate) fn rest(&mut self, except: &[&str]) -> Map<String, Value> {
         let pairs = self.map.iter();
-        let rest = pairs
-            .filter(|(key, _)| !self.read.contains(key.as_str()) && !but.contains(&key.as_str()));
+        let rest = pairs.filter(|(key, _)| {
+            !self.read.contains(key.as_str()) && !except.contains(&key.as_str())
+        });
         let rest: Vec<_> = rest.collect();
         self.read.extend(rest.iter().map(|(key, _)| key.as_str()));
         rest.into_iter()
@@ -73,7 +78,7 @@ impl<'a> Section<'a> {
             .collect()
     }
 
-    /// Returns every key with a prefix, in the document's order.
+    /// Returns every key with the given prefix, in definition order.
     pub(crate) fn starting_with(&mut self, prefix: &str) -> Vec<(&'a str, &'a Value)> {
         let pairs = self.map.iter().map(|(key, value)| (key.as_str(), value));
         let found: Vec<_> = pairs.filter(|(key, _)| key.starts_with(prefix)).collect();
@@ -81,47 +86,55 @@ impl<'a> Section<'a> {
         found
     }
 
-    /// Reads text; empty text counts as nothing.
-    pub(crate) fn text(&mut self, key: &'static str, report: &mut Report) -> Option<&'a str> {
+    /// Reads a string, treating an empty one as absent.
+    pub(crate) fn text(
+        &mut self,
+        key: &'static str,
+        report: &mut ValidationReport,
+    ) -> Option<&'a str> {
         let value = self.value(key)?;
         let text = value.as_str();
         if text.is_none() {
-            report.refuse(self.at(key), "is not text");
+            report.error(self.at(key), "must be a string");
         }
         text.filter(|text| !text.is_empty())
     }
 
-    /// Reads text that must be there.
-    pub(crate) fn required(&mut self, key: &'static str, report: &mut Report) -> Option<&'a str> {
+    /// Reads a required string.
+    pub(crate) fn required(
+        &mut self,
+        key: &'static str,
+        report: &mut ValidationReport,
+    ) -> Option<&'a str> {
         let before = report.problems.len();
         let text = self.text(key, report);
         if text.is_none() && report.problems.len() == before {
-            report.refuse(self.pointer.clone(), format!("`{key}` is missing"));
+            report.error(self.pointer.clone(), format!("`{key}` is missing"));
         }
         text
     }
 
-    /// Reads a whole number; text is taken too.
+    /// Reads an integer. A numeric string is also accepted.
     pub(crate) fn number(
         &mut self,
         key: &'static str,
         range: RangeInclusive<u64>,
-        report: &mut Report,
+        report: &mut ValidationReport,
     ) -> Option<u64> {
         let schema = json!({"type": "integer"});
-        self.coerced(key, &schema, range, "a whole number", "", report)
+        self.coerced(key, &schema, range, "an integer", "", report)
     }
 
-    /// Reads a duration in milliseconds; text like `250ms` or `1m30s` is taken too.
+    /// Reads a duration in milliseconds. Strings such as `250ms` or `1m30s` are also accepted.
     pub(crate) fn duration_ms(
         &mut self,
         key: &'static str,
         range: RangeInclusive<u64>,
-        report: &mut Report,
+        report: &mut ValidationReport,
     ) -> Option<u64> {
         let schema = json!({"type": "integer", "x-unit": "ms"});
-        let what = "a duration like `250ms`, `10s` or `1m30s`, or a number of milliseconds";
-        self.coerced(key, &schema, range, what, "ms", report)
+        let expected = "a duration such as `250ms`, `10s` or `1m30s`, or a number of milliseconds";
+        self.coerced(key, &schema, range, expected, "ms", report)
     }
 
     fn coerced(
@@ -129,168 +142,175 @@ impl<'a> Section<'a> {
         key: &'static str,
         schema: &Value,
         range: RangeInclusive<u64>,
-        what: &str,
+        expected: &str,
         unit: &str,
-        report: &mut Report,
+        report: &mut ValidationReport,
     ) -> Option<u64> {
         let mut value = self.value(key)?.clone();
         coerce(&mut value, schema);
         let number = value.as_u64();
         match number {
-            None => report.refuse(self.at(key), format!("is not {what}")),
+            None => report.error(self.at(key), format!("must be {expected}")),
             Some(number) if !range.contains(&number) => {
-                let (least, most) = range.clone().into_inner();
-                let message = format!("is not between {least}{unit} and {most}{unit}");
-                report.refuse(self.at(key), message);
+                let (min, max) = range.clone().into_inner();
+                let message = format!("must be between {min}{unit} and {max}{unit}");
+                report.error(self.at(key), message);
             }
             Some(_) => {}
         }
         number.filter(|number| range.contains(number))
     }
 
-    /// Reads true or false; text is taken too.
-    pub(crate) fn flag(&mut self, key: &'static str, report: &mut Report) -> Option<bool> {
+    /// Reads a boolean. A string is also accepted.
+    pub(crate) fn flag(
+        &mut self,
+        key: &'static str,
+        report: &mut ValidationReport,
+    ) -> Option<bool> {
         let mut value = self.value(key)?.clone();
         coerce(&mut value, &json!({"type": "boolean"}));
         if !value.is_boolean() {
-            report.refuse(self.at(key), "is neither true nor false");
+            report.error(self.at(key), "must be `true` or `false`");
         }
         value.as_bool()
     }
 
-    /// Reads one of a few words; the case of its letters may differ.
+    /// Reads one of a fixed set of values, ignoring case.
     pub(crate) fn one_of<T: Copy>(
         &mut self,
         key: &'static str,
-        words: &[(&str, T)],
-        report: &mut Report,
+        options: &[(&str, T)],
+        report: &mut ValidationReport,
     ) -> Option<T> {
         let text = self.text(key, report)?;
-        let known: Vec<&str> = words.iter().map(|(word, _)| *word).collect();
+        let known: Vec<&str> = options.iter().map(|(word, _)| *word).collect();
         let mut given = Value::from(text);
         coerce(&mut given, &json!({"enum": known}));
-        let found = words.iter().find(|(word, _)| given == *word);
+        let found = options.iter().find(|(word, _)| given == *word);
         if found.is_none() {
             let message = format!("`{text}` is not one of `{}`", known.join("`, `"));
-            report.refuse(self.at(key), message);
+            report.error(self.at(key), message);
         }
         found.map(|(_, value)| *value)
     }
 
-    /// Reads an object within this one.
+    /// Reads a nested object.
     pub(crate) fn section(
         &mut self,
         key: &'static str,
-        report: &mut Report,
-    ) -> Option<Section<'a>> {
+        report: &mut ValidationReport,
+    ) -> Option<DocumentSection<'a>> {
         let value = self.value(key)?;
-        Section::new(value, &self.at(key), report)
+        DocumentSection::new(value, &self.at(key), report)
     }
 
-    /// Takes an object within this one as it is; an empty one if there is none.
+    /// Returns a nested object as is, or an empty one if the key is absent.
     pub(crate) fn map(
         &mut self,
         key: &'static str,
-        report: &mut Report,
+        report: &mut ValidationReport,
     ) -> Option<Map<String, Value>> {
         match self.value(key) {
             None => Some(Map::new()),
             Some(Value::Object(map)) => Some(map.clone()),
             Some(_) => {
-                report.refuse(self.at(key), "is not an object");
+                report.error(self.at(key), "must be an object");
                 None
             }
         }
     }
 
-    /// Reads a list of objects that must be there; `None` in it stands for one that cannot be read.
+    /// Reads a required array of objects. An element is `None` if it cannot be parsed.
     pub(crate) fn list<T>(
         &mut self,
         key: &'static str,
-        read: fn(&mut Section<'_>, &mut Report) -> Option<T>,
-        report: &mut Report,
+        read: fn(&mut DocumentSection<'_>, &mut ValidationReport) -> Option<T>,
+        report: &mut ValidationReport,
     ) -> Option<Vec<Option<T>>> {
         let sections = self.sections(key, report)?.into_iter();
         let read = sections.map(|section| read(&mut section?, report));
         Some(read.collect())
     }
 
-    /// Begins to read a list of objects that must be there; `None` stands for what is no object.
+    /// Starts reading a required array of objects. An element is `None` if it is not an object.
     pub(crate) fn sections(
         &mut self,
         key: &'static str,
-        report: &mut Report,
-    ) -> Option<Vec<Option<Section<'a>>>> {
+        report: &mut ValidationReport,
+    ) -> Option<Vec<Option<DocumentSection<'a>>>> {
         let at = self.at(key);
         match self.value(key) {
             Some(Value::Array(items)) if items.len() > LIST_MAX => {
-                let message = format!("{} entries; at most {LIST_MAX} are read", items.len());
-                report.refuse(at, message);
+                let message = format!("has {} entries, but the maximum is {LIST_MAX}", items.len());
+                report.error(at, message);
                 None
             }
             Some(Value::Array(items)) => {
                 let items = items.iter().enumerate();
-                let sections =
-                    items.map(|(index, item)| Section::new(item, &format!("{at}/{index}"), report));
+                let sections = items.map(|(index, item)| {
+                    DocumentSection::new(item, &format!("{at}/{index}"), report)
+                });
                 Some(sections.collect())
             }
             Some(_) => {
-                report.refuse(at, "is not a list");
+                report.error(at, "must be an array");
                 None
             }
             None => {
-                report.refuse(self.pointer.clone(), format!("`{key}` is missing"));
+                report.error(self.pointer.clone(), format!("`{key}` is missing"));
                 None
             }
         }
     }
 
-    /// Judges every key that was not read.
-    pub(crate) fn judge(&self, keys: &Keys, report: &mut Report) {
+    /// Checks every key that was not read.
+    pub(crate) fn check_unread_keys(&self, keys: &UnparsedKeys, report: &mut ValidationReport) {
         for (key, value) in self.map {
             let at = self.at(key);
             let key = key.as_str();
             if self.read.contains(key) || keys.silent.contains(&key) {
                 continue;
             }
-            if let Some((_, reason)) = keys.not_built.iter().find(|(name, _)| *name == key) {
+            if let Some((_, reason)) = keys.unsupported.iter().find(|(name, _)| *name == key) {
                 if !is_empty(value) {
-                    report.refuse(at, *reason);
+                    report.error(at, *reason);
                 }
             } else if keys.inert.contains(&key) {
                 if !is_empty(value) {
-                    report.warn(at, format!("`{key}` is kept and has no effect"));
+                    report.warn(at, format!("`{key}` is kept but has no effect"));
                 }
             } else {
-                report.refuse(at, self.unknown(key, keys));
+                report.error(at, self.describe_unknown(key, keys));
             }
         }
     }
 
-    /// Returns the keys that were asked for so far.
-    pub(crate) fn known(&self) -> Vec<&'a str> {
+    /// Returns the keys that have been read so far.
+    pub(crate) fn known_keys(&self) -> Vec<&'a str> {
         self.read.iter().copied().collect()
     }
 
-    fn unknown(&self, key: &str, keys: &Keys) -> String {
-        describe(key, &self.known(), keys.silent)
+    fn describe_unknown(&self, key: &str, keys: &UnparsedKeys) -> String {
+        describe(key, &self.known_keys(), keys.silent)
     }
 }
 
-/// Returns a key as a JSON pointer spells it.
+/// Escapes a key for use in a JSON pointer.
 pub(crate) fn escape(key: &str) -> String {
     key.replace('~', "~0").replace('/', "~1")
 }
 
-/// Checks the id of a node or an edge; it may hold what the Go Hermod's editor makes up.
-pub(super) fn check_label(id: &str, pointer: &str, report: &mut Report) {
+/// Validates a step or edge ID. The rules are loose enough for IDs generated by Go Hermod's editor.
+pub(super) fn check_label(id: &str, pointer: &str, report: &mut ValidationReport) {
     if id.len() > LABEL_BYTES_MAX || id.chars().any(char::is_control) {
-        let message = format!("is not an id; use up to {LABEL_BYTES_MAX} bytes on one line");
-        report.refuse(pointer, message);
+        let message = format!(
+            "is not a valid ID; use at most {LABEL_BYTES_MAX} bytes and no control characters"
+        );
+        report.error(pointer, message);
     }
 }
 
-/// Returns whether a value asks for nothing, as the Go Hermod exports what was never filled in.
+/// Returns whether a value is one of the zero values that Go Hermod exports for unset fields.
 pub(crate) fn is_empty(value: &Value) -> bool {
     match value {
         Value::Null => true,

@@ -1,70 +1,72 @@
 use async_trait::async_trait;
 use hermod_sdk::{
-    Batch, Confirms, ConnectorConfig, ConnectorError, Locality, Lookup, Message, Position,
-    Problems, PushConnector, PushProtocol, PushSource, Question, Read, ReadLimit, Refusal, Repeats,
-    Request, Sink, SinkConnector, SinkContext, SinkTerms, Source, SourceConnector, SourceContext,
-    Spec, Stability, TypedPosition, Written,
+    Batch, ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality, ConnectorSpec,
+    ConnectorStability, DeliveryGuarantee, Lookup, LookupQuery, Message, Position, PushConnector,
+    PushProtocol, PushRejection, PushRequest, PushSource, ReadLimit, ReadOutcome, Sink,
+    SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult, Source,
+    SourceConnector, SourceContext, TypedPosition,
 };
 use schemars::JsonSchema;
 use serde_json::{Value, json};
 
 use super::*;
 
+mod errors;
 mod formats;
 mod golden;
 mod groups;
 mod lanes;
 mod lookups;
-mod refusals;
 mod schemas;
-mod trials;
+mod workflow_tests;
 
 #[derive(Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct Config {
-    /// Where.
+#[schemars(rename = "Config")]
+struct FakeConnectorConfig {
+    /// Path of the resource.
     path: String,
 }
 
-impl ConnectorConfig for Config {
+impl ConnectorConfig for FakeConnectorConfig {
     fn example() -> Value {
         json!({"path": "x"})
     }
 }
 
-const fn spec(kind: usize) -> Spec {
+const fn spec(kind: usize) -> ConnectorSpec {
     let name = KINDS[kind];
     let durable = matches!(name.as_bytes(), b"file" | b"postgres");
-    Spec {
+    ConnectorSpec {
         kind: name,
         title: "Fake",
         summary: "For tests.",
-        stability: Stability::Stable,
-        locality: Locality::Any,
+        stability: ConnectorStability::Stable,
+        locality: ConnectorLocality::Any,
         confirms: if durable {
-            Confirms::Durable
+            SinkDurability::Durable
         } else {
-            Confirms::Accepted
+            SinkDurability::Accepted
         },
         repeats: if kind == 3 {
-            Repeats::Transactional
+            DeliveryGuarantee::Transactional
         } else {
-            Repeats::AtLeastOnce
+            DeliveryGuarantee::AtLeastOnce
         },
         rereadable: true,
         partial: false,
     }
 }
 
-/// A connector of the kind that stands at this index of [`KINDS`].
-struct Fake<const KIND: usize>;
+/// A fake source of the kind at this index in [`KINDS`].
+struct FakePullSource<const KIND: usize>;
 
 const KINDS: [&str; 5] = ["fake", "file", "http", "postgres", "webhook"];
 
 #[derive(Serialize, Deserialize)]
-struct At;
+struct FakeSourcePosition;
 
-impl TypedPosition for At {
+impl TypedPosition for FakeSourcePosition {
     const VERSION: u16 = 1;
     fn covers(&self, _: &Self) -> bool {
         true
@@ -72,9 +74,9 @@ impl TypedPosition for At {
 }
 
 #[async_trait]
-impl<const KIND: usize> Source for Fake<KIND> {
-    async fn read(&mut self, _: ReadLimit) -> Result<Read, ConnectorError> {
-        Ok(Read::End)
+impl<const KIND: usize> Source for FakePullSource<KIND> {
+    async fn read(&mut self, _: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
+        Ok(ReadOutcome::End)
     }
     async fn acknowledge(&mut self, _: &Position) -> Result<(), ConnectorError> {
         Ok(())
@@ -85,55 +87,58 @@ impl<const KIND: usize> Source for Fake<KIND> {
 }
 
 #[async_trait]
-impl<const KIND: usize> SourceConnector for Fake<KIND> {
-    const SPEC: Spec = spec(KIND);
-    type Config = Config;
-    type At = At;
+impl<const KIND: usize> SourceConnector for FakePullSource<KIND> {
+    const SPEC: ConnectorSpec = spec(KIND);
+    type Config = FakeConnectorConfig;
+    type At = FakeSourcePosition;
     async fn open(
-        _: Config,
+        _: FakeConnectorConfig,
         _: Option<Position>,
         _: SourceContext,
     ) -> Result<Self, ConnectorError> {
         Ok(Self)
     }
-    async fn probe(_: &Config) -> Result<(), ConnectorError> {
+    async fn probe(_: &FakeConnectorConfig) -> Result<(), ConnectorError> {
         Ok(())
     }
-    fn lookup(_: &Config, question: &Question) -> Result<Arc<dyn Lookup>, Problems> {
-        let mut problems = Problems::default();
-        if question.path.is_some() {
+    fn lookup(
+        _: &FakeConnectorConfig,
+        request: &LookupQuery,
+    ) -> Result<Arc<dyn Lookup>, ConfigProblems> {
+        let mut problems = ConfigProblems::default();
+        if request.path.is_some() {
             problems.add("/path", "has no effect here");
             return Err(problems);
         }
-        Ok(Arc::new(lookups::Nobody))
+        Ok(Arc::new(lookups::UnreachableLookup))
     }
 }
 
-struct FakePush<const KIND: usize>;
+struct FakePushSource<const KIND: usize>;
 
-impl<const KIND: usize> PushSource for FakePush<KIND> {
+impl<const KIND: usize> PushSource for FakePushSource<KIND> {
     fn path(&self) -> &'static str {
         "p"
     }
     fn body_bytes_max(&self) -> usize {
         1
     }
-    fn accept(&self, _: &Request<'_>, _: bytes::Bytes) -> Result<Vec<Message>, Refusal> {
+    fn accept(&self, _: &PushRequest<'_>, _: bytes::Bytes) -> Result<Vec<Message>, PushRejection> {
         Ok(Vec::new())
     }
 }
 
-impl<const KIND: usize> PushConnector for FakePush<KIND> {
-    const SPEC: Spec = Spec {
+impl<const KIND: usize> PushConnector for FakePushSource<KIND> {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         rereadable: false,
         ..spec(KIND)
     };
     const PROTOCOL: PushProtocol = PushProtocol::Webhook;
-    type Config = Config;
-    fn open(_: Config) -> Result<Self, ConnectorError> {
+    type Config = FakeConnectorConfig;
+    fn open(_: FakeConnectorConfig) -> Result<Self, ConnectorError> {
         Ok(Self)
     }
-    fn warning(_: &Config) -> Option<String> {
+    fn warning(_: &FakeConnectorConfig) -> Option<String> {
         Some("is open to everybody".to_owned())
     }
 }
@@ -142,8 +147,8 @@ struct FakeSink<const KIND: usize>;
 
 #[async_trait]
 impl<const KIND: usize> Sink for FakeSink<KIND> {
-    async fn write(&mut self, _: &Batch) -> Result<Written, ConnectorError> {
-        Ok(Written::All)
+    async fn write(&mut self, _: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+        Ok(SinkWriteResult::All)
     }
     async fn flush(&mut self) -> Result<(), ConnectorError> {
         Ok(())
@@ -155,27 +160,27 @@ impl<const KIND: usize> Sink for FakeSink<KIND> {
 
 #[async_trait]
 impl<const KIND: usize> SinkConnector for FakeSink<KIND> {
-    const SPEC: Spec = spec(KIND);
-    type Config = Config;
-    async fn open(_: Config, _: SinkContext) -> Result<Self, ConnectorError> {
+    const SPEC: ConnectorSpec = spec(KIND);
+    type Config = FakeConnectorConfig;
+    async fn open(_: FakeConnectorConfig, _: SinkContext) -> Result<Self, ConnectorError> {
         Ok(Self)
     }
-    async fn probe(_: &Config) -> Result<(), ConnectorError> {
+    async fn probe(_: &FakeConnectorConfig) -> Result<(), ConnectorError> {
         Ok(())
     }
-    fn terms(_: &Config) -> SinkTerms {
+    fn terms(_: &FakeConnectorConfig) -> SinkCapabilities {
         if KINDS[KIND] == "http" {
-            SinkTerms::new().in_lanes()
+            SinkCapabilities::new().in_lanes()
         } else {
-            SinkTerms::new()
+            SinkCapabilities::new()
         }
     }
 }
 
 static SOURCES: &[SourceEntry] = &[
-    SourceEntry::of::<Fake<0>>(),
-    SourceEntry::of::<Fake<1>>(),
-    SourceEntry::push::<FakePush<4>>(),
+    SourceEntry::of::<FakePullSource<0>>(),
+    SourceEntry::of::<FakePullSource<1>>(),
+    SourceEntry::push::<FakePushSource<4>>(),
 ];
 static SINKS: &[SinkEntry] = &[
     SinkEntry::of::<FakeSink<0>>(),
@@ -183,7 +188,7 @@ static SINKS: &[SinkEntry] = &[
     SinkEntry::of::<FakeSink<2>>(),
     SinkEntry::of::<FakeSink<3>>(),
 ];
-pub(crate) const CATALOG: Catalog = Catalog {
+pub(crate) const CATALOG: ConnectorCatalog = ConnectorCatalog {
     sources: SOURCES,
     sinks: SINKS,
 };
@@ -200,28 +205,28 @@ fn bundle(source: &str) -> Value {
         "sinks": [{"id": "out", "name": "Out", "type": "fake", "config": {"path": "b"}}]})
 }
 
-fn problems(bundle: &Value) -> Problems {
+fn problems(bundle: &Value) -> ConfigProblems {
     check(bundle, &CATALOG).err().expect("must be refused")
 }
 
 #[test]
-fn a_buffer_in_the_log_may_have_a_limit() {
+fn file_buffer_accepts_size_limit() {
     let mut bundle = bundle("fake");
     bundle["workflow"]["buffer"] = json!({"type": "file", "bytes": 100 << 20});
     let plan = check(&bundle, &CATALOG).ok().unwrap().plan;
     let bytes_max = Some(100 << 20);
     assert_eq!(plan.buffer, BufferPlan::File { bytes_max });
     bundle["workflow"]["buffer"]["bytes"] = json!(1000);
-    let refused = problems(&bundle);
-    assert!(refused.to_string().contains("/workflow/buffer/bytes"));
+    let errors = problems(&bundle);
+    assert!(errors.to_string().contains("/workflow/buffer/bytes"));
 }
 
 #[test]
-fn defaults_follow_the_kind_of_source() {
+fn defaults_depend_on_source_kind() {
     let pull = check(&bundle("fake"), &CATALOG).ok().unwrap().plan;
     assert_eq!(
         (pull.acknowledge, pull.buffer),
-        (Level::Delivered, BufferPlan::FILE)
+        (AcknowledgmentLevel::Delivered, BufferPlan::FILE)
     );
     assert_eq!(
         (&*pull.id, &*pull.name, pull.active),
@@ -229,12 +234,12 @@ fn defaults_follow_the_kind_of_source() {
     );
     assert_eq!(pull.sinks[0].delivery, DeliveryPlan::default());
     let push = check(&bundle("webhook"), &CATALOG).ok().unwrap();
-    assert_eq!(push.plan.acknowledge, Level::Durable);
+    assert_eq!(push.plan.acknowledge, AcknowledgmentLevel::Durable);
     assert_eq!(push.warnings[0].pointer, "/sources/0/config");
 }
 
 #[test]
-fn settings_beside_config_and_texts_for_numbers_are_taken() {
+fn accepts_settings_outside_config_and_numeric_strings() {
     let mut bundle = bundle("fake");
     bundle["workflow"]["max_retries"] = json!("7");
     bundle["workflow"]["retry_interval"] = json!("250ms");
@@ -261,19 +266,19 @@ fn settings_beside_config_and_texts_for_numbers_are_taken() {
 }
 
 #[test]
-fn words_of_a_document_are_taken_in_any_case() {
+fn enum_values_are_case_insensitive() {
     let mut bundle = bundle("fake");
     bundle["workflow"]["acknowledge"] = json!("Durable");
     bundle["workflow"]["buffer"] = json!({"type": "FILE"});
     bundle["sinks"][0]["on_slow_sink"] = json!("Block");
     let plan = check(&bundle, &CATALOG).ok().unwrap().plan;
-    assert_eq!(plan.acknowledge, Level::Durable);
+    assert_eq!(plan.acknowledge, AcknowledgmentLevel::Durable);
     assert_eq!(plan.buffer, BufferPlan::FILE);
     assert_eq!(plan.sinks[0].delivery.on_slow_sink, OnSlowSink::Block);
 }
 
 #[test]
-fn durations_have_several_units_the_larger_first() {
+fn compound_durations_list_larger_unit_first() {
     let mut compound = bundle("fake");
     compound["sinks"][0]["retry"] = json!({"interval": "1s500ms", "interval_max": "1m30s"});
     let plan = check(&compound, &CATALOG).ok().unwrap().plan;
@@ -288,7 +293,7 @@ fn durations_have_several_units_the_larger_first() {
 }
 
 #[test]
-fn every_mistake_is_reported_at_once_with_its_pointer() {
+fn reports_all_errors_at_once_with_pointers() {
     let mut bundle = bundle("fake");
     bundle["workflow"]["colour"] = json!("red");
     bundle["workflow"]["id"] = json!("a/b");
@@ -318,10 +323,10 @@ fn every_mistake_is_reported_at_once_with_its_pointer() {
 }
 
 #[test]
-fn what_people_should_know_of_a_node_is_said_where_it_stands() {
+fn step_warnings_point_at_their_config() {
     let mut bundle = bundle("fake");
     let workflow = &mut bundle["workflow"];
-    // A note is dropped, and the others keep their places.
+    // The note is dropped, but the other steps keep their indexes.
     workflow["nodes"] = json!([
         {"id": "hint", "type": "note"},
         {"id": "n1", "type": "source", "ref_id": "src"},
@@ -343,13 +348,13 @@ fn what_people_should_know_of_a_node_is_said_where_it_stands() {
 }
 
 #[test]
-fn keys_of_the_original_are_kept_or_refused_and_never_dropped_silently() {
-    let mut kept = bundle("fake");
-    kept["workflow"]["vhost"] = json!("default");
-    kept["workflow"]["tier"] = json!("Hot");
-    kept["workflow"]["prioritize_dlq"] = json!(false);
-    kept["workflow"]["schema"] = json!("");
-    let warnings = check(&kept, &CATALOG).ok().unwrap().warnings;
+fn legacy_keys_warn_or_fail_and_are_never_dropped_silently() {
+    let mut accepted = bundle("fake");
+    accepted["workflow"]["vhost"] = json!("default");
+    accepted["workflow"]["tier"] = json!("Hot");
+    accepted["workflow"]["prioritize_dlq"] = json!(false);
+    accepted["workflow"]["schema"] = json!("");
+    let warnings = check(&accepted, &CATALOG).ok().unwrap().warnings;
     let pointers: Vec<&str> = warnings
         .iter()
         .map(|warning| warning.pointer.as_str())
@@ -361,9 +366,9 @@ fn keys_of_the_original_are_kept_or_refused_and_never_dropped_silently() {
         ("idle_timeout", json!("5m")),
         ("dlq_threshold", json!(5)),
     ] {
-        let mut refused = bundle("fake");
-        refused["workflow"][key] = value;
-        let problems = problems(&refused);
+        let mut rejected = bundle("fake");
+        rejected["workflow"][key] = value;
+        let problems = problems(&rejected);
         let first = problems.iter().next().unwrap();
         assert_eq!(first.pointer, format!("/workflow/{key}"));
         assert!(first.message.contains("not built yet"), "{first}");
@@ -371,15 +376,15 @@ fn keys_of_the_original_are_kept_or_refused_and_never_dropped_silently() {
 }
 
 #[test]
-fn notes_are_dropped_and_what_is_wrong_keeps_its_place_in_the_document() {
+fn dropping_notes_preserves_error_pointers() {
     let note = json!({"id": "n0", "type": "note", "config": {"text": "x"}});
-    let mut noted = bundle("fake");
-    let nodes = noted["workflow"]["nodes"].as_array_mut().unwrap();
+    let mut with_notes = bundle("fake");
+    let nodes = with_notes["workflow"]["nodes"].as_array_mut().unwrap();
     nodes.insert(0, note.clone());
     nodes.insert(2, note);
-    let edges = noted["workflow"]["edges"].as_array_mut().unwrap();
+    let edges = with_notes["workflow"]["edges"].as_array_mut().unwrap();
     edges.insert(0, json!({"id": "e0", "source_id": "n1", "target_id": "n0"}));
-    let checked = check(&noted, &CATALOG).ok().unwrap();
+    let checked = check(&with_notes, &CATALOG).ok().unwrap();
     assert_eq!(
         checked.plan.graph,
         check(&bundle("fake"), &CATALOG).ok().unwrap().plan.graph
@@ -397,11 +402,11 @@ fn notes_are_dropped_and_what_is_wrong_keeps_its_place_in_the_document() {
             "/workflow/edges/0"
         ]
     );
-    let mut wrong = noted.clone();
-    wrong["workflow"]["nodes"][3]["ref_id"] = json!("gone");
-    wrong["workflow"]["nodes"][3]["config"] = json!({"sequential": true});
-    wrong["workflow"]["edges"][1]["target_id"] = json!("nowhere");
-    let text = problems(&wrong).to_string();
+    let mut invalid = with_notes.clone();
+    invalid["workflow"]["nodes"][3]["ref_id"] = json!("gone");
+    invalid["workflow"]["nodes"][3]["config"] = json!({"sequential": true});
+    invalid["workflow"]["edges"][1]["target_id"] = json!("nowhere");
+    let text = problems(&invalid).to_string();
     for pointer in [
         "/workflow/nodes/3/ref_id: ",
         "/workflow/nodes/3/config/sequential: ",
@@ -412,18 +417,18 @@ fn notes_are_dropped_and_what_is_wrong_keeps_its_place_in_the_document() {
 }
 
 #[test]
-fn a_state_is_dropped_where_there_is_no_position_and_refused_where_there_is_one() {
-    let mut pushed = bundle("webhook");
-    pushed["sources"][0]["state"] = json!({"last_id": "7"});
-    let warnings = check(&pushed, &CATALOG).ok().unwrap().warnings;
+fn source_state_is_dropped_for_push_sources_and_rejected_for_pull_sources() {
+    let mut push = bundle("webhook");
+    push["sources"][0]["state"] = json!({"last_id": "7"});
+    let warnings = check(&push, &CATALOG).ok().unwrap().warnings;
     assert!(warnings.iter().any(|w| w.pointer == "/sources/0/state"));
-    let mut read = bundle("fake");
-    read["sources"][0]["state"] = json!({"last_id": "7"});
-    assert!(problems(&read).to_string().contains("/sources/0/state: "));
+    let mut pull = bundle("fake");
+    pull["sources"][0]["state"] = json!({"last_id": "7"});
+    assert!(problems(&pull).to_string().contains("/sources/0/state: "));
 }
 
 #[test]
-fn i1_a_ring_cannot_be_durable_and_a_guarantee_beyond_the_sink_is_refused() {
+fn i1_rejects_durable_ring_and_guarantees_that_sink_cannot_meet() {
     let mut ring = bundle("webhook");
     ring["workflow"]["buffer"] = json!({"type": "ring"});
     ring["workflow"]["acknowledge"] = json!("durable");
@@ -432,9 +437,9 @@ fn i1_a_ring_cannot_be_durable_and_a_guarantee_beyond_the_sink_is_refused() {
             .to_string()
             .contains("cannot offer `acknowledge: durable`")
     );
-    let mut asked = bundle("fake");
-    asked["workflow"]["require"] = json!({"confirms": "durable", "repeats": "transactional"});
-    let text = problems(&asked).to_string();
+    let mut strict = bundle("fake");
+    strict["workflow"]["require"] = json!({"confirms": "durable", "repeats": "transactional"});
+    let text = problems(&strict).to_string();
     assert!(
         text.contains("confirms `accepted`, less than the required `durable`"),
         "{text}"
@@ -446,7 +451,7 @@ fn i1_a_ring_cannot_be_durable_and_a_guarantee_beyond_the_sink_is_refused() {
 }
 
 #[test]
-fn references_that_lead_nowhere_are_named() {
+fn reports_dangling_references() {
     let mut bundle = bundle("fake");
     bundle["workflow"]["nodes"][0]["ref_id"] = json!("gone");
     let text = problems(&bundle).to_string();

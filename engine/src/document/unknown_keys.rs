@@ -1,28 +1,34 @@
 //! Finds keys that a step's configuration does not define.
 //!
-//! A graph is compiled without regard to them, because graphs stored by earlier releases, in the metadata store and with a
-//! backlog, may have some. [`check`](super::check()) rejects them in every new document.
+//! Graph compilation ignores them, because graphs stored by earlier releases, in the metadata store
+//! or with a backlog, may contain some. [`validate`](super::check()) rejects them in every new
+//! definition.
 
-use hermod_sdk::{Problem, nearest};
+use hermod_sdk::{ConfigProblem, nearest};
 use serde_json::Value;
 
 use super::section::escape;
 
-/// Describes an unknown key, with the nearest of `known` and `unlisted` or else a list of `known`.
+/// Describes an unknown key. Suggests the closest match in `known` and `unlisted`, or else lists
+/// `known`.
 pub(super) fn describe(key: &str, known: &[&str], unlisted: &[&str]) -> String {
     match nearest(key, known.iter().chain(unlisted).copied()) {
-        Some(meant) => format!("unknown key `{key}`; `{meant}` may be meant"),
+        Some(suggestion) => format!("unknown key `{key}`; did you mean `{suggestion}`?"),
         None if known.is_empty() => format!("unknown key `{key}`"),
-        None => format!("unknown key `{key}`; known are `{}`", known.join("`, `")),
+        None => format!(
+            "unknown key `{key}`; valid keys are `{}`",
+            known.join("`, `")
+        ),
     }
 }
 
-/// Adds every key of `value`, at any depth, that its JSON Schema does not list. `common` are keys that the top level accepts too.
+/// Adds every key in `value`, at any depth, that its JSON Schema does not list. `common` holds
+/// extra keys accepted at the top level.
 pub(crate) fn find_unknown_keys(
     value: &Value,
     schema: &Value,
     (pointer, common): (&str, &[&str]),
-    found: &mut Vec<Problem>,
+    found: &mut Vec<ConfigProblem>,
 ) {
     // An optional object is `anyOf: [object, null]`.
     for branch in schema["anyOf"].as_array().into_iter().flatten() {
@@ -43,7 +49,7 @@ pub(crate) fn find_unknown_keys(
                     find_unknown_keys(member, property, (&pointer, &[]), found);
                 } else {
                     let message = describe(key, &known, common);
-                    found.push(Problem { pointer, message });
+                    found.push(ConfigProblem { pointer, message });
                 }
             }
         }

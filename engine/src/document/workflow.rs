@@ -1,71 +1,75 @@
-//! What a workflow says of itself.
+//! Parses the workflow-level settings.
 
 use std::ops::RangeInclusive;
 
-use hermod_sdk::{Confirms, Repeats, Text};
+use hermod_sdk::{DeliveryGuarantee, SinkDurability, Text};
 use serde_json::{Map, Value};
 
 use super::{
-    BufferPlan, DeliveryPlan, Level, OnSlowSink, SinkPlan,
+    AcknowledgmentLevel, BufferPlan, DeliveryPlan, OnSlowSink, SinkPlan,
     connector::check_id,
-    custom::{BUFFER_COPIES, BUFFER_SINK, DEAD_LETTER_SINK, PRIORITIZE_DEAD_LETTERS},
     delivery::retry_plan,
-    graph::{self, Drawn},
-    keep,
-    keys::{self, Keys},
-    lanes::{self, Sharding},
-    report::Report,
-    schema::{self, Kept},
-    section::Section,
+    extra_settings::{BUFFER_COPIES, BUFFER_SINK, DEAD_LETTER_SINK, PRIORITIZE_DEAD_LETTERS},
+    graph::{self, DraftGraph},
+    keys::{self, UnparsedKeys},
+    lanes::{self, ShardingSettings},
+    report::ValidationReport,
+    retention,
+    schema::{self, BundledSchema},
+    section::DocumentSection,
 };
 
-/// Messages in a ring: each takes some hundred bytes beside its payload (I9).
+/// Valid number of messages in a ring. Each has a few hundred bytes of overhead (I9).
 const RING_MESSAGES: RangeInclusive<u64> = 1..=(1 << 20);
 
-/// Bytes of messages in a ring (I9).
+/// Valid ring size, in bytes (I9).
 const RING_BYTES: RangeInclusive<u64> = 1..=(4 << 30);
 
-/// Bytes that the backlog in the log may be limited to: the largest batch must fit in an empty one.
+/// Valid backlog limit in the log, in bytes. The largest batch must fit in an empty buffer.
 const FILE_BYTES: RangeInclusive<u64> = (64 << 20)..=(1 << 50);
 
-/// Servers that have a copy of a buffer that another system keeps.
-const COPIES: RangeInclusive<u64> = 1..=5;
+/// Valid number of replicas of a remote buffer.
+const REPLICAS: RangeInclusive<u64> = 1..=5;
 
-/// The level at which a majority of such servers has a message.
+/// The acknowledgment level at which a majority of the replicas have a message.
 const REPLICATED: &str = "replicated";
 
-/// A workflow's own part of the document.
-pub(super) struct Head {
+/// The `workflow` section of a definition.
+pub(super) struct WorkflowSettings {
     pub(super) id: Option<Text>,
     pub(super) name: Option<Text>,
     pub(super) active: bool,
     pub(super) buffer: BufferPlan,
-    /// Defaults for its sinks.
+    /// Default delivery settings for the sinks.
     pub(super) delivery: DeliveryPlan,
-    pub(super) require: Requirements,
-    pub(super) graph: Option<Drawn>,
-    /// What it says of its dead letters, and of a buffer elsewhere.
+    pub(super) require: SinkRequirements,
+    pub(super) graph: Option<DraftGraph>,
+    /// Extra settings, such as those for dead letters and a remote buffer.
     pub(super) custom: Map<String, Value>,
-    pub(super) sharding: Sharding,
-    acknowledge: Option<Level>,
+    pub(super) sharding: ShardingSettings,
+    acknowledge: Option<AcknowledgmentLevel>,
 }
 
-/// The least that every sink must give.
+/// The minimum guarantees that every sink must provide.
 #[derive(Default)]
-pub(super) struct Requirements {
-    confirms: Option<Confirms>,
-    repeats: Option<Repeats>,
+pub(super) struct SinkRequirements {
+    confirms: Option<SinkDurability>,
+    repeats: Option<DeliveryGuarantee>,
 }
 
-/// Reads a workflow.
-pub(super) fn read(section: &mut Section<'_>, schemas: &[Kept], report: &mut Report) -> Head {
+/// Parses the `workflow` section.
+pub(super) fn read(
+    section: &mut DocumentSection<'_>,
+    schemas: &[BundledSchema],
+    report: &mut ValidationReport,
+) -> WorkflowSettings {
     let name = section.text("name", report);
     let id = section.text("id", report).or(name);
     if let Some(id) = id {
         check_id(id, &section.at("id"), report);
     } else {
-        let message = "`id` is missing, and so is `name` that could stand in";
-        report.refuse(section.pointer(), message);
+        let message = "`id` is missing, and there is no `name` to use instead";
+        report.error(section.pointer(), message);
     }
     let active = section.flag("active", report).unwrap_or(true);
     let mut custom = Map::new();
@@ -82,14 +86,14 @@ pub(super) fn read(section: &mut Section<'_>, schemas: &[Kept], report: &mut Rep
         &delivery.retry,
         report,
     );
-    let require = Requirements::read(section, report);
+    let require = SinkRequirements::read(section, report);
     let graph = graph::read(section, report);
     dead_letters(section, &mut custom, report);
-    keep::read(section, &buffer, &mut custom, report);
+    retention::read(section, &buffer, &mut custom, report);
     schema::read(section, schemas, &mut custom, report);
-    let sharding = lanes::of_workflow(section, report);
-    section.judge(&keys::WORKFLOW, report);
-    Head {
+    let sharding = lanes::read(section, report);
+    section.check_unread_keys(&keys::WORKFLOW, report);
+    WorkflowSettings {
         id: id.map(Text::from),
         name: name.or(id).map(Text::from),
         active,
@@ -103,82 +107,89 @@ pub(super) fn read(section: &mut Section<'_>, schemas: &[Kept], report: &mut Rep
     }
 }
 
-fn dead_letters(section: &mut Section<'_>, said: &mut Map<String, Value>, report: &mut Report) {
+fn dead_letters(
+    section: &mut DocumentSection<'_>,
+    custom: &mut Map<String, Value>,
+    report: &mut ValidationReport,
+) {
     let sink = section.text(DEAD_LETTER_SINK, report);
     if let Some(sink) = sink.filter(|sink| !sink.is_empty()) {
-        said.insert(DEAD_LETTER_SINK.to_owned(), sink.into());
+        custom.insert(DEAD_LETTER_SINK.to_owned(), sink.into());
     }
     if section.flag(PRIORITIZE_DEAD_LETTERS, report) == Some(true) {
-        said.insert(PRIORITIZE_DEAD_LETTERS.to_owned(), true.into());
+        custom.insert(PRIORITIZE_DEAD_LETTERS.to_owned(), true.into());
     }
 }
 
-/// Reads the level. Where another system keeps the buffer, `replicated` is what is `durable` elsewhere: a majority of its servers has
-/// a message, and when they sync it is theirs to say.
+/// Parses the acknowledgment level. With a remote buffer, `replicated` takes the place of
+/// `durable`: a majority of its servers have the message, and they decide when to sync it.
 fn acknowledge(
-    section: &mut Section<'_>,
-    is_elsewhere: bool,
-    report: &mut Report,
-) -> Option<Level> {
-    let durable = if is_elsewhere {
+    section: &mut DocumentSection<'_>,
+    is_remote: bool,
+    report: &mut ValidationReport,
+) -> Option<AcknowledgmentLevel> {
+    let durable = if is_remote {
         REPLICATED
     } else {
-        Level::Durable.as_str()
+        AcknowledgmentLevel::Durable.as_str()
     };
-    let said = section.value("acknowledge").and_then(Value::as_str);
-    let said = said.map(|said| said.trim().to_ascii_lowercase());
-    let message = match said.as_deref() {
-        Some(REPLICATED) if !is_elsewhere => {
-            "`replicated` is for buffers of type `nats` or `kafka`; here it is `durable`"
+    let requested = section.value("acknowledge").and_then(Value::as_str);
+    let requested = requested.map(|requested| requested.trim().to_ascii_lowercase());
+    let message = match requested.as_deref() {
+        Some(REPLICATED) if !is_remote => {
+            "`replicated` requires a buffer of type `nats` or `kafka`; use `durable`"
         }
-        Some("durable") if is_elsewhere => {
-            "the servers that keep the buffer confirm a message before it is on their disks: write `replicated`"
+        Some("durable") if is_remote => {
+            "a remote buffer confirms messages before they are on disk; use `replicated`"
         }
         _ => {
-            let words = [
-                (Level::Delivered.as_str(), Level::Delivered),
-                (durable, Level::Durable),
+            let options = [
+                (
+                    AcknowledgmentLevel::Delivered.as_str(),
+                    AcknowledgmentLevel::Delivered,
+                ),
+                (durable, AcknowledgmentLevel::Durable),
             ];
-            return section.one_of("acknowledge", &words, report);
+            return section.one_of("acknowledge", &options, report);
         }
     };
-    report.refuse(section.at("acknowledge"), message);
+    report.error(section.at("acknowledge"), message);
     None
 }
 
-/// Where messages wait.
+/// The buffer type.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Place {
+enum BufferKind {
     File,
     Ring,
-    Elsewhere,
+    Remote,
 }
 
 fn buffer(
-    section: &mut Section<'_>,
+    section: &mut DocumentSection<'_>,
     custom: &mut Map<String, Value>,
-    report: &mut Report,
+    report: &mut ValidationReport,
 ) -> BufferPlan {
     let Some(mut buffer) = section.section("buffer", report) else {
         return BufferPlan::FILE;
     };
-    let places = [
-        ("file", Place::File),
-        ("ring", Place::Ring),
-        ("nats", Place::Elsewhere),
-        ("kafka", Place::Elsewhere),
-        // The Go Hermod's name for `file`.
-        ("file_buffer", Place::File),
+    let kinds = [
+        ("file", BufferKind::File),
+        ("ring", BufferKind::Ring),
+        ("nats", BufferKind::Remote),
+        ("kafka", BufferKind::Remote),
+        // Go Hermod's name for `file`.
+        ("file_buffer", BufferKind::File),
     ];
-    let place = buffer.one_of("type", &places, report);
-    if place.is_none() && buffer.value("type").is_none() {
-        report.refuse(
+    let kind = buffer.one_of("type", &kinds, report);
+    if kind.is_none() && buffer.value("type").is_none() {
+        report.error(
             buffer.pointer(),
-            "`type` is missing; it is `file`, `ring`, `nats` or `kafka`",
+            "`type` is missing; use `file`, `ring`, `nats` or `kafka`",
         );
     }
-    if place == Some(Place::Elsewhere) {
-        elsewhere(&mut buffer, custom, report);
+    if kind == Some(BufferKind::Remote) {
+        remote_buffer(&mut buffer, custom, report);
         return BufferPlan::FILE;
     }
     let BufferPlan::Ring {
@@ -188,9 +199,9 @@ fn buffer(
     else {
         return BufferPlan::FILE;
     };
-    if place == Some(Place::File) {
+    if kind == Some(BufferKind::File) {
         let bytes_max = buffer.number("bytes", FILE_BYTES, report);
-        buffer.judge(&Keys::NONE, report);
+        buffer.check_unread_keys(&UnparsedKeys::NONE, report);
         return BufferPlan::File { bytes_max };
     }
     if let Some(number) = buffer.number("messages", RING_MESSAGES, report) {
@@ -199,96 +210,108 @@ fn buffer(
     if let Some(number) = buffer.number("bytes", RING_BYTES, report) {
         bytes = number as usize;
     }
-    buffer.judge(&Keys::NONE, report);
-    if place == Some(Place::Ring) {
+    buffer.check_unread_keys(&UnparsedKeys::NONE, report);
+    if kind == Some(BufferKind::Ring) {
         BufferPlan::Ring { messages, bytes }
     } else {
         BufferPlan::FILE
     }
 }
 
-/// Reads of a buffer that another system keeps.
-fn elsewhere(buffer: &mut Section<'_>, custom: &mut Map<String, Value>, report: &mut Report) {
+/// Parses the settings of a remote buffer.
+fn remote_buffer(
+    buffer: &mut DocumentSection<'_>,
+    custom: &mut Map<String, Value>,
+    report: &mut ValidationReport,
+) {
     if let Some(sink) = buffer.required("sink_id", report) {
         custom.insert(BUFFER_SINK.to_owned(), sink.into());
     }
-    if let Some(copies) = buffer.number("replicas", COPIES, report) {
+    if let Some(copies) = buffer.number("replicas", REPLICAS, report) {
         custom.insert(BUFFER_COPIES.to_owned(), copies.into());
     }
-    buffer.judge(&Keys::NONE, report);
+    buffer.check_unread_keys(&UnparsedKeys::NONE, report);
 }
 
-impl Head {
-    /// Returns the acknowledge level, by default what the source calls for.
-    pub(super) fn level(&self, rereadable: bool, report: &mut Report) -> Level {
+impl WorkflowSettings {
+    /// Returns the acknowledgment level. The default depends on the source and the buffer.
+    pub(super) fn level(
+        &self,
+        rereadable: bool,
+        report: &mut ValidationReport,
+    ) -> AcknowledgmentLevel {
         let ring = matches!(self.buffer, BufferPlan::Ring { .. });
         let default = if rereadable || ring {
-            Level::Delivered
+            AcknowledgmentLevel::Delivered
         } else {
-            Level::Durable
+            AcknowledgmentLevel::Durable
         };
         let level = self.acknowledge.unwrap_or(default);
-        if ring && level == Level::Durable {
-            // I1: what is in memory only is not durable.
-            report.refuse(
+        if ring && level == AcknowledgmentLevel::Durable {
+            // I1: data that is only in memory is not durable.
+            report.error(
                 "/workflow/buffer/type",
-                "a `ring` is in memory and cannot offer `acknowledge: durable`; use `file`, or `acknowledge: delivered`",
+                "a `ring` buffer is in memory and does not support `acknowledge: durable`; use \
+                 `file` or `acknowledge: delivered`",
             );
         }
         level
     }
 }
 
-impl Requirements {
-    fn read(section: &mut Section<'_>, report: &mut Report) -> Self {
+impl SinkRequirements {
+    fn read(section: &mut DocumentSection<'_>, report: &mut ValidationReport) -> Self {
         let Some(mut require) = section.section("require", report) else {
             return Self::default();
         };
-        let confirms = [Confirms::Accepted, Confirms::Durable].map(|one| (confirms_word(one), one));
+        let confirms = [SinkDurability::Accepted, SinkDurability::Durable]
+            .map(|value| (confirms_name(value), value));
         let repeats = [
-            Repeats::AtLeastOnce,
-            Repeats::Idempotent,
-            Repeats::Transactional,
+            DeliveryGuarantee::AtLeastOnce,
+            DeliveryGuarantee::Idempotent,
+            DeliveryGuarantee::Transactional,
         ];
-        let repeats = repeats.map(|one| (repeats_word(one), one));
+        let repeats = repeats.map(|value| (repeats_name(value), value));
         let read = Self {
             confirms: require.one_of("confirms", &confirms, report),
             repeats: require.one_of("repeats", &repeats, report),
         };
-        require.judge(&Keys::NONE, report);
+        require.check_unread_keys(&UnparsedKeys::NONE, report);
         read
     }
 
-    /// Refuses a sink that gives less than what is required.
-    pub(super) fn check(&self, sink: &SinkPlan, report: &mut Report) {
+    /// Rejects a sink that does not meet the requirements.
+    pub(super) fn check(&self, sink: &SinkPlan, report: &mut ValidationReport) {
         let (confirms, repeats) = (sink.factory.spec().confirms, sink.factory.repeats());
         let id = &sink.id;
-        if let Some(wanted) = self.confirms.filter(|wanted| confirms < *wanted) {
-            let (given, wanted) = (confirms_word(confirms), confirms_word(wanted));
-            let message =
-                format!("sink `{id}` confirms `{given}`, less than the required `{wanted}`");
-            report.refuse("/workflow/require/confirms", message);
+        if let Some(required) = self.confirms.filter(|required| confirms < *required) {
+            let (actual, required) = (confirms_name(confirms), confirms_name(required));
+            let message = format!(
+                "sink `{id}` provides `confirms: {actual}`, which is weaker than the required `{required}`"
+            );
+            report.error("/workflow/require/confirms", message);
         }
-        if let Some(wanted) = self.repeats.filter(|wanted| repeats < *wanted) {
-            let (given, wanted) = (repeats_word(repeats), repeats_word(wanted));
-            let message =
-                format!("sink `{id}` is `{given}` on repeats, less than the required `{wanted}`");
-            report.refuse("/workflow/require/repeats", message);
+        if let Some(required) = self.repeats.filter(|required| repeats < *required) {
+            let (actual, required) = (repeats_name(repeats), repeats_name(required));
+            let message = format!(
+                "sink `{id}` provides `repeats: {actual}`, which is weaker than the required `{required}`"
+            );
+            report.error("/workflow/require/repeats", message);
         }
     }
 }
 
-fn confirms_word(confirms: Confirms) -> &'static str {
+fn confirms_name(confirms: SinkDurability) -> &'static str {
     match confirms {
-        Confirms::Accepted => "accepted",
-        Confirms::Durable => "durable",
+        SinkDurability::Accepted => "accepted",
+        SinkDurability::Durable => "durable",
     }
 }
 
-fn repeats_word(repeats: Repeats) -> &'static str {
+fn repeats_name(repeats: DeliveryGuarantee) -> &'static str {
     match repeats {
-        Repeats::AtLeastOnce => "at_least_once",
-        Repeats::Idempotent => "idempotent",
-        Repeats::Transactional => "transactional",
+        DeliveryGuarantee::AtLeastOnce => "at_least_once",
+        DeliveryGuarantee::Idempotent => "idempotent",
+        DeliveryGuarantee::Transactional => "transactional",
     }
 }

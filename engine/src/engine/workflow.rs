@@ -1,4 +1,4 @@
-//! A handle on a running workflow.
+//! A handle to a running workflow.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -6,84 +6,87 @@ use bytes::Bytes;
 use hermod_sdk::{ConnectorError, SourceCommand, SourceReport, Text};
 use tokio::time::Instant;
 
-use super::{Drained, Ended};
+use super::{DrainOutcome, WorkflowOutcome};
 use crate::{
-    buffer::{Buffer, Ring},
-    dead_letter::{DeadLetter, DeadLetterError, DeadLetters, Fate, have_sinks},
-    delivery::{Flow, SinkFlow},
+    buffer::{RingBuffer, WorkflowBuffer},
+    counters::GraphCounts,
+    dead_letter::{
+        DeadLetter, DeadLetterError, DeadLetterQueue, DeadLetterState, ensure_sinks_exist,
+    },
+    delivery::{FlowControl, SinkFlow},
     document::WorkflowPlan,
     ingress::Ingress,
-    pipeline::Shared,
-    redrive::Recovery,
-    status::{SinkStatus, SourceStatus, State, Status},
-    tally::Counts,
-    tap::{Tap, TapError},
+    pipeline::PipelineShared,
+    replay::ReplayCoordinator,
+    status::{SinkStatus, SourceStatus, WorkflowRunState, WorkflowRunStatus},
+    tap::{LiveTap, TapError},
 };
 
-/// A handle on a running workflow.
+/// A handle to a running workflow.
 #[derive(Clone)]
 pub struct Workflow {
-    shared: Arc<Shared>,
+    shared: Arc<PipelineShared>,
 }
 
 impl Workflow {
-    pub(crate) fn of(shared: Arc<Shared>) -> Self {
+    pub(crate) fn new(shared: Arc<PipelineShared>) -> Self {
         Self { shared }
     }
 
-    pub(crate) fn recovery(&self) -> &Recovery {
+    pub(crate) fn recovery(&self) -> &ReplayCoordinator {
         &self.shared.recovery
     }
 
-    /// Returns where the workflow stands.
-    pub fn state(&self) -> State {
-        self.shared.board.state()
+    /// Returns the workflow's state.
+    pub fn state(&self) -> WorkflowRunState {
+        self.shared.status.state()
     }
 
-    /// Returns the numbers that the next message and the next dead letter would have got when the run began.
-    pub(crate) fn begun_at(&self) -> (u64, u64) {
-        self.shared.begun_at
+    /// Returns the next message and dead-letter sequence numbers as of the start of this run.
+    pub(crate) fn start_seqs(&self) -> (u64, u64) {
+        self.shared.start_seqs
     }
 
-    /// Returns the number that the next message will get.
-    pub(crate) fn next(&self) -> u64 {
+    /// Returns the sequence number of the next message.
+    pub(crate) fn next_seq(&self) -> u64 {
         self.shared.buffer.bounds().1
     }
 
-    /// Returns how many look at its messages.
+    /// Returns the number of active live taps.
     pub(super) fn taps(&self) -> usize {
         self.shared.taps.count()
     }
 
-    /// Returns the workflow's id.
+    /// Returns the workflow ID.
     pub fn id(&self) -> &Text {
         &self.shared.plan.id
     }
 
-    /// Returns the plan that runs.
+    /// Returns the running plan.
     pub fn plan(&self) -> &WorkflowPlan {
         &self.shared.plan
     }
 
-    /// Returns the name under which the log keeps the buffer: the workflow's id, unless a stranded one is drained.
+    /// Returns the buffer's scope in the log: the workflow ID, unless an orphaned buffer is being
+    /// drained.
     pub fn scope(&self) -> &Text {
         &self.shared.scope
     }
 
-    /// Returns what the workflow shows of itself at this moment.
-    pub fn status(&self) -> Status {
-        let Shared {
+    /// Returns the workflow's current status.
+    pub fn status(&self) -> WorkflowRunStatus {
+        let PipelineShared {
             plan,
             buffer,
             progress,
-            board,
+            status: board,
             dead_letters,
             epoch,
             ingresses,
             ..
         } = &*self.shared;
         for ingress in ingresses {
-            ingress.look();
+            ingress.refresh_backpressure();
         }
         let (_, next) = buffer.bounds();
         let cursors = progress.cursors();
@@ -95,10 +98,10 @@ impl Workflow {
                 backlog: next.saturating_sub(*cursor),
                 ..SinkStatus::default()
             };
-            board.tell(index, &mut status);
+            board.fill_sink_status(index, &mut status);
             status
         };
-        Status {
+        WorkflowRunStatus {
             id: plan.id.clone(),
             name: plan.name.clone(),
             state: board.state(),
@@ -110,78 +113,83 @@ impl Workflow {
                 id: plan.source.id.clone(),
                 kind: plan.source.kind,
                 newest_ms: buffer.newest_ms(),
-                trouble: board.source(),
+                trouble: board.source_error(),
             },
             sinks: cursors.iter().enumerate().map(sink).collect(),
-            dead_letters: dead_letters.as_ref().map(DeadLetters::count),
+            dead_letters: dead_letters.as_ref().map(DeadLetterQueue::count),
         }
     }
 
-    /// Returns how many messages each sink has taken since this run began, in the order of the status. A sink's `next`
-    /// also passes messages that are not meant for it, and dead letters.
+    /// Returns the number of messages delivered to each sink in this run, in status order. A sink's
+    /// `next` differs, because it also advances past dead letters and messages not routed to the
+    /// sink.
     pub fn delivered(&self) -> Vec<u64> {
-        self.shared.board.delivered()
+        self.shared.status.delivered()
     }
 
-    /// Returns how each sink is written to at this moment, in the order of the status.
+    /// Returns each sink's current flow control state, in status order.
     pub fn flows(&self) -> Vec<SinkFlow> {
         let flows = self.shared.flows.iter();
-        flows.map(|flow| flow.shown()).collect()
+        flows.map(|flow| flow.snapshot()).collect()
     }
 
-    /// Pauses some sinks, and lets all others go on. What waits for a paused one stays in the buffer.
+    /// Pauses the given sinks and resumes all others. Messages for a paused sink stay in the
+    /// buffer.
     pub fn pause_sinks(&self, paused: &BTreeSet<String>) {
         for (sink, flow) in self.shared.plan.sinks.iter().zip(&self.shared.flows) {
-            flow.pause(paused.contains(&*sink.id));
+            flow.set_paused(paused.contains(&*sink.id));
         }
     }
 
-    fn flow_of(&self, sink: &str) -> Option<&Flow> {
+    fn find_flow(&self, sink: &str) -> Option<&FlowControl> {
         let mut sinks = self.shared.plan.sinks.iter().zip(&self.shared.flows);
         let (_, flow) = sinks.find(|(plan, _)| *plan.id == *sink)?;
         Some(flow)
     }
 
-    /// Has a sink that is away be tried at once; returns whether there is such a sink.
+    /// Retries an unreachable sink immediately. Returns whether the sink exists.
     pub fn try_sink(&self, sink: &str) -> bool {
-        let flow = self.flow_of(sink);
-        flow.inspect(|flow| flow.hurry()).is_some()
+        let flow = self.find_flow(sink);
+        flow.inspect(|flow| flow.retry_now()).is_some()
     }
 
-    /// Lets a sink pass everything below a number without getting it; returns whether there is such a sink.
+    /// Skips a sink's messages below `until` without delivering them. Returns whether the sink
+    /// exists.
     pub fn skip_sink(&self, sink: &str, until: u64) -> bool {
         let (_, end) = self.shared.buffer.bounds();
-        let flow = self.flow_of(sink);
+        let flow = self.find_flow(sink);
         flow.inspect(|flow| flow.skip(until.min(end))).is_some()
     }
 
-    /// Returns the epoch under which the workflow runs: each run has its own.
+    /// Returns the epoch of this run. Each run has its own.
     pub fn epoch(&self) -> u64 {
         self.shared.epoch
     }
 
-    /// Returns what the nodes and edges of the graph have counted since this run began.
-    pub fn counts(&self) -> Counts {
+    /// Returns the step and edge counters for this run.
+    pub fn counts(&self) -> GraphCounts {
         let mut counts = self.shared.versions.counts();
-        let Some(present) = self.shared.versions.present() else {
+        let Some(current) = self.shared.versions.current() else {
             return counts;
         };
-        for (node, count) in present.graph.nodes().iter().zip(&mut counts.nodes) {
+        for (node, count) in current.graph.steps().iter().zip(&mut counts.nodes) {
             if let Some(sink) = node.sink {
-                (count.errors, count.last_error) = self.shared.board.errors(sink);
+                (count.errors, count.last_error) = self.shared.status.errors(sink);
             }
         }
         counts
     }
 
-    /// Lets somebody look at the messages that take an edge, or at those in whose id, key or payload a text stands.
+    /// Opens a live tap on an edge, optionally limited to messages whose ID, key or payload
+    /// contains a string.
     ///
-    /// The workflow does not wait for them: what they have no room for is counted.
+    /// The workflow never waits for a tap: messages that the tap cannot keep up with are only
+    /// counted.
     ///
     /// # Errors
-    /// [`TapError`].
-    pub fn tap(&self, edge: &str, contains: Option<&str>) -> Result<Tap, TapError> {
-        let Shared {
+    /// See [`TapError`].
+    pub fn tap(&self, edge: &str, contains: Option<&str>) -> Result<LiveTap, TapError> {
+        let PipelineShared {
             versions,
             taps,
             ended,
@@ -190,102 +198,103 @@ impl Workflow {
         if ended.is_cancelled() {
             return Err(TapError::Ended);
         }
-        let present = versions.present();
-        let is_known =
-            present.is_some_and(|present| present.graph.edges().iter().any(|id| **id == *edge));
-        if !is_known {
+        let current = versions.current();
+        let edge_exists =
+            current.is_some_and(|current| current.graph.edges().iter().any(|id| **id == *edge));
+        if !edge_exists {
             return Err(TapError::NoEdge);
         }
         taps.open(edge, contains)
     }
 
-    /// Returns what the source last said of itself.
+    /// Returns the source's latest report.
     pub fn source_report(&self) -> SourceReport {
-        self.shared.desk.report()
+        self.shared.source_control.report()
     }
 
-    /// Asks the source for something, and returns once it has begun with it.
+    /// Sends a command to the source and returns once the source has started on it.
     ///
     /// # Errors
-    /// Why the source does not do it, or that it is not being read.
+    /// Fails if the source rejects the command or is not running.
     pub async fn ask_source(&self, command: SourceCommand) -> Result<(), ConnectorError> {
-        self.shared.desk.ask(command).await
+        self.shared.source_control.send_command(command).await
     }
 
-    /// Returns the way in for pushed messages, if the source is a push source; the first one where there are several.
+    /// Returns the ingress of the first push source, if there is one.
     pub fn ingress(&self) -> Option<Ingress> {
         self.shared.ingresses.first().cloned()
     }
 
-    /// Returns the ways in for pushed messages, one for each push source.
+    /// Returns one ingress for each push source.
     pub fn ingresses(&self) -> &[Ingress] {
         &self.shared.ingresses
     }
 
     /// Waits until the workflow has ended.
-    pub async fn ended(&self) -> Ended {
+    pub async fn ended(&self) -> WorkflowOutcome {
         self.shared.ended.cancelled().await;
-        match self.shared.board.state() {
-            State::Completed => Ended::Completed,
-            State::Failed => Ended::Failed {
-                error: self.shared.board.reason().unwrap_or_default(),
+        match self.shared.status.state() {
+            WorkflowRunState::Completed => WorkflowOutcome::Completed,
+            WorkflowRunState::Failed => WorkflowOutcome::Failed {
+                error: self.shared.status.reason().unwrap_or_default(),
             },
-            _ => Ended::Stopped,
+            _ => WorkflowOutcome::Stopped,
         }
     }
 
-    /// Stops the workflow in order: intake first, then everything that sinks take within `deadline`, then
-    /// cursors, acknowledgements and connections.
-    pub async fn drain(&self, deadline: Duration) -> Drained {
+    /// Stops the workflow gracefully: stops ingest, delivers what the sinks accept within
+    /// `deadline`, then stores cursors, acknowledges the source and closes connections.
+    pub async fn drain(&self, deadline: Duration) -> DrainOutcome {
         self.shared
             .drain
             .send_replace(Some(Instant::now() + deadline));
         self.shared.ended.cancelled().await;
         let (_, end) = self.shared.buffer.bounds();
-        Drained {
+        DrainOutcome {
             undelivered: end.saturating_sub(self.shared.progress.low().next),
         }
     }
 
-    /// Ends the workflow at once; nothing acknowledged is lost, but messages may come twice.
+    /// Stops the workflow immediately. No acknowledged message is lost, but some may be delivered
+    /// twice.
     pub fn abort(&self) {
         self.shared.abort.cancel();
     }
 
-    /// Returns the workflow's dead letters, if the engine has a log.
-    pub fn dead_letters(&self) -> Option<DeadLetters> {
+    /// Returns the workflow's dead-letter queue, if the engine has a log.
+    pub fn dead_letters(&self) -> Option<DeadLetterQueue> {
         self.shared.dead_letters.clone()
     }
 
-    /// Puts dead letters back into the workflow as new messages; returns how many.
+    /// Replays dead letters into the workflow as new messages and returns their count.
     ///
-    /// With a file buffer the message and the mark are one atomic write. With a ring the mark is written
-    /// once the sinks have settled the message, so a crash in between replays it again.
+    /// With a file buffer, the message and its mark are written atomically. With a ring, the mark
+    /// is written after the sinks have settled the message, so a crash in between replays it again.
     ///
     /// # Errors
-    /// [`DeadLetterError`]; nothing is replayed then.
+    /// Returns [`DeadLetterError`], in which case nothing is replayed.
     pub async fn replay(&self, seqs: &[u64]) -> Result<u64, DeadLetterError> {
-        let said: Vec<_> = seqs.iter().map(|seq| (*seq, None)).collect();
-        self.replay_saying(&said).await
+        let overrides: Vec<_> = seqs.iter().map(|seq| (*seq, None)).collect();
+        self.replay_saying(&overrides).await
     }
 
-    /// Puts one back as [`Self::replay`] does, with another payload.
+    /// Like [`Self::replay`], but replays one dead letter with a new payload.
     ///
     /// # Errors
-    /// As [`Self::replay`].
+    /// See [`Self::replay`].
     pub async fn replay_as(&self, seq: u64, payload: Bytes) -> Result<u64, DeadLetterError> {
         self.replay_saying(&[(seq, Some(payload))]).await
     }
 
-    /// Puts dead letters back as [`Self::replay`] does, each with another payload where one is given.
+    /// Like [`Self::replay`], but replaces each payload for which a new one is given.
     ///
     /// # Errors
-    /// As [`Self::replay`].
+    /// See [`Self::replay`].
     pub async fn replay_saying(
         &self,
-        said: &[(u64, Option<Bytes>)],
+        overrides: &[(u64, Option<Bytes>)],
     ) -> Result<u64, DeadLetterError> {
-        let Shared {
+        let PipelineShared {
             dead_letters,
             buffer,
             plan,
@@ -296,33 +305,33 @@ impl Workflow {
                 workflow: plan.id.to_string(),
             });
         };
-        let _changing = dead_letters.changing().await;
-        let letters = dead_letters.saying(said)?;
-        have_sinks(&letters, |id| plan.sinks.iter().any(|sink| *sink.id == *id))?;
+        let _guard = dead_letters.lock_updates().await;
+        let letters = dead_letters.replayable_with_payloads(overrides)?;
+        ensure_sinks_exist(&letters, |id| plan.sinks.iter().any(|sink| *sink.id == *id))?;
         match buffer {
-            Buffer::File(_) => {
-                let place = dead_letters.in_use()?;
-                dead_letters.replay_into(&place, &letters).await?;
+            WorkflowBuffer::File(_) => {
+                let replay_buffer = dead_letters.active_buffer()?;
+                dead_letters.replay_into(&replay_buffer, &letters).await?;
             }
-            Buffer::Ring(ring) => {
+            WorkflowBuffer::Ring(ring) => {
                 for letter in &letters {
-                    self.pass_through(ring, dead_letters, letter).await?;
+                    self.replay_through_ring(ring, dead_letters, letter).await?;
                 }
             }
         }
         Ok(letters.len() as u64)
     }
 
-    /// Puts a dead letter into a ring, and marks it once every sink has settled it.
-    async fn pass_through(
+    /// Pushes a dead letter into a ring and marks it as replayed once every sink has settled it.
+    async fn replay_through_ring(
         &self,
-        ring: &Ring,
-        dead_letters: &DeadLetters,
+        ring: &RingBuffer,
+        dead_letters: &DeadLetterQueue,
         letter: &DeadLetter,
     ) -> Result<(), DeadLetterError> {
-        let (message, replay) = letter.again();
+        let (message, replay) = letter.to_replay();
         let next = ring.push(vec![message], Some(&replay)).await;
-        dead_letters.lines().left(letter, next - 1);
+        dead_letters.key_queues().on_replayed(letter, next - 1);
         tokio::select! {
             () = self.shared.progress.passed(next) => {}
             () = self.shared.ended.cancelled() => {
@@ -331,6 +340,6 @@ impl Workflow {
             }
         }
         let letter = std::slice::from_ref(letter);
-        Ok(dead_letters.mark(letter, Fate::Replayed).await?)
+        Ok(dead_letters.mark(letter, DeadLetterState::Replayed).await?)
     }
 }

@@ -1,20 +1,20 @@
-//! What a message has beyond its text and its payload, behind all other fields of the envelope.
+//! The typed parts of a message, which follow all other envelope fields.
 //!
 //! | field | type | note |
 //! |---|---|---|
-//! | flags | u8 | 1 no payload, 2 number of a shape, 4 shape, 8 unchanged, 16 JSON nulls, 32 table event, 64 headers, 128 more metadata |
-//! | more metadata | u32 count, then name and value as text each | only with flag 128: what the first count cannot hold |
-//! | number of a shape | u64 | only with flag 2: the shape stands in a register ([`crate::shapes`]) |
-//! | shape | bytes | only with flag 4: its columns as JSON; dead letters have it, for they outlive the buffer |
-//! | unchanged, JSON nulls | u16 count, u16 each | indexes of columns, only with flags 8 and 16 |
+//! | flags | u8 | 1 no payload, 2 row schema ID, 4 row schema, 8 unchanged, 16 JSON nulls, 32 table event, 64 headers, 128 more metadata |
+//! | more metadata | u32 count, then name and value as text each | only with flag 128: the pairs that overflow the envelope's count |
+//! | row schema ID | u64 | only with flag 2: the row schema is stored in a register ([`crate::shapes`]) |
+//! | row schema | bytes | only with flag 4: the columns as JSON; used by dead letters, which outlive the buffer |
+//! | unchanged, JSON nulls | u16 count, u16 each | column indexes, only with flags 8 and 16 |
 //! | table event | bytes | only with flag 32: JSON |
 //! | headers | u32 count, then name as text and value as bytes each | only with flag 64 |
 
 use std::sync::Arc;
 
-use hermod_sdk::{Message, Metadata, Payload, Row, Shape, TableEvent, Text};
+use hermod_sdk::{Message, MessageMetadata, Payload, RowMetadata, RowSchema, TableEvent, Text};
 
-use crate::wire::{Fields, WireError, put_bytes};
+use crate::wire::{WireError, WireFieldReader, put_bytes};
 
 const NO_PAYLOAD: u8 = 1;
 const SHAPE_ID: u8 = 2;
@@ -25,42 +25,46 @@ const TABLE_EVENT: u8 = 32;
 const HEADERS: u8 = 64;
 const MORE_METADATA: u8 = 128;
 
-/// Most pairs that the envelope's own count can hold.
+/// Maximum number of metadata pairs that the envelope's own count can hold.
 pub(super) const METADATA_MAX: usize = u16::MAX as usize;
 
-/// How the shape of a row is written.
+/// How a row schema is encoded.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Form {
-    /// As its number: the buffer has a register for it.
-    Numbered,
-    /// With the message.
-    Whole,
+pub(crate) enum RowSchemaEncoding {
+    /// By ID. The buffer stores the schema in a register.
+    ById,
+    /// Inline, with the message.
+    Inline,
 }
 
-/// Finds the shape of a number.
-pub(crate) type Find<'a> = &'a dyn Fn(u64) -> Option<Arc<Known>>;
+/// Looks up a row schema by ID.
+pub(crate) type RowSchemaResolver<'a> = &'a dyn Fn(u64) -> Option<Arc<CachedRowSchema>>;
 
-/// A shape, with what the messages share whose rows say nothing beside it.
-pub(crate) struct Known {
-    shape: Arc<Shape>,
-    plain: Metadata,
+/// A row schema, with prebuilt metadata that is shared by all messages that have no other row
+/// details.
+pub(crate) struct CachedRowSchema {
+    shape: Arc<RowSchema>,
+    shared_metadata: MessageMetadata,
 }
 
-impl Known {
-    pub(crate) fn new(shape: Arc<Shape>) -> Arc<Self> {
+impl CachedRowSchema {
+    pub(crate) fn new(shape: Arc<RowSchema>) -> Arc<Self> {
         let message =
-            Message::new(Text::new(), Payload::absent()).with_row(Row::new(shape.clone()));
+            Message::new(Text::new(), Payload::absent()).with_row(RowMetadata::new(shape.clone()));
         let plain = message.metadata;
-        Arc::new(Self { shape, plain })
+        Arc::new(Self {
+            shape,
+            shared_metadata: plain,
+        })
     }
 }
 
-pub(super) fn flags(message: &Message, form: Form) -> u8 {
+pub(super) fn flags(message: &Message, form: RowSchemaEncoding) -> u8 {
     let flag = |present: bool, bit: u8| if present { bit } else { 0 };
     let row = message.row();
     flag(message.payload.is_absent(), NO_PAYLOAD)
-        | flag(row.is_some() && form == Form::Numbered, SHAPE_ID)
-        | flag(row.is_some() && form == Form::Whole, SHAPE)
+        | flag(row.is_some() && form == RowSchemaEncoding::ById, SHAPE_ID)
+        | flag(row.is_some() && form == RowSchemaEncoding::Inline, SHAPE)
         | flag(
             row.is_some_and(|row| !row.unchanged().is_empty()),
             UNCHANGED,
@@ -111,45 +115,45 @@ pub(super) fn encode(message: &Message, flags: u8, out: &mut Vec<u8>) {
     }
 }
 
-/// Reads the typed parts into a message that has all else.
+/// Decodes the typed parts into an otherwise complete message.
 pub(super) fn decode(
-    fields: &mut Fields<'_>,
+    fields: &mut WireFieldReader<'_>,
     mut message: Message,
-    find: Find<'_>,
+    find: RowSchemaResolver<'_>,
 ) -> Result<Message, WireError> {
     let flags = fields.u8()?;
     if flags & MORE_METADATA != 0 {
         let pairs = fields.u32()?;
-        let known = std::mem::take(&mut message.metadata);
-        message.metadata = metadata(fields, pairs, known)?;
+        let existing = std::mem::take(&mut message.metadata);
+        message.metadata = metadata(fields, pairs, existing)?;
     }
     if flags & NO_PAYLOAD != 0 {
         message.payload = Payload::absent();
     }
-    let at = fields.at();
+    let at = fields.offset();
     let shape = if flags & SHAPE_ID != 0 {
         let id = fields.u64()?;
         let unknown = WireError::Unknown {
-            what: "shape of a row",
+            what: "row schema",
             value: id,
             at,
         };
-        let known = find(id).ok_or(unknown)?;
+        let existing = find(id).ok_or(unknown)?;
         if flags & (UNCHANGED | JSON_NULLS) == 0 && message.metadata.is_empty() {
-            message.metadata = known.plain.clone();
+            message.metadata = existing.shared_metadata.clone();
             None
         } else {
-            Some(known.shape.clone())
+            Some(existing.shape.clone())
         }
     } else if flags & SHAPE != 0 {
-        Some(json::<Arc<Shape>>(fields)?)
+        Some(json::<Arc<RowSchema>>(fields)?)
     } else {
         None
     };
     if let Some(shape) = shape {
         let unchanged = columns(fields, flags & UNCHANGED != 0)?;
         let json_nulls = columns(fields, flags & JSON_NULLS != 0)?;
-        let row = Row::new(shape)
+        let row = RowMetadata::new(shape)
             .with_unchanged(unchanged)
             .with_json_nulls(json_nulls);
         message.set_row(Some(row));
@@ -166,21 +170,21 @@ pub(super) fn decode(
     Ok(message)
 }
 
-/// Reads pairs of metadata behind those that are known.
+/// Reads `count` metadata pairs and appends them to the existing ones.
 pub(super) fn metadata(
-    fields: &mut Fields<'_>,
+    fields: &mut WireFieldReader<'_>,
     count: u32,
-    mut known: Metadata,
-) -> Result<Metadata, WireError> {
-    // A few are looked through faster than a map of their names is made.
-    if count < 32 && known.is_empty() {
+    mut existing: MessageMetadata,
+) -> Result<MessageMetadata, WireError> {
+    // For a few pairs, a linear search is faster than building a map.
+    if count < 32 && existing.is_empty() {
         for _ in 0..count {
             let name = fields.text()?;
-            known.set(name, fields.text()?);
+            existing.set(name, fields.text()?);
         }
-        return Ok(known);
+        return Ok(existing);
     }
-    let mut pairs: Vec<(Text, Text)> = known
+    let mut pairs: Vec<(Text, Text)> = existing
         .iter()
         .map(|(name, value)| (name.clone(), value.clone()))
         .collect();
@@ -191,18 +195,18 @@ pub(super) fn metadata(
     Ok(pairs.into_iter().collect())
 }
 
-fn columns(fields: &mut Fields<'_>, present: bool) -> Result<Vec<u16>, WireError> {
+fn columns(fields: &mut WireFieldReader<'_>, present: bool) -> Result<Vec<u16>, WireError> {
     let count = if present { fields.u16()? } else { 0 };
     (0..count).map(|_| fields.u16()).collect()
 }
 
 fn put_json(value: &impl serde::Serialize, out: &mut Vec<u8>) {
-    // Names, numbers and flags: all of that can be written.
+    // Cannot fail: the value contains only names, numbers and flags.
     put_bytes(out, &serde_json::to_vec(value).unwrap_or_default());
 }
 
-fn json<T: serde::de::DeserializeOwned>(fields: &mut Fields<'_>) -> Result<T, WireError> {
-    let at = fields.at();
+fn json<T: serde::de::DeserializeOwned>(fields: &mut WireFieldReader<'_>) -> Result<T, WireError> {
+    let at = fields.offset();
     let bytes = fields.bytes()?;
     serde_json::from_slice(&bytes).map_err(|_| WireError::Unknown {
         what: "JSON of a typed part",

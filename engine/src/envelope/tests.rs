@@ -1,81 +1,81 @@
 use std::path::PathBuf;
 
-use hermod_sdk::{Column, ColumnKind, Row, Shape, TableEvent, TypedPosition};
+use hermod_sdk::{Column, ColumnKind, RowMetadata, RowSchema, TableEvent, TypedPosition};
 use proptest::prelude::*;
 use serde::{Deserialize, Serialize};
 
 use super::*;
 
 #[derive(Serialize, Deserialize)]
-struct Offset(u64);
+struct TestOffsetPosition(u64);
 
-impl TypedPosition for Offset {
+impl TypedPosition for TestOffsetPosition {
     const VERSION: u16 = 1;
     fn covers(&self, other: &Self) -> bool {
         self.0 >= other.0
     }
 }
 
-fn full() -> Envelope {
+fn full_envelope() -> MessageEnvelope {
     let mut message = Message::new("order-7", r#"{"total": 9007199254740993.10}"#)
         .with_operation(Operation::Update)
         .with_table("orders")
         .with_key(vec![0, 255, 7])
-        .with_position(Position::encode(3, &Offset(42)));
+        .with_position(Position::encode(3, &TestOffsetPosition(42)));
     message.database = "shop".into();
     message.schema = "public".into();
     message.before = Some(Bytes::from_static(b"\x00\x01\xff"));
     message.metadata.set("trace", "abc");
     message.event_time_ms = Some(-5);
     message.ingest_time_ms = 1_767_225_600_000;
-    Envelope {
+    MessageEnvelope {
         message,
-        replay: Some(Replay {
-            target: Target::Graph(vec!["lake".into(), "mail".into()]),
-            of: None,
+        replay: Some(ReplayInfo {
+            target: ReplayTarget::Graph(vec!["lake".into(), "mail".into()]),
+            origin: None,
         }),
     }
 }
 
-fn again() -> Envelope {
-    let mut envelope = full();
+fn replayed() -> MessageEnvelope {
+    let mut envelope = full_envelope();
     let of = ReplayOf {
         seq: 17,
         attempts: 8,
         first_ms: None,
     };
-    envelope.replay.as_mut().unwrap().of = Some(of);
+    envelope.replay.as_mut().unwrap().origin = Some(of);
     envelope
 }
 
-fn again_since(first_ms: i64) -> Envelope {
-    let mut envelope = again();
-    let of = envelope.replay.as_mut().unwrap().of.as_mut();
+fn replayed_since(first_ms: i64) -> MessageEnvelope {
+    let mut envelope = replayed();
+    let of = envelope.replay.as_mut().unwrap().origin.as_mut();
     of.unwrap().first_ms = Some(first_ms);
     envelope
 }
 
-fn bytes_of(envelope: &Envelope) -> Bytes {
+fn encoded(envelope: &MessageEnvelope) -> Bytes {
     let mut out = Vec::new();
     encode(
         &envelope.message,
         envelope.replay.as_ref(),
-        Form::Whole,
+        RowSchemaEncoding::Inline,
         &mut out,
     );
     out.into()
 }
 
-/// A captured row with everything that format 4 can hold.
-fn row() -> Envelope {
+/// Builds a CDC row that uses every feature of format 4.
+fn row() -> MessageEnvelope {
     let mut id = Column::new("id", ColumnKind::Integer);
     id.key = true;
     let text = Column::new("text", ColumnKind::Text);
     let document = Column::new("document", ColumnKind::Json);
-    let row = Row::new(Shape::new(vec![id, text, document]))
+    let row = RowMetadata::new(RowSchema::new(vec![id, text, document]))
         .with_unchanged([1])
         .with_json_nulls([2]);
-    let mut envelope = again_since(1_767_225_500_000);
+    let mut envelope = replayed_since(1_767_225_500_000);
     envelope.message = envelope
         .message
         .with_row(row)
@@ -83,58 +83,58 @@ fn row() -> Envelope {
     envelope
 }
 
-fn truncate() -> Envelope {
+fn truncate() -> MessageEnvelope {
     let event = TableEvent::truncate(true, false);
-    Envelope {
+    MessageEnvelope {
         message: Message::of_table("0/1", event).with_table("orders"),
         replay: None,
     }
 }
 
 #[test]
-fn golden_file_of_format_4_is_written_and_read_byte_for_byte() {
+fn format_4_matches_golden_file() {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("testdata/envelope/format-4.bin");
     let golden = Bytes::from(std::fs::read(&path).expect("golden file"));
-    assert_eq!(bytes_of(&row()), golden);
+    assert_eq!(encoded(&row()), golden);
     assert_eq!(decode(&golden, &|_| None).unwrap(), row());
 }
 
-/// A dead letter of a message that a node has let out by itself.
-fn let_out() -> Envelope {
-    let mut envelope = again_since(1_767_225_500_000);
-    let outlet = Outlet::new("totals", "late");
+/// Builds a dead letter for a message that a stateful operator emitted.
+fn emitted() -> MessageEnvelope {
+    let mut envelope = replayed_since(1_767_225_500_000);
+    let outlet = StepOutput::new("totals", "late");
     envelope.message.set_outlet(Some(outlet));
     envelope
 }
 
 #[test]
-fn golden_file_of_format_5_is_written_and_read_byte_for_byte() {
+fn format_5_matches_golden_file() {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("testdata/envelope/format-5.bin");
     let golden = Bytes::from(std::fs::read(&path).expect("golden file"));
-    assert_eq!(bytes_of(&let_out()), golden);
-    assert_eq!(decode(&golden, &|_| None).unwrap(), let_out());
+    assert_eq!(encoded(&emitted()), golden);
+    assert_eq!(decode(&golden, &|_| None).unwrap(), emitted());
 }
 
 #[test]
-fn a_message_goes_on_behind_the_node_that_let_it_out() {
-    let mut fresh = let_out();
+fn emitted_message_keeps_its_originating_step() {
+    let mut fresh = emitted();
     fresh.replay = None;
-    let mut refused = let_out();
-    refused.replay.as_mut().unwrap().target = Target::Sinks(vec!["lake".into()]);
-    for envelope in [fresh, refused, let_out()] {
-        assert_eq!(decode(&bytes_of(&envelope), &|_| None).unwrap(), envelope);
+    let mut rejected = emitted();
+    rejected.replay.as_mut().unwrap().target = ReplayTarget::Sinks(vec!["lake".into()]);
+    for envelope in [fresh, rejected, emitted()] {
+        assert_eq!(decode(&encoded(&envelope), &|_| None).unwrap(), envelope);
     }
 }
 
 #[test]
-fn a_buffered_row_names_its_shape_by_a_number() {
+fn buffered_row_references_its_schema_by_id() {
     let envelope = row();
     let mut out = Vec::new();
-    encode(&envelope.message, None, Form::Numbered, &mut out);
+    encode(&envelope.message, None, RowSchemaEncoding::ById, &mut out);
     let bytes = Bytes::from(out);
-    let shape = envelope.message.row().unwrap().shape().clone();
+    let schema = envelope.message.row().unwrap().shape().clone();
     let read = decode(&bytes, &|id| {
-        (id == shape.id()).then(|| Known::new(shape.clone()))
+        (id == schema.id()).then(|| CachedRowSchema::new(schema.clone()))
     });
     assert_eq!(read.unwrap().message, envelope.message);
     let unknown = decode(&bytes, &|_| None).unwrap_err();
@@ -142,57 +142,64 @@ fn a_buffered_row_names_its_shape_by_a_number() {
 }
 
 #[test]
-fn no_pair_of_metadata_is_lost_however_many_there_are() {
+fn preserves_any_number_of_metadata_entries() {
     let mut message = Message::new("1", "x");
     let pairs = (0..66_000).map(|index| (index.to_string().into(), "".into()));
     message.metadata = pairs.collect();
-    let envelope = Envelope {
+    let envelope = MessageEnvelope {
         message,
         replay: None,
     };
-    let read = decode(&bytes_of(&envelope), &|_| None).unwrap();
+    let read = decode(&encoded(&envelope), &|_| None).unwrap();
     assert_eq!(read.message.metadata.iter().len(), 66_000);
 }
 
 #[test]
-fn round_trip_of_a_full_and_of_a_bare_message() {
-    let bare = Envelope {
+fn full_and_minimal_messages_round_trip() {
+    let bare = MessageEnvelope {
         message: Message::new("", ""),
         replay: None,
     };
-    for envelope in [full(), again(), again_since(-1), row(), truncate(), bare] {
-        assert_eq!(decode(&bytes_of(&envelope), &|_| None).unwrap(), envelope);
+    for envelope in [
+        full_envelope(),
+        replayed(),
+        replayed_since(-1),
+        row(),
+        truncate(),
+        bare,
+    ] {
+        assert_eq!(decode(&encoded(&envelope), &|_| None).unwrap(), envelope);
     }
 }
 
 #[test]
-fn golden_file_of_format_1_is_written_and_read_byte_for_byte() {
+fn format_1_matches_golden_file() {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("testdata/envelope/format-1.bin");
     let golden = Bytes::from(std::fs::read(&path).expect("golden file"));
-    assert_eq!(bytes_of(&full()), golden);
-    assert_eq!(decode(&golden, &|_| None).unwrap(), full());
+    assert_eq!(encoded(&full_envelope()), golden);
+    assert_eq!(decode(&golden, &|_| None).unwrap(), full_envelope());
 }
 
 #[test]
-fn golden_file_of_format_3_is_written_and_read_byte_for_byte() {
+fn format_3_matches_golden_file() {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("testdata/envelope/format-3.bin");
     let golden = Bytes::from(std::fs::read(&path).expect("golden file"));
-    let since = again_since(1_767_225_500_000);
-    assert_eq!(bytes_of(&since), golden);
-    assert_eq!(decode(&golden, &|_| None).unwrap(), since);
+    let envelope = replayed_since(1_767_225_500_000);
+    assert_eq!(encoded(&envelope), golden);
+    assert_eq!(decode(&golden, &|_| None).unwrap(), envelope);
 }
 
 #[test]
-fn golden_file_of_format_2_is_written_and_read_byte_for_byte() {
+fn format_2_matches_golden_file() {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("testdata/envelope/format-2.bin");
     let golden = Bytes::from(std::fs::read(&path).expect("golden file"));
-    assert_eq!(bytes_of(&again()), golden);
-    assert_eq!(decode(&golden, &|_| None).unwrap(), again());
+    assert_eq!(encoded(&replayed()), golden);
+    assert_eq!(decode(&golden, &|_| None).unwrap(), replayed());
 }
 
 #[test]
-fn every_prefix_is_refused_and_a_newer_format_is_named() {
-    let bytes = bytes_of(&row());
+fn rejects_truncated_input_and_reports_newer_format() {
+    let bytes = encoded(&row());
     for length in 0..bytes.len() {
         assert!(
             decode(&bytes.slice(..length), &|_| None).is_err(),
@@ -215,9 +222,9 @@ fn every_prefix_is_refused_and_a_newer_format_is_named() {
 proptest! {
     #[test]
     fn arbitrary_bytes_never_panic(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {
-        // Decoding either fails or gives something that encodes again.
+        // Decoding either fails or yields an envelope that round-trips.
         if let Ok(envelope) = decode(&Bytes::from(bytes), &|_| None) {
-            prop_assert_eq!(decode(&bytes_of(&envelope), &|_| None).unwrap(), envelope);
+            prop_assert_eq!(decode(&encoded(&envelope), &|_| None).unwrap(), envelope);
         }
     }
 
@@ -225,7 +232,7 @@ proptest! {
     fn any_message_comes_back(id in ".*", payload in proptest::collection::vec(any::<u8>(), 0..300), key in proptest::option::of(proptest::collection::vec(any::<u8>(), 0..20))) {
         let mut message = Message::new(id, payload);
         message.key = key.map(Bytes::from);
-        let envelope = Envelope { message, replay: None };
-        prop_assert_eq!(decode(&bytes_of(&envelope), &|_| None).unwrap(), envelope);
+        let envelope = MessageEnvelope { message, replay: None };
+        prop_assert_eq!(decode(&encoded(&envelope), &|_| None).unwrap(), envelope);
     }
 }

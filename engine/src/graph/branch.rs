@@ -1,96 +1,100 @@
-//! Ways out of a node.
+//! The output branches of a step.
 
-use hermod_sdk::Outputs;
+use hermod_sdk::TransformOutputs;
 
-/// The way that messages take on which a node has failed, where an edge leads on from it.
+/// The branch for messages that a step failed on, if an edge is connected to it.
 pub(super) const ERROR: &str = "error";
 
-/// Most ways out that people may name.
+/// Maximum number of user-named branches.
 pub(super) const NAMED_MAX: usize = 64;
 
-/// What stands for ways out that people name: two digits for each.
+/// Static keys for user-named branches, two digits each.
 const DIGITS: &str = "\
     0001020304050607080910111213141516171819202122232425262728293031\
     3233343536373839404142434445464748495051525354555657585960616263";
 
-/// The ways out of a node: what transforms call them, and the labels that edges give them.
+/// A step's output branches: the keys that transforms use, and the labels that edges use.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Branches {
+pub(super) struct OutputBranches {
     keys: Vec<&'static str>,
     labels: Vec<String>,
-    /// Ways out that messages take only where an edge leads on from them, by the labels of these edges.
-    beside: &'static [&'static str],
+    /// Labels of optional branches, which are taken only if an edge is connected.
+    optional: &'static [&'static str],
 }
 
-impl Branches {
-    /// Returns none: a sink leads nowhere.
+impl OutputBranches {
+    /// Returns no branches, as for a sink.
     pub(super) fn none() -> Self {
         Self::default()
     }
 
-    /// Returns the one way out that most nodes have; its edges need no label.
+    /// Returns the single default branch that most steps have. Its edges need no label.
     pub(super) fn one() -> Self {
-        Self::fixed(&[Outputs::DEFAULT])
+        Self::fixed(&[TransformOutputs::DEFAULT])
     }
 
-    /// Returns the one way out that most nodes have, and others for messages that would take it where no edge leads on from these.
-    pub(super) fn one_and(beside: &'static [&'static str]) -> Self {
+    /// Returns the default branch plus optional ones. Messages for an unconnected optional branch
+    /// take the default.
+    pub(super) fn with_optional(optional: &'static [&'static str]) -> Self {
         Self {
-            beside,
+            optional,
             ..Self::one()
         }
     }
 
-    /// Returns ways out whose labels are the type's.
+    /// Returns branches with labels defined by the step type.
     pub(super) fn fixed(labels: &[&'static str]) -> Self {
         Self {
             keys: labels.to_vec(),
             labels: labels.iter().map(|label| (*label).to_owned()).collect(),
-            beside: &[],
+            optional: &[],
         }
     }
 
-    /// Returns ways out that people have named; at most [`NAMED_MAX`].
+    /// Returns user-named branches, at most [`NAMED_MAX`].
     pub(super) fn named(labels: Vec<String>) -> Self {
         Self {
-            keys: (0..labels.len()).filter_map(named).collect(),
+            keys: (0..labels.len()).filter_map(named_key).collect(),
             labels,
-            beside: &[],
+            optional: &[],
         }
     }
 
-    /// Returns what transforms call the ways out.
+    /// Returns the keys that transforms use for the branches.
     pub(super) fn keys(&self) -> &[&'static str] {
         &self.keys
     }
 
-    /// Returns the labels of the ways out.
+    /// Returns the branch labels.
     pub(super) fn labels(&self) -> &[String] {
         &self.labels
     }
 
-    /// Returns ways out that messages take only where an edge leads on from them.
-    pub(super) fn beside(&self) -> &'static [&'static str] {
-        self.beside
+    /// Returns the optional branches, which are taken only if an edge is connected.
+    pub(super) fn optional(&self) -> &'static [&'static str] {
+        self.optional
     }
 
-    /// Returns the way out with a label.
+    /// Returns the key of the branch with a label.
     pub(super) fn find(&self, label: &str) -> Option<&'static str> {
-        if let Some(found) = self.beside.iter().find(|known| **known == label) {
+        if let Some(found) = self.optional.iter().find(|candidate| **candidate == label) {
             return Some(found);
         }
-        let at = self.labels.iter().position(|known| known == label)?;
+        let at = self
+            .labels
+            .iter()
+            .position(|candidate| candidate == label)?;
         self.keys.get(at).copied()
     }
 
     /// Returns whether edges need a label.
-    pub(super) fn are_labelled(&self) -> bool {
-        !self.keys.is_empty() && self.keys != [Outputs::DEFAULT]
+    pub(super) fn are_labeled(&self) -> bool {
+        !self.keys.is_empty() && self.keys != [TransformOutputs::DEFAULT]
     }
 }
 
-/// Returns what a transform calls the way out that stands at a place among those that people have named.
-pub(super) fn named(at: usize) -> Option<&'static str> {
+/// Returns the key of the user-named branch at an index.
+pub(super) fn named_key(at: usize) -> Option<&'static str> {
     DIGITS.get(2 * at..2 * at + 2)
 }
 
@@ -101,9 +105,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_way_out_has_a_key_of_its_own() {
-        let keys: HashSet<_> = (0..NAMED_MAX).filter_map(named).collect();
+    fn every_named_branch_has_unique_key() {
+        let keys: HashSet<_> = (0..NAMED_MAX).filter_map(named_key).collect();
         assert_eq!(keys.len(), NAMED_MAX);
-        assert_eq!(named(NAMED_MAX), None);
+        assert_eq!(named_key(NAMED_MAX), None);
     }
 }

@@ -1,9 +1,10 @@
-//! Changes of what a message holds: its payload, and the image before a change, which must not stand open beside it.
+//! Modifies a message's payload and its before image together, so that the before image cannot
+//! expose what was removed from the payload.
 
-use hermod_sdk::{Message, NotChangeable, Operation, Payload, TransformError};
+use hermod_sdk::{Message, Operation, Payload, PayloadModifyError, TransformError};
 use serde_json::Value;
 
-/// Changes the payload of a message and the image before it in the same way, each by itself. What is gone has nothing to change.
+/// Applies a change to the payload and to the before image, separately. An absent image is skipped.
 pub(super) fn change(
     message: &mut Message,
     change: impl Fn(&mut Value, &str) -> Result<(), TransformError>,
@@ -12,52 +13,53 @@ pub(super) fn change(
         && before.trim_ascii() != b"null"
     {
         let mut image = Payload::from(before.clone());
-        let what = "image before the change";
-        change(open(&mut image, what)?, what)?;
+        let what = "before image";
+        change(parse_mut(&mut image, what)?, what)?;
         *before = image.bytes();
     }
     if message.operation != Operation::Delete || !message.payload.is_empty() {
         let what = "payload";
-        change(open(&mut message.payload, what)?, what)?;
+        change(parse_mut(&mut message.payload, what)?, what)?;
     }
     Ok(())
 }
 
-pub(super) fn open<'a>(
+pub(super) fn parse_mut<'a>(
     image: &'a mut Payload,
     what: &str,
 ) -> Result<&'a mut Value, TransformError> {
-    let refused = |error: NotChangeable| TransformError::new(refusal(what, &error));
-    image.value_mut().map_err(refused)
+    let to_error = |error: PayloadModifyError| TransformError::new(error_message(what, &error));
+    image.value_mut().map_err(to_error)
 }
 
-fn refusal(what: &str, error: &NotChangeable) -> String {
+fn error_message(what: &str, error: &PayloadModifyError) -> String {
     match error {
-        NotChangeable::NotJson(error) if error.is_too_large() => error.to_string(),
-        NotChangeable::NotJson(error) => {
+        PayloadModifyError::NotJson(error) if error.is_too_large() => error.to_string(),
+        PayloadModifyError::NotJson(error) => {
             let (line, column) = (error.0.line(), error.0.column());
             format!("{what} is not JSON (line {line}, column {column})")
         }
-        NotChangeable::KeyTwice { pointer } => format!(
-            "{what}'s key `{pointer}` stands twice in its object or cannot be kept, so no field can be changed"
+        PayloadModifyError::KeyTwice { pointer } => format!(
+            "key `{pointer}` in the {what} is duplicated or cannot be preserved, so its fields \
+             cannot be modified"
         ),
     }
 }
 
-/// Refuses an image that has no fields.
-pub(super) fn has_fields(image: &Value, what: &str) -> Result<(), TransformError> {
+/// Fails unless the image is a JSON object.
+pub(super) fn ensure_object(image: &Value, what: &str) -> Result<(), TransformError> {
     let found = match image {
         Value::Object(_) => return Ok(()),
-        Value::Array(_) => "a list",
-        _ => "a single value",
+        Value::Array(_) => "an array",
+        _ => "a scalar",
     };
     Err(TransformError::new(format!(
-        "{what} is {found} and not a JSON object, so it has no fields"
+        "{what} is {found}, not a JSON object, so it has no fields"
     )))
 }
 
-/// Shows a row that is deleted as it was, to nodes that only read it.
-pub(super) fn show(message: &mut Message) {
+/// Exposes the before image of a deleted row as the payload, for read-only steps.
+pub(super) fn expose_deleted_row(message: &mut Message) {
     if message.operation == Operation::Delete
         && message.payload.is_empty()
         && let Some(before) = message.before.take()

@@ -1,10 +1,11 @@
-//! Numbers in text, as people and spreadsheets write them: `1.234,56`, `1 234,56`, `1'234.56`, `€ 5`, `5-`.
+//! Parses locale-formatted numbers, as found in spreadsheets: `1.234,56`, `1 234,56`, `1'234.56`,
+//! `€ 5`, `5-`.
 
 use std::{borrow::Cow, net::Ipv4Addr};
 
-use hermod_sdk::{Message, Metadata};
+use hermod_sdk::{Message, MessageMetadata};
 
-/// What stands before the decimals of a number.
+/// The decimal separator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum DecimalMark {
     Comma,
@@ -12,20 +13,20 @@ pub(super) enum DecimalMark {
 }
 
 impl DecimalMark {
-    /// Both, by the names that documents give them.
+    /// Both separators, with their names in workflow definitions.
     pub(super) const ALL: [(&'static str, Self); 2] =
         [("comma", Self::Comma), ("point", Self::Point)];
 
-    /// Returns the mark of a message's numbers, if its source knows it.
-    pub(super) fn of(message: &Message) -> Option<Self> {
-        match &**message.metadata.get(Metadata::DECIMAL_COMMA)? {
+    /// Returns the decimal separator of a message's numbers, if its source specifies one.
+    pub(super) fn from_message(message: &Message) -> Option<Self> {
+        match &**message.metadata.get(MessageMetadata::DECIMAL_COMMA)? {
             "true" => Some(Self::Comma),
             "false" => Some(Self::Point),
             _ => None,
         }
     }
 
-    /// Returns its name.
+    /// Returns the name used in workflow definitions.
     pub(super) fn name(self) -> &'static str {
         match self {
             Self::Comma => "comma",
@@ -34,59 +35,64 @@ impl DecimalMark {
     }
 }
 
-/// The number that a text says, in the spelling of JSON. Whether it is one shows when it is parsed.
+/// A number normalized to JSON syntax. It is not validated until it is parsed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Numeral<'a> {
-    /// There is one way to read it.
-    One(Cow<'a, str>),
-    /// A comma before three digits, `1,234`: it groups them, or decimals begin there.
-    Either([String; 2]),
+pub(super) enum NumericText<'a> {
+    /// The text has one interpretation.
+    Unambiguous(Cow<'a, str>),
+    /// A comma before three digits, as in `1,234`, may be a group separator or a decimal separator.
+    Ambiguous([String; 2]),
 }
 
-impl<'a> Numeral<'a> {
-    /// Reads a text. `mark` settles what can be read in two ways; without it a point stands before decimals, as in
-    /// JSON, and a comma is left open.
-    pub(super) fn read(text: &'a str, mark: Option<DecimalMark>) -> Option<Self> {
+impl<'a> NumericText<'a> {
+    /// Normalizes a string. `mark` resolves ambiguous cases. Without it, a point is a decimal
+    /// separator, as in JSON, and a comma stays ambiguous.
+    pub(super) fn parse(text: &'a str, mark: Option<DecimalMark>) -> Option<Self> {
         let text = text.trim();
         if is_plain(text, mark) {
-            return Some(Self::One(Cow::Borrowed(text)));
+            return Some(Self::Unambiguous(Cow::Borrowed(text)));
         }
-        let (sign, text) = unsigned(text);
+        let (sign, text) = split_sign(text);
         let (number, exponent) = text.split_at(text.find(['e', 'E']).unwrap_or(text.len()));
-        let spell = |whole: &str, decimals: &str| {
-            let (whole, fits) = (ungrouped(whole)?, decimals.bytes().all(is_digit));
-            fits.then(|| format!("{sign}{whole}.{decimals}{exponent}"))
+        let to_json = |integer: &str, decimals: &str| {
+            let (integer, is_valid) = (strip_grouping(integer)?, decimals.bytes().all(is_digit));
+            is_valid.then(|| format!("{sign}{integer}.{decimals}{exponent}"))
         };
-        let one = |text: String| Self::One(Cow::Owned(text));
+        let unambiguous = |text: String| Self::Unambiguous(Cow::Owned(text));
         let Some(at) = number.rfind(['.', ',']) else {
-            return spell(number, "").map(one);
+            return to_json(number, "").map(unambiguous);
         };
         let (before, after) = (&number[..at], &number[at + 1..]);
         let is_comma = number[at..].starts_with(',');
         if before.contains(if is_comma { ',' } else { '.' }) {
-            // Only groups stand more than once, and parts of an address.
+            // A repeated separator is a group separator, unless this is an IP address.
             let is_address = number.parse::<Ipv4Addr>().is_ok();
-            return spell(number, "").filter(|_| !is_address).map(one);
+            return to_json(number, "").filter(|_| !is_address).map(unambiguous);
         }
         let may_group = after.len() == 3
             && (1..=3).contains(&before.len())
             && !before.starts_with('0')
             && before.bytes().all(is_digit);
         match mark {
-            _ if !may_group => spell(before, after).map(one),
-            None if is_comma => Some(Self::Either([spell(number, "")?, spell(before, after)?])),
-            Some(mark) if is_comma != (mark == DecimalMark::Comma) => spell(number, "").map(one),
-            _ => spell(before, after).map(one),
+            _ if !may_group => to_json(before, after).map(unambiguous),
+            None if is_comma => Some(Self::Ambiguous([
+                to_json(number, "")?,
+                to_json(before, after)?,
+            ])),
+            Some(mark) if is_comma != (mark == DecimalMark::Comma) => {
+                to_json(number, "").map(unambiguous)
+            }
+            _ => to_json(before, after).map(unambiguous),
         }
     }
 
-    /// Returns every way to read it.
-    pub(super) fn readings(&self) -> impl Iterator<Item = &str> {
-        let (one, both) = match self {
-            Self::One(text) => (Some(&**text), None),
-            Self::Either(texts) => (None, Some(texts.iter().map(String::as_str))),
+    /// Returns every possible interpretation.
+    pub(super) fn candidates(&self) -> impl Iterator<Item = &str> {
+        let (unambiguous, both) = match self {
+            Self::Unambiguous(text) => (Some(&**text), None),
+            Self::Ambiguous(texts) => (None, Some(texts.iter().map(String::as_str))),
         };
-        one.into_iter().chain(both.into_iter().flatten())
+        unambiguous.into_iter().chain(both.into_iter().flatten())
     }
 }
 
@@ -94,15 +100,16 @@ fn is_digit(byte: u8) -> bool {
     byte.is_ascii_digit()
 }
 
-/// Returns whether a text is spelled as JSON spells numbers, if it is one.
+/// Returns whether a string, if it is a number, already uses JSON syntax.
 fn is_plain(text: &str, mark: Option<DecimalMark>) -> bool {
-    let fits = |byte: u8| is_digit(byte) || matches!(byte, b'.' | b'-' | b'+' | b'e' | b'E');
+    let is_valid = |byte: u8| is_digit(byte) || matches!(byte, b'.' | b'-' | b'+' | b'e' | b'E');
     let points_max = usize::from(mark != Some(DecimalMark::Comma));
-    text.bytes().all(fits) && !text.ends_with('-') && text.matches('.').count() <= points_max
+    text.bytes().all(is_valid) && !text.ends_with('-') && text.matches('.').count() <= points_max
 }
 
-/// Takes off blanks, a sign in front or behind, and the sign of a currency; returns the sign.
-fn unsigned(text: &str) -> (&'static str, &str) {
+/// Strips whitespace, a leading or trailing sign, and a currency symbol. Returns the sign and the
+/// rest.
+fn split_sign(text: &str) -> (&'static str, &str) {
     fn strip(text: &str) -> &str {
         text.trim_matches(|c: char| c.is_whitespace() || is_currency(c))
     }
@@ -122,10 +129,10 @@ fn is_currency(sign: char) -> bool {
     matches!(sign, '$' | '¢'..='¥' | '\u{20a0}'..='\u{20cf}')
 }
 
-/// Returns the digits of a whole number without what stands between their groups; `None` if something else stands there.
-fn ungrouped(whole: &str) -> Option<Cow<'_, str>> {
-    let Some(separator) = whole.chars().find(|c| !c.is_ascii_digit()) else {
-        return Some(Cow::Borrowed(whole));
+/// Returns the digits of an integer without group separators, or `None` if the grouping is invalid.
+fn strip_grouping(integer: &str) -> Option<Cow<'_, str>> {
+    let Some(separator) = integer.chars().find(|c| !c.is_ascii_digit()) else {
+        return Some(Cow::Borrowed(integer));
     };
     if !matches!(
         separator,
@@ -133,17 +140,17 @@ fn ungrouped(whole: &str) -> Option<Cow<'_, str>> {
     ) {
         return None;
     }
-    let mut groups = whole.split(separator);
+    let mut groups = integer.split(separator);
     let first = groups.next()?;
     let last = groups.next_back()?;
-    // In India all groups but the last have two digits.
+    // In the Indian system, all groups but the last have two digits.
     let between = |size: usize| groups.clone().all(|group| group.len() == size);
-    let fits = (1..=3).contains(&first.len())
+    let is_valid = (1..=3).contains(&first.len())
         && !first.starts_with('0')
         && last.len() == 3
         && (between(3) || between(2));
-    let digits: String = whole.split(separator).collect();
-    (fits && digits.bytes().all(is_digit)).then_some(Cow::Owned(digits))
+    let digits: String = integer.split(separator).collect();
+    (is_valid && digits.bytes().all(is_digit)).then_some(Cow::Owned(digits))
 }
 
 #[cfg(test)]
@@ -151,13 +158,13 @@ mod tests {
     use super::*;
 
     fn read(text: &str, mark: Option<DecimalMark>) -> Vec<String> {
-        let numeral = Numeral::read(text, mark);
-        let readings = numeral.iter().flat_map(Numeral::readings);
+        let numeral = NumericText::parse(text, mark);
+        let readings = numeral.iter().flat_map(NumericText::candidates);
         readings.map(str::to_owned).collect()
     }
 
     #[test]
-    fn what_has_one_meaning_is_read() {
+    fn parses_unambiguous_numbers() {
         for (text, number) in [
             ("1000", "1000"),
             ("-12.50", "-12.50"),
@@ -186,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn a_comma_before_three_digits_is_settled_by_the_mark() {
+    fn decimal_mark_resolves_comma_before_three_digits() {
         assert_eq!(read("1,234", None), ["1234.", "1.234"]);
         for (text, mark, number) in [
             ("1,234", DecimalMark::Comma, "1.234"),
@@ -194,7 +201,7 @@ mod tests {
             ("1.234", DecimalMark::Comma, "1234."),
             ("1.234", DecimalMark::Point, "1.234"),
             ("-12.345", DecimalMark::Comma, "-12345."),
-            // What the mark does not forbid keeps its one meaning.
+            // An unambiguous number is unaffected by the mark.
             ("2.50", DecimalMark::Comma, "2.50"),
             ("2,50", DecimalMark::Point, "2.50"),
         ] {
@@ -203,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_number_is_none() {
+    fn rejects_non_numbers() {
         for text in [
             "12.05.2026",
             "192.168.100.200",

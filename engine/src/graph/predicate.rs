@@ -1,4 +1,4 @@
-//! Conditions on a message that all must hold; the nodes `condition` and `filter` are made of them.
+//! Conjunctions of conditions on a message, used by the `condition` and `filter` steps.
 
 mod comparison;
 mod field;
@@ -9,82 +9,82 @@ use hermod_sdk::{FieldPath, Message, TransformError};
 use serde_json::{Map, Value, json};
 
 use super::numeral::DecimalMark;
-use crate::document::{Keys, Report, Section};
-use comparison::{Comparison, Unclear};
-use field::Field;
+use crate::document::{DocumentSection, UnparsedKeys, ValidationReport};
+use comparison::{AmbiguousNumber, FieldComparison};
+use field::ConditionField;
 
-/// Conditions that all must hold.
-pub(super) struct Predicate {
-    conditions: Vec<Condition>,
+/// A list of conditions that must all match.
+pub(super) struct MessagePredicate {
+    conditions: Vec<FieldCondition>,
     reads_payload: bool,
 }
 
-struct Condition {
+struct FieldCondition {
     name: String,
-    field: Field,
-    comparison: Comparison,
-    /// How numbers in text are written, if the condition says so.
+    field: ConditionField,
+    comparison: FieldComparison,
+    /// The decimal separator for numbers in strings, if the condition specifies one.
     mark: Option<DecimalMark>,
 }
 
-impl Predicate {
-    /// Reads `conditions: [{field, operator, value}]`, or one condition without the list, and returns it
-    /// with its normal form.
+impl MessagePredicate {
+    /// Parses `conditions: [{field, operator, value}]`, or a single inline condition. Also returns
+    /// the normalized configuration.
     pub(super) fn read(
-        section: &mut Section<'_>,
-        report: &mut Report,
+        section: &mut DocumentSection<'_>,
+        report: &mut ValidationReport,
     ) -> Option<(Self, Map<String, Value>)> {
         let listed = list(section, report)?;
         let read: Vec<_> = match &listed {
-            None => vec![Condition::read(section, report)],
+            None => vec![FieldCondition::read(section, report)],
             Some(items) => {
                 let at = section.at("conditions");
                 let each = items.iter().enumerate();
                 each.map(|(index, item)| {
-                    let mut section = Section::new(item, &format!("{at}/{index}"), report)?;
-                    let condition = Condition::read(&mut section, report);
-                    section.judge(&Keys::NONE, report);
+                    let mut section = DocumentSection::new(item, &format!("{at}/{index}"), report)?;
+                    let condition = FieldCondition::read(&mut section, report);
+                    section.check_unread_keys(&UnparsedKeys::NONE, report);
                     condition
                 })
                 .collect()
             }
         };
         let read: Option<Vec<_>> = read.into_iter().collect();
-        let (conditions, normal): (Vec<Condition>, Vec<Value>) = read?.into_iter().unzip();
+        let (conditions, normalized): (Vec<FieldCondition>, Vec<Value>) = read?.into_iter().unzip();
         let reads_payload = conditions.iter().any(|one| one.field.reads_payload());
         let predicate = Self {
             conditions,
             reads_payload,
         };
         let mut config = Map::new();
-        config.insert("conditions".to_owned(), Value::Array(normal));
+        config.insert("conditions".to_owned(), Value::Array(normalized));
         Some((predicate, config))
     }
 
-    /// Returns whether the payload must be parsed for it.
+    /// Returns whether the payload must be parsed.
     pub(super) fn reads_payload(&self) -> bool {
         self.reads_payload
     }
 
-    /// Returns whether all conditions hold.
-    pub(super) fn holds(&self, message: &mut Message) -> Result<bool, TransformError> {
-        let before = self.image_before(message)?;
-        let written = DecimalMark::of(message);
+    /// Returns whether all conditions match.
+    pub(super) fn matches(&self, message: &mut Message) -> Result<bool, TransformError> {
+        let before = self.before_image(message)?;
+        let source_mark = DecimalMark::from_message(message);
         for condition in &self.conditions {
             let subject = condition.field.find(message, before.as_ref())?;
-            let mark = condition.mark.or(written);
-            match condition.comparison.holds(subject, mark) {
+            let mark = condition.mark.or(source_mark);
+            match condition.comparison.matches(subject, mark) {
                 Ok(true) => {}
                 Ok(false) => return Ok(false),
-                Err(Unclear) => return Err(condition.unclear()),
+                Err(AmbiguousNumber) => return Err(condition.ambiguous_number_error()),
             }
         }
         Ok(true)
     }
 
-    /// Returns the image before the change where there is none after it: a row that is deleted is judged by
-    /// what it was, or its deletion would pass another branch than the row did.
-    fn image_before(&self, message: &Message) -> Result<Option<Value>, TransformError> {
+    /// Returns the before image if there is no payload. A delete is matched against the old row, so
+    /// that it takes the same branch as the row did.
+    fn before_image(&self, message: &Message) -> Result<Option<Value>, TransformError> {
         if !self.reads_payload || !message.payload.is_empty() {
             return Ok(None);
         }
@@ -94,69 +94,76 @@ impl Predicate {
         serde_json::from_slice(before).map(Some).map_err(|error| {
             let (line, column) = (error.line(), error.column());
             TransformError::new(format!(
-                "image before the change is not JSON (line {line}, column {column})"
+                "before image is not JSON (line {line}, column {column})"
             ))
         })
     }
 }
 
-/// Returns the list of conditions; the inner `None` means that one stands without a list.
+/// Returns the list of conditions. The inner `None` means a single inline condition.
 #[expect(
     clippy::option_option,
-    reason = "the outer one is the usual sign of a problem"
+    reason = "the outer `None` signals a reported error, as elsewhere"
 )]
-fn list<'a>(section: &mut Section<'a>, report: &mut Report) -> Option<Option<Cow<'a, [Value]>>> {
+fn list<'a>(
+    section: &mut DocumentSection<'a>,
+    report: &mut ValidationReport,
+) -> Option<Option<Cow<'a, [Value]>>> {
     let at = section.at("conditions");
     let items: Option<Cow<'a, [Value]>> = match section.value("conditions") {
         None => return Some(None),
         Some(Value::Array(items)) => Some(Cow::Borrowed(items)),
-        // The Go Hermod writes the list as text.
+        // Go Hermod stores the list as a JSON string.
         Some(Value::String(text)) => serde_json::from_str(text).ok().map(Cow::Owned),
         Some(_) => None,
     };
     let Some(items) = items else {
-        report.refuse(at, "is not a list of conditions");
+        report.error(at, "must be an array of conditions");
         return None;
     };
     if items.is_empty() {
-        report.refuse(at, "at least one condition is needed");
+        report.error(at, "at least one condition is required");
         return None;
     }
     for key in ["field", "operator", "value", "decimal"] {
         if section.value(key).is_some() {
-            let message = "stands beside `conditions`; write it as one of the list";
-            report.refuse(section.at(key), message);
+            let message = "cannot be combined with `conditions`; move it into the list";
+            report.error(section.at(key), message);
             return None;
         }
     }
     Some(Some(items))
 }
 
-impl Condition {
-    fn read(section: &mut Section<'_>, report: &mut Report) -> Option<(Self, Value)> {
+impl FieldCondition {
+    fn read(
+        section: &mut DocumentSection<'_>,
+        report: &mut ValidationReport,
+    ) -> Option<(Self, Value)> {
         let name = section.required("field", report);
         let field = name.and_then(|name| {
-            let field = Field::parse(name);
+            let field = ConditionField::parse(name);
             if field.is_none() {
-                let known = field::KNOWN;
-                let message = format!("there is no field `{name}` of a message; there are {known}");
-                report.refuse(section.at("field"), message);
+                let valid = field::MESSAGE_FIELDS;
+                let message = format!("unknown message field `{name}`; valid fields are {valid}");
+                report.error(section.at("field"), message);
             } else if FieldPath::new(name).is_many() {
                 let message =
-                    "`*` names fields in a mapping only; a condition looks at one, `items.0.sku`";
+                    "`*` is a wildcard only in mappings; a condition tests a single field, such \
+                     as `items.0.sku`";
                 report.warn(section.at("field"), message);
             }
             field
         });
         let mark = section.one_of("decimal", &DecimalMark::ALL, report);
-        let comparison = Comparison::read(section, (field.as_ref(), mark), report);
+        let comparison = FieldComparison::read(section, (field.as_ref(), mark), report);
         let (field, (comparison, operator, value)) = (field?, comparison?);
-        let mut normal = json!({"field": name, "operator": operator});
+        let mut normalized = json!({"field": name, "operator": operator});
         if let Some(value) = value {
-            normal["value"] = value;
+            normalized["value"] = value;
         }
         if let Some(mark) = mark {
-            normal["decimal"] = mark.name().into();
+            normalized["decimal"] = mark.name().into();
         }
         let condition = Self {
             name: name.unwrap_or_default().to_owned(),
@@ -164,14 +171,14 @@ impl Condition {
             comparison,
             mark,
         };
-        Some((condition, normal))
+        Some((condition, normalized))
     }
 
-    fn unclear(&self) -> TransformError {
+    fn ambiguous_number_error(&self) -> TransformError {
         let name = &self.name;
         TransformError::new(format!(
-            "the number in `{name}` can be read in two ways, for it has a comma before three digits; \
-             say `decimal: comma` or `decimal: point` in the condition"
+            "the number in `{name}` is ambiguous because it has a comma before three digits; \
+             set `decimal: comma` or `decimal: point` in the condition"
         ))
     }
 }

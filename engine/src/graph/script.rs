@@ -1,19 +1,20 @@
-//! Programs in the configuration of nodes: the key `vrl`.
+//! VRL programs in step configurations, under the key `vrl`.
 
-use hermod_language::{Program, Purpose, Refusal};
+use hermod_language::{Program, ProgramPurpose, ProgramRunError};
 use hermod_sdk::TransformError;
 use serde_json::{Map, Value};
 
-use crate::document::{Report, Section};
+use crate::document::{DocumentSection, ValidationReport};
 
-/// Name of the key.
+/// The configuration key.
 pub(super) const KEY: &str = "vrl";
 
-/// Reads the program of a node, if it has one, with the configuration as it is stored; nothing if it was refused.
+/// Compiles a step's program and returns it with the normalized configuration, or `None` if it is
+/// missing or invalid.
 pub(super) fn read(
-    section: &mut Section<'_>,
-    purpose: Purpose,
-    report: &mut Report,
+    section: &mut DocumentSection<'_>,
+    purpose: ProgramPurpose,
+    report: &mut ValidationReport,
 ) -> Option<(Program, Map<String, Value>)> {
     let text = section.required(KEY, report)?;
     match Program::compile(text, purpose, section.pointer()) {
@@ -21,16 +22,16 @@ pub(super) fn read(
             program,
             Map::from_iter([(KEY.to_owned(), Value::from(text))]),
         )),
-        Err(flaws) => {
-            for flaw in flaws.0 {
-                report.refuse(section.at(KEY), flaw.to_string());
+        Err(errors) => {
+            for error in errors.0 {
+                report.error(section.at(KEY), error.to_string());
             }
             None
         }
     }
 }
 
-/// Says why a message could not be handled.
-pub(super) fn failed(refusal: Refusal) -> TransformError {
-    TransformError::new(refusal.0)
+/// Converts a program's runtime error to a step error.
+pub(super) fn runtime_error(error: ProgramRunError) -> TransformError {
+    TransformError::new(error.0)
 }

@@ -5,7 +5,7 @@
 pub(crate) struct SinkSet(u64);
 
 impl SinkSet {
-    /// Most sinks of one workflow.
+    /// Maximum number of sinks per workflow.
     pub(crate) const MAX: usize = 64;
 
     /// Returns the set of the first `count` sinks.
@@ -15,7 +15,7 @@ impl SinkSet {
         set
     }
 
-    /// Adds a sink; an index beyond the maximum is ignored, since no plan has one.
+    /// Adds a sink. An index beyond the maximum is ignored, since no plan has one.
     pub(crate) fn insert(&mut self, sink: usize) {
         if sink < Self::MAX {
             self.0 |= 1 << sink;
@@ -27,35 +27,35 @@ impl SinkSet {
         sink < Self::MAX && self.0 >> sink & 1 == 1
     }
 
-    /// Returns whether no sink is in the set.
+    /// Returns whether the set is empty.
     pub(crate) fn is_empty(self) -> bool {
         self.0 == 0
     }
 
-    /// Returns whether a sink is in the set, and no other.
+    /// Returns whether the set contains exactly this sink.
     pub(crate) fn is_only(self, sink: usize) -> bool {
         self.contains(sink) && self.0.is_power_of_two()
     }
 
-    /// Returns the sinks that are in both.
+    /// Returns the intersection.
     #[must_use]
-    pub(crate) fn and(self, other: Self) -> Self {
+    pub(crate) fn intersection(self, other: Self) -> Self {
         Self(self.0 & other.0)
     }
 
-    /// Returns the sinks that are in either.
+    /// Returns the union.
     #[must_use]
-    pub(crate) fn or(self, other: Self) -> Self {
+    pub(crate) fn union(self, other: Self) -> Self {
         Self(self.0 | other.0)
     }
 
-    /// Returns the sinks that are in this one and not in the other.
+    /// Returns the sinks that are in `self` but not in `other`.
     #[must_use]
     pub(crate) fn without(self, other: Self) -> Self {
         Self(self.0 & !other.0)
     }
 
-    /// Returns whether a sink is in both.
+    /// Returns whether the sets have a sink in common.
     pub(crate) fn intersects(self, other: Self) -> bool {
         self.0 & other.0 != 0
     }

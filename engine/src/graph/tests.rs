@@ -4,16 +4,20 @@ use serde_json::{Map, Value, json};
 use super::*;
 
 mod lookups;
-mod nodes;
-mod refusals;
+mod steps;
+mod validation;
 
 fn document(nodes: &[Value], edges: &[Value]) -> GraphDocument {
     serde_json::from_value(json!({"nodes": nodes, "edges": edges})).unwrap()
 }
 
-fn compile(nodes: &[Value], edges: &[Value], sinks: &[&str]) -> Result<Graph, Problems> {
+fn compile(
+    nodes: &[Value],
+    edges: &[Value],
+    sinks: &[&str],
+) -> Result<CompiledGraph, ConfigProblems> {
     let sinks: Vec<Text> = sinks.iter().map(|sink| Text::from(*sink)).collect();
-    Graph::compile(&document(nodes, edges), Goal::Sinks(&sinks))
+    CompiledGraph::compile(&document(nodes, edges), GraphTarget::Sinks(&sinks))
 }
 
 fn source() -> Value {
@@ -36,67 +40,67 @@ fn edge(from: &str, to: &str) -> Value {
     json!({"source_id": from, "target_id": to})
 }
 
-fn labelled(from: &str, to: &str, label: &str) -> Value {
+fn labeled(from: &str, to: &str, label: &str) -> Value {
     json!({"source_id": from, "target_id": to, "config": {"label": label}})
 }
 
-/// What a graph made of messages, and where they came by.
+/// Output of evaluating messages, with counts of the steps and edges they passed through.
 #[derive(Default)]
-struct Walked {
-    out: Evaluated,
-    way: Way,
+struct TracedEvaluation {
+    out: EvaluationOutput,
+    counts: TraversalCounts,
 }
 
-/// Counts by node and by edge.
+/// Message counts per step and per edge.
 #[derive(Default)]
-struct Way {
+struct TraversalCounts {
     processed: Vec<u64>,
     errors: Vec<u64>,
     passed: Vec<u64>,
 }
 
-impl Witness for Way {
-    fn comes(&mut self, node: usize, _: &Message) {
+impl GraphObserver for TraversalCounts {
+    fn on_input(&mut self, node: usize, _: &Message) {
         self.processed[node] += 1;
     }
 
-    fn fails(&mut self, node: usize, _: &str) {
+    fn on_error(&mut self, node: usize, _: &str) {
         self.errors[node] += 1;
     }
 
-    fn takes(&mut self, edge: usize, _: usize, _: &Message) {
+    fn on_edge(&mut self, edge: usize, _: usize, _: &Message) {
         self.passed[edge] += 1;
     }
 }
 
-impl Walked {
-    fn walk(&mut self, graph: &Graph, message: Message, only: SinkSet) {
-        let (nodes, edges) = (graph.nodes().len(), graph.edges().len());
-        self.way.processed.resize(nodes, 0);
-        self.way.errors.resize(nodes, 0);
-        self.way.passed.resize(edges, 0);
-        graph.evaluate(message, only, &mut self.out, &mut self.way);
+impl TracedEvaluation {
+    fn walk(&mut self, graph: &CompiledGraph, message: Message, only: SinkSet) {
+        let (nodes, edges) = (graph.steps().len(), graph.edges().len());
+        self.counts.processed.resize(nodes, 0);
+        self.counts.errors.resize(nodes, 0);
+        self.counts.passed.resize(edges, 0);
+        graph.evaluate(message, only, &mut self.out, &mut self.counts);
     }
 }
 
-impl std::ops::Deref for Walked {
-    type Target = Evaluated;
+impl std::ops::Deref for TracedEvaluation {
+    type Target = EvaluationOutput;
 
-    fn deref(&self) -> &Evaluated {
+    fn deref(&self) -> &EvaluationOutput {
         &self.out
     }
 }
 
-impl std::ops::DerefMut for Walked {
-    fn deref_mut(&mut self) -> &mut Evaluated {
+impl std::ops::DerefMut for TracedEvaluation {
+    fn deref_mut(&mut self) -> &mut EvaluationOutput {
         &mut self.out
     }
 }
 
-fn evaluate(graph: &Graph, message: Message, sinks: usize) -> Walked {
-    let mut out = Walked::default();
+fn evaluate(graph: &CompiledGraph, message: Message, sinks: usize) -> TracedEvaluation {
+    let mut out = TracedEvaluation::default();
     out.walk(graph, message, SinkSet::all(sinks));
-    out.to.resize_with(sinks, Vec::new);
+    out.by_sink.resize_with(sinks, Vec::new);
     out
 }
 
@@ -106,15 +110,16 @@ fn only(sink: usize) -> SinkSet {
     set
 }
 
-/// A chain from the source over one node to the sink `o`.
-fn through(kind: &str, config: Value) -> Graph {
+/// Builds a graph with one step between the source and the sink `o`.
+fn single_step_graph(kind: &str, config: Value) -> CompiledGraph {
     let nodes = [source(), node("n", kind, config), sink("o")];
     compile(&nodes, &[edge("in", "n"), edge("n", "o")], &["o"])
         .unwrap_or_else(|problems| panic!("{problems}"))
 }
 
-/// Large orders get their size set one way, small ones the other; all go to `a`, and as they came to `b`.
-fn forked() -> (Vec<Value>, Vec<Value>) {
+/// A condition sets `size` differently for large and small orders. Sink `a` receives both branches,
+/// and sink `b` the unmodified messages.
+fn branching_definition() -> (Vec<Value>, Vec<Value>) {
     let large = json!({"conditions": [{"field": "after.total", "operator": ">", "value": "100"}]});
     let nodes = vec![
         source(),
@@ -130,7 +135,7 @@ fn forked() -> (Vec<Value>, Vec<Value>) {
     ];
     let edges = vec![
         edge("in", "c"),
-        labelled("c", "x", "true"),
+        labeled("c", "x", "true"),
         json!({"source_id": "c", "target_id": "y", "source_handle": "false"}),
         edge("x", "a"),
         edge("y", "a"),
@@ -139,30 +144,30 @@ fn forked() -> (Vec<Value>, Vec<Value>) {
     (nodes, edges)
 }
 
-fn forked_graph() -> Graph {
-    let (nodes, edges) = forked();
+fn branching_graph() -> CompiledGraph {
+    let (nodes, edges) = branching_definition();
     compile(&nodes, &edges, &["a", "b"]).unwrap()
 }
 
 #[test]
-fn a_condition_takes_the_branch_of_its_label_and_a_diamond_loses_nothing() {
-    let graph = forked_graph();
+fn condition_follows_labeled_branch_and_diamond_loses_nothing() {
+    let graph = branching_graph();
     for (payload, size) in [
         (r#"{"total":100.01}"#, "large"),
         (r#"{"total":100}"#, "small"),
     ] {
         let mut out = evaluate(&graph, Message::new("m", payload), 2);
-        assert_eq!(out.to[0].len(), 1);
-        assert_eq!(out.to[0][0].payload.value().unwrap()["size"], size);
-        assert_eq!(out.to[1][0].payload.bytes(), payload);
+        assert_eq!(out.by_sink[0].len(), 1);
+        assert_eq!(out.by_sink[0][0].payload.value().unwrap()["size"], size);
+        assert_eq!(out.by_sink[1][0].payload.bytes(), payload);
         assert_eq!((out.filtered, out.failures.len()), (0, 0));
         let (large, small) = (u64::from(size == "large"), u64::from(size == "small"));
-        assert_eq!(out.way.passed, [1, large, small, large, small, 1]);
+        assert_eq!(out.counts.passed, [1, large, small, large, small, 1]);
     }
 }
 
 #[test]
-fn a_diamond_whose_one_side_filters_or_fails_still_delivers_the_other() {
+fn diamond_delivers_one_side_when_other_filters_or_fails() {
     let filter = json!({"field": "@table", "operator": "=", "value": "never"});
     for (x, failures) in [
         (node("x", "filter", filter), 0),
@@ -186,24 +191,27 @@ fn a_diamond_whose_one_side_filters_or_fails_still_delivers_the_other() {
             1,
         );
         assert_eq!(
-            (out.to[0].len(), out.failures.len(), out.filtered),
+            (out.by_sink[0].len(), out.failures.len(), out.filtered),
             (1, failures, 0)
         );
     }
 }
 
 #[test]
-fn i3_an_error_on_one_branch_leaves_the_other_branch_delivered() {
-    let out = evaluate(&forked_graph(), Message::new("m", "not json"), 2);
-    assert_eq!((out.to[0].len(), out.to[1].len(), out.filtered), (0, 1, 0));
+fn i3_error_on_one_branch_does_not_affect_other_branch() {
+    let out = evaluate(&branching_graph(), Message::new("m", "not json"), 2);
+    assert_eq!(
+        (out.by_sink[0].len(), out.by_sink[1].len(), out.filtered),
+        (0, 1, 0)
+    );
     let failure = &out.failures[0];
-    assert_eq!((&*failure.node, failure.sinks), ("c", only(0)));
+    assert_eq!((&*failure.step, failure.sinks), ("c", only(0)));
     assert_eq!(failure.reason, "payload is not JSON (line 1, column 2)");
-    assert_eq!(out.way.errors, [0, 1, 0, 0, 0, 0]);
+    assert_eq!(out.counts.errors, [0, 1, 0, 0, 0, 0]);
 }
 
 #[test]
-fn i3_a_failure_holds_the_message_as_it_entered_the_graph() {
+fn i3_failure_carries_original_message() {
     let nodes = [
         source(),
         node("first", "mapping", json!({"fields": {"a": 1}})),
@@ -221,7 +229,7 @@ fn i3_a_failure_holds_the_message_as_it_entered_the_graph() {
         out.failures[0].message.payload.bytes(),
         r#"{ "b": "text" }"#
     );
-    assert_eq!(&*out.failures[0].node, "second");
+    assert_eq!(&*out.failures[0].step, "second");
     assert_eq!(
         out.failures[0].reason,
         "`b` is not an object, so `b.c` cannot be set"
@@ -229,7 +237,7 @@ fn i3_a_failure_holds_the_message_as_it_entered_the_graph() {
 }
 
 #[test]
-fn two_failing_ways_to_one_sink_are_one_dead_letter_for_it() {
+fn two_failing_paths_to_one_sink_yield_one_dead_letter() {
     let set = |id| node(id, "mapping", json!({"fields": {"a": 1}}));
     let nodes = [source(), set("x"), set("y"), sink("a"), sink("b")];
     let edges = [
@@ -240,14 +248,14 @@ fn two_failing_ways_to_one_sink_are_one_dead_letter_for_it() {
         edge("y", "b"),
     ];
     let graph = compile(&nodes, &edges, &["a", "b"]).unwrap();
-    let mut out = Walked::default();
+    let mut out = TracedEvaluation::default();
     for id in ["1", "2"] {
         out.walk(&graph, Message::new(id, "text"), SinkSet::all(2));
     }
     let failures: Vec<_> = out
         .failures
         .iter()
-        .map(|f| (&*f.message.id, &*f.node, f.sinks))
+        .map(|f| (&*f.message.id, &*f.step, f.sinks))
         .collect();
     let expected = [
         ("1", "x", only(0)),
@@ -256,21 +264,21 @@ fn two_failing_ways_to_one_sink_are_one_dead_letter_for_it() {
         ("2", "y", only(1)),
     ];
     assert_eq!(failures, expected);
-    assert_eq!(out.way.errors, [0, 2, 2, 0, 0]);
+    assert_eq!(out.counts.errors, [0, 2, 2, 0, 0]);
 }
 
 #[test]
-fn filtered_messages_are_counted_as_filtered_and_not_as_failed() {
-    let graph = through(
+fn filtered_messages_are_not_counted_as_failed() {
+    let graph = single_step_graph(
         "filter",
         json!({"field": "@table", "operator": "=", "value": "orders"}),
     );
     let out = evaluate(&graph, Message::new("m", "binary is fine here"), 1);
     assert_eq!(
-        (out.filtered, out.failures.len(), out.to[0].len()),
+        (out.filtered, out.failures.len(), out.by_sink[0].len()),
         (1, 0, 0)
     );
-    assert_eq!(out.way.processed, [1, 1, 0]);
+    assert_eq!(out.counts.processed, [1, 1, 0]);
     let branch = [
         source(),
         node(
@@ -282,7 +290,7 @@ fn filtered_messages_are_counted_as_filtered_and_not_as_failed() {
     ];
     let graph = compile(
         &branch,
-        &[edge("in", "c"), labelled("c", "o", "true")],
+        &[edge("in", "c"), labeled("c", "o", "true")],
         &["o"],
     )
     .unwrap();
@@ -290,26 +298,29 @@ fn filtered_messages_are_counted_as_filtered_and_not_as_failed() {
 }
 
 #[test]
-fn only_the_way_to_the_asked_sinks_is_walked_and_the_rest_is_not_filtered() {
-    let graph = forked_graph();
-    let mut out = Walked::default();
+fn evaluates_only_paths_to_requested_sinks_without_counting_rest_as_filtered() {
+    let graph = branching_graph();
+    let mut out = TracedEvaluation::default();
     out.walk(&graph, Message::new("m", "not json"), only(1));
-    assert_eq!((out.to[0].len(), out.to[1].len(), out.filtered), (0, 1, 0));
-    assert_eq!((out.way.processed[1], out.failures.len()), (0, 0));
+    assert_eq!(
+        (out.by_sink[0].len(), out.by_sink[1].len(), out.filtered),
+        (0, 1, 0)
+    );
+    assert_eq!((out.counts.processed[1], out.failures.len()), (0, 0));
     out.walk(&graph, Message::new("m", "{}"), SinkSet::default());
-    assert_eq!((out.to[1].len(), out.filtered), (1, 0));
+    assert_eq!((out.by_sink[1].len(), out.filtered), (1, 0));
 }
 
 #[test]
-fn evaluating_alone_and_together_gives_a_sink_the_same() {
-    let graph = forked_graph();
+fn sink_output_is_same_when_evaluated_alone_or_with_others() {
+    let graph = branching_graph();
     for payload in [r#"{"total":1}"#, r#"{"total":1000}"#, "text", "{}", ""] {
         let together = evaluate(&graph, Message::new("m", payload), 2);
         for sink in 0..2 {
-            let mut alone = Walked::default();
+            let mut alone = TracedEvaluation::default();
             alone.walk(&graph, Message::new("m", payload), only(sink));
-            alone.to.resize_with(2, Vec::new);
-            assert_eq!(alone.to[sink], together.to[sink], "{payload}");
+            alone.by_sink.resize_with(2, Vec::new);
+            assert_eq!(alone.by_sink[sink], together.by_sink[sink], "{payload}");
             let failed = together
                 .failures
                 .iter()
@@ -320,7 +331,7 @@ fn evaluating_alone_and_together_gives_a_sink_the_same() {
 }
 
 #[test]
-fn what_one_copy_changes_no_other_copy_sees() {
+fn changes_on_one_branch_are_invisible_to_others() {
     let set = |id, value| node(id, "mapping", json!({"fields": {"v": value}}));
     let nodes = [
         source(),
@@ -339,12 +350,12 @@ fn what_one_copy_changes_no_other_copy_sees() {
     ];
     let graph = compile(&nodes, &edges, &["a", "b", "c"]).unwrap();
     let out = evaluate(&graph, Message::new("m", r#"{ "v": 0 }"#), 3);
-    let payloads: Vec<_> = out.to.iter().map(|to| to[0].payload.bytes()).collect();
+    let payloads: Vec<_> = out.by_sink.iter().map(|to| to[0].payload.bytes()).collect();
     assert_eq!(payloads, [r#"{"v":1}"#, r#"{"v":2}"#, r#"{ "v": 0 }"#]);
 }
 
 #[test]
-fn two_nodes_of_one_sink_feed_one_sink() {
+fn two_sink_steps_can_feed_same_sink() {
     let second = json!({"id": "again", "type": "sink", "ref_id": "o"});
     let graph = compile(
         &[source(), sink("o"), second],
@@ -352,108 +363,126 @@ fn two_nodes_of_one_sink_feed_one_sink() {
         &["o"],
     )
     .unwrap();
-    assert_eq!(evaluate(&graph, Message::new("m", "x"), 1).to[0].len(), 2);
+    assert_eq!(
+        evaluate(&graph, Message::new("m", "x"), 1).by_sink[0].len(),
+        2
+    );
 }
 
 #[test]
-fn nodes_of_sinks_that_are_gone_lead_nowhere() {
-    let (nodes, edges) = forked();
+fn steps_for_removed_sinks_are_skipped() {
+    let (nodes, edges) = branching_definition();
     let graph = compile(&nodes, &edges, &["new", "b"]).unwrap();
     let out = evaluate(&graph, Message::new("m", "not json"), 2);
     assert_eq!(
-        (out.to[0].len(), out.to[1].len(), out.failures.len()),
+        (
+            out.by_sink[0].len(),
+            out.by_sink[1].len(),
+            out.failures.len()
+        ),
         (0, 1, 0)
     );
-    assert!(graph.sinks_below(1).is_empty());
-    assert_eq!(graph.sinks_below(0), only(1));
+    assert!(graph.downstream_sinks(1).is_empty());
+    assert_eq!(graph.downstream_sinks(0), only(1));
 }
 
 #[test]
-fn numbers_binary_and_spacing_come_through_untouched() {
+fn preserves_numbers_binary_payloads_and_whitespace() {
     let payload = r#"{ "n": 9007199254740993, "d": 0.10, "big": 123456789012345678901234567890.5, "z":1e400 }"#;
     let condition = json!({"field": "n", "operator": "=", "value": "9007199254740993"});
-    let out = evaluate(&through("filter", condition), Message::new("m", payload), 1);
-    assert_eq!(out.to[0][0].payload.bytes(), payload);
+    let out = evaluate(
+        &single_step_graph("filter", condition),
+        Message::new("m", payload),
+        1,
+    );
+    assert_eq!(out.by_sink[0][0].payload.bytes(), payload);
 
-    let graph = through(
+    let graph = single_step_graph(
         "mapping",
         json!({"fields": {"copy.of": "source.d", "gone": "source.nothing", "n2": "source.n"}}),
     );
     let out = evaluate(&graph, Message::new("m", payload), 1);
     let expected = r#"{"n":9007199254740993,"d":0.10,"big":123456789012345678901234567890.5,"z":1e400,"copy":{"of":0.10},"gone":null,"n2":9007199254740993}"#;
-    assert_eq!(out.to[0][0].payload.bytes(), expected);
+    assert_eq!(out.by_sink[0][0].payload.bytes(), expected);
 
     let binary: Vec<u8> = (0..=255).collect();
     let by_table = json!({"field": "@id", "operator": "exists"});
     let out = evaluate(
-        &through("filter", by_table),
+        &single_step_graph("filter", by_table),
         Message::new("m", binary.clone()),
         1,
     );
-    assert_eq!(out.to[0][0].payload.bytes(), binary);
+    assert_eq!(out.by_sink[0][0].payload.bytes(), binary);
 }
 
 #[test]
-fn a_mapping_writes_the_same_numbers_once_it_was_stored() {
+fn mapping_writes_same_numbers_after_storage_round_trip() {
     let config = hermod_sdk::parse_json(br#"{"fields": {"a": 1E400, "b": [2e0]}}"#).unwrap();
     let nodes = [source(), node("x", "mapping", json!({})), sink("a")];
-    let mut drawn = document(&nodes, &[edge("in", "x"), edge("x", "a")]);
-    drawn.nodes[1].config = config.as_object().unwrap().clone();
-    let stored = normal(&drawn);
+    let mut original = document(&nodes, &[edge("in", "x"), edge("x", "a")]);
+    original.nodes[1].config = config.as_object().unwrap().clone();
+    let stored = normalize(&original);
     let text = serde_json::to_vec(&stored).unwrap();
-    let back = GraphDocument::from_stored(&text).unwrap();
-    assert_eq!(back, stored, "no new version at each start");
-    let graph = Graph::compile(&back, Goal::Sinks(&[Text::from("a")])).unwrap();
+    let reloaded = GraphDocument::from_stored(&text).unwrap();
+    assert_eq!(reloaded, stored, "no new version at each start");
+    let graph = CompiledGraph::compile(&reloaded, GraphTarget::Sinks(&[Text::from("a")])).unwrap();
     let out = evaluate(&graph, Message::new("m", "{}"), 1);
-    assert_eq!(out.to[0][0].payload.bytes(), r#"{"a":1e+400,"b":[2e+0]}"#);
+    assert_eq!(
+        out.by_sink[0][0].payload.bytes(),
+        r#"{"a":1e+400,"b":[2e+0]}"#
+    );
 }
 
 #[test]
-fn a_stored_graph_is_read_however_deep_it_is() {
+fn loads_deeply_nested_stored_graph() {
     let deep = (0..200).fold(json!(1), |inner, _| json!([inner]));
-    let mut drawn = document(
+    let mut original = document(
         &[source(), node("x", "mapping", json!({})), sink("a")],
         &[edge("in", "x"), edge("x", "a")],
     );
-    drawn.nodes[1].config = Map::from_iter([("fields".to_owned(), json!({ "a": deep }))]);
-    let stored = normal(&drawn);
+    original.nodes[1].config = Map::from_iter([("fields".to_owned(), json!({ "a": deep }))]);
+    let stored = normalize(&original);
     let text = serde_json::to_vec(&stored).unwrap();
     assert_eq!(GraphDocument::from_stored(&text).unwrap(), stored);
 }
 
 #[test]
-fn a_key_that_stands_twice_passes_what_only_reads_byte_for_byte() {
+fn duplicate_keys_pass_read_only_steps_unchanged() {
     let payload = r#"{"k":1, "k":2, "n":1E5}"#;
     let condition = json!({"field": "n", "operator": "=", "value": "100000"});
-    let out = evaluate(&through("filter", condition), Message::new("m", payload), 1);
-    assert_eq!(out.to[0][0].payload.bytes(), payload);
+    let out = evaluate(
+        &single_step_graph("filter", condition),
+        Message::new("m", payload),
+        1,
+    );
+    assert_eq!(out.by_sink[0][0].payload.bytes(), payload);
 }
 
 #[test]
-fn mappings_read_all_before_they_write_any() {
-    let graph = through(
+fn mapping_reads_all_fields_before_writing() {
+    let graph = single_step_graph(
         "mapping",
         json!({"fields": {"a": "source.b"}, "column.b": "source.a"}),
     );
     let out = evaluate(&graph, Message::new("m", r#"{"a":1,"b":2}"#), 1);
-    assert_eq!(out.to[0][0].payload.bytes(), r#"{"a":2,"b":1}"#);
-    let graph = through(
+    assert_eq!(out.by_sink[0][0].payload.bytes(), r#"{"a":2,"b":1}"#);
+    let graph = single_step_graph(
         "mapping",
         json!({"fields": {"time": "source.source.ts", "note": "Smith (retired)"}}),
     );
     let out = evaluate(&graph, Message::new("m", r#"{"source":{"ts":7}}"#), 1);
     assert_eq!(
-        out.to[0][0].payload.bytes(),
+        out.by_sink[0][0].payload.bytes(),
         r#"{"source":{"ts":7},"time":7,"note":"Smith (retired)"}"#
     );
 }
 
 #[test]
-fn a_mask_leaves_its_field_open_nowhere() {
+fn masking_covers_every_occurrence_of_field() {
     let masked = |path: &str, message: Message| {
-        let graph = through("mapping", json!({"fields": {path: "*"}}));
+        let graph = single_step_graph("mapping", json!({"fields": {path: "*"}}));
         let out = evaluate(&graph, message, 1);
-        let Some(message) = out.to[0].first() else {
+        let Some(message) = out.by_sink[0].first() else {
             return out.failures[0].reason.clone();
         };
         let before = message.before.clone().unwrap_or_default();
@@ -491,7 +520,7 @@ fn a_mask_leaves_its_field_open_nowhere() {
             changed(r#"{"mail":"bob"}"#, "null"),
             r#"{"mail":"*"}null"#,
         ),
-        // What cannot be masked does not pass.
+        // A message that cannot be masked fails instead of passing through.
         (
             "items.mail",
             Message::new("m", r#"{"items":[{"mail":"ann"}]}"#),
@@ -513,8 +542,8 @@ fn a_mask_leaves_its_field_open_nowhere() {
 }
 
 #[test]
-fn i3_what_cannot_be_mapped_is_a_failure_and_never_passes_unmapped() {
-    let graph = through("mapping", json!({"fields": {"a": 1}}));
+fn i3_unmappable_message_fails_instead_of_passing_through() {
+    let graph = single_step_graph("mapping", json!({"fields": {"a": 1}}));
     for (payload, reason) in [
         (
             "[1]",
@@ -531,17 +560,20 @@ fn i3_what_cannot_be_mapped_is_a_failure_and_never_passes_unmapped() {
         ),
     ] {
         let out = evaluate(&graph, Message::new("m", payload), 1);
-        assert_eq!((out.to[0].len(), &*out.failures[0].reason), (0, reason));
+        assert_eq!(
+            (out.by_sink[0].len(), &*out.failures[0].reason),
+            (0, reason)
+        );
     }
     let deleted = Message::new("m", "").with_operation(Operation::Delete);
-    assert_eq!(evaluate(&graph, deleted, 1).to[0].len(), 1);
+    assert_eq!(evaluate(&graph, deleted, 1).by_sink[0].len(), 1);
 }
 
 #[test]
-fn the_stored_form_says_the_same_and_nothing_else() {
-    let (nodes, edges) = forked();
-    let drawn = document(&nodes, &edges);
-    let stored = normal(&drawn);
+fn normalized_graph_is_minimal_and_equivalent() {
+    let (nodes, edges) = branching_definition();
+    let original = document(&nodes, &edges);
+    let stored = normalize(&original);
     let expected = json!({
         "nodes": [
             {"id": "in", "type": "source", "ref_id": "src"},
@@ -559,24 +591,24 @@ fn the_stored_form_says_the_same_and_nothing_else() {
             {"id": "", "source_id": "in", "target_id": "b"}]});
     assert_eq!(serde_json::to_value(&stored).unwrap(), expected);
     let text = serde_json::to_vec(&stored).unwrap();
-    let back: GraphDocument = serde_json::from_slice(&text).unwrap();
-    assert_eq!((normal(&back), &back), (stored.clone(), &stored));
+    let reloaded: GraphDocument = serde_json::from_slice(&text).unwrap();
+    assert_eq!((normalize(&reloaded), &reloaded), (stored.clone(), &stored));
     let sinks = [Text::from("a"), Text::from("b")];
     let (first, second) = (
-        Graph::compile(&drawn, Goal::Sinks(&sinks)).unwrap(),
-        Graph::compile(&back, Goal::Sinks(&sinks)).unwrap(),
+        CompiledGraph::compile(&original, GraphTarget::Sinks(&sinks)).unwrap(),
+        CompiledGraph::compile(&reloaded, GraphTarget::Sinks(&sinks)).unwrap(),
     );
     for payload in [r#"{"total":1}"#, r#"{"total":1000}"#, "text"] {
         let message = || Message::new("m", payload);
         assert_eq!(
-            evaluate(&first, message(), 2).to,
-            evaluate(&second, message(), 2).to
+            evaluate(&first, message(), 2).by_sink,
+            evaluate(&second, message(), 2).by_sink
         );
     }
 }
 
 #[test]
-fn i9_a_graph_of_the_largest_size_compiles_and_is_walked() {
+fn i9_maximum_size_graph_compiles_and_evaluates() {
     let set = json!({"fields": {"a": 1}});
     let mut nodes = vec![source(), sink("o")];
     let mut edges = Vec::new();
@@ -589,14 +621,17 @@ fn i9_a_graph_of_the_largest_size_compiles_and_is_walked() {
     }
     edges.push(edge(&last, "o"));
     let graph = compile(&nodes, &edges, &["o"]).unwrap();
-    assert_eq!(evaluate(&graph, Message::new("m", "{}"), 1).to[0].len(), 1);
+    assert_eq!(
+        evaluate(&graph, Message::new("m", "{}"), 1).by_sink[0].len(),
+        1
+    );
     nodes.push(node("more", "mapping", set));
     let problems = compile(&nodes, &edges, &["o"]).err().unwrap().to_string();
     assert_eq!(problems, "/nodes: 1001 nodes; a workflow has at most 1000");
 }
 
-/// A row of forks whose ways meet again; each is a condition, or goes both ways.
-fn row_of_forks(count: usize, conditions: bool) -> Result<Graph, Problems> {
+/// Builds a chain of diamonds. Each fork is either a condition or a fan-out to both sides.
+fn diamond_chain(count: usize, conditions: bool) -> Result<CompiledGraph, ConfigProblems> {
     let exists = json!({"field": "a", "operator": "exists"});
     let kind = if conditions { "condition" } else { "filter" };
     let mut nodes = vec![source(), sink("o"), node("f0", kind, exists.clone())];
@@ -608,7 +643,7 @@ fn row_of_forks(count: usize, conditions: bool) -> Result<Graph, Problems> {
         for side in ["true", "false"] {
             let id = format!("{side}{index}");
             nodes.push(node(&id, "filter", exists.clone()));
-            edges.push(labelled(&from, &id, if conditions { side } else { "" }));
+            edges.push(labeled(&from, &id, if conditions { side } else { "" }));
             edges.push(edge(&id, &to));
         }
     }
@@ -616,22 +651,22 @@ fn row_of_forks(count: usize, conditions: bool) -> Result<Graph, Problems> {
 }
 
 #[test]
-fn i9_copies_of_a_message_are_bounded_and_branches_are_no_copies() {
+fn i9_fan_out_is_bounded_and_exclusive_branches_do_not_count() {
     let out = evaluate(
-        &row_of_forks(10, false).unwrap(),
+        &diamond_chain(10, false).unwrap(),
         Message::new("m", r#"{"a":1}"#),
         1,
     );
-    assert_eq!(out.to[0].len(), 1024);
+    assert_eq!(out.by_sink[0].len(), 1024);
     for (count, copies) in [(11, 2048), (70, u64::MAX)] {
-        let problems = row_of_forks(count, false).err().unwrap().to_string();
+        let problems = diamond_chain(count, false).err().unwrap().to_string();
         let expected = format!("/edges: one message could become {copies} at the sinks");
         assert!(problems.starts_with(&expected), "{problems}");
     }
     let out = evaluate(
-        &row_of_forks(70, true).unwrap(),
+        &diamond_chain(70, true).unwrap(),
         Message::new("m", r#"{"a":1}"#),
         1,
     );
-    assert_eq!(out.to[0].len(), 1);
+    assert_eq!(out.by_sink[0].len(), 1);
 }

@@ -1,17 +1,19 @@
-//! Conditions of the Go Hermod: as conditions where these say the same, else as a program.
+//! Converts Go Hermod conditions to native conditions where the semantics match, and to VRL
+//! otherwise.
 //!
-//! What is missing is empty text there. So `= ""` asks whether there is something, which conditions here do not.
+//! Go Hermod treats a missing field as an empty string, so `= ""` doubles as a presence check.
+//! Native conditions do not work that way.
 
 use serde_json::{Map, Value, json};
 
 use super::{
-    code::{Code, Kind, pattern, subject},
-    expression::Expression,
-    remarks::Remarks,
-    settings::Settings,
+    codegen::{VrlSnippet, VrlValueKind, read_path, regex_literal},
+    expression::LegacyExpression,
+    remarks::ImportRemarks,
+    settings::LegacyConfig,
 };
 
-/// Operators with those that stand for them here.
+/// Go Hermod operators and their native equivalents.
 const OPERATORS: &[(&str, &str)] = &[
     ("=", "="),
     ("==", "="),
@@ -32,27 +34,26 @@ const OPERATORS: &[(&str, &str)] = &[
     ("not_regex", "not_regex"),
 ];
 
-const LESS: &str = "the Go Hermod takes a field that is missing for less than anything; here it satisfies neither `<` nor `<=`";
+const MISSING_FIELD_REMARK: &str = "Go Hermod treats a missing field as less than any value; now a missing field matches neither `<` nor `<=`";
 
-const DATES: &str =
-    "dates are compared as text, which is the same where both are written alike and in one zone";
+const DATE_COMPARISON_REMARK: &str = "dates are compared as strings, which gives the same result if both use the same format and time zone";
 
-/// What has to hold; all of it.
-pub(super) struct Conditions(Vec<Condition>);
+/// A list of conditions that must all match.
+pub(super) struct LegacyConditions(Vec<LegacyCondition>);
 
-struct Condition {
+struct LegacyCondition {
     field: String,
     operator: &'static str,
     value: Value,
 }
 
-impl Conditions {
-    /// Reads `conditions`, a list or its text, or a single condition beside it.
+impl LegacyConditions {
+    /// Parses `conditions` (an array or a JSON string), or else a single inline condition.
     ///
     /// # Errors
-    /// What cannot be read.
-    pub(super) fn read(config: &Map<String, Value>) -> Result<Self, String> {
-        let listed = Settings(config).list("conditions").unwrap_or_default();
+    /// Fails if an operator is unknown.
+    pub(super) fn parse(config: &Map<String, Value>) -> Result<Self, String> {
+        let listed = LegacyConfig(config).list("conditions").unwrap_or_default();
         let single = || {
             config
                 .get("field")
@@ -64,84 +65,84 @@ impl Conditions {
         } else {
             listed
         };
-        let read = all.iter().map(|one| {
-            let text = |key: &str| one[key].as_str().unwrap_or_default().trim();
+        let read = all.iter().map(|item| {
+            let text = |key: &str| item[key].as_str().unwrap_or_default().trim();
             let operator = OPERATORS
                 .iter()
-                .find(|(theirs, _)| theirs.eq_ignore_ascii_case(text("operator")));
+                .find(|(legacy, _)| legacy.eq_ignore_ascii_case(text("operator")));
             let (_, operator) =
-                operator.ok_or_else(|| format!("there is no operator `{}`", text("operator")))?;
-            Ok(Condition {
+                operator.ok_or_else(|| format!("unknown operator `{}`", text("operator")))?;
+            Ok(LegacyCondition {
                 field: text("field").to_owned(),
                 operator,
-                value: one["value"].clone(),
+                value: item["value"].clone(),
             })
         });
         read.collect::<Result<_, _>>().map(Self)
     }
 
-    /// Returns whether nothing is asked, which holds for every message.
+    /// Returns whether there are no conditions, in which case every message matches.
     pub(super) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// Returns the configuration of a node that decides by them.
+    /// Returns the configuration of a step that evaluates these conditions.
     ///
     /// # Errors
-    /// What no program can ask.
+    /// Fails if a condition cannot be expressed in VRL.
     pub(super) fn config(
         &self,
         at: &str,
-        remarks: &mut Remarks,
+        remarks: &mut ImportRemarks,
     ) -> Result<Map<String, Value>, String> {
-        if self.0.iter().any(|one| one.operator.starts_with('<')) {
-            remarks.differs(at, LESS);
+        if self.0.iter().any(|item| item.operator.starts_with('<')) {
+            remarks.differs(at, MISSING_FIELD_REMARK);
         }
-        if self.0.iter().any(Condition::orders_dates) {
-            remarks.differs(at, DATES);
+        if self.0.iter().any(LegacyCondition::compares_dates) {
+            remarks.differs(at, DATE_COMPARISON_REMARK);
         }
         let mut config = Map::new();
-        if !self.is_empty() && self.0.iter().all(Condition::is_plain) {
-            let listed = self.0.iter().map(Condition::plain);
+        if !self.is_empty() && self.0.iter().all(LegacyCondition::has_native_equivalent) {
+            let listed = self.0.iter().map(LegacyCondition::to_native);
             config.insert("conditions".to_owned(), listed.collect());
         } else {
-            config.insert("vrl".to_owned(), self.code()?.into());
+            config.insert("vrl".to_owned(), self.to_vrl()?.into());
         }
         Ok(config)
     }
 
-    /// Returns the piece of a program that says whether all hold.
+    /// Returns a VRL expression that is true if all conditions match.
     ///
     /// # Errors
-    /// What no program can ask.
-    pub(super) fn code(&self) -> Result<String, String> {
+    /// Fails if a condition cannot be expressed in VRL.
+    pub(super) fn to_vrl(&self) -> Result<String, String> {
         if self.0.is_empty() {
             return Ok("true".to_owned());
         }
         let parts: Vec<String> = self
             .0
             .iter()
-            .map(Condition::code)
+            .map(LegacyCondition::to_vrl)
             .collect::<Result<_, _>>()?;
         Ok(parts.join(" && "))
     }
 }
 
-impl Condition {
-    /// Returns whether a condition says the same here.
-    fn is_plain(&self) -> bool {
+impl LegacyCondition {
+    /// Returns whether a native condition has the same semantics.
+    fn has_native_equivalent(&self) -> bool {
         let path = self.path();
-        let is_beside = subject(path).is_none_or(|code| code.text.starts_with('{'));
-        let is_given = match &self.value {
+        let reads_envelope = read_path(path).is_none_or(|code| code.text.starts_with('{'));
+        let is_literal = match &self.value {
             Value::String(text) => !text.is_empty() && !text.contains("{{"),
             Value::Number(_) | Value::Bool(_) => true,
             _ => false,
         };
-        !is_beside && is_given
+        !reads_envelope && is_literal
     }
 
-    /// Returns whether it asks what is before or after a date.
-    fn orders_dates(&self) -> bool {
+    /// Returns whether this is an ordering comparison against a date.
+    fn compares_dates(&self) -> bool {
         let is_date =
             |text: &str| matches!(text.as_bytes(), [_, _, _, _, b'-', _, _, b'-', _, _, ..]);
         self.operator.starts_with(['<', '>']) && self.value.as_str().is_some_and(is_date)
@@ -151,54 +152,56 @@ impl Condition {
         self.field.strip_prefix("source.").unwrap_or(&self.field)
     }
 
-    fn plain(&self) -> Value {
+    fn to_native(&self) -> Value {
         json!({"field": self.path(), "operator": self.operator, "value": self.value})
     }
 
-    fn code(&self) -> Result<String, String> {
-        let found = if self.field.contains('(') && self.field.ends_with(')') {
-            Expression::of(&Value::from(self.field.as_str())).code()?
+    fn to_vrl(&self) -> Result<String, String> {
+        let actual = if self.field.contains('(') && self.field.ends_with(')') {
+            LegacyExpression::parse(&Value::from(self.field.as_str())).to_vrl()?
         } else {
             let path = self.path();
-            subject(path).ok_or_else(|| format!("the path `{path}` may mean several fields"))?
+            read_path(path).ok_or_else(|| format!("path `{path}` may match more than one field"))?
         };
-        let wanted = match &self.value {
-            Value::String(text) => Expression::of_template(text),
-            Value::Null => Expression::Value("".into()),
-            other => Expression::Value(other.to_string().into()),
+        let expected = match &self.value {
+            Value::String(text) => LegacyExpression::parse_template(text),
+            Value::Null => LegacyExpression::Value("".into()),
+            other => LegacyExpression::Value(other.to_string().into()),
         };
-        let is_not = self.operator.starts_with(['!', 'n']);
-        let held =
-            match self.operator.trim_start_matches("not_") {
-                "=" | "!=" => equal(&found, &wanted)?,
-                "contains" => format!(
-                    "contains({}, {})",
-                    found.as_shown(),
-                    wanted.code()?.as_text()
-                ),
-                "regex" => match &wanted {
-                    Expression::Value(Value::String(text)) => {
-                        format!("match({}, {})", found.as_shown(), pattern(text))
-                    }
-                    _ => return Err(
-                        "a regular expression with places in it is not the same for every message"
+        let is_negated = self.operator.starts_with(['!', 'n']);
+        let test = match self.operator.trim_start_matches("not_") {
+            "=" | "!=" => equal(&actual, &expected)?,
+            "contains" => format!(
+                "contains({}, {})",
+                actual.as_text_lossy(),
+                expected.to_vrl()?.as_text()
+            ),
+            "regex" => match &expected {
+                LegacyExpression::Value(Value::String(text)) => {
+                    format!("match({}, {})", actual.as_text_lossy(), regex_literal(text))
+                }
+                _ => {
+                    return Err(
+                        "a regular expression cannot contain placeholders, because it must be \
+                         the same for every message"
                             .to_owned(),
-                    ),
-                },
-                sign => order(&found, sign, &wanted)?,
-            };
-        Ok(if is_not {
-            format!("!({held})")
+                    );
+                }
+            },
+            operator => compare(&actual, operator, &expected)?,
+        };
+        Ok(if is_negated {
+            format!("!({test})")
         } else {
-            format!("({held})")
+            format!("({test})")
         })
     }
 }
 
-/// Returns the number that a value says.
-fn number(value: &Expression) -> Option<f64> {
+/// Parses a string literal as a finite number.
+fn number(value: &LegacyExpression) -> Option<f64> {
     match value {
-        Expression::Value(Value::String(text)) => text
+        LegacyExpression::Value(Value::String(text)) => text
             .trim()
             .parse()
             .ok()
@@ -207,38 +210,49 @@ fn number(value: &Expression) -> Option<f64> {
     }
 }
 
-fn equal(found: &Code, wanted: &Expression) -> Result<String, String> {
-    let same = format!("{} == {}", found.as_shown(), wanted.code()?.as_text());
-    Ok(match number(wanted) {
-        // It may be written with other zeros behind the point.
-        Some(number) if found.kind == Kind::Any => {
-            format!("{same} || {} == {number:?}", found.text)
+fn equal(actual: &VrlSnippet, expected: &LegacyExpression) -> Result<String, String> {
+    let same = format!(
+        "{} == {}",
+        actual.as_text_lossy(),
+        expected.to_vrl()?.as_text()
+    );
+    Ok(match number(expected) {
+        // The field may have a different number of trailing zeros.
+        Some(number) if actual.kind == VrlValueKind::Any => {
+            format!("{same} || {} == {number:?}", actual.text)
         }
         _ => same,
     })
 }
 
-/// Compares as numbers where both are some, and else as text. Nothing is before or behind what is missing.
-fn order(found: &Code, sign: &str, wanted: &Expression) -> Result<String, String> {
-    if let Some(number) = number(wanted) {
-        return Ok(match found.kind {
-            Kind::Float | Kind::Integer => format!("{} {sign} {number:?}", found.as_float()),
+/// Compares numerically if both sides are numbers, and as strings otherwise. A comparison with a
+/// missing value is false.
+fn compare(
+    actual: &VrlSnippet,
+    operator: &str,
+    expected: &LegacyExpression,
+) -> Result<String, String> {
+    if let Some(number) = number(expected) {
+        return Ok(match actual.kind {
+            VrlValueKind::Float | VrlValueKind::Integer => {
+                format!("{} {operator} {number:?}", actual.as_float())
+            }
             _ => format!(
-                "{{ x = {}; n, err = to_float(x); err == null && x != null && n {sign} {number:?} }}",
-                found.text
+                "{{ x = {}; n, err = to_float(x); err == null && x != null && n {operator} {number:?} }}",
+                actual.text
             ),
         });
     }
-    let wanted = wanted.code()?;
-    if wanted.kind == Kind::Text && wanted.text.starts_with('"') {
+    let expected = expected.to_vrl()?;
+    if expected.kind == VrlValueKind::String && expected.text.starts_with('"') {
         return Ok(format!(
-            "{{ x = {}; x != \"\" && x {sign} {} }}",
-            found.as_shown(),
-            wanted.text
+            "{{ x = {}; x != \"\" && x {operator} {} }}",
+            actual.as_text_lossy(),
+            expected.text
         ));
     }
-    let (one, other) = (found.as_shown(), wanted.as_text());
+    let (left, right) = (actual.as_text_lossy(), expected.as_text());
     Ok(format!(
-        "{{ x = {one}; y = {other}; a, no = to_float(x); b, neither = to_float(y); x != \"\" && y != \"\" && {{ if no == null && neither == null {{ a {sign} b }} else {{ x {sign} y }} }} }}"
+        "{{ x = {left}; y = {right}; a, no = to_float(x); b, neither = to_float(y); x != \"\" && y != \"\" && {{ if no == null && neither == null {{ a {operator} b }} else {{ x {operator} y }} }} }}"
     ))
 }

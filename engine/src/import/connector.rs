@@ -1,18 +1,18 @@
-//! Sources and sinks of the Go Hermod: their types and keys, by the names that they have here.
+//! Maps the types and configuration keys of Go Hermod sources and sinks to their current names.
 //!
-//! What is not named here stays as it is. So a connector that has kept its names needs no line, and a key without an equal is named when
-//! the document is checked.
+//! Anything not listed here is passed through unchanged. A connector whose keys are unchanged needs
+//! no entry, and a key with no equivalent is reported when the document is validated.
 
 mod address;
 mod names;
 
 use serde_json::{Map, Value, json};
 
-use super::{remarks::Remarks, settings::Settings, time};
-use names::{Names, SINKS, SOURCES};
+use super::{remarks::ImportRemarks, settings::LegacyConfig, time};
+use names::{ConnectorKeyMap, SINKS, SOURCES};
 
-/// Keys of a source or sink there that are read here, or mean nothing.
-const READ: [&str; 13] = [
+/// Top-level keys of a Go Hermod source or sink that are either handled explicitly or ignored.
+const HANDLED_KEYS: [&str; 13] = [
     "id",
     "name",
     "type",
@@ -28,15 +28,15 @@ const READ: [&str; 13] = [
     "updated_at",
 ];
 
-/// Longest id.
+/// Maximum length of an ID.
 const ID_MAX: usize = 100;
 
-/// Returns an id that may stand in names of files and addresses, for a text of any kind.
+/// Converts arbitrary text to an ID that is safe in file names and URLs.
 pub(super) fn id(text: &str) -> String {
     let mut id = String::new();
-    for letter in text.trim().chars() {
-        if letter.is_ascii_alphanumeric() || (matches!(letter, '-' | '_' | '.') && !id.is_empty()) {
-            id.push(letter);
+    for ch in text.trim().chars() {
+        if ch.is_ascii_alphanumeric() || (matches!(ch, '-' | '_' | '.') && !id.is_empty()) {
+            id.push(ch);
         } else if !id.is_empty() && !id.ends_with('-') {
             id.push('-');
         }
@@ -45,7 +45,7 @@ pub(super) fn id(text: &str) -> String {
     id.trim_end_matches('-').to_owned()
 }
 
-/// Returns a text in which variables of the environment are named as they are here.
+/// Rewrites a Go Hermod secret or environment variable reference to the `${env:NAME}` syntax.
 pub(super) fn reference(text: &str) -> String {
     if let Some(key) = text.strip_prefix("secret:") {
         return format!("${{env:HERMOD_SECRET_{key}}}");
@@ -63,8 +63,9 @@ pub(super) fn reference(text: &str) -> String {
     }
 }
 
-/// Returns the settings of a `sql_query` that asks the database of a source for a table.
-pub(super) fn asked(source: &Value, table: &str) -> Result<Value, String> {
+/// Returns the configuration of a `sql_query` source that looks up `table` in the database of
+/// `source`.
+pub(super) fn lookup_config(source: &Value, table: &str) -> Result<Value, String> {
     let kind = source["type"].as_str().unwrap_or_default();
     let driver = match kind {
         "postgres" | "yugabyte" => "postgres",
@@ -72,20 +73,20 @@ pub(super) fn asked(source: &Value, table: &str) -> Result<Value, String> {
         "sqlite" => "sqlite",
         _ => {
             return Err(format!(
-                "a node `lookup` asks PostgreSQL, MySQL, MariaDB and SQLite, and no `{kind}`"
+                "a `lookup` step supports PostgreSQL, MySQL, MariaDB and SQLite, but not `{kind}`"
             ));
         }
     };
-    let mut config = filled(source);
+    let mut config = non_empty_config(source);
     address::database(&mut config, driver);
-    config.retain(|key, _| address::DATABASE.contains(&key.as_str()));
+    config.retain(|key, _| address::DATABASE_KEYS.contains(&key.as_str()));
     config.insert("driver".to_owned(), driver.into());
     config.insert("table".to_owned(), table.into());
     Ok(Value::Object(config))
 }
 
-/// Returns a configuration without what was never filled in.
-fn filled(document: &Value) -> Map<String, Value> {
+/// Returns the connector's configuration without null or empty values.
+fn non_empty_config(document: &Value) -> Map<String, Value> {
     let config = document["config"].as_object().into_iter().flatten();
     let filled = config.filter(|(_, value)| !value.is_null() && **value != "");
     let named = filled.map(|(key, value)| {
@@ -97,70 +98,72 @@ fn filled(document: &Value) -> Map<String, Value> {
     named.collect()
 }
 
-/// Returns what both have, and the rest of the configuration.
-fn begin(document: &Value, kind: &str) -> Map<String, Value> {
+/// Returns the keys common to sources and sinks, plus any unrecognized top-level keys.
+fn base_document(document: &Value, kind: &str) -> Map<String, Value> {
     let named = document["id"]
         .as_str()
         .or_else(|| document["name"].as_str());
-    let mut made = Map::new();
-    made.insert("id".to_owned(), id(named.unwrap_or_default()).into());
+    let mut converted = Map::new();
+    converted.insert("id".to_owned(), id(named.unwrap_or_default()).into());
     if let Some(name) = document["name"].as_str().filter(|name| !name.is_empty()) {
-        made.insert("name".to_owned(), name.into());
+        converted.insert("name".to_owned(), name.into());
     }
-    made.insert("type".to_owned(), kind.into());
+    converted.insert("type".to_owned(), kind.into());
     let others = document
         .as_object()
         .into_iter()
         .flatten()
-        .filter(|(key, _)| !READ.contains(&key.as_str()));
-    made.extend(others.map(|(key, value)| (key.clone(), value.clone())));
-    made
+        .filter(|(key, _)| !HANDLED_KEYS.contains(&key.as_str()));
+    converted.extend(others.map(|(key, value)| (key.clone(), value.clone())));
+    converted
 }
 
-/// Makes a source.
-pub(super) fn source(document: &Value, at: &str, remarks: &mut Remarks) -> Value {
-    let mut config = filled(document);
+/// Converts a source.
+pub(super) fn source(document: &Value, at: &str, remarks: &mut ImportRemarks) -> Value {
+    let mut config = non_empty_config(document);
     let kind = document["type"].as_str().unwrap_or_default();
     let kind = source_kind(kind, &mut config);
-    rename(SOURCES, &kind, &mut config);
+    rename_keys(SOURCES, &kind, &mut config);
     if document["state"]
         .as_object()
         .is_some_and(|state| !state.is_empty())
     {
         remarks.differs(
             &format!("{at}/state"),
-            "how far a source has read there is not carried over: it begins where its `config` says, so let the Go Hermod deliver what it has first",
+            "the source position is not imported, so the source starts where its `config` \
+             specifies; let Go Hermod deliver its pending messages first",
         );
     }
-    let mut made = begin(document, &kind);
-    made.insert("config".to_owned(), Value::Object(config));
-    Value::Object(made)
+    let mut converted = base_document(document, &kind);
+    converted.insert("config".to_owned(), Value::Object(config));
+    Value::Object(converted)
 }
 
-/// Returns the type of a source. Databases are captured or asked, and files lie in several places.
+/// Returns the current source type. A database maps to a CDC or a polling source, and a file source
+/// depends on where the files are stored.
 fn source_kind(kind: &str, config: &mut Map<String, Value>) -> String {
-    let settings = Settings(config);
-    let is_asked = settings.text("use_cdc") == "false" || !settings.text("id_field").is_empty();
-    let place = settings.text("source_type");
+    let settings = LegacyConfig(config);
+    let is_polled = settings.text("use_cdc") == "false" || !settings.text("id_field").is_empty();
+    let location = settings.text("source_type");
     let driver = match kind {
         "postgres" | "yugabyte" => "postgres",
         "mysql" | "mariadb" => "mysql",
         "sqlite" => "sqlite",
         _ => "",
     };
-    match (kind, place.as_str()) {
-        ("postgres", _) if !is_asked => {
+    match (kind, location.as_str()) {
+        ("postgres", _) if !is_polled => {
             address::database(config, driver);
             "postgres_cdc".to_owned()
         }
-        ("mysql" | "mariadb", _) if !is_asked => {
+        ("mysql" | "mariadb", _) if !is_polled => {
             address::database(config, driver);
             "mysql_cdc".to_owned()
         }
         ("file", "s3") => "s3".to_owned(),
         ("excel", "" | "local") => "file".to_owned(),
         ("rabbitmq" | "rabbitmq_queue", _) => {
-            address::broker(config);
+            address::rabbitmq(config);
             kind.to_owned()
         }
         ("mqtt", _) => {
@@ -170,7 +173,7 @@ fn source_kind(kind: &str, config: &mut Map<String, Value>) -> String {
         _ if !driver.is_empty() => {
             address::database(config, driver);
             config.insert("driver".to_owned(), driver.into());
-            // Several tables are several sources.
+            // Each table needs its own source.
             if let Some(tables) = config.shift_remove("tables") {
                 config.entry("table").or_insert(tables);
             }
@@ -180,12 +183,12 @@ fn source_kind(kind: &str, config: &mut Map<String, Value>) -> String {
     }
 }
 
-/// Makes a sink. How it is written to stands beside its configuration here.
-pub(super) fn sink(document: &Value, at: &str, remarks: &mut Remarks) -> Value {
-    let mut config = filled(document);
-    let theirs = document["type"].as_str().unwrap_or_default();
+/// Converts a sink. Delivery settings move from `config` to the top level.
+pub(super) fn sink(document: &Value, at: &str, remarks: &mut ImportRemarks) -> Value {
+    let mut config = non_empty_config(document);
+    let legacy = document["type"].as_str().unwrap_or_default();
     let at = format!("{at}/config");
-    let kind = match theirs {
+    let kind = match legacy {
         "mariadb" => "mysql",
         "s3-parquet" => {
             config.insert("format".to_owned(), "parquet".into());
@@ -193,62 +196,63 @@ pub(super) fn sink(document: &Value, at: &str, remarks: &mut Remarks) -> Value {
         }
         other => other,
     };
-    let mut made = begin(document, kind);
-    delivery(&mut config, &mut made, &at, remarks);
+    let mut converted = base_document(document, kind);
+    move_delivery_settings(&mut config, &mut converted, &at, remarks);
     match kind {
         "postgres" | "yugabyte" => address::database(&mut config, "postgres"),
         "mysql" => address::database(&mut config, "mysql"),
-        "rabbitmq" | "rabbitmq_queue" => address::broker(&mut config),
+        "rabbitmq" | "rabbitmq_queue" => address::rabbitmq(&mut config),
         "mqtt" => address::mqtt(&mut config),
         _ => {}
     }
     if matches!(kind, "postgres" | "yugabyte" | "mysql" | "sqlite") {
-        names::table(kind, &mut config, &at, remarks);
+        names::convert_table_settings(kind, &mut config, &at, remarks);
     }
-    rename(SINKS, kind, &mut config);
+    rename_keys(SINKS, kind, &mut config);
     if config.get("format") == Some(&"cdc".into()) {
         config.insert("format".to_owned(), "json".into());
         remarks.differs(
             &format!("{at}/format"),
-            "`cdc` is `json` here: the whole message, with the row before and after a change",
+            "format `cdc` is converted to `json`, which writes the whole message, including the \
+             row before and after the change",
         );
     }
-    made.insert("config".to_owned(), Value::Object(config));
-    Value::Object(made)
+    converted.insert("config".to_owned(), Value::Object(config));
+    Value::Object(converted)
 }
 
-/// Puts what is the same for all sinks beside the configuration.
-fn delivery(
+/// Moves the delivery settings that all sinks share from `config` to the top level.
+fn move_delivery_settings(
     config: &mut Map<String, Value>,
-    made: &mut Map<String, Value>,
+    converted: &mut Map<String, Value>,
     at: &str,
-    remarks: &mut Remarks,
+    remarks: &mut ImportRemarks,
 ) {
-    let mut take = |theirs: &str, part: &str, ours: &str| {
-        let Some(value) = config.shift_remove(theirs) else {
+    let mut take = |legacy: &str, part: &str, current: &str| {
+        let Some(value) = config.shift_remove(legacy) else {
             return;
         };
         let value = value
             .as_str()
             .and_then(time::duration)
             .map_or(value, Value::from);
-        let part = made.entry(part).or_insert_with(|| json!({}));
-        part[ours] = value;
+        let part = converted.entry(part).or_insert_with(|| json!({}));
+        part[current] = value;
     };
     take("batch_size", "batch", "messages");
     take("batch_bytes", "batch", "bytes");
     take("batch_timeout", "batch", "wait");
     take("max_retries", "retry", "max_retries");
     take("retry_interval", "retry", "interval");
-    if let Some(Value::String(waits)) = config.shift_remove("retry_intervals") {
-        let waits: Vec<_> = waits.split(',').filter_map(time::duration).collect();
-        if let (Some(first), Some(last)) = (waits.first(), waits.last()) {
-            let retry = made.entry("retry").or_insert_with(|| json!({}));
+    if let Some(Value::String(intervals)) = config.shift_remove("retry_intervals") {
+        let intervals: Vec<_> = intervals.split(',').filter_map(time::duration).collect();
+        if let (Some(first), Some(last)) = (intervals.first(), intervals.last()) {
+            let retry = converted.entry("retry").or_insert_with(|| json!({}));
             retry["interval"] = first.as_str().into();
             retry["interval_max"] = last.as_str().into();
             remarks.differs(
                 at,
-                "waits between attempts double from the first of `retry_intervals` to the last",
+                "the retry interval now doubles from the first value of `retry_intervals` up to the last",
             );
         }
     }
@@ -267,12 +271,12 @@ fn delivery(
     if strategy.is_some_and(|strategy| strategy != "block") {
         remarks.differs(
             at,
-            "nothing is dropped or spilled where a sink is slow: messages wait in the buffer",
+            "a slow sink no longer causes messages to be dropped or spilled; they wait in the buffer",
         );
     }
     let lanes = config.shift_remove("shard_count");
     let key = config.shift_remove("shard_key_meta");
-    if Settings(&Map::from_iter([(
+    if LegacyConfig(&Map::from_iter([(
         "n".to_owned(),
         lanes.unwrap_or_default(),
     )]))
@@ -283,21 +287,23 @@ fn delivery(
             || "shard_key: \"@id\"".to_owned(),
             |key| format!("shard_key_meta: {key}"),
         );
-        remarks.differs(at, format!("one writer keeps the order of all messages; for several, say `{key}` in the workflow and `lanes` beside the `config`"));
+        remarks.differs(at, format!("a single writer preserves the order of all messages; to write in parallel, set `{key}` \
+         on the workflow and `lanes` next to the sink's `config`"));
     }
 }
 
-/// Gives keys the names that they have here. One that is there already stays, and the other is left to be named.
-fn rename(table: &[Names], kind: &str, config: &mut Map<String, Value>) {
+/// Renames keys to their current names. If the new key is already set, it wins, and the old key is
+/// left for validation to report.
+fn rename_keys(table: &[ConnectorKeyMap], kind: &str, config: &mut Map<String, Value>) {
     for names in table.iter().filter(|names| names.kinds.contains(&kind)) {
-        for key in names.without_effect {
+        for key in names.obsolete {
             config.shift_remove(*key);
         }
-        for (theirs, ours) in names.keys {
-            if !config.contains_key(*ours)
-                && let Some(value) = config.shift_remove(*theirs)
+        for (legacy, current) in names.keys {
+            if !config.contains_key(*current)
+                && let Some(value) = config.shift_remove(*legacy)
             {
-                config.insert((*ours).to_owned(), value);
+                config.insert((*current).to_owned(), value);
             }
         }
     }
@@ -310,11 +316,11 @@ fn rename(table: &[Names], kind: &str, config: &mut Map<String, Value>) {
         );
     }
     for (key, value) in config.iter_mut() {
-        // Durations there are text like `1.5h`.
+        // Go Hermod durations are strings such as `1.5h`.
         if key.ends_with("_ms")
-            && let Some(better) = value.as_str().and_then(time::duration)
+            && let Some(normalized) = value.as_str().and_then(time::duration)
         {
-            *value = better.into();
+            *value = normalized.into();
         }
     }
 }

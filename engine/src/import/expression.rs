@@ -1,80 +1,84 @@
-//! Expressions of the Go Hermod, `upper(source.name)`, and templates, `Dear {{.name}}`, as pieces of a program.
+//! Converts Go Hermod expressions (`upper(source.name)`) and templates (`Dear {{.name}}`) to VRL.
 
 use hermod_sdk::parse_number;
 use serde_json::Value;
 
 use super::{
-    code::{Code, Kind, subject},
+    codegen::{VrlSnippet, VrlValueKind, read_path},
     function,
 };
 
-/// Deepest nesting of calls that is read.
+/// Maximum nesting depth of function calls.
 const DEPTH_MAX: usize = 24;
 
-/// What an expression says.
+/// A parsed expression.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Expression {
+pub(super) enum LegacyExpression {
     Value(Value),
-    /// What stands at a path.
+    /// The value at a path.
     Field(String),
-    Call(String, Vec<Expression>),
-    /// Parts of a text.
-    Text(Vec<Expression>),
+    Call(String, Vec<LegacyExpression>),
+    /// Parts of a template, to be concatenated.
+    Template(Vec<LegacyExpression>),
 }
 
-impl Expression {
-    /// Reads the value of a field that is set. Text may call functions, copy `source.PATH`, or hold places for values.
-    pub(super) fn of(value: &Value) -> Self {
+impl LegacyExpression {
+    /// Parses the value assigned to a field. A string can be a function call, a `source.PATH`
+    /// reference, or a template.
+    pub(super) fn parse(value: &Value) -> Self {
         match value {
-            Value::String(text) => read(text, 0),
+            Value::String(text) => parse_at_depth(text, 0),
             other => Self::Value(other.clone()),
         }
     }
 
-    /// Reads a text with places for values; all else in it stands for itself.
-    pub(super) fn of_template(text: &str) -> Self {
+    /// Parses a template. Everything outside the placeholders is literal.
+    pub(super) fn parse_template(text: &str) -> Self {
         template(text, 0).unwrap_or_else(|| Self::Value(text.into()))
     }
 
-    /// Returns whether it holds a place for a value, which the Go Hermod leaves as it stands in fields that are set.
+    /// Returns whether the expression has placeholders. Go Hermod does not expand them in field
+    /// assignments.
     pub(super) fn is_template(&self) -> bool {
-        matches!(self, Self::Text(_))
+        matches!(self, Self::Template(_))
     }
 
-    /// Returns the piece of a program that gives its value.
+    /// Returns the equivalent VRL expression.
     ///
     /// # Errors
-    /// What no program can do.
-    pub(super) fn code(&self) -> Result<Code, String> {
+    /// Fails if the expression has no VRL equivalent.
+    pub(super) fn to_vrl(&self) -> Result<VrlSnippet, String> {
         match self {
-            Self::Value(value) => Ok(Code::of(value)),
-            Self::Field(path) => {
-                subject(path).ok_or_else(|| format!("the path `{path}` may mean several fields"))
-            }
+            Self::Value(value) => Ok(VrlSnippet::literal(value)),
+            Self::Field(path) => read_path(path)
+                .ok_or_else(|| format!("path `{path}` may match more than one field")),
             Self::Call(name, arguments) => function::call(name, arguments),
-            Self::Text(parts) => {
-                let parts = parts.iter().map(|part| Ok(part.code()?.as_text()));
+            Self::Template(parts) => {
+                let parts = parts.iter().map(|part| Ok(part.to_vrl()?.as_text()));
                 let parts: Vec<String> = parts.collect::<Result<_, String>>()?;
-                Ok(Code::new(Kind::Text, format!("({})", parts.join(" + "))))
+                Ok(VrlSnippet::new(
+                    VrlValueKind::String,
+                    format!("({})", parts.join(" + ")),
+                ))
             }
         }
     }
 }
 
-fn read(text: &str, depth: usize) -> Expression {
+fn parse_at_depth(text: &str, depth: usize) -> LegacyExpression {
     let text = text.trim();
     if text.is_empty() {
-        return Expression::Value(Value::Null);
+        return LegacyExpression::Value(Value::Null);
     }
     if let Some(path) = text.strip_prefix("source.") {
-        return Expression::Field(path.to_owned());
+        return LegacyExpression::Field(path.to_owned());
     }
     if let Some(number) = number(text) {
-        return Expression::Value(number);
+        return LegacyExpression::Value(number);
     }
     match text {
-        "true" => return Expression::Value(true.into()),
-        "false" => return Expression::Value(false.into()),
+        "true" => return LegacyExpression::Value(true.into()),
+        "false" => return LegacyExpression::Value(false.into()),
         _ => {}
     }
     for quote in ['\'', '"'] {
@@ -82,14 +86,15 @@ fn read(text: &str, depth: usize) -> Expression {
             .strip_prefix(quote)
             .and_then(|rest| rest.strip_suffix(quote));
         if let Some(inner) = inner {
-            return Expression::Value(inner.into());
+            return LegacyExpression::Value(inner.into());
         }
     }
-    let called = call(text, depth).or_else(|| template(text, depth));
-    called.unwrap_or_else(|| Expression::Value(text.into()))
+    let called = parse_call(text, depth).or_else(|| template(text, depth));
+    called.unwrap_or_else(|| LegacyExpression::Value(text.into()))
 }
 
-/// Reads a number as the Go Hermod does, which drops zeros in front; one beyond 64 bits keeps its digits here.
+/// Parses a number as Go Hermod does, dropping leading zeros. Unlike in Go Hermod, a number that
+/// exceeds 64 bits keeps all its digits.
 fn number(text: &str) -> Option<Value> {
     if !text.starts_with(|c: char| c.is_ascii_digit() || matches!(c, '-' | '+' | '.')) {
         return None;
@@ -102,38 +107,38 @@ fn number(text: &str) -> Option<Value> {
     number.map(Value::Number)
 }
 
-/// Reads `name(…)`. Text that only looks like a call is none.
-fn call(text: &str, depth: usize) -> Option<Expression> {
+/// Parses `name(…)`. Returns `None` for text that merely looks like a call.
+fn parse_call(text: &str, depth: usize) -> Option<LegacyExpression> {
     let (name, rest) = text.split_once('(')?;
     let name = name.trim();
     let inner = rest.strip_suffix(')')?;
     if depth >= DEPTH_MAX || !function::is_known(name) {
         return None;
     }
-    let arguments = arguments(inner)?;
+    let arguments = split_arguments(inner)?;
     let arguments = arguments
         .into_iter()
-        .map(|argument| read(argument, depth + 1));
-    Some(Expression::Call(
+        .map(|argument| parse_at_depth(argument, depth + 1));
+    Some(LegacyExpression::Call(
         name.to_ascii_lowercase(),
         arguments.collect(),
     ))
 }
 
-/// Parts arguments at their commas; nothing if a bracket closes that none has opened.
-fn arguments(text: &str) -> Option<Vec<&str>> {
+/// Splits arguments at top-level commas. Returns `None` if the parentheses are unbalanced.
+fn split_arguments(text: &str) -> Option<Vec<&str>> {
     if text.trim().is_empty() {
         return Some(Vec::new());
     }
     let (mut open, mut quote, mut start) = (0_usize, None, 0);
     let mut found = Vec::new();
-    for (at, letter) in text.char_indices() {
+    for (at, ch) in text.char_indices() {
         if let Some(mark) = quote {
-            quote = (letter != mark).then_some(mark);
+            quote = (ch != mark).then_some(mark);
             continue;
         }
-        match letter {
-            '\'' | '"' => quote = Some(letter),
+        match ch {
+            '\'' | '"' => quote = Some(ch),
             '(' => open += 1,
             ')' => open = open.checked_sub(1)?,
             ',' if open == 0 => {
@@ -147,31 +152,34 @@ fn arguments(text: &str) -> Option<Vec<&str>> {
     (open == 0).then_some(found)
 }
 
-/// Reads a text with places, `{{.name}}` or `{{upper(source.name)}}`; nothing if it has none.
-fn template(text: &str, depth: usize) -> Option<Expression> {
+/// Parses a string with placeholders such as `{{.name}}` or `{{upper(source.name)}}`. Returns
+/// `None` if it has none.
+fn template(text: &str, depth: usize) -> Option<LegacyExpression> {
     let (mut rest, mut parts) = (text, Vec::new());
-    while let Some((before, behind)) = rest.split_once("{{") {
-        let Some((place, behind)) = behind.split_once("}}") else {
+    while let Some((before, after)) = rest.split_once("{{") {
+        let Some((placeholder, after)) = after.split_once("}}") else {
             break;
         };
         if !before.is_empty() {
-            parts.push(Expression::Value(before.into()));
+            parts.push(LegacyExpression::Value(before.into()));
         }
-        let place = place.trim();
-        parts.push(match place {
-            "now" | "uuid" | "timestamp" => Expression::Call(place.to_owned(), Vec::new()),
-            _ => call(place, depth).unwrap_or_else(|| {
-                let path = place.strip_prefix("source").unwrap_or(place);
-                Expression::Field(path.strip_prefix('.').unwrap_or(place).to_owned())
+        let placeholder = placeholder.trim();
+        parts.push(match placeholder {
+            "now" | "uuid" | "timestamp" => {
+                LegacyExpression::Call(placeholder.to_owned(), Vec::new())
+            }
+            _ => parse_call(placeholder, depth).unwrap_or_else(|| {
+                let path = placeholder.strip_prefix("source").unwrap_or(placeholder);
+                LegacyExpression::Field(path.strip_prefix('.').unwrap_or(placeholder).to_owned())
             }),
         });
-        rest = behind;
+        rest = after;
     }
     if parts.is_empty() {
         return None;
     }
     if !rest.is_empty() {
-        parts.push(Expression::Value(rest.into()));
+        parts.push(LegacyExpression::Value(rest.into()));
     }
-    Some(Expression::Text(parts))
+    Some(LegacyExpression::Template(parts))
 }

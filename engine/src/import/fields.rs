@@ -1,64 +1,66 @@
-//! The transformations `set`, `advanced` and `mapping`: values are put into fields.
+//! The `set`, `advanced` and `mapping` transformations, which assign values to fields.
 
 use serde_json::{Map, Value, json};
 
 use super::{
-    code::{Code, name, pattern, quoted, subject, target},
-    expression::Expression,
-    piece::Piece,
-    remarks::Remarks,
-    settings::Settings,
+    codegen::{VrlSnippet, name, quoted, read_path, regex_literal, target},
+    expression::LegacyExpression,
+    fragment::GraphFragment,
+    remarks::ImportRemarks,
+    settings::LegacyConfig,
 };
 
-/// What stands in front of the path of a field that is set.
-const COLUMN: &str = "column.";
+/// Prefix of the keys that name a field to assign.
+const COLUMN_PREFIX: &str = "column.";
 
-const TEMPLATE: &str = "a text with `{{…}}` gets the value that is meant; the Go Hermod writes such a text into the field as it stands";
+const TEMPLATE_REMARK: &str =
+    "`{{…}}` placeholders are now expanded; Go Hermod writes them to the field literally";
 
-/// Sets fields. `advanced` makes a payload of them alone, `set` leaves the others as they are.
+/// Assigns fields. `advanced` replaces the payload with these fields; `set` leaves the other fields
+/// unchanged.
 pub(super) fn set(
-    settings: Settings<'_>,
+    settings: LegacyConfig<'_>,
     keeps_others: bool,
     at: &str,
-    remarks: &mut Remarks,
-) -> Result<Piece, String> {
+    remarks: &mut ImportRemarks,
+) -> Result<GraphFragment, String> {
     let columns = settings
         .0
         .iter()
-        .filter_map(|(key, value)| Some((key.strip_prefix(COLUMN)?, value)));
+        .filter_map(|(key, value)| Some((key.strip_prefix(COLUMN_PREFIX)?, value)));
     let columns: Vec<_> = columns
         .map(|(path, value)| {
             (
                 path.strip_prefix("$.").unwrap_or(path),
-                Expression::of(value),
+                LegacyExpression::parse(value),
             )
         })
         .collect();
     if columns.iter().any(|(_, value)| value.is_template()) {
-        remarks.differs(at, TEMPLATE);
+        remarks.differs(at, TEMPLATE_REMARK);
     }
     if columns.is_empty() {
         return if keeps_others {
-            Ok(Piece::nothing())
+            Ok(GraphFragment::noop())
         } else {
             Err(
-                "it names no field, and so leaves nothing of a message; say which fields stay"
+                "no fields are listed, so every message would be empty; list the fields to keep"
                     .to_owned(),
             )
         };
     }
-    if keeps_others && let Some(fields) = plain(&columns) {
-        return Ok(Piece::one("mapping", json!({"fields": fields})));
+    if keeps_others && let Some(fields) = simple_mapping(&columns) {
+        return Ok(GraphFragment::single("mapping", json!({"fields": fields})));
     }
-    // All is read before anything is written.
+    // Read all values before writing any.
     let (mut reads, mut writes) = (Vec::new(), Vec::new());
     for (nth, (path, value)) in columns.iter().enumerate() {
         let nth = nth + 1;
-        reads.push(format!("value{nth} = {}", value.code()?.as_value()));
-        let place =
-            target(path).ok_or_else(|| format!("the path `{path}` may mean several fields"))?;
+        reads.push(format!("value{nth} = {}", value.to_vrl()?.as_value()));
+        let destination =
+            target(path).ok_or_else(|| format!("path `{path}` may match more than one field"))?;
         writes.push(if keeps_others {
-            format!("{place} = value{nth}")
+            format!("{destination} = value{nth}")
         } else {
             let steps: Vec<_> = path.split('.').map(quoted).collect();
             let steps = steps.join(", ");
@@ -70,21 +72,21 @@ pub(super) fn set(
         writes.push(". = made".to_owned());
     }
     reads.extend(writes);
-    Ok(Piece::program(reads.join("\n")))
+    Ok(GraphFragment::program(reads.join("\n")))
 }
 
-/// Returns fields for a mapping without a program, if there is one.
-fn plain(columns: &[(&str, Expression)]) -> Option<Map<String, Value>> {
+/// Returns the `fields` of a mapping step, if the assignments need no VRL program.
+fn simple_mapping(columns: &[(&str, LegacyExpression)]) -> Option<Map<String, Value>> {
     let fields = columns.iter().map(|(path, value)| {
         let value = match value {
-            Expression::Value(Value::String(text))
+            LegacyExpression::Value(Value::String(text))
                 if text.contains('(') || text.starts_with("source.") =>
             {
                 None
             }
-            Expression::Value(value) => Some(value.clone()),
-            Expression::Field(from) => {
-                let is_own = subject(from).is_some_and(|code| code.text.starts_with('.'));
+            LegacyExpression::Value(value) => Some(value.clone()),
+            LegacyExpression::Field(from) => {
+                let is_own = read_path(from).is_some_and(|code| code.text.starts_with('.'));
                 is_own.then(|| format!("source.{from}").into())
             }
             _ => None,
@@ -95,48 +97,50 @@ fn plain(columns: &[(&str, Expression)]) -> Option<Map<String, Value>> {
     fields.collect()
 }
 
-/// Writes what a piece of a program gives.
-pub(super) fn write(path: &str, value: &str) -> Result<Piece, String> {
-    let place = target(path).ok_or_else(|| format!("the path `{path}` may mean several fields"))?;
-    Ok(Piece::program(format!("{place} = {value}")))
+/// Assigns the result of a VRL expression to `path`.
+pub(super) fn write(path: &str, value: &str) -> Result<GraphFragment, String> {
+    let destination =
+        target(path).ok_or_else(|| format!("path `{path}` may match more than one field"))?;
+    Ok(GraphFragment::program(format!("{destination} = {value}")))
 }
 
-/// Copies a field that is there.
-pub(super) fn copy(from: &str, to: &str) -> Result<Piece, String> {
+/// Copies a field, if present.
+pub(super) fn copy(from: &str, to: &str) -> Result<GraphFragment, String> {
     let found =
-        subject(from).ok_or_else(|| format!("the path `{from}` may mean several fields"))?;
-    let place = target(to).ok_or_else(|| format!("the path `{to}` may mean several fields"))?;
-    Ok(Piece::program(format!(
-        "value = {}\nif value != null {{ {place} = value }}",
+        read_path(from).ok_or_else(|| format!("path `{from}` may match more than one field"))?;
+    let destination =
+        target(to).ok_or_else(|| format!("path `{to}` may match more than one field"))?;
+    Ok(GraphFragment::program(format!(
+        "value = {}\nif value != null {{ {destination} = value }}",
         found.text
     )))
 }
 
-/// Notes that a node has done its work.
-pub(super) fn mark(status: &str) -> Piece {
-    Piece::one("mapping", json!({"fields": {status: "success"}}))
+/// Records in the `status` field that a step succeeded.
+pub(super) fn mark_succeeded(status: &str) -> GraphFragment {
+    GraphFragment::single("mapping", json!({"fields": {status: "success"}}))
 }
 
-/// Notes that a node has failed, and why.
-pub(super) fn mark_failed(status: &str) -> Piece {
+/// Records in the `status` field that a step failed, along with the error.
+pub(super) fn mark_failed(status: &str) -> GraphFragment {
     let reason = format!("{status}_error");
-    Piece::program(format!(
+    GraphFragment::program(format!(
         ".{} = \"error\"\n.{} = %metadata.error",
         name(status),
         name(&reason)
     ))
 }
 
-/// Replaces a value by what a table has for it.
-pub(super) fn translate(settings: Settings<'_>) -> Result<Piece, String> {
+/// Replaces a value using a lookup table.
+pub(super) fn translate(settings: LegacyConfig<'_>) -> Result<GraphFragment, String> {
     let path = settings.path("field");
     let Some(Value::Object(table)) = settings.json("mapping").filter(|_| !path.is_empty()) else {
-        return Ok(Piece::nothing());
+        return Ok(GraphFragment::noop());
     };
     let to = settings.text_or("targetField", &path);
-    let to = target(&to).ok_or_else(|| format!("the path `{to}` may mean several fields"))?;
+    let to = target(&to).ok_or_else(|| format!("path `{to}` may match more than one field"))?;
     let from =
-        subject(&path).ok_or_else(|| format!("the path `{path}` may mean several fields"))?;
+        read_path(&path).ok_or_else(|| format!("path `{path}` may match more than one field"))?;
     let kind = settings.text("mappingType");
     let mut lines = match kind.as_str() {
         "range" => vec![
@@ -145,49 +149,47 @@ pub(super) fn translate(settings: Settings<'_>) -> Result<Piece, String> {
             "found = null".to_owned(),
         ],
         "regex" => vec![
-            format!("value = {}", from.as_shown()),
+            format!("value = {}", from.as_text_lossy()),
             "found = null".to_owned(),
         ],
         _ => {
-            let table = Code::of(&Value::Object(table.clone())).text;
-            vec![format!("found = get!({table}, [{}])", from.as_shown())]
+            let table = VrlSnippet::literal(&Value::Object(table.clone())).text;
+            vec![format!("found = get!({table}, [{}])", from.as_text_lossy())]
         }
     };
     for (key, value) in table
         .iter()
         .filter(|_| matches!(kind.as_str(), "range" | "regex"))
     {
-        let holds = if kind == "regex" {
-            format!("match(value, {})", pattern(key))
+        let matches = if kind == "regex" {
+            format!("match(value, {})", regex_literal(key))
         } else {
-            within(key).ok_or_else(|| format!("`{key}` is no range like `0-10` or `100+`"))?
+            range_condition(key).ok_or_else(|| {
+                format!("`{key}` is not a valid range; expected a range such as `0-10` or `100+`")
+            })?
         };
         lines.push(format!(
-            "if found == null && {holds} {{ found = {} }}",
-            Code::of(value).text
+            "if found == null && {matches} {{ found = {} }}",
+            VrlSnippet::literal(value).text
         ));
     }
     lines.push(format!("if found != null {{ {to} = found }}"));
-    Ok(Piece::program(lines.join("\n")))
+    Ok(GraphFragment::program(lines.join("\n")))
 }
 
-/// Returns what has to hold for a number in a range, `0-10` or `100+`.
-fn within(range: &str) -> Option<String> {
+/// Returns the VRL condition for a range such as `0-10` or `100+`.
+fn range_condition(range: &str) -> Option<String> {
     let number = |text: &str| {
         text.trim()
             .parse::<f64>()
             .ok()
             .map(|number| format!("{number:?}"))
     };
-    let bounds = if let Some(least) = range.strip_suffix('+') {
-        format!("number >= {}", number(least)?)
+    let bounds = if let Some(min) = range.strip_suffix('+') {
+        format!("number >= {}", number(min)?)
     } else {
-        let (least, most) = range.split_once('-')?;
-        format!(
-            "number >= {} && number <= {}",
-            number(least)?,
-            number(most)?
-        )
+        let (min, max) = range.split_once('-')?;
+        format!("number >= {} && number <= {}", number(min)?, number(max)?)
     };
     Some(format!("no == null && value != null && {bounds}"))
 }

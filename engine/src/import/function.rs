@@ -1,203 +1,218 @@
-//! Functions of the Go Hermod's expressions, as pieces of a program.
+//! Converts the functions of Go Hermod expressions to VRL.
 
 use serde_json::Value;
 
 use super::{
-    code::{Code, Kind, quoted},
-    expression::Expression,
+    codegen::{VrlSnippet, VrlValueKind, quoted},
+    expression::LegacyExpression,
     time,
 };
-use crate::graph::FUNCTIONS;
+use crate::graph::GO_FUNCTIONS;
 
-/// How the Go Hermod shows a moment.
+/// Go Hermod's timestamp format.
 const RFC_3339: &str = "%Y-%m-%dT%H:%M:%SZ";
 
-/// Returns whether there is a function of that name, in small or large letters.
+/// Returns whether `name` is a known function, ignoring case.
 pub(super) fn is_known(name: &str) -> bool {
-    FUNCTIONS
+    GO_FUNCTIONS
         .iter()
         .any(|known| known.eq_ignore_ascii_case(name))
 }
 
-/// The values that a function is given.
-struct Given<'a> {
+/// Arguments of a function call.
+struct CallArguments<'a> {
     name: &'a str,
-    arguments: &'a [Expression],
-    codes: Vec<Code>,
+    arguments: &'a [LegacyExpression],
+    snippets: Vec<VrlSnippet>,
 }
 
-impl Given<'_> {
-    fn at(&self, index: usize) -> Result<&Code, String> {
-        let few = || format!("`{}` is given too few values", self.name);
-        self.codes.get(index).ok_or_else(few)
+impl CallArguments<'_> {
+    fn at(&self, index: usize) -> Result<&VrlSnippet, String> {
+        let too_few = || format!("too few arguments for `{}`", self.name);
+        self.snippets.get(index).ok_or_else(too_few)
     }
 
     fn text(&self, index: usize) -> Result<String, String> {
-        self.at(index).map(Code::as_text)
+        self.at(index).map(VrlSnippet::as_text)
     }
 
     fn float(&self, index: usize) -> Result<String, String> {
-        self.at(index).map(Code::as_float)
+        self.at(index).map(VrlSnippet::as_float)
     }
 
     fn flag(&self, index: usize) -> Result<String, String> {
-        self.at(index).map(Code::as_flag)
+        self.at(index).map(VrlSnippet::as_bool)
     }
 
-    /// Returns all of them with a sign between.
-    fn all(&self, as_kind: fn(&Code) -> String, sign: &str) -> String {
-        let parts: Vec<_> = self.codes.iter().map(as_kind).collect();
-        format!("({})", parts.join(sign))
+    /// Joins all arguments with an operator.
+    fn join(&self, as_kind: fn(&VrlSnippet) -> String, operator: &str) -> String {
+        let parts: Vec<_> = self.snippets.iter().map(as_kind).collect();
+        format!("({})", parts.join(operator))
     }
 }
 
-/// Returns the piece of a program that does what a function does.
+/// Returns the VRL equivalent of a function call.
 ///
 /// # Errors
-/// Why there is none.
-pub(super) fn call(name: &str, arguments: &[Expression]) -> Result<Code, String> {
+/// Fails with the reason if there is no equivalent.
+pub(super) fn call(name: &str, arguments: &[LegacyExpression]) -> Result<VrlSnippet, String> {
     let codes = arguments
         .iter()
-        .map(Expression::code)
+        .map(LegacyExpression::to_vrl)
         .collect::<Result<_, _>>()?;
-    let given = Given {
+    let args = CallArguments {
         name,
         arguments,
-        codes,
+        snippets: codes,
     };
-    for group in [of_text, of_time, of_number, of_truth] {
-        if let Some(code) = group(&given)? {
+    for group in [
+        string_function,
+        time_function,
+        numeric_function,
+        logical_function,
+    ] {
+        if let Some(code) = group(&args)? {
             return Ok(code);
         }
     }
     Err(format!(
-        "programs cannot read the environment, as `{name}` does; write the value"
+        "`{name}` is not supported because programs cannot read the environment; use a literal value"
     ))
 }
 
-fn of_text(given: &Given<'_>) -> Result<Option<Code>, String> {
-    let text = match given.name {
-        "lower" => format!("downcase({})", given.text(0)?),
-        "upper" => format!("upcase({})", given.text(0)?),
-        "trim" => format!("strip_whitespace({})", given.text(0)?),
-        "tostring" => given.text(0)?,
+fn string_function(args: &CallArguments<'_>) -> Result<Option<VrlSnippet>, String> {
+    let text = match args.name {
+        "lower" => format!("downcase({})", args.text(0)?),
+        "upper" => format!("upcase({})", args.text(0)?),
+        "trim" => format!("strip_whitespace({})", args.text(0)?),
+        "tostring" => args.text(0)?,
         "replace" => format!(
             "replace({}, {}, {})",
-            given.text(0)?,
-            given.text(1)?,
-            given.text(2)?
+            args.text(0)?,
+            args.text(1)?,
+            args.text(2)?
         ),
-        "concat" if given.codes.is_empty() => quoted(""),
-        "concat" => given.all(Code::as_text, " + "),
-        "substring" => substring(&given.text(0)?, given.arguments)?,
+        "concat" if args.snippets.is_empty() => quoted(""),
+        "concat" => args.join(VrlSnippet::as_text, " + "),
+        "substring" => substring(&args.text(0)?, args.arguments)?,
         "uuid" => "uuid_v4()".to_owned(),
         _ => return Ok(None),
     };
-    Ok(Some(Code::new(Kind::Text, text)))
+    Ok(Some(VrlSnippet::new(VrlValueKind::String, text)))
 }
 
-fn of_time(given: &Given<'_>) -> Result<Option<Code>, String> {
-    Ok(Some(match given.name {
-        "now" => Code::new(
-            Kind::Text,
+fn time_function(args: &CallArguments<'_>) -> Result<Option<VrlSnippet>, String> {
+    Ok(Some(match args.name {
+        "now" => VrlSnippet::new(
+            VrlValueKind::String,
             format!("format_timestamp!(now(), {})", quoted(RFC_3339)),
         ),
-        "timestamp" => Code::new(Kind::Integer, "to_unix_timestamp(now())"),
-        "date_format" | "todate" => date(given.name, &given.text(0)?, given.arguments)?,
+        "timestamp" => VrlSnippet::new(VrlValueKind::Integer, "to_unix_timestamp(now())"),
+        "date_format" | "todate" => date(args.name, &args.text(0)?, args.arguments)?,
         _ => return Ok(None),
     }))
 }
 
-fn of_number(given: &Given<'_>) -> Result<Option<Code>, String> {
-    let text = match given.name {
-        "add" => format!("({} + {})", given.float(0)?, given.float(1)?),
-        "sub" => format!("({} - {})", given.float(0)?, given.float(1)?),
-        "mul" => format!("({} * {})", given.float(0)?, given.float(1)?),
+fn numeric_function(args: &CallArguments<'_>) -> Result<Option<VrlSnippet>, String> {
+    let text = match args.name {
+        "add" => format!("({} + {})", args.float(0)?, args.float(1)?),
+        "sub" => format!("({} - {})", args.float(0)?, args.float(1)?),
+        "mul" => format!("({} * {})", args.float(0)?, args.float(1)?),
         "div" => {
-            return Ok(Some(quotient(
-                &given.float(0)?,
-                given.arguments,
-                &given.float(1)?,
+            return Ok(Some(divide(
+                &args.float(0)?,
+                args.arguments,
+                &args.float(1)?,
             )));
         }
         "round" => format!(
             "round({}, {})",
-            given.float(0)?,
-            places(given.arguments.get(1))?
+            args.float(0)?,
+            decimal_places(args.arguments.get(1))?
         ),
-        "tofloat" => given.float(0)?,
+        "tofloat" => args.float(0)?,
         "toint" => {
-            return Ok(Some(Code::new(
-                Kind::Integer,
-                format!("to_int({})", given.float(0)?),
+            return Ok(Some(VrlSnippet::new(
+                VrlValueKind::Integer,
+                format!("to_int({})", args.float(0)?),
             )));
         }
         _ => return Ok(None),
     };
-    Ok(Some(Code::new(Kind::Float, text)))
+    Ok(Some(VrlSnippet::new(VrlValueKind::Float, text)))
 }
 
-fn of_truth(given: &Given<'_>) -> Result<Option<Code>, String> {
-    let text = match given.name {
-        "tobool" => given.flag(0)?,
-        "not" => format!("!({})", given.flag(0)?),
-        "and" | "or" if given.codes.is_empty() => (given.name == "and").to_string(),
-        "and" => given.all(Code::as_flag, " && "),
-        "or" => given.all(Code::as_flag, " || "),
-        "eq" => format!("({} == {})", given.text(0)?, given.text(1)?),
-        "contains" => format!("contains({}, {})", given.text(0)?, given.text(1)?),
-        "gt" | "lt" => order(given.name, given.at(0)?, given.at(1)?)?,
+fn logical_function(args: &CallArguments<'_>) -> Result<Option<VrlSnippet>, String> {
+    let text = match args.name {
+        "tobool" => args.flag(0)?,
+        "not" => format!("!({})", args.flag(0)?),
+        "and" | "or" if args.snippets.is_empty() => (args.name == "and").to_string(),
+        "and" => args.join(VrlSnippet::as_bool, " && "),
+        "or" => args.join(VrlSnippet::as_bool, " || "),
+        "eq" => format!("({} == {})", args.text(0)?, args.text(1)?),
+        "contains" => format!("contains({}, {})", args.text(0)?, args.text(1)?),
+        "gt" | "lt" => compare(args.name, args.at(0)?, args.at(1)?)?,
         "if" => {
-            let (holds, one, other) = (
-                given.flag(0)?,
-                given.at(1)?.as_value(),
-                given.at(2)?.as_value(),
+            let (condition, one, other) = (
+                args.flag(0)?,
+                args.at(1)?.as_value(),
+                args.at(2)?.as_value(),
             );
-            let text = format!("{{ if {holds} {{ {one} }} else {{ {other} }} }}");
-            return Ok(Some(Code::new(Kind::Any, text)));
+            let text = format!("{{ if {condition} {{ {one} }} else {{ {other} }} }}");
+            return Ok(Some(VrlSnippet::new(VrlValueKind::Any, text)));
         }
-        "coalesce" => return Ok(Some(Code::new(Kind::Any, first(&given.codes)))),
+        "coalesce" => {
+            return Ok(Some(VrlSnippet::new(
+                VrlValueKind::Any,
+                coalesce(&args.snippets),
+            )));
+        }
         _ => return Ok(None),
     };
-    Ok(Some(Code::new(Kind::Flag, text)))
+    Ok(Some(VrlSnippet::new(VrlValueKind::Boolean, text)))
 }
 
-/// Returns a piece that gives the first value that is neither missing nor empty text.
-fn first(codes: &[Code]) -> String {
+/// Returns an expression for the first value that is neither missing nor an empty string.
+fn coalesce(codes: &[VrlSnippet]) -> String {
     codes.iter().rev().fold("null".to_owned(), |rest, code| {
         let value = code.as_value();
         match code.kind {
-            Kind::Null => rest,
-            Kind::Float | Kind::Integer | Kind::Flag => value,
-            Kind::Any | Kind::Text => {
+            VrlValueKind::Null => rest,
+            VrlValueKind::Float | VrlValueKind::Integer | VrlValueKind::Boolean => value,
+            VrlValueKind::Any | VrlValueKind::String => {
                 format!("{{ v = {value}; if v != null && v != \"\" {{ v }} else {{ {rest} }} }}")
             }
         }
     })
 }
 
-/// Returns a number that is written out, such as a place in a text.
-fn number(expression: Option<&Expression>) -> Option<u32> {
+/// Returns the value of an integer literal, such as a string index.
+fn integer_literal(expression: Option<&LegacyExpression>) -> Option<u32> {
     match expression? {
-        Expression::Value(Value::Number(number)) => u32::try_from(number.as_i64()?.max(0)).ok(),
+        LegacyExpression::Value(Value::Number(number)) => {
+            u32::try_from(number.as_i64()?.max(0)).ok()
+        }
         _ => None,
     }
 }
 
-fn places(expression: Option<&Expression>) -> Result<u32, String> {
+fn decimal_places(expression: Option<&LegacyExpression>) -> Result<u32, String> {
     match expression {
         None => Ok(0),
-        some => number(some)
-            .ok_or_else(|| "`round` takes a number of places that is written out".to_owned()),
+        some => integer_literal(some)
+            .ok_or_else(|| "the precision of `round` must be an integer literal".to_owned()),
     }
 }
 
-fn substring(text: &str, arguments: &[Expression]) -> Result<String, String> {
-    let unclear = || "`substring` takes places that are written out".to_owned();
-    let start = number(arguments.get(1)).ok_or_else(unclear)?;
+fn substring(text: &str, arguments: &[LegacyExpression]) -> Result<String, String> {
+    let not_literal = || "the indexes of `substring` must be integer literals".to_owned();
+    let start = integer_literal(arguments.get(1)).ok_or_else(not_literal)?;
     let part = match arguments.get(2) {
         None => text.to_owned(),
-        end => format!("truncate({text}, {})", number(end).ok_or_else(unclear)?),
+        end => format!(
+            "truncate({text}, {})",
+            integer_literal(end).ok_or_else(not_literal)?
+        ),
     };
     Ok(if start == 0 {
         part
@@ -206,54 +221,65 @@ fn substring(text: &str, arguments: &[Expression]) -> Result<String, String> {
     })
 }
 
-/// What is divided by nothing is `null`.
-fn quotient(number: &str, arguments: &[Expression], by: &str) -> Code {
+/// Generates a division. Division by zero yields `null`.
+fn divide(number: &str, arguments: &[LegacyExpression], by: &str) -> VrlSnippet {
     match arguments.get(1) {
-        Some(Expression::Value(Value::Number(by))) if by.as_f64().is_some_and(|by| by != 0.0) => {
-            Code::new(
-                Kind::Float,
+        Some(LegacyExpression::Value(Value::Number(by)))
+            if by.as_f64().is_some_and(|by| by != 0.0) =>
+        {
+            VrlSnippet::new(
+                VrlValueKind::Float,
                 format!("({number} / {:?})", by.as_f64().unwrap_or(1.0)),
             )
         }
-        _ => Code::new(Kind::Any, format!("(({number} / {by}) ?? null)")),
+        _ => VrlSnippet::new(VrlValueKind::Any, format!("(({number} / {by}) ?? null)")),
     }
 }
 
-/// Compares numbers where one is written out, and texts where one is written out that is none.
-fn order(name: &str, left: &Code, right: &Code) -> Result<String, String> {
-    let sign = if name == "gt" { '>' } else { '<' };
-    let either = |fits: fn(Kind) -> bool| fits(left.kind) || fits(right.kind);
-    if either(|kind| matches!(kind, Kind::Float | Kind::Integer)) {
-        Ok(format!("({} {sign} {})", left.as_float(), right.as_float()))
-    } else if either(|kind| kind == Kind::Text) {
-        Ok(format!("({} {sign} {})", left.as_text(), right.as_text()))
+/// Compares numerically if either side is known to be a number, or as strings if either is known to
+/// be a string.
+fn compare(name: &str, left: &VrlSnippet, right: &VrlSnippet) -> Result<String, String> {
+    let operator = if name == "gt" { '>' } else { '<' };
+    let either = |fits: fn(VrlValueKind) -> bool| fits(left.kind) || fits(right.kind);
+    if either(|kind| matches!(kind, VrlValueKind::Float | VrlValueKind::Integer)) {
+        Ok(format!(
+            "({} {operator} {})",
+            left.as_float(),
+            right.as_float()
+        ))
+    } else if either(|kind| kind == VrlValueKind::String) {
+        Ok(format!(
+            "({} {operator} {})",
+            left.as_text(),
+            right.as_text()
+        ))
     } else {
         Err(format!(
-            "`{name}` compares two fields, and whether as numbers or as text is for you to say: `to_float!(.a) {sign} to_float!(.b)`"
+            "`{name}` compares two fields of unknown type; convert both to numbers or strings, \
+             for example `to_float!(.a) {operator} to_float!(.b)`"
         ))
     }
 }
 
-/// Reads a date in one of the forms that the Go Hermod tries, or in the given one, and shows it in another.
-fn date(name: &str, text: &str, arguments: &[Expression]) -> Result<Code, String> {
+/// Parses a date with the given layout, or with those that Go Hermod tries by default, and
+/// reformats it.
+fn date(name: &str, text: &str, arguments: &[LegacyExpression]) -> Result<VrlSnippet, String> {
     let layout = |at: usize| match arguments.get(at) {
         None => Ok(None),
-        Some(Expression::Value(Value::String(layout))) => Ok(Some(time::layout(layout))),
-        // It reads like a number.
-        Some(Expression::Value(Value::Number(layout))) => {
+        Some(LegacyExpression::Value(Value::String(layout))) => Ok(Some(time::layout(layout))),
+        // A layout of only digits is parsed as a number.
+        Some(LegacyExpression::Value(Value::Number(layout))) => {
             Ok(Some(time::layout(&layout.to_string())))
         }
-        Some(_) => Err(format!(
-            "`{name}` takes a form of dates that is written out"
-        )),
+        Some(_) => Err(format!("the date layout of `{name}` must be a literal")),
     };
-    let (shown, given) = if name == "todate" {
+    let (output_format, input_format) = if name == "todate" {
         (RFC_3339.to_owned(), layout(1)?)
     } else {
-        let shown = layout(1)?.ok_or_else(|| format!("`{name}` is given too few values"))?;
-        (shown, layout(2)?)
+        let output_format = layout(1)?.ok_or_else(|| format!("too few arguments for `{name}`"))?;
+        (output_format, layout(2)?)
     };
-    let forms = given.map_or_else(
+    let formats = input_format.map_or_else(
         || {
             vec![
                 "%+".to_owned(),
@@ -262,10 +288,10 @@ fn date(name: &str, text: &str, arguments: &[Expression]) -> Result<Code, String
                 "%a, %d %b %Y %H:%M:%S %z".to_owned(),
             ]
         },
-        |given| vec![given],
+        |input_format| vec![input_format],
     );
-    let tries = forms.iter().map(|form| {
-        // A day alone is its beginning.
+    let attempts = formats.iter().map(|form| {
+        // A date without a time means midnight.
         let (more, rest) =
             if form.contains("%H") || form.contains("%-I") || form.contains("%I") || form == "%+" {
                 ("", "")
@@ -277,12 +303,12 @@ fn date(name: &str, text: &str, arguments: &[Expression]) -> Result<Code, String
             quoted(&format!("{form}{rest}"))
         )
     });
-    let tries: Vec<_> = tries.collect();
+    let attempts: Vec<_> = attempts.collect();
     let otherwise = if name == "todate" { "null" } else { "d" };
     let text = format!(
         "{{ d = {text}; m = {} ?? null; if m != null {{ format_timestamp!(m, {}) }} else {{ {otherwise} }} }}",
-        tries.join(" ?? "),
-        quoted(&shown),
+        attempts.join(" ?? "),
+        quoted(&output_format),
     );
-    Ok(Code::new(Kind::Any, text))
+    Ok(VrlSnippet::new(VrlValueKind::Any, text))
 }

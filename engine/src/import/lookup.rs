@@ -1,4 +1,5 @@
-//! The transformations `db_lookup` and `api_lookup`, as nodes `lookup` with sources that are asked.
+//! Converts the `db_lookup` and `api_lookup` transformations to `lookup` steps and their lookup
+//! sources.
 
 mod database;
 mod service;
@@ -8,45 +9,46 @@ use std::time::Duration;
 use hermod_sdk::parse_duration;
 use serde_json::{Map, Value, json};
 
-use super::{code::target, settings::Settings, step::Context};
+use super::{codegen::target, settings::LegacyConfig, step::ImportContext};
 
 pub(super) use database::database;
 pub(super) use service::service;
 
-/// Longest time for which answers may be remembered.
+/// Maximum time for which lookup results can be cached.
 const TTL_MAX: (&str, Duration) = ("7d", Duration::from_hours(7 * 24));
 
-/// Sources that nodes ask, beside those that messages come from.
+/// Sources that `lookup` steps query, as opposed to those that produce messages.
 #[derive(Default)]
-pub(super) struct Asked {
-    /// What the import was given, by id; nodes name them.
-    pub(super) known: Map<String, Value>,
-    /// What was made for nodes, ready for the document.
-    pub(super) made: Vec<Value>,
+pub(super) struct LookupSources {
+    /// Sources in the input, by the ID that steps reference.
+    pub(super) originals: Map<String, Value>,
+    /// Sources generated for `lookup` steps, ready to add to the document.
+    pub(super) generated: Vec<Value>,
 }
 
-impl Asked {
-    /// Adds a source, unless the same one is there.
+impl LookupSources {
+    /// Adds a source unless an identical one exists.
     fn add(&mut self, source: Value) {
-        if !self.made.contains(&source) {
-            self.made.push(source);
+        if !self.generated.contains(&source) {
+            self.generated.push(source);
         }
     }
 }
 
-/// What asks a source: the values that it is asked by, and the text in which these have places.
+/// A query template with numbered placeholders, and the fields that are bound to them.
 #[derive(Default)]
-struct Places {
+struct ParameterizedTemplate {
     text: String,
     keys: Vec<String>,
 }
 
-impl Places {
-    /// Takes the places out of a template; `place` writes the one of a number.
-    fn of(template: &str, place: fn(usize) -> String) -> Result<Self, String> {
+impl ParameterizedTemplate {
+    /// Extracts the placeholders from a template. `placeholder` formats the placeholder with a
+    /// given number.
+    fn parse(template: &str, placeholder: fn(usize) -> String) -> Result<Self, String> {
         let (mut rest, mut found) = (template, Self::default());
-        while let Some((before, behind)) = rest.split_once("{{") {
-            let (token, behind) = behind.split_once("}}").ok_or("a place `{{` does not end")?;
+        while let Some((before, after)) = rest.split_once("{{") {
+            let (token, after) = after.split_once("}}").ok_or("unclosed `{{` placeholder")?;
             found.text.push_str(before);
             let token = token.trim();
             let literal = ['\'', '"']
@@ -59,23 +61,23 @@ impl Places {
             } else {
                 let path = token.strip_prefix("source.").unwrap_or(token);
                 let path = path.strip_prefix('.').unwrap_or(path);
-                target(path).ok_or_else(|| format!("`{token}` is worked out, and not a field; a node `mapping` in front can put it into one"))?;
-                let known = found.keys.iter().position(|key| key == path);
-                let at = known.unwrap_or_else(|| {
+                target(path).ok_or_else(|| format!("`{token}` is an expression, not a field; compute it into a field in a preceding `mapping` step"))?;
+                let existing = found.keys.iter().position(|key| key == path);
+                let at = existing.unwrap_or_else(|| {
                     found.keys.push(path.to_owned());
                     found.keys.len() - 1
                 });
-                found.text.push_str(&place(at + 1));
+                found.text.push_str(&placeholder(at + 1));
             }
-            rest = behind;
+            rest = after;
         }
         found.text.push_str(rest);
         Ok(found)
     }
 }
 
-/// Returns what every lookup says of misses, and for how long answers hold.
-fn common(settings: Settings<'_>, at: &str, context: &mut Context<'_>) -> Value {
+/// Returns the settings shared by all lookups: miss handling and cache TTL.
+fn base_config(settings: LegacyConfig<'_>, at: &str, context: &mut ImportContext<'_>) -> Value {
     let default = settings.text("defaultValue");
     let on_miss = match settings.text("onMiss").to_ascii_lowercase().as_str() {
         "fail" => "error",
@@ -88,18 +90,19 @@ fn common(settings: Settings<'_>, at: &str, context: &mut Context<'_>) -> Value 
     if on_miss == "default" {
         config["default"] = default.into();
     }
-    let (longest, most) = TTL_MAX;
+    let (longest, max_ttl) = TTL_MAX;
     let ttl = settings.duration("ttl");
     if ttl
         .as_deref()
         .and_then(parse_duration)
-        .is_some_and(|ttl| ttl <= most)
+        .is_some_and(|ttl| ttl <= max_ttl)
     {
         config["ttl"] = ttl.into();
     } else {
         config["ttl"] = ttl.map(|_| longest).into();
         let message = format!(
-            "answers hold for 5 minutes without a `ttl`, and for `{longest}` at most; the Go Hermod may remember them for ever"
+            "lookup results are cached for 5 minutes unless `ttl` is set, and for at most \
+             `{longest}`; Go Hermod may cache them indefinitely"
         );
         context.remarks.differs(at, message);
     }

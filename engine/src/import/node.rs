@@ -1,97 +1,105 @@
-//! One node of the Go Hermod as a piece of the graph.
+//! Converts one Go Hermod step into a graph fragment.
 
 use serde_json::{Map, Value, json};
 
 use super::{
-    code::{field, quoted, subject},
-    condition::Conditions,
+    codegen::{field, quoted, read_path},
+    condition::LegacyConditions,
     connector,
-    piece::{ERROR, HOLLOW, Made, Piece, Way},
-    settings::Settings,
-    step::{self, Context, finish, step},
-    wants::{self, LONGEST},
+    fragment::{ERROR, FragmentOutput, FragmentStep, GraphFragment, NOOP},
+    settings::LegacyConfig,
+    step::{self, ImportContext, finish, step},
+    unsupported::{self, STATE_TTL_MAX},
 };
 
-/// The way of messages for which no case holds.
+/// Branch for messages that match no case.
 const DEFAULT: &str = "default";
 
-/// What a node says of itself.
-pub(super) struct Given<'a> {
+/// Definition of a Go Hermod step.
+pub(super) struct LegacyStep<'a> {
     pub(super) kind: &'a str,
     pub(super) ref_id: &'a str,
     pub(super) config: &'a Map<String, Value>,
-    /// Whether edges lead on from it.
-    pub(super) leads_on: bool,
+    /// Whether the step has outgoing edges.
+    pub(super) has_successors: bool,
 }
 
-/// Makes a piece of a node.
-pub(super) fn node(given: &Given<'_>, context: &mut Context<'_>) -> Piece {
-    let settings = Settings(given.config);
-    let made = match given.kind {
-        "source" => return Piece::of(Made::refers("source", connector::id(given.ref_id))),
-        "sink" => sink(given),
-        "transformation" => return transformation(given.config, context),
-        "validator" => step::types(settings),
+/// Converts a step into a fragment.
+pub(super) fn node(legacy: &LegacyStep<'_>, context: &mut ImportContext<'_>) -> GraphFragment {
+    let settings = LegacyConfig(legacy.config);
+    let converted = match legacy.kind {
+        "source" => {
+            return GraphFragment::from_step(FragmentStep::with_ref(
+                "source",
+                connector::id(legacy.ref_id),
+            ));
+        }
+        "sink" => sink(legacy),
+        "transformation" => return transformation(legacy.config, context),
+        "validator" => step::validator(settings),
         "condition" => condition(settings, context),
-        "switch" | "router" => route(given.kind, settings, context),
+        "switch" | "router" => route(legacy.kind, settings, context),
         "stateful" => count(settings, context),
-        "foreach" => each(settings, context),
+        "foreach" => foreach(settings, context),
         "wait" => Ok(settings
             .duration("duration")
-            .map_or_else(Piece::nothing, |wait| {
-                Piece::one("wait", json!({"for": wait}))
+            .map_or_else(GraphFragment::noop, |wait| {
+                GraphFragment::single("wait", json!({"for": wait}))
             })),
-        "deduplicate" => once(settings, context),
-        "collect" => gather(settings, context),
+        "deduplicate" => deduplicate(settings, context),
+        "collect" => collect_elements(settings, context),
         "join" => merge(settings, context),
         "approval" => Ok(approve(settings, context)),
         "log" => log(settings),
-        "merge" => Ok(Piece::nothing()),
+        "merge" => Ok(GraphFragment::noop()),
         "circuit_breaker" => {
-            let message = "a node `circuit_breaker` needs no equal: an outage pauses the sink, and messages wait in the buffer. The Go Hermod never opened it";
-            context.remarks.differs(&context.at, message);
-            Ok(Piece::forked(
-                Made::new(HOLLOW, Value::Null),
+            let message = "a `circuit_breaker` step is not needed: an outage pauses the sink and messages \
+             wait in the buffer. Go Hermod never opened this breaker";
+            context.remarks.differs(&context.pointer, message);
+            Ok(GraphFragment::branching(
+                FragmentStep::new(NOOP, Value::Null),
                 &[("success", "")],
             ))
         }
-        other => own(other, given.config),
+        other => native_step(other, legacy.config),
     };
-    finish(made, given.config, context)
+    finish(converted, legacy.config, context)
 }
 
-/// Takes a node that this Hermod has and the Go Hermod does not.
-fn own(kind: &str, config: &Map<String, Value>) -> Result<Piece, String> {
+/// Passes through a native step type that Go Hermod does not have.
+fn native_step(kind: &str, config: &Map<String, Value>) -> Result<GraphFragment, String> {
     let known = crate::graph::node_types();
     let is_own =
         kind == "filter" || kind == "mapping" || known.iter().any(|known| known.kind == kind);
     if is_own {
-        Ok(Piece::one(kind, Value::Object(config.clone())))
+        Ok(GraphFragment::single(kind, Value::Object(config.clone())))
     } else {
-        Err(wants::node(kind))
+        Err(unsupported::node(kind))
     }
 }
 
-/// A sink from which edges lead on gives them every message that it is given.
-fn sink(given: &Given<'_>) -> Result<Piece, String> {
-    let sink = Made::refers("sink", connector::id(given.ref_id));
-    if !given.leads_on {
-        return Ok(Piece {
-            ways: Vec::new(),
-            ..Piece::of(sink)
+/// Converts a sink step. If it has outgoing edges, they receive every message that the sink
+/// receives.
+fn sink(legacy: &LegacyStep<'_>) -> Result<GraphFragment, String> {
+    let sink = FragmentStep::with_ref("sink", connector::id(legacy.ref_id));
+    if !legacy.has_successors {
+        return Ok(GraphFragment {
+            outputs: Vec::new(),
+            ..GraphFragment::from_step(sink)
         });
     }
-    if Settings(given.config).flag("sequential") {
-        return Err("no way goes on from a sink once it has written a message; let the next one read what the first has written, or lead messages to both at once".to_owned());
+    if LegacyConfig(legacy.config).flag("sequential") {
+        return Err("a step cannot run after a sink has written a message; have the next step read what the \
+         sink wrote, or send messages to both in parallel".to_owned());
     }
-    let mut both = Piece::nothing();
+    let mut both = GraphFragment::noop();
     both.nodes.push(sink);
     both.edges.push((0, String::new(), 1));
     Ok(both)
 }
 
-fn transformation(config: &Map<String, Value>, context: &mut Context<'_>) -> Piece {
-    let settings = Settings(config);
+fn transformation(config: &Map<String, Value>, context: &mut ImportContext<'_>) -> GraphFragment {
+    let settings = LegacyConfig(config);
     let kind = settings.text("transType");
     if !matches!(kind.as_str(), "pipeline" | "parallel_pipeline") {
         return step(&kind, config, context);
@@ -104,234 +112,277 @@ fn transformation(config: &Map<String, Value>, context: &mut Context<'_>) -> Pie
             _ => false,
         };
         if steps.iter().any(drops) {
-            let reason = "a step that drops messages drops its copy alone there, and the others go on; write the steps in a row, or leave it out";
+            let reason = "in Go Hermod a filtering step drops only its own copy of the message and the other \
+             copies continue; run the steps in sequence, or remove this one";
             return finish(Err(reason.to_owned()), config, context);
         }
-        let message = "the steps run one after the other; the Go Hermod runs each on a copy, and what one has changed another one brings back";
-        context.remarks.differs(&context.at, message);
+        let message = "the steps now run in sequence; Go Hermod runs each on its own copy, so one step can \
+         undo another's changes";
+        context.remarks.differs(&context.pointer, message);
     }
-    let mut row = Piece::nothing();
-    let at = context.at.clone();
-    for (nth, one) in steps.iter().enumerate() {
-        let Some(one) = one.as_object() else { continue };
-        // A list that stands as text has no places of its own.
+    let mut chain = GraphFragment::noop();
+    let at = context.pointer.clone();
+    for (nth, item) in steps.iter().enumerate() {
+        let Some(item) = item.as_object() else {
+            continue;
+        };
+        // A JSON pointer cannot address the elements of an array that is encoded as a string.
         let is_listed = config.get("steps").is_some_and(Value::is_array);
-        context.at = if is_listed {
+        context.pointer = if is_listed {
             format!("{at}/config/steps/{nth}")
         } else {
             format!("{at}/config/steps")
         };
-        row = row.then(step(&Settings(one).text("transType"), one, context));
+        chain = chain.then(step(&LegacyConfig(item).text("transType"), item, context));
     }
-    context.at = at;
-    row.without_first_hollow()
+    context.pointer = at;
+    chain.without_leading_noop()
 }
 
-fn condition(settings: Settings<'_>, context: &mut Context<'_>) -> Result<Piece, String> {
-    let conditions = Conditions::read(settings.0)?;
+fn condition(
+    settings: LegacyConfig<'_>,
+    context: &mut ImportContext<'_>,
+) -> Result<GraphFragment, String> {
+    let conditions = LegacyConditions::parse(settings.0)?;
     if conditions.is_empty() {
         context.remarks.differs(
-            &context.at,
-            "it asks nothing, so every message takes the branch `true`; the node is left out",
+            &context.pointer,
+            "the step is omitted because it has no conditions, so every message takes the `true` branch",
         );
-        return Ok(Piece::forked(
-            Made::new(HOLLOW, Value::Null),
+        return Ok(GraphFragment::branching(
+            FragmentStep::new(NOOP, Value::Null),
             &[("true", "")],
         ));
     }
-    let config = conditions.config(&context.at, context.remarks)?;
-    Ok(Piece::forked(
-        Made::new("condition", Value::Object(config)),
+    let config = conditions.config(&context.pointer, context.remarks)?;
+    Ok(GraphFragment::branching(
+        FragmentStep::new("condition", Value::Object(config)),
         &[("true", "true"), ("false", "false")],
     ))
 }
 
-/// `switch` and `router`: the first case that holds says where a message goes.
-fn route(kind: &str, settings: Settings<'_>, context: &mut Context<'_>) -> Result<Piece, String> {
+/// Converts `switch` and `router`: a message takes the branch of the first matching case.
+fn route(
+    kind: &str,
+    settings: LegacyConfig<'_>,
+    context: &mut ImportContext<'_>,
+) -> Result<GraphFragment, String> {
     let key = if kind == "switch" { "cases" } else { "rules" };
     let cases = settings.list(key).unwrap_or_default();
     if cases.is_empty() && (settings.0.contains_key("branches") || !settings.text(key).is_empty()) {
         return Err(format!(
-            "`{key}` cannot be read; each has a `label` and `conditions`"
+            "cannot parse `{key}`; each entry needs a `label` and `conditions`"
         ));
     }
     let mut taken = vec![DEFAULT.to_owned(), ERROR.to_owned()];
     let (mut rules, mut ways) = (Vec::new(), Vec::new());
     for case in cases.iter().filter_map(Value::as_object) {
-        let asked = if kind == "switch" {
+        let predicate = if kind == "switch" {
             comparison(case, settings)
         } else {
             case.clone()
         };
-        if !Settings(case).text("condition").is_empty() {
-            return Err("a rule has a `condition` in a form that the Go Hermod does not read; write `conditions` or a program".to_owned());
+        if !LegacyConfig(case).text("condition").is_empty() {
+            return Err("a rule has a `condition` in a form that Go Hermod ignores; use `conditions` or a VRL program".to_owned());
         }
-        let conditions = Conditions::read(&asked)?;
+        let conditions = LegacyConditions::parse(&predicate)?;
         if conditions.is_empty() {
-            // There it never holds.
+            // In Go Hermod, a case without conditions never matches.
             continue;
         }
-        let theirs = Settings(case).text("label");
-        let mut ours = if theirs.is_empty() {
+        let legacy_label = LegacyConfig(case).text("label");
+        let mut new_label = if legacy_label.is_empty() {
             "case".to_owned()
         } else {
-            theirs.clone()
+            legacy_label.clone()
         };
-        while taken.contains(&ours) {
-            ours.push_str("-2");
+        while taken.contains(&new_label) {
+            new_label.push_str("-2");
         }
-        let mut rule = conditions.config(&context.at, context.remarks)?;
-        rule.shift_insert(0, "label".to_owned(), ours.as_str().into());
+        let mut rule = conditions.config(&context.pointer, context.remarks)?;
+        rule.shift_insert(0, "label".to_owned(), new_label.as_str().into());
         rules.push(Value::Object(rule));
-        taken.push(ours.clone());
-        ways.push(Way {
-            theirs: Some(theirs).filter(|theirs| !theirs.is_empty()),
-            ours,
-            ..Way::plain(0)
+        taken.push(new_label.clone());
+        ways.push(FragmentOutput {
+            legacy_label: Some(legacy_label).filter(|legacy_label| !legacy_label.is_empty()),
+            label: new_label,
+            ..FragmentOutput::unlabeled(0)
         });
     }
-    let (made, label) = if rules.is_empty() {
-        (Made::new(HOLLOW, Value::Null), "")
+    let (converted, label) = if rules.is_empty() {
+        (FragmentStep::new(NOOP, Value::Null), "")
     } else {
-        (Made::new("router", json!({"rules": rules})), DEFAULT)
+        (
+            FragmentStep::new("router", json!({"rules": rules})),
+            DEFAULT,
+        )
     };
-    ways.push(Way {
-        theirs: Some(DEFAULT.to_owned()),
-        ours: label.to_owned(),
-        ..Way::plain(0)
+    ways.push(FragmentOutput {
+        legacy_label: Some(DEFAULT.to_owned()),
+        label: label.to_owned(),
+        ..FragmentOutput::unlabeled(0)
     });
-    Ok(Piece {
-        ways,
-        ..Piece::of(made)
+    Ok(GraphFragment {
+        outputs: ways,
+        ..GraphFragment::from_step(converted)
     })
 }
 
-/// Returns what a case of a `switch` asks: its own conditions, or whether the field has its value.
-fn comparison(case: &Map<String, Value>, settings: Settings<'_>) -> Map<String, Value> {
-    let mut asked = case.clone();
-    if Settings(case)
+/// Returns the predicate of a `switch` case: its own conditions, or a comparison of the field with
+/// its value.
+fn comparison(case: &Map<String, Value>, settings: LegacyConfig<'_>) -> Map<String, Value> {
+    let mut predicate = case.clone();
+    if LegacyConfig(case)
         .list("conditions")
         .is_none_or(|own| own.is_empty())
     {
-        let operator = Settings(case).text_or("operator", "=");
-        asked.shift_remove("conditions");
-        asked.insert("field".to_owned(), settings.text("field").into());
-        asked.insert("operator".to_owned(), operator.into());
+        let operator = LegacyConfig(case).text_or("operator", "=");
+        predicate.shift_remove("conditions");
+        predicate.insert("field".to_owned(), settings.text("field").into());
+        predicate.insert("operator".to_owned(), operator.into());
     }
-    asked
+    predicate
 }
 
-fn count(settings: Settings<'_>, context: &mut Context<'_>) -> Result<Piece, String> {
+fn count(
+    settings: LegacyConfig<'_>,
+    context: &mut ImportContext<'_>,
+) -> Result<GraphFragment, String> {
     let (operation, path) = (settings.text("operation"), settings.path("field"));
     let to = settings.text_or("outputField", &format!("{path}_{operation}"));
-    let mut config = json!({"to": to, "forget_after": LONGEST});
+    let mut config = json!({"to": to, "forget_after": STATE_TTL_MAX});
     match operation.as_str() {
         "count" => {}
         "sum" => config["field"] = path.into(),
         _ => {
             return Err(format!(
-                "there is no operation `{operation}`; there are `count` and `sum`"
+                "unknown operation `{operation}`; expected `count` or `sum`"
             ));
         }
     }
-    context.remarks.differs(&context.at, wants::BEGINS_ANEW);
-    Ok(Piece::one("count", config))
+    context
+        .remarks
+        .differs(&context.pointer, unsupported::COUNTERS_RESET_REMARK);
+    Ok(GraphFragment::single("count", config))
 }
 
-/// A message of each element has all other fields, the element in `_item`, and its number in `_index`.
-fn each(settings: Settings<'_>, context: &mut Context<'_>) -> Result<Piece, String> {
+/// Converts `foreach`. Each output message has all other fields, the element in `_item`, and its
+/// index in `_index`.
+fn foreach(
+    settings: LegacyConfig<'_>,
+    context: &mut ImportContext<'_>,
+) -> Result<GraphFragment, String> {
     let path = settings.path("arrayPath");
-    let list = field(&path).ok_or("`arrayPath` names no single field")?;
-    let message = "every element makes a message; the Go Hermod delivers one of them alone. The list itself does not stand in each";
-    context.remarks.differs(&context.at, message);
-    let split = Piece::one("foreach", json!({"field": path, "keep_rest": true}));
-    Ok(split.then(Piece::program(format!(
+    let list = field(&path).ok_or("`arrayPath` must name exactly one field")?;
+    let message = "each element now produces a message, which does not include the array itself; Go Hermod \
+     delivers only one of them";
+    context.remarks.differs(&context.pointer, message);
+    let split = GraphFragment::single("foreach", json!({"field": path, "keep_rest": true}));
+    Ok(split.then(GraphFragment::program(format!(
         "._item = del({list})\n._index = to_int!(split(%id, \"/\")[-1])"
     ))))
 }
 
-/// Puts the elements of a `foreach` together. Other messages pass.
-fn gather(settings: Settings<'_>, context: &mut Context<'_>) -> Result<Piece, String> {
+/// Converts `collect`, which reassembles the elements of a `foreach`. Other messages pass through.
+fn collect_elements(
+    settings: LegacyConfig<'_>,
+    context: &mut ImportContext<'_>,
+) -> Result<GraphFragment, String> {
     let to = settings.text_or("targetField", "_items");
-    let list = field(&to).ok_or_else(|| format!("the path `{to}` may mean several fields"))?;
-    let message = "what was filtered on the way is missing in the list, which the Go Hermod would never let go on; the list is in the order of its elements";
-    context.remarks.differs(&context.at, message);
-    let is_element = Made::new("condition", json!({"vrl": "exists(._item)"}));
-    let mut piece = Piece::forked(is_element, &[("true", "true")])
-        .then(Piece::one("collect", json!({"field": "_item", "to": to})))
-        .then(Piece::program(format!(
+    let list = field(&to).ok_or_else(|| format!("path `{to}` may match more than one field"))?;
+    let message = "elements that were filtered out are missing from the array, whereas Go Hermod would never \
+     emit it; the array keeps the original element order";
+    context.remarks.differs(&context.pointer, message);
+    let is_element = FragmentStep::new("condition", json!({"vrl": "exists(._item)"}));
+    let mut piece = GraphFragment::branching(is_element, &[("true", "true")])
+        .then(GraphFragment::single(
+            "collect",
+            json!({"field": "_item", "to": to}),
+        ))
+        .then(GraphFragment::program(format!(
             "del(._index)\n._count = length(array!({list}))"
         )));
-    piece.ways.push(Way {
-        ours: "false".to_owned(),
-        ..Way::plain(0)
+    piece.outputs.push(FragmentOutput {
+        label: "false".to_owned(),
+        ..FragmentOutput::unlabeled(0)
     });
     Ok(piece)
 }
 
-/// Puts so many messages with one key together, whatever they are.
-fn merge(settings: Settings<'_>, context: &mut Context<'_>) -> Result<Piece, String> {
+/// Converts `join`, which merges a fixed number of messages with the same key, regardless of their
+/// origin.
+fn merge(
+    settings: LegacyConfig<'_>,
+    context: &mut ImportContext<'_>,
+) -> Result<GraphFragment, String> {
     let key = settings.path("key_path");
     if key.is_empty() {
         return Err(
-            "`key_path` is missing, and the Go Hermod drops every message; name the field in `by`"
+            "`key_path` is missing, so Go Hermod drops every message; set `by` to the key field"
                 .to_owned(),
         );
     }
     let size = settings.number("expected_sources").unwrap_or(0.0) as u64;
     let size = if size == 0 { 2 } else { size };
-    let message = "others are waited for a year at most, and then those go on that are there: `within` says how long, and the branch `incomplete` takes them; the Go Hermod forgets all of them when it is started again";
-    context.remarks.differs(&context.at, message);
-    let config = json!({"by": [key], "size": size, "within": LONGEST, "merge": true});
-    Ok(Piece {
-        ways: vec![Way {
-            theirs: Some("success".to_owned()),
-            ..Way::plain(0)
+    let message = "an incomplete group waits for at most a year and is then emitted; `within` sets the \
+     timeout, and the `incomplete` branch receives the group. Go Hermod loses incomplete groups \
+     on restart";
+    context.remarks.differs(&context.pointer, message);
+    let config = json!({"by": [key], "size": size, "within": STATE_TTL_MAX, "merge": true});
+    Ok(GraphFragment {
+        outputs: vec![FragmentOutput {
+            legacy_label: Some("success".to_owned()),
+            ..FragmentOutput::unlabeled(0)
         }],
-        ..Piece::one("collect", config)
+        ..GraphFragment::single("collect", config)
     })
 }
 
-/// Holds messages for a person.
-fn approve(settings: Settings<'_>, context: &mut Context<'_>) -> Piece {
-    let message = "what waits stands among the dead letters: put it back to let it go on, or discard it. Nothing goes on from a message that is turned down";
-    context.remarks.differs(&context.at, message);
+/// Converts `approval`, which holds messages for manual review.
+fn approve(settings: LegacyConfig<'_>, context: &mut ImportContext<'_>) -> GraphFragment {
+    let message = "messages awaiting approval are listed as dead letters: replay one to approve it, or \
+     discard it. Rejected messages are not routed anywhere";
+    context.remarks.differs(&context.pointer, message);
     let title = settings.json("form").and_then(|form| {
         let title = form.get("title")?.as_str()?;
         Some(title.to_owned())
     });
     let config = title.map_or(Value::Null, |title| json!({"question": title}));
-    Piece::forked(Made::new("approve", config), &[("approved", "")])
+    GraphFragment::branching(FragmentStep::new("approve", config), &[("approved", "")])
 }
 
-/// Lets each thing through once. A message without the key is none of these, and passes.
-fn once(settings: Settings<'_>, context: &mut Context<'_>) -> Result<Piece, String> {
+/// Converts `deduplicate`. Messages without the key pass through.
+fn deduplicate(
+    settings: LegacyConfig<'_>,
+    context: &mut ImportContext<'_>,
+) -> Result<GraphFragment, String> {
     let path = settings.path("keyPath");
     let path = if path.is_empty() {
         "id".to_owned()
     } else {
         path
     };
-    let key = field(&path).ok_or_else(|| format!("the path `{path}` may mean several fields"))?;
-    let message = "a thing is remembered for a day, `within`; the Go Hermod remembers the last 100,000 and more, until it is started again";
-    context.remarks.differs(&context.at, message);
-    let has_key = Made::new("condition", json!({"vrl": format!("{key} != null")}));
-    let mut piece = Piece::forked(has_key, &[("true", "true")]);
-    piece = piece.then(Piece::one("deduplicate", json!({"by": [path]})));
-    piece.ways.push(Way {
-        ours: "false".to_owned(),
-        ..Way::plain(0)
+    let key = field(&path).ok_or_else(|| format!("path `{path}` may match more than one field"))?;
+    let message = "keys are remembered for one day (`within`); Go Hermod remembers at least the last 100,000 \
+     keys, until it restarts";
+    context.remarks.differs(&context.pointer, message);
+    let has_key = FragmentStep::new("condition", json!({"vrl": format!("{key} != null")}));
+    let mut piece = GraphFragment::branching(has_key, &[("true", "true")]);
+    piece = piece.then(GraphFragment::single("deduplicate", json!({"by": [path]})));
+    piece.outputs.push(FragmentOutput {
+        label: "false".to_owned(),
+        ..FragmentOutput::unlabeled(0)
     });
-    piece.ways.push(Way {
-        theirs: Some("duplicate".to_owned()),
-        ours: "duplicate".to_owned(),
-        is_beside: true,
-        ..Way::plain(1)
+    piece.outputs.push(FragmentOutput {
+        legacy_label: Some("duplicate".to_owned()),
+        label: "duplicate".to_owned(),
+        is_side_output: true,
+        ..FragmentOutput::unlabeled(1)
     });
     Ok(piece)
 }
 
-fn log(settings: Settings<'_>) -> Result<Piece, String> {
+fn log(settings: LegacyConfig<'_>) -> Result<GraphFragment, String> {
     let level = match settings.text("level").to_ascii_lowercase().as_str() {
         "debug" | "trace" => "debug",
         "warn" | "warning" => "warn",
@@ -343,10 +394,13 @@ fn log(settings: Settings<'_>) -> Result<Piece, String> {
     let shown = if path.is_empty() {
         ".".to_owned()
     } else {
-        subject(&path)
-            .ok_or_else(|| format!("the path `{path}` may mean several fields"))?
+        read_path(&path)
+            .ok_or_else(|| format!("path `{path}` may match more than one field"))?
             .text
     };
     let program = format!("{} + encode_json({shown})", quoted(&format!("{text} ")));
-    Ok(Piece::one("log", json!({"level": level, "vrl": program})))
+    Ok(GraphFragment::single(
+        "log",
+        json!({"level": level, "vrl": program}),
+    ))
 }

@@ -1,57 +1,58 @@
-//! What is said about an import.
+//! Remarks that an import reports to the user.
 
 use std::collections::HashSet;
 
-/// What a remark is about.
+/// Category of an import remark.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
-pub enum RemarkKind {
-    /// It was carried over, and does something else in a case that is named.
+pub enum ImportRemarkKind {
+    /// The item was imported, but behaves differently in the case described.
     Differs,
-    /// It was not carried over. The document is refused until a person has settled it, or goes without what is named.
+    /// The item was not imported. The document either is invalid until a user resolves this, or
+    /// lacks the item.
     LeftOut,
 }
 
-/// Something to say about what was imported.
+/// A remark about an imported item.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 #[non_exhaustive]
-pub struct Remark {
-    /// JSON pointer to it in what was given.
+pub struct ImportRemark {
+    /// JSON pointer to the item in the input.
     pub pointer: String,
-    /// What it is about.
-    pub kind: RemarkKind,
-    /// What it is, and what to do.
+    /// Category of the remark.
+    pub kind: ImportRemarkKind,
+    /// Description of the issue and what to do about it.
     pub message: String,
 }
 
-/// Remarks in the order in which they were made.
+/// Remarks in the order in which they were reported.
 #[derive(Default)]
-pub(super) struct Remarks {
-    pub(super) all: Vec<Remark>,
-    said: HashSet<String>,
+pub(super) struct ImportRemarks {
+    pub(super) all: Vec<ImportRemark>,
+    reported: HashSet<String>,
 }
 
-impl Remarks {
-    /// Says what is different here; a sentence stands once, at the first place that it is about.
+impl ImportRemarks {
+    /// Reports a difference in behavior. Each message is reported once, at its first occurrence.
     pub(super) fn differs(&mut self, at: &str, message: impl Into<String>) {
         let message = message.into();
-        if self.said.insert(message.clone()) {
-            self.add(at, RemarkKind::Differs, message);
+        if self.reported.insert(message.clone()) {
+            self.add(at, ImportRemarkKind::Differs, message);
         }
     }
 
-    /// Says what was left out.
+    /// Reports an item that was not imported.
     pub(super) fn left_out(&mut self, at: &str, message: impl Into<String>) {
         let message = message.into();
-        // Parts of a workflow may stand in several documents.
-        if self.said.insert(format!("{at} {message}")) {
-            self.add(at, RemarkKind::LeftOut, message);
+        // Part of a workflow can appear in several documents.
+        if self.reported.insert(format!("{at} {message}")) {
+            self.add(at, ImportRemarkKind::LeftOut, message);
         }
     }
 
-    fn add(&mut self, at: &str, kind: RemarkKind, message: String) {
-        self.all.push(Remark {
+    fn add(&mut self, at: &str, kind: ImportRemarkKind, message: String) {
+        self.all.push(ImportRemark {
             pointer: at.to_owned(),
             kind,
             message,

@@ -1,15 +1,16 @@
-//! The configuration of a node of the Go Hermod, whose values may stand there as text.
+//! Accessors for the configuration of a Go Hermod step, where any value may be encoded as a string.
 
 use serde_json::{Map, Value};
 
 use super::time;
 
-/// A configuration.
+/// The configuration of a Go Hermod step, connector or workflow.
 #[derive(Clone, Copy)]
-pub(super) struct Settings<'a>(pub(super) &'a Map<String, Value>);
+pub(super) struct LegacyConfig<'a>(pub(super) &'a Map<String, Value>);
 
-impl Settings<'_> {
-    /// Returns a text; an empty one if there is none. A number is the text that it is written as.
+impl LegacyConfig<'_> {
+    /// Returns the value as a string, or an empty string if it is missing. A number keeps its
+    /// original notation.
     pub(super) fn text(self, key: &str) -> String {
         match self.0.get(key) {
             Some(Value::String(text)) => text.trim().to_owned(),
@@ -18,7 +19,7 @@ impl Settings<'_> {
         }
     }
 
-    /// Returns a text, or another one where there is none.
+    /// Returns the value as a string, or `default` if it is missing or empty.
     pub(super) fn text_or(self, key: &str, default: &str) -> String {
         let text = self.text(key);
         if text.is_empty() {
@@ -28,15 +29,15 @@ impl Settings<'_> {
         }
     }
 
-    /// Returns the path of a field, without what the Go Hermod lets stand in front of it.
+    /// Returns a field path without the optional prefixes that Go Hermod accepts.
     pub(super) fn path(self, key: &str) -> String {
         let text = self.text(key);
         let path = text.strip_prefix("$.").unwrap_or(&text);
         path.strip_prefix("source.").unwrap_or(path).to_owned()
     }
 
-    /// Returns the names in a path.
-    pub(super) fn steps(path: &str) -> std::str::Split<'_, char> {
+    /// Splits a path into its segments.
+    pub(super) fn segments(path: &str) -> std::str::Split<'_, char> {
         path.strip_prefix("$.").unwrap_or(path).split('.')
     }
 
@@ -47,7 +48,7 @@ impl Settings<'_> {
             .filter(|number: &f64| number.is_finite())
     }
 
-    /// Returns whether it says yes.
+    /// Returns whether the value is truthy.
     pub(super) fn flag(self, key: &str) -> bool {
         matches!(
             self.text(key).to_ascii_lowercase().as_str(),
@@ -59,7 +60,7 @@ impl Settings<'_> {
         time::duration(&self.text(key))
     }
 
-    /// Returns a list that stands there as such or as its text.
+    /// Returns an array, given either directly or as a JSON string.
     pub(super) fn list(self, key: &str) -> Option<Vec<Value>> {
         match self.json(key)? {
             Value::Array(items) => Some(items),
@@ -67,7 +68,7 @@ impl Settings<'_> {
         }
     }
 
-    /// Returns the texts of a list, which may have commas between them.
+    /// Returns the strings of an array or a comma-separated list.
     pub(super) fn texts(self, key: &str) -> Vec<String> {
         let text = |item: &Value| {
             item.as_str()
@@ -84,7 +85,7 @@ impl Settings<'_> {
             .collect()
     }
 
-    /// Returns a value that stands there as such or as the text of its JSON.
+    /// Returns a value, given either directly or as a JSON string.
     pub(super) fn json(self, key: &str) -> Option<Value> {
         match self.0.get(key)? {
             Value::String(text) => hermod_sdk::parse_json(text.as_bytes()).ok(),

@@ -1,66 +1,73 @@
-//! One transformation of the Go Hermod as a piece of the graph.
+//! Converts one Go Hermod transformation into a graph fragment.
 
 use serde_json::{Map, Value, json};
 
 use super::{
-    condition::Conditions,
+    condition::LegacyConditions,
     fields,
-    lookup::{self, Asked},
-    piece::{ERROR, Made, Piece, Way},
-    remarks::Remarks,
-    settings::Settings,
-    shapes, time,
-    wants::{self, LONGEST},
+    fragment::{ERROR, FragmentOutput, FragmentStep, GraphFragment},
+    lookup::{self, LookupSources},
+    remarks::ImportRemarks,
+    reshape,
+    settings::LegacyConfig,
+    time,
+    unsupported::{self, STATE_TTL_MAX},
 };
 use crate::{
-    document::NodeDocument,
-    graph::{self, Goal},
+    document::StepDocument,
+    graph::{self, GraphTarget},
 };
 
-/// The type of a node that stands where messages are slowed down, until their sinks are told.
-pub(super) const LIMIT: &str = "rate_limit";
+/// Type of a temporary step that marks a rate limit until the limit is moved to the downstream
+/// sinks.
+pub(super) const RATE_LIMIT: &str = "rate_limit";
 
-/// What stands around a transformation.
-pub(super) struct Context<'a> {
+/// Context in which a transformation is converted.
+pub(super) struct ImportContext<'a> {
     pub(super) workflow: &'a str,
     pub(super) node: &'a str,
-    /// Pointer to the node's configuration.
-    pub(super) at: String,
-    pub(super) remarks: &'a mut Remarks,
-    pub(super) asked: &'a mut Asked,
+    /// JSON pointer to the step's configuration.
+    pub(super) pointer: String,
+    pub(super) remarks: &'a mut ImportRemarks,
+    pub(super) lookups: &'a mut LookupSources,
 }
 
-/// Makes a piece of a transformation. One that has no equal is left as a node that a person has to replace.
-pub(super) fn step(kind: &str, config: &Map<String, Value>, context: &mut Context<'_>) -> Piece {
-    let made = make(kind, Settings(config), context);
-    finish(made, config, context)
-}
-
-/// Completes a piece by what nodes of all types may say, and holds it against the rules of this Hermod.
-pub(super) fn finish(
-    made: Result<Piece, String>,
+/// Converts a transformation. One with no equivalent becomes a placeholder step that the user must
+/// replace.
+pub(super) fn step(
+    kind: &str,
     config: &Map<String, Value>,
-    context: &mut Context<'_>,
-) -> Piece {
-    let made = made.map(|piece| on_error(piece, Settings(config), context));
-    let made = made.and_then(|piece| match flaw(&piece) {
-        Some(flaw) => Err(flaw),
-        None => Ok(piece),
+    context: &mut ImportContext<'_>,
+) -> GraphFragment {
+    let result = convert_transformation(kind, LegacyConfig(config), context);
+    finish(result, config, context)
+}
+
+/// Applies the settings common to all step types, then validates the fragment.
+pub(super) fn finish(
+    result: Result<GraphFragment, String>,
+    config: &Map<String, Value>,
+    context: &mut ImportContext<'_>,
+) -> GraphFragment {
+    let result = result.map(|fragment| apply_error_policy(fragment, LegacyConfig(config), context));
+    let result = result.and_then(|fragment| match first_validation_error(&fragment) {
+        Some(problem) => Err(problem),
+        None => Ok(fragment),
     });
-    made.unwrap_or_else(|reason| {
-        context.remarks.left_out(&context.at, &*reason);
-        Piece::unfinished(&reason, config)
+    result.unwrap_or_else(|reason| {
+        context.remarks.left_out(&context.pointer, &*reason);
+        GraphFragment::unfinished(&reason, config)
     })
 }
 
-/// Returns what is wrong with a node of a piece.
-fn flaw(piece: &Piece) -> Option<String> {
-    let own = piece
+/// Returns the first validation error in the fragment's steps.
+fn first_validation_error(fragment: &GraphFragment) -> Option<String> {
+    let own = fragment
         .nodes
         .iter()
-        .filter(|node| !matches!(node.kind.as_str(), "" | LIMIT | "sink" | "source"));
+        .filter(|node| !matches!(node.kind.as_str(), "" | RATE_LIMIT | "sink" | "source"));
     let documents = own.map(|node| {
-        Some(NodeDocument {
+        Some(StepDocument {
             id: "node".to_owned(),
             kind: node.kind.clone(),
             ref_id: String::new(),
@@ -69,28 +76,32 @@ fn flaw(piece: &Piece) -> Option<String> {
     });
     let documents: Vec<_> = documents.collect();
     documents.iter().find_map(|document| {
-        let problems = graph::check_nodes(std::slice::from_ref(document), Goal::Anywhere);
+        let problems = graph::check_steps(std::slice::from_ref(document), GraphTarget::Anywhere);
         let first = problems.iter().next()?;
         Some(first.message.clone())
     })
 }
 
-fn make(kind: &str, settings: Settings<'_>, context: &mut Context<'_>) -> Result<Piece, String> {
-    let (at, remarks) = (context.at.clone(), &mut *context.remarks);
+fn convert_transformation(
+    kind: &str,
+    settings: LegacyConfig<'_>,
+    context: &mut ImportContext<'_>,
+) -> Result<GraphFragment, String> {
+    let (at, remarks) = (context.pointer.clone(), &mut *context.remarks);
     match kind {
         "set" => fields::set(settings, true, &at, remarks),
         "advanced" => fields::set(settings, false, &at, remarks),
         "mapping" => fields::translate(settings),
         "filter_data" | "validate" => filter(kind, settings, &at, remarks),
         "data_conversion" => convert(settings),
-        "char_map" => shapes::letters(settings),
+        "char_map" => reshape::char_map(settings),
         "mask" => Ok(mask(settings, &at, remarks)),
-        "foreach" | "fanout" => shapes::elements(settings, &at, remarks),
-        "pivot" => shapes::pivot(settings),
-        "unpivot" => shapes::unpivot(settings, &at, remarks),
-        "multicast" => shapes::copies(settings, &at, remarks),
-        "dq_scorer" => shapes::completeness(settings),
-        "audit" => Ok(shapes::audit(
+        "foreach" | "fanout" => reshape::fanout(settings, &at, remarks),
+        "pivot" => reshape::pivot(settings),
+        "unpivot" => reshape::unpivot(settings, &at, remarks),
+        "multicast" => reshape::multicast(settings, &at, remarks),
+        "dq_scorer" => reshape::quality_score(settings),
+        "audit" => Ok(reshape::audit(
             settings,
             (context.workflow, context.node),
             &at,
@@ -99,88 +110,97 @@ fn make(kind: &str, settings: Settings<'_>, context: &mut Context<'_>) -> Result
         "sampling" => Ok(sample(settings)),
         "row_count" => Ok(count_rows(settings, &at, remarks)),
         "aggregate" => aggregate(settings, &at, remarks),
-        "rate_limit" => limit(settings, &at, remarks),
-        "validator" => types(settings),
+        "rate_limit" => rate_limit(settings, &at, remarks),
+        "validator" => validator(settings),
         "db_lookup" => lookup::database(settings, &at, context),
         "api_lookup" => lookup::service(settings, &at, context),
         "lua" => {
             let script = settings.text("script");
             Ok(if script.is_empty() {
-                Piece::nothing()
+                GraphFragment::noop()
             } else {
-                Piece::one("lua", json!({"script": script}))
+                GraphFragment::single("lua", json!({"script": script}))
             })
         }
-        "" => Err("`transType` is missing, and the Go Hermod lets every message pass".to_owned()),
-        _ => Err(wants::transformation(kind)),
+        "" => Err("`transType` is missing, so Go Hermod passes every message through".to_owned()),
+        _ => Err(unsupported::transformation(kind)),
     }
 }
 
-/// Says what becomes of messages on which the nodes fail, and marks messages where that is wanted.
-fn on_error(mut piece: Piece, settings: Settings<'_>, context: &mut Context<'_>) -> Piece {
-    let (wanted, status) = (settings.text("onError"), settings.text("statusField"));
-    let failing = piece.failing();
-    if wanted == "drop" {
+/// Applies the `onError` policy, and records the outcome in `statusField` if that is set.
+fn apply_error_policy(
+    mut fragment: GraphFragment,
+    settings: LegacyConfig<'_>,
+    context: &mut ImportContext<'_>,
+) -> GraphFragment {
+    let (policy, status) = (settings.text("onError"), settings.text("statusField"));
+    let failing = fragment.fallible_steps();
+    if policy == "drop" {
         for at in &failing {
-            piece.nodes[*at]
+            fragment.nodes[*at]
                 .config
                 .insert("on_error".to_owned(), "drop".into());
         }
     }
-    if piece.ways.iter().any(|way| way.theirs.is_some()) || piece.is_unfinished() {
-        return piece;
+    if fragment
+        .outputs
+        .iter()
+        .any(|mode| mode.legacy_label.is_some())
+        || fragment.is_unfinished()
+    {
+        return fragment;
     }
     if !status.is_empty() {
-        piece = piece.then(fields::mark(&status));
-        if wanted == "continue" {
-            let last = piece.nodes.len();
-            piece.nodes.extend(fields::mark_failed(&status).nodes);
-            piece
+        fragment = fragment.then(fields::mark_succeeded(&status));
+        if policy == "continue" {
+            let last = fragment.nodes.len();
+            fragment.nodes.extend(fields::mark_failed(&status).nodes);
+            fragment
                 .edges
                 .extend(failing.iter().map(|at| (*at, ERROR.to_owned(), last)));
-            piece.ways.push(Way::plain(last));
+            fragment.outputs.push(FragmentOutput::unlabeled(last));
         }
-    } else if wanted == "continue" {
+    } else if policy == "continue" {
         for at in &failing {
-            piece.nodes[*at]
+            fragment.nodes[*at]
                 .config
                 .insert("on_error".to_owned(), "continue".into());
         }
     }
-    let remembers = piece
+    let is_stateful = fragment
         .nodes
         .iter()
-        .any(|node| graph::kind_that_remembers(&node.kind).is_some());
-    if matches!(wanted.as_str(), "continue" | "drop") && remembers {
-        context.remarks.differs(&context.at, "a message that a node cannot take which remembers becomes a dead letter, whatever `onError` says");
+        .any(|node| graph::stateful_kind(&node.kind).is_some());
+    if matches!(policy.as_str(), "continue" | "drop") && is_stateful {
+        context.remarks.differs(&context.pointer, "a message that fails in a stateful operator always becomes a dead letter, regardless of `onError`");
     }
-    piece
+    fragment
 }
 
 fn filter(
     kind: &str,
-    settings: Settings<'_>,
+    settings: LegacyConfig<'_>,
     at: &str,
-    remarks: &mut Remarks,
-) -> Result<Piece, String> {
-    let conditions = Conditions::read(settings.0)?;
+    remarks: &mut ImportRemarks,
+) -> Result<GraphFragment, String> {
+    let conditions = LegacyConditions::parse(settings.0)?;
     if kind == "validate" || settings.flag("asField") {
         let to = settings.text_or("targetField", "is_valid");
-        return fields::write(&to, &format!("({})", conditions.code()?));
+        return fields::write(&to, &format!("({})", conditions.to_vrl()?));
     }
     if conditions.is_empty() {
-        return Ok(Piece::nothing());
+        return Ok(GraphFragment::noop());
     }
-    Ok(Piece::one(
+    Ok(GraphFragment::single(
         "filter",
         Value::Object(conditions.config(at, remarks)?),
     ))
 }
 
-fn convert(settings: Settings<'_>) -> Result<Piece, String> {
+fn convert(settings: LegacyConfig<'_>) -> Result<GraphFragment, String> {
     let field = settings.path("field");
     if field.is_empty() {
-        return Ok(Piece::nothing());
+        return Ok(GraphFragment::noop());
     }
     let to = settings.text("targetType").to_ascii_lowercase();
     let to = match to.as_str() {
@@ -191,12 +211,12 @@ fn convert(settings: Settings<'_>) -> Result<Piece, String> {
         "date" | "datetime" | "time" => "time",
         _ => {
             return Err(format!(
-                "there is no type `{to}`; there are `integer`, `number`, `boolean`, `text`, `time`, `json`"
+                "unknown type `{to}`; expected `integer`, `number`, `boolean`, `text`, `time` or `json`"
             ));
         }
     };
-    let place = settings.text_or("targetField", &field);
-    let mut config = json!({"fields": [place], "to": to});
+    let target = settings.text_or("targetField", &field);
+    let mut config = json!({"fields": [target], "to": to});
     let format = settings.text("format");
     if to == "time" && !format.is_empty() {
         config["format"] = time::layout(&format).into();
@@ -205,33 +225,38 @@ fn convert(settings: Settings<'_>) -> Result<Piece, String> {
     if matches!(on_failure.as_str(), "null" | "keep") {
         config["on_failure"] = on_failure.into();
     }
-    let convert = Piece::one("convert", config);
-    if place == field {
+    let convert = GraphFragment::single("convert", config);
+    if target == field {
         return Ok(convert);
     }
-    Ok(fields::copy(&field, &place)?.then(convert))
+    Ok(fields::copy(&field, &target)?.then(convert))
 }
 
-fn mask(settings: Settings<'_>, at: &str, remarks: &mut Remarks) -> Piece {
-    // Templates of the Go Hermod name several fields, which it does not read.
+fn mask(settings: LegacyConfig<'_>, at: &str, remarks: &mut ImportRemarks) -> GraphFragment {
+    // Go Hermod's templates list several fields, although Go Hermod itself ignores that key.
     let mut named = settings.texts("fields");
     let field = settings.path("field");
     if !matches!(field.as_str(), "" | "*") {
         named = vec![field];
     }
-    let way = match settings.text("maskType").as_str() {
+    let mode = match settings.text("maskType").as_str() {
         "email" => "email",
         "partial" => "partial",
         "pii" => "personal",
         _ => "all",
     };
     if !named.is_empty() {
-        remarks.differs(at, "what is hidden has three stars here and four there, and of a short text `partial` leaves nothing open");
-        return Piece::one("mask", json!({"fields": named, "way": way}));
+        remarks.differs(
+            at,
+            "masked values have three asterisks instead of Go Hermod's four, and `partial` masks \
+         short strings completely",
+        );
+        return GraphFragment::single("mask", json!({"fields": named, "way": mode}));
     }
-    remarks.differs(at, "all texts of a message are hidden; the Go Hermod leaves those open that do not stand in an object or a list");
-    let hidden = match way {
-        "personal" => return Piece::one("mask", json!({"names": ["*"], "way": way})),
+    remarks.differs(at, "every string in the message is masked; Go Hermod does not mask strings that are not inside \
+     an object or array");
+    let masked = match mode {
+        "personal" => return GraphFragment::single("mask", json!({"names": ["*"], "way": mode})),
         "email" => {
             r#"{ parts = split(string!(value), "@"); if length(parts) == 2 { truncate(to_string!(parts[0]), 1) + "****@" + to_string!(parts[1]) } else { "****" } }"#
         }
@@ -240,43 +265,52 @@ fn mask(settings: Settings<'_>, at: &str, remarks: &mut Remarks) -> Piece {
         }
         _ => r#""****""#,
     };
-    Piece::program(format!(
-        ". = map_values(., recursive: true) -> |value| {{ if is_string(value) {{ {hidden} }} else {{ value }} }}"
+    GraphFragment::program(format!(
+        ". = map_values(., recursive: true) -> |value| {{ if is_string(value) {{ {masked} }} else {{ value }} }}"
     ))
 }
 
-fn sample(settings: Settings<'_>) -> Piece {
+fn sample(settings: LegacyConfig<'_>) -> GraphFragment {
     if settings.text("type") != "row" {
         let percent = settings.number("percentage").unwrap_or(0.0);
-        return Piece::one("sample", json!({"percent": percent.clamp(0.0, 100.0)}));
+        return GraphFragment::single("sample", json!({"percent": percent.clamp(0.0, 100.0)}));
     }
     let every = settings.number("n").unwrap_or(0.0) as u64;
     if every <= 1 {
-        return Piece::nothing();
+        return GraphFragment::noop();
     }
     let number = "_row_of_sample";
-    let count = Piece::one("count", json!({"to": number, "forget_after": LONGEST}));
-    let filter = Piece::one(
+    let count = GraphFragment::single(
+        "count",
+        json!({"to": number, "forget_after": STATE_TTL_MAX}),
+    );
+    let filter = GraphFragment::single(
         "filter",
         json!({"vrl": format!("mod(to_int!(.{number}), {every}) == 0")}),
     );
-    count
-        .then(filter)
-        .then(Piece::one("drop_fields", json!({"fields": [number]})))
+    count.then(filter).then(GraphFragment::single(
+        "drop_fields",
+        json!({"fields": [number]}),
+    ))
 }
 
-fn count_rows(settings: Settings<'_>, at: &str, remarks: &mut Remarks) -> Piece {
+fn count_rows(settings: LegacyConfig<'_>, at: &str, remarks: &mut ImportRemarks) -> GraphFragment {
     if !settings.flag("asField") {
-        remarks.differs(at, "a number of messages that no message has needs no node: each node is counted, and shown in the editor and in the metrics");
-        return Piece::nothing();
+        remarks.differs(at, "no step is needed just to count messages: the editor and the metrics show a count for every step");
+        return GraphFragment::noop();
     }
-    remarks.differs(at, wants::BEGINS_ANEW);
+    remarks.differs(at, unsupported::COUNTERS_RESET_REMARK);
     let to = settings.text_or("variableName", "row_count");
-    Piece::one("count", json!({"to": to, "forget_after": LONGEST}))
+    GraphFragment::single("count", json!({"to": to, "forget_after": STATE_TTL_MAX}))
 }
 
-/// The sum or the number of all messages so far is a `count`; what is reckoned for a window is told by a message of its own here.
-fn aggregate(settings: Settings<'_>, at: &str, remarks: &mut Remarks) -> Result<Piece, String> {
+/// Converts a running sum or count to a `count` step. Windowed aggregates are not converted,
+/// because Hermod emits them as separate messages.
+fn aggregate(
+    settings: LegacyConfig<'_>,
+    at: &str,
+    remarks: &mut ImportRemarks,
+) -> Result<GraphFragment, String> {
     let (field, function) = (settings.path("field"), settings.text("type"));
     let window = settings.duration("window");
     let is_running =
@@ -287,50 +321,67 @@ fn aggregate(settings: Settings<'_>, at: &str, remarks: &mut Remarks) -> Result<
         .filter(|path| !path.is_empty())
         .collect();
     if !is_running || !matches!(function.as_str(), "sum" | "count") {
-        return Err(wants::windows(settings, &function, &to, &by));
+        return Err(unsupported::windowed_aggregate(
+            settings, &function, &to, &by,
+        ));
     }
-    remarks.differs(at, wants::BEGINS_ANEW);
+    remarks.differs(at, unsupported::COUNTERS_RESET_REMARK);
     let mut config =
-        json!({"to": to, "forget_after": window.unwrap_or_else(|| LONGEST.to_owned())});
+        json!({"to": to, "forget_after": window.unwrap_or_else(|| STATE_TTL_MAX.to_owned())});
     if function == "sum" {
         config["field"] = field.into();
     }
     if !by.is_empty() {
         config["by"] = by.into();
     }
-    Ok(Piece::one("count", config))
+    Ok(GraphFragment::single("count", config))
 }
 
-fn limit(settings: Settings<'_>, at: &str, remarks: &mut Remarks) -> Result<Piece, String> {
+fn rate_limit(
+    settings: LegacyConfig<'_>,
+    at: &str,
+    remarks: &mut ImportRemarks,
+) -> Result<GraphFragment, String> {
     if settings.text("strategy") == "drop" || !settings.text("keyField").is_empty() {
-        return Err("messages are not dropped for coming too fast, and not slowed down by a field: a sink has `rate_limit` beside its `config`, and what waits stays in the buffer".to_owned());
+        return Err(
+            "rate limits cannot drop messages or apply per key; set `rate_limit` next to a sink's \
+         `config`, and excess messages wait in the buffer"
+                .to_owned(),
+        );
     }
     let rate = settings
         .number("mps")
         .filter(|rate| *rate > 0.0)
         .unwrap_or(100.0);
     if rate < 1.0 {
-        return Err("less than one message in a second is not possible; the least is `rate_limit: 1` beside the `config` of a sink".to_owned());
+        return Err("rates below one message per second are not supported; the minimum is `rate_limit: 1`, \
+         set next to a sink's `config`".to_owned());
     }
-    remarks.differs(at, "the limit stands beside the `config` of the sinks behind the node, `rate_limit`; what waits stays in the buffer");
-    let mut made = Made::new(LIMIT, Value::Null);
-    made.config.insert("rate".to_owned(), (rate as u64).into());
-    Ok(Piece::of(made))
+    remarks.differs(
+        at,
+        "the limit was moved to `rate_limit` next to the `config` of each downstream sink; excess \
+     messages wait in the buffer",
+    );
+    let mut result = FragmentStep::new(RATE_LIMIT, Value::Null);
+    result
+        .config
+        .insert("rate".to_owned(), (rate as u64).into());
+    Ok(GraphFragment::from_step(result))
 }
 
-/// `validator`: names fields with their types.
-pub(super) fn types(settings: Settings<'_>) -> Result<Piece, String> {
+/// `validator`: converts a map of field names and types to a JSON Schema.
+pub(super) fn validator(settings: LegacyConfig<'_>) -> Result<GraphFragment, String> {
     let schema = match settings.json("schema") {
         Some(Value::Object(schema)) if !schema.is_empty() => schema,
         None | Some(Value::Object(_)) if settings.text("schema").is_empty() => {
-            return Ok(Piece::nothing());
+            return Ok(GraphFragment::noop());
         }
-        _ => return Err("`schema` is not an object of fields and their types".to_owned()),
+        _ => return Err("`schema` must be an object that maps fields to types".to_owned()),
     };
-    let mut whole = json!({"type": "object"});
+    let mut root = json!({"type": "object"});
     for (path, kind) in &schema {
         let kind = kind.as_str().unwrap_or_default().to_ascii_lowercase();
-        let wanted = match kind.as_str() {
+        let field_schema = match kind.as_str() {
             "" => json!({"not": {"type": "null"}}),
             "string" => json!({"type": "string"}),
             "float" | "float64" | "number" | "int" | "integer" | "int64" => {
@@ -341,20 +392,20 @@ pub(super) fn types(settings: Settings<'_>) -> Result<Piece, String> {
             "[]" | "array" | "slice" => json!({"type": "array"}),
             _ => {
                 return Err(format!(
-                    "there is no type `{kind}`; write a JSON Schema into a node `validate`"
+                    "unknown type `{kind}`; use a `validate` step with a JSON Schema"
                 ));
             }
         };
-        let mut place = &mut whole;
-        for name in Settings::steps(path) {
-            let required = place["required"].as_array().cloned().unwrap_or_default();
-            if !required.iter().any(|known| known == name) {
-                place["required"] = required.into_iter().chain([name.into()]).collect();
+        let mut target = &mut root;
+        for name in LegacyConfig::segments(path) {
+            let required = target["required"].as_array().cloned().unwrap_or_default();
+            if !required.iter().any(|existing| existing == name) {
+                target["required"] = required.into_iter().chain([name.into()]).collect();
             }
-            place["type"] = "object".into();
-            place = &mut place["properties"][name];
+            target["type"] = "object".into();
+            target = &mut target["properties"][name];
         }
-        *place = wanted;
+        *target = field_schema;
     }
-    Ok(Piece::one("validate", json!({"schema": whole})))
+    Ok(GraphFragment::single("validate", json!({"schema": root})))
 }

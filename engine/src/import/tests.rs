@@ -1,25 +1,25 @@
-//! What the Go Hermod would make of a message, and what an imported workflow makes of it.
+//! Tests that an imported workflow processes messages as the Go Hermod would.
 
 mod connectors;
-mod given;
+mod input_formats;
 mod lookups;
-mod nodes;
-mod shapes;
-mod steps;
+mod reshaping;
+mod step_types;
+mod transformations;
 
 use serde_json::{Value, json};
 
-use super::{Imported, RemarkKind, import};
+use super::{ImportOutcome, ImportRemarkKind, import};
 use crate::{check, document::tests::CATALOG, run_tests};
 
-/// Returns an export with nodes between a source `in` and a sink `out`, to which the last one leads.
+/// Builds an export that chains the given steps between the source `in` and the sink `out`.
 fn export(nodes: &[Value]) -> Value {
     let mut all = vec![json!({"id": "in", "type": "source", "ref_id": "src"})];
     all.extend(nodes.iter().cloned());
     all.push(json!({"id": "out", "type": "sink", "ref_id": "out"}));
     let ids: Vec<_> = all.iter().map(|node| node["id"].clone()).collect();
-    let edges = ids.windows(2).enumerate().map(|(nth, ends)| {
-        json!({"id": format!("e{nth}"), "source_id": ends[0], "target_id": ends[1], "source_handle": "", "config": {}})
+    let edges = ids.windows(2).enumerate().map(|(index, ends)| {
+        json!({"id": format!("e{index}"), "source_id": ends[0], "target_id": ends[1], "source_handle": "", "config": {}})
     });
     json!({
         "workflow": {"id": "w", "name": "W", "active": true, "nodes": all, "edges": edges.collect::<Value>()},
@@ -31,31 +31,32 @@ fn node(kind: &str, config: &Value) -> Value {
     json!({"id": "n", "type": kind, "config": config, "x": 10, "y": 20})
 }
 
-/// Returns a `transformation` as the Go Hermod writes it.
+/// Builds a `transformation` step in the Go Hermod's format.
 fn step(kind: &str, config: &Value) -> Value {
     let mut config = config.clone();
     config["transType"] = kind.into();
     node("transformation", &config)
 }
 
-fn imported(given: &Value) -> Imported {
-    import(given, &CATALOG)
+fn run_import(input: &Value) -> ImportOutcome {
+    import(input, &CATALOG)
 }
 
-/// Returns the sentences of a kind.
-fn said(imported: &Imported, kind: RemarkKind) -> Vec<String> {
+/// Returns the remarks of one kind, formatted as `pointer: message`.
+fn remark_messages(imported: &ImportOutcome, kind: ImportRemarkKind) -> Vec<String> {
     let remarks = imported.remarks.iter().filter(|remark| remark.kind == kind);
     remarks
         .map(|remark| format!("{}: {}", remark.pointer, remark.message))
         .collect()
 }
 
-/// Runs messages through an imported workflow, and holds what its sinks are given against what is expected.
+/// Runs messages through an imported workflow and asserts that its sinks receive the expected
+/// output.
 #[track_caller]
-fn run(export: &Value, payloads: &[Value], expected: &Value) -> Imported {
-    let imported = imported(export);
+fn run(export: &Value, payloads: &[Value], expected: &Value) -> ImportOutcome {
+    let imported = run_import(export);
     assert_eq!(
-        said(&imported, RemarkKind::LeftOut),
+        remark_messages(&imported, ImportRemarkKind::LeftOut),
         [""; 0],
         "{:#}",
         imported.documents[0]
@@ -66,7 +67,7 @@ fn run(export: &Value, payloads: &[Value], expected: &Value) -> Imported {
     let messages: Vec<_> = payloads
         .iter()
         .enumerate()
-        .map(|(nth, payload)| json!({"id": format!("m{nth}"), "payload": payload}))
+        .map(|(index, payload)| json!({"id": format!("m{index}"), "payload": payload}))
         .collect();
     let mut test = json!({"name": "t", "expect": expected});
     test["messages"] = messages.into();
@@ -81,9 +82,9 @@ fn run(export: &Value, payloads: &[Value], expected: &Value) -> Imported {
     imported
 }
 
-/// Runs one message through one node.
+/// Runs one message through one step and asserts its output.
 #[track_caller]
-fn gives(node: &Value, payload: &Value, expected: &Value) -> Imported {
+fn assert_output(node: &Value, payload: &Value, expected: &Value) -> ImportOutcome {
     run(
         &export(std::slice::from_ref(node)),
         std::slice::from_ref(payload),
@@ -91,9 +92,9 @@ fn gives(node: &Value, payload: &Value, expected: &Value) -> Imported {
     )
 }
 
-/// Holds that a message is dropped on purpose.
+/// Asserts that the step drops the message without an error.
 #[track_caller]
-fn drops(node: &Value, payload: &Value) {
+fn assert_drops(node: &Value, payload: &Value) {
     run(
         &export(std::slice::from_ref(node)),
         std::slice::from_ref(payload),
@@ -101,12 +102,13 @@ fn drops(node: &Value, payload: &Value) {
     );
 }
 
-/// Holds that a node is left for a person to finish, with a workflow that is refused until then; returns what is said.
+/// Asserts that a step is imported as a placeholder to finish by hand, which makes the workflow
+/// invalid until then. Returns the remark.
 #[track_caller]
-fn unfinished(node: &Value) -> String {
-    let imported = imported(&export(std::slice::from_ref(node)));
-    let said = said(&imported, RemarkKind::LeftOut);
-    assert_eq!(said.len(), 1, "{said:?}");
+fn assert_unfinished(node: &Value) -> String {
+    let imported = run_import(&export(std::slice::from_ref(node)));
+    let messages = remark_messages(&imported, ImportRemarkKind::LeftOut);
+    assert_eq!(messages.len(), 1, "{messages:?}");
     let document = &imported.documents[0];
     assert!(
         document["workflow"]["nodes"]
@@ -116,10 +118,10 @@ fn unfinished(node: &Value) -> String {
             .any(|node| node["type"] == "unfinished"),
         "{document:#}"
     );
-    let refused = check(document, &CATALOG)
+    let error = check(document, &CATALOG)
         .err()
         .expect("is refused")
         .to_string();
-    assert!(refused.contains("is not finished"), "{refused}");
-    said[0].clone()
+    assert!(error.contains("is not finished"), "{error}");
+    messages[0].clone()
 }

@@ -1,8 +1,8 @@
-//! Times as the Go Hermod writes them: durations, and layouts that show a certain moment.
+//! Converts Go durations and Go time layouts.
 
 use hermod_sdk::parse_duration;
 
-/// Units of a duration with their length in nanoseconds; those that begin like another one stand in front of it.
+/// Duration units and their length in nanoseconds. A unit precedes any unit that is a prefix of it.
 const UNITS: [(&str, f64); 8] = [
     ("ns", 1.0),
     ("us", 1e3),
@@ -14,7 +14,8 @@ const UNITS: [(&str, f64); 8] = [
     ("h", 3_600e9),
 ];
 
-/// Returns a duration as it is written here, `90m` or `1500ms`; nothing if it is none.
+/// Converts a Go duration to Hermod's syntax, such as `90m` or `1500ms`. Returns `None` if it is
+/// invalid.
 pub(super) fn duration(text: &str) -> Option<String> {
     let text = text.trim();
     if parse_duration(text).is_some() {
@@ -33,8 +34,9 @@ pub(super) fn duration(text: &str) -> Option<String> {
     (!text.is_empty() && milliseconds < 1e15).then(|| format!("{}ms", milliseconds as u64))
 }
 
-/// Parts of the moment that layouts show, with what stands for them here; longer ones stand in front of those that they begin with.
-const PARTS: [(&str, &str); 34] = [
+/// Elements of Go's reference time and their `strftime` equivalents. An element precedes any
+/// element that is a prefix of it.
+const LAYOUT_ELEMENTS: [(&str, &str); 34] = [
     ("January", "%B"),
     ("Jan", "%b"),
     ("Monday", "%A"),
@@ -71,12 +73,15 @@ const PARTS: [(&str, &str); 34] = [
     ("%", "%%"),
 ];
 
-/// Returns a layout in the form of `strftime`: `02.01.2006` is `%d.%m.%Y`.
+/// Converts a Go layout to a `strftime` format: `02.01.2006` becomes `%d.%m.%Y`.
 pub(super) fn layout(layout: &str) -> String {
     let (mut rest, mut format) = (layout, String::new());
     while let Some(first) = rest.chars().next() {
-        if let Some((part, ours)) = PARTS.iter().find(|(part, _)| rest.starts_with(part)) {
-            format.push_str(ours);
+        if let Some((part, converted)) = LAYOUT_ELEMENTS
+            .iter()
+            .find(|(part, _)| rest.starts_with(part))
+        {
+            format.push_str(converted);
             rest = &rest[part.len()..];
         } else {
             format.push(first);
@@ -91,8 +96,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn durations_and_layouts_say_the_same_here() {
-        for (theirs, ours) in [
+    fn converts_go_durations_and_layouts() {
+        for (legacy, converted) in [
             ("250ms", Some("250ms")),
             ("1h30m", Some("1h30m")),
             ("1.5h", Some("5400000ms")),
@@ -101,16 +106,16 @@ mod tests {
             ("5", None),
             ("", None),
         ] {
-            assert_eq!(duration(theirs).as_deref(), ours, "{theirs}");
+            assert_eq!(duration(legacy).as_deref(), converted, "{legacy}");
         }
-        for (theirs, ours) in [
+        for (legacy, converted) in [
             ("2006-01-02", "%Y-%m-%d"),
             ("02.01.2006 15:04", "%d.%m.%Y %H:%M"),
             ("2006-01-02T15:04:05Z07:00", "%Y-%m-%dT%H:%M:%S%:z"),
             ("Jan _2, 2006 at 3pm", "%b %e, %Y at %-I%P"),
             ("100%", "%-m00%%"),
         ] {
-            assert_eq!(layout(theirs), ours, "{theirs}");
+            assert_eq!(layout(legacy), converted, "{legacy}");
         }
     }
 }

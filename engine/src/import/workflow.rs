@@ -1,142 +1,152 @@
-//! A workflow of the Go Hermod as documents of this one.
+//! Converts a Go Hermod workflow into a workflow document.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value, json};
 
 use super::{
-    drawing::Drawing, ends::Ends, given::Found, head, places, remarks::Remarks, review, step::LIMIT,
+    connector_set::ImportedConnectors, graph_builder::ImportedGraph, input::LegacyWorkflow,
+    metadata, remarks::ImportRemarks, step::RATE_LIMIT, topology, validation,
 };
-use crate::document::Catalog;
+use crate::document::ConnectorCatalog;
 
-/// A document that is made, and where its parts come from.
-pub(super) struct Document {
+/// An imported document and the origin of its parts.
+pub(super) struct ImportedDocument {
     pub(super) bundle: Value,
-    /// Pointers to what its nodes, sources and sinks were.
+    /// JSON pointers to the original steps, sources and sinks.
     pub(super) nodes: Vec<String>,
     pub(super) sources: Vec<String>,
     pub(super) sinks: Vec<String>,
-    /// Pointer to the workflow itself.
-    pub(super) at: String,
+    /// JSON pointer to the original workflow.
+    pub(super) pointer: String,
 }
 
-/// Makes the document of a workflow.
-pub(super) fn workflow(found: &Found<'_>, catalog: &Catalog, remarks: &mut Remarks) -> Value {
-    let at = found.at.as_str();
-    let head = head::read(found, remarks);
-    let mut ends = Ends::of(found, remarks);
-    let (places, links) = places::read(found, &mut ends, &head, remarks);
-    let mut drawing = Drawing::new(places, &links, remarks);
-    let limits = limits(&mut drawing, at, remarks);
-    let nodes = drawing.nodes.iter().enumerate();
-    let starts = nodes.filter(|(_, node)| node.made.kind == "source");
-    let mut some: BTreeSet<usize> = starts
-        .flat_map(|(start, _)| drawing.reached(start, None))
+/// Converts a workflow and validates the resulting document.
+pub(super) fn workflow(
+    found: &LegacyWorkflow<'_>,
+    catalog: &ConnectorCatalog,
+    remarks: &mut ImportRemarks,
+) -> Value {
+    let at = found.pointer.as_str();
+    let metadata = metadata::read(found, remarks);
+    let mut connectors = ImportedConnectors::new(found, remarks);
+    let (steps, links) = topology::read(found, &mut connectors, &metadata, remarks);
+    let mut graph = ImportedGraph::new(steps, &links, remarks);
+    let limits = extract_rate_limits(&mut graph, at, remarks);
+    let nodes = graph.nodes.iter().enumerate();
+    let starts = nodes.filter(|(_, node)| node.step.kind == "source");
+    let mut included: BTreeSet<usize> = starts
+        .flat_map(|(start, _)| graph.reachable(start, None))
         .collect();
-    if some.is_empty() {
-        some = (0..drawing.nodes.len())
-            .filter(|nth| !is_gone(&drawing, *nth))
+    if included.is_empty() {
+        included = (0..graph.nodes.len())
+            .filter(|nth| !is_bypassed(&graph, *nth))
             .collect();
     }
-    let document = document(&head, (&drawing, &some), &ends, &limits, at);
-    review::review(&document, catalog, remarks);
+    let document = build_document(&metadata, (&graph, &included), &connectors, &limits, at);
+    validation::validate_document(&document, catalog, remarks);
     document.bundle
 }
 
-fn is_gone(drawing: &Drawing, node: usize) -> bool {
-    matches!(drawing.nodes[node].made.kind.as_str(), "" | LIMIT)
+fn is_bypassed(graph: &ImportedGraph, node: usize) -> bool {
+    matches!(graph.nodes[node].step.kind.as_str(), "" | RATE_LIMIT)
 }
 
-/// Tells sinks how many messages they may get in a second, and takes the nodes out that said so.
-fn limits(drawing: &mut Drawing, at: &str, remarks: &mut Remarks) -> BTreeMap<String, u64> {
-    let (mut limits, count) = (BTreeMap::new(), drawing.nodes.len());
+/// Returns the rate limit of each sink in messages per second, and removes the rate limit steps.
+fn extract_rate_limits(
+    graph: &mut ImportedGraph,
+    at: &str,
+    remarks: &mut ImportRemarks,
+) -> BTreeMap<String, u64> {
+    let (mut limits, count) = (BTreeMap::new(), graph.nodes.len());
     for limit in (0..count)
-        .filter(|nth| drawing.nodes[*nth].made.kind == LIMIT)
+        .filter(|nth| graph.nodes[*nth].step.kind == RATE_LIMIT)
         .collect::<Vec<_>>()
     {
-        let rate = drawing.nodes[limit].made.config["rate"]
+        let rate = graph.nodes[limit].step.config["rate"]
             .as_u64()
             .unwrap_or(100);
-        let starts = (0..count).filter(|nth| drawing.nodes[*nth].made.kind == "source");
-        let beside: BTreeSet<usize> = starts
-            .flat_map(|start| drawing.reached(start, Some(limit)))
+        let starts = (0..count).filter(|nth| graph.nodes[*nth].step.kind == "source");
+        let bypassing: BTreeSet<usize> = starts
+            .flat_map(|start| graph.reachable(start, Some(limit)))
             .collect();
-        for nth in drawing.reached(limit, None) {
-            let made = &drawing.nodes[nth].made;
-            if made.kind != "sink" {
+        for nth in graph.reachable(limit, None) {
+            let created = &graph.nodes[nth].step;
+            if created.kind != "sink" {
                 continue;
             }
-            if beside.contains(&nth) {
+            if bypassing.contains(&nth) {
                 let message = format!(
-                    "the sink `{}` gets messages past a limit, too, and so has none; say `rate_limit` beside its `config`",
-                    made.ref_id
+                    "sink `{}` has no rate limit, because some of its messages bypass the limit \
+                     step; set `rate_limit` next to its `config`",
+                    created.ref_id
                 );
                 remarks.left_out(at, message);
                 continue;
             }
-            let known = limits.entry(made.ref_id.clone()).or_insert(rate);
-            *known = rate.min(*known);
+            let lowest = limits.entry(created.ref_id.clone()).or_insert(rate);
+            *lowest = rate.min(*lowest);
         }
     }
-    drawing.take_out(LIMIT);
+    graph.bypass(RATE_LIMIT);
     limits
 }
 
-/// Returns the sinks that a workflow writes to, members of groups included.
-fn sinks_of<'a>(
+/// Returns the sinks that a workflow writes to, including the members of sink groups.
+fn referenced_sinks<'a>(
     named: BTreeSet<&'a str>,
-    head: &'a Map<String, Value>,
-    ends: &'a Ends,
+    metadata: &'a Map<String, Value>,
+    connectors: &'a ImportedConnectors,
 ) -> BTreeSet<&'a str> {
-    let mut wanted = named;
-    wanted.extend(head.get("dead_letter_sink_id").and_then(Value::as_str));
-    let mut open: Vec<&str> = wanted.iter().copied().collect();
-    while let Some(id) = open.pop() {
-        let config = ends.sinks.get(id).map(|(sink, _)| &sink["config"]);
+    let mut sink_ids = named;
+    sink_ids.extend(metadata.get("dead_letter_sink_id").and_then(Value::as_str));
+    let mut pending: Vec<&str> = sink_ids.iter().copied().collect();
+    while let Some(id) = pending.pop() {
+        let config = connectors.sinks.get(id).map(|(sink, _)| &sink["config"]);
         for key in ["primary_id", "fallback_ids", "sink_ids"] {
             let members: Vec<&str> = match config.map(|config| &config[key]) {
                 Some(Value::String(ids)) => ids.split(',').map(str::trim).collect(),
                 Some(Value::Array(ids)) => ids.iter().filter_map(Value::as_str).collect(),
                 _ => Vec::new(),
             };
-            open.extend(members.into_iter().filter(|id| wanted.insert(id)));
+            pending.extend(members.into_iter().filter(|id| sink_ids.insert(id)));
         }
     }
-    wanted
+    sink_ids
 }
 
-/// Puts a document together of some of the nodes, and of the sources and sinks that they stand for.
-fn document(
-    head: &Map<String, Value>,
-    (drawing, some): (&Drawing, &BTreeSet<usize>),
-    ends: &Ends,
+/// Builds a document from a subset of the steps and the sources and sinks that they reference.
+fn build_document(
+    metadata: &Map<String, Value>,
+    (graph, included): (&ImportedGraph, &BTreeSet<usize>),
+    connectors: &ImportedConnectors,
     limits: &BTreeMap<String, u64>,
     at: &str,
-) -> Document {
-    let made = || some.iter().map(|nth| &drawing.nodes[*nth].made);
+) -> ImportedDocument {
+    let created = || included.iter().map(|nth| &graph.nodes[*nth].step);
     let named = |kind: &str| -> BTreeSet<&str> {
-        let nodes = made().filter(|made| made.kind == kind);
-        nodes.map(|made| made.ref_id.as_str()).collect()
+        let nodes = created().filter(|created| created.kind == kind);
+        nodes.map(|created| created.ref_id.as_str()).collect()
     };
     let read = named("source");
-    let read = ends
+    let read = connectors
         .sources
         .iter()
         .filter(|(id, _)| read.contains(id.as_str()));
     let read = read.map(|(_, (source, pointer))| (source.clone(), pointer.clone()));
-    let asked: BTreeSet<&str> = made()
-        .filter_map(|made| made.config.get("source")?.as_str())
+    let lookups: BTreeSet<&str> = created()
+        .filter_map(|created| created.config.get("source")?.as_str())
         .collect();
-    let asked = ends
-        .asked
-        .made
+    let lookups = connectors
+        .lookups
+        .generated
         .iter()
-        .filter(|source| source["id"].as_str().is_some_and(|id| asked.contains(id)));
-    let (sources, source_places): (Vec<Value>, _) = read
-        .chain(asked.map(|source| (source.clone(), at.to_owned())))
+        .filter(|source| source["id"].as_str().is_some_and(|id| lookups.contains(id)));
+    let (sources, source_pointers): (Vec<Value>, _) = read
+        .chain(lookups.map(|source| (source.clone(), at.to_owned())))
         .unzip();
-    let written = sinks_of(named("sink"), head, ends);
-    let written = ends
+    let written = referenced_sinks(named("sink"), metadata, connectors);
+    let written = connectors
         .sinks
         .iter()
         .filter(|(id, _)| written.contains(id.as_str()));
@@ -147,19 +157,19 @@ fn document(
         }
         (sink, pointer.clone())
     });
-    let (sinks, sink_places): (Vec<Value>, _) = written.unzip();
-    let (nodes, edges) = drawing.document(some);
-    let mut workflow = head.clone();
+    let (sinks, sink_pointers): (Vec<Value>, _) = written.unzip();
+    let (nodes, edges) = graph.document(included);
+    let mut workflow = metadata.clone();
     workflow.insert("nodes".to_owned(), nodes.into());
     workflow.insert("edges".to_owned(), edges.into());
-    Document {
+    ImportedDocument {
         bundle: json!({"workflow": workflow, "sources": sources, "sinks": sinks}),
-        nodes: some
+        nodes: included
             .iter()
-            .map(|nth| drawing.nodes[*nth].pointer.clone())
+            .map(|nth| graph.nodes[*nth].pointer.clone())
             .collect(),
-        sources: source_places,
-        sinks: sink_places,
-        at: at.to_owned(),
+        sources: source_pointers,
+        sinks: sink_pointers,
+        pointer: at.to_owned(),
     }
 }

@@ -1,25 +1,31 @@
-//! A workflow's quota in the data log (I13).
+//! A workflow's quota in the write-ahead log (I13).
 
 use hermod_wal::QuotaGroup;
 
 use super::Pipeline;
-use crate::{buffer::Buffer, dead_letter::DeadLetters, document::BufferPlan, memory::Keeper};
+use crate::{
+    buffer::WorkflowBuffer, dead_letter::DeadLetterQueue, document::BufferPlan,
+    stateful::OperatorRunner,
+};
 
 impl Pipeline {
     /// Puts the workflow's backlog, dead letters and operator state under one quota.
     pub(crate) fn enforce_quota(&self) {
-        // A stranded buffer only shrinks, and the workflow's own run has the quota of its dead letters.
-        let Some(log) = self.log.as_ref().filter(|_| !self.drains()) else {
+        // An orphaned buffer only shrinks, and its dead letters count against the quota of the
+        // workflow's regular run.
+        let Some(log) = self.log.as_ref().filter(|_| !self.is_draining_orphan()) else {
             return;
         };
         let mut group = QuotaGroup::default();
-        if let Buffer::File(file) = &self.shared.buffer {
+        if let WorkflowBuffer::File(file) = &self.shared.buffer {
             group.streams.push(file.stream_id());
         }
         let dead_letters = self.shared.dead_letters.iter();
-        group.streams.extend(dead_letters.map(DeadLetters::stream));
-        // Windows close when later messages arrive, so state alone must never stop the intake.
-        group.dependent_streams = self.keepers.iter().map(Keeper::stream).collect();
+        group
+            .streams
+            .extend(dead_letters.map(DeadLetterQueue::stream));
+        // Windows close when later messages arrive, so state alone must never block ingest.
+        group.dependent_streams = self.operators.iter().map(OperatorRunner::stream).collect();
         if let BufferPlan::File { bytes_max } = self.shared.plan.buffer {
             group.limit_bytes = bytes_max;
         }

@@ -1,53 +1,53 @@
-//! How the source of a workflow is read.
+//! Sets up the source reader of a workflow.
 
 use std::sync::Arc;
 
-use hermod_sdk::{Repeats, SourceContext, SourceFactory};
+use hermod_sdk::{DeliveryGuarantee, SourceContext, SourceFactory};
 use tokio::sync::{mpsc, oneshot};
 
-use super::{Pipeline, Shared};
+use super::{Pipeline, PipelineShared};
 use crate::{
-    document::Level,
-    intake::{self, Intake, Looks},
+    document::AcknowledgmentLevel,
     keys,
-    oversized::Oversized,
+    oversized::OversizedMessageHandler,
     panics,
-    probes::Probes,
-    stamp::Stamp,
-    stop::Stop,
-    tasks::Tasks,
+    probes::StartupProbes,
+    source_reader::{self, SourceReader, SourceReportTimer},
+    stamp::IngestStamper,
+    stop::StopReason,
+    tasks::TaskGroup,
 };
 
 impl Pipeline {
-    /// Makes what takes messages that the log cannot hold.
-    fn oversized(&self) -> Oversized {
-        let Shared {
+    /// Creates the handler for messages that are too large for the log.
+    fn oversized(&self) -> OversizedMessageHandler {
+        let PipelineShared {
             plan,
-            board,
+            status,
             dead_letters,
             ..
         } = &*self.shared;
-        Oversized {
+        OversizedMessageHandler {
             dead_letters: dead_letters.clone().filter(|_| !plan.stops_at_oversized()),
             sinks: plan.sinks.iter().map(|sink| sink.id.clone()).collect(),
-            board: board.clone(),
+            status: status.clone(),
             metrics: self.options.metrics.clone(),
             workflow: plan.id.clone(),
             source: plan.source.id.clone(),
-            latest: None,
+            latest_warning: None,
         }
     }
 
-    pub(super) fn start_intake(
+    pub(super) fn start_source_reader(
         &self,
-        tasks: &Tasks,
-        report: &mpsc::Sender<(&'static str, Stop)>,
-        probes: Probes,
+        tasks: &TaskGroup,
+        report: &mpsc::Sender<(&'static str, StopReason)>,
+        probes: StartupProbes,
         factory: Arc<dyn SourceFactory>,
-    ) -> oneshot::Receiver<intake::Ended> {
-        let Shared {
+    ) -> oneshot::Receiver<source_reader::SourceReaderOutcome> {
+        let PipelineShared {
             plan,
-            board,
+            status,
             buffer,
             ..
         } = &*self.shared;
@@ -56,8 +56,8 @@ impl Pipeline {
             .as_ref()
             .map_or(self.generation, hermod_sdk::Position::generation);
         let transactions = factory.terms().transactions;
-        let (id, tested) = (plan.source.id.clone(), factory.clone());
-        let intake = Intake {
+        let (id, probed) = (plan.source.id.clone(), factory.clone());
+        let reader = SourceReader {
             factory,
             context: SourceContext {
                 workflow: plan.id.clone(),
@@ -65,52 +65,52 @@ impl Pipeline {
                 generation,
             },
             level: plan.acknowledge,
-            // What belongs together is written whole, up to a place that the source marks.
-            marks_each: plan.acknowledge == Level::Delivered
+            // Transactions are written whole, up to a position that the source marks.
+            marks_each: plan.acknowledge == AcknowledgmentLevel::Delivered
                 && !transactions
                 && plan
                     .sinks
                     .iter()
-                    .any(|sink| sink.factory.repeats() == Repeats::Transactional),
+                    .any(|sink| sink.factory.repeats() == DeliveryGuarantee::Transactional),
             buffer: buffer.clone(),
             log: self.log.clone(),
             position_key: keys::position(&plan.id, &plan.source.id),
             position: self.position.clone(),
             checkpoint: self.checkpoint.clone(),
             safe: self.checkpoint.safe.subscribe(),
-            asked: self.shared.desk.asked(),
-            desk: self.shared.desk.clone(),
+            commands: self.shared.source_control.take_receiver(),
+            control: self.shared.source_control.clone(),
             oversized: self.oversized(),
-            board: board.clone(),
+            status: status.clone(),
             metrics: self.options.metrics.clone(),
-            stamp: Stamp::new(
+            stamp: IngestStamper::new(
                 &plan.id,
                 &self.options.metrics,
                 self.options.idempotency_required,
             ),
-            stop: self.stop_intake.clone(),
+            stop: self.stop_reading.clone(),
             transactions,
             is_in_transaction: transactions,
-            looks: Looks::new(),
-            turn: self.turn.clone(),
-            compared: plan
+            report_timer: SourceReportTimer::new(),
+            position_tracker: self.position_tracker.clone(),
+            sink_compares_positions: plan
                 .sinks
                 .iter()
-                .any(|sink| sink.factory.repeats() == Repeats::Transactional),
+                .any(|sink| sink.factory.repeats() == DeliveryGuarantee::Transactional),
         };
         let (done, ended) = oneshot::channel();
-        let (recovery, stop) = (self.shared.recovery.clone(), self.stop_intake.clone());
-        self.start(tasks, "intake", report, async move {
-            let begun = tokio::select! {
-                () = recovery.begun() => true,
+        let (recovery, stop) = (self.shared.recovery.clone(), self.stop_reading.clone());
+        self.start(tasks, "source reader", report, async move {
+            let is_ready = tokio::select! {
+                () = recovery.wait_for_startup_replay() => true,
                 () = stop.cancelled() => false,
             };
-            let result = if begun && probes.source(&id, &*tested).await {
-                panics::supervise(&format!("source `{id}`"), intake.run()).await?
+            let result = if is_ready && probes.source(&id, &*probed).await {
+                panics::supervise(&format!("source `{id}`"), reader.run()).await?
             } else {
-                intake::Ended::default()
+                source_reader::SourceReaderOutcome::default()
             };
-            // Nobody waits for it any more only when the workflow has failed.
+            // The receiver is dropped only if the workflow has failed.
             drop(done.send(result));
             Ok(())
         });

@@ -6,9 +6,9 @@ use prometheus::IntCounter;
 
 pub(super) struct SuccessCounter {
     counter: IntCounter,
-    /// Everything below has been counted or excluded.
+    /// Everything below this sequence number has been counted or excluded.
     next: u64,
-    /// Ranges that are not counted, by their start; they may overlap.
+    /// Excluded ranges, keyed by start. They can overlap.
     excluded: BTreeMap<u64, u64>,
 }
 
@@ -28,8 +28,8 @@ impl SuccessCounter {
         }
     }
 
-    /// Counts what lies below `low`.
-    pub(super) fn pass(&mut self, low: u64) {
+    /// Counts the messages below `low`.
+    pub(super) fn advance(&mut self, low: u64) {
         while let Some(first) = self
             .excluded
             .first_entry()
@@ -56,7 +56,7 @@ mod tests {
             successes.exclude(range);
         }
         let counts = [11, 15, 18, 22].map(|low| {
-            successes.pass(low);
+            successes.advance(low);
             counter.get()
         });
         assert_eq!(counts, [1, 2, 3, 6]);

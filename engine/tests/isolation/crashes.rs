@@ -1,11 +1,12 @@
-//! Records that crash the process. The test starts its own binary as the process that crashes.
+//! Tests of records that crash the process. The test spawns its own binary as the crashing process.
 
 use std::{io::Write, path::Path, process::Command};
 
-use hermod_engine::{DeadLetters, Ended};
+use hermod_engine::{DeadLetterQueue, WorkflowOutcome};
 
 use crate::kit::{
-    Answer, MemorySink, MemorySource, engine, numbered, open_log, plan, pull_source, sink_plan,
+    MemorySink, MemorySource, WriteAction, engine, numbered_messages, open_log, plan, pull_source,
+    sink_plan,
 };
 
 const CHILD: &str = "HERMOD_TEST_CRASHING_CHILD";
@@ -15,17 +16,17 @@ async fn deliver_or_crash() {
     let log = open_log(Path::new("log"));
     let mut options = std::fs::OpenOptions::new();
     let mut out = options.create(true).append(true).open("out").unwrap();
-    let sink = MemorySink::new().judging(move |message| {
+    let sink = MemorySink::new().with_responder(move |message| {
         if &*message.id == POISON {
             std::process::abort();
         }
         writeln!(out, "{}", message.id).unwrap();
-        Answer::Write
+        WriteAction::Write
     });
-    let source = MemorySource::of(numbered(20)).ending();
+    let source = MemorySource::new(numbered_messages(20)).finite();
     let plan = plan("w", pull_source(&source), vec![sink_plan("out", &sink)]);
     let workflow = engine(Some(&log)).start(plan).await.unwrap();
-    assert_eq!(workflow.ended().await, Ended::Completed);
+    assert_eq!(workflow.ended().await, WorkflowOutcome::Completed);
     log.close().unwrap();
 }
 
@@ -46,8 +47,13 @@ async fn i13_a_record_that_aborts_the_process_in_a_sink_is_quarantined_alone() {
         assert_eq!(out.lines().any(|line| line == id), id != POISON, "{id}");
     }
     let log = open_log(&dir.path().join("log"));
-    let letters = DeadLetters::open(&log, "w").unwrap().list(0, 10).unwrap();
-    let letters = letters.iter().map(|one| (&*one.message.id, &*one.kind));
-    assert_eq!(letters.collect::<Vec<_>>(), [(POISON, "quarantined")]);
+    let dead_letters = DeadLetterQueue::open(&log, "w")
+        .unwrap()
+        .list(0, 10)
+        .unwrap();
+    let dead_letters = dead_letters
+        .iter()
+        .map(|dead_letter| (&*dead_letter.message.id, &*dead_letter.kind));
+    assert_eq!(dead_letters.collect::<Vec<_>>(), [(POISON, "quarantined")]);
     assert!(!dir.path().join("log/crash-guard").exists());
 }

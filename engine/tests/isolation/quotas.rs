@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use hermod_engine::{BufferPlan, Level, SubmitError, Workflow};
+use hermod_engine::{AcknowledgmentLevel, BufferPlan, SubmitError, Workflow};
 use hermod_sdk::Message;
-use hermod_wal::{Log, Options};
+use hermod_wal::{Log, LogOptions};
 
 use crate::kit::{
-    Answer, MemorySink, MemorySource, RING, engine, open_log, plan, pull_source, push_source,
-    sink_plan, until,
+    MemorySink, MemorySource, RING, WriteAction, engine, open_log, plan, pull_source, push_source,
+    sink_plan, wait_until,
 };
 
 fn message(id: usize, bytes: usize) -> Message {
@@ -20,11 +20,11 @@ async fn push(workflow: &Workflow, message: Message) -> Result<(), SubmitError> 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn i13_dead_letters_cause_backpressure_until_they_are_replayed_also_after_a_restart() {
+async fn i13_dead_letters_apply_backpressure_across_restarts_until_replayed() {
     let dir = tempfile::tempdir().unwrap();
-    let sink = MemorySink::new().judging(|_| Answer::Reject);
+    let sink = MemorySink::new().with_responder(|_| WriteAction::Reject);
     let mut plan = plan("w", push_source(), vec![sink_plan("out", &sink)]);
-    plan.acknowledge = Level::Durable;
+    plan.acknowledge = AcknowledgmentLevel::Durable;
     plan.buffer = BufferPlan::File {
         bytes_max: Some(20_000),
     };
@@ -39,56 +39,60 @@ async fn i13_dead_letters_cause_backpressure_until_they_are_replayed_also_after_
                 .iter()
                 .all(|s| s.name == "dlq/w" || s.bytes == 0)
         };
-        until("it is only a dead letter", is_trimmed).await;
+        wait_until("it is only a dead letter", is_trimmed).await;
     }
     workflow.drain(Duration::from_secs(30)).await;
     log.close().unwrap();
 
     let engine = engine(Some(&open_log(dir.path())));
     let workflow = engine.start(plan).await.unwrap();
-    let refused = push(&workflow, message(accepted, 3000)).await;
-    assert!(matches!(refused, Err(SubmitError::Full { .. })));
+    let result = push(&workflow, message(accepted, 3000)).await;
+    assert!(matches!(result, Err(SubmitError::Full { .. })));
     let reason = workflow.status().source.trouble.unwrap().reason;
     assert!(
         reason.contains("replay or discard dead letters"),
         "{reason}"
     );
 
-    sink.judge(|_| Answer::Write);
+    sink.set_responder(|_| WriteAction::Write);
     let all: Vec<_> = (0..accepted as u64).collect();
     workflow.replay(&all).await.unwrap();
-    until("all are delivered", || sink.count() == accepted).await;
-    until("it has space", || {
+    wait_until("all are delivered", || sink.count() == accepted).await;
+    wait_until("it has space", || {
         workflow.status().source.trouble.is_none()
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn i13_dead_letters_of_a_ring_buffer_stop_at_the_default_quota_and_can_be_replayed() {
+async fn i13_ring_buffer_dead_letters_stop_at_default_quota_and_can_be_replayed() {
     let dir = tempfile::tempdir().unwrap();
-    let mut options = Options::new(dir.path());
+    let mut options = LogOptions::new(dir.path());
     options.quota_bytes = Some(8 << 20);
     let engine = engine(Some(&Log::open(options).unwrap()));
-    let sink = MemorySink::new().judging(|_| Answer::Reject);
-    let source = MemorySource::of((0..100).map(|id| message(id, 100_000)));
+    let sink = MemorySink::new().with_responder(|_| WriteAction::Reject);
+    let source = MemorySource::new((0..100).map(|id| message(id, 100_000)));
     let mut bad = plan("bad", pull_source(&source), vec![sink_plan("out", &sink)]);
     bad.buffer = RING;
     bad.sinks[0].delivery.batch.messages = 1;
     let bad = engine.start(bad).await.unwrap();
-    let is_at_quota = || bad.status().reason.is_some_and(|why| why.contains("quota"));
-    until("it is at its quota", is_at_quota).await;
+    let is_at_quota = || {
+        bad.status()
+            .reason
+            .is_some_and(|reason| reason.contains("quota"))
+    };
+    wait_until("it is at its quota", is_at_quota).await;
 
     let sinks = vec![sink_plan("out", &MemorySink::new())];
     let mut good = plan("good", push_source(), sinks);
-    good.acknowledge = Level::Durable;
+    good.acknowledge = AcknowledgmentLevel::Durable;
     let good = engine.start(good).await.unwrap();
     push(&good, message(0, 100_000)).await.unwrap();
 
-    sink.judge(|_| Answer::Write);
-    let letters = bad.dead_letters().unwrap();
+    sink.set_responder(|_| WriteAction::Write);
+    let dlq = bad.dead_letters().unwrap();
     while sink.count() < 100 {
-        bad.replay(&[letters.bounds().0]).await.unwrap();
+        bad.replay(&[dlq.bounds().0]).await.unwrap();
     }
-    assert_eq!(letters.count(), 0);
+    assert_eq!(dlq.count(), 0);
 }

@@ -1,4 +1,4 @@
-//! A sink in memory whose every answer a test decides.
+//! A scriptable in-memory sink.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -10,55 +10,56 @@ use std::{
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Batch, Confirms, ConnectorError, ErrorKind, Kept, Locality, Message, Operation, Outcome,
-    ReadBack, Repeats, Scan, Sink, SinkContext, SinkFactory, SinkTerms, Spec, Stability, Written,
+    Batch, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability, DeliveryGuarantee,
+    ErrorKind, Message, Operation, ReadBack, ReadBackMessage, RecordOutcome, Sink,
+    SinkCapabilities, SinkContext, SinkDurability, SinkFactory, SinkWriteResult, TargetScan,
 };
 
-use super::Opening;
+use super::OpenFuture;
 
-/// What a scripted sink does with one message.
+/// Scripted response of the sink to one message.
 #[derive(Clone, Debug)]
-pub(crate) enum Answer {
+pub(crate) enum WriteAction {
     Write,
     Reject,
     Retry,
 }
 
-type Judge = Box<dyn FnMut(&Message) -> Answer + Send>;
-type Script = VecDeque<ErrorKind>;
+type WriteResponder = Box<dyn FnMut(&Message) -> WriteAction + Send>;
+type FailureScript = VecDeque<ErrorKind>;
 
-/// A sink that keeps what it is given and answers as a test says.
+/// A sink that records the messages it writes and responds as the test scripts it.
 #[derive(Clone)]
 pub(crate) struct MemorySink {
-    pub(crate) state: Arc<SinkState>,
-    spec: Spec,
-    terms: SinkTerms,
+    pub(crate) state: Arc<MemorySinkState>,
+    spec: ConnectorSpec,
+    terms: SinkCapabilities,
 }
 
-pub(crate) struct SinkState {
+pub(crate) struct MemorySinkState {
     pub(crate) written: Mutex<Vec<Message>>,
     pub(crate) batches: Mutex<Vec<usize>>,
-    pub(crate) tokens: Mutex<Vec<hermod_sdk::Token>>,
-    judge: Mutex<Judge>,
-    /// Failures of whole batches, one per write.
-    pub(crate) failures: Mutex<Script>,
+    pub(crate) offsets: Mutex<Vec<hermod_sdk::BatchToken>>,
+    responder: Mutex<WriteResponder>,
+    /// Errors that fail an entire batch. Each write consumes one.
+    pub(crate) failures: Mutex<FailureScript>,
     pub(crate) probe_fails: AtomicBool,
     /// Makes the next flush fail.
     pub(crate) flush_fails: AtomicBool,
     down: AtomicBool,
-    /// Held by a write until a test lets it go.
+    /// Writes block while this is `false`.
     gate: tokio::sync::watch::Sender<bool>,
     pub(crate) events: Mutex<Vec<&'static str>>,
-    pub(crate) committed: Mutex<Vec<hermod_sdk::Committed>>,
+    pub(crate) committed: Mutex<Vec<hermod_sdk::CommittedOffset>>,
 }
 
 impl MemorySink {
     pub(crate) fn new() -> Self {
-        let state = SinkState {
+        let state = MemorySinkState {
             written: Mutex::default(),
             batches: Mutex::default(),
-            tokens: Mutex::default(),
-            judge: Mutex::new(Box::new(|_| Answer::Write)),
+            offsets: Mutex::default(),
+            responder: Mutex::new(Box::new(|_| WriteAction::Write)),
             failures: Mutex::default(),
             probe_fails: AtomicBool::new(false),
             flush_fails: AtomicBool::new(false),
@@ -67,51 +68,57 @@ impl MemorySink {
             events: Mutex::default(),
             committed: Mutex::default(),
         };
-        let spec = Spec {
+        let spec = ConnectorSpec {
             kind: "memory",
             title: "Memory",
             summary: "Keeps messages for tests",
-            stability: Stability::Stable,
-            locality: Locality::Any,
-            confirms: Confirms::Durable,
-            repeats: Repeats::AtLeastOnce,
+            stability: ConnectorStability::Stable,
+            locality: ConnectorLocality::Any,
+            confirms: SinkDurability::Durable,
+            repeats: DeliveryGuarantee::AtLeastOnce,
             rereadable: false,
             partial: false,
         };
         Self {
             state: Arc::new(state),
             spec,
-            terms: SinkTerms::new(),
+            terms: SinkCapabilities::new(),
         }
     }
 
-    pub(crate) fn with_terms(mut self, terms: SinkTerms) -> Self {
+    pub(crate) fn with_terms(mut self, terms: SinkCapabilities) -> Self {
         self.terms = terms;
         self
     }
 
-    pub(crate) fn with_spec(mut self, change: impl FnOnce(&mut Spec)) -> Self {
+    pub(crate) fn with_spec(mut self, change: impl FnOnce(&mut ConnectorSpec)) -> Self {
         change(&mut self.spec);
         self
     }
 
-    pub(crate) fn judging(self, judge: impl FnMut(&Message) -> Answer + Send + 'static) -> Self {
-        self.judge(judge);
+    pub(crate) fn with_responder(
+        self,
+        responder: impl FnMut(&Message) -> WriteAction + Send + 'static,
+    ) -> Self {
+        self.set_responder(responder);
         self
     }
 
-    pub(crate) fn judge(&self, judge: impl FnMut(&Message) -> Answer + Send + 'static) {
-        *self.state.judge.lock().unwrap() = Box::new(judge);
+    pub(crate) fn set_responder(
+        &self,
+        responder: impl FnMut(&Message) -> WriteAction + Send + 'static,
+    ) {
+        *self.state.responder.lock().unwrap() = Box::new(responder);
     }
 
-    /// Makes every write and probe fail as if the other side were gone, or brings it back.
+    /// Starts or ends a simulated outage, during which every write fails.
     pub(crate) fn set_down(&self, down: bool) {
         self.state.down.store(down, Ordering::SeqCst);
     }
 
-    /// Makes writes wait, or lets them go on.
-    pub(crate) fn hold(&self, held: bool) {
-        self.state.gate.send_replace(!held);
+    /// Pauses or resumes writes.
+    pub(crate) fn set_paused(&self, paused: bool) {
+        self.state.gate.send_replace(!paused);
     }
 
     pub(crate) fn ids(&self) -> Vec<String> {
@@ -124,7 +131,7 @@ impl MemorySink {
             .collect()
     }
 
-    /// Returns what a table would hold after all that was written: the last payload of each id.
+    /// Returns what a table would contain after all writes: the last payload for each ID.
     pub(crate) fn rows(&self) -> BTreeMap<String, bytes::Bytes> {
         let mut rows = BTreeMap::new();
         for message in self.state.written.lock().unwrap().iter() {
@@ -137,7 +144,7 @@ impl MemorySink {
         rows
     }
 
-    /// Returns the payloads of all that was written, in its order.
+    /// Returns all written payloads, in order.
     pub(crate) fn payloads(&self) -> Vec<bytes::Bytes> {
         let written = self.state.written.lock().unwrap();
         written
@@ -151,14 +158,14 @@ impl MemorySink {
     }
 }
 
-struct OpenSink {
-    state: Arc<SinkState>,
-    committed: Vec<hermod_sdk::Committed>,
+struct OpenMemorySink {
+    state: Arc<MemorySinkState>,
+    committed: Vec<hermod_sdk::CommittedOffset>,
 }
 
 #[async_trait]
-impl Sink for OpenSink {
-    async fn write(&mut self, batch: &Batch) -> Result<Written, ConnectorError> {
+impl Sink for OpenMemorySink {
+    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         let mut gate = self.state.gate.subscribe();
         let _closed = gate.wait_for(|open| *open).await.is_err();
         if self.state.down.load(Ordering::SeqCst) {
@@ -173,29 +180,29 @@ impl Sink for OpenSink {
         assert!(!batch.records.is_empty(), "a batch is never empty");
         assert!(batch.token.first <= batch.token.last);
         self.state.batches.lock().unwrap().push(batch.records.len());
-        self.state.tokens.lock().unwrap().push(batch.token.clone());
-        let mut judge = self.state.judge.lock().unwrap();
+        self.state.offsets.lock().unwrap().push(batch.token.clone());
+        let mut responder = self.state.responder.lock().unwrap();
         let mut outcomes = Vec::new();
         for record in &batch.records {
-            outcomes.push(match judge(&record.message) {
-                Answer::Write => {
+            outcomes.push(match responder(&record.message) {
+                WriteAction::Write => {
                     self.state
                         .written
                         .lock()
                         .unwrap()
                         .push(record.message.clone());
-                    Outcome::Written
+                    RecordOutcome::Written
                 }
-                Answer::Reject => Outcome::Rejected {
+                WriteAction::Reject => RecordOutcome::Rejected {
                     reason: "scripted rejection".to_owned(),
                 },
-                Answer::Retry => Outcome::Retry {
+                WriteAction::Retry => RecordOutcome::Retry {
                     reason: "scripted retry".to_owned(),
                     after: None,
                 },
             });
         }
-        Ok(Written::Each(outcomes))
+        Ok(SinkWriteResult::Each(outcomes))
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
@@ -212,28 +219,28 @@ impl Sink for OpenSink {
         Ok(())
     }
 
-    fn committed(&self) -> &[hermod_sdk::Committed] {
+    fn committed(&self) -> &[hermod_sdk::CommittedOffset] {
         &self.committed
     }
 }
 
 impl SinkFactory for MemorySink {
-    fn spec(&self) -> Spec {
+    fn spec(&self) -> ConnectorSpec {
         self.spec
     }
 
-    fn repeats(&self) -> Repeats {
+    fn repeats(&self) -> DeliveryGuarantee {
         self.spec.repeats
     }
 
-    fn terms(&self) -> SinkTerms {
+    fn terms(&self) -> SinkCapabilities {
         self.terms
     }
 
-    fn open(&self, _cx: SinkContext) -> Opening<'_, Box<dyn Sink>> {
+    fn open(&self, _cx: SinkContext) -> OpenFuture<'_, Box<dyn Sink>> {
         Box::pin(async move {
             let committed = self.state.committed.lock().unwrap().clone();
-            let sink: Box<dyn Sink> = Box::new(OpenSink {
+            let sink: Box<dyn Sink> = Box::new(OpenMemorySink {
                 state: self.state.clone(),
                 committed,
             });
@@ -241,24 +248,24 @@ impl SinkFactory for MemorySink {
         })
     }
 
-    fn read_back(&self) -> Opening<'_, Option<Box<dyn ReadBack>>> {
+    fn read_back(&self) -> OpenFuture<'_, Option<Box<dyn ReadBack>>> {
         Box::pin(async {
             if self.terms.appends {
                 return Ok(None);
             }
-            let reader: Box<dyn ReadBack> = Box::new(Reader(self.clone()));
+            let reader: Box<dyn ReadBack> = Box::new(MemorySinkReader(self.clone()));
             Ok(Some(reader))
         })
     }
 
-    fn scan(&self) -> Opening<'_, Option<Box<dyn Scan>>> {
+    fn scan(&self) -> OpenFuture<'_, Option<Box<dyn TargetScan>>> {
         Box::pin(async {
-            let whole: Box<dyn Scan> = Box::new(Whole(self.payloads().into()));
-            Ok(Some(whole))
+            let scan: Box<dyn TargetScan> = Box::new(MemorySinkScanner(self.payloads().into()));
+            Ok(Some(scan))
         })
     }
 
-    fn probe(&self) -> Opening<'_, ()> {
+    fn probe(&self) -> OpenFuture<'_, ()> {
         Box::pin(async move {
             if self.state.probe_fails.load(Ordering::SeqCst) {
                 return Err(ConnectorError::new(ErrorKind::Unavailable, "probe fails"));
@@ -268,32 +275,32 @@ impl SinkFactory for MemorySink {
     }
 }
 
-/// Reads all that a memory sink has written, two messages at once.
-struct Whole(VecDeque<bytes::Bytes>);
+/// Scans everything a memory sink has written, two messages at a time.
+struct MemorySinkScanner(VecDeque<bytes::Bytes>);
 
 #[async_trait]
-impl Scan for Whole {
+impl TargetScan for MemorySinkScanner {
     async fn next(&mut self) -> Result<Vec<bytes::Bytes>, ConnectorError> {
         let count = self.0.len().min(2);
         Ok(self.0.drain(..count).collect())
     }
 }
 
-/// Reads what a memory sink has written, as a table of documents would give it back.
-struct Reader(MemorySink);
+/// Reads back a memory sink's contents as a document table would return them.
+struct MemorySinkReader(MemorySink);
 
 #[async_trait]
-impl ReadBack for Reader {
+impl ReadBack for MemorySinkReader {
     async fn read(
         &mut self,
         prefix: &str,
         after: &str,
         limit: usize,
-    ) -> Result<Vec<Kept>, ConnectorError> {
+    ) -> Result<Vec<ReadBackMessage>, ConnectorError> {
         let rows = self.0.rows().into_iter();
         let found = rows.filter(|(id, _)| id.starts_with(prefix) && **id > *after);
         Ok(found
-            .map(|(id, payload)| Kept::new(id, payload))
+            .map(|(id, payload)| ReadBackMessage::new(id, payload))
             .take(limit)
             .collect())
     }

@@ -1,4 +1,4 @@
-//! A source in memory that can be read again.
+//! A rereadable in-memory source.
 
 use std::sync::{
     Arc, Mutex,
@@ -7,51 +7,51 @@ use std::sync::{
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    ConnectorError, Message, Position, PositionError, Read, ReadLimit, Source, SourceBatch,
+    ConnectorError, Message, Position, PositionError, ReadLimit, ReadOutcome, Source, SourceBatch,
     SourceContext, SourceFactory, TypedPosition,
 };
 use serde::{Deserialize, Serialize};
 use tokio::sync::Notify;
 
-use super::Opening;
+use super::OpenFuture;
 
 #[derive(Clone, Debug, Serialize, Deserialize, PartialEq)]
-pub(crate) struct Index(pub(crate) u64);
+pub(crate) struct IndexPosition(pub(crate) u64);
 
-impl TypedPosition for Index {
+impl TypedPosition for IndexPosition {
     const VERSION: u16 = 1;
     fn covers(&self, other: &Self) -> bool {
         self.0 >= other.0
     }
 }
 
-/// A source that can be read again: message `n` stands at position `n + 1`.
+/// A rereadable source. Message `n` has position `n + 1`.
 #[derive(Clone, Default)]
 pub(crate) struct MemorySource {
-    pub(crate) state: Arc<SourceState>,
+    pub(crate) state: Arc<MemorySourceState>,
 }
 
 #[derive(Default)]
-pub(crate) struct SourceState {
+pub(crate) struct MemorySourceState {
     messages: Mutex<Vec<Message>>,
     ends: AtomicBool,
     arrived: Notify,
     /// Every acknowledged index, in order.
     pub(crate) acknowledged: Mutex<Vec<u64>>,
-    /// What happened, in order: `open N`, `acknowledge N`, `close`.
+    /// Calls made to the source, in order: `open N`, `acknowledge N`, `close`.
     pub(crate) events: Mutex<Vec<String>>,
-    pub(crate) batch: AtomicU64,
+    pub(crate) batch_size: AtomicU64,
 }
 
 impl MemorySource {
-    pub(crate) fn of(messages: impl IntoIterator<Item = Message>) -> Self {
+    pub(crate) fn new(messages: impl IntoIterator<Item = Message>) -> Self {
         let source = Self::default();
         source.add(messages);
         source
     }
 
-    /// Lets the source end after its last message.
-    pub(crate) fn ending(self) -> Self {
+    /// Makes the source end after its last message.
+    pub(crate) fn finite(self) -> Self {
         self.state.ends.store(true, Ordering::SeqCst);
         self.state.arrived.notify_waiters();
         self
@@ -62,7 +62,7 @@ impl MemorySource {
         self.state.arrived.notify_waiters();
     }
 
-    /// Returns how many messages it has had.
+    /// Returns the number of messages added so far.
     pub(crate) fn count(&self) -> usize {
         self.state.messages.lock().unwrap().len()
     }
@@ -83,22 +83,22 @@ impl MemorySource {
     }
 }
 
-struct OpenSource {
-    state: Arc<SourceState>,
+struct OpenMemorySource {
+    state: Arc<MemorySourceState>,
     next: u64,
     generation: u64,
 }
 
 #[async_trait]
-impl Source for OpenSource {
-    async fn read(&mut self, limit: ReadLimit) -> Result<Read, ConnectorError> {
+impl Source for OpenMemorySource {
+    async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
         loop {
             let arrived = self.state.arrived.notified();
             tokio::pin!(arrived);
             arrived.as_mut().enable();
-            let most = match self.state.batch.load(Ordering::SeqCst) {
+            let max_messages = match self.state.batch_size.load(Ordering::SeqCst) {
                 0 => limit.messages,
-                most => most as usize,
+                max_messages => max_messages as usize,
             };
             let from = self.next as usize;
             let mut messages: Vec<Message> = self
@@ -108,27 +108,27 @@ impl Source for OpenSource {
                 .unwrap()
                 .iter()
                 .skip(from)
-                .take(most)
+                .take(max_messages)
                 .cloned()
                 .collect();
             if !messages.is_empty() {
                 for (index, message) in messages.iter_mut().enumerate() {
-                    let at = Index((from + index) as u64 + 1);
+                    let at = IndexPosition((from + index) as u64 + 1);
                     message.position = Some(Position::encode(self.generation, &at));
                 }
                 self.next += messages.len() as u64;
-                let position = Position::encode(self.generation, &Index(self.next));
-                return Ok(Read::Batch(SourceBatch { messages, position }));
+                let position = Position::encode(self.generation, &IndexPosition(self.next));
+                return Ok(ReadOutcome::Batch(SourceBatch { messages, position }));
             }
             if self.state.ends.load(Ordering::SeqCst) {
-                return Ok(Read::End);
+                return Ok(ReadOutcome::End);
             }
             arrived.await;
         }
     }
 
     async fn acknowledge(&mut self, position: &Position) -> Result<(), ConnectorError> {
-        let at = position.decode::<Index>()?.0;
+        let at = position.decode::<IndexPosition>()?.0;
         self.state.acknowledged.lock().unwrap().push(at);
         self.state
             .events
@@ -145,10 +145,14 @@ impl Source for OpenSource {
 }
 
 impl SourceFactory for MemorySource {
-    fn open(&self, position: Option<Position>, cx: SourceContext) -> Opening<'_, Box<dyn Source>> {
+    fn open(
+        &self,
+        position: Option<Position>,
+        cx: SourceContext,
+    ) -> OpenFuture<'_, Box<dyn Source>> {
         Box::pin(async move {
             let next = match position {
-                Some(position) => position.decode::<Index>()?.0,
+                Some(position) => position.decode::<IndexPosition>()?.0,
                 None => 0,
             };
             self.state
@@ -156,7 +160,7 @@ impl SourceFactory for MemorySource {
                 .lock()
                 .unwrap()
                 .push(format!("open {next}"));
-            let source: Box<dyn Source> = Box::new(OpenSource {
+            let source: Box<dyn Source> = Box::new(OpenMemorySource {
                 state: self.state.clone(),
                 next,
                 generation: cx.generation,
@@ -165,11 +169,11 @@ impl SourceFactory for MemorySource {
         })
     }
 
-    fn probe(&self) -> Opening<'_, ()> {
+    fn probe(&self) -> OpenFuture<'_, ()> {
         Box::pin(async { Ok(()) })
     }
 
     fn covers(&self, position: &Position, other: &Position) -> Result<bool, PositionError> {
-        position.covers::<Index>(other)
+        position.covers::<IndexPosition>(other)
     }
 }

@@ -1,107 +1,123 @@
-//! Compares what the engine has done with what the model says.
+//! Compares the engine's output with the model's prediction.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hermod_engine::{DeadLetter, Origin};
+use hermod_engine::{DeadLetter, DeadLetterOrigin};
 
 use super::{
-    expected::{Arrival, Expected, Item},
-    graph::Work,
-    run::World,
+    expected::{ExpectedArrival, ExpectedOutput, ModelMessage},
+    graph::ModelStepKind,
+    run::ModelScenario,
     sink::tally,
 };
 
-/// Messages by id, payload, and where they are or should have gone.
-type Counts = BTreeMap<(String, String, String), usize>;
+/// Message counts by ID, payload, and actual or intended destination.
+type MessageTally = BTreeMap<(String, String, String), usize>;
 
-pub(super) struct Comparison<'a> {
-    pub(super) world: &'a World,
-    pub(super) expected: &'a Expected,
-    /// Whether the workflow has died on its way, so that messages may come twice.
-    pub(super) has_died: bool,
+pub(super) struct ModelComparison<'a> {
+    pub(super) world: &'a ModelScenario,
+    pub(super) expected: &'a ExpectedOutput,
+    /// Whether the workflow crashed during the run, in which case duplicates are allowed.
+    pub(super) has_crashed: bool,
 }
 
-impl Comparison<'_> {
-    /// Compares at the end of the source.
-    pub(super) fn first(&self, letters: &[DeadLetter]) -> Result<(), String> {
-        let (mut written, mut refused) = (Vec::new(), Vec::new());
-        for (nth, (at, id)) in self.world.graph.sinks().enumerate() {
-            let manner = self.world.manners[nth];
+impl ModelComparison<'_> {
+    /// Checks the output once the source has ended.
+    pub(super) fn check_delivery(&self, dead_letters: &[DeadLetter]) -> Result<(), String> {
+        let (mut written, mut rejected) = (Vec::new(), Vec::new());
+        for (sink_index, (at, id)) in self.world.graph.sinks().enumerate() {
+            let behavior = self.world.behaviors[sink_index];
             let arrivals = &self.expected.arrivals[at];
-            let bad = arrivals.iter().filter(|one| manner.refuses(&one.item.id));
-            let bad: BTreeSet<_> = bad.map(|one| one.of).collect();
-            for one in arrivals {
-                // What was made of one message is refused together, where the sink refuses the whole of it.
-                let is_refused = if manner.is_whole {
-                    bad.contains(&one.of)
+            let bad = arrivals
+                .iter()
+                .filter(|entry| behavior.rejects(&entry.item.id));
+            let bad: BTreeSet<_> = bad.map(|entry| entry.origin).collect();
+            for entry in arrivals {
+                // If the sink rejects whole records, all messages derived from the same input are
+                // rejected together.
+                let is_rejected = if behavior.rejects_whole_batch {
+                    bad.contains(&entry.origin)
                 } else {
-                    manner.refuses(&one.item.id)
+                    behavior.rejects(&entry.item.id)
                 };
-                let to = if is_refused {
-                    &mut refused
+                let to = if is_rejected {
+                    &mut rejected
                 } else {
                     &mut written
                 };
-                to.push(named(&one.item, id));
+                to.push(tally_key(&entry.item, id));
             }
-            self.order(nth, arrivals)?;
+            self.check_order(sink_index, arrivals)?;
         }
         let nodes = &self.world.graph.nodes;
-        let failed = self.expected.letters.iter();
-        let failed = failed.map(|letter| named(&letter.item, &nodes[letter.end].id));
-        let may_repeat = |sink: &str| self.has_died || self.has_lost(sink);
-        let found = self.written(&vec![0; self.world.targets.len()]);
-        same("written", &tally(written), &found, may_repeat)?;
-        let wanted = tally(refused.into_iter().chain(failed));
-        let found = tally(letters.iter().flat_map(named_in));
-        same("dead letters", &wanted, &found, |_| self.has_died)
+        let failed = self.expected.dead_letters.iter();
+        let failed =
+            failed.map(|dead_letter| tally_key(&dead_letter.item, &nodes[dead_letter.terminal].id));
+        let may_repeat = |sink: &str| self.has_crashed || self.lost_response(sink);
+        let actual = self.written(&vec![0; self.world.targets.len()]);
+        compare_tallies("written", &tally(written), &actual, may_repeat)?;
+        let expected = tally(rejected.into_iter().chain(failed));
+        let actual = tally(dead_letters.iter().flat_map(dead_letter_keys));
+        compare_tallies("dead letters", &expected, &actual, |_| self.has_crashed)
     }
 
-    /// Compares once dead letters were put back, and the sinks refuse nothing any more. `before` says how much they had until then.
-    pub(super) fn second(
+    /// Checks the output after dead letters were replayed to sinks that no longer reject anything.
+    /// `before` is the number of messages each sink had before the replay.
+    pub(super) fn check_replay(
         &self,
         (old, new): (&[DeadLetter], &[DeadLetter]),
         before: &[usize],
     ) -> Result<(), String> {
         let graph = &self.world.graph;
         let (mut written, mut failed) = (Vec::new(), Vec::new());
-        for letter in old.iter().filter(|letter| self.is_put_back(letter)) {
-            if matches!(letter.origin, Origin::Sink(_)) {
-                written.extend(named_in(letter));
+        for dead_letter in old
+            .iter()
+            .filter(|dead_letter| self.is_replayed(dead_letter))
+        {
+            if matches!(dead_letter.origin, DeadLetterOrigin::Sink(_)) {
+                written.extend(dead_letter_keys(dead_letter));
                 continue;
             }
-            let (at, item) = self.begun(letter).ok_or("a dead letter of no message")?;
-            let mut again = Expected::of(graph);
-            graph.follow((at, ""), item, (0, 0), &mut again);
-            let is_meant = |end: usize| {
-                let mut sinks = letter.sinks.iter();
+            let (at, item) = self
+                .resume_point(dead_letter)
+                .ok_or("a dead letter of no message")?;
+            let mut replayed = ExpectedOutput::new(graph);
+            graph.propagate((at, ""), item, (0, 0), &mut replayed);
+            let is_target = |end: usize| {
+                let mut sinks = dead_letter.sinks.iter();
                 sinks.any(|sink| **sink == *graph.nodes[end].id)
             };
-            for (end, arrivals) in again.arrivals.iter().enumerate() {
-                let arrivals = arrivals.iter().filter(|_| is_meant(end));
-                written.extend(arrivals.map(|one| named(&one.item, &graph.nodes[end].id)));
+            for (end, arrivals) in replayed.arrivals.iter().enumerate() {
+                let arrivals = arrivals.iter().filter(|_| is_target(end));
+                written.extend(arrivals.map(|entry| tally_key(&entry.item, &graph.nodes[end].id)));
             }
-            let letters = again.letters.iter().filter(|one| is_meant(one.end));
-            failed.extend(letters.map(|one| named(&one.item, &graph.nodes[one.end].id)));
+            let dead_letters = replayed
+                .dead_letters
+                .iter()
+                .filter(|entry| is_target(entry.terminal));
+            failed.extend(
+                dead_letters.map(|entry| tally_key(&entry.item, &graph.nodes[entry.terminal].id)),
+            );
         }
-        let found = self.written(before);
-        let may_repeat = |sink: &str| self.has_lost(sink);
-        same("written again", &tally(written), &found, may_repeat)?;
-        let last = old.last().map_or(0, |letter| letter.seq + 1);
-        let new = new.iter().filter(|letter| letter.seq >= last);
-        let new = tally(new.flat_map(named_in));
-        same("dead letters again", &tally(failed), &new, |_| false)
+        let actual = self.written(before);
+        let may_repeat = |sink: &str| self.lost_response(sink);
+        compare_tallies("written again", &tally(written), &actual, may_repeat)?;
+        let last = old.last().map_or(0, |dead_letter| dead_letter.seq + 1);
+        let new = new.iter().filter(|dead_letter| dead_letter.seq >= last);
+        let new = tally(new.flat_map(dead_letter_keys));
+        compare_tallies("dead letters again", &tally(failed), &new, |_| false)
     }
 
-    /// Returns the message that goes on when a dead letter is put back, with the node behind which it does.
-    fn begun(&self, letter: &DeadLetter) -> Option<(usize, &Item)> {
-        let (id, text) = (&letter.message.id, letter.message.payload.bytes());
-        let Some(outlet) = letter.message.outlet() else {
+    /// Returns the step after which a replayed dead letter resumes, and the message that resumes
+    /// there.
+    fn resume_point(&self, dead_letter: &DeadLetter) -> Option<(usize, &ModelMessage)> {
+        let (id, text) = (&dead_letter.message.id, dead_letter.message.payload.bytes());
+        let Some(outlet) = dead_letter.message.outlet() else {
             let mut messages = self.world.messages.iter();
             return Some((0, messages.find(|item| *item.id == **id)?));
         };
-        let mut held = self.expected.held.iter();
-        let (at, item) = held.find(|(at, item)| {
+        let mut pending = self.expected.awaiting_approval.iter();
+        let (at, item) = pending.find(|(at, item)| {
             *self.world.graph.nodes[*at].id == *outlet.node
                 && *item.id == **id
                 && item.payload().as_bytes() == &*text
@@ -109,96 +125,103 @@ impl Comparison<'_> {
         Some((*at, item))
     }
 
-    /// Whether a dead letter is only for sinks: nodes that remember have ended by then.
-    pub(super) fn is_put_back(&self, letter: &DeadLetter) -> bool {
+    /// Returns whether a dead letter is replayed. It must target only sinks, because stateful
+    /// operators have finished by then.
+    pub(super) fn is_replayed(&self, dead_letter: &DeadLetter) -> bool {
         let is_sink = |id: &str| self.world.graph.sinks().any(|(_, sink)| sink == id);
-        let is_whole = letter.message.outlet().is_none()
-            || matches!(letter.origin, Origin::Sink(_))
-            || self.begun(letter).is_some();
-        is_whole && letter.sinks.iter().all(|sink| is_sink(sink))
+        let is_whole = dead_letter.message.outlet().is_none()
+            || matches!(dead_letter.origin, DeadLetterOrigin::Sink(_))
+            || self.resume_point(dead_letter).is_some();
+        is_whole && dead_letter.sinks.iter().all(|sink| is_sink(sink))
     }
 
-    /// Whether an answer of a sink was lost.
-    fn has_lost(&self, sink: &str) -> bool {
+    /// Returns whether a response from the sink was lost.
+    fn lost_response(&self, sink: &str) -> bool {
         let mut sinks = self.world.graph.sinks().zip(&self.world.targets);
-        sinks.any(|((_, id), target)| id == sink && target.has_lost())
+        sinks.any(|((_, id), target)| id == sink && target.lost_response())
     }
 
-    /// Returns what sinks have got, each without the first messages.
-    fn written(&self, before: &[usize]) -> Counts {
+    /// Tallies what the sinks received, skipping the first `before` messages of each.
+    fn written(&self, before: &[usize]) -> MessageTally {
         let sinks = self.world.graph.sinks().zip(&self.world.targets);
-        let got = sinks.zip(before).flat_map(|(((_, id), target), before)| {
-            let got = target.got().into_iter().skip(*before);
-            got.map(|one| (one.id, one.payload, id.to_owned()))
+        let received = sinks.zip(before).flat_map(|(((_, id), target), before)| {
+            let received = target.received().into_iter().skip(*before);
+            received.map(|entry| (entry.id, entry.payload, id.to_owned()))
         });
-        tally(got)
+        tally(received)
     }
 
-    /// I4: what came to a sink for the first time came in the order of the log, or in that of its key.
-    fn order(&self, sink: usize, arrivals: &[Arrival]) -> Result<(), String> {
+    /// I4: first deliveries to a sink are in log order, or in per-key order.
+    fn check_order(&self, sink: usize, arrivals: &[ExpectedArrival]) -> Result<(), String> {
         let Some(first) = arrivals.first() else {
             return Ok(());
         };
-        let (node, is_partial) = (first.of.0, self.world.manners[sink].partial);
-        let is_certain = matches!(
-            self.world.graph.nodes[node].work,
-            Work::Source | Work::Count { .. } | Work::Deduplicate { .. }
+        let (node, is_partial) = (first.origin.0, self.world.behaviors[sink].partial);
+        let is_deterministic = matches!(
+            self.world.graph.nodes[node].kind,
+            ModelStepKind::Source | ModelStepKind::Count { .. } | ModelStepKind::Deduplicate { .. }
         );
-        if !is_certain || arrivals.iter().any(|one| one.of.0 != node) {
+        if !is_deterministic || arrivals.iter().any(|entry| entry.origin.0 != node) {
             return Ok(());
         }
-        let places: BTreeMap<_, _> = arrivals
+        let offsets: BTreeMap<_, _> = arrivals
             .iter()
             .rev()
-            .map(|one| (&*one.item.id, one.of.1))
+            .map(|entry| (&*entry.item.id, entry.origin.1))
             .collect();
         let (mut latest, mut seen) = (BTreeMap::new(), BTreeSet::new());
-        for one in self.world.targets[sink].got() {
-            let Some(place) = places.get(&*one.id).filter(|_| seen.insert(one.id.clone())) else {
+        for entry in self.world.targets[sink].received() {
+            let Some(offset) = offsets
+                .get(&*entry.id)
+                .filter(|_| seen.insert(entry.id.clone()))
+            else {
                 continue;
             };
-            let key = if is_partial { one.key } else { String::new() };
-            let before = latest.insert(key, *place);
-            if before.is_some_and(|before| before > *place) {
-                return Err(format!("sink{sink} got `{}` behind later messages", one.id));
+            let key = if is_partial { entry.key } else { String::new() };
+            let before = latest.insert(key, *offset);
+            if before.is_some_and(|before| before > *offset) {
+                return Err(format!(
+                    "sink{sink} got `{}` behind later messages",
+                    entry.id
+                ));
             }
         }
         Ok(())
     }
 }
 
-fn named(item: &Item, end: &str) -> (String, String, String) {
+fn tally_key(item: &ModelMessage, end: &str) -> (String, String, String) {
     (item.id.clone(), item.payload(), end.to_owned())
 }
 
-/// Names a dead letter for each of its sinks.
-fn named_in(letter: &DeadLetter) -> impl Iterator<Item = (String, String, String)> {
-    let payload = String::from_utf8_lossy(&letter.message.payload.bytes()).into_owned();
-    let id = letter.message.id.to_string();
-    let sinks = letter.sinks.iter();
+/// Returns a dead letter's tally key for each of its sinks.
+fn dead_letter_keys(dead_letter: &DeadLetter) -> impl Iterator<Item = (String, String, String)> {
+    let payload = String::from_utf8_lossy(&dead_letter.message.payload.bytes()).into_owned();
+    let id = dead_letter.message.id.to_string();
+    let sinks = dead_letter.sinks.iter();
     sinks.map(move |sink| (id.clone(), payload.clone(), sink.to_string()))
 }
 
-/// Returns the smallest difference, if there is one.
-fn same(
-    what: &str,
-    wanted: &Counts,
-    found: &Counts,
+/// Compares two tallies and fails with the smallest difference, if any.
+fn compare_tallies(
+    label: &str,
+    expected: &MessageTally,
+    actual: &MessageTally,
     may_repeat: impl Fn(&str) -> bool,
 ) -> Result<(), String> {
-    let all: BTreeSet<_> = wanted.keys().chain(found.keys()).collect();
-    let count = |counts: &Counts, one: &_| counts.get(one).copied().unwrap_or(0);
-    let differs = |one: &&(String, String, String)| {
-        let (wanted, found) = (count(wanted, *one), count(found, *one));
-        found < wanted || (found > wanted && !(wanted > 0 && may_repeat(&one.2)))
+    let all: BTreeSet<_> = expected.keys().chain(actual.keys()).collect();
+    let count = |counts: &MessageTally, entry: &_| counts.get(entry).copied().unwrap_or(0);
+    let differs = |entry: &&(String, String, String)| {
+        let (expected, actual) = (count(expected, *entry), count(actual, *entry));
+        actual < expected || (actual > expected && !(expected > 0 && may_repeat(&entry.2)))
     };
     let differing = all.into_iter().filter(differs);
-    let Some(one) = differing.min_by_key(|(id, payload, _)| (payload.len(), id.clone())) else {
+    let Some(entry) = differing.min_by_key(|(id, payload, _)| (payload.len(), id.clone())) else {
         return Ok(());
     };
-    let (wanted, found) = (count(wanted, one), count(found, one));
-    let (id, payload, end) = one;
+    let (expected, actual) = (count(expected, entry), count(actual, entry));
+    let (id, payload, end) = entry;
     Err(format!(
-        "{what}: `{end}` has `{id}` {found} times and not {wanted}: {payload}"
+        "{label}: `{end}` has `{id}` {actual} times and not {expected}: {payload}"
     ))
 }

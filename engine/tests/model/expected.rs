@@ -1,31 +1,31 @@
-//! The model: what each sink must get of some messages, and what must become a dead letter.
+//! The reference model: predicts which messages each sink receives and which are dead-lettered.
 
 use std::collections::{BTreeSet, VecDeque};
 
 use super::{
-    graph::{Graph, OnError, Work},
-    json::Json,
-    memory, work,
+    graph::{ErrorPolicy, ModelGraph, ModelStepKind},
+    json::ModelJson,
+    stateful, stateless,
 };
 
-/// A message on its way.
+/// A message in flight.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Item {
+pub(super) struct ModelMessage {
     pub(super) id: String,
     pub(super) key: String,
-    /// The payload as it came.
+    /// Original payload.
     pub(super) text: String,
-    /// What it says; nothing if it is no JSON.
-    pub(super) json: Option<Json>,
-    /// Whether a node has written it anew.
+    /// Parsed payload, or `None` if it is not JSON.
+    pub(super) json: Option<ModelJson>,
+    /// Whether a step has rewritten the payload.
     pub(super) is_changed: bool,
-    /// How often the source had come to its end before.
+    /// Number of times the source had ended before this message.
     pub(super) round: usize,
 }
 
-impl Item {
-    /// Returns the message as a node has written it anew.
-    pub(super) fn saying(&self, json: Json) -> Self {
+impl ModelMessage {
+    /// Returns a copy of the message with a rewritten payload.
+    pub(super) fn with_json(&self, json: ModelJson) -> Self {
         Self {
             json: Some(json),
             is_changed: true,
@@ -33,7 +33,7 @@ impl Item {
         }
     }
 
-    /// Returns what a sink gets.
+    /// Returns the payload that a sink receives.
     pub(super) fn payload(&self) -> String {
         match &self.json {
             Some(json) if self.is_changed => json.to_string(),
@@ -42,156 +42,166 @@ impl Item {
     }
 }
 
-/// A message at the end of a way: at a sink, or at a node that remembers.
+/// A message that has reached a terminal step: a sink or a stateful operator.
 #[derive(Clone, Debug)]
-pub(super) struct Arrival {
-    pub(super) item: Item,
-    /// The node from which it came.
+pub(super) struct ExpectedArrival {
+    pub(super) item: ModelMessage,
+    /// Step that the message came from.
     pub(super) from: usize,
-    /// What it was made of: the how-manieth message of the source, or of a node that remembers.
-    pub(super) of: (usize, usize),
+    /// Input that the message derives from: the source or stateful operator that emitted it, and
+    /// its index in that output.
+    pub(super) origin: (usize, usize),
 }
 
-/// A message that did not arrive.
+/// A message that is expected to be dead-lettered.
 #[derive(Clone, Debug)]
-pub(super) struct Letter {
-    pub(super) item: Item,
-    /// Where it would have gone.
-    pub(super) end: usize,
+pub(super) struct ExpectedDeadLetter {
+    pub(super) item: ModelMessage,
+    /// Terminal step that the message would have reached.
+    pub(super) terminal: usize,
 }
 
-/// What becomes of messages, by the nodes at which their ways end.
+/// Predicted outcome of a run, by terminal step.
 #[derive(Debug, Default)]
-pub(super) struct Expected {
-    pub(super) arrivals: Vec<Vec<Arrival>>,
-    pub(super) letters: Vec<Letter>,
-    /// What waits at nodes for a person: it goes on behind them.
-    pub(super) held: Vec<(usize, Item)>,
+pub(super) struct ExpectedOutput {
+    pub(super) arrivals: Vec<Vec<ExpectedArrival>>,
+    pub(super) dead_letters: Vec<ExpectedDeadLetter>,
+    /// Messages awaiting approval, each with the step after which it resumes.
+    pub(super) awaiting_approval: Vec<(usize, ModelMessage)>,
 }
 
-impl Expected {
-    /// Begins with nothing.
-    pub(super) fn of(graph: &Graph) -> Self {
+impl ExpectedOutput {
+    /// Creates an empty prediction for a graph.
+    pub(super) fn new(graph: &ModelGraph) -> Self {
         Self {
             arrivals: vec![Vec::new(); graph.nodes.len()],
-            letters: Vec::new(),
-            held: Vec::new(),
+            dead_letters: Vec::new(),
+            awaiting_approval: Vec::new(),
         }
     }
 }
 
-impl Graph {
-    /// Returns the ends to which a node leads.
-    fn below(&self, at: usize) -> BTreeSet<usize> {
-        if self.nodes[at].work.is_end() {
+impl ModelGraph {
+    /// Returns the terminal steps that are reachable from a step.
+    fn reachable_terminals(&self, at: usize) -> BTreeSet<usize> {
+        if self.nodes[at].kind.is_terminal() {
             return BTreeSet::from([at]);
         }
         let edges = self.edges.iter().filter(|edge| edge.from == at);
-        edges.flat_map(|edge| self.below(edge.to)).collect()
+        edges
+            .flat_map(|edge| self.reachable_terminals(edge.to))
+            .collect()
     }
 
-    /// Whether a way leads from a node to another one, through whatever nodes.
+    /// Returns whether any path leads from one step to another.
     pub(super) fn leads_to(&self, from: usize, to: usize) -> bool {
         let mut edges = self.edges.iter().filter(|edge| edge.from == from);
         edges.any(|edge| edge.to == to || self.leads_to(edge.to, to))
     }
 
-    /// Lets a message go on behind a node.
-    pub(super) fn follow(
+    /// Propagates a message from one of a step's output branches.
+    pub(super) fn propagate(
         &self,
-        (at, way): (usize, &str),
-        item: &Item,
-        of: (usize, usize),
-        expected: &mut Expected,
+        (at, branch): (usize, &str),
+        item: &ModelMessage,
+        origin: (usize, usize),
+        expected: &mut ExpectedOutput,
     ) {
-        let mut open = VecDeque::from([(at, way.to_owned(), item.clone())]);
+        let mut queue = VecDeque::from([(at, branch.to_owned(), item.clone())]);
         let mut failed = BTreeSet::new();
-        while let Some((from, way, one)) = open.pop_front() {
+        while let Some((from, branch, current)) = queue.pop_front() {
             let edges = self.edges.iter();
             let mut inner = Vec::new();
-            for edge in edges.filter(|edge| edge.from == from && edge.way == way) {
-                if self.nodes[edge.to].work.is_end() {
-                    let item = one.clone();
-                    expected.arrivals[edge.to].push(Arrival { item, from, of });
+            for edge in edges.filter(|edge| edge.from == from && edge.branch == branch) {
+                if self.nodes[edge.to].kind.is_terminal() {
+                    let item = current.clone();
+                    expected.arrivals[edge.to].push(ExpectedArrival { item, from, origin });
                 } else {
                     inner.push(edge.to);
                 }
             }
             for at in inner {
-                if matches!(self.nodes[at].work, Work::Approve) {
-                    let letter = |end| Letter {
-                        item: one.clone(),
-                        end,
+                if matches!(self.nodes[at].kind, ModelStepKind::Approve) {
+                    let dead_letter = |end| ExpectedDeadLetter {
+                        item: current.clone(),
+                        terminal: end,
                     };
                     expected
-                        .letters
-                        .extend(self.below(at).into_iter().map(letter));
-                    expected.held.push((at, one.clone()));
+                        .dead_letters
+                        .extend(self.reachable_terminals(at).into_iter().map(dead_letter));
+                    expected.awaiting_approval.push((at, current.clone()));
                     continue;
                 }
-                match work::apply(&self.nodes[at].work, &one) {
-                    Some(made) => {
-                        let made = made
+                match stateless::apply(&self.nodes[at].kind, &current) {
+                    Some(outputs) => {
+                        let outputs = outputs
                             .into_iter()
-                            .map(|(way, item)| (at, way.to_owned(), item));
-                        open.extend(made);
+                            .map(|(branch, item)| (at, branch.to_owned(), item));
+                        queue.extend(outputs);
                     }
-                    None if self.has_way(at, "error") => {
-                        open.push_back((at, "error".to_owned(), one.clone()));
+                    None if self.has_branch(at, "error") => {
+                        queue.push_back((at, "error".to_owned(), current.clone()));
                     }
                     None => match self.nodes[at].on_error {
-                        OnError::Fail => failed.extend(self.below(at)),
-                        OnError::Continue => open.push_back((at, String::new(), one.clone())),
-                        OnError::Drop => {}
+                        ErrorPolicy::Fail => failed.extend(self.reachable_terminals(at)),
+                        ErrorPolicy::Continue => {
+                            queue.push_back((at, String::new(), current.clone()))
+                        }
+                        ErrorPolicy::Drop => {}
                     },
                 }
             }
         }
-        // One dead letter stands for all that a sink does not get of a message.
-        let letters = failed.into_iter().map(|end| Letter {
+        // A single dead letter covers all outputs of a message that a sink missed.
+        let dead_letters = failed.into_iter().map(|end| ExpectedDeadLetter {
             item: item.clone(),
-            end,
+            terminal: end,
         });
-        expected.letters.extend(letters);
+        expected.dead_letters.extend(dead_letters);
     }
 
-    fn has_way(&self, at: usize, way: &str) -> bool {
+    fn has_branch(&self, at: usize, branch: &str) -> bool {
         let mut edges = self.edges.iter();
-        edges.any(|edge| edge.from == at && edge.way == way)
+        edges.any(|edge| edge.from == at && edge.branch == branch)
     }
 
-    /// Returns what becomes of all messages of a source that has come to its end, each with the graph under which it was taken in.
-    pub(super) fn expect<'a>(
+    /// Predicts the outcome for all messages of a source that has ended. Each message is paired
+    /// with the graph under which it was ingested.
+    pub(super) fn predict<'a>(
         &self,
-        messages: impl Iterator<Item = (&'a Item, &'a Self)>,
-    ) -> Expected {
-        let mut expected = Expected::of(self);
+        messages: impl Iterator<Item = (&'a ModelMessage, &'a Self)>,
+    ) -> ExpectedOutput {
+        let mut expected = ExpectedOutput::new(self);
         for (at, (item, graph)) in messages.enumerate() {
-            graph.follow((0, ""), item, (0, at), &mut expected);
+            graph.propagate((0, ""), item, (0, at), &mut expected);
         }
         for (at, node) in self.nodes.iter().enumerate() {
-            if !node.work.remembers() {
+            if !node.kind.is_stateful() {
                 continue;
             }
-            let taken = std::mem::take(&mut expected.arrivals[at]);
-            let (made, refused) = memory::run(&node.work, &node.id, taken);
-            for (nth, (way, item)) in made.into_iter().enumerate() {
-                if way == "late" && !self.has_way(at, way) {
-                    expected.letters.push(Letter { item, end: at });
+            let inputs = std::mem::take(&mut expected.arrivals[at]);
+            let (outputs, rejected) = stateful::run(&node.kind, &node.id, inputs);
+            for (index, (branch, item)) in outputs.into_iter().enumerate() {
+                if branch == "late" && !self.has_branch(at, branch) {
+                    expected
+                        .dead_letters
+                        .push(ExpectedDeadLetter { item, terminal: at });
                 } else {
-                    self.follow((at, way), &item, (at, nth), &mut expected);
+                    self.propagate((at, branch), &item, (at, index), &mut expected);
                 }
             }
-            let refused = refused.into_iter().map(|item| Letter { item, end: at });
-            expected.letters.extend(refused);
+            let rejected = rejected
+                .into_iter()
+                .map(|item| ExpectedDeadLetter { item, terminal: at });
+            expected.dead_letters.extend(rejected);
         }
         expected
     }
 
-    /// Returns the names of all sinks.
+    /// Returns the index and ID of every sink.
     pub(super) fn sinks(&self) -> impl Iterator<Item = (usize, &str)> {
         let nodes = self.nodes.iter().enumerate();
-        let sinks = nodes.filter(|(_, node)| matches!(node.work, Work::Sink));
+        let sinks = nodes.filter(|(_, node)| matches!(node.kind, ModelStepKind::Sink));
         sinks.map(|(at, node)| (at, &*node.id))
     }
 }

@@ -1,84 +1,86 @@
-//! Graphs as the model has them.
+//! The model's representation of graphs.
 
-use super::json::Json;
+use super::json::ModelJson;
 
-/// What a condition asks.
+/// Predicate of a filter, condition or routing rule.
 #[derive(Clone, Debug)]
-pub(super) enum Test {
-    /// The field `k` has this text.
-    Is(&'static str),
-    /// The number `n` is above this one.
-    Above(i64),
+pub(super) enum ModelPredicate {
+    /// Field `k` equals this string.
+    Equals(&'static str),
+    /// Field `n` is greater than this number.
+    GreaterThan(i64),
     Exists(&'static str),
 }
 
-/// What becomes of a message on which a node fails, where the branch `error` leads nowhere.
+/// How a step failure is handled when the `error` branch is not connected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum OnError {
+pub(super) enum ErrorPolicy {
     Fail,
     Continue,
     Drop,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Alone {
+pub(super) enum ModelJoinKind {
     Inner,
     Left,
     Outer,
 }
 
-/// How time is divided, in milliseconds.
+/// Windowing strategy, with durations in milliseconds.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Frame {
-    /// Windows of a size, of which one begins after each step.
+pub(super) enum ModelWindowing {
+    /// Fixed-size windows that start every `step`.
     Windows { size: i64, step: i64 },
-    /// A window ends once no message has come for so long.
+    /// Session windows, which close after `gap` without a message.
     Sessions { gap: i64 },
 }
 
-/// What a node does.
+/// Type and configuration of a step.
 #[derive(Clone, Debug)]
-pub(super) enum Work {
+pub(super) enum ModelStepKind {
     Source,
     Sink,
-    Filter(Test),
-    Condition(Test),
-    /// Compares `k` with these, each of which is the name of its branch.
+    Filter(ModelPredicate),
+    Condition(ModelPredicate),
+    /// Compares `k` with each case. A case's value is also its branch label.
     Switch(Vec<&'static str>),
-    /// The same by rules of their own, as programs or conditions.
-    Router(Vec<Test>, bool),
-    /// Puts literals into fields.
-    Put(Vec<(&'static str, Json)>),
-    /// Copies a field into another one.
+    /// Routes by rules. The flag says whether they are written as VRL programs instead of
+    /// conditions.
+    Router(Vec<ModelPredicate>, bool),
+    /// Sets fields to literals.
+    Set(Vec<(&'static str, ModelJson)>),
+    /// Copies one field to another.
     Copy(&'static str, &'static str),
-    /// The same by a program, which drops messages whose `k` has this text.
+    /// Copies a field with a VRL program, which also drops messages whose `k` equals the given
+    /// string.
     Program(&'static str, &'static str, Option<&'static str>),
-    /// Fields with their other names, in the order of these fields.
+    /// Pairs of old and new field names, ordered by old name.
     Rename(Vec<(&'static str, &'static str)>),
     DropFields(Vec<&'static str>),
     OnlyFields(Vec<&'static str>),
-    /// Makes a number of `n`, or else fails, makes it null, or keeps it.
-    Number(OnError),
-    /// Makes a text of a field.
-    Text(&'static str),
+    /// Converts `n` to a number. On failure, the step fails, sets it to null or keeps it.
+    ToNumber(ErrorPolicy),
+    /// Converts a field to a string.
+    ToText(&'static str),
     Foreach {
         keep_rest: bool,
     },
-    /// Holds messages among the dead letters until they are put back.
+    /// Holds messages in the dead-letter queue until they are replayed.
     Approve,
     Aggregate {
         is_grouped: bool,
-        frame: Frame,
+        frame: ModelWindowing,
         time: &'static str,
-        /// Whether windows close while messages come.
+        /// Whether windows close while messages are still arriving.
         is_live: bool,
     },
-    /// Counts, or adds up `n`.
+    /// Counts messages, or sums `n`.
     Count {
         is_grouped: bool,
         adds: bool,
     },
-    /// By `k`, or by the id.
+    /// Deduplicates by `k` or by message ID.
     Deduplicate {
         is_grouped: bool,
     },
@@ -86,18 +88,19 @@ pub(super) enum Work {
         left: usize,
         right: usize,
         within: i64,
-        alone: Alone,
+        kind: ModelJoinKind,
     },
-    /// Puts together what came of one message: the fields of all, or a list of their `items`.
+    /// Recombines the messages derived from one input, by merging their fields or collecting their
+    /// `items` into an array.
     Collect {
         merges: bool,
     },
-    /// Holds messages for so many milliseconds.
+    /// Delays messages by this many milliseconds.
     Wait(i64),
 }
 
-impl Work {
-    pub(super) fn remembers(&self) -> bool {
+impl ModelStepKind {
+    pub(super) fn is_stateful(&self) -> bool {
         matches!(
             self,
             Self::Aggregate { .. }
@@ -109,13 +112,13 @@ impl Work {
         )
     }
 
-    /// Returns whether a message's way through the graph ends here.
-    pub(super) fn is_end(&self) -> bool {
-        self.remembers() || matches!(self, Self::Sink)
+    /// Returns whether a message's path through the graph ends at this step.
+    pub(super) fn is_terminal(&self) -> bool {
+        self.is_stateful() || matches!(self, Self::Sink)
     }
 
-    /// Returns the labels of its ways out.
-    pub(super) fn ways(&self) -> Vec<&'static str> {
+    /// Returns the labels of the step's output branches.
+    pub(super) fn branches(&self) -> Vec<&'static str> {
         match self {
             Self::Sink => vec![],
             Self::Condition(_) => vec!["true", "false"],
@@ -131,23 +134,23 @@ impl Work {
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Node {
+pub(super) struct ModelStep {
     pub(super) id: String,
-    pub(super) work: Work,
-    pub(super) on_error: OnError,
+    pub(super) kind: ModelStepKind,
+    pub(super) on_error: ErrorPolicy,
 }
 
-/// A way from a node to another one.
+/// An edge from one step's output branch to another step.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Edge {
+pub(super) struct ModelEdge {
     pub(super) from: usize,
-    pub(super) way: &'static str,
+    pub(super) branch: &'static str,
     pub(super) to: usize,
 }
 
-/// A graph in which no node leads to one before it; the first one is the source.
+/// A graph whose steps are in topological order, starting with the source.
 #[derive(Clone, Debug)]
-pub(super) struct Graph {
-    pub(super) nodes: Vec<Node>,
-    pub(super) edges: Vec<Edge>,
+pub(super) struct ModelGraph {
+    pub(super) nodes: Vec<ModelStep>,
+    pub(super) edges: Vec<ModelEdge>,
 }

@@ -1,42 +1,43 @@
-//! What the node `join` makes of its messages.
+//! Model of the `join` step.
 
 use super::{
-    expected::{Arrival, Item},
-    graph::Alone,
-    json::Json,
-    memory::{Made, group, time},
+    expected::{ExpectedArrival, ModelMessage},
+    graph::ModelJoinKind,
+    json::ModelJson,
+    stateful::{BranchOutputs, event_time, group_key},
 };
 
-/// Joins what is there. What happened up to `closed` has no partners any more.
+/// Joins the given messages. Those with an event time at or before the watermark are late and match
+/// nothing.
 pub(super) fn join(
     left: usize,
-    (within, alone): (i64, Alone),
-    closed: &mut i64,
-    taken: Vec<Arrival>,
-) -> (Made, Vec<Item>) {
+    (within, kind): (i64, ModelJoinKind),
+    watermark: &mut i64,
+    inputs: Vec<ExpectedArrival>,
+) -> (BranchOutputs, Vec<ModelMessage>) {
     let mut rows = [Vec::new(), Vec::new()];
-    let (mut made, mut refused) = (Vec::new(), Vec::new());
-    for Arrival { item, from, .. } in taken {
-        match time(&item, "at").zip(group(&item, true)) {
-            Some((at, _)) if at <= *closed => made.push(("late", item)),
-            Some(belongs) => rows[usize::from(from != left)].push((belongs, item, false)),
-            None => refused.push(item),
+    let (mut outputs, mut rejected) = (Vec::new(), Vec::new());
+    for ExpectedArrival { item, from, .. } in inputs {
+        match event_time(&item, "at").zip(group_key(&item, true)) {
+            Some((at, _)) if at <= *watermark => outputs.push(("late", item)),
+            Some(time_and_key) => rows[usize::from(from != left)].push((time_and_key, item, false)),
+            None => rejected.push(item),
         }
     }
     let last = rows.iter().flatten().map(|((at, _), _, _)| *at).max();
-    *closed = last.unwrap_or(i64::MIN).max(*closed);
+    *watermark = last.unwrap_or(i64::MIN).max(*watermark);
     let [mut lefts, mut rights] = rows;
-    for ((at, group), one, has_partner) in &mut lefts {
-        for ((other_at, other_group), other, is_partner) in &mut rights {
+    for ((at, group), left_row, left_matched) in &mut lefts {
+        for ((other_at, other_group), other, right_matched) in &mut rights {
             if group == other_group && (*at - *other_at).abs() <= within {
-                (*has_partner, *is_partner) = (true, true);
-                let id = format!("{}/{}", one.id, other.id);
-                let json = other.json.clone().unwrap_or(Json::Null);
-                made.push((
+                (*left_matched, *right_matched) = (true, true);
+                let id = format!("{}/{}", left_row.id, other.id);
+                let json = other.json.clone().unwrap_or(ModelJson::Null);
+                outputs.push((
                     "",
-                    Item {
+                    ModelMessage {
                         id,
-                        ..joined(one.clone(), json)
+                        ..joined(left_row.clone(), json)
                     },
                 ));
             }
@@ -44,19 +45,19 @@ pub(super) fn join(
     }
     let lefts = lefts
         .into_iter()
-        .filter(|row| !row.2 && alone != Alone::Inner);
-    made.extend(lefts.map(|(_, item, _)| ("", joined(item, Json::Null))));
+        .filter(|row| !row.2 && kind != ModelJoinKind::Inner);
+    outputs.extend(lefts.map(|(_, item, _)| ("", joined(item, ModelJson::Null))));
     let rights = rights
         .into_iter()
-        .filter(|row| !row.2 && alone == Alone::Outer);
-    made.extend(rights.map(|(_, mut item, _)| {
-        let json = item.json.replace(Json::Object(Vec::new()));
-        ("", joined(item, json.unwrap_or(Json::Null)))
+        .filter(|row| !row.2 && kind == ModelJoinKind::Outer);
+    outputs.extend(rights.map(|(_, mut item, _)| {
+        let json = item.json.replace(ModelJson::Object(Vec::new()));
+        ("", joined(item, json.unwrap_or(ModelJson::Null)))
     }));
-    (made, refused)
+    (outputs, rejected)
 }
 
-fn joined(mut item: Item, other: Json) -> Item {
+fn joined(mut item: ModelMessage, other: ModelJson) -> ModelMessage {
     item.is_changed = true;
     if let Some(json) = &mut item.json {
         json.set("joined", other);

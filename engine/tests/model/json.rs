@@ -1,20 +1,20 @@
-//! Documents as the model has them: numbers are their text, and objects keep the order of their keys.
+//! The model's JSON values, which keep numbers as text and preserve key order.
 
 use std::fmt::{self, Display, Write as _};
 
 use rand::{RngExt as _, rngs::StdRng};
 
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Json {
+pub(super) enum ModelJson {
     Null,
-    Flag(bool),
+    Bool(bool),
     Number(String),
     Text(String),
-    List(Vec<Json>),
-    Object(Vec<(String, Json)>),
+    Array(Vec<ModelJson>),
+    Object(Vec<(String, ModelJson)>),
 }
 
-impl Json {
+impl ModelJson {
     pub(super) fn number(number: impl Display) -> Self {
         Self::Number(number.to_string())
     }
@@ -31,11 +31,12 @@ impl Json {
         let Self::Object(fields) = self else {
             return None;
         };
-        let found = &fields.iter().find(|(known, _)| known == name)?.1;
+        let found = &fields.iter().find(|(existing, _)| existing == name)?.1;
         rest.map_or(Some(found), |rest| found.get(rest))
     }
 
-    /// Sets a field, in its place if it is there and else as the last one; returns whether nothing is in the way.
+    /// Sets a field in place, or appends it if it is missing. Returns `false` if a non-object value
+    /// blocks the path.
     pub(super) fn set(&mut self, path: &str, value: Self) -> bool {
         let (name, rest) = match path.split_once('.') {
             Some((name, rest)) => (name, Some(rest)),
@@ -44,7 +45,7 @@ impl Json {
         let Self::Object(fields) = self else {
             return false;
         };
-        let at = fields.iter().position(|(known, _)| known == name);
+        let at = fields.iter().position(|(existing, _)| existing == name);
         let at = at.unwrap_or_else(|| {
             fields.push((name.to_owned(), Self::Null));
             fields.len() - 1
@@ -65,44 +66,44 @@ impl Json {
             return None;
         };
         if let Some((name, rest)) = path.split_once('.') {
-            let inner = fields.iter_mut().find(|(known, _)| known == name)?;
+            let inner = fields.iter_mut().find(|(existing, _)| existing == name)?;
             return inner.1.remove(rest);
         }
-        let at = fields.iter().position(|(known, _)| known == path)?;
+        let at = fields.iter().position(|(existing, _)| existing == path)?;
         Some(fields.remove(at).1)
     }
 
-    /// Takes the fields of another one over, those of objects one by one.
+    /// Deep-merges another value into this one.
     pub(super) fn merge(&mut self, other: Self) {
         match (self, other) {
             (Self::Object(fields), Self::Object(others)) => {
                 for (name, value) in others {
-                    match fields.iter_mut().find(|(known, _)| *known == name) {
-                        Some((_, known)) => known.merge(value),
+                    match fields.iter_mut().find(|(existing, _)| *existing == name) {
+                        Some((_, existing)) => existing.merge(value),
                         None => fields.push((name, value)),
                     }
                 }
             }
-            (known, other) => *known = other,
+            (existing, other) => *existing = other,
         }
     }
 
-    /// Writes it as some other system would: with spaces, and letters spelled in other ways.
-    pub(super) fn spelled(&self, random: &mut StdRng) -> String {
+    /// Serializes the value as another system might, with random whitespace and escapes.
+    pub(super) fn render_randomized(&self, rng: &mut StdRng) -> String {
         let mut out = String::new();
-        self.spell(random, &mut out);
+        self.write_randomized(rng, &mut out);
         out
     }
 
-    fn spell(&self, random: &mut StdRng, out: &mut String) {
-        let space = |random: &mut StdRng| [" ", "", "", "\n", "  "][random.random_range(0..5)];
+    fn write_randomized(&self, rng: &mut StdRng, out: &mut String) {
+        let space = |rng: &mut StdRng| [" ", "", "", "\n", "  "][rng.random_range(0..5)];
         match self {
-            Self::List(items) => {
+            Self::Array(items) => {
                 out.push('[');
                 for (at, item) in items.iter().enumerate() {
                     out.push_str(if at > 0 { "," } else { "" });
-                    out.push_str(space(random));
-                    item.spell(random, out);
+                    out.push_str(space(rng));
+                    item.write_randomized(rng, out);
                 }
                 out.push(']');
             }
@@ -110,16 +111,16 @@ impl Json {
                 out.push('{');
                 for (at, (name, value)) in fields.iter().enumerate() {
                     out.push_str(if at > 0 { "," } else { "" });
-                    out.push_str(space(random));
+                    out.push_str(space(rng));
                     out.push_str(&Self::text(name.as_str()).to_string());
                     out.push(':');
-                    out.push_str(space(random));
-                    value.spell(random, out);
+                    out.push_str(space(rng));
+                    value.write_randomized(rng, out);
                 }
-                out.push_str(space(random));
+                out.push_str(space(rng));
                 out.push('}');
             }
-            Self::Text(_) if random.random_bool(0.3) => {
+            Self::Text(_) if rng.random_bool(0.3) => {
                 let text = self.to_string();
                 out.push_str(&text.replace('é', "\\u00e9").replace('/', "\\/"));
             }
@@ -128,17 +129,17 @@ impl Json {
     }
 }
 
-/// Writes it without any space.
-impl Display for Json {
+/// Serializes the value as compact JSON.
+impl Display for ModelJson {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Null => f.write_str("null"),
-            Self::Flag(flag) => write!(f, "{flag}"),
+            Self::Bool(flag) => write!(f, "{flag}"),
             Self::Number(number) => f.write_str(number),
             Self::Text(text) => {
                 f.write_char('"')?;
-                for letter in text.chars() {
-                    match letter {
+                for character in text.chars() {
+                    match character {
                         '"' => f.write_str("\\\"")?,
                         '\\' => f.write_str("\\\\")?,
                         '\n' => f.write_str("\\n")?,
@@ -147,7 +148,7 @@ impl Display for Json {
                 }
                 f.write_char('"')
             }
-            Self::List(items) => {
+            Self::Array(items) => {
                 for (at, item) in items.iter().enumerate() {
                     write!(f, "{}{item}", if at > 0 { ',' } else { '[' })?;
                 }
@@ -155,8 +156,8 @@ impl Display for Json {
             }
             Self::Object(fields) => {
                 for (at, (name, value)) in fields.iter().enumerate() {
-                    let begin = if at > 0 { ',' } else { '{' };
-                    write!(f, "{begin}{}:{value}", Self::Text(name.clone()))?;
+                    let prefix = if at > 0 { ',' } else { '{' };
+                    write!(f, "{prefix}{}:{value}", Self::Text(name.clone()))?;
                 }
                 f.write_str(if fields.is_empty() { "{}" } else { "}" })
             }

@@ -1,4 +1,4 @@
-//! Runs what was drawn in the real engine, which dies a few times on the way.
+//! Runs a generated scenario in the real engine, stopping or killing the workflow a few times.
 
 use std::{
     cell::Cell,
@@ -8,118 +8,119 @@ use std::{
 };
 
 use hermod_engine::{
-    DeadLetter, DeadLetterError, DeadLetters, Ended, Engine, Level, OnSlowSink, SinkPlan, Workflow,
-    WorkflowPlan,
+    AcknowledgmentLevel, DeadLetter, DeadLetterError, DeadLetterQueue, Engine, OnSlowSink,
+    SinkPlan, Workflow, WorkflowOutcome, WorkflowPlan,
 };
 use hermod_sdk::Message;
 use hermod_wal::Log;
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
 
 use super::{
-    compare::Comparison,
-    expected::{Expected, Item},
-    graph::Graph,
-    sink::{Manner, Target},
+    compare::ModelComparison,
+    expected::{ExpectedOutput, ModelMessage},
+    graph::ModelGraph,
+    sink::{FaultyTarget, SinkBehavior},
 };
 use crate::{
     kit::{MemorySink, MemorySource, engine, open_log, plan, pull_source, sink_plan},
-    ownership::Shelf,
+    ownership::MemoryCheckpointStore,
 };
 
-/// How long a run may take; only one that hangs does.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// Wall-clock limit for a run. Only a hung run reaches it.
+const RUN_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Longer than anything takes.
-const AGES: Duration = Duration::from_hours(10_000);
+/// A deadline that is never reached.
+const NO_DEADLINE: Duration = Duration::from_hours(10_000);
 
-/// What a workflow is made of, and what is left of it between its lives.
-pub(super) struct World {
-    /// The graph that the workflow has in the end.
-    pub(super) graph: Graph,
-    /// The graphs that it had, each with the message of the source from which on it held.
-    graphs: Vec<(usize, Graph)>,
-    pub(super) messages: Vec<Item>,
-    pub(super) manners: Vec<Manner>,
-    pub(super) targets: Vec<Target>,
+/// A workflow's definition and the state that survives its restarts.
+pub(super) struct ModelScenario {
+    /// The workflow's final graph.
+    pub(super) graph: ModelGraph,
+    /// Graph history, each with the index of the first source message it applied to.
+    graphs: Vec<(usize, ModelGraph)>,
+    pub(super) messages: Vec<ModelMessage>,
+    pub(super) behaviors: Vec<SinkBehavior>,
+    pub(super) targets: Vec<FaultyTarget>,
     plan: WorkflowPlan,
     source: MemorySource,
-    /// How often the source was opened.
+    /// Number of times the source has been opened.
     opened: usize,
-    /// The nodes that run it, one after another, where there are several.
-    nodes: Option<Nodes>,
-    /// Dead letters that nodes have which do not run it any more.
-    left: Vec<DeadLetter>,
+    /// The nodes that run the workflow in turn, in scenarios with failover.
+    cluster: Option<SimulatedCluster>,
+    /// Dead letters left behind on nodes that no longer run the workflow.
+    orphaned_dead_letters: Vec<DeadLetter>,
 }
 
-/// Nodes with one metadata store.
-struct Nodes {
-    shelf: Shelf,
-    /// The one that runs the workflow.
-    present: u64,
+/// Simulated nodes that share a metadata store.
+struct SimulatedCluster {
+    store: MemoryCheckpointStore,
+    /// Index of the node that runs the workflow.
+    current: u64,
     epoch: Cell<u64>,
-    /// The first epoch of that one.
+    /// First epoch of the current node's ownership.
     since: u64,
 }
 
-impl Nodes {
+impl SimulatedCluster {
     fn new() -> Self {
         Self {
-            shelf: Shelf::default(),
-            present: 0,
+            store: MemoryCheckpointStore::default(),
+            current: 0,
             epoch: Cell::new(0),
             since: 1,
         }
     }
 }
 
-/// How a life of the workflow ends.
+/// How a run of the workflow ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Death {
-    /// It is asked to end, and has the time for it.
+pub(super) enum ShutdownMode {
+    /// Graceful shutdown, with enough time to drain.
     Drain,
-    /// It is told to end at once.
+    /// Immediate stop.
     Abort,
-    /// Nothing of it has a say any more.
+    /// The runtime is dropped, so no shutdown code runs.
     Kill,
 }
 
-impl World {
-    pub(super) fn new(graph: Graph, messages: Vec<Item>, random: &mut StdRng) -> Self {
-        // Where it moves, some messages come only then.
-        let nodes = random.random_bool(0.3).then(Nodes::new);
-        let part = if nodes.is_some() { 4 } else { 1 };
-        let first = given(&messages, 0).count() / part;
-        let source = MemorySource::of(given(&messages, 0).take(first));
+impl ModelScenario {
+    pub(super) fn new(graph: ModelGraph, messages: Vec<ModelMessage>, rng: &mut StdRng) -> Self {
+        // In a failover scenario, some messages are held back and arrive later.
+        let nodes = rng.random_bool(0.3).then(SimulatedCluster::new);
+        let divisor = if nodes.is_some() { 4 } else { 1 };
+        let first = round_messages(&messages, 0).count() / divisor;
+        let source = MemorySource::new(round_messages(&messages, 0).take(first));
         source
             .state
-            .batch
-            .store(random.random_range(1..12), Ordering::SeqCst);
+            .batch_size
+            .store(rng.random_range(1..12), Ordering::SeqCst);
         let sinks: Vec<_> = graph.sinks().map(|(_, id)| id.to_owned()).collect();
-        let manners: Vec<Manner> = sinks.iter().map(|_| manner(random)).collect();
-        let targets = manners
+        let behaviors: Vec<SinkBehavior> = sinks.iter().map(|_| random_behavior(rng)).collect();
+        let targets = behaviors
             .iter()
-            .map(|manner| Target::new(*manner, StdRng::seed_from_u64(random.random())));
-        let targets: Vec<Target> = targets.collect();
+            .map(|behavior| FaultyTarget::new(*behavior, StdRng::seed_from_u64(rng.random())));
+        let targets: Vec<FaultyTarget> = targets.collect();
         let plans = sinks.iter().zip(&targets).map(|(id, target)| {
             let mut plan = SinkPlan {
                 factory: Arc::new(target.clone()),
                 ..sink_plan(id, &MemorySink::new())
             };
-            plan.delivery.batch.messages = random.random_range(1..20);
-            if random.random_bool(0.3) {
+            plan.delivery.batch.messages = rng.random_range(1..20);
+            if rng.random_bool(0.3) {
                 plan.delivery.on_slow_sink = OnSlowSink::Block;
             }
             plan
         });
         let mut plan = plan("w", pull_source(&source), plans.collect());
         plan.graph = graph.document();
-        if nodes.is_none() && random.random_bool(0.5) {
-            plan.acknowledge = Level::Durable;
+        if nodes.is_none() && rng.random_bool(0.5) {
+            plan.acknowledge = AcknowledgmentLevel::Durable;
         }
-        for (sink, manner) in sinks.iter().zip(&manners) {
+        for (sink, behavior) in sinks.iter().zip(&behaviors) {
             let mut nodes = plan.graph.nodes.iter_mut();
-            if let Some(node) = nodes.find(|node| node.id == *sink && manner.lanes > 1) {
-                node.config.insert("lanes".to_owned(), manner.lanes.into());
+            if let Some(node) = nodes.find(|node| node.id == *sink && behavior.lanes > 1) {
+                node.config
+                    .insert("lanes".to_owned(), behavior.lanes.into());
                 node.config.insert("shard_key".to_owned(), "key".into());
             }
         }
@@ -127,43 +128,46 @@ impl World {
             graph,
             graphs: Vec::new(),
             messages,
-            manners,
+            behaviors,
             targets,
             plan,
             source,
             opened: 0,
-            nodes,
-            left: Vec::new(),
+            cluster: nodes,
+            orphaned_dead_letters: Vec::new(),
         }
     }
 
-    /// Whether another node may go on with the workflow.
-    pub(super) fn may_move(&self) -> bool {
-        self.nodes.is_some()
+    /// Returns whether the workflow can fail over to another node.
+    pub(super) fn can_fail_over(&self) -> bool {
+        self.cluster.is_some()
     }
 
-    /// Gives the source so many more messages of the first round.
-    fn give(&self, most: usize) {
-        let known = self.source.count();
-        self.source
-            .add(given(&self.messages, 0).skip(known).take(most));
+    /// Adds up to the given number of first-round messages to the source.
+    fn feed_source(&self, max_messages: usize) {
+        let seen = self.source.count();
+        self.source.add(
+            round_messages(&self.messages, 0)
+                .skip(seen)
+                .take(max_messages),
+        );
     }
 
     /// Opens the log of the node that runs the workflow.
     fn log(&self, dir: &Path) -> Log {
-        let present = self.nodes.as_ref().map_or(0, |nodes| nodes.present);
-        open_log(&dir.join(present.to_string()))
+        let current = self.cluster.as_ref().map_or(0, |nodes| nodes.current);
+        open_log(&dir.join(current.to_string()))
     }
 
-    /// Lets another node go on; what the former one has stays there.
-    fn leave(&mut self, log: &Log) -> Result<(), String> {
-        // There are none if it has not even begun.
-        if let Some(letters) = engine(Some(log)).dead_letters("w") {
-            let letters = all(&letters).map_err(|error| error.to_string())?;
-            self.left.extend(letters);
+    /// Fails over to the next node. The previous node keeps its log.
+    fn fail_over(&mut self, log: &Log) -> Result<(), String> {
+        // There is no dead-letter queue if the workflow never started on this node.
+        if let Some(dlq) = engine(Some(log)).dead_letters("w") {
+            let dlq = list_all(&dlq).map_err(|error| error.to_string())?;
+            self.orphaned_dead_letters.extend(dlq);
         }
-        if let Some(nodes) = &mut self.nodes {
-            nodes.present += 1;
+        if let Some(nodes) = &mut self.cluster {
+            nodes.current += 1;
             nodes.since = nodes.epoch.get() + 1;
         }
         Ok(())
@@ -171,28 +175,28 @@ impl World {
 
     async fn start(&self, engine: &Engine) -> Result<Workflow, String> {
         let plan = self.plan.clone();
-        let started = match &self.nodes {
+        let started = match &self.cluster {
             None => engine.start(plan).await,
             Some(nodes) => {
                 let epoch = nodes.epoch.get() + 1;
                 nodes.epoch.set(epoch);
-                let ownership = nodes.shelf.ownership(epoch, nodes.since);
+                let ownership = nodes.store.ownership(epoch, nodes.since);
                 engine.start_owned(plan, ownership).await
             }
         };
         started.map_err(|error| format!("it does not start: {error}"))
     }
 
-    async fn complete(&self, engine: &Engine) -> Result<(), String> {
+    async fn run_to_completion(&self, engine: &Engine) -> Result<(), String> {
         let workflow = self.start(engine).await?;
-        match ended(&workflow).await? {
-            Ended::Completed => Ok(()),
+        match wait_for_end(&workflow).await? {
+            WorkflowOutcome::Completed => Ok(()),
             other => Err(format!("it ends as {other:?}")),
         }
     }
 
-    /// Gives the workflow another graph.
-    pub(super) fn change(&mut self, graph: Graph) {
+    /// Replaces the workflow's graph.
+    pub(super) fn replace_graph(&mut self, graph: ModelGraph) {
         let before = std::mem::replace(&mut self.plan.graph, graph.document());
         for (node, before) in self.plan.graph.nodes.iter_mut().zip(before.nodes) {
             if node.kind == "sink" {
@@ -202,166 +206,171 @@ impl World {
         self.graph = graph;
     }
 
-    /// Notes from which message on the graph holds: where the source was opened.
-    fn note_graph(&mut self) {
+    /// Records that the current graph applies from the position at which the source was opened.
+    fn record_graph_version(&mut self) {
         let events = self.source.events().into_iter();
         let opened = events.filter_map(|event| event.strip_prefix("open ")?.parse().ok());
         let opened: Vec<usize> = opened.collect();
-        let known = self.opened;
+        let seen = self.opened;
         self.opened = opened.len();
-        if let Some(first) = opened.get(known) {
+        if let Some(first) = opened.get(seen) {
             self.graphs.push((*first, self.graph.clone()));
         }
     }
 
-    /// Returns what must come of all messages.
-    pub(super) fn expect(&self) -> Expected {
-        let of = |at: usize| {
+    /// Returns the model's prediction for all messages.
+    pub(super) fn predict(&self) -> ExpectedOutput {
+        let graph_for = |at: usize| {
             let mut graphs = self.graphs.iter().rev();
             let found = graphs.find(|(first, _)| *first <= at);
             found.map_or(&self.graph, |(_, graph)| graph)
         };
         let messages = self.messages.iter().enumerate();
-        self.graph.expect(messages.map(|(at, item)| (item, of(at))))
+        self.graph
+            .predict(messages.map(|(at, item)| (item, graph_for(at))))
     }
 
-    /// Lets the workflow live for a while, and ends it; perhaps another node goes on with it.
-    pub(super) fn live(
+    /// Runs the workflow for a while, stops it, and optionally fails over to another node.
+    pub(super) fn run_and_stop(
         &mut self,
         dir: &Path,
-        (death, moves): (Death, bool),
-        random: &mut StdRng,
+        (shutdown, fails_over): (ShutdownMode, bool),
+        rng: &mut StdRng,
     ) -> Result<(), String> {
         let log = self.log(dir);
-        let enough = random.random_range(0..40);
+        let extra_writes = rng.random_range(0..40);
         let targets = self.targets.clone();
-        let given = || targets.iter().map(Target::count).sum::<usize>();
-        let until = given() + enough;
-        let may_hang = death != Death::Drain;
+        let delivered = || targets.iter().map(FaultyTarget::count).sum::<usize>();
+        let target_count = delivered() + extra_writes;
+        let may_hang = shutdown != ShutdownMode::Drain;
         let targets = self.targets.iter();
-        targets.for_each(|target| target.may_hang(may_hang));
+        targets.for_each(|target| target.set_may_hang(may_hang));
         let runtime = runtime();
-        let ended = runtime.block_on(in_time(async {
+        let ended = runtime.block_on(with_ticking_clock(async {
             let workflow = self.start(&engine(Some(&log))).await?;
-            if self.may_move() {
-                // Long enough for a savepoint, or for some.
-                tokio::time::sleep(Duration::from_millis(random.random_range(0..4000))).await;
-                self.give(random.random_range(1..20));
+            if self.can_fail_over() {
+                // Long enough for one or more savepoints.
+                tokio::time::sleep(Duration::from_millis(rng.random_range(0..4000))).await;
+                self.feed_source(rng.random_range(1..20));
             }
-            for _ in 0..random.random_range(1..400) {
-                if given() >= until {
+            for _ in 0..rng.random_range(1..400) {
+                if delivered() >= target_count {
                     break;
                 }
                 tokio::time::sleep(Duration::from_millis(1)).await;
             }
-            match death {
-                Death::Drain => drop(workflow.drain(AGES).await),
-                Death::Abort => {
+            match shutdown {
+                ShutdownMode::Drain => drop(workflow.drain(NO_DEADLINE).await),
+                ShutdownMode::Abort => {
                     workflow.abort();
-                    ended(&workflow).await?;
+                    wait_for_end(&workflow).await?;
                 }
-                Death::Kill => {}
+                ShutdownMode::Kill => {}
             }
             Ok(())
         }));
         drop(runtime);
         self.targets
             .iter()
-            .for_each(|target| target.may_hang(false));
-        if moves {
-            self.leave(&log)?;
+            .for_each(|target| target.set_may_hang(false));
+        if fails_over {
+            self.fail_over(&log)?;
         }
         log.close().map_err(|error| error.to_string())?;
-        self.note_graph();
+        self.record_graph_version();
         ended
     }
 
-    /// Lets the workflow run to its end, compares, puts dead letters back, and compares again.
+    /// Runs the workflow to completion and checks its output, then replays the dead letters and
+    /// checks again.
     pub(super) fn finish(&mut self, dir: &Path, may_repeat: bool) -> Result<(), String> {
         let log = self.log(dir);
-        self.give(usize::MAX);
-        drop(self.source.clone().ending());
+        self.feed_source(usize::MAX);
+        drop(self.source.clone().finite());
         let runtime = runtime();
         let engine = engine(Some(&log));
-        runtime.block_on(in_time(self.complete(&engine)))?;
-        self.note_graph();
-        self.source.add(given(&self.messages, 1));
+        runtime.block_on(with_ticking_clock(self.run_to_completion(&engine)))?;
+        self.record_graph_version();
+        self.source.add(round_messages(&self.messages, 1));
         if self.messages.iter().any(|item| item.round == 1) {
-            runtime.block_on(in_time(self.complete(&engine)))?;
-            self.note_graph();
+            runtime.block_on(with_ticking_clock(self.run_to_completion(&engine)))?;
+            self.record_graph_version();
         }
-        let expected = self.expect();
-        let comparison = Comparison {
+        let expected = self.predict();
+        let comparison = ModelComparison {
             world: self,
             expected: &expected,
-            has_died: may_repeat,
+            has_crashed: may_repeat,
         };
-        runtime.block_on(in_time(async {
-            let letters = engine.dead_letters("w").ok_or("no dead letters")?;
-            let list = || all(&letters).map_err(|error| error.to_string());
+        runtime.block_on(with_ticking_clock(async {
+            let dlq = engine.dead_letters("w").ok_or("no dead letters")?;
+            let list = || list_all(&dlq).map_err(|error| error.to_string());
             let old = list()?;
-            comparison.first(&[&self.left[..], &old].concat())?;
-            let before: Vec<_> = self.targets.iter().map(Target::count).collect();
-            self.targets.iter().for_each(Target::relent);
+            comparison.check_delivery(&[&self.orphaned_dead_letters[..], &old].concat())?;
+            let before: Vec<_> = self.targets.iter().map(FaultyTarget::count).collect();
+            self.targets.iter().for_each(FaultyTarget::stop_rejecting);
             engine.forget("w");
-            let replayed = old.iter().filter(|one| comparison.is_put_back(one));
-            let replayed: Vec<_> = replayed.map(|one| one.seq).collect();
-            let put_back = letters.replay_offline(&replayed).await;
-            put_back.map_err(|error| error.to_string())?;
-            self.complete(&engine).await?;
-            comparison.second((&old, &list()?), &before)
+            let replayed = old
+                .iter()
+                .filter(|dead_letter| comparison.is_replayed(dead_letter));
+            let replayed: Vec<_> = replayed.map(|dead_letter| dead_letter.seq).collect();
+            let replay_result = dlq.replay_offline(&replayed).await;
+            replay_result.map_err(|error| error.to_string())?;
+            self.run_to_completion(&engine).await?;
+            comparison.check_replay((&old, &list()?), &before)
         }))?;
         drop(runtime);
         log.close().map_err(|error| error.to_string())
     }
 }
 
-/// Returns all dead letters; they are listed a part at a time.
-fn all(letters: &DeadLetters) -> Result<Vec<DeadLetter>, DeadLetterError> {
-    let (mut from, end) = letters.bounds();
+/// Returns all dead letters, listing them page by page.
+fn list_all(dlq: &DeadLetterQueue) -> Result<Vec<DeadLetter>, DeadLetterError> {
+    let (mut from, end) = dlq.bounds();
     let mut all = Vec::new();
     while from < end {
-        all.extend(letters.list(from, 1000)?);
-        from = all.last().map_or(end, |letter| letter.seq + 1);
+        all.extend(dlq.list(from, 1000)?);
+        from = all.last().map_or(end, |dead_letter| dead_letter.seq + 1);
     }
     Ok(all)
 }
 
-/// Returns what the source has before it comes to its end for the first or the second time.
-fn given(messages: &[Item], round: usize) -> impl Iterator<Item = Message> {
+/// Returns the messages that the source emits before its first (`round` 0) or second (`round` 1)
+/// end.
+fn round_messages(messages: &[ModelMessage], round: usize) -> impl Iterator<Item = Message> {
     let messages = messages.iter().filter(move |item| item.round == round);
     messages.map(|item| Message::new(item.id.clone(), item.text.clone()).with_key(item.key.clone()))
 }
 
-fn manner(random: &mut StdRng) -> Manner {
-    let partial = random.random_bool(0.3);
-    Manner {
-        refuses: if random.random_bool(0.4) {
-            random.random_range(2..9)
+fn random_behavior(rng: &mut StdRng) -> SinkBehavior {
+    let partial = rng.random_bool(0.3);
+    SinkBehavior {
+        reject_one_in: if rng.random_bool(0.4) {
+            rng.random_range(2..9)
         } else {
             0
         },
-        is_whole: !partial && random.random_bool(0.3),
+        rejects_whole_batch: !partial && rng.random_bool(0.3),
         partial,
-        lanes: if partial && random.random_bool(0.5) {
-            random.random_range(2..5)
+        lanes: if partial && rng.random_bool(0.5) {
+            rng.random_range(2..5)
         } else {
             1
         },
-        troubles: random.random_range(0..6),
+        faults: rng.random_range(0..6),
     }
 }
 
-/// Does something while time passes as fast as everybody has done what is due, and never further than a tick at once: the engine waits
-/// for its disk, of which the clock knows nothing.
-async fn in_time<T>(does: impl Future<Output = T>) -> T {
+/// Runs a future while the paused clock auto-advances by at most one tick at a time. The engine
+/// waits for disk I/O, which the clock does not know about and would otherwise skip far ahead of.
+async fn with_ticking_clock<T>(future: impl Future<Output = T>) -> T {
     let ticks = async {
         loop {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
     tokio::select! {
-        done = does => done,
+        done = future => done,
         () = ticks => unreachable!("time has no end"),
     }
 }
@@ -375,15 +384,15 @@ fn runtime() -> tokio::runtime::Runtime {
         .expect("runtime")
 }
 
-async fn ended(workflow: &Workflow) -> Result<Ended, String> {
-    let began = Instant::now();
-    let impatient = async {
-        while began.elapsed() < PATIENCE {
+async fn wait_for_end(workflow: &Workflow) -> Result<WorkflowOutcome, String> {
+    let started_at = Instant::now();
+    let timeout = async {
+        while started_at.elapsed() < RUN_TIMEOUT {
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
     };
     tokio::select! {
         ended = workflow.ended() => Ok(ended),
-        () = impatient => Err(format!("it never ends: {:?}", workflow.status())),
+        () = timeout => Err(format!("it never ends: {:?}", workflow.status())),
     }
 }

@@ -1,4 +1,4 @@
-//! Sinks that are slow, refuse, hang, and lose their answers.
+//! Fault-injecting sinks that are slow, reject messages, hang, and lose responses.
 
 use std::{
     collections::BTreeMap,
@@ -11,183 +11,185 @@ use std::{
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Batch, ConnectorError, ErrorKind, Outcome, Repeats, Sink, SinkContext, SinkFactory, SinkTerms,
-    Spec, Written,
+    Batch, ConnectorError, ConnectorSpec, DeliveryGuarantee, ErrorKind, RecordOutcome, Sink,
+    SinkCapabilities, SinkContext, SinkFactory, SinkWriteResult,
 };
 use rand::{RngExt as _, rngs::StdRng};
 
-use crate::kit::{MemorySink, Opening};
+use crate::kit::{MemorySink, OpenFuture};
 
-/// How a sink is.
+/// Configuration of a sink's behavior and faults.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Manner {
-    /// It refuses one of so many messages; 0 refuses none.
-    pub(super) refuses: u64,
-    /// Whether it refuses a whole batch for one of its messages.
-    pub(super) is_whole: bool,
-    /// Whether it takes messages behind one that it does not take.
+pub(super) struct SinkBehavior {
+    /// Rejects about one in this many messages. 0 rejects none.
+    pub(super) reject_one_in: u64,
+    /// Whether one rejected message fails its entire batch.
+    pub(super) rejects_whole_batch: bool,
+    /// Whether the sink accepts messages that follow one it did not accept.
     pub(super) partial: bool,
     pub(super) lanes: u64,
-    /// How many writes something happens to.
-    pub(super) troubles: u32,
+    /// Number of writes that get a fault injected.
+    pub(super) faults: u32,
 }
 
-impl Manner {
-    /// Whether a sink refuses a message for good.
-    pub(super) fn refuses(&self, id: &str) -> bool {
+impl SinkBehavior {
+    /// Returns whether the sink permanently rejects a message.
+    pub(super) fn rejects(&self, id: &str) -> bool {
         let sum = id.bytes().fold(7_u64, |sum, byte| {
             sum.wrapping_mul(31).wrapping_add(byte.into())
         });
-        self.refuses > 0 && sum % self.refuses == 0
+        self.reject_one_in > 0 && sum % self.reject_one_in == 0
     }
 }
 
-/// What a sink has got.
+/// A message that a sink has received.
 #[derive(Clone, Debug)]
-pub(super) struct Got {
+pub(super) struct ReceivedRecord {
     pub(super) id: String,
     pub(super) key: String,
     pub(super) payload: String,
 }
 
 #[derive(Clone)]
-pub(super) struct Target(Arc<State>);
+pub(super) struct FaultyTarget(Arc<FaultyTargetState>);
 
-struct State {
-    manner: Manner,
-    random: Mutex<StdRng>,
-    troubles: Mutex<u32>,
-    got: Mutex<Vec<Got>>,
-    /// Whether writes may never end.
+struct FaultyTargetState {
+    behavior: SinkBehavior,
+    rng: Mutex<StdRng>,
+    faults_left: Mutex<u32>,
+    received: Mutex<Vec<ReceivedRecord>>,
+    /// Whether writes may hang forever.
     hangs: AtomicBool,
-    /// Whether it takes whatever comes.
-    is_mild: AtomicBool,
-    /// Whether an answer was lost, so that messages come twice.
-    has_lost: AtomicBool,
+    /// Whether rejections are turned off.
+    accepts_all: AtomicBool,
+    /// Whether a response was lost, which causes duplicates.
+    lost_response: AtomicBool,
 }
 
-impl Target {
-    pub(super) fn new(manner: Manner, random: StdRng) -> Self {
-        Self(Arc::new(State {
-            manner,
-            random: Mutex::new(random),
-            troubles: Mutex::new(manner.troubles),
-            got: Mutex::default(),
+impl FaultyTarget {
+    pub(super) fn new(behavior: SinkBehavior, rng: StdRng) -> Self {
+        Self(Arc::new(FaultyTargetState {
+            behavior,
+            rng: Mutex::new(rng),
+            faults_left: Mutex::new(behavior.faults),
+            received: Mutex::default(),
             hangs: AtomicBool::default(),
-            is_mild: AtomicBool::default(),
-            has_lost: AtomicBool::default(),
+            accepts_all: AtomicBool::default(),
+            lost_response: AtomicBool::default(),
         }))
     }
 
-    pub(super) fn may_hang(&self, hangs: bool) {
+    pub(super) fn set_may_hang(&self, hangs: bool) {
         self.0.hangs.store(hangs, Ordering::SeqCst);
     }
 
-    pub(super) fn relent(&self) {
-        self.0.is_mild.store(true, Ordering::SeqCst);
+    pub(super) fn stop_rejecting(&self) {
+        self.0.accepts_all.store(true, Ordering::SeqCst);
     }
 
-    pub(super) fn has_lost(&self) -> bool {
-        self.0.has_lost.load(Ordering::SeqCst)
+    pub(super) fn lost_response(&self) -> bool {
+        self.0.lost_response.load(Ordering::SeqCst)
     }
 
-    pub(super) fn got(&self) -> Vec<Got> {
-        self.0.got.lock().unwrap().clone()
+    pub(super) fn received(&self) -> Vec<ReceivedRecord> {
+        self.0.received.lock().unwrap().clone()
     }
 
     pub(super) fn count(&self) -> usize {
-        self.0.got.lock().unwrap().len()
+        self.0.received.lock().unwrap().len()
     }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Trouble {
+enum WriteFault {
     None,
     Slow,
-    Away(ErrorKind),
-    LostAnswer,
-    Hangs,
-    /// It takes only some of the messages.
-    Part,
+    Error(ErrorKind),
+    LostResponse,
+    Hang,
+    /// Accepts only some of the messages.
+    PartialWrite,
 }
 
-impl State {
-    fn trouble(&self) -> Trouble {
-        let mut left = self.troubles.lock().unwrap();
-        let mut random = self.random.lock().unwrap();
-        if *left == 0 || random.random_bool(0.5) {
-            return Trouble::None;
+impl FaultyTargetState {
+    fn next_fault(&self) -> WriteFault {
+        let mut remaining = self.faults_left.lock().unwrap();
+        let mut rng = self.rng.lock().unwrap();
+        if *remaining == 0 || rng.random_bool(0.5) {
+            return WriteFault::None;
         }
-        *left -= 1;
-        match random.random_range(0..7) {
-            0 => Trouble::Slow,
-            1 => Trouble::Away(ErrorKind::Unavailable),
-            2 => Trouble::Away(ErrorKind::Throttled),
-            3 => Trouble::LostAnswer,
-            4 if self.hangs.load(Ordering::SeqCst) => Trouble::Hangs,
-            _ => Trouble::Part,
+        *remaining -= 1;
+        match rng.random_range(0..7) {
+            0 => WriteFault::Slow,
+            1 => WriteFault::Error(ErrorKind::Unavailable),
+            2 => WriteFault::Error(ErrorKind::Throttled),
+            3 => WriteFault::LostResponse,
+            4 if self.hangs.load(Ordering::SeqCst) => WriteFault::Hang,
+            _ => WriteFault::PartialWrite,
         }
     }
 
-    fn refuses(&self, id: &str) -> bool {
-        !self.is_mild.load(Ordering::SeqCst) && self.manner.refuses(id)
+    fn rejects(&self, id: &str) -> bool {
+        !self.accepts_all.load(Ordering::SeqCst) && self.behavior.rejects(id)
     }
 
-    /// Takes what it takes of a batch.
-    fn take(&self, batch: &Batch, takes_part: bool) -> Vec<Outcome> {
+    /// Records the accepted messages of a batch and returns each message's outcome.
+    fn write_batch(&self, batch: &Batch, partial_write: bool) -> Vec<RecordOutcome> {
         let mut outcomes = Vec::new();
-        let mut is_over = false;
+        let mut is_blocked = false;
         for record in &batch.records {
             let message = &record.message;
-            let is_put_off = takes_part && self.random.lock().unwrap().random_bool(0.3);
-            let outcome = if is_over || is_put_off {
-                Outcome::Retry {
+            let is_deferred = partial_write && self.rng.lock().unwrap().random_bool(0.3);
+            let outcome = if is_blocked || is_deferred {
+                RecordOutcome::Retry {
                     reason: "not yet".to_owned(),
                     after: None,
                 }
-            } else if self.refuses(&message.id) {
-                Outcome::Rejected {
+            } else if self.rejects(&message.id) {
+                RecordOutcome::Rejected {
                     reason: "never".to_owned(),
                 }
             } else {
                 let key = message.key.as_deref().unwrap_or_default();
-                self.got.lock().unwrap().push(Got {
+                self.received.lock().unwrap().push(ReceivedRecord {
                     id: message.id.to_string(),
                     key: String::from_utf8_lossy(key).into_owned(),
                     payload: String::from_utf8_lossy(&message.payload.bytes()).into_owned(),
                 });
-                Outcome::Written
+                RecordOutcome::Written
             };
-            is_over |= outcome != Outcome::Written && !self.manner.partial;
+            is_blocked |= outcome != RecordOutcome::Written && !self.behavior.partial;
             outcomes.push(outcome);
         }
         outcomes
     }
 }
 
-struct Open(Arc<State>);
+struct OpenFaultyTarget(Arc<FaultyTargetState>);
 
 #[async_trait]
-impl Sink for Open {
-    async fn write(&mut self, batch: &Batch) -> Result<Written, ConnectorError> {
+impl Sink for OpenFaultyTarget {
+    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         let state = &self.0;
-        let trouble = state.trouble();
-        match trouble {
-            Trouble::Slow => tokio::time::sleep(Duration::from_millis(40)).await,
-            Trouble::Hangs => std::future::pending().await,
-            Trouble::Away(kind) => return Err(ConnectorError::new(kind, "away")),
-            Trouble::None | Trouble::LostAnswer | Trouble::Part => {}
+        let fault = state.next_fault();
+        match fault {
+            WriteFault::Slow => tokio::time::sleep(Duration::from_millis(40)).await,
+            WriteFault::Hang => std::future::pending().await,
+            WriteFault::Error(kind) => return Err(ConnectorError::new(kind, "away")),
+            WriteFault::None | WriteFault::LostResponse | WriteFault::PartialWrite => {}
         }
         let mut records = batch.records.iter();
-        if state.manner.is_whole && records.any(|record| state.refuses(&record.message.id)) {
+        if state.behavior.rejects_whole_batch
+            && records.any(|record| state.rejects(&record.message.id))
+        {
             return Err(ConnectorError::new(ErrorKind::Rejected, "one is bad"));
         }
-        let outcomes = state.take(batch, trouble == Trouble::Part);
-        if trouble == Trouble::LostAnswer {
-            state.has_lost.store(true, Ordering::SeqCst);
+        let outcomes = state.write_batch(batch, fault == WriteFault::PartialWrite);
+        if fault == WriteFault::LostResponse {
+            state.lost_response.store(true, Ordering::SeqCst);
             return Err(ConnectorError::new(ErrorKind::Unavailable, "no answer"));
         }
-        Ok(Written::Each(outcomes))
+        Ok(SinkWriteResult::Each(outcomes))
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
@@ -199,43 +201,43 @@ impl Sink for Open {
     }
 }
 
-impl SinkFactory for Target {
-    fn spec(&self) -> Spec {
-        let partial = self.0.manner.partial;
+impl SinkFactory for FaultyTarget {
+    fn spec(&self) -> ConnectorSpec {
+        let partial = self.0.behavior.partial;
         let sink = MemorySink::new().with_spec(|spec| spec.partial = partial);
         sink.spec()
     }
 
-    fn repeats(&self) -> Repeats {
+    fn repeats(&self) -> DeliveryGuarantee {
         self.spec().repeats
     }
 
-    fn terms(&self) -> SinkTerms {
-        let terms = SinkTerms::new();
-        if self.0.manner.lanes > 1 {
+    fn terms(&self) -> SinkCapabilities {
+        let terms = SinkCapabilities::new();
+        if self.0.behavior.lanes > 1 {
             terms.in_lanes()
         } else {
             terms
         }
     }
 
-    fn open(&self, _: SinkContext) -> Opening<'_, Box<dyn Sink>> {
+    fn open(&self, _: SinkContext) -> OpenFuture<'_, Box<dyn Sink>> {
         Box::pin(async {
-            let open: Box<dyn Sink> = Box::new(Open(self.0.clone()));
+            let open: Box<dyn Sink> = Box::new(OpenFaultyTarget(self.0.clone()));
             Ok(open)
         })
     }
 
-    fn probe(&self) -> Opening<'_, ()> {
+    fn probe(&self) -> OpenFuture<'_, ()> {
         Box::pin(async { Ok(()) })
     }
 }
 
-/// Counts what is the same.
-pub(super) fn tally<T: Ord>(all: impl IntoIterator<Item = T>) -> BTreeMap<T, usize> {
+/// Counts the occurrences of each distinct item.
+pub(super) fn tally<T: Ord>(items: impl IntoIterator<Item = T>) -> BTreeMap<T, usize> {
     let mut counts = BTreeMap::new();
-    for one in all {
-        *counts.entry(one).or_default() += 1;
+    for item in items {
+        *counts.entry(item).or_default() += 1;
     }
     counts
 }

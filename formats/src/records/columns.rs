@@ -1,37 +1,39 @@
-//! Rows of a table as JSON objects.
+//! Converts CSV rows to JSON objects.
 
 use std::collections::HashMap;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 
 use super::{
-    csv::{self, Field},
+    csv::{self, CsvField},
     formula,
-    manner::Manner,
-    told::Told,
+    manner::DetectedFormat,
+    told::RecordOptions,
 };
+#[doc(hidden)]
+pub use crate::compat::records_columns::*;
 
 /// The columns of a CSV file.
-pub struct Columns {
-    keys: Vec<Key>,
-    // How many bytes an object has besides its values.
-    frame: usize,
-    // No name is missing where the operator named none: columns are numbered then.
+pub struct CsvColumns {
+    keys: Vec<ColumnKey>,
+    // Size of an object in bytes, excluding its values.
+    overhead_bytes: usize,
+    // No column names were configured, so columns are numbered and any field count is valid.
     numbered: bool,
-    // Fields beyond the names are left out where they are empty.
-    unnamed: bool,
-    // The mark in front of what a spreadsheet would run is taken off.
-    guarded: bool,
+    // Empty fields beyond the named columns are dropped.
+    has_unnamed_tail: bool,
+    // Formula escape prefixes are stripped.
+    unescape_formulas: bool,
 }
 
 /// The name of a column.
-struct Key {
+struct ColumnKey {
     name: String,
-    // The name as JSON, with a colon.
+    // The name as a JSON string, followed by a colon.
     json: Vec<u8>,
 }
 
-impl Key {
+impl ColumnKey {
     fn new(name: String) -> Self {
         let mut json = Vec::with_capacity(name.len() + 3);
         push_string(&mut json, &name);
@@ -40,24 +42,24 @@ impl Key {
     }
 }
 
-/// A row whose count of fields is not that of the columns.
+/// A row's field count differs from the number of columns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Mismatch {
-    /// How many fields the columns ask for.
+pub struct FieldCountMismatch {
+    /// Number of columns.
     pub expected: usize,
-    /// How many the row has.
+    /// Number of fields in the row.
     pub found: usize,
 }
 
-impl Columns {
-    /// Takes the names from a header record.
+impl CsvColumns {
+    /// Reads the column names from a header record.
     pub fn of_header(
         record: &[u8],
         open_quote: Option<usize>,
-        manner: &Manner,
+        detected: &DetectedFormat,
         guarded: bool,
     ) -> Self {
-        let fields = csv::fields_around(record, manner.dialect(), open_quote);
+        let fields = csv::fields_with_open_quote(record, detected.dialect(), open_quote);
         let mut names: Vec<String> = fields
             .iter()
             .map(|field| {
@@ -70,94 +72,100 @@ impl Columns {
                 name.to_owned()
             })
             .collect();
-        if manner.unnamed {
+        if detected.unnamed {
             let last = names.iter().rposition(|name| !name.is_empty());
             names.truncate(last.map_or(0, |last| last + 1));
         }
         Self {
-            unnamed: manner.unnamed,
-            guarded,
-            ..Self::named(names.into_iter())
+            has_unnamed_tail: detected.unnamed,
+            unescape_formulas: guarded,
+            ..Self::from_names(names.into_iter())
         }
     }
 
-    /// Takes the names that are told.
-    pub fn told(told: &Told) -> Self {
+    /// Uses the configured column names.
+    pub fn told(options: &RecordOptions) -> Self {
         Self {
-            numbered: told.columns.is_empty(),
-            guarded: told.guarded_formulas,
-            ..Self::named(told.columns.iter().cloned())
+            numbered: options.columns.is_empty(),
+            unescape_formulas: options.guarded_formulas,
+            ..Self::from_names(options.columns.iter().cloned())
         }
     }
 
-    /// Returns how many fields a row has, if that is known.
+    /// Returns the expected number of fields per row, if known.
     pub fn width(&self) -> Option<usize> {
         (!self.numbered).then_some(self.keys.len())
     }
 
-    /// An empty name becomes `column_N`, a repeated one gets a number, so that no value hides another.
-    fn named(texts: impl Iterator<Item = String>) -> Self {
+    /// Makes the names unique so that no value overwrites another: an empty name becomes
+    /// `column_N`, and a duplicate gets a numeric suffix.
+    fn from_names(texts: impl Iterator<Item = String>) -> Self {
         let mut names: Vec<String> = Vec::new();
-        // For every name that is taken, the suffix to try for its next repetition.
+        // Maps each name in use to the suffix to try for its next duplicate.
         let mut next_suffix: HashMap<String, usize> = HashMap::new();
         for (index, text) in texts.enumerate() {
-            let wanted = if text.is_empty() {
-                numbered(index)
+            let base_name = if text.is_empty() {
+                default_column_name(index)
             } else {
                 text
             };
-            let mut name = wanted.clone();
-            if let Some(mut count) = next_suffix.get(&wanted).copied() {
+            let mut name = base_name.clone();
+            if let Some(mut count) = next_suffix.get(&base_name).copied() {
                 while next_suffix.contains_key(&name) {
-                    name = format!("{wanted}_{count}");
+                    name = format!("{base_name}_{count}");
                     count += 1;
                 }
-                next_suffix.insert(wanted, count);
+                next_suffix.insert(base_name, count);
             }
             next_suffix.insert(name.clone(), 2);
             names.push(name);
         }
-        let keys: Vec<Key> = names.into_iter().map(Key::new).collect();
+        let keys: Vec<ColumnKey> = names.into_iter().map(ColumnKey::new).collect();
         Self {
-            frame: keys.iter().map(|key| key.json.len() + 3).sum::<usize>() + 2,
+            overhead_bytes: keys.iter().map(|key| key.json.len() + 3).sum::<usize>() + 2,
             keys,
             numbered: false,
-            unnamed: false,
-            guarded: false,
+            has_unnamed_tail: false,
+            unescape_formulas: false,
         }
     }
 
     /// Turns the fields of a record of `length` bytes into a JSON object.
     pub fn object<'a>(
         &self,
-        fields: impl Iterator<Item = Field<'a>>,
+        fields: impl Iterator<Item = CsvField<'a>>,
         length: usize,
         null_if_empty: bool,
-    ) -> Object {
-        let mut json = Vec::with_capacity(length + self.frame);
+    ) -> JsonRow {
+        let mut json = Vec::with_capacity(length + self.overhead_bytes);
         let mut found = 0;
         let (mut is_blank, mut is_damaged) = (true, false);
         for (index, field) in fields.enumerate() {
-            is_blank &= !field.quoted && field.text.iter().all(|&letter| letter == b' ');
+            is_blank &= !field.quoted && field.text.iter().all(|&byte| byte == b' ');
             let key = self.keys.get(index);
-            if key.is_none() && self.unnamed && field.text.is_empty() {
+            if key.is_none() && self.has_unnamed_tail && field.text.is_empty() {
                 continue;
             }
             found = index + 1;
             json.push(if json.is_empty() { b'{' } else { b',' });
-            let form = (null_if_empty, self.guarded);
+            let form = (null_if_empty, self.unescape_formulas);
             is_damaged |= !match key {
                 Some(key) => push_member(&mut json, key, &field, form),
-                None => push_member(&mut json, &Key::new(numbered(index)), &field, form),
+                None => push_member(
+                    &mut json,
+                    &ColumnKey::new(default_column_name(index)),
+                    &field,
+                    form,
+                ),
             };
         }
         json.push(b'}');
-        let mismatch = Mismatch {
+        let mismatch = FieldCountMismatch {
             expected: self.keys.len(),
             found,
         };
         let differs = !self.numbered && mismatch.expected != mismatch.found;
-        Object {
+        JsonRow {
             json,
             mismatch: differs.then_some(mismatch),
             is_blank,
@@ -167,26 +175,26 @@ impl Columns {
 }
 
 /// A row as a JSON object.
-pub struct Object {
-    /// The object.
+pub struct JsonRow {
+    /// The serialized object.
     pub json: Vec<u8>,
-    /// The row has another count of fields than there are columns.
-    pub mismatch: Option<Mismatch>,
-    /// The row has nothing but spaces in any field, and no quotes.
+    /// Set if the row's field count differs from the number of columns.
+    pub mismatch: Option<FieldCountMismatch>,
+    /// Whether all fields are unquoted and contain only spaces.
     pub is_blank: bool,
-    /// A field is not UTF-8.
+    /// Whether a field contains invalid UTF-8.
     pub is_damaged: bool,
 }
 
-fn numbered(index: usize) -> String {
+fn default_column_name(index: usize) -> String {
     format!("column_{}", index + 1)
 }
 
-/// Adds a field, and returns whether it is UTF-8: bytes of another encoding stay what they are.
+/// Appends a field and returns whether it is valid UTF-8. Invalid fields are preserved as Base64.
 fn push_member(
     object: &mut Vec<u8>,
-    key: &Key,
-    field: &Field<'_>,
+    key: &ColumnKey,
+    field: &CsvField<'_>,
     (null_if_empty, guarded): (bool, bool),
 ) -> bool {
     let Ok(text) = str::from_utf8(&field.text) else {
@@ -218,16 +226,17 @@ fn push_string(object: &mut Vec<u8>, text: &str) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::records::csv::Fields;
+    use crate::records::csv::CsvFields;
 
-    fn row(header: &str, record: &[u8]) -> (String, Option<Mismatch>) {
-        let columns = Columns::of_header(header.as_bytes(), None, &Manner::default(), false);
-        let object = columns.object(Fields::of(record, b','), record.len(), true);
+    fn row(header: &str, record: &[u8]) -> (String, Option<FieldCountMismatch>) {
+        let columns =
+            CsvColumns::of_header(header.as_bytes(), None, &DetectedFormat::default(), false);
+        let object = columns.object(CsvFields::of(record, b','), record.len(), true);
         (String::from_utf8(object.json).unwrap(), object.mismatch)
     }
 
     #[test]
-    fn names_that_are_empty_or_repeated_are_told_apart() {
+    fn deduplicates_empty_and_repeated_names() {
         let (object, mismatch) = row("a,,a,column_2\n", b"1,2,3,4\n");
         assert_eq!(
             object,
@@ -237,8 +246,8 @@ mod tests {
     }
 
     #[test]
-    fn rows_with_other_counts_keep_every_field_and_say_so() {
-        let mismatch = |expected, found| Some(Mismatch { expected, found });
+    fn ragged_rows_keep_all_fields_and_report_mismatch() {
+        let mismatch = |expected, found| Some(FieldCountMismatch { expected, found });
         assert_eq!(
             row("a,b", b"1"),
             (r#"{"a":"1"}"#.to_owned(), mismatch(2, 1))
@@ -249,14 +258,15 @@ mod tests {
     }
 
     #[test]
-    fn the_mark_of_a_guarded_formula_is_taken_off_again() {
+    fn strips_formula_escape_prefix() {
         let texts = ["=1+1", "'=1+1", "it's", "-5", "'quoted'"];
         let record: Vec<_> = texts.iter().map(|text| formula::guard(text)).collect();
         let record = record.join(",");
-        let columns = Columns::of_header(record.as_bytes(), None, &Manner::default(), true);
+        let columns =
+            CsvColumns::of_header(record.as_bytes(), None, &DetectedFormat::default(), true);
         let names: Vec<_> = columns.keys.iter().map(|key| key.name.as_str()).collect();
         assert_eq!(names, texts);
-        let fields = Fields::of(record.as_bytes(), b',');
+        let fields = CsvFields::of(record.as_bytes(), b',');
         let row = columns.object(fields, record.len(), false).json;
         let row: serde_json::Map<_, _> = serde_json::from_slice(&row).unwrap();
         assert!(row.iter().all(|(name, value)| value == name), "{row:?}");

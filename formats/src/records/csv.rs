@@ -1,30 +1,33 @@
-//! Records of comma-separated text, read and written (RFC 4180, with any one-byte separator).
+//! Reads and writes CSV records (RFC 4180, with any single-byte delimiter).
 //!
-//! A quote opens a quoted field only at the field's beginning; elsewhere it is a letter like any other. A
-//! quoted field ends at its closing quote; what stands between that and the separator belongs to the field.
+//! A quote opens a quoted field only at the start of the field; elsewhere it is an ordinary
+//! character. A quoted field ends at its closing quote, and any text between that quote and the
+//! next delimiter is appended to the field.
 
 use std::borrow::Cow;
 
-use hermod_sdk::Problems;
+use hermod_sdk::ConfigProblems;
 use memchr::{memchr, memchr2};
 use serde_json::Value;
 
 use super::formula;
+#[doc(hidden)]
+pub use crate::compat::records_csv::*;
 
-/// The characters that a table is written with.
+/// The delimiter, quote and line terminator of a CSV file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Dialect {
-    /// What stands between fields.
+pub struct CsvDialect {
+    /// The field delimiter.
     pub separator: u8,
-    /// A space after a separator belongs to it.
+    /// Whether a space after the delimiter is part of the delimiter.
     pub spaced: bool,
-    /// What stands around fields that hold separators or line breaks.
+    /// The character that encloses fields containing delimiters or line breaks.
     pub quote: Option<u8>,
     /// The last byte of a line.
     pub line_end: u8,
 }
 
-impl From<u8> for Dialect {
+impl From<u8> for CsvDialect {
     fn from(separator: u8) -> Self {
         Self {
             separator,
@@ -35,8 +38,8 @@ impl From<u8> for Dialect {
     }
 }
 
-impl Dialect {
-    /// Returns whether a field begins after `before`, which is not empty.
+impl CsvDialect {
+    /// Returns whether a field starts right after `before`, which must not be empty.
     fn begins_field(self, before: &[u8]) -> bool {
         match before {
             [.., last] if *last == self.separator => true,
@@ -48,71 +51,72 @@ impl Dialect {
 
 /// One field of a record.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Field<'a> {
+pub struct CsvField<'a> {
     /// The text without its quotes.
     pub text: Cow<'a, [u8]>,
-    /// Whether it stood in quotes, which tells an empty text from nothing.
+    /// Whether the field was quoted, which distinguishes an empty string from null.
     pub quoted: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum State {
-    // Where a quote opens a field.
+enum ScanState {
+    // At the start of a field, where a quote opens a quoted field.
     Start,
     Plain,
     Quoted,
-    // A quote within a quoted field: the first half of an escaped one, or the end of the quoting.
+    // After a quote inside a quoted field: either the first half of an escaped quote or the closing
+    // quote.
     Closing,
 }
 
-/// Finds the ends of records in bytes that come piece by piece.
+/// Incrementally finds record boundaries in CSV data.
 #[derive(Clone, Copy, Debug)]
-pub struct Scanner {
-    dialect: Dialect,
-    state: State,
+pub struct CsvScanner {
+    dialect: CsvDialect,
+    state: ScanState,
     scanned: usize,
-    quote: Quoted,
+    quote: QuotedSpan,
 }
 
-/// A quoted field, in bytes from the beginning of its record.
+/// The position of a quoted field, in bytes from the start of its record.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Quoted {
-    /// Where its opening quote stands.
+pub struct QuotedSpan {
+    /// Offset of the opening quote.
     pub open: usize,
-    /// It goes over a line end.
-    broken: bool,
+    /// Whether the field spans a line break.
+    is_multiline: bool,
 }
 
-/// What a scanner came upon.
+/// The result of a scan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Found {
-    /// The record's end, after this many of the bytes that were given.
+pub enum ScanEvent {
+    /// The record ends after this many of the given bytes.
     End(usize),
-    /// A quoted field that goes over a line end, with text behind the quote that seems to close it: perhaps
-    /// that one opens another field, and the first was never closed.
-    Doubt(Quoted),
+    /// A multiline quoted field has text after its apparent closing quote. That quote may instead
+    /// open another field, in which case the first one is unterminated.
+    Doubt(QuotedSpan),
 }
 
-impl Scanner {
-    /// Begins at the beginning of a record.
-    pub fn new(dialect: impl Into<Dialect>) -> Self {
+impl CsvScanner {
+    /// Creates a scanner positioned at the start of a record.
+    pub fn new(dialect: impl Into<CsvDialect>) -> Self {
         Self {
             dialect: dialect.into(),
-            state: State::Start,
+            state: ScanState::Start,
             scanned: 0,
-            quote: Quoted::default(),
+            quote: QuotedSpan::default(),
         }
     }
 
-    /// Goes on over `bytes` up to the next record's end, and returns how many bytes that took, line break
-    /// included. Without an end all bytes are taken.
+    /// Scans `bytes` to the end of the next record and returns the number of bytes consumed,
+    /// including the line break. If the record does not end, consumes all bytes and returns `None`.
     pub fn end(&mut self, bytes: &[u8]) -> Option<usize> {
         let begin = self.scanned;
         loop {
             let done = self.scanned - begin;
             match self.find(&bytes[done..])? {
-                Found::End(length) => return Some(done + length),
-                Found::Doubt(_) => {}
+                ScanEvent::End(length) => return Some(done + length),
+                ScanEvent::Doubt(_) => {}
             }
         }
     }
@@ -122,14 +126,14 @@ impl Scanner {
         self.scanned
     }
 
-    /// Returns the quoted field in whose middle the scanner stands.
-    pub fn within(&self) -> Option<Quoted> {
-        (self.state == State::Quoted).then_some(self.quote)
+    /// Returns the quoted field that the scanner is currently inside, if any.
+    pub fn within(&self) -> Option<QuotedSpan> {
+        (self.state == ScanState::Quoted).then_some(self.quote)
     }
 
-    /// Goes on over `bytes` up to the next thing to tell of; the scanner begins anew after a record's end.
-    pub fn find(&mut self, bytes: &[u8]) -> Option<Found> {
-        let Dialect {
+    /// Scans `bytes` up to the next event. The scanner resets itself at the end of a record.
+    pub fn find(&mut self, bytes: &[u8]) -> Option<ScanEvent> {
+        let CsvDialect {
             separator,
             quote,
             line_end,
@@ -139,32 +143,32 @@ impl Scanner {
         while at < bytes.len() {
             let rest = &bytes[at..];
             match self.state {
-                State::Quoted => {
-                    let Some(length) = self.quoted(rest) else {
+                ScanState::Quoted => {
+                    let Some(length) = self.scan_quoted(rest) else {
                         break;
                     };
                     at += length;
                 }
-                State::Closing => {
+                ScanState::Closing => {
                     let next = rest[0];
                     at += 1;
-                    self.state = State::Plain;
+                    self.state = ScanState::Plain;
                     if Some(next) == quote {
-                        self.state = State::Quoted;
+                        self.state = ScanState::Quoted;
                     } else if next == separator {
-                        self.state = State::Start;
+                        self.state = ScanState::Start;
                     } else if next == line_end {
-                        return Some(self.ended(at));
-                    } else if self.quote.broken && next != b'\r' {
+                        return Some(self.finish_record(at));
+                    } else if self.quote.is_multiline && next != b'\r' {
                         self.scanned += at;
-                        return Some(Found::Doubt(self.quote));
+                        return Some(ScanEvent::Doubt(self.quote));
                     }
                 }
-                State::Start if Some(rest[0]) == quote => {
-                    self.open(at);
+                ScanState::Start if Some(rest[0]) == quote => {
+                    self.open_quote(at);
                     at += 1;
                 }
-                State::Start | State::Plain => {
+                ScanState::Start | ScanState::Plain => {
                     let special = match quote {
                         Some(quote) => memchr2(line_end, quote, rest),
                         None => memchr(line_end, rest),
@@ -172,20 +176,24 @@ impl Scanner {
                     let before = &rest[..special.unwrap_or(rest.len())];
                     let begins = match before {
                         [] => false,
-                        // The separator stood at the end of the bytes before.
-                        [b' '] if self.dialect.spaced && self.state == State::Start => true,
+                        // The previous chunk ended with the delimiter.
+                        [b' '] if self.dialect.spaced && self.state == ScanState::Start => true,
                         _ => self.dialect.begins_field(before),
                     };
-                    self.state = if begins { State::Start } else { State::Plain };
+                    self.state = if begins {
+                        ScanState::Start
+                    } else {
+                        ScanState::Plain
+                    };
                     let Some(length) = special else {
                         break;
                     };
                     at += length;
                     if bytes[at] == line_end {
-                        return Some(self.ended(at + 1));
+                        return Some(self.finish_record(at + 1));
                     }
                     if begins {
-                        self.open(at);
+                        self.open_quote(at);
                     }
                     at += 1;
                 }
@@ -195,46 +203,47 @@ impl Scanner {
         None
     }
 
-    fn ended(&mut self, length: usize) -> Found {
+    fn finish_record(&mut self, length: usize) -> ScanEvent {
         *self = Self::new(self.dialect);
-        Found::End(length)
+        ScanEvent::End(length)
     }
 
-    fn open(&mut self, at: usize) {
-        self.state = State::Quoted;
-        self.quote = Quoted {
+    fn open_quote(&mut self, at: usize) {
+        self.state = ScanState::Quoted;
+        self.quote = QuotedSpan {
             open: self.scanned + at,
-            broken: false,
+            is_multiline: false,
         };
     }
 
-    /// Goes on within a quoted field, and returns how many bytes that took if something changes there.
-    fn quoted(&mut self, rest: &[u8]) -> Option<usize> {
+    /// Scans inside a quoted field and returns the number of bytes consumed, or `None` if the state
+    /// did not change.
+    fn scan_quoted(&mut self, rest: &[u8]) -> Option<usize> {
         let quote = self.dialect.quote?;
-        let at = if self.quote.broken {
+        let at = if self.quote.is_multiline {
             memchr(quote, rest)?
         } else {
             memchr2(quote, self.dialect.line_end, rest)?
         };
         if rest[at] == quote {
-            self.state = State::Closing;
+            self.state = ScanState::Closing;
         } else {
-            self.quote.broken = true;
+            self.quote.is_multiline = true;
         }
         Some(at + 1)
     }
 }
 
-/// The fields of one record.
-pub struct Fields<'a> {
-    dialect: Dialect,
-    // Nothing after the last field.
+/// An iterator over the fields of one record.
+pub struct CsvFields<'a> {
+    dialect: CsvDialect,
+    // `None` after the last field.
     rest: Option<&'a [u8]>,
 }
 
-impl<'a> Fields<'a> {
-    /// Splits one record, line break included or not.
-    pub fn of(record: &'a [u8], dialect: impl Into<Dialect>) -> Self {
+impl<'a> CsvFields<'a> {
+    /// Splits one record, with or without its line break.
+    pub fn of(record: &'a [u8], dialect: impl Into<CsvDialect>) -> Self {
         Self {
             dialect: dialect.into(),
             rest: Some(without_line_break(record)),
@@ -242,12 +251,12 @@ impl<'a> Fields<'a> {
     }
 }
 
-impl<'a> Iterator for Fields<'a> {
-    type Item = Field<'a>;
+impl<'a> Iterator for CsvFields<'a> {
+    type Item = CsvField<'a>;
 
-    fn next(&mut self) -> Option<Field<'a>> {
+    fn next(&mut self) -> Option<CsvField<'a>> {
         let rest = self.rest?;
-        let (field, used) = field(rest, self.dialect);
+        let (field, used) = parse_field(rest, self.dialect);
         self.rest = rest.get(used + 1..);
         if self.dialect.spaced {
             self.rest = self
@@ -258,55 +267,60 @@ impl<'a> Iterator for Fields<'a> {
     }
 }
 
-/// Splits one record, line break included or not, into its fields.
-pub fn fields(record: &[u8], dialect: impl Into<Dialect>) -> Vec<Field<'_>> {
-    Fields::of(record, dialect).collect()
+/// Splits one record, with or without its line break, into fields.
+pub fn fields(record: &[u8], dialect: impl Into<CsvDialect>) -> Vec<CsvField<'_>> {
+    CsvFields::of(record, dialect).collect()
 }
 
-/// Splits a record in which a quote that opens a field is a letter, for it is never closed.
-pub fn fields_around(record: &[u8], dialect: Dialect, open_quote: Option<usize>) -> Vec<Field<'_>> {
+/// Splits a record, treating the unterminated quote at `open_quote` as an ordinary character.
+pub fn fields_with_open_quote(
+    record: &[u8],
+    dialect: CsvDialect,
+    open_quote: Option<usize>,
+) -> Vec<CsvField<'_>> {
     let Some(open) = open_quote else {
         return fields(record, dialect);
     };
     let mut all = fields(&record[..open], dialect);
-    // The empty field that the quote stands in.
+    // Drop the empty field that ends at the quote.
     all.pop();
-    let plain = Dialect {
+    let plain = CsvDialect {
         quote: None,
         ..dialect
     };
-    all.extend(Fields::of(&record[open..], plain));
+    all.extend(CsvFields::of(&record[open..], plain));
     all
 }
 
-/// Returns whether two records hold the same texts, whatever their quoting, line break and byte order mark.
-pub fn same_texts(one: &[u8], other: &[u8], delimiter: u8) -> bool {
+/// Returns whether two records have the same field values, ignoring quoting, line breaks and byte
+/// order marks.
+pub fn fields_equal(one: &[u8], other: &[u8], delimiter: u8) -> bool {
     let texts = |record| {
-        fields(without_mark(record), delimiter)
+        fields(strip_bom(record), delimiter)
             .into_iter()
             .map(|field| field.text)
     };
     texts(one).eq(texts(other))
 }
 
-/// Returns the text without UTF-8's byte order mark.
-pub fn without_mark(text: &[u8]) -> &[u8] {
+/// Strips a leading UTF-8 byte order mark.
+pub fn strip_bom(text: &[u8]) -> &[u8] {
     text.strip_prefix(b"\xef\xbb\xbf").unwrap_or(text)
 }
 
-/// Returns the record without the LF or CRLF at its end.
+/// Strips a trailing LF or CRLF.
 pub fn without_line_break(record: &[u8]) -> &[u8] {
     let line = record.strip_suffix(b"\n").unwrap_or(record);
     line.strip_suffix(b"\r").unwrap_or(line)
 }
 
-/// Returns the first field, and how many bytes it took.
-fn field(bytes: &[u8], dialect: Dialect) -> (Field<'_>, usize) {
+/// Returns the first field and its encoded length in bytes.
+fn parse_field(bytes: &[u8], dialect: CsvDialect) -> (CsvField<'_>, usize) {
     let until = |bytes: &[u8]| memchr(dialect.separator, bytes).unwrap_or(bytes.len());
     let quote = dialect.quote.filter(|quote| bytes.first() == Some(quote));
     let Some(quote) = quote else {
         let end = until(bytes);
-        let field = Field {
+        let field = CsvField {
             text: Cow::Borrowed(&bytes[..end]),
             quoted: false,
         };
@@ -324,12 +338,12 @@ fn field(bytes: &[u8], dialect: Dialect) -> (Field<'_>, usize) {
             at = end + 2;
             continue;
         }
-        // After the closing quote: usually the delimiter at once.
+        // The delimiter usually follows the closing quote directly.
         let after = inner.get(end + 1..).unwrap_or_default();
         let tail = until(after);
         append(&mut text, &after[..tail]);
         let used = (end + 2).min(bytes.len()) + tail;
-        return (Field { text, quoted: true }, used);
+        return (CsvField { text, quoted: true }, used);
     }
 }
 
@@ -341,7 +355,7 @@ fn append<'a>(text: &mut Cow<'a, [u8]>, piece: &'a [u8]) {
     }
 }
 
-/// Appends a field's text, quoted where it must be: an empty text is quoted, so that it differs from nothing.
+/// Appends a field, quoting it if necessary. An empty string is quoted to distinguish it from null.
 pub fn push_text(record: &mut Vec<u8>, text: &[u8], delimiter: u8) {
     let special = |byte: &u8| matches!(byte, b'"' | b'\n' | b'\r') || *byte == delimiter;
     if !text.is_empty() && !text.iter().any(special) {
@@ -358,7 +372,7 @@ pub fn push_text(record: &mut Vec<u8>, text: &[u8], delimiter: u8) {
     record.push(b'"');
 }
 
-/// Appends a row without its line end.
+/// Appends a row without a line terminator.
 pub fn push_row<'a>(
     row: &mut Vec<u8>,
     cells: impl ExactSizeIterator<Item = Option<Cow<'a, str>>>,
@@ -378,19 +392,19 @@ pub fn push_row<'a>(
     }
 }
 
-/// Returns a value as the text of a field: nothing for null and missing, JSON for lists and objects.
+/// Formats a value as a field: `None` for null or missing values, JSON for arrays and objects.
 pub fn cell(value: Option<&Value>, guard_formulas: bool) -> Option<Cow<'_, str>> {
     match value? {
         Value::Null => None,
         Value::String(text) if guard_formulas => Some(formula::guard(text)),
         Value::String(text) => Some(Cow::Borrowed(text)),
-        // Numbers are calculated with, and nothing else of JSON begins a formula.
+        // Numbers must stay numeric, and no other JSON value can start a formula.
         other => Some(Cow::Owned(other.to_string())),
     }
 }
 
-/// Adds a problem if `delimiter` is not one ASCII character that can stand between fields.
-pub fn check_delimiter(delimiter: &str, problems: &mut Problems) {
+/// Reports a problem unless `delimiter` is a single ASCII character that can separate fields.
+pub fn check_delimiter(delimiter: &str, problems: &mut ConfigProblems) {
     let [byte] = delimiter.as_bytes() else {
         problems.add("/delimiter", "must be one ASCII character");
         return;

@@ -1,129 +1,131 @@
-//! A place between two records of a text that is in memory, all of it or as much as has come.
+//! A read position between two records of a fully or partially buffered input.
 
 use super::{
-    columns::Columns,
-    reading::{Made, Reading},
-    record::{After, HOLE_BYTES_MIN, MARK, line_end},
+    columns::CsvColumns,
+    reading::{RecordParser, RecordPayload},
+    record::{HOLE_BYTES_MIN, QuoteLookahead, UTF8_BOM, line_end},
 };
 
-/// A record of a text.
-pub struct Found {
-    /// Its payload.
-    pub made: Made,
-    /// The line that it begins in, counted from 1.
+/// A record read from an input.
+pub struct ParsedRecord {
+    /// The record's payload.
+    pub made: RecordPayload,
+    /// The 1-based line on which the record starts.
     pub line: usize,
-    /// A quote opens in it, or a value begins, that does not end where it should.
+    /// Whether the record contains an unterminated quote or JSON value.
     pub is_open: bool,
 }
 
-/// A text, and how far its records are read.
-pub(super) struct Cursor {
+/// Buffered text and the current read position in it.
+pub(super) struct RecordCursor {
     text: Vec<u8>,
     at: usize,
     line: usize,
-    pub(super) reading: Reading,
+    pub(super) parser: RecordParser,
 }
 
-impl Cursor {
-    pub(super) fn new(text: Vec<u8>, line: usize, reading: Reading) -> Self {
+impl RecordCursor {
+    pub(super) fn new(text: Vec<u8>, line: usize, parser: RecordParser) -> Self {
         Self {
             text,
             at: 0,
             line,
-            reading,
+            parser,
         }
     }
 
-    /// Returns the number of the line that is read next, counted from 1.
+    /// Returns the 1-based number of the next line to read.
     pub(super) fn line(&self) -> usize {
         self.line
     }
 
-    /// Returns what is not read yet.
+    /// Returns the unread bytes.
     pub(super) fn unread(&self) -> &[u8] {
         &self.text[self.at..]
     }
 
-    /// Lets more text be added, behind what is not read yet.
-    pub(super) fn more(&mut self) -> &mut Vec<u8> {
+    /// Discards the bytes already read and returns the buffer so that more text can be appended.
+    pub(super) fn buffer_mut(&mut self) -> &mut Vec<u8> {
         self.text.drain(..self.at);
         self.at = 0;
         &mut self.text
     }
 
-    fn pass(&mut self, length: usize) {
-        let end = self.reading.manner.line_end.byte();
+    fn advance(&mut self, length: usize) {
+        let end = self.parser.manner.line_end.byte();
         let passed = &self.text[self.at..self.at + length];
         self.line += memchr::memchr_iter(end, passed).count();
         self.at += length;
-        self.reading.splitter.reset();
+        self.parser.splitter.reset();
     }
 
-    /// Passes what stands before a record and belongs to none; false if its end is not there yet.
-    fn pass_between(&mut self, is_all: bool) -> bool {
+    /// Skips byte order marks, zero padding and preamble lines before a record. Returns `false` if
+    /// more input is needed.
+    fn skip_to_record(&mut self, at_eof: bool) -> bool {
         let unread = self.unread();
-        if unread.starts_with(MARK) {
-            self.pass(MARK.len());
-        } else if !is_all && !unread.is_empty() && MARK.starts_with(unread) {
+        if unread.starts_with(UTF8_BOM) {
+            self.advance(UTF8_BOM.len());
+        } else if !at_eof && !unread.is_empty() && UTF8_BOM.starts_with(unread) {
             return false;
         }
         let unread = self.unread();
         let zeros = unread.iter().take_while(|&&byte| byte == 0).count();
-        if !is_all && zeros > 0 && zeros == unread.len() {
+        if !at_eof && zeros > 0 && zeros == unread.len() {
             return false;
         }
         if zeros >= HOLE_BYTES_MIN {
-            self.pass(zeros);
+            self.advance(zeros);
         }
-        while self.reading.above > 0 {
+        while self.parser.above > 0 {
             let unread = self.unread();
-            let end = line_end(unread, self.reading.manner.line_end.byte());
-            if end.is_none() && !is_all {
+            let end = line_end(unread, self.parser.manner.line_end.byte());
+            if end.is_none() && !at_eof {
                 return false;
             }
             let length = end.unwrap_or(unread.len());
-            self.reading.above -= 1;
-            self.pass(length);
+            self.parser.above -= 1;
+            self.advance(length);
         }
         true
     }
 
-    /// Returns the next record; nothing at the end, or if its end is not there yet. It is looked for with more to come, or with
-    /// no more of it to be looked at.
-    pub(super) fn next(&mut self, after: Option<After>) -> Option<Found> {
-        let is_all = after == Some(After::All);
+    /// Returns the next record, or `None` at the end of the input or if the record is incomplete.
+    /// `after` describes the lookahead available for detecting an unterminated quote; `None` waits
+    /// for more input instead.
+    pub(super) fn next(&mut self, after: Option<QuoteLookahead>) -> Option<ParsedRecord> {
+        let at_eof = after == Some(QuoteLookahead::All);
         loop {
-            if !self.pass_between(is_all) {
+            if !self.skip_to_record(at_eof) {
                 return None;
             }
             let unread = &self.text[self.at..];
             if unread.is_empty() {
                 return None;
             }
-            let reading = &mut self.reading;
-            let width = reading.columns.as_ref().and_then(Columns::width);
-            let splitter = &mut reading.splitter;
-            let mut cut = splitter.next(unread, width);
-            if cut.is_none() {
-                cut = splitter.row_with_open_quote(unread, width, after?);
+            let parser = &mut self.parser;
+            let width = parser.columns.as_ref().and_then(CsvColumns::width);
+            let splitter = &mut parser.splitter;
+            let mut span = splitter.next(unread, width);
+            if span.is_none() {
+                span = splitter.row_with_open_quote(unread, width, after?);
             }
-            let (cut, is_open) = match cut {
-                Some(cut) => {
-                    let is_open = cut.open_quote.is_some();
-                    (cut, is_open)
+            let (span, is_open) = match span {
+                Some(span) => {
+                    let is_open = span.open_quote.is_some();
+                    (span, is_open)
                 }
-                None if is_all => splitter.rest(unread),
+                None if at_eof => splitter.rest(unread),
                 None => return None,
             };
-            let made = reading.payload(&unread[cut.record.clone()], cut.open_quote);
+            let payload = parser.payload(&unread[span.record.clone()], span.open_quote);
             let line = self.line + {
-                let end = reading.manner.line_end.byte();
-                memchr::memchr_iter(end, &unread[..cut.record.start]).count()
+                let end = parser.manner.line_end.byte();
+                memchr::memchr_iter(end, &unread[..span.record.start]).count()
             };
-            self.pass(cut.length);
-            if let Some(made) = made {
-                return Some(Found {
-                    made,
+            self.advance(span.length);
+            if let Some(payload) = payload {
+                return Some(ParsedRecord {
+                    made: payload,
                     line,
                     is_open,
                 });

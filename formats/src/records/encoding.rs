@@ -1,4 +1,4 @@
-//! The encoding of a file, as far as its first bytes tell.
+//! Detects a file's character encoding from its first bytes.
 
 use std::{borrow::Cow, str::from_utf8};
 
@@ -7,31 +7,35 @@ use encoding_rs::{
     Encoding, ISO_2022_JP, REPLACEMENT, UTF_8, UTF_16BE, UTF_16LE, WINDOWS_1250, WINDOWS_1252,
 };
 
-use super::record::MARK;
+use super::record::UTF8_BOM;
+#[doc(hidden)]
+pub use crate::compat::records_encoding::*;
 
-/// What the first bytes say.
+/// The result of encoding detection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Verdict {
-    /// It is in this encoding.
+pub enum EncodingVerdict {
+    /// The input is in this encoding.
     Is(&'static Encoding),
-    /// It is not UTF-8 from a byte on, and most likely in another encoding.
+    /// The input is invalid UTF-8 at the given offset and is probably in this encoding.
     Looks(&'static Encoding, usize),
-    /// Some letters are UTF-8, and the byte at a place is not.
+    /// The input has valid non-ASCII UTF-8 characters, but the byte at this offset is invalid.
     Mixed(usize),
-    /// It is no text in any encoding that is read, but something of this name.
+    /// The input is a recognized but unsupported file type, described by the string.
     Other(&'static str),
-    /// It is no text at all.
+    /// The input is binary data.
     Binary,
 }
 
-/// Returns whether records can be found in an encoding: ASCII must stand as ASCII, or it is UTF-16.
+/// Returns whether an encoding is supported. Record splitting requires an ASCII-compatible encoding
+/// or UTF-16.
 pub fn is_readable(encoding: &'static Encoding) -> bool {
     encoding != REPLACEMENT && encoding != ISO_2022_JP
 }
 
-/// What files have at a place near their beginning that people take for text or that must be unpacked first.
+/// Offset, magic bytes and description of file types that are mistaken for text or must be
+/// decompressed first.
 const SIGNATURES: [(usize, &[u8], &str); 19] = [
-    (0, b"\xff\xfe\0\0", "text in UTF-32"),
+    (0, b"\xff\xfe\0\0", "UTF-32 text"),
     (0, b"\x1f\x8b\x08", "compressed with gzip twice"),
     (0, b"\x28\xb5\x2f\xfd", "compressed with zstd twice"),
     (0, b"\x04\x22\x4d\x18", "compressed with lz4"),
@@ -47,56 +51,56 @@ const SIGNATURES: [(usize, &[u8], &str); 19] = [
     (0, b"Obj\x01", "an Avro file"),
     (0, b"ORC\x0a", "an ORC file"),
     (0, b"SQLite format 3\0", "an SQLite database"),
-    (0, b"\x89PNG", "a picture"),
-    (0, b"GIF8", "a picture"),
-    (0, b"\xff\xd8\xff", "a picture"),
+    (0, b"\x89PNG", "an image"),
+    (0, b"GIF8", "an image"),
+    (0, b"\xff\xd8\xff", "an image"),
 ];
 
-/// Returns the encoding of a text where there is no doubt about it.
-pub fn evident(bytes: &[u8]) -> Option<&'static Encoding> {
-    match judge(bytes) {
-        Verdict::Is(found) => Some(found),
+/// Returns the encoding of `bytes` if it is unambiguous.
+pub fn detect_unambiguous(bytes: &[u8]) -> Option<&'static Encoding> {
+    match detect(bytes) {
+        EncodingVerdict::Is(found) => Some(found),
         _ => None,
     }
 }
 
-/// Finds the encoding of text that begins with `bytes`.
-pub fn judge(bytes: &[u8]) -> Verdict {
+/// Detects the encoding of an input that starts with `bytes`.
+pub fn detect(bytes: &[u8]) -> EncodingVerdict {
     for (at, signature, name) in SIGNATURES {
         if bytes
             .get(at..)
             .is_some_and(|bytes| bytes.starts_with(signature))
         {
-            return Verdict::Other(name);
+            return EncodingVerdict::Other(name);
         }
     }
     if bytes.starts_with(b"\xff\xfe") {
-        return Verdict::Is(UTF_16LE);
+        return EncodingVerdict::Is(UTF_16LE);
     }
     if bytes.starts_with(b"\xfe\xff") {
-        return Verdict::Is(UTF_16BE);
+        return EncodingVerdict::Is(UTF_16BE);
     }
-    if bytes.starts_with(MARK) {
-        return Verdict::Is(UTF_8);
+    if bytes.starts_with(UTF8_BOM) {
+        return EncodingVerdict::Is(UTF_8);
     }
-    match wide(bytes) {
-        Some(wide) => Verdict::Is(wide),
-        None if is_binary(bytes) => Verdict::Binary,
-        None => narrow(bytes),
+    match detect_utf16(bytes) {
+        Some(wide) => EncodingVerdict::Is(wide),
+        None if is_binary(bytes) => EncodingVerdict::Binary,
+        None => detect_byte_encoding(bytes),
     }
 }
 
-/// Whether more than one byte of thirty is a control character that no text has. Colours of a terminal, separators of
-/// fields and records, the mark that DOS ends a text with, and zeros, with which a file or a field is filled up, are
-/// passed over.
+/// Returns whether more than one byte in 30 is a control character that does not occur in text.
+/// Ignores terminal color escapes, field and record separators, the DOS end-of-file marker and zero
+/// padding.
 fn is_binary(bytes: &[u8]) -> bool {
     let is_control = |byte: &&u8| matches!(byte, 2..=8 | 14..=25 | 127);
     30 * bytes.iter().filter(is_control).count() > bytes.len()
 }
 
-/// UTF-16 without a mark: every second byte of ASCII letters is zero, and hardly one of the others. Text in other
-/// letters has such letters too, between its fields and at the ends of its lines.
-fn wide(bytes: &[u8]) -> Option<&'static Encoding> {
+/// Detects UTF-16 without a byte order mark. In ASCII characters every second byte is zero, which
+/// is rare in other characters. Text in other scripts still has ASCII delimiters and line breaks.
+fn detect_utf16(bytes: &[u8]) -> Option<&'static Encoding> {
     let zeros = |from: usize| {
         bytes
             .iter()
@@ -112,38 +116,40 @@ fn wide(bytes: &[u8]) -> Option<&'static Encoding> {
         (UTF_16BE, even, odd)
     };
     let is_ascii = others == 0 && 2 * ascii > half;
-    let is_wide = half >= 2 && (is_ascii || (50 * ascii > half && holds_words(bytes, encoding)));
+    let is_wide =
+        half >= 2 && (is_ascii || (50 * ascii > half && is_non_ascii_utf16(bytes, encoding)));
     is_wide.then_some(encoding)
 }
 
-/// Whether bytes make text in UTF-16 that has letters other than ASCII, and make none in UTF-8.
-fn holds_words(bytes: &[u8], encoding: &'static Encoding) -> bool {
+/// Returns whether the bytes are plausible non-ASCII text in UTF-16 but not in UTF-8.
+fn is_non_ascii_utf16(bytes: &[u8], encoding: &'static Encoding) -> bool {
     if from_utf8(bytes).is_ok_and(|text| !text.is_ascii()) {
         return false;
     }
-    // Most pairs of ASCII letters are Chinese ones in UTF-16.
+    // Most pairs of ASCII characters decode as Chinese characters in UTF-16.
     let is_letter = |byte: u8| byte.is_ascii_graphic() || byte == b' ';
     let pairs = bytes.chunks_exact(2);
     let ascii = pairs.filter(|pair| pair.iter().all(|&byte| is_letter(byte)));
     if 4 * ascii.count() > bytes.len() {
         return false;
     }
-    // The last letter may be cut off.
+    // The last character may be truncated.
     let whole = bytes.len() / 2 * 2;
     let text = [whole, whole.saturating_sub(2)]
         .into_iter()
         .find_map(|length| {
             encoding.decode_without_bom_handling_and_without_replacement(&bytes[..length])
         });
-    let is_text = |letter: char| {
-        let is_private = ('\u{e000}'..='\u{f8ff}').contains(&letter);
-        !is_private && (!letter.is_control() || letter.is_whitespace())
+    let is_text = |ch: char| {
+        let is_private = ('\u{e000}'..='\u{f8ff}').contains(&ch);
+        !is_private && (!ch.is_control() || ch.is_whitespace())
     };
     text.is_some_and(|text| text.chars().all(is_text))
 }
 
-/// Counts letters that are UTF-8 and those that are not: one of them alone decides nothing.
-fn narrow(bytes: &[u8]) -> Verdict {
+/// Detects a byte-oriented encoding by counting valid and invalid UTF-8 sequences. A single
+/// sequence is not conclusive.
+fn detect_byte_encoding(bytes: &[u8]) -> EncodingVerdict {
     let (mut valid, mut invalid, mut first) = (0, 0, None);
     let mut at = 0;
     loop {
@@ -151,10 +157,10 @@ fn narrow(bytes: &[u8]) -> Verdict {
             Ok(text) => (text.len(), None),
             Err(error) => (error.valid_up_to(), Some(error)),
         };
-        let letters = bytes[at..at + text].iter().filter(|&&byte| byte >= 0xc0);
-        valid += letters.count();
+        let chars = bytes[at..at + text].iter().filter(|&&byte| byte >= 0xc0);
+        valid += chars.count();
         at += text;
-        // Without a length, a letter is cut off where the bytes end.
+        // No error length means that the input ends in the middle of a character.
         let Some(length) = error.and_then(|error| error.error_len()) else {
             break;
         };
@@ -163,19 +169,20 @@ fn narrow(bytes: &[u8]) -> Verdict {
         at += length;
     }
     match first {
-        None => Verdict::Is(UTF_8),
-        // Single bytes that were damaged do not make it another encoding.
-        Some(_) if valid > 4 * invalid => Verdict::Is(UTF_8),
-        Some(at) if valid > 0 => Verdict::Mixed(at),
+        None => EncodingVerdict::Is(UTF_8),
+        // A few corrupt bytes do not indicate a different encoding.
+        Some(_) if valid > 4 * invalid => EncodingVerdict::Is(UTF_8),
+        Some(at) if valid > 0 => EncodingVerdict::Mixed(at),
         Some(at) => match guess(bytes) {
-            guess if guess == WINDOWS_1252 => Verdict::Is(guess),
-            guess => Verdict::Looks(guess, at),
+            guess if guess == WINDOWS_1252 => EncodingVerdict::Is(guess),
+            guess => EncodingVerdict::Looks(guess, at),
         },
     }
 }
 
-/// Returns the letters of western languages by which a guess from a few words goes wrong, each alone: `Tromsø`, `naïve`.
-fn misleading(guess: &'static Encoding) -> &'static [u8] {
+/// Returns the Western European characters that can each mislead the detector on short input, as in
+/// `Tromsø` or `naïve`.
+fn misleading_bytes(guess: &'static Encoding) -> &'static [u8] {
     if guess == WINDOWS_1250 {
         // `Œ`, `œ`, `ê` and `ñ`; the others are common in Czech.
         b"\x8c\x9c\xea\xf1"
@@ -196,26 +203,27 @@ fn guess(bytes: &[u8]) -> &'static Encoding {
     }
 }
 
-/// Whether text is the same in Windows-1252 as in the encoding that was guessed, or differs by one misleading letter.
+/// Returns whether the text decodes the same in Windows-1252 as in the guessed encoding, or differs
+/// only in one misleading character.
 fn is_western(bytes: &[u8], guess: &'static Encoding) -> bool {
-    let differs = |letter: u8| to_utf8(&[letter], guess) != to_utf8(&[letter], WINDOWS_1252);
-    let mut letters = (0x80..=0xff).filter(|letter| bytes.contains(letter) && differs(*letter));
-    match (letters.next(), letters.next()) {
+    let differs = |ch: u8| to_utf8(&[ch], guess) != to_utf8(&[ch], WINDOWS_1252);
+    let mut chars = (0x80..=0xff).filter(|ch| bytes.contains(ch) && differs(*ch));
+    match (chars.next(), chars.next()) {
         (None, _) => true,
-        (Some(0xa3), None) => is_of_money(bytes),
-        (Some(only), None) => misleading(guess).contains(&only) && has_western_words(bytes),
+        (Some(0xa3), None) => is_pound_sign(bytes),
+        (Some(only), None) => misleading_bytes(guess).contains(&only) && has_western_words(bytes),
         _ => false,
     }
 }
 
-/// Whether no letter follows a `£`, which is a letter elsewhere.
-fn is_of_money(bytes: &[u8]) -> bool {
+/// Returns whether `£` is never followed by a letter. Its byte is a letter in other encodings.
+fn is_pound_sign(bytes: &[u8]) -> bool {
     bytes
         .windows(2)
         .all(|pair| pair[0] != 0xa3 || (pair[1].is_ascii() && !pair[1].is_ascii_alphabetic()))
 }
 
-/// Whether letters stand where words have letters, if the text is in Windows-1252.
+/// Returns whether every non-ASCII byte in the middle of a word is a letter in Windows-1252.
 fn has_western_words(bytes: &[u8]) -> bool {
     let is_letter = |byte: u8| {
         byte.is_ascii_alphabetic()
@@ -227,7 +235,7 @@ fn has_western_words(bytes: &[u8]) -> bool {
     })
 }
 
-/// Turns text into UTF-8, without a copy where it is ASCII.
+/// Converts text to UTF-8. Does not copy ASCII text.
 pub fn to_utf8<'a>(text: &'a [u8], encoding: &'static Encoding) -> Cow<'a, [u8]> {
     match encoding.decode_without_bom_handling(text).0 {
         Cow::Borrowed(text) => Cow::Borrowed(text.as_bytes()),
@@ -241,24 +249,24 @@ mod tests {
 
     use super::*;
 
-    fn judged(text: &str, encoding: &'static Encoding) -> Verdict {
-        judge(&encoding.encode(text).0)
+    fn detect_encoded(text: &str, encoding: &'static Encoding) -> EncodingVerdict {
+        detect(&encoding.encode(text).0)
     }
 
     #[test]
-    fn western_words_are_known_from_a_single_letter() {
+    fn detects_windows_1252_from_single_character() {
         for word in [
             "Müller", "Größe", "Café", "naïve", "Señor", "Ærø", "façade", "5 €", "Œuvre", "São",
             "Tromsø", "£5", "Škoda",
         ] {
             let text = format!("id,name\n1,{word}\n");
-            let verdict = judged(&text, WINDOWS_1252);
-            assert_eq!(verdict, Verdict::Is(WINDOWS_1252), "{word}");
+            let verdict = detect_encoded(&text, WINDOWS_1252);
+            assert_eq!(verdict, EncodingVerdict::Is(WINDOWS_1252), "{word}");
         }
     }
 
     #[test]
-    fn utf_16_without_a_mark_is_known_in_any_script() {
+    fn detects_utf_16_without_bom_in_any_script() {
         for text in [
             "id;name\r\n1;a\r\n",
             "Имя;Город\r\nИван;Москва\r\n",
@@ -268,23 +276,33 @@ mod tests {
             let units = || text.encode_utf16();
             let little: Vec<u8> = units().flat_map(u16::to_le_bytes).collect();
             let big: Vec<u8> = units().flat_map(u16::to_be_bytes).collect();
-            assert_eq!(judge(&little), Verdict::Is(UTF_16LE), "{text}");
-            assert_eq!(judge(&big), Verdict::Is(UTF_16BE), "{text}");
+            assert_eq!(detect(&little), EncodingVerdict::Is(UTF_16LE), "{text}");
+            assert_eq!(detect(&big), EncodingVerdict::Is(UTF_16BE), "{text}");
             let zeros = format!("{text}x\0\0\0\0");
-            assert_eq!(judge(zeros.as_bytes()), Verdict::Is(UTF_8), "{text}");
+            assert_eq!(
+                detect(zeros.as_bytes()),
+                EncodingVerdict::Is(UTF_8),
+                "{text}"
+            );
         }
-        assert_eq!(judge(b"id,name\n1,a\0\n2,b\0\n"), Verdict::Is(UTF_8));
+        assert_eq!(
+            detect(b"id,name\n1,a\0\n2,b\0\n"),
+            EncodingVerdict::Is(UTF_8)
+        );
     }
 
     #[test]
-    fn what_is_no_text_is_not_taken_for_letters() {
+    fn distinguishes_binary_from_text() {
         let bytes: Vec<u8> = (0..=255).cycle().take(4096).collect();
-        assert_eq!(judge(&bytes), Verdict::Binary);
-        assert_eq!(judge(b"\x1b[32mgreen\x1b[0m\n"), Verdict::Is(UTF_8));
+        assert_eq!(detect(&bytes), EncodingVerdict::Binary);
+        assert_eq!(
+            detect(b"\x1b[32mgreen\x1b[0m\n"),
+            EncodingVerdict::Is(UTF_8)
+        );
     }
 
     #[test]
-    fn other_letters_are_not_taken_for_western_ones() {
+    fn does_not_mistake_other_encodings_for_windows_1252() {
         for (text, encoding) in [
             ("имя,город\nИван,Москва\n", WINDOWS_1251),
             ("名前,都市\n山田太郎,東京\n", SHIFT_JIS),
@@ -303,8 +321,11 @@ mod tests {
                 WINDOWS_1257,
             ),
         ] {
-            let verdict = judged(text, encoding);
-            assert!(matches!(verdict, Verdict::Looks(..)), "{text}: {verdict:?}");
+            let verdict = detect_encoded(text, encoding);
+            assert!(
+                matches!(verdict, EncodingVerdict::Looks(..)),
+                "{text}: {verdict:?}"
+            );
         }
     }
 }

@@ -1,56 +1,57 @@
-//! Text that a spreadsheet would run as a formula, and the mark that keeps it text.
+//! Escapes text that a spreadsheet would evaluate as a formula.
 //!
-//! A spreadsheet that opens a CSV file takes a cell for a formula by its first character, whether the cell was quoted
-//! or not. An apostrophe in front makes it text, and [`strip`] takes exactly what [`guard`] has put there.
+//! A spreadsheet that opens a CSV file recognizes a formula by the cell's first character, even if
+//! the cell is quoted. A leading apostrophe forces it to be text. [`strip`] removes exactly what
+//! [`guard`] added.
 //!
 //! Source: OWASP, *CSV Injection*.
 
 use std::borrow::Cow;
 
-/// Stands in front of a guarded text.
-const MARK: char = '\'';
+/// Prefix that makes a spreadsheet treat a cell as text.
+const ESCAPE_PREFIX: char = '\'';
 
-/// Returns the text as it may stand in a CSV file for spreadsheets.
+/// Escapes `text` so that it is safe in a CSV file opened by a spreadsheet.
 pub fn guard(text: &str) -> Cow<'_, str> {
-    if runs(text) {
-        Cow::Owned(format!("{MARK}{text}"))
+    if is_formula(text) {
+        Cow::Owned(format!("{ESCAPE_PREFIX}{text}"))
     } else {
         Cow::Borrowed(text)
     }
 }
 
-/// Returns the text as it was before [`guard`]; any other text is returned as it is.
+/// Reverses [`guard`]. Any other text is returned unchanged.
 pub fn strip(text: &str) -> &str {
-    let inner = text.strip_prefix(MARK);
-    inner.filter(|inner| runs(inner)).unwrap_or(text)
+    let inner = text.strip_prefix(ESCAPE_PREFIX);
+    inner.filter(|inner| is_formula(inner)).unwrap_or(text)
 }
 
-/// Returns whether a spreadsheet would run a text. What begins with a mark counts as what stands behind it, so that a
-/// text that had one of its own gets a second, and keeps the first.
-fn runs(text: &str) -> bool {
-    // The usual text costs one look.
+/// Returns whether a spreadsheet would evaluate `text`. Leading apostrophes are ignored, so a
+/// formula that already has one gets a second and keeps the first after a round trip.
+fn is_formula(text: &str) -> bool {
+    // Fast path for ordinary text.
     if text.starts_with(|first: char| first.is_ascii_alphanumeric()) {
         return false;
     }
-    let text = text.trim_start_matches(MARK);
+    let text = text.trim_start_matches(ESCAPE_PREFIX);
     if text.starts_with(['\t', '\r', '\n']) {
         return true;
     }
-    let text = text.trim_start_matches(is_passed_over).trim_end();
-    let is_sign =
-        |letter: char| matches!(letter, '=' | '+' | '-' | '@' | '＝' | '＋' | '－' | '＠');
-    // Signs alone, such as the dash of an empty cell, calculate nothing.
+    let text = text.trim_start_matches(is_skipped).trim_end();
+    let is_sign = |ch: char| matches!(ch, '=' | '+' | '-' | '@' | '＝' | '＋' | '－' | '＠');
+    // Signs alone, such as a dash for an empty cell, are not formulas.
     text.starts_with(is_sign) && !text.chars().all(is_sign) && !is_number(text)
 }
 
-/// Returns whether spreadsheets look behind a letter for the beginning of a formula.
-fn is_passed_over(letter: char) -> bool {
-    letter.is_whitespace()
-        || letter.is_control()
-        || matches!(letter, '"' | MARK | '\u{200b}' | '\u{feff}')
+/// Returns whether spreadsheets skip this character when looking for the start of a formula.
+fn is_skipped(ch: char) -> bool {
+    ch.is_whitespace()
+        || ch.is_control()
+        || matches!(ch, '"' | ESCAPE_PREFIX | '\u{200b}' | '\u{feff}')
 }
 
-/// Returns whether a text is a number as people write it: `-5`, `+49 170 123`, `-1.234,50`, `1e5`, `-3 %`.
+/// Returns whether `text` is a number in a common notation: `-5`, `+49 170 123`, `-1.234,50`,
+/// `1e5`, `-3 %`.
 fn is_number(text: &str) -> bool {
     let text = text.strip_prefix(['+', '-']).unwrap_or(text);
     let text = text.strip_suffix('%').map_or(text, str::trim_end);
@@ -69,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_would_be_run_is_marked() {
+    fn escapes_formulas() {
         for text in [
             "=1+1",
             "+1+1",
@@ -97,7 +98,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_and_all_other_text_stay_as_they_are() {
+    fn leaves_numbers_and_plain_text_unchanged() {
         for text in [
             "",
             "-",

@@ -1,4 +1,4 @@
-//! JSON that is not one value a line: how it stands in a file, and where its values end.
+//! Detects the layout of a JSON file and finds value boundaries when values are not one per line.
 
 use memchr::memchr2;
 use serde::de::IgnoredAny;
@@ -6,54 +6,60 @@ use serde_json::{Deserializer, error::Category};
 
 use super::{
     manner::JsonLayout,
-    record::{Cut, MARK, line_end},
-    sample::Doubt,
+    record::{RecordSpan, UTF8_BOM, line_end},
+    sample::RecordFormatError,
 };
+#[doc(hidden)]
+pub use crate::compat::records_json::*;
 
-/// Finds how the JSON values of a file stand there; nothing if `text`, its beginning, does not say and is not
-/// all that there is to look at.
+/// Detects the layout of a JSON file from `text`, its first bytes. Returns `None` if more input is
+/// needed.
 ///
 /// # Errors
-/// Where a value that stands over many lines is no JSON.
-pub fn layout(text: &[u8], end_byte: u8, is_all: bool) -> Result<Option<JsonLayout>, Doubt> {
+/// Fails if a multiline value is invalid JSON.
+pub fn layout(
+    text: &[u8],
+    end_byte: u8,
+    at_eof: bool,
+) -> Result<Option<JsonLayout>, RecordFormatError> {
     let begin = match text.trim_ascii_start().first() {
-        None => return Ok(is_all.then_some(JsonLayout::Lines)),
+        None => return Ok(at_eof.then_some(JsonLayout::Lines)),
         Some(b'{') => JsonLayout::Values,
         Some(b'[') => JsonLayout::Array,
-        // Before each value of a sequence of JSON texts stands such a mark (RFC 7464).
+        // In a JSON text sequence (RFC 7464), each value is preceded by this record separator.
         Some(b'\x1e') => return Ok(Some(JsonLayout::Values)),
         Some(_) => return Ok(Some(JsonLayout::Lines)),
     };
-    let above = text.len() - text.trim_ascii_start().len();
-    let values = &text[above..];
+    let leading_bytes = text.len() - text.trim_ascii_start().len();
+    let values = &text[leading_bytes..];
     let (first, rest) = match line_end(values, end_byte) {
         Some(length) => values.split_at(length),
-        None if is_all => (values, &values[..0]),
-        // An array that is closed goes on in no other line.
+        None if at_eof => (values, &values[..0]),
+        // A closed array cannot continue on another line.
         None => return Ok(is_array_of_objects(values).then_some(begin)),
     };
     if is_json(first) {
         let is_array = rest.trim_ascii_start().is_empty() && is_array_of_objects(first);
         return Ok(Some(if is_array { begin } else { JsonLayout::Lines }));
     }
-    let Some(broken) = Broken::find(values, begin) else {
+    let Some(invalid) = InvalidJsonValue::find(values, begin) else {
         return Ok(Some(begin));
     };
-    // A line that is not JSON is delivered as it is, but one that goes on in the next is no line.
+    // An invalid line is delivered unchanged, unless its value continues on the next line.
     let next = &rest[..line_end(rest, end_byte).unwrap_or(rest.len())];
-    let goes_on = is_left_open(first) && (begin == JsonLayout::Array || !is_json(next));
-    if broken.begin < first.len() && !goes_on {
+    let continues = is_unterminated(first) && (begin == JsonLayout::Array || !is_json(next));
+    if invalid.begin < first.len() && !continues {
         return Ok(Some(JsonLayout::Lines));
     }
-    Err(broken.doubt(text, above, end_byte))
+    Err(invalid.to_error(text, leading_bytes, end_byte))
 }
 
-/// Returns the number of the first line that is no JSON, as far as `text` has all of it.
-pub fn other_line(text: &[u8], end_byte: u8) -> Option<u32> {
+/// Returns the number of the first complete line in `text` that is not valid JSON.
+pub fn first_invalid_line(text: &[u8], end_byte: u8) -> Option<u32> {
     let (mut rest, mut number) = (text, 1);
     while let Some(length) = line_end(rest, end_byte) {
         let line = rest[..length].trim_ascii();
-        let line = line.strip_prefix(MARK).unwrap_or(line);
+        let line = line.strip_prefix(UTF8_BOM).unwrap_or(line);
         if !line.is_empty() && !is_json(line) {
             return Some(number);
         }
@@ -67,7 +73,7 @@ fn is_json(text: &[u8]) -> bool {
     serde_json::from_slice::<IgnoredAny>(text).is_ok()
 }
 
-/// Whether a text is an array of objects, or an empty one.
+/// Returns whether `text` is an array of objects or an empty array.
 pub fn is_array_of_objects(text: &[u8]) -> bool {
     let inner = text
         .trim_ascii_start()
@@ -76,22 +82,25 @@ pub fn is_array_of_objects(text: &[u8]) -> bool {
     matches!(inner.trim_ascii_start().first(), Some(b'{' | b']')) && is_json(text)
 }
 
-/// Whether a line begins a value that it does not end.
-fn is_left_open(line: &[u8]) -> bool {
+/// Returns whether a line starts a value without ending it.
+fn is_unterminated(line: &[u8]) -> bool {
     let inner = line.get(1..).unwrap_or_default().trim_ascii_start();
     let begins = matches!(inner.first(), None | Some(b'"' | b'{' | b'['));
-    begins && Values::new(JsonLayout::Values, false).next(line).is_none()
+    begins
+        && JsonScanner::new(JsonLayout::Values, false)
+            .next(line)
+            .is_none()
 }
 
-/// Where something that should be a value is none.
-struct Broken {
-    /// Where the value begins.
+/// The location and cause of a JSON syntax error.
+struct InvalidJsonValue {
+    /// Offset at which the value starts.
     begin: usize,
     error: serde_json::Error,
 }
 
-impl Broken {
-    /// Looks at the values of a text that may be cut off.
+impl InvalidJsonValue {
+    /// Finds the first invalid value in `text`, which may be truncated.
     fn find(text: &[u8], layout: JsonLayout) -> Option<Self> {
         let is_array = layout == JsonLayout::Array;
         let mut begin = usize::from(is_array);
@@ -113,14 +122,15 @@ impl Broken {
             begin += values.byte_offset();
             let rest = text.get(begin..)?;
             let space = rest.len() - rest.trim_ascii_start().len();
-            // Commas stand behind values that are in no array, too.
+            // Values outside an array may also be followed by a comma.
             begin += space + usize::from(rest.get(space) == Some(&b','));
         }
     }
 
-    fn doubt(&self, text: &[u8], above: usize, end_byte: u8) -> Doubt {
-        let passed = memchr::memchr_iter(end_byte, &text[..above + self.begin]).count();
-        let number = passed + self.error.line();
+    fn to_error(&self, text: &[u8], leading_bytes: usize, end_byte: u8) -> RecordFormatError {
+        let lines_before =
+            memchr::memchr_iter(end_byte, &text[..leading_bytes + self.begin]).count();
+        let number = lines_before + self.error.line();
         let mut lines = text.split(|&byte| byte == end_byte);
         let begin: usize = lines
             .by_ref()
@@ -128,43 +138,43 @@ impl Broken {
             .map(|line| line.len() + 1)
             .sum();
         let line = lines.next().unwrap_or_default();
-        let shown = String::from_utf8_lossy(line.trim_ascii());
-        let shown: String = shown.chars().take(60).collect();
+        let excerpt = String::from_utf8_lossy(line.trim_ascii());
+        let excerpt: String = excerpt.chars().take(60).collect();
         let ahead = line.len().min(self.error.column().saturating_sub(1));
         let before = text[..begin + ahead].trim_ascii_end();
         let is_end = line[ahead..].starts_with(b"}") || line[ahead..].starts_with(b"]");
         let error = self.error.to_string();
         let cause = if is_end && before.ends_with(b",") {
-            "a comma stands before the end"
+            "trailing comma"
         } else {
             error.split(" at line ").next().unwrap_or_default()
         };
         let message = format!(
-            "is no JSON: {cause}; mend it, or say in `json_layout` how the values stand there, to have them as they are"
+            "invalid JSON: {cause}; fix it, or set `json_layout` to read the values without validation"
         );
-        Doubt::other(u32::try_from(number).ok(), message).about(shown)
+        RecordFormatError::other(u32::try_from(number).ok(), message).about(excerpt)
     }
 }
 
-/// Finds values that stand one after another, or as the items of an array.
-pub struct Values {
+/// Finds the boundaries of concatenated JSON values or of the items of an array.
+pub struct JsonScanner {
     is_array: bool,
-    // Between the brackets of the array.
+    // Whether the scanner is between the array's brackets.
     inside: bool,
     scanned: usize,
-    value: Option<Value>,
+    value: Option<PartialJsonValue>,
 }
 
-/// A value whose end is not found yet.
+/// A value whose end has not been found yet.
 #[derive(Clone, Copy)]
-struct Value {
+struct PartialJsonValue {
     begin: usize,
     depth: usize,
-    in_text: bool,
+    in_string: bool,
 }
 
-impl Values {
-    /// Begins at a file's beginning, or behind one of its values.
+impl JsonScanner {
+    /// Creates a scanner positioned at the start of a file or after one of its values.
     pub fn new(layout: JsonLayout, is_behind_value: bool) -> Self {
         Self {
             is_array: layout == JsonLayout::Array,
@@ -174,16 +184,16 @@ impl Values {
         }
     }
 
-    /// Returns the next value with all that stands before it, if its end is there.
-    pub fn next(&mut self, unread: &[u8]) -> Option<Cut> {
+    /// Returns the span of the next complete value, including any bytes that precede it.
+    pub fn next(&mut self, unread: &[u8]) -> Option<RecordSpan> {
         while let Some(&byte) = unread.get(self.scanned) {
             let at = self.scanned;
             self.scanned += 1;
             let Some(mut value) = self.value else {
-                self.between(at, byte);
+                self.scan_between_values(at, byte);
                 continue;
             };
-            if value.in_text {
+            if value.in_string {
                 let found = memchr2(b'"', b'\\', &unread[at..]);
                 let Some(length) = found else {
                     self.scanned = unread.len();
@@ -198,23 +208,25 @@ impl Values {
                     continue;
                 }
                 self.scanned = at + length + 1;
-                value.in_text = false;
+                value.in_string = false;
                 self.value = Some(value);
                 if value.depth == 0 {
-                    return Some(Cut::of(value.begin..self.scanned));
+                    return Some(RecordSpan::of(value.begin..self.scanned));
                 }
                 continue;
             }
             match byte {
-                b'"' if value.depth > 0 => value.in_text = true,
+                b'"' if value.depth > 0 => value.in_string = true,
                 b'{' | b'[' if value.depth > 0 => value.depth += 1,
                 b'}' | b']' if value.depth > 1 => value.depth -= 1,
-                b'}' | b']' if value.depth == 1 => return Some(Cut::of(value.begin..at + 1)),
-                // A number or a name ends where something else begins.
+                b'}' | b']' if value.depth == 1 => {
+                    return Some(RecordSpan::of(value.begin..at + 1));
+                }
+                // A number or literal ends where the next token starts.
                 _ if value.depth == 0
                     && (byte.is_ascii_whitespace() || b",]}[{\"".contains(&byte)) =>
                 {
-                    return Some(Cut::of(value.begin..at));
+                    return Some(RecordSpan::of(value.begin..at));
                 }
                 _ => {}
             }
@@ -223,25 +235,26 @@ impl Values {
         None
     }
 
-    /// Returns what is left at the file's end, and whether it ends within a value.
-    pub fn rest(&self, unread: &[u8]) -> (Cut, bool) {
+    /// Returns the remainder at the end of the file and whether it ends inside a value.
+    pub fn rest(&self, unread: &[u8]) -> (RecordSpan, bool) {
         let begin = self.value.map_or(unread.len(), |value| value.begin);
         let is_open = self
             .value
-            .is_some_and(|value| value.depth > 0 || value.in_text);
-        let cut = Cut {
+            .is_some_and(|value| value.depth > 0 || value.in_string);
+        let span = RecordSpan {
             length: unread.len(),
-            ..Cut::of(begin..unread.len())
+            ..RecordSpan::of(begin..unread.len())
         };
-        (cut, is_open)
+        (span, is_open)
     }
 
-    /// Leaves out what is there of the next value; false if its end is not there yet.
+    /// Skips the buffered part of the next value. Returns the number of bytes skipped and whether
+    /// the value ended.
     pub fn skip(&mut self, unread: &[u8]) -> (usize, bool) {
-        if let Some(cut) = self.next(unread) {
-            return (cut.length, true);
+        if let Some(span) = self.next(unread) {
+            return (span.length, true);
         }
-        // What is left out is not there again.
+        // The caller discards the skipped bytes.
         let length = self.scanned;
         self.scanned = 0;
         if let Some(value) = &mut self.value {
@@ -250,23 +263,23 @@ impl Values {
         (length, false)
     }
 
-    /// Begins a new value.
+    /// Resets the scanner for the next value.
     pub fn reset(&mut self) {
         self.scanned = 0;
         self.value = None;
     }
 
-    fn between(&mut self, at: usize, byte: u8) {
+    fn scan_between_values(&mut self, at: usize, byte: u8) {
         match byte {
             b',' | b'\x1e' => {}
             _ if byte.is_ascii_whitespace() => {}
             b'[' if self.is_array && !self.inside => self.inside = true,
             b']' if self.is_array && self.inside => self.inside = false,
             _ => {
-                self.value = Some(Value {
+                self.value = Some(PartialJsonValue {
                     begin: at,
                     depth: usize::from(matches!(byte, b'{' | b'[')),
-                    in_text: byte == b'"',
+                    in_string: byte == b'"',
                 });
             }
         }

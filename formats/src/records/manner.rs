@@ -1,4 +1,4 @@
-//! What was found of a file: how its bytes become records.
+//! The detected format of a file, which determines how its bytes are split into records.
 
 use std::borrow::Cow;
 
@@ -6,54 +6,59 @@ use encoding_rs::{Encoding, UTF_8, UTF_16BE, UTF_16LE};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{csv::Dialect, encoding, told::Told};
+use super::{csv::CsvDialect, encoding, told::RecordOptions};
+#[doc(hidden)]
+pub use crate::compat::records_manner::*;
 
-/// What was found of a file. It is kept with the place in the file, so that a restart reads on alike.
+/// The detected format of a file. It is stored with the source position so that reading resumes the
+/// same way after a restart.
 ///
-/// The default is plain UTF-8 with LF, commas and the column names in the first line, or a JSON value a line.
-/// A place that was stored without a manner is one in such a file.
+/// The default is uncompressed UTF-8 with LF line endings and either comma-separated fields with a
+/// header on the first line or one JSON value per line. A position stored without a format implies
+/// this default.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
-pub struct Manner {
-    /// What the text is packed in.
+pub struct DetectedFormat {
+    /// The compression or container format.
     #[serde(skip_serializing_if = "is_default")]
     pub compression: Compression,
-    /// Unpacked bytes that lie behind, in a file that is compressed.
+    /// Number of decompressed bytes already read from a compressed file.
     #[serde(skip_serializing_if = "is_default")]
     pub unpacked: u64,
-    /// Nothing is UTF-8.
+    /// The character encoding. Defaults to UTF-8.
     #[serde(skip_serializing_if = "is_default")]
     pub encoding: Option<&'static Encoding>,
-    /// What ends a line.
+    /// The line terminator.
     #[serde(skip_serializing_if = "is_default")]
     pub line_end: LineEnd,
-    /// CSV: nothing is a comma.
+    /// CSV: the field delimiter. Defaults to a comma.
     #[serde(skip_serializing_if = "is_default")]
     pub separator: Option<char>,
-    /// CSV: a space after a separator belongs to it.
+    /// CSV: whether a space after the delimiter is part of the delimiter.
     #[serde(skip_serializing_if = "is_default")]
     pub spaced: bool,
-    /// CSV: what stands around fields that hold separators or line breaks.
+    /// CSV: the character that encloses fields containing delimiters or line breaks.
     #[serde(skip_serializing_if = "is_default")]
     pub quote: Quote,
-    /// CSV: whether numbers have a decimal comma, where that is known and not clear from each of them.
+    /// CSV: whether numbers use a decimal comma, if known. Resolves numbers that are ambiguous on
+    /// their own.
     #[serde(skip_serializing_if = "is_default")]
     pub decimal_comma: Option<bool>,
-    /// CSV: how many lines stand above the one with the column names.
+    /// CSV: the number of lines before the header.
     #[serde(skip_serializing_if = "is_default")]
     pub above: u32,
-    /// CSV: the last columns have no names, and no fields where they are empty.
+    /// CSV: whether the last columns are unnamed. Their fields are omitted when empty.
     #[serde(skip_serializing_if = "is_default")]
     pub unnamed: bool,
-    /// JSON: how the values stand there.
+    /// JSON: the layout of the values.
     #[serde(skip_serializing_if = "is_default")]
     pub layout: JsonLayout,
 }
 
-impl Manner {
-    /// Returns what orders two places in the same file: the offset, or, where the file is compressed, the
-    /// unpacked bytes that lie behind, for many records then stand behind one offset.
+impl DetectedFormat {
+    /// Returns a value that orders positions within a file: the offset, or the decompressed offset
+    /// in a compressed file, where many records share one file offset.
     pub fn place(&self, offset: u64) -> u64 {
         match self.compression {
             Compression::None => offset,
@@ -61,7 +66,7 @@ impl Manner {
         }
     }
 
-    /// Returns the same manner with a place in it.
+    /// Returns this format with the given position recorded in it.
     #[must_use]
     pub fn at(self, place: u64) -> Self {
         Self {
@@ -73,15 +78,15 @@ impl Manner {
         }
     }
 
-    /// Returns the manner with what is told in place of what was found.
+    /// Returns this format with detected values overridden by the configured options.
     #[must_use]
-    pub fn overruled(self, told: &Told) -> Self {
-        let (separator, spaced) = match told.separator {
-            Some((letter, spaced)) => ((letter != ',').then_some(letter), spaced),
+    pub fn overruled(self, options: &RecordOptions) -> Self {
+        let (separator, spaced) = match options.separator {
+            Some((ch, spaced)) => ((ch != ',').then_some(ch), spaced),
             None => (self.separator, self.spaced),
         };
-        let encoding = match told.encoding {
-            // `utf-16` alone leaves the order of the bytes to the mark.
+        let encoding = match options.encoding {
+            // Plain `utf-16` leaves the byte order to the byte order mark.
             Some(encoding) if encoding == UTF_16LE && self.encoding == Some(UTF_16BE) => {
                 self.encoding
             }
@@ -92,36 +97,36 @@ impl Manner {
             encoding,
             separator,
             spaced,
-            line_end: told.line_end.unwrap_or(self.line_end),
-            quote: told.quote.unwrap_or(self.quote),
-            decimal_comma: told.decimal_comma.or(self.decimal_comma),
-            above: told.header_line.map_or(self.above, |line| line - 1),
-            layout: told.json_layout.unwrap_or(self.layout),
+            line_end: options.line_end.unwrap_or(self.line_end),
+            quote: options.quote.unwrap_or(self.quote),
+            decimal_comma: options.decimal_comma.or(self.decimal_comma),
+            above: options.header_line.map_or(self.above, |line| line - 1),
+            layout: options.json_layout.unwrap_or(self.layout),
             ..self
         }
     }
 
-    /// Returns the characters that a table is written with.
-    pub fn dialect(&self) -> Dialect {
-        Dialect {
-            separator: self.separator.map_or(b',', |letter| letter as u8),
+    /// Returns the CSV dialect.
+    pub fn dialect(&self) -> CsvDialect {
+        CsvDialect {
+            separator: self.separator.map_or(b',', |ch| ch as u8),
             spaced: self.spaced,
             quote: self.quote.byte(),
             line_end: self.line_end.byte(),
         }
     }
 
-    /// Turns a record into UTF-8.
+    /// Converts a record to UTF-8.
     pub fn text<'a>(&self, record: &'a [u8]) -> Cow<'a, [u8]> {
         match self.encoding {
-            // Without that no record would have been found.
+            // UTF-16 was already converted before it was split into records.
             None => Cow::Borrowed(record),
             Some(wide) if wide == UTF_16LE || wide == UTF_16BE => Cow::Borrowed(record),
             Some(encoding) => encoding::to_utf8(record, encoding),
         }
     }
 
-    /// Returns whether this is the default, which need not be stored.
+    /// Returns whether this is the default format, which does not need to be stored.
     pub fn is_default(&self) -> bool {
         is_default(self)
     }
@@ -132,39 +137,39 @@ pub fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
-/// What the text of a file is packed in.
+/// The compression or container format of a file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Compression {
-    /// In nothing.
+    /// No compression.
     #[default]
     None,
-    /// gzip, also several members one after another.
+    /// gzip, including concatenated members.
     Gzip,
-    /// Zstandard, also several frames one after another.
+    /// Zstandard, including concatenated frames.
     Zstd,
-    /// bzip2, also several streams one after another.
+    /// bzip2, including concatenated streams.
     Bzip2,
-    /// xz, also several streams one after another.
+    /// xz, including concatenated streams.
     Xz,
     /// An Excel or OpenDocument workbook, whose rows are read like those of a CSV file.
     Workbook,
 }
 
-/// What ends a line.
+/// The line terminator.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum LineEnd {
-    /// LF or CRLF, also mixed.
+    /// LF, CRLF, or a mix of both.
     #[default]
     Lf,
-    /// CR alone.
+    /// CR only.
     Cr,
 }
 
-/// What stands around the fields of a CSV file that hold separators or line breaks.
+/// The character that encloses CSV fields containing delimiters or line breaks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
@@ -174,21 +179,21 @@ pub enum Quote {
     Double,
     /// `'`
     Single,
-    /// Nothing: quotes are letters.
+    /// No quoting. Quotes are ordinary characters.
     None,
 }
 
-/// How JSON values stand in a file.
+/// The layout of JSON values in a file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum JsonLayout {
-    /// One a line.
+    /// One value per line.
     #[default]
     Lines,
-    /// One after another, over any number of lines.
+    /// Concatenated values, each spanning any number of lines.
     Values,
-    /// As the items of an array.
+    /// The items of a top-level array.
     Array,
 }
 
@@ -203,7 +208,7 @@ impl LineEnd {
 }
 
 impl Quote {
-    /// Returns the quote, if there is one.
+    /// Returns the quote character, if any.
     pub fn byte(self) -> Option<u8> {
         match self {
             Self::Double => Some(b'"'),

@@ -1,199 +1,213 @@
-//! The records of a text that comes piece by piece, packed or not, and has an end.
+//! Reads records from a finite, optionally compressed input that arrives in chunks.
 
 use std::io;
 
 use encoding_rs::{Decoder, Encoding, UTF_16BE, UTF_16LE};
 
 use super::{
-    cursor::{Cursor, Found},
+    cursor::{ParsedRecord, RecordCursor},
     manner::Compression,
-    reading::Reading,
-    record::After,
-    sample::{Doubt, SAMPLE_BYTES, Sample, compression, judge},
-    told::Told,
-    unpack::Unpacker,
+    reading::RecordParser,
+    record::QuoteLookahead,
+    sample::{InputSample, RecordFormatError, SAMPLE_BYTES, compression, detect_format},
+    told::RecordOptions,
+    unpack::StreamDecompressor,
     workbook,
 };
+#[doc(hidden)]
+pub use crate::compat::records_pieces::*;
 
-/// A text of which pieces come, and how far its records are read.
-pub struct Pieces {
-    told: Told,
+/// A record reader that is fed its input in chunks.
+pub struct StreamingRecordReader {
+    options: RecordOptions,
     sheet: Option<String>,
-    /// What has come, and how much of it is unpacked.
-    packed: Vec<u8>,
-    unpacked: usize,
-    /// Nothing more comes.
-    is_end: bool,
-    /// Nothing until its beginning says how the text is read.
-    open: Option<Open>,
+    /// The bytes received so far. The next field counts how many of them have been consumed.
+    input: Vec<u8>,
+    consumed: usize,
+    /// Whether the last chunk has been received.
+    input_ended: bool,
+    /// `None` until the format has been detected.
+    open: Option<OpenRecordStream>,
 }
 
-/// A text that is being read.
-struct Open {
-    unpacker: Option<Unpacker>,
-    /// Turns UTF-16 into text in which records can be found.
+/// The state of an input whose format has been detected.
+struct OpenRecordStream {
+    decompressor: Option<StreamDecompressor>,
+    /// Converts UTF-16 to UTF-8 so that it can be split into records.
     decoder: Option<Decoder>,
-    cursor: Cursor,
-    /// All of it is in memory, or was read.
-    is_all: bool,
+    cursor: RecordCursor,
+    /// Whether all remaining text is in the cursor.
+    at_eof: bool,
 }
 
-impl Pieces {
-    /// Begins with a text of which nothing has come.
-    pub fn new(told: Told, sheet: Option<String>) -> Self {
+impl StreamingRecordReader {
+    /// Creates a reader with no input yet.
+    pub fn new(options: RecordOptions, sheet: Option<String>) -> Self {
         Self {
-            told,
+            options,
             sheet,
-            packed: Vec::new(),
-            unpacked: 0,
-            is_end: false,
+            input: Vec::new(),
+            consumed: 0,
+            input_ended: false,
             open: None,
         }
     }
 
-    /// Adds the next piece.
+    /// Appends the next chunk.
     pub fn push(&mut self, piece: &[u8]) {
-        self.packed.drain(..self.unpacked);
-        self.unpacked = 0;
-        self.packed.extend_from_slice(piece);
+        self.input.drain(..self.consumed);
+        self.consumed = 0;
+        self.input.extend_from_slice(piece);
     }
 
-    /// Says that nothing follows.
+    /// Marks the end of the input.
     pub fn end(&mut self) {
-        self.is_end = true;
+        self.input_ended = true;
     }
 
-    /// Returns whether numbers have a decimal comma, where that is known.
+    /// Returns whether numbers use a decimal comma, if known.
     pub fn decimal_comma(&self) -> Option<bool> {
-        self.open.as_ref()?.cursor.reading.manner.decimal_comma
+        self.open.as_ref()?.cursor.parser.manner.decimal_comma
     }
 
-    /// Returns the next record; nothing if more must be pushed first, or, behind the end, if there is none.
+    /// Returns the next record, or `None` if more input is needed or the input is exhausted.
     ///
     /// # Errors
-    /// What is unclear about the text, damaged, or longer than a record may be.
-    pub fn next(&mut self, record_bytes_max: usize) -> Result<Option<Found>, Doubt> {
+    /// Fails if the format is ambiguous, the data is corrupt, or a record exceeds
+    /// `record_bytes_max`.
+    pub fn next(
+        &mut self,
+        record_bytes_max: usize,
+    ) -> Result<Option<ParsedRecord>, RecordFormatError> {
         if self.open.is_none() {
-            self.open = self.look()?;
+            self.open = self.detect_format()?;
         }
         loop {
             let Some(open) = &mut self.open else {
                 return Ok(None);
             };
-            let after = open.is_all.then_some(After::All);
+            let after = open.at_eof.then_some(QuoteLookahead::All);
             if let Some(found) = open.cursor.next(after) {
                 return Ok(Some(found));
             }
-            if open.is_all {
+            if open.at_eof {
                 return Ok(None);
             }
             if open.cursor.unread().len() > record_bytes_max {
-                // A quote may be open that nothing closes.
-                if let Some(found) = open.cursor.next(Some(After::Some)) {
+                // The record may contain an unterminated quote.
+                if let Some(found) = open.cursor.next(Some(QuoteLookahead::Some)) {
                     return Ok(Some(found));
                 }
-                let message =
-                    format!("a record begins here that is longer than {record_bytes_max} bytes");
-                return Err(Doubt::other(Some(open.cursor.line() as u32), message));
+                let message = format!("record exceeds the limit of {record_bytes_max} bytes");
+                return Err(RecordFormatError::other(
+                    Some(open.cursor.line() as u32),
+                    message,
+                ));
             }
-            let packed = &self.packed[self.unpacked..];
-            let used = open.unpack(packed).map_err(|error| damaged(&error))?;
+            let compressed = &self.input[self.consumed..];
+            let used = open
+                .decompress(compressed)
+                .map_err(|error| decompression_error(&error))?;
             match used {
-                Some(used) => self.unpacked += used,
-                None if self.is_end => {
-                    // What is cut off in the middle of compressed data is no record.
-                    open.finish().map_err(|error| damaged(&error))?;
-                    open.is_all = true;
+                Some(used) => self.consumed += used,
+                None if self.input_ended => {
+                    // Truncated compressed data must not yield a partial record.
+                    open.finish().map_err(|error| decompression_error(&error))?;
+                    open.at_eof = true;
                 }
                 None => return Ok(None),
             }
         }
     }
 
-    /// Looks at the beginning; nothing if too little of it is there.
-    fn look(&mut self) -> Result<Option<Open>, Doubt> {
-        let compression = compression(&self.packed);
-        let is_whole = compression == Compression::Workbook;
-        if !self.is_end && (is_whole || (self.packed.len() as u64) < SAMPLE_BYTES) {
+    /// Detects the format from the start of the input. Returns `None` if more input is needed.
+    fn detect_format(&mut self) -> Result<Option<OpenRecordStream>, RecordFormatError> {
+        let compression = compression(&self.input);
+        let is_workbook = compression == Compression::Workbook;
+        if !self.input_ended && (is_workbook || (self.input.len() as u64) < SAMPLE_BYTES) {
             return Ok(None);
         }
-        let mut unpacker = Unpacker::new(compression).map_err(|error| damaged(&error))?;
+        let mut decompressor =
+            StreamDecompressor::new(compression).map_err(|error| decompression_error(&error))?;
         let (mut text, mut sheet) = (Vec::new(), None);
-        if is_whole {
-            let book = io::Cursor::new(std::mem::take(&mut self.packed));
-            let mut read = workbook::read(book, self.sheet.as_deref())
-                .map_err(|error| Doubt::other(None, format!("it {error}")))?;
+        if is_workbook {
+            let workbook_bytes = io::Cursor::new(std::mem::take(&mut self.input));
+            let mut read = workbook::read(workbook_bytes, self.sheet.as_deref())
+                .map_err(|error| RecordFormatError::other(None, format!("the input {error}")))?;
             text = std::mem::take(&mut read.text);
             sheet = Some(read);
-        } else if let Some(unpacker) = &mut unpacker {
+        } else if let Some(decompressor) = &mut decompressor {
             while (text.len() as u64) < SAMPLE_BYTES {
                 let before = text.len();
-                let packed = &self.packed[self.unpacked..];
-                let used = unpacker.unpack(packed, &mut text);
-                let used = used.map_err(|error| damaged(&error))?;
-                self.unpacked += used;
+                let compressed = &self.input[self.consumed..];
+                let used = decompressor.unpack(compressed, &mut text);
+                let used = used.map_err(|error| decompression_error(&error))?;
+                self.consumed += used;
                 if used == 0 && text.len() == before {
                     break;
                 }
             }
         } else {
-            text = std::mem::take(&mut self.packed);
+            text = std::mem::take(&mut self.input);
         }
-        let sample = Sample {
+        let sample = InputSample {
             bytes: text,
             compression,
             sheet,
-            // Nothing more of it is looked at.
+            // Detection uses no more input than this.
             is_all: true,
         };
-        let manner = judge(&sample, &self.told)?.unwrap_or_default();
-        let reading = Reading::begin(manner, self.told.clone());
-        let wide = reading.manner.encoding;
+        let detected = detect_format(&sample, &self.options)?.unwrap_or_default();
+        let parser = RecordParser::begin(detected, self.options.clone());
+        let wide = parser.manner.encoding;
         let wide = wide.filter(|found| [UTF_16LE, UTF_16BE].contains(found));
-        let mut open = Open {
-            unpacker,
+        let mut open = OpenRecordStream {
+            decompressor,
             decoder: wide.map(Encoding::new_decoder_without_bom_handling),
-            cursor: Cursor::new(Vec::new(), 1, reading),
-            is_all: is_whole,
+            cursor: RecordCursor::new(Vec::new(), 1, parser),
+            at_eof: is_workbook,
         };
-        open.take(&sample.bytes);
+        open.append_text(&sample.bytes);
         Ok(Some(open))
     }
 }
 
-impl Open {
-    /// Adds text of packed bytes, and returns how many of them it took; nothing if there is no more text in them.
-    fn unpack(&mut self, packed: &[u8]) -> io::Result<Option<usize>> {
-        let Some(unpacker) = &mut self.unpacker else {
-            self.take(packed);
-            return Ok((!packed.is_empty()).then_some(packed.len()));
+impl OpenRecordStream {
+    /// Decompresses input into the cursor and returns the number of bytes consumed, or `None` if no
+    /// progress was made.
+    fn decompress(&mut self, compressed: &[u8]) -> io::Result<Option<usize>> {
+        let Some(decompressor) = &mut self.decompressor else {
+            self.append_text(compressed);
+            return Ok((!compressed.is_empty()).then_some(compressed.len()));
         };
         let mut text = Vec::new();
-        let used = unpacker.unpack(packed, &mut text)?;
-        self.take(&text);
+        let used = decompressor.unpack(compressed, &mut text)?;
+        self.append_text(&text);
         Ok((used > 0 || !text.is_empty()).then_some(used))
     }
 
     fn finish(&mut self) -> io::Result<()> {
-        self.unpacker.as_mut().map_or(Ok(()), Unpacker::finish)
+        self.decompressor
+            .as_mut()
+            .map_or(Ok(()), StreamDecompressor::finish)
     }
 
-    fn take(&mut self, bytes: &[u8]) {
-        let text = self.cursor.more();
+    fn append_text(&mut self, bytes: &[u8]) {
+        let text = self.cursor.buffer_mut();
         let Some(decoder) = &mut self.decoder else {
             text.extend_from_slice(bytes);
             return;
         };
         let begin = text.len();
-        let most = decoder.max_utf8_buffer_length(bytes.len());
-        text.resize(begin + most.unwrap_or_default(), 0);
+        let max_len = decoder.max_utf8_buffer_length(bytes.len());
+        text.resize(begin + max_len.unwrap_or_default(), 0);
         let (_, _, written, _) = decoder.decode_to_utf8(bytes, &mut text[begin..], false);
         text.truncate(begin + written);
     }
 }
 
-fn damaged(error: &io::Error) -> Doubt {
-    Doubt::other(None, format!("it holds damaged compressed data: {error}"))
+fn decompression_error(error: &io::Error) -> RecordFormatError {
+    RecordFormatError::other(None, format!("the compressed data is corrupt: {error}"))
 }
 
 #[cfg(test)]
@@ -203,10 +217,14 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::records::{RecordFormat, whole::Whole};
+    use crate::records::{RecordFormat, whole::BufferedRecordReader};
 
-    fn records(text: &[u8], format: RecordFormat, piece: usize) -> Result<Vec<String>, Doubt> {
-        let mut pieces = Pieces::new(Told::nothing(format), None);
+    fn records(
+        text: &[u8],
+        format: RecordFormat,
+        piece: usize,
+    ) -> Result<Vec<String>, RecordFormatError> {
+        let mut pieces = StreamingRecordReader::new(RecordOptions::nothing(format), None);
         let mut rest = text.chunks(piece.max(1));
         let mut records = Vec::new();
         let mut is_end = false;
@@ -227,12 +245,12 @@ mod tests {
     }
 
     fn gzip(text: &[u8]) -> Vec<u8> {
-        let mut packer = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
-        packer.write_all(text).unwrap();
-        packer.finish().unwrap()
+        let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
+        encoder.write_all(text).unwrap();
+        encoder.finish().unwrap()
     }
 
-    /// Rows of which one has line breaks, more than are looked at.
+    /// Builds a table with multiline fields that is larger than the detection sample.
     fn table() -> Vec<u8> {
         let row = |n: usize| format!("{n};\"text\n{n}\";é\r\n");
         let rows = (0..8000).map(row);
@@ -243,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn pieces_of_any_length_make_the_records_of_the_whole() {
+    fn records_are_independent_of_chunk_size() {
         let table = table();
         let wide: Vec<u8> = String::from_utf8(table.clone())
             .unwrap()
@@ -265,26 +283,28 @@ mod tests {
     }
 
     #[test]
-    fn compressed_data_that_is_cut_off_gives_no_half_record() {
-        let packed = gzip(b"{\"a\":1}\n{\"a\":2}\n{\"a\":345}");
-        let doubt = records(&packed[..packed.len() - 9], RecordFormat::Ndjson, 9).unwrap_err();
-        assert!(doubt.brief().contains("damaged"), "{}", doubt.brief());
+    fn truncated_compressed_data_yields_no_partial_record() {
+        let compressed = gzip(b"{\"a\":1}\n{\"a\":2}\n{\"a\":345}");
+        let error =
+            records(&compressed[..compressed.len() - 9], RecordFormat::Ndjson, 9).unwrap_err();
+        assert!(error.brief().contains("damaged"), "{}", error.brief());
     }
 
     #[test]
-    fn a_record_that_never_ends_is_told_with_its_line() {
-        let mut pieces = Pieces::new(Told::nothing(RecordFormat::Ndjson), None);
+    fn oversized_record_error_reports_line() {
+        let mut pieces =
+            StreamingRecordReader::new(RecordOptions::nothing(RecordFormat::Ndjson), None);
         pieces.push(b"{\"a\":1}\n");
         pieces.push(&vec![b'x'; 70_000]);
         assert!(pieces.next(1000).unwrap().is_some());
-        let doubt = pieces.next(1000).err().unwrap();
-        assert!(doubt.brief().starts_with("line 2: "), "{}", doubt.brief());
+        let error = pieces.next(1000).err().unwrap();
+        assert!(error.brief().starts_with("line 2: "), "{}", error.brief());
     }
 
     proptest! {
         #[test]
         fn lines_are_those_of_the_whole(text in "([a-z\"\\{\\}]{0,9}\r?\n){0,30}[a-z]{0,3}", piece in 1_usize..50) {
-            let whole = Whole::open(text.as_bytes(), Told::nothing(RecordFormat::Raw), None);
+            let whole = BufferedRecordReader::open(text.as_bytes(), RecordOptions::nothing(RecordFormat::Raw), None);
             let whole: Vec<String> = whole
                 .map(|whole| whole.map(|found| String::from_utf8(found.made.payload).unwrap()).collect())
                 .unwrap_or_default();

@@ -1,138 +1,148 @@
-//! How the records of one file are read, once its beginning has said so.
+//! Parses the records of one file after its format has been detected.
 
 use std::io;
 
 use super::csv;
 use super::{
     RecordFormat,
-    columns::{Columns, Mismatch},
-    manner::Manner,
-    record::{After, Kind, MARK, Splitter, line_end},
-    told::Told,
+    columns::{CsvColumns, FieldCountMismatch},
+    manner::DetectedFormat,
+    record::{QuoteLookahead, RecordSplitter, TextRecordKind, UTF8_BOM, line_end},
+    told::RecordOptions,
 };
+#[doc(hidden)]
+pub use crate::compat::records_reading::*;
 
-/// The beginning of a text that comes piece by piece.
-pub trait Beginning {
-    /// Reads more; false at the end.
+/// Incremental access to the start of an input.
+pub trait PrefixReader {
+    /// Reads more input. Returns `false` at the end.
     fn more(&mut self) -> io::Result<bool>;
 
-    /// Returns all that was read.
+    /// Returns everything read so far.
     fn unread(&self) -> &[u8];
 }
 
-/// How the records of a file are read.
-pub struct Reading {
-    told: Told,
-    /// What was found of the text, and told.
-    pub manner: Manner,
-    kind: Kind,
-    /// Finds the ends of records.
-    pub splitter: Splitter,
+/// The parsing state of one file.
+pub struct RecordParser {
+    options: RecordOptions,
+    /// The detected format, with configured options applied.
+    pub manner: DetectedFormat,
+    kind: TextRecordKind,
+    /// Finds record boundaries.
+    pub splitter: RecordSplitter,
     /// The columns of a table, once they are known.
-    pub columns: Option<Columns>,
-    /// How many lines are left out before the first record.
+    pub columns: Option<CsvColumns>,
+    /// Number of lines to skip before the first record.
     pub above: u32,
-    /// Letters that are not ASCII were seen, and are UTF-8.
+    /// Whether valid non-ASCII UTF-8 has been seen.
     pub is_utf8: bool,
-    /// That fields are not UTF-8 was said.
+    /// Whether invalid UTF-8 has already been reported.
     pub said: bool,
 }
 
 /// The payload of a record.
-pub struct Made {
+pub struct RecordPayload {
     /// The payload.
     pub payload: Vec<u8>,
-    /// The row has another count of fields than there are columns.
-    pub mismatch: Option<Mismatch>,
-    /// Something in it is not UTF-8.
+    /// Set if the row's field count differs from the number of columns.
+    pub mismatch: Option<FieldCountMismatch>,
+    /// Whether the record contains invalid UTF-8.
     pub is_damaged: bool,
 }
 
-impl Reading {
-    /// Reads a file from its beginning.
-    pub fn begin(manner: Manner, told: Told) -> Self {
-        let manner = manner.overruled(&told);
-        let kind = Kind::of(told.format, &manner);
-        let is_named = matches!(kind, Kind::Row(_)) && !told.has_header;
+impl RecordParser {
+    /// Creates a parser positioned at the start of a file.
+    pub fn begin(detected: DetectedFormat, options: RecordOptions) -> Self {
+        let detected = detected.overruled(&options);
+        let kind = TextRecordKind::of(options.format, &detected);
+        let is_named = matches!(kind, TextRecordKind::Row(_)) && !options.has_header;
         Self {
-            splitter: Splitter::new(kind, manner.line_end.byte(), false),
-            columns: is_named.then(|| Columns::told(&told)),
-            above: manner.above,
-            told,
-            manner,
+            splitter: RecordSplitter::new(kind, detected.line_end.byte(), false),
+            columns: is_named.then(|| CsvColumns::told(&options)),
+            above: detected.above,
+            options,
+            manner: detected,
             kind,
             is_utf8: false,
             said: false,
         }
     }
 
-    /// Whether the next record names the columns.
+    /// Returns whether the next record is the header.
     pub fn is_header(&self) -> bool {
-        matches!(self.kind, Kind::Row(_)) && self.columns.is_none()
+        matches!(self.kind, TextRecordKind::Row(_)) && self.columns.is_none()
     }
 
-    /// Reads the names of the columns at the beginning of a file that was read beyond them.
+    /// Reads the header from the start of a file when resuming at a later position.
     pub fn pass_beginning(
         &mut self,
-        mut text: impl Beginning,
+        mut text: impl PrefixReader,
         record_bytes_max: usize,
     ) -> io::Result<()> {
         let end_byte = self.manner.line_end.byte();
         while self.is_header() {
             let is_end = !text.more()?;
             let mut unread = text.unread();
-            unread = unread.strip_prefix(MARK).unwrap_or(unread);
-            let mut above = self.above;
-            while above > 0
+            unread = unread.strip_prefix(UTF8_BOM).unwrap_or(unread);
+            let mut preamble_lines = self.above;
+            while preamble_lines > 0
                 && let Some(length) = line_end(unread, end_byte)
             {
                 unread = &unread[length..];
-                above -= 1;
+                preamble_lines -= 1;
             }
-            if above == 0 {
+            if preamble_lines == 0 {
                 self.splitter.reset();
                 let is_enough = is_end || unread.len() > record_bytes_max;
-                let after = if is_end { After::All } else { After::Some };
-                let mut cut = self.splitter.next(unread, None);
-                if cut.is_none() && is_enough {
+                let after = if is_end {
+                    QuoteLookahead::All
+                } else {
+                    QuoteLookahead::Some
+                };
+                let mut span = self.splitter.next(unread, None);
+                if span.is_none() && is_enough {
                     let row = self.splitter.row_with_open_quote(unread, None, after);
-                    cut = Some(row.unwrap_or_else(|| self.splitter.rest(unread).0));
+                    span = Some(row.unwrap_or_else(|| self.splitter.rest(unread).0));
                 }
-                if let Some(cut) = cut {
-                    let text = self.manner.text(&unread[cut.record]);
-                    self.columns = Some(Columns::of_header(
+                if let Some(span) = span {
+                    let text = self.manner.text(&unread[span.record]);
+                    self.columns = Some(CsvColumns::of_header(
                         &text,
-                        cut.open_quote,
+                        span.open_quote,
                         &self.manner,
-                        self.told.guarded_formulas,
+                        self.options.guarded_formulas,
                     ));
                 }
             } else if is_end {
-                self.columns = Some(Columns::of_header(b"", None, &self.manner, false));
+                self.columns = Some(CsvColumns::of_header(b"", None, &self.manner, false));
             }
         }
         self.above = 0;
-        self.splitter = Splitter::new(self.kind, end_byte, true);
+        self.splitter = RecordSplitter::new(self.kind, end_byte, true);
         Ok(())
     }
 
-    /// Turns a record into a payload; nothing if it is blank or names the columns.
-    pub fn payload(&mut self, record: &[u8], open_quote: Option<usize>) -> Option<Made> {
+    /// Converts a record to a payload. Returns `None` for a blank record or the header.
+    pub fn payload(&mut self, record: &[u8], open_quote: Option<usize>) -> Option<RecordPayload> {
         let text = self.manner.text(record);
-        // In other encodings a text may be longer or shorter.
+        // Converting to UTF-8 can shift the quote's offset.
         let open_quote = open_quote.map(|open| self.manner.text(&record[..open]).len());
-        let Kind::Row(dialect) = self.kind else {
+        let TextRecordKind::Row(dialect) = self.kind else {
             let is_blank = text.iter().all(u8::is_ascii_whitespace);
-            let is_raw = self.told.format == RecordFormat::Raw;
-            return (is_raw || !is_blank).then(|| Made {
+            let is_raw = self.options.format == RecordFormat::Raw;
+            return (is_raw || !is_blank).then(|| RecordPayload {
                 is_damaged: !is_raw && !text.is_ascii() && str::from_utf8(&text).is_err(),
                 payload: text.into_owned(),
                 mismatch: None,
             });
         };
         let Some(columns) = &self.columns else {
-            let columns =
-                Columns::of_header(&text, open_quote, &self.manner, self.told.guarded_formulas);
+            let columns = CsvColumns::of_header(
+                &text,
+                open_quote,
+                &self.manner,
+                self.options.guarded_formulas,
+            );
             self.columns = Some(columns);
             return None;
         };
@@ -140,14 +150,14 @@ impl Reading {
             return None;
         }
         let object = if open_quote.is_some() {
-            let fields = csv::fields_around(&text, dialect, open_quote).into_iter();
-            columns.object(fields, text.len(), self.told.null_if_empty)
+            let fields = csv::fields_with_open_quote(&text, dialect, open_quote).into_iter();
+            columns.object(fields, text.len(), self.options.null_if_empty)
         } else {
-            let fields = csv::Fields::of(&text, dialect);
-            columns.object(fields, text.len(), self.told.null_if_empty)
+            let fields = csv::CsvFields::of(&text, dialect);
+            columns.object(fields, text.len(), self.options.null_if_empty)
         };
-        let is_left_out = object.is_blank && !self.told.is_all;
-        (!is_left_out).then_some(Made {
+        let is_skipped = object.is_blank && !self.options.is_all;
+        (!is_skipped).then_some(RecordPayload {
             payload: object.json,
             mismatch: object.mismatch,
             is_damaged: object.is_damaged,

@@ -1,32 +1,37 @@
-//! Records: where they begin and end.
+//! Finds record boundaries.
 
 use std::ops::Range;
 
-use super::csv::{self, Dialect, Fields, Found, Quoted, Scanner, without_line_break};
+use super::csv::{
+    self, CsvDialect, CsvFields, CsvScanner, QuotedSpan, ScanEvent, without_line_break,
+};
 use super::{
     RecordFormat,
-    json::Values,
-    manner::{Compression, JsonLayout, Manner},
+    json::JsonScanner,
+    manner::{Compression, DetectedFormat, JsonLayout},
 };
+#[doc(hidden)]
+pub use crate::compat::records_record::*;
 
-/// UTF-8's byte order mark.
-pub const MARK: &[u8] = b"\xef\xbb\xbf";
-/// How many zeros before a record are no part of it: no text has so many, but a file has where nothing was written.
+/// The UTF-8 byte order mark.
+pub const UTF8_BOM: &[u8] = b"\xef\xbb\xbf";
+/// Minimum run of zero bytes before a record that is skipped as a file hole. Text never contains
+/// that many.
 pub const HOLE_BYTES_MIN: usize = 4;
 
-/// A record in what is unread.
+/// The location of a record in the unread bytes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Cut {
-    /// How many bytes it takes, with what stands around it.
+pub struct RecordSpan {
+    /// Number of bytes to consume, including separators around the record.
     pub length: usize,
-    /// Where it stands itself.
+    /// Byte range of the record itself.
     pub record: Range<usize>,
-    /// Where in it a quote stands that opens a field and is never closed.
+    /// Offset of an unterminated opening quote in the record, if any.
     pub open_quote: Option<usize>,
 }
 
-impl Cut {
-    /// A record that ends where its bytes do.
+impl RecordSpan {
+    /// Creates a span with no trailing separator.
     pub fn of(record: Range<usize>) -> Self {
         Self {
             length: record.end,
@@ -35,7 +40,7 @@ impl Cut {
         }
     }
 
-    /// A line, line break included.
+    /// Creates the span of a line whose `length` includes the line break.
     fn line(unread: &[u8], length: usize) -> Self {
         Self {
             length,
@@ -44,53 +49,62 @@ impl Cut {
     }
 }
 
-/// What a file's records are.
+/// The kind of records in a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum TextRecordKind {
     /// A line.
     Line,
     /// A row of a table.
-    Row(Dialect),
+    Row(CsvDialect),
     /// A JSON value.
     Json(JsonLayout),
 }
 
-impl Kind {
-    /// Returns what is read as records of a format, in a text in which `manner` was found.
-    pub fn of(format: RecordFormat, manner: &Manner) -> Self {
+impl TextRecordKind {
+    /// Returns the record kind for `format`, given the detected `detected`.
+    pub fn of(format: RecordFormat, detected: &DetectedFormat) -> Self {
         match format {
-            _ if manner.compression == Compression::Workbook => Self::Row(manner.dialect()),
-            RecordFormat::Csv => Self::Row(manner.dialect()),
-            RecordFormat::Ndjson if manner.layout != JsonLayout::Lines => Self::Json(manner.layout),
+            _ if detected.compression == Compression::Workbook => Self::Row(detected.dialect()),
+            RecordFormat::Csv => Self::Row(detected.dialect()),
+            RecordFormat::Ndjson if detected.layout != JsonLayout::Lines => {
+                Self::Json(detected.layout)
+            }
             RecordFormat::Ndjson | RecordFormat::Raw => Self::Line,
         }
     }
 }
 
-/// Finds the ends of records, remembering how far it has looked.
-pub struct Splitter {
+/// Incrementally finds record boundaries without rescanning bytes.
+pub struct RecordSplitter {
     line_end: u8,
-    kind: Looking,
-    // The last answer, until the next record begins.
-    found: Option<Cut>,
+    kind: SplitterState,
+    // The last result, cached until the splitter is reset.
+    found: Option<RecordSpan>,
 }
 
-enum Looking {
-    Lines { scanned: usize },
-    Rows { dialect: Dialect, scanner: Scanner },
-    Json(Values),
+enum SplitterState {
+    Lines {
+        scanned: usize,
+    },
+    Rows {
+        dialect: CsvDialect,
+        scanner: CsvScanner,
+    },
+    Json(JsonScanner),
 }
 
-impl Splitter {
-    /// Looks at a file from its beginning, or from behind a record on.
-    pub fn new(kind: Kind, line_end: u8, is_behind_record: bool) -> Self {
+impl RecordSplitter {
+    /// Creates a splitter positioned at the start of a file or after a record.
+    pub fn new(kind: TextRecordKind, line_end: u8, is_behind_record: bool) -> Self {
         let kind = match kind {
-            Kind::Line => Looking::Lines { scanned: 0 },
-            Kind::Row(dialect) => Looking::Rows {
+            TextRecordKind::Line => SplitterState::Lines { scanned: 0 },
+            TextRecordKind::Row(dialect) => SplitterState::Rows {
                 dialect,
-                scanner: Scanner::new(dialect),
+                scanner: CsvScanner::new(dialect),
             },
-            Kind::Json(layout) => Looking::Json(Values::new(layout, is_behind_record)),
+            TextRecordKind::Json(layout) => {
+                SplitterState::Json(JsonScanner::new(layout, is_behind_record))
+            }
         };
         Self {
             line_end,
@@ -99,69 +113,73 @@ impl Splitter {
         }
     }
 
-    /// Returns the first record in `unread` if its end is there. `unread` begins at the same place until
-    /// [`Splitter::reset`]. Rows are known to have `width` fields, or it is not known how many.
-    pub fn next(&mut self, unread: &[u8], width: Option<usize>) -> Option<Cut> {
+    /// Returns the first complete record in `unread`, which must start at the same position until
+    /// [`RecordSplitter::reset`] is called. `width` is the number of fields per row, if known.
+    pub fn next(&mut self, unread: &[u8], width: Option<usize>) -> Option<RecordSpan> {
         if self.found.is_none() {
             self.found = match &mut self.kind {
-                Looking::Lines { scanned } => {
+                SplitterState::Lines { scanned } => {
                     let fresh = unread.get(*scanned..).unwrap_or_default();
                     let length = line_end(fresh, self.line_end).map(|length| *scanned + length);
                     *scanned = unread.len();
-                    length.map(|length| Cut::line(unread, length))
+                    length.map(|length| RecordSpan::line(unread, length))
                 }
-                Looking::Rows { dialect, scanner } => next_row(scanner, *dialect, unread, width),
-                Looking::Json(values) => values.next(unread),
+                SplitterState::Rows { dialect, scanner } => {
+                    next_row(scanner, *dialect, unread, width)
+                }
+                SplitterState::Json(values) => values.next(unread),
             };
         }
         self.found.clone()
     }
 
-    /// Returns the row that holds a quote that opens a field and is never closed, as far as that can be told
-    /// from `unread`, in which no record ends.
+    /// Returns the row with an unterminated quote, if one can be identified. `unread` must not
+    /// contain a complete record.
     pub fn row_with_open_quote(
         &mut self,
         unread: &[u8],
         width: Option<usize>,
-        after: After,
-    ) -> Option<Cut> {
-        let Looking::Rows { dialect, scanner } = &self.kind else {
+        after: QuoteLookahead,
+    ) -> Option<RecordSpan> {
+        let SplitterState::Rows { dialect, scanner } = &self.kind else {
             return None;
         };
         let quoted = scanner.within()?;
-        self.found = open_row(quoted, *dialect, unread, width, after);
+        self.found = unterminated_row(quoted, *dialect, unread, width, after);
         self.found.clone()
     }
 
-    /// Returns what is left at the end of a file, and whether it ends within a value.
-    pub fn rest(&mut self, unread: &[u8]) -> (Cut, bool) {
+    /// Returns the remainder at the end of the file and whether it ends inside a value.
+    pub fn rest(&mut self, unread: &[u8]) -> (RecordSpan, bool) {
         let (rest, is_open) = match &self.kind {
-            Looking::Json(values) => values.rest(unread),
-            Looking::Rows { scanner, .. } => {
-                (Cut::line(unread, unread.len()), scanner.within().is_some())
-            }
-            Looking::Lines { .. } => (Cut::line(unread, unread.len()), false),
+            SplitterState::Json(values) => values.rest(unread),
+            SplitterState::Rows { scanner, .. } => (
+                RecordSpan::line(unread, unread.len()),
+                scanner.within().is_some(),
+            ),
+            SplitterState::Lines { .. } => (RecordSpan::line(unread, unread.len()), false),
         };
         self.found = Some(rest.clone());
         (rest, is_open)
     }
 
-    /// Leaves out what is there of a record, and returns how many bytes that are and whether it ends there.
+    /// Skips the buffered part of a record. Returns the number of bytes skipped and whether the
+    /// record ended.
     pub fn skip(&mut self, unread: &[u8]) -> (usize, bool) {
-        if let Looking::Json(values) = &mut self.kind {
+        if let SplitterState::Json(values) = &mut self.kind {
             return values.skip(unread);
         }
         let end = line_end(unread, self.line_end);
         (end.unwrap_or(unread.len()), end.is_some())
     }
 
-    /// Begins a new record.
+    /// Resets the splitter for the next record.
     pub fn reset(&mut self) {
         self.found = None;
         match &mut self.kind {
-            Looking::Lines { scanned } => *scanned = 0,
-            Looking::Rows { dialect, scanner } => *scanner = Scanner::new(*dialect),
-            Looking::Json(values) => values.reset(),
+            SplitterState::Lines { scanned } => *scanned = 0,
+            SplitterState::Rows { dialect, scanner } => *scanner = CsvScanner::new(*dialect),
+            SplitterState::Json(values) => values.reset(),
         }
     }
 }
@@ -172,25 +190,31 @@ pub fn line_end(bytes: &[u8], end: u8) -> Option<usize> {
 }
 
 fn next_row(
-    scanner: &mut Scanner,
-    dialect: Dialect,
+    scanner: &mut CsvScanner,
+    dialect: CsvDialect,
     unread: &[u8],
     width: Option<usize>,
-) -> Option<Cut> {
+) -> Option<RecordSpan> {
     loop {
         let before = *scanner;
         let begin = before.scanned();
         let fresh = unread.get(begin..).unwrap_or_default();
         match scanner.find(fresh)? {
-            Found::End(length) => return Some(Cut::line(unread, begin + length)),
-            Found::Doubt(quoted) => {
+            ScanEvent::End(length) => return Some(RecordSpan::line(unread, begin + length)),
+            ScanEvent::Doubt(quoted) => {
                 let at = scanner.scanned();
                 let Some(length) = line_end(&unread[at..], dialect.line_end) else {
                     // The rest of the line decides.
                     *scanner = before;
                     return None;
                 };
-                let row = open_row(quoted, dialect, &unread[..at + length], width, After::Some);
+                let row = unterminated_row(
+                    quoted,
+                    dialect,
+                    &unread[..at + length],
+                    width,
+                    QuoteLookahead::Some,
+                );
                 if row.is_some() {
                     return row;
                 }
@@ -199,60 +223,62 @@ fn next_row(
     }
 }
 
-/// What is there after a quote that may be open.
+/// How much input is available after a possibly unterminated quote.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum After {
-    /// All that there is.
+pub enum QuoteLookahead {
+    /// The rest of the input.
     All,
-    /// As much as is looked at.
+    /// As much input as will be examined.
     Some,
-    /// Something, and more may come, which may close the quote.
+    /// Part of a growing file, where later data may still close the quote.
     Growing,
 }
 
-/// How many of the lines after an open quote are looked at.
+/// Number of lines to examine after an open quote.
 const LINES_AFTER_QUOTE: usize = 100;
-/// How many rows must follow an open quote while the file grows: a program writes a record in one go, or nearly.
+/// Number of rows that must follow an open quote in a growing file. Writers emit a record in one
+/// write, or nearly so.
 const ROWS_WHILE_GROWING: usize = 20;
 
-/// Tells a text of many lines from a quote that is never closed: after that, rows follow.
-fn open_row(
-    quoted: Quoted,
-    dialect: Dialect,
+/// Distinguishes a multiline field from an unterminated quote, which is followed by well-formed
+/// rows.
+fn unterminated_row(
+    quoted: QuotedSpan,
+    dialect: CsvDialect,
     unread: &[u8],
     width: Option<usize>,
-    after: After,
-) -> Option<Cut> {
+    after: QuoteLookahead,
+) -> Option<RecordSpan> {
     let open = quoted.open;
     let length = match line_end(&unread[open..], dialect.line_end) {
         Some(length) => open + length,
-        None if after == After::All => unread.len(),
+        None if after == QuoteLookahead::All => unread.len(),
         None => return None,
     };
-    let own = csv::fields_around(&unread[..length], dialect, Some(open)).len();
+    let own = csv::fields_with_open_quote(&unread[..length], dialect, Some(open)).len();
     let width = width.unwrap_or(own);
     let (mut rows, mut lines, mut rest) = (0, 0, &unread[length..]);
     while !rest.is_empty() && lines < LINES_AFTER_QUOTE {
         let end = match line_end(rest, dialect.line_end) {
             Some(end) => end,
-            None if after == After::All => rest.len(),
+            None if after == QuoteLookahead::All => rest.len(),
             None => break,
         };
         let line = without_line_break(&rest[..end]);
         rest = &rest[end..];
         if !line.is_empty() {
             lines += 1;
-            rows += usize::from(Fields::of(line, dialect).count() == width);
+            rows += usize::from(CsvFields::of(line, dialect).count() == width);
         }
     }
     let is_open = match after {
-        After::All => lines == 0 || 2 * rows > lines,
-        After::Some => 2 * rows > lines,
-        After::Growing => width > 1 && rows == lines && rows >= ROWS_WHILE_GROWING,
+        QuoteLookahead::All => lines == 0 || 2 * rows > lines,
+        QuoteLookahead::Some => 2 * rows > lines,
+        QuoteLookahead::Growing => width > 1 && rows == lines && rows >= ROWS_WHILE_GROWING,
     };
-    let row = Cut {
+    let row = RecordSpan {
         open_quote: Some(open),
-        ..Cut::line(unread, length)
+        ..RecordSpan::line(unread, length)
     };
     is_open.then_some(row)
 }
@@ -262,14 +288,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_record_is_found_once_its_end_is_there() {
-        let kind = Kind::Row(b','.into());
-        let mut splitter = Splitter::new(kind, b'\n', false);
+    fn returns_record_once_complete() {
+        let kind = TextRecordKind::Row(b','.into());
+        let mut splitter = RecordSplitter::new(kind, b'\n', false);
         assert_eq!(splitter.next(b"1,\"a\n", None), None);
         assert_eq!(splitter.next(b"1,\"a\nb\"", None), None);
         for _ in 0..2 {
-            let cut = splitter.next(b"1,\"a\nb\"\n2", None).unwrap();
-            assert_eq!((cut.length, cut.record), (8, 0..7));
+            let span = splitter.next(b"1,\"a\nb\"\n2", None).unwrap();
+            assert_eq!((span.length, span.record), (8, 0..7));
         }
     }
 }

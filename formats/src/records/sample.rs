@@ -1,4 +1,4 @@
-//! What the beginning of a text says of all of it.
+//! Detects the format of an input from its first bytes.
 
 use encoding_rs::{Encoding, UTF_8};
 use serde::de::IgnoredAny;
@@ -6,29 +6,31 @@ use serde_json::error::Category;
 
 use super::{
     RecordFormat,
-    encoding::{self, Verdict},
+    encoding::{self, EncodingVerdict},
     json,
-    manner::{Compression, JsonLayout, LineEnd, Manner},
-    record::MARK,
+    manner::{Compression, DetectedFormat, JsonLayout, LineEnd},
+    record::UTF8_BOM,
     table,
-    told::Told,
-    workbook::Sheet,
+    told::RecordOptions,
+    workbook::WorkbookSheet,
 };
+#[doc(hidden)]
+pub use crate::compat::records_sample::*;
 
-/// How much of a text is looked at.
+/// Number of bytes examined for format detection.
 pub const SAMPLE_BYTES: u64 = 64 * 1024;
 
-/// What is unclear about a text, and what settles it.
+/// An error for input that is ambiguous or unreadable, with the setting that resolves it, if any.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Doubt {
+pub struct RecordFormatError {
     key: Option<&'static str>,
     line: Option<u32>,
     excerpt: Option<String>,
     message: String,
 }
 
-impl Doubt {
-    /// What a key settles.
+impl RecordFormatError {
+    /// Creates an error that setting `key` resolves.
     pub fn new(key: &'static str, line: u32, message: impl Into<String>) -> Self {
         Self {
             key: Some(key),
@@ -36,7 +38,7 @@ impl Doubt {
         }
     }
 
-    /// What no key settles, or what says itself which one does.
+    /// Creates an error that no setting resolves, or whose message already names the setting.
     pub fn other(line: Option<u32>, message: impl Into<String>) -> Self {
         Self {
             key: None,
@@ -46,7 +48,7 @@ impl Doubt {
         }
     }
 
-    /// Adds the part of the text that it is about.
+    /// Attaches an excerpt of the offending input.
     #[must_use]
     pub fn about(self, excerpt: String) -> Self {
         Self {
@@ -55,7 +57,7 @@ impl Doubt {
         }
     }
 
-    /// Returns it as a text for people, with the name of what it is about.
+    /// Formats the error with the input's name and the excerpt.
     pub fn of(&self, name: &str) -> String {
         let line = self
             .line
@@ -63,174 +65,189 @@ impl Doubt {
         let excerpt = self
             .excerpt
             .as_ref()
-            .map_or_else(String::new, |excerpt| format!("`{excerpt}` "));
-        format!("{name}{line}: {excerpt}{}{}", self.message, self.mend())
+            .map_or_else(String::new, |excerpt| format!("`{excerpt}`: "));
+        format!("{name}{line}: {excerpt}{}{}", self.message, self.hint())
     }
 
-    /// Returns it as a text for people that holds nothing of what it is about.
+    /// Formats the error without the input's name or any of its content.
     pub fn brief(&self) -> String {
         let line = self
             .line
             .map_or_else(String::new, |line| format!("line {line}: "));
-        format!("{line}{}{}", self.message, self.mend())
+        format!("{line}{}{}", self.message, self.hint())
     }
 
-    fn mend(&self) -> String {
+    fn hint(&self) -> String {
         self.key
             .map_or_else(String::new, |key| format!("; set `{key}`"))
     }
 }
 
-/// The first bytes of a text, unpacked.
-pub struct Sample {
+/// The first bytes of an input, decompressed.
+pub struct InputSample {
     /// The bytes.
     pub bytes: Vec<u8>,
-    /// What they were packed in.
+    /// The input's compression or container format.
     pub compression: Compression,
-    /// The sheet that they are from, without its text.
-    pub sheet: Option<Sheet>,
-    /// Nothing more is there, or nothing more is looked at.
+    /// The sheet that the bytes came from, without its text.
+    pub sheet: Option<WorkbookSheet>,
+    /// Whether the input ends here or no more of it will be examined.
     pub is_all: bool,
 }
 
-/// Returns the number of the first line that is no JSON, where each should be.
-pub fn other_line(sample: &Sample, manner: &Manner, told: &Told) -> Option<u32> {
-    let is_json = told.format == RecordFormat::Ndjson && sample.sheet.is_none();
-    if !is_json || manner.layout != JsonLayout::Lines {
+/// Returns the number of the first invalid line if the input should be JSON Lines.
+pub fn first_invalid_json_line(
+    sample: &InputSample,
+    detected: &DetectedFormat,
+    options: &RecordOptions,
+) -> Option<u32> {
+    let is_json = options.format == RecordFormat::Ndjson && sample.sheet.is_none();
+    if !is_json || detected.layout != JsonLayout::Lines {
         return None;
     }
-    let text = encoding::to_utf8(&sample.bytes, manner.encoding.unwrap_or(UTF_8));
-    let text = text.strip_prefix(MARK).unwrap_or(&text);
-    json::other_line(text, manner.line_end.byte())
+    let text = encoding::to_utf8(&sample.bytes, detected.encoding.unwrap_or(UTF_8));
+    let text = text.strip_prefix(UTF8_BOM).unwrap_or(&text);
+    json::first_invalid_line(text, detected.line_end.byte())
 }
 
-/// Finds what a file is packed in by its first bytes.
+/// Detects a file's compression from its magic bytes.
 pub fn compression(bytes: &[u8]) -> Compression {
     match bytes {
         [0x1f, 0x8b, 8, ..] => Compression::Gzip,
-        // The second is a frame that is skipped: programs that pack in parallel begin with one.
+        // The second pattern is a skippable frame, which parallel compressors write first.
         [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..] => Compression::Zstd,
         [b'B', b'Z', b'h', b'1'..=b'9', ..] if is_bzip2(bytes) => Compression::Bzip2,
         [0xfd, b'7', b'z', b'X', b'Z', 0, ..] => Compression::Xz,
-        // A zip archive, or the older container of Microsoft Office.
+        // A zip archive or the legacy Microsoft Office container.
         [b'P', b'K', 3, 4, ..] | [0xd0, 0xcf, 0x11, 0xe0, ..] => Compression::Workbook,
         _ => Compression::None,
     }
 }
 
-/// Whether a block follows the first letters, which a text may begin with too, or the end of an empty stream.
+/// Returns whether the magic bytes, which could also be plain text, are followed by a block header
+/// or an end-of-stream marker.
 fn is_bzip2(bytes: &[u8]) -> bool {
     const BLOCK: &[u8] = b"1AY&SY";
     const END: &[u8] = b"\x17\x72\x45\x38\x50\x90";
     bytes[4..].starts_with(BLOCK) || bytes[4..].starts_with(END)
 }
 
-/// Finds out how a text is read; nothing if what is there does not say yet and more may come.
+/// Detects the format of an input. Returns `None` if more input is needed.
 ///
 /// # Errors
-/// What is unclear, with the key that settles it.
-pub fn judge(sample: &Sample, told: &Told) -> Result<Option<Manner>, Doubt> {
+/// Fails if the format is ambiguous. The error names the setting that resolves it.
+pub fn detect_format(
+    sample: &InputSample,
+    options: &RecordOptions,
+) -> Result<Option<DetectedFormat>, RecordFormatError> {
     let is_workbook = sample.compression == Compression::Workbook;
     let encoding = if is_workbook {
         UTF_8
     } else {
-        match encoding(sample, told)? {
+        match encoding(sample, options)? {
             Some(encoding) => encoding,
             None => return Ok(None),
         }
     };
     let text = encoding::to_utf8(&sample.bytes, encoding);
-    let text = text.strip_prefix(MARK).unwrap_or(&text);
-    let is_closed = || told.format == RecordFormat::Ndjson && json::is_array_of_objects(text);
-    let Some(line_end) = told
+    let text = text.strip_prefix(UTF8_BOM).unwrap_or(&text);
+    let is_closed = || options.format == RecordFormat::Ndjson && json::is_array_of_objects(text);
+    let Some(line_end) = options
         .line_end
-        .or_else(|| line_end(text, sample.is_all, told))
+        .or_else(|| detect_line_end(text, sample.is_all, options))
         .or_else(|| is_closed().then_some(LineEnd::Lf))
     else {
         return Ok(None);
     };
-    let mut manner = Manner {
+    let mut detected = DetectedFormat {
         compression: sample.compression,
         encoding: (encoding != UTF_8).then_some(encoding),
         line_end,
-        ..Manner::default()
+        ..DetectedFormat::default()
     };
     let byte = line_end.byte();
-    match told.format {
+    match options.format {
         _ if is_workbook => {}
-        RecordFormat::Csv => table::check(text, told)?,
-        RecordFormat::Raw => return Ok(Some(manner)),
+        RecordFormat::Csv => table::check(text, options)?,
+        RecordFormat::Raw => return Ok(Some(detected)),
         RecordFormat::Ndjson => {
-            let layout = match told.json_layout {
+            let layout = match options.json_layout {
                 Some(layout) => Some(layout),
                 None => json::layout(text, byte, sample.is_all)?,
             };
-            manner.layout = layout.unwrap_or_default();
-            return Ok(layout.map(|_| manner));
+            detected.layout = layout.unwrap_or_default();
+            return Ok(layout.map(|_| detected));
         }
     }
-    let table = table::judge(text, byte, sample.is_all, told)?;
-    Ok(table.map(|table| Manner {
+    let table = table::detect(text, byte, sample.is_all, options)?;
+    Ok(table.map(|table| DetectedFormat {
         separator: (table.separator != b',').then_some(char::from(table.separator)),
         spaced: table.spaced,
         quote: table.quote,
         decimal_comma: table.decimal_comma,
         above: table.above,
         unnamed: table.unnamed,
-        ..manner
+        ..detected
     }))
 }
 
-/// Finds the encoding; nothing if it cannot be told yet.
+/// Detects the encoding. Returns `None` if more input is needed.
 ///
 /// # Errors
-/// What is unclear about it.
-pub fn encoding(sample: &Sample, told: &Told) -> Result<Option<&'static Encoding>, Doubt> {
+/// Fails if the encoding is ambiguous or the input is not text.
+pub fn encoding(
+    sample: &InputSample,
+    options: &RecordOptions,
+) -> Result<Option<&'static Encoding>, RecordFormatError> {
     let bytes = &sample.bytes;
-    if let Some(encoding) = told.encoding_of(bytes) {
+    if let Some(encoding) = options.encoding_of(bytes) {
         return Ok(Some(encoding));
     }
-    let doubt = |at: usize, message: String, word: String| {
+    let ambiguous = |at: usize, message: String, word: String| {
         let ends = |byte| memchr::memchr_iter(byte, &bytes[..at]).count() as u32;
-        // CRLF is one.
+        // Count CRLF as one line break.
         let line = ends(b'\n').max(ends(b'\r')) + 1;
-        Err(Doubt::new("encoding", line, message).about(word))
+        Err(RecordFormatError::new("encoding", line, message).about(word))
     };
-    match encoding::judge(bytes) {
-        // The bytes of such lines are what they are; nobody has said that they are text.
-        Verdict::Is(found) if told.format == RecordFormat::Raw && found.is_single_byte() => {
+    match encoding::detect(bytes) {
+        // Raw lines are not necessarily text, so their bytes pass through unchanged.
+        EncodingVerdict::Is(found)
+            if options.format == RecordFormat::Raw && found.is_single_byte() =>
+        {
             Ok(Some(UTF_8))
         }
-        Verdict::Looks(..) | Verdict::Mixed(_) if told.format == RecordFormat::Raw => {
+        EncodingVerdict::Looks(..) | EncodingVerdict::Mixed(_)
+            if options.format == RecordFormat::Raw =>
+        {
             Ok(Some(UTF_8))
         }
-        Verdict::Is(found) => Ok(Some(found)),
-        Verdict::Looks(guess, at) => {
-            let word = word(bytes, at);
+        EncodingVerdict::Is(found) => Ok(Some(found)),
+        EncodingVerdict::Looks(guess, at) => {
+            let word = word_at(bytes, at);
             let name = guess.name().to_lowercase();
-            doubt(at, format!("is not UTF-8, and may be `{name}`"), word)
+            ambiguous(at, format!("invalid UTF-8, possibly `{name}`"), word)
         }
-        Verdict::Mixed(at) => {
-            let word = word(bytes, at);
-            doubt(at, "is not UTF-8, but other letters are".to_owned(), word)
+        EncodingVerdict::Mixed(at) => {
+            let word = word_at(bytes, at);
+            ambiguous(at, "invalid UTF-8 mixed with valid UTF-8".to_owned(), word)
         }
-        Verdict::Binary if told.format == RecordFormat::Raw => Ok(Some(UTF_8)),
-        Verdict::Binary => {
+        EncodingVerdict::Binary if options.format == RecordFormat::Raw => Ok(Some(UTF_8)),
+        EncodingVerdict::Binary => {
             let message = format!(
-                "it is no text, for it holds bytes that stand for no letter; `format: {}` reads it as it is",
-                told.names.raw
+                "the input is binary data, not text; set `format: {}` to read it unchanged",
+                options.names.raw
             );
-            Err(Doubt::other(None, message))
+            Err(RecordFormatError::other(None, message))
         }
-        Verdict::Other(name) => {
-            let message = format!("it is {name}, which is not read");
-            Err(Doubt::other(None, message))
+        EncodingVerdict::Other(name) => {
+            let message = format!("the input is {name}, which is not supported");
+            Err(RecordFormatError::other(None, message))
         }
     }
 }
 
-/// Returns the letters around a byte, for people; those that are not ASCII as their numbers.
-fn word(bytes: &[u8], at: usize) -> String {
+/// Returns the word around offset `at` for an error message, with non-ASCII bytes escaped.
+fn word_at(bytes: &[u8], at: usize) -> String {
     let is_inner = |byte: &&u8| byte.is_ascii_alphanumeric() || !byte.is_ascii();
     let before = bytes[..at]
         .iter()
@@ -242,83 +259,97 @@ fn word(bytes: &[u8], at: usize) -> String {
     bytes[at - before..at + after].escape_ascii().to_string()
 }
 
-/// Finds what ends a line: CR where there is no LF, and one CR at least that is not the last byte.
-fn line_end(text: &[u8], is_all: bool, told: &Told) -> Option<LineEnd> {
+/// Detects the line terminator: CR if there is no LF and at least one CR before the last byte.
+fn detect_line_end(text: &[u8], is_all: bool, options: &RecordOptions) -> Option<LineEnd> {
     if text.contains(&b'\n') {
         return Some(LineEnd::Lf);
     }
     let first = text.iter().position(|&byte| byte == b'\r');
     let has_more = first.is_some_and(|at| at + 1 < text.len());
-    // Programs that show their progress write over a line again and again before they end it.
-    let is_counted = is_all || told.format != RecordFormat::Raw;
+    // Progress bars overwrite a line with CR many times before ending it.
+    let is_counted = is_all || options.format != RecordFormat::Raw;
     if has_more && is_counted {
         return Some(LineEnd::Cr);
     }
     (is_all).then_some(LineEnd::Lf)
 }
 
-impl Manner {
-    /// Says what was found, for people, each with the key that says otherwise.
-    pub fn findings(&self, told: &Told, sample: &Sample) -> Vec<String> {
+impl DetectedFormat {
+    /// Describes each detected property, with the setting that overrides it.
+    pub fn findings(&self, options: &RecordOptions, sample: &InputSample) -> Vec<String> {
         let mut found = Vec::new();
-        let mut say = |what: &str, key: &str| found.push(format!("{what} (`{key}`)"));
+        let mut describe = |what: &str, key: &str| found.push(format!("{what} (`{key}`)"));
         match (self.compression, &sample.sheet) {
             (Compression::None, _) => {}
-            (Compression::Gzip, _) => say("gzip", "compression"),
-            (Compression::Zstd, _) => say("zstd", "compression"),
-            (Compression::Bzip2, _) => say("bzip2", "compression"),
-            (Compression::Xz, _) => say("xz", "compression"),
-            (Compression::Workbook, Some(Sheet { name, sheets, .. })) => {
-                say(&format!("workbook, sheet `{name}` of {sheets}"), "sheet");
+            (Compression::Gzip, _) => describe("gzip", "compression"),
+            (Compression::Zstd, _) => describe("zstd", "compression"),
+            (Compression::Bzip2, _) => describe("bzip2", "compression"),
+            (Compression::Xz, _) => describe("xz", "compression"),
+            (Compression::Workbook, Some(WorkbookSheet { name, sheets, .. })) => {
+                describe(&format!("workbook, sheet `{name}` of {sheets}"), "sheet");
             }
-            (Compression::Workbook, None) => say("workbook", "compression"),
+            (Compression::Workbook, None) => describe("workbook", "compression"),
         }
         if sample.sheet.is_none() {
-            say(self.encoding.unwrap_or(UTF_8).name(), "encoding");
+            describe(self.encoding.unwrap_or(UTF_8).name(), "encoding");
         }
         if self.line_end == LineEnd::Cr {
-            say("lines that end with CR", "line_end");
+            describe("CR line endings", "line_end");
         }
-        if told.format == RecordFormat::Csv || sample.sheet.is_some() {
-            self.table_findings(told, sample.sheet.is_some(), say);
-        } else if told.format == RecordFormat::Ndjson {
+        if options.format == RecordFormat::Csv || sample.sheet.is_some() {
+            self.describe_table(options, sample.sheet.is_some(), describe);
+        } else if options.format == RecordFormat::Ndjson {
             match self.layout {
                 JsonLayout::Lines if !self.begins_as_json(sample) => {
-                    say("no JSON, so each line is a message as it is", "format");
+                    describe(
+                        "not JSON, so each line is passed through as a message",
+                        "format",
+                    );
                 }
-                JsonLayout::Lines => say("a value a line", "json_layout"),
-                JsonLayout::Values => say("values over many lines", "json_layout"),
-                JsonLayout::Array => say("an array of values", "json_layout"),
+                JsonLayout::Lines => describe("one value per line", "json_layout"),
+                JsonLayout::Values => describe("multiline values", "json_layout"),
+                JsonLayout::Array => describe("an array of values", "json_layout"),
             }
         }
         found
     }
 
-    fn table_findings(&self, told: &Told, is_workbook: bool, mut say: impl FnMut(&str, &str)) {
+    fn describe_table(
+        &self,
+        options: &RecordOptions,
+        is_workbook: bool,
+        mut describe: impl FnMut(&str, &str),
+    ) {
         if !is_workbook {
             let separator = match self.separator {
                 None => "commas",
                 Some(';') => "semicolons",
                 Some('\t') => "tabs",
                 Some('|') => "`|`",
-                Some(_) => "a separator of its own",
+                Some(_) => "a custom delimiter",
             };
             let spaces = if self.spaced { " and spaces" } else { "" };
-            say(&format!("fields between {separator}{spaces}"), "delimiter");
+            describe(
+                &format!("fields separated by {separator}{spaces}"),
+                "delimiter",
+            );
         }
         if self.decimal_comma == Some(true) {
-            say("numbers with a decimal comma", "decimal_comma");
+            describe("numbers with a decimal comma", "decimal_comma");
         }
-        if told.has_header {
+        if options.has_header {
             let line = self.above + 1;
-            say(&format!("column names in line {line}"), "header_line");
+            describe(&format!("header on line {line}"), "header_line");
         }
     }
 
-    /// Returns whether the first line that says something is JSON, as far as it is there.
-    pub fn begins_as_json(&self, sample: &Sample) -> bool {
+    /// Returns whether the first non-blank line is valid JSON, ignoring truncation.
+    pub fn begins_as_json(&self, sample: &InputSample) -> bool {
         let text = encoding::to_utf8(&sample.bytes, self.encoding.unwrap_or(UTF_8));
-        let text = text.strip_prefix(MARK).unwrap_or(&text).trim_ascii_start();
+        let text = text
+            .strip_prefix(UTF8_BOM)
+            .unwrap_or(&text)
+            .trim_ascii_start();
         let first = text.split(|&byte| byte == self.line_end.byte()).next();
         let read = serde_json::from_slice::<IgnoredAny>(first.unwrap_or_default());
         read.map_or_else(|error| error.classify() == Category::Eof, |_| true)

@@ -1,47 +1,50 @@
-//! How a table stands in a text file: what stands between its fields, and where its columns are named.
+//! Detects the dialect and header row of a CSV file.
 
 use std::collections::HashSet;
 
-use super::csv::{self, Dialect, without_line_break};
+use super::csv::{self, CsvDialect, without_line_break};
 use super::{
     manner::Quote,
-    record::{After, Kind, Splitter, line_end},
-    sample::Doubt,
-    told::Told,
+    record::{QuoteLookahead, RecordSplitter, TextRecordKind, line_end},
+    sample::RecordFormatError,
+    told::RecordOptions,
 };
+#[doc(hidden)]
+pub use crate::compat::records_table::*;
 
-/// Separators that are looked for; the first is that of a file with one column.
+/// Delimiters that are detected automatically. The first is the default for single-column files.
 const SEPARATORS: [u8; 4] = *b",;\t|";
-/// Separators that are rare, and that many texts have: they must be told.
+/// Characters that are rare as delimiters but common in text, so they must be configured
+/// explicitly.
 const RARE_SEPARATORS: [u8; 6] = *b"~^#:!\x01";
-/// How many rows are looked at.
-const ROWS: usize = 200;
-/// How many rows may stand above the column names.
-const ROWS_ABOVE: usize = 20;
-/// What rows begin with that say something of the file: comments, types of `PowerShell`, and the first row of DATEV,
-/// which has many fields.
-const NOTES: [&str; 5] = ["# ", "##", "#TYPE ", "EXTF", "DTVF"];
+/// Number of rows to examine.
+const SAMPLE_ROWS: usize = 200;
+/// Maximum number of rows before the header.
+const PREAMBLE_ROWS_MAX: usize = 20;
+/// Prefixes of metadata rows: comments, `PowerShell` type lines and the first row of a DATEV
+/// export, which has many fields.
+const METADATA_PREFIXES: [&str; 5] = ["# ", "##", "#TYPE ", "EXTF", "DTVF"];
 
-/// What was found of a table.
+/// The detected layout of a CSV file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Table {
-    /// What stands between its fields.
+pub struct CsvLayout {
+    /// The field delimiter.
     pub separator: u8,
-    /// A space follows each separator.
+    /// Whether a space follows each delimiter.
     pub spaced: bool,
-    /// What stands around fields that hold separators or line breaks.
+    /// The character that encloses fields containing delimiters or line breaks.
     pub quote: Quote,
-    /// Whether numbers have a decimal comma, where some have a comma.
+    /// Whether numbers use a decimal comma. `None` if the sample does not show it.
     pub decimal_comma: Option<bool>,
-    /// How many lines stand above the column names, or above the first row where there are none.
+    /// Number of lines before the header, or before the first row if there is no header.
     pub above: u32,
-    /// The last columns have no names.
+    /// Whether the last columns are unnamed.
     pub unnamed: bool,
 }
 
-/// Makes sure that a file is a table at all.
-pub fn check(text: &[u8], settings: &Told) -> Result<(), Doubt> {
-    if settings.separator.is_some() {
+/// Rejects input that is clearly not CSV.
+pub fn check(text: &[u8], options: &RecordOptions) -> Result<(), RecordFormatError> {
+    if options.separator.is_some() {
         return Ok(());
     }
     let text = text.trim_ascii_start();
@@ -49,26 +52,26 @@ pub fn check(text: &[u8], settings: &Told) -> Result<(), Doubt> {
         let first = text.get(..tag.len());
         first.is_some_and(|first| first.eq_ignore_ascii_case(tag.as_bytes()))
     };
-    // Under the name of a workbook, programs save pages and XML that spreadsheets open.
+    // Some programs export HTML or XML with a workbook's file extension, because spreadsheets can
+    // open it.
     if ["<!doctype", "<html", "<table", "<?xml", "<workbook"]
         .into_iter()
         .any(begins)
     {
-        let message =
-            "it is an HTML page or an XML document, and no table; save it as CSV or as a workbook";
-        return Err(Doubt::other(None, message));
+        let message = "the input is HTML or XML, not CSV; save it as CSV or as a workbook";
+        return Err(RecordFormatError::other(None, message));
     }
-    if settings.has_header && (begins("{\"") || begins("[{")) {
+    if options.has_header && (begins("{\"") || begins("[{")) {
         let message = format!(
-            "it begins like JSON; set `format: {}`, or `delimiter` if it is a table",
-            settings.names.json
+            "the input looks like JSON; set `format: {}`, or set `delimiter` if it is CSV",
+            options.names.json
         );
-        return Err(Doubt::other(None, message));
+        return Err(RecordFormatError::other(None, message));
     }
     let lines = text.split(|byte| b"\r\n".contains(byte));
     let lines: Vec<&[u8]> = lines
         .filter(|line| !line.is_empty())
-        .take(ROWS_ABOVE)
+        .take(PREAMBLE_ROWS_MAX)
         .collect();
     let is_rule = |line: &[u8]| {
         let dashes = memchr::memchr_iter(b'-', line).count();
@@ -78,80 +81,80 @@ pub fn check(text: &[u8], settings: &Told) -> Result<(), Doubt> {
     if lines.iter().any(|line| is_rule(line))
         && lines.iter().any(|line| is_framed(line) && !is_rule(line))
     {
-        let message = "it is a list for printing, with rules between its rows; save it as a table, or set `delimiter`";
-        return Err(Doubt::other(None, message));
+        let message = "the input is a formatted text table with border lines; export it as CSV, or set `delimiter`";
+        return Err(RecordFormatError::other(None, message));
     }
     Ok(())
 }
 
-/// Finds how a table stands in `text`, its beginning; nothing if that does not say and is not all that there is
-/// to look at.
-pub fn judge(
+/// Detects the layout of a CSV file from `text`, its first bytes. Returns `None` if more input is
+/// needed.
+pub fn detect(
     text: &[u8],
     end_byte: u8,
-    is_all: bool,
-    settings: &Told,
-) -> Result<Option<Table>, Doubt> {
-    let first = line_end(text, end_byte).or(is_all.then_some(text.len()));
+    at_eof: bool,
+    options: &RecordOptions,
+) -> Result<Option<CsvLayout>, RecordFormatError> {
+    let first = line_end(text, end_byte).or(at_eof.then_some(text.len()));
     let Some(first) = first else {
         return Ok(None);
     };
-    let said = said_separator(&text[..first]);
-    let (text, above) = match said {
+    let declared = declared_separator(&text[..first]);
+    let (text, above) = match declared {
         Some(_) => (&text[first..], 1),
         None => (text, 0),
     };
-    let quote = settings.quote.unwrap_or_else(|| quote(text));
-    let told = settings
-        .separator
-        .map(|(letter, spaced)| (letter as u8, spaced));
-    let known = told.or(said.map(|separator| (separator, false)));
-    let dialect = |separator, spaced| Dialect {
+    let quote = options.quote.unwrap_or_else(|| detect_quote(text));
+    let configured = options.separator.map(|(ch, spaced)| (ch as u8, spaced));
+    let fixed = configured.or(declared.map(|separator| (separator, false)));
+    let dialect = |separator, spaced| CsvDialect {
         separator,
         spaced,
         quote: quote.byte(),
         line_end: end_byte,
     };
-    let look = |separator| {
-        let spaced = known.map_or_else(|| is_spaced(text, separator, end_byte), |known| known.1);
-        Grid::read(text, dialect(separator, spaced), is_all, settings)
+    let read_grid = |separator| {
+        let spaced = fixed.map_or_else(|| is_spaced(text, separator, end_byte), |fixed| fixed.1);
+        DelimiterCandidate::read(text, dialect(separator, spaced), at_eof, options)
     };
-    let grids: Vec<Grid> = match known {
-        Some((separator, _)) => vec![look(separator)],
-        None => SEPARATORS.into_iter().map(look).collect(),
+    let grids: Vec<DelimiterCandidate> = match fixed {
+        Some((separator, _)) => vec![read_grid(separator)],
+        None => SEPARATORS.into_iter().map(read_grid).collect(),
     };
-    let enough = if settings.has_header { 2 } else { 1 };
-    if !is_all && grids.iter().all(|grid| grid.rows.len() < enough) {
+    let enough = if options.has_header { 2 } else { 1 };
+    if !at_eof && grids.iter().all(|grid| grid.rows.len() < enough) {
         return Ok(None);
     }
-    let grid = choose(&grids, settings.has_header).map_err(|ways| {
+    let grid = choose(&grids, options.has_header).map_err(|reason| {
         let line = grids[0].first_line();
         let lines = text.split(|&byte| byte == end_byte).nth(line as usize - 1);
-        let shown = String::from_utf8_lossy(without_line_break(lines.unwrap_or_default()));
-        let shown: String = shown.chars().take(80).collect();
-        Doubt::new("delimiter", above + line, ways).about(shown)
+        let excerpt = String::from_utf8_lossy(without_line_break(lines.unwrap_or_default()));
+        let excerpt: String = excerpt.chars().take(80).collect();
+        RecordFormatError::new("delimiter", above + line, reason).about(excerpt)
     })?;
-    if settings.line_end.is_none() {
+    if options.line_end.is_none() {
         grid.check_line_ends(above)?;
     }
-    let found = grid.head().map_or(0, |head| head.line);
-    Ok(Some(Table {
+    let found = grid.header().map_or(0, |head| head.line);
+    Ok(Some(CsvLayout {
         separator: grid.dialect.separator,
         spaced: grid.dialect.spaced,
         quote,
-        decimal_comma: settings.decimal_comma.or_else(|| grid.has_decimal_commas()),
-        above: match settings.header_line {
+        decimal_comma: options.decimal_comma.or_else(|| grid.has_decimal_commas()),
+        above: match options.header_line {
             Some(line) => line - 1,
-            None if settings.has_header => above + found,
+            None if options.has_header => above + found,
             None => above,
         },
-        unnamed: settings.has_header
-            && grid.head().is_some_and(|head| head.used < head.cells.len()),
+        unnamed: options.has_header
+            && grid
+                .header()
+                .is_some_and(|head| head.used < head.cells.len()),
     }))
 }
 
-/// Returns what a first line `sep=;`, as Excel understands it, names.
-fn said_separator(line: &[u8]) -> Option<u8> {
+/// Returns the delimiter declared by an Excel-style first line such as `sep=;`.
+fn declared_separator(line: &[u8]) -> Option<u8> {
     let line = without_line_break(line);
     let line = line
         .strip_prefix(b"\"")
@@ -163,8 +166,8 @@ fn said_separator(line: &[u8]) -> Option<u8> {
     }
 }
 
-/// Fields stand in single quotes where the first line begins and ends with one.
-fn quote(text: &[u8]) -> Quote {
+/// Detects single quoting if the first line starts and ends with a single quote.
+fn detect_quote(text: &[u8]) -> Quote {
     let line = text
         .split(|byte| b"\r\n".contains(byte))
         .find(|line| !line.is_empty());
@@ -174,19 +177,19 @@ fn quote(text: &[u8]) -> Quote {
     }
 }
 
-/// Whether a space follows every separator of the first line that has some, and the first one of others, unless a
-/// quote does or nothing.
+/// Returns whether a space follows every delimiter in the first line that has any, and the first
+/// delimiter in the other lines unless that field is quoted or empty.
 fn is_spaced(text: &[u8], separator: u8, end_byte: u8) -> bool {
     if separator == b'\t' {
         return false;
     }
-    let lines = text.split(|&byte| byte == end_byte).take(ROWS_ABOVE);
+    let lines = text.split(|&byte| byte == end_byte).take(PREAMBLE_ROWS_MAX);
     let mut lines = lines.filter(|line| line.contains(&separator));
     let Some(first) = lines.next() else {
         return false;
     };
-    let mut places = memchr::memchr_iter(separator, first);
-    places.all(|at| first.get(at + 1) == Some(&b' '))
+    let mut offsets = memchr::memchr_iter(separator, first);
+    offsets.all(|at| first.get(at + 1) == Some(&b' '))
         && lines.all(|line| {
             let at = memchr::memchr(separator, line);
             let next = at.and_then(|at| without_line_break(line).get(at + 1));
@@ -195,64 +198,64 @@ fn is_spaced(text: &[u8], separator: u8, end_byte: u8) -> bool {
 }
 
 /// A row that is not blank.
-struct Row {
-    /// How many lines stand above it.
+struct SampleRow {
+    /// Number of lines before this row.
     line: u32,
     cells: Vec<String>,
-    /// How many cells there are up to the last one with a text.
+    /// Number of cells up to and including the last non-empty one.
     used: usize,
-    /// A blank line or row stands directly above it.
-    is_apart: bool,
-    /// CR stands in it without LF, outside of quotes.
-    is_broken: bool,
+    /// Whether a blank line or row directly precedes this row.
+    follows_blank: bool,
+    /// Whether the row contains a bare CR outside quotes.
+    has_bare_cr: bool,
 }
 
-/// The rows of a table, as one separator divides them.
-struct Grid {
-    dialect: Dialect,
-    rows: Vec<Row>,
-    /// Which of the rows names the columns.
-    head: usize,
+/// The sampled rows, split with one candidate delimiter.
+struct DelimiterCandidate {
+    dialect: CsvDialect,
+    rows: Vec<SampleRow>,
+    /// Index of the header row.
+    header_index: usize,
 }
 
-impl Grid {
-    fn read(text: &[u8], dialect: Dialect, is_all: bool, settings: &Told) -> Self {
-        let rows = rows(text, dialect, is_all);
-        let head = match settings.header_line {
-            _ if !settings.has_header => 0,
+impl DelimiterCandidate {
+    fn read(text: &[u8], dialect: CsvDialect, at_eof: bool, options: &RecordOptions) -> Self {
+        let rows = sample_rows(text, dialect, at_eof);
+        let head = match options.header_line {
+            _ if !options.has_header => 0,
             Some(line) => rows
                 .iter()
                 .position(|row| row.line + 1 >= line)
                 .unwrap_or(0),
-            None => head(&rows, dialect.spaced),
+            None => find_header(&rows, dialect.spaced),
         };
         Self {
             dialect,
             rows,
-            head,
+            header_index: head,
         }
     }
 
-    fn head(&self) -> Option<&Row> {
-        self.rows.get(self.head)
+    fn header(&self) -> Option<&SampleRow> {
+        self.rows.get(self.header_index)
     }
 
     fn first_line(&self) -> u32 {
-        self.head().map_or(1, |head| head.line + 1)
+        self.header().map_or(1, |head| head.line + 1)
     }
 
     fn width(&self) -> usize {
-        self.head().map_or(0, |head| head.cells.len())
+        self.header().map_or(0, |head| head.cells.len())
     }
 
-    /// How many rows from the column names on have other counts of fields.
-    fn ragged(&self) -> usize {
-        let rows = self.rows.iter().skip(self.head);
+    /// Returns the number of rows whose field count differs from the header's.
+    fn ragged_rows(&self) -> usize {
+        let rows = self.rows.iter().skip(self.header_index);
         rows.filter(|row| row.cells.len() != self.width()).count()
     }
 
-    /// Whether the first row has one field, and all others have equally many more.
-    fn is_even_below_first(&self) -> bool {
+    /// Returns whether the first row has one field and all other rows have the same, larger number.
+    fn is_uniform_below_title(&self) -> bool {
         match &self.rows[..] {
             [first, second, rest @ ..] => {
                 let width = second.cells.len();
@@ -264,12 +267,16 @@ impl Grid {
         }
     }
 
-    /// Returns what stands equally often in the only column of each row, its name included, and how many fields that
-    /// would make.
-    fn other_separator(&self) -> Option<(u8, usize)> {
-        let rows = self.rows.get(self.head..).filter(|rows| rows.len() > 1)?;
-        let count =
-            |row: &Row, separator| memchr::memchr_iter(separator, row.cells[0].as_bytes()).count();
+    /// Returns a rare delimiter that occurs equally often in every row of a single-column table,
+    /// including the header, and the field count it would yield.
+    fn rare_separator(&self) -> Option<(u8, usize)> {
+        let rows = self
+            .rows
+            .get(self.header_index..)
+            .filter(|rows| rows.len() > 1)?;
+        let count = |row: &SampleRow, separator| {
+            memchr::memchr_iter(separator, row.cells[0].as_bytes()).count()
+        };
         let separators = RARE_SEPARATORS
             .into_iter()
             .map(|separator| (separator, count(&rows[0], separator)));
@@ -281,39 +288,44 @@ impl Grid {
             .map(|(separator, fields)| (separator, fields + 1))
     }
 
-    /// Makes sure that no rows are hidden in another one because they end otherwise, as in files that were put
-    /// together.
-    fn check_line_ends(&self, above: u32) -> Result<(), Doubt> {
+    /// Checks that mixed line endings, as in concatenated files, do not merge several rows into
+    /// one.
+    fn check_line_ends(&self, above: u32) -> Result<(), RecordFormatError> {
         let width = self.width();
-        let mut rows = self.rows.iter().skip(self.head).enumerate();
-        let hides = |(index, row): &(usize, &Row)| {
-            row.is_broken && (*index == 0 || row.cells.len() != width)
+        let mut rows = self.rows.iter().skip(self.header_index).enumerate();
+        let hides = |(index, row): &(usize, &SampleRow)| {
+            row.has_bare_cr && (*index == 0 || row.cells.len() != width)
         };
         match rows.find(hides) {
             None => Ok(()),
             Some((_, row)) => {
                 let message =
-                    "ends with CR, and other lines with LF; save the file with one of them"
+                    "mixed CR and LF line endings; save the file with consistent line endings"
                         .to_owned();
-                Err(Doubt::new("line_end", above + row.line + 1, message))
+                Err(RecordFormatError::new(
+                    "line_end",
+                    above + row.line + 1,
+                    message,
+                ))
             }
         }
     }
 
-    /// Numbers have a decimal comma where none has a decimal point. A comma before three digits may also stand
-    /// between thousands: then it hangs on the separator. Nothing where no number has a comma.
+    /// Infers a decimal comma if no number has a decimal point. A comma before three digits may
+    /// also be a thousands separator, in which case the delimiter decides. Returns `None` if no
+    /// number has a comma.
     fn has_decimal_commas(&self) -> Option<bool> {
         let values = self
             .rows
             .iter()
-            .skip(self.head + 1)
+            .skip(self.header_index + 1)
             .flat_map(|row| &row.cells);
         let (mut commas, mut points, mut either) = (0, 0, 0);
         for value in values {
-            match mark(value) {
-                Some(Mark::Comma) => commas += 1,
-                Some(Mark::Point) => points += 1,
-                Some(Mark::CommaOrThousands) => either += 1,
+            match decimal_mark(value) {
+                Some(DecimalSeparatorKind::Comma) => commas += 1,
+                Some(DecimalSeparatorKind::Point) => points += 1,
+                Some(DecimalSeparatorKind::CommaOrThousands) => either += 1,
                 None => {}
             }
         }
@@ -326,21 +338,25 @@ impl Grid {
     }
 }
 
-fn rows(text: &[u8], dialect: Dialect, is_all: bool) -> Vec<Row> {
-    let mut splitter = Splitter::new(Kind::Row(dialect), dialect.line_end, false);
+fn sample_rows(text: &[u8], dialect: CsvDialect, at_eof: bool) -> Vec<SampleRow> {
+    let mut splitter = RecordSplitter::new(TextRecordKind::Row(dialect), dialect.line_end, false);
     let (mut rows, mut rest, mut line, mut is_apart) = (Vec::new(), text, 0, false);
-    while !rest.is_empty() && rows.len() < ROWS {
-        let after = if is_all { After::All } else { After::Some };
-        let cut = match splitter
+    while !rest.is_empty() && rows.len() < SAMPLE_ROWS {
+        let after = if at_eof {
+            QuoteLookahead::All
+        } else {
+            QuoteLookahead::Some
+        };
+        let span = match splitter
             .next(rest, None)
             .or_else(|| splitter.row_with_open_quote(rest, None, after))
         {
-            Some(cut) => cut,
-            None if is_all => splitter.rest(rest).0,
+            Some(span) => span,
+            None if at_eof => splitter.rest(rest).0,
             None => break,
         };
-        let record = &rest[cut.record.clone()];
-        let fields = csv::fields_around(record, dialect, cut.open_quote);
+        let record = &rest[span.record.clone()];
+        let fields = csv::fields_with_open_quote(record, dialect, span.open_quote);
         let cells: Vec<String> = fields
             .iter()
             .map(|field| String::from_utf8_lossy(&field.text).trim().to_owned())
@@ -350,40 +366,44 @@ fn rows(text: &[u8], dialect: Dialect, is_all: bool) -> Vec<Row> {
             .rposition(|cell| !cell.is_empty())
             .map_or(0, |last| last + 1);
         if used > 0 {
-            rows.push(Row {
+            rows.push(SampleRow {
                 line,
                 cells,
                 used,
-                is_apart,
-                is_broken: fields
+                follows_blank: is_apart,
+                has_bare_cr: fields
                     .iter()
                     .any(|field| !field.quoted && field.text.contains(&b'\r')),
             });
         }
         is_apart = used == 0;
-        line += memchr::memchr_iter(dialect.line_end, &rest[..cut.length]).count() as u32;
-        rest = &rest[cut.length..];
+        line += memchr::memchr_iter(dialect.line_end, &rest[..span.length]).count() as u32;
+        rest = &rest[span.length..];
         splitter.reset();
     }
     rows
 }
 
-/// Finds the row with the column names.
+/// Finds the header row.
 ///
-/// What stands above it, a title for example, has at most half as many fields. Either a blank line stands
-/// between, or it has no separators, and rows as long as the names follow these.
-fn head(rows: &[Row], spaced: bool) -> usize {
-    let is_note = |row: &Row| NOTES.iter().any(|mark| row.cells[0].starts_with(mark));
+/// Rows before it, such as a title, have at most half as many fields. They are either followed by a
+/// blank line, or contain no delimiters while all rows after the header match its width.
+fn find_header(rows: &[SampleRow], spaced: bool) -> usize {
+    let is_note = |row: &SampleRow| {
+        METADATA_PREFIXES
+            .iter()
+            .any(|mark| row.cells[0].starts_with(mark))
+    };
     let widest = rows.iter().map(|row| row.used).max().unwrap_or(0);
-    let mut first = rows.iter().take(ROWS_ABOVE);
+    let mut first = rows.iter().take(PREAMBLE_ROWS_MAX);
     let Some(head) = first.position(|row| 2 * row.used > widest && !is_note(row)) else {
         return 0;
     };
     let (above, row, below) = (&rows[..head], &rows[head], &rows[head + 1..]);
-    let is_below_title = row.is_apart && !begins_number(&row.cells[0]);
+    let is_below_title = row.follows_blank && !starts_with_number(&row.cells[0]);
     let is_below_text = row.used > 2
         && !spaced
-        && are_names(row)
+        && is_header_like(row)
         && above.iter().all(|row| row.used == 1 || is_note(row))
         && below
             .iter()
@@ -392,13 +412,13 @@ fn head(rows: &[Row], spaced: bool) -> usize {
     if !is_below_notes && !is_below_title && !is_below_text {
         return 0;
     }
-    // Names of groups of columns leave gaps above the names themselves.
-    let is_of_groups = row.cells[1..row.used.max(1)].iter().any(String::is_empty);
+    // A row of column group names has gaps and precedes the actual header.
+    let is_group_header = row.cells[1..row.used.max(1)].iter().any(String::is_empty);
     match below {
         [names, data @ ..]
-            if is_of_groups
+            if is_group_header
                 && names.used == widest
-                && are_names(names)
+                && is_header_like(names)
                 && !data.is_empty()
                 && data.iter().all(has_number) =>
         {
@@ -408,79 +428,87 @@ fn head(rows: &[Row], spaced: bool) -> usize {
     }
 }
 
-fn has_number(row: &Row) -> bool {
-    row.cells.iter().any(|cell| begins_number(cell))
+fn has_number(row: &SampleRow) -> bool {
+    row.cells.iter().any(|cell| starts_with_number(cell))
 }
 
-/// Whether the cells of a row can name columns: all are there, differ, and none is a number or a date.
-fn are_names(row: &Row) -> bool {
+/// Returns whether a row can be a header: its cells are non-empty, unique, and neither numbers nor
+/// dates.
+fn is_header_like(row: &SampleRow) -> bool {
     let cells = &row.cells[..row.used];
     let mut seen = HashSet::new();
     cells
         .iter()
-        .all(|cell| !cell.is_empty() && !begins_number(cell) && seen.insert(cell))
+        .all(|cell| !cell.is_empty() && !starts_with_number(cell) && seen.insert(cell))
 }
 
-fn begins_number(cell: &str) -> bool {
+fn starts_with_number(cell: &str) -> bool {
     cell.trim_start_matches(['-', '+', '.', ','])
-        .starts_with(|letter: char| letter.is_ascii_digit())
+        .starts_with(|ch: char| ch.is_ascii_digit())
 }
 
-/// Chooses what divides a table best, or says why that is unclear.
-fn choose(grids: &[Grid], has_header: bool) -> Result<&Grid, String> {
+/// Chooses the best delimiter, or explains why the choice is ambiguous.
+fn choose(grids: &[DelimiterCandidate], has_header: bool) -> Result<&DelimiterCandidate, String> {
     let [first, ..] = grids else {
-        return Err("is divided by nothing".to_owned());
+        return Err("no delimiter found".to_owned());
     };
-    let mut wide: Vec<&Grid> = grids.iter().filter(|grid| grid.width() > 1).collect();
+    let mut wide: Vec<&DelimiterCandidate> = grids.iter().filter(|grid| grid.width() > 1).collect();
     if wide.is_empty() {
-        // One column: a separator that stands in no row divides none.
-        let one = grids.iter().find(|grid| grid.ragged() == 0);
+        // Single column: prefer a delimiter that occurs in no row.
+        let one = grids.iter().find(|grid| grid.ragged_rows() == 0);
         let one = one.unwrap_or(first);
         return match one
-            .other_separator()
+            .rare_separator()
             .filter(|_| has_header && grids.len() > 1)
         {
             Some((separator, width)) => Err(format!(
-                "has {width} fields by `{}`",
+                "ambiguous delimiter: {width} fields with `{}`",
                 separator.escape_ascii()
             )),
             None => Ok(one),
         };
     }
-    let least = wide.iter().map(|grid| grid.ragged()).min().unwrap_or(0);
-    wide.retain(|grid| grid.ragged() == least);
+    let min_ragged = wide
+        .iter()
+        .map(|grid| grid.ragged_rows())
+        .min()
+        .unwrap_or(0);
+    wide.retain(|grid| grid.ragged_rows() == min_ragged);
     let best = wide.iter().find(|one| {
         let others = wide.iter().filter(|other| !std::ptr::eq(**one, **other));
         others
             .into_iter()
             .all(|other| is_clearer(one, other, has_header))
     });
-    // A title with a comma is divided like rows with decimals, and the names between are not.
+    // A title that contains a comma splits like rows with decimal commas, but the header between
+    // them does not.
     if let Some(best) = best
-        && best.ragged() > 0
-        && let Some(other) = grids.iter().find(|grid| grid.is_even_below_first())
+        && best.ragged_rows() > 0
+        && let Some(other) = grids.iter().find(|grid| grid.is_uniform_below_title())
     {
         let [first, second] = [best, other].map(|grid| grid.dialect.separator.escape_ascii());
         let width = best.width();
         return Err(format!(
-            "has {width} fields by `{first}`, and all lines below it have several by `{second}`"
+            "ambiguous delimiter: {width} fields with `{first}`, but all following lines are \
+             separated by `{second}`"
         ));
     }
     best.copied().ok_or_else(|| {
-        let by = |grid: &&Grid| {
+        let describe = |grid: &&DelimiterCandidate| {
             let separator = grid.dialect.separator.escape_ascii();
-            format!("{} fields by `{separator}`", grid.width())
+            format!("{} fields with `{separator}`", grid.width())
         };
-        let ways: Vec<String> = wide.iter().map(by).collect();
-        format!("has {}", ways.join(" and "))
+        let reason: Vec<String> = wide.iter().map(describe).collect();
+        format!("ambiguous delimiter: {}", reason.join(" and "))
     })
 }
 
-/// Whether one separator divides a table more clearly than another that divides it as evenly.
-fn is_clearer(one: &Grid, other: &Grid, has_header: bool) -> bool {
-    // What divides the first line too is not what stands between the words of one field.
-    if (one.head == 0) != (other.head == 0) {
-        return one.head == 0;
+/// Breaks a tie between two delimiters that split the table equally consistently. Returns whether
+/// `one` wins.
+fn is_clearer(one: &DelimiterCandidate, other: &DelimiterCandidate, has_header: bool) -> bool {
+    // A character that also splits the first line is unlikely to be punctuation inside a field.
+    if (one.header_index == 0) != (other.header_index == 0) {
+        return one.header_index == 0;
     }
     if one.width() > 3 * (other.width() - 1) {
         return true;
@@ -488,48 +516,46 @@ fn is_clearer(one: &Grid, other: &Grid, has_header: bool) -> bool {
     if other.width() > 3 * (one.width() - 1) {
         return false;
     }
-    // Nobody types a tab into a text, and in prose a space follows a comma.
+    // Tabs rarely occur in text, and in prose a comma is followed by a space.
     if one.dialect.separator == b'\t' || other.dialect.separator == b'\t' {
         return one.dialect.separator == b'\t';
     }
     if one.dialect.spaced != other.dialect.spaced {
         return other.dialect.spaced;
     }
-    let decimals = |grid: &Grid| {
+    let decimals = |grid: &DelimiterCandidate| {
         let mut cells = grid.rows.iter().flat_map(|row| &row.cells);
-        cells.all(|cell| !cell.contains(',') || mark(cell).is_some())
+        cells.all(|cell| !cell.contains(',') || decimal_mark(cell).is_some())
     };
     !has_header && other.dialect.separator == b',' && decimals(one)
 }
 
-/// What stands in a number before its fraction.
+/// The decimal separator of a number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Mark {
+enum DecimalSeparatorKind {
     Comma,
     Point,
     CommaOrThousands,
 }
 
-fn mark(cell: &str) -> Option<Mark> {
+fn decimal_mark(cell: &str) -> Option<DecimalSeparatorKind> {
     let number = cell.strip_prefix(['-', '+']).unwrap_or(cell);
     let at = number.rfind([',', '.'])?;
     let (whole, fraction) = (&number[..at], &number[at + 1..]);
     let is_comma = number[at..].starts_with(',');
     let group = if is_comma { '.' } else { ',' };
-    let is_whole = |letter: char| {
-        letter.is_ascii_digit()
-            || letter == group
-            || matches!(letter, ' ' | '\'' | '\u{a0}' | '\u{202f}')
+    let is_whole = |ch: char| {
+        ch.is_ascii_digit() || ch == group || matches!(ch, ' ' | '\'' | '\u{a0}' | '\u{202f}')
     };
-    let fits = whole.starts_with(|letter: char| letter.is_ascii_digit())
+    let fits = whole.starts_with(|ch: char| ch.is_ascii_digit())
         && whole.chars().all(is_whole)
         && !fraction.is_empty()
         && fraction.bytes().all(|byte| byte.is_ascii_digit());
     let is_unclear = fraction.len() == 3 && whole.len() < 4 && whole != "0";
     match (fits, is_comma, is_unclear) {
         (false, _, _) | (true, false, true) => None,
-        (true, true, true) => Some(Mark::CommaOrThousands),
-        (true, true, false) => Some(Mark::Comma),
-        (true, false, false) => Some(Mark::Point),
+        (true, true, true) => Some(DecimalSeparatorKind::CommaOrThousands),
+        (true, true, false) => Some(DecimalSeparatorKind::Comma),
+        (true, false, false) => Some(DecimalSeparatorKind::Point),
     }
 }

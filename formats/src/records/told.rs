@@ -1,7 +1,7 @@
-//! What somebody has said of a text; all else is found by looking at its beginning.
+//! User-specified read options. Anything left unset is detected from the start of the input.
 
 use encoding_rs::{Encoding, UTF_16BE, UTF_16LE};
-use hermod_sdk::Problems;
+use hermod_sdk::ConfigProblems;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -10,55 +10,58 @@ use super::{
     encoding::is_readable,
     manner::{JsonLayout, LineEnd, Quote},
 };
+#[doc(hidden)]
+pub use crate::compat::records_told::*;
 
-/// What is said of a text and of its records.
+/// Options for reading records from text.
 #[expect(
     clippy::struct_excessive_bools,
-    reason = "each is a key of documents, on or off"
+    reason = "each is an independent boolean setting"
 )]
 #[derive(Clone, Debug)]
-pub struct Told {
-    /// What a record is.
+pub struct RecordOptions {
+    /// The record format.
     pub format: RecordFormat,
-    /// CSV: what stands between fields, and whether a space follows it.
+    /// CSV: the field delimiter, and whether a space follows it.
     pub separator: Option<(char, bool)>,
-    /// CSV: what stands around fields.
+    /// CSV: the quote character.
     pub quote: Option<Quote>,
-    /// CSV: whether a row names the columns.
+    /// CSV: whether the input has a header row.
     pub has_header: bool,
-    /// CSV: the line with the column names, counted from 1.
+    /// CSV: the 1-based line number of the header.
     pub header_line: Option<u32>,
-    /// CSV: names of the columns where no row has them.
+    /// CSV: the column names to use if there is no header.
     pub columns: Vec<String>,
-    /// CSV: whether a field of no characters is null.
+    /// CSV: whether an empty field is null.
     pub null_if_empty: bool,
-    /// CSV: whether the mark in front of what a spreadsheet would run is taken off.
+    /// CSV: whether formula escape prefixes are stripped.
     pub guarded_formulas: bool,
-    /// CSV: whether numbers have a decimal comma.
+    /// CSV: whether numbers use a decimal comma.
     pub decimal_comma: Option<bool>,
-    /// JSON: how the values stand there.
+    /// JSON: the layout of the values.
     pub json_layout: Option<JsonLayout>,
-    /// Encoding of the text.
+    /// The character encoding.
     pub encoding: Option<&'static Encoding>,
-    /// What ends a line.
+    /// The line terminator.
     pub line_end: Option<LineEnd>,
-    /// Nothing is looked for, and rows without a text are records too.
+    /// Whether detection is disabled and blank rows are kept as records.
     pub is_all: bool,
-    /// What formats are called where all this is told.
-    pub names: Names,
+    /// The format names used in the caller's configuration.
+    pub names: FormatNames,
 }
 
-/// What formats are called, for texts that say which one to take.
+/// Format names for error messages that suggest a different format.
 #[derive(Clone, Copy, Debug)]
-pub struct Names {
-    /// JSON values.
+pub struct FormatNames {
+    /// Name of the JSON format.
     pub json: &'static str,
-    /// Lines as they are.
+    /// Name of the raw line format.
     pub raw: &'static str,
 }
 
-impl Told {
-    /// Says nothing but what a record is, in the words of [`FORMATS`](crate::FORMATS).
+impl RecordOptions {
+    /// Creates options that set only the record format, using the format names of
+    /// [`FORMATS`](crate::FORMATS).
     pub fn nothing(format: RecordFormat) -> Self {
         Self {
             format,
@@ -74,16 +77,16 @@ impl Told {
             encoding: None,
             line_end: None,
             is_all: false,
-            names: Names {
+            names: FormatNames {
                 json: "json_lines",
                 raw: "text",
             },
         }
     }
 
-    /// Returns the encoding of a text that begins with `bytes`, if one is told.
+    /// Returns the configured encoding, if any, for an input that starts with `bytes`.
     pub fn encoding_of(&self, bytes: &[u8]) -> Option<&'static Encoding> {
-        // `utf-16` alone leaves the order of the bytes to the mark.
+        // Plain `utf-16` leaves the byte order to the byte order mark.
         let is_reversed = self.encoding == Some(UTF_16LE) && bytes.starts_with(b"\xfe\xff");
         if is_reversed {
             Some(UTF_16BE)
@@ -93,65 +96,69 @@ impl Told {
     }
 }
 
-/// How people write a tab where they cannot type one.
-const TYPED_TAB: &str = "\\t";
+/// The escape sequence for a tab, for places where a literal tab cannot be typed.
+const TAB_ESCAPE: &str = "\\t";
 
-/// Returns what a text says of the separator that [`check_separator`] made sure of, and whether a space follows it.
+/// Parses a delimiter validated by [`check_separator`]. Also returns whether a space follows it.
 pub fn separator(text: &str) -> Option<(char, bool)> {
-    if text == TYPED_TAB {
+    if text == TAB_ESCAPE {
         return Some(('\t', false));
     }
-    let mut letters = text.chars();
-    Some((letters.next()?, letters.next().is_some()))
+    let mut chars = text.chars();
+    Some((chars.next()?, chars.next().is_some()))
 }
 
-/// Adds a problem if the text of a key `delimiter` is no separator.
-pub fn check_separator(text: &str, problems: &mut Problems) {
+/// Reports a problem if the `delimiter` setting is invalid.
+pub fn check_separator(text: &str, problems: &mut ConfigProblems) {
     let spaced = text.strip_suffix(' ');
-    let letter = spaced.filter(|letter| !letter.is_empty());
-    if text != TYPED_TAB {
-        csv::check_delimiter(letter.unwrap_or(text), problems);
+    let delimiter = spaced.filter(|delimiter| !delimiter.is_empty());
+    if text != TAB_ESCAPE {
+        csv::check_delimiter(delimiter.unwrap_or(text), problems);
     }
 }
 
-/// Adds a problem for each name of a key `columns` that stands there before.
-pub fn check_columns(names: &[String], problems: &mut Problems) {
+/// Reports a problem for each duplicate name in the `columns` setting.
+pub fn check_columns(names: &[String], problems: &mut ConfigProblems) {
     for (index, name) in names.iter().enumerate() {
         if names[..index].contains(name) {
-            problems.add(format!("/columns/{index}"), format!("repeats `{name}`"));
+            problems.add(
+                format!("/columns/{index}"),
+                format!("duplicate column `{name}`"),
+            );
         }
     }
 }
 
-/// Returns the encoding that [`check_encoding`] made sure of.
+/// Looks up an encoding validated by [`check_encoding`].
 pub fn encoding(name: &str) -> Option<&'static Encoding> {
     Encoding::for_label(name.as_bytes())
 }
 
-/// Adds a problem if the text of a key `encoding` names none that is read.
-pub fn check_encoding(name: &str, problems: &mut Problems) {
+/// Reports a problem if the `encoding` setting is not a supported encoding.
+pub fn check_encoding(name: &str, problems: &mut ConfigProblems) {
     if !encoding(name).is_some_and(is_readable) {
         let message = format!(
-            "`{name}` is not an encoding that is read; known are `utf-8`, `utf-16le`, `utf-16be`, \
-             `windows-1250` to `windows-1258`, `iso-8859-2` and its like, `shift_jis`, `euc-jp`, `euc-kr`, \
-             `gbk`, `gb18030` and `big5`"
+            "unsupported encoding `{name}`; use `utf-8`, `utf-16le`, `utf-16be`, `windows-1250` \
+             to `windows-1258`, an ISO 8859 encoding such as `iso-8859-2`, `shift_jis`, \
+             `euc-jp`, `euc-kr`, `gbk`, `gb18030` or `big5`"
         );
         problems.add("/encoding", message);
     }
 }
 
-/// What a record of a file is. A byte order mark at the beginning belongs to none.
+/// The format of the records in a file. A leading byte order mark is ignored.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum RecordFormat {
-    /// A JSON value: they stand one a line, over many lines, or in an array. A line that is not JSON is delivered
-    /// as it is, blank lines are skipped.
+    /// JSON values: one per line, spanning multiple lines, or in an array. Lines that are not valid
+    /// JSON are delivered unchanged, and blank lines are skipped.
     #[default]
     Ndjson,
-    /// A CSV record or a row of a workbook; the payload is a JSON object of texts. A row with fewer fields lacks the last ones, the
-    /// surplus of a row with more stands under `column_N`; both say so in the metadata
-    /// (`csv_fields_expected`, `csv_fields_found`). A field that is not UTF-8 stands as `NAME_base64`.
+    /// CSV records or workbook rows. The payload is a JSON object of strings. A row with too few
+    /// fields omits the last columns, and extra fields are named `column_N`. Both cases are
+    /// reported in the metadata (`csv_fields_expected`, `csv_fields_found`). A field that is not
+    /// valid UTF-8 is emitted as `NAME_base64`.
     Csv,
-    /// A line as it is, without its line break (LF or CRLF); blank lines are records too.
+    /// Raw lines without their line break (LF or CRLF). Blank lines are also records.
     Raw,
 }

@@ -1,4 +1,4 @@
-//! Compressed text, unpacked piece by piece as the file is there.
+//! Incremental decompression.
 
 use std::io::{self, Write};
 
@@ -7,117 +7,124 @@ use liblzma::stream::{Action, Stream};
 use zstd::stream::raw::{Decoder, Operation};
 
 use super::manner::Compression;
+#[doc(hidden)]
+pub use crate::compat::records_unpack::*;
 
-/// How much text is unpacked at once: a small file may hold more than fits in memory.
+/// Approximate limit on the output of one call, because a small file can expand to more than fits
+/// in memory.
 pub const TEXT_BYTES: usize = 512 * 1024;
-/// How much room there is for one step.
+/// Size of the output buffer for one decoder step.
 const STEP_BYTES: usize = 128 * 1024;
-/// Most memory that an xz file may ask for: its strongest preset takes 65 MiB (I9).
+/// Memory limit for the xz decoder. The highest preset needs 65 MiB (I9).
 const XZ_MEMORY_BYTES: u64 = 128 << 20;
 
-/// What unpacks a file from its beginning on.
-pub struct Unpacker(Kind);
+/// Decompresses a file incrementally from its start.
+pub struct StreamDecompressor(DecompressorKind);
 
-enum Kind {
-    Gzip(Box<Gzip>),
-    Zstd(Box<Zstd>),
-    Streams(Box<Streams>),
+enum DecompressorKind {
+    Gzip(Box<GzipState>),
+    Zstd(Box<ZstdState>),
+    Streams(Box<MultiStreamState>),
 }
 
-struct Gzip {
+struct GzipState {
     member: GzDecoder<Vec<u8>>,
-    // Something of the member was read.
-    begun: bool,
+    // Whether part of the current member has been read.
+    in_progress: bool,
 }
 
-struct Zstd {
+struct ZstdState {
     frame: Decoder<'static>,
-    // The frame has not ended.
-    begun: bool,
-    // There may be more text than there was room for.
-    full: bool,
+    // Whether the current frame is incomplete.
+    in_progress: bool,
+    // The output buffer filled up, so more output may be pending.
+    output_full: bool,
 }
 
-/// Files of xz or bzip2: streams one after another, with zeros between and after them.
-struct Streams {
-    stream: AnyStream,
-    // The stream has not ended.
-    begun: bool,
-    // There may be more text than there was room for.
-    full: bool,
+/// Decodes xz or bzip2 files: concatenated streams with optional zero padding between and after
+/// them.
+struct MultiStreamState {
+    stream: CompressedStream,
+    // Whether the current stream is incomplete.
+    in_progress: bool,
+    // The output buffer filled up, so more output may be pending.
+    output_full: bool,
 }
 
-enum AnyStream {
+enum CompressedStream {
     Bzip2(bzip2::Decompress),
     Xz(Stream),
 }
 
-impl Unpacker {
-    /// Makes what unpacks a compression; nothing for those that are not unpacked piece by piece.
+impl StreamDecompressor {
+    /// Creates a decompressor, or returns `None` for formats that are not decompressed
+    /// incrementally.
     pub fn new(compression: Compression) -> io::Result<Option<Self>> {
         let streams = |stream| {
-            Self(Kind::Streams(Box::new(Streams {
+            Self(DecompressorKind::Streams(Box::new(MultiStreamState {
                 stream,
-                begun: false,
-                full: false,
+                in_progress: false,
+                output_full: false,
             })))
         };
         Ok(match compression {
-            Compression::Gzip => Some(Self(Kind::Gzip(Box::new(Gzip {
+            Compression::Gzip => Some(Self(DecompressorKind::Gzip(Box::new(GzipState {
                 member: GzDecoder::new(Vec::new()),
-                begun: false,
+                in_progress: false,
             })))),
-            Compression::Zstd => Some(Self(Kind::Zstd(Box::new(Zstd {
+            Compression::Zstd => Some(Self(DecompressorKind::Zstd(Box::new(ZstdState {
                 frame: Decoder::new()?,
-                begun: false,
-                full: false,
+                in_progress: false,
+                output_full: false,
             })))),
-            Compression::Bzip2 => Some(streams(AnyStream::bzip2())),
-            Compression::Xz => Some(streams(AnyStream::xz()?)),
+            Compression::Bzip2 => Some(streams(CompressedStream::bzip2())),
+            Compression::Xz => Some(streams(CompressedStream::xz()?)),
             Compression::None | Compression::Workbook => None,
         })
     }
 
-    /// Adds text of `packed` to `text`, about [`TEXT_BYTES`] at most, and returns how many packed bytes that took.
-    pub fn unpack(&mut self, packed: &[u8], text: &mut Vec<u8>) -> io::Result<usize> {
+    /// Decompresses `compressed`, appending at most about [`TEXT_BYTES`] to `text`. Returns the
+    /// number of input bytes consumed.
+    pub fn unpack(&mut self, compressed: &[u8], text: &mut Vec<u8>) -> io::Result<usize> {
         match &mut self.0 {
-            Kind::Gzip(gzip) => gzip.unpack(packed, text),
-            Kind::Zstd(zstd) => zstd.unpack(packed, text),
-            Kind::Streams(streams) => streams.unpack(packed, text),
+            DecompressorKind::Gzip(gzip) => gzip.decompress(compressed, text),
+            DecompressorKind::Zstd(zstd) => zstd.decompress(compressed, text),
+            DecompressorKind::Streams(streams) => streams.decompress(compressed, text),
         }
     }
 
-    /// Returns whether it stands in the middle of compressed data, or may do so: see [`Unpacker::finish`].
+    /// Returns whether the decoder may be in the middle of compressed data. See
+    /// [`StreamDecompressor::finish`].
     pub fn is_open(&self) -> bool {
         match &self.0 {
-            Kind::Gzip(gzip) => gzip.begun,
-            Kind::Zstd(zstd) => zstd.begun,
-            Kind::Streams(streams) => streams.begun,
+            DecompressorKind::Gzip(gzip) => gzip.in_progress,
+            DecompressorKind::Zstd(zstd) => zstd.in_progress,
+            DecompressorKind::Streams(streams) => streams.in_progress,
         }
     }
 
-    /// Makes sure that the compressed data ends here, as nothing follows.
+    /// Verifies at the end of the input that the compressed data is complete.
     pub fn finish(&mut self) -> io::Result<()> {
         let is_open = self.is_open();
         match &mut self.0 {
-            Kind::Gzip(gzip) if is_open => gzip.next_member(),
+            DecompressorKind::Gzip(gzip) if is_open => gzip.next_member(),
             _ if is_open => Err(io::ErrorKind::UnexpectedEof.into()),
             _ => Ok(()),
         }
     }
 }
 
-impl Gzip {
-    fn unpack(&mut self, packed: &[u8], text: &mut Vec<u8>) -> io::Result<usize> {
+impl GzipState {
+    fn decompress(&mut self, compressed: &[u8], text: &mut Vec<u8>) -> io::Result<usize> {
         let (begin, mut used) = (text.len(), 0);
-        while used < packed.len() && text.len() - begin < TEXT_BYTES {
-            let rest = &packed[used..];
-            if !self.begun && rest[0] == 0 {
-                // Tapes and some programs fill a last block with zeros.
-                used += zeros(rest);
+        while used < compressed.len() && text.len() - begin < TEXT_BYTES {
+            let rest = &compressed[used..];
+            if !self.in_progress && rest[0] == 0 {
+                // Tape archives and some programs pad the last block with zeros.
+                used += leading_zeros(rest);
                 continue;
             }
-            self.begun = true;
+            self.in_progress = true;
             let length = self.member.write(rest)?;
             used += length;
             if length == 0 {
@@ -125,58 +132,60 @@ impl Gzip {
             }
             text.append(self.member.get_mut());
         }
-        if used == packed.len() && self.begun {
+        if used == compressed.len() && self.in_progress {
             self.member.flush()?;
             text.append(self.member.get_mut());
         }
         Ok(used)
     }
 
-    /// Checks the member that has ended, and begins another one.
+    /// Verifies the finished member and starts the next one.
     fn next_member(&mut self) -> io::Result<()> {
         self.member.try_finish()?;
         let text = std::mem::take(self.member.get_mut());
         self.member = GzDecoder::new(text);
-        self.begun = false;
+        self.in_progress = false;
         Ok(())
     }
 }
 
-impl Zstd {
-    fn unpack(&mut self, packed: &[u8], text: &mut Vec<u8>) -> io::Result<usize> {
+impl ZstdState {
+    fn decompress(&mut self, compressed: &[u8], text: &mut Vec<u8>) -> io::Result<usize> {
         let (begin, mut used) = (text.len(), 0);
-        let mut room = vec![0; STEP_BYTES];
-        while (used < packed.len() || self.full) && text.len() - begin < TEXT_BYTES {
-            let status = self.frame.run_on_buffers(&packed[used..], &mut room)?;
+        let mut buffer = vec![0; STEP_BYTES];
+        while (used < compressed.len() || self.output_full) && text.len() - begin < TEXT_BYTES {
+            let status = self
+                .frame
+                .run_on_buffers(&compressed[used..], &mut buffer)?;
             used += status.bytes_read;
-            text.extend_from_slice(&room[..status.bytes_written]);
-            self.full = status.bytes_written == room.len();
+            text.extend_from_slice(&buffer[..status.bytes_written]);
+            self.output_full = status.bytes_written == buffer.len();
             if status.bytes_read == 0 && status.bytes_written == 0 {
                 break;
             }
-            self.begun = status.remaining > 0;
+            self.in_progress = status.remaining > 0;
         }
         Ok(used)
     }
 }
 
-impl Streams {
-    fn unpack(&mut self, packed: &[u8], text: &mut Vec<u8>) -> io::Result<usize> {
+impl MultiStreamState {
+    fn decompress(&mut self, compressed: &[u8], text: &mut Vec<u8>) -> io::Result<usize> {
         let (begin, mut used) = (text.len(), 0);
-        while (used < packed.len() || self.full) && text.len() - begin < TEXT_BYTES {
-            let rest = &packed[used..];
-            if !self.begun && rest.first() == Some(&0) {
-                used += zeros(rest);
+        while (used < compressed.len() || self.output_full) && text.len() - begin < TEXT_BYTES {
+            let rest = &compressed[used..];
+            if !self.in_progress && rest.first() == Some(&0) {
+                used += leading_zeros(rest);
                 continue;
             }
             text.reserve(STEP_BYTES);
             let before = text.len();
             let (length, is_end) = self.stream.step(rest, text)?;
             used += length;
-            self.begun = !is_end;
-            self.full = !is_end && text.len() == text.capacity();
+            self.in_progress = !is_end;
+            self.output_full = !is_end && text.len() == text.capacity();
             if is_end {
-                self.stream = self.stream.next()?;
+                self.stream = self.stream.new_decoder()?;
             } else if length == 0 && text.len() == before {
                 break;
             }
@@ -185,7 +194,7 @@ impl Streams {
     }
 }
 
-impl AnyStream {
+impl CompressedStream {
     fn bzip2() -> Self {
         Self::Bzip2(bzip2::Decompress::new(false))
     }
@@ -194,26 +203,27 @@ impl AnyStream {
         Ok(Self::Xz(Stream::new_stream_decoder(XZ_MEMORY_BYTES, 0)?))
     }
 
-    /// Returns what unpacks another stream of the same kind.
-    fn next(&self) -> io::Result<Self> {
+    /// Creates a decoder for the next stream of the same format.
+    fn new_decoder(&self) -> io::Result<Self> {
         match self {
             Self::Bzip2(_) => Ok(Self::bzip2()),
             Self::Xz(_) => Self::xz(),
         }
     }
 
-    /// Fills the room that `text` has, and returns how many packed bytes that took and whether the stream has ended.
-    fn step(&mut self, packed: &[u8], text: &mut Vec<u8>) -> io::Result<(usize, bool)> {
+    /// Decompresses into the spare capacity of `text`. Returns the number of input bytes consumed
+    /// and whether the stream ended.
+    fn step(&mut self, compressed: &[u8], text: &mut Vec<u8>) -> io::Result<(usize, bool)> {
         match self {
             Self::Bzip2(stream) => {
                 let before = stream.total_in();
-                let status = stream.decompress_vec(packed, text)?;
+                let status = stream.decompress_vec(compressed, text)?;
                 let length = stream.total_in() - before;
                 Ok((length as usize, status == bzip2::Status::StreamEnd))
             }
             Self::Xz(stream) => {
                 let before = stream.total_in();
-                let status = stream.process_vec(packed, text, Action::Run)?;
+                let status = stream.process_vec(compressed, text, Action::Run)?;
                 let length = stream.total_in() - before;
                 let is_end = matches!(status, liblzma::stream::Status::StreamEnd);
                 Ok((length as usize, is_end))
@@ -222,6 +232,6 @@ impl AnyStream {
     }
 }
 
-fn zeros(bytes: &[u8]) -> usize {
+fn leading_zeros(bytes: &[u8]) -> usize {
     bytes.iter().take_while(|&&byte| byte == 0).count()
 }

@@ -1,4 +1,4 @@
-//! The records of a text that is there as a whole, as the body of a request is.
+//! Reads records from an input that is fully in memory, such as a request body.
 
 use std::io;
 
@@ -6,94 +6,106 @@ use encoding_rs::{UTF_8, UTF_16BE, UTF_16LE};
 
 use super::{
     RecordFormat,
-    csv::{Dialect, Fields, Found as RowEnd, Scanner},
-    cursor::{Cursor, Found},
+    csv::{CsvDialect, CsvFields, CsvScanner, ScanEvent as RowEnd},
+    cursor::{ParsedRecord, RecordCursor},
     encoding,
     manner::Compression,
-    reading::Reading,
-    record::{After, MARK, line_end},
-    sample::{Doubt, Sample, compression, judge},
-    told::Told,
-    unpack::Unpacker,
+    reading::RecordParser,
+    record::{QuoteLookahead, UTF8_BOM, line_end},
+    sample::{InputSample, RecordFormatError, compression, detect_format},
+    told::RecordOptions,
+    unpack::StreamDecompressor,
     workbook,
 };
+#[doc(hidden)]
+pub use crate::compat::records_whole::*;
 
-/// Most bytes of text that something packed may hold (I9).
+/// Maximum decompressed size in bytes (I9).
 const TEXT_BYTES_MAX: usize = 64 << 20;
 
-/// Most delimiters in a table (I9). With more its rows would exceed [`Decoded::BYTES_MAX`](crate::Decoded::BYTES_MAX).
+/// Maximum number of delimiters in a table (I9). With more, its rows would exceed
+/// [`DecoderOutput::BYTES_MAX`](crate::DecoderOutput::BYTES_MAX).
 const DELIMITERS_MAX: usize = 5_000_000;
 
-/// Most fields in one row (I9).
+/// Maximum number of fields per row (I9).
 const FIELDS_MAX: usize = 100_000;
 
-/// A text, and how far its records are read.
-pub struct Whole(Cursor);
+/// An iterator over the records of an in-memory input.
+pub struct BufferedRecordReader(RecordCursor);
 
-impl Whole {
-    /// Looks at a text, unpacked if it is packed; of a workbook it is the text of one sheet.
+impl BufferedRecordReader {
+    /// Decompresses the input if necessary and detects its format. For a workbook, reads one sheet.
     ///
     /// # Errors
-    /// What is unclear about it.
-    pub fn open(bytes: &[u8], told: Told, sheet: Option<&str>) -> Result<Self, Doubt> {
-        let mut sample = unpacked(bytes, sheet).map_err(|error| unreadable(&error))?;
+    /// Fails if the input is ambiguous or unreadable.
+    pub fn open(
+        bytes: &[u8],
+        options: RecordOptions,
+        sheet: Option<&str>,
+    ) -> Result<Self, RecordFormatError> {
+        let mut sample = decompress_input(bytes, sheet).map_err(|error| read_error(&error))?;
         let mut line = 1;
-        if told.format != RecordFormat::Raw
-            && let Some(inner) = unfenced(&sample.bytes)
+        if options.format != RecordFormat::Raw
+            && let Some(inner) = strip_code_fence(&sample.bytes)
         {
             line += 1;
             sample.bytes = inner.to_vec();
         }
-        let is_table = told.format == RecordFormat::Csv;
+        let is_table = options.format == RecordFormat::Csv;
         if is_table {
-            check_delimiters(&sample.bytes, &told)?;
+            check_delimiters(&sample.bytes, &options)?;
         }
-        // All of it is there, so that it always says how it is read.
-        let manner = judge(&sample, &told)?.unwrap_or_default();
-        let reading = Reading::begin(manner, told);
+        // The input is complete, so detection never needs more data.
+        let detected = detect_format(&sample, &options)?.unwrap_or_default();
+        let parser = RecordParser::begin(detected, options);
         let wide = [UTF_16LE, UTF_16BE];
-        let text = match reading.manner.encoding.filter(|one| wide.contains(one)) {
+        let text = match parser
+            .manner
+            .encoding
+            .filter(|candidate| wide.contains(candidate))
+        {
             Some(wide) => encoding::to_utf8(&sample.bytes, wide).into_owned(),
             None => sample.bytes,
         };
         if is_table {
-            check_rows(&text, reading.manner.dialect())?;
+            check_rows(&text, parser.manner.dialect())?;
         }
-        Ok(Self(Cursor::new(text, line, reading)))
+        Ok(Self(RecordCursor::new(text, line, parser)))
     }
 
-    /// Returns whether numbers have a decimal comma, where that is known.
+    /// Returns whether numbers use a decimal comma, if known.
     pub fn decimal_comma(&self) -> Option<bool> {
-        self.0.reading.manner.decimal_comma
+        self.0.parser.manner.decimal_comma
     }
 }
 
-impl Iterator for Whole {
-    type Item = Found;
+impl Iterator for BufferedRecordReader {
+    type Item = ParsedRecord;
 
-    fn next(&mut self) -> Option<Found> {
-        self.0.next(Some(After::All))
+    fn next(&mut self) -> Option<ParsedRecord> {
+        self.0.next(Some(QuoteLookahead::All))
     }
 }
 
 /// Rejects a table with too many fields, before its dialect is detected by splitting it in every possible way.
-fn check_delimiters(text: &[u8], told: &Told) -> Result<(), Doubt> {
-    let configured = told
+fn check_delimiters(text: &[u8], options: &RecordOptions) -> Result<(), RecordFormatError> {
+    let configured = options
         .separator
         .and_then(|(separator, _)| u8::try_from(separator).ok());
     let mut candidates = b",;\t|".iter().copied().chain(configured);
     let is_excessive = |delimiter| memchr::memchr_iter(delimiter, text).count() > DELIMITERS_MAX;
     if text.len() > DELIMITERS_MAX && candidates.any(is_excessive) {
-        let message = format!("it has more than {DELIMITERS_MAX} fields; send it in parts");
-        return Err(Doubt::other(None, message));
+        let message =
+            format!("the input has more than {DELIMITERS_MAX} fields; split it into smaller parts");
+        return Err(RecordFormatError::other(None, message));
     }
     Ok(())
 }
 
-/// Rejects a table with a row that is too wide: each of its fields gets a name.
-fn check_rows(mut text: &[u8], dialect: Dialect) -> Result<(), Doubt> {
+/// Rejects a table with a row that is too wide, because a name is allocated for each field.
+fn check_rows(mut text: &[u8], dialect: CsvDialect) -> Result<(), RecordFormatError> {
     while text.len() >= FIELDS_MAX {
-        let mut scanner = Scanner::new(dialect);
+        let mut scanner = CsvScanner::new(dialect);
         let (length, dialect) = match scanner.find(text) {
             Some(RowEnd::End(length)) => (length, dialect),
             None if scanner.within().is_none() => (text.len(), dialect),
@@ -101,23 +113,23 @@ fn check_rows(mut text: &[u8], dialect: Dialect) -> Result<(), Doubt> {
             _ => {
                 let length = line_end(text, dialect.line_end).unwrap_or(text.len());
                 let quote = None;
-                (length, Dialect { quote, ..dialect })
+                (length, CsvDialect { quote, ..dialect })
             }
         };
         let (row, rest) = text.split_at(length);
-        if row.len() >= FIELDS_MAX && Fields::of(row, dialect).nth(FIELDS_MAX).is_some() {
-            let message = format!("it has a row of more than {FIELDS_MAX} fields");
-            return Err(Doubt::other(None, message));
+        if row.len() >= FIELDS_MAX && CsvFields::of(row, dialect).nth(FIELDS_MAX).is_some() {
+            let message = format!("a row has more than {FIELDS_MAX} fields");
+            return Err(RecordFormatError::other(None, message));
         }
         text = rest;
     }
     Ok(())
 }
 
-/// Returns the text of bytes that may be packed.
-fn unpacked(bytes: &[u8], sheet: Option<&str>) -> io::Result<Sample> {
+/// Decompresses `bytes` if necessary.
+fn decompress_input(bytes: &[u8], sheet: Option<&str>) -> io::Result<InputSample> {
     let compression = compression(bytes);
-    let sample = |bytes, sheet| Sample {
+    let sample = |bytes, sheet| InputSample {
         bytes,
         compression,
         sheet,
@@ -130,19 +142,19 @@ fn unpacked(bytes: &[u8], sheet: Option<&str>) -> io::Result<Sample> {
         }
         return Ok(sample(std::mem::take(&mut sheet.text), Some(sheet)));
     }
-    let Some(mut unpacker) = Unpacker::new(compression)? else {
+    let Some(mut decompressor) = StreamDecompressor::new(compression)? else {
         return Ok(sample(bytes.to_vec(), None));
     };
     let (mut text, mut used) = (Vec::new(), 0);
-    let damaged = |error: io::Error| {
-        let message = format!("holds damaged compressed data: {error}");
+    let corrupt = |error: io::Error| {
+        let message = format!("contains corrupt compressed data: {error}");
         io::Error::new(io::ErrorKind::InvalidData, message)
     };
     loop {
         let before = text.len();
-        let length = unpacker
+        let length = decompressor
             .unpack(&bytes[used..], &mut text)
-            .map_err(damaged)?;
+            .map_err(corrupt)?;
         used += length;
         if text.len() > TEXT_BYTES_MAX {
             return Err(too_large());
@@ -151,29 +163,29 @@ fn unpacked(bytes: &[u8], sheet: Option<&str>) -> io::Result<Sample> {
             break;
         }
     }
-    unpacker.finish().map_err(damaged)?;
+    decompressor.finish().map_err(corrupt)?;
     Ok(sample(text, None))
 }
 
-/// Returns a text as UTF-8, unpacked if it is packed.
+/// Decompresses the input if necessary and converts it to UTF-8.
 ///
 /// # Errors
-/// What is unclear about it.
-pub fn text(bytes: &[u8], told: &Told) -> Result<Vec<u8>, Doubt> {
-    let sample = unpacked(bytes, None).map_err(|error| unreadable(&error))?;
-    let found = super::sample::encoding(&sample, told)?;
+/// Fails if the input is unreadable or its encoding is ambiguous.
+pub fn text(bytes: &[u8], options: &RecordOptions) -> Result<Vec<u8>, RecordFormatError> {
+    let sample = decompress_input(bytes, None).map_err(|error| read_error(&error))?;
+    let found = super::sample::encoding(&sample, options)?;
     let text = match found.filter(|found| *found != UTF_8) {
         Some(found) => encoding::to_utf8(&sample.bytes, found),
-        // Single bytes that are none stay what they are, for the format to say so.
+        // Keep invalid bytes so that the format can report them.
         None => sample.bytes.as_slice().into(),
     };
-    let text = text.strip_prefix(MARK).unwrap_or(&text);
-    Ok(unfenced(text).unwrap_or(text).to_vec())
+    let text = text.strip_prefix(UTF8_BOM).unwrap_or(&text);
+    Ok(strip_code_fence(text).unwrap_or(text).to_vec())
 }
 
-/// Returns what stands between the marks of a block of code, if all of a text is one: texts from chats and from language
-/// models come so.
-fn unfenced(text: &[u8]) -> Option<&[u8]> {
+/// Returns the contents of a Markdown code block if it makes up the whole input, as is common in
+/// chat and LLM output.
+fn strip_code_fence(text: &[u8]) -> Option<&[u8]> {
     const FENCE: &[u8] = b"```";
     let inner = text.trim_ascii().strip_prefix(FENCE)?;
     let begin = line_end(inner, b'\n')?;
@@ -185,11 +197,11 @@ fn unfenced(text: &[u8]) -> Option<&[u8]> {
     (is_name && (inner.is_empty() || inner.ends_with(b"\n"))).then_some(inner)
 }
 
-fn unreadable(error: &io::Error) -> Doubt {
-    Doubt::other(None, format!("it {error}"))
+fn read_error(error: &io::Error) -> RecordFormatError {
+    RecordFormatError::other(None, format!("the input {error}"))
 }
 
 fn too_large() -> io::Error {
-    let message = format!("holds more than {} MiB unpacked", TEXT_BYTES_MAX >> 20);
+    let message = format!("exceeds {} MiB when decompressed", TEXT_BYTES_MAX >> 20);
     io::Error::new(io::ErrorKind::InvalidData, message)
 }

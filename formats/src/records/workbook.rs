@@ -1,4 +1,4 @@
-//! Workbooks of Excel and OpenDocument, as the text of a CSV file.
+//! Converts Excel and OpenDocument workbooks to CSV.
 
 mod measure;
 
@@ -12,126 +12,131 @@ use zip::ZipArchive;
 
 use self::measure::MemoryLimit;
 use super::csv::push_text;
+#[doc(hidden)]
+pub use crate::compat::records_workbook::*;
 
-/// Largest workbook that is read: all of it is in memory.
+/// Maximum size of a workbook, which is read into memory in full.
 const BYTES_MAX: u64 = 128 << 20;
-/// Most bytes that its parts may have unpacked.
-const UNPACKED_BYTES_MAX: u64 = 1 << 30;
+/// Maximum total size of a workbook's decompressed parts.
+const DECOMPRESSED_BYTES_MAX: u64 = 1 << 30;
 
 /// A sheet of a workbook.
-pub struct Sheet {
-    /// Its rows, with commas, each of them with all columns.
+pub struct WorkbookSheet {
+    /// The rows as comma-separated text, each with all columns.
     pub text: Vec<u8>,
-    /// Its name.
+    /// The sheet's name.
     pub name: String,
-    /// How many sheets the workbook has.
+    /// Number of sheets in the workbook.
     pub sheets: usize,
 }
 
-type Bytes = Cursor<Arc<[u8]>>;
+type WorkbookBytes = Cursor<Arc<[u8]>>;
 
-/// Reads one sheet of a workbook: that of a name, or the first one that has rows below its first.
-pub fn read(book: impl Read + Seek, name: Option<&str>) -> io::Result<Sheet> {
-    let bytes = bytes(book)?;
-    let limit = MemoryLimit::of(bytes.get_ref());
+/// Reads the named sheet of a workbook, or the first sheet with more than one row.
+pub fn read(book: impl Read + Seek, name: Option<&str>) -> io::Result<WorkbookSheet> {
+    let bytes = read_bytes(book)?;
+    let limit = MemoryLimit::for_file(bytes.get_ref());
     let mut book = open(bytes, limit)?;
-    let known = book.sheet_names();
-    let quoted = format!("`{}`", known.join("`, `"));
-    let sheets = known.len();
+    let sheet_names = book.sheet_names();
+    let quoted = format!("`{}`", sheet_names.join("`, `"));
+    let sheets = sheet_names.len();
     if let Some(name) = name {
-        if !known.iter().any(|known| known == name) {
-            let message = format!("has no sheet `{name}`; there are {quoted}");
-            return Err(bad(message));
+        if !sheet_names.iter().any(|sheet_names| sheet_names == name) {
+            let message = format!("has no sheet `{name}`; available sheets: {quoted}");
+            return Err(invalid_data(message));
         }
         limit.check_sheet(&mut book, name)?;
         let cells = book
             .worksheet_range(name)
-            .map_err(|error| unreadable(&error))?;
-        return sheet(&mut book, name.to_owned(), &cells, sheets);
+            .map_err(|error| sheet_error(&error))?;
+        return convert_sheet(&mut book, name.to_owned(), &cells, sheets);
     }
-    let shown = book.sheets_metadata().iter();
-    let shown = shown.filter(|sheet| sheet.visible == SheetVisible::Visible);
-    let shown: Vec<String> = shown.map(|sheet| sheet.name.clone()).collect();
+    let visible = book.sheets_metadata().iter();
+    let visible = visible.filter(|sheet| sheet.visible == SheetVisible::Visible);
+    let visible: Vec<String> = visible.map(|sheet| sheet.name.clone()).collect();
     let (mut title, mut list) = (None, None);
-    for name in shown {
+    for name in visible {
         limit.check_sheet(&mut book, &name)?;
-        // A sheet of charts has no cells.
+        // Chart sheets have no cells.
         let Ok(cells) = book.worksheet_range(&name) else {
             continue;
         };
-        let Some(edges) = Edges::of(&cells) else {
+        let Some(bounds) = SheetBounds::from_cells(&cells) else {
             continue;
         };
-        match (edges.rows > 1, edges.columns.0 < edges.columns.1) {
-            // A cover.
+        match (bounds.rows > 1, bounds.columns.0 < bounds.columns.1) {
+            // A cover sheet.
             (false, _) => title = title.or(Some((name, cells))),
             (true, false) => list = list.or(Some((name, cells))),
             (true, true) => match &list {
-                None => return sheet(&mut book, name, &cells, sheets),
+                None => return convert_sheet(&mut book, name, &cells, sheets),
                 Some((first, _)) => {
                     let message = format!(
-                        "has the sheets `{first}` and `{name}`, and either may be meant; set `sheet`"
+                        "has data in both sheets `{first}` and `{name}`; set `sheet` to choose one"
                     );
-                    return Err(bad(message));
+                    return Err(invalid_data(message));
                 }
             },
         }
     }
     match list.or(title) {
-        Some((name, cells)) => sheet(&mut book, name, &cells, sheets),
-        None => Err(bad(format!("has no visible sheet with text: {quoted}"))),
+        Some((name, cells)) => convert_sheet(&mut book, name, &cells, sheets),
+        None => Err(invalid_data(format!(
+            "has no visible sheet with data: {quoted}"
+        ))),
     }
 }
 
-fn sheet(
-    book: &mut Sheets<Bytes>,
+fn convert_sheet(
+    book: &mut Sheets<WorkbookBytes>,
     name: String,
     cells: &Range<Data>,
     sheets: usize,
-) -> io::Result<Sheet> {
-    // Programs that make workbooks leave it to a spreadsheet to calculate them.
+) -> io::Result<WorkbookSheet> {
+    // Libraries that generate workbooks often leave formulas for the spreadsheet application to
+    // calculate.
     if let Ok(formulas) = book.worksheet_formula(&name) {
         let is_open = |(row, column): (u32, u32)| {
             matches!(cells.get_value((row, column)), None | Some(Data::Empty))
         };
         let begin = formulas.start().unwrap_or_default();
-        let mut places = formulas
+        let mut positions = formulas
             .used_cells()
             .map(|(row, column, _)| (begin.0 + row as u32, begin.1 + column as u32));
-        if let Some((row, column)) = places.find(|place| is_open(*place)) {
-            let place = format!("{}{}", letters(column), row + 1);
-            return Err(bad(format!(
-                "has a formula in `{place}` of the sheet `{name}` that was never calculated; open it in a spreadsheet and \
-                 save it there"
+        if let Some((row, column)) = positions.find(|place| is_open(*place)) {
+            let place = format!("{}{}", column_name(column), row + 1);
+            return Err(invalid_data(format!(
+                "has an uncalculated formula in cell `{place}` of sheet `{name}`; open and save \
+                 it in a spreadsheet application"
             )));
         }
     }
-    Ok(Sheet {
-        text: rows(cells),
+    Ok(WorkbookSheet {
+        text: write_csv(cells),
         name,
         sheets,
     })
 }
 
-/// Returns the name that spreadsheets give to a column.
-fn letters(column: u32) -> String {
+/// Returns the spreadsheet name of a column, such as `AB`.
+fn column_name(column: u32) -> String {
     let last = char::from(b'A' + (column % 26) as u8);
     match column / 26 {
         0 => last.to_string(),
-        before => format!("{}{last}", letters(before - 1)),
+        before => format!("{}{last}", column_name(before - 1)),
     }
 }
 
-fn unreadable(error: &dyn std::fmt::Display) -> io::Error {
-    bad(format!("has a sheet that cannot be read: {error}"))
+fn sheet_error(error: &dyn std::fmt::Display) -> io::Error {
+    invalid_data(format!("has a sheet that cannot be read: {error}"))
 }
 
-fn bytes(mut book: impl Read + Seek) -> io::Result<Bytes> {
+fn read_bytes(mut book: impl Read + Seek) -> io::Result<WorkbookBytes> {
     let length = book.seek(SeekFrom::End(0))?;
     if length > BYTES_MAX {
-        let most = BYTES_MAX >> 20;
-        return Err(bad(format!(
-            "is a workbook of more than {most} MiB; save it as CSV"
+        let max = BYTES_MAX >> 20;
+        return Err(invalid_data(format!(
+            "is a workbook larger than {max} MiB; save it as CSV"
         )));
     }
     let mut bytes = Vec::with_capacity(length as usize);
@@ -140,29 +145,30 @@ fn bytes(mut book: impl Read + Seek) -> io::Result<Bytes> {
     Ok(Cursor::new(bytes.into()))
 }
 
-fn open(bytes: Bytes, limit: MemoryLimit) -> io::Result<Sheets<Bytes>> {
-    let damaged =
-        |error: &dyn std::fmt::Display| bad(format!("is a workbook that cannot be read: {error}"));
+fn open(bytes: WorkbookBytes, limit: MemoryLimit) -> io::Result<Sheets<WorkbookBytes>> {
+    let corrupt = |error: &dyn std::fmt::Display| {
+        invalid_data(format!("is a workbook that cannot be read: {error}"))
+    };
     if !bytes.get_ref().starts_with(b"PK") {
         limit.check_xls(bytes.get_ref())?;
         return match Xls::new(bytes.clone()) {
             Ok(book) => Ok(Sheets::Xls(book)),
-            // What newer workbooks with a password are wrapped in looks like an old one.
+            // Password-protected modern workbooks use the legacy container format.
             Err(error) => match Xlsx::new(bytes) {
-                Err(calamine::XlsxError::Password) => Err(damaged(&calamine::XlsxError::Password)),
-                _ => Err(damaged(&error)),
+                Err(calamine::XlsxError::Password) => Err(corrupt(&calamine::XlsxError::Password)),
+                _ => Err(corrupt(&error)),
             },
         };
     }
-    let mut archive = ZipArchive::new(bytes.clone()).map_err(|error| damaged(&error))?;
-    let (mut unpacked, most) = (0, UNPACKED_BYTES_MAX.min(limit.bytes()));
+    let mut archive = ZipArchive::new(bytes.clone()).map_err(|error| corrupt(&error))?;
+    let (mut decompressed_bytes, max) = (0, DECOMPRESSED_BYTES_MAX.min(limit.bytes()));
     for index in 0..archive.len() {
-        let part = archive.by_index(index).map_err(|error| damaged(&error))?;
-        // What a part says of its length need not be so.
-        unpacked += io::copy(&mut part.take(most), &mut io::sink())?;
-        if unpacked >= most {
-            return Err(bad(
-                "is a workbook that is too large unpacked; save it as CSV",
+        let part = archive.by_index(index).map_err(|error| corrupt(&error))?;
+        // The size that a part declares cannot be trusted.
+        decompressed_bytes += io::copy(&mut part.take(max), &mut io::sink())?;
+        if decompressed_bytes >= max {
+            return Err(invalid_data(
+                "is a workbook that is too large when decompressed; save it as CSV",
             ));
         }
     }
@@ -173,47 +179,49 @@ fn open(bytes: Bytes, limit: MemoryLimit) -> io::Result<Sheets<Bytes>> {
     if has("xl/workbook.bin") {
         Xlsb::new(bytes)
             .map(Sheets::Xlsb)
-            .map_err(|error| damaged(&error))
+            .map_err(|error| corrupt(&error))
     } else if has("content.xml") {
         Ods::new(bytes)
             .map(Sheets::Ods)
-            .map_err(|error| damaged(&error))
+            .map_err(|error| corrupt(&error))
     } else if has("[Content_Types].xml") {
         Xlsx::new(bytes)
             .map(Sheets::Xlsx)
-            .map_err(|error| damaged(&error))
+            .map_err(|error| corrupt(&error))
     } else {
-        Err(bad("is a zip archive, and no workbook; unpack it"))
+        Err(invalid_data(
+            "is a zip archive, not a workbook; extract it first",
+        ))
     }
 }
 
-fn bad(message: impl Into<String>) -> io::Error {
+fn invalid_data(message: impl Into<String>) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, message.into())
 }
 
-/// The part of a sheet that has text.
-struct Edges {
-    /// The first and the last column of it.
+/// The non-empty region of a sheet.
+struct SheetBounds {
+    /// The first and last non-empty column.
     columns: (usize, usize),
-    /// How many rows have text.
+    /// Number of non-empty rows.
     rows: usize,
 }
 
-impl Edges {
-    fn of(cells: &Range<Data>) -> Option<Self> {
-        let mut edges: Option<Self> = None;
+impl SheetBounds {
+    fn from_cells(cells: &Range<Data>) -> Option<Self> {
+        let mut bounds: Option<Self> = None;
         let mut last = None;
         let used = cells.used_cells().filter(|(_, _, value)| has_text(value));
         for (row, column, _) in used {
-            let known = edges.get_or_insert(Self {
+            let existing = bounds.get_or_insert(Self {
                 columns: (column, column),
                 rows: 0,
             });
-            let (first, end) = known.columns;
-            known.columns = (first.min(column), end.max(column));
-            known.rows += usize::from(last.replace(row) != Some(row));
+            let (first, end) = existing.columns;
+            existing.columns = (first.min(column), end.max(column));
+            existing.rows += usize::from(last.replace(row) != Some(row));
         }
-        edges
+        bounds
     }
 }
 
@@ -221,46 +229,47 @@ fn has_text(value: &Data) -> bool {
     !matches!(value, Data::Empty) && *value != Data::String(String::new())
 }
 
-/// Writes the rows, each in the line of its number, without the columns at the edges that are empty.
-fn rows(range: &Range<Data>) -> Vec<u8> {
-    let (Some(edges), Some((above, _))) = (Edges::of(range), range.start()) else {
+/// Writes the rows as CSV so that line numbers match row numbers. Omits empty leading and trailing
+/// columns.
+fn write_csv(range: &Range<Data>) -> Vec<u8> {
+    let (Some(bounds), Some((above, _))) = (SheetBounds::from_cells(range), range.start()) else {
         return Vec::new();
     };
-    let (first, last) = edges.columns;
-    let mut all = vec![b'\n'; above as usize];
+    let (first, last) = bounds.columns;
+    let mut output = vec![b'\n'; above as usize];
     for row in range.rows() {
         let row = &row[first..=last];
         let cells = if row.iter().any(has_text) { row } else { &[] };
-        for (index, cell) in cells.iter().map(text).enumerate() {
+        for (index, cell) in cells.iter().map(format_cell).enumerate() {
             if index > 0 {
-                all.push(b',');
+                output.push(b',');
             }
             if !cell.is_empty() {
-                push_text(&mut all, cell.as_bytes(), b',');
+                push_text(&mut output, cell.as_bytes(), b',');
             }
         }
-        all.push(b'\n');
+        output.push(b'\n');
     }
-    all
+    output
 }
 
-/// Returns a cell as a CSV file would have it: whole numbers without a point, dates by ISO 8601.
-fn text(value: &Data) -> String {
+/// Formats a cell for CSV: whole numbers without a decimal point, dates in ISO 8601.
+fn format_cell(value: &Data) -> String {
     match value {
         Data::Empty => String::new(),
         Data::Int(number) => number.to_string(),
         Data::Float(number) => number.to_string(),
         Data::String(text) => text.clone(),
         Data::DateTimeIso(text) => text.strip_suffix("T00:00:00").unwrap_or(text).to_owned(),
-        Data::DurationIso(text) => clock(text).unwrap_or_else(|| text.clone()),
+        Data::DurationIso(text) => format_duration(text).unwrap_or_else(|| text.clone()),
         Data::Bool(value) => value.to_string(),
         Data::Error(error) => error.to_string(),
-        Data::DateTime(time) => instant(time),
+        Data::DateTime(time) => format_datetime(time),
     }
 }
 
-/// Returns an ISO 8601 duration of OpenDocument, `PT10H11M12S`, as a time: `10:11:12`.
-fn clock(duration: &str) -> Option<String> {
+/// Formats an OpenDocument ISO 8601 duration such as `PT10H11M12S` as `10:11:12`.
+fn format_duration(duration: &str) -> Option<String> {
     let (sign, duration) = match duration.strip_prefix('-') {
         Some(duration) => ("-", duration),
         None => ("", duration),
@@ -278,8 +287,8 @@ fn clock(duration: &str) -> Option<String> {
     ))
 }
 
-/// Excel counts days; those below 1 are times of a day.
-fn instant(time: &ExcelDateTime) -> String {
+/// Formats an Excel date, which counts days. Values below 1 are times of day.
+fn format_datetime(time: &ExcelDateTime) -> String {
     let milliseconds = (time.as_f64() * 86_400_000.0).round() as i64;
     let (year, month, day, hour, minute, second, thousandth) = time.to_ymd_hms_milli();
     let fraction = if thousandth == 0 {
@@ -296,14 +305,14 @@ fn instant(time: &ExcelDateTime) -> String {
             seconds % 60
         );
     }
-    let of_day = format!("{hour:02}:{minute:02}:{second:02}{fraction}");
+    let time_of_day = format!("{hour:02}:{minute:02}:{second:02}{fraction}");
     if (0..86_400_000).contains(&milliseconds) {
-        return of_day;
+        return time_of_day;
     }
     let date = format!("{year:04}-{month:02}-{day:02}");
     if milliseconds % 86_400_000 == 0 {
         date
     } else {
-        format!("{date}T{of_day}")
+        format!("{date}T{time_of_day}")
     }
 }

@@ -1,75 +1,76 @@
-//! How a message names its schema.
+//! The wire format that identifies a message's schema.
 //!
-//! Source: `SchemaId.java` and `MessageIndexes.java` of Confluent's schema registry 8.0. A byte that is 0 stands in front of the number
-//! in four bytes, or one that is 1 in front of a GUID; before the data, or since 8.0 in a header. Protobuf puts the place of the
-//! message between them and the data.
+//! Source: `SchemaId.java` and `MessageIndexes.java` in Confluent Schema Registry 8.0. Magic byte 0
+//! is followed by a four-byte ID, and magic byte 1 by a GUID. This prefix precedes the data or,
+//! since 8.0, is sent in a header. For Protobuf, it is followed by the message indexes.
 
 use bytes::Bytes;
 use hermod_schemas::{Schema, SchemaKind};
 use hermod_sdk::{Text, TransformError};
 
-/// The header that names the schema of a value.
+/// The header that holds the schema ID of a value.
 const HEADER: &str = "__value_schema_id";
 
-/// How deep messages of a file may lie within each other, at most.
+/// Maximum nesting depth of Protobuf message definitions.
 const PATH_MAX: i64 = 32;
 
-/// By what a registry knows a schema.
+/// Identifies a schema in a registry.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum SchemaId {
     Number(u32),
     Guid(uuid::Uuid),
 }
 
-/// A message's schema, and what stands behind its name.
-pub(super) struct Frame<'a> {
+/// A message's schema ID and the bytes that follow it.
+pub(super) struct RegistryFrame<'a> {
     pub(super) id: SchemaId,
-    /// Behind the name in its header; without one, in front of the data.
-    in_header: Option<&'a [u8]>,
+    /// The rest of the header after the ID. `None` if the ID precedes the data.
+    header_rest: Option<&'a [u8]>,
     data: &'a [u8],
 }
 
-impl<'a> Frame<'a> {
-    pub(super) fn read(
+impl<'a> RegistryFrame<'a> {
+    pub(super) fn parse(
         headers: &'a [(Text, Bytes)],
         data: &'a [u8],
     ) -> Result<Self, TransformError> {
         if let Some((_, header)) = headers.iter().find(|(name, _)| *name == HEADER) {
-            let (id, rest) = id(header)?;
+            let (id, rest) = parse_schema_id(header)?;
             return Ok(Self {
                 id,
-                in_header: Some(rest),
+                header_rest: Some(rest),
                 data,
             });
         }
-        let (id, data) = id(data)?;
+        let (id, data) = parse_schema_id(data)?;
         Ok(Self {
             id,
-            in_header: None,
+            header_rest: None,
             data,
         })
     }
 
-    /// Returns which message of a `.proto` file it is, and the data.
-    pub(super) fn message_in(
+    /// Returns the Protobuf message indexes, if any, and the data.
+    pub(super) fn split_message_path(
         &self,
         schema: &Schema,
     ) -> Result<(Option<Vec<usize>>, &'a [u8]), TransformError> {
         if schema.kind() != SchemaKind::Protobuf {
             return Ok((None, self.data));
         }
-        let mut rest = self.in_header.unwrap_or(self.data);
-        let count = number(&mut rest).filter(|count| (0..=PATH_MAX).contains(count));
+        let mut rest = self.header_rest.unwrap_or(self.data);
+        let count = read_varint(&mut rest).filter(|count| (0..=PATH_MAX).contains(count));
         let path = match count {
-            // Short for the first message.
+            // Shorthand for the first message.
             Some(0) => Some(vec![0]),
             Some(count) => (0..count)
-                .map(|_| number(&mut rest).and_then(|at| usize::try_from(at).ok()))
+                .map(|_| read_varint(&mut rest).and_then(|at| usize::try_from(at).ok()))
                 .collect(),
             None => None,
         };
-        let path = path.ok_or_else(|| TransformError::new("does not say which message it is"))?;
-        let data = if self.in_header.is_some() {
+        let path =
+            path.ok_or_else(|| TransformError::new("missing or invalid Protobuf message indexes"))?;
+        let data = if self.header_rest.is_some() {
             self.data
         } else {
             rest
@@ -78,7 +79,7 @@ impl<'a> Frame<'a> {
     }
 }
 
-fn id(data: &[u8]) -> Result<(SchemaId, &[u8]), TransformError> {
+fn parse_schema_id(data: &[u8]) -> Result<(SchemaId, &[u8]), TransformError> {
     let found = match data {
         [0, a, b, c, d, rest @ ..] => {
             let number = u32::from_be_bytes([*a, *b, *c, *d]);
@@ -89,11 +90,11 @@ fn id(data: &[u8]) -> Result<(SchemaId, &[u8]), TransformError> {
         }),
         _ => None,
     };
-    found.ok_or_else(|| TransformError::new("names no schema of a registry"))
+    found.ok_or_else(|| TransformError::new("the message has no schema registry ID"))
 }
 
-/// Reads a number with its sign in the last bit, seven bits a byte, the lowest first.
-fn number(data: &mut &[u8]) -> Option<i64> {
+/// Reads a zigzag-encoded varint.
+fn read_varint(data: &mut &[u8]) -> Option<i64> {
     let mut number = 0_u64;
     for shift in (0..64).step_by(7) {
         let (byte, rest) = data.split_first()?;
@@ -106,7 +107,7 @@ fn number(data: &mut &[u8]) -> Option<i64> {
     None
 }
 
-/// Writes the name of a schema in front of data.
+/// Prefixes `data` with the schema ID and message indexes.
 pub(super) fn write(id: u32, path: Option<&[usize]>, data: &[u8]) -> Vec<u8> {
     let mut out = vec![0];
     out.extend(id.to_be_bytes());

@@ -1,4 +1,5 @@
-//! Functions that give back what they are given, or stop the program: [`guard`](crate::guard) puts them where something could grow without bound.
+//! Functions that either return their argument unchanged or abort the program.
+//! [`guard`](crate::guard) inserts them wherever a value could grow without bound.
 
 use vrl::{
     compiler::{
@@ -14,9 +15,9 @@ use vrl::prelude::kind;
 use super::yaml;
 use crate::{guard::INDEX_MAX, meter};
 
-/// Counts a value that is kept once more.
+/// Meters a value that is being stored again.
 pub(crate) const COUNTED: &str = "_counted";
-/// Lets everything through but text.
+/// Rejects strings and passes everything else through.
 pub(crate) const NUMBER: &str = "_number";
 const FLAT: &str = "_flat";
 const LEVEL: &str = "_level";
@@ -26,24 +27,24 @@ const SHORT: &str = "_short";
 const XML: &str = "_xml";
 const YAML: &str = "_yaml";
 
-/// Longest text that is put between others, or in place of single letters.
+/// Maximum length of a separator or of a replacement for single characters.
 const SHORT_MAX: usize = 64;
-/// Strongest compression, for beyond it the memory grows.
+/// Maximum compression level. Higher levels need more memory.
 const LEVEL_MAX: i64 = 12;
-/// Most decimals.
+/// Maximum number of decimal places.
 const SCALE_MAX: i64 = 100;
 
-/// An argument of one of the library's functions that is looked at before.
-pub(crate) struct Check {
+/// An argument of a standard library function that is validated before the call.
+pub(crate) struct ArgumentCheck {
     pub(crate) function: &'static str,
     pub(crate) argument: &'static str,
-    /// Its place among those that have no name.
-    pub(crate) at: usize,
-    /// What looks at it.
+    /// The argument's index when passed by position.
+    pub(crate) position: usize,
+    /// The name of the check function.
     pub(crate) name: &'static str,
 }
 
-pub(crate) const CHECKS: &[Check] = &[
+pub(crate) const CHECKS: &[ArgumentCheck] = &[
     check("encode_zstd", "compression_level", 1, LEVEL),
     check("flatten", "separator", 1, SHORT),
     check("format_number", "scale", 1, SCALE),
@@ -62,24 +63,24 @@ const fn check(
     argument: &'static str,
     at: usize,
     name: &'static str,
-) -> Check {
-    Check {
+) -> ArgumentCheck {
+    ArgumentCheck {
         function,
         argument,
-        at,
+        position: at,
         name,
     }
 }
 
-type Look = fn(&Value) -> Result<(), vrl::compiler::ExpressionError>;
+type CheckFn = fn(&Value) -> Result<(), vrl::compiler::ExpressionError>;
 
-/// Returns all of them.
+/// Returns all check functions.
 pub(super) fn functions() -> impl Iterator<Item = Box<dyn Function>> {
-    let all: [(&'static str, Look); 9] = [
+    let all: [(&'static str, CheckFn); 9] = [
         (COUNTED, meter::charge),
         (NUMBER, |value| {
             if value.is_bytes() {
-                Err("text cannot be multiplied".into())
+                Err("a string cannot be multiplied".into())
             } else {
                 Ok(())
             }
@@ -103,7 +104,7 @@ pub(super) fn functions() -> impl Iterator<Item = Box<dyn Function>> {
         (SCALE, |value| at_most(value, SCALE_MAX)),
         (SHORT, |value| match value.as_bytes() {
             Some(text) if text.len() > SHORT_MAX => {
-                Err(format!("is a text of more than {SHORT_MAX} bytes").into())
+                Err(format!("string exceeds the limit of {SHORT_MAX} bytes").into())
             }
             _ => Ok(()),
         }),
@@ -116,19 +117,19 @@ pub(super) fn functions() -> impl Iterator<Item = Box<dyn Function>> {
         }),
     ];
     all.into_iter()
-        .map(|(name, look)| Box::new(Checking { name, look }) as Box<dyn Function>)
+        .map(|(name, validate)| Box::new(CheckFunction { name, validate }) as Box<dyn Function>)
 }
 
-fn at_most(value: &Value, most: i64) -> Result<(), vrl::compiler::ExpressionError> {
+fn at_most(value: &Value, max: i64) -> Result<(), vrl::compiler::ExpressionError> {
     match value.as_integer() {
-        Some(number) if number.unsigned_abs() > most.unsigned_abs() => {
-            Err(format!("{number} is too much; {most} is the most").into())
+        Some(number) if number.unsigned_abs() > max.unsigned_abs() => {
+            Err(format!("{number} exceeds the limit of {max}").into())
         }
         _ => Ok(()),
     }
 }
 
-/// Returns whether elements of XML stand too deep in each other, whether it is well formed or not.
+/// Returns whether XML elements are nested too deeply. Does not require well-formed XML.
 fn nests_too_deep(text: &[u8]) -> bool {
     let (mut depth, mut deepest) = (0_usize, 0);
     for pair in text.windows(2) {
@@ -143,24 +144,24 @@ fn nests_too_deep(text: &[u8]) -> bool {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Checking {
+struct CheckFunction {
     name: &'static str,
-    look: Look,
+    validate: CheckFn,
 }
 
 const PARAMETERS: &[Parameter] = &[Parameter::required(
     "value",
     kind::ANY,
-    "What is looked at.",
+    "The value to check.",
 )];
 
-impl Function for Checking {
+impl Function for CheckFunction {
     fn identifier(&self) -> &'static str {
         self.name
     }
 
     fn description(&self) -> &'static str {
-        "Gives back its argument."
+        "Returns its argument."
     }
 
     fn category(&self) -> &'static str {
@@ -185,25 +186,25 @@ impl Function for Checking {
         _: &mut FunctionCompileContext,
         arguments: ArgumentList,
     ) -> Compiled {
-        Ok(Box::new(Looked {
+        Ok(Box::new(CheckCall {
             value: arguments.required("value"),
-            look: self.look,
-            refuses_text: self.name == NUMBER,
+            validate: self.validate,
+            rejects_strings: self.name == NUMBER,
         }))
     }
 }
 
 #[derive(Clone, Debug)]
-struct Looked {
+struct CheckCall {
     value: Box<dyn Expression>,
-    look: Look,
-    refuses_text: bool,
+    validate: CheckFn,
+    rejects_strings: bool,
 }
 
-impl Expression for Looked {
+impl Expression for CheckCall {
     fn resolve(&self, ctx: &mut Context<'_>) -> Resolved {
         let value = self.value.resolve(ctx)?;
-        (self.look)(&value)?;
+        (self.validate)(&value)?;
         Ok(value)
     }
 
@@ -212,32 +213,33 @@ impl Expression for Looked {
     }
 
     fn type_info(&self, state: &TypeState) -> TypeInfo {
-        let info = short_type(self.value.type_info(state));
+        let info = limit_type(self.value.type_info(state));
         let may_be_text = info.result.intersects(&Kind::bytes());
-        if self.refuses_text && may_be_text {
-            // What it is multiplied with has to be handled already, as text could not be.
+        if self.rejects_strings && may_be_text {
+            // Multiplying a possible string was already fallible, so the program handles the error.
             return info.map_result(vrl::compiler::TypeDef::fallible);
         }
         info
     }
 }
 
-/// Returns whether the compiler may know a value already: it would double one with each line as well.
+/// Returns whether a value may be constant-folded. Otherwise the compiler could also double a value
+/// with each line.
 pub(super) fn is_small(value: &Value) -> bool {
     !value.is_object()
         && !value.is_array()
         && value.as_bytes().is_none_or(|text| text.len() < 1_000)
 }
 
-/// Parts of a type that are known by name at most. The compiler keeps the type of every element, and `x = [x, x]` would double it
-/// with each line.
+/// Maximum number of known elements in a type. The compiler tracks the type of every element, so
+/// `x = [x, x]` would double it with each line.
 const TYPE_MAX: usize = 100;
 
-/// How deep it is known: the compiler takes more than twice the time for each level.
+/// Maximum depth of a known type. Compile time more than doubles with each level.
 const TYPE_DEPTH_MAX: usize = 4;
 
-/// Forgets what is known of the elements of a value if that is too much.
-pub(super) fn short_type(info: TypeInfo) -> TypeInfo {
+/// Discards the element types of a value whose type is too large.
+pub(super) fn limit_type(info: TypeInfo) -> TypeInfo {
     let mut left = TYPE_MAX;
     if fits(info.result.kind(), TYPE_DEPTH_MAX, &mut left) {
         return info;

@@ -7,11 +7,12 @@ use vrl::compiler::ExpressionError;
 
 use crate::meter::{self, BYTES_MAX, ELEMENT_BYTES};
 
-/// Stops the run if the document would exceed its memory. Other errors are left to the parser, which meets them at the same place.
+/// Aborts the run if the document would exceed the memory limit. Other errors are left to the
+/// parser, which hits them at the same position.
 pub(super) fn check(text: &[u8]) -> Result<(), ExpressionError> {
     let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text);
     let bytes = Cell::new(0);
-    let measure = Measure {
+    let measure = YamlSizeVisitor {
         bytes: &bytes,
         is_key: false,
     };
@@ -23,13 +24,13 @@ pub(super) fn check(text: &[u8]) -> Result<(), ExpressionError> {
 }
 
 #[derive(Clone, Copy)]
-struct Measure<'a> {
+struct YamlSizeVisitor<'a> {
     bytes: &'a Cell<usize>,
-    /// Keys are read as text, whatever their tag says.
+    /// Keys are read as strings, regardless of their tag.
     is_key: bool,
 }
 
-impl Measure<'_> {
+impl YamlSizeVisitor<'_> {
     fn add<E: Error>(self, more: usize) -> Result<(), E> {
         self.bytes.set(self.bytes.get().saturating_add(more));
         if self.bytes.get() > BYTES_MAX {
@@ -39,7 +40,7 @@ impl Measure<'_> {
     }
 }
 
-impl<'de> DeserializeSeed<'de> for Measure<'_> {
+impl<'de> DeserializeSeed<'de> for YamlSizeVisitor<'_> {
     type Value = ();
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<(), D::Error> {
@@ -59,7 +60,7 @@ macro_rules! accept_scalars {
     };
 }
 
-impl<'de> Visitor<'de> for Measure<'_> {
+impl<'de> Visitor<'de> for YamlSizeVisitor<'_> {
     type Value = ();
 
     fn expecting(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {

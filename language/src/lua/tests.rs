@@ -6,23 +6,23 @@ fn message(payload: &str) -> Message {
     message
 }
 
-fn run(script: &str, message: Message) -> Result<Vec<Message>, Refusal> {
-    let script = Script::compile(script).unwrap_or_else(|flaws| panic!("{flaws}"));
+fn run(script: &str, message: Message) -> Result<Vec<Message>, ProgramRunError> {
+    let script = LuaScript::compile(script).unwrap_or_else(|diagnostics| panic!("{diagnostics}"));
     script.run(message)
 }
 
 fn payloads(script: &str, payload: &str) -> Vec<String> {
-    let made = run(script, message(payload)).unwrap_or_else(|refusal| panic!("{refusal}"));
+    let outputs = run(script, message(payload)).unwrap_or_else(|error| panic!("{error}"));
     let text = |message: &Message| String::from_utf8(message.payload.bytes().to_vec()).unwrap();
-    made.iter().map(text).collect()
+    outputs.iter().map(text).collect()
 }
 
-fn refused(script: &str, payload: &str) -> String {
+fn run_error(script: &str, payload: &str) -> String {
     run(script, message(payload)).unwrap_err().0
 }
 
 #[test]
-fn only_what_a_script_changes_is_written_anew() {
+fn only_changed_values_are_rewritten() {
     let payload = r#"{ "z": 1.10, "big": 18446744073709551615, "a": [], "o": {}, "n": null, "whole": 5.00, "items": [1, 2.50] }"#;
     assert_eq!(payloads("local x = msg.z", payload), [payload]);
     assert_eq!(
@@ -41,7 +41,7 @@ fn only_what_a_script_changes_is_written_anew() {
 }
 
 #[test]
-fn a_script_does_what_a_program_cannot() {
+fn scripts_can_recurse_emit_and_drop() {
     let fold = "
         local total = 0
         local function add(item)
@@ -52,16 +52,16 @@ fn a_script_does_what_a_program_cannot() {
         msg.total = total";
     let payload = r#"{"items":[{"price":2,"parts":[{"price":3,"count":2}]},{"price":1}]}"#;
     assert!(payloads(fold, payload)[0].ends_with(r#","total":9}"#));
-    let made = run(
+    let outputs = run(
         "for n = 1, msg.n do emit({n = n}) end",
         message(r#"{"n":2}"#),
     )
     .unwrap();
-    let ids: Vec<&str> = made.iter().map(|message| &*message.id).collect();
+    let ids: Vec<&str> = outputs.iter().map(|message| &*message.id).collect();
     assert_eq!(ids, ["m/0", "m/1"]);
-    assert_eq!(&*made[1].payload.bytes(), br#"{"n":2}"#);
+    assert_eq!(&*outputs[1].payload.bytes(), br#"{"n":2}"#);
     assert!(payloads("if msg.n == 1 then drop() end", r#"{"n":1}"#).is_empty());
-    // What is no JSON is text.
+    // A non-JSON payload is exposed as a string.
     assert_eq!(
         payloads("msg = {first = string.match(msg, '^%a+')}", "abc 12"),
         [r#"{"first":"abc"}"#]
@@ -70,12 +70,12 @@ fn a_script_does_what_a_program_cannot() {
 }
 
 #[test]
-fn what_stands_beside_the_payload_can_be_read_and_set() {
+fn scripts_can_read_and_set_envelope_and_metadata() {
     let script = "metadata.seen = message.id; message.table = 'big_' .. message.table; message.key = 7; metadata.from = nil";
-    let made = run(script, message("{}")).unwrap();
-    assert_eq!(&*made[0].table, "big_orders");
-    assert_eq!(made[0].key.as_deref(), Some(&b"7"[..]));
-    let pairs: Vec<_> = made[0]
+    let outputs = run(script, message("{}")).unwrap();
+    assert_eq!(&*outputs[0].table, "big_orders");
+    assert_eq!(outputs[0].key.as_deref(), Some(&b"7"[..]));
+    let pairs: Vec<_> = outputs[0]
         .metadata
         .iter()
         .map(|(name, value)| format!("{name}={value}"))
@@ -84,41 +84,45 @@ fn what_stands_beside_the_payload_can_be_read_and_set() {
 }
 
 #[test]
-fn the_row_before_a_change_hides_what_the_script_hides() {
+fn script_masking_also_applies_to_before_image() {
     let mut changed = message(r#"{"id":1,"card":"1234"}"#);
     changed.before = Some(r#"{"id":1,"card":"9999"}"#.into());
-    let made = run("msg.card = string.sub(msg.card, -1)", changed.clone()).unwrap();
+    let outputs = run("msg.card = string.sub(msg.card, -1)", changed.clone()).unwrap();
     assert_eq!(
-        made[0].before.as_deref(),
+        outputs[0].before.as_deref(),
         Some(&br#"{"id":1,"card":"9"}"#[..])
     );
-    // A row of which only the key is known.
+    // A before image that contains only the key.
     changed.before = Some(r#"{"id":1}"#.into());
-    let made = run("msg.card = string.sub(msg.card, -1)", changed.clone()).unwrap();
-    assert_eq!(made[0].before, None);
+    let outputs = run("msg.card = string.sub(msg.card, -1)", changed.clone()).unwrap();
+    assert_eq!(outputs[0].before, None);
     changed.payload = Payload::absent();
     changed.before = Some(r#"{"id":1,"card":"9999"}"#.into());
-    let made = run("msg.card = nil", changed).unwrap();
-    assert!(made[0].payload.is_absent());
-    assert_eq!(made[0].before.as_deref(), Some(&br#"{"id":1}"#[..]));
+    let outputs = run("msg.card = nil", changed).unwrap();
+    assert!(outputs[0].payload.is_absent());
+    assert_eq!(outputs[0].before.as_deref(), Some(&br#"{"id":1}"#[..]));
 }
 
 #[test]
-fn a_mistake_is_named_with_its_line() {
-    let flaws = Script::compile("local a = 1\nlocal b = = 2").unwrap_err();
-    assert_eq!((flaws.0[0].line, flaws.0[0].column), (2, 1), "{flaws}");
-    assert!(
-        refused("local a = 1\nmsg.x = msg.a.b", "{}").starts_with("line 2: attempt to index nil")
+fn errors_include_line_number() {
+    let diagnostics = LuaScript::compile("local a = 1\nlocal b = = 2").unwrap_err();
+    assert_eq!(
+        (diagnostics.0[0].line, diagnostics.0[0].column),
+        (2, 1),
+        "{diagnostics}"
     );
-    assert_eq!(refused("error('too old')", "{}"), "line 1: too old");
-    assert!(refused("msg.f = print or drop", "{}").contains("function cannot be written"));
-    assert!(refused("msg.t = msg", "{}").contains("nests deeper"));
-    assert!(refused("msg.x = '\\255'", "{}").contains("no text"));
-    assert!(refused("msg.a = 2", r#"{"a":1,"b":2,"b":3}"#).contains("twice"));
+    assert!(
+        run_error("local a = 1\nmsg.x = msg.a.b", "{}").starts_with("line 2: attempt to index nil")
+    );
+    assert_eq!(run_error("error('too old')", "{}"), "line 1: too old");
+    assert!(run_error("msg.f = print or drop", "{}").contains("function cannot be written"));
+    assert!(run_error("msg.t = msg", "{}").contains("nests deeper"));
+    assert!(run_error("msg.x = '\\255'", "{}").contains("no text"));
+    assert!(run_error("msg.a = 2", r#"{"a":1,"b":2,"b":3}"#).contains("twice"));
 }
 
 #[test]
-fn a_script_reaches_nothing_but_the_message() {
+fn sandbox_exposes_only_the_message() {
     for name in [
         "os",
         "io",
@@ -144,18 +148,18 @@ fn a_script_reaches_nothing_but_the_message() {
             "{name}"
         );
     }
-    let script = Script::compile(
+    let script = LuaScript::compile(
         "count = (count or 0) + 1; msg = count; pcall(function() string.upper = nil end)",
     )
     .unwrap();
     for _ in 0..3 {
-        let made = script.run(message("{}")).unwrap();
-        assert_eq!(&*made[0].payload.bytes(), b"1");
+        let outputs = script.run(message("{}")).unwrap();
+        assert_eq!(&*outputs[0].payload.bytes(), b"1");
     }
 }
 
 #[test]
-fn i9_a_script_without_end_is_stopped() {
+fn i9_runaway_script_is_stopped() {
     for script in [
         "while true do end",
         "while true do pcall(function() while true do end end) end",
@@ -165,7 +169,7 @@ fn i9_a_script_without_end_is_stopped() {
         "local function f() return f() + 1 end; f()",
         "table.sort({3, 2, 1}, function() while true do end end)",
     ] {
-        let said = refused(script, "{}");
+        let error = run_error(script, "{}");
         assert!(
             [
                 "2 seconds",
@@ -175,8 +179,8 @@ fn i9_a_script_without_end_is_stopped() {
                 "not enough memory"
             ]
             .iter()
-            .any(|part| said.contains(part)),
-            "{script}: {said}"
+            .any(|part| error.contains(part)),
+            "{script}: {error}"
         );
     }
 }

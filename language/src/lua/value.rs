@@ -1,4 +1,4 @@
-//! Between JSON and the values of Lua, whose numbers have 64 bits and whose tables have no order.
+//! Converts between JSON and Lua values, which have 64-bit numbers and unordered tables.
 
 use std::collections::HashMap;
 
@@ -9,19 +9,19 @@ use vrl::value::{KeyString, ObjectMap, Value as Known};
 
 use crate::{
     context,
-    meter::{self, Spelling},
+    meter::{self, NumberNotation},
 };
 
-/// What an element takes beside what it holds.
+/// Overhead of one element in bytes, excluding its contents.
 const ELEMENT_BYTES: usize = 64;
 
-/// What stands beside the payload and can be set.
+/// Context fields that a script may set.
 const WRITABLE: &[&str] = &["database", "schema", "table", "key", "metadata"];
 
-/// What can only be read.
-const READABLE: &[&str] = &["id", "operation"];
+/// Read-only context fields.
+const READ_ONLY: &[&str] = &["id", "operation"];
 
-/// Returns a document as a script sees it.
+/// Converts JSON to a Lua value.
 pub(super) fn to_lua(lua: &Lua, json: &Json, list: &Table) -> mlua::Result<Value> {
     Ok(match json {
         Json::Null => Value::NULL,
@@ -29,10 +29,10 @@ pub(super) fn to_lua(lua: &Lua, json: &Json, list: &Table) -> mlua::Result<Value
         Json::Number(number) => {
             let text = number.as_str();
             let nearest = text.parse::<f64>().unwrap_or_default();
-            meter::spell(
+            meter::record_notation(
                 nearest.to_bits(),
                 text,
-                plain(nearest).is_some_and(|plain| plain == *number),
+                shortest_number(nearest).is_some_and(|plain| plain == *number),
             );
             Value::Number(nearest)
         }
@@ -55,39 +55,43 @@ pub(super) fn to_lua(lua: &Lua, json: &Json, list: &Table) -> mlua::Result<Value
     })
 }
 
-/// Spells a number in the shortest way, without a point where it is whole.
-fn plain(number: f64) -> Option<Number> {
+/// Returns the shortest form of a number, without a decimal point if it is whole.
+fn shortest_number(number: f64) -> Option<Number> {
     if number.fract() == 0.0 && number.abs() < 9_007_199_254_740_992.0 {
         return Some(Number::from(number as i64));
     }
     Number::from_f64(number)
 }
 
-/// Reads what a script has made.
+/// Converts a script's output to JSON.
 #[derive(Clone)]
-pub(super) struct Reading {
-    /// Marks tables that are lists.
+pub(super) struct LuaOutputConverter {
+    /// Metatable that marks a table as an array.
     pub(super) list: Table,
 }
 
-impl Reading {
-    /// Returns a payload. What is equal to what stood there stays as it was written.
-    pub(super) fn payload(&self, original: Option<&Json>, made: &Value) -> mlua::Result<Payload> {
-        match (original, made) {
-            // What came as no document goes on as none.
+impl LuaOutputConverter {
+    /// Converts a value to a payload. Unchanged values keep their original notation.
+    pub(super) fn payload(
+        &self,
+        original: Option<&Json>,
+        updated: &Value,
+    ) -> mlua::Result<Payload> {
+        match (original, updated) {
+            // A payload that was not JSON stays raw.
             (None, Value::String(text)) => Ok(Payload::from(text.as_bytes().to_vec())),
-            _ => Ok(Payload::from(self.json(original, made, 0)?)),
+            _ => Ok(Payload::from(self.json(original, updated, 0)?)),
         }
     }
 
-    fn json(&self, old: Option<&Json>, made: &Value, depth: usize) -> mlua::Result<Json> {
+    fn json(&self, old: Option<&Json>, updated: &Value, depth: usize) -> mlua::Result<Json> {
         if depth > meter::DEPTH_MAX {
-            return Err(wrong(format!(
-                "a value nests deeper than {}",
+            return Err(runtime_error(format!(
+                "a value is nested more than {} levels deep",
                 meter::DEPTH_MAX
             )));
         }
-        Ok(match made {
+        Ok(match updated {
             Value::Nil => Json::Null,
             Value::LightUserData(pointer) if pointer.0.is_null() => Json::Null,
             Value::Boolean(flag) => Json::Bool(*flag),
@@ -97,29 +101,39 @@ impl Reading {
                 charge(text.as_bytes().len())?;
                 let text = text
                     .to_str()
-                    .map_err(|_| wrong("a value holds bytes that are no text"))?;
+                    .map_err(|_| runtime_error("a value is not valid UTF-8"))?;
                 Json::String(text.to_owned())
             }
             Value::Table(table) => self.table(old, table, depth)?,
-            other => return Err(wrong(format!("a {} cannot be written", other.type_name()))),
+            other => {
+                return Err(runtime_error(format!(
+                    "a {} cannot be converted to JSON",
+                    other.type_name()
+                )));
+            }
         })
     }
 
-    #[expect(clippy::unused_self, reason = "one of several ways to read a value")]
-    fn number(&self, old: Option<&Json>, made: f64) -> mlua::Result<Json> {
+    #[expect(
+        clippy::unused_self,
+        reason = "consistent with the other conversion methods"
+    )]
+    fn number(&self, old: Option<&Json>, updated: f64) -> mlua::Result<Json> {
         if let Some(Json::Number(old)) = old
-            && old.as_str().parse::<f64>() == Ok(made)
+            && old.as_str().parse::<f64>() == Ok(updated)
         {
             return Ok(Json::Number(old.clone()));
         }
-        let own = match meter::spelling(made.to_bits()) {
-            Spelling::Own(text) => parse_number(&text),
-            Spelling::Plain | Spelling::Unclear => None,
+        let own = match meter::notation(updated.to_bits()) {
+            NumberNotation::Exact(text) => parse_number(&text),
+            NumberNotation::Shortest | NumberNotation::Ambiguous => None,
         };
-        let number = own.or_else(|| plain(made));
-        number
-            .map(Json::Number)
-            .ok_or_else(|| wrong(format!("`{made}` is no number that can be written")))
+        let number = own.or_else(|| shortest_number(updated));
+        number.map(Json::Number).ok_or_else(|| {
+            runtime_error(format!(
+                "`{updated}` cannot be represented as a JSON number"
+            ))
+        })
     }
 
     fn table(&self, old: Option<&Json>, table: &Table, depth: usize) -> mlua::Result<Json> {
@@ -141,7 +155,7 @@ impl Reading {
         }
         let old = old.and_then(Json::as_object);
         let names = old.into_iter().flat_map(|old| old.keys().enumerate());
-        let places: HashMap<&String, usize> = names.map(|(at, name)| (name, at)).collect();
+        let positions: HashMap<&String, usize> = names.map(|(at, name)| (name, at)).collect();
         let mut fields = Vec::with_capacity(pairs.len());
         for (name, value) in pairs {
             let name = match name {
@@ -149,35 +163,36 @@ impl Reading {
                 Value::Number(number) => number.to_string(),
                 Value::Integer(number) => number.to_string(),
                 other => {
-                    return Err(wrong(format!(
-                        "a {} cannot be the name of a field",
+                    return Err(runtime_error(format!(
+                        "a {} cannot be used as a field name",
                         other.type_name()
                     )));
                 }
             };
-            let place = places.get(&name).copied().unwrap_or(usize::MAX);
+            let position = positions.get(&name).copied().unwrap_or(usize::MAX);
             let value = self.json(old.and_then(|old| old.get(&name)), &value, depth + 1)?;
-            fields.push((place, name, value));
+            fields.push((position, name, value));
         }
-        // Fields stay where they were, and new ones follow by their names: a table has no order.
+        // Tables are unordered, so existing fields keep their position and new ones follow, sorted
+        // by name.
         fields.sort_by(|one, other| (one.0, &one.1).cmp(&(other.0, &other.1)));
         let fields = fields.into_iter().map(|(_, name, value)| (name, value));
         Ok(Json::Object(fields.collect::<Map<_, _>>()))
     }
 }
 
-fn wrong(message: impl std::fmt::Display) -> mlua::Error {
+fn runtime_error(message: impl std::fmt::Display) -> mlua::Error {
     mlua::Error::runtime(message)
 }
 
-/// Counts bytes that are made, for one table may stand in many places.
+/// Meters output bytes, because one table may be referenced many times.
 fn charge(bytes: usize) -> mlua::Result<()> {
-    meter::charge_bytes(bytes).map_err(|_| wrong("it is stopped"))
+    meter::charge_bytes(bytes).map_err(|_| runtime_error("the script was interrupted"))
 }
 
-/// Returns what stands beside the payload.
-pub(super) fn beside(lua: &Lua, message: &Message) -> mlua::Result<Table> {
-    let names: Vec<KeyString> = READABLE
+/// Returns the message context as a Lua table.
+pub(super) fn context_table(lua: &Lua, message: &Message) -> mlua::Result<Table> {
+    let names: Vec<KeyString> = READ_ONLY
         .iter()
         .chain(WRITABLE)
         .map(|name| KeyString::from(*name))
@@ -188,71 +203,74 @@ pub(super) fn beside(lua: &Lua, message: &Message) -> mlua::Result<Table> {
             Known::Object(pairs) => {
                 let inner = lua.create_table()?;
                 for (name, value) in pairs {
-                    inner.raw_set(name.as_str(), text_of(lua, &value)?)?;
+                    inner.raw_set(name.as_str(), to_lua_string(lua, &value)?)?;
                 }
                 table.raw_set(name.as_str(), inner)?;
             }
-            other => table.raw_set(name.as_str(), text_of(lua, &other)?)?,
+            other => table.raw_set(name.as_str(), to_lua_string(lua, &other)?)?,
         }
     }
     Ok(table)
 }
 
-fn text_of(lua: &Lua, value: &Known) -> mlua::Result<Value> {
+fn to_lua_string(lua: &Lua, value: &Known) -> mlua::Result<Value> {
     match value.as_bytes() {
         Some(bytes) => Ok(Value::String(lua.create_string(bytes)?)),
         None => Ok(Value::Nil),
     }
 }
 
-/// Writes what a script has set beside the payload.
-pub(super) fn write_beside(message: &mut Message, table: &Table) -> mlua::Result<()> {
+/// Writes the context fields that a script changed back to the message.
+pub(super) fn write_context(message: &mut Message, table: &Table) -> mlua::Result<()> {
     let names: Vec<KeyString> = WRITABLE.iter().map(|name| KeyString::from(*name)).collect();
-    let known = context::read(message, &names);
-    for (name, known) in known {
-        let made = match table.raw_get::<Value>(name.as_str())? {
+    let current = context::read(message, &names);
+    for (name, current) in current {
+        let updated = match table.raw_get::<Value>(name.as_str())? {
             Value::Table(pairs) => {
-                let mut made = ObjectMap::new();
+                let mut updated = ObjectMap::new();
                 pairs.for_each(|name: String, value: Value| {
-                    made.insert(name.into(), known_of(&value)?);
+                    updated.insert(name.into(), to_context_value(&value)?);
                     Ok(())
                 })?;
-                Known::Object(made)
+                Known::Object(updated)
             }
-            other => known_of(&other)?,
+            other => to_context_value(&other)?,
         };
-        if is_other(&known, &made) {
-            let written = context::write(message, &name, Some(&made));
-            written.map_err(|error| wrong(error.replace('%', "message.")))?;
+        if differs(&current, &updated) {
+            let written = context::write(message, &name, Some(&updated));
+            written.map_err(|error| runtime_error(error.replace('%', "message.")))?;
         }
     }
     Ok(())
 }
 
-fn is_other(known: &Known, made: &Known) -> bool {
-    match (known, made) {
-        (Known::Object(known), Known::Object(made)) => {
-            let mut pairs = known.iter().zip(made);
-            known.len() != made.len()
-                || pairs.any(|(one, other)| one.0 != other.0 || is_other(one.1, other.1))
+fn differs(current: &Known, updated: &Known) -> bool {
+    match (current, updated) {
+        (Known::Object(current), Known::Object(updated)) => {
+            let mut pairs = current.iter().zip(updated);
+            current.len() != updated.len()
+                || pairs.any(|(one, other)| one.0 != other.0 || differs(one.1, other.1))
         }
-        _ => known.as_bytes() != made.as_bytes(),
+        _ => current.as_bytes() != updated.as_bytes(),
     }
 }
 
-fn known_of(value: &Value) -> mlua::Result<Known> {
+fn to_context_value(value: &Value) -> mlua::Result<Known> {
     Ok(match value {
         Value::Nil => Known::Null,
         Value::String(text) => Known::Bytes(text.as_bytes().to_vec().into()),
         Value::Number(number) => {
-            let text = plain(*number).map(|number| number.to_string());
+            let text = shortest_number(*number).map(|number| number.to_string());
             Known::Bytes(text.unwrap_or_default().into())
         }
         Value::Integer(number) => Known::Bytes(number.to_string().into()),
         Value::Boolean(flag) => Known::Bytes(flag.to_string().into()),
         other => {
-            let message = format!("a {} cannot stand beside the payload", other.type_name());
-            return Err(wrong(message));
+            let message = format!(
+                "a {} cannot be stored in the message context",
+                other.type_name()
+            );
+            return Err(runtime_error(message));
         }
     })
 }

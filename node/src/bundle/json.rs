@@ -1,34 +1,34 @@
-//! JSON with the line of every value; a name that stands twice in an object is an error.
+//! Parses JSON, recording the line of each value and rejecting duplicate keys.
 
 use serde_json::Value;
 
-use super::{Lines, Malformed, step};
+use super::{DocumentSyntaxError, LineIndex, child_pointer};
 
 /// Parses JSON text.
-pub(super) fn parse(text: &str) -> Result<(Value, Lines), Malformed> {
+pub(super) fn parse(text: &str) -> Result<(Value, LineIndex), DocumentSyntaxError> {
     let value = hermod_sdk::parse_json(text.as_bytes())
-        .map_err(|error| Malformed::at(error.line(), format!("is not JSON: {error}")))?;
-    let mut walk = Walk {
+        .map_err(|error| DocumentSyntaxError::at(error.line(), format!("invalid JSON: {error}")))?;
+    let mut indexer = JsonLineIndexer {
         bytes: text.as_bytes(),
         at: 0,
         line: 1,
-        lines: Lines::new(),
+        lines: LineIndex::new(),
     };
-    walk.value("")?;
-    Ok((value, walk.lines))
+    indexer.value("")?;
+    Ok((value, indexer.lines))
 }
 
-/// A walk over text that is known to be valid JSON, whose nesting the parser has bounded.
-struct Walk<'a> {
+/// Walks text that is known to be valid JSON, with nesting already limited by the parser.
+struct JsonLineIndexer<'a> {
     bytes: &'a [u8],
     at: usize,
     line: usize,
-    lines: Lines,
+    lines: LineIndex,
 }
 
-impl Walk<'_> {
-    fn value(&mut self, pointer: &str) -> Result<(), Malformed> {
-        self.space();
+impl JsonLineIndexer<'_> {
+    fn value(&mut self, pointer: &str) -> Result<(), DocumentSyntaxError> {
+        self.skip_whitespace();
         self.lines.insert(pointer.to_owned(), self.line);
         match self.peek() {
             b'{' => self.object(pointer),
@@ -38,7 +38,7 @@ impl Walk<'_> {
                 Ok(())
             }
             _ => {
-                while !matches!(self.peek(), b',' | b'}' | b']' | b'\0') && !self.at_space() {
+                while !matches!(self.peek(), b',' | b'}' | b']' | b'\0') && !self.at_whitespace() {
                     self.at += 1;
                 }
                 Ok(())
@@ -46,28 +46,28 @@ impl Walk<'_> {
         }
     }
 
-    fn object(&mut self, pointer: &str) -> Result<(), Malformed> {
+    fn object(&mut self, pointer: &str) -> Result<(), DocumentSyntaxError> {
         self.at += 1;
         loop {
-            self.space();
+            self.skip_whitespace();
             match self.peek() {
                 b'"' => {
                     let line = self.line;
                     let name = self.string();
-                    let below = step(pointer, &name);
-                    if self.lines.contains_key(&below) {
-                        let message = format!("`{name}` stands twice");
-                        return Err(Malformed {
+                    let child = child_pointer(pointer, &name);
+                    if self.lines.contains_key(&child) {
+                        let message = format!("duplicate key `{name}`");
+                        return Err(DocumentSyntaxError {
                             line: Some(line),
-                            pointer: below,
+                            pointer: child,
                             message,
                         });
                     }
-                    self.space();
+                    self.skip_whitespace();
                     self.at += 1; // the colon
-                    self.value(&below)?;
-                    // The name says best where a member is.
-                    self.lines.insert(below, line);
+                    self.value(&child)?;
+                    // A member is best located by its key.
+                    self.lines.insert(child, line);
                 }
                 b',' => self.at += 1,
                 _ => {
@@ -78,11 +78,11 @@ impl Walk<'_> {
         }
     }
 
-    fn array(&mut self, pointer: &str) -> Result<(), Malformed> {
+    fn array(&mut self, pointer: &str) -> Result<(), DocumentSyntaxError> {
         self.at += 1;
         let mut index = 0;
         loop {
-            self.space();
+            self.skip_whitespace();
             match self.peek() {
                 b',' => self.at += 1,
                 b']' | b'\0' => {
@@ -108,18 +108,18 @@ impl Walk<'_> {
         serde_json::from_slice(quoted).unwrap_or_default()
     }
 
-    fn space(&mut self) {
-        while self.at_space() {
+    fn skip_whitespace(&mut self) {
+        while self.at_whitespace() {
             self.line += usize::from(self.peek() == b'\n');
             self.at += 1;
         }
     }
 
-    fn at_space(&self) -> bool {
+    fn at_whitespace(&self) -> bool {
         matches!(self.peek(), b' ' | b'\t' | b'\n' | b'\r')
     }
 
-    /// Returns the byte at the place, 0 behind the end: valid JSON has none outside of strings.
+    /// Returns the current byte, or 0 past the end. Valid JSON has no zero bytes outside strings.
     fn peek(&self) -> u8 {
         self.bytes.get(self.at).copied().unwrap_or(0)
     }
@@ -130,7 +130,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_value_has_its_line() {
+    fn records_line_of_each_value() {
         let text = "{\n \"a\": [1,\n  {\"b/c\": \"x\\\"\\n\"}],\n \"d\": 1E400,\n\n \"e\":{}\n}";
         let (value, lines) = parse(text).unwrap();
         assert_eq!(value["d"].to_string(), "1e+400");
@@ -152,13 +152,13 @@ mod tests {
     }
 
     #[test]
-    fn a_name_that_stands_twice_is_found() {
+    fn rejects_duplicate_key() {
         let error = parse("{\"a\": {\"x\": 1,\n\"x\": 2}}").unwrap_err();
         assert_eq!((error.line, error.pointer.as_str()), (Some(2), "/a/x"));
     }
 
     #[test]
-    fn malformed_text_names_its_line() {
+    fn syntax_error_reports_line() {
         assert_eq!(parse("{\n\"a\" 1\n}").unwrap_err().line, Some(2));
         assert!(parse("").is_err());
     }

@@ -1,7 +1,7 @@
-//! YAML 1.2 (core schema) as JSON values, with the line of every value.
+//! Parses YAML 1.2 (core schema) into JSON values, recording the line of each value.
 //!
-//! Numbers that are also JSON numbers keep their text. Everything else that is plain and neither null nor
-//! a boolean is text, so that `05` and `0x1f` stay what was written.
+//! Numbers that are also valid JSON keep their notation. Any other plain scalar that is not null or
+//! a boolean is a string, so `05` and `0x1f` are preserved as written.
 
 mod writer;
 
@@ -10,72 +10,83 @@ use std::collections::HashMap;
 use granit_parser::{Event, Parser, ScalarStyle, ScanError, Span, Tag};
 use serde_json::{Map, Value};
 
-use super::{Lines, Malformed, step};
+use super::{DocumentSyntaxError, LineIndex, child_pointer};
 pub(super) use writer::write;
 
-/// Most values of a document, those that aliases repeat included: a few lines of YAML can ask for billions.
+/// Maximum number of values in a document after alias expansion. A few lines of YAML can expand to
+/// billions.
 const VALUES_MAX: usize = 200_000;
 
-/// Most lists and mappings within each other. What lies deeper than that in JSON cannot be read by others.
+/// Maximum nesting depth of sequences and mappings. Other components cannot read JSON that is
+/// nested deeper.
 const NESTING_MAX: usize = hermod_sdk::NESTING_MAX + 1;
 
-/// Parses YAML text that holds one document.
-pub(super) fn parse(text: &str) -> Result<(Value, Lines), Malformed> {
-    let mut build = Build {
+/// Parses YAML text that contains exactly one document.
+pub(super) fn parse(text: &str) -> Result<(Value, LineIndex), DocumentSyntaxError> {
+    let mut builder = YamlValueBuilder {
         events: Parser::new_from_str(text),
         anchors: HashMap::new(),
-        lines: Lines::new(),
+        lines: LineIndex::new(),
         values: 0,
     };
     loop {
-        match build.next()? {
+        match builder.next_event()? {
             (Event::StreamStart | Event::DocumentStart(..), _) => {}
-            (Event::StreamEnd, _) => return Err(Malformed::at(1, "holds no document")),
+            (Event::StreamEnd, _) => {
+                return Err(DocumentSyntaxError::at(
+                    1,
+                    "the file contains no YAML document",
+                ));
+            }
             first => {
-                let value = build.value(first, "")?;
-                build.end()?;
-                return Ok((value, build.lines));
+                let value = builder.value(first, "")?;
+                builder.end()?;
+                return Ok((value, builder.lines));
             }
         }
     }
 }
 
-struct Build<'a> {
+struct YamlValueBuilder<'a> {
     events: Parser<'a, granit_parser::StrInput<'a>>,
     anchors: HashMap<usize, (Value, usize)>,
-    lines: Lines,
+    lines: LineIndex,
     values: usize,
 }
 
-impl<'a> Build<'a> {
-    fn next(&mut self) -> Result<(Event<'a>, Span), Malformed> {
+impl<'a> YamlValueBuilder<'a> {
+    fn next_event(&mut self) -> Result<(Event<'a>, Span), DocumentSyntaxError> {
         match self.events.next() {
             Some(Ok(next)) => Ok(next),
-            Some(Err(error)) => Err(not_yaml(&error)),
-            None => Err(Malformed {
+            Some(Err(error)) => Err(syntax_error(&error)),
+            None => Err(DocumentSyntaxError {
                 line: None,
                 pointer: String::new(),
-                message: "ends early".into(),
+                message: "unexpected end of input".into(),
             }),
         }
     }
 
-    fn end(&mut self) -> Result<(), Malformed> {
+    fn end(&mut self) -> Result<(), DocumentSyntaxError> {
         loop {
-            match self.next()? {
+            match self.next_event()? {
                 (Event::DocumentEnd, _) => {}
                 (Event::StreamEnd, _) => return Ok(()),
                 (_, span) => {
-                    return Err(Malformed::at(
+                    return Err(DocumentSyntaxError::at(
                         span.start.line(),
-                        "holds more than one document",
+                        "the file contains more than one YAML document",
                     ));
                 }
             }
         }
     }
 
-    fn value(&mut self, next: (Event<'a>, Span), pointer: &str) -> Result<Value, Malformed> {
+    fn value(
+        &mut self,
+        next: (Event<'a>, Span),
+        pointer: &str,
+    ) -> Result<Value, DocumentSyntaxError> {
         let (event, span) = next;
         let line = span.start.line();
         self.lines.entry(pointer.to_owned()).or_insert(line);
@@ -87,8 +98,8 @@ impl<'a> Build<'a> {
             _ => 0,
         };
         if pointer.matches('/').count() + height > NESTING_MAX {
-            let message = format!("more than {NESTING_MAX} levels within each other");
-            return Err(Malformed::at(line, message));
+            let message = format!("nested more than {NESTING_MAX} levels deep");
+            return Err(DocumentSyntaxError::at(line, message));
         }
         let (value, anchor) = match event {
             Event::Scalar(text, style, anchor, tag) => {
@@ -97,7 +108,7 @@ impl<'a> Build<'a> {
             Event::SequenceStart(_, anchor, _) => (self.sequence(pointer)?, anchor),
             Event::MappingStart(_, anchor, _) => (self.mapping(pointer)?, anchor),
             Event::Alias(anchor) => return self.alias(anchor, line),
-            _ => return Err(Malformed::at(line, "is not what can stand here")),
+            _ => return Err(DocumentSyntaxError::at(line, "expected a value")),
         };
         if anchor > 0 {
             self.anchors
@@ -106,60 +117,60 @@ impl<'a> Build<'a> {
         Ok(value)
     }
 
-    fn sequence(&mut self, pointer: &str) -> Result<Value, Malformed> {
+    fn sequence(&mut self, pointer: &str) -> Result<Value, DocumentSyntaxError> {
         let mut items = Vec::new();
         loop {
-            match self.next()? {
+            match self.next_event()? {
                 (Event::SequenceEnd, _) => return Ok(Value::Array(items)),
                 next => {
-                    let below = format!("{pointer}/{}", items.len());
-                    items.push(self.value(next, &below)?);
+                    let child = format!("{pointer}/{}", items.len());
+                    items.push(self.value(next, &child)?);
                 }
             }
         }
     }
 
-    fn mapping(&mut self, pointer: &str) -> Result<Value, Malformed> {
+    fn mapping(&mut self, pointer: &str) -> Result<Value, DocumentSyntaxError> {
         let mut fields = Map::new();
         loop {
-            let (event, span) = self.next()?;
+            let (event, span) = self.next_event()?;
             let line = span.start.line();
             let name = match event {
                 Event::MappingEnd => return Ok(Value::Object(fields)),
                 Event::Scalar(text, ..) => text.into_owned(),
-                _ => return Err(Malformed::at(line, "a name must be text")),
+                _ => return Err(DocumentSyntaxError::at(line, "keys must be strings")),
             };
-            let below = step(pointer, &name);
+            let child = child_pointer(pointer, &name);
             if name == "<<" {
                 let message =
-                    "merge keys (`<<`) are not supported; write the values out".to_owned();
-                return Err(Malformed {
+                    "merge keys (`<<`) are not supported; repeat the values explicitly".to_owned();
+                return Err(DocumentSyntaxError {
                     line: Some(line),
-                    pointer: below,
+                    pointer: child,
                     message,
                 });
             }
             if fields.contains_key(&name) {
-                let message = format!("`{name}` stands twice");
-                return Err(Malformed {
+                let message = format!("duplicate key `{name}`");
+                return Err(DocumentSyntaxError {
                     line: Some(line),
-                    pointer: below,
+                    pointer: child,
                     message,
                 });
             }
-            // The name says best where a member is.
-            self.lines.insert(below.clone(), line);
-            let next = self.next()?;
-            let value = self.value(next, &below)?;
+            // A member is best located by its key.
+            self.lines.insert(child.clone(), line);
+            let next = self.next_event()?;
+            let value = self.value(next, &child)?;
             fields.insert(name, value);
         }
     }
 
-    fn alias(&mut self, anchor: usize, line: usize) -> Result<Value, Malformed> {
+    fn alias(&mut self, anchor: usize, line: usize) -> Result<Value, DocumentSyntaxError> {
         let Some((value, size)) = self.anchors.get(&anchor) else {
-            return Err(Malformed::at(
+            return Err(DocumentSyntaxError::at(
                 line,
-                "an alias cannot stand within its own anchor",
+                "an alias cannot be used inside its own anchor",
             ));
         };
         let (value, size) = (value.clone(), *size);
@@ -167,19 +178,19 @@ impl<'a> Build<'a> {
         Ok(value)
     }
 
-    fn count(&mut self, values: usize, line: usize) -> Result<(), Malformed> {
+    fn count(&mut self, values: usize, line: usize) -> Result<(), DocumentSyntaxError> {
         self.values += values;
         if self.values > VALUES_MAX {
-            return Err(Malformed::at(
+            return Err(DocumentSyntaxError::at(
                 line,
-                format!("holds more than {VALUES_MAX} values"),
+                format!("the document contains more than {VALUES_MAX} values"),
             ));
         }
         Ok(())
     }
 }
 
-/// Returns how many lists and mappings a value has within each other, itself included.
+/// Returns the nesting depth of a value, including the value itself.
 fn height(value: &Value) -> usize {
     match value {
         Value::Array(items) => 1 + items.iter().map(height).max().unwrap_or(0),
@@ -193,12 +204,12 @@ fn scalar(
     style: ScalarStyle,
     tag: Option<&Tag>,
     line: usize,
-) -> Result<Value, Malformed> {
+) -> Result<Value, DocumentSyntaxError> {
     let plain = match tag.and_then(core_tag) {
         None if tag.is_some() => {
-            return Err(Malformed::at(
+            return Err(DocumentSyntaxError::at(
                 line,
-                "tags other than those of YAML itself are not supported",
+                "custom YAML tags are not supported",
             ));
         }
         Some("str") => false,
@@ -224,10 +235,10 @@ fn core_tag(tag: &Tag) -> Option<&str> {
     (tag.handle() == "tag:yaml.org,2002:").then(|| tag.suffix())
 }
 
-fn not_yaml(error: &ScanError) -> Malformed {
-    Malformed::at(
+fn syntax_error(error: &ScanError) -> DocumentSyntaxError {
+    DocumentSyntaxError::at(
         error.marker().line(),
-        format!("is not YAML: {}", error.info()),
+        format!("invalid YAML: {}", error.info()),
     )
 }
 
@@ -238,7 +249,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_numbers_and_lines_come_out_as_written() {
+    fn preserves_values_number_notation_and_lines() {
         let text = "# head\na: 1\nb:\n  - 0.10\n  - {c/d: x, e: ~}\nf: 05\ng: 12345678901234567890123\nh: \"5\"\ni: yes\nj: 1E400\n";
         let (value, lines) = parse(text).unwrap();
         assert_eq!(
@@ -257,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn anchors_are_repeated_and_bounded() {
+    fn expands_aliases_up_to_limit() {
         let (value, _) = parse("a: &x {k: [1, 2]}\nb: *x\n").unwrap();
         assert_eq!(value["b"], json!({"k": [1, 2]}));
         let mut bomb = "a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n".to_owned();
@@ -269,21 +280,21 @@ mod tests {
     }
 
     #[test]
-    fn i9_nesting_is_bounded_also_through_aliases() {
+    fn i9_nesting_limit_applies_through_aliases() {
         let nested = |levels: usize| format!("{}{}", "[".repeat(levels), "]".repeat(levels));
         assert!(parse(&nested(NESTING_MAX)).is_ok());
         let deeper = nested(NESTING_MAX + 1);
         let half = nested(NESTING_MAX / 2);
         let aliased = format!("a: &a {half}\nb: &b {}", half.replace("[]", "[*a]"));
         for (text, line) in [(deeper, 1), (aliased, 2)] {
-            let refused = parse(&text).unwrap_err();
+            let error = parse(&text).unwrap_err();
             let expected = (Some(line), "more than 128 levels within each other");
-            assert_eq!((refused.line, &*refused.message), expected);
+            assert_eq!((error.line, &*error.message), expected);
         }
     }
 
     #[test]
-    fn what_is_refused_names_its_line() {
+    fn errors_report_line() {
         for (text, line) in [
             ("a: 1\na: 2\n", Some(2)),
             ("a: [1\nb: 2\n", Some(2)),
@@ -298,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn json_is_yaml() {
+    fn parses_json_as_yaml() {
         let (value, _) = parse("{\"a\": [1, true, null, \"x\"]}").unwrap();
         assert_eq!(value, json!({"a": [1, true, null, "x"]}));
     }

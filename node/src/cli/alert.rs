@@ -1,11 +1,11 @@
-//! `hermod alert`: what needs a person, as a server knows it.
+//! `hermod alert`: lists, silences and tests alerts on a server.
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
-use super::ClientArguments;
+use super::ClientArgs;
 use crate::{
-    failure::{Exit, Failure},
+    error::{CommandError, ProcessExit},
     output::{self, cell},
 };
 
@@ -15,85 +15,85 @@ Examples:
   hermod alert silence dead_letters.orders 8h
   hermod alert test";
 
-/// List alerts on a server, and say who is to hear of them
+/// List and silence alerts on a server, and test notification channels
 #[derive(Args)]
 #[command(after_help = AFTER_HELP)]
-pub(super) struct Arguments {
+pub(super) struct AlertArgs {
     #[command(flatten)]
-    client: ClientArguments,
+    client: ClientArgs,
     #[command(subcommand)]
-    action: Action,
+    action: AlertCommand,
 }
 
 #[derive(Subcommand)]
-enum Action {
-    /// List alerts, those that last first
+enum AlertCommand {
+    /// List alerts, firing ones first
     List,
-    /// Tell nobody of an alert for a while
+    /// Silence an alert for a period of time
     Silence {
-        /// Its id
+        /// Alert ID
         #[arg(value_name = "ID")]
         id: String,
-        /// For how long, such as 4h
+        /// Duration, such as 4h
         #[arg(value_name = "TIME")]
         time: String,
     },
-    /// Tell people of an alert again
+    /// Resume notifications for an alert
     Unsilence {
-        /// Its id
+        /// Alert ID
         #[arg(value_name = "ID")]
         id: String,
     },
-    /// Send a test over all channels
+    /// Send a test notification to all channels
     Test,
 }
 
-pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
+pub(super) fn run(arguments: &AlertArgs) -> Result<ProcessExit, CommandError> {
     let client = arguments.client.client()?;
     match &arguments.action {
-        Action::List => {
-            let answer = client.get(&["alerts"])?;
-            arguments.client.print(&answer.body, print);
+        AlertCommand::List => {
+            let response = client.get(&["alerts"])?;
+            arguments.client.print(&response.body, print);
         }
-        Action::Silence { id, time } => {
-            let ask = client.ask(reqwest::Method::POST, &["alerts", id, "silence"]);
-            let answer = ask.body(&json!({"for": time})).send()?;
-            arguments.client.print(&answer.body, |_| {
-                output::line(format!("nobody is told of `{id}` for {time}"));
+        AlertCommand::Silence { id, time } => {
+            let request = client.request(reqwest::Method::POST, &["alerts", id, "silence"]);
+            let response = request.body(&json!({"for": time})).send()?;
+            arguments.client.print(&response.body, |_| {
+                output::line(format!("silenced `{id}` for {time}"));
             });
         }
-        Action::Unsilence { id } => {
-            let answer = client.ask(reqwest::Method::DELETE, &["alerts", id, "silence"]);
-            let answer = answer.send()?;
-            arguments.client.print(&answer.body, |_| {
-                output::line(format!("people are told of `{id}` again"));
+        AlertCommand::Unsilence { id } => {
+            let response = client.request(reqwest::Method::DELETE, &["alerts", id, "silence"]);
+            let response = response.send()?;
+            arguments.client.print(&response.body, |_| {
+                output::line(format!("resumed notifications for `{id}`"));
             });
         }
-        Action::Test => {
-            let answer = client.post(&["settings", "test"])?;
-            arguments.client.print(&answer.body, |answer| {
-                let results = answer["results"].as_array().into_iter().flatten();
+        AlertCommand::Test => {
+            let response = client.post(&["settings", "test"])?;
+            arguments.client.print(&response.body, |response| {
+                let results = response["results"].as_array().into_iter().flatten();
                 let rows: Vec<_> = results
                     .map(|result| ["channel", "ok", "error"].map(|name| cell(&result[name])))
                     .collect();
-                output::table(["CHANNEL", "SENT", "WHY NOT"], &rows);
+                output::table(["CHANNEL", "SENT", "ERROR"], &rows);
             });
         }
     }
-    Ok(Exit::Done)
+    Ok(ProcessExit::Success)
 }
 
-fn print(answer: &Value) {
-    let alerts = answer["data"].as_array().into_iter().flatten();
+fn print(response: &Value) {
+    let alerts = response["data"].as_array().into_iter().flatten();
     let rows: Vec<_> = alerts
         .map(|alert| {
             let state = if alert["solved_ms"].is_null() {
-                "lasts"
+                "firing"
             } else {
-                "over"
+                "resolved"
             };
             [cell(&alert["id"]), state.to_owned(), cell(&alert["text"])]
         })
         .collect();
-    output::table(["ID", "STATE", "WHAT"], &rows);
+    output::table(["ID", "STATE", "DESCRIPTION"], &rows);
 }

@@ -1,4 +1,4 @@
-//! `hermod apply`: makes a server have what files say.
+//! `hermod apply`: brings a server in line with bundle files.
 
 mod object;
 mod plan;
@@ -8,67 +8,68 @@ use std::path::PathBuf;
 use clap::Args;
 use serde_json::{Value, json};
 
-use super::ClientArguments;
+use super::ClientArgs;
 use crate::{
-    failure::{Exit, Failure},
+    error::{CommandError, ProcessExit},
     output,
 };
-use object::{Fate, Outcome};
-use plan::Plan;
+use object::{ApplyEffect, ApplyOutcome};
+use plan::ApplyPlan;
 
-const AFTER_HELP: &str = "\
-FILE is a bundle `{workflow, sources, sinks}` (*.json, *.yaml, *.yml, `-` for standard input), DIR a directory of them. What is
-there already is changed only where it differs, and never over somebody's change that was made meanwhile. Everything is
-read and checked before anything is changed; sources and sinks come first. Nothing is removed, stopped, or started
-without `--start`: `active` of a file is not looked at.
+const AFTER_HELP: &str = "FILE is a bundle `{workflow, sources, sinks}` (*.json, *.yaml, *.yml, `-` for standard input). \
+ DIR is a directory of\n\
+ bundles. Existing objects are updated only if they differ, and concurrent changes are never \
+ overwritten. All files are\n\
+ read and validated before any change is made, and sources and sinks are applied first. Nothing \
+ is deleted or stopped,\n\
+ and nothing is started without `--start`; the `active` field in a file is ignored.\n\n\
+ A literal secret in a file cannot be compared with the stored one, so it is written every time. \
+ `--keep-secrets` leaves\n\
+ existing secrets unchanged. References such as `${env:NAME}` can be compared.\n\n\
+ Examples:\n  \
+ hermod apply -f orders.yaml\n  \
+ hermod apply -f workflows --dry-run\n  \
+ hermod apply -f workflows --start --output json";
 
-A secret that stands in a file cannot be compared with the one that is kept, so it is written each time; `--keep-secrets`
-leaves those that are set as they are. References such as `${env:NAME}` can be compared.
-
-Examples:
-  hermod apply -f orders.yaml
-  hermod apply -f workflows --dry-run
-  hermod apply -f workflows --start --output json";
-
-/// Make a server have the workflows, sources and sinks of files
+/// Create or update workflows, sources and sinks on a server from files
 #[derive(Args)]
 #[command(after_help = AFTER_HELP)]
-pub(super) struct Arguments {
+pub(super) struct ApplyArgs {
     #[command(flatten)]
-    client: ClientArguments,
-    /// Bundles, or directories of them
+    client: ClientArgs,
+    /// Bundle files, or directories that contain them
     #[arg(short, long = "file", value_name = "FILE|DIR", required = true, num_args = 1..)]
     files: Vec<PathBuf>,
-    /// Show what would be changed, and change nothing
+    /// Show the changes without applying them
     #[arg(long)]
     dry_run: bool,
-    /// Let the workflows run
+    /// Start the workflows
     #[arg(long)]
     start: bool,
-    /// Leave secrets that are set as they are, even if a file holds others
+    /// Keep existing secrets, even if a file has different values
     #[arg(long)]
     keep_secrets: bool,
-    /// Why, for the list of versions
+    /// Change description for the version history
     #[arg(long, value_name = "TEXT")]
     message: Option<String>,
 }
 
-pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
+pub(super) fn run(arguments: &ApplyArgs) -> Result<ProcessExit, CommandError> {
     let client = arguments.client.client()?;
     let documents = plan::read(&arguments.files)?;
-    let plan = Plan::new(&documents)?;
+    let plan = ApplyPlan::new(&documents)?;
     plan.check(&client)?;
     let mut outcomes = Vec::new();
     let mut failed = None;
     for object in plan.objects() {
         match object.apply(&client, arguments) {
             Ok(mut outcome) => {
-                failed = outcome.refusal.take();
+                failed = outcome.start_error.take();
                 outcomes.push(outcome);
             }
             Err(failure) => failed = Some(failure),
         }
-        // What was done before is told all the same.
+        // Still report the objects that were already applied.
         if failed.is_some() {
             break;
         }
@@ -76,27 +77,27 @@ pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     print(arguments, &outcomes);
     match failed {
         Some(failure) => Err(failure),
-        None => Ok(Exit::Done),
+        None => Ok(ProcessExit::Success),
     }
 }
 
-fn print(arguments: &Arguments, outcomes: &[Outcome]) {
-    let objects: Vec<_> = outcomes.iter().map(Outcome::to_json).collect();
-    let answer = json!({"dry_run": arguments.dry_run, "objects": objects});
-    arguments.client.print(&answer, |_| {
+fn print(arguments: &ApplyArgs, outcomes: &[ApplyOutcome]) {
+    let objects: Vec<_> = outcomes.iter().map(ApplyOutcome::to_json).collect();
+    let response = json!({"dry_run": arguments.dry_run, "objects": objects});
+    arguments.client.print(&response, |_| {
         for outcome in outcomes {
             print_outcome(outcome, arguments.dry_run);
         }
-        print_tally(outcomes, arguments.dry_run);
+        print_summary(outcomes, arguments.dry_run);
     });
 }
 
-fn print_outcome(outcome: &Outcome, dry_run: bool) {
+fn print_outcome(outcome: &ApplyOutcome, dry_run: bool) {
     let mut line = format!(
         "{} `{}`: {}",
         outcome.kind,
         outcome.id,
-        outcome.fate.word(dry_run)
+        outcome.effect.label(dry_run)
     );
     if outcome.started {
         line += if dry_run {
@@ -113,9 +114,15 @@ fn print_outcome(outcome: &Outcome, dry_run: bool) {
     }
 }
 
-fn print_tally(outcomes: &[Outcome], dry_run: bool) {
-    let count = |fate| outcomes.iter().filter(|one| one.fate == fate).count();
-    let parts = Fate::ALL.map(|fate| format!("{} {}", count(fate), fate.word(dry_run)));
+fn print_summary(outcomes: &[ApplyOutcome], dry_run: bool) {
+    let count = |change| {
+        outcomes
+            .iter()
+            .filter(|outcome| outcome.effect == change)
+            .count()
+    };
+    let parts =
+        ApplyEffect::ALL.map(|change| format!("{} {}", count(change), change.label(dry_run)));
     output::line(parts.join(", "));
 }
 

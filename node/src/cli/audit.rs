@@ -1,4 +1,4 @@
-//! `hermod audit`: what was done by whom.
+//! `hermod audit`: shows the audit log.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -6,54 +6,53 @@ use clap::Args;
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::ClientArguments;
+use super::ClientArgs;
 use crate::{
-    failure::{Exit, Failure},
-    output::{self, cell, short},
+    error::{CommandError, ProcessExit},
+    output::{self, cell, truncate},
 };
 
-const AFTER_HELP: &str = "\
-Newest first. `--since` takes how long ago (`90s`, `2h`, `1d`), a day, or a moment in UTC.
+const AFTER_HELP: &str = "Entries are listed newest first. `--since` accepts a duration (`90s`, `2h`, `1d`), a date, or \
+ a UTC timestamp.\n\n\
+ Examples:\n  \
+ hermod audit --since 1d\n  \
+ hermod audit --user ann --action workflow.update --limit 20\n  \
+ hermod audit --since 2026-11-25T08:00:00Z --output json";
 
-Examples:
-  hermod audit --since 1d
-  hermod audit --user ann --action workflow.update --limit 20
-  hermod audit --since 2026-11-25T08:00:00Z --output json";
-
-/// Entries of a page, the most that the API gives.
-const PAGE: u64 = 1000;
+/// Page size, which is the API's maximum.
+const PAGE_SIZE: u64 = 1000;
 
 const DAY_MS: u64 = 86_400_000;
 
-/// Show what was done on a server, and by whom
+/// Show the audit log of a server
 #[derive(Args)]
 #[command(after_help = AFTER_HELP)]
-pub(super) struct Arguments {
+pub(super) struct AuditArgs {
     #[command(flatten)]
-    client: ClientArguments,
-    /// Only what was done since then
+    client: ClientArgs,
+    /// Only entries since this time
     #[arg(long, value_name = "WHEN", value_parser = moment)]
     since: Option<u64>,
-    /// Only by this person
+    /// Only entries by this user
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
-    /// Only this, for example `workflow.update`
+    /// Only this action, for example `workflow.update`
     #[arg(long, value_name = "ACTION")]
     action: Option<String>,
-    /// Most entries to show
+    /// Maximum number of entries to show
     #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..=100_000))]
     limit: u64,
 }
 
-pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
+pub(super) fn run(arguments: &AuditArgs) -> Result<ProcessExit, CommandError> {
     let client = arguments.client.client()?;
     let mut entries: Vec<Value> = Vec::new();
     let mut next = Value::Null;
     loop {
-        let left = arguments.limit - entries.len() as u64;
+        let remaining = arguments.limit - entries.len() as u64;
         let mut page = client
-            .ask(Method::GET, &["audit"])
-            .query("limit", left.min(PAGE))
+            .request(Method::GET, &["audit"])
+            .query("limit", remaining.min(PAGE_SIZE))
             .query_if("before", next.as_u64().as_ref())
             .query_if("from_ms", arguments.since.as_ref())
             .query_if("user", arguments.user.as_deref())
@@ -68,40 +67,40 @@ pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
             break;
         }
     }
-    let answer = json!({"data": entries, "next": next});
-    arguments.client.print(&answer, print);
-    Ok(Exit::Done)
+    let response = json!({"data": entries, "next": next});
+    arguments.client.print(&response, print);
+    Ok(ProcessExit::Success)
 }
 
-fn print(answer: &Value) {
-    let entries = answer["data"].as_array().into_iter().flatten();
+fn print(response: &Value) {
+    let entries = response["data"].as_array().into_iter().flatten();
     let rows: Vec<_> = entries
         .map(|entry| {
-            let what = format!(
+            let entity = format!(
                 "{}/{}",
-                word(&entry["entity_kind"]),
-                word(&entry["entity_id"])
+                str_or_empty(&entry["entity_kind"]),
+                str_or_empty(&entry["entity_id"])
             );
             [
                 cell(&entry["at"]),
                 cell(&entry["user"]),
                 cell(&entry["action"]),
-                short(&what, 60),
-                short(&entry["details"].to_string(), 100),
+                truncate(&entity, 60),
+                truncate(&entry["details"].to_string(), 100),
             ]
         })
         .collect();
-    output::table(["AT", "USER", "ACTION", "DONE TO", "DETAILS"], &rows);
-    if !answer["next"].is_null() {
-        output::line("there are more: --limit takes a higher number");
+    output::table(["TIME", "USER", "ACTION", "TARGET", "DETAILS"], &rows);
+    if !response["next"].is_null() {
+        output::line("more entries are available; increase --limit to see them");
     }
 }
 
-fn word(value: &Value) -> &str {
+fn str_or_empty(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
-/// Reads a moment, in milliseconds since 1970.
+/// Parses a duration, date or timestamp into Unix milliseconds.
 fn moment(text: &str) -> Result<u64, String> {
     if let Some(ago) = hermod_sdk::parse_duration(text) {
         let now = SystemTime::now()
@@ -109,20 +108,20 @@ fn moment(text: &str) -> Result<u64, String> {
             .unwrap_or_default();
         return Ok(now.saturating_sub(ago).as_millis() as u64);
     }
-    utc(text).ok_or_else(|| {
-        "give how long ago (`2h`), a day (`2026-11-25`) or a moment (`2026-11-25T08:00:00Z`)"
+    parse_utc(text).ok_or_else(|| {
+        "expected a duration (`2h`), a date (`2026-11-25`) or a timestamp (`2026-11-25T08:00:00Z`)"
             .to_owned()
     })
 }
 
-/// Reads `YYYY-MM-DD` or `YYYY-MM-DDThh:mm:ssZ`.
-fn utc(text: &str) -> Option<u64> {
+/// Parses `YYYY-MM-DD` or `YYYY-MM-DDThh:mm:ssZ`.
+fn parse_utc(text: &str) -> Option<u64> {
     let (day, time) = match text.split_once('T') {
         Some((day, time)) => (day, time.strip_suffix('Z')?),
         None => (text, "00:00:00"),
     };
-    let [year, month, day] = numbers(day, '-', [4, 2, 2])?;
-    let [hour, minute, second] = numbers(time, ':', [2, 2, 2])?;
+    let [year, month, day] = parse_components(day, '-', [4, 2, 2])?;
+    let [hour, minute, second] = parse_components(time, ':', [2, 2, 2])?;
     let leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
     let february = if leap { 29 } else { 28 };
     let lengths = [31, february, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
@@ -139,8 +138,8 @@ fn utc(text: &str) -> Option<u64> {
     Some(days * DAY_MS + (hour * 3600 + minute * 60 + second) * 1000)
 }
 
-fn numbers(text: &str, between: char, digits: [usize; 3]) -> Option<[u64; 3]> {
-    let mut parts = text.split(between);
+fn parse_components(text: &str, separator: char, digits: [usize; 3]) -> Option<[u64; 3]> {
+    let mut parts = text.split(separator);
     let mut found = [0; 3];
     for (number, digits) in found.iter_mut().zip(digits) {
         let part = parts.next().filter(|part| part.len() == digits)?;
@@ -155,7 +154,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn moments_are_read_as_they_are_written() {
+    fn parses_dates_and_timestamps() {
         for ms in [
             0,
             951_782_399_000,
@@ -165,9 +164,9 @@ mod tests {
         ] {
             let text = hermod_api::rfc3339_ms(ms as i64);
             let whole = format!("{}Z", text.split(['.', 'Z']).next().unwrap());
-            assert_eq!(utc(&whole), Some(ms), "{whole}");
+            assert_eq!(parse_utc(&whole), Some(ms), "{whole}");
         }
-        assert_eq!(utc("1970-01-02"), Some(DAY_MS));
+        assert_eq!(parse_utc("1970-01-02"), Some(DAY_MS));
         for bad in [
             "",
             "2026",

@@ -1,94 +1,98 @@
-//! `hermod backlog`: buffers that wait on this node's disk, asked of the node that runs on a data directory.
+//! `hermod backlog`: manages the buffers on this node's disk, through the node running on the data
+//! directory.
 
 use clap::{Args, Subcommand};
 use serde_json::Value;
 
-use super::OutputArguments;
+use super::OutputArgs;
 use crate::{
-    config::Config,
-    control::{self, Request},
-    failure::{Exit, Failure},
-    output::{self, Form},
+    config::NodeConfig,
+    control::{self, ControlRequest},
+    error::{CommandError, ProcessExit},
+    output::{self, CliOutputFormat},
 };
 
-const AFTER_HELP: &str = "\
-A buffer of level `durable` that another node has overtaken is set aside and drained by itself, unless an administrator
-has declared it lost. Then it stays until one of these is done here.
+const AFTER_HELP: &str = "When another node takes over a workflow, this node's `durable` buffer is orphaned. It is \
+ drained automatically unless an\n\
+ administrator has declared it lost, in which case it stays on disk until you release or discard \
+ it.\n\n\
+ Examples:\n  \
+ hermod backlog list --data-dir /var/lib/hermod\n  \
+ hermod backlog release buf/orders/1f…-17…    drain it anyway\n  \
+ hermod backlog discard buf/orders/1f…-17…    delete it and its messages";
 
-Examples:
-  hermod backlog list --data-dir /var/lib/hermod
-  hermod backlog release buf/orders/1f…-17…    drain it after all
-  hermod backlog discard buf/orders/1f…-17…    drop it, and what waits in it";
-
-/// Show, release and drop what waits on this node's disk
+/// List, release or discard the backlogs on this node's disk
 #[derive(Args)]
 #[command(after_help = AFTER_HELP)]
-pub(super) struct Arguments {
+pub(super) struct BacklogArgs {
     #[command(subcommand)]
-    action: Action,
+    action: BacklogCommand,
 }
 
 #[derive(Subcommand)]
-enum Action {
-    /// List them
+enum BacklogCommand {
+    /// List backlogs
     List {
         #[command(flatten)]
-        output: OutputArguments,
+        output: OutputArgs,
     },
-    /// Let one that was declared lost be drained after all
-    Release(Chosen),
-    /// Drop one that was set aside, for good
-    Discard(Chosen),
+    /// Drain a backlog that was declared lost
+    Release(BacklogTargetArgs),
+    /// Permanently delete an orphaned backlog
+    Discard(BacklogTargetArgs),
 }
 
 #[derive(Args)]
-struct Chosen {
-    /// Name of its stream
+struct BacklogTargetArgs {
+    /// Stream name of the backlog
     #[arg(value_name = "STREAM")]
     stream: String,
     #[command(flatten)]
-    output: OutputArguments,
+    output: OutputArgs,
 }
 
-pub(super) fn run(config: &Config, arguments: &Arguments) -> Result<Exit, Failure> {
-    let (request, output, done) = match &arguments.action {
-        Action::List { output } => (Request::Backlogs, output, None),
-        Action::Release(chosen) => {
-            let stream = chosen.stream.clone();
+pub(super) fn run(
+    config: &NodeConfig,
+    arguments: &BacklogArgs,
+) -> Result<ProcessExit, CommandError> {
+    let (request, output, verb) = match &arguments.action {
+        BacklogCommand::List { output } => (ControlRequest::Backlogs, output, None),
+        BacklogCommand::Release(target) => {
+            let stream = target.stream.clone();
             (
-                Request::ReleaseBacklog { stream },
-                &chosen.output,
+                ControlRequest::ReleaseBacklog { stream },
+                &target.output,
                 Some("released"),
             )
         }
-        Action::Discard(chosen) => {
-            let stream = chosen.stream.clone();
+        BacklogCommand::Discard(target) => {
+            let stream = target.stream.clone();
             (
-                Request::DiscardBacklog { stream },
-                &chosen.output,
-                Some("dropped"),
+                ControlRequest::DiscardBacklog { stream },
+                &target.output,
+                Some("discarded"),
             )
         }
     };
-    let answer = control::ask_node(&config.data_dir, &request)?;
-    match (output.output, done) {
-        (Form::Json, _) => output::json(&answer),
-        (Form::Table, None) => print(&answer),
-        (Form::Table, Some(done)) => {
-            let stream = answer["stream"].as_str().unwrap_or_default();
+    let response = control::request_node(&config.data_dir, &request)?;
+    match (output.output, verb) {
+        (CliOutputFormat::Json, _) => output::json(&response),
+        (CliOutputFormat::Table, None) => print(&response),
+        (CliOutputFormat::Table, Some(verb)) => {
+            let stream = response["stream"].as_str().unwrap_or_default();
             output::line(format!(
-                "`{stream}` with {} messages is {done}",
-                answer["messages"]
+                "{verb} `{stream}` with {} messages",
+                response["messages"]
             ));
         }
     }
-    Ok(Exit::Done)
+    Ok(ProcessExit::Success)
 }
 
-fn print(answer: &Value) {
-    let backlogs = answer.as_array().cloned().unwrap_or_default();
+fn print(response: &Value) {
+    let backlogs = response.as_array().cloned().unwrap_or_default();
     if backlogs.is_empty() {
-        output::line("nothing waits on this node's disk");
+        output::line("no backlogs on this node's disk");
         return;
     }
     let rows: Vec<_> = backlogs
@@ -96,7 +100,7 @@ fn print(answer: &Value) {
         .map(|backlog| {
             let state = match (&backlog["barred"], &backlog["set_aside"]) {
                 (Value::Bool(true), _) => "declared lost",
-                (_, Value::Bool(true)) => "set aside",
+                (_, Value::Bool(true)) => "orphaned",
                 _ => "in use",
             };
             [

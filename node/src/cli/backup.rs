@@ -1,4 +1,4 @@
-//! `hermod backup` and `hermod restore`: everything of one node, copied while it works.
+//! `hermod backup` and `hermod restore`: online backup and restore of one node.
 
 mod sqlite_target;
 
@@ -10,111 +10,117 @@ use std::{
 };
 
 use clap::Args;
-use hermod_api::Code;
-use hermod_storage::Archive;
+use hermod_api::ErrorCode;
+use hermod_storage::StoreArchive;
 use serde_json::Value;
 
 use crate::{
-    config::{Config, database},
-    control::{self, Request},
-    data_dir::{self, DataDir, log_of},
-    failure::{Exit, Failure},
+    config::{NodeConfig, database},
+    control::{self, ControlRequest},
+    data_dir::{self, DataDir, log_dir},
+    error::{CommandError, ProcessExit},
     output, platform, shell,
 };
 use sqlite_target::SqliteTarget;
 
-/// The copy of the metadata store in a backup.
+/// File name of the metadata store export in a backup.
 const STORE: &str = "store.ndjson";
 
-/// Files of a data directory that say whose it is, and what unseals its secrets.
+/// Files in a data directory that hold its identity and its store encryption key.
 const FILES: [&str; 5] = ["FORMAT", "NODE", "STORE", "db_config.yaml", "store.key"];
 
-const BACKUP_HELP: &str = "\
-What was acknowledged before is in the copy: messages, dead letters, positions, results, workflows, people, and the key of their secrets. Treat it like a password.
+const BACKUP_HELP: &str = "The backup contains everything acknowledged before it started: messages, dead letters, source \
+ positions, results,\n\
+ workflows, users, and the encryption key for secrets. Protect it like a password.\n\n\
+ Example:\n  \
+ hermod backup /backup/hermod-$(date +%F) --data-dir /var/lib/hermod";
 
-Example:
-  hermod backup /backup/hermod-$(date +%F) --data-dir /var/lib/hermod";
-
-/// Copy everything of a running node into a directory
+/// Back up a running node to a directory
 #[derive(Args)]
 #[command(after_help = BACKUP_HELP)]
-pub(super) struct Arguments {
-    /// The directory; it must not exist
+pub(super) struct BackupArgs {
+    /// Destination directory, which must not exist
     to: PathBuf,
 }
 
-const RESTORE_HELP: &str = "\
-The node goes on from the moment of the copy, alone: nodes of its cluster join it anew, with empty data directories.
+const RESTORE_HELP: &str = "The node resumes from the time of the backup as a single-node cluster. Other cluster members \
+ must rejoin with empty\n\
+ data directories.\n\n\
+ Example:\n  \
+ hermod restore /backup/hermod-2026-12-22 --data-dir /var/lib/hermod";
 
-Example:
-  hermod restore /backup/hermod-2026-12-22 --data-dir /var/lib/hermod";
-
-/// Make a data directory out of a copy that `hermod backup` has made
+/// Restore a data directory from a backup created by `hermod backup`
 #[derive(Args)]
 #[command(after_help = RESTORE_HELP)]
-pub(super) struct RestoreArguments {
-    /// The copy
+pub(super) struct RestoreArgs {
+    /// Backup directory
     from: PathBuf,
 }
 
-fn at(path: &Path) -> impl FnOnce(io::Error) -> Failure + use<'_> {
+fn io_failure(path: &Path) -> impl FnOnce(io::Error) -> CommandError + use<'_> {
     move |error| data_dir::file_failure(path, &error)
 }
 
-fn make_directory(path: &Path) -> Result<(), Failure> {
-    DirBuilder::new().mode(0o700).create(path).map_err(at(path))
+fn create_directory(path: &Path) -> Result<(), CommandError> {
+    DirBuilder::new()
+        .mode(0o700)
+        .create(path)
+        .map_err(io_failure(path))
 }
 
-/// Gives a directory that is filled its name, and returns once all of it is on disk.
-fn put_in_place(partial: &Path, to: &Path) -> Result<(), Failure> {
-    // Files were synced one by one; what they are called was not.
-    let within = [partial.join(STORE), log_of(partial).join("any")];
+/// Renames a completed directory to its final name and returns once it is durable.
+fn commit_directory(partial: &Path, to: &Path) -> Result<(), CommandError> {
+    // The files were synced individually, but their directory entries were not.
+    let within = [partial.join(STORE), log_dir(partial).join("any")];
     within
         .iter()
-        .try_for_each(|path| data_dir::sync_name(path))
+        .try_for_each(|path| data_dir::sync_parent(path))
         .and_then(|()| fs::rename(partial, to))
-        .and_then(|()| data_dir::sync_name(to))
-        .map_err(at(to))
+        .and_then(|()| data_dir::sync_parent(to))
+        .map_err(io_failure(to))
 }
 
-pub(super) fn run(config: &Config, arguments: &Arguments) -> Result<Exit, Failure> {
-    // Without a trailing slash, so that the partial copy lies next to it.
+pub(super) fn run(
+    config: &NodeConfig,
+    arguments: &BackupArgs,
+) -> Result<ProcessExit, CommandError> {
+    // Drop any trailing slash so that the partial copy is a sibling of the destination.
     let to = &arguments.to.components().collect::<PathBuf>();
     if to.exists() {
-        let message = format!("`{}` exists already", to.display());
-        return Err(Failure::new(Code::DirectoryUnusable, message));
+        let message = format!("`{}` already exists", to.display());
+        return Err(CommandError::new(ErrorCode::DirectoryUnusable, message));
     }
-    let partial = shell::free(to, "partial");
-    make_directory(&partial)?;
-    let held = control::ask_node(&config.data_dir, &Request::HoldLog);
-    let made = held.and_then(|held| {
-        let copied = copy_log(&held, &config.data_dir, &partial);
-        let number = held["hold"].as_u64().unwrap_or_default();
-        // The files were of one moment only if they were held until here.
-        let release = Request::ReleaseLog { hold: number };
-        let released = control::ask_node(&config.data_dir, &release);
-        // Behind the log: leases and positions in it are known to the store.
+    let partial = shell::unused_path(to, "partial");
+    create_directory(&partial)?;
+    let hold = control::request_node(&config.data_dir, &ControlRequest::HoldLog);
+    let result = hold.and_then(|hold| {
+        let copied = copy_log(&hold, &config.data_dir, &partial);
+        let number = hold["hold"].as_u64().unwrap_or_default();
+        // The files are consistent only if the hold lasted until now.
+        let release = ControlRequest::ReleaseLog { hold: number };
+        let released = control::request_node(&config.data_dir, &release);
+        // Copy the store after the log, so that it covers the leases and positions in the log.
         copied
             .and(released)
-            .and_then(|_| copy_rest(config, &partial))
+            .and_then(|_| copy_metadata(config, &partial))
     });
-    if let Err(failure) = made {
-        fs::remove_dir_all(&partial).map_err(at(&partial))?;
+    if let Err(failure) = result {
+        fs::remove_dir_all(&partial).map_err(io_failure(&partial))?;
         return Err(failure);
     }
-    put_in_place(&partial, to)?;
-    output::line(format!("{} has everything of this node", to.display()));
-    Ok(Exit::Done)
+    commit_directory(&partial, to)?;
+    output::line(format!("backup written to {}", to.display()));
+    Ok(ProcessExit::Success)
 }
 
-fn copy_log(held: &Value, directory: &Path, to: &Path) -> Result<(), Failure> {
-    let (from, to) = (log_of(directory), log_of(to));
-    make_directory(&to)?;
-    for file in held["files"].as_array().into_iter().flatten() {
+fn copy_log(hold: &Value, directory: &Path, to: &Path) -> Result<(), CommandError> {
+    let (from, to) = (log_dir(directory), log_dir(to));
+    create_directory(&to)?;
+    for file in hold["files"].as_array().into_iter().flatten() {
         let name = file["name"].as_str().unwrap_or_default();
         let (bytes, length) = (file["bytes"].as_u64(), file["length"].as_u64());
         let path = from.join(name);
-        let source = File::open(&path).map_err(at(&path))?;
+        let source = File::open(&path).map_err(io_failure(&path))?;
         copy(
             source.take(bytes.unwrap_or(u64::MAX)),
             &to.join(name),
@@ -124,31 +130,31 @@ fn copy_log(held: &Value, directory: &Path, to: &Path) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Copies a file for its owner alone, and makes it so long.
-fn copy(mut from: impl io::Read, to: &Path, length: Option<u64>) -> Result<(), Failure> {
-    let made = File::options()
+/// Copies a file with owner-only permissions, and sets its length if one is given.
+fn copy(mut from: impl io::Read, to: &Path, length: Option<u64>) -> Result<(), CommandError> {
+    let result = File::options()
         .write(true)
         .create_new(true)
         .mode(0o600)
         .open(to);
-    let copied = made.and_then(|mut file| {
+    let copied = result.and_then(|mut file| {
         io::copy(&mut from, &mut file)?;
         if let Some(length) = length {
             file.set_len(length)?;
         }
         file.sync_all()
     });
-    copied.map_err(at(to))
+    copied.map_err(io_failure(to))
 }
 
-fn copy_rest(config: &Config, to: &Path) -> Result<(), Failure> {
+fn copy_metadata(config: &NodeConfig, to: &Path) -> Result<(), CommandError> {
     super::store::write_copy(config, &to.join(STORE), false)?;
     copy_files(&config.data_dir, to)
 }
 
-fn copy_files(from: &Path, to: &Path) -> Result<(), Failure> {
+fn copy_files(from: &Path, to: &Path) -> Result<(), CommandError> {
     for name in FILES {
-        // While a move is pending, the backup is of the store that is still in use.
+        // While a store migration is pending, back up the store that is still in use.
         let is_pending = name == database::FILE && database::previous(from).is_some();
         let path = from.join(if is_pending {
             database::PREVIOUS_FILE
@@ -157,62 +163,69 @@ fn copy_files(from: &Path, to: &Path) -> Result<(), Failure> {
         });
         match File::open(&path) {
             Ok(file) => copy(file, &to.join(name), None)?,
-            // A key may be given elsewhere.
+            // The key may be configured elsewhere.
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            Err(error) => return Err(at(&path)(error)),
+            Err(error) => return Err(io_failure(&path)(error)),
         }
     }
     Ok(())
 }
 
-pub(super) fn restore(config: &Config, arguments: &RestoreArguments) -> Result<Exit, Failure> {
+pub(super) fn restore(
+    config: &NodeConfig,
+    arguments: &RestoreArgs,
+) -> Result<ProcessExit, CommandError> {
     let from = &arguments.from;
-    let to = &sqlite_target::resolve(&config.data_dir).map_err(at(&config.data_dir))?;
+    let to = &sqlite_target::resolve(&config.data_dir).map_err(io_failure(&config.data_dir))?;
     let store = from.join(STORE);
-    let file = File::open(&store).map_err(at(&store))?;
-    let wrong = |error| {
-        Failure::new(
-            Code::Configuration,
+    let file = File::open(&store).map_err(io_failure(&store))?;
+    let invalid = |error| {
+        CommandError::new(
+            ErrorCode::Configuration,
             format!("`{}`: {error}", store.display()),
         )
     };
-    let mut archive = Archive::read(BufReader::new(file)).map_err(wrong)?;
+    let mut archive = StoreArchive::read(BufReader::new(file)).map_err(invalid)?;
     if fs::read_dir(to).is_ok_and(|mut entries| entries.next().is_some()) {
-        let aside = shell::word(&shell::free(to, "before"));
+        let backup_path = shell::quote(&shell::unused_path(to, "before"));
         let message = format!("`{}` is not empty", to.display());
-        let hint = format!("put it aside: `mv {} {aside}`", shell::word(to));
-        return Err(Failure::new(Code::DirectoryUnusable, message).with_hint(hint));
+        let hint = format!(
+            "move it out of the way: `mv {} {backup_path}`",
+            shell::quote(to)
+        );
+        return Err(CommandError::new(ErrorCode::DirectoryUnusable, message).with_hint(hint));
     }
     let mut config = config.clone();
-    let is_named = config
+    let is_explicit = config
         .db_overrides
         .iter()
         .any(|setting| setting.key.name == "db_conn");
-    if let Some((kind, conn)) = database::known(from).filter(|_| config.db_conn.is_empty()) {
+    if let Some((kind, conn)) = database::recorded(from).filter(|_| config.db_conn.is_empty()) {
         (config.db_type, config.db_conn) = (kind, conn);
     }
-    let sqlite = (config.db_type == "sqlite").then(|| SqliteTarget::choose(&config, to, is_named));
+    let sqlite =
+        (config.db_type == "sqlite").then(|| SqliteTarget::choose(&config, to, is_explicit));
     let sqlite = sqlite.transpose()?;
     if let Some(parent) = to.parent() {
-        fs::create_dir_all(parent).map_err(at(parent))?;
+        fs::create_dir_all(parent).map_err(io_failure(parent))?;
     }
-    let partial = shell::free(to, "partial");
-    make_directory(&partial)?;
+    let partial = shell::unused_path(to, "partial");
+    create_directory(&partial)?;
     config.data_dir.clone_from(&partial);
-    let made = copy_log_and_files(from, &partial)
+    let result = copy_log_and_files(from, &partial)
         .and_then(|()| restore_metadata(config, sqlite.as_ref(), &mut archive));
-    if let Err(failure) = made {
-        fs::remove_dir_all(&partial).map_err(at(&partial))?;
+    if let Err(failure) = result {
+        fs::remove_dir_all(&partial).map_err(io_failure(&partial))?;
         return Err(failure);
     }
     if to.exists() {
-        data_dir::hand_over(&partial, to).map_err(at(to))?;
+        data_dir::chown_like(&partial, to).map_err(io_failure(to))?;
         if let Some(sqlite) = &sqlite {
-            sqlite.hand_over(to)?;
+            sqlite.chown_like(to)?;
         }
-        fs::remove_dir(to).map_err(at(to))?;
+        fs::remove_dir(to).map_err(io_failure(to))?;
     }
-    put_in_place(&partial, to)?;
+    commit_directory(&partial, to)?;
     if let Some(notice) = sqlite.and_then(SqliteTarget::notice) {
         output::line(notice);
     }
@@ -222,21 +235,22 @@ pub(super) fn restore(config: &Config, arguments: &RestoreArguments) -> Result<E
         );
     }
     output::line(format!(
-        "{} is as the node was at the moment of the copy: start it. Nodes of its cluster join it anew, with empty data directories",
+        "restored the backup to {}; you can now start the node. Other cluster members must \
+         rejoin with empty data directories",
         to.display()
     ));
-    Ok(Exit::Done)
+    Ok(ProcessExit::Success)
 }
 
-fn copy_log_and_files(from: &Path, to: &Path) -> Result<(), Failure> {
+fn copy_log_and_files(from: &Path, to: &Path) -> Result<(), CommandError> {
     copy_files(from, to)?;
-    let (logs, log) = (log_of(from), log_of(to));
-    make_directory(&log)?;
-    for entry in fs::read_dir(&logs).map_err(at(&logs))? {
-        let entry = entry.map_err(at(&logs))?;
+    let (logs, log) = (log_dir(from), log_dir(to));
+    create_directory(&log)?;
+    for entry in fs::read_dir(&logs).map_err(io_failure(&logs))? {
+        let entry = entry.map_err(io_failure(&logs))?;
         let path = entry.path();
         copy(
-            File::open(&path).map_err(at(&path))?,
+            File::open(&path).map_err(io_failure(&path))?,
             &log.join(entry.file_name()),
             None,
         )?;
@@ -246,12 +260,12 @@ fn copy_log_and_files(from: &Path, to: &Path) -> Result<(), Failure> {
 
 /// Creates the metadata store for `config.data_dir`, which is the partial directory.
 fn restore_metadata(
-    mut config: Config,
+    mut config: NodeConfig,
     sqlite: Option<&SqliteTarget>,
-    archive: &mut Archive,
-) -> Result<(), Failure> {
+    archive: &mut StoreArchive,
+) -> Result<(), CommandError> {
     if !["raft", "sqlite"].contains(&&*config.db_type) {
-        output::line("the metadata stays where it is: in the database");
+        output::line("the metadata store is in an external database and was not changed");
         return Ok(());
     }
     archive.settle();
@@ -259,8 +273,9 @@ fn restore_metadata(
     if let Some(sqlite) = sqlite {
         config.db_conn = sqlite.staged_in(directory.path()).display().to_string();
     }
-    control::runtime()?.block_on(platform::found_store(&config, &directory, archive))?;
+    control::runtime()?.block_on(platform::create_store(&config, &directory, archive))?;
     let Some(sqlite) = sqlite else { return Ok(()) };
-    let remembered = database::remember(directory.path(), &database::text("sqlite", sqlite.conn()));
-    remembered.map_err(at(directory.path()))
+    let remembered =
+        database::remember(directory.path(), &database::render("sqlite", sqlite.conn()));
+    remembered.map_err(io_failure(directory.path()))
 }

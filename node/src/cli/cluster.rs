@@ -1,121 +1,132 @@
-//! `hermod cluster`: the members of the group, asked of the node that runs on a data directory.
+//! `hermod cluster`: manages cluster members through the node running on the data directory.
 
 use std::path::Path;
 
 use clap::{Args, Subcommand};
-use hermod_api::Code;
-use hermod_storage::Raft;
+use hermod_api::ErrorCode;
+use hermod_storage::RaftStore;
 use serde_json::Value;
 
-use super::OutputArguments;
+use super::OutputArgs;
 use crate::{
-    config::Config,
-    control::{self, Request},
-    data_dir::{DataDir, store_of},
-    failure::{Exit, Failure},
-    output::{self, Form},
+    config::NodeConfig,
+    control::{self, ControlRequest},
+    data_dir::{DataDir, store_dir},
+    error::{CommandError, ProcessExit},
+    output::{self, CliOutputFormat},
     platform, shell,
 };
 
-const AFTER_HELP: &str = "\
-Examples:
-  hermod cluster status --data-dir /var/lib/hermod
-  hermod cluster remove node-2           before a lost disk joins anew under the same name
-  hermod cluster promote node-4          gives a worker that joined without a vote one
-  hermod cluster transfer-leader node-3  before this node is stopped
-  hermod cluster recover                 on the newest of those that are left, when most are lost";
+const AFTER_HELP: &str = "Examples:\n  \
+ hermod cluster status --data-dir /var/lib/hermod\n  \
+ hermod cluster remove node-2           before a node that lost its disk rejoins under the same \
+ name\n  \
+ hermod cluster promote node-4          make a non-voting worker a voter\n  \
+ hermod cluster transfer-leader node-3  before stopping this node\n  \
+ hermod cluster recover                 on the most up-to-date survivor, after losing a majority";
 
-/// Show and change the members of the cluster, on a running node
+/// Show and change cluster membership through a running node
 #[derive(Args)]
 #[command(after_help = AFTER_HELP)]
-pub(super) struct Arguments {
+pub(super) struct ClusterArgs {
     #[command(subcommand)]
-    action: Action,
+    action: ClusterCommand,
 }
 
 #[derive(Subcommand)]
-enum Action {
-    /// List the members, and say how many losses the cluster survives; exits with 1 if the quorum is lost
+enum ClusterCommand {
+    /// List members and the number of failures the cluster tolerates; exits with 1 if quorum is
+    /// lost
     Status {
         #[command(flatten)]
-        output: OutputArguments,
+        output: OutputArgs,
     },
-    /// Take a member out; stop it first
+    /// Remove a member; stop it first
     Remove {
-        /// Its name
+        /// Member name
         #[arg(value_name = "NAME")]
         name: String,
         #[command(flatten)]
-        output: OutputArguments,
+        output: OutputArgs,
     },
-    /// Give a member a vote; who joins with `--mode=worker` has none
+    /// Make a member a voter; nodes that join with `--mode=worker` are non-voting
     Promote {
-        /// Its name
+        /// Member name
         #[arg(value_name = "NAME")]
         name: String,
         #[command(flatten)]
-        output: OutputArguments,
+        output: OutputArgs,
     },
-    /// Begin a new cluster with this node alone, which must be stopped; the others are gone for good
+    /// Create a single-node cluster from this stopped node after the other members are permanently
+    /// lost
     Recover,
-    /// Hand leadership to another member
+    /// Transfer leadership to another member
     TransferLeader {
-        /// Its name; the one that lags least without
+        /// Member name [default: the member with the least lag]
         #[arg(value_name = "NAME")]
         to: Option<String>,
         #[command(flatten)]
-        output: OutputArguments,
+        output: OutputArgs,
     },
 }
 
-pub(super) fn run(config: &Config, arguments: &Arguments) -> Result<Exit, Failure> {
+pub(super) fn run(
+    config: &NodeConfig,
+    arguments: &ClusterArgs,
+) -> Result<ProcessExit, CommandError> {
     let (request, output) = match &arguments.action {
-        Action::Recover => return recover(&config.data_dir),
-        Action::Status { output } => (Request::Cluster, output),
-        Action::Remove { name, output } => (Request::RemoveNode { name: name.clone() }, output),
-        Action::Promote { name, output } => (Request::Promote { name: name.clone() }, output),
-        Action::TransferLeader { to, output } => {
-            (Request::TransferLeader { to: to.clone() }, output)
+        ClusterCommand::Recover => return recover(&config.data_dir),
+        ClusterCommand::Status { output } => (ControlRequest::Cluster, output),
+        ClusterCommand::Remove { name, output } => {
+            (ControlRequest::RemoveNode { name: name.clone() }, output)
+        }
+        ClusterCommand::Promote { name, output } => {
+            (ControlRequest::Promote { name: name.clone() }, output)
+        }
+        ClusterCommand::TransferLeader { to, output } => {
+            (ControlRequest::TransferLeader { to: to.clone() }, output)
         }
     };
-    let answer = control::ask_node(&config.data_dir, &request)?;
-    let is_quorum_lost = answer["quorum_lost"] == true;
+    let response = control::request_node(&config.data_dir, &request)?;
+    let is_quorum_lost = response["quorum_lost"] == true;
     match output.output {
-        Form::Json => output::json(&answer),
-        Form::Table => print(&answer),
+        CliOutputFormat::Json => output::json(&response),
+        CliOutputFormat::Table => print(&response),
     }
-    if is_quorum_lost && matches!(arguments.action, Action::Status { .. }) {
-        return Ok(Exit::Failed);
+    if is_quorum_lost && matches!(arguments.action, ClusterCommand::Status { .. }) {
+        return Ok(ProcessExit::Failed);
     }
-    Ok(Exit::Done)
+    Ok(ProcessExit::Success)
 }
 
-/// Makes a cluster of one out of a member that is left, and puts it in the place of that member's store.
-fn recover(directory: &Path) -> Result<Exit, Failure> {
-    let _held = DataDir::open(directory).map_err(|error| {
-        Failure::from(error).with_hint("stop the node first, and see that none of the others runs")
+/// Creates a single-node cluster from a surviving member and replaces that member's store with it.
+fn recover(directory: &Path) -> Result<ProcessExit, CommandError> {
+    let _lock = DataDir::open(directory).map_err(|error| {
+        CommandError::from(error)
+            .with_hint("stop this node first, and make sure that no other member is running")
     })?;
-    let store = store_of(directory);
-    let made = shell::free(&store, "recovered");
-    let recovered = control::runtime()?.block_on(Raft::recover(&store, &made));
+    let store = store_dir(directory);
+    let recovered_path = shell::unused_path(&store, "recovered");
+    let recovered = control::runtime()?.block_on(RaftStore::recover(&store, &recovered_path));
     let recovered = recovered.map_err(|error| {
-        Failure::new(Code::Store, format!("{:#}", anyhow::Error::new(error)))
-            .with_hint("nothing was changed; try another node that is left")
+        CommandError::new(ErrorCode::Store, format!("{:#}", anyhow::Error::new(error)))
+            .with_hint("nothing was changed; try another surviving node")
     })?;
-    let aside = platform::swap(&store, &made)?;
+    let previous_path = platform::replace_directory(&store, &recovered_path)?;
     for (from, until) in &recovered.lost {
         output::line(format!("lost: entries {from} to {}", until - 1));
     }
     output::line(format!(
-        "this node is a cluster of its own: start it, then let the others join with empty data directories (`--join`).\n\
-         What it was stands in {}",
-        aside.display()
+        "this node is now a single-node cluster. Start it, then rejoin the other nodes with \
+         empty data directories (`--join`).\n\
+         The previous store was moved to {}",
+        previous_path.display()
     ));
-    Ok(Exit::Done)
+    Ok(ProcessExit::Success)
 }
 
-fn print(answer: &Value) {
-    let members = answer["members"].as_array().cloned().unwrap_or_default();
+fn print(response: &Value) {
+    let members = response["members"].as_array().cloned().unwrap_or_default();
     let rows: Vec<_> = members
         .iter()
         .map(|member| {
@@ -124,26 +135,26 @@ fn print(answer: &Value) {
                 (_, Value::Bool(true)) => "follower",
                 _ => "learner",
             };
-            let heard = member["silent_ms"].as_u64();
+            let silent_ms = member["silent_ms"].as_u64();
             [
                 text(&member["name"]),
                 text(&member["id"]),
                 text(&member["address"]),
                 role.to_owned(),
-                heard.map_or_else(|| "never".to_owned(), |silent| format!("{silent} ms ago")),
+                silent_ms.map_or_else(|| "never".to_owned(), |silent| format!("{silent} ms ago")),
             ]
         })
         .collect();
-    output::table(["NAME", "ID", "ADDRESS", "ROLE", "HEARD"], &rows);
+    output::table(["NAME", "ID", "ADDRESS", "ROLE", "LAST SEEN"], &rows);
     output::line(format!(
-        "cluster {}, term {}, applied {}, as node `{}` sees it",
-        text(&answer["cluster"]),
-        answer["term"],
-        answer["applied"],
-        text(&answer["node"]),
+        "cluster {}, term {}, applied {}, as seen by node `{}`",
+        text(&response["cluster"]),
+        response["term"],
+        response["applied"],
+        text(&response["node"]),
     ));
     for name in ["outlook", "advice"] {
-        if let Some(line) = answer[name].as_str() {
+        if let Some(line) = response[name].as_str() {
             output::line(line);
         }
     }

@@ -1,52 +1,54 @@
-//! `hermod config`: every key, its value, and where that comes from.
+//! `hermod config`: shows each configuration key with its value and origin.
 
 use clap::Args;
-use hermod_api::Code;
+use hermod_api::ErrorCode;
 use serde_json::{Map, Value, json};
 
-use super::OutputArguments;
+use super::OutputArgs;
 use crate::{
-    config::{Config, Settings, variable},
-    failure::{Exit, Failure},
-    output::{self, Form},
+    config::{NodeConfig, RawSettings, variable},
+    error::{CommandError, ProcessExit},
+    output::{self, CliOutputFormat},
 };
 
-const AFTER_HELP: &str = "\
-A flag wins over the environment, that over the file, that over the default.
+const AFTER_HELP: &str = "Precedence, highest first: flags, environment variables, the configuration file, defaults.\n\n\
+ Examples:\n  \
+ hermod config\n  \
+ HERMOD_PORT=9000 hermod config --output json";
 
-Examples:
-  hermod config
-  HERMOD_PORT=9000 hermod config --output json";
-
-/// Show every configuration key, its value and where it comes from
+/// Show each configuration key with its value and origin
 #[derive(Args)]
 #[command(after_help = AFTER_HELP)]
-pub(super) struct Arguments {
+pub(super) struct ConfigArgs {
     #[command(flatten)]
-    output: OutputArguments,
+    output: OutputArgs,
 }
 
-pub(super) fn run(settings: &Settings, arguments: &Arguments) -> Result<Exit, Failure> {
+pub(super) fn run(
+    settings: &RawSettings,
+    arguments: &ConfigArgs,
+) -> Result<ProcessExit, CommandError> {
     match arguments.output.output {
-        Form::Json => print_json(settings),
-        Form::Table => print_table(settings),
+        CliOutputFormat::Json => print_json(settings),
+        CliOutputFormat::Table => print_table(settings),
     }
-    match Config::new(settings) {
-        Ok(_) => Ok(Exit::Done),
+    match NodeConfig::new(settings) {
+        Ok(_) => Ok(ProcessExit::Success),
         Err(faults) => {
-            let failure = Failure::new(Code::Configuration, Code::Configuration.title());
-            Err(failure.with_details(faults.found))
+            let failure =
+                CommandError::new(ErrorCode::Configuration, ErrorCode::Configuration.title());
+            Err(failure.with_details(faults.details))
         }
     }
 }
 
-fn print_table(settings: &Settings) {
+fn print_table(settings: &RawSettings) {
     let rows: Vec<_> = settings
         .all
         .iter()
         .map(|setting| {
             let key = setting.key;
-            let shown = setting.shown();
+            let shown = setting.redacted();
             [
                 key.name.to_owned(),
                 shown,
@@ -55,26 +57,26 @@ fn print_table(settings: &Settings) {
             ]
         })
         .collect();
-    output::table(["KEY", "VALUE", "FROM", "WHAT"], &rows);
-    for stray in &settings.strays {
+    output::table(["KEY", "VALUE", "ORIGIN", "DESCRIPTION"], &rows);
+    for stray in &settings.unknown_variables {
         output::line(format!("\n{stray}"));
     }
-    if !settings.of_services.is_empty() {
+    if !settings.service_variables.is_empty() {
         output::line(format!(
             "\n{}",
-            variable::of_services(&settings.of_services)
+            variable::ignored_notice(&settings.service_variables)
         ));
     }
 }
 
-fn print_json(settings: &Settings) {
+fn print_json(settings: &RawSettings) {
     let keys: Map<String, Value> = settings
         .all
         .iter()
         .map(|setting| {
             let key = setting.key;
             let entry = json!({
-                "value": setting.shown(),
+                "value": setting.redacted(),
                 "origin": setting.origin,
                 "default": key.default,
                 "flag": format!("--{}", key.flag()),
@@ -84,10 +86,13 @@ fn print_json(settings: &Settings) {
             (key.name.to_owned(), entry)
         })
         .collect();
-    let strays = settings.strays.iter().map(|stray| stray.name.as_str());
+    let strays = settings
+        .unknown_variables
+        .iter()
+        .map(|stray| stray.name.as_str());
     output::json(&json!({
         "keys": keys,
         "unknown_variables": strays.collect::<Vec<_>>(),
-        "service_variables": settings.of_services,
+        "service_variables": settings.service_variables,
     }));
 }

@@ -1,4 +1,4 @@
-//! `hermod source` and `hermod sink`: sources and sinks on a server.
+//! `hermod source` and `hermod sink`: manage sources and sinks on a server.
 
 use std::path::PathBuf;
 
@@ -6,205 +6,214 @@ use clap::{Args, Subcommand};
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::{ClientArguments, document, workflow};
+use super::{ClientArgs, document, workflow};
 use crate::{
-    client::{Client, Places},
-    failure::{Exit, Failure},
+    client::{ApiClient, RequestBodyOrigin},
+    error::{CommandError, ProcessExit},
     output::{self, cell},
 };
 
-pub(super) const SOURCE_HELP: &str = "\
-FILE is a document {id, type, config} (*.json, *.yaml, *.yml, `-` for standard input); `hermod connectors KIND` says what
-`config` takes. A secret is never shown: `{\"$secret\": \"set\"}` stands for it, and sent back leaves it as it is.
+pub(super) const SOURCE_HELP: &str = "FILE is a document {id, type, config} (*.json, *.yaml, *.yml, `-` for standard input). \
+ `hermod connectors KIND` lists the\n\
+ keys of `config`. Secrets are shown as `{\"$secret\": \"set\"}`; sending that placeholder back \
+ keeps the stored value.\n\n\
+ Examples:\n  \
+ hermod source list\n  \
+ hermod source create -f hook.yaml\n  \
+ hermod source test -f hook.yaml\n  \
+ hermod source show hook > hook.json; vi hook.json; hermod source update -f hook.json\n  \
+ hermod source delete hook";
 
-Examples:
-  hermod source list
-  hermod source create -f hook.yaml
-  hermod source test -f hook.yaml
-  hermod source show hook > hook.json; vi hook.json; hermod source update -f hook.json
-  hermod source delete hook";
-
-pub(super) const SINK_HELP: &str = "\
-FILE is a document {id, type, config} (*.json, *.yaml, *.yml, `-` for standard input); `hermod connectors KIND` says what
-`config` takes. A secret is never shown: `{\"$secret\": \"set\"}` stands for it, and sent back leaves it as it is.
-
-Examples:
-  hermod sink list
-  hermod sink create -f warehouse.yaml
-  hermod sink test warehouse
-  hermod sink show warehouse > sink.json; vi sink.json; hermod sink update -f sink.json
-  hermod sink delete warehouse";
+pub(super) const SINK_HELP: &str = "FILE is a document {id, type, config} (*.json, *.yaml, *.yml, `-` for standard input). \
+ `hermod connectors KIND` lists the\n\
+ keys of `config`. Secrets are shown as `{\"$secret\": \"set\"}`; sending that placeholder back \
+ keeps the stored value.\n\n\
+ Examples:\n  \
+ hermod sink list\n  \
+ hermod sink create -f warehouse.yaml\n  \
+ hermod sink test warehouse\n  \
+ hermod sink show warehouse > sink.json; vi sink.json; hermod sink update -f sink.json\n  \
+ hermod sink delete warehouse";
 
 #[derive(Args)]
-pub(super) struct Arguments {
+pub(super) struct ConnectionArgs {
     #[command(flatten)]
-    client: ClientArguments,
+    client: ClientArgs,
     #[command(subcommand)]
-    action: Action,
+    action: ConnectionCommand,
 }
 
 #[derive(Subcommand)]
-enum Action {
-    /// List them
+enum ConnectionCommand {
+    /// List sources or sinks
     List {
-        /// Only those whose id or name holds this
+        /// Only those whose ID or name contains this text
         #[arg(long, value_name = "TEXT")]
         search: Option<String>,
     },
-    /// Show a document, secrets left out
+    /// Show a definition, with secrets redacted
     Show {
-        /// Its id
+        /// Source or sink ID
         #[arg(value_name = "ID")]
         id: String,
     },
-    /// Make one
+    /// Create a source or sink
     Create {
-        /// The document
+        /// File with the definition
         #[arg(short, long, value_name = "FILE")]
         file: PathBuf,
     },
-    /// Change one
+    /// Update a source or sink
     Update {
-        /// The document
+        /// File with the definition
         #[arg(short, long, value_name = "FILE")]
         file: PathBuf,
-        /// Version that the change is based on, an `etag` [default: that of the document, then the present one]
+        /// The `etag` of the version to update [default: the one in the document, then the current
+        /// one]
         #[arg(long, value_name = "ETAG")]
         if_match: Option<String>,
     },
-    /// Remove one that no workflow names
+    /// Delete a source or sink that no workflow references
     Delete {
-        /// Its id
+        /// Source or sink ID
         #[arg(value_name = "ID")]
         id: String,
     },
-    /// Try whether it can be reached, without moving a message
-    Test(Tried),
+    /// Test the connection without reading or writing messages
+    Test(ConnectionTestArgs),
 }
 
 #[derive(Args)]
 #[group(required = true, multiple = false)]
-struct Tried {
-    /// Id of one that is saved
+struct ConnectionTestArgs {
+    /// ID of a saved source or sink
     #[arg(value_name = "ID")]
     id: Option<String>,
-    /// A document that is not; secrets that it leaves out are those of the one with its id
+    /// File with an unsaved definition; omitted secrets are taken from the saved one with the same
+    /// ID
     #[arg(short, long, value_name = "FILE")]
     file: Option<PathBuf>,
 }
 
-/// Does what is asked; `kind` is `source` or `sink`.
-pub(super) fn run(kind: &str, arguments: &Arguments) -> Result<Exit, Failure> {
-    let (ours, client) = (&arguments.client, arguments.client.client()?);
-    let list = format!("{kind}s");
-    let list = list.as_str();
+/// Runs the subcommand. `kind` is `source` or `sink`.
+pub(super) fn run(kind: &str, arguments: &ConnectionArgs) -> Result<ProcessExit, CommandError> {
+    let (client_args, client) = (&arguments.client, arguments.client.client()?);
+    let collection = format!("{kind}s");
+    let collection = collection.as_str();
     match &arguments.action {
-        Action::List { search } => {
-            let found = client.all(list, search.as_deref())?;
-            ours.print(&json!({"data": found}), print_list);
+        ConnectionCommand::List { search } => {
+            let found = client.list_all(collection, search.as_deref())?;
+            client_args.print(&json!({"data": found}), print_list);
         }
-        Action::Show { id } => output::json(&client.get(&[list, id])?.body),
-        Action::Create { file } => {
+        ConnectionCommand::Show { id } => output::json(&client.get(&[collection, id])?.body),
+        ConnectionCommand::Create { file } => {
             let document = document::read(file)?;
-            let answer = client
-                .ask(Method::POST, &[list])
+            let response = client
+                .request(Method::POST, &[collection])
                 .body(&document.value)
-                .from(Places::at(&document, ""))
+                .with_origin(RequestBodyOrigin::at(&document, ""))
                 .send()?;
-            ours.print(&answer.body, |made| {
-                output::line(format!("{kind} `{}` is made", cell(&made["id"])));
+            client_args.print(&response.body, |created| {
+                output::line(format!("created {kind} `{}`", cell(&created["id"])));
             });
         }
-        Action::Update { file, if_match } => {
+        ConnectionCommand::Update { file, if_match } => {
             let document = document::read(file)?;
             let (members, id) = (
                 document::object(&document, "")?,
                 document::id(&document, "")?,
             );
-            let etag = workflow::base(&client, &[list, id], if_match.as_deref(), members)?;
-            let answer = client
-                .ask(Method::PUT, &[list, id])
+            let etag =
+                workflow::base_etag(&client, &[collection, id], if_match.as_deref(), members)?;
+            let response = client
+                .request(Method::PUT, &[collection, id])
                 .if_match(etag)
                 .body(&document.value)
-                .from(Places::at(&document, ""))
+                .with_origin(RequestBodyOrigin::at(&document, ""))
                 .send()?;
-            ours.print(&answer.body, |_| {
-                output::line(format!("{kind} `{id}` is saved"));
+            client_args.print(&response.body, |_| {
+                output::line(format!("updated {kind} `{id}`"));
             });
         }
-        Action::Delete { id } => {
-            client.remove(&[list, id], false)?;
-            let answer = json!({"id": id, "deleted": true});
-            ours.print(&answer, |_| {
-                output::line(format!("{kind} `{id}` is removed"));
+        ConnectionCommand::Delete { id } => {
+            client.remove(&[collection, id], false)?;
+            let response = json!({"id": id, "deleted": true});
+            client_args.print(&response, |_| {
+                output::line(format!("deleted {kind} `{id}`"));
             });
         }
-        Action::Test(tried) => return test(ours, &client, kind, list, tried),
+        ConnectionCommand::Test(target) => {
+            return test(client_args, &client, kind, collection, target);
+        }
     }
-    Ok(Exit::Done)
+    Ok(ProcessExit::Success)
 }
 
 fn test(
-    ours: &ClientArguments,
-    client: &Client,
+    client_args: &ClientArgs,
+    client: &ApiClient,
     kind: &str,
-    list: &str,
-    tried: &Tried,
-) -> Result<Exit, Failure> {
-    let answer = match (&tried.id, &tried.file) {
-        (Some(id), _) => client.post(&[list, id, "test"])?,
+    collection: &str,
+    target: &ConnectionTestArgs,
+) -> Result<ProcessExit, CommandError> {
+    let response = match (&target.id, &target.file) {
+        (Some(id), _) => client.post(&[collection, id, "test"])?,
         (None, file) => {
             let document = document::read(file.as_deref().unwrap_or("-".as_ref()))?;
             client
-                .ask(Method::POST, &[list, "test"])
+                .request(Method::POST, &[collection, "test"])
                 .body(&document.value)
-                .from(Places::at(&document, ""))
+                .with_origin(RequestBodyOrigin::at(&document, ""))
                 .send()?
         }
     };
-    let works = answer.body["ok"] == true;
-    ours.print(&answer.body, |probe| print_test(kind, probe));
-    Ok(if works { Exit::Done } else { Exit::Failed })
+    let passed = response.body["ok"] == true;
+    client_args.print(&response.body, |probe| print_test(kind, probe));
+    Ok(if passed {
+        ProcessExit::Success
+    } else {
+        ProcessExit::Failed
+    })
 }
 
 /// Prints the result of a connection test, and each of its findings with the fix.
 fn print_test(kind: &str, probe: &Value) {
     let (step, message) = (cell(&probe["step"]), probe["message"].as_str());
     let findings = probe["findings"].as_array().map_or(&[][..], Vec::as_slice);
-    // Where there are findings, the message only repeats them.
+    // If there are findings, the message only repeats them.
     let message = message.filter(|_| findings.is_empty());
     if probe["ok"] == true {
         let took_ms = &probe["took_ms"];
-        output::line(format!("the {kind} works: {step} ({took_ms} ms)"));
+        output::line(format!("{kind} test passed: {step} ({took_ms} ms)"));
         if let Some(message) = message {
             output::line(format!("warning: {message}"));
         }
     } else {
         let reason = message.map(|text| format!(": {text}")).unwrap_or_default();
-        output::line(format!("the {kind} does not work: {step}{reason}"));
+        output::line(format!("{kind} test failed: {step}{reason}"));
     }
     for finding in findings {
         let level = match finding["weight"].as_str() {
             Some("fault") => "error",
             other => other.unwrap_or("warning"),
         };
-        output::line(format!("{level}: {}", whole(&finding["text"])));
+        output::line(format!("{level}: {}", sanitize(&finding["text"])));
         if finding["mend"].is_string() {
-            output::line(format!("  fix: {}", whole(&finding["mend"])));
+            output::line(format!("  fix: {}", sanitize(&finding["mend"])));
         }
     }
 }
 
 /// Returns text without the control characters that a table's name could smuggle into a terminal.
-fn whole(text: &Value) -> String {
+fn sanitize(text: &Value) -> String {
     let text = text.as_str().unwrap_or_default();
     text.replace(char::is_control, " ")
 }
 
-fn print_list(answer: &Value) {
-    let all = answer["data"].as_array().into_iter().flatten();
+fn print_list(response: &Value) {
+    let all = response["data"].as_array().into_iter().flatten();
     let rows: Vec<_> = all
-        .map(|one| ["id", "type", "name", "worker_id", "changed_at"].map(|name| cell(&one[name])))
+        .map(|item| ["id", "type", "name", "worker_id", "changed_at"].map(|name| cell(&item[name])))
         .collect();
     output::table(["ID", "TYPE", "NAME", "WORKER", "CHANGED"], &rows);
 }

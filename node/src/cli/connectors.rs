@@ -1,16 +1,16 @@
-//! `hermod connectors [KIND]`: what there is, read from the two lists of connectors.
+//! `hermod connectors [KIND]`: describes the available source and sink connectors.
 
 use clap::{Args, Subcommand};
-use hermod_api::Code;
+use hermod_api::ErrorCode;
 use hermod_connectors::{SINKS, SOURCES};
-use hermod_sdk::{Spec, Stability};
+use hermod_sdk::{ConnectorSpec, ConnectorStability};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use super::{OutputArguments, discover};
+use super::{OutputArgs, discover};
 use crate::{
-    failure::{Exit, Failure},
-    output::{self, Form},
+    error::{CommandError, ProcessExit},
+    output::{self, CliOutputFormat},
 };
 
 const AFTER_HELP: &str = "\
@@ -22,32 +22,32 @@ Examples:
   hermod connectors discover --help";
 
 #[derive(Subcommand)]
-enum Action {
-    Discover(discover::Arguments),
+enum ConnectorsCommand {
+    Discover(discover::DiscoverArgs),
 }
 
-/// List connectors, or show one's schema and an example
+/// List connectors, or show the schema and an example for one
 #[derive(Args)]
 #[command(after_help = AFTER_HELP, args_conflicts_with_subcommands = true)]
-pub(super) struct Arguments {
+pub(super) struct ConnectorsArgs {
     #[command(subcommand)]
-    action: Option<Action>,
-    /// Kind of the connector, as `type` in a document
+    action: Option<ConnectorsCommand>,
+    /// Connector kind, as used for `type` in a document
     #[arg(value_name = "KIND")]
     kind: Option<String>,
     #[command(flatten)]
-    output: OutputArguments,
+    output: OutputArgs,
     /// Print reference pages as Markdown
     #[arg(long, conflicts_with = "output")]
     markdown: bool,
 }
 
-/// A connector of either side.
+/// A source or sink connector.
 #[derive(Serialize)]
-struct Connector {
+struct ConnectorListing {
     side: &'static str,
     #[serde(flatten)]
-    spec: Spec,
+    spec: ConnectorSpec,
     #[serde(skip)]
     is_pushed: bool,
     /// The servers that its tests run against.
@@ -57,43 +57,49 @@ struct Connector {
     example: Value,
 }
 
-pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
-    if let Some(Action::Discover(arguments)) = &arguments.action {
+pub(super) fn run(arguments: &ConnectorsArgs) -> Result<ProcessExit, CommandError> {
+    if let Some(ConnectorsCommand::Discover(arguments)) = &arguments.action {
         return discover::run(arguments);
     }
     let mut connectors = all();
     if let Some(kind) = &arguments.kind {
         connectors.retain(|connector| connector.spec.kind == kind);
         if connectors.is_empty() {
-            return Err(unknown(kind));
+            return Err(unknown_connector(kind));
         }
     }
     if arguments.markdown {
         connectors.iter().for_each(print_markdown);
-    } else if arguments.output.output == Form::Json {
-        output::json(&connectors.iter().map(Connector::value).collect::<Vec<_>>());
+    } else if arguments.output.output == CliOutputFormat::Json {
+        output::json(
+            &connectors
+                .iter()
+                .map(ConnectorListing::to_json)
+                .collect::<Vec<_>>(),
+        );
     } else if arguments.kind.is_some() {
-        connectors.iter().for_each(print_one);
+        connectors.iter().for_each(print_details);
     } else {
         print_table(&connectors);
     }
-    Ok(Exit::Done)
+    Ok(ProcessExit::Success)
 }
 
-pub(super) fn unknown(kind: &str) -> Failure {
-    let mut known: Vec<_> = all().iter().map(|connector| connector.spec.kind).collect();
-    known.sort_unstable();
-    known.dedup();
-    let meant = hermod_engine::nearest(kind, known.iter().copied())
-        .map_or_else(String::new, |near| format!("; `{near}` may be meant"));
-    let known = known.join("`, `");
-    let message = format!("there is no connector `{kind}`{meant}; there are `{known}`");
-    Failure::new(Code::Configuration, message)
-        .with_hint("`hermod connectors` lists all, `hermod connectors KIND` shows what one takes")
+pub(super) fn unknown_connector(kind: &str) -> CommandError {
+    let mut kinds: Vec<_> = all().iter().map(|connector| connector.spec.kind).collect();
+    kinds.sort_unstable();
+    kinds.dedup();
+    let suggestion = hermod_engine::nearest(kind, kinds.iter().copied())
+        .map_or_else(String::new, |near| format!(" (did you mean `{near}`?)"));
+    let kinds = kinds.join("`, `");
+    let message =
+        format!("unknown connector `{kind}`{suggestion}; available connectors: `{kinds}`");
+    CommandError::new(ErrorCode::Configuration, message)
+        .with_hint("`hermod connectors` lists all connectors, and `hermod connectors KIND` shows the options of one")
 }
 
-fn all() -> Vec<Connector> {
-    let sources = SOURCES.iter().map(|entry| Connector {
+fn all() -> Vec<ConnectorListing> {
+    let sources = SOURCES.iter().map(|entry| ConnectorListing {
         side: "source",
         spec: entry.spec,
         is_pushed: entry.push.is_some(),
@@ -101,7 +107,7 @@ fn all() -> Vec<Connector> {
         schema: entry.schema(),
         example: entry.example(),
     });
-    let sinks = SINKS.iter().map(|entry| Connector {
+    let sinks = SINKS.iter().map(|entry| ConnectorListing {
         side: "sink",
         spec: entry.spec,
         is_pushed: false,
@@ -112,55 +118,55 @@ fn all() -> Vec<Connector> {
     sources.chain(sinks).collect()
 }
 
-impl Connector {
-    /// Says what can be relied on, in a few words.
-    fn promise(&self) -> String {
+impl ConnectorListing {
+    /// Summarizes the connector's delivery guarantees.
+    fn guarantees(&self) -> String {
         let name = |value: Value| value.as_str().unwrap_or_default().replace('_', " ");
         let mut words = if self.side == "sink" {
             let (confirms, repeats) = (json!(self.spec.confirms), json!(self.spec.repeats));
             vec![format!("confirms {}", name(confirms)), name(repeats)]
         } else if self.spec.rereadable {
-            vec!["can be read again".to_owned()]
+            vec!["replayable".to_owned()]
         } else if self.is_pushed {
-            vec!["pushed to".to_owned()]
+            vec!["push-based".to_owned()]
         } else {
-            vec!["cannot be read again".to_owned()]
+            vec!["not replayable".to_owned()]
         };
-        if self.spec.stability == Stability::Experimental {
+        if self.spec.stability == ConnectorStability::Experimental {
             words.push("experimental".to_owned());
         }
         words.join(", ")
     }
 
-    /// The same, with what it was tried with.
-    fn promise_and_proof(&self) -> String {
-        let proof = self
+    /// Summarizes the guarantees and the servers that the connector was verified with.
+    fn guarantees_and_verification(&self) -> String {
+        let verified = self
             .verified_with
             .map(|with| format!("; verified with {with}"));
-        self.promise() + &proof.unwrap_or_default()
+        self.guarantees() + &verified.unwrap_or_default()
     }
 
-    /// Returns it as JSON, without what does not apply to its side.
-    fn value(&self) -> Value {
+    /// Returns the connector as JSON, omitting fields that do not apply to its side.
+    fn to_json(&self) -> Value {
         let mut value = json!(self);
-        let foreign: &[&str] = if self.side == "sink" {
+        let inapplicable: &[&str] = if self.side == "sink" {
             &["rereadable"]
         } else {
             &["confirms", "repeats", "partial"]
         };
         if let Some(fields) = value.as_object_mut() {
-            fields.retain(|name, _| !foreign.contains(&name.as_str()));
+            fields.retain(|name, _| !inapplicable.contains(&name.as_str()));
         }
         value
     }
 
-    /// Returns the entry as it stands in a document.
-    fn document(&self) -> Value {
+    /// Returns an example entry for a document.
+    fn example_document(&self) -> Value {
         json!({"id": format!("my-{}", self.spec.kind), "type": self.spec.kind, "config": self.example})
     }
 }
 
-fn print_table(connectors: &[Connector]) {
+fn print_table(connectors: &[ConnectorListing]) {
     let rows: Vec<_> = connectors
         .iter()
         .map(|connector| {
@@ -168,19 +174,19 @@ fn print_table(connectors: &[Connector]) {
             [
                 connector.side.to_owned(),
                 spec.kind.to_owned(),
-                connector.promise(),
+                connector.guarantees(),
                 connector.verified_with.unwrap_or("-").to_owned(),
                 spec.summary.to_owned(),
             ]
         })
         .collect();
     output::table(
-        ["SIDE", "KIND", "PROMISE", "VERIFIED WITH", "SUMMARY"],
+        ["SIDE", "KIND", "GUARANTEES", "VERIFIED WITH", "SUMMARY"],
         &rows,
     );
 }
 
-fn print_one(connector: &Connector) {
+fn print_details(connector: &ConnectorListing) {
     let spec = connector.spec;
     output::line(format!(
         "{} `{}`: {}",
@@ -189,34 +195,34 @@ fn print_one(connector: &Connector) {
     output::line(format!(
         "{}\n{}\n\nKeys of `config`:",
         spec.summary,
-        connector.promise_and_proof()
+        connector.guarantees_and_verification()
     ));
     output::table(
-        ["KEY", "TYPE", "DEFAULT", "WHAT"],
+        ["KEY", "TYPE", "DEFAULT", "DESCRIPTION"],
         &rows(&connector.schema, 60),
     );
     output::line("\nExample:");
-    output::json(&connector.document());
+    output::json(&connector.example_document());
     output::line("\nSchema:");
     output::json(&connector.schema);
     output::line("");
 }
 
-fn print_markdown(connector: &Connector) {
+fn print_markdown(connector: &ConnectorListing) {
     let spec = connector.spec;
     output::line(format!(
         "## {} `{}`: {}\n",
         connector.side, spec.kind, spec.title
     ));
-    let promise = connector.promise_and_proof();
-    output::line(format!("{}\n\n*{promise}*\n", spec.summary));
-    output::line("| key | type | default | what |\n|---|---|---|---|");
-    for [key, kind, default, what] in rows(&connector.schema, usize::MAX) {
-        let what = what.replace('|', "\\|");
-        output::line(format!("| `{key}` | {kind} | {default} | {what} |"));
+    let guarantees = connector.guarantees_and_verification();
+    output::line(format!("{}\n\n*{guarantees}*\n", spec.summary));
+    output::line("| key | type | default | description |\n|---|---|---|---|");
+    for [key, kind, default, description] in rows(&connector.schema, usize::MAX) {
+        let description = description.replace('|', "\\|");
+        output::line(format!("| `{key}` | {kind} | {default} | {description} |"));
     }
     output::line("\n```json");
-    output::json(&connector.document());
+    output::json(&connector.example_document());
     output::line("```\n");
 }
 
@@ -224,12 +230,12 @@ fn print_markdown(connector: &Connector) {
 fn rows(schema: &Value, width: usize) -> Vec<[String; 4]> {
     let keys = hermod_sdk::reference_keys(schema).into_iter();
     let rows = keys.map(|key| {
-        let what = if width == usize::MAX {
+        let description = if width == usize::MAX {
             key.what
         } else {
-            output::short(&key.what, width)
+            output::truncate(&key.what, width)
         };
-        [key.path, key.kind, key.default, what]
+        [key.path, key.kind, key.default, description]
     });
     rows.collect()
 }

@@ -1,80 +1,83 @@
-//! `hermod connectors discover KIND [KEY=VALUE …]`: what a source or sink sees on its other side.
+//! `hermod connectors discover KIND [KEY=VALUE …]`: lists the datasets that a source or sink can
+//! access.
 
 use std::path::PathBuf;
 
 use clap::Args;
 use hermod_api::{
-    Code,
-    platform::{Discovery, SampleOf},
+    ErrorCode,
+    platform::{DatasetSampleRequest, DiscoveryResponse},
 };
 use hermod_connectors::{sink, source};
 use serde_json::{Map, Value, json};
 
-use super::{OutputArguments, document};
+use super::{OutputArgs, document};
 use crate::{
-    discovery::{self, Configured},
-    failure::{Exit, Failure},
-    output::{self, Form, cell},
+    discovery::{self, DiscoveryTarget},
+    error::{CommandError, ProcessExit},
+    output::{self, CliOutputFormat, cell},
 };
 
-const AFTER_HELP: &str = "\
-KEY=VALUE is a key of the connector's configuration, as `hermod connectors KIND` lists them. No workflow and no server is needed.
+const AFTER_HELP: &str = "KEY=VALUE sets a connector option, as listed by `hermod connectors KIND`. No workflow or \
+ Hermod server is required.\n\n\
+ Examples:\n  \
+ hermod connectors discover postgres_cdc \
+ connection_string='postgres://hermod@db.example.com/shop'\n  \
+ hermod connectors discover postgres_cdc -f source.yaml --sample public.orders\n  \
+ hermod connectors discover postgres --sink host=db.example.com dbname=warehouse table=x \
+ --output json";
 
-Examples:
-  hermod connectors discover postgres_cdc connection_string='postgres://hermod@db.example.com/shop'
-  hermod connectors discover postgres_cdc -f source.yaml --sample public.orders
-  hermod connectors discover postgres --sink host=db.example.com dbname=warehouse table=x --output json";
-
-/// List what a source or sink sees on its other side: tables with their columns, topics, files
+/// List the tables and columns, topics or files that a source or sink can access
 #[derive(Args)]
 #[command(after_help = AFTER_HELP)]
-pub(super) struct Arguments {
-    /// Kind of the connector, as `type` in a document
+pub(super) struct DiscoverArgs {
+    /// Connector kind, as used for `type` in a document
     #[arg(value_name = "KIND")]
     kind: String,
-    /// Keys of its configuration
+    /// Connector options
     #[arg(value_name = "KEY=VALUE")]
     settings: Vec<String>,
-    /// A document {type, config} whose keys hold where none is given
+    /// A document {type, config} that supplies options not given on the command line
     #[arg(short, long, value_name = "FILE")]
     file: Option<PathBuf>,
-    /// Look as a sink of this kind, where there is a source too
+    /// Use the sink of this kind if there is also a source
     #[arg(long)]
     sink: bool,
-    /// Show a few messages of one of them, as they would come
+    /// Show sample messages from this dataset
     #[arg(long, value_name = "NAME")]
     sample: Option<String>,
     #[command(flatten)]
-    output: OutputArguments,
+    output: OutputArgs,
 }
 
-pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
-    let configured = configured(arguments)?;
+pub(super) fn run(arguments: &DiscoverArgs) -> Result<ProcessExit, CommandError> {
+    let configured = load_config(arguments)?;
     let sample = arguments
         .sample
         .clone()
-        .map(|dataset| SampleOf::new(dataset, 5));
+        .map(|dataset| DatasetSampleRequest::new(dataset, 5));
     let runtime = tokio::runtime::Runtime::new()
-        .map_err(|error| Failure::new(Code::Configuration, error.to_string()))?;
-    let found = runtime.block_on(discovery::discover(configured, sample));
-    let found = found.map_err(|message| Failure::new(Code::Configuration, message))?;
-    if arguments.output.output == Form::Json {
-        output::json(&found);
+        .map_err(|error| CommandError::new(ErrorCode::Configuration, error.to_string()))?;
+    let discovery = runtime.block_on(discovery::discover(configured, sample));
+    let discovery =
+        discovery.map_err(|message| CommandError::new(ErrorCode::Configuration, message))?;
+    if arguments.output.output == CliOutputFormat::Json {
+        output::json(&discovery);
     } else {
-        print(&found);
+        print(&discovery);
     }
-    Ok(Exit::Done)
+    Ok(ProcessExit::Success)
 }
 
 /// Reads the configuration from the arguments and the file.
-fn configured(arguments: &Arguments) -> Result<Configured, Failure> {
+fn load_config(arguments: &DiscoverArgs) -> Result<DiscoveryTarget, CommandError> {
     let mut config = match &arguments.file {
         Some(file) => {
             let document = document::read(file)?;
             let config = document.value.get("config").cloned();
             let Value::Object(config) = config.unwrap_or(document.value) else {
-                let message = format!("`{}` holds no configuration", file.display());
-                return Err(Failure::new(Code::Configuration, message));
+                let message = format!("`{}` contains no configuration object", file.display());
+                return Err(CommandError::new(ErrorCode::Configuration, message));
             };
             config
         }
@@ -83,9 +86,10 @@ fn configured(arguments: &Arguments) -> Result<Configured, Failure> {
     for setting in &arguments.settings {
         let (key, value) = setting.split_once('=').ok_or_else(|| {
             let message = format!("`{setting}` is not of the form KEY=VALUE");
-            Failure::new(Code::Configuration, message)
+            CommandError::new(ErrorCode::Configuration, message)
         })?;
-        // A list or an object stands as JSON; all else is text, which becomes what the key asks for.
+        // Arrays and objects are given as JSON. Anything else is a string, which is coerced to the
+        // key's type.
         let parsed = value
             .starts_with(['[', '{'])
             .then(|| serde_json::from_str(value).ok());
@@ -93,32 +97,32 @@ fn configured(arguments: &Arguments) -> Result<Configured, Failure> {
         config.insert(key.to_owned(), value);
     }
     let config = Value::Object(config);
-    let refused = |problems: hermod_sdk::Problems| {
+    let invalid = |problems: hermod_sdk::ConfigProblems| {
         let all: Vec<String> = problems.iter().map(ToString::to_string).collect();
-        Failure::new(Code::Configuration, all.join("\n"))
+        CommandError::new(ErrorCode::Configuration, all.join("\n"))
     };
     let kind = arguments.kind.as_str();
     match (source(kind).filter(|_| !arguments.sink), sink(kind)) {
-        (Some(entry), _) => entry.configure(&config).map(Configured::Source),
-        (None, Some(entry)) => entry.configure(&config).map(Configured::Sink),
-        (None, None) => return Err(super::connectors::unknown(kind)),
+        (Some(entry), _) => entry.configure(&config).map(DiscoveryTarget::Source),
+        (None, Some(entry)) => entry.configure(&config).map(DiscoveryTarget::Sink),
+        (None, None) => return Err(super::connectors::unknown_connector(kind)),
     }
-    .map_err(refused)
+    .map_err(invalid)
 }
 
-fn print(found: &Discovery) {
-    if !found.sample.is_empty() {
-        return found.sample.iter().for_each(output::json);
+fn print(discovery: &DiscoveryResponse) {
+    if !discovery.sample.is_empty() {
+        return discovery.sample.iter().for_each(output::json);
     }
-    let rows: Vec<_> = found
+    let rows: Vec<_> = discovery
         .datasets
         .iter()
         .map(|dataset| {
-            let of_key = |column: &&Value| column["key"] == true;
+            let is_key = |column: &&Value| column["key"] == true;
             let key: Vec<String> = dataset
                 .columns
                 .iter()
-                .filter(of_key)
+                .filter(is_key)
                 .map(|column| cell(&column["name"]))
                 .collect();
             let name = match dataset.schema.as_str() {
@@ -136,18 +140,15 @@ fn print(found: &Discovery) {
         })
         .collect();
     output::table(["NAME", "KIND", "ROWS", "BYTES", "COLUMNS", "KEY"], &rows);
-    for dataset in &found.datasets {
+    for dataset in &discovery.datasets {
         for finding in &dataset.findings {
-            let mend = finding
-                .mend
-                .as_ref()
-                .map(|mend| format!("; to mend it: {mend}"));
+            let fix = finding.mend.as_ref().map(|fix| format!("; fix: {fix}"));
             output::line(format!(
-                "{} of {}: {}{}",
+                "{} for {}: {}{}",
                 finding.weight,
                 dataset.name,
                 finding.text,
-                mend.unwrap_or_default()
+                fix.unwrap_or_default()
             ));
         }
     }

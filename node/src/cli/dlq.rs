@@ -1,151 +1,156 @@
-//! `hermod dlq`: dead letters, on a server, on the node of a data directory, or in a directory that nobody uses.
+//! `hermod dlq`: manages dead letters through a server, through the node running on a data
+//! directory, or directly in an unused data directory.
 
-mod here;
 mod job;
-mod line;
-mod order;
+mod local;
+mod operation;
 mod print;
 mod remote;
+mod view;
 
 use clap::{Args, Subcommand};
-use hermod_api::Code;
+use hermod_api::ErrorCode;
 
-use super::OutputArguments;
+use super::OutputArgs;
 use crate::{
-    client::{self, Account, Client, SERVER_VARIABLE},
-    config::Config,
-    failure::{Exit, Failure},
-    output::{self, Form},
+    client::{self, ApiClient, SERVER_VARIABLE, SavedLogin},
+    config::NodeConfig,
+    error::{CommandError, ProcessExit},
+    output::{self, CliOutputFormat},
 };
-use order::{Order, Range, Which};
+use operation::{DlqOperation, DlqSelection, DlqSeqRange};
 
-const AFTER_HELP: &str = "\
-Who is asked: the server of `--server`; else the data directory of `--data-dir`; else the server of HERMOD_SERVER; else the
-data directory, if it is there; else the server that one is logged in to. On a data directory's running node the command
-asks through DATA/control.sock; otherwise it opens DATA itself. A server answers for all its nodes; numbers are of one.
-
-Examples:
-  hermod dlq list
-  hermod dlq list --workflow orders --output json
-  hermod dlq show 17
-  hermod dlq replay 17 20-35
-  hermod dlq discard --all --workflow orders
-  hermod dlq groups --workflow orders
-  hermod dlq list --server https://hermod.example.org --workflow orders
-  hermod dlq replay --server https://hermod.example.org --workflow orders --node node-1 20-35
-  hermod dlq replay --server https://hermod.example.org --workflow orders --all --sink warehouse --rate 100
-  hermod dlq replay --server https://hermod.example.org --workflow orders --all --reason 'row # is refused' --dry-run
-  hermod dlq jobs --server https://hermod.example.org";
+const AFTER_HELP: &str = "The target is the first of: `--server`, `--data-dir`, HERMOD_SERVER, the data directory if it \
+ exists, and the server you\n\
+ are logged in to. If a node is running on the data directory, the command connects to \
+ DATA/control.sock; otherwise it\n\
+ opens DATA directly. A server responds for all of its nodes, but sequence numbers are per \
+ node.\n\n\
+ Examples:\n  \
+ hermod dlq list\n  \
+ hermod dlq list --workflow orders --output json\n  \
+ hermod dlq show 17\n  \
+ hermod dlq replay 17 20-35\n  \
+ hermod dlq discard --all --workflow orders\n  \
+ hermod dlq groups --workflow orders\n  \
+ hermod dlq list --server https://hermod.example.org --workflow orders\n  \
+ hermod dlq replay --server https://hermod.example.org --workflow orders --node node-1 20-35\n  \
+ hermod dlq replay --server https://hermod.example.org --workflow orders --all --sink warehouse \
+ --rate 100\n  \
+ hermod dlq replay --server https://hermod.example.org --workflow orders --all --reason 'row # \
+ was rejected' --dry-run\n  \
+ hermod dlq jobs --server https://hermod.example.org";
 
 /// List, count, show, replay or discard dead letters
 #[derive(Args)]
 #[command(after_help = AFTER_HELP)]
-pub(super) struct Arguments {
-    /// Address of the server to ask, for all its nodes
+pub(super) struct DlqArgs {
+    /// Server URL; covers all of its nodes
     #[arg(long, value_name = "URL", global = true)]
     server: Option<String>,
     #[command(subcommand)]
-    action: Action,
+    action: DlqCommand,
 }
 
 #[derive(Subcommand)]
-enum Action {
-    /// List dead letters, the open ones unless told otherwise
+enum DlqCommand {
+    /// List dead letters (only open ones by default)
     List {
         #[command(flatten)]
-        common: Common,
-        /// First number to list
+        common: DlqScopeArgs,
+        /// First sequence number to list
         #[arg(long, value_name = "SEQ", default_value_t = 0)]
         from: u64,
-        /// Most to list
+        /// Maximum number of dead letters to list
         #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..=10_000))]
         limit: u64,
-        /// List replayed and discarded ones too
+        /// Include replayed and discarded dead letters
         #[arg(long)]
         closed: bool,
         #[command(flatten)]
-        filter: Filter,
+        filter: DlqFilterArgs,
     },
-    /// Count the open ones by their cause
+    /// Count open dead letters by cause
     Groups {
         #[command(flatten)]
-        common: Common,
+        common: DlqScopeArgs,
     },
     /// Show one dead letter with its message
     Show {
         #[command(flatten)]
-        common: Common,
-        /// Its number
+        common: DlqScopeArgs,
+        /// Sequence number
         #[arg(value_name = "SEQ")]
         seq: u64,
     },
-    /// Put dead letters back into their workflow as new messages
+    /// Replay dead letters into their workflow as new messages
     Replay {
         #[command(flatten)]
-        common: Common,
+        common: DlqScopeArgs,
         #[command(flatten)]
-        chosen: Chosen,
+        chosen: DlqSelectionArgs,
         #[command(flatten)]
-        filter: Filter,
+        filter: DlqFilterArgs,
         #[command(flatten)]
-        pace: Pace,
+        pace: DlqJobArgs,
     },
-    /// Drop dead letters for good
+    /// Permanently discard dead letters
     Discard {
         #[command(flatten)]
-        common: Common,
+        common: DlqScopeArgs,
         #[command(flatten)]
-        chosen: Chosen,
+        chosen: DlqSelectionArgs,
         #[command(flatten)]
-        filter: Filter,
+        filter: DlqFilterArgs,
         #[command(flatten)]
-        pace: Pace,
+        pace: DlqJobArgs,
     },
-    /// On a server: list the latest replays and discards of many
+    /// List recent bulk replay and discard jobs (server only)
     Jobs {
         #[command(flatten)]
-        common: Common,
+        common: DlqScopeArgs,
     },
-    /// On a server: end one of them; what is done is done
+    /// Cancel a job without undoing completed work (server only)
     Cancel {
-        /// Its id
+        /// Job ID
         #[arg(value_name = "JOB")]
         job: String,
         #[command(flatten)]
-        output: OutputArguments,
+        output: OutputArgs,
     },
 }
 
 #[derive(Args)]
-struct Common {
-    /// Id of the workflow; may be left out where only one has dead letters, and to list those of all
+struct DlqScopeArgs {
+    /// Workflow ID; optional if only one workflow has dead letters, or to list those of all
+    /// workflows
     #[arg(long, value_name = "ID")]
     workflow: Option<String>,
-    /// On a server: only those of this node
+    /// Only dead letters on this node (server only)
     #[arg(long, value_name = "NAME")]
     node: Option<String>,
     #[command(flatten)]
-    output: OutputArguments,
+    output: OutputArgs,
 }
 
-/// What a server can choose by.
+/// Filters that only a server supports.
 #[derive(Args)]
-struct Filter {
-    /// On a server: only those that this sink did not get
+struct DlqFilterArgs {
+    /// Only dead letters that were not delivered to this sink (server only)
     #[arg(long, value_name = "ID")]
     sink: Option<String>,
-    /// On a server: only those of this kind of failure
+    /// Only dead letters with this kind of failure (server only)
     #[arg(long, value_name = "KIND")]
     kind: Option<String>,
-    /// On a server: only those that failed at this sink or node
+    /// Only dead letters that failed at this sink or step (server only)
     #[arg(long, value_name = "ID")]
     origin: Option<String>,
-    /// On a server: only those that failed for this reason, as `groups` shows it
+    /// Only dead letters with this reason, as shown by `groups` (server only)
     #[arg(long, value_name = "TEXT")]
     reason: Option<String>,
 }
 
-impl Filter {
+impl DlqFilterArgs {
     const NONE: Self = Self {
         sink: None,
         kind: None,
@@ -159,18 +164,18 @@ impl Filter {
     }
 }
 
-/// How many are changed at once.
+/// Options for bulk replay and discard jobs.
 #[derive(Args)]
-struct Pace {
-    /// On a server: so many a second at most
+struct DlqJobArgs {
+    /// Maximum number of dead letters per second (server only)
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=100_000))]
     rate: Option<u32>,
-    /// On a server: only say how many there are, and where they would go
+    /// Only show how many dead letters match and where they would go (server only)
     #[arg(long)]
     dry_run: bool,
 }
 
-impl Pace {
+impl DlqJobArgs {
     const NONE: Self = Self {
         rate: None,
         dry_run: false,
@@ -183,157 +188,168 @@ impl Pace {
 
 #[derive(Args)]
 #[group(required = true, multiple = false)]
-struct Chosen {
-    /// Numbers and ranges, such as `17 20-35`
+struct DlqSelectionArgs {
+    /// Sequence numbers and ranges, such as `17 20-35`
     #[arg(value_name = "SEQ")]
-    seqs: Vec<Range>,
-    /// All that are open
+    seqs: Vec<DlqSeqRange>,
+    /// All open dead letters
     #[arg(long)]
     all: bool,
 }
 
-/// Does what is asked; `named` says whether `--data-dir` was given.
-pub(super) fn run(config: &Config, named: bool, arguments: &Arguments) -> Result<Exit, Failure> {
-    let client = client(config, named, arguments)?;
-    let wanted = match (&arguments.action, &client) {
-        (Action::Jobs { common }, Some(client)) => {
+/// Runs the subcommand. `data_dir_given` is true if `--data-dir` was given.
+pub(super) fn run(
+    config: &NodeConfig,
+    data_dir_given: bool,
+    arguments: &DlqArgs,
+) -> Result<ProcessExit, CommandError> {
+    let client = client(config, data_dir_given, arguments)?;
+    let request = match (&arguments.action, &client) {
+        (DlqCommand::Jobs { common }, Some(client)) => {
             job::list(client, common.workflow.as_deref(), common.output.output)?;
-            return Ok(Exit::Done);
+            return Ok(ProcessExit::Success);
         }
-        (Action::Cancel { job, output }, Some(client)) => {
+        (DlqCommand::Cancel { job, output }, Some(client)) => {
             job::cancel(client, job, output.output)?;
-            return Ok(Exit::Done);
+            return Ok(ProcessExit::Success);
         }
-        (action, _) => wanted(action),
+        (action, _) => invocation(action),
     };
-    let Some(Wanted {
+    let Some(DlqInvocation {
         common,
         filter,
         pace,
-        order,
-    }) = wanted
+        operation,
+    }) = request
     else {
-        return Err(only_on_a_server("`jobs` and `cancel` are about work"));
+        return Err(server_required("`jobs` and `cancel`"));
     };
     if let Some(client) = client {
-        let asked = remote::Asked {
+        let context = remote::RemoteDlq {
             client: &client,
             workflow: common.workflow.as_deref(),
             node: common.node.as_deref(),
             filter,
             pace,
         };
-        remote::run(&asked, &order, common.output.output)?;
-        return Ok(Exit::Done);
+        remote::run(&context, &operation, common.output.output)?;
+        return Ok(ProcessExit::Success);
     }
     if common.node.is_some() || !filter.is_none() || !pace.is_none() {
-        let message = "`--node`, `--sink`, `--kind`, `--origin`, `--reason`, `--rate` and `--dry-run` are for dead letters";
-        return Err(only_on_a_server(message));
+        let message =
+            "`--node`, `--sink`, `--kind`, `--origin`, `--reason`, `--rate` and `--dry-run`";
+        return Err(server_required(message));
     }
-    let answer = here::run(&config.data_dir, common.workflow.as_deref(), &order)?;
+    let response = local::run(&config.data_dir, common.workflow.as_deref(), &operation)?;
     match common.output.output {
-        Form::Json => output::json(&answer),
-        Form::Table => print::answer(&order, &answer)?,
+        CliOutputFormat::Json => output::json(&response),
+        CliOutputFormat::Table => print::result(&operation, &response)?,
     }
-    Ok(Exit::Done)
+    Ok(ProcessExit::Success)
 }
 
-fn only_on_a_server(what: &str) -> Failure {
-    Failure::new(Code::Configuration, format!("{what} of a server"))
-        .with_hint("name the server with `--server`, or leave them out")
+fn server_required(what: &str) -> CommandError {
+    CommandError::new(ErrorCode::Configuration, format!("{what} require a server"))
+        .with_hint("specify the server with `--server`, or omit them")
 }
 
-/// Returns a client if a server is meant, nothing if a data directory is.
-fn client(config: &Config, named: bool, arguments: &Arguments) -> Result<Option<Client>, Failure> {
+/// Returns a client if the target is a server, or `None` if it is a data directory.
+fn client(
+    config: &NodeConfig,
+    data_dir_given: bool,
+    arguments: &DlqArgs,
+) -> Result<Option<ApiClient>, CommandError> {
     let server = arguments.server.as_deref();
-    if server.is_some() && named {
-        let message = "`--server` and `--data-dir` name two places";
-        return Err(Failure::new(Code::Configuration, message).with_hint("name one of them"));
+    if server.is_some() && data_dir_given {
+        let message = "`--server` and `--data-dir` cannot be used together";
+        return Err(CommandError::new(ErrorCode::Configuration, message)
+            .with_hint("specify only one of them"));
     }
-    let here = named || client::variable(SERVER_VARIABLE).is_none() && config.data_dir.is_dir();
-    if server.is_none() && here {
+    let is_local =
+        data_dir_given || client::env_var(SERVER_VARIABLE).is_none() && config.data_dir.is_dir();
+    if server.is_none() && is_local {
         return Ok(None);
     }
-    let anybody = server.is_some() || client::variable(SERVER_VARIABLE).is_some();
-    if !anybody && Account::read()?.is_none() {
-        // What is wrong with the directory is said.
+    let server_given = server.is_some() || client::env_var(SERVER_VARIABLE).is_some();
+    if !server_given && SavedLogin::read()?.is_none() {
+        // Fall back to the data directory so that its error is reported.
         return Ok(None);
     }
-    Client::signed_in(server).map(Some)
+    ApiClient::signed_in(server).map(Some)
 }
 
-/// What is wanted of dead letters.
-struct Wanted<'a> {
-    common: &'a Common,
-    filter: &'a Filter,
-    pace: &'a Pace,
-    order: Order,
+/// A dead-letter operation with its options.
+struct DlqInvocation<'a> {
+    common: &'a DlqScopeArgs,
+    filter: &'a DlqFilterArgs,
+    pace: &'a DlqJobArgs,
+    operation: DlqOperation,
 }
 
-/// Returns what is wanted of dead letters; `None` where it is about jobs.
-fn wanted(action: &Action) -> Option<Wanted<'_>> {
-    let simply = |common, order| Wanted {
+/// Converts a subcommand to an invocation. Returns `None` for job commands.
+fn invocation(action: &DlqCommand) -> Option<DlqInvocation<'_>> {
+    let basic = |common, operation| DlqInvocation {
         common,
-        filter: &Filter::NONE,
-        pace: &Pace::NONE,
-        order,
+        filter: &DlqFilterArgs::NONE,
+        pace: &DlqJobArgs::NONE,
+        operation,
     };
     Some(match action {
-        Action::List {
+        DlqCommand::List {
             common,
             from,
             limit,
             closed,
             filter,
         } => {
-            let order = Order::List {
+            let operation = DlqOperation::List {
                 from: *from,
                 limit: *limit,
                 closed: *closed,
             };
-            Wanted {
+            DlqInvocation {
                 filter,
-                ..simply(common, order)
+                ..basic(common, operation)
             }
         }
-        Action::Groups { common } => simply(common, Order::Groups),
-        Action::Show { common, seq } => simply(common, Order::Show { seq: *seq }),
-        Action::Replay {
+        DlqCommand::Groups { common } => basic(common, DlqOperation::Groups),
+        DlqCommand::Show { common, seq } => basic(common, DlqOperation::Show { seq: *seq }),
+        DlqCommand::Replay {
             common,
-            chosen,
+            chosen: selection,
             filter,
             pace,
-        } => Wanted {
+        } => DlqInvocation {
             common,
             filter,
             pace,
-            order: Order::Replay {
-                which: chosen.into(),
+            operation: DlqOperation::Replay {
+                selection: selection.into(),
             },
         },
-        Action::Discard {
+        DlqCommand::Discard {
             common,
-            chosen,
+            chosen: selection,
             filter,
             pace,
-        } => Wanted {
+        } => DlqInvocation {
             common,
             filter,
             pace,
-            order: Order::Discard {
-                which: chosen.into(),
+            operation: DlqOperation::Discard {
+                selection: selection.into(),
             },
         },
-        Action::Jobs { .. } | Action::Cancel { .. } => return None,
+        DlqCommand::Jobs { .. } | DlqCommand::Cancel { .. } => return None,
     })
 }
 
-impl From<&Chosen> for Which {
-    fn from(chosen: &Chosen) -> Self {
-        if chosen.all {
-            Which::AllOpen
+impl From<&DlqSelectionArgs> for DlqSelection {
+    fn from(selection: &DlqSelectionArgs) -> Self {
+        if selection.all {
+            DlqSelection::AllOpen
         } else {
-            Which::These(chosen.seqs.clone())
+            DlqSelection::Ranges(selection.seqs.clone())
         }
     }
 }

@@ -1,50 +1,51 @@
-//! Documents that are sent to a server.
+//! Reads documents to send to a server.
 
 use std::path::Path;
 
-use hermod_api::Code;
+use hermod_api::ErrorCode;
 use serde_json::{Map, Value};
 
 use crate::{
-    bundle::{self, Document, Severity},
-    failure::{Detail, Failure},
+    bundle::{self, FileFindingSeverity, ParsedDocument},
+    error::{CommandError, ErrorDetail},
 };
 
-/// Reads a file that holds an object.
-pub(super) fn read(file: &Path) -> Result<Document, Failure> {
-    let document = bundle::read(file).map_err(|finding| refused(vec![Detail::from(&finding)]))?;
+/// Reads a file that contains an object.
+pub(super) fn read(file: &Path) -> Result<ParsedDocument, CommandError> {
+    let document =
+        bundle::read(file).map_err(|finding| invalid(vec![ErrorDetail::from(&finding)]))?;
     if document.value.is_object() {
         Ok(document)
     } else {
-        Err(refused_at(&document, "", "is not an object"))
+        Err(invalid_at(&document, "", "must be an object"))
     }
 }
 
-/// Returns the object at a pointer of a file.
+/// Returns the object at `pointer` in a document.
 pub(super) fn object<'a>(
-    document: &'a Document,
+    document: &'a ParsedDocument,
     pointer: &str,
-) -> Result<&'a Map<String, Value>, Failure> {
+) -> Result<&'a Map<String, Value>, CommandError> {
     let found = document.value.pointer(pointer).and_then(Value::as_object);
-    found.ok_or_else(|| refused_at(document, pointer, "must be an object"))
+    found.ok_or_else(|| invalid_at(document, pointer, "must be an object"))
 }
 
-/// Returns the id of the object at a pointer of a file.
-pub(super) fn id<'a>(document: &'a Document, pointer: &str) -> Result<&'a str, Failure> {
+/// Returns the ID of the object at `pointer` in a document.
+pub(super) fn id<'a>(document: &'a ParsedDocument, pointer: &str) -> Result<&'a str, CommandError> {
     let id = object(document, pointer)?.get("id").and_then(Value::as_str);
     id.filter(|id| !id.is_empty())
-        .ok_or_else(|| refused_at(document, pointer, "`id` is missing; it says what is meant"))
+        .ok_or_else(|| invalid_at(document, pointer, "`id` is required"))
 }
 
-/// Refuses a document because of one value.
-pub(super) fn refused_at(document: &Document, pointer: &str, message: &str) -> Failure {
-    let finding = document.at(Severity::Error, pointer, message);
-    refused(vec![Detail::from(&finding)])
+/// Creates a failure for one invalid value in a document.
+pub(super) fn invalid_at(document: &ParsedDocument, pointer: &str, message: &str) -> CommandError {
+    let finding = document.finding_at(FileFindingSeverity::Error, pointer, message);
+    invalid(vec![ErrorDetail::from(&finding)])
 }
 
-/// Refuses documents.
-pub(super) fn refused(details: Vec<Detail>) -> Failure {
-    Failure::new(Code::Document, "the document cannot be used")
+/// Creates a failure for invalid documents.
+pub(super) fn invalid(details: Vec<ErrorDetail>) -> CommandError {
+    CommandError::new(ErrorCode::Document, "the document is invalid")
         .with_details(details)
-        .with_hint("mend what is named; nothing was sent")
+        .with_hint("fix the listed errors; nothing was sent")
 }

@@ -1,80 +1,80 @@
-//! `hermod explain CODE`: what an error means and what to do.
+//! `hermod explain CODE`: shows the cause and fix of an error.
 
 use clap::Args;
-use hermod_api::Code;
+use hermod_api::ErrorCode;
 
 use crate::{
-    failure::{Exit, Failure},
+    error::{CommandError, ProcessExit},
     output,
 };
 
-const AFTER_HELP: &str = "\
-Examples:
-  hermod explain              every code with its title
-  hermod explain HMD-0012
-  hermod explain 12";
+const AFTER_HELP: &str = "Examples:\n  \
+ hermod explain              list all codes with their titles\n  \
+ hermod explain HMD-0012\n  \
+ hermod explain 12";
 
-/// Where pages lead that are not built in.
-const BOOK: &str = concat!(env!("CARGO_PKG_REPOSITORY"), "/blob/main/docs/");
+/// Base URL of the documentation pages that are not built in.
+const DOCS_URL: &str = concat!(env!("CARGO_PKG_REPOSITORY"), "/blob/main/docs/");
 
-/// Say what an error code means and what to do
+/// Explain an error code and how to fix it
 #[derive(Args)]
 #[command(after_help = AFTER_HELP)]
-pub(super) struct Arguments {
-    /// The code, as an error shows it; all are listed without one
+pub(super) struct ExplainArgs {
+    /// Error code; omit it to list all codes
     #[arg(value_name = "CODE")]
     code: Option<String>,
 }
 
-pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
+pub(super) fn run(arguments: &ExplainArgs) -> Result<ProcessExit, CommandError> {
     let Some(text) = &arguments.code else {
-        let rows = Code::ALL.map(|code| [code.text().to_owned(), code.title().to_owned()]);
+        let rows = ErrorCode::ALL.map(|code| [code.text().to_owned(), code.title().to_owned()]);
         output::table(["CODE", "ERROR"], &rows);
-        return Ok(Exit::Done);
+        return Ok(ProcessExit::Success);
     };
-    let code = Code::parse(text).ok_or_else(|| {
-        let message = format!("there is no error code `{text}`");
-        Failure::new(Code::Configuration, message)
-            .with_hint("`hermod explain` lists all; a newer version may have more")
+    let code = ErrorCode::parse(text).ok_or_else(|| {
+        let message = format!("unknown error code `{text}`");
+        CommandError::new(ErrorCode::Configuration, message)
+            .with_hint("`hermod explain` lists all codes; a newer version may have more")
     })?;
-    output::line(with_places(code.page()).trim_end());
-    Ok(Exit::Done)
+    output::line(expand_links(code.page()).trim_end());
+    Ok(ProcessExit::Success)
 }
 
-/// Returns a page with its links as a terminal can follow them: other codes as commands, the rest as addresses.
-fn with_places(page: &str) -> String {
+/// Rewrites a page's links for the terminal: links to other codes become commands, and the rest
+/// become URLs.
+fn expand_links(page: &str) -> String {
     let mut text = String::new();
     let mut rest = page;
     while let Some(link) = next_link(rest) {
-        text += &rest[..link.at];
+        text += &rest[..link.start];
         text += link.text;
-        let is_code = Code::ALL
+        let linked_code = ErrorCode::ALL
             .iter()
             .find(|code| link.target == format!("{}.md", code.text()));
-        text += &match is_code {
+        text += &match linked_code {
             Some(code) => format!(" (`hermod explain {}`)", code.text()),
             None if link.target.contains("://") => format!(" ({})", link.target),
-            None => format!(" ({BOOK}{})", link.target.trim_start_matches("../")),
+            None => format!(" ({DOCS_URL}{})", link.target.trim_start_matches("../")),
         };
         rest = &rest[link.end..];
     }
     text + rest
 }
 
-/// A link of Markdown, and where it stands.
-struct Link<'a> {
-    at: usize,
+/// A Markdown link and its position.
+struct MarkdownLink<'a> {
+    start: usize,
     text: &'a str,
     target: &'a str,
     end: usize,
 }
 
-fn next_link(page: &str) -> Option<Link<'_>> {
+fn next_link(page: &str) -> Option<MarkdownLink<'_>> {
     let middle = page.find("](")?;
     let at = page[..middle].rfind('[')?;
     let end = middle + page[middle..].find(')')? + 1;
-    Some(Link {
-        at,
+    Some(MarkdownLink {
+        start: at,
         text: &page[at + 1..middle],
         target: &page[middle + 2..end - 1],
         end,
@@ -86,17 +86,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn links_lead_to_where_a_terminal_can_go() {
+    fn expands_links_for_terminal() {
         let page =
             "See [that](HMD-0012.md), [the log](../log.md#after-damage) and [x](https://x.org/).\n";
         assert_eq!(
-            with_places(page),
+            expand_links(page),
             format!(
-                "See that (`hermod explain HMD-0012`), the log ({BOOK}log.md#after-damage) and x (https://x.org/).\n"
+                "See that (`hermod explain HMD-0012`), the log ({DOCS_URL}log.md#after-damage) and x (https://x.org/).\n"
             )
         );
-        for code in Code::ALL {
-            assert!(!with_places(code.page()).contains("]("), "{}", code.text());
+        for code in ErrorCode::ALL {
+            assert!(!expand_links(code.page()).contains("]("), "{}", code.text());
         }
     }
 }

@@ -1,4 +1,4 @@
-//! `hermod import FILE…`: workflows of the Go Hermod as documents of this one.
+//! `hermod import FILE…`: converts workflows from the Go version of Hermod.
 
 use std::{
     fs::{self, OpenOptions},
@@ -8,63 +8,67 @@ use std::{
 };
 
 use clap::Args;
-use hermod_api::Code;
-use hermod_engine::{RemarkKind, import};
+use hermod_api::ErrorCode;
+use hermod_engine::{ImportRemarkKind, import};
 use serde_json::Value;
 
 use crate::{
-    bundle::{self, Severity},
-    failure::{Detail, Exit, Failure},
+    bundle::{self, FileFindingSeverity},
+    error::{CommandError, ErrorDetail, ProcessExit},
     output,
 };
 
-const AFTER_HELP: &str = "\
-FILE is what the Go Hermod gives out: the export of a workflow (`GET /api/workflows/ID/export`), a backup
-(`GET /api/backup/export`), an answer of its API, or a list of these. What was left out or is different here is said on
-standard error, each with its line. A node without an equal becomes one of type `unfinished`, which says what to do: such a
-workflow is refused until it has another one in its place. Nothing is connected to, and no secret is shown.
+const AFTER_HELP: &str = "FILE is output from the Go version of Hermod: a workflow export \
+ (`GET /api/workflows/ID/export`), a backup\n\
+ (`GET /api/backup/export`), an API response, or an array of these. Anything that is omitted or \
+ behaves differently is\n\
+ reported on standard error with its line number. A step with no equivalent becomes a step of \
+ type `unfinished` that\n\
+ describes what to do; the workflow is rejected until you replace it. No connections are made \
+ and no secrets are shown.\n\n\
+ Exit code: 0 if everything was imported, 1 if something was omitted, 2 if a file contains no \
+ workflow or nothing could\n\
+ be written.\n\n\
+ Examples:\n  \
+ hermod import exported.json -o orders.yaml\n  \
+ hermod import backup.json -o workflows/\n  \
+ hermod import exported.json | hermod validate -";
 
-Exit code: 0 if all was carried over, 1 if something was left out, 2 if there is no workflow in a file or nothing could be
-written.
-
-Examples:
-  hermod import exported.json -o orders.yaml
-  hermod import backup.json -o workflows/
-  hermod import exported.json | hermod validate -";
-
-/// Turn workflows of the Go Hermod into documents of this one
+/// Convert workflows from the Go version of Hermod
 #[derive(Args)]
 #[command(after_help = AFTER_HELP)]
-pub(super) struct Arguments {
-    /// What was exported (*.json, *.yaml, *.yml, `-` for standard input), or directories of it
+pub(super) struct ImportArgs {
+    /// Exported files (*.json, *.yaml, *.yml, `-` for standard input), or directories that contain
+    /// them
     #[arg(value_name = "FILE|DIR", required = true)]
     files: Vec<PathBuf>,
-    /// File that is written (*.json, *.yaml, *.yml), or a directory for a file of each workflow [default: standard output]
+    /// Output file (*.json, *.yaml, *.yml), or a directory for one file per workflow [default:
+    /// standard output]
     #[arg(short, long, value_name = "OUT")]
     out: Option<PathBuf>,
 }
 
-pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
+pub(super) fn run(arguments: &ImportArgs) -> Result<ProcessExit, CommandError> {
     let (mut documents, mut is_complete) = (Vec::new(), true);
     for file in files(&arguments.files)? {
         let document = bundle::read(&file)
-            .map_err(|finding| unusable("a file cannot be read", &finding.to_string()))?;
+            .map_err(|finding| import_failure("cannot read a file", &finding.to_string()))?;
         let imported = import(&document.value, &bundle::catalog());
         for remark in &imported.remarks {
             let severity = match remark.kind {
-                RemarkKind::LeftOut => Severity::Error,
-                _ => Severity::Warning,
+                ImportRemarkKind::LeftOut => FileFindingSeverity::Error,
+                _ => FileFindingSeverity::Warning,
             };
             output::error_line(
                 document
-                    .at(severity, &remark.pointer, &remark.message)
+                    .finding_at(severity, &remark.pointer, &remark.message)
                     .to_string(),
             );
         }
         if imported.documents.is_empty() {
-            return Err(unusable(
+            return Err(import_failure(
                 "nothing was imported",
-                &format!("{}: holds no workflow", file.display()),
+                &format!("{}: contains no workflow", file.display()),
             ));
         }
         is_complete &= imported.is_complete();
@@ -72,26 +76,26 @@ pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     }
     write(&documents, arguments.out.as_deref())?;
     Ok(if is_complete {
-        Exit::Done
+        ProcessExit::Success
     } else {
-        Exit::Failed
+        ProcessExit::Failed
     })
 }
 
-fn unusable(message: &str, detail: &str) -> Failure {
-    let details = vec![Detail::at("", detail)];
-    let failure = Failure::new(Code::Document, message).with_details(details);
-    failure.with_hint("`hermod import --help` says what it takes")
+fn import_failure(message: &str, detail: &str) -> CommandError {
+    let details = vec![ErrorDetail::at("", detail)];
+    let failure = CommandError::new(ErrorCode::Document, message).with_details(details);
+    failure.with_hint("see `hermod import --help` for the supported inputs")
 }
 
-fn files(given: &[PathBuf]) -> Result<Vec<PathBuf>, Failure> {
+fn files(paths: &[PathBuf]) -> Result<Vec<PathBuf>, CommandError> {
     let mut files = Vec::new();
-    for path in given {
+    for path in paths {
         if path.is_dir() {
-            let within = bundle::files_in(path);
-            files.extend(within.map_err(|error| {
-                unusable(
-                    "a directory cannot be read",
+            let entries = bundle::files_in(path);
+            files.extend(entries.map_err(|error| {
+                import_failure(
+                    "cannot read a directory",
                     &format!("{}: {error}", path.display()),
                 )
             })?);
@@ -102,8 +106,8 @@ fn files(given: &[PathBuf]) -> Result<Vec<PathBuf>, Failure> {
     Ok(files)
 }
 
-/// Writes documents: one into a file or to standard output, several into a directory.
-fn write(documents: &[Value], out: Option<&Path>) -> Result<(), Failure> {
+/// Writes one document to a file or standard output, or several to a directory.
+fn write(documents: &[Value], out: Option<&Path>) -> Result<(), CommandError> {
     let is_directory =
         |path: &Path| path.is_dir() || path.as_os_str().as_encoded_bytes().ends_with(b"/");
     match (documents, out) {
@@ -111,13 +115,13 @@ fn write(documents: &[Value], out: Option<&Path>) -> Result<(), Failure> {
         ([document], Some(file)) if !is_directory(file) => save(document, file)?,
         (several, None) => {
             let message = format!(
-                "{} workflows are one file each: name a directory, `-o workflows/`",
+                "{} workflows need one file each; specify a directory, such as `-o workflows/`",
                 several.len()
             );
-            return Err(unusable("nothing was written", &message));
+            return Err(import_failure("nothing was written", &message));
         }
         (several, Some(directory)) => {
-            fs::create_dir_all(directory).map_err(|error| unwritable(directory, &error))?;
+            fs::create_dir_all(directory).map_err(|error| write_failure(directory, &error))?;
             for document in several {
                 let id = document["workflow"]["id"].as_str().unwrap_or("workflow");
                 save(document, &directory.join(format!("{id}.yaml")))?;
@@ -127,36 +131,37 @@ fn write(documents: &[Value], out: Option<&Path>) -> Result<(), Failure> {
     Ok(())
 }
 
-fn unwritable(path: &Path, error: &io::Error) -> Failure {
-    unusable(
-        "a file cannot be written",
+fn write_failure(path: &Path, error: &io::Error) -> CommandError {
+    import_failure(
+        "cannot write a file",
         &format!("{}: {error}", path.display()),
     )
 }
 
-/// Writes a document into a file that is not there yet: somebody may have finished what an earlier import has left.
-fn save(document: &Value, file: &Path) -> Result<(), Failure> {
-    let text = match file.extension().and_then(|ending| ending.to_str()) {
+/// Writes a document to a new file. Never overwrites, since the output of an earlier import may
+/// have been edited.
+fn save(document: &Value, file: &Path) -> Result<(), CommandError> {
+    let text = match file.extension().and_then(|extension| extension.to_str()) {
         Some("json") => format!("{document:#}\n"),
         Some("yaml" | "yml") => bundle::yaml(document),
         _ => {
-            return Err(unusable(
+            return Err(import_failure(
                 "nothing was written",
                 &format!(
-                    "{}: its name must end in `.json`, `.yaml` or `.yml`",
+                    "{}: the file name must end in `.json`, `.yaml` or `.yml`",
                     file.display()
                 ),
             ));
         }
     };
-    // Exports hold secrets in clear text.
+    // Exports contain plaintext secrets.
     let opened = OpenOptions::new()
         .write(true)
         .create_new(true)
         .mode(0o600)
         .open(file);
     let written = opened.and_then(|mut opened| opened.write_all(text.as_bytes()));
-    written.map_err(|error| unwritable(file, &error))?;
+    written.map_err(|error| write_failure(file, &error))?;
     output::error_line(format!(
         "{}: workflow `{}`",
         file.display(),

@@ -3,203 +3,211 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use hermod_api::Code;
+use hermod_api::ErrorCode;
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::{ClientArguments, Role};
+use super::{ClientArgs, RoleArg};
 use crate::{
-    client::{self, Account, Client, Hidden, Prompt, Server, Session, TOKEN_VARIABLE},
-    failure::{Exit, Failure},
+    client::{
+        self, ApiClient, ClientSecret, PasswordPrompt, PasswordSession, SavedLogin, ServerAddress,
+        TOKEN_VARIABLE,
+    },
+    error::{CommandError, ProcessExit},
     output,
 };
 
-const AFTER_HELP: &str = "\
-The password is typed at the terminal and not shown, or is the first line of a file or of standard input. It is used once:
-what is kept is an API token, in `$XDG_CONFIG_HOME/hermod/client.toml`, for this user alone. HERMOD_SERVER and
-HERMOD_TOKEN win over it.
+const AFTER_HELP: &str = "The password is read from the terminal without echo, or from the first line of a file or \
+ standard input. It is not\n\
+ stored. Instead, an API token is saved in `$XDG_CONFIG_HOME/hermod/client.toml`, readable only \
+ by you. HERMOD_SERVER\n\
+ and HERMOD_TOKEN take precedence over it.\n\n\
+ Examples:\n  \
+ hermod login --server https://hermod.example.org\n  \
+ hermod login --user ann --password-file ann.password\n  \
+ hermod login --role viewer --expires-in-days 7";
 
-Examples:
-  hermod login --server https://hermod.example.org
-  hermod login --user ann --password-file ann.password
-  hermod login --role viewer --expires-in-days 7";
+const AFTER_LOGOUT_HELP: &str = "Revokes the token on the server, then deletes the file. If the server is unreachable, the file \
+ is kept unless you pass\n\
+ `--forget`.\n\n\
+ Examples:\n  \
+ hermod logout\n  \
+ hermod logout --forget";
 
-const AFTER_LOGOUT_HELP: &str = "\
-The token is revoked on the server, then the file is removed. Where the server cannot be reached, nothing is removed
-unless `--forget` says so.
-
-Examples:
-  hermod logout
-  hermod logout --forget";
-
-/// Log in to a server and keep an API token
+/// Log in to a server and save an API token
 #[derive(Args)]
 #[command(after_help = AFTER_HELP)]
-pub(super) struct Arguments {
+pub(super) struct LoginArgs {
     #[command(flatten)]
-    client: ClientArguments,
-    /// Name of the user [default: that of the last login, then the name on this machine]
+    client: ClientArgs,
+    /// Username [default: that of the last login, then the operating system user]
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
     /// File whose first line is the password, `-` for standard input
     #[arg(long, value_name = "FILE")]
     password_file: Option<PathBuf>,
-    /// The most that the token may do [default: what the user may]
+    /// Role of the token [default: the user's role]
     #[arg(long, value_name = "ROLE", value_enum, ignore_case = true)]
-    role: Option<Role>,
-    /// After so many days the token ends, unless a new login replaces it before
+    role: Option<RoleArg>,
+    /// Days until the token expires, unless a new login replaces it first
     #[arg(long, value_name = "DAYS", default_value_t = 90, value_parser = clap::value_parser!(u32).range(1..=3650))]
     expires_in_days: u32,
 }
 
-/// Revoke the token of the last login and forget it
+/// Revoke and delete the saved token
 #[derive(Args)]
 #[command(after_help = AFTER_LOGOUT_HELP)]
-pub(super) struct LogoutArguments {
-    /// Forget the token even if it cannot be revoked
+pub(super) struct LogoutArgs {
+    /// Delete the saved token even if it cannot be revoked
     #[arg(long)]
     forget: bool,
 }
 
-pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
-    let server = client::server(arguments.client.server.as_deref())?;
-    let before = Account::read()?;
-    let session = open(
+pub(super) fn run(arguments: &LoginArgs) -> Result<ProcessExit, CommandError> {
+    let server = client::resolve_server(arguments.client.server.as_deref())?;
+    let previous = SavedLogin::read()?;
+    let session = open_session(
         &server,
         arguments.user.as_deref(),
         arguments.password_file.as_deref(),
     )?;
-    let (account, role, path) = session.within(|client, me| {
+    let (account, role, path) = session.run_and_close(|client, me| {
         let role = arguments
             .role
             .map_or_else(|| me["role"].clone(), |role| role.name().into());
         let days = arguments.expires_in_days;
-        let asked = json!({"name": token_name(), "role": role, "expires_in_days": days});
-        let made = make_token(client, &asked)?;
-        let account = Account {
+        let body = json!({"name": token_name(), "role": role, "expires_in_days": days});
+        let created = create_token(client, &body)?;
+        let account = SavedLogin {
             server: server.to_string(),
             user: text(&me["username"]),
-            token_id: made.id,
-            token: made.token,
+            token_id: created.id,
+            token: created.token,
         };
         let written = account.write();
         if written.is_err() {
-            // A token that nobody has must not stay.
+            // Revoke a token that could not be saved.
             client
-                .ask(Method::DELETE, &["tokens", &account.token_id])
+                .request(Method::DELETE, &["tokens", &account.token_id])
                 .send()?;
         }
         let path = written?;
-        if let Some(before) = before.filter(|before| before.server == account.server) {
-            replace(client, &before);
+        if let Some(previous) = previous.filter(|previous| previous.server == account.server) {
+            revoke_previous(client, &previous);
         }
         Ok((account, role, path))
     })?;
-    let answer = json!({
+    let response = json!({
         "server": account.server, "user": account.user, "role": role,
         "token_id": account.token_id, "file": path,
     });
-    arguments.client.print(&answer, |_| {
+    arguments.client.print(&response, |_| {
         let (user, role) = (&account.user, output::cell(&role));
         output::line(format!("logged in to {server} as `{user}` ({role})"));
-        output::line(format!("the token is kept in {}", path.display()));
+        output::line(format!("token saved in {}", path.display()));
     });
-    if client::variable(TOKEN_VARIABLE).is_some() {
-        output::error_line("warning: HERMOD_TOKEN is set, and wins over this login");
+    if client::env_var(TOKEN_VARIABLE).is_some() {
+        output::error_line("warning: HERMOD_TOKEN is set and takes precedence over this login");
     }
-    Ok(Exit::Done)
+    Ok(ProcessExit::Success)
 }
 
-/// Opens a session, with the password that is typed or read.
-pub(super) fn open(
-    server: &Server,
+/// Opens a session with a password from the terminal or a file.
+pub(super) fn open_session(
+    server: &ServerAddress,
     user: Option<&str>,
     password_file: Option<&Path>,
-) -> Result<Session, Failure> {
-    if !server.is_encrypted() && !server.is_here() {
+) -> Result<PasswordSession, CommandError> {
+    if !server.is_encrypted() && !server.is_local() {
         output::error_line(format!(
-            "warning: `{server}` is not encrypted; others may read password and token on their way"
+            "warning: the connection to `{server}` is not encrypted; the password and token can be intercepted"
         ));
     }
     let user = match user {
         Some(user) => user.to_owned(),
-        None => known_user(server)?,
+        None => default_user(server)?,
     };
-    let prompt = format!("Password of `{user}` at {server}");
-    let password = client::password(password_file, Prompt::Present(&prompt))?;
-    Session::open(server, &user, &password)
+    let prompt = format!("Password for `{user}` at {server}");
+    let password = client::read_password(password_file, PasswordPrompt::Existing(&prompt))?;
+    PasswordSession::open(server, &user, &password)
 }
 
-fn known_user(server: &Server) -> Result<String, Failure> {
-    let account = Account::of(server)?.map(|account| account.user);
-    let here = || client::variable("USER").or_else(|| client::variable("LOGNAME"));
-    account.or_else(here).ok_or_else(|| {
-        Failure::new(Code::Configuration, "nobody says who logs in")
-            .with_hint("name the user with `--user`")
+fn default_user(server: &ServerAddress) -> Result<String, CommandError> {
+    let account = SavedLogin::for_server(server)?.map(|account| account.user);
+    let os_user = || client::env_var("USER").or_else(|| client::env_var("LOGNAME"));
+    account.or_else(os_user).ok_or_else(|| {
+        CommandError::new(ErrorCode::Configuration, "cannot determine the username")
+            .with_hint("specify the user with `--user`")
     })
 }
 
-/// A token that was made.
-pub(super) struct Made {
+/// A newly created token.
+pub(super) struct NewLoginToken {
     pub(super) id: String,
-    pub(super) token: Hidden,
+    pub(super) token: ClientSecret,
 }
 
-/// Makes a token within a session.
-pub(super) fn make_token(client: &Client, asked: &Value) -> Result<Made, Failure> {
-    let answer = client.ask(Method::POST, &["tokens"]).body(asked).send()?;
-    Ok(Made {
-        id: text(&answer.body["id"]),
-        token: Hidden::new(text(&answer.body["token"])),
+/// Creates a token using a session.
+pub(super) fn create_token(
+    client: &ApiClient,
+    body: &Value,
+) -> Result<NewLoginToken, CommandError> {
+    let response = client
+        .request(Method::POST, &["tokens"])
+        .body(body)
+        .send()?;
+    Ok(NewLoginToken {
+        id: text(&response.body["id"]),
+        token: ClientSecret::new(text(&response.body["token"])),
     })
 }
 
-/// Says where the token is used, for the list of tokens.
+/// Returns a token name that identifies this machine in the token list.
 fn token_name() -> String {
     let host = rustix::system::uname();
     let host = host.nodename().to_string_lossy();
-    format!("login on {}", output::short(&host, 60))
+    format!("login on {}", output::truncate(&host, 60))
 }
 
 /// Revokes the token that the new one replaces.
-fn replace(client: &Client, before: &Account) {
-    let gone = client
-        .ask(Method::DELETE, &["tokens", &before.token_id])
+fn revoke_previous(client: &ApiClient, previous: &SavedLogin) {
+    let revoked = client
+        .request(Method::DELETE, &["tokens", &previous.token_id])
         .send();
-    match gone {
+    match revoked {
         Ok(_) => {}
-        Err(failure) if failure.code == Code::NoSuchObject => {}
+        Err(failure) if failure.code == ErrorCode::NoSuchObject => {}
         Err(failure) => output::error_line(format!(
-            "warning: the token of the login before is not revoked: {}",
+            "warning: cannot revoke the previous login's token: {}",
             failure.message
         )),
     }
 }
 
-pub(super) fn logout(arguments: &LogoutArguments) -> Result<Exit, Failure> {
-    let Some(account) = Account::read()? else {
-        output::line("nobody is logged in");
-        return Ok(Exit::Done);
+pub(super) fn logout(arguments: &LogoutArgs) -> Result<ProcessExit, CommandError> {
+    let Some(account) = SavedLogin::read()? else {
+        output::line("not logged in");
+        return Ok(ProcessExit::Success);
     };
     match revoke(&account) {
         Ok(()) => {}
-        // It is revoked already, or has come to its end.
-        Err(failure) if matches!(failure.code, Code::SignIn | Code::NoSuchObject) => {}
+        // The token is already revoked or has expired.
+        Err(failure) if matches!(failure.code, ErrorCode::SignIn | ErrorCode::NoSuchObject) => {}
         Err(failure) if arguments.forget => output::error_line(format!(
-            "warning: token {} is not revoked: {}",
+            "warning: cannot revoke token {}: {}",
             account.token_id, failure.message
         )),
         Err(failure) => return Err(failure),
     }
-    Account::forget()?;
+    SavedLogin::delete()?;
     output::line(format!("logged out of {}", account.server));
-    Ok(Exit::Done)
+    Ok(ProcessExit::Success)
 }
 
-fn revoke(account: &Account) -> Result<(), Failure> {
-    let client = Client::of_account(account)?;
+fn revoke(account: &SavedLogin) -> Result<(), CommandError> {
+    let client = ApiClient::from_account(account)?;
     client
-        .ask(Method::DELETE, &["tokens", &account.token_id])
+        .request(Method::DELETE, &["tokens", &account.token_id])
         .send()
         .map(drop)
 }

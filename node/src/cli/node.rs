@@ -1,35 +1,39 @@
-//! `hermod`: a node over a metadata store.
+//! `hermod`: runs a node backed by a metadata store.
 
 use std::{path::Path, process::Command};
 
-use hermod_api::{Code, LogRing, Ui};
+use hermod_api::{ErrorCode, LogRing, Ui};
 
 use crate::{
-    config::Config,
-    failure::{Exit, Failure},
-    platform::{self, Front},
-    reload::Reloads,
+    config::NodeConfig,
+    error::{CommandError, ProcessExit},
+    platform::{self, FrontendResources},
+    reload::ReloadReceiver,
 };
 
 pub(super) fn run(
-    config: &Config,
+    config: &NodeConfig,
     logs: &LogRing,
     build_ui: bool,
-    reloads: Reloads,
-) -> Result<Exit, Failure> {
-    let ui = if build_ui { built()? } else { Ui::BuiltIn };
+    reloads: ReloadReceiver,
+) -> Result<ProcessExit, CommandError> {
+    let ui = if build_ui {
+        build_checkout_ui()?
+    } else {
+        Ui::BuiltIn
+    };
     let logs = logs.clone();
-    platform::serve(config, Front { ui, logs }, reloads)
+    platform::serve(config, FrontendResources { ui, logs }, reloads)
 }
 
-/// Builds the web interface of the checkout that the working directory lies in.
-fn built() -> Result<Ui, Failure> {
-    let here = std::env::current_dir().unwrap_or_default();
+/// Builds the web UI of the source checkout that contains the working directory.
+fn build_checkout_ui() -> Result<Ui, CommandError> {
+    let working_dir = std::env::current_dir().unwrap_or_default();
     let is_checkout =
         |dir: &&Path| dir.join("ui/package.json").is_file() && dir.join("Cargo.toml").is_file();
-    let Some(root) = here.ancestors().find(is_checkout) else {
+    let Some(root) = working_dir.ancestors().find(is_checkout) else {
         tracing::info!(
-            "there is no checkout here to build the web interface from; what the binary has of it is served"
+            "no source checkout found to build the web UI from; serving the embedded UI"
         );
         return Ok(Ui::BuiltIn);
     };
@@ -41,25 +45,25 @@ fn built() -> Result<Ui, Failure> {
     Ok(Ui::Directory(ui.join("dist")))
 }
 
-fn npm(ui: &Path, arguments: &[&str]) -> Result<(), Failure> {
+fn npm(ui: &Path, arguments: &[&str]) -> Result<(), CommandError> {
     let command = format!("npm {}", arguments.join(" "));
-    tracing::info!(directory = %ui.display(), command, "building the web interface");
+    tracing::info!(directory = %ui.display(), command, "building the web UI");
     let failed = |reason: String| {
-        Failure::new(
-            Code::Configuration,
+        CommandError::new(
+            ErrorCode::Configuration,
             format!("`--build-ui`: `{command}` {reason}"),
         )
     };
     let mut npm = Command::new("npm");
-    // What it says is not the node's answer.
+    // Keep npm's output off the node's standard output.
     npm.args(arguments)
         .current_dir(ui)
         .stdout(std::io::stderr());
     match npm.status() {
         Ok(status) if status.success() => Ok(()),
-        Ok(status) => Err(failed(format!("ended with {status}"))),
+        Ok(status) => Err(failed(format!("failed with {status}"))),
         Err(error) => Err(failed(format!(
-            "cannot be run: {error}; it comes with Node"
+            "cannot be started: {error}; install Node.js"
         ))),
     }
 }

@@ -1,56 +1,60 @@
-//! `hermod prove`: kills a node while it works, and shows that nothing it acknowledged is lost.
+//! `hermod prove`: a crash test that kills a node under load and verifies that no acknowledged
+//! message is lost.
 
 use std::path::PathBuf;
 
 use clap::Args;
-use hermod_api::Code;
-use hermod_chaos::prove::{self, Options};
+use hermod_api::ErrorCode;
+use hermod_chaos::prove::{self, CrashTestOptions};
 
 use crate::{
-    failure::{Exit, Failure},
+    error::{CommandError, ProcessExit},
     output,
 };
 
-const AFTER_HELP: &str = "\
-A node of its own (webhook to file, level `durable`) is started, killed with SIGKILL at a random moment and started again,
-while messages are pushed to it. Then it drains, and the sink's file is compared with what was acknowledged. The report is
-JSON on standard output.
+const AFTER_HELP: &str = "Starts a separate node (webhook to file, acknowledgment level `durable`) and pushes messages \
+ to it while repeatedly\n\
+ killing it with SIGKILL at random times and restarting it. The node then drains, and the sink's \
+ file is compared with\n\
+ the acknowledged messages. The report is written to standard output as JSON.\n\n\
+ Exit code: 0 if no acknowledged message was lost, altered or reordered within its key; 1 \
+ otherwise, or if the test was\n\
+ inconclusive.\n\n\
+ Examples:\n  \
+ hermod prove\n  \
+ hermod prove --cycles 1000\n  \
+ hermod prove --seed 42 --data-dir kept";
 
-Exit code: 0 if nothing acknowledged is lost, altered or out of order per key; 1 otherwise, and if there is no verdict.
-
-Examples:
-  hermod prove
-  hermod prove --cycles 1000
-  hermod prove --seed 42 --data-dir kept";
-
-/// Kill a node while it works, and prove that nothing it acknowledged is lost
+/// Run a crash test to verify that no acknowledged message is lost
 #[derive(Args)]
 #[command(after_help = AFTER_HELP)]
-pub(super) struct Arguments {
-    /// How often the node is killed
+pub(super) struct ProveArgs {
+    /// Number of times to kill the node
     #[arg(long, value_name = "N", default_value_t = 20)]
     cycles: u32,
-    /// Seed of the moments at which it is killed [default: a random one, which the report names]
+    /// Seed for the kill times [default: random, shown in the report]
     #[arg(long, value_name = "SEED")]
     seed: Option<u64>,
-    /// Connections that push at the same time
+    /// Number of concurrent connections
     #[arg(long, value_name = "N", default_value_t = 8)]
     connections: usize,
-    /// Keys over which the messages are spread
+    /// Number of distinct message keys
     #[arg(long, value_name = "N", default_value_t = 16)]
     keys: usize,
-    /// Directory of the run, empty or missing; it is kept [default: a temporary one, kept if the proof fails]
+    /// Empty or nonexistent directory for the run, kept afterwards [default: a temporary directory,
+    /// kept if the test fails]
     #[arg(long = "data-dir", id = "prove_dir", value_name = "DIR")]
     dir: Option<PathBuf>,
-    /// Port of the node [default: a free one]
+    /// Port for the node [default: any free port]
     #[arg(long = "port", id = "prove_port", value_name = "PORT")]
     port: Option<u16>,
 }
 
-pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
-    let no_verdict = |error: anyhow::Error| Failure::new(Code::NoVerdict, format!("{error:#}"));
-    let program = std::env::current_exe().map_err(|error| no_verdict(error.into()))?;
-    let options = Options {
+pub(super) fn run(arguments: &ProveArgs) -> Result<ProcessExit, CommandError> {
+    let no_verdict =
+        |error: anyhow::Error| CommandError::new(ErrorCode::NoVerdict, format!("{error:#}"));
+    let binary = std::env::current_exe().map_err(|error| no_verdict(error.into()))?;
+    let options = CrashTestOptions {
         command: command(std::env::args().skip(1)),
         cycles: arguments.cycles,
         seed: arguments.seed,
@@ -58,18 +62,18 @@ pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
         keys: arguments.keys,
         dir: arguments.dir.clone(),
         port: arguments.port,
-        ..Options::new(program)
+        ..CrashTestOptions::new(binary)
     };
     let report = prove::run(&options).map_err(no_verdict)?;
     output::json(&report);
     Ok(if report.holds() {
-        Exit::Done
+        ProcessExit::Success
     } else {
-        Exit::Failed
+        ProcessExit::Failed
     })
 }
 
-/// The call as it can be repeated, without the place of the program.
+/// Returns a command line that repeats this run, without the binary's path.
 fn command(arguments: impl Iterator<Item = String>) -> String {
     std::iter::once("hermod".to_owned())
         .chain(arguments)

@@ -1,88 +1,93 @@
-//! `hermod run FILE`: one workflow to its end.
+//! `hermod run FILE`: runs one workflow to completion.
 
 use std::{path::PathBuf, time::Duration};
 
 use clap::Args;
-use hermod_api::Code;
+use hermod_api::ErrorCode;
 use hermod_engine::WorkflowPlan;
 use hermod_sdk::{SourceContext, SourceOpener};
 
 use crate::{
     bundle,
-    config::Config,
+    config::NodeConfig,
     data_dir::DataDir,
-    failure::{Exit, Failure},
-    lone_node, node, output,
-    reload::Reloads,
+    error::{CommandError, ProcessExit},
+    node, output,
+    reload::ReloadReceiver,
+    single_workflow,
 };
 
-/// How long the source's server may take to remove what is on it.
+/// Timeout for removing the source's resources from its server.
 const CLEAN_UP_TIMEOUT: Duration = Duration::from_secs(30);
 
-const AFTER_HELP: &str = "\
-Examples:
-  hermod run copy.yaml                       until its source ends, then exit 0
-  hermod run orders.yaml --port 9000         until Ctrl-C or SIGTERM
-  hermod run orders.yaml --data-dir /var/lib/hermod --log-format json
-  hermod run capture.yaml --clean-up         takes the slot off the database's server, when the capture is not needed any more";
+const AFTER_HELP: &str = "Examples:\n  \
+ hermod run copy.yaml                       run until the source is exhausted, then exit 0\n  \
+ hermod run orders.yaml --port 9000         run until Ctrl-C or SIGTERM\n  \
+ hermod run orders.yaml --data-dir /var/lib/hermod --log-format json\n  \
+ hermod run capture.yaml --clean-up         drop the replication slot when CDC is no longer \
+ needed";
 
-/// Run one workflow until its source ends or it is told to stop
+/// Run one workflow until its source is exhausted or it is stopped
 #[derive(Args)]
 #[command(after_help = AFTER_HELP)]
-pub(super) struct Arguments {
+pub(super) struct RunArgs {
     /// Workflow document (*.json, *.yaml, *.yml)
     #[arg(value_name = "FILE")]
     file: PathBuf,
-    /// Take away what the source has made on its server, a replication slot for example, and end
+    /// Remove the resources that the source created on its server, such as a replication slot, and
+    /// exit
     #[arg(long)]
     clean_up: bool,
 }
 
 pub(super) fn run(
-    config: &Config,
-    arguments: &Arguments,
-    reloads: Reloads,
-) -> Result<Exit, Failure> {
-    let mut documents = bundle::checked(std::slice::from_ref(&arguments.file))?;
-    // A file that passes holds one.
+    config: &NodeConfig,
+    arguments: &RunArgs,
+    reloads: ReloadReceiver,
+) -> Result<ProcessExit, CommandError> {
+    let mut documents = bundle::load_validated(std::slice::from_ref(&arguments.file))?;
+    // A valid file contains exactly one document.
     let Some((_, document)) = documents.pop() else {
-        return Err(Failure::new(Code::Document, Code::Document.title()));
+        return Err(CommandError::new(
+            ErrorCode::Document,
+            ErrorCode::Document.title(),
+        ));
     };
     if arguments.clean_up {
         return clean_up(config, &document.checked.plan);
     }
-    lone_node::serve(config, document, reloads)
+    single_workflow::serve(config, document, reloads)
 }
 
-/// Removes what the source has made on its other side.
-fn clean_up(config: &Config, plan: &WorkflowPlan) -> Result<Exit, Failure> {
-    // A workflow that runs here needs it.
+/// Removes the resources that the source created on its server.
+fn clean_up(config: &NodeConfig, plan: &WorkflowPlan) -> Result<ProcessExit, CommandError> {
+    // Lock the directory, because a workflow running on it still needs those resources.
     let _directory = DataDir::create(&config.data_dir)?;
     let cx = SourceContext {
         workflow: plan.id.clone(),
         source: plan.source.id.clone(),
         generation: 0,
     };
-    let made = match &plan.source.opener {
-        SourceOpener::Pull(source) => source.traces(&cx).map(|what| (source, what)),
+    let resource = match &plan.source.opener {
+        SourceOpener::Pull(source) => source.traces(&cx).map(|name| (source, name)),
         SourceOpener::Push { .. } => None,
     };
-    let Some((source, what)) = made else {
-        output::line("the source makes nothing that could be taken away");
-        return Ok(Exit::Done);
+    let Some((source, name)) = resource else {
+        output::line("the source creates no resources to clean up");
+        return Ok(ProcessExit::Success);
     };
     node::block_on(async {
         let removed = tokio::time::timeout(CLEAN_UP_TIMEOUT, source.remove(&cx)).await;
-        let late = || format!("no answer within {} s", CLEAN_UP_TIMEOUT.as_secs());
-        let removed = removed.map_err(|_| late());
+        let timed_out = || format!("no response within {} s", CLEAN_UP_TIMEOUT.as_secs());
+        let removed = removed.map_err(|_| timed_out());
         match removed.and_then(|removed| removed.map_err(|error| error.report())) {
             Ok(()) => {
-                output::line(format!("`{what}` is gone"));
-                Ok(Exit::Done)
+                output::line(format!("removed `{name}`"));
+                Ok(ProcessExit::Success)
             }
             Err(error) => {
-                let message = format!("`{what}` is still there: {error}");
-                Err(Failure::new(Code::WorkflowFailed, message))
+                let message = format!("cannot remove `{name}`: {error}");
+                Err(CommandError::new(ErrorCode::WorkflowFailed, message))
             }
         }
     })

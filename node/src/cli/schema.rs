@@ -1,96 +1,98 @@
-//! `hermod schema`: schemas on a server.
+//! `hermod schema`: manages schemas on a server.
 
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand, ValueEnum};
-use hermod_api::Code;
+use hermod_api::ErrorCode;
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::ClientArguments;
+use super::ClientArgs;
 use crate::{
-    client::Client,
-    failure::{Exit, Failure},
+    client::ApiClient,
+    error::{CommandError, ProcessExit},
     output::{self, cell},
 };
 
-const AFTER_HELP: &str = "\
-FILE is the schema itself: *.avsc is Avro, *.proto is Protobuf, anything else JSON Schema unless `--type` says another. A workflow
-names a schema as `schema: registry:NAME`, or `registry:NAME@3` for one version.
+const AFTER_HELP: &str = "FILE contains the schema: *.avsc is Avro, *.proto is Protobuf, and anything else is JSON \
+ Schema unless `--type` is given.\n\
+ A workflow references a schema as `schema: registry:NAME`, or as `registry:NAME@3` for a \
+ specific version.\n\n\
+ Examples:\n  \
+ hermod schema register orders -f order.avsc --owner sales\n  \
+ hermod schema check orders -f order.avsc\n  \
+ hermod schema register orders -f order.proto --reference money.proto=types/money.proto \
+ --message shop.Order\n  \
+ hermod schema show orders --version 2 > order.avsc\n  \
+ hermod schema list";
 
-Examples:
-  hermod schema register orders -f order.avsc --owner sales
-  hermod schema check orders -f order.avsc
-  hermod schema register orders -f order.proto --reference money.proto=types/money.proto --message shop.Order
-  hermod schema show orders --version 2 > order.avsc
-  hermod schema list";
-
-/// List, show, register, check and remove schemas on a server
+/// List, show, register, check and delete schemas on a server
 #[derive(Args)]
 #[command(after_help = AFTER_HELP)]
-pub(super) struct Arguments {
+pub(super) struct SchemaArgs {
     #[command(flatten)]
-    client: ClientArguments,
+    client: ClientArgs,
     #[command(subcommand)]
-    action: Action,
+    action: SchemaCommand,
 }
 
 #[derive(Subcommand)]
-enum Action {
-    /// List them
+enum SchemaCommand {
+    /// List schemas
     List {
-        /// Only those whose name holds this
+        /// Only schemas whose name contains this text
         #[arg(long, value_name = "TEXT")]
         search: Option<String>,
     },
-    /// Print the text of a schema
+    /// Print a schema definition
     Show {
-        /// Its name
+        /// Schema name
         #[arg(value_name = "NAME")]
         name: String,
-        /// The version [default: the latest]
+        /// Version number [default: the latest]
         #[arg(long, value_name = "NUMBER")]
         version: Option<u64>,
     },
-    /// Register a version, unless the latest one says the same
-    Register(Draft),
-    /// Say whether a version could be registered, and what would get lost
-    Check(Draft),
-    /// Remove one that no workflow names
+    /// Register a new version, unless it is identical to the latest
+    Register(SchemaVersionArgs),
+    /// Check whether a version can be registered, and list incompatible changes
+    Check(SchemaVersionArgs),
+    /// Delete a schema that no workflow references
     Delete {
-        /// Its name
+        /// Schema name
         #[arg(value_name = "NAME")]
         name: String,
     },
 }
 
 #[derive(Args)]
-struct Draft {
-    /// Name of the schema
+struct SchemaVersionArgs {
+    /// Schema name
     #[arg(value_name = "NAME")]
     name: String,
-    /// The schema itself
+    /// File with the schema definition
     #[arg(short, long, value_name = "FILE")]
     file: PathBuf,
-    /// What it is written in [default: what the file's name says]
+    /// Schema type [default: inferred from the file extension]
     #[arg(long = "type", value_name = "TYPE", value_enum, ignore_case = true)]
-    kind: Option<Kind>,
-    /// A schema that it refers to, by the name that it uses
+    kind: Option<SchemaTypeArg>,
+    /// A referenced schema, under the name by which it is referenced
     #[arg(long = "reference", value_name = "NAME=FILE")]
     references: Vec<String>,
-    /// Protobuf: the message that is meant [default: the first one of the file]
+    /// Protobuf message name [default: the first message in the file]
     #[arg(long, value_name = "MESSAGE")]
     message: Option<String>,
-    /// What this and later versions have to keep: backward, forward, full, each also with `_transitive`, or none
+    /// Compatibility mode for this and later versions: backward, forward or full (each also with
+    /// `_transitive`), or none
     #[arg(long, value_name = "MODE")]
     compatibility: Option<String>,
-    /// Who looks after it
+    /// Owner of the schema
     #[arg(long, value_name = "TEXT")]
     owner: Option<String>,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
-enum Kind {
+enum SchemaTypeArg {
     /// JSON Schema
     Json,
     /// Avro
@@ -99,8 +101,8 @@ enum Kind {
     Protobuf,
 }
 
-impl Kind {
-    fn of(file: &Path) -> Self {
+impl SchemaTypeArg {
+    fn from_extension(file: &Path) -> Self {
         match file.extension().and_then(|extension| extension.to_str()) {
             Some("avsc") => Self::Avro,
             Some("proto") => Self::Protobuf,
@@ -117,59 +119,69 @@ impl Kind {
     }
 }
 
-pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
-    let (ours, client) = (&arguments.client, arguments.client.client()?);
+pub(super) fn run(arguments: &SchemaArgs) -> Result<ProcessExit, CommandError> {
+    let (client_args, client) = (&arguments.client, arguments.client.client()?);
     match &arguments.action {
-        Action::List { search } => {
-            let found = client.all("schemas", search.as_deref())?;
-            ours.print(&json!({"data": found}), print_list);
+        SchemaCommand::List { search } => {
+            let found = client.list_all("schemas", search.as_deref())?;
+            client_args.print(&json!({"data": found}), print_list);
         }
-        Action::Show { name, version } => {
+        SchemaCommand::Show { name, version } => {
             let version = version.map(|version| version.to_string());
             let shown = match &version {
                 Some(version) => client.get(&["schemas", name, "versions", version])?,
                 None => client.get(&["schemas", name])?,
             };
-            ours.print(&shown.body, |shown| output::line(cell(&shown["schema"])));
+            client_args.print(&shown.body, |shown| output::line(cell(&shown["schema"])));
         }
-        Action::Register(draft) => {
-            let answer = ask(&client, &["schemas"], draft)?;
-            ours.print(&answer, |made| {
+        SchemaCommand::Register(draft) => {
+            let response = submit(&client, &["schemas"], draft)?;
+            client_args.print(&response, |registered| {
                 output::line(format!(
-                    "schema `{}` has version {}",
-                    draft.name, made["version"]
+                    "schema `{}` is at version {}",
+                    draft.name, registered["version"]
                 ));
             });
         }
-        Action::Check(draft) => {
-            let answer = ask(&client, &["schemas", "check"], draft)?;
-            let fits = answer["valid"] == true;
-            ours.print(&answer, |answer| {
-                if fits {
+        SchemaCommand::Check(draft) => {
+            let response = submit(&client, &["schemas", "check"], draft)?;
+            let is_valid = response["valid"] == true;
+            client_args.print(&response, |response| {
+                if is_valid {
                     output::line(format!(
-                        "it can be the next version of schema `{}`",
+                        "valid as the next version of schema `{}`",
                         draft.name
                     ));
                 }
-                for problem in answer["problems"].as_array().into_iter().flatten() {
+                for problem in response["problems"].as_array().into_iter().flatten() {
                     output::line(cell(&problem["message"]));
                 }
             });
-            return Ok(if fits { Exit::Done } else { Exit::Failed });
+            return Ok(if is_valid {
+                ProcessExit::Success
+            } else {
+                ProcessExit::Failed
+            });
         }
-        Action::Delete { name } => {
+        SchemaCommand::Delete { name } => {
             client.remove(&["schemas", name], false)?;
-            let answer = json!({"id": name, "deleted": true});
-            ours.print(&answer, |_| {
-                output::line(format!("schema `{name}` is removed"));
+            let response = json!({"id": name, "deleted": true});
+            client_args.print(&response, |_| {
+                output::line(format!("deleted schema `{name}`"));
             });
         }
     }
-    Ok(Exit::Done)
+    Ok(ProcessExit::Success)
 }
 
-fn ask(client: &Client, path: &[&str], draft: &Draft) -> Result<Value, Failure> {
-    let kind = draft.kind.unwrap_or_else(|| Kind::of(&draft.file));
+fn submit(
+    client: &ApiClient,
+    path: &[&str],
+    draft: &SchemaVersionArgs,
+) -> Result<Value, CommandError> {
+    let kind = draft
+        .kind
+        .unwrap_or_else(|| SchemaTypeArg::from_extension(&draft.file));
     let mut body = json!({
         "name": draft.name,
         "type": kind.name(),
@@ -178,8 +190,8 @@ fn ask(client: &Client, path: &[&str], draft: &Draft) -> Result<Value, Failure> 
     let mut references = Vec::new();
     for reference in &draft.references {
         let Some((name, file)) = reference.split_once('=') else {
-            let message = format!("`--reference {reference}` is not NAME=FILE");
-            return Err(Failure::new(Code::Configuration, message));
+            let message = format!("`--reference {reference}` is not of the form NAME=FILE");
+            return Err(CommandError::new(ErrorCode::Configuration, message));
         };
         references.push(json!({"name": name, "schema": read(Path::new(file))?}));
     }
@@ -195,19 +207,21 @@ fn ask(client: &Client, path: &[&str], draft: &Draft) -> Result<Value, Failure> 
             body[key] = value.as_str().into();
         }
     }
-    Ok(client.ask(Method::POST, path).body(&body).send()?.body)
+    Ok(client.request(Method::POST, path).body(&body).send()?.body)
 }
 
-fn read(file: &Path) -> Result<String, Failure> {
+fn read(file: &Path) -> Result<String, CommandError> {
     let text = hermod_sdk::read_text(file);
-    text.map_err(|error| Failure::new(Code::Document, format!("{}: {error}", file.display())))
+    text.map_err(|error| {
+        CommandError::new(ErrorCode::Document, format!("{}: {error}", file.display()))
+    })
 }
 
-fn print_list(answer: &Value) {
-    let all = answer["data"].as_array().into_iter().flatten();
+fn print_list(response: &Value) {
+    let all = response["data"].as_array().into_iter().flatten();
     let columns = ["id", "version", "compatibility", "owner", "changed_at"];
     let rows: Vec<_> = all
-        .map(|one| columns.map(|name| cell(&one[name])))
+        .map(|schema| columns.map(|name| cell(&schema[name])))
         .collect();
     output::table(
         ["NAME", "VERSION", "COMPATIBILITY", "OWNER", "CHANGED"],

@@ -3,38 +3,40 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use hermod_api::{Code, FirstError};
+use hermod_api::{ErrorCode, FirstAdministratorError};
 use hermod_sdk::Secret;
 use hermod_storage::registry::User;
 
 use crate::{
-    client::{self, Hidden, Prompt},
-    config::Config,
-    control::{self, PendingRecovery, Request},
+    audit_log,
+    client::{self, ClientSecret, PasswordPrompt},
+    config::NodeConfig,
+    control::{self, ControlRequest, PendingRecovery},
     data_dir::{DataDir, DataDirError},
-    failure::{Exit, Failure},
-    journal, output, platform,
+    error::{CommandError, ProcessExit},
+    output, platform,
 };
 
-/// Name of the first administrator unless `--user` gives another.
+/// Name of the first administrator unless `--user` is given.
 const DEFAULT_USER: &str = "admin";
 
-const AFTER_HELP: &str = "\
-The password is typed at the terminal and not shown, or is the first line of a file or of standard input.
-
-On a platform that is already set up, `--user NAME` resets that administrator's password, removes their second factor and
-revokes their sessions, or creates the administrator if the name is unused. A stopped node does so at its next start.
-
-Examples:
-  hermod setup                                     the user `admin`, on the node that runs on this data directory
-  hermod setup --user ops --password-file FILE --data-dir /var/lib/hermod
-  hermod setup --user admin                        reset a forgotten password
-  hermod setup --renew                             print a new setup link";
+const AFTER_HELP: &str = "The password is read from the terminal without echo, or from the first line of a file or \
+ standard input.\n\n\
+ On a platform that is already set up, `--user NAME` resets that administrator's password, \
+ removes their second factor and\n\
+ revokes their sessions, or creates the administrator if the name is unused. A stopped node does \
+ so at its next start.\n\n\
+ Examples:\n  \
+ hermod setup                                     create `admin` on the node running on this \
+ data directory\n  \
+ hermod setup --user ops --password-file FILE --data-dir /var/lib/hermod\n  \
+ hermod setup --user admin                        reset a forgotten password\n  \
+ hermod setup --renew                             print a new setup link";
 
 /// Create the first administrator, or reset an administrator's password
 #[derive(Args)]
 #[command(after_help = AFTER_HELP)]
-pub(super) struct Arguments {
+pub(super) struct SetupArgs {
     /// Name of the administrator; required for a reset [default: admin]
     #[arg(long, value_name = "NAME")]
     user: Option<String>,
@@ -46,40 +48,43 @@ pub(super) struct Arguments {
     renew: bool,
 }
 
-pub(super) fn run(config: &Config, arguments: &Arguments) -> Result<Exit, Failure> {
+pub(super) fn run(config: &NodeConfig, arguments: &SetupArgs) -> Result<ProcessExit, CommandError> {
     if arguments.renew {
-        let answer = control::ask_node(&config.data_dir, &Request::RenewSetup)?;
-        let token = answer["token"].as_str().unwrap_or_default();
+        let response = control::request_node(&config.data_dir, &ControlRequest::RenewSetup)?;
+        let token = response["token"].as_str().unwrap_or_default();
         output::line(format!("open /setup#{token} on the node within an hour"));
-        return Ok(Exit::Done);
+        return Ok(ProcessExit::Success);
     }
     let user = arguments.user.as_deref().unwrap_or(DEFAULT_USER);
-    let prompt = format!("New password of the administrator `{user}`");
-    let password = client::password(arguments.password_file.as_deref(), Prompt::New(&prompt))?;
+    let prompt = format!("New password for administrator `{user}`");
+    let password = client::read_password(
+        arguments.password_file.as_deref(),
+        PasswordPrompt::New(&prompt),
+    )?;
     let recover = arguments.user.is_some();
     if recover && let Some(directory) = stopped_node(config)? {
         recover_at_next_start(config, &directory, user, &password)?;
-        return Ok(Exit::Done);
+        return Ok(ProcessExit::Success);
     }
-    let request = Request::SetUp {
+    let request = ControlRequest::SetUp {
         user: user.to_owned(),
         password: password.reveal().to_owned(),
         recover,
     };
-    let answer = control::ask_node(&config.data_dir, &request)?;
-    output::line(if answer["reset"] == true {
+    let response = control::request_node(&config.data_dir, &request)?;
+    output::line(if response["reset"] == true {
         format!(
             "reset the password of administrator `{user}`, removed their second factor and revoked their sessions"
         )
     } else {
-        format!("administrator `{user}` is made")
+        format!("created administrator `{user}`")
     });
-    Ok(Exit::Done)
+    Ok(ProcessExit::Success)
 }
 
 /// Locks the data directory if it belongs to a metadata store and no node runs on it.
-fn stopped_node(config: &Config) -> Result<Option<DataDir>, Failure> {
-    if !config.data_dir.join(journal::STORE).exists() {
+fn stopped_node(config: &NodeConfig) -> Result<Option<DataDir>, CommandError> {
+    if !config.data_dir.join(audit_log::STORE).exists() {
         return Ok(None);
     }
     match DataDir::open(&config.data_dir) {
@@ -90,23 +95,26 @@ fn stopped_node(config: &Config) -> Result<Option<DataDir>, Failure> {
 }
 
 fn recover_at_next_start(
-    config: &Config,
+    config: &NodeConfig,
     directory: &DataDir,
     user: &str,
-    password: &Hidden,
-) -> Result<(), Failure> {
+    password: &ClientSecret,
+) -> Result<(), CommandError> {
     if !User::is_valid_name(user) {
-        return Err(Failure::new(Code::Configuration, FirstError::Name));
+        return Err(CommandError::new(
+            ErrorCode::Configuration,
+            FirstAdministratorError::Name,
+        ));
     }
     let password = Secret::new(password.reveal()).resolve();
-    let password = password.map_err(|error| Failure::new(Code::Configuration, error))?;
+    let password = password.map_err(|error| CommandError::new(ErrorCode::Configuration, error))?;
     let hash = hermod_api::hash_password(user, &password);
-    let hash = hash.map_err(|error| Failure::new(Code::Configuration, error))?;
+    let hash = hash.map_err(|error| CommandError::new(ErrorCode::Configuration, error))?;
     let (path, key) = (directory.path(), platform::store_key(config)?);
     let saved = PendingRecovery::new(path, user, hash).save(path, &key);
     saved.map_err(|error| {
         let message = format!("cannot write to `{}`: {error}", path.display());
-        Failure::new(Code::DirectoryUnusable, message)
+        CommandError::new(ErrorCode::DirectoryUnusable, message)
     })?;
     output::line(format!(
         "the node is stopped; start it within 24 hours to give administrator `{user}` this password"

@@ -1,4 +1,4 @@
-//! `hermod store`: moves everything that the metadata store holds into a store of any other kind.
+//! `hermod store`: exports the metadata store and imports it into a store of any type.
 
 use std::{
     fs::{self, File, OpenOptions},
@@ -8,184 +8,191 @@ use std::{
 };
 
 use clap::{Args, Subcommand};
-use hermod_api::Code;
-use hermod_storage::{Archive, StoreKey};
+use hermod_api::ErrorCode;
+use hermod_storage::{StoreArchive, StoreKey};
 
 use crate::{
-    config::{Config, database},
-    control::{self, Request},
+    config::{NodeConfig, database},
+    control::{self, ControlRequest},
     data_dir::{self, DataDir},
-    failure::{Exit, Failure},
+    error::{CommandError, ProcessExit},
     output,
-    platform::{self, NewKey},
+    platform::{self, PendingStoreKey},
 };
 
-const AFTER_HELP: &str = "\
-To move a store:
-  hermod store export metadata.ndjson --hold          changes wait from here on, workflows go on
-  hermod store import metadata.ndjson --data-dir /var/lib/hermod \\
-    --db-type postgres --db-conn 'postgres://hermod@db/hermod'      on a node that was stopped
-  then start all nodes with the new `db_type` and `db_conn`";
+const AFTER_HELP: &str = "To migrate a store:\n  \
+ hermod store export metadata.ndjson --hold          blocks metadata changes; workflows keep \
+ running\n  \
+ hermod store import metadata.ndjson --data-dir /var/lib/hermod \\\n    \
+ --db-type postgres --db-conn 'postgres://hermod@db/hermod'      on a stopped node\n  \
+ then start all nodes with the new `db_type` and `db_conn`";
 
-/// Copy the metadata store into a file, and make a store of such a file
+/// Export, import or rekey the metadata store
 #[derive(Args)]
 #[command(after_help = AFTER_HELP)]
-pub(super) struct Arguments {
+pub(super) struct StoreArgs {
     #[command(subcommand)]
-    action: Action,
+    action: StoreCommand,
 }
 
 #[derive(Subcommand)]
-enum Action {
-    /// Write everything that the store of a running node holds into a file
+enum StoreCommand {
+    /// Export the metadata store of a running node to a file
     Export {
-        /// The file; it must not exist
+        /// Output file, which must not exist
         file: PathBuf,
-        /// Let changes wait from then on, for the store is to be moved; workflows go on
+        /// Block metadata changes after the export, for a migration; workflows keep running
         #[arg(long)]
         hold: bool,
     },
-    /// Let changes go on that wait since an export with `--hold`
+    /// Unblock the changes held since an export with `--hold`
     Release,
-    /// Seal all secrets with a new key; every node that works with the store must be stopped
+    /// Re-encrypt all secrets with a new key; all nodes that use the store must be stopped
     Rekey,
-    /// Make a store that holds what a file has; the node of the data directory must be stopped
+    /// Create a store from an export; the node on the data directory must be stopped
     Import {
-        /// The file
+        /// Export file
         file: PathBuf,
-        /// Seal all secrets with a new key, which is written into the data directory
+        /// Re-encrypt all secrets with a new key, which is written to the data directory
         #[arg(long)]
         new_key: bool,
     },
 }
 
-pub(super) fn run(config: &Config, arguments: &Arguments) -> Result<Exit, Failure> {
+pub(super) fn run(config: &NodeConfig, arguments: &StoreArgs) -> Result<ProcessExit, CommandError> {
     match &arguments.action {
-        Action::Export { file, hold } => export(config, file, *hold)?,
-        Action::Release => {
-            control::ask_node(&config.data_dir, &Request::ReleaseStore)?;
-            output::line("changes go on");
+        StoreCommand::Export { file, hold } => export(config, file, *hold)?,
+        StoreCommand::Release => {
+            control::request_node(&config.data_dir, &ControlRequest::ReleaseStore)?;
+            output::line("metadata changes are no longer blocked");
         }
-        Action::Rekey => rekey_store(config)?,
-        Action::Import { file, new_key } => import(config, file, *new_key)?,
+        StoreCommand::Rekey => rekey_store(config)?,
+        StoreCommand::Import { file, new_key } => import(config, file, *new_key)?,
     }
-    Ok(Exit::Done)
+    Ok(ProcessExit::Success)
 }
 
-fn export(config: &Config, to: &Path, hold: bool) -> Result<(), Failure> {
+fn export(config: &NodeConfig, to: &Path, hold: bool) -> Result<(), CommandError> {
     let revision = write_copy(config, to, hold)?;
     output::line(format!(
-        "revision {revision} is in {}; secrets in it are sealed",
+        "exported revision {revision} to {}; its secrets are encrypted",
         to.display()
     ));
     if hold {
         output::line(
-            "changes wait until the nodes run on the new store, or `hermod store release`",
+            "metadata changes are blocked until the nodes run on the new store or you run \
+             `hermod store release`",
         );
     }
     Ok(())
 }
 
-fn at(path: &Path) -> impl FnOnce(io::Error) -> Failure + use<'_> {
-    move |error| Failure::new(Code::Control, format!("`{}`: {error}", path.display()))
+fn io_failure(path: &Path) -> impl FnOnce(io::Error) -> CommandError + use<'_> {
+    move |error| CommandError::new(ErrorCode::Control, format!("`{}`: {error}", path.display()))
 }
 
-/// Writes a copy of the store into a new file, and returns its revision.
-pub(super) fn write_copy(config: &Config, to: &Path, hold: bool) -> Result<u64, Failure> {
+/// Exports the store to a new file and returns its revision.
+pub(super) fn write_copy(config: &NodeConfig, to: &Path, hold: bool) -> Result<u64, CommandError> {
     let mut file = OpenOptions::new()
         .write(true)
         .create_new(true)
         .mode(0o600)
         .open(to)
-        .map_err(at(to))?;
+        .map_err(io_failure(to))?;
     let copied = copy(config, hold, (&mut file, to));
     if copied.is_err() {
-        // What is there is no copy.
-        fs::remove_file(to).map_err(at(to))?;
+        // Remove the incomplete file.
+        fs::remove_file(to).map_err(io_failure(to))?;
     }
     copied
 }
 
-/// Has the node write a copy, takes it over, and returns its revision.
-fn copy(config: &Config, hold: bool, (to, path): (&mut File, &Path)) -> Result<u64, Failure> {
-    let answer = control::ask_node(&config.data_dir, &Request::CopyStore { hold })?;
-    let name = answer["file"].as_str().unwrap_or_default();
+/// Has the node write an export, copies it to `to`, and returns its revision.
+fn copy(
+    config: &NodeConfig,
+    hold: bool,
+    (to, path): (&mut File, &Path),
+) -> Result<u64, CommandError> {
+    let response = control::request_node(&config.data_dir, &ControlRequest::CopyStore { hold })?;
+    let name = response["file"].as_str().unwrap_or_default();
     let from = config.data_dir.join(name);
-    let mut source = File::open(&from).map_err(at(&from))?;
-    // Open, it can be read all the same, and nothing stays behind whatever happens.
-    fs::remove_file(&from).map_err(at(&from))?;
+    let mut source = File::open(&from).map_err(io_failure(&from))?;
+    // Unlink the file now: the open handle stays readable, and nothing is left behind on failure.
+    fs::remove_file(&from).map_err(io_failure(&from))?;
     io::copy(&mut source, to)
         .and_then(|_| to.sync_all())
-        .and_then(|()| data_dir::sync_name(path))
-        .map_err(at(path))?;
-    Ok(answer["revision"].as_u64().unwrap_or_default())
+        .and_then(|()| data_dir::sync_parent(path))
+        .map_err(io_failure(path))?;
+    Ok(response["revision"].as_u64().unwrap_or_default())
 }
 
-fn import(config: &Config, from: &Path, new_key: bool) -> Result<(), Failure> {
-    let wrong = |error: &dyn std::fmt::Display| {
-        Failure::new(
-            Code::Configuration,
+fn import(config: &NodeConfig, from: &Path, new_key: bool) -> Result<(), CommandError> {
+    let invalid = |error: &dyn std::fmt::Display| {
+        CommandError::new(
+            ErrorCode::Configuration,
             format!("`{}`: {error}", from.display()),
         )
     };
-    let file = File::open(from).map_err(|error| wrong(&error))?;
-    let mut archive = Archive::read(BufReader::new(file)).map_err(|error| wrong(&error))?;
+    let file = File::open(from).map_err(|error| invalid(&error))?;
+    let mut archive = StoreArchive::read(BufReader::new(file)).map_err(|error| invalid(&error))?;
     let directory = DataDir::create(&config.data_dir)?;
-    let made = |archive: &mut Archive| {
+    let create_store = |archive: &mut StoreArchive| {
         archive.settle();
-        control::runtime()?.block_on(platform::found_store(config, &directory, archive))
+        control::runtime()?.block_on(platform::create_store(config, &directory, archive))
     };
     if new_key {
         let old = platform::store_key(config)?;
         with_new_key(directory.path(), |new| {
             let counts = platform::rekey(&mut archive, &old, new);
-            let counts = counts.map_err(|error| Failure::new(Code::Store, error))?;
-            made(&mut archive).map(|()| counts)
+            let counts = counts.map_err(|error| CommandError::new(ErrorCode::Store, error))?;
+            create_store(&mut archive).map(|()| counts)
         })?;
     } else {
-        made(&mut archive)?;
+        create_store(&mut archive)?;
     }
     output::line(format!(
-        "{} holds everything; start the nodes with `db_type = {}`",
-        platform::place_of_store(config),
+        "imported the store into {}; start the nodes with `db_type = {}`",
+        platform::store_location(config),
         config.db_type
     ));
     Ok(())
 }
 
-fn rekey_store(config: &Config) -> Result<(), Failure> {
+fn rekey_store(config: &NodeConfig) -> Result<(), CommandError> {
     let directory = DataDir::open(&config.data_dir)?;
     if database::previous(directory.path()).is_some() {
-        let message = "a move of the metadata store to another database is pending";
-        let hint = "start the node once to complete the move, stop it, and run this command again";
-        return Err(Failure::new(Code::Configuration, message).with_hint(hint));
+        let message = "a migration of the metadata store to another database is pending";
+        let hint =
+            "start the node once to complete the migration, stop it, and run this command again";
+        return Err(CommandError::new(ErrorCode::Configuration, message).with_hint(hint));
     }
     with_new_key(directory.path(), |new| {
         control::runtime()?.block_on(platform::rekey_store(config, &directory, new))
     })
 }
 
-/// Has all secrets of a store sealed with a new key, which is on disk before that, and says what is to be done with it.
+/// Creates and persists a new key, calls `encrypt` to re-encrypt all secrets with it, and prints
+/// the next steps.
 fn with_new_key(
     directory: &Path,
-    seal: impl FnOnce(&StoreKey) -> Result<(usize, usize), Failure>,
-) -> Result<(), Failure> {
-    let new = NewKey::make(directory)?;
-    let (sealed, left) = seal(new.key()).inspect_err(|_| {
+    encrypt: impl FnOnce(&StoreKey) -> Result<(usize, usize), CommandError>,
+) -> Result<(), CommandError> {
+    let new = PendingStoreKey::generate(directory)?;
+    let (encrypted, orphaned) = encrypt(new.key()).inspect_err(|_| {
         output::error_line(format!(
-            "the new key stays in {}: it is needed only if the store has taken it after all",
+            "the new key was kept in {}; it is only needed if the store was re-encrypted despite the error",
             new.path().display()
         ));
     })?;
-    output::line(format!("{sealed} secrets were sealed anew"));
-    if left > 0 {
+    output::line(format!("re-encrypted {encrypted} secrets"));
+    if orphaned > 0 {
         output::line(format!(
-            "{left} belonged to something that was deleted since, and cannot be opened any more"
+            "{orphaned} secrets belonged to deleted objects and can no longer be decrypted"
         ));
     }
     output::line(format!(
         "copy the new key {} to the data directory of each node, or set `store_key`",
-        new.take_up()?.display()
+        new.activate()?.display()
     ));
     Ok(())
 }

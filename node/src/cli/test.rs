@@ -1,48 +1,49 @@
-//! `hermod test FILE…`: runs the tests that stand in workflows.
+//! `hermod test FILE…`: runs the tests defined in workflow documents.
 
 use std::path::PathBuf;
 
 use clap::Args;
-use hermod_api::Code;
+use hermod_api::ErrorCode;
 use hermod_engine::TestOutcome;
 use serde_json::json;
 
-use super::OutputArguments;
+use super::OutputArgs;
 use crate::{
-    bundle::{self, Severity},
-    failure::{Detail, Exit, Failure},
-    output::{self, Form},
+    bundle::{self, FileFindingSeverity},
+    error::{CommandError, ErrorDetail, ProcessExit},
+    output::{self, CliOutputFormat},
 };
 
-const AFTER_HELP: &str = "\
-Tests stand in a workflow's `tests`: a message, and what each sink should be given of it. Nothing is connected to and
-nothing written.
-Exit code: 0 if all pass, 1 if one fails, 2 if a document is not valid.
+const AFTER_HELP: &str = "Tests are defined in a workflow's `tests` key: input messages, and the output expected at each \
+ sink. Running them\n\
+ opens no connections and writes nothing.\n\
+ Exit code: 0 if all tests pass, 1 if any fails, 2 if a document is invalid.\n\n\
+ Examples:\n  \
+ hermod test workflows/*.yaml\n  \
+ hermod test orders.yaml --output json";
 
-Examples:
-  hermod test workflows/*.yaml
-  hermod test orders.yaml --output json";
-
-/// Run the tests that stand in workflow documents
+/// Run the tests defined in workflow documents
 #[derive(Args)]
 #[command(after_help = AFTER_HELP)]
-pub(super) struct Arguments {
+pub(super) struct WorkflowTestArgs {
     /// Workflow documents (*.json, *.yaml, *.yml)
     #[arg(value_name = "FILE", required = true)]
     files: Vec<PathBuf>,
     #[command(flatten)]
-    output: OutputArguments,
+    output: OutputArgs,
 }
 
-pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
-    let (mut passed, mut failed, mut all) = (0, 0, Vec::new());
-    for (file, valid) in bundle::checked(&arguments.files)? {
+pub(super) fn run(arguments: &WorkflowTestArgs) -> Result<ProcessExit, CommandError> {
+    let (mut passed, mut failed, mut results) = (0, 0, Vec::new());
+    for (file, valid) in bundle::load_validated(&arguments.files)? {
         let plan = &valid.checked.plan;
         let tests = valid.test().map_err(|problems| {
             let found = problems.iter();
-            let found = found.map(|problem| valid.finding(&file, Severity::Error, problem));
-            let details = found.map(|finding| Detail::from(&finding)).collect();
-            Failure::new(Code::Document, Code::Document.title()).with_details(details)
+            let found =
+                found.map(|problem| valid.finding(&file, FileFindingSeverity::Error, problem));
+            let details = found.map(|finding| ErrorDetail::from(&finding)).collect();
+            CommandError::new(ErrorCode::Document, ErrorCode::Document.title())
+                .with_details(details)
         })?;
         for outcome in tests.outcomes {
             if outcome.failures.is_empty() {
@@ -51,8 +52,8 @@ pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
                 failed += 1;
             }
             match arguments.output.output {
-                Form::Table => print(&plan.id, &outcome),
-                Form::Json => all.push(json!({
+                CliOutputFormat::Table => print_outcome(&plan.id, &outcome),
+                CliOutputFormat::Json => results.push(json!({
                     "file": file, "workflow": &*plan.id, "name": outcome.name,
                     "passed": outcome.failures.is_empty(), "failures": outcome.failures,
                 })),
@@ -60,23 +61,25 @@ pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
         }
     }
     match arguments.output.output {
-        Form::Table => output::line(format!("{passed} passed, {failed} failed")),
-        Form::Json => output::json(&json!({"passed": passed, "failed": failed, "tests": all})),
+        CliOutputFormat::Table => output::line(format!("{passed} passed, {failed} failed")),
+        CliOutputFormat::Json => {
+            output::json(&json!({"passed": passed, "failed": failed, "tests": results}))
+        }
     }
     Ok(if failed == 0 {
-        Exit::Done
+        ProcessExit::Success
     } else {
-        Exit::Failed
+        ProcessExit::Failed
     })
 }
 
-fn print(workflow: &str, outcome: &TestOutcome) {
-    let word = if outcome.failures.is_empty() {
+fn print_outcome(workflow: &str, outcome: &TestOutcome) {
+    let status = if outcome.failures.is_empty() {
         "passed"
     } else {
         "FAILED"
     };
-    output::line(format!("{word}  {workflow}: {}", outcome.name));
+    output::line(format!("{status}  {workflow}: {}", outcome.name));
     for failure in &outcome.failures {
         output::line(format!("        {failure}"));
     }

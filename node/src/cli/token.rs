@@ -6,44 +6,43 @@ use clap::{Args, Subcommand};
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::{ClientArguments, Role, login};
+use super::{ClientArgs, RoleArg, login};
 use crate::{
     client,
-    failure::{Exit, Failure},
+    error::{CommandError, ProcessExit},
     output::{self, cell},
 };
 
-const AFTER_HELP: &str = "\
-A token makes no other token, so `create` asks for the password. The new token is shown this once; the server keeps only
-its hash.
+const AFTER_HELP: &str = "A token cannot create other tokens, so `create` prompts for your password. The new token is \
+ shown only once; the server\n\
+ stores only its hash.\n\n\
+ Examples:\n  \
+ hermod token list\n  \
+ hermod token create ci --role editor --expires-in-days 365\n  \
+ hermod token create dashboard --scope overview,workflows\n  \
+ hermod token create ci --password-file ann.password > ci.token\n  \
+ hermod token revoke 3f0c…";
 
-Examples:
-  hermod token list
-  hermod token create ci --role editor --expires-in-days 365
-  hermod token create dashboard --scope overview,workflows
-  hermod token create ci --password-file ann.password > ci.token
-  hermod token revoke 3f0c…";
-
-/// List, make and revoke API tokens on a server
+/// List, create and revoke API tokens on a server
 #[derive(Args)]
 #[command(after_help = AFTER_HELP)]
-pub(super) struct Arguments {
+pub(super) struct TokenArgs {
     #[command(flatten)]
-    client: ClientArguments,
+    client: ClientArgs,
     #[command(subcommand)]
-    action: Action,
+    action: TokenCommand,
 }
 
 #[derive(Subcommand)]
-enum Action {
-    /// List one's own tokens; an administrator sees all
+enum TokenCommand {
+    /// List your tokens; administrators see all tokens
     List,
-    /// Make a token and print it
+    /// Create a token and print it
     Create {
-        /// Its name, for people
+        /// Display name of the token
         #[arg(value_name = "NAME")]
         name: String,
-        /// The most that it may do
+        /// Role of the token
         #[arg(
             long,
             value_name = "ROLE",
@@ -51,35 +50,36 @@ enum Action {
             ignore_case = true,
             default_value = "viewer"
         )]
-        role: Role,
-        /// After so many days it ends; without, it lasts until it is revoked
+        role: RoleArg,
+        /// Days until the token expires [default: valid until revoked]
         #[arg(long, value_name = "DAYS", value_parser = clap::value_parser!(u32).range(1..=3650))]
         expires_in_days: Option<u32>,
-        /// Parts of the platform that it opens, each the word after `/api/` in a path [default: all]
+        /// API areas that the token can access, each named by the path segment after `/api/`
+        /// [default: all]
         #[arg(long, value_name = "AREA", value_delimiter = ',')]
         scope: Vec<String>,
-        /// Whose it is [default: who is logged in]
+        /// Owner of the token [default: the logged-in user]
         #[arg(long, value_name = "NAME")]
         user: Option<String>,
         /// File whose first line is the user's password, `-` for standard input
         #[arg(long, value_name = "FILE")]
         password_file: Option<PathBuf>,
     },
-    /// Revoke a token at once
+    /// Revoke a token immediately
     Revoke {
-        /// Its id
+        /// Token ID
         #[arg(value_name = "ID")]
         id: String,
     },
 }
 
-pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
+pub(super) fn run(arguments: &TokenArgs) -> Result<ProcessExit, CommandError> {
     match &arguments.action {
-        Action::List => {
-            let answer = arguments.client.client()?.get(&["tokens"])?;
-            arguments.client.print(&answer.body, print);
+        TokenCommand::List => {
+            let response = arguments.client.client()?.get(&["tokens"])?;
+            arguments.client.print(&response.body, print);
         }
-        Action::Create {
+        TokenCommand::Create {
             name,
             role,
             expires_in_days,
@@ -87,53 +87,53 @@ pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
             user,
             password_file,
         } => {
-            let server = client::server(arguments.client.server.as_deref())?;
-            let session = login::open(&server, user.as_deref(), password_file.as_deref())?;
-            let mut asked = json!({"name": name, "role": role.name()});
+            let server = client::resolve_server(arguments.client.server.as_deref())?;
+            let session = login::open_session(&server, user.as_deref(), password_file.as_deref())?;
+            let mut body = json!({"name": name, "role": role.name()});
             if let Some(days) = expires_in_days {
-                asked["expires_in_days"] = (*days).into();
+                body["expires_in_days"] = (*days).into();
             }
             if !scope.is_empty() {
-                asked["scopes"] = scope.clone().into();
+                body["scopes"] = scope.clone().into();
             }
-            let made = session.within(|client, _| login::make_token(client, &asked))?;
-            // The one place that shows a token: nobody else will ever be able to.
-            let answer = json!({"id": made.id, "token": made.token.reveal()});
-            arguments.client.print(&answer, |_| {
-                output::error_line(format!("token {} is shown this once:", made.id));
-                output::line(made.token.reveal());
+            let created = session.run_and_close(|client, _| login::create_token(client, &body))?;
+            // This is the only time that the token can be shown.
+            let response = json!({"id": created.id, "token": created.token.reveal()});
+            arguments.client.print(&response, |_| {
+                output::error_line(format!("token {} is shown only once:", created.id));
+                output::line(created.token.reveal());
             });
         }
-        Action::Revoke { id } => {
+        TokenCommand::Revoke { id } => {
             let client = arguments.client.client()?;
-            client.ask(Method::DELETE, &["tokens", id]).send()?;
-            let answer = json!({"id": id, "revoked": true});
-            arguments.client.print(&answer, |_| {
-                output::line(format!("token `{id}` is revoked"));
+            client.request(Method::DELETE, &["tokens", id]).send()?;
+            let response = json!({"id": id, "revoked": true});
+            arguments.client.print(&response, |_| {
+                output::line(format!("revoked token `{id}`"));
             });
         }
     }
-    Ok(Exit::Done)
+    Ok(ProcessExit::Success)
 }
 
-fn print(answer: &Value) {
-    let tokens = answer["data"].as_array().into_iter().flatten();
+fn print(response: &Value) {
+    let tokens = response["data"].as_array().into_iter().flatten();
     let rows: Vec<_> = tokens
         .map(|token| {
-            let [id, name, user, role, made, ends] =
+            let [id, name, user, role, created, expires] =
                 ["id", "name", "user", "role", "created_at", "expires_at"]
                     .map(|name| cell(&token[name]));
             let scopes = token["scopes"].as_array().into_iter().flatten();
             let scopes: Vec<_> = scopes.filter_map(Value::as_str).collect();
-            let opens = match scopes.as_slice() {
+            let scope_list = match scopes.as_slice() {
                 [] => "all".to_owned(),
                 scopes => scopes.join(","),
             };
-            [id, name, user, role, opens, made, ends]
+            [id, name, user, role, scope_list, created, expires]
         })
         .collect();
     output::table(
-        ["ID", "NAME", "USER", "ROLE", "OPENS", "MADE", "ENDS"],
+        ["ID", "NAME", "USER", "ROLE", "SCOPES", "CREATED", "EXPIRES"],
         &rows,
     );
 }

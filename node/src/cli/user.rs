@@ -1,4 +1,4 @@
-//! `hermod user`: people.
+//! `hermod user`: manages users on a server.
 
 use std::path::PathBuf;
 
@@ -6,47 +6,46 @@ use clap::{Args, Subcommand};
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::{ClientArguments, Role};
+use super::{ClientArgs, RoleArg};
 use crate::{
-    client::{self, Prompt},
-    failure::{Exit, Failure},
+    client::{self, PasswordPrompt},
+    error::{CommandError, ProcessExit},
     output::{self, cell},
 };
 
-const AFTER_HELP: &str = "\
-Passwords are typed at the terminal and not shown, or are the first line of a file or of standard input.
+const AFTER_HELP: &str = "Passwords are read from the terminal without echo, or from the first line of a file or \
+ standard input.\n\n\
+ Examples:\n  \
+ hermod user list\n  \
+ hermod user create ann --role editor --full-name 'Ann Smith'\n  \
+ hermod user password                      change your own password\n  \
+ hermod user password ann --password-file new.password\n  \
+ hermod user delete ann";
 
-Examples:
-  hermod user list
-  hermod user create ann --role editor --full-name 'Ann Smith'
-  hermod user password                      one's own
-  hermod user password ann --password-file new.password
-  hermod user delete ann";
-
-/// List, add and remove people on a server, and set passwords
+/// List, create and delete users on a server, and set passwords
 #[derive(Args)]
 #[command(after_help = AFTER_HELP)]
-pub(super) struct Arguments {
+pub(super) struct UserArgs {
     #[command(flatten)]
-    client: ClientArguments,
+    client: ClientArgs,
     #[command(subcommand)]
-    action: Action,
+    action: UserCommand,
 }
 
 #[derive(Subcommand)]
-enum Action {
-    /// List people
+enum UserCommand {
+    /// List users
     List {
-        /// Only those whose name holds this
+        /// Only users whose name contains this text
         #[arg(long, value_name = "TEXT")]
         search: Option<String>,
     },
-    /// Add a person
+    /// Create a user
     Create {
-        /// With which they log in: lower-case letters, digits, `.`, `_`, `-`, `@`
+        /// Username: lowercase letters, digits, `.`, `_`, `-`, `@`
         #[arg(value_name = "NAME")]
         name: String,
-        /// What they may do
+        /// Role of the user
         #[arg(
             long,
             value_name = "ROLE",
@@ -54,8 +53,8 @@ enum Action {
             ignore_case = true,
             default_value = "viewer"
         )]
-        role: Role,
-        /// Their name for people
+        role: RoleArg,
+        /// Display name
         #[arg(
             long,
             value_name = "TEXT",
@@ -63,7 +62,7 @@ enum Action {
             hide_default_value = true
         )]
         full_name: String,
-        /// Their address
+        /// Email address
         #[arg(
             long,
             value_name = "ADDRESS",
@@ -71,37 +70,41 @@ enum Action {
             hide_default_value = true
         )]
         email: String,
-        /// File whose first line is their password, `-` for standard input
+        /// File whose first line is the user's password, `-` for standard input
         #[arg(long, value_name = "FILE")]
         password_file: Option<PathBuf>,
     },
-    /// Remove a person with their sessions and tokens
+    /// Delete a user along with their sessions and tokens
     Delete {
-        /// Their name
+        /// Username
         #[arg(value_name = "NAME")]
         name: String,
     },
-    /// Set a password: one's own, which ends one's other sessions, or somebody's, which ends theirs
+    /// Set your own password, which ends your other sessions, or another user's, which ends all of
+    /// theirs
     Password {
-        /// Whose; one's own without a name
+        /// Username [default: your own]
         #[arg(value_name = "NAME")]
         name: Option<String>,
         /// File whose first line is the new password, `-` for standard input
         #[arg(long, value_name = "FILE")]
         password_file: Option<PathBuf>,
-        /// File whose first line is one's present password
+        /// File whose first line is your current password
         #[arg(long, value_name = "FILE", conflicts_with = "name")]
         current_password_file: Option<PathBuf>,
     },
 }
 
-pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
+pub(super) fn run(arguments: &UserArgs) -> Result<ProcessExit, CommandError> {
     match &arguments.action {
-        Action::List { search } => {
-            let people = arguments.client.client()?.all("users", search.as_deref())?;
-            arguments.client.print(&json!({"data": people}), print);
+        UserCommand::List { search } => {
+            let users = arguments
+                .client
+                .client()?
+                .list_all("users", search.as_deref())?;
+            arguments.client.print(&json!({"data": users}), print);
         }
-        Action::Create {
+        UserCommand::Create {
             name,
             role,
             full_name,
@@ -109,72 +112,79 @@ pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
             password_file,
         } => {
             let client = arguments.client.client()?;
-            let prompt = format!("Password of `{name}`");
-            let password = client::password(password_file.as_deref(), Prompt::New(&prompt))?;
+            let prompt = format!("Password for `{name}`");
+            let password =
+                client::read_password(password_file.as_deref(), PasswordPrompt::New(&prompt))?;
             let body = json!({
                 "username": name, "role": role.name(), "full_name": full_name, "email": email,
                 "password": password.reveal(),
             });
-            let answer = client.ask(Method::POST, &["users"]).body(&body).send()?;
-            arguments.client.print(&answer.body, |_| {
-                output::line(format!("user `{name}` is added ({})", role.name()));
+            let response = client
+                .request(Method::POST, &["users"])
+                .body(&body)
+                .send()?;
+            arguments.client.print(&response.body, |_| {
+                output::line(format!("created user `{name}` ({})", role.name()));
             });
         }
-        Action::Delete { name } => {
+        UserCommand::Delete { name } => {
             arguments.client.client()?.remove(&["users", name], false)?;
-            done(arguments, name, "removed");
+            print_outcome(arguments, name, "removed");
         }
-        Action::Password {
+        UserCommand::Password {
             name: Some(name),
             password_file,
             ..
         } => {
             let client = arguments.client.client()?;
-            let prompt = format!("New password of `{name}`");
-            let password = client::password(password_file.as_deref(), Prompt::New(&prompt))?;
+            let prompt = format!("New password for `{name}`");
+            let password =
+                client::read_password(password_file.as_deref(), PasswordPrompt::New(&prompt))?;
             client
-                .ask(Method::PUT, &["users", name, "password"])
+                .request(Method::PUT, &["users", name, "password"])
                 .body(&json!({"new": password.reveal()}))
                 .send()?;
-            done(arguments, name, "given a new password");
+            print_outcome(arguments, name, "given a new password");
         }
-        Action::Password {
+        UserCommand::Password {
             name: None,
             password_file,
             current_password_file,
         } => {
-            let server = client::server(arguments.client.server.as_deref())?;
+            let server = client::resolve_server(arguments.client.server.as_deref())?;
             let client = arguments.client.client()?;
             let me = client.get(&["me"])?.body;
             let name = me["username"].as_str().unwrap_or_default();
-            let present = format!("Present password of `{name}`");
-            let present =
-                client::password(current_password_file.as_deref(), Prompt::Present(&present))?;
-            let new = format!("New password of `{name}`");
-            let new = client::password(password_file.as_deref(), Prompt::New(&new))?;
-            let session = client::Session::open(&server, name, &present)?;
-            let body = json!({"current": present.reveal(), "new": new.reveal()});
-            session.within(|client, _| {
-                let ask = client.ask(Method::PUT, &["me", "password"]);
-                ask.body(&body).send().map(drop)
+            let current = format!("Current password for `{name}`");
+            let current = client::read_password(
+                current_password_file.as_deref(),
+                PasswordPrompt::Existing(&current),
+            )?;
+            let new = format!("New password for `{name}`");
+            let new = client::read_password(password_file.as_deref(), PasswordPrompt::New(&new))?;
+            let session = client::PasswordSession::open(&server, name, &current)?;
+            let body = json!({"current": current.reveal(), "new": new.reveal()});
+            session.run_and_close(|client, _| {
+                let request = client.request(Method::PUT, &["me", "password"]);
+                request.body(&body).send().map(drop)
             })?;
-            done(arguments, name, "given a new password");
+            print_outcome(arguments, name, "given a new password");
         }
     }
-    Ok(Exit::Done)
+    Ok(ProcessExit::Success)
 }
 
-fn done(arguments: &Arguments, name: &str, what: &str) {
-    let answer = json!({"username": name, "done": what});
-    arguments.client.print(&answer, |_| {
-        output::line(format!("user `{name}` is {what}"));
+fn print_outcome(arguments: &UserArgs, name: &str, outcome: &str) {
+    let response = json!({"username": name, "done": outcome});
+    arguments.client.print(&response, |_| {
+        output::line(format!("user `{name}` was {outcome}"));
     });
 }
 
-fn print(answer: &Value) {
-    let people = answer["data"].as_array().into_iter().flatten();
-    let rows: Vec<_> = people
-        .map(|person| {
+fn print(response: &Value) {
+    let users = response["data"].as_array().into_iter().flatten();
+    let rows: Vec<_> = users
+        .map(|user| {
             [
                 "username",
                 "role",
@@ -183,7 +193,7 @@ fn print(answer: &Value) {
                 "email",
                 "changed_at",
             ]
-            .map(|name| cell(&person[name]))
+            .map(|name| cell(&user[name]))
         })
         .collect();
     output::table(

@@ -1,4 +1,4 @@
-//! `hermod validate FILE…`: everything that is wrong, at once.
+//! `hermod validate FILE…`: reports all errors in workflow documents at once.
 
 use std::path::PathBuf;
 
@@ -6,53 +6,53 @@ use clap::Args;
 use hermod_sdk::SourceOpener;
 use serde_json::json;
 
-use super::OutputArguments;
+use super::OutputArgs;
 use crate::{
-    bundle::{self, Checks, Severity, Valid},
-    failure::Exit,
-    output::{self, Form},
+    bundle::{self, BundleValidationReport, FileFindingSeverity, ValidatedBundle},
+    error::ProcessExit,
+    output::{self, CliOutputFormat},
 };
 
-const AFTER_HELP: &str = "\
-Each line is FILE:LINE: POINTER: MESSAGE. No secret is read and nothing is connected to; files that a source
-reads are looked at, and what is found in them is said. Tests of a workflow are run: one that fails is a warning, or an
-error where the workflow says `tests_must_pass`.
-Exit code: 0 if all documents are valid (warnings included), 2 otherwise.
+const AFTER_HELP: &str = "Each line has the form FILE:LINE: POINTER: MESSAGE. No secrets are read and no connections are \
+ made. Files that a source\n\
+ reads are inspected, and their detected format is reported. Workflow tests are run: a failing \
+ test is a warning, or an\n\
+ error if the workflow sets `tests_must_pass`.\n\
+ Exit code: 0 if all documents are valid (even with warnings), 2 otherwise.\n\n\
+ Examples:\n  \
+ hermod validate workflows/*.yaml\n  \
+ hermod validate orders.json --output json";
 
-Examples:
-  hermod validate workflows/*.yaml
-  hermod validate orders.json --output json";
-
-/// Check workflow documents and report every error at once
+/// Validate workflow documents and report all errors at once
 #[derive(Args)]
 #[command(after_help = AFTER_HELP)]
-pub(super) struct Arguments {
+pub(super) struct ValidateArgs {
     /// Workflow documents (*.json, *.yaml, *.yml)
     #[arg(value_name = "FILE", required = true)]
     files: Vec<PathBuf>,
     #[command(flatten)]
-    output: OutputArguments,
+    output: OutputArgs,
 }
 
-pub(super) fn run(arguments: &Arguments) -> Exit {
-    let mut checks = bundle::check_files(&arguments.files);
-    checks.test();
+pub(super) fn run(arguments: &ValidateArgs) -> ProcessExit {
+    let mut report = bundle::check_files(&arguments.files);
+    report.test();
     match arguments.output.output {
-        Form::Json => print_json(&checks),
-        Form::Table => print_lines(&checks),
+        CliOutputFormat::Json => print_json(&report),
+        CliOutputFormat::Table => print_lines(&report),
     }
-    if checks.passed() {
-        Exit::Done
+    if report.passed() {
+        ProcessExit::Success
     } else {
-        Exit::Unusable
+        ProcessExit::InvalidInput
     }
 }
 
-fn print_lines(checks: &Checks) {
-    for finding in &checks.findings {
+fn print_lines(report: &BundleValidationReport) {
+    for finding in &report.findings {
         output::line(finding.to_string());
     }
-    for (file, valid) in &checks.valid {
+    for (file, valid) in &report.valid {
         let plan = &valid.checked.plan;
         let sinks: Vec<_> = plan
             .written()
@@ -66,7 +66,7 @@ fn print_lines(checks: &Checks) {
             plan.source.id,
             sinks.join(", "),
         ));
-        for found in findings(valid) {
+        for found in source_findings(valid) {
             output::line(format!(
                 "{}: source `{}`: {found}",
                 file.display(),
@@ -76,8 +76,8 @@ fn print_lines(checks: &Checks) {
     }
 }
 
-/// Says what stands in the files that a source reads, or why it would refuse them.
-fn findings(valid: &Valid) -> Vec<String> {
+/// Describes the files that a source reads, or why it would reject them.
+fn source_findings(valid: &ValidatedBundle) -> Vec<String> {
     let SourceOpener::Pull(source) = &valid.checked.plan.source.opener else {
         return Vec::new();
     };
@@ -86,31 +86,31 @@ fn findings(valid: &Valid) -> Vec<String> {
     match found {
         Ok(Ok(findings)) => findings,
         Ok(Err(error)) => vec![format!("warning: {}", error.report())],
-        Err(error) => vec![format!("warning: nothing was looked at: {error}")],
+        Err(error) => vec![format!("warning: cannot inspect the source: {error}")],
     }
 }
 
-fn print_json(checks: &Checks) {
-    let of = |severity| {
-        checks
+fn print_json(report: &BundleValidationReport) {
+    let with_severity = |severity| {
+        report
             .findings
             .iter()
             .filter(move |f| f.severity == severity)
             .collect::<Vec<_>>()
     };
-    let valid: Vec<_> = checks
+    let valid: Vec<_> = report
         .valid
         .iter()
         .map(|(file, valid)| {
             json!({
-                "file": file, "workflow": &*valid.checked.plan.id, "findings": findings(valid),
+                "file": file, "workflow": &*valid.checked.plan.id, "findings": source_findings(valid),
             })
         })
         .collect();
     output::json(&json!({
-        "valid": checks.passed(),
-        "errors": of(Severity::Error),
-        "warnings": of(Severity::Warning),
+        "valid": report.passed(),
+        "errors": with_severity(FileFindingSeverity::Error),
+        "warnings": with_severity(FileFindingSeverity::Warning),
         "workflows": valid,
     }));
 }

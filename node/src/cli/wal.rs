@@ -1,4 +1,4 @@
-//! `hermod wal`: looks at the data log without changing it.
+//! `hermod wal`: inspects the write-ahead log without modifying it.
 
 mod dump;
 mod repair;
@@ -7,105 +7,106 @@ mod store;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
-use hermod_api::Code;
-use hermod_wal::{Damage, Inspection, OpenError, Verification};
+use hermod_api::ErrorCode;
+use hermod_wal::{LogDamage, LogInspection, LogOpenError, LogVerification};
 use serde_json::{Value, json};
 
-use super::OutputArguments;
+use super::OutputArgs;
 use crate::{
-    config::Config,
+    config::NodeConfig,
     damage,
-    data_dir::{self, log_of},
-    failure::{Detail, Exit, Failure},
-    output::{self, Form},
+    data_dir::{self, log_dir},
+    error::{CommandError, ErrorDetail, ProcessExit},
+    output::{self, CliOutputFormat},
 };
 
-const AFTER_HELP: &str = "\
-None of them changes the log. Beside a running node the answer may mix two moments; `repair` wants the node stopped, and
-prints the line that puts the copy to use. With `--store` it copies the whole metadata store: its log, snapshots and identity.
-Exit code: 0 without damage, 1 with damage, 2 if there is no log.
+const AFTER_HELP: &str = "None of these commands modifies the log. While a node is running, the output may not be a \
+ consistent snapshot. `repair`\n\
+ requires a stopped node and prints the command that puts the copy in place. With `--store`, it \
+ copies the whole metadata\n\
+ store: its log, snapshots and identity.\n\
+ Exit code: 0 if the log is intact, 1 if it is damaged, 2 if there is no log.\n\n\
+ Examples:\n  \
+ hermod wal inspect\n  \
+ hermod wal verify --data-dir /var/lib/hermod --output json\n  \
+ hermod wal dump buf/orders/1 --from 1000 --limit 20\n  \
+ hermod wal repair /mnt/other/log\n  \
+ hermod wal verify --dir /mnt/other/log\n  \
+ hermod wal --store verify\n  \
+ hermod wal --store repair /var/lib/hermod/store.repaired";
 
-Examples:
-  hermod wal inspect
-  hermod wal verify --data-dir /var/lib/hermod --output json
-  hermod wal dump buf/orders/1 --from 1000 --limit 20
-  hermod wal repair /mnt/other/log
-  hermod wal verify --dir /mnt/other/log
-  hermod wal --store verify
-  hermod wal --store repair /var/lib/hermod/store.repaired";
-
-/// Look at the data log without changing it
+/// Inspect the write-ahead log without modifying it
 #[derive(Args)]
 #[command(after_help = AFTER_HELP)]
-pub(super) struct Arguments {
-    /// Take the log of the metadata store, not that of the data
+pub(super) struct WalArgs {
+    /// Use the metadata store's log instead of the message log
     #[arg(long, global = true)]
     store: bool,
-    /// Take the log in this directory, such as a copy, not one of the data directory
+    /// Use the log in this directory, such as a copy, instead of the one in the data directory
     #[arg(long, global = true, value_name = "DIR", conflicts_with = "store")]
     dir: Option<PathBuf>,
     #[command(subcommand)]
-    action: Action,
+    action: WalCommand,
 }
 
 #[derive(Subcommand)]
-enum Action {
-    /// Show segments, streams and registers, as the next opening would find them
+enum WalCommand {
+    /// Show segments, streams and registers as they would be recovered on the next start
     Inspect {
         #[command(flatten)]
-        output: OutputArguments,
+        output: OutputArgs,
     },
-    /// Read and check every byte, and name what is damaged
+    /// Verify every byte and report any damage
     Verify {
         #[command(flatten)]
-        output: OutputArguments,
+        output: OutputArgs,
     },
-    /// Show the records of a stream, such as the messages that wait for delivery
-    Dump(dump::Arguments),
-    /// Copy what is whole of a damaged log to a new directory, under its old numbers
-    Repair(repair::Arguments),
+    /// Show the records of a stream, such as messages awaiting delivery
+    Dump(dump::WalDumpArgs),
+    /// Copy the intact records of a damaged log to a new directory, keeping their sequence numbers
+    Repair(repair::WalRepairArgs),
 }
 
-pub(super) fn run(config: &Config, arguments: &Arguments) -> Result<Exit, Failure> {
+pub(super) fn run(config: &NodeConfig, arguments: &WalArgs) -> Result<ProcessExit, CommandError> {
     let directory = directory(config, arguments)?;
     let found = match &arguments.action {
-        Action::Inspect { output } => {
-            let found =
-                hermod_wal::inspect(&directory).map_err(|error| unreadable(&directory, &error))?;
+        WalCommand::Inspect { output } => {
+            let found = hermod_wal::inspect(&directory)
+                .map_err(|error| open_failure(&directory, &error))?;
             match output.output {
-                Form::Json => output::json(&inspection_json(&found)),
-                Form::Table => print_inspection(&found),
+                CliOutputFormat::Json => output::json(&inspection_json(&found)),
+                CliOutputFormat::Table => print_inspection(&found),
             }
             found.damage
         }
-        Action::Verify { output } => {
+        WalCommand::Verify { output } => {
             let found =
-                hermod_wal::verify(&directory).map_err(|error| unreadable(&directory, &error))?;
+                hermod_wal::verify(&directory).map_err(|error| open_failure(&directory, &error))?;
             match output.output {
-                Form::Json => output::json(&verification_json(&found)),
-                Form::Table => print_verification(&found),
+                CliOutputFormat::Json => output::json(&verification_json(&found)),
+                CliOutputFormat::Table => print_verification(&found),
             }
             found.damage
         }
-        Action::Dump(arguments) => {
-            let lost =
-                dump::run(&directory, arguments).map_err(|error| unreadable(&directory, &error))?;
-            return verdict(&directory, lost);
+        WalCommand::Dump(arguments) => {
+            let lost = dump::run(&directory, arguments)
+                .map_err(|error| open_failure(&directory, &error))?;
+            return fail_if_damaged(&directory, lost);
         }
-        Action::Repair(wanted) => {
-            let done = if arguments.store {
-                store::repair(&config.data_dir, wanted)
+        WalCommand::Repair(repair_args) => {
+            let result = if arguments.store {
+                store::repair(&config.data_dir, repair_args)
             } else {
-                repair::run(&directory, wanted)
+                repair::run(&directory, repair_args)
             };
-            return done.map(|()| Exit::Done);
+            return result.map(|()| ProcessExit::Success);
         }
     };
-    verdict(&directory, found.iter().map(damage::detail).collect())
+    fail_if_damaged(&directory, found.iter().map(damage::detail).collect())
 }
 
-/// Finds the log that is meant.
-fn directory(config: &Config, arguments: &Arguments) -> Result<PathBuf, Failure> {
+/// Returns the directory of the selected log.
+fn directory(config: &NodeConfig, arguments: &WalArgs) -> Result<PathBuf, CommandError> {
     let directory = if let Some(directory) = &arguments.dir {
         directory.clone()
     } else {
@@ -113,43 +114,48 @@ fn directory(config: &Config, arguments: &Arguments) -> Result<PathBuf, Failure>
         if arguments.store {
             store::log(config)?
         } else {
-            log_of(&config.data_dir)
+            log_dir(&config.data_dir)
         }
     };
-    let found = hermod_wal::inspect(&directory).map_err(|error| unreadable(&directory, &error))?;
+    let found =
+        hermod_wal::inspect(&directory).map_err(|error| open_failure(&directory, &error))?;
     if found.segments.is_empty() && found.spares == 0 {
         return Err(no_log(&directory));
     }
     Ok(directory)
 }
 
-fn no_log(directory: &Path) -> Failure {
-    let message = format!("there is no log in `{}`", directory.display());
-    Failure::new(Code::DirectoryUnusable, message)
-        .with_hint("name the data directory with `--data-dir`, or the log's own with `--dir`")
+fn no_log(directory: &Path) -> CommandError {
+    let message = format!("no log found in `{}`", directory.display());
+    CommandError::new(ErrorCode::DirectoryUnusable, message).with_hint(
+        "specify the data directory with `--data-dir`, or the log directory with `--dir`",
+    )
 }
 
-/// I6: damage is an error, with what is lost.
-fn verdict(directory: &Path, details: Vec<Detail>) -> Result<Exit, Failure> {
+/// I6: damage is reported as an error that lists what was lost.
+fn fail_if_damaged(
+    directory: &Path,
+    details: Vec<ErrorDetail>,
+) -> Result<ProcessExit, CommandError> {
     if details.is_empty() {
-        return Ok(Exit::Done);
+        return Ok(ProcessExit::Success);
     }
     let message = format!("the log `{}` is damaged", directory.display());
-    Err(Failure::new(Code::LogDamaged, message).with_details(details))
+    Err(CommandError::new(ErrorCode::LogDamaged, message).with_details(details))
 }
 
-fn unreadable(directory: &Path, error: &OpenError) -> Failure {
+fn open_failure(directory: &Path, error: &LogOpenError) -> CommandError {
     match error {
-        OpenError::NewerFormat { .. } => Failure::new(Code::DirectoryNewer, error),
-        OpenError::Missing { .. } => no_log(directory),
-        OpenError::UnknownStream { .. } => Failure::new(Code::NoSuchObject, error)
+        LogOpenError::NewerFormat { .. } => CommandError::new(ErrorCode::DirectoryNewer, error),
+        LogOpenError::Missing { .. } => no_log(directory),
+        LogOpenError::UnknownStream { .. } => CommandError::new(ErrorCode::NoSuchObject, error)
             .with_hint("`hermod wal inspect` lists the streams"),
-        _ => Failure::new(Code::Log, error),
+        _ => CommandError::new(ErrorCode::Log, error),
     }
 }
 
-fn print_inspection(found: &Inspection) {
-    print_head(found);
+fn print_inspection(found: &LogInspection) {
+    print_summary(found);
     let rows: Vec<_> = found
         .segments
         .iter()
@@ -183,10 +189,10 @@ fn print_inspection(found: &Inspection) {
     output::table(["REGISTER", "BYTES"], &rows);
 }
 
-fn print_verification(found: &Verification) {
-    print_head(&found.inspection);
+fn print_verification(found: &LogVerification) {
+    print_summary(&found.inspection);
     output::line(format!(
-        "{} batches with {} records were read",
+        "read {} batches with {} records",
         found.batches, found.records
     ));
     let rows: Vec<_> = found
@@ -215,19 +221,19 @@ fn print_verification(found: &Verification) {
     output::line(format!("\n{verdict}"));
 }
 
-fn print_head(found: &Inspection) {
+fn print_summary(found: &LogInspection) {
     output::line(format!(
         "log {} (format {})",
         found.dir.display(),
         found.format
     ));
-    let end = if found.clean {
+    let shutdown = if found.clean {
         "closed cleanly"
     } else {
         "not closed cleanly, or in use"
     };
     output::line(format!(
-        "{} segments, {} spare files of {} bytes, {end}, {} torn bytes at the end",
+        "{} segments, {} spare files of {} bytes, {shutdown}, {} torn bytes at the end",
         found.segments.len(),
         found.spares,
         found.spare_bytes,
@@ -235,7 +241,7 @@ fn print_head(found: &Inspection) {
     ));
 }
 
-fn print_streams(found: &Inspection) {
+fn print_streams(found: &LogInspection) {
     let rows: Vec<_> = found
         .streams
         .iter()
@@ -259,7 +265,7 @@ fn print_streams(found: &Inspection) {
     );
 }
 
-fn inspection_json(found: &Inspection) -> Value {
+fn inspection_json(found: &LogInspection) -> Value {
     let segments: Vec<_> = found
         .segments
         .iter()
@@ -267,7 +273,7 @@ fn inspection_json(found: &Inspection) -> Value {
             json!({
                 "number": segment.number,
                 "bytes": segment.bytes,
-                // A header that cannot be read tells neither.
+                // Both values are unknown if the header is unreadable.
                 "table_bytes": segment.readable.then_some(segment.table_bytes),
                 "first_batch": segment.readable.then_some(segment.first_batch),
                 "readable": segment.readable,
@@ -309,7 +315,7 @@ fn inspection_json(found: &Inspection) -> Value {
     })
 }
 
-fn verification_json(found: &Verification) -> Value {
+fn verification_json(found: &LogVerification) -> Value {
     let mut json = inspection_json(&found.inspection);
     json["batches"] = found.batches.into();
     json["records"] = found.records.into();
@@ -318,8 +324,8 @@ fn verification_json(found: &Verification) -> Value {
     json
 }
 
-fn damage_json(damage: &[Damage]) -> Value {
-    damage.iter().map(damage::value).collect()
+fn damage_json(damage: &[LogDamage]) -> Value {
+    damage.iter().map(damage::to_json).collect()
 }
 
 fn path_text(path: &Path) -> String {

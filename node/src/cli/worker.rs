@@ -1,90 +1,90 @@
-//! `hermod worker`: the nodes that run workflows, as a server knows them.
+//! `hermod worker`: manages the nodes that run workflows.
 
 use clap::{Args, Subcommand};
 use serde_json::Value;
 
-use super::ClientArguments;
+use super::ClientArgs;
 use crate::{
-    failure::{Exit, Failure},
+    error::{CommandError, ProcessExit},
     output::{self, cell},
 };
 
-const AFTER_HELP: &str = "\
-A worker that drains gives its workflows away and takes no new ones, for example before its machine is stopped.
+const AFTER_HELP: &str = "A draining worker hands its workflows over to other workers and accepts no new ones. Drain a \
+ worker before you shut\n\
+ down its machine.\n\n\
+ Examples:\n  \
+ hermod worker list\n  \
+ hermod worker drain node-2\n  \
+ hermod worker resume node-2";
 
-Examples:
-  hermod worker list
-  hermod worker drain node-2
-  hermod worker resume node-2";
-
-/// List workers on a server, and let them give their workflows away
+/// List, drain, resume and remove workers on a server
 #[derive(Args)]
 #[command(after_help = AFTER_HELP)]
-pub(super) struct Arguments {
+pub(super) struct WorkerArgs {
     #[command(flatten)]
-    client: ClientArguments,
+    client: ClientArgs,
     #[command(subcommand)]
-    action: Action,
+    action: WorkerCommand,
 }
 
 #[derive(Subcommand)]
-enum Action {
+enum WorkerCommand {
     /// List workers
     List,
-    /// Let a worker give its workflows away
+    /// Move a worker's workflows to other workers
     Drain {
-        /// Its id
+        /// Worker ID
         #[arg(value_name = "ID")]
         id: String,
     },
-    /// Let a worker take workflows again
+    /// Let a worker accept workflows again
     Resume {
-        /// Its id
+        /// Worker ID
         #[arg(value_name = "ID")]
         id: String,
     },
-    /// Forget a worker that is gone for good
+    /// Remove a worker that is permanently gone
     Remove {
-        /// Its id
+        /// Worker ID
         #[arg(value_name = "ID")]
         id: String,
     },
 }
 
-pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
+pub(super) fn run(arguments: &WorkerArgs) -> Result<ProcessExit, CommandError> {
     let client = arguments.client.client()?;
     match &arguments.action {
-        Action::List => {
-            let answer = client.get(&["workers"])?;
-            arguments.client.print(&answer.body, print);
+        WorkerCommand::List => {
+            let response = client.get(&["workers"])?;
+            arguments.client.print(&response.body, print);
         }
-        Action::Drain { id } => {
-            let answer = client.post(&["workers", id, "drain"])?;
-            arguments.client.print(&answer.body, |worker| {
+        WorkerCommand::Drain { id } => {
+            let response = client.post(&["workers", id, "drain"])?;
+            arguments.client.print(&response.body, |worker| {
                 output::line(format!(
-                    "worker `{id}` drains; it still has {} workflows",
+                    "worker `{id}` is draining; {} workflows remaining",
                     worker["workflows"]
                 ));
             });
         }
-        Action::Resume { id } => {
-            let answer = client.post(&["workers", id, "resume"])?;
-            arguments.client.print(&answer.body, |_| {
-                output::line(format!("worker `{id}` takes workflows again"));
+        WorkerCommand::Resume { id } => {
+            let response = client.post(&["workers", id, "resume"])?;
+            arguments.client.print(&response.body, |_| {
+                output::line(format!("worker `{id}` accepts workflows again"));
             });
         }
-        Action::Remove { id } => {
+        WorkerCommand::Remove { id } => {
             client.remove(&["workers", id], false)?;
             arguments.client.print(&Value::Null, |_| {
-                output::line(format!("worker `{id}` is forgotten"));
+                output::line(format!("removed worker `{id}`"));
             });
         }
     }
-    Ok(Exit::Done)
+    Ok(ProcessExit::Success)
 }
 
-fn print(answer: &Value) {
-    let workers = answer["data"].as_array().into_iter().flatten();
+fn print(response: &Value) {
+    let workers = response["data"].as_array().into_iter().flatten();
     let rows: Vec<_> = workers
         .map(|worker| {
             [
@@ -107,7 +107,7 @@ fn print(answer: &Value) {
             "ALIVE",
             "DRAINING",
             "WORKFLOWS",
-            "HEARD",
+            "LAST SEEN",
         ],
         &rows,
     );

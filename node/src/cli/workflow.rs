@@ -1,173 +1,179 @@
-//! `hermod workflow`: workflows on a server.
+//! `hermod workflow`: manages workflows on a server.
 
 mod change;
 mod status;
 
-pub(super) use change::{ask as validate, base};
+pub(super) use change::{base_etag, validate_bundle as validate};
 
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 
-use super::ClientArguments;
+use super::ClientArgs;
 use crate::{
-    failure::{Exit, Failure},
+    error::{CommandError, ProcessExit},
     output::{self, cell},
 };
 
-const AFTER_HELP: &str = "\
-FILE is a workflow, or a bundle with its sources and sinks (*.json, *.yaml, *.yml, `-` for standard input). A document as
-`show --output json` prints it names the version that it was read at: `update` is refused if somebody has changed it since.
+const AFTER_HELP: &str = "FILE is a workflow, or a bundle with its sources and sinks (*.json, *.yaml, *.yml, `-` for \
+ standard input). The output\n\
+ of `show --output json` includes the version that was read, and `update` fails if the workflow \
+ has changed since then.\n\n\
+ Examples:\n  \
+ hermod workflow list\n  \
+ hermod workflow create -f orders.yaml --start\n  \
+ hermod workflow status orders --watch\n  \
+ hermod workflow show orders > orders.json; vi orders.json; hermod workflow update -f \
+ orders.json --message 'more retries'\n  \
+ hermod workflow versions orders; hermod workflow rollback orders 3\n  \
+ hermod workflow export orders > bundle.json";
 
-Examples:
-  hermod workflow list
-  hermod workflow create -f orders.yaml --start
-  hermod workflow status orders --watch
-  hermod workflow show orders > orders.json; vi orders.json; hermod workflow update -f orders.json --message 'more retries'
-  hermod workflow versions orders; hermod workflow rollback orders 3
-  hermod workflow export orders > bundle.json";
-
-/// Look at, make, change, start and stop workflows on a server
+/// List, create, update, start and stop workflows on a server
 #[derive(Args)]
 #[command(after_help = AFTER_HELP)]
-pub(super) struct Arguments {
+pub(super) struct WorkflowArgs {
     #[command(flatten)]
-    client: ClientArguments,
+    client: ClientArgs,
     #[command(subcommand)]
-    action: Action,
+    action: WorkflowCommand,
 }
 
 #[derive(Subcommand)]
-enum Action {
+enum WorkflowCommand {
     /// List workflows
     List {
-        /// Only those whose id or name holds this
+        /// Only workflows whose ID or name contains this text
         #[arg(long, value_name = "TEXT")]
         search: Option<String>,
     },
-    /// Show a workflow's document, or an old version of it
+    /// Show a workflow's definition, or an earlier version of it
     Show {
         #[command(flatten)]
-        named: Named,
-        /// Number of the version
+        named: WorkflowIdArg,
+        /// Version number
         #[arg(long, value_name = "N")]
         version: Option<u64>,
     },
-    /// Make a workflow; a bundle's sources and sinks are made with it, all or nothing
-    Create(change::Create),
-    /// Save a workflow as its next version
-    Update(change::Update),
-    /// Remove a workflow that is stopped
+    /// Create a workflow; a bundle's sources and sinks are created with it atomically
+    Create(change::WorkflowCreateArgs),
+    /// Save a new version of a workflow
+    Update(change::WorkflowUpdateArgs),
+    /// Delete a stopped workflow
     Delete {
         #[command(flatten)]
-        named: Named,
-        /// Give up messages and dead letters that it still holds
+        named: WorkflowIdArg,
+        /// Discard its remaining messages and dead letters
         #[arg(long)]
         discard: bool,
     },
-    /// Let a workflow run
-    Start(Named),
-    /// Stop a workflow; what was taken is delivered
-    Stop(Named),
-    /// Show how a workflow is, or all of them
+    /// Start a workflow
+    Start(WorkflowIdArg),
+    /// Stop a workflow; messages already ingested are delivered
+    Stop(WorkflowIdArg),
+    /// Show the status of one workflow or of all workflows
     Status {
-        /// Its id; all without one
+        /// Workflow ID [default: all workflows]
         #[arg(value_name = "ID")]
         id: Option<String>,
-        /// Go on and show what changes, until Ctrl-C
+        /// Keep printing status changes until Ctrl-C
         #[arg(long)]
         watch: bool,
     },
-    /// Check a workflow as it is saved, or a file with the server's connectors, sources and sinks
-    Validate(change::Validate),
-    /// List the versions that are kept, newest first
-    Versions(Named),
-    /// Save an old version as the next one
+    /// Validate a saved workflow, or validate a file against the server's connectors, sources and
+    /// sinks
+    Validate(change::WorkflowValidateArgs),
+    /// List the retained versions, newest first
+    Versions(WorkflowIdArg),
+    /// Restore an earlier version as a new version
     Rollback {
         #[command(flatten)]
-        named: Named,
-        /// Number of the version
+        named: WorkflowIdArg,
+        /// Version number
         #[arg(value_name = "VERSION")]
         version: u64,
     },
-    /// Print a workflow with its sources and sinks as a bundle, secrets left out
-    Export(Named),
+    /// Print a workflow with its sources and sinks as a bundle, with secrets redacted
+    Export(WorkflowIdArg),
 }
 
 #[derive(Args)]
-struct Named {
-    /// Its id
+struct WorkflowIdArg {
+    /// Workflow ID
     #[arg(value_name = "ID")]
     id: String,
 }
 
-/// File with a document.
+/// The path of a document.
 #[derive(Args)]
-struct FileArgument {
-    /// The document (*.json, *.yaml, *.yml, `-` for standard input)
+struct WorkflowFileArg {
+    /// Workflow document (*.json, *.yaml, *.yml, `-` for standard input)
     #[arg(short, long, value_name = "FILE")]
     file: PathBuf,
 }
 
-pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
-    let (ours, client) = (&arguments.client, arguments.client.client()?);
+pub(super) fn run(arguments: &WorkflowArgs) -> Result<ProcessExit, CommandError> {
+    let (client_args, client) = (&arguments.client, arguments.client.client()?);
     match &arguments.action {
-        Action::List { search } => {
-            let found = client.all("workflows", search.as_deref())?;
-            ours.print(&json!({"data": found}), print_list);
+        WorkflowCommand::List { search } => {
+            let found = client.list_all("workflows", search.as_deref())?;
+            client_args.print(&json!({"data": found}), print_list);
         }
-        Action::Show {
+        WorkflowCommand::Show {
             named,
             version: None,
         } => output::json(&client.get(&["workflows", &named.id])?.body),
-        Action::Show {
+        WorkflowCommand::Show {
             named,
             version: Some(version),
         } => {
             let path = ["workflows", &named.id, "versions", &version.to_string()];
             output::json(&client.get(&path)?.body);
         }
-        Action::Create(create) => create.run(ours, &client)?,
-        Action::Update(update) => update.run(ours, &client)?,
-        Action::Delete { named, discard } => {
+        WorkflowCommand::Create(create) => create.run(client_args, &client)?,
+        WorkflowCommand::Update(update) => update.run(client_args, &client)?,
+        WorkflowCommand::Delete { named, discard } => {
             client.remove(&["workflows", &named.id], *discard)?;
-            let answer = json!({"id": named.id, "deleted": true});
-            ours.print(&answer, |_| {
-                output::line(format!("workflow `{}` is removed", named.id));
+            let response = json!({"id": named.id, "deleted": true});
+            client_args.print(&response, |_| {
+                output::line(format!("deleted workflow `{}`", named.id));
             });
         }
-        Action::Start(named) => {
-            let answer = client.post(&["workflows", &named.id, "start"])?;
-            ours.print(&answer.body, |_| {
-                output::line(format!("workflow `{}` is to run", named.id));
+        WorkflowCommand::Start(named) => {
+            let response = client.post(&["workflows", &named.id, "start"])?;
+            client_args.print(&response.body, |_| {
+                output::line(format!("requested start of workflow `{}`", named.id));
             });
         }
-        Action::Stop(named) => {
-            let answer = client.post(&["workflows", &named.id, "stop"])?;
-            ours.print(&answer.body, |_| {
-                output::line(format!("workflow `{}` is to stop", named.id));
+        WorkflowCommand::Stop(named) => {
+            let response = client.post(&["workflows", &named.id, "stop"])?;
+            client_args.print(&response.body, |_| {
+                output::line(format!("requested stop of workflow `{}`", named.id));
             });
         }
-        Action::Status { id, watch: false } => status::show(ours, &client, id.as_deref())?,
-        Action::Status { id, watch: true } => status::watch(ours, &client, id.as_deref())?,
-        Action::Validate(validate) => return validate.run(ours, &client),
-        Action::Versions(named) => {
-            let answer = client.get(&["workflows", &named.id, "versions"])?;
-            ours.print(&answer.body, print_versions);
+        WorkflowCommand::Status { id, watch: false } => {
+            status::show(client_args, &client, id.as_deref())?
         }
-        Action::Rollback { named, version } => {
-            change::roll_back(ours, &client, &named.id, *version)?;
+        WorkflowCommand::Status { id, watch: true } => {
+            status::watch(client_args, &client, id.as_deref())?
         }
-        Action::Export(named) => {
+        WorkflowCommand::Validate(validate) => return validate.run(client_args, &client),
+        WorkflowCommand::Versions(named) => {
+            let response = client.get(&["workflows", &named.id, "versions"])?;
+            client_args.print(&response.body, print_versions);
+        }
+        WorkflowCommand::Rollback { named, version } => {
+            change::roll_back(client_args, &client, &named.id, *version)?;
+        }
+        WorkflowCommand::Export(named) => {
             output::json(&client.get(&["workflows", &named.id, "export"])?.body);
         }
     }
-    Ok(Exit::Done)
+    Ok(ProcessExit::Success)
 }
 
-fn print_list(answer: &Value) {
-    let workflows = answer["data"].as_array().into_iter().flatten();
+fn print_list(response: &Value) {
+    let workflows = response["data"].as_array().into_iter().flatten();
     let rows: Vec<_> = workflows
         .map(|workflow| {
             [
@@ -189,12 +195,12 @@ fn print_list(answer: &Value) {
     );
 }
 
-fn print_versions(answer: &Value) {
-    let versions = answer["data"].as_array().into_iter().flatten();
+fn print_versions(response: &Value) {
+    let versions = response["data"].as_array().into_iter().flatten();
     let rows: Vec<_> = versions
         .map(|version| {
             ["version", "saved_at", "author", "message"].map(|name| cell(&version[name]))
         })
         .collect();
-    output::table(["VERSION", "SAVED", "BY", "WHY"], &rows);
+    output::table(["VERSION", "SAVED", "AUTHOR", "MESSAGE"], &rows);
 }

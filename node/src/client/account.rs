@@ -1,4 +1,5 @@
-//! The login of this user on this machine: `$XDG_CONFIG_HOME/hermod/client.toml`, for its owner alone.
+//! The saved login of the current user: `$XDG_CONFIG_HOME/hermod/client.toml`, with owner-only
+//! permissions.
 
 use std::{
     fs::{self, DirBuilder, OpenOptions, Permissions},
@@ -7,137 +8,139 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use hermod_api::Code;
+use hermod_api::ErrorCode;
 use serde::{Deserialize, Serialize};
 
-use super::{Hidden, Server, variable};
-use crate::failure::Failure;
+use super::{ClientSecret, ServerAddress, env_var};
+use crate::error::CommandError;
 
-/// Whom one is logged in to, and with what.
+/// A saved login: the server and its API token.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Account {
-    /// Address of the server.
+pub(crate) struct SavedLogin {
+    /// The server URL.
     pub(crate) server: String,
-    /// Name of the person.
+    /// The username.
     pub(crate) user: String,
-    /// Id of the token, with which it is revoked.
+    /// The token's ID, which is used to revoke it.
     pub(crate) token_id: String,
     /// The token.
-    pub(crate) token: Hidden,
+    pub(crate) token: ClientSecret,
 }
 
-/// The same as it is written.
+/// The serialized form of a saved login.
 #[derive(Serialize)]
-struct Written<'a> {
+struct SavedLoginFile<'a> {
     server: &'a str,
     user: &'a str,
     token_id: &'a str,
     token: &'a str,
 }
 
-impl Account {
-    /// Returns the file.
-    pub(crate) fn path() -> Result<PathBuf, Failure> {
+impl SavedLogin {
+    /// Returns the path of the login file.
+    pub(crate) fn path() -> Result<PathBuf, CommandError> {
         let absolute = |name| {
-            variable(name)
+            env_var(name)
                 .map(PathBuf::from)
                 .filter(|path| path.is_absolute())
         };
         let base = absolute("XDG_CONFIG_HOME").or_else(|| Some(absolute("HOME")?.join(".config")));
         let base = base.ok_or_else(|| {
             let message =
-                "neither XDG_CONFIG_HOME nor HOME names a directory for `hermod/client.toml`";
-            Failure::new(Code::Configuration, message)
-                .with_hint("set one of them, or HERMOD_SERVER and HERMOD_TOKEN, which need no file")
+                "cannot locate `hermod/client.toml`: neither XDG_CONFIG_HOME nor HOME is an absolute path";
+            CommandError::new(ErrorCode::Configuration, message)
+                .with_hint("set one of them, or use HERMOD_SERVER and HERMOD_TOKEN, which need no file")
         })?;
         Ok(base.join("hermod").join("client.toml"))
     }
 
-    /// Reads it; `None` where nobody is logged in.
-    pub(crate) fn read() -> Result<Option<Self>, Failure> {
+    /// Reads the saved login. Returns `None` if there is none.
+    pub(crate) fn read() -> Result<Option<Self>, CommandError> {
         match Self::path() {
             Ok(path) => Self::read_from(&path),
-            // Where there can be no file, there is none.
+            // Without a configuration directory, there is no saved login.
             Err(_) => Ok(None),
         }
     }
 
-    /// Reads it if it is of this server.
-    pub(crate) fn of(server: &Server) -> Result<Option<Self>, Failure> {
-        // I10: a token is shown to nobody but the server that made it.
-        let same =
-            |account: &Self| Server::parse(&account.server).is_ok_and(|ours| ours == *server);
-        Ok(Self::read()?.filter(same))
+    /// Reads the saved login if it belongs to `server`.
+    pub(crate) fn for_server(server: &ServerAddress) -> Result<Option<Self>, CommandError> {
+        // I10: a token is only sent to the server that issued it.
+        let is_for_server = |account: &Self| {
+            ServerAddress::parse(&account.server).is_ok_and(|saved| saved == *server)
+        };
+        Ok(Self::read()?.filter(is_for_server))
     }
 
-    fn read_from(path: &Path) -> Result<Option<Self>, Failure> {
-        let unusable = |message: String| {
+    fn read_from(path: &Path) -> Result<Option<Self>, CommandError> {
+        let invalid = |message: String| {
             let message = format!("`{}` {message}", path.display());
-            Failure::new(Code::Configuration, message)
+            CommandError::new(ErrorCode::Configuration, message)
                 .with_hint("remove the file and run `hermod login` again")
         };
         let text = match fs::read_to_string(path) {
             Ok(text) => text,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            Err(error) => return Err(unusable(format!("cannot be read: {error}"))),
+            Err(error) => return Err(invalid(format!("cannot be read: {error}"))),
         };
-        let mode = fs::metadata(path).map(|about| about.permissions().mode());
+        let mode = fs::metadata(path).map(|metadata| metadata.permissions().mode());
         if mode.is_ok_and(|mode| mode & 0o077 != 0) {
-            return Err(unusable("can be read by others".to_owned()).with_hint(
+            return Err(invalid("is accessible by others".to_owned()).with_hint(
                 "revoke its token with `hermod token revoke`, remove the file, and run `hermod login` again",
             ));
         }
-        // The parser's message quotes the text, which holds the token (I10).
+        // The parser's error message quotes the file, which contains the token (I10).
         toml::from_str(&text)
             .map(Some)
-            .map_err(|_| unusable("is not what `hermod login` writes".to_owned()))
+            .map_err(|_| invalid("is not a valid `hermod login` file".to_owned()))
     }
 
-    /// Writes it so that nobody else can read it at any moment.
-    pub(crate) fn write(&self) -> Result<PathBuf, Failure> {
+    /// Saves the login so that it is never readable by other users.
+    pub(crate) fn write(&self) -> Result<PathBuf, CommandError> {
         let path = Self::path()?;
         self.write_to(&path).map_err(|error| {
-            let message = format!("`{}` cannot be written: {error}", path.display());
-            Failure::new(Code::Configuration, message)
+            let message = format!("cannot write `{}`: {error}", path.display());
+            CommandError::new(ErrorCode::Configuration, message)
                 .with_hint("make the directory writable, or use HERMOD_SERVER and HERMOD_TOKEN")
         })?;
         Ok(path)
     }
 
     fn write_to(&self, path: &Path) -> io::Result<()> {
-        let written = Written {
+        let stored = SavedLoginFile {
             server: &self.server,
             user: &self.user,
             token_id: &self.token_id,
             token: self.token.reveal(),
         };
-        let text = toml::to_string(&written).map_err(io::Error::other)?;
+        let text = toml::to_string(&stored).map_err(io::Error::other)?;
         let directory = path.parent().unwrap_or(path);
         DirBuilder::new()
             .recursive(true)
             .mode(0o700)
             .create(directory)?;
-        let fresh = directory.join(format!("client.toml.{}", std::process::id()));
+        let temp_path = directory.join(format!("client.toml.{}", std::process::id()));
         let mut file = OpenOptions::new()
             .write(true)
             .create(true)
             .truncate(true)
             .mode(0o600)
-            .open(&fresh)?;
+            .open(&temp_path)?;
         file.set_permissions(Permissions::from_mode(0o600))?;
         file.write_all(text.as_bytes())?;
         file.sync_all()?;
-        fs::rename(&fresh, path)
+        fs::rename(&temp_path, path)
     }
 
-    /// Forgets it.
-    pub(crate) fn forget() -> Result<(), Failure> {
+    /// Deletes the saved login.
+    pub(crate) fn delete() -> Result<(), CommandError> {
         let path = Self::path()?;
         match fs::remove_file(&path) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                let message = format!("`{}` cannot be removed: {error}", path.display());
-                Err(Failure::new(Code::Configuration, message).with_hint("remove it"))
+                let message = format!("cannot remove `{}`: {error}", path.display());
+                Err(CommandError::new(ErrorCode::Configuration, message)
+                    .with_hint("remove the file manually"))
             }
             _ => Ok(()),
         }
@@ -148,39 +151,39 @@ impl Account {
 mod tests {
     use super::*;
 
-    fn account() -> Account {
-        Account {
+    fn account() -> SavedLogin {
+        SavedLogin {
             server: "http://h".to_owned(),
             user: "ann".to_owned(),
             token_id: "1".to_owned(),
-            token: Hidden::new("hmd_hunter2"),
+            token: ClientSecret::new("hmd_hunter2"),
         }
     }
 
     #[test]
-    fn i10_it_is_for_its_owner_alone_and_refused_when_it_is_not() {
+    fn i10_login_file_is_owner_only_and_rejected_otherwise() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("a/hermod/client.toml");
-        assert!(Account::read_from(&path).unwrap().is_none());
+        assert!(SavedLogin::read_from(&path).unwrap().is_none());
         account().write_to(&path).unwrap();
         let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
         assert_eq!(mode(&path), 0o600);
         assert_eq!(mode(path.parent().unwrap()), 0o700);
-        let read = Account::read_from(&path).unwrap().unwrap();
+        let read = SavedLogin::read_from(&path).unwrap().unwrap();
         assert_eq!(read.token.reveal(), "hmd_hunter2");
         assert!(!format!("{read:?}").contains("hunter2"));
         fs::set_permissions(&path, Permissions::from_mode(0o644)).unwrap();
-        let failure = Account::read_from(&path).unwrap_err();
+        let failure = SavedLogin::read_from(&path).unwrap_err();
         assert!(failure.message.contains("by others"), "{failure}");
     }
 
     #[test]
-    fn i10_a_file_that_cannot_be_read_is_not_quoted() {
+    fn i10_parse_error_does_not_quote_file() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("client.toml");
         account().write_to(&path).unwrap();
         fs::write(&path, "token = hmd_hunter2\n").unwrap();
-        let failure = Account::read_from(&path).unwrap_err();
+        let failure = SavedLogin::read_from(&path).unwrap_err();
         assert!(!failure.to_string().contains("hunter2"), "{failure}");
     }
 }

@@ -1,38 +1,41 @@
-//! The stream of events.
+//! Reads the server-sent event stream.
 
 use std::ops::ControlFlow;
 
-use hermod_api::Code;
+use hermod_api::ErrorCode;
 use serde_json::Value;
 
-use super::{Ask, problem::Refused};
-use crate::failure::Failure;
+use super::{ApiRequestBuilder, problem::ServerErrorResponse};
+use crate::error::CommandError;
 
-/// Largest event that is read.
+/// Maximum size of an event.
 const EVENT_BYTES_MAX: usize = 16 << 20;
 
-/// Something that the server tells.
+/// A server-sent event.
 #[derive(Debug, PartialEq)]
-pub(crate) struct Event {
+pub(crate) struct ServerSentEvent {
     /// `status`, `gone`, …
     pub(crate) name: String,
-    /// What happened.
+    /// The event's JSON data.
     pub(crate) data: Value,
 }
 
-impl Ask<'_> {
-    /// Reads events until `each` has enough of them.
+impl ApiRequestBuilder<'_> {
+    /// Passes events to `on_event` until it breaks.
     ///
     /// # Errors
-    /// The stream cannot be opened, or ends by itself.
+    /// Fails if the stream cannot be opened or the server closes it.
     pub(crate) fn events(
         self,
-        mut each: impl FnMut(Event) -> ControlFlow<()>,
-    ) -> Result<(), Failure> {
-        self.client.runtime.block_on(self.listen(&mut each))
+        mut on_event: impl FnMut(ServerSentEvent) -> ControlFlow<()>,
+    ) -> Result<(), CommandError> {
+        self.client.runtime.block_on(self.listen(&mut on_event))
     }
 
-    async fn listen(&self, each: &mut dyn FnMut(Event) -> ControlFlow<()>) -> Result<(), Failure> {
+    async fn listen(
+        &self,
+        on_event: &mut dyn FnMut(ServerSentEvent) -> ControlFlow<()>,
+    ) -> Result<(), CommandError> {
         let mut response = self.open().await?;
         let (status, headers) = (response.status(), response.headers().clone());
         if !status.is_success() {
@@ -43,45 +46,45 @@ impl Ask<'_> {
                     break;
                 }
             }
-            let refused = Refused {
+            let error_response = ServerErrorResponse {
                 server: &self.client.server,
                 status,
                 headers: &headers,
                 body: serde_json::from_slice(&bytes).unwrap_or(Value::Null),
             };
-            return Err(refused.into_failure(None));
+            return Err(error_response.into_failure(None));
         }
-        let mut reading = Reading::default();
+        let mut parser = EventStreamParser::default();
         while let Some(chunk) = response
             .chunk()
             .await
-            .map_err(|error| self.broken(&error))?
+            .map_err(|error| self.transport_failure(&error))?
         {
-            reading.bytes.extend_from_slice(&chunk);
-            while let Some(event) = reading.next() {
-                if each(event).is_break() {
+            parser.bytes.extend_from_slice(&chunk);
+            while let Some(event) = parser.next_event() {
+                if on_event(event).is_break() {
                     return Ok(());
                 }
             }
-            if reading.bytes.len() > EVENT_BYTES_MAX {
+            if parser.bytes.len() > EVENT_BYTES_MAX {
                 break;
             }
         }
-        let message = format!("`{}` has ended the stream of events", self.client.server);
-        Err(Failure::new(Code::Control, message)
-            .with_hint("ask again: the node was stopped, or you may not look any more"))
+        let message = format!("`{}` closed the event stream", self.client.server);
+        Err(CommandError::new(ErrorCode::Control, message)
+            .with_hint("try again; the node was stopped, or you no longer have access"))
     }
 }
 
-/// What was read and is not yet an event.
+/// Buffers received bytes until they form a complete event.
 #[derive(Default)]
-struct Reading {
+struct EventStreamParser {
     bytes: Vec<u8>,
 }
 
-impl Reading {
-    /// Takes the next whole event out; signs of life and what is not known are passed over.
-    fn next(&mut self) -> Option<Event> {
+impl EventStreamParser {
+    /// Returns the next complete event, skipping keep-alives and unrecognized blocks.
+    fn next_event(&mut self) -> Option<ServerSentEvent> {
         loop {
             let end = self.bytes.windows(2).position(|pair| pair == b"\n\n")?;
             let block: Vec<u8> = self.bytes.drain(..end + 2).collect();
@@ -92,7 +95,7 @@ impl Reading {
             };
             if let Ok(data) = serde_json::from_str(data) {
                 let name = name.to_owned();
-                return Some(Event { name, data });
+                return Some(ServerSentEvent { name, data });
             }
         }
     }
@@ -105,14 +108,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn events_are_found_wherever_the_stream_was_cut() {
+    fn parses_events_across_any_chunk_boundary() {
         let text = "event: status\ndata: [1]\n\n: alive\n\nevent: gone\ndata: [\"a\"]\n\n";
         for cut in 0..text.len() {
-            let mut reading = Reading::default();
+            let mut parser = EventStreamParser::default();
             let mut found = Vec::new();
             for part in [&text[..cut], &text[cut..]] {
-                reading.bytes.extend_from_slice(part.as_bytes());
-                found.extend(std::iter::from_fn(|| reading.next()));
+                parser.bytes.extend_from_slice(part.as_bytes());
+                found.extend(std::iter::from_fn(|| parser.next_event()));
             }
             let names: Vec<_> = found.iter().map(|event| event.name.as_str()).collect();
             assert_eq!(names, ["status", "gone"], "{cut}");

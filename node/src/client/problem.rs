@@ -1,92 +1,94 @@
-//! From what a server refuses to what a person gets to see.
+//! Converts API error responses to user-facing failures.
 
 use std::error::Error;
 
-use hermod_api::{Code, platform::ProblemAt};
+use hermod_api::{ErrorCode, platform::DocumentDiagnostic};
 use reqwest::{
     StatusCode,
     header::{HeaderMap, RETRY_AFTER},
 };
 use serde_json::{Value, json};
 
-use super::Server;
+use super::ServerAddress;
 use crate::{
-    bundle::{Document, Finding, Severity},
-    failure::{Detail, Failure},
+    bundle::{FileFinding, FileFindingSeverity, ParsedDocument},
+    error::{CommandError, ErrorDetail},
 };
 
-/// Where the document of a request stands in a file.
+/// The location of a request body within a file.
 #[derive(Clone)]
-pub(crate) struct Places<'a> {
+pub(crate) struct RequestBodyOrigin<'a> {
     /// The file.
-    document: &'a Document,
-    /// Pointer to the request's document within the file.
-    inside: String,
-    /// What the request has around the document of the file.
-    around: &'static str,
+    document: &'a ParsedDocument,
+    /// JSON pointer to the request body within the file.
+    pointer: String,
+    /// The pointer prefix under which the request wraps the file's document.
+    wrapper: &'static str,
 }
 
-impl<'a> Places<'a> {
-    /// The request's document is what stands at a pointer of the file.
-    pub(crate) fn at(document: &'a Document, inside: impl Into<String>) -> Self {
+impl<'a> RequestBodyOrigin<'a> {
+    /// Creates an origin for a body that is the value at a pointer in the file.
+    pub(crate) fn at(document: &'a ParsedDocument, pointer: impl Into<String>) -> Self {
         Self {
             document,
-            inside: inside.into(),
-            around: "",
+            pointer: pointer.into(),
+            wrapper: "",
         }
     }
 
-    /// The request has an object around the file's document, for example `/workflow`.
-    pub(crate) fn around(mut self, around: &'static str) -> Self {
-        self.around = around;
+    /// Records that the request wraps the file's document in an object, for example under
+    /// `/workflow`.
+    pub(crate) fn wrapped_in(mut self, wrapper: &'static str) -> Self {
+        self.wrapper = wrapper;
         self
     }
 
-    /// Says of a problem where in the file it is.
-    pub(crate) fn finding(&self, problem: &ProblemAt) -> Finding {
-        let pointer = problem.pointer.strip_prefix(self.around);
+    /// Maps a problem to its location in the file.
+    pub(crate) fn finding(&self, problem: &DocumentDiagnostic) -> FileFinding {
+        let pointer = problem.pointer.strip_prefix(self.wrapper);
         let pointer = pointer.unwrap_or(&problem.pointer);
         let severity = if problem.warning {
-            Severity::Warning
+            FileFindingSeverity::Warning
         } else {
-            Severity::Error
+            FileFindingSeverity::Error
         };
-        let pointer = format!("{}{pointer}", self.inside);
-        self.document.at(severity, &pointer, &problem.message)
+        let pointer = format!("{}{pointer}", self.pointer);
+        self.document
+            .finding_at(severity, &pointer, &problem.message)
     }
 }
 
-/// An answer that is not what was asked for.
-pub(super) struct Refused<'a> {
-    pub(super) server: &'a Server,
+/// An error response from the server.
+pub(super) struct ServerErrorResponse<'a> {
+    pub(super) server: &'a ServerAddress,
     pub(super) status: StatusCode,
     pub(super) headers: &'a HeaderMap,
     pub(super) body: Value,
 }
 
-impl Refused<'_> {
-    /// Makes the failure of it: the server's code, message, and everything that is wrong.
-    pub(super) fn into_failure(self, places: Option<&Places<'_>>) -> Failure {
+impl ServerErrorResponse<'_> {
+    /// Converts the response to a failure with the server's code, message and details.
+    pub(super) fn into_failure(self, origin: Option<&RequestBodyOrigin<'_>>) -> CommandError {
         let Some(code) = self.body["code"].as_str() else {
-            return not_ours(self.server, self.status);
+            return unexpected_response(self.server, self.status);
         };
         let mut message = self.body["detail"].as_str().unwrap_or_default().to_owned();
-        let wait = self.headers.get(RETRY_AFTER);
-        if let Some(seconds) = wait.and_then(|wait| wait.to_str().ok()) {
-            message += &format!("; again in {seconds} s");
+        let retry_after = self.headers.get(RETRY_AFTER);
+        if let Some(seconds) = retry_after.and_then(|retry_after| retry_after.to_str().ok()) {
+            message += &format!("; retry in {seconds} s");
         }
-        let problems: Vec<ProblemAt> =
+        let problems: Vec<DocumentDiagnostic> =
             serde_json::from_value(self.body["errors"].clone()).unwrap_or_default();
-        let details = problems.iter().map(|problem| detail(problem, places));
+        let details = problems.iter().map(|problem| detail(problem, origin));
         let details = details.collect();
-        let known = Code::ALL.iter().find(|known| known.text() == code);
+        let known = ErrorCode::ALL.iter().find(|known| known.text() == code);
         let Some(known) = known.copied() else {
-            let message = format!("`{}` answers {code}: {message}", self.server);
-            return Failure::new(Code::Control, message)
+            let message = format!("`{}` returned {code}: {message}", self.server);
+            return CommandError::new(ErrorCode::Control, message)
                 .with_details(details)
-                .with_hint("use a `hermod` of the server's version, which knows this code");
+                .with_hint("use a `hermod` binary that matches the server's version");
         };
-        let failure = Failure::new(known, message).with_details(details);
+        let failure = CommandError::new(known, message).with_details(details);
         match hint(known) {
             Some(hint) => failure.with_hint(hint),
             None => failure,
@@ -94,53 +96,54 @@ impl Refused<'_> {
     }
 }
 
-/// Returns what to do at a terminal, where the API's own words speak to programs.
-fn hint(code: Code) -> Option<&'static str> {
+/// Returns a CLI-specific hint for errors whose API message is aimed at programs.
+fn hint(code: ErrorCode) -> Option<&'static str> {
     Some(match code {
-        Code::SignIn => {
-            "run `hermod login`, or set HERMOD_TOKEN to an API token that is neither revoked nor at its end"
+        ErrorCode::SignIn => {
+            "run `hermod login`, or set HERMOD_TOKEN to an API token that is not revoked or expired"
         }
-        Code::Stale => "read it again, look at what was changed, and send your change anew",
-        Code::Invalid => {
-            "mend what is named; `hermod connectors KIND` shows what a connector takes"
+        ErrorCode::Stale => "fetch the object again, review the changes, and resubmit yours",
+        ErrorCode::Invalid => {
+            "fix the listed errors; `hermod connectors KIND` shows a connector's options"
         }
-        Code::NotFound => {
-            "check the address (`--server`); `hermod run` has no API, and an older node has less of it"
+        ErrorCode::NotFound => {
+            "check the URL (`--server`); `hermod run` has no API, and an older node may lack this endpoint"
         }
-        Code::StoreUnavailable | Code::NodeUnavailable => {
-            "try again in a moment; `hermod worker list` says which nodes are there"
+        ErrorCode::StoreUnavailable | ErrorCode::NodeUnavailable => {
+            "try again shortly; `hermod worker list` shows which nodes are up"
         }
-        Code::TooManyAttempts => "wait for the time that is named",
+        ErrorCode::TooManyAttempts => "wait for the indicated time, then try again",
         _ => return None,
     })
 }
 
-fn detail(problem: &ProblemAt, places: Option<&Places<'_>>) -> Detail {
-    if let Some(places) = places {
-        return Detail::from(&places.finding(problem));
+fn detail(problem: &DocumentDiagnostic, origin: Option<&RequestBodyOrigin<'_>>) -> ErrorDetail {
+    if let Some(origin) = origin {
+        return ErrorDetail::from(&origin.finding(problem));
     }
     let text = match problem.pointer.as_str() {
         "" => problem.message.clone(),
         pointer => format!("{pointer}: {}", problem.message),
     };
-    Detail {
+    ErrorDetail {
         value: json!(problem),
         text,
     }
 }
 
-/// Something answers that is no node of ours.
-pub(super) fn not_ours(server: &Server, status: StatusCode) -> Failure {
-    let message = format!("`{server}` answers {status}, and not as a node of Hermod does");
-    Failure::new(Code::Control, message).with_hint(
-        "check the address (`--server`, HERMOD_SERVER), and what stands in front of the node",
-    )
+/// Creates a failure for a response that did not come from a Hermod node.
+pub(super) fn unexpected_response(server: &ServerAddress, status: StatusCode) -> CommandError {
+    let message = format!(
+        "unexpected response from `{server}` ({status}); it does not appear to be a Hermod node"
+    );
+    CommandError::new(ErrorCode::Control, message)
+        .with_hint("check the URL (`--server`, HERMOD_SERVER) and any proxy in front of the node")
 }
 
-/// Returns the innermost cause of an error, which says what happened; the outer ones repeat the address.
-pub(super) fn cause(error: &reqwest::Error) -> String {
+/// Returns the root cause of an error. The outer errors only repeat the URL.
+pub(super) fn root_cause(error: &reqwest::Error) -> String {
     if error.is_timeout() {
-        return "it took too long".to_owned();
+        return "the request timed out".to_owned();
     }
     let mut inner: &dyn Error = error;
     while let Some(next) = inner.source() {

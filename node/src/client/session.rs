@@ -1,44 +1,52 @@
-//! A session by password, for the little that a token may not do: making tokens, and changing one's own password.
+//! Password sessions, for the few operations that a token cannot perform: creating tokens and
+//! changing one's own password.
 
-use hermod_api::Code;
+use hermod_api::ErrorCode;
 use reqwest::{Method, header::SET_COOKIE};
 use serde_json::{Value, json};
 
-use super::{Client, Hidden, Prompt, Proof, Server, hidden, problem};
-use crate::{failure::Failure, output};
+use super::{
+    ApiClient, ClientCredentials, ClientSecret, PasswordPrompt, ServerAddress, problem, secret,
+};
+use crate::{error::CommandError, output};
 
 /// Returns whether only the second factor is missing.
-fn wants_code(failure: &Failure) -> bool {
+fn needs_second_factor(failure: &CommandError) -> bool {
     let mut details = failure.details.iter();
-    failure.code == Code::SignIn && details.any(|detail| detail.value["pointer"] == "/code")
+    failure.code == ErrorCode::SignIn && details.any(|detail| detail.value["pointer"] == "/code")
 }
 
-/// A session. It is closed when it is not needed any more, and ends by itself otherwise.
-pub(crate) struct Session {
-    client: Client,
-    /// Who it is, as the server says.
+/// A password session. It is closed after use, and otherwise expires.
+pub(crate) struct PasswordSession {
+    client: ApiClient,
+    /// The authenticated user, as reported by the server.
     me: Value,
 }
 
-impl Session {
+impl PasswordSession {
     /// Opens a session.
-    pub(crate) fn open(server: &Server, user: &str, password: &Hidden) -> Result<Self, Failure> {
-        let client = Client::new(server.clone(), Proof::Nothing)?;
-        let ask = |code: Option<&str>| {
+    pub(crate) fn open(
+        server: &ServerAddress,
+        user: &str,
+        password: &ClientSecret,
+    ) -> Result<Self, CommandError> {
+        let client = ApiClient::new(server.clone(), ClientCredentials::Anonymous)?;
+        let login = |code: Option<&str>| {
             let body = json!({"username": user, "password": password.reveal(), "code": code});
-            let asked = client.ask(Method::POST, &["login"]).body(&body);
-            asked.send_with_headers()
+            let result = client.request(Method::POST, &["login"]).body(&body);
+            result.send_with_headers()
         };
-        let asked = match ask(None) {
-            Err(failure) if wants_code(&failure) => {
-                let code = hidden::password(None, Prompt::Present("Code of your app"))?;
-                ask(Some(code.reveal()))
+        let result = match login(None) {
+            Err(failure) if needs_second_factor(&failure) => {
+                let code =
+                    secret::read_password(None, PasswordPrompt::Existing("Authenticator code"))?;
+                login(Some(code.reveal()))
             }
-            asked => asked,
+            result => result,
         };
-        let (answer, headers) = asked.map_err(|failure| match failure.code {
-            Code::SignIn => failure.with_hint(
-                "check name and password; a platform without users is set up with `hermod setup` first",
+        let (response, headers) = result.map_err(|failure| match failure.code {
+            ErrorCode::SignIn => failure.with_hint(
+                "check the username and password; if the platform has no users yet, run `hermod setup` first",
             ),
             _ => failure,
         })?;
@@ -47,38 +55,41 @@ impl Session {
         let cookie = cookies.find_map(|cookie| {
             let pair = cookie.split(';').next()?;
             pair.starts_with("hermod_session=")
-                .then(|| Hidden::new(pair))
+                .then(|| ClientSecret::new(pair))
         });
-        let csrf = answer.body["csrf_token"].as_str().map(Hidden::new);
+        let csrf = response.body["csrf_token"].as_str().map(ClientSecret::new);
         let (Some(cookie), Some(csrf)) = (cookie, csrf) else {
-            return Err(problem::not_ours(server, reqwest::StatusCode::OK));
+            return Err(problem::unexpected_response(
+                server,
+                reqwest::StatusCode::OK,
+            ));
         };
-        let mut me = answer.body;
+        let mut me = response.body;
         if let Value::Object(members) = &mut me {
             members.remove("csrf_token");
         }
-        let client = Client {
-            proof: Proof::Session { cookie, csrf },
+        let client = ApiClient {
+            credentials: ClientCredentials::Session { cookie, csrf },
             ..client
         };
         Ok(Self { client, me })
     }
 
-    /// Does something within the session, and closes it however that ends.
-    pub(crate) fn within<T>(
+    /// Runs `action` in the session, then closes the session regardless of the result.
+    pub(crate) fn run_and_close<T>(
         self,
-        doing: impl FnOnce(&Client, &Value) -> Result<T, Failure>,
-    ) -> Result<T, Failure> {
-        let done = doing(&self.client, &self.me);
+        action: impl FnOnce(&ApiClient, &Value) -> Result<T, CommandError>,
+    ) -> Result<T, CommandError> {
+        let result = action(&self.client, &self.me);
         self.close();
-        done
+        result
     }
 
     fn close(self) {
         if let Err(failure) = self.client.post(&["logout"]) {
-            // What was asked for is done; the session ends by itself after twelve hours.
+            // The operation has already finished, and the session expires after 12 hours.
             output::error_line(format!(
-                "warning: the session stays open: {}",
+                "warning: cannot close the session: {}",
                 failure.message
             ));
         }

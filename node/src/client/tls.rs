@@ -1,8 +1,8 @@
-//! TLS towards the server: what the machine trusts, and a certificate for servers that ask for one.
+//! Client TLS configuration: the system trust store and an optional client certificate.
 
 use std::{path::Path, sync::Arc};
 
-use hermod_api::Code;
+use hermod_api::ErrorCode;
 use rustls::{
     ClientConfig, RootCertStore,
     crypto::ring,
@@ -10,15 +10,16 @@ use rustls::{
 };
 use rustls_platform_verifier::BuilderVerifierExt as _;
 
-use super::{CERTIFICATE_VARIABLE, KEY_VARIABLE, variable};
-use crate::failure::Failure;
+use super::{CERTIFICATE_VARIABLE, KEY_VARIABLE, env_var};
+use crate::error::CommandError;
 
-/// Makes the configuration. Without TLS nothing is trusted and no certificate is looked for.
-pub(crate) fn client_config(encrypted: bool) -> Result<ClientConfig, Failure> {
+/// Builds the TLS configuration. For an unencrypted connection, no roots or client certificate are
+/// loaded.
+pub(crate) fn client_config(encrypted: bool) -> Result<ClientConfig, CommandError> {
     let failed = |error: rustls::Error| {
-        let message = format!("the machine's certificate store cannot be used: {error}");
-        Failure::new(Code::Control, message)
-            .with_hint("install `ca-certificates`, or name a file of them in SSL_CERT_FILE")
+        let message = format!("cannot use the system certificate store: {error}");
+        CommandError::new(ErrorCode::Control, message)
+            .with_hint("install `ca-certificates`, or set SSL_CERT_FILE to a CA bundle")
     };
     let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
         .with_safe_default_protocol_versions()
@@ -28,17 +29,17 @@ pub(crate) fn client_config(encrypted: bool) -> Result<ClientConfig, Failure> {
     } else {
         builder.with_root_certificates(RootCertStore::empty())
     };
-    let files = match (variable(CERTIFICATE_VARIABLE), variable(KEY_VARIABLE)) {
+    let files = match (env_var(CERTIFICATE_VARIABLE), env_var(KEY_VARIABLE)) {
         (Some(certificate), Some(key)) => Some((certificate, key)),
         (None, None) => None,
-        _ => return Err(unusable("are not both named")),
+        _ => return Err(invalid_identity("must be set together")),
     };
     let mut config = match files.filter(|_| encrypted) {
         Some((certificate, key)) => {
-            let (chain, secret) = identity(Path::new(&certificate), Path::new(&key))?;
+            let (chain, private_key) = load_identity(Path::new(&certificate), Path::new(&key))?;
             builder
-                .with_client_auth_cert(chain, secret)
-                .map_err(|error| unusable(&format!("do not go together: {error}")))?
+                .with_client_auth_cert(chain, private_key)
+                .map_err(|error| invalid_identity(&format!("do not match: {error}")))?
         }
         None => builder.with_no_client_auth(),
     };
@@ -46,22 +47,22 @@ pub(crate) fn client_config(encrypted: bool) -> Result<ClientConfig, Failure> {
     Ok(config)
 }
 
-type Identity = (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>);
+type ClientTlsIdentity = (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>);
 
-/// Reads a certificate, with those that lead to its authority, and its key.
-fn identity(certificate: &Path, key: &Path) -> Result<Identity, Failure> {
+/// Reads a certificate chain and its private key.
+fn load_identity(certificate: &Path, key: &Path) -> Result<ClientTlsIdentity, CommandError> {
     let unreadable = |path: &Path, error: &dyn std::error::Error| {
-        unusable(&format!("cannot be read: `{}`: {error}", path.display()))
+        invalid_identity(&format!("cannot be read: `{}`: {error}", path.display()))
     };
     let chain: Result<Vec<_>, _> =
         CertificateDer::pem_file_iter(certificate).and_then(Iterator::collect);
     let chain = chain.map_err(|error| unreadable(certificate, &error))?;
-    let secret = PrivateKeyDer::from_pem_file(key).map_err(|error| unreadable(key, &error))?;
-    Ok((chain, secret))
+    let private_key = PrivateKeyDer::from_pem_file(key).map_err(|error| unreadable(key, &error))?;
+    Ok((chain, private_key))
 }
 
-fn unusable(reason: &str) -> Failure {
-    let message = format!("certificate and key of this client {reason}");
-    Failure::new(Code::Configuration, message)
-        .with_hint("HERMOD_CLIENT_CERT and HERMOD_CLIENT_KEY name two PEM files, or neither is set")
+fn invalid_identity(reason: &str) -> CommandError {
+    let message = format!("the client certificate and key {reason}");
+    CommandError::new(ErrorCode::Configuration, message)
+        .with_hint("set both HERMOD_CLIENT_CERT and HERMOD_CLIENT_KEY to PEM files, or set neither")
 }

@@ -1,7 +1,8 @@
-//! `db_config.yaml`: which metadata store a data directory has worked with, so that the next start needs not be told.
+//! `db_config.yaml`: records which metadata store a data directory uses, so that later starts need
+//! no store settings.
 //!
-//! A node writes it into its data directory when it first works with a store. Where there is none, one in the working
-//! directory counts, as it does in older installations.
+//! A node writes the file to its data directory the first time it uses a store. If it is missing
+//! there, the one in the working directory is used, for compatibility with older installations.
 
 use std::{
     collections::BTreeMap,
@@ -9,36 +10,39 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use hermod_storage::{Dialect, masked_address};
+use hermod_storage::{SqlStoreDialect, mask_connection_string};
 use serde_json::Value;
 
-use super::{Faults, Origin, Setting, Settings};
+use super::{ConfigErrors, ConfigSetting, RawSettings, SettingOrigin};
 use crate::{bundle, data_dir};
 
-/// Name of the file.
+/// The file name.
 pub(crate) const FILE: &str = "db_config.yaml";
 
-/// Name of the file that names the store in use while [`FILE`] names the empty one that the next start moves it to.
+/// File that records the store in use while [`FILE`] points to the empty store that the next start
+/// migrates to.
 pub(crate) const PREVIOUS_FILE: &str = "db_config.previous.yaml";
 
-/// Its members, and the keys that they stand for.
-const MEMBERS: [(&str, &str); 2] = [("type", "db_type"), ("conn", "db_conn")];
+/// The fields of the file, and the configuration keys they map to.
+const FIELDS: [(&str, &str); 2] = [("type", "db_type"), ("conn", "db_conn")];
 
-/// Adds what the file says to the values that `hermod.toml` gives; `wanted` is the type that is asked for elsewhere.
-pub(super) fn add(
+/// Merges the file into the values from `hermod.toml`. `requested_type` is the store type
+/// configured elsewhere, if any.
+pub(super) fn merge_into(
     data_dir: &Path,
-    wanted: Option<String>,
+    requested_type: Option<String>,
     values: &mut BTreeMap<&'static str, (String, String)>,
-    faults: &mut Faults,
+    errors: &mut ConfigErrors,
 ) {
-    let Some((path, text)) = find(data_dir, faults) else {
+    let Some((path, text)) = find(data_dir, errors) else {
         return;
     };
-    let found = parse(&path, &text, faults);
+    let found = parse(&path, &text, errors);
     let kind = found.get("db_type").map(|(text, _)| text.clone());
-    // A connection is one of its type: where another type is asked for, it means nothing.
-    if let Some(wanted) = wanted
-        && kind.is_some_and(|kind| kind != wanted.trim())
+    // A connection string is specific to its store type, so ignore the file if another type is
+    // requested.
+    if let Some(requested_type) = requested_type
+        && kind.is_some_and(|kind| kind != requested_type.trim())
     {
         return;
     }
@@ -47,11 +51,11 @@ pub(super) fn add(
     }
 }
 
-fn find(data_dir: &Path, faults: &mut Faults) -> Option<(PathBuf, String)> {
+fn find(data_dir: &Path, errors: &mut ConfigErrors) -> Option<(PathBuf, String)> {
     for path in [data_dir.join(FILE), PathBuf::from(FILE)] {
         match hermod_sdk::read_text(&path) {
             Ok(text) => return Some((path, text)),
-            // A data directory that cannot be used is told of by whoever uses it.
+            // An unusable data directory is reported later, when it is opened.
             Err(error)
                 if matches!(
                     error.kind(),
@@ -60,7 +64,7 @@ fn find(data_dir: &Path, faults: &mut Faults) -> Option<(PathBuf, String)> {
                         | io::ErrorKind::PermissionDenied
                 ) => {}
             Err(error) => {
-                faults.push(format!("{}: cannot be read: {error}", path.display()));
+                errors.push(format!("{}: cannot read the file: {error}", path.display()));
                 return None;
             }
         }
@@ -68,49 +72,54 @@ fn find(data_dir: &Path, faults: &mut Faults) -> Option<(PathBuf, String)> {
     None
 }
 
-fn parse(path: &Path, text: &str, faults: &mut Faults) -> BTreeMap<&'static str, (String, String)> {
+fn parse(
+    path: &Path,
+    text: &str,
+    errors: &mut ConfigErrors,
+) -> BTreeMap<&'static str, (String, String)> {
     let file = path.display();
     let mut found = BTreeMap::new();
     let (value, lines) = match bundle::parse_yaml(text) {
         Ok(parsed) => parsed,
         Err(malformed) => {
             let line = malformed.line.unwrap_or(1);
-            faults.push(format!("{file}:{line}: {}", malformed.message));
+            errors.push(format!("{file}:{line}: {}", malformed.message));
             return found;
         }
     };
-    let Value::Object(members) = value else {
-        faults.push(format!(
+    let Value::Object(fields) = value else {
+        errors.push(format!(
             "{file}:1: must be a mapping with `type` and `conn`"
         ));
         return found;
     };
-    for (name, value) in members {
+    for (name, value) in fields {
         let line = lines.get(&format!("/{name}")).copied().unwrap_or(1);
-        let place = format!("{file}:{line}");
-        match (MEMBERS.iter().find(|(known, _)| *known == name), value) {
+        let location = format!("{file}:{line}");
+        match (FIELDS.iter().find(|(known, _)| *known == name), value) {
             (Some((_, key)), Value::String(text)) => {
-                found.insert(*key, (text, place));
+                found.insert(*key, (text, location));
             }
-            (Some(_), _) => faults.push(format!("{place}: `{name}` must be text")),
-            // Older installations have members for what this version does not do; empty ones ask for nothing.
+            (Some(_), _) => errors.push(format!("{location}: `{name}` must be a string")),
+            // Older installations have fields for features that this version lacks. Empty ones are
+            // harmless.
             (None, Value::String(text)) if text.is_empty() => {}
-            (None, _) => faults.push(format!(
-                "{place}: unknown member `{name}`; known are `type` and `conn`"
+            (None, _) => errors.push(format!(
+                "{location}: unknown field `{name}`; expected `type` or `conn`"
             )),
         }
     }
     found
 }
 
-/// Returns the store that a data directory has worked with, if its file says so.
-pub(crate) fn known(directory: &Path) -> Option<(String, String)> {
+/// Returns the store type and connection string recorded in a data directory, if any.
+pub(crate) fn recorded(directory: &Path) -> Option<(String, String)> {
     read(&directory.join(FILE))
 }
 
 /// Returns the store that is still in use, if a move to another one is pending.
 pub(crate) fn previous(directory: &Path) -> Option<(String, String)> {
-    read(&directory.join(PREVIOUS_FILE)).filter(|store| Some(store) != known(directory).as_ref())
+    read(&directory.join(PREVIOUS_FILE)).filter(|store| Some(store) != recorded(directory).as_ref())
 }
 
 /// Records the store that holds the node's state, which ends a pending move.
@@ -121,22 +130,22 @@ pub(crate) fn remember(directory: &Path, text: &str) -> io::Result<()> {
     }
     let previous = directory.join(PREVIOUS_FILE);
     match std::fs::remove_file(&previous) {
-        Ok(()) => data_dir::sync_name(&previous),
+        Ok(()) => data_dir::sync_parent(&previous),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         Err(error) => Err(error),
     }
 }
 
 /// Returns the settings that take precedence over the file, without passwords.
-pub(super) fn overrides(settings: &Settings) -> Vec<Setting> {
-    let is_override = |setting: &&Setting| match &setting.origin {
-        Origin::Default => false,
-        Origin::File(place) => !place.contains(FILE),
-        Origin::Environment(_) | Origin::Flag(_) => true,
+pub(super) fn overrides(settings: &RawSettings) -> Vec<ConfigSetting> {
+    let is_override = |setting: &&ConfigSetting| match &setting.origin {
+        SettingOrigin::Default => false,
+        SettingOrigin::File(location) => !location.contains(FILE),
+        SettingOrigin::Environment(_) | SettingOrigin::Flag(_) => true,
     };
-    let both = MEMBERS.iter().map(|(_, key)| settings.text(key));
-    let masked = |setting: &Setting| Setting {
-        text: setting.shown(),
+    let both = FIELDS.iter().map(|(_, key)| settings.setting(key));
+    let masked = |setting: &ConfigSetting| ConfigSetting {
+        text: setting.redacted(),
         ..setting.clone()
     };
     both.filter(is_override).map(masked).collect()
@@ -148,22 +157,22 @@ pub(super) fn masked(conn: &str) -> String {
     let is_keyword = |word: &str| word.chars().all(|c| c.is_ascii_alphabetic() || c == '_');
     if conn.contains('=') && first_word.is_some_and(is_keyword) {
         // `host=… password=…`
-        masked_address(Dialect::Postgres, conn)
+        mask_connection_string(SqlStoreDialect::Postgres, conn)
     } else {
         // URLs and `user:password@tcp(…)`; a path stays as it is.
-        masked_address(Dialect::MySql, conn)
+        mask_connection_string(SqlStoreDialect::MySql, conn)
     }
 }
 
 fn read(path: &Path) -> Option<(String, String)> {
     let text = hermod_sdk::read_text(path).ok()?;
-    let mut found = parse(path, &text, &mut Faults::default());
-    let mut member = |key| found.remove(key).map(|(text, _)| text);
-    Some((member("db_type")?, member("db_conn").unwrap_or_default()))
+    let mut found = parse(path, &text, &mut ConfigErrors::default());
+    let mut field = |key| found.remove(key).map(|(text, _)| text);
+    Some((field("db_type")?, field("db_conn").unwrap_or_default()))
 }
 
-/// Returns the text of the file for a store.
-pub(crate) fn text(kind: &str, conn: &str) -> String {
+/// Renders the file contents for a store.
+pub(crate) fn render(kind: &str, conn: &str) -> String {
     let mut text = format!("type: {kind}");
     if !conn.is_empty() {
         text += &format!("\nconn: {}", Value::from(conn));
@@ -176,7 +185,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn i10_every_form_of_connection_string_is_shown_without_its_password() {
+    fn i10_masks_password_in_every_connection_string_format() {
         for (conn, shown) in [
             (
                 "postgres://a:pw@h/d?sslmode=disable",

@@ -4,59 +4,63 @@ use std::{collections::BTreeMap, io, path::Path};
 
 use toml::de::{DeTable, DeValue};
 
-use super::{DEFAULT_FILE, Faults, key::KEYS, variable};
+use super::{ConfigErrors, DEFAULT_FILE, key::KEYS, variable};
 
-/// Values by key, each with the place where it stands.
-type Values = BTreeMap<&'static str, (String, String)>;
+/// Values by key, each with its `file:line` location.
+type FileValues = BTreeMap<&'static str, (String, String)>;
 
-/// Reads the file that was named, or the default one if it exists.
-pub(super) fn read(named: Option<&Path>, faults: &mut Faults) -> Values {
-    let path = named.unwrap_or(Path::new(DEFAULT_FILE));
+/// Reads the given file, or the default file if it exists.
+pub(super) fn read(explicit_path: Option<&Path>, errors: &mut ConfigErrors) -> FileValues {
+    let path = explicit_path.unwrap_or(Path::new(DEFAULT_FILE));
     match hermod_sdk::read_text(path) {
-        Ok(text) => parse(&path.display().to_string(), &text, faults),
-        Err(error) if named.is_none() && error.kind() == io::ErrorKind::NotFound => Values::new(),
+        Ok(text) => parse(&path.display().to_string(), &text, errors),
+        Err(error) if explicit_path.is_none() && error.kind() == io::ErrorKind::NotFound => {
+            FileValues::new()
+        }
         Err(error) => {
-            faults.push(format!("{}: cannot be read: {error}", path.display()));
-            Values::new()
+            errors.push(format!("{}: cannot read the file: {error}", path.display()));
+            FileValues::new()
         }
     }
 }
 
-/// Parses the text of a file; unknown keys are faults.
-pub(super) fn parse(file: &str, text: &str, faults: &mut Faults) -> Values {
-    let mut values = Values::new();
+/// Parses the file contents. Unknown keys are errors.
+pub(super) fn parse(file: &str, text: &str, faults: &mut ConfigErrors) -> FileValues {
+    let mut values = FileValues::new();
     let (table, errors) = DeTable::parse_recoverable(text);
     for error in errors {
         let line = error.span().map_or(1, |span| line_at(text, span.start));
-        faults.push(format!("{file}:{line}: is not TOML: {}", error.message()));
+        faults.push(format!("{file}:{line}: invalid TOML: {}", error.message()));
     }
-    if !faults.found.is_empty() {
+    if !faults.details.is_empty() {
         return values;
     }
     for (name, value) in table.get_ref() {
-        let place = format!("{file}:{}", line_at(text, name.span().start));
+        let location = format!("{file}:{}", line_at(text, name.span().start));
         let name = name.get_ref();
         let Some(key) = KEYS.iter().find(|key| key.name == name.as_ref()) else {
-            let known: Vec<_> = KEYS.iter().map(|key| key.name).collect();
-            let known = known.join("`, `");
-            let meant = variable::nearest(name)
+            let valid_keys: Vec<_> = KEYS.iter().map(|key| key.name).collect();
+            let valid_keys = valid_keys.join("`, `");
+            let suggestion = variable::nearest(name)
                 .map_or_else(String::new, |key| format!("; did you mean `{}`?", key.name));
-            let fault = format!("{place}: unknown key `{name}`{meant}; known are `{known}`");
-            faults.push_at(name, fault);
+            let message = format!(
+                "{location}: unknown key `{name}`{suggestion}; valid keys are `{valid_keys}`"
+            );
+            faults.push_at(name, message);
             continue;
         };
-        if let Some(text) = plain(value.get_ref()) {
-            values.insert(key.name, (text, place));
+        if let Some(text) = to_flag_value(value.get_ref()) {
+            values.insert(key.name, (text, location));
         } else {
-            let fault = "must be text, a number, a boolean or a list of text";
-            faults.push_at(name, format!("{place}: `{name}` {fault}"));
+            let message = "must be a string, a number, a boolean or an array of strings";
+            faults.push_at(name, format!("{location}: `{name}` {message}"));
         }
     }
     values
 }
 
-/// Returns a value as a flag would spell it.
-fn plain(value: &DeValue<'_>) -> Option<String> {
+/// Converts a TOML value to the form it would have as a flag.
+fn to_flag_value(value: &DeValue<'_>) -> Option<String> {
     match value {
         DeValue::String(text) => Some(text.to_string()),
         DeValue::Integer(number) if number.radix() == 10 => Some(number.as_str().to_owned()),

@@ -1,35 +1,36 @@
-//! The one list of configuration keys.
+//! The list of all configuration keys.
 
 use clap::{Arg, ArgAction, ArgMatches, Command, parser::ValueSource};
 use std::collections::BTreeMap;
 
-/// Which commands a key is for.
+/// The commands that a key applies to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Scope {
-    /// Only the node that runs a directory of workflows.
+pub(crate) enum KeyScope {
+    /// Only a full node, which runs a directory of workflows.
     Node,
-    /// Everything that runs workflows.
+    /// Every command that runs workflows.
     Serve,
-    /// Everything that opens the data directory.
+    /// Every command that opens the data directory.
     Data,
-    /// Everything.
+    /// Every command.
     All,
 }
 
-/// One configuration key.
+/// The definition of a configuration key.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Key {
-    /// Name in `hermod.toml`; the flag has hyphens, the variable is `HERMOD_` and capitals.
+pub(crate) struct ConfigKey {
+    /// Name in `hermod.toml`. The flag uses hyphens; the environment variable is uppercase with the
+    /// prefix `HERMOD_`.
     pub(crate) name: &'static str,
-    /// What its value is called in help.
-    pub(crate) value: &'static str,
-    /// Value when nobody gives another, empty for none.
+    /// Placeholder for the value in help output.
+    pub(crate) value_name: &'static str,
+    /// The default value; empty if there is none.
     pub(crate) default: &'static str,
-    /// Which commands it is for.
-    pub(crate) scope: Scope,
-    /// Whether its value is never shown.
+    /// The commands that the key applies to.
+    pub(crate) scope: KeyScope,
+    /// Whether the value is redacted in all output.
     pub(crate) secret: bool,
-    /// What it does, with unit and range.
+    /// Description, including unit and range.
     pub(crate) summary: &'static str,
 }
 
@@ -37,12 +38,12 @@ const fn key(
     name: &'static str,
     value: &'static str,
     default: &'static str,
-    scope: Scope,
+    scope: KeyScope,
     summary: &'static str,
-) -> Key {
-    Key {
+) -> ConfigKey {
+    ConfigKey {
         name,
-        value,
+        value_name: value,
         default,
         scope,
         secret: false,
@@ -53,389 +54,408 @@ const fn key(
 const fn secret(
     name: &'static str,
     value: &'static str,
-    scope: Scope,
+    scope: KeyScope,
     summary: &'static str,
-) -> Key {
-    Key {
+) -> ConfigKey {
+    ConfigKey {
         secret: true,
         ..key(name, value, "", scope, summary)
     }
 }
 
-/// Every key, in the order of help and documentation.
-pub(crate) static KEYS: &[Key] = &[
+/// All keys, in the order used by help output and the reference.
+pub(crate) static KEYS: &[ConfigKey] = &[
     key(
         "mode",
         "MODE",
         "api",
-        Scope::Node,
-        "What this process is: `api` keeps workflows and runs none, `worker` runs them, `standalone` does both",
+        KeyScope::Node,
+        "Role of this process: `api` manages workflows but does not run them, `worker` runs \
+         them, `standalone` does both",
     ),
     key(
         "workflows",
         "DIR",
         "",
-        Scope::Node,
-        "Directory whose workflow documents (*.json, *.yaml, *.yml) are brought into the store and run; `workflows`, if it is there",
+        KeyScope::Node,
+        "Directory of workflow documents (*.json, *.yaml, *.yml) to load into the store and \
+         run; defaults to `workflows` if it exists",
     ),
     key(
         "node_name",
         "NAME",
         "",
-        Scope::Node,
-        "Name of this node in its cluster; the host's name without one",
+        KeyScope::Node,
+        "Name of this node in its cluster; defaults to the hostname",
     ),
     key(
         "cluster_listen",
         "ADDRESS",
         "",
-        Scope::Node,
-        "Address and port where other nodes reach this one, under mutual TLS; without one there are no other nodes",
+        KeyScope::Node,
+        "Address and port to listen on for cluster traffic, over mutual TLS; if unset, the node runs alone",
     ),
     key(
         "cluster_address",
         "ADDRESS",
         "",
-        Scope::Node,
-        "The same as other nodes see it, where they see another one",
+        KeyScope::Node,
+        "Address and port to advertise to other nodes, if different from `cluster_listen`",
     ),
     key(
         "cluster_secret_file",
         "FILE",
         "",
-        Scope::Node,
-        "File with the secret that all nodes of the cluster share, at least 16 bytes",
+        KeyScope::Node,
+        "File containing the secret shared by all cluster nodes, at least 16 bytes",
     ),
     key(
         "peers",
         "LIST",
         "",
-        Scope::Node,
-        "All nodes that start a new cluster together, as name=host:port with commas between, this one among them",
+        KeyScope::Node,
+        "Initial members of a new cluster, including this node, as a comma-separated list of name=host:port",
     ),
     key(
         "join",
         "ADDRESS",
         "",
-        Scope::Node,
-        "Address and port of a node of the cluster that this one is to join",
+        KeyScope::Node,
+        "Address and port of a member of the existing cluster to join",
     ),
     key(
         "db_type",
         "TYPE",
         "raft",
-        Scope::Node,
-        "Metadata store: `raft` needs no database, `sqlite` is a file, `postgres` and `mysql` are databases that nodes share",
+        KeyScope::Node,
+        "Metadata store: `raft` is built in, `sqlite` is a local file, `postgres` and `mysql` \
+         are databases shared between nodes",
     ),
     key(
         "db_conn",
         "CONN",
         "",
-        Scope::Node,
-        "Where the database is: for `sqlite` a path, from the data directory unless it is absolute (hermod.db without one); else an address such as postgres://user:password@host:5432/database, or user:password@tcp(host:3306)/database",
+        KeyScope::Node,
+        "Database to connect to. For `sqlite`, a path, absolute or relative to the data \
+         directory (default hermod.db); otherwise a connection string such as \
+         postgres://user:password@host:5432/database or user:password@tcp(host:3306)/database",
     ),
     key(
         "sqlite_busy_timeout_ms",
         "MS",
         "15000",
-        Scope::Node,
-        "How long a write waits for another process that writes to the SQLite file, in milliseconds",
+        KeyScope::Node,
+        "How long a write waits while another process has the SQLite file locked, in milliseconds",
     ),
     secret(
         "store_key",
         "KEY",
-        Scope::Node,
-        "Key that seals secrets in the store: 32 bytes in hexadecimal or base64; made and kept in the data directory without one",
+        KeyScope::Node,
+        "Key that encrypts secrets in the store: 32 bytes, in hexadecimal or base64; if unset, \
+         one is generated and saved in the data directory",
     ),
     key(
         "platform_url",
         "URLS",
         "",
-        Scope::Node,
-        "For a worker without a database: address of the platform, as people use it; several nodes of one with commas between",
+        KeyScope::Node,
+        "For a remote worker without database access: the URL at which users reach the \
+         platform, or a comma-separated list of its nodes' URLs",
     ),
     key(
         "worker_guid",
         "ID",
         "",
-        Scope::Node,
-        "Id of this worker, which workflows can name as `worker_id`; the node's name without one",
+        KeyScope::Node,
+        "ID of this worker, which workflows can reference as `worker_id`; defaults to the node name",
     ),
     key(
         "worker_id",
         "N",
         "",
-        Scope::Node,
-        "Number of this worker, from 0, where workflows are divided by number",
+        KeyScope::Node,
+        "Zero-based index of this worker, for static sharding of workflows",
     ),
     key(
         "total_workers",
         "N",
         "",
-        Scope::Node,
-        "Number of workers that workflows are divided among by number; without it they are divided among those that live",
+        KeyScope::Node,
+        "Total number of workers, for static sharding of workflows; if unset, workflows are \
+         distributed across the live workers",
     ),
     key(
         "worker_host",
         "HOST",
         "",
-        Scope::Node,
-        "Where this worker runs, for people",
+        KeyScope::Node,
+        "Host that this worker runs on, for display only",
     ),
     key(
         "worker_description",
         "TEXT",
         "",
-        Scope::Node,
-        "What this worker is, for people",
+        KeyScope::Node,
+        "Description of this worker, for display only",
     ),
     key(
         "worker_port",
         "PORT",
         "8081",
-        Scope::Node,
-        "Port of push ingress, probes and metrics in mode `worker`; 0 takes a free one",
+        KeyScope::Node,
+        "Port for push ingress, probes and metrics in `worker` mode; 0 picks a free port",
     ),
     key(
         "lease_ttl",
         "TIME",
         "10s",
-        Scope::Node,
-        "How long a workflow stays with a node that is not heard of, at least 8s",
+        KeyScope::Node,
+        "How long an unresponsive node keeps its workflow leases before they fail over, at least 8s",
     ),
     key(
         "ready_leases_required",
         "BOOL",
         "false",
-        Scope::Node,
+        KeyScope::Node,
         "Whether `/readyz` fails while leases cannot be renewed",
     ),
     key(
         "cors_allow_origins",
         "LIST",
         "",
-        Scope::Node,
-        "Origins, with commas between, whose pages may use the API",
+        KeyScope::Node,
+        "Comma-separated list of origins allowed to call the API from a browser (CORS)",
     ),
     key(
         "hsts_enable",
         "BOOL",
         "false",
-        Scope::Node,
-        "Tell browsers to use HTTPS only; for a node behind a proxy that ends TLS",
+        KeyScope::Node,
+        "Send the HSTS header so that browsers use only HTTPS; for a node behind a TLS-terminating proxy",
     ),
     key(
         "hsts_include_subdomains",
         "BOOL",
         "false",
-        Scope::Node,
-        "Tell browsers the same of all hosts below this one's",
+        KeyScope::Node,
+        "Apply the HSTS policy to all subdomains as well",
     ),
     secret(
         "worker_reg_token",
         "TOKEN",
-        Scope::Node,
-        "What workers show to register themselves, the same on the platform and on them, at least 16 bytes; without one the platform makes it, and keeps it in `worker.token` in its data directory",
+        KeyScope::Node,
+        "Token that workers present to register, at least 16 bytes; must match on the platform \
+         and its workers. If unset, the platform generates one and saves it as `worker.token` in \
+         its data directory",
     ),
     key(
         "env",
         "NAME",
         "",
-        Scope::Node,
-        "`production` takes workers only with a `worker_reg_token` that people have given",
+        KeyScope::Node,
+        "Deployment environment; with `production`, workers can register only if \
+         `worker_reg_token` is set explicitly",
     ),
     key(
         "listen",
         "ADDRESS",
         "127.0.0.1",
-        Scope::Serve,
-        "Address to listen on, without a port; 0.0.0.0 or :: for all",
+        KeyScope::Serve,
+        "IP address to listen on, without a port; 0.0.0.0 or :: for all interfaces",
     ),
     key(
         "port",
         "PORT",
         "8080",
-        Scope::Serve,
-        "Port of API, web interface, push ingress, probes and metrics; 0 takes a free one",
+        KeyScope::Serve,
+        "Port for the API, web UI, push ingress, probes and metrics; 0 picks a free port",
     ),
     key(
         "listen_socket",
         "PATH",
         "",
-        Scope::Serve,
-        "Unix socket that answers as `listen` and `port` do, without TLS, to the node's user and group",
+        KeyScope::Serve,
+        "Unix socket that serves the same endpoints as `listen` and `port`, without TLS; \
+         accessible to the node's user and group",
     ),
     key(
         "ingress_listen",
         "ADDRESS",
         "",
-        Scope::Serve,
-        "Address and port of their own for push ingress over HTTP and streams of the sink `sse`",
+        KeyScope::Serve,
+        "Dedicated address and port for HTTP push ingress and the streams of `sse` sinks",
     ),
     key(
         "metrics_listen",
         "ADDRESS",
         "",
-        Scope::Serve,
-        "Address and port of their own for probes and metrics",
+        KeyScope::Serve,
+        "Dedicated address and port for probes and metrics",
     ),
     key(
         "tls_cert",
         "FILE",
         "",
-        Scope::Serve,
-        "PEM file with the certificate that HTTP and gRPC show, and those that lead to its authority; both speak TLS with it",
+        KeyScope::Serve,
+        "PEM file with the server certificate and its intermediate certificates; enables TLS for HTTP and gRPC",
     ),
     key(
         "tls_key",
         "FILE",
         "",
-        Scope::Serve,
-        "PEM file with the key of `tls_cert`",
+        KeyScope::Serve,
+        "PEM file with the private key for `tls_cert`",
     ),
     key(
         "tls_client_ca",
         "FILE",
         "",
-        Scope::Serve,
-        "PEM file with authorities; clients have to show a certificate of one of them",
+        KeyScope::Serve,
+        "PEM file with CA certificates; clients must present a certificate issued by one of them (mutual TLS)",
     ),
     key(
         "trusted_proxies",
         "LIST",
         "",
-        Scope::Serve,
-        "Addresses and networks of proxies, with commas between, that may say where a request comes from",
+        KeyScope::Serve,
+        "Comma-separated IP addresses and CIDR ranges of proxies that are trusted to report the client address",
     ),
     key(
         "grpc_port",
         "PORT",
         "",
-        Scope::Serve,
-        "Port of gRPC push ingress: 50051 if it is free without one, `off` for none, 0 takes a free one",
+        KeyScope::Serve,
+        "Port for gRPC push ingress; defaults to 50051 if it is free. `off` disables it, and 0 \
+         picks a free port",
     ),
     key(
         "connections_max",
         "N",
         "4096",
-        Scope::Serve,
-        "Most HTTP connections at a time; more are answered 503",
+        KeyScope::Serve,
+        "Maximum number of concurrent HTTP connections; further connections receive a 503",
     ),
     key(
         "idle_timeout",
         "TIME",
         "620s",
-        Scope::Serve,
-        "How long a connection may be idle between two requests; longer than a load balancer in front keeps it",
+        KeyScope::Serve,
+        "How long a connection may stay idle between requests; set it higher than the idle \
+         timeout of your load balancer",
     ),
     key(
         "data_dir",
         "DIR",
         "data",
-        Scope::Data,
-        "Directory of the data log: buffers, positions, dead letters",
+        KeyScope::Data,
+        "Directory for the write-ahead log, which holds buffers, source positions and dead letters",
     ),
     key(
         "data_quota",
         "SIZE",
         "0",
-        Scope::Serve,
-        "Most room that the data log takes, for example 20GiB; 0 for what the disk has",
+        KeyScope::Serve,
+        "Maximum disk space for the write-ahead log, such as 20GiB; 0 for no limit",
     ),
     key(
         "sync",
         "WHEN",
         "always",
-        Scope::Serve,
-        "When the log is synced: `always` before anything is acknowledged; an interval such as 100ms, or `os`, lose what was not synced when the machine fails",
+        KeyScope::Serve,
+        "When the write-ahead log is synced to disk: `always` syncs before every \
+         acknowledgment; with an interval such as 100ms, or `os`, unsynced data is lost if the \
+         machine fails",
     ),
     key(
         "log_compression",
         "KIND",
         "off",
-        Scope::Serve,
-        "How messages are packed in the data log: `off` or `lz4`",
+        KeyScope::Serve,
+        "Compression of messages in the write-ahead log: `off` or `lz4`",
     ),
     key(
         "drain_timeout",
         "TIME",
         "30s",
-        Scope::Serve,
-        "Longest time to deliver what is in hand after a signal to stop",
+        KeyScope::Serve,
+        "Maximum time to deliver in-flight messages after a shutdown signal",
     ),
     key(
         "drop_removed_sinks",
         "IDS",
         "",
-        Scope::Serve,
-        "Ids of sinks, with commas between, that were removed from their workflow and whose backlog is given up",
+        KeyScope::Serve,
+        "Comma-separated IDs of sinks that were removed from their workflow and whose backlog \
+         should be discarded",
     ),
     key(
         "idempotency_namespace",
         "TEXT",
         "hermod:idemp",
-        Scope::Serve,
-        "What the keys begin with by which the sink `redis` remembers messages",
+        KeyScope::Serve,
+        "Prefix of the keys that the `redis` sink uses to deduplicate messages",
     ),
     key(
         "idempotency_ttl",
         "TIME",
         "24h",
-        Scope::Serve,
-        "How long the sink `redis` remembers messages that it has written",
+        KeyScope::Serve,
+        "How long the `redis` sink keeps the deduplication key of a written message",
     ),
     key(
         "idempotency_required",
         "BOOL",
         "false",
-        Scope::Serve,
-        "Warn about messages that come without an idempotency key",
+        KeyScope::Serve,
+        "Warn about messages that have no idempotency key",
     ),
     key(
         "otlp_endpoint",
         "URL",
         "",
-        Scope::Serve,
-        "Address of an OpenTelemetry collector that gets traces and metrics over HTTP, such as http://localhost:4318",
+        KeyScope::Serve,
+        "URL of an OpenTelemetry collector that receives traces and metrics over HTTP, such as \
+         http://localhost:4318",
     ),
     secret(
         "otlp_headers",
         "LIST",
-        Scope::Serve,
-        "Headers for the collector, as name=value with commas between",
+        KeyScope::Serve,
+        "Headers to send to the collector, as a comma-separated list of name=value",
     ),
     key(
         "otlp_service_name",
         "NAME",
         "",
-        Scope::Serve,
-        "What the collector calls this platform; `hermod` without one",
+        KeyScope::Serve,
+        "Service name reported to the collector; defaults to `hermod`",
     ),
     key(
         "trace_share",
         "SHARE",
         "0.01",
-        Scope::Serve,
-        "Share of messages that are traced, from 0 to 1, where their senders say nothing of it",
+        KeyScope::Serve,
+        "Fraction of messages to trace, from 0 to 1, when the sender made no sampling decision",
     ),
     key(
         "log",
         "FILTER",
         "info",
-        Scope::All,
-        "What is logged: a level, or a filter such as `info,hermod_engine=debug`",
+        KeyScope::All,
+        "Log level, or a filter such as `info,hermod_engine=debug`",
     ),
     key(
         "log_format",
         "FORMAT",
         "auto",
-        Scope::All,
-        "How logs are written to standard error: `text`, `json`, or `auto` for text on a terminal and JSON otherwise",
+        KeyScope::All,
+        "Format of the logs written to standard error: `text`, `json`, or `auto` (text on a \
+         terminal, otherwise JSON)",
     ),
 ];
 
-impl Key {
-    /// Returns the name of the flag, without its hyphens in front.
+impl ConfigKey {
+    /// Returns the flag name, without the leading hyphens.
     pub(crate) fn flag(&self) -> String {
         self.name.replace('_', "-")
     }
@@ -456,11 +476,11 @@ impl Key {
         };
         let argument = Arg::new(self.id())
             .long(self.flag())
-            .value_name(self.value)
+            .value_name(self.value_name)
             .action(ArgAction::Set)
-            .help_heading("Configuration (each also as HERMOD_NAME and in hermod.toml)")
+            .help_heading("Configuration (also settable as HERMOD_NAME or in hermod.toml)")
             .help(format!("{}{default}", self.summary));
-        if self.value == "BOOL" {
+        if self.value_name == "BOOL" {
             argument
                 .num_args(0..=1)
                 .require_equals(true)
@@ -471,22 +491,22 @@ impl Key {
     }
 }
 
-/// Adds the flags of all keys that a command is for.
-pub(crate) fn add_flags(command: Command, scopes: &[Scope]) -> Command {
+/// Adds a flag to `command` for each key in `scopes`.
+pub(crate) fn add_flags(command: Command, scopes: &[KeyScope]) -> Command {
     let keys = KEYS.iter().filter(|key| scopes.contains(&key.scope));
-    command.args(keys.map(Key::argument))
+    command.args(keys.map(ConfigKey::argument))
 }
 
-/// Returns the flags that were given, those behind a subcommand's name before those in front of it.
-pub(crate) fn given(matches: &ArgMatches) -> BTreeMap<&'static str, String> {
+/// Returns the flags passed on the command line. Flags after a subcommand override those before it.
+pub(crate) fn flag_values(matches: &ArgMatches) -> BTreeMap<&'static str, String> {
     let mut flags = match matches.subcommand() {
-        Some((_, below)) => given(below),
+        Some((_, subcommand)) => flag_values(subcommand),
         None => BTreeMap::new(),
     };
     for key in KEYS {
         let id = key.id();
-        let known = matches.try_contains_id(&id).unwrap_or(false);
-        if known
+        let is_defined = matches.try_contains_id(&id).unwrap_or(false);
+        if is_defined
             && matches.value_source(&id) == Some(ValueSource::CommandLine)
             && let Some(text) = matches.get_one::<String>(&id)
         {

@@ -1,19 +1,19 @@
-//! Environment variables that begin like ours and are no configuration key: misspelt ones, those that Kubernetes makes for a
-//! service called `hermod`, and those of the Go Hermod.
+//! Environment variables that start with `HERMOD_` but are not configuration keys: typos, variables
+//! that Kubernetes injects for a service named `hermod`, and those of the Go version of Hermod.
 
 use std::{collections::BTreeMap, fmt};
 
 use super::{
     FILE_VARIABLE,
-    key::{KEYS, Key},
+    key::{ConfigKey, KEYS},
 };
 use crate::client::{CERTIFICATE_VARIABLE, KEY_VARIABLE, SERVER_VARIABLE, TOKEN_VARIABLE};
 
-/// How all of ours begin.
+/// Prefix of all Hermod environment variables.
 const PREFIX: &str = "HERMOD_";
 
-/// Variables that have a meaning and are no key.
-const KNOWN: [&str; 5] = [
+/// Recognized variables that are not configuration keys.
+const NON_KEY_VARIABLES: [&str; 5] = [
     FILE_VARIABLE,
     SERVER_VARIABLE,
     TOKEN_VARIABLE,
@@ -21,164 +21,184 @@ const KNOWN: [&str; 5] = [
     KEY_VARIABLE,
 ];
 
-/// How the Go Hermod names secrets; documents refer to them with `${env:…}` here.
-const SECRET: &str = "HERMOD_SECRET_";
+/// Prefix of secrets in the Go version. Workflow documents now reference them with `${env:…}`.
+const SECRET_PREFIX: &str = "HERMOD_SECRET_";
 
-/// Keys that say where everything lies. With one of them misspelt a node would start empty, in another place.
-const PLACES: [&str; 5] = ["data_dir", "db_type", "db_conn", "peers", "join"];
+/// Keys that locate the node's state. A typo in one would make the node start empty, in the wrong
+/// location.
+const LOCATION_KEYS: [&str; 5] = ["data_dir", "db_type", "db_conn", "peers", "join"];
 
-/// Variables and flags of the Go Hermod without the prefix, and what takes their place.
-const FORMER: &[(&str, &str)] = &[
+/// Variables and flags of the Go version, without the prefix, and their replacements.
+const LEGACY_SETTINGS: &[(&str, &str)] = &[
     (
         "ADMISSION_CPU_THRESHOLD",
-        "nothing, a full log holds senders back",
+        "none (a full log applies backpressure to senders)",
     ),
     (
         "ADMISSION_MEM_THRESHOLD",
-        "nothing, memory does not grow with the backlog",
+        "none (memory use does not grow with the backlog)",
     ),
     ("ALLOWED_ORIGINS", "HERMOD_CORS_ALLOW_ORIGINS"),
     ("BUFFER_COMPRESSION", "HERMOD_LOG_COMPRESSION"),
     ("BUFFER_DIR", "HERMOD_DATA_DIR"),
-    ("BUFFER_RING_CAP", "`buffer` of each workflow"),
-    ("BUFFER_TYPE", "`buffer` of each workflow"),
-    ("CONFIG_DIR", "HERMOD_CONFIG, which names a file"),
+    ("BUFFER_RING_CAP", "the `buffer` setting of each workflow"),
+    ("BUFFER_TYPE", "the `buffer` setting of each workflow"),
+    ("CONFIG_DIR", "HERMOD_CONFIG (the path of a file)"),
     ("DB_LOG_SAMPLE_RATE", "HERMOD_LOG"),
-    ("DISABLE_AUTOSCALER", "nothing, there is no autoscaler"),
-    ("DEV", "nothing, there is one way to run"),
-    ("COOKIE_SAMESITE", "nothing, the session's cookie is strict"),
-    ("CSP", "nothing, the web interface has its own"),
+    ("DISABLE_AUTOSCALER", "none (there is no autoscaler)"),
+    ("DEV", "none (there is no development mode)"),
+    (
+        "COOKIE_SAMESITE",
+        "none (the session cookie is always SameSite=Strict)",
+    ),
+    ("CSP", "none (the web UI sets its own policy)"),
     ("FILEBUFFER_SIZE", "HERMOD_DATA_QUOTA"),
     ("INIT_WORKER", "--mode=worker"),
     (
         "JWT_SECRET",
-        "nothing, sessions are kept in the metadata store",
+        "none (sessions are stored in the metadata store)",
     ),
     (
         "LAG_WARN_BYTES",
         "the metric `hermod_engine_buffered_messages`",
     ),
     ("LEASE_HYSTERESIS", "HERMOD_LEASE_TTL"),
-    ("LOG_DB_CONN", "nothing, logs go to standard error"),
-    ("LOG_DB_TYPE", "nothing, logs go to standard error"),
+    ("LOG_DB_CONN", "none (logs go to standard error)"),
+    ("LOG_DB_TYPE", "none (logs go to standard error)"),
     ("LOG_LEVEL", "HERMOD_LOG"),
     ("LOG_SAMPLE_N", "HERMOD_LOG"),
     ("MASTER_KEY", "HERMOD_STORE_KEY"),
-    ("MEMORY_LIMIT_MB", "nothing, every buffer has a limit"),
-    ("PEBBLE_CACHE_MB", "nothing, the data log needs no cache"),
-    ("READY_DEBOUNCE", "nothing, `/readyz` says how it is"),
-    ("SCAVENGE_DISABLE", "nothing, memory is given back at once"),
-    ("SCAVENGE_INTERVAL", "nothing, memory is given back at once"),
-    ("SERVICE", "a unit of systemd, or a container"),
+    ("MEMORY_LIMIT_MB", "none (every buffer is bounded)"),
+    (
+        "PEBBLE_CACHE_MB",
+        "none (the write-ahead log needs no cache)",
+    ),
+    (
+        "READY_DEBOUNCE",
+        "none (`/readyz` reports the current state)",
+    ),
+    ("SCAVENGE_DISABLE", "none (memory is released immediately)"),
+    ("SCAVENGE_INTERVAL", "none (memory is released immediately)"),
+    ("SERVICE", "a systemd unit or a container"),
     (
         "STALL_THRESHOLD",
-        "the status of the workflow, which says what it waits for",
+        "the workflow status, which reports why a workflow is stalled",
     ),
     ("STORAGE_INIT_TIMEOUT_MS", "HERMOD_SQLITE_BUSY_TIMEOUT_MS"),
     (
         "STREAM_SILENCE_INTERVAL",
-        "the status of the workflow, which says what it waits for",
+        "the workflow status, which reports why a workflow is stalled",
     ),
     ("WORKER_IDENTITY", "HERMOD_WORKER_GUID"),
     ("WORKER_TOKEN", "HERMOD_WORKER_REG_TOKEN"),
 ];
 
-/// A variable that is no key.
+/// A `HERMOD_` variable that matches no configuration key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Stray {
+pub(crate) struct UnknownVariable {
     pub(crate) name: String,
-    /// The key that may be meant.
-    pub(crate) meant: Option<&'static Key>,
+    /// The key that was probably intended.
+    pub(crate) suggestion: Option<&'static ConfigKey>,
 }
 
-impl Stray {
+impl UnknownVariable {
     fn new(name: &str) -> Self {
-        let is_former = former(bare(name)).is_some();
+        let is_legacy = legacy_hint(without_prefix(name)).is_some();
         Self {
             name: name.to_owned(),
-            meant: nearest(bare(name)).filter(|_| !is_former),
+            suggestion: nearest(without_prefix(name)).filter(|_| !is_legacy),
         }
     }
 
-    /// Returns whether a node that takes the default of the key that is meant would start empty, in another place.
-    pub(super) fn hides_place(&self) -> bool {
-        self.meant.is_some_and(|key| PLACES.contains(&key.name))
+    /// Returns whether the intended key locates the node's state, so that its default would make
+    /// the node start empty in the wrong location.
+    pub(super) fn resembles_location_key(&self) -> bool {
+        self.suggestion
+            .is_some_and(|key| LOCATION_KEYS.contains(&key.name))
     }
 
-    /// Returns whether there is something to do about it.
-    pub(crate) fn has_advice(&self) -> bool {
-        self.meant.is_some() || former(bare(&self.name)).is_some()
+    /// Returns whether there is a suggestion or a replacement to offer.
+    pub(crate) fn has_hint(&self) -> bool {
+        self.suggestion.is_some() || legacy_hint(without_prefix(&self.name)).is_some()
     }
 }
 
-impl fmt::Display for Stray {
+impl fmt::Display for UnknownVariable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "`{}` is not a key", self.name)?;
-        if let Some(key) = self.meant {
+        write!(f, "`{}` is not a configuration key", self.name)?;
+        if let Some(key) = self.suggestion {
             write!(f, "; did you mean `{}`?", key.variable())?;
-        } else if let Some(former) = former(bare(&self.name)) {
+        } else if let Some(former) = legacy_hint(without_prefix(&self.name)) {
             write!(f, "; {former}")?;
         }
         Ok(())
     }
 }
 
-fn bare(name: &str) -> &str {
+fn without_prefix(name: &str) -> &str {
     name.strip_prefix(PREFIX).unwrap_or(name)
 }
 
-/// The environment, sorted.
+/// The `HERMOD_` environment variables, classified.
 #[derive(Debug, Default)]
-pub(super) struct Variables {
-    /// What may be read as configuration.
-    pub(super) ours: BTreeMap<String, String>,
-    /// Names of those that Kubernetes has made.
-    pub(super) of_services: Vec<String>,
-    pub(super) strays: Vec<Stray>,
+pub(super) struct ClassifiedVariables {
+    /// Variables that set a configuration key.
+    pub(super) config: BTreeMap<String, String>,
+    /// Names of the variables that Kubernetes injected.
+    pub(super) service_variables: Vec<String>,
+    pub(super) unknown: Vec<UnknownVariable>,
 }
 
-impl Variables {
-    pub(super) fn sort(environment: &BTreeMap<String, String>) -> Self {
+impl ClassifiedVariables {
+    pub(super) fn classify(environment: &BTreeMap<String, String>) -> Self {
         let mut sorted = Self::default();
         for (name, value) in environment {
             let is_key = || KEYS.iter().any(|key| key.variable() == *name);
             if !name.starts_with(PREFIX) {
                 continue;
             }
-            if is_of_service(name, value) {
-                sorted.of_services.push(name.clone());
+            if is_service_variable(name, value) {
+                sorted.service_variables.push(name.clone());
             } else if is_key() {
-                sorted.ours.insert(name.clone(), value.clone());
-            } else if !KNOWN.contains(&name.as_str()) && !name.starts_with(SECRET) {
-                sorted.strays.push(Stray::new(name));
+                sorted.config.insert(name.clone(), value.clone());
+            } else if !NON_KEY_VARIABLES.contains(&name.as_str())
+                && !name.starts_with(SECRET_PREFIX)
+            {
+                sorted.unknown.push(UnknownVariable::new(name));
             }
         }
         sorted
     }
 }
 
-/// Says what takes the place of a variable or flag of the Go Hermod; both are named alike.
-pub(crate) fn former(name: &str) -> Option<String> {
+/// Describes the replacement for a variable or flag of the Go version, which uses the same names
+/// for both.
+pub(crate) fn legacy_hint(name: &str) -> Option<String> {
     let bare = name.to_uppercase().replace('-', "_");
-    let (_, instead) = FORMER.iter().find(|(former, _)| *former == bare)?;
-    Some(format!("the Go Hermod has it; here: {instead}"))
+    let (_, replacement) = LEGACY_SETTINGS.iter().find(|(former, _)| *former == bare)?;
+    Some(format!(
+        "it belongs to the Go version of Hermod; replacement: {replacement}"
+    ))
 }
 
-/// Finds the key that is spelled most like this.
-pub(super) fn nearest(name: &str) -> Option<&'static Key> {
-    let wanted = name.to_lowercase().replace('-', "_");
+/// Returns the key whose spelling is closest to `name`.
+pub(super) fn nearest(name: &str) -> Option<&'static ConfigKey> {
+    let normalized = name.to_lowercase().replace('-', "_");
     let joined = |name: &str| name.replace('_', "");
-    let same = KEYS.iter().find(|key| joined(key.name) == joined(&wanted));
+    let same = KEYS
+        .iter()
+        .find(|key| joined(key.name) == joined(&normalized));
     same.or_else(|| {
-        let near = hermod_engine::nearest(&wanted, KEYS.iter().map(|key| key.name))?;
+        let near = hermod_engine::nearest(&normalized, KEYS.iter().map(|key| key.name))?;
         KEYS.iter().find(|key| key.name == near)
     })
 }
 
-/// Returns whether Kubernetes makes a variable like this for a service whose name begins with `hermod`.
+/// Returns whether Kubernetes injects such a variable for a service whose name starts with
+/// `hermod`.
 ///
 /// Source: <https://kubernetes.io/docs/concepts/services-networking/service/#environment-variables>
-fn is_of_service(name: &str, value: &str) -> bool {
+fn is_service_variable(name: &str, value: &str) -> bool {
     const PROTOCOLS: [&str; 3] = ["TCP", "UDP", "SCTP"];
     let is_address = |value: &str| {
         let found = value.split_once("://");
@@ -199,10 +219,10 @@ fn is_of_service(name: &str, value: &str) -> bool {
     is_number && parts.next().is_some_and(|part| PROTOCOLS.contains(&part))
 }
 
-/// Says in one line what is ignored.
-pub(crate) fn of_services(names: &[String]) -> String {
+/// Returns a one-line notice that lists the ignored service variables.
+pub(crate) fn ignored_notice(names: &[String]) -> String {
     format!(
-        "ignored, for Kubernetes makes them for services: `{}`",
+        "ignoring Kubernetes service variables: `{}`",
         names.join("`, `")
     )
 }
@@ -211,16 +231,16 @@ pub(crate) fn of_services(names: &[String]) -> String {
 mod tests {
     use super::*;
 
-    fn sort(names: &[(&str, &str)]) -> Variables {
+    fn classify(names: &[(&str, &str)]) -> ClassifiedVariables {
         let environment = names
             .iter()
             .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
-        Variables::sort(&environment.collect())
+        ClassifiedVariables::classify(&environment.collect())
     }
 
     #[test]
-    fn what_kubernetes_makes_for_a_service_is_no_configuration() {
-        let made = [
+    fn ignores_kubernetes_service_variables() {
+        let injected = [
             ("HERMOD_PORT", "tcp://10.0.0.1:8080"),
             ("HERMOD_PORT_8080_TCP", "tcp://10.0.0.1:8080"),
             ("HERMOD_PORT_8080_TCP_ADDR", "10.0.0.1"),
@@ -232,38 +252,41 @@ mod tests {
             ("HERMOD_WORKER_PORT", "udp://10.0.0.1:1"),
             ("HERMOD_WORKER_SERVICE_HOST", "10.0.0.1"),
         ];
-        let sorted = sort(&made);
-        assert_eq!(sorted.of_services.len(), made.len(), "{sorted:?}");
-        assert!(sorted.ours.is_empty() && sorted.strays.is_empty());
-        assert_eq!(sort(&[("HERMOD_PORT", "9000")]).ours["HERMOD_PORT"], "9000");
+        let sorted = classify(&injected);
+        assert_eq!(sorted.service_variables.len(), injected.len(), "{sorted:?}");
+        assert!(sorted.config.is_empty() && sorted.unknown.is_empty());
+        assert_eq!(
+            classify(&[("HERMOD_PORT", "9000")]).config["HERMOD_PORT"],
+            "9000"
+        );
     }
 
     #[test]
-    fn a_misspelt_variable_is_named_with_the_key_that_is_meant() {
-        let strays = sort(&[("HERMOD_DATADIR", "x"), ("HERMOD_PROT", "1")]).strays;
+    fn suggests_key_for_misspelled_variable() {
+        let unknown = classify(&[("HERMOD_DATADIR", "x"), ("HERMOD_PROT", "1")]).unknown;
         assert_eq!(
-            strays[0].to_string(),
+            unknown[0].to_string(),
             "`HERMOD_DATADIR` is not a key; did you mean `HERMOD_DATA_DIR`?"
         );
-        assert!(strays[0].hides_place() && !strays[1].hides_place());
-        let strays = sort(&[
+        assert!(unknown[0].resembles_location_key() && !unknown[1].resembles_location_key());
+        let unknown = classify(&[
             ("HERMOD_DASHBOARD_THEME", "dark"),
             ("HERMOD_SECRET_DB", "x"),
             ("HERMOD_SERVER", "x"),
         ]);
-        assert_eq!(strays.strays.len(), 1, "{strays:?}");
-        assert!(!strays.strays[0].has_advice());
+        assert_eq!(unknown.unknown.len(), 1, "{unknown:?}");
+        assert!(!unknown.unknown[0].has_hint());
     }
 
     #[test]
-    fn what_the_original_has_is_named_with_what_takes_its_place() {
-        let strays = sort(&[("HERMOD_MASTER_KEY", "x")]).strays;
+    fn names_replacement_for_legacy_variable() {
+        let unknown = classify(&[("HERMOD_MASTER_KEY", "x")]).unknown;
         assert!(
-            strays[0].to_string().contains("HERMOD_STORE_KEY"),
-            "{strays:?}"
+            unknown[0].to_string().contains("HERMOD_STORE_KEY"),
+            "{unknown:?}"
         );
-        assert!(former("worker-identity").is_some());
-        for (name, _) in FORMER {
+        assert!(legacy_hint("worker-identity").is_some());
+        for (name, _) in LEGACY_SETTINGS {
             assert!(
                 KEYS.iter()
                     .all(|key| key.variable() != format!("{PREFIX}{name}")),

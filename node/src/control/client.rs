@@ -1,40 +1,46 @@
-//! A command's end of the socket.
+//! The client side of the control socket.
 
 use std::{io, path::Path};
 
-use hermod_api::Code;
+use hermod_api::ErrorCode;
 use serde_json::Value;
 use tokio::net::UnixStream;
 
 use super::{
-    place::Place,
-    protocol::{Answer, Request, SOCKET, TIMEOUT, read_line, write_line},
+    protocol::{ControlRequest, ControlResponse, SOCKET, TIMEOUT, read_line, write_line},
+    socket_path::ShortSocketPath,
 };
-use crate::failure::Failure;
+use crate::error::CommandError;
 
-/// Asks the node that runs on a directory.
-pub(crate) fn ask_node(directory: &Path, request: &Request) -> Result<Value, Failure> {
-    runtime()?.block_on(ask(directory, request))
+/// Sends a request to the node running on `directory`.
+pub(crate) fn request_node(
+    directory: &Path,
+    request: &ControlRequest,
+) -> Result<Value, CommandError> {
+    runtime()?.block_on(send_request(directory, request))
 }
 
-pub(crate) fn runtime() -> Result<tokio::runtime::Runtime, Failure> {
+pub(crate) fn runtime() -> Result<tokio::runtime::Runtime, CommandError> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build();
-    runtime.map_err(|error| Failure::new(Code::Control, error))
+    runtime.map_err(|error| CommandError::new(ErrorCode::Control, error))
 }
 
-async fn ask(directory: &Path, request: &Request) -> Result<Value, Failure> {
+async fn send_request(directory: &Path, request: &ControlRequest) -> Result<Value, CommandError> {
     let failed = |error: io::Error| {
-        let place = directory.join(SOCKET);
-        Failure::new(
-            Code::Control,
-            format!("node at `{}` does not answer: {error}", place.display()),
+        let socket = directory.join(SOCKET);
+        CommandError::new(
+            ErrorCode::Control,
+            format!(
+                "no response from the node at `{}`: {error}",
+                socket.display()
+            ),
         )
     };
     let exchange = async {
-        let place = Place::of(&directory.join(SOCKET))?;
-        let mut stream = UnixStream::connect(&place.path).await?;
+        let socket = ShortSocketPath::new(&directory.join(SOCKET))?;
+        let mut stream = UnixStream::connect(&socket.path).await?;
         write_line(&mut stream, request).await?;
         read_line(&mut stream).await
     };
@@ -42,7 +48,7 @@ async fn ask(directory: &Path, request: &Request) -> Result<Value, Failure> {
         .await
         .map_err(|_| failed(io::ErrorKind::TimedOut.into()))?
         .map_err(failed)?;
-    let answer: Answer =
+    let response: ControlResponse =
         serde_json::from_str(&line).map_err(|error| failed(io::Error::other(error)))?;
-    answer.into_result()
+    response.into_result()
 }

@@ -1,9 +1,9 @@
-//! A node's end of the socket.
+//! The server side of the control socket.
 
 use std::{fs, io, os::unix::fs::PermissionsExt, path::PathBuf, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
-use hermod_api::Code;
+use hermod_api::ErrorCode;
 use rustix::fs::Mode;
 use serde_json::Value;
 use tokio::{
@@ -14,82 +14,84 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    place::Place,
-    protocol::{Answer, Request, SOCKET, TIMEOUT, read_line, write_line},
+    protocol::{ControlRequest, ControlResponse, SOCKET, TIMEOUT, read_line, write_line},
+    socket_path::ShortSocketPath,
 };
-use crate::{data_dir::DataDir, failure::Failure};
+use crate::{data_dir::DataDir, error::CommandError};
 
-/// Most requests at a time.
+/// Maximum number of concurrent requests.
 const REQUESTS_MAX: usize = 8;
 
-/// Who answers what the socket is asked.
+/// Handles requests received on the control socket.
 #[async_trait]
-pub(crate) trait Respondent: Send + Sync {
-    /// Answers a user of this machine.
-    async fn answer(&self, person: u32, request: Request) -> Result<Value, Failure>;
+pub(crate) trait ControlHandler: Send + Sync {
+    /// Handles a request from a local user.
+    async fn handle(&self, person: u32, request: ControlRequest) -> Result<Value, CommandError>;
 
-    /// Carries out what was requested while the node was stopped.
-    async fn catch_up(&self) {}
+    /// Applies requests that were made while the node was stopped.
+    async fn apply_pending(&self) {}
 }
 
-/// The node's end of the socket.
-pub(crate) struct Control {
+/// The listening control socket of a node.
+pub(crate) struct ControlListener {
     listener: UnixListener,
     path: PathBuf,
 }
 
-impl Control {
-    /// Makes the socket. Whoever holds the directory's lock may replace one that a crash left behind.
-    pub(crate) fn bind(directory: &DataDir) -> Result<Self, Failure> {
-        Self::bound(directory)
-            .map_err(|error| Failure::new(Code::Control, format!("control socket: {error}")))
+impl ControlListener {
+    /// Binds the socket. Holding the directory lock makes it safe to replace a stale socket left by
+    /// a crash.
+    pub(crate) fn bind(directory: &DataDir) -> Result<Self, CommandError> {
+        Self::bind_socket(directory).map_err(|error| {
+            CommandError::new(ErrorCode::Control, format!("control socket: {error}"))
+        })
     }
 
-    fn bound(directory: &DataDir) -> io::Result<Self> {
+    fn bind_socket(directory: &DataDir) -> io::Result<Self> {
         let path = directory.path().join(SOCKET);
         match fs::remove_file(&path) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
             _ => {}
         }
-        let place = Place::of(&path)?;
-        // No moment in which others could open it.
-        let before = rustix::process::umask(Mode::from_raw_mode(0o177));
-        let bound = UnixListener::bind(&place.path);
-        rustix::process::umask(before);
+        let socket = ShortSocketPath::new(&path)?;
+        // Set the umask first, so that other users never have a window in which to connect.
+        let previous_umask = rustix::process::umask(Mode::from_raw_mode(0o177));
+        let bound = UnixListener::bind(&socket.path);
+        rustix::process::umask(previous_umask);
         let listener = bound?;
         fs::set_permissions(&path, fs::Permissions::from_mode(0o600))?;
         Ok(Self { listener, path })
     }
 
-    /// Answers requests until `stop` is cancelled.
-    pub(crate) async fn run(self, respondent: Arc<dyn Respondent>, stop: CancellationToken) {
+    /// Serves requests until `stop` is cancelled.
+    pub(crate) async fn run(self, handler: Arc<dyn ControlHandler>, stop: CancellationToken) {
         let mut requests = JoinSet::new();
-        let starting = respondent.clone();
-        requests.spawn(async move { starting.catch_up().await });
-        let places = Arc::new(Semaphore::new(REQUESTS_MAX));
+        let starting = handler.clone();
+        requests.spawn(async move { starting.apply_pending().await });
+        let permits = Arc::new(Semaphore::new(REQUESTS_MAX));
         loop {
-            let place = tokio::select! {
+            let permit = tokio::select! {
                 () = stop.cancelled() => break,
-                Some(ended) = requests.join_next() => {
-                    if let Err(error) = ended {
-                        tracing::error!(%error, "a control request ended badly");
+                Some(joined) = requests.join_next() => {
+                    if let Err(error) = joined {
+                        tracing::error!(%error, "control request task failed");
                     }
                     continue;
                 }
-                place = places.clone().acquire_owned() => place,
+                permit = permits.clone().acquire_owned() => permit,
             };
             tokio::select! {
                 () = stop.cancelled() => break,
                 accepted = self.listener.accept() => match accepted {
                     Ok((stream, _)) => {
-                        let respondent = respondent.clone();
+                        let handler = handler.clone();
                         requests.spawn(async move {
-                            let _place = place;
-                            serve(stream, &*respondent).await;
+                            let _permit = permit;
+                            serve(stream, &*handler).await;
                         });
                     }
                     Err(error) => {
-                        tracing::warn!(%error, "a control connection cannot be accepted");
+                        tracing::warn!(%error, "cannot accept control connection");
                         tokio::time::sleep(Duration::from_millis(100)).await;
                     }
                 },
@@ -97,27 +99,27 @@ impl Control {
         }
         requests.shutdown().await;
         if let Err(error) = fs::remove_file(&self.path) {
-            tracing::debug!(%error, "control socket was gone already");
+            tracing::debug!(%error, "control socket was already removed");
         }
     }
 }
 
-async fn serve(mut stream: UnixStream, respondent: &dyn Respondent) {
+async fn serve(mut stream: UnixStream, handler: &dyn ControlHandler) {
     let exchange = async {
-        let person = stream.peer_cred()?.uid();
+        let uid = stream.peer_cred()?.uid();
         let line = read_line(&mut stream).await?;
-        let result = match serde_json::from_str::<Request>(&line) {
-            Ok(request) => respondent.answer(person, request).await,
-            Err(error) => Err(Failure::new(
-                Code::Control,
-                format!("request is not readable: {error}"),
+        let result = match serde_json::from_str::<ControlRequest>(&line) {
+            Ok(request) => handler.handle(uid, request).await,
+            Err(error) => Err(CommandError::new(
+                ErrorCode::Control,
+                format!("invalid request: {error}"),
             )),
         };
-        write_line(&mut stream, &Answer::from(result)).await
+        write_line(&mut stream, &ControlResponse::from(result)).await
     };
     match tokio::time::timeout(TIMEOUT, exchange).await {
         Ok(Ok(())) => {}
-        Ok(Err(error)) => tracing::debug!(%error, "control connection ended early"),
-        Err(_) => tracing::warn!("control request took too long and was cut off"),
+        Ok(Err(error)) => tracing::debug!(%error, "control connection closed early"),
+        Err(_) => tracing::warn!("control request timed out"),
     }
 }

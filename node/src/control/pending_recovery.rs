@@ -12,17 +12,17 @@ use std::{
 
 use hermod_storage::{
     StoreKey,
-    registry::{Audit, PasswordHash},
+    registry::{AuditAction, PasswordHash},
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use crate::{data_dir, journal::Journal};
+use crate::{audit_log::LocalAuditLog, data_dir};
 
-/// Name of the file in the data directory, and the context that its content is encrypted for.
+/// Name of the file in the data directory. Also the encryption context of its contents.
 const FILE: &str = "administrator.pending";
 
-/// How long a request stays valid, so that a forgotten or restored one does not surprise anybody.
+/// How long a request stays valid, so that a forgotten or restored one is not applied unexpectedly.
 const VALID_FOR: Duration = Duration::from_hours(24);
 
 /// A request to reset or create an administrator.
@@ -30,7 +30,7 @@ const VALID_FOR: Duration = Duration::from_hours(24);
 pub(crate) struct PendingRecovery {
     pub(crate) user: String,
     pub(crate) password: PasswordHash,
-    /// When it was requested, in milliseconds since 1970.
+    /// Time of the request, in milliseconds since the Unix epoch.
     pub(crate) requested_ms: u64,
     requested_by: String,
     address: String,
@@ -38,12 +38,12 @@ pub(crate) struct PendingRecovery {
 }
 
 impl PendingRecovery {
-    /// The action in the audit log, whether the node was running or not.
+    /// The audit log action, whether or not the node was running.
     pub(crate) const ACTION: &str = "user.recover";
 
-    /// Creates a request by the operating system user who runs this process.
+    /// Creates a request on behalf of the operating system user running this process.
     pub(crate) fn new(directory: &Path, user: &str, password: PasswordHash) -> Self {
-        let audit = Journal::of_directory(directory).audit(Self::ACTION);
+        let audit = LocalAuditLog::for_directory(directory).audit(Self::ACTION);
         Self {
             user: user.to_owned(),
             password,
@@ -54,8 +54,8 @@ impl PendingRecovery {
         }
     }
 
-    pub(crate) fn audit(&self) -> Audit {
-        Audit {
+    pub(crate) fn audit(&self) -> AuditAction {
+        AuditAction {
             user: self.requested_by.as_str().into(),
             address: self.address.clone(),
             action: Self::ACTION,
@@ -65,17 +65,18 @@ impl PendingRecovery {
 
     /// Writes the request durably, replacing an earlier one.
     pub(crate) fn save(&self, directory: &Path, key: &StoreKey) -> io::Result<()> {
-        // I10: encrypted and authenticated with the store key, so writing a file here does not make anybody an administrator.
+        // I10: encrypted and authenticated with the store key, so write access to this file does
+        // not grant administrator access.
         let sealed = key.seal(FILE, &serde_json::to_vec(self)?);
         let sealed = sealed.map_err(io::Error::other)?;
         Self::remove(directory)?;
         let path = directory.join(FILE);
         let mut file = File::create_new(&path)?;
-        // The service's user has to read it even if root wrote it.
+        // The service user must be able to read the file even if root wrote it.
         file.set_permissions(Permissions::from_mode(0o644))?;
         file.write_all(sealed.as_bytes())?;
         file.sync_all()?;
-        data_dir::sync_name(&path)
+        data_dir::sync_parent(&path)
     }
 
     pub(crate) fn exists(directory: &Path) -> bool {
@@ -90,7 +91,7 @@ impl PendingRecovery {
         let pending: Self = plain
             .and_then(|plain| serde_json::from_slice(&plain).ok())
             .ok_or_else(|| {
-                format!("`{FILE}` is damaged or was not encrypted with the store key")
+                format!("`{FILE}` is corrupt or was not encrypted with the store key")
             })?;
         if Duration::from_millis(now_ms().saturating_sub(pending.requested_ms)) > VALID_FOR {
             return Err("the request is older than 24 hours".to_owned());
@@ -116,7 +117,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn i10_only_a_recent_request_under_the_store_key_is_loaded() {
+    fn i10_loads_only_recent_request_encrypted_with_store_key() {
         let directory = tempfile::tempdir().unwrap();
         let (directory, key) = (directory.path(), StoreKey::generate().unwrap());
         let mut pending = PendingRecovery::new(directory, "ann", PasswordHash::new("hash"));

@@ -1,8 +1,8 @@
-//! What is said over the socket.
+//! The wire protocol of the control socket.
 
 use std::{io, time::Duration};
 
-use hermod_api::Code;
+use hermod_api::ErrorCode;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::{
@@ -10,26 +10,26 @@ use tokio::{
     net::UnixStream,
 };
 
-use crate::{dead_letters, failure::Failure};
+use crate::{dead_letters, error::CommandError};
 
 /// Name of the socket in the data directory.
 pub(super) const SOCKET: &str = "control.sock";
 
-/// Longest request or answer.
+/// Maximum size of a request or response.
 const LINE_BYTES_MAX: u64 = 64 << 20;
 
-/// Longest time for a request: a replay of many dead letters takes a while.
+/// Request timeout. Replaying many dead letters can take a while.
 pub(super) const TIMEOUT: Duration = Duration::from_mins(5);
 
-/// A request on the wire.
+/// A control socket request.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Request {
-    /// About dead letters.
-    DeadLetters(dead_letters::Question),
-    /// Make the first administrator.
+pub(crate) enum ControlRequest {
+    /// A dead-letter query or change.
+    DeadLetters(dead_letters::LocalDeadLetterRequest),
+    /// Creates the first administrator.
     SetUp {
-        /// Name of the user.
+        /// The username.
         user: String,
         /// The password.
         password: String,
@@ -37,63 +37,63 @@ pub(crate) enum Request {
         #[serde(default)]
         recover: bool,
     },
-    /// Make a new setup link.
+    /// Issues a new setup link.
     RenewSetup,
-    /// Describe the cluster.
+    /// Describes the cluster.
     Cluster,
-    /// Take a node out of the cluster.
+    /// Removes a node from the cluster.
     RemoveNode {
-        /// Its name.
+        /// The node name.
         name: String,
     },
-    /// Give a member a vote.
+    /// Promotes a member to voter.
     Promote {
-        /// Its name.
+        /// The node name.
         name: String,
     },
-    /// Hand leadership over.
+    /// Transfers leadership.
     TransferLeader {
-        /// To whom; to the one that lags least without a name.
+        /// The new leader. Defaults to the member with the least lag.
         to: Option<String>,
     },
-    /// Write everything that the metadata store holds into the data directory.
+    /// Exports the entire metadata store to the data directory.
     CopyStore {
-        /// Whether changes wait from then on.
+        /// Whether to block writes afterward, until the store is released.
         hold: bool,
     },
-    /// Let changes go on.
+    /// Unblocks writes to the metadata store.
     ReleaseStore,
-    /// Hold the files of the data log as they stand, for whoever copies them.
+    /// Pins the current files of the write-ahead log so that they can be copied.
     HoldLog,
-    /// Let them go; refused if they were not held until then.
+    /// Releases the pinned files. Fails if the hold did not last until now.
     ReleaseLog {
-        /// The number that the hold has.
+        /// The ID of the hold.
         hold: u64,
     },
-    /// List the buffers that wait on the disk.
+    /// Lists the backlogs on disk.
     Backlogs,
-    /// Drop one that was set aside.
+    /// Discards an orphaned backlog.
     DiscardBacklog {
-        /// Its stream.
+        /// The stream of the backlog.
         stream: String,
     },
-    /// Let one that was declared lost be drained.
+    /// Allows a backlog that was declared lost to be drained.
     ReleaseBacklog {
-        /// Its stream.
+        /// The stream of the backlog.
         stream: String,
     },
 }
 
-/// An answer on the wire.
+/// A control socket response.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Answer {
+pub(super) enum ControlResponse {
     Ok(Value),
     Error { code: String, message: String },
 }
 
-impl From<Result<Value, Failure>> for Answer {
-    fn from(result: Result<Value, Failure>) -> Self {
+impl From<Result<Value, CommandError>> for ControlResponse {
+    fn from(result: Result<Value, CommandError>) -> Self {
         match result {
             Ok(value) => Self::Ok(value),
             Err(failure) => Self::Error {
@@ -104,14 +104,16 @@ impl From<Result<Value, Failure>> for Answer {
     }
 }
 
-impl Answer {
-    pub(super) fn into_result(self) -> Result<Value, Failure> {
+impl ControlResponse {
+    pub(super) fn into_result(self) -> Result<Value, CommandError> {
         match self {
             Self::Ok(value) => Ok(value),
             Self::Error { code, message } => {
-                let known = Code::ALL.iter().find(|known| known.text() == code);
-                Err(Failure::new(
-                    known.copied().unwrap_or(Code::Control),
+                let candidate = ErrorCode::ALL
+                    .iter()
+                    .find(|candidate| candidate.text() == code);
+                Err(CommandError::new(
+                    candidate.copied().unwrap_or(ErrorCode::Control),
                     message,
                 ))
             }

@@ -1,4 +1,4 @@
-//! Whose files are: what root makes beside a node's files is to be the node's.
+//! File ownership: files that root creates next to a node's files must belong to the node's user.
 
 use std::{
     fs, io,
@@ -6,12 +6,13 @@ use std::{
     path::Path,
 };
 
-/// Gives a copy that root has just made to the owner of what it was made of, if that is somebody else: the service's user
-/// could not open it otherwise.
+/// Changes the owner of a copy that root just created to the owner of the source `directory`,
+/// unless that is root. The service user could not open the copy otherwise.
 ///
-/// Nobody else may be able to change what is below `path` meanwhile. In a directory that its owner can write, a link put in
-/// the place of a file would give away what it leads to; so a data directory is not to be handed over like this.
-pub(crate) fn hand_over(path: &Path, directory: &Path) -> io::Result<()> {
+/// Nobody else may have write access below `path` meanwhile. In a directory that its owner can
+/// write to, swapping in a link would transfer ownership of the link's target, so never use this on
+/// a data directory.
+pub(crate) fn chown_like(path: &Path, directory: &Path) -> io::Result<()> {
     if !rustix::process::geteuid().is_root() {
         return Ok(());
     }
@@ -19,22 +20,22 @@ pub(crate) fn hand_over(path: &Path, directory: &Path) -> io::Result<()> {
     if owner.uid() == 0 {
         return Ok(());
     }
-    give(path, owner.uid(), owner.gid())
+    chown_recursive(path, owner.uid(), owner.gid())
 }
 
-fn give(path: &Path, user: u32, group: u32) -> io::Result<()> {
-    let found = match fs::symlink_metadata(path) {
-        Ok(found) => found,
-        // A node that runs beside the command removes what it needs no longer.
+fn chown_recursive(path: &Path, user: u32, group: u32) -> io::Result<()> {
+    let metadata = match fs::symlink_metadata(path) {
+        Ok(metadata) => metadata,
+        // A node running concurrently may delete files that it no longer needs.
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
         Err(error) => return Err(error),
     };
-    if found.is_dir() {
+    if metadata.is_dir() {
         for entry in fs::read_dir(path)? {
-            give(&entry?.path(), user, group)?;
+            chown_recursive(&entry?.path(), user, group)?;
         }
     }
-    if found.uid() == 0 {
+    if metadata.uid() == 0 {
         lchown(path, Some(user), Some(group))?;
     }
     Ok(())
@@ -45,18 +46,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_root_makes_becomes_the_owners() {
+    fn files_created_by_root_get_the_directory_owner() {
         let root = tempfile::tempdir().unwrap();
         let (data, copy) = (root.path().join("data"), root.path().join("copy"));
         for directory in [&data, &copy] {
             fs::create_dir(directory).unwrap();
         }
         fs::write(copy.join("file"), "").unwrap();
-        let mine = fs::metadata(&data).unwrap().uid();
-        // Only root can give files away, and only root has a need to.
-        let owner = if mine == 0 { 12_345 } else { mine };
+        let own_uid = fs::metadata(&data).unwrap().uid();
+        // Only root can change file ownership, and only root needs to.
+        let owner = if own_uid == 0 { 12_345 } else { own_uid };
         lchown(&data, Some(owner), Some(owner)).unwrap();
-        hand_over(&copy, &data).unwrap();
+        chown_like(&copy, &data).unwrap();
         for path in [&copy, &copy.join("file")] {
             assert_eq!(fs::metadata(path).unwrap().uid(), owner);
         }

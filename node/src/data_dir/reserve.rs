@@ -1,7 +1,8 @@
-//! Disk space that a node sets aside for starting on a full disk (I8).
+//! Disk space that a node reserves so that it can start on a full disk (I8).
 //!
-//! The data log and the Raft log preallocate their own files. A start also needs a few new blocks: SQLite's `-shm` and `-wal`
-//! files, and the small files that are replaced by renaming. Deleting the reserve frees them.
+//! The write-ahead log and the Raft log preallocate their own files. Startup also needs a few new
+//! blocks: SQLite's `-shm` and `-wal` files, and the small files that are replaced by renaming.
+//! Deleting the reserve frees those blocks.
 
 use std::{
     fs::{self, File},
@@ -17,13 +18,13 @@ use tokio_util::sync::CancellationToken;
 /// Name of the file in the data directory.
 const FILE: &str = "RESERVE";
 
-/// Its size, and at most 1/32 of the file system.
+/// Size of the reserve, capped at 1/32 of the file system.
 const RESERVE_BYTES: u64 = 8 << 20;
 
 /// A disk with less free space counts as full.
 const FULL_BELOW_BYTES: u64 = 1 << 20;
 
-/// How often a missing reserve is tried again.
+/// Interval between attempts to create a missing reserve.
 const RETRY: Duration = Duration::from_secs(2);
 
 /// Returns whether the file system of `path` is out of blocks or inodes.
@@ -35,7 +36,7 @@ pub(crate) fn is_disk_full(path: &Path) -> bool {
     })
 }
 
-/// If the disk is full, logs that and frees the reserve.
+/// Frees the reserve and logs a warning if the disk is full.
 pub(crate) fn release_if_disk_full(directory: &Path) {
     if !is_disk_full(directory) {
         return;
@@ -44,11 +45,13 @@ pub(crate) fn release_if_disk_full(directory: &Path) {
     tracing::warn!(
         data_dir = %directory.display(),
         reserve_released,
-        "the disk is full; sources are held back when the reserved space is used up, and resume by themselves once space is freed"
+        "the disk is full; sources pause once the reserved space is used up, and resume \
+         automatically when space is freed"
     );
 }
 
-/// Creates the reserve as soon as the disk can spare it. Returns when it exists, or at `stop`.
+/// Creates the reserve as soon as there is enough free space. Returns once it exists or `stop` is
+/// cancelled.
 pub(crate) async fn replenish(directory: PathBuf, stop: CancellationToken) {
     loop {
         let directory = directory.clone();
@@ -57,7 +60,7 @@ pub(crate) async fn replenish(directory: PathBuf, stop: CancellationToken) {
             Ok(()) => return,
             Err(error) if super::is_out_of_space(&error) => {}
             Err(error) => {
-                return tracing::debug!(%error, "no disk space can be reserved on this file system");
+                return tracing::debug!(%error, "cannot reserve disk space on this file system");
             }
         }
         let pause = tokio::time::sleep(RETRY);
@@ -73,7 +76,7 @@ fn create(directory: &Path) -> io::Result<()> {
     if fs::metadata(&path).is_ok_and(|file| file.len() >= bytes) {
         return Ok(());
     }
-    // The reserve must not be what fills the disk.
+    // The reserve itself must not fill the disk.
     if disk.f_bavail.saturating_mul(disk.f_frsize) < 2 * bytes + FULL_BELOW_BYTES {
         return Err(io::ErrorKind::StorageFull.into());
     }

@@ -1,46 +1,47 @@
-//! What makes dead letters be of one cause.
+//! Groups dead letters by cause.
 
-use hermod_api::platform::{LetterOrigin, extended::LetterGroup};
-use hermod_engine::Origin;
+use hermod_api::platform::{DeadLetterOriginView, extended::ExtendedDeadLetterGroup};
+use hermod_engine::DeadLetterOrigin;
 use serde::{Deserialize, Serialize};
 
-/// Most characters of a reason that tell causes apart. They stand in addresses too.
+/// Maximum number of characters of a reason used to distinguish causes. Reasons also appear in
+/// URLs.
 const CHARS_MAX: usize = 200;
 
-/// What stands in front of a code, which is no mere number.
-const BEFORE_CODES: [&str; 3] = ["answered with ", "result is ", "SQLSTATE "];
+/// Phrases that precede a status or error code, which is preserved rather than masked as a number.
+const CODE_PREFIXES: [&str; 3] = ["answered with ", "result is ", "SQLSTATE "];
 
-/// Groups of one answer; what is more is said to be missing (I9).
+/// Maximum number of groups in a response. Beyond it, the response is marked incomplete (I9).
 const GROUPS_MAX: usize = 200;
 
-/// The open dead letters of one node by their cause, as it answers them.
+/// One node's open dead letters, grouped by cause.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Causes {
-    /// The greatest first.
-    pub(crate) groups: Vec<LetterGroup>,
-    /// All that are open.
+pub(crate) struct NodeCauseGroups {
+    /// The groups, largest first.
+    pub(crate) groups: Vec<ExtendedDeadLetterGroup>,
+    /// Total number of open dead letters.
     pub(crate) total: u64,
-    /// Whether each of them is in a group.
+    /// Whether the groups cover every open dead letter.
     pub(crate) complete: bool,
 }
 
-/// Adds what else has the cause of a group.
-pub(super) fn add(known: &mut LetterGroup, other: LetterGroup) {
-    known.count += other.count;
-    known.more.again += other.more.again;
-    known.first_ms = known.first_ms.min(other.first_ms);
+/// Merges another group with the same cause into a group.
+pub(super) fn merge_group(group: &mut ExtendedDeadLetterGroup, other: ExtendedDeadLetterGroup) {
+    group.count += other.count;
+    group.more.again += other.more.again;
+    group.first_ms = group.first_ms.min(other.first_ms);
     let other = other.released;
-    if other.last_ms >= known.last_ms {
-        known.last_ms = other.last_ms;
-        known.example = other.example;
+    if other.last_ms >= group.last_ms {
+        group.last_ms = other.last_ms;
+        group.example = other.example;
     }
-    known.sinks.extend(other.sinks);
-    known.sinks.sort();
-    known.sinks.dedup();
+    group.sinks.extend(other.sinks);
+    group.sinks.sort();
+    group.sinks.dedup();
 }
 
-/// Leaves the greatest groups, in order; returns whether that is all.
-pub(super) fn cut(groups: &mut Vec<LetterGroup>) -> bool {
+/// Sorts the groups by size and keeps the largest. Returns whether all were kept.
+pub(super) fn keep_largest(groups: &mut Vec<ExtendedDeadLetterGroup>) -> bool {
     groups.sort_by(|a, b| {
         let order = b.count.cmp(&a.count);
         order.then_with(|| {
@@ -52,48 +53,52 @@ pub(super) fn cut(groups: &mut Vec<LetterGroup>) -> bool {
             ))
         })
     });
-    let is_all = groups.len() <= GROUPS_MAX;
+    let is_complete = groups.len() <= GROUPS_MAX;
     groups.truncate(GROUPS_MAX);
-    is_all
+    is_complete
 }
 
-/// Returns where a message failed, in the API's words.
-pub(super) fn origin_of(origin: &Origin) -> LetterOrigin {
+/// Converts the origin of a failure to its API representation.
+pub(super) fn api_origin(origin: &DeadLetterOrigin) -> DeadLetterOriginView {
     let (at, id) = match origin {
-        Origin::Sink(id) => ("sink", id),
-        Origin::Node(id) => ("node", id),
-        Origin::Log(place) => ("log", place),
+        DeadLetterOrigin::Sink(id) => ("sink", id),
+        DeadLetterOrigin::Node(id) => ("node", id),
+        DeadLetterOrigin::Log(location) => ("log", location),
     };
-    LetterOrigin {
+    DeadLetterOriginView {
         at: at.to_owned(),
         id: id.to_string(),
     }
 }
 
-/// Makes reasons of one cause alike: `#` stands for numbers and `…` for what the other side has quoted. Names in
-/// backticks and codes tell causes apart, and stay.
-pub(super) fn alike(reason: &str) -> String {
+/// Normalizes a reason so that equal causes compare equal: numbers become `#`, and text quoted by
+/// the server becomes `…`. Names in backticks and codes distinguish causes, so they are preserved.
+pub(super) fn normalize_reason(reason: &str) -> String {
     let mut out = String::with_capacity(reason.len());
     let mut rest = reason;
     while let Some(next) = rest.chars().next() {
-        let inside = out.chars().next_back().is_some_and(char::is_alphanumeric);
+        let is_mid_word = out.chars().next_back().is_some_and(char::is_alphanumeric);
         let length = match next {
-            '"' | '\'' if !inside => match rest[1..].find(next) {
+            '"' | '\'' if !is_mid_word => match rest[1..].find(next) {
                 Some(end) => {
                     out.extend([next, '…', next]);
                     end + 2
                 }
-                None => keep(&mut out, next),
+                None => copy_char(&mut out, next),
             },
             _ if next.is_ascii_alphanumeric() => {
-                match if inside { number(rest) } else { word(rest) } {
-                    _ if BEFORE_CODES.iter().any(|words| out.ends_with(words)) => {
+                match if is_mid_word {
+                    number_len(rest)
+                } else {
+                    number_or_id_len(rest)
+                } {
+                    _ if CODE_PREFIXES.iter().any(|prefix| out.ends_with(prefix)) => {
                         let end = rest.find(|c: char| !c.is_ascii_alphanumeric());
                         let code = &rest[..end.unwrap_or(rest.len())];
                         out.push_str(code);
                         code.len()
                     }
-                    // A number may begin within a word, but not at a letter.
+                    // A number may start inside a word, but not at a letter.
                     0 => {
                         let letters = rest.bytes().take_while(u8::is_ascii_alphabetic).count();
                         out.push_str(&rest[..letters]);
@@ -105,20 +110,20 @@ pub(super) fn alike(reason: &str) -> String {
                     }
                 }
             }
-            _ => keep(&mut out, next),
+            _ => copy_char(&mut out, next),
         };
         rest = &rest[length..];
     }
-    shortened(out)
+    truncate_reason(out)
 }
 
-fn keep(out: &mut String, next: char) -> usize {
+fn copy_char(out: &mut String, next: char) -> usize {
     out.push(next);
     next.len_utf8()
 }
 
-/// Returns the length of the number that a text begins with: digits, also of times, versions and addresses.
-fn number(text: &str) -> usize {
+/// Returns the length of the leading number in `text`, including times, versions and IP addresses.
+fn number_len(text: &str) -> usize {
     let at = |at: usize| text.as_bytes().get(at).copied().unwrap_or_default();
     let mut end = 0;
     while at(end).is_ascii_digit()
@@ -129,8 +134,9 @@ fn number(text: &str) -> usize {
     end
 }
 
-/// Returns the length of the number or random id that a text begins with, which stands at the beginning of a word.
-fn word(text: &str) -> usize {
+/// Returns the length of the leading number or random ID in `text`, which starts at a word
+/// boundary.
+fn number_or_id_len(text: &str) -> usize {
     let is_part = |c: char| c.is_ascii_alphanumeric() || c == '-';
     let end = text.find(|c| !is_part(c)).unwrap_or(text.len());
     let id = &text[..end];
@@ -139,10 +145,10 @@ fn word(text: &str) -> usize {
         && id
             .bytes()
             .all(|byte| byte.is_ascii_hexdigit() || byte == b'-');
-    if is_random { end } else { number(text) }
+    if is_random { end } else { number_len(text) }
 }
 
-fn shortened(text: String) -> String {
+fn truncate_reason(text: String) -> String {
     if text.chars().count() <= CHARS_MAX {
         return text;
     }
@@ -156,7 +162,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reasons_of_one_cause_are_alike_and_stay_so() {
+    fn normalizes_reasons_idempotently() {
         let cases = [
             ("row 17 of 2,000 took 1.5 s", "row # of # took # s"),
             ("at 2026-11-05T12:00:07Z from 10.0.0.7:80", "at #T#Z from #"),
@@ -178,41 +184,41 @@ mod tests {
             ("", ""),
         ];
         for (reason, expected) in cases {
-            assert_eq!(alike(reason), expected);
-            assert_eq!(alike(expected), expected, "alike twice");
+            assert_eq!(normalize_reason(reason), expected);
+            assert_eq!(normalize_reason(expected), expected, "alike twice");
         }
     }
 
     #[test]
-    fn codes_tell_causes_apart() {
+    fn preserves_status_and_error_codes() {
         for reason in [
             "POST was answered with 422 Unprocessable Entity",
             "the message's own result is 409 Conflict",
             "a value is not valid (column `total`, SQLSTATE 22P02)",
         ] {
-            assert_eq!(alike(reason), reason);
+            assert_eq!(normalize_reason(reason), reason);
         }
     }
 
     #[test]
-    fn i9_more_groups_than_an_answer_holds_are_said_to_be_missing() {
+    fn i9_reports_groups_beyond_the_limit_as_incomplete() {
         let group = |count| {
-            let mut group = LetterGroup::default();
+            let mut group = ExtendedDeadLetterGroup::default();
             group.count = count;
             group
         };
         let mut groups: Vec<_> = (0..=GROUPS_MAX as u64).map(group).collect();
-        assert!(!cut(&mut groups));
+        assert!(!keep_largest(&mut groups));
         assert_eq!(groups.len(), GROUPS_MAX);
         assert_eq!(groups[0].count, GROUPS_MAX as u64, "the greatest stay");
-        assert!(cut(&mut groups));
+        assert!(keep_largest(&mut groups));
     }
 
     #[test]
-    fn i9_a_long_reason_is_cut_and_still_matches() {
+    fn i9_truncated_reason_still_matches() {
         let long = "too long ".repeat(100);
-        let cut = alike(&long);
-        assert_eq!(cut.chars().count(), CHARS_MAX);
-        assert_eq!(alike(&cut), cut);
+        let truncated = normalize_reason(&long);
+        assert_eq!(truncated.chars().count(), CHARS_MAX);
+        assert_eq!(normalize_reason(&truncated), truncated);
     }
 }

@@ -1,12 +1,14 @@
-//! What chooses among dead letters.
+//! Filters for dead letters.
 
-use hermod_api::platform::{DeadLetterQuery, Selection, extended::LetterGroup};
-use hermod_engine::{DeadLetter, Origin};
+use hermod_api::platform::{
+    DeadLetterQuery, DeadLetterSelection, extended::ExtendedDeadLetterGroup,
+};
+use hermod_engine::{DeadLetter, DeadLetterOrigin};
 
-use super::cause::alike;
+use super::cause::normalize_reason;
 
-/// Which dead letters are meant.
-pub(super) struct Filter<'a> {
+/// Criteria that select dead letters.
+pub(super) struct DeadLetterFilter<'a> {
     sink: Option<&'a str>,
     kind: Option<&'a str>,
     message: Option<&'a str>,
@@ -14,28 +16,28 @@ pub(super) struct Filter<'a> {
     reason: Option<String>,
 }
 
-impl<'a> Filter<'a> {
-    pub(super) fn asked(query: &'a DeadLetterQuery) -> Self {
+impl<'a> DeadLetterFilter<'a> {
+    pub(super) fn from_query(query: &'a DeadLetterQuery) -> Self {
         Self {
             sink: query.sink.as_deref(),
             kind: query.kind.as_deref(),
             message: query.message.as_deref(),
             origin: query.origin.as_deref(),
-            reason: query.reason.as_deref().map(alike),
+            reason: query.reason.as_deref().map(normalize_reason),
         }
     }
 
-    pub(super) fn chosen(which: &'a Selection) -> Self {
+    pub(super) fn from_selection(selection: &'a DeadLetterSelection) -> Self {
         Self {
-            sink: which.sink.as_deref(),
-            kind: which.kind.as_deref(),
+            sink: selection.sink.as_deref(),
+            kind: selection.kind.as_deref(),
             message: None,
-            origin: which.origin.as_deref(),
-            reason: which.reason.as_deref().map(alike),
+            origin: selection.origin.as_deref(),
+            reason: selection.reason.as_deref().map(normalize_reason),
         }
     }
 
-    pub(super) fn takes_all(&self) -> bool {
+    pub(super) fn matches_all(&self) -> bool {
         self.sink.is_none()
             && self.kind.is_none()
             && self.message.is_none()
@@ -43,12 +45,13 @@ impl<'a> Filter<'a> {
             && self.reason.is_none()
     }
 
-    /// Returns whether it takes or leaves all letters of a cause alike.
+    /// Returns whether the filter depends only on the cause, so that it matches either all dead
+    /// letters of a group or none.
     pub(super) fn is_by_cause(&self) -> bool {
         self.sink.is_none() && self.message.is_none()
     }
 
-    pub(super) fn fits_cause(&self, group: &LetterGroup) -> bool {
+    pub(super) fn matches_group(&self, group: &ExtendedDeadLetterGroup) -> bool {
         self.kind.is_none_or(|kind| group.kind == kind)
             && self.origin.is_none_or(|id| group.origin.id == id)
             && self
@@ -57,9 +60,11 @@ impl<'a> Filter<'a> {
                 .is_none_or(|reason| group.reason == *reason)
     }
 
-    pub(super) fn fits(&self, letter: &DeadLetter) -> bool {
+    pub(super) fn matches(&self, letter: &DeadLetter) -> bool {
         let is_from = |id: &str| match &letter.origin {
-            Origin::Sink(origin) | Origin::Node(origin) | Origin::Log(origin) => **origin == *id,
+            DeadLetterOrigin::Sink(origin)
+            | DeadLetterOrigin::Node(origin)
+            | DeadLetterOrigin::Log(origin) => **origin == *id,
         };
         self.sink
             .is_none_or(|sink| letter.sinks.iter().any(|one| **one == *sink))
@@ -69,6 +74,6 @@ impl<'a> Filter<'a> {
             && self
                 .reason
                 .as_ref()
-                .is_none_or(|reason| alike(&letter.reason) == *reason)
+                .is_none_or(|reason| normalize_reason(&letter.reason) == *reason)
     }
 }

@@ -1,36 +1,42 @@
-//! Open dead letters by their cause: counted on each node, put together by whoever was asked.
+//! Open dead letters by cause: counted on each node, and merged by the node that received the
+//! request.
 
 use std::time::{Duration, Instant};
 
 use hermod_api::platform::{
-    Error, NodeAnswer,
-    extended::{LetterGroup, LetterGroups},
+    NodeResponseStatus, PlatformError,
+    extended::{ExtendedDeadLetterGroup, ExtendedDeadLetterGroups},
 };
 
 use super::{
-    cause::{Causes, add, cut},
-    disk::Disk,
+    cause::{NodeCauseGroups, keep_largest, merge_group},
+    store::LocalDeadLetters,
 };
 
-/// Longest time for a look at all of them; what was not seen by then is said to be missing.
-pub(super) const LOOK_MAX: Duration = Duration::from_secs(2);
+/// Time limit for scanning all dead letters. When it expires, the result is marked incomplete.
+pub(super) const SCAN_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Counts those on this node's disk, of one workflow or of all. It reads the disk.
-pub(super) fn groups(disk: &Disk, workflow: Option<&str>) -> Result<Causes, Error> {
-    let deadline = Instant::now() + LOOK_MAX;
-    let workflows = workflow.map_or_else(|| disk.workflows(), |id| vec![id.to_owned()]);
+/// Groups the local dead letters of one workflow, or of all. Blocks on disk I/O.
+pub(super) fn local_groups(
+    store: &LocalDeadLetters,
+    workflow: Option<&str>,
+) -> Result<NodeCauseGroups, PlatformError> {
+    let deadline = Instant::now() + SCAN_TIMEOUT;
+    let workflows = workflow.map_or_else(|| store.workflows(), |id| vec![id.to_owned()]);
     if workflow.is_none() {
-        disk.census.keep_only(&workflows);
+        store.count_cache.retain(&workflows);
     }
-    let mut all = Causes {
+    let mut all = NodeCauseGroups {
         complete: true,
-        ..Causes::default()
+        ..NodeCauseGroups::default()
     };
     for workflow in workflows {
-        let Some(place) = disk.place(&workflow) else {
+        let Some(queue) = store.queue(&workflow) else {
             continue;
         };
-        let found = disk.census.causes(&workflow, &place.letters, deadline)?;
+        let found = store
+            .count_cache
+            .causes(&workflow, &queue.letters, deadline)?;
         all.total += found.total;
         all.complete &= found.complete;
         all.groups.extend(found.groups.into_iter().map(|mut group| {
@@ -38,35 +44,39 @@ pub(super) fn groups(disk: &Disk, workflow: Option<&str>) -> Result<Causes, Erro
             group
         }));
     }
-    all.complete &= cut(&mut all.groups);
+    all.complete &= keep_largest(&mut all.groups);
     Ok(all)
 }
 
-/// Puts together what the nodes hold.
-pub(crate) fn together(
-    parts: impl IntoIterator<Item = Causes>,
-    nodes: Vec<NodeAnswer>,
-) -> LetterGroups {
-    let mut all = LetterGroups {
+/// Merges the groups reported by the nodes.
+pub(crate) fn merge_node_groups(
+    parts: impl IntoIterator<Item = NodeCauseGroups>,
+    nodes: Vec<NodeResponseStatus>,
+) -> ExtendedDeadLetterGroups {
+    let mut all = ExtendedDeadLetterGroups {
         nodes,
         complete: true,
-        ..LetterGroups::default()
+        ..ExtendedDeadLetterGroups::default()
     };
     for part in parts {
         all.total += part.total;
         all.complete &= part.complete;
         for group in part.groups {
-            let is_same = |known: &&mut LetterGroup| {
-                (&known.workflow, &known.origin, &known.kind, &known.reason)
-                    == (&group.workflow, &group.origin, &group.kind, &group.reason)
+            let is_same = |existing: &&mut ExtendedDeadLetterGroup| {
+                (
+                    &existing.workflow,
+                    &existing.origin,
+                    &existing.kind,
+                    &existing.reason,
+                ) == (&group.workflow, &group.origin, &group.kind, &group.reason)
             };
             match all.groups.iter_mut().find(is_same) {
-                Some(known) => add(known, group),
+                Some(existing) => merge_group(existing, group),
                 None => all.groups.push(group),
             }
         }
     }
-    all.complete &= cut(&mut all.groups);
+    all.complete &= keep_largest(&mut all.groups);
     all
 }
 
@@ -76,31 +86,37 @@ mod tests {
 
     use super::*;
 
-    fn one(reason: &str, sink: &str, count: u64, last_ms: u64) -> LetterGroup {
-        let group = platform::LetterGroup {
+    fn test_group(reason: &str, sink: &str, count: u64, last_ms: u64) -> ExtendedDeadLetterGroup {
+        let group = platform::DeadLetterGroup {
             reason: reason.to_owned(),
             example: format!("{reason} at {last_ms}"),
             sinks: vec![sink.to_owned()],
             count,
             first_ms: last_ms,
             last_ms,
-            ..platform::LetterGroup::default()
+            ..platform::DeadLetterGroup::default()
         };
         group.into()
     }
 
     #[test]
-    fn what_nodes_hold_of_one_cause_is_one_group() {
-        let part = |groups: Vec<LetterGroup>, complete| Causes {
+    fn merges_same_cause_across_nodes() {
+        let part = |groups: Vec<ExtendedDeadLetterGroup>, complete| NodeCauseGroups {
             total: groups.iter().map(|group| group.count).sum(),
             groups,
             complete,
         };
         let parts = [
-            part(vec![one("late", "a", 3, 10), one("torn", "a", 4, 5)], true),
-            part(vec![one("late", "b", 2, 20)], false),
+            part(
+                vec![
+                    test_group("late", "a", 3, 10),
+                    test_group("torn", "a", 4, 5),
+                ],
+                true,
+            ),
+            part(vec![test_group("late", "b", 2, 20)], false),
         ];
-        let all = together(parts, Vec::new());
+        let all = merge_node_groups(parts, Vec::new());
         assert_eq!((all.total, all.complete), (9, false));
         let late = &all.groups[0];
         assert_eq!((late.count, late.first_ms, late.last_ms), (5, 10, 20));

@@ -1,143 +1,155 @@
-//! Dead letters in the API's words.
+//! Lists dead letters in their API representation.
 
 use std::time::Instant;
 
 use hermod_api::platform::{
-    self, DeadLetterQuery, Error, MessageView, Payload,
-    extended::{DeadLetter, ReplayOf},
+    self, DeadLetterQuery, EncodedPayload, MessageView, PlatformError,
+    extended::{ExtendedDeadLetter, ExtendedReplayedDeadLetter},
 };
-use hermod_engine::{DeadLetterError, Fate, Glimpse};
-use hermod_sdk::Format;
+use hermod_engine::{DeadLetterError, DeadLetterState, MessagePreview};
+use hermod_sdk::OutputFormat;
 use serde_json::Value;
 
 use super::{
-    cause::origin_of,
-    census::{Census, stretches},
-    filter::Filter,
-    group::LOOK_MAX,
-    place::Place,
-    question::Page,
-    walk::{CHUNK, Walk, refused},
+    cause::api_origin,
+    counts::{CauseCountCache, ranges},
+    filter::DeadLetterFilter,
+    group::SCAN_TIMEOUT,
+    queue::WorkflowDeadLetters,
+    request::NodeDeadLetterPage,
+    scanner::{CHUNK, DeadLetterScanner, api_error},
 };
 
-/// Lists those of a workflow. It reads the disk.
+/// Lists the dead letters of a workflow. Blocks on disk I/O.
 pub(super) fn list(
-    place: Option<Place>,
-    (node, census): (&str, &Census),
+    queue: Option<WorkflowDeadLetters>,
+    (node, count_cache): (&str, &CauseCountCache),
     (query, contains): (&DeadLetterQuery, Option<&str>),
-) -> Result<Page, Error> {
-    let mut page = Page::default();
-    let Some(Place { id, letters, .. }) = place else {
+) -> Result<NodeDeadLetterPage, PlatformError> {
+    let mut page = NodeDeadLetterPage::default();
+    let Some(WorkflowDeadLetters { id, letters, .. }) = queue else {
         return Ok(page);
     };
-    let filter = Filter::asked(query);
+    let filter = DeadLetterFilter::from_query(query);
     let is_by_cause = filter.is_by_cause() && !query.closed && contains.is_none();
-    let plain = is_by_cause && filter.takes_all();
-    for stretch in stretches(&letters) {
-        let shows_none = stretch.end <= query.from || page.data.len() >= query.limit;
-        if plain && shows_none {
+    let is_unfiltered = is_by_cause && filter.matches_all();
+    for range in ranges(&letters) {
+        let is_outside_page = range.end <= query.from || page.data.len() >= query.limit;
+        if is_unfiltered && is_outside_page {
             continue;
         }
-        if is_by_cause && !plain {
-            let count = census.count(&id, &letters, stretch.clone(), Instant::now() + LOOK_MAX)?;
-            let fitting = count.groups.iter().filter(|group| filter.fits_cause(group));
-            let fitting: u64 = fitting.map(|group| group.count).sum();
-            if count.complete && (shows_none || fitting == 0) {
-                page.total += fitting;
+        if is_by_cause && !is_unfiltered {
+            let count =
+                count_cache.count(&id, &letters, range.clone(), Instant::now() + SCAN_TIMEOUT)?;
+            let matching = count
+                .groups
+                .iter()
+                .filter(|group| filter.matches_group(group));
+            let matching: u64 = matching.map(|group| group.count).sum();
+            if count.complete && (is_outside_page || matching == 0) {
+                page.total += matching;
                 continue;
             }
         }
-        let from = stretch.start.max(if plain { query.from } else { 0 });
-        let mut walk = Walk::until(&letters, from, stretch.end);
-        while !plain || page.data.len() < query.limit {
-            let found = walk.read(CHUNK)?;
+        let from = range.start.max(if is_unfiltered { query.from } else { 0 });
+        let mut scanner = DeadLetterScanner::range(&letters, from, range.end);
+        while !is_unfiltered || page.data.len() < query.limit {
+            let found = scanner.read(CHUNK)?;
             if found.is_empty() {
                 break;
             }
-            let wanted = found
+            let selected = found
                 .iter()
-                .filter(|letter| query.closed || letter.state == Fate::Open)
-                .filter(|letter| filter.fits(letter))
+                .filter(|letter| query.closed || letter.state == DeadLetterState::Open)
+                .filter(|letter| filter.matches(letter))
                 .filter(|letter| contains.is_none_or(|text| letter.holds(text)));
-            for letter in wanted {
+            for letter in selected {
                 page.total += 1;
                 if letter.seq >= query.from && page.data.len() < query.limit {
-                    page.data.push(shown(node, letter, false));
+                    page.data.push(to_api(node, letter, false));
                 }
             }
         }
-        page.damaged.extend(walk.damaged);
+        page.damaged.extend(scanner.damaged);
     }
     page.open = letters.count();
-    if plain {
+    if is_unfiltered {
         page.total = page.open;
     }
     Ok(page)
 }
 
-/// Returns one with its message.
+/// Returns one dead letter, including its message.
 pub(super) fn show(
-    place: Option<Place>,
+    queue: Option<WorkflowDeadLetters>,
     node: &str,
     seq: u64,
-) -> Result<Option<DeadLetter>, Error> {
-    let Some(Place { letters, .. }) = place else {
+) -> Result<Option<ExtendedDeadLetter>, PlatformError> {
+    let Some(WorkflowDeadLetters { letters, .. }) = queue else {
         return Ok(None);
     };
     match letters.get(seq) {
-        Ok(letter) => Ok(Some(shown(node, &letter, true))),
+        Ok(letter) => Ok(Some(to_api(node, &letter, true))),
         Err(DeadLetterError::Missing { .. }) => Ok(None),
-        Err(error) => Err(refused(&error)),
+        Err(error) => Err(api_error(&error)),
     }
 }
 
-/// The beginning of a payload, credentials in it masked: what a list shows.
-fn beginning(letter: &hermod_engine::DeadLetter) -> Payload {
+/// Returns the payload preview shown in lists, with credentials masked.
+fn payload_preview(letter: &hermod_engine::DeadLetter) -> EncodedPayload {
     const BYTES: usize = 300;
-    let view = MessageView::of(&Glimpse::of(&letter.message, Glimpse::BYTES_MAX)).masked();
+    let view = MessageView::of(&MessagePreview::of(
+        &letter.message,
+        MessagePreview::BYTES_MAX,
+    ))
+    .masked();
     let mut payload = view.payload;
     payload.truncate(payload.floor_char_boundary(BYTES));
-    Payload {
+    EncodedPayload {
         payload,
         encoding: view.encoding,
     }
 }
 
-fn shown(node: &str, letter: &hermod_engine::DeadLetter, whole: bool) -> DeadLetter {
-    let message = whole.then(|| {
-        let body = Format::Json.body(&letter.message);
+fn to_api(
+    node: &str,
+    letter: &hermod_engine::DeadLetter,
+    with_message: bool,
+) -> ExtendedDeadLetter {
+    let message = with_message.then(|| {
+        let body = OutputFormat::Json.body(&letter.message);
         serde_json::from_slice(&body).unwrap_or(Value::Null)
     });
-    DeadLetter {
+    ExtendedDeadLetter {
         node: node.to_owned(),
         seq: letter.seq,
         message_id: letter.message.id.to_string(),
         reason: letter.reason.clone(),
         kind: letter.kind.to_string(),
-        origin: origin_of(&letter.origin),
+        origin: api_origin(&letter.origin),
         sinks: letter.sinks.iter().map(ToString::to_string).collect(),
         attempts: letter.attempts,
         at_ms: u64::try_from(letter.time_ms).unwrap_or(0),
         state: match letter.state {
-            Fate::Open => "open",
-            Fate::Replayed => "replayed",
-            Fate::Discarded => "discarded",
+            DeadLetterState::Open => "open",
+            DeadLetterState::Replayed => "replayed",
+            DeadLetterState::Discarded => "discarded",
         }
         .to_owned(),
-        replay_of: letter.replay_of.map(|before| {
-            let mut shown = ReplayOf::from(platform::ReplayOf {
+        replay_of: letter.replay_of.map(|original| {
+            let mut replay_of = ExtendedReplayedDeadLetter::from(platform::ReplayedDeadLetter {
                 node: node.to_owned(),
-                seq: before.seq,
-                attempts: before.attempts,
+                seq: original.seq,
+                attempts: original.attempts,
             });
-            shown.more.first_ms = before.first_ms.and_then(|ms| u64::try_from(ms).ok());
-            shown
+            replay_of.more.first_ms = original.first_ms.and_then(|ms| u64::try_from(ms).ok());
+            replay_of
         }),
         message,
-        content: Some(if whole {
-            Payload::of(&letter.message.payload.bytes())
+        content: Some(if with_message {
+            EncodedPayload::of(&letter.message.payload.bytes())
         } else {
-            beginning(letter)
+            payload_preview(letter)
         }),
     }
 }

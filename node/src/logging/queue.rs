@@ -1,5 +1,5 @@
-//! A bounded queue in front of standard error or standard output, so that a reader that stalls blocks one thread and nothing
-//! else (I13).
+//! A bounded queue in front of standard error or standard output, so that a stalled reader blocks
+//! only the writer thread (I13).
 
 use std::{
     collections::VecDeque,
@@ -12,29 +12,29 @@ use std::{
 /// The largest write that a pipe never interleaves with another writer's. Source: pipe(7), `PIPE_BUF`.
 const ATOMIC_WRITE_BYTES: usize = 4096;
 
-/// What a queued line costs beyond its text.
+/// Memory overhead of a queued line, in addition to its text.
 const LINE_OVERHEAD_BYTES: usize = 64;
 
-/// How soon a full non-blocking descriptor is tried again.
+/// Delay before retrying a full non-blocking descriptor.
 const RETRY: Duration = Duration::from_millis(10);
 
-/// Formats the line that reports how many lines are missing at its place.
+/// Formats the notice that replaces a run of dropped lines.
 pub(super) type DropNotice = Box<dyn Fn(u64) -> String + Send>;
 
-/// Lines on their way to a stream. Clones share the queue.
+/// A queue of lines to write to a stream. Clones share the queue.
 #[derive(Clone)]
-pub(super) struct LineQueue(Arc<Shared>);
+pub(super) struct LineQueue(Arc<LineQueueInner>);
 
-struct Shared {
+struct LineQueueInner {
     capacity_bytes: usize,
-    state: Mutex<State>,
+    state: Mutex<LineQueueState>,
     queued: Condvar,
     drained: Condvar,
 }
 
 #[derive(Default)]
-struct State {
-    entries: VecDeque<Entry>,
+struct LineQueueState {
+    entries: VecDeque<LineQueueEntry>,
     bytes: usize,
     is_writing: bool,
     /// A flush has timed out, and no write has finished since.
@@ -42,30 +42,30 @@ struct State {
     dropped_total: u64,
 }
 
-enum Entry {
+enum LineQueueEntry {
     Line(Vec<u8>),
-    /// This many lines did not fit.
+    /// Number of lines dropped because the queue was full.
     Gap(u64),
 }
 
-/// What goes out in one write.
+/// The lines sent in one write.
 #[derive(Default)]
-struct Chunk {
-    /// Lines that are missing before the text.
+struct LineChunk {
+    /// Number of lines dropped before `text`.
     gap: u64,
     text: Vec<u8>,
     lines: u64,
 }
 
 impl LineQueue {
-    /// Starts the thread that writes to `stream`. It runs as long as the process.
+    /// Starts the thread that writes to `stream`. It runs for the lifetime of the process.
     pub(super) fn start(
         name: &str,
         stream: impl Write + Send + 'static,
         capacity_bytes: usize,
         notice: DropNotice,
     ) -> io::Result<Self> {
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(LineQueueInner {
             capacity_bytes,
             state: Mutex::default(),
             queued: Condvar::new(),
@@ -82,15 +82,15 @@ impl LineQueue {
     pub(super) fn push(&self, line: Vec<u8>) {
         let cost = line.len() + LINE_OVERHEAD_BYTES;
         let mut state = self.0.state();
-        // A line that is larger than the whole queue still passes when the queue is empty.
+        // An empty queue accepts a line even if it exceeds the capacity.
         if state.bytes == 0 || state.bytes + cost <= self.0.capacity_bytes {
             state.bytes += cost;
-            state.entries.push_back(Entry::Line(line));
+            state.entries.push_back(LineQueueEntry::Line(line));
         } else {
             state.dropped_total += 1;
             match state.entries.back_mut() {
-                Some(Entry::Gap(count)) => *count += 1,
-                _ => state.entries.push_back(Entry::Gap(1)),
+                Some(LineQueueEntry::Gap(count)) => *count += 1,
+                _ => state.entries.push_back(LineQueueEntry::Gap(1)),
             }
         }
         if !state.is_writing {
@@ -100,11 +100,11 @@ impl LineQueue {
 
     /// Waits until everything is written, for at most `deadline`.
     pub(super) fn flush(&self, deadline: Duration) {
-        let is_busy = |state: &mut State| state.is_writing || !state.entries.is_empty();
+        let is_busy = |state: &mut LineQueueState| state.is_writing || !state.entries.is_empty();
         let drained = &self.0.drained;
-        let waited = drained.wait_timeout_while(self.0.state(), deadline, is_busy);
-        let (mut state, waited) = waited.unwrap_or_else(PoisonError::into_inner);
-        state.is_stalled |= waited.timed_out();
+        let wait = drained.wait_timeout_while(self.0.state(), deadline, is_busy);
+        let (mut state, wait) = wait.unwrap_or_else(PoisonError::into_inner);
+        state.is_stalled |= wait.timed_out();
     }
 
     /// Like [`flush`](Self::flush), but returns at once if the reader is known to be stalled.
@@ -121,16 +121,16 @@ impl LineQueue {
     }
 }
 
-impl Shared {
-    fn state(&self) -> MutexGuard<'_, State> {
+impl LineQueueInner {
+    fn state(&self) -> MutexGuard<'_, LineQueueState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn write_to(&self, mut stream: impl Write, notice: &DropNotice) {
-        // Lines that are lost and not yet reported, and whether a failed write may have left half a line.
+        // Dropped lines not yet reported, and whether a failed write may have left a partial line.
         let (mut missing, mut is_torn) = (0, false);
         loop {
-            let Chunk { gap, text, lines } = self.next_chunk();
+            let LineChunk { gap, text, lines } = self.next_chunk();
             missing += gap;
             let mut head = String::new();
             if missing > 0 {
@@ -140,7 +140,8 @@ impl Shared {
                 missing = 0;
                 write_fully(&mut stream, &text)
             });
-            // A closed pipe or a full disk costs these lines, and the next ones are tried again.
+            // On a closed pipe or a full disk these lines are lost, but later ones are still
+            // attempted.
             is_torn = written.is_err();
             let mut state = self.state();
             state.is_stalled = false;
@@ -151,7 +152,7 @@ impl Shared {
         }
     }
 
-    fn next_chunk(&self) -> Chunk {
+    fn next_chunk(&self) -> LineChunk {
         let mut state = self.state();
         while state.entries.is_empty() {
             state.is_writing = false;
@@ -160,11 +161,11 @@ impl Shared {
             state = woken.unwrap_or_else(PoisonError::into_inner);
         }
         state.is_writing = true;
-        let mut chunk = Chunk::default();
+        let mut chunk = LineChunk::default();
         while let Some(entry) = state.entries.pop_front() {
             match entry {
-                Entry::Gap(count) if chunk.lines == 0 => chunk.gap += count,
-                Entry::Line(line)
+                LineQueueEntry::Gap(count) if chunk.lines == 0 => chunk.gap += count,
+                LineQueueEntry::Line(line)
                     if chunk.lines == 0 || chunk.text.len() + line.len() <= ATOMIC_WRITE_BYTES =>
                 {
                     state.bytes -= line.len() + LINE_OVERHEAD_BYTES;
@@ -181,7 +182,7 @@ impl Shared {
     }
 }
 
-/// Like `write_all`, and also for a descriptor that the parent process has made non-blocking.
+/// Like `write_all`, but also handles a descriptor that the parent process has made non-blocking.
 fn write_fully(stream: &mut impl Write, mut text: &[u8]) -> io::Result<()> {
     while !text.is_empty() {
         match stream.write(text) {
@@ -207,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn i13_a_stalled_reader_blocks_no_push_and_every_line_is_written_or_counted() {
+    fn i13_stalled_reader_never_blocks_and_lines_are_written_or_counted() {
         const LINES: u64 = 20_000;
         let (reader, writer) = io::pipe().unwrap();
         let queue = queue_to(writer);

@@ -1,4 +1,4 @@
-//! Keeps the latest lines of the log in memory, for those who look at it over the API.
+//! Keeps recent log lines in memory for the API.
 
 use std::time::SystemTime;
 
@@ -9,7 +9,7 @@ use tracing::{
 };
 use tracing_subscriber::{Layer, layer::Context};
 
-/// Pushes every event of level `info` and above into a ring.
+/// Pushes every event at level `info` or above into a ring buffer.
 pub(super) struct RingLayer(pub(super) LogRing);
 
 impl<S: Subscriber> Layer<S> for RingLayer {
@@ -21,12 +21,12 @@ impl<S: Subscriber> Layer<S> for RingLayer {
             Level::INFO => LogLevel::Info,
             _ => return,
         };
-        let mut text = Text::default();
+        let mut text = EventFormatter::default();
         event.record(&mut text);
         let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
         self.0.push(LogLine {
             sequence: 0,
-            at_ms: now.map_or(0, |passed| u64::try_from(passed.as_millis()).unwrap_or(0)),
+            at_ms: now.map_or(0, |elapsed| u64::try_from(elapsed.as_millis()).unwrap_or(0)),
             level,
             target: metadata.target().to_owned(),
             workflow: text.workflow,
@@ -35,15 +35,15 @@ impl<S: Subscriber> Layer<S> for RingLayer {
     }
 }
 
-/// An event in one line.
+/// Formats an event as a single line.
 #[derive(Default)]
-struct Text {
+struct EventFormatter {
     message: String,
     workflow: Option<String>,
     fields: String,
 }
 
-impl Text {
+impl EventFormatter {
     fn add(&mut self, name: &str, value: &str) {
         if name == "message" && self.message.is_empty() {
             value.clone_into(&mut self.message);
@@ -56,7 +56,7 @@ impl Text {
     }
 }
 
-impl Visit for Text {
+impl Visit for EventFormatter {
     fn record_str(&mut self, field: &Field, value: &str) {
         self.add(field.name(), value);
     }
@@ -73,20 +73,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lines_are_kept_with_their_fields_and_their_workflow() {
+    fn keeps_lines_with_fields_and_workflow() {
         let ring = LogRing::new(8);
         let subscriber = tracing_subscriber::registry().with(RingLayer(ring.clone()));
         tracing::subscriber::with_default(subscriber, || {
             tracing::warn!(workflow = %"w1", error = "away", "sink does not answer");
             tracing::debug!("not kept");
         });
-        let (kept, _) = ring.since(0, 10);
-        assert_eq!(kept.len(), 1);
-        assert_eq!(kept[0].workflow.as_deref(), Some("w1"));
+        let (lines, _) = ring.since(0, 10);
+        assert_eq!(lines.len(), 1);
+        assert_eq!(lines[0].workflow.as_deref(), Some("w1"));
         assert_eq!(
-            kept[0].message,
+            lines[0].message,
             "sink does not answer workflow=w1 error=away"
         );
-        assert_eq!(kept[0].level, LogLevel::Warn);
+        assert_eq!(lines[0].level, LogLevel::Warn);
     }
 }

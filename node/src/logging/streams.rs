@@ -19,30 +19,30 @@ use prometheus::{
 
 use super::{json_line, queue::LineQueue, timestamp};
 
-/// How much may wait for the reader of standard error (I9).
+/// Maximum bytes queued for standard error (I9).
 const STDERR_BYTES: usize = 8 << 20;
 
-/// How much may wait for the reader of standard output: only the start-up banner goes there.
+/// Maximum bytes queued for standard output, which only carries the startup banner.
 const STDOUT_BYTES: usize = 1 << 20;
 
 /// How long an exiting node waits for the reader of standard error.
 const EXIT_DEADLINE: Duration = Duration::from_secs(2);
 
-/// How long the banner, or the message of a panic that may end in an abort, waits to be written.
+/// How long to wait for the banner to be written, or for a panic message that may precede an abort.
 const BRIEF_DEADLINE: Duration = Duration::from_millis(250);
 
-struct Queues {
+struct OutputQueues {
     stderr: LineQueue,
     stdout: LineQueue,
 }
 
-static QUEUES: OnceLock<Queues> = OnceLock::new();
+static QUEUES: OnceLock<OutputQueues> = OnceLock::new();
 
 /// Whether drop notices and panics are written as JSON, like the rest of the log.
 static IS_JSON: AtomicBool = AtomicBool::new(false);
 
-/// Flushes the queues when it is dropped, also by a panic of the main thread.
-#[must_use = "the queues are flushed when it is dropped"]
+/// Flushes the queues on drop, including when the main thread panics.
+#[must_use = "the queues are flushed when this guard is dropped"]
 pub(crate) struct FlushOnExit;
 
 impl Drop for FlushOnExit {
@@ -54,16 +54,16 @@ impl Drop for FlushOnExit {
     }
 }
 
-/// From here on no thread of the process waits for a reader of the log (I13).
+/// Starts the queues. From then on, no thread blocks on a slow log reader (I13).
 pub(crate) fn start_queues() -> io::Result<()> {
     let notice = |dropped: u64| {
         let message = format!(
             "dropped {dropped} log lines because standard error was blocked or not writable"
         );
-        own_line("WARN", &message)
+        format_line("WARN", &message)
     };
     let banner_notice = |dropped: u64| format!("({dropped} lines dropped)");
-    let queues = Queues {
+    let queues = OutputQueues {
         stderr: LineQueue::start("stderr", io::stderr(), STDERR_BYTES, Box::new(notice))?,
         stdout: LineQueue::start(
             "stdout",
@@ -83,8 +83,9 @@ pub(super) fn set_json(is_json: bool) {
     IS_JSON.store(is_json, Ordering::Relaxed);
 }
 
-/// Formats a line without `tracing`, which may be what has panicked, and whose filter must not hide it.
-fn own_line(level: &str, message: &str) -> String {
+/// Formats a line without `tracing`, which may be the source of the panic and whose filter must not
+/// suppress it.
+fn format_line(level: &str, message: &str) -> String {
     if IS_JSON.load(Ordering::Relaxed) {
         let mut line = json_line(level, message);
         line["target"] = "hermod".into();
@@ -101,7 +102,7 @@ fn log_panic(panic: &PanicHookInfo<'_>) {
         message += &format!("\n{backtrace}");
     }
     if let Some(queues) = QUEUES.get() {
-        let line = own_line("ERROR", &message) + "\n";
+        let line = format_line("ERROR", &message) + "\n";
         queues.stderr.push(line.into_bytes());
         queues.stderr.flush_unless_stalled(BRIEF_DEADLINE);
     }
@@ -113,19 +114,19 @@ pub(crate) fn queue_for_stdout(text: &str) -> bool {
         return false;
     };
     queues.stdout.push(format!("{text}\n").into_bytes());
-    // Whoever sees "ready" in the log finds the banner printed.
+    // Ensures that the banner is printed by the time "ready" is logged.
     queues.stdout.flush_unless_stalled(BRIEF_DEADLINE);
     true
 }
 
-/// Standard error. Each write must be whole lines.
-pub(crate) struct Stderr;
+/// Writer for standard error. Each write must consist of whole lines.
+pub(crate) struct StderrWriter;
 
-impl Write for Stderr {
+impl Write for StderrWriter {
     fn write(&mut self, lines: &[u8]) -> io::Result<usize> {
         match QUEUES.get() {
             Some(queues) => queues.stderr.push(lines.to_vec()),
-            // There is nowhere to report that standard error is gone.
+            // There is nowhere to report a failure to write to standard error.
             None => drop(io::stderr().write_all(lines)),
         }
         Ok(lines.len())

@@ -1,14 +1,14 @@
-//! Where gRPC push ingress listens.
+//! Selects the address for gRPC push ingress.
 
 use std::net::SocketAddr;
 
-use hermod_api::Code;
+use hermod_api::ErrorCode;
 use hermod_engine::WorkflowPlan;
 use hermod_sdk::{PushProtocol, SourceOpener};
 
 use crate::{
-    config::{Config, GrpcPort},
-    failure::Failure,
+    config::{GrpcPort, NodeConfig},
+    error::CommandError,
 };
 
 /// The conventional port of gRPC servers.
@@ -17,33 +17,38 @@ const DEFAULT_PORT: u16 = 50051;
 /// Whether this node accepts gRPC calls.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum GrpcIngress {
-    /// It listens at this address.
-    At(SocketAddr),
+    /// The node listens on this address.
+    Listening(SocketAddr),
     /// `grpc_port` is `off`.
     Off,
-    /// `grpc_port` is not set, and another process has the default port.
+    /// `grpc_port` is not set, and the default port is in use by another process.
     PortTaken(SocketAddr),
 }
 
 impl GrpcIngress {
-    /// Decides for a node with a metadata store. Most have no gRPC source, so a default port that is taken does not stop the start.
-    pub(crate) async fn of_platform(config: &Config) -> Self {
-        let Some(address) = configured(config) else {
+    /// Selects the address for a node with a metadata store. Most have no gRPC source, so startup
+    /// continues if the default port is in use.
+    pub(crate) async fn for_platform(config: &NodeConfig) -> Self {
+        let Some(address) = configured_address(config) else {
             return Self::Off;
         };
-        let is_default = config.grpc_port == GrpcPort::Usual;
+        let is_default = config.grpc_port == GrpcPort::Default;
         if is_default && tokio::net::TcpListener::bind(address).await.is_err() {
-            tracing::warn!(%address, "another process has the usual port of gRPC; there is no gRPC push ingress; choose another with `grpc_port`");
+            tracing::warn!(%address, "the default gRPC port is in use, so gRPC push ingress is disabled; set `grpc_port` to another port");
             return Self::PortTaken(address);
         }
-        Self::At(address)
+        Self::Listening(address)
     }
 
-    /// Decides for `hermod run`, which opens the port only if its workflow has a gRPC source.
+    /// Selects the address for `hermod run`, which opens the port only if its workflow has a gRPC
+    /// source.
     ///
     /// # Errors
-    /// The workflow has one, and `grpc_port` is `off`.
-    pub(crate) fn of_workflow(config: &Config, plan: &WorkflowPlan) -> Result<Self, Failure> {
+    /// Fails if the workflow has a gRPC source and `grpc_port` is `off`.
+    pub(crate) fn for_workflow(
+        config: &NodeConfig,
+        plan: &WorkflowPlan,
+    ) -> Result<Self, CommandError> {
         let is_grpc = |source: &SourceOpener| match source {
             SourceOpener::Push { protocol, .. } => *protocol == PushProtocol::Grpc,
             SourceOpener::Pull(_) => false,
@@ -51,12 +56,12 @@ impl GrpcIngress {
         if !plan.pushed().iter().any(is_grpc) {
             return Ok(Self::Off);
         }
-        configured(config).map(Self::At).ok_or_else(|| {
+        configured_address(config).map(Self::Listening).ok_or_else(|| {
             let message = format!(
-                "workflow `{}` has a `grpc` source, but `grpc_port` is `off`, so nothing could reach it",
+                "workflow `{}` has a `grpc` source, but `grpc_port` is `off`, so it would be unreachable",
                 plan.id
             );
-            Failure::new(Code::Configuration, message)
+            CommandError::new(ErrorCode::Configuration, message)
                 .with_hint("set `grpc_port` to a port, for example `--grpc-port 50051`")
         })
     }
@@ -64,17 +69,17 @@ impl GrpcIngress {
     /// Returns the address to listen on.
     pub(crate) fn address(self) -> Option<SocketAddr> {
         match self {
-            Self::At(address) => Some(address),
+            Self::Listening(address) => Some(address),
             Self::Off | Self::PortTaken(_) => None,
         }
     }
 }
 
-fn configured(config: &Config) -> Option<SocketAddr> {
+fn configured_address(config: &NodeConfig) -> Option<SocketAddr> {
     let port = match config.grpc_port {
         GrpcPort::Off => return None,
-        GrpcPort::Is(port) => port,
-        GrpcPort::Usual => DEFAULT_PORT,
+        GrpcPort::Fixed(port) => port,
+        GrpcPort::Default => DEFAULT_PORT,
     };
     Some(SocketAddr::new(config.listen, port))
 }

@@ -1,4 +1,4 @@
-//! The node as its HTTP server sees it.
+//! The node's implementation of the HTTP server's backend.
 
 use std::{
     collections::HashMap,
@@ -11,10 +11,10 @@ use std::{
 
 use async_trait::async_trait;
 use hermod_api::{
-    Engines, Forward, Forwarded, Heard, LeaseState, Listen, LogState, StoreState, Whereabouts,
-    Workers, answer_listener,
+    EngineCounts, ForwardOutcome, ForwardedRequest, LeaseState, LogState, PushSourceLocation,
+    SsePollRequest, SsePollResponse, StoreState, WorkerCounts, poll_local_stream,
 };
-use hermod_engine::{Engine, Ingress, State, Workflow};
+use hermod_engine::{Engine, Ingress, Workflow, WorkflowRunState};
 use hermod_sdk::PushProtocol;
 use hermod_wal::Log;
 use prometheus::Registry;
@@ -22,61 +22,59 @@ use tokio::time::Instant;
 
 use super::GrpcIngress;
 
-/// How long a pushed request waits for a workflow that is just being started, and how often it looks. One that was changed
-/// may take five seconds to deliver what it has in hand.
+/// How long a push request waits for a starting workflow, and the polling interval. An updated
+/// workflow may take five seconds to drain its in-flight messages.
 const START_WAIT: Duration = Duration::from_secs(6);
-const START_LOOK: Duration = Duration::from_millis(20);
+const START_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// What the server may ask about other nodes, where there can be any.
+/// The server's view of other nodes, on a node that has a metadata store.
 #[async_trait]
-pub(crate) trait Surroundings: Send + Sync {
-    /// Says where the workflow is that a path belongs to.
-    async fn whereabouts(&self, protocol: PushProtocol, path: &str) -> Whereabouts;
+pub(crate) trait ClusterContext: Send + Sync {
+    /// Locates the workflow that owns a path.
+    async fn locate(&self, protocol: PushProtocol, path: &str) -> PushSourceLocation;
 
-    /// Whether a path belongs to workflows that are all stopped.
+    /// Returns whether all workflows that own a path are stopped.
     fn is_stopped(&self, protocol: PushProtocol, path: &str) -> bool;
 
-    /// Whether what runs at all runs here: there is no other node, and this one has a worker.
+    /// Returns whether every running workflow runs here: this is the only node, and it has a
+    /// worker.
     async fn is_alone(&self) -> bool;
 
-    /// Hands a request on to the node that has its workflow.
-    async fn forward(&self, request: Forwarded) -> Forward;
+    /// Forwards a request to the node that runs its workflow.
+    async fn forward(&self, request: ForwardedRequest) -> ForwardOutcome;
 
-    /// Answers a reader of a stream that no sink of this node offers at the moment.
-    async fn listen(&self, ask: Listen) -> Heard;
+    /// Serves a subscriber of a stream that no local sink currently publishes.
+    async fn listen(&self, ask: SsePollRequest) -> SsePollResponse;
 
-    /// Says how the metadata store is.
+    /// Returns the state of the metadata store.
     fn store_state(&self) -> StoreState;
 
     /// Counts the workers.
-    async fn workers(&self) -> Workers;
+    async fn workers(&self) -> WorkerCounts;
 
-    /// Says how the leases are: this node's, or without a worker those of all workflows.
+    /// Returns the state of this node's leases or, without a worker, of all workflows' leases.
     async fn leases(&self) -> LeaseState;
 
     /// Adds the metrics of remote workers to those of this node.
     async fn with_remote_metrics(&self, local: String) -> String;
 }
 
-/// The node as its HTTP server sees it.
-pub(crate) struct ServerView {
+/// The backend of the node's HTTP server.
+pub(crate) struct ServerBackend {
     engine: Engine,
     log: Log,
-    /// By path, one map for each protocol.
+    /// Push sources by path, one map per protocol.
     sources: RwLock<[HashMap<String, Ingress>; 3]>,
     not_started: AtomicUsize,
     is_stopping: AtomicBool,
     grpc_ingress: OnceLock<GrpcIngress>,
-    surroundings: Option<Box<dyn Surroundings>>,
+    cluster: Option<Box<dyn ClusterContext>>,
 }
 
-impl ServerView {
-    /// Makes that of a node; without surroundings it is the only one, and has no metadata store.
-    pub(crate) fn new(
-        engine: Engine,
-        log: Log,
-        surroundings: Option<Box<dyn Surroundings>>,
-    ) -> Self {
+impl ServerBackend {
+    /// Creates the backend. Without a cluster context, this is the only node and it has no metadata
+    /// store.
+    pub(crate) fn new(engine: Engine, log: Log, cluster: Option<Box<dyn ClusterContext>>) -> Self {
         Self {
             engine,
             log,
@@ -84,11 +82,11 @@ impl ServerView {
             not_started: AtomicUsize::new(0),
             is_stopping: AtomicBool::new(false),
             grpc_ingress: OnceLock::new(),
-            surroundings,
+            cluster,
         }
     }
 
-    /// Makes a workflow's push sources reachable.
+    /// Registers a workflow's push sources.
     pub(crate) fn add(&self, workflow: &Workflow) {
         for ingress in workflow.ingresses() {
             let path = ingress.source().path().to_owned();
@@ -97,7 +95,7 @@ impl ServerView {
         }
     }
 
-    /// Makes them unreachable again, unless another workflow has their place by now.
+    /// Unregisters a workflow's push sources, unless another workflow has taken over their paths.
     pub(crate) fn remove(&self, workflow: &Workflow) {
         for ingress in workflow.ingresses() {
             let mut sources = self.sources.write().unwrap_or_else(PoisonError::into_inner);
@@ -109,7 +107,7 @@ impl ServerView {
         }
     }
 
-    /// Says that the node is about to end, so that nobody is sent here any more.
+    /// Marks the node as shutting down, so that no new traffic is routed to it.
     pub(crate) fn stop(&self) {
         self.is_stopping.store(true, Ordering::Relaxed);
     }
@@ -126,19 +124,19 @@ impl ServerView {
 
     /// Returns whether there is no other node that could forward requests to this one.
     pub(crate) async fn is_alone(&self) -> bool {
-        match &self.surroundings {
-            Some(surroundings) => surroundings.is_alone().await,
+        match &self.cluster {
+            Some(cluster) => cluster.is_alone().await,
             None => true,
         }
     }
 
-    /// Says how many workflows could not be started.
+    /// Sets the number of workflows that failed to start.
     pub(crate) fn set_failures(&self, count: usize) {
         self.not_started.store(count, Ordering::Relaxed);
     }
 }
 
-impl hermod_api::Node for ServerView {
+impl hermod_api::Node for ServerBackend {
     type Intake = Ingress;
 
     fn intake(&self, protocol: PushProtocol, path: &str) -> Option<Ingress> {
@@ -147,63 +145,63 @@ impl hermod_api::Node for ServerView {
             .cloned()
     }
 
-    async fn whereabouts(&self, protocol: PushProtocol, path: &str) -> Whereabouts {
-        match &self.surroundings {
-            Some(surroundings) => surroundings.whereabouts(protocol, path).await,
-            None => Whereabouts::Nowhere,
+    async fn whereabouts(&self, protocol: PushProtocol, path: &str) -> PushSourceLocation {
+        match &self.cluster {
+            Some(cluster) => cluster.locate(protocol, path).await,
+            None => PushSourceLocation::Nowhere,
         }
     }
 
     fn is_stopped(&self, protocol: PushProtocol, path: &str) -> bool {
-        let surroundings = self.surroundings.as_ref();
-        surroundings.is_some_and(|surroundings| surroundings.is_stopped(protocol, path))
+        let cluster = self.cluster.as_ref();
+        cluster.is_some_and(|cluster| cluster.is_stopped(protocol, path))
     }
 
     async fn starting(&self, protocol: PushProtocol, path: &str) -> Option<Ingress> {
-        if !self.surroundings.as_ref()?.is_alone().await {
+        if !self.cluster.as_ref()?.is_alone().await {
             return None;
         }
-        let until = Instant::now() + START_WAIT;
+        let deadline = Instant::now() + START_WAIT;
         loop {
             let found = self.intake(protocol, path);
             let found = found.filter(|ingress| !ingress.is_closed());
-            let is_over = Instant::now() >= until || self.is_stopped(protocol, path);
-            if found.is_some() || is_over || self.is_stopping() {
+            let should_give_up = Instant::now() >= deadline || self.is_stopped(protocol, path);
+            if found.is_some() || should_give_up || self.is_stopping() {
                 return found;
             }
-            tokio::time::sleep(START_LOOK).await;
+            tokio::time::sleep(START_POLL_INTERVAL).await;
         }
     }
 
-    async fn forward(&self, request: Forwarded) -> Forward {
-        match &self.surroundings {
-            Some(surroundings) => surroundings.forward(request).await,
-            None => Forward::Nobody,
+    async fn forward(&self, request: ForwardedRequest) -> ForwardOutcome {
+        match &self.cluster {
+            Some(cluster) => cluster.forward(request).await,
+            None => ForwardOutcome::Nobody,
         }
     }
 
-    async fn listen(&self, ask: Listen) -> Heard {
+    async fn listen(&self, request: SsePollRequest) -> SsePollResponse {
         let broadcasts = &self.engine.host().broadcasts;
-        if let Some(reception) = broadcasts.find(&ask.stream) {
-            return answer_listener(&reception, &ask).await;
+        if let Some(reception) = broadcasts.find(&request.stream) {
+            return poll_local_stream(&reception, &request).await;
         }
-        match (&self.surroundings, broadcasts.find_last(&ask.stream)) {
-            (Some(surroundings), _) => surroundings.listen(ask).await,
-            // Nobody else can have it.
-            (None, Some(reception)) => answer_listener(&reception, &ask).await,
-            (None, None) => Heard::Nowhere,
+        match (&self.cluster, broadcasts.find_last(&request.stream)) {
+            (Some(cluster), _) => cluster.listen(request).await,
+            // No other node can be publishing the stream.
+            (None, Some(reception)) => poll_local_stream(&reception, &request).await,
+            (None, None) => SsePollResponse::Nowhere,
         }
     }
 
     fn store_state(&self) -> Option<StoreState> {
-        let surroundings = self.surroundings.as_ref();
-        surroundings.map(|surroundings| surroundings.store_state())
+        let cluster = self.cluster.as_ref();
+        cluster.map(|cluster| cluster.store_state())
     }
 
-    async fn workers(&self) -> Workers {
-        match &self.surroundings {
-            Some(surroundings) => surroundings.workers().await,
-            None => Workers {
+    async fn workers(&self) -> WorkerCounts {
+        match &self.cluster {
+            Some(cluster) => cluster.workers().await,
+            None => WorkerCounts {
                 recent: 1,
                 stale: 0,
             },
@@ -211,13 +209,13 @@ impl hermod_api::Node for ServerView {
     }
 
     async fn check_leases(&self) -> Option<LeaseState> {
-        Some(self.surroundings.as_ref()?.leases().await)
+        Some(self.cluster.as_ref()?.leases().await)
     }
 
     async fn metrics_with_workers(&self) -> String {
         let local = self.engine.metrics_text();
-        match &self.surroundings {
-            Some(surroundings) => surroundings.with_remote_metrics(local).await,
+        match &self.cluster {
+            Some(cluster) => cluster.with_remote_metrics(local).await,
             None => local,
         }
     }
@@ -228,26 +226,26 @@ impl hermod_api::Node for ServerView {
 
     fn log_state(&self) -> LogState {
         match self.log.state() {
-            hermod_wal::State::Open => LogState::Open,
-            hermod_wal::State::Full { .. } => LogState::Full,
+            hermod_wal::LogWriteState::Open => LogState::Open,
+            hermod_wal::LogWriteState::Full { .. } => LogState::Full,
             other => LogState::Failed {
                 reason: format!("{other:?}"),
             },
         }
     }
 
-    fn engines(&self) -> Engines {
-        let mut engines = Engines {
+    fn engines(&self) -> EngineCounts {
+        let mut engines = EngineCounts {
             running: 0,
             probing: 0,
             failed: self.not_started.load(Ordering::Relaxed),
         };
         for workflow in self.engine.workflows() {
             match workflow.status().state {
-                State::Probing => engines.probing += 1,
-                State::Running | State::Draining => engines.running += 1,
-                State::Failed => engines.failed += 1,
-                State::Stopped | State::Completed => {}
+                WorkflowRunState::Probing => engines.probing += 1,
+                WorkflowRunState::Running | WorkflowRunState::Draining => engines.running += 1,
+                WorkflowRunState::Failed => engines.failed += 1,
+                WorkflowRunState::Stopped | WorkflowRunState::Completed => {}
             }
         }
         engines

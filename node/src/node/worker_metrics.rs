@@ -1,11 +1,12 @@
-//! What the worker counts: it brings what runs in step with what is to run.
+//! Metrics of the worker's reconciliation loop, which starts and stops workflows to match the
+//! desired state.
 
 use prometheus::{HistogramOpts, HistogramVec, IntCounterVec, IntGaugeVec, Opts, Registry};
 
-/// Upper bounds of the duration of a cycle, in seconds.
-const BOUNDS: [f64; 8] = [0.001, 0.01, 0.05, 0.1, 0.5, 1.0, 5.0, 30.0];
+/// Histogram buckets for the duration of a reconciliation cycle, in seconds.
+const DURATION_BUCKETS: [f64; 8] = [0.001, 0.01, 0.05, 0.1, 0.5, 1.0, 5.0, 30.0];
 
-/// Metrics of the worker of this process.
+/// Metrics of this process's worker.
 pub(crate) struct WorkerMetrics {
     duration: HistogramVec,
     errors: IntCounterVec,
@@ -14,13 +15,14 @@ pub(crate) struct WorkerMetrics {
 }
 
 impl WorkerMetrics {
-    /// Makes them and registers them, at 0.
+    /// Creates and registers the metrics, initialized to 0.
     pub(crate) fn register(registry: &Registry, worker: &str) -> prometheus::Result<Self> {
         let duration = HistogramOpts::new(
             "hermod_worker_sync_duration_seconds",
-            "Time that it took to start what is to run",
+            "Time taken to start the workflows that should be running",
         );
-        let duration = HistogramVec::new(duration.buckets(BOUNDS.to_vec()), &["worker_id"])?;
+        let duration =
+            HistogramVec::new(duration.buckets(DURATION_BUCKETS.to_vec()), &["worker_id"])?;
         let errors = Opts::new(
             "hermod_worker_sync_errors_total",
             "Workflows that could not be started",
@@ -28,7 +30,7 @@ impl WorkerMetrics {
         let errors = IntCounterVec::new(errors, &["worker_id"])?;
         let failed = Opts::new(
             "hermod_worker_failed_workflows",
-            "Workflows that have failed and wait to be started again",
+            "Failed workflows that are waiting to be restarted",
         );
         let failed = IntGaugeVec::new(failed, &["worker_id"])?;
         registry.register(Box::new(duration.clone()))?;
@@ -45,24 +47,24 @@ impl WorkerMetrics {
         })
     }
 
-    /// Measures a cycle until what is returned is dropped.
+    /// Times a cycle until the returned timer is dropped.
     pub(crate) fn cycle(&self) -> prometheus::HistogramTimer {
         self.duration
             .with_label_values(&[&*self.worker])
             .start_timer()
     }
 
-    /// Returns the duration of cycles, by worker.
+    /// Returns the histogram of cycle durations, by worker.
     pub(crate) fn durations(&self) -> HistogramVec {
         self.duration.clone()
     }
 
-    /// Returns the count of workflows that could not be started, by worker.
+    /// Returns the counter of workflows that could not be started, by worker.
     pub(crate) fn errors(&self) -> IntCounterVec {
         self.errors.clone()
     }
 
-    /// Returns how many workflows have failed, by worker.
+    /// Returns the gauge of failed workflows, by worker.
     pub(crate) fn failed(&self) -> IntGaugeVec {
         self.failed.clone()
     }

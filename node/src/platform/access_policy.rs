@@ -1,17 +1,17 @@
-//! Applies the access policy to this node's outbound connections, and warns where there is none (I10).
+//! Applies the access policy to this node's outbound connections, and warns if none is set (I10).
 
 use std::time::Duration;
 
 use hermod_api::AccessPolicy;
-use hermod_engine::Tasks;
+use hermod_engine::TaskGroup;
 use hermod_sdk::access::allow_link_local_names;
-use hermod_storage::registry::Registry;
+use hermod_storage::registry::MetadataRegistry;
 
-/// How soon a changed policy applies to name resolution.
+/// How quickly a policy change takes effect for name resolution.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Applies the policy now, and keeps following it.
-pub(super) async fn enforce(registry: &Registry, tasks: &Tasks) {
+/// Applies the policy now, and refreshes it in the background.
+pub(super) async fn enforce(registry: &MetadataRegistry, tasks: &TaskGroup) {
     if apply(registry).await == Some(false) {
         tracing::warn!(
             "no access policy is set: Editors can use any file, environment variable and address that this node can reach; \
@@ -28,7 +28,7 @@ pub(super) async fn enforce(registry: &Registry, tasks: &Tasks) {
 }
 
 /// Returns whether there is a policy; `None` while the store cannot be read, in which case the last one stays in force.
-async fn apply(registry: &Registry) -> Option<bool> {
+async fn apply(registry: &MetadataRegistry) -> Option<bool> {
     let policy = AccessPolicy::load(registry).await.ok()?;
     allow_link_local_names(policy.as_ref().is_none_or(AccessPolicy::allows_link_local));
     Some(policy.is_some())

@@ -1,4 +1,4 @@
-//! The node as its API sees it.
+//! The node's implementation of the API backend.
 
 use std::{
     path::{Path, PathBuf},
@@ -10,107 +10,118 @@ use async_trait::async_trait;
 use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
 use bytes::Bytes;
 use hermod_api::{
-    Forwarded, ForwardedAnswer, LogRing, Platform, answer_anywhere,
+    ForwardedRequest, ForwardedResponse, LogRing, Platform, handle_or_forward,
     platform::{
-        Backlog, Changed, Cluster, Connector, CourseQuery, Database, DatabaseChange, DeadLetter,
-        DeadLetterPage, DeadLetterQuery, Direction, Discovery, EndpointClaim, Error, ErrorKind,
-        EventQuery, History, Job, JobMore, KeptPage, LetterGroups, MessageQuery, NodeInfo, Probe,
-        ProblemAt, SampleOf, Selection, SendAgain, SentAgain, SinkOrder, TapQuery, Tapped,
-        Timeline, Trace, WorkflowStatus, extended,
+        BufferedMessagePage, ClusterOverview, ConnectionTestResult, ConnectorDescriptor,
+        ConnectorDirection, DatabaseChange, DatasetSampleRequest, DeadLetterActionResult,
+        DeadLetterGroups, DeadLetterJob, DeadLetterJobOptions, DeadLetterPage, DeadLetterQuery,
+        DeadLetterSelection, DeadLetterView, DiscoveryResponse, DocumentDiagnostic, EndpointClaim,
+        EventHistoryResponse, EventQuery, MessageQuery, MetricsHistoryQuery,
+        MetricsHistoryResponse, NodeInfo, PlatformError, PlatformErrorKind, ResendMessagesRequest,
+        ResendMessagesResponse, SinkControlCommand, StoreConnectionSettings, StreamBacklog,
+        TapPollResponse, TapQuery, WorkflowStatus, WorkflowTraceView, extended,
     },
 };
 use hermod_sdk::{Message, SourceCommand, access::ResourceUse};
-use hermod_storage::{EntryDraft, Key, Kind, Raft};
+use hermod_storage::{AuditEntryDraft, Kind, ObjectKey, RaftStore};
 use serde_json::{Value, json};
 
 use super::{
-    answerer::{Answerer, ask_source},
     backlogs,
-    catalog::{self, Probed},
-    core::Core,
-    error::store,
-    grpc_sources, hands, history, jobs, kept, members,
+    catalog::{self, ProbeTarget},
+    cluster_status::{self, WorkflowOwner},
+    compatibility::CONNECTORS,
+    context::PlatformContext,
+    error::from_store_error,
+    grpc_sources,
+    handler::{NodeRequestHandler, send_source_command},
+    history, jobs, members,
     metadata::DatabaseSettings,
-    probe,
-    question::{self, Work},
-    reads::CONNECTORS,
-    standing::{self, Owner},
-    trace,
+    probe, retained,
+    rpc::{self, NodeRuntimeRequest},
+    sink_controls, trace,
 };
 use crate::{
-    dead_letters::{self, Causes, Page, Question},
-    discovery::{self, Configured},
-    node::ServerView,
+    dead_letters::{self, LocalDeadLetterRequest, NodeCauseGroups, NodeDeadLetterPage},
+    discovery::{self, DiscoveryTarget},
+    node::ServerBackend,
 };
 
-/// The node, to its API.
-pub(super) struct ApiView {
-    pub(super) core: Arc<Core>,
-    pub(super) answerer: Arc<Answerer>,
-    pub(super) server: Arc<ServerView>,
+/// The backend of the node's API.
+pub(super) struct ApiBackend {
+    pub(super) core: Arc<PlatformContext>,
+    pub(super) handler: Arc<NodeRequestHandler>,
+    pub(super) server: Arc<ServerBackend>,
     pub(super) database: DatabaseSettings,
     pub(super) logs: LogRing,
     pub(super) data_dir: PathBuf,
 }
 
-impl ApiView {
-    async fn change(&self, which: &Selection, question: Question) -> Result<Changed, Error> {
-        if which.seqs.is_some() && which.node.is_none() {
-            let message = "numbers of dead letters mean something only with the node that has them";
-            return Err(Error::new(ErrorKind::Invalid, message));
+impl ApiBackend {
+    async fn change_dead_letters(
+        &self,
+        selection: &DeadLetterSelection,
+        request: LocalDeadLetterRequest,
+    ) -> Result<DeadLetterActionResult, PlatformError> {
+        if selection.seqs.is_some() && selection.node.is_none() {
+            let message = "dead-letter sequence numbers are per node; specify the node";
+            return Err(PlatformError::new(PlatformErrorKind::Invalid, message));
         }
-        let (answers, nodes) = self
-            .answerer
-            .everywhere::<Changed>(which.node.as_deref(), question)
+        let (responses, nodes) = self
+            .handler
+            .broadcast::<DeadLetterActionResult>(selection.node.as_deref(), request)
             .await?;
-        let mut total = Changed {
+        let mut total = DeadLetterActionResult {
             nodes,
-            ..Changed::default()
+            ..DeadLetterActionResult::default()
         };
-        for (_, part) in &answers {
-            question::add(&mut total, part);
+        for (_, part) in &responses {
+            rpc::add_counts(&mut total, part);
         }
         Ok(total)
     }
 
-    /// Lists dead letters of all nodes.
-    async fn letters(
+    /// Lists dead letters across all nodes.
+    async fn list_dead_letters(
         &self,
         workflow: &str,
         query: &DeadLetterQuery,
         contains: Option<&str>,
-    ) -> Result<extended::DeadLetterPage, Error> {
-        let question = Question::DeadLetters {
+    ) -> Result<extended::ExtendedDeadLetterPage, PlatformError> {
+        let request = LocalDeadLetterRequest::DeadLetters {
             workflow: workflow.to_owned(),
             query: query.clone(),
             contains: contains.map(str::to_owned),
         };
-        let (answers, nodes) = self
-            .answerer
-            .everywhere::<Page>(query.node.as_deref(), question)
+        let (responses, nodes) = self
+            .handler
+            .broadcast::<NodeDeadLetterPage>(query.node.as_deref(), request)
             .await?;
-        let mut page = extended::DeadLetterPage {
+        let mut page = extended::ExtendedDeadLetterPage {
             nodes,
-            ..extended::DeadLetterPage::default()
+            ..extended::ExtendedDeadLetterPage::default()
         };
-        for (_, part) in answers {
+        for (_, part) in responses {
             page.total += part.total;
             page.data.extend(part.data);
         }
         Ok(page)
     }
 
-    /// Returns what is known here of workflows: of all, or of some.
-    async fn known(&self, only: Option<&[&str]>) -> Vec<extended::WorkflowStatus> {
-        let mut all = standing::reported(&self.core, only).await;
-        standing::explain(&self.core, &mut all, only).await;
-        // What runs here, or has failed here, this node knows best.
-        let here = match (&self.answerer.worker, only) {
+    /// Returns the statuses of all workflows, or of the given ones, as known to this node.
+    async fn collect_statuses(
+        &self,
+        only: Option<&[&str]>,
+    ) -> Vec<extended::ExtendedWorkflowStatus> {
+        let mut all = cluster_status::reported(&self.core, only).await;
+        cluster_status::explain_unassigned(&self.core, &mut all, only).await;
+        // For workflows that run or have failed here, the local status is the most accurate.
+        let local = match (&self.handler.worker, only) {
             (None, _) => Vec::new(),
             (Some(worker), None) => worker.statuses(),
             (Some(worker), Some(ids)) => ids.iter().filter_map(|id| worker.status(id)).collect(),
         };
-        for mut status in here {
+        for mut status in local {
             status.nodes.clear();
             status.edges.clear();
             all.insert(status.workflow.clone(), status.into());
@@ -118,17 +129,17 @@ impl ApiView {
         all.into_values().map(|reported| reported.status).collect()
     }
 
-    fn raft(&self) -> Result<&Arc<Raft>, Error> {
+    fn raft(&self) -> Result<&Arc<RaftStore>, PlatformError> {
         self.core.metadata.raft.as_ref().ok_or_else(|| {
             let message =
-                "nodes that share a database are no members of a group: start and stop them";
-            Error::new(ErrorKind::Conflict, message)
+                "nodes that share a database have no cluster membership to manage; start or stop them instead";
+            PlatformError::new(PlatformErrorKind::Conflict, message)
         })
     }
 }
 
 #[async_trait]
-impl Platform for ApiView {
+impl Platform for ApiBackend {
     fn node(&self) -> NodeInfo {
         NodeInfo {
             name: self.core.name.clone(),
@@ -138,7 +149,7 @@ impl Platform for ApiView {
         }
     }
 
-    fn database(&self) -> Database {
+    fn database(&self) -> StoreConnectionSettings {
         self.database.current()
     }
 
@@ -146,48 +157,62 @@ impl Platform for ApiView {
         self.database.pending()
     }
 
-    async fn test_database(&self, wanted: &Database) -> Result<DatabaseChange, Error> {
-        self.database.test(&self.core.metadata, wanted).await
+    async fn test_database(
+        &self,
+        target: &StoreConnectionSettings,
+    ) -> Result<DatabaseChange, PlatformError> {
+        self.database.test(&self.core.metadata, target).await
     }
 
-    async fn save_database(&self, wanted: &Database) -> Result<DatabaseChange, Error> {
-        self.database.save(&self.core.metadata, wanted).await
+    async fn save_database(
+        &self,
+        target: &StoreConnectionSettings,
+    ) -> Result<DatabaseChange, PlatformError> {
+        self.database.save(&self.core.metadata, target).await
     }
 
-    fn connectors(&self) -> &[Connector] {
-        if self.core.reads.all_read(CONNECTORS) {
+    fn connectors(&self) -> &[ConnectorDescriptor] {
+        if self.core.compatibility.all_support(CONNECTORS) {
             catalog::connectors()
         } else {
-            catalog::plain_connectors()
+            catalog::compatible_connectors()
         }
     }
 
-    fn validate(&self, bundle: &Value) -> Vec<ProblemAt> {
-        // Encrypted values are validated too: what can be saved can run.
-        let decrypted = self.core.unsealed_bundle(bundle.clone());
-        let mut found = catalog::validate(decrypted.as_ref().unwrap_or(bundle));
-        found.extend(self.core.reads.refuse(bundle));
-        found.extend(grpc_sources::warning(&self.server, bundle));
-        found
+    fn validate(&self, bundle: &Value) -> Vec<DocumentDiagnostic> {
+        // Validate encrypted values too, so that anything that can be saved can also run.
+        let decrypted = self.core.decrypt_bundle(bundle.clone());
+        let mut problems = catalog::validate(decrypted.as_ref().unwrap_or(bundle));
+        problems.extend(self.core.compatibility.check_bundle(bundle));
+        problems.extend(grpc_sources::warning(&self.server, bundle));
+        problems
     }
 
-    fn validate_connection(&self, direction: Direction, document: &Value) -> Vec<ProblemAt> {
+    fn validate_connection(
+        &self,
+        direction: ConnectorDirection,
+        document: &Value,
+    ) -> Vec<DocumentDiagnostic> {
         let kind = match direction {
-            Direction::Source => Kind::Source,
-            Direction::Sink => Kind::Sink,
+            ConnectorDirection::Source => Kind::Source,
+            ConnectorDirection::Sink => Kind::Sink,
         };
-        let owner = Key::new(kind, document["id"].as_str().unwrap_or_default());
-        let decrypted = self.core.unsealed(&owner, document.clone());
+        let owner = ObjectKey::new(kind, document["id"].as_str().unwrap_or_default());
+        let decrypted = self.core.decrypt_document(&owner, document.clone());
         let decrypted = decrypted.as_ref().unwrap_or(document);
-        let mut found = catalog::validate_connection(direction, decrypted);
-        found.extend(self.core.reads.refuse_connection(direction, document));
-        found
+        let mut problems = catalog::validate_connection(direction, decrypted);
+        problems.extend(
+            self.core
+                .compatibility
+                .check_connection(direction, document),
+        );
+        problems
     }
 
-    fn resources(&self, direction: Direction, document: &Value) -> Vec<ResourceUse> {
+    fn resources(&self, direction: ConnectorDirection, document: &Value) -> Vec<ResourceUse> {
         match direction {
-            Direction::Source => hermod_connectors::source_resources(document),
-            Direction::Sink => hermod_connectors::sink_resources(document),
+            ConnectorDirection::Source => hermod_connectors::source_resources(document),
+            ConnectorDirection::Sink => hermod_connectors::sink_resources(document),
         }
     }
 
@@ -195,160 +220,195 @@ impl Platform for ApiView {
         Some(&self.data_dir)
     }
 
-    async fn claim_endpoints(&self, bundle: &Value) -> Result<EndpointClaim, Vec<ProblemAt>> {
+    async fn claim_endpoints(
+        &self,
+        bundle: &Value,
+    ) -> Result<EndpointClaim, Vec<DocumentDiagnostic>> {
         self.core.paths.claim(self.core.registry(), bundle).await
     }
 
     fn setting_refusal(&self, name: &str, value: &Value) -> Option<String> {
-        self.core.reads.refuse_setting(name, value)
+        self.core.compatibility.check_setting(name, value)
     }
 
     fn schemas_unread(&self) -> Option<String> {
-        self.core.reads.refuse_schemas()
+        self.core.compatibility.check_schemas()
     }
 
-    fn trace(&self, workflow: &Value, message: Message) -> Result<Trace, Vec<ProblemAt>> {
-        trace::follow(workflow, message)
+    fn trace(
+        &self,
+        workflow: &Value,
+        message: Message,
+    ) -> Result<WorkflowTraceView, Vec<DocumentDiagnostic>> {
+        trace::trace_message(workflow, message)
     }
 
-    async fn test(&self, direction: Direction, document: Value) -> Probe {
+    async fn test(&self, direction: ConnectorDirection, document: Value) -> ConnectionTestResult {
         self.test_extended(direction, document).await.released
     }
 
-    async fn test_extended(&self, direction: Direction, document: Value) -> extended::Probe {
-        match self.core.members_of(direction, &document).await {
+    async fn test_extended(
+        &self,
+        direction: ConnectorDirection,
+        document: Value,
+    ) -> extended::ExtendedConnectionTestResult {
+        match self.core.member_documents(direction, &document).await {
             Ok(members) => probe::probe(direction, &document, &members).await,
-            Err(problem) => probe::refused(problem),
+            Err(problem) => probe::invalid_config(problem),
         }
     }
 
     async fn discover(
         &self,
-        direction: Direction,
+        direction: ConnectorDirection,
         document: Value,
-        sample: Option<SampleOf>,
-    ) -> Result<Discovery, String> {
-        let members = self.core.members_of(direction, &document).await?;
-        let configured = match catalog::configure(direction, &document, &members)? {
-            Probed::Source(source) => Configured::Source(source),
-            Probed::Sink(sink) => Configured::Sink(sink),
+        sample: Option<DatasetSampleRequest>,
+    ) -> Result<DiscoveryResponse, String> {
+        let members = self.core.member_documents(direction, &document).await?;
+        let target = match catalog::configure(direction, &document, &members)? {
+            ProbeTarget::Source(source) => DiscoveryTarget::Source(source),
+            ProbeTarget::Sink(sink) => DiscoveryTarget::Sink(sink),
         };
-        discovery::discover(configured, sample).await
+        discovery::discover(target, sample).await
     }
 
     async fn statuses(&self) -> Vec<WorkflowStatus> {
-        let whole = self.statuses_extended().await.into_iter();
-        whole.map(Into::into).collect()
+        let extended = self.statuses_extended().await.into_iter();
+        extended.map(Into::into).collect()
     }
 
-    async fn statuses_extended(&self) -> Vec<extended::WorkflowStatus> {
-        self.known(None).await
+    async fn statuses_extended(&self) -> Vec<extended::ExtendedWorkflowStatus> {
+        self.collect_statuses(None).await
     }
 
-    async fn statuses_of(&self, workflows: &[&str]) -> Vec<extended::WorkflowStatus> {
-        self.known(Some(workflows)).await
+    async fn statuses_of(&self, workflows: &[&str]) -> Vec<extended::ExtendedWorkflowStatus> {
+        self.collect_statuses(Some(workflows)).await
     }
 
-    async fn status(&self, workflow: &str) -> Result<Option<WorkflowStatus>, Error> {
+    async fn status(&self, workflow: &str) -> Result<Option<WorkflowStatus>, PlatformError> {
         Ok(self.status_extended(workflow).await?.map(Into::into))
     }
 
     async fn status_extended(
         &self,
         workflow: &str,
-    ) -> Result<Option<extended::WorkflowStatus>, Error> {
-        if let Some(status) = self.answerer.status(workflow) {
+    ) -> Result<Option<extended::ExtendedWorkflowStatus>, PlatformError> {
+        if let Some(status) = self.handler.status(workflow) {
             return Ok(Some(status));
         }
-        if let Owner::Other(peer) = standing::owner(&self.core, workflow).await {
-            let question = Work::Status {
+        if let WorkflowOwner::Peer(peer) = cluster_status::owner(&self.core, workflow).await {
+            let request = NodeRuntimeRequest::Status {
                 workflow: workflow.to_owned(),
             };
-            let asked = question::ask(&self.core, &peer, question).await;
-            if let Ok(Some(status)) = asked {
+            let result = rpc::call_peer(&self.core, &peer, request).await;
+            if let Ok(Some(status)) = result {
                 return Ok(Some(status));
             }
         }
         let only = Some(&[workflow][..]);
-        let mut found = standing::reported(&self.core, only).await;
-        standing::explain(&self.core, &mut found, only).await;
-        Ok(found.remove(workflow).map(|reported| reported.status))
+        let mut statuses = cluster_status::reported(&self.core, only).await;
+        cluster_status::explain_unassigned(&self.core, &mut statuses, only).await;
+        Ok(statuses.remove(workflow).map(|reported| reported.status))
     }
 
-    async fn tap(&self, workflow: &str, query: &TapQuery) -> Result<Tapped, Error> {
-        match standing::owner(&self.core, workflow).await {
-            Owner::Other(peer) => {
-                let question = Work::Tap {
+    async fn tap(
+        &self,
+        workflow: &str,
+        query: &TapQuery,
+    ) -> Result<TapPollResponse, PlatformError> {
+        match cluster_status::owner(&self.core, workflow).await {
+            WorkflowOwner::Peer(peer) => {
+                let request = NodeRuntimeRequest::Tap {
                     workflow: workflow.to_owned(),
                     query: query.clone(),
                 };
-                question::ask(&self.core, &peer, question).await
+                rpc::call_peer(&self.core, &peer, request).await
             }
-            // It says by itself that the workflow does not run.
-            Owner::Here | Owner::Unknown | Owner::Nobody => {
-                self.answerer.taps.look(&self.core, workflow, query)
+            // The local handler reports that the workflow is not running.
+            WorkflowOwner::Local | WorkflowOwner::Unknown | WorkflowOwner::Unowned => {
+                self.handler.taps.poll(&self.core, workflow, query)
             }
         }
     }
 
-    async fn history(&self, query: &CourseQuery) -> Result<History, Error> {
-        history::course(&self.answerer, query).await
+    async fn history(
+        &self,
+        query: &MetricsHistoryQuery,
+    ) -> Result<MetricsHistoryResponse, PlatformError> {
+        history::metrics(&self.handler, query).await
     }
 
-    async fn events(&self, query: &EventQuery) -> Result<Timeline, Error> {
-        history::events(&self.answerer, query).await
+    async fn events(&self, query: &EventQuery) -> Result<EventHistoryResponse, PlatformError> {
+        history::events(&self.handler, query).await
     }
 
-    async fn order_sink(&self, workflow: &str, sink: &str, order: &SinkOrder) -> Result<(), Error> {
-        match standing::owner(&self.core, workflow).await {
-            Owner::Other(peer) => {
-                let question = Work::Sink {
+    async fn order_sink(
+        &self,
+        workflow: &str,
+        sink: &str,
+        order: &SinkControlCommand,
+    ) -> Result<(), PlatformError> {
+        match cluster_status::owner(&self.core, workflow).await {
+            WorkflowOwner::Peer(peer) => {
+                let request = NodeRuntimeRequest::Sink {
                     workflow: workflow.to_owned(),
                     sink: sink.to_owned(),
                     order: order.clone(),
                 };
-                question::ask(&self.core, &peer, question).await
+                rpc::call_peer(&self.core, &peer, request).await
             }
-            Owner::Here | Owner::Unknown | Owner::Nobody => {
-                hands::order(&self.core, workflow, sink, order)
+            WorkflowOwner::Local | WorkflowOwner::Unknown | WorkflowOwner::Unowned => {
+                sink_controls::apply_command(&self.core, workflow, sink, order)
             }
         }
     }
 
-    async fn messages(&self, workflow: &str, query: &MessageQuery) -> Result<KeptPage, Error> {
-        kept::everywhere(&self.answerer, workflow, query).await
+    async fn messages(
+        &self,
+        workflow: &str,
+        query: &MessageQuery,
+    ) -> Result<BufferedMessagePage, PlatformError> {
+        retained::list_all(&self.handler, workflow, query).await
     }
 
-    async fn push(&self, request: Forwarded) -> Result<ForwardedAnswer, Error> {
-        Ok(answer_anywhere(&*self.server, request).await)
+    async fn push(&self, request: ForwardedRequest) -> Result<ForwardedResponse, PlatformError> {
+        Ok(handle_or_forward(&*self.server, request).await)
     }
 
-    async fn send_again(&self, workflow: &str, which: &SendAgain) -> Result<SentAgain, Error> {
-        match standing::owner(&self.core, workflow).await {
-            Owner::Other(peer) => {
-                let question = Work::SendAgain {
+    async fn send_again(
+        &self,
+        workflow: &str,
+        selection: &ResendMessagesRequest,
+    ) -> Result<ResendMessagesResponse, PlatformError> {
+        match cluster_status::owner(&self.core, workflow).await {
+            WorkflowOwner::Peer(peer) => {
+                let request = NodeRuntimeRequest::SendAgain {
                     workflow: workflow.to_owned(),
-                    which: which.clone(),
+                    which: selection.clone(),
                 };
-                question::ask(&self.core, &peer, question).await
+                rpc::call_peer(&self.core, &peer, request).await
             }
-            Owner::Here | Owner::Unknown | Owner::Nobody => {
-                kept::send_again(&self.core, workflow, which).await
+            WorkflowOwner::Local | WorkflowOwner::Unknown | WorkflowOwner::Unowned => {
+                retained::resend(&self.core, workflow, selection).await
             }
         }
     }
 
-    async fn ask_source(&self, workflow: &str, command: SourceCommand) -> Result<(), Error> {
-        match standing::owner(&self.core, workflow).await {
-            Owner::Other(peer) => {
-                let question = Work::Source {
+    async fn ask_source(
+        &self,
+        workflow: &str,
+        command: SourceCommand,
+    ) -> Result<(), PlatformError> {
+        match cluster_status::owner(&self.core, workflow).await {
+            WorkflowOwner::Peer(peer) => {
+                let request = NodeRuntimeRequest::Source {
                     workflow: workflow.to_owned(),
                     command,
                 };
-                question::ask(&self.core, &peer, question).await
+                rpc::call_peer(&self.core, &peer, request).await
             }
-            Owner::Here | Owner::Unknown | Owner::Nobody => {
-                ask_source(&self.core, workflow, command).await
+            WorkflowOwner::Local | WorkflowOwner::Unknown | WorkflowOwner::Unowned => {
+                send_source_command(&self.core, workflow, command).await
             }
         }
     }
@@ -357,7 +417,7 @@ impl Platform for ApiView {
         &self,
         workflow: &str,
         query: &DeadLetterQuery,
-    ) -> Result<DeadLetterPage, Error> {
+    ) -> Result<DeadLetterPage, PlatformError> {
         Ok(self.dead_letters_extended(workflow, query).await?.into())
     }
 
@@ -365,8 +425,8 @@ impl Platform for ApiView {
         &self,
         workflow: &str,
         query: &DeadLetterQuery,
-    ) -> Result<extended::DeadLetterPage, Error> {
-        self.letters(workflow, query, None).await
+    ) -> Result<extended::ExtendedDeadLetterPage, PlatformError> {
+        self.list_dead_letters(workflow, query, None).await
     }
 
     async fn dead_letters_with(
@@ -374,8 +434,9 @@ impl Platform for ApiView {
         workflow: &str,
         query: &DeadLetterQuery,
         contains: &str,
-    ) -> Result<extended::DeadLetterPage, Error> {
-        self.letters(workflow, query, Some(contains)).await
+    ) -> Result<extended::ExtendedDeadLetterPage, PlatformError> {
+        self.list_dead_letters(workflow, query, Some(contains))
+            .await
     }
 
     async fn dead_letter(
@@ -383,9 +444,9 @@ impl Platform for ApiView {
         workflow: &str,
         node: &str,
         seq: u64,
-    ) -> Result<Option<DeadLetter>, Error> {
-        let whole = self.dead_letter_extended(workflow, node, seq).await?;
-        Ok(whole.map(Into::into))
+    ) -> Result<Option<DeadLetterView>, PlatformError> {
+        let extended = self.dead_letter_extended(workflow, node, seq).await?;
+        Ok(extended.map(Into::into))
     }
 
     async fn dead_letter_extended(
@@ -393,52 +454,66 @@ impl Platform for ApiView {
         workflow: &str,
         node: &str,
         seq: u64,
-    ) -> Result<Option<extended::DeadLetter>, Error> {
-        let question = Question::DeadLetter {
+    ) -> Result<Option<extended::ExtendedDeadLetter>, PlatformError> {
+        let request = LocalDeadLetterRequest::DeadLetter {
             workflow: workflow.to_owned(),
             seq,
         };
-        let asked = self
-            .answerer
-            .everywhere::<Option<extended::DeadLetter>>(Some(node), question)
+        let result = self
+            .handler
+            .broadcast::<Option<extended::ExtendedDeadLetter>>(Some(node), request)
             .await;
-        match asked {
-            Ok((answers, _)) => Ok(answers.into_iter().find_map(|(_, letter)| letter)),
-            Err(error) if error.kind == ErrorKind::Missing => Ok(None),
+        match result {
+            Ok((responses, _)) => Ok(responses.into_iter().find_map(|(_, letter)| letter)),
+            Err(error) if error.kind == PlatformErrorKind::Missing => Ok(None),
             Err(error) => Err(error),
         }
     }
 
-    async fn replay(&self, workflow: &str, which: &Selection) -> Result<Changed, Error> {
-        let question = Question::Replay {
+    async fn replay(
+        &self,
+        workflow: &str,
+        selection: &DeadLetterSelection,
+    ) -> Result<DeadLetterActionResult, PlatformError> {
+        let request = LocalDeadLetterRequest::Replay {
             workflow: workflow.to_owned(),
-            which: which.clone(),
+            which: selection.clone(),
         };
-        self.change(which, question).await
+        self.change_dead_letters(selection, request).await
     }
 
-    async fn discard(&self, workflow: &str, which: &Selection) -> Result<Changed, Error> {
-        let question = Question::Discard {
+    async fn discard(
+        &self,
+        workflow: &str,
+        selection: &DeadLetterSelection,
+    ) -> Result<DeadLetterActionResult, PlatformError> {
+        let request = LocalDeadLetterRequest::Discard {
             workflow: workflow.to_owned(),
-            which: which.clone(),
+            which: selection.clone(),
         };
-        self.change(which, question).await
+        self.change_dead_letters(selection, request).await
     }
 
-    async fn dead_letter_groups(&self, workflow: Option<&str>) -> Result<LetterGroups, Error> {
+    async fn dead_letter_groups(
+        &self,
+        workflow: Option<&str>,
+    ) -> Result<DeadLetterGroups, PlatformError> {
         Ok(self.dead_letter_groups_extended(workflow).await?.into())
     }
 
     async fn dead_letter_groups_extended(
         &self,
         workflow: Option<&str>,
-    ) -> Result<extended::LetterGroups, Error> {
-        let question = Question::Groups {
+    ) -> Result<extended::ExtendedDeadLetterGroups, PlatformError> {
+        let request = LocalDeadLetterRequest::Groups {
             workflow: workflow.map(str::to_owned),
         };
-        let (answers, nodes) = self.answerer.everywhere::<Causes>(None, question).await?;
-        let parts = answers.into_iter().map(|(_, groups)| groups);
-        Ok(dead_letters::together(parts, nodes))
+        let (responses, nodes) = self
+            .handler
+            .broadcast::<NodeCauseGroups>(None, request)
+            .await?;
+        let parts = responses.into_iter().map(|(_, groups)| groups);
+        Ok(dead_letters::merge_node_groups(parts, nodes))
     }
 
     async fn replay_one(
@@ -447,63 +522,67 @@ impl Platform for ApiView {
         node: &str,
         seq: u64,
         payload: Option<Bytes>,
-    ) -> Result<(), Error> {
-        let question = Question::ReplayOne {
+    ) -> Result<(), PlatformError> {
+        let request = LocalDeadLetterRequest::ReplayOne {
             workflow: workflow.to_owned(),
             seq,
             payload: payload.map(|payload| BASE64.encode(payload)),
         };
-        self.answerer.everywhere::<()>(Some(node), question).await?;
+        self.handler.broadcast::<()>(Some(node), request).await?;
         Ok(())
     }
 
-    async fn begin_job(&self, job: &Job, entry: EntryDraft) -> Result<(), Error> {
-        let more = JobMore::default();
-        self.answerer.jobs.begin(job, &more, entry).await
+    async fn begin_job(
+        &self,
+        job: &DeadLetterJob,
+        entry: AuditEntryDraft,
+    ) -> Result<(), PlatformError> {
+        let more = DeadLetterJobOptions::default();
+        self.handler.jobs.start(job, &more, entry).await
     }
 
     async fn begin_job_with(
         &self,
-        job: &Job,
-        more: &JobMore,
-        entry: EntryDraft,
-    ) -> Result<(), Error> {
+        job: &DeadLetterJob,
+        more: &DeadLetterJobOptions,
+        entry: AuditEntryDraft,
+    ) -> Result<(), PlatformError> {
         if let Some(program) = &more.correct {
-            let compiled = hermod_engine::Correction::compile(program);
-            compiled.map_err(|flaw| Error::new(ErrorKind::Invalid, flaw))?;
+            let compiled = hermod_engine::DeadLetterCorrection::compile(program);
+            compiled.map_err(|error| PlatformError::new(PlatformErrorKind::Invalid, error))?;
         }
-        self.answerer.jobs.begin(job, more, entry).await
+        self.handler.jobs.start(job, more, entry).await
     }
 
-    async fn cancel_job(&self, job: &Job) -> Result<(), Error> {
-        let question = Work::Job(jobs::Question::Cancel {
+    async fn cancel_job(&self, job: &DeadLetterJob) -> Result<(), PlatformError> {
+        let request = NodeRuntimeRequest::Job(jobs::NodeJobRequest::Cancel {
             job: job.id.clone(),
         });
-        self.answerer
-            .everywhere::<()>(Some(&job.node), question)
+        self.handler
+            .broadcast::<()>(Some(&job.node), request)
             .await?;
         Ok(())
     }
 
-    async fn cluster(&self) -> Result<Cluster, Error> {
+    async fn cluster(&self) -> Result<ClusterOverview, PlatformError> {
         Ok(members::cluster(&self.core).await)
     }
 
-    async fn cluster_remove(&self, node: &str) -> Result<(), Error> {
+    async fn cluster_remove(&self, node: &str) -> Result<(), PlatformError> {
         self.raft()?
             .remove(node)
             .await
-            .map_err(|error| store(&error))
+            .map_err(|error| from_store_error(&error))
     }
 
-    async fn transfer_leader(&self, node: &str) -> Result<(), Error> {
+    async fn transfer_leader(&self, node: &str) -> Result<(), PlatformError> {
         self.raft()?
             .transfer_leader(Some(node))
             .await
-            .map_err(|error| store(&error))
+            .map_err(|error| from_store_error(&error))
     }
 
-    async fn backlogs(&self) -> Result<Vec<Backlog>, Error> {
+    async fn backlogs(&self) -> Result<Vec<StreamBacklog>, PlatformError> {
         backlogs::all(&self.core).await
     }
 
@@ -511,24 +590,28 @@ impl Platform for ApiView {
         &self,
         workflow: &str,
         stream: &str,
-        entry: EntryDraft,
-    ) -> Result<(), Error> {
+        entry: AuditEntryDraft,
+    ) -> Result<(), PlatformError> {
         backlogs::declare_lost(&self.core, workflow, stream, entry).await
     }
 
-    fn seal(&self, owner: &Key, plain: &Value) -> Result<Value, Error> {
+    fn seal(&self, owner: &ObjectKey, plain: &Value) -> Result<Value, PlatformError> {
         let key = self.core.key.get().ok_or_else(no_key)?;
         let text = key
             .seal(&owner.to_string(), plain.to_string().as_bytes())
-            .map_err(|error| Error::new(ErrorKind::Unavailable, error.to_string()))?;
+            .map_err(|error| {
+                PlatformError::new(PlatformErrorKind::Unavailable, error.to_string())
+            })?;
         Ok(json!({"$sealed": text}))
     }
 
-    fn unseal(&self, owner: &Key, sealed: &Value) -> Result<Value, Error> {
+    fn unseal(&self, owner: &ObjectKey, sealed: &Value) -> Result<Value, PlatformError> {
         let key = self.core.key.get().ok_or_else(no_key)?;
         let mut value = sealed.clone();
         key.unseal_all(&mut value, &owner.to_string())
-            .map_err(|error| Error::new(ErrorKind::Conflict, format!("a secret {error}")))?;
+            .map_err(|error| {
+                PlatformError::new(PlatformErrorKind::Conflict, format!("a secret {error}"))
+            })?;
         Ok(value)
     }
 
@@ -537,10 +620,10 @@ impl Platform for ApiView {
     }
 }
 
-fn no_key() -> Error {
-    let mut error = Error::new(
-        ErrorKind::Unavailable,
-        "this node has not got the store's key yet",
+fn no_key() -> PlatformError {
+    let mut error = PlatformError::new(
+        PlatformErrorKind::Unavailable,
+        "this node does not have the store encryption key yet",
     );
     error.retry_after = Some(Duration::from_secs(1));
     error

@@ -1,40 +1,41 @@
-//! Which worker a workflow is for.
+//! Assigns workflows to workers.
 
 use std::{collections::HashSet, hash::Hasher};
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-/// What a document may say of the worker that it wants.
+/// The document key that pins a workflow to a worker.
 const PIN: &str = "worker_id";
 
-/// Two documents of a workflow want different workers.
+/// A workflow's documents are pinned to different workers.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "`{first}` and `{second}` are both named as its worker; the workflow, its source and its sinks must name the same"
+    "the workflow is pinned to both `{first}` and `{second}`; the workflow, its source and its \
+     sinks must name the same worker"
 )]
-pub(super) struct Disagreement {
+pub(super) struct PinConflict {
     first: String,
     second: String,
 }
 
-/// Returns the worker that a workflow is pinned to by itself, its source or its sinks.
+/// Returns the worker that a workflow is pinned to, directly or through its source or sinks.
 pub(super) fn pin<'a>(
     documents: impl IntoIterator<Item = &'a Map<String, Value>>,
-) -> Result<Option<String>, Disagreement> {
+) -> Result<Option<String>, PinConflict> {
     let mut pinned: Option<String> = None;
     for document in documents {
-        let Some(wanted) = document.get(PIN).and_then(Value::as_str) else {
+        let Some(worker) = document.get(PIN).and_then(Value::as_str) else {
             continue;
         };
         match &pinned {
-            _ if wanted.is_empty() => {}
-            None => pinned = Some(wanted.to_owned()),
-            Some(first) if first == wanted => {}
+            _ if worker.is_empty() => {}
+            None => pinned = Some(worker.to_owned()),
+            Some(first) if first == worker => {}
             Some(first) => {
-                return Err(Disagreement {
+                return Err(PinConflict {
                     first: first.clone(),
-                    second: wanted.to_owned(),
+                    second: worker.to_owned(),
                 });
             }
         }
@@ -42,8 +43,8 @@ pub(super) fn pin<'a>(
     Ok(pinned)
 }
 
-/// Returns the worker that a bundle names.
-pub(super) fn pin_of(bundle: &Value) -> Result<Option<String>, Disagreement> {
+/// Returns the worker that a bundle is pinned to.
+pub(super) fn bundle_pin(bundle: &Value) -> Result<Option<String>, PinConflict> {
     let workflow = bundle.get("workflow").and_then(Value::as_object);
     let sides = ["sources", "sinks"]
         .into_iter()
@@ -53,68 +54,69 @@ pub(super) fn pin_of(bundle: &Value) -> Result<Option<String>, Disagreement> {
     pin(workflow.into_iter().chain(sides))
 }
 
-/// Says what is wrong with the workers that a bundle names.
+/// Returns an error message if a bundle's pins conflict.
 pub(super) fn pin_problem(bundle: &Value) -> Option<String> {
-    let pinned = pin_of(bundle);
-    pinned.err().map(|disagreement| disagreement.to_string())
+    let pinned = bundle_pin(bundle);
+    pinned.err().map(|conflict| conflict.to_string())
 }
 
-/// Returns the live worker whose hash with the workflow is highest: when one goes, only its workflows move.
+/// Picks a live worker by rendezvous hashing, so that only a departing worker's workflows move.
 fn rendezvous<'a>(workflow: &str, live: &'a [String]) -> Option<&'a str> {
     live.iter()
         .max_by_key(|worker| (hash(workflow, worker), *worker))
         .map(String::as_str)
 }
 
-/// Returns the live worker that a workflow is for.
+/// Returns the live worker that should run a workflow.
 ///
-/// Who has it keeps it until the one whose hash is higher has lived for a while, so that a node that flaps makes no gap
-/// each time that it returns.
-pub(super) fn place<'a>(
+/// The current owner keeps it until the higher-ranked worker has been up for a while, so that a
+/// flapping node does not interrupt the workflow each time it returns.
+pub(super) fn assign<'a>(
     workflow: &str,
     live: &'a [String],
     settled: &HashSet<String>,
-    holder: Option<&'a str>,
+    owner: Option<&'a str>,
 ) -> Option<&'a str> {
     let best = rendezvous(workflow, live)?;
-    let keeps = |holder: &&str| !settled.contains(best) && live.iter().any(|one| one == holder);
-    Some(holder.filter(keeps).unwrap_or(best))
+    let stays = |owner: &&str| !settled.contains(best) && live.iter().any(|one| one == owner);
+    Some(owner.filter(stays).unwrap_or(best))
 }
 
-/// How workers divide workflows that are pinned to none.
+/// How unpinned workflows are distributed across workers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Division {
-    /// By hashing over the workers that live.
+pub(super) enum ShardingStrategy {
+    /// Rendezvous hashing over the live workers.
     Live,
-    /// By number.
-    Static(Share),
+    /// Static sharding by worker index.
+    Static(WorkerShard),
 }
 
-/// A share of the workflows by number: worker `id` of `total` (`--worker-id`, `--total-workers`).
+/// A static shard: worker `id` of `total` (`--worker-id`, `--total-workers`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Share {
+pub(super) struct WorkerShard {
     pub(super) id: u64,
     pub(super) total: u64,
 }
 
-impl Share {
-    /// Returns the share that a workflow falls to.
-    pub(super) fn of(workflow: &str, total: u64) -> Self {
+impl WorkerShard {
+    /// Returns the shard that a workflow belongs to.
+    pub(super) fn for_workflow(workflow: &str, total: u64) -> Self {
         Self {
             id: hash(workflow, "") % total.max(1),
             total,
         }
     }
 
-    /// Returns whether a workflow falls to it.
-    pub(super) fn has(self, workflow: &str) -> bool {
-        self == Self::of(workflow, self.total)
+    /// Returns whether a workflow belongs to this shard.
+    pub(super) fn contains(self, workflow: &str) -> bool {
+        self == Self::for_workflow(workflow, self.total)
     }
 }
 
-/// The same on every node and in every version: nodes must agree.
+/// Hashes a workflow and worker pair. Must be stable across nodes and versions, so that all nodes
+/// agree.
 fn hash(workflow: &str, worker: &str) -> u64 {
-    let mut hasher = Fnv::default();
+    let mut hasher = FnvHasher::default();
     hasher.write(workflow.as_bytes());
     hasher.write(&[0]);
     hasher.write(worker.as_bytes());
@@ -126,15 +128,15 @@ fn hash(workflow: &str, worker: &str) -> u64 {
 }
 
 /// FNV-1a, 64 bits. Source: draft-eastlake-fnv.
-struct Fnv(u64);
+struct FnvHasher(u64);
 
-impl Default for Fnv {
+impl Default for FnvHasher {
     fn default() -> Self {
         Self(0xcbf2_9ce4_8422_2325)
     }
 }
 
-impl Hasher for Fnv {
+impl Hasher for FnvHasher {
     fn write(&mut self, bytes: &[u8]) {
         for byte in bytes {
             self.0 = (self.0 ^ u64::from(*byte)).wrapping_mul(0x0000_0100_0000_01b3);
@@ -155,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_workflows_of_a_worker_that_goes_move() {
+    fn only_workflows_of_departed_worker_move() {
         let (three, two) = (workers(&["a", "b", "c"]), workers(&["a", "c"]));
         let mut moved = 0;
         for number in 0..1000 {
@@ -175,29 +177,29 @@ mod tests {
     }
 
     #[test]
-    fn who_returns_takes_nothing_from_who_lives_until_it_has_settled() {
+    fn returning_worker_takes_over_only_after_settling() {
         let live = workers(&["a", "b", "c"]);
         let best = rendezvous("w", &live).unwrap();
         let other = live.iter().map(String::as_str).find(|one| *one != best);
         let (none, settled) = (HashSet::new(), HashSet::from([best.to_owned()]));
-        assert_eq!(place("w", &live, &none, other), other);
-        assert_eq!(place("w", &live, &settled, other), Some(best));
-        assert_eq!(place("w", &live, &none, None), Some(best));
-        assert_eq!(place("w", &live, &none, Some("gone")), Some(best));
+        assert_eq!(assign("w", &live, &none, other), other);
+        assert_eq!(assign("w", &live, &settled, other), Some(best));
+        assert_eq!(assign("w", &live, &none, None), Some(best));
+        assert_eq!(assign("w", &live, &none, Some("gone")), Some(best));
     }
 
     #[test]
-    fn every_workflow_has_one_of_the_static_workers() {
+    fn every_workflow_belongs_to_one_static_shard() {
         for number in 0..100 {
             let workflow = format!("w{number}");
-            let of = (0..4).filter(|id| Share { id: *id, total: 4 }.has(&workflow));
-            let of = of.count();
-            assert_eq!(of, 1);
+            let owners = (0..4).filter(|id| WorkerShard { id: *id, total: 4 }.contains(&workflow));
+            let owners = owners.count();
+            assert_eq!(owners, 1);
         }
     }
 
     #[test]
-    fn two_pins_are_refused() {
+    fn rejects_conflicting_pins() {
         let document = |worker: &str| Map::from_iter([(PIN.to_owned(), worker.into())]);
         let (a, b, none) = (document("a"), document("b"), Map::new());
         assert_eq!(pin([&a, &none, &a]), Ok(Some("a".to_owned())));

@@ -1,28 +1,28 @@
-//! Buffers that wait on the disks of nodes, as these last reported them.
+//! Backlogs on the nodes' disks, as last reported by each node.
 
 use std::collections::HashSet;
 
-use hermod_api::platform::{Backlog, Error, ErrorKind};
-use hermod_storage::{EntryDraft, Expect, Kind, Transaction};
+use hermod_api::platform::{PlatformError, PlatformErrorKind, StreamBacklog};
+use hermod_storage::{AuditEntryDraft, Kind, ObjectPrecondition, StoreTransaction};
 use serde_json::json;
 
 use super::{
-    core::{Core, hex},
-    error::failed,
-    worker::{ReportedDisk, barred_key},
+    context::{PlatformContext, hex},
+    error::from_registry_error,
+    worker::{ReportedDisk, lost_marker_key},
 };
 
-/// Lists those of all nodes.
-pub(super) async fn all(core: &Core) -> Result<Vec<Backlog>, Error> {
+/// Lists the backlogs of all nodes.
+pub(super) async fn all(core: &PlatformContext) -> Result<Vec<StreamBacklog>, PlatformError> {
     let registry = core.registry();
     let disks = registry
         .all(Kind::Backlog)
         .await
-        .map_err(|error| failed(&error))?;
+        .map_err(|error| from_registry_error(&error))?;
     let barred = registry
         .all(Kind::Barred)
         .await
-        .map_err(|error| failed(&error))?;
+        .map_err(|error| from_registry_error(&error))?;
     let barred: HashSet<_> = barred.into_iter().map(|object| object.key.id).collect();
     let now_ms = core.store().now_ms();
     let mut all = Vec::new();
@@ -33,13 +33,13 @@ pub(super) async fn all(core: &Core) -> Result<Vec<Backlog>, Error> {
         for stream in disk.streams {
             let lease = core.lease(&stream.workflow).await;
             let owner = lease.as_ref().and_then(|lease| lease.live_owner(now_ms));
-            let here = owner.is_some_and(|owner| hex(owner.node) == *object.key.id);
-            let key = barred_key(&stream.workflow, &stream.stream);
-            all.push(Backlog {
+            let is_owner = owner.is_some_and(|owner| hex(owner.node) == *object.key.id);
+            let key = lost_marker_key(&stream.workflow, &stream.stream);
+            all.push(StreamBacklog {
                 node: disk.name.clone(),
                 messages: Some(stream.end.saturating_sub(stream.cursor)),
                 reported_ms: Some(disk.reported_ms),
-                stranded: stream.set_aside || !here,
+                stranded: stream.set_aside || !is_owner,
                 barred: barred.contains(&key.id),
                 workflow: stream.workflow,
                 stream: stream.stream,
@@ -49,36 +49,38 @@ pub(super) async fn all(core: &Core) -> Result<Vec<Backlog>, Error> {
     Ok(all)
 }
 
-/// Says of one that nobody waits for it any more.
+/// Declares an orphaned backlog lost, so that nothing waits for it anymore.
 pub(super) async fn declare_lost(
-    core: &Core,
+    core: &PlatformContext,
     workflow: &str,
     stream: &str,
-    entry: EntryDraft,
-) -> Result<(), Error> {
-    let found = all(core).await?;
-    let found = found
+    entry: AuditEntryDraft,
+) -> Result<(), PlatformError> {
+    let backlogs = all(core).await?;
+    let backlogs = backlogs
         .iter()
         .find(|backlog| backlog.workflow == workflow && backlog.stream == stream);
-    let Some(backlog) = found else {
-        let message = "no node has reported such a stream";
-        return Err(Error::new(ErrorKind::Missing, message));
+    let Some(backlog) = backlogs else {
+        let message = "no node has reported this stream";
+        return Err(PlatformError::new(PlatformErrorKind::Missing, message));
     };
     if !backlog.stranded {
         let message = format!(
-            "the stream is in use on node `{}`: it is not lost",
+            "the stream is not lost: it is in use on node `{}`",
             backlog.node
         );
-        return Err(Error::new(ErrorKind::Conflict, message));
+        return Err(PlatformError::new(PlatformErrorKind::Conflict, message));
     }
-    let key = barred_key(workflow, stream);
+    let key = lost_marker_key(workflow, stream);
     let document = json!({
         "workflow": workflow, "stream": stream, "node": backlog.node,
         "messages": backlog.messages, "barred_ms": core.store().now_ms(),
     });
-    let transaction = Transaction::new()
-        .put(key, Expect::Any, document.to_string())
+    let transaction = StoreTransaction::new()
+        .put(key, ObjectPrecondition::Any, document.to_string())
         .record(entry);
-    let done = core.registry().commit(transaction).await;
-    done.map(drop).map_err(|error| failed(&error))
+    let result = core.registry().commit(transaction).await;
+    result
+        .map(drop)
+        .map_err(|error| from_registry_error(&error))
 }

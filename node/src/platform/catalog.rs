@@ -1,62 +1,64 @@
-//! The connectors of this program, and documents checked against them.
+//! The built-in connectors, and validation of documents against them.
 
 use std::{collections::BTreeSet, sync::OnceLock};
 
-use hermod_api::platform::{Connector, Direction, ProblemAt};
+use hermod_api::platform::{ConnectorDescriptor, ConnectorDirection, DocumentDiagnostic};
 use hermod_connectors::{SINKS, SOURCES};
-use hermod_engine::{Catalog, Checked};
-use hermod_sdk::{Problem, PushProtocol, SourceOpener, Spec};
-use hermod_storage::{Key, registry};
+use hermod_engine::{ConnectorCatalog, ValidatedWorkflow};
+use hermod_sdk::{ConfigProblem, ConnectorSpec, PushProtocol, SourceOpener};
+use hermod_storage::{ObjectKey, registry};
 use serde_json::{Map, Value, json};
 
-/// Stands for a secret that is not opened where a document is only checked: a reference, since nobody judges what is behind one.
+/// Replaces encrypted secrets during validation. It is a reference because the values behind
+/// references are not validated.
 const PLACEHOLDER: &str = "${env:HERMOD_SEALED}";
 
-const CATALOG: Catalog = Catalog {
+const CATALOG: ConnectorCatalog = ConnectorCatalog {
     sources: SOURCES,
     sinks: SINKS,
 };
 
-/// Returns every connector as an API shows it while a member of an earlier version is there: without the keys that new
-/// documents are given, which that one would refuse.
-pub(super) fn plain_connectors() -> &'static [Connector] {
-    static PLAIN: OnceLock<Vec<Connector>> = OnceLock::new();
+/// Returns all connectors as the API lists them while an older member is in the cluster: without
+/// the keys added to new documents, which that member would reject.
+pub(super) fn compatible_connectors() -> &'static [ConnectorDescriptor] {
+    static PLAIN: OnceLock<Vec<ConnectorDescriptor>> = OnceLock::new();
     PLAIN.get_or_init(|| {
         let mut plain = connectors().to_vec();
         for connector in &mut plain {
-            hermod_sdk::give_nothing_new(&mut connector.schema);
+            hermod_sdk::remove_new_defaults(&mut connector.schema);
         }
         plain
     })
 }
 
 /// Returns the schema of a connector's configuration.
-pub(super) fn schema(direction: Direction, kind: &str) -> Option<&'static Value> {
-    let mut known = connectors().iter();
-    let known = known.find(|known| known.direction == direction && known.kind == kind);
-    known.map(|connector| &connector.schema)
+pub(super) fn schema(direction: ConnectorDirection, kind: &str) -> Option<&'static Value> {
+    let mut candidate = connectors().iter();
+    let candidate =
+        candidate.find(|candidate| candidate.direction == direction && candidate.kind == kind);
+    candidate.map(|connector| &connector.schema)
 }
 
 /// Returns every connector, sources first.
-pub(super) fn connectors() -> &'static [Connector] {
-    static ALL: OnceLock<Vec<Connector>> = OnceLock::new();
+pub(super) fn connectors() -> &'static [ConnectorDescriptor] {
+    static ALL: OnceLock<Vec<ConnectorDescriptor>> = OnceLock::new();
     ALL.get_or_init(|| {
         let sources = SOURCES.iter().map(|entry| {
-            let promises = json!({
+            let guarantees = json!({
                 "rereadable": entry.spec.rereadable,
                 "push": entry.push.is_some(),
                 "locality": entry.spec.locality,
                 "verified_with": entry.verified(),
             });
             connector(
-                Direction::Source,
+                ConnectorDirection::Source,
                 &entry.spec,
                 (entry.schema(), entry.example()),
-                promises,
+                guarantees,
             )
         });
         let sinks = SINKS.iter().map(|entry| {
-            let promises = json!({
+            let guarantees = json!({
                 "confirms": entry.spec.confirms,
                 "repeats": entry.spec.repeats,
                 "locality": entry.spec.locality,
@@ -66,10 +68,10 @@ pub(super) fn connectors() -> &'static [Connector] {
                 }),
             });
             connector(
-                Direction::Sink,
+                ConnectorDirection::Sink,
                 &entry.spec,
                 (entry.schema(), entry.example()),
-                promises,
+                guarantees,
             )
         });
         sources.chain(sinks).collect()
@@ -77,12 +79,12 @@ pub(super) fn connectors() -> &'static [Connector] {
 }
 
 fn connector(
-    direction: Direction,
-    spec: &Spec,
+    direction: ConnectorDirection,
+    spec: &ConnectorSpec,
     (schema, example): (Value, Value),
-    promises: Value,
-) -> Connector {
-    Connector {
+    guarantees: Value,
+) -> ConnectorDescriptor {
+    ConnectorDescriptor {
         direction,
         kind: spec.kind.to_owned(),
         title: spec.title.to_owned(),
@@ -93,87 +95,104 @@ fn connector(
             .to_owned(),
         schema,
         example,
-        promises,
+        promises: guarantees,
     }
 }
 
-/// Checks a stored bundle with its secrets open, and turns it into a plan. Unknown keys of steps are ignored.
-pub(super) fn check(bundle: &Value) -> Result<Checked, Vec<ProblemAt>> {
+/// Validates a stored bundle with decrypted secrets, and compiles it to a plan. Unknown keys in
+/// steps are ignored.
+pub(super) fn check(bundle: &Value) -> Result<ValidatedWorkflow, Vec<DocumentDiagnostic>> {
     check_with_unknown_keys(bundle).0
 }
 
-/// The same, and returns the keys that were ignored.
+/// Like [`check`], but also returns the ignored keys.
 pub(super) fn check_with_unknown_keys(
     bundle: &Value,
-) -> (Result<Checked, Vec<ProblemAt>>, Vec<Problem>) {
-    let (checked, unknown_keys) = Checked::ignoring_unknown_keys(bundle, &CATALOG);
-    let checked =
-        checked.map_err(|problems| problems.iter().map(|problem| at(problem, false)).collect());
+) -> (
+    Result<ValidatedWorkflow, Vec<DocumentDiagnostic>>,
+    Vec<ConfigProblem>,
+) {
+    let (checked, unknown_keys) = ValidatedWorkflow::ignoring_unknown_keys(bundle, &CATALOG);
+    let checked = checked.map_err(|problems| {
+        problems
+            .iter()
+            .map(|problem| to_problem_at(problem, false))
+            .collect()
+    });
     (checked, unknown_keys)
 }
 
-/// Reports everything that is wrong with a bundle, or that people should know of it; secrets may be sealed.
-pub(super) fn validate(bundle: &Value) -> Vec<ProblemAt> {
+/// Returns all errors and warnings for a bundle. Secrets may be encrypted.
+pub(super) fn validate(bundle: &Value) -> Vec<DocumentDiagnostic> {
     let mut bundle = bundle.clone();
-    fill_in(&mut bundle);
+    replace_secrets(&mut bundle);
     let (checked, unknown_keys) = check_with_unknown_keys(&bundle);
-    let mut found = match checked {
+    let mut diagnostics = match checked {
         Ok(checked) => {
             let warnings = checked.warnings.iter();
-            let mut found: Vec<ProblemAt> = warnings.map(|warning| at(warning, true)).collect();
-            found.extend(tested(&bundle, &checked));
-            found
+            let mut diagnostics: Vec<DocumentDiagnostic> = warnings
+                .map(|warning| to_problem_at(warning, true))
+                .collect();
+            diagnostics.extend(run_embedded_tests(&bundle, &checked));
+            diagnostics
         }
         Err(problems) => problems,
     };
-    found.extend(unknown_keys.iter().map(|key| at(key, false)));
+    diagnostics.extend(unknown_keys.iter().map(|key| to_problem_at(key, false)));
     if let Some(message) = super::assignment::pin_problem(&bundle) {
-        found.push(ProblemAt {
+        diagnostics.push(DocumentDiagnostic {
             pointer: "/workflow".to_owned(),
             message,
             warning: false,
         });
     }
-    found
+    diagnostics
 }
 
-/// Runs the tests that stand in a workflow. That one fails is only said, unless the workflow wants all to pass.
-fn tested(bundle: &Value, checked: &Checked) -> Vec<ProblemAt> {
+/// Runs a workflow's embedded tests. Failures are warnings, unless the workflow requires its tests
+/// to pass.
+fn run_embedded_tests(bundle: &Value, checked: &ValidatedWorkflow) -> Vec<DocumentDiagnostic> {
     let Some(workflow) = bundle["workflow"].as_object() else {
         return Vec::new();
     };
-    // They may take seconds, and others have to be answered meanwhile.
+    // Tests can take seconds, and must not block other requests.
     match tokio::task::block_in_place(|| hermod_engine::run_tests(workflow, &checked.plan)) {
         Ok(tests) => {
             let problems = tests.problems();
             problems
-                .map(|problem| at(&problem, !tests.must_pass))
+                .map(|problem| to_problem_at(&problem, !tests.must_pass))
                 .collect()
         }
-        Err(problems) => problems.iter().map(|problem| at(problem, false)).collect(),
+        Err(problems) => problems
+            .iter()
+            .map(|problem| to_problem_at(problem, false))
+            .collect(),
     }
 }
 
-/// Checks one source or sink as part of the smallest workflow around it. Whether the sinks are there that it writes through is
-/// looked at where it is saved.
-pub(super) fn validate_connection(direction: Direction, document: &Value) -> Vec<ProblemAt> {
+/// Validates a source or sink by wrapping it in a minimal workflow. The existence of a sink's
+/// member sinks is checked on save.
+pub(super) fn validate_connection(
+    direction: ConnectorDirection,
+    document: &Value,
+) -> Vec<DocumentDiagnostic> {
     let mut document = document.clone();
-    fill_in(&mut document);
-    let members = members_of(direction, &document);
+    replace_secrets(&mut document);
+    let members = member_keys(direction, &document);
     let members: Vec<Value> = members
         .iter()
         .map(|key| json!({"id": &*key.id, "type": "stdout", "config": {}}))
         .collect();
     let (side, pointer) = match direction {
-        Direction::Source => ("sources", "/sources/0"),
-        Direction::Sink => ("sinks", "/sinks/0"),
+        ConnectorDirection::Source => ("sources", "/sources/0"),
+        ConnectorDirection::Sink => ("sinks", "/sinks/0"),
     };
-    let found = validate(&around(side, &document, &members));
-    found
+    let diagnostics = validate(&minimal_bundle(side, &document, &members));
+    diagnostics
         .into_iter()
         .filter_map(|problem| {
             let rest = problem.pointer.strip_prefix(pointer)?.to_owned();
-            Some(ProblemAt {
+            Some(DocumentDiagnostic {
                 pointer: rest,
                 ..problem
             })
@@ -181,16 +200,17 @@ pub(super) fn validate_connection(direction: Direction, document: &Value) -> Vec
         .collect()
 }
 
-/// Returns the sinks that one writes through.
-pub(super) fn members_of(direction: Direction, document: &Value) -> BTreeSet<Key> {
+/// Returns the member sinks that a sink writes through.
+pub(super) fn member_keys(direction: ConnectorDirection, document: &Value) -> BTreeSet<ObjectKey> {
     match document.as_object() {
-        Some(sink) if direction == Direction::Sink => registry::members_of(sink),
+        Some(sink) if direction == ConnectorDirection::Sink => registry::members_of(sink),
         _ => BTreeSet::new(),
     }
 }
 
-/// Makes a workflow of a source or sink and something that fits to it; `members` are the sinks that a sink writes through.
-fn around(side: &str, document: &Value, members: &[Value]) -> Value {
+/// Wraps a source or sink in a minimal workflow with a stub at the other end. `members` are the
+/// sinks that a sink writes through.
+fn minimal_bundle(side: &str, document: &Value, members: &[Value]) -> Value {
     let id = document.get("id").cloned().unwrap_or_else(|| "one".into());
     let other = if side == "sources" {
         json!({"id": "other", "type": "stdout", "config": {}})
@@ -223,23 +243,23 @@ fn around(side: &str, document: &Value, members: &[Value]) -> Value {
     })
 }
 
-/// What came of configuring a source or sink for a test.
-pub(super) enum Probed {
+/// A source or sink configured for a connection test.
+pub(super) enum ProbeTarget {
     Source(SourceOpener),
     Sink(std::sync::Arc<dyn hermod_sdk::SinkFactory>),
 }
 
-/// Configures one source or sink, its secrets open, with the sinks that it writes through.
+/// Configures a source or sink with decrypted secrets, along with its member sinks.
 pub(super) fn configure(
-    direction: Direction,
+    direction: ConnectorDirection,
     document: &Value,
     members: &[Value],
-) -> Result<Probed, String> {
+) -> Result<ProbeTarget, String> {
     let side = match direction {
-        Direction::Source => "sources",
-        Direction::Sink => "sinks",
+        ConnectorDirection::Source => "sources",
+        ConnectorDirection::Sink => "sinks",
     };
-    let checked = check(&around(side, document, members)).map_err(|problems| {
+    let checked = check(&minimal_bundle(side, document, members)).map_err(|problems| {
         let lines: Vec<_> = problems
             .iter()
             .map(|problem| format!("{}: {}", problem.pointer, problem.message))
@@ -248,47 +268,48 @@ pub(super) fn configure(
     })?;
     let plan = checked.plan;
     Ok(match direction {
-        Direction::Source => Probed::Source(plan.source.opener),
-        Direction::Sink => {
+        ConnectorDirection::Source => ProbeTarget::Source(plan.source.opener),
+        ConnectorDirection::Sink => {
             let sink = plan.sinks.into_iter().next();
-            Probed::Sink(sink.ok_or("the sink is not usable")?.factory)
+            ProbeTarget::Sink(sink.ok_or("the sink cannot be configured")?.factory)
         }
     })
 }
 
-/// Returns where a source is pushed to, if it is.
+/// Returns the protocol and path of a push source.
 pub(super) fn push_path(source: &Map<String, Value>) -> Option<(PushProtocol, String)> {
     let kind = source.get("type")?.as_str()?;
     let entry = SOURCES.iter().find(|entry| entry.spec.kind == kind)?;
     // The source is not opened: its path is reserved even if its secret is missing or another key is invalid.
     let protocol = entry.push?;
     let path = source.get("config").and_then(|config| config.get("path"));
-    let default = &schema(Direction::Source, kind)?["properties"]["path"]["default"];
+    let default = &schema(ConnectorDirection::Source, kind)?["properties"]["path"]["default"];
     let path = path.unwrap_or(default).as_str()?;
     Some((protocol, protocol.clean_path(path).to_owned()))
 }
 
-/// Returns the stream that a sink offers to readers, if it does.
+/// Returns the stream that a sink publishes to subscribers, if any.
 pub(super) fn stream(sink: &Map<String, Value>) -> Option<String> {
-    let is_read = sink.get("type")?.as_str()? == "sse";
-    let name = sink.get("config").filter(|_| is_read)?.get("stream")?;
+    let is_sse = sink.get("type")?.as_str()? == "sse";
+    let name = sink.get("config").filter(|_| is_sse)?.get("stream")?;
     name.as_str().map(str::to_owned)
 }
 
-/// Gives a source or sink the keys that new ones have; see [`hermod_sdk::complete_new`].
+/// Adds the default keys for new documents to a source or sink; see
+/// [`hermod_sdk::apply_new_defaults`].
 pub(super) fn complete_new(
-    direction: Direction,
+    direction: ConnectorDirection,
     document: &mut Map<String, Value>,
     before: Option<&Map<String, Value>>,
 ) {
     let kind = document.get("type").and_then(Value::as_str);
     if let Some(schema) = kind.and_then(|kind| schema(direction, kind)) {
-        hermod_sdk::complete_new(document, schema, before);
+        hermod_sdk::apply_new_defaults(document, schema, before);
     }
 }
 
-/// Puts a reference in the place of every secret that is sealed or not shown.
-pub(super) fn fill_in(value: &mut Value) {
+/// Replaces every encrypted or redacted secret with a placeholder reference.
+pub(super) fn replace_secrets(value: &mut Value) {
     match value {
         Value::Object(members) => {
             let hidden = members.len() == 1
@@ -300,16 +321,16 @@ pub(super) fn fill_in(value: &mut Value) {
                 return;
             }
             for member in members.values_mut() {
-                fill_in(member);
+                replace_secrets(member);
             }
         }
-        Value::Array(items) => items.iter_mut().for_each(fill_in),
+        Value::Array(items) => items.iter_mut().for_each(replace_secrets),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
     }
 }
 
-pub(super) fn at(problem: &Problem, warning: bool) -> ProblemAt {
-    ProblemAt {
+pub(super) fn to_problem_at(problem: &ConfigProblem, warning: bool) -> DocumentDiagnostic {
+    DocumentDiagnostic {
         pointer: problem.pointer.clone(),
         message: problem.message.clone(),
         warning,
@@ -321,7 +342,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_example_is_valid_by_itself() {
+    fn every_connector_example_is_valid() {
         for connector in connectors() {
             let document = json!({"id": "x", "type": connector.kind, "config": connector.example});
             let problems: Vec<_> = validate_connection(connector.direction, &document)
@@ -333,9 +354,9 @@ mod tests {
     }
 
     #[test]
-    fn a_problem_of_a_source_points_into_its_document() {
+    fn source_error_points_into_source_document() {
         let document = json!({"id": "x", "type": "file", "config": {"path": 7}});
-        let problems = validate_connection(Direction::Source, &document);
+        let problems = validate_connection(ConnectorDirection::Source, &document);
         assert!(
             problems
                 .iter()
@@ -345,12 +366,12 @@ mod tests {
     }
 
     #[test]
-    fn i10_a_sealed_secret_stands_for_a_text() {
+    fn i10_encrypted_secret_validates_as_string() {
         let source = json!({
             "id": "in", "type": "webhook",
             "config": {"path": "orders", "secret": {"$sealed": "v1:x"}},
         });
-        let problems = validate_connection(Direction::Source, &source);
+        let problems = validate_connection(ConnectorDirection::Source, &source);
         assert!(
             problems.iter().all(|problem| problem.warning),
             "{problems:?}"

@@ -1,84 +1,89 @@
-//! The directory of workflow documents: what in it is valid, and what is said of the rest.
+//! Loads the workflows directory, and reports its invalid documents.
 
 use std::{collections::BTreeMap, convert::Infallible, path::PathBuf};
 
-use hermod_api::Code;
+use hermod_api::ErrorCode;
 use hermod_engine::WorkflowPlan;
 
-use super::{core::Core, identity, provision};
+use super::{context::PlatformContext, identity, provision};
 use crate::{
-    bundle::{self, Checks, Finding, Severity, Valid},
-    config::Config,
-    failure::{Detail, Failure},
-    node::announce,
-    reload::Reloads,
+    bundle::{self, BundleValidationReport, FileFinding, FileFindingSeverity, ValidatedBundle},
+    config::NodeConfig,
+    error::{CommandError, ErrorDetail},
+    node::banner,
+    reload::ReloadReceiver,
 };
 
-/// What a directory says.
+/// The contents of the workflows directory.
 #[derive(Default)]
-pub(super) struct Directory {
-    /// The documents that are valid, with their files.
-    pub(super) documents: Vec<(PathBuf, Valid)>,
-    /// Whether there is a directory and all of it is valid: else nobody knows which workflow a file is of.
-    pub(super) is_whole: bool,
+pub(super) struct WorkflowDirectory {
+    /// The valid documents, with their paths.
+    pub(super) documents: Vec<(PathBuf, ValidatedBundle)>,
+    /// Whether the directory exists and every file is valid. Otherwise, not every file can be
+    /// matched to its workflow.
+    pub(super) is_complete: bool,
 }
 
-impl Directory {
-    /// Reads and checks the documents before anything is opened. What is not valid is named and left out: a mistake in one
-    /// file ends nothing that runs.
+impl WorkflowDirectory {
+    /// Reads and validates the documents before anything is opened. Invalid ones are logged and
+    /// skipped, so that a mistake in one file does not stop running workflows.
     ///
     /// # Errors
-    /// Where the directory cannot be read, and at the first start of a node also where two documents want one path or none is
-    /// valid: there is nothing yet that would go on.
-    pub(super) fn read(config: &Config) -> Result<Self, Failure> {
+    /// Fails if the directory cannot be read. On a node's first start, when nothing is running yet,
+    /// also fails if two documents use the same path or none is valid.
+    pub(super) fn read(config: &NodeConfig) -> Result<Self, CommandError> {
         let Some(directory) = &config.workflows else {
             return Ok(Self::default());
         };
         let files = bundle::files_in(directory).map_err(|error| {
             let message = format!("workflows directory `{}`: {error}", directory.display());
-            Failure::new(Code::Document, message)
+            CommandError::new(ErrorCode::Document, message)
         })?;
         let checks = bundle::check_files(&files);
-        let is_first = !identity::is_known(&config.data_dir);
-        if is_first && !checks.passed() && checks.valid.is_empty() {
-            return Err(failure(&checks.findings));
+        let is_first_start = !identity::exists(&config.data_dir);
+        if is_first_start && !checks.passed() && checks.valid.is_empty() {
+            return Err(validation_error(&checks.findings));
         }
-        checks.findings.iter().for_each(tell);
-        let is_whole = checks.passed();
-        let found = Self {
-            documents: without_twins(checks),
-            is_whole,
+        checks.findings.iter().for_each(log_finding);
+        let is_complete = checks.passed();
+        let loaded = Self {
+            documents: without_duplicates(checks),
+            is_complete,
         };
-        if let Err(taken) = announce::paths_are_unique(&found.plans()) {
-            if is_first {
-                return Err(taken);
+        if let Err(conflict) = banner::ensure_unique_paths(&loaded.plans()) {
+            if is_first_start {
+                return Err(conflict);
             }
-            tracing::error!(code = taken.code.text(), "{}", taken.message);
+            tracing::error!(code = conflict.code.text(), "{}", conflict.message);
         }
         if files.is_empty() {
-            tracing::warn!(directory = %directory.display(), "there is no workflow in the directory");
+            tracing::warn!(directory = %directory.display(), "the workflows directory contains no workflows");
         }
-        Ok(found)
+        Ok(loaded)
     }
 
-    /// Returns what the documents say.
+    /// Returns the plans of the valid documents.
     pub(super) fn plans(&self) -> Vec<&WorkflowPlan> {
         let documents = self.documents.iter();
         documents.map(|(_, valid)| &valid.checked.plan).collect()
     }
 }
 
-/// Brings the directory into the store again at each SIGHUP, by the same rules as at a start. What fails leaves the workflows
-/// as they are.
-pub(super) async fn follow_reloads(core: &Core, mut reloads: Reloads) -> Infallible {
+/// Reloads the directory into the store on every SIGHUP, following the same rules as at startup. A
+/// failed reload leaves the workflows unchanged.
+pub(super) async fn follow_reloads(
+    core: &PlatformContext,
+    mut reloads: ReloadReceiver,
+) -> Infallible {
     loop {
         let config = reloads.next().await;
         if !core.mode.has_worker() || config.workflows.is_none() {
             continue;
         }
         let reloaded = async {
-            let read = tokio::task::spawn_blocking(move || Directory::read(&config)).await;
-            let directory = read.map_err(|error| Failure::new(Code::Document, error))??;
+            let read = tokio::task::spawn_blocking(move || WorkflowDirectory::read(&config)).await;
+            let directory =
+                read.map_err(|error| CommandError::new(ErrorCode::Document, error))??;
             provision::provision(core, &directory).await
         };
         match reloaded.await {
@@ -86,34 +91,36 @@ pub(super) async fn follow_reloads(core: &Core, mut reloads: Reloads) -> Infalli
             Err(failure) => tracing::error!(
                 code = failure.code.text(),
                 error = failure.message,
-                "the workflows directory cannot be reloaded; running workflows are not affected"
+                "cannot reload the workflows directory; running workflows are not affected"
             ),
         }
     }
 }
 
-fn failure(findings: &[Finding]) -> Failure {
-    let errors = findings.iter().filter(|f| f.severity == Severity::Error);
-    let errors = errors.map(Detail::from).collect();
-    Failure::new(Code::Document, Code::Document.title()).with_details(errors)
+fn validation_error(findings: &[FileFinding]) -> CommandError {
+    let errors = findings
+        .iter()
+        .filter(|f| f.severity == FileFindingSeverity::Error);
+    let errors = errors.map(ErrorDetail::from).collect();
+    CommandError::new(ErrorCode::Document, ErrorCode::Document.title()).with_details(errors)
 }
 
-fn tell(finding: &Finding) {
+fn log_finding(finding: &FileFinding) {
     let (file, line, pointer) = (finding.file.display(), finding.line, &finding.pointer);
     match finding.severity {
-        Severity::Error => {
-            let code = Code::Document.text();
+        FileFindingSeverity::Error => {
+            let code = ErrorCode::Document.text();
             tracing::error!(
                 code, %file, line, pointer,
                 "a document is not valid and is left out: {}", finding.message
             );
         }
-        Severity::Warning => tracing::warn!(%file, line, pointer, "{}", finding.message),
+        FileFindingSeverity::Warning => tracing::warn!(%file, line, pointer, "{}", finding.message),
     }
 }
 
-/// Leaves out all documents whose workflow another one has too: nobody can say which is meant.
-fn without_twins(checks: Checks) -> Vec<(PathBuf, Valid)> {
+/// Drops all documents that share a workflow ID, because it is ambiguous which one applies.
+fn without_duplicates(checks: BundleValidationReport) -> Vec<(PathBuf, ValidatedBundle)> {
     let mut counts: BTreeMap<String, usize> = BTreeMap::new();
     for (_, valid) in &checks.valid {
         *counts.entry(valid.checked.plan.id.to_string()).or_default() += 1;

@@ -1,22 +1,22 @@
-//! What the metadata store refuses, in the API's words.
+//! Converts metadata store errors to API errors.
 
-use hermod_api::platform::{Error, ErrorKind};
+use hermod_api::platform::{PlatformError, PlatformErrorKind};
 use hermod_storage::{StoreError, StoreErrorKind, registry};
 
-pub(super) fn store(error: &StoreError) -> Error {
+pub(super) fn from_store_error(error: &StoreError) -> PlatformError {
     let kind = match error.kind() {
-        StoreErrorKind::Invalid => ErrorKind::Conflict,
-        StoreErrorKind::Unknown => ErrorKind::Unknown,
-        _ => ErrorKind::Unavailable,
+        StoreErrorKind::Invalid => PlatformErrorKind::Conflict,
+        StoreErrorKind::Unknown => PlatformErrorKind::Unknown,
+        _ => PlatformErrorKind::Unavailable,
     };
-    let mut answer = Error::new(kind, error.to_string());
-    answer.retry_after = error.retry_after();
-    answer
+    let mut converted = PlatformError::new(kind, error.to_string());
+    converted.retry_after = error.retry_after();
+    converted
 }
 
-pub(super) fn failed(error: &registry::Error) -> Error {
+pub(super) fn from_registry_error(error: &registry::RegistryError) -> PlatformError {
     match error {
-        registry::Error::Store(error) => store(error),
-        other => Error::new(ErrorKind::Unavailable, other.to_string()),
+        registry::RegistryError::Store(error) => from_store_error(error),
+        other => PlatformError::new(PlatformErrorKind::Unavailable, other.to_string()),
     }
 }

@@ -1,33 +1,33 @@
-//! Workflows with a `grpc` source on a node that has no gRPC listener.
+//! Checks for workflows with a `grpc` source on a node that has no gRPC listener.
 
-use hermod_api::platform::ProblemAt;
+use hermod_api::platform::DocumentDiagnostic;
 use serde_json::{Map, Value};
 
-use super::core::Core;
-use crate::node::{GrpcIngress, ServerView};
+use super::context::PlatformContext;
+use crate::node::{GrpcIngress, ServerBackend};
 
-/// Returns why no gRPC client can reach this node.
-fn obstacle(ingress: GrpcIngress) -> Option<String> {
+/// Returns why gRPC clients cannot reach this node, if they cannot.
+fn unreachable_reason(ingress: GrpcIngress) -> Option<String> {
     let cause = match ingress {
-        GrpcIngress::At(_) => return None,
+        GrpcIngress::Listening(_) => return None,
         GrpcIngress::Off => "`grpc_port` is `off`".to_owned(),
-        GrpcIngress::PortTaken(address) => format!("another process listens on {address}"),
+        GrpcIngress::PortTaken(address) => format!("another process is listening on {address}"),
     };
     Some(format!(
         "gRPC clients cannot reach the `grpc` source on this node because {cause}; restart the node with `grpc_port` set to a free port"
     ))
 }
 
-fn position_in(bundle: &Value) -> Option<usize> {
+fn grpc_source_index(bundle: &Value) -> Option<usize> {
     let mut sources = bundle["sources"].as_array()?.iter();
     sources.position(|source| source["type"] == "grpc")
 }
 
-/// Warns the author of a bundle whose source this node cannot offer.
-pub(super) fn warning(server: &ServerView, bundle: &Value) -> Option<ProblemAt> {
-    Some(ProblemAt {
-        pointer: format!("/sources/{}/type", position_in(bundle)?),
-        message: obstacle(server.grpc_ingress())?,
+/// Returns a warning if the bundle has a source that this node cannot serve.
+pub(super) fn warning(server: &ServerBackend, bundle: &Value) -> Option<DocumentDiagnostic> {
+    Some(DocumentDiagnostic {
+        pointer: format!("/sources/{}/type", grpc_source_index(bundle)?),
+        message: unreachable_reason(server.grpc_ingress())?,
         warning: true,
     })
 }
@@ -35,21 +35,22 @@ pub(super) fn warning(server: &ServerView, bundle: &Value) -> Option<ProblemAt> 
 /// Checks a workflow before it starts on this node.
 ///
 /// # Errors
-/// The only node was meant to listen and does not. With other nodes, which forward gRPC calls, or with gRPC turned off on
-/// purpose, where messages come over the REST API, it is a warning.
+/// Fails if this is the only node and it could not bind its gRPC port. Only logs a warning if other
+/// nodes can forward gRPC calls, or if gRPC is deliberately off and messages arrive over the REST
+/// API.
 pub(super) async fn check(
-    core: &Core,
-    server: &ServerView,
+    core: &PlatformContext,
+    server: &ServerBackend,
     id: &str,
     workflow: &Map<String, Value>,
 ) -> Result<(), String> {
     let ingress = server.grpc_ingress();
-    let Some(obstacle) = obstacle(ingress) else {
+    let Some(obstacle) = unreachable_reason(ingress) else {
         return Ok(());
     };
-    // The start reports a bundle that cannot be read.
+    // An unreadable bundle is reported when the workflow starts.
     let bundle = core.registry().bundle_of(workflow).await;
-    if !bundle.is_ok_and(|bundle| position_in(&bundle).is_some()) {
+    if !bundle.is_ok_and(|bundle| grpc_source_index(&bundle).is_some()) {
         return Ok(());
     }
     if ingress != GrpcIngress::Off && server.is_alone().await {

@@ -1,4 +1,4 @@
-//! What this node remembers of its work, and how others are asked for theirs.
+//! Records this node's metrics history and events, and queries those of other nodes.
 
 use std::{
     path::{Path, PathBuf},
@@ -6,11 +6,15 @@ use std::{
     time::Duration,
 };
 
-use hermod_api::platform::{CourseQuery, Error, ErrorKind, EventQuery, History, Timeline};
-use hermod_engine::{State, Workflow};
+use hermod_api::platform::{
+    EventHistoryResponse, EventQuery, MetricsHistoryQuery, MetricsHistoryResponse, PlatformError,
+    PlatformErrorKind,
+};
+use hermod_engine::{Workflow, WorkflowRunState};
 use hermod_history::{
-    Arrival, Book, BookError, Course, Event, Grain, Happened, Recorder, Scope, SinkSight, Trouble,
-    WorkflowSight,
+    HistoryEvent, HistoryEventKind, HistoryRecorder, HistoryScope, HistoryStore, HistoryStoreError,
+    MetricResolution, MetricsTimeSeries, ObservedOutage, SinkCounterSample, WorkflowCounterSample,
+    WorkflowStartRecord,
 };
 use serde::{Deserialize, Serialize};
 use tokio::{
@@ -19,34 +23,36 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::{answerer::Answerer, core::Core, worker};
-use crate::{data_dir::reserve::is_disk_full, dead_letters::json};
+use super::{context::PlatformContext, handler::NodeRequestHandler, worker};
+use crate::{data_dir::reserve::is_disk_full, dead_letters::to_json};
 
-/// Between two looks, each of which is kept, while nothing is the matter.
-const LOOK_EVERY: Duration = Duration::from_secs(5);
+/// Interval between recorded samples while everything is healthy.
+const SAMPLE_INTERVAL: Duration = Duration::from_secs(5);
 
-/// How exactly is told when a node was killed, and when an outage ended on one that runs few workflows: looks at more would cost too much.
-const EXACTLY: Duration = Duration::from_secs(1);
-const FEW: usize = 100;
+/// Precision of the recorded time at which a node was killed, and at which an outage ended. The
+/// latter applies only to nodes with few workflows, because sampling many this often is too
+/// expensive.
+const TICK: Duration = Duration::from_secs(1);
+const FAST_SAMPLING_WORKFLOWS_MAX: usize = 100;
 
-/// Between two times at which old figures are made coarser and the oldest are let go.
-const THIN_EVERY: Duration = Duration::from_mins(1);
+/// Interval between downsampling old metrics and deleting the oldest.
+const COMPACTION_INTERVAL: Duration = Duration::from_mins(1);
 
-/// The file in the data directory.
+/// Name of the database file in the data directory.
 const FILE: &str = "history.db";
 
-/// What a node is asked about its past.
+/// A query for a node's history.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Question {
-    /// Figures over a time.
+pub(super) enum NodeHistoryRequest {
+    /// Metrics over a time range.
     Course {
-        scope: Scope,
+        scope: HistoryScope,
         from_ms: u64,
         until_ms: u64,
-        grain: Grain,
+        grain: MetricResolution,
     },
-    /// What has happened.
+    /// Events in a time range.
     Events {
         workflow: Option<String>,
         from_ms: u64,
@@ -55,113 +61,129 @@ pub(super) enum Question {
     },
 }
 
-/// Keeps the history of this node.
-pub(super) struct Keeper {
+/// Records and serves this node's history.
+pub(super) struct NodeHistoryService {
     path: PathBuf,
-    book: OnceCell<Book>,
-    /// Workflows that have begun since the last look.
-    arrivals: Mutex<Vec<(Arrival, Workflow)>>,
+    store: OnceCell<HistoryStore>,
+    /// Workflows started since the last sample.
+    arrivals: Mutex<Vec<(WorkflowStartRecord, Workflow)>>,
 }
 
-impl Keeper {
+impl NodeHistoryService {
     pub(super) fn new(directory: &Path) -> Self {
         Self {
             path: directory.join(FILE),
-            book: OnceCell::new(),
+            store: OnceCell::new(),
             arrivals: Mutex::default(),
         }
     }
 
-    /// Notes that a workflow has begun here.
-    pub(super) fn arrived(&self, arrival: Arrival, workflow: &Workflow) {
+    /// Records that a workflow has started on this node.
+    pub(super) fn record_start(&self, arrival: WorkflowStartRecord, workflow: &Workflow) {
         let mut arrivals = self.arrivals.lock().unwrap_or_else(PoisonError::into_inner);
         arrivals.push((arrival, workflow.clone()));
     }
 
-    fn new_ones(&self) -> Vec<(Arrival, Workflow)> {
+    fn take_started(&self) -> Vec<(WorkflowStartRecord, Workflow)> {
         let mut arrivals = self.arrivals.lock().unwrap_or_else(PoisonError::into_inner);
         std::mem::take(&mut *arrivals)
     }
 
-    /// Looks at what runs here, and keeps it, until `stop`.
+    /// Samples and records the local workflows until `stop` is cancelled.
     pub(super) async fn run(
         &self,
-        core: Arc<Core>,
-        worker: Option<worker::Handle>,
+        core: Arc<PlatformContext>,
+        worker: Option<worker::WorkerHandle>,
         stop: CancellationToken,
     ) {
-        // Not to be read is no reason not to work.
-        let book = loop {
-            match self.book.get_or_try_init(|| Book::open(&self.path)).await {
-                Ok(book) => break book,
-                // I8: history is kept again once there is disk space.
+        // The node keeps working even if the history database cannot be opened.
+        let store = loop {
+            match self
+                .store
+                .get_or_try_init(|| HistoryStore::open(&self.path))
+                .await
+            {
+                Ok(store) => break store,
+                // I8: recording resumes once there is disk space.
                 Err(_) if self.path.parent().is_some_and(is_disk_full) => {
-                    if stop.run_until_cancelled(sleep(LOOK_EVERY)).await.is_none() {
+                    if stop
+                        .run_until_cancelled(sleep(SAMPLE_INTERVAL))
+                        .await
+                        .is_none()
+                    {
                         return;
                     }
                 }
-                Err(error) => return tracing::error!(%error, "no history is kept"),
+                Err(error) => {
+                    return tracing::error!(%error, "cannot open the history database; history is disabled");
+                }
             }
         };
-        let mut looks = Looks {
-            recorder: Recorder::new(&core.name),
+        let mut sampler = HistorySampler {
+            recorder: HistoryRecorder::new(&core.name),
             running: Vec::new(),
             core,
             worker,
-            fails: false,
+            is_failing: false,
         };
-        looks.begin(book);
-        let (mut looked, mut thinned) = (None, None);
+        sampler.record_startup(store);
+        let (mut last_sample, mut last_compaction) = (None, None);
         loop {
-            let is_over = stop.is_cancelled();
+            let is_stopping = stop.is_cancelled();
             let is_due = |last: Option<Instant>, every| last.is_none_or(|at| at.elapsed() >= every);
-            if is_over || looks.waits_for_an_end() || is_due(looked, LOOK_EVERY) {
-                looked = Some(Instant::now());
-                looks.look(self.new_ones());
-                looks.keep(book).await;
-            } else if let Err(error) = book.lives(looks.core.store().now_ms()).await {
-                // That this could be written says nothing of the rest.
-                looks.told(Err(error));
+            if is_stopping || sampler.needs_fast_sampling() || is_due(last_sample, SAMPLE_INTERVAL)
+            {
+                last_sample = Some(Instant::now());
+                sampler.sample(self.take_started());
+                sampler.flush(store).await;
+            } else if let Err(error) = store.lives(sampler.core.store().now_ms()).await {
+                // Report only errors: a successful heartbeat does not prove that other writes work.
+                sampler.log_outcome(Err(error));
             }
-            if is_over {
+            if is_stopping {
                 break;
             }
-            if is_due(thinned, THIN_EVERY) {
-                thinned = Some(Instant::now());
-                looks.told(book.coarsen().await);
-                looks.told(book.forget(looks.core.store().now_ms()).await);
+            if is_due(last_compaction, COMPACTION_INTERVAL) {
+                last_compaction = Some(Instant::now());
+                sampler.log_outcome(store.coarsen().await);
+                sampler.log_outcome(store.forget(sampler.core.store().now_ms()).await);
             }
-            stop.run_until_cancelled(sleep(EXACTLY)).await;
+            stop.run_until_cancelled(sleep(TICK)).await;
         }
-        looks.told(book.close(looks.core.store().now_ms()).await);
+        sampler.log_outcome(store.close(sampler.core.store().now_ms()).await);
     }
 
-    /// Answers about this node's past; one that keeps none has nothing to tell.
-    pub(super) async fn answer(&self, question: Question) -> Result<serde_json::Value, Error> {
-        let failed = |error: BookError| Error::new(ErrorKind::Unavailable, error.to_string());
-        match question {
-            Question::Course {
+    /// Handles a history query. A node without a history database returns empty results.
+    pub(super) async fn handle(
+        &self,
+        request: NodeHistoryRequest,
+    ) -> Result<serde_json::Value, PlatformError> {
+        let failed = |error: HistoryStoreError| {
+            PlatformError::new(PlatformErrorKind::Unavailable, error.to_string())
+        };
+        match request {
+            NodeHistoryRequest::Course {
                 scope,
                 from_ms,
                 until_ms,
-                grain,
-            } => json(
-                &match self.book.get() {
-                    Some(book) => book.course(&scope, (from_ms, until_ms), grain).await,
-                    None => Ok(Course::empty(from_ms, until_ms, grain)),
+                grain: resolution,
+            } => to_json(
+                &match self.store.get() {
+                    Some(store) => store.course(&scope, (from_ms, until_ms), resolution).await,
+                    None => Ok(MetricsTimeSeries::empty(from_ms, until_ms, resolution)),
                 }
                 .map_err(failed)?,
             ),
-            Question::Events {
+            NodeHistoryRequest::Events {
                 workflow,
                 from_ms,
                 until_ms,
                 limit,
-            } => json(
-                &match self.book.get() {
-                    Some(book) => {
+            } => to_json(
+                &match self.store.get() {
+                    Some(store) => {
                         let times = (from_ms, until_ms);
-                        book.events(workflow.as_deref(), times, limit).await
+                        store.events(workflow.as_deref(), times, limit).await
                     }
                     None => Ok(Vec::new()),
                 }
@@ -171,25 +193,26 @@ impl Keeper {
     }
 }
 
-/// What one look knows of the one before.
-struct Looks {
-    core: Arc<Core>,
-    worker: Option<worker::Handle>,
-    recorder: Recorder,
-    /// Until each was seen after its end.
+/// The state carried from one sample to the next.
+struct HistorySampler {
+    core: Arc<PlatformContext>,
+    worker: Option<worker::WorkerHandle>,
+    recorder: HistoryRecorder,
+    /// Workflows to sample. Each stays until it has been sampled once after ending.
     running: Vec<Workflow>,
-    /// Whether the history could not be kept the last time; that was said.
-    fails: bool,
+    /// Whether the last write failed, which has already been logged.
+    is_failing: bool,
 }
 
-impl Looks {
-    /// Notes how long this node was away.
-    fn begin(&mut self, book: &Book) {
+impl HistorySampler {
+    /// Records the node's start, and how long it was down.
+    fn record_startup(&mut self, store: &HistoryStore) {
         let now_ms = self.core.store().now_ms();
-        let event = match book.before() {
-            None => Event::at(now_ms, Happened::NodeStarted),
+        let event = match store.before() {
+            None => HistoryEvent::at(now_ms, HistoryEventKind::NodeStarted),
             Some((alive_ms, has_stopped)) => {
-                let mut event = Event::since(alive_ms.min(now_ms), Happened::NodeAway);
+                let mut event =
+                    HistoryEvent::since(alive_ms.min(now_ms), HistoryEventKind::NodeAway);
                 event.until_ms = Some(now_ms);
                 event.because(if has_stopped { "stopped" } else { "killed" })
             }
@@ -197,125 +220,146 @@ impl Looks {
         self.recorder.happened(event);
     }
 
-    /// Whether the end of something is to be told as soon as it is there.
-    fn waits_for_an_end(&self) -> bool {
-        self.running.len() <= FEW && self.recorder.waits_for_an_end()
+    /// Returns whether to sample at every tick, to record the end of an outage promptly.
+    fn needs_fast_sampling(&self) -> bool {
+        self.running.len() <= FAST_SAMPLING_WORKFLOWS_MAX && self.recorder.waits_for_an_end()
     }
 
-    fn look(&mut self, arrivals: Vec<(Arrival, Workflow)>) {
+    fn sample(&mut self, arrivals: Vec<(WorkflowStartRecord, Workflow)>) {
         for (arrival, workflow) in arrivals {
             self.recorder.arrived(arrival);
             self.running.push(workflow);
         }
-        // In the order in which they began: of two runs of a workflow the later one counts last.
-        let sights: Vec<_> = self.running.iter().map(|one| self.sight(one)).collect();
+        // In start order, so that the later of two runs of a workflow takes precedence.
+        let samples: Vec<_> = self
+            .running
+            .iter()
+            .map(|one| self.sample_workflow(one))
+            .collect();
         self.running.retain(|workflow| {
             let state = workflow.state();
-            !matches!(state, State::Stopped | State::Completed | State::Failed)
+            !matches!(
+                state,
+                WorkflowRunState::Stopped | WorkflowRunState::Completed | WorkflowRunState::Failed
+            )
         });
-        let failing = self.worker.as_ref().map(worker::Handle::failing);
+        let failing = self.worker.as_ref().map(worker::WorkerHandle::failing);
         let space = self.core.log.space().ok();
         let disk = space.map_or((0, 0), |space| (space.available_bytes, space.total_bytes));
         let now_ms = self.core.store().now_ms();
         let failing = failing.unwrap_or_default();
-        self.recorder.look(now_ms, &sights, &failing, disk);
+        self.recorder.look(now_ms, &samples, &failing, disk);
     }
 
-    fn sight(&self, workflow: &Workflow) -> WorkflowSight {
-        let (shown, metrics) = (workflow.status(), self.core.engine.metrics());
+    fn sample_workflow(&self, workflow: &Workflow) -> WorkflowCounterSample {
+        let (status, metrics) = (workflow.status(), self.core.engine.metrics());
         let totals = workflow.totals(metrics);
-        let sinks = shown.sinks.iter().zip(&totals.sinks);
-        WorkflowSight {
-            id: shown.id.to_string(),
-            source: shown.source.id.to_string(),
-            epoch: shown.epoch,
+        let sinks = status.sinks.iter().zip(&totals.sinks);
+        WorkflowCounterSample {
+            id: status.id.to_string(),
+            source: status.source.id.to_string(),
+            epoch: status.epoch,
             taken: totals.taken,
             dead_letters: totals.dead_letters,
             errors: totals.errors,
             latency: ((totals.latency_seconds * 1e6) as u64, totals.batches),
-            trouble: shown.source.trouble.as_ref().map(trouble),
-            no_room: shown.reason.filter(|_| shown.state == State::Running),
+            trouble: status.source.trouble.as_ref().map(to_history_problem),
+            no_room: status
+                .reason
+                .filter(|_| status.state == WorkflowRunState::Running),
             sinks: sinks
-                .map(|(sink, (delivered, errors))| SinkSight {
+                .map(|(sink, (delivered, errors))| SinkCounterSample {
                     id: sink.id.to_string(),
                     delivered: *delivered,
                     errors: *errors,
                     waiting: sink.backlog,
                     oldest_ms: sink.oldest_ms.map(i64::cast_unsigned),
-                    trouble: sink.trouble.as_ref().map(trouble),
+                    trouble: sink.trouble.as_ref().map(to_history_problem),
                 })
                 .collect(),
         }
     }
 
-    async fn keep(&mut self, book: &Book) {
-        let news = self.recorder.news();
-        let kept = book.keep(self.core.store().now_ms(), &news).await;
-        if kept.is_err() {
-            self.recorder.take_back(news);
+    async fn flush(&mut self, store: &HistoryStore) {
+        let pending = self.recorder.news();
+        let result = store.keep(self.core.store().now_ms(), &pending).await;
+        if result.is_err() {
+            self.recorder.take_back(pending);
         }
-        self.told(kept);
+        self.log_outcome(result);
     }
 
-    /// Says once that the history cannot be kept, and once that it can again.
-    fn told(&mut self, kept: Result<(), BookError>) {
-        let fails = kept.is_err();
-        match kept {
-            Err(error) if !self.fails => {
-                tracing::warn!(%error, "what happens is not kept for now; trying again");
+    /// Logs once when writes start failing, and once when they recover.
+    fn log_outcome(&mut self, result: Result<(), HistoryStoreError>) {
+        let is_failing = result.is_err();
+        match result {
+            Err(error) if !self.is_failing => {
+                tracing::warn!(%error, "cannot record history; retrying");
             }
-            Ok(()) if self.fails => tracing::info!("what happens is kept again"),
+            Ok(()) if self.is_failing => tracing::info!("history recording resumed"),
             _ => {}
         }
-        self.fails = fails;
+        self.is_failing = is_failing;
     }
 }
 
-fn trouble(trouble: &hermod_engine::Trouble) -> Trouble {
-    Trouble {
-        since_ms: trouble.since_ms.cast_unsigned(),
-        reason: trouble.reason.clone(),
-        failures: trouble.failures,
+fn to_history_problem(problem: &hermod_engine::OngoingError) -> ObservedOutage {
+    ObservedOutage {
+        since_ms: problem.since_ms.cast_unsigned(),
+        reason: problem.reason.clone(),
+        failures: problem.failures,
     }
 }
 
-/// Returns the figures of all nodes.
-pub(super) async fn course(answerer: &Answerer, query: &CourseQuery) -> Result<History, Error> {
+/// Returns the metrics history, merged across all nodes.
+pub(super) async fn metrics(
+    handler: &NodeRequestHandler,
+    query: &MetricsHistoryQuery,
+) -> Result<MetricsHistoryResponse, PlatformError> {
     let (from_ms, until_ms) = (query.from_ms, query.until_ms);
-    let grain = Grain::of(from_ms, until_ms, answerer.core.store().now_ms());
-    let question = Question::Course {
+    let resolution = MetricResolution::of(from_ms, until_ms, handler.core.store().now_ms());
+    let request = NodeHistoryRequest::Course {
         scope: query.scope.clone(),
         from_ms,
         until_ms,
-        grain,
+        grain: resolution,
     };
     let node = query.node.as_deref();
-    let work = super::question::Work::History(question);
-    let (answers, nodes) = answerer.everywhere::<Course>(node, work).await?;
-    let mut course = Course::empty(from_ms, until_ms, grain);
-    for (_, part) in answers {
-        course.add(&part, &query.scope);
+    let work = super::rpc::NodeRuntimeRequest::History(request);
+    let (responses, nodes) = handler.broadcast::<MetricsTimeSeries>(node, work).await?;
+    let mut series = MetricsTimeSeries::empty(from_ms, until_ms, resolution);
+    for (_, part) in responses {
+        series.add(&part, &query.scope);
     }
-    Ok(History { course, nodes })
+    Ok(MetricsHistoryResponse {
+        course: series,
+        nodes,
+    })
 }
 
-/// Returns what all nodes have seen.
-pub(super) async fn events(answerer: &Answerer, query: &EventQuery) -> Result<Timeline, Error> {
-    let question = Question::Events {
+/// Returns the events of all nodes.
+pub(super) async fn events(
+    handler: &NodeRequestHandler,
+    query: &EventQuery,
+) -> Result<EventHistoryResponse, PlatformError> {
+    let request = NodeHistoryRequest::Events {
         workflow: query.workflow.clone(),
         from_ms: query.from_ms,
         until_ms: query.until_ms,
         limit: query.limit,
     };
-    let work = super::question::Work::History(question);
-    let (answers, nodes) = answerer.everywhere::<Vec<Event>>(None, work).await?;
-    let data = answers.into_iter().flat_map(|(_, events)| events).collect();
-    Ok(Timeline { data, nodes })
+    let work = super::rpc::NodeRuntimeRequest::History(request);
+    let (responses, nodes) = handler.broadcast::<Vec<HistoryEvent>>(None, work).await?;
+    let data = responses
+        .into_iter()
+        .flat_map(|(_, events)| events)
+        .collect();
+    Ok(EventHistoryResponse { data, nodes })
 }
 
-/// Returns the name of the node that had a workflow before.
-pub(super) async fn name_of(core: &Core, node: u64) -> String {
-    let id = super::core::hex(node);
+/// Returns the name of a node, such as a workflow's previous owner, given its ID.
+pub(super) async fn node_name(core: &PlatformContext, node: u64) -> String {
+    let id = super::context::hex(node);
     let workers = core.registry().workers().await.unwrap_or_default();
     let found = workers
         .into_iter()

@@ -1,12 +1,13 @@
-//! Jobs: work on many dead letters that goes on after it was asked for, in pieces, on the nodes that hold them.
+//! Background jobs that process many dead letters, slice by slice, on the nodes that hold them.
 //!
-//! One node *sees to* a job: it asks each node in turn for the next piece, keeps the pace, and writes into the store how
-//! far it is. Each node does its pieces itself, since a letter is marked in the same write that puts it back (I3). A job
-//! whose node ends is not taken up by another: it says what is done, and a new one does the rest.
+//! One node *coordinates* a job: it requests the next slice from each node in turn, enforces the
+//! rate limit, and saves progress to the store. Each node processes its own slices, because a dead
+//! letter is closed in the same write that replays it (I3). Jobs do not fail over: if the
+//! coordinator stops, the job reports what was done, and a new job can do the rest.
 
-mod run;
-mod step;
-mod way;
+mod coordinator;
+mod cursor;
+mod executor;
 
 use std::{
     collections::HashMap,
@@ -14,114 +15,129 @@ use std::{
     time::Duration,
 };
 
-use hermod_api::platform::{self, Error, ErrorKind, JobMore, JobState, extended::Job};
-use hermod_storage::{EntryDraft, Kind, registry::Audit};
+use hermod_api::platform::{
+    self, DeadLetterJobOptions, JobState, PlatformError, PlatformErrorKind,
+    extended::ExtendedDeadLetterJob,
+};
+use hermod_storage::{AuditEntryDraft, Kind, registry::AuditAction};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
-use super::{core::Core, peers, question};
-use crate::dead_letters::{Piece, json};
-use run::Run;
-use step::{Step, Steps};
+use super::{context::PlatformContext, peers, rpc};
+use crate::dead_letters::{SliceOutcome, to_json};
+use coordinator::JobCoordinator;
+use executor::{JobSliceRequest, SliceExecutor};
 
-/// Jobs that one node sees to at a time (I9).
+/// Maximum number of jobs that one node coordinates at a time (I9).
 const JOBS_MAX: usize = 16;
 
-/// How long a request to cancel waits for the job's last word.
+/// How long a cancel request waits for the job to record its final state.
 const CANCEL_TIMEOUT: Duration = Duration::from_secs(4);
 
-/// What a node is asked about jobs.
+/// A job request to a node.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(super) enum Question {
-    /// Do a piece of one, or say how it went.
-    Step(Box<Step>),
-    /// The same where more is said of the job. Whoever does not know what that is must not do the piece without it.
-    StepWith { step: Box<Step>, more: JobMore },
-    /// End one that this node sees to.
+pub(super) enum NodeJobRequest {
+    /// Processes a slice, or returns its outcome.
+    Step(Box<JobSliceRequest>),
+    /// Like `JobSliceRequest`, with extended job options. A separate variant, so that older nodes
+    /// reject the slice instead of ignoring the options.
+    StepWith {
+        step: Box<JobSliceRequest>,
+        more: DeadLetterJobOptions,
+    },
+    /// Cancels a job that this node coordinates.
     Cancel { job: String },
 }
 
-/// A job that this node sees to.
+/// Handle to a job that this node coordinates.
 #[derive(Clone, Default)]
-struct Begun {
+struct JobHandle {
     cancel: CancellationToken,
-    /// It has said its last word.
-    over: CancellationToken,
+    /// Cancelled once the job has recorded its final state.
+    finished: CancellationToken,
 }
 
-/// The jobs of this node: those that it sees to, and pieces of those of others.
-pub(super) struct Jobs {
-    core: Arc<Core>,
-    steps: Steps,
-    begun: Mutex<HashMap<String, Begun>>,
+/// Runs the jobs that this node coordinates, and slices of jobs coordinated elsewhere.
+pub(super) struct JobService {
+    core: Arc<PlatformContext>,
+    slices: SliceExecutor,
+    active: Mutex<HashMap<String, JobHandle>>,
 }
 
-impl Jobs {
-    pub(super) fn new(core: Arc<Core>) -> Arc<Self> {
+impl JobService {
+    pub(super) fn new(core: Arc<PlatformContext>) -> Arc<Self> {
         Arc::new(Self {
-            steps: Steps::new(core.clone()),
+            slices: SliceExecutor::new(core.clone()),
             core,
-            begun: Mutex::default(),
+            active: Mutex::default(),
         })
     }
 
-    /// Answers a question about jobs.
-    pub(super) async fn answer(&self, question: Question) -> Result<Value, Error> {
-        match question {
-            Question::Step(step) => json(&self.steps.take((*step, JobMore::default())).await?),
-            Question::StepWith { step, more } => json(&self.steps.take((*step, more)).await?),
-            Question::Cancel { job } => {
+    /// Handles a job request.
+    pub(super) async fn handle(&self, request: NodeJobRequest) -> Result<Value, PlatformError> {
+        match request {
+            NodeJobRequest::Step(step) => to_json(
+                &self
+                    .slices
+                    .execute((*step, DeadLetterJobOptions::default()))
+                    .await?,
+            ),
+            NodeJobRequest::StepWith { step, more } => {
+                to_json(&self.slices.execute((*step, more)).await?)
+            }
+            NodeJobRequest::Cancel { job } => {
                 self.cancel(&job).await;
                 Ok(Value::Null)
             }
         }
     }
 
-    /// Keeps a new job in the store and begins it.
-    pub(super) async fn begin(
+    /// Saves a new job to the store and starts it.
+    pub(super) async fn start(
         self: &Arc<Self>,
-        job: &platform::Job,
-        more: &JobMore,
-        entry: EntryDraft,
-    ) -> Result<(), Error> {
+        job: &platform::DeadLetterJob,
+        more: &DeadLetterJobOptions,
+        entry: AuditEntryDraft,
+    ) -> Result<(), PlatformError> {
         let nodes = self.nodes(job.which.node.as_deref()).await?;
-        let begun = Begun::default();
+        let handle = JobHandle::default();
         {
             let mut all = self.lock();
             if all.len() >= JOBS_MAX {
-                let message = format!("this node sees to {JOBS_MAX} jobs already; wait for one");
-                return Err(Error::new(ErrorKind::Conflict, message));
+                let message =
+                    format!("this node is already running {JOBS_MAX} jobs; wait for one to finish");
+                return Err(PlatformError::new(PlatformErrorKind::Conflict, message));
             }
-            all.insert(job.id.clone(), begun.clone());
+            all.insert(job.id.clone(), handle.clone());
         }
         let record = job.record();
-        let kept = self.core.registry().add_job(&job.id, &record, entry);
-        if let Err(error) = kept.await {
+        let saved = self.core.registry().add_job(&job.id, &record, entry);
+        if let Err(error) = saved.await {
             self.lock().remove(&job.id);
-            return Err(super::error::failed(&error));
+            return Err(super::error::from_registry_error(&error));
         }
         let (jobs, run) = (
             self.clone(),
-            Run::new(
+            JobCoordinator::new(
                 self.clone(),
                 (job.clone().into(), more.clone()),
                 nodes,
-                &begun,
+                &handle,
             ),
         );
         self.core.tasks.spawn("job", async move {
             let id = run.id().to_owned();
-            run.see_through().await;
+            run.run().await;
             jobs.lock().remove(&id);
-            begun.over.cancel();
+            handle.finished.cancel();
         });
         Ok(())
     }
 
-    /// Returns the names of the nodes that are to be asked, in the order of their names.
-    async fn nodes(&self, only: Option<&str>) -> Result<Vec<String>, Error> {
+    /// Returns the sorted names of the nodes that a job covers.
+    async fn nodes(&self, only: Option<&str>) -> Result<Vec<String>, PlatformError> {
         let peers = peers::all(&self.core).await.into_iter();
         let mut names: Vec<_> = peers.map(|peer| peer.name).collect();
         names.push(self.core.name.clone());
@@ -129,56 +145,57 @@ impl Jobs {
         names.sort();
         match only {
             Some(only) if names.is_empty() => {
-                let message = format!("there is no node `{only}`");
-                Err(Error::new(ErrorKind::Missing, message))
+                let message = format!("node `{only}` does not exist");
+                Err(PlatformError::new(PlatformErrorKind::Missing, message))
             }
             _ => Ok(names),
         }
     }
 
-    /// Asks a node for a piece; `None` while it lasts.
-    async fn ask(
+    /// Requests a slice from a node. Returns `None` while it is still in progress.
+    async fn request_slice(
         &self,
         node: &str,
-        (step, more): (&Step, &JobMore),
-    ) -> Result<Option<Piece>, Error> {
+        (step, more): (&JobSliceRequest, &DeadLetterJobOptions),
+    ) -> Result<Option<SliceOutcome>, PlatformError> {
         if node == self.core.name {
-            return self.steps.take((step.clone(), more.clone())).await;
+            return self.slices.execute((step.clone(), more.clone())).await;
         }
         let peers = peers::all(&self.core).await;
         let Some(peer) = peers.iter().find(|peer| peer.name == node) else {
-            let message = format!("node `{node}` is not there any more");
-            return Err(Error::new(ErrorKind::Unavailable, message));
+            let message = format!("node `{node}` is no longer in the cluster");
+            return Err(PlatformError::new(PlatformErrorKind::Unavailable, message));
         };
         let step = Box::new(step.clone());
-        let question = if *more == JobMore::default() {
-            Question::Step(step)
+        let request = if *more == DeadLetterJobOptions::default() {
+            NodeJobRequest::Step(step)
         } else {
             let more = more.clone();
-            Question::StepWith { step, more }
+            NodeJobRequest::StepWith { step, more }
         };
-        let question = question::Work::Job(question);
-        question::ask(&self.core, peer, question).await
+        let request = rpc::NodeRuntimeRequest::Job(request);
+        rpc::call_peer(&self.core, peer, request).await
     }
 
     async fn cancel(&self, job: &str) {
-        let Some(begun) = self.lock().get(job).cloned() else {
+        let Some(handle) = self.lock().get(job).cloned() else {
             return;
         };
-        begun.cancel.cancel();
-        // A piece that waits for a sink may take longer; the job says so at its end.
-        drop(tokio::time::timeout(CANCEL_TIMEOUT, begun.over.cancelled()).await);
+        handle.cancel.cancel();
+        // A slice that is waiting for a sink may take longer; the job's final message reports that.
+        drop(tokio::time::timeout(CANCEL_TIMEOUT, handle.finished.cancelled()).await);
     }
 
-    /// Says of the jobs that this node saw to before it ended that they were interrupted.
-    pub(super) async fn tidy(&self) {
+    /// Marks the jobs that this node was coordinating before it restarted as interrupted.
+    pub(super) async fn mark_interrupted(&self) {
         let registry = self.core.registry();
         let objects = match registry.all(Kind::Job).await {
             Ok(objects) => objects,
-            Err(error) => return tracing::warn!(%error, "jobs of before cannot be read"),
+            Err(error) => return tracing::warn!(%error, "cannot read jobs from the previous run"),
         };
         for object in objects {
-            let Ok(mut job) = serde_json::from_slice::<Job>(&object.document) else {
+            let Ok(mut job) = serde_json::from_slice::<ExtendedDeadLetterJob>(&object.document)
+            else {
                 continue;
             };
             let is_ours = job.node == self.core.name && job.state == JobState::Running;
@@ -187,26 +204,29 @@ impl Jobs {
             }
             job.state = JobState::Interrupted;
             job.ended_ms = Some(object.changed_ms);
-            job.message = Some("the node has ended; more may be done than is counted".to_owned());
+            job.message = Some(
+                "the node stopped; more dead letters may have been processed than the counts show"
+                    .to_owned(),
+            );
             let saved = registry
-                .save_job(&job.id, &job, Some(last_word(&job)))
+                .save_job(&job.id, &job, Some(final_audit_entry(&job)))
                 .await;
             if let Err(error) = saved {
-                tracing::warn!(job = job.id, %error, "an interrupted job was not closed");
+                tracing::warn!(job = job.id, %error, "cannot mark job as interrupted");
             }
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, HashMap<String, Begun>> {
-        self.begun.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, HashMap<String, JobHandle>> {
+        self.active.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// What the journal says at the end of a job: who, which, and how many.
-fn last_word(job: &Job) -> EntryDraft {
-    let audit = Audit {
+/// Returns the audit entry for the end of a job: the user, the job and its counts.
+fn final_audit_entry(job: &ExtendedDeadLetterJob) -> AuditEntryDraft {
+    let audit = AuditAction {
         user: job.by.as_str().into(),
-        ..Audit::of_node("dead_letter.job_end")
+        ..AuditAction::of_node("dead_letter.job_end")
     };
     let audit = audit
         .with("job", job.id.as_str())

@@ -1,7 +1,9 @@
-//! The leases that this process holds: taken, renewed in time, and given up before they can end (I5).
+//! The leases held by this process: acquired, renewed in time, and abandoned before they can expire
+//! (I5).
 //!
-//! An owner counts from before it asked, by a clock that runs on while the machine is suspended. A lease that is not
-//! renewed until `TTL - max(1 s, TTL / 10)` is lost: whoever works under it is told, and stops.
+//! The owner measures a lease from just before it sent the request, on a clock that keeps running
+//! while the machine is suspended. A lease that is not renewed within `TTL - max(1 s, TTL / 10)` is
+//! lost, and the work that depends on it is cancelled.
 
 use std::{
     collections::HashMap,
@@ -13,70 +15,71 @@ use std::{
 };
 
 use hermod_storage::{
-    Answer, Grant, Operation, Owner, Refusal, Store, StoreError, StoreErrorKind,
-    registry::workflow_of,
+    LeaseGrant, LeaseOwner, OperationOutcome, OperationRejection, Store, StoreError,
+    StoreErrorKind, StoreOperation, registry::workflow_id_from_lease,
 };
 use prometheus::{IntCounterVec, IntGaugeVec, Opts, Registry};
 use tokio_util::sync::CancellationToken;
 
-/// How often is looked whether one is to be renewed.
+/// Interval between checks for leases that are due for renewal.
 const RENEW_TICK: Duration = Duration::from_millis(250);
 
-/// How often is looked whether one is lost. This needs nothing but the clock.
+/// Interval between checks for expired leases. The check depends only on the clock.
 const WATCH_TICK: Duration = Duration::from_millis(100);
 
-/// The leases of this process.
-pub(super) struct Leases {
+/// The leases held by this process.
+pub(super) struct LeaseKeeper {
     store: Arc<dyn Store>,
-    owner: Owner,
+    owner: LeaseOwner,
     ttl: Duration,
     worker: String,
-    metrics: Metrics,
-    held: Mutex<HashMap<String, Held>>,
-    /// Whether one was given up because the store did not answer, and it has not answered since.
+    metrics: LeaseMetrics,
+    held: Mutex<HashMap<String, HeldLease>>,
+    /// Whether a lease was abandoned because the store did not respond, and it has not responded
+    /// since.
     given_up: AtomicBool,
 }
 
-struct Held {
+struct HeldLease {
     epoch: u64,
-    /// The first epoch of this node's unbroken tenure.
+    /// The first epoch of this node's uninterrupted ownership.
     since: u64,
-    /// When the last request that was granted was made, by [`boot_time`].
-    asked: Duration,
+    /// When the last successful request was sent, according to [`boot_time`].
+    requested_at: Duration,
     lost: CancellationToken,
 }
 
-/// A lease that was taken.
+/// A newly acquired lease.
 #[derive(Clone, Debug)]
-pub(super) struct Taken {
-    pub(super) grant: Grant,
-    /// Cancelled when the lease is not held any more.
+pub(super) struct AcquiredLease {
+    pub(super) grant: LeaseGrant,
+    /// Cancelled when the lease is no longer held.
     pub(super) lost: CancellationToken,
 }
 
-/// Figures of the leases, under the names that users of the Go Hermod know.
-struct Metrics {
+/// Lease metrics, under the same names as in the Go version of Hermod.
+struct LeaseMetrics {
     acquired: IntCounterVec,
     stolen: IntCounterVec,
     renew_errors: IntCounterVec,
     owned: IntGaugeVec,
 }
 
-impl Metrics {
+impl LeaseMetrics {
     fn register(registry: &Registry, worker: &str) -> prometheus::Result<Self> {
         let counter =
             |name: &str, help: &str| IntCounterVec::new(Opts::new(name, help), &["worker_id"]);
         let metrics = Self {
-            acquired: counter("hermod_lease_acquire_total", "Leases that were taken")?,
+            acquired: counter("hermod_lease_acquire_total", "Leases acquired")?,
             stolen: counter(
                 "hermod_lease_steal_total",
-                "Leases that were taken after another node had let them run out",
+                "Leases acquired after they expired on another node",
             )?,
-            renew_errors: counter("hermod_lease_renew_errors_total", "Renewals that failed")?,
+            renew_errors: counter("hermod_lease_renew_errors_total", "Failed lease renewals")?,
             owned: IntGaugeVec::new(
                 Opts::new(
                     "hermod_worker_leases_owned_total",
-                    "Leases that this worker holds",
+                    "Leases held by this worker",
                 ),
                 &["worker_id"],
             )?,
@@ -91,10 +94,10 @@ impl Metrics {
     }
 }
 
-impl Leases {
+impl LeaseKeeper {
     pub(super) fn new(
         store: Arc<dyn Store>,
-        owner: Owner,
+        owner: LeaseOwner,
         ttl: Duration,
         worker: &str,
         registry: &Registry,
@@ -104,32 +107,33 @@ impl Leases {
             owner,
             ttl,
             worker: worker.to_owned(),
-            metrics: Metrics::register(registry, worker)?,
+            metrics: LeaseMetrics::register(registry, worker)?,
             held: Mutex::default(),
             given_up: AtomicBool::new(false),
         })
     }
 
-    /// Takes a lease; `None` where another node holds it.
-    pub(super) async fn take(&self, name: &str) -> Result<Option<Taken>, StoreError> {
-        let asked = boot_time();
-        let acquire = Operation::Acquire {
+    /// Acquires a lease. Returns `None` if another node holds it.
+    pub(super) async fn acquire(&self, name: &str) -> Result<Option<AcquiredLease>, StoreError> {
+        let requested_at = boot_time();
+        let acquire = StoreOperation::Acquire {
             lease: name.into(),
             owner: self.owner.clone(),
             ttl_ms: self.ttl.as_millis() as u64,
         };
-        let answers = self.store.submit(vec![acquire]).await?;
+        let results = self.store.submit(vec![acquire]).await?;
         self.given_up.store(false, Ordering::Relaxed);
-        let grant = match answers.into_iter().next() {
-            Some(Answer::Granted(grant)) => grant,
-            Some(Answer::Refused(Refusal::Held(_))) => return Ok(None),
-            // No room for more leases, or a name that breaks a limit: waiting mends neither.
-            Some(Answer::Refused(refusal)) => {
-                let message = format!("lease `{name}`: {refusal}");
+        let grant = match results.into_iter().next() {
+            Some(OperationOutcome::Granted(grant)) => grant,
+            Some(OperationOutcome::Refused(OperationRejection::Held(_))) => return Ok(None),
+            // The lease limit is reached or the name is invalid; retrying fixes neither.
+            Some(OperationOutcome::Refused(rejection)) => {
+                let message = format!("lease `{name}`: {rejection}");
                 return Err(StoreError::new(StoreErrorKind::Invalid, message));
             }
             other => {
-                let message = format!("lease `{name}`: the store has answered {other:?}");
+                let message =
+                    format!("lease `{name}`: unexpected response from the store: {other:?}");
                 return Err(StoreError::new(StoreErrorKind::Unknown, message));
             }
         };
@@ -139,28 +143,28 @@ impl Leases {
             self.metrics.stolen.with_label_values(&worker).inc();
         }
         let lost = CancellationToken::new();
-        let held = Held {
+        let held = HeldLease {
             epoch: grant.epoch,
             since: grant.since,
-            asked,
+            requested_at,
             lost: lost.clone(),
         };
-        if let Some(before) = self.lock().insert(name.to_owned(), held) {
-            // Whoever worked under the older epoch must not go on.
-            before.lost.cancel();
+        if let Some(previous) = self.lock().insert(name.to_owned(), held) {
+            // Work under the previous epoch must stop.
+            previous.lost.cancel();
         }
-        self.count();
-        Ok(Some(Taken { grant, lost }))
+        self.update_gauge();
+        Ok(Some(AcquiredLease { grant, lost }))
     }
 
-    /// Gives a lease back. It is this process's no more, also where the store does not answer.
+    /// Releases a lease. This process stops holding it even if the store does not respond.
     pub(super) async fn release(&self, name: &str) {
         let Some(held) = self.lock().remove(name) else {
             return;
         };
         held.lost.cancel();
-        self.count();
-        let release = Operation::Release {
+        self.update_gauge();
+        let release = StoreOperation::Release {
             lease: name.into(),
             owner: self.owner.clone(),
             epoch: held.epoch,
@@ -169,98 +173,105 @@ impl Leases {
         match tokio::time::timeout(limit, self.store.submit(vec![release])).await {
             Ok(Ok(_)) => {}
             Ok(Err(error)) => {
-                tracing::warn!(lease = name, %error, "a lease was not given back; it runs out");
+                tracing::warn!(lease = name, %error, "cannot release lease; it will expire");
             }
-            Err(_) => tracing::warn!(
-                lease = name,
-                "the store has not taken a lease back in time; it runs out"
-            ),
+            Err(_) => tracing::warn!(lease = name, "timed out releasing lease; it will expire"),
         }
     }
 
-    /// Returns whether a lease is held, and was without a break under an epoch (I5).
+    /// Returns whether a lease is held, and has been held without interruption since `epoch` (I5).
     pub(super) fn covers(&self, name: &str, epoch: u64) -> bool {
         let held = self.lock();
         held.get(name)
             .is_some_and(|held| (held.since..=held.epoch).contains(&epoch))
     }
 
-    /// Returns how many are held, and whether all were renewed in time, those that were given up for it included.
+    /// Returns the number of leases held, and whether all were renewed in time. An abandoned lease
+    /// counts as not renewed.
     pub(super) fn state(&self) -> (usize, bool) {
         let now = boot_time();
         let held = self.lock();
-        let late = |lease: &Held| now.saturating_sub(lease.asked) > self.ttl * 3 / 4;
+        let is_late = |lease: &HeldLease| now.saturating_sub(lease.requested_at) > self.ttl * 3 / 4;
         let given_up = self.given_up.load(Ordering::Relaxed);
-        (count(&held), !given_up && !held.values().any(late))
+        (
+            count_workflow_leases(&held),
+            !given_up && !held.values().any(is_late),
+        )
     }
 
-    /// Renews what is due, until `stop`.
+    /// Renews leases as they come due, until `stop` is cancelled.
     pub(super) async fn renew(self: Arc<Self>, stop: CancellationToken) {
         loop {
             tokio::select! {
                 () = stop.cancelled() => return,
                 () = tokio::time::sleep(RENEW_TICK) => {}
             }
-            let asked = boot_time();
+            let requested_at = boot_time();
             let due: Vec<(String, u64)> = self
                 .lock()
                 .iter()
-                .filter(|(_, held)| asked.saturating_sub(held.asked) + RENEW_TICK >= self.ttl / 2)
+                .filter(|(_, held)| {
+                    requested_at.saturating_sub(held.requested_at) + RENEW_TICK >= self.ttl / 2
+                })
                 .map(|(name, held)| (name.clone(), held.epoch))
                 .collect();
             if due.is_empty() && self.given_up.load(Ordering::Relaxed) {
-                self.ask().await;
+                self.probe_store().await;
             }
-            for part in due.chunks(RENEWALS_MAX) {
-                self.renew_some(part, asked).await;
+            for chunk in due.chunks(RENEWALS_MAX) {
+                self.renew_batch(chunk, requested_at).await;
             }
         }
     }
 
-    /// Finds out whether the store answers again: nobody may want a lease here any more that would tell.
-    async fn ask(&self) {
-        // It refuses this, for no lease has the epoch 0, and a refusal is an answer.
-        let release = Operation::Release {
+    /// Checks whether the store is responding again, since there may be no further lease request
+    /// that would show it.
+    async fn probe_store(&self) {
+        // The store rejects this because no lease has epoch 0, but a rejection is still a response.
+        let release = StoreOperation::Release {
             lease: "answer".into(),
             owner: self.owner.clone(),
             epoch: 0,
         };
-        let asked = self.store.submit(vec![release]);
-        if let Ok(Ok(_)) = tokio::time::timeout(self.ttl / 5, asked).await {
+        let requested_at = self.store.submit(vec![release]);
+        if let Ok(Ok(_)) = tokio::time::timeout(self.ttl / 5, requested_at).await {
             self.given_up.store(false, Ordering::Relaxed);
         }
     }
 
-    async fn renew_some(&self, due: &[(String, u64)], asked: Duration) {
-        let operations = due.iter().map(|(name, epoch)| Operation::Renew {
+    async fn renew_batch(&self, due: &[(String, u64)], requested_at: Duration) {
+        let operations = due.iter().map(|(name, epoch)| StoreOperation::Renew {
             lease: name.as_str().into(),
             owner: self.owner.clone(),
             epoch: *epoch,
             ttl_ms: self.ttl.as_millis() as u64,
         });
         let submitted = self.store.submit(operations.collect());
-        // I5: every call has a time limit, and there are several within the lease's life.
-        let answers = match tokio::time::timeout(self.ttl / 5, submitted).await {
-            Ok(Ok(answers)) => answers,
-            Ok(Err(error)) => return self.not_renewed(due, &error),
-            Err(_) => return self.not_renewed(due, &"no answer in time"),
+        // I5: every call has a timeout short enough for several attempts within the lease's
+        // lifetime.
+        let results = match tokio::time::timeout(self.ttl / 5, submitted).await {
+            Ok(Ok(results)) => results,
+            Ok(Err(error)) => return self.record_renewal_failure(due, &error),
+            Err(_) => return self.record_renewal_failure(due, &"timed out"),
         };
         self.given_up.store(false, Ordering::Relaxed);
         let mut held = self.lock();
-        for ((name, epoch), answer) in due.iter().zip(answers) {
+        for ((name, epoch), answer) in due.iter().zip(results) {
             let Some(lease) = held.get_mut(name).filter(|lease| lease.epoch == *epoch) else {
                 continue;
             };
             match answer {
-                Answer::Renewed { .. } => lease.asked = asked,
-                Answer::Refused(refusal @ (Refusal::Stale { .. } | Refusal::Held(_))) => {
-                    tracing::error!(lease = name, %refusal, "a lease was lost to another owner");
+                OperationOutcome::Renewed { .. } => lease.requested_at = requested_at,
+                OperationOutcome::Refused(
+                    refusal @ (OperationRejection::Stale { .. } | OperationRejection::Held(_)),
+                ) => {
+                    tracing::error!(lease = name, %refusal, "lost lease to another owner");
                     if let Some(lease) = held.remove(name) {
                         lease.lost.cancel();
                     }
                 }
                 other => {
-                    tracing::warn!(lease = name, answer = ?other, "a lease was not renewed; trying again");
+                    tracing::warn!(lease = name, answer = ?other, "cannot renew lease; retrying");
                     self.metrics
                         .renew_errors
                         .with_label_values(&[&*self.worker])
@@ -269,18 +280,18 @@ impl Leases {
             }
         }
         drop(held);
-        self.count();
+        self.update_gauge();
     }
 
-    fn not_renewed(&self, due: &[(String, u64)], reason: &dyn std::fmt::Display) {
-        tracing::warn!(leases = due.len(), %reason, "leases were not renewed; trying again");
+    fn record_renewal_failure(&self, due: &[(String, u64)], reason: &dyn std::fmt::Display) {
+        tracing::warn!(leases = due.len(), %reason, "cannot renew leases; retrying");
         self.metrics
             .renew_errors
             .with_label_values(&[&*self.worker])
             .inc_by(due.len() as u64);
     }
 
-    /// Gives up what could not be renewed in time, until `stop`.
+    /// Abandons leases that were not renewed in time, until `stop` is cancelled.
     pub(super) async fn watch(self: Arc<Self>, stop: CancellationToken) {
         let margin = (self.ttl / 10).max(Duration::from_secs(1));
         loop {
@@ -291,50 +302,49 @@ impl Leases {
             let now = boot_time();
             let mut lost = Vec::new();
             self.lock().retain(|name, held| {
-                let holds = now.saturating_sub(held.asked) + margin < self.ttl;
-                if !holds {
+                let is_valid = now.saturating_sub(held.requested_at) + margin < self.ttl;
+                if !is_valid {
                     held.lost.cancel();
                     lost.push(name.clone());
                 }
-                holds
+                is_valid
             });
             for lease in &lost {
-                // I5: stopped before another node can hold it.
-                tracing::error!(
-                    lease,
-                    "a lease could not be renewed in time and is given up"
-                );
+                // I5: the work stops before another node can acquire the lease.
+                tracing::error!(lease, "abandoning lease that could not be renewed in time");
             }
             if !lost.is_empty() {
                 self.given_up.store(true, Ordering::Relaxed);
-                self.count();
+                self.update_gauge();
             }
         }
     }
 
-    fn count(&self) {
-        let owned = count(&self.lock());
+    fn update_gauge(&self) {
+        let owned = count_workflow_leases(&self.lock());
         self.metrics
             .owned
             .with_label_values(&[&*self.worker])
             .set(i64::try_from(owned).unwrap_or(i64::MAX));
     }
 
-    fn lock(&self) -> MutexGuard<'_, HashMap<String, Held>> {
+    fn lock(&self) -> MutexGuard<'_, HashMap<String, HeldLease>> {
         self.held.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// Counts the leases on workflows; those on the worker's own id and on duties are none.
-fn count(held: &HashMap<String, Held>) -> usize {
-    let work = held.keys().filter(|name| workflow_of(name).is_some());
+/// Counts workflow leases, excluding those on the worker's own ID and on singleton tasks.
+fn count_workflow_leases(held: &HashMap<String, HeldLease>) -> usize {
+    let work = held
+        .keys()
+        .filter(|name| workflow_id_from_lease(name).is_some());
     work.count()
 }
 
-/// Renewals in one command at most.
+/// Maximum number of renewals per command.
 const RENEWALS_MAX: usize = 1000;
 
-/// Time since the machine was started, suspension included.
+/// Returns the time since boot, including time spent suspended.
 fn boot_time() -> Duration {
     let time = rustix::time::clock_gettime(rustix::time::ClockId::Boottime);
     let nanoseconds = u32::try_from(time.tv_nsec).unwrap_or(0);
@@ -343,29 +353,29 @@ fn boot_time() -> Duration {
 
 #[cfg(test)]
 mod tests {
-    use hermod_storage::Memory;
+    use hermod_storage::MemoryStore;
 
     use super::*;
 
-    fn leases(store: &Arc<Memory>, node: u64) -> Leases {
-        let owner = Owner { node, start: 1 };
+    fn leases(store: &Arc<MemoryStore>, node: u64) -> LeaseKeeper {
+        let owner = LeaseOwner { node, start: 1 };
         let ttl = Duration::from_secs(10);
-        Leases::new(store.clone(), owner, ttl, "worker", &Registry::new()).unwrap()
+        LeaseKeeper::new(store.clone(), owner, ttl, "worker", &Registry::new()).unwrap()
     }
 
     #[tokio::test]
-    async fn i5_a_tenure_covers_no_epoch_from_before_another_node_had_the_lease() {
-        let store = Arc::new(Memory::new());
+    async fn i5_ownership_excludes_epochs_before_another_owner() {
+        let store = Arc::new(MemoryStore::new());
         let (ours, theirs) = (leases(&store, 1), leases(&store, 2));
-        let first = ours.take("l").await.unwrap().unwrap().grant.epoch;
-        let again = ours.take("l").await.unwrap().unwrap().grant.epoch;
+        let first = ours.acquire("l").await.unwrap().unwrap().grant.epoch;
+        let again = ours.acquire("l").await.unwrap().unwrap().grant.epoch;
         assert!(ours.covers("l", first) && ours.covers("l", again));
         assert!(!ours.covers("l", again + 1) && !theirs.covers("l", again));
         ours.release("l").await;
         assert!(!ours.covers("l", again));
-        let other = theirs.take("l").await.unwrap().unwrap().grant.epoch;
+        let other = theirs.acquire("l").await.unwrap().unwrap().grant.epoch;
         theirs.release("l").await;
-        let last = ours.take("l").await.unwrap().unwrap().grant.epoch;
+        let last = ours.acquire("l").await.unwrap().unwrap().grant.epoch;
         assert!(ours.covers("l", last));
         assert!(!ours.covers("l", again) && !ours.covers("l", other));
     }

@@ -1,38 +1,39 @@
-//! The cluster, as the one who knows best sees it: the leader hears every member, a follower only the leader.
+//! Describes the cluster from the best-informed node: the leader hears from every member, a
+//! follower only from the leader.
 
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use hermod_api::platform::{Cluster, Member};
-use hermod_storage::{Raft, Role, registry::Worker};
+use hermod_api::platform::{ClusterMemberInfo, ClusterOverview};
+use hermod_storage::{RaftStore, StoreRole, registry::WorkerRecord};
 use serde_json::Value;
 use tokio::time::timeout;
 
 use super::{
-    core::{Core, hex, of_hex},
-    life, peers,
-    question::{self, Work},
+    context::{PlatformContext, hex, parse_hex},
+    heartbeat, peers,
+    rpc::{self, NodeRuntimeRequest},
 };
 
-/// A voter that was not heard for so long is not counted on; the pages count the same.
-const HEARD_MAX: Duration = Cluster::HEARD_MAX;
+/// A voter that has been silent for this long counts as down. The web UI uses the same threshold.
+const HEARD_MAX: Duration = ClusterOverview::HEARD_MAX;
 
-/// How long a member may take to answer before it counts as unreachable.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a member may take to respond before it counts as unreachable.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Describes the cluster, as the leader sees it if it answers, and else as this node does.
-pub(super) async fn cluster(core: &Core) -> Cluster {
+/// Returns the leader's view of the cluster if the leader responds, and otherwise this node's.
+pub(super) async fn cluster(core: &PlatformContext) -> ClusterOverview {
     let Some(raft) = &core.metadata.raft else {
-        return as_seen_here(core).await;
+        return local_view(core).await;
     };
     let leader = raft.status().leader;
     let mut cluster = if leader == Some(raft.id()) {
-        as_seen_here(core).await
+        local_view(core).await
     } else if let Some(leader) = leader
-        && let Some(cluster) = ask(core, leader).await
+        && let Some(cluster) = fetch_view(core, leader).await
         && is_led_by(&cluster, leader)
     {
-        Cluster {
+        ClusterOverview {
             node: core.name.clone(),
             ..cluster
         }
@@ -46,26 +47,29 @@ pub(super) async fn cluster(core: &Core) -> Cluster {
     cluster
 }
 
-fn is_led_by(cluster: &Cluster, node: u64) -> bool {
-    let is_leader = |member: &Member| member.role == "leader" && member.id == hex(node);
+fn is_led_by(cluster: &ClusterOverview, node: u64) -> bool {
+    let is_leader = |member: &ClusterMemberInfo| member.role == "leader" && member.id == hex(node);
     cluster.members.iter().any(is_leader)
 }
 
-async fn ask(core: &Core, node: u64) -> Option<Cluster> {
+async fn fetch_view(core: &PlatformContext, node: u64) -> Option<ClusterOverview> {
     let peer = peers::find(core, node).await?;
-    let answer = timeout(ANSWER_TIMEOUT, question::ask(core, &peer, Work::Cluster));
-    answer.await.ok()?.ok()
+    let response = timeout(
+        RESPONSE_TIMEOUT,
+        rpc::call_peer(core, &peer, NodeRuntimeRequest::Cluster),
+    );
+    response.await.ok()?.ok()
 }
 
-/// Asks every member. Followers do not hear each other, so without a leader that is the only way to tell an election from a
-/// lost quorum.
-async fn poll_members(core: &Core) -> Cluster {
-    let mut cluster = as_seen_here(core).await;
+/// Polls every member. Followers do not hear from each other, so without a leader this is the only
+/// way to tell an election from a lost quorum.
+async fn poll_members(core: &PlatformContext) -> ClusterOverview {
+    let mut cluster = local_view(core).await;
     let polls = cluster.members.iter_mut().map(|member| async move {
-        let Some(node) = of_hex(&member.id).filter(|node| *node != core.owner.node) else {
+        let Some(node) = parse_hex(&member.id).filter(|node| *node != core.owner.node) else {
             return;
         };
-        member.heard_ms_ago = match ask(core, node).await {
+        member.heard_ms_ago = match fetch_view(core, node).await {
             Some(_) => Some(0),
             None => member
                 .heard_ms_ago
@@ -76,16 +80,16 @@ async fn poll_members(core: &Core) -> Cluster {
     cluster
 }
 
-/// Describes the cluster as this node sees it.
-pub(super) async fn as_seen_here(core: &Core) -> Cluster {
+/// Returns this node's view of the cluster.
+pub(super) async fn local_view(core: &PlatformContext) -> ClusterOverview {
     let writable = core.store().health().writable;
     let workers = core.registry().workers().await.unwrap_or_default();
-    let workers: Vec<Worker> = workers.into_iter().map(|(_, worker)| worker).collect();
+    let workers: Vec<WorkerRecord> = workers.into_iter().map(|(_, worker)| worker).collect();
     let (leader, term, survives, members) = match &core.metadata.raft {
-        Some(raft) => of_group(raft, &workers),
-        None => (None, None, 0, of_database(core, &workers)),
+        Some(raft) => raft_membership(raft, &workers),
+        None => (None, None, 0, database_membership(core, &workers)),
     };
-    Cluster {
+    ClusterOverview {
         node: core.name.clone(),
         leader,
         term,
@@ -95,26 +99,27 @@ pub(super) async fn as_seen_here(core: &Core) -> Cluster {
     }
 }
 
-type Seen = (Option<String>, Option<u64>, u32, Vec<Member>);
+type MembershipView = (Option<String>, Option<u64>, u32, Vec<ClusterMemberInfo>);
 
-fn of_group(raft: &Raft, workers: &[Worker]) -> Seen {
+fn raft_membership(raft: &RaftStore, workers: &[WorkerRecord]) -> MembershipView {
     let status = raft.status();
     let leader = status.members.iter().find(|member| member.leader);
     let leader = leader.map(|leader| leader.name.clone());
     let voters = status.members.iter().filter(|member| member.voter);
-    let is_heard =
-        |member: &&hermod_storage::Member| member.silent.is_some_and(|silent| silent < HEARD_MAX);
-    // Only who is heard is counted on: what nobody knows is no reserve.
-    let heard = voters.clone().filter(is_heard).count();
-    let survives = heard.saturating_sub(voters.count() / 2 + 1);
+    let is_responsive = |member: &&hermod_storage::RaftMemberStatus| {
+        member.silent.is_some_and(|silent| silent < HEARD_MAX)
+    };
+    // Only members known to be up count toward fault tolerance.
+    let responsive = voters.clone().filter(is_responsive).count();
+    let survives = responsive.saturating_sub(voters.count() / 2 + 1);
     let members = status.members.iter().map(|member| {
         let id = hex(member.id);
         let worker = workers
             .iter()
             .find(|worker| worker.node.as_deref() == Some(&*id));
-        Member {
-            version: worker.and_then(|worker| text(worker, "version")),
-            disk: worker.and_then(life::disk),
+        ClusterMemberInfo {
+            version: worker.and_then(|worker| string_field(worker, "version")),
+            disk: worker.and_then(heartbeat::disk),
             role: role(member, status.id, status.role).to_owned(),
             name: member.name.clone(),
             address: member.address.clone(),
@@ -127,34 +132,38 @@ fn of_group(raft: &Raft, workers: &[Worker]) -> Seen {
     (leader, Some(status.term), survives, members.collect())
 }
 
-/// Nodes that share a database: how many may be lost is the database's affair.
-fn of_database(core: &Core, workers: &[Worker]) -> Vec<Member> {
+/// Lists the nodes that share a database. Their fault tolerance depends on the database.
+fn database_membership(core: &PlatformContext, workers: &[WorkerRecord]) -> Vec<ClusterMemberInfo> {
     let now_ms = core.store().now_ms();
     let members = workers.iter().filter_map(|worker| {
-        Some(Member {
+        Some(ClusterMemberInfo {
             name: worker.name.clone(),
             id: worker.node.clone()?,
-            address: text(worker, "address").unwrap_or_default(),
+            address: string_field(worker, "address").unwrap_or_default(),
             role: "client".to_owned(),
             voter: false,
             heard_ms_ago: worker.seen_ms.map(|seen| now_ms.saturating_sub(seen)),
-            version: text(worker, "version"),
-            disk: life::disk(worker),
+            version: string_field(worker, "version"),
+            disk: heartbeat::disk(worker),
         })
     });
     members.collect()
 }
 
-fn text(worker: &Worker, name: &str) -> Option<String> {
+fn string_field(worker: &WorkerRecord, name: &str) -> Option<String> {
     let value = worker.more.get(name).and_then(Value::as_str);
     value.map(str::to_owned)
 }
 
-fn role(member: &hermod_storage::Member, me: u64, mine: Role) -> &'static str {
+fn role(
+    member: &hermod_storage::RaftMemberStatus,
+    own_id: u64,
+    own_role: StoreRole,
+) -> &'static str {
     match (member.leader, member.voter) {
         (true, _) => "leader",
         (_, false) => "learner",
-        _ if member.id == me && mine == Role::Candidate => "candidate",
+        _ if member.id == own_id && own_role == StoreRole::Candidate => "candidate",
         _ => "follower",
     }
 }

@@ -1,11 +1,12 @@
-//! The metadata store of a node: opened as the configuration says, with the key that seals its secrets.
+//! A node's metadata store, opened according to the configuration, and the key that encrypts its
+//! secrets.
 
-mod afar;
+mod bootstrap;
 mod change;
-mod founding;
 mod key;
-mod near;
+mod loopback;
 mod raft;
+mod remote;
 mod server;
 mod shared;
 mod sqlite;
@@ -18,75 +19,78 @@ use std::{
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use hermod_api::Code;
+use hermod_api::ErrorCode;
 use hermod_storage::{
-    IDENTITY, Key, Kind, Raft, RaftError, Read, Sql, Sqlite, Store, StoreError, StoreKey,
-    channel::{Call, CallError, Channel, Connections, Router},
-    masked_address,
-    registry::{Entity, Registry},
+    IDENTITY, Kind, ObjectKey, RaftError, RaftStore, ReadConsistency, SqlStore, SqliteStore, Store,
+    StoreError, StoreKey,
+    channel::{RpcChannel, RpcConnectionPool, RpcError, RpcRequest, RpcRouter},
+    mask_connection_string,
+    registry::{MetadataRegistry, RegistryEntity},
 };
 use tokio_util::sync::CancellationToken;
 
-use super::lines::Lines;
-use crate::journal::STORE as STORE_FILE;
+use super::relay::RelayChannel;
+use crate::audit_log::STORE as STORE_FILE;
 use crate::{
-    config::{Config, database},
-    data_dir::{DataDir, file_failure, store_of, write_line},
-    failure::Failure,
+    config::{NodeConfig, database},
+    data_dir::{DataDir, file_failure, store_dir, write_line},
+    error::CommandError,
     shell,
 };
-use afar::Afar;
-pub(super) use afar::{Greeting, Platform};
-pub(super) use change::{DatabaseSettings, apply_pending_move};
-pub(crate) use founding::{
-    NewKey, found_store, place_of_store, rekey, rekey_store, store_key, swap,
+pub(crate) use bootstrap::{
+    PendingStoreKey, create_store, rekey, rekey_store, replace_directory, store_key, store_location,
 };
-use hermod_engine::Tasks;
-use near::Near;
+pub(super) use change::{DatabaseSettings, apply_pending_move};
+use hermod_engine::TaskGroup;
+use loopback::LoopbackChannel;
+use remote::RemotePlatform;
+pub(super) use remote::{PlatformIdentity, WorkerHandshake};
 
-/// Longest time for a store to close.
+/// Timeout for closing the store.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(8);
 
-/// The metadata store, and how other nodes are reached.
-pub(super) struct Metadata {
-    pub(super) registry: Registry,
+/// The metadata store, and the transport to other nodes.
+pub(super) struct NodeMetadata {
+    pub(super) registry: MetadataRegistry,
     pub(super) store: Arc<dyn Store>,
-    /// Where the store is a Raft group.
-    pub(super) raft: Option<Arc<Raft>>,
-    database: Option<Database>,
-    /// Answers other nodes.
-    pub(super) router: Arc<Router>,
-    /// Reaches other nodes.
-    pub(super) channel: Arc<dyn Channel>,
-    /// Those that hang on this one.
-    pub(super) lines: Arc<Lines>,
-    /// Where other nodes reach this one.
+    /// Set if the store is a Raft group.
+    pub(super) raft: Option<Arc<RaftStore>>,
+    database: Option<SharedStoreBackend>,
+    /// Routes calls from other nodes.
+    pub(super) router: Arc<RpcRouter>,
+    /// Sends calls to other nodes.
+    pub(super) channel: Arc<dyn RpcChannel>,
+    /// Connections of the remote workers attached to this node.
+    pub(super) relay: Arc<RelayChannel>,
+    /// The address advertised to other nodes.
     address: OnceLock<String>,
-    /// The port of this node's HTTP server, once it listens.
+    /// The port of this node's HTTP server, once it is bound.
     pub(super) http_port: OnceLock<u16>,
-    /// How the store calls itself, where its place says something else.
+    /// The identity that the store has recorded, if it differs from the backend's own ID.
     name: OnceLock<String>,
-    /// Where nobody has said how nodes that share the database reach each other.
-    near: Option<Arc<Near>>,
-    /// What answers other nodes: up to the very end, so that leadership can be handed over.
-    wire: Tasks,
+    /// The loopback channel, for nodes that share a database and have no cluster address
+    /// configured.
+    loopback: Option<Arc<LoopbackChannel>>,
+    /// Tasks that serve other nodes. They run until the very end, so that leadership can be
+    /// transferred.
+    transport_tasks: TaskGroup,
 }
 
-/// A store that nodes share without a group of their own.
+/// A store that nodes share without forming a Raft group.
 #[derive(Clone)]
-enum Database {
-    Sqlite(Arc<Sqlite>),
-    Server(Arc<Sql>),
-    /// Another node has it.
-    Afar(Arc<Afar>),
+enum SharedStoreBackend {
+    Sqlite(Arc<SqliteStore>),
+    Server(Arc<SqlStore>),
+    /// The store is accessed through a platform node.
+    Remote(Arc<RemotePlatform>),
 }
 
-impl Database {
+impl SharedStoreBackend {
     fn store(&self) -> Arc<dyn Store> {
         match self {
             Self::Sqlite(store) => store.clone(),
             Self::Server(store) => store.clone(),
-            Self::Afar(afar) => afar.store.clone(),
+            Self::Remote(remote) => remote.store.clone(),
         }
     }
 
@@ -94,7 +98,7 @@ impl Database {
         match self {
             Self::Sqlite(store) => store.id(),
             Self::Server(store) => store.id(),
-            Self::Afar(afar) => &afar.platform.store,
+            Self::Remote(remote) => &remote.platform.store,
         }
     }
 
@@ -102,7 +106,7 @@ impl Database {
         match self {
             Self::Sqlite(store) => store.is_new(),
             Self::Server(store) => store.is_new(),
-            Self::Afar(_) => false,
+            Self::Remote(_) => false,
         }
     }
 
@@ -110,231 +114,255 @@ impl Database {
         match self {
             Self::Sqlite(store) => store.failed().await,
             Self::Server(store) => store.failed().await,
-            // It is only ever away.
-            Self::Afar(_) => std::future::pending().await,
+            // A remote store is only ever unreachable; it never fails permanently.
+            Self::Remote(_) => std::future::pending().await,
         }
     }
 
     fn cluster(&self) -> u64 {
         match self {
-            Self::Afar(afar) => afar.platform.cluster,
-            Self::Sqlite(_) | Self::Server(_) => shared::cluster_of(self.id()),
+            Self::Remote(remote) => remote.platform.cluster,
+            Self::Sqlite(_) | Self::Server(_) => shared::cluster_id(self.id()),
         }
     }
 }
 
-/// Where there are no other nodes.
-struct Alone;
+/// The channel of a node that has no peers.
+struct NoPeersChannel;
 
 #[async_trait]
-impl Channel for Alone {
-    async fn call(&self, address: &str, _: Call, _: Duration) -> Result<Bytes, CallError> {
-        Err(CallError::Unreachable {
+impl RpcChannel for NoPeersChannel {
+    async fn call(&self, address: &str, _: RpcRequest, _: Duration) -> Result<Bytes, RpcError> {
+        Err(RpcError::Unreachable {
             address: address.to_owned(),
             reason: "this node was started without `--cluster-listen`".to_owned(),
         })
     }
 }
 
-impl Metadata {
-    /// Opens the store. With Raft it may still have to find its group: see [`Metadata::ready`].
+impl NodeMetadata {
+    /// Opens the store. A Raft store may still have to join its group; see [`NodeMetadata::ready`].
     pub(super) async fn open(
-        config: &Config,
+        config: &NodeConfig,
         directory: &DataDir,
         name: &str,
-    ) -> Result<Self, Failure> {
-        let tasks = Tasks::new();
+    ) -> Result<Self, CommandError> {
+        let tasks = TaskGroup::new();
         if !config.platform_url.is_empty() {
-            let afar = Arc::new(Afar::open(config, name).await?);
-            let (channel, database) = (afar.connections.clone(), Database::Afar(afar));
-            return Ok(Self::over(database, channel, Arc::default(), tasks));
+            let remote = Arc::new(RemotePlatform::open(config, name).await?);
+            let (channel, database) = (
+                remote.connections.clone(),
+                SharedStoreBackend::Remote(remote),
+            );
+            return Ok(Self::from_backend(database, channel, Arc::default(), tasks));
         }
-        let wire = raft::Wire::open(config, name, &tasks).await?;
+        let listener = raft::ClusterTransport::open(config, name, &tasks).await?;
         let is_shared = config.db_type != "raft";
-        let near = (wire.is_none() && is_shared).then(Arc::<Near>::default);
-        let channel: Arc<dyn Channel> = match (&wire, &near) {
-            (Some(wire), _) => Arc::new(Connections::new(&wire.identity)),
-            (None, Some(near)) => near.clone(),
-            (None, None) => Arc::new(Alone),
+        let local = (listener.is_none() && is_shared).then(Arc::<LoopbackChannel>::default);
+        let channel: Arc<dyn RpcChannel> = match (&listener, &local) {
+            (Some(listener), _) => Arc::new(RpcConnectionPool::new(&listener.identity)),
+            (None, Some(local)) => local.clone(),
+            (None, None) => Arc::new(NoPeersChannel),
         };
-        let address = wire.as_ref().map(|wire| wire.address.clone());
-        // Without others it answers workers that hang on this node.
-        let router = wire.map_or_else(Arc::<Router>::default, |wire| wire.router);
+        let address = listener.as_ref().map(|listener| listener.address.clone());
+        // Without peers, the router still serves this node's remote workers.
+        let router = listener.map_or_else(Arc::<RpcRouter>::default, |listener| listener.router);
         let (store, raft, database): (Arc<dyn Store>, _, _) = match config.db_type.as_str() {
             "raft" => {
                 let options = raft::options(config, directory, name, (&channel, &address))?;
-                // A worker that comes and goes must cost the others no majority.
+                // Workers come and go, so they must not count toward the quorum.
                 let raft = match config.mode.as_str() {
-                    "worker" => Raft::open_without_vote(options).await,
-                    _ => Raft::open(options).await,
+                    "worker" => RaftStore::open_without_vote(options).await,
+                    _ => RaftStore::open(options).await,
                 };
-                let raft = raft.map_err(|error| unsound(directory.path(), error))?;
-                raft::answer(&router, &raft);
+                let raft = raft.map_err(|error| raft_open_error(directory.path(), error))?;
+                raft::register_routes(&router, &raft);
                 (raft.clone(), Some(raft), None)
             }
             other => {
                 let database = if other == "sqlite" {
-                    Database::Sqlite(Arc::new(sqlite::open(config, directory.path()).await?))
+                    SharedStoreBackend::Sqlite(Arc::new(
+                        sqlite::open(config, directory.path()).await?,
+                    ))
                 } else if let Some(dialect) = server::dialect(other) {
                     let store = server::open(config, dialect, directory.path()).await?;
-                    Database::Server(Arc::new(store))
+                    SharedStoreBackend::Server(Arc::new(store))
                 } else {
                     let message = format!(
-                        "`db_type` = `{other}`: there are `raft`, `sqlite`, `postgres` and `mysql`"
+                        "`db_type` = `{other}`: expected `raft`, `sqlite`, `postgres` or `mysql`"
                     );
-                    return Err(Failure::new(Code::Configuration, message));
+                    return Err(CommandError::new(ErrorCode::Configuration, message));
                 };
-                router.admit_by(Arc::new(shared::Gate::of(database.id())));
+                router.admit_by(Arc::new(shared::SharedDatabaseGate::new(database.id())));
                 (database.store(), None, Some(database))
             }
         };
-        let lines = Arc::new(Lines::beside(channel));
+        let lines = Arc::new(RelayChannel::new(channel));
         router.relay_by(lines.clone());
         Ok(Self {
-            registry: Registry::new(store.clone()),
+            registry: MetadataRegistry::new(store.clone()),
             store,
             raft,
             database,
             router,
             channel: lines.clone(),
-            lines,
+            relay: lines,
             address: address.map_or_else(OnceLock::new, OnceLock::from),
             http_port: OnceLock::new(),
             name: OnceLock::new(),
-            near,
-            wire: tasks,
+            loopback: local,
+            transport_tasks: tasks,
         })
     }
 
-    /// Makes what needs neither a group nor an address of its own.
-    fn over(
-        database: Database,
-        channel: Arc<dyn Channel>,
-        router: Arc<Router>,
-        wire: Tasks,
+    /// Creates an instance that needs neither a Raft group nor its own address.
+    fn from_backend(
+        database: SharedStoreBackend,
+        channel: Arc<dyn RpcChannel>,
+        router: Arc<RpcRouter>,
+        listener: TaskGroup,
     ) -> Self {
         let store = database.store();
-        let lines = Arc::new(Lines::beside(channel));
+        let lines = Arc::new(RelayChannel::new(channel));
         Self {
-            registry: Registry::new(store.clone()),
+            registry: MetadataRegistry::new(store.clone()),
             store,
             raft: None,
             database: Some(database),
             router,
             channel: lines.clone(),
-            lines,
+            relay: lines,
             address: OnceLock::new(),
             http_port: OnceLock::new(),
             name: OnceLock::new(),
-            near: None,
-            wire,
+            loopback: None,
+            transport_tasks: listener,
         }
     }
 
-    /// Returns where other nodes reach this one.
+    /// Returns the address at which other nodes reach this one.
     pub(super) fn address(&self) -> Option<String> {
-        match self.afar() {
-            Some(afar) => afar.address(),
+        match self.remote() {
+            Some(remote) => remote.address(),
             None => self.address.get().cloned(),
         }
     }
 
-    /// Returns the platform, where another node has the store.
-    fn afar(&self) -> Option<&Afar> {
+    /// Returns the platform connection, if this is a remote worker.
+    fn remote(&self) -> Option<&RemotePlatform> {
         match &self.database {
-            Some(Database::Afar(afar)) => Some(afar),
+            Some(SharedStoreBackend::Remote(remote)) => Some(remote),
             _ => None,
         }
     }
 
-    /// Fetches the key of the store from the platform.
+    /// Fetches the store encryption key from the platform.
     async fn platform_key(&self) -> Result<StoreKey, String> {
-        match self.afar() {
-            Some(afar) => afar.key().await,
-            None => Err("this node hangs on no platform".to_owned()),
+        match self.remote() {
+            Some(remote) => remote.key().await,
+            None => Err("this node is not a remote worker".to_owned()),
         }
     }
 
-    /// Returns whether this node hangs on another one that has the store.
-    pub(super) fn is_afar(&self) -> bool {
-        self.afar().is_some()
+    /// Returns whether this node is a remote worker that accesses the store through another node.
+    pub(super) fn is_remote(&self) -> bool {
+        self.remote().is_some()
     }
 
-    /// Lets the platform call this node, where that cannot reach it by itself.
-    pub(super) fn answer_platform(&self, node: u64) {
-        if let Some(afar) = self.afar() {
-            afar.answer(node, self.router.clone(), &self.wire);
+    /// Starts serving calls from the platform, which cannot connect to a remote worker itself.
+    pub(super) fn serve_platform(&self, node: u64) {
+        if let Some(remote) = self.remote() {
+            remote.serve(node, self.router.clone(), &self.transport_tasks);
         }
     }
 
-    /// Returns whether this node was told how others reach it: there are some, or there will be.
-    pub(super) fn has_others(&self) -> bool {
-        self.is_afar() || (self.near.is_none() && self.address().is_some())
+    /// Returns whether this node is configured to be reachable by others, which means it has or
+    /// will have peers.
+    pub(super) fn has_peers(&self) -> bool {
+        self.is_remote() || (self.loopback.is_none() && self.address().is_some())
     }
 
-    /// Opens the way between nodes of one machine that share a database, where nobody has said how they reach each other.
-    pub(super) async fn meet(&self, key: &StoreKey, name: &str) {
-        let Some(near) = &self.near else { return };
-        match near.open(key, name, self.router.clone(), &self.wire).await {
-            // Once, by the one start of this process.
+    /// Opens the loopback channel between nodes on one host that share a database and have no
+    /// cluster address configured.
+    pub(super) async fn open_loopback(&self, key: &StoreKey, name: &str) {
+        let Some(local) = &self.loopback else { return };
+        match local
+            .open(key, name, self.router.clone(), &self.transport_tasks)
+            .await
+        {
+            // Set only once per process, at startup.
             Ok(address) => drop(self.address.set(address)),
             Err(error) => tracing::warn!(
                 error = format!("{error:#}"),
-                "other nodes over the same database cannot reach this one: what is pushed to them for its workflows is refused"
+                "other nodes that share the database cannot reach this one, so they will reject \
+                 messages pushed to its workflows"
             ),
         }
     }
 
-    /// Closes the store, its leadership handed over, and answers other nodes no more.
+    /// Transfers leadership, closes the store and stops serving other nodes.
     pub(super) async fn close(&self) {
         if tokio::time::timeout(CLOSE_TIMEOUT, self.store.close())
             .await
             .is_err()
         {
-            tracing::warn!("the metadata store did not close in time");
+            tracing::warn!("timed out closing the metadata store");
         }
-        self.wire.cancel();
-        self.wire.ended().await;
+        self.transport_tasks.cancel();
+        self.transport_tasks.ended().await;
     }
 
-    /// Returns what ends early only if what answers other nodes has panicked.
-    pub(super) fn wire_failed(&self) -> &CancellationToken {
-        self.wire.cancelled()
+    /// Returns a token that is cancelled early only if a task serving other nodes panics.
+    pub(super) fn transport_failed(&self) -> &CancellationToken {
+        self.transport_tasks.cancelled()
     }
 
-    /// Waits until the node belongs to its group; then checks that the data directory belongs to this store.
-    pub(super) async fn ready(&self, config: &Config, directory: &Path) -> Result<(), Failure> {
+    /// Waits until the node has joined its group, then checks that the data directory belongs to
+    /// this store.
+    pub(super) async fn ready(
+        &self,
+        config: &NodeConfig,
+        directory: &Path,
+    ) -> Result<(), CommandError> {
         if let Some(raft) = &self.raft {
-            raft.ready().await.map_err(unusable)?;
+            raft.ready().await.map_err(store_error)?;
         }
-        // It was moved here, or began anew: to the node's log it is the same store.
-        let key = Key::new(Kind::Setting, IDENTITY);
-        let moved = self.store.get(&key, Read::Local).await.map_err(unusable)?;
-        if let Some(moved) = moved {
-            let entity = Entity::read(&moved).map_err(unusable)?;
+        // A store that was moved or re-created keeps its identity, so that the node's log still
+        // matches it.
+        let key = ObjectKey::new(Kind::Setting, IDENTITY);
+        let identity = self
+            .store
+            .get(&key, ReadConsistency::Local)
+            .await
+            .map_err(store_error)?;
+        if let Some(identity) = identity {
+            let entity = RegistryEntity::read(&identity).map_err(store_error)?;
             let name = entity.text("store").unwrap_or_default();
-            // Once, by the one start of this process.
+            // Set only once per process, at startup.
             drop(self.name.set(name.to_owned()));
         }
-        let is_new = self.database.as_ref().is_some_and(Database::is_new);
-        belongs(config, directory, &self.id(), is_new)
+        let is_new = self
+            .database
+            .as_ref()
+            .is_some_and(SharedStoreBackend::is_new);
+        ensure_same_store(config, directory, &self.id(), is_new)
     }
 
-    /// Returns which store it is.
+    /// Returns the identity of the store.
     pub(super) fn id(&self) -> String {
         if let Some(name) = self.name.get() {
             return name.clone();
         }
         match (&self.raft, &self.database) {
             (Some(raft), _) => format!("raft {:016x}", raft.cluster()),
-            (_, Some(Database::Sqlite(store))) => format!("sqlite {}", store.id()),
-            (_, Some(Database::Server(store))) => format!("database {}", store.id()),
-            (_, Some(Database::Afar(afar))) => afar.platform.store.clone(),
+            (_, Some(SharedStoreBackend::Sqlite(store))) => format!("sqlite {}", store.id()),
+            (_, Some(SharedStoreBackend::Server(store))) => format!("database {}", store.id()),
+            (_, Some(SharedStoreBackend::Remote(remote))) => remote.platform.store.clone(),
             _ => String::new(),
         }
     }
 
-    /// Returns the cluster's id, as calls between nodes carry it.
+    /// Returns the cluster ID that calls between nodes carry.
     pub(super) fn cluster(&self) -> u64 {
         match (&self.raft, &self.database) {
             (Some(raft), _) => raft.cluster(),
@@ -343,7 +371,7 @@ impl Metadata {
         }
     }
 
-    /// Waits until the store is not to be trusted any more; the node ends then.
+    /// Waits until the store fails permanently, which shuts the node down.
     pub(super) async fn failed(&self) -> String {
         match (&self.raft, &self.database) {
             (Some(raft), _) => raft.failed().await.to_string(),
@@ -352,59 +380,67 @@ impl Metadata {
         }
     }
 
-    /// Returns the key of the store, making or fetching it if this node has none; waits while the store is away.
+    /// Returns the store encryption key, generating or fetching it if this node has none. Waits
+    /// while the store is unreachable.
     pub(super) async fn key(
         &self,
-        config: &Config,
+        config: &NodeConfig,
         directory: &DataDir,
         stop: &CancellationToken,
-    ) -> Result<StoreKey, Failure> {
+    ) -> Result<StoreKey, CommandError> {
         key::obtain(self, config, directory.path(), stop).await
     }
 }
 
-/// Returns where the database is, for people: without a password (I10).
-pub(super) fn shown(config: &Config) -> String {
+/// Returns the connection string for display, with the password masked (I10).
+pub(super) fn redacted_conn(config: &NodeConfig) -> String {
     match server::dialect(&config.db_type) {
-        Some(dialect) => masked_address(dialect, &config.db_conn),
+        Some(dialect) => mask_connection_string(dialect, &config.db_conn),
         None => config.db_conn.clone(),
     }
 }
 
-/// Refuses a store that is not the one that the data directory has worked with: its leases and epochs mean nothing here.
-fn belongs(config: &Config, directory: &Path, id: &str, is_new: bool) -> Result<(), Failure> {
+/// Rejects a store other than the one that the data directory has used, because its leases and
+/// epochs are meaningless here.
+fn ensure_same_store(
+    config: &NodeConfig,
+    directory: &Path,
+    id: &str,
+    is_new: bool,
+) -> Result<(), CommandError> {
     let path = directory.join(STORE_FILE);
     let failed = |error: std::io::Error| file_failure(&path, &error);
     match std::fs::read_to_string(&path) {
-        Ok(known) if known.trim() == id && !config.platform_url.is_empty() => Ok(()),
-        Ok(known) if known.trim() == id => {
-            // The same store may be kept elsewhere by now.
-            let place = database::text(&config.db_type, config.store_conn());
+        Ok(recorded) if recorded.trim() == id && !config.platform_url.is_empty() => Ok(()),
+        Ok(recorded) if recorded.trim() == id => {
+            // The same store may have moved to a new location.
+            let location = database::render(&config.db_type, config.store_conn());
             let source = database::previous(directory);
-            if source.is_some_and(|(kind, conn)| database::text(&kind, &conn) == place) {
-                // `db_config.yaml` names where a pending move is to go.
+            if source.is_some_and(|(kind, conn)| database::render(&kind, &conn) == location) {
+                // `db_config.yaml` already points to the target of a pending move.
                 return Ok(());
             }
-            database::remember(directory, &place).map_err(failed)
+            database::remember(directory, &location).map_err(failed)
         }
-        Ok(known) => {
-            let known = known.trim();
-            let what = if is_new {
+        Ok(recorded) => {
+            let recorded = recorded.trim();
+            let description = if is_new {
                 "an empty store"
             } else {
-                "another store"
+                "a different store"
             };
-            Err(Failure::new(
-                Code::StoreMismatch,
+            Err(CommandError::new(
+                ErrorCode::StoreMismatch,
                 format!(
-                    "data directory `{}` belongs to the store `{known}`, and this is {what}, `{id}`",
+                    "data directory `{}` belongs to store `{recorded}`, but the configuration \
+                     points to {description}, `{id}`",
                     directory.display()
                 ),
             ))
         }
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
             if config.platform_url.is_empty() {
-                let remembered = database::text(&config.db_type, config.store_conn());
+                let remembered = database::render(&config.db_type, config.store_conn());
                 write_line(directory, database::FILE, &remembered).map_err(failed)?;
             }
             write_line(directory, STORE_FILE, id).map_err(failed)
@@ -413,32 +449,33 @@ fn belongs(config: &Config, directory: &Path, id: &str, is_new: bool) -> Result<
     }
 }
 
-fn unusable(error: impl std::error::Error + Send + Sync + 'static) -> Failure {
-    Failure::new(Code::Store, chain(error))
+fn store_error(error: impl std::error::Error + Send + Sync + 'static) -> CommandError {
+    CommandError::new(ErrorCode::Store, format_chain(error))
 }
 
-/// Says how a damaged member is made whole.
-fn unsound(directory: &Path, error: RaftError) -> Failure {
-    let is_damage = matches!(
+/// Converts a Raft error, adding repair instructions if the member's data is corrupt.
+fn raft_open_error(directory: &Path, error: RaftError) -> CommandError {
+    let is_corrupt = matches!(
         error,
         RaftError::Damaged { .. } | RaftError::Incomplete | RaftError::SnapshotMissing { .. }
     );
-    let failure = unusable(error);
-    if !is_damage {
+    let failure = store_error(error);
+    if !is_corrupt {
         return failure;
     }
-    let copy = shell::word(&shell::free(&store_of(directory), "repaired"));
-    let directory = shell::word(directory);
+    let copy = shell::quote(&shell::unused_path(&store_dir(directory), "repaired"));
+    let directory = shell::quote(directory);
     failure.with_hint(format!(
-        "run `hermod wal --store repair {copy} --data-dir {directory}`: it copies what is whole, and says how the copy is put to use"
+        "run `hermod wal --store repair {copy} --data-dir {directory}`; it copies the intact \
+         data and explains how to use the copy"
     ))
 }
 
-fn wrong(error: impl std::error::Error + Send + Sync + 'static) -> Failure {
-    Failure::new(Code::Configuration, chain(error))
+fn config_error(error: impl std::error::Error + Send + Sync + 'static) -> CommandError {
+    CommandError::new(ErrorCode::Configuration, format_chain(error))
 }
 
-/// Returns an error with everything that caused it.
-fn chain(error: impl std::error::Error + Send + Sync + 'static) -> String {
+/// Formats an error with its chain of causes.
+fn format_chain(error: impl std::error::Error + Send + Sync + 'static) -> String {
     format!("{:#}", anyhow::Error::new(error))
 }

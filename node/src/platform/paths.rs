@@ -1,4 +1,5 @@
-//! Which workflows are reached from outside, and under what: the paths that are pushed to, and the streams that are read.
+//! Maps external endpoints to workflows: the paths that clients push to, and the streams that they
+//! subscribe to.
 
 mod claims;
 mod index;
@@ -10,12 +11,12 @@ use std::{
 };
 
 use hermod_api::{
-    Whereabouts,
-    platform::{EndpointClaim, ProblemAt},
+    PushSourceLocation,
+    platform::{DocumentDiagnostic, EndpointClaim},
 };
 use hermod_storage::{
-    Event, Key, Kind, Read,
-    registry::{self, Registry},
+    Kind, ObjectKey, ReadConsistency, StoreEvent,
+    registry::{self, MetadataRegistry},
 };
 use serde_json::Value;
 use tokio::{
@@ -24,36 +25,37 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use claims::Proposal;
-pub(super) use index::Endpoint;
+use claims::ProposedChange;
 use index::EndpointIndex;
+pub(super) use index::WorkflowEndpoint;
 
-/// Before what has changed is read: several changes come together.
-const GATHER: Duration = Duration::from_millis(20);
+/// Delay before reading changes, so that several are handled together.
+const DEBOUNCE: Duration = Duration::from_millis(20);
 
-/// Between two looks where nothing says that something has changed.
-const LOOK_EVERY: Duration = Duration::from_secs(5);
+/// Interval between refreshes when no change is signaled.
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Between two times of asking where everything is known for a path that is not.
-const CATCH_UP_EVERY: Duration = Duration::from_millis(100);
+/// Minimum interval between linearizable reads triggered by unknown paths.
+const CATCH_UP_INTERVAL: Duration = Duration::from_millis(100);
 
-/// How long that may take.
-const CATCH_UP_WITHIN: Duration = Duration::from_secs(2);
+/// Timeout of such a read.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// By endpoint.
+/// The workflows of each endpoint.
 #[derive(Default)]
-struct Known {
-    /// The workflows that are to run.
-    active: HashMap<Endpoint, BTreeSet<String>>,
-    /// Those of which nobody runs any.
-    stopped: HashSet<Endpoint>,
-    /// By workflow: why it cannot have its endpoint.
+struct EndpointRoutes {
+    /// The active workflows, by endpoint.
+    active: HashMap<WorkflowEndpoint, BTreeSet<String>>,
+    /// Endpoints whose workflows are all stopped.
+    stopped: HashSet<WorkflowEndpoint>,
+    /// Why a workflow cannot use its endpoint, by workflow ID.
     conflicts: HashMap<String, String>,
 }
 
-impl Known {
-    /// Releases before the check at publish could store two claims; the first workflow by id has the endpoint then.
-    fn settle(&mut self) {
+impl EndpointRoutes {
+    /// Resolves duplicate claims in favor of the lowest workflow ID. Releases that did not check on
+    /// publish could store them.
+    fn resolve_conflicts(&mut self) {
         let Self {
             active,
             stopped,
@@ -63,84 +65,85 @@ impl Known {
         for (endpoint, ids) in active {
             let mut ids = ids.iter();
             let Some(first) = ids.next() else { continue };
-            let why = |id: &String| {
-                let why = format!("workflow `{first}` has the {endpoint} already");
-                (id.clone(), why)
+            let conflict = |id: &String| {
+                let conflict = format!("the {endpoint} is already used by workflow `{first}`");
+                (id.clone(), conflict)
             };
-            conflicts.extend(ids.map(why));
+            conflicts.extend(ids.map(conflict));
         }
     }
 }
 
-/// Which workflows are reached from outside, and where.
+/// The cluster-wide map of endpoints to workflows.
 #[derive(Default)]
-pub(crate) struct Paths {
-    known: RwLock<Known>,
+pub(crate) struct EndpointDirectory {
+    routes: RwLock<EndpointRoutes>,
     index: Mutex<EndpointIndex>,
-    /// Held from the check of a claim until it is saved.
+    /// Held from checking a claim until it is saved.
     claiming: Arc<Mutex<()>>,
-    /// When reading it anew has begun that was asked for.
+    /// Start time of the last on-demand refresh.
     caught_up: Mutex<Option<Instant>>,
 }
 
-impl Paths {
-    /// Returns the workflow that has an endpoint.
-    pub(super) fn workflow(&self, endpoint: &Endpoint) -> Option<String> {
-        let known = self.known.read().unwrap_or_else(PoisonError::into_inner);
-        known.active.get(endpoint)?.first().cloned()
+impl EndpointDirectory {
+    /// Returns the workflow that owns an endpoint.
+    pub(super) fn workflow(&self, endpoint: &WorkflowEndpoint) -> Option<String> {
+        let routes = self.routes.read().unwrap_or_else(PoisonError::into_inner);
+        routes.active.get(endpoint)?.first().cloned()
     }
 
-    /// Returns whether an endpoint belongs to a workflow that somebody has stopped.
-    pub(super) fn is_stopped(&self, endpoint: &Endpoint) -> bool {
-        let known = self.known.read().unwrap_or_else(PoisonError::into_inner);
-        known.stopped.contains(endpoint)
+    /// Returns whether an endpoint belongs to a stopped workflow.
+    pub(super) fn is_stopped(&self, endpoint: &WorkflowEndpoint) -> bool {
+        let routes = self.routes.read().unwrap_or_else(PoisonError::into_inner);
+        routes.stopped.contains(endpoint)
     }
 
-    /// Says why a workflow cannot have its endpoint: the first by id has it.
+    /// Returns why a workflow cannot use its endpoint, if one with a lower ID owns it.
     pub(super) fn conflict(&self, workflow: &str) -> Option<String> {
-        let known = self.known.read().unwrap_or_else(PoisonError::into_inner);
-        known.conflicts.get(workflow).cloned()
+        let routes = self.routes.read().unwrap_or_else(PoisonError::into_inner);
+        routes.conflicts.get(workflow).cloned()
     }
 
-    /// Says whether a workflow has the endpoint. A node that knows of none asks again where everything is known: somebody
-    /// may just have made it elsewhere, or this node has just started.
-    pub(super) async fn whereabouts(
+    /// Looks up whether any workflow owns the endpoint. On a miss, retries after a linearizable
+    /// read, because the workflow may have just been created on another node, or this node may have
+    /// just started.
+    pub(super) async fn locate(
         &self,
-        registry: &Registry,
-        endpoint: &Endpoint,
-    ) -> Whereabouts {
-        let known = || self.workflow(endpoint).is_some();
-        if known() {
-            return Whereabouts::Elsewhere;
+        registry: &MetadataRegistry,
+        endpoint: &WorkflowEndpoint,
+    ) -> PushSourceLocation {
+        let is_owned = || self.workflow(endpoint).is_some();
+        if is_owned() {
+            return PushSourceLocation::Elsewhere;
         }
-        match timeout(CATCH_UP_WITHIN, self.catch_up(registry)).await {
-            Ok(Ok(())) if known() => Whereabouts::Elsewhere,
-            Ok(Ok(())) => Whereabouts::Nowhere,
-            Ok(Err(_)) | Err(_) => Whereabouts::Unknown,
+        match timeout(CATCH_UP_TIMEOUT, self.catch_up(registry)).await {
+            Ok(Ok(())) if is_owned() => PushSourceLocation::Elsewhere,
+            Ok(Ok(())) => PushSourceLocation::Nowhere,
+            Ok(Err(_)) | Err(_) => PushSourceLocation::Unknown,
         }
     }
 
-    /// Checks that saving a bundle gives no workflow an endpoint that another one holds, and keeps further claims on this node
-    /// waiting until the result is dropped.
+    /// Checks that saving a bundle would not give a workflow an endpoint that another one holds.
+    /// Further claims on this node wait until the result is dropped.
     pub(super) async fn claim(
         &self,
-        registry: &Registry,
+        registry: &MetadataRegistry,
         bundle: &Value,
-    ) -> Result<EndpointClaim, Vec<ProblemAt>> {
-        let proposal = Proposal::of(bundle);
+    ) -> Result<EndpointClaim, Vec<DocumentDiagnostic>> {
+        let proposal = ProposedChange::from_bundle(bundle);
         if !proposal.may_have_endpoints() {
             return Ok(None);
         }
         let claim = self.claiming.clone().lock_owned().await;
-        // Without a quorum the save fails too, and a validation can go by what is known here.
+        // Without a quorum the save fails anyway, and validation can rely on the local replica.
         if !matches!(
-            timeout(CATCH_UP_WITHIN, wait_for_latest(registry)).await,
+            timeout(CATCH_UP_TIMEOUT, wait_for_latest(registry)).await,
             Ok(Ok(()))
         ) {
-            tracing::debug!("endpoints are checked against this node's copy of the store");
+            tracing::debug!("checking endpoints against this node's replica of the store");
         }
-        if let Err(error) = self.read(registry).await {
-            tracing::warn!(%error, "where workflows are reached cannot be read");
+        if let Err(error) = self.refresh(registry).await {
+            tracing::warn!(%error, "cannot read workflow endpoints");
         }
         let conflicts = proposal.conflicts(&*self.index.lock().await);
         if conflicts.is_empty() {
@@ -150,66 +153,71 @@ impl Paths {
         }
     }
 
-    /// Reads it anew.
-    async fn read(&self, registry: &Registry) -> Result<(), registry::Error> {
+    /// Rebuilds the routes from the store.
+    async fn refresh(&self, registry: &MetadataRegistry) -> Result<(), registry::RegistryError> {
         let mut index = self.index.lock().await;
         index.refresh(registry).await?;
-        let mut known = Known::default();
+        let mut routes = EndpointRoutes::default();
         for (id, workflow) in &index.workflows {
             for (_, endpoint) in workflow.endpoints(|key| index.part(key)) {
                 if workflow.is_active {
-                    let ids = known.active.entry(endpoint.clone()).or_default();
+                    let ids = routes.active.entry(endpoint.clone()).or_default();
                     ids.insert(id.clone());
                 } else {
-                    known.stopped.insert(endpoint.clone());
+                    routes.stopped.insert(endpoint.clone());
                 }
             }
         }
-        known.settle();
-        *self.known.write().unwrap_or_else(PoisonError::into_inner) = known;
+        routes.resolve_conflicts();
+        *self.routes.write().unwrap_or_else(PoisonError::into_inner) = routes;
         Ok(())
     }
 
-    /// Reads it as it is at the time of the call or later. Whoever asks meanwhile waits for the next turn.
-    async fn catch_up(&self, registry: &Registry) -> Result<(), registry::Error> {
-        let asked = Instant::now();
-        let mut begun = self.caught_up.lock().await;
-        if begun.is_some_and(|begun| begun >= asked) {
+    /// Refreshes to a state at least as recent as the call. Callers that arrive meanwhile wait for
+    /// the next refresh.
+    async fn catch_up(&self, registry: &MetadataRegistry) -> Result<(), registry::RegistryError> {
+        let requested_at = Instant::now();
+        let mut last_refresh = self.caught_up.lock().await;
+        if last_refresh.is_some_and(|last_refresh| last_refresh >= requested_at) {
             return Ok(());
         }
-        // I9: paths that nobody has keep the leader no busier than this.
-        if let Some(begun) = *begun {
-            sleep_until(begun + CATCH_UP_EVERY).await;
+        // I9: limits the load that requests for unknown paths put on the leader.
+        if let Some(last_refresh) = *last_refresh {
+            sleep_until(last_refresh + CATCH_UP_INTERVAL).await;
         }
         let now = Instant::now();
         wait_for_latest(registry).await?;
-        self.read(registry).await?;
-        *begun = Some(now);
+        self.refresh(registry).await?;
+        *last_refresh = Some(now);
         Ok(())
     }
 
-    /// Keeps in step with the store until `stop`.
-    pub(super) async fn follow(self: Arc<Self>, registry: Registry, stop: CancellationToken) {
+    /// Keeps the routes in sync with the store until `stop` is cancelled.
+    pub(super) async fn follow(
+        self: Arc<Self>,
+        registry: MetadataRegistry,
+        stop: CancellationToken,
+    ) {
         let mut watch = registry.store().watch();
         loop {
-            if let Err(error) = self.read(&registry).await {
-                tracing::warn!(%error, "where workflows are reached cannot be read");
+            if let Err(error) = self.refresh(&registry).await {
+                tracing::warn!(%error, "cannot read workflow endpoints");
             }
             loop {
                 let events = tokio::select! {
                     () = stop.cancelled() => return,
                     events = watch.changed() => events,
-                    () = tokio::time::sleep(LOOK_EVERY) => break,
+                    () = tokio::time::sleep(POLL_INTERVAL) => break,
                 };
-                let matters = |event: &Event| match event {
-                    Event::Object { key, .. } => {
+                let is_relevant = |event: &StoreEvent| match event {
+                    StoreEvent::Object { key, .. } => {
                         matches!(key.kind, Kind::Workflow | Kind::Source | Kind::Sink)
                     }
-                    Event::Lease { .. } => false,
-                    Event::Lagged => true,
+                    StoreEvent::Lease { .. } => false,
+                    StoreEvent::Lagged => true,
                 };
-                if events.iter().any(matters) {
-                    tokio::time::sleep(GATHER).await;
+                if events.iter().any(is_relevant) {
+                    tokio::time::sleep(DEBOUNCE).await;
                     break;
                 }
             }
@@ -217,9 +225,9 @@ impl Paths {
     }
 }
 
-/// Waits until this node's copy of the store has everything that is committed.
-async fn wait_for_latest(registry: &Registry) -> Result<(), registry::Error> {
-    let any = Key::new(Kind::Setting, "");
-    registry.store().get(&any, Read::Latest).await?;
+/// Waits until this node's replica of the store has applied everything that is committed.
+async fn wait_for_latest(registry: &MetadataRegistry) -> Result<(), registry::RegistryError> {
+    let any = ObjectKey::new(Kind::Setting, "");
+    registry.store().get(&any, ReadConsistency::Latest).await?;
     Ok(())
 }

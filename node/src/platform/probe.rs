@@ -1,19 +1,19 @@
-//! The test of a connection: whether what a document names can be reached.
+//! Connection tests: checks that the system a source or sink points to is reachable.
 
 use std::time::{Duration, Instant};
 
-use hermod_api::platform::{self, Direction, extended::Probe};
-use hermod_sdk::{ConnectorError, ErrorKind, Finding, SourceOpener, Weight};
+use hermod_api::platform::{self, ConnectorDirection, extended::ExtendedConnectionTestResult};
+use hermod_sdk::{ConnectorError, ErrorKind, FindingSeverity, PreflightFinding, SourceOpener};
 use serde_json::Value;
 
-use super::catalog::{self, Probed};
+use super::catalog::{self, ProbeTarget};
 
-/// Longest wait for one test.
+/// Timeout of one test.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The answer to a test that a configuration does not get to.
-pub(super) fn refused(problem: String) -> Probe {
-    Probe::from(platform::Probe {
+/// Returns the result for a test that could not run because the configuration is invalid.
+pub(super) fn invalid_config(problem: String) -> ExtendedConnectionTestResult {
+    ExtendedConnectionTestResult::from(platform::ConnectionTestResult {
         ok: false,
         step: "configuration".to_owned(),
         message: Some(problem),
@@ -21,59 +21,63 @@ pub(super) fn refused(problem: String) -> Probe {
     })
 }
 
-/// Tests a source or sink; `members` are the sinks that it writes through.
-pub(super) async fn probe(direction: Direction, document: &Value, members: &[Value]) -> Probe {
-    let began = Instant::now();
-    let said = |ok: bool, step: &str, message: Option<String>| {
-        Probe::from(platform::Probe {
+/// Tests a source or sink. `members` are the sinks that it writes through.
+pub(super) async fn probe(
+    direction: ConnectorDirection,
+    document: &Value,
+    members: &[Value],
+) -> ExtendedConnectionTestResult {
+    let started = Instant::now();
+    let result = |ok: bool, step: &str, message: Option<String>| {
+        ExtendedConnectionTestResult::from(platform::ConnectionTestResult {
             ok,
             step: step.to_owned(),
             message,
-            took_ms: began.elapsed().as_millis() as u64,
+            took_ms: started.elapsed().as_millis() as u64,
         })
     };
-    let failed = |step: &str, message: String| said(false, step, Some(message));
+    let failed = |step: &str, message: String| result(false, step, Some(message));
     let probe = match catalog::configure(direction, document, members) {
-        Err(problem) => return refused(problem),
-        Ok(Probed::Source(SourceOpener::Push { open, .. })) => {
+        Err(problem) => return invalid_config(problem),
+        Ok(ProbeTarget::Source(SourceOpener::Push { open, .. })) => {
             return match open() {
-                Ok(_) => said(true, "it is pushed to; nothing has to be reached", None),
+                Ok(_) => result(true, "push source; no connection to test", None),
                 Err(error) => failed("configuration", error.report()),
             };
         }
-        Ok(Probed::Source(SourceOpener::Pull(source))) => {
+        Ok(ProbeTarget::Source(SourceOpener::Pull(source))) => {
             let probe = async move {
-                let reached = source.probe().await;
-                looked(reached, || source.check()).await
+                let connected = source.probe().await;
+                check_prerequisites(connected, || source.check()).await
             };
             tokio::time::timeout(PROBE_TIMEOUT, probe).await
         }
-        Ok(Probed::Sink(sink)) => {
+        Ok(ProbeTarget::Sink(sink)) => {
             let probe = async move {
-                let reached = sink.probe().await;
-                looked(reached, || sink.check()).await
+                let connected = sink.probe().await;
+                check_prerequisites(connected, || sink.check()).await
             };
             tokio::time::timeout(PROBE_TIMEOUT, probe).await
         }
     };
     match probe {
         Ok(Ok(findings)) => {
-            let is_fault = |finding: &Finding| finding.weight == Weight::Fault;
+            let is_fault = |finding: &PreflightFinding| finding.weight == FindingSeverity::Fault;
             let has_faults = findings.iter().any(is_fault);
-            // Faults alone say why it does not work; what is only good to know would hide them.
-            let told = findings
+            // If there are faults, report only those; informational findings would bury them.
+            let reported = findings
                 .iter()
                 .filter(|found| !has_faults || is_fault(found));
-            let told: Vec<&str> = told.map(|found| &*found.text).collect();
+            let reported: Vec<&str> = reported.map(|found| &*found.text).collect();
             let step = if has_faults {
-                "what it needs"
+                "prerequisites"
             } else {
                 "connection"
             };
-            let mut probe = said(
+            let mut probe = result(
                 !has_faults,
                 step,
-                (!told.is_empty()).then(|| told.join("\n")),
+                (!reported.is_empty()).then(|| reported.join("\n")),
             );
             probe.more.findings = findings.into_iter().map(Into::into).collect();
             probe
@@ -81,28 +85,35 @@ pub(super) async fn probe(direction: Direction, document: &Value, members: &[Val
         Ok(Err(error)) => failed("connection", error.report()),
         Err(_) => failed(
             "connection",
-            format!("no answer within {} s", PROBE_TIMEOUT.as_secs()),
+            format!("timed out after {} s", PROBE_TIMEOUT.as_secs()),
         ),
     }
 }
 
-/// Returns what a check finds. Where the other side refuses us, what is missing there, with what mends it, says more than the
-/// refusal; that stands where nothing is found to be missing.
-async fn looked<F>(
-    reached: Result<(), ConnectorError>,
+/// Runs the prerequisite check. After an authorization error, a finding that names the missing
+/// permission and its fix is more useful than the error, which is returned only if the check finds
+/// no fault.
+async fn check_prerequisites<F>(
+    connected: Result<(), ConnectorError>,
     check: impl FnOnce() -> F,
-) -> Result<Vec<Finding>, ConnectorError>
+) -> Result<Vec<PreflightFinding>, ConnectorError>
 where
-    F: Future<Output = Result<Vec<Finding>, ConnectorError>>,
+    F: Future<Output = Result<Vec<PreflightFinding>, ConnectorError>>,
 {
-    let Err(refusal) = reached else {
+    let Err(error) = connected else {
         return check().await;
     };
-    if refusal.kind() != ErrorKind::Auth {
-        return Err(refusal);
+    if error.kind() != ErrorKind::Auth {
+        return Err(error);
     }
     match check().await {
-        Ok(found) if found.iter().any(|found| found.weight == Weight::Fault) => Ok(found),
-        _ => Err(refusal),
+        Ok(found)
+            if found
+                .iter()
+                .any(|found| found.weight == FindingSeverity::Fault) =>
+        {
+            Ok(found)
+        }
+        _ => Err(error),
     }
 }

@@ -1,9 +1,10 @@
-//! Workflow documents of a directory, brought into the store at the start and at each SIGHUP.
+//! Provisions the workflow documents of a directory into the store, at startup and on every SIGHUP.
 //!
-//! What files declare and what people edit live together. A file counts where it says something new: it becomes the next
-//! version of its workflow, which then runs or rests as the file says. What somebody had edited meanwhile is said, and stays in
-//! the list of versions; of a source or sink the journal keeps it. As long as a file says what it said, its workflow is left as
-//! people have it: edited, stopped or deleted. A workflow whose file is gone stays as it is.
+//! File-based provisioning and manual edits coexist. A file takes effect only when it changes: it
+//! becomes the next version of its workflow, which is then started or stopped as the file
+//! specifies. Edits that it overwrites are logged and remain in the version history, or in the
+//! audit log for a source or sink. While a file is unchanged, its workflow stays as users left it:
+//! edited, stopped or deleted. Removing a file does not affect its workflow.
 
 mod connection;
 mod history;
@@ -14,46 +15,49 @@ use std::{
     time::Duration,
 };
 
-use hermod_api::{Code, SchemaError, bring_schemas, platform::EndpointClaim};
+use hermod_api::{ErrorCode, SchemaError, import_schemas, platform::EndpointClaim};
 use hermod_storage::{
-    Expect, Key, Kind, StoreErrorKind, StoreKey,
-    registry::{self, Audit, CHANGE, Draft, Part, References, members_of},
+    Kind, ObjectKey, ObjectPrecondition, StoreErrorKind, StoreKey,
+    registry::{
+        self, AuditAction, ConnectorReferences, ConnectorWrite, MANAGED_FIELDS, WorkflowWrite,
+        members_of,
+    },
 };
 use serde_json::{Map, Value, json};
 
-use super::{core::Core, directory::Directory};
-use crate::failure::Failure;
-use connection::Connection;
-use history::History;
-use record::{Marks, News, Record, mark};
+use super::{context::PlatformContext, directory::WorkflowDirectory};
+use crate::error::CommandError;
+use connection::ProvisionedConnection;
+use history::InferredProvisionState;
+use record::{FileChange, PartFingerprints, ProvisionRecord, fingerprint_document};
 
-/// How often a write is tried that somebody else comes before.
+/// Maximum attempts for a write that conflicts with concurrent ones.
 const ATTEMPTS_MAX: usize = 8;
 
-/// Before a store that is away is asked again.
-const PAUSE: Duration = Duration::from_millis(500);
+/// Delay before retrying an unreachable store.
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 
-/// The part of a document that is no source and no sink.
+/// Name of the workflow part of a document, as opposed to its sources and sinks.
 const WORKFLOW: &str = "workflow";
 
-/// Why a document is not brought in.
+/// An error provisioning a document.
 #[derive(Debug, thiserror::Error)]
-enum Error {
+enum ProvisionError {
     #[error(transparent)]
-    Registry(#[from] registry::Error),
+    Registry(#[from] registry::RegistryError),
     #[error("a schema {0}")]
     Schema(String),
     #[error("{0}")]
     Secret(String),
-    #[error("this node has not got the store's key yet")]
+    #[error("this node does not have the store encryption key yet")]
     NoKey,
     #[error("{0}")]
-    NotReadByAll(String),
+    UnsupportedByMember(String),
     #[error("{0}")]
     EndpointTaken(String),
 }
 
-impl From<SchemaError> for Error {
+impl From<SchemaError> for ProvisionError {
     fn from(error: SchemaError) -> Self {
         match error {
             SchemaError::Registry(error) => Self::Registry(error),
@@ -62,10 +66,10 @@ impl From<SchemaError> for Error {
     }
 }
 
-impl Error {
-    /// Whether the store is away, and worth another try.
-    fn is_away(&self) -> bool {
-        let Self::Registry(registry::Error::Store(error)) = self else {
+impl ProvisionError {
+    /// Returns whether the store is unreachable, so that a retry may succeed.
+    fn is_store_unavailable(&self) -> bool {
+        let Self::Registry(registry::RegistryError::Store(error)) = self else {
             return false;
         };
         matches!(
@@ -75,92 +79,106 @@ impl Error {
     }
 }
 
-/// Brings the documents of a directory into the store, and returns the ids of their workflows. A store that is away is waited
-/// for: what is done already is not done again.
-pub(super) async fn provision(core: &Core, directory: &Directory) -> Result<Vec<String>, Failure> {
-    if directory.documents.is_empty() && !directory.is_whole {
+/// Provisions a directory's documents, and returns their workflow IDs. Retries while the store is
+/// unreachable, without repeating completed work.
+pub(super) async fn provision(
+    core: &PlatformContext,
+    directory: &WorkflowDirectory,
+) -> Result<Vec<String>, CommandError> {
+    if directory.documents.is_empty() && !directory.is_complete {
         return Ok(Vec::new());
     }
     loop {
-        match bring(core, directory).await {
+        match provision_once(core, directory).await {
             Ok(ids) => return Ok(ids),
-            Err(error) if error.is_away() => {
-                tracing::warn!(%error, "the documents of the directory wait for the metadata store");
-                tokio::time::sleep(PAUSE).await;
+            Err(error) if error.is_store_unavailable() => {
+                tracing::warn!(%error, "waiting for the metadata store to provision the workflows directory");
+                tokio::time::sleep(RETRY_DELAY).await;
             }
-            Err(error) => return Err(Failure::new(Code::Store, error)),
+            Err(error) => return Err(CommandError::new(ErrorCode::Store, error)),
         }
     }
 }
 
-async fn bring(core: &Core, directory: &Directory) -> Result<Vec<String>, Error> {
-    let listed = history::listed(core.registry()).await?;
+async fn provision_once(
+    core: &PlatformContext,
+    directory: &WorkflowDirectory,
+) -> Result<Vec<String>, ProvisionError> {
+    let listed = history::legacy_workflow_ids(core.registry()).await?;
     let mut ids = Vec::new();
-    // A document may claim a path that a later one gives up, so a refused one is tried once more at the end.
-    let mut queue: VecDeque<_> = directory.documents.iter().map(|one| (one, true)).collect();
+    // A document may claim a path that a later one releases, so retry a rejected document once at
+    // the end.
+    let mut queue: VecDeque<_> = directory
+        .documents
+        .iter()
+        .map(|item| (item, true))
+        .collect();
     while let Some((document, may_retry)) = queue.pop_front() {
         let (file, valid) = document;
         let id = valid.checked.plan.id.to_string();
-        let arrival = Arrival {
+        let provisioner = DocumentProvisioner {
             core,
-            key: core.key.get().ok_or(Error::NoKey)?,
+            key: core.key.get().ok_or(ProvisionError::NoKey)?,
             id: &id,
             file: file.display().to_string(),
             bundle: &valid.bundle,
             listed: &listed,
         };
-        match arrival.settle().await {
+        match provisioner.apply().await {
             Ok(()) => {}
-            Err(Error::EndpointTaken(_)) if may_retry => {
+            Err(ProvisionError::EndpointTaken(_)) if may_retry => {
                 queue.push_back((document, false));
                 continue;
             }
-            Err(Error::NotReadByAll(problems)) => {
+            Err(ProvisionError::UnsupportedByMember(problems)) => {
                 tracing::error!(
-                    code = Code::Document.text(),
+                    code = ErrorCode::Document.text(),
                     workflow = id,
-                    file = arrival.file,
+                    file = provisioner.file,
                     problems,
-                    "a document is left out until every member reads it; send this node SIGHUP then"
+                    "skipping a document that not all members support; after upgrading them, \
+                     send this node SIGHUP"
                 );
             }
-            // Nothing goes on without the store.
-            Err(error @ Error::Registry(registry::Error::Store(_))) => return Err(error),
+            // Nothing can proceed without the store.
+            Err(error @ ProvisionError::Registry(registry::RegistryError::Store(_))) => {
+                return Err(error);
+            }
             Err(error) => {
-                tracing::error!(code = Code::Document.text(), workflow = id, file = arrival.file, %error, "a document cannot be brought into the store; the others are");
+                tracing::error!(code = ErrorCode::Document.text(), workflow = id, file = provisioner.file, %error, "cannot provision document; continuing with the others");
             }
         }
         ids.push(id);
     }
-    if directory.is_whole {
-        tell_gone(core, &ids, listed).await?;
+    if directory.is_complete {
+        report_removed_files(core, &ids, listed).await?;
     }
     Ok(ids)
 }
 
-/// Says of which workflows the file is gone, once.
-async fn tell_gone(
-    core: &Core,
+/// Logs, once each, the workflows whose file has been removed.
+async fn report_removed_files(
+    core: &PlatformContext,
     ids: &[String],
     listed: BTreeSet<String>,
-) -> Result<(), registry::Error> {
+) -> Result<(), registry::RegistryError> {
     let registry = core.registry();
-    let records = Record::all(registry).await?;
+    let records = ProvisionRecord::all(registry).await?;
     let is_gone = |id: &String| !ids.contains(id);
-    // Listed before there were records.
+    // Workflows provisioned before provisioning records existed.
     let listed = listed.into_iter().filter(is_gone);
     let listed = listed.filter(|id| !records.contains_key(id));
-    let listed = listed.map(|id| (id, Record::default(), Expect::Absent));
+    let listed = listed.map(|id| (id, ProvisionRecord::default(), ObjectPrecondition::Absent));
     let mut gone: Vec<_> = listed.collect();
     for (id, (mut record, version)) in records {
-        if is_gone(&id) && record.lose(&core.guid) {
-            gone.push((id, record, Expect::Version(version)));
+        if is_gone(&id) && record.forget_worker(&core.guid) {
+            gone.push((id, record, ObjectPrecondition::Version(version)));
         }
     }
     for (id, record, expect) in gone {
         match registry.commit(record.write(&id, expect)).await {
-            // Whoever was faster says it.
-            Ok(_) | Err(registry::Error::Conflict { .. }) => {}
+            // On a conflict, the node that won logs it.
+            Ok(_) | Err(registry::RegistryError::Conflict { .. }) => {}
             Err(error) => return Err(error),
         }
         if let Some(entity) = registry.latest(Kind::Workflow, &id).await? {
@@ -169,70 +187,76 @@ async fn tell_gone(
                 workflow = id,
                 file,
                 active,
-                "its file is gone from the directory; the workflow stays as it is: `hermod workflow stop` and `hermod workflow delete` end it"
+                "the workflow's file was removed from the directory, but the workflow is \
+                 unchanged; use `hermod workflow stop` and `hermod workflow delete` to remove it"
             );
         }
     }
     Ok(())
 }
 
-/// A document on its way into the store.
-struct Arrival<'a> {
-    core: &'a Core,
+/// Provisions one document.
+struct DocumentProvisioner<'a> {
+    core: &'a PlatformContext,
     key: &'a StoreKey,
     id: &'a str,
     file: String,
     bundle: &'a Value,
-    /// Workflows that directories have declared before there were records.
+    /// Workflows provisioned before provisioning records existed.
     listed: &'a BTreeSet<String>,
 }
 
-/// By what it is judged whether a part of a document is news.
-enum Before {
+/// The baseline for deciding whether a part of a document has changed.
+enum ProvisionBaseline {
     Record,
-    History(History),
+    History(InferredProvisionState),
 }
 
-/// What is to be written.
+/// The changes to write.
 #[derive(Default)]
-struct Changes {
+struct ProvisionChanges {
     workflow: Map<String, Value>,
-    parts: Vec<Part>,
-    marks: BTreeMap<String, Marks>,
-    /// Parts that the file says anew.
-    news: usize,
-    /// Parts that somebody had edited since, and that the file replaces.
+    parts: Vec<ConnectorWrite>,
+    fingerprints: BTreeMap<String, PartFingerprints>,
+    /// Number of parts that changed in the file.
+    changed_parts: usize,
+    /// Manually edited parts that the file overwrites.
     replaced: Vec<String>,
 }
 
-impl Arrival<'_> {
-    async fn settle(&self) -> Result<(), Error> {
+impl DocumentProvisioner<'_> {
+    async fn apply(&self) -> Result<(), ProvisionError> {
         for _ in 0..ATTEMPTS_MAX {
             match self.attempt().await {
-                // Another node does the same at the same time, or a person has just saved.
-                Err(Error::Registry(registry::Error::Conflict { .. })) => {}
-                done => return done,
+                // Another node is provisioning concurrently, or a user has just saved.
+                Err(ProvisionError::Registry(registry::RegistryError::Conflict { .. })) => {}
+                result => return result,
             }
         }
-        let key = Key::new(Kind::Workflow, self.id);
-        Err(registry::Error::Contended(key).into())
+        let key = ObjectKey::new(Kind::Workflow, self.id);
+        Err(registry::RegistryError::Contended(key).into())
     }
 
-    /// Refuses what a member would trip over that is still to be upgraded.
-    fn is_read_by_all(&self) -> Result<(), Error> {
-        let problems = self.core.reads.refuse(self.bundle);
+    /// Rejects a document that uses features unknown to a member that is not yet upgraded.
+    fn ensure_compatible(&self) -> Result<(), ProvisionError> {
+        let problems = self.core.compatibility.check_bundle(self.bundle);
         if problems.is_empty() {
             return Ok(());
         }
         let lines = problems.iter();
         let lines = lines.map(|problem| format!("{}: {}", problem.pointer, problem.message));
-        Err(Error::NotReadByAll(lines.collect::<Vec<_>>().join("; ")))
+        Err(ProvisionError::UnsupportedByMember(
+            lines.collect::<Vec<_>>().join("; "),
+        ))
     }
 
-    async fn claim_endpoints(&self, changes: &Changes) -> Result<EndpointClaim, Error> {
+    async fn claim_endpoints(
+        &self,
+        changes: &ProvisionChanges,
+    ) -> Result<EndpointClaim, ProvisionError> {
         let parts = |kind: Kind| -> Vec<Value> {
             let parts = changes.parts.iter().filter(|part| part.key.kind == kind);
-            let with_id = |part: &Part| {
+            let with_id = |part: &ConnectorWrite| {
                 let mut document = Value::Object(part.document.clone());
                 document["id"] = (*part.key.id).into();
                 document
@@ -243,18 +267,18 @@ impl Arrival<'_> {
         bundle["workflow"]["id"] = self.id.into();
         let claim = self.core.paths.claim(self.core.registry(), &bundle).await;
         claim.map_err(|conflicts| {
-            let messages: Vec<_> = conflicts.into_iter().map(|one| one.message).collect();
-            Error::EndpointTaken(messages.join("; "))
+            let messages: Vec<_> = conflicts.into_iter().map(|item| item.message).collect();
+            ProvisionError::EndpointTaken(messages.join("; "))
         })
     }
 
-    async fn attempt(&self) -> Result<(), Error> {
+    async fn attempt(&self) -> Result<(), ProvisionError> {
         let registry = self.core.registry();
-        let (mut record, expect) = Record::read(registry, self.id).await?;
-        let form = mark(self.key, self.bundle);
-        let before = match record.news(&self.core.guid, &form) {
-            News::None => return self.tell_left(&record).await,
-            News::Elsewhere { outdated } => {
+        let (mut record, expect) = ProvisionRecord::read(registry, self.id).await?;
+        let fingerprint = fingerprint_document(self.key, self.bundle);
+        let baseline = match record.classify(&self.core.guid, &fingerprint) {
+            FileChange::Unchanged => return self.log_drift(&record).await,
+            FileChange::SeenElsewhere { outdated } => {
                 if outdated {
                     tracing::warn!(
                         workflow = self.id,
@@ -263,42 +287,46 @@ impl Arrival<'_> {
                         "the file says what another node's file has said before a newer form; the newer one stays"
                     );
                 }
-                record.see(&self.core.guid, &form);
+                record.record_seen(&self.core.guid, &fingerprint);
                 registry.commit(record.write(self.id, expect)).await?;
                 return Ok(());
             }
-            News::Changed => Before::Record,
-            News::Unknown => Before::History(History::read(registry, self.id, self.listed).await?),
+            FileChange::Changed => ProvisionBaseline::Record,
+            FileChange::Unknown => ProvisionBaseline::History(
+                InferredProvisionState::read(registry, self.id, self.listed).await?,
+            ),
         };
-        self.is_read_by_all()?;
+        self.ensure_compatible()?;
         let present = registry.latest(Kind::Workflow, self.id).await?;
         let deleted = present.is_none()
-            && matches!(&before, Before::History(history) if history.was_declared);
+            && matches!(&baseline, ProvisionBaseline::History(history) if history.was_declared);
         let present = present.map(|present| (present.version, present.document));
         let document = present.as_ref().map(|(_, document)| document);
-        let changes = self.changes(&record, &before, document).await?;
-        record.bring(&self.file, &form, changes.marks.clone());
-        record.see(&self.core.guid, &form);
-        let beside = record.write(self.id, expect);
-        if deleted || is_done(&changes, document) {
-            registry.commit(beside).await?;
-            return self.tell_left(&record).await;
+        let changes = self.changes(&record, &baseline, document).await?;
+        record.record_provisioned(&self.file, &fingerprint, changes.fingerprints.clone());
+        record.record_seen(&self.core.guid, &fingerprint);
+        let record_update = record.write(self.id, expect);
+        if deleted || is_up_to_date(&changes, document) {
+            registry.commit(record_update).await?;
+            return self.log_drift(&record).await;
         }
         let mut changes = changes;
         let _claim = self.claim_endpoints(&changes).await?;
         if let Some(Value::Array(schemas)) = self.bundle.get("schemas") {
-            let audit = Audit::of_node("schema.provision").with("file", self.file.as_str());
-            bring_schemas(registry, &mut changes.workflow, schemas, &audit).await?;
+            let audit = AuditAction::of_node("schema.provision").with("file", self.file.as_str());
+            import_schemas(registry, &mut changes.workflow, schemas, &audit).await?;
         }
-        let message = self.message(&changes).await?;
-        let draft = Draft {
-            expect: present.map_or(Expect::Absent, |(version, _)| Expect::Version(version)),
+        let message = self.version_message(&changes).await?;
+        let draft = WorkflowWrite {
+            expect: present.map_or(ObjectPrecondition::Absent, |(version, _)| {
+                ObjectPrecondition::Version(version)
+            }),
             document: changes.workflow,
             message,
             ends_draft: false,
-            audit: Audit::of_node("workflow.provision").with("file", self.file.as_str()),
+            audit: AuditAction::of_node("workflow.provision").with("file", self.file.as_str()),
         };
-        let saved = registry.declare_bundle(self.id, draft, changes.parts, beside);
+        let saved = registry.declare_bundle(self.id, draft, changes.parts, record_update);
         let version = saved.await?.version;
         tracing::info!(
             workflow = self.id,
@@ -309,51 +337,63 @@ impl Arrival<'_> {
         Ok(())
     }
 
-    /// Finds what of the document is news, and keeps of the rest what the store has.
+    /// Determines which parts of the document changed, and keeps the stored version of the rest.
     async fn changes(
         &self,
-        record: &Record,
-        before: &Before,
+        record: &ProvisionRecord,
+        baseline: &ProvisionBaseline,
         present: Option<&Map<String, Value>>,
-    ) -> Result<Changes, Error> {
+    ) -> Result<ProvisionChanges, ProvisionError> {
         let declared = object(self.bundle.get(WORKFLOW));
         let mut workflow = declared.clone();
         let connections = connection::read(self.core, self.bundle, &mut workflow, present).await?;
-        let marks = Marks {
-            declared: mark(self.key, &bare(&declared).into()),
-            stored: mark(self.key, &bare(&workflow).into()),
+        let fingerprints = PartFingerprints {
+            declared: fingerprint_document(self.key, &normalized(&declared).into()),
+            stored: fingerprint_document(self.key, &normalized(&workflow).into()),
         };
-        let known = record.part(WORKFLOW);
-        let found = present.map(|present| mark(self.key, &bare(present).into()));
-        let (is_news, is_edited) = match before {
-            Before::Record => (marks.is_news(known), marks.is_edited(known, found.as_ref())),
-            Before::History(history) => (history.is_news(&workflow), history.is_edited),
+        let recorded = record.part(WORKFLOW);
+        let found =
+            present.map(|present| fingerprint_document(self.key, &normalized(present).into()));
+        let (is_changed, is_edited) = match baseline {
+            ProvisionBaseline::Record => (
+                fingerprints.is_changed(recorded),
+                fingerprints.is_edited(recorded, found.as_ref()),
+            ),
+            ProvisionBaseline::History(history) => {
+                (history.is_changed(&workflow), history.is_edited)
+            }
         };
-        let mut changes = Changes {
-            news: usize::from(is_news),
-            ..Changes::default()
+        let mut changes = ProvisionChanges {
+            changed_parts: usize::from(is_changed),
+            ..ProvisionChanges::default()
         };
-        if is_news && is_edited {
+        if is_changed && is_edited {
             changes.replaced.push(WORKFLOW.to_owned());
         }
-        let marks = marks.kept(known, found.as_ref(), is_news);
-        changes.marks.insert(WORKFLOW.to_owned(), marks);
+        let fingerprints = fingerprints.updated(recorded, found.as_ref(), is_changed);
+        changes
+            .fingerprints
+            .insert(WORKFLOW.to_owned(), fingerprints);
         changes.workflow = match present {
-            Some(present) if !is_news => bare(present),
+            Some(present) if !is_changed => normalized(present),
             _ => workflow,
         };
-        let named = References::of(&changes.workflow);
-        let members = connections.iter().filter(|one| named.names(&one.key));
-        let members: Vec<_> = members.flat_map(|one| members_of(&one.document)).collect();
-        let is_used = |key: &Key| named.names(key) || members.contains(key);
-        for connection in connections.iter().filter(|one| is_used(&one.key)) {
-            self.connection(connection, record, before, &mut changes)
+        let referenced = ConnectorReferences::of(&changes.workflow);
+        let members = connections
+            .iter()
+            .filter(|item| referenced.names(&item.key));
+        let members: Vec<_> = members
+            .flat_map(|item| members_of(&item.document))
+            .collect();
+        let is_used = |key: &ObjectKey| referenced.names(key) || members.contains(key);
+        for connection in connections.iter().filter(|item| is_used(&item.key)) {
+            self.connection(connection, record, baseline, &mut changes)
                 .await?;
         }
-        // A file that is news says anew whether the workflow is to run.
-        let is_news = matches!(before, Before::Record) || changes.news > 0;
+        // A changed file also resets whether the workflow is active.
+        let is_changed = matches!(baseline, ProvisionBaseline::Record) || changes.changed_parts > 0;
         let was_active = present.map(|present| present.get("active") == Some(&Value::Bool(true)));
-        let active = was_active.filter(|_| !is_news);
+        let active = was_active.filter(|_| !is_changed);
         let active = active.unwrap_or(declared.get("active") != Some(&Value::Bool(false)));
         changes.workflow.insert("active".to_owned(), active.into());
         Ok(changes)
@@ -361,56 +401,63 @@ impl Arrival<'_> {
 
     async fn connection(
         &self,
-        connection: &Connection,
-        record: &Record,
-        before: &Before,
-        changes: &mut Changes,
-    ) -> Result<(), Error> {
+        connection: &ProvisionedConnection,
+        record: &ProvisionRecord,
+        baseline: &ProvisionBaseline,
+        changes: &mut ProvisionChanges,
+    ) -> Result<(), ProvisionError> {
         let key = &connection.key;
         let document = Value::Object(connection.document.clone());
-        let marks = Marks {
-            declared: mark(self.key, &connection.declared),
-            stored: mark(self.key, &document),
+        let fingerprints = PartFingerprints {
+            declared: fingerprint_document(self.key, &connection.declared),
+            stored: fingerprint_document(self.key, &document),
         };
-        let known = record.part(&connection.part);
+        let recorded = record.part(&connection.part);
         let stored = connection::stored(self.core, key).await?;
-        let found = stored.as_ref().map(|(_, stored)| mark(self.key, stored));
-        let (is_news, is_edited) = match before {
+        let found = stored
+            .as_ref()
+            .map(|(_, stored)| fingerprint_document(self.key, stored));
+        let (is_changed, is_edited) = match baseline {
             _ if found.is_none() => (true, false),
-            _ if found.as_ref() == Some(&marks.stored) => (false, false),
-            Before::Record => (marks.is_news(known), marks.is_edited(known, found.as_ref())),
-            Before::History(history) => {
-                let is_news = history.is_connection_news(self.core.registry(), key);
-                (is_news.await?, !history.was_declared)
+            _ if found.as_ref() == Some(&fingerprints.stored) => (false, false),
+            ProvisionBaseline::Record => (
+                fingerprints.is_changed(recorded),
+                fingerprints.is_edited(recorded, found.as_ref()),
+            ),
+            ProvisionBaseline::History(history) => {
+                let is_changed = history.is_connection_changed(self.core.registry(), key);
+                (is_changed.await?, !history.was_declared)
             }
         };
-        let marks = marks.kept(known, found.as_ref(), is_news);
-        changes.marks.insert(connection.part.clone(), marks);
-        if !is_news {
+        let fingerprints = fingerprints.updated(recorded, found.as_ref(), is_changed);
+        changes
+            .fingerprints
+            .insert(connection.part.clone(), fingerprints);
+        if !is_changed {
             return Ok(());
         }
-        changes.news += 1;
+        changes.changed_parts += 1;
         if is_edited {
             changes.replaced.push(format!("{} `{}`", key.kind, key.id));
         }
-        let after = connection.shown(&document);
-        let mut audit = Audit::of_node("connection.provision").with("after", after);
-        let mut expect = Expect::Absent;
+        let after = connection.redacted(&document);
+        let mut audit = AuditAction::of_node("connection.provision").with("after", after);
+        let mut expect = ObjectPrecondition::Absent;
         if let Some((version, stored)) = &stored {
-            audit = audit.with("before", connection.shown(stored));
-            expect = Expect::Version(*version);
+            audit = audit.with("before", connection.redacted(stored));
+            expect = ObjectPrecondition::Version(*version);
         }
-        changes.parts.push(Part {
+        changes.parts.push(ConnectorWrite {
             key: key.clone(),
-            document: connection.sealed(self.core)?,
+            document: connection.encrypted(self.core)?,
             expect,
             audit,
         });
         Ok(())
     }
 
-    /// Returns what the list of versions says, and says it in the log where an edit is replaced.
-    async fn message(&self, changes: &Changes) -> Result<String, Error> {
+    /// Returns the version message, and logs a warning if manual edits are overwritten.
+    async fn version_message(&self, changes: &ProvisionChanges) -> Result<String, ProvisionError> {
         let from = format!("{}{}", history::FROM, self.file);
         if changes.replaced.is_empty() {
             return Ok(from);
@@ -428,22 +475,23 @@ impl Arrival<'_> {
             workflow = self.id,
             file = self.file,
             replaced,
-            "the file has changed, and somebody has edited the workflow since: the file wins; versions are in the workflow's list, sources and sinks in the journal"
+            "the file has changed and overwrites manual edits; earlier versions remain in the \
+             workflow's version history, and earlier sources and sinks in the audit log"
         );
         Ok(format!("{from}; replaces {replaced}"))
     }
 
-    /// Says how a workflow differs from its file, which has not changed.
-    async fn tell_left(&self, record: &Record) -> Result<(), Error> {
+    /// Logs how a workflow has drifted from its unchanged file.
+    async fn log_drift(&self, record: &ProvisionRecord) -> Result<(), ProvisionError> {
         let present = self.core.registry().find(Kind::Workflow, self.id).await?;
         let declared = self.bundle.pointer("/workflow/active") != Some(&Value::Bool(false));
         let left = match &present {
             None => "deleted",
             Some(present) if declared && !present.is("active") => "stopped",
             Some(present) => {
-                let stored = mark(self.key, &bare(&present.document).into());
-                let known = record.part(WORKFLOW);
-                if known.is_none_or(|known| known.stored == stored) {
+                let stored = fingerprint_document(self.key, &normalized(&present.document).into());
+                let recorded = record.part(WORKFLOW);
+                if recorded.is_none_or(|recorded| recorded.stored == stored) {
                     return Ok(());
                 }
                 "edited"
@@ -453,26 +501,26 @@ impl Arrival<'_> {
             workflow = self.id,
             file = self.file,
             left,
-            "the workflow is left as people have it, until its file changes"
+            "keeping manual changes to the workflow until its file changes"
         );
         Ok(())
     }
 }
 
-/// Whether the store has it all already.
-fn is_done(changes: &Changes, present: Option<&Map<String, Value>>) -> bool {
+/// Returns whether the store is already up to date.
+fn is_up_to_date(changes: &ProvisionChanges, present: Option<&Map<String, Value>>) -> bool {
     let Some(present) = present else {
         return false;
     };
-    let is_same = bare(present) == bare(&changes.workflow);
+    let is_same = normalized(present) == normalized(&changes.workflow);
     is_same && changes.parts.is_empty() && present.get("active") == changes.workflow.get("active")
 }
 
-/// Returns what a workflow says, without what the store adds and whether it runs.
-fn bare(document: &Map<String, Value>) -> Map<String, Value> {
+/// Returns a workflow document without the store's change metadata and the `active` flag.
+fn normalized(document: &Map<String, Value>) -> Map<String, Value> {
     let mut document = document.clone();
     document.remove("active");
-    for name in CHANGE {
+    for name in MANAGED_FIELDS {
         document.remove(name);
     }
     document

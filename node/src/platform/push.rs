@@ -1,5 +1,5 @@
-//! Pushed requests that arrive at a node which does not own their workflow: handed to the owner over the cluster channel,
-//! once, and answered with what the owner answers (I1).
+//! Forwards push requests that arrive at a node that does not own their workflow. Each is sent to
+//! the owner once over the cluster channel, and the client receives the owner's response (I1).
 
 use std::{
     sync::{Arc, Weak},
@@ -8,87 +8,89 @@ use std::{
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use hermod_api::{Forward, Forwarded, Whereabouts, answer_forwarded};
+use hermod_api::{ForwardOutcome, ForwardedRequest, PushSourceLocation, handle_forwarded};
 use hermod_sdk::PushProtocol;
-use hermod_storage::channel::{Call, CallError, Handler, Topic};
+use hermod_storage::channel::{RpcError, RpcHandler, RpcRequest, RpcTopic};
 use serde::{Deserialize, Serialize};
 
 use super::{
-    core::{Core, lease_of},
-    leases::Leases,
-    paths::{Endpoint, Paths},
+    context::{PlatformContext, workflow_lease_name},
+    leases::LeaseKeeper,
+    paths::{EndpointDirectory, WorkflowEndpoint},
     peers,
 };
-use crate::node::ServerView;
+use crate::node::ServerBackend;
 
-/// When to come back while nobody owns the workflow.
+/// The `Retry-After` delay while a workflow has no owner.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// A request on its way to another node.
+/// A push request forwarded to another node.
 #[derive(Serialize, Deserialize)]
-struct Addressed {
+struct ForwardedPushEnvelope {
     workflow: String,
-    /// The tenure that it is meant for (I5). A request that the network has held for long must not be taken in a later one:
-    /// its sender has tried again meanwhile.
+    /// The ownership epoch that the request is addressed to (I5). A request delayed in the network
+    /// must not be accepted under a later ownership, because its sender has retried meanwhile.
     epoch: u64,
-    request: Forwarded,
+    request: ForwardedRequest,
 }
 
-/// Hands requests to other nodes.
-pub(crate) struct Forwarder {
-    core: Arc<Core>,
-    paths: Arc<Paths>,
+/// Forwards push requests to other nodes.
+pub(crate) struct PushForwarder {
+    core: Arc<PlatformContext>,
+    paths: Arc<EndpointDirectory>,
 }
 
-impl Forwarder {
-    pub(super) fn new(core: Arc<Core>, paths: Arc<Paths>) -> Self {
+impl PushForwarder {
+    pub(super) fn new(core: Arc<PlatformContext>, paths: Arc<EndpointDirectory>) -> Self {
         Self { core, paths }
     }
 
-    /// Says whether a workflow has the path.
-    pub(crate) async fn whereabouts(&self, protocol: PushProtocol, path: &str) -> Whereabouts {
-        let endpoint = Endpoint::Path(protocol, path.to_owned());
-        self.paths
-            .whereabouts(self.core.registry(), &endpoint)
-            .await
+    /// Looks up whether any workflow owns the path.
+    pub(crate) async fn locate(&self, protocol: PushProtocol, path: &str) -> PushSourceLocation {
+        let endpoint = WorkflowEndpoint::Path(protocol, path.to_owned());
+        self.paths.locate(self.core.registry(), &endpoint).await
     }
 
-    /// Returns whether the path belongs to a workflow that is stopped, as far as is known here.
+    /// Returns whether the path belongs to a stopped workflow, according to this node's replica.
     pub(crate) fn is_stopped(&self, protocol: PushProtocol, path: &str) -> bool {
-        let endpoint = Endpoint::Path(protocol, path.to_owned());
+        let endpoint = WorkflowEndpoint::Path(protocol, path.to_owned());
         self.paths.is_stopped(&endpoint)
     }
 
-    pub(crate) async fn forward(&self, request: Forwarded) -> Forward {
-        let unknown = Forward::OwnerUnknown {
+    pub(crate) async fn forward(&self, request: ForwardedRequest) -> ForwardOutcome {
+        let unknown = ForwardOutcome::OwnerUnknown {
             retry_after: RETRY_AFTER,
         };
-        let endpoint = Endpoint::Path(request.protocol, request.path.clone());
+        let endpoint = WorkflowEndpoint::Path(request.protocol, request.path.clone());
         let Some(workflow) = self.paths.workflow(&endpoint) else {
             let is_stopped = self.paths.is_stopped(&endpoint);
-            return if is_stopped { unknown } else { Forward::Nobody };
+            return if is_stopped {
+                unknown
+            } else {
+                ForwardOutcome::Nobody
+            };
         };
         let Some(lease) = self.core.lease(&workflow).await else {
             return unknown;
         };
         let owner = lease.live_owner(self.core.store().now_ms());
         let Some(owner) = owner.filter(|owner| owner.node != self.core.owner.node) else {
-            // It is starting here, or nobody has it.
+            // The workflow is starting on this node, or has no owner.
             return unknown;
         };
         let Some(peer) = peers::find(&self.core, owner.node).await else {
             return unknown;
         };
         let timeout = Duration::from_millis(request.deadline_ms);
-        let addressed = Addressed {
+        let envelope = ForwardedPushEnvelope {
             workflow,
             epoch: lease.epoch,
             request,
         };
-        let Ok(body) = postcard::to_allocvec(&addressed) else {
-            return Forward::OwnerUnreachable;
+        let Ok(body) = postcard::to_allocvec(&envelope) else {
+            return ForwardOutcome::OwnerUnreachable;
         };
-        let call = peers::call(&self.core, &peer, Topic::Push, body.into());
+        let call = peers::call(&self.core, &peer, RpcTopic::Push, body.into());
         match self
             .core
             .metadata
@@ -97,36 +99,36 @@ impl Forwarder {
             .await
         {
             Ok(body) => match postcard::from_bytes(&body) {
-                Ok(answer) => Forward::Answer(answer),
-                Err(_) => Forward::OutcomeUnknown,
+                Ok(response) => ForwardOutcome::Answer(response),
+                Err(_) => ForwardOutcome::OutcomeUnknown,
             },
-            Err(CallError::Refused { .. }) => unknown,
-            Err(CallError::Unreachable { .. }) => Forward::OwnerUnreachable,
-            Err(CallError::Unknown { .. }) => Forward::OutcomeUnknown,
+            Err(RpcError::Refused { .. }) => unknown,
+            Err(RpcError::Unreachable { .. }) => ForwardOutcome::OwnerUnreachable,
+            Err(RpcError::Unknown { .. }) => ForwardOutcome::OutcomeUnknown,
         }
     }
 }
 
-/// Answers requests that other nodes hand on.
-pub(super) struct Answerer {
-    // The view holds the forwarder, which must not hold it in turn.
-    pub(super) view: Weak<ServerView>,
-    pub(super) leases: Arc<Leases>,
+/// Handles push requests forwarded by other nodes.
+pub(super) struct ForwardedPushHandler {
+    // Weak, to avoid a reference cycle through the forwarder that the server backend holds.
+    pub(super) view: Weak<ServerBackend>,
+    pub(super) leases: Arc<LeaseKeeper>,
 }
 
 #[async_trait]
-impl Handler for Answerer {
-    async fn handle(&self, call: Call, timeout: Duration) -> Result<Bytes, String> {
-        let addressed: Addressed = postcard::from_bytes(&call.body)
-            .map_err(|error| format!("the request is not readable: {error}"))?;
-        let (lease, mut request) = (lease_of(&addressed.workflow), addressed.request);
-        if !self.leases.covers(&lease, addressed.epoch) {
-            return Err("the workflow has moved; nothing of this request was kept".to_owned());
+impl RpcHandler for ForwardedPushHandler {
+    async fn handle(&self, call: RpcRequest, timeout: Duration) -> Result<Bytes, String> {
+        let envelope: ForwardedPushEnvelope = postcard::from_bytes(&call.body)
+            .map_err(|error| format!("invalid request: {error}"))?;
+        let (lease, mut request) = (workflow_lease_name(&envelope.workflow), envelope.request);
+        if !self.leases.covers(&lease, envelope.epoch) {
+            return Err("the workflow has moved; no part of this request was stored".to_owned());
         }
         request.deadline_ms = request.deadline_ms.min(timeout.as_millis() as u64);
         let view = self.view.upgrade().ok_or("the node is stopping")?;
-        let answer = answer_forwarded(&*view, request).await;
-        postcard::to_allocvec(&answer)
+        let response = handle_forwarded(&*view, request).await;
+        postcard::to_allocvec(&response)
             .map(Bytes::from)
             .map_err(|error| error.to_string())
     }

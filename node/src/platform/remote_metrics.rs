@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
-use hermod_storage::registry::Worker;
+use hermod_storage::registry::WorkerRecord;
 use serde_json::Value;
 use tokio::{
     sync::Mutex,
@@ -11,9 +11,9 @@ use tokio::{
 };
 
 use super::{
-    core::{Core, of_hex},
+    context::{PlatformContext, parse_hex},
     peers,
-    question::{self, Work},
+    rpc::{self, NodeRuntimeRequest},
 };
 
 /// The metric families of `/readyz`.
@@ -22,30 +22,30 @@ const READINESS_METRICS: [&str; 2] = [
     "hermod_readiness_latency_seconds",
 ];
 
-/// How long a scrape waits for the list of workers, and then for their answers.
+/// How long a scrape waits for the list of workers, and then for their responses.
 const DEADLINE: Duration = Duration::from_secs(2);
 
-/// Says for each remote worker whether its series are in this scrape.
+/// Gauge that shows, for each remote worker, whether its series are in this scrape.
 const UP: &str = "hermod_worker_metrics_up";
 
-/// Each worker's id and its metrics in the text format, if it has answered.
-type Scrapes = Arc<Vec<(String, Option<String>)>>;
+/// Each worker's ID and, if it responded, its metrics in the text format.
+type WorkerScrapes = Arc<Vec<(String, Option<String>)>>;
 
 /// Collects the metrics of remote workers.
 #[derive(Default)]
 pub(super) struct RemoteMetrics {
-    /// The latest collection, and when it ended.
-    latest: Mutex<Option<(Instant, Scrapes)>>,
+    /// The latest collection, and when it finished.
+    latest: Mutex<Option<(Instant, WorkerScrapes)>>,
 }
 
 impl RemoteMetrics {
     /// Adds the series of remote workers to those of this node.
-    pub(super) async fn add_to(&self, core: &Core, local: String) -> String {
-        let asked = Instant::now();
+    pub(super) async fn add_to(&self, core: &PlatformContext, local: String) -> String {
+        let requested_at = Instant::now();
         // I9: concurrent scrapes share one collection.
         let mut latest = self.latest.lock().await;
         let scrapes = match &*latest {
-            Some((ended, scrapes)) if *ended > asked => scrapes.clone(),
+            Some((ended, scrapes)) if *ended > requested_at => scrapes.clone(),
             _ => {
                 let scrapes = Arc::new(collect(core).await);
                 *latest = Some((Instant::now(), scrapes.clone()));
@@ -60,15 +60,16 @@ impl RemoteMetrics {
     }
 }
 
-async fn collect(core: &Core) -> Vec<(String, Option<String>)> {
+async fn collect(core: &PlatformContext) -> Vec<(String, Option<String>)> {
     let listing = async { (core.registry().workers().await, peers::all(core).await) };
     let Ok((Ok(workers), peers)) = timeout(DEADLINE, listing).await else {
         return Vec::new();
     };
     let now_ms = core.store().now_ms();
-    let node_of = |worker: &Worker| worker.node.as_deref().and_then(of_hex);
-    let is_remote = |worker: &Worker| {
-        // Standalone nodes are API servers themselves: if each repeated the others, sums would count everything several times.
+    let node_of = |worker: &WorkerRecord| worker.node.as_deref().and_then(parse_hex);
+    let is_remote = |worker: &WorkerRecord| {
+        // Standalone nodes are API servers themselves. If each included the others, sums would
+        // count everything several times.
         let is_worker_only = worker.more.get("mode").and_then(Value::as_str) == Some("worker");
         worker.is_alive(now_ms)
             && node_of(worker) != Some(core.owner.node)
@@ -81,16 +82,20 @@ async fn collect(core: &Core) -> Vec<(String, Option<String>)> {
             let Some(peer) = peer else {
                 return (worker.id, None);
             };
-            let answer = timeout(DEADLINE, question::ask::<String>(core, peer, Work::Metrics));
-            (worker.id, answer.await.ok().and_then(Result::ok))
+            let response = timeout(
+                DEADLINE,
+                rpc::call_peer::<String>(core, peer, NodeRuntimeRequest::Metrics),
+            );
+            (worker.id, response.await.ok().and_then(Result::ok))
         }
     });
     join_all(scrapes.collect::<Vec<_>>()).await
 }
 
-/// One metric in the text format, which allows its `HELP` and `TYPE` lines only once and wants its samples together.
+/// A metric family in the text format, which allows `HELP` and `TYPE` only once and requires its
+/// samples to be contiguous.
 #[derive(Default)]
-struct Family<'a> {
+struct TextMetricFamily<'a> {
     help: Option<&'a str>,
     kind: Option<&'a str>,
     samples: String,
@@ -121,7 +126,7 @@ fn merge(local: &str, scrapes: &[(String, Option<String>)]) -> String {
 }
 
 fn add_families<'a>(
-    families: &mut BTreeMap<&'a str, Family<'a>>,
+    families: &mut BTreeMap<&'a str, TextMetricFamily<'a>>,
     text: &'a str,
     label: Option<&str>,
 ) {
@@ -131,7 +136,7 @@ fn add_families<'a>(
         if let Some(comment) = comment {
             name = comment.split(' ').nth(1).unwrap_or_default();
         }
-        // These describe the worker's own probes, and are only set when somebody asks those.
+        // These describe the worker's own probes, and are only set when those are requested.
         if label.is_some() && READINESS_METRICS.contains(&name) {
             continue;
         }
@@ -143,7 +148,7 @@ fn add_families<'a>(
             (Some(_), _) => family.kind = family.kind.or(Some(line)),
             (None, None) => family.samples += &format!("{line}\n"),
             (None, Some(label)) => {
-                // Label values may contain spaces; the value of a sample has none.
+                // Label values may contain spaces; sample values do not.
                 let (series, value) = line.rsplit_once(' ').unwrap_or((line, ""));
                 family.samples += &match series.strip_suffix('}') {
                     Some(open) => format!("{open},{label}}} {value}\n"),
@@ -159,7 +164,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_family_appears_once_and_remote_series_name_their_worker() {
+    fn merges_families_and_labels_remote_series() {
         let local = "# HELP a A\n# TYPE a counter\na 1\n# HELP c C\n# TYPE c gauge\nc 3\n";
         let remote = "# HELP a Other\n# TYPE a counter\na 2\n\
                       # HELP b B\n# TYPE b histogram\nb_bucket{id=\"x} y\",le=\"1\"} 4\nb_count{id=\"x} y\"} 4\n";

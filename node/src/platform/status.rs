@@ -1,46 +1,46 @@
-//! A workflow's status in the API's words.
+//! Converts workflow statuses to their API representation.
 
 use hermod_api::platform::{
-    self, EdgeCount, LastError, NodeCount, Trouble, WorkflowState,
-    extended::{SinkState, SourceState, WorkflowStatus},
+    self, ConnectorOutageStatus, EdgeMessageCount, StepLastError, StepMessageCounts, WorkflowState,
+    extended::{ExtendedSinkState, ExtendedSourceState, ExtendedWorkflowStatus},
 };
-use hermod_engine::{Counts, State, Workflow};
+use hermod_engine::{GraphCounts, Workflow, WorkflowRunState};
 use hermod_sdk::SourceReport;
 use serde_json::{Value, json};
 
-/// Makes the status of a workflow of which only the state is known.
-pub(super) fn new(workflow: &str, state: WorkflowState, at_ms: u64) -> WorkflowStatus {
+/// Creates a status for a workflow of which only the state is known.
+pub(super) fn new(workflow: &str, state: WorkflowState, at_ms: u64) -> ExtendedWorkflowStatus {
     platform::WorkflowStatus::new(workflow, state, at_ms).into()
 }
 
-/// Returns what the engine shows of a workflow, as node `node` says it.
-pub(super) fn of(workflow: &Workflow, node: &str, now_ms: u64) -> WorkflowStatus {
-    let shown = workflow.status();
-    let mut status = new(&shown.id, state(shown.state), now_ms);
-    status.reason.clone_from(&shown.reason);
+/// Converts the engine's status of a workflow, as reported by `node`.
+pub(super) fn from_engine(workflow: &Workflow, node: &str, now_ms: u64) -> ExtendedWorkflowStatus {
+    let engine_status = workflow.status();
+    let mut status = new(&engine_status.id, state(engine_status.state), now_ms);
+    status.reason.clone_from(&engine_status.reason);
     status.node = Some(node.to_owned());
-    status.epoch = Some(shown.epoch);
-    status.buffered = Some(shown.buffered);
-    status.next = Some(shown.next);
-    status.dead_letters = shown.dead_letters;
-    let mut source = SourceState::from(platform::SourceState {
-        id: shown.source.id.to_string(),
-        kind: shown.source.kind.to_owned(),
-        newest_ms: shown.source.newest_ms.map(i64::cast_unsigned),
-        trouble: shown.source.trouble.as_ref().map(trouble),
+    status.epoch = Some(engine_status.epoch);
+    status.buffered = Some(engine_status.buffered);
+    status.next = Some(engine_status.next);
+    status.dead_letters = engine_status.dead_letters;
+    let mut source = ExtendedSourceState::from(platform::SourceState {
+        id: engine_status.source.id.to_string(),
+        kind: engine_status.source.kind.to_owned(),
+        newest_ms: engine_status.source.newest_ms.map(i64::cast_unsigned),
+        trouble: engine_status.source.trouble.as_ref().map(to_api_problem),
     });
     source.more.report = report(workflow);
     status.source = Some(source);
     let more = workflow.delivered().into_iter().zip(workflow.flows());
-    let sinks = shown.sinks.iter().zip(more);
+    let sinks = engine_status.sinks.iter().zip(more);
     let sinks = sinks.map(|(sink, (delivered, flow))| {
-        let mut sink = SinkState::from(platform::SinkState {
+        let mut sink = ExtendedSinkState::from(platform::SinkState {
             id: sink.id.to_string(),
             kind: sink.kind.to_owned(),
             backlog: sink.backlog,
             oldest_ms: sink.oldest_ms.map(i64::cast_unsigned),
             next: sink.next,
-            trouble: sink.trouble.as_ref().map(trouble),
+            trouble: sink.trouble.as_ref().map(to_api_problem),
             lagging: sink.lagging,
         });
         sink.more.delivered = Some(delivered);
@@ -53,65 +53,67 @@ pub(super) fn of(workflow: &Workflow, node: &str, now_ms: u64) -> WorkflowStatus
     status
 }
 
-/// Returns what the source says of itself, if it says anything.
+/// Returns the source's own report, if it is not empty.
 fn report(workflow: &Workflow) -> Option<Value> {
     let report = workflow.source_report();
     (report != SourceReport::default()).then(|| json!(report))
 }
 
-fn trouble(trouble: &hermod_engine::Trouble) -> Trouble {
-    Trouble {
-        blocked: trouble.reason.clone(),
-        blocked_since_ms: trouble.since_ms.cast_unsigned(),
-        blocked_latest_ms: trouble.latest_ms.cast_unsigned(),
-        failures: trouble.failures,
+fn to_api_problem(problem: &hermod_engine::OngoingError) -> ConnectorOutageStatus {
+    ConnectorOutageStatus {
+        blocked: problem.reason.clone(),
+        blocked_since_ms: problem.since_ms.cast_unsigned(),
+        blocked_latest_ms: problem.latest_ms.cast_unsigned(),
+        failures: problem.failures,
     }
 }
 
-/// Adds what nodes and edges have counted. It is for those who ask; the store is not told.
-pub(super) fn add_counts(status: &mut WorkflowStatus, counts: Counts) {
-    let nodes = counts.nodes.into_iter().map(|node| NodeCount {
+/// Adds the step and edge counters. They are served on request and not written to the store.
+pub(super) fn add_counts(status: &mut ExtendedWorkflowStatus, counts: GraphCounts) {
+    let nodes = counts.nodes.into_iter().map(|node| StepMessageCounts {
         id: node.id.to_string(),
         processed: node.processed,
         errors: node.errors,
-        last_error: node.last_error.map(|last| LastError {
+        last_error: node.last_error.map(|last| StepLastError {
             message: last.reason,
             at_ms: u64::try_from(last.time_ms).unwrap_or(0),
         }),
     });
-    let edges = counts.edges.into_iter().map(|edge| EdgeCount {
+    let edges = counts.edges.into_iter().map(|edge| EdgeMessageCount {
         id: edge.id.to_string(),
         passed: edge.passed,
     });
     (status.nodes, status.edges) = (nodes.collect(), edges.collect());
 }
 
-fn state(state: State) -> WorkflowState {
+fn state(state: WorkflowRunState) -> WorkflowState {
     match state {
-        State::Probing => WorkflowState::Probing,
-        State::Running => WorkflowState::Running,
-        State::Draining => WorkflowState::Draining,
-        State::Stopped => WorkflowState::Stopped,
-        State::Completed => WorkflowState::Completed,
-        State::Failed => WorkflowState::Failed,
+        WorkflowRunState::Probing => WorkflowState::Probing,
+        WorkflowRunState::Running => WorkflowState::Running,
+        WorkflowRunState::Draining => WorkflowState::Draining,
+        WorkflowRunState::Stopped => WorkflowState::Stopped,
+        WorkflowRunState::Completed => WorkflowState::Completed,
+        WorkflowRunState::Failed => WorkflowState::Failed,
     }
 }
 
-/// Whether two statuses of a workflow differ in more than figures.
-pub(super) fn differs(a: &WorkflowStatus, b: &WorkflowStatus) -> bool {
-    let why = |trouble: &Option<Trouble>| trouble.as_ref().map(|trouble| trouble.blocked.clone());
-    let source = |status: &WorkflowStatus| {
+/// Returns whether two statuses of a workflow differ in more than their metrics.
+pub(super) fn differs(a: &ExtendedWorkflowStatus, b: &ExtendedWorkflowStatus) -> bool {
+    let blocked_reason = |problem: &Option<ConnectorOutageStatus>| {
+        problem.as_ref().map(|problem| problem.blocked.clone())
+    };
+    let source = |status: &ExtendedWorkflowStatus| {
         status
             .source
             .as_ref()
-            .and_then(|source| why(&source.trouble))
+            .and_then(|source| blocked_reason(&source.trouble))
     };
-    let sinks = |status: &WorkflowStatus| {
+    let sinks = |status: &ExtendedWorkflowStatus| {
         let sinks = status.sinks.iter();
         sinks
             .map(|sink| {
-                let said = (sink.lagging, sink.more.paused);
-                (sink.id.clone(), why(&sink.trouble), said)
+                let flags = (sink.lagging, sink.more.paused);
+                (sink.id.clone(), blocked_reason(&sink.trouble), flags)
             })
             .collect::<Vec<_>>()
     };
@@ -121,8 +123,8 @@ pub(super) fn differs(a: &WorkflowStatus, b: &WorkflowStatus) -> bool {
         || sinks(a) != sinks(b)
 }
 
-/// Whether figures differ.
-pub(super) fn figures_differ(a: &WorkflowStatus, b: &WorkflowStatus) -> bool {
+/// Returns whether the metrics of two statuses differ.
+pub(super) fn metrics_differ(a: &ExtendedWorkflowStatus, b: &ExtendedWorkflowStatus) -> bool {
     (a.buffered, a.next, a.dead_letters, &a.source, &a.sinks)
         != (b.buffered, b.next, b.dead_letters, &b.source, &b.sinks)
 }

@@ -1,5 +1,5 @@
-//! Those who look at messages of workflows that run here. They may ask any node; it comes by here twice a second, and who
-//! does not come for some seconds is forgotten.
+//! Live taps on locally running workflows. A viewer may connect to any node, which polls this one
+//! twice a second. Viewers that stop polling expire after a few seconds.
 
 use std::{
     collections::HashMap,
@@ -7,116 +7,122 @@ use std::{
     time::Duration,
 };
 
-use hermod_api::platform::{Error, ErrorKind, MessageView, TapQuery, Tapped, TappedMessage};
-use hermod_engine::{Seen, State, Tap, TapError, Workflow};
+use hermod_api::platform::{
+    MessageView, PlatformError, PlatformErrorKind, TapPollResponse, TapQuery, TappedMessage,
+};
+use hermod_engine::{LiveTap, SampledEdgeMessage, TapError, Workflow, WorkflowRunState};
 use tokio::time::Instant;
 
-use super::core::Core;
+use super::context::PlatformContext;
 
-/// After so long without a question a viewer is gone.
-const GONE: Duration = Duration::from_secs(10);
+/// A viewer expires after this long without a poll.
+const VIEWER_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Viewers on one node (I9); what waits for them takes at most a quarter of a mebibyte each.
+/// Maximum number of viewers per node (I9). Each buffers at most 256 KiB.
 const VIEWERS_MAX: usize = 64;
 
-struct Viewer {
+struct TapViewer {
     epoch: u64,
-    tap: Tap,
-    asked: Instant,
+    tap: LiveTap,
+    last_poll: Instant,
 }
 
-/// The viewers of this node, by the names that they have given themselves.
+/// This node's viewers, by their self-assigned IDs.
 #[derive(Default)]
-pub(super) struct Taps {
-    viewers: Mutex<HashMap<String, Viewer>>,
+pub(super) struct TapViewerRegistry {
+    viewers: Mutex<HashMap<String, TapViewer>>,
 }
 
-impl Taps {
-    /// Answers a viewer; the first question begins it.
-    pub(super) fn look(
+impl TapViewerRegistry {
+    /// Returns a viewer's new samples. The first poll opens the tap.
+    pub(super) fn poll(
         self: &Arc<Self>,
-        core: &Core,
+        core: &PlatformContext,
         workflow: &str,
         query: &TapQuery,
-    ) -> Result<Tapped, Error> {
+    ) -> Result<TapPollResponse, PlatformError> {
         let running = core.engine.workflow(workflow).filter(is_running);
-        let running = running.ok_or_else(|| conflict("the workflow does not run"))?;
+        let running = running.ok_or_else(|| conflict("the workflow is not running"))?;
         let epoch = running.epoch();
-        if query.epoch.is_some_and(|known| known != epoch) {
-            let message = format!("the workflow was started anew, on node `{}`", core.name);
+        if query.epoch.is_some_and(|expected| expected != epoch) {
+            let message = format!("the workflow was restarted on node `{}`", core.name);
             return Err(conflict(message));
         }
         let mut viewers = self.lock();
         let viewer = match viewers.get_mut(&query.viewer) {
             Some(viewer) if viewer.epoch == epoch => viewer,
             _ if query.epoch.is_some() => {
-                return Err(conflict("nobody has asked for messages for too long"));
+                return Err(conflict(
+                    "the tap expired because it was not polled for too long",
+                ));
             }
             _ => {
                 if viewers.len() >= VIEWERS_MAX {
-                    return Err(refused(TapError::TooMany));
+                    return Err(api_error(TapError::TooMany));
                 }
                 let tap = running.tap(&query.edge, query.contains.as_deref());
-                let viewer = Viewer {
+                let viewer = TapViewer {
                     epoch,
-                    tap: tap.map_err(refused)?,
-                    asked: Instant::now(),
+                    tap: tap.map_err(api_error)?,
+                    last_poll: Instant::now(),
                 };
-                self.watch(core, query.viewer.clone());
+                self.spawn_expiry(core, query.viewer.clone());
                 viewers.entry(query.viewer.clone()).or_insert(viewer)
             }
         };
-        viewer.asked = Instant::now();
+        viewer.last_poll = Instant::now();
         let sample = viewer.tap.take();
         drop(viewers);
-        let shown = sample.messages.iter().map(|seen| shown(epoch, seen));
+        let messages = sample.messages.iter().map(|seen| to_api(epoch, seen));
         let contains = query.contains.as_deref().unwrap_or_default();
-        Ok(Tapped {
+        Ok(TapPollResponse {
             epoch,
             // I10: what is masked is not to be found by searching either.
-            messages: shown.filter(|one| one.message.holds(contains)).collect(),
+            messages: messages
+                .filter(|tapped| tapped.message.holds(contains))
+                .collect(),
             seen: sample.seen,
             dropped: sample.dropped,
         })
     }
 
-    /// Forgets a viewer when it does not ask any more.
-    fn watch(self: &Arc<Self>, core: &Core, viewer: String) {
+    /// Spawns a task that removes a viewer once it stops polling.
+    fn spawn_expiry(self: &Arc<Self>, core: &PlatformContext, viewer: String) {
         let (taps, stop) = (Arc::clone(self), core.tasks.cancelled().clone());
         core.tasks.spawn("tap", async move {
-            while let Some(until) = taps.keep(&viewer) {
+            while let Some(deadline) = taps.deadline_or_expire(&viewer) {
                 tokio::select! {
                     () = stop.cancelled() => return,
-                    () = tokio::time::sleep_until(until) => {}
+                    () = tokio::time::sleep_until(deadline) => {}
                 }
             }
         });
     }
 
-    /// Returns until when a viewer may be silent; one that was silent for too long is forgotten.
-    fn keep(&self, viewer: &str) -> Option<Instant> {
+    /// Returns a viewer's expiry time, or removes the viewer if it has passed.
+    fn deadline_or_expire(&self, viewer: &str) -> Option<Instant> {
         let mut viewers = self.lock();
-        let until = viewers.get(viewer)?.asked + GONE;
-        if until > Instant::now() {
-            return Some(until);
+        let deadline = viewers.get(viewer)?.last_poll + VIEWER_TIMEOUT;
+        if deadline > Instant::now() {
+            return Some(deadline);
         }
         viewers.remove(viewer);
         None
     }
 
-    fn lock(&self) -> MutexGuard<'_, HashMap<String, Viewer>> {
+    fn lock(&self) -> MutexGuard<'_, HashMap<String, TapViewer>> {
         self.viewers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 pub(super) fn is_running(workflow: &Workflow) -> bool {
     match workflow.status().state {
-        State::Probing | State::Running | State::Draining => true,
-        State::Stopped | State::Completed | State::Failed => false,
+        WorkflowRunState::Probing | WorkflowRunState::Running | WorkflowRunState::Draining => true,
+        WorkflowRunState::Stopped | WorkflowRunState::Completed | WorkflowRunState::Failed => false,
     }
 }
 
-fn shown(epoch: u64, seen: &Seen) -> TappedMessage {
+fn to_api(epoch: u64, seen: &SampledEdgeMessage) -> TappedMessage {
     TappedMessage {
         seq: seen.number,
         number: seen.seq,
@@ -130,14 +136,14 @@ fn shown(epoch: u64, seen: &Seen) -> TappedMessage {
     }
 }
 
-fn conflict(message: impl Into<String>) -> Error {
-    Error::new(ErrorKind::Conflict, message)
+fn conflict(message: impl Into<String>) -> PlatformError {
+    PlatformError::new(PlatformErrorKind::Conflict, message)
 }
 
-fn refused(error: TapError) -> Error {
+fn api_error(error: TapError) -> PlatformError {
     let kind = match error {
-        TapError::NoEdge => ErrorKind::Missing,
-        TapError::Ended | TapError::TooMany => ErrorKind::Conflict,
+        TapError::NoEdge => PlatformErrorKind::Missing,
+        TapError::Ended | TapError::TooMany => PlatformErrorKind::Conflict,
     };
-    Error::new(kind, error.to_string())
+    PlatformError::new(kind, error.to_string())
 }

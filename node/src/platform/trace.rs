@@ -1,33 +1,37 @@
-//! What a workflow would do with a message, in the API's words.
+//! Dry-runs a message through a workflow, and returns the trace in its API representation.
 
 use hermod_api::platform::{
-    MessageView, ProblemAt, Trace, TraceError, TraceOutcome, TraceOutput, TraceStep,
+    DocumentDiagnostic, MessageView, TraceError, TraceOutcome, TraceOutput, TraceStep,
+    WorkflowTraceView,
 };
-use hermod_engine::{Output, Step};
+use hermod_engine::{DryRunOutput, DryRunStep};
 use hermod_sdk::Message;
 use serde_json::Value;
 
 use super::catalog;
 
-/// Follows a message through a workflow's graph; secrets in the document stay closed.
-pub(super) fn follow(workflow: &Value, message: Message) -> Result<Trace, Vec<ProblemAt>> {
+/// Traces a message through a workflow's graph, without decrypting the document's secrets.
+pub(super) fn trace_message(
+    workflow: &Value,
+    message: Message,
+) -> Result<WorkflowTraceView, Vec<DocumentDiagnostic>> {
     let mut workflow = workflow.clone();
-    catalog::fill_in(&mut workflow);
+    catalog::replace_secrets(&mut workflow);
     let traced = hermod_engine::trace(&workflow, message);
     let traced = traced.map_err(|problems| {
         let problems = problems.iter();
         problems
-            .map(|problem| catalog::at(problem, false))
+            .map(|problem| catalog::to_problem_at(problem, false))
             .collect::<Vec<_>>()
     })?;
-    Ok(Trace {
+    Ok(WorkflowTraceView {
         steps: traced.steps.into_iter().map(step).collect(),
         sinks: traced.sinks.iter().map(ToString::to_string).collect(),
         more: traced.more,
     })
 }
 
-fn step(step: Step) -> TraceStep {
+fn step(step: DryRunStep) -> TraceStep {
     let outcome = match (step.kind, &step.failure) {
         ("sink", _) => TraceOutcome::Delivered,
         (_, Some(_)) => TraceOutcome::Failed,
@@ -48,7 +52,7 @@ fn step(step: Step) -> TraceStep {
     }
 }
 
-fn output(output: &Output) -> TraceOutput {
+fn output(output: &DryRunOutput) -> TraceOutput {
     TraceOutput {
         edge: output.edge.as_ref().map(ToString::to_string),
         branch: output.branch.map(str::to_owned),

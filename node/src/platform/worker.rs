@@ -1,17 +1,18 @@
-//! The worker: keeps what runs here in step with what is to run.
+//! The worker: reconciles the workflows running on this node with the desired state.
 //!
-//! assigned (pinned, static, or by rendezvous hashing over the live workers) → take the lease, also one that has run out
-//! → start the engine → renew → on a lost lease abort, on a change or a stop drain and give the lease back.
+//! A workflow's lifecycle: assigned (pinned, statically sharded, or by rendezvous hashing over the
+//! live workers) → acquire the lease, possibly an expired one → start the engine → renew the lease
+//! → abort if the lease is lost, or drain and release it on a change or a stop.
 
 mod claim;
-mod essence;
+mod desired;
+mod limiter;
+mod orphans;
 mod positions;
+mod presentation;
 mod report;
 mod start;
-mod strand;
-mod tenant;
-mod turns;
-mod wanted;
+mod state;
 
 use std::{
     collections::{HashMap, HashSet},
@@ -20,9 +21,9 @@ use std::{
     time::Duration,
 };
 
-use hermod_api::platform::{WorkflowState, extended::WorkflowStatus};
-use hermod_engine::{Ended, Tasks};
-use hermod_storage::{Event, Kind, Watch, registry::Audit};
+use hermod_api::platform::{WorkflowState, extended::ExtendedWorkflowStatus};
+use hermod_engine::{TaskGroup, WorkflowOutcome};
+use hermod_storage::{Kind, StoreEvent, StoreWatch, registry::AuditAction};
 use prometheus::{HistogramVec, IntCounterVec, IntGaugeVec};
 use tokio::{
     sync::mpsc,
@@ -32,99 +33,101 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    core::{Core, lease_of},
-    paths::Paths,
+    context::{PlatformContext, workflow_lease_name},
+    paths::EndpointDirectory,
 };
-use crate::node::{ServerView, WorkerMetrics};
-pub(super) use claim::Claim;
-pub(super) use positions::is_saved;
+use crate::node::{ServerBackend, WorkerMetrics};
+pub(super) use claim::WorkerIdClaim;
+use desired::{DesiredStateReader, DesiredWorkflow};
+use limiter::LifecycleLimiter;
+pub(super) use orphans::lost_marker_key;
+pub(super) use positions::has_saved_state;
 pub(super) use report::ReportedDisk;
-use report::{Note, Reporter};
-pub(super) use strand::barred_key;
-use tenant::{Done, End, Failed, Tenant, any_lost, last_of};
-use turns::Turns;
-use wanted::{Wanted, Wants};
+use report::{InactiveStatus, WorkerReporter};
+use state::{
+    FailedWorkflow, OwnedWorkflow, WorkerTaskOutcome, WorkflowExit, any_lost, final_status,
+};
 
-/// Between two looks at what is to run, where nothing says that something has changed.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// Interval between reconciliations when no change is signaled.
+const RECONCILE_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Longest time for what is in hand when a workflow is changed, stopped or given to another node; the rest stays in the
-/// buffer, or with a source that can be read again.
-const HAND_OVER: Duration = Duration::from_secs(5);
+/// Maximum time to deliver in-flight messages when a workflow is changed, stopped or moved to
+/// another node. The rest stays in the buffer, or in a source that can be re-read.
+const HANDOVER_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// First and longest wait before a workflow that has failed is started again.
-const AGAIN: (Duration, Duration) = (Duration::from_secs(5), Duration::from_mins(5));
+/// Initial and maximum backoff before restarting a failed workflow.
+const RESTART_BACKOFF: (Duration, Duration) = (Duration::from_secs(5), Duration::from_mins(5));
 
-/// Time in which several changes of the store come together.
-const GATHER: Duration = Duration::from_millis(20);
+/// Delay for coalescing several store changes.
+const DEBOUNCE: Duration = Duration::from_millis(20);
 
-/// After a look, the worker rests for so many times as long as that has taken, and for this long at most: among very many workflows it
-/// would do nothing else while they are started.
-const REST: (u32, Duration) = (4, Duration::from_secs(1));
+/// Pause after a reconciliation, as a multiple of its duration and a cap. Without it, a worker
+/// starting very many workflows would do nothing but reconcile.
+const COOLDOWN: (u32, Duration) = (4, Duration::from_secs(1));
 
-/// What other parts ask of the worker.
+/// Lets other components query the worker.
 #[derive(Clone)]
-pub(super) struct Handle {
-    reporter: Arc<Reporter>,
+pub(super) struct WorkerHandle {
+    reporter: Arc<WorkerReporter>,
 }
 
-impl Handle {
+impl WorkerHandle {
     /// Returns the statuses of this node's workflows.
-    pub(super) fn statuses(&self) -> Vec<WorkflowStatus> {
+    pub(super) fn statuses(&self) -> Vec<ExtendedWorkflowStatus> {
         self.reporter.statuses()
     }
 
-    /// Returns the status of one of them, with the counts of its nodes and edges.
-    pub(super) fn status(&self, workflow: &str) -> Option<WorkflowStatus> {
+    /// Returns the status of one workflow, including step and edge counters.
+    pub(super) fn status(&self, workflow: &str) -> Option<ExtendedWorkflowStatus> {
         self.reporter.status(workflow)
     }
 
-    /// Returns the workflows that cannot be run here, with the reasons.
+    /// Returns the workflows that cannot run on this node, with the reasons.
     pub(super) fn failing(&self) -> Vec<(String, String)> {
         self.reporter.failing()
     }
 }
 
 /// The worker of this process.
-pub(super) struct Worker {
-    core: Arc<Core>,
-    view: Arc<ServerView>,
-    reporter: Arc<Reporter>,
-    wants: Wants,
-    tenants: HashMap<String, Tenant>,
-    failed: HashMap<String, Failed>,
+pub(super) struct WorkflowWorker {
+    core: Arc<PlatformContext>,
+    view: Arc<ServerBackend>,
+    reporter: Arc<WorkerReporter>,
+    desired: DesiredStateReader,
+    running: HashMap<String, OwnedWorkflow>,
+    failed: HashMap<String, FailedWorkflow>,
     busy: HashSet<String>,
-    work: JoinSet<Done>,
-    /// Which workflow each task of `work` is about.
-    about: HashMap<Id, String>,
-    ended: (mpsc::Sender<End>, mpsc::Receiver<End>),
-    strand: strand::Strand,
-    turns: Turns,
+    work: JoinSet<WorkerTaskOutcome>,
+    /// The workflow that each task in `work` operates on.
+    task_workflows: HashMap<Id, String>,
+    ended: (mpsc::Sender<WorkflowExit>, mpsc::Receiver<WorkflowExit>),
+    orphans: orphans::OrphanDrainer,
+    limiter: LifecycleLimiter,
     durations: HistogramVec,
     errors: IntCounterVec,
     failures: IntGaugeVec,
 }
 
-impl Worker {
+impl WorkflowWorker {
     pub(super) fn new(
-        core: Arc<Core>,
-        view: Arc<ServerView>,
-        paths: Arc<Paths>,
+        core: Arc<PlatformContext>,
+        view: Arc<ServerBackend>,
+        paths: Arc<EndpointDirectory>,
         metrics: &WorkerMetrics,
     ) -> Self {
-        let reporter = Arc::new(Reporter::new(core.clone()));
+        let reporter = Arc::new(WorkerReporter::new(core.clone()));
         Self {
-            wants: Wants::new(core.clone(), paths),
-            strand: strand::Strand::new(core.clone()),
-            turns: Turns::new(),
+            desired: DesiredStateReader::new(core.clone(), paths),
+            orphans: orphans::OrphanDrainer::new(core.clone()),
+            limiter: LifecycleLimiter::new(),
             view,
             reporter,
-            tenants: HashMap::new(),
+            running: HashMap::new(),
             failed: HashMap::new(),
             busy: HashSet::new(),
             work: JoinSet::new(),
-            about: HashMap::new(),
-            // Each workflow ends once a tenancy; the room is for all to end at once.
+            task_workflows: HashMap::new(),
+            // Each workflow ends once per run; the capacity allows all of them to end at once.
             ended: mpsc::channel(1024),
             durations: metrics.durations(),
             errors: metrics.errors(),
@@ -133,32 +136,37 @@ impl Worker {
         }
     }
 
-    pub(super) fn handle(&self) -> Handle {
-        Handle {
+    pub(super) fn handle(&self) -> WorkerHandle {
+        WorkerHandle {
             reporter: self.reporter.clone(),
         }
     }
 
-    /// Works until `stop`; then drains and gives everything back.
-    pub(super) async fn run(mut self, mut claim: Claim, stop: CancellationToken, tasks: Tasks) {
+    /// Runs until `stop` is cancelled, then drains all workflows and releases their leases.
+    pub(super) async fn run(
+        mut self,
+        mut claim: WorkerIdClaim,
+        stop: CancellationToken,
+        tasks: TaskGroup,
+    ) {
         let reporting = CancellationToken::new();
         tasks.spawn("reports", self.reporter.clone().run(reporting.clone()));
         let mut watch = self.core.store().watch();
         while !stop.is_cancelled() {
-            let begun = Instant::now();
-            self.look(&mut claim).await;
-            let rested = Instant::now() + (begun.elapsed() * REST.0).min(REST.1);
+            let started = Instant::now();
+            self.reconcile(&mut claim).await;
+            let resume_at = Instant::now() + (started.elapsed() * COOLDOWN.0).min(COOLDOWN.1);
             tokio::select! {
                 () = stop.cancelled() => {}
-                () = changed(&mut watch) => tokio::time::sleep(GATHER).await,
-                () = tokio::time::sleep(LOOK_EVERY) => {}
-                Some(done) = self.work.join_next_with_id() => self.settle(done),
+                () = changed(&mut watch) => tokio::time::sleep(DEBOUNCE).await,
+                () = tokio::time::sleep(RECONCILE_INTERVAL) => {}
+                Some(outcome) = self.work.join_next_with_id() => self.on_task_done(outcome),
                 Some((id, epoch, ended)) = self.ended.1.recv() => self.on_end(id, epoch, ended),
-                () = any_lost(&self.tenants) => {}
+                () = any_lost(&self.running) => {}
             }
             tokio::select! {
                 () = stop.cancelled() => {}
-                () = tokio::time::sleep_until(rested) => {}
+                () = tokio::time::sleep_until(resume_at) => {}
             }
             self.drain_queues();
         }
@@ -167,37 +175,38 @@ impl Worker {
         reporting.cancel();
     }
 
-    /// Takes everything that has come meanwhile.
+    /// Processes all pending task results and workflow exits.
     fn drain_queues(&mut self) {
-        while let Some(done) = self.work.try_join_next_with_id() {
-            self.settle(done);
+        while let Some(outcome) = self.work.try_join_next_with_id() {
+            self.on_task_done(outcome);
         }
         while let Ok((id, epoch, ended)) = self.ended.1.try_recv() {
             self.on_end(id, epoch, ended);
         }
     }
 
-    /// Compares what runs with what is to run, and begins what is needed.
-    async fn look(&mut self, claim: &mut Claim) {
+    /// Compares the running workflows with the desired state, and starts the necessary actions.
+    async fn reconcile(&mut self, claim: &mut WorkerIdClaim) {
         let timer = self
             .durations
             .with_label_values(&[&*self.core.guid])
             .start_timer();
         self.abort_lost();
-        let wanted = match claim.holds(&self.core).await {
-            // Nothing is another's as long as the store is away: leases say when it is.
-            Ok(true) | Err(_) => self.wants.look().await,
+        let desired = match claim.is_held(&self.core).await {
+            // While the store is unreachable, assume that the ID is still ours; lease expiry
+            // decides otherwise.
+            Ok(true) | Err(_) => self.desired.load().await,
             Ok(false) => Ok(HashMap::new()),
         };
-        match wanted {
-            Ok(wanted) => {
-                self.stop_unwanted(&wanted);
-                self.drain_wanted(&wanted);
-                self.start_wanted(wanted);
-                self.strand.look(&self.tenants_now()).await;
+        match desired {
+            Ok(desired) => {
+                self.stop_undesired(&desired);
+                self.drain_requested(&desired);
+                self.start_desired(desired);
+                self.orphans.tick(&self.active_ids()).await;
             }
             Err(error) => {
-                tracing::warn!(%error, "what is to run cannot be read");
+                tracing::warn!(%error, "cannot read the desired workflows");
                 self.errors.with_label_values(&[&*self.core.guid]).inc();
             }
         }
@@ -207,249 +216,265 @@ impl Worker {
         timer.observe_duration();
     }
 
-    fn tenants_now(&self) -> HashSet<String> {
-        self.tenants.keys().chain(&self.busy).cloned().collect()
+    fn active_ids(&self) -> HashSet<String> {
+        self.running.keys().chain(&self.busy).cloned().collect()
     }
 
-    /// I5: what lost its lease is ended at once; another node may have it.
+    /// I5: aborts workflows that lost their lease immediately, because another node may already run
+    /// them.
     fn abort_lost(&mut self) {
         let lost: Vec<_> = self
-            .tenants
+            .running
             .iter()
-            .filter(|(_, tenant)| tenant.lost.is_cancelled())
+            .filter(|(_, running)| running.lost.is_cancelled())
             .map(|(id, _)| id.clone())
             .collect();
         for id in lost {
-            let Some(tenant) = self.tenants.remove(&id) else {
+            let Some(running) = self.running.remove(&id) else {
                 continue;
             };
             tracing::error!(
                 workflow = id,
-                epoch = tenant.epoch,
-                "lease lost; workflow is ended here"
+                epoch = running.epoch,
+                "lease lost; aborting workflow on this node"
             );
-            tenant.workflow.abort();
-            self.view.remove(&tenant.workflow);
+            running.workflow.abort();
+            self.view.remove(&running.workflow);
             self.reporter.forget(&id);
             let engine = self.core.engine.clone();
-            self.begin(id.clone(), async move {
-                tenant.workflow.ended().await;
+            self.spawn_task(id.clone(), async move {
+                running.workflow.ended().await;
                 engine.forget(&id);
-                Done::Stopped(id)
+                WorkerTaskOutcome::Stopped(id)
             });
         }
     }
 
-    /// Starts a task about a workflow, which is let alone until the task is done.
-    fn begin(&mut self, id: String, task: impl Future<Output = Done> + Send + 'static) {
+    /// Spawns a task for a workflow. Reconciliation skips the workflow until the task finishes.
+    fn spawn_task(
+        &mut self,
+        id: String,
+        task: impl Future<Output = WorkerTaskOutcome> + Send + 'static,
+    ) {
         self.busy.insert(id.clone());
         let task = self.work.spawn(task);
-        self.about.insert(task.id(), id);
+        self.task_workflows.insert(task.id(), id);
     }
 
-    fn stop_unwanted(&mut self, wanted: &HashMap<String, Wanted>) {
+    fn stop_undesired(&mut self, desired: &HashMap<String, DesiredWorkflow>) {
         let unwanted: Vec<_> = self
-            .tenants
+            .running
             .iter()
-            .filter(|(id, tenant)| {
+            .filter(|(id, running)| {
                 !self.busy.contains(*id)
-                    && wanted.get(*id).is_none_or(|wanted| {
-                        !tenant.wanted.is_same(wanted) || (tenant.drains && !wanted.drains)
+                    && desired.get(*id).is_none_or(|desired| {
+                        !running.desired.is_same(desired)
+                            || (running.is_draining && !desired.drains)
                     })
             })
             .map(|(id, _)| id.clone())
             .collect();
         for id in unwanted {
-            if let Some(tenant) = self.tenants.remove(&id) {
-                let why = match wanted.get(&id) {
+            if let Some(running) = self.running.remove(&id) {
+                let why = match desired.get(&id) {
                     Some(_) => "it was changed",
-                    None if self.wants.exists(&id) => "another worker is to run it, or none",
+                    None if self.desired.exists(&id) => {
+                        "it is inactive or assigned to another worker"
+                    }
                     None => "it was removed",
                 };
-                tracing::info!(workflow = id, why, "workflow is stopped here");
-                let timeout = HAND_OVER.min(self.core.drain_timeout);
-                self.begin_stop(id, tenant, timeout);
+                tracing::info!(workflow = id, why, "workflow is stopped on this node");
+                let timeout = HANDOVER_TIMEOUT.min(self.core.drain_timeout);
+                self.begin_stop(id, running, timeout);
             }
         }
-        // What was saved anew without a change goes on, under its new name.
-        for (id, tenant) in &mut self.tenants {
-            if let Some(wanted) = wanted.get(id)
-                && wanted.told != tenant.wanted.told
+        // A workflow saved without functional changes keeps running under its new revision.
+        for (id, running) in &mut self.running {
+            if let Some(desired) = desired.get(id)
+                && desired.revision != running.desired.revision
             {
-                tenant.wanted = wanted.clone();
-                self.reporter.runs(id, wanted.told);
+                running.desired = desired.clone();
+                self.reporter.set_running(id, desired.revision);
             }
         }
-        // What was changed is tried at once; of what is another's nothing more is said.
+        // Retry changed workflows immediately, and stop reporting those assigned elsewhere.
         let reporter = &self.reporter;
         self.failed.retain(|id, failed| {
-            let is_same = |wanted: &Wanted| failed.wanted.is_same(wanted);
-            let stays = wanted.get(id).is_some_and(is_same);
-            if !stays {
+            let is_same = |desired: &DesiredWorkflow| failed.desired.is_same(desired);
+            let keep = desired.get(id).is_some_and(is_same);
+            if !keep {
                 reporter.forget(id);
             }
-            stays
+            keep
         });
     }
 
-    /// Has workflows deliver what waits that are to end then.
-    fn drain_wanted(&mut self, wanted: &HashMap<String, Wanted>) {
-        for (id, tenant) in &mut self.tenants {
-            if wanted.get(id).is_some_and(|wanted| wanted.drains) {
-                tenant.drain(&self.core);
+    /// Starts draining the workflows that are marked to stop once their backlog is delivered.
+    fn drain_requested(&mut self, desired: &HashMap<String, DesiredWorkflow>) {
+        for (id, running) in &mut self.running {
+            if desired.get(id).is_some_and(|desired| desired.drains) {
+                running.drain(&self.core);
             }
         }
     }
 
-    fn begin_stop(&mut self, id: String, tenant: Tenant, timeout: Duration) {
+    fn begin_stop(&mut self, id: String, running: OwnedWorkflow, timeout: Duration) {
         let (core, view, reporter) = (self.core.clone(), self.view.clone(), self.reporter.clone());
-        let turns = self.turns.clone();
-        self.begin(id.clone(), async move {
-            let drained = tenant.workflow.drain(timeout).await;
+        let limiter = self.limiter.clone();
+        self.spawn_task(id.clone(), async move {
+            let drained = running.workflow.drain(timeout).await;
             if drained.undelivered > 0 {
                 let undelivered = drained.undelivered;
                 tracing::warn!(
                     workflow = id,
                     undelivered,
-                    "not everything was delivered in time; it is kept"
+                    "not everything was delivered in time; the remaining messages are kept"
                 );
             }
-            view.remove(&tenant.workflow);
-            let note = Note {
+            view.remove(&running.workflow);
+            let inactive = InactiveStatus {
                 state: WorkflowState::Stopped,
                 reason: None,
-                told: tenant.wanted.told,
-                epoch: tenant.epoch,
-                last: Some(last_of(&core, &tenant.workflow)),
+                revision: running.desired.revision,
+                epoch: running.epoch,
+                last: Some(final_status(&core, &running.workflow)),
             };
-            let _turn = turns.lease().await;
-            reporter.end(&id, note).await;
-            core.leases.release(&lease_of(&id)).await;
+            let _permit = limiter.lease().await;
+            reporter.report_end(&id, inactive).await;
+            core.leases.release(&workflow_lease_name(&id)).await;
             core.engine.forget(&id);
-            Done::Stopped(id)
+            WorkerTaskOutcome::Stopped(id)
         });
     }
 
-    fn start_wanted(&mut self, wanted: HashMap<String, Wanted>) {
-        for (id, wanted) in wanted {
-            let waits = self
+    fn start_desired(&mut self, desired: HashMap<String, DesiredWorkflow>) {
+        for (id, desired) in desired {
+            let is_backing_off = self
                 .failed
                 .get(&id)
-                .is_some_and(|failed| Instant::now() < failed.again);
-            if waits || self.busy.contains(&id) || self.tenants.contains_key(&id) {
+                .is_some_and(|failed| Instant::now() < failed.retry_at);
+            if is_backing_off || self.busy.contains(&id) || self.running.contains_key(&id) {
                 continue;
             }
-            if wanted.is_held_elsewhere(&self.core.owner, self.core.store().now_ms()) {
+            if desired.is_held_elsewhere(&self.core.owner, self.core.store().now_ms()) {
                 continue;
             }
-            if let Some(reason) = wanted.problem.clone() {
-                self.not_started(&id, wanted, reason);
+            if let Some(reason) = desired.problem.clone() {
+                self.on_start_failed(&id, desired, reason);
                 continue;
             }
-            let start = start::Start {
+            let start = start::WorkflowStarter {
                 core: self.core.clone(),
                 reporter: self.reporter.clone(),
                 view: self.view.clone(),
                 ended: self.ended.0.clone(),
-                turns: self.turns.clone(),
+                limiter: self.limiter.clone(),
             };
-            self.begin(id.clone(), async move {
+            self.spawn_task(id.clone(), async move {
                 let (core, server) = (&start.core, &start.view);
-                match super::grpc_sources::check(core, server, &id, wanted.document()).await {
-                    Ok(()) => start.run(id, wanted).await,
-                    Err(reason) => Done::NotStarted(id, wanted, reason),
+                match super::grpc_sources::check(core, server, &id, desired.document()).await {
+                    Ok(()) => start.run(id, desired).await,
+                    Err(reason) => WorkerTaskOutcome::NotStarted(id, desired, reason),
                 }
             });
         }
     }
 
-    fn settle(&mut self, done: Result<(Id, Done), JoinError>) {
-        let done = match done {
-            Ok((task, done)) => {
-                self.about.remove(&task);
-                done
+    fn on_task_done(&mut self, outcome: Result<(Id, WorkerTaskOutcome), JoinError>) {
+        let outcome = match outcome {
+            Ok((task, outcome)) => {
+                self.task_workflows.remove(&task);
+                outcome
             }
             Err(error) => {
-                // The workflow is not left aside for good: the next look takes it up again.
-                let id = self.about.remove(&error.id()).unwrap_or_default();
-                tracing::error!(workflow = id, %error, "a task of the worker ended badly");
+                // The workflow is not skipped forever: the next reconciliation picks it up again.
+                let id = self.task_workflows.remove(&error.id()).unwrap_or_default();
+                tracing::error!(workflow = id, %error, "worker task failed");
                 self.busy.remove(&id);
                 return;
             }
         };
-        match done {
-            Done::Started(id, tenant) => {
+        match outcome {
+            WorkerTaskOutcome::Started(id, running) => {
                 self.busy.remove(&id);
                 self.failed.remove(&id);
-                self.reporter.runs(&id, tenant.wanted.told);
-                self.tenants.insert(id, *tenant);
+                self.reporter.set_running(&id, running.desired.revision);
+                self.running.insert(id, *running);
             }
-            Done::Held(id) | Done::Stopped(id) => {
+            WorkerTaskOutcome::LeaseUnavailable(id) | WorkerTaskOutcome::Stopped(id) => {
                 self.busy.remove(&id);
             }
-            Done::NotStarted(id, wanted, reason) => {
+            WorkerTaskOutcome::NotStarted(id, desired, reason) => {
                 self.busy.remove(&id);
-                self.not_started(&id, wanted, reason);
+                self.on_start_failed(&id, desired, reason);
             }
         }
     }
 
-    fn not_started(&mut self, id: &str, wanted: Wanted, reason: String) {
+    fn on_start_failed(&mut self, id: &str, desired: DesiredWorkflow, reason: String) {
         self.errors.with_label_values(&[&*self.core.guid]).inc();
-        let (code, told) = (hermod_api::Code::WorkflowStart.text(), wanted.told);
-        let again_in = self.again(id, wanted);
+        let (code, revision) = (
+            hermod_api::ErrorCode::WorkflowStart.text(),
+            desired.revision,
+        );
+        let again_in = self.schedule_restart(id, desired);
         tracing::error!(
             code,
             workflow = id,
             reason,
             again_in_s = again_in.as_secs(),
-            "workflow cannot be started"
+            "cannot start workflow"
         );
-        let note = Note {
+        let inactive = InactiveStatus {
             state: WorkflowState::Failed,
             reason: Some(reason),
-            told,
+            revision,
             epoch: 0,
             last: None,
         };
-        self.reporter.note(id, note);
+        self.reporter.set_inactive(id, inactive);
     }
 
-    /// Lets a workflow that has failed wait, longer each time; returns how long.
-    fn again(&mut self, id: &str, wanted: Wanted) -> Duration {
+    /// Schedules a failed workflow's restart with exponential backoff, and returns the delay.
+    fn schedule_restart(&mut self, id: &str, desired: DesiredWorkflow) -> Duration {
         let attempts = self.failed.get(id).map_or(0, |failed| failed.attempts) + 1;
         let factor = 1 << (attempts - 1).min(10);
-        let wait = AGAIN.0.saturating_mul(factor).min(AGAIN.1);
-        let failed = Failed {
-            wanted,
+        let wait = RESTART_BACKOFF
+            .0
+            .saturating_mul(factor)
+            .min(RESTART_BACKOFF.1);
+        let failed = FailedWorkflow {
+            desired,
             attempts,
-            again: Instant::now() + wait,
+            retry_at: Instant::now() + wait,
         };
         self.failed.insert(id.to_owned(), failed);
         wait
     }
 
-    /// A workflow has ended by itself.
-    fn on_end(&mut self, id: String, epoch: u64, ended: Ended) {
-        // One that was stopped is not a tenant any more, and one that has lost its lease is dealt with as such.
-        let is_over = |tenant: &Tenant| tenant.epoch != epoch || tenant.lost.is_cancelled();
-        if self.tenants.get(&id).is_none_or(is_over) {
+    /// Handles a workflow that ended on its own.
+    fn on_end(&mut self, id: String, epoch: u64, ended: WorkflowOutcome) {
+        // A stopped workflow is no longer tracked, and one that lost its lease is handled
+        // separately.
+        let is_superseded =
+            |running: &OwnedWorkflow| running.epoch != epoch || running.lost.is_cancelled();
+        if self.running.get(&id).is_none_or(is_superseded) {
             return;
         }
-        let Some(tenant) = self.tenants.remove(&id) else {
+        let Some(running) = self.running.remove(&id) else {
             return;
         };
-        self.view.remove(&tenant.workflow);
-        let (told, drains) = (tenant.wanted.told, tenant.drains);
+        self.view.remove(&running.workflow);
+        let (revision, drains) = (running.desired.revision, running.is_draining);
         let (state, reason) = match ended {
-            Ended::Completed => (WorkflowState::Completed, None),
-            Ended::Stopped => (WorkflowState::Stopped, None),
-            Ended::Failed { error } => (WorkflowState::Failed, Some(error)),
+            WorkflowOutcome::Completed => (WorkflowState::Completed, None),
+            WorkflowOutcome::Stopped => (WorkflowState::Stopped, None),
+            WorkflowOutcome::Failed { error } => (WorkflowState::Failed, Some(error)),
         };
-        let fails = state == WorkflowState::Failed;
-        if fails {
-            let code = hermod_api::Code::WorkflowFailed.text();
-            let again_in = self.again(&id, tenant.wanted);
+        let has_failed = state == WorkflowState::Failed;
+        if has_failed {
+            let code = hermod_api::ErrorCode::WorkflowFailed.text();
+            let again_in = self.schedule_restart(&id, running.desired);
             tracing::error!(
                 code,
                 workflow = id,
@@ -460,64 +485,65 @@ impl Worker {
         } else {
             tracing::info!(workflow = id, "workflow has come to its end");
         }
-        let note = Note {
+        let inactive = InactiveStatus {
             state,
             reason,
-            told,
+            revision,
             epoch,
-            last: Some(last_of(&self.core, &tenant.workflow)),
+            last: Some(final_status(&self.core, &running.workflow)),
         };
-        self.wants.ended(&id, &note);
-        if fails {
-            // Shown until it is tried again.
-            self.reporter.note(&id, note.clone());
+        self.desired.record_end(&id, &inactive);
+        if has_failed {
+            // Shown until the workflow is retried.
+            self.reporter.set_inactive(&id, inactive.clone());
         }
         let (core, reporter) = (self.core.clone(), self.reporter.clone());
-        self.begin(id.clone(), async move {
-            if !fails {
-                reporter.end(&id, note).await;
+        self.spawn_task(id.clone(), async move {
+            if !has_failed {
+                reporter.report_end(&id, inactive).await;
             }
-            if drains && !fails {
-                let audit = Audit::of_node("workflow.drained");
+            if drains && !has_failed {
+                let audit = AuditAction::of_node("workflow.drained");
                 if let Err(error) = core.registry().end_drain(&id, &audit).await {
-                    // It is started again, finds nothing, and says so once more.
-                    tracing::warn!(workflow = id, %error, "the store does not know that everything is delivered");
+                    // The workflow is restarted, finds nothing to deliver, and reports completion
+                    // again.
+                    tracing::warn!(workflow = id, %error, "cannot record the completed drain in the store");
                 }
             }
-            core.leases.release(&lease_of(&id)).await;
+            core.leases.release(&workflow_lease_name(&id)).await;
             core.engine.forget(&id);
-            Done::Stopped(id)
+            WorkerTaskOutcome::Stopped(id)
         });
     }
 
-    /// Drains everything and gives all leases back.
+    /// Drains all workflows and releases their leases.
     async fn stop(&mut self) {
         self.reporter.leave();
-        let tenants: Vec<_> = self.tenants.drain().collect();
-        for (id, tenant) in tenants {
+        let running_workflows: Vec<_> = self.running.drain().collect();
+        for (id, running) in running_workflows {
             let timeout = self.core.drain_timeout;
-            self.begin_stop(id, tenant, timeout);
+            self.begin_stop(id, running, timeout);
         }
-        while let Some(done) = self.work.join_next_with_id().await {
-            if let Ok((_, Done::Started(id, tenant))) = done {
+        while let Some(outcome) = self.work.join_next_with_id().await {
+            if let Ok((_, WorkerTaskOutcome::Started(id, running))) = outcome {
                 let timeout = self.core.drain_timeout;
-                self.begin_stop(id, *tenant, timeout);
+                self.begin_stop(id, *running, timeout);
             } else {
-                self.settle(done);
+                self.on_task_done(outcome);
             }
         }
-        self.strand.stop().await;
+        self.orphans.stop().await;
     }
 }
 
-/// Waits until something has changed that decides what runs where; reports of other workers do not.
-async fn changed(watch: &mut Watch) {
-    let decides = |event: &Event| match event {
-        Event::Object { key, .. } => matches!(
+/// Waits for a change that affects workflow assignment. Status reports from other workers do not.
+async fn changed(watch: &mut StoreWatch) {
+    let affects_assignment = |event: &StoreEvent| match event {
+        StoreEvent::Object { key, .. } => matches!(
             key.kind,
             Kind::Workflow | Kind::Source | Kind::Sink | Kind::Worker
         ),
-        Event::Lease { .. } | Event::Lagged => true,
+        StoreEvent::Lease { .. } | StoreEvent::Lagged => true,
     };
-    while !watch.changed().await.iter().any(decides) {}
+    while !watch.changed().await.iter().any(affects_assignment) {}
 }

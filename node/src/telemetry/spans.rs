@@ -1,55 +1,58 @@
-//! Spans of messages on their way to a collector.
+//! Exports message spans to a collector.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-use hermod_engine::{Span, SpanKind};
+use hermod_engine::{MessageSpan, SpanKind};
 use tokio::sync::mpsc::Receiver;
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    Exporter, attribute, scope, waits,
-    wire::{self, CONSUMER, ERROR, PRODUCER, ResourceSpans, ScopeSpans, Status, Traces},
+    OtlpExporter, attribute, scope, sleep_unless_stopped,
+    wire::{
+        self, CONSUMER, ERROR, ExportTraceServiceRequest, OtlpSpanStatus, PRODUCER, ResourceSpans,
+        ScopeSpans,
+    },
 };
 
-/// Spans that wait to be sent at most (I9).
-pub(super) const ROOM: usize = 8_192;
+/// Maximum number of spans queued for export (I9).
+pub(super) const QUEUE_CAPACITY: usize = 8_192;
 
-/// Spans in one export.
-const PIECE: usize = 1_024;
+/// Maximum number of spans per export.
+const BATCH_LEN: usize = 1_024;
 
-/// Time in which spans come together.
-const GATHER: Duration = Duration::from_secs(1);
+/// Time spent collecting spans before each export.
+const BATCH_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(super) async fn export(
-    mut exporter: Exporter,
-    mut collected: Receiver<Span>,
+    mut exporter: OtlpExporter,
+    mut collected: Receiver<MessageSpan>,
     stop: CancellationToken,
 ) {
     let mut spans = Vec::new();
     loop {
-        let stops = !waits(GATHER, &stop).await;
+        let is_stopping = !sleep_unless_stopped(BATCH_INTERVAL, &stop).await;
         while let Ok(span) = collected.try_recv() {
-            spans.push(encoded(span));
-            if spans.len() == PIECE {
+            spans.push(encode_span(span));
+            if spans.len() == BATCH_LEN {
                 send(&mut exporter, std::mem::take(&mut spans)).await;
             }
         }
         if !spans.is_empty() {
             send(&mut exporter, std::mem::take(&mut spans)).await;
         }
-        if stops {
+        if is_stopping {
             return;
         }
     }
 }
 
-async fn send(exporter: &mut Exporter, spans: Vec<wire::Span>) {
+async fn send(exporter: &mut OtlpExporter, spans: Vec<wire::OtlpSpan>) {
     let scope_spans = vec![ScopeSpans {
         scope: Some(scope()),
         spans,
     }];
     let resource = Some(exporter.resource.clone());
-    let traces = Traces {
+    let traces = ExportTraceServiceRequest {
         resource_spans: vec![ResourceSpans {
             resource,
             scope_spans,
@@ -58,8 +61,8 @@ async fn send(exporter: &mut Exporter, spans: Vec<wire::Span>) {
     exporter.send(&traces).await;
 }
 
-/// Names are those of OpenTelemetry for messaging, where it has one.
-fn encoded(span: Span) -> wire::Span {
+/// Converts a span, following the OpenTelemetry messaging conventions where they apply.
+fn encode_span(span: MessageSpan) -> wire::OtlpSpan {
     let (name, kind, operation) = if span.kind == SpanKind::Receive {
         (format!("receive {}", span.workflow), CONSUMER, "receive")
     } else {
@@ -73,7 +76,7 @@ fn encoded(span: Span) -> wire::Span {
         attribute("hermod.workflow.id", &span.workflow),
     ];
     attributes.extend(span.sink.map(|sink| attribute("hermod.sink.id", &sink)));
-    wire::Span {
+    wire::OtlpSpan {
         trace: span.context.trace.to_vec(),
         id: span.context.span.to_vec(),
         parent: span
@@ -85,7 +88,7 @@ fn encoded(span: Span) -> wire::Span {
         start_time_unix_nano: nanoseconds(span.began),
         end_time_unix_nano: nanoseconds(span.ended),
         attributes,
-        status: span.error.map(|message| Status {
+        status: span.error.map(|message| OtlpSpanStatus {
             message,
             code: ERROR,
         }),

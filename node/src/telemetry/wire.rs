@@ -1,20 +1,21 @@
-//! The messages of OTLP, as far as they are sent here.
+//! The subset of OTLP messages that Hermod sends.
 //!
-//! Source: <https://github.com/open-telemetry/opentelemetry-proto>, `trace.proto`, `metrics.proto`, `common.proto`, `resource.proto`
+//! Source: <https://github.com/open-telemetry/opentelemetry-proto>, `trace.proto`, `metrics.proto`,
+//! `common.proto`, `resource.proto`
 
 use prost::{Message, Oneof};
 
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct AnyValue {
     #[prost(oneof = "value::Value", tags = "1, 3")]
-    pub(super) value: Option<value::Value>,
+    pub(super) value: Option<value::AnyValueKind>,
 }
 
 pub(super) mod value {
     use super::Oneof;
 
     #[derive(Clone, PartialEq, Oneof)]
-    pub(in crate::telemetry) enum Value {
+    pub(in crate::telemetry) enum AnyValueKind {
         #[prost(string, tag = "1")]
         String(String),
         #[prost(int64, tag = "3")]
@@ -31,13 +32,13 @@ pub(super) struct KeyValue {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Resource {
+pub(super) struct OtlpResource {
     #[prost(message, repeated, tag = "1")]
     pub(super) attributes: Vec<KeyValue>,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Scope {
+pub(super) struct InstrumentationScope {
     #[prost(string, tag = "1")]
     pub(super) name: String,
     #[prost(string, tag = "2")]
@@ -45,7 +46,7 @@ pub(super) struct Scope {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Traces {
+pub(super) struct ExportTraceServiceRequest {
     #[prost(message, repeated, tag = "1")]
     pub(super) resource_spans: Vec<ResourceSpans>,
 }
@@ -53,7 +54,7 @@ pub(super) struct Traces {
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct ResourceSpans {
     #[prost(message, optional, tag = "1")]
-    pub(super) resource: Option<Resource>,
+    pub(super) resource: Option<OtlpResource>,
     #[prost(message, repeated, tag = "2")]
     pub(super) scope_spans: Vec<ScopeSpans>,
 }
@@ -61,13 +62,13 @@ pub(super) struct ResourceSpans {
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct ScopeSpans {
     #[prost(message, optional, tag = "1")]
-    pub(super) scope: Option<Scope>,
+    pub(super) scope: Option<InstrumentationScope>,
     #[prost(message, repeated, tag = "2")]
-    pub(super) spans: Vec<Span>,
+    pub(super) spans: Vec<OtlpSpan>,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Span {
+pub(super) struct OtlpSpan {
     #[prost(bytes = "vec", tag = "1")]
     pub(super) trace: Vec<u8>,
     #[prost(bytes = "vec", tag = "2")]
@@ -85,7 +86,7 @@ pub(super) struct Span {
     #[prost(message, repeated, tag = "9")]
     pub(super) attributes: Vec<KeyValue>,
     #[prost(message, optional, tag = "15")]
-    pub(super) status: Option<Status>,
+    pub(super) status: Option<OtlpSpanStatus>,
     #[prost(fixed32, tag = "16")]
     pub(super) flags: u32,
 }
@@ -95,7 +96,7 @@ pub(super) const PRODUCER: i32 = 4;
 pub(super) const CONSUMER: i32 = 5;
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Status {
+pub(super) struct OtlpSpanStatus {
     #[prost(string, tag = "2")]
     pub(super) message: String,
     #[prost(int32, tag = "3")]
@@ -106,7 +107,7 @@ pub(super) struct Status {
 pub(super) const ERROR: i32 = 2;
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Metrics {
+pub(super) struct ExportMetricsServiceRequest {
     #[prost(message, repeated, tag = "1")]
     pub(super) resource_metrics: Vec<ResourceMetrics>,
 }
@@ -114,7 +115,7 @@ pub(super) struct Metrics {
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct ResourceMetrics {
     #[prost(message, optional, tag = "1")]
-    pub(super) resource: Option<Resource>,
+    pub(super) resource: Option<OtlpResource>,
     #[prost(message, repeated, tag = "2")]
     pub(super) scope_metrics: Vec<ScopeMetrics>,
 }
@@ -122,45 +123,45 @@ pub(super) struct ResourceMetrics {
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct ScopeMetrics {
     #[prost(message, optional, tag = "1")]
-    pub(super) scope: Option<Scope>,
+    pub(super) scope: Option<InstrumentationScope>,
     #[prost(message, repeated, tag = "2")]
-    pub(super) metrics: Vec<Metric>,
+    pub(super) metrics: Vec<OtlpMetric>,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Metric {
+pub(super) struct OtlpMetric {
     #[prost(string, tag = "1")]
     pub(super) name: String,
     #[prost(string, tag = "2")]
     pub(super) description: String,
     #[prost(oneof = "data::Data", tags = "5, 7, 9")]
-    pub(super) data: Option<data::Data>,
+    pub(super) data: Option<data::OtlpMetricData>,
 }
 
 pub(super) mod data {
-    use super::{Gauge, Histogram, Oneof, Sum};
+    use super::{Oneof, OtlpGauge, OtlpHistogram, OtlpSum};
 
     #[derive(Clone, PartialEq, Oneof)]
-    pub(in crate::telemetry) enum Data {
+    pub(in crate::telemetry) enum OtlpMetricData {
         #[prost(message, tag = "5")]
-        Gauge(Gauge),
+        Gauge(OtlpGauge),
         #[prost(message, tag = "7")]
-        Sum(Sum),
+        Sum(OtlpSum),
         #[prost(message, tag = "9")]
-        Histogram(Histogram),
+        Histogram(OtlpHistogram),
     }
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Gauge {
+pub(super) struct OtlpGauge {
     #[prost(message, repeated, tag = "1")]
-    pub(super) data_points: Vec<Point>,
+    pub(super) data_points: Vec<NumberDataPoint>,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Sum {
+pub(super) struct OtlpSum {
     #[prost(message, repeated, tag = "1")]
-    pub(super) data_points: Vec<Point>,
+    pub(super) data_points: Vec<NumberDataPoint>,
     #[prost(int32, tag = "2")]
     pub(super) aggregation_temporality: i32,
     #[prost(bool, tag = "3")]
@@ -171,7 +172,7 @@ pub(super) struct Sum {
 pub(super) const CUMULATIVE: i32 = 2;
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Point {
+pub(super) struct NumberDataPoint {
     #[prost(fixed64, tag = "2")]
     pub(super) start_time_unix_nano: u64,
     #[prost(fixed64, tag = "3")]
@@ -183,15 +184,15 @@ pub(super) struct Point {
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Histogram {
+pub(super) struct OtlpHistogram {
     #[prost(message, repeated, tag = "1")]
-    pub(super) data_points: Vec<HistogramPoint>,
+    pub(super) data_points: Vec<HistogramDataPoint>,
     #[prost(int32, tag = "2")]
     pub(super) aggregation_temporality: i32,
 }
 
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct HistogramPoint {
+pub(super) struct HistogramDataPoint {
     #[prost(fixed64, tag = "2")]
     pub(super) start_time_unix_nano: u64,
     #[prost(fixed64, tag = "3")]

@@ -1,27 +1,33 @@
-//! Recovering an administrator from the node's machine, and alert channels that fail independently.
+//! Tests of administrator recovery from the node's host, and of alert channels failing
+//! independently.
 
 use std::{fs, net::TcpListener, path::Path, process::Output};
 
-use hermod_testkit::Http;
+use hermod_testkit::MockHttpServer;
 use serde_json::{Value, json};
 
 use crate::{
-    http::{Answer, Client},
-    platform::{PASSWORD, Platform},
-    process::{Node, run, text, wait_for},
+    http::{TestHttpClient, TestHttpResponse},
+    platform::{PASSWORD, TestPlatform},
+    process::{NodeProcess, run, text, wait_for},
 };
 
 const NEW_PASSWORD: &str = "a password that is new";
 
-fn send(platform: &Platform, (method, path): (&str, &str), headers: &str, body: &Value) -> Answer {
-    let mut client = Client::connect(platform.node.address).unwrap();
+fn send(
+    platform: &TestPlatform,
+    (method, path): (&str, &str),
+    headers: &str,
+    body: &Value,
+) -> TestHttpResponse {
+    let mut client = TestHttpClient::connect(platform.node.address).unwrap();
     let headers = format!("content-type: application/json\r\n{headers}");
     let body = body.to_string();
-    let answer = client.request(method, path, &headers, body.as_bytes());
-    answer.unwrap()
+    let response = client.request(method, path, &headers, body.as_bytes());
+    response.unwrap()
 }
 
-fn log_in(platform: &Platform, user: &str, password: &str) -> Answer {
+fn log_in(platform: &TestPlatform, user: &str, password: &str) -> TestHttpResponse {
     let body = json!({"username": user, "password": password});
     send(platform, ("POST", "/api/login"), "", &body)
 }
@@ -32,7 +38,7 @@ fn setup(directory: &Path, arguments: &[&str]) -> Output {
     run(directory, &[&command, arguments].concat())
 }
 
-fn recoveries(platform: &Platform) -> Value {
+fn recoveries(platform: &TestPlatform) -> Value {
     let page = platform.call("GET", "/api/audit?action=user.recover", &Value::Null);
     page.json()["data"].take()
 }
@@ -40,7 +46,7 @@ fn recoveries(platform: &Platform) -> Value {
 #[test]
 fn setup_resets_an_administrator_on_a_running_node() {
     let directory = tempfile::tempdir().unwrap();
-    let (directory, platform) = (directory.path(), Platform::start(directory.path(), &[]));
+    let (directory, platform) = (directory.path(), TestPlatform::start(directory.path(), &[]));
     let unnamed = setup(directory, &[]);
     assert!(!unnamed.status.success());
     assert!(text(&unnamed.stderr).contains("--user NAME"));
@@ -64,9 +70,9 @@ fn setup_resets_an_administrator_on_a_running_node() {
 }
 
 #[test]
-fn a_stopped_node_resets_an_administrator_at_its_next_start() {
+fn stopped_node_resets_administrator_at_next_start() {
     let directory = tempfile::tempdir().unwrap();
-    let (directory, mut platform) = (directory.path(), Platform::start(directory.path(), &[]));
+    let (directory, mut platform) = (directory.path(), TestPlatform::start(directory.path(), &[]));
     platform.node.kill();
     assert!(!setup(directory, &["--user", "No Name"]).status.success());
     let reset = setup(directory, &["--user", "admin"]);
@@ -74,7 +80,7 @@ fn a_stopped_node_resets_an_administrator_at_its_next_start() {
     let pending = directory.join("data/administrator.pending");
     assert!(pending.exists());
 
-    platform.node = Node::start(directory, &["--mode=standalone", "--grpc-port=off"]);
+    platform.node = NodeProcess::start(directory, &["--mode=standalone", "--grpc-port=off"]);
     wait_for("the request is applied", || {
         (!pending.exists()).then_some(())
     });
@@ -86,10 +92,13 @@ fn a_stopped_node_resets_an_administrator_at_its_next_start() {
 }
 
 #[test]
-fn i13_a_silent_mail_server_delays_no_other_channel() {
+fn i13_unresponsive_mail_server_delays_no_other_channel() {
     let directory = tempfile::tempdir().unwrap();
-    let platform = Platform::start(directory.path(), &[]);
-    let (silent, slack) = (TcpListener::bind("127.0.0.1:0").unwrap(), Http::start());
+    let platform = TestPlatform::start(directory.path(), &[]);
+    let (silent, slack) = (
+        TcpListener::bind("127.0.0.1:0").unwrap(),
+        MockHttpServer::start(),
+    );
     let channels = json!({
         "smtp_host": "127.0.0.1", "smtp_port": silent.local_addr().unwrap().port(), "smtp_from": "hermod@example.org",
         "default_email": "ops@example.org", "slack_webhook": slack.url("/slack"),

@@ -1,16 +1,16 @@
-//! I11: change data capture does no harm to the source's application.
+//! I11: change data capture does not harm the application that uses the source database.
 
-use hermod_testkit::{MySql, Postgres};
+use hermod_testkit::{MySqlTestServer, PostgresTestServer};
 use serde_json::{Value, json};
 
 use crate::{
     documents::{directory_with, lines, write},
-    platform::Platform,
-    process::{Node, hermod, text, wait_for},
+    platform::TestPlatform,
+    process::{NodeProcess, hermod, text, wait_for},
 };
 
-/// A workflow that writes a source's messages to `out.ndjson`.
-fn to_file(source: &Value) -> Value {
+/// Returns a workflow that writes the messages of `source` to `out.ndjson`.
+fn workflow_to_file(source: &Value) -> Value {
     json!({
         "workflow": {
             "id": "shop", "name": "Shop", "active": true,
@@ -26,9 +26,9 @@ fn to_file(source: &Value) -> Value {
 }
 
 #[test]
-fn i11_a_table_without_a_key_is_refused_with_its_fix_and_captured_once_that_has_run() {
+fn i11_table_without_key_is_rejected_with_fix_and_captured_after_fix() {
     const FIX: &str = r#"ALTER TABLE "public"."tags" REPLICA IDENTITY FULL"#;
-    let server = Postgres::start_version(18, &[("wal_level", "logical")]);
+    let server = PostgresTestServer::start_version(18, &[("wal_level", "logical")]);
     server.psql(
         "CREATE TABLE items (id int PRIMARY KEY); INSERT INTO items VALUES (1); \
          CREATE TABLE tags (item int); INSERT INTO tags VALUES (1), (2)",
@@ -38,7 +38,7 @@ fn i11_a_table_without_a_key_is_refused_with_its_fix_and_captured_once_that_has_
     let source = json!({"id": "shop", "type": "postgres_cdc", "config": config});
     let directory = tempfile::tempdir().unwrap();
     write(directory.path(), "source.json", &source);
-    let platform = Platform::start(directory.path(), &[]);
+    let platform = TestPlatform::start(directory.path(), &[]);
     let test = || {
         let mut command = hermod(directory.path());
         command
@@ -48,32 +48,35 @@ fn i11_a_table_without_a_key_is_refused_with_its_fix_and_captured_once_that_has_
         let output = command.output().unwrap();
         (output.status.success(), text(&output.stdout))
     };
-    let (works, said) = test();
-    assert!(!works && said.contains(&format!("fix: {FIX}")), "{said}");
+    let (succeeded, stdout) = test();
+    assert!(
+        !succeeded && stdout.contains(&format!("fix: {FIX}")),
+        "{stdout}"
+    );
 
-    let home = directory_with(&to_file(&source));
-    let node = Node::run(home.path(), "w.json");
+    let node_dir = directory_with(&workflow_to_file(&source));
+    let node = NodeProcess::run(node_dir.path(), "w.json");
     wait_for("the refusal", || {
-        node.errors()
+        node.stderr()
             .contains("REPLICA IDENTITY FULL")
             .then_some(())
     });
     server.psql("DELETE FROM tags WHERE item = 1");
-    let made = "SELECT (SELECT count(*) FROM pg_replication_slots) + (SELECT count(*) FROM pg_publication)";
-    assert_eq!(server.psql(made), "0");
+    let created_objects = "SELECT (SELECT count(*) FROM pg_replication_slots) + (SELECT count(*) FROM pg_publication)";
+    assert_eq!(server.psql(created_objects), "0");
 
     server.psql(FIX);
     wait_for("both rows", || {
-        (lines(&home.path().join("out.ndjson")).len() == 2).then_some(())
+        (lines(&node_dir.path().join("out.ndjson")).len() == 2).then_some(())
     });
-    let (works, said) = test();
-    assert!(works, "{said}");
-    assert!(said.contains("warning: ") && said.contains("max_slot_wal_keep_size"));
+    let (succeeded, stdout) = test();
+    assert!(succeeded, "{stdout}");
+    assert!(stdout.contains("warning: ") && stdout.contains("max_slot_wal_keep_size"));
 }
 
 #[test]
-fn i11_mysql_is_captured_with_the_documented_privileges() {
-    let server = MySql::start_with(&[]);
+fn i11_mysql_cdc_works_with_documented_privileges() {
+    let server = MySqlTestServer::start_with(&[]);
     server.sql(
         "CREATE USER reader IDENTIFIED BY 'reads'; GRANT SELECT, REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO reader; \
          CREATE TABLE stock (id int PRIMARY KEY); CREATE TABLE log (line text); \
@@ -82,10 +85,11 @@ fn i11_mysql_is_captured_with_the_documented_privileges() {
     let _canary = server.canary("test");
     let url = server.url().replace("root@", "reader:reads@");
     let source = json!({"id": "shop", "type": "mysql_cdc", "config": {"connection_string": url}});
-    let home = directory_with(&to_file(&source));
-    let _node = Node::run(home.path(), "w.json");
-    let has = |count| (lines(&home.path().join("out.ndjson")).len() == count).then_some(());
-    wait_for("the snapshot", || has(2));
+    let node_dir = directory_with(&workflow_to_file(&source));
+    let _node = NodeProcess::run(node_dir.path(), "w.json");
+    let has_lines =
+        |count| (lines(&node_dir.path().join("out.ndjson")).len() == count).then_some(());
+    wait_for("the snapshot", || has_lines(2));
     server.sql("UPDATE stock SET id = id; DELETE FROM log; INSERT INTO stock VALUES (2)");
-    wait_for("the changes", || has(4));
+    wait_for("the changes", || has_lines(4));
 }

@@ -1,4 +1,4 @@
-//! Files of the checkout.
+//! Access to files in the repository checkout.
 
 use std::{
     fs,
@@ -10,17 +10,17 @@ pub(crate) fn root() -> &'static Path {
     Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/.."))
 }
 
-/// Lists the files below a directory with an extension.
-pub(crate) fn files_below(directory: &Path, extension: &str) -> Vec<PathBuf> {
-    let mut found = Vec::new();
+/// Recursively lists the files under `directory` that have the given extension.
+pub(crate) fn find_files(directory: &Path, extension: &str) -> Vec<PathBuf> {
+    let mut files = Vec::new();
     for entry in fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
         if path.is_dir() {
-            found.extend(files_below(&path, extension));
-        } else if path.extension().is_some_and(|found| found == extension) {
-            found.push(path);
+            files.extend(find_files(&path, extension));
+        } else if path.extension().is_some_and(|files| files == extension) {
+            files.push(path);
         }
     }
-    found.sort();
-    found
+    files.sort();
+    files
 }

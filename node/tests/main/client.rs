@@ -1,4 +1,4 @@
-//! `hermod` as a client of its own API: a real node, real people, real files.
+//! Tests the `hermod` CLI as an API client, against a real node with real users and files.
 
 mod apply;
 mod dead_letter;
@@ -17,27 +17,27 @@ use serde_json::{Value, json};
 
 use crate::{
     documents::{webhook_to_file, write},
-    process::{Node, hermod, text},
+    process::{NodeProcess, hermod, text},
 };
 
 const PASSWORD: &str = "correct horse battery staple";
-const ANN: &str = "ann's long password";
+const ANN_PASSWORD: &str = "ann's long password";
 
-/// A node with an administrator, and a directory in which somebody works with it.
-struct Platform {
-    node: Node,
+/// A node with an administrator account, plus a working directory for CLI commands.
+struct ClientFixture {
+    node: NodeProcess,
     directory: tempfile::TempDir,
     url: String,
 }
 
-impl Platform {
+impl ClientFixture {
     fn start() -> Self {
         let directory = tempfile::tempdir().unwrap();
         let node = directory.path().join("node");
         fs::create_dir(&node).unwrap();
         fs::write(directory.path().join("password"), format!("{PASSWORD}\n")).unwrap();
-        fs::write(directory.path().join("ann"), format!("{ANN}\n")).unwrap();
-        let node_ran = Node::start(
+        fs::write(directory.path().join("ann"), format!("{ANN_PASSWORD}\n")).unwrap();
+        let running_node = NodeProcess::start(
             &node,
             &[
                 "--mode=standalone",
@@ -54,16 +54,16 @@ impl Platform {
             "--data-dir",
             "data",
         ];
-        let done = hermod(&node).args(setup).output().unwrap();
-        assert!(done.status.success(), "{}", text(&done.stderr));
+        let output = hermod(&node).args(setup).output().unwrap();
+        assert!(output.status.success(), "{}", text(&output.stderr));
         Self {
-            url: format!("http://{}", node_ran.address),
-            node: node_ran,
+            url: format!("http://{}", running_node.address),
+            node: running_node,
             directory,
         }
     }
 
-    /// The same, logged in as the administrator.
+    /// Starts a node and logs in as the administrator.
     fn signed_in() -> Self {
         let platform = Self::start();
         let url = platform.url.clone();
@@ -88,7 +88,7 @@ impl Platform {
         hermod(self.path()).args(arguments).output().unwrap()
     }
 
-    /// Runs what must succeed, and returns what it prints.
+    /// Runs a command, asserts that it succeeds, and returns its stdout.
     fn ok(&self, arguments: &[&str]) -> String {
         let output = self.run(arguments);
         assert_eq!(
@@ -106,24 +106,25 @@ impl Platform {
         serde_json::from_str(&self.ok(&arguments)).unwrap()
     }
 
-    /// Runs what must fail, and returns what it says.
+    /// Runs a command, asserts that it exits with code `exit`, and returns its stderr.
     fn fails(&self, exit: i32, arguments: &[&str]) -> String {
         let output = self.run(arguments);
-        let said = text(&output.stderr);
-        assert_eq!(output.status.code(), Some(exit), "{arguments:?}: {said}");
-        said
+        let stderr = text(&output.stderr);
+        assert_eq!(output.status.code(), Some(exit), "{arguments:?}: {stderr}");
+        stderr
     }
 
     fn write(&self, name: &str, document: &Value) {
         write(self.path(), name, document);
     }
 
-    fn config(&self) -> PathBuf {
+    fn config_path(&self) -> PathBuf {
         self.path().join("config/hermod/client.toml")
     }
 
-    /// Adds the viewer `ann`, logs her in elsewhere, and returns her token.
-    fn viewer(&self) -> String {
+    /// Creates the viewer `ann` and returns an API token for that user, leaving the saved login
+    /// unchanged.
+    fn create_viewer(&self) -> String {
         self.ok(&[
             "user",
             "create",
@@ -144,8 +145,8 @@ impl Platform {
             "--output",
             "json",
         ];
-        let made: Value = serde_json::from_str(&self.ok(&create)).unwrap();
-        made["token"].as_str().unwrap().to_owned()
+        let created: Value = serde_json::from_str(&self.ok(&create)).unwrap();
+        created["token"].as_str().unwrap().to_owned()
     }
 
     fn run_as(&self, token: &str, arguments: &[&str]) -> Output {

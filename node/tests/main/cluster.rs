@@ -1,8 +1,9 @@
-//! Three nodes: a pushed request reaches the owner from any of them, and what one leaves behind is not lost.
+//! Three-node cluster tests: any node forwards a pushed request to the owner, and the backlog of a
+//! failed node is not lost.
 
-mod letters;
+mod dead_letters;
 mod lost_disks;
-mod memories;
+mod operator_state;
 mod recovery;
 mod streams;
 mod test_message;
@@ -25,23 +26,24 @@ use serde_json::{Value, json};
 
 use crate::{
     documents::webhook_to_file,
-    http::Events,
-    platform::{PASSWORD, call, post, token},
-    process::{Node, PROGRAM, program, run, run_json, text, wait_for},
+    http::SseStream,
+    platform::{PASSWORD, call, create_token, post},
+    process::{HERMOD_BINARY, NodeProcess, command_for, run, run_json, text, wait_for},
 };
 
 const NAMES: [&str; 3] = ["n1", "n2", "n3"];
 
-/// A web service that all nodes write to, and that can be away or refuse everything.
+/// An HTTP service that all nodes write to. It can be made unavailable or set to reject every
+/// request.
 #[derive(Clone, Default)]
-struct Service {
-    away: Arc<AtomicBool>,
-    refuses: Arc<AtomicBool>,
-    taken: Arc<Mutex<Vec<String>>>,
+struct MockHttpService {
+    unavailable: Arc<AtomicBool>,
+    rejecting: Arc<AtomicBool>,
+    received: Arc<Mutex<Vec<String>>>,
 }
 
-impl Service {
-    /// Serves until the process ends; returns its port.
+impl MockHttpService {
+    /// Starts the service and returns its port. It runs until the process exits.
     fn start(&self) -> u16 {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = listener.local_addr().unwrap().port();
@@ -49,7 +51,7 @@ impl Service {
         std::thread::spawn(move || {
             for stream in listener.incoming() {
                 let service = service.clone();
-                // A node that is killed cuts its connection off.
+                // Ignore I/O errors: a killed node drops its connection.
                 std::thread::spawn(move || drop(service.serve(&stream.unwrap())));
             }
         });
@@ -72,42 +74,42 @@ impl Service {
             }
             let mut body = vec![0; length];
             reader.read_exact(&mut body)?;
-            let away = self.away.load(Ordering::SeqCst);
-            let refuses = self.refuses.load(Ordering::SeqCst);
-            let status = match (away, refuses) {
+            let unavailable = self.unavailable.load(Ordering::SeqCst);
+            let rejecting = self.rejecting.load(Ordering::SeqCst);
+            let status = match (unavailable, rejecting) {
                 (true, _) => "503 away",
                 (false, true) => "422 no",
                 (false, false) => "200 OK",
             };
-            if !away && !refuses {
-                self.taken.lock().unwrap().push(text(&body));
+            if !unavailable && !rejecting {
+                self.received.lock().unwrap().push(text(&body));
             }
             let mut writer = stream;
             write!(writer, "HTTP/1.1 {status}\r\ncontent-length: 0\r\n\r\n")?;
         }
     }
 
-    fn taken(&self) -> BTreeSet<String> {
-        self.taken.lock().unwrap().iter().cloned().collect()
+    fn received(&self) -> BTreeSet<String> {
+        self.received.lock().unwrap().iter().cloned().collect()
     }
 }
 
-struct Cluster {
+struct NodeProcessCluster {
     directory: tempfile::TempDir,
     peers: Vec<(String, String)>,
     /// The binary of each node.
-    programs: [PathBuf; 3],
-    nodes: Vec<Option<Node>>,
+    binaries: [PathBuf; 3],
+    nodes: Vec<Option<NodeProcess>>,
     token: String,
 }
 
-impl Cluster {
+impl NodeProcessCluster {
     fn start() -> Self {
-        Self::of([PROGRAM; 3].map(PathBuf::from))
+        Self::with_binaries([HERMOD_BINARY; 3].map(PathBuf::from))
     }
 
-    /// Starts three nodes, each with a binary of its own.
-    fn of(programs: [PathBuf; 3]) -> Self {
+    /// Starts three nodes, each with its own binary.
+    fn with_binaries(binaries: [PathBuf; 3]) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let peers = NAMES.map(|name| (name.to_owned(), format!("127.0.0.1:{}", free_port())));
         fs::write(directory.path().join("secret"), "the secret of the cluster").unwrap();
@@ -117,149 +119,157 @@ impl Cluster {
         let mut cluster = Self {
             directory,
             peers: peers.into(),
-            programs,
+            binaries,
             nodes: Vec::new(),
             token: String::new(),
         };
-        // None is ready before a majority is there.
+        // Start the nodes concurrently, because none becomes ready without a quorum.
         let cluster_ref = &cluster;
         let nodes = std::thread::scope(|scope| {
-            let starts = [0, 1, 2].map(|at| scope.spawn(move || cluster_ref.node(at)));
+            let starts = [0, 1, 2].map(|index| scope.spawn(move || cluster_ref.start_node(index)));
             starts.map(|start| Some(start.join().unwrap()))
         });
         cluster.nodes = nodes.into();
-        let first = cluster.home(0);
+        let first = cluster.node_dir(0);
         fs::write(first.join("password"), PASSWORD).unwrap();
-        let mut setup = program(&cluster.programs[0], &first);
-        let made = setup
+        let mut setup = command_for(&cluster.binaries[0], &first);
+        let output = setup
             .args(["setup", "--password-file", "password"])
             .output();
-        let made = made.unwrap();
-        assert!(made.status.success(), "{}", text(&made.stderr));
-        cluster.token = token(cluster.up(0).address, "admin", "Administrator");
+        let output = output.unwrap();
+        assert!(output.status.success(), "{}", text(&output.stderr));
+        cluster.token = create_token(cluster.running_node(0).address, "admin", "Administrator");
         cluster
     }
 
-    fn home(&self, at: usize) -> PathBuf {
-        self.directory.path().join(NAMES[at])
+    fn node_dir(&self, index: usize) -> PathBuf {
+        self.directory.path().join(NAMES[index])
     }
 
-    fn node(&self, at: usize) -> Node {
+    fn start_node(&self, index: usize) -> NodeProcess {
         let peers: Vec<_> = self
             .peers
             .iter()
             .map(|(name, address)| format!("{name}={address}"))
             .collect();
-        self.node_with(at, ["--peers", &peers.join(",")])
+        self.start_node_with(index, ["--peers", &peers.join(",")])
     }
 
-    fn node_with(&self, at: usize, members: [&str; 2]) -> Node {
+    fn start_node_with(&self, index: usize, members: [&str; 2]) -> NodeProcess {
         let arguments = [
             "--mode=standalone",
             "--grpc-port=off",
             "--lease-ttl=8s",
             "--node-name",
-            NAMES[at],
+            NAMES[index],
             "--cluster-listen",
-            &self.peers[at].1,
+            &self.peers[index].1,
             "--cluster-secret-file",
             "../secret",
             members[0],
             members[1],
         ];
-        let directory = self.home(at);
-        Node::started(
-            program(&self.programs[at], &directory),
+        let directory = self.node_dir(index);
+        NodeProcess::start_with_command(
+            command_for(&self.binaries[index], &directory),
             &directory,
             &arguments,
         )
     }
 
-    fn up(&self, at: usize) -> &Node {
-        self.nodes[at].as_ref().unwrap()
+    fn running_node(&self, index: usize) -> &NodeProcess {
+        self.nodes[index].as_ref().unwrap()
     }
 
-    /// The nodes that are up.
-    fn all(&self) -> impl Iterator<Item = (usize, &Node)> {
+    /// Returns the running nodes with their indexes.
+    fn running_nodes(&self) -> impl Iterator<Item = (usize, &NodeProcess)> {
         let nodes = self.nodes.iter().enumerate();
-        nodes.filter_map(|(at, node)| Some((at, node.as_ref()?)))
+        nodes.filter_map(|(index, node)| Some((index, node.as_ref()?)))
     }
 
-    /// Asks a node; null where there is no such thing yet, or nobody knows at the moment.
-    fn ask(&self, node: &Node, path: &str) -> Value {
-        let answer = call(node.address, &self.token, "GET", path, &Value::Null);
-        match answer.status {
-            200 => answer.json(),
+    /// Sends a GET request to `node`. Returns null if the resource does not exist yet or is
+    /// temporarily unavailable.
+    fn get(&self, node: &NodeProcess, path: &str) -> Value {
+        let response = call(node.address, &self.token, "GET", path, &Value::Null);
+        match response.status {
+            200 => response.json(),
             404 | 503 => Value::Null,
-            other => panic!("{path}: {other}: {}", text(&answer.body)),
+            other => panic!("{path}: {other}: {}", text(&response.body)),
         }
     }
 
-    fn change(&self, path: &str, body: &Value) {
-        let (_, node) = self.all().next().unwrap();
-        let answer = call(node.address, &self.token, "POST", path, body);
-        assert!(answer.status < 300, "{path}: {}", text(&answer.body));
+    fn post(&self, path: &str, body: &Value) {
+        let (_, node) = self.running_nodes().next().unwrap();
+        let response = call(node.address, &self.token, "POST", path, body);
+        assert!(response.status < 300, "{path}: {}", text(&response.body));
     }
 
-    /// Asks a node to do something, and returns what it answers.
-    fn order(&self, at: usize, path: &str, body: &Value) -> Value {
-        let answer = call(self.up(at).address, &self.token, "POST", path, body);
-        assert!(answer.status < 300, "{path}: {}", text(&answer.body));
-        answer.json()
+    /// Sends a POST request to the node at the given index and returns the response body.
+    fn post_to(&self, index: usize, path: &str, body: &Value) -> Value {
+        let response = call(
+            self.running_node(index).address,
+            &self.token,
+            "POST",
+            path,
+            body,
+        );
+        assert!(response.status < 300, "{path}: {}", text(&response.body));
+        response.json()
     }
 
-    /// Waits until every node says that the same one runs the workflow; returns which.
-    fn owner(&self) -> usize {
+    /// Waits until all nodes agree on which node runs the workflow, and returns its index.
+    fn wait_for_owner(&self) -> usize {
         let owner = wait_for("an owner that all agree on", || {
-            let said: BTreeSet<_> = self
-                .all()
+            let reported_owners: BTreeSet<_> = self
+                .running_nodes()
                 .map(|(_, node)| {
-                    let list = self.ask(node, "/api/workflows");
+                    let list = self.get(node, "/api/workflows");
                     let shown = &list["data"][0];
-                    let one = self.ask(node, "/api/workflows/orders/status");
+                    let status = self.get(node, "/api/workflows/orders/status");
                     let running =
-                        shown["status"]["state"] == "running" && one["state"] == "running";
-                    let same =
-                        shown["status"]["node"] == shown["owner"] && one["node"] == shown["owner"];
+                        shown["status"]["state"] == "running" && status["state"] == "running";
+                    let same = shown["status"]["node"] == shown["owner"]
+                        && status["node"] == shown["owner"];
                     let owner = shown["owner"].as_str()?.to_owned();
                     (running && same).then_some(owner)
                 })
                 .collect();
-            (said.len() == 1).then(|| said.into_iter().next().flatten())?
+            (reported_owners.len() == 1).then(|| reported_owners.into_iter().next().flatten())?
         });
         NAMES.iter().position(|name| *name == owner).unwrap()
     }
 
-    fn survives(&self, count: u64) {
+    fn wait_for_fault_tolerance(&self, count: u64) {
         wait_for("all know how many more may be lost", || {
-            let mut all = self.all();
-            all.all(|(_, node)| self.ask(node, "/api/cluster")["survives"] == count)
+            let mut all = self.running_nodes();
+            all.all(|(_, node)| self.get(node, "/api/cluster")["survives"] == count)
                 .then_some(())
         });
     }
 }
 
-/// Three nodes with a workflow that each of them is sent messages for.
-struct Scene {
-    cluster: Cluster,
-    service: Service,
+/// A three-node cluster running a workflow that accepts messages on every node.
+struct ClusterScenario {
+    cluster: NodeProcessCluster,
+    service: MockHttpService,
     expected: BTreeSet<String>,
 }
 
-impl Scene {
+impl ClusterScenario {
     fn start() -> Self {
-        let cluster = Cluster::start();
-        cluster.survives(1);
-        let service = Service::default();
+        let cluster = NodeProcessCluster::start();
+        cluster.wait_for_fault_tolerance(1);
+        let service = MockHttpService::default();
         let mut bundle = webhook_to_file();
         let url = format!("http://127.0.0.1:{}/", service.start());
         bundle["sinks"][0] = json!({"id": "file", "type": "http", "config": {"url": url}});
-        cluster.change("/api/workflows/import", &bundle);
-        cluster.change("/api/workflows/orders/start", &json!({}));
-        // What one node has answered all know, though it may be too early for an owner.
+        cluster.post("/api/workflows/import", &bundle);
+        cluster.post("/api/workflows/orders/start", &json!({}));
+        // Once one node has confirmed the start, all nodes know the workflow, although it may not
+        // have an owner yet.
         let mut expected = BTreeSet::new();
-        for (at, node) in cluster.all() {
-            let body = format!("early over {}", NAMES[at]);
+        for (index, node) in cluster.running_nodes() {
+            let body = format!("early over {}", NAMES[index]);
             let status = post(node.address, "in", body.as_bytes());
             assert!(matches!(status, 200 | 503), "{body}: {status}");
             if status == 200 {
@@ -274,49 +284,53 @@ impl Scene {
     }
 
     fn send(&mut self, to: usize, body: String) {
-        let node = self.cluster.up(to);
+        let node = self.cluster.running_node(to);
         assert_eq!(post(node.address, "in", body.as_bytes()), 200, "{body}");
         self.expected.insert(body);
     }
 
-    /// Stops a node and starts it again; another one runs the workflow meanwhile.
+    /// Restarts the owner, checking that another node runs the workflow in the meantime.
     fn restart(&mut self, owner: usize) {
         let cluster = &mut self.cluster;
         cluster.nodes[owner].take().unwrap().stop();
-        cluster.survives(0);
-        assert_ne!(cluster.owner(), owner);
-        cluster.nodes[owner] = Some(cluster.node(owner));
-        cluster.survives(1);
-        // Hashing gives the workflow to the same node whenever all live.
+        cluster.wait_for_fault_tolerance(0);
+        assert_ne!(cluster.wait_for_owner(), owner);
+        cluster.nodes[owner] = Some(cluster.start_node(owner));
+        cluster.wait_for_fault_tolerance(1);
+        // Hashing assigns the workflow to the same node whenever all nodes are up.
         wait_for("the workflow is back", || {
-            (cluster.owner() == owner).then_some(())
+            (cluster.wait_for_owner() == owner).then_some(())
         });
     }
 
-    /// Kills the owner with messages that no sink has; returns the next owner and what is stranded.
-    fn strand(&mut self, owner: usize, count: u64) -> (usize, Value) {
-        self.service.away.store(true, Ordering::SeqCst);
+    /// Kills the owner while it holds undelivered messages. Returns the new owner and the orphaned
+    /// backlog.
+    fn orphan_backlog(&mut self, owner: usize, count: u64) -> (usize, Value) {
+        self.service.unavailable.store(true, Ordering::SeqCst);
         for number in 0..count {
             self.send(owner, format!("backlog {number}"));
         }
         let cluster = &mut self.cluster;
         wait_for("the backlog is known to all", || {
-            let (_, other) = cluster.all().find(|(at, _)| *at != owner).unwrap();
-            let found = cluster.ask(other, "/api/backlogs");
-            (found["data"][0]["messages"] == count).then_some(())
+            let (_, other) = cluster
+                .running_nodes()
+                .find(|(index, _)| *index != owner)
+                .unwrap();
+            let backlog = cluster.get(other, "/api/backlogs");
+            (backlog["data"][0]["messages"] == count).then_some(())
         });
         cluster.nodes[owner].take().unwrap().kill();
-        // Until its lease has run out nobody knows that it is gone for good.
+        // The other nodes cannot tell that the owner is dead until its lease expires.
         let next = wait_for("another owner", || {
-            Some(cluster.owner()).filter(|next| *next != owner)
+            Some(cluster.wait_for_owner()).filter(|next| *next != owner)
         });
-        let mut found = cluster.ask(cluster.up(next), "/api/backlogs");
-        (next, found["data"][0].take())
+        let mut backlog = cluster.get(cluster.running_node(next), "/api/backlogs");
+        (next, backlog["data"][0].take())
     }
 
-    fn is_delivered(&self) {
+    fn wait_for_delivery(&self) {
         wait_for("all is delivered", || {
-            (self.service.taken() == self.expected).then_some(())
+            (self.service.received() == self.expected).then_some(())
         });
     }
 
@@ -328,89 +342,97 @@ impl Scene {
 }
 
 #[test]
-fn i1_what_three_nodes_have_acknowledged_is_delivered_though_two_of_them_end() {
-    let mut scene = Scene::start();
-    let owner = scene.cluster.owner();
-    for (at, name) in NAMES.iter().enumerate() {
-        scene.send(at, format!("over {name}"));
+fn i1_acknowledged_messages_survive_node_stop_and_kill() {
+    let mut scene = ClusterScenario::start();
+    let owner = scene.cluster.wait_for_owner();
+    for (index, name) in NAMES.iter().enumerate() {
+        scene.send(index, format!("over {name}"));
     }
-    // One that is stopped gives its workflow away at once, and does not speak of it when it is back.
+    // A node that stops gracefully releases its workflow immediately and reports no stale status
+    // for it after restarting.
     scene.restart(owner);
 
-    // One that is killed while its sink is away leaves a backlog behind.
-    let (next, found) = scene.strand(owner, 20);
-    assert_eq!(found["stranded"], true, "{found}");
-    assert_eq!(found["node"], NAMES[owner]);
+    // A node that is killed while its sink is unavailable leaves an orphaned backlog.
+    let (next, backlog) = scene.orphan_backlog(owner, 20);
+    assert_eq!(backlog["stranded"], true, "{backlog}");
+    assert_eq!(backlog["node"], NAMES[owner]);
     scene.send(next, "meanwhile".to_owned());
-    scene.service.away.store(false, Ordering::SeqCst);
+    scene.service.unavailable.store(false, Ordering::SeqCst);
     wait_for("what is not stranded is delivered", || {
-        scene.service.taken().contains("meanwhile").then_some(())
+        scene.service.received().contains("meanwhile").then_some(())
     });
 
-    // What was declared lost stays where it is until somebody decides there.
-    let stream = found["stream"].as_str().unwrap();
+    // A backlog that was declared lost stays quarantined on its node until an operator releases or
+    // discards it there.
+    let stream = backlog["stream"].as_str().unwrap();
     let loss = json!({"workflow": "orders", "stream": stream, "reason": "the disk is gone"});
     let cluster = &mut scene.cluster;
-    cluster.change("/api/backlogs/declare-lost", &loss);
-    cluster.nodes[owner] = Some(cluster.node(owner));
-    let there = cluster.home(owner);
+    cluster.post("/api/backlogs/declare-lost", &loss);
+    cluster.nodes[owner] = Some(cluster.start_node(owner));
+    let owner_dir = cluster.node_dir(owner);
     wait_for("it is set aside, and kept", || {
-        let list = run_json(&there, &["backlog", "list", "--output", "json"]);
-        let kept = json!({
+        let list = run_json(&owner_dir, &["backlog", "list", "--output", "json"]);
+        let expected_entry = json!({
             "workflow": "orders", "stream": stream, "messages": 20, "set_aside": true, "barred": true,
         });
-        (list[0] == kept).then_some(())
+        (list[0] == expected_entry).then_some(())
     });
-    let refused = run(&there, &["backlog", "discard", "buf/orders/none"]);
-    assert_eq!(refused.status.code(), Some(2));
-    assert!(!scene.service.taken().contains("backlog 0"));
-    let released = run(&there, &["backlog", "release", stream]);
+    let rejected = run(&owner_dir, &["backlog", "discard", "buf/orders/none"]);
+    assert_eq!(rejected.status.code(), Some(2));
+    assert!(!scene.service.received().contains("backlog 0"));
+    let released = run(&owner_dir, &["backlog", "release", stream]);
     assert!(released.status.success(), "{}", text(&released.stderr));
-    scene.is_delivered();
+    scene.wait_for_delivery();
     wait_for("nothing is stranded any more", || {
-        let found = scene.cluster.ask(scene.cluster.up(next), "/api/backlogs");
-        (found["data"] == json!([])).then_some(())
+        let backlog = scene
+            .cluster
+            .get(scene.cluster.running_node(next), "/api/backlogs");
+        (backlog["data"] == json!([])).then_some(())
     });
     scene.stop();
 }
 
 #[test]
-fn any_node_shows_what_the_owner_of_a_workflow_counts_and_sees() {
-    let mut scene = Scene::start();
-    let owner = scene.cluster.owner();
+fn any_node_serves_owner_status_and_live_tap() {
+    let mut scene = ClusterScenario::start();
+    let owner = scene.cluster.wait_for_owner();
     let other = (owner + 1) % NAMES.len();
-    let (address, token) = (scene.cluster.up(other).address, scene.cluster.token.clone());
-    let mut tap = Events::open(
+    let (address, token) = (
+        scene.cluster.running_node(other).address,
+        scene.cluster.token.clone(),
+    );
+    let mut tap = SseStream::open(
         address,
         &token,
         "/api/workflows/orders/tap?edge=e&contains=ook%20h",
     );
     scene.send(other, "somewhere else".to_owned());
     scene.send(other, "look here".to_owned());
-    let seen = tap.next("messages");
-    assert_eq!(seen[0]["message"]["payload"], "look here");
-    assert_eq!(seen.as_array().unwrap().len(), 1);
-    scene.is_delivered();
+    let previews = tap.next_named("messages");
+    assert_eq!(previews[0]["message"]["payload"], "look here");
+    assert_eq!(previews.as_array().unwrap().len(), 1);
+    scene.wait_for_delivery();
     let total = scene.expected.len();
     let passed = json!([{"id": "e", "passed": total}]);
-    let status = scene
-        .cluster
-        .ask(scene.cluster.up(other), "/api/workflows/orders/status");
+    let status = scene.cluster.get(
+        scene.cluster.running_node(other),
+        "/api/workflows/orders/status",
+    );
     assert_eq!(
         (&status["node"], &status["edges"]),
         (&json!(NAMES[owner]), &passed)
     );
-    let mut events = Events::open(address, &token, "/api/events?workflow=orders");
-    assert_eq!(events.next("status")[0]["edges"], passed);
+    let mut events = SseStream::open(address, &token, "/api/events?workflow=orders");
+    assert_eq!(events.next_named("status")[0]["edges"], passed);
 
-    // When the workflow moves, those who look are told, and see its new run.
+    // When the workflow moves, subscribers are notified and see the status of the new run.
     scene.cluster.nodes[owner].take().unwrap().stop();
-    let end = tap.next("end");
+    let end = tap.next_named("end");
     assert!(end["reason"].is_string(), "{end}");
-    let next = scene.cluster.owner();
+    let next = scene.cluster.wait_for_owner();
     assert_ne!(next, owner);
     wait_for("the counts are those of the new run", || {
-        (events.next("status")[0]["node"] == NAMES[next]).then_some(())
+        (events.next_named("status")[0]["node"] == NAMES[next]).then_some(())
     });
     scene.stop();
 }

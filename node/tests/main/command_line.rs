@@ -71,7 +71,7 @@ sinks: []
 }
 
 #[test]
-fn a_valid_document_passes_with_its_warnings() {
+fn valid_document_passes_with_warnings() {
     let directory = directory_with(&webhook_to_file());
     let output = run(directory.path(), &["validate", "w.json"]);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output.stdout));
@@ -90,7 +90,7 @@ fn a_valid_document_passes_with_its_warnings() {
 }
 
 #[test]
-fn forms_that_the_original_exports_are_taken_with_a_warning_for_what_is_dropped() {
+fn accepts_go_hermod_export_and_warns_about_dropped_keys() {
     let mut document = webhook_to_file();
     document["sources"][0]["config"]["secret"] = json!("");
     document["sources"][0]["state"] = json!({"last": "1"});
@@ -130,7 +130,7 @@ fn forms_that_the_original_exports_are_taken_with_a_warning_for_what_is_dropped(
 }
 
 #[test]
-fn an_invalid_document_stops_the_start_with_all_errors_of_all_files() {
+fn startup_fails_with_all_errors_from_all_files() {
     let directory = tempfile::tempdir().unwrap();
     for name in ["a.json", "b.json"] {
         let mut document = webhook_to_file();
@@ -155,7 +155,7 @@ fn an_invalid_document_stops_the_start_with_all_errors_of_all_files() {
 }
 
 #[test]
-fn a_mode_that_does_not_exist_names_those_that_do() {
+fn unknown_mode_error_lists_valid_modes() {
     let directory = tempfile::tempdir().unwrap();
     for arguments in [&["--mode=cluster"][..], &["--mode="]] {
         let output = run(directory.path(), arguments);
@@ -172,7 +172,7 @@ fn a_mode_that_does_not_exist_names_those_that_do() {
 }
 
 #[test]
-fn a_value_comes_from_the_flag_then_the_environment_then_the_file_then_the_default() {
+fn config_precedence_is_flag_then_env_then_file_then_default() {
     let directory = tempfile::tempdir().unwrap();
     let file = "listen = \"::1\"\nport = 1\ndata_dir = \"from-file\"\n";
     fs::write(directory.path().join("hermod.toml"), file).unwrap();
@@ -236,8 +236,8 @@ fn unknown_keys_and_bad_values_are_errors() {
     assert_eq!(output.status.code(), Some(2));
 }
 
-/// Reads the only line of standard error.
-fn only_line(output: &std::process::Output) -> serde_json::Value {
+/// Parses stderr, which must be a single line, as JSON.
+fn parse_single_log_line(output: &std::process::Output) -> serde_json::Value {
     let errors = text(&output.stderr);
     let mut lines = errors.lines();
     let line = lines.next().expect("a line");
@@ -246,14 +246,14 @@ fn only_line(output: &std::process::Output) -> serde_json::Value {
 }
 
 #[test]
-fn a_node_that_cannot_start_says_so_in_one_line_of_json_where_its_log_is_json() {
+fn startup_failure_is_one_json_line_when_log_format_is_json() {
     let directory = directory_with(&generator_to_file(1));
     let directory = directory.path();
     fs::write(directory.join("hermod.toml"), "port = 99999\n").unwrap();
     for arguments in [&["run", "w.json"][..], &["--mode=standalone"]] {
         let output = run(directory, arguments);
         assert_eq!(output.status.code(), Some(2));
-        let line = only_line(&output);
+        let line = parse_single_log_line(&output);
         assert_eq!(
             (&line["level"], &line["code"]),
             (&json!("ERROR"), &json!("HMD-0001"))
@@ -267,21 +267,21 @@ fn a_node_that_cannot_start_says_so_in_one_line_of_json_where_its_log_is_json() 
         let detail = line["details"][0]["message"].as_str().unwrap();
         assert!(detail.contains("hermod.toml:1"), "{line}");
     }
-    // Where the file cannot be used at all, and the log is filtered.
+    // The error is also reported when the file is unusable and when logging is turned off.
     fs::write(directory.join("hermod.toml"), "prot = 1\nlog = \"off\"\n").unwrap();
     assert_eq!(
-        only_line(&run(directory, &["run", "w.json"]))["pointer"],
+        parse_single_log_line(&run(directory, &["run", "w.json"]))["pointer"],
         "/prot"
     );
     fs::write(directory.join("hermod.toml"), "log = \"off\"\n").unwrap();
     assert_eq!(
-        only_line(&run(directory, &["--mode=cluster"]))["code"],
+        parse_single_log_line(&run(directory, &["--mode=cluster"]))["code"],
         "HMD-0008"
     );
     let mut document = generator_to_file(1);
     document["sources"][0]["config"]["colour"] = json!("red");
     write(directory, "w.json", &document);
-    let line = only_line(&run(directory, &["run", "w.json"]));
+    let line = parse_single_log_line(&run(directory, &["run", "w.json"]));
     let detail = &line["details"][0];
     assert_eq!(line["pointer"], "/sources/0/config/colour");
     assert_eq!(
@@ -289,7 +289,7 @@ fn a_node_that_cannot_start_says_so_in_one_line_of_json_where_its_log_is_json() 
         (&json!("w.json"), &json!(1))
     );
 
-    // A log for people, and a command that is no node, report as text.
+    // With the text log format, and for commands that do not start a node, the error is plain text.
     fs::write(directory.join("hermod.toml"), "port = 99999\n").unwrap();
     for arguments in [
         &["run", "w.json", "--log-format", "text"][..],
@@ -322,13 +322,13 @@ fn connectors_are_listed_with_schema_and_example() {
         assert!(connector["schema"]["properties"].is_object(), "{connector}");
         assert!(connector["example"].is_object(), "{connector}");
         let is_sink = connector["side"] == "sink";
-        for (key, of_sinks) in [
+        for (key, sink_only) in [
             ("confirms", true),
             ("repeats", true),
             ("partial", true),
             ("rereadable", false),
         ] {
-            assert_eq!(connector.get(key).is_some(), of_sinks == is_sink, "{key}");
+            assert_eq!(connector.get(key).is_some(), sink_only == is_sink, "{key}");
         }
     }
     let output = run(directory.path(), &["connectors", "wehbook"]);
@@ -353,16 +353,16 @@ fn connectors_are_listed_with_schema_and_example() {
 }
 
 #[test]
-fn a_misspelt_variable_is_named_and_does_not_start_an_empty_node() {
+fn misspelled_env_var_is_reported_instead_of_starting_empty_node() {
     let directory = directory_with(&generator_to_file(1));
-    let with = |variables: &[(&str, &str)]| {
+    let run_with_env = |variables: &[(&str, &str)]| {
         let mut command = hermod(directory.path());
         command.args(["run", "w.json", "--port", "0", "--log-format", "text"]);
         command.envs(variables.iter().copied()).output().unwrap()
     };
-    let refused = with(&[("HERMOD_DATADIR", "/srv/hermod")]);
-    assert_eq!(refused.status.code(), Some(2));
-    let errors = text(&refused.stderr);
+    let rejected = run_with_env(&[("HERMOD_DATADIR", "/srv/hermod")]);
+    assert_eq!(rejected.status.code(), Some(2));
+    let errors = text(&rejected.stderr);
     for part in [
         "HMD-0001",
         "`HERMOD_DATADIR`",
@@ -372,7 +372,7 @@ fn a_misspelt_variable_is_named_and_does_not_start_an_empty_node() {
     }
     assert!(!directory.path().join("data").exists());
 
-    let started = with(&[
+    let started = run_with_env(&[
         ("HERMOD_PROT", "1"),
         ("HERMOD_MASTER_KEY", "hunter2"),
         ("HERMOD_PORT", "tcp://10.0.0.1:8080"),
@@ -391,7 +391,7 @@ fn a_misspelt_variable_is_named_and_does_not_start_an_empty_node() {
 }
 
 #[test]
-fn flags_that_are_not_there_are_named_with_what_is_meant() {
+fn unknown_flag_error_suggests_alternative() {
     let directory = tempfile::tempdir().unwrap();
     for (flag, part) in [
         ("--datadir=x", "--data-dir"),
@@ -405,7 +405,7 @@ fn flags_that_are_not_there_are_named_with_what_is_meant() {
 }
 
 #[test]
-fn a_code_is_explained_without_the_documentation() {
+fn explain_describes_error_codes_offline() {
     let directory = tempfile::tempdir().unwrap();
     let page = text(&run(directory.path(), &["explain", "HMD-0012"]).stdout);
     assert!(
@@ -427,15 +427,15 @@ fn a_code_is_explained_without_the_documentation() {
 }
 
 #[test]
-fn configuration_is_read_as_windows_saves_it() {
+fn reads_config_with_bom_crlf_or_utf16() {
     let directory = tempfile::tempdir().unwrap();
     let file = "log = \"warn\"\r\nport = 9001\r\n";
-    let wide: Vec<u8> = "\u{feff}"
+    let utf16: Vec<u8> = "\u{feff}"
         .encode_utf16()
         .chain(file.encode_utf16())
         .flat_map(u16::to_le_bytes)
         .collect();
-    for bytes in [format!("\u{feff}{file}").into_bytes(), wide] {
+    for bytes in [format!("\u{feff}{file}").into_bytes(), utf16] {
         fs::write(directory.path().join("hermod.toml"), bytes).unwrap();
         let config = run_json(directory.path(), &["config", "--output", "json"]);
         assert_eq!(config["keys"]["port"]["value"], "9001");
@@ -446,7 +446,7 @@ fn configuration_is_read_as_windows_saves_it() {
 }
 
 #[test]
-fn help_and_version_are_there() {
+fn prints_help_and_version() {
     let directory = tempfile::tempdir().unwrap();
     for arguments in [
         &["--help"][..],
@@ -472,7 +472,7 @@ fn help_and_version_are_there() {
 }
 
 #[test]
-fn the_start_prints_the_address_and_a_line_to_paste() {
+fn startup_prints_address_and_curl_command() {
     use std::{
         io::{BufRead, BufReader},
         process::Stdio,
@@ -487,34 +487,34 @@ fn the_start_prints_the_address_and_a_line_to_paste() {
         .unwrap();
     let mut out = BufReader::new(child.stdout.take().unwrap()).lines();
     let first = out.next().unwrap().unwrap();
-    let paste = out.next().unwrap().unwrap();
+    let curl_command = out.next().unwrap().unwrap();
     let address = first
         .split(' ')
         .find_map(|word| word.strip_prefix("http://"))
         .unwrap()
         .to_owned();
     assert!(
-        paste.starts_with(&format!("curl -i 'http://{address}/api/webhooks/in'")),
-        "{paste}"
+        curl_command.starts_with(&format!("curl -i 'http://{address}/api/webhooks/in'")),
+        "{curl_command}"
     );
-    let pasted = std::process::Command::new("sh")
-        .args(["-c", &paste])
+    let curl_output = std::process::Command::new("sh")
+        .args(["-c", &curl_command])
         .output()
         .unwrap();
     child.kill().unwrap();
     child.wait().unwrap();
-    // Where curl is installed the line works as it stands.
-    if pasted.status.code() != Some(127) {
+    // If curl is installed, the printed command works unmodified.
+    if curl_output.status.code() != Some(127) {
         assert!(
-            text(&pasted.stdout).starts_with("HTTP/1.1 200"),
+            text(&curl_output.stdout).starts_with("HTTP/1.1 200"),
             "{}",
-            text(&pasted.stderr)
+            text(&curl_output.stderr)
         );
     }
 }
 
 #[test]
-fn the_interface_is_built_for_a_node_only() {
+fn build_ui_flag_is_rejected_for_non_node_commands() {
     let directory = tempfile::tempdir().unwrap();
     let output = run(directory.path(), &["--build-ui", "connectors"]);
     assert_eq!(output.status.code(), Some(2));

@@ -1,21 +1,22 @@
-//! The ready-made bundle with a dead letter sink: what a table refuses stands in another, and goes first at the next start.
+//! Tests the template bundle with a dead-letter sink: rows that one table rejects go to a second
+//! table and are replayed first on the next start.
 
 use std::fs;
 
-use hermod_testkit::{Databases as _, Postgres};
+use hermod_testkit::{DatabaseServer as _, PostgresTestServer};
 
 use crate::{
     checkout::root,
     http::post,
-    process::{Node, hermod, wait_for},
+    process::{NodeProcess, hermod, wait_for},
 };
 
 const BUNDLE: &str = "reliability_recovery_dlq.json";
 
 #[test]
-fn i3_what_a_table_refuses_comes_there_at_the_next_start_also_without_the_nodes_disk() {
-    for is_disk_gone in [false, true] {
-        let server = Postgres::shared();
+fn i3_rejected_rows_are_replayed_on_next_start_even_after_disk_loss() {
+    for disk_lost in [false, true] {
+        let server = PostgresTestServer::shared();
         let database = server.database();
         database.sql(
             "CREATE TABLE orders (id text PRIMARY KEY, data jsonb, at timestamptz DEFAULT clock_timestamp(), \
@@ -27,26 +28,26 @@ fn i3_what_a_table_refuses_comes_there_at_the_next_start_also_without_the_nodes_
         let start = || {
             let mut command = hermod(directory.path());
             command.env("SHOP_DB", database.url());
-            Node::started(command, directory.path(), &["run", BUNDLE])
+            NodeProcess::start_with_command(command, directory.path(), &["run", BUNDLE])
         };
         let mut node = start();
         for total in [5, 500, 7] {
             let order = format!(r#"{{"total": {total}}}"#);
-            let answer = post(node.address, "orders", order.as_bytes());
-            assert_eq!(answer.status, 200);
+            let response = post(node.address, "orders", order.as_bytes());
+            assert_eq!(response.status, 200);
         }
-        let letters =
+        let dead_letter_query =
             "SELECT data->>'state', data->'message'->'payload'->>'total' FROM dead_letters";
         wait_for("the letter in its table", || {
-            let is_there = server
-                .run(database.name(), letters)
+            let exists = server
+                .run(database.name(), dead_letter_query)
                 .is_ok_and(|found| found == "open|500");
-            is_there.then_some(())
+            exists.then_some(())
         });
         assert_eq!(database.sql("SELECT count(*) FROM orders"), "2");
         node.kill();
 
-        if is_disk_gone {
+        if disk_lost {
             fs::remove_dir_all(directory.path().join("data")).unwrap();
         }
         database.sql("ALTER TABLE orders DROP CONSTRAINT small");
@@ -57,7 +58,7 @@ fn i3_what_a_table_refuses_comes_there_at_the_next_start_also_without_the_nodes_
             (database.sql("SELECT count(*) FROM orders") == "4").then_some(())
         });
         let last = "SELECT data->>'total' FROM orders ORDER BY at DESC LIMIT 2";
-        assert_eq!(database.sql(last), "9\n500", "{}", node.errors());
+        assert_eq!(database.sql(last), "9\n500", "{}", node.stderr());
         wait_for("no letter is open", || {
             let open = "SELECT count(*) FROM dead_letters WHERE data->>'state' = 'open'";
             (database.sql(open) == "0").then_some(())

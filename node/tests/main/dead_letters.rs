@@ -1,17 +1,17 @@
-use hermod_testkit::{Answer, Http};
+use hermod_testkit::{MockHttpAction, MockHttpServer};
 use serde_json::{Value, json};
 
 use crate::{
     documents::{directory_with, lines, webhook_to_file, write},
     http::{get, post},
-    platform::{Platform, call},
-    process::{Node, run, run_json, text, wait_for},
+    platform::{TestPlatform, call},
+    process::{NodeProcess, run, run_json, text, wait_for},
 };
 
 const LIST: &[&str] = &["dlq", "list", "--output", "json"];
 
-/// Posts text of two lines, which the file sink's format cannot put on one.
-fn post_rejected(node: &Node, count: usize) {
+/// Posts two-line payloads, which the file sink's line-based format rejects.
+fn post_rejected(node: &NodeProcess, count: usize) {
     for number in 0..count {
         assert_eq!(
             post(node.address, "in", format!("{number}\nx").as_bytes()).status,
@@ -20,7 +20,7 @@ fn post_rejected(node: &Node, count: usize) {
     }
 }
 
-fn open(directory: &std::path::Path) -> Vec<u64> {
+fn open_dead_letters(directory: &std::path::Path) -> Vec<u64> {
     let list = run_json(directory, LIST);
     let seqs: Vec<_> = list["letters"]
         .as_array()
@@ -34,22 +34,22 @@ fn open(directory: &std::path::Path) -> Vec<u64> {
 
 fn wait_for_open(directory: &std::path::Path, count: usize) -> Vec<u64> {
     wait_for("dead letters", || {
-        Some(open(directory)).filter(|seqs| seqs.len() == count)
+        Some(open_dead_letters(directory)).filter(|seqs| seqs.len() == count)
     })
 }
 
-/// The same document with a format that takes everything.
-fn lenient() -> Value {
+/// Returns the webhook-to-file document with a sink format that accepts any payload.
+fn lenient_document() -> Value {
     let mut document = webhook_to_file();
     document["sinks"][0]["config"]["format"] = json!("json");
     document
 }
 
 #[test]
-fn i3_what_the_sink_refuses_is_listed_shown_and_discarded_on_a_running_node() {
+fn i3_rejected_messages_can_be_listed_shown_and_discarded_on_running_node() {
     let directory = directory_with(&webhook_to_file());
     let directory = directory.path();
-    let node = Node::run(directory, "w.json");
+    let node = NodeProcess::run(directory, "w.json");
     post_rejected(&node, 3);
     assert_eq!(post(node.address, "in", b"good").status, 200);
     let seqs = wait_for_open(directory, 3);
@@ -79,12 +79,12 @@ fn i3_what_the_sink_refuses_is_listed_shown_and_discarded_on_a_running_node() {
         "{shown}"
     );
 
-    let chosen = seqs[0].to_string();
-    let done = run_json(directory, &["dlq", "discard", &chosen, "--output", "json"]);
-    assert_eq!((&done["done"], &done["open"]), (&json!(1), &json!(2)));
-    // It is not open any more, so it can be neither discarded nor replayed again.
-    for order in ["discard", "replay"] {
-        let again = run(directory, &["dlq", order, &chosen]);
+    let seq = seqs[0].to_string();
+    let result = run_json(directory, &["dlq", "discard", &seq, "--output", "json"]);
+    assert_eq!((&result["done"], &result["open"]), (&json!(1), &json!(2)));
+    // The dead letter is now closed, so it cannot be discarded or replayed again.
+    for action in ["discard", "replay"] {
+        let again = run(directory, &["dlq", action, &seq]);
         assert_eq!(again.status.code(), Some(1));
         assert!(
             text(&again.stderr).contains("HMD-0015"),
@@ -92,26 +92,26 @@ fn i3_what_the_sink_refuses_is_listed_shown_and_discarded_on_a_running_node() {
             text(&again.stderr)
         );
     }
-    assert_eq!(open(directory), seqs[1..]);
+    assert_eq!(open_dead_letters(directory), seqs[1..]);
     node.stop();
-    assert_eq!(open(directory), seqs[1..]);
+    assert_eq!(open_dead_letters(directory), seqs[1..]);
 }
 
 #[test]
-fn a_replayed_dead_letter_is_delivered_offline_and_online() {
+fn replays_dead_letters_offline_and_online() {
     let directory = directory_with(&webhook_to_file());
     let directory = directory.path();
-    let node = Node::run(directory, "w.json");
+    let node = NodeProcess::run(directory, "w.json");
     post_rejected(&node, 4);
     let seqs = wait_for_open(directory, 4);
     node.stop();
 
-    // Offline: into the buffer, delivered after the next start.
+    // Offline: the message goes into the buffer and is delivered after the next start.
     let first = seqs[0].to_string();
-    let done = run_json(directory, &["dlq", "replay", &first, "--output", "json"]);
-    assert_eq!((&done["done"], &done["open"]), (&json!(1), &json!(3)));
-    write(directory, "w.json", &lenient());
-    let node = Node::run(directory, "w.json");
+    let result = run_json(directory, &["dlq", "replay", &first, "--output", "json"]);
+    assert_eq!((&result["done"], &result["open"]), (&json!(1), &json!(3)));
+    write(directory, "w.json", &lenient_document());
+    let node = NodeProcess::run(directory, "w.json");
     let out = directory.join("out.ndjson");
     wait_for("the replayed message", || {
         (lines(&out).len() == 1).then_some(())
@@ -120,14 +120,14 @@ fn a_replayed_dead_letter_is_delivered_offline_and_online() {
 
     // Online: through the control socket.
     let range = format!("{}-{}", seqs[1], seqs[2]);
-    let done = run_json(directory, &["dlq", "replay", &range, "--output", "json"]);
-    assert_eq!((&done["done"], &done["open"]), (&json!(2), &json!(1)));
-    let done = run_json(directory, &["dlq", "replay", "--all", "--output", "json"]);
-    assert_eq!((&done["done"], &done["open"]), (&json!(1), &json!(0)));
+    let result = run_json(directory, &["dlq", "replay", &range, "--output", "json"]);
+    assert_eq!((&result["done"], &result["open"]), (&json!(2), &json!(1)));
+    let result = run_json(directory, &["dlq", "replay", "--all", "--output", "json"]);
+    assert_eq!((&result["done"], &result["open"]), (&json!(1), &json!(0)));
     wait_for("the replayed messages", || {
         (lines(&out).len() == 4).then_some(())
     });
-    assert_eq!(open(directory), Vec::<u64>::new());
+    assert_eq!(open_dead_letters(directory), Vec::<u64>::new());
     let closed = run_json(directory, &["dlq", "list", "--closed", "--output", "json"]);
     assert!(
         closed["letters"]
@@ -140,22 +140,22 @@ fn a_replayed_dead_letter_is_delivered_offline_and_online() {
 }
 
 #[test]
-fn a_replayed_message_that_fails_again_is_a_new_dead_letter() {
+fn replayed_message_that_fails_again_becomes_new_dead_letter() {
     let directory = directory_with(&webhook_to_file());
     let directory = directory.path();
-    let node = Node::run(directory, "w.json");
+    let node = NodeProcess::run(directory, "w.json");
     post_rejected(&node, 1);
     let seqs = wait_for_open(directory, 1);
     run_json(directory, &["dlq", "replay", "--all", "--output", "json"]);
     let again = wait_for("it to fail again", || {
-        Some(open(directory)).filter(|o| *o != seqs && o.len() == 1)
+        Some(open_dead_letters(directory)).filter(|o| *o != seqs && o.len() == 1)
     });
     assert!(again[0] > seqs[0]);
     node.stop();
 }
 
 #[test]
-fn a_list_has_all_workflows_and_for_the_rest_one_is_named() {
+fn list_covers_all_workflows_and_other_commands_require_one() {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();
     std::fs::create_dir(directory.join("workflows")).unwrap();
@@ -170,7 +170,7 @@ fn a_list_has_all_workflows_and_for_the_rest_one_is_named() {
             &document,
         );
     }
-    let node = Node::start(directory, &["--mode=standalone"]);
+    let node = NodeProcess::start(directory, &["--mode=standalone"]);
     assert_eq!(post(node.address, "two", b"a\nb").status, 200);
     let all = wait_for("a dead letter in the list of all", || {
         Some(run_json(directory, LIST)).filter(|all| all["open"] == 1)
@@ -208,11 +208,11 @@ fn a_list_has_all_workflows_and_for_the_rest_one_is_named() {
 }
 
 #[test]
-fn where_no_workflow_has_dead_letters_the_list_is_empty_and_the_rest_is_refused() {
+fn list_is_empty_and_show_fails_without_dead_letters() {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();
     std::fs::create_dir(directory.join("workflows")).unwrap();
-    let node = Node::start(directory, &["--mode=standalone"]);
+    let node = NodeProcess::start(directory, &["--mode=standalone"]);
     let check = || {
         let empty =
             json!({"workflow": null, "open": 0, "letters": [], "next": null, "damaged": []});
@@ -230,10 +230,10 @@ fn where_no_workflow_has_dead_letters_the_list_is_empty_and_the_rest_is_refused(
 }
 
 #[test]
-fn what_is_done_to_dead_letters_past_the_api_stands_in_the_journal() {
+fn local_dlq_commands_are_recorded_in_audit_log() {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();
-    let platform = Platform::start(directory, &[]);
+    let platform = TestPlatform::start(directory, &[]);
     platform.run(&webhook_to_file());
     post_rejected(&platform.node, 3);
     let seqs = wait_for_open(directory, 3);
@@ -241,34 +241,34 @@ fn what_is_done_to_dead_letters_past_the_api_stands_in_the_journal() {
         directory,
         &["dlq", "discard", &seqs[0].to_string(), "--output", "json"],
     );
-    let Platform { node, token } = platform;
+    let TestPlatform { node, token } = platform;
     node.stop();
     run_json(directory, &["dlq", "discard", "--all", "--output", "json"]);
-    let node = Node::start(directory, &["--mode=standalone", "--grpc-port=off"]);
+    let node = NodeProcess::start(directory, &["--mode=standalone", "--grpc-port=off"]);
     let path = "/api/audit?action=dead_letter.discard";
     let entries = wait_for("both are in the journal", || {
-        let journal = call(node.address, &token, "GET", path, &Value::Null).json();
-        let entries = journal["data"].as_array().unwrap().clone();
+        let audit_log = call(node.address, &token, "GET", path, &Value::Null).json();
+        let entries = audit_log["data"].as_array().unwrap().clone();
         (entries.len() == 2).then_some(entries)
     });
-    let person = std::process::Command::new("id")
+    let os_user = std::process::Command::new("id")
         .arg("-un")
         .output()
         .unwrap();
-    for (entry, letters) in entries.iter().zip([2, 1]) {
-        assert_eq!(entry["user"], text(&person.stdout).trim(), "{entry}");
+    for (entry, count) in entries.iter().zip([2, 1]) {
+        assert_eq!(entry["user"], text(&os_user.stdout).trim(), "{entry}");
         assert_eq!(entry["entity_id"], "orders");
-        assert_eq!(entry["details"]["letters"], letters, "{entry}");
+        assert_eq!(entry["details"]["letters"], count, "{entry}");
     }
     node.stop();
 }
 
 #[test]
-fn the_control_socket_is_for_its_owner_alone() {
+fn control_socket_is_accessible_only_to_owner() {
     use std::os::unix::fs::PermissionsExt;
 
     let directory = directory_with(&webhook_to_file());
-    let node = Node::run(directory.path(), "w.json");
+    let node = NodeProcess::run(directory.path(), "w.json");
     let socket = directory.path().join("data/control.sock");
     assert_eq!(
         std::fs::metadata(&socket).unwrap().permissions().mode() & 0o777,
@@ -279,17 +279,17 @@ fn the_control_socket_is_for_its_owner_alone() {
 }
 
 #[test]
-fn a_deep_data_directory_is_reached_too() {
+fn control_socket_works_with_long_data_directory_path() {
     let directory = directory_with(&webhook_to_file());
     let deep = "d".repeat(120);
-    let node = Node::start(directory.path(), &["run", "w.json", "--data-dir", &deep]);
+    let node = NodeProcess::start(directory.path(), &["run", "w.json", "--data-dir", &deep]);
     let list = run_json(directory.path(), &[LIST, &["--data-dir", &deep]].concat());
     assert_eq!(list["open"], 0);
     node.stop();
 }
 
 #[test]
-fn i3_a_mapping_carries_numbers_as_written_and_drops_no_key_that_stands_twice() {
+fn i3_mapping_preserves_number_precision_and_rejects_duplicate_keys() {
     let mut document = webhook_to_file();
     document["workflow"]["nodes"] = json!([
         {"id": "in", "type": "source", "ref_id": "hook"},
@@ -305,9 +305,9 @@ fn i3_a_mapping_carries_numbers_as_written_and_drops_no_key_that_stands_twice() 
     let text = document.to_string().replace("\"NUMBER\"", "1e400");
     std::fs::write(directory.join("w.json"), text).unwrap();
     for round in 0..2 {
-        let node = Node::run(directory, "w.json");
-        let twice = br#"{"a": {"k": 1, "k": 2}}"#;
-        assert_eq!(post(node.address, "in", twice).status, 200);
+        let node = NodeProcess::run(directory, "w.json");
+        let duplicate_key = br#"{"a": {"k": 1, "k": 2}}"#;
+        assert_eq!(post(node.address, "in", duplicate_key).status, 200);
         let exact = br#"{"n": 2E5, "m": 0.10}"#;
         assert_eq!(post(node.address, "in", exact).status, 200);
         wait_for_open(directory, round + 1);
@@ -328,22 +328,22 @@ fn i3_a_mapping_carries_numbers_as_written_and_drops_no_key_that_stands_twice() 
 }
 
 #[test]
-fn messages_that_wait_behind_a_refused_one_are_not_counted_as_failures() {
-    let service = Http::start_with(|_| Answer::status(422));
+fn messages_queued_behind_rejected_one_are_not_counted_as_write_errors() {
+    let service = MockHttpServer::start_with(|_| MockHttpAction::status(422));
     let mut document = webhook_to_file();
     document["sinks"][0] = json!({
         "id": "file", "type": "http", "config": {"url": service.url("/")},
         "batch": {"wait": "500ms"}, "retry": {"max_retries": 0},
     });
     let directory = directory_with(&document);
-    let node = Node::run(directory.path(), "w.json");
+    let node = NodeProcess::run(directory.path(), "w.json");
     post_rejected(&node, 10);
     wait_for_open(directory.path(), 10);
     let metrics = get(node.address, "/metrics");
-    let counted =
+    let expected_metric =
         "hermod_engine_sink_write_errors_total{sink_id=\"file\",workflow_id=\"orders\"} 10\n";
     assert!(
-        text(&metrics.body).contains(counted),
+        text(&metrics.body).contains(expected_metric),
         "{}",
         text(&metrics.body)
     );

@@ -7,30 +7,30 @@ use std::{
     thread::{self, JoinHandle},
 };
 
-use hermod_testkit::Http;
+use hermod_testkit::MockHttpServer;
 use serde_json::json;
 
 use crate::{
     documents::{directory_with, generator_to_file, lines, missing, webhook_to_file, write},
-    http::{Client, get, post},
-    process::{Node, hermod, run, text, wait_for},
+    http::{TestHttpClient, get, post},
+    process::{NodeProcess, hermod, run, text, wait_for},
 };
 
-/// Senders that post without pause until they are told to stop, and what was acknowledged to them.
-pub(crate) struct Load {
+/// Client threads that post continuously until stopped and record which messages were acknowledged.
+pub(crate) struct WebhookLoad {
     acknowledged: Arc<Mutex<BTreeSet<String>>>,
     stop: Arc<AtomicBool>,
     threads: Vec<JoinHandle<()>>,
 }
 
-impl Load {
+impl WebhookLoad {
     pub(crate) fn start(address: std::net::SocketAddr, round: usize) -> Self {
         let acknowledged: Arc<Mutex<BTreeSet<String>>> = Arc::default();
         let stop = Arc::new(AtomicBool::new(false));
         let sender = |number: usize| {
             let (acknowledged, stop) = (acknowledged.clone(), stop.clone());
             thread::spawn(move || {
-                let Ok(mut client) = Client::connect(address) else {
+                let Ok(mut client) = TestHttpClient::connect(address) else {
                     return;
                 };
                 for message in 0.. {
@@ -39,10 +39,10 @@ impl Load {
                     }
                     let body = format!("{{\"m\":\"{round}-{number}-{message}\"}}");
                     match client.post("in", "", body.as_bytes()) {
-                        Ok(answer) if answer.status == 200 => {
+                        Ok(response) if response.status == 200 => {
                             acknowledged.lock().unwrap().insert(body);
                         }
-                        Ok(answer) => assert_eq!(answer.status, 503, "{answer:?}"),
+                        Ok(response) => assert_eq!(response.status, 503, "{response:?}"),
                         Err(_) => return,
                     }
                 }
@@ -64,8 +64,8 @@ impl Load {
         self.acknowledged.lock().unwrap().len()
     }
 
-    /// Ends the senders and returns what was acknowledged.
-    pub(crate) fn end(self) -> BTreeSet<String> {
+    /// Stops the clients and returns the acknowledged messages.
+    pub(crate) fn finish(self) -> BTreeSet<String> {
         self.stop.store(true, Ordering::Relaxed);
         for thread in self.threads {
             thread.join().unwrap();
@@ -75,13 +75,13 @@ impl Load {
 }
 
 #[test]
-fn a_message_goes_from_the_webhook_to_the_file() {
+fn delivers_webhook_message_to_file() {
     let directory = directory_with(&webhook_to_file());
     let out = directory.path().join("out.ndjson");
-    let node = Node::run(directory.path(), "w.json");
-    let answer = post(node.address, "in", b"{\"total\": 12.50}");
-    assert_eq!(answer.status, 200);
-    assert!(answer.json()["id"].is_string());
+    let node = NodeProcess::run(directory.path(), "w.json");
+    let response = post(node.address, "in", b"{\"total\": 12.50}");
+    assert_eq!(response.status, 200);
+    assert!(response.json()["id"].is_string());
     wait_for("the message", || {
         (lines(&out) == ["{\"total\": 12.50}"]).then_some(())
     });
@@ -95,7 +95,7 @@ fn a_message_goes_from_the_webhook_to_the_file() {
         ),
         (200, &json!(1))
     );
-    // The line stands in the file before the sink has confirmed it.
+    // The line appears in the file before the sink confirms the write.
     let written = "hermod_engine_sink_writes_total{sink_id=\"file\",workflow_id=\"orders\"} 1";
     let metrics = wait_for("the sink's confirmation", || {
         let metrics = text(&get(node.address, "/metrics").body);
@@ -105,7 +105,7 @@ fn a_message_goes_from_the_webhook_to_the_file() {
         "hermod_worker_active_workflows_total{worker_id=\"0\"} 1",
         "hermod_worker_sync_duration_seconds_count{worker_id=\"0\"} 1",
         "hermod_worker_sync_errors_total{worker_id=\"0\"} 0",
-        // What has not happened yet is there at 0.
+        // Counters are exported as 0 before their first event.
         "hermod_engine_message_errors_total{source_id=\"hook\",stage=\"read\",workflow_id=\"orders\"} 0",
         "hermod_engine_message_errors_total{source_id=\"hook\",stage=\"sink\",workflow_id=\"orders\"} 0",
         "hermod_engine_dead_letter_total{sink_id=\"file\",workflow_id=\"orders\"} 0",
@@ -115,23 +115,23 @@ fn a_message_goes_from_the_webhook_to_the_file() {
     ] {
         assert!(metrics.contains(name), "{name} in {metrics}");
     }
-    // Each key stands in a line once: a parser would keep the last.
-    let runs = node.wait_for_log("workflow runs");
+    // A key must appear only once per log line, because a parser would keep only the last value.
+    let started = node.wait_for_log("workflow runs");
     assert_eq!(
-        (&runs["level"], &runs["acknowledge"]),
+        (&started["level"], &started["acknowledge"]),
         (&json!("INFO"), &json!("durable"))
     );
-    for line in node.errors().lines() {
+    for line in node.stderr().lines() {
         assert_eq!(line.matches("\"level\":").count(), 1, "{line}");
     }
     node.stop();
 }
 
 #[test]
-fn a_body_that_is_not_json_is_delivered_as_it_came() {
+fn delivers_non_json_body_unchanged() {
     let directory = directory_with(&webhook_to_file());
     let out = directory.path().join("out.ndjson");
-    let node = Node::run(directory.path(), "w.json");
+    let node = NodeProcess::run(directory.path(), "w.json");
     for body in ["{\"broken\": ", "plain text", "1e999"] {
         assert_eq!(post(node.address, "in", body.as_bytes()).status, 200);
     }
@@ -140,68 +140,68 @@ fn a_body_that_is_not_json_is_delivered_as_it_came() {
 }
 
 #[test]
-fn i1_nothing_acknowledged_is_lost_when_the_process_is_killed() {
+fn i1_acknowledged_messages_survive_process_kill() {
     let directory = directory_with(&webhook_to_file());
     let out = directory.path().join("out.ndjson");
     let mut acknowledged = BTreeSet::new();
     for round in 0..5 {
-        let mut node = Node::run(directory.path(), "w.json");
-        let load = Load::start(node.address, round);
+        let mut node = NodeProcess::run(directory.path(), "w.json");
+        let load = WebhookLoad::start(node.address, round);
         load.wait_for(200);
         node.kill();
-        acknowledged.extend(load.end());
+        acknowledged.extend(load.finish());
     }
-    let node = Node::run(directory.path(), "w.json");
+    let node = NodeProcess::run(directory.path(), "w.json");
     node.stop();
     assert_eq!(missing(&out, &acknowledged), Vec::<String>::new());
 }
 
 #[test]
-fn a_run_ends_by_itself_when_its_source_does() {
+fn run_exits_when_source_is_exhausted() {
     let directory = directory_with(&generator_to_file(1000));
     let output = run(directory.path(), &["run", "w.json", "--port", "0"]);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output.stderr));
     let out = lines(&directory.path().join("out.ndjson"));
     assert_eq!(out.len(), 1000);
-    // Nothing is left to do, and the source goes on where it stood: no message comes twice.
+    // The source resumes from its saved position, so the second run delivers no duplicates.
     let output = run(directory.path(), &["run", "w.json", "--port", "0"]);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output.stderr));
     assert_eq!(lines(&directory.path().join("out.ndjson")), out);
 }
 
 #[test]
-fn the_proxy_of_the_environment_is_taken_where_the_document_says_so_and_nowhere_else() {
-    // It answers for the site that it stands before.
-    let (site, proxy) = (Http::start(), Http::start());
+fn uses_environment_proxy_only_when_configured() {
+    // The mock proxy responds itself instead of forwarding to the site.
+    let (site, proxy) = (MockHttpServer::start(), MockHttpServer::start());
     let directory = tempfile::tempdir().unwrap();
-    let run = |id: &str, more: serde_json::Value| {
+    let run = |id: &str, extra_config: serde_json::Value| {
         let mut config = json!({"url": site.url("/in")});
         config
             .as_object_mut()
             .unwrap()
-            .extend(more.as_object().unwrap().clone());
+            .extend(extra_config.as_object().unwrap().clone());
         let mut document = generator_to_file(1);
         document["workflow"]["id"] = id.into();
         document["sinks"][0]["type"] = "http".into();
         document["sinks"][0]["config"] = config;
         write(directory.path(), "w.json", &document);
-        let ended = hermod(directory.path())
+        let finished = hermod(directory.path())
             .args(["run", "w.json", "--port", "0"])
             .env("HTTP_PROXY", proxy.url(""))
             .env_remove("NO_PROXY")
             .env_remove("no_proxy")
             .output()
             .unwrap();
-        assert!(ended.status.success(), "{}", text(&ended.stderr));
+        assert!(finished.status.success(), "{}", text(&finished.stderr));
         (site.seen().len(), proxy.seen().len())
     };
     assert_eq!(run("directly", json!({})), (1, 0));
-    let led = json!({"proxy": {"url": "environment"}});
-    assert_eq!(run("led", led), (1, 1));
+    let proxied = json!({"proxy": {"url": "environment"}});
+    assert_eq!(run("led", proxied), (1, 1));
 }
 
 #[test]
-fn standard_output_stays_clean_where_a_sink_writes_to_it() {
+fn stdout_contains_only_sink_output() {
     let mut document = generator_to_file(3);
     document["sinks"] = json!([{"id": "file", "type": "stdout", "config": {"format": "json"}}]);
     let directory = directory_with(&document);
@@ -215,7 +215,7 @@ fn standard_output_stays_clean_where_a_sink_writes_to_it() {
 }
 
 #[test]
-fn a_failed_workflow_ends_the_run_with_its_error() {
+fn run_exits_with_error_of_failed_workflow() {
     let mut document = generator_to_file(3);
     document["sources"] = json!([{"id": "hook", "type": "file", "config": {"local_path": "in.ndjson", "mode": "once"}}]);
     let directory = directory_with(&document);
@@ -223,7 +223,8 @@ fn a_failed_workflow_ends_the_run_with_its_error() {
     let output = run(directory.path(), &["run", "w.json", "--port", "0"]);
     assert_eq!(output.status.code(), Some(0), "{}", text(&output.stderr));
 
-    // The log remembers a position of another kind of source, which must never be taken for none.
+    // The log holds a position from a different source type, which must never be treated as no
+    // position.
     write(directory.path(), "w.json", &generator_to_file(3));
     let output = run(
         directory.path(),
@@ -238,7 +239,7 @@ fn a_failed_workflow_ends_the_run_with_its_error() {
 }
 
 #[test]
-fn a_run_without_its_file_is_an_error_and_one_with_nothing_new_is_not() {
+fn run_fails_on_missing_file_but_succeeds_without_new_data() {
     for config in [
         json!({"local_path": "in.ndjson", "mode": "once"}),
         json!({"local_path": ".", "pattern": "in*", "mode": "once"}),
@@ -247,25 +248,33 @@ fn a_run_without_its_file_is_an_error_and_one_with_nothing_new_is_not() {
         document["sources"] = json!([{"id": "hook", "type": "file", "config": config}]);
         let directory = directory_with(&document);
         let run = || run(directory.path(), &["run", "w.json", "--port", "0"]);
-        let refused = run();
-        let said = text(&refused.stderr);
-        assert_eq!(refused.status.code(), Some(1), "{said}");
-        assert!(said.contains("HMD-0010") && said.contains("in"), "{said}");
+        let failed = run();
+        let stderr = text(&failed.stderr);
+        assert_eq!(failed.status.code(), Some(1), "{stderr}");
+        assert!(
+            stderr.contains("HMD-0010") && stderr.contains("in"),
+            "{stderr}"
+        );
         let file = directory.path().join("in.ndjson");
         std::fs::write(&file, "{}\n").unwrap();
-        for is_there in [true, true, false] {
-            if !is_there {
+        for file_exists in [true, true, false] {
+            if !file_exists {
                 std::fs::remove_file(&file).unwrap();
             }
-            let ended = run();
-            assert_eq!(ended.status.code(), Some(0), "{}", text(&ended.stderr));
+            let finished = run();
+            assert_eq!(
+                finished.status.code(),
+                Some(0),
+                "{}",
+                text(&finished.stderr)
+            );
         }
         assert_eq!(lines(&directory.path().join("out.ndjson")).len(), 1);
     }
 }
 
 #[test]
-fn standalone_runs_every_document_of_its_directory_side_by_side() {
+fn standalone_runs_all_documents_in_directory_concurrently() {
     let directory = tempfile::tempdir().unwrap();
     let workflows = directory.path().join("workflows");
     std::fs::create_dir(&workflows).unwrap();
@@ -285,7 +294,7 @@ fn standalone_runs_every_document_of_its_directory_side_by_side() {
     write(&workflows, "idle.yml", &idle);
     write(&workflows, "notes.txt", &json!("not a document"));
 
-    let node = Node::start(directory.path(), &["--mode=standalone"]);
+    let node = NodeProcess::start(directory.path(), &["--mode=standalone"]);
     assert_eq!(post(node.address, "one", b"to one").status, 200);
     assert_eq!(post(node.address, "deep/two", b"to two").status, 200);
     assert_eq!(post(node.address, "in", b"to nobody").status, 404);
@@ -296,19 +305,19 @@ fn standalone_runs_every_document_of_its_directory_side_by_side() {
 }
 
 #[test]
-fn a_missing_idempotency_key_is_warned_about_where_keys_are_required() {
+fn warns_about_missing_idempotency_key_when_required() {
     let directory = directory_with(&webhook_to_file());
     let arguments = ["run", "w.json", "--idempotency-required"];
-    let node = Node::start(directory.path(), &arguments);
-    let mut client = Client::connect(node.address).unwrap();
-    let answer = client
+    let node = NodeProcess::start(directory.path(), &arguments);
+    let mut client = TestHttpClient::connect(node.address).unwrap();
+    let response = client
         .post("in", "Idempotency-Key: k-1\r\n", b"with")
         .unwrap();
-    assert_eq!(answer.json()["id"], "k-1");
-    assert!(!node.errors().contains("idempotency"), "{}", node.errors());
+    assert_eq!(response.json()["id"], "k-1");
+    assert!(!node.stderr().contains("idempotency"), "{}", node.stderr());
     assert_eq!(client.post("in", "", b"without").unwrap().status, 200);
     wait_for("the warning", || {
-        node.errors().contains("idempotency key").then_some(())
+        node.stderr().contains("idempotency key").then_some(())
     });
     let metrics = text(&get(node.address, "/metrics").body);
     for name in [

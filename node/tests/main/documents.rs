@@ -1,4 +1,4 @@
-//! Workflow documents of tests, and what their sinks have written.
+//! Workflow documents for tests, and functions that inspect their sinks' output.
 
 use std::{
     collections::BTreeSet,
@@ -9,7 +9,8 @@ use std::{
 use rustix::fs::{FlockOperation, flock};
 use serde_json::{Value, json};
 
-/// A webhook `in` at level `durable` that leads to the file `out.ndjson`.
+/// Returns a workflow from the webhook `in` to the file `out.ndjson`, with acknowledgment level
+/// `durable`.
 pub(crate) fn webhook_to_file() -> Value {
     json!({
         "workflow": {
@@ -27,7 +28,7 @@ pub(crate) fn webhook_to_file() -> Value {
     })
 }
 
-/// A generator that leads to the file `out.ndjson`.
+/// Returns a workflow from a generator to the file `out.ndjson`.
 pub(crate) fn generator_to_file(count: u64) -> Value {
     let mut document = webhook_to_file();
     document["workflow"]["acknowledge"] = json!("delivered");
@@ -39,33 +40,34 @@ pub(crate) fn write(directory: &Path, name: &str, document: &Value) {
     fs::write(directory.join(name), document.to_string()).unwrap();
 }
 
-/// A directory with one document, `w.json`.
+/// Creates a temporary directory containing `document` as `w.json`.
 pub(crate) fn directory_with(document: &Value) -> tempfile::TempDir {
     let directory = tempfile::tempdir().unwrap();
     write(directory.path(), "w.json", document);
     directory
 }
 
-/// Returns the lines that a file sink has finished.
+/// Returns the complete lines that a file sink has written.
 pub(crate) fn lines(file: &Path) -> Vec<String> {
     let text = fs::read_to_string(file).unwrap_or_default();
-    let whole = text.rfind('\n').map_or("", |end| &text[..end]);
-    whole.lines().map(str::to_owned).collect()
+    let complete = text.rfind('\n').map_or("", |end| &text[..end]);
+    complete.lines().map(str::to_owned).collect()
 }
 
-/// Returns what of `expected` is not in a file sink's lines.
+/// Returns the entries of `expected` that are missing from a file sink's output.
 pub(crate) fn missing(file: &Path, expected: &BTreeSet<String>) -> Vec<String> {
-    let found: BTreeSet<_> = lines(file).into_iter().collect();
-    expected.difference(&found).cloned().collect()
+    let delivered: BTreeSet<_> = lines(file).into_iter().collect();
+    expected.difference(&delivered).cloned().collect()
 }
 
-/// Keeps the file sink from writing for as long as the lock is held: it is an outage.
-pub(crate) fn hold(file: &Path) -> File {
-    let held = OpenOptions::new()
+/// Simulates a sink outage by locking the output file. The sink cannot write until the returned
+/// file is dropped.
+pub(crate) fn lock_sink_file(file: &Path) -> File {
+    let locked = OpenOptions::new()
         .create(true)
         .append(true)
         .open(file)
         .unwrap();
-    flock(&held, FlockOperation::LockExclusive).unwrap();
-    held
+    flock(&locked, FlockOperation::LockExclusive).unwrap();
+    locked
 }

@@ -1,17 +1,21 @@
-//! The ready-made bundles are valid, as the binary sees them, and the walk through the Go Hermod's README ends well.
+//! Checks that the binary accepts all example bundles and that the walkthrough of the Go Hermod's
+//! README succeeds.
 
 use std::process::Command;
 
-use hermod_testkit::{MariaDb, Postgres, free_port};
+use hermod_testkit::{MariaDbTestServer, PostgresTestServer, free_port};
 
 use crate::{
-    checkout::{files_below, root},
+    checkout::{find_files, root},
     process::{run, text},
 };
 
 #[test]
-fn what_the_readme_of_the_go_hermod_promises_is_there() {
-    let (postgres, mariadb) = (Postgres::shared().database(), MariaDb::shared().database());
+fn go_hermod_readme_walkthrough_succeeds() {
+    let (postgres, mariadb) = (
+        PostgresTestServer::shared().database(),
+        MariaDbTestServer::shared().database(),
+    );
     let output = Command::new(root().join("examples/walk"))
         .arg(env!("CARGO_BIN_EXE_hermod"))
         .env("PORT", free_port().to_string())
@@ -20,16 +24,16 @@ fn what_the_readme_of_the_go_hermod_promises_is_there() {
         .env("MYSQL", mariadb.url())
         .output()
         .expect("the script can be run");
-    let (told, faults) = (text(&output.stdout), text(&output.stderr));
-    assert!(output.status.success(), "{told}\n{faults}");
-    assert!(!told.contains("left out"), "{told}");
+    let (stdout, stderr) = (text(&output.stdout), text(&output.stderr));
+    assert!(output.status.success(), "{stdout}\n{stderr}");
+    assert!(!stdout.contains("left out"), "{stdout}");
 }
 
 #[test]
-fn every_ready_made_bundle_is_valid() {
+fn all_example_bundles_are_valid() {
     let mut bundles = 0;
     for extension in ["yaml", "yml", "json"] {
-        for path in files_below(&root().join("examples"), extension) {
+        for path in find_files(&root().join("examples"), extension) {
             bundles += 1;
             let output = run(
                 &root().join("examples"),

@@ -1,17 +1,17 @@
-//! Faults stay local (I13), as seen from outside the binary.
+//! Black-box tests of fault isolation (I13).
 
 use std::{fs, path::Path};
 
-use hermod_testkit::{Answer, Http};
+use hermod_testkit::{MockHttpAction, MockHttpServer};
 use serde_json::{Value, json};
 
 use crate::{
     documents::{directory_with, webhook_to_file},
     http::{get, post},
-    process::{Node, run_json, text, wait_for},
+    process::{NodeProcess, run_json, text, wait_for},
 };
 
-/// A webhook that leads through one step to a file.
+/// Returns a workflow from a webhook through a single step to a file.
 fn with_step(kind: &str, config: &Value) -> Value {
     let mut document = webhook_to_file();
     let workflow = &mut document["workflow"];
@@ -24,17 +24,17 @@ fn with_step(kind: &str, config: &Value) -> Value {
     document
 }
 
-fn dead_letters(directory: &Path, count: usize) -> Vec<Value> {
+fn wait_for_dead_letters(directory: &Path, count: usize) -> Vec<Value> {
     wait_for("dead letters", || {
         let list = run_json(directory, &["dlq", "list", "--output", "json"]);
-        let letters = list["letters"].as_array().cloned();
-        letters.filter(|letters| letters.len() == count)
+        let dead_letters = list["letters"].as_array().cloned();
+        dead_letters.filter(|dead_letters| dead_letters.len() == count)
     })
 }
 
 #[test]
-fn a_rejected_message_is_retried_only_if_the_document_asks_for_it() {
-    for (of_workflow, of_sink, attempts) in [
+fn rejected_message_is_retried_only_if_configured() {
+    for (workflow_settings, sink_settings, attempts) in [
         (json!({}), json!({}), 1),
         (json!({"max_retries": 1}), json!({}), 2),
         (json!({}), json!({"retry": {"interval": "1ms"}}), 4),
@@ -47,13 +47,16 @@ fn a_rejected_message_is_retried_only_if_the_document_asks_for_it() {
         let mut document = webhook_to_file();
         let workflow = document["workflow"].as_object_mut().unwrap();
         workflow.remove("max_retries");
-        workflow.extend(of_workflow.as_object().unwrap().clone());
+        workflow.extend(workflow_settings.as_object().unwrap().clone());
         let sink = document["sinks"][0].as_object_mut().unwrap();
-        sink.extend(of_sink.as_object().unwrap().clone());
+        sink.extend(sink_settings.as_object().unwrap().clone());
         let directory = directory_with(&document);
-        let node = Node::run(directory.path(), "w.json");
+        let node = NodeProcess::run(directory.path(), "w.json");
         assert_eq!(post(node.address, "in", b"two\nlines").status, 200);
-        assert_eq!(dead_letters(directory.path(), 1)[0]["attempts"], attempts);
+        assert_eq!(
+            wait_for_dead_letters(directory.path(), 1)[0]["attempts"],
+            attempts
+        );
     }
 }
 
@@ -61,7 +64,7 @@ fn a_rejected_message_is_retried_only_if_the_document_asks_for_it() {
 fn schema_failures_are_logged_as_errors_without_values_and_are_not_counted_as_processed() {
     let schema = json!({"properties": {"n": {"type": "integer"}}});
     let directory = directory_with(&with_step("validate", &json!({"schema": schema})));
-    let node = Node::run(directory.path(), "w.json");
+    let node = NodeProcess::run(directory.path(), "w.json");
     for _ in 0..3 {
         let body = br#"{"n": "confidential"}"#;
         assert_eq!(post(node.address, "in", body).status, 200);
@@ -74,14 +77,14 @@ fn schema_failures_are_logged_as_errors_without_values_and_are_not_counted_as_pr
         let metrics = text(&get(node.address, "/metrics").body);
         metrics.contains(processed).then_some(())
     });
-    assert!(!node.errors().contains("confidential"));
+    assert!(!node.stderr().contains("confidential"));
 }
 
 #[test]
-fn a_secret_file_is_read_again_after_an_authentication_failure() {
-    let target = Http::start_with(|seen| match seen.header("authorization") {
-        Some("Bearer new") => Answer::status(200),
-        _ => Answer::status(401),
+fn secret_file_is_reloaded_after_authentication_failure() {
+    let target = MockHttpServer::start_with(|request| match request.header("authorization") {
+        Some("Bearer new") => MockHttpAction::status(200),
+        _ => MockHttpAction::status(401),
     });
     let mut document = webhook_to_file();
     let auth = json!({"type": "bearer", "token": "${file:token}"});
@@ -89,11 +92,13 @@ fn a_secret_file_is_read_again_after_an_authentication_failure() {
     document["sinks"] = json!([{"id": "file", "type": "http", "config": config}]);
     let directory = directory_with(&document);
     fs::write(directory.path().join("token"), "old").unwrap();
-    let node = Node::run(directory.path(), "w.json");
+    let node = NodeProcess::run(directory.path(), "w.json");
     assert_eq!(post(node.address, "in", b"{}").status, 200);
     let was_sent = |token| {
-        let seen = target.seen();
-        let mut sent = seen.iter().map(|seen| seen.header("authorization"));
+        let request = target.seen();
+        let mut sent = request
+            .iter()
+            .map(|request| request.header("authorization"));
         sent.any(|sent| sent == Some(token)).then_some(())
     };
     wait_for("the old token", || was_sent("Bearer old"));
@@ -109,7 +114,8 @@ mod scripts {
     use super::*;
     use crate::documents::lines;
 
-    /// Spins on a message with `spin`, until its time limit; first allocates 100 MB if it has `grow`.
+    /// Loops until the time limit if the message has `spin`. If it has `grow`, allocates 100 MB
+    /// first.
     const SCRIPT: &str = "local kept = {}\n\
         if msg.grow then for i = 1, 100 do kept[i] = string.rep('x', 1000000 + i) end end\n\
         while msg.spin do end";
@@ -119,57 +125,63 @@ mod scripts {
     }
 
     #[test]
-    fn i13_probes_and_ingest_answer_while_a_script_spins_with_one_runtime_thread() {
+    fn i13_probes_and_ingest_respond_while_script_spins_on_single_runtime_thread() {
         let directory = directory();
         let mut command = crate::process::hermod(directory.path());
         command.env("TOKIO_WORKER_THREADS", "1");
-        let node = Node::started(command, directory.path(), &["run", "w.json"]);
+        let node = NodeProcess::start_with_command(command, directory.path(), &["run", "w.json"]);
         assert_eq!(post(node.address, "in", br#"{"spin": true}"#).status, 200);
         for _ in 0..3 {
             assert_eq!(get(node.address, "/livez").status, 200);
             assert_eq!(post(node.address, "in", b"{}").status, 200);
         }
-        // All were answered before the script had used up its time.
-        assert!(!node.errors().contains("became a dead letter"));
+        // All requests completed before the script reached its time limit.
+        assert!(!node.stderr().contains("became a dead letter"));
         node.wait_for_log("message became a dead letter");
     }
 
     #[test]
-    fn i13_a_slow_message_is_not_quarantined_by_kills_in_quick_succession() {
+    fn i13_slow_message_is_not_quarantined_after_repeated_kills() {
         let directory = directory();
-        let mut node = Node::run(directory.path(), "w.json");
+        let mut node = NodeProcess::run(directory.path(), "w.json");
         assert_eq!(post(node.address, "in", br#"{"spin": true}"#).status, 200);
         for lifetime in [100, 20, 280, 20, 20, 400, 400, 400, 0, 0, 0, 300] {
             std::thread::sleep(Duration::from_millis(lifetime));
             node.kill();
-            node = Node::run(directory.path(), "w.json");
+            node = NodeProcess::run(directory.path(), "w.json");
         }
-        assert_eq!(dead_letters(directory.path(), 1)[0]["kind"], "transform");
+        assert_eq!(
+            wait_for_dead_letters(directory.path(), 1)[0]["kind"],
+            "transform"
+        );
     }
 
     #[test]
-    fn i13_a_message_that_gets_the_process_killed_for_its_memory_is_quarantined() {
+    fn i13_message_that_causes_oom_kill_is_quarantined() {
         let directory = directory();
         let out = directory.path().join("out.ndjson");
-        let mut node = Node::run(directory.path(), "w.json");
+        let mut node = NodeProcess::run(directory.path(), "w.json");
         let limit = resident_bytes(&node) + (90 << 20);
         let poison = br#"{"grow": true, "spin": true}"#;
         for body in [&poison[..], br#"{"n":1}"#] {
             assert_eq!(post(node.address, "in", body).status, 200);
         }
-        // The test plays the OOM killer.
+        // The test acts as the OOM killer.
         wait_for("the message after it", || {
             if resident_bytes(&node) > limit {
                 node.kill();
-                node = Node::run(directory.path(), "w.json");
+                node = NodeProcess::run(directory.path(), "w.json");
             }
             (!lines(&out).is_empty()).then_some(())
         });
-        assert_eq!(dead_letters(directory.path(), 1)[0]["kind"], "quarantined");
+        assert_eq!(
+            wait_for_dead_letters(directory.path(), 1)[0]["kind"],
+            "quarantined"
+        );
         assert_eq!(lines(&out), [r#"{"n":1}"#]);
     }
 
-    fn resident_bytes(node: &Node) -> u64 {
+    fn resident_bytes(node: &NodeProcess) -> u64 {
         let status = fs::read_to_string(format!("/proc/{}/status", node.id())).unwrap();
         let mut words = status
             .split_whitespace()

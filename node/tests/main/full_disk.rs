@@ -6,16 +6,17 @@ use std::{
 };
 
 use crate::{
-    documents::{directory_with, hold, missing, webhook_to_file},
-    http::{Client, get},
-    process::{Node, wait_for},
+    documents::{directory_with, lock_sink_file, missing, webhook_to_file},
+    http::{TestHttpClient, get},
+    process::{NodeProcess, wait_for},
 };
 
-/// A file system of its own, unmounted when the test ends.
-pub(crate) struct Mount(PathBuf);
+/// A dedicated tmpfs, unmounted on drop.
+pub(crate) struct TmpfsMount(PathBuf);
 
-impl Mount {
-    /// Returns `None` where this user may not mount.
+impl TmpfsMount {
+    /// Mounts a tmpfs of the given size. Returns `None` if the current user is not permitted to
+    /// mount.
     pub(crate) fn new(path: &Path, size: &str) -> Option<Self> {
         fs::create_dir(path).unwrap();
         let options = format!("size={size},mode=0700");
@@ -29,23 +30,26 @@ impl Mount {
     }
 }
 
-impl Drop for Mount {
+impl Drop for TmpfsMount {
     fn drop(&mut self) {
         drop(Command::new("umount").arg("-l").arg(&self.0).status());
     }
 }
 
-/// Posts until there is no room, and returns the bodies that were acknowledged.
-fn fill(node: &Node, round: &str) -> BTreeSet<String> {
+/// Posts until the log is full and returns the acknowledged bodies.
+fn fill_log(node: &NodeProcess, round: &str) -> BTreeSet<String> {
     let mut acknowledged = BTreeSet::new();
     let padding = "x".repeat(50_000);
-    let mut client = Client::connect(node.address).unwrap();
+    let mut client = TestHttpClient::connect(node.address).unwrap();
     for number in 0..2000 {
         let body = format!("{round}-{number}-{padding}");
-        let answer = client.post("in", "", body.as_bytes()).unwrap();
-        if answer.status != 200 {
-            assert_eq!((answer.status, answer.code().as_str()), (503, "HMD-0107"));
-            assert!(answer.header("retry-after").is_some());
+        let response = client.post("in", "", body.as_bytes()).unwrap();
+        if response.status != 200 {
+            assert_eq!(
+                (response.status, response.code().as_str()),
+                (503, "HMD-0107")
+            );
+            assert!(response.header("retry-after").is_some());
             return acknowledged;
         }
         acknowledged.insert(body);
@@ -53,88 +57,91 @@ fn fill(node: &Node, round: &str) -> BTreeSet<String> {
     panic!("the log took 100 MB and was never full");
 }
 
-fn post_until_taken(node: &Node, body: &str) {
+fn post_until_accepted(node: &NodeProcess, body: &str) {
     wait_for("room", || {
-        let mut client = Client::connect(node.address).ok()?;
-        let answer = client.post("in", "", body.as_bytes()).ok()?;
-        match answer.status {
+        let mut client = TestHttpClient::connect(node.address).ok()?;
+        let response = client.post("in", "", body.as_bytes()).ok()?;
+        match response.status {
             200 => Some(()),
             503 => None,
-            other => panic!("{other}: {answer:?}"),
+            other => panic!("{other}: {response:?}"),
         }
     });
 }
 
 #[test]
-fn i8_a_full_disk_holds_senders_back_and_mends_itself() {
+fn i8_full_disk_applies_backpressure_and_recovers() {
     let directory = directory_with(&webhook_to_file());
     let out = directory.path().join("out.ndjson");
     let data = directory.path().join("disk");
-    let Some(_mount) = Mount::new(&data, "48m") else {
+    let Some(_mount) = TmpfsMount::new(&data, "48m") else {
         println!("skipped: this user may not mount; the quota's test covers the same path");
         return;
     };
     let ballast = data.join("ballast");
     fs::write(&ballast, vec![1; 12 << 20]).unwrap();
-    let held = hold(&out);
-    let node = Node::start(directory.path(), &["run", "w.json", "--data-dir", "disk"]);
-    let mut acknowledged = fill(&node, "first");
+    let lock = lock_sink_file(&out);
+    let node = NodeProcess::start(directory.path(), &["run", "w.json", "--data-dir", "disk"]);
+    let mut acknowledged = fill_log(&node, "first");
     assert!(!acknowledged.is_empty());
-    // Full is a state, not a death (I8).
+    // I8: a full disk is not fatal, so the node stays ready.
     let ready = get(node.address, "/readyz");
     assert_eq!(ready.status, 200, "{ready:?}");
 
-    // Room comes back by somebody else's doing.
+    // Space is freed externally.
     fs::remove_file(&ballast).unwrap();
-    post_until_taken(&node, "in between");
+    post_until_accepted(&node, "in between");
     acknowledged.insert("in between".to_owned());
-    acknowledged.extend(fill(&node, "second"));
+    acknowledged.extend(fill_log(&node, "second"));
 
-    // Room comes back by our own: the sink works again.
-    drop(held);
-    post_until_taken(&node, "at last");
+    // The node frees space itself once the sink recovers.
+    drop(lock);
+    post_until_accepted(&node, "at last");
     acknowledged.insert("at last".to_owned());
     node.stop();
     assert_eq!(missing(&out, &acknowledged), Vec::<String>::new());
 }
 
 #[test]
-fn i8_a_full_quota_holds_senders_back_and_mends_itself() {
-    fill_a_quota("400MiB", 1 << 20);
+fn i8_full_quota_applies_backpressure_and_recovers() {
+    assert_recovers_from_full_quota("400MiB", 1 << 20);
 }
 
-/// A quota that is no larger than a segment usually is.
+/// Uses quotas no larger than the usual segment size.
 #[test]
-fn i8_a_small_quota_mends_itself_too() {
-    fill_a_quota("64MiB", 900_000);
-    fill_a_quota("20MiB", 900_000);
+fn i8_recovers_from_full_small_quota() {
+    assert_recovers_from_full_quota("64MiB", 900_000);
+    assert_recovers_from_full_quota("20MiB", 900_000);
 }
 
-fn fill_a_quota(quota: &str, body_bytes: usize) {
+fn assert_recovers_from_full_quota(quota: &str, body_bytes: usize) {
     let mut document = webhook_to_file();
     document["workflow"]["name"] = "quota".into();
     let directory = directory_with(&document);
     let out = directory.path().join("out.ndjson");
-    let held = hold(&out);
+    let lock = lock_sink_file(&out);
     let arguments = ["run", "w.json", "--data-quota", quota];
-    let node = Node::start(directory.path(), &arguments);
-    let mut client = Client::connect(node.address).unwrap();
+    let node = NodeProcess::start(directory.path(), &arguments);
+    let mut client = TestHttpClient::connect(node.address).unwrap();
     let body = vec![b'x'; body_bytes];
-    let mut taken = 0;
-    let refused = loop {
-        let answer = client.post("in", "", &body).unwrap();
-        if answer.status != 200 {
-            break answer;
+    let mut accepted = 0;
+    let rejected = loop {
+        let response = client.post("in", "", &body).unwrap();
+        if response.status != 200 {
+            break response;
         }
-        taken += 1;
-        assert!(taken < 500, "the quota was never reached");
+        accepted += 1;
+        assert!(accepted < 500, "the quota was never reached");
     };
-    assert_eq!((refused.status, refused.code().as_str()), (503, "HMD-0107"));
-    assert!(refused.header("retry-after").is_some());
-    drop(held);
-    post_until_taken(&node, "at last");
+    assert_eq!(
+        (rejected.status, rejected.code().as_str()),
+        (503, "HMD-0107")
+    );
+    assert!(rejected.header("retry-after").is_some());
+    drop(lock);
+    post_until_accepted(&node, "at last");
     node.stop();
     let lines = crate::documents::lines(&out);
-    assert_eq!(lines.len(), taken + 1);
+    assert_eq!(lines.len(), accepted + 1);
     assert_eq!(lines.last().map(String::as_str), Some("at last"));
 }

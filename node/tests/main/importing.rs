@@ -1,4 +1,4 @@
-//! Workflows of the Go Hermod, with the connectors that there are.
+//! Importing Go Hermod workflows against the real connector registry.
 
 use std::fs;
 
@@ -9,8 +9,9 @@ use crate::{
     process::{run, text},
 };
 
-/// An export with a database, a lookup in it, a branch, and sinks with settings of their own.
-fn exported() -> Value {
+/// Returns an export with a database source, lookups, a branch, and sinks with sink-specific
+/// settings.
+fn sample_export() -> Value {
     json!({
         "workflow": {
             "id": "7c1f0a52-0001", "name": "Orders", "vhost": "default", "active": true, "tier": "Hot", "dead_letter_sink_id": "dlq",
@@ -43,10 +44,10 @@ fn exported() -> Value {
 }
 
 #[test]
-fn an_export_becomes_a_document_that_is_valid() {
+fn imported_export_is_valid_document() {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();
-    let bytes = exported()
+    let bytes = sample_export()
         .to_string()
         .encode_utf16()
         .flat_map(u16::to_le_bytes)
@@ -58,15 +59,15 @@ fn an_export_becomes_a_document_that_is_valid() {
     .unwrap();
     for out in ["orders.yaml", "orders.json"] {
         let imported = run(directory, &["import", "exported.json", "-o", out]);
-        let said = text(&imported.stderr);
-        assert_eq!(imported.status.code(), Some(0), "{said}");
-        assert!(said.contains("/sources/0/state: warning:"), "{said}");
-        assert!(!said.contains("s3cret"), "{said}");
-        let valid = run(directory, &["validate", out]);
+        let stderr = text(&imported.stderr);
+        assert_eq!(imported.status.code(), Some(0), "{stderr}");
+        assert!(stderr.contains("/sources/0/state: warning:"), "{stderr}");
+        assert!(!stderr.contains("s3cret"), "{stderr}");
+        let validated = run(directory, &["validate", out]);
         assert!(
-            valid.status.success(),
+            validated.status.success(),
             "{}\n{}",
-            text(&valid.stdout),
+            text(&validated.stdout),
             fs::read_to_string(directory.join(out)).unwrap()
         );
     }
@@ -80,22 +81,22 @@ fn an_export_becomes_a_document_that_is_valid() {
 }
 
 #[test]
-fn what_is_left_out_is_said_with_its_line_and_the_exit_code() {
+fn unsupported_parts_are_reported_with_line_and_exit_code() {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();
-    let mut export = exported();
+    let mut export = sample_export();
     export["workflow"]["nodes"][1]["config"] = json!({"transType": "wasm", "function": "run"});
     export["sinks"][0]["type"] = "telegram".into();
     fs::write(directory.join("exported.json"), format!("{export:#}")).unwrap();
     let imported = run(directory, &["import", "exported.json"]);
-    let said = text(&imported.stderr);
-    assert_eq!(imported.status.code(), Some(1), "{said}");
+    let stderr = text(&imported.stderr);
+    assert_eq!(imported.status.code(), Some(1), "{stderr}");
     for part in [
         "/workflow/nodes/1: `wasm` has no equal",
         "/sinks/0/type: there is no sink of type `telegram`",
     ] {
-        let line = said.lines().find(|line| line.contains(part));
-        let line = line.unwrap_or_else(|| panic!("{part}: {said}"));
+        let line = stderr.lines().find(|line| line.contains(part));
+        let line = line.unwrap_or_else(|| panic!("{part}: {stderr}"));
         assert!(
             line.split(':')
                 .nth(1)
@@ -107,19 +108,19 @@ fn what_is_left_out_is_said_with_its_line_and_the_exit_code() {
 }
 
 #[test]
-fn a_backup_becomes_a_file_for_each_workflow() {
+fn backup_import_writes_one_file_per_workflow() {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();
-    let (one, mut other) = (exported(), exported());
+    let (one, mut other) = (sample_export(), sample_export());
     other["workflow"]["id"] = "other".into();
     let backup = json!({"workflows": [one["workflow"], other["workflow"]], "sources": one["sources"], "sinks": one["sinks"], "settings": {}});
     write(directory, "backup.json", &backup);
-    let without_place = run(directory, &["import", "backup.json"]);
+    let without_output = run(directory, &["import", "backup.json"]);
     assert_eq!(
-        without_place.status.code(),
+        without_output.status.code(),
         Some(2),
         "{}",
-        text(&without_place.stderr)
+        text(&without_output.stderr)
     );
     let imported = run(directory, &["import", "backup.json", "-o", "workflows/"]);
     assert_eq!(
@@ -128,7 +129,7 @@ fn a_backup_becomes_a_file_for_each_workflow() {
         "{}",
         text(&imported.stderr)
     );
-    let valid = run(
+    let validated = run(
         directory,
         &[
             "validate",
@@ -136,7 +137,7 @@ fn a_backup_becomes_a_file_for_each_workflow() {
             "workflows/other.yaml",
         ],
     );
-    assert!(valid.status.success(), "{}", text(&valid.stdout));
+    assert!(validated.status.success(), "{}", text(&validated.stdout));
     write(directory, "nothing.json", &json!({"status": "ok"}));
     assert_eq!(
         run(directory, &["import", "nothing.json"]).status.code(),

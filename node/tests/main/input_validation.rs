@@ -1,4 +1,5 @@
-//! Unknown keys, messages that expand, and what a Viewer may read of errors.
+//! Input validation: unknown keys, messages that expand when decoded, and the error details visible
+//! to a Viewer.
 
 mod expansion;
 mod unknown_keys;
@@ -8,8 +9,9 @@ use serde_json::{Value, json};
 
 use crate::documents::webhook_to_file;
 
-/// A workflow `id` from the webhook `id` through steps, one after the other, to the file `ID.ndjson`.
-fn through(id: &str, steps: &[(&str, Value)]) -> Value {
+/// Returns a workflow `id` that runs from the webhook `id` through `steps`, in order, to the file
+/// `ID.ndjson`.
+fn workflow_with_steps(id: &str, steps: &[(&str, Value)]) -> Value {
     let mut bundle = webhook_to_file();
     let (source, sink) = (format!("{id}-in"), format!("{id}-out"));
     let mut nodes = vec![json!({"id": "in", "type": "source", "ref_id": source})];

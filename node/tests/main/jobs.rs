@@ -1,4 +1,5 @@
-//! Many dead letters on a real node: by cause, replayed at a pace, cancelled, counted, changed.
+//! Bulk dead-letter jobs on a real node: grouping by cause, rate-limited replay, cancellation, dry
+//! runs and corrections.
 
 use std::path::Path;
 
@@ -6,15 +7,15 @@ use serde_json::{Value, json};
 
 use crate::{
     documents::{lines, webhook_to_file},
-    platform::{Platform, post},
+    platform::{TestPlatform, post},
     process::{text, wait_for},
 };
 
-const LETTERS: &str = "/api/workflows/orders/dead-letters";
+const DEAD_LETTERS_PATH: &str = "/api/workflows/orders/dead-letters";
 
-/// A node whose sink refuses what has two lines, and `count` such messages.
-fn refused(directory: &Path, count: usize) -> Platform {
-    let platform = Platform::start(directory, &[]);
+/// Starts a node and posts `count` two-line messages, which its sink rejects.
+fn platform_with_dead_letters(directory: &Path, count: usize) -> TestPlatform {
+    let platform = TestPlatform::start(directory, &[]);
     platform.run(&webhook_to_file());
     for number in 0..count {
         let body = format!("{number}\nx");
@@ -26,18 +27,18 @@ fn refused(directory: &Path, count: usize) -> Platform {
     platform
 }
 
-fn get(platform: &Platform, path: &str) -> Value {
-    let answer = platform.call("GET", path, &Value::Null);
-    assert_eq!(answer.status, 200, "{path}: {}", text(&answer.body));
-    answer.json()
+fn get(platform: &TestPlatform, path: &str) -> Value {
+    let response = platform.call("GET", path, &Value::Null);
+    assert_eq!(response.status, 200, "{path}: {}", text(&response.body));
+    response.json()
 }
 
-fn groups(platform: &Platform) -> Value {
-    get(platform, &format!("{LETTERS}/groups"))
+fn groups(platform: &TestPlatform) -> Value {
+    get(platform, &format!("{DEAD_LETTERS_PATH}/groups"))
 }
 
-/// Lets the sink take what it has refused.
-fn mend(platform: &Platform) {
+/// Reconfigures the sink so that it accepts the messages it rejected.
+fn fix_sink(platform: &TestPlatform) {
     let path = "/api/workflows/import?replace=true";
     let mut bundle = webhook_to_file();
     bundle["sinks"][0]["config"]["format"] = json!("json");
@@ -52,20 +53,20 @@ fn mend(platform: &Platform) {
     });
 }
 
-fn begin(platform: &Platform, order: &Value) -> String {
-    let begun = platform.call("POST", &format!("{LETTERS}/jobs"), order);
-    assert_eq!(begun.status, 202, "{}", text(&begun.body));
-    begun.json()["id"].as_str().unwrap().to_owned()
+fn start_job(platform: &TestPlatform, request: &Value) -> String {
+    let created = platform.call("POST", &format!("{DEAD_LETTERS_PATH}/jobs"), request);
+    assert_eq!(created.status, 202, "{}", text(&created.body));
+    created.json()["id"].as_str().unwrap().to_owned()
 }
 
-fn ended(platform: &Platform, id: &str) -> Value {
+fn wait_for_job(platform: &TestPlatform, id: &str) -> Value {
     wait_for("the job to end", || {
         let job = get(platform, &format!("/api/jobs/{id}"));
         (job["state"] != "running").then_some(job)
     })
 }
 
-fn delivered(directory: &Path) -> Vec<u64> {
+fn delivered_numbers(directory: &Path) -> Vec<u64> {
     let lines = lines(&directory.join("out.ndjson"));
     let number = |line: &String| {
         let message: Value = serde_json::from_str(line).unwrap();
@@ -76,74 +77,80 @@ fn delivered(directory: &Path) -> Vec<u64> {
 }
 
 #[test]
-fn i3_a_group_is_counted_then_replayed_in_order_and_each_of_it_once() {
+fn i3_group_is_counted_then_replayed_once_in_order() {
     let directory = tempfile::tempdir().unwrap();
-    let platform = refused(directory.path(), 40);
-    let found = groups(&platform);
-    assert_eq!(found["complete"], true);
-    assert_eq!(found["groups"].as_array().unwrap().len(), 1, "{found}");
-    let group = &found["groups"][0];
+    let platform = platform_with_dead_letters(directory.path(), 40);
+    let summary = groups(&platform);
+    assert_eq!(summary["complete"], true);
+    assert_eq!(summary["groups"].as_array().unwrap().len(), 1, "{summary}");
+    let group = &summary["groups"][0];
     let all = get(&platform, "/api/dead-letters/groups");
-    assert_eq!((&all["groups"][0], &all["total"]), (group, &found["total"]));
+    assert_eq!(
+        (&all["groups"][0], &all["total"]),
+        (group, &summary["total"])
+    );
     assert_eq!(group["workflow"], "orders");
     assert_eq!(group["count"], 40);
     assert_eq!(group["origin"], json!({"at": "sink", "id": "file"}));
-    let which = json!({
+    let selection = json!({
         "all": true, "origin": group["origin"]["id"], "kind": group["kind"],
         "reason": group["reason"],
     });
 
-    let order = json!({"action": "replay", "which": which, "dry_run": true});
-    let job = ended(&platform, &begin(&platform, &order));
+    let request = json!({"action": "replay", "which": selection, "dry_run": true});
+    let job = wait_for_job(&platform, &start_job(&platform, &request));
     assert_eq!((&job["matched"], &job["changed"]), (&json!(40), &json!(0)));
     assert_eq!(job["sinks"], json!([{"sink": "file", "count": 40}]));
     assert_eq!(groups(&platform)["total"], 40);
     let other = json!({"all": true, "reason": "something else"});
-    let order = json!({"action": "discard", "which": other});
-    let job = ended(&platform, &begin(&platform, &order));
+    let request = json!({"action": "discard", "which": other});
+    let job = wait_for_job(&platform, &start_job(&platform, &request));
     assert_eq!(
         (&job["state"], &job["matched"]),
         (&json!("done"), &json!(0))
     );
 
-    mend(&platform);
-    let order = json!({"action": "replay", "which": which});
-    let job = ended(&platform, &begin(&platform, &order));
+    fix_sink(&platform);
+    let request = json!({"action": "replay", "which": selection});
+    let job = wait_for_job(&platform, &start_job(&platform, &request));
     assert_eq!(
         (&job["state"], &job["changed"]),
         (&json!("done"), &json!(40))
     );
     wait_for("all are delivered", || {
-        (delivered(directory.path()).len() >= 40).then_some(())
+        (delivered_numbers(directory.path()).len() >= 40).then_some(())
     });
-    assert_eq!(delivered(directory.path()), (0..40).collect::<Vec<_>>());
+    assert_eq!(
+        delivered_numbers(directory.path()),
+        (0..40).collect::<Vec<_>>()
+    );
     assert_eq!(groups(&platform)["total"], 0);
 
     let entries = |action: &str| {
         let path = format!("/api/audit?action={action}");
         get(&platform, &path)["data"].as_array().unwrap().clone()
     };
-    let (begun, over) = (
+    let (created, finished) = (
         entries("dead_letter.job_begin"),
         entries("dead_letter.job_end"),
     );
-    assert_eq!((begun.len(), over.len()), (3, 3));
+    assert_eq!((created.len(), finished.len()), (3, 3));
     assert_eq!(
-        (&over[0]["user"], &over[0]["details"]["changed"]),
+        (&finished[0]["user"], &finished[0]["details"]["changed"]),
         (&json!("admin"), &json!(40))
     );
     platform.node.stop();
 }
 
 #[test]
-fn a_job_that_is_cancelled_says_what_is_done_and_a_new_one_does_the_rest() {
+fn cancelled_job_reports_progress_and_new_job_replays_remainder() {
     let directory = tempfile::tempdir().unwrap();
-    let platform = refused(directory.path(), 200);
-    mend(&platform);
-    let order = json!({"action": "replay", "which": {"all": true}, "rate_per_second": 1});
-    let id = begin(&platform, &order);
+    let platform = platform_with_dead_letters(directory.path(), 200);
+    fix_sink(&platform);
+    let request = json!({"action": "replay", "which": {"all": true}, "rate_per_second": 1});
+    let id = start_job(&platform, &request);
     wait_for("the first ones", || {
-        (!delivered(directory.path()).is_empty()).then_some(())
+        (!delivered_numbers(directory.path()).is_empty()).then_some(())
     });
     let cancelled = platform.call("POST", &format!("/api/jobs/{id}/cancel"), &Value::Null);
     let job = cancelled.json();
@@ -155,28 +162,31 @@ fn a_job_that_is_cancelled_says_what_is_done_and_a_new_one_does_the_rest() {
     assert!(matched == 200 && (1..200).contains(&changed), "{job}");
     assert_eq!(groups(&platform)["total"], 200 - changed);
 
-    let order = json!({"action": "replay", "which": {"all": true}});
-    let job = ended(&platform, &begin(&platform, &order));
+    let request = json!({"action": "replay", "which": {"all": true}});
+    let job = wait_for_job(&platform, &start_job(&platform, &request));
     assert_eq!(job["changed"], 200 - changed);
     wait_for("all are delivered", || {
-        (delivered(directory.path()).len() >= 200).then_some(())
+        (delivered_numbers(directory.path()).len() >= 200).then_some(())
     });
-    assert_eq!(delivered(directory.path()), (0..200).collect::<Vec<_>>());
+    assert_eq!(
+        delivered_numbers(directory.path()),
+        (0..200).collect::<Vec<_>>()
+    );
     platform.node.stop();
 }
 
 #[test]
-fn a_job_whose_node_was_killed_is_interrupted_and_keeps_its_counts() {
+fn job_is_interrupted_by_node_kill_and_keeps_its_counts() {
     let directory = tempfile::tempdir().unwrap();
-    let mut platform = refused(directory.path(), 50);
-    let order = json!({"action": "discard", "which": {"all": true}, "rate_per_second": 1});
-    let id = begin(&platform, &order);
+    let mut platform = platform_with_dead_letters(directory.path(), 50);
+    let request = json!({"action": "discard", "which": {"all": true}, "rate_per_second": 1});
+    let id = start_job(&platform, &request);
     let counted = wait_for("counts in the store", || {
         let job = get(&platform, &format!("/api/jobs/{id}"));
         job["changed"].as_u64().filter(|changed| *changed > 0)
     });
     platform.restart(directory.path());
-    let job = ended(&platform, &id);
+    let job = wait_for_job(&platform, &id);
     assert_eq!(job["state"], "interrupted");
     assert!(job["changed"].as_u64().unwrap() >= counted, "{job}");
     let open = groups(&platform)["total"].as_u64().unwrap();
@@ -185,13 +195,13 @@ fn a_job_whose_node_was_killed_is_interrupted_and_keeps_its_counts() {
 }
 
 #[test]
-fn a_replay_with_another_payload_says_that_and_a_second_failure_names_the_first() {
+fn replay_uses_edited_payload_and_repeat_failure_links_to_original() {
     let directory = tempfile::tempdir().unwrap();
-    let platform = refused(directory.path(), 2);
-    let page = get(&platform, LETTERS);
+    let platform = platform_with_dead_letters(directory.path(), 2);
+    let page = get(&platform, DEAD_LETTERS_PATH);
     let (node, seqs) = (page["data"][0]["node"].clone(), [0, 1]);
     let node = node.as_str().unwrap();
-    let path = |seq: u64| format!("{LETTERS}/{node}/{seq}");
+    let path = |seq: u64| format!("{DEAD_LETTERS_PATH}/{node}/{seq}");
     let first = get(&platform, &path(seqs[0]));
     assert_eq!(first["content"], json!({"payload": "0\nx"}));
 
@@ -213,8 +223,8 @@ fn a_replay_with_another_payload_says_that_and_a_second_failure_names_the_first(
 
     assert_eq!(replay(seqs[1], "still\ntwo").status, 204);
     let again = wait_for("it to fail again", || {
-        let page = get(&platform, LETTERS);
-        Some(page["data"][0].clone()).filter(|one| one["seq"].as_u64() > Some(seqs[1]))
+        let page = get(&platform, DEAD_LETTERS_PATH);
+        Some(page["data"][0].clone()).filter(|entry| entry["seq"].as_u64() > Some(seqs[1]))
     });
     let first = &page["data"][1];
     let before = json!({
@@ -222,25 +232,25 @@ fn a_replay_with_another_payload_says_that_and_a_second_failure_names_the_first(
     });
     assert_eq!(again["replay_of"], before);
     assert_eq!(again["message_id"], page["data"][1]["message_id"]);
-    let one = get(&platform, &path(again["seq"].as_u64().unwrap()));
-    assert_eq!(one["content"]["payload"], "still\ntwo");
+    let entry = get(&platform, &path(again["seq"].as_u64().unwrap()));
+    assert_eq!(entry["content"]["payload"], "still\ntwo");
     platform.node.stop();
 }
 
 #[test]
-fn i3_a_correction_gives_each_message_its_own_payload_and_leaves_what_it_fails_on() {
+fn i3_correction_transforms_each_message_and_leaves_failures_open() {
     let directory = tempfile::tempdir().unwrap();
-    let platform = refused(directory.path(), 6);
+    let platform = platform_with_dead_letters(directory.path(), 6);
     assert_eq!(post(platform.node.address, "in", b"no\nnumber"), 200);
     wait_for("the seventh", || {
         (groups(&platform)["total"] == 7).then_some(())
     });
-    mend(&platform);
+    fix_sink(&platform);
     let program = r#"parts = split!(%payload, "\n"); . = {"n": to_int!(parts[0]) + 100}"#;
-    let order = json!({
+    let request = json!({
         "action": "replay", "which": {"all": true}, "correct": program,
     });
-    let job = ended(&platform, &begin(&platform, &order));
+    let job = wait_for_job(&platform, &start_job(&platform, &request));
     assert_eq!(
         (&job["changed"], &job["failed"]),
         (&json!(6), &json!(1)),
@@ -261,10 +271,10 @@ fn i3_a_correction_gives_each_message_its_own_payload_and_leaves_what_it_fails_o
     assert_eq!(numbers(), [100, 101, 102, 103, 104, 105]);
     assert_eq!(groups(&platform)["total"], 1);
 
-    let which = json!({"all": true});
+    let selection = json!({"all": true});
     for (contains, changed) in [("nowhere", 0), ("no\nnumber", 1)] {
-        let order = json!({"action": "discard", "which": which, "contains": contains});
-        let job = ended(&platform, &begin(&platform, &order));
+        let request = json!({"action": "discard", "which": selection, "contains": contains});
+        let job = wait_for_job(&platform, &start_job(&platform, &request));
         assert_eq!(job["changed"], changed, "{contains:?}");
     }
     assert_eq!(groups(&platform)["total"], 0);

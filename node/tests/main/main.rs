@@ -1,12 +1,10 @@
-//! The binary as people use it: real processes, real sockets, real signals.
+//! End-to-end tests of the binary, with real processes, sockets and signals.
 
-// The attribute tells clippy that these modules are tests as a whole.
+// `#[cfg(test)]` makes clippy treat each module as test code in its entirety.
 #[cfg(test)]
 mod authentication;
 #[cfg(test)]
 mod bad_input;
-#[cfg(test)]
-mod causes;
 #[cfg(test)]
 mod cdc_safety;
 #[cfg(test)]
@@ -18,13 +16,15 @@ mod cluster;
 #[cfg(test)]
 mod command_line;
 #[cfg(test)]
+mod data_directory;
+#[cfg(test)]
+mod dead_letter_causes;
+#[cfg(test)]
 mod dead_letter_sink;
 #[cfg(test)]
 mod dead_letters;
 #[cfg(test)]
 mod delivery;
-#[cfg(test)]
-mod directory;
 #[cfg(test)]
 mod documents;
 #[cfg(test)]
@@ -36,6 +36,8 @@ mod fault_isolation;
 #[cfg(test)]
 mod full_disk;
 #[cfg(test)]
+mod history;
+#[cfg(test)]
 mod http;
 #[cfg(test)]
 mod importing;
@@ -43,21 +45,18 @@ mod importing;
 mod incoming;
 #[cfg(test)]
 mod input_validation;
+mod inspection;
 #[cfg(test)]
 mod jobs;
-#[cfg(test)]
-mod journal;
-mod looking;
 #[cfg(test)]
 mod manual;
 #[cfg(test)]
 mod monitoring;
+mod multiple_sources;
 #[cfg(test)]
 mod operations;
 #[cfg(test)]
 mod packaging;
-#[cfg(test)]
-mod past;
 #[cfg(test)]
 mod platform;
 #[cfg(test)]
@@ -71,14 +70,15 @@ mod reference;
 #[cfg(test)]
 mod released;
 #[cfg(test)]
+mod remote_buffer;
+#[cfg(test)]
 mod repairs;
 #[cfg(test)]
 mod restoring;
 #[cfg(test)]
 mod security;
-mod several;
 #[cfg(test)]
-mod stopping;
+mod shutdown;
 #[cfg(test)]
 mod sweep_postgres;
 #[cfg(test)]

@@ -1,6 +1,7 @@
-//! Every command that the README and the book print in blocks marked `sh` is run, page by page, as it stands there.
+//! Runs every `sh` code block in the README and the book verbatim, page by page.
 //!
-//! `tests/manual/prelude.sh` says how; a script named like the page makes what the page takes as given.
+//! `tests/manual/prelude.sh` describes the environment. A script named after a page sets up that
+//! page's prerequisites.
 
 use std::{
     fs,
@@ -10,12 +11,12 @@ use std::{
 };
 
 use crate::{
-    checkout::{files_below, root},
+    checkout::{find_files, root},
     process::text,
 };
 
-/// What of the checkout the commands of a page need beside them.
-const CHECKOUT: [&str; 6] = [
+/// Repository paths that the commands expect in their working directory.
+const REPOSITORY_PATHS: [&str; 6] = [
     "Makefile",
     "Cargo.toml",
     "examples",
@@ -24,8 +25,8 @@ const CHECKOUT: [&str; 6] = [
     "ui",
 ];
 
-/// Returns the blocks of a page that are for a shell.
-fn blocks(page: &Path) -> Vec<String> {
+/// Returns the `sh` code blocks of a page.
+fn shell_blocks(page: &Path) -> Vec<String> {
     let page = fs::read_to_string(page).unwrap();
     let parts = page.split("\n```sh\n").skip(1);
     parts
@@ -33,23 +34,23 @@ fn blocks(page: &Path) -> Vec<String> {
         .collect()
 }
 
-/// Runs a page's blocks in a directory of their own and returns what went wrong.
-fn run(page: &Path, blocks: &[String]) -> Option<String> {
+/// Runs a page's blocks in a temporary directory. Returns a description of the failure, if any.
+fn run_page(page: &Path, blocks: &[String]) -> Option<String> {
     let name = page.strip_prefix(root()).unwrap().with_extension("");
     let name = name.to_str().unwrap().replace('/', "-");
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();
-    for part in CHECKOUT {
+    for part in REPOSITORY_PATHS {
         symlink(root().join(part), directory.join(part)).unwrap();
     }
-    // Where `make run` finds what it has built.
+    // `make run` looks for the built binary here.
     let program = env!("CARGO_BIN_EXE_hermod");
     fs::create_dir_all(directory.join("target/debug")).unwrap();
     symlink(program, directory.join("target/debug/hermod")).unwrap();
     for (block, number) in blocks.iter().zip(1..) {
         fs::write(directory.join(format!("block-{number}")), block).unwrap();
     }
-    // The shell is the first process of its namespace: it takes leave of those that outlive their parents.
+    // The shell is PID 1 of its namespace, so it reaps orphaned processes.
     let mut command = Command::new("timeout");
     command.args([
         "120",
@@ -78,7 +79,7 @@ fn run(page: &Path, blocks: &[String]) -> Option<String> {
         .output()
         .unwrap();
     let (out, errors) = (text(&output.stdout), text(&output.stderr));
-    let last = |text: &str| {
+    let tail = |text: &str| {
         let lines: Vec<_> = text.lines().collect();
         lines[lines.len().saturating_sub(15)..].join("\n")
     };
@@ -87,15 +88,15 @@ fn run(page: &Path, blocks: &[String]) -> Option<String> {
             "{}: {}\n{}\n{}",
             page.display(),
             output.status,
-            last(&out),
-            last(&errors)
+            tail(&out),
+            tail(&errors)
         )
     })
 }
 
 #[test]
-fn every_command_that_is_printed_works() {
-    let mut found = [
+fn all_documented_commands_succeed() {
+    let mut pages = [
         "README.md",
         "CONTRIBUTING.md",
         "DEVELOPERS.md",
@@ -103,15 +104,15 @@ fn every_command_that_is_printed_works() {
     ]
     .map(|page| root().join(page))
     .to_vec();
-    found.extend(files_below(&root().join("docs"), "md"));
-    let with_blocks = found.iter().map(|page| (page, blocks(page)));
+    pages.extend(find_files(&root().join("docs"), "md"));
+    let with_blocks = pages.iter().map(|page| (page, shell_blocks(page)));
     let with_blocks: Vec<_> = with_blocks
         .filter(|(_, blocks)| !blocks.is_empty())
         .collect();
     assert!(with_blocks.len() > 10, "commands were found");
     let broken: Vec<_> = with_blocks
         .iter()
-        .filter_map(|(page, blocks)| run(page, blocks))
+        .filter_map(|(page, blocks)| run_page(page, blocks))
         .collect();
     assert!(broken.is_empty(), "{}", broken.join("\n\n"));
 }

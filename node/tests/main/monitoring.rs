@@ -1,5 +1,5 @@
-//! Dashboard and rules in `packaging/` ask for what a node says of itself: a name that no node has would leave an alert
-//! silent for ever.
+//! Checks that the dashboard and alert rules in `packaging/` only use metrics that a node exports.
+//! An alert on a nonexistent metric would never fire.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -7,31 +7,32 @@ use std::{
     process::Command,
 };
 
-use hermod_testkit::Redis;
+use hermod_testkit::RedisTestServer;
 use serde_json::{Value, json};
 
 use crate::{
-    checkout::{files_below, root},
+    checkout::{find_files, root},
     http::get,
-    process::{Node, text, wait_for},
+    process::{NodeProcess, text, wait_for},
 };
 
-/// Labels by metric, as a node shows them.
-type Series = BTreeMap<String, BTreeSet<String>>;
+/// Label names by metric name, as exported by a node.
+type MetricLabels = BTreeMap<String, BTreeSet<String>>;
 
-/// Labels that Prometheus puts to each series by itself.
-const SCRAPED: [&str; 2] = ["instance", "job"];
+/// Labels that Prometheus adds to every scraped series.
+const SCRAPE_LABELS: [&str; 2] = ["instance", "job"];
 
-fn is_of_a_name(c: char) -> bool {
+fn is_name_char(c: char) -> bool {
     c.is_ascii_alphanumeric() || c == '_'
 }
 
-/// Returns the labels of what stands in braces: `{sink="a",gauge=~"b|c"} …`.
+/// Parses the label pairs of a selector such as `{sink="a",gauge=~"b|c"} …`.
 fn labels(braces: &str) -> Vec<(&str, &str)> {
     let Some(inside) = braces.strip_prefix('{') else {
         return Vec::new();
     };
-    // Values are in quotes: every second piece is one, and what stands before it names it.
+    // After splitting on quotes, every second piece is a value and the piece before it holds the
+    // label name.
     let pieces: Vec<_> = inside.split('"').collect();
     let pairs = pieces.chunks_exact(2).map_while(|pair| {
         let label = pair[0].trim_start_matches([',', ' ']);
@@ -40,19 +41,21 @@ fn labels(braces: &str) -> Vec<(&str, &str)> {
     pairs.collect()
 }
 
-/// Returns each metric of Hermod that a text names, with what follows the name.
-fn named(text: &str) -> impl Iterator<Item = (&str, &str)> {
-    text.match_indices("hermod_").filter_map(move |(at, _)| {
-        let is_whole = !text[..at].ends_with(is_of_a_name);
-        let rest = &text[at..];
-        let end = rest.find(|c| !is_of_a_name(c)).unwrap_or(rest.len());
-        is_whole.then(|| rest.split_at(end))
-    })
+/// Returns each Hermod metric name in `text`, with the text that follows it.
+fn metric_references(text: &str) -> impl Iterator<Item = (&str, &str)> {
+    text.match_indices("hermod_")
+        .filter_map(move |(offset, _)| {
+            let starts_word = !text[..offset].ends_with(is_name_char);
+            let rest = &text[offset..];
+            let end = rest.find(|c| !is_name_char(c)).unwrap_or(rest.len());
+            starts_word.then(|| rest.split_at(end))
+        })
 }
 
-/// Returns what a node shows that reads a server, runs a workflow and was asked whether it is ready.
-fn shown() -> Series {
-    let server = Redis::start();
+/// Returns the metrics of a node that has read from a server, run a workflow and served a readiness
+/// probe.
+fn exported_metrics() -> MetricLabels {
+    let server = RedisTestServer::start();
     server.cli(&["XADD", "orders", "*", "payload", "{}"]);
     let directory = tempfile::tempdir().unwrap();
     let workflows = directory.path().join("workflows");
@@ -69,7 +72,7 @@ fn shown() -> Series {
         "sinks": [{"id": "file", "type": "file", "config": {"filename": "out.ndjson"}}]
     });
     fs::write(workflows.join("orders.json"), document.to_string()).unwrap();
-    let node = Node::start(
+    let node = NodeProcess::start(
         directory.path(),
         &["--mode=standalone", "--grpc-port", "off"],
     );
@@ -89,17 +92,17 @@ fn shown() -> Series {
         },
     );
     node.stop();
-    let mut series = Series::new();
+    let mut series = MetricLabels::new();
     for line in metrics.lines().filter(|line| !line.starts_with('#')) {
-        let (name, rest) = named(line).next().unwrap();
+        let (name, rest) = metric_references(line).next().unwrap();
         let labels = labels(rest).into_iter().map(|(label, _)| label.to_owned());
         series.entry(name.to_owned()).or_default().extend(labels);
     }
     series
 }
 
-/// Returns the expressions of the dashboard.
-fn asked(part: &Value, found: &mut Vec<String>) {
+/// Collects the dashboard's query expressions.
+fn collect_queries(part: &Value, found: &mut Vec<String>) {
     match part {
         Value::Object(fields) => {
             for (name, value) in fields {
@@ -107,46 +110,46 @@ fn asked(part: &Value, found: &mut Vec<String>) {
                     Value::String(text) if ["expr", "query", "definition"].contains(&&**name) => {
                         found.push(text.clone());
                     }
-                    value => asked(value, found),
+                    value => collect_queries(value, found),
                 }
             }
         }
-        Value::Array(parts) => parts.iter().for_each(|part| asked(part, found)),
+        Value::Array(parts) => parts.iter().for_each(|part| collect_queries(part, found)),
         _ => {}
     }
 }
 
 #[test]
-fn dashboard_and_rules_ask_for_what_a_node_shows() {
-    let folder = root().join("packaging");
-    let dashboard = fs::read_to_string(folder.join("grafana/hermod.json")).unwrap();
+fn dashboard_and_rules_use_only_exported_metrics() {
+    let directory = root().join("packaging");
+    let dashboard = fs::read_to_string(directory.join("grafana/hermod.json")).unwrap();
     let mut texts = Vec::new();
-    asked(&serde_json::from_str(&dashboard).unwrap(), &mut texts);
+    collect_queries(&serde_json::from_str(&dashboard).unwrap(), &mut texts);
     assert!(texts.len() > 10, "the dashboard has expressions");
-    for file in files_below(&folder.join("prometheus"), "yml") {
+    for file in find_files(&directory.join("prometheus"), "yml") {
         texts.push(fs::read_to_string(file).unwrap());
     }
-    let sources: String = files_below(&root().join("connectors/src"), "rs")
+    let sources: String = find_files(&root().join("connectors/src"), "rs")
         .iter()
         .map(|file| fs::read_to_string(file).unwrap())
         .collect();
 
-    let series = shown();
+    let series = exported_metrics();
     let mut findings = BTreeSet::new();
-    for (name, rest) in texts.iter().flat_map(|text| named(text)) {
+    for (name, rest) in texts.iter().flat_map(|text| metric_references(text)) {
         let Some(present) = series.get(name) else {
             findings.insert(format!("no metric `{name}`"));
             continue;
         };
         for (label, value) in labels(rest) {
-            if !present.contains(label) && !SCRAPED.contains(&label) {
+            if !present.contains(label) && !SCRAPE_LABELS.contains(&label) {
                 findings.insert(format!("no label `{label}` of `{name}`"));
             }
-            // Which figures there are only the sources know.
-            let figures = value.split('|').filter(|_| label == "gauge");
-            for figure in figures {
-                if !sources.contains(&format!("Gauge::new(\"{figure}\"")) {
-                    findings.insert(format!("no source has the figure `{figure}`"));
+            // Gauge names are defined only in the code of the source connectors.
+            let gauges = value.split('|').filter(|_| label == "gauge");
+            for gauge in gauges {
+                if !sources.contains(&format!("Gauge::new(\"{gauge}\"")) {
+                    findings.insert(format!("no source has the figure `{gauge}`"));
                 }
             }
         }
@@ -155,12 +158,12 @@ fn dashboard_and_rules_ask_for_what_a_node_shows() {
 }
 
 #[test]
-fn alerts_fire_when_they_should() {
-    let folder = root().join("packaging/prometheus");
+fn alert_rules_pass_promtool_tests() {
+    let directory = root().join("packaging/prometheus");
     let promtool = |arguments: &[&str]| {
         Command::new("promtool")
             .args(arguments)
-            .current_dir(&folder)
+            .current_dir(&directory)
             .output()
             .unwrap()
     };
@@ -169,7 +172,7 @@ fn alerts_fire_when_they_should() {
         ["test", "rules", "hermod.test.yml"],
     ] {
         let output = promtool(&arguments);
-        let said = text(&output.stdout) + &text(&output.stderr);
-        assert!(output.status.success(), "{said}");
+        let printed = text(&output.stdout) + &text(&output.stderr);
+        assert!(output.status.success(), "{printed}");
     }
 }

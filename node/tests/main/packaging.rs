@@ -1,18 +1,19 @@
-//! What `packaging/` has for systemd, Debian, containers and Kubernetes. `make packaging` checks it with their own tools.
+//! Checks the systemd, Debian, container and Kubernetes files in `packaging/`. `make packaging`
+//! validates them with their native tools.
 
 use std::{collections::BTreeSet, fs, path::Path, process::Command};
 
 use crate::{
     checkout::root,
-    process::{PROGRAM, run_json, text},
+    process::{HERMOD_BINARY, run_json, text},
 };
 
-/// Returns the text of every file below a directory.
-fn texts(directory: &Path, found: &mut Vec<String>) {
+/// Recursively collects the contents of every file under `directory`.
+fn collect_file_contents(directory: &Path, found: &mut Vec<String>) {
     for entry in fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
         if path.is_dir() {
-            texts(&path, found);
+            collect_file_contents(&path, found);
         } else {
             found.push(fs::read_to_string(path).unwrap());
         }
@@ -20,34 +21,34 @@ fn texts(directory: &Path, found: &mut Vec<String>) {
 }
 
 #[test]
-fn every_variable_that_is_set_is_a_key() {
+fn packaging_sets_only_known_environment_variables() {
     let keys = run_json(&std::env::temp_dir(), &["config", "--output", "json"]);
     let keys = keys["keys"].as_object().unwrap().values();
     let mut known: BTreeSet<_> = keys.map(|key| key["variable"].as_str().unwrap()).collect();
-    // Stands for all of them.
+    // Placeholder that represents any variable.
     known.insert("HERMOD_NAME");
     let mut files = vec![fs::read_to_string(root().join("Dockerfile")).unwrap()];
-    texts(&root().join("packaging"), &mut files);
-    let set: BTreeSet<_> = files
+    collect_file_contents(&root().join("packaging"), &mut files);
+    let used: BTreeSet<_> = files
         .iter()
         .flat_map(|text| text.split(|c: char| !c.is_ascii_uppercase() && c != '_'))
         .filter(|word| word.starts_with("HERMOD_"))
         .collect();
-    assert!(set.len() > 8, "{set:?}");
-    let unknown: Vec<_> = set.difference(&known).collect();
+    assert!(used.len() > 8, "{used:?}");
+    let unknown: Vec<_> = used.difference(&known).collect();
     assert!(unknown.is_empty(), "{unknown:?}");
 }
 
 #[test]
 fn the_debian_package_is_installed_upgraded_removed_and_purged() {
-    // The script takes Debian, and rights that root has alone.
+    // The script requires Debian and root privileges.
     if !rustix::process::geteuid().is_root() || !Path::new("/var/lib/dpkg/status").exists() {
         return;
     }
     let output = Command::new(root().join("packaging/debian/test"))
-        .arg(PROGRAM)
+        .arg(HERMOD_BINARY)
         .output()
         .unwrap();
-    let said = text(&output.stdout) + &text(&output.stderr);
-    assert!(output.status.success(), "{said}");
+    let printed = text(&output.stdout) + &text(&output.stderr);
+    assert!(output.status.success(), "{printed}");
 }

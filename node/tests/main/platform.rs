@@ -1,68 +1,70 @@
-//! A node over its metadata store: the API, what a restart finds, and who may do what.
+//! A node with a metadata store: the API, state after a restart, and access control.
 
+mod alerting;
 mod backups;
-mod capture;
-mod declared;
-mod moving;
+mod cdc_cleanup;
 mod server_database;
-mod sharing;
-mod telling;
-mod waiting;
+mod shared_sqlite;
+mod store_migration;
+mod unassigned;
 mod workers;
+mod workflow_files;
 
 use std::{fs, net::SocketAddr, path::Path};
 
-use hermod_testkit::{MariaDb, Postgres};
+use hermod_testkit::{MariaDbTestServer, PostgresTestServer};
 use serde_json::{Value, json};
 
 use crate::{
     documents::{directory_with, lines, webhook_to_file, write},
-    http::{Answer, Client},
-    process::{Node, run, text, wait_for},
+    http::{TestHttpClient, TestHttpResponse},
+    process::{NodeProcess, run, text, wait_for},
 };
 
 pub(crate) const PASSWORD: &str = "correct horse battery";
 
-/// A node with an administrator, and a token of his.
-pub(crate) struct Platform {
-    pub(crate) node: Node,
+/// A running node with an administrator account and its API token.
+pub(crate) struct TestPlatform {
+    pub(crate) node: NodeProcess,
     pub(crate) token: String,
 }
 
-impl Platform {
-    pub(crate) fn start(directory: &Path, more: &[&str]) -> Self {
-        let node = Self::node(directory, more);
+impl TestPlatform {
+    pub(crate) fn start(directory: &Path, extra_args: &[&str]) -> Self {
+        let node = Self::start_node(directory, extra_args);
         fs::write(directory.join("password"), PASSWORD).unwrap();
-        let made = run(directory, &["setup", "--password-file", "password"]);
-        assert!(made.status.success(), "{}", text(&made.stderr));
-        let token = token(node.address, "admin", "Administrator");
+        let created = run(directory, &["setup", "--password-file", "password"]);
+        assert!(created.status.success(), "{}", text(&created.stderr));
+        let token = create_token(node.address, "admin", "Administrator");
         Self { node, token }
     }
 
-    fn node(directory: &Path, more: &[&str]) -> Node {
-        let is_told = more.iter().any(|argument| argument.starts_with("--mode"));
-        let role = if is_told {
+    fn start_node(directory: &Path, extra_args: &[&str]) -> NodeProcess {
+        let has_mode = extra_args
+            .iter()
+            .any(|argument| argument.starts_with("--mode"));
+        let role = if has_mode {
             &[][..]
         } else {
             &["--mode=standalone"]
         };
-        let arguments = [role, &["--grpc-port=off"], more].concat();
-        Node::start(directory, &arguments)
+        let arguments = [role, &["--grpc-port=off"], extra_args].concat();
+        NodeProcess::start(directory, &arguments)
     }
 
     /// Kills the node and starts it again.
     pub(crate) fn restart(&mut self, directory: &Path) {
         self.node.kill();
-        self.node = Self::node(directory, &[]);
+        self.node = Self::start_node(directory, &[]);
     }
 
-    pub(crate) fn call(&self, method: &str, path: &str, body: &Value) -> Answer {
+    pub(crate) fn call(&self, method: &str, path: &str, body: &Value) -> TestHttpResponse {
         call(self.node.address, &self.token, method, path, body)
     }
 
-    /// The same with more headers, each with its end.
-    fn call_with(&self, method: &str, path: &str, headers: &str, body: &Value) -> Answer {
-        let mut client = Client::connect(self.node.address).unwrap();
+    /// Like `call`, with additional headers. Each header must end in CRLF.
+    fn call_with(&self, method: &str, path: &str, headers: &str, body: &Value) -> TestHttpResponse {
+        let mut client = TestHttpClient::connect(self.node.address).unwrap();
         let token = &self.token;
         let headers =
             format!("authorization: Bearer {token}\r\ncontent-type: application/json\r\n{headers}");
@@ -72,7 +74,7 @@ impl Platform {
             .unwrap()
     }
 
-    /// Makes a workflow of a bundle and lets it run.
+    /// Imports a bundle, starts its workflow and waits until it is running.
     pub(crate) fn run(&self, bundle: &Value) {
         self.start_bundle(bundle);
         let id = bundle["workflow"]["id"].as_str().unwrap();
@@ -82,10 +84,10 @@ impl Platform {
         });
     }
 
-    /// Makes a workflow of a bundle and tells it to run.
+    /// Imports a bundle and starts its workflow without waiting.
     pub(crate) fn start_bundle(&self, bundle: &Value) {
-        let made = self.call("POST", "/api/workflows/import", bundle);
-        assert_eq!(made.status, 201, "{}", text(&made.body));
+        let created = self.call("POST", "/api/workflows/import", bundle);
+        assert_eq!(created.status, 201, "{}", text(&created.body));
         let id = bundle["workflow"]["id"].as_str().unwrap();
         let started = self.call("POST", &format!("/api/workflows/{id}/start"), &json!({}));
         assert_eq!(started.status, 200, "{}", text(&started.body));
@@ -98,8 +100,8 @@ pub(crate) fn call(
     method: &str,
     path: &str,
     body: &Value,
-) -> Answer {
-    let mut client = Client::connect(address).unwrap();
+) -> TestHttpResponse {
+    let mut client = TestHttpClient::connect(address).unwrap();
     let headers = format!("authorization: Bearer {token}\r\ncontent-type: application/json\r\n");
     let body = if body.is_null() {
         String::new()
@@ -111,9 +113,9 @@ pub(crate) fn call(
         .unwrap()
 }
 
-/// Logs in and makes a token.
-pub(crate) fn token(address: SocketAddr, user: &str, role: &str) -> String {
-    let mut client = Client::connect(address).unwrap();
+/// Logs in and creates an API token.
+pub(crate) fn create_token(address: SocketAddr, user: &str, role: &str) -> String {
+    let mut client = TestHttpClient::connect(address).unwrap();
     let body = json!({"username": user, "password": PASSWORD}).to_string();
     let headers = "content-type: application/json\r\n";
     let login = client
@@ -130,22 +132,25 @@ pub(crate) fn token(address: SocketAddr, user: &str, role: &str) -> String {
     let headers =
         format!("cookie: {cookie}\r\nx-csrf-token: {csrf}\r\ncontent-type: application/json\r\n");
     let body = json!({"name": "test", "role": role}).to_string();
-    let mut client = Client::connect(address).unwrap();
-    let made = client
+    let mut client = TestHttpClient::connect(address).unwrap();
+    let created = client
         .request("POST", "/api/tokens", &headers, body.as_bytes())
         .unwrap();
-    assert_eq!(made.status, 201, "{}", text(&made.body));
-    made.json()["token"].as_str().unwrap().to_owned()
+    assert_eq!(created.status, 201, "{}", text(&created.body));
+    created.json()["token"].as_str().unwrap().to_owned()
 }
 
 pub(crate) fn post(address: SocketAddr, path: &str, body: &[u8]) -> u16 {
-    let mut client = Client::connect(address).unwrap();
+    let mut client = TestHttpClient::connect(address).unwrap();
     client.post(path, "", body).unwrap().status
 }
 
 #[test]
-fn a_workflow_made_over_the_api_runs_and_survives_a_restart_of_the_node() {
-    let (postgres, mariadb) = (Postgres::shared().database(), MariaDb::shared().database());
+fn workflow_created_via_api_runs_and_survives_restart() {
+    let (postgres, mariadb) = (
+        PostgresTestServer::shared().database(),
+        MariaDbTestServer::shared().database(),
+    );
     for store in [
         &["--db-type=raft"][..],
         &["--db-type=sqlite", "--db-conn=meta.db"],
@@ -153,13 +158,13 @@ fn a_workflow_made_over_the_api_runs_and_survives_a_restart_of_the_node() {
         &["--db-type=mysql", "--db-conn", &mariadb.url()],
     ] {
         let directory = tempfile::tempdir().unwrap();
-        let platform = Platform::start(directory.path(), store);
+        let platform = TestPlatform::start(directory.path(), store);
         platform.run(&webhook_to_file());
         assert_eq!(post(platform.node.address, "in", b"one"), 200);
-        let Platform { mut node, token } = platform;
+        let TestPlatform { mut node, token } = platform;
         node.kill();
         drop(node);
-        let node = Platform::node(directory.path(), store);
+        let node = TestPlatform::start_node(directory.path(), store);
         wait_for("the workflow runs again", || {
             (post(node.address, "in", b"two") == 200).then_some(())
         });
@@ -167,8 +172,8 @@ fn a_workflow_made_over_the_api_runs_and_survives_a_restart_of_the_node() {
             let found = lines(&directory.path().join("out.ndjson"));
             (found.contains(&"one".to_owned()) && found.contains(&"two".to_owned())).then_some(())
         });
-        let epoch = |answer: Answer| answer.json()["epoch"].as_u64().unwrap();
-        let seen = call(
+        let epoch = |response: TestHttpResponse| response.json()["epoch"].as_u64().unwrap();
+        let fetched = call(
             node.address,
             &token,
             "GET",
@@ -176,7 +181,7 @@ fn a_workflow_made_over_the_api_runs_and_survives_a_restart_of_the_node() {
             &Value::Null,
         );
         assert!(
-            epoch(seen) > 1_700_000_000_000,
+            epoch(fetched) > 1_700_000_000_000,
             "an epoch is a time at least"
         );
         node.stop();
@@ -184,17 +189,17 @@ fn a_workflow_made_over_the_api_runs_and_survives_a_restart_of_the_node() {
 }
 
 #[test]
-fn what_is_sent_right_after_the_start_is_taken() {
+fn accepts_message_immediately_after_workflow_start() {
     let directory = tempfile::tempdir().unwrap();
-    let platform = Platform::start(directory.path(), &[]);
+    let platform = TestPlatform::start(directory.path(), &[]);
     platform.start_bundle(&webhook_to_file());
     assert_eq!(post(platform.node.address, "in", b"at once"), 200);
 }
 
 #[test]
-fn an_edited_workflow_runs_its_new_version_and_a_stopped_one_takes_nothing() {
+fn edited_workflow_runs_new_version_and_stopped_workflow_rejects_messages() {
     let directory = tempfile::tempdir().unwrap();
-    let platform = Platform::start(directory.path(), &[]);
+    let platform = TestPlatform::start(directory.path(), &[]);
     platform.run(&webhook_to_file());
     let address = platform.node.address;
     assert_eq!(post(address, "in", b"before"), 200);
@@ -210,7 +215,7 @@ fn an_edited_workflow_runs_its_new_version_and_a_stopped_one_takes_nothing() {
         document.as_object_mut().unwrap().remove(name);
     }
     let put = |headers: &str| {
-        let mut client = Client::connect(address).unwrap();
+        let mut client = TestHttpClient::connect(address).unwrap();
         let body = document.to_string();
         client
             .request("PUT", "/api/sinks/file", headers, body.as_bytes())
@@ -225,29 +230,32 @@ fn an_edited_workflow_runs_its_new_version_and_a_stopped_one_takes_nothing() {
     });
     let stopped = platform.call("POST", "/api/workflows/orders/stop", &json!({}));
     assert_eq!(stopped.status, 200, "{}", text(&stopped.body));
-    // It is to come again: many senders give a path up that is not there.
+    // Senders must be told to retry, because many give up on a path that returns 404.
     wait_for("whoever pushes is told to come later", || {
-        let answer = Client::connect(address).unwrap().post("in", "", b"late");
-        let answer = answer.unwrap();
-        assert!(matches!(answer.status, 200 | 503), "{answer:?}");
-        (answer.header("retry-after") == Some("30")).then_some(())
+        let response = TestHttpClient::connect(address)
+            .unwrap()
+            .post("in", "", b"late");
+        let response = response.unwrap();
+        assert!(matches!(response.status, 200 | 503), "{response:?}");
+        (response.header("retry-after") == Some("30")).then_some(())
     });
     assert_eq!(post(address, "never", b"x"), 404);
     platform.node.stop();
-    // What came while the change was on its way was taken under the version of before.
+    // Messages that arrived while the change was propagating were processed by the old version.
     let (old, new) = ("out.ndjson", "other.ndjson");
     let old = lines(&directory.path().join(old));
     assert_eq!(old[0], "before");
     assert!(old[1..].iter().all(|line| line == "after"), "{old:?}");
     let new = lines(&directory.path().join(new));
-    // A stop takes a moment too: what came before it was answered, and is there.
+    // Stopping is not instant either: messages that arrived before it took effect were acknowledged
+    // and delivered.
     assert_eq!(new.first().map(String::as_str), Some("after"), "{new:?}");
 }
 
 #[test]
-fn a_status_says_since_when_a_sink_fails_and_after_a_stop_still_what_waits_for_it() {
+fn status_reports_sink_failure_times_and_backlog_after_stop() {
     let directory = tempfile::tempdir().unwrap();
-    let platform = Platform::start(directory.path(), &[]);
+    let platform = TestPlatform::start(directory.path(), &[]);
     let mut bundle = webhook_to_file();
     let parts = [
         (
@@ -274,60 +282,64 @@ fn a_status_says_since_when_a_sink_fails_and_after_a_stop_still_what_waits_for_i
             let status = platform.call("GET", "/api/workflows/orders/status", &Value::Null);
             let status = status.json();
             let sinks = status["sinks"].as_array()?;
-            let away = sinks.iter().find(|sink| sink["id"] == "away")?.clone();
-            (status["state"] == state && away["failures"].as_u64() > Some(1))
-                .then_some((status, away))
+            let failing_sink = sinks.iter().find(|sink| sink["id"] == "away")?.clone();
+            (status["state"] == state && failing_sink["failures"].as_u64() > Some(1))
+                .then_some((status, failing_sink))
         })
     };
-    let (running, away) = status("running");
+    let (running, failing_sink) = status("running");
     assert!(
         running["source"]["newest_ms"].as_u64().is_some(),
         "{running}"
     );
-    assert!(away["blocked"].as_str().is_some(), "{away}");
-    let times = [&away["blocked_since_ms"], &away["blocked_latest_ms"]].map(Value::as_u64);
-    assert!(times[0].is_some() && times[0] <= times[1], "{away}");
+    assert!(failing_sink["blocked"].as_str().is_some(), "{failing_sink}");
+    let times = [
+        &failing_sink["blocked_since_ms"],
+        &failing_sink["blocked_latest_ms"],
+    ]
+    .map(Value::as_u64);
+    assert!(times[0].is_some() && times[0] <= times[1], "{failing_sink}");
     platform.call("POST", "/api/workflows/orders/stop", &json!({}));
-    let (stopped, away) = status("stopped");
+    let (stopped, failing_sink) = status("stopped");
     assert_eq!(
-        (&stopped["buffered"], &away["backlog"]),
+        (&stopped["buffered"], &failing_sink["backlog"]),
         (&json!(1), &json!(1))
     );
     platform.node.stop();
 }
 
 #[test]
-fn i10_secrets_are_sealed_in_the_store_and_shown_nowhere() {
+fn i10_secrets_are_encrypted_in_store_and_never_exposed() {
     let directory = tempfile::tempdir().unwrap();
-    let platform = Platform::start(directory.path(), &[]);
+    let platform = TestPlatform::start(directory.path(), &[]);
     let mut bundle = webhook_to_file();
     bundle["sources"][0]["config"]["secret"] = json!("hunter2-hunter2");
     platform.run(&bundle);
-    let shown = platform.call("GET", "/api/sources/hook", &Value::Null);
+    let fetched = platform.call("GET", "/api/sources/hook", &Value::Null);
     assert!(
-        !text(&shown.body).contains("hunter2"),
+        !text(&fetched.body).contains("hunter2"),
         "{}",
-        text(&shown.body)
+        text(&fetched.body)
     );
     let exported = platform.call("GET", "/api/workflows/orders/export", &Value::Null);
     assert!(!text(&exported.body).contains("hunter2"));
     assert_eq!(post(platform.node.address, "in", b"unsigned"), 401);
-    let errors = platform.node.errors();
+    let errors = platform.node.stderr();
     platform.node.stop();
     assert!(!errors.contains("hunter2"), "{errors}");
-    for path in walk(directory.path()) {
+    for path in list_files(directory.path()) {
         let bytes = fs::read(&path).unwrap();
         let found = bytes.windows(7).any(|part| part == b"hunter2");
         assert!(!found, "the secret stands in {}", path.display());
     }
 }
 
-pub(crate) fn walk(directory: &Path) -> Vec<std::path::PathBuf> {
+pub(crate) fn list_files(directory: &Path) -> Vec<std::path::PathBuf> {
     let mut found = Vec::new();
     for entry in fs::read_dir(directory).unwrap() {
         let path = entry.unwrap().path();
         if path.is_dir() {
-            found.extend(walk(&path));
+            found.extend(list_files(&path));
         } else if path.is_file() {
             found.push(path);
         }
@@ -336,9 +348,9 @@ pub(crate) fn walk(directory: &Path) -> Vec<std::path::PathBuf> {
 }
 
 #[test]
-fn another_store_under_the_same_data_directory_is_refused() {
+fn rejects_different_store_for_same_data_directory() {
     let directory = tempfile::tempdir().unwrap();
-    Platform::start(directory.path(), &["--db-type=sqlite", "--db-conn=a.db"])
+    TestPlatform::start(directory.path(), &["--db-type=sqlite", "--db-conn=a.db"])
         .node
         .stop();
     let arguments = [
@@ -358,15 +370,15 @@ fn another_store_under_the_same_data_directory_is_refused() {
 }
 
 #[test]
-fn a_document_of_the_directory_is_a_new_version_where_it_has_changed() {
+fn changed_document_in_workflows_directory_creates_new_version() {
     let directory = directory_with(&json!({}));
     let workflows = directory.path().join("workflows");
     fs::create_dir(&workflows).unwrap();
     let mut document = webhook_to_file();
     write(&workflows, "a.json", &document);
-    let mut platform = Platform::start(directory.path(), &[]);
+    let mut platform = TestPlatform::start(directory.path(), &[]);
     assert_eq!(post(platform.node.address, "in", b"one"), 200);
-    let versions = |platform: &Platform| {
+    let versions = |platform: &TestPlatform| {
         let found = platform.call("GET", "/api/workflows/orders/versions", &Value::Null);
         found.json()["data"].as_array().unwrap().len()
     };
@@ -378,28 +390,28 @@ fn a_document_of_the_directory_is_a_new_version_where_it_has_changed() {
     assert_eq!(versions(&platform), 2);
     assert_eq!(post(platform.node.address, "in", b"two"), 200);
     platform.node.stop();
-    // A node that is killed may write twice.
+    // A killed node may deliver duplicates.
     let mut written = lines(&directory.path().join("out.ndjson"));
     written.dedup();
     assert_eq!(written, ["one", "two"]);
 }
 
 #[test]
-fn a_relative_sqlite_path_counts_from_the_data_directory_and_an_old_file_is_found() {
+fn relative_sqlite_path_resolves_against_data_directory_with_legacy_fallback() {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();
     let store = ["--db-type=sqlite", "--db-conn=meta.db"];
-    Platform::start(directory, &store).node.stop();
+    TestPlatform::start(directory, &store).node.stop();
     assert!(directory.join("data/meta.db").is_file() && !directory.join("meta.db").exists());
-    // As earlier versions made it: below the working directory.
-    for ending in ["", "-wal", "-shm"] {
-        let name = format!("meta.db{ending}");
+    // Move the files to where earlier versions created them: the working directory.
+    for suffix in ["", "-wal", "-shm"] {
+        let name = format!("meta.db{suffix}");
         if directory.join("data").join(&name).exists() {
             fs::rename(directory.join("data").join(&name), directory.join(&name)).unwrap();
         }
     }
-    let node = Platform::node(directory, &store);
-    let errors = node.errors();
+    let node = TestPlatform::start_node(directory, &store);
+    let errors = node.stderr();
     assert!(
         errors.contains(directory.join("meta.db").to_str().unwrap()),
         "{errors}"
@@ -409,12 +421,12 @@ fn a_relative_sqlite_path_counts_from_the_data_directory_and_an_old_file_is_foun
 }
 
 #[test]
-fn a_node_remembers_which_store_it_has_worked_with() {
+fn node_reuses_previous_store_without_flags() {
     let directory = tempfile::tempdir().unwrap();
-    let first = Platform::start(directory.path(), &["--db-type=sqlite", "--db-conn=meta.db"]);
+    let first = TestPlatform::start(directory.path(), &["--db-type=sqlite", "--db-conn=meta.db"]);
     first.run(&webhook_to_file());
     first.node.stop();
-    let node = Platform::node(directory.path(), &[]);
+    let node = TestPlatform::start_node(directory.path(), &[]);
     wait_for("it has its workflow", || {
         (post(node.address, "in", b"again") == 200).then_some(())
     });

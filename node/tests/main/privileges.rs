@@ -1,4 +1,5 @@
-//! The threat model of `docs/security.md`: no role gains a higher role's rights, or the node's keys, through a workflow (I10).
+//! Tests the threat model in `docs/security.md`: no role can use a workflow to gain a higher role's
+//! permissions or the node's keys (I10).
 
 mod dependents;
 mod endpoints;
@@ -13,14 +14,14 @@ use tempfile::TempDir;
 
 use crate::{
     documents::webhook_to_file,
-    http::{Answer, Client},
-    platform::{PASSWORD, Platform, call, token},
+    http::{TestHttpClient, TestHttpResponse},
+    platform::{PASSWORD, TestPlatform, call, create_token},
     process::text,
 };
 
 /// A new installation with an administrator and an Editor.
 struct Installation {
-    platform: Platform,
+    platform: TestPlatform,
     editor: String,
     directory: TempDir,
 }
@@ -28,11 +29,11 @@ struct Installation {
 impl Installation {
     fn start(arguments: &[&str]) -> Self {
         let directory = tempfile::tempdir().unwrap();
-        let platform = Platform::start(directory.path(), arguments);
+        let platform = TestPlatform::start(directory.path(), arguments);
         let user = json!({"username": "eve", "password": PASSWORD, "role": "Editor"});
         assert_eq!(platform.call("POST", "/api/users", &user).status, 201);
         Self {
-            editor: token(platform.node.address, "eve", "Editor"),
+            editor: create_token(platform.node.address, "eve", "Editor"),
             platform,
             directory,
         }
@@ -42,7 +43,7 @@ impl Installation {
         &self.platform.token
     }
 
-    fn post(&self, token: &str, path: &str, body: &Value) -> Answer {
+    fn post(&self, token: &str, path: &str, body: &Value) -> TestHttpResponse {
         call(self.platform.node.address, token, "POST", path, body)
     }
 
@@ -51,18 +52,24 @@ impl Installation {
     }
 
     /// Replaces the current version of an object.
-    fn put(&self, token: &str, path: &str, body: &Value) -> Answer {
-        self.change(token, "PUT", path, body)
+    fn put(&self, token: &str, path: &str, body: &Value) -> TestHttpResponse {
+        self.request_with_etag(token, "PUT", path, body)
     }
 
-    fn change(&self, token: &str, method: &str, path: &str, body: &Value) -> Answer {
+    fn request_with_etag(
+        &self,
+        token: &str,
+        method: &str,
+        path: &str,
+        body: &Value,
+    ) -> TestHttpResponse {
         let etag = self.get(path)["etag"].as_str().unwrap().to_owned();
         let headers = format!(
             "authorization: Bearer {token}\r\ncontent-type: application/json\r\nif-match: {etag}\r\n"
         );
-        let mut client = Client::connect(self.platform.node.address).unwrap();
-        let answer = client.request(method, path, &headers, body.to_string().as_bytes());
-        answer.unwrap()
+        let mut client = TestHttpClient::connect(self.platform.node.address).unwrap();
+        let response = client.request(method, path, &headers, body.to_string().as_bytes());
+        response.unwrap()
     }
 
     /// Returns every connector as its direction, an example document and its schema.
@@ -93,35 +100,35 @@ fn bundle(id: &str, path: &str) -> Value {
 }
 
 #[track_caller]
-fn assert_refused(answer: &Answer, reason: &str, what: &dyn std::fmt::Display) {
-    let body = text(&answer.body);
-    let is_refusal = answer.status == 422 || answer.json()["valid"] == false;
-    assert!(is_refusal && body.contains(reason), "{what}: {body}");
+fn assert_rejected(response: &TestHttpResponse, reason: &str, context: &dyn std::fmt::Display) {
+    let body = text(&response.body);
+    let is_rejection = response.status == 422 || response.json()["valid"] == false;
+    assert!(is_rejection && body.contains(reason), "{context}: {body}");
 }
 
-/// Sets a nested key, creating the objects on the way.
-fn set(mut value: &mut Value, pointer: &str, to: Value) {
+/// Sets a nested key, creating intermediate objects as needed.
+fn set_pointer(mut value: &mut Value, pointer: &str, to: Value) {
     for name in pointer.split('/').skip(1) {
         value = &mut value[name];
     }
     *value = to;
 }
 
-/// Returns pointers to the keys of a schema that `wanted` selects by name and schema.
-fn keys_of(schema: &Value, wanted: &dyn Fn(&str, &Value) -> bool) -> Vec<String> {
+/// Returns JSON pointers to the schema's keys whose name and subschema satisfy the predicate.
+fn find_keys(schema: &Value, predicate: &dyn Fn(&str, &Value) -> bool) -> Vec<String> {
     let mut found = Vec::new();
     for key in ["anyOf", "oneOf"] {
         let branches = schema[key].as_array().into_iter().flatten();
-        found.extend(branches.flat_map(|branch| keys_of(branch, wanted)));
+        found.extend(branches.flat_map(|branch| find_keys(branch, predicate)));
     }
     for (name, property) in schema["properties"].as_object().into_iter().flatten() {
-        if wanted(name, property) {
+        if predicate(name, property) {
             found.push(format!("/{name}"));
         }
-        if wanted(name, &property["additionalProperties"]) && property["type"] == "object" {
+        if predicate(name, &property["additionalProperties"]) && property["type"] == "object" {
             found.push(format!("/{name}/x-any"));
         }
-        let nested = keys_of(property, wanted).into_iter();
+        let nested = find_keys(property, predicate).into_iter();
         found.extend(nested.map(|pointer| format!("/{name}{pointer}")));
     }
     found
@@ -132,7 +139,7 @@ fn is_secret(_: &str, schema: &Value) -> bool {
     schema["writeOnly"] == true || branches.any(|branch| branch["writeOnly"] == true)
 }
 
-fn entries(directory: &Path) -> Vec<String> {
+fn file_names(directory: &Path) -> Vec<String> {
     let entries = fs::read_dir(directory).unwrap();
     entries
         .map(|entry| entry.unwrap().file_name().into_string().unwrap())

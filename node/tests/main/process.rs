@@ -11,34 +11,38 @@ use std::{
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
-/// How long anything may take before a test gives up; nothing is measured against it.
-const PATIENCE: Duration = Duration::from_mins(2);
+/// Timeout for any wait in a test. No test uses it as a performance bound.
+const WAIT_TIMEOUT: Duration = Duration::from_mins(2);
 
-/// Waits until `probe` returns something.
-pub(crate) fn wait_for<T>(what: &str, mut probe: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + PATIENCE;
+/// Polls `probe` until it returns `Some`.
+pub(crate) fn wait_for<T>(description: &str, mut probe: impl FnMut() -> Option<T>) -> T {
+    let deadline = Instant::now() + WAIT_TIMEOUT;
     loop {
-        if let Some(found) = probe() {
-            return found;
+        if let Some(value) = probe() {
+            return value;
         }
-        assert!(Instant::now() < deadline, "gave up waiting for {what}");
+        assert!(
+            Instant::now() < deadline,
+            "gave up waiting for {description}"
+        );
         std::thread::sleep(Duration::from_millis(10));
     }
 }
 
-/// The built binary.
-pub(crate) const PROGRAM: &str = env!("CARGO_BIN_EXE_hermod");
+/// Path of the built binary.
+pub(crate) const HERMOD_BINARY: &str = env!("CARGO_BIN_EXE_hermod");
 
-/// A command in a directory of its own, with nothing of ours in the environment.
+/// Returns a `hermod` command that runs in `directory`, with all `HERMOD_` variables removed from
+/// its environment.
 pub(crate) fn hermod(directory: &Path) -> Command {
-    program(Path::new(PROGRAM), directory)
+    command_for(Path::new(HERMOD_BINARY), directory)
 }
 
-/// The same with another version's binary.
-pub(crate) fn program(program: &Path, directory: &Path) -> Command {
-    let mut command = Command::new(program);
+/// Like `hermod`, but for the given binary, such as another version's.
+pub(crate) fn command_for(binary: &Path, directory: &Path) -> Command {
+    let mut command = Command::new(binary);
     command.current_dir(directory).stdin(Stdio::null());
-    // Whoever runs the tests may be logged in to somewhere.
+    // Ignore any saved login of the user who runs the tests.
     command.env("XDG_CONFIG_HOME", directory.join("config"));
     for (name, _) in std::env::vars_os() {
         if name.to_string_lossy().starts_with("HERMOD_") {
@@ -48,12 +52,12 @@ pub(crate) fn program(program: &Path, directory: &Path) -> Command {
     command
 }
 
-/// Runs a command to its end.
+/// Runs a command to completion.
 pub(crate) fn run(directory: &Path, arguments: &[&str]) -> Output {
     hermod(directory).args(arguments).output().unwrap()
 }
 
-/// Runs a command that must succeed, and reads its output as JSON.
+/// Runs a command, asserts that it succeeds, and parses its output as JSON.
 pub(crate) fn run_json(directory: &Path, arguments: &[&str]) -> Value {
     let output = run(directory, arguments);
     assert!(
@@ -68,62 +72,67 @@ pub(crate) fn text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
-/// A node that runs in the background, and is killed when the test ends.
-pub(crate) struct Node {
+/// A node process that runs in the background and is killed on drop.
+pub(crate) struct NodeProcess {
     child: Child,
-    errors: PathBuf,
+    stderr_path: PathBuf,
     pub(crate) address: SocketAddr,
 }
 
-impl Node {
-    /// Runs one document of `directory` and waits until it is ready.
+impl NodeProcess {
+    /// Starts `hermod run` on a document in `directory` and waits until the node is ready.
     pub(crate) fn run(directory: &Path, document: &str) -> Self {
         Self::start(directory, &["run", document])
     }
 
-    /// Starts with these arguments and waits until it is ready.
+    /// Starts a node with the given arguments and waits until it is ready.
     pub(crate) fn start(directory: &Path, arguments: &[&str]) -> Self {
-        Self::started(hermod(directory), directory, arguments)
+        Self::start_with_command(hermod(directory), directory, arguments)
     }
 
-    /// Starts a command as a node.
-    pub(crate) fn started(mut command: Command, directory: &Path, arguments: &[&str]) -> Self {
+    /// Starts a node from a prepared command and waits until it is ready.
+    pub(crate) fn start_with_command(
+        mut command: Command,
+        directory: &Path,
+        arguments: &[&str],
+    ) -> Self {
         command
             .args(arguments)
             .args(["--port", "0", "--log-format", "json"]);
-        // Each start has a file of its own, so that what an earlier one said is not taken for its word.
-        let errors = (0..10_000)
+        // Each start logs to its own file, so that output from an earlier process is not mistaken
+        // for this one's.
+        let stderr_path = (0..10_000)
             .map(|n| directory.join(format!("stderr-{n}")))
             .find(|p| !p.exists())
             .unwrap();
         command
             .stdout(Stdio::null())
-            .stderr(File::create(&errors).unwrap());
+            .stderr(File::create(&stderr_path).unwrap());
         let mut child = command.spawn().unwrap();
         let address = wait_for("a node that is ready", || {
             if let Some(status) = child.try_wait().unwrap() {
                 panic!(
                     "node ended with {status}: {}",
-                    fs::read_to_string(&errors).unwrap()
+                    fs::read_to_string(&stderr_path).unwrap()
                 );
             }
-            let ready = logged(&errors, "ready")?;
+            let ready = find_log_line(&stderr_path, "ready")?;
             Some(ready["address"].as_str().unwrap().parse().unwrap())
         });
         Self {
             child,
-            errors,
+            stderr_path,
             address,
         }
     }
 
-    /// Waits until the log has a line with this message, and returns it.
+    /// Waits for a log line with the given message and returns it.
     pub(crate) fn wait_for_log(&self, message: &str) -> Value {
-        wait_for(message, || logged(&self.errors, message))
+        wait_for(message, || find_log_line(&self.stderr_path, message))
     }
 
-    pub(crate) fn errors(&self) -> String {
-        fs::read_to_string(&self.errors).unwrap()
+    pub(crate) fn stderr(&self) -> String {
+        fs::read_to_string(&self.stderr_path).unwrap()
     }
 
     pub(crate) fn id(&self) -> u32 {
@@ -148,25 +157,25 @@ impl Node {
         wait_for("a node to end", || self.child.try_wait().unwrap())
     }
 
-    /// Asks it to end, and checks that it does so in order.
+    /// Sends SIGTERM and asserts that the node exits cleanly.
     pub(crate) fn stop(mut self) {
         self.terminate();
         let status = self.wait();
-        assert_eq!(status.code(), Some(0), "{}", self.errors());
+        assert_eq!(status.code(), Some(0), "{}", self.stderr());
     }
 }
 
-impl Drop for Node {
+impl Drop for NodeProcess {
     fn drop(&mut self) {
-        // It may have ended already.
-        if self.child.try_wait().is_ok_and(|ended| ended.is_none()) {
+        // The process may have exited already.
+        if self.child.try_wait().is_ok_and(|status| status.is_none()) {
             drop(self.child.kill());
             drop(self.child.wait());
         }
     }
 }
 
-fn logged(file: &Path, message: &str) -> Option<Value> {
+fn find_log_line(file: &Path, message: &str) -> Option<Value> {
     let log = fs::read_to_string(file).unwrap();
     let lines = log
         .lines()

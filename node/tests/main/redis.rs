@@ -1,17 +1,17 @@
-//! What the configuration says of the sink `redis`.
+//! Node configuration settings that apply to the `redis` sink.
 
-use hermod_testkit::Redis;
+use hermod_testkit::RedisTestServer;
 use serde_json::json;
 
 use crate::{
     documents::directory_with,
-    http::Client,
-    process::{Node, hermod},
+    http::TestHttpClient,
+    process::{NodeProcess, hermod},
 };
 
 #[test]
-fn a_posted_message_stands_once_in_its_stream_under_the_configured_namespace() {
-    let server = Redis::start();
+fn duplicate_message_is_written_once_using_configured_namespace() {
+    let server = RedisTestServer::start();
     let directory = directory_with(&json!({
         "workflow": {
             "id": "orders",
@@ -29,14 +29,14 @@ fn a_posted_message_stands_once_in_its_stream_under_the_configured_namespace() {
     command
         .env("HERMOD_IDEMPOTENCY_NAMESPACE", "shop")
         .env("HERMOD_IDEMPOTENCY_TTL", "1h");
-    let node = Node::started(command, directory.path(), &["run", "w.json"]);
-    let mut client = Client::connect(node.address).unwrap();
+    let node = NodeProcess::start_with_command(command, directory.path(), &["run", "w.json"]);
+    let mut client = TestHttpClient::connect(node.address).unwrap();
     for _ in 0..2 {
-        let answer = client.post("in", "Idempotency-Key: k-1\r\n", b"{}");
-        assert_eq!(answer.unwrap().status, 200);
+        let response = client.post("in", "Idempotency-Key: k-1\r\n", b"{}");
+        assert_eq!(response.unwrap().status, 200);
     }
-    let answer = client.post("in", "Idempotency-Key: k-2\r\n", b"{}");
-    assert_eq!(answer.unwrap().status, 200);
+    let response = client.post("in", "Idempotency-Key: k-2\r\n", b"{}");
+    assert_eq!(response.unwrap().status, 200);
     node.stop();
     assert_eq!(server.cli(&["XLEN", "orders"]), "2");
     let names = server.cli(&["KEYS", "shop:{orders}:orders/stream:*"]);

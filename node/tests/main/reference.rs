@@ -1,19 +1,20 @@
-//! The parts of the book that repeat what the binary says of itself are what it says.
+//! Checks that the generated parts of the book match the binary's output.
 //!
-//! `UPDATE_DOCS=1 cargo test --test main -- reference` writes the connectors' pages anew; what stands below the mark
-//! on each page is by hand and is kept.
+//! `UPDATE_DOCS=1 cargo test --test main -- reference` regenerates the connector pages. Text below
+//! the marker on each page is handwritten and preserved.
 
 use std::{fs, path::PathBuf};
 
 use serde_json::Value;
 
 use crate::{
-    checkout::{files_below, root},
+    checkout::{find_files, root},
     process::{run, text},
 };
 
-/// Ends the part of a page that is written by the binary.
-const MARK: &str = "<!-- Up to here the page is written by `hermod connectors --markdown`. -->";
+/// Marks the end of the generated part of a page.
+const GENERATED_END_MARKER: &str =
+    "<!-- Up to here the page is written by `hermod connectors --markdown`. -->";
 
 fn hermod(arguments: &[&str]) -> String {
     let output = run(&std::env::temp_dir(), arguments);
@@ -22,8 +23,8 @@ fn hermod(arguments: &[&str]) -> String {
     text(&output.stdout)
 }
 
-/// Returns the page and the text of every connector.
-fn connectors() -> Vec<(PathBuf, String)> {
+/// Returns the page path and generated text for every connector.
+fn connector_pages() -> Vec<(PathBuf, String)> {
     let markdown = hermod(&["connectors", "--markdown"]);
     let sections = format!("\n{markdown}");
     let sections = sections.split("\n## ").skip(1);
@@ -36,20 +37,23 @@ fn connectors() -> Vec<(PathBuf, String)> {
             let (first, others) = side.split_at(1);
             let title = format!("# {}{others}", first.to_uppercase());
             let text = section.strip_prefix(side).unwrap();
-            (root().join(page), format!("{title}{text}\n\n{MARK}\n"))
+            (
+                root().join(page),
+                format!("{title}{text}\n\n{GENERATED_END_MARKER}\n"),
+            )
         })
         .collect()
 }
 
 #[test]
-fn the_page_of_every_connector_is_what_the_binary_prints() {
-    let connectors = connectors();
+fn connector_pages_match_binary_output() {
+    let connectors = connector_pages();
     assert!(connectors.len() >= 7, "the binary lists its connectors");
     let update = std::env::var_os("UPDATE_DOCS").is_some();
     let mut findings = Vec::new();
     for (page, text) in &connectors {
-        let present = fs::read_to_string(page).unwrap_or_default();
-        if present.starts_with(text.as_str()) {
+        let current = fs::read_to_string(page).unwrap_or_default();
+        if current.starts_with(text.as_str()) {
             continue;
         }
         findings.push(format!(
@@ -57,8 +61,8 @@ fn the_page_of_every_connector_is_what_the_binary_prints() {
             page.display()
         ));
         if update {
-            let notes = present
-                .split_once(MARK)
+            let notes = current
+                .split_once(GENERATED_END_MARKER)
                 .map_or("", |(_, notes)| notes.trim_start_matches('\n'));
             let gap = if notes.is_empty() { "" } else { "\n" };
             fs::write(page, format!("{text}{gap}{notes}")).unwrap();
@@ -67,12 +71,12 @@ fn the_page_of_every_connector_is_what_the_binary_prints() {
     if !update {
         assert!(findings.is_empty(), "{}", findings.join("\n"));
     }
-    for page in files_below(&root().join("docs/connectors"), "md") {
+    for page in find_files(&root().join("docs/connectors"), "md") {
         let name = page.file_stem().unwrap().to_string_lossy();
-        let of_a_connector = name.starts_with("source-") || name.starts_with("sink-");
+        let is_connector_page = name.starts_with("source-") || name.starts_with("sink-");
         let known = connectors.iter().any(|(known, _)| *known == page);
         assert!(
-            known || !of_a_connector,
+            known || !is_connector_page,
             "{} is of no connector",
             page.display()
         );
@@ -80,7 +84,7 @@ fn the_page_of_every_connector_is_what_the_binary_prints() {
 }
 
 #[test]
-fn the_table_of_configuration_is_what_the_binary_says() {
+fn configuration_table_matches_binary_output() {
     let keys: Value = serde_json::from_str(&hermod(&["config", "--output", "json"])).unwrap();
     let page = fs::read_to_string(root().join("docs/configuration.md")).unwrap();
     let mut findings = Vec::new();

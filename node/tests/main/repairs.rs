@@ -1,18 +1,18 @@
-//! Every repair that is printed works as it is printed, and keeps all that is whole.
+//! Every suggested repair command works as printed and preserves all intact data.
 
 use std::{fs, path::Path, process::Command};
 
 use serde_json::{Value, json};
 
 use crate::{
-    documents::{directory_with, hold, lines, webhook_to_file},
+    documents::{directory_with, lines, lock_sink_file, webhook_to_file},
     http::post,
-    platform::{Platform, call},
-    process::{Node, hermod, run, text},
+    platform::{TestPlatform, call},
+    process::{NodeProcess, hermod, run, text},
 };
 
-/// Does what a person does with a printed line: pastes it into a shell. Returns what that prints.
-fn paste(directory: &Path, line: &str) -> String {
+/// Runs a printed line in a shell, as a user would, and returns its stdout.
+fn run_in_shell(directory: &Path, line: &str) -> String {
     let binary = Path::new(env!("CARGO_BIN_EXE_hermod"));
     let path = format!(
         "{}:{}",
@@ -26,70 +26,77 @@ fn paste(directory: &Path, line: &str) -> String {
             None => shell.env_remove(name),
         };
     }
-    let done = shell
+    let output = shell
         .args(["-c", line])
         .current_dir(directory)
         .env("PATH", path)
         .output()
         .unwrap();
-    assert!(done.status.success(), "{line}: {}", text(&done.stderr));
-    text(&done.stdout)
+    assert!(output.status.success(), "{line}: {}", text(&output.stderr));
+    text(&output.stdout)
 }
 
-/// Flips a bit of the first place in a log's segments that holds a text.
-fn damage(log: &Path, wanted: &str) {
+/// Flips one bit in the first occurrence of a string in a log's segments.
+fn corrupt_log(log: &Path, needle: &str) {
     for file in fs::read_dir(log).unwrap() {
         let path = file.unwrap().path();
         let mut bytes = fs::read(&path).unwrap();
-        let mut windows = bytes.windows(wanted.len());
-        if let Some(at) = windows.position(|part| part == wanted.as_bytes()) {
-            bytes[at] ^= 1;
+        let mut windows = bytes.windows(needle.len());
+        if let Some(offset) = windows.position(|part| part == needle.as_bytes()) {
+            bytes[offset] ^= 1;
             return fs::write(&path, bytes).unwrap();
         }
     }
-    panic!("{wanted} is in no segment");
+    panic!("{needle} is in no segment");
 }
 
 #[test]
-fn i6_the_line_that_a_repair_of_the_data_log_prints_puts_the_copy_to_use() {
+fn i6_command_printed_by_wal_repair_activates_repaired_log() {
     let root = directory_with(&webhook_to_file());
     let directory = root.path();
-    let place = ["--data-dir", "it's my data"];
-    let held = hold(&directory.join("out.ndjson"));
-    let start = [&["run", "w.json", "--drain-timeout", "100ms"][..], &place].concat();
-    let node = Node::start(directory, &start);
+    let data_dir_args = ["--data-dir", "it's my data"];
+    let lock = lock_sink_file(&directory.join("out.ndjson"));
+    let start = [
+        &["run", "w.json", "--drain-timeout", "100ms"][..],
+        &data_dir_args,
+    ]
+    .concat();
+    let node = NodeProcess::start(directory, &start);
     for number in 0..5 {
         let payload = format!("payload-{number}");
         assert_eq!(post(node.address, "in", payload.as_bytes()).status, 200);
     }
     node.stop();
-    drop(held);
+    drop(lock);
     let log = directory.join("it's my data/log");
-    damage(&log, "payload-2");
+    corrupt_log(&log, "payload-2");
 
-    let repair = [&["wal", "repair", "the copy"][..], &place].concat();
+    let repair = [&["wal", "repair", "the copy"][..], &data_dir_args].concat();
     let repaired = run(directory, &repair);
     assert!(repaired.status.success(), "{}", text(&repaired.stderr));
     let printed = text(&repaired.stdout);
     assert!(printed.contains("lost: "), "{printed}");
-    // From wherever it is pasted.
-    paste(&std::env::temp_dir(), printed.lines().last().unwrap());
+    // The command must work from any working directory.
+    run_in_shell(&std::env::temp_dir(), printed.lines().last().unwrap());
     assert!(
         log.with_extension("damaged").is_dir(),
         "the old log is kept"
     );
 
-    let node = Node::start(directory, &[&["run", "w.json"][..], &place].concat());
+    let node = NodeProcess::start(
+        directory,
+        &[&["run", "w.json"][..], &data_dir_args].concat(),
+    );
     node.stop();
     let expected = [0, 1, 3, 4].map(|number| format!("payload-{number}"));
     assert_eq!(lines(&directory.join("out.ndjson")), expected);
 }
 
 #[test]
-fn i6_a_damaged_store_says_how_it_is_made_whole_and_has_everything_else_then() {
+fn i6_damaged_store_prints_repair_steps_that_preserve_intact_data() {
     let root = tempfile::tempdir().unwrap();
     let directory = root.path();
-    let platform = Platform::start(directory, &[]);
+    let platform = TestPlatform::start(directory, &[]);
     let mut document = webhook_to_file();
     document["workflow"]["description"] = json!("an early version");
     platform.run(&document);
@@ -102,37 +109,37 @@ fn i6_a_damaged_store_says_how_it_is_made_whole_and_has_everything_else_then() {
     document["workflow"]["nodes"][0]["ref_id"] = json!("later-sources");
     document["workflow"]["nodes"][1]["ref_id"] = json!("later-sinks");
     platform.run(&document);
-    let Platform { node, token } = platform;
+    let TestPlatform { node, token } = platform;
     node.stop();
 
-    let looked_at = ["wal", "--store", "verify", "--output", "json"];
-    let whole = run(directory, &looked_at);
-    assert_eq!(whole.status.code(), Some(0));
-    let whole: Value = serde_json::from_slice(&whole.stdout).unwrap();
-    assert!(whole["records"].as_u64() > Some(0), "{whole}");
+    let verify_args = ["wal", "--store", "verify", "--output", "json"];
+    let healthy = run(directory, &verify_args);
+    assert_eq!(healthy.status.code(), Some(0));
+    let healthy: Value = serde_json::from_slice(&healthy.stdout).unwrap();
+    assert!(healthy["records"].as_u64() > Some(0), "{healthy}");
 
-    damage(&directory.join("data/store/log"), "an early version");
-    assert_eq!(run(directory, &looked_at).status.code(), Some(1));
+    corrupt_log(&directory.join("data/store/log"), "an early version");
+    assert_eq!(run(directory, &verify_args).status.code(), Some(1));
     let start = [
         "--mode=standalone",
         "--port=0",
         "--grpc-port=off",
         "--log-format=text",
     ];
-    let refused = run(directory, &start);
-    let errors = text(&refused.stderr);
+    let failed = run(directory, &start);
+    let errors = text(&failed.stderr);
     assert!(errors.contains("HMD-0019"), "{errors}");
-    let advice = errors
+    let hint = errors
         .lines()
         .find(|line| line.contains("to do: "))
         .unwrap();
-    let command = advice.split('`').nth(1).unwrap();
+    let command = hint.split('`').nth(1).unwrap();
 
-    let printed = paste(directory, command);
+    let printed = run_in_shell(directory, command);
     assert!(printed.contains("lost: "), "{printed}");
-    paste(directory, printed.lines().last().unwrap());
-    let node = Node::start(directory, &["--mode=standalone", "--grpc-port=off"]);
-    // The administrator, his token and the other workflow are there.
+    run_in_shell(directory, printed.lines().last().unwrap());
+    let node = NodeProcess::start(directory, &["--mode=standalone", "--grpc-port=off"]);
+    // The administrator, the API token and the other workflow survived.
     let later = call(
         node.address,
         &token,
@@ -150,7 +157,7 @@ fn i6_a_damaged_store_says_how_it_is_made_whole_and_has_everything_else_then() {
 }
 
 #[test]
-fn where_there_is_no_log_that_is_said_and_nothing_is_made() {
+fn wal_commands_fail_and_create_nothing_without_log() {
     let root = tempfile::tempdir().unwrap();
     let directory = root.path();
     fs::create_dir_all(directory.join("data/other")).unwrap();

@@ -1,33 +1,33 @@
-//! A data directory that is put back from a backup: what comes after that reaches every sink.
+//! After a data directory is restored from a backup, new messages still reach every sink.
 
 use std::{path::Path, process::Command};
 
-use hermod_sdk::testkit::server::Postgres;
+use hermod_sdk::testkit::server::PostgresTestServer;
 use serde_json::json;
 
 use crate::{
     documents::{webhook_to_file, write},
     http::post,
-    process::{Node, wait_for},
+    process::{NodeProcess, wait_for},
 };
 
-fn start(directory: &Path) -> Node {
+fn start(directory: &Path) -> NodeProcess {
     let arguments = [
         "--mode=standalone",
         "--workflows",
         "workflows",
         "--grpc-port=off",
     ];
-    Node::start(directory, &arguments)
+    NodeProcess::start(directory, &arguments)
 }
 
-fn send(node: &Node, numbers: std::ops::Range<u32>) {
+fn send(node: &NodeProcess, numbers: std::ops::Range<u32>) {
     for number in numbers {
-        let answer = wait_for("the webhook", || {
-            let answer = post(node.address, "in", number.to_string().as_bytes());
-            (answer.status != 503).then_some(answer.status)
+        let response = wait_for("the webhook", || {
+            let response = post(node.address, "in", number.to_string().as_bytes());
+            (response.status != 503).then_some(response.status)
         });
-        assert_eq!(answer, 200, "{number}");
+        assert_eq!(response, 200, "{number}");
     }
 }
 
@@ -36,8 +36,8 @@ fn copy(from: &Path, to: &Path) {
     assert!(copied.unwrap().success());
 }
 
-/// Waits for so many rows, and returns them.
-fn rows(server: &Postgres, count: usize) -> Vec<u32> {
+/// Waits for `count` rows and returns them.
+fn wait_for_rows(server: &PostgresTestServer, count: usize) -> Vec<u32> {
     let read = || {
         let rows = server.psql("SELECT data FROM orders ORDER BY data::text::int");
         rows.lines()
@@ -51,10 +51,10 @@ fn rows(server: &Postgres, count: usize) -> Vec<u32> {
 }
 
 #[test]
-fn i3_what_comes_after_a_backup_was_put_back_is_written() {
+fn i3_messages_sent_after_restore_are_written() {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();
-    let mut server = Postgres::start();
+    let mut server = PostgresTestServer::start();
     server.psql("CREATE TABLE orders (id text PRIMARY KEY, data jsonb)");
     let mut bundle = webhook_to_file();
     let config = json!({"connection_string": server.url(), "table": "orders"});
@@ -65,23 +65,24 @@ fn i3_what_comes_after_a_backup_was_put_back_is_written() {
 
     let node = start(directory);
     send(&node, 0..2);
-    rows(&server, 2);
+    wait_for_rows(&server, 2);
     node.stop();
     copy(&data, &backup);
     let node = start(directory);
     send(&node, 2..8);
-    rows(&server, 8);
+    wait_for_rows(&server, 8);
     node.stop();
 
-    // The database holds numbers that the log gives again.
+    // The restored log reuses sequence numbers that the database has already committed.
     std::fs::remove_dir_all(&data).unwrap();
     copy(&backup, &data);
     let node = start(directory);
     send(&node, 8..11);
-    assert_eq!(rows(&server, 11), (0..11).collect::<Vec<_>>());
+    assert_eq!(wait_for_rows(&server, 11), (0..11).collect::<Vec<_>>());
     node.stop();
 
-    // So it does where the database is away until the log has given them all, and the node crashes meanwhile.
+    // The same holds if the database is down until the log has reused all of them and the node
+    // crashes in the meantime.
     std::fs::remove_dir_all(&data).unwrap();
     copy(&backup, &data);
     server.kill();
@@ -90,6 +91,6 @@ fn i3_what_comes_after_a_backup_was_put_back_is_written() {
     node.kill();
     server.restart();
     let node = start(directory);
-    assert_eq!(rows(&server, 21), (0..21).collect::<Vec<_>>());
+    assert_eq!(wait_for_rows(&server, 21), (0..21).collect::<Vec<_>>());
     node.stop();
 }

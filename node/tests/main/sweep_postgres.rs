@@ -1,6 +1,7 @@
-//! A capture of PostgreSQL while everything around it is killed and rows change: at the end the copy is what the source is.
+//! Fault-injection sweep for PostgreSQL CDC: the node, the server and their connections are killed
+//! while rows change, and the target must end up identical to the source.
 //!
-//! A seed is one run. `make sweep-postgres` tries many of them; without it a short one is tried.
+//! Each seed is one run. `make sweep-postgres` runs many seeds; the default is a single short run.
 
 use std::{
     collections::BTreeSet,
@@ -14,43 +15,43 @@ use std::{
     time::{Duration, Instant},
 };
 
-use hermod_testkit::{Databases as _, Postgres};
+use hermod_testkit::{DatabaseServer as _, PostgresTestServer};
 use serde_json::{Value, json};
 
 use crate::{
-    platform::Platform,
+    platform::TestPlatform,
     process::{text, wait_for},
 };
 
-/// How long the copy may take to catch up; nothing is measured against it.
-const PATIENCE: Duration = Duration::from_mins(4);
+/// Timeout for the target to catch up. It is not a performance bound.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_mins(4);
 
-/// Large values lie beside their rows, so that changes which leave them alone do not have them.
+/// Large values are stored out of line (TOAST), so change events omit them when they are unchanged.
 const TABLES: &str = "CREATE TABLE item (id int PRIMARY KEY, n int, large text); ALTER TABLE item ALTER large SET STORAGE EXTERNAL; \
     CREATE TABLE pair (a text, b int, v numeric(12,2), PRIMARY KEY (a, b)); \
     INSERT INTO item SELECT i, 0, repeat(i::text, CASE WHEN i % 5 = 0 THEN 800 ELSE 1 END) FROM generate_series(1, 12000) i; \
     INSERT INTO pair SELECT 'p' || i % 50, i, i / 7.0 FROM generate_series(1, 3000) i";
 
-/// Numbers that are the same for the same seed.
-struct Dice(u64);
+/// A deterministic pseudorandom number generator.
+struct XorShiftRng(u64);
 
-impl Dice {
+impl XorShiftRng {
     fn new(seed: u64) -> Self {
-        let mut dice = Self(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1);
-        dice.roll(2);
-        dice
+        let mut rng = Self(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1);
+        rng.next_below(2);
+        rng
     }
 
     /// Source: Marsaglia, "Xorshift RNGs", 2003.
-    fn roll(&mut self, sides: u64) -> u64 {
+    fn next_below(&mut self, bound: u64) -> u64 {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
         self.0 ^= self.0 << 17;
-        (self.0 >> 11) % sides
+        (self.0 >> 11) % bound
     }
 }
 
-/// Runs SQL as one transaction. What the server refuses, or does not answer, is an error.
+/// Runs SQL as a single transaction. Fails if the server rejects it or is unreachable.
 fn sql(url: &str, statements: &str) -> Result<String, String> {
     let output = Command::new("psql")
         .args(["-X", "-A", "-t", "-q", "-v", "ON_ERROR_STOP=1", "-c"])
@@ -65,10 +66,10 @@ fn sql(url: &str, statements: &str) -> Result<String, String> {
     }
 }
 
-/// One transaction of a writer.
-fn change(dice: &mut Dice) -> String {
-    let (id, other) = (dice.roll(12_000), dice.roll(15_000));
-    match dice.roll(12) {
+/// Returns the SQL of one random writer transaction.
+fn random_transaction(rng: &mut XorShiftRng) -> String {
+    let (id, other) = (rng.next_below(12_000), rng.next_below(15_000));
+    match rng.next_below(12) {
         0 | 1 => format!(
             "INSERT INTO item SELECT i, 0, repeat(i::text, 800) FROM generate_series({other}, {other} + 40) i ON CONFLICT DO NOTHING"
         ),
@@ -94,26 +95,27 @@ fn change(dice: &mut Dice) -> String {
     }
 }
 
-/// Sessions that change rows until they are dropped, also while the server is away.
-struct Writers {
-    stops: Arc<AtomicBool>,
+/// Sessions that modify rows until dropped, and keep trying while the server is down.
+struct BackgroundWriters {
+    stop: Arc<AtomicBool>,
     changes: Arc<AtomicU64>,
     threads: Vec<JoinHandle<()>>,
 }
 
-impl Writers {
-    fn start(url: &str, dice: &mut Dice) -> Self {
-        let (stops, changes) = (
+impl BackgroundWriters {
+    fn start(url: &str, rng: &mut XorShiftRng) -> Self {
+        let (stop, changes) = (
             Arc::new(AtomicBool::new(false)),
             Arc::new(AtomicU64::new(0)),
         );
         let threads = (0..2).map(|_| {
-            let (stops, changes, url) = (stops.clone(), changes.clone(), url.to_owned());
-            let mut dice = Dice::new(dice.roll(u64::MAX));
+            let (stop, changes, url) = (stop.clone(), changes.clone(), url.to_owned());
+            let mut rng = XorShiftRng::new(rng.next_below(u64::MAX));
             thread::spawn(move || {
-                while !stops.load(Ordering::Relaxed) {
-                    // Two of them may want the same rows, and then one is refused.
-                    if sql(&url, &change(&mut dice)).is_ok() {
+                while !stop.load(Ordering::Relaxed) {
+                    // Two writers can conflict on the same rows, in which case one transaction
+                    // fails.
+                    if sql(&url, &random_transaction(&mut rng)).is_ok() {
                         changes.fetch_add(1, Ordering::Relaxed);
                     }
                 }
@@ -121,43 +123,44 @@ impl Writers {
         });
         let threads = threads.collect();
         Self {
-            stops,
+            stop,
             changes,
             threads,
         }
     }
 
-    fn wait_for(&self, more: u64) {
-        let wanted = self.changes.load(Ordering::Relaxed) + more;
+    fn wait_for(&self, additional: u64) {
+        let expected = self.changes.load(Ordering::Relaxed) + additional;
         wait_for("changes", || {
-            (self.changes.load(Ordering::Relaxed) >= wanted).then_some(())
+            (self.changes.load(Ordering::Relaxed) >= expected).then_some(())
         });
     }
 }
 
-impl Drop for Writers {
+impl Drop for BackgroundWriters {
     fn drop(&mut self) {
-        self.stops.store(true, Ordering::Relaxed);
+        self.stop.store(true, Ordering::Relaxed);
         for thread in self.threads.drain(..) {
             thread.join().ok();
         }
     }
 }
 
-/// What is done in one round.
-fn harm(
+/// Injects one random fault or disruptive operation.
+fn inject_fault(
     number: u64,
-    dice: &mut Dice,
-    server: &mut Postgres,
-    platform: &mut Platform,
+    rng: &mut XorShiftRng,
+    server: &mut PostgresTestServer,
+    platform: &mut TestPlatform,
     (directory, url): (&Path, &str),
 ) {
-    let ends = "SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity WHERE application_name LIKE 'hermod%'";
-    // Where a statement or a request fails, something else is away at that time.
-    match dice.roll(12) {
+    let terminate_backends = "SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity WHERE application_name LIKE 'hermod%'";
+    // Ignore failed statements and requests: they only mean that another component is down at the
+    // time.
+    match rng.next_below(12) {
         0..=3 => platform.restart(directory),
         4 | 5 => server.restart(),
-        6 | 7 => drop(sql(url, ends)),
+        6 | 7 => drop(sql(url, terminate_backends)),
         8 => {
             platform.call(
                 "POST",
@@ -178,7 +181,7 @@ fn harm(
                 "CLUSTER pair USING pair_pkey",
                 "TRUNCATE pair",
             ];
-            sql(url, rewrite[dice.roll(3) as usize]).ok();
+            sql(url, rewrite[rng.next_below(3) as usize]).ok();
         }
         _ => {
             platform.call("POST", "/api/workflows/shop/stop", &json!({}));
@@ -188,13 +191,13 @@ fn harm(
     }
 }
 
-/// Returns the rows of a table in a database, with the columns that the source has.
+/// Returns the given columns of every row in a table.
 fn rows(url: &str, table: &str, columns: &str) -> Result<BTreeSet<String>, String> {
     let rows = sql(url, &format!("SELECT {columns} FROM {table}"))?;
     Ok(rows.lines().map(str::to_owned).collect())
 }
 
-/// Says how the copy differs from the source; nothing if it does not.
+/// Describes how the target differs from the source, or returns `None` if they match.
 fn difference(source: &str, target: &str) -> Option<String> {
     for table in ["item", "pair"] {
         let columns = format!(
@@ -208,21 +211,21 @@ fn difference(source: &str, target: &str) -> Option<String> {
                 rows(target, table, &columns)?,
             ))
         });
-        let (wanted, found) = match both {
+        let (expected, actual) = match both {
             Ok(both) => both,
             Err(error) => return Some(error),
         };
-        if wanted != found {
-            let some = |from: &BTreeSet<String>, other| {
+        if expected != actual {
+            let sample_difference = |from: &BTreeSet<String>, other| {
                 let lines: Vec<_> = from.difference(other).take(5).cloned().collect();
                 lines.join("\n  ")
             };
             return Some(format!(
                 "{table}: {} rows in place of {}\n missing:\n  {}\n too many:\n  {}",
-                found.len(),
-                wanted.len(),
-                some(&wanted, &found),
-                some(&found, &wanted)
+                actual.len(),
+                expected.len(),
+                sample_difference(&expected, &actual),
+                sample_difference(&actual, &expected)
             ));
         }
     }
@@ -247,43 +250,43 @@ fn bundle(source: &str, target: &str) -> Value {
     })
 }
 
-fn sweep(server: &mut Postgres, seed: u64, rounds: u64) {
-    let mut dice = Dice::new(seed);
-    let (here, there) = (format!("source_{seed}"), format!("target_{seed}"));
-    let [source, target] = [&here, &there].map(|name| {
+fn sweep(server: &mut PostgresTestServer, seed: u64, rounds: u64) {
+    let mut rng = XorShiftRng::new(seed);
+    let (source_db, target_db) = (format!("source_{seed}"), format!("target_{seed}"));
+    let [source, target] = [&source_db, &target_db].map(|name| {
         server.create(name);
         server.address(name)
     });
     sql(&source, TABLES).unwrap();
-    let canary = server.canary(&here, "public");
+    let canary = server.canary(&source_db, "public");
     let directory = tempfile::tempdir().unwrap();
-    let mut platform = Platform::start(directory.path(), &[]);
+    let mut platform = TestPlatform::start(directory.path(), &[]);
     platform.run(&bundle(&source, &target));
     {
-        let writers = Writers::start(&source, &mut dice);
-        // In the middle of the first copy, once or twice.
-        for _ in 0..=dice.roll(2) {
-            let wanted = dice.roll(12_000);
+        let writers = BackgroundWriters::start(&source, &mut rng);
+        // Kill the node or the server once or twice during the initial snapshot.
+        for _ in 0..=rng.next_below(2) {
+            let expected = rng.next_below(12_000);
             wait_for("copied rows", || {
                 let count = sql(&target, "SELECT count(*) FROM item").ok()?;
-                (count.parse::<u64>().ok()? >= wanted).then_some(())
+                (count.parse::<u64>().ok()? >= expected).then_some(())
             });
-            match dice.roll(3) {
+            match rng.next_below(3) {
                 0 => server.restart(),
                 _ => platform.restart(directory.path()),
             }
         }
         for number in 0..rounds {
-            writers.wait_for(dice.roll(40));
-            let place = (directory.path(), &*source);
-            harm(number, &mut dice, server, &mut platform, place);
+            writers.wait_for(rng.next_below(40));
+            let context = (directory.path(), &*source);
+            inject_fault(number, &mut rng, server, &mut platform, context);
         }
     }
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + CATCH_UP_TIMEOUT;
     while let Some(difference) = difference(&source, &target) {
         if Instant::now() > deadline {
             let status = platform.call("GET", "/api/workflows/shop/status", &Value::Null);
-            let errors = platform.node.errors();
+            let errors = platform.node.stderr();
             let errors: Vec<_> = errors.lines().rev().take(20).collect();
             panic!(
                 "seed {seed}: the copy is not what the source is\n{difference}\n{}\n{}",
@@ -295,22 +298,22 @@ fn sweep(server: &mut Postgres, seed: u64, rounds: u64) {
     }
     drop(canary);
     platform.node.kill();
-    server.remove(&there);
-    server.remove(&here);
+    server.remove(&target_db);
+    server.remove(&source_db);
 }
 
 #[test]
-fn whatever_is_killed_the_copy_is_what_the_source_is() {
+fn target_converges_with_source_despite_faults() {
     let number = |name: &str| std::env::var(name).ok()?.parse::<u64>().ok();
     let runs = number("HERMOD_SWEEP_RUNS");
     let first = number("HERMOD_SWEEP_FIRST").unwrap_or(1);
-    let mut server = Postgres::start_with(&[("wal_level", "logical")]);
+    let mut server = PostgresTestServer::start_with(&[("wal_level", "logical")]);
     for seed in first..first + runs.unwrap_or(1) {
-        let begun = Instant::now();
+        let started = Instant::now();
         sweep(&mut server, seed, if runs.is_some() { 12 } else { 2 });
         eprintln!(
             "seed {seed}: the same after {} s",
-            begun.elapsed().as_secs()
+            started.elapsed().as_secs()
         );
     }
 }

@@ -1,51 +1,53 @@
-//! A node with a certificate, and the command line as its client.
+//! TLS on the node, with the CLI as the client.
 
 use std::{fs, path::Path, process::Command};
 
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 
-use crate::process::{Node, hermod, run, text};
+use crate::process::{NodeProcess, hermod, run, text};
 
 const PASSWORD: &str = "correct horse battery staple";
 
-type Authority = CertifiedIssuer<'static, KeyPair>;
+type CertificateAuthority = CertifiedIssuer<'static, KeyPair>;
 
-/// Makes an authority whose certificate is a file of this name.
-fn authority(directory: &Path, file: &str) -> Authority {
+/// Creates a certificate authority and writes its certificate to `file`.
+fn create_ca(directory: &Path, file: &str) -> CertificateAuthority {
     let mut params = CertificateParams::new(Vec::new()).unwrap();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    let made = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
-    fs::write(directory.join(file), made.pem()).unwrap();
-    made
+    let certificate = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
+    fs::write(directory.join(file), certificate.pem()).unwrap();
+    certificate
 }
 
 /// Writes a certificate for `localhost` and its key.
-fn issue(authority: &Authority, directory: &Path, name: &str) {
+fn issue_certificate(authority: &CertificateAuthority, directory: &Path, name: &str) {
     let key = KeyPair::generate().unwrap();
     let params = CertificateParams::new(vec!["localhost".to_owned()]).unwrap();
-    let made = params.signed_by(&key, authority).unwrap();
+    let certificate = params.signed_by(&key, authority).unwrap();
     fs::write(directory.join(format!("{name}.key")), key.serialize_pem()).unwrap();
-    fs::write(directory.join(format!("{name}.pem")), made.pem()).unwrap();
+    fs::write(directory.join(format!("{name}.pem")), certificate.pem()).unwrap();
 }
 
-fn start(directory: &Path, more: &[&str]) -> Node {
+fn start(directory: &Path, extra_args: &[&str]) -> NodeProcess {
     let all = [
         "--grpc-port=off",
         "--data-dir=data",
         "--tls-cert=node.pem",
         "--tls-key=node.key",
     ];
-    let is_told = more.iter().any(|argument| argument.starts_with("--mode"));
-    let role = if is_told {
+    let has_mode = extra_args
+        .iter()
+        .any(|argument| argument.starts_with("--mode"));
+    let role = if has_mode {
         &[][..]
     } else {
         &["--mode=standalone"]
     };
-    Node::start(directory, &[role, &all, more].concat())
+    NodeProcess::start(directory, &[role, &all, extra_args].concat())
 }
 
-/// A command that trusts an authority's file.
-fn trusting(directory: &Path, authority: &str, arguments: &[&str]) -> Command {
+/// Returns a command that trusts only the given CA file.
+fn command_with_ca(directory: &Path, authority: &str, arguments: &[&str]) -> Command {
     let mut command = hermod(directory);
     command
         .args(arguments)
@@ -54,19 +56,19 @@ fn trusting(directory: &Path, authority: &str, arguments: &[&str]) -> Command {
     command
 }
 
-/// Runs a command, and returns whether all went well and what it said.
-fn said(mut command: Command) -> (bool, String) {
+/// Runs a command and returns whether it succeeded, along with its combined output.
+fn run_and_capture(mut command: Command) -> (bool, String) {
     let output = command.output().unwrap();
     let all = text(&output.stdout) + &text(&output.stderr);
     (output.status.success(), all)
 }
 
 #[test]
-fn people_log_in_over_tls_and_a_renewed_certificate_needs_no_restart() {
+fn login_works_over_tls_and_certificate_renewal_needs_no_restart() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path();
-    let (first, second) = (authority(path, "first.ca"), authority(path, "second.ca"));
-    issue(&first, path, "node");
+    let (first, second) = (create_ca(path, "first.ca"), create_ca(path, "second.ca"));
+    issue_certificate(&first, path, "node");
     let node = start(path, &["--listen-socket=api.sock"]);
     fs::write(path.join("password"), PASSWORD).unwrap();
     let setup = ["setup", "--password-file=password", "--data-dir=data"];
@@ -74,86 +76,96 @@ fn people_log_in_over_tls_and_a_renewed_certificate_needs_no_restart() {
 
     let url = format!("https://localhost:{}", node.address.port());
     let login = |server: &str, authority: &str| {
-        let who = ["--user=admin", "--password-file=password"];
-        let arguments = [&["login", "--server", server], &who[..]].concat();
-        said(trusting(path, authority, &arguments))
+        let credentials = ["--user=admin", "--password-file=password"];
+        let arguments = [&["login", "--server", server], &credentials[..]].concat();
+        run_and_capture(command_with_ca(path, authority, &arguments))
     };
-    let (ok, told) = login(&url, "first.ca");
-    assert!(ok, "{told}");
-    let (ok, told) = said(trusting(path, "first.ca", &["worker", "list"]));
-    assert!(ok, "{told}");
-    let (ok, told) = login(&url.replace("https", "http"), "first.ca");
-    assert!(!ok && told.contains("HMD-0113"), "{told}");
+    let (ok, printed) = login(&url, "first.ca");
+    assert!(ok, "{printed}");
+    let (ok, printed) = run_and_capture(command_with_ca(path, "first.ca", &["worker", "list"]));
+    assert!(ok, "{printed}");
+    let (ok, printed) = login(&url.replace("https", "http"), "first.ca");
+    assert!(!ok && printed.contains("HMD-0113"), "{printed}");
     let socket = format!("unix:{}", path.join("api.sock").display());
-    let (ok, told) = login(&socket, "second.ca");
-    assert!(ok, "{told}");
+    let (ok, printed) = login(&socket, "second.ca");
+    assert!(ok, "{printed}");
 
-    issue(&second, path, "node");
+    issue_certificate(&second, path, "node");
     node.wait_for_log("changed TLS files are in use");
-    let (ok, told) = login(&url, "first.ca");
-    assert!(!ok && told.contains("certificate"), "{told}");
-    let (ok, told) = login(&url, "second.ca");
-    assert!(ok, "{told}");
+    let (ok, printed) = login(&url, "first.ca");
+    assert!(!ok && printed.contains("certificate"), "{printed}");
+    let (ok, printed) = login(&url, "second.ca");
+    assert!(ok, "{printed}");
 
-    // A key that is of another certificate.
-    issue(&second, path, "other");
+    // Install a key that belongs to a different certificate.
+    issue_certificate(&second, path, "other");
     fs::copy(path.join("other.key"), path.join("node.key")).unwrap();
     let line = node.wait_for_log(
         "changed TLS files cannot be used; those from before stay in use until they are mended",
     );
     let error = line["error"].as_str().unwrap();
     assert!(error.contains("do not belong together"), "{line}");
-    let (ok, told) = login(&url, "second.ca");
-    assert!(ok, "{told}");
+    let (ok, printed) = login(&url, "second.ca");
+    assert!(ok, "{printed}");
     node.stop();
 
-    // A node does not start with them.
+    // The node does not start with a mismatched certificate and key.
     let arguments = ["--tls-cert=node.pem", "--tls-key=node.key", "--port=0"];
     let output = run(path, &arguments);
-    let said = text(&output.stderr);
-    assert_eq!(output.status.code(), Some(2), "{said}");
-    assert!(said.contains("do not belong together"), "{said}");
+    let stderr = text(&output.stderr);
+    assert_eq!(output.status.code(), Some(2), "{stderr}");
+    assert!(stderr.contains("do not belong together"), "{stderr}");
 }
 
 #[test]
-fn the_command_line_shows_a_certificate_where_one_is_asked_for() {
+fn cli_presents_client_certificate_when_required() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path();
-    let ours = authority(path, "ours.ca");
-    issue(&ours, path, "node");
-    issue(&authority(path, "clients.ca"), path, "ann");
+    let server_ca = create_ca(path, "ours.ca");
+    issue_certificate(&server_ca, path, "node");
+    issue_certificate(&create_ca(path, "clients.ca"), path, "ann");
     let node = start(path, &["--tls-client-ca=clients.ca"]);
     let url = format!("https://localhost:{}", node.address.port());
-    let ask = |certificate: &str| {
-        let mut command = trusting(path, "ours.ca", &["worker", "list", "--server", &url]);
+    let list_workers = |certificate: &str| {
+        let mut command = command_with_ca(path, "ours.ca", &["worker", "list", "--server", &url]);
         command.env("HERMOD_TOKEN", "hmd_unknown");
         if !certificate.is_empty() {
             command
                 .env("HERMOD_CLIENT_CERT", format!("{certificate}.pem"))
                 .env("HERMOD_CLIENT_KEY", format!("{certificate}.key"));
         }
-        said(command).1
+        run_and_capture(command).1
     };
-    // Whoever is let in is asked for a token that is known.
-    assert!(ask("ann").contains("HMD-0133"), "{}", ask("ann"));
-    for stranger in ["", "node"] {
-        let text = ask(stranger);
-        assert!(text.contains("does not answer"), "{stranger}: {text}");
+    // A client that passes the TLS handshake still needs a valid token.
+    assert!(
+        list_workers("ann").contains("HMD-0133"),
+        "{}",
+        list_workers("ann")
+    );
+    for untrusted in ["", "node"] {
+        let text = list_workers(untrusted);
+        assert!(text.contains("does not answer"), "{untrusted}: {text}");
     }
-    assert!(ask("nobody").contains("nobody.pem"), "{}", ask("nobody"));
-    let mut half = trusting(path, "ours.ca", &["worker", "list", "--server", &url]);
-    half.env("HERMOD_TOKEN", "hmd_unknown")
+    assert!(
+        list_workers("nobody").contains("nobody.pem"),
+        "{}",
+        list_workers("nobody")
+    );
+    let mut cert_without_key =
+        command_with_ca(path, "ours.ca", &["worker", "list", "--server", &url]);
+    cert_without_key
+        .env("HERMOD_TOKEN", "hmd_unknown")
         .env("HERMOD_CLIENT_CERT", "ann.pem");
-    let (_, told) = said(half);
-    assert!(told.contains("not both named"), "{told}");
+    let (_, printed) = run_and_capture(cert_without_key);
+    assert!(printed.contains("not both named"), "{printed}");
     node.stop();
 }
 
 #[test]
-fn a_worker_reaches_the_platform_over_tls() {
+fn worker_connects_to_platform_over_tls() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path();
-    issue(&authority(path, "first.ca"), path, "node");
+    issue_certificate(&create_ca(path, "first.ca"), path, "node");
     let node = start(path, &["--mode=api"]);
     let url = format!("https://localhost:{}", node.address.port());
     let arguments = [
@@ -164,7 +176,8 @@ fn a_worker_reaches_the_platform_over_tls() {
         "--worker-port=0",
         "--grpc-port=off",
     ];
-    let worker = Node::started(trusting(path, "first.ca", &[]), path, &arguments);
+    let worker =
+        NodeProcess::start_with_command(command_with_ca(path, "first.ca", &[]), path, &arguments);
     node.wait_for_log("a worker is connected");
     drop(worker);
 }

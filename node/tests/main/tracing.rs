@@ -1,21 +1,21 @@
-//! The trace of a message, from the request that brought it to the service that it is sent to.
+//! Trace propagation from the incoming request to the service that receives the message.
 
-use hermod_testkit::Http;
+use hermod_testkit::MockHttpServer;
 use serde_json::json;
 
 use crate::{
     documents::directory_with,
-    http::Client,
-    process::{Node, wait_for},
+    http::TestHttpClient,
+    process::{NodeProcess, wait_for},
 };
 
-/// A trace, as bytes and as a header has it.
-const TRACE: (&[u8], &str) = (b"the trace of one", "746865207472616365206f66206f6e65");
+/// A trace ID, as raw bytes and in the hex form used in headers.
+const TRACE_ID: (&[u8], &str) = (b"the trace of one", "746865207472616365206f66206f6e65");
 
 #[test]
-fn a_trace_goes_through_and_is_told_to_the_collector() {
-    let (trace, written) = TRACE;
-    let (collector, service) = (Http::start(), Http::start());
+fn trace_is_propagated_and_exported_to_collector() {
+    let (trace, trace_hex) = TRACE_ID;
+    let (collector, service) = (MockHttpServer::start(), MockHttpServer::start());
     let directory = directory_with(&json!({
         "workflow": {
             "id": "orders",
@@ -32,17 +32,18 @@ fn a_trace_goes_through_and_is_told_to_the_collector() {
         &endpoint,
         "--otlp-headers=x-key=k",
     ];
-    let node = Node::start(directory.path(), &arguments);
-    let mut client = Client::connect(node.address).unwrap();
-    let sent = format!("traceparent: 00-{written}-00f067aa0ba902b7-01\r\ntracestate: a=b\r\n");
-    assert_eq!(client.post("in", &sent, b"{}").unwrap().status, 200);
-    let asked = wait_for("the service is asked", || service.seen().into_iter().next());
-    let carried = asked.header("traceparent").unwrap();
+    let node = NodeProcess::start(directory.path(), &arguments);
+    let mut client = TestHttpClient::connect(node.address).unwrap();
+    let headers = format!("traceparent: 00-{trace_hex}-00f067aa0ba902b7-01\r\ntracestate: a=b\r\n");
+    assert_eq!(client.post("in", &headers, b"{}").unwrap().status, 200);
+    let request = wait_for("the service is asked", || service.seen().into_iter().next());
+    let traceparent = request.header("traceparent").unwrap();
     assert!(
-        carried.starts_with(&format!("00-{written}-")) && !carried.contains("00f067aa0ba902b7")
+        traceparent.starts_with(&format!("00-{trace_hex}-"))
+            && !traceparent.contains("00f067aa0ba902b7")
     );
-    assert_eq!(asked.header("tracestate"), Some("a=b"));
-    let found = |target: &str, needle: &[u8]| {
+    assert_eq!(request.header("tracestate"), Some("a=b"));
+    let wait_for_export = |target: &str, needle: &[u8]| {
         wait_for(target, || {
             let seen = collector.seen();
             let mut seen = seen.iter().filter(|seen| seen.target == target);
@@ -50,7 +51,7 @@ fn a_trace_goes_through_and_is_told_to_the_collector() {
                 .cloned()
         })
     };
-    let traces = found("/v1/traces", b"send shop");
+    let traces = wait_for_export("/v1/traces", b"send shop");
     assert_eq!(traces.header("x-key"), Some("k"));
     let count = traces
         .body
@@ -59,5 +60,5 @@ fn a_trace_goes_through_and_is_told_to_the_collector() {
         .count();
     assert_eq!(count, 2, "taken in, and sent");
     node.stop();
-    found("/v1/metrics", b"hermod_engine_sink_writes_total");
+    wait_for_export("/v1/metrics", b"hermod_engine_sink_writes_total");
 }

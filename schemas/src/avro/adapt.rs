@@ -1,94 +1,125 @@
-//! A document that was written with one schema, as another one has it: names, defaults, places of decimals.
+//! Converts a document from its writer schema to a reader schema: field names, defaults and decimal
+//! scales.
 
 use hermod_sdk::Decimal;
 use serde_json::{Map, Value};
 
 use super::{
-    arena::{Id, Record, Type, Types},
-    decode::spelled,
+    arena::{AvroRecordType, AvroType, AvroTypeArena, AvroTypeId},
+    decode::format_decimal,
     default,
 };
 use crate::{
-    Misfit,
-    budget::{Budget, MEMBER_BYTES, VALUE_BYTES},
+    SchemaViolation,
+    budget::{DecodeBudget, MEMBER_BYTES, VALUE_BYTES},
 };
 
-/// Reads a document that `written` describes as `own` has it.
+/// Converts a document from the `writer` schema to the `reader` schema.
 pub(super) fn adapt(
-    own: (&Types, Id),
-    written: (&Types, Id),
+    reader: (&AvroTypeArena, AvroTypeId),
+    writer: (&AvroTypeArena, AvroTypeId),
     document: Value,
-    budget: &mut Budget,
-) -> Result<Value, Misfit> {
-    let of = &own.0[own.1];
-    let unlike = || Misfit::new(format!("cannot be read as `{}`", of.name()));
-    Ok(match (of, &written.0[written.1], document) {
-        // A union stands for itself, so the value says which branch it is.
-        (of, Type::Union(branches), document) if !matches!(of, Type::Union(_)) => {
+    budget: &mut DecodeBudget,
+) -> Result<Value, SchemaViolation> {
+    let reader_type = &reader.0[reader.1];
+    let mismatch = || SchemaViolation::new(format!("cannot be read as `{}`", reader_type.name()));
+    Ok(match (reader_type, &writer.0[writer.1], document) {
+        // Union values are not tagged, so the value itself determines the branch.
+        (reader_type, AvroType::Union(branches), document)
+            if !matches!(reader_type, AvroType::Union(_)) =>
+        {
             let mut read = branches
                 .iter()
-                .map(|branch| adapt(own, (written.0, *branch), document.clone(), budget));
+                .map(|branch| adapt(reader, (writer.0, *branch), document.clone(), budget));
             let read = read.find_map(Result::ok);
             budget.check()?;
-            read.ok_or_else(unlike)?
+            read.ok_or_else(mismatch)?
         }
-        (Type::Union(branches), _, document) => {
+        (AvroType::Union(branches), _, document) => {
             let mut read = branches
                 .iter()
-                .map(|branch| adapt((own.0, *branch), written, document.clone(), budget));
+                .map(|branch| adapt((reader.0, *branch), writer, document.clone(), budget));
             let read = read.find_map(Result::ok);
             budget.check()?;
-            read.ok_or_else(unlike)?
+            read.ok_or_else(mismatch)?
         }
-        (Type::Record(of), Type::Record(was), Value::Object(fields)) => {
-            record((own.0, of), (written.0, was), fields, budget)?
+        (AvroType::Record(reader_type), AvroType::Record(writer_type), Value::Object(fields)) => {
+            adapt_record(
+                (reader.0, reader_type),
+                (writer.0, writer_type),
+                fields,
+                budget,
+            )?
         }
-        (Type::List(of), Type::List(was), Value::Array(items)) => {
-            let items = items.into_iter().enumerate().map(|(at, item)| {
-                let item = adapt((own.0, *of), (written.0, *was), item, budget);
-                item.map_err(|misfit| misfit.below(at))
+        (AvroType::Array(reader_type), AvroType::Array(writer_type), Value::Array(items)) => {
+            let items = items.into_iter().enumerate().map(|(index, item)| {
+                let item = adapt(
+                    (reader.0, *reader_type),
+                    (writer.0, *writer_type),
+                    item,
+                    budget,
+                );
+                item.map_err(|violation| violation.within(index))
             });
             Value::Array(items.collect::<Result<_, _>>()?)
         }
-        (Type::Map(of), Type::Map(was), Value::Object(fields)) => {
+        (AvroType::Map(reader_type), AvroType::Map(writer_type), Value::Object(fields)) => {
             let fields = fields.into_iter().map(|(name, value)| {
-                let value = adapt((own.0, *of), (written.0, *was), value, budget);
-                let value = value.map_err(|misfit| misfit.below(&name))?;
+                let value = adapt(
+                    (reader.0, *reader_type),
+                    (writer.0, *writer_type),
+                    value,
+                    budget,
+                );
+                let value = value.map_err(|violation| violation.within(&name))?;
                 Ok((name, value))
             });
-            Value::Object(fields.collect::<Result<_, Misfit>>()?)
+            Value::Object(fields.collect::<Result<_, SchemaViolation>>()?)
         }
-        (Type::Decimal { scale, .. }, _, Value::Number(number)) => {
+        (AvroType::Decimal { scale, .. }, _, Value::Number(number)) => {
             let digits = Decimal::parse(number.as_str()).and_then(|number| number.unscaled(*scale));
-            Value::Number(spelled(&digits.ok_or_else(unlike)?, *scale)?)
+            Value::Number(format_decimal(&digits.ok_or_else(mismatch)?, *scale)?)
         }
         (_, _, document) => {
-            // What it is held as says whether it is one: a number for text is none.
-            super::encode::encode(own.0, own.1, &document, &mut Vec::new())?;
+            // Check the value by encoding it: a number is not accepted as a string, for example.
+            super::encode::encode(reader.0, reader.1, &document, &mut Vec::new())?;
             document
         }
     })
 }
 
-fn record(
-    (types, own): (&Types, &Record),
-    (others, written): (&Types, &Record),
+fn adapt_record(
+    (types, reader): (&AvroTypeArena, &AvroRecordType),
+    (writer_types, writer): (&AvroTypeArena, &AvroRecordType),
     mut fields: Map<String, Value>,
-    budget: &mut Budget,
-) -> Result<Value, Misfit> {
+    budget: &mut DecodeBudget,
+) -> Result<Value, SchemaViolation> {
     let mut read = Map::new();
-    for field in &own.fields {
+    for field in &reader.fields {
         let mut names = std::iter::once(&field.name).chain(&field.aliases);
-        let found = names.find_map(|name| written.fields.iter().find(|one| one.name == *name));
-        let came = found.and_then(|found| Some((found, fields.remove(&found.name)?)));
-        let value = if let Some((found, value)) = came {
-            let value = adapt((types, field.of), (others, found.of), value, budget);
-            value.map_err(|misfit| misfit.below(&field.name))?
+        let found = names.find_map(|name| {
+            writer
+                .fields
+                .iter()
+                .find(|candidate| candidate.name == *name)
+        });
+        let present = found.and_then(|found| Some((found, fields.remove(&found.name)?)));
+        let value = if let Some((found, value)) = present {
+            let value = adapt(
+                (types, field.type_id),
+                (writer_types, found.type_id),
+                value,
+                budget,
+            );
+            value.map_err(|violation| violation.within(&field.name))?
         } else {
             let default = field.default.as_ref();
-            let default = default.and_then(|value| default::spelled(types, field.of, value));
-            let default = default.ok_or_else(|| Misfit::new(format!("lacks `{}`", field.name)))?;
-            // I9: every record of a long list gets its own copy.
+            let default =
+                default.and_then(|value| default::to_document_value(types, field.type_id, value));
+            let default = default.ok_or_else(|| {
+                SchemaViolation::new(format!("is missing the required field `{}`", field.name))
+            })?;
+            // I9: every record in a long array gets its own copy.
             budget.charge(MEMBER_BYTES + field.name.len() + footprint(&default))?;
             default
         };
@@ -97,7 +128,7 @@ fn record(
     Ok(Value::Object(read))
 }
 
-/// Estimates the memory of a value.
+/// Estimates the memory use of a value.
 fn footprint(value: &Value) -> usize {
     let member = |(name, value): (&String, &Value)| MEMBER_BYTES + name.len() + footprint(value);
     VALUE_BYTES

@@ -1,4 +1,5 @@
-//! The types of a schema, each under a number, so that names need no lookup and types may hold themselves.
+//! An arena of a schema's types. Referring to types by index avoids name lookups and allows
+//! recursive types.
 
 use std::collections::HashMap;
 
@@ -7,21 +8,21 @@ use apache_avro::schema::{
 };
 use serde_json::Value;
 
-use super::moment::Unit;
-use crate::Flaw;
+use super::temporal::AvroTimeUnit;
+use crate::InvalidSchemaError;
 
-/// The number of a type.
-pub(super) type Id = usize;
+/// The index of a type in the arena.
+pub(super) type AvroTypeId = usize;
 
 /// All types of a schema.
 #[derive(Debug, Default)]
-pub(super) struct Types {
-    types: Vec<Type>,
-    named: HashMap<String, Id>,
+pub(super) struct AvroTypeArena {
+    types: Vec<AvroType>,
+    named: HashMap<String, AvroTypeId>,
 }
 
 #[derive(Debug)]
-pub(super) enum Type {
+pub(super) enum AvroType {
     Null,
     Boolean,
     Int,
@@ -29,68 +30,68 @@ pub(super) enum Type {
     Float,
     Double,
     Bytes,
-    Text,
-    List(Id),
-    Map(Id),
-    Union(Vec<Id>),
-    Record(Record),
-    Enumeration(Enumeration),
-    Fixed(Naming, usize),
-    /// Of so many bytes, where it is fixed.
+    String,
+    Array(AvroTypeId),
+    Map(AvroTypeId),
+    Union(Vec<AvroTypeId>),
+    Record(AvroRecordType),
+    Enum(AvroEnumType),
+    Fixed(AvroTypeName, usize),
+    /// A decimal. `size` is its length in bytes if it is backed by `fixed`.
     Decimal {
         precision: usize,
         scale: u32,
         size: Option<usize>,
     },
-    /// A decimal that says its own scale.
+    /// A decimal whose scale is stored with each value.
     BigDecimal,
-    Uuid(UuidPlace),
+    Uuid(UuidEncoding),
     Date,
-    Time(Unit),
-    Instant(Unit),
-    /// A day and time without a zone.
-    DateTime(Unit),
+    Time(AvroTimeUnit),
+    Timestamp(AvroTimeUnit),
+    /// A timestamp without a time zone.
+    LocalTimestamp(AvroTimeUnit),
     Duration,
 }
 
-/// What a UUID is written as.
+/// The underlying type of a UUID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum UuidPlace {
-    Text,
+pub(super) enum UuidEncoding {
+    String,
     Bytes,
     Fixed,
 }
 
-/// What a type may be called.
+/// The name and aliases of a named type.
 #[derive(Debug)]
-pub(super) struct Naming {
+pub(super) struct AvroTypeName {
     name: Name,
     aliases: Vec<Alias>,
 }
 
 #[derive(Debug)]
-pub(super) struct Record {
-    pub(super) naming: Naming,
-    pub(super) fields: Vec<Field>,
+pub(super) struct AvroRecordType {
+    pub(super) name: AvroTypeName,
+    pub(super) fields: Vec<AvroRecordField>,
 }
 
 #[derive(Debug)]
-pub(super) struct Field {
+pub(super) struct AvroRecordField {
     pub(super) name: String,
     pub(super) aliases: Vec<String>,
-    /// As the schema spells it.
+    /// The default value, as written in the schema.
     pub(super) default: Option<Value>,
-    pub(super) of: Id,
+    pub(super) type_id: AvroTypeId,
 }
 
 #[derive(Debug)]
-pub(super) struct Enumeration {
-    pub(super) naming: Naming,
+pub(super) struct AvroEnumType {
+    pub(super) name: AvroTypeName,
     pub(super) symbols: Vec<String>,
     pub(super) has_default: bool,
 }
 
-impl Naming {
+impl AvroTypeName {
     fn new(name: &Name, aliases: Option<&Vec<Alias>>) -> Self {
         Self {
             name: name.clone(),
@@ -103,96 +104,111 @@ impl Naming {
         self.name.name()
     }
 
-    /// Returns the whole name.
+    /// Returns the fully qualified name.
     pub(super) fn full(&self) -> String {
         self.name.fullname(None)
     }
 
-    /// Whether data of another type may be read as this one.
-    pub(super) fn reads(&self, written: &Self) -> bool {
-        let written = &written.name;
+    /// Returns whether data written with the other name can be read as this type.
+    pub(super) fn matches_writer(&self, writer: &Self) -> bool {
+        let writer = &writer.name;
         let mut aliases = self.aliases.iter();
-        self.short() == written.name() || aliases.any(|alias| alias.name() == written.name())
+        self.short() == writer.name() || aliases.any(|alias| alias.name() == writer.name())
     }
 }
 
-impl std::ops::Index<Id> for Types {
-    type Output = Type;
+impl std::ops::Index<AvroTypeId> for AvroTypeArena {
+    type Output = AvroType;
 
-    fn index(&self, id: Id) -> &Type {
+    fn index(&self, id: AvroTypeId) -> &AvroType {
         &self.types[id]
     }
 }
 
-impl Types {
-    /// Returns whether a value can take no input at all, or a long name is repeated for a single byte of it.
+impl AvroTypeArena {
+    /// Returns whether a value can be encoded in zero bytes, or a single byte of input can produce
+    /// a long name.
     pub(super) fn can_expand(&self) -> bool {
         const NAME_BYTES_MAX: usize = 128;
-        let is_free = |id: Id| match &self[id] {
-            Type::Null | Type::Fixed(_, 0) | Type::Decimal { size: Some(0), .. } => true,
-            Type::Record(record) => record.fields.is_empty(),
+        let is_zero_width = |id: AvroTypeId| match &self[id] {
+            AvroType::Null | AvroType::Fixed(_, 0) | AvroType::Decimal { size: Some(0), .. } => {
+                true
+            }
+            AvroType::Record(record) => record.fields.is_empty(),
             _ => false,
         };
-        self.types.iter().any(|of| match of {
-            Type::List(item) => is_free(*item),
-            Type::Record(record) => {
+        self.types.iter().any(|avro_type| match avro_type {
+            AvroType::Array(item) => is_zero_width(*item),
+            AvroType::Record(record) => {
                 let mut fields = record.fields.iter();
-                fields.any(|field| is_free(field.of) || field.name.len() > NAME_BYTES_MAX)
+                fields
+                    .any(|field| is_zero_width(field.type_id) || field.name.len() > NAME_BYTES_MAX)
             }
-            Type::Enumeration(of) => of.symbols.iter().any(|name| name.len() > NAME_BYTES_MAX),
+            AvroType::Enum(avro_type) => avro_type
+                .symbols
+                .iter()
+                .any(|name| name.len() > NAME_BYTES_MAX),
             _ => false,
         })
     }
 
-    /// Reads a schema, and those that it names.
-    pub(super) fn read(schema: &Schema, others: &[Schema]) -> Result<(Self, Id), Flaw> {
+    /// Builds the arena from a schema and the schemas it references.
+    pub(super) fn build(
+        schema: &Schema,
+        others: &[Schema],
+    ) -> Result<(Self, AvroTypeId), InvalidSchemaError> {
         let mut types = Self::default();
-        let mut known = HashMap::new();
+        let mut by_name = HashMap::new();
         for other in others {
             if let Some(name) = other.name() {
-                known.insert(name.fullname(None), other);
+                by_name.insert(name.fullname(None), other);
             }
         }
-        let root = types.add(schema, &known)?;
+        let root = types.add(schema, &by_name)?;
         Ok((types, root))
     }
 
-    fn push(&mut self, of: Type) -> Id {
-        self.types.push(of);
+    fn push(&mut self, avro_type: AvroType) -> AvroTypeId {
+        self.types.push(avro_type);
         self.types.len() - 1
     }
 
-    fn add(&mut self, schema: &Schema, others: &HashMap<String, &Schema>) -> Result<Id, Flaw> {
+    fn add(
+        &mut self,
+        schema: &Schema,
+        others: &HashMap<String, &Schema>,
+    ) -> Result<AvroTypeId, InvalidSchemaError> {
         if let Some(name) = schema.name()
             && let Some(id) = self.named.get(&name.fullname(None))
         {
             return Ok(*id);
         }
-        let of = match schema {
-            Schema::Null => Type::Null,
-            Schema::Boolean => Type::Boolean,
-            Schema::Int => Type::Int,
-            Schema::Long => Type::Long,
-            Schema::Float => Type::Float,
-            Schema::Double => Type::Double,
-            Schema::Bytes => Type::Bytes,
-            Schema::String => Type::Text,
-            Schema::Array(list) => Type::List(self.add(&list.items, others)?),
-            Schema::Map(map) => Type::Map(self.add(&map.types, others)?),
+        let avro_type = match schema {
+            Schema::Null => AvroType::Null,
+            Schema::Boolean => AvroType::Boolean,
+            Schema::Int => AvroType::Int,
+            Schema::Long => AvroType::Long,
+            Schema::Float => AvroType::Float,
+            Schema::Double => AvroType::Double,
+            Schema::Bytes => AvroType::Bytes,
+            Schema::String => AvroType::String,
+            Schema::Array(list) => AvroType::Array(self.add(&list.items, others)?),
+            Schema::Map(map) => AvroType::Map(self.add(&map.types, others)?),
             Schema::Union(union) => {
                 let branches = union.variants().iter();
-                Type::Union(
+                AvroType::Union(
                     branches
-                        .map(|one| self.add(one, others))
+                        .map(|branch| self.add(branch, others))
                         .collect::<Result<_, _>>()?,
                 )
             }
             Schema::Record(record) => return self.add_record(record, others),
-            Schema::Enum(words) => Type::Enumeration(enumeration(words)),
-            Schema::Fixed(fixed) => {
-                Type::Fixed(Naming::new(&fixed.name, fixed.aliases.as_ref()), fixed.size)
-            }
-            Schema::Decimal(decimal) => Type::Decimal {
+            Schema::Enum(words) => AvroType::Enum(enum_type(words)),
+            Schema::Fixed(fixed) => AvroType::Fixed(
+                AvroTypeName::new(&fixed.name, fixed.aliases.as_ref()),
+                fixed.size,
+            ),
+            Schema::Decimal(decimal) => AvroType::Decimal {
                 precision: decimal.precision.get(),
                 scale: u32::try_from(decimal.scale).unwrap_or(u32::MAX),
                 size: match &decimal.inner {
@@ -200,85 +216,86 @@ impl Types {
                     InnerDecimalSchema::Fixed(fixed) => Some(fixed.size),
                 },
             },
-            Schema::BigDecimal => Type::BigDecimal,
-            Schema::Uuid(UuidSchema::String) => Type::Uuid(UuidPlace::Text),
-            Schema::Uuid(UuidSchema::Bytes) => Type::Uuid(UuidPlace::Bytes),
-            Schema::Uuid(UuidSchema::Fixed(_)) => Type::Uuid(UuidPlace::Fixed),
-            Schema::Date => Type::Date,
-            Schema::TimeMillis => Type::Time(Unit::Millis),
-            Schema::TimeMicros => Type::Time(Unit::Micros),
-            Schema::TimestampMillis => Type::Instant(Unit::Millis),
-            Schema::TimestampMicros => Type::Instant(Unit::Micros),
-            Schema::TimestampNanos => Type::Instant(Unit::Nanos),
-            Schema::LocalTimestampMillis => Type::DateTime(Unit::Millis),
-            Schema::LocalTimestampMicros => Type::DateTime(Unit::Micros),
-            Schema::LocalTimestampNanos => Type::DateTime(Unit::Nanos),
-            Schema::Duration(_) => Type::Duration,
+            Schema::BigDecimal => AvroType::BigDecimal,
+            Schema::Uuid(UuidSchema::String) => AvroType::Uuid(UuidEncoding::String),
+            Schema::Uuid(UuidSchema::Bytes) => AvroType::Uuid(UuidEncoding::Bytes),
+            Schema::Uuid(UuidSchema::Fixed(_)) => AvroType::Uuid(UuidEncoding::Fixed),
+            Schema::Date => AvroType::Date,
+            Schema::TimeMillis => AvroType::Time(AvroTimeUnit::Millis),
+            Schema::TimeMicros => AvroType::Time(AvroTimeUnit::Micros),
+            Schema::TimestampMillis => AvroType::Timestamp(AvroTimeUnit::Millis),
+            Schema::TimestampMicros => AvroType::Timestamp(AvroTimeUnit::Micros),
+            Schema::TimestampNanos => AvroType::Timestamp(AvroTimeUnit::Nanos),
+            Schema::LocalTimestampMillis => AvroType::LocalTimestamp(AvroTimeUnit::Millis),
+            Schema::LocalTimestampMicros => AvroType::LocalTimestamp(AvroTimeUnit::Micros),
+            Schema::LocalTimestampNanos => AvroType::LocalTimestamp(AvroTimeUnit::Nanos),
+            Schema::Duration(_) => AvroType::Duration,
             Schema::Ref { name } => {
                 let name = name.fullname(None);
                 let other = others.get(&name).copied();
-                let missing = || Flaw::new(format!("names a type `{name}` that is not there"));
+                let missing =
+                    || InvalidSchemaError::new(format!("references the undefined type `{name}`"));
                 return self.add(other.ok_or_else(missing)?, others);
             }
         };
-        let id = self.push(of);
+        let id = self.push(avro_type);
         if let Some(name) = schema.name() {
             self.named.insert(name.fullname(None), id);
         }
         Ok(id)
     }
 
-    /// Adds a record; it has its number before its fields do, for they may hold it.
+    /// Adds a record. Its ID is assigned before its fields are added, because they may refer to it.
     fn add_record(
         &mut self,
         record: &RecordSchema,
         others: &HashMap<String, &Schema>,
-    ) -> Result<Id, Flaw> {
-        let id = self.push(Type::Null);
+    ) -> Result<AvroTypeId, InvalidSchemaError> {
+        let id = self.push(AvroType::Null);
         self.named.insert(record.name.fullname(None), id);
         let fields = record.fields.iter().map(|field| {
-            Ok(Field {
+            Ok(AvroRecordField {
                 name: field.name.clone(),
                 aliases: field.aliases.clone(),
                 default: field.default.clone(),
-                of: self.add(&field.schema, others)?,
+                type_id: self.add(&field.schema, others)?,
             })
         });
-        let fields = fields.collect::<Result<_, Flaw>>()?;
-        self.types[id] = Type::Record(Record {
-            naming: Naming::new(&record.name, record.aliases.as_ref()),
+        let fields = fields.collect::<Result<_, InvalidSchemaError>>()?;
+        self.types[id] = AvroType::Record(AvroRecordType {
+            name: AvroTypeName::new(&record.name, record.aliases.as_ref()),
             fields,
         });
         Ok(id)
     }
 }
 
-fn enumeration(words: &EnumSchema) -> Enumeration {
-    Enumeration {
-        naming: Naming::new(&words.name, words.aliases.as_ref()),
-        symbols: words.symbols.clone(),
-        has_default: words.default.is_some(),
+fn enum_type(enum_type: &EnumSchema) -> AvroEnumType {
+    AvroEnumType {
+        name: AvroTypeName::new(&enum_type.name, enum_type.aliases.as_ref()),
+        symbols: enum_type.symbols.clone(),
+        has_default: enum_type.default.is_some(),
     }
 }
 
-impl Type {
-    /// Returns what a branch of a union is called.
+impl AvroType {
+    /// Returns the type's name as a union branch.
     pub(super) fn name(&self) -> String {
         match self {
             Self::Null => "null",
             Self::Boolean => "boolean",
-            Self::Int | Self::Date | Self::Time(Unit::Millis) => "int",
-            Self::Long | Self::Time(_) | Self::Instant(_) | Self::DateTime(_) => "long",
+            Self::Int | Self::Date | Self::Time(AvroTimeUnit::Millis) => "int",
+            Self::Long | Self::Time(_) | Self::Timestamp(_) | Self::LocalTimestamp(_) => "long",
             Self::Float => "float",
             Self::Double => "double",
-            Self::Text | Self::Uuid(UuidPlace::Text) => "string",
+            Self::String | Self::Uuid(UuidEncoding::String) => "string",
             Self::Bytes | Self::Decimal { .. } | Self::BigDecimal | Self::Uuid(_) => "bytes",
             Self::Duration => "duration",
-            Self::List(_) => "array",
+            Self::Array(_) => "array",
             Self::Map(_) => "map",
             Self::Union(_) => "union",
-            Self::Record(record) => return record.naming.full(),
-            Self::Enumeration(words) => return words.naming.full(),
+            Self::Record(record) => return record.name.full(),
+            Self::Enum(enum_type) => return enum_type.name.full(),
             Self::Fixed(naming, _) => return naming.full(),
         }
         .to_owned()

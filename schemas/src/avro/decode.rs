@@ -1,4 +1,4 @@
-//! Avro's binary data as JSON. Numbers keep their digits.
+//! Decodes Avro binary data to JSON. Numbers keep their digits.
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use hermod_sdk::{NESTING_MAX, parse_number};
@@ -7,97 +7,99 @@ use serde_json::{Map, Number, Value};
 use uuid::Uuid;
 
 use super::{
-    arena::{Id, Type, Types, UuidPlace},
-    moment,
+    arena::{AvroType, AvroTypeArena, AvroTypeId, UuidEncoding},
+    temporal,
 };
 use crate::{
-    Misfit,
-    budget::{Budget, MEMBER_BYTES, VALUE_BYTES},
-    floating::spelled as floating,
+    SchemaViolation,
+    budget::{DecodeBudget, MEMBER_BYTES, VALUE_BYTES},
+    floating::float_to_json as floating,
 };
 
-/// Most bytes of a decimal, about 10,000 digits: the time to convert one grows faster than its length.
+/// Maximum size of a decimal, about 10,000 digits. Conversion time grows faster than linearly with
+/// its length.
 const DECIMAL_BYTES_MAX: usize = 4 << 10;
 
-/// Reads a document, and all bytes with it.
+/// Decodes a document, which must consume all of `data`.
 pub(super) fn decode(
-    types: &Types,
-    root: Id,
+    types: &AvroTypeArena,
+    root: AvroTypeId,
     data: &[u8],
-    budget: Budget,
-) -> Result<Value, Misfit> {
-    let mut decoder = Decoder {
+    budget: DecodeBudget,
+) -> Result<Value, SchemaViolation> {
+    let mut decoder = AvroDecoder {
         types,
         data,
         budget,
     };
-    let value = decoder.value(root, 0)?;
+    let value = decoder.decode_value(root, 0)?;
     if decoder.data.is_empty() {
         return Ok(value);
     }
     let rest = decoder.data.len();
-    Err(Misfit::new(format!(
-        "has {rest} bytes more than its schema says"
+    Err(SchemaViolation::new(format!(
+        "has {rest} trailing bytes that the schema does not account for"
     )))
 }
 
-struct Decoder<'a> {
-    types: &'a Types,
+struct AvroDecoder<'a> {
+    types: &'a AvroTypeArena,
     data: &'a [u8],
-    budget: Budget,
+    budget: DecodeBudget,
 }
 
-impl<'a> Decoder<'a> {
-    fn value(&mut self, id: Id, depth: usize) -> Result<Value, Misfit> {
+impl<'a> AvroDecoder<'a> {
+    fn decode_value(&mut self, id: AvroTypeId, depth: usize) -> Result<Value, SchemaViolation> {
         if depth > NESTING_MAX {
-            return Err(Misfit::new("is nested too deep to be read"));
+            return Err(SchemaViolation::new("is nested too deeply to decode"));
         }
-        // I9: charged before it is allocated, for a list of nulls takes no input.
+        // I9: charge before allocating, because an array of nulls consumes no input.
         self.budget.charge(VALUE_BYTES)?;
         let depth = depth + 1;
         let types = self.types;
         Ok(match &types[id] {
-            Type::List(of) => {
+            AvroType::Array(avro_type) => {
                 let mut items = Vec::new();
                 self.blocks(|decoder| {
-                    let item = decoder.value(*of, depth);
-                    items.push(item.map_err(|misfit| misfit.below(items.len()))?);
+                    let item = decoder.decode_value(*avro_type, depth);
+                    items.push(item.map_err(|violation| violation.within(items.len()))?);
                     Ok(())
                 })?;
                 Value::Array(items)
             }
-            Type::Map(of) => {
+            AvroType::Map(avro_type) => {
                 let mut fields = Map::new();
                 self.blocks(|decoder| {
                     let name = decoder.text()?.to_owned();
                     decoder.budget.charge(MEMBER_BYTES + name.len())?;
-                    let value = decoder.value(*of, depth);
-                    let value = value.map_err(|misfit| misfit.below(&name))?;
+                    let value = decoder.decode_value(*avro_type, depth);
+                    let value = value.map_err(|violation| violation.within(&name))?;
                     fields.insert(name, value);
                     Ok(())
                 })?;
                 Value::Object(fields)
             }
-            Type::Union(branches) => {
-                let at = usize::try_from(self.long()?).ok();
-                let branch = at.and_then(|at| branches.get(at));
-                let branch =
-                    branch.ok_or_else(|| Misfit::new("is of a type that the union lacks"))?;
-                self.value(*branch, depth)?
+            AvroType::Union(branches) => {
+                let index = usize::try_from(self.long()?).ok();
+                let branch = index.and_then(|index| branches.get(index));
+                let branch = branch.ok_or_else(|| {
+                    SchemaViolation::new("has a union branch index that is not in the schema")
+                })?;
+                self.decode_value(*branch, depth)?
             }
-            Type::Record(record) => {
+            AvroType::Record(record) => {
                 let mut fields = Map::new();
                 for field in &record.fields {
                     self.budget.charge(MEMBER_BYTES + field.name.len())?;
-                    let value = self.value(field.of, depth);
-                    let value = value.map_err(|misfit| misfit.below(&field.name))?;
+                    let value = self.decode_value(field.type_id, depth);
+                    let value = value.map_err(|violation| violation.within(&field.name))?;
                     fields.insert(field.name.clone(), value);
                 }
                 Value::Object(fields)
             }
-            of => {
-                let value = self.single(of)?;
-                // Enum symbols and the zeros of decimals come from the schema.
+            avro_type => {
+                let value = self.decode_scalar(avro_type)?;
+                // Enum symbols and the zero padding of decimals come from the schema.
                 let digits = value.as_number().map(Number::as_str);
                 self.budget
                     .charge(value.as_str().or(digits).map_or(0, str::len))?;
@@ -106,75 +108,80 @@ impl<'a> Decoder<'a> {
         })
     }
 
-    /// Reads a value that holds no others.
-    fn single(&mut self, of: &Type) -> Result<Value, Misfit> {
-        Ok(match of {
-            Type::Null => Value::Null,
-            Type::Boolean => Value::Bool(self.take(1)? != [0]),
-            Type::Int | Type::Long => self.long()?.into(),
-            Type::Float => {
+    /// Decodes a scalar value.
+    fn decode_scalar(&mut self, avro_type: &AvroType) -> Result<Value, SchemaViolation> {
+        Ok(match avro_type {
+            AvroType::Null => Value::Null,
+            AvroType::Boolean => Value::Bool(self.take(1)? != [0]),
+            AvroType::Int | AvroType::Long => self.long()?.into(),
+            AvroType::Float => {
                 let number = f32::from_le_bytes(self.fixed()?);
                 floating(f64::from(number), format_args!("{number:?}"))
             }
-            Type::Double => {
+            AvroType::Double => {
                 let number = f64::from_le_bytes(self.fixed()?);
                 floating(number, format_args!("{number:?}"))
             }
-            Type::Bytes => BASE64_STANDARD.encode(self.bytes()?).into(),
-            Type::Text | Type::Uuid(UuidPlace::Text) => self.text()?.into(),
-            Type::Enumeration(words) => {
-                let at = usize::try_from(self.long()?).ok();
-                let word = at.and_then(|at| words.symbols.get(at));
-                let word = word.ok_or_else(|| Misfit::new("is a word that the schema lacks"))?;
-                word.as_str().into()
+            AvroType::Bytes => BASE64_STANDARD.encode(self.bytes()?).into(),
+            AvroType::String | AvroType::Uuid(UuidEncoding::String) => self.text()?.into(),
+            AvroType::Enum(enum_type) => {
+                let index = usize::try_from(self.long()?).ok();
+                let symbol = index.and_then(|index| enum_type.symbols.get(index));
+                let symbol = symbol.ok_or_else(|| {
+                    SchemaViolation::new("is an enum symbol that is not in the schema")
+                })?;
+                symbol.as_str().into()
             }
-            Type::Fixed(_, size) => BASE64_STANDARD.encode(self.take(*size)?).into(),
-            Type::Decimal { scale, size, .. } => {
+            AvroType::Fixed(_, size) => BASE64_STANDARD.encode(self.take(*size)?).into(),
+            AvroType::Decimal { scale, size, .. } => {
                 let digits = match size {
                     Some(size) => self.take(*size)?,
                     None => self.bytes()?,
                 };
                 decimal(digits, *scale)?
             }
-            Type::BigDecimal => {
+            AvroType::BigDecimal => {
                 let inner = self.bytes()?;
-                let mut inner = Decoder {
+                let mut inner = AvroDecoder {
                     types: self.types,
                     data: inner,
-                    budget: Budget::document(),
+                    budget: DecodeBudget::document(),
                 };
                 let digits = inner.bytes()?;
                 let scale = u32::try_from(inner.long()?);
-                decimal(digits, scale.map_err(|_| damaged())?)?
+                decimal(digits, scale.map_err(|_| malformed())?)?
             }
-            Type::Uuid(UuidPlace::Bytes) => uuid(self.bytes()?)?,
-            Type::Uuid(UuidPlace::Fixed) => uuid(self.take(16)?)?,
-            Type::Duration => {
+            AvroType::Uuid(UuidEncoding::Bytes) => uuid(self.bytes()?)?,
+            AvroType::Uuid(UuidEncoding::Fixed) => uuid(self.take(16)?)?,
+            AvroType::Duration => {
                 let months = u32::from_le_bytes(self.fixed()?);
                 let days = u32::from_le_bytes(self.fixed()?);
-                moment::spell_duration(months, days, u32::from_le_bytes(self.fixed()?)).into()
+                temporal::format_duration(months, days, u32::from_le_bytes(self.fixed()?)).into()
             }
-            Type::Date | Type::Time(_) | Type::Instant(_) | Type::DateTime(_) => {
+            AvroType::Date
+            | AvroType::Time(_)
+            | AvroType::Timestamp(_)
+            | AvroType::LocalTimestamp(_) => {
                 let count = self.long()?;
-                // A time that has no spelling stands as Avro counts it.
-                moment::spell(of, count).map_or_else(|| count.into(), Value::String)
+                // A time that cannot be formatted is returned as Avro's raw integer.
+                temporal::format_count(avro_type, count).map_or_else(|| count.into(), Value::String)
             }
-            Type::List(_) | Type::Map(_) | Type::Union(_) | Type::Record(_) => {
-                return Err(damaged());
+            AvroType::Array(_) | AvroType::Map(_) | AvroType::Union(_) | AvroType::Record(_) => {
+                return Err(malformed());
             }
         })
     }
 
-    /// Reads the items of a list or map, block by block.
+    /// Decodes the items of an array or map, block by block.
     fn blocks(
         &mut self,
-        mut item: impl FnMut(&mut Self) -> Result<(), Misfit>,
-    ) -> Result<(), Misfit> {
+        mut item: impl FnMut(&mut Self) -> Result<(), SchemaViolation>,
+    ) -> Result<(), SchemaViolation> {
         loop {
             let count = match self.long()? {
                 0 => return Ok(()),
                 count if count < 0 => {
-                    // The size in bytes, for whoever skips it.
+                    // The block size in bytes, which is only needed for skipping.
                     self.long()?;
                     count.unsigned_abs()
                 }
@@ -186,29 +193,29 @@ impl<'a> Decoder<'a> {
         }
     }
 
-    fn take(&mut self, count: usize) -> Result<&'a [u8], Misfit> {
-        let (taken, rest) = self.data.split_at_checked(count).ok_or_else(damaged)?;
+    fn take(&mut self, count: usize) -> Result<&'a [u8], SchemaViolation> {
+        let (taken, rest) = self.data.split_at_checked(count).ok_or_else(malformed)?;
         self.data = rest;
         Ok(taken)
     }
 
-    fn fixed<const N: usize>(&mut self) -> Result<[u8; N], Misfit> {
+    fn fixed<const N: usize>(&mut self) -> Result<[u8; N], SchemaViolation> {
         let taken = self.take(N)?;
-        taken.try_into().map_err(|_| damaged())
+        taken.try_into().map_err(|_| malformed())
     }
 
-    fn bytes(&mut self) -> Result<&'a [u8], Misfit> {
-        let length = usize::try_from(self.long()?).map_err(|_| damaged())?;
+    fn bytes(&mut self) -> Result<&'a [u8], SchemaViolation> {
+        let length = usize::try_from(self.long()?).map_err(|_| malformed())?;
         self.take(length)
     }
 
-    fn text(&mut self) -> Result<&'a str, Misfit> {
+    fn text(&mut self) -> Result<&'a str, SchemaViolation> {
         let bytes = self.bytes()?;
-        std::str::from_utf8(bytes).map_err(|_| Misfit::new("is text that is not UTF-8"))
+        std::str::from_utf8(bytes).map_err(|_| SchemaViolation::new("is not a valid UTF-8 string"))
     }
 
-    /// Reads a number with its sign in the last bit, seven bits a byte, the lowest first.
-    fn long(&mut self) -> Result<i64, Misfit> {
+    /// Reads a zigzag-encoded varint.
+    fn long(&mut self) -> Result<i64, SchemaViolation> {
         let mut number = 0_u64;
         for shift in (0..64).step_by(7) {
             let [byte] = self.fixed()?;
@@ -217,41 +224,41 @@ impl<'a> Decoder<'a> {
                 return Ok((number >> 1) as i64 ^ -((number & 1) as i64));
             }
         }
-        Err(damaged())
+        Err(malformed())
     }
 }
 
-fn damaged() -> Misfit {
-    Misfit::new("ends too early, or was written with another schema")
+fn malformed() -> SchemaViolation {
+    SchemaViolation::new("is truncated or was written with a different schema")
 }
 
-fn uuid(bytes: &[u8]) -> Result<Value, Misfit> {
-    let id = Uuid::from_slice(bytes).map_err(|_| damaged())?;
+fn uuid(bytes: &[u8]) -> Result<Value, SchemaViolation> {
+    let id = Uuid::from_slice(bytes).map_err(|_| malformed())?;
     Ok(id.to_string().into())
 }
 
-fn decimal(digits: &[u8], scale: u32) -> Result<Value, Misfit> {
+fn decimal(digits: &[u8], scale: u32) -> Result<Value, SchemaViolation> {
     if digits.len() > DECIMAL_BYTES_MAX {
-        return Err(Misfit::new(format!(
+        return Err(SchemaViolation::new(format!(
             "is a decimal of more than {DECIMAL_BYTES_MAX} bytes"
         )));
     }
     let number = BigInt::from_signed_bytes_be(digits).to_string();
-    spelled(&number, scale).map(Value::Number)
+    format_decimal(&number, scale).map(Value::Number)
 }
 
-/// Spells a decimal with all of its places.
-pub(super) fn spelled(unscaled: &str, scale: u32) -> Result<Number, Misfit> {
+/// Formats an unscaled decimal with all digits of its scale.
+pub(super) fn format_decimal(unscaled: &str, scale: u32) -> Result<Number, SchemaViolation> {
     let scale = scale as usize;
     if scale > hermod_sdk::Decimal::DIGITS_MAX {
-        return Err(damaged());
+        return Err(malformed());
     }
     let (sign, digits) = match unscaled.strip_prefix('-') {
         Some(digits) => ("-", digits),
         None => ("", unscaled),
     };
     let digits = format!("{digits:0>width$}", width = scale + 1);
-    let (whole, places) = digits.split_at(digits.len() - scale);
-    let point = if places.is_empty() { "" } else { "." };
-    parse_number(&format!("{sign}{whole}{point}{places}")).ok_or_else(damaged)
+    let (integer, fraction) = digits.split_at(digits.len() - scale);
+    let point = if fraction.is_empty() { "" } else { "." };
+    parse_number(&format!("{sign}{integer}{point}{fraction}")).ok_or_else(malformed)
 }

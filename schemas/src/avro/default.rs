@@ -1,64 +1,75 @@
-//! Values that fields have where nothing is said. A schema spells them in Avro's own JSON, in which bytes are characters.
+//! Field defaults. Schemas write them in Avro's JSON encoding, where bytes are represented as
+//! characters.
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use num_bigint::BigInt;
 use serde_json::{Map, Value};
 
-use super::arena::{Id, Type, Types};
+use super::arena::{AvroType, AvroTypeArena, AvroTypeId};
 
-/// Spells a default as documents do; `None` where it is no value of its type.
-pub(super) fn spelled(types: &Types, id: Id, value: &Value) -> Option<Value> {
+/// Converts a default to the document representation. Returns `None` if it is not a valid value of
+/// its type.
+pub(super) fn to_document_value(
+    types: &AvroTypeArena,
+    id: AvroTypeId,
+    value: &Value,
+) -> Option<Value> {
     Some(match (&types[id], value) {
-        (Type::Bytes | Type::Fixed(..), Value::String(text)) => {
+        (AvroType::Bytes | AvroType::Fixed(..), Value::String(text)) => {
             BASE64_STANDARD.encode(bytes(text)?).into()
         }
-        (Type::Decimal { scale, .. }, Value::String(text)) => {
+        (AvroType::Decimal { scale, .. }, Value::String(text)) => {
             let number = BigInt::from_signed_bytes_be(&bytes(text)?);
             Value::Number(hermod_sdk::parse_number(&format!("{number}e-{scale}"))?)
         }
-        (Type::Union(branches), value) => {
-            let mut spelled = branches.iter().map(|branch| spelled(types, *branch, value));
-            spelled.find_map(|value| value)?
+        (AvroType::Union(branches), value) => {
+            let mut converted = branches
+                .iter()
+                .map(|branch| to_document_value(types, *branch, value));
+            converted.find_map(|value| value)?
         }
-        (Type::List(of), Value::Array(items)) => {
-            let items = items.iter().map(|item| spelled(types, *of, item));
+        (AvroType::Array(item_type), Value::Array(items)) => {
+            let items = items
+                .iter()
+                .map(|item| to_document_value(types, *item_type, item));
             Value::Array(items.collect::<Option<_>>()?)
         }
-        (Type::Map(of), Value::Object(fields)) => {
-            let fields = fields
-                .iter()
-                .map(|(name, value)| Some((name.clone(), spelled(types, *of, value)?)));
+        (AvroType::Map(item_type), Value::Object(fields)) => {
+            let fields = fields.iter().map(|(name, value)| {
+                Some((name.clone(), to_document_value(types, *item_type, value)?))
+            });
             Value::Object(fields.collect::<Option<_>>()?)
         }
-        (Type::Record(record), Value::Object(given)) => {
+        (AvroType::Record(record), Value::Object(provided)) => {
             let mut fields = Map::new();
             for field in &record.fields {
-                if let Some(value) = given.get(&field.name) {
-                    fields.insert(field.name.clone(), spelled(types, field.of, value)?);
+                if let Some(value) = provided.get(&field.name) {
+                    fields.insert(
+                        field.name.clone(),
+                        to_document_value(types, field.type_id, value)?,
+                    );
                 }
             }
             Value::Object(fields)
         }
-        (Type::Null, Value::Null)
-        | (Type::Boolean, Value::Bool(_))
-        | (Type::Text | Type::Enumeration(_) | Type::Uuid(_), Value::String(_))
-        | (Type::Float | Type::Double, Value::Number(_) | Value::String(_))
+        (AvroType::Null, Value::Null)
+        | (AvroType::Boolean, Value::Bool(_))
+        | (AvroType::String | AvroType::Enum(_) | AvroType::Uuid(_), Value::String(_))
+        | (AvroType::Float | AvroType::Double, Value::Number(_) | Value::String(_))
         | (
-            Type::Int
-            | Type::Long
-            | Type::Date
-            | Type::Time(_)
-            | Type::Instant(_)
-            | Type::DateTime(_),
+            AvroType::Int
+            | AvroType::Long
+            | AvroType::Date
+            | AvroType::Time(_)
+            | AvroType::Timestamp(_)
+            | AvroType::LocalTimestamp(_),
             Value::Number(_),
         ) => value.clone(),
         _ => return None,
     })
 }
 
-/// Returns the bytes that characters up to U+00FF stand for.
+/// Converts characters up to U+00FF to the bytes they represent.
 fn bytes(text: &str) -> Option<Vec<u8>> {
-    text.chars()
-        .map(|letter| u8::try_from(letter).ok())
-        .collect()
+    text.chars().map(|c| u8::try_from(c).ok()).collect()
 }

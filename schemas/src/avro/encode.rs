@@ -1,4 +1,5 @@
-//! JSON as Avro's binary data. Nothing is rounded, and no field is left out: what does not fit is told.
+//! Encodes JSON as Avro binary data. Numbers are never rounded and fields are never dropped: any
+//! mismatch is reported.
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use hermod_sdk::{Decimal, NESTING_MAX, exact_double, exact_float};
@@ -7,294 +8,338 @@ use serde_json::{Map, Number, Value};
 use uuid::Uuid;
 
 use super::{
-    arena::{Id, Record, Type, Types, UuidPlace},
-    default, moment,
+    arena::{AvroRecordType, AvroType, AvroTypeArena, AvroTypeId, UuidEncoding},
+    default, temporal,
 };
-use crate::Misfit;
+use crate::SchemaViolation;
 
-/// Values that are looked at for one document, at most (I9): unions within unions may be tried in any number of ways.
+/// Maximum number of values visited per document (I9). Nested unions can cause exponential
+/// backtracking.
 const STEPS_MAX: usize = 1_000_000;
 
-/// Most bytes of one encoded document (I9): the default of a field is written for every record that lacks it.
+/// Maximum size of an encoded document (I9). A field's default is written for every record that
+/// omits it, so the output can far exceed the input.
 const BYTES_MAX: usize = 64 << 20;
 
-/// Writes a document behind what is there.
+/// Appends the encoded document to `out`.
 pub(super) fn encode(
-    types: &Types,
-    root: Id,
+    types: &AvroTypeArena,
+    root: AvroTypeId,
     document: &Value,
     out: &mut Vec<u8>,
-) -> Result<(), Misfit> {
-    let mut encoder = Encoder { types, steps: 0 };
-    encoder.value(root, document, 0, out)
+) -> Result<(), SchemaViolation> {
+    let mut encoder = AvroEncoder { types, steps: 0 };
+    encoder.encode_value(root, document, 0, out)
 }
 
-struct Encoder<'a> {
-    types: &'a Types,
+struct AvroEncoder<'a> {
+    types: &'a AvroTypeArena,
     steps: usize,
 }
 
-impl Encoder<'_> {
-    fn value(
+impl AvroEncoder<'_> {
+    fn encode_value(
         &mut self,
-        id: Id,
+        id: AvroTypeId,
         value: &Value,
         depth: usize,
         out: &mut Vec<u8>,
-    ) -> Result<(), Misfit> {
+    ) -> Result<(), SchemaViolation> {
         self.steps += 1;
         if self.steps > STEPS_MAX || depth > NESTING_MAX {
-            return Err(Misfit::new("is nested too deep or too large to be checked"));
+            return Err(SchemaViolation::new(
+                "is too large or too deeply nested to validate",
+            ));
         }
         if out.len() > BYTES_MAX {
             let mib = BYTES_MAX >> 20;
-            return Err(Misfit::too_large(&format!(
-                "encoded, it would exceed {mib} MiB"
+            return Err(SchemaViolation::too_large(&format!(
+                "its encoded size would exceed {mib} MiB"
             )));
         }
         let depth = depth + 1;
         let types = self.types;
         match (&types[id], value) {
-            (Type::Null, Value::Null) => {}
-            (Type::Boolean, Value::Bool(is)) => out.push(u8::from(*is)),
-            (Type::List(of), Value::Array(items)) => {
+            (AvroType::Null, Value::Null) => {}
+            (AvroType::Boolean, Value::Bool(is)) => out.push(u8::from(*is)),
+            (AvroType::Array(avro_type), Value::Array(items)) => {
                 if !items.is_empty() {
-                    long(items.len() as i64, out);
+                    write_long(items.len() as i64, out);
                 }
-                for (at, item) in items.iter().enumerate() {
-                    let done = self.value(*of, item, depth, out);
-                    done.map_err(|misfit| misfit.below(at))?;
+                for (index, item) in items.iter().enumerate() {
+                    let result = self.encode_value(*avro_type, item, depth, out);
+                    result.map_err(|violation| violation.within(index))?;
                 }
-                long(0, out);
+                write_long(0, out);
             }
-            (Type::Map(of), Value::Object(fields)) => {
+            (AvroType::Map(avro_type), Value::Object(fields)) => {
                 if !fields.is_empty() {
-                    long(fields.len() as i64, out);
+                    write_long(fields.len() as i64, out);
                 }
                 for (name, value) in fields {
-                    bytes(name.as_bytes(), out);
-                    let done = self.value(*of, value, depth, out);
-                    done.map_err(|misfit| misfit.below(name))?;
+                    write_bytes(name.as_bytes(), out);
+                    let result = self.encode_value(*avro_type, value, depth, out);
+                    result.map_err(|violation| violation.within(name))?;
                 }
-                long(0, out);
+                write_long(0, out);
             }
-            (Type::Record(record), Value::Object(fields)) => {
-                self.record(record, fields, depth, out)?;
+            (AvroType::Record(record), Value::Object(fields)) => {
+                self.encode_record(record, fields, depth, out)?;
             }
-            (Type::Union(branches), value) => self.union(branches, value, depth, out)?,
-            (of, Value::Number(given)) => number(of, given, value, out)?,
-            (of, Value::String(given)) => text(of, given, value, out)?,
-            (of, value) => return Err(Misfit::other(value, wanted(of))),
+            (AvroType::Union(branches), value) => self.encode_union(branches, value, depth, out)?,
+            (avro_type, Value::Number(input)) => encode_number(avro_type, input, value, out)?,
+            (avro_type, Value::String(input)) => encode_string(avro_type, input, value, out)?,
+            (avro_type, value) => {
+                return Err(SchemaViolation::type_mismatch(
+                    value,
+                    expected_description(avro_type),
+                ));
+            }
         }
         Ok(())
     }
 
-    fn record(
+    fn encode_record(
         &mut self,
-        record: &Record,
-        given: &Map<String, Value>,
+        record: &AvroRecordType,
+        input: &Map<String, Value>,
         depth: usize,
         out: &mut Vec<u8>,
-    ) -> Result<(), Misfit> {
+    ) -> Result<(), SchemaViolation> {
         let mut found = 0;
         for field in &record.fields {
-            let value = given.get(&field.name);
+            let value = input.get(&field.name);
             found += usize::from(value.is_some());
-            let assumed = match (value, &field.default) {
-                (None, Some(value)) => default::spelled(self.types, field.of, value),
+            let default_value = match (value, &field.default) {
+                (None, Some(value)) => default::to_document_value(self.types, field.type_id, value),
                 _ => None,
             };
-            let absent = Some(&Value::Null).filter(|_| self.is_nullable(field.of));
-            let Some(value) = value.or(assumed.as_ref()).or(absent) else {
-                return Err(Misfit::new(format!("lacks `{}`", field.name)));
+            let absent = Some(&Value::Null).filter(|_| self.is_nullable(field.type_id));
+            let Some(value) = value.or(default_value.as_ref()).or(absent) else {
+                return Err(SchemaViolation::new(format!(
+                    "is missing the required field `{}`",
+                    field.name
+                )));
             };
-            let done = self.value(field.of, value, depth, out);
-            done.map_err(|misfit| misfit.below(&field.name))?;
+            let result = self.encode_value(field.type_id, value, depth, out);
+            result.map_err(|violation| violation.within(&field.name))?;
         }
-        if found == given.len() {
+        if found == input.len() {
             return Ok(());
         }
         let is_known = |name: &&String| record.fields.iter().any(|field| field.name == **name);
-        let unknown = given.keys().find(|name| !is_known(name));
-        Err(Misfit::new(format!(
-            "has `{}`, which the schema does not name",
+        let unknown = input.keys().find(|name| !is_known(name));
+        Err(SchemaViolation::new(format!(
+            "has the field `{}`, which is not in the schema",
             unknown.map_or("", |name| name)
         )))
     }
 
-    fn is_nullable(&self, id: Id) -> bool {
+    fn is_nullable(&self, id: AvroTypeId) -> bool {
         match &self.types[id] {
-            Type::Null => true,
-            Type::Union(branches) => branches.iter().any(|branch| self.is_nullable(*branch)),
+            AvroType::Null => true,
+            AvroType::Union(branches) => branches.iter().any(|branch| self.is_nullable(*branch)),
             _ => false,
         }
     }
 
-    /// Takes the branch that is nearest to the value.
-    fn union(
+    /// Encodes the value with the best-matching union branch.
+    fn encode_union(
         &mut self,
-        branches: &[Id],
+        branches: &[AvroTypeId],
         value: &Value,
         depth: usize,
         out: &mut Vec<u8>,
-    ) -> Result<(), Misfit> {
+    ) -> Result<(), SchemaViolation> {
         let ranked = branches.iter().enumerate();
-        let ranked = ranked.filter_map(|(at, id)| Some((rank(&self.types[*id], value)?, at, *id)));
+        let ranked =
+            ranked.filter_map(|(index, id)| Some((rank(&self.types[*id], value)?, index, *id)));
         let mut ranked: Vec<_> = ranked.collect();
         ranked.sort_unstable();
-        let begin = out.len();
-        let mut first = None;
-        for (_, at, id) in &ranked {
-            long(*at as i64, out);
-            match self.value(*id, value, depth, out) {
+        let start = out.len();
+        let mut first_error = None;
+        for (_, index, id) in &ranked {
+            write_long(*index as i64, out);
+            match self.encode_value(*id, value, depth, out) {
                 Ok(()) => return Ok(()),
-                Err(misfit) if misfit.is_too_large() => return Err(misfit),
-                Err(misfit) => first.get_or_insert(misfit),
+                Err(violation) if violation.is_too_large() => return Err(violation),
+                Err(violation) => first_error.get_or_insert(violation),
             };
-            out.truncate(begin);
+            out.truncate(start);
         }
-        // Avro's own JSON names the branch: `{"string": "text"}`.
+        // Avro's JSON encoding names the branch explicitly: `{"string": "text"}`.
         if let Value::Object(fields) = value
             && let (1, Some((name, value))) = (fields.len(), fields.iter().next())
-            && let Some(at) = branches
+            && let Some(index) = branches
                 .iter()
                 .position(|id| self.types[*id].name() == *name)
         {
-            long(at as i64, out);
-            let done = self.value(branches[at], value, depth, out);
-            return done.map_err(|misfit| misfit.below(name));
+            write_long(index as i64, out);
+            let result = self.encode_value(branches[index], value, depth, out);
+            return result.map_err(|violation| violation.within(name));
         }
-        if let (Some(misfit), 1) = (first, ranked.len()) {
-            return Err(misfit);
+        if let (Some(violation), 1) = (first_error, ranked.len()) {
+            return Err(violation);
         }
         let names = branches.iter().map(|id| self.types[*id].name());
         let names = names.collect::<Vec<_>>().join("`, `");
-        Err(Misfit::other(value, &format!("one of `{names}`")))
+        Err(SchemaViolation::type_mismatch(
+            value,
+            &format!("one of `{names}`"),
+        ))
     }
 }
 
-/// Returns how near a type is to a value, the nearest first; `None` where it can never hold it.
-fn rank(of: &Type, value: &Value) -> Option<u8> {
-    Some(match (of, value) {
-        (Type::Null, Value::Null)
-        | (Type::Boolean, Value::Bool(_))
-        | (Type::List(_), Value::Array(_))
-        | (Type::Record(_), Value::Object(_)) => 0,
-        (Type::Map(_), Value::Object(_)) => 1,
-        (of, Value::Number(number)) => {
-            let is_whole = number.is_i64() || number.is_u64();
-            match of {
-                Type::Int => 0,
-                Type::Long => 1,
-                Type::Decimal { .. } => 2,
-                Type::BigDecimal => 3,
-                // The wider one loses nothing that the other keeps.
-                Type::Double if is_whole => 4,
-                Type::Float if is_whole => 5,
-                Type::Double => 4,
-                Type::Float => 5,
-                Type::Date | Type::Time(_) | Type::Instant(_) | Type::DateTime(_) => 6,
+/// Ranks how well a type matches a value (lower is better). Returns `None` if the type cannot
+/// represent it.
+fn rank(avro_type: &AvroType, value: &Value) -> Option<u8> {
+    Some(match (avro_type, value) {
+        (AvroType::Null, Value::Null)
+        | (AvroType::Boolean, Value::Bool(_))
+        | (AvroType::Array(_), Value::Array(_))
+        | (AvroType::Record(_), Value::Object(_)) => 0,
+        (AvroType::Map(_), Value::Object(_)) => 1,
+        (avro_type, Value::Number(number)) => {
+            let is_integer = number.is_i64() || number.is_u64();
+            match avro_type {
+                AvroType::Int => 0,
+                AvroType::Long => 1,
+                AvroType::Decimal { .. } => 2,
+                AvroType::BigDecimal => 3,
+                // Prefer the wider type, which represents everything the narrower one does.
+                AvroType::Double if is_integer => 4,
+                AvroType::Float if is_integer => 5,
+                AvroType::Double => 4,
+                AvroType::Float => 5,
+                AvroType::Date
+                | AvroType::Time(_)
+                | AvroType::Timestamp(_)
+                | AvroType::LocalTimestamp(_) => 6,
                 _ => return None,
             }
         }
-        (of, Value::String(text)) => match of {
-            Type::Uuid(_) => 0,
-            Type::Date | Type::Time(_) | Type::Instant(_) | Type::DateTime(_)
-                if is_as_read(of, text) =>
+        (avro_type, Value::String(text)) => match avro_type {
+            AvroType::Uuid(_) => 0,
+            AvroType::Date
+            | AvroType::Time(_)
+            | AvroType::Timestamp(_)
+            | AvroType::LocalTimestamp(_)
+                if is_canonical_temporal(avro_type, text) =>
             {
                 0
             }
-            Type::Enumeration(_) => 1,
-            Type::Text => 2,
-            Type::Duration => 3,
-            Type::Date | Type::Time(_) | Type::Instant(_) | Type::DateTime(_) => 4,
-            Type::Fixed(..) => 5,
-            Type::Bytes => 6,
-            Type::Double | Type::Float => 7,
+            AvroType::Enum(_) => 1,
+            AvroType::String => 2,
+            AvroType::Duration => 3,
+            AvroType::Date
+            | AvroType::Time(_)
+            | AvroType::Timestamp(_)
+            | AvroType::LocalTimestamp(_) => 4,
+            AvroType::Fixed(..) => 5,
+            AvroType::Bytes => 6,
+            AvroType::Double | AvroType::Float => 7,
             _ => return None,
         },
         _ => return None,
     })
 }
 
-/// Whether a moment is spelled as it comes out of Avro's data: other spellings are text where a union offers that.
-fn is_as_read(of: &Type, text: &str) -> bool {
-    let ends = match of {
-        Type::Instant(_) => text.ends_with('Z'),
+/// Returns whether a date or time is formatted as the decoder would emit it. Other formats are
+/// encoded as strings if the union has a string branch.
+fn is_canonical_temporal(avro_type: &AvroType, text: &str) -> bool {
+    let has_expected_suffix = match avro_type {
+        AvroType::Timestamp(_) => text.ends_with('Z'),
         _ => !text.ends_with('Z'),
     };
-    ends && !text.contains(' ') && moment_of(of, text).is_some()
+    has_expected_suffix && !text.contains(' ') && parse_temporal(avro_type, text).is_some()
 }
 
-fn moment_of(of: &Type, text: &str) -> Option<i64> {
-    match of {
-        Type::Date => moment::days(text),
-        Type::Time(unit) => moment::time(text, *unit),
-        Type::Instant(unit) => moment::instant(text, *unit),
-        Type::DateTime(unit) => moment::date_time(text, *unit),
+fn parse_temporal(avro_type: &AvroType, text: &str) -> Option<i64> {
+    match avro_type {
+        AvroType::Date => temporal::parse_date(text),
+        AvroType::Time(unit) => temporal::parse_time(text, *unit),
+        AvroType::Timestamp(unit) => temporal::parse_timestamp(text, *unit),
+        AvroType::LocalTimestamp(unit) => temporal::parse_local_timestamp(text, *unit),
         _ => None,
     }
 }
 
-fn number(of: &Type, given: &Number, value: &Value, out: &mut Vec<u8>) -> Result<(), Misfit> {
-    match of {
-        Type::Int | Type::Date | Type::Time(moment::Unit::Millis) => {
-            let whole = whole(given).filter(|number| i32::try_from(*number).is_ok());
-            let misfit = || Misfit::new("is no whole number of 32 bits");
-            long(whole.ok_or_else(misfit)?, out);
+fn encode_number(
+    avro_type: &AvroType,
+    input: &Number,
+    value: &Value,
+    out: &mut Vec<u8>,
+) -> Result<(), SchemaViolation> {
+    match avro_type {
+        AvroType::Int | AvroType::Date | AvroType::Time(temporal::AvroTimeUnit::Millis) => {
+            let whole = exact_integer(input).filter(|number| i32::try_from(*number).is_ok());
+            let violation = || SchemaViolation::new("is not a 32-bit integer");
+            write_long(whole.ok_or_else(violation)?, out);
         }
-        Type::Long | Type::Time(_) | Type::Instant(_) | Type::DateTime(_) => {
-            let misfit = || Misfit::new("is no whole number of 64 bits");
-            long(whole(given).ok_or_else(misfit)?, out);
+        AvroType::Long
+        | AvroType::Time(_)
+        | AvroType::Timestamp(_)
+        | AvroType::LocalTimestamp(_) => {
+            let violation = || SchemaViolation::new("is not a 64-bit integer");
+            write_long(exact_integer(input).ok_or_else(violation)?, out);
         }
-        Type::Float => {
-            let misfit = || Misfit::new("has more digits than a `float` keeps");
-            let number = exact_float(given.as_str()).ok_or_else(misfit)?;
+        AvroType::Float => {
+            let violation = || {
+                SchemaViolation::new("cannot be represented as a `float` without losing precision")
+            };
+            let number = exact_float(input.as_str()).ok_or_else(violation)?;
             out.extend(number.to_le_bytes());
         }
-        Type::Double => {
-            let misfit = || Misfit::new("has more digits than a `double` keeps");
-            let number = exact_double(given.as_str()).ok_or_else(misfit)?;
+        AvroType::Double => {
+            let violation = || {
+                SchemaViolation::new("cannot be represented as a `double` without losing precision")
+            };
+            let number = exact_double(input.as_str()).ok_or_else(violation)?;
             out.extend(number.to_le_bytes());
         }
-        Type::Decimal {
+        AvroType::Decimal {
             precision,
             scale,
             size,
-        } => decimal(given, *precision, *scale, *size, out)?,
-        Type::BigDecimal => big_decimal(given, out)?,
-        of => return Err(Misfit::other(value, wanted(of))),
+        } => encode_decimal(input, *precision, *scale, *size, out)?,
+        AvroType::BigDecimal => encode_big_decimal(input, out)?,
+        avro_type => {
+            return Err(SchemaViolation::type_mismatch(
+                value,
+                expected_description(avro_type),
+            ));
+        }
     }
     Ok(())
 }
 
-fn whole(number: &Number) -> Option<i64> {
+fn exact_integer(number: &Number) -> Option<i64> {
     let written = || Decimal::parse(number.as_str())?.unscaled(0)?.parse().ok();
     number.as_i64().or_else(written)
 }
 
-fn decimal(
-    given: &Number,
+fn encode_decimal(
+    input: &Number,
     precision: usize,
     scale: u32,
     size: Option<usize>,
     out: &mut Vec<u8>,
-) -> Result<(), Misfit> {
-    let digits = Decimal::parse(given.as_str()).and_then(|number| number.unscaled(scale));
+) -> Result<(), SchemaViolation> {
+    let digits = Decimal::parse(input.as_str()).and_then(|number| number.unscaled(scale));
     let digits = digits.filter(|digits| digits.trim_start_matches('-').len() <= precision);
     let number = digits.and_then(|digits| digits.parse::<BigInt>().ok());
-    let misfit = || {
-        Misfit::new(format!(
-            "is no decimal of {precision} digits, {scale} of them behind the point"
+    let violation = || {
+        SchemaViolation::new(format!(
+            "does not fit a decimal with precision {precision} and scale {scale}"
         ))
     };
-    let number = number.ok_or_else(misfit)?;
+    let number = number.ok_or_else(violation)?;
     let written = number.to_signed_bytes_be();
     let Some(size) = size else {
-        bytes(&written, out);
+        write_bytes(&written, out);
         return Ok(());
     };
-    let missing = size.checked_sub(written.len()).ok_or_else(misfit)?;
+    let missing = size.checked_sub(written.len()).ok_or_else(violation)?;
     let sign = if number.sign() == num_bigint::Sign::Minus {
         0xff
     } else {
@@ -305,94 +350,117 @@ fn decimal(
     Ok(())
 }
 
-/// Writes the number with the places that it has.
-fn big_decimal(given: &Number, out: &mut Vec<u8>) -> Result<(), Misfit> {
-    let text = given.as_str();
+/// Encodes the number with its own scale.
+fn encode_big_decimal(input: &Number, out: &mut Vec<u8>) -> Result<(), SchemaViolation> {
+    let text = input.as_str();
     let places = text.split_once('.').map_or("", |(_, places)| places);
     let places = places.bytes().take_while(u8::is_ascii_digit).count() as u32;
     let unscaled = |scale: u32| Decimal::parse(text)?.unscaled(scale);
     let mut scales = [places, places + 18, Decimal::DIGITS_MAX as u32].into_iter();
     let found = scales.find_map(|scale| Some((scale, unscaled(scale)?.parse::<BigInt>().ok()?)));
-    let misfit = || Misfit::new(format!("has more than {} digits", Decimal::DIGITS_MAX));
-    let (scale, number) = found.ok_or_else(misfit)?;
+    let violation =
+        || SchemaViolation::new(format!("has more than {} digits", Decimal::DIGITS_MAX));
+    let (scale, number) = found.ok_or_else(violation)?;
     let mut inner = Vec::new();
-    bytes(&number.to_signed_bytes_be(), &mut inner);
-    long(i64::from(scale), &mut inner);
-    bytes(&inner, out);
+    write_bytes(&number.to_signed_bytes_be(), &mut inner);
+    write_long(i64::from(scale), &mut inner);
+    write_bytes(&inner, out);
     Ok(())
 }
 
-fn text(of: &Type, given: &str, value: &Value, out: &mut Vec<u8>) -> Result<(), Misfit> {
-    let no = |what: &str| Misfit::new(format!("is no {what}"));
+fn encode_string(
+    avro_type: &AvroType,
+    input: &str,
+    value: &Value,
+    out: &mut Vec<u8>,
+) -> Result<(), SchemaViolation> {
+    let invalid = |what: &str| SchemaViolation::new(format!("is not a valid {what}"));
     let binary = || {
         BASE64_STANDARD
-            .decode(given)
-            .map_err(|_| no("base64, as which bytes stand here"))
+            .decode(input)
+            .map_err(|_| invalid("base64 string"))
     };
-    match of {
-        Type::Text => bytes(given.as_bytes(), out),
-        Type::Bytes => bytes(&binary()?, out),
-        Type::Fixed(_, size) => {
+    match avro_type {
+        AvroType::String => write_bytes(input.as_bytes(), out),
+        AvroType::Bytes => write_bytes(&binary()?, out),
+        AvroType::Fixed(_, size) => {
             let binary = binary()?;
             if binary.len() != *size {
-                return Err(no(&format!("{size} bytes in base64")));
+                return Err(invalid(&format!("base64 string of {size} bytes")));
             }
             out.extend(binary);
         }
-        Type::Enumeration(words) => {
-            let at = words.symbols.iter().position(|word| word == given);
-            let words = || words.symbols.join("`, `");
-            let misfit = || Misfit::new(format!("is none of `{}`", words()));
-            long(at.ok_or_else(misfit)? as i64, out);
+        AvroType::Enum(enum_type) => {
+            let index = enum_type.symbols.iter().position(|symbol| symbol == input);
+            let enum_type = || enum_type.symbols.join("`, `");
+            let violation = || SchemaViolation::new(format!("is not one of `{}`", enum_type()));
+            write_long(index.ok_or_else(violation)? as i64, out);
         }
-        Type::Uuid(place) => {
-            let id: Uuid = given.parse().map_err(|_| no("UUID"))?;
-            match place {
-                UuidPlace::Text => bytes(given.as_bytes(), out),
-                UuidPlace::Bytes => bytes(id.as_bytes(), out),
-                UuidPlace::Fixed => out.extend(id.as_bytes()),
+        AvroType::Uuid(encoding) => {
+            let id: Uuid = input.parse().map_err(|_| invalid("UUID"))?;
+            match encoding {
+                UuidEncoding::String => write_bytes(input.as_bytes(), out),
+                UuidEncoding::Bytes => write_bytes(id.as_bytes(), out),
+                UuidEncoding::Fixed => out.extend(id.as_bytes()),
             }
         }
-        Type::Date | Type::Time(_) | Type::Instant(_) | Type::DateTime(_) => {
-            let count = moment_of(of, given).ok_or_else(|| no(&moment_name(of)));
-            long(count?, out);
+        AvroType::Date
+        | AvroType::Time(_)
+        | AvroType::Timestamp(_)
+        | AvroType::LocalTimestamp(_) => {
+            let count = parse_temporal(avro_type, input)
+                .ok_or_else(|| invalid(&describe_temporal(avro_type)));
+            write_long(count?, out);
         }
-        Type::Duration => {
-            let parts = moment::duration(given);
-            let parts = parts.ok_or_else(|| no("duration such as `P1M2DT3.5S`"))?;
+        AvroType::Duration => {
+            let parts = temporal::parse_duration(input);
+            let parts = parts.ok_or_else(|| invalid("duration such as `P1M2DT3.5S`"))?;
             out.extend(parts.into_iter().flat_map(u32::to_le_bytes));
         }
-        Type::Float | Type::Double => {
-            let number = match given {
+        AvroType::Float | AvroType::Double => {
+            let number = match input {
                 "NaN" => f64::NAN,
                 "Infinity" => f64::INFINITY,
                 "-Infinity" => f64::NEG_INFINITY,
-                _ => return Err(Misfit::other(value, wanted(of))),
+                _ => {
+                    return Err(SchemaViolation::type_mismatch(
+                        value,
+                        expected_description(avro_type),
+                    ));
+                }
             };
-            if matches!(of, Type::Float) {
+            if matches!(avro_type, AvroType::Float) {
                 out.extend((number as f32).to_le_bytes());
             } else {
                 out.extend(number.to_le_bytes());
             }
         }
-        of => return Err(Misfit::other(value, wanted(of))),
+        avro_type => {
+            return Err(SchemaViolation::type_mismatch(
+                value,
+                expected_description(avro_type),
+            ));
+        }
     }
     Ok(())
 }
 
-fn moment_name(of: &Type) -> String {
-    match of {
-        Type::Date => "day such as `2026-12-20`".to_owned(),
-        Type::Time(unit) => format!("time such as `23:59:59.5`, in whole {}", unit.name()),
-        Type::Instant(unit) => {
+fn describe_temporal(avro_type: &AvroType) -> String {
+    match avro_type {
+        AvroType::Date => "date such as `2026-12-20`".to_owned(),
+        AvroType::Time(unit) => format!(
+            "time such as `23:59:59.5`, with at most the precision of {}",
+            unit.name()
+        ),
+        AvroType::Timestamp(unit) => {
             format!(
-                "instant such as `2026-12-20T10:00:00Z`, in whole {}",
+                "timestamp such as `2026-12-20T10:00:00Z`, with at most the precision of {}",
                 unit.name()
             )
         }
-        Type::DateTime(unit) => {
+        AvroType::LocalTimestamp(unit) => {
             format!(
-                "day and time such as `2026-12-20T10:00:00`, in whole {}",
+                "local timestamp such as `2026-12-20T10:00:00`, with at most the precision of {}",
                 unit.name()
             )
         }
@@ -400,30 +468,38 @@ fn moment_name(of: &Type) -> String {
     }
 }
 
-/// Returns what a type takes, in words.
-fn wanted(of: &Type) -> &'static str {
-    match of {
-        Type::Null => "null",
-        Type::Boolean => "true or false",
-        Type::Int | Type::Long => "a whole number",
-        Type::Float | Type::Double | Type::Decimal { .. } | Type::BigDecimal => "a number",
-        Type::List(_) => "a list",
-        Type::Map(_) | Type::Record(_) => "an object",
-        Type::Union(_) => "one of the union's types",
-        Type::Date | Type::Time(_) | Type::Instant(_) | Type::DateTime(_) | Type::Duration => {
-            "a time"
+/// Describes the JSON value a type expects, for error messages.
+fn expected_description(avro_type: &AvroType) -> &'static str {
+    match avro_type {
+        AvroType::Null => "null",
+        AvroType::Boolean => "a boolean",
+        AvroType::Int | AvroType::Long => "an integer",
+        AvroType::Float | AvroType::Double | AvroType::Decimal { .. } | AvroType::BigDecimal => {
+            "a number"
         }
-        Type::Bytes | Type::Text | Type::Enumeration(_) | Type::Fixed(..) | Type::Uuid(_) => "text",
+        AvroType::Array(_) => "an array",
+        AvroType::Map(_) | AvroType::Record(_) => "an object",
+        AvroType::Union(_) => "one of the union's types",
+        AvroType::Date
+        | AvroType::Time(_)
+        | AvroType::Timestamp(_)
+        | AvroType::LocalTimestamp(_)
+        | AvroType::Duration => "a date, time or duration",
+        AvroType::Bytes
+        | AvroType::String
+        | AvroType::Enum(_)
+        | AvroType::Fixed(..)
+        | AvroType::Uuid(_) => "a string",
     }
 }
 
-fn bytes(bytes: &[u8], out: &mut Vec<u8>) {
-    long(bytes.len() as i64, out);
+fn write_bytes(bytes: &[u8], out: &mut Vec<u8>) {
+    write_long(bytes.len() as i64, out);
     out.extend_from_slice(bytes);
 }
 
-/// Writes a number with its sign in the last bit, seven bits a byte, the lowest first.
-fn long(number: i64, out: &mut Vec<u8>) {
+/// Writes a zigzag-encoded varint.
+fn write_long(number: i64, out: &mut Vec<u8>) {
     let mut rest = ((number << 1) ^ (number >> 63)) as u64;
     while rest >= 0x80 {
         out.push(rest as u8 | 0x80);

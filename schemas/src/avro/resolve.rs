@@ -1,163 +1,182 @@
-//! Whether data of one schema can be read with another.
+//! Avro schema resolution: checks whether a reader schema can read data produced with a writer
+//! schema.
 
 use std::collections::HashSet;
 
-use super::arena::{Id, Record, Type, Types, UuidPlace};
-use crate::Change;
+use super::arena::{AvroRecordType, AvroType, AvroTypeArena, AvroTypeId, UuidEncoding};
+use crate::BreakingChange;
 
-/// Returns what gets lost when data that was written with one schema is read with another.
-pub(super) fn lost(own: (&Types, Id), written: (&Types, Id)) -> Vec<Change> {
-    let mut reader = Reader {
-        own: own.0,
-        written: written.0,
+/// Returns the changes that prevent the reader schema from reading data produced with the writer
+/// schema.
+pub(super) fn breaking_changes(
+    own: (&AvroTypeArena, AvroTypeId),
+    writer: (&AvroTypeArena, AvroTypeId),
+) -> Vec<BreakingChange> {
+    let mut checker = AvroCompatibilityChecker {
+        reader: own.0,
+        writer: writer.0,
         seen: HashSet::new(),
-        lost: Vec::new(),
+        changes: Vec::new(),
     };
-    reader.compare(own.1, written.1, "");
-    reader.lost
+    checker.compare(own.1, writer.1, "");
+    checker.changes
 }
 
-struct Reader<'a> {
-    own: &'a Types,
-    written: &'a Types,
-    /// Pairs that are compared already, or just being compared: types may hold themselves.
-    seen: HashSet<(Id, Id)>,
-    lost: Vec<Change>,
+struct AvroCompatibilityChecker<'a> {
+    reader: &'a AvroTypeArena,
+    writer: &'a AvroTypeArena,
+    /// Pairs already compared or being compared. Types can be recursive.
+    seen: HashSet<(AvroTypeId, AvroTypeId)>,
+    changes: Vec<BreakingChange>,
 }
 
-impl Reader<'_> {
-    fn lose(&mut self, place: &str, reason: impl Into<String>) {
-        self.lost.push(Change::new(place, reason));
+impl AvroCompatibilityChecker<'_> {
+    fn report(&mut self, path: &str, reason: impl Into<String>) {
+        self.changes.push(BreakingChange::new(path, reason));
     }
 
-    fn compare(&mut self, own: Id, written: Id, place: &str) {
-        if !self.seen.insert((own, written)) {
+    fn compare(&mut self, reader: AvroTypeId, writer: AvroTypeId, path: &str) {
+        if !self.seen.insert((reader, writer)) {
             return;
         }
-        match (&self.own[own], &self.written[written]) {
-            (_, Type::Union(branches)) => {
+        match (&self.reader[reader], &self.writer[writer]) {
+            (_, AvroType::Union(branches)) => {
                 for branch in branches {
-                    self.compare(own, *branch, place);
+                    self.compare(reader, *branch, path);
                 }
             }
-            (Type::Union(branches), written_type) => {
-                if !branches.iter().any(|branch| self.reads(*branch, written)) {
-                    let name = written_type.name();
-                    self.lose(
-                        place,
-                        format!("may be `{name}` in the other one, and not here"),
+            (AvroType::Union(branches), writer_type) => {
+                if !branches.iter().any(|branch| self.can_read(*branch, writer)) {
+                    let name = writer_type.name();
+                    self.report(
+                        path,
+                        format!(
+                            "can be `{name}` in the writer schema, but not in the reader schema"
+                        ),
                     );
                 }
             }
-            (Type::Record(own), Type::Record(written)) if own.naming.reads(&written.naming) => {
-                self.record(own, written, place);
-            }
-            (Type::Enumeration(own), Type::Enumeration(written))
-                if own.naming.reads(&written.naming) =>
+            (AvroType::Record(reader), AvroType::Record(writer))
+                if reader.name.matches_writer(&writer.name) =>
             {
-                let mut words = written.symbols.iter();
-                let unknown = words.find(|word| !own.symbols.contains(word));
-                if let Some(word) = unknown.filter(|_| !own.has_default) {
-                    self.lose(place, format!("has no word `{word}`, and no default"));
+                self.compare_records(reader, writer, path);
+            }
+            (AvroType::Enum(reader), AvroType::Enum(writer))
+                if reader.name.matches_writer(&writer.name) =>
+            {
+                let mut symbols = writer.symbols.iter();
+                let unknown = symbols.find(|symbol| !reader.symbols.contains(symbol));
+                if let Some(symbol) = unknown.filter(|_| !reader.has_default) {
+                    self.report(
+                        path,
+                        format!("is missing the enum symbol `{symbol}` and has no default"),
+                    );
                 }
             }
-            (Type::List(own), Type::List(written)) | (Type::Map(own), Type::Map(written)) => {
-                self.compare(*own, *written, &format!("{place}[]"));
+            (AvroType::Array(reader), AvroType::Array(writer))
+            | (AvroType::Map(reader), AvroType::Map(writer)) => {
+                self.compare(*reader, *writer, &format!("{path}[]"));
             }
-            (own, written) => {
-                if !is_readable(own, written) {
-                    let (own, written) = (own.name(), written.name());
-                    let reason = if own == written {
-                        format!("is `{own}` of another meaning in the other one")
+            (reader, writer) => {
+                if !is_readable(reader, writer) {
+                    let (reader, writer) = (reader.name(), writer.name());
+                    let reason = if reader == writer {
+                        format!(
+                            "is `{reader}` with a different logical type or size in the writer schema"
+                        )
                     } else {
-                        format!("is `{own}` and cannot hold the other one's `{written}`")
+                        format!("is `{reader}`, which cannot read the writer schema's `{writer}`")
                     };
-                    self.lose(place, reason);
+                    self.report(path, reason);
                 }
             }
         }
     }
 
-    fn record(&mut self, own: &Record, written: &Record, place: &str) {
-        for field in &own.fields {
-            let at = if place.is_empty() {
+    fn compare_records(&mut self, reader: &AvroRecordType, writer: &AvroRecordType, path: &str) {
+        for field in &reader.fields {
+            let field_path = if path.is_empty() {
                 field.name.clone()
             } else {
-                format!("{place}.{}", field.name)
+                format!("{path}.{}", field.name)
             };
             let mut names = std::iter::once(&field.name).chain(&field.aliases);
-            let found = names.find_map(|name| written.fields.iter().find(|one| one.name == *name));
+            let found = names.find_map(|name| writer.fields.iter().find(|one| one.name == *name));
             match found {
-                Some(found) => self.compare(field.of, found.of, &at),
+                Some(found) => self.compare(field.type_id, found.type_id, &field_path),
                 None if field.default.is_none() => {
-                    self.lose(&at, "is not in the other one, and has no default");
+                    self.report(
+                        &field_path,
+                        "is not in the writer schema and has no default",
+                    );
                 }
                 None => {}
             }
         }
     }
 
-    /// Whether nothing gets lost, tried apart.
-    fn reads(&self, own: Id, written: Id) -> bool {
-        let mut apart = Reader {
-            own: self.own,
-            written: self.written,
+    /// Returns whether the types are compatible, without recording any changes.
+    fn can_read(&self, reader: AvroTypeId, writer: AvroTypeId) -> bool {
+        let mut trial = AvroCompatibilityChecker {
+            reader: self.reader,
+            writer: self.writer,
             seen: self.seen.clone(),
-            lost: Vec::new(),
+            changes: Vec::new(),
         };
-        apart.compare(own, written, "");
-        apart.lost.is_empty()
+        trial.compare(reader, writer, "");
+        trial.changes.is_empty()
     }
 }
 
-fn is_readable(own: &Type, written: &Type) -> bool {
-    match (own, written) {
+fn is_readable(reader: &AvroType, writer: &AvroType) -> bool {
+    match (reader, writer) {
         (
-            Type::Decimal {
+            AvroType::Decimal {
                 precision, scale, ..
             },
-            Type::Decimal {
+            AvroType::Decimal {
                 precision: digits,
                 scale: places,
                 ..
             },
         ) => scale == places && precision >= digits,
-        (Type::Fixed(own, size), Type::Fixed(written, bytes)) => {
-            size == bytes && own.reads(written)
+        (AvroType::Fixed(reader, size), AvroType::Fixed(writer, bytes)) => {
+            size == bytes && reader.matches_writer(writer)
         }
-        (Type::Time(own), Type::Time(written))
-        | (Type::Instant(own), Type::Instant(written))
-        | (Type::DateTime(own), Type::DateTime(written)) => own == written,
-        (Type::Uuid(own), Type::Uuid(written)) => own == written,
-        // What says its meaning can be read as the plain number or text that it is written as, and the other way round.
-        (own, Type::Int) if own.name() == "int" => true,
-        (own, Type::Long) if own.name() == "long" => true,
-        (Type::Int | Type::Long, written) if written.name() == "int" => true,
-        (Type::Long, written) if written.name() == "long" => true,
-        (Type::Text, Type::Uuid(UuidPlace::Text) | Type::Bytes)
-        | (Type::Float, Type::Int | Type::Long)
-        | (Type::Double, Type::Int | Type::Long | Type::Float)
-        | (Type::Bytes, Type::Text) => true,
-        (own, written) => {
-            std::mem::discriminant(own) == std::mem::discriminant(written) && is_plain(own)
+        (AvroType::Time(reader), AvroType::Time(writer))
+        | (AvroType::Timestamp(reader), AvroType::Timestamp(writer))
+        | (AvroType::LocalTimestamp(reader), AvroType::LocalTimestamp(writer)) => reader == writer,
+        (AvroType::Uuid(reader), AvroType::Uuid(writer)) => reader == writer,
+        // A logical type can be read as its underlying primitive type, and vice versa.
+        (reader, AvroType::Int) if reader.name() == "int" => true,
+        (reader, AvroType::Long) if reader.name() == "long" => true,
+        (AvroType::Int | AvroType::Long, writer) if writer.name() == "int" => true,
+        (AvroType::Long, writer) if writer.name() == "long" => true,
+        (AvroType::String, AvroType::Uuid(UuidEncoding::String) | AvroType::Bytes)
+        | (AvroType::Float, AvroType::Int | AvroType::Long)
+        | (AvroType::Double, AvroType::Int | AvroType::Long | AvroType::Float)
+        | (AvroType::Bytes, AvroType::String) => true,
+        (reader, writer) => {
+            std::mem::discriminant(reader) == std::mem::discriminant(writer)
+                && is_unparameterized(reader)
         }
     }
 }
 
-/// Whether two types of one kind are equal.
-fn is_plain(of: &Type) -> bool {
+/// Returns whether the type has no parameters, so that two types of the same kind are equal.
+fn is_unparameterized(avro_type: &AvroType) -> bool {
     matches!(
-        of,
-        Type::Null
-            | Type::Boolean
-            | Type::Int
-            | Type::Long
-            | Type::Float
-            | Type::Double
-            | Type::Bytes
-            | Type::Text
-            | Type::BigDecimal
-            | Type::Date
-            | Type::Duration
+        avro_type,
+        AvroType::Null
+            | AvroType::Boolean
+            | AvroType::Int
+            | AvroType::Long
+            | AvroType::Float
+            | AvroType::Double
+            | AvroType::Bytes
+            | AvroType::String
+            | AvroType::BigDecimal
+            | AvroType::Date
+            | AvroType::Duration
     )
 }

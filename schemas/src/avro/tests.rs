@@ -1,37 +1,37 @@
 use apache_avro::{reader::datum::GenericDatumReader, types::Value as Written};
 use serde_json::{Value, json};
 
-use super::Avro;
-use crate::{Definition, Schema, SchemaKind};
+use super::CompiledAvroSchema;
+use crate::{Schema, SchemaDefinition, SchemaKind};
 
-fn definition(schema: &Value) -> Definition {
-    Definition::new(SchemaKind::Avro, schema.to_string())
+fn definition(schema: &Value) -> SchemaDefinition {
+    SchemaDefinition::new(SchemaKind::Avro, schema.to_string())
 }
 
 fn schema(value: &Value) -> Schema {
-    Schema::compile(&definition(value)).unwrap_or_else(|flaw| panic!("{value}: {flaw}"))
+    Schema::compile(&definition(value)).unwrap_or_else(|error| panic!("{value}: {error}"))
 }
 
-fn number(text: &str) -> Value {
+fn parse_json(text: &str) -> Value {
     hermod_sdk::parse_json(text.as_bytes()).unwrap()
 }
 
-/// Reads with the crate what we have written.
-fn written(of: &Value, document: &Value) -> Written {
+/// Encodes `document` with our encoder and decodes it with the `apache_avro` crate.
+fn decode_with_apache_avro(avro_schema: &Value, document: &Value) -> Written {
     let mut data = Vec::new();
-    let own = Avro::compile(&definition(of)).unwrap();
-    let done = own.encode(document, &mut data);
-    done.unwrap_or_else(|misfit| panic!("{of} {document}: {misfit}"));
-    let schema = apache_avro::Schema::parse(of.clone()).unwrap();
+    let codec = CompiledAvroSchema::compile(&definition(avro_schema)).unwrap();
+    let result = codec.encode(document, &mut data);
+    result.unwrap_or_else(|violation| panic!("{avro_schema} {document}: {violation}"));
+    let schema = apache_avro::Schema::parse(avro_schema.clone()).unwrap();
     let reader = GenericDatumReader::builder(&schema).build().unwrap();
     let mut rest = &data[..];
     let read = reader.read_value(&mut rest);
     assert!(rest.is_empty());
-    read.unwrap_or_else(|error| panic!("{of} {document}: {error}"))
+    read.unwrap_or_else(|error| panic!("{avro_schema} {document}: {error}"))
 }
 
 #[test]
-fn another_implementation_reads_what_is_written() {
+fn apache_avro_decodes_our_encoding() {
     let record = json!({"type": "record", "name": "R", "fields": [
         {"name": "a", "type": "int"},
         {"name": "b", "type": ["null", "double", "long", "string"], "default": null},
@@ -40,7 +40,7 @@ fn another_implementation_reads_what_is_written() {
         {"name": "next", "type": ["null", "R"], "default": null},
     ]});
     let document = json!({"a": -5, "b": 7, "d": {"k": true}, "next": {"a": 1, "b": "text"}});
-    let union = |at, value| Written::Union(at, Box::new(value));
+    let union = |index, value| Written::Union(index, Box::new(value));
     let text = |text: &str| Written::String(text.into());
     let end = union(0, Written::Null);
     let inner = Written::Record(vec![
@@ -60,11 +60,11 @@ fn another_implementation_reads_what_is_written() {
         ),
         ("next".into(), union(1, inner)),
     ]);
-    assert_eq!(written(&record, &document), expected);
-    for (of, document, expected) in [
-        (json!("long"), number("1.0e3"), Written::Long(1000)),
-        (json!("double"), number("1.50"), Written::Double(1.5)),
-        (json!("float"), number("0.1"), Written::Float(0.1)),
+    assert_eq!(decode_with_apache_avro(&record, &document), expected);
+    for (avro_schema, document, expected) in [
+        (json!("long"), parse_json("1.0e3"), Written::Long(1000)),
+        (json!("double"), parse_json("1.50"), Written::Double(1.5)),
+        (json!("float"), parse_json("0.1"), Written::Float(0.1)),
         (
             json!("double"),
             json!("-Infinity"),
@@ -96,13 +96,17 @@ fn another_implementation_reads_what_is_written() {
             Written::LocalTimestampMillis(1000),
         ),
     ] {
-        assert_eq!(written(&of, &document), expected, "{of}");
+        assert_eq!(
+            decode_with_apache_avro(&avro_schema, &document),
+            expected,
+            "{avro_schema}"
+        );
     }
 }
 
 #[test]
-fn decimals_keep_their_digits() {
-    let of = |size: Option<u32>| match size {
+fn decimals_preserve_precision() {
+    let decimal_schema = |size: Option<u32>| match size {
         None => json!({"type": "bytes", "logicalType": "decimal", "precision": 40, "scale": 2}),
         Some(size) => {
             json!({"type": "fixed", "name": "D", "size": size, "logicalType": "decimal", "precision": 10, "scale": 2})
@@ -120,7 +124,9 @@ fn decimals_keep_their_digits() {
         ),
         (Some(4), "-0.01", vec![0xff; 4]),
     ] {
-        let Written::Decimal(read) = written(&of(size), &number(text)) else {
+        let Written::Decimal(read) =
+            decode_with_apache_avro(&decimal_schema(size), &parse_json(text))
+        else {
             panic!("{text}")
         };
         let read: Vec<u8> = (&read).try_into().unwrap();
@@ -131,12 +137,14 @@ fn decimals_keep_their_digits() {
             assert_eq!(digits, text.replace('.', ""));
         }
     }
-    let misfit = schema(&of(None)).misfit(&number("0.001")).unwrap();
-    assert!(misfit.reason.contains("40 digits"), "{misfit}");
+    let violation = schema(&decimal_schema(None))
+        .misfit(&parse_json("0.001"))
+        .unwrap();
+    assert!(violation.reason.contains("40 digits"), "{violation}");
 }
 
 #[test]
-fn a_misfit_names_the_place_and_what_is_wanted_and_no_value() {
+fn violation_reports_path_and_expectation_without_value() {
     let order = schema(&json!({"type": "record", "name": "Order", "fields": [
         {"name": "id", "type": "int"},
         {"name": "at", "type": {"type": "long", "logicalType": "timestamp-millis"}, "default": 0},
@@ -177,17 +185,19 @@ fn a_misfit_names_the_place_and_what_is_wanted_and_no_value() {
             "`/note` is a number and not one of `null`, `string`",
         ),
     ] {
-        let misfit = order.misfit(&document).map(|misfit| misfit.to_string());
-        assert_eq!(misfit.as_deref(), Some(expected));
+        let violation = order
+            .misfit(&document)
+            .map(|violation| violation.to_string());
+        assert_eq!(violation.as_deref(), Some(expected));
     }
 }
 
 #[test]
-fn a_union_takes_the_branch_that_keeps_the_value() {
+fn union_selects_lossless_branch() {
     let instant = json!({"type": "long", "logicalType": "timestamp-millis"});
-    for (of, document, branch) in [
+    for (avro_schema, document, branch) in [
         (json!(["null", "double", "long"]), json!(1), 2),
-        (json!(["null", "double", "long"]), number("1.5"), 1),
+        (json!(["null", "double", "long"]), parse_json("1.5"), 1),
         (json!(["string", instant]), json!("2026-12-20T10:00:00Z"), 1),
         (
             json!(["string", instant]),
@@ -195,19 +205,19 @@ fn a_union_takes_the_branch_that_keeps_the_value() {
             0,
         ),
         (json!(["int", "long"]), json!(3_000_000_000_i64), 1),
-        // As Avro's own JSON says it.
+        // Avro's own JSON encoding of a union.
         (json!(["int", "string"]), json!({"string": "a"}), 1),
     ] {
-        let Written::Union(at, _) = written(&of, &document) else {
-            panic!("{of}")
+        let Written::Union(index, _) = decode_with_apache_avro(&avro_schema, &document) else {
+            panic!("{avro_schema}")
         };
-        assert_eq!(at, branch, "{of} {document}");
+        assert_eq!(index, branch, "{avro_schema} {document}");
     }
 }
 
 #[test]
-fn a_document_that_could_be_read_in_too_many_ways_ends() {
-    // Each level may be one of two records that differ only in their last field.
+fn validation_terminates_on_exponentially_ambiguous_document() {
+    // Each level can be either of two records that differ only in their last field.
     let record = |name: &str, end: &str| {
         json!({"type": "record", "name": name, "fields": [
             {"name": "next", "type": ["null", "A", "B"], "default": null},
@@ -224,9 +234,9 @@ fn a_document_that_could_be_read_in_too_many_ways_ends() {
 }
 
 #[test]
-fn versions_are_compared_as_avro_reads_them() {
+fn compatibility_follows_avro_schema_resolution() {
     let record = |fields: Value| json!({"type": "record", "name": "R", "fields": fields});
-    let field = |name: &str, of: Value| json!({"name": name, "type": of});
+    let field = |name: &str, field_type: Value| json!({"name": name, "type": field_type});
     let decimal =
         |scale| json!({"type": "bytes", "logicalType": "decimal", "precision": 10, "scale": scale});
     let base = record(json!([
@@ -234,7 +244,7 @@ fn versions_are_compared_as_avro_reads_them() {
         field("n", json!("int"))
     ]));
     let renamed = json!({"name": "email", "type": "string", "aliases": ["mail"]});
-    for (new, old, lost) in [
+    for (new, old, expected) in [
         (record(json!([field("mail", json!("string"))])), &base, None),
         (record(json!([field("n", json!("long"))])), &base, None),
         (
@@ -258,17 +268,18 @@ fn versions_are_compared_as_avro_reads_them() {
         (json!(["int", "string"]), &json!("int"), None),
     ] {
         let changes = schema(&new).lost_from(&schema(old));
-        let places: Vec<_> = changes.iter().map(|change| &*change.place).collect();
-        assert_eq!(places, Vec::from_iter(lost), "{new}");
+        let paths: Vec<_> = changes.iter().map(|change| &*change.place).collect();
+        assert_eq!(paths, Vec::from_iter(expected), "{new}");
     }
 }
 
 #[test]
-fn what_is_written_is_read_as_it_was() {
-    let logical = |of: &str, logical: &str| json!({"type": of, "logicalType": logical});
+fn values_round_trip() {
+    let logical =
+        |avro_type: &str, logical: &str| json!({"type": avro_type, "logicalType": logical});
     let decimal = json!({"type": "bytes", "logicalType": "decimal", "precision": 40, "scale": 2});
     let duration = json!({"type": "fixed", "name": "D", "size": 12, "logicalType": "duration"});
-    for (of, text) in [
+    for (avro_type, text) in [
         (json!("long"), "-9223372036854775808"),
         (json!("float"), "0.1"),
         (json!("double"), "1e300"),
@@ -301,19 +312,19 @@ fn what_is_written_is_read_as_it_was() {
         ),
         (duration, "\"P1M2DT3.004S\""),
     ] {
-        let codec = schema(&of);
-        let document = number(text);
+        let codec = schema(&avro_type);
+        let document = parse_json(text);
         let data = codec.encode(&document).unwrap();
         assert_eq!(
             codec.decode(&data).unwrap().to_string(),
             document.to_string(),
-            "{of}"
+            "{avro_type}"
         );
     }
 }
 
 #[test]
-fn an_old_document_is_read_with_new_names_defaults_and_places() {
+fn old_data_resolves_with_aliases_defaults_and_new_scale() {
     let decimal =
         |scale| json!({"type": "bytes", "logicalType": "decimal", "precision": 10, "scale": scale});
     let old = schema(&json!({"type": "record", "name": "R", "fields": [
@@ -329,7 +340,7 @@ fn an_old_document_is_read_with_new_names_defaults_and_places() {
         {"name": "more", "type": "bytes", "default": "\u{ff}"},
     ]}));
     let data = old
-        .encode(&number(r#"{"mail":"a@b","gone":1,"total":1.23,"n":7}"#))
+        .encode(&parse_json(r#"{"mail":"a@b","gone":1,"total":1.23,"n":7}"#))
         .unwrap();
     let read = new.decode_written(&old, &data).unwrap();
     assert_eq!(
@@ -345,7 +356,7 @@ fn an_old_document_is_read_with_new_names_defaults_and_places() {
 }
 
 #[test]
-fn damaged_and_hostile_data_ends_with_a_reason() {
+fn rejects_corrupt_and_malicious_data_with_reason() {
     let list = schema(
         &json!({"type": "record", "name": "L", "fields": [{"name": "next", "type": ["null", "L"]}]}),
     );
@@ -355,22 +366,25 @@ fn damaged_and_hostile_data_ends_with_a_reason() {
             .reason
             .contains("too deep")
     );
-    let nothings = schema(&json!({"type": "array", "items": "null"}));
+    let nulls = schema(&json!({"type": "array", "items": "null"}));
     let endless = [0xfe, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01];
     assert!(
-        nothings
+        nulls
             .decode(&endless)
             .unwrap_err()
             .reason
             .contains("too large")
     );
-    for (of, data) in [
+    for (avro_schema, data) in [
         (json!("string"), &[8, b'a'][..]),
         (json!("int"), &[]),
         (json!("int"), &[0xff; 11]),
         (json!("int"), &[2, 2]),
         (json!("bytes"), &endless),
     ] {
-        assert!(schema(&of).decode(data).is_err(), "{of} {data:?}");
+        assert!(
+            schema(&avro_schema).decode(data).is_err(),
+            "{avro_schema} {data:?}"
+        );
     }
 }

@@ -1,23 +1,23 @@
 use serde_json::json;
 
-use crate::{Definition, Misfit, Reference, Schema, SchemaKind};
+use crate::{ReferencedSchema, Schema, SchemaDefinition, SchemaKind, SchemaViolation};
 
-fn definition(schema: &serde_json::Value) -> Definition {
-    Definition::new(SchemaKind::Json, schema.to_string())
+fn definition(schema: &serde_json::Value) -> SchemaDefinition {
+    SchemaDefinition::new(SchemaKind::Json, schema.to_string())
 }
 
 fn schema(schema: &serde_json::Value) -> Schema {
     Schema::compile(&definition(schema)).unwrap()
 }
 
-fn told(schema: &Schema, document: &serde_json::Value) -> Option<String> {
+fn violation_message(schema: &Schema, document: &serde_json::Value) -> Option<String> {
     schema
         .misfit(document)
-        .map(|misfit: Misfit| misfit.to_string())
+        .map(|violation: SchemaViolation| violation.to_string())
 }
 
 #[test]
-fn a_misfit_names_the_place_and_what_is_wanted_and_no_value() {
+fn violation_reports_path_and_expectation_without_value() {
     let schema = schema(&json!({
         "type": "object",
         "required": ["id"],
@@ -30,7 +30,7 @@ fn a_misfit_names_the_place_and_what_is_wanted_and_no_value() {
         "additionalProperties": false,
     }));
     assert_eq!(
-        told(
+        violation_message(
             &schema,
             &json!({"id": 1, "mail": "ann@example.com", "a/b": null})
         ),
@@ -55,26 +55,33 @@ fn a_misfit_names_the_place_and_what_is_wanted_and_no_value() {
             "the message has `x`, which the schema does not allow",
         ),
     ] {
-        assert_eq!(told(&schema, &document).as_deref(), Some(expected));
+        assert_eq!(
+            violation_message(&schema, &document).as_deref(),
+            Some(expected)
+        );
     }
 }
 
 #[test]
-fn numbers_are_compared_digit_by_digit() {
+fn numbers_are_compared_exactly() {
     let schema = schema(&json!({"maximum": 9_007_199_254_740_992_u64}));
     let number = |text: &str| serde_json::from_str::<serde_json::Value>(text).unwrap();
-    assert_eq!(told(&schema, &number("9007199254740992.0")), None);
-    assert!(told(&schema, &number("9007199254740993")).is_some());
+    assert_eq!(
+        violation_message(&schema, &number("9007199254740992.0")),
+        None
+    );
+    assert!(violation_message(&schema, &number("9007199254740993")).is_some());
 }
 
 #[test]
-fn references_come_with_the_definition_and_nothing_is_fetched() {
-    let person = json!({"properties": {"home": {"$ref": "address.json"}}});
+fn references_resolve_from_definition_and_are_never_fetched() {
+    let user = json!({"properties": {"home": {"$ref": "address.json"}}});
     let address = json!({"required": ["city"]}).to_string();
-    let whole = definition(&person).with_references(vec![Reference::new("address.json", address)]);
-    let schema = Schema::compile(&whole).unwrap();
+    let with_references =
+        definition(&user).with_references(vec![ReferencedSchema::new("address.json", address)]);
+    let schema = Schema::compile(&with_references).unwrap();
     assert_eq!(
-        told(&schema, &json!({"home": {}})).as_deref(),
+        violation_message(&schema, &json!({"home": {}})).as_deref(),
         Some("`/home` lacks `city`")
     );
     for name in [
@@ -82,13 +89,13 @@ fn references_come_with_the_definition_and_nothing_is_fetched() {
         "http://127.0.0.1:1/address.json",
         "file:///etc/passwd",
     ] {
-        let flaw = Schema::compile(&definition(&json!({"$ref": name}))).unwrap_err();
-        assert!(flaw.message.contains("nothing is fetched"), "{flaw}");
+        let error = Schema::compile(&definition(&json!({"$ref": name}))).unwrap_err();
+        assert!(error.message.contains("nothing is fetched"), "{error}");
     }
 }
 
 #[test]
-fn what_is_no_schema_says_where() {
+fn invalid_schema_error_reports_location() {
     for (text, part) in [
         ("{\"type\": ", "line 1"),
         ("{\"type\": \"text\"}", "`/type`"),
@@ -98,59 +105,66 @@ fn what_is_no_schema_says_where() {
         ),
         ("[]", ""),
     ] {
-        let flaw = Schema::compile(&Definition::new(SchemaKind::Json, text)).unwrap_err();
-        assert!(flaw.message.contains(part), "{flaw}");
+        let error = Schema::compile(&SchemaDefinition::new(SchemaKind::Json, text)).unwrap_err();
+        assert!(error.message.contains(part), "{error}");
     }
 }
 
 #[test]
-fn a_schema_may_refer_to_itself() {
+fn supports_recursive_schemas() {
     let tree = json!({"properties": {"next": {"$ref": "#"}, "id": {"type": "integer"}}});
     let tree = schema(&tree);
     let document = json!({"next": {"next": {"id": "x"}}});
     assert_eq!(
-        told(&tree, &document).as_deref(),
+        violation_message(&tree, &document).as_deref(),
         Some("`/next/next/id` is text and not `integer`")
     );
-    // One that says nothing else takes everything, and ends.
-    assert_eq!(told(&schema(&json!({"$ref": "#"})), &document), None);
+    // A schema that only refers to itself accepts everything, and validation terminates.
+    assert_eq!(
+        violation_message(&schema(&json!({"$ref": "#"})), &document),
+        None
+    );
 }
 
 #[test]
-fn a_pattern_that_would_explode_takes_linear_time() {
+fn pathological_pattern_matches_in_linear_time() {
     let schema = schema(&json!({"pattern": "^(a+)+$"}));
     let text = format!("{}b", "a".repeat(100_000));
-    assert!(told(&schema, &json!(text)).is_some());
+    assert!(violation_message(&schema, &json!(text)).is_some());
 }
 
 #[test]
-fn what_a_version_no_longer_takes_is_found() {
+fn detects_incompatible_changes() {
     let base = json!({"type": "object", "properties": {"id": {"type": "integer"}}, "additionalProperties": false});
-    let mut more = base.clone();
-    more["properties"]["note"] = json!({"type": "string"});
-    let mut needs = more.clone();
-    needs["required"] = json!(["note"]);
+    let mut extended = base.clone();
+    extended["properties"]["note"] = json!({"type": "string"});
+    let mut requires_note = extended.clone();
+    requires_note["required"] = json!(["note"]);
     let open = json!({"type": "object", "properties": {"id": {"type": "integer"}}});
-    let mut open_more = open.clone();
-    open_more["properties"]["note"] = json!({"type": "string"});
-    for (own, written, takes_all) in [
-        (&more, &base, true),
-        (&base, &more, false),
-        (&needs, &more, false),
-        (&more, &needs, true),
-        // A document of the open one may have any `note`.
-        (&open_more, &open, false),
-        (&open, &open_more, true),
+    let mut open_extended = open.clone();
+    open_extended["properties"]["note"] = json!({"type": "string"});
+    for (reader, writer, is_compatible) in [
+        (&extended, &base, true),
+        (&base, &extended, false),
+        (&requires_note, &extended, false),
+        (&extended, &requires_note, true),
+        // A document that is valid under the open schema may have a `note` of any type.
+        (&open_extended, &open, false),
+        (&open, &open_extended, true),
     ] {
-        let lost = schema(own).lost_from(&schema(written));
-        assert_eq!(lost.is_empty(), takes_all, "{own} {written}: {lost:?}");
+        let changes = schema(reader).lost_from(&schema(writer));
+        assert_eq!(
+            changes.is_empty(),
+            is_compatible,
+            "{reader} {writer}: {changes:?}"
+        );
     }
-    let lost = schema(&open_more).lost_from(&schema(&open));
-    assert!(lost[0].to_string().contains("note"), "{}", lost[0]);
+    let changes = schema(&open_extended).lost_from(&schema(&open));
+    assert!(changes[0].to_string().contains("note"), "{}", changes[0]);
 }
 
 #[test]
-fn versions_that_refer_to_themselves_are_compared() {
+fn compares_recursive_schema_versions() {
     let old =
         json!({"type": "object", "properties": {"next": {"$ref": "#"}, "id": {"type": "integer"}}});
     let mut new = old.clone();

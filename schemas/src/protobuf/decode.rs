@@ -1,4 +1,4 @@
-//! A message as JSON. Fields that the schema does not know are kept.
+//! Converts a Protobuf message to JSON, preserving unknown fields.
 
 use std::collections::BTreeMap;
 
@@ -9,72 +9,87 @@ use prost_reflect::{
 };
 use serde_json::{Map, Value};
 
-use super::UNKNOWN;
-use crate::{Misfit, floating::spelled as floating};
+use super::UNKNOWN_FIELDS_KEY;
+use crate::{SchemaViolation, floating::float_to_json as floating};
 
-/// Spells a message. A field that cannot say whether it was set stands with its value, zero for example.
-pub(super) fn document(message: &DynamicMessage, depth: usize) -> Result<Value, Misfit> {
+/// Converts a message to JSON. Fields without presence tracking are always emitted, with their
+/// default value if unset.
+pub(super) fn document(message: &DynamicMessage, depth: usize) -> Result<Value, SchemaViolation> {
     if depth > NESTING_MAX {
-        return Err(Misfit::new("is nested too deep to be read"));
+        return Err(SchemaViolation::new("is too deeply nested to decode"));
     }
     if message.descriptor().package_name() == "google.protobuf" {
         return well_known(message);
     }
     let mut fields = Map::new();
-    for of in message.descriptor().fields() {
-        if of.supports_presence() && !message.has_field(&of) {
+    for descriptor in message.descriptor().fields() {
+        if descriptor.supports_presence() && !message.has_field(&descriptor) {
             continue;
         }
-        let value = field(&of, &message.get_field(&of), depth);
-        let value = value.map_err(|misfit| misfit.below(of.name()))?;
-        fields.insert(of.json_name().to_owned(), value);
+        let value = field(&descriptor, &message.get_field(&descriptor), depth);
+        let value = value.map_err(|violation| violation.within(descriptor.name()))?;
+        fields.insert(descriptor.json_name().to_owned(), value);
     }
     let mut unknown = Vec::new();
     for field in message.unknown_fields() {
         field.encode(&mut unknown);
     }
     if !unknown.is_empty() {
-        fields.insert(UNKNOWN.to_owned(), BASE64_STANDARD.encode(unknown).into());
+        fields.insert(
+            UNKNOWN_FIELDS_KEY.to_owned(),
+            BASE64_STANDARD.encode(unknown).into(),
+        );
     }
     Ok(Value::Object(fields))
 }
 
-/// Messages that JSON spells in their own ways: instants, durations, plain values.
-fn well_known(message: &DynamicMessage) -> Result<Value, Misfit> {
-    let spelled = serde_json::to_value(message);
-    spelled.map_err(|_| Misfit::new(format!("is no `{}`", message.descriptor().full_name())))
+/// Converts well-known types, which have their own JSON mappings: timestamps, durations and
+/// wrappers.
+fn well_known(message: &DynamicMessage) -> Result<Value, SchemaViolation> {
+    let json = serde_json::to_value(message);
+    json.map_err(|_| {
+        SchemaViolation::new(format!(
+            "is not a valid `{}`",
+            message.descriptor().full_name()
+        ))
+    })
 }
 
-fn field(of: &FieldDescriptor, value: &Field, depth: usize) -> Result<Value, Misfit> {
+fn field(
+    descriptor: &FieldDescriptor,
+    value: &Field,
+    depth: usize,
+) -> Result<Value, SchemaViolation> {
     Ok(match value {
         Field::List(items) => {
-            let items = items.iter().enumerate().map(|(at, item)| {
-                single(&of.kind(), item, depth).map_err(|misfit| misfit.below(at))
+            let items = items.iter().enumerate().map(|(index, item)| {
+                singular_value(&descriptor.kind(), item, depth)
+                    .map_err(|violation| violation.within(index))
             });
             Value::Array(items.collect::<Result<_, _>>()?)
         }
         Field::Map(entries) => {
-            let Kind::Message(entry) = of.kind() else {
-                return Err(Misfit::new("is a map without entries"));
+            let Kind::Message(entry) = descriptor.kind() else {
+                return Err(SchemaViolation::new("is a map without an entry type"));
             };
             let kind = entry.map_entry_value_field().kind();
-            // The library keeps them in an order that differs from run to run.
+            // The library's map iteration order is nondeterministic.
             let entries: BTreeMap<_, _> = entries
                 .iter()
-                .map(|(key, value)| (name(key), value))
+                .map(|(key, value)| (map_key_to_string(key), value))
                 .collect();
             let entries = entries.into_iter().map(|(name, value)| {
-                let value = single(&kind, value, depth);
-                let value = value.map_err(|misfit| misfit.below(&name))?;
+                let value = singular_value(&kind, value, depth);
+                let value = value.map_err(|violation| violation.within(&name))?;
                 Ok((name, value))
             });
-            Value::Object(entries.collect::<Result<_, Misfit>>()?)
+            Value::Object(entries.collect::<Result<_, SchemaViolation>>()?)
         }
-        value => single(&of.kind(), value, depth)?,
+        value => singular_value(&descriptor.kind(), value, depth)?,
     })
 }
 
-fn name(key: &MapKey) -> String {
+fn map_key_to_string(key: &MapKey) -> String {
     match key {
         MapKey::Bool(key) => key.to_string(),
         MapKey::I32(key) => key.to_string(),
@@ -85,9 +100,9 @@ fn name(key: &MapKey) -> String {
     }
 }
 
-fn single(kind: &Kind, value: &Field, depth: usize) -> Result<Value, Misfit> {
+fn singular_value(kind: &Kind, value: &Field, depth: usize) -> Result<Value, SchemaViolation> {
     Ok(match value {
-        Field::Bool(is) => (*is).into(),
+        Field::Bool(flag) => (*flag).into(),
         Field::I32(number) => (*number).into(),
         Field::I64(number) => (*number).into(),
         Field::U32(number) => (*number).into(),
@@ -97,15 +112,20 @@ fn single(kind: &Kind, value: &Field, depth: usize) -> Result<Value, Misfit> {
         Field::String(text) => text.as_str().into(),
         Field::Bytes(bytes) => BASE64_STANDARD.encode(bytes).into(),
         Field::EnumNumber(number) => {
-            match kind.as_enum().and_then(|words| words.get_value(*number)) {
-                Some(word) if word.parent_enum().full_name() == "google.protobuf.NullValue" => {
+            match kind
+                .as_enum()
+                .and_then(|enum_type| enum_type.get_value(*number))
+            {
+                Some(variant)
+                    if variant.parent_enum().full_name() == "google.protobuf.NullValue" =>
+                {
                     Value::Null
                 }
-                Some(word) => word.name().into(),
+                Some(variant) => variant.name().into(),
                 None => (*number).into(),
             }
         }
         Field::Message(message) => document(message, depth + 1)?,
-        Field::List(_) | Field::Map(_) => return Err(Misfit::new("is a list within a list")),
+        Field::List(_) | Field::Map(_) => return Err(SchemaViolation::new("is a nested list")),
     })
 }

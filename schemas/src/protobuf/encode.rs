@@ -1,4 +1,5 @@
-//! JSON as a message. Nothing is rounded, and no field is left out: what does not fit is told.
+//! Converts JSON to a Protobuf message. Numbers are never rounded and fields are never dropped: any
+//! mismatch is reported.
 
 use std::{collections::HashMap, str::FromStr};
 
@@ -13,222 +14,256 @@ use prost_reflect::{
 };
 use serde_json::{Number, Value};
 
-use super::UNKNOWN;
-use crate::Misfit;
+use super::UNKNOWN_FIELDS_KEY;
+use crate::SchemaViolation;
 
-/// With or without padding at the end, as ProtoJSON allows it.
+/// Accepts base64 with or without padding, as ProtoJSON does.
 const LENIENT: GeneralPurposeConfig =
     GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent);
 const STANDARD: GeneralPurpose = GeneralPurpose::new(&alphabet::STANDARD, LENIENT);
 const URL_SAFE: GeneralPurpose = GeneralPurpose::new(&alphabet::URL_SAFE, LENIENT);
 
-/// Makes a message of a document.
+/// Builds a message from a document.
 pub(super) fn message(
-    of: &MessageDescriptor,
+    descriptor: &MessageDescriptor,
     document: &Value,
     depth: usize,
-) -> Result<DynamicMessage, Misfit> {
+) -> Result<DynamicMessage, SchemaViolation> {
     if depth > NESTING_MAX {
-        return Err(Misfit::new("is nested too deep to be checked"));
+        return Err(SchemaViolation::new("is too deeply nested to validate"));
     }
-    if of.package_name() == "google.protobuf" {
-        return well_known(of, document);
+    if descriptor.package_name() == "google.protobuf" {
+        return well_known(descriptor, document);
     }
     let Value::Object(fields) = document else {
-        return Err(Misfit::other(document, "an object"));
+        return Err(SchemaViolation::type_mismatch(document, "an object"));
     };
-    let mut message = DynamicMessage::new(of.clone());
+    let mut message = DynamicMessage::new(descriptor.clone());
     for (name, value) in fields {
-        if name == UNKNOWN {
+        if name == UNKNOWN_FIELDS_KEY {
             let data = value.as_str().and_then(|text| STANDARD.decode(text).ok());
             let merged = data.map(|data| message.merge(&*data));
             if !matches!(merged, Some(Ok(()))) {
-                return Err(Misfit::new("is no fields in base64").below(name));
+                return Err(
+                    SchemaViolation::new("does not contain valid base64-encoded fields")
+                        .within(name),
+                );
             }
             continue;
         }
-        let found = of.get_field_by_json_name(name);
-        let Some(field) = found.or_else(|| of.get_field_by_name(name)) else {
-            let reason = format!("has `{name}`, which the schema does not name");
-            return Err(Misfit::new(reason));
+        let found = descriptor.get_field_by_json_name(name);
+        let Some(field) = found.or_else(|| descriptor.get_field_by_name(name)) else {
+            let reason = format!("has the field `{name}`, which is not in the schema");
+            return Err(SchemaViolation::new(reason));
         };
-        if value.is_null() && !is_value(&field) {
+        if value.is_null() && !accepts_null(&field) {
             continue;
         }
         if let Some(other) = field.containing_oneof().filter(|one| !one.is_synthetic()) {
             let mut others = other.fields().filter(|one| one.number() != field.number());
             if let Some(other) = others.find(|other| message.has_field(other)) {
                 let reason = format!(
-                    "has both `{}` and `{name}`, of which one is allowed",
+                    "sets both `{}` and `{name}`, which belong to the same `oneof`",
                     other.name()
                 );
-                return Err(Misfit::new(reason));
+                return Err(SchemaViolation::new(reason));
             }
         }
-        let value = self::field(&field, value, depth).map_err(|misfit| misfit.below(name))?;
+        let value =
+            self::field(&field, value, depth).map_err(|violation| violation.within(name))?;
         let set = message.try_set_field(&field, value);
-        set.map_err(|error| Misfit::new(error.to_string()).below(name))?;
+        set.map_err(|error| SchemaViolation::new(error.to_string()).within(name))?;
     }
-    let mut required = of.fields().filter(FieldDescriptor::is_required);
+    let mut required = descriptor.fields().filter(FieldDescriptor::is_required);
     match required.find(|field| !message.has_field(field)) {
-        Some(field) => Err(Misfit::new(format!("lacks `{}`", field.name()))),
+        Some(field) => Err(SchemaViolation::new(format!(
+            "is missing the required field `{}`",
+            field.name()
+        ))),
         None => Ok(message),
     }
 }
 
-/// Whether `null` is a value there, and does not stand for nothing.
-fn is_value(field: &FieldDescriptor) -> bool {
+/// Returns whether `null` is a value of the field's type, rather than meaning unset.
+fn accepts_null(field: &FieldDescriptor) -> bool {
     let names = ["google.protobuf.Value", "google.protobuf.NullValue"];
     match field.kind() {
         Kind::Message(message) => names.contains(&message.full_name()),
-        Kind::Enum(words) => names.contains(&words.full_name()),
+        Kind::Enum(enum_type) => names.contains(&enum_type.full_name()),
         _ => false,
     }
 }
 
-/// Messages that JSON spells in their own ways: instants, durations, plain values.
-fn well_known(of: &MessageDescriptor, document: &Value) -> Result<DynamicMessage, Misfit> {
-    let document = with_plain_numbers(document)?;
-    DynamicMessage::deserialize(of.clone(), &document)
-        .map_err(|_| Misfit::new(format!("is no `{}`", of.full_name())))
+/// Converts well-known types, which have their own JSON mappings: timestamps, durations and
+/// wrappers.
+fn well_known(
+    descriptor: &MessageDescriptor,
+    document: &Value,
+) -> Result<DynamicMessage, SchemaViolation> {
+    let document = normalize_numbers(document)?;
+    DynamicMessage::deserialize(descriptor.clone(), &document)
+        .map_err(|_| SchemaViolation::new(format!("is not a valid `{}`", descriptor.full_name())))
 }
 
-/// Spells numbers as `serde_json` gives them to others: one that it would spell differently reaches them as an object.
-fn with_plain_numbers(value: &Value) -> Result<Value, Misfit> {
+/// Normalizes numbers to the form `serde_json` would print. It passes any other form to a
+/// deserializer as an object.
+fn normalize_numbers(value: &Value) -> Result<Value, SchemaViolation> {
     Ok(match value {
         Value::Number(number) if !number.is_i64() && !number.is_u64() => {
             let number = exact_double(number.as_str()).and_then(Number::from_f64);
-            Value::Number(
-                number.ok_or_else(|| Misfit::new("has more digits than a `double` keeps"))?,
-            )
+            Value::Number(number.ok_or_else(|| {
+                SchemaViolation::new("cannot be represented as a `double` without losing precision")
+            })?)
         }
         Value::Array(items) => {
-            let items = items
-                .iter()
-                .enumerate()
-                .map(|(at, item)| with_plain_numbers(item).map_err(|misfit| misfit.below(at)));
+            let items = items.iter().enumerate().map(|(index, item)| {
+                normalize_numbers(item).map_err(|violation| violation.within(index))
+            });
             Value::Array(items.collect::<Result<_, _>>()?)
         }
         Value::Object(fields) => {
             let fields = fields.iter().map(|(name, value)| {
-                let value = with_plain_numbers(value).map_err(|misfit| misfit.below(name))?;
+                let value = normalize_numbers(value).map_err(|violation| violation.within(name))?;
                 Ok((name.clone(), value))
             });
-            Value::Object(fields.collect::<Result<_, Misfit>>()?)
+            Value::Object(fields.collect::<Result<_, SchemaViolation>>()?)
         }
         other => other.clone(),
     })
 }
 
-fn field(of: &FieldDescriptor, value: &Value, depth: usize) -> Result<Field, Misfit> {
+fn field(
+    descriptor: &FieldDescriptor,
+    value: &Value,
+    depth: usize,
+) -> Result<Field, SchemaViolation> {
     match value {
-        Value::Object(entries) if of.is_map() => {
-            let Kind::Message(entry) = of.kind() else {
-                return Err(Misfit::new("is a map without entries"));
+        Value::Object(entries) if descriptor.is_map() => {
+            let Kind::Message(entry) = descriptor.kind() else {
+                return Err(SchemaViolation::new("is a map without an entry type"));
             };
             let (keys, values) = (entry.map_entry_key_field(), entry.map_entry_value_field());
             let entries = entries.iter().map(|(name, value)| {
-                let key = key(&keys.kind(), name).map_err(|misfit| misfit.below(name))?;
-                let value = single(&values.kind(), value, depth);
-                Ok((key, value.map_err(|misfit| misfit.below(name))?))
+                let key =
+                    map_key(&keys.kind(), name).map_err(|violation| violation.within(name))?;
+                let value = singular_value(&values.kind(), value, depth);
+                Ok((key, value.map_err(|violation| violation.within(name))?))
             });
             Ok(Field::Map(
-                entries.collect::<Result<HashMap<_, _>, Misfit>>()?,
+                entries.collect::<Result<HashMap<_, _>, SchemaViolation>>()?,
             ))
         }
-        value if of.is_map() => Err(Misfit::other(value, "an object")),
-        Value::Array(items) if of.is_list() => {
+        value if descriptor.is_map() => Err(SchemaViolation::type_mismatch(value, "an object")),
+        Value::Array(items) if descriptor.is_list() => {
             let items = items.iter().enumerate();
-            let items = items.map(|(at, item)| {
-                single(&of.kind(), item, depth).map_err(|misfit| misfit.below(at))
+            let items = items.map(|(index, item)| {
+                singular_value(&descriptor.kind(), item, depth)
+                    .map_err(|violation| violation.within(index))
             });
             Ok(Field::List(items.collect::<Result<_, _>>()?))
         }
-        value if of.is_list() => Err(Misfit::other(value, "a list")),
-        value => single(&of.kind(), value, depth),
+        value if descriptor.is_list() => Err(SchemaViolation::type_mismatch(value, "an array")),
+        value => singular_value(&descriptor.kind(), value, depth),
     }
 }
 
-fn key(kind: &Kind, name: &str) -> Result<MapKey, Misfit> {
+fn map_key(kind: &Kind, name: &str) -> Result<MapKey, SchemaViolation> {
     let value = match kind {
         Kind::Bool => match name {
             "true" => Value::Bool(true),
             "false" => Value::Bool(false),
-            _ => return Err(Misfit::new("has a key that is not true or false")),
+            _ => {
+                return Err(SchemaViolation::new(
+                    "has a key that is not `true` or `false`",
+                ));
+            }
         },
         _ => Value::String(name.to_owned()),
     };
-    let key = single(kind, &value, 0)?.into_map_key();
-    key.ok_or_else(|| Misfit::new("has a key of another type"))
+    let key = singular_value(kind, &value, 0)?.into_map_key();
+    key.ok_or_else(|| SchemaViolation::new("has a key of the wrong type"))
 }
 
-fn single(kind: &Kind, value: &Value, depth: usize) -> Result<Field, Misfit> {
+fn singular_value(kind: &Kind, value: &Value, depth: usize) -> Result<Field, SchemaViolation> {
     let text = value.as_str();
     Ok(match kind {
-        Kind::Message(of) => Field::Message(message(of, value, depth + 1)?),
+        Kind::Message(descriptor) => Field::Message(message(descriptor, value, depth + 1)?),
         Kind::Bool => Field::Bool(
             value
                 .as_bool()
-                .ok_or_else(|| Misfit::other(value, "true or false"))?,
+                .ok_or_else(|| SchemaViolation::type_mismatch(value, "a boolean"))?,
         ),
-        Kind::String => Field::String(text.ok_or_else(|| Misfit::other(value, "text"))?.to_owned()),
+        Kind::String => Field::String(
+            text.ok_or_else(|| SchemaViolation::type_mismatch(value, "a string"))?
+                .to_owned(),
+        ),
         Kind::Bytes => {
-            let text = text.ok_or_else(|| Misfit::other(value, "text in base64"))?;
+            let text =
+                text.ok_or_else(|| SchemaViolation::type_mismatch(value, "a base64 string"))?;
             let binary = STANDARD.decode(text).or_else(|_| URL_SAFE.decode(text));
-            let misfit = |_| Misfit::new("is no base64, as which bytes stand here");
-            Field::Bytes(binary.map_err(misfit)?.into())
+            let violation = |_| SchemaViolation::new("is not a valid base64 string");
+            Field::Bytes(binary.map_err(violation)?.into())
         }
-        Kind::Enum(words) => {
-            let by_name = text.and_then(|text| words.get_value_by_name(text));
+        Kind::Enum(enum_type) => {
+            let by_name = text.and_then(|text| enum_type.get_value_by_name(text));
             let by_number = value.as_i64().and_then(|number| i32::try_from(number).ok());
-            let number = by_name.map(|word| word.number()).or(by_number);
-            // Its only word is spelled as what it stands for.
+            let number = by_name.map(|variant| variant.number()).or(by_number);
+            // The only variant of `NullValue` is written as JSON `null`.
             let null = value.is_null().then_some(0);
-            let misfit = || {
-                let words = words.values().map(|word| word.name().to_owned());
-                Misfit::new(format!(
-                    "is none of `{}`",
-                    words.collect::<Vec<_>>().join("`, `")
+            let violation = || {
+                let enum_type = enum_type.values().map(|variant| variant.name().to_owned());
+                SchemaViolation::new(format!(
+                    "is not one of `{}`",
+                    enum_type.collect::<Vec<_>>().join("`, `")
                 ))
             };
-            Field::EnumNumber(number.or(null).ok_or_else(misfit)?)
+            Field::EnumNumber(number.or(null).ok_or_else(violation)?)
         }
-        Kind::Int32 | Kind::Sint32 | Kind::Sfixed32 => Field::I32(whole(value, "32 bits")?),
-        Kind::Int64 | Kind::Sint64 | Kind::Sfixed64 => Field::I64(whole(value, "64 bits")?),
-        Kind::Uint32 | Kind::Fixed32 => Field::U32(whole(value, "32 bits without a sign")?),
-        Kind::Uint64 | Kind::Fixed64 => Field::U64(whole(value, "64 bits without a sign")?),
-        Kind::Double => Field::F64(floating(value, "double", exact_double)?),
-        Kind::Float => Field::F32(floating(value, "float", exact_float)?),
+        Kind::Int32 | Kind::Sint32 | Kind::Sfixed32 => {
+            Field::I32(parse_integer(value, "signed 32-bit")?)
+        }
+        Kind::Int64 | Kind::Sint64 | Kind::Sfixed64 => {
+            Field::I64(parse_integer(value, "signed 64-bit")?)
+        }
+        Kind::Uint32 | Kind::Fixed32 => Field::U32(parse_integer(value, "unsigned 32-bit")?),
+        Kind::Uint64 | Kind::Fixed64 => Field::U64(parse_integer(value, "unsigned 64-bit")?),
+        Kind::Double => Field::F64(parse_float(value, "double", exact_double)?),
+        Kind::Float => Field::F32(parse_float(value, "float", exact_float)?),
     })
 }
 
-/// Reads a whole number, which may stand as text: 64 bits are more than many programs read as a number.
-fn whole<T: FromStr>(value: &Value, size: &str) -> Result<T, Misfit> {
+/// Parses an integer, which may be given as a string because many JSON parsers cannot represent
+/// 64-bit integers.
+fn parse_integer<T: FromStr>(value: &Value, size: &str) -> Result<T, SchemaViolation> {
     let text = match value {
         Value::Number(number) => number.as_str(),
         Value::String(text) => text,
-        value => return Err(Misfit::other(value, "a whole number")),
+        value => return Err(SchemaViolation::type_mismatch(value, "an integer")),
     };
     let number = Decimal::parse(text).and_then(|number| number.unscaled(0)?.parse().ok());
-    number.ok_or_else(|| Misfit::new(format!("is no whole number of {size}")))
+    number.ok_or_else(|| SchemaViolation::new(format!("is not a valid {size} integer")))
 }
 
-fn floating<T: FromStr>(
+fn parse_float<T: FromStr>(
     value: &Value,
     name: &str,
     exact: fn(&str) -> Option<T>,
-) -> Result<T, Misfit> {
+) -> Result<T, SchemaViolation> {
     let text = match value {
         Value::Number(number) => number.as_str(),
         Value::String(text) => text,
-        value => return Err(Misfit::other(value, "a number")),
+        value => return Err(SchemaViolation::type_mismatch(value, "a number")),
     };
     let number = if matches!(text, "NaN" | "Infinity" | "-Infinity") {
         text.parse().ok()
     } else if Decimal::parse(text).is_none() {
-        return Err(Misfit::other(value, "a number"));
+        return Err(SchemaViolation::type_mismatch(value, "a number"));
     } else {
         exact(text)
     };
-    number.ok_or_else(|| Misfit::new(format!("has more digits than a `{name}` keeps")))
+    number.ok_or_else(|| {
+        SchemaViolation::new(format!(
+            "cannot be represented as a `{name}` without losing precision"
+        ))
+    })
 }

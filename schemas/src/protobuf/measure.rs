@@ -1,4 +1,4 @@
-//! Measures what a Protobuf message decodes to, from its wire format and without allocating (I9).
+//! Estimates the decoded size of a Protobuf message from its wire format, without allocating (I9).
 //!
 //! Source: "Encoding" in the guides of Protocol Buffers.
 
@@ -6,8 +6,8 @@ use hermod_sdk::NESTING_MAX;
 use prost_reflect::{DynamicMessage, Kind, MessageDescriptor, ReflectMessage as _, Value};
 
 use crate::{
-    Misfit,
-    budget::{Budget, MEMBER_BYTES, VALUE_BYTES},
+    SchemaViolation,
+    budget::{DecodeBudget, MEMBER_BYTES, VALUE_BYTES},
 };
 
 /// The message type that holds another message as bytes.
@@ -29,10 +29,10 @@ pub(super) fn decode_within(
     descriptor: &MessageDescriptor,
     data: &[u8],
     depth: usize,
-    budget: &mut Budget,
-) -> Result<DynamicMessage, Misfit> {
+    budget: &mut DecodeBudget,
+) -> Result<DynamicMessage, SchemaViolation> {
     charge(descriptor, data, depth, budget)?;
-    DynamicMessage::decode(descriptor.clone(), data).map_err(|_| damaged(descriptor))
+    DynamicMessage::decode(descriptor.clone(), data).map_err(|_| malformed(descriptor))
 }
 
 /// Charges for a message, defaults included.
@@ -40,12 +40,12 @@ pub(super) fn charge(
     descriptor: &MessageDescriptor,
     mut data: &[u8],
     depth: usize,
-    budget: &mut Budget,
-) -> Result<(), Misfit> {
+    budget: &mut DecodeBudget,
+) -> Result<(), SchemaViolation> {
     match message(Some(descriptor), &mut data, depth, budget) {
         Ok(()) if data.is_empty() => Ok(()),
-        Err(Stop::Limit(misfit)) => Err(misfit),
-        Ok(()) | Err(Stop::Malformed) => Err(damaged(descriptor)),
+        Err(MeasureError::Limit(violation)) => Err(violation),
+        Ok(()) | Err(MeasureError::Malformed) => Err(malformed(descriptor)),
     }
 }
 
@@ -54,8 +54,8 @@ pub(super) fn charge(
 pub(super) fn charge_any(
     message: &DynamicMessage,
     depth: usize,
-    budget: &mut Budget,
-) -> Result<(), Misfit> {
+    budget: &mut DecodeBudget,
+) -> Result<(), SchemaViolation> {
     if depth > NESTING_MAX {
         return Err(too_deep());
     }
@@ -68,13 +68,14 @@ pub(super) fn charge_any(
         let name = url
             .as_ref()
             .and_then(|url| url.as_str()?.rsplit('/').next());
-        let packed = name.and_then(|name| descriptor.parent_pool().get_message_by_name(name));
-        // A type that is not known is reported when the message is written as JSON.
-        let Some((packed, data)) = packed.zip(data.as_ref().and_then(|data| data.as_bytes()))
+        let compressed = name.and_then(|name| descriptor.parent_pool().get_message_by_name(name));
+        // An unknown type is reported later, when the message is converted to JSON.
+        let Some((compressed, data)) =
+            compressed.zip(data.as_ref().and_then(|data| data.as_bytes()))
         else {
             return Ok(());
         };
-        let content = decode_within(&packed, data, depth + 1, budget)?;
+        let content = decode_within(&compressed, data, depth + 1, budget)?;
         return charge_any(&content, depth + 1, budget);
     }
     let fields = message.fields().map(|(_, value)| value);
@@ -90,24 +91,24 @@ pub(super) fn charge_any(
     Ok(())
 }
 
-fn damaged(descriptor: &MessageDescriptor) -> Misfit {
+fn malformed(descriptor: &MessageDescriptor) -> SchemaViolation {
     let name = descriptor.full_name();
-    Misfit::new(format!("is no message `{name}`, or is damaged"))
+    SchemaViolation::new(format!("is corrupt or not a `{name}` message"))
 }
 
-fn too_deep() -> Misfit {
-    Misfit::new("is nested too deep to be read")
+fn too_deep() -> SchemaViolation {
+    SchemaViolation::new("is too deeply nested to decode")
 }
 
 /// Why measuring ended early.
-enum Stop {
+enum MeasureError {
     Malformed,
-    Limit(Misfit),
+    Limit(SchemaViolation),
 }
 
-impl From<Misfit> for Stop {
-    fn from(misfit: Misfit) -> Self {
-        Self::Limit(misfit)
+impl From<SchemaViolation> for MeasureError {
+    fn from(violation: SchemaViolation) -> Self {
+        Self::Limit(violation)
     }
 }
 
@@ -116,13 +117,13 @@ fn message(
     descriptor: Option<&MessageDescriptor>,
     data: &mut &[u8],
     depth: usize,
-    budget: &mut Budget,
-) -> Result<(), Stop> {
+    budget: &mut DecodeBudget,
+) -> Result<(), MeasureError> {
     if depth > NESTING_MAX {
         return Err(too_deep().into());
     }
     if let Some(descriptor) = descriptor {
-        defaults(descriptor, budget)?;
+        charge_defaults(descriptor, budget)?;
     }
     let mut has_message = false;
     while !data.is_empty() {
@@ -131,22 +132,22 @@ fn message(
         if wire_type == GROUP_END {
             break;
         }
-        let number = number.map_err(|_| Stop::Malformed)?;
-        let (kind, name_bytes) = descriptor.map_or((None, 0), |of| field_of(of, number));
+        let number = number.map_err(|_| MeasureError::Malformed)?;
+        let (kind, name_bytes) = descriptor.map_or((None, 0), |of| field_info(of, number));
         budget.charge(name_bytes)?;
         has_message |= matches!(kind, Some(Kind::Message(_)));
         value(kind.as_ref(), wire_type, data, depth, budget)?;
     }
-    // A map entry without a value stands for a message with all of its defaults.
+    // A map entry without a value decodes to a message with all of its defaults.
     let entry = descriptor.filter(|descriptor| !has_message && descriptor.is_map_entry());
     if let Some(Kind::Message(absent)) = entry.map(|entry| entry.map_entry_value_field().kind()) {
-        defaults(&absent, budget)?;
+        charge_defaults(&absent, budget)?;
     }
     Ok(())
 }
 
-/// Returns the type of a field, and the cost of its name unless [`defaults`] has charged for it.
-fn field_of(descriptor: &MessageDescriptor, number: u32) -> (Option<Kind>, usize) {
+/// Returns the type of a field, and the cost of its name unless [`charge_defaults`] has charged for it.
+fn field_info(descriptor: &MessageDescriptor, number: u32) -> (Option<Kind>, usize) {
     if let Some(field) = descriptor.get_field(number) {
         let name_bytes = MEMBER_BYTES + field.json_name().len();
         let name_bytes = usize::from(field.supports_presence()) * name_bytes;
@@ -158,7 +159,10 @@ fn field_of(descriptor: &MessageDescriptor, number: u32) -> (Option<Kind>, usize
 }
 
 /// Charges for the fields that are written whether or not they are set.
-fn defaults(descriptor: &MessageDescriptor, budget: &mut Budget) -> Result<(), Misfit> {
+fn charge_defaults(
+    descriptor: &MessageDescriptor,
+    budget: &mut DecodeBudget,
+) -> Result<(), SchemaViolation> {
     descriptor.fields().try_for_each(|field| {
         if field.supports_presence() {
             return budget.charge(SKIPPED_FIELD_BYTES);
@@ -174,8 +178,8 @@ fn value(
     wire_type: u64,
     data: &mut &[u8],
     depth: usize,
-    budget: &mut Budget,
-) -> Result<(), Stop> {
+    budget: &mut DecodeBudget,
+) -> Result<(), MeasureError> {
     budget.charge(VALUE_BYTES)?;
     let mut content = match wire_type {
         VARINT => return Ok(budget.charge(symbol_bytes(kind, varint(data)?))?),
@@ -186,12 +190,15 @@ fn value(
             let length = varint(data)?;
             take(data, length)?
         }
-        _ => return Err(Stop::Malformed),
+        _ => return Err(MeasureError::Malformed),
     };
-    let packed = match kind {
+    let compressed = match kind {
         Some(Kind::Message(nested)) => {
             message(Some(nested), &mut content, depth + 1, budget)?;
-            return content.is_empty().then_some(()).ok_or(Stop::Malformed);
+            return content
+                .is_empty()
+                .then_some(())
+                .ok_or(MeasureError::Malformed);
         }
         None | Some(Kind::String | Kind::Bytes) => return Ok(budget.charge(content.len())?),
         Some(Kind::Double | Kind::Fixed64 | Kind::Sfixed64) => FIXED_64,
@@ -199,7 +206,7 @@ fn value(
         Some(_) => VARINT,
     };
     while !content.is_empty() {
-        value(kind, packed, &mut content, depth, budget)?;
+        value(kind, compressed, &mut content, depth, budget)?;
     }
     Ok(())
 }
@@ -211,19 +218,19 @@ fn symbol_bytes(kind: Option<&Kind>, number: u64) -> usize {
     symbol.map_or(0, |symbol| symbol.name().len())
 }
 
-fn take<'a>(data: &mut &'a [u8], length: u64) -> Result<&'a [u8], Stop> {
-    let length = usize::try_from(length).map_err(|_| Stop::Malformed)?;
-    data.split_off(..length).ok_or(Stop::Malformed)
+fn take<'a>(data: &mut &'a [u8], length: u64) -> Result<&'a [u8], MeasureError> {
+    let length = usize::try_from(length).map_err(|_| MeasureError::Malformed)?;
+    data.split_off(..length).ok_or(MeasureError::Malformed)
 }
 
-fn varint(data: &mut &[u8]) -> Result<u64, Stop> {
+fn varint(data: &mut &[u8]) -> Result<u64, MeasureError> {
     let mut number = 0;
     for shift in (0..64).step_by(7) {
-        let byte = data.split_off_first().ok_or(Stop::Malformed)?;
+        let byte = data.split_off_first().ok_or(MeasureError::Malformed)?;
         number |= u64::from(byte & 0x7f) << shift;
         if *byte < 0x80 {
             return Ok(number);
         }
     }
-    Err(Stop::Malformed)
+    Err(MeasureError::Malformed)
 }

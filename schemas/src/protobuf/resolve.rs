@@ -1,96 +1,113 @@
-//! Whether data of one version of a message can be read with another. Fields are known by their numbers.
+//! Checks whether one version of a message can read data written with another. Fields are matched
+//! by number.
 
 use std::collections::HashSet;
 
 use prost_reflect::{Cardinality, FieldDescriptor, Kind, MessageDescriptor};
 
-use crate::Change;
+use crate::BreakingChange;
 
-/// Returns what gets lost when data that was written with one version is read with another.
-pub(super) fn lost(own: &MessageDescriptor, written: &MessageDescriptor) -> Vec<Change> {
-    let mut reader = Reader::default();
-    reader.compare(own, written);
-    reader.lost
+/// Returns the changes that prevent the reader version from reading data written with the writer
+/// version.
+pub(super) fn breaking_changes(
+    own: &MessageDescriptor,
+    writer: &MessageDescriptor,
+) -> Vec<BreakingChange> {
+    let mut checker = ProtobufCompatibilityChecker::default();
+    checker.compare(own, writer);
+    checker.changes
 }
 
 #[derive(Default)]
-struct Reader {
-    /// Pairs that are compared already, or just being compared: messages may hold themselves.
+struct ProtobufCompatibilityChecker {
+    /// Pairs already compared or being compared. Messages can be recursive.
     seen: HashSet<(String, String)>,
-    lost: Vec<Change>,
+    changes: Vec<BreakingChange>,
 }
 
-impl Reader {
-    fn compare(&mut self, own: &MessageDescriptor, written: &MessageDescriptor) {
-        let pair = (own.full_name().to_owned(), written.full_name().to_owned());
+impl ProtobufCompatibilityChecker {
+    fn compare(&mut self, reader: &MessageDescriptor, writer: &MessageDescriptor) {
+        let pair = (reader.full_name().to_owned(), writer.full_name().to_owned());
         if !self.seen.insert(pair) {
             return;
         }
-        for field in own.fields() {
-            let at = format!("{}.{}", own.name(), field.name());
-            match written.get_field(field.number()) {
-                Some(other) => self.field(&at, &field, &other),
+        for field in reader.fields() {
+            let path = format!("{}.{}", reader.name(), field.name());
+            match writer.get_field(field.number()) {
+                Some(other) => self.compare_fields(&path, &field, &other),
                 None if field.is_required() => {
-                    self.lose(&at, "is required, and the other one does not have it");
+                    self.report(&path, "is required, but is not in the writer schema");
                 }
                 None => {}
             }
         }
-        for one in own.oneofs().filter(|one| !one.is_synthetic()) {
-            let others = one
+        for oneof in reader.oneofs().filter(|oneof| !oneof.is_synthetic()) {
+            let others = oneof
                 .fields()
-                .filter_map(|field| written.get_field(field.number()));
-            let apart = others.filter(|other| {
-                let of = other.containing_oneof();
-                of.is_none_or(|of| of.is_synthetic() || of.name() != one.name())
+                .filter_map(|field| writer.get_field(field.number()));
+            let outside_oneof = others.filter(|other| {
+                let containing = other.containing_oneof();
+                containing.is_none_or(|containing| {
+                    containing.is_synthetic() || containing.name() != oneof.name()
+                })
             });
-            if apart.count() > 1 {
-                let at = format!("{}.{}", own.name(), one.name());
-                self.lose(
-                    &at,
-                    "keeps one of several fields that the other one may have together",
+            if outside_oneof.count() > 1 {
+                let path = format!("{}.{}", reader.name(), oneof.name());
+                self.report(
+                    &path,
+                    "is a `oneof` of fields that the writer schema can set at the same time",
                 );
             }
         }
     }
 
-    fn field(&mut self, at: &str, own: &FieldDescriptor, written: &FieldDescriptor) {
-        if let (Kind::Message(own), Kind::Message(written)) = (own.kind(), written.kind()) {
-            if own.name() == written.name() || own.is_map_entry() && written.is_map_entry() {
-                self.compare(&own, &written);
+    fn compare_fields(&mut self, path: &str, reader: &FieldDescriptor, writer: &FieldDescriptor) {
+        if let (Kind::Message(reader), Kind::Message(writer)) = (reader.kind(), writer.kind()) {
+            if reader.name() == writer.name() || reader.is_map_entry() && writer.is_map_entry() {
+                self.compare(&reader, &writer);
             } else {
-                let (own, written) = (own.name(), written.name());
-                self.lose(
-                    at,
-                    format!("is a `{own}`, and a `{written}` in the other one"),
+                let (reader, writer) = (reader.name(), writer.name());
+                self.report(
+                    path,
+                    format!(
+                        "is `{reader}` in the reader schema, but `{writer}` in the writer schema"
+                    ),
                 );
             }
-        } else if class(&own.kind()) != class(&written.kind()) {
-            let (own, written) = (own.kind(), written.kind());
-            self.lose(
-                at,
-                format!("is `{own:?}`, and `{written:?}` in the other one"),
+        } else if wire_class(&reader.kind()) != wire_class(&writer.kind()) {
+            let (reader, writer) = (reader.kind(), writer.kind());
+            self.report(
+                path,
+                format!(
+                    "is `{reader:?}` in the reader schema, but `{writer:?}` in the writer schema"
+                ),
             );
         }
         let is_list = |field: &FieldDescriptor| field.cardinality() == Cardinality::Repeated;
-        // Of a list, a single text or message keeps the last one.
-        if is_list(written) && !is_list(own) {
-            self.lose(at, "is a single value, and a list in the other one");
+        // A singular string or message field keeps only the last element of a repeated field.
+        if is_list(writer) && !is_list(reader) {
+            self.report(
+                path,
+                "is singular in the reader schema, but repeated in the writer schema",
+            );
         }
-        if own.is_required() && !written.is_required() {
-            self.lose(at, "is required, and may be missing in the other one");
+        if reader.is_required() && !writer.is_required() {
+            self.report(
+                path,
+                "is required in the reader schema, but optional in the writer schema",
+            );
         }
     }
 
-    fn lose(&mut self, place: &str, reason: impl Into<String>) {
-        self.lost.push(Change::new(place, reason));
+    fn report(&mut self, path: &str, reason: impl Into<String>) {
+        self.changes.push(BreakingChange::new(path, reason));
     }
 }
 
-/// Types of one class are written alike.
+/// Returns the compatibility class of a type. Types in the same class have the same wire encoding.
 ///
 /// Source: "Updating A Message Type" in the language guide.
-fn class(kind: &Kind) -> u8 {
+fn wire_class(kind: &Kind) -> u8 {
     match kind {
         Kind::Int32 | Kind::Int64 | Kind::Uint32 | Kind::Uint64 | Kind::Bool | Kind::Enum(_) => 0,
         Kind::Sint32 | Kind::Sint64 => 1,

@@ -1,9 +1,9 @@
 use serde_json::{Value, json};
 
-use crate::{Definition, Reference, Schema, SchemaKind};
+use crate::{ReferencedSchema, Schema, SchemaDefinition, SchemaKind};
 
-fn proto(body: &str) -> Definition {
-    Definition::new(
+fn proto(body: &str) -> SchemaDefinition {
+    SchemaDefinition::new(
         SchemaKind::Protobuf,
         format!("syntax = \"proto3\";\n{body}"),
     )
@@ -32,26 +32,26 @@ message Order {
 }
 "#;
 
-fn number(text: &str) -> Value {
+fn parse_json(text: &str) -> Value {
     hermod_sdk::parse_json(text.as_bytes()).unwrap()
 }
 
 #[test]
-fn documents_fit_as_protobuf_spells_them() {
+fn accepts_protobuf_json_mapping() {
     let order = schema(ORDER);
     for document in [
         json!({}),
         json!({"orderId": "9007199254740993", "order_id": null}),
         json!({"tags": ["a"], "lines": {"1": {"count": 2}}, "raw": "_-8", "state": "PAID"}),
         json!({"at": "2026-12-20T10:00:00Z", "more": {"a": [null, true]}}),
-        number(r#"{"total": 1.50, "rate": 0.1, "more": {"price": 1.50}}"#),
+        parse_json(r#"{"total": 1.50, "rate": 0.1, "more": {"price": 1.50}}"#),
     ] {
         assert_eq!(order.misfit(&document), None, "{document}");
     }
 }
 
 #[test]
-fn a_misfit_names_the_place_and_what_is_wanted_and_no_value() {
+fn violation_reports_path_and_expectation_without_value() {
     let order = schema(ORDER);
     for (document, expected) in [
         (json!("secret"), "the message is text and not an object"),
@@ -68,7 +68,7 @@ fn a_misfit_names_the_place_and_what_is_wanted_and_no_value() {
             "`/total` is text and not a number",
         ),
         (
-            number(r#"{"total": 0.12345678901234567890}"#),
+            parse_json(r#"{"total": 0.12345678901234567890}"#),
             "`/total` has more digits than a `double` keeps",
         ),
         (json!({"tags": "a"}), "`/tags` is text and not a list"),
@@ -93,40 +93,42 @@ fn a_misfit_names_the_place_and_what_is_wanted_and_no_value() {
             "`/state` is none of `NEW`, `PAID`",
         ),
     ] {
-        let misfit = order.misfit(&document).map(|misfit| misfit.to_string());
-        assert_eq!(misfit.as_deref(), Some(expected));
+        let violation = order
+            .misfit(&document)
+            .map(|violation| violation.to_string());
+        assert_eq!(violation.as_deref(), Some(expected));
     }
 }
 
 #[test]
-fn imports_come_with_the_definition() {
+fn imports_resolve_from_definition() {
     let text = "import \"money.proto\";\nmessage Order { Money price = 1; }\nmessage Other { int32 a = 1; }";
-    let money = Reference::new(
+    let money = ReferencedSchema::new(
         "money.proto",
         "syntax = \"proto3\"; message Money { int64 units = 1; }",
     );
-    let whole = proto(text).with_references(vec![money]);
-    let order = Schema::compile(&whole).unwrap();
+    let with_imports = proto(text).with_references(vec![money]);
+    let order = Schema::compile(&with_imports).unwrap();
     assert_eq!(order.misfit(&json!({"price": {"units": 5}})), None);
-    let other = Schema::compile(&whole.clone().with_message("Other")).unwrap();
+    let other = Schema::compile(&with_imports.clone().with_message("Other")).unwrap();
     assert_eq!(other.misfit(&json!({"a": 5})), None);
     for (definition, part) in [
         (proto(text), "money.proto"),
-        (whole.with_message("Nobody"), "`Order`, `Other`"),
+        (with_imports.with_message("Nobody"), "`Order`, `Other`"),
         (proto("message A {\n  strin a = 1;\n}"), "line 3"),
         (proto("message A {\n\n  string a = ;\n}"), "line 4"),
         (proto(""), "no message"),
         (proto(&"// much\n".repeat(1 << 18)), "may have 512"),
     ] {
-        let flaw = Schema::compile(&definition).unwrap_err();
-        assert!(flaw.message.contains(part), "{part}: {flaw}");
+        let error = Schema::compile(&definition).unwrap_err();
+        assert!(error.message.contains(part), "{part}: {error}");
     }
 }
 
 #[test]
-fn versions_are_compared_as_protobuf_reads_them() {
+fn compatibility_follows_protobuf_wire_format() {
     let base = "message A { int32 a = 1; string b = 2; B c = 3; message B { int32 x = 1; } }";
-    for (new, lost) in [
+    for (new, expected) in [
         (
             "message A { int32 a = 1; string b = 2; B c = 3; int32 d = 4; message B { int32 x = 1; } }",
             None,
@@ -145,27 +147,31 @@ fn versions_are_compared_as_protobuf_reads_them() {
         ("message A { oneof one { int32 a = 1; } }", None),
     ] {
         let changes = schema(new).lost_from(&schema(base));
-        let places: Vec<_> = changes.iter().map(|change| &*change.place).collect();
-        assert_eq!(places, Vec::from_iter(lost), "{new}");
+        let paths: Vec<_> = changes.iter().map(|change| &*change.place).collect();
+        assert_eq!(paths, Vec::from_iter(expected), "{new}");
     }
-    let required = Definition::new(SchemaKind::Protobuf, "message A { required int32 z = 9; }");
+    let required =
+        SchemaDefinition::new(SchemaKind::Protobuf, "message A { required int32 z = 9; }");
     let required = Schema::compile(&required).unwrap();
     assert_eq!(required.lost_from(&schema(base)).len(), 1);
     assert_eq!(schema(base).lost_from(&required), []);
 }
 
 #[test]
-fn what_is_written_is_read_as_it_was_with_fields_that_nobody_knows() {
+fn round_trip_preserves_values_and_unknown_fields() {
     let order = schema(ORDER);
     let text = r#"{"orderId":9007199254740993,"total":1.5,"tags":["a"],"lines":{"1":{"count":2},"2":{"count":0}},"mail":"a","at":"2026-12-20T10:00:00Z","raw":"AP8=","state":"PAID","more":{"a":[null,true]},"rate":0.1}"#;
-    let data = order.encode(&number(text)).unwrap();
+    let data = order.encode(&parse_json(text)).unwrap();
     assert_eq!(order.decode(&data).unwrap().to_string(), text);
 
     let narrow = schema("message Order { int64 order_id = 1; }");
-    let mut seen = narrow.decode(&data).unwrap();
-    assert_eq!(seen["orderId"], number("9007199254740993"));
-    seen["orderId"] = json!(7);
-    let back = order.decode(&narrow.encode(&seen).unwrap()).unwrap();
-    assert_eq!(back.to_string(), text.replace("9007199254740993", "7"));
+    let mut decoded = narrow.decode(&data).unwrap();
+    assert_eq!(decoded["orderId"], parse_json("9007199254740993"));
+    decoded["orderId"] = json!(7);
+    let round_tripped = order.decode(&narrow.encode(&decoded).unwrap()).unwrap();
+    assert_eq!(
+        round_tripped.to_string(),
+        text.replace("9007199254740993", "7")
+    );
     assert!(order.decode(&[0xff; 20]).is_err());
 }

@@ -1,4 +1,4 @@
-//! Classes of IP addresses, and name resolution that does not lead to a cloud's metadata service (I10).
+//! IP address classification, and name resolution that blocks cloud metadata services (I10).
 
 use std::{
     io,
@@ -24,13 +24,13 @@ const METADATA_ADDRESSES: [Ipv4Addr; 3] = [
 
 static LINK_LOCAL_NAMES_ALLOWED: AtomicBool = AtomicBool::new(true);
 
-/// Where an address leads.
+/// The kind of network an address belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum AddressClass {
-    /// This machine.
+    /// The local host.
     Loopback,
-    /// Link-local addresses and the metadata services of clouds.
+    /// Link-local addresses and cloud metadata services.
     LinkLocal,
     /// Private networks: RFC 1918, RFC 6598 and unique local IPv6 addresses.
     Private,
@@ -42,12 +42,12 @@ impl AddressClass {
     /// Classifies an IP address. An IPv6 address that embeds an IPv4 address has the class of the latter.
     pub fn of(address: IpAddr) -> Self {
         match address {
-            IpAddr::V4(address) => Self::of_v4(address),
-            IpAddr::V6(address) => Self::of_v6(address),
+            IpAddr::V4(address) => Self::from_v4(address),
+            IpAddr::V6(address) => Self::from_v6(address),
         }
     }
 
-    /// Classifies a host name whose meaning is fixed.
+    /// Classifies a well-known host name.
     pub fn of_name(name: &str) -> Option<Self> {
         let name = name.trim_end_matches('.').to_ascii_lowercase();
         if name == "localhost" {
@@ -56,7 +56,7 @@ impl AddressClass {
         METADATA_NAMES.contains(&&*name).then_some(Self::LinkLocal)
     }
 
-    fn of_v4(address: Ipv4Addr) -> Self {
+    fn from_v4(address: Ipv4Addr) -> Self {
         match address.octets() {
             _ if address.is_link_local() || METADATA_ADDRESSES.contains(&address) => {
                 Self::LinkLocal
@@ -69,13 +69,13 @@ impl AddressClass {
         }
     }
 
-    fn of_v6(address: Ipv6Addr) -> Self {
+    fn from_v6(address: Ipv6Addr) -> Self {
         let [.., a, b, c, d] = address.octets();
         match address.segments() {
             _ if address.is_loopback() => Self::Loopback,
             // IPv4-compatible, IPv4-mapped and NAT64.
             [0, 0, 0, 0, 0, 0 | 0xffff, ..] | [0x64, 0xff9b, 0, 0, 0, 0, ..] => {
-                Self::of_v4(Ipv4Addr::new(a, b, c, d))
+                Self::from_v4(Ipv4Addr::new(a, b, c, d))
             }
             // The metadata services of Amazon EC2 and Google Cloud.
             [0xfd00, 0xec2, ..] | [0xfd20, 0xce, 0, 0, 0, 0, 0, 0x254] => Self::LinkLocal,
@@ -86,17 +86,20 @@ impl AddressClass {
     }
 }
 
-/// Sets whether [`resolve_host`] returns link-local addresses for ordinary host names. It does until this is called.
+/// Sets whether [`resolve_host`] returns link-local addresses for ordinary host names. They are
+/// allowed by default.
 pub fn allow_link_local_names(is_allowed: bool) {
     LINK_LOCAL_NAMES_ALLOWED.store(is_allowed, Ordering::Relaxed);
 }
 
 /// Resolves a host for an outbound connection.
 ///
-/// An address is checked when a configuration is saved, but whoever controls a DNS name can change its target afterwards.
+/// Addresses are checked when a configuration is saved, but the owner of a DNS name can repoint it
+/// later.
 ///
 /// # Errors
-/// If the name cannot be resolved, or only to link-local addresses while those are [not allowed](allow_link_local_names).
+/// Fails if the name cannot be resolved, or resolves only to link-local addresses while those are
+/// [not allowed](allow_link_local_names).
 pub async fn resolve_host(host: &str, port: u16) -> io::Result<Vec<SocketAddr>> {
     let addresses = tokio::net::lookup_host((host, port)).await?.collect();
     if LINK_LOCAL_NAMES_ALLOWED.load(Ordering::Relaxed) {
@@ -109,7 +112,8 @@ fn without_disguised_link_local(
     host: &str,
     mut addresses: Vec<SocketAddr>,
 ) -> io::Result<Vec<SocketAddr>> {
-    // These hide nothing, so the check at saving has already seen where they lead.
+    // IP literals and well-known names cannot be repointed, and were checked when the configuration
+    // was saved.
     let literal = host.split('%').next().unwrap_or(host);
     if literal.parse::<IpAddr>().is_ok() || AddressClass::of_name(host).is_some() {
         return Ok(addresses);
@@ -129,7 +133,7 @@ mod tests {
     use super::{AddressClass::*, *};
 
     #[test]
-    fn addresses_are_classified_in_every_notation() {
+    fn classifies_addresses_in_every_notation() {
         for (class, addresses) in [
             (
                 Loopback,
@@ -162,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn i10_a_name_does_not_resolve_to_a_link_local_address() {
+    fn i10_host_name_does_not_resolve_to_link_local_address() {
         let link_local: SocketAddr = "169.254.0.7:80".parse().unwrap();
         let public: SocketAddr = "192.0.2.1:80".parse().unwrap();
         let filter = without_disguised_link_local;

@@ -10,16 +10,16 @@ use std::{
 };
 
 use super::real_path::{is_process_entry, real_path};
-use crate::{Secret, secret::Reference};
+use crate::{Secret, secret::SecretReference};
 
 static INSTALLED: RwLock<Option<ProtectedResources>> = RwLock::new(None);
 
 /// How a workflow uses a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FileAccess {
-    /// It only reads the file.
+    /// The workflow only reads the file.
     Read,
-    /// It creates or changes the file.
+    /// The workflow creates or modifies the file.
     Write,
 }
 
@@ -42,14 +42,21 @@ struct DataLayout {
 impl DataLayout {
     fn contains(&self, path: &Path) -> bool {
         let name = path.file_name().unwrap_or_default();
-        let is_own = self.directories.iter().any(|own| name == *own)
-            || (self.files.iter()).any(|own| name == *own || is_sidecar(name, own.as_ref()));
-        is_own && path.parent().is_some_and(self.is_data_directory)
+        let is_reserved = self
+            .directories
+            .iter()
+            .any(|protected_name| name == *protected_name)
+            || (self.files.iter()).any(|protected_name| {
+                name == *protected_name || is_sidecar(name, protected_name.as_ref())
+            });
+        is_reserved && path.parent().is_some_and(self.is_data_directory)
     }
 }
 
-fn is_sidecar(name: &OsStr, own: &OsStr) -> bool {
-    let suffix = name.as_encoded_bytes().strip_prefix(own.as_encoded_bytes());
+fn is_sidecar(name: &OsStr, protected_name: &OsStr) -> bool {
+    let suffix = name
+        .as_encoded_bytes()
+        .strip_prefix(protected_name.as_encoded_bytes());
     matches!(suffix, Some([b'.' | b'-', ..]))
 }
 
@@ -63,11 +70,11 @@ struct ProtectedPath {
 enum PathScope {
     /// The file, or the directory and everything below it.
     Exact,
-    /// The same, for writing only.
+    /// Like `Exact`, but only writes are denied.
     ReadOnly,
-    /// The same, and siblings named `NAME.SUFFIX` or `NAME-SUFFIX`.
+    /// Like `Exact`, plus siblings named `NAME.SUFFIX` or `NAME-SUFFIX`.
     WithSidecars,
-    /// The directory's files that have one of these extensions.
+    /// Files in the directory that have one of these extensions.
     Extensions(&'static [&'static str]),
 }
 
@@ -92,8 +99,8 @@ impl ProtectedResources {
         self.add(directory.into(), PathScope::Extensions(extensions));
     }
 
-    /// Protects these directories, and these files with their sidecars, in every directory that is recognized as a data directory:
-    /// that of another node on this machine, or a backup.
+    /// Protects these directories, and these files with their sidecars, in every directory
+    /// recognized as a data directory, such as that of another node on this host or a backup.
     pub fn add_data_layout(
         &mut self,
         is_data_directory: fn(&Path) -> bool,
@@ -115,8 +122,8 @@ impl ProtectedResources {
     /// Protects the file or variable that one of the node's own secrets refers to.
     pub fn add_secret(&mut self, secret: &Secret) {
         match secret.reference() {
-            Some(Reference::Variable(name)) => self.add_variable(name),
-            Some(Reference::File(path)) => self.add_path(path),
+            Some(SecretReference::Variable(name)) => self.add_variable(name),
+            Some(SecretReference::File(path)) => self.add_path(path),
             None => {}
         }
     }
@@ -126,7 +133,7 @@ impl ProtectedResources {
         *INSTALLED.write().unwrap_or_else(PoisonError::into_inner) = Some(self);
     }
 
-    /// Adds to the protection that is installed, if there is one.
+    /// Extends the installed protection, if any.
     pub fn extend_installed(add: impl FnOnce(&mut Self)) {
         let mut installed = INSTALLED.write().unwrap_or_else(PoisonError::into_inner);
         if let Some(installed) = installed.as_mut() {
@@ -149,7 +156,7 @@ impl ProtectedResources {
         if self.layout.is_some_and(in_layout) {
             return true;
         }
-        // Comparing inodes finds hard links and bind mounts as well.
+        // Comparing inodes also catches hard links and bind mounts.
         let inodes: Vec<Inode> = path.ancestors().filter_map(inode).collect();
         let mut protected = self.paths.iter();
         protected.any(|protected| protected.covers(&path, &inodes, access))
@@ -181,7 +188,7 @@ impl ProtectedPath {
                 }) {
                     return true;
                 }
-                // The files may be links to somewhere else, as in a Kubernetes volume.
+                // The files may be symlinks to another location, as in a Kubernetes volume.
                 let mut files = fs::read_dir(&self.path).into_iter().flatten().flatten();
                 matches(path) && files.any(|file| matches(&file.path()) && contains(&file.path()))
             }
@@ -193,15 +200,15 @@ impl ProtectedPath {
     }
 
     fn has_sidecar(&self, path: &Path) -> bool {
-        let (Some(name), Some(own)) = (path.file_name(), self.path.file_name()) else {
+        let (Some(name), Some(protected_name)) = (path.file_name(), self.path.file_name()) else {
             return false;
         };
-        is_sidecar(name, own) && self.is_sibling(path)
+        is_sidecar(name, protected_name) && self.is_sibling(path)
     }
 
     fn is_sibling(&self, path: &Path) -> bool {
-        let own = std::path::absolute(&self.path).unwrap_or_default();
-        own.parent().map(real_path).as_deref() == path.parent()
+        let absolute = std::path::absolute(&self.path).unwrap_or_default();
+        absolute.parent().map(real_path).as_deref() == path.parent()
     }
 }
 
@@ -230,7 +237,7 @@ pub fn check_path(path: &Path, access: FileAccess) -> io::Result<()> {
 /// [`io::ErrorKind::PermissionDenied`] if the variable belongs to the node.
 pub fn check_variable(name: &str) -> io::Result<()> {
     deny_if(
-        // `getenv` of glibc takes `NAME=PREFIX` for a name, and returns the rest of the value.
+        // glibc's `getenv` accepts `NAME=PREFIX` as a name and returns the rest of the value.
         |protected| name.contains('=') || protected.variables.contains(name),
         "the variable configures the Hermod node and is off limits to workflows",
     )

@@ -6,7 +6,7 @@ use std::{
     path::{Component, Path, PathBuf},
 };
 
-/// The kernel's limit of symbolic links in one path. Source: `path_resolution(7)`.
+/// The kernel's limit on symbolic links per path. Source: `path_resolution(7)`.
 const LINKS_MAX: usize = 40;
 
 /// Returns the absolute path without `.`, `..` and symbolic links.

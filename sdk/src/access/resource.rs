@@ -1,48 +1,48 @@
-//! The files, variables and addresses that a document names.
+//! The files, environment variables and addresses that a document refers to.
 
 use std::path::PathBuf;
 
 use serde_json::Value;
 
 use super::FileAccess;
-use crate::secret::Reference;
+use crate::secret::SecretReference;
 
-/// Something outside of Hermod that a document uses.
+/// An external resource that a document uses.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Resource {
+pub enum ExternalResource {
     /// A data file, a directory or a Unix socket.
     Path(PathBuf, FileAccess),
     /// A TLS certificate or key.
     TlsFile(PathBuf),
-    /// The file behind `${file:PATH}`.
+    /// The file referenced by `${file:PATH}`.
     SecretFile(PathBuf),
-    /// The environment variable behind `${env:NAME}`.
+    /// The environment variable referenced by `${env:NAME}`.
     Variable(String),
     /// A server.
     Address {
-        /// Host name or IP address, as it is written.
+        /// Host name or IP address, as written.
         host: String,
-        /// The port, if it is known.
+        /// The port, if known.
         port: Option<u16>,
     },
-    /// The cloud identity of the machine.
+    /// The host's cloud instance credentials.
     InstanceCredentials,
 }
 
-/// A resource, and where a document names it.
+/// A resource and the location in a document that refers to it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ResourceUse {
     /// JSON pointer to the value.
     pub pointer: String,
-    /// What the value names.
-    pub resource: Resource,
+    /// The resource that the value refers to.
+    pub resource: ExternalResource,
 }
 
 impl ResourceUse {
     /// Pairs a resource with its pointer.
-    pub fn new(pointer: impl Into<String>, resource: Resource) -> Self {
+    pub fn new(pointer: impl Into<String>, resource: ExternalResource) -> Self {
         Self {
             pointer: pointer.into(),
             resource,
@@ -50,7 +50,8 @@ impl ResourceUse {
     }
 }
 
-/// Finds the resources that any part of a document can name: secret references and schema registries.
+/// Finds the resources that can appear anywhere in a document: secret references and schema
+/// registries.
 ///
 /// `pointer` is the location of `value` in its document.
 pub fn embedded_resources(value: &Value, pointer: &str) -> Vec<ResourceUse> {
@@ -62,9 +63,9 @@ pub fn embedded_resources(value: &Value, pointer: &str) -> Vec<ResourceUse> {
 fn collect(value: &Value, pointer: &str, found: &mut Vec<ResourceUse>) {
     match value {
         Value::String(text) => {
-            let resource = Reference::parse(text).map(|reference| match reference {
-                Reference::Variable(name) => Resource::Variable(name.to_owned()),
-                Reference::File(path) => Resource::SecretFile(path.into()),
+            let resource = SecretReference::parse(text).map(|reference| match reference {
+                SecretReference::Variable(name) => ExternalResource::Variable(name.to_owned()),
+                SecretReference::File(path) => ExternalResource::SecretFile(path.into()),
             });
             found.extend(resource.map(|resource| ResourceUse::new(pointer, resource)));
         }
@@ -89,9 +90,9 @@ fn collect(value: &Value, pointer: &str, found: &mut Vec<ResourceUse>) {
     }
 }
 
-fn registry_address(format: &Value) -> Option<Resource> {
+fn registry_address(format: &Value) -> Option<ExternalResource> {
     let url = url::Url::parse(format.get("url")?.as_str()?).ok()?;
-    Some(Resource::Address {
+    Some(ExternalResource::Address {
         host: url.host_str()?.to_owned(),
         port: url.port_or_known_default(),
     })

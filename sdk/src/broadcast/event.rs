@@ -1,27 +1,28 @@
-//! Events, and how they are known again.
+//! Broadcast events and their IDs.
 
 use std::{fmt, str::FromStr};
 
 use bytes::Bytes;
 
-use crate::{Record, fingerprint};
+use crate::{SinkRecord, fingerprint};
 
-/// Where an event stands: what a reader shows to go on behind it.
+/// An event's position in a stream, which a subscriber presents to resume after it.
 ///
-/// It is made of the record's place in the buffer and the message's id, so that a record that is written again, after a restart
-/// too, is the same event.
+/// It is derived from the record's sequence number in the buffer and the message ID, so a
+/// redelivered record has the same event ID, even after a restart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct EventId {
-    /// Stands for the buffer.
+    /// Fingerprint of the buffer's name.
     buffer: u64,
     seq: u64,
-    /// Stands for the message: a buffer whose log was put back to an earlier state gives its numbers again.
+    /// Fingerprint of the message ID. A buffer whose log was restored from a backup reuses sequence
+    /// numbers.
     message: u32,
 }
 
 impl EventId {
-    /// Returns that of a record of a buffer, which a batch's token names.
-    pub fn new(buffer: &str, record: &Record) -> Self {
+    /// Returns the ID of a record in the buffer that the batch's token names.
+    pub fn new(buffer: &str, record: &SinkRecord) -> Self {
         Self {
             buffer: fingerprint(buffer.as_bytes()),
             seq: record.seq,
@@ -29,7 +30,7 @@ impl EventId {
         }
     }
 
-    /// Returns one that stands for no event, but for the place before a number.
+    /// Returns an ID that marks a position in a buffer rather than an event.
     pub(super) fn before(buffer: u64, seq: u64) -> Self {
         Self {
             buffer,
@@ -38,8 +39,8 @@ impl EventId {
         }
     }
 
-    /// Returns whether both have the same number in the same buffer.
-    pub(super) fn is_at(&self, other: &Self) -> bool {
+    /// Returns whether both IDs have the same buffer and sequence number.
+    pub(super) fn has_same_position(&self, other: &Self) -> bool {
         (self.buffer, self.seq) == (other.buffer, other.seq)
     }
 }
@@ -50,39 +51,41 @@ impl fmt::Display for EventId {
     }
 }
 
-/// A text is no id of an event.
+/// Error returned when a string is not a valid event ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("this is no id of an event")]
-pub struct NotAnEventId;
+#[error("invalid event ID")]
+pub struct ParseEventIdError;
 
 impl FromStr for EventId {
-    type Err = NotAnEventId;
+    type Err = ParseEventIdError;
 
-    fn from_str(text: &str) -> Result<Self, NotAnEventId> {
+    fn from_str(text: &str) -> Result<Self, ParseEventIdError> {
         let mut parts = text.split('-');
-        let mut next = || parts.next().ok_or(NotAnEventId);
+        let mut next = || parts.next().ok_or(ParseEventIdError);
         let (buffer, seq, message) = (next()?, next()?, next()?);
         let id = Self {
-            buffer: u64::from_str_radix(buffer, 16).map_err(|_| NotAnEventId)?,
-            seq: seq.parse().map_err(|_| NotAnEventId)?,
-            message: u32::from_str_radix(message, 16).map_err(|_| NotAnEventId)?,
+            buffer: u64::from_str_radix(buffer, 16).map_err(|_| ParseEventIdError)?,
+            seq: seq.parse().map_err(|_| ParseEventIdError)?,
+            message: u32::from_str_radix(message, 16).map_err(|_| ParseEventIdError)?,
         };
-        // One spelling only: numbers may be read with signs and more digits.
-        (id.to_string() == text).then_some(id).ok_or(NotAnEventId)
+        // Accept only the canonical form: integer parsing also allows signs and leading zeros.
+        (id.to_string() == text)
+            .then_some(id)
+            .ok_or(ParseEventIdError)
     }
 }
 
-/// An event as readers get it.
+/// An event as delivered to subscribers.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Event {
-    /// Its id.
+pub struct BroadcastEvent {
+    /// The event ID.
     pub id: EventId,
-    /// Its lines as the protocol has them, without that of the id. A clone shares them.
+    /// The event's lines in wire format, without the ID line. Clones share the bytes.
     pub text: Bytes,
 }
 
-impl Event {
-    /// Makes an event.
+impl BroadcastEvent {
+    /// Creates an event.
     pub fn new(id: EventId, text: impl Into<Bytes>) -> Self {
         let text = text.into();
         Self { id, text }

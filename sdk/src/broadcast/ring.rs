@@ -1,37 +1,38 @@
-//! The last events of a stream, and where a reader goes on.
+//! A ring buffer of a stream's recent events, which subscribers resume from.
 
 use std::{
     collections::{HashMap, VecDeque},
     hash::{BuildHasher as _, RandomState},
 };
 
-use super::{Event, EventId, Received};
+use super::{BroadcastEvent, EventId, ReceivedEvents};
 
-/// Bytes of events that a reader is given at once; a larger event comes alone.
+/// Maximum bytes of events returned per read. A larger event is returned on its own.
 const READ_BYTES: usize = 64 << 10;
 
-/// What an event costs beside its text.
+/// Memory overhead of an event, in addition to its text.
 const OVERHEAD_BYTES: usize = 128;
 
-/// The last events of a stream, within limits (I9).
+/// A bounded buffer of a stream's most recent events (I9).
 #[derive(Debug)]
-pub(super) struct Ring {
+pub(super) struct EventRing {
     messages_max: usize,
     bytes_max: usize,
-    events: VecDeque<Event>,
+    events: VecDeque<BroadcastEvent>,
     bytes: usize,
-    /// Number of the oldest event.
+    /// Index of the oldest event.
     first: u64,
-    /// By id: the number of each event.
-    numbers: HashMap<EventId, u64>,
-    /// What the oldest event follows directly, under each id that a reader may have for it. Never empty.
-    before: Vec<EventId>,
+    /// Index of each event, by ID.
+    indexes: HashMap<EventId, u64>,
+    /// The position immediately before the oldest event, under every ID that a subscriber may have
+    /// for it. Never empty.
+    predecessors: Vec<EventId>,
 }
 
-impl Ring {
-    /// Makes one that holds nothing. What came before it is not known.
+impl EventRing {
+    /// Creates an empty ring with no knowledge of earlier events.
     pub(super) fn new(messages_max: usize, bytes_max: usize) -> Self {
-        // Random, so that nobody takes it for that of an earlier ring.
+        // Random, so that it cannot be confused with the start of an earlier ring.
         let start = RandomState::new().hash_one(0);
         Self {
             messages_max,
@@ -39,37 +40,38 @@ impl Ring {
             events: VecDeque::new(),
             bytes: 0,
             first: 0,
-            numbers: HashMap::new(),
-            before: vec![EventId::before(start, 0)],
+            indexes: HashMap::new(),
+            predecessors: vec![EventId::before(start, 0)],
         }
     }
 
-    /// Changes how much is kept.
-    pub(super) fn limit(&mut self, messages_max: usize, bytes_max: usize) {
+    /// Changes the retention limits.
+    pub(super) fn set_limits(&mut self, messages_max: usize, bytes_max: usize) {
         (self.messages_max, self.bytes_max) = (messages_max, bytes_max);
-        self.shrink();
+        self.evict();
     }
 
-    /// Learns where the first events begin: behind the one before it nothing is missing.
-    pub(super) fn begin(&mut self, buffer: u64, first: u64) {
-        let is_fresh = self.first == 0 && self.events.is_empty() && self.before.len() == 1;
+    /// Records where the first batch starts, so that a subscriber resuming from the preceding
+    /// record sees no gap.
+    pub(super) fn mark_start(&mut self, buffer: u64, first: u64) {
+        let is_fresh = self.first == 0 && self.events.is_empty() && self.predecessors.len() == 1;
         if let Some(last) = first.checked_sub(1).filter(|_| is_fresh) {
-            self.before.push(EventId::before(buffer, last));
+            self.predecessors.push(EventId::before(buffer, last));
         }
     }
 
-    /// Adds an event, unless it is there already.
-    pub(super) fn push(&mut self, event: Event) {
-        if self.numbers.contains_key(&event.id) {
+    /// Adds an event, unless it is already present.
+    pub(super) fn push(&mut self, event: BroadcastEvent) {
+        if self.indexes.contains_key(&event.id) {
             return;
         }
-        self.numbers.insert(event.id, self.end());
+        self.indexes.insert(event.id, self.end());
         self.bytes += size(&event);
         self.events.push_back(event);
-        self.shrink();
+        self.evict();
     }
 
-    fn shrink(&mut self) {
+    fn evict(&mut self) {
         while self.events.len() > self.messages_max
             || (self.bytes > self.bytes_max && self.events.len() > 1)
         {
@@ -77,9 +79,9 @@ impl Ring {
                 break;
             };
             self.bytes -= size(&oldest);
-            self.numbers.remove(&oldest.id);
+            self.indexes.remove(&oldest.id);
             self.first += 1;
-            self.before = vec![oldest.id];
+            self.predecessors = vec![oldest.id];
         }
     }
 
@@ -87,28 +89,32 @@ impl Ring {
         self.first + self.events.len() as u64
     }
 
-    /// Returns the number of the event behind another; `None` where events between them may be missing.
-    fn behind(&self, id: &EventId) -> Option<u64> {
-        let number = self.numbers.get(id).map(|number| number + 1);
-        let is_before = || self.before.iter().any(|before| before.is_at(id));
+    /// Returns the index of the event that follows `id`, or `None` if there may be a gap.
+    fn index_after(&self, id: &EventId) -> Option<u64> {
+        let number = self.indexes.get(id).map(|number| number + 1);
+        let is_before = || {
+            self.predecessors
+                .iter()
+                .any(|before| before.has_same_position(id))
+        };
         number.or_else(|| is_before().then_some(self.first))
     }
 
-    /// Returns what is behind an event, or where a new reader begins.
-    pub(super) fn read(&self, after: Option<&str>) -> Received {
+    /// Returns the events after an ID, or the starting position for a new subscriber.
+    pub(super) fn read(&self, after: Option<&str>) -> ReceivedEvents {
         let last = self.events.back().map(|event| event.id);
         let Some(after) = after else {
-            return Received {
+            return ReceivedEvents {
                 gap: None,
                 events: Vec::new(),
-                place: last.unwrap_or(self.before[0]),
+                place: last.unwrap_or(self.predecessors[0]),
             };
         };
-        let known = after.parse().ok();
-        let known = known.and_then(|id| Some((id, self.behind(&id)?)));
-        let (place, number) = known.unwrap_or((self.before[0], self.first));
+        let resume_from = after.parse().ok();
+        let resume_from = resume_from.and_then(|id| Some((id, self.index_after(&id)?)));
+        let (position, number) = resume_from.unwrap_or((self.predecessors[0], self.first));
         let mut bytes = 0;
-        let fits = |event: &&Event| {
+        let fits = |event: &&BroadcastEvent| {
             let is_first = bytes == 0;
             bytes += event.text.len().max(1);
             is_first || bytes <= READ_BYTES
@@ -120,43 +126,43 @@ impl Ring {
             .take_while(fits)
             .cloned()
             .collect();
-        Received {
-            gap: known.is_none().then_some(place),
-            place: events.last().map_or(place, |event| event.id),
+        ReceivedEvents {
+            gap: resume_from.is_none().then_some(position),
+            place: events.last().map_or(position, |event| event.id),
             events,
         }
     }
 }
 
-fn size(event: &Event) -> usize {
+fn size(event: &BroadcastEvent) -> usize {
     event.text.len() + OVERHEAD_BYTES
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{Message, Record};
+    use crate::{Message, SinkRecord};
 
     fn id(buffer: &str, seq: u64) -> EventId {
         let message = Message::new(format!("m{seq}"), "");
-        EventId::new(buffer, &Record { seq, message })
+        EventId::new(buffer, &SinkRecord { seq, message })
     }
 
-    fn event(buffer: &str, seq: u64) -> Event {
-        Event::new(id(buffer, seq), format!("{seq}"))
+    fn event(buffer: &str, seq: u64) -> BroadcastEvent {
+        BroadcastEvent::new(id(buffer, seq), format!("{seq}"))
     }
 
-    fn ring(seqs: std::ops::Range<u64>) -> Ring {
-        let mut ring = Ring::new(3, 1 << 20);
-        ring.begin(crate::fingerprint(b"a"), seqs.start);
+    fn ring(seqs: std::ops::Range<u64>) -> EventRing {
+        let mut ring = EventRing::new(3, 1 << 20);
+        ring.mark_start(crate::fingerprint(b"a"), seqs.start);
         seqs.for_each(|seq| ring.push(event("a", seq)));
         ring
     }
 
-    /// What a reader gets behind an event: whether something is missing, and the events.
-    fn behind(ring: &Ring, after: &EventId) -> (bool, Vec<String>) {
+    /// Reads after an event. Returns whether there is a gap, and the events.
+    fn read_after(ring: &EventRing, after: &EventId) -> (bool, Vec<String>) {
         let found = ring.read(Some(&after.to_string()));
-        let text = |event: &Event| String::from_utf8(event.text.to_vec()).unwrap();
+        let text = |event: &BroadcastEvent| String::from_utf8(event.text.to_vec()).unwrap();
         (found.gap.is_some(), found.events.iter().map(text).collect())
     }
 
@@ -165,75 +171,83 @@ mod tests {
     }
 
     #[test]
-    fn a_reader_goes_on_behind_its_last_event_and_is_told_where_something_is_missing() {
+    fn subscriber_resumes_after_last_event_and_sees_gaps() {
         let ring = ring(5..10);
-        assert_eq!(behind(&ring, &id("a", 8)), (false, texts(&["9"])));
-        assert_eq!(behind(&ring, &id("a", 9)), (false, vec![]));
-        // The last one that is no longer kept: nothing is missing behind it.
+        assert_eq!(read_after(&ring, &id("a", 8)), (false, texts(&["9"])));
+        assert_eq!(read_after(&ring, &id("a", 9)), (false, vec![]));
+        // The most recently evicted event: there is no gap after it.
         let rest = texts(&["7", "8", "9"]);
-        assert_eq!(behind(&ring, &id("a", 6)), (false, rest.clone()));
-        assert_eq!(behind(&ring, &id("a", 5)), (true, rest.clone()));
-        assert_eq!(behind(&ring, &id("b", 8)), (true, rest));
+        assert_eq!(read_after(&ring, &id("a", 6)), (false, rest.clone()));
+        assert_eq!(read_after(&ring, &id("a", 5)), (true, rest.clone()));
+        assert_eq!(read_after(&ring, &id("b", 8)), (true, rest));
         let found = ring.read(Some("17"));
         assert_eq!(found.gap, Some(id("a", 6)));
-        // Whoever was told goes on from there, and is not told again.
-        assert!(!behind(&ring, &id("a", 6)).0);
+        // A subscriber that was notified of the gap resumes from there and is not notified again.
+        assert!(!read_after(&ring, &id("a", 6)).0);
     }
 
     #[test]
-    fn a_new_reader_begins_with_what_comes() {
+    fn new_subscriber_receives_only_new_events() {
         for (mut ring, next) in [(ring(0..0), 0), (ring(0..2), 2)] {
             let found = ring.read(None);
             assert!(found.events.is_empty() && found.gap.is_none());
-            assert_eq!(behind(&ring, &found.place), (false, vec![]));
+            assert_eq!(read_after(&ring, &found.place), (false, vec![]));
             ring.push(event("a", next));
             assert_eq!(
-                behind(&ring, &found.place),
+                read_after(&ring, &found.place),
                 (false, texts(&[&next.to_string()]))
             );
         }
     }
 
     #[test]
-    fn after_a_restart_nothing_is_missing_where_the_first_batch_follows_the_last_event() {
+    fn no_gap_after_restart_if_first_batch_follows_last_event() {
         let fresh = ring(0..0);
-        assert_eq!(behind(&fresh, &id("a", 4)), (true, vec![]), "nobody knows");
+        assert_eq!(
+            read_after(&fresh, &id("a", 4)),
+            (true, vec![]),
+            "nobody knows"
+        );
         let next = ring(5..7);
-        assert_eq!(behind(&next, &id("a", 4)), (false, texts(&["5", "6"])));
-        assert!(behind(&next, &id("a", 3)).0);
-        assert!(behind(&next, &fresh.read(None).place).0, "of another ring");
+        assert_eq!(read_after(&next, &id("a", 4)), (false, texts(&["5", "6"])));
+        assert!(read_after(&next, &id("a", 3)).0);
+        assert!(
+            read_after(&next, &fresh.read(None).place).0,
+            "of another ring"
+        );
     }
 
     #[test]
-    fn what_is_written_again_is_offered_once() {
+    fn redelivered_events_are_published_once() {
         let mut ring = ring(0..3);
         (0..3).for_each(|seq| ring.push(event("a", seq)));
-        assert_eq!(behind(&ring, &id("a", 0)), (false, texts(&["1", "2"])));
-        // The same number for another message, where the log was put back to an earlier state.
-        let other = Record {
+        assert_eq!(read_after(&ring, &id("a", 0)), (false, texts(&["1", "2"])));
+        // A different message with the same sequence number, as after restoring the log from a
+        // backup.
+        let other = SinkRecord {
             seq: 2,
             message: Message::new("other", ""),
         };
-        ring.push(Event::new(EventId::new("a", &other), "other"));
-        assert_eq!(behind(&ring, &id("a", 2)), (false, texts(&["other"])));
+        ring.push(BroadcastEvent::new(EventId::new("a", &other), "other"));
+        assert_eq!(read_after(&ring, &id("a", 2)), (false, texts(&["other"])));
     }
 
     #[test]
-    fn i9_the_ring_keeps_within_its_bytes_and_gives_a_piece_at_a_time() {
-        let mut ring = Ring::new(1000, 200 << 10);
+    fn i9_ring_respects_byte_limit_and_reads_in_chunks() {
+        let mut ring = EventRing::new(1000, 200 << 10);
         for seq in 0..20 {
-            ring.push(Event::new(id("a", seq), vec![b'x'; 30 << 10]));
+            ring.push(BroadcastEvent::new(id("a", seq), vec![b'x'; 30 << 10]));
         }
         assert_eq!(ring.events.len(), 6);
-        assert!(ring.bytes <= 200 << 10 && ring.numbers.len() == 6);
+        assert!(ring.bytes <= 200 << 10 && ring.indexes.len() == 6);
         let found = ring.read(Some(&id("a", 13).to_string()));
         assert_eq!((found.events.len(), found.place), (2, id("a", 15)));
-        ring.limit(1, 1);
+        ring.set_limits(1, 1);
         assert_eq!(ring.events.len(), 1);
     }
 
     #[test]
-    fn ids_come_back_from_their_text_and_nothing_else_is_one() {
+    fn event_ids_round_trip_and_reject_other_strings() {
         let one = id("a", 7);
         assert_eq!(one.to_string().parse(), Ok(one));
         let same = one.to_string();

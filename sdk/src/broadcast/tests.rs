@@ -1,7 +1,7 @@
 use std::{pin::pin, task::Poll};
 
 use super::*;
-use crate::{Message, Record};
+use crate::{Message, SinkRecord};
 
 fn context(workflow: &str, stream: &str) -> SinkContext {
     SinkContext {
@@ -9,21 +9,21 @@ fn context(workflow: &str, stream: &str) -> SinkContext {
         sink: "sink".into(),
         stream: stream.into(),
         epoch: 1,
-        tenure: Tenure::Owner,
+        tenure: SinkOwnership::Owner,
     }
 }
 
-fn draining(workflow: &str) -> SinkContext {
+fn draining_context(workflow: &str) -> SinkContext {
     SinkContext {
-        tenure: Tenure::Drain,
+        tenure: SinkOwnership::Drain,
         ..context(workflow, "old")
     }
 }
 
-fn tell(broadcast: &Broadcast, stream: &str, seq: u64) -> Result<(), ConnectorError> {
+fn publish(broadcast: &BroadcastPublisher, stream: &str, seq: u64) -> Result<(), ConnectorError> {
     let message = Message::new(format!("m{seq}"), "");
-    let event = Event::new(EventId::new(stream, &Record { seq, message }), "x");
-    let token = Token {
+    let event = BroadcastEvent::new(EventId::new(stream, &SinkRecord { seq, message }), "x");
+    let token = BatchToken {
         stream: stream.into(),
         epoch: 1,
         first: seq,
@@ -33,7 +33,7 @@ fn tell(broadcast: &Broadcast, stream: &str, seq: u64) -> Result<(), ConnectorEr
     broadcast.tell(&token, vec![event])
 }
 
-fn refusal(offered: Result<Broadcast, ConnectorError>) -> String {
+fn rejection_reason(offered: Result<BroadcastPublisher, ConnectorError>) -> String {
     match offered {
         Ok(_) => panic!("it is offered"),
         Err(error) => error.report(),
@@ -41,13 +41,13 @@ fn refusal(offered: Result<Broadcast, ConnectorError>) -> String {
 }
 
 #[tokio::test]
-async fn a_stream_is_one_sinks_and_the_second_is_told_whose() {
-    let hub = Broadcasts::default();
-    let offer = || Offer::new("orders");
+async fn stream_belongs_to_one_sink_and_conflict_names_owner() {
+    let hub = BroadcastRegistry::default();
+    let offer = || BroadcastOptions::new("orders");
     let first = hub.offer(offer(), &context("a", "a/1")).unwrap();
     let again = hub.offer(offer(), &context("a", "dead-letters/1")).unwrap();
-    let refused = refusal(hub.offer(offer(), &context("b", "b/1")));
-    assert!(refused.contains("sink `sink` of workflow `a`"), "{refused}");
+    let error = rejection_reason(hub.offer(offer(), &context("b", "b/1")));
+    assert!(error.contains("sink `sink` of workflow `a`"), "{error}");
     drop(first);
     assert!(hub.find("orders").is_some(), "it has another handle");
     drop(again);
@@ -56,63 +56,63 @@ async fn a_stream_is_one_sinks_and_the_second_is_told_whose() {
 }
 
 #[tokio::test]
-async fn a_reader_waits_for_news_and_hears_of_the_end() {
-    let hub = Broadcasts::default();
+async fn reader_wakes_on_new_events_and_on_close() {
+    let hub = BroadcastRegistry::default();
     let sink = hub
-        .offer(Offer::new("orders"), &context("a", "a/1"))
+        .offer(BroadcastOptions::new("orders"), &context("a", "a/1"))
         .unwrap();
     assert!(!sink.has_reader());
-    let reception = hub.find("orders").unwrap();
-    let place = reception.next(None).await.place.to_string();
-    let mut next = pin!(reception.next(Some(&place)));
-    assert!(matches!(polled(next.as_mut()), Poll::Pending));
+    let subscription = hub.find("orders").unwrap();
+    let position = subscription.next(None).await.place.to_string();
+    let mut next = pin!(subscription.next(Some(&position)));
+    assert!(matches!(poll_once(next.as_mut()), Poll::Pending));
     assert!(sink.has_reader());
-    tell(&sink, "a/1", 0).unwrap();
+    publish(&sink, "a/1", 0).unwrap();
     let received = next.await;
     assert_eq!((received.events.len(), received.gap), (1, None));
-    let place = received.place.to_string();
-    let mut next = pin!(reception.next(Some(&place)));
-    assert!(matches!(polled(next.as_mut()), Poll::Pending));
+    let position = received.place.to_string();
+    let mut next = pin!(subscription.next(Some(&position)));
+    assert!(matches!(poll_once(next.as_mut()), Poll::Pending));
     drop(sink);
     assert_eq!(next.await.events, []);
 }
 
-fn polled<F: Future>(future: std::pin::Pin<&mut F>) -> Poll<F::Output> {
+fn poll_once<F: Future>(future: std::pin::Pin<&mut F>) -> Poll<F::Output> {
     future.poll(&mut std::task::Context::from_waker(std::task::Waker::noop()))
 }
 
 #[tokio::test]
-async fn what_is_kept_outlives_a_sink_that_opens_again_but_not_another_owner() {
-    let hub = Broadcasts::default();
+async fn retained_events_survive_sink_reopen_but_not_owner_change() {
+    let hub = BroadcastRegistry::default();
     let open = |stream| {
-        hub.offer(Offer::new("orders"), &context("a", stream))
+        hub.offer(BroadcastOptions::new("orders"), &context("a", stream))
             .unwrap()
     };
     let sink = open("a/1");
-    tell(&sink, "a/1", 0).unwrap();
-    let reception = hub.find("orders").unwrap();
-    let first = reception.next(None).await.place.to_string();
-    tell(&sink, "a/1", 1).unwrap();
+    publish(&sink, "a/1", 0).unwrap();
+    let subscription = hub.find("orders").unwrap();
+    let first = subscription.next(None).await.place.to_string();
+    publish(&sink, "a/1", 1).unwrap();
     drop(sink);
     let sink = open("a/1");
-    let received = reception.next(Some(&first)).await;
+    let received = subscription.next(Some(&first)).await;
     assert_eq!((received.events.len(), received.gap), (1, None));
     drop(sink);
     let sink = open("a/2");
-    let received = reception.next(Some(&first)).await;
+    let received = subscription.next(Some(&first)).await;
     assert!(received.events.is_empty() && received.gap.is_some());
-    tell(&sink, "a/2", 0).unwrap();
+    publish(&sink, "a/2", 0).unwrap();
 }
 
 #[test]
-fn i3_what_was_stranded_is_told_only_where_readers_are() {
-    let hub = Broadcasts::default();
-    let offer = || Offer::new("orders");
-    let refused = refusal(hub.offer(offer(), &draining("a")));
-    assert!(refused.contains("workflow `a` runs"), "{refused}");
+fn i3_orphaned_backlog_is_published_only_on_owner_node() {
+    let hub = BroadcastRegistry::default();
+    let offer = || BroadcastOptions::new("orders");
+    let error = rejection_reason(hub.offer(offer(), &draining_context("a")));
+    assert!(error.contains("workflow `a` runs"), "{error}");
     let owner = hub.offer(offer(), &context("a", "a/1")).unwrap();
-    let drain = hub.offer(offer(), &draining("a")).unwrap();
-    tell(&drain, "old", 7).unwrap();
+    let drain = hub.offer(offer(), &draining_context("a")).unwrap();
+    publish(&drain, "old", 7).unwrap();
     drop(owner);
-    tell(&drain, "old", 8).unwrap_err();
+    publish(&drain, "old", 8).unwrap_err();
 }

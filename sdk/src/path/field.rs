@@ -1,78 +1,84 @@
-//! Where a mapping writes.
+//! Target paths of mappings.
 
 use serde_json::Value;
 
-use super::{PathError, index, set_path, spelling};
+use super::{PathError, index, set_path, syntax};
 
-/// Stands for every element of a list, and every field of an object.
+/// Wildcard that matches every element of an array and every field of an object.
 const ANY: &str = "*";
 
-/// How names are compared.
+/// How keys are compared.
 #[derive(Clone, Copy)]
-enum Case {
-    Kept,
-    Ignored,
+enum CaseSensitivity {
+    Sensitive,
+    Insensitive,
 }
 
-/// What is replaced beside the field that a path names as it stands.
+/// Which fields are overwritten in addition to the literal match.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Reach {
-    /// Nothing: the value comes from that very field.
-    Itself,
-    /// What the path means where a prefix stands for nothing.
-    Meant,
-    /// Also what differs in the case of letters alone.
-    Alike,
+enum OverwriteScope {
+    /// None, because the value is copied from a field of the same name.
+    Literal,
+    /// The match with the prefix stripped.
+    Unprefixed,
+    /// Also case-insensitive matches.
+    CaseInsensitive,
 }
 
-/// A path into a JSON document at which values are put, so that what one hides stands open nowhere that the path could mean.
+/// A target path in a JSON document. Writes cover every field the path could refer to, so that
+/// masking cannot leave a copy exposed.
 #[derive(Clone, Debug)]
 pub struct FieldPath {
-    whole: String,
-    /// Without brackets and blanks, if it has some.
-    plain: Option<String>,
-    is_many: bool,
-    reach: Reach,
+    raw: String,
+    /// The path without brackets and whitespace, if it had any.
+    normalized: Option<String>,
+    has_wildcard: bool,
+    scope: OverwriteScope,
 }
 
 impl FieldPath {
-    /// Names a place for values of one's own.
+    /// Creates a target path for computed or constant values.
     pub fn new(path: &str) -> Self {
-        let plain = spelling::plain(path);
+        let plain = syntax::normalize(path);
         let names = plain.as_deref().unwrap_or(path);
         Self {
-            is_many: !names.starts_with('/') && names.split('.').any(|name| name == ANY),
-            whole: path.to_owned(),
-            plain,
-            reach: Reach::Alike,
+            has_wildcard: !names.starts_with('/') && names.split('.').any(|name| name == ANY),
+            raw: path.to_owned(),
+            normalized: plain,
+            scope: OverwriteScope::CaseInsensitive,
         }
     }
 
-    /// Names a place for what is copied from another path. Copied from a field of the same name it hides nothing, and only
-    /// adds a field.
+    /// Marks the path as the target of a copy from another path. Copying from a field of the same
+    /// name masks nothing and only adds a field.
     #[must_use]
     pub fn with_copies_of(mut self, from: &str) -> Self {
-        let is_same = spelling::bare(&self.whole) == spelling::bare(from);
-        self.reach = if is_same { Reach::Itself } else { Reach::Meant };
+        let is_same = syntax::comparison_key(&self.raw) == syntax::comparison_key(from);
+        self.scope = if is_same {
+            OverwriteScope::Literal
+        } else {
+            OverwriteScope::Unprefixed
+        };
         self
     }
 
-    /// Returns whether it may be several fields: `*` stands for all elements of a list or fields of an object.
+    /// Returns whether the path contains `*`, which matches all elements of an array or all fields
+    /// of an object.
     pub fn is_many(&self) -> bool {
-        self.is_many
+        self.has_wildcard
     }
 
-    /// Changes every value that the path could mean, those included whose names differ in the case of letters alone; returns whether
-    /// there is one.
+    /// Modifies every value the path could refer to, including case-insensitive matches. Returns
+    /// whether there was a match.
     pub fn change(&self, root: &mut Value, change: &mut dyn FnMut(&mut Value)) -> bool {
-        if self.whole.starts_with('/') {
-            return root.pointer_mut(&self.whole).map(change).is_some();
+        if self.raw.starts_with('/') {
+            return root.pointer_mut(&self.raw).map(change).is_some();
         }
-        let plain = self.plain.as_ref().unwrap_or(&self.whole);
-        let own = spelling::own(root, plain).map(str::to_owned);
-        let meant = [Some(&self.whole), Some(plain), own.as_ref()];
-        for case in [Case::Kept, Case::Ignored] {
-            for path in meant.into_iter().flatten() {
+        let plain = self.normalized.as_ref().unwrap_or(&self.raw);
+        let unprefixed = syntax::strip_legacy_prefix(root, plain).map(str::to_owned);
+        let candidates = [Some(&self.raw), Some(plain), unprefixed.as_ref()];
+        for case in [CaseSensitivity::Sensitive, CaseSensitivity::Insensitive] {
+            for path in candidates.into_iter().flatten() {
                 if visit(root, path, case, change) {
                     return true;
                 }
@@ -81,9 +87,9 @@ impl FieldPath {
         false
     }
 
-    /// Removes every field and element that the path names; returns whether there was one.
+    /// Removes every field and element that the path matches. Returns whether there was a match.
     pub fn remove(&self, root: &mut Value) -> bool {
-        if let Some(exact) = self.whole.strip_prefix('/') {
+        if let Some(exact) = self.raw.strip_prefix('/') {
             let (parent, name) = exact.rsplit_once('/').unwrap_or(("", exact));
             let parent = if parent.is_empty() {
                 Some(root)
@@ -91,91 +97,105 @@ impl FieldPath {
                 root.pointer_mut(&format!("/{parent}"))
             };
             let name = name.replace("~1", "/").replace("~0", "~");
-            return parent.is_some_and(|parent| take_out(parent, &name));
+            return parent.is_some_and(|parent| remove_children(parent, &name));
         }
-        let plain = self.plain.as_ref().unwrap_or(&self.whole);
-        if remove(root, &self.whole) || (self.plain.is_some() && remove(root, plain)) {
+        let plain = self.normalized.as_ref().unwrap_or(&self.raw);
+        if remove(root, &self.raw) || (self.normalized.is_some() && remove(root, plain)) {
             return true;
         }
-        let own = spelling::own(root, plain).map(str::to_owned);
-        own.is_some_and(|own| remove(root, &own))
+        let unprefixed = syntax::strip_legacy_prefix(root, plain).map(str::to_owned);
+        unprefixed.is_some_and(|unprefixed| remove(root, &unprefixed))
     }
 
-    /// Sets every field that the path names. One that is not there is made, unless the path may name several.
+    /// Sets every field that the path matches. A missing field is created, unless the path contains
+    /// a wildcard.
     ///
     /// # Errors
-    /// [`PathError`] if something else than an object or list stands in the way.
+    /// [`PathError`] if an intermediate value is neither an object nor an array.
     pub fn set(&self, root: &mut Value, value: Value) -> Result<(), PathError> {
-        if self.whole.starts_with('/') {
-            return set_path(root, &self.whole, value);
+        if self.raw.starts_with('/') {
+            return set_path(root, &self.raw, value);
         }
-        let plain = self.plain.as_ref().unwrap_or(&self.whole);
-        if overwrite(root, &self.whole, &value, Case::Kept)
-            || (self.plain.is_some() && overwrite(root, plain, &value, Case::Kept))
+        let plain = self.normalized.as_ref().unwrap_or(&self.raw);
+        if overwrite(root, &self.raw, &value, CaseSensitivity::Sensitive)
+            || (self.normalized.is_some()
+                && overwrite(root, plain, &value, CaseSensitivity::Sensitive))
         {
             return Ok(());
         }
-        let own = spelling::own(root, plain).filter(|_| self.reach != Reach::Itself);
-        let is_alike = self.reach == Reach::Alike;
-        if let Some(own) = own
-            && (overwrite(root, own, &value, Case::Kept)
-                || (is_alike && overwrite(root, own, &value, Case::Ignored)))
+        let unprefixed = syntax::strip_legacy_prefix(root, plain)
+            .filter(|_| self.scope != OverwriteScope::Literal);
+        let ignores_case = self.scope == OverwriteScope::CaseInsensitive;
+        if let Some(unprefixed) = unprefixed
+            && (overwrite(root, unprefixed, &value, CaseSensitivity::Sensitive)
+                || (ignores_case
+                    && overwrite(root, unprefixed, &value, CaseSensitivity::Insensitive)))
         {
             return Ok(());
         }
-        if is_alike {
-            overwrite(root, plain, &value, Case::Ignored);
+        if ignores_case {
+            overwrite(root, plain, &value, CaseSensitivity::Insensitive);
         }
-        if self.is_many {
+        if self.has_wildcard {
             return Ok(());
         }
         set_path(root, plain, value)
     }
 }
 
-/// Replaces every value that a path names; returns whether there is one.
-fn overwrite(value: &mut Value, path: &str, new: &Value, case: Case) -> bool {
-    visit(value, path, case, &mut |place| place.clone_from(new))
+/// Replaces every value that a path matches. Returns whether there was a match.
+fn overwrite(value: &mut Value, path: &str, new: &Value, case: CaseSensitivity) -> bool {
+    visit(value, path, case, &mut |target| target.clone_from(new))
 }
 
-/// Changes every value that a path names; returns whether there is one.
-fn visit(value: &mut Value, path: &str, case: Case, change: &mut dyn FnMut(&mut Value)) -> bool {
+/// Modifies every value that a path matches. Returns whether there was a match.
+fn visit(
+    value: &mut Value,
+    path: &str,
+    case: CaseSensitivity,
+    change: &mut dyn FnMut(&mut Value),
+) -> bool {
     let mut found = false;
-    each(value, path, case, &mut |place| {
-        change(place);
+    for_each_child(value, path, case, &mut |target| {
+        change(target);
         found = true;
     });
     for (dot, _) in path.rmatch_indices('.') {
-        each(value, &path[..dot], case, &mut |inner| {
+        for_each_child(value, &path[..dot], case, &mut |inner| {
             found |= visit(inner, &path[dot + 1..], case, change);
         });
     }
     found
 }
 
-/// Removes every field that a path names; returns whether there was one.
+/// Removes every field that a path matches. Returns whether there was a match.
 fn remove(value: &mut Value, path: &str) -> bool {
-    let mut found = take_out(value, path);
+    let mut found = remove_children(value, path);
     for (dot, _) in path.rmatch_indices('.') {
-        each(value, &path[..dot], Case::Kept, &mut |inner| {
-            found |= remove(inner, &path[dot + 1..]);
-        });
+        for_each_child(
+            value,
+            &path[..dot],
+            CaseSensitivity::Sensitive,
+            &mut |inner| {
+                found |= remove(inner, &path[dot + 1..]);
+            },
+        );
     }
     found
 }
 
-/// Removes what stands directly within a value under a name.
-fn take_out(value: &mut Value, name: &str) -> bool {
+/// Removes the direct children that match a segment.
+fn remove_children(value: &mut Value, name: &str) -> bool {
     match value {
         Value::Object(fields) if name == ANY => {
-            let had = !fields.is_empty();
+            let was_nonempty = !fields.is_empty();
             fields.clear();
-            had
+            was_nonempty
         }
         Value::Array(items) if name == ANY => {
-            let had = !items.is_empty();
+            let was_nonempty = !items.is_empty();
             items.clear();
-            had
+            was_nonempty
         }
         Value::Object(fields) => fields.shift_remove(name).is_some(),
         Value::Array(items) => {
@@ -186,15 +206,22 @@ fn take_out(value: &mut Value, name: &str) -> bool {
     }
 }
 
-/// Visits what stands directly within a value under a name.
-fn each(value: &mut Value, name: &str, case: Case, visit: &mut dyn FnMut(&mut Value)) {
+/// Visits the direct children that match a segment.
+fn for_each_child(
+    value: &mut Value,
+    name: &str,
+    case: CaseSensitivity,
+    visit: &mut dyn FnMut(&mut Value),
+) {
     match value {
         Value::Object(fields) if name == ANY => fields.values_mut().for_each(visit),
         Value::Array(items) if name == ANY => items.iter_mut().for_each(visit),
         Value::Object(fields) => match case {
-            Case::Kept => fields.get_mut(name).into_iter().for_each(visit),
-            Case::Ignored => {
-                let named = fields.iter_mut().filter(|(key, _)| is_alike(key, name));
+            CaseSensitivity::Sensitive => fields.get_mut(name).into_iter().for_each(visit),
+            CaseSensitivity::Insensitive => {
+                let named = fields
+                    .iter_mut()
+                    .filter(|(key, _)| eq_ignore_case(key, name));
                 named.for_each(|(_, value)| visit(value));
             }
         },
@@ -206,8 +233,8 @@ fn each(value: &mut Value, name: &str, case: Case, visit: &mut dyn FnMut(&mut Va
     }
 }
 
-/// Whether two names differ in the case of their letters at most.
-fn is_alike(one: &str, other: &str) -> bool {
+/// Returns whether two keys are equal, ignoring case.
+fn eq_ignore_case(one: &str, other: &str) -> bool {
     if one.is_ascii() && other.is_ascii() {
         return one.eq_ignore_ascii_case(other);
     }
@@ -231,7 +258,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_hidden_stands_open_nowhere_that_the_path_could_mean() {
+    fn masking_covers_every_field_the_path_could_match() {
         for (path, before, after) in [
             ("after.m", json!({"m": 1}), json!({"m": "*"})),
             (
@@ -282,7 +309,7 @@ mod tests {
             ("*", json!({"a": 1, "b": [2]}), json!({"a": "*", "b": "*"})),
             ("u[m]", json!({"u[m]": 1}), json!({"u[m]": "*"})),
             (" m ", json!({"m": 1}), json!({"m": "*"})),
-            // Keys differ by the case of their letters, so the one that is meant is there afterwards as well.
+            // Keys are case-sensitive, so the field with the exact name is created as well.
             ("m", json!({"M": 1}), json!({"M": "*", "m": "*"})),
             (
                 "c.ä",
@@ -297,7 +324,7 @@ mod tests {
     }
 
     #[test]
-    fn fields_are_changed_and_removed_wherever_the_path_could_mean_them() {
+    fn change_and_remove_apply_to_every_match() {
         let root = json!({"a": {"b": 1, "c": 2}, "a.b": 3, "L": [{"m": 1}, {"m": 2}]});
         for (path, changed, removed) in [
             (
@@ -321,22 +348,22 @@ mod tests {
                 json!({"a": {"b": 1, "c": 2}, "L": [{"m": 1}, {"m": 2}]}),
             ),
         ] {
-            let place = FieldPath::new(path);
+            let target = FieldPath::new(path);
             let (mut one, mut other) = (root.clone(), root.clone());
-            assert!(place.change(&mut one, &mut |value| *value = json!(0)));
-            assert!(place.remove(&mut other));
+            assert!(target.change(&mut one, &mut |value| *value = json!(0)));
+            assert!(target.remove(&mut other));
             assert_eq!((one, other), (changed, removed), "{path}");
         }
         let mut root = root;
         let nowhere = FieldPath::new("x.y");
         assert!(!nowhere.change(&mut root, &mut |_| {}) && !nowhere.remove(&mut root));
-        // A masked field is masked however its name is written.
+        // Masking ignores the case of field names.
         assert!(FieldPath::new("l.0.M").change(&mut root, &mut |value| *value = json!(0)));
         assert_eq!(root["L"][0]["m"], 0);
     }
 
     #[test]
-    fn what_is_copied_from_a_field_of_the_same_name_only_adds_one() {
+    fn copy_from_field_of_same_name_only_adds_a_field() {
         for (path, copied, after) in [
             (
                 "after.id",
@@ -348,8 +375,8 @@ mod tests {
             ("ID", "other", json!({"id": 1, "ID": 7})),
         ] {
             let mut root = json!({"id": 1});
-            let place = FieldPath::new(path).with_copies_of(copied);
-            place.set(&mut root, json!(7)).unwrap();
+            let target = FieldPath::new(path).with_copies_of(copied);
+            target.set(&mut root, json!(7)).unwrap();
             assert_eq!(root, after, "{path}");
         }
     }

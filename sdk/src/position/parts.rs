@@ -1,28 +1,29 @@
-//! The parts of a source that is read in several places at once, each with a position of its own.
+//! Per-part positions, for sources that read several inputs at once.
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::{Buf as _, Bytes};
 
-use super::{Position, PositionError, TypedPosition, Versioned};
+use super::{Position, PositionError, TypedPosition, VersionedPosition};
 use crate::Text;
 
-/// Stands where a position without parts has the first byte of its JSON.
+/// Marker byte stored in place of the first byte of the JSON document.
 const HAS_PARTS: u8 = 0;
 
-/// Stands around the name of a source of a group, before the name of its part. No other part begins so.
-const SOURCE: char = '\u{1f}';
+/// Delimiter around a merged source's name, which precedes the name of its part. No other part name
+/// starts with it.
+const SOURCE_DELIMITER: char = '\u{1f}';
 
-/// Positions by the name of their part; nothing for a part that has ended.
+/// Positions by part name; `None` for a part that has ended.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Parts(Option<Arc<BTreeMap<Text, Option<Bytes>>>>);
+pub(super) struct PositionParts(Option<Arc<BTreeMap<Text, Option<Bytes>>>>);
 
-impl Parts {
+impl PositionParts {
     fn get(&self, name: &str) -> Option<&Bytes> {
         self.0.as_ref()?.get(name)?.as_ref()
     }
 
-    fn one(name: Text, body: Option<Bytes>) -> Self {
+    fn single(name: Text, body: Option<Bytes>) -> Self {
         Self(Some(Arc::new(BTreeMap::from([(name, body)]))))
     }
 
@@ -33,36 +34,42 @@ impl Parts {
 }
 
 impl Position {
-    /// Encodes the position of one part of the source: a partition, a table. Its name is at most 255 bytes.
+    /// Encodes the position of one part of the source, such as a partition or table. The name is at
+    /// most 255 bytes.
     ///
     /// # Errors
-    /// If it cannot be written as JSON.
+    /// Fails if it cannot be serialized as JSON.
     pub fn of_part<T: TypedPosition>(
         generation: u64,
         part: impl Into<Text>,
         at: &T,
     ) -> Result<Self, serde_json::Error> {
-        let body = serde_json::to_vec(&Versioned { v: T::VERSION, at })?;
+        let body = serde_json::to_vec(&VersionedPosition { v: T::VERSION, at })?;
         Ok(Self {
             generation,
             body: Bytes::new(),
-            parts: Parts::one(part.into(), Some(Bytes::from(body))),
+            parts: PositionParts::single(part.into(), Some(Bytes::from(body))),
         })
     }
 
-    /// Makes the position that ends a part: once everything before it is delivered, nothing is kept of the part.
+    /// Creates a tombstone for a part. Once everything before it is delivered, the part is removed.
     pub fn end_of_part(generation: u64, part: impl Into<Text>) -> Self {
         Self {
             generation,
             body: Bytes::new(),
-            parts: Parts::one(part.into(), None),
+            parts: PositionParts::single(part.into(), None),
         }
     }
 
-    /// Returns the position as that of parts of a group of sources, in which this one has a name. It is [`below`](Self::below) that name.
+    /// Nests the position under a source's name, as parts of a merged source's position.
+    /// [`below`](Self::below) is the inverse.
     #[must_use]
     pub fn under(&self, source: &str) -> Self {
-        let name = |part: &str| Text::from(format!("{SOURCE}{source}{SOURCE}{part}"));
+        let name = |part: &str| {
+            Text::from(format!(
+                "{SOURCE_DELIMITER}{source}{SOURCE_DELIMITER}{part}"
+            ))
+        };
         let whole = (!self.body.is_empty() || self.parts.0.is_none()).then(|| self.body.clone());
         let whole = whole.map(|body| (name(""), Some(body)));
         let parts = self.parts.iter();
@@ -70,55 +77,60 @@ impl Position {
         Self {
             generation: self.generation,
             body: Bytes::new(),
-            parts: Parts(Some(Arc::new(whole.into_iter().chain(parts).collect()))),
+            parts: PositionParts(Some(Arc::new(whole.into_iter().chain(parts).collect()))),
         }
     }
 
-    /// Returns the position that a source of a group has, if there is one.
+    /// Extracts the position of one member of a merged source, if it has one.
     pub fn below(&self, source: &str) -> Option<Self> {
-        let prefix = format!("{SOURCE}{source}{SOURCE}");
-        let mut own = Self {
+        let prefix = format!("{SOURCE_DELIMITER}{source}{SOURCE_DELIMITER}");
+        let mut position = Self {
             generation: self.generation,
             body: Bytes::new(),
-            parts: Parts(None),
+            parts: PositionParts(None),
         };
         let mut parts = BTreeMap::new();
         for (name, body) in self.parts.iter() {
             match (name.strip_prefix(&*prefix), body) {
-                (Some(""), Some(body)) => own.body = body.clone(),
+                (Some(""), Some(body)) => position.body = body.clone(),
                 (Some(part), body) => drop(parts.insert(part.into(), body.cloned())),
                 (None, _) => {}
             }
         }
-        own.parts = Parts((!parts.is_empty()).then(|| Arc::new(parts)));
-        (!own.body.is_empty() || own.parts.0.is_some()).then_some(own)
+        position.parts = PositionParts((!parts.is_empty()).then(|| Arc::new(parts)));
+        (!position.body.is_empty() || position.parts.0.is_some()).then_some(position)
     }
 
-    /// Returns what of the position is not of a source that is named in a group.
+    /// Returns the portion of the position that does not belong to a named member of a merged
+    /// source.
     pub fn unnamed(&self) -> Option<Self> {
-        let mut own = self.clone();
-        if self.parts.iter().any(|(name, _)| name.starts_with(SOURCE)) {
+        let mut position = self.clone();
+        if self
+            .parts
+            .iter()
+            .any(|(name, _)| name.starts_with(SOURCE_DELIMITER))
+        {
             let mut parts = self.parts.0.as_deref().cloned().unwrap_or_default();
-            parts.retain(|name, _| !name.starts_with(SOURCE));
-            own.parts = Parts((!parts.is_empty()).then(|| Arc::new(parts)));
+            parts.retain(|name, _| !name.starts_with(SOURCE_DELIMITER));
+            position.parts = PositionParts((!parts.is_empty()).then(|| Arc::new(parts)));
         }
-        (!own.body.is_empty() || own.parts.0.is_some()).then_some(own)
+        (!position.body.is_empty() || position.parts.0.is_some()).then_some(position)
     }
 
-    /// Returns whether it is a position of the source as a whole, without parts.
+    /// Returns whether the position applies to the source as a whole and has no parts.
     pub fn is_whole(&self) -> bool {
         self.parts.0.is_none()
     }
 
-    /// Returns whether it is the position of parts alone, with none for the source as a whole.
+    /// Returns whether the position consists only of parts.
     pub fn is_of_parts(&self) -> bool {
         self.body.is_empty() && self.parts.0.is_some()
     }
 
-    /// Returns the position of one part, to be decoded.
+    /// Returns the position of one part, ready to be decoded.
     pub fn part(&self, name: &str) -> Option<Self> {
         let body = self.parts.get(name)?;
-        Some(Self::of_body(self.generation, body.clone()))
+        Some(Self::from_body(self.generation, body.clone()))
     }
 
     /// Returns the names of the parts that have a position, in order.
@@ -127,8 +139,8 @@ impl Position {
         parts.filter_map(|(name, body)| body.map(|_| name))
     }
 
-    /// Takes a later position of the same source in: it replaces the parts that it names, and the others stay. One of another
-    /// generation replaces everything.
+    /// Merges a later position of the same source. It replaces the parts it names and leaves the
+    /// others. A position from another generation replaces everything.
     pub fn merge(&mut self, later: &Self) {
         if later.generation != self.generation || later.parts.0.is_none() {
             let parts = std::mem::take(&mut self.parts);
@@ -148,7 +160,7 @@ impl Position {
         }
     }
 
-    /// Returns the position without the marks of parts that have ended; nothing if there is nothing else.
+    /// Returns the position without tombstones, or `None` if nothing else remains.
     #[must_use]
     pub fn settled(&self) -> Option<Self> {
         let ended = |(_, body): (&Text, Option<&Bytes>)| body.is_none();
@@ -156,32 +168,33 @@ impl Position {
         if self.parts.iter().any(ended) {
             let mut parts = self.parts.0.as_deref().cloned().unwrap_or_default();
             parts.retain(|_, body| body.is_some());
-            settled.parts = Parts((!parts.is_empty()).then(|| Arc::new(parts)));
+            settled.parts = PositionParts((!parts.is_empty()).then(|| Arc::new(parts)));
         }
         (!settled.body.is_empty() || settled.parts.0.is_some()).then_some(settled)
     }
 
-    /// Returns the position of each part alone, and that of the source as a whole under an empty name: the rows under which
-    /// the whole is stored. A part that has ended has none.
+    /// Splits the position into the rows it is stored as: one per part, and one with an empty name
+    /// for the source as a whole. A part that has ended has no position.
     pub fn rows(&self) -> impl Iterator<Item = (Text, Option<Self>)> {
         let whole = (!self.body.is_empty() || self.parts.0.is_none()).then(|| {
             (
                 Text::new(),
-                Some(Self::of_body(self.generation, self.body.clone())),
+                Some(Self::from_body(self.generation, self.body.clone())),
             )
         });
         let row = |(name, body): (&Text, Option<&Bytes>)| {
-            let alone = body.map(|body| Self {
+            let single = body.map(|body| Self {
                 generation: self.generation,
                 body: Bytes::new(),
-                parts: Parts::one(name.clone(), Some(body.clone())),
+                parts: PositionParts::single(name.clone(), Some(body.clone())),
             });
-            (name.clone(), alone)
+            (name.clone(), single)
         };
         whole.into_iter().chain(self.parts.iter().map(row))
     }
 
-    /// Compares with another position: as a whole, and part by part. What one has and the other lacks is not covered.
+    /// Compares with another position, as a whole and part by part. A part that only the other has
+    /// is not covered.
     pub(super) fn compare<T: TypedPosition>(
         &self,
         other: &Self,
@@ -195,10 +208,10 @@ impl Position {
             return Ok(false);
         }
         for (name, _) in other.parts.iter() {
-            let (Some(own), Some(other)) = (self.part(name), other.part(name)) else {
+            let (Some(position), Some(other)) = (self.part(name), other.part(name)) else {
                 return Ok(false);
             };
-            if !compare(&own.decode()?, &other.decode()?) {
+            if !compare(&position.decode()?, &other.decode()?) {
                 return Ok(false);
             }
         }
@@ -221,7 +234,8 @@ impl Position {
         true
     }
 
-    /// Reads what [`put_parts`](Self::put_parts) wrote; nothing if the bytes are a position without parts.
+    /// Parses the output of [`put_parts`](Self::put_parts). Returns `None` if the bytes are a
+    /// position without parts.
     pub(super) fn read_parts(
         generation: u64,
         bytes: &Bytes,
@@ -240,7 +254,8 @@ fn put(bytes: &mut Vec<u8>, field: &[u8]) {
     bytes.extend_from_slice(field);
 }
 
-/// Copies each part: a position is kept for long, and must not keep the whole write alive in which it stood.
+/// Copies each part, because a position is long-lived and must not keep the buffer it was read from
+/// alive.
 fn read(generation: u64, rest: &mut &[u8]) -> Option<Position> {
     let body = Bytes::copy_from_slice(take(rest)?);
     let count = rest.try_get_u32_le().ok()?;
@@ -254,7 +269,7 @@ fn read(generation: u64, rest: &mut &[u8]) -> Option<Position> {
     rest.is_empty().then(|| Position {
         generation,
         body,
-        parts: Parts(Some(Arc::new(parts))),
+        parts: PositionParts(Some(Arc::new(parts))),
     })
 }
 
@@ -310,9 +325,9 @@ mod tests {
         }
     }
 
-    /// A position lives on while new ones come; the write in which it stood may be large.
+    /// A position is long-lived, and the buffer it was read from may be large.
     #[test]
-    fn parts_do_not_keep_the_write_alive_from_which_they_were_read() {
+    fn parts_do_not_keep_their_source_buffer_alive() {
         let write = Bytes::from(at("orders/7", 5).to_bytes());
         let read = Position::from_bytes(&write).unwrap();
         assert!(write.is_unique());
@@ -320,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn a_part_that_has_ended_leaves_nothing_behind() {
+    fn ended_part_is_removed() {
         let mut all = at("a/0", 3);
         all.merge(&at("a/1", 7));
         all.merge(&Position::end_of_part(1, "a/0"));
@@ -335,7 +350,7 @@ mod tests {
     }
 
     #[test]
-    fn a_position_of_the_whole_replaces_the_last_one_and_leaves_the_parts() {
+    fn whole_position_replaces_previous_one_and_keeps_parts() {
         let mut all = Position::encode(1, &Offset(1));
         all.merge(&at("snapshot", 2));
         all.merge(&Position::encode(1, &Offset(9)));

@@ -1,46 +1,49 @@
-//! Nothing in the suite waits for ever.
+//! Timeouts, so that the suite never hangs.
 
 use std::{future::Future, time::Duration};
 
 use tokio::{runtime::Handle, time::Instant};
 
-/// How long any one call may take. It is generous: the suite finds what hangs, not what is slow.
-pub(super) const CALL: Duration = Duration::from_secs(if cfg!(test) { 5 } else { 30 });
-/// How long closing may take; the engine gives up after it.
-pub(super) const CLOSE: Duration = Duration::from_secs(10);
+/// Timeout for a single call. It is generous, because the suite looks for hangs, not slowness.
+pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 5 } else { 30 });
+/// Timeout for closing, after which the engine gives up.
+pub(super) const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Awaits a call.
+/// Awaits a call with a timeout.
 ///
 /// # Panics
-/// If it is not done by the deadline.
+/// Panics if the call times out.
 pub(super) async fn within<T>(limit: Duration, what: &str, call: impl Future<Output = T>) -> T {
-    let Ok(answer) = tokio::time::timeout(limit, call).await else {
+    let Ok(output) = tokio::time::timeout(limit, call).await else {
         panic!("{what} did not return within {limit:?}");
     };
-    answer
+    output
 }
 
-/// Counts the tasks of the runtime, to find those that a connector leaves behind.
-pub(super) struct Tasks(usize);
+/// Counts the runtime's tasks to detect those that a connector leaks.
+pub(super) struct TaskLeakCheck(usize);
 
-impl Tasks {
+impl TaskLeakCheck {
     pub(super) fn count() -> Self {
         Self(Handle::current().metrics().num_alive_tasks())
     }
 
-    /// Waits until there are no more tasks than at the count.
+    /// Waits until the number of tasks is back to the initial count.
     ///
     /// # Panics
-    /// If there still are at the deadline.
-    pub(super) async fn none_left(self, of: &str) {
-        let deadline = Instant::now() + CLOSE;
+    /// Panics if tasks remain at the deadline.
+    pub(super) async fn assert_no_leaks(self, owner: &str) {
+        let deadline = Instant::now() + CLOSE_TIMEOUT;
         loop {
             let now = Handle::current().metrics().num_alive_tasks();
             if now <= self.0 {
                 return;
             }
-            let more = now - self.0;
-            assert!(Instant::now() < deadline, "{of} leaves {more} tasks behind");
+            let leaked = now - self.0;
+            assert!(
+                Instant::now() < deadline,
+                "{owner} leaves {leaked} tasks behind"
+            );
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     }

@@ -1,3 +1,9 @@
-//! Starters of servers for tests, as released; the package `hermod-testkit` has them and further ones.
+//! Test server fixtures that are part of the released API. They are re-exported from
+//! `hermod-testkit`, which has more.
 
-pub use hermod_testkit::{Answer, Frozen, Http, Postgres, Seen, free_port, wait_until};
+#[doc(hidden)]
+pub use crate::compat::testkit_server::*;
+pub use hermod_testkit::{
+    FrozenPostgresClient, MockHttpAction, MockHttpServer, PostgresTestServer, RecordedHttpRequest,
+    free_port, wait_until,
+};

@@ -1,69 +1,69 @@
-//! The contract of sinks.
+//! Contract tests for sinks.
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use async_trait::async_trait;
 use bytes::Bytes;
 
-use super::deadline::{CALL, CLOSE, Tasks, within};
+use super::deadline::{CALL_TIMEOUT, CLOSE_TIMEOUT, TaskLeakCheck, within};
 use crate::{
-    Batch, ConnectorError, ErrorKind, Message, Outcome, Record, Repeats, Sink, SinkContext,
-    SinkFactory, TableEvent, TableEventKind, Tenure, Text, Token, Written,
+    Batch, BatchToken, ConnectorError, DeliveryGuarantee, ErrorKind, Message, RecordOutcome, Sink,
+    SinkContext, SinkFactory, SinkOwnership, SinkRecord, SinkWriteResult, TableEvent,
+    TableEventKind, Text,
 };
 
-/// The outside system of a sink, in the hands of the suite.
+/// Gives the suite control over a sink's external system.
 #[async_trait]
 pub trait SinkDriver: Send {
-    /// Makes a fresh target that holds nothing, and a sink that is configured for it.
+    /// Creates an empty target and returns a sink configured for it.
     async fn reset(&mut self) -> Arc<dyn SinkFactory>;
 
-    /// Reads back what the target holds, in the order in which it was written, or by id where the target
-    /// keeps no order.
-    async fn effects(&mut self) -> Vec<Effect>;
+    /// Reads the target's contents in write order, or by ID if the target is unordered.
+    async fn effects(&mut self) -> Vec<TargetEffect>;
 
-    /// Returns the form in which a payload comes out of the target; nothing if the sink must reject it.
+    /// Returns a payload as the target would store it, or `None` if the sink must reject it.
     fn form(&self, payload: &[u8]) -> Option<Vec<u8>> {
         Some(payload.to_vec())
     }
 
-    /// Returns whether the target keeps the order of what was written.
+    /// Returns whether the target preserves write order.
     fn keeps_order(&self) -> bool {
         true
     }
 
-    /// Kills the outside system and brings it back with what it had on stable storage. Returns whether there
-    /// is such a system.
+    /// Kills the external system and restarts it from stable storage. Returns `false` if there is
+    /// no such system.
     async fn restart(&mut self) -> bool {
         false
     }
 }
 
-/// What a write has left in the target.
+/// A message as stored in the target.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Effect {
-    /// Id of the message, where the target holds it; else empty.
+pub struct TargetEffect {
+    /// The message ID, or empty if the target does not store it.
     pub id: Text,
-    /// The payload as the target holds it.
+    /// The payload as stored.
     pub payload: Vec<u8>,
 }
 
-/// Checks the contract of a sink.
+/// Checks that a sink satisfies the contract.
 ///
 /// # Panics
-/// If something does not hold.
+/// Panics on a contract violation.
 pub async fn check_sink(driver: &mut dyn SinkDriver) {
-    let tasks = Tasks::count();
-    writes_all_of_it_in_order(driver).await;
-    values_come_out_as_they_went_in(driver).await;
-    a_rejected_message_rejects_only_itself(driver).await;
-    a_repeated_batch_leaves_what_is_claimed(driver).await;
-    what_is_reported_written_is_there_after_a_restart(driver).await;
-    a_stale_owner_is_refused_where_that_is_claimed(driver).await;
-    a_truncate_leaves_nothing_where_it_is_understood(driver).await;
-    tasks.none_left("the sink").await;
+    let tasks = TaskLeakCheck::count();
+    writes_all_messages_in_order(driver).await;
+    payloads_round_trip(driver).await;
+    rejection_affects_only_the_bad_message(driver).await;
+    redelivery_matches_declared_guarantee(driver).await;
+    confirmed_writes_survive_restart(driver).await;
+    transactional_sink_fences_stale_owner(driver).await;
+    truncate_empties_target_if_supported(driver).await;
+    tasks.assert_no_leaks("the sink").await;
 }
 
-/// Payloads that software with a weak spot spoils.
+/// Payloads that commonly get corrupted.
 const PAYLOADS: &[&[u8]] = &[
     br#"{"integer":9007199254740993,"more":123456789012345678901234567890,"min":-9223372036854775808}"#,
     br#"{"decimal":0.10,"long":3.141592653589793238462643383279,"exponent":1e400,"zero":-0.0}"#,
@@ -86,7 +86,7 @@ fn context(epoch: u64) -> SinkContext {
         sink: "sink".into(),
         stream: "suite/1".into(),
         epoch,
-        tenure: Tenure::Owner,
+        tenure: SinkOwnership::Owner,
     }
 }
 
@@ -98,12 +98,12 @@ fn message(number: u64) -> Message {
 }
 
 fn batch(first: u64, messages: impl IntoIterator<Item = Message>) -> Batch {
-    let records: Vec<Record> = messages
+    let records: Vec<SinkRecord> = messages
         .into_iter()
         .zip(first..)
-        .map(|(message, seq)| Record { seq, message })
+        .map(|(message, seq)| SinkRecord { seq, message })
         .collect();
-    let token = Token {
+    let token = BatchToken {
         stream: "suite/1".into(),
         epoch: 1,
         first,
@@ -118,37 +118,38 @@ fn numbered(range: std::ops::Range<u64>) -> Batch {
 }
 
 async fn open(factory: &dyn SinkFactory, epoch: u64) -> Box<dyn Sink> {
-    within(CALL, "`open`", factory.open(context(epoch)))
+    within(CALL_TIMEOUT, "`open`", factory.open(context(epoch)))
         .await
         .unwrap_or_else(|error| panic!("`open` failed: {}", error.report()))
 }
 
 async fn close(mut sink: Box<dyn Sink>) {
-    within(CALL, "`flush`", sink.flush())
+    within(CALL_TIMEOUT, "`flush`", sink.flush())
         .await
         .unwrap_or_else(|error| panic!("`flush` failed: {}", error.report()));
-    within(CLOSE, "`close`", sink.close())
+    within(CLOSE_TIMEOUT, "`close`", sink.close())
         .await
         .unwrap_or_else(|error| panic!("`close` failed: {}", error.report()));
 }
 
-/// Writes a batch as the engine does: what is to be tried again behind a rejected message is sent again.
-async fn write(sink: &mut dyn Sink, batch: &Batch) -> Vec<Outcome> {
+/// Writes a batch as the engine does, resending messages that must be retried after a rejected one.
+async fn write(sink: &mut dyn Sink, batch: &Batch) -> Vec<RecordOutcome> {
     let mut outcomes = write_once(sink, batch).await;
     while outcomes
         .iter()
-        .any(|outcome| matches!(outcome, Outcome::Retry { .. }))
+        .any(|outcome| matches!(outcome, RecordOutcome::Retry { .. }))
     {
-        let is_left = |outcome: &Outcome| matches!(outcome, Outcome::Retry { .. });
+        let needs_retry = |outcome: &RecordOutcome| matches!(outcome, RecordOutcome::Retry { .. });
         let mut rest = batch.clone();
         let mut left = outcomes.iter();
-        rest.records.retain(|_| left.next().is_some_and(is_left));
+        rest.records
+            .retain(|_| left.next().is_some_and(needs_retry));
         rest.token.first = rest.records.first().map_or(0, |record| record.seq);
         let again = write_once(sink, &rest).await;
-        if again.iter().all(is_left) {
+        if again.iter().all(needs_retry) {
             break;
         }
-        let left = outcomes.iter_mut().filter(|outcome| is_left(outcome));
+        let left = outcomes.iter_mut().filter(|outcome| needs_retry(outcome));
         for (outcome, again) in left.zip(again) {
             *outcome = again;
         }
@@ -156,17 +157,17 @@ async fn write(sink: &mut dyn Sink, batch: &Batch) -> Vec<Outcome> {
     outcomes
 }
 
-async fn write_once(sink: &mut dyn Sink, batch: &Batch) -> Vec<Outcome> {
-    let written = within(CALL, "`write`", sink.write(batch))
+async fn write_once(sink: &mut dyn Sink, batch: &Batch) -> Vec<RecordOutcome> {
+    let written = within(CALL_TIMEOUT, "`write`", sink.write(batch))
         .await
         .unwrap_or_else(|error| panic!("`write` failed: {}", error.report()));
     match written {
-        Written::All => vec![Outcome::Written; batch.records.len()],
-        Written::Each(outcomes) => {
-            let (asked, answered) = (batch.records.len(), outcomes.len());
+        SinkWriteResult::All => vec![RecordOutcome::Written; batch.records.len()],
+        SinkWriteResult::Each(outcomes) => {
+            let (requested, answered) = (batch.records.len(), outcomes.len());
             assert_eq!(
-                answered, asked,
-                "a batch of {asked} has {answered} outcomes"
+                answered, requested,
+                "a batch of {requested} has {answered} outcomes"
             );
             outcomes
         }
@@ -175,16 +176,21 @@ async fn write_once(sink: &mut dyn Sink, batch: &Batch) -> Vec<Outcome> {
 
 async fn write_all(sink: &mut dyn Sink, batch: &Batch) {
     for (record, outcome) in batch.records.iter().zip(write(sink, batch).await) {
-        assert_eq!(outcome, Outcome::Written, "message `{}`", record.message.id);
+        assert_eq!(
+            outcome,
+            RecordOutcome::Written,
+            "message `{}`",
+            record.message.id
+        );
     }
 }
 
-/// What the target should hold of messages, as the driver would tell it.
-fn expected(driver: &dyn SinkDriver, messages: &[Message], has_ids: bool) -> Vec<Effect> {
+/// Returns the expected contents of the target, as the driver would report them.
+fn expected(driver: &dyn SinkDriver, messages: &[Message], has_ids: bool) -> Vec<TargetEffect> {
     messages
         .iter()
         .filter_map(|message| {
-            Some(Effect {
+            Some(TargetEffect {
                 id: if has_ids {
                     message.id.clone()
                 } else {
@@ -196,8 +202,8 @@ fn expected(driver: &dyn SinkDriver, messages: &[Message], has_ids: bool) -> Vec
         .collect()
 }
 
-/// Compares what the target holds with what was written, each message exactly once.
-async fn assert_holds(driver: &mut dyn SinkDriver, messages: &[Message], what: &str) {
+/// Asserts that the target contains each message exactly once.
+async fn assert_target_contains(driver: &mut dyn SinkDriver, messages: &[Message], what: &str) {
     let mut found = driver.effects().await;
     let has_ids = found.iter().any(|effect| !effect.id.is_empty());
     let mut expected = expected(driver, messages, has_ids);
@@ -206,15 +212,11 @@ async fn assert_holds(driver: &mut dyn SinkDriver, messages: &[Message], what: &
         expected.sort();
     }
     for (index, (found, expected)) in found.iter().zip(&expected).enumerate() {
-        let show = |effect: &Effect| String::from_utf8_lossy(&effect.payload).into_owned();
+        let show = |effect: &TargetEffect| String::from_utf8_lossy(&effect.payload).into_owned();
         assert_eq!(show(found), show(expected), "{what}: effect {index}");
         assert_eq!(found, expected, "{what}: effect {index}");
     }
-    assert_eq!(
-        found.len(),
-        expected.len(),
-        "{what}: how many effects there are"
-    );
+    assert_eq!(found.len(), expected.len(), "{what}: number of effects");
 }
 
 fn messages_of(batches: &[&Batch]) -> Vec<Message> {
@@ -222,9 +224,9 @@ fn messages_of(batches: &[&Batch]) -> Vec<Message> {
     records.map(|record| record.message.clone()).collect()
 }
 
-async fn writes_all_of_it_in_order(driver: &mut dyn SinkDriver) {
+async fn writes_all_messages_in_order(driver: &mut dyn SinkDriver) {
     let factory = driver.reset().await;
-    within(CALL, "`probe`", factory.probe())
+    within(CALL_TIMEOUT, "`probe`", factory.probe())
         .await
         .unwrap_or_else(|error| panic!("`probe` failed: {}", error.report()));
     let mut sink = open(&*factory, 1).await;
@@ -234,21 +236,21 @@ async fn writes_all_of_it_in_order(driver: &mut dyn SinkDriver) {
     }
     close(sink).await;
     let [one, two, three] = &batches;
-    assert_holds(driver, &messages_of(&[one, two, three]), "three batches").await;
+    assert_target_contains(driver, &messages_of(&[one, two, three]), "three batches").await;
     let mut sink = open(&*factory, 1).await;
     let more = numbered(43..45);
     write_all(&mut *sink, &more).await;
     close(sink).await;
     let all = messages_of(&[one, two, three, &more]);
-    assert_holds(driver, &all, "after another opening").await;
-    gives_back(driver, &*factory).await;
+    assert_target_contains(driver, &all, "after reopening").await;
+    scan_returns_target_contents(driver, &*factory).await;
 }
 
-/// What can be read back is what the target holds.
-async fn gives_back(driver: &mut dyn SinkDriver, factory: &dyn SinkFactory) {
-    let scan = match within(CALL, "`scan`", factory.scan()).await {
+/// A scan returns the contents of the target.
+async fn scan_returns_target_contents(driver: &mut dyn SinkDriver, factory: &dyn SinkFactory) {
+    let scan = match within(CALL_TIMEOUT, "`scan`", factory.scan()).await {
         Ok(scan) => scan,
-        // Not in this form.
+        // This configuration does not support scans.
         Err(error) if error.kind() == ErrorKind::Invalid => None,
         Err(error) => panic!("`scan` failed: {}", error.report()),
     };
@@ -257,29 +259,29 @@ async fn gives_back(driver: &mut dyn SinkDriver, factory: &dyn SinkFactory) {
     };
     let mut found = Vec::new();
     loop {
-        let next = within(CALL, "`next`", scan.next()).await;
+        let next = within(CALL_TIMEOUT, "`next`", scan.next()).await;
         let next = next.unwrap_or_else(|error| panic!("`next` failed: {}", error.report()));
         if next.is_empty() {
             break;
         }
         found.extend(next);
     }
-    let mut held = driver.effects().await;
+    let mut stored = driver.effects().await;
     if !driver.keeps_order() {
         found.sort();
-        held.sort_by(|one, other| one.payload.cmp(&other.payload));
+        stored.sort_by(|one, other| one.payload.cmp(&other.payload));
     }
-    assert_eq!(found.len(), held.len(), "what is read back");
-    for (found, held) in found.iter().zip(&held) {
-        // The whole message may stand around it.
-        let is_there = found
-            .windows(held.payload.len().max(1))
-            .any(|part| part == held.payload);
-        assert!(is_there, "{found:?} is read back for {held:?}");
+    assert_eq!(found.len(), stored.len(), "number of scanned messages");
+    for (found, stored) in found.iter().zip(&stored) {
+        // The payload may be wrapped in the whole message.
+        let is_present = found
+            .windows(stored.payload.len().max(1))
+            .any(|part| part == stored.payload);
+        assert!(is_present, "{found:?} is read back for {stored:?}");
     }
 }
 
-async fn values_come_out_as_they_went_in(driver: &mut dyn SinkDriver) {
+async fn payloads_round_trip(driver: &mut dyn SinkDriver) {
     let factory = driver.reset().await;
     let mut sink = open(&*factory, 1).await;
     let messages: Vec<Message> = PAYLOADS
@@ -297,16 +299,16 @@ async fn values_come_out_as_they_went_in(driver: &mut dyn SinkDriver) {
         let payload = message.payload.bytes();
         let shown = String::from_utf8_lossy(&payload);
         let fits = match &outcome {
-            Outcome::Written => driver.form(&payload).is_some(),
-            Outcome::Rejected { .. } => driver.form(&payload).is_none(),
-            Outcome::Retry { .. } => false,
+            RecordOutcome::Written => driver.form(&payload).is_some(),
+            RecordOutcome::Rejected { .. } => driver.form(&payload).is_none(),
+            RecordOutcome::Retry { .. } => false,
         };
         assert!(fits, "{shown} has the outcome {outcome:?}");
     }
-    assert_holds(driver, &messages, "payloads of all sorts").await;
+    assert_target_contains(driver, &messages, "edge-case payloads").await;
 }
 
-async fn a_rejected_message_rejects_only_itself(driver: &mut dyn SinkDriver) {
+async fn rejection_affects_only_the_bad_message(driver: &mut dyn SinkDriver) {
     let Some(bad) = PAYLOADS
         .iter()
         .find(|payload| driver.form(payload).is_none())
@@ -322,18 +324,18 @@ async fn a_rejected_message_rejects_only_itself(driver: &mut dyn SinkDriver) {
     let batch = batch(0, messages.clone());
     let outcomes = write(&mut *sink, &batch).await;
     for (index, outcome) in outcomes.iter().enumerate() {
-        let rejected = matches!(outcome, Outcome::Rejected { .. });
+        let rejected = matches!(outcome, RecordOutcome::Rejected { .. });
         assert_eq!(rejected, index % 3 == 0, "message {index}: {outcome:?}");
     }
     let more = numbered(7..9);
     write_all(&mut *sink, &more).await;
     close(sink).await;
     messages.extend(messages_of(&[&more]));
-    assert_holds(driver, &messages, "around rejected messages").await;
+    assert_target_contains(driver, &messages, "around rejected messages").await;
 }
 
-/// A batch comes again after an answer that got lost, in other cuts after a crash.
-async fn a_repeated_batch_leaves_what_is_claimed(driver: &mut dyn SinkDriver) {
+/// A batch is redelivered after a lost response, and with different boundaries after a crash.
+async fn redelivery_matches_declared_guarantee(driver: &mut dyn SinkDriver) {
     let factory = driver.reset().await;
     let mut sink = open(&*factory, 1).await;
     write_all(&mut *sink, &numbered(0..5)).await;
@@ -345,10 +347,10 @@ async fn a_repeated_batch_leaves_what_is_claimed(driver: &mut dyn SinkDriver) {
     write_all(&mut *sink, &all).await;
     close(sink).await;
     let messages = messages_of(&[&all]);
-    if factory.repeats() > Repeats::AtLeastOnce {
-        return assert_holds(driver, &messages, "batches that were repeated").await;
+    if factory.repeats() > DeliveryGuarantee::AtLeastOnce {
+        return assert_target_contains(driver, &messages, "redelivered batches").await;
     }
-    let mut counts: BTreeMap<Effect, usize> = BTreeMap::new();
+    let mut counts: BTreeMap<TargetEffect, usize> = BTreeMap::new();
     for effect in driver.effects().await {
         *counts.entry(effect).or_default() += 1;
     }
@@ -362,35 +364,35 @@ async fn a_repeated_batch_leaves_what_is_claimed(driver: &mut dyn SinkDriver) {
     }
     assert!(
         counts.is_empty(),
-        "the target holds what was not written: {counts:?}"
+        "the target contains messages that were not written: {counts:?}"
     );
 }
 
-async fn what_is_reported_written_is_there_after_a_restart(driver: &mut dyn SinkDriver) {
+async fn confirmed_writes_survive_restart(driver: &mut dyn SinkDriver) {
     let factory = driver.reset().await;
     let mut sink = open(&*factory, 1).await;
     let before = numbered(0..20);
     write_all(&mut *sink, &before).await;
     if factory.terms().confirms_later.is_some() {
-        // Only this confirms what it has taken.
-        let flushed = within(CALL, "`flush`", sink.flush()).await;
+        // This sink confirms writes only on flush.
+        let flushed = within(CALL_TIMEOUT, "`flush`", sink.flush()).await;
         flushed.unwrap_or_else(|error| panic!("`flush` failed: {}", error.report()));
     }
     if !driver.restart().await {
         return close(sink).await;
     }
-    assert_holds(driver, &messages_of(&[&before]), "after a restart").await;
-    drop(within(CLOSE, "`close`", sink.close()).await);
+    assert_target_contains(driver, &messages_of(&[&before]), "after a restart").await;
+    drop(within(CLOSE_TIMEOUT, "`close`", sink.close()).await);
     let mut sink = open(&*factory, 1).await;
     let after = numbered(20..30);
     write_all(&mut *sink, &after).await;
     close(sink).await;
     let all = messages_of(&[&before, &after]);
-    assert_holds(driver, &all, "after a restart and more").await;
+    assert_target_contains(driver, &all, "after a restart and more writes").await;
 }
 
-/// A whole table is emptied between two batches, and in the middle of one.
-async fn a_truncate_leaves_nothing_where_it_is_understood(driver: &mut dyn SinkDriver) {
+/// Truncates the table between two batches and in the middle of one.
+async fn truncate_empties_target_if_supported(driver: &mut dyn SinkDriver) {
     let factory = driver.reset().await;
     if !factory.terms().events.contains(&TableEventKind::Truncate) {
         return;
@@ -405,34 +407,34 @@ async fn a_truncate_leaves_nothing_where_it_is_understood(driver: &mut dyn SinkD
     let around = [message(6), truncate(), message(8), message(9)];
     write_all(&mut *sink, &batch(6, around)).await;
     close(sink).await;
-    assert_holds(driver, &[message(8), message(9)], "behind a truncate").await;
+    assert_target_contains(driver, &[message(8), message(9)], "after a truncate").await;
 }
 
-/// I5: an owner whose lease has gone to another must not write any more.
-async fn a_stale_owner_is_refused_where_that_is_claimed(driver: &mut dyn SinkDriver) {
+/// I5: an owner that has lost its lease must not be able to write.
+async fn transactional_sink_fences_stale_owner(driver: &mut dyn SinkDriver) {
     let factory = driver.reset().await;
-    if factory.repeats() < Repeats::Transactional {
+    if factory.repeats() < DeliveryGuarantee::Transactional {
         return;
     }
     let mut stale = open(&*factory, 1).await;
     write_all(&mut *stale, &numbered(0..3)).await;
     let owner = open(&*factory, 2).await;
     let committed = owner.committed();
-    let ours = committed.iter().find(|row| row.stream == "suite/1");
+    let stream_offset = committed.iter().find(|row| row.stream == "suite/1");
     assert_eq!(
-        ours.map(|row| row.last),
+        stream_offset.map(|row| row.last),
         Some(2),
-        "what the target says it holds"
+        "the committed offset"
     );
-    let refused: Result<Written, ConnectorError> =
-        within(CALL, "`write`", stale.write(&numbered(3..5))).await;
-    match refused {
+    let result: Result<SinkWriteResult, ConnectorError> =
+        within(CALL_TIMEOUT, "`write`", stale.write(&numbered(3..5))).await;
+    match result {
         Ok(written) => panic!("a stale owner has written: {written:?}"),
         Err(error) => assert_eq!(error.kind(), ErrorKind::Fenced, "{}", error.report()),
     }
-    drop(within(CLOSE, "`close`", stale.close()).await);
+    drop(within(CLOSE_TIMEOUT, "`close`", stale.close()).await);
     close(owner).await;
-    let again = within(CALL, "`open`", factory.open(context(1))).await;
+    let again = within(CALL_TIMEOUT, "`open`", factory.open(context(1))).await;
     let kind = again.err().map(|error| error.kind());
     assert_eq!(
         kind,
@@ -440,7 +442,7 @@ async fn a_stale_owner_is_refused_where_that_is_claimed(driver: &mut dyn SinkDri
         "a stale owner has opened the sink"
     );
     let messages: Vec<Message> = (0..3).map(message).collect();
-    assert_holds(driver, &messages, "after a stale owner's try").await;
+    assert_target_contains(driver, &messages, "after a stale owner's write attempt").await;
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! The contract of sources that are read.
+//! Contract tests for pull sources.
 
 use std::{sync::Arc, task::Poll, time::Duration};
 
@@ -6,39 +6,40 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use tokio::time::Instant;
 
-use super::deadline::{CALL, CLOSE, Tasks, within};
+use super::deadline::{CALL_TIMEOUT, CLOSE_TIMEOUT, TaskLeakCheck, within};
 use crate::{
-    ErrorKind, Message, Policy, Position, Read, ReadLimit, Resumes, Source, SourceBatch,
-    SourceContext, SourceFactory,
+    ErrorKind, ErrorPolicy, Message, Position, ReadLimit, ReadOutcome, ResumeMode, Source,
+    SourceBatch, SourceContext, SourceFactory,
 };
 
-/// The outside system of a source, in the hands of the suite.
+/// Gives the suite control over a source's external system.
 #[async_trait]
 pub trait SourceDriver: Send {
-    /// Makes a fresh system that holds nothing, and a source that is configured for it.
+    /// Creates an empty system and returns a source configured for it.
     async fn reset(&mut self) -> Arc<dyn SourceFactory>;
 
-    /// Makes `count` more records, which the source is to read in this order.
+    /// Produces `count` more records, which the source must read in order.
     async fn produce(&mut self, count: usize);
 
-    /// Returns whether the source makes its records up: it has more of them than were produced.
+    /// Returns whether the source generates its own records, and so emits more than were produced.
     fn is_endless(&self) -> bool {
         false
     }
 
-    /// Kills the outside system and brings it back with what it held. Returns whether there is such a system.
+    /// Kills the external system and restarts it with its data. Returns `false` if there is no such
+    /// system.
     async fn restart(&mut self) -> bool {
         false
     }
 
-    /// Returns what tells a message apart from all others, however often and on whichever way it is read: a row that was copied
-    /// once may come as a change the next time.
+    /// Returns a key that identifies a message no matter how often or by which route it is read. A
+    /// row from a snapshot may arrive as a change event the next time.
     fn identity(&self, message: &Message) -> (String, Bytes) {
         (message.id.to_string(), message.payload.bytes())
     }
 
-    /// Makes the outside system forget all records that were produced so far, as a log does whose history is cut off. Returns
-    /// whether it can.
+    /// Makes the external system discard all records produced so far, like a log whose retention
+    /// has expired. Returns `false` if it cannot.
     async fn forget(&mut self) -> bool {
         false
     }
@@ -49,41 +50,41 @@ const LIMIT: ReadLimit = ReadLimit {
     bytes: 16 << 20,
 };
 
-/// Generation of the positions in all checks.
+/// Position generation used in all checks.
 const GENERATION: u64 = 7;
 
-/// Checks the contract of a source.
+/// Checks that a source satisfies the contract.
 ///
 /// # Panics
-/// If something does not hold.
+/// Panics on a contract violation.
 pub async fn check_source(driver: &mut dyn SourceDriver) {
-    let tasks = Tasks::count();
-    keeps_to_the_limit(driver).await;
-    if driver.reset().await.terms().resumes == Resumes::Redelivers {
-        redelivers_all_that_was_not_acknowledged(driver).await;
+    let tasks = TaskLeakCheck::count();
+    respects_read_limit(driver).await;
+    if driver.reset().await.terms().resumes == ResumeMode::Redelivers {
+        queue_redelivers_all_unacknowledged_messages(driver).await;
     } else {
         resumes_after_every_position_without_gap(driver).await;
-        redelivers_what_was_not_acknowledged(driver).await;
-        an_acknowledgement_implies_nothing_after_it(driver).await;
+        redelivers_unacknowledged_messages(driver).await;
+        acknowledgment_does_not_cover_later_messages(driver).await;
         positions_are_ordered(driver).await;
-        a_gap_is_told_and_never_passed(driver).await;
+        reports_gap_instead_of_skipping(driver).await;
     }
-    a_position_that_cannot_be_read_is_corrupt(driver).await;
-    a_dropped_read_loses_nothing(driver).await;
-    waits_for_more_and_closes_while_it_does(driver).await;
-    survives_a_restart_of_the_outside_system(driver).await;
-    tasks.none_left("the source").await;
+    unreadable_position_is_corrupt(driver).await;
+    read_is_cancel_safe(driver).await;
+    waits_when_idle_and_closes_while_waiting(driver).await;
+    survives_external_system_restart(driver).await;
+    tasks.assert_no_leaks("the source").await;
 }
 
-/// What tells messages apart.
-type Seen = (String, Bytes);
+/// Identifies a message; see [`SourceDriver::identity`].
+type MessageIdentity = (String, Bytes);
 
-fn seen(driver: &dyn SourceDriver, messages: &[Message]) -> Vec<Seen> {
+fn identities(driver: &dyn SourceDriver, messages: &[Message]) -> Vec<MessageIdentity> {
     let identity = |message| driver.identity(message);
     messages.iter().map(identity).collect()
 }
 
-/// Returns whether a source reads several parts, which keep no order among each other.
+/// Returns whether the source reads several parts, which are not ordered relative to each other.
 fn has_parts(messages: &[Message]) -> bool {
     let mut positions = messages
         .iter()
@@ -91,43 +92,48 @@ fn has_parts(messages: &[Message]) -> bool {
     positions.any(|position| !position.is_whole())
 }
 
-struct Opened {
+struct OpenSourceHarness {
     source: Box<dyn Source>,
     position: Option<Position>,
 }
 
-impl Opened {
-    async fn at(factory: &dyn SourceFactory, position: Option<Position>) -> Self {
-        // As the engine does it: what is opened was stored in between.
+impl OpenSourceHarness {
+    async fn open_at(factory: &dyn SourceFactory, position: Option<Position>) -> Self {
+        // Round-trip the position through its stored form, as the engine does.
         let stored = position
             .as_ref()
             .map(|position| Bytes::from(position.to_bytes()));
         let position = stored.map(|bytes| {
             Position::from_bytes(&bytes).expect("an encoded position can be read back")
         });
-        let opened = within(CALL, "`open`", factory.open(position.clone(), context())).await;
+        let opened = within(
+            CALL_TIMEOUT,
+            "`open`",
+            factory.open(position.clone(), context()),
+        )
+        .await;
         Self {
             source: opened.unwrap_or_else(|error| panic!("`open` failed: {}", error.report())),
             position,
         }
     }
 
-    /// Opens after an outage, as the engine does it: again and again.
-    async fn again(
+    /// Reopens the source after an outage, retrying as the engine does.
+    async fn reopen(
         factory: &dyn SourceFactory,
         position: Option<Position>,
         deadline: Instant,
     ) -> Self {
         loop {
             let opening = factory.open(position.clone(), context());
-            match within(CALL, "`open`", opening).await {
+            match within(CALL_TIMEOUT, "`open`", opening).await {
                 Ok(source) => return Self { source, position },
                 Err(error) => {
                     let report = error.report();
-                    assert_eq!(error.kind().policy(), Policy::Pause, "{report}");
+                    assert_eq!(error.kind().policy(), ErrorPolicy::Pause, "{report}");
                     assert!(
                         Instant::now() < deadline,
-                        "the source does not come back: {report}"
+                        "the source did not recover: {report}"
                     );
                     tokio::time::sleep(Duration::from_millis(50)).await;
                 }
@@ -135,36 +141,36 @@ impl Opened {
         }
     }
 
-    /// Reads until there are messages; a position may come alone.
+    /// Reads until a batch contains messages. A batch may carry only a position.
     async fn batch(&mut self, limit: ReadLimit) -> SourceBatch {
         loop {
-            match within(CALL, "`read`", self.source.read(limit)).await {
-                Ok(Read::Batch(batch)) => {
+            match within(CALL_TIMEOUT, "`read`", self.source.read(limit)).await {
+                Ok(ReadOutcome::Batch(batch)) => {
                     self.move_to(&batch.position);
                     if !batch.messages.is_empty() {
                         return batch;
                     }
                 }
-                Ok(Read::End) => panic!("the source ended before its last record"),
+                Ok(ReadOutcome::End) => panic!("the source ended before its last record"),
                 Err(error) => panic!("`read` failed: {}", error.report()),
             }
         }
     }
 
-    /// As the engine does it: each part keeps its last position.
+    /// Merges the position as the engine does: each part keeps its latest position.
     fn move_to(&mut self, position: &Position) {
         match &mut self.position {
-            Some(known) => known.merge(position),
+            Some(previous) => previous.merge(position),
             None => self.position = Some(position.clone()),
         }
     }
 
     /// Reads exactly `count` messages.
-    async fn read(&mut self, count: usize, most: usize) -> Vec<Message> {
+    async fn read(&mut self, count: usize, max_per_read: usize) -> Vec<Message> {
         let mut messages = Vec::new();
         while messages.len() < count {
             let limit = ReadLimit {
-                messages: most.min(count - messages.len()),
+                messages: max_per_read.min(count - messages.len()),
                 ..LIMIT
             };
             messages.extend(self.batch(limit).await.messages);
@@ -173,7 +179,7 @@ impl Opened {
     }
 
     async fn close(mut self) {
-        let closed = within(CLOSE, "`close`", self.source.close()).await;
+        let closed = within(CLOSE_TIMEOUT, "`close`", self.source.close()).await;
         closed.unwrap_or_else(|error| panic!("`close` failed: {}", error.report()));
     }
 }
@@ -186,25 +192,25 @@ fn context() -> SourceContext {
     }
 }
 
-async fn keeps_to_the_limit(driver: &mut dyn SourceDriver) {
+async fn respects_read_limit(driver: &mut dyn SourceDriver) {
     let factory = driver.reset().await;
-    within(CALL, "`probe`", factory.probe())
+    within(CALL_TIMEOUT, "`probe`", factory.probe())
         .await
         .unwrap_or_else(|error| panic!("`probe` failed: {}", error.report()));
     driver.produce(20).await;
-    let mut opened = Opened::at(&*factory, None).await;
+    let mut opened = OpenSourceHarness::open_at(&*factory, None).await;
     let limit = ReadLimit {
         messages: 3,
         ..LIMIT
     };
     let mut total = 0;
-    // However they are cut, at least one is left for the other limit.
+    // However the batches are split, at least one message remains for testing the byte limit.
     while total < 17 {
         let batch = opened.batch(limit).await;
         let count = batch.messages.len();
         assert!(
             (1..=3).contains(&count),
-            "a read of at most 3 brought {count} messages"
+            "a read limited to 3 messages returned {count}"
         );
         let last = batch
             .messages
@@ -221,7 +227,7 @@ async fn keeps_to_the_limit(driver: &mut dyn SourceDriver) {
         bytes: 1,
     };
     let count = opened.batch(limit).await.messages.len();
-    assert_eq!(count, 1, "one message alone may exceed the limit of bytes");
+    assert_eq!(count, 1, "only a single message may exceed the byte limit");
     opened.close().await;
 }
 
@@ -229,35 +235,35 @@ async fn resumes_after_every_position_without_gap(driver: &mut dyn SourceDriver)
     const COUNT: usize = 12;
     let factory = driver.reset().await;
     driver.produce(COUNT).await;
-    let mut opened = Opened::at(&*factory, None).await;
+    let mut opened = OpenSourceHarness::open_at(&*factory, None).await;
     let messages = opened.read(COUNT, 5).await;
     opened.close().await;
-    let all = seen(driver, &messages);
+    let all = identities(driver, &messages);
     for (index, (id, _)) in all.iter().enumerate() {
         let is_first = all[..index].iter().all(|(other, _)| other != id);
-        assert!(is_first, "id `{id}` stands for two messages");
+        assert!(is_first, "two messages have the id `{id}`");
     }
-    let mut behind: Option<Position> = None;
+    let mut resume_at: Option<Position> = None;
     for (index, message) in messages.iter().enumerate() {
         let Some(position) = &message.position else {
             continue;
         };
-        match &mut behind {
-            Some(behind) => behind.merge(position),
-            None => behind = Some(position.clone()),
+        match &mut resume_at {
+            Some(resume_at) => resume_at.merge(position),
+            None => resume_at = Some(position.clone()),
         }
         assert_eq!(
             position.generation(),
             GENERATION,
-            "a position has another generation than that of the opening"
+            "a position's generation differs from the one the source was opened with"
         );
         if index + 1 == COUNT {
             continue;
         }
-        let mut opened = Opened::at(&*factory, behind.clone()).await;
+        let mut opened = OpenSourceHarness::open_at(&*factory, resume_at.clone()).await;
         let rest = opened.read(COUNT - index - 1, 4).await;
         opened.close().await;
-        let mut rest = seen(driver, &rest);
+        let mut rest = identities(driver, &rest);
         let mut expected = all[index + 1..].to_vec();
         if has_parts(&messages) {
             rest.sort();
@@ -267,52 +273,58 @@ async fn resumes_after_every_position_without_gap(driver: &mut dyn SourceDriver)
     }
 }
 
-async fn redelivers_what_was_not_acknowledged(driver: &mut dyn SourceDriver) {
+async fn redelivers_unacknowledged_messages(driver: &mut dyn SourceDriver) {
     let factory = driver.reset().await;
     driver.produce(6).await;
-    let mut all: Vec<Vec<Seen>> = Vec::new();
+    let mut all: Vec<Vec<MessageIdentity>> = Vec::new();
     for _ in 0..2 {
-        let mut opened = Opened::at(&*factory, None).await;
+        let mut opened = OpenSourceHarness::open_at(&*factory, None).await;
         let messages = opened.read(6, 4).await;
-        all.push(seen(driver, &messages));
+        all.push(identities(driver, &messages));
         opened.close().await;
     }
     assert_eq!(
         all[0], all[1],
-        "what was read and not acknowledged comes again, as it was"
+        "unacknowledged messages must be redelivered unchanged"
     );
 }
 
-/// A queue gives again what was not acknowledged, perhaps with some that was.
-async fn redelivers_all_that_was_not_acknowledged(driver: &mut dyn SourceDriver) {
+/// A queue redelivers all unacknowledged messages, and possibly some acknowledged ones.
+async fn queue_redelivers_all_unacknowledged_messages(driver: &mut dyn SourceDriver) {
     let factory = driver.reset().await;
     driver.produce(6).await;
-    let mut opened = Opened::at(&*factory, None).await;
+    let mut opened = OpenSourceHarness::open_at(&*factory, None).await;
     let messages = opened.read(6, 2).await;
     let position = messages[2].position.clone();
     let position = position.expect("a source that redelivers gives each message a position");
-    let acknowledged = within(CALL, "`acknowledge`", opened.source.acknowledge(&position)).await;
+    let acknowledged = within(
+        CALL_TIMEOUT,
+        "`acknowledge`",
+        opened.source.acknowledge(&position),
+    )
+    .await;
     acknowledged.unwrap_or_else(|error| panic!("`acknowledge` failed: {}", error.report()));
     opened.close().await;
-    let mut missing = seen(driver, &messages[3..]);
-    let known = seen(driver, &messages);
-    // What is stored of an earlier opening is given to the next one, which must not mind it.
-    let mut opened = Opened::at(&*factory, Some(position)).await;
+    let mut missing = identities(driver, &messages[3..]);
+    let previous = identities(driver, &messages);
+    // The source must tolerate being given the position stored by an earlier instance.
+    let mut opened = OpenSourceHarness::open_at(&*factory, Some(position)).await;
     while !missing.is_empty() {
         let again = opened.read(1, 1).await;
-        for again in seen(driver, &again) {
-            assert!(known.contains(&again), "`{}` is new", again.0);
+        for again in identities(driver, &again) {
+            assert!(previous.contains(&again), "`{}` is new", again.0);
             missing.retain(|missing| *missing != again);
         }
     }
     opened.close().await;
 }
 
-/// A position whose history is gone is an error that says so: whatever else, nothing behind it is left out silently.
-async fn a_gap_is_told_and_never_passed(driver: &mut dyn SourceDriver) {
+/// A position whose data has expired must produce a gap error. Messages must never be skipped
+/// silently.
+async fn reports_gap_instead_of_skipping(driver: &mut dyn SourceDriver) {
     let factory = driver.reset().await;
     driver.produce(4).await;
-    let mut opened = Opened::at(&*factory, None).await;
+    let mut opened = OpenSourceHarness::open_at(&*factory, None).await;
     opened.read(2, 1).await;
     let position = opened.position.clone();
     opened.close().await;
@@ -320,22 +332,22 @@ async fn a_gap_is_told_and_never_passed(driver: &mut dyn SourceDriver) {
         return;
     }
     driver.produce(2).await;
-    let error = match within(CALL, "`open`", factory.open(position, context())).await {
+    let error = match within(CALL_TIMEOUT, "`open`", factory.open(position, context())).await {
         Err(error) => error,
-        Ok(mut source) => match within(CALL, "`read`", source.read(LIMIT)).await {
+        Ok(mut source) => match within(CALL_TIMEOUT, "`read`", source.read(LIMIT)).await {
             Err(error) => error,
-            Ok(read) => panic!("what is gone is passed over: {read:?}"),
+            Ok(read) => panic!("the source skipped expired records: {read:?}"),
         },
     };
-    assert!(error.is_gap(), "it is no gap error: {}", error.report());
+    assert!(error.is_gap(), "expected a gap error: {}", error.report());
 }
 
-async fn an_acknowledgement_implies_nothing_after_it(driver: &mut dyn SourceDriver) {
+async fn acknowledgment_does_not_cover_later_messages(driver: &mut dyn SourceDriver) {
     let factory = driver.reset().await;
     driver.produce(8).await;
-    let mut opened = Opened::at(&*factory, None).await;
+    let mut opened = OpenSourceHarness::open_at(&*factory, None).await;
     let messages = opened.read(8, 8).await;
-    let all = seen(driver, &messages);
+    let all = identities(driver, &messages);
     let Some((index, position)) = messages[..7]
         .iter()
         .enumerate()
@@ -344,17 +356,22 @@ async fn an_acknowledgement_implies_nothing_after_it(driver: &mut dyn SourceDriv
     else {
         return opened.close().await;
     };
-    let acknowledged = within(CALL, "`acknowledge`", opened.source.acknowledge(&position)).await;
+    let acknowledged = within(
+        CALL_TIMEOUT,
+        "`acknowledge`",
+        opened.source.acknowledge(&position),
+    )
+    .await;
     acknowledged.unwrap_or_else(|error| panic!("`acknowledge` failed: {}", error.report()));
     opened.close().await;
-    let mut opened = Opened::at(&*factory, Some(position)).await;
+    let mut opened = OpenSourceHarness::open_at(&*factory, Some(position)).await;
     let rest = opened.read(8 - index - 1, 8).await;
     opened.close().await;
     if has_parts(&messages) {
-        // What stands behind it in other parts comes again as a whole.
+        // Other parts are redelivered in full, so the remainder cannot be compared.
         return;
     }
-    let rest = seen(driver, &rest);
+    let rest = identities(driver, &rest);
     assert_eq!(
         rest,
         all[index + 1..],
@@ -365,7 +382,7 @@ async fn an_acknowledgement_implies_nothing_after_it(driver: &mut dyn SourceDriv
 async fn positions_are_ordered(driver: &mut dyn SourceDriver) {
     let factory = driver.reset().await;
     driver.produce(5).await;
-    let mut opened = Opened::at(&*factory, None).await;
+    let mut opened = OpenSourceHarness::open_at(&*factory, None).await;
     let messages = opened.read(5, 5).await;
     opened.close().await;
     if has_parts(&messages) {
@@ -385,7 +402,7 @@ async fn positions_are_ordered(driver: &mut dyn SourceDriver) {
     }
 }
 
-async fn a_position_that_cannot_be_read_is_corrupt(driver: &mut dyn SourceDriver) {
+async fn unreadable_position_is_corrupt(driver: &mut dyn SourceDriver) {
     let factory = driver.reset().await;
     driver.produce(2).await;
     for body in [
@@ -394,51 +411,57 @@ async fn a_position_that_cannot_be_read_is_corrupt(driver: &mut dyn SourceDriver
         b"\xff",
     ] {
         let bytes = [&GENERATION.to_le_bytes()[..], body].concat();
-        let position = Position::from_bytes(&Bytes::from(bytes)).expect("eight bytes and more");
-        let opened = within(CALL, "`open`", factory.open(Some(position), context())).await;
+        let position = Position::from_bytes(&Bytes::from(bytes))
+            .expect("the position has at least eight bytes");
+        let opened = within(
+            CALL_TIMEOUT,
+            "`open`",
+            factory.open(Some(position), context()),
+        )
+        .await;
         match opened.map(drop) {
-            Ok(()) => panic!("a position that cannot be read is taken for another"),
+            Ok(()) => panic!("the source accepted an unreadable position"),
             Err(error) => assert_eq!(error.kind(), ErrorKind::Corrupt, "{}", error.report()),
         }
     }
 }
 
-async fn a_dropped_read_loses_nothing(driver: &mut dyn SourceDriver) {
+async fn read_is_cancel_safe(driver: &mut dyn SourceDriver) {
     const COUNT: usize = 40;
     let factory = driver.reset().await;
-    let mut opened = Opened::at(&*factory, None).await;
+    let mut opened = OpenSourceHarness::open_at(&*factory, None).await;
     let (mut found, mut produced) = (Vec::new(), 0);
-    let deadline = Instant::now() + CALL;
-    let mut looks = 0_usize;
+    let deadline = Instant::now() + CALL_TIMEOUT;
+    let mut polls = 0_usize;
     while found.len() < COUNT {
         assert!(
             Instant::now() < deadline,
-            "{} of {COUNT} messages came",
+            "received {} of {COUNT} messages",
             found.len()
         );
         let limit = ReadLimit {
             messages: 7.min(COUNT - found.len()),
             ..LIMIT
         };
-        if let Some(batch) = poll_a_little(&mut *opened.source, limit, looks % 4).await {
-            found.extend(seen(driver, &batch.messages));
+        if let Some(batch) = poll_then_cancel(&mut *opened.source, limit, polls % 4).await {
+            found.extend(identities(driver, &batch.messages));
         }
-        if looks.is_multiple_of(3) && produced < COUNT {
+        if polls.is_multiple_of(3) && produced < COUNT {
             driver.produce(4).await;
             produced += 4;
         }
-        looks += 1;
+        polls += 1;
     }
     opened.close().await;
-    let mut opened = Opened::at(&*factory, None).await;
+    let mut opened = OpenSourceHarness::open_at(&*factory, None).await;
     let all = opened.read(COUNT, COUNT).await;
     opened.close().await;
-    let all = seen(driver, &all);
-    assert_eq!(found, all, "read by futures that were dropped in between");
+    let all = identities(driver, &all);
+    assert_eq!(found, all, "messages read with canceled reads in between");
 }
 
-/// Polls a read a few times, with pauses, and drops it if it is not done.
-async fn poll_a_little(
+/// Polls a read a few times with short pauses, and drops it if it has not completed.
+async fn poll_then_cancel(
     source: &mut dyn Source,
     limit: ReadLimit,
     pauses: usize,
@@ -447,8 +470,8 @@ async fn poll_a_little(
     for pause in 0..=pauses {
         let polled = std::future::poll_fn(|cx| Poll::Ready(read.as_mut().poll(cx))).await;
         match polled {
-            Poll::Ready(Ok(Read::Batch(batch))) => return Some(batch),
-            Poll::Ready(Ok(Read::End)) => panic!("the source ended before its last record"),
+            Poll::Ready(Ok(ReadOutcome::Batch(batch))) => return Some(batch),
+            Poll::Ready(Ok(ReadOutcome::End)) => panic!("the source ended before its last record"),
             Poll::Ready(Err(error)) => panic!("`read` failed: {}", error.report()),
             Poll::Pending if pause < pauses => {
                 tokio::time::sleep(Duration::from_millis(2)).await;
@@ -459,13 +482,13 @@ async fn poll_a_little(
     None
 }
 
-async fn waits_for_more_and_closes_while_it_does(driver: &mut dyn SourceDriver) {
+async fn waits_when_idle_and_closes_while_waiting(driver: &mut dyn SourceDriver) {
     if driver.is_endless() {
         return;
     }
     let factory = driver.reset().await;
     driver.produce(3).await;
-    let mut opened = Opened::at(&*factory, None).await;
+    let mut opened = OpenSourceHarness::open_at(&*factory, None).await;
     opened.read(3, 3).await;
     let dropped = tokio::time::timeout(Duration::from_millis(50), opened.source.read(LIMIT)).await;
     assert!(
@@ -474,7 +497,7 @@ async fn waits_for_more_and_closes_while_it_does(driver: &mut dyn SourceDriver) 
     );
     driver.produce(1).await;
     let more = opened.batch(LIMIT).await.messages.len();
-    assert_eq!(more, 1, "the record that was made meanwhile");
+    assert_eq!(more, 1, "the record produced in the meantime");
     let dropped = tokio::time::timeout(Duration::from_millis(50), opened.source.read(LIMIT)).await;
     assert!(
         dropped.is_err(),
@@ -483,44 +506,48 @@ async fn waits_for_more_and_closes_while_it_does(driver: &mut dyn SourceDriver) 
     opened.close().await;
 }
 
-async fn survives_a_restart_of_the_outside_system(driver: &mut dyn SourceDriver) {
+async fn survives_external_system_restart(driver: &mut dyn SourceDriver) {
     const COUNT: usize = 10;
     let factory = driver.reset().await;
     driver.produce(COUNT / 2).await;
-    let mut opened = Opened::at(&*factory, None).await;
+    let mut opened = OpenSourceHarness::open_at(&*factory, None).await;
     let first = opened.read(2, 2).await;
-    let mut found = seen(driver, &first);
+    let mut found = identities(driver, &first);
     if !driver.restart().await {
         return opened.close().await;
     }
     driver.produce(COUNT / 2).await;
-    let deadline = Instant::now() + CALL;
+    let deadline = Instant::now() + CALL_TIMEOUT;
     while found.len() < COUNT {
         assert!(
             Instant::now() < deadline,
-            "{} of {COUNT} messages came",
+            "received {} of {COUNT} messages",
             found.len()
         );
-        match within(CALL, "`read`", opened.source.read(LIMIT)).await {
-            Ok(Read::Batch(batch)) => {
-                found.extend(seen(driver, &batch.messages));
+        match within(CALL_TIMEOUT, "`read`", opened.source.read(LIMIT)).await {
+            Ok(ReadOutcome::Batch(batch)) => {
+                found.extend(identities(driver, &batch.messages));
                 opened.move_to(&batch.position);
             }
-            Ok(Read::End) => panic!("the source ended because its other side went away"),
+            Ok(ReadOutcome::End) => panic!("the source ended because its server went down"),
             Err(error) => {
-                let pauses = error.kind().policy() == Policy::Pause;
-                assert!(pauses, "an outage is a reason to pause: {}", error.report());
-                drop(within(CLOSE, "`close`", opened.source.close()).await);
-                opened = Opened::again(&*factory, opened.position, deadline).await;
+                let pauses = error.kind().policy() == ErrorPolicy::Pause;
+                assert!(
+                    pauses,
+                    "an outage must have the policy `Pause`: {}",
+                    error.report()
+                );
+                drop(within(CLOSE_TIMEOUT, "`close`", opened.source.close()).await);
+                opened = OpenSourceHarness::reopen(&*factory, opened.position, deadline).await;
             }
         }
     }
     opened.close().await;
-    let mut opened = Opened::at(&*factory, None).await;
+    let mut opened = OpenSourceHarness::open_at(&*factory, None).await;
     let all = opened.read(COUNT, COUNT).await;
     opened.close().await;
-    let all = seen(driver, &all);
-    assert_eq!(found, all, "read across a restart");
+    let all = identities(driver, &all);
+    assert_eq!(found, all, "messages read across a restart");
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! The bytes of calls that are held in memory at once (I9).
+//! Limits the memory used by in-flight calls (I9).
 
 use std::{
     pin::Pin,
@@ -15,24 +15,24 @@ use tonic::Status;
 
 use super::{BODY_BYTES_MAX, service};
 
-/// Bytes of all calls of a listener that are being received or answered.
+/// Maximum total bytes of the calls that a listener is receiving or handling.
 pub(super) const BYTES_MAX: usize = 256 << 20;
 
-/// The first bytes of each call are free, so that large calls of others never hold up a heartbeat. They are bounded by the
-/// number of calls.
+/// The first bytes of each call are not charged, so that large calls never block a heartbeat. Their
+/// total is bounded by the limit on concurrent calls.
 const FREE_BYTES: usize = 64 << 10;
 
-/// Bytes of a message that are not body.
+/// Size of a message excluding its body.
 pub(super) const OVERHEAD_BYTES: usize = 1 << 10;
 
-/// What all calls of a listener hold.
+/// Memory used by all of a listener's calls.
 #[derive(Debug, Default)]
-pub(super) struct Budget {
+pub(super) struct RpcMemoryBudget {
     used: AtomicUsize,
 }
 
-impl Budget {
-    fn take(&self, bytes: usize) -> bool {
+impl RpcMemoryBudget {
+    fn try_reserve(&self, bytes: usize) -> bool {
         let before = self.used.fetch_add(bytes, Ordering::Relaxed);
         let fits = before + bytes <= BYTES_MAX;
         if !fits {
@@ -42,15 +42,15 @@ impl Budget {
     }
 }
 
-/// What one call holds, until the last who knows it lets it go.
+/// One call's share of the budget, released when the last reference is dropped.
 #[derive(Debug)]
-pub(super) struct Held {
-    budget: Arc<Budget>,
+pub(super) struct RpcMemoryReservation {
+    budget: Arc<RpcMemoryBudget>,
     charged: AtomicUsize,
 }
 
-impl Held {
-    pub(super) fn new(budget: Arc<Budget>) -> Self {
+impl RpcMemoryReservation {
+    pub(super) fn new(budget: Arc<RpcMemoryBudget>) -> Self {
         Self {
             budget,
             charged: AtomicUsize::new(0),
@@ -58,26 +58,26 @@ impl Held {
     }
 }
 
-impl Drop for Held {
+impl Drop for RpcMemoryReservation {
     fn drop(&mut self) {
         let charged = *self.charged.get_mut();
         self.budget.used.fetch_sub(charged, Ordering::Relaxed);
     }
 }
 
-/// A body whose bytes are counted, and refused when they are too many.
-pub(super) struct Counted<B> {
+/// A body that charges its bytes to the budget and fails once a limit is exceeded.
+pub(super) struct BudgetedBody<B> {
     body: B,
     received: usize,
-    held: Arc<Held>,
+    reservation: Arc<RpcMemoryReservation>,
 }
 
-impl<B> Counted<B> {
-    pub(super) fn new(body: B, held: Arc<Held>) -> Self {
+impl<B> BudgetedBody<B> {
+    pub(super) fn new(body: B, reservation: Arc<RpcMemoryReservation>) -> Self {
         Self {
             body,
             received: 0,
-            held,
+            reservation,
         }
     }
 
@@ -85,22 +85,24 @@ impl<B> Counted<B> {
         let charged = self.received.saturating_sub(FREE_BYTES);
         self.received += bytes;
         if self.received > BODY_BYTES_MAX + OVERHEAD_BYTES {
-            return Err(service::refused(format!(
-                "more than {BODY_BYTES_MAX} bytes"
+            return Err(service::rejection_status(format!(
+                "the call exceeds the limit of {BODY_BYTES_MAX} bytes"
             )));
         }
-        let more = self.received.saturating_sub(FREE_BYTES) - charged;
-        if !self.held.budget.take(more) {
-            return Err(service::refused(format!(
-                "busy: calls hold {BYTES_MAX} bytes"
+        let additional = self.received.saturating_sub(FREE_BYTES) - charged;
+        if !self.reservation.budget.try_reserve(additional) {
+            return Err(service::rejection_status(format!(
+                "busy: in-flight calls have reached the limit of {BYTES_MAX} bytes"
             )));
         }
-        self.held.charged.fetch_add(more, Ordering::Relaxed);
+        self.reservation
+            .charged
+            .fetch_add(additional, Ordering::Relaxed);
         Ok(())
     }
 }
 
-impl<B> Body for Counted<B>
+impl<B> Body for BudgetedBody<B>
 where
     B: Body<Data = Bytes> + Unpin,
     B::Error: Into<Box<dyn std::error::Error + Send + Sync>>,
@@ -139,31 +141,43 @@ mod tests {
 
     use super::*;
 
-    async fn receive(budget: &Arc<Budget>, bytes: usize) -> Result<Arc<Held>, Status> {
-        let held = Arc::new(Held::new(Arc::clone(budget)));
+    async fn receive(
+        budget: &Arc<RpcMemoryBudget>,
+        bytes: usize,
+    ) -> Result<Arc<RpcMemoryReservation>, Status> {
+        let reservation = Arc::new(RpcMemoryReservation::new(Arc::clone(budget)));
         let body = Full::new(Bytes::from(vec![0; bytes]));
-        Counted::new(body, Arc::clone(&held)).collect().await?;
-        Ok(held)
+        BudgetedBody::new(body, Arc::clone(&reservation))
+            .collect()
+            .await?;
+        Ok(reservation)
     }
 
     #[tokio::test]
-    async fn i9_all_calls_together_hold_so_much_and_no_more() {
-        let budget = Arc::new(Budget::default());
-        let mut held = Vec::new();
-        let refused = loop {
+    async fn i9_total_memory_of_calls_is_bounded() {
+        let budget = Arc::new(RpcMemoryBudget::default());
+        let mut reservations = Vec::new();
+        let rejection = loop {
             match receive(&budget, BODY_BYTES_MAX).await {
-                Ok(one) => held.push(one),
+                Ok(reservation) => reservations.push(reservation),
                 Err(status) => break status,
             }
         };
-        assert_eq!(held.len(), BYTES_MAX / (BODY_BYTES_MAX - FREE_BYTES));
-        assert!(refused.metadata().contains_key(service::REFUSED));
+        assert_eq!(
+            reservations.len(),
+            BYTES_MAX / (BODY_BYTES_MAX - FREE_BYTES)
+        );
+        assert!(
+            rejection
+                .metadata()
+                .contains_key(service::REJECTED_METADATA_KEY)
+        );
 
-        // A heartbeat goes through all the same.
+        // A heartbeat still gets through.
         receive(&budget, FREE_BYTES).await.unwrap();
-        held.pop();
-        held.push(receive(&budget, BODY_BYTES_MAX).await.unwrap());
-        held.clear();
+        reservations.pop();
+        reservations.push(receive(&budget, BODY_BYTES_MAX).await.unwrap());
+        reservations.clear();
         assert_eq!(budget.used.load(Ordering::Relaxed), 0, "all is given back");
     }
 }

@@ -1,4 +1,4 @@
-//! Calls as they are sent.
+//! The RPC client and its connection pool.
 
 use std::{
     collections::HashMap,
@@ -16,46 +16,47 @@ use tokio::time::{Instant, timeout_at};
 use tonic::Status;
 
 use super::{
-    BODY_BYTES_MAX, Call, CallError, Channel, Identity,
+    BODY_BYTES_MAX, NodeTlsIdentity, RpcChannel, RpcError, RpcRequest,
     budget::OVERHEAD_BYTES,
-    link::{Link, NotSent, Wire},
-    service::REFUSED,
-    tasks::Tasks,
-    way::{Dial, Direct},
+    link::{PeerConnection, PeerLink, RequestNotSent},
+    service::REJECTED_METADATA_KEY,
+    tasks::RpcTaskGroup,
+    transport::{PeerDialer, TcpDialer},
 };
 
-/// Links that are kept (I9): far more than a cluster has.
+/// Maximum number of pooled links (I9), far more than any cluster needs.
 const LINKS_MAX: usize = 512;
 
-/// A call that was not sent because its connection had just ended is sent once more, over a new one.
+/// A call that was not sent because its connection had just closed is retried once on a new
+/// connection.
 const ATTEMPTS: usize = 2;
 
-/// The connections to other nodes. Dropping it ends them.
-pub struct Connections {
-    identity: Identity,
-    dial: Arc<dyn Dial>,
-    /// By address, and by whether what goes over it is large or slow.
-    links: Mutex<HashMap<(String, bool), Arc<Link>>>,
-    tasks: Tasks,
+/// A pool of connections to other nodes. Dropping it closes them.
+pub struct RpcConnectionPool {
+    identity: NodeTlsIdentity,
+    dial: Arc<dyn PeerDialer>,
+    /// Keyed by address and by whether the link carries bulk traffic.
+    links: Mutex<HashMap<(String, bool), Arc<PeerLink>>>,
+    tasks: RpcTaskGroup,
 }
 
-impl Connections {
-    /// Makes connections for a member of a cluster; none stands before the first call.
-    pub fn new(identity: &Identity) -> Self {
-        Self::dialled_by(identity, Arc::new(Direct))
+impl RpcConnectionPool {
+    /// Creates a pool for a cluster member. Connections are established on first use.
+    pub fn new(identity: &NodeTlsIdentity) -> Self {
+        Self::dialled_by(identity, Arc::new(TcpDialer))
     }
 
-    /// Makes connections that get to their addresses in another way.
-    pub fn dialled_by(identity: &Identity, dial: Arc<dyn Dial>) -> Self {
+    /// Creates a pool that connects through a custom dialer.
+    pub fn dialled_by(identity: &NodeTlsIdentity, dial: Arc<dyn PeerDialer>) -> Self {
         Self {
             identity: identity.clone(),
             dial,
             links: Mutex::default(),
-            tasks: Tasks::default(),
+            tasks: RpcTaskGroup::default(),
         }
     }
 
-    fn link(&self, address: &str, bulk: bool) -> Option<Arc<Link>> {
+    fn link(&self, address: &str, bulk: bool) -> Option<Arc<PeerLink>> {
         let mut links = self.links.lock().unwrap_or_else(PoisonError::into_inner);
         let key = (address.to_owned(), bulk);
         if let Some(link) = links.get(&key) {
@@ -67,13 +68,13 @@ impl Connections {
         if links.len() >= LINKS_MAX {
             return None;
         }
-        let link = Arc::new(Link::new(address, &self.identity, self.dial.clone()));
+        let link = Arc::new(PeerLink::new(address, &self.identity, self.dial.clone()));
         links.insert(key, Arc::clone(&link));
         Some(link)
     }
 }
 
-impl fmt::Debug for Connections {
+impl fmt::Debug for RpcConnectionPool {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Connections")
             .field("identity", &self.identity)
@@ -81,19 +82,24 @@ impl fmt::Debug for Connections {
     }
 }
 
-impl Drop for Connections {
+impl Drop for RpcConnectionPool {
     fn drop(&mut self) {
-        self.tasks.end();
+        self.tasks.abort();
     }
 }
 
 #[async_trait]
-impl Channel for Connections {
-    async fn call(&self, address: &str, call: Call, timeout: Duration) -> Result<Bytes, CallError> {
+impl RpcChannel for RpcConnectionPool {
+    async fn call(
+        &self,
+        address: &str,
+        call: RpcRequest,
+        timeout: Duration,
+    ) -> Result<Bytes, RpcError> {
         let deadline = Instant::now() + timeout;
         if call.body.len() > BODY_BYTES_MAX {
             let reason = format!(
-                "a call of {} bytes is never sent, the most are {BODY_BYTES_MAX}",
+                "a call of {} bytes exceeds the limit of {BODY_BYTES_MAX} and was not sent",
                 call.body.len()
             );
             return Err(refused(address, reason));
@@ -101,20 +107,20 @@ impl Channel for Connections {
         let Some(link) = self.link(address, call.topic.is_bulk()) else {
             return Err(unreachable(address, "too many nodes are connected"));
         };
-        // Until something is sent, whatever happens has done nothing there.
+        // Any failure before the request is sent has no effect on the peer.
         let Ok(Ok(_permit)) = timeout_at(deadline, link.calls.acquire()).await else {
-            return Err(unreachable(address, "too many calls wait for it"));
+            return Err(unreachable(address, "too many calls are queued"));
         };
         let mut reason = String::new();
         for _ in 0..ATTEMPTS {
-            let wire = match timeout_at(deadline, link.wire(&self.tasks)).await {
-                Ok(Ok(wire)) => wire,
+            let connection = match timeout_at(deadline, link.get_or_connect(&self.tasks)).await {
+                Ok(Ok(connection)) => connection,
                 Ok(Err(reason)) => return Err(unreachable(address, &*reason)),
-                Err(_) => return Err(unreachable(address, "not connected in time")),
+                Err(_) => return Err(unreachable(address, "timed out while connecting")),
             };
-            match exchange(wire, address, &call, deadline).await {
-                Err(Failed::NotSent(text)) => reason = text,
-                Err(Failed::Call(error)) => return Err(error),
+            match exchange(connection, address, &call, deadline).await {
+                Err(ExchangeError::NotSent(text)) => reason = text,
+                Err(ExchangeError::Call(error)) => return Err(error),
                 Ok(body) => return Ok(body),
             }
         }
@@ -122,51 +128,53 @@ impl Channel for Connections {
     }
 }
 
-pub(super) enum Failed {
+pub(super) enum ExchangeError {
     NotSent(String),
-    Call(CallError),
+    Call(RpcError),
 }
 
 pub(super) async fn exchange(
-    wire: Wire,
+    connection: PeerConnection,
     address: &str,
-    call: &Call,
+    call: &RpcRequest,
     deadline: Instant,
-) -> Result<Bytes, Failed> {
-    let left = deadline.saturating_duration_since(Instant::now());
+) -> Result<Bytes, ExchangeError> {
+    let remaining = deadline.saturating_duration_since(Instant::now());
     let request = CallRequest {
         cluster: call.cluster,
         from: call.from,
         to: call.to,
         topic: call.topic as u32,
         body: call.body.clone(),
-        timeout_ms: u64::try_from(left.as_millis()).unwrap_or(u64::MAX).max(1),
+        timeout_ms: u64::try_from(remaining.as_millis())
+            .unwrap_or(u64::MAX)
+            .max(1),
     };
     let mut client =
-        NodeClient::with_origin(wire, Uri::from_static("https://node.hermod.internal"))
+        NodeClient::with_origin(connection, Uri::from_static("https://node.hermod.internal"))
             .max_encoding_message_size(BODY_BYTES_MAX + OVERHEAD_BYTES)
             .max_decoding_message_size(BODY_BYTES_MAX + OVERHEAD_BYTES);
     let unknown = |reason: String| {
-        Failed::Call(CallError::Unknown {
+        ExchangeError::Call(RpcError::Unknown {
             address: address.to_owned(),
             reason,
         })
     };
     let reply = match timeout_at(deadline, client.call(request)).await {
-        Err(_) => return Err(unknown("no answer in time".to_owned())),
+        Err(_) => return Err(unknown("timed out".to_owned())),
         Ok(Err(status)) if is_unsent(&status) => {
-            return Err(Failed::NotSent(status.message().to_owned()));
+            return Err(ExchangeError::NotSent(status.message().to_owned()));
         }
-        Ok(Err(status)) if status.metadata().contains_key(REFUSED) => {
-            return Err(Failed::Call(refused(address, status.message())));
+        Ok(Err(status)) if status.metadata().contains_key(REJECTED_METADATA_KEY) => {
+            return Err(ExchangeError::Call(refused(address, status.message())));
         }
         Ok(Err(status)) => return Err(unknown(status.message().to_owned())),
         Ok(Ok(reply)) => reply.into_inner(),
     };
     match reply.answer {
         Some(Answer::Body(body)) => Ok(body),
-        Some(Answer::Refusal(reason)) => Err(Failed::Call(refused(address, reason))),
-        None => Err(unknown("the answer is empty".to_owned())),
+        Some(Answer::Refusal(reason)) => Err(ExchangeError::Call(refused(address, reason))),
+        None => Err(unknown("the response is empty".to_owned())),
     }
 }
 
@@ -176,7 +184,7 @@ fn is_unsent(status: &Status) -> bool {
         let inner = error
             .downcast_ref::<std::io::Error>()
             .and_then(std::io::Error::get_ref);
-        if inner.is_some_and(<dyn Error + Send + Sync>::is::<NotSent>) {
+        if inner.is_some_and(<dyn Error + Send + Sync>::is::<RequestNotSent>) {
             return true;
         }
         source = error.source();
@@ -184,15 +192,15 @@ fn is_unsent(status: &Status) -> bool {
     false
 }
 
-pub(super) fn unreachable(address: &str, reason: impl Into<String>) -> CallError {
-    CallError::Unreachable {
+pub(super) fn unreachable(address: &str, reason: impl Into<String>) -> RpcError {
+    RpcError::Unreachable {
         address: address.to_owned(),
         reason: reason.into(),
     }
 }
 
-fn refused(address: &str, reason: impl Into<String>) -> CallError {
-    CallError::Refused {
+fn refused(address: &str, reason: impl Into<String>) -> RpcError {
+    RpcError::Refused {
         address: address.to_owned(),
         reason: reason.into(),
     }

@@ -1,10 +1,10 @@
-//! What a listener has seen.
+//! RPC listener statistics.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// What a listener has seen since it was bound. Read it whenever; it only grows.
+/// Monotonic counters of a listener's activity since it was bound. They can be read at any time.
 #[derive(Debug, Default)]
-pub struct Counters {
+pub struct RpcListenerCounters {
     connections: AtomicU64,
     refused_connections: AtomicU64,
     calls: AtomicU64,
@@ -12,51 +12,51 @@ pub struct Counters {
     panics: AtomicU64,
 }
 
-impl Counters {
-    /// Connections of members.
+impl RpcListenerCounters {
+    /// Returns the number of connections accepted from members.
     pub fn connections(&self) -> u64 {
         self.connections.load(Ordering::Relaxed)
     }
 
-    /// Connections that were closed before a byte of HTTP was read: no certificate of the cluster, no TLS, too slow, or
-    /// too many.
+    /// Returns the number of connections closed before any HTTP was read, because they lacked a
+    /// cluster certificate, did not use TLS, were too slow, or exceeded the connection limit.
     pub fn refused_connections(&self) -> u64 {
         self.refused_connections.load(Ordering::Relaxed)
     }
 
-    /// Calls that the handler was asked.
+    /// Returns the number of calls passed to the handler.
     pub fn calls(&self) -> u64 {
         self.calls.load(Ordering::Relaxed)
     }
 
-    /// Calls that were refused, by a limit or by the handler.
+    /// Returns the number of calls rejected by a limit or by the handler.
     pub fn refused_calls(&self) -> u64 {
         self.refused_calls.load(Ordering::Relaxed)
     }
 
-    /// Calls on which the handler panicked.
+    /// Returns the number of calls in which the handler panicked.
     pub fn panics(&self) -> u64 {
         self.panics.load(Ordering::Relaxed)
     }
 
-    pub(super) fn connection(&self) {
+    pub(super) fn record_connection(&self) {
         self.connections.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Returns how many there are with this one.
-    pub(super) fn refused_connection(&self) -> u64 {
+    /// Counts a rejected connection and returns the new total.
+    pub(super) fn record_rejected_connection(&self) -> u64 {
         self.refused_connections.fetch_add(1, Ordering::Relaxed) + 1
     }
 
-    pub(super) fn call(&self) {
+    pub(super) fn record_call(&self) {
         self.calls.fetch_add(1, Ordering::Relaxed);
     }
 
-    pub(super) fn refused_call(&self) {
+    pub(super) fn record_rejected_call(&self) {
         self.refused_calls.fetch_add(1, Ordering::Relaxed);
     }
 
-    pub(super) fn panic(&self) {
+    pub(super) fn record_panic(&self) {
         self.panics.fetch_add(1, Ordering::Relaxed);
     }
 }

@@ -1,10 +1,12 @@
-//! What makes a process a member of its cluster: a certificate that only who knows the cluster's secret can make.
+//! Cluster membership credentials: a certificate that can only be issued with the cluster secret.
 //!
-//! The secret gives the key of an authority (HKDF-SHA256, RFC 5869, then Ed25519), the same at every node and never
-//! written anywhere. Each node makes a key pair of its own at every start and signs its certificate with the authority's
-//! key. A peer is trusted when that authority has signed it, and by nothing else.
+//! Every node derives the same certificate authority key from the secret (HKDF-SHA256, RFC 5869,
+//! then Ed25519) and never stores it. On each start, a node generates its own key pair and signs
+//! its certificate with the authority's key. A peer is trusted if and only if that authority signed
+//! its certificate.
 //!
-//! A certificate lets anyone who connects test guesses of the secret at home. So a secret is random, not thought up.
+//! Anyone who can connect can use a certificate to test guesses of the secret offline, so the
+//! secret must be random rather than chosen by a person.
 
 use std::{error::Error, fmt, sync::Arc};
 
@@ -23,66 +25,69 @@ use rustls::{
 };
 use sha2::Sha256;
 
-/// Bytes of the shortest secret of a cluster. 16 random bytes cannot be guessed.
+/// Minimum length of the cluster secret, in bytes. 16 random bytes cannot be guessed.
 pub const SECRET_BYTES_MIN: usize = 16;
 
-/// Every node goes by this name in its certificate: nodes are told apart by their ids, not by their addresses.
-const NAME: &str = "node.hermod.internal";
+/// The host name in every node's certificate. Nodes are distinguished by ID, not by address.
+const CERTIFICATE_HOST_NAME: &str = "node.hermod.internal";
 
-/// Keeps the key of the authority apart from anything else that will ever be made from the secret.
+/// HKDF context that separates the authority's key from any other key derived from the secret.
 const PURPOSE: &[u8] = b"hermod cluster authority v1";
 
-/// What stands before the 32 bytes of an Ed25519 key in PKCS#8. Source: RFC 8410, section 7.
+/// The PKCS#8 prefix of a 32-byte Ed25519 key. Source: RFC 8410, section 7.
 const PKCS8_ED25519: [u8; 16] = [
     0x30, 0x2e, 0x02, 0x01, 0x00, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x04, 0x22, 0x04, 0x20,
 ];
 
-/// HTTP/2, and nothing else, is spoken between nodes.
+/// Nodes communicate only over HTTP/2.
 const PROTOCOL: &[u8] = b"h2";
 
-/// Why there is no identity.
+/// Error returned when a node's identity cannot be created.
 #[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
-    /// The secret is too short to be one.
+    /// The secret is too short.
     #[error(
-        "the cluster secret has {bytes} bytes, at least {SECRET_BYTES_MIN} are needed; make one with `openssl rand -hex 32`"
+        "the cluster secret is {bytes} bytes long, but must be at least {SECRET_BYTES_MIN}; \
+         generate one with `openssl rand -hex 32`"
     )]
     ShortSecret {
-        /// Its length.
+        /// Length of the secret.
         bytes: usize,
     },
-    /// The certificate could not be made.
-    #[error("the certificate of node `{node}` cannot be made")]
+    /// The certificate could not be created.
+    #[error("cannot create the certificate of node `{node}`")]
     Certificate {
         /// The name of the node.
         node: String,
-        /// Why.
+        /// The cause.
         #[source]
         source: Box<dyn Error + Send + Sync>,
     },
 }
 
-/// A node as a member of its cluster. Cheap to clone.
+/// A node's TLS identity within its cluster. Cheap to clone.
 #[derive(Clone)]
-pub struct Identity {
+pub struct NodeTlsIdentity {
     node: Arc<str>,
     server: Arc<ServerConfig>,
     client: Arc<ClientConfig>,
 }
 
-impl Identity {
-    /// Makes the identity of a node from the secret of its cluster. The secret is taken as it is: a line end counts.
+impl NodeTlsIdentity {
+    /// Creates a node's identity from the cluster secret. The secret is used verbatim, including
+    /// any trailing newline.
     ///
     /// # Errors
     ///
-    /// The secret is shorter than [`SECRET_BYTES_MIN`], or the machine gives no randomness.
+    /// Fails if the secret is shorter than [`SECRET_BYTES_MIN`] or the system's random number
+    /// generator fails.
     pub fn from_secret(secret: &[u8], node: &str) -> Result<Self, IdentityError> {
         if secret.len() < SECRET_BYTES_MIN {
             return Err(IdentityError::ShortSecret {
                 bytes: secret.len(),
             });
         }
-        make(secret, node).map_err(|source| IdentityError::Certificate {
+        build_identity(secret, node).map_err(|source| IdentityError::Certificate {
             node: node.to_owned(),
             source,
         })
@@ -103,12 +108,12 @@ impl Identity {
 
     pub(super) fn peer_name() -> Result<ServerName<'static>, rustls::pki_types::InvalidDnsNameError>
     {
-        ServerName::try_from(NAME)
+        ServerName::try_from(CERTIFICATE_HOST_NAME)
     }
 }
 
-/// I10: neither the secret nor a key is shown.
-impl fmt::Debug for Identity {
+/// I10: never prints the secret or a key.
+impl fmt::Debug for NodeTlsIdentity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Identity")
             .field("node", &self.node)
@@ -116,14 +121,17 @@ impl fmt::Debug for Identity {
     }
 }
 
-fn make(secret: &[u8], node: &str) -> Result<Identity, Box<dyn Error + Send + Sync>> {
+fn build_identity(
+    secret: &[u8],
+    node: &str,
+) -> Result<NodeTlsIdentity, Box<dyn Error + Send + Sync>> {
     let authority_key = authority_key(secret)?;
-    let authority = authority();
+    let authority = authority_params();
     let root = authority.self_signed(&authority_key)?;
     let issuer = Issuer::new(authority, authority_key);
 
     let key = KeyPair::generate_for(&PKCS_ED25519)?;
-    let certificate = member(node)?.signed_by(&key, &issuer)?;
+    let certificate = member_params(node)?.signed_by(&key, &issuer)?;
     let chain: Vec<CertificateDer<'static>> = vec![certificate.der().clone()];
     let key = || PrivateKeyDer::from(PrivatePkcs8KeyDer::from(key.serialize_der()));
 
@@ -140,7 +148,8 @@ fn make(secret: &[u8], node: &str) -> Result<Identity, Box<dyn Error + Send + Sy
         .with_client_cert_verifier(verifier)
         .with_single_cert(chain.clone(), key())?;
     server.alpn_protocols = vec![PROTOCOL.to_vec()];
-    // Connections are few and long. Without resumption each one shows its certificate.
+    // Connections are few and long-lived. With resumption disabled, each one presents its
+    // certificate.
     server.send_tls13_tickets = 0;
 
     let mut client = ClientConfig::builder_with_provider(provider)
@@ -150,7 +159,7 @@ fn make(secret: &[u8], node: &str) -> Result<Identity, Box<dyn Error + Send + Sy
     client.alpn_protocols = vec![PROTOCOL.to_vec()];
     client.resumption = Resumption::disabled();
 
-    Ok(Identity {
+    Ok(NodeTlsIdentity {
         node: node.into(),
         server: Arc::new(server),
         client: Arc::new(client),
@@ -168,18 +177,19 @@ fn authority_key(secret: &[u8]) -> Result<KeyPair, Box<dyn Error + Send + Sync>>
     Ok(KeyPair::from_pkcs8_der_and_sign_algo(&key, &PKCS_ED25519)?)
 }
 
-fn authority() -> CertificateParams {
+fn authority_params() -> CertificateParams {
     let mut params = CertificateParams::default();
-    params.distinguished_name = named("Hermod cluster");
+    params.distinguished_name = common_name("Hermod cluster");
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
     params
 }
 
-/// The certificate holds from 1975 to 4096: a wrong clock must not cut a node off, and its key ends with the process.
-fn member(node: &str) -> Result<CertificateParams, rcgen::Error> {
-    let mut params = CertificateParams::new(vec![NAME.to_owned()])?;
-    params.distinguished_name = named(node);
+/// The certificate is valid from 1975 to 4096: a wrong clock must not lock a node out, and its key
+/// lives only as long as the process.
+fn member_params(node: &str) -> Result<CertificateParams, rcgen::Error> {
+    let mut params = CertificateParams::new(vec![CERTIFICATE_HOST_NAME.to_owned()])?;
+    params.distinguished_name = common_name(node);
     params.use_authority_key_identifier_extension = true;
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.extended_key_usages = vec![
@@ -189,8 +199,8 @@ fn member(node: &str) -> Result<CertificateParams, rcgen::Error> {
     Ok(params)
 }
 
-fn named(name: &str) -> DistinguishedName {
-    let mut named = DistinguishedName::new();
-    named.push(DnType::CommonName, name);
-    named
+fn common_name(name: &str) -> DistinguishedName {
+    let mut distinguished_name = DistinguishedName::new();
+    distinguished_name.push(DnType::CommonName, name);
+    distinguished_name
 }

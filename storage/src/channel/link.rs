@@ -1,4 +1,5 @@
-//! A connection to one address: made when it is needed, shared by all calls, made anew when it has ended.
+//! A connection to one address, established on demand, shared by all calls and reestablished after
+//! it closes.
 
 use std::{
     error::Error,
@@ -26,139 +27,160 @@ use tonic::{body::Body, codegen::Service};
 use tracing::debug;
 
 use super::{
-    Dial, Identity, Io, Side,
+    BoxedIo, ConnectionSide, NodeTlsIdentity, PeerDialer,
     listener::{CONNECTION_WINDOW, STREAM_WINDOW, STREAMS_MAX},
-    tasks::Tasks,
+    tasks::RpcTaskGroup,
 };
 
-/// A connection is given up when the node has been silent for the sum: short, because TCP by itself waits longer and
-/// longer for a node that was cut off, also after it is back.
-const KEEPALIVE_EVERY: Duration = Duration::from_secs(1);
-const KEEPALIVE_MAX: Duration = Duration::from_secs(3);
+/// A connection is dropped once the peer has been silent for the interval plus the timeout. They
+/// are short because TCP's own retransmission backoff keeps growing during a partition, which
+/// delays recovery after it heals.
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(1);
+const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// What has become of an attempt to connect; nothing while it is under way.
-type Attempt = Option<Result<Wire, Arc<str>>>;
+/// The result of a connection attempt; `None` while it is in progress.
+type ConnectAttempt = Option<Result<PeerConnection, Arc<str>>>;
 
-enum State {
+enum PeerLinkState {
     Closed,
-    Connecting(watch::Receiver<Attempt>),
-    Open(Wire),
+    Connecting(watch::Receiver<ConnectAttempt>),
+    Open(PeerConnection),
 }
 
-/// A connection to one address, whether it stands or not.
-pub(super) struct Link {
+/// The connection slot for one address, whether or not it is connected.
+pub(super) struct PeerLink {
     address: String,
-    identity: Identity,
-    dial: Arc<dyn Dial>,
-    state: Mutex<State>,
-    /// Calls at once (I9). Fewer than the node takes, so that none waits inside of HTTP/2, where nobody knows of it.
+    identity: NodeTlsIdentity,
+    dial: Arc<dyn PeerDialer>,
+    state: Mutex<PeerLinkState>,
+    /// Limits concurrent calls (I9). The limit is below the peer's, so that calls never queue
+    /// invisibly inside HTTP/2.
     pub(super) calls: Semaphore,
 }
 
-impl Link {
-    pub(super) fn new(address: &str, identity: &Identity, dial: Arc<dyn Dial>) -> Self {
+impl PeerLink {
+    pub(super) fn new(
+        address: &str,
+        identity: &NodeTlsIdentity,
+        dial: Arc<dyn PeerDialer>,
+    ) -> Self {
         Self {
             address: address.to_owned(),
             identity: identity.clone(),
             dial,
-            state: Mutex::new(State::Closed),
+            state: Mutex::new(PeerLinkState::Closed),
             calls: Semaphore::new(STREAMS_MAX as usize - 24),
         }
     }
 
-    /// Whether no connection stands, and none is being made.
+    /// Returns whether the link is neither connected nor connecting.
     pub(super) fn is_closed(&self) -> bool {
         match &*self.state() {
-            State::Closed => true,
-            State::Connecting(_) => false,
-            State::Open(wire) => wire.is_closed(),
+            PeerLinkState::Closed => true,
+            PeerLinkState::Connecting(_) => false,
+            PeerLinkState::Open(wire) => wire.is_closed(),
         }
     }
 
-    /// Returns the connection, after making it where there is none. All who ask share one attempt and its end.
+    /// Returns the connection, establishing it if necessary. Concurrent callers share one attempt
+    /// and its result.
     ///
     /// # Cancel safety
     ///
-    /// The attempt goes on for the others.
-    pub(super) async fn wire(self: &Arc<Self>, tasks: &Tasks) -> Result<Wire, Arc<str>> {
+    /// The attempt continues for the other callers.
+    pub(super) async fn get_or_connect(
+        self: &Arc<Self>,
+        tasks: &RpcTaskGroup,
+    ) -> Result<PeerConnection, Arc<str>> {
         let mut attempt = {
             let mut state = self.state();
             match &*state {
-                State::Open(wire) if !wire.is_closed() => return Ok(wire.clone()),
-                // Of an attempt that has ended without a word, its sender is gone.
-                State::Connecting(attempt) if attempt.has_changed().is_ok() => attempt.clone(),
+                PeerLinkState::Open(wire) if !wire.is_closed() => return Ok(wire.clone()),
+                // If an attempt ended without a result, its sender has been dropped.
+                PeerLinkState::Connecting(attempt) if attempt.has_changed().is_ok() => {
+                    attempt.clone()
+                }
                 _ => {
-                    let attempt = self.attempt(tasks);
-                    *state = State::Connecting(attempt.clone());
+                    let attempt = self.start_attempt(tasks);
+                    *state = PeerLinkState::Connecting(attempt.clone());
                     attempt
                 }
             }
         };
-        let ended = attempt.wait_for(Option::is_some).await;
-        match ended.ok().and_then(|attempt| attempt.clone()) {
-            Some(ended) => ended,
-            None => Err("the attempt to connect has ended".into()),
+        let result = attempt.wait_for(Option::is_some).await;
+        match result.ok().and_then(|attempt| attempt.clone()) {
+            Some(result) => result,
+            None => Err("the connection attempt was aborted".into()),
         }
     }
 
-    fn attempt(self: &Arc<Self>, tasks: &Tasks) -> watch::Receiver<Attempt> {
-        let (told, attempt) = watch::channel(None);
+    fn start_attempt(self: &Arc<Self>, tasks: &RpcTaskGroup) -> watch::Receiver<ConnectAttempt> {
+        let (result_tx, attempt) = watch::channel(None);
         let link = Arc::clone(self);
         let connections = tasks.clone();
         tasks.spawn(async move {
-            let patience = link.dial.patience();
-            let connected = match timeout(patience, link.connect(connections)).await {
+            let connect_timeout = link.dial.patience();
+            let connected = match timeout(connect_timeout, link.connect(connections)).await {
                 Ok(Ok(wire)) => Ok(wire),
-                Ok(Err(error)) => Err(described(&*error)),
-                Err(_) => Err(format!("no connection within {} s", patience.as_secs()).into()),
+                Ok(Err(error)) => Err(format_error_chain(&*error)),
+                Err(_) => Err(format!(
+                    "connection timed out after {} s",
+                    connect_timeout.as_secs()
+                )
+                .into()),
             };
             *link.state() = match &connected {
-                Ok(wire) => State::Open(wire.clone()),
-                Err(_) => State::Closed,
+                Ok(wire) => PeerLinkState::Open(wire.clone()),
+                Err(_) => PeerLinkState::Closed,
             };
-            told.send_replace(Some(connected));
+            result_tx.send_replace(Some(connected));
         });
         attempt
     }
 
-    async fn connect(&self, tasks: Tasks) -> Result<Wire, Box<dyn Error + Send + Sync>> {
+    async fn connect(
+        &self,
+        tasks: RpcTaskGroup,
+    ) -> Result<PeerConnection, Box<dyn Error + Send + Sync>> {
         let stream = self.dial.dial(&self.address).await?;
-        let stream = Side::Dialled.shake(stream, &self.identity).await?;
-        Ok(speak(stream, &self.address, &tasks).await?)
+        let stream = ConnectionSide::Dialled
+            .tls_handshake(stream, &self.identity)
+            .await?;
+        Ok(http2_handshake(stream, &self.address, &tasks).await?)
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, PeerLinkState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// Begins to make calls over a connection.
-pub(super) async fn speak(
-    stream: TlsStream<Io>,
+/// Performs the HTTP/2 client handshake on a connection.
+pub(super) async fn http2_handshake(
+    stream: TlsStream<BoxedIo>,
     address: &str,
-    tasks: &Tasks,
-) -> hyper::Result<Wire> {
+    tasks: &RpcTaskGroup,
+) -> hyper::Result<PeerConnection> {
     let (sender, connection) = http2::Builder::new(tasks.clone())
         .timer(TokioTimer::new())
         .initial_max_send_streams(STREAMS_MAX as usize)
         .initial_connection_window_size(CONNECTION_WINDOW)
         .initial_stream_window_size(STREAM_WINDOW)
-        .keep_alive_interval(KEEPALIVE_EVERY)
-        .keep_alive_timeout(KEEPALIVE_MAX)
+        .keep_alive_interval(KEEPALIVE_INTERVAL)
+        .keep_alive_timeout(KEEPALIVE_TIMEOUT)
         .keep_alive_while_idle(true)
         .handshake(TokioIo::new(stream))
         .await?;
     let address = address.to_owned();
     tasks.spawn(async move {
         if let Err(error) = connection.await {
-            debug!(address, %error, "connection to a node ended");
+            debug!(address, %error, "connection to a node closed");
         }
     });
-    Ok(Wire(sender))
+    Ok(PeerConnection(sender))
 }
 
-/// An error with what caused it, in one line.
-fn described(error: &(dyn Error + 'static)) -> Arc<str> {
+/// Formats an error and its causes on one line.
+fn format_error_chain(error: &(dyn Error + 'static)) -> Arc<str> {
     let mut text = error.to_string();
     let mut source = error.source();
     while let Some(error) = source {
@@ -168,29 +190,29 @@ fn described(error: &(dyn Error + 'static)) -> Arc<str> {
     text.into()
 }
 
-/// A standing connection, for the gRPC client to send through.
+/// An established connection that the gRPC client sends requests through.
 #[derive(Clone)]
-pub(super) struct Wire(SendRequest<Body>);
+pub(super) struct PeerConnection(SendRequest<Body>);
 
-impl Wire {
+impl PeerConnection {
     pub(super) fn is_closed(&self) -> bool {
         self.0.is_closed()
     }
 }
 
-/// The request never left this process: the connection had ended before.
+/// The request never left this process because the connection had already closed.
 #[derive(Debug)]
-pub(super) struct NotSent(hyper::Error);
+pub(super) struct RequestNotSent(hyper::Error);
 
-impl fmt::Display for NotSent {
+impl fmt::Display for RequestNotSent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "not sent: {}", self.0)
     }
 }
 
-impl Error for NotSent {}
+impl Error for RequestNotSent {}
 
-impl Service<Request<Body>> for Wire {
+impl Service<Request<Body>> for PeerConnection {
     type Response = Response<Incoming>;
     type Error = io::Error;
     type Future = Pin<Box<dyn Future<Output = Result<Self::Response, Self::Error>> + Send>>;
@@ -204,11 +226,11 @@ impl Service<Request<Body>> for Wire {
         let sent = self.0.try_send_request(request);
         Box::pin(async move {
             sent.await.map_err(|mut error| {
-                // hyper gives the request back if, and only if, no byte of it was written.
+                // hyper returns the request if and only if none of it was written.
                 let unsent = error.take_message().is_some();
                 let error = error.into_error();
                 if unsent {
-                    io::Error::other(NotSent(error))
+                    io::Error::other(RequestNotSent(error))
                 } else {
                     io::Error::other(error)
                 }

@@ -1,4 +1,4 @@
-//! Where members of the cluster are let in.
+//! Accepts connections from cluster members.
 
 use std::{convert::Infallible, io, net::SocketAddr, pin::pin, sync::Arc, time::Duration};
 
@@ -14,64 +14,68 @@ use tokio_rustls::{TlsAcceptor, server::TlsStream};
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, warn};
 
-use super::{Counters, Handler, Identity, service::Service, tasks::Tasks};
+use super::{
+    NodeTlsIdentity, RpcHandler, RpcListenerCounters, service::RpcService, tasks::RpcTaskGroup,
+};
 
-/// Connections at once, those that are still shaking hands among them (I9). Members make two each.
+/// Maximum number of connections, including those in the handshake (I9). Each member opens two.
 const CONNECTIONS_MAX: usize = 512;
 
-/// Connections that are still shaking hands (I9). They may be anybody's.
+/// Maximum number of concurrent handshakes (I9). These peers are not authenticated yet.
 const HANDSHAKES_MAX: usize = 64;
 
-/// A member shakes hands in milliseconds, on a bad day in a second.
-pub(super) const HANDSHAKE_MAX: Duration = Duration::from_secs(5);
+/// A member's handshake takes milliseconds, or a second at worst.
+pub(super) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Calls at once on one connection. Senders keep below it by themselves.
+/// Maximum number of concurrent calls per connection. Clients keep below it on their own.
 pub(super) const STREAMS_MAX: u32 = 1024;
 
-/// Bytes that a sender may have under way on a connection, and for one call of it.
+/// HTTP/2 flow control windows, per connection and per call, in bytes.
 pub(super) const CONNECTION_WINDOW: u32 = 16 << 20;
 pub(super) const STREAM_WINDOW: u32 = 4 << 20;
 
-/// A peer that is silent this long is asked whether it is there, and given this long to say so.
+/// Idle time before a peer is pinged, and the time it has to respond.
 const KEEPALIVE: Duration = Duration::from_secs(10);
 
-/// Calls under way are given this long when the listener stops.
-const DRAIN_MAX: Duration = Duration::from_secs(2);
+/// Time that in-flight calls get to finish when the listener stops.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// After an error of the machine, such as too many open files, accepting waits a moment instead of spinning.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+/// Backoff after an accept error, such as too many open files, to avoid a busy loop.
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
-/// One refused connection in this many is logged, after the first few: strangers do not fill the log (I9).
+/// After the first few, only one in this many rejected connections is logged, so that outsiders
+/// cannot flood the log (I9).
 const LOGGED_ONE_IN: u64 = 1000;
 const LOGGED_FIRST: u64 = 10;
 
-/// Why nothing is listened on.
+/// Error returned when the listener cannot bind its address.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot listen for nodes on `{address}`")]
 pub struct ListenError {
-    /// Where.
+    /// The address.
     pub address: String,
-    /// Why.
+    /// The I/O error.
     #[source]
     pub source: io::Error,
 }
 
-/// Lets members of the cluster in, and answers their calls.
-pub struct Listener {
+/// Accepts connections from cluster members and serves their RPCs.
+pub struct RpcListener {
     socket: TcpListener,
     local_addr: SocketAddr,
     acceptor: TlsAcceptor,
-    service: Service,
-    counters: Arc<Counters>,
-    tasks: Tasks,
+    service: RpcService,
+    counters: Arc<RpcListenerCounters>,
+    tasks: RpcTaskGroup,
 }
 
-impl Listener {
-    /// Listens on an address (`host:port`; port 0 takes a free one). Nothing is answered before [`run`](Self::run).
+impl RpcListener {
+    /// Binds an address (`host:port`; port 0 picks a free one). No calls are served until
+    /// [`run`](Self::run) is called.
     pub async fn bind(
         address: &str,
-        identity: &Identity,
-        handler: Arc<dyn Handler>,
+        identity: &NodeTlsIdentity,
+        handler: Arc<dyn RpcHandler>,
     ) -> Result<Self, ListenError> {
         let failed = |source| ListenError {
             address: address.to_owned(),
@@ -79,35 +83,35 @@ impl Listener {
         };
         let socket = TcpListener::bind(address).await.map_err(failed)?;
         let local_addr = socket.local_addr().map_err(failed)?;
-        let counters = Arc::new(Counters::default());
+        let counters = Arc::new(RpcListenerCounters::default());
         Ok(Self {
             socket,
             local_addr,
             acceptor: TlsAcceptor::from(identity.server()),
-            service: Service::new(handler, Arc::clone(&counters)),
+            service: RpcService::new(handler, Arc::clone(&counters)),
             counters,
-            tasks: Tasks::default(),
+            tasks: RpcTaskGroup::default(),
         })
     }
 
-    /// Returns the address that is listened on.
+    /// Returns the bound address.
     pub fn local_addr(&self) -> SocketAddr {
         self.local_addr
     }
 
-    /// Returns what it has seen, for as long as somebody wants to know.
-    pub fn counters(&self) -> Arc<Counters> {
+    /// Returns the listener's counters, which remain readable after it stops.
+    pub fn counters(&self) -> Arc<RpcListenerCounters> {
         Arc::clone(&self.counters)
     }
 
-    /// Answers calls until it is cancelled, then gives those under way two seconds. When it returns, its port is free and
-    /// none of its tasks runs.
+    /// Serves calls until canceled, then gives in-flight calls two seconds to finish. On return,
+    /// the port is free and all tasks have stopped.
     ///
     /// # Cancel safety
     ///
-    /// Dropping it ends everything at once.
+    /// Dropping the future aborts everything immediately.
     pub async fn run(self, cancel: CancellationToken) {
-        let ended = EndOnDrop(&self.tasks);
+        let abort_guard = AbortTasksOnDrop(&self.tasks);
         let connections = Arc::new(Semaphore::new(CONNECTIONS_MAX));
         let handshakes = Arc::new(Semaphore::new(HANDSHAKES_MAX));
         while let Some(accepted) = cancel.run_until_cancelled(self.socket.accept()).await {
@@ -115,26 +119,26 @@ impl Listener {
                 Ok(accepted) => accepted,
                 Err(error) => {
                     warn!(%error, "cannot accept a connection");
-                    sleep(ACCEPT_PAUSE).await;
+                    sleep(ACCEPT_BACKOFF).await;
                     continue;
                 }
             };
-            // Before the handshake, so that the peer knows that nothing was done.
+            // Reject before the handshake, so that the peer knows its call had no effect.
             let (Ok(connection), Ok(handshake)) = (
                 Arc::clone(&connections).try_acquire_owned(),
                 Arc::clone(&handshakes).try_acquire_owned(),
             ) else {
-                refused(&self.counters, peer, &"too many connections");
+                record_rejection(&self.counters, peer, &"too many connections");
                 continue;
             };
             self.serve(stream, peer, (connection, handshake), cancel.clone());
         }
         drop(self.socket);
-        if timeout(DRAIN_MAX, self.tasks.done()).await.is_err() {
-            debug!("calls are ended that were still being answered");
+        if timeout(DRAIN_TIMEOUT, self.tasks.join()).await.is_err() {
+            debug!("aborting calls that are still in flight");
         }
-        drop(ended);
-        self.tasks.done().await;
+        drop(abort_guard);
+        self.tasks.join().await;
     }
 
     fn serve(
@@ -150,16 +154,19 @@ impl Listener {
         let tasks = self.tasks.clone();
         self.tasks.spawn(async move {
             let _connection = connection;
-            // Nothing of a stranger goes further than TLS: HTTP is read only from who has shown a certificate.
-            let shaken = cancel.run_until_cancelled(shake(acceptor, stream)).await;
+            // Unauthenticated peers never get past TLS: HTTP is read only after a valid certificate
+            // has been presented.
+            let handshake_result = cancel
+                .run_until_cancelled(tls_accept(acceptor, stream))
+                .await;
             drop(handshake);
-            match shaken {
+            match handshake_result {
                 None => {}
-                Some(Err(error)) => refused(&counters, peer, &error),
+                Some(Err(error)) => record_rejection(&counters, peer, &error),
                 Some(Ok(stream)) => {
-                    counters.connection();
-                    if let Err(error) = converse(stream, service, tasks, cancel).await {
-                        debug!(%peer, %error, "connection of a node ended");
+                    counters.record_connection();
+                    if let Err(error) = serve_connection(stream, service, tasks, cancel).await {
+                        debug!(%peer, %error, "connection from a node closed");
                     }
                 }
             }
@@ -167,7 +174,7 @@ impl Listener {
     }
 }
 
-impl std::fmt::Debug for Listener {
+impl std::fmt::Debug for RpcListener {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Listener")
             .field("local_addr", &self.local_addr)
@@ -175,38 +182,42 @@ impl std::fmt::Debug for Listener {
     }
 }
 
-struct EndOnDrop<'a>(&'a Tasks);
+struct AbortTasksOnDrop<'a>(&'a RpcTaskGroup);
 
-impl Drop for EndOnDrop<'_> {
+impl Drop for AbortTasksOnDrop<'_> {
     fn drop(&mut self) {
-        self.0.end();
+        self.0.abort();
     }
 }
 
-fn refused(counters: &Counters, peer: SocketAddr, reason: &dyn std::fmt::Display) {
-    let total = counters.refused_connection();
+fn record_rejection(
+    counters: &RpcListenerCounters,
+    peer: SocketAddr,
+    reason: &dyn std::fmt::Display,
+) {
+    let total = counters.record_rejected_connection();
     if total <= LOGGED_FIRST || total.is_multiple_of(LOGGED_ONE_IN) {
         debug!(%peer, %reason, total, "connection refused");
     }
 }
 
-async fn shake(acceptor: TlsAcceptor, stream: TcpStream) -> io::Result<TlsStream<TcpStream>> {
+async fn tls_accept(acceptor: TlsAcceptor, stream: TcpStream) -> io::Result<TlsStream<TcpStream>> {
     stream.set_nodelay(true)?;
-    timeout(HANDSHAKE_MAX, acceptor.accept(stream))
+    timeout(HANDSHAKE_TIMEOUT, acceptor.accept(stream))
         .await
         .map_err(|_| io::Error::from(io::ErrorKind::TimedOut))?
 }
 
-/// Answers the calls of a connection until it ends.
-pub(super) async fn converse(
+/// Serves the calls on a connection until it closes.
+pub(super) async fn serve_connection(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
-    service: Service,
-    tasks: Tasks,
+    service: RpcService,
+    tasks: RpcTaskGroup,
     cancel: CancellationToken,
 ) -> hyper::Result<()> {
-    let answer = service_fn(move |request| {
+    let handler = service_fn(move |request| {
         let service = service.clone();
-        async move { Ok::<_, Infallible>(service.answer(request).await) }
+        async move { Ok::<_, Infallible>(service.serve(request).await) }
     });
     let connection = http2::Builder::new(tasks)
         .timer(TokioTimer::new())
@@ -215,12 +226,12 @@ pub(super) async fn converse(
         .initial_stream_window_size(STREAM_WINDOW)
         .keep_alive_interval(KEEPALIVE)
         .keep_alive_timeout(KEEPALIVE)
-        // A member that gives up on many calls at once means no harm.
+        // A member may legitimately cancel many calls at once.
         .max_pending_accept_reset_streams(STREAMS_MAX as usize)
-        .serve_connection(TokioIo::new(stream), answer);
+        .serve_connection(TokioIo::new(stream), handler);
     let mut connection = pin!(connection);
-    if let Some(ended) = cancel.run_until_cancelled(connection.as_mut()).await {
-        return ended;
+    if let Some(result) = cancel.run_until_cancelled(connection.as_mut()).await {
+        return result;
     }
     connection.as_mut().graceful_shutdown();
     connection.await

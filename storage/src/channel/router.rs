@@ -1,4 +1,4 @@
-//! Several handlers behind one listener.
+//! Routes calls on one listener to several handlers.
 
 use std::{
     collections::BTreeMap,
@@ -10,65 +10,67 @@ use std::{
 use async_trait::async_trait;
 use bytes::Bytes;
 
-use super::{Call, Handler, Topic};
+use super::{RpcHandler, RpcRequest, RpcTopic};
 
-/// Who may ask, and is meant.
+/// Authorizes calls by sender and recipient.
 ///
-/// TLS has shown that the sender knows the cluster secret. What it says of itself, and whom it means, is checked here.
-pub trait Gate: Send + Sync + 'static {
-    /// Lets a call in, or refuses it with a reason that its sender may read.
-    fn admit(&self, call: &Call) -> Result<(), String>;
+/// TLS has already proven that the sender knows the cluster secret. This checks the identity it
+/// claims and the node it addresses.
+pub trait RpcAuthorizer: Send + Sync + 'static {
+    /// Admits a call, or rejects it with a reason that is safe to show to the sender.
+    fn admit(&self, call: &RpcRequest) -> Result<(), String>;
 }
 
-/// Knows the way to nodes that others reach only through this one.
-pub trait Relay: Send + Sync + 'static {
-    /// Returns what hands calls on to a node, if it hangs on this one.
-    fn way(&self, to: u64) -> Option<Arc<dyn Handler>>;
+/// Forwards calls to nodes that are reachable only through this one.
+pub trait RpcRelay: Send + Sync + 'static {
+    /// Returns a handler that forwards calls to a node, if that node is connected through this one.
+    fn way(&self, to: u64) -> Option<Arc<dyn RpcHandler>>;
 }
 
-/// Answers calls by their topic: each has one handler, and a topic that has none is refused.
+/// Dispatches calls to one handler per topic, and rejects topics that have none.
 ///
-/// It is made before what answers, so that an address that is taken shows before a store is opened. Until
-/// [`admit_by`](Self::admit_by) every call is refused: its sender knows then that nothing was done, and tries again.
+/// The router is created before its handlers, so that an address conflict is detected before a
+/// store is opened. Until [`admit_by`](Self::admit_by) is called, it rejects every call, which
+/// tells the sender that the call had no effect and can be retried.
 #[derive(Default)]
-pub struct Router {
-    routes: RwLock<Routes>,
+pub struct RpcRouter {
+    routes: RwLock<RpcRoutes>,
 }
 
 #[derive(Default)]
-struct Routes {
-    gate: Option<Arc<dyn Gate>>,
-    relay: Option<Arc<dyn Relay>>,
-    handlers: BTreeMap<Topic, Arc<dyn Handler>>,
+struct RpcRoutes {
+    gate: Option<Arc<dyn RpcAuthorizer>>,
+    relay: Option<Arc<dyn RpcRelay>>,
+    handlers: BTreeMap<RpcTopic, Arc<dyn RpcHandler>>,
 }
 
-impl Router {
-    /// Makes one that refuses everything.
+impl RpcRouter {
+    /// Creates a router that rejects all calls.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Answers calls about these topics with a handler, in the place of any before.
-    pub fn route(&self, topics: &[Topic], handler: Arc<dyn Handler>) {
+    /// Sets the handler for these topics, replacing any previous one.
+    pub fn route(&self, topics: &[RpcTopic], handler: Arc<dyn RpcHandler>) {
         let mut routes = self.routes.write().unwrap_or_else(PoisonError::into_inner);
         let handlers = iter::repeat_n(handler, topics.len());
         routes.handlers.extend(topics.iter().copied().zip(handlers));
     }
 
-    /// Lets in who passes this gate, whatever the topic: no handler is asked by a stranger.
-    pub fn admit_by(&self, gate: Arc<dyn Gate>) {
+    /// Sets the authorizer for all topics. Calls that it rejects never reach a handler.
+    pub fn admit_by(&self, gate: Arc<dyn RpcAuthorizer>) {
         let mut routes = self.routes.write().unwrap_or_else(PoisonError::into_inner);
         routes.gate = Some(gate);
     }
 
-    /// Hands on what is for nodes that hang on this one.
-    pub fn relay_by(&self, relay: Arc<dyn Relay>) {
+    /// Sets the relay for nodes that are connected through this one.
+    pub fn relay_by(&self, relay: Arc<dyn RpcRelay>) {
         let mut routes = self.routes.write().unwrap_or_else(PoisonError::into_inner);
         routes.relay = Some(relay);
     }
 
-    /// Answers a call whose sender was let in elsewhere.
-    pub async fn admitted(&self, call: Call, timeout: Duration) -> Result<Bytes, String> {
+    /// Dispatches a call whose sender has already been authorized.
+    pub async fn admitted(&self, call: RpcRequest, timeout: Duration) -> Result<Bytes, String> {
         let handler = {
             let routes = self.routes.read().unwrap_or_else(PoisonError::into_inner);
             routes.handler(call.topic)?
@@ -76,50 +78,50 @@ impl Router {
         handler.handle(call, timeout).await
     }
 
-    /// Refuses everything from now on, and lets go of what has answered. Calls under way go on.
+    /// Rejects all further calls and releases the handlers. In-flight calls continue.
     pub fn clear(&self) {
         let mut routes = self.routes.write().unwrap_or_else(PoisonError::into_inner);
         let before = std::mem::take(&mut *routes);
         drop(routes);
-        // Outside of the lock: a handler may be dropped for good here.
+        // Drop outside the lock, because this may be the last reference to a handler.
         drop(before);
     }
 
-    fn find(&self, call: &Call) -> Result<Arc<dyn Handler>, String> {
+    fn find(&self, call: &RpcRequest) -> Result<Arc<dyn RpcHandler>, String> {
         let routes = self.routes.read().unwrap_or_else(PoisonError::into_inner);
         let Some(gate) = &routes.gate else {
             return Err("the node is starting or stopping".to_owned());
         };
-        let way = routes.relay.as_ref().and_then(|relay| relay.way(call.to));
-        let Some(way) = way else {
+        let relay_handler = routes.relay.as_ref().and_then(|relay| relay.way(call.to));
+        let Some(relay_handler) = relay_handler else {
             gate.admit(call)?;
             return routes.handler(call.topic);
         };
-        // The sender means the node behind this one, and is let in by this one.
-        gate.admit(&Call {
+        // The call is addressed to a node behind this one, but this node authorizes the sender.
+        gate.admit(&RpcRequest {
             to: 0,
             ..call.clone()
         })?;
-        Ok(way)
+        Ok(relay_handler)
     }
 }
 
-impl Routes {
-    fn handler(&self, topic: Topic) -> Result<Arc<dyn Handler>, String> {
+impl RpcRoutes {
+    fn handler(&self, topic: RpcTopic) -> Result<Arc<dyn RpcHandler>, String> {
         let handler = self.handlers.get(&topic).cloned();
-        handler.ok_or_else(|| format!("nothing answers `{topic:?}` here"))
+        handler.ok_or_else(|| format!("this node has no handler for `{topic:?}`"))
     }
 }
 
 #[async_trait]
-impl Handler for Router {
-    async fn handle(&self, call: Call, timeout: Duration) -> Result<Bytes, String> {
+impl RpcHandler for RpcRouter {
+    async fn handle(&self, call: RpcRequest, timeout: Duration) -> Result<Bytes, String> {
         let handler = self.find(&call)?;
         handler.handle(call, timeout).await
     }
 }
 
-impl fmt::Debug for Router {
+impl fmt::Debug for RpcRouter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let routes = self.routes.read().unwrap_or_else(PoisonError::into_inner);
         f.debug_struct("Router")
@@ -133,26 +135,26 @@ impl fmt::Debug for Router {
 mod tests {
     use super::*;
 
-    struct Says(&'static str);
+    struct FixedResponseHandler(&'static str);
 
     #[async_trait]
-    impl Handler for Says {
-        async fn handle(&self, _: Call, _: Duration) -> Result<Bytes, String> {
+    impl RpcHandler for FixedResponseHandler {
+        async fn handle(&self, _: RpcRequest, _: Duration) -> Result<Bytes, String> {
             Ok(self.0.into())
         }
     }
 
-    struct Cluster(u64);
+    struct ClusterIdAuthorizer(u64);
 
-    impl Gate for Cluster {
-        fn admit(&self, call: &Call) -> Result<(), String> {
+    impl RpcAuthorizer for ClusterIdAuthorizer {
+        fn admit(&self, call: &RpcRequest) -> Result<(), String> {
             let known = call.cluster == self.0;
             known.then_some(()).ok_or_else(|| "a stranger".into())
         }
     }
 
-    async fn ask(router: &Router, cluster: u64, topic: Topic) -> Result<Bytes, String> {
-        let call = Call {
+    async fn send(router: &RpcRouter, cluster: u64, topic: RpcTopic) -> Result<Bytes, String> {
+        let call = RpcRequest {
             cluster,
             from: 1,
             to: 2,
@@ -162,43 +164,46 @@ mod tests {
         router.handle(call, Duration::from_secs(1)).await
     }
 
-    struct Behind(u64);
+    struct SingleNodeRelay(u64);
 
-    impl Relay for Behind {
-        fn way(&self, to: u64) -> Option<Arc<dyn Handler>> {
-            (to == self.0).then(|| Arc::new(Says("behind")) as _)
+    impl RpcRelay for SingleNodeRelay {
+        fn way(&self, to: u64) -> Option<Arc<dyn RpcHandler>> {
+            (to == self.0).then(|| Arc::new(FixedResponseHandler("behind")) as _)
         }
     }
 
     #[tokio::test]
-    async fn what_is_for_a_node_behind_this_one_is_handed_on_for_members_only() {
-        let router = Router::new();
-        router.route(&[Topic::Push], Arc::new(Says("node")));
-        router.admit_by(Arc::new(Cluster(7)));
-        router.relay_by(Arc::new(Behind(2)));
-        assert_eq!(ask(&router, 7, Topic::Push).await.unwrap(), "behind");
+    async fn relays_calls_only_for_members() {
+        let router = RpcRouter::new();
+        router.route(&[RpcTopic::Push], Arc::new(FixedResponseHandler("node")));
+        router.admit_by(Arc::new(ClusterIdAuthorizer(7)));
+        router.relay_by(Arc::new(SingleNodeRelay(2)));
+        assert_eq!(send(&router, 7, RpcTopic::Push).await.unwrap(), "behind");
         assert_eq!(
-            ask(&router, 8, Topic::Push).await.unwrap_err(),
+            send(&router, 8, RpcTopic::Push).await.unwrap_err(),
             "a stranger"
         );
-        router.relay_by(Arc::new(Behind(3)));
-        assert_eq!(ask(&router, 7, Topic::Push).await.unwrap(), "node");
+        router.relay_by(Arc::new(SingleNodeRelay(3)));
+        assert_eq!(send(&router, 7, RpcTopic::Push).await.unwrap(), "node");
     }
 
     #[tokio::test]
-    async fn each_topic_has_its_handler_and_strangers_reach_none() {
-        let router = Router::new();
-        router.route(&[Topic::Submit, Topic::Push], Arc::new(Says("store")));
-        router.route(&[Topic::Push], Arc::new(Says("node")));
-        ask(&router, 7, Topic::Submit).await.unwrap_err();
-        router.admit_by(Arc::new(Cluster(7)));
-        assert_eq!(ask(&router, 7, Topic::Submit).await.unwrap(), "store");
-        assert_eq!(ask(&router, 7, Topic::Push).await.unwrap(), "node");
-        let refused = ask(&router, 8, Topic::Push).await.unwrap_err();
+    async fn dispatches_by_topic_and_rejects_non_members() {
+        let router = RpcRouter::new();
+        router.route(
+            &[RpcTopic::Submit, RpcTopic::Push],
+            Arc::new(FixedResponseHandler("store")),
+        );
+        router.route(&[RpcTopic::Push], Arc::new(FixedResponseHandler("node")));
+        send(&router, 7, RpcTopic::Submit).await.unwrap_err();
+        router.admit_by(Arc::new(ClusterIdAuthorizer(7)));
+        assert_eq!(send(&router, 7, RpcTopic::Submit).await.unwrap(), "store");
+        assert_eq!(send(&router, 7, RpcTopic::Push).await.unwrap(), "node");
+        let refused = send(&router, 8, RpcTopic::Push).await.unwrap_err();
         assert_eq!(refused, "a stranger");
-        let refused = ask(&router, 7, Topic::Question).await.unwrap_err();
+        let refused = send(&router, 7, RpcTopic::Question).await.unwrap_err();
         assert_eq!(refused, "nothing answers `Question` here");
         router.clear();
-        ask(&router, 7, Topic::Submit).await.unwrap_err();
+        send(&router, 7, RpcTopic::Submit).await.unwrap_err();
     }
 }

@@ -1,4 +1,4 @@
-//! Calls as they arrive: checked, bounded, handed to the handler.
+//! Validates and limits incoming calls, and passes them to the handler.
 
 use std::{
     future::{Future, poll_fn},
@@ -19,57 +19,57 @@ use tonic::{Request, Response, Status, codegen::Service as _, metadata::Metadata
 use tracing::error;
 
 use super::{
-    BODY_BYTES_MAX, Call, Counters, Handler, Topic,
-    budget::{Budget, Counted, Held, OVERHEAD_BYTES},
+    BODY_BYTES_MAX, RpcHandler, RpcListenerCounters, RpcRequest, RpcTopic,
+    budget::{BudgetedBody, OVERHEAD_BYTES, RpcMemoryBudget, RpcMemoryReservation},
 };
 
-/// Calls of all connections that are answered at once (I9).
+/// Maximum number of concurrent calls across all connections (I9).
 const CALLS_MAX: usize = 4096;
 
-/// No call is worked on for longer, whatever its sender says, nor received for longer.
+/// Upper bound on the time spent receiving or handling a call, regardless of the sender's timeout.
 const TIMEOUT_MAX: Duration = Duration::from_mins(5);
 
-/// Bytes of a refusal.
+/// Maximum length of a rejection reason, in bytes.
 const REFUSAL_BYTES_MAX: usize = 1 << 10;
 
-/// Stands in a status that means a refusal: nothing was done. A status alone cannot say that, for clients make some of
-/// their own.
-pub(super) const REFUSED: &str = "hermod-refused";
+/// Metadata key that marks a status as a rejection, meaning that the call had no effect. A status
+/// code is not enough, because clients generate some codes themselves.
+pub(super) const REJECTED_METADATA_KEY: &str = "hermod-refused";
 
-/// A status that means a refusal.
-pub(super) fn refused(reason: impl Into<String>) -> Status {
+/// Returns a status marked as a rejection.
+pub(super) fn rejection_status(reason: impl Into<String>) -> Status {
     let mut status = Status::resource_exhausted(reason);
     status
         .metadata_mut()
-        .insert(REFUSED, MetadataValue::from_static("1"));
+        .insert(REJECTED_METADATA_KEY, MetadataValue::from_static("1"));
     status
 }
 
-/// What answers the calls of all connections.
+/// Serves the calls of all connections.
 #[derive(Clone)]
-pub(super) struct Service {
-    server: NodeServer<Calls>,
-    budget: Arc<Budget>,
+pub(super) struct RpcService {
+    server: NodeServer<RpcCallDispatcher>,
+    budget: Arc<RpcMemoryBudget>,
 }
 
-impl Service {
-    pub(super) fn new(handler: Arc<dyn Handler>, counters: Arc<Counters>) -> Self {
-        let calls = Calls {
+impl RpcService {
+    pub(super) fn new(handler: Arc<dyn RpcHandler>, counters: Arc<RpcListenerCounters>) -> Self {
+        let calls = RpcCallDispatcher {
             handler,
             counters,
             permits: Semaphore::new(CALLS_MAX),
         };
         let server = NodeServer::new(calls)
-            // `Counted` is stricter, and says that it refuses.
+            // `BudgetedBody` enforces a stricter limit and marks its error as a rejection.
             .max_decoding_message_size(2 * BODY_BYTES_MAX)
             .max_encoding_message_size(BODY_BYTES_MAX + OVERHEAD_BYTES);
         Self {
             server,
-            budget: Arc::new(Budget::default()),
+            budget: Arc::new(RpcMemoryBudget::default()),
         }
     }
 
-    pub(super) async fn answer<B>(
+    pub(super) async fn serve<B>(
         mut self,
         request: http::Request<B>,
     ) -> http::Response<tonic::body::Body>
@@ -77,27 +77,27 @@ impl Service {
         B: Body<Data = Bytes> + Send + Unpin + 'static,
         B::Error: Into<Box<dyn std::error::Error + Send + Sync>>,
     {
-        let held = Arc::new(Held::new(self.budget));
-        let mut request = request.map(|body| Counted::new(body, Arc::clone(&held)));
-        // Kept with the request, until it is answered.
-        request.extensions_mut().insert(held);
+        let reservation = Arc::new(RpcMemoryReservation::new(self.budget));
+        let mut request = request.map(|body| BudgetedBody::new(body, Arc::clone(&reservation)));
+        // The request holds the reservation until it has been handled.
+        request.extensions_mut().insert(reservation);
         match tokio::time::timeout(TIMEOUT_MAX, self.server.call(request)).await {
             Ok(Ok(response)) => response,
             Ok(Err(never)) => match never {},
-            Err(_) => Status::deadline_exceeded("not answered in time").into_http(),
+            Err(_) => Status::deadline_exceeded("the call timed out").into_http(),
         }
     }
 }
 
-struct Calls {
-    handler: Arc<dyn Handler>,
-    counters: Arc<Counters>,
+struct RpcCallDispatcher {
+    handler: Arc<dyn RpcHandler>,
+    counters: Arc<RpcListenerCounters>,
     permits: Semaphore,
 }
 
-impl Calls {
-    fn refuse(&self, mut reason: String) -> Response<CallReply> {
-        self.counters.refused_call();
+impl RpcCallDispatcher {
+    fn reject(&self, mut reason: String) -> Response<CallReply> {
+        self.counters.record_rejected_call();
         reason.truncate(reason.floor_char_boundary(REFUSAL_BYTES_MAX));
         Response::new(CallReply {
             answer: Some(Answer::Refusal(reason)),
@@ -106,40 +106,43 @@ impl Calls {
 }
 
 #[tonic::async_trait]
-impl Node for Calls {
+impl Node for RpcCallDispatcher {
     async fn call(&self, request: Request<CallRequest>) -> Result<Response<CallReply>, Status> {
         let (_, extensions, request) = request.into_parts();
         let Ok(_permit) = self.permits.try_acquire() else {
-            return Ok(self.refuse(format!("busy: {CALLS_MAX} calls at once")));
+            return Ok(self.reject(format!(
+                "busy: the limit of {CALLS_MAX} concurrent calls has been reached"
+            )));
         };
-        let Some(topic) = Topic::from_number(request.topic) else {
-            return Ok(self.refuse(format!("topic {} is not known here", request.topic)));
+        let Some(topic) = RpcTopic::from_number(request.topic) else {
+            return Ok(self.reject(format!("unknown topic {}", request.topic)));
         };
         if request.timeout_ms == 0 {
-            return Ok(self.refuse("no time is left for it".to_owned()));
+            return Ok(self.reject("the call's deadline has already passed".to_owned()));
         }
         let timeout = Duration::from_millis(request.timeout_ms).min(TIMEOUT_MAX);
-        let call = Call {
+        let call = RpcRequest {
             cluster: request.cluster,
             from: request.from,
             to: request.to,
             topic,
             body: request.body,
         };
-        self.counters.call();
-        let answer = tokio::time::timeout(timeout, unwound(self.handler.handle(call, timeout)))
-            .await
-            .map_err(|_| Status::deadline_exceeded("not answered in time"))?;
+        self.counters.record_call();
+        let response =
+            tokio::time::timeout(timeout, catch_panic(self.handler.handle(call, timeout)))
+                .await
+                .map_err(|_| Status::deadline_exceeded("the call timed out"))?;
         drop(extensions);
-        match answer {
+        match response {
             None => {
-                self.counters.panic();
-                error!(?topic, "answering a call panicked");
-                Err(Status::internal("answering it panicked"))
+                self.counters.record_panic();
+                error!(?topic, "RPC handler panicked");
+                Err(Status::internal("the handler panicked"))
             }
-            Some(Err(reason)) => Ok(self.refuse(reason)),
+            Some(Err(reason)) => Ok(self.reject(reason)),
             Some(Ok(body)) if body.len() > BODY_BYTES_MAX => Err(Status::internal(format!(
-                "the answer has {} bytes, at most {BODY_BYTES_MAX} can be sent",
+                "the response of {} bytes exceeds the limit of {BODY_BYTES_MAX}",
                 body.len()
             ))),
             Some(Ok(body)) => Ok(Response::new(CallReply {
@@ -149,8 +152,9 @@ impl Node for Calls {
     }
 }
 
-/// Waits for a future; a panic in it is `None`, so that it ends one call and not its connection.
-async fn unwound<F: Future>(future: F) -> Option<F::Output> {
+/// Awaits a future and returns `None` if it panics, so that a panic fails one call rather than the
+/// whole connection.
+async fn catch_panic<F: Future>(future: F) -> Option<F::Output> {
     let mut future = pin!(future);
     poll_fn(
         |context| match catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(context))) {

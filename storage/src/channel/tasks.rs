@@ -1,40 +1,40 @@
-//! The tasks of connections: owned, and ended with their owner.
+//! Connection tasks, which are aborted together with their owner.
 
 use std::future::Future;
 
 use hyper::rt::Executor;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
-/// Starts tasks and ends them.
+/// A group of tasks that can be aborted together.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Tasks {
+pub(super) struct RpcTaskGroup {
     tracker: TaskTracker,
-    end: CancellationToken,
+    cancel: CancellationToken,
 }
 
-impl Tasks {
-    /// Starts a task. It is dropped where it stands when the tasks are ended.
+impl RpcTaskGroup {
+    /// Spawns a task. It is dropped at its current await point when the group is aborted.
     pub(super) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
-        let end = self.end.clone();
+        let end = self.cancel.clone();
         self.tracker.spawn(async move {
-            // Ended or done is all one: nothing is left to be told.
+            // Completion and cancellation are treated alike; there is no result to report.
             end.run_until_cancelled(task).await.unwrap_or_default();
         });
     }
 
-    /// Waits until every task is done. None may be started after it except by these tasks.
-    pub(super) async fn done(&self) {
+    /// Waits for all tasks to finish. Afterwards, only these tasks may spawn new ones.
+    pub(super) async fn join(&self) {
         self.tracker.close();
         self.tracker.wait().await;
     }
 
-    /// Ends every task.
-    pub(super) fn end(&self) {
-        self.end.cancel();
+    /// Aborts all tasks.
+    pub(super) fn abort(&self) {
+        self.cancel.cancel();
     }
 }
 
-impl<F> Executor<F> for Tasks
+impl<F> Executor<F> for RpcTaskGroup
 where
     F: Future<Output = ()> + Send + 'static,
 {

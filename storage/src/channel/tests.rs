@@ -1,5 +1,5 @@
+mod authentication;
 mod calls;
 mod limits;
+mod network_faults;
 mod node;
-mod strangers;
-mod trouble;

@@ -1,4 +1,4 @@
-//! Writes that wait: everything that is there goes into one transaction, and so shares its sync.
+//! Group commit: all queued writes go into one transaction and share its sync.
 
 use std::{
     sync::Arc,
@@ -9,44 +9,46 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio_util::sync::CancellationToken;
 
 use super::RETRY_AFTER;
-use crate::{Answer, Operation, StoreError, StoreErrorKind, memory::check_submission};
+use crate::{
+    OperationOutcome, StoreError, StoreErrorKind, StoreOperation, memory::check_submission,
+};
 
-/// Bytes of operations that wait to be written at most.
+/// Maximum total size of queued operations, in bytes.
 const QUEUED_BYTES_MAX: usize = 16 << 20;
 
-/// Calls that wait to be written at most.
+/// Maximum number of queued calls.
 const QUEUED_JOBS_MAX: usize = 1_024;
 
-/// Bytes that an operation takes in the queue beyond its own.
+/// Queue overhead per operation, in bytes.
 const JOB_BYTES: usize = 256;
 
-/// Operations that one transaction takes, unless a single call brings more.
+/// Maximum number of operations per transaction, unless a single call has more.
 const BATCH_OPERATIONS: usize = 1_024;
 
-/// Bytes that one transaction takes, unless a single call brings more.
+/// Maximum number of bytes per transaction, unless a single call has more.
 const BATCH_BYTES: usize = 4 << 20;
 
-/// A call to `submit`.
+/// A queued call to `submit`.
 #[derive(Debug)]
-pub(crate) struct Job {
-    pub(crate) operations: Vec<Operation>,
-    reply: oneshot::Sender<Result<Vec<Answer>, StoreError>>,
-    /// When it was called.
-    pub(crate) since: Instant,
-    /// Its part of the room for what waits.
-    room: OwnedSemaphorePermit,
+pub(crate) struct DatabaseWriteJob {
+    pub(crate) operations: Vec<StoreOperation>,
+    reply: oneshot::Sender<Result<Vec<OperationOutcome>, StoreError>>,
+    /// When the call was made.
+    pub(crate) queued_at: Instant,
+    /// The job's share of the queue's byte capacity.
+    permit: OwnedSemaphorePermit,
 }
 
-impl Job {
-    pub(crate) fn answer(self, answer: Result<Vec<Answer>, StoreError>) {
-        // Whoever asked may have gone.
-        drop(self.reply.send(answer));
-        drop(self.room);
+impl DatabaseWriteJob {
+    pub(crate) fn respond(self, response: Result<Vec<OperationOutcome>, StoreError>) {
+        // The caller may have gone away.
+        drop(self.reply.send(response));
+        drop(self.permit);
     }
 }
 
-/// Answers all calls of a batch with one error.
-pub(crate) fn refuse(batch: Vec<Job>, kind: StoreErrorKind, message: &str) {
+/// Fails all calls in a batch with the same error.
+pub(crate) fn fail_batch(batch: Vec<DatabaseWriteJob>, kind: StoreErrorKind, message: &str) {
     for job in batch {
         let error = match kind {
             StoreErrorKind::Unavailable => StoreError::unavailable(message, RETRY_AFTER),
@@ -54,79 +56,86 @@ pub(crate) fn refuse(batch: Vec<Job>, kind: StoreErrorKind, message: &str) {
                 StoreError::new(kind, message)
             }
         };
-        job.answer(Err(error));
+        job.respond(Err(error));
     }
 }
 
-/// Where calls wait.
+/// The sending half of the write queue.
 #[derive(Debug)]
-pub(crate) struct Queue {
-    jobs: mpsc::Sender<Job>,
-    room: Arc<Semaphore>,
-    patience: Duration,
+pub(crate) struct DatabaseWriteQueue {
+    jobs: mpsc::Sender<DatabaseWriteJob>,
+    capacity: Arc<Semaphore>,
+    enqueue_timeout: Duration,
 }
 
-/// Where whoever writes gets them.
+/// The receiving half of the write queue.
 #[derive(Debug)]
-pub(crate) struct Jobs {
-    jobs: mpsc::Receiver<Job>,
+pub(crate) struct DatabaseWriteReceiver {
+    jobs: mpsc::Receiver<DatabaseWriteJob>,
     closing: CancellationToken,
 }
 
-impl Queue {
-    /// Makes a queue in which calls wait so long for room at most.
-    pub(crate) fn new(patience: Duration, closing: CancellationToken) -> (Self, Jobs) {
+impl DatabaseWriteQueue {
+    /// Creates a queue in which calls wait for capacity up to the given timeout.
+    pub(crate) fn new(
+        enqueue_timeout: Duration,
+        closing: CancellationToken,
+    ) -> (Self, DatabaseWriteReceiver) {
         let (sender, jobs) = mpsc::channel(QUEUED_JOBS_MAX);
         let queue = Self {
             jobs: sender,
-            room: Arc::new(Semaphore::new(QUEUED_BYTES_MAX)),
-            patience,
+            capacity: Arc::new(Semaphore::new(QUEUED_BYTES_MAX)),
+            enqueue_timeout,
         };
-        (queue, Jobs { jobs, closing })
+        (queue, DatabaseWriteReceiver { jobs, closing })
     }
 
     pub(crate) async fn submit(
         &self,
-        operations: Vec<Operation>,
-    ) -> Result<Vec<Answer>, StoreError> {
+        operations: Vec<StoreOperation>,
+    ) -> Result<Vec<OperationOutcome>, StoreError> {
         check_submission(&operations)?;
         let bytes: usize = operations.iter().map(|o| o.weight() + JOB_BYTES).sum();
         let since = Instant::now();
-        // I9: what waits is bounded in calls and in bytes; who finds no room in time is told so.
-        let full = || StoreError::unavailable("too many writes wait for the database", RETRY_AFTER);
-        let room = self
-            .room
+        // I9: the queue is bounded in calls and bytes. A call that gets no capacity in time fails.
+        let full =
+            || StoreError::unavailable("too many writes are waiting for the database", RETRY_AFTER);
+        let capacity = self
+            .capacity
             .clone()
             .acquire_many_owned(bytes.min(QUEUED_BYTES_MAX) as u32);
-        let Ok(Ok(room)) = tokio::time::timeout(self.patience, room).await else {
+        let Ok(Ok(capacity)) = tokio::time::timeout(self.enqueue_timeout, capacity).await else {
             return Err(full());
         };
-        let (reply, answer) = oneshot::channel();
-        let job = Job {
+        let (reply, response) = oneshot::channel();
+        let job = DatabaseWriteJob {
             operations,
             reply,
-            since,
-            room,
+            queued_at: since,
+            permit: capacity,
         };
-        match self.jobs.send_timeout(job, self.patience).await {
+        match self.jobs.send_timeout(job, self.enqueue_timeout).await {
             Ok(()) => {}
             Err(mpsc::error::SendTimeoutError::Timeout(_)) => return Err(full()),
             Err(mpsc::error::SendTimeoutError::Closed(_)) => {
-                let message = "the store's writer has ended";
+                let message = "the store's writer has stopped";
                 return Err(StoreError::new(StoreErrorKind::Stopped, message));
             }
         }
-        answer.await.unwrap_or_else(|_| {
-            let message = "the store's writer has ended before it answered";
+        response.await.unwrap_or_else(|_| {
+            let message = "the store's writer stopped before it responded";
             Err(StoreError::new(StoreErrorKind::Unknown, message))
         })
     }
 }
 
-impl Jobs {
-    /// Waits for work, and takes all that is there; an empty batch if none has come after a while. `None` once the store is closed and
-    /// everything that was taken is answered.
-    pub(crate) async fn next(&mut self, wait: Option<Duration>) -> Option<Vec<Job>> {
+impl DatabaseWriteReceiver {
+    /// Waits for jobs and returns those that are queued, or an empty batch if none arrives within
+    /// `wait`. Returns `None` once the store is closed and the queue is drained.
+    pub(crate) async fn next_batch(
+        &mut self,
+        wait: Option<Duration>,
+    ) -> Option<Vec<DatabaseWriteJob>> {
         let first = tokio::select! {
             biased;
             () = self.closing.cancelled(), if !self.jobs.is_closed() => {
@@ -138,7 +147,9 @@ impl Jobs {
                 return Some(Vec::new());
             }
         }?;
-        let weigh = |job: &Job| -> usize { job.operations.iter().map(Operation::weight).sum() };
+        let weigh = |job: &DatabaseWriteJob| -> usize {
+            job.operations.iter().map(StoreOperation::weight).sum()
+        };
         let mut operations = first.operations.len();
         let mut bytes = weigh(&first);
         let mut batch = vec![first];

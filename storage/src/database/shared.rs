@@ -1,4 +1,4 @@
-//! What the parts of a store in this process know together.
+//! State shared by all tasks of a store in this process.
 
 use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
@@ -8,116 +8,128 @@ use std::{
 use tokio::sync::watch;
 
 use crate::{
-    Event, Feed, Health, Role, StoreError, StoreErrorKind, memory::wall_ms, state::rows::Counters,
+    StoreChangeFeed, StoreError, StoreErrorKind, StoreEvent, StoreHealth, StoreRole,
+    memory::wall_ms, state::rows::StoreCounters,
 };
 
-/// How far a store is.
+/// The store's latest counters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Head {
-    pub(crate) counters: Counters,
+pub(crate) struct DatabaseHead {
+    pub(crate) counters: StoreCounters,
     pub(crate) entries: u64,
     pub(crate) leases: u64,
-    /// The number of the next change.
+    /// Sequence number of the next change.
     pub(crate) next_change: u64,
 }
 
 #[derive(Debug)]
-pub(crate) struct Shared {
-    /// Which store it is, for people.
+pub(crate) struct SharedDatabaseState {
+    /// Display name of the store.
     name: String,
-    feed: Feed,
-    known: Mutex<Known>,
-    /// Why the store is not to be trusted any more.
+    feed: StoreChangeFeed,
+    cached: Mutex<CachedDatabaseStatus>,
+    /// The reason the store stopped, if it has.
     stopped: watch::Sender<Option<String>>,
 }
 
 #[derive(Debug)]
-struct Known {
-    /// How far the database is; changes before its `next_change` have been told.
-    head: Head,
-    /// When the database last answered.
-    heard: Instant,
-    /// Why the last write was not taken.
+struct CachedDatabaseStatus {
+    /// The latest known state of the database. Changes before its `next_change` have been
+    /// published.
+    head: DatabaseHead,
+    /// When the database last responded.
+    last_response: Instant,
+    /// Why the last write failed, if it did.
     blocked: Option<String>,
-    /// How far the database's clock is ahead of this machine's, in milliseconds.
-    ahead_ms: i64,
+    /// Offset of the database's clock from the local clock, in milliseconds.
+    clock_offset_ms: i64,
 }
 
-impl Shared {
-    pub(crate) fn new(name: String, head: Head) -> Self {
-        let known = Known {
+impl SharedDatabaseState {
+    pub(crate) fn new(name: String, head: DatabaseHead) -> Self {
+        let cached = CachedDatabaseStatus {
             head,
-            heard: Instant::now(),
+            last_response: Instant::now(),
             blocked: None,
-            ahead_ms: 0,
+            clock_offset_ms: 0,
         };
         Self {
             name,
-            feed: Feed::new(),
-            known: Mutex::new(known),
+            feed: StoreChangeFeed::new(),
+            cached: Mutex::new(cached),
             stopped: watch::Sender::new(None),
         }
     }
 
-    fn known(&self) -> MutexGuard<'_, Known> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+    fn cached(&self) -> MutexGuard<'_, CachedDatabaseStatus> {
+        self.cached.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn feed(&self) -> &Feed {
+    pub(crate) fn feed(&self) -> &StoreChangeFeed {
         &self.feed
     }
 
-    /// Returns how far the database was when it last said so; changes before its `next_change` have been told.
-    pub(crate) fn seen(&self) -> Head {
-        self.known().head
+    /// Returns the latest known state of the database. Changes before its `next_change` have been
+    /// published.
+    pub(crate) fn head(&self) -> DatabaseHead {
+        self.cached().head
     }
 
-    /// Notes what the database's own clock says, where that is store time.
+    /// Records the database's clock, for stores that use it as store time.
     pub(crate) fn set_clock(&self, clock_ms: u64) {
-        self.known().ahead_ms = clock_ms.cast_signed() - wall_ms().cast_signed();
+        self.cached().clock_offset_ms = clock_ms.cast_signed() - wall_ms().cast_signed();
     }
 
-    /// Tells what has changed, once: `changes` are all between what was known before and `head`.
-    pub(crate) fn announce(&self, head: Head, changes: Vec<(u64, Event)>) {
-        let mut known = self.known();
-        known.heard = Instant::now();
-        let next = known.head.next_change;
-        let now_ms = known.head.counters.now_ms.max(head.counters.now_ms);
-        let how_far = |head: &Head| (head.next_change, head.counters.revision);
-        // Another snapshot, taken later, may have been told already.
-        if how_far(&head) >= how_far(&known.head) {
-            known.head = head;
+    /// Publishes each change once. `changes` must be all changes between the previously known state
+    /// and `head`.
+    pub(crate) fn publish_changes(&self, head: DatabaseHead, changes: Vec<(u64, StoreEvent)>) {
+        let mut cached = self.cached();
+        cached.last_response = Instant::now();
+        let next = cached.head.next_change;
+        let now_ms = cached.head.counters.now_ms.max(head.counters.now_ms);
+        let progress = |head: &DatabaseHead| (head.next_change, head.counters.revision);
+        // A later snapshot may already have been published.
+        if progress(&head) >= progress(&cached.head) {
+            cached.head = head;
         }
-        known.head.counters.now_ms = now_ms;
-        let first = changes.first().map_or(head.next_change, |(at, _)| *at);
-        // Told under the lock, so that two who tell do not tell out of order.
+        cached.head.counters.now_ms = now_ms;
+        let first = changes
+            .first()
+            .map_or(head.next_change, |(change_number, _)| *change_number);
+        // Publish under the lock, so that concurrent publishers cannot reorder events.
         if first > next {
             self.feed.reset();
         } else {
-            let news = changes.into_iter().filter(|(at, _)| *at >= next);
-            self.feed.publish(news.map(|(_, event)| event));
+            let unpublished = changes
+                .into_iter()
+                .filter(|(change_number, _)| *change_number >= next);
+            self.feed.publish(unpublished.map(|(_, event)| event));
         }
     }
 
-    pub(crate) fn heard(&self) {
-        self.known().heard = Instant::now();
+    pub(crate) fn record_response(&self) {
+        self.cached().last_response = Instant::now();
     }
 
     pub(crate) fn is_blocked(&self) -> bool {
-        self.known().blocked.is_some()
+        self.cached().blocked.is_some()
     }
 
     pub(crate) fn set_blocked(&self, reason: Option<String>) {
-        let mut known = self.known();
-        if let (Some(reason), None) = (&reason, &known.blocked) {
-            tracing::warn!(store = self.name, reason, "the store takes no writes");
-        } else if reason.is_none() && known.blocked.is_some() {
-            tracing::info!(store = self.name, "the store takes writes again");
+        let mut cached = self.cached();
+        if let (Some(reason), None) = (&reason, &cached.blocked) {
+            tracing::warn!(
+                store = self.name,
+                reason,
+                "the store is not accepting writes"
+            );
+        } else if reason.is_none() && cached.blocked.is_some() {
+            tracing::info!(store = self.name, "the store is accepting writes again");
         }
-        known.blocked = reason;
+        cached.blocked = reason;
     }
 
-    /// Marks the store as not to be trusted any more.
+    /// Marks the store as permanently failed.
     pub(crate) fn stop(&self, error: &StoreError) {
         let mut reason = error.to_string();
         if let Some(source) = std::error::Error::source(error) {
@@ -133,7 +145,7 @@ impl Shared {
         });
     }
 
-    pub(crate) fn is_sound(&self) -> Result<(), StoreError> {
+    pub(crate) fn check_running(&self) -> Result<(), StoreError> {
         match &*self.stopped.borrow() {
             None => Ok(()),
             Some(reason) => Err(StoreError::new(StoreErrorKind::Stopped, reason)),
@@ -142,7 +154,7 @@ impl Shared {
 
     pub(crate) async fn failed(&self) -> StoreError {
         let mut stopped = self.stopped.subscribe();
-        // The sender lives as long as this.
+        // The sender lives as long as `self`.
         let reason = match stopped.wait_for(Option::is_some).await {
             Ok(reason) => reason.clone().unwrap_or_default(),
             Err(_) => std::future::pending().await,
@@ -151,34 +163,34 @@ impl Shared {
     }
 
     pub(crate) fn now_ms(&self) -> u64 {
-        let known = self.known();
-        let clock_ms = wall_ms().saturating_add_signed(known.ahead_ms);
-        known.head.counters.now_ms.max(clock_ms)
+        let cached = self.cached();
+        let clock_ms = wall_ms().saturating_add_signed(cached.clock_offset_ms);
+        cached.head.counters.now_ms.max(clock_ms)
     }
 
-    pub(crate) fn health(&self, closed: bool) -> Health {
+    pub(crate) fn health(&self, closed: bool) -> StoreHealth {
         let stopped = self.stopped.borrow().clone();
-        let known = self.known();
+        let cached = self.cached();
         let closed = closed.then(|| "the store is closed".to_owned());
-        let reason = stopped.or(closed).or_else(|| known.blocked.clone());
-        Health {
+        let reason = stopped.or(closed).or_else(|| cached.blocked.clone());
+        StoreHealth {
             writable: reason.is_none(),
-            role: Role::Client,
-            age: known.heard.elapsed(),
-            revision: known.head.counters.revision,
-            entries: known.head.entries,
+            role: StoreRole::Client,
+            age: cached.last_response.elapsed(),
+            revision: cached.head.counters.revision,
+            entries: cached.head.entries,
             reason,
         }
     }
 }
 
-/// Stops the store when the task that holds it panics.
-pub(crate) struct Alive(pub(crate) Arc<Shared>);
+/// Stops the store if the task that holds this guard panics.
+pub(crate) struct StopOnPanicGuard(pub(crate) Arc<SharedDatabaseState>);
 
-impl Drop for Alive {
+impl Drop for StopOnPanicGuard {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            let message = "a task of the store has panicked";
+            let message = "a store task panicked";
             self.0
                 .stop(&StoreError::new(StoreErrorKind::Stopped, message));
         }

@@ -1,71 +1,81 @@
-//! The leader's clock, by which leases end: what entries are stamped with, and when they are not.
+//! The leader's clock, which determines lease expiry: how entries are timestamped, and when they
+//! cannot be.
 
 use std::{sync::Arc, time::Duration};
 
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use super::{
-    calls::Hello,
-    group::Vote,
     handler, membership,
-    node::{Leader, Node},
+    node::{KnownLeader, RaftNode},
+    rpc::RaftHello,
+    types::RaftVote,
 };
-use crate::channel::Topic;
+use crate::channel::RpcTopic;
 
-/// Between two looks at the others' clocks.
-const CLOCKS: Duration = Duration::from_secs(2);
-const HELLO_PATIENCE: Duration = Duration::from_millis(500);
+/// Interval between comparisons with the other members' clocks.
+const CLOCK_CHECK_INTERVAL: Duration = Duration::from_secs(2);
+const HELLO_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// What is known of this node's clock while it leads.
+/// The state of this node's clock while it is the leader.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Stamp {
-    /// It was not compared with the others' since the node was elected.
+pub(crate) enum LeaderClockState {
+    /// The clock has not been compared with the other members' since the election.
     Unknown,
-    /// It said so then; from there on time is counted, so that a clock that leaps takes no lease along.
-    Good { vote: Vote, at: Instant, ms: u64 },
-    /// It is off the others'.
-    Off { vote: Vote },
+    /// The clock read `ms` at `at`. Later times are derived from the monotonic clock, so that a
+    /// clock jump cannot expire leases.
+    Verified {
+        vote: RaftVote,
+        at: Instant,
+        ms: u64,
+    },
+    /// The clock is skewed relative to the other members'.
+    Skewed { vote: RaftVote },
 }
 
-/// What an entry may be stamped with now.
+/// The timestamp available for a new entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Reading {
-    /// It is not known yet: leases wait.
-    Wait,
+pub(crate) enum LeaderClockReading {
+    /// The clock has not been checked yet, so lease operations wait.
+    Pending,
     Ms(u64),
-    /// Leases are refused.
-    Off,
+    /// The clock is skewed, so lease operations are rejected.
+    Skewed,
 }
 
-impl Stamp {
-    /// Reads it under a vote: what is known under an older one is not known any more.
-    pub(crate) fn read(&self, under: Vote) -> Reading {
+impl LeaderClockState {
+    /// Reads the clock under a vote. A check made under an earlier vote no longer counts.
+    pub(crate) fn read(&self, current_vote: RaftVote) -> LeaderClockReading {
         match *self {
-            Self::Good { vote, at, ms } if vote == under => {
-                // Both parts lack a fraction of a millisecond: together they must not be behind the clock.
-                Reading::Ms(ms + at.elapsed().as_millis() as u64 + 1)
+            Self::Verified { vote, at, ms } if vote == current_vote => {
+                // Both terms are rounded down, so add 1 ms to keep the sum from lagging behind the
+                // clock.
+                LeaderClockReading::Ms(ms + at.elapsed().as_millis() as u64 + 1)
             }
-            Self::Off { vote } if vote == under => Reading::Off,
-            Self::Good { .. } | Self::Off { .. } | Self::Unknown => Reading::Wait,
+            Self::Skewed { vote } if vote == current_vote => LeaderClockReading::Skewed,
+            Self::Verified { .. } | Self::Skewed { .. } | Self::Unknown => {
+                LeaderClockReading::Pending
+            }
         }
     }
 }
 
-/// Keeps a leader whose clock is off from giving leases an end that the others do not share.
-pub(crate) async fn watch(node: Arc<Node>) {
-    let mut ticks = interval(CLOCKS.min(node.options.clock_skew_max * 5));
+/// Prevents a leader with a skewed clock from granting leases whose expiry the other members would
+/// disagree with.
+pub(crate) async fn monitor_skew(node: Arc<RaftNode>) {
+    let mut ticks = interval(CLOCK_CHECK_INTERVAL.min(node.options.clock_skew_max * 5));
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut metrics = node.raft.metrics();
     loop {
         let vote = metrics.borrow_and_update().vote;
-        let unknown = node.stamp.borrow().read(vote) == Reading::Wait;
-        let leads = node.leader() == Leader::Here;
-        if leads && unknown {
-            check(&node, vote).await;
+        let is_unchecked = node.clock_state.borrow().read(vote) == LeaderClockReading::Pending;
+        let is_leader = node.leader() == KnownLeader::Local;
+        if is_leader && is_unchecked {
+            check_skew(&node, vote).await;
         }
         tokio::select! {
-            _ = ticks.tick() => if leads && !unknown {
-                check(&node, vote).await;
+            _ = ticks.tick() => if is_leader && !is_unchecked {
+                check_skew(&node, vote).await;
             },
             changed = metrics.changed() => if changed.is_err() { return },
             () = node.cancel.cancelled() => return,
@@ -73,21 +83,24 @@ pub(crate) async fn watch(node: Arc<Node>) {
     }
 }
 
-async fn check(node: &Arc<Node>, vote: Vote) {
-    let skew = skew(node).await;
+async fn check_skew(node: &Arc<RaftNode>, vote: RaftVote) {
+    let skew = measure_skew(node).await;
     if skew.unsigned_abs() <= node.options.clock_skew_max.as_millis() as u64 {
-        node.stamp.send_replace(Stamp::Good {
+        node.clock_state.send_replace(LeaderClockState::Verified {
             vote,
             at: Instant::now(),
             ms: node.now_ms(),
         });
         return;
     }
-    let before = node.stamp.send_replace(Stamp::Off { vote });
-    if before.read(vote) != Reading::Off {
+    let before = node
+        .clock_state
+        .send_replace(LeaderClockState::Skewed { vote });
+    if before.read(vote) != LeaderClockReading::Skewed {
         tracing::error!(
             skew_ms = skew,
-            "this leader's clock is off the others': it grants no lease, and hands leadership over"
+            "the leader's clock is skewed relative to the other members; it will grant no \
+             leases and is transferring leadership"
         );
     }
     let deadline = Instant::now() + node.options.timings.election_max * 6;
@@ -95,25 +108,32 @@ async fn check(node: &Arc<Node>, vote: Vote) {
         handed = membership::transfer(node, None, deadline) => handed,
         () = node.cancel.cancelled() => return,
     };
-    tracing::info!(?handed, "leadership was to be handed over");
+    tracing::info!(?handed, "attempted to transfer leadership");
 }
 
-/// Returns how far the median of all live members' clocks is ahead of this one, in milliseconds.
-async fn skew(node: &Node) -> i64 {
+/// Returns how far the median of all live members' clocks is ahead of this node's clock, in
+/// milliseconds.
+async fn measure_skew(node: &RaftNode) -> i64 {
     let metrics = node.metrics();
     let members = metrics.membership_config.membership();
-    let ours = handler::hello(node);
+    let own_hello = handler::hello(node);
     let others = members.nodes().filter(|(id, _)| **id != node.id);
-    let asked = others.map(|(id, peer)| async {
+    let requests = others.map(|(id, peer)| async {
         let before = node.now_ms();
-        let asked = node.ask::<_, Hello>(*id, &peer.address, Topic::Hello, &ours, HELLO_PATIENCE);
-        let hello = asked.await.ok()?;
+        let requests = node.request::<_, RaftHello>(
+            *id,
+            &peer.address,
+            RpcTopic::Hello,
+            &own_hello,
+            HELLO_TIMEOUT,
+        );
+        let hello = requests.await.ok()?;
         let middle = before.midpoint(node.now_ms());
         Some(hello.clock_ms as i64 - middle as i64)
     });
     let mut skews = vec![0];
     skews.extend(
-        futures_util::future::join_all(asked)
+        futures_util::future::join_all(requests)
             .await
             .into_iter()
             .flatten(),

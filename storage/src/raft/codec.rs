@@ -1,38 +1,38 @@
-//! How entries, snapshots and calls stand as bytes: a format number, then postcard.
+//! Binary encoding of entries, snapshots and RPCs: a format version followed by postcard.
 
 use serde::{Serialize, de::DeserializeOwned};
 
-/// The format that is written, and the newest that is read.
+/// The format version that is written, and the newest that can be read.
 const FORMAT: u8 = 1;
 
-/// Why bytes are not what they should be.
+/// Error returned when a value cannot be encoded or decoded.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum CodecError {
-    #[error("format {found} is newer than {FORMAT}: use a newer program")]
+pub(crate) enum RaftCodecError {
+    #[error("format version {found} is newer than the supported version {FORMAT}; upgrade Hermod")]
     Newer { found: u8 },
-    #[error("there are no bytes")]
+    #[error("the input is empty")]
     Empty,
-    #[error("{bytes} bytes too many")]
+    #[error("{bytes} trailing bytes")]
     Trailing { bytes: usize },
     #[error("malformed")]
     Malformed(#[from] postcard::Error),
 }
 
-/// Returns a value as bytes.
-pub(crate) fn encode<T: Serialize>(value: &T) -> Result<Vec<u8>, CodecError> {
+/// Encodes a value.
+pub(crate) fn encode<T: Serialize>(value: &T) -> Result<Vec<u8>, RaftCodecError> {
     Ok(postcard::to_extend(value, vec![FORMAT])?)
 }
 
-/// Reads what [`encode`] wrote.
-pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CodecError> {
-    let (&format, body) = bytes.split_first().ok_or(CodecError::Empty)?;
+/// Decodes the output of [`encode`].
+pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, RaftCodecError> {
+    let (&format, body) = bytes.split_first().ok_or(RaftCodecError::Empty)?;
     if format != FORMAT {
-        return Err(CodecError::Newer { found: format });
+        return Err(RaftCodecError::Newer { found: format });
     }
     let (value, rest) = postcard::take_from_bytes(body)?;
     if rest.is_empty() {
         Ok(value)
     } else {
-        Err(CodecError::Trailing { bytes: rest.len() })
+        Err(RaftCodecError::Trailing { bytes: rest.len() })
     }
 }

@@ -1,123 +1,128 @@
-//! Why a member does not start, or has stopped.
+//! Errors that prevent a member from starting, or that stop it.
 
 use std::{io, path::PathBuf};
 
-use hermod_wal::{AppendError, OpenError, ReadError};
+use hermod_wal::{AppendError, LogOpenError, LogReadError};
 
-/// Why a member of a group does not start, or has stopped.
+/// Why a member of a Raft group cannot start or has stopped.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum RaftError {
-    /// Input or output failed.
-    #[error("cannot use `{}`", path.display())]
+    /// An I/O operation failed.
+    #[error("cannot access `{}`", path.display())]
     Io {
-        /// File or directory.
+        /// The file or directory.
         path: PathBuf,
-        /// What the system said.
+        /// The I/O error.
         #[source]
         source: io::Error,
     },
     /// The log could not be opened.
     #[error("cannot open the log of the metadata store")]
-    Log(#[from] OpenError),
+    Log(#[from] LogOpenError),
     /// The log could not be read.
     #[error("cannot read the log of the metadata store")]
-    Read(#[from] ReadError),
+    Read(#[from] LogReadError),
     /// The log could not be written.
     #[error("cannot write the log of the metadata store")]
     Append(#[source] AppendError),
-    /// The log is damaged (I6). A member must not go on with a hole in it.
-    #[error("the log of the metadata store is damaged: segment {segment}, offset {offset}")]
+    /// The log is corrupt (I6). A member must not continue with a hole in its log.
+    #[error("the log of the metadata store is corrupt: segment {segment}, offset {offset}")]
     Damaged {
-        /// Number of the segment.
+        /// The segment number.
         segment: u64,
-        /// Where in the segment's file the damage begins.
+        /// Offset in the segment file where the corruption starts.
         offset: u64,
     },
-    /// Entries of the log are known to be lost: it is a repaired copy, or damage was met before (I6).
-    #[error("the log of the metadata store lacks entries that were lost to damage")]
+    /// Log entries are known to be lost, because the log is a repaired copy or corruption was found
+    /// earlier (I6).
+    #[error("the log of the metadata store is missing entries that were lost to corruption")]
     Incomplete,
-    /// Something on disk is not what it should be (I6).
-    #[error("`{what}` is not to be believed: {reason}")]
+    /// Data on disk is malformed (I6).
+    #[error("`{what}` is malformed: {reason}")]
     Malformed {
-        /// What.
+        /// The affected data.
         what: String,
-        /// Why.
+        /// What is wrong with it.
         reason: String,
     },
-    /// The log was let go of below a snapshot that is not there, or is damaged (I6).
+    /// The log was purged up to a snapshot that is missing or corrupt (I6).
     #[error(
-        "the log begins at entry {purged} and the newest sound snapshot ends before {snapshot}"
+        "the log starts at entry {purged}, but the latest valid snapshot ends before entry {snapshot}"
     )]
     SnapshotMissing {
-        /// The first entry that there is.
+        /// The first entry in the log.
         purged: u64,
-        /// The first entry that the snapshot lacks.
+        /// The first entry that the snapshot does not cover.
         snapshot: u64,
     },
-    /// Two nodes that are to start a cluster together were given different lists.
+    /// Two nodes that should bootstrap a cluster together were given different peer lists.
     #[error(
-        "`{name}` at `{address}` was started with another list of peers: give all the same, or start one of them to join"
+        "`{name}` at `{address}` was started with a different list of peers; give all nodes the \
+         same list, or have one of them join instead"
     )]
     ListsDiffer {
-        /// The other.
+        /// The other node's name.
         name: String,
-        /// Where.
+        /// The other node's address.
         address: String,
     },
-    /// Another node answers at a founder's address.
-    #[error("at `{address}`, where `{name}` is expected, `{found}` answers")]
+    /// An unexpected node responded at a founding member's address.
+    #[error("expected `{name}` at `{address}`, but `{found}` responded")]
     Impostor {
-        /// Where.
+        /// The address.
         address: String,
-        /// Who is expected.
+        /// The expected node.
         name: String,
-        /// Who answers.
+        /// The node that responded.
         found: String,
     },
     /// This node is not in its own list of peers.
-    #[error("`{name}` is not in its own list of peers, with its own address")]
+    #[error("the list of peers must include this node, `{name}`, with its own address")]
     NotListed {
-        /// This node.
+        /// This node's name.
         name: String,
     },
-    /// Another directory is a member under this name: a disk was wiped, or two nodes have one name.
+    /// A member with this name has a different data directory: a disk was wiped, or two nodes share
+    /// a name.
     #[error(
-        "a member called `{name}` exists with another identity; if its disk is gone, remove it first (`hermod cluster remove {name}`)"
+        "a member named `{name}` already exists with a different identity; if its disk was \
+         lost, remove it first (`hermod cluster remove {name}`)"
     )]
     NameTaken {
         /// The name.
         name: String,
     },
-    /// The membership knows this node at another address.
+    /// The cluster has a different name or address on record for this node.
     #[error(
-        "the cluster knows this node as `{name}` at `{address}`: name and address of a member stay; remove it and let it join again"
+        "the cluster knows this node as `{name}` at `{address}`, and a member's name and \
+         address cannot change; remove it and let it rejoin"
     )]
     AddressChanged {
-        /// Its name there.
+        /// The name on record.
         name: String,
-        /// Its address there.
+        /// The address on record.
         address: String,
     },
-    /// The cluster does not want it.
-    #[error("the cluster refuses: {reason}")]
+    /// The cluster rejected the node.
+    #[error("the cluster rejected the request: {reason}")]
     Refused {
-        /// Why.
+        /// The reason.
         reason: String,
     },
-    /// The settings do not fit together.
+    /// The settings are inconsistent.
     #[error("{reason}")]
     Settings {
-        /// Why.
+        /// What is wrong with them.
         reason: String,
     },
-    /// The core has stopped.
+    /// The Raft core has stopped.
     #[error("the metadata store has stopped: {reason}")]
     Core {
-        /// Why.
+        /// The reason.
         reason: String,
     },
-    /// It was closed.
+    /// The store was closed.
     #[error("the metadata store is closed")]
     Closed,
 }

@@ -1,4 +1,4 @@
-//! Answers to calls from other members.
+//! Handles RPCs from other members.
 
 use std::{sync::Arc, time::Duration};
 
@@ -11,125 +11,130 @@ use serde::{Serialize, de::DeserializeOwned};
 use tokio::time::Instant;
 
 use super::{
-    Raft,
-    calls::{Hello, Pinged, Wish},
-    codec,
-    group::{Command, Group},
-    identity, membership, network,
-    node::Node,
+    RaftStore, codec, identity, membership, network,
+    node::RaftNode,
+    rpc::{RaftHello, RaftMembershipRequest, RaftPingResult},
+    types::{Group, RaftCommand},
 };
-use crate::channel::{Call, Gate, Handler, Topic};
+use crate::channel::{RpcAuthorizer, RpcHandler, RpcRequest, RpcTopic};
 
 #[async_trait]
-impl Handler for Raft {
-    async fn handle(&self, call: Call, timeout: Duration) -> Result<Bytes, String> {
-        answer(&self.node, call, timeout).await
+impl RpcHandler for RaftStore {
+    async fn handle(&self, call: RpcRequest, timeout: Duration) -> Result<Bytes, String> {
+        handle_call(&self.node, call, timeout).await
     }
 }
 
-impl Gate for Raft {
-    fn admit(&self, call: &Call) -> Result<(), String> {
-        check(&self.node, call)
+impl RpcAuthorizer for RaftStore {
+    fn admit(&self, call: &RpcRequest) -> Result<(), String> {
+        authorize(&self.node, call)
     }
 }
 
-async fn answer(node: &Arc<Node>, call: Call, timeout: Duration) -> Result<Bytes, String> {
-    if let Some(reason) = node.stopped() {
+async fn handle_call(
+    node: &Arc<RaftNode>,
+    call: RpcRequest,
+    timeout: Duration,
+) -> Result<Bytes, String> {
+    if let Some(reason) = node.stop_reason() {
         return Err(reason);
     }
-    check(node, &call)?;
+    authorize(node, &call)?;
     let deadline = Instant::now() + timeout;
     let from = call.from;
     match call.topic {
-        Topic::Hello => {
-            let (theirs, ours) = (read::<Hello>(&call)?, hello(node));
+        RpcTopic::Hello => {
+            let (theirs, ours) = (decode_request::<RaftHello>(&call)?, hello(node));
             let lists = [theirs.list, ours.list];
             if theirs.cluster == 0
                 && ours.cluster == 0
                 && lists[0] != lists[1]
                 && !lists.contains(&0)
             {
-                // Whoever sees it first may be gone before the other asks.
-                node.differs.send_replace(Some(theirs.peer));
+                // Record the mismatch on this side too: the peer may exit before this node queries
+                // it.
+                node.list_mismatch.send_replace(Some(theirs.peer));
             }
-            write(&ours)
+            encode_response(&ours)
         }
-        Topic::RaftAppend => {
-            let rpc: AppendEntriesRequest<Group> = read(&call)?;
-            let answer = network::answer_append(&node.raft, rpc).await;
-            if !matches!(&answer, Ok(AppendEntriesResponse::HigherVote(_)) | Err(_)) {
-                node.heard.note(from);
+        RpcTopic::RaftAppend => {
+            let rpc: AppendEntriesRequest<Group> = decode_request(&call)?;
+            let response = network::handle_append(&node.raft, rpc).await;
+            if !matches!(&response, Ok(AppendEntriesResponse::HigherVote(_)) | Err(_)) {
+                node.last_seen.record(from);
             }
-            write(&answer)
+            encode_response(&response)
         }
-        Topic::RaftVote => {
-            let rpc: VoteRequest<u64> = read(&call)?;
-            write(&network::answer_vote(&node.raft, rpc).await)
+        RpcTopic::RaftVote => {
+            let rpc: VoteRequest<u64> = decode_request(&call)?;
+            encode_response(&network::handle_vote(&node.raft, rpc).await)
         }
-        Topic::RaftSnapshot => {
-            let rpc: InstallSnapshotRequest<Group> = read(&call)?;
-            let answer = network::answer_snapshot(&node.raft, rpc).await;
-            if answer.is_ok() {
-                node.heard.note(from);
+        RpcTopic::RaftSnapshot => {
+            let rpc: InstallSnapshotRequest<Group> = decode_request(&call)?;
+            let response = network::handle_snapshot(&node.raft, rpc).await;
+            if response.is_ok() {
+                node.last_seen.record(from);
             }
-            write(&answer)
+            encode_response(&response)
         }
-        Topic::Submit => {
-            let commands: Vec<Command> = read(&call)?;
-            write(&node.queue.submit_for(commands, deadline).await)
+        RpcTopic::Submit => {
+            let commands: Vec<RaftCommand> = decode_request(&call)?;
+            encode_response(&node.queue.submit_forwarded(commands, deadline).await)
         }
-        Topic::ReadIndex => {
-            read::<()>(&call)?;
-            write(&node.barrier.read_index(deadline).await)
+        RpcTopic::ReadIndex => {
+            decode_request::<()>(&call)?;
+            encode_response(&node.barrier.read_index(deadline).await)
         }
-        Topic::Membership => {
-            let wish: Wish = read(&call)?;
-            write(&membership::grant(node, wish, deadline).await)
+        RpcTopic::Membership => {
+            let request: RaftMembershipRequest = decode_request(&call)?;
+            encode_response(&membership::handle_request(node, request, deadline).await)
         }
-        Topic::Ping => {
-            read::<()>(&call)?;
-            write(&Pinged::Ok(()))
+        RpcTopic::Ping => {
+            decode_request::<()>(&call)?;
+            encode_response(&RaftPingResult::Ok(()))
         }
-        Topic::StoreKey
-        | Topic::Store
-        | Topic::Meet
-        | Topic::Push
-        | Topic::Question
-        | Topic::Listen => Err(format!("the store does not answer `{:?}`", call.topic)),
+        RpcTopic::StoreKey
+        | RpcTopic::Store
+        | RpcTopic::Meet
+        | RpcTopic::Push
+        | RpcTopic::Question
+        | RpcTopic::Listen => Err(format!("the store does not handle `{:?}`", call.topic)),
     }
 }
 
-/// Refuses who belongs to another cluster, or means another node.
-fn check(node: &Node, call: &Call) -> Result<(), String> {
+/// Rejects calls from another cluster or for another node.
+fn authorize(node: &RaftNode, call: &RpcRequest) -> Result<(), String> {
     let ours = node.cluster();
-    let stranger = match call.topic {
-        // Those that belong to no cluster yet may ask who we are, and to join.
-        Topic::Hello | Topic::Membership => call.cluster != 0 && ours != 0 && call.cluster != ours,
+    let is_foreign = match call.topic {
+        // Nodes that have no cluster yet may send a hello and request to join.
+        RpcTopic::Hello | RpcTopic::Membership => {
+            call.cluster != 0 && ours != 0 && call.cluster != ours
+        }
         _ => call.cluster != ours || ours == 0,
     };
-    if stranger {
+    if is_foreign {
         tracing::warn!(from = call.from, cluster = call.cluster, ours, topic = ?call.topic,
-            "a call from another cluster is refused");
+            "rejected a call from another cluster");
         return Err(format!(
-            "this node belongs to cluster `{ours:016x}`, the call to `{:016x}`",
+            "this node belongs to cluster `{ours:016x}`, but the call is from cluster `{:016x}`",
             call.cluster
         ));
     }
     if call.to != 0 && call.to != node.id {
         tracing::warn!(from = call.from, to = call.to, ours = node.id, topic = ?call.topic,
-            "a call for another node is refused");
+            "rejected a call for another node");
         return Err(format!(
-            "this node is `{:016x}`, the call is for `{:016x}`",
+            "this node is `{:016x}`, but the call is for `{:016x}`",
             node.id, call.to
         ));
     }
     Ok(())
 }
 
-/// Says who this node is.
-pub(crate) fn hello(node: &Node) -> Hello {
+/// Builds this node's hello message.
+pub(crate) fn hello(node: &RaftNode) -> RaftHello {
     let founders = &node.options.founders;
-    Hello {
+    RaftHello {
         id: node.id,
         peer: node.peer(),
         cluster: node.cluster(),
@@ -138,16 +143,16 @@ pub(crate) fn hello(node: &Node) -> Hello {
         } else {
             identity::list_hash(&node.options.founder_peers())
         },
-        founders: node.identity.facts().founders,
+        founders: node.identity.record().founders,
         clock_ms: node.now_ms(),
     }
 }
 
-fn read<T: DeserializeOwned>(call: &Call) -> Result<T, String> {
+fn decode_request<T: DeserializeOwned>(call: &RpcRequest) -> Result<T, String> {
     codec::decode(&call.body).map_err(|error| format!("malformed `{:?}`: {error}", call.topic))
 }
 
-fn write<T: Serialize>(answer: &T) -> Result<Bytes, String> {
-    let bytes = codec::encode(answer).map_err(|error| error.to_string())?;
+fn encode_response<T: Serialize>(response: &T) -> Result<Bytes, String> {
+    let bytes = codec::encode(response).map_err(|error| error.to_string())?;
     Ok(bytes.into())
 }

@@ -1,4 +1,4 @@
-//! Who a node is: made once with its directory, and kept in it.
+//! A node's persistent identity, generated once and stored in its directory.
 
 use std::{
     fs::{self, File},
@@ -10,115 +10,120 @@ use std::{
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use super::{RaftError, codec, group::Peer, machine};
+use super::{RaftError, codec, state_machine, types::RaftPeer};
 
 const FILE: &str = "identity";
 
-/// A member of the first list: its id, and what it is called.
-pub(crate) type Founder = (u64, Peer);
+/// A founding member's ID, name and address.
+pub(crate) type FoundingMember = (u64, RaftPeer);
 
-/// What the file says.
+/// Contents of the identity file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Facts {
-    /// A random number, never given to another directory: a wiped disk is another member.
+pub(crate) struct RaftIdentityRecord {
+    /// A random ID that is unique to this directory. A node with a wiped disk is a different
+    /// member.
     pub(crate) node: u64,
-    /// The cluster that it belongs to; 0 for none yet.
+    /// The cluster ID; 0 if the node has not joined one yet.
     pub(crate) cluster: u64,
-    /// The list with which it founded that cluster; empty if it joined it.
-    pub(crate) founders: Vec<Founder>,
+    /// The peer list the cluster was bootstrapped with; empty if the node joined later.
+    pub(crate) founders: Vec<FoundingMember>,
 }
 
-/// The file.
+/// The identity file.
 #[derive(Debug)]
-pub(crate) struct Identity {
+pub(crate) struct RaftIdentityFile {
     dir: PathBuf,
-    facts: Mutex<Facts>,
+    record: Mutex<RaftIdentityRecord>,
 }
 
-impl Identity {
-    /// Reads it, or makes it. When it returns, it is durable.
+impl RaftIdentityFile {
+    /// Reads the file, or creates it. It is durable on return.
     pub(crate) fn open(dir: &Path) -> Result<Self, RaftError> {
         let path = dir.join(FILE);
-        let (facts, new) = match fs::read(&path) {
+        let (record, new) = match fs::read(&path) {
             Ok(bytes) => (parse(&path, &bytes)?, false),
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                let facts = Facts {
-                    // 0 means nobody in a call.
+                let record = RaftIdentityRecord {
+                    // In an RPC, 0 means no specific node.
                     node: rand::random::<u64>().max(1),
                     cluster: 0,
                     founders: Vec::new(),
                 };
-                (facts, true)
+                (record, true)
             }
             Err(source) => return Err(RaftError::Io { path, source }),
         };
         let identity = Self {
             dir: dir.into(),
-            facts: Mutex::new(facts.clone()),
+            record: Mutex::new(record.clone()),
         };
         if new {
-            identity.write(&facts)?;
+            identity.write(&record)?;
         }
         Ok(identity)
     }
 
-    pub(crate) fn facts(&self) -> Facts {
+    pub(crate) fn record(&self) -> RaftIdentityRecord {
         self.lock().clone()
     }
 
-    /// Gives a new member the id that its node had in another store, so that its leases are its own there, too.
-    pub(crate) fn go_on_as(&self, node: u64) -> Result<(), RaftError> {
-        let mut facts = self.lock();
-        let wanted = Facts {
+    /// Gives a new member the node ID it had in another store, so that it still owns its leases.
+    pub(crate) fn adopt_node_id(&self, node: u64) -> Result<(), RaftError> {
+        let mut record = self.lock();
+        let updated = RaftIdentityRecord {
             node,
-            ..facts.clone()
+            ..record.clone()
         };
-        self.write(&wanted)?;
-        *facts = wanted;
+        self.write(&updated)?;
+        *record = updated;
         Ok(())
     }
 
-    /// Makes it a member of a cluster. When it returns, that is durable.
-    pub(crate) fn belong(&self, cluster: u64, founders: Vec<Founder>) -> Result<(), RaftError> {
-        let mut facts = self.lock();
-        let mut wanted = facts.clone();
-        wanted.cluster = cluster;
-        wanted.founders = founders;
-        if *facts != wanted {
-            self.write(&wanted)?;
-            *facts = wanted;
+    /// Records the node's cluster membership. It is durable on return.
+    pub(crate) fn set_cluster(
+        &self,
+        cluster: u64,
+        founders: Vec<FoundingMember>,
+    ) -> Result<(), RaftError> {
+        let mut record = self.lock();
+        let mut updated = record.clone();
+        updated.cluster = cluster;
+        updated.founders = founders;
+        if *record != updated {
+            self.write(&updated)?;
+            *record = updated;
         }
         Ok(())
     }
 
-    fn write(&self, facts: &Facts) -> Result<(), RaftError> {
-        let (path, unfinished) = (self.dir.join(FILE), self.dir.join("identity.unfinished"));
-        let body = codec::encode(facts).map_err(|error| malformed(&path, &error))?;
+    fn write(&self, record: &RaftIdentityRecord) -> Result<(), RaftError> {
+        let (path, temp_path) = (self.dir.join(FILE), self.dir.join("identity.unfinished"));
+        let body = codec::encode(record).map_err(|error| malformed(&path, &error))?;
         let io = |source| RaftError::Io {
             path: path.clone(),
             source,
         };
-        let mut file = File::create(&unfinished).map_err(io)?;
+        let mut file = File::create(&temp_path).map_err(io)?;
         file.write_all(&crc32fast::hash(&body).to_le_bytes())
             .map_err(io)?;
         file.write_all(&body).map_err(io)?;
         file.sync_all().map_err(io)?;
-        fs::rename(&unfinished, &path).map_err(io)?;
-        machine::sync_dir(&self.dir).map_err(io)
+        fs::rename(&temp_path, &path).map_err(io)?;
+        state_machine::sync_dir(&self.dir).map_err(io)
     }
 
-    fn lock(&self) -> MutexGuard<'_, Facts> {
-        self.facts.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, RaftIdentityRecord> {
+        self.record.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-fn parse(path: &Path, bytes: &[u8]) -> Result<Facts, RaftError> {
-    let (sum, body) = bytes
+fn parse(path: &Path, bytes: &[u8]) -> Result<RaftIdentityRecord, RaftError> {
+    let (checksum, body) = bytes
         .split_at_checked(4)
-        .ok_or_else(|| malformed(path, &"it is cut short"))?;
-    if sum != crc32fast::hash(body).to_le_bytes() {
-        // I6: a wrong id would be a member that has promised nothing.
-        return Err(malformed(path, &"its checksum is wrong"));
+        .ok_or_else(|| malformed(path, &"the file is truncated"))?;
+    if checksum != crc32fast::hash(body).to_le_bytes() {
+        // I6: with a wrong ID, the node would be a member that has forgotten its votes.
+        return Err(malformed(path, &"checksum mismatch"));
     }
     codec::decode(body).map_err(|error| malformed(path, &error))
 }
@@ -130,38 +135,38 @@ fn malformed(path: &Path, reason: &dyn std::fmt::Display) -> RaftError {
     }
 }
 
-/// Returns the id of the cluster that a list founds, whatever its order.
-pub(crate) fn cluster_id(founders: &[Founder]) -> u64 {
+/// Derives the cluster ID from the founding members, regardless of their order.
+pub(crate) fn cluster_id(founders: &[FoundingMember]) -> u64 {
     let mut founders = founders.to_vec();
     founders.sort_unstable();
     let mut hash = Sha256::new();
     for (id, peer) in &founders {
         hash.update(id.to_be_bytes());
-        update(&mut hash, peer);
+        hash_peer(&mut hash, peer);
     }
-    first_bytes(hash)
+    nonzero_id(hash)
 }
 
-/// Returns a number for a list of names and addresses, whatever its order.
-pub(crate) fn list_hash(peers: &[Peer]) -> u64 {
+/// Hashes a list of names and addresses, regardless of its order.
+pub(crate) fn list_hash(peers: &[RaftPeer]) -> u64 {
     let mut peers = peers.to_vec();
     peers.sort_unstable();
     let mut hash = Sha256::new();
     for peer in &peers {
-        update(&mut hash, peer);
+        hash_peer(&mut hash, peer);
     }
-    first_bytes(hash)
+    nonzero_id(hash)
 }
 
-fn update(hash: &mut Sha256, peer: &Peer) {
+fn hash_peer(hash: &mut Sha256, peer: &RaftPeer) {
     for text in [&peer.name, &peer.address] {
         hash.update((text.len() as u64).to_be_bytes());
         hash.update(text);
     }
 }
 
-/// 0 stands for none.
-fn first_bytes(hash: Sha256) -> u64 {
+/// Truncates a hash to a nonzero ID, since 0 means none.
+fn nonzero_id(hash: Sha256) -> u64 {
     let digest = hash.finalize();
     let mut first = [0; 8];
     first.copy_from_slice(&digest[..8]);

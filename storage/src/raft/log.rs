@@ -1,4 +1,4 @@
-//! The log of the Raft group: a stream of entries and three registers in a log of its own.
+//! The Raft log: a stream of entries and three registers in a dedicated write-ahead log.
 
 #[cfg(test)]
 mod kill;
@@ -16,7 +16,8 @@ use std::{
 };
 
 use hermod_wal::{
-    AppendError, Batch, Log, Options, ReadLimit, Seq, State, StreamId, Ticket, Visibility,
+    AppendError, AppendTicket, Batch, Log, LogOptions, LogReadLimit, LogWriteState, ReadVisibility,
+    Seq, StreamId,
 };
 use openraft::{
     LogState, OptionalSend, StorageError as Failure,
@@ -27,83 +28,84 @@ use tokio::sync::watch;
 
 use super::{
     RaftError, codec,
-    group::{Entry, Group, LogId, StorageIoError, Vote, next_index},
+    types::{Group, RaftLogEntry, RaftLogId, RaftStorageIoError, RaftVote, next_index},
 };
 
-/// The stream of the entries; an entry's number in it is its index.
+/// The stream that holds the entries. An entry's sequence number is its Raft index.
 pub(crate) const STREAM: &str = "raft";
 const VOTE: &str = "vote";
 const COMMITTED: &str = "committed";
 const PURGED: &str = "purged";
 
-/// An entry has at most 2 MiB: two fit, with the table.
+/// An entry is at most 2 MiB, so a segment fits two of them plus its table.
 const SEGMENT_BYTES: u32 = 4 << 20;
-/// Entries kept in memory: what followers and the state machine read next.
+/// Bytes of recent entries cached in memory, which followers and the state machine read next.
 const TAIL_BYTES: usize = 16 << 20;
-/// How often a place is remembered for [`LogStore::purge_place`].
+/// Interval in bytes between the index marks used by [`RaftLogStore::purge_index`].
 const MARK_BYTES: u64 = 1 << 20;
 
-/// The log. A clone is the same one.
+/// The Raft log storage. Clones share the same log.
 #[derive(Clone, Debug)]
-pub(crate) struct LogStore {
-    shared: Arc<Shared>,
+pub(crate) struct RaftLogStore {
+    shared: Arc<SharedRaftLog>,
 }
 
 #[derive(Debug)]
-struct Shared {
+struct SharedRaftLog {
     wal: Log,
     stream: StreamId,
-    inner: Mutex<Inner>,
-    /// The index behind the newest snapshot that is durable.
+    inner: Mutex<RaftLogState>,
+    /// The index after the latest durable snapshot.
     snapshot: watch::Sender<u64>,
 }
 
 #[derive(Debug, Default)]
-struct Inner {
-    vote: Option<Vote>,
-    /// The core is told of no office from before the start.
-    follows: bool,
-    committed: Option<LogId>,
-    /// `committed` is not in the log yet; it goes with the next entries.
+struct RaftLogState {
+    vote: Option<RaftVote>,
+    /// Whether to hide from the core that this node was the leader before the restart.
+    start_as_follower: bool,
+    committed: Option<RaftLogId>,
+    /// Whether `committed` has not been written yet. It is written with the next entries.
     committed_pending: bool,
-    purged: Option<LogId>,
-    /// The trim up to here waits until a snapshot at or above it is durable.
-    trim: Option<LogId>,
-    last: Option<LogId>,
-    /// The last entries, without gaps, with their sizes.
-    tail: VecDeque<(Entry, usize)>,
+    purged: Option<RaftLogId>,
+    /// A trim up to this entry is pending until a snapshot at or above it is durable.
+    pending_trim: Option<RaftLogId>,
+    last: Option<RaftLogId>,
+    /// The most recent entries, contiguous, with their sizes.
+    tail: VecDeque<(RaftLogEntry, usize)>,
     tail_bytes: usize,
     /// Bytes appended since the log was opened.
     bytes: u64,
-    /// The first index after so many bytes.
+    /// Pairs of a total byte count and the first index after it.
     marks: VecDeque<(u64, u64)>,
 }
 
-impl LogStore {
-    /// Lets the core begin as a follower, though the node may have led when it ended.
+impl RaftLogStore {
+    /// Makes the core start as a follower, even if the node was the leader when it stopped.
     ///
-    /// The core would resume the office at once. In a group whose others have begun to elect, that holds the election up
-    /// by another round, while the node cannot serve yet.
-    pub(crate) fn begin_as_follower(&self) {
-        self.shared.inner().follows = true;
+    /// Otherwise the core would resume leadership immediately. If the other members have already
+    /// started an election, that delays it by another round, while this node cannot serve yet.
+    pub(crate) fn start_as_follower(&self) {
+        self.shared.inner().start_as_follower = true;
     }
 
-    /// Opens the log, or makes one.
+    /// Opens or creates the log.
     pub(crate) fn open(dir: &Path) -> Result<Self, RaftError> {
-        Self::of(Log::open(Options {
+        Self::from_wal(Log::open(LogOptions {
             segment_bytes: SEGMENT_BYTES,
-            // One append is under way at most, with a vote and a trim beside it.
+            // At most one append is in flight, plus a vote and a trim.
             pending_bytes_max: 64 << 20,
             tail_bytes_max: 1 << 20,
             spare_segments: 2,
-            ..Options::new(dir)
+            ..LogOptions::new(dir)
         })?)
     }
 
-    /// Takes over a log that was opened.
-    fn of(wal: Log) -> Result<Self, RaftError> {
+    /// Wraps an open write-ahead log.
+    fn from_wal(wal: Log) -> Result<Self, RaftError> {
         if let Some(damage) = wal.recovery().damage.first() {
-            // I6: a member with a hole in its log could vote for what it does not know.
+            // I6: a member with a hole in its log could vote without knowing the entries it has
+            // lost.
             return Err(RaftError::Damaged {
                 segment: damage.segment,
                 offset: damage.offset,
@@ -113,14 +115,14 @@ impl LogStore {
             return Err(RaftError::Incomplete);
         }
         let stream = wal.stream(STREAM).map_err(RaftError::Append)?;
-        let mut inner = Inner {
-            vote: register(&wal, VOTE)?,
-            committed: register(&wal, COMMITTED)?,
-            purged: register(&wal, PURGED)?,
-            ..Inner::default()
+        let mut inner = RaftLogState {
+            vote: read_register(&wal, VOTE)?,
+            committed: read_register(&wal, COMMITTED)?,
+            purged: read_register(&wal, PURGED)?,
+            ..RaftLogState::default()
         };
         inner.last = last_entry(&wal, stream)?.or(inner.purged);
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(SharedRaftLog {
             wal,
             stream,
             inner: Mutex::new(inner),
@@ -129,47 +131,48 @@ impl LogStore {
         Ok(Self { shared })
     }
 
-    /// Returns what was let go of.
-    pub(crate) fn purged(&self) -> Option<LogId> {
+    /// Returns the last purged log ID.
+    pub(crate) fn purged(&self) -> Option<RaftLogId> {
         self.shared.inner().purged
     }
 
-    /// Returns whether nothing was ever written or promised.
+    /// Returns whether the log has never held an entry or a vote.
     pub(crate) fn is_pristine(&self) -> bool {
         let inner = self.shared.inner();
         inner.vote.is_none() && inner.last.is_none()
     }
 
-    /// Returns whether the disk has room for more than what must go through.
-    pub(crate) fn has_room(&self) -> bool {
-        !matches!(self.shared.wal.state(), State::Full { .. })
+    /// Returns whether the disk has space beyond the reserve for essential writes.
+    pub(crate) fn has_free_space(&self) -> bool {
+        !matches!(self.shared.wal.state(), LogWriteState::Full { .. })
     }
 
-    /// Takes note of a snapshot that is durable, and lets go of what waited for it.
+    /// Records that a snapshot is durable, and performs any trim that was waiting for it.
     pub(crate) fn snapshot_is_durable(&self, next: u64) {
-        self.shared.snapshot.send_if_modified(|known| {
-            let news = *known < next;
-            *known = next.max(*known);
-            news
+        self.shared.snapshot.send_if_modified(|current| {
+            let advanced = *current < next;
+            *current = next.max(*current);
+            advanced
         });
         self.shared.trim();
     }
 
-    /// Returns up to where entries may be let go of so that about `keep_bytes` stay for followers that lag.
-    pub(crate) fn purge_place(&self, keep_bytes: u64) -> Option<u64> {
+    /// Returns the index up to which entries can be purged while retaining about `keep_bytes` for
+    /// lagging followers.
+    pub(crate) fn purge_index(&self, keep_bytes: u64) -> Option<u64> {
         let mut inner = self.shared.inner();
         let limit = inner.bytes.checked_sub(keep_bytes)?;
-        let mut place = None;
+        let mut purge_index = None;
         while let Some(&(bytes, index)) = inner.marks.front()
             && bytes <= limit
         {
-            place = Some(index);
+            purge_index = Some(index);
             inner.marks.pop_front();
         }
-        place.and_then(|index| index.checked_sub(1))
+        purge_index.and_then(|index| index.checked_sub(1))
     }
 
-    /// Closes it. What was appended is durable then.
+    /// Closes the log. All appended entries are durable on return.
     pub(crate) fn close(&self) {
         let committed = self.shared.inner().committed;
         let written = encode(&committed)
@@ -180,37 +183,40 @@ impl LogStore {
                 self.shared.wal.append(batch).map_err(io::Error::other)
             });
         if let Err(error) = written {
-            // It may lag: a start replays more, no more than that.
-            tracing::debug!(%error, "the committed index was not written");
+            // The committed index may lag; that only means more replay on the next start.
+            tracing::debug!(%error, "could not write the committed index");
         }
         if let Err(error) = self.shared.wal.close() {
-            tracing::error!(%error, "the log of the metadata store was not closed cleanly");
+            tracing::error!(%error, "the log of the metadata store did not close cleanly");
         }
     }
 }
 
-impl Shared {
-    fn inner(&self) -> MutexGuard<'_, Inner> {
+impl SharedRaftLog {
+    fn inner(&self) -> MutexGuard<'_, RaftLogState> {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The number of the first record.
-    fn first(&self) -> u64 {
+    /// Returns the sequence number of the first record.
+    fn first_index(&self) -> u64 {
         let bounds = self.wal.bounds(self.stream);
         bounds.map_or(0, |bounds| bounds.first.0)
     }
 
-    /// The number that the next record gets.
-    fn next(&self) -> u64 {
+    /// Returns the sequence number of the next record.
+    fn next_append_index(&self) -> u64 {
         let bounds = self.wal.bounds(self.stream);
         bounds.map_or(0, |bounds| bounds.next.0)
     }
 
-    /// Writes the trim that waits, once a snapshot at or above it is durable: until then a crash could leave neither the
-    /// entries nor the snapshot.
+    /// Writes the pending trim once a snapshot at or above it is durable. Before that, a crash
+    /// could lose both the entries and the snapshot.
     fn trim(&self) {
         let mut inner = self.inner();
-        let Some(id) = inner.trim.filter(|id| id.index < *self.snapshot.borrow()) else {
+        let Some(id) = inner
+            .pending_trim
+            .filter(|id| id.index < *self.snapshot.borrow())
+        else {
             return;
         };
         let mut batch = Batch::new();
@@ -222,21 +228,23 @@ impl Shared {
             self.wal.append(batch).map_err(|error| error.to_string())
         });
         match written {
-            // Nobody waits: until it is durable a start finds a few entries more.
-            Ok(_ticket) => inner.trim = None,
-            Err(error) => tracing::warn!(%error, "the metadata log was not trimmed"),
+            // No need to wait: if the trim is lost, the next start just finds a few more entries.
+            Ok(_ticket) => inner.pending_trim = None,
+            Err(error) => tracing::warn!(%error, "could not trim the metadata log"),
         }
     }
 
-    /// Waits for a trim without which the next entry would leave a hole.
-    async fn settle(&self) {
+    /// Waits for a pending trim if appending the next entry would otherwise leave a hole.
+    async fn await_pending_trim(&self) {
         let mut snapshot = self.snapshot.subscribe();
         loop {
-            let wanted = {
+            let pending = {
                 let inner = self.inner();
-                inner.trim.filter(|id| self.next() <= id.index)
+                inner
+                    .pending_trim
+                    .filter(|id| self.next_append_index() <= id.index)
             };
-            let Some(id) = wanted else { return };
+            let Some(id) = pending else { return };
             if snapshot.wait_for(|next| *next > id.index).await.is_err() {
                 return;
             }
@@ -244,8 +252,8 @@ impl Shared {
         }
     }
 
-    /// Appends a batch, and waits for room where there is none: what stands in this log must go through.
-    async fn write(&self, fill: impl Fn(&mut Batch)) -> Result<Ticket, AppendError> {
+    /// Appends a batch, waiting for space if necessary, because writes to this log must not fail.
+    async fn write(&self, fill: impl Fn(&mut Batch)) -> Result<AppendTicket, AppendError> {
         loop {
             let mut batch = Batch::new();
             batch.reserved();
@@ -258,7 +266,7 @@ impl Shared {
     }
 }
 
-impl RaftLogStorage<Group> for LogStore {
+impl RaftLogStorage<Group> for RaftLogStore {
     type LogReader = Self;
 
     async fn get_log_state(&mut self) -> Result<LogState<Group>, Failure<u64>> {
@@ -273,37 +281,38 @@ impl RaftLogStorage<Group> for LogStore {
         self.clone()
     }
 
-    async fn save_vote(&mut self, vote: &Vote) -> Result<(), Failure<u64>> {
-        let value = encode(&Some(*vote)).map_err(StorageIoError::write_vote)?;
+    async fn save_vote(&mut self, vote: &RaftVote) -> Result<(), Failure<u64>> {
+        let value = encode(&Some(*vote)).map_err(RaftStorageIoError::write_vote)?;
         let write = self.shared.write(|batch| batch.set(VOTE, &value)).await;
-        let ticket = write.map_err(|error| StorageIoError::write_vote(&error))?;
-        // A vote that a crash takes back could be given twice in a term.
+        let ticket = write.map_err(|error| RaftStorageIoError::write_vote(&error))?;
+        // If a crash lost the vote, the node could vote twice in one term.
         let durable = ticket.await;
-        durable.map_err(|error| StorageIoError::write_vote(&error))?;
+        durable.map_err(|error| RaftStorageIoError::write_vote(&error))?;
         self.shared.inner().vote = Some(*vote);
         Ok(())
     }
 
-    async fn read_vote(&mut self) -> Result<Option<Vote>, Failure<u64>> {
+    async fn read_vote(&mut self) -> Result<Option<RaftVote>, Failure<u64>> {
         let inner = self.shared.inner();
         let mut vote = inner.vote;
-        if inner.follows
+        if inner.start_as_follower
             && let Some(vote) = &mut vote
         {
-            // Term and candidate stay as they are on disk: the node still votes for nobody else in this term.
+            // The term and candidate stay as they are on disk, so the node still votes for no one
+            // else in this term.
             vote.committed = false;
         }
         Ok(vote)
     }
 
-    async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), Failure<u64>> {
+    async fn save_committed(&mut self, committed: Option<RaftLogId>) -> Result<(), Failure<u64>> {
         let mut inner = self.shared.inner();
         inner.committed = committed;
         inner.committed_pending = true;
         Ok(())
     }
 
-    async fn read_committed(&mut self) -> Result<Option<LogId>, Failure<u64>> {
+    async fn read_committed(&mut self) -> Result<Option<RaftLogId>, Failure<u64>> {
         let inner = self.shared.inner();
         Ok(inner.committed.min(inner.last))
     }
@@ -314,29 +323,29 @@ impl RaftLogStorage<Group> for LogStore {
         callback: LogFlushed<Group>,
     ) -> Result<(), Failure<u64>>
     where
-        I: IntoIterator<Item = Entry> + OptionalSend,
+        I: IntoIterator<Item = RaftLogEntry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        let mut coded = Vec::new();
+        let mut encoded = Vec::new();
         for entry in entries {
             let bytes =
-                codec::encode(&entry).map_err(|error| StorageIoError::write_logs(&error))?;
-            coded.push((entry, bytes));
+                codec::encode(&entry).map_err(|error| RaftStorageIoError::write_logs(&error))?;
+            encoded.push((entry, bytes));
         }
-        let Some((first, _)) = coded.first() else {
+        let Some((first, _)) = encoded.first() else {
             callback.log_io_completed(Ok(()));
             return Ok(());
         };
         let first = first.log_id.index;
-        self.shared.settle().await;
+        self.shared.await_pending_trim().await;
         let committed = self.shared.inner().pending_committed()?;
-        let (stream, next) = (self.shared.stream, self.shared.next());
+        let (stream, next) = (self.shared.stream, self.shared.next_append_index());
         let written = self.shared.write(|batch| {
             if first != next {
-                // Only an empty stream may begin elsewhere: the log refuses a hole.
+                // Only an empty stream may start at another index; the log rejects a hole.
                 batch.start_at(stream, Seq(first));
             }
-            for (_, bytes) in &coded {
+            for (_, bytes) in &encoded {
                 batch.append(stream, bytes);
             }
             if let Some(committed) = &committed {
@@ -344,61 +353,61 @@ impl RaftLogStorage<Group> for LogStore {
             }
         });
         let ticket = written.await;
-        let ticket = ticket.map_err(|error| StorageIoError::write_logs(&error))?;
-        self.shared.inner().push(coded);
-        // I1: on the writer's thread, after the fsync of the group.
+        let ticket = ticket.map_err(|error| RaftStorageIoError::write_logs(&error))?;
+        self.shared.inner().push(encoded);
+        // I1: runs on the writer thread, after the group commit's fsync.
         ticket.on_durable(|outcome| {
             callback.log_io_completed(outcome.map(drop).map_err(io::Error::other));
         });
         Ok(())
     }
 
-    async fn truncate(&mut self, id: LogId) -> Result<(), Failure<u64>> {
+    async fn truncate(&mut self, id: RaftLogId) -> Result<(), Failure<u64>> {
         let stream = self.shared.stream;
         let write = self
             .shared
             .write(|batch| batch.rewind(stream, Seq(id.index)));
         let ticket = write.await;
-        let ticket = ticket.map_err(|error| StorageIoError::write_logs(&error))?;
+        let ticket = ticket.map_err(|error| RaftStorageIoError::write_logs(&error))?;
         let durable = ticket.await;
-        durable.map_err(|error| StorageIoError::write_logs(&error))?;
+        durable.map_err(|error| RaftStorageIoError::write_logs(&error))?;
         let shared = Arc::clone(&self.shared);
         let last = tokio::task::spawn_blocking(move || last_entry(&shared.wal, shared.stream));
         let last = last
             .await
-            .map_err(|error| StorageIoError::read_logs(&error))?;
-        let last = last.map_err(|error| StorageIoError::read_logs(&error))?;
+            .map_err(|error| RaftStorageIoError::read_logs(&error))?;
+        let last = last.map_err(|error| RaftStorageIoError::read_logs(&error))?;
         let mut inner = self.shared.inner();
         inner.last = last.or(inner.purged);
-        inner.cut_from(id.index);
+        inner.truncate_tail_from(id.index);
         Ok(())
     }
 
-    async fn purge(&mut self, id: LogId) -> Result<(), Failure<u64>> {
+    async fn purge(&mut self, id: RaftLogId) -> Result<(), Failure<u64>> {
         {
             let mut inner = self.shared.inner();
             inner.purged = inner.purged.max(Some(id));
-            inner.trim = inner.trim.max(Some(id));
+            inner.pending_trim = inner.pending_trim.max(Some(id));
             inner.last = inner.last.max(Some(id));
-            inner.cut_below(id.index + 1);
+            inner.evict_tail_below(id.index + 1);
         }
         self.shared.trim();
         Ok(())
     }
 }
 
-impl Inner {
-    /// Returns what `committed` is to be set to, once.
+impl RaftLogState {
+    /// Takes the encoded `committed` value if it has not been written yet.
     fn pending_committed(&mut self) -> Result<Option<Vec<u8>>, Failure<u64>> {
         if !std::mem::take(&mut self.committed_pending) {
             return Ok(None);
         }
-        let value = encode(&self.committed).map_err(StorageIoError::write_logs)?;
+        let value = encode(&self.committed).map_err(RaftStorageIoError::write_logs)?;
         Ok(Some(value))
     }
 
-    fn push(&mut self, coded: Vec<(Entry, Vec<u8>)>) {
-        for (entry, bytes) in coded {
+    fn push(&mut self, encoded: Vec<(RaftLogEntry, Vec<u8>)>) {
+        for (entry, bytes) in encoded {
             self.last = Some(entry.log_id);
             self.bytes += bytes.len() as u64;
             let marked = self.marks.back().map_or(0, |(bytes, _)| *bytes);
@@ -413,7 +422,7 @@ impl Inner {
         }
     }
 
-    fn cut_from(&mut self, index: u64) {
+    fn truncate_tail_from(&mut self, index: u64) {
         while let Some((entry, bytes)) = self.tail.back()
             && entry.log_id.index >= index
         {
@@ -422,7 +431,7 @@ impl Inner {
         }
     }
 
-    fn cut_below(&mut self, index: u64) {
+    fn evict_tail_below(&mut self, index: u64) {
         while let Some((entry, _)) = self.tail.front()
             && entry.log_id.index < index
         {
@@ -436,7 +445,7 @@ impl Inner {
         }
     }
 
-    /// The entries that there are: from the first to before the last number.
+    /// Returns the half-open range of indexes in the log.
     fn range(&self) -> (u64, u64) {
         (
             next_index(self.purged.as_ref()),
@@ -449,7 +458,10 @@ fn encode<T: Serialize>(value: &T) -> Result<Vec<u8>, openraft::AnyError> {
     codec::encode(value).map_err(|error| openraft::AnyError::new(&error))
 }
 
-fn register<T: DeserializeOwned>(wal: &Log, name: &'static str) -> Result<Option<T>, RaftError> {
+fn read_register<T: DeserializeOwned>(
+    wal: &Log,
+    name: &'static str,
+) -> Result<Option<T>, RaftError> {
     match wal.register(name) {
         Some(value) => codec::decode::<Option<T>>(&value).map_err(|error| RaftError::Malformed {
             what: name.into(),
@@ -459,23 +471,24 @@ fn register<T: DeserializeOwned>(wal: &Log, name: &'static str) -> Result<Option
     }
 }
 
-/// Reads the log id of the last record.
-fn last_entry(wal: &Log, stream: StreamId) -> Result<Option<LogId>, RaftError> {
+/// Reads the log ID of the last record.
+fn last_entry(wal: &Log, stream: StreamId) -> Result<Option<RaftLogId>, RaftError> {
     let Some(bounds) = wal.bounds(stream).filter(|b| b.first < b.next) else {
         return Ok(None);
     };
-    let limit = ReadLimit {
+    let limit = LogReadLimit {
         records: 1,
         bytes: 0,
     };
     let from = Seq(bounds.next.0 - 1);
-    let records = wal.read(stream, from, limit, Visibility::Appended)?;
+    let records = wal.read(stream, from, limit, ReadVisibility::Appended)?;
     let Some(record) = records.first() else {
         return Ok(None);
     };
-    let entry: Entry = codec::decode(&record.payload).map_err(|error| RaftError::Malformed {
-        what: format!("entry {from}"),
-        reason: error.to_string(),
-    })?;
+    let entry: RaftLogEntry =
+        codec::decode(&record.payload).map_err(|error| RaftError::Malformed {
+            what: format!("entry {from}"),
+            reason: error.to_string(),
+        })?;
     Ok(Some(entry.log_id))
 }

@@ -1,4 +1,4 @@
-//! Changes of the membership, and the hand-over of leadership.
+//! Membership changes and leadership transfer.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -9,106 +9,129 @@ use openraft::{
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::{
-    calls::{Wish, Wished},
-    group::{Group, Peer, next_index},
-    node::{Leader, Node},
+    node::{KnownLeader, RaftNode},
+    rpc::{RaftMembershipRequest, RaftMembershipResponse},
+    types::{Group, RaftPeer, next_index},
 };
-use crate::channel::Topic;
+use crate::channel::RpcTopic;
 
-/// Entries that a learner may lack when it is given a vote.
+/// Maximum number of entries a learner may lag behind when it is promoted to voter.
 const LAG_MAX: u64 = 64;
-const PAUSE: Duration = Duration::from_millis(20);
+const RETRY_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Does what a member, or one that wants to be one, asks for.
-pub(crate) async fn grant(node: &Arc<Node>, wish: Wish, deadline: Instant) -> Wished {
-    if wish == Wish::Elect {
+/// Handles a request from a member or a joining node.
+pub(crate) async fn handle_request(
+    node: &Arc<RaftNode>,
+    request: RaftMembershipRequest,
+    deadline: Instant,
+) -> RaftMembershipResponse {
+    if request == RaftMembershipRequest::Elect {
         return match node.raft.trigger().elect().await {
-            Ok(()) => Wished::Done,
-            Err(fatal) => refused(&fatal),
+            Ok(()) => RaftMembershipResponse::Done,
+            Err(fatal) => rejected(&fatal),
         };
     }
-    if node.leader() != Leader::Here {
+    if node.leader() != KnownLeader::Local {
         return not_leader(node);
     }
-    match wish {
-        Wish::Join((id, peer)) => join(node, id, peer, deadline).await,
-        Wish::Remove { name } => remove(node, &name, deadline).await,
-        Wish::Transfer { to } => transfer(node, to.as_deref(), deadline).await,
-        Wish::Elect => Wished::Done,
+    match request {
+        RaftMembershipRequest::Join((id, peer)) => join(node, id, peer, deadline).await,
+        RaftMembershipRequest::Remove { name } => remove(node, &name, deadline).await,
+        RaftMembershipRequest::Transfer { to } => transfer(node, to.as_deref(), deadline).await,
+        RaftMembershipRequest::Elect => RaftMembershipResponse::Done,
     }
 }
 
-/// Does it here, or has the leader do it, within the time.
-pub(crate) async fn wish(node: &Arc<Node>, wish: Wish, deadline: Instant) -> Wished {
+/// Executes a request locally or forwards it to the leader, retrying until the deadline.
+pub(crate) async fn submit_request(
+    node: &Arc<RaftNode>,
+    request: RaftMembershipRequest,
+    deadline: Instant,
+) -> RaftMembershipResponse {
     loop {
-        let answer = match node.leader() {
-            Leader::Here => grant(node, wish.clone(), deadline).await,
-            Leader::There { id, address } => {
-                let left = deadline.saturating_duration_since(Instant::now());
-                let asked = node.ask(id, &address, Topic::Membership, &wish, left);
-                asked.await.unwrap_or_else(|error| Wished::Busy {
-                    reason: error.to_string(),
-                })
+        let response = match node.leader() {
+            KnownLeader::Local => handle_request(node, request.clone(), deadline).await,
+            KnownLeader::Remote { id, address } => {
+                let remaining = deadline.saturating_duration_since(Instant::now());
+                let pending = node.request(id, &address, RpcTopic::Membership, &request, remaining);
+                pending
+                    .await
+                    .unwrap_or_else(|error| RaftMembershipResponse::Busy {
+                        reason: error.to_string(),
+                    })
             }
-            Leader::Nobody => Wished::Busy {
+            KnownLeader::Unknown => RaftMembershipResponse::Busy {
                 reason: "no leader is known".into(),
             },
         };
-        let again = matches!(answer, Wished::NotLeader { .. } | Wished::Busy { .. });
-        if !again || Instant::now() + PAUSE >= deadline || node.stopped().is_some() {
-            return answer;
+        let should_retry = matches!(
+            response,
+            RaftMembershipResponse::NotLeader { .. } | RaftMembershipResponse::Busy { .. }
+        );
+        if !should_retry
+            || Instant::now() + RETRY_INTERVAL >= deadline
+            || node.stop_reason().is_some()
+        {
+            return response;
         }
-        sleep(PAUSE).await;
+        sleep(RETRY_INTERVAL).await;
     }
 }
 
-fn not_leader(node: &Node) -> Wished {
+fn not_leader(node: &RaftNode) -> RaftMembershipResponse {
     let address = match node.leader() {
-        Leader::There { address, .. } => Some(address),
-        Leader::Here | Leader::Nobody => None,
+        KnownLeader::Remote { address, .. } => Some(address),
+        KnownLeader::Local | KnownLeader::Unknown => None,
     };
-    Wished::NotLeader { address }
+    RaftMembershipResponse::NotLeader { address }
 }
 
-fn refused(reason: &dyn std::fmt::Display) -> Wished {
-    Wished::Refused {
+fn rejected(reason: &dyn std::fmt::Display) -> RaftMembershipResponse {
+    RaftMembershipResponse::Refused {
         reason: reason.to_string(),
     }
 }
 
-/// Takes in a node: as a learner first, and with a vote once it has the log. Asked again, it goes on.
-async fn join(node: &Node, id: u64, peer: Peer, deadline: Instant) -> Wished {
-    let Ok(_one_at_a_time) = timeout_at(deadline, node.change.lock()).await else {
-        return busy("another change is under way");
+/// Adds a node as a learner, and promotes it to voter once it has caught up. Each repeated request
+/// advances the process.
+async fn join(
+    node: &RaftNode,
+    id: u64,
+    peer: RaftPeer,
+    deadline: Instant,
+) -> RaftMembershipResponse {
+    let Ok(_one_at_a_time) = timeout_at(deadline, node.membership_lock.lock()).await else {
+        return busy("another membership change is in progress");
     };
     let metrics = node.metrics();
     let members = metrics.membership_config.membership();
     let cluster = node.cluster();
     if members.voter_ids().any(|voter| voter == id) {
-        return Wished::Joined {
+        return RaftMembershipResponse::Joined {
             cluster,
             voter: true,
         };
     }
-    // A wiped disk has a new id. Its old one may have voted, and stays until it is removed by hand.
+    // A node with a wiped disk has a new ID. Its old ID may have voted, and remains a member until
+    // it is removed manually.
     if members
         .nodes()
-        .any(|(other, known)| *other != id && known.name == peer.name)
+        .any(|(other, member)| *other != id && member.name == peer.name)
     {
-        return Wished::NameTaken;
+        return RaftMembershipResponse::NameTaken;
     }
-    if members.nodes().any(|(other, known)| {
-        *other != id && (known.address == peer.address || known.address.is_empty())
+    if members.nodes().any(|(other, member)| {
+        *other != id && (member.address == peer.address || member.address.is_empty())
     }) {
-        return refused(&format!(
-            "address `{}` belongs to another member, or the leader has none that it could be reached at",
+        return rejected(&format!(
+            "address `{}` belongs to another member, or the leader has no address at which it can be reached",
             peer.address
         ));
     }
     if members.get_node(&id).is_none() {
         let added = timeout_at(deadline, node.raft.add_learner(id, peer, false)).await;
-        return match changed(node, added.map(|added| added.map(drop))) {
-            Wished::Done => Wished::Joined {
+        return match change_response(node, added.map(|added| added.map(drop))) {
+            RaftMembershipResponse::Done => RaftMembershipResponse::Joined {
                 cluster,
                 voter: false,
             },
@@ -121,15 +144,15 @@ async fn join(node: &Node, id: u64, peer: Peer, deadline: Instant) -> Wished {
         .and_then(|replication| replication.get(&id).copied().flatten());
     let last = metrics.last_log_index.unwrap_or(0);
     if matched.is_none() || next_index(matched.as_ref()) + LAG_MAX < last {
-        return Wished::Joined {
+        return RaftMembershipResponse::Joined {
             cluster,
             voter: false,
         };
     }
     let change = ChangeMembers::AddVoterIds(BTreeSet::from([id]));
     let added = timeout_at(deadline, node.raft.change_membership(change, true)).await;
-    match changed(node, added.map(|added| added.map(drop))) {
-        Wished::Done => Wished::Joined {
+    match change_response(node, added.map(|added| added.map(drop))) {
+        RaftMembershipResponse::Done => RaftMembershipResponse::Joined {
             cluster,
             voter: true,
         },
@@ -137,26 +160,27 @@ async fn join(node: &Node, id: u64, peer: Peer, deadline: Instant) -> Wished {
     }
 }
 
-/// Takes a member out.
-async fn remove(node: &Arc<Node>, name: &str, deadline: Instant) -> Wished {
+/// Removes a member.
+async fn remove(node: &Arc<RaftNode>, name: &str, deadline: Instant) -> RaftMembershipResponse {
     let metrics = node.metrics();
     let members = metrics.membership_config.membership();
     let Some((&id, _)) = members.nodes().find(|(_, peer)| peer.name == name) else {
-        return refused(&format!("no member is called `{name}`"));
+        return rejected(&format!("no member is named `{name}`"));
     };
     let is_voter = members.voter_ids().any(|voter| voter == id);
     if is_voter && members.voter_ids().count() == 1 {
-        return refused(&format!("`{name}` is the only member with a vote"));
+        return rejected(&format!("`{name}` is the only voter"));
     }
     if id == node.id {
-        // A leader of two that takes itself out and crashes would leave nobody who may lead.
+        // If the leader of a two-node cluster removed itself and crashed, no node could become the
+        // leader.
         return match transfer(node, None, deadline).await {
-            Wished::Done => not_leader(node),
+            RaftMembershipResponse::Done => not_leader(node),
             other => other,
         };
     }
-    let Ok(_one_at_a_time) = timeout_at(deadline, node.change.lock()).await else {
-        return busy("another change is under way");
+    let Ok(_one_at_a_time) = timeout_at(deadline, node.membership_lock.lock()).await else {
+        return busy("another membership change is in progress");
     };
     let ids = BTreeSet::from([id]);
     let change = if is_voter {
@@ -164,43 +188,50 @@ async fn remove(node: &Arc<Node>, name: &str, deadline: Instant) -> Wished {
     } else {
         ChangeMembers::RemoveNodes(ids)
     };
-    let done = timeout_at(deadline, node.raft.change_membership(change, false)).await;
-    let done = changed(node, done.map(|done| done.map(drop)));
-    if done == Wished::Done {
+    let result = timeout_at(deadline, node.raft.change_membership(change, false)).await;
+    let result = change_response(node, result.map(|result| result.map(drop)));
+    if result == RaftMembershipResponse::Done {
         tracing::info!(name, id, "a member was removed");
     }
-    done
+    result
 }
 
-type Changed = Result<(), CoreError<u64, ClientWriteError<u64, Peer>>>;
+type MembershipChangeResult = Result<(), CoreError<u64, ClientWriteError<u64, RaftPeer>>>;
 
-fn changed(node: &Node, result: Result<Changed, tokio::time::error::Elapsed>) -> Wished {
+fn change_response(
+    node: &RaftNode,
+    result: Result<MembershipChangeResult, tokio::time::error::Elapsed>,
+) -> RaftMembershipResponse {
     match result {
-        Ok(Ok(())) => Wished::Done,
+        Ok(Ok(())) => RaftMembershipResponse::Done,
         Ok(Err(CoreError::APIError(ClientWriteError::ForwardToLeader(_)))) => not_leader(node),
         Ok(Err(CoreError::APIError(ClientWriteError::ChangeMembershipError(
             error @ ChangeMembershipError::InProgress(_),
         )))) => busy(&error.to_string()),
-        Ok(Err(CoreError::APIError(error))) => refused(&error),
+        Ok(Err(CoreError::APIError(error))) => rejected(&error),
         Ok(Err(CoreError::Fatal(fatal))) => {
             node.fail(&fatal.to_string());
-            refused(&fatal)
+            rejected(&fatal)
         }
-        Err(_) => busy("the change is not confirmed yet"),
+        Err(_) => busy("the change has not been committed yet"),
     }
 }
 
-fn busy(reason: &str) -> Wished {
-    Wished::Busy {
+fn busy(reason: &str) -> RaftMembershipResponse {
+    RaftMembershipResponse::Busy {
         reason: reason.into(),
     }
 }
 
-/// Hands leadership over by hand: heartbeats stop, and once the followers owe this leader nothing any more, the best of
-/// them asks for votes.
-pub(crate) async fn transfer(node: &Arc<Node>, to: Option<&str>, deadline: Instant) -> Wished {
-    let Ok(_one_at_a_time) = timeout_at(deadline, node.change.lock()).await else {
-        return busy("another change is under way");
+/// Transfers leadership manually: stops heartbeats and, once the leader lease has expired on the
+/// followers, asks the most up-to-date one to start an election.
+pub(crate) async fn transfer(
+    node: &Arc<RaftNode>,
+    to: Option<&str>,
+    deadline: Instant,
+) -> RaftMembershipResponse {
+    let Ok(_one_at_a_time) = timeout_at(deadline, node.membership_lock.lock()).await else {
+        return busy("another membership change is in progress");
     };
     let metrics = node.metrics();
     if metrics.state != ServerState::Leader {
@@ -210,7 +241,7 @@ pub(crate) async fn transfer(node: &Arc<Node>, to: Option<&str>, deadline: Insta
     if let Some(name) = to
         && members.get_node(&node.id).is_some_and(|p| p.name == name)
     {
-        return Wished::Done;
+        return RaftMembershipResponse::Done;
     }
     let replication = metrics.replication.clone().unwrap_or_default();
     let best = members
@@ -220,57 +251,68 @@ pub(crate) async fn transfer(node: &Arc<Node>, to: Option<&str>, deadline: Insta
         .filter(|(_, peer)| to.is_none_or(|name| peer.name == name))
         .max_by_key(|(id, _)| {
             let silent = node
-                .heard
+                .last_seen
                 .age(*id)
                 .is_none_or(|age| age > node.options.timings.election_max);
             (!silent, replication.get(id).copied().flatten())
         });
     let Some((id, peer)) = best else {
-        return refused(&"no other member with a vote is called that");
+        return rejected(&"there is no other voter with that name");
     };
-    let _resume = Paused::new(node);
-    // The followers' lease on this leader must have run out, or they refuse every other.
-    sleep(node.options.timings.election_max + PAUSE).await;
-    let patience = node.options.timings.election_min;
-    let asked = node.ask::<_, Wished>(id, &peer.address, Topic::Membership, &Wish::Elect, patience);
-    if let Err(error) = asked.await {
+    let _resume = LeaderPauseGuard::new(node);
+    // The leader lease must have expired on the followers, or they will reject every other
+    // candidate.
+    sleep(node.options.timings.election_max + RETRY_INTERVAL).await;
+    let timeout = node.options.timings.election_min;
+    let pending = node.request::<_, RaftMembershipResponse>(
+        id,
+        &peer.address,
+        RpcTopic::Membership,
+        &RaftMembershipRequest::Elect,
+        timeout,
+    );
+    if let Err(error) = pending.await {
         return busy(&error.to_string());
     }
     let until = deadline.min(Instant::now() + node.options.timings.election_max * 3);
     let mut metrics = node.raft.metrics();
-    let gone = metrics.wait_for(|metrics| {
+    let new_leader = metrics.wait_for(|metrics| {
         metrics
             .current_leader
             .is_some_and(|leader| leader != node.id)
     });
-    match timeout_at(until, gone).await {
-        Ok(Ok(_)) => Wished::Done,
-        Ok(Err(_)) | Err(_) => busy("nobody else was elected"),
+    match timeout_at(until, new_leader).await {
+        Ok(Ok(_)) => RaftMembershipResponse::Done,
+        Ok(Err(_)) | Err(_) => busy("no other member was elected"),
     }
 }
 
-/// While it lives, nothing is proposed and no heartbeat goes out.
-struct Paused<'a> {
-    node: &'a Node,
+/// Pauses proposals and heartbeats until dropped.
+struct LeaderPauseGuard<'a> {
+    node: &'a RaftNode,
 }
 
-impl<'a> Paused<'a> {
-    fn new(node: &'a Node) -> Self {
+impl<'a> LeaderPauseGuard<'a> {
+    fn new(node: &'a RaftNode) -> Self {
         node.paused.send_replace(true);
         node.raft.runtime_config().heartbeat(false);
         Self { node }
     }
 }
 
-impl Drop for Paused<'_> {
+impl Drop for LeaderPauseGuard<'_> {
     fn drop(&mut self) {
         self.node.raft.runtime_config().heartbeat(true);
         self.node.paused.send_replace(false);
     }
 }
 
-/// Gives the only member another address, or name.
-pub(crate) async fn move_alone(raft: &openraft::Raft<Group>, id: u64, peer: Peer) -> Changed {
+/// Changes the name or address of a cluster's only member.
+pub(crate) async fn update_sole_member(
+    raft: &openraft::Raft<Group>,
+    id: u64,
+    peer: RaftPeer,
+) -> MembershipChangeResult {
     let change = ChangeMembers::SetNodes([(id, peer)].into());
     raft.change_membership(change, true).await.map(drop)
 }

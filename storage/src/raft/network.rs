@@ -1,4 +1,4 @@
-//! Raft's own messages, over the channel between nodes.
+//! Transport for Raft's own messages over the RPC channel.
 
 use std::{
     collections::BTreeMap,
@@ -22,27 +22,27 @@ use serde::{Serialize, de::DeserializeOwned};
 use tokio::time::Instant;
 
 use super::{
-    calls::{Appended, Caller, Installed, Voted},
-    group::{Group, Peer},
+    rpc::{RaftAppendResult, RaftInstallResult, RaftRpcClient, RaftVoteResult},
+    types::{Group, RaftPeer},
 };
-use crate::channel::{CallError, Channel, Topic};
+use crate::channel::{RpcChannel, RpcError, RpcTopic};
 
-/// How long a member that cannot be reached is left alone.
+/// Backoff before retrying an unreachable member.
 const BACKOFF: Duration = Duration::from_millis(200);
 
-/// When members were last heard. A clone is the same.
+/// When each member was last heard from. Clones share the same state.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Heard {
+pub(crate) struct PeerLastSeen {
     at: Arc<Mutex<BTreeMap<u64, Instant>>>,
 }
 
-impl Heard {
-    pub(crate) fn note(&self, id: u64) {
+impl PeerLastSeen {
+    pub(crate) fn record(&self, id: u64) {
         self.lock().insert(id, Instant::now());
     }
 
-    /// Lets go of those that are no members.
-    pub(crate) fn keep(&self, is_member: impl Fn(u64) -> bool) {
+    /// Removes the entries of nodes that are no longer members.
+    pub(crate) fn retain_members(&self, is_member: impl Fn(u64) -> bool) {
         self.lock().retain(|id, _| is_member(*id));
     }
 
@@ -55,24 +55,24 @@ impl Heard {
     }
 }
 
-/// Makes connections to members.
+/// Creates connections to members.
 #[derive(Clone)]
-pub(crate) struct Network {
-    pub(crate) channel: Arc<dyn Channel>,
-    /// Known only after the group is formed.
+pub(crate) struct RaftNetworkClientFactory {
+    pub(crate) channel: Arc<dyn RpcChannel>,
+    /// Not known until the group has formed.
     pub(crate) cluster: Arc<AtomicU64>,
     pub(crate) from: u64,
-    /// Members that have answered as followers do.
-    pub(crate) heard: Heard,
-    /// A member that was not heard for so long is asked whether it answers before it is told who leads.
-    pub(crate) silence: Duration,
+    /// Members that have responded as followers.
+    pub(crate) last_seen: PeerLastSeen,
+    /// A member that has been silent for this long is pinged before it is sent heartbeats.
+    pub(crate) ping_after: Duration,
 }
 
-impl RaftNetworkFactory<Group> for Network {
-    type Network = Connection;
+impl RaftNetworkFactory<Group> for RaftNetworkClientFactory {
+    type Network = RaftPeerClient;
 
-    async fn new_client(&mut self, target: u64, peer: &Peer) -> Connection {
-        Connection {
+    async fn new_client(&mut self, target: u64, peer: &RaftPeer) -> RaftPeerClient {
+        RaftPeerClient {
             network: self.clone(),
             target,
             address: peer.address.clone(),
@@ -80,61 +80,62 @@ impl RaftNetworkFactory<Group> for Network {
     }
 }
 
-/// A way to one member.
-pub(crate) struct Connection {
-    network: Network,
+/// A client for one member.
+pub(crate) struct RaftPeerClient {
+    network: RaftNetworkClientFactory,
     target: u64,
     address: String,
 }
 
-impl Connection {
+impl RaftPeerClient {
     async fn call<Q, A, E>(
         &self,
-        topic: Topic,
-        question: &Q,
+        topic: RpcTopic,
+        request: &Q,
         timeout: Duration,
-    ) -> Result<A, RPCError<u64, Peer, RaftError<u64, E>>>
+    ) -> Result<A, RPCError<u64, RaftPeer, RaftError<u64, E>>>
     where
         Q: Serialize,
         A: Serialize,
         E: std::error::Error,
         Result<A, RaftError<u64, E>>: DeserializeOwned,
     {
-        let caller = Caller {
+        let client = RaftRpcClient {
             channel: self.network.channel.as_ref(),
             cluster: self.network.cluster.load(Ordering::Acquire),
             from: self.network.from,
         };
-        let answer = caller.ask(self.target, &self.address, topic, question, timeout);
-        match answer.await {
-            Ok(Ok(answer)) => Ok(answer),
+        let response = client.request(self.target, &self.address, topic, request, timeout);
+        match response.await {
+            Ok(Ok(response)) => Ok(response),
             Ok(Err(error)) => Err(RemoteError::new(self.target, error).into()),
-            Err(error @ (CallError::Unreachable { .. } | CallError::Refused { .. })) => {
+            Err(error @ (RpcError::Unreachable { .. } | RpcError::Refused { .. })) => {
                 tracing::debug!(target = self.target, %error, "a member cannot be reached");
                 Err(Unreachable::new(&error).into())
             }
-            Err(error @ CallError::Unknown { .. }) => Err(NetworkError::new(&error).into()),
+            Err(error @ RpcError::Unknown { .. }) => Err(NetworkError::new(&error).into()),
         }
     }
 }
 
-impl RaftNetwork<Group> for Connection {
+impl RaftNetwork<Group> for RaftPeerClient {
     async fn append_entries(
         &mut self,
         rpc: AppendEntriesRequest<Group>,
         option: RPCOption,
-    ) -> Result<AppendEntriesResponse<u64>, RPCError<u64, Peer, RaftError<u64>>> {
-        let age = self.network.heard.age(self.target);
-        if age.is_some_and(|age| age > self.network.silence) {
-            // A leader that is heard and hears nobody would keep the others from electing another one.
-            let () = self.call(Topic::Ping, &(), option.hard_ttl()).await?;
+    ) -> Result<AppendEntriesResponse<u64>, RPCError<u64, RaftPeer, RaftError<u64>>> {
+        let age = self.network.last_seen.age(self.target);
+        if age.is_some_and(|age| age > self.network.ping_after) {
+            // A leader that can send but not receive would prevent the others from electing a new
+            // one.
+            let () = self.call(RpcTopic::Ping, &(), option.hard_ttl()).await?;
         }
-        let answer = self.call(Topic::RaftAppend, &rpc, option.hard_ttl());
-        let answer: AppendEntriesResponse<u64> = answer.await?;
-        if !matches!(answer, AppendEntriesResponse::HigherVote(_)) {
-            self.network.heard.note(self.target);
+        let response = self.call(RpcTopic::RaftAppend, &rpc, option.hard_ttl());
+        let response: AppendEntriesResponse<u64> = response.await?;
+        if !matches!(response, AppendEntriesResponse::HigherVote(_)) {
+            self.network.last_seen.record(self.target);
         }
-        Ok(answer)
+        Ok(response)
     }
 
     async fn install_snapshot(
@@ -143,26 +144,27 @@ impl RaftNetwork<Group> for Connection {
         option: RPCOption,
     ) -> Result<
         InstallSnapshotResponse<u64>,
-        RPCError<u64, Peer, RaftError<u64, InstallSnapshotError>>,
+        RPCError<u64, RaftPeer, RaftError<u64, InstallSnapshotError>>,
     > {
-        let answer = self.call(Topic::RaftSnapshot, &rpc, option.hard_ttl());
-        let answer = answer.await?;
-        self.network.heard.note(self.target);
-        Ok(answer)
+        let response = self.call(RpcTopic::RaftSnapshot, &rpc, option.hard_ttl());
+        let response = response.await?;
+        self.network.last_seen.record(self.target);
+        Ok(response)
     }
 
     async fn vote(
         &mut self,
         rpc: VoteRequest<u64>,
         option: RPCOption,
-    ) -> Result<VoteResponse<u64>, RPCError<u64, Peer, RaftError<u64>>> {
-        let answer = self.call(Topic::RaftVote, &rpc, option.hard_ttl());
-        let answer: VoteResponse<u64> = answer.await?;
-        if answer.vote_granted {
-            // A quorum of these made the leader: it need not wait for another before it takes a write.
-            self.network.heard.note(self.target);
+    ) -> Result<VoteResponse<u64>, RPCError<u64, RaftPeer, RaftError<u64>>> {
+        let response = self.call(RpcTopic::RaftVote, &rpc, option.hard_ttl());
+        let response: VoteResponse<u64> = response.await?;
+        if response.vote_granted {
+            // A quorum of votes elected this leader, so it can accept writes without waiting for
+            // another quorum.
+            self.network.last_seen.record(self.target);
         }
-        Ok(answer)
+        Ok(response)
     }
 
     fn backoff(&self) -> Backoff {
@@ -170,21 +172,24 @@ impl RaftNetwork<Group> for Connection {
     }
 }
 
-/// The core answers Raft's messages.
-pub(crate) async fn answer_append(
+/// Passes an incoming Raft message to the core.
+pub(crate) async fn handle_append(
     raft: &openraft::Raft<Group>,
     rpc: AppendEntriesRequest<Group>,
-) -> Appended {
+) -> RaftAppendResult {
     raft.append_entries(rpc).await
 }
 
-pub(crate) async fn answer_vote(raft: &openraft::Raft<Group>, rpc: VoteRequest<u64>) -> Voted {
+pub(crate) async fn handle_vote(
+    raft: &openraft::Raft<Group>,
+    rpc: VoteRequest<u64>,
+) -> RaftVoteResult {
     raft.vote(rpc).await
 }
 
-pub(crate) async fn answer_snapshot(
+pub(crate) async fn handle_snapshot(
     raft: &openraft::Raft<Group>,
     rpc: InstallSnapshotRequest<Group>,
-) -> Installed {
+) -> RaftInstallResult {
     raft.install_snapshot(rpc).await
 }

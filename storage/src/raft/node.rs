@@ -1,4 +1,4 @@
-//! What all parts of a member share.
+//! State shared by all tasks of a member.
 
 use std::{
     sync::{
@@ -18,84 +18,84 @@ use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 use super::{
     RaftError, RaftOptions,
-    calls::Caller,
-    clock::Stamp,
-    group::{Group, Metrics, Peer, Vote},
-    identity::Identity,
-    log::LogStore,
-    machine::Machine,
-    network::Heard,
-    proposer::Queue,
-    reads::Barrier,
+    clock::LeaderClockState,
+    identity::RaftIdentityFile,
+    log::RaftLogStore,
+    network::PeerLastSeen,
+    proposer::ProposalQueue,
+    reads::ReadBarrier,
+    rpc::RaftRpcClient,
+    state_machine::MetadataStateMachine,
+    types::{Group, RaftCoreMetrics, RaftPeer, RaftVote},
 };
 use crate::{
-    Health, Role,
-    channel::{CallError, Topic},
+    StoreHealth, StoreRole,
+    channel::{RpcError, RpcTopic},
 };
 
-/// Why nothing is waited for.
-pub(crate) const CUT_OFF: &str = "this node is cut off from the others";
+/// Reason for failing fast during a network partition.
+pub(crate) const PARTITIONED_REASON: &str = "this node is partitioned from the other members";
 
-/// Everything that a member is made of.
-pub(crate) struct Node {
+/// The components and shared state of a member.
+pub(crate) struct RaftNode {
     pub(crate) options: RaftOptions,
-    /// Whether it asks for a vote when it joins a cluster.
+    /// Whether the node requests to become a voter when it joins a cluster.
     pub(crate) wants_vote: bool,
     pub(crate) id: u64,
-    pub(crate) identity: Identity,
-    /// The same as in the identity, at hand.
+    pub(crate) identity: RaftIdentityFile,
+    /// Cached copy of the cluster ID in the identity file.
     pub(crate) cluster: Arc<AtomicU64>,
     pub(crate) raft: openraft::Raft<Group>,
-    pub(crate) machine: Machine,
-    pub(crate) log: LogStore,
-    /// When followers last answered, and when leaders last asked.
-    pub(crate) heard: Heard,
+    pub(crate) machine: MetadataStateMachine,
+    pub(crate) log: RaftLogStore,
+    /// When each follower last responded, or each leader last sent a request.
+    pub(crate) last_seen: PeerLastSeen,
     /// The vote under which this node, as leader, has committed an entry of its own.
-    pub(crate) announced: watch::Sender<Option<Vote>>,
-    /// The latest that the clock has said.
+    pub(crate) announced: watch::Sender<Option<RaftVote>>,
+    /// The highest clock reading so far.
     pub(crate) latest_ms: AtomicU64,
-    pub(crate) queue: Queue,
-    pub(crate) barrier: Barrier,
-    /// Whether the proposer waits, while leadership is handed over.
+    pub(crate) queue: ProposalQueue,
+    pub(crate) barrier: ReadBarrier,
+    /// Whether the proposer is paused for a leadership transfer.
     pub(crate) paused: watch::Sender<bool>,
-    /// What entries are stamped with.
-    pub(crate) stamp: watch::Sender<Stamp>,
-    /// Who has asked with another list of founders.
-    pub(crate) differs: watch::Sender<Option<Peer>>,
-    /// Whether the group is formed, or why not.
+    /// State of the clock that entries are timestamped with.
+    pub(crate) clock_state: watch::Sender<LeaderClockState>,
+    /// A peer that was started with a different list of founding members.
+    pub(crate) list_mismatch: watch::Sender<Option<RaftPeer>>,
+    /// The result of forming the group, once known.
     pub(crate) formed: watch::Sender<Option<Result<(), Arc<RaftError>>>>,
-    /// Why it has stopped by itself.
+    /// The reason the member stopped on its own, if it has.
     pub(crate) failed: watch::Sender<Option<String>>,
-    /// It takes nothing new.
+    /// Set when the member no longer accepts new requests.
     pub(crate) draining: AtomicBool,
     pub(crate) closing: AtomicBool,
-    /// One change of the membership at a time.
-    pub(crate) change: Mutex<()>,
+    /// Serializes membership changes.
+    pub(crate) membership_lock: Mutex<()>,
     pub(crate) tasks: TaskTracker,
     pub(crate) cancel: CancellationToken,
 }
 
-/// Who leads, as far as a node knows.
+/// The current leader, as far as this node knows.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Leader {
-    Here,
-    There { id: u64, address: String },
-    Nobody,
+pub(crate) enum KnownLeader {
+    Local,
+    Remote { id: u64, address: String },
+    Unknown,
 }
 
-impl Node {
-    pub(crate) fn metrics(&self) -> Metrics {
+impl RaftNode {
+    pub(crate) fn metrics(&self) -> RaftCoreMetrics {
         self.raft.metrics().borrow().clone()
     }
 
-    pub(crate) fn peer(&self) -> Peer {
-        Peer {
+    pub(crate) fn peer(&self) -> RaftPeer {
+        RaftPeer {
             name: self.options.name.clone(),
             address: self.options.address.clone().unwrap_or_default(),
         }
     }
 
-    /// The clock, which never goes back, whatever the machine's does.
+    /// Returns the current time. It never goes backward, even if the system clock does.
     pub(crate) fn now_ms(&self) -> u64 {
         let now_ms = (self.options.clock)();
         self.latest_ms
@@ -107,66 +107,66 @@ impl Node {
         self.cluster.load(Ordering::Acquire)
     }
 
-    pub(crate) fn leader(&self) -> Leader {
+    pub(crate) fn leader(&self) -> KnownLeader {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow();
         match metrics.current_leader {
-            Some(id) if id == self.id && metrics.state == ServerState::Leader => Leader::Here,
+            Some(id) if id == self.id && metrics.state == ServerState::Leader => KnownLeader::Local,
             Some(id) if id != self.id => {
                 let peer = metrics.membership_config.membership().get_node(&id);
-                peer.map_or(Leader::Nobody, |peer| Leader::There {
+                peer.map_or(KnownLeader::Unknown, |peer| KnownLeader::Remote {
                     id,
                     address: peer.address.clone(),
                 })
             }
-            _ => Leader::Nobody,
+            _ => KnownLeader::Unknown,
         }
     }
 
-    /// Returns why nothing goes any more.
-    pub(crate) fn stopped(&self) -> Option<String> {
+    /// Returns the reason the member has stopped, if it has.
+    pub(crate) fn stop_reason(&self) -> Option<String> {
         if self.closing.load(Ordering::Acquire) {
             return Some("the store is closed".into());
         }
-        if self.machine.is_broken() {
-            return Some("the state machine has panicked".into());
+        if self.machine.is_poisoned() {
+            return Some("the state machine panicked".into());
         }
         self.failed.borrow().clone()
     }
 
-    /// Takes note that the node has stopped by itself. It is not to be trusted any more, and ends.
+    /// Records a fatal error. The node can no longer be trusted and shuts down.
     pub(crate) fn fail(&self, reason: &str) {
         if self.closing.load(Ordering::Acquire) {
             return;
         }
         self.failed.send_if_modified(|failed| {
-            let news = failed.is_none();
-            if news {
+            let is_first = failed.is_none();
+            if is_first {
                 tracing::error!(reason, "the metadata store has stopped");
                 *failed = Some(reason.into());
             }
-            news
+            is_first
         });
     }
 
-    /// Asks another member.
-    pub(crate) async fn ask<Q: Serialize, A: DeserializeOwned>(
+    /// Sends a request to another member.
+    pub(crate) async fn request<Q: Serialize, A: DeserializeOwned>(
         &self,
         to: u64,
         address: &str,
-        topic: Topic,
-        question: &Q,
+        topic: RpcTopic,
+        request: &Q,
         timeout: Duration,
-    ) -> Result<A, CallError> {
-        let caller = Caller {
+    ) -> Result<A, RpcError> {
+        let client = RaftRpcClient {
             channel: self.options.channel.as_ref(),
             cluster: self.cluster(),
             from: self.id,
         };
-        caller.ask(to, address, topic, question, timeout).await
+        client.request(to, address, topic, request, timeout).await
     }
 
-    /// Waits until everything before an index is applied here. Returns whether it is.
+    /// Waits until all entries before an index are applied locally. Returns `false` on timeout.
     pub(crate) async fn wait_applied(&self, next: u64, deadline: Instant) -> bool {
         let mut applied = self.machine.applied();
         let wait = timeout_at(deadline, applied.wait_for(|applied| *applied >= next));
@@ -174,14 +174,14 @@ impl Node {
     }
 
     /// Returns how long ago a quorum confirmed this leader.
-    pub(crate) fn quorum_age(&self, metrics: &Metrics) -> Duration {
+    pub(crate) fn quorum_age(&self, metrics: &RaftCoreMetrics) -> Duration {
         let mut oldest = Duration::ZERO;
         for config in metrics.membership_config.membership().get_joint_config() {
             let mut ages: Vec<_> = config
                 .iter()
                 .map(|id| match *id {
                     id if id == self.id => Duration::ZERO,
-                    id => self.heard.age(id).unwrap_or(Duration::MAX),
+                    id => self.last_seen.age(id).unwrap_or(Duration::MAX),
                 })
                 .collect();
             ages.sort_unstable();
@@ -191,17 +191,17 @@ impl Node {
         oldest
     }
 
-    /// Returns why a write would not be taken by this node as leader.
-    pub(crate) fn refuses_writes(&self) -> Option<String> {
-        if let Some(reason) = self.stopped() {
+    /// Returns why this node, as leader, would reject a write.
+    pub(crate) fn write_rejection_reason(&self) -> Option<String> {
+        if let Some(reason) = self.stop_reason() {
             return Some(reason);
         }
-        if !self.log.has_room() {
-            // I8: what is left is for what must go through.
+        if !self.log.has_free_space() {
+            // I8: the remaining space is reserved for essential writes.
             return Some("the disk is full".into());
         }
         match self.quorum_age(&self.metrics()) {
-            Duration::MAX => Some("the leader has not heard its quorum yet".into()),
+            Duration::MAX => Some("the leader has not heard from a quorum yet".into()),
             age if age > self.options.timings.election_max * 2 => {
                 Some("the leader has lost its quorum".into())
             }
@@ -209,72 +209,76 @@ impl Node {
         }
     }
 
-    /// Returns whether the others are out of reach, for so long that what waits for them is answered elsewhere by now: a
-    /// leader without its quorum, or another member that hears nobody, longer than an election takes.
-    pub(crate) fn is_cut_off(&self) -> bool {
-        let (metrics, longest) = (self.metrics(), self.options.timings.election_max);
-        if matches!(self.leader(), Leader::Here) {
+    /// Returns whether the other members have been unreachable for long enough to have elected a
+    /// leader without this node. That is the case for a leader without a quorum, or another member
+    /// that hears from no one, for longer than an election takes.
+    pub(crate) fn is_partitioned(&self) -> bool {
+        let (metrics, election_max) = (self.metrics(), self.options.timings.election_max);
+        if matches!(self.leader(), KnownLeader::Local) {
             let age = self.quorum_age(&metrics);
-            return age > longest * 2 && age < Duration::MAX;
+            return age > election_max * 2 && age < Duration::MAX;
         }
         let members = metrics.membership_config.membership();
         let others = members.nodes().filter(|(id, _)| **id != self.id);
-        let ages = others.filter_map(|(id, _)| self.heard.age(*id));
-        ages.min().is_some_and(|age| age > longest * 3)
+        let ages = others.filter_map(|(id, _)| self.last_seen.age(*id));
+        ages.min().is_some_and(|age| age > election_max * 3)
     }
 
-    /// Waits until another than this one leads, or nobody: whoever waits for its answer does better to ask anew.
-    pub(crate) async fn deposed(&self, leader: u64) {
+    /// Waits until `leader` is no longer the leader. A caller waiting for its response should then
+    /// retry.
+    pub(crate) async fn leader_changed(&self, leader: u64) {
         let mut metrics = self.raft.metrics();
-        // Its end is the core's, which others notice.
-        let gone = metrics.wait_for(|metrics| metrics.current_leader != Some(leader));
-        if gone.await.is_err() {
+        // The channel closes only when the core stops, which is handled elsewhere.
+        let leader_changed = metrics.wait_for(|metrics| metrics.current_leader != Some(leader));
+        if leader_changed.await.is_err() {
             std::future::pending::<()>().await;
         }
     }
 
-    /// Waits until this node [is cut off](Self::is_cut_off).
-    pub(crate) async fn cut_off(&self) {
-        while !self.is_cut_off() {
+    /// Waits until this node [is partitioned](Self::is_partitioned).
+    pub(crate) async fn partitioned(&self) {
+        while !self.is_partitioned() {
             tokio::time::sleep(self.options.timings.heartbeat).await;
         }
     }
 
-    /// Returns whether a quorum has confirmed this leader since it was opened. Opened again, it leads in its old term, and
-    /// does not know yet what became of it.
-    pub(crate) fn has_heard_quorum(&self) -> bool {
+    /// Returns whether a quorum has confirmed this leader since it was opened. After a restart, it
+    /// resumes its old term without knowing whether that term is still current.
+    pub(crate) fn has_quorum_contact(&self) -> bool {
         self.quorum_age(&self.metrics()) < Duration::MAX
     }
 
-    pub(crate) fn health(&self) -> Health {
+    pub(crate) fn health(&self) -> StoreHealth {
         let metrics = self.metrics();
         let (age, reason) = match self.leader() {
-            Leader::Here => (self.quorum_age(&metrics), self.refuses_writes()),
-            Leader::There { id, .. } => {
-                let age = self.heard.age(id).unwrap_or(Duration::MAX);
+            KnownLeader::Local => (self.quorum_age(&metrics), self.write_rejection_reason()),
+            KnownLeader::Remote { id, .. } => {
+                let age = self.last_seen.age(id).unwrap_or(Duration::MAX);
                 let silent = age > self.options.timings.election_max * 2;
-                (age, silent.then(|| "the leader is silent".into()))
+                (age, silent.then(|| "the leader is not responding".into()))
             }
-            Leader::Nobody => {
+            KnownLeader::Unknown => {
                 let members = metrics.membership_config.membership();
-                let ages = members.nodes().filter_map(|(id, _)| self.heard.age(*id));
+                let ages = members
+                    .nodes()
+                    .filter_map(|(id, _)| self.last_seen.age(*id));
                 let age = ages.min().unwrap_or(Duration::MAX);
                 (age, Some("no leader is known".into()))
             }
         };
-        let reason = self.stopped().or(reason);
-        let held = self.machine.held();
-        Health {
+        let reason = self.stop_reason().or(reason);
+        let data = self.machine.data();
+        StoreHealth {
             writable: reason.is_none(),
             role: match metrics.state {
-                ServerState::Leader => Role::Leader,
-                ServerState::Follower => Role::Follower,
-                ServerState::Learner => Role::Learner,
-                ServerState::Candidate | ServerState::Shutdown => Role::Candidate,
+                ServerState::Leader => StoreRole::Leader,
+                ServerState::Follower => StoreRole::Follower,
+                ServerState::Learner => StoreRole::Learner,
+                ServerState::Candidate | ServerState::Shutdown => StoreRole::Candidate,
             },
             age,
-            revision: held.state.revision(),
-            entries: held.state.entry_count(),
+            revision: data.state.revision(),
+            entries: data.state.entry_count(),
             reason,
         }
     }

@@ -1,33 +1,41 @@
-//! Settings of a member.
+//! Settings of a Raft member.
 
 use std::{fmt, path::PathBuf, sync::Arc, time::Duration};
 
-use super::{group::Peer, machine::Probe};
-use crate::{channel::Channel, memory};
+use super::{state_machine::ApplyHook, types::RaftPeer};
+use crate::{channel::RpcChannel, memory};
 
-/// How fast members notice that one is gone.
+/// Timeouts that determine how quickly members detect a failure.
 ///
-/// Each member has a patience of its own between the shortest and the longest, so that no two of them ask for votes at the
-/// same time. It misses the leader after that, and asks after it has passed once more; whoever is turned down, for its log
-/// is shorter, comes again after the next. With the defaults writes are to be back well within 3 s (see `make chaos`). Slow disks
-/// want 250, 900 and 1,600 ms.
+/// Each member has its own election timeout between the minimum and the maximum, so that no two
+/// start an election at the same time. It considers the leader lost after one timeout and starts an
+/// election after a second. A candidate that is rejected because its log is shorter tries again
+/// after a third. With the defaults, writes should resume well within 3 s (see `make chaos`). On
+/// slow disks, use 250, 900 and 1,600 ms.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Timings {
-    /// Between two signs of life of the leader; also the time limit of each message to a follower.
+pub struct RaftTimings {
+    /// Interval between the leader's heartbeats. Also the timeout for each message to a follower.
     pub heartbeat: Duration,
-    /// The shortest patience; also the time limit of a question for votes.
+    /// Minimum election timeout. Also the timeout for a vote request.
     pub election_min: Duration,
-    /// The longest, less than twice the shortest: whoever is asked must have missed the leader too.
+    /// Maximum election timeout. Must be less than twice the minimum, so that the members asked for
+    /// a vote have also detected the leader's loss.
     pub election_max: Duration,
 }
 
-impl Timings {
-    /// Returns the patience of one member: its place among all that found the cluster, by name, or a random one if it joins.
-    pub(crate) fn patience(&self, name: &str, founders: &[(String, String)], id: u64) -> Duration {
+impl RaftTimings {
+    /// Returns a member's election timeout, based on its rank by name among the founding members,
+    /// or on its random ID if it joined later.
+    pub(crate) fn election_timeout(
+        &self,
+        name: &str,
+        founders: &[(String, String)],
+        id: u64,
+    ) -> Duration {
         let earlier = founders.iter().filter(|founder| *founder.0 < *name).count();
         let share = match founders.len() {
             0 | 1 => id as f64 / u64::MAX as f64,
-            all => earlier as f64 / (all - 1) as f64,
+            count => earlier as f64 / (count - 1) as f64,
         };
         self.election_min
             + self
@@ -37,7 +45,7 @@ impl Timings {
     }
 }
 
-impl Default for Timings {
+impl Default for RaftTimings {
     fn default() -> Self {
         Self {
             heartbeat: Duration::from_millis(100),
@@ -47,46 +55,51 @@ impl Default for Timings {
     }
 }
 
-/// Settings of a member; [`RaftOptions::new`] gives the defaults.
+/// Settings of a Raft member. [`RaftOptions::new`] provides the defaults.
 #[derive(Clone)]
 pub struct RaftOptions {
-    /// Directory of identity, log and snapshots. It is made if it is missing.
+    /// Directory for the identity, log and snapshots. Created if it does not exist.
     pub dir: PathBuf,
-    /// The node's name among the members. A label: a wiped disk under a known name is a stranger.
+    /// The node's name within the cluster. It is only a label: a node with a wiped disk is a
+    /// different member, even under the same name.
     pub name: String,
-    /// Where the others reach this node, `host:port`; none for a cluster of one that nobody reaches.
+    /// The `host:port` at which other members reach this node. `None` for a single-node cluster
+    /// that accepts no connections.
     pub address: Option<String>,
-    /// Names and addresses of all that start a new cluster together, this node among them. Empty for a cluster of one.
+    /// Names and addresses of all nodes that bootstrap a new cluster together, including this one.
+    /// Empty for a single-node cluster.
     pub founders: Vec<(String, String)>,
-    /// The address of any member of the cluster that this node is to join. It never founds one then.
+    /// The address of any member of the cluster to join. If set, the node never bootstraps a
+    /// cluster.
     pub join: Option<String>,
-    /// How members are reached.
-    pub channel: Arc<dyn Channel>,
-    /// How fast members notice that one is gone.
-    pub timings: Timings,
-    /// How long a write waits, 5 s.
+    /// The RPC channel to other members.
+    pub channel: Arc<dyn RpcChannel>,
+    /// Heartbeat and election timeouts.
+    pub timings: RaftTimings,
+    /// Timeout for writes. Defaults to 5 s.
     pub write_timeout: Duration,
-    /// How long a read that must be fresh waits, 5 s.
+    /// Timeout for linearizable reads. Defaults to 5 s.
     pub read_timeout: Duration,
-    /// Bytes of the log after which a snapshot is taken, 16 MiB.
+    /// Bytes of log entries after which a snapshot is taken. Defaults to 16 MiB.
     pub snapshot_bytes: u64,
-    /// Bytes of the log that stay below a snapshot, for members that lag, 16 MiB.
+    /// Bytes of log entries retained before a snapshot for lagging members. Defaults to 16 MiB.
     pub log_bytes: u64,
-    /// How far a leader's clock may be off the median of all, 400 ms: a twenty-fifth of the leases' time to live.
+    /// Maximum skew of the leader's clock from the median of all members. Defaults to 400 ms, which
+    /// is 1/25 of the lease TTL.
     pub clock_skew_max: Duration,
-    /// The clock, in milliseconds since 1970.
+    /// Returns the current time in milliseconds since the Unix epoch.
     pub clock: Arc<dyn Fn() -> u64 + Send + Sync>,
-    /// Called with every operation before it is applied: how a test makes a node fail.
+    /// Called before each operation is applied. Tests use it to inject failures.
     #[doc(hidden)]
-    pub probe: Option<Probe>,
+    pub probe: Option<ApplyHook>,
 }
 
 impl RaftOptions {
-    /// The defaults for a cluster of one in `dir`.
+    /// Returns the default settings for a single-node cluster in `dir`.
     pub fn new(
         dir: impl Into<PathBuf>,
         name: impl Into<String>,
-        channel: Arc<dyn Channel>,
+        channel: Arc<dyn RpcChannel>,
     ) -> Self {
         Self {
             dir: dir.into(),
@@ -95,7 +108,7 @@ impl RaftOptions {
             founders: Vec::new(),
             join: None,
             channel,
-            timings: Timings::default(),
+            timings: RaftTimings::default(),
             write_timeout: Duration::from_secs(5),
             read_timeout: Duration::from_secs(5),
             snapshot_bytes: 16 << 20,
@@ -106,10 +119,10 @@ impl RaftOptions {
         }
     }
 
-    pub(crate) fn founder_peers(&self) -> Vec<Peer> {
+    pub(crate) fn founder_peers(&self) -> Vec<RaftPeer> {
         let founders = self.founders.iter().cloned();
         founders
-            .map(|(name, address)| Peer { name, address })
+            .map(|(name, address)| RaftPeer { name, address })
             .collect()
     }
 }
@@ -132,12 +145,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_two_founders_have_the_same_patience() {
-        let timings = Timings::default();
+    fn founders_have_distinct_election_timeouts() {
+        let timings = RaftTimings::default();
         let founders = ["n3", "n1", "n2"].map(|name| (name.to_owned(), String::new()));
-        let of = |name| timings.patience(name, &founders, 7).as_millis();
-        assert_eq!([of("n1"), of("n2"), of("n3")], [350, 475, 600]);
-        let joined = |id| timings.patience("n4", &[], id);
+        let timeout_of = |name| timings.election_timeout(name, &founders, 7).as_millis();
+        assert_eq!(
+            [timeout_of("n1"), timeout_of("n2"), timeout_of("n3")],
+            [350, 475, 600]
+        );
+        let joined = |id| timings.election_timeout("n4", &[], id);
         assert_eq!(joined(1), timings.election_min);
         assert_eq!(joined(u64::MAX), timings.election_max);
     }

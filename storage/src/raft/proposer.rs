@@ -1,6 +1,7 @@
-//! The proposer: a bounded queue in front of Raft, drained into few entries with many commands.
+//! The proposer: a bounded queue in front of Raft that batches many commands into each entry.
 //!
-//! Raft's leader makes one write of each entry, so that what is batched here is what a fsync carries.
+//! The Raft leader writes each entry separately, so this batching determines how much one fsync
+//! covers.
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
@@ -11,154 +12,171 @@ use tokio::{
 };
 
 use super::{
-    calls::Submitted,
-    clock::Reading,
-    group::{Command, Outcome, Proposal},
-    node::{CUT_OFF, Leader, Node},
+    clock::LeaderClockReading,
+    node::{KnownLeader, PARTITIONED_REASON, RaftNode},
+    rpc::RaftSubmitResponse,
     serials,
+    types::{RaftCommand, RaftCommandOutcome, RaftProposal},
 };
-use crate::{Answer, Operation, StoreError, StoreErrorKind, channel::Topic, memory};
+use crate::{
+    OperationOutcome, StoreError, StoreErrorKind, StoreOperation, channel::RpcTopic, memory,
+};
 
-/// Operations of one submission: a quarter of the answers that are kept.
+/// Maximum number of operations per submission: a quarter of the deduplication window.
 pub(crate) const OPERATIONS_MAX: usize = 1_024;
-/// Submissions that wait.
-const QUEUE: usize = 4_096;
-/// Bytes that wait, in KiB.
+/// Maximum number of queued submissions.
+const QUEUE_CAPACITY: usize = 4_096;
+/// Maximum size of queued submissions, in KiB.
 const QUEUE_KIB: usize = 64 << 10;
-/// Bytes of an entry.
+/// Maximum size of an entry, in bytes.
 const ENTRY_BYTES: usize = 2 << 20;
-/// Entries under way. More makes each smaller, and is slower.
-const FLIGHTS: usize = 2;
-/// How often the proposer steps back before it closes a batch. Those that the last entry has answered are about to submit
-/// again, all at once: the first must not go alone. It takes no time where nobody else has anything to do, and gave a half
-/// more commits a second with 64 callers on two cores; more steps gave no more.
-const STEPS_BACK: usize = 4;
-/// How long a submission waits for room in the queue.
-const ROOM_WAIT: Duration = Duration::from_secs(1);
+/// Maximum number of entries in flight. More would make each entry smaller and reduce throughput.
+const IN_FLIGHT_MAX: usize = 2;
+/// Number of times the proposer yields before it closes a batch. The callers that the last entry
+/// completed are about to submit again all at once, and the first of them should not get an entry
+/// to itself. Yielding is free when nothing else is runnable. It raised commits per second by 50%
+/// with 64 callers on two cores; more yields did not help.
+const BATCH_YIELDS: usize = 4;
+/// How long a submission waits for space in the queue.
+const ENQUEUE_TIMEOUT: Duration = Duration::from_secs(1);
 const RETRY_AFTER: Duration = Duration::from_secs(1);
-/// Between two looks for a leader that takes operations.
-const PAUSE: Duration = Duration::from_millis(20);
+/// Delay between attempts to find a leader that accepts operations.
+const RETRY_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Commands on their way into the log.
-pub(crate) struct Job {
-    commands: Vec<Command>,
+/// Commands waiting to be appended to the log.
+pub(crate) struct ProposalJob {
+    commands: Vec<RaftCommand>,
     weight: usize,
     deadline: Instant,
-    /// From this node; others' are never passed on.
+    /// Whether the job originated on this node. Jobs from other nodes are never forwarded.
     local: bool,
-    /// It may have reached a log.
+    /// Whether the job may have reached a log.
     sent: bool,
-    reply: oneshot::Sender<Submitted>,
-    /// Held until it is certain that this is not tried again.
-    _serials: Option<serials::Held>,
-    _room: OwnedSemaphorePermit,
+    reply: oneshot::Sender<RaftSubmitResponse>,
+    /// Held until the job can no longer be retried.
+    _serials: Option<serials::SerialReservation>,
+    _permit: OwnedSemaphorePermit,
 }
 
-/// The way into the queue.
+/// The sending half of the proposer's queue.
 #[derive(Debug)]
-pub(crate) struct Queue {
-    jobs: mpsc::Sender<Job>,
-    room: Arc<Semaphore>,
-    serials: Arc<serials::Serials>,
+pub(crate) struct ProposalQueue {
+    jobs: mpsc::Sender<ProposalJob>,
+    capacity: Arc<Semaphore>,
+    serials: Arc<serials::SerialAllocator>,
 }
 
-impl Queue {
-    pub(crate) fn new() -> (Self, mpsc::Receiver<Job>) {
-        let (jobs, receiver) = mpsc::channel(QUEUE);
+impl ProposalQueue {
+    pub(crate) fn new() -> (Self, mpsc::Receiver<ProposalJob>) {
+        let (jobs, receiver) = mpsc::channel(QUEUE_CAPACITY);
         let queue = Self {
             jobs,
-            room: Arc::new(Semaphore::new(QUEUE_KIB)),
-            serials: serials::Serials::new(),
+            capacity: Arc::new(Semaphore::new(QUEUE_KIB)),
+            serials: serials::SerialAllocator::new(),
         };
         (queue, receiver)
     }
 
-    /// Submits this node's own operations.
+    /// Submits operations that originate on this node.
     pub(crate) async fn submit(
         &self,
-        operations: Vec<Operation>,
+        operations: Vec<StoreOperation>,
         deadline: Instant,
-    ) -> Result<(u64, Vec<Answer>), StoreError> {
+    ) -> Result<(u64, Vec<OperationOutcome>), StoreError> {
         memory::check_submission(&operations)?;
         if operations.len() > OPERATIONS_MAX {
             let message = format!(
-                "{} operations are more than {OPERATIONS_MAX}; split them",
+                "{} operations exceed the limit of {OPERATIONS_MAX}; split them",
                 operations.len()
             );
             return Err(StoreError::new(StoreErrorKind::Invalid, message));
         }
-        let wait = (Instant::now() + ROOM_WAIT).min(deadline);
-        let held = timeout_at(wait, self.serials.take(operations.len() as u64));
-        let held = held.await.map_err(|_| full())?;
-        let command = Command {
-            proposer: held.proposer(),
-            serial: held.first(),
+        let enqueue_deadline = (Instant::now() + ENQUEUE_TIMEOUT).min(deadline);
+        let reservation = timeout_at(
+            enqueue_deadline,
+            self.serials.reserve(operations.len() as u64),
+        );
+        let reservation = reservation.await.map_err(|_| queue_full_error())?;
+        let command = RaftCommand {
+            proposer: reservation.proposer(),
+            serial: reservation.first(),
             operations,
         };
-        let answer = self
-            .enqueue(vec![command], Some(held), wait, deadline)
+        let response = self
+            .enqueue(vec![command], Some(reservation), enqueue_deadline, deadline)
             .await?;
-        // A little more than the flight has: its reason is the better one.
-        let answer = timeout_at(deadline + PAUSE, answer).await;
-        match answer {
-            Ok(Ok(Submitted::Done { next, outcomes })) => match outcomes.into_iter().next() {
-                Some(Outcome::Answers(answers)) => Ok((next, answers)),
-                Some(Outcome::Expired) | None => Err(unknown()),
-            },
-            Ok(Ok(Submitted::Busy { retry_ms, reason })) => {
+        // Wait slightly longer than the job's own deadline, because its failure reason is more
+        // specific.
+        let response = timeout_at(deadline + RETRY_INTERVAL, response).await;
+        match response {
+            Ok(Ok(RaftSubmitResponse::Done { next, outcomes })) => {
+                match outcomes.into_iter().next() {
+                    Some(RaftCommandOutcome::Answers(responses)) => Ok((next, responses)),
+                    Some(RaftCommandOutcome::Expired) | None => Err(unknown_outcome_error()),
+                }
+            }
+            Ok(Ok(RaftSubmitResponse::Busy { retry_ms, reason })) => {
                 let retry = Duration::from_millis(retry_ms);
                 Err(StoreError::unavailable(reason, retry))
             }
-            Ok(Ok(Submitted::NotLeader)) => Err(StoreError::unavailable(
-                "no leader has taken it",
+            Ok(Ok(RaftSubmitResponse::NotLeader)) => Err(StoreError::unavailable(
+                "no leader accepted the write",
                 RETRY_AFTER,
             )),
-            Ok(Ok(Submitted::Unknown) | Err(_)) | Err(_) => Err(unknown()),
+            Ok(Ok(RaftSubmitResponse::Unknown) | Err(_)) | Err(_) => Err(unknown_outcome_error()),
         }
     }
 
-    /// Submits what another node passes on to its leader.
-    pub(crate) async fn submit_for(&self, commands: Vec<Command>, deadline: Instant) -> Submitted {
-        let wait = (Instant::now() + ROOM_WAIT).min(deadline);
-        match self.enqueue(commands, None, wait, deadline).await {
-            Ok(answer) => match timeout_at(deadline, answer).await {
-                Ok(Ok(answer)) => answer,
-                Ok(Err(_)) | Err(_) => Submitted::Unknown,
+    /// Submits commands that another node forwarded to the leader.
+    pub(crate) async fn submit_forwarded(
+        &self,
+        commands: Vec<RaftCommand>,
+        deadline: Instant,
+    ) -> RaftSubmitResponse {
+        let enqueue_deadline = (Instant::now() + ENQUEUE_TIMEOUT).min(deadline);
+        match self
+            .enqueue(commands, None, enqueue_deadline, deadline)
+            .await
+        {
+            Ok(response) => match timeout_at(deadline, response).await {
+                Ok(Ok(response)) => response,
+                Ok(Err(_)) | Err(_) => RaftSubmitResponse::Unknown,
             },
-            Err(error) => Submitted::Busy {
+            Err(error) => RaftSubmitResponse::Busy {
                 retry_ms: RETRY_AFTER.as_millis() as u64,
                 reason: error.to_string(),
             },
         }
     }
 
-    /// Waits until nothing waits or is under way, but not for ever.
-    pub(crate) async fn drained(&self, patience: Duration) {
-        let all = self.room.acquire_many(QUEUE_KIB as u32);
-        let all = timeout_at(Instant::now() + patience, all).await;
+    /// Waits, up to a timeout, until no jobs are queued or in flight.
+    pub(crate) async fn drain(&self, timeout: Duration) {
+        let all = self.capacity.acquire_many(QUEUE_KIB as u32);
+        let all = timeout_at(Instant::now() + timeout, all).await;
         if all.is_err() {
-            tracing::warn!("writes were under way when the store was closed");
+            tracing::warn!("writes were still in flight when the store was closed");
         }
-        // While all of it is held: who waits for room is turned away, and nothing more gets in that nobody would answer.
-        self.room.close();
+        // Close while holding all permits, so that waiting callers are rejected and no job can
+        // enter that would never complete.
+        self.capacity.close();
     }
 
     async fn enqueue(
         &self,
-        commands: Vec<Command>,
-        serials: Option<serials::Held>,
-        wait: Instant,
+        commands: Vec<RaftCommand>,
+        serials: Option<serials::SerialReservation>,
+        enqueue_deadline: Instant,
         deadline: Instant,
-    ) -> Result<oneshot::Receiver<Submitted>, StoreError> {
-        let weight = commands.iter().map(Command::weight).sum::<usize>();
+    ) -> Result<oneshot::Receiver<RaftSubmitResponse>, StoreError> {
+        let weight = commands.iter().map(RaftCommand::weight).sum::<usize>();
         let permits = (weight.div_ceil(1024)).min(QUEUE_KIB) as u32;
-        let room = Arc::clone(&self.room).acquire_many_owned(permits);
-        let room = timeout_at(wait, room)
+        let capacity = Arc::clone(&self.capacity).acquire_many_owned(permits);
+        let capacity = timeout_at(enqueue_deadline, capacity)
             .await
-            .map_err(|_| full())?
-            .map_err(|_| full())?;
-        let (reply, answer) = oneshot::channel();
-        let job = Job {
+            .map_err(|_| queue_full_error())?
+            .map_err(|_| queue_full_error())?;
+        let (reply, response) = oneshot::channel();
+        let job = ProposalJob {
             commands,
             weight,
             deadline,
@@ -166,40 +184,40 @@ impl Queue {
             sent: false,
             reply,
             _serials: serials,
-            _room: room,
+            _permit: capacity,
         };
-        match timeout_at(wait, self.jobs.send(job)).await {
-            Ok(Ok(())) => Ok(answer),
+        match timeout_at(enqueue_deadline, self.jobs.send(job)).await {
+            Ok(Ok(())) => Ok(response),
             Ok(Err(_)) => Err(StoreError::new(
                 StoreErrorKind::Stopped,
                 "the store is closed",
             )),
-            Err(_) => Err(full()),
+            Err(_) => Err(queue_full_error()),
         }
     }
 }
 
-fn full() -> StoreError {
-    StoreError::unavailable("too many writes wait", RETRY_AFTER)
+fn queue_full_error() -> StoreError {
+    StoreError::unavailable("too many writes are queued", RETRY_AFTER)
 }
 
-fn unknown() -> StoreError {
+fn unknown_outcome_error() -> StoreError {
     StoreError::new(
         StoreErrorKind::Unknown,
-        "nobody can say whether it was done: it was not answered in time",
+        "the write timed out and its outcome is unknown",
     )
 }
 
-/// Takes jobs until the node is closed.
-pub(crate) async fn run(node: Arc<Node>, mut jobs: mpsc::Receiver<Job>) {
-    let flights = Arc::new(Semaphore::new(FLIGHTS));
+/// Batches and proposes jobs until the node is closed.
+pub(crate) async fn run(node: Arc<RaftNode>, mut jobs: mpsc::Receiver<ProposalJob>) {
+    let in_flight = Arc::new(Semaphore::new(IN_FLIGHT_MAX));
     let mut paused = node.paused.subscribe();
-    let mut left = VecDeque::new();
+    let mut carried_over = VecDeque::new();
     loop {
-        let Ok(permit) = Arc::clone(&flights).acquire_owned().await else {
+        let Ok(permit) = Arc::clone(&in_flight).acquire_owned().await else {
             return;
         };
-        let first = if let Some(job) = left.pop_front() {
+        let first = if let Some(job) = carried_over.pop_front() {
             job
         } else {
             tokio::select! {
@@ -213,14 +231,14 @@ pub(crate) async fn run(node: Arc<Node>, mut jobs: mpsc::Receiver<Job>) {
         if paused.wait_for(|paused| !paused).await.is_err() {
             return;
         }
-        for _ in 0..STEPS_BACK {
+        for _ in 0..BATCH_YIELDS {
             tokio::task::yield_now().await;
         }
         let mut weight = first.weight;
         let mut batch = vec![first];
         while let Ok(job) = jobs.try_recv() {
             if weight + job.weight > ENTRY_BYTES {
-                left.push_back(job);
+                carried_over.push_back(job);
                 break;
             }
             weight += job.weight;
@@ -229,247 +247,262 @@ pub(crate) async fn run(node: Arc<Node>, mut jobs: mpsc::Receiver<Job>) {
         let node = Arc::clone(&node);
         let tasks = node.tasks.clone();
         tasks.spawn(async move {
-            fly(&node, batch).await;
+            commit_batch(&node, batch).await;
             drop(permit);
         });
     }
 }
 
-/// Brings jobs into the log, here or through the leader, until they are answered or their time is up.
-async fn fly(node: &Node, mut jobs: Vec<Job>) {
+/// Appends jobs to the log, locally or through the leader, retrying until they complete or time
+/// out.
+async fn commit_batch(node: &RaftNode, mut jobs: Vec<ProposalJob>) {
     loop {
         jobs.retain(|job| !job.reply.is_closed() || job.sent);
         let now = Instant::now();
-        let (late, rest): (Vec<_>, _) = jobs.into_iter().partition(|job| job.deadline <= now);
-        late.into_iter().for_each(Job::give_up);
+        let (expired, rest): (Vec<_>, _) = jobs.into_iter().partition(|job| job.deadline <= now);
+        expired.into_iter().for_each(ProposalJob::give_up);
         jobs = rest;
         if jobs.is_empty() {
             return;
         }
         let cancelled = node.cancel.is_cancelled();
-        let ended = cancelled.then(|| "the store was dropped".into());
-        let ended = ended.or_else(|| node.is_cut_off().then(|| CUT_OFF.into()));
-        if let Some(reason) = node.stopped().or(ended) {
-            tracing::debug!(%reason, "writes are given up");
-            jobs.into_iter().for_each(Job::give_up);
+        let abort_reason = cancelled.then(|| "the store was dropped".into());
+        let abort_reason =
+            abort_reason.or_else(|| node.is_partitioned().then(|| PARTITIONED_REASON.into()));
+        if let Some(reason) = node.stop_reason().or(abort_reason) {
+            tracing::debug!(%reason, "abandoning writes");
+            jobs.into_iter().for_each(ProposalJob::give_up);
             return;
         }
         jobs = match node.leader() {
-            Leader::Here => propose(node, jobs).await,
-            Leader::There { id, address } => pass_on(node, turn_away(jobs), id, &address).await,
-            Leader::Nobody => turn_away(jobs),
+            KnownLeader::Local => propose(node, jobs).await,
+            KnownLeader::Remote { id, address } => {
+                forward_to_leader(node, reject_forwarded(jobs), id, &address).await
+            }
+            KnownLeader::Unknown => reject_forwarded(jobs),
         };
         if jobs.is_empty() {
             return;
         }
-        // Whoever comes next is not known any sooner.
+        // Retrying immediately would not find the next leader any sooner.
         tokio::select! {
-            () = sleep_until(Instant::now() + PAUSE) => {}
+            () = sleep_until(Instant::now() + RETRY_INTERVAL) => {}
             () = node.cancel.cancelled() => {}
         }
     }
 }
 
-impl Job {
-    fn answer(self, answer: Submitted) {
-        if self.reply.send(answer).is_err() {
-            tracing::trace!("whoever submitted it has gone");
+impl ProposalJob {
+    fn respond(self, response: RaftSubmitResponse) {
+        if self.reply.send(response).is_err() {
+            tracing::trace!("the submitter has gone away");
         }
     }
 
     fn give_up(self) {
-        let answer = if self.sent {
-            Submitted::Unknown
+        let response = if self.sent {
+            RaftSubmitResponse::Unknown
         } else {
-            Submitted::NotLeader
+            RaftSubmitResponse::NotLeader
         };
-        self.answer(answer);
+        self.respond(response);
     }
 }
 
-/// Sends others' jobs back: there is one hop, no more.
-fn turn_away(jobs: Vec<Job>) -> Vec<Job> {
+/// Rejects jobs forwarded by other nodes, because forwarding is limited to one hop. Returns the
+/// local jobs.
+fn reject_forwarded(jobs: Vec<ProposalJob>) -> Vec<ProposalJob> {
     let (local, others): (Vec<_>, _) = jobs.into_iter().partition(|job| job.local);
     for job in others {
-        // Whoever sent it tries again, under the same numbers.
+        // The sender retries with the same serials.
         job.give_up();
     }
     local
 }
 
-/// The time until which the last of them waits.
-fn deadline(jobs: &[Job]) -> Instant {
+/// Returns the latest deadline among the jobs.
+fn latest_deadline(jobs: &[ProposalJob]) -> Instant {
     let deadlines = jobs.iter().map(|job| job.deadline);
     deadlines.max().unwrap_or_else(Instant::now)
 }
 
-/// Makes an entry. Returns what is to be tried again.
-async fn propose(node: &Node, jobs: Vec<Job>) -> Vec<Job> {
-    if node.stopped().is_none() && !node.has_heard_quorum() {
-        // In a moment it has, or another leads.
-        return turn_away(jobs);
+/// Proposes an entry. Returns the jobs to retry.
+async fn propose(node: &RaftNode, jobs: Vec<ProposalJob>) -> Vec<ProposalJob> {
+    if node.stop_reason().is_none() && !node.has_quorum_contact() {
+        // Either a quorum confirms this leader shortly, or another node takes over.
+        return reject_forwarded(jobs);
     }
-    if let Some(reason) = node.refuses_writes() {
-        let busy = |reason: &str| Submitted::Busy {
+    if let Some(reason) = node.write_rejection_reason() {
+        let busy = |reason: &str| RaftSubmitResponse::Busy {
             retry_ms: RETRY_AFTER.as_millis() as u64,
             reason: reason.into(),
         };
         for job in jobs {
-            let answer = if job.sent {
-                Submitted::Unknown
+            let response = if job.sent {
+                RaftSubmitResponse::Unknown
             } else {
                 busy(&reason)
             };
-            job.answer(answer);
+            job.respond(response);
         }
         return Vec::new();
     }
-    let (mut jobs, again, now_ms) = stamped(node, jobs);
+    let (mut jobs, retry_jobs, now_ms) = assign_timestamp(node, jobs);
     if jobs.is_empty() {
-        return again;
+        return retry_jobs;
     }
     let commands = jobs.iter().flat_map(|job| job.commands.iter().cloned());
-    let proposal = Proposal {
+    let proposal = RaftProposal {
         now_ms,
         commands: Arc::new(commands.collect()),
     };
     for job in &mut jobs {
         job.sent = true;
     }
-    let written = timeout_at(deadline(&jobs), node.raft.client_write(proposal));
+    let written = timeout_at(latest_deadline(&jobs), node.raft.client_write(proposal));
     let written = tokio::select! {
         written = written => written,
-        // Another may lead by now, and have it or not: whoever waits here can ask there.
-        () = node.cut_off() => {
-            jobs.into_iter().for_each(Job::give_up);
-            return again;
+        // Another node may be the leader by now, and may or may not have the entry. The callers can
+        // retry there.
+        () = node.partitioned() => {
+            jobs.into_iter().for_each(ProposalJob::give_up);
+            return retry_jobs;
         }
     };
     match written {
-        Ok(Ok(done)) => answer_all(jobs, done.log_id.index + 1, done.data),
+        Ok(Ok(done)) => respond_all(jobs, done.log_id.index + 1, done.data),
         Ok(Err(CoreError::APIError(ClientWriteError::ForwardToLeader(_)))) => {
-            let again = again.into_iter().chain(jobs);
-            return turn_away(again.collect());
+            let retry_jobs = retry_jobs.into_iter().chain(jobs);
+            return reject_forwarded(retry_jobs.collect());
         }
         Ok(Err(CoreError::APIError(ClientWriteError::ChangeMembershipError(error)))) => {
-            tracing::error!(%error, "a write was taken for a change of the membership");
-            jobs.into_iter().for_each(Job::give_up);
+            tracing::error!(%error, "a write was treated as a membership change");
+            jobs.into_iter().for_each(ProposalJob::give_up);
         }
         Ok(Err(CoreError::Fatal(fatal))) => {
             node.fail(&fatal.to_string());
-            jobs.into_iter().for_each(Job::give_up);
+            jobs.into_iter().for_each(ProposalJob::give_up);
         }
-        Err(_) => jobs.into_iter().for_each(Job::give_up),
+        Err(_) => jobs.into_iter().for_each(ProposalJob::give_up),
     }
-    again
+    retry_jobs
 }
 
-/// Returns what goes into the entry, what waits, and the entry's time. Without a clock that the others share, store time
-/// stands still: leases are not touched, for they would end too early or too late.
-fn stamped(node: &Node, jobs: Vec<Job>) -> (Vec<Job>, Vec<Job>, u64) {
-    let reading = node.stamp.borrow().read(node.metrics().vote);
+/// Returns the jobs to propose, the jobs to defer, and the entry's timestamp. Without a verified
+/// clock, store time does not advance and leases are left alone, because they would expire too
+/// early or too late.
+fn assign_timestamp(
+    node: &RaftNode,
+    jobs: Vec<ProposalJob>,
+) -> (Vec<ProposalJob>, Vec<ProposalJob>, u64) {
+    let reading = node.clock_state.borrow().read(node.metrics().vote);
     match reading {
-        Reading::Ms(now_ms) => (jobs, Vec::new(), now_ms),
-        Reading::Off => (refuse_leases(jobs), Vec::new(), 0),
-        Reading::Wait => {
-            let (leases, rest) = jobs.into_iter().partition(Job::has_lease);
+        LeaderClockReading::Ms(now_ms) => (jobs, Vec::new(), now_ms),
+        LeaderClockReading::Skewed => (reject_lease_jobs(jobs), Vec::new(), 0),
+        LeaderClockReading::Pending => {
+            let (leases, rest) = jobs.into_iter().partition(ProposalJob::has_lease);
             (rest, leases, 0)
         }
     }
 }
 
-/// Refuses grants and renewals: this leader's clock is not to be trusted with them.
-fn refuse_leases(jobs: Vec<Job>) -> Vec<Job> {
-    let (leases, rest): (Vec<_>, _) = jobs.into_iter().partition(Job::has_lease);
+/// Rejects lease grants and renewals because this leader's clock is skewed.
+fn reject_lease_jobs(jobs: Vec<ProposalJob>) -> Vec<ProposalJob> {
+    let (leases, rest): (Vec<_>, _) = jobs.into_iter().partition(ProposalJob::has_lease);
     for job in leases {
-        let answer = if job.sent {
-            Submitted::Unknown
+        let response = if job.sent {
+            RaftSubmitResponse::Unknown
         } else {
-            Submitted::Busy {
+            RaftSubmitResponse::Busy {
                 retry_ms: RETRY_AFTER.as_millis() as u64,
-                reason: "the leader's clock is off; leadership is handed over".into(),
+                reason: "the leader's clock is skewed; leadership is being transferred".into(),
             }
         };
-        job.answer(answer);
+        job.respond(response);
     }
     rest
 }
 
-impl Job {
+impl ProposalJob {
     fn has_lease(&self) -> bool {
         let mut operations = self.commands.iter().flat_map(|c| &c.operations);
         operations.any(|operation| {
             matches!(
                 operation,
-                Operation::Acquire { .. } | Operation::Renew { .. }
+                StoreOperation::Acquire { .. } | StoreOperation::Renew { .. }
             )
         })
     }
 }
 
-/// Passes jobs on to the leader. Returns what is to be tried again.
-async fn pass_on(node: &Node, mut jobs: Vec<Job>, leader: u64, address: &str) -> Vec<Job> {
+/// Forwards jobs to the leader. Returns the jobs to retry.
+async fn forward_to_leader(
+    node: &RaftNode,
+    mut jobs: Vec<ProposalJob>,
+    leader: u64,
+    address: &str,
+) -> Vec<ProposalJob> {
     if jobs.is_empty() {
         return jobs;
     }
-    let commands: Vec<Command> = jobs.iter().flat_map(|job| job.commands.clone()).collect();
-    let left = deadline(&jobs).saturating_duration_since(Instant::now());
-    // A leader that is gone is not waited for: there may be another already.
-    let patience = left.min(node.options.timings.election_max * 2);
-    let answer = node.ask(leader, address, Topic::Submit, &commands, patience);
-    let answer = tokio::select! {
-        answer = answer => answer,
-        () = node.deposed(leader) => Ok(Submitted::Unknown),
-        () = node.cut_off() => Ok(Submitted::Unknown),
+    let commands: Vec<RaftCommand> = jobs.iter().flat_map(|job| job.commands.clone()).collect();
+    let remaining = latest_deadline(&jobs).saturating_duration_since(Instant::now());
+    // Do not wait long for a leader that is down; there may already be a new one.
+    let timeout = remaining.min(node.options.timings.election_max * 2);
+    let response = node.request(leader, address, RpcTopic::Submit, &commands, timeout);
+    let response = tokio::select! {
+        response = response => response,
+        () = node.leader_changed(leader) => Ok(RaftSubmitResponse::Unknown),
+        () = node.partitioned() => Ok(RaftSubmitResponse::Unknown),
     };
-    match answer {
-        Ok(Submitted::Done { next, outcomes }) => {
-            // What this node wrote it reads from then on.
-            if node.wait_applied(next, deadline(&jobs)).await {
-                answer_all(jobs, next, outcomes);
+    match response {
+        Ok(RaftSubmitResponse::Done { next, outcomes }) => {
+            // Wait for the local apply, to guarantee read-your-writes.
+            if node.wait_applied(next, latest_deadline(&jobs)).await {
+                respond_all(jobs, next, outcomes);
             } else {
                 for job in &mut jobs {
                     job.sent = true;
                 }
-                jobs.into_iter().for_each(Job::give_up);
+                jobs.into_iter().for_each(ProposalJob::give_up);
             }
             Vec::new()
         }
-        Ok(Submitted::NotLeader) => jobs,
-        Ok(Submitted::Busy { retry_ms, reason }) => {
+        Ok(RaftSubmitResponse::NotLeader) => jobs,
+        Ok(RaftSubmitResponse::Busy { retry_ms, reason }) => {
             for job in jobs {
                 let reason = reason.clone();
-                let answer = if job.sent {
-                    Submitted::Unknown
+                let response = if job.sent {
+                    RaftSubmitResponse::Unknown
                 } else {
-                    Submitted::Busy { retry_ms, reason }
+                    RaftSubmitResponse::Busy { retry_ms, reason }
                 };
-                job.answer(answer);
+                job.respond(response);
             }
             Vec::new()
         }
-        Ok(Submitted::Unknown) | Err(crate::channel::CallError::Unknown { .. }) => {
+        Ok(RaftSubmitResponse::Unknown) | Err(crate::channel::RpcError::Unknown { .. }) => {
             for job in &mut jobs {
                 job.sent = true;
             }
             jobs
         }
         Err(error) => {
-            tracing::debug!(%error, "the leader was not reached");
+            tracing::debug!(%error, "the leader is unreachable");
             jobs
         }
     }
 }
 
-fn answer_all(jobs: Vec<Job>, next: u64, outcomes: Vec<Outcome>) {
+fn respond_all(jobs: Vec<ProposalJob>, next: u64, outcomes: Vec<RaftCommandOutcome>) {
     let mut outcomes = outcomes.into_iter();
     for job in jobs {
         let outcomes: Vec<_> = outcomes.by_ref().take(job.commands.len()).collect();
-        let answer = if outcomes.len() == job.commands.len() {
-            Submitted::Done { next, outcomes }
+        let response = if outcomes.len() == job.commands.len() {
+            RaftSubmitResponse::Done { next, outcomes }
         } else {
-            Submitted::Unknown
+            RaftSubmitResponse::Unknown
         };
-        job.answer(answer);
+        job.respond(response);
     }
 }

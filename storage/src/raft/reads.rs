@@ -1,4 +1,4 @@
-//! Reads that see everything that was answered before them: one barrier for all that wait.
+//! Linearizable reads. Concurrent reads share one read index request.
 
 use std::{sync::Arc, time::Duration};
 
@@ -12,154 +12,160 @@ use tokio::{
 };
 
 use super::{
-    calls::ReadIndex,
-    group::{Proposal, next_index},
-    node::{CUT_OFF, Leader, Node},
+    node::{KnownLeader, PARTITIONED_REASON, RaftNode},
+    rpc::ReadIndexResponse,
+    types::{RaftProposal, next_index},
 };
-use crate::{StoreError, StoreErrorKind, channel::Topic};
+use crate::{StoreError, StoreErrorKind, channel::RpcTopic};
 
-/// Reads that wait.
-const WAITING: usize = 4_096;
-const PAUSE: Duration = Duration::from_millis(10);
+/// Maximum number of waiting reads.
+const WAITING_READS_MAX: usize = 4_096;
+const RETRY_INTERVAL: Duration = Duration::from_millis(10);
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// Asks for the read index, together with all others that ask.
+/// Batches concurrent read index requests.
 #[derive(Debug)]
-pub(crate) struct Barrier {
-    waiting: mpsc::Sender<oneshot::Sender<ReadIndex>>,
+pub(crate) struct ReadBarrier {
+    waiting: mpsc::Sender<oneshot::Sender<ReadIndexResponse>>,
 }
 
-/// Who asked.
-pub(crate) type Askers = mpsc::Receiver<oneshot::Sender<ReadIndex>>;
+/// The receiving half of the barrier's queue.
+pub(crate) type ReadIndexRequests = mpsc::Receiver<oneshot::Sender<ReadIndexResponse>>;
 
-impl Barrier {
-    pub(crate) fn new() -> (Self, Askers) {
-        let (waiting, askers) = mpsc::channel(WAITING);
-        (Self { waiting }, askers)
+impl ReadBarrier {
+    pub(crate) fn new() -> (Self, ReadIndexRequests) {
+        let (waiting, requests) = mpsc::channel(WAITING_READS_MAX);
+        (Self { waiting }, requests)
     }
 
-    /// Returns the index before which everything lies that was answered before the call, if this node leads.
-    pub(crate) async fn read_index(&self, deadline: Instant) -> ReadIndex {
-        let (reply, answer) = oneshot::channel();
-        let asked = async {
+    /// If this node is the leader, returns an index that every previously acknowledged write
+    /// precedes.
+    pub(crate) async fn read_index(&self, deadline: Instant) -> ReadIndexResponse {
+        let (reply, response) = oneshot::channel();
+        let pending = async {
             self.waiting.send(reply).await.ok()?;
-            answer.await.ok()
+            response.await.ok()
         };
-        match timeout_at(deadline, asked).await {
-            Ok(Some(answer)) => answer,
-            Ok(None) => ReadIndex::NotLeader,
-            Err(_) => ReadIndex::NoQuorum("no quorum has confirmed the leader in time".into()),
+        match timeout_at(deadline, pending).await {
+            Ok(Some(response)) => response,
+            Ok(None) => ReadIndexResponse::NotLeader,
+            Err(_) => {
+                ReadIndexResponse::NoQuorum("no quorum has confirmed the leader in time".into())
+            }
         }
     }
 }
 
-/// Answers all that wait with one round of the quorum, and again.
-pub(crate) async fn run(node: Arc<Node>, mut askers: Askers) {
+/// Serves all waiting reads with a single quorum round, in a loop.
+pub(crate) async fn run(node: Arc<RaftNode>, mut requests: ReadIndexRequests) {
     loop {
         let first = tokio::select! {
-            first = askers.recv() => first,
+            first = requests.recv() => first,
             () = node.cancel.cancelled() => None,
         };
         let Some(first) = first else { return };
-        let mut all = vec![first];
-        while all.len() < WAITING
-            && let Ok(next) = askers.try_recv()
+        let mut waiters = vec![first];
+        while waiters.len() < WAITING_READS_MAX
+            && let Ok(next) = requests.try_recv()
         {
-            all.push(next);
+            waiters.push(next);
         }
-        let answer = confirm(&node).await;
-        for asker in all {
-            if asker.send(answer.clone()).is_err() {
-                tracing::trace!("whoever read has gone");
+        let response = confirm_leadership(&node).await;
+        for waiter in waiters {
+            if waiter.send(response.clone()).is_err() {
+                tracing::trace!("the reader has gone away");
             }
         }
     }
 }
 
-async fn confirm(node: &Node) -> ReadIndex {
+async fn confirm_leadership(node: &RaftNode) -> ReadIndexResponse {
     let before = node.metrics().vote;
-    if !matches!(node.leader(), Leader::Here) {
-        return ReadIndex::NotLeader;
+    if !matches!(node.leader(), KnownLeader::Local) {
+        return ReadIndexResponse::NotLeader;
     }
-    // After a start or a win, what was answered before may not be known as committed: an own entry settles it.
+    // After a restart or an election, the leader may not know that earlier writes are committed
+    // until it commits an entry of its own.
     if *node.announced.borrow() != Some(before) {
-        return ReadIndex::NoQuorum("the leader has not committed an entry of its own yet".into());
+        return ReadIndexResponse::NoQuorum(
+            "the leader has not committed an entry of its own yet".into(),
+        );
     }
-    let patience = Instant::now() + node.options.timings.election_max * 2;
-    let asked = timeout_at(patience, node.raft.get_read_log_id()).await;
-    match asked {
+    let deadline = Instant::now() + node.options.timings.election_max * 2;
+    let pending = timeout_at(deadline, node.raft.get_read_log_id()).await;
+    match pending {
         Ok(Ok((read, _))) if node.metrics().vote == before => {
-            ReadIndex::Next(next_index(read.as_ref()))
+            ReadIndexResponse::Next(next_index(read.as_ref()))
         }
         Ok(Err(CoreError::Fatal(fatal))) => {
             node.fail(&fatal.to_string());
-            ReadIndex::NotLeader
+            ReadIndexResponse::NotLeader
         }
         Ok(Ok(_) | Err(CoreError::APIError(CheckIsLeaderError::ForwardToLeader(_)))) => {
-            ReadIndex::NotLeader
+            ReadIndexResponse::NotLeader
         }
         Ok(Err(CoreError::APIError(CheckIsLeaderError::QuorumNotEnough(_)))) | Err(_) => {
-            ReadIndex::NoQuorum("no quorum has confirmed the leader".into())
+            ReadIndexResponse::NoQuorum("no quorum has confirmed the leader".into())
         }
     }
 }
 
-/// Waits until this node has applied everything that was answered, to anybody, before the call.
-pub(crate) async fn catch_up(node: &Node) -> Result<(), StoreError> {
+/// Waits until this node has applied every write that any node acknowledged before the call.
+pub(crate) async fn catch_up(node: &RaftNode) -> Result<(), StoreError> {
     let deadline = Instant::now() + node.options.read_timeout;
     let mut reason;
     loop {
-        if let Some(reason) = node.stopped() {
+        if let Some(reason) = node.stop_reason() {
             return Err(StoreError::new(StoreErrorKind::Stopped, reason));
         }
-        let answer = tokio::select! {
-            answer = ask(node, deadline) => answer,
-            () = node.cut_off() => {
-                return Err(StoreError::unavailable(CUT_OFF, RETRY_AFTER));
+        let response = tokio::select! {
+            response = request_read_index(node, deadline) => response,
+            () = node.partitioned() => {
+                return Err(StoreError::unavailable(PARTITIONED_REASON, RETRY_AFTER));
             }
         };
-        match answer {
-            ReadIndex::Next(next) => {
+        match response {
+            ReadIndexResponse::Next(next) => {
                 if node.wait_applied(next, deadline).await {
                     return Ok(());
                 }
-                reason = "this node lags behind".into();
+                reason = "this node is lagging behind the leader".into();
             }
-            ReadIndex::NoQuorum(why) => reason = why,
-            ReadIndex::NotLeader => reason = "no leader is known".into(),
+            ReadIndexResponse::NoQuorum(cause) => reason = cause,
+            ReadIndexResponse::NotLeader => reason = "no leader is known".into(),
         }
-        if Instant::now() + PAUSE >= deadline {
+        if Instant::now() + RETRY_INTERVAL >= deadline {
             return Err(StoreError::unavailable(reason, RETRY_AFTER));
         }
-        sleep(PAUSE).await;
+        sleep(RETRY_INTERVAL).await;
     }
 }
 
-/// Asks whoever leads for the read index.
-async fn ask(node: &Node, deadline: Instant) -> ReadIndex {
+/// Requests the read index from the current leader.
+async fn request_read_index(node: &RaftNode, deadline: Instant) -> ReadIndexResponse {
     match node.leader() {
-        Leader::Here => node.barrier.read_index(deadline).await,
-        Leader::There { id, address } => {
-            let left = deadline.saturating_duration_since(Instant::now());
-            let patience = left.min(node.options.timings.election_max * 2);
-            let asked = node.ask(id, &address, Topic::ReadIndex, &(), patience);
+        KnownLeader::Local => node.barrier.read_index(deadline).await,
+        KnownLeader::Remote { id, address } => {
+            let remaining = deadline.saturating_duration_since(Instant::now());
+            let timeout = remaining.min(node.options.timings.election_max * 2);
+            let pending = node.request(id, &address, RpcTopic::ReadIndex, &(), timeout);
             tokio::select! {
-                answer = asked => answer.unwrap_or_else(|error| ReadIndex::NoQuorum(error.to_string())),
-                () = node.deposed(id) => ReadIndex::NotLeader,
+                response = pending => response.unwrap_or_else(|error| ReadIndexResponse::NoQuorum(error.to_string())),
+                () = node.leader_changed(id) => ReadIndexResponse::NotLeader,
             }
         }
-        Leader::Nobody => ReadIndex::NotLeader,
+        KnownLeader::Unknown => ReadIndexResponse::NotLeader,
     }
 }
 
-/// Commits an entry of its own after each start and each win.
-pub(crate) async fn announce(node: Arc<Node>) {
+/// Commits an empty entry each time this node starts as or becomes the leader.
+pub(crate) async fn commit_initial_entries(node: Arc<RaftNode>) {
     let mut metrics = node.raft.metrics();
     loop {
         let vote = metrics.borrow_and_update().vote;
-        let news = *node.announced.borrow() != Some(vote);
-        if news && matches!(node.leader(), Leader::Here) {
-            let proposal = Proposal {
+        let is_new_term = *node.announced.borrow() != Some(vote);
+        if is_new_term && matches!(node.leader(), KnownLeader::Local) {
+            let proposal = RaftProposal {
                 now_ms: 0,
                 commands: Arc::default(),
             };
@@ -174,7 +180,7 @@ pub(crate) async fn announce(node: Arc<Node>) {
                 node.announced.send_replace(Some(vote));
                 continue;
             }
-            sleep(PAUSE).await;
+            sleep(RETRY_INTERVAL).await;
             continue;
         }
         tokio::select! {

@@ -1,7 +1,8 @@
-//! Making a whole member out of a damaged one that is alone.
+//! Rebuilds a corrupt single-node member.
 //!
-//! The copy begins with the newest sound snapshot and has every change behind it that can be read. What it was made of
-//! stays as it is. A member of several is refused: the others have what it lacks, and it could vote for what it does not know.
+//! The copy starts from the latest valid snapshot and includes every later change that can be read.
+//! The original is not modified. A member of a multi-node cluster is rejected: the other members
+//! have what it lacks, and it could vote without knowing the entries it has lost.
 
 use std::{
     collections::BTreeMap,
@@ -12,7 +13,7 @@ use std::{
     sync::Arc,
 };
 
-use hermod_wal::{Dumped, OpenError, Seq};
+use hermod_wal::{LogOpenError, Seq, StreamDumpItem};
 use openraft::{
     CommittedLeaderId, EntryPayload, RaftSnapshotBuilder,
     storage::{RaftLogStorage, RaftStateMachine},
@@ -20,138 +21,152 @@ use openraft::{
 use serde_json::json;
 
 use super::{
-    Raft, RaftError, codec,
-    group::{Entry, LogId, Peer, Proposal, Vote, next_index},
-    identity::{self, Facts, Identity},
-    log::{LogStore, STREAM},
-    machine::{self, Machine},
+    RaftError, RaftStore, codec,
+    identity::{self, RaftIdentityFile, RaftIdentityRecord},
+    log::{RaftLogStore, STREAM},
+    state_machine::{self, MetadataStateMachine},
+    types::{RaftLogEntry, RaftLogId, RaftPeer, RaftProposal, RaftVote, next_index},
 };
 use crate::{
-    Change, Expect, IDENTITY, Key, Kind, Operation, Revision, SealError, State, Transaction,
+    EncryptionError, IDENTITY, Kind, MetadataState, ObjectChange, ObjectKey, ObjectPrecondition,
+    Revision, StoreOperation, StoreTransaction,
 };
 
-/// What a repair has made.
+/// The result of a repair.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub struct RaftRepaired {
+pub struct RaftRepairReport {
     /// Directory of the copy.
     pub dir: PathBuf,
-    /// Entries of the log that are in it, beyond those of the snapshot.
+    /// Number of log entries recovered after the snapshot.
     pub entries: u64,
-    /// Entries that are lost: the first, and the one behind the last.
+    /// Half-open index ranges of the lost entries.
     pub lost: Vec<(u64, u64)>,
 }
 
-/// Why a member was not repaired. It is as it was.
+/// Why a member could not be repaired. The original is unchanged.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum RaftRepairError {
-    /// There is something at the place for the copy.
-    #[error("`{}` exists already", dir.display())]
+    /// The destination already exists.
+    #[error("`{}` already exists", dir.display())]
     Exists {
-        /// Where.
+        /// The destination.
         dir: PathBuf,
     },
-    /// It is, or may be, one of several.
+    /// The node is, or may be, a member of a multi-node cluster.
     #[error("this node is a member of a cluster with {}", .others.join(", "))]
     NotAlone {
-        /// Names of the others, as far as they are known.
+        /// Names of the other members, as far as they are known.
         others: Vec<String>,
     },
-    /// Its secrets cannot be sealed.
+    /// The secrets cannot be encrypted.
     #[error(transparent)]
-    Seal(#[from] SealError),
-    /// What is there cannot be read, or the copy cannot be written.
+    Seal(#[from] EncryptionError),
+    /// The original cannot be read, or the copy cannot be written.
     #[error(transparent)]
     Raft(#[from] RaftError),
 }
 
-impl Raft {
-    /// Makes a whole member at `to` from the damaged one at `from`, which nobody may have open.
+impl RaftStore {
+    /// Creates a repaired copy at `to` of the corrupt member at `from`, which must not be open.
     ///
     /// # Errors
-    /// [`RaftRepairError::NotAlone`] where there are others, or may be: the node joins them anew.
+    /// [`RaftRepairError::NotAlone`] if there are, or may be, other members. The node should rejoin
+    /// them instead.
     ///
     /// # Durability
-    /// When it returns the copy is durable. Until then it is called `TO.partial`.
-    pub async fn repair(from: &Path, to: &Path) -> Result<RaftRepaired, RaftRepairError> {
-        repair(from, to, Others::Matter).await
+    /// The copy is durable on return. Until then, it is named `TO.partial`.
+    pub async fn repair(from: &Path, to: &Path) -> Result<RaftRepairReport, RaftRepairError> {
+        repair(from, to, OtherMembersPolicy::Reject).await
     }
 
-    /// The same for a member whose others are gone for good: the copy is a cluster of one.
-    pub async fn repair_as_only(from: &Path, to: &Path) -> Result<RaftRepaired, RaftRepairError> {
-        repair(from, to, Others::Gone).await
+    /// Like [`repair`](Self::repair), for a member whose peers are permanently lost. The copy is a
+    /// single-node cluster.
+    pub async fn repair_as_only(
+        from: &Path,
+        to: &Path,
+    ) -> Result<RaftRepairReport, RaftRepairError> {
+        repair(from, to, OtherMembersPolicy::AssumeLost).await
     }
 
-    /// Makes a copy at `to` of the only member of a cluster in which everything is as `edit` makes it. Nobody may have the original open.
+    /// Copies a cluster's only member to `to`, transforming its state with `edit`. The original
+    /// must not be open.
     ///
     /// # Errors
-    /// [`RaftRepairError::NotAlone`] where there are others, or may be.
+    /// [`RaftRepairError::NotAlone`] if there are, or may be, other members.
     ///
     /// # Durability
-    /// As with [`repair`](Self::repair).
+    /// See [`repair`](Self::repair).
     pub async fn rewrite(
         from: &Path,
         to: &Path,
-        edit: impl FnOnce(State) -> Result<State, SealError>,
+        edit: impl FnOnce(MetadataState) -> Result<MetadataState, EncryptionError>,
     ) -> Result<(), RaftRepairError> {
-        make(to, async |partial| {
-            let mut begun = Repair::begin(from, partial)?;
-            let (last, next) = begun.gather(from, Others::Matter).await?.1;
-            begun.machine.replace(edit(begun.machine.state())?);
-            Ok(begun.finish(last, next).await?)
+        create_atomically(to, async |partial| {
+            let mut repair = RaftRepairSession::copy_from(from, partial)?;
+            let (last, next) = repair.replay(from, OtherMembersPolicy::Reject).await?.1;
+            repair.machine.replace(edit(repair.machine.state())?);
+            Ok(repair.finish(last, next).await?)
         })
         .await
     }
 
-    /// Makes a store at `to` that holds what another one held, with one member of this name. Others join it. A node that has worked with the
-    /// other store keeps the id that it had there.
+    /// Creates a single-member store at `to` with another store's contents. Other nodes can then
+    /// join it. A node that used the other store keeps its ID.
     ///
     /// # Durability
-    /// As with [`repair`](Self::repair).
+    /// See [`repair`](Self::repair).
     pub async fn found(
         to: &Path,
         (name, node): (&str, Option<u64>),
-        state: &State,
+        state: &MetadataState,
     ) -> Result<(), RaftRepairError> {
-        make(to, async |partial| {
-            let mut begun = Repair::found(partial, (name, node), state)?;
-            let before = LogId::new(CommittedLeaderId::new(0, begun.facts.node), 0);
-            Ok(begun.finish(before, 1).await?)
+        create_atomically(to, async |partial| {
+            let mut repair = RaftRepairSession::from_state(partial, (name, node), state)?;
+            let before = RaftLogId::new(CommittedLeaderId::new(0, repair.identity.node), 0);
+            Ok(repair.finish(before, 1).await?)
         })
         .await
     }
 
-    /// Makes a new cluster of one at `to` from the member at `from`, which nobody may have open: the others are gone for good, and one that
-    /// comes back is refused. The store calls itself as before, see [`IDENTITY`].
+    /// Creates a new single-node cluster at `to` from the member at `from`, which must not be open.
+    /// The other members are considered permanently lost and are rejected if they return. The store
+    /// keeps its identity; see [`IDENTITY`].
     ///
     /// # Durability
-    /// As with [`repair`](Self::repair).
-    pub async fn recover(from: &Path, to: &Path) -> Result<RaftRepaired, RaftRepairError> {
-        repair(from, to, Others::Replaced).await
+    /// See [`repair`](Self::repair).
+    pub async fn recover(from: &Path, to: &Path) -> Result<RaftRepairReport, RaftRepairError> {
+        repair(from, to, OtherMembersPolicy::NewCluster).await
     }
 }
 
-/// What the other members mean to a repair.
+/// How a repair treats other members.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Others {
-    Matter,
-    Gone,
-    /// They are gone, and what comes back of them is no part of the cluster any more.
-    Replaced,
+enum OtherMembersPolicy {
+    Reject,
+    AssumeLost,
+    /// The other members are lost, and are no longer part of the cluster if they return.
+    NewCluster,
 }
 
-async fn repair(from: &Path, to: &Path, others: Others) -> Result<RaftRepaired, RaftRepairError> {
-    let (entries, lost) = make(to, async |partial| {
-        Repair::begin(from, partial)?.run(from, others).await
+async fn repair(
+    from: &Path,
+    to: &Path,
+    others: OtherMembersPolicy,
+) -> Result<RaftRepairReport, RaftRepairError> {
+    let (entries, lost) = create_atomically(to, async |partial| {
+        RaftRepairSession::copy_from(from, partial)?
+            .run(from, others)
+            .await
     })
     .await?;
     let dir = to.to_owned();
-    Ok(RaftRepaired { dir, entries, lost })
+    Ok(RaftRepairReport { dir, entries, lost })
 }
 
-/// Makes a directory whole or not at all.
-async fn make<T>(
+/// Creates a directory atomically.
+async fn create_atomically<T>(
     to: &Path,
     fill: impl AsyncFnOnce(&Path) -> Result<T, RaftRepairError>,
 ) -> Result<T, RaftRepairError> {
@@ -164,18 +179,18 @@ async fn make<T>(
             return Err(RaftRepairError::Exists { dir });
         }
     }
-    let made = match fill(&partial).await {
-        Ok(made) => made,
+    let result = match fill(&partial).await {
+        Ok(result) => result,
         Err(error) => {
-            // It holds nothing that is not in the original.
+            // The partial copy contains nothing that is not in the original.
             fs::remove_dir_all(&partial).map_err(io_at(&partial))?;
             return Err(error);
         }
     };
     fs::rename(&partial, to).map_err(io_at(to))?;
     let parent = to.parent().filter(|parent| !parent.as_os_str().is_empty());
-    machine::sync_dir(parent.unwrap_or(Path::new("."))).map_err(io_at(to))?;
-    Ok(made)
+    state_machine::sync_dir(parent.unwrap_or(Path::new("."))).map_err(io_at(to))?;
+    Ok(result)
 }
 
 fn io_at(path: &Path) -> impl FnOnce(io::Error) -> RaftError {
@@ -183,96 +198,105 @@ fn io_at(path: &Path) -> impl FnOnce(io::Error) -> RaftError {
     move |source| RaftError::Io { path, source }
 }
 
-/// How many entries were gathered, and which are lost.
-type Gathered = (u64, Vec<(u64, u64)>);
+/// The number of recovered entries and the ranges of lost ones.
+type RecoveredEntries = (u64, Vec<(u64, u64)>);
 
-struct Repair {
+struct RaftRepairSession {
     dir: PathBuf,
-    facts: Facts,
-    log: LogStore,
-    machine: Machine,
+    identity: RaftIdentityRecord,
+    log: RaftLogStore,
+    machine: MetadataStateMachine,
 }
 
-impl Repair {
-    /// Begins the copy: who the node is, its snapshots, and an empty log.
-    fn begin(from: &Path, partial: &Path) -> Result<Self, RaftError> {
+impl RaftRepairSession {
+    /// Starts the copy with the node's identity, its snapshots and an empty log.
+    fn copy_from(from: &Path, partial: &Path) -> Result<Self, RaftError> {
         let snapshots = partial.join("snapshots");
         fs::create_dir_all(&snapshots).map_err(io_at(&snapshots))?;
         copy(&from.join("identity"), &partial.join("identity"))?;
-        let facts = Identity::open(partial)?.facts();
+        let facts = RaftIdentityFile::open(partial)?.record();
         if let Ok(files) = fs::read_dir(from.join("snapshots")) {
             for file in files {
                 let file = file.map_err(io_at(from))?;
                 copy(&file.path(), &snapshots.join(file.file_name()))?;
             }
         }
-        let log = LogStore::open(&partial.join("log"))?;
-        let machine = Machine::open(&snapshots, log.clone(), None)?;
+        let log = RaftLogStore::open(&partial.join("log"))?;
+        let machine = MetadataStateMachine::open(&snapshots, log.clone(), None)?;
         Ok(Self {
             dir: partial.to_owned(),
-            facts,
+            identity: facts,
             log,
             machine,
         })
     }
 
-    /// Begins a store with what another one held.
-    fn found(
+    /// Starts a new store with another store's contents.
+    fn from_state(
         partial: &Path,
         (name, node): (&str, Option<u64>),
-        state: &State,
+        state: &MetadataState,
     ) -> Result<Self, RaftError> {
         let snapshots = partial.join("snapshots");
         fs::create_dir_all(&snapshots).map_err(io_at(&snapshots))?;
-        let identity = Identity::open(partial)?;
+        let identity = RaftIdentityFile::open(partial)?;
         if let Some(node) = node {
-            identity.go_on_as(node)?;
+            identity.adopt_node_id(node)?;
         }
-        let peer = Peer {
+        let peer = RaftPeer {
             name: name.to_owned(),
             address: String::new(),
         };
-        let founders = vec![(identity.facts().node, peer)];
-        identity.belong(identity::cluster_id(&founders), founders)?;
-        let log = LogStore::open(&partial.join("log"))?;
-        let machine = Machine::open(&snapshots, log.clone(), None)?;
+        let founders = vec![(identity.record().node, peer)];
+        identity.set_cluster(identity::cluster_id(&founders), founders)?;
+        let log = RaftLogStore::open(&partial.join("log"))?;
+        let machine = MetadataStateMachine::open(&snapshots, log.clone(), None)?;
         machine.replace(state.clone());
         Ok(Self {
             dir: partial.to_owned(),
-            facts: identity.facts(),
+            identity: identity.record(),
             log,
             machine,
         })
     }
 
-    /// Leaves the cluster, and has the store keep its name.
-    fn begin_anew(&self) -> Result<(), RaftError> {
+    /// Assigns a new cluster ID while preserving the store's identity.
+    fn start_new_cluster(&self) -> Result<(), RaftError> {
         let mut state = self.machine.state();
-        let name = json!({"store": format!("raft {:016x}", self.facts.cluster)}).to_string();
-        // One that was moved here has its name already.
-        let put = Transaction::new().put(Key::new(Kind::Setting, IDENTITY), Expect::Absent, name);
-        state.apply(0, &Operation::Commit(put));
+        let name = json!({"store": format!("raft {:016x}", self.identity.cluster)}).to_string();
+        // A store that was migrated here already has its identity set.
+        let put = StoreTransaction::new().put(
+            ObjectKey::new(Kind::Setting, IDENTITY),
+            ObjectPrecondition::Absent,
+            name,
+        );
+        state.apply(0, &StoreOperation::Commit(put));
         self.machine.replace(state);
-        let identity = Identity::open(&self.dir)?;
-        identity.belong(rand::random::<u64>().max(1), Vec::new())
+        let identity = RaftIdentityFile::open(&self.dir)?;
+        identity.set_cluster(rand::random::<u64>().max(1), Vec::new())
     }
 
-    /// Makes the copy; returns how many entries are in it, and which are lost.
-    async fn run(mut self, from: &Path, others: Others) -> Result<Gathered, RaftRepairError> {
-        let (gathered, (last, next)) = self.gather(from, others).await?;
+    /// Builds the copy. Returns the number of recovered entries and the ranges of lost ones.
+    async fn run(
+        mut self,
+        from: &Path,
+        others: OtherMembersPolicy,
+    ) -> Result<RecoveredEntries, RaftRepairError> {
+        let (recovered, (last, next)) = self.replay(from, others).await?;
         self.finish(last, next).await?;
-        Ok(gathered)
+        Ok(recovered)
     }
 
-    /// Gathers what is whole; returns with it the last entry, and the number behind all.
-    async fn gather(
+    /// Replays all intact entries. Also returns the last log ID and the index after the end of the
+    /// log.
+    async fn replay(
         &mut self,
         from: &Path,
-        others: Others,
-    ) -> Result<(Gathered, (LogId, u64)), RaftRepairError> {
-        let mut last = self.machine.held().applied;
+        others: OtherMembersPolicy,
+    ) -> Result<(RecoveredEntries, (RaftLogId, u64)), RaftRepairError> {
+        let mut last = self.machine.data().applied;
         let mut next = next_index(last.as_ref());
-        let (read, end) = read(&from.join("log"), next)?;
+        let (read, end) = read_entries(&from.join("log"), next)?;
         let (entries, mut gaps) = (read.len() as u64, Vec::new());
         for mut entry in read {
             let id = entry.log_id;
@@ -280,7 +304,7 @@ impl Repair {
                 gaps.push((next, id.index));
             }
             if !gaps.is_empty() {
-                self.fit(&mut entry);
+                self.relax_entry(&mut entry);
             }
             self.apply(entry).await?;
             (last, next) = (Some(id), id.index + 1);
@@ -290,33 +314,38 @@ impl Repair {
         }
         let Some(last) = last else {
             let what = from.display().to_string();
-            let reason = "neither a snapshot nor an entry of its log can be read".to_owned();
+            let reason = "no snapshot and no log entry can be read".to_owned();
             return Err(RaftError::Malformed { what, reason }.into());
         };
         self.check_others(others, !gaps.is_empty())?;
-        if others == Others::Replaced {
-            self.begin_anew()?;
+        if others == OtherMembersPolicy::NewCluster {
+            self.start_new_cluster()?;
         }
         Ok(((entries, gaps), (last, next.max(end))))
     }
 
-    /// Refuses a member of several, and one that may have become that in what is lost.
-    fn check_others(&self, others: Others, has_gaps: bool) -> Result<(), RaftRepairError> {
-        if others != Others::Matter {
+    /// Rejects a member of a multi-node cluster, and one that may have become such a member in the
+    /// lost entries.
+    fn check_others(
+        &self,
+        others: OtherMembersPolicy,
+        has_gaps: bool,
+    ) -> Result<(), RaftRepairError> {
+        if others != OtherMembersPolicy::Reject {
             return Ok(());
         }
-        let membership = self.machine.held().membership.clone();
+        let membership = self.machine.data().membership.clone();
         let nodes = membership.membership().nodes();
-        let founders = self.facts.founders.iter().map(|(id, peer)| (id, peer));
-        let known: BTreeMap<_, _> = founders.chain(nodes).collect();
-        let is_reached = known.values().any(|peer| !peer.address.is_empty());
-        let mut others: Vec<_> = known
+        let founders = self.identity.founders.iter().map(|(id, peer)| (id, peer));
+        let recorded: BTreeMap<_, _> = founders.chain(nodes).collect();
+        let has_address = recorded.values().any(|peer| !peer.address.is_empty());
+        let mut others: Vec<_> = recorded
             .into_iter()
-            .filter(|(id, _)| **id != self.facts.node)
+            .filter(|(id, _)| **id != self.identity.node)
             .map(|(_, peer)| format!("`{}`", peer.name))
             .collect();
-        if others.is_empty() && has_gaps && (is_reached || self.facts.founders.is_empty()) {
-            others.push("nodes that are named in what is lost, it may be".to_owned());
+        if others.is_empty() && has_gaps && (has_address || self.identity.founders.is_empty()) {
+            others.push("possibly other nodes named in the lost entries".to_owned());
         }
         if others.is_empty() {
             Ok(())
@@ -325,85 +354,90 @@ impl Repair {
         }
     }
 
-    async fn apply(&mut self, entry: Entry) -> Result<(), RaftError> {
+    async fn apply(&mut self, entry: RaftLogEntry) -> Result<(), RaftError> {
         let applied = self.machine.apply([entry]).await;
-        applied.map(drop).map_err(|error| core(&error))
+        applied.map(drop).map_err(|error| core_error(&error))
     }
 
-    /// Changes an entry behind a gap so that it does what it did.
+    /// Adjusts an entry that follows a gap so that it has its original effect.
     ///
-    /// Versions and epochs only grow. One that is expected and higher than what is found was given by a change that is lost; a
-    /// lower one was refused then, and is refused again.
-    fn fit(&self, entry: &mut Entry) {
-        let EntryPayload::Normal(Proposal { commands, .. }) = &mut entry.payload else {
+    /// Versions and epochs only increase. An expected value above the current one must come from a
+    /// lost change. A lower one was rejected originally, and is rejected again.
+    fn relax_entry(&self, entry: &mut RaftLogEntry) {
+        let EntryPayload::Normal(RaftProposal { commands, .. }) = &mut entry.payload else {
             return;
         };
         let state = self.machine.state();
         let mut revision = state.revision();
         let commands = Arc::make_mut(commands).iter_mut();
         for operation in commands.flat_map(|command| &mut command.operations) {
-            if let Operation::Commit(transaction) = operation {
-                revision = revision.max(fit(&state, transaction));
+            if let StoreOperation::Commit(transaction) = operation {
+                revision = revision.max(relax_preconditions(&state, transaction));
             }
         }
         self.machine.raise_revision(revision);
     }
 
-    /// Writes what was gathered as a snapshot, with this node as the only member, and lets the log begin behind it.
-    async fn finish(&mut self, last: LogId, next: u64) -> Result<(), RaftError> {
-        let node = self.facts.node;
+    /// Writes the recovered state as a snapshot with this node as the only member, and starts the
+    /// log after it.
+    async fn finish(&mut self, last: RaftLogId, next: u64) -> Result<(), RaftError> {
+        let node = self.identity.node;
         let peer = self.peer();
         let term = last.leader_id.term + 1;
-        let id = LogId::new(CommittedLeaderId::new(term, node), next);
+        let id = RaftLogId::new(CommittedLeaderId::new(term, node), next);
         let members = openraft::Membership::new(
             vec![[node].into_iter().collect()],
             BTreeMap::from([(node, peer)]),
         );
-        self.apply(Entry {
+        self.apply(RaftLogEntry {
             log_id: id,
             payload: EntryPayload::Membership(members),
         })
         .await?;
-        // Before the log is let go of up to it: until then neither would hold it.
+        // The snapshot must exist before the log is purged, or neither would hold the state.
         let mut builder = self.machine.get_snapshot_builder().await;
         builder
             .build_snapshot()
             .await
-            .map_err(|error| core(&error))?;
-        let vote = self.log.save_vote(&Vote::new(term, node)).await;
-        vote.map_err(|error| core(&error))?;
-        self.log.purge(id).await.map_err(|error| core(&error))?;
+            .map_err(|error| core_error(&error))?;
+        let vote = self.log.save_vote(&RaftVote::new(term, node)).await;
+        vote.map_err(|error| core_error(&error))?;
+        self.log
+            .purge(id)
+            .await
+            .map_err(|error| core_error(&error))?;
         self.log.close();
         Ok(())
     }
 
-    /// Returns how this node is called and reached.
-    fn peer(&self) -> Peer {
-        let node = self.facts.node;
-        let held = self.machine.held();
-        let known = held.membership.membership().get_node(&node).cloned();
-        let mut founders = self.facts.founders.iter();
+    /// Returns this node's name and address.
+    fn peer(&self) -> RaftPeer {
+        let node = self.identity.node;
+        let data = self.machine.data();
+        let recorded = data.membership.membership().get_node(&node).cloned();
+        let mut founders = self.identity.founders.iter();
         let founder = founders.find(|(id, _)| *id == node);
-        known
+        recorded
             .or_else(|| founder.map(|(_, peer)| peer.clone()))
             .unwrap_or_default()
     }
 }
 
-/// Takes out of a transaction what only a lost change could have fulfilled, and returns the highest version that it knows.
-fn fit(state: &State, transaction: &mut Transaction) -> Revision {
+/// Removes the preconditions that only a lost change could have satisfied. Returns the highest
+/// version among them.
+fn relax_preconditions(state: &MetadataState, transaction: &mut StoreTransaction) -> Revision {
     let mut highest = Revision(0);
     for change in &mut transaction.changes {
         let found = state.get(change.subject().0).map(|object| object.version);
-        let (Change::Put { expect, .. }
-        | Change::Delete { expect, .. }
-        | Change::Check { expect, .. }) = change;
+        let (ObjectChange::Put { expect, .. }
+        | ObjectChange::Delete { expect, .. }
+        | ObjectChange::Check { expect, .. }) = change;
         match *expect {
-            Expect::Version(version) if found.is_none_or(|found| found < version) => {
+            ObjectPrecondition::Version(version) if found.is_none_or(|found| found < version) => {
                 highest = highest.max(version);
-                *expect = Expect::Any;
+                *expect = ObjectPrecondition::Any;
             }
-            Expect::Present if found.is_none() => *expect = Expect::Any,
+            ObjectPrecondition::Present if found.is_none() => *expect = ObjectPrecondition::Any,
             _ => {}
         }
     }
@@ -414,13 +448,14 @@ fn fit(state: &State, transaction: &mut Transaction) -> Revision {
     highest
 }
 
-/// Reads the entries from a number on, and returns with them where the log ends. Between two snapshots they are few.
-fn read(log: &Path, from: u64) -> Result<(Vec<Entry>, u64), RaftError> {
+/// Reads the entries from an index on, and returns them with the end of the log. There are few of
+/// them between two snapshots.
+fn read_entries(log: &Path, from: u64) -> Result<(Vec<RaftLogEntry>, u64), RaftError> {
     let (mut records, mut end) = (Vec::new(), from);
     let dumped = hermod_wal::dump(log, STREAM, Seq(from), |dumped| {
         match dumped {
-            Dumped::Lost { to, .. } => end = end.max(to.0),
-            Dumped::Record(record) => {
+            StreamDumpItem::Lost { to, .. } => end = end.max(to.0),
+            StreamDumpItem::Record(record) => {
                 end = record.seq.0 + 1;
                 records.push(record);
             }
@@ -428,8 +463,8 @@ fn read(log: &Path, from: u64) -> Result<(Vec<Entry>, u64), RaftError> {
         ControlFlow::Continue(())
     });
     match dumped {
-        // All that named it is lost.
-        Ok(()) | Err(OpenError::UnknownStream { .. }) => {}
+        // Every record that named the stream is lost.
+        Ok(()) | Err(LogOpenError::UnknownStream { .. }) => {}
         Err(error) => return Err(error.into()),
     }
     let entries = records.iter().map(|record| {
@@ -447,7 +482,7 @@ fn copy(from: &Path, to: &Path) -> Result<(), RaftError> {
     synced.map_err(io_at(to))
 }
 
-fn core(error: &dyn std::fmt::Display) -> RaftError {
+fn core_error(error: &dyn std::fmt::Display) -> RaftError {
     RaftError::Core {
         reason: error.to_string(),
     }

@@ -1,4 +1,4 @@
-//! Numbers for operations, so that a retry is known as one.
+//! Serial numbers for operations, used to deduplicate retries.
 
 use std::{
     collections::BTreeSet,
@@ -7,45 +7,46 @@ use std::{
 
 use tokio::sync::Notify;
 
-use super::machine::WINDOW;
+use super::state_machine::DEDUP_WINDOW;
 
-/// The numbers of one proposer: a start of a node.
+/// Allocates the serials of one proposer. Each node start creates a new proposer.
 #[derive(Debug)]
-pub(crate) struct Serials {
+pub(crate) struct SerialAllocator {
     proposer: u64,
-    open: Mutex<Open>,
+    in_flight: Mutex<InFlightSerials>,
     freed: Notify,
 }
 
 #[derive(Debug, Default)]
-struct Open {
+struct InFlightSerials {
     next: u64,
-    /// First serials of what is under way.
+    /// First serial of each range in flight.
     first: BTreeSet<u64>,
 }
 
-/// Serials in use. Dropped, they are not.
+/// A range of serials in use, released on drop.
 #[derive(Debug)]
-pub(crate) struct Held {
-    serials: Arc<Serials>,
+pub(crate) struct SerialReservation {
+    serials: Arc<SerialAllocator>,
     first: u64,
 }
 
-impl Serials {
+impl SerialAllocator {
     pub(crate) fn new() -> Arc<Self> {
         Arc::new(Self {
             proposer: rand::random(),
-            open: Mutex::default(),
+            in_flight: Mutex::default(),
             freed: Notify::new(),
         })
     }
 
-    /// Takes so many, and waits while the oldest in use is too far behind: its retry must still find its answer.
-    pub(crate) async fn take(self: &Arc<Self>, count: u64) -> Held {
+    /// Reserves `count` serials. Waits while the oldest one in use is too far behind, so that its
+    /// retry still finds its cached result.
+    pub(crate) async fn reserve(self: &Arc<Self>, count: u64) -> SerialReservation {
         loop {
             let freed = self.freed.notified();
-            if let Some(first) = self.try_take(count) {
-                return Held {
+            if let Some(first) = self.try_reserve(count) {
+                return SerialReservation {
                     serials: Arc::clone(self),
                     first,
                 };
@@ -54,24 +55,26 @@ impl Serials {
         }
     }
 
-    fn try_take(&self, count: u64) -> Option<u64> {
-        let mut open = self.lock();
-        let lowest = open.first.first().copied().unwrap_or(open.next);
-        if open.next + count > lowest + WINDOW {
+    fn try_reserve(&self, count: u64) -> Option<u64> {
+        let mut in_flight = self.lock();
+        let lowest = in_flight.first.first().copied().unwrap_or(in_flight.next);
+        if in_flight.next + count > lowest + DEDUP_WINDOW {
             return None;
         }
-        let first = open.next;
-        open.next += count;
-        open.first.insert(first);
+        let first = in_flight.next;
+        in_flight.next += count;
+        in_flight.first.insert(first);
         Some(first)
     }
 
-    fn lock(&self) -> MutexGuard<'_, Open> {
-        self.open.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, InFlightSerials> {
+        self.in_flight
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Held {
+impl SerialReservation {
     pub(crate) fn proposer(&self) -> u64 {
         self.serials.proposer
     }
@@ -81,7 +84,7 @@ impl Held {
     }
 }
 
-impl Drop for Held {
+impl Drop for SerialReservation {
     fn drop(&mut self) {
         self.serials.lock().first.remove(&self.first);
         self.serials.freed.notify_waiters();
@@ -93,14 +96,18 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn no_window_is_wider_than_the_answers_that_are_kept() {
-        let serials = Serials::new();
-        let first = serials.take(1_024).await;
-        let rest: Vec<_> = [serials.take(1_024).await, serials.take(2_048).await].into();
-        assert_eq!(serials.try_take(1), None);
+    async fn in_flight_serials_stay_within_dedup_window() {
+        let serials = SerialAllocator::new();
+        let first = serials.reserve(1_024).await;
+        let rest: Vec<_> = [serials.reserve(1_024).await, serials.reserve(2_048).await].into();
+        assert_eq!(serials.try_reserve(1), None);
         drop(rest);
-        assert_eq!(serials.try_take(1), None, "the oldest is still under way");
+        assert_eq!(
+            serials.try_reserve(1),
+            None,
+            "the oldest is still under way"
+        );
         drop(first);
-        assert_eq!(serials.try_take(1_024), Some(4_096));
+        assert_eq!(serials.try_reserve(1_024), Some(4_096));
     }
 }

@@ -1,79 +1,79 @@
-//! The members, as an operator sees and changes them.
+//! Cluster status and membership administration.
 
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
 use super::{
-    Raft,
-    calls::{Wish, Wished},
-    group::Peer,
-    membership,
+    RaftStore, membership,
+    rpc::{RaftMembershipRequest, RaftMembershipResponse},
+    types::RaftPeer,
 };
-use crate::{Role, StoreError, StoreErrorKind};
+use crate::{StoreError, StoreErrorKind, StoreRole};
 
-/// Long enough for a hand-over, and the change after it.
-const CHANGE_PATIENCE: Duration = Duration::from_secs(15);
+/// Long enough for a leadership transfer followed by a membership change.
+const MEMBERSHIP_CHANGE_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// When to ask again for what was not confirmed.
-const RETRY: Duration = Duration::from_secs(1);
+/// Retry delay for a change that was not confirmed.
+const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// Between two looks whether a member has the log.
-const PAUSE: Duration = Duration::from_millis(100);
+/// Interval between checks of whether a member has caught up.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// A member of the group.
+/// The status of a member of the group.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Member {
-    /// Its id.
+pub struct RaftMemberStatus {
+    /// The member's ID.
     pub id: u64,
-    /// Its name.
+    /// The member's name.
     pub name: String,
-    /// Where it is reached; empty for a cluster of one that nobody reaches.
+    /// The member's address; empty for a single-node cluster that accepts no connections.
     pub address: String,
-    /// Whether it has a vote.
+    /// Whether the member is a voter.
     pub voter: bool,
-    /// Whether it leads, as far as this node knows.
+    /// Whether the member is the leader, as far as this node knows.
     pub leader: bool,
-    /// How long this node has not heard it; `None` for never. The leader hears all, a follower hears the leader.
+    /// Time since this node last heard from the member; `None` if it never has. The leader hears
+    /// from all members, a follower only from the leader.
     pub silent: Option<Duration>,
-    /// The last entry that it is known to have; only the leader knows.
+    /// The last entry known to be replicated to the member. Only the leader knows this.
     pub matched: Option<u64>,
 }
 
-/// How the group is, as this node sees it.
+/// The status of the group, as seen by this node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RaftStatus {
-    /// The cluster's id; 0 while the node belongs to none.
+    /// The cluster's ID; 0 if the node has not joined one.
     pub cluster: u64,
-    /// This node's id.
+    /// This node's ID.
     pub id: u64,
-    /// What this node is to the group.
-    pub role: Role,
-    /// The leader's id.
+    /// This node's role.
+    pub role: StoreRole,
+    /// The leader's ID.
     pub leader: Option<u64>,
-    /// Counts elections.
+    /// The current term.
     pub term: u64,
     /// The last entry in this node's log.
     pub last_log: Option<u64>,
     /// The last entry that this node has applied.
     pub applied: Option<u64>,
-    /// The last entry in this node's newest snapshot.
+    /// The last entry in this node's latest snapshot.
     pub snapshot: Option<u64>,
-    /// The last entry that this node has let go of.
+    /// The last entry that this node has purged.
     pub purged: Option<u64>,
     /// All members, ordered by name.
-    pub members: Vec<Member>,
+    pub members: Vec<RaftMemberStatus>,
 }
 
-impl Raft {
-    /// Returns how the group is, without asking anybody.
+impl RaftStore {
+    /// Returns the group's status from local state, without contacting other members.
     pub fn status(&self) -> RaftStatus {
         let node = &self.node;
         let metrics = node.metrics();
         let membership = metrics.membership_config.membership();
-        let mut members: Vec<Member> = membership
+        let mut members: Vec<RaftMemberStatus> = membership
             .nodes()
-            .map(|(&id, peer)| Member {
+            .map(|(&id, peer)| RaftMemberStatus {
                 id,
                 name: peer.name.clone(),
                 address: peer.address.clone(),
@@ -82,7 +82,7 @@ impl Raft {
                 silent: if id == node.id {
                     Some(Duration::ZERO)
                 } else {
-                    node.heard.age(id)
+                    node.last_seen.age(id)
                 },
                 matched: metrics
                     .replication
@@ -105,86 +105,108 @@ impl Raft {
         }
     }
 
-    /// Takes a member out, from any node. It is not told: stop it. If it leads, it hands leadership over first.
+    /// Removes a member. Can be called on any node. The member is not notified and must be stopped
+    /// separately. If it is the leader, it transfers leadership first.
     ///
     /// # Errors
-    /// `Invalid` where there is no such member or it is the only one with a vote, `Unavailable` where it was not
-    /// confirmed in time; it may be asked for again then.
+    /// `Invalid` if there is no such member or it is the only voter. `Unavailable` if the change
+    /// was not confirmed in time, in which case it can be retried.
     pub async fn remove(&self, name: &str) -> Result<(), StoreError> {
-        self.wish(Wish::Remove { name: name.into() }).await
+        self.change_membership(RaftMembershipRequest::Remove { name: name.into() })
+            .await
     }
 
-    /// Gives a member that has none a vote, from any node.
+    /// Promotes a learner to voter. Can be called on any node.
     ///
     /// # Errors
-    /// `Invalid` where there is no such member, `Unavailable` where it lacks too much of the log, or the change was not
-    /// confirmed in time; it may be asked for again then.
+    /// `Invalid` if there is no such member. `Unavailable` if it lags too far behind or the change
+    /// was not confirmed in time, in which case it can be retried.
     pub async fn promote(&self, name: &str) -> Result<(), StoreError> {
         let members = self.status().members.into_iter();
         let Some(member) = members.into_iter().find(|member| member.name == name) else {
-            let message = format!("no member is called `{name}`");
+            let message = format!("no member is named `{name}`");
             return Err(StoreError::new(StoreErrorKind::Invalid, message));
         };
-        let peer = Peer {
+        let peer = RaftPeer {
             name: member.name,
             address: member.address,
         };
-        // A member that asks to join is given a vote once it has the log.
-        let wish = Wish::Join((member.id, peer));
-        let deadline = Instant::now() + CHANGE_PATIENCE;
+        // A join request from an existing member promotes it once it has caught up.
+        let request = RaftMembershipRequest::Join((member.id, peer));
+        let deadline = Instant::now() + MEMBERSHIP_CHANGE_TIMEOUT;
         loop {
-            match self.wished(wish.clone(), deadline).await? {
-                Wished::Joined { voter: false, .. } if Instant::now() < deadline => {
-                    sleep(PAUSE).await;
+            match self
+                .request_membership_change(request.clone(), deadline)
+                .await?
+            {
+                RaftMembershipResponse::Joined { voter: false, .. }
+                    if Instant::now() < deadline =>
+                {
+                    sleep(POLL_INTERVAL).await;
                 }
-                Wished::Joined { voter: false, .. } => {
-                    let message = format!("`{name}` has not got the whole log yet");
-                    return Err(StoreError::unavailable(message, RETRY));
+                RaftMembershipResponse::Joined { voter: false, .. } => {
+                    let message = format!("`{name}` has not caught up with the log yet");
+                    return Err(StoreError::unavailable(message, RETRY_AFTER));
                 }
                 _ => return Ok(()),
             }
         }
     }
 
-    /// Hands leadership to a member, or to the one that lags least, from any node. Writes wait meanwhile, about 1.5 s.
+    /// Transfers leadership to the given member, or to the most up-to-date one. Can be called on
+    /// any node. Writes pause for about 1.5 s.
     ///
     /// # Errors
-    /// `Invalid` where there is no such member with a vote, `Unavailable` where nobody else was elected.
+    /// `Invalid` if there is no such voter, `Unavailable` if no other member was elected.
     pub async fn transfer_leader(&self, to: Option<&str>) -> Result<(), StoreError> {
         let to = to.map(Into::into);
-        self.wish(Wish::Transfer { to }).await
+        self.change_membership(RaftMembershipRequest::Transfer { to })
+            .await
     }
 
-    /// Takes a snapshot now. It is durable some time after.
+    /// Triggers a snapshot, which becomes durable asynchronously.
     ///
     /// # Errors
     /// `Stopped`.
     pub async fn snapshot(&self) -> Result<(), StoreError> {
-        let asked = self.node.raft.trigger().snapshot().await;
-        asked.map_err(|fatal| StoreError::new(StoreErrorKind::Stopped, fatal.to_string()))
+        let result = self.node.raft.trigger().snapshot().await;
+        result.map_err(|fatal| StoreError::new(StoreErrorKind::Stopped, fatal.to_string()))
     }
 
-    async fn wish(&self, wish: Wish) -> Result<(), StoreError> {
-        let deadline = Instant::now() + CHANGE_PATIENCE;
-        self.wished(wish, deadline).await.map(drop)
+    async fn change_membership(&self, request: RaftMembershipRequest) -> Result<(), StoreError> {
+        let deadline = Instant::now() + MEMBERSHIP_CHANGE_TIMEOUT;
+        self.request_membership_change(request, deadline)
+            .await
+            .map(drop)
     }
 
-    /// Returns what a wish came to that was granted.
-    async fn wished(&self, wish: Wish, deadline: Instant) -> Result<Wished, StoreError> {
-        if let Some(reason) = self.node.stopped() {
+    /// Submits a membership request and converts failure responses to errors.
+    async fn request_membership_change(
+        &self,
+        request: RaftMembershipRequest,
+        deadline: Instant,
+    ) -> Result<RaftMembershipResponse, StoreError> {
+        if let Some(reason) = self.node.stop_reason() {
             return Err(StoreError::new(StoreErrorKind::Stopped, reason));
         }
-        match membership::wish(&self.node, wish, deadline).await {
-            done @ (Wished::Done | Wished::Joined { .. }) => Ok(done),
-            Wished::Refused { reason } => Err(StoreError::new(StoreErrorKind::Invalid, reason)),
-            Wished::NameTaken => Err(StoreError::new(
+        match membership::submit_request(&self.node, request, deadline).await {
+            done @ (RaftMembershipResponse::Done | RaftMembershipResponse::Joined { .. }) => {
+                Ok(done)
+            }
+            RaftMembershipResponse::Refused { reason } => {
+                Err(StoreError::new(StoreErrorKind::Invalid, reason))
+            }
+            RaftMembershipResponse::NameTaken => Err(StoreError::new(
                 StoreErrorKind::Invalid,
                 "the name is taken",
             )),
-            Wished::Busy { reason } => Err(StoreError::unavailable(reason, RETRY)),
-            Wished::NotLeader { .. } => {
-                Err(StoreError::unavailable("no leader has taken it", RETRY))
+            RaftMembershipResponse::Busy { reason } => {
+                Err(StoreError::unavailable(reason, RETRY_AFTER))
             }
+            RaftMembershipResponse::NotLeader { .. } => Err(StoreError::unavailable(
+                "no leader accepted the request",
+                RETRY_AFTER,
+            )),
         }
     }
 }

@@ -1,32 +1,33 @@
-//! The group as a store.
+//! The [`Store`] implementation for Raft.
 
 use std::sync::atomic::Ordering;
 
 use async_trait::async_trait;
 use tokio::time::{Instant, sleep};
 
-use super::{Raft, calls::Wished, membership, reads};
+use super::{RaftStore, membership, reads, rpc::RaftMembershipResponse};
 use crate::{
-    Answer, Entry, EntryQuery, Health, Key, Lease, Object, Operation, Range, Read, State, Store,
-    StoreError, StoreErrorKind, Watch,
+    AuditEntry, AuditQuery, Lease, MetadataState, ObjectKey, ObjectRange, OperationOutcome,
+    ReadConsistency, Store, StoreError, StoreErrorKind, StoreHealth, StoreObject, StoreOperation,
+    StoreWatch,
 };
 
-impl Raft {
-    async fn read(&self, read: Read) -> Result<State, StoreError> {
-        self.check()?;
-        if read == Read::Latest {
+impl RaftStore {
+    async fn read(&self, read: ReadConsistency) -> Result<MetadataState, StoreError> {
+        self.check_running()?;
+        if read == ReadConsistency::Latest {
             reads::catch_up(&self.node).await?;
         }
         let state = self.node.machine.state();
-        // What a panic left half done must not be seen.
-        self.check()?;
+        // Check again, so that state left half-applied by a panic is never returned.
+        self.check_running()?;
         Ok(state)
     }
 
-    fn check(&self) -> Result<(), StoreError> {
+    fn check_running(&self) -> Result<(), StoreError> {
         let draining = self.node.draining.load(Ordering::Acquire);
         let draining = draining.then(|| "the store is being closed".into());
-        match self.node.stopped().or(draining) {
+        match self.node.stop_reason().or(draining) {
             Some(reason) => Err(StoreError::new(StoreErrorKind::Stopped, reason)),
             None => Ok(()),
         }
@@ -34,9 +35,12 @@ impl Raft {
 }
 
 #[async_trait]
-impl Store for Raft {
-    async fn submit(&self, operations: Vec<Operation>) -> Result<Vec<Answer>, StoreError> {
-        self.check()?;
+impl Store for RaftStore {
+    async fn submit(
+        &self,
+        operations: Vec<StoreOperation>,
+    ) -> Result<Vec<OperationOutcome>, StoreError> {
+        self.check_running()?;
         if operations.is_empty() {
             return Ok(Vec::new());
         }
@@ -45,46 +49,59 @@ impl Store for Raft {
         if let Err(error) = &submitted
             && error.kind() == StoreErrorKind::Unavailable
         {
-            // Closed meanwhile, it will never be available: to try again is no use.
-            self.check()?;
+            // If the store was closed in the meantime, it will never become available, so retrying
+            // is pointless.
+            self.check_running()?;
         }
-        submitted.map(|(_, answers)| answers)
+        submitted.map(|(_, results)| results)
     }
 
-    async fn get(&self, key: &Key, read: Read) -> Result<Option<Object>, StoreError> {
+    async fn get(
+        &self,
+        key: &ObjectKey,
+        read: ReadConsistency,
+    ) -> Result<Option<StoreObject>, StoreError> {
         Ok(self.read(read).await?.get(key).cloned())
     }
 
-    async fn list(&self, range: &Range, read: Read) -> Result<Vec<Object>, StoreError> {
+    async fn list(
+        &self,
+        range: &ObjectRange,
+        read: ReadConsistency,
+    ) -> Result<Vec<StoreObject>, StoreError> {
         Ok(self.read(read).await?.list(range))
     }
 
-    async fn lease(&self, name: &str, read: Read) -> Result<Option<Lease>, StoreError> {
+    async fn lease(&self, name: &str, read: ReadConsistency) -> Result<Option<Lease>, StoreError> {
         Ok(self.read(read).await?.lease(name).cloned())
     }
 
-    async fn leases(&self, read: Read) -> Result<Vec<Lease>, StoreError> {
+    async fn leases(&self, read: ReadConsistency) -> Result<Vec<Lease>, StoreError> {
         Ok(self.read(read).await?.leases().cloned().collect())
     }
 
-    async fn entries(&self, query: &EntryQuery, read: Read) -> Result<Vec<Entry>, StoreError> {
+    async fn entries(
+        &self,
+        query: &AuditQuery,
+        read: ReadConsistency,
+    ) -> Result<Vec<AuditEntry>, StoreError> {
         Ok(self.read(read).await?.entries(query))
     }
 
-    async fn copy(&self) -> Result<State, StoreError> {
-        self.read(Read::Latest).await
+    async fn copy(&self) -> Result<MetadataState, StoreError> {
+        self.read(ReadConsistency::Latest).await
     }
 
-    fn watch(&self) -> Watch {
+    fn watch(&self) -> StoreWatch {
         self.node.machine.feed().watch()
     }
 
     fn now_ms(&self) -> u64 {
-        let applied = self.node.machine.held().state.now_ms();
+        let applied = self.node.machine.data().state.now_ms();
         applied.max(self.node.now_ms())
     }
 
-    fn health(&self) -> Health {
+    fn health(&self) -> StoreHealth {
         self.node.health()
     }
 
@@ -94,43 +111,44 @@ impl Store for Raft {
             node.tasks.wait().await;
             return;
         }
-        self.hand_over().await;
-        node.queue.drained(node.options.write_timeout).await;
+        self.transfer_before_shutdown().await;
+        node.queue.drain(node.options.write_timeout).await;
         node.closing.store(true, Ordering::Release);
         node.cancel.cancel();
         node.machine.close();
         if let Err(error) = node.raft.shutdown().await {
-            tracing::error!(%error, "the core of the group has panicked");
+            tracing::error!(%error, "the Raft core panicked");
         }
         node.tasks.close();
         node.tasks.wait().await;
         let log = node.log.clone();
         if let Err(error) = tokio::task::spawn_blocking(move || log.close()).await {
-            tracing::error!(%error, "closing the log has panicked");
+            tracing::error!(%error, "panicked while closing the log");
         }
     }
 }
 
-impl Raft {
-    /// Hands leadership over before it stops, so that the others wait for no election.
-    async fn hand_over(&self) {
+impl RaftStore {
+    /// Transfers leadership before shutdown, so that the other members do not have to wait for an
+    /// election.
+    async fn transfer_before_shutdown(&self) {
         let node = &self.node;
         let metrics = node.metrics();
         let voters = metrics.membership_config.membership().voter_ids().count();
-        let leads = metrics.current_leader == Some(node.id);
-        if !leads || voters < 2 || node.stopped().is_some() {
+        let is_leader = metrics.current_leader == Some(node.id);
+        if !is_leader || voters < 2 || node.stop_reason().is_some() {
             return;
         }
         let timings = &node.options.timings;
         let deadline = Instant::now() + timings.election_max * 5;
         let handed = tokio::select! {
             handed = membership::transfer(node, None, deadline) => handed,
-            () = sleep(timings.election_max * 5) => Wished::Busy {
-                reason: "it took too long".into(),
+            () = sleep(timings.election_max * 5) => RaftMembershipResponse::Busy {
+                reason: "timed out".into(),
             },
         };
-        if handed != Wished::Done {
-            tracing::warn!(?handed, "leadership was not handed over before the end");
+        if handed != RaftMembershipResponse::Done {
+            tracing::warn!(?handed, "could not transfer leadership before shutdown");
         }
     }
 }

@@ -1,17 +1,17 @@
-//! What is watched while a member runs: its core, the size of its log.
+//! Background tasks that monitor a member's core and the size of its log.
 
 use std::{sync::Arc, time::Duration};
 
 use tokio::time::{MissedTickBehavior, interval};
 
-use super::{group::Metrics, node::Node};
+use super::{node::RaftNode, types::RaftCoreMetrics};
 
-/// Between two looks at the log.
-const TEND: Duration = Duration::from_millis(500);
+/// Interval between checks of the log's size.
+const COMPACTION_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Sees the core end, in each of the three ways in which it may: a closed channel, an error in its state, and (where it
-/// is called) an answer that says so.
-pub(crate) async fn core(node: Arc<Node>) {
+/// Detects that the core has stopped. This shows as a closed channel, an error in its state, or a
+/// fatal response to a call, which is handled at the call site.
+pub(crate) async fn monitor_core(node: Arc<RaftNode>) {
     let mut metrics = node.raft.metrics();
     loop {
         if let Err(fatal) = &metrics.borrow_and_update().running_state {
@@ -20,7 +20,7 @@ pub(crate) async fn core(node: Arc<Node>) {
         }
         tokio::select! {
             changed = metrics.changed() => if changed.is_err() {
-                node.fail("the core of the group has ended");
+                node.fail("the Raft core has stopped");
                 return;
             },
             () = node.cancel.cancelled() => return,
@@ -28,9 +28,9 @@ pub(crate) async fn core(node: Arc<Node>) {
     }
 }
 
-/// Takes snapshots by the bytes that they save, and lets go of the log below them.
-pub(crate) async fn tend(node: Arc<Node>) {
-    let mut ticks = interval(TEND);
+/// Takes a snapshot once enough bytes have been applied, and purges the log below it.
+pub(crate) async fn compact_log(node: Arc<RaftNode>) {
+    let mut ticks = interval(COMPACTION_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut term = None;
     loop {
@@ -41,13 +41,14 @@ pub(crate) async fn tend(node: Arc<Node>) {
         let metrics = node.metrics();
         watch_term(&mut term, &metrics);
         let members = metrics.membership_config.membership();
-        node.heard.keep(|id| members.get_node(&id).is_some());
-        let result = if node.machine.weight() >= node.options.snapshot_bytes {
+        node.last_seen
+            .retain_members(|id| members.get_node(&id).is_some());
+        let result = if node.machine.bytes_since_snapshot() >= node.options.snapshot_bytes {
             node.raft.trigger().snapshot().await
         } else if let Some(snapshot) = metrics.snapshot
-            && let Some(place) = node.log.purge_place(node.options.log_bytes)
+            && let Some(purge_index) = node.log.purge_index(node.options.log_bytes)
         {
-            let upto = place.min(snapshot.index);
+            let upto = purge_index.min(snapshot.index);
             node.raft.trigger().purge_log(upto).await
         } else {
             Ok(())
@@ -59,17 +60,18 @@ pub(crate) async fn tend(node: Arc<Node>) {
     }
 }
 
-/// Without a pre-vote a member that reaches nobody makes its term grow, and deposes the leader when it is back.
-fn watch_term(last: &mut Option<u64>, metrics: &Metrics) {
-    const MANY: u64 = 5;
+/// Warns about rapid term growth. Without pre-vote, a partitioned member keeps incrementing its
+/// term and deposes the leader when it returns.
+fn watch_term(last: &mut Option<u64>, metrics: &RaftCoreMetrics) {
+    const TERM_JUMP_WARNING: u64 = 5;
     let term = metrics.current_term;
     if let Some(before) = last.replace(term)
-        && before + MANY <= term
+        && before + TERM_JUMP_WARNING <= term
     {
         tracing::warn!(
             term,
             before,
-            "many elections: members do not reach each other"
+            "many elections in a short time; members may be unable to reach each other"
         );
     }
 }

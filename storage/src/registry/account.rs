@@ -1,28 +1,30 @@
-//! People.
+//! User accounts.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Audit, Error, Registry, decode, encode, proof, session};
-use crate::{Expect, Key, Kind, Object, Read, Revision, Transaction};
+use super::{AuditAction, MetadataRegistry, RegistryError, credentials, decode, encode, session};
+use crate::{
+    Kind, ObjectKey, ObjectPrecondition, ReadConsistency, Revision, StoreObject, StoreTransaction,
+};
 
-/// What somebody may do. Each may do what those before it may.
+/// A user's role. Each role includes the permissions of those before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum AccessRole {
-    /// Looks.
+    /// Has read-only access.
     Viewer,
-    /// Changes workflows, sources and sinks.
+    /// Can modify workflows, sources and sinks.
     Editor,
-    /// Does everything.
+    /// Has full access.
     Administrator,
 }
 
 impl AccessRole {
-    /// Every role, ordered by what it may do.
+    /// All roles, from least to most privileged.
     pub const ALL: [Self; 3] = [Self::Viewer, Self::Editor, Self::Administrator];
 
-    /// Returns its name.
+    /// Returns the role's name.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Viewer => "Viewer",
@@ -38,18 +40,18 @@ impl fmt::Display for AccessRole {
     }
 }
 
-/// The hash of a password, as a PHC string. It does not show (I10).
+/// A password hash in PHC string format. Redacted in debug output (I10).
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct PasswordHash(String);
 
 impl PasswordHash {
-    /// Takes a PHC string.
+    /// Wraps a PHC string.
     pub fn new(phc: impl Into<String>) -> Self {
         Self(phc.into())
     }
 
-    /// Returns the PHC string, for the comparison with a password.
+    /// Returns the PHC string, for verifying a password.
     pub fn phc(&self) -> &str {
         &self.0
     }
@@ -61,36 +63,37 @@ impl fmt::Debug for PasswordHash {
     }
 }
 
-/// A person. The id is the name with which they log in.
+/// A user account. Its ID is the username.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct User {
-    /// With which they log in; lower case.
+    /// The login name, in lowercase.
     pub username: String,
-    /// For people.
+    /// The user's display name.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub full_name: String,
-    /// For people.
+    /// The user's email address.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub email: String,
-    /// What they may do.
+    /// The user's role.
     pub role: AccessRole,
-    /// Whether they may log in.
+    /// Whether the user is blocked from logging in.
     #[serde(default)]
     pub disabled: bool,
-    /// The hash of their password.
+    /// The hash of the user's password.
     pub password: PasswordHash,
-    /// When they last changed it, in milliseconds since 1970.
+    /// When the password was last changed, in milliseconds since the Unix epoch.
     #[serde(default)]
     pub password_changed_ms: u64,
 }
 
 impl User {
-    /// Returns whether they administer the platform.
+    /// Returns whether the user is an enabled administrator.
     pub fn administers(&self) -> bool {
         self.role == AccessRole::Administrator && !self.disabled
     }
 
-    /// Returns whether a text can be a user name. Names appear in cookies and ids, so the alphabet is small.
+    /// Returns whether a string is a valid username. Usernames appear in cookies and IDs, so few
+    /// characters are allowed.
     pub fn is_valid_name(text: &str) -> bool {
         let plain = |byte: u8| {
             byte.is_ascii_lowercase()
@@ -103,7 +106,7 @@ impl User {
     }
 }
 
-/// What [`Registry::recover_administrator`] did.
+/// What [`MetadataRegistry::recover_administrator`] did.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum AdministratorRecovery {
@@ -113,61 +116,70 @@ pub enum AdministratorRecovery {
     Reset,
 }
 
-/// The object that is written whenever there is one administrator less, and with the first one.
-pub(super) fn administrators() -> Key {
-    Key::new(Kind::Setting, ".administrators")
+/// Key of the marker object that is written when the first administrator is created and whenever
+/// one is removed.
+pub(super) fn administrators_marker() -> ObjectKey {
+    ObjectKey::new(Kind::Setting, ".administrators")
 }
 
-impl Registry {
-    /// Returns a person, and the version of their object.
-    pub async fn user(&self, username: &str) -> Result<Option<(Revision, User)>, Error> {
-        let object = self.object(&Key::new(Kind::User, username)).await?;
-        object.as_ref().map(read).transpose()
+impl MetadataRegistry {
+    /// Returns a user and the version of their object.
+    pub async fn user(&self, username: &str) -> Result<Option<(Revision, User)>, RegistryError> {
+        let object = self.object(&ObjectKey::new(Kind::User, username)).await?;
+        object.as_ref().map(decode_user).transpose()
     }
 
-    /// Returns everybody, ordered by name.
-    pub async fn users(&self) -> Result<Vec<(Object, User)>, Error> {
+    /// Returns all users, ordered by name.
+    pub async fn users(&self) -> Result<Vec<(StoreObject, User)>, RegistryError> {
         let objects = self.all(Kind::User).await?;
-        let read = |object: Object| {
+        let read = |object: StoreObject| {
             let user = decode(&object)?;
             Ok((object, user))
         };
         objects.into_iter().map(read).collect()
     }
 
-    /// Returns whether there is a first administrator.
-    pub async fn is_set_up(&self) -> Result<bool, Error> {
-        Ok(self.object(&administrators()).await?.is_some())
+    /// Returns whether the first administrator has been created.
+    pub async fn is_set_up(&self) -> Result<bool, RegistryError> {
+        Ok(self.object(&administrators_marker()).await?.is_some())
     }
 
-    /// Makes the first administrator. The setup token, if there is one, is used up.
+    /// Creates the first administrator and consumes the setup token, if any.
     ///
     /// # Errors
-    /// [`Error::SetUp`] if there was one before, however many try at once.
+    /// [`RegistryError::SetUp`] if one has already been created, even under concurrent attempts.
     pub async fn make_first_administrator(
         &self,
         user: &User,
-        audit: &Audit,
-    ) -> Result<Revision, Error> {
-        let key = Key::new(Kind::User, user.username.as_str());
-        let transaction = Transaction::new()
-            .put(administrators(), Expect::Absent, "{}")
-            .put(key.clone(), Expect::Absent, encode(user))
-            .delete(session::setup(), Expect::Any)
+        audit: &AuditAction,
+    ) -> Result<Revision, RegistryError> {
+        let key = ObjectKey::new(Kind::User, user.username.as_str());
+        let transaction = StoreTransaction::new()
+            .put(administrators_marker(), ObjectPrecondition::Absent, "{}")
+            .put(key.clone(), ObjectPrecondition::Absent, encode(user))
+            .delete(session::setup_token_key(), ObjectPrecondition::Any)
             .record(audit.draft(&key));
         match self.commit(transaction).await {
-            Err(Error::Conflict { .. }) => Err(Error::SetUp),
+            Err(RegistryError::Conflict { .. }) => Err(RegistryError::SetUp),
             done => done,
         }
     }
 
-    /// Adds a person.
-    pub async fn add_user(&self, user: &User, audit: &Audit) -> Result<Revision, Error> {
-        let key = Key::new(Kind::User, user.username.as_str());
-        let transaction = Transaction::new()
-            .put(key.clone(), Expect::Absent, encode(user))
-            // An interrupted sign-in of an earlier release may have left a link to this name behind.
-            .delete(proof::identity_key(&user.username), Expect::Any)
+    /// Adds a user.
+    pub async fn add_user(
+        &self,
+        user: &User,
+        audit: &AuditAction,
+    ) -> Result<Revision, RegistryError> {
+        let key = ObjectKey::new(Kind::User, user.username.as_str());
+        let transaction = StoreTransaction::new()
+            .put(key.clone(), ObjectPrecondition::Absent, encode(user))
+            // An interrupted sign-in on an earlier release may have left a stale link to this
+            // username.
+            .delete(
+                credentials::identity_key(&user.username),
+                ObjectPrecondition::Any,
+            )
             .record(audit.draft(&key));
         self.commit(transaction).await
     }
@@ -176,14 +188,14 @@ impl Registry {
     /// revokes its sessions, all in one transaction. Creates the administrator if no user has the name.
     ///
     /// # Errors
-    /// [`Error::Denied`] if the user has another role: a password reset never promotes anybody.
+    /// [`RegistryError::Denied`] if the user has another role: a password reset never promotes anybody.
     pub async fn recover_administrator(
         &self,
         username: &str,
         password: PasswordHash,
-        audit: &Audit,
-    ) -> Result<AdministratorRecovery, Error> {
-        let key = Key::new(Kind::User, username);
+        audit: &AuditAction,
+    ) -> Result<AdministratorRecovery, RegistryError> {
+        let key = ObjectKey::new(Kind::User, username);
         let mut user = User {
             username: username.to_owned(),
             full_name: String::new(),
@@ -193,35 +205,45 @@ impl Registry {
             password,
             password_changed_ms: self.store.now_ms(),
         };
-        let present = self.store.get(&key, Read::Latest).await?;
-        let (outcome, transaction) = if let Some(present) = present {
-            let before: User = decode(&present)?;
+        let existing = self.store.get(&key, ReadConsistency::Latest).await?;
+        let (outcome, transaction) = if let Some(existing) = existing {
+            let before: User = decode(&existing)?;
             if before.role != AccessRole::Administrator {
                 let reason = format!(
                     "user `{username}` has the role {}; name an administrator, or an unused name to create one",
                     before.role
                 );
-                return Err(Error::Denied { reason });
+                return Err(RegistryError::Denied { reason });
             }
             (user.full_name, user.email) = (before.full_name, before.email);
-            let transaction = Transaction::new()
-                .put(key.clone(), Expect::Version(present.version), encode(&user))
-                .delete(proof::factor_key(username), Expect::Any);
-            let transaction = self.without_sessions(transaction, username, "").await?;
+            let transaction = StoreTransaction::new()
+                .put(
+                    key.clone(),
+                    ObjectPrecondition::Version(existing.version),
+                    encode(&user),
+                )
+                .delete(
+                    credentials::second_factor_key(username),
+                    ObjectPrecondition::Any,
+                );
+            let transaction = self
+                .with_sessions_deleted(transaction, username, "")
+                .await?;
             (AdministratorRecovery::Reset, transaction)
         } else {
-            let transaction = Transaction::new()
-                .put(key.clone(), Expect::Absent, encode(&user))
-                .put(administrators(), Expect::Any, "{}")
-                .delete(session::setup(), Expect::Any);
-            let transaction = proof::without(transaction, username);
+            let transaction = StoreTransaction::new()
+                .put(key.clone(), ObjectPrecondition::Absent, encode(&user))
+                .put(administrators_marker(), ObjectPrecondition::Any, "{}")
+                .delete(session::setup_token_key(), ObjectPrecondition::Any);
+            let transaction = credentials::delete_credentials(transaction, username);
             (AdministratorRecovery::Created, transaction)
         };
         let created = outcome == AdministratorRecovery::Created;
         let entry = audit.clone().with("created", created).draft(&key);
         match self.commit(transaction.clone().record(entry)).await {
-            // Only an administrator can trim a full audit log, so it must not keep the last one out.
-            Err(Error::Full { what }) => {
+            // Only an administrator can trim a full audit log, so a full log must not lock the last
+            // one out.
+            Err(RegistryError::Full { what }) => {
                 tracing::error!(%what, user = username, "the audit log is full; recovering an administrator without an entry");
                 self.commit(transaction).await
             }
@@ -231,26 +253,33 @@ impl Registry {
         Ok(outcome)
     }
 
-    /// Changes a person. The last administrator stays one.
+    /// Updates a user. The last administrator cannot be demoted or disabled.
     ///
-    /// `keep` names the one session that stays; with `None` all stay, and with an empty text none.
+    /// `keep` names the only session to keep. `None` keeps all sessions, and an empty string keeps
+    /// none.
     pub async fn save_user(
         &self,
         user: &User,
         expect: Revision,
         keep: Option<&str>,
-        audit: &Audit,
-    ) -> Result<Revision, Error> {
-        let key = Key::new(Kind::User, user.username.as_str());
-        let mut transaction = Transaction::new()
-            .put(key.clone(), Expect::Version(expect), encode(user))
+        audit: &AuditAction,
+    ) -> Result<Revision, RegistryError> {
+        let key = ObjectKey::new(Kind::User, user.username.as_str());
+        let mut transaction = StoreTransaction::new()
+            .put(
+                key.clone(),
+                ObjectPrecondition::Version(expect),
+                encode(user),
+            )
             .record(audit.draft(&key));
         if !user.administers() {
-            transaction = self.one_less(transaction, &user.username).await?;
+            transaction = self
+                .guard_last_administrator(transaction, &user.username)
+                .await?;
         }
         if let Some(keep) = keep {
             transaction = self
-                .without_sessions(transaction, &user.username, keep)
+                .with_sessions_deleted(transaction, &user.username, keep)
                 .await?;
         }
         let revision = self.commit_user(&user.username, transaction).await?;
@@ -260,44 +289,51 @@ impl Registry {
         Ok(revision)
     }
 
-    /// Removes a person with their sessions, tokens, drafts and favourites. The last administrator stays.
+    /// Deletes a user with their sessions, tokens, drafts and favorites. The last administrator
+    /// cannot be deleted.
     pub async fn delete_user(
         &self,
         username: &str,
         expect: Revision,
-        audit: &Audit,
-    ) -> Result<Revision, Error> {
-        let key = Key::new(Kind::User, username);
-        let transaction = Transaction::new()
-            .delete(key.clone(), Expect::Version(expect))
+        audit: &AuditAction,
+    ) -> Result<Revision, RegistryError> {
+        let key = ObjectKey::new(Kind::User, username);
+        let transaction = StoreTransaction::new()
+            .delete(key.clone(), ObjectPrecondition::Version(expect))
             .record(audit.draft(&key));
-        let transaction = proof::without(transaction, username);
-        let transaction = self.one_less(transaction, username).await?;
-        let mut transaction = self.without_sessions(transaction, username, "").await?;
+        let transaction = credentials::delete_credentials(transaction, username);
+        let transaction = self.guard_last_administrator(transaction, username).await?;
+        let mut transaction = self
+            .with_sessions_deleted(transaction, username, "")
+            .await?;
         for (id, token) in self.tokens().await? {
             if token.user == username {
-                transaction = transaction.delete(Key::new(Kind::Token, id), Expect::Any);
+                transaction =
+                    transaction.delete(ObjectKey::new(Kind::Token, id), ObjectPrecondition::Any);
             }
         }
-        transaction = transaction.delete(super::favourite::key(username), Expect::Any);
-        for draft in self.drafts_of(username, Read::Latest).await? {
-            transaction = transaction.delete(draft.key, Expect::Any);
+        transaction = transaction.delete(super::favourite::key(username), ObjectPrecondition::Any);
+        for draft in self.drafts_of(username, ReadConsistency::Latest).await? {
+            transaction = transaction.delete(draft.key, ObjectPrecondition::Any);
         }
         let revision = self.commit_user(username, transaction).await?;
         self.revoke_late_sessions(username, "").await?;
         Ok(revision)
     }
 
-    /// Refuses that nobody administers the platform, also when two remove each other at once.
-    async fn one_less(
+    /// Ensures that an administrator remains, even if two remove each other concurrently.
+    async fn guard_last_administrator(
         &self,
-        transaction: Transaction,
+        transaction: StoreTransaction,
         username: &str,
-    ) -> Result<Transaction, Error> {
-        let mark = self.store.get(&administrators(), Read::Latest).await?;
+    ) -> Result<StoreTransaction, RegistryError> {
+        let marker = self
+            .store
+            .get(&administrators_marker(), ReadConsistency::Latest)
+            .await?;
         let mut others = 0;
         let mut administers = false;
-        for object in self.below(Kind::User, "", Read::Latest).await? {
+        for object in self.below(Kind::User, "", ReadConsistency::Latest).await? {
             let user: User = decode(&object)?;
             if user.administers() {
                 administers |= user.username == username;
@@ -309,26 +345,28 @@ impl Registry {
         }
         if others == 0 {
             let user = username.to_owned();
-            return Err(Error::LastAdministrator { user });
+            return Err(RegistryError::LastAdministrator { user });
         }
-        let expect = mark.map_or(Expect::Absent, |object| Expect::Version(object.version));
-        Ok(transaction.put(administrators(), expect, "{}"))
+        let expect = marker.map_or(ObjectPrecondition::Absent, |object| {
+            ObjectPrecondition::Version(object.version)
+        });
+        Ok(transaction.put(administrators_marker(), expect, "{}"))
     }
 
     async fn commit_user(
         &self,
         username: &str,
-        transaction: Transaction,
-    ) -> Result<Revision, Error> {
+        transaction: StoreTransaction,
+    ) -> Result<Revision, RegistryError> {
         match self.commit(transaction).await {
-            Err(Error::Conflict { key, .. }) if key.kind != Kind::User => {
-                Err(Error::Contended(Key::new(Kind::User, username)))
-            }
+            Err(RegistryError::Conflict { key, .. }) if key.kind != Kind::User => Err(
+                RegistryError::Contended(ObjectKey::new(Kind::User, username)),
+            ),
             done => done,
         }
     }
 }
 
-fn read(object: &Object) -> Result<(Revision, User), Error> {
+fn decode_user(object: &StoreObject) -> Result<(Revision, User), RegistryError> {
     Ok((object.version, decode(object)?))
 }

@@ -1,36 +1,38 @@
-//! Who does something, and what the journal says about it.
+//! Audit log entries for administrative actions.
 
 use bytes::Bytes;
 use bytestring::ByteString;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use super::{Error, Registry, decode, encode};
+use super::{MetadataRegistry, RegistryError, decode, encode};
 use crate::{
-    Answer, Entry, EntryDraft, EntryQuery, Key, Kind, Operation, Read, Revision, Transaction,
+    AuditEntry, AuditEntryDraft, AuditQuery, Kind, ObjectKey, OperationOutcome, ReadConsistency,
+    Revision, StoreOperation, StoreTransaction,
 };
 
-/// Name of the setting with the sink that the journal is copied to.
+/// Name of the setting that selects the sink the audit log is exported to.
 pub const AUDIT_SINK: &str = "audit_sink";
 
-/// Bytes of an entry's details; what is longer is left out, and that is said.
+/// Maximum size of an entry's details, in bytes. Larger details are omitted, and the entry records
+/// that.
 const DETAILS_BYTES_MAX: usize = 64 << 10;
 
-/// An administrative action on its way into the journal.
+/// An administrative action to be recorded in the audit log.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Audit {
-    /// Who does it; empty for the node itself.
+pub struct AuditAction {
+    /// The user who performs the action; empty for the node itself.
     pub user: ByteString,
-    /// From where.
+    /// The client's address.
     pub address: String,
-    /// What is done, for example `workflow.start`.
+    /// The action, such as `workflow.start`.
     pub action: &'static str,
-    /// What changes. Secrets are redacted by the caller (I10).
+    /// Details of the change. The caller must redact secrets (I10).
     pub details: Map<String, Value>,
 }
 
-impl Audit {
-    /// Makes an action of the node itself.
+impl AuditAction {
+    /// Creates an action performed by the node itself.
     pub fn of_node(action: &'static str) -> Self {
         Self {
             action,
@@ -45,13 +47,14 @@ impl Audit {
         self
     }
 
-    /// Returns the journal entry of the action on an object.
-    pub fn draft(&self, key: &Key) -> EntryDraft {
+    /// Returns the audit log entry for this action on an object.
+    pub fn draft(&self, key: &ObjectKey) -> AuditEntryDraft {
         self.draft_of(key.kind.as_str(), &key.id)
     }
 
-    /// Returns the journal entry of the action on what is no object, a dead letter for example.
-    pub fn draft_of(&self, entity_kind: &str, entity_id: &str) -> EntryDraft {
+    /// Returns the audit log entry for this action on an entity that is not in the store, such as a
+    /// dead letter.
+    pub fn draft_of(&self, entity_kind: &str, entity_id: &str) -> AuditEntryDraft {
         let mut details = self.details.clone();
         if !self.address.is_empty() {
             details.insert("address".to_owned(), self.address.clone().into());
@@ -62,7 +65,7 @@ impl Audit {
             details.insert("left_out_bytes".to_owned(), document.len().into());
             document = encode(&details);
         }
-        EntryDraft {
+        AuditEntryDraft {
             user: self.user.clone(),
             action: ByteString::from_static(self.action),
             entity_kind: entity_kind.into(),
@@ -72,31 +75,34 @@ impl Audit {
     }
 }
 
-/// How far the journal was copied to a sink.
+/// Progress of the audit log's export to a sink.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Copied {
-    /// The sink.
+pub struct AuditExportCursor {
+    /// The sink's ID.
     pub sink: String,
-    /// The first entry that it has not got.
+    /// The first entry that has not been exported.
     pub next: u64,
 }
 
-impl Copied {
-    /// Returns where it is kept.
-    pub fn key() -> Key {
-        Key::new(Kind::Setting, ".audit-copied")
+impl AuditExportCursor {
+    /// Returns the key under which the cursor is stored.
+    pub fn key() -> ObjectKey {
+        ObjectKey::new(Kind::Setting, ".audit-copied")
     }
 }
 
-impl Registry {
-    /// Returns how far the journal was copied, if it ever was.
-    pub async fn copied(&self) -> Result<Option<Copied>, Error> {
-        let object = self.store.get(&Copied::key(), Read::Latest).await?;
+impl MetadataRegistry {
+    /// Returns the audit log's export cursor, if there has been an export.
+    pub async fn copied(&self) -> Result<Option<AuditExportCursor>, RegistryError> {
+        let object = self
+            .store
+            .get(&AuditExportCursor::key(), ReadConsistency::Latest)
+            .await?;
         object.as_ref().map(decode).transpose()
     }
 
-    /// Returns the first entry that a copy still needs, where there is to be one.
-    async fn uncopied(&self) -> Result<Option<u64>, Error> {
+    /// Returns the first entry that has not been exported, if an export is configured.
+    async fn first_unexported(&self) -> Result<Option<u64>, RegistryError> {
         let Some(setting) = self.latest(Kind::Setting, AUDIT_SINK).await? else {
             return Ok(None);
         };
@@ -105,22 +111,27 @@ impl Registry {
         Ok(Some(copied.map_or(0, |copied| copied.next)))
     }
 
-    /// Writes an entry about something that is not kept in the store.
-    pub async fn record(&self, entry: EntryDraft) -> Result<Revision, Error> {
-        self.commit(Transaction::new().record(entry)).await
+    /// Records an action on something that is not kept in the store.
+    pub async fn record(&self, entry: AuditEntryDraft) -> Result<Revision, RegistryError> {
+        self.commit(StoreTransaction::new().record(entry)).await
     }
 
-    /// Reads the journal, newest first.
-    pub async fn entries(&self, query: &EntryQuery) -> Result<Vec<Entry>, Error> {
-        Ok(self.store.entries(query, Read::Local).await?)
+    /// Reads the audit log, newest first.
+    pub async fn entries(&self, query: &AuditQuery) -> Result<Vec<AuditEntry>, RegistryError> {
+        Ok(self.store.entries(query, ReadConsistency::Local).await?)
     }
 
-    /// Lets go of entries with a lower number, and says so in a new one. What is still to be copied stays.
-    pub async fn trim_journal(&self, first: u64, audit: &Audit) -> Result<u64, Error> {
-        let first = first.min(self.uncopied().await?.unwrap_or(u64::MAX));
-        let answer = self.operate(Operation::TrimJournal { first }).await?;
-        let first = match answer {
-            Answer::Trimmed { first } => first,
+    /// Removes the entries before a sequence number, and records that in a new entry. Entries that
+    /// have not been exported yet are kept.
+    pub async fn trim_journal(
+        &self,
+        first: u64,
+        audit: &AuditAction,
+    ) -> Result<u64, RegistryError> {
+        let first = first.min(self.first_unexported().await?.unwrap_or(u64::MAX));
+        let outcome = self.execute(StoreOperation::TrimJournal { first }).await?;
+        let first = match outcome {
+            OperationOutcome::Trimmed { first } => first,
             _ => first,
         };
         let entry = audit.clone().with("first", first);

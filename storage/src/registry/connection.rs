@@ -1,90 +1,105 @@
-//! Sources and sinks, and who uses them.
+//! Stored sources and sinks, and the references to them.
 
 use serde_json::{Map, Value};
 
-use super::{Audit, Entity, Error, Registry, encode, group, workflow::References};
-use crate::{Expect, Key, Kind, Read, Revision, Transaction};
+use super::{
+    AuditAction, MetadataRegistry, RegistryEntity, RegistryError, encode, group,
+    workflow::ConnectorReferences,
+};
+use crate::{Kind, ObjectKey, ObjectPrecondition, ReadConsistency, Revision, StoreTransaction};
 
-/// Returns the object that is written whenever a workflow begins to name a source or sink.
+/// Returns the key of the marker object that is written whenever a workflow starts to reference a
+/// source or sink.
 ///
-/// Without it a source could be removed between the look for workflows that name it and its removal.
-pub(super) fn mark(key: &Key) -> Key {
-    Key::new(Kind::Setting, format!(".uses/{}/{}", key.kind, key.id))
+/// Without it, a workflow could add a reference between the check for references and the deletion.
+pub(super) fn usage_marker(key: &ObjectKey) -> ObjectKey {
+    ObjectKey::new(Kind::Setting, format!(".uses/{}/{}", key.kind, key.id))
 }
 
-impl Registry {
-    /// Writes a source or sink.
+impl MetadataRegistry {
+    /// Creates or updates a source or sink.
     pub async fn save_connection(
         &self,
         kind: Kind,
         id: &str,
         mut document: Map<String, Value>,
-        expect: Expect,
-        audit: &Audit,
-    ) -> Result<Revision, Error> {
-        let key = Key::new(kind, id);
+        expect: ObjectPrecondition,
+        audit: &AuditAction,
+    ) -> Result<Revision, RegistryError> {
+        let key = ObjectKey::new(kind, id);
         document.insert("id".to_owned(), id.into());
-        let transaction = Transaction::new()
+        let transaction = StoreTransaction::new()
             .put(key.clone(), expect, encode(&document))
             .record(audit.draft(&key));
         let transaction = group::with_members(transaction, group::members_of(&document));
         match self.commit(transaction).await {
-            Err(Error::Conflict { key: at, .. }) if at != key => Err(Error::Dangling(at)),
+            Err(RegistryError::Conflict {
+                key: conflicting, ..
+            }) if conflicting != key => Err(RegistryError::Dangling(conflicting)),
             done => done,
         }
     }
 
-    /// Removes a source or sink that no workflow names, and no other sink.
+    /// Deletes a source or sink that no workflow or other sink references.
     ///
     /// # Errors
-    /// [`Error::InUse`] with the workflows, or the sinks, that name it.
+    /// [`RegistryError::InUse`] with the workflows or sinks that reference it.
     pub async fn delete_connection(
         &self,
         kind: Kind,
         id: &str,
-        expect: Expect,
-        audit: &Audit,
-    ) -> Result<Revision, Error> {
-        let key = Key::new(kind, id);
-        let mark = mark(&key);
-        let marked = self.store.get(&mark, Read::Latest).await?;
-        let workflows = self.all_users_of(&key).await?;
+        expect: ObjectPrecondition,
+        audit: &AuditAction,
+    ) -> Result<Revision, RegistryError> {
+        let key = ObjectKey::new(kind, id);
+        let marker = usage_marker(&key);
+        let existing_marker = self.store.get(&marker, ReadConsistency::Latest).await?;
+        let workflows = self.referrers(&key).await?;
         if !workflows.is_empty() {
-            return Err(Error::InUse { key, workflows });
+            return Err(RegistryError::InUse { key, workflows });
         }
-        let unmarked = marked.map_or(Expect::Absent, |object| Expect::Version(object.version));
-        let transaction = Transaction::new()
+        let marker_precondition = existing_marker.map_or(ObjectPrecondition::Absent, |object| {
+            ObjectPrecondition::Version(object.version)
+        });
+        let transaction = StoreTransaction::new()
             .delete(key.clone(), expect)
-            .delete(mark.clone(), unmarked)
+            .delete(marker.clone(), marker_precondition)
             .record(audit.draft(&key));
         match self.commit(transaction).await {
-            // Something has begun to name it meanwhile.
-            Err(Error::Conflict { key: found, .. }) if found == mark => {
-                let workflows = self.all_users_of(&key).await?;
-                Err(Error::InUse { key, workflows })
+            // A reference was added concurrently.
+            Err(RegistryError::Conflict { key: found, .. }) if found == marker => {
+                let workflows = self.referrers(&key).await?;
+                Err(RegistryError::InUse { key, workflows })
             }
             done => done,
         }
     }
 
-    /// Returns the workflows that name a source or sink, or the sinks where only those do.
-    async fn all_users_of(&self, key: &Key) -> Result<Vec<String>, Error> {
+    /// Returns the workflows that reference a source or sink or, if there are none, the sinks that
+    /// do.
+    async fn referrers(&self, key: &ObjectKey) -> Result<Vec<String>, RegistryError> {
         let workflows = self.users_of(key).await?;
         if !workflows.is_empty() {
             return Ok(workflows);
         }
-        group::naming(self, key).await
+        group::groups_referencing(self, key).await
     }
 
-    /// Returns the ids of the workflows that name a source or sink, or a sink that writes through it.
-    pub async fn users_of(&self, key: &Key) -> Result<Vec<String>, Error> {
-        let groups = group::naming(self, key).await?;
-        let groups = groups.iter().map(|id| Key::new(Kind::Sink, id.as_str()));
-        let keys: Vec<Key> = groups.chain([key.clone()]).collect();
+    /// Returns the IDs of the workflows that reference a source or sink, directly or through a sink
+    /// group.
+    pub async fn users_of(&self, key: &ObjectKey) -> Result<Vec<String>, RegistryError> {
+        let groups = group::groups_referencing(self, key).await?;
+        let groups = groups
+            .iter()
+            .map(|id| ObjectKey::new(Kind::Sink, id.as_str()));
+        let keys: Vec<ObjectKey> = groups.chain([key.clone()]).collect();
         let mut users = Vec::new();
-        for object in self.below(Kind::Workflow, "", Read::Latest).await? {
-            let entity = Entity::read(&object)?;
-            let references = References::of(&entity.document);
+        for object in self
+            .below(Kind::Workflow, "", ReadConsistency::Latest)
+            .await?
+        {
+            let entity = RegistryEntity::read(&object)?;
+            let references = ConnectorReferences::of(&entity.document);
             if keys.iter().any(|key| references.names(key)) {
                 users.push(entity.id.to_string());
             }

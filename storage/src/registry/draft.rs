@@ -1,72 +1,93 @@
-//! What people are making of workflows: one draft each, no version, never run, and not in the journal.
+//! Workflow drafts: one per user and workflow. Drafts are not versioned, never run and not audited.
 
 use serde_json::{Map, Value};
 
-use super::{DRAFTS_MAX, Entity, Error, Registry, encode};
-use crate::{Expect, Key, Kind, Object, Read, Revision, Transaction};
+use super::{DRAFTS_MAX, MetadataRegistry, RegistryEntity, RegistryError, encode};
+use crate::{
+    Kind, ObjectKey, ObjectPrecondition, ReadConsistency, Revision, StoreObject, StoreTransaction,
+};
 
-/// Returns the key of a person's draft of a workflow. Neither name holds a `/`.
-pub fn draft_key(user: &str, workflow: &str) -> Key {
-    Key::new(Kind::Draft, format!("{user}/{workflow}"))
+/// Returns the key of a user's draft of a workflow. Neither name contains a `/`.
+pub fn draft_key(user: &str, workflow: &str) -> ObjectKey {
+    ObjectKey::new(Kind::Draft, format!("{user}/{workflow}"))
 }
 
-impl Registry {
-    /// Returns a person's draft of a workflow.
-    pub async fn draft(&self, user: &str, workflow: &str) -> Result<Option<Entity>, Error> {
+impl MetadataRegistry {
+    /// Returns a user's draft of a workflow.
+    pub async fn draft(
+        &self,
+        user: &str,
+        workflow: &str,
+    ) -> Result<Option<RegistryEntity>, RegistryError> {
         let object = self.object(&draft_key(user, workflow)).await?;
-        object.as_ref().map(Entity::read).transpose()
+        object.as_ref().map(RegistryEntity::read).transpose()
     }
 
-    /// Returns all drafts of a person, ordered by workflow.
-    pub async fn drafts_of(&self, user: &str, read: Read) -> Result<Vec<Object>, Error> {
+    /// Returns all of a user's drafts, ordered by workflow.
+    pub async fn drafts_of(
+        &self,
+        user: &str,
+        read: ReadConsistency,
+    ) -> Result<Vec<StoreObject>, RegistryError> {
         self.below(Kind::Draft, &format!("{user}/"), read).await
     }
 
-    /// Returns everybody's drafts of a workflow, each with whose it is.
-    pub async fn drafts_for(&self, workflow: &str) -> Result<Vec<(String, Entity)>, Error> {
+    /// Returns all users' drafts of a workflow, each with its username.
+    pub async fn drafts_for(
+        &self,
+        workflow: &str,
+    ) -> Result<Vec<(String, RegistryEntity)>, RegistryError> {
         let mut drafts = Vec::new();
         for (_, user) in self.users().await? {
             let key = draft_key(&user.username, workflow);
-            if let Some(object) = self.store.get(&key, Read::Local).await? {
-                drafts.push((user.username, Entity::read(&object)?));
+            if let Some(object) = self.store.get(&key, ReadConsistency::Local).await? {
+                drafts.push((user.username, RegistryEntity::read(&object)?));
             }
         }
         Ok(drafts)
     }
 
-    /// Writes a person's draft of a workflow, whichever was there before.
+    /// Saves a user's draft of a workflow, replacing any previous one.
     ///
     /// # Errors
-    /// [`Error::Limit`] if it would be one too many of theirs (I9), [`Error::Missing`] if there is no such person.
+    /// [`RegistryError::Limit`] if the user has too many drafts (I9), [`RegistryError::Missing`] if
+    /// the user does not exist.
     pub async fn save_draft(
         &self,
         user: &str,
         workflow: &str,
         document: &Map<String, Value>,
-    ) -> Result<Revision, Error> {
+    ) -> Result<Revision, RegistryError> {
         let key = draft_key(user, workflow);
         if self.object(&key).await?.is_none()
-            && self.drafts_of(user, Read::Latest).await?.len() >= DRAFTS_MAX
+            && self.drafts_of(user, ReadConsistency::Latest).await?.len() >= DRAFTS_MAX
         {
-            return Err(Error::Limit {
-                what: "drafts of one person",
+            return Err(RegistryError::Limit {
+                what: "drafts per user",
                 limit: DRAFTS_MAX,
             });
         }
-        let person = Key::new(Kind::User, user);
-        let transaction = Transaction::new()
-            .check(person.clone(), Expect::Present)
-            .put(key, Expect::Any, encode(document));
+        let user_key = ObjectKey::new(Kind::User, user);
+        let transaction = StoreTransaction::new()
+            .check(user_key.clone(), ObjectPrecondition::Present)
+            .put(key, ObjectPrecondition::Any, encode(document));
         match self.commit(transaction).await {
-            // Somebody who was removed meanwhile leaves nothing behind.
-            Err(Error::Conflict { key, .. }) if key == person => Err(Error::Missing(key)),
+            // Do not leave a draft behind for a user who was deleted concurrently.
+            Err(RegistryError::Conflict { key, .. }) if key == user_key => {
+                Err(RegistryError::Missing(key))
+            }
             done => done,
         }
     }
 
-    /// Removes a person's draft of a workflow, if there is one.
-    pub async fn delete_draft(&self, user: &str, workflow: &str) -> Result<Revision, Error> {
-        let transaction = Transaction::new().delete(draft_key(user, workflow), Expect::Any);
+    /// Deletes a user's draft of a workflow, if it exists.
+    pub async fn delete_draft(
+        &self,
+        user: &str,
+        workflow: &str,
+    ) -> Result<Revision, RegistryError> {
+        let transaction =
+            StoreTransaction::new().delete(draft_key(user, workflow), ObjectPrecondition::Any);
         self.commit(transaction).await
     }
 }

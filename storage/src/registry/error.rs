@@ -1,104 +1,104 @@
-//! Why something cannot be read or changed.
+//! Registry errors.
 
 use bytestring::ByteString;
 
-use crate::{Key, Kind, Revision, StoreError};
+use crate::{Kind, ObjectKey, Revision, StoreError};
 
-/// Something cannot be read or changed. No variant holds a document (I10).
+/// Error returned by registry operations. No variant contains a document (I10).
 #[non_exhaustive]
 #[derive(Debug, thiserror::Error)]
-pub enum Error {
-    /// The store as a whole has a reason.
+pub enum RegistryError {
+    /// The underlying store failed.
     #[error(transparent)]
     Store(#[from] StoreError),
-    /// There is no such object.
+    /// The object does not exist.
     #[error("there is no {} `{}`", .0.kind, .0.id)]
-    Missing(Key),
-    /// An object is not as the caller expects it.
-    #[error("`{key}` is not as expected")]
+    Missing(ObjectKey),
+    /// An object's precondition does not hold.
+    #[error("precondition failed for `{key}`")]
     Conflict {
-        /// Which.
-        key: Key,
-        /// The version that it has; `None` where it does not exist.
+        /// The object's key.
+        key: ObjectKey,
+        /// The current version; `None` if the object does not exist.
         found: Option<Revision>,
     },
-    /// Others changed it at every attempt.
-    #[error("`{0}` is being changed by many at once")]
-    Contended(Key),
-    /// A workflow names a source or sink that does not exist.
-    #[error("there is no {} `{}`, which the workflow names", .0.kind, .0.id)]
-    Dangling(Key),
-    /// Workflows name it.
-    #[error("{} `{}` is used by {}", .key.kind, .key.id, listed(.workflows))]
+    /// Every attempt conflicted with a concurrent change.
+    #[error("too many concurrent changes to `{0}`")]
+    Contended(ObjectKey),
+    /// A workflow references a source or sink that does not exist.
+    #[error("the workflow references {} `{}`, which does not exist", .0.kind, .0.id)]
+    Dangling(ObjectKey),
+    /// The object is referenced by workflows.
+    #[error("{} `{}` is used by {}", .key.kind, .key.id, format_ids(.workflows))]
     InUse {
-        /// Which.
-        key: Key,
-        /// Their ids.
+        /// The object's key.
+        key: ObjectKey,
+        /// The IDs of the workflows.
         workflows: Vec<String>,
     },
-    /// The workflow is to run.
+    /// The workflow is active.
     #[error("workflow `{id}` is active; stop it first")]
     Active {
-        /// Its id.
+        /// The workflow's ID.
         id: String,
     },
-    /// Nobody could administer the platform any more.
+    /// The change would leave the platform without an administrator.
     #[error("`{user}` is the last administrator")]
     LastAdministrator {
-        /// Who.
+        /// The username.
         user: String,
     },
-    /// The platform has its first administrator already.
-    #[error("the platform is set up already")]
+    /// The first administrator has already been created.
+    #[error("the platform is already set up")]
     SetUp,
-    /// The setup token is wrong, used, or too old.
+    /// The setup token is wrong, already used or expired.
     #[error("the setup token is not valid")]
     SetupToken,
     /// The caller may not make this change.
     #[error("{reason}")]
     Denied {
-        /// Why not.
+        /// The reason.
         reason: String,
     },
-    /// There are more than one answer can hold.
+    /// There are more objects than one response can hold.
     #[error("there are too many objects of kind `{kind}`")]
     TooMany {
-        /// Of which kind.
+        /// The kind of object.
         kind: Kind,
     },
-    /// A limit of the registry.
+    /// A registry limit was reached.
     #[error("{what}: at most {limit}")]
     Limit {
-        /// Of what.
+        /// What is limited.
         what: &'static str,
-        /// How many.
+        /// The limit.
         limit: usize,
     },
-    /// The store has no room.
+    /// The store is full.
     #[error("{what} is full")]
     Full {
-        /// What.
+        /// Which part of the store is full.
         what: ByteString,
     },
-    /// It breaks a limit of the store.
+    /// The change exceeds a limit of the store.
     #[error("{reason}")]
     Invalid {
         /// What is wrong.
         reason: ByteString,
     },
-    /// The document of an object is not what it has to be.
+    /// An object's document is corrupt.
     #[error("the document of `{key}` cannot be read: line {line}, column {column}")]
     Damaged {
-        /// Which.
-        key: Key,
-        /// Where in it.
+        /// The object's key.
+        key: ObjectKey,
+        /// The line of the error.
         line: usize,
-        /// Where in the line.
+        /// The column of the error.
         column: usize,
     },
 }
 
-fn listed(ids: &[String]) -> String {
+fn format_ids(ids: &[String]) -> String {
     const SHOWN: usize = 5;
     let mut text = ids
         .iter()

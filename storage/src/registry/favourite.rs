@@ -1,69 +1,77 @@
-//! What people have marked, to find it again: one document for each person, and not in the journal.
+//! Users' favorites: one document per user, not audited.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{ATTEMPTS_MAX, Error, Registry, encode};
-use crate::{Expect, Key, Kind, Transaction};
+use super::{ATTEMPTS_MAX, MetadataRegistry, RegistryError, encode};
+use crate::{Kind, ObjectKey, ObjectPrecondition, StoreTransaction};
 
-/// Things that one person may mark.
+/// Maximum number of favorites per user.
 pub const FAVOURITES_MAX: usize = 500;
 
-/// Ids of what somebody has marked, by the names of their kinds.
+/// The IDs of a user's favorites, by kind name.
 pub type Favourites = BTreeMap<String, BTreeSet<String>>;
 
-pub(super) fn key(user: &str) -> Key {
-    Key::new(Kind::Setting, format!(".favourites/{user}"))
+pub(super) fn key(user: &str) -> ObjectKey {
+    ObjectKey::new(Kind::Setting, format!(".favourites/{user}"))
 }
 
-impl Registry {
-    /// Returns what a person has marked; it may be gone since.
-    pub async fn favourites(&self, user: &str) -> Result<Favourites, Error> {
+impl MetadataRegistry {
+    /// Returns a user's favorites. The objects may have been deleted since.
+    pub async fn favourites(&self, user: &str) -> Result<Favourites, RegistryError> {
         let object = self.object(&key(user)).await?;
         object
             .as_ref()
             .map_or_else(|| Ok(Favourites::new()), super::decode)
     }
 
-    /// Marks something for a person, or takes the mark away.
+    /// Adds or removes a favorite for a user.
     ///
     /// # Errors
-    /// [`Error::Limit`] if it would be one too many of theirs (I9), [`Error::Missing`] if there is no such person.
-    pub async fn mark(&self, user: &str, marked: &Key, is_marked: bool) -> Result<(), Error> {
-        let (key, person) = (key(user), Key::new(Kind::User, user));
+    /// [`RegistryError::Limit`] if the user has too many favorites (I9), [`RegistryError::Missing`]
+    /// if the user does not exist.
+    pub async fn mark(
+        &self,
+        user: &str,
+        marked: &ObjectKey,
+        is_marked: bool,
+    ) -> Result<(), RegistryError> {
+        let (key, user_key) = (key(user), ObjectKey::new(Kind::User, user));
         for _ in 0..ATTEMPTS_MAX {
-            let present = self.store.get(&key, crate::Read::Latest).await?;
-            let mut all: Favourites = match &present {
+            let existing = self.store.get(&key, crate::ReadConsistency::Latest).await?;
+            let mut all: Favourites = match &existing {
                 Some(object) => super::decode(object)?,
                 None => Favourites::new(),
             };
-            let alike = all.entry(marked.kind.as_str().to_owned()).or_default();
-            let is_new = if is_marked {
-                alike.insert(marked.id.to_string())
+            let ids = all.entry(marked.kind.as_str().to_owned()).or_default();
+            let changed = if is_marked {
+                ids.insert(marked.id.to_string())
             } else {
-                alike.remove(&*marked.id)
+                ids.remove(&*marked.id)
             };
-            if !is_new {
+            if !changed {
                 return Ok(());
             }
             if all.values().map(BTreeSet::len).sum::<usize>() > FAVOURITES_MAX {
-                return Err(Error::Limit {
-                    what: "favourites of one person",
+                return Err(RegistryError::Limit {
+                    what: "favorites per user",
                     limit: FAVOURITES_MAX,
                 });
             }
-            let expect = present.map_or(Expect::Absent, |object| Expect::Version(object.version));
-            let transaction = Transaction::new()
-                .check(person.clone(), Expect::Present)
+            let expect = existing.map_or(ObjectPrecondition::Absent, |object| {
+                ObjectPrecondition::Version(object.version)
+            });
+            let transaction = StoreTransaction::new()
+                .check(user_key.clone(), ObjectPrecondition::Present)
                 .put(key.clone(), expect, encode(&all));
             match self.commit(transaction).await {
-                // Somebody who was removed meanwhile leaves nothing behind.
-                Err(Error::Conflict { key, .. }) if key == person => {
-                    return Err(Error::Missing(key));
+                // Do not leave favorites behind for a user who was deleted concurrently.
+                Err(RegistryError::Conflict { key, .. }) if key == user_key => {
+                    return Err(RegistryError::Missing(key));
                 }
-                Err(Error::Conflict { .. }) => {}
+                Err(RegistryError::Conflict { .. }) => {}
                 done => return done.map(drop),
             }
         }
-        Err(Error::Contended(key))
+        Err(RegistryError::Contended(key))
     }
 }

@@ -1,38 +1,38 @@
-//! Sinks that write through other sinks, which they name by their ids.
+//! Sink groups, which reference their member sinks by ID.
 
 use std::collections::BTreeSet;
 
 use serde_json::{Map, Value};
 
-use super::{Entity, Error, Registry, connection::mark};
-use crate::{Expect, Key, Kind, Read, Transaction};
+use super::{MetadataRegistry, RegistryEntity, RegistryError, connection::usage_marker};
+use crate::{Kind, ObjectKey, ObjectPrecondition, ReadConsistency, StoreTransaction};
 
-/// Kinds of sinks that name others.
-const GROUPS: [&str; 2] = ["failover", "round_robin"];
+/// Sink types that have members.
+const GROUP_TYPES: [&str; 2] = ["failover", "round_robin"];
 
-/// Where in their configuration they do.
-const NAMES: [&str; 3] = ["primary_id", "fallback_ids", "sink_ids"];
+/// Configuration keys that hold member IDs.
+const MEMBER_KEYS: [&str; 3] = ["primary_id", "fallback_ids", "sink_ids"];
 
-/// Returns the sinks that a sink's document names, each once; most name none.
-pub fn members_of(sink: &Map<String, Value>) -> BTreeSet<Key> {
+/// Returns the distinct sinks that a sink's document references. Empty for most sinks.
+pub fn members_of(sink: &Map<String, Value>) -> BTreeSet<ObjectKey> {
     let kind = sink.get("type").and_then(Value::as_str).unwrap_or_default();
-    let config = sink.get("config").filter(|_| GROUPS.contains(&kind));
-    let named = NAMES.iter().filter_map(|name| config?.get(name));
-    let ids = named.flat_map(|value| match value {
+    let config = sink.get("config").filter(|_| GROUP_TYPES.contains(&kind));
+    let values = MEMBER_KEYS.iter().filter_map(|name| config?.get(name));
+    let ids = values.flat_map(|value| match value {
         Value::Array(ids) => ids.as_slice(),
         one => std::slice::from_ref(one),
     });
     let ids = ids.filter_map(Value::as_str).filter(|id| !id.is_empty());
-    ids.map(|id| Key::new(Kind::Sink, id)).collect()
+    ids.map(|id| ObjectKey::new(Kind::Sink, id)).collect()
 }
 
-/// Lets a sink's document name another sink by another id.
+/// Replaces a member's ID in a sink group's document.
 pub fn rename_member(sink: &mut Map<String, Value>, from: &str, to: &str) {
-    if !members_of(sink).contains(&Key::new(Kind::Sink, from)) {
+    if !members_of(sink).contains(&ObjectKey::new(Kind::Sink, from)) {
         return;
     }
     let mut config = sink.get_mut("config").and_then(Value::as_object_mut);
-    for name in NAMES {
+    for name in MEMBER_KEYS {
         let ids = match config.as_mut().and_then(|config| config.get_mut(name)) {
             Some(Value::Array(ids)) => ids.as_mut_slice(),
             Some(one) => std::slice::from_mut(one),
@@ -44,12 +44,18 @@ pub fn rename_member(sink: &mut Map<String, Value>, from: &str, to: &str) {
     }
 }
 
-/// Returns the ids of the groups that name a sink.
-pub(super) async fn naming(registry: &Registry, key: &Key) -> Result<Vec<String>, Error> {
+/// Returns the IDs of the groups that reference a sink.
+pub(super) async fn groups_referencing(
+    registry: &MetadataRegistry,
+    key: &ObjectKey,
+) -> Result<Vec<String>, RegistryError> {
     let mut groups = Vec::new();
     if key.kind == Kind::Sink {
-        for object in registry.below(Kind::Sink, "", Read::Latest).await? {
-            let entity = Entity::read(&object)?;
+        for object in registry
+            .below(Kind::Sink, "", ReadConsistency::Latest)
+            .await?
+        {
+            let entity = RegistryEntity::read(&object)?;
             if members_of(&entity.document).contains(key) {
                 groups.push(entity.id.to_string());
             }
@@ -58,15 +64,16 @@ pub(super) async fn naming(registry: &Registry, key: &Key) -> Result<Vec<String>
     Ok(groups)
 }
 
-/// Makes sure that sinks that others name exist, and that nobody removes them meanwhile.
+/// Adds preconditions that the member sinks exist, and markers that prevent their concurrent
+/// deletion.
 pub(super) fn with_members(
-    mut transaction: Transaction,
-    members: impl IntoIterator<Item = Key>,
-) -> Transaction {
+    mut transaction: StoreTransaction,
+    members: impl IntoIterator<Item = ObjectKey>,
+) -> StoreTransaction {
     for key in members {
         transaction = transaction
-            .put(mark(&key), Expect::Any, "{}")
-            .check(key, Expect::Present);
+            .put(usage_marker(&key), ObjectPrecondition::Any, "{}")
+            .check(key, ObjectPrecondition::Present);
     }
     transaction
 }

@@ -1,58 +1,69 @@
-//! Changes that wait while a store is moved: what people would change now would be in the old place only.
+//! A hold on writes during a store migration, since changes made now would exist only in the old
+//! store.
 //!
-//! Leases, positions and reports of workers go on, so that workflows do. They know nothing of it: only what goes through a registry waits.
+//! Leases, source positions and worker reports are unaffected, so workflows keep running. Only
+//! writes through a registry are held.
 
 use std::time::Duration;
 
 use serde_json::json;
 
-use crate::{Expect, Key, Kind, Operation, Read, Store, StoreError, StoreErrorKind, Transaction};
+use crate::{
+    Kind, ObjectKey, ObjectPrecondition, ReadConsistency, Store, StoreError, StoreErrorKind,
+    StoreOperation, StoreTransaction,
+};
 
-/// When to try again.
+/// Retry delay for held writes.
 const RETRY_AFTER: Duration = Duration::from_secs(10);
 
-/// The setting that is there while changes wait.
-pub(crate) fn key() -> Key {
-    Key::new(Kind::Setting, ".held")
+/// Key of the setting that exists while writes are held.
+pub(crate) fn key() -> ObjectKey {
+    ObjectKey::new(Kind::Setting, ".held")
 }
 
-pub(super) fn waits() -> StoreError {
-    let message =
-        "changes wait while the metadata store is moved; `hermod store release` ends that";
+pub(super) fn held_error() -> StoreError {
+    let message = "changes are on hold while the metadata store is being migrated; run \
+         `hermod store release` to allow them again";
     StoreError::unavailable(message, RETRY_AFTER)
 }
 
-/// Lets changes wait.
+/// Puts writes on hold.
 ///
 /// # Errors
-/// Those of the store.
+/// Returns any error from the store.
 pub async fn hold(store: &dyn Store) -> Result<(), StoreError> {
     let since = json!({"since_ms": store.now_ms()}).to_string();
-    let put = Transaction::new().put(key(), Expect::Any, since);
+    let put = StoreTransaction::new().put(key(), ObjectPrecondition::Any, since);
     submit(store, put).await
 }
 
-/// Lets changes go on.
+/// Lifts the hold on writes.
 ///
 /// # Errors
-/// Those of the store.
+/// Returns any error from the store.
 pub async fn release(store: &dyn Store) -> Result<(), StoreError> {
-    submit(store, Transaction::new().delete(key(), Expect::Any)).await
+    submit(
+        store,
+        StoreTransaction::new().delete(key(), ObjectPrecondition::Any),
+    )
+    .await
 }
 
-/// Whether changes wait.
+/// Returns whether writes are on hold.
 ///
 /// # Errors
-/// Those of the store.
+/// Returns any error from the store.
 pub async fn is_held(store: &dyn Store) -> Result<bool, StoreError> {
-    Ok(store.get(&key(), Read::Local).await?.is_some())
+    Ok(store.get(&key(), ReadConsistency::Local).await?.is_some())
 }
 
-async fn submit(store: &dyn Store, transaction: Transaction) -> Result<(), StoreError> {
-    let answers = store.submit(vec![Operation::Commit(transaction)]).await?;
-    if matches!(answers[..], [crate::Answer::Committed { .. }]) {
+async fn submit(store: &dyn Store, transaction: StoreTransaction) -> Result<(), StoreError> {
+    let responses = store
+        .submit(vec![StoreOperation::Commit(transaction)])
+        .await?;
+    if matches!(responses[..], [crate::OperationOutcome::Committed { .. }]) {
         return Ok(());
     }
-    let message = format!("the store does not take it: {answers:?}");
+    let message = format!("the store rejected the change: {responses:?}");
     Err(StoreError::new(StoreErrorKind::Invalid, message))
 }

@@ -1,41 +1,50 @@
-//! Work that goes on after it was asked for, and how far it is.
+//! Background jobs and their progress.
 
 use serde::Serialize;
 
-use super::{Error, JOBS_MAX, Registry, encode};
-use crate::{EntryDraft, Expect, Key, Kind, Read, Revision, Transaction};
+use super::{JOBS_MAX, MetadataRegistry, RegistryError, encode};
+use crate::{
+    AuditEntryDraft, Kind, ObjectKey, ObjectPrecondition, ReadConsistency, Revision,
+    StoreTransaction,
+};
 
-impl Registry {
-    /// Keeps a new job, with its journal entry, and lets go of the oldest of too many.
+impl MetadataRegistry {
+    /// Stores a new job with its audit log entry, and evicts the oldest jobs over the limit.
     ///
-    /// Whoever works writes again and again, so those that were written longest ago have ended, or their node has.
+    /// A running job saves its progress regularly, so the least recently written jobs have either
+    /// finished or lost their node.
     pub async fn add_job(
         &self,
         id: &str,
         job: &(impl Serialize + Sync),
-        entry: EntryDraft,
-    ) -> Result<Revision, Error> {
-        let mut jobs = self.below(Kind::Job, "", Read::Latest).await?;
+        entry: AuditEntryDraft,
+    ) -> Result<Revision, RegistryError> {
+        let mut jobs = self.below(Kind::Job, "", ReadConsistency::Latest).await?;
         jobs.sort_by_key(|object| std::cmp::Reverse(object.changed_ms));
-        let mut transaction = Transaction::new()
-            .put(Key::new(Kind::Job, id), Expect::Absent, encode(job))
+        let mut transaction = StoreTransaction::new()
+            .put(
+                ObjectKey::new(Kind::Job, id),
+                ObjectPrecondition::Absent,
+                encode(job),
+            )
             .record(entry);
-        // I9: the jobs that are kept are bounded.
+        // I9: the number of retained jobs is bounded.
         for object in jobs.into_iter().skip(JOBS_MAX - 1) {
-            transaction = transaction.delete(object.key, Expect::Any);
+            transaction = transaction.delete(object.key, ObjectPrecondition::Any);
         }
         self.commit(transaction).await
     }
 
-    /// Writes how far a job is; at its end with a journal entry.
+    /// Saves a job's progress. The final update also carries an audit log entry.
     pub async fn save_job(
         &self,
         id: &str,
         job: &(impl Serialize + Sync),
-        entry: Option<EntryDraft>,
-    ) -> Result<Revision, Error> {
-        let key = Key::new(Kind::Job, id);
-        let mut transaction = Transaction::new().put(key, Expect::Present, encode(job));
+        entry: Option<AuditEntryDraft>,
+    ) -> Result<Revision, RegistryError> {
+        let key = ObjectKey::new(Kind::Job, id);
+        let mut transaction =
+            StoreTransaction::new().put(key, ObjectPrecondition::Present, encode(job));
         if let Some(entry) = entry {
             transaction = transaction.record(entry);
         }

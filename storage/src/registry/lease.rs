@@ -1,14 +1,14 @@
-//! Names of leases.
+//! Lease naming.
 
-/// What the name of a workflow's lease begins with.
-const OF_WORKFLOWS: &str = "workflow/";
+/// Prefix of every workflow lease name.
+const WORKFLOW_LEASE_PREFIX: &str = "workflow/";
 
 /// Returns the name of a workflow's lease.
-pub fn lease_of(workflow: &str) -> String {
-    format!("{OF_WORKFLOWS}{workflow}")
+pub fn workflow_lease_name(workflow: &str) -> String {
+    format!("{WORKFLOW_LEASE_PREFIX}{workflow}")
 }
 
-/// Returns the workflow that a lease is of, by the lease's name.
-pub fn workflow_of(lease: &str) -> Option<&str> {
-    lease.strip_prefix(OF_WORKFLOWS)
+/// Returns the workflow ID in a lease name, if it is a workflow lease.
+pub fn workflow_id_from_lease(lease: &str) -> Option<&str> {
+    lease.strip_prefix(WORKFLOW_LEASE_PREFIX)
 }

@@ -1,135 +1,152 @@
-//! Schemas: each has a name with its settings, and versions that are never changed.
+//! The schema registry. Each schema has a name, settings and immutable versions.
 
 use serde_json::{Map, Value};
 
-use super::{Audit, Entity, Error, Registry, connection::mark, encode};
-use crate::{Expect, Key, Kind, Read, Revision, Transaction};
+use super::{
+    AuditAction, MetadataRegistry, RegistryEntity, RegistryError, connection::usage_marker, encode,
+};
+use crate::{Kind, ObjectKey, ObjectPrecondition, ReadConsistency, Revision, StoreTransaction};
 
-/// Versions of one schema: workflows may name any of them, so none is let go of.
+/// Maximum number of versions per schema. Workflows may reference any version, so none is ever
+/// evicted.
 pub const SCHEMA_VERSIONS_MAX: u64 = 1000;
 
-/// Stands in front of the name of a schema where a workflow names one.
-const NAMED: &str = "registry:";
+/// Prefix of a registry schema reference in a workflow document.
+const REFERENCE_PREFIX: &str = "registry:";
 
-/// What a version says of itself that workflows need.
-const OF_VERSION: [&str; 5] = ["version", "type", "schema", "references", "message"];
+/// Fields of a schema version that workflows need.
+const BUNDLED_VERSION_FIELDS: [&str; 5] = ["version", "type", "schema", "references", "message"];
 
-/// Returns the schema that a workflow's document names, with the version if it names one.
-pub fn schema_named(workflow: &Map<String, Value>) -> Option<(&str, Option<u64>)> {
-    let named = workflow.get("schema")?.as_str()?.trim();
-    let named = named.strip_prefix(NAMED)?;
-    let pinned = named.rsplit_once('@');
+/// Returns the schema that a workflow document references, and the version if it is pinned.
+pub fn referenced_schema(workflow: &Map<String, Value>) -> Option<(&str, Option<u64>)> {
+    let reference = workflow.get("schema")?.as_str()?.trim();
+    let reference = reference.strip_prefix(REFERENCE_PREFIX)?;
+    let pinned = reference.rsplit_once('@');
     let pinned = pinned.and_then(|(name, version)| Some((name, Some(version.parse().ok()?))));
-    Some(pinned.unwrap_or((named, None)))
+    Some(pinned.unwrap_or((reference, None)))
 }
 
-/// Returns the key of the schema that a workflow's document names.
-pub(super) fn schema_key(workflow: &Map<String, Value>) -> Option<Key> {
-    schema_named(workflow).map(|(name, _)| Key::new(Kind::Schema, name))
+/// Returns the key of the schema that a workflow document references.
+pub(super) fn schema_key(workflow: &Map<String, Value>) -> Option<ObjectKey> {
+    referenced_schema(workflow).map(|(name, _)| ObjectKey::new(Kind::Schema, name))
 }
 
-fn version_key(name: &str, version: u64) -> Key {
-    Key::new(Kind::SchemaVersion, format!("{name}/{version:010}"))
+fn version_key(name: &str, version: u64) -> ObjectKey {
+    ObjectKey::new(Kind::SchemaVersion, format!("{name}/{version:010}"))
 }
 
-fn latest(schema: &Map<String, Value>) -> u64 {
+fn latest_version(schema: &Map<String, Value>) -> u64 {
     let version = schema.get("version").and_then(Value::as_u64);
     version.unwrap_or_default()
 }
 
-impl Registry {
-    /// Writes the settings of a schema, and a new version with them if there is one.
+impl MetadataRegistry {
+    /// Saves a schema's settings, together with a new version if one is given.
     ///
     /// # Errors
-    /// [`Error::Limit`] where it would have more than [`SCHEMA_VERSIONS_MAX`] versions.
+    /// [`RegistryError::Limit`] if the schema would have more than [`SCHEMA_VERSIONS_MAX`]
+    /// versions.
     pub async fn save_schema(
         &self,
         name: &str,
         mut settings: Map<String, Value>,
         version: Option<Map<String, Value>>,
-        expect: Expect,
-        audit: &Audit,
-    ) -> Result<Revision, Error> {
-        let key = Key::new(Kind::Schema, name);
-        let present = self.latest(Kind::Schema, name).await?;
-        let found = present.as_ref().map(|entity| entity.version);
-        // The number of the version is computed from what was read, so exactly that is expected.
+        expect: ObjectPrecondition,
+        audit: &AuditAction,
+    ) -> Result<Revision, RegistryError> {
+        let key = ObjectKey::new(Kind::Schema, name);
+        let current = self.latest(Kind::Schema, name).await?;
+        let found = current.as_ref().map(|entity| entity.version);
+        // The new version number is derived from the object just read, so the write must expect
+        // exactly that object.
         let expect = match (expect, found) {
-            (Expect::Version(version), Some(found)) if version == found => expect,
-            (Expect::Any | Expect::Present, Some(found)) => Expect::Version(found),
-            (Expect::Any | Expect::Absent, None) => Expect::Absent,
-            _ => return Err(Error::Conflict { key, found }),
+            (ObjectPrecondition::Version(version), Some(found)) if version == found => expect,
+            (ObjectPrecondition::Any | ObjectPrecondition::Present, Some(found)) => {
+                ObjectPrecondition::Version(found)
+            }
+            (ObjectPrecondition::Any | ObjectPrecondition::Absent, None) => {
+                ObjectPrecondition::Absent
+            }
+            _ => return Err(RegistryError::Conflict { key, found }),
         };
-        let before = present
+        let before = current
             .as_ref()
-            .map_or(0, |entity| latest(&entity.document));
+            .map_or(0, |entity| latest_version(&entity.document));
         let number = before + u64::from(version.is_some());
         if number > SCHEMA_VERSIONS_MAX {
-            return Err(Error::Limit {
-                what: "versions of a schema",
+            return Err(RegistryError::Limit {
+                what: "versions per schema",
                 limit: SCHEMA_VERSIONS_MAX as usize,
             });
         }
         settings.insert("id".to_owned(), name.into());
         settings.insert("version".to_owned(), number.into());
         settings.insert("changed_by".to_owned(), (*audit.user).into());
-        let mut transaction = Transaction::new().put(key.clone(), expect, encode(&settings));
+        let mut transaction = StoreTransaction::new().put(key.clone(), expect, encode(&settings));
         let mut audit = audit.clone();
         if let Some(mut version) = version {
             version.insert("version".to_owned(), number.into());
             version.insert("author".to_owned(), (*audit.user).into());
-            transaction =
-                transaction.put(version_key(name, number), Expect::Absent, encode(&version));
+            transaction = transaction.put(
+                version_key(name, number),
+                ObjectPrecondition::Absent,
+                encode(&version),
+            );
             audit = audit.with("version", number);
         }
         self.commit(transaction.record(audit.draft(&key))).await
     }
 
-    /// Removes a schema that no workflow names, with its versions.
+    /// Deletes an unreferenced schema and all its versions.
     ///
     /// # Errors
-    /// [`Error::InUse`] with the workflows that name it.
+    /// [`RegistryError::InUse`] with the workflows that reference it.
     pub async fn delete_schema(
         &self,
         name: &str,
-        expect: Expect,
-        audit: &Audit,
-    ) -> Result<Revision, Error> {
-        let key = Key::new(Kind::Schema, name);
-        let mark = mark(&key);
-        let marked = self.store.get(&mark, Read::Latest).await?;
+        expect: ObjectPrecondition,
+        audit: &AuditAction,
+    ) -> Result<Revision, RegistryError> {
+        let key = ObjectKey::new(Kind::Schema, name);
+        let mark = usage_marker(&key);
+        let marked = self.store.get(&mark, ReadConsistency::Latest).await?;
         let workflows = self.users_of_schema(name).await?;
         if !workflows.is_empty() {
-            return Err(Error::InUse { key, workflows });
+            return Err(RegistryError::InUse { key, workflows });
         }
-        let unmarked = marked.map_or(Expect::Absent, |object| Expect::Version(object.version));
-        let mut transaction = Transaction::new()
+        let unmarked = marked.map_or(ObjectPrecondition::Absent, |object| {
+            ObjectPrecondition::Version(object.version)
+        });
+        let mut transaction = StoreTransaction::new()
             .delete(key.clone(), expect)
             .delete(mark.clone(), unmarked)
             .record(audit.draft(&key));
-        let below = format!("{name}/");
+        let prefix = format!("{name}/");
         for object in self
-            .below(Kind::SchemaVersion, &below, Read::Latest)
+            .below(Kind::SchemaVersion, &prefix, ReadConsistency::Latest)
             .await?
         {
-            transaction = transaction.delete(object.key, Expect::Any);
+            transaction = transaction.delete(object.key, ObjectPrecondition::Any);
         }
         match self.commit(transaction).await {
-            // Something has begun to name it meanwhile.
-            Err(Error::Conflict { key: found, .. }) if found == mark => {
+            // A workflow added a reference concurrently.
+            Err(RegistryError::Conflict { key: found, .. }) if found == mark => {
                 let workflows = self.users_of_schema(name).await?;
-                Err(Error::InUse { key, workflows })
+                Err(RegistryError::InUse { key, workflows })
             }
-            done => done,
+            result => result,
         }
     }
 
-    /// Returns the ids of the workflows that name a schema.
-    pub async fn users_of_schema(&self, name: &str) -> Result<Vec<String>, Error> {
+    /// Returns the IDs of the workflows that reference a schema.
+    pub async fn users_of_schema(&self, name: &str) -> Result<Vec<String>, RegistryError> {
         let mut users = Vec::new();
-        for object in self.below(Kind::Workflow, "", Read::Latest).await? {
-            let entity = Entity::read(&object)?;
-            if schema_named(&entity.document).is_some_and(|(named, _)| named == name) {
+        for object in self
+            .below(Kind::Workflow, "", ReadConsistency::Latest)
+            .await?
+        {
+            let entity = RegistryEntity::read(&object)?;
+            if referenced_schema(&entity.document).is_some_and(|(named, _)| named == name) {
                 users.push(entity.id.to_string());
             }
         }
@@ -137,37 +154,49 @@ impl Registry {
     }
 
     /// Returns the versions of a schema, oldest first.
-    pub async fn schema_versions(&self, name: &str, read: Read) -> Result<Vec<Entity>, Error> {
-        let below = format!("{name}/");
-        let objects = self.below(Kind::SchemaVersion, &below, read).await?;
-        objects.iter().map(Entity::read).collect()
+    pub async fn schema_versions(
+        &self,
+        name: &str,
+        read: ReadConsistency,
+    ) -> Result<Vec<RegistryEntity>, RegistryError> {
+        let prefix = format!("{name}/");
+        let objects = self.below(Kind::SchemaVersion, &prefix, read).await?;
+        objects.iter().map(RegistryEntity::read).collect()
     }
 
     /// Returns a version of a schema.
-    pub async fn schema_version(&self, name: &str, version: u64) -> Result<Entity, Error> {
+    pub async fn schema_version(
+        &self,
+        name: &str,
+        version: u64,
+    ) -> Result<RegistryEntity, RegistryError> {
         let key = version_key(name, version);
         self.get(key.kind, &key.id).await
     }
 
-    /// Returns the schema that a workflow's document names as bundles bring it along; nothing where there is none.
-    pub async fn schemas_of(&self, workflow: &Map<String, Value>) -> Result<Vec<Value>, Error> {
-        let Some((name, version)) = schema_named(workflow) else {
+    /// Returns the schema that a workflow document references, in the form embedded in bundles.
+    /// Empty if there is none.
+    pub async fn schemas_of(
+        &self,
+        workflow: &Map<String, Value>,
+    ) -> Result<Vec<Value>, RegistryError> {
+        let Some((name, version)) = referenced_schema(workflow) else {
             return Ok(Vec::new());
         };
         let version = match version {
             Some(version) => version,
             None => match self.find(Kind::Schema, name).await? {
-                Some(schema) => latest(&schema.document),
+                Some(schema) => latest_version(&schema.document),
                 None => return Ok(Vec::new()),
             },
         };
         let found = self.schema_version(name, version).await;
         let mut document = match found {
             Ok(entity) => entity.document,
-            Err(Error::Missing(_)) => return Ok(Vec::new()),
+            Err(RegistryError::Missing(_)) => return Ok(Vec::new()),
             Err(error) => return Err(error),
         };
-        document.retain(|key, _| OF_VERSION.contains(&key.as_str()));
+        document.retain(|key, _| BUNDLED_VERSION_FIELDS.contains(&key.as_str()));
         document.insert("name".to_owned(), name.into());
         Ok(vec![Value::Object(document)])
     }

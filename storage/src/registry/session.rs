@@ -1,172 +1,196 @@
-//! What people and programs show to be let in. Only hashes of it are kept.
+//! Sessions and API tokens. Only hashes of the credentials are stored.
 
 use bytestring::ByteString;
 use serde::{Deserialize, Serialize};
 
-use super::{AccessRole, Audit, Error, Registry, SESSIONS_MAX, TOKENS_MAX, decode, encode};
-use crate::{Expect, Key, Kind, Object, Read, Revision, Transaction};
+use super::{
+    AccessRole, AuditAction, MetadataRegistry, RegistryError, SESSIONS_MAX, TOKENS_MAX, decode,
+    encode,
+};
+use crate::{
+    Kind, ObjectKey, ObjectPrecondition, ReadConsistency, Revision, StoreObject, StoreTransaction,
+};
 
-/// A session of a browser.
+/// A browser session.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Session {
-    /// Since when, in milliseconds since 1970.
+pub struct UserSession {
+    /// Creation time, in milliseconds since the Unix epoch.
     pub created_ms: u64,
-    /// When it was last used, to within some minutes, in milliseconds since 1970.
+    /// Time of last use, in milliseconds since the Unix epoch. Accurate to a few minutes.
     pub seen_ms: u64,
-    /// From where it was opened.
+    /// Client address from which the session was opened.
     pub address: String,
 }
 
-/// A token of a program.
+/// An API token.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Token {
-    /// For people.
+pub struct ApiTokenRecord {
+    /// Display name.
     pub name: String,
-    /// Whose it is.
+    /// The user who owns the token.
     pub user: String,
-    /// The most that it lets do; never more than its person may.
+    /// The highest role that the token grants. It never exceeds the owner's role.
     pub role: AccessRole,
-    /// SHA-256 of it, in hexadecimal digits.
+    /// Hex-encoded SHA-256 hash of the token.
     pub hash: String,
-    /// When it was made, in milliseconds since 1970.
+    /// Creation time, in milliseconds since the Unix epoch.
     pub created_ms: u64,
-    /// When it ends, in milliseconds since 1970.
+    /// Expiry time, in milliseconds since the Unix epoch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires_ms: Option<u64>,
 }
 
-/// A token of a program with the parts of the platform that it is for.
+/// An API token with its scopes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ScopedToken {
     /// The token.
     #[serde(flatten)]
-    pub token: Token,
-    /// Parts of the platform that it opens; all of them where none is named.
+    pub token: ApiTokenRecord,
+    /// Areas of the platform that the token can access. Empty means all of them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub scopes: Vec<String>,
 }
 
-impl From<Token> for ScopedToken {
-    fn from(token: Token) -> Self {
+impl From<ApiTokenRecord> for ScopedToken {
+    fn from(token: ApiTokenRecord) -> Self {
         let scopes = Vec::new();
         Self { token, scopes }
     }
 }
 
-/// The one token with which the first administrator is made.
+/// The one-time token used to create the first administrator.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SetupToken {
-    /// SHA-256 of it, in hexadecimal digits.
+    /// Hex-encoded SHA-256 hash of the token.
     pub hash: String,
-    /// When it ends, in milliseconds since 1970.
+    /// Expiry time, in milliseconds since the Unix epoch.
     pub expires_ms: u64,
 }
 
-/// The object that holds the setup token.
-pub(super) fn setup() -> Key {
-    Key::new(Kind::Setting, ".setup")
+/// Returns the key under which the setup token is stored.
+pub(super) fn setup_token_key() -> ObjectKey {
+    ObjectKey::new(Kind::Setting, ".setup")
 }
 
-fn session(user: &str, hash: &str) -> Key {
-    Key::new(Kind::Session, format!("{user}/{hash}"))
+fn session_key(user: &str, hash: &str) -> ObjectKey {
+    ObjectKey::new(Kind::Session, format!("{user}/{hash}"))
 }
 
-impl Registry {
+impl MetadataRegistry {
     /// Returns the setup token.
-    pub async fn setup_token(&self) -> Result<Option<SetupToken>, Error> {
-        let object = self.store.get(&setup(), Read::Latest).await?;
+    pub async fn setup_token(&self) -> Result<Option<SetupToken>, RegistryError> {
+        let object = self
+            .store
+            .get(&setup_token_key(), ReadConsistency::Latest)
+            .await?;
         object.as_ref().map(decode).transpose()
     }
 
-    /// Keeps a new setup token in place of one that has ended, or of any with `replace`.
+    /// Stores a new setup token. Replaces an expired token, or any token if `replace` is set.
     ///
     /// # Errors
-    /// [`Error::Conflict`] if there is one that has not ended; [`Error::SetUp`] if none is needed.
-    pub async fn offer_setup(&self, token: &SetupToken, replace: bool) -> Result<Revision, Error> {
+    /// [`RegistryError::Conflict`] if an unexpired token exists; [`RegistryError::SetUp`] if setup
+    /// is already complete.
+    pub async fn offer_setup(
+        &self,
+        token: &SetupToken,
+        replace: bool,
+    ) -> Result<Revision, RegistryError> {
         if self.is_set_up().await? {
-            return Err(Error::SetUp);
+            return Err(RegistryError::SetUp);
         }
-        let present = self.store.get(&setup(), Read::Latest).await?;
-        let expect = match &present {
-            None => Expect::Absent,
+        let current = self
+            .store
+            .get(&setup_token_key(), ReadConsistency::Latest)
+            .await?;
+        let expect = match &current {
+            None => ObjectPrecondition::Absent,
             Some(object) => {
                 let old: SetupToken = decode(object)?;
                 if !replace && self.store.now_ms() < old.expires_ms {
-                    return Err(Error::Conflict {
-                        key: setup(),
+                    return Err(RegistryError::Conflict {
+                        key: setup_token_key(),
                         found: Some(object.version),
                     });
                 }
-                Expect::Version(object.version)
+                ObjectPrecondition::Version(object.version)
             }
         };
-        self.commit(Transaction::new().put(setup(), expect, encode(token)))
+        self.commit(StoreTransaction::new().put(setup_token_key(), expect, encode(token)))
             .await
     }
 
-    /// Opens a session, and ends those of the same person that are the oldest of too many.
+    /// Opens a session and evicts the user's least recently used sessions over the limit.
     ///
-    /// A journal that is full keeps nobody out: it is emptied by people who have to come in for that.
+    /// A full audit log does not block logins, because users must be able to log in to prune it.
     pub async fn open_session(
         &self,
         user: &str,
         hash: &str,
-        opened: &Session,
-        audit: &Audit,
-    ) -> Result<Revision, Error> {
-        self.open_session_if((user, Expect::Any), hash, opened, audit)
+        opened: &UserSession,
+        audit: &AuditAction,
+    ) -> Result<Revision, RegistryError> {
+        self.open_session_if((user, ObjectPrecondition::Any), hash, opened, audit)
             .await
     }
 
     /// Opens a session if the account is still the version whose password was checked.
     ///
     /// # Errors
-    /// [`Error::Conflict`] if the account has changed since.
+    /// [`RegistryError::Conflict`] if the account has changed since.
     pub async fn open_session_if(
         &self,
-        (user, account): (&str, Expect),
+        (user, account): (&str, ObjectPrecondition),
         hash: &str,
-        opened: &Session,
-        audit: &Audit,
-    ) -> Result<Revision, Error> {
-        let mut sessions: Vec<(Object, Session)> = Vec::new();
-        for object in self.sessions_of(user).await? {
+        opened: &UserSession,
+        audit: &AuditAction,
+    ) -> Result<Revision, RegistryError> {
+        let mut sessions: Vec<(StoreObject, UserSession)> = Vec::new();
+        for object in self.user_sessions(user).await? {
             let read = decode(&object)?;
             sessions.push((object, read));
         }
         sessions.sort_by_key(|(_, session)| std::cmp::Reverse(session.seen_ms));
-        let mut transaction =
-            Transaction::new().put(session(user, hash), Expect::Absent, encode(opened));
-        if account != Expect::Any {
-            transaction = transaction.check(Key::new(Kind::User, user), account);
+        let mut transaction = StoreTransaction::new().put(
+            session_key(user, hash),
+            ObjectPrecondition::Absent,
+            encode(opened),
+        );
+        if account != ObjectPrecondition::Any {
+            transaction = transaction.check(ObjectKey::new(Kind::User, user), account);
         }
-        // I9: sessions of a person are bounded.
+        // I9: the number of sessions per user is bounded.
         for (object, _) in sessions.into_iter().skip(SESSIONS_MAX - 1) {
-            transaction = transaction.delete(object.key, Expect::Any);
+            transaction = transaction.delete(object.key, ObjectPrecondition::Any);
         }
-        let entry = audit.draft(&Key::new(Kind::User, user));
+        let entry = audit.draft(&ObjectKey::new(Kind::User, user));
         match self.commit(transaction.clone().record(entry)).await {
-            Err(Error::Full { what }) => {
-                tracing::error!(%what, user, "a login is not in the journal, which takes no more");
+            Err(RegistryError::Full { what }) => {
+                tracing::error!(%what, user, "login was not recorded because the audit log is full");
                 self.commit(transaction).await
             }
-            done => done,
+            result => result,
         }
     }
 
-    /// Revokes the sessions that were opened while a change of the account was on its way. Later logins see the change.
-    pub(super) async fn revoke_late_sessions(&self, user: &str, keep: &str) -> Result<(), Error> {
-        let kept = session(user, keep);
-        let sessions = self.sessions_of(user).await?;
+    /// Revokes sessions that were opened while an account change was in flight. Later logins see
+    /// the change.
+    pub(super) async fn revoke_late_sessions(
+        &self,
+        user: &str,
+        keep: &str,
+    ) -> Result<(), RegistryError> {
+        let kept = session_key(user, keep);
+        let sessions = self.user_sessions(user).await?;
         if sessions.iter().any(|object| object.key != kept) {
-            let transaction = self.without_sessions(Transaction::new(), user, keep);
+            let transaction = self.with_sessions_deleted(StoreTransaction::new(), user, keep);
             self.commit(transaction.await?).await?;
         }
         Ok(())
     }
 
-    /// Returns all sessions, each with its person and the hash of its token.
-    pub async fn sessions(&self) -> Result<Vec<(String, String, Session)>, Error> {
+    /// Returns all sessions, each with its user and token hash.
+    pub async fn sessions(&self) -> Result<Vec<(String, String, UserSession)>, RegistryError> {
         let objects = self.all(Kind::Session).await?;
         let parts = objects.iter().filter_map(|object| {
             let (user, hash) = object.key.id.split_once('/')?;
@@ -177,146 +201,161 @@ impl Registry {
             .collect()
     }
 
-    /// Returns a session, and the version of its object.
+    /// Returns a session and its object version.
     pub async fn session(
         &self,
         user: &str,
         hash: &str,
-    ) -> Result<Option<(Revision, Session)>, Error> {
-        let object = self.object(&session(user, hash)).await?;
-        let read = |object: Object| Ok((object.version, decode(&object)?));
+    ) -> Result<Option<(Revision, UserSession)>, RegistryError> {
+        let object = self.object(&session_key(user, hash)).await?;
+        let read = |object: StoreObject| Ok((object.version, decode(&object)?));
         object.map(read).transpose()
     }
 
-    /// Says when a session was last used. A session that was ended meanwhile stays ended.
+    /// Updates a session's last-used time. A session that was closed concurrently stays closed.
     pub async fn touch_session(
         &self,
         user: &str,
         hash: &str,
         expect: Revision,
-        touched: &Session,
-    ) -> Result<Revision, Error> {
-        let transaction = Transaction::new().put(
-            session(user, hash),
-            Expect::Version(expect),
+        touched: &UserSession,
+    ) -> Result<Revision, RegistryError> {
+        let transaction = StoreTransaction::new().put(
+            session_key(user, hash),
+            ObjectPrecondition::Version(expect),
             encode(touched),
         );
         self.commit(transaction).await
     }
 
-    /// Ends one session.
+    /// Closes one session.
     pub async fn close_session(
         &self,
         user: &str,
         hash: &str,
-        audit: &Audit,
-    ) -> Result<Revision, Error> {
-        let transaction = Transaction::new()
-            .delete(session(user, hash), Expect::Any)
-            .record(audit.draft(&Key::new(Kind::User, user)));
+        audit: &AuditAction,
+    ) -> Result<Revision, RegistryError> {
+        let transaction = StoreTransaction::new()
+            .delete(session_key(user, hash), ObjectPrecondition::Any)
+            .record(audit.draft(&ObjectKey::new(Kind::User, user)));
         self.commit(transaction).await
     }
 
-    /// Ends all sessions of a person.
-    pub async fn close_sessions(&self, user: &str, audit: &Audit) -> Result<Revision, Error> {
-        let entry = audit.draft(&Key::new(Kind::User, user));
-        let transaction = Transaction::new().record(entry);
-        let transaction = self.without_sessions(transaction, user, "").await?;
-        self.commit(transaction).await
-    }
-
-    /// Adds the end of a person's sessions, but for the one with the hash `keep`.
-    pub(super) async fn without_sessions(
+    /// Closes all of a user's sessions.
+    pub async fn close_sessions(
         &self,
-        mut transaction: Transaction,
+        user: &str,
+        audit: &AuditAction,
+    ) -> Result<Revision, RegistryError> {
+        let entry = audit.draft(&ObjectKey::new(Kind::User, user));
+        let transaction = StoreTransaction::new().record(entry);
+        let transaction = self.with_sessions_deleted(transaction, user, "").await?;
+        self.commit(transaction).await
+    }
+
+    /// Adds deletes for a user's sessions to `transaction`, except for the session with the hash
+    /// `keep`.
+    pub(super) async fn with_sessions_deleted(
+        &self,
+        mut transaction: StoreTransaction,
         user: &str,
         keep: &str,
-    ) -> Result<Transaction, Error> {
-        let kept = session(user, keep);
-        for object in self.sessions_of(user).await? {
+    ) -> Result<StoreTransaction, RegistryError> {
+        let kept = session_key(user, keep);
+        for object in self.user_sessions(user).await? {
             if object.key != kept {
-                transaction = transaction.delete(object.key, Expect::Any);
+                transaction = transaction.delete(object.key, ObjectPrecondition::Any);
             }
         }
         Ok(transaction)
     }
 
-    async fn sessions_of(&self, user: &str) -> Result<Vec<Object>, Error> {
-        self.below(Kind::Session, &format!("{user}/"), Read::Latest)
+    async fn user_sessions(&self, user: &str) -> Result<Vec<StoreObject>, RegistryError> {
+        self.below(Kind::Session, &format!("{user}/"), ReadConsistency::Latest)
             .await
     }
 
-    /// Keeps a token for everything under an id.
+    /// Stores an unscoped token under `id`.
     pub async fn add_token(
         &self,
         id: &str,
-        token: &Token,
-        audit: &Audit,
-    ) -> Result<Revision, Error> {
+        token: &ApiTokenRecord,
+        audit: &AuditAction,
+    ) -> Result<Revision, RegistryError> {
         self.add_scoped_token(id, &token.clone().into(), audit)
             .await
     }
 
-    /// Keeps a token under an id.
+    /// Stores a scoped token under `id`.
     pub async fn add_scoped_token(
         &self,
         id: &str,
         scoped: &ScopedToken,
-        audit: &Audit,
-    ) -> Result<Revision, Error> {
+        audit: &AuditAction,
+    ) -> Result<Revision, RegistryError> {
         let tokens = self.tokens().await?;
         let own = tokens
             .iter()
             .filter(|(_, other)| other.user == scoped.token.user);
-        // I9: tokens of a person are bounded.
+        // I9: the number of tokens per user is bounded.
         if own.count() >= TOKENS_MAX {
-            return Err(Error::Limit {
-                what: "tokens of one person",
+            return Err(RegistryError::Limit {
+                what: "tokens per user",
                 limit: TOKENS_MAX,
             });
         }
-        let key = Key::new(Kind::Token, id);
-        let transaction = Transaction::new()
-            .put(key.clone(), Expect::Absent, encode(scoped))
+        let key = ObjectKey::new(Kind::Token, id);
+        let transaction = StoreTransaction::new()
+            .put(key.clone(), ObjectPrecondition::Absent, encode(scoped))
             .record(audit.draft(&key));
         self.commit(transaction).await
     }
 
-    /// Returns a token without its scopes, and the version of its object.
-    pub async fn token(&self, id: &str) -> Result<Option<(Revision, Token)>, Error> {
+    /// Returns a token without its scopes, and its object version.
+    pub async fn token(
+        &self,
+        id: &str,
+    ) -> Result<Option<(Revision, ApiTokenRecord)>, RegistryError> {
         let scoped = self.scoped_token(id).await?;
         Ok(scoped.map(|(version, scoped)| (version, scoped.token)))
     }
 
-    /// Returns a token, and the version of its object.
-    pub async fn scoped_token(&self, id: &str) -> Result<Option<(Revision, ScopedToken)>, Error> {
-        let object = self.object(&Key::new(Kind::Token, id)).await?;
-        let read = |object: Object| Ok((object.version, decode(&object)?));
+    /// Returns a token and its object version.
+    pub async fn scoped_token(
+        &self,
+        id: &str,
+    ) -> Result<Option<(Revision, ScopedToken)>, RegistryError> {
+        let object = self.object(&ObjectKey::new(Kind::Token, id)).await?;
+        let read = |object: StoreObject| Ok((object.version, decode(&object)?));
         object.map(read).transpose()
     }
 
     /// Returns all tokens with their ids, without their scopes.
-    pub async fn tokens(&self) -> Result<Vec<(ByteString, Token)>, Error> {
+    pub async fn tokens(&self) -> Result<Vec<(ByteString, ApiTokenRecord)>, RegistryError> {
         let scoped = self.scoped_tokens().await?.into_iter();
         Ok(scoped.map(|(id, scoped)| (id, scoped.token)).collect())
     }
 
     /// Returns all tokens with their ids.
-    pub async fn scoped_tokens(&self) -> Result<Vec<(ByteString, ScopedToken)>, Error> {
+    pub async fn scoped_tokens(&self) -> Result<Vec<(ByteString, ScopedToken)>, RegistryError> {
         let objects = self.all(Kind::Token).await?;
-        let read = |object: &Object| Ok((object.key.id.clone(), decode(object)?));
+        let read = |object: &StoreObject| Ok((object.key.id.clone(), decode(object)?));
         objects.iter().map(read).collect()
     }
 
     /// Revokes a token.
-    pub async fn delete_token(&self, id: &str, audit: &Audit) -> Result<Revision, Error> {
-        let key = Key::new(Kind::Token, id);
-        let transaction = Transaction::new()
-            .delete(key.clone(), Expect::Present)
+    pub async fn delete_token(
+        &self,
+        id: &str,
+        audit: &AuditAction,
+    ) -> Result<Revision, RegistryError> {
+        let key = ObjectKey::new(Kind::Token, id);
+        let transaction = StoreTransaction::new()
+            .delete(key.clone(), ObjectPrecondition::Present)
             .record(audit.draft(&key));
         match self.commit(transaction).await {
-            Err(Error::Conflict { key, found: None }) => Err(Error::Missing(key)),
-            done => done,
+            Err(RegistryError::Conflict { key, found: None }) => Err(RegistryError::Missing(key)),
+            result => result,
         }
     }
 }

@@ -1,19 +1,23 @@
-//! Settings of the platform.
+//! Platform settings.
 
 use serde_json::{Value, json};
 
-use super::{Audit, Entity, Error, Registry, encode};
-use crate::{Expect, Key, Kind, Object, Revision, Transaction};
+use super::{AuditAction, MetadataRegistry, RegistryEntity, RegistryError, encode};
+use crate::{Kind, ObjectKey, ObjectPrecondition, Revision, StoreObject, StoreTransaction};
 
-/// Ids that begin with this are the registry's own.
-const OWN: &str = ".";
+/// Prefix of setting IDs that are reserved for the registry's internal use.
+const INTERNAL_PREFIX: &str = ".";
 
-impl Registry {
-    /// Returns all settings, ordered by name. The value is the member `value`.
-    pub async fn settings(&self) -> Result<Vec<Entity>, Error> {
+impl MetadataRegistry {
+    /// Returns all settings, ordered by name. Each document holds its value in the `value` field.
+    pub async fn settings(&self) -> Result<Vec<RegistryEntity>, RegistryError> {
         let objects = self.all(Kind::Setting).await?;
-        let shown = |object: &&Object| !object.key.id.starts_with(OWN);
-        objects.iter().filter(shown).map(Entity::read).collect()
+        let is_public = |object: &&StoreObject| !object.key.id.starts_with(INTERNAL_PREFIX);
+        objects
+            .iter()
+            .filter(is_public)
+            .map(RegistryEntity::read)
+            .collect()
     }
 
     /// Writes a setting.
@@ -21,25 +25,25 @@ impl Registry {
         &self,
         name: &str,
         value: &Value,
-        expect: Expect,
-        audit: &Audit,
-    ) -> Result<Revision, Error> {
-        let key = Key::new(Kind::Setting, name);
-        let transaction = Transaction::new()
+        expect: ObjectPrecondition,
+        audit: &AuditAction,
+    ) -> Result<Revision, RegistryError> {
+        let key = ObjectKey::new(Kind::Setting, name);
+        let transaction = StoreTransaction::new()
             .put(key.clone(), expect, encode(&json!({ "value": value })))
             .record(audit.draft(&key));
         self.commit(transaction).await
     }
 
-    /// Removes a setting, so that its default holds again.
+    /// Deletes a setting, which restores its default.
     pub async fn delete_setting(
         &self,
         name: &str,
-        expect: Expect,
-        audit: &Audit,
-    ) -> Result<Revision, Error> {
-        let key = Key::new(Kind::Setting, name);
-        let transaction = Transaction::new()
+        expect: ObjectPrecondition,
+        audit: &AuditAction,
+    ) -> Result<Revision, RegistryError> {
+        let key = ObjectKey::new(Kind::Setting, name);
+        let transaction = StoreTransaction::new()
             .delete(key.clone(), expect)
             .record(audit.draft(&key));
         self.commit(transaction).await

@@ -4,51 +4,66 @@ use async_trait::async_trait;
 use serde_json::json;
 
 use super::*;
-use crate::{Entry, EntryQuery, Health, Lease, Memory, Watch};
+use crate::{AuditEntry, AuditQuery, Lease, MemoryStore, StoreHealth, StoreWatch};
 
 type Interruption = Pin<Box<dyn Future<Output = ()> + Send>>;
 
-/// A store in which something happens right after all objects of a kind were read for the first time.
-struct Interrupted {
-    inner: Arc<Memory>,
+/// A store that runs an interruption right after the first listing of `kind`.
+struct InterruptingStore {
+    inner: Arc<MemoryStore>,
     kind: Kind,
-    happens: Mutex<Option<Interruption>>,
+    interruption: Mutex<Option<Interruption>>,
 }
 
 #[async_trait]
-impl Store for Interrupted {
-    async fn submit(&self, operations: Vec<Operation>) -> Result<Vec<Answer>, StoreError> {
+impl Store for InterruptingStore {
+    async fn submit(
+        &self,
+        operations: Vec<StoreOperation>,
+    ) -> Result<Vec<OperationOutcome>, StoreError> {
         self.inner.submit(operations).await
     }
 
-    async fn get(&self, key: &Key, read: Read) -> Result<Option<Object>, StoreError> {
+    async fn get(
+        &self,
+        key: &ObjectKey,
+        read: ReadConsistency,
+    ) -> Result<Option<StoreObject>, StoreError> {
         self.inner.get(key, read).await
     }
 
-    async fn list(&self, range: &Range, read: Read) -> Result<Vec<Object>, StoreError> {
+    async fn list(
+        &self,
+        range: &ObjectRange,
+        read: ReadConsistency,
+    ) -> Result<Vec<StoreObject>, StoreError> {
         let found = self.inner.list(range, read).await;
         if range.kind == self.kind {
-            let happens = self.happens.lock().unwrap().take();
-            if let Some(happens) = happens {
-                happens.await;
+            let interruption = self.interruption.lock().unwrap().take();
+            if let Some(interruption) = interruption {
+                interruption.await;
             }
         }
         found
     }
 
-    async fn lease(&self, name: &str, read: Read) -> Result<Option<Lease>, StoreError> {
+    async fn lease(&self, name: &str, read: ReadConsistency) -> Result<Option<Lease>, StoreError> {
         self.inner.lease(name, read).await
     }
 
-    async fn leases(&self, read: Read) -> Result<Vec<Lease>, StoreError> {
+    async fn leases(&self, read: ReadConsistency) -> Result<Vec<Lease>, StoreError> {
         self.inner.leases(read).await
     }
 
-    async fn entries(&self, query: &EntryQuery, read: Read) -> Result<Vec<Entry>, StoreError> {
+    async fn entries(
+        &self,
+        query: &AuditQuery,
+        read: ReadConsistency,
+    ) -> Result<Vec<AuditEntry>, StoreError> {
         self.inner.entries(query, read).await
     }
 
-    fn watch(&self) -> Watch {
+    fn watch(&self) -> StoreWatch {
         self.inner.watch()
     }
 
@@ -56,51 +71,57 @@ impl Store for Interrupted {
         self.inner.now_ms()
     }
 
-    fn health(&self) -> Health {
+    fn health(&self) -> StoreHealth {
         self.inner.health()
     }
 
     async fn close(&self) {}
 }
 
-/// Returns a registry over the same store, in which something happens in between.
-fn interrupted(
-    inner: &Arc<Memory>,
+/// Returns a registry over the same store that runs `interruption` right after the first listing of
+/// `kind`.
+fn interrupted_registry(
+    inner: &Arc<MemoryStore>,
     kind: Kind,
-    happens: impl Future<Output = ()> + Send + 'static,
-) -> Registry {
-    let happens: Interruption = Box::pin(happens);
-    Registry::new(Arc::new(Interrupted {
+    interruption: impl Future<Output = ()> + Send + 'static,
+) -> MetadataRegistry {
+    let interruption: Interruption = Box::pin(interruption);
+    MetadataRegistry::new(Arc::new(InterruptingStore {
         inner: inner.clone(),
         kind,
-        happens: Mutex::new(Some(happens)),
+        interruption: Mutex::new(Some(interruption)),
     }))
 }
 
 #[tokio::test]
-async fn a_sink_that_begins_to_be_named_while_it_is_removed_stays() {
-    let inner = Arc::new(Memory::new());
-    let registry = Registry::new(inner.clone());
-    connect(&registry).await;
+async fn delete_fails_when_sink_becomes_referenced_concurrently() {
+    let inner = Arc::new(MemoryStore::new());
+    let registry = MetadataRegistry::new(inner.clone());
+    create_connections(&registry).await;
     let other = registry.clone();
-    let removing = interrupted(&inner, Kind::Workflow, async move {
+    let removing = interrupted_registry(&inner, Kind::Workflow, async move {
         other
-            .save_workflow("w", draft(workflow("out"), Expect::Absent))
+            .save_workflow("w", draft(workflow("out"), ObjectPrecondition::Absent))
             .await
             .unwrap();
     });
-    let refused = removing
-        .delete_connection(Kind::Sink, "out", Expect::Present, &audit("delete"))
+    let rejected = removing
+        .delete_connection(
+            Kind::Sink,
+            "out",
+            ObjectPrecondition::Present,
+            &audit("delete"),
+        )
         .await
         .unwrap_err();
-    assert!(matches!(&refused, Error::InUse { workflows, .. } if workflows == &["w"]));
+    assert!(matches!(&rejected, RegistryError::InUse { workflows, .. } if workflows == &["w"]));
     registry.get(Kind::Sink, "out").await.unwrap();
 }
 
 #[tokio::test]
-async fn two_administrators_cannot_remove_each_other_at_once() {
-    let inner = Arc::new(Memory::new());
-    let registry = Registry::new(inner.clone());
+async fn two_administrators_cannot_delete_each_other_concurrently() {
+    let inner = Arc::new(MemoryStore::new());
+    let registry = MetadataRegistry::new(inner.clone());
     let (ann, bob) = (
         user("ann", AccessRole::Administrator),
         user("bob", AccessRole::Administrator),
@@ -109,26 +130,28 @@ async fn two_administrators_cannot_remove_each_other_at_once() {
         .make_first_administrator(&ann, &audit("setup"))
         .await
         .unwrap();
-    let of_bob = registry.add_user(&bob, &audit("add")).await.unwrap();
-    let (of_ann, _) = registry.user("ann").await.unwrap().unwrap();
+    let bob_version = registry.add_user(&bob, &audit("add")).await.unwrap();
+    let (ann_version, _) = registry.user("ann").await.unwrap().unwrap();
     let other = registry.clone();
-    let removing = interrupted(&inner, Kind::User, async move {
+    let removing = interrupted_registry(&inner, Kind::User, async move {
         other
-            .delete_user("ann", of_ann, &audit("delete"))
+            .delete_user("ann", ann_version, &audit("delete"))
             .await
             .unwrap();
     });
-    let refused = removing.delete_user("bob", of_bob, &audit("delete")).await;
-    assert!(refused.is_err());
+    let rejected = removing
+        .delete_user("bob", bob_version, &audit("delete"))
+        .await;
+    assert!(rejected.is_err());
     assert!(registry.user("bob").await.unwrap().is_some());
 }
 
-fn registry() -> Registry {
-    Registry::new(Arc::new(Memory::new()))
+fn registry() -> MetadataRegistry {
+    MetadataRegistry::new(Arc::new(MemoryStore::new()))
 }
 
-fn audit(action: &'static str) -> Audit {
-    Audit {
+fn audit(action: &'static str) -> AuditAction {
+    AuditAction {
         user: "ann".into(),
         address: "127.0.0.1".to_owned(),
         action,
@@ -152,8 +175,8 @@ fn workflow(sink: &str) -> Map<String, Value> {
     )
 }
 
-fn draft(document: Map<String, Value>, expect: Expect) -> Draft {
-    Draft {
+fn draft(document: Map<String, Value>, expect: ObjectPrecondition) -> WorkflowWrite {
+    WorkflowWrite {
         document,
         expect,
         message: "why".to_owned(),
@@ -162,13 +185,13 @@ fn draft(document: Map<String, Value>, expect: Expect) -> Draft {
     }
 }
 
-async fn with_connections() -> Registry {
+async fn with_connections() -> MetadataRegistry {
     let registry = registry();
-    connect(&registry).await;
+    create_connections(&registry).await;
     registry
 }
 
-async fn connect(registry: &Registry) {
+async fn create_connections(registry: &MetadataRegistry) {
     for (kind, id) in [
         (Kind::Source, "in"),
         (Kind::Sink, "out"),
@@ -176,7 +199,13 @@ async fn connect(registry: &Registry) {
     ] {
         let document = object(json!({"type": "file", "config": {}}));
         registry
-            .save_connection(kind, id, document, Expect::Absent, &audit("save"))
+            .save_connection(
+                kind,
+                id,
+                document,
+                ObjectPrecondition::Absent,
+                &audit("save"),
+            )
             .await
             .unwrap();
     }
@@ -195,18 +224,23 @@ fn user(name: &str, role: AccessRole) -> User {
 }
 
 #[tokio::test]
-async fn each_save_is_a_version_and_each_change_an_entry() {
+async fn each_save_creates_version_and_each_change_is_audited() {
     let registry = with_connections().await;
     let first = registry
-        .save_workflow("w", draft(workflow("out"), Expect::Absent))
+        .save_workflow("w", draft(workflow("out"), ObjectPrecondition::Absent))
         .await
         .unwrap();
     assert_eq!(first.version, 1);
     let stale = registry
-        .save_workflow("w", draft(workflow("out"), Expect::Version(Revision(1))))
+        .save_workflow(
+            "w",
+            draft(workflow("out"), ObjectPrecondition::Version(Revision(1))),
+        )
         .await
         .unwrap_err();
-    assert!(matches!(stale, Error::Conflict { found: Some(found), .. } if found == first.revision));
+    assert!(
+        matches!(stale, RegistryError::Conflict { found: Some(found), .. } if found == first.revision)
+    );
     registry
         .set_active("w", true, &audit("workflow.start"))
         .await
@@ -215,7 +249,10 @@ async fn each_save_is_a_version_and_each_change_an_entry() {
     let second = registry
         .save_workflow(
             "w",
-            draft(workflow("other"), Expect::Version(started.version)),
+            draft(
+                workflow("other"),
+                ObjectPrecondition::Version(started.version),
+            ),
         )
         .await
         .unwrap();
@@ -232,7 +269,7 @@ async fn each_save_is_a_version_and_each_change_an_entry() {
         registry.version("w", 1).await.unwrap().document["nodes"],
         workflow("out")["nodes"]
     );
-    let entries = registry.entries(&EntryQuery::default()).await.unwrap();
+    let entries = registry.entries(&AuditQuery::default()).await.unwrap();
     let actions: Vec<_> = entries.iter().map(|entry| &*entry.draft.action).collect();
     assert_eq!(
         actions[..3],
@@ -241,17 +278,18 @@ async fn each_save_is_a_version_and_each_change_an_entry() {
 }
 
 #[tokio::test]
-async fn what_a_file_declares_runs_as_it_says_and_is_remembered_in_the_same_write() {
+async fn declared_bundle_sets_active_flag_and_is_recorded_atomically() {
     let registry = with_connections().await;
-    let note = Key::new(Kind::Setting, ".note");
-    let remembered = || Transaction::new().put(note.clone(), Expect::Absent, "{}");
+    let note = ObjectKey::new(Kind::Setting, ".note");
+    let record_note =
+        || StoreTransaction::new().put(note.clone(), ObjectPrecondition::Absent, "{}");
     let declared = |active: bool| {
         let mut document = workflow("out");
         document.insert("active".to_owned(), active.into());
-        draft(document, Expect::Any)
+        draft(document, ObjectPrecondition::Any)
     };
     registry
-        .declare_bundle("w", declared(true), Vec::new(), remembered())
+        .declare_bundle("w", declared(true), Vec::new(), record_note())
         .await
         .unwrap();
     assert!(
@@ -261,9 +299,9 @@ async fn what_a_file_declares_runs_as_it_says_and_is_remembered_in_the_same_writ
             .unwrap()
             .is("active")
     );
-    let refused = registry.declare_bundle("w", declared(false), Vec::new(), remembered());
-    let refused = refused.await.unwrap_err();
-    assert!(matches!(refused, Error::Conflict { key, .. } if key == note));
+    let rejected = registry.declare_bundle("w", declared(false), Vec::new(), record_note());
+    let rejected = rejected.await.unwrap_err();
+    assert!(matches!(rejected, RegistryError::Conflict { key, .. } if key == note));
     assert!(
         registry
             .get(Kind::Workflow, "w")
@@ -273,7 +311,7 @@ async fn what_a_file_declares_runs_as_it_says_and_is_remembered_in_the_same_writ
         "all or none"
     );
     registry
-        .declare_bundle("w", declared(false), Vec::new(), Transaction::new())
+        .declare_bundle("w", declared(false), Vec::new(), StoreTransaction::new())
         .await
         .unwrap();
     assert!(
@@ -286,11 +324,11 @@ async fn what_a_file_declares_runs_as_it_says_and_is_remembered_in_the_same_writ
 }
 
 #[tokio::test]
-async fn i9_only_so_many_versions_are_kept() {
+async fn i9_retained_versions_are_bounded() {
     let registry = with_connections().await;
     for _ in 0..VERSIONS_MAX + 3 {
         registry
-            .save_workflow("w", draft(workflow("out"), Expect::Any))
+            .save_workflow("w", draft(workflow("out"), ObjectPrecondition::Any))
             .await
             .unwrap();
     }
@@ -298,32 +336,42 @@ async fn i9_only_so_many_versions_are_kept() {
     assert_eq!(versions.len() as u64, VERSIONS_MAX);
     assert_eq!(versions[0].version, VERSIONS_MAX + 3);
     registry
-        .delete_workflow("w", Expect::Present, &audit("workflow.delete"))
+        .delete_workflow("w", ObjectPrecondition::Present, &audit("workflow.delete"))
         .await
         .unwrap();
     assert!(registry.versions("w").await.unwrap().is_empty());
 }
 
 #[tokio::test]
-async fn what_a_workflow_names_exists_and_stays() {
+async fn connections_referenced_by_workflow_must_exist_and_cannot_be_deleted() {
     let registry = with_connections().await;
     let dangling = registry
-        .save_workflow("w", draft(workflow("nowhere"), Expect::Absent))
+        .save_workflow("w", draft(workflow("nowhere"), ObjectPrecondition::Absent))
         .await
         .unwrap_err();
-    assert!(matches!(dangling, Error::Dangling(key) if &*key.id == "nowhere"));
+    assert!(matches!(dangling, RegistryError::Dangling(key) if &*key.id == "nowhere"));
     registry
-        .save_workflow("w", draft(workflow("out"), Expect::Absent))
+        .save_workflow("w", draft(workflow("out"), ObjectPrecondition::Absent))
         .await
         .unwrap();
-    let used = registry
-        .delete_connection(Kind::Sink, "out", Expect::Present, &audit("delete"))
+    let in_use = registry
+        .delete_connection(
+            Kind::Sink,
+            "out",
+            ObjectPrecondition::Present,
+            &audit("delete"),
+        )
         .await
         .unwrap_err();
-    assert!(matches!(&used, Error::InUse { workflows, .. } if workflows == &["w"]));
-    assert!(used.to_string().contains("`w`"), "{used}");
+    assert!(matches!(&in_use, RegistryError::InUse { workflows, .. } if workflows == &["w"]));
+    assert!(in_use.to_string().contains("`w`"), "{in_use}");
     registry
-        .delete_connection(Kind::Sink, "other", Expect::Present, &audit("delete"))
+        .delete_connection(
+            Kind::Sink,
+            "other",
+            ObjectPrecondition::Present,
+            &audit("delete"),
+        )
         .await
         .unwrap();
     let bundle = registry.bundle("w").await.unwrap();
@@ -333,7 +381,7 @@ async fn what_a_workflow_names_exists_and_stays() {
 }
 
 #[tokio::test]
-async fn what_a_sink_writes_through_exists_stays_and_comes_with_it() {
+async fn failover_members_must_exist_cannot_be_deleted_and_are_bundled() {
     let registry = with_connections().await;
     let group = |second: &str| {
         let config = json!({"primary_id": "out", "fallback_ids": [second]});
@@ -341,26 +389,32 @@ async fn what_a_sink_writes_through_exists_stays_and_comes_with_it() {
     };
     let save = async |second: &str| {
         let audit = audit("save");
-        let saved =
-            registry.save_connection(Kind::Sink, "both", group(second), Expect::Any, &audit);
+        let saved = registry.save_connection(
+            Kind::Sink,
+            "both",
+            group(second),
+            ObjectPrecondition::Any,
+            &audit,
+        );
         saved.await
     };
     let dangling = save("nowhere").await.unwrap_err();
-    assert!(matches!(dangling, Error::Dangling(key) if &*key.id == "nowhere"));
+    assert!(matches!(dangling, RegistryError::Dangling(key) if &*key.id == "nowhere"));
     save("other").await.unwrap();
     let remove = async || {
         let audit = audit("delete");
-        let removed = registry.delete_connection(Kind::Sink, "other", Expect::Present, &audit);
+        let removed =
+            registry.delete_connection(Kind::Sink, "other", ObjectPrecondition::Present, &audit);
         removed.await
     };
-    let used = remove().await.unwrap_err();
-    assert!(matches!(&used, Error::InUse { workflows, .. } if workflows == &["both"]));
+    let in_use = remove().await.unwrap_err();
+    assert!(matches!(&in_use, RegistryError::InUse { workflows, .. } if workflows == &["both"]));
     registry
-        .save_workflow("w", draft(workflow("both"), Expect::Absent))
+        .save_workflow("w", draft(workflow("both"), ObjectPrecondition::Absent))
         .await
         .unwrap();
-    let used = remove().await.unwrap_err();
-    assert!(matches!(&used, Error::InUse { workflows, .. } if workflows == &["w"]));
+    let in_use = remove().await.unwrap_err();
+    assert!(matches!(&in_use, RegistryError::InUse { workflows, .. } if workflows == &["w"]));
     let bundle = registry.bundle("w").await.unwrap();
     let sinks = bundle["sinks"].as_array().unwrap().iter();
     let ids: Vec<_> = sinks.map(|sink| sink["id"].as_str().unwrap()).collect();
@@ -368,35 +422,35 @@ async fn what_a_sink_writes_through_exists_stays_and_comes_with_it() {
 }
 
 #[test]
-fn a_member_is_renamed_where_it_is_named() {
+fn rename_member_updates_every_reference() {
     let config = json!({"primary_id": "a", "fallback_ids": ["b", "a"]});
     let mut sink = object(json!({"type": "failover", "config": config}));
     rename_member(&mut sink, "a", "w.a");
     let renamed = json!({"primary_id": "w.a", "fallback_ids": ["b", "w.a"]});
     assert_eq!(sink["config"], renamed);
-    // Another kind may have a key of that name for something else.
+    // Another sink type may use the same key for a different purpose.
     let mut other = object(json!({"type": "file", "config": {"primary_id": "a"}}));
     rename_member(&mut other, "a", "w.a");
     assert_eq!(other["config"]["primary_id"], "a");
 }
 
 #[tokio::test]
-async fn an_active_workflow_is_not_removed() {
+async fn active_workflow_cannot_be_deleted() {
     let registry = with_connections().await;
     let mut document = workflow("out");
     document.insert("active".to_owned(), true.into());
     registry
-        .save_workflow("w", draft(document, Expect::Absent))
+        .save_workflow("w", draft(document, ObjectPrecondition::Absent))
         .await
         .unwrap();
-    let refused = registry
-        .delete_workflow("w", Expect::Present, &audit("delete"))
+    let rejected = registry
+        .delete_workflow("w", ObjectPrecondition::Present, &audit("delete"))
         .await;
-    assert!(matches!(refused, Err(Error::Active { .. })));
+    assert!(matches!(rejected, Err(RegistryError::Active { .. })));
 }
 
 #[tokio::test]
-async fn there_is_one_first_administrator_and_always_a_last_one() {
+async fn setup_creates_one_administrator_and_last_one_cannot_be_removed() {
     let registry = registry();
     let ann = user("ann", AccessRole::Administrator);
     let bob = user("bob", AccessRole::Administrator);
@@ -408,8 +462,11 @@ async fn there_is_one_first_administrator_and_always_a_last_one() {
     );
     assert!(one.is_ok() != other.is_ok(), "{one:?} {other:?}");
     let (version, ann) = registry.user("ann").await.unwrap().unwrap();
-    let gone = registry.delete_user("ann", version, &audit("delete")).await;
-    assert!(matches!(gone, Err(Error::LastAdministrator { .. })));
+    let deleted = registry.delete_user("ann", version, &audit("delete")).await;
+    assert!(matches!(
+        deleted,
+        Err(RegistryError::LastAdministrator { .. })
+    ));
     let viewer = User {
         role: AccessRole::Viewer,
         ..ann.clone()
@@ -417,7 +474,10 @@ async fn there_is_one_first_administrator_and_always_a_last_one() {
     let demoted = registry
         .save_user(&viewer, version, None, &audit("save"))
         .await;
-    assert!(matches!(demoted, Err(Error::LastAdministrator { .. })));
+    assert!(matches!(
+        demoted,
+        Err(RegistryError::LastAdministrator { .. })
+    ));
     registry.add_user(&bob, &audit("add")).await.unwrap();
     registry
         .save_user(&viewer, version, None, &audit("save"))
@@ -427,7 +487,7 @@ async fn there_is_one_first_administrator_and_always_a_last_one() {
 }
 
 #[tokio::test]
-async fn removing_a_person_ends_their_sessions_and_tokens() {
+async fn deleting_user_revokes_sessions_and_tokens() {
     let registry = registry();
     let ann = user("ann", AccessRole::Administrator);
     registry
@@ -438,7 +498,7 @@ async fn removing_a_person_ends_their_sessions_and_tokens() {
         .add_user(&user("bob", AccessRole::Editor), &audit("add"))
         .await
         .unwrap();
-    let session = Session {
+    let session = UserSession {
         created_ms: 1,
         seen_ms: 1,
         address: String::new(),
@@ -451,7 +511,7 @@ async fn removing_a_person_ends_their_sessions_and_tokens() {
     }
     let sessions = registry.all(Kind::Session).await.unwrap();
     assert_eq!(sessions.len(), SESSIONS_MAX, "i9: sessions are bounded");
-    let token = Token {
+    let token = ApiTokenRecord {
         name: "ci".to_owned(),
         user: "bob".to_owned(),
         role: AccessRole::Editor,
@@ -472,21 +532,21 @@ async fn removing_a_person_ends_their_sessions_and_tokens() {
 }
 
 #[tokio::test]
-async fn a_worker_that_reports_keeps_that_it_is_to_drain() {
+async fn worker_report_preserves_drain_flag() {
     let registry = registry();
-    let members = object(json!({"name": "n1", "seen_ms": 5, "port": 3000}));
-    registry.report_worker("n1", &members, None).await.unwrap();
+    let fields = object(json!({"name": "n1", "seen_ms": 5, "port": 3000}));
+    registry.report_worker("n1", &fields, None).await.unwrap();
     registry
         .drain_worker("n1", true, &audit("worker.drain"))
         .await
         .unwrap();
-    registry.report_worker("n1", &members, None).await.unwrap();
+    registry.report_worker("n1", &fields, None).await.unwrap();
     let workers = registry.workers().await.unwrap();
     assert!(workers[0].1.draining);
     assert_eq!(workers[0].1.more["port"], 3000);
     assert_eq!(
         registry
-            .entries(&EntryQuery::default())
+            .entries(&AuditQuery::default())
             .await
             .unwrap()
             .len(),
@@ -495,14 +555,19 @@ async fn a_worker_that_reports_keeps_that_it_is_to_drain() {
 }
 
 #[tokio::test]
-async fn settings_of_the_registry_itself_do_not_show() {
+async fn internal_registry_settings_are_hidden() {
     let registry = with_connections().await;
     registry
-        .save_workflow("w", draft(workflow("out"), Expect::Absent))
+        .save_workflow("w", draft(workflow("out"), ObjectPrecondition::Absent))
         .await
         .unwrap();
     registry
-        .save_setting("theme", &json!("dark"), Expect::Absent, &audit("setting"))
+        .save_setting(
+            "theme",
+            &json!("dark"),
+            ObjectPrecondition::Absent,
+            &audit("setting"),
+        )
         .await
         .unwrap();
     let settings = registry.settings().await.unwrap();
@@ -511,7 +576,7 @@ async fn settings_of_the_registry_itself_do_not_show() {
 }
 
 #[test]
-fn a_workflow_names_the_sources_that_its_nodes_ask() {
+fn workflow_references_include_lookup_sources() {
     let document = json!({"nodes": [
         {"type": "source", "ref_id": "orders"},
         {"type": "lookup", "config": {"source": "customers"}},
@@ -520,26 +585,26 @@ fn a_workflow_names_the_sources_that_its_nodes_ask() {
         {"type": "filter", "config": {"source": "no"}},
     ]});
     let document = document.as_object().unwrap();
-    let asked: Vec<_> = sources_asked(document).collect();
+    let asked: Vec<_> = lookup_sources(document).collect();
     assert_eq!(asked, [(1, "customers")]);
-    let references = References::of(document);
+    let references = ConnectorReferences::of(document);
     assert_eq!(Vec::from_iter(references.sources), ["customers", "orders"]);
 }
 
 #[tokio::test]
-async fn what_is_as_large_as_it_may_be_is_taken_and_waits_as_well_while_the_store_is_moved() {
+async fn maximum_size_transaction_is_accepted_and_held_back_during_store_move() {
     let registry = registry();
     let largest = |name: &str| {
-        let keys = (1..CHANGES_MAX).map(|n| Key::new(Kind::Setting, format!("{name}-{n}")));
-        let puts = keys.fold(Transaction::new(), |all, key| {
-            all.put(key, Expect::Absent, "{}")
+        let keys = (1..CHANGES_MAX).map(|n| ObjectKey::new(Kind::Setting, format!("{name}-{n}")));
+        let puts = keys.fold(StoreTransaction::new(), |all, key| {
+            all.put(key, ObjectPrecondition::Absent, "{}")
         });
-        puts.record(audit("save").draft(&Key::new(Kind::Setting, name)))
+        puts.record(audit("save").draft(&ObjectKey::new(Kind::Setting, name)))
     };
     registry.commit(largest("a")).await.unwrap();
     hold(&**registry.store()).await.unwrap();
-    let waits = registry.commit(largest("b")).await.unwrap_err();
-    assert!(waits.to_string().contains("changes wait"), "{waits}");
+    let error = registry.commit(largest("b")).await.unwrap_err();
+    assert!(error.to_string().contains("changes wait"), "{error}");
     release(&**registry.store()).await.unwrap();
     registry.commit(largest("b")).await.unwrap();
 }

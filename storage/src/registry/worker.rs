@@ -1,102 +1,106 @@
-//! Processes that run workflows.
+//! Workers: the processes that run workflows.
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use super::{ATTEMPTS_MAX, Audit, Error, Registry, decode, encode};
-use crate::{Expect, Key, Kind, Object, Revision, Transaction};
+use super::{ATTEMPTS_MAX, AuditAction, MetadataRegistry, RegistryError, decode, encode};
+use crate::{Kind, ObjectKey, ObjectPrecondition, Revision, StoreObject, StoreTransaction};
 
-/// How long a worker that is not heard of counts as alive, in milliseconds.
+/// How long a worker is considered alive after its last heartbeat, in milliseconds.
 pub const WORKER_TTL_MS: u64 = 60_000;
 
-/// A worker, as far as this version knows. Members that it does not know are kept.
+/// A worker's registry entry. Fields unknown to this version are preserved.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct Worker {
-    /// Its id, `--worker-guid`; the node's name unless told otherwise.
+pub struct WorkerRecord {
+    /// The worker ID (`--worker-guid`). Defaults to the node name.
     pub id: String,
-    /// For people.
+    /// Display name.
     #[serde(default)]
     pub name: String,
-    /// The id of the node behind it, as sixteen hexadecimal digits: what owners of leases are found by.
+    /// ID of the worker's node, as 16 hexadecimal digits. Used to map lease owners to workers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub node: Option<String>,
-    /// When it last said that it lives, in milliseconds since 1970, store time.
+    /// Store time of the last heartbeat, in milliseconds since the Unix epoch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub seen_ms: Option<u64>,
-    /// Whether it is to give its workflows away and take no other.
+    /// Whether the worker must hand off its workflows and accept no new ones.
     #[serde(default)]
     pub draining: bool,
-    /// Everything else.
+    /// All other fields.
     #[serde(flatten)]
     pub more: Map<String, Value>,
 }
 
-impl Worker {
-    /// Returns whether it counts as alive: it was heard of within [`WORKER_TTL_MS`].
+impl WorkerRecord {
+    /// Returns whether the worker has sent a heartbeat within [`WORKER_TTL_MS`].
     pub fn is_alive(&self, now_ms: u64) -> bool {
-        self.is_heard(now_ms, WORKER_TTL_MS)
+        self.has_recent_heartbeat(now_ms, WORKER_TTL_MS)
     }
 
-    /// Returns whether it was heard of within a time, and takes workflows.
+    /// Returns whether the worker has sent a heartbeat within `ttl_ms` and is not draining.
     pub fn takes_workflows(&self, now_ms: u64, ttl_ms: u64) -> bool {
-        self.is_heard(now_ms, ttl_ms) && !self.draining
+        self.has_recent_heartbeat(now_ms, ttl_ms) && !self.draining
     }
 
-    fn is_heard(&self, now_ms: u64, ttl_ms: u64) -> bool {
+    fn has_recent_heartbeat(&self, now_ms: u64, ttl_ms: u64) -> bool {
         self.seen_ms.is_some_and(|seen| now_ms < seen + ttl_ms)
     }
 }
 
-impl Registry {
+impl MetadataRegistry {
     /// Returns all workers, ordered by id.
-    pub async fn workers(&self) -> Result<Vec<(Object, Worker)>, Error> {
+    pub async fn workers(&self) -> Result<Vec<(StoreObject, WorkerRecord)>, RegistryError> {
         let objects = self.all(Kind::Worker).await?;
-        let read = |object: Object| {
+        let read = |object: StoreObject| {
             let worker = decode(&object)?;
             Ok((object, worker))
         };
         objects.into_iter().map(read).collect()
     }
 
-    /// Writes members of a worker's document, and makes it if there is none: what a worker says of itself.
+    /// Merges the fields that a worker reports into its document, creating the document if needed.
     ///
-    /// Members that are not given stay, `draining` above all. Without an audit nothing is journaled (a heartbeat).
+    /// Fields that are not given are preserved, notably `draining`. Without `audit`, as for a
+    /// heartbeat, no audit log entry is written.
     pub async fn report_worker(
         &self,
         id: &str,
-        members: &Map<String, Value>,
-        audit: Option<&Audit>,
-    ) -> Result<Revision, Error> {
-        let key = Key::new(Kind::Worker, id);
+        fields: &Map<String, Value>,
+        audit: Option<&AuditAction>,
+    ) -> Result<Revision, RegistryError> {
+        let key = ObjectKey::new(Kind::Worker, id);
         for _ in 0..ATTEMPTS_MAX {
-            let present = self.latest(Kind::Worker, id).await?;
-            let expect = present
+            let current = self.latest(Kind::Worker, id).await?;
+            let expect = current
                 .as_ref()
-                .map_or(Expect::Absent, |entity| Expect::Version(entity.version));
-            let mut document = present.map(|entity| entity.document).unwrap_or_default();
-            for (name, value) in members {
+                .map_or(ObjectPrecondition::Absent, |entity| {
+                    ObjectPrecondition::Version(entity.version)
+                });
+            let mut document = current.map(|entity| entity.document).unwrap_or_default();
+            for (name, value) in fields {
                 document.insert(name.clone(), value.clone());
             }
             document.insert("id".to_owned(), id.into());
-            let mut transaction = Transaction::new().put(key.clone(), expect, encode(&document));
+            let mut transaction =
+                StoreTransaction::new().put(key.clone(), expect, encode(&document));
             if let Some(audit) = audit {
                 transaction = transaction.record(audit.draft(&key));
             }
             match self.commit(transaction).await {
-                Err(Error::Conflict { .. }) => {}
-                done => return done,
+                Err(RegistryError::Conflict { .. }) => {}
+                result => return result,
             }
         }
-        Err(Error::Contended(key))
+        Err(RegistryError::Contended(key))
     }
 
-    /// Tells a worker to give its workflows away, or to take some again.
+    /// Starts or stops draining a worker.
     pub async fn drain_worker(
         &self,
         id: &str,
         draining: bool,
-        audit: &Audit,
-    ) -> Result<Revision, Error> {
+        audit: &AuditAction,
+    ) -> Result<Revision, RegistryError> {
         self.change(Kind::Worker, id, audit, |document| {
             let before = document.insert("draining".to_owned(), draining.into());
             Ok(before != Some(Value::Bool(draining)))
@@ -104,15 +108,15 @@ impl Registry {
         .await
     }
 
-    /// Removes a worker's entry. One that lives makes it again.
+    /// Deletes a worker's entry. A live worker recreates it.
     pub async fn delete_worker(
         &self,
         id: &str,
-        expect: Expect,
-        audit: &Audit,
-    ) -> Result<Revision, Error> {
-        let key = Key::new(Kind::Worker, id);
-        let transaction = Transaction::new()
+        expect: ObjectPrecondition,
+        audit: &AuditAction,
+    ) -> Result<Revision, RegistryError> {
+        let key = ObjectKey::new(Kind::Worker, id);
+        let transaction = StoreTransaction::new()
             .delete(key.clone(), expect)
             .record(audit.draft(&key));
         self.commit(transaction).await

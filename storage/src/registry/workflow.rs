@@ -6,80 +6,81 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
 use super::{
-    Audit, Entity, Error, REFERENCES_MAX, Registry, VERSIONS_MAX, connection::mark, decode,
-    draft::draft_key, encode, group, schema::schema_key,
+    AuditAction, MetadataRegistry, REFERENCES_MAX, RegistryEntity, RegistryError, VERSIONS_MAX,
+    connection::usage_marker, decode, draft::draft_key, encode, group, schema::schema_key,
 };
-use crate::{Expect, Key, Kind, Read, Revision, Transaction};
+use crate::{Kind, ObjectKey, ObjectPrecondition, ReadConsistency, Revision, StoreTransaction};
 
-/// What a workflow is to become.
+/// A request to save a workflow.
 #[derive(Clone, Debug)]
-pub struct Draft {
-    /// The document, as the Go Hermod's `workflow` object.
+pub struct WorkflowWrite {
+    /// The document, in the format of the Go Hermod's `workflow` object.
     pub document: Map<String, Value>,
-    /// What must be true of the workflow before.
-    pub expect: Expect,
-    /// Why, for the list of versions.
+    /// Precondition on the stored workflow.
+    pub expect: ObjectPrecondition,
+    /// Change description, shown in the version history.
     pub message: String,
-    /// Whether it was made from its author's draft, which ends with it.
+    /// Whether the document comes from the author's draft, which the save then deletes.
     pub ends_draft: bool,
-    /// Who does it.
-    pub audit: Audit,
+    /// Who makes the change.
+    pub audit: AuditAction,
 }
 
-/// A source or sink that is written together with a workflow.
+/// A source or sink that is saved together with a workflow.
 #[derive(Clone, Debug)]
-pub struct Part {
-    /// Which.
-    pub key: Key,
-    /// What it says.
+pub struct ConnectorWrite {
+    /// Key of the source or sink.
+    pub key: ObjectKey,
+    /// Its document.
     pub document: Map<String, Value>,
-    /// What must be true of it before.
-    pub expect: Expect,
-    /// Who does it.
-    pub audit: Audit,
+    /// Precondition on the stored object.
+    pub expect: ObjectPrecondition,
+    /// Who makes the change.
+    pub audit: AuditAction,
 }
 
-/// A workflow that was written.
+/// The result of saving a workflow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Saved {
+pub struct SavedWorkflow {
     /// The object's version.
     pub revision: Revision,
     /// The workflow's version: 1, 2, 3, …
     pub version: u64,
 }
 
-/// A version of a workflow. It is never changed.
+/// An immutable version of a workflow.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Version {
-    /// Its number.
+pub struct WorkflowVersionRecord {
+    /// The version number.
     pub version: u64,
-    /// Who saved it.
+    /// The user who saved it.
     pub author: String,
-    /// Why.
+    /// Change description.
     pub message: String,
-    /// When, in milliseconds since 1970.
+    /// Time of the save, in milliseconds since the Unix epoch.
     pub time_ms: u64,
-    /// What it says.
+    /// The workflow document.
     pub document: Map<String, Value>,
 }
 
-/// The sources and sinks that a workflow names.
+/// The sources and sinks that a workflow references.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct References {
-    /// Ids of sources.
+pub struct ConnectorReferences {
+    /// Source IDs.
     pub sources: BTreeSet<String>,
-    /// Ids of sinks.
+    /// Sink IDs.
     pub sinks: BTreeSet<String>,
 }
 
-/// Where a workflow's document names sinks that stand in none of its nodes.
-const BESIDE: [&[&str]; 2] = [&["dead_letter_sink_id"], &["buffer", "sink_id"]];
+/// Paths at which a workflow document references sinks outside its graph.
+const AUXILIARY_SINK_PATHS: [&[&str]; 2] = [&["dead_letter_sink_id"], &["buffer", "sink_id"]];
 
-/// Returns the sinks that a workflow names beside its nodes, each with the keys that lead to it.
-pub fn sinks_beside(
+/// Returns the sinks that a workflow references outside its graph, each with its path in the
+/// document.
+pub fn auxiliary_sinks(
     document: &Map<String, Value>,
 ) -> impl Iterator<Item = (&'static [&'static str], &str)> {
-    BESIDE.into_iter().filter_map(|keys| {
+    AUXILIARY_SINK_PATHS.into_iter().filter_map(|keys| {
         let (first, rest) = keys.split_first()?;
         let found = rest
             .iter()
@@ -89,19 +90,21 @@ pub fn sinks_beside(
     })
 }
 
-/// Returns the sources that nodes of a workflow ask, each with the node's place in the document.
-pub fn sources_asked(document: &Map<String, Value>) -> impl Iterator<Item = (usize, &str)> {
+/// Returns the sources that a workflow's lookup steps query, each with the step's index in the
+/// document.
+pub fn lookup_sources(document: &Map<String, Value>) -> impl Iterator<Item = (usize, &str)> {
     let nodes = document.get("nodes").and_then(Value::as_array);
     let nodes = nodes.into_iter().flatten().enumerate();
     let nodes = nodes.filter(|(_, node)| node["type"] == "lookup");
-    nodes.filter_map(|(at, node)| {
+    nodes.filter_map(|(index, node)| {
         let id = node.pointer("/config/source")?.as_str();
-        Some((at, id.filter(|id| !id.is_empty())?))
+        Some((index, id.filter(|id| !id.is_empty())?))
     })
 }
 
-impl References {
-    /// Finds them in a workflow's document: `ref_id` of nodes, [`sinks_beside`], and [`sources_asked`].
+impl ConnectorReferences {
+    /// Collects the references in a workflow document: each step's `ref_id`, [`auxiliary_sinks`]
+    /// and [`lookup_sources`].
     pub fn of(document: &Map<String, Value>) -> Self {
         let mut references = Self::default();
         let nodes = document.get("nodes").and_then(Value::as_array);
@@ -115,15 +118,15 @@ impl References {
                 _ => false,
             };
         }
-        let beside = sinks_beside(document).map(|(_, id)| id.to_owned());
-        references.sinks.extend(beside);
-        let asked = sources_asked(document).map(|(_, id)| id.to_owned());
-        references.sources.extend(asked);
+        let auxiliary = auxiliary_sinks(document).map(|(_, id)| id.to_owned());
+        references.sinks.extend(auxiliary);
+        let lookups = lookup_sources(document).map(|(_, id)| id.to_owned());
+        references.sources.extend(lookups);
         references
     }
 
-    /// Returns whether a source or sink is among them.
-    pub fn names(&self, key: &Key) -> bool {
+    /// Returns whether the source or sink with this key is referenced.
+    pub fn names(&self, key: &ObjectKey) -> bool {
         match key.kind {
             Kind::Source => self.sources.contains(&*key.id),
             Kind::Sink => self.sinks.contains(&*key.id),
@@ -131,67 +134,77 @@ impl References {
         }
     }
 
-    /// Returns them as keys.
-    pub fn keys(&self) -> Vec<Key> {
+    /// Returns the references as keys.
+    pub fn keys(&self) -> Vec<ObjectKey> {
         let sources = self.sources.iter().map(|id| (Kind::Source, id));
         let sinks = self.sinks.iter().map(|id| (Kind::Sink, id));
         sources
             .chain(sinks)
-            .map(|(kind, id)| Key::new(kind, id.as_str()))
+            .map(|(kind, id)| ObjectKey::new(kind, id.as_str()))
             .collect()
     }
 }
 
-impl Registry {
-    /// Writes a workflow as its next version.
+impl MetadataRegistry {
+    /// Saves a workflow as its next version.
     ///
-    /// Whether it is active is kept; a new one is active where its document says so.
-    pub async fn save_workflow(&self, id: &str, draft: Draft) -> Result<Saved, Error> {
+    /// An existing workflow keeps its active flag. A new workflow takes the flag from its document.
+    pub async fn save_workflow(
+        &self,
+        id: &str,
+        draft: WorkflowWrite,
+    ) -> Result<SavedWorkflow, RegistryError> {
         self.save_bundle(id, draft, Vec::new()).await
     }
 
-    /// Writes a workflow as its next version, and sources and sinks with it, all or none.
+    /// Atomically saves a workflow as its next version, together with sources and sinks.
     pub async fn save_bundle(
         &self,
         id: &str,
-        draft: Draft,
-        parts: Vec<Part>,
-    ) -> Result<Saved, Error> {
+        draft: WorkflowWrite,
+        parts: Vec<ConnectorWrite>,
+    ) -> Result<SavedWorkflow, RegistryError> {
         self.save(id, draft, parts, None).await
     }
 
-    /// Writes a workflow as a file declares it, and sources and sinks with it, all or none.
+    /// Atomically saves a workflow that is declared in a file, together with sources and sinks.
     ///
-    /// It is to run where its document says so, whatever was so before. `beside` is done in the same transaction.
+    /// The document's active flag overrides the stored one. `beside` is applied in the same
+    /// transaction.
     pub async fn declare_bundle(
         &self,
         id: &str,
-        draft: Draft,
-        parts: Vec<Part>,
-        beside: Transaction,
-    ) -> Result<Saved, Error> {
+        draft: WorkflowWrite,
+        parts: Vec<ConnectorWrite>,
+        beside: StoreTransaction,
+    ) -> Result<SavedWorkflow, RegistryError> {
         self.save(id, draft, parts, Some(beside)).await
     }
 
     async fn save(
         &self,
         id: &str,
-        draft: Draft,
-        parts: Vec<Part>,
-        declared: Option<Transaction>,
-    ) -> Result<Saved, Error> {
-        let key = Key::new(Kind::Workflow, id);
-        let present = self.latest(Kind::Workflow, id).await?;
-        let found = present.as_ref().map(|entity| entity.version);
-        // The number of the version is computed from what was read, so exactly that is expected.
+        draft: WorkflowWrite,
+        parts: Vec<ConnectorWrite>,
+        declared: Option<StoreTransaction>,
+    ) -> Result<SavedWorkflow, RegistryError> {
+        let key = ObjectKey::new(Kind::Workflow, id);
+        let current = self.latest(Kind::Workflow, id).await?;
+        let found = current.as_ref().map(|entity| entity.version);
+        // The new version number is derived from the object just read, so the write must expect
+        // exactly that object.
         let expect = match (draft.expect, found) {
-            (Expect::Version(version), Some(found)) if version == found => draft.expect,
-            (Expect::Any | Expect::Present, Some(found)) => Expect::Version(found),
-            (Expect::Any | Expect::Absent, None) => Expect::Absent,
-            _ => return Err(Error::Conflict { key, found }),
+            (ObjectPrecondition::Version(version), Some(found)) if version == found => draft.expect,
+            (ObjectPrecondition::Any | ObjectPrecondition::Present, Some(found)) => {
+                ObjectPrecondition::Version(found)
+            }
+            (ObjectPrecondition::Any | ObjectPrecondition::Absent, None) => {
+                ObjectPrecondition::Absent
+            }
+            _ => return Err(RegistryError::Conflict { key, found }),
         };
-        let before = present.map(|entity| entity.document).unwrap_or_default();
-        let version = number(&before) + 1;
+        let before = current.map(|entity| entity.document).unwrap_or_default();
+        let version = version_number(&before) + 1;
         let active = if found.is_some() && declared.is_none() {
             before.get("active") == Some(&Value::Bool(true))
         } else {
@@ -200,10 +213,10 @@ impl Registry {
         let mut document = draft.document;
         document.insert("id".to_owned(), id.into());
         document.insert("active".to_owned(), active.into());
-        for name in CHANGE {
+        for name in MANAGED_FIELDS {
             document.remove(name);
         }
-        let kept = Version {
+        let record = WorkflowVersionRecord {
             version,
             author: draft.audit.user.to_string(),
             message: draft.message,
@@ -216,38 +229,43 @@ impl Registry {
             document.insert(DRAINING.to_owned(), true.into());
         }
         let audit = draft.audit.with("version", version);
-        let mut transaction = Transaction::new()
+        let mut transaction = StoreTransaction::new()
             .put(key.clone(), expect, encode(&document))
-            .put(version_key(id, version), Expect::Absent, encode(&kept))
+            .put(
+                version_key(id, version),
+                ObjectPrecondition::Absent,
+                encode(&record),
+            )
             .record(audit.draft(&key));
         if draft.ends_draft {
-            transaction = transaction.delete(draft_key(&audit.user, id), Expect::Any);
+            transaction = transaction.delete(draft_key(&audit.user, id), ObjectPrecondition::Any);
         }
         if let Some(old) = version.checked_sub(VERSIONS_MAX).filter(|old| *old > 0) {
-            transaction = transaction.delete(version_key(id, old), Expect::Any);
+            transaction = transaction.delete(version_key(id, old), ObjectPrecondition::Any);
         }
-        let transaction = with_parts(transaction, &parts);
+        let transaction = with_connectors(transaction, &parts);
         let transaction = transaction.and(declared.unwrap_or_default());
         let transaction = with_references(transaction, &document, &before, &parts)?;
         match self.commit(transaction).await {
-            Ok(revision) => Ok(Saved { revision, version }),
-            Err(Error::Conflict { key: at, .. })
-                if matches!(at.kind, Kind::Source | Kind::Sink | Kind::Schema)
-                    && parts.iter().all(|part| part.key != at) =>
+            Ok(revision) => Ok(SavedWorkflow { revision, version }),
+            Err(RegistryError::Conflict {
+                key: conflicting, ..
+            }) if matches!(conflicting.kind, Kind::Source | Kind::Sink | Kind::Schema)
+                && parts.iter().all(|part| part.key != conflicting) =>
             {
-                Err(Error::Dangling(at))
+                Err(RegistryError::Dangling(conflicting))
             }
             Err(error) => Err(error),
         }
     }
 
-    /// Says whether a workflow is to run. No new version is made.
+    /// Sets whether a workflow should run. Does not create a new version.
     pub async fn set_active(
         &self,
         id: &str,
         active: bool,
-        audit: &Audit,
-    ) -> Result<Revision, Error> {
+        audit: &AuditAction,
+    ) -> Result<Revision, RegistryError> {
         self.change(Kind::Workflow, id, audit, |document| {
             let before = document.insert("active".to_owned(), active.into());
             document.insert("changed_by".to_owned(), (*audit.user).into());
@@ -257,8 +275,13 @@ impl Registry {
         .await
     }
 
-    /// Says that a workflow is to take nothing more in, and to be stopped once everything is delivered. One that is stopped is left so.
-    pub async fn drain_workflow(&self, id: &str, audit: &Audit) -> Result<Revision, Error> {
+    /// Marks a workflow as draining: it stops ingesting, and stops once everything is delivered. A
+    /// stopped workflow is left unchanged.
+    pub async fn drain_workflow(
+        &self,
+        id: &str,
+        audit: &AuditAction,
+    ) -> Result<Revision, RegistryError> {
         self.change(Kind::Workflow, id, audit, |document| {
             if document.get("active") != Some(&Value::Bool(true)) {
                 return Ok(false);
@@ -270,91 +293,102 @@ impl Registry {
         .await
     }
 
-    /// Says that a workflow has delivered everything: it is stopped, unless somebody wants it to go on by now.
-    pub async fn end_drain(&self, id: &str, audit: &Audit) -> Result<Revision, Error> {
+    /// Records that a workflow has delivered everything, and stops it unless the drain was canceled
+    /// in the meantime.
+    pub async fn end_drain(
+        &self,
+        id: &str,
+        audit: &AuditAction,
+    ) -> Result<Revision, RegistryError> {
         self.change(Kind::Workflow, id, audit, |document| {
-            let drains = document.remove(DRAINING).is_some();
-            if drains {
+            let was_draining = document.remove(DRAINING).is_some();
+            if was_draining {
                 document.insert("active".to_owned(), false.into());
             }
-            Ok(drains)
+            Ok(was_draining)
         })
         .await
     }
 
-    /// Removes a workflow that is not to run, with its versions, checkpoint and last status, and the draft of whoever
-    /// removes it.
+    /// Deletes an inactive workflow with its versions, checkpoint and last status, and the deleting
+    /// user's draft.
     ///
     /// # Errors
-    /// [`Error::Active`] while it is to run.
+    /// [`RegistryError::Active`] if the workflow is active.
     pub async fn delete_workflow(
         &self,
         id: &str,
-        expect: Expect,
-        audit: &Audit,
-    ) -> Result<Revision, Error> {
-        let key = Key::new(Kind::Workflow, id);
+        expect: ObjectPrecondition,
+        audit: &AuditAction,
+    ) -> Result<Revision, RegistryError> {
+        let key = ObjectKey::new(Kind::Workflow, id);
         let Some(entity) = self.latest(Kind::Workflow, id).await? else {
-            return Err(Error::Missing(key));
+            return Err(RegistryError::Missing(key));
         };
-        if let Expect::Version(version) = expect
+        if let ObjectPrecondition::Version(version) = expect
             && version != entity.version
         {
             let found = Some(entity.version);
-            return Err(Error::Conflict { key, found });
+            return Err(RegistryError::Conflict { key, found });
         }
         if entity.is("active") {
-            return Err(Error::Active { id: id.to_owned() });
+            return Err(RegistryError::Active { id: id.to_owned() });
         }
-        // A start after the look at `active` changes the version, and this is refused.
-        let expect = Expect::Version(entity.version);
-        let mut transaction = Transaction::new()
+        // Starting the workflow after the `active` check changes its version, which makes this
+        // delete fail.
+        let expect = ObjectPrecondition::Version(entity.version);
+        let mut transaction = StoreTransaction::new()
             .delete(key.clone(), expect)
-            .delete(draft_key(&audit.user, id), Expect::Any)
+            .delete(draft_key(&audit.user, id), ObjectPrecondition::Any)
             .record(audit.draft(&key));
-        let below = format!("{id}/");
+        let prefix = format!("{id}/");
         for kind in [Kind::WorkflowVersion, Kind::Status, Kind::Checkpoint] {
-            for object in self.below(kind, &below, Read::Latest).await? {
-                transaction = transaction.delete(object.key, Expect::Any);
+            for object in self.below(kind, &prefix, ReadConsistency::Latest).await? {
+                transaction = transaction.delete(object.key, ObjectPrecondition::Any);
             }
         }
         for kind in [Kind::Status, Kind::Checkpoint] {
-            transaction = transaction.delete(Key::new(kind, id), Expect::Any);
+            transaction = transaction.delete(ObjectKey::new(kind, id), ObjectPrecondition::Any);
         }
         self.commit(transaction).await
     }
 
-    /// Returns the versions of a workflow that are kept, newest first.
-    pub async fn versions(&self, id: &str) -> Result<Vec<Version>, Error> {
-        let below = format!("{id}/");
+    /// Returns the retained versions of a workflow, newest first.
+    pub async fn versions(&self, id: &str) -> Result<Vec<WorkflowVersionRecord>, RegistryError> {
+        let prefix = format!("{id}/");
         let objects = self
-            .below(Kind::WorkflowVersion, &below, Read::Local)
+            .below(Kind::WorkflowVersion, &prefix, ReadConsistency::Local)
             .await?;
         objects.iter().rev().map(decode).collect()
     }
 
     /// Returns one version of a workflow.
-    pub async fn version(&self, id: &str, version: u64) -> Result<Version, Error> {
+    pub async fn version(
+        &self,
+        id: &str,
+        version: u64,
+    ) -> Result<WorkflowVersionRecord, RegistryError> {
         let key = version_key(id, version);
         let object = self.object(&key).await?;
-        decode(&object.ok_or(Error::Missing(key))?)
+        decode(&object.ok_or(RegistryError::Missing(key))?)
     }
 
-    /// Puts a workflow's document together with the sources and sinks that it names, `{workflow, sources, sinks}`, with the sinks
-    /// that those write through, and with the schema that it names in `schemas`.
+    /// Builds the bundle `{workflow, sources, sinks}` from a workflow document and the sources and
+    /// sinks it references, including the members of sink groups. The referenced schema is added
+    /// under `schemas`.
     ///
-    /// What it names and does not exist is not there. Secrets are as they are kept.
-    pub async fn bundle_of(&self, workflow: &Map<String, Value>) -> Result<Value, Error> {
+    /// Dangling references are omitted. Secrets are returned as stored.
+    pub async fn bundle_of(&self, workflow: &Map<String, Value>) -> Result<Value, RegistryError> {
         let mut workflow = workflow.clone();
-        let references = References::of(&workflow);
-        for name in CHANGE {
+        let references = ConnectorReferences::of(&workflow);
+        for name in MANAGED_FIELDS {
             workflow.remove(name);
         }
         let mut sides = [Vec::new(), Vec::new()];
         let mut keys = references.keys();
-        let mut at = 0;
-        while let Some(key) = keys.get(at).cloned() {
-            at += 1;
+        let mut index = 0;
+        while let Some(key) = keys.get(index).cloned() {
+            index += 1;
             if let Some(object) = self.object(&key).await? {
                 let document = decode::<Map<_, _>>(&object)?;
                 for member in group::members_of(&document) {
@@ -376,31 +410,36 @@ impl Registry {
     }
 
     /// Returns a workflow's bundle; see [`bundle_of`](Self::bundle_of).
-    pub async fn bundle(&self, id: &str) -> Result<Value, Error> {
-        let entity: Entity = self.get(Kind::Workflow, id).await?;
+    pub async fn bundle(&self, id: &str) -> Result<Value, RegistryError> {
+        let entity: RegistryEntity = self.get(Kind::Workflow, id).await?;
         self.bundle_of(&entity.document).await
     }
 }
 
-/// Says of a workflow that is to run that it takes nothing more in, and is to be stopped once everything is delivered.
+/// Document field that marks an active workflow as draining: it stops ingesting, and stops once
+/// everything is delivered.
 pub const DRAINING: &str = "draining";
 
-/// What the registry itself writes into a workflow's document: of its last change, and that it is to end.
-pub const CHANGE: [&str; 3] = ["version", "changed_by", DRAINING];
+/// Fields that the registry manages in a workflow document: last-change metadata and the drain
+/// flag.
+pub const MANAGED_FIELDS: [&str; 3] = ["version", "changed_by", DRAINING];
 
-/// Returns the version of a workflow's document; 0 where it has none.
-fn number(document: &Map<String, Value>) -> u64 {
+/// Returns the version in a workflow document, or 0 if it has none.
+fn version_number(document: &Map<String, Value>) -> u64 {
     document
         .get("version")
         .and_then(Value::as_u64)
         .unwrap_or_default()
 }
 
-fn version_key(id: &str, version: u64) -> Key {
-    Key::new(Kind::WorkflowVersion, format!("{id}/{version:010}"))
+fn version_key(id: &str, version: u64) -> ObjectKey {
+    ObjectKey::new(Kind::WorkflowVersion, format!("{id}/{version:010}"))
 }
 
-fn with_parts(mut transaction: Transaction, parts: &[Part]) -> Transaction {
+fn with_connectors(
+    mut transaction: StoreTransaction,
+    parts: &[ConnectorWrite],
+) -> StoreTransaction {
     for part in parts {
         let mut document = part.document.clone();
         document.insert("id".to_owned(), part.key.id.to_string().into());
@@ -411,41 +450,45 @@ fn with_parts(mut transaction: Transaction, parts: &[Part]) -> Transaction {
     transaction
 }
 
-/// Makes sure that what is named exists, and that nobody removes it meanwhile.
+/// Adds checks that every referenced object exists and is not deleted concurrently.
 fn with_references(
-    mut transaction: Transaction,
+    mut transaction: StoreTransaction,
     document: &Map<String, Value>,
     before: &Map<String, Value>,
-    parts: &[Part],
-) -> Result<Transaction, Error> {
-    let (named, known) = (References::of(document), References::of(before));
-    let keys = named.keys();
+    parts: &[ConnectorWrite],
+) -> Result<StoreTransaction, RegistryError> {
+    let (referenced, previous) = (
+        ConnectorReferences::of(document),
+        ConnectorReferences::of(before),
+    );
+    let keys = referenced.keys();
     if keys.len() > REFERENCES_MAX {
-        return Err(Error::Limit {
-            what: "sources and sinks of a workflow",
+        return Err(RegistryError::Limit {
+            what: "sources and sinks per workflow",
             limit: REFERENCES_MAX,
         });
     }
     for key in keys {
-        if !known.names(&key) {
-            transaction = transaction.put(mark(&key), Expect::Any, "{}");
+        if !previous.names(&key) {
+            transaction = transaction.put(usage_marker(&key), ObjectPrecondition::Any, "{}");
         }
         if parts.iter().all(|part| part.key != key) {
-            transaction = transaction.check(key, Expect::Present);
+            transaction = transaction.check(key, ObjectPrecondition::Present);
         }
     }
-    // What is written with it, or named by the workflow itself, is looked after already.
-    let mut members: BTreeSet<Key> = parts
+    // Skip members that this transaction writes or that the workflow references directly; they are
+    // already covered.
+    let mut members: BTreeSet<ObjectKey> = parts
         .iter()
         .flat_map(|part| group::members_of(&part.document))
         .collect();
-    members.retain(|key| !named.names(key) && parts.iter().all(|part| part.key != *key));
-    // A schema is named by the workflow alone.
+    members.retain(|key| !referenced.names(key) && parts.iter().all(|part| part.key != *key));
+    // Only the workflow itself can reference a schema.
     if let Some(key) = schema_key(document) {
         if schema_key(before).as_ref() != Some(&key) {
-            transaction = transaction.put(mark(&key), Expect::Any, "{}");
+            transaction = transaction.put(usage_marker(&key), ObjectPrecondition::Any, "{}");
         }
-        transaction = transaction.check(key, Expect::Present);
+        transaction = transaction.check(key, ObjectPrecondition::Present);
     }
     Ok(group::with_members(transaction, members))
 }

@@ -1,4 +1,4 @@
-//! Keeps up with the store of another node.
+//! Keeps the local cache in sync with another node's store.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -6,58 +6,64 @@ use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    Followed, Line, TIMEOUT, odd,
-    protocol::{Ask, News, Told},
+    RemoteFeedPosition, RemoteStoreClient, TIMEOUT,
+    protocol::{RemoteChangeBatch, RemoteStoreRequest, RemoteStoreResponse},
+    unexpected_response,
 };
 use crate::{
-    Object, Range, Read, Revision, State, StoreError, StoreErrorKind, limits::PAGE_MAX,
-    state::rows::Rows as _,
+    MetadataState, ObjectRange, ReadConsistency, Revision, StoreError, StoreErrorKind, StoreObject,
+    limits::PAGE_MAX, state::rows::StoreRows as _,
 };
 
-/// How long the other node waits for news before it says that there are none: a sign of life.
-const WAIT: Duration = Duration::from_secs(2);
+/// How long the server holds a long poll before it responds with no changes. The empty response
+/// acts as a heartbeat.
+const LONG_POLL_DURATION: Duration = Duration::from_secs(2);
 
-/// Between two tries while it is away.
-const PAUSE: Duration = Duration::from_millis(200);
+/// Delay between attempts while the server is unreachable.
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 
-/// How long another node of the same platform may lack what the former one has told.
-const BEHIND_MAX: Duration = Duration::from_secs(30);
+/// How long to wait for another node of the platform to catch up with what the previous node
+/// reported.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(30);
 
-pub(super) struct Follower {
-    line: Arc<Line>,
-    at: Followed,
+pub(super) struct RemoteStoreFollower {
+    client: Arc<RemoteStoreClient>,
+    position: RemoteFeedPosition,
 }
 
-impl Follower {
-    pub(super) fn new(line: Arc<Line>) -> Self {
-        let at = Followed::default();
-        Self { line, at }
+impl RemoteStoreFollower {
+    pub(super) fn new(client: Arc<RemoteStoreClient>) -> Self {
+        let at = RemoteFeedPosition::default();
+        Self {
+            client,
+            position: at,
+        }
     }
 
-    /// Reads everything for the first time.
-    pub(super) async fn begin(&mut self) -> Result<(), StoreError> {
-        self.step().await
+    /// Performs the initial load.
+    pub(super) async fn initial_load(&mut self) -> Result<(), StoreError> {
+        self.poll_once().await
     }
 
     pub(super) async fn run(mut self, closing: CancellationToken) {
-        let mut is_away = false;
+        let mut is_unreachable = false;
         loop {
             let step = tokio::select! {
-                step = self.step() => step,
+                step = self.poll_once() => step,
                 () = closing.cancelled() => return,
             };
             match step {
-                Ok(()) if is_away => {
-                    is_away = false;
-                    tracing::info!("the platform answers again");
+                Ok(()) if is_unreachable => {
+                    is_unreachable = false;
+                    tracing::info!("the platform is reachable again");
                 }
                 Ok(()) => {}
                 Err(error) => {
-                    if !std::mem::replace(&mut is_away, true) {
-                        tracing::warn!(%error, "the platform does not answer");
+                    if !std::mem::replace(&mut is_unreachable, true) {
+                        tracing::warn!(%error, "the platform is unreachable");
                     }
                     tokio::select! {
-                        () = sleep(PAUSE) => {}
+                        () = sleep(RETRY_DELAY) => {}
                         () = closing.cancelled() => return,
                     }
                 }
@@ -65,97 +71,112 @@ impl Follower {
         }
     }
 
-    /// Takes in what comes next.
-    async fn step(&mut self) -> Result<(), StoreError> {
-        let ask = Ask::Follow {
-            session: self.at.session,
-            at: self.at.at,
-            wait_ms: WAIT.as_millis() as u64,
+    /// Fetches and applies the next batch of changes.
+    async fn poll_once(&mut self) -> Result<(), StoreError> {
+        let request = RemoteStoreRequest::Follow {
+            session: self.position.session,
+            at: self.position.offset,
+            wait_ms: LONG_POLL_DURATION.as_millis() as u64,
         };
-        let Told::News(news) = self.line.ask(ask, WAIT + TIMEOUT).await? else {
-            return Err(odd());
+        let RemoteStoreResponse::News(batch) = self
+            .client
+            .request(request, LONG_POLL_DURATION + TIMEOUT)
+            .await?
+        else {
+            return Err(unexpected_response());
         };
-        let place = Followed {
-            session: news.session,
-            at: news.at,
+        let position = RemoteFeedPosition {
+            session: batch.session,
+            offset: batch.at,
         };
-        if news.lagged {
-            self.read_all(&news).await?;
-            self.line.feed.reset();
+        if batch.lagged {
+            self.reload(&batch).await?;
+            self.client.feed.reset();
         } else {
-            let mut known = self.line.known();
-            for (key, object) in news.objects {
+            let mut cache = self.client.cache();
+            for (key, object) in batch.objects {
                 match object {
-                    Some(object) => known.objects.put_object(object),
-                    None => known.objects.remove_object(&key),
+                    Some(object) => cache.objects.put_object(object),
+                    None => cache.objects.remove_object(&key),
                 }
             }
-            drop(known);
-            self.line.feed.publish(news.events);
+            drop(cache);
+            self.client.feed.publish(batch.events);
         }
-        self.at = place;
-        self.line.followed.send_replace(place);
+        self.position = position;
+        self.client.feed_position.send_replace(position);
         Ok(())
     }
 
-    /// Reads everything again, behind a place in the news.
-    async fn read_all(&self, news: &News) -> Result<(), StoreError> {
-        self.caught_up().await?;
+    /// Reloads all objects, as of the feed position of `batch` or later.
+    async fn reload(&self, batch: &RemoteChangeBatch) -> Result<(), StoreError> {
+        self.wait_for_catch_up().await?;
         let mut objects = BTreeMap::new();
-        for kind in &news.kinds {
-            let mut range = Range {
+        for kind in &batch.kinds {
+            let mut range = ObjectRange {
                 limit: PAGE_MAX,
-                ..Range::all(*kind)
+                ..ObjectRange::all(*kind)
             };
             loop {
-                let told = self
-                    .line
-                    .ask(Ask::List(range.clone(), Read::Local), TIMEOUT)
+                let response = self
+                    .client
+                    .request(
+                        RemoteStoreRequest::List(range.clone(), ReadConsistency::Local),
+                        TIMEOUT,
+                    )
                     .await?;
-                let Told::Objects {
+                let RemoteStoreResponse::Objects {
                     objects: page,
                     more,
-                } = told
+                } = response
                 else {
-                    return Err(odd());
+                    return Err(unexpected_response());
                 };
                 let is_last = !more && page.len() < PAGE_MAX;
-                range.after = page.last().map(|object: &Object| object.key.id.clone());
+                range.after = page
+                    .last()
+                    .map(|object: &StoreObject| object.key.id.clone());
                 objects.extend(page.into_iter().map(|object| (object.key.clone(), object)));
                 if is_last || range.after.is_none() {
                     break;
                 }
             }
         }
-        let mut state = State::new();
+        let mut state = MetadataState::new();
         for object in objects.into_values() {
             state.put_object(object);
         }
-        self.line.known().objects = state;
+        self.client.cache().objects = state;
         Ok(())
     }
 
-    /// Waits until the other node has everything that was ever read here: behind a balancer it may be another one.
-    async fn caught_up(&self) -> Result<(), StoreError> {
-        let wanted = self.line.known().revision();
-        let deadline = Instant::now() + BEHIND_MAX;
-        while self.revision().await? < wanted {
+    /// Waits until the server has reached every revision seen so far. Behind a load balancer, it
+    /// may be a different node.
+    async fn wait_for_catch_up(&self) -> Result<(), StoreError> {
+        let required = self.client.cache().revision();
+        let deadline = Instant::now() + CATCH_UP_TIMEOUT;
+        while self.revision().await? < required {
             if Instant::now() >= deadline {
-                let message = "the node that answers lacks what was read before";
+                let message = "the responding node has not caught up with data that this worker has already read";
                 return Err(StoreError::new(StoreErrorKind::Unavailable, message));
             }
-            sleep(PAUSE).await;
+            sleep(RETRY_DELAY).await;
         }
         Ok(())
     }
 
-    /// Asks how far the other node is.
+    /// Queries the server's current revision.
     async fn revision(&self) -> Result<Revision, StoreError> {
-        let ask = Ask::Follow {
+        let request = RemoteStoreRequest::Follow {
             session: 0,
             at: 0,
             wait_ms: 0,
         };
-        Ok(self.line.reply(ask, TIMEOUT).await?.outlook.revision)
+        Ok(self
+            .client
+            .exchange(request, TIMEOUT)
+            .await?
+            .outlook
+            .revision)
     }
 }

@@ -1,6 +1,7 @@
-//! What is asked of a store from afar, and answered.
+//! Wire protocol of the remote store.
 //!
-//! It stands in messages between programs of different versions: parts are only ever added at the end of an enumeration.
+//! These types are exchanged between different versions of Hermod, so variants may only be appended
+//! to an enum.
 
 use std::time::Duration;
 
@@ -8,20 +9,20 @@ use bytestring::ByteString;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Answer, Entry, EntryQuery, Event, Key, Kind, Lease, Object, Operation, Range, Read, Revision,
-    StoreError, StoreErrorKind,
+    AuditEntry, AuditQuery, Kind, Lease, ObjectKey, ObjectRange, OperationOutcome, ReadConsistency,
+    Revision, StoreError, StoreErrorKind, StoreEvent, StoreObject, StoreOperation,
 };
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) enum Ask {
-    Submit(Vec<Operation>),
-    /// The latest form of an object.
-    Get(Key),
-    List(Range, Read),
-    Lease(ByteString, Read),
-    Leases(Read),
-    Entries(EntryQuery, Read),
-    /// What has changed since a place in the news; waits for some.
+pub(super) enum RemoteStoreRequest {
+    Submit(Vec<StoreOperation>),
+    /// Reads the latest version of an object.
+    Get(ObjectKey),
+    List(ObjectRange, ReadConsistency),
+    Lease(ByteString, ReadConsistency),
+    Leases(ReadConsistency),
+    Entries(AuditQuery, ReadConsistency),
+    /// Long-polls for changes after a feed position.
     Follow {
         session: u64,
         at: u64,
@@ -30,45 +31,45 @@ pub(super) enum Ask {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) enum Told {
-    /// The answers, and the place in the news behind what was done.
+pub(super) enum RemoteStoreResponse {
+    /// The results of the operations, and the feed position after them.
     Done {
-        answers: Vec<Answer>,
+        answers: Vec<OperationOutcome>,
         session: u64,
         at: u64,
     },
-    Object(Option<Object>),
-    /// Objects; with `more`, others of the range follow.
+    Object(Option<StoreObject>),
+    /// A page of objects. `more` is set if the range continues.
     Objects {
-        objects: Vec<Object>,
+        objects: Vec<StoreObject>,
         more: bool,
     },
     Lease(Option<Lease>),
     Leases(Vec<Lease>),
     Entries {
-        entries: Vec<Entry>,
+        entries: Vec<AuditEntry>,
         more: bool,
     },
-    News(News),
+    News(RemoteChangeBatch),
 }
 
-/// What has changed, up to a place in the news.
+/// A batch of changes, up to a feed position.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct News {
+pub(super) struct RemoteChangeBatch {
     pub(super) session: u64,
     pub(super) at: u64,
-    /// What is known is not enough to go on from: everything has to be read again.
+    /// Whether the client cannot resume from its position and must reload everything.
     pub(super) lagged: bool,
-    pub(super) events: Vec<Event>,
-    /// The objects of the events as they stand behind the last one, at least.
-    pub(super) objects: Vec<(Key, Option<Object>)>,
-    /// Kinds that can be read.
+    pub(super) events: Vec<StoreEvent>,
+    /// The objects that the events refer to, as of the last event or later.
+    pub(super) objects: Vec<(ObjectKey, Option<StoreObject>)>,
+    /// Object kinds that the client may read.
     pub(super) kinds: Vec<Kind>,
 }
 
-/// How the store is, with every answer.
+/// Status of the store, sent with every response.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(super) struct Outlook {
+pub(super) struct RemoteStoreStatus {
     pub(super) now_ms: u64,
     pub(super) revision: Revision,
     pub(super) entries: u64,
@@ -78,33 +79,36 @@ pub(super) struct Outlook {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Reply {
-    pub(super) outlook: Outlook,
-    pub(super) told: Result<Told, Fault>,
+pub(super) struct RemoteStoreReply {
+    pub(super) outlook: RemoteStoreStatus,
+    pub(super) told: Result<RemoteStoreResponse, WireStoreError>,
 }
 
-/// An error of the store, on its way.
+/// Wire form of a store error.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Fault {
-    kind: FaultKind,
+pub(super) struct WireStoreError {
+    kind: WireStoreErrorKind,
     message: String,
     retry_after_ms: Option<u64>,
 }
 
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-enum FaultKind {
+enum WireStoreErrorKind {
     Unavailable,
     Unknown,
     Invalid,
 }
 
-impl From<StoreError> for Fault {
+impl From<StoreError> for WireStoreError {
     fn from(error: StoreError) -> Self {
         let kind = match error.kind() {
-            // The node there ends; another one, or the same one later, goes on.
-            StoreErrorKind::Unavailable | StoreErrorKind::Stopped => FaultKind::Unavailable,
-            StoreErrorKind::Unknown => FaultKind::Unknown,
-            StoreErrorKind::Invalid => FaultKind::Invalid,
+            // The server is shutting down. Another node takes over, or the same one after a
+            // restart.
+            StoreErrorKind::Unavailable | StoreErrorKind::Stopped => {
+                WireStoreErrorKind::Unavailable
+            }
+            StoreErrorKind::Unknown => WireStoreErrorKind::Unknown,
+            StoreErrorKind::Invalid => WireStoreErrorKind::Invalid,
         };
         let retry_after = error.retry_after();
         Self {
@@ -115,15 +119,15 @@ impl From<StoreError> for Fault {
     }
 }
 
-impl From<Fault> for StoreError {
-    fn from(fault: Fault) -> Self {
-        match fault.kind {
-            FaultKind::Unavailable => {
-                let after = fault.retry_after_ms.unwrap_or(1_000);
-                Self::unavailable(fault.message, Duration::from_millis(after))
+impl From<WireStoreError> for StoreError {
+    fn from(error: WireStoreError) -> Self {
+        match error.kind {
+            WireStoreErrorKind::Unavailable => {
+                let after = error.retry_after_ms.unwrap_or(1_000);
+                Self::unavailable(error.message, Duration::from_millis(after))
             }
-            FaultKind::Unknown => Self::new(StoreErrorKind::Unknown, fault.message),
-            FaultKind::Invalid => Self::new(StoreErrorKind::Invalid, fault.message),
+            WireStoreErrorKind::Unknown => Self::new(StoreErrorKind::Unknown, error.message),
+            WireStoreErrorKind::Invalid => Self::new(StoreErrorKind::Invalid, error.message),
         }
     }
 }

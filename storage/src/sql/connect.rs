@@ -1,83 +1,89 @@
-//! Connections, each with what a store needs of them.
+//! Opens database connections with the session settings that the store requires.
 
 use std::time::Duration;
 
 use sqlx::{AnyConnection, AnyPool, Connection, any::AnyPoolOptions};
 
-use super::Dialect;
+use super::SqlStoreDialect;
 
-/// How long a connection may take to open.
-const CONNECT: Duration = Duration::from_secs(5);
+/// Timeout for opening a connection.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long a transaction may do nothing before the server ends it: a frozen node must not hold up the others.
-const IDLE_SECONDS: u64 = 4;
+/// How long a transaction may be idle before the server aborts it, so that a frozen node cannot
+/// block the others.
+const IDLE_TIMEOUT_SECONDS: u64 = 4;
 
-/// Connections that read.
-const READERS: u32 = 8;
+/// Size of the read connection pool.
+const READ_POOL_SIZE: u32 = 8;
 
-/// Where the database is.
+/// Connection parameters of the metadata database.
 #[derive(Clone)]
-pub(super) struct Place {
-    pub(super) dialect: Dialect,
-    address: String,
+pub(super) struct SqlConnectOptions {
+    pub(super) dialect: SqlStoreDialect,
+    url: String,
 }
 
-impl std::fmt::Debug for Place {
-    /// Without the password (I10).
+impl std::fmt::Debug for SqlConnectOptions {
+    /// Omits the password (I10).
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Place")
+        f.debug_struct("SqlConnectOptions")
             .field("dialect", &self.dialect)
             .finish_non_exhaustive()
     }
 }
 
-impl Place {
-    pub(super) fn new(dialect: Dialect, address: String) -> Self {
+impl SqlConnectOptions {
+    pub(super) fn new(dialect: SqlStoreDialect, address: String) -> Self {
         sqlx::any::install_default_drivers();
-        Self { dialect, address }
+        Self {
+            dialect,
+            url: address,
+        }
     }
 
-    /// Opens a connection that writes.
-    pub(super) async fn writer(&self) -> sqlx::Result<AnyConnection> {
+    /// Opens a write connection.
+    pub(super) async fn connect_writer(&self) -> sqlx::Result<AnyConnection> {
         let opening = async {
-            let mut connection = AnyConnection::connect(&self.address).await?;
-            for setting in self.settings() {
+            let mut connection = AnyConnection::connect(&self.url).await?;
+            for setting in self.session_settings() {
                 sqlx::query(sqlx::AssertSqlSafe(setting))
                     .execute(&mut connection)
                     .await?;
             }
             Ok(connection)
         };
-        let opened = tokio::time::timeout(CONNECT, opening).await;
+        let opened = tokio::time::timeout(CONNECT_TIMEOUT, opening).await;
         opened.unwrap_or(Err(sqlx::Error::PoolTimedOut))
     }
 
-    fn settings(&self) -> Vec<String> {
+    fn session_settings(&self) -> Vec<String> {
         match self.dialect {
-            Dialect::Postgres => vec![
-                format!("SET idle_in_transaction_session_timeout = '{IDLE_SECONDS}s'"),
+            SqlStoreDialect::Postgres => vec![
+                format!("SET idle_in_transaction_session_timeout = '{IDLE_TIMEOUT_SECONDS}s'"),
                 "SET lock_timeout = '10s'".to_owned(),
                 "SET default_transaction_isolation = 'read committed'".to_owned(),
-                // I1: a commit is on disk before it is answered, whatever the server's default is.
+                // I1: a commit must be durable before it is acknowledged, regardless of the
+                // server's default.
                 "SELECT set_config('synchronous_commit', 'on', false) \
                  WHERE current_setting('synchronous_commit') = 'off'"
                     .to_owned(),
             ],
-            // A connection that is idle is kept alive by whoever writes.
-            Dialect::MySql => vec![
+            // `wait_timeout` also applies outside transactions, so the writer pings its idle
+            // connection.
+            SqlStoreDialect::MySql => vec![
                 "SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED".to_owned(),
                 "SET SESSION innodb_lock_wait_timeout = 10".to_owned(),
-                format!("SET SESSION wait_timeout = {IDLE_SECONDS}"),
+                format!("SET SESSION wait_timeout = {IDLE_TIMEOUT_SECONDS}"),
             ],
         }
     }
 
-    /// Opens the connections that read, as they are needed.
-    pub(super) fn readers(&self) -> sqlx::Result<AnyPool> {
+    /// Creates the read pool, which connects lazily.
+    pub(super) fn read_pool(&self) -> sqlx::Result<AnyPool> {
         AnyPoolOptions::new()
-            .max_connections(READERS)
-            .acquire_timeout(CONNECT)
+            .max_connections(READ_POOL_SIZE)
+            .acquire_timeout(CONNECT_TIMEOUT)
             .idle_timeout(Duration::from_mins(5))
-            .connect_lazy(&self.address)
+            .connect_lazy(&self.url)
     }
 }

@@ -1,4 +1,4 @@
-//! What other nodes have changed, found by asking.
+//! Polls the database for changes made by other nodes.
 
 use std::{sync::Arc, time::Duration};
 
@@ -7,33 +7,33 @@ use tokio::time::{MissedTickBehavior, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    Dialect, fault,
-    mirror::{self, Mirror, News},
-    read,
+    SqlStoreDialect,
+    cache::{self, ObjectCacheUpdate, SqlObjectCache},
+    error, read,
 };
 use crate::{
     StoreErrorKind,
-    database::{Alive, Shared},
+    database::{SharedDatabaseState, StopOnPanicGuard},
 };
 
-/// How often it is asked.
-const PERIOD: Duration = Duration::from_millis(200);
+/// Polling interval.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// How long an answer may take.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// Timeout for one poll.
+const POLL_TIMEOUT: Duration = Duration::from_secs(10);
 
-pub(super) struct Follower {
+pub(super) struct SqlChangePoller {
     pub(super) readers: AnyPool,
-    pub(super) dialect: Dialect,
-    pub(super) shared: Arc<Shared>,
-    pub(super) mirror: Arc<Mirror>,
+    pub(super) dialect: SqlStoreDialect,
+    pub(super) shared: Arc<SharedDatabaseState>,
+    pub(super) cache: Arc<SqlObjectCache>,
     pub(super) closing: CancellationToken,
 }
 
-impl Follower {
+impl SqlChangePoller {
     pub(super) async fn run(self) {
-        let _alive = Alive(self.shared.clone());
-        let mut ticks = tokio::time::interval(PERIOD);
+        let _alive = StopOnPanicGuard(self.shared.clone());
+        let mut ticks = tokio::time::interval(POLL_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut failing = false;
         loop {
@@ -41,55 +41,53 @@ impl Follower {
                 () = self.closing.cancelled() => return,
                 _ = ticks.tick() => {}
             }
-            let looked = tokio::select! {
+            let polled = tokio::select! {
                 () = self.closing.cancelled() => return,
-                looked = timeout(PATIENCE, self.look()) => looked,
+                polled = timeout(POLL_TIMEOUT, self.poll_once()) => polled,
             };
-            let Err(error) = looked.unwrap_or(Err(sqlx::Error::PoolTimedOut)) else {
+            let Err(error) = polled.unwrap_or(Err(sqlx::Error::PoolTimedOut)) else {
                 failing = false;
                 continue;
             };
-            let error = fault::explain(error);
+            let error = error::to_store_error(error);
             if error.kind() == StoreErrorKind::Stopped {
                 return self.shared.stop(&error);
             }
             if !std::mem::replace(&mut failing, true) {
-                tracing::warn!(%error, "the database does not say what has changed");
+                tracing::warn!(%error, "cannot poll the metadata database for changes");
             }
         }
     }
 
-    async fn look(&self) -> sqlx::Result<()> {
+    async fn poll_once(&self) -> sqlx::Result<()> {
         let mut connection = self.readers.acquire().await?;
-        let since = self
-            .mirror
-            .next_change()
-            .min(self.shared.seen().next_change);
-        let present = read::present(&mut connection, self.dialect, false).await?;
-        self.shared.set_clock(present.clock_ms);
-        if present.head.next_change <= since {
-            self.shared.heard();
+        let since = self.cache.next_change().min(self.shared.head().next_change);
+        let meta = read::read_meta(&mut connection, self.dialect, false).await?;
+        self.shared.set_clock(meta.clock_ms);
+        if meta.head.next_change <= since {
+            self.shared.record_response();
             return Ok(());
         }
-        // The counters, the changes that led to them, and what they have made.
-        let mut transaction = read::moment(&mut connection, self.dialect).await?;
-        let head = read::present(&mut transaction, self.dialect, false)
+        // Read the counters, the changes that led to them and the changed objects from one
+        // snapshot.
+        let mut transaction = read::begin_snapshot(&mut connection, self.dialect).await?;
+        let head = read::read_meta(&mut transaction, self.dialect, false)
             .await?
             .head;
         let changes = read::changes(&mut transaction, self.dialect, since).await?;
         let events = changes.iter().map(|(_, event)| event);
-        let objects = mirror::told(&mut transaction, self.dialect, events).await?;
+        let objects = cache::read_changed_objects(&mut transaction, self.dialect, events).await?;
         transaction.commit().await?;
-        let news = News {
+        let update = ObjectCacheUpdate {
             from: changes.first().map_or(head.next_change, |(at, _)| *at),
             to: head.next_change,
             objects,
         };
-        if !self.mirror.learn(news) {
-            let (objects, next) = mirror::all(&mut connection, self.dialect).await?;
-            self.mirror.reset(objects, next);
+        if !self.cache.apply(update) {
+            let (objects, next) = cache::read_all_objects(&mut connection, self.dialect).await?;
+            self.cache.reset(objects, next);
         }
-        self.shared.announce(head, changes);
+        self.shared.publish_changes(head, changes);
         Ok(())
     }
 }

@@ -1,107 +1,115 @@
-//! Opening a database: its tables are made where there are none.
+//! Opens the database and creates the tables if they do not exist.
 
 use rand::RngExt as _;
 use sqlx::{AnyConnection, Row};
 
 use super::{
-    AddressError, Dialect, address,
-    connect::Place,
-    fault,
-    read::{number, present, text},
-    statement::{Statement, Value},
+    ConnectionStringError, SqlStoreDialect,
+    connect::SqlConnectOptions,
+    connection_string, error,
+    read::{get_text, get_u64, read_meta},
+    statement::{SqlBindValue, SqlStatementBuilder},
 };
-use crate::database::Head;
+use crate::database::DatabaseHead;
 
-/// The version of the tables.
-const FORMAT: u64 = 1;
+/// Version of the table schema.
+const FORMAT_VERSION: u64 = 1;
 
 const SCHEMA: &str = include_str!("schema.sql");
 
-/// Why a store was not opened.
+/// An error opening a SQL store.
 #[derive(Debug, thiserror::Error)]
-pub enum SqlError {
-    /// The address cannot be understood.
+pub enum SqlOpenError {
+    /// The connection string is invalid.
     #[error(transparent)]
-    Address(#[from] AddressError),
-    /// There is no store, and none is to be made.
-    #[error("the database has no store")]
+    Address(#[from] ConnectionStringError),
+    /// The store does not exist, and creation was not requested.
+    #[error("the database does not contain a metadata store")]
     Missing,
-    /// A newer version has written it. It was left as it is.
+    /// The store was written by a newer version and was left untouched.
     #[error(
-        "the store in the database has format {found}, this version knows up to {known}; use a newer version"
+        "the metadata store has format version {found}, but this release supports only up to \
+         {known}; upgrade Hermod"
     )]
     Newer {
-        /// Its format.
+        /// The store's format version.
         found: u64,
-        /// The newest that is known here.
+        /// The newest supported format version.
         known: u64,
     },
-    /// The database cannot be used; it says why.
+    /// The database is unusable. The wrapped error gives the reason.
     #[error("{0}")]
     Unusable(crate::StoreError),
 }
 
-impl From<sqlx::Error> for SqlError {
+impl From<sqlx::Error> for SqlOpenError {
     fn from(error: sqlx::Error) -> Self {
-        Self::Unusable(fault::explain(error))
+        Self::Unusable(error::to_store_error(error))
     }
 }
 
-/// A store that was opened.
-pub(super) struct Opened {
+/// The result of opening a SQL store.
+pub(super) struct OpenedSqlDatabase {
     pub(super) id: String,
-    pub(super) made: bool,
-    pub(super) head: Head,
+    pub(super) created: bool,
+    pub(super) head: DatabaseHead,
     pub(super) clock_ms: u64,
-    pub(super) place: Place,
+    pub(super) options: SqlConnectOptions,
     pub(super) connection: AnyConnection,
 }
 
-pub(super) async fn open(dialect: Dialect, conn: &str, create: bool) -> Result<Opened, SqlError> {
-    let place = Place::new(dialect, address::normal(dialect, conn)?);
-    let mut connection = place.writer().await?;
-    tell_of_durability(&mut connection, dialect).await?;
-    let mut made = false;
-    if !exists(&mut connection, dialect).await? {
+pub(super) async fn open(
+    dialect: SqlStoreDialect,
+    conn: &str,
+    create: bool,
+) -> Result<OpenedSqlDatabase, SqlOpenError> {
+    let options = SqlConnectOptions::new(dialect, connection_string::normalize(dialect, conn)?);
+    let mut connection = options.connect_writer().await?;
+    warn_if_not_durable(&mut connection, dialect).await?;
+    let mut created = false;
+    if !schema_exists(&mut connection, dialect).await? {
         if !create {
-            return Err(SqlError::Missing);
+            return Err(SqlOpenError::Missing);
         }
-        made = make(&mut connection, dialect).await?;
+        created = create_schema(&mut connection, dialect).await?;
     }
     let sql = "SELECT format, store FROM hermod_meta";
-    let row = Statement::new(dialect, sql)
+    let row = SqlStatementBuilder::new(dialect, sql)
         .query()
         .fetch_one(&mut connection)
         .await?;
-    let found = number(&row, "format")?;
-    if found > FORMAT {
-        let known = FORMAT;
-        return Err(SqlError::Newer { found, known });
+    let found = get_u64(&row, "format")?;
+    if found > FORMAT_VERSION {
+        let known = FORMAT_VERSION;
+        return Err(SqlOpenError::Newer { found, known });
     }
-    let id = text(&row, "store")?.to_string();
-    let present = present(&mut connection, dialect, false).await?;
-    Ok(Opened {
+    let id = get_text(&row, "store")?.to_string();
+    let meta = read_meta(&mut connection, dialect, false).await?;
+    Ok(OpenedSqlDatabase {
         id,
-        made,
-        head: present.head,
-        clock_ms: present.clock_ms,
-        place,
+        created,
+        head: meta.head,
+        clock_ms: meta.clock_ms,
+        options,
         connection,
     })
 }
 
-/// Whether the tables are there, and whole: the row of `hermod_meta` comes last.
-async fn exists(connection: &mut AnyConnection, dialect: Dialect) -> sqlx::Result<bool> {
-    let here = match dialect {
-        Dialect::Postgres => {
+/// Returns whether the tables exist and are complete. The `hermod_meta` row is written last.
+async fn schema_exists(
+    connection: &mut AnyConnection,
+    dialect: SqlStoreDialect,
+) -> sqlx::Result<bool> {
+    let query = match dialect {
+        SqlStoreDialect::Postgres => {
             "SELECT count(*) AS tables FROM pg_class WHERE oid = to_regclass('hermod_meta')"
         }
-        Dialect::MySql => {
+        SqlStoreDialect::MySql => {
             "SELECT count(*) AS tables FROM information_schema.tables \
              WHERE table_schema = database() AND table_name = 'hermod_meta'"
         }
     };
-    let tables = sqlx::query(here).fetch_one(&mut *connection).await?;
+    let tables = sqlx::query(query).fetch_one(&mut *connection).await?;
     if tables.try_get::<i64, _>("tables")? == 0 {
         return Ok(false);
     }
@@ -110,17 +118,21 @@ async fn exists(connection: &mut AnyConnection, dialect: Dialect) -> sqlx::Resul
     Ok(rows.try_get::<i64, _>("found")? > 0)
 }
 
-/// Makes the tables; returns whether this node did. Several nodes may start on an empty database at once.
-async fn make(connection: &mut AnyConnection, dialect: Dialect) -> sqlx::Result<bool> {
-    let (key, long, table, lock, free) = match dialect {
-        Dialect::Postgres => (
+/// Creates the tables and returns whether this node initialized the store. Several nodes may start
+/// on an empty database at once.
+async fn create_schema(
+    connection: &mut AnyConnection,
+    dialect: SqlStoreDialect,
+) -> sqlx::Result<bool> {
+    let (key, blob, table, lock, unlock) = match dialect {
+        SqlStoreDialect::Postgres => (
             "BYTEA",
             "BYTEA",
             "",
             "SELECT 1 AS taken FROM (SELECT pg_advisory_lock(5208653106)) AS lock",
             "SELECT pg_advisory_unlock(5208653106)",
         ),
-        Dialect::MySql => (
+        SqlStoreDialect::MySql => (
             "VARBINARY(512)",
             "LONGBLOB",
             "ENGINE=InnoDB",
@@ -138,46 +150,54 @@ async fn make(connection: &mut AnyConnection, dialect: Dialect) -> sqlx::Result<
             continue;
         }
         let text = text.join("\n");
-        let text = text.replace("{key}", key).replace("{long}", long);
+        let text = text.replace("{key}", key).replace("{long}", blob);
         let text = text.replace("{table}", table);
         sqlx::query(sqlx::AssertSqlSafe(text))
             .execute(&mut *connection)
             .await?;
     }
-    let mut first = Statement::new(dialect, "INSERT INTO hermod_meta");
+    let mut insert = SqlStatementBuilder::new(dialect, "INSERT INTO hermod_meta");
     let id = format!("{:032x}", rand::rng().random::<u128>());
-    let mut row = vec![Value::from(1), FORMAT.into(), Value::from(&*id)];
-    row.extend([0; 7].map(Value::from));
-    first.rows([row]);
+    let mut row = vec![
+        SqlBindValue::from(1),
+        FORMAT_VERSION.into(),
+        SqlBindValue::from(&*id),
+    ];
+    row.extend([0; 7].map(SqlBindValue::from));
+    insert.rows([row]);
     match dialect {
-        Dialect::Postgres => first.push(" ON CONFLICT DO NOTHING"),
-        Dialect::MySql => first.push(" ON DUPLICATE KEY UPDATE only_row = only_row"),
+        SqlStoreDialect::Postgres => insert.push(" ON CONFLICT DO NOTHING"),
+        SqlStoreDialect::MySql => insert.push(" ON DUPLICATE KEY UPDATE only_row = only_row"),
     };
-    first.query().execute(&mut *connection).await?;
-    // Another node may have been first.
+    insert.query().execute(&mut *connection).await?;
+    // Another node may have won the race.
     let row = sqlx::query("SELECT store FROM hermod_meta");
-    let is_ours = text(&row.fetch_one(&mut *connection).await?, "store")? == id;
-    sqlx::query(free).execute(connection).await?;
+    let is_ours = get_text(&row.fetch_one(&mut *connection).await?, "store")? == id;
+    sqlx::query(unlock).execute(connection).await?;
     Ok(is_ours)
 }
 
-/// Warns where a server may lose what it has confirmed.
-async fn tell_of_durability(connection: &mut AnyConnection, dialect: Dialect) -> sqlx::Result<()> {
-    let (question, setting, safe) = match dialect {
-        Dialect::Postgres => ("SELECT current_setting('fsync') AS is_set", "fsync", "on"),
-        Dialect::MySql => (
+/// Warns if the server is configured so that it can lose acknowledged commits.
+async fn warn_if_not_durable(
+    connection: &mut AnyConnection,
+    dialect: SqlStoreDialect,
+) -> sqlx::Result<()> {
+    let (query, setting, safe) = match dialect {
+        SqlStoreDialect::Postgres => ("SELECT current_setting('fsync') AS is_set", "fsync", "on"),
+        SqlStoreDialect::MySql => (
             "SELECT CAST(@@innodb_flush_log_at_trx_commit AS CHAR) AS is_set",
             "innodb_flush_log_at_trx_commit",
             "1",
         ),
     };
-    let row = sqlx::query(question).fetch_one(connection).await?;
+    let row = sqlx::query(query).fetch_one(connection).await?;
     let is_set: String = row.try_get("is_set")?;
     if is_set != safe {
         tracing::warn!(
             setting,
             is_set,
-            "the metadata database may lose what it has confirmed when its machine dies; `{setting}` should be `{safe}`"
+            "the metadata database may lose committed transactions if its host crashes; set \
+             `{setting}` to `{safe}`"
         );
     }
     Ok(())

@@ -1,6 +1,7 @@
-//! The rows that operations touch: read together before they are applied, and written back together after that.
+//! The rows that a batch of operations touches. They are prefetched before the operations are
+//! applied and written back afterward.
 //!
-//! A server may be far away, so a batch takes a few statements and not a few for each operation.
+//! The server may be far away, so the number of round trips is per batch, not per operation.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -8,78 +9,78 @@ use bytestring::ByteString;
 use sqlx::{AnyConnection, Connection as _};
 
 use super::{
-    Dialect,
-    read::{lease_of, leases_named, number, present, text},
-    statement::{Statement, Value},
+    SqlStoreDialect,
+    read::{decode_lease, get_text, get_u64, read_meta, select_leases_by_name},
+    statement::{SqlBindValue, SqlStatementBuilder},
 };
 use crate::{
-    Entry, Event, Key, Lease, Object, Operation, Revision, State, archive,
-    database::Head,
+    AuditEntry, Lease, MetadataState, ObjectKey, Revision, StoreEvent, StoreObject, StoreOperation,
+    archive,
+    database::DatabaseHead,
     limits::FEED_EVENTS,
-    state::rows::{Counters, Rows, Standing, object_weight},
+    state::rows::{StoreCounters, StoreRows, StoredObjectMetadata, object_weight},
 };
 
-/// Most rows of one statement.
+/// Maximum number of rows per statement.
 pub(super) const ROWS_MAX: usize = 500;
 
-/// Bytes of documents after which another statement begins; one may be larger alone.
+/// Payload size after which a new statement is started. A single row may exceed it.
 const STATEMENT_BYTES: usize = 1 << 20;
 
-/// Writes everything that another store held, if this one is empty or holds the form of it that is to be replaced; returns whether that is
-/// so.
-pub(super) async fn fill(
+/// Imports `state` if the store is empty or at revision `replaced`. Returns whether it did.
+pub(super) async fn import_state(
     connection: &mut AnyConnection,
-    dialect: Dialect,
-    state: &State,
+    dialect: SqlStoreDialect,
+    state: &MetadataState,
     replaced: Option<Revision>,
 ) -> sqlx::Result<bool> {
     let mut transaction = connection.begin().await?;
-    let mut head = present(&mut transaction, dialect, true).await?.head;
+    let mut head = read_meta(&mut transaction, dialect, true).await?.head;
     if replaced.is_some_and(|revision| revision == head.counters.revision) {
         for table in ["hermod_objects", "hermod_leases", "hermod_journal"] {
-            let remove = Statement::new(dialect, &format!("DELETE FROM {table}"));
+            let remove = SqlStatementBuilder::new(dialect, &format!("DELETE FROM {table}"));
             remove.query().execute(&mut *transaction).await?;
         }
         (head.entries, head.leases) = (0, 0);
-    } else if head.counters != Counters::default() {
+    } else if head.counters != StoreCounters::default() {
         return Ok(false);
     }
-    let mut touched = Touched::new(dialect, head);
-    archive::fill(&mut touched, state);
-    touched.finish(&mut transaction).await?;
+    let mut rows = SqlWorkingSet::new(dialect, head);
+    archive::fill(&mut rows, state);
+    rows.finish(&mut transaction).await?;
     transaction.commit().await?;
     Ok(true)
 }
 
-/// The part of a store that operations of one transaction have touched.
+/// The part of the store that one transaction's operations touch.
 #[derive(Debug)]
-pub(super) struct Touched {
-    dialect: Dialect,
-    head: Head,
-    objects: HashMap<Key, Option<Standing>>,
+pub(super) struct SqlWorkingSet {
+    dialect: SqlStoreDialect,
+    head: DatabaseHead,
+    objects: HashMap<ObjectKey, Option<StoredObjectMetadata>>,
     leases: HashMap<ByteString, Option<Lease>>,
-    /// What a trim of the journal lets go: entries and their bytes.
+    /// Number and total size of the audit log entries that a pending trim removes.
     trim: (u64, u64),
-    /// What is to be written, the last of each: `None` removes it.
-    written: BTreeMap<Key, Option<Object>>,
-    granted: BTreeMap<ByteString, Lease>,
-    entries: Vec<Entry>,
-    changes: Vec<Vec<Value>>,
-    /// What was written back, for this node's own memory.
-    flushed: Vec<(Key, Option<Object>)>,
+    /// Pending writes, the latest per key. `None` is a delete.
+    dirty_objects: BTreeMap<ObjectKey, Option<StoreObject>>,
+    dirty_leases: BTreeMap<ByteString, Lease>,
+    entries: Vec<AuditEntry>,
+    changes: Vec<Vec<SqlBindValue>>,
+    /// Objects already written back, used to update this node's cache.
+    flushed: Vec<(ObjectKey, Option<StoreObject>)>,
     changed: bool,
 }
 
-impl Touched {
-    pub(super) fn new(dialect: Dialect, head: Head) -> Self {
+impl SqlWorkingSet {
+    pub(super) fn new(dialect: SqlStoreDialect, head: DatabaseHead) -> Self {
         Self {
             dialect,
             head,
             objects: HashMap::new(),
             leases: HashMap::new(),
             trim: (0, 0),
-            written: BTreeMap::new(),
-            granted: BTreeMap::new(),
+            dirty_objects: BTreeMap::new(),
+            dirty_leases: BTreeMap::new(),
             entries: Vec::new(),
             changes: Vec::new(),
             flushed: Vec::new(),
@@ -87,20 +88,20 @@ impl Touched {
         }
     }
 
-    pub(super) fn head(&self) -> Head {
+    pub(super) fn head(&self) -> DatabaseHead {
         self.head
     }
 
-    /// Returns the objects that were written, each as it is in the end.
-    pub(super) fn into_flushed(self) -> Vec<(Key, Option<Object>)> {
+    /// Returns the written objects in their final state.
+    pub(super) fn into_flushed(self) -> Vec<(ObjectKey, Option<StoreObject>)> {
         self.flushed
     }
 
-    /// Reads what operations will ask for.
+    /// Prefetches the rows that the operations will read.
     pub(super) async fn fetch<'a>(
         &mut self,
         connection: &mut AnyConnection,
-        operations: impl Iterator<Item = &'a Operation>,
+        operations: impl Iterator<Item = &'a StoreOperation>,
     ) -> sqlx::Result<()> {
         const SQL: &str = "SELECT id, version, created_ms, \
                            CAST(octet_length(document) AS {}) AS length \
@@ -108,17 +109,17 @@ impl Touched {
         let (mut keys, mut leases) = (BTreeMap::<_, Vec<ByteString>>::new(), Vec::new());
         for operation in operations {
             match operation {
-                Operation::Commit(transaction) => {
+                StoreOperation::Commit(transaction) => {
                     leases.extend(transaction.guards.iter().map(|guard| guard.lease.clone()));
                     for change in &transaction.changes {
                         let key = change.subject().0;
                         keys.entry(key.kind).or_default().push(key.id.clone());
                     }
                 }
-                Operation::Acquire { lease, .. }
-                | Operation::Renew { lease, .. }
-                | Operation::Release { lease, .. } => leases.push(lease.clone()),
-                Operation::TrimJournal { .. } => {}
+                StoreOperation::Acquire { lease, .. }
+                | StoreOperation::Renew { lease, .. }
+                | StoreOperation::Release { lease, .. } => leases.push(lease.clone()),
+                StoreOperation::TrimJournal { .. } => {}
             }
         }
         leases.sort();
@@ -126,9 +127,9 @@ impl Touched {
         for names in leases.chunks(ROWS_MAX) {
             self.leases
                 .extend(names.iter().map(|name| (name.clone(), None)));
-            let read = leases_named(self.dialect, names).query();
-            for row in read.fetch_all(&mut *connection).await? {
-                let lease = lease_of(&row)?;
+            let select = select_leases_by_name(self.dialect, names).query();
+            for row in select.fetch_all(&mut *connection).await? {
+                let lease = decode_lease(&row)?;
                 self.leases.insert(lease.name.clone(), Some(lease));
             }
         }
@@ -136,64 +137,69 @@ impl Touched {
             ids.sort();
             ids.dedup();
             for ids in ids.chunks(ROWS_MAX) {
-                let none = ids.iter().map(|id| (Key::new(kind, id.clone()), None));
-                self.objects.extend(none);
-                let sql = SQL.replace("{}", self.dialect.integer());
-                let mut read = Statement::new(self.dialect, &sql);
-                read.bind(kind.as_str()).push(" AND id IN ");
-                read.list(ids.iter().map(|id| Value::from(&**id)));
-                for row in read.query().fetch_all(&mut *connection).await? {
-                    let id = text(&row, "id")?;
-                    let standing = Standing {
-                        version: Revision(number(&row, "version")?),
-                        created_ms: number(&row, "created_ms")?,
-                        bytes: object_weight(id.len(), number(&row, "length")? as usize),
+                let missing = ids
+                    .iter()
+                    .map(|id| (ObjectKey::new(kind, id.clone()), None));
+                self.objects.extend(missing);
+                let sql = SQL.replace("{}", self.dialect.integer_type());
+                let mut select = SqlStatementBuilder::new(self.dialect, &sql);
+                select.bind(kind.as_str()).push(" AND id IN ");
+                select.list(ids.iter().map(|id| SqlBindValue::from(&**id)));
+                for row in select.query().fetch_all(&mut *connection).await? {
+                    let id = get_text(&row, "id")?;
+                    let metadata = StoredObjectMetadata {
+                        version: Revision(get_u64(&row, "version")?),
+                        created_ms: get_u64(&row, "created_ms")?,
+                        bytes: object_weight(id.len(), get_u64(&row, "length")? as usize),
                     };
-                    self.objects.insert(Key::new(kind, id), Some(standing));
+                    self.objects
+                        .insert(ObjectKey::new(kind, id), Some(metadata));
                 }
             }
         }
         Ok(())
     }
 
-    /// Reads what a trim of the journal will let go.
+    /// Measures the audit log entries that a trim will remove.
     pub(super) async fn fetch_trim(
         &mut self,
         connection: &mut AnyConnection,
         first: u64,
     ) -> sqlx::Result<()> {
-        // The sum is `entry_weight`, written in SQL.
+        // The sum must match `entry_weight`.
         const SQL: &str = "SELECT count(*) AS entries, CAST(coalesce(sum(64 + octet_length(actor) \
                            + octet_length(action) + octet_length(entity_kind) \
                            + octet_length(entity_id) + octet_length(document)), 0) AS {}) AS bytes \
                            FROM hermod_journal WHERE sequence < ";
-        let sql = SQL.replace("{}", self.dialect.integer());
-        let mut read = Statement::new(self.dialect, &sql);
-        read.bind(first.min(self.head.counters.next_entry));
-        let row = read.query().fetch_one(connection).await?;
-        self.trim = (number(&row, "entries")?, number(&row, "bytes")?);
+        let sql = SQL.replace("{}", self.dialect.integer_type());
+        let mut select = SqlStatementBuilder::new(self.dialect, &sql);
+        select.bind(first.min(self.head.counters.next_entry));
+        let row = select.query().fetch_one(connection).await?;
+        self.trim = (get_u64(&row, "entries")?, get_u64(&row, "bytes")?);
         Ok(())
     }
 
-    /// Notes what an operation has changed for other nodes.
-    pub(super) fn note(&mut self, events: &[Event]) {
+    /// Records an operation's events for other nodes.
+    pub(super) fn record_events(&mut self, events: &[StoreEvent]) {
         for event in events {
             let (revision, kind, name) = match event {
-                Event::Object { revision, key } => (revision.0, Some(key.kind.as_str()), &key.id),
-                Event::Lease { name } => (self.head.counters.revision.0, None, name),
-                Event::Lagged => continue,
+                StoreEvent::Object { revision, key } => {
+                    (revision.0, Some(key.kind.as_str()), &key.id)
+                }
+                StoreEvent::Lease { name } => (self.head.counters.revision.0, None, name),
+                StoreEvent::Lagged => continue,
             };
             self.changes.push(vec![
                 self.head.next_change.into(),
                 revision.into(),
-                kind.map_or(Value::NoBytes, Value::from),
-                Value::from(&**name),
+                kind.map_or(SqlBindValue::NullBytes, SqlBindValue::from),
+                SqlBindValue::from(&**name),
             ]);
             self.head.next_change += 1;
         }
     }
 
-    /// Writes back what has changed so far.
+    /// Writes back the pending changes.
     pub(super) async fn flush(&mut self, connection: &mut AnyConnection) -> sqlx::Result<()> {
         const OBJECTS: &str =
             "INSERT INTO hermod_objects (kind, id, version, created_ms, changed_ms, document)";
@@ -203,15 +209,15 @@ impl Touched {
                                (sequence, at_ms, actor, action, entity_kind, entity_id, document)";
         const CHANGES: &str = "INSERT INTO hermod_changes (sequence, revision, kind, name)";
         let mut put = Vec::new();
-        let mut removed = BTreeMap::<_, Vec<Value>>::new();
-        for (key, object) in std::mem::take(&mut self.written) {
+        let mut removed = BTreeMap::<_, Vec<SqlBindValue>>::new();
+        for (key, object) in std::mem::take(&mut self.dirty_objects) {
             self.flushed.push((key.clone(), object.clone()));
             match object {
                 Some(object) => put.push(object_row(&object)),
                 None => removed
                     .entry(key.kind)
                     .or_default()
-                    .push(Value::from(&*key.id)),
+                    .push(SqlBindValue::from(&*key.id)),
             }
         }
         let columns = ["version", "created_ms", "changed_ms", "document"];
@@ -219,17 +225,19 @@ impl Touched {
             .await?;
         for (kind, ids) in removed {
             for ids in ids.chunks(ROWS_MAX) {
-                let mut remove =
-                    Statement::new(self.dialect, "DELETE FROM hermod_objects WHERE kind = ");
+                let mut remove = SqlStatementBuilder::new(
+                    self.dialect,
+                    "DELETE FROM hermod_objects WHERE kind = ",
+                );
                 remove.bind(kind.as_str()).push(" AND id IN ");
                 remove.list(ids.iter().cloned());
                 remove.query().execute(&mut *connection).await?;
             }
         }
-        let granted = std::mem::take(&mut self.granted);
+        let lease_rows = std::mem::take(&mut self.dirty_leases);
         let columns = ["node", "start", "epoch", "until_ms", "since"];
-        let granted = granted.values().map(lease_row).collect();
-        self.insert(connection, LEASES, granted, Some(("name", &columns)))
+        let lease_rows = lease_rows.values().map(lease_row).collect();
+        self.insert(connection, LEASES, lease_rows, Some(("name", &columns)))
             .await?;
         let entries = std::mem::take(&mut self.entries);
         let entries = entries.iter().map(entry_row).collect();
@@ -242,55 +250,57 @@ impl Touched {
         &mut self,
         connection: &mut AnyConnection,
         into: &str,
-        rows: Vec<Vec<Value>>,
-        over: Option<(&str, &[&str])>,
+        rows: Vec<Vec<SqlBindValue>>,
+        upsert: Option<(&str, &[&str])>,
     ) -> sqlx::Result<()> {
         self.changed |= !rows.is_empty();
         let mut rows = rows.into_iter().peekable();
         while rows.peek().is_some() {
-            let (mut some, mut bytes) = (Vec::new(), 0);
-            while some.len() < ROWS_MAX
+            let (mut chunk, mut bytes) = (Vec::new(), 0);
+            while chunk.len() < ROWS_MAX
                 && bytes < STATEMENT_BYTES
                 && let Some(row) = rows.next()
             {
-                bytes += row.iter().map(Value::size).sum::<usize>();
-                some.push(row);
+                bytes += row.iter().map(SqlBindValue::size).sum::<usize>();
+                chunk.push(row);
             }
-            let mut insert = Statement::new(self.dialect, into);
-            insert.rows(some);
-            if let Some((keys, columns)) = over {
-                insert.over(keys, columns);
+            let mut insert = SqlStatementBuilder::new(self.dialect, into);
+            insert.rows(chunk);
+            if let Some((keys, columns)) = upsert {
+                insert.on_conflict_update(keys, columns);
             }
             insert.query().execute(&mut *connection).await?;
         }
         Ok(())
     }
 
-    /// Lets old entries go, after [`fetch_trim`](Self::fetch_trim).
+    /// Deletes old audit log entries. Call [`fetch_trim`](Self::fetch_trim) first.
     pub(super) async fn trim(
         &mut self,
         connection: &mut AnyConnection,
         first: u64,
     ) -> sqlx::Result<()> {
-        let mut trim = Statement::new(self.dialect, "DELETE FROM hermod_journal WHERE sequence < ");
+        let mut trim =
+            SqlStatementBuilder::new(self.dialect, "DELETE FROM hermod_journal WHERE sequence < ");
         trim.bind(first.min(self.head.counters.next_entry));
         trim.query().execute(connection).await.map(drop)
     }
 
-    /// Writes the counters, if anything changed at all; returns whether it did.
+    /// Flushes, and writes the counters if anything changed. Returns whether it did.
     pub(super) async fn finish(&mut self, connection: &mut AnyConnection) -> sqlx::Result<bool> {
         self.flush(connection).await?;
         if !self.changed {
             return Ok(false);
         }
-        // I9: who is further behind than this reads everything again.
-        let kept = self.head.next_change.saturating_sub(FEED_EVENTS as u64);
-        let mut forget =
-            Statement::new(self.dialect, "DELETE FROM hermod_changes WHERE sequence < ");
-        forget.bind(kept);
-        forget.query().execute(&mut *connection).await?;
-        let mut write = Statement::new(self.dialect, "UPDATE hermod_meta SET revision = ");
-        let Head {
+        // I9: the change table is bounded. A node that falls further behind reloads everything.
+        let oldest_retained = self.head.next_change.saturating_sub(FEED_EVENTS as u64);
+        let mut prune =
+            SqlStatementBuilder::new(self.dialect, "DELETE FROM hermod_changes WHERE sequence < ");
+        prune.bind(oldest_retained);
+        prune.query().execute(&mut *connection).await?;
+        let mut write =
+            SqlStatementBuilder::new(self.dialect, "UPDATE hermod_meta SET revision = ");
+        let DatabaseHead {
             counters,
             entries,
             leases,
@@ -312,71 +322,72 @@ impl Touched {
     }
 }
 
-fn object_row(object: &Object) -> Vec<Value> {
+fn object_row(object: &StoreObject) -> Vec<SqlBindValue> {
     vec![
         object.key.kind.as_str().into(),
-        Value::from(&*object.key.id),
+        SqlBindValue::from(&*object.key.id),
         object.version.0.into(),
         object.created_ms.into(),
         object.changed_ms.into(),
-        Value::Bytes(object.document.to_vec()),
+        SqlBindValue::Bytes(object.document.to_vec()),
     ]
 }
 
-fn lease_row(lease: &Lease) -> Vec<Value> {
+fn lease_row(lease: &Lease) -> Vec<SqlBindValue> {
     let start = lease.owner.as_ref().map(|owner| owner.start);
     vec![
-        Value::from(&*lease.name),
+        SqlBindValue::from(&*lease.name),
         lease.node.into(),
-        start.map_or(Value::NoNumber, Value::from),
+        start.map_or(SqlBindValue::NullNumber, SqlBindValue::from),
         lease.epoch.into(),
         lease.until_ms.into(),
         lease.since.into(),
     ]
 }
 
-fn entry_row(entry: &Entry) -> Vec<Value> {
+fn entry_row(entry: &AuditEntry) -> Vec<SqlBindValue> {
     vec![
         entry.sequence.into(),
         entry.at_ms.into(),
-        Value::from(&*entry.draft.user),
-        Value::from(&*entry.draft.action),
-        Value::from(&*entry.draft.entity_kind),
-        Value::from(&*entry.draft.entity_id),
-        Value::Bytes(entry.draft.document.to_vec()),
+        SqlBindValue::from(&*entry.draft.user),
+        SqlBindValue::from(&*entry.draft.action),
+        SqlBindValue::from(&*entry.draft.entity_kind),
+        SqlBindValue::from(&*entry.draft.entity_id),
+        SqlBindValue::Bytes(entry.draft.document.to_vec()),
     ]
 }
 
-impl Rows for Touched {
-    fn counters(&self) -> Counters {
+impl StoreRows for SqlWorkingSet {
+    fn counters(&self) -> StoreCounters {
         self.head.counters
     }
 
-    fn set_counters(&mut self, counters: Counters) {
-        // A transaction without changes has a revision all the same. Time alone is not worth a sync.
+    fn set_counters(&mut self, counters: StoreCounters) {
+        // A transaction without changes still advances the revision. A change of time alone is not
+        // worth a sync.
         self.changed |= counters.revision != self.head.counters.revision;
         self.head.counters = counters;
     }
 
-    fn object(&self, key: &Key) -> Option<Standing> {
-        debug_assert!(self.objects.contains_key(key), "was not fetched");
+    fn object(&self, key: &ObjectKey) -> Option<StoredObjectMetadata> {
+        debug_assert!(self.objects.contains_key(key), "object was not prefetched");
         self.objects.get(key).copied().flatten()
     }
 
-    fn put_object(&mut self, object: Object) {
-        let standing = Standing::of(&object);
-        self.objects.insert(object.key.clone(), Some(standing));
-        self.written.insert(object.key.clone(), Some(object));
+    fn put_object(&mut self, object: StoreObject) {
+        let metadata = StoredObjectMetadata::from_object(&object);
+        self.objects.insert(object.key.clone(), Some(metadata));
+        self.dirty_objects.insert(object.key.clone(), Some(object));
     }
 
-    fn remove_object(&mut self, key: &Key) {
+    fn remove_object(&mut self, key: &ObjectKey) {
         self.objects.insert(key.clone(), None);
-        self.written.insert(key.clone(), None);
+        self.dirty_objects.insert(key.clone(), None);
         self.changed = true;
     }
 
     fn lease(&self, name: &ByteString) -> Option<&Lease> {
-        debug_assert!(self.leases.contains_key(name), "was not fetched");
+        debug_assert!(self.leases.contains_key(name), "lease was not prefetched");
         self.leases.get(name).and_then(Option::as_ref)
     }
 
@@ -389,14 +400,14 @@ impl Rows for Touched {
         if before.flatten().is_none() {
             self.head.leases += 1;
         }
-        self.granted.insert(lease.name.clone(), lease);
+        self.dirty_leases.insert(lease.name.clone(), lease);
     }
 
     fn entry_count(&self) -> u64 {
         self.head.entries
     }
 
-    fn push_entry(&mut self, entry: Entry) {
+    fn push_entry(&mut self, entry: AuditEntry) {
         self.head.entries += 1;
         self.entries.push(entry);
     }

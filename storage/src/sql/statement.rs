@@ -1,19 +1,19 @@
-//! Statements for both kinds of servers.
+//! A statement builder for both SQL dialects.
 
 use sqlx::{Any, any::AnyArguments, query::Query};
 
-use super::Dialect;
+use super::SqlStoreDialect;
 
-/// A value that is bound.
+/// A bind parameter.
 #[derive(Clone, Debug)]
-pub(super) enum Value {
+pub(super) enum SqlBindValue {
     Number(i64),
     Bytes(Vec<u8>),
-    NoNumber,
-    NoBytes,
+    NullNumber,
+    NullBytes,
 }
 
-impl Value {
+impl SqlBindValue {
     pub(super) fn size(&self) -> usize {
         match self {
             Self::Bytes(bytes) => bytes.len(),
@@ -22,28 +22,28 @@ impl Value {
     }
 }
 
-impl From<u64> for Value {
+impl From<u64> for SqlBindValue {
     fn from(number: u64) -> Self {
         Self::Number(number.cast_signed())
     }
 }
 
-impl From<&str> for Value {
+impl From<&str> for SqlBindValue {
     fn from(text: &str) -> Self {
         Self::Bytes(text.as_bytes().to_vec())
     }
 }
 
-/// A statement as it is written.
+/// A SQL statement under construction.
 #[derive(Debug)]
-pub(super) struct Statement {
-    dialect: Dialect,
+pub(super) struct SqlStatementBuilder {
+    dialect: SqlStoreDialect,
     text: String,
-    values: Vec<Value>,
+    values: Vec<SqlBindValue>,
 }
 
-impl Statement {
-    pub(super) fn new(dialect: Dialect, text: &str) -> Self {
+impl SqlStatementBuilder {
+    pub(super) fn new(dialect: SqlStoreDialect, text: &str) -> Self {
         Self {
             dialect,
             text: text.to_owned(),
@@ -56,59 +56,64 @@ impl Statement {
         self
     }
 
-    /// Adds a value.
-    pub(super) fn bind(&mut self, value: impl Into<Value>) -> &mut Self {
+    /// Appends a bind parameter.
+    pub(super) fn bind(&mut self, value: impl Into<SqlBindValue>) -> &mut Self {
         self.values.push(value.into());
         match self.dialect {
-            Dialect::Postgres => self.text += &format!("${}", self.values.len()),
-            Dialect::MySql => self.text.push('?'),
+            SqlStoreDialect::Postgres => self.text += &format!("${}", self.values.len()),
+            SqlStoreDialect::MySql => self.text.push('?'),
         }
         self
     }
 
-    /// Adds a list in parentheses.
-    pub(super) fn list(&mut self, values: impl IntoIterator<Item = Value>) -> &mut Self {
-        for (at, value) in values.into_iter().enumerate() {
-            self.push(if at == 0 { "(" } else { ", " }).bind(value);
+    /// Appends a parenthesized list of bind parameters.
+    pub(super) fn list(&mut self, values: impl IntoIterator<Item = SqlBindValue>) -> &mut Self {
+        for (index, value) in values.into_iter().enumerate() {
+            self.push(if index == 0 { "(" } else { ", " }).bind(value);
         }
         self.push(")")
     }
 
-    /// Adds rows of an `INSERT`.
-    pub(super) fn rows(&mut self, rows: impl IntoIterator<Item = Vec<Value>>) -> &mut Self {
-        for (at, row) in rows.into_iter().enumerate() {
-            self.push(if at == 0 { " VALUES " } else { ", " }).list(row);
+    /// Appends the `VALUES` clause of an `INSERT`.
+    pub(super) fn rows(&mut self, rows: impl IntoIterator<Item = Vec<SqlBindValue>>) -> &mut Self {
+        for (index, row) in rows.into_iter().enumerate() {
+            self.push(if index == 0 { " VALUES " } else { ", " })
+                .list(row);
         }
         self
     }
 
-    /// Lets an `INSERT` write over rows with these keys.
-    pub(super) fn over(&mut self, keys: &str, columns: &[&str]) -> &mut Self {
+    /// Turns an `INSERT` into an upsert on `keys`.
+    pub(super) fn on_conflict_update(&mut self, keys: &str, columns: &[&str]) -> &mut Self {
         match self.dialect {
-            Dialect::Postgres => self.push(&format!(" ON CONFLICT ({keys}) DO UPDATE SET ")),
-            Dialect::MySql => self.push(" ON DUPLICATE KEY UPDATE "),
+            SqlStoreDialect::Postgres => {
+                self.push(&format!(" ON CONFLICT ({keys}) DO UPDATE SET "))
+            }
+            SqlStoreDialect::MySql => self.push(" ON DUPLICATE KEY UPDATE "),
         };
-        for (at, column) in columns.iter().enumerate() {
-            let comma = if at == 0 { "" } else { ", " };
+        for (index, column) in columns.iter().enumerate() {
+            let comma = if index == 0 { "" } else { ", " };
             match self.dialect {
-                Dialect::Postgres => self.push(&format!("{comma}{column} = EXCLUDED.{column}")),
-                Dialect::MySql => self.push(&format!("{comma}{column} = VALUES({column})")),
+                SqlStoreDialect::Postgres => {
+                    self.push(&format!("{comma}{column} = EXCLUDED.{column}"))
+                }
+                SqlStoreDialect::MySql => self.push(&format!("{comma}{column} = VALUES({column})")),
             };
         }
         self
     }
 
-    /// Returns what is sent. Its text is made of constants and places for values.
+    /// Builds the query. Its text consists only of constants and placeholders.
     pub(super) fn query(self) -> Query<'static, Any, AnyArguments> {
-        // Lists of any length would fill the server's memory of statements.
-        let is_kept = self.values.len() < 16;
-        let mut query = sqlx::query(sqlx::AssertSqlSafe(self.text)).persistent(is_kept);
+        // Variable-length lists would flood the server's prepared statement cache.
+        let is_cached = self.values.len() < 16;
+        let mut query = sqlx::query(sqlx::AssertSqlSafe(self.text)).persistent(is_cached);
         for value in self.values {
             query = match value {
-                Value::Number(number) => query.bind(number),
-                Value::Bytes(bytes) => query.bind(bytes),
-                Value::NoNumber => query.bind(None::<i64>),
-                Value::NoBytes => query.bind(None::<Vec<u8>>),
+                SqlBindValue::Number(number) => query.bind(number),
+                SqlBindValue::Bytes(bytes) => query.bind(bytes),
+                SqlBindValue::NullNumber => query.bind(None::<i64>),
+                SqlBindValue::NullBytes => query.bind(None::<Vec<u8>>),
             };
         }
         query

@@ -1,4 +1,4 @@
-//! The one task of a node that writes: everything that waits goes into one transaction.
+//! The node's single writer task, which commits all queued calls in one transaction.
 
 use std::{
     sync::Arc,
@@ -10,117 +10,122 @@ use sqlx::{Any, AnyConnection, Connection as _, Transaction};
 use tokio::time::timeout;
 
 use super::{
-    Dialect,
-    connect::Place,
-    fault::{self, Fault},
-    mirror::{self, Mirror, News},
+    SqlStoreDialect,
+    cache::{self, ObjectCacheUpdate, SqlObjectCache},
+    connect::SqlConnectOptions,
+    error::{self, SqlErrorClass},
     read,
-    rows::Touched,
-    statement::Statement,
+    rows::SqlWorkingSet,
+    statement::SqlStatementBuilder,
 };
 use crate::{
-    Answer, Event, Key, Object, Operation, StoreError, StoreErrorKind,
-    database::{Alive, Head, Job, Jobs, Shared, refuse},
+    ObjectKey, OperationOutcome, StoreError, StoreErrorKind, StoreEvent, StoreObject,
+    StoreOperation,
+    database::{
+        DatabaseHead, DatabaseWriteJob, DatabaseWriteReceiver, SharedDatabaseState,
+        StopOnPanicGuard, fail_batch,
+    },
     state::apply,
 };
 
-/// How often a server that is away is tried again, and a connection of which nothing is asked is kept alive.
-const PROBE: Duration = Duration::from_secs(1);
+/// Interval at which an unreachable server is retried and an idle connection is pinged.
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How long a transaction may take up to its commit, and how long that may.
-const PATIENCE: Duration = Duration::from_secs(15);
+/// Timeout for a transaction up to its commit, and separately for the commit.
+const TRANSACTION_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// How long it is asked what became of a commit that was not answered.
-const DOUBT: Duration = Duration::from_secs(10);
+/// How long to try to determine the outcome of an unacknowledged commit.
+const IN_DOUBT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Longest pause between two tries of a transaction that others were in the way of.
-const PAUSE_MAX: Duration = Duration::from_millis(100);
+/// Maximum backoff before retrying a transaction after a conflict.
+const BACKOFF_MAX: Duration = Duration::from_millis(100);
 
-/// What a transaction has done.
-struct Done {
-    answers: Vec<Vec<Answer>>,
-    head: Head,
+/// The outcome of a transaction.
+struct SqlBatchOutcome {
+    results: Vec<Vec<OperationOutcome>>,
+    head: DatabaseHead,
     clock_ms: u64,
-    /// What has changed since this node last told, by whomever.
-    news: Vec<(u64, Event)>,
-    /// The same objects as they are now.
-    objects: News,
+    /// All changes, by any node, since this node last published events.
+    changes: Vec<(u64, StoreEvent)>,
+    /// The current state of the changed objects.
+    objects: ObjectCacheUpdate,
 }
 
-/// Why a transaction was not done.
-enum Undone {
-    /// Nothing of it stays.
-    Before(sqlx::Error),
-    /// The commit was not answered.
-    AtCommit(sqlx::Error, Done),
-    /// The database has less than this node has seen in it.
-    Lost(String),
+/// Why a transaction failed.
+enum SqlBatchError {
+    /// The transaction failed before the commit and had no effect.
+    Aborted(sqlx::Error),
+    /// The commit was not acknowledged, so its outcome is unknown.
+    InDoubt(sqlx::Error, SqlBatchOutcome),
+    /// The database has lost changes that this node has already seen.
+    DataLoss(String),
 }
 
-impl From<sqlx::Error> for Undone {
+impl From<sqlx::Error> for SqlBatchError {
     fn from(error: sqlx::Error) -> Self {
-        Self::Before(error)
+        Self::Aborted(error)
     }
 }
 
-pub(super) struct Writer {
-    place: Place,
+pub(super) struct SqlStoreWriter {
+    options: SqlConnectOptions,
     connection: Option<AnyConnection>,
-    jobs: Jobs,
-    shared: Arc<Shared>,
-    mirror: Arc<Mirror>,
-    /// Which process it is, and how many transactions it has made.
-    process: u64,
-    written: u64,
+    jobs: DatabaseWriteReceiver,
+    shared: Arc<SharedDatabaseState>,
+    cache: Arc<SqlObjectCache>,
+    /// Random ID of this process. Together with the transaction count below, it identifies a
+    /// transaction.
+    writer_id: u64,
+    transaction_count: u64,
 }
 
-impl Writer {
+impl SqlStoreWriter {
     pub(super) fn new(
-        place: Place,
+        options: SqlConnectOptions,
         connection: AnyConnection,
-        jobs: Jobs,
-        (shared, mirror): (Arc<Shared>, Arc<Mirror>),
+        jobs: DatabaseWriteReceiver,
+        (shared, cache): (Arc<SharedDatabaseState>, Arc<SqlObjectCache>),
     ) -> Self {
         Self {
-            place,
+            options,
             connection: Some(connection),
             jobs,
             shared,
-            mirror,
-            process: rand::rng().random(),
-            written: 0,
+            cache,
+            writer_id: rand::rng().random(),
+            transaction_count: 0,
         }
     }
 
-    /// Writes until the store is closed and everything that was taken is answered.
+    /// Runs until the store is closed and every accepted call has been answered.
     pub(super) async fn run(mut self) {
-        let _alive = Alive(self.shared.clone());
-        while let Some(batch) = self.jobs.next(Some(PROBE)).await {
+        let _alive = StopOnPanicGuard(self.shared.clone());
+        while let Some(batch) = self.jobs.next_batch(Some(PROBE_INTERVAL)).await {
             if batch.is_empty() {
-                self.look().await;
+                self.keep_alive().await;
             } else {
-                self.serve(batch).await;
+                self.write_batch(batch).await;
             }
         }
         if let Some(connection) = self.connection
             && let Err(error) = connection.close().await
         {
-            tracing::debug!(%error, "the database was not closed in order");
+            tracing::debug!(%error, "the database connection was not closed cleanly");
         }
     }
 
-    /// Keeps the connection alive, or opens another.
-    async fn look(&mut self) {
-        let answered = match &mut self.connection {
-            Some(connection) => timeout(PATIENCE, connection.ping())
+    /// Pings the connection, or reconnects.
+    async fn keep_alive(&mut self) {
+        let is_alive = match &mut self.connection {
+            Some(connection) => timeout(TRANSACTION_TIMEOUT, connection.ping())
                 .await
                 .is_ok_and(|pong| pong.is_ok()),
             None => false,
         };
-        if answered {
+        if is_alive {
             return;
         }
-        match self.place.writer().await {
+        match self.options.connect_writer().await {
             Ok(connection) => {
                 self.connection = Some(connection);
                 self.shared.set_blocked(None);
@@ -128,226 +133,244 @@ impl Writer {
             Err(error) => {
                 self.connection = None;
                 self.shared
-                    .set_blocked(Some(fault::explain(error).to_string()));
+                    .set_blocked(Some(error::to_store_error(error).to_string()));
             }
         }
     }
 
-    async fn serve(&mut self, batch: Vec<Job>) {
-        if let Err(error) = self.shared.is_sound() {
-            return refuse(batch, error.kind(), &error.to_string());
+    async fn write_batch(&mut self, batch: Vec<DatabaseWriteJob>) {
+        if let Err(error) = self.shared.check_running() {
+            return fail_batch(batch, error.kind(), &error.to_string());
         }
-        let began = Instant::now();
-        let mut was_away = self.shared.is_blocked();
+        let started = Instant::now();
+        let mut was_disconnected = self.shared.is_blocked();
         loop {
-            let undone = match self.transact(&batch).await {
-                Ok(done) => return self.finish(batch, done),
-                Err(undone) => undone,
+            let failure = match self.transact(&batch).await {
+                Ok(outcome) => return self.finish(batch, outcome),
+                Err(failure) => failure,
             };
-            let error = match undone {
-                Undone::Before(error) => error,
-                Undone::AtCommit(error, done) => match self.was_made().await {
-                    Some(true) => return self.finish(batch, done),
+            let error = match failure {
+                SqlBatchError::Aborted(error) => error,
+                SqlBatchError::InDoubt(error, outcome) => match self.resolve_in_doubt().await {
+                    Some(true) => return self.finish(batch, outcome),
                     Some(false) => error,
                     None => {
-                        let error = fault::explain(error).to_string();
+                        let error = error::to_store_error(error).to_string();
                         self.shared.set_blocked(Some(error.clone()));
-                        return refuse(batch, StoreErrorKind::Unknown, &error);
+                        return fail_batch(batch, StoreErrorKind::Unknown, &error);
                     }
                 },
-                Undone::Lost(reason) => {
+                SqlBatchError::DataLoss(reason) => {
                     let error = StoreError::new(StoreErrorKind::Stopped, &*reason);
                     self.shared.stop(&error);
-                    return refuse(batch, error.kind(), &reason);
+                    return fail_batch(batch, error.kind(), &reason);
                 }
             };
-            let fault = fault::fault(&error);
-            if fault == Fault::Conflict && began.elapsed() < PATIENCE {
-                let pause = PAUSE_MAX.mul_f64(rand::rng().random_range(0.05..=1.0));
+            let class = error::classify(&error);
+            if class == SqlErrorClass::Conflict && started.elapsed() < TRANSACTION_TIMEOUT {
+                let pause = BACKOFF_MAX.mul_f64(rand::rng().random_range(0.05..=1.0));
                 tokio::time::sleep(pause).await;
                 continue;
             }
-            // The server may have been started again just now; then another connection does.
+            // The server may just have restarted, so retry once on a new connection.
             self.connection = None;
-            if fault == Fault::Away && !std::mem::replace(&mut was_away, true) {
+            if class == SqlErrorClass::Disconnected
+                && !std::mem::replace(&mut was_disconnected, true)
+            {
                 continue;
             }
-            let error = fault::explain(error);
+            let error = error::to_store_error(error);
             if error.kind() == StoreErrorKind::Stopped {
                 self.shared.stop(&error);
             } else {
                 self.shared.set_blocked(Some(error.to_string()));
             }
-            return refuse(batch, error.kind(), &error.to_string());
+            return fail_batch(batch, error.kind(), &error.to_string());
         }
     }
 
-    async fn transact(&mut self, batch: &[Job]) -> Result<Done, Undone> {
+    async fn transact(
+        &mut self,
+        batch: &[DatabaseWriteJob],
+    ) -> Result<SqlBatchOutcome, SqlBatchError> {
         let mut connection = match self.connection.take() {
             Some(connection) => connection,
-            None => self.place.writer().await?,
+            None => self.options.connect_writer().await?,
         };
-        self.written += 1;
-        let (since, signature) = (self.shared.seen(), (self.process, self.written));
-        let prepared = prepare(&mut connection, self.place.dialect, since, batch, signature);
-        let prepared = timeout(PATIENCE, prepared).await;
-        // Dropped, the connection takes back what was not committed.
-        let (transaction, done) = prepared.unwrap_or(Err(sqlx::Error::PoolTimedOut.into()))?;
-        // I1: the server answers once it is on disk. Whatever else comes of it, it may be there.
-        let committed = timeout(PATIENCE, transaction.commit()).await;
+        self.transaction_count += 1;
+        let (since, transaction_id) =
+            (self.shared.head(), (self.writer_id, self.transaction_count));
+        let prepared = prepare(
+            &mut connection,
+            self.options.dialect,
+            since,
+            batch,
+            transaction_id,
+        );
+        let prepared = timeout(TRANSACTION_TIMEOUT, prepared).await;
+        // Dropping the connection rolls back the uncommitted transaction.
+        let (transaction, outcome) = prepared.unwrap_or(Err(sqlx::Error::PoolTimedOut.into()))?;
+        // I1: the server acknowledges only once the commit is durable. After any other outcome, it
+        // may or may not have committed.
+        let committed = timeout(TRANSACTION_TIMEOUT, transaction.commit()).await;
         if let Err(error) = committed.unwrap_or(Err(sqlx::Error::PoolTimedOut)) {
-            return Err(Undone::AtCommit(error, done));
+            return Err(SqlBatchError::InDoubt(error, outcome));
         }
         self.connection = Some(connection);
-        Ok(done)
+        Ok(outcome)
     }
 
-    /// Asks whether the last transaction was made after all; `None` if nobody can say.
-    async fn was_made(&mut self) -> Option<bool> {
-        let began = Instant::now();
-        while began.elapsed() < DOUBT {
-            match timeout(DOUBT, self.last_written()).await {
-                Ok(Ok(last)) => return Some(last == Some(self.written)),
-                Ok(Err(_)) | Err(_) => tokio::time::sleep(PAUSE_MAX).await,
+    /// Checks whether the last transaction committed after all. Returns `None` if that cannot be
+    /// determined.
+    async fn resolve_in_doubt(&mut self) -> Option<bool> {
+        let started = Instant::now();
+        while started.elapsed() < IN_DOUBT_TIMEOUT {
+            match timeout(IN_DOUBT_TIMEOUT, self.last_committed()).await {
+                Ok(Ok(last)) => return Some(last == Some(self.transaction_count)),
+                Ok(Err(_)) | Err(_) => tokio::time::sleep(BACKOFF_MAX).await,
             }
         }
         None
     }
 
-    async fn last_written(&mut self) -> sqlx::Result<Option<u64>> {
-        let dialect = self.place.dialect;
-        let mut connection = self.place.writer().await?;
+    async fn last_committed(&mut self) -> sqlx::Result<Option<u64>> {
+        let dialect = self.options.dialect;
+        let mut connection = self.options.connect_writer().await?;
         let mut transaction = connection.begin().await?;
-        // Whoever still works on the commit holds this row.
-        read::present(&mut transaction, dialect, true).await?;
+        // A commit that is still in progress holds this row lock, so this waits for it.
+        read::read_meta(&mut transaction, dialect, true).await?;
         let sql = "SELECT written FROM hermod_writers WHERE writer = ";
-        let mut read = Statement::new(dialect, sql);
-        read.bind(self.process);
+        let mut read = SqlStatementBuilder::new(dialect, sql);
+        read.bind(self.writer_id);
         let row = read.query().fetch_optional(&mut *transaction).await?;
         transaction.rollback().await?;
         self.connection = Some(connection);
-        row.map(|row| read::number(&row, "written")).transpose()
+        row.map(|row| read::get_u64(&row, "written")).transpose()
     }
 
-    fn finish(&self, batch: Vec<Job>, done: Done) {
+    fn finish(&self, batch: Vec<DatabaseWriteJob>, outcome: SqlBatchOutcome) {
         self.shared.set_blocked(None);
-        self.shared.set_clock(done.clock_ms);
-        // If something is missing between, the follower reads everything anew.
-        self.mirror.learn(done.objects);
-        self.shared.announce(done.head, done.news);
-        for (job, answers) in batch.into_iter().zip(done.answers) {
-            job.answer(Ok(answers));
+        self.shared.set_clock(outcome.clock_ms);
+        // If there is a gap, the poller reloads everything.
+        self.cache.apply(outcome.objects);
+        self.shared.publish_changes(outcome.head, outcome.changes);
+        for (job, results) in batch.into_iter().zip(outcome.results) {
+            job.respond(Ok(results));
         }
     }
 }
 
-/// Does everything that calls ask for, up to the commit.
+/// Applies a batch of calls in a transaction, up to but not including the commit.
 async fn prepare<'c>(
     connection: &'c mut AnyConnection,
-    dialect: Dialect,
-    since: Head,
-    batch: &[Job],
+    dialect: SqlStoreDialect,
+    since: DatabaseHead,
+    batch: &[DatabaseWriteJob],
     (writer, written): (u64, u64),
-) -> Result<(Transaction<'c, Any>, Done), Undone> {
+) -> Result<(Transaction<'c, Any>, SqlBatchOutcome), SqlBatchError> {
     let mut transaction = connection.begin().await?;
-    let Begun {
+    let SqlTransactionStart {
         head,
         clock_ms,
-        mut news,
+        mut changes,
         mut objects,
     } = begin(&mut transaction, dialect, since).await?;
-    let from = news.first().map_or(head.next_change, |(at, _)| *at);
-    let mut touched = Touched::new(dialect, head);
+    let from = changes
+        .first()
+        .map_or(head.next_change, |(sequence, _)| *sequence);
+    let mut rows = SqlWorkingSet::new(dialect, head);
     let operations = batch.iter().flat_map(|job| &job.operations);
-    touched.fetch(&mut transaction, operations).await?;
-    let mut answers = Vec::with_capacity(batch.len());
+    rows.fetch(&mut transaction, operations).await?;
+    let mut results = Vec::with_capacity(batch.len());
     for job in batch {
-        let mut answered = Vec::with_capacity(job.operations.len());
+        let mut job_results = Vec::with_capacity(job.operations.len());
         for operation in &job.operations {
-            if let Operation::TrimJournal { first } = operation {
-                touched.flush(&mut transaction).await?;
-                touched.fetch_trim(&mut transaction, *first).await?;
+            if let StoreOperation::TrimJournal { first } = operation {
+                rows.flush(&mut transaction).await?;
+                rows.fetch_trim(&mut transaction, *first).await?;
             }
-            let at = touched.head().next_change;
-            let (answer, events) = apply(&mut touched, clock_ms, operation);
-            if let Operation::TrimJournal { first } = operation {
-                touched.trim(&mut transaction, *first).await?;
+            let sequence = rows.head().next_change;
+            let (result, events) = apply(&mut rows, clock_ms, operation);
+            if let StoreOperation::TrimJournal { first } = operation {
+                rows.trim(&mut transaction, *first).await?;
             }
-            touched.note(&events);
-            news.extend((at..).zip(events));
-            answered.push(answer);
+            rows.record_events(&events);
+            changes.extend((sequence..).zip(events));
+            job_results.push(result);
         }
-        answers.push(answered);
+        results.push(job_results);
     }
-    if touched.finish(&mut transaction).await? {
-        let mut sign = Statement::new(dialect, "INSERT INTO hermod_writers");
-        sign.rows([vec![writer.into(), written.into(), clock_ms.into()]]);
-        sign.over("writer", &["written", "at_ms"]);
-        sign.query().execute(&mut *transaction).await?;
+    if rows.finish(&mut transaction).await? {
+        let mut record = SqlStatementBuilder::new(dialect, "INSERT INTO hermod_writers");
+        record.rows([vec![writer.into(), written.into(), clock_ms.into()]]);
+        record.on_conflict_update("writer", &["written", "at_ms"]);
+        record.query().execute(&mut *transaction).await?;
     }
-    let head = touched.head();
-    // Later ones hold.
-    objects.extend(touched.into_flushed());
-    let done = Done {
-        answers,
+    let head = rows.head();
+    // Later entries override earlier ones.
+    objects.extend(rows.into_flushed());
+    let outcome = SqlBatchOutcome {
+        results,
         head,
         clock_ms,
-        news,
-        objects: News {
+        changes,
+        objects: ObjectCacheUpdate {
             from,
             to: head.next_change,
             objects,
         },
     };
-    Ok((transaction, done))
+    Ok((transaction, outcome))
 }
 
-/// What a transaction finds.
-struct Begun {
-    head: Head,
+/// The state of the store at the start of a transaction.
+struct SqlTransactionStart {
+    head: DatabaseHead,
     clock_ms: u64,
-    /// What others have changed since this node last looked, and those objects.
-    news: Vec<(u64, Event)>,
-    objects: Vec<(Key, Option<Object>)>,
+    /// Changes by other nodes since this node's last read. `objects` holds the affected objects.
+    changes: Vec<(u64, StoreEvent)>,
+    objects: Vec<(ObjectKey, Option<StoreObject>)>,
 }
 
-/// Takes the database's one right to write, and looks at what others have done.
+/// Takes the store's write lock and reads the changes made by other nodes.
 async fn begin(
     transaction: &mut AnyConnection,
-    dialect: Dialect,
-    since: Head,
-) -> Result<Begun, Undone> {
-    let present = read::present(transaction, dialect, true).await?;
-    let (head, clock_ms) = (present.head, present.clock_ms);
+    dialect: SqlStoreDialect,
+    since: DatabaseHead,
+) -> Result<SqlTransactionStart, SqlBatchError> {
+    let meta = read::read_meta(transaction, dialect, true).await?;
+    let (head, clock_ms) = (meta.head, meta.clock_ms);
     let (revision, seen) = (head.counters.revision.0, since.counters.revision.0);
     if revision < seen || head.next_change < since.next_change {
-        return Err(Undone::Lost(format!(
-            "the database is at revision {revision}, and this node has seen {seen}: it was put back to an earlier state, or another server has taken over without the last changes. Start the nodes again to go on with what it has"
+        return Err(SqlBatchError::DataLoss(format!(
+            "the database is at revision {revision}, but this node has already seen revision \
+             {seen}: it was restored from a backup, or failed over to a server that lacks the \
+             latest changes; restart the nodes to continue with its current data"
         )));
     }
-    let (mut news, mut objects) = (Vec::new(), Vec::new());
+    let (mut changes, mut objects) = (Vec::new(), Vec::new());
     if head.next_change > since.next_change {
-        news = read::changes(transaction, dialect, since.next_change).await?;
-        let events = news.iter().map(|(_, event)| event);
-        objects = mirror::told(transaction, dialect, events).await?;
+        changes = read::changes(transaction, dialect, since.next_change).await?;
+        let events = changes.iter().map(|(_, event)| event);
+        objects = cache::read_changed_objects(transaction, dialect, events).await?;
     }
-    Ok(Begun {
+    Ok(SqlTransactionStart {
         head,
         clock_ms,
-        news,
+        changes,
         objects,
     })
 }
 
-/// Forgets processes that have written nothing for a day.
-pub(super) async fn forget_old(
+/// Deletes the records of writers that have been idle for a day.
+pub(super) async fn prune_idle_writers(
     connection: &mut AnyConnection,
-    place: &Place,
+    options: &SqlConnectOptions,
     clock_ms: u64,
 ) -> sqlx::Result<()> {
     const DAY_MS: u64 = 86_400_000;
     let sql = "DELETE FROM hermod_writers WHERE at_ms < ";
-    let mut forget = Statement::new(place.dialect, sql);
-    forget.bind(clock_ms.saturating_sub(DAY_MS));
-    forget.query().execute(connection).await.map(drop)
+    let mut delete = SqlStatementBuilder::new(options.dialect, sql);
+    delete.bind(clock_ms.saturating_sub(DAY_MS));
+    delete.query().execute(connection).await.map(drop)
 }

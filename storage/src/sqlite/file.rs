@@ -1,4 +1,4 @@
-//! The file that a store was opened in.
+//! Tracks the identity of the database file, to detect that it was replaced or removed.
 
 use std::{
     fs::Metadata,
@@ -8,15 +8,15 @@ use std::{
 
 use crate::{StoreError, StoreErrorKind};
 
-/// Which file it is, whatever its name.
+/// Identifies a file independently of its path.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct FileId {
+struct SqliteFileId {
     device: u64,
     inode: u64,
 }
 
-impl FileId {
-    fn of(metadata: &Metadata) -> Self {
+impl SqliteFileId {
+    fn from_metadata(metadata: &Metadata) -> Self {
         Self {
             device: metadata.dev(),
             inode: metadata.ino(),
@@ -24,19 +24,19 @@ impl FileId {
     }
 }
 
-/// Where a file was when it was opened.
+/// The path and identity of the database file when it was opened.
 #[derive(Clone, Debug)]
-pub(super) struct Place {
+pub(super) struct SqliteFileLocation {
     path: PathBuf,
-    file: FileId,
+    id: SqliteFileId,
 }
 
-impl Place {
-    pub(super) fn of(path: &Path) -> std::io::Result<Self> {
+impl SqliteFileLocation {
+    pub(super) fn from_path(path: &Path) -> std::io::Result<Self> {
         let metadata = std::fs::metadata(path)?;
         Ok(Self {
             path: path.to_owned(),
-            file: FileId::of(&metadata),
+            id: SqliteFileId::from_metadata(&metadata),
         })
     }
 
@@ -44,17 +44,17 @@ impl Place {
         &self.path
     }
 
-    /// Makes sure that the file that is written is still the one that others find under its name.
-    pub(super) async fn is_in_place(&self) -> Result<(), StoreError> {
-        let lost = |why: String| {
+    /// Checks that the path still refers to the file that this process writes.
+    pub(super) async fn ensure_not_replaced(&self) -> Result<(), StoreError> {
+        let stopped = |reason: String| {
             let path = self.path.display();
-            let message = format!("the database file `{path}` {why} while it was in use");
+            let message = format!("the database file `{path}` {reason} while it was in use");
             StoreError::new(StoreErrorKind::Stopped, message)
         };
         match tokio::fs::metadata(&self.path).await {
-            Ok(metadata) if FileId::of(&metadata) == self.file => Ok(()),
-            Ok(_) => Err(lost("was replaced by another".to_owned())),
-            Err(error) => Err(lost("has become unreachable".to_owned()).because(error)),
+            Ok(metadata) if SqliteFileId::from_metadata(&metadata) == self.id => Ok(()),
+            Ok(_) => Err(stopped("was replaced".to_owned())),
+            Err(error) => Err(stopped("became inaccessible".to_owned()).because(error)),
         }
     }
 }

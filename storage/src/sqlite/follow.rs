@@ -1,4 +1,4 @@
-//! What other processes have changed, found by asking.
+//! Polls the database for changes made by other processes.
 
 use std::{sync::Arc, time::Duration};
 
@@ -6,40 +6,40 @@ use sqlx::{Connection, SqliteConnection};
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
-use super::{fault, rows};
+use super::{error, rows};
 use crate::{
     StoreErrorKind,
-    database::{Alive, Shared},
+    database::{SharedDatabaseState, StopOnPanicGuard},
 };
 
-/// How often it is asked. The question takes no lock and reads no page.
-const PERIOD: Duration = Duration::from_millis(200);
+/// Polling interval. A poll takes no lock and reads no page.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-pub(super) struct Follower {
+pub(super) struct SqliteChangePoller {
     connection: SqliteConnection,
-    shared: Arc<Shared>,
+    shared: Arc<SharedDatabaseState>,
     closing: CancellationToken,
-    /// What SQLite calls the state of the file; it is another after every commit of another connection.
-    version: Option<i64>,
+    /// The last seen `PRAGMA data_version`, which changes with every commit by another connection.
+    data_version: Option<i64>,
 }
 
-impl Follower {
+impl SqliteChangePoller {
     pub(super) fn new(
         connection: SqliteConnection,
-        shared: Arc<Shared>,
+        shared: Arc<SharedDatabaseState>,
         closing: CancellationToken,
     ) -> Self {
         Self {
             connection,
             shared,
             closing,
-            version: None,
+            data_version: None,
         }
     }
 
     pub(super) async fn run(mut self) {
-        let _alive = Alive(self.shared.clone());
-        let mut ticks = tokio::time::interval(PERIOD);
+        let _alive = StopOnPanicGuard(self.shared.clone());
+        let mut ticks = tokio::time::interval(POLL_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut failing = false;
         loop {
@@ -47,42 +47,42 @@ impl Follower {
                 () = self.closing.cancelled() => break,
                 _ = ticks.tick() => {}
             }
-            match self.look().await {
+            match self.poll_once().await {
                 Ok(()) => failing = false,
                 Err(error) => {
-                    let error = fault::explain(error, "read");
+                    let error = error::to_store_error(error, "read");
                     if error.kind() == StoreErrorKind::Stopped {
                         self.shared.stop(&error);
                         break;
                     }
                     if !failing {
-                        tracing::warn!(%error, "the database does not say what has changed");
+                        tracing::warn!(%error, "cannot poll the metadata database for changes");
                     }
                     failing = true;
                 }
             }
         }
         if let Err(error) = self.connection.close().await {
-            tracing::warn!(%error, "the database was not closed in order");
+            tracing::warn!(%error, "the database connection was not closed cleanly");
         }
     }
 
-    async fn look(&mut self) -> sqlx::Result<()> {
+    async fn poll_once(&mut self) -> sqlx::Result<()> {
         let version = sqlx::query_scalar("PRAGMA data_version")
             .fetch_one(&mut self.connection)
             .await?;
-        if self.version == Some(version) {
-            self.shared.heard();
+        if self.data_version == Some(version) {
+            self.shared.record_response();
             return Ok(());
         }
-        // One snapshot: the counters and the changes that led to them.
+        // Read the counters and the changes that led to them from one snapshot.
         let mut transaction = self.connection.begin().await?;
-        let head = rows::head(&mut transaction).await?;
-        let changes = rows::changes(&mut transaction, self.shared.seen().next_change).await?;
+        let head = rows::read_head(&mut transaction).await?;
+        let changes = rows::changes(&mut transaction, self.shared.head().next_change).await?;
         transaction.commit().await?;
-        self.shared.announce(head, changes);
-        // Only now, so that what could not be read is asked for again.
-        self.version = Some(version);
+        self.shared.publish_changes(head, changes);
+        // Update the version last, so that a failed read is retried.
+        self.data_version = Some(version);
         Ok(())
     }
 }

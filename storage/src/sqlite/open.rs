@@ -1,4 +1,5 @@
-//! Opening a file: looked at before it is touched, made where there is nothing.
+//! Opens the database file. An existing file is inspected before it is modified, and a missing one
+//! is created.
 
 use std::{
     collections::{BTreeMap, btree_map::Entry},
@@ -13,146 +14,156 @@ use std::{
 use rand::RngExt;
 use sqlx::{Connection, SqliteConnection, SqlitePool, sqlite::SqlitePoolOptions};
 
-use super::{READERS, SqliteOptions, connect_options, fault, file::Place, rows};
-use crate::database::Head;
+use super::{
+    READ_POOL_SIZE, SqliteStoreOptions, connect_options, error, file::SqliteFileLocation, rows,
+};
+use crate::database::DatabaseHead;
 
-/// Marks the file as a Hermod store: `HMDS`. SQLite keeps it in the header. Source: <https://www.sqlite.org/fileformat.html>
-const APPLICATION: u32 = 0x484d_4453;
+/// Application ID that marks the file as a Hermod store: `HMDS`. SQLite stores it in the file
+/// header. Source: <https://www.sqlite.org/fileformat.html>
+const APPLICATION_ID: u32 = 0x484d_4453;
 
-/// The version of the tables; SQLite keeps it as `user_version`.
-const FORMAT: u32 = 1;
+/// Version of the table schema, stored as SQLite's `user_version`.
+const FORMAT_VERSION: u32 = 1;
 
 const SCHEMA: &str = include_str!("schema.sql");
 
-/// Why a store was not opened.
+/// An error opening a SQLite store.
 #[derive(Debug, thiserror::Error)]
-pub enum SqliteError {
-    /// The address cannot be understood.
-    #[error("`{text}` is no path of a SQLite file; write a path, or `sqlite:` and a path")]
+pub enum SqliteOpenError {
+    /// The connection string is invalid.
+    #[error(
+        "`{text}` is not a valid SQLite path; expected a file path, optionally prefixed with `sqlite:`"
+    )]
     Address {
-        /// The address.
+        /// The connection string.
         text: String,
     },
-    /// The busy timeout cannot be understood.
-    #[error("`{text}` is no busy timeout; it takes 1 to 600000 milliseconds")]
+    /// The busy timeout is invalid.
+    #[error("invalid busy timeout `{text}`; expected 1 to 600000 milliseconds")]
     BusyTimeout {
-        /// What was given.
+        /// The invalid value.
         text: String,
     },
-    /// There is no store, and none is to be made.
+    /// The store does not exist, and creation was not requested.
     #[error("there is no store at `{path}`")]
     Missing {
-        /// Where.
+        /// Path of the database file.
         path: PathBuf,
     },
-    /// The file is something else. It was left as it is.
+    /// The file is not a Hermod store and was left untouched.
     #[error("`{path}` is not a Hermod store")]
     Foreign {
-        /// Which file.
+        /// Path of the database file.
         path: PathBuf,
     },
-    /// A newer version has written it. It was left as it is.
-    #[error("`{path}` has format {found}, this version knows up to {known}; use a newer version")]
+    /// The store was written by a newer version and was left untouched.
+    #[error(
+        "`{path}` has format version {found}, but this release supports only up to {known}; upgrade Hermod"
+    )]
     Newer {
-        /// Which file.
+        /// Path of the database file.
         path: PathBuf,
-        /// Its format.
+        /// The store's format version.
         found: u32,
-        /// The newest that is known here.
+        /// The newest supported format version.
         known: u32,
     },
-    /// The file is damaged. It was left as it is.
-    #[error("`{path}` is damaged: {reason}")]
+    /// The file is corrupt and was left untouched.
+    #[error("`{path}` is corrupt: {reason}")]
     Damaged {
-        /// Which file.
+        /// Path of the database file.
         path: PathBuf,
-        /// What SQLite found.
+        /// The problem that SQLite reported.
         reason: String,
     },
-    /// Another process was in the way for too long.
-    #[error("`{path}` is busy with another process")]
+    /// Another process held the lock for too long.
+    #[error("`{path}` is locked by another process")]
     Busy {
-        /// Which file.
+        /// Path of the database file.
         path: PathBuf,
     },
-    /// The file cannot be used.
-    #[error("`{path}` cannot be opened: {source}")]
+    /// The file cannot be accessed.
+    #[error("cannot open `{path}`: {source}")]
     Io {
-        /// Which file.
+        /// Path of the database file.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         source: io::Error,
     },
-    /// SQLite cannot use the file.
-    #[error("`{path}` cannot be opened: {source}")]
+    /// SQLite cannot open the file.
+    #[error("cannot open `{path}`: {source}")]
     Database {
-        /// Which file.
+        /// Path of the database file.
         path: PathBuf,
-        /// Why.
+        /// The underlying error.
         source: Box<dyn std::error::Error + Send + Sync>,
     },
 }
 
-/// A store that was opened.
-pub(super) struct Opened {
+/// The result of opening a SQLite store.
+pub(super) struct OpenedSqliteDatabase {
     pub(super) id: String,
-    pub(super) made: bool,
-    pub(super) place: Place,
-    pub(super) head: Head,
-    /// The connection that writes.
+    pub(super) created: bool,
+    pub(super) file: SqliteFileLocation,
+    pub(super) head: DatabaseHead,
+    /// The write connection.
     pub(super) connection: SqliteConnection,
-    /// The connection that asks for news.
-    pub(super) follower: SqliteConnection,
+    /// The connection that polls for changes.
+    pub(super) poller: SqliteConnection,
     pub(super) readers: SqlitePool,
 }
 
-pub(super) async fn open(options: &SqliteOptions) -> Result<Opened, SqliteError> {
+pub(super) async fn open(
+    options: &SqliteStoreOptions,
+) -> Result<OpenedSqliteDatabase, SqliteOpenError> {
     let path = options.path.clone();
     let create = options.create;
-    let looked = tokio::task::spawn_blocking(move || look(&path, create)).await;
-    let fresh = looked.map_err(|error| SqliteError::Io {
+    let inspected = tokio::task::spawn_blocking(move || inspect_file(&path, create)).await;
+    let fresh = inspected.map_err(|error| SqliteOpenError::Io {
         path: options.path.clone(),
         source: error.into(),
     })??;
     match connect(options, fresh).await {
         Ok(opened) => opened,
-        Err(error) => Err(understand(&options.path, error)),
+        Err(error) => Err(to_open_error(&options.path, error)),
     }
 }
 
-/// Says why SQLite has not opened a file.
-fn understand(path: &Path, error: sqlx::Error) -> SqliteError {
+/// Converts a SQLite error that occurred while opening the file.
+fn to_open_error(path: &Path, error: sqlx::Error) -> SqliteOpenError {
     let path = path.to_owned();
-    if fault::is_busy(&error) {
-        SqliteError::Busy { path }
-    } else if fault::is_damage(&error) {
+    if error::is_busy(&error) {
+        SqliteOpenError::Busy { path }
+    } else if error::is_corrupt(&error) {
         let reason = error.to_string();
-        SqliteError::Damaged { path, reason }
+        SqliteOpenError::Damaged { path, reason }
     } else {
         let source = Box::new(error);
-        SqliteError::Database { path, source }
+        SqliteOpenError::Database { path, source }
     }
 }
 
-/// Looks at a file without touching it, makes an empty one where that is wanted, and returns whether it is empty.
+/// Inspects the file without modifying it, creates an empty one if requested, and returns whether
+/// it is empty.
 ///
-/// SQLite itself would already write beside a file that it opens. The header is in the file and not in the log: both
-/// numbers are written before the log is switched on.
-fn look(path: &Path, create: bool) -> Result<bool, SqliteError> {
-    let failed = |source| SqliteError::Io {
+/// Opening it with SQLite would already create sidecar files. The header can be read from the main
+/// file, because the application ID and format version are written before WAL mode is enabled.
+fn inspect_file(path: &Path, create: bool) -> Result<bool, SqliteOpenError> {
+    let failed = |source| SqliteOpenError::Io {
         path: path.to_owned(),
         source,
     };
     let mut header = [0; 100];
-    let read = match read_beginning(path, &mut header) {
+    let read = match read_header(path, &mut header) {
         Ok(read) => read,
         Err(error) if error.kind() == io::ErrorKind::NotFound && create => {
-            make(path).map_err(failed)?;
+            create_empty_file(path).map_err(failed)?;
             0
         }
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             let path = path.to_owned();
-            return Err(SqliteError::Missing { path });
+            return Err(SqliteOpenError::Missing { path });
         }
         Err(error) => return Err(failed(error)),
     };
@@ -161,31 +172,35 @@ fn look(path: &Path, create: bool) -> Result<bool, SqliteError> {
             Ok(true)
         } else {
             let path = path.to_owned();
-            Err(SqliteError::Missing { path })
+            Err(SqliteOpenError::Missing { path })
         };
     }
-    let at = |offset: usize| {
+    let u32_at = |offset: usize| {
         let bytes = &header[offset..offset + 4];
         bytes.iter().fold(0, |n, byte| n << 8 | u32::from(*byte))
     };
-    if read < header.len() || !header.starts_with(b"SQLite format 3\0") || at(68) != APPLICATION {
+    if read < header.len()
+        || !header.starts_with(b"SQLite format 3\0")
+        || u32_at(68) != APPLICATION_ID
+    {
         let path = path.to_owned();
-        return Err(SqliteError::Foreign { path });
+        return Err(SqliteOpenError::Foreign { path });
     }
-    is_known(path, at(60))?;
+    check_format_version(path, u32_at(60))?;
     Ok(false)
 }
 
-/// Reads the first bytes of a file, and leaves it open for as long as the process lives.
+/// Reads the start of a file and keeps the file open for the lifetime of the process.
 ///
-/// Closing it would drop every lock that this process has on it, also those of another store over the same file; whoever closes the file last elsewhere
-/// would then take the log beside it away. Source: SQLite, "How To Corrupt An SQLite Database File", section 2.2.
-fn read_beginning(path: &Path, buffer: &mut [u8]) -> io::Result<usize> {
-    static OPEN: Mutex<BTreeMap<(u64, u64), File>> = Mutex::new(BTreeMap::new());
+/// Closing it would release all of this process's locks on the file, including those of another
+/// store on the same file. The last process to close the database would then delete the WAL.
+/// Source: SQLite, "How To Corrupt An SQLite Database File", section 2.2.
+fn read_header(path: &Path, buffer: &mut [u8]) -> io::Result<usize> {
+    static OPEN_FILES: Mutex<BTreeMap<(u64, u64), File>> = Mutex::new(BTreeMap::new());
     let found = fs::metadata(path)?;
-    let mut open = OPEN.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut open = OPEN_FILES.lock().unwrap_or_else(PoisonError::into_inner);
     let file = match open.entry((found.dev(), found.ino())) {
-        Entry::Occupied(known) => known.into_mut(),
+        Entry::Occupied(entry) => entry.into_mut(),
         Entry::Vacant(new) => new.insert(File::open(path)?),
     };
     let mut read = 0;
@@ -198,16 +213,17 @@ fn read_beginning(path: &Path, buffer: &mut [u8]) -> io::Result<usize> {
     Ok(read)
 }
 
-/// Makes an empty file that only its owner reads; SQLite gives the files beside it the same mode.
-fn make(path: &Path) -> io::Result<()> {
-    let made = OpenOptions::new()
+/// Creates an empty file that only its owner can access. SQLite gives its sidecar files the same
+/// mode.
+fn create_empty_file(path: &Path) -> io::Result<()> {
+    let created = OpenOptions::new()
         .write(true)
         .create_new(true)
         .mode(0o600)
         .open(path);
-    match made {
+    match created {
         Ok(file) => file.sync_all()?,
-        // Another process was faster.
+        // Another process won the race.
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
         Err(error) => return Err(error),
     }
@@ -217,93 +233,95 @@ fn make(path: &Path) -> io::Result<()> {
     File::open(directory.unwrap_or(Path::new(".")))?.sync_all()
 }
 
-fn is_known(path: &Path, found: u32) -> Result<(), SqliteError> {
-    if found > FORMAT {
-        return Err(SqliteError::Newer {
+fn check_format_version(path: &Path, found: u32) -> Result<(), SqliteOpenError> {
+    if found > FORMAT_VERSION {
+        return Err(SqliteOpenError::Newer {
             path: path.to_owned(),
             found,
-            known: FORMAT,
+            known: FORMAT_VERSION,
         });
     }
     Ok(())
 }
 
 async fn connect(
-    options: &SqliteOptions,
+    options: &SqliteStoreOptions,
     fresh: bool,
-) -> sqlx::Result<Result<Opened, SqliteError>> {
+) -> sqlx::Result<Result<OpenedSqliteDatabase, SqliteOpenError>> {
     let path = &options.path;
-    let patient = connect_options(path, options.busy_timeout);
-    let mut connection = SqliteConnection::connect_with(&patient).await?;
-    // Whoever made the file may have been killed while it did: then SQLite takes back what was written of it.
+    let write_options = connect_options(path, options.busy_timeout);
+    let mut connection = SqliteConnection::connect_with(&write_options).await?;
+    // The process that created the file may have been killed midway, in which case SQLite rolls
+    // back its writes.
     let application: u32 = sqlx::query_scalar("PRAGMA application_id")
         .fetch_one(&mut connection)
         .await?;
     if application == 0 && !options.create {
-        return Ok(Err(SqliteError::Missing { path: path.clone() }));
+        return Ok(Err(SqliteOpenError::Missing { path: path.clone() }));
     }
-    let mut made = false;
+    let mut created = false;
     if fresh || application == 0 {
-        match create(&mut connection).await? {
-            Some(by_us) => made = by_us,
-            None => return Ok(Err(SqliteError::Foreign { path: path.clone() })),
+        match create_schema(&mut connection).await? {
+            Some(created_here) => created = created_here,
+            None => return Ok(Err(SqliteOpenError::Foreign { path: path.clone() })),
         }
     }
     let format: u32 = sqlx::query_scalar("PRAGMA user_version")
         .fetch_one(&mut connection)
         .await?;
-    if let Err(error) = is_known(path, format) {
+    if let Err(error) = check_format_version(path, format) {
         return Ok(Err(error));
     }
-    // I6: damage is found now and named, not when a row is needed.
+    // I6: detect and report corruption now, not when a row is needed.
     let check: String = sqlx::query_scalar("PRAGMA quick_check(1)")
         .fetch_one(&mut connection)
         .await?;
     if check != "ok" {
-        return Ok(Err(SqliteError::Damaged {
+        return Ok(Err(SqliteOpenError::Damaged {
             path: path.clone(),
             reason: check,
         }));
     }
-    switch_log_on(&mut connection, options.busy_timeout).await?;
-    let head = rows::head(&mut connection).await?;
+    enable_wal_mode(&mut connection, options.busy_timeout).await?;
+    let head = rows::read_head(&mut connection).await?;
     let id = sqlx::query_scalar("SELECT store FROM meta")
         .fetch_one(&mut connection)
         .await?;
-    // From here on the writer waits by itself, so that it can tell who has waited too long.
+    // From here on, the writer does its own waiting, so that it can time out individual calls.
     sqlx::query("PRAGMA busy_timeout = 0")
         .execute(&mut connection)
         .await?;
-    let reading = patient.pragma("query_only", "ON");
-    let follower = SqliteConnection::connect_with(&reading).await?;
+    let read_options = write_options.pragma("query_only", "ON");
+    let follower = SqliteConnection::connect_with(&read_options).await?;
     let readers = SqlitePoolOptions::new()
-        .max_connections(READERS)
+        .max_connections(READ_POOL_SIZE)
         .acquire_timeout(options.busy_timeout)
         .test_before_acquire(false)
         .idle_timeout(None)
         .max_lifetime(None)
-        .connect_with(reading)
+        .connect_with(read_options)
         .await?;
-    let place = match Place::of(path) {
-        Ok(place) => place,
+    let file = match SqliteFileLocation::from_path(path) {
+        Ok(file) => file,
         Err(source) => {
             let path = path.clone();
-            return Ok(Err(SqliteError::Io { path, source }));
+            return Ok(Err(SqliteOpenError::Io { path, source }));
         }
     };
-    Ok(Ok(Opened {
+    Ok(Ok(OpenedSqliteDatabase {
         id,
-        made,
-        place,
+        created,
+        file,
         head,
         connection,
-        follower,
+        poller: follower,
         readers,
     }))
 }
 
-/// Makes the tables of an empty file. Returns whether this process did; `None` where it has become something else.
-async fn create(connection: &mut SqliteConnection) -> sqlx::Result<Option<bool>> {
+/// Creates the tables in an empty file. Returns whether this process created them, or `None` if the
+/// file has become a different database.
+async fn create_schema(connection: &mut SqliteConnection) -> sqlx::Result<Option<bool>> {
     let mut transaction = connection.begin_with("BEGIN IMMEDIATE").await?;
     let application: u32 = sqlx::query_scalar("PRAGMA application_id")
         .fetch_one(&mut *transaction)
@@ -311,8 +329,9 @@ async fn create(connection: &mut SqliteConnection) -> sqlx::Result<Option<bool>>
     let tables: i64 = sqlx::query_scalar("SELECT count(*) FROM sqlite_schema")
         .fetch_one(&mut *transaction)
         .await?;
-    // Two processes may start on an empty file at once: the second finds the first's tables.
-    if application == APPLICATION {
+    // Two processes may start on an empty file at once; the second finds the tables that the first
+    // created.
+    if application == APPLICATION_ID {
         transaction.rollback().await?;
         return Ok(Some(false));
     }
@@ -325,16 +344,16 @@ async fn create(connection: &mut SqliteConnection) -> sqlx::Result<Option<bool>>
         .bind(format!("{:032x}", rand::rng().random::<u128>()))
         .execute(&mut *transaction)
         .await?;
-    let marks = sqlx::AssertSqlSafe(format!(
-        "PRAGMA application_id = {APPLICATION}; PRAGMA user_version = {FORMAT}"
+    let pragmas = sqlx::AssertSqlSafe(format!(
+        "PRAGMA application_id = {APPLICATION_ID}; PRAGMA user_version = {FORMAT_VERSION}"
     ));
-    sqlx::raw_sql(marks).execute(&mut *transaction).await?;
+    sqlx::raw_sql(pragmas).execute(&mut *transaction).await?;
     transaction.commit().await?;
     Ok(Some(true))
 }
 
-/// Switches the write-ahead log on, which stays on. The change needs the file alone for a moment.
-async fn switch_log_on(
+/// Enables WAL mode, which is persistent. The switch briefly needs exclusive access to the file.
+async fn enable_wal_mode(
     connection: &mut SqliteConnection,
     busy_timeout: Duration,
 ) -> sqlx::Result<()> {
@@ -346,16 +365,18 @@ async fn switch_log_on(
         match mode {
             Ok(mode) if mode == "wal" => break,
             Ok(mode) => {
-                let message = format!("its file system does not allow a write-ahead log ({mode})");
+                let message = format!(
+                    "the file system does not support SQLite's WAL mode (the journal mode is `{mode}`)"
+                );
                 return Err(sqlx::Error::Configuration(message.into()));
             }
-            Err(error) if fault::is_busy(&error) && tokio::time::Instant::now() < deadline => {
+            Err(error) if error::is_busy(&error) && tokio::time::Instant::now() < deadline => {
                 tokio::time::sleep(Duration::from_millis(10)).await;
             }
             Err(error) => return Err(error),
         }
     }
-    // A log that one large transaction has made long does not stay long.
+    // Shrink the WAL again after a large transaction has grown it.
     sqlx::query("PRAGMA journal_size_limit = 67108864")
         .execute(connection)
         .await?;

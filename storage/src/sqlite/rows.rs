@@ -1,4 +1,5 @@
-//! The rows that an operation touches: read before it is applied, written back after it.
+//! The rows that an operation touches. They are prefetched before it is applied and written back
+//! afterward.
 
 use std::collections::HashMap;
 
@@ -6,93 +7,93 @@ use bytes::Bytes;
 use bytestring::ByteString;
 use sqlx::{Connection as _, Row, SqliteConnection};
 
-use super::read::{lease_of, number, text};
+use super::read::{decode_lease, get_text, get_u64};
 use crate::{
-    Entry, Event, Key, Kind, Lease, Object, Operation, Revision, State, archive,
-    database::{Head, signed},
+    AuditEntry, Kind, Lease, MetadataState, ObjectKey, Revision, StoreEvent, StoreObject,
+    StoreOperation, archive,
+    database::{DatabaseHead, to_db_integer},
     limits::FEED_EVENTS,
-    state::rows::{Counters, Rows, Standing, object_weight},
+    state::rows::{StoreCounters, StoreRows, StoredObjectMetadata, object_weight},
 };
 
-/// Reads the one row of `meta`: how far the store is.
-pub(super) async fn head(connection: &mut SqliteConnection) -> sqlx::Result<Head> {
+/// Reads the store's head from the single row of `meta`.
+pub(super) async fn read_head(connection: &mut SqliteConnection) -> sqlx::Result<DatabaseHead> {
     let row = sqlx::query("SELECT * FROM meta")
         .fetch_one(connection)
         .await?;
-    Ok(Head {
-        counters: Counters {
-            now_ms: number(&row, "now_ms")?,
-            revision: Revision(number(&row, "revision")?),
-            next_entry: number(&row, "next_entry")?,
-            bytes: number(&row, "bytes")?,
+    Ok(DatabaseHead {
+        counters: StoreCounters {
+            now_ms: get_u64(&row, "now_ms")?,
+            revision: Revision(get_u64(&row, "revision")?),
+            next_entry: get_u64(&row, "next_entry")?,
+            bytes: get_u64(&row, "bytes")?,
         },
-        entries: number(&row, "entries")?,
-        leases: number(&row, "leases")?,
-        next_change: number(&row, "next_change")?,
+        entries: get_u64(&row, "entries")?,
+        leases: get_u64(&row, "leases")?,
+        next_change: get_u64(&row, "next_change")?,
     })
 }
 
-async fn write_head(connection: &mut SqliteConnection, head: &Head) -> sqlx::Result<()> {
+async fn write_head(connection: &mut SqliteConnection, head: &DatabaseHead) -> sqlx::Result<()> {
     const SQL: &str = "UPDATE meta SET revision = ?1, now_ms = ?2, next_entry = ?3, bytes = ?4, \
                        entries = ?5, leases = ?6, next_change = ?7";
     let write = sqlx::query(SQL)
-        .bind(signed(head.counters.revision.0))
-        .bind(signed(head.counters.now_ms))
-        .bind(signed(head.counters.next_entry))
-        .bind(signed(head.counters.bytes))
-        .bind(signed(head.entries))
-        .bind(signed(head.leases))
-        .bind(signed(head.next_change));
+        .bind(to_db_integer(head.counters.revision.0))
+        .bind(to_db_integer(head.counters.now_ms))
+        .bind(to_db_integer(head.counters.next_entry))
+        .bind(to_db_integer(head.counters.bytes))
+        .bind(to_db_integer(head.entries))
+        .bind(to_db_integer(head.leases))
+        .bind(to_db_integer(head.next_change));
     write.execute(connection).await.map(drop)
 }
 
-/// Writes everything that another store held, if this one is empty or holds the form of it that is to be replaced; returns whether that is
-/// so.
-pub(super) async fn fill(
+/// Imports `state` if the store is empty or at revision `replaced`. Returns whether it did.
+pub(super) async fn import_state(
     connection: &mut SqliteConnection,
-    state: &State,
+    state: &MetadataState,
     replaced: Option<Revision>,
 ) -> sqlx::Result<bool> {
     let mut transaction = connection.begin_with("BEGIN IMMEDIATE").await?;
-    let mut head = head(&mut transaction).await?;
+    let mut head = read_head(&mut transaction).await?;
     if replaced.is_some_and(|revision| revision == head.counters.revision) {
         let all = "DELETE FROM objects; DELETE FROM leases; DELETE FROM journal";
         sqlx::raw_sql(all).execute(&mut *transaction).await?;
         (head.entries, head.leases) = (0, 0);
-    } else if head.counters != Counters::default() {
+    } else if head.counters != StoreCounters::default() {
         return Ok(false);
     }
-    let mut touched = Touched::new(head);
-    archive::fill(&mut touched, state);
-    touched.flush(&mut transaction, &[]).await?;
-    touched.finish(&mut transaction).await?;
+    let mut rows = SqliteWorkingSet::new(head);
+    archive::fill(&mut rows, state);
+    rows.flush(&mut transaction, &[]).await?;
+    rows.finish(&mut transaction).await?;
     transaction.commit().await?;
     Ok(true)
 }
 
-/// The part of a store that operations of one transaction have touched.
+/// The part of the store that one transaction's operations touch.
 #[derive(Debug)]
-pub(super) struct Touched {
-    head: Head,
-    objects: HashMap<Key, Option<Standing>>,
+pub(super) struct SqliteWorkingSet {
+    head: DatabaseHead,
+    objects: HashMap<ObjectKey, Option<StoredObjectMetadata>>,
     leases: HashMap<ByteString, Option<Lease>>,
-    /// What a trim of the journal lets go: entries and their bytes.
+    /// Number and total size of the audit log entries that a pending trim removes.
     trim: (u64, u64),
-    writes: Vec<Write>,
+    writes: Vec<SqliteRowWrite>,
     changed: bool,
 }
 
 #[derive(Debug)]
-enum Write {
-    PutObject(Object),
-    RemoveObject(Key),
+enum SqliteRowWrite {
+    PutObject(StoreObject),
+    RemoveObject(ObjectKey),
     PutLease(Lease),
-    PushEntry(Entry),
+    PushEntry(AuditEntry),
     TrimEntries { first: u64 },
 }
 
-impl Touched {
-    pub(super) fn new(head: Head) -> Self {
+impl SqliteWorkingSet {
+    pub(super) fn new(head: DatabaseHead) -> Self {
         Self {
             head,
             objects: HashMap::new(),
@@ -103,18 +104,18 @@ impl Touched {
         }
     }
 
-    pub(super) fn head(&self) -> Head {
+    pub(super) fn head(&self) -> DatabaseHead {
         self.head
     }
 
-    /// Reads what an operation will ask for.
+    /// Prefetches the rows that an operation will read.
     pub(super) async fn fetch(
         &mut self,
         connection: &mut SqliteConnection,
-        operation: &Operation,
+        operation: &StoreOperation,
     ) -> sqlx::Result<()> {
         match operation {
-            Operation::Commit(transaction) => {
+            StoreOperation::Commit(transaction) => {
                 for guard in &transaction.guards {
                     self.fetch_lease(connection, &guard.lease).await?;
                 }
@@ -122,10 +123,10 @@ impl Touched {
                     self.fetch_object(connection, change.subject().0).await?;
                 }
             }
-            Operation::Acquire { lease, .. }
-            | Operation::Renew { lease, .. }
-            | Operation::Release { lease, .. } => self.fetch_lease(connection, lease).await?,
-            Operation::TrimJournal { first } => self.fetch_trim(connection, *first).await?,
+            StoreOperation::Acquire { lease, .. }
+            | StoreOperation::Renew { lease, .. }
+            | StoreOperation::Release { lease, .. } => self.fetch_lease(connection, lease).await?,
+            StoreOperation::TrimJournal { first } => self.fetch_trim(connection, *first).await?,
         }
         Ok(())
     }
@@ -140,7 +141,7 @@ impl Touched {
                 .bind(&**name)
                 .fetch_optional(connection)
                 .await?;
-            let lease = row.map(|row| lease_of(&row)).transpose()?;
+            let lease = row.map(|row| decode_lease(&row)).transpose()?;
             self.leases.insert(name.clone(), lease);
         }
         Ok(())
@@ -149,7 +150,7 @@ impl Touched {
     async fn fetch_object(
         &mut self,
         connection: &mut SqliteConnection,
-        key: &Key,
+        key: &ObjectKey,
     ) -> sqlx::Result<()> {
         const SQL: &str = "SELECT version, created_ms, octet_length(document) AS length \
                            FROM objects WHERE kind = ?1 AND id = ?2";
@@ -161,15 +162,15 @@ impl Touched {
             .bind(&*key.id)
             .fetch_optional(connection)
             .await?;
-        let standing = match row {
+        let metadata = match row {
             None => None,
-            Some(row) => Some(Standing {
-                version: Revision(number(&row, "version")?),
-                created_ms: number(&row, "created_ms")?,
-                bytes: object_weight(key.id.len(), number(&row, "length")? as usize),
+            Some(row) => Some(StoredObjectMetadata {
+                version: Revision(get_u64(&row, "version")?),
+                created_ms: get_u64(&row, "created_ms")?,
+                bytes: object_weight(key.id.len(), get_u64(&row, "length")? as usize),
             }),
         };
-        self.objects.insert(key.clone(), standing);
+        self.objects.insert(key.clone(), metadata);
         Ok(())
     }
 
@@ -178,38 +179,40 @@ impl Touched {
         connection: &mut SqliteConnection,
         first: u64,
     ) -> sqlx::Result<()> {
-        // The sum is `entry_weight`, written in SQL.
+        // The sum must match `entry_weight`.
         const SQL: &str = "SELECT count(*) AS entries, coalesce(sum(64 + octet_length(user) \
                            + octet_length(action) + octet_length(entity_kind) \
                            + octet_length(entity_id) + octet_length(document)), 0) AS bytes \
                            FROM journal WHERE sequence < ?1";
         let row = sqlx::query(SQL)
-            .bind(signed(first.min(self.head.counters.next_entry)))
+            .bind(to_db_integer(first.min(self.head.counters.next_entry)))
             .fetch_one(connection)
             .await?;
-        self.trim = (number(&row, "entries")?, number(&row, "bytes")?);
+        self.trim = (get_u64(&row, "entries")?, get_u64(&row, "bytes")?);
         Ok(())
     }
 
-    /// Writes back what an operation has changed.
+    /// Writes back an operation's changes and records its events.
     pub(super) async fn flush(
         &mut self,
         connection: &mut SqliteConnection,
-        events: &[Event],
+        events: &[StoreEvent],
     ) -> sqlx::Result<()> {
         for write in std::mem::take(&mut self.writes) {
             self.changed = true;
-            write.make(connection).await?;
+            write.execute(connection).await?;
         }
         for event in events {
             let (revision, kind, name) = match event {
-                Event::Object { revision, key } => (revision.0, Some(key.kind.as_str()), &key.id),
-                Event::Lease { name } => (self.head.counters.revision.0, None, name),
-                Event::Lagged => continue,
+                StoreEvent::Object { revision, key } => {
+                    (revision.0, Some(key.kind.as_str()), &key.id)
+                }
+                StoreEvent::Lease { name } => (self.head.counters.revision.0, None, name),
+                StoreEvent::Lagged => continue,
             };
             sqlx::query("INSERT INTO changes VALUES (?1, ?2, ?3, ?4)")
-                .bind(signed(self.head.next_change))
-                .bind(signed(revision))
+                .bind(to_db_integer(self.head.next_change))
+                .bind(to_db_integer(revision))
                 .bind(kind)
                 .bind(&**name)
                 .execute(&mut *connection)
@@ -219,13 +222,14 @@ impl Touched {
         Ok(())
     }
 
-    /// Writes the counters, if anything changed at all; returns whether it did.
+    /// Writes the counters if anything changed. Returns whether it did.
     pub(super) async fn finish(&mut self, connection: &mut SqliteConnection) -> sqlx::Result<bool> {
         if self.changed {
-            // I9: who is further behind than this reads everything again.
-            let kept = self.head.next_change.saturating_sub(FEED_EVENTS as u64);
+            // I9: the change table is bounded. A process that falls further behind reloads
+            // everything.
+            let oldest_retained = self.head.next_change.saturating_sub(FEED_EVENTS as u64);
             sqlx::query("DELETE FROM changes WHERE sequence < ?1")
-                .bind(signed(kept))
+                .bind(to_db_integer(oldest_retained))
                 .execute(&mut *connection)
                 .await?;
             write_head(connection, &self.head).await?;
@@ -234,35 +238,36 @@ impl Touched {
     }
 }
 
-impl Rows for Touched {
-    fn counters(&self) -> Counters {
+impl StoreRows for SqliteWorkingSet {
+    fn counters(&self) -> StoreCounters {
         self.head.counters
     }
 
-    fn set_counters(&mut self, counters: Counters) {
-        // A transaction without changes has a revision all the same. Time alone is not worth a sync.
+    fn set_counters(&mut self, counters: StoreCounters) {
+        // A transaction without changes still advances the revision. A change of time alone is not
+        // worth a sync.
         self.changed |= counters.revision != self.head.counters.revision;
         self.head.counters = counters;
     }
 
-    fn object(&self, key: &Key) -> Option<Standing> {
-        debug_assert!(self.objects.contains_key(key), "was not fetched");
+    fn object(&self, key: &ObjectKey) -> Option<StoredObjectMetadata> {
+        debug_assert!(self.objects.contains_key(key), "object was not prefetched");
         self.objects.get(key).copied().flatten()
     }
 
-    fn put_object(&mut self, object: Object) {
-        let standing = Standing::of(&object);
-        self.objects.insert(object.key.clone(), Some(standing));
-        self.writes.push(Write::PutObject(object));
+    fn put_object(&mut self, object: StoreObject) {
+        let metadata = StoredObjectMetadata::from_object(&object);
+        self.objects.insert(object.key.clone(), Some(metadata));
+        self.writes.push(SqliteRowWrite::PutObject(object));
     }
 
-    fn remove_object(&mut self, key: &Key) {
+    fn remove_object(&mut self, key: &ObjectKey) {
         self.objects.insert(key.clone(), None);
-        self.writes.push(Write::RemoveObject(key.clone()));
+        self.writes.push(SqliteRowWrite::RemoveObject(key.clone()));
     }
 
     fn lease(&self, name: &ByteString) -> Option<&Lease> {
-        debug_assert!(self.leases.contains_key(name), "was not fetched");
+        debug_assert!(self.leases.contains_key(name), "lease was not prefetched");
         self.leases.get(name).and_then(Option::as_ref)
     }
 
@@ -275,30 +280,30 @@ impl Rows for Touched {
         if before.flatten().is_none() {
             self.head.leases += 1;
         }
-        self.writes.push(Write::PutLease(lease));
+        self.writes.push(SqliteRowWrite::PutLease(lease));
     }
 
     fn entry_count(&self) -> u64 {
         self.head.entries
     }
 
-    fn push_entry(&mut self, entry: Entry) {
+    fn push_entry(&mut self, entry: AuditEntry) {
         self.head.entries += 1;
-        self.writes.push(Write::PushEntry(entry));
+        self.writes.push(SqliteRowWrite::PushEntry(entry));
     }
 
     fn trim_entries(&mut self, first: u64) -> u64 {
         let (entries, bytes) = std::mem::take(&mut self.trim);
         if entries > 0 {
             self.head.entries -= entries;
-            self.writes.push(Write::TrimEntries { first });
+            self.writes.push(SqliteRowWrite::TrimEntries { first });
         }
         bytes
     }
 }
 
-impl Write {
-    async fn make(self, connection: &mut SqliteConnection) -> sqlx::Result<()> {
+impl SqliteRowWrite {
+    async fn execute(self, connection: &mut SqliteConnection) -> sqlx::Result<()> {
         match self {
             Self::PutObject(object) => put_object(connection, &object).await,
             Self::RemoveObject(key) => {
@@ -311,14 +316,15 @@ impl Write {
             Self::PushEntry(entry) => push_entry(connection, &entry).await,
             Self::TrimEntries { first } => {
                 let delete = sqlx::query("DELETE FROM journal WHERE sequence < ?1");
-                let delete = delete.bind(signed(first));
+                let delete = delete.bind(to_db_integer(first));
                 delete.execute(connection).await.map(drop)
             }
         }
     }
 }
 
-/// Documents that are text are kept as text, so that SQLite's own functions can look into them.
+/// Returns the document as text if possible. It is then stored as `TEXT`, so that SQLite's
+/// functions can query it.
 fn as_text(document: &Bytes) -> Option<&str> {
     std::str::from_utf8(document)
         .ok()
@@ -334,16 +340,16 @@ macro_rules! bind_document {
     };
 }
 
-async fn put_object(connection: &mut SqliteConnection, object: &Object) -> sqlx::Result<()> {
+async fn put_object(connection: &mut SqliteConnection, object: &StoreObject) -> sqlx::Result<()> {
     const SQL: &str = "INSERT INTO objects VALUES (?1, ?2, ?3, ?4, ?5, ?6) \
                        ON CONFLICT (kind, id) DO UPDATE SET version = ?3, created_ms = ?4, \
                        changed_ms = ?5, document = ?6";
     let put = sqlx::query(SQL)
         .bind(object.key.kind.as_str())
         .bind(&*object.key.id)
-        .bind(signed(object.version.0))
-        .bind(signed(object.created_ms))
-        .bind(signed(object.changed_ms));
+        .bind(to_db_integer(object.version.0))
+        .bind(to_db_integer(object.created_ms))
+        .bind(to_db_integer(object.changed_ms));
     let put = bind_document!(put, &object.document);
     put.execute(connection).await.map(drop)
 }
@@ -355,17 +361,17 @@ async fn put_lease(connection: &mut SqliteConnection, lease: &Lease) -> sqlx::Re
     let put = sqlx::query(SQL)
         .bind(&*lease.name)
         .bind(format!("{:016x}", lease.node))
-        .bind(lease.owner.as_ref().map(|owner| signed(owner.start)))
-        .bind(signed(lease.epoch))
-        .bind(signed(lease.until_ms))
-        .bind(signed(lease.since));
+        .bind(lease.owner.as_ref().map(|owner| to_db_integer(owner.start)))
+        .bind(to_db_integer(lease.epoch))
+        .bind(to_db_integer(lease.until_ms))
+        .bind(to_db_integer(lease.since));
     put.execute(connection).await.map(drop)
 }
 
-async fn push_entry(connection: &mut SqliteConnection, entry: &Entry) -> sqlx::Result<()> {
+async fn push_entry(connection: &mut SqliteConnection, entry: &AuditEntry) -> sqlx::Result<()> {
     let push = sqlx::query("INSERT INTO journal VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)")
-        .bind(signed(entry.sequence))
-        .bind(signed(entry.at_ms))
+        .bind(to_db_integer(entry.sequence))
+        .bind(to_db_integer(entry.at_ms))
         .bind(&*entry.draft.user)
         .bind(&*entry.draft.action)
         .bind(&*entry.draft.entity_kind)
@@ -374,26 +380,28 @@ async fn push_entry(connection: &mut SqliteConnection, entry: &Entry) -> sqlx::R
     push.execute(connection).await.map(drop)
 }
 
-/// Reads the changes from a number on, as far as they are kept.
+/// Reads the retained changes, starting at sequence number `from`.
 pub(super) async fn changes(
     connection: &mut SqliteConnection,
     from: u64,
-) -> sqlx::Result<Vec<(u64, Event)>> {
+) -> sqlx::Result<Vec<(u64, StoreEvent)>> {
     let rows = sqlx::query("SELECT * FROM changes WHERE sequence >= ?1 ORDER BY sequence")
-        .bind(signed(from))
+        .bind(to_db_integer(from))
         .fetch_all(connection)
         .await?;
     let changes = rows.iter().map(|row| {
-        let name = text(row, "name")?;
+        let name = get_text(row, "name")?;
         let event = match row.try_get::<Option<String>, _>("kind")? {
-            None => Event::Lease { name },
-            // A kind that only a newer version knows.
-            Some(known) => Kind::named(&known).map_or(Event::Lagged, |kind| Event::Object {
-                revision: number(row, "revision").map_or(Revision(0), Revision),
-                key: Key::new(kind, name),
-            }),
+            None => StoreEvent::Lease { name },
+            // A kind that only a newer version knows is reported as `Lagged`.
+            Some(stored) => {
+                Kind::named(&stored).map_or(StoreEvent::Lagged, |kind| StoreEvent::Object {
+                    revision: get_u64(row, "revision").map_or(Revision(0), Revision),
+                    key: ObjectKey::new(kind, name),
+                })
+            }
         };
-        Ok((number(row, "sequence")?, event))
+        Ok((get_u64(row, "sequence")?, event))
     });
     changes.collect()
 }

@@ -1,7 +1,7 @@
 use super::*;
 
 #[test]
-fn addresses_are_paths_with_or_without_the_scheme() {
+fn parses_path_with_or_without_scheme() {
     for (text, path) in [
         ("hermod.db", "hermod.db"),
         ("sqlite:hermod.db", "hermod.db"),
@@ -9,7 +9,10 @@ fn addresses_are_paths_with_or_without_the_scheme() {
         ("sqlite:///var/lib/hermod.db", "/var/lib/hermod.db"),
         ("/var/lib/hermod.db", "/var/lib/hermod.db"),
     ] {
-        assert_eq!(SqliteOptions::parse(text).unwrap().path, Path::new(path));
+        assert_eq!(
+            SqliteStoreOptions::parse(text).unwrap().path,
+            Path::new(path)
+        );
     }
     for text in [
         "",
@@ -19,13 +22,13 @@ fn addresses_are_paths_with_or_without_the_scheme() {
         "postgres://host/db",
         "a?mode=ro",
     ] {
-        assert!(SqliteOptions::parse(text).is_err(), "{text}");
+        assert!(SqliteStoreOptions::parse(text).is_err(), "{text}");
     }
 }
 
 #[test]
-fn the_busy_timeout_is_taken_from_a_text_in_milliseconds() {
-    let options = || SqliteOptions::new("a");
+fn parses_busy_timeout_in_milliseconds() {
+    let options = || SqliteStoreOptions::new("a");
     assert_eq!(options().busy_timeout, Duration::from_secs(15));
     let set = options().with_busy_timeout_ms("250").unwrap();
     assert_eq!(set.busy_timeout, Duration::from_millis(250));

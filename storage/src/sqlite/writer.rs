@@ -1,4 +1,5 @@
-//! The one task that writes: everything that waits goes into one transaction, and so shares its sync.
+//! The single writer task, which commits all queued calls in one transaction so that they share a
+//! sync.
 
 use std::{sync::Arc, time::Duration};
 
@@ -6,223 +7,234 @@ use rand::RngExt;
 use sqlx::{Connection, SqliteConnection};
 
 use super::{
-    fault,
-    file::Place,
-    rows::{self, Touched},
+    error,
+    file::SqliteFileLocation,
+    rows::{self, SqliteWorkingSet},
 };
 use crate::{
-    Answer, Event, StoreErrorKind,
-    database::{Alive, Head, Job, Jobs, Shared, refuse},
+    OperationOutcome, StoreErrorKind, StoreEvent,
+    database::{
+        DatabaseHead, DatabaseWriteJob, DatabaseWriteReceiver, SharedDatabaseState,
+        StopOnPanicGuard, fail_batch,
+    },
     memory::wall_ms,
     state::apply,
 };
 
-/// Pauses between two tries while another process writes.
-const PAUSE_MIN: Duration = Duration::from_millis(1);
-const PAUSE_MAX: Duration = Duration::from_millis(50);
+/// Bounds of the retry backoff while another process holds the write lock.
+const BACKOFF_MIN: Duration = Duration::from_millis(1);
+const BACKOFF_MAX: Duration = Duration::from_millis(50);
 
-/// How often a store that takes no writes is tried again.
-const PROBE: Duration = Duration::from_secs(1);
+/// Interval at which a store that rejects writes is retried.
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// What a transaction has done.
-struct Done {
-    answers: Vec<Vec<Answer>>,
-    head: Head,
-    /// Whether it changed anything.
+/// The outcome of a transaction.
+struct SqliteBatchOutcome {
+    results: Vec<Vec<OperationOutcome>>,
+    head: DatabaseHead,
+    /// Whether the transaction changed anything.
     changed: bool,
-    /// What has changed since this process last told, by whomever.
-    news: Vec<(u64, Event)>,
+    /// All changes, by any process, since this process last published events.
+    changes: Vec<(u64, StoreEvent)>,
 }
 
-/// Why a transaction was not done.
-enum Undone {
-    /// Nothing of it stays.
-    Before(sqlx::Error),
-    /// The commit failed: what a restart finds is not known.
-    AtCommit(sqlx::Error),
+/// Why a transaction failed.
+enum SqliteBatchError {
+    /// The transaction failed before the commit and had no effect.
+    Aborted(sqlx::Error),
+    /// The commit failed, so it is unknown whether the changes survive a restart.
+    InDoubt(sqlx::Error),
 }
 
-impl From<sqlx::Error> for Undone {
+impl From<sqlx::Error> for SqliteBatchError {
     fn from(error: sqlx::Error) -> Self {
-        Self::Before(error)
+        Self::Aborted(error)
     }
 }
 
-pub(super) struct Writer {
+pub(super) struct SqliteStoreWriter {
     connection: SqliteConnection,
-    jobs: Jobs,
-    shared: Arc<Shared>,
-    place: Place,
+    jobs: DatabaseWriteReceiver,
+    shared: Arc<SharedDatabaseState>,
+    file: SqliteFileLocation,
     busy_timeout: Duration,
 }
 
-impl Writer {
+impl SqliteStoreWriter {
     pub(super) fn new(
         connection: SqliteConnection,
-        jobs: Jobs,
-        (shared, place): (Arc<Shared>, Place),
+        jobs: DatabaseWriteReceiver,
+        (shared, file): (Arc<SharedDatabaseState>, SqliteFileLocation),
         busy_timeout: Duration,
     ) -> Self {
         Self {
             connection,
             jobs,
             shared,
-            place,
+            file,
             busy_timeout,
         }
     }
 
-    /// Writes until the store is closed and everything that was taken is answered.
+    /// Runs until the store is closed and every accepted call has been answered.
     pub(super) async fn run(mut self) {
-        let _alive = Alive(self.shared.clone());
+        let _alive = StopOnPanicGuard(self.shared.clone());
         loop {
-            // An empty batch asks whether writes are taken again.
-            let wait = self.shared.is_blocked().then_some(PROBE);
-            let Some(batch) = self.jobs.next(wait).await else {
+            // While writes are blocked, an empty batch probes whether they succeed again.
+            let wait = self.shared.is_blocked().then_some(PROBE_INTERVAL);
+            let Some(batch) = self.jobs.next_batch(wait).await else {
                 break;
             };
-            self.serve(batch).await;
+            self.write_batch(batch).await;
         }
         if let Err(error) = self.connection.close().await {
-            tracing::warn!(%error, "the database was not closed in order");
+            tracing::warn!(%error, "the database connection was not closed cleanly");
         }
     }
 
-    async fn serve(&mut self, mut batch: Vec<Job>) {
-        if let Err(error) = self.shared.is_sound() {
-            refuse(batch, error.kind(), &error.to_string());
+    async fn write_batch(&mut self, mut batch: Vec<DatabaseWriteJob>) {
+        if let Err(error) = self.shared.check_running() {
+            fail_batch(batch, error.kind(), &error.to_string());
             return;
         }
         if let Err(error) = self.begin(&mut batch).await {
-            let error = fault::explain(error, "written");
+            let error = error::to_store_error(error, "written");
             if error.kind() == StoreErrorKind::Stopped {
                 self.shared.stop(&error);
             } else {
                 self.shared.set_blocked(Some(error.to_string()));
             }
-            refuse(batch, error.kind(), &error.to_string());
+            fail_batch(batch, error.kind(), &error.to_string());
             return;
         }
-        let undone = match self.transact(&batch).await {
-            Ok(done) => return self.finish(batch, done).await,
-            Err(undone) => undone,
+        let failure = match self.transact(&batch).await {
+            Ok(outcome) => return self.finish(batch, outcome).await,
+            Err(failure) => failure,
         };
-        // Where SQLite has rolled it back by itself, this fails, and that is well.
+        // This fails harmlessly if SQLite has already rolled back.
         if let Err(error) = sqlx::query("ROLLBACK").execute(&mut self.connection).await {
             tracing::debug!(%error, "there was nothing to roll back");
         }
-        let (error, at_commit) = match undone {
-            Undone::Before(error) => (error, false),
-            Undone::AtCommit(error) => (error, true),
+        let (error, at_commit) = match failure {
+            SqliteBatchError::Aborted(error) => (error, false),
+            SqliteBatchError::InDoubt(error) => (error, true),
         };
-        if fault::is_disk_full(&error) {
+        if error::is_disk_full(&error) {
             self.recycle_log().await;
         }
-        let error = fault::explain(error, "written");
+        let error = error::to_store_error(error, "written");
         if error.kind() != StoreErrorKind::Stopped {
             self.shared.set_blocked(Some(error.to_string()));
-            refuse(batch, error.kind(), &error.to_string());
+            fail_batch(batch, error.kind(), &error.to_string());
             return;
         }
-        // I7: after a write or a sync has failed, nobody is answered well, and the file is not written again.
+        // I7: after a failed write or sync, no call is acknowledged and the file is never written
+        // again.
         self.shared.stop(&error);
         let kind = if at_commit {
             StoreErrorKind::Unknown
         } else {
             StoreErrorKind::Stopped
         };
-        refuse(batch, kind, &error.to_string());
+        fail_batch(batch, kind, &error.to_string());
     }
 
-    /// I8: after a checkpoint the next transaction reuses the write-ahead log from its start, so leases are renewed without new
-    /// disk space. SQLite by itself checkpoints only once the log has grown to 1,000 pages.
+    /// I8: after a checkpoint, the next transaction reuses the write-ahead log from its start, so
+    /// leases can be renewed without new disk space. SQLite only checkpoints on its own once the
+    /// log reaches 1,000 pages.
     async fn recycle_log(&mut self) {
         let checkpoint = sqlx::query("PRAGMA wal_checkpoint(PASSIVE)");
         if let Err(error) = checkpoint.execute(&mut self.connection).await {
-            let error = fault::explain(error, "written");
-            // I7: as after any other failed write or sync.
+            let error = error::to_store_error(error, "written");
+            // I7: stop, as after any other failed write or sync.
             if error.kind() == StoreErrorKind::Stopped {
                 self.shared.stop(&error);
             }
         }
     }
 
-    /// Takes the database's one right to write. Who has waited too long for it is told so.
-    async fn begin(&mut self, batch: &mut Vec<Job>) -> sqlx::Result<()> {
-        let mut pause = PAUSE_MIN;
+    /// Takes the database's write lock, failing the calls that have waited longer than the busy
+    /// timeout.
+    async fn begin(&mut self, batch: &mut Vec<DatabaseWriteJob>) -> sqlx::Result<()> {
+        let mut backoff = BACKOFF_MIN;
         loop {
-            let begun = sqlx::query("BEGIN IMMEDIATE").execute(&mut self.connection);
-            let Err(error) = begun.await else {
+            let statement = sqlx::query("BEGIN IMMEDIATE").execute(&mut self.connection);
+            let Err(error) = statement.await else {
                 return Ok(());
             };
-            if !fault::is_busy(&error) {
+            if !error::is_busy(&error) {
                 return Err(error);
             }
-            let (waiting, late) = std::mem::take(batch)
+            let (waiting, expired) = std::mem::take(batch)
                 .into_iter()
-                .partition(|job| job.since.elapsed() < self.busy_timeout);
+                .partition(|job| job.queued_at.elapsed() < self.busy_timeout);
             *batch = waiting;
-            let message = "the database is busy with another process";
-            refuse(late, StoreErrorKind::Unavailable, message);
+            let message = "the database is locked by another process";
+            fail_batch(expired, StoreErrorKind::Unavailable, message);
             if batch.is_empty() {
                 return Err(error);
             }
-            let jittered = pause.mul_f64(rand::rng().random_range(0.5..=1.0));
+            let jittered = backoff.mul_f64(rand::rng().random_range(0.5..=1.0));
             tokio::time::sleep(jittered).await;
-            pause = (pause * 2).min(PAUSE_MAX);
+            backoff = (backoff * 2).min(BACKOFF_MAX);
         }
     }
 
-    async fn transact(&mut self, batch: &[Job]) -> Result<Done, Undone> {
+    async fn transact(
+        &mut self,
+        batch: &[DatabaseWriteJob],
+    ) -> Result<SqliteBatchOutcome, SqliteBatchError> {
         let connection = &mut self.connection;
-        let head = rows::head(connection).await?;
-        let known = self.shared.seen().next_change;
-        let mut news = if head.next_change > known {
-            rows::changes(connection, known).await?
+        let head = rows::read_head(connection).await?;
+        let next_unseen = self.shared.head().next_change;
+        let mut changes = if head.next_change > next_unseen {
+            rows::changes(connection, next_unseen).await?
         } else {
             Vec::new()
         };
-        // Store time is the highest that anybody has written, this process has seen, or the clock says.
+        // Store time is the maximum of the stored time, the latest time this process has seen, and
+        // the wall clock.
         let now_ms = wall_ms().max(self.shared.now_ms());
-        let mut touched = Touched::new(head);
-        let mut answers = Vec::with_capacity(batch.len());
+        let mut rows = SqliteWorkingSet::new(head);
+        let mut results = Vec::with_capacity(batch.len());
         for job in batch {
-            let mut answered = Vec::with_capacity(job.operations.len());
+            let mut job_results = Vec::with_capacity(job.operations.len());
             for operation in &job.operations {
-                touched.fetch(connection, operation).await?;
-                let at = touched.head().next_change;
-                let (answer, events) = apply(&mut touched, now_ms, operation);
-                touched.flush(connection, &events).await?;
-                news.extend((at..).zip(events));
-                answered.push(answer);
+                rows.fetch(connection, operation).await?;
+                let sequence = rows.head().next_change;
+                let (result, events) = apply(&mut rows, now_ms, operation);
+                rows.flush(connection, &events).await?;
+                changes.extend((sequence..).zip(events));
+                job_results.push(result);
             }
-            answers.push(answered);
+            results.push(job_results);
         }
-        let changed = touched.finish(connection).await?;
-        // I1: with `synchronous` at full, the log is synced when this returns.
+        let changed = rows.finish(connection).await?;
+        // I1: with `synchronous = FULL`, the WAL is synced when this returns.
         let committed = sqlx::query("COMMIT").execute(&mut *connection).await;
-        committed.map_err(Undone::AtCommit)?;
-        Ok(Done {
-            answers,
-            head: touched.head(),
+        committed.map_err(SqliteBatchError::InDoubt)?;
+        Ok(SqliteBatchOutcome {
+            results,
+            head: rows.head(),
             changed,
-            news,
+            changes,
         })
     }
 
-    async fn finish(&mut self, batch: Vec<Job>, done: Done) {
-        if done.changed
-            && let Err(error) = self.place.is_in_place().await
+    async fn finish(&mut self, batch: Vec<DatabaseWriteJob>, outcome: SqliteBatchOutcome) {
+        if outcome.changed
+            && let Err(error) = self.file.ensure_not_replaced().await
         {
-            // I1: it is in a file that nobody will find again.
+            // I1: the commit went to a file that is no longer at the store's path, so it must not
+            // be acknowledged.
             self.shared.stop(&error);
-            refuse(batch, StoreErrorKind::Unknown, &error.to_string());
+            fail_batch(batch, StoreErrorKind::Unknown, &error.to_string());
             return;
         }
         self.shared.set_blocked(None);
-        self.shared.announce(done.head, done.news);
-        for (job, answers) in batch.into_iter().zip(done.answers) {
-            job.answer(Ok(answers));
+        self.shared.publish_changes(outcome.head, outcome.changes);
+        for (job, results) in batch.into_iter().zip(outcome.results) {
+            job.respond(Ok(results));
         }
     }
 }

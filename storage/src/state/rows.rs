@@ -1,32 +1,33 @@
-//! What an operation needs of a store's rows, so that its meaning is written once for every place that keeps them.
+//! The row access that operations need, so that their semantics are implemented once for all
+//! backends.
 
 use bytestring::ByteString;
 
-use crate::{Entry, Key, Lease, Object, Revision};
+use crate::{AuditEntry, Lease, ObjectKey, Revision, StoreObject};
 
-/// What a store counts.
+/// A store's counters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Counters {
-    /// Store time in milliseconds since 1970.
+pub(crate) struct StoreCounters {
+    /// Store time in milliseconds since the Unix epoch.
     pub(crate) now_ms: u64,
     pub(crate) revision: Revision,
-    /// The number of the next journal entry.
+    /// Sequence number of the next audit log entry.
     pub(crate) next_entry: u64,
-    /// Bytes of objects and entries.
+    /// Total size of objects and audit log entries, in bytes.
     pub(crate) bytes: u64,
 }
 
-/// What an operation asks of an object that is there; it never asks for the document.
+/// The metadata that operations need about an existing object. They never read its document.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Standing {
+pub(crate) struct StoredObjectMetadata {
     pub(crate) version: Revision,
     pub(crate) created_ms: u64,
-    /// Bytes that it counts for.
+    /// Size that counts toward the store's limit, in bytes.
     pub(crate) bytes: u64,
 }
 
-impl Standing {
-    pub(crate) fn of(object: &Object) -> Self {
+impl StoredObjectMetadata {
+    pub(crate) fn from_object(object: &StoreObject) -> Self {
         Self {
             version: object.version,
             created_ms: object.created_ms,
@@ -36,25 +37,25 @@ impl Standing {
 }
 
 /// The rows of a store.
-pub(crate) trait Rows {
-    fn counters(&self) -> Counters;
-    fn set_counters(&mut self, counters: Counters);
+pub(crate) trait StoreRows {
+    fn counters(&self) -> StoreCounters;
+    fn set_counters(&mut self, counters: StoreCounters);
 
-    fn object(&self, key: &Key) -> Option<Standing>;
-    fn put_object(&mut self, object: Object);
-    fn remove_object(&mut self, key: &Key);
+    fn object(&self, key: &ObjectKey) -> Option<StoredObjectMetadata>;
+    fn put_object(&mut self, object: StoreObject);
+    fn remove_object(&mut self, key: &ObjectKey);
 
     fn lease(&self, name: &ByteString) -> Option<&Lease>;
     fn lease_count(&self) -> usize;
     fn put_lease(&mut self, lease: Lease);
 
     fn entry_count(&self) -> u64;
-    fn push_entry(&mut self, entry: Entry);
-    /// Removes entries with a lower number than this, and returns the bytes that they counted for.
+    fn push_entry(&mut self, entry: AuditEntry);
+    /// Removes the entries with a sequence number below `first` and returns their accounted size.
     fn trim_entries(&mut self, first: u64) -> u64;
 }
 
-/// Returns the bytes that an object counts for.
+/// Returns the size in bytes that an object counts toward the store's limit.
 pub(crate) fn object_weight(id: usize, document: usize) -> u64 {
     128 + id as u64 + document as u64
 }

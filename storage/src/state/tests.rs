@@ -1,17 +1,19 @@
 use bytes::Bytes;
 
 use super::*;
-use crate::{EntryDraft, Expect, Kind, Owner, Transaction, limits::ENTRIES_MAX};
+use crate::{
+    AuditEntryDraft, Kind, LeaseOwner, ObjectPrecondition, StoreTransaction, limits::ENTRIES_MAX,
+};
 
-const A: Owner = Owner { node: 1, start: 1 };
-const B: Owner = Owner { node: 2, start: 1 };
+const A: LeaseOwner = LeaseOwner { node: 1, start: 1 };
+const B: LeaseOwner = LeaseOwner { node: 2, start: 1 };
 
-fn key(id: &str) -> Key {
-    Key::new(Kind::Workflow, id)
+fn key(id: &str) -> ObjectKey {
+    ObjectKey::new(Kind::Workflow, id)
 }
 
-fn acquire(state: &mut State, now_ms: u64, owner: &Owner) -> Answer {
-    let operation = Operation::Acquire {
+fn acquire(state: &mut MetadataState, now_ms: u64, owner: &LeaseOwner) -> OperationOutcome {
+    let operation = StoreOperation::Acquire {
         lease: "w".into(),
         owner: owner.clone(),
         ttl_ms: 10_000,
@@ -19,60 +21,59 @@ fn acquire(state: &mut State, now_ms: u64, owner: &Owner) -> Answer {
     state.apply(now_ms, &operation).0
 }
 
-fn granted(answer: Answer) -> crate::Grant {
-    match answer {
-        Answer::Granted(grant) => grant,
+fn granted(response: OperationOutcome) -> crate::LeaseGrant {
+    match response {
+        OperationOutcome::Granted(grant) => grant,
         other => panic!("not granted: {other:?}"),
     }
 }
 
-fn commit(state: &mut State, transaction: Transaction) -> Answer {
-    state.apply(1, &Operation::Commit(transaction)).0
+fn commit(state: &mut MetadataState, transaction: StoreTransaction) -> OperationOutcome {
+    state.apply(1, &StoreOperation::Commit(transaction)).0
 }
 
 #[test]
-fn a_transaction_is_made_as_a_whole_or_not_at_all() {
-    let mut state = State::new();
-    let first = Transaction::new().put(key("a"), Expect::Absent, "1");
-    let Answer::Committed { revision } = commit(&mut state, first) else {
+fn transaction_is_atomic() {
+    let mut state = MetadataState::new();
+    let first = StoreTransaction::new().put(key("a"), ObjectPrecondition::Absent, "1");
+    let OperationOutcome::Committed { revision } = commit(&mut state, first) else {
         panic!("refused");
     };
-    let second =
-        Transaction::new()
-            .put(key("b"), Expect::Absent, "2")
-            .put(key("a"), Expect::Absent, "3");
-    let refused = Answer::Refused(Refusal::Conflict {
+    let second = StoreTransaction::new()
+        .put(key("b"), ObjectPrecondition::Absent, "2")
+        .put(key("a"), ObjectPrecondition::Absent, "3");
+    let rejected = OperationOutcome::Refused(OperationRejection::Conflict {
         key: key("a"),
         found: Some(revision),
     });
-    assert_eq!(commit(&mut state, second), refused);
+    assert_eq!(commit(&mut state, second), rejected);
     assert_eq!(state.get(&key("b")), None);
     assert_eq!(state.get(&key("a")).unwrap().document, "1");
-    let third = Transaction::new()
-        .delete(key("a"), Expect::Version(revision))
-        .record(EntryDraft::default());
+    let third = StoreTransaction::new()
+        .delete(key("a"), ObjectPrecondition::Version(revision))
+        .record(AuditEntryDraft::default());
     assert!(matches!(
         commit(&mut state, third),
-        Answer::Committed { .. }
+        OperationOutcome::Committed { .. }
     ));
     assert_eq!(state.get(&key("a")), None);
     assert_eq!(state.entry_count(), 1);
 }
 
 #[test]
-fn i5_epochs_grow_over_steal_release_and_a_clock_that_goes_back() {
-    let mut state = State::new();
+fn i5_epochs_increase_across_steal_release_and_clock_regression() {
+    let mut state = MetadataState::new();
     let first = granted(acquire(&mut state, 1_000, &A));
     assert_eq!((first.epoch, first.since), (1_000, 1_000));
     assert!(matches!(
         acquire(&mut state, 10_999, &B),
-        Answer::Refused(Refusal::Held(_))
+        OperationOutcome::Refused(OperationRejection::Held(_))
     ));
     let second = granted(acquire(&mut state, 11_000, &B));
     assert_eq!(second.stolen_from, Some(1));
     assert!(second.epoch > first.epoch);
     assert_eq!(second.since, second.epoch);
-    let release = Operation::Release {
+    let release = StoreOperation::Release {
         lease: "w".into(),
         owner: B,
         epoch: second.epoch,
@@ -84,19 +85,19 @@ fn i5_epochs_grow_over_steal_release_and_a_clock_that_goes_back() {
 }
 
 #[test]
-fn i5_the_same_node_keeps_its_tenure_and_gets_a_new_epoch() {
-    let mut state = State::new();
+fn i5_restarted_node_keeps_ownership_under_new_epoch() {
+    let mut state = MetadataState::new();
     let first = granted(acquire(&mut state, 1_000, &A));
-    let again = Owner { node: 1, start: 2 };
-    let second = granted(acquire(&mut state, 1_001, &again));
+    let restarted = LeaseOwner { node: 1, start: 2 };
+    let second = granted(acquire(&mut state, 1_001, &restarted));
     assert_eq!(second.since, first.since);
     assert!(second.epoch > first.epoch);
-    // The process from before the restart gets nothing any more.
+    // The process from before the restart is fenced.
     assert!(matches!(
         acquire(&mut state, 1_002, &A),
-        Answer::Refused(Refusal::Held(_))
+        OperationOutcome::Refused(OperationRejection::Held(_))
     ));
-    let renew = Operation::Renew {
+    let renew = StoreOperation::Renew {
         lease: "w".into(),
         owner: A,
         epoch: first.epoch,
@@ -104,61 +105,67 @@ fn i5_the_same_node_keeps_its_tenure_and_gets_a_new_epoch() {
     };
     assert!(matches!(
         state.apply(1_003, &renew).0,
-        Answer::Refused(Refusal::Stale { .. })
+        OperationOutcome::Refused(OperationRejection::Stale { .. })
     ));
 }
 
 #[test]
-fn i5_a_guarded_transaction_of_a_stale_epoch_changes_nothing() {
-    let mut state = State::new();
+fn i5_transaction_guarded_by_stale_epoch_changes_nothing() {
+    let mut state = MetadataState::new();
     let old = granted(acquire(&mut state, 1_000, &A)).epoch;
     let new = granted(acquire(&mut state, 20_000, &B)).epoch;
-    let overtaken = Transaction::new()
-        .guard("w", old)
-        .put(key("c"), Expect::Any, "old");
+    let fenced =
+        StoreTransaction::new()
+            .guard("w", old)
+            .put(key("c"), ObjectPrecondition::Any, "old");
     assert!(matches!(
-        commit(&mut state, overtaken),
-        Answer::Refused(Refusal::Stale { .. })
+        commit(&mut state, fenced),
+        OperationOutcome::Refused(OperationRejection::Stale { .. })
     ));
     assert_eq!(state.get(&key("c")), None);
-    let fresh = Transaction::new()
-        .guard("w", new)
-        .put(key("c"), Expect::Any, "new");
+    let fresh =
+        StoreTransaction::new()
+            .guard("w", new)
+            .put(key("c"), ObjectPrecondition::Any, "new");
     assert!(matches!(
         commit(&mut state, fresh),
-        Answer::Committed { .. }
+        OperationOutcome::Committed { .. }
     ));
 }
 
 #[test]
-fn i5_a_lease_that_was_never_granted_guards_nothing() {
-    let mut state = State::new();
+fn i5_guard_on_never_granted_lease_is_rejected() {
+    let mut state = MetadataState::new();
     for epoch in [0, 1] {
-        let unguarded = Transaction::new()
-            .guard("w", epoch)
-            .put(key("c"), Expect::Any, "x");
-        let refused = Answer::Refused(Refusal::Stale {
+        let unguarded =
+            StoreTransaction::new()
+                .guard("w", epoch)
+                .put(key("c"), ObjectPrecondition::Any, "x");
+        let rejected = OperationOutcome::Refused(OperationRejection::Stale {
             lease: "w".into(),
             epoch: 0,
         });
-        assert_eq!(commit(&mut state, unguarded), refused);
+        assert_eq!(commit(&mut state, unguarded), rejected);
     }
     assert_eq!(state.get(&key("c")), None);
 }
 
 #[test]
 fn lists_are_ordered_and_bounded_by_kind_prefix_and_page() {
-    let mut state = State::new();
+    let mut state = MetadataState::new();
     for id in ["b", "a/1", "a/2", "a", "c"] {
         commit(
             &mut state,
-            Transaction::new().put(key(id), Expect::Any, "x"),
+            StoreTransaction::new().put(key(id), ObjectPrecondition::Any, "x"),
         );
     }
-    let other = Key::new(Kind::WorkflowVersion, "a");
-    commit(&mut state, Transaction::new().put(other, Expect::Any, "x"));
+    let other = ObjectKey::new(Kind::WorkflowVersion, "a");
+    commit(
+        &mut state,
+        StoreTransaction::new().put(other, ObjectPrecondition::Any, "x"),
+    );
     let ids = |prefix: &'static str, after: Option<&'static str>, limit| {
-        let range = Range {
+        let range = ObjectRange {
             kind: Kind::Workflow,
             prefix: prefix.into(),
             after: after.map(Into::into),
@@ -175,42 +182,45 @@ fn lists_are_ordered_and_bounded_by_kind_prefix_and_page() {
 }
 
 #[test]
-fn i9_a_full_journal_refuses_entries_until_it_is_trimmed() {
-    let mut state = State::new();
-    let entry = || Transaction::new().record(EntryDraft::default());
+fn i9_full_audit_log_rejects_entries_until_trimmed() {
+    let mut state = MetadataState::new();
+    let entry = || StoreTransaction::new().record(AuditEntryDraft::default());
     for _ in 0..ENTRIES_MAX {
         commit(&mut state, entry());
     }
     assert!(matches!(
         commit(&mut state, entry()),
-        Answer::Refused(Refusal::Full { .. })
+        OperationOutcome::Refused(OperationRejection::Full { .. })
     ));
-    let trim = Operation::TrimJournal { first: 10 };
-    assert_eq!(state.apply(1, &trim).0, Answer::Trimmed { first: 10 });
+    let trim = StoreOperation::TrimJournal { first: 10 };
+    assert_eq!(
+        state.apply(1, &trim).0,
+        OperationOutcome::Trimmed { first: 10 }
+    );
     assert!(matches!(
         commit(&mut state, entry()),
-        Answer::Committed { .. }
+        OperationOutcome::Committed { .. }
     ));
-    let newest = state.entries(&EntryQuery::default());
+    let newest = state.entries(&AuditQuery::default());
     assert_eq!((newest.len(), newest[0].sequence), (100, ENTRIES_MAX));
 }
 
 #[test]
-fn i9_what_breaks_a_limit_is_refused() {
-    let mut state = State::new();
+fn i9_rejects_transactions_that_exceed_limits() {
+    let mut state = MetadataState::new();
     let large = Bytes::from(vec![0; crate::limits::DOCUMENT_BYTES_MAX + 1]);
-    let twice = Transaction::new()
-        .put(key("a"), Expect::Any, "1")
-        .delete(key("a"), Expect::Any);
+    let duplicate_key = StoreTransaction::new()
+        .put(key("a"), ObjectPrecondition::Any, "1")
+        .delete(key("a"), ObjectPrecondition::Any);
     for transaction in [
-        Transaction::new().put(key("a"), Expect::Any, large),
-        Transaction::new().put(key(""), Expect::Any, "1"),
-        Transaction::new().put(key(&"i".repeat(513)), Expect::Any, "1"),
-        twice,
+        StoreTransaction::new().put(key("a"), ObjectPrecondition::Any, large),
+        StoreTransaction::new().put(key(""), ObjectPrecondition::Any, "1"),
+        StoreTransaction::new().put(key(&"i".repeat(513)), ObjectPrecondition::Any, "1"),
+        duplicate_key,
     ] {
         assert!(matches!(
             commit(&mut state, transaction),
-            Answer::Refused(Refusal::Invalid { .. })
+            OperationOutcome::Refused(OperationRejection::Invalid { .. })
         ));
     }
     assert_eq!(state.revision(), Revision(0));

@@ -1,45 +1,46 @@
-//! Transactions: looked at as a whole first, then done as a whole.
+//! Transactions are validated in full, then applied atomically.
 
 use std::collections::HashSet;
 
 use crate::{
-    Answer, Change, Entry, Event, Expect, Guard, Key, Object, Refusal, Revision, Transaction,
+    AuditEntry, LeaseEpochGuard, ObjectChange, ObjectKey, ObjectPrecondition, OperationOutcome,
+    OperationRejection, Revision, StoreEvent, StoreObject, StoreTransaction,
     limits::{CHANGES_MAX, DOCUMENT_BYTES_MAX, ENTRIES_MAX, NAME_BYTES_MAX, STATE_BYTES_MAX},
     operation::entry_weight,
 };
 
 use super::{
     invalid,
-    rows::{Rows, Standing, object_weight},
+    rows::{StoreRows, StoredObjectMetadata, object_weight},
 };
 
-pub(super) fn commit<R: Rows>(
+pub(super) fn commit<R: StoreRows>(
     rows: &mut R,
-    transaction: &Transaction,
-    events: &mut Vec<Event>,
-) -> Result<Answer, Refusal> {
-    check_form(transaction)?;
-    // I5: an owner that was overtaken changes nothing.
+    transaction: &StoreTransaction,
+    events: &mut Vec<StoreEvent>,
+) -> Result<OperationOutcome, OperationRejection> {
+    validate(transaction)?;
+    // I5: a fenced owner cannot change anything.
     for guard in &transaction.guards {
-        holds(rows, guard)?;
+        check_guard(rows, guard)?;
     }
     for change in &transaction.changes {
-        is_as_expected(rows, change)?;
+        check_precondition(rows, change)?;
     }
-    has_room(rows, transaction)?;
+    check_capacity(rows, transaction)?;
 
     let mut counters = rows.counters();
     let revision = Revision(counters.revision.0 + 1);
     counters.revision = revision;
     rows.set_counters(counters);
     for change in &transaction.changes {
-        if let Some(event) = make(rows, change) {
+        if let Some(event) = apply_change(rows, change) {
             events.push(event);
         }
     }
     let mut counters = rows.counters();
     for draft in &transaction.entries {
-        rows.push_entry(Entry {
+        rows.push_entry(AuditEntry {
             sequence: counters.next_entry,
             at_ms: counters.now_ms,
             draft: draft.clone(),
@@ -48,57 +49,63 @@ pub(super) fn commit<R: Rows>(
         counters.next_entry += 1;
     }
     rows.set_counters(counters);
-    Ok(Answer::Committed { revision })
+    Ok(OperationOutcome::Committed { revision })
 }
 
-fn holds<R: Rows>(rows: &R, guard: &Guard) -> Result<(), Refusal> {
+fn check_guard<R: StoreRows>(rows: &R, guard: &LeaseEpochGuard) -> Result<(), OperationRejection> {
     let epoch = rows.lease(&guard.lease).map(|lease| lease.epoch);
-    // A lease that nobody was ever granted has no epoch, also not 0.
+    // A lease that was never granted matches no epoch, not even 0.
     if epoch == Some(guard.epoch) {
         Ok(())
     } else {
         let lease = guard.lease.clone();
         let epoch = epoch.unwrap_or(0);
-        Err(Refusal::Stale { lease, epoch })
+        Err(OperationRejection::Stale { lease, epoch })
     }
 }
 
-fn is_as_expected<R: Rows>(rows: &R, change: &Change) -> Result<(), Refusal> {
+fn check_precondition<R: StoreRows>(
+    rows: &R,
+    change: &ObjectChange,
+) -> Result<(), OperationRejection> {
     let (key, expect) = change.subject();
     let found = rows.object(key).map(|object| object.version);
-    let fits = match expect {
-        Expect::Any => true,
-        Expect::Absent => found.is_none(),
-        Expect::Present => found.is_some(),
-        Expect::Version(version) => found == Some(version),
+    let matches = match expect {
+        ObjectPrecondition::Any => true,
+        ObjectPrecondition::Absent => found.is_none(),
+        ObjectPrecondition::Present => found.is_some(),
+        ObjectPrecondition::Version(version) => found == Some(version),
     };
-    if fits {
+    if matches {
         Ok(())
     } else {
         let key = key.clone();
-        Err(Refusal::Conflict { key, found })
+        Err(OperationRejection::Conflict { key, found })
     }
 }
 
-fn has_room<R: Rows>(rows: &R, transaction: &Transaction) -> Result<(), Refusal> {
-    let full = |what: &'static str| Refusal::Full {
+fn check_capacity<R: StoreRows>(
+    rows: &R,
+    transaction: &StoreTransaction,
+) -> Result<(), OperationRejection> {
+    let full = |what: &'static str| OperationRejection::Full {
         what: bytestring::ByteString::from_static(what),
     };
     let entries = transaction.entries.len() as u64;
     if entries > 0 && rows.entry_count() + entries > ENTRIES_MAX {
-        return Err(full("the journal"));
+        return Err(full("the audit log"));
     }
-    let taken = |key: &Key| rows.object(key).map_or(0, |object| object.bytes);
+    let stored_size = |key: &ObjectKey| rows.object(key).map_or(0, |object| object.bytes);
     let mut added = 0;
     let mut freed = 0;
     for change in &transaction.changes {
         match change {
-            Change::Put { key, document, .. } => {
+            ObjectChange::Put { key, document, .. } => {
                 added += object_weight(key.id.len(), document.len());
-                freed += taken(key);
+                freed += stored_size(key);
             }
-            Change::Delete { key, .. } => freed += taken(key),
-            Change::Check { .. } => {}
+            ObjectChange::Delete { key, .. } => freed += stored_size(key),
+            ObjectChange::Check { .. } => {}
         }
     }
     added += transaction
@@ -106,20 +113,20 @@ fn has_room<R: Rows>(rows: &R, transaction: &Transaction) -> Result<(), Refusal>
         .iter()
         .map(|entry| entry_weight(entry) as u64)
         .sum::<u64>();
-    // I8: what frees room is always taken.
+    // I8: a transaction that frees space is always accepted.
     if added > freed && rows.counters().bytes + added - freed > STATE_BYTES_MAX {
         return Err(full("the store"));
     }
     Ok(())
 }
 
-/// Makes a change that fits, and returns what is told of it.
-fn make<R: Rows>(rows: &mut R, change: &Change) -> Option<Event> {
+/// Applies a validated change and returns its event.
+fn apply_change<R: StoreRows>(rows: &mut R, change: &ObjectChange) -> Option<StoreEvent> {
     let mut counters = rows.counters();
     let key = match change {
-        Change::Put { key, document, .. } => {
+        ObjectChange::Put { key, document, .. } => {
             let before = rows.object(key);
-            let object = Object {
+            let object = StoreObject {
                 key: key.clone(),
                 version: counters.revision,
                 created_ms: before.map_or(counters.now_ms, |object| object.created_ms),
@@ -127,30 +134,30 @@ fn make<R: Rows>(rows: &mut R, change: &Change) -> Option<Event> {
                 document: document.clone(),
             };
             counters.bytes -= before.map_or(0, |object| object.bytes);
-            counters.bytes += Standing::of(&object).bytes;
+            counters.bytes += StoredObjectMetadata::from_object(&object).bytes;
             rows.put_object(object);
             key
         }
-        Change::Delete { key, .. } => {
+        ObjectChange::Delete { key, .. } => {
             counters.bytes -= rows.object(key)?.bytes;
             rows.remove_object(key);
             key
         }
-        Change::Check { .. } => return None,
+        ObjectChange::Check { .. } => return None,
     };
     rows.set_counters(counters);
-    Some(Event::Object {
+    Some(StoreEvent::Object {
         revision: counters.revision,
         key: key.clone(),
     })
 }
 
-/// Refuses a transaction that could be made in no state.
-fn check_form(transaction: &Transaction) -> Result<(), Refusal> {
-    let parts = transaction.parts();
+/// Rejects a transaction that is invalid regardless of the store's state.
+fn validate(transaction: &StoreTransaction) -> Result<(), OperationRejection> {
+    let parts = transaction.item_count();
     if parts > CHANGES_MAX {
         return Err(invalid(format!(
-            "a transaction has {parts} parts, more than {CHANGES_MAX}"
+            "the transaction has {parts} parts; the limit is {CHANGES_MAX}"
         )));
     }
     let mut keys = HashSet::new();
@@ -158,19 +165,21 @@ fn check_form(transaction: &Transaction) -> Result<(), Refusal> {
         let key = change.subject().0;
         if key.id.is_empty() || key.id.len() > NAME_BYTES_MAX {
             return Err(invalid(format!(
-                "the id of a {} takes 1 to {NAME_BYTES_MAX} bytes",
+                "{} IDs must be 1 to {NAME_BYTES_MAX} bytes long",
                 key.kind
             )));
         }
         if !keys.insert(key) {
-            return Err(invalid(format!("`{key}` stands in a transaction twice")));
+            return Err(invalid(format!(
+                "`{key}` appears more than once in the transaction"
+            )));
         }
-        if let Change::Put { document, .. } = change
+        if let ObjectChange::Put { document, .. } = change
             && document.len() > DOCUMENT_BYTES_MAX
         {
             let length = document.len();
             return Err(invalid(format!(
-                "the document of `{key}` takes {length} bytes, more than {DOCUMENT_BYTES_MAX}"
+                "the document of `{key}` is {length} bytes; the limit is {DOCUMENT_BYTES_MAX}"
             )));
         }
     }
@@ -184,7 +193,7 @@ fn check_form(transaction: &Transaction) -> Result<(), Refusal> {
         if texts.iter().any(|text| text.len() > NAME_BYTES_MAX)
             || entry.document.len() > DOCUMENT_BYTES_MAX
         {
-            return Err(invalid("a journal entry is too large"));
+            return Err(invalid("an audit log entry is too large"));
         }
     }
     Ok(())

@@ -1,18 +1,25 @@
-//! Many at once.
+//! Concurrent access.
 
 use std::sync::Arc;
 
-use hermod_storage::{Answer, Expect, Owner, Read, Refusal, StoreErrorKind, Transaction};
+use hermod_storage::{
+    LeaseOwner, ObjectPrecondition, OperationOutcome, OperationRejection, ReadConsistency,
+    StoreErrorKind, StoreTransaction,
+};
 use tokio::{sync::Barrier, task::JoinSet};
 
-use super::{Fixture, LONG_MS, acquire, commit, committed, key, one};
+use super::{LONG_MS, StoreFixture, acquire, commit, commit_ok, key, submit_one};
 
 const TASKS: u64 = 16;
 
-pub(super) async fn one_of_sixteen_wins_each_round(fixture: &mut dyn Fixture) {
+pub(super) async fn one_of_sixteen_writers_wins_each_round(fixture: &mut dyn StoreFixture) {
     const ROUNDS: usize = 20;
     let store = fixture.store();
-    committed(&*store, Transaction::new().put(key("a"), Expect::Any, "")).await;
+    commit_ok(
+        &*store,
+        StoreTransaction::new().put(key("a"), ObjectPrecondition::Any, ""),
+    )
+    .await;
     let barrier = Arc::new(Barrier::new(TASKS as usize));
     let mut tasks = JoinSet::new();
     for task in 0..TASKS {
@@ -21,21 +28,30 @@ pub(super) async fn one_of_sixteen_wins_each_round(fixture: &mut dyn Fixture) {
             let mut won = Vec::new();
             for round in 0..ROUNDS {
                 barrier.wait().await;
-                let before = store.get(&key("a"), Read::Latest).await.unwrap().unwrap();
+                let before = store
+                    .get(&key("a"), ReadConsistency::Latest)
+                    .await
+                    .unwrap()
+                    .unwrap();
                 barrier.wait().await;
-                let put = Transaction::new().put(
+                let put = StoreTransaction::new().put(
                     key("a"),
-                    Expect::Version(before.version),
+                    ObjectPrecondition::Version(before.version),
                     format!("{task}"),
                 );
                 match commit(&*store, put).await {
-                    Answer::Committed { .. } => {
-                        // A writer reads its own writes: nobody else could win this round.
-                        let read = store.get(&key("a"), Read::Local).await.unwrap().unwrap();
+                    OperationOutcome::Committed { .. } => {
+                        // A writer reads its own writes, and no other task could have won this
+                        // round.
+                        let read = store
+                            .get(&key("a"), ReadConsistency::Local)
+                            .await
+                            .unwrap()
+                            .unwrap();
                         assert_eq!(read.document, format!("{task}"));
                         won.push(round);
                     }
-                    Answer::Refused(Refusal::Conflict { found, .. }) => {
+                    OperationOutcome::Refused(OperationRejection::Conflict { found, .. }) => {
                         assert!(found > Some(before.version));
                     }
                     other => panic!("{other:?}"),
@@ -49,24 +65,29 @@ pub(super) async fn one_of_sixteen_wins_each_round(fixture: &mut dyn Fixture) {
     assert_eq!(won, (0..ROUNDS).collect::<Vec<_>>());
 }
 
-pub(super) async fn one_of_sixteen_gets_the_lease(fixture: &mut dyn Fixture) {
+pub(super) async fn one_of_sixteen_contenders_acquires_lease(fixture: &mut dyn StoreFixture) {
     let store = fixture.store();
     let mut tasks = JoinSet::new();
     for node in 1..=TASKS {
         let store = store.clone();
         tasks.spawn(async move {
-            let owner = Owner { node, start: 1 };
-            one(&*store, acquire("l", &owner, LONG_MS)).await
+            let owner = LeaseOwner { node, start: 1 };
+            submit_one(&*store, acquire("l", &owner, LONG_MS)).await
         });
     }
-    let answers = tasks.join_all().await;
-    let granted = |answer: &&Answer| matches!(answer, Answer::Granted(_));
-    assert_eq!(answers.iter().filter(granted).count(), 1, "{answers:?}");
-    let held = |answer: &&Answer| matches!(answer, Answer::Refused(Refusal::Held(_)));
-    assert_eq!(answers.iter().filter(held).count(), TASKS as usize - 1);
+    let responses = tasks.join_all().await;
+    let granted = |response: &&OperationOutcome| matches!(response, OperationOutcome::Granted(_));
+    assert_eq!(responses.iter().filter(granted).count(), 1, "{responses:?}");
+    let held = |response: &&OperationOutcome| {
+        matches!(
+            response,
+            OperationOutcome::Refused(OperationRejection::Held(_))
+        )
+    };
+    assert_eq!(responses.iter().filter(held).count(), TASKS as usize - 1);
 }
 
-pub(super) async fn writers_read_their_own_writes(fixture: &mut dyn Fixture) {
+pub(super) async fn writers_read_their_own_writes(fixture: &mut dyn StoreFixture) {
     let store = fixture.store();
     let mut tasks = JoinSet::new();
     for task in 0..TASKS {
@@ -75,9 +96,14 @@ pub(super) async fn writers_read_their_own_writes(fixture: &mut dyn Fixture) {
             for round in 0..20 {
                 let key = key(&format!("{task}"));
                 let text = format!("{round}");
-                let put = Transaction::new().put(key.clone(), Expect::Any, text.clone());
-                let revision = committed(&*store, put).await;
-                let read = store.get(&key, Read::Local).await.unwrap().unwrap();
+                let put =
+                    StoreTransaction::new().put(key.clone(), ObjectPrecondition::Any, text.clone());
+                let revision = commit_ok(&*store, put).await;
+                let read = store
+                    .get(&key, ReadConsistency::Local)
+                    .await
+                    .unwrap()
+                    .unwrap();
                 assert_eq!((read.version, &*read.document), (revision, text.as_bytes()));
             }
         });
@@ -85,11 +111,15 @@ pub(super) async fn writers_read_their_own_writes(fixture: &mut dyn Fixture) {
     tasks.join_all().await;
 }
 
-pub(super) async fn a_closed_store_says_so(fixture: &mut dyn Fixture) {
+pub(super) async fn closed_store_returns_stopped_error(fixture: &mut dyn StoreFixture) {
     let store = fixture.store();
-    committed(&*store, Transaction::new().put(key("a"), Expect::Any, "1")).await;
+    commit_ok(
+        &*store,
+        StoreTransaction::new().put(key("a"), ObjectPrecondition::Any, "1"),
+    )
+    .await;
     drop(store);
-    // Only stores that can be opened again have something to close.
+    // Closing only has an effect on stores that can be reopened.
     if !fixture.reopen().await {
         return;
     }
@@ -103,16 +133,19 @@ pub(super) async fn a_closed_store_says_so(fixture: &mut dyn Fixture) {
         });
     }
     store.close().await;
-    // What was taken was brought to an end.
-    for answer in tasks.join_all().await {
-        match answer {
-            Ok(answers) => assert!(matches!(answers[..], [Answer::Granted(_)])),
+    // Every submission accepted before the close has completed.
+    for response in tasks.join_all().await {
+        match response {
+            Ok(responses) => assert!(matches!(responses[..], [OperationOutcome::Granted(_)])),
             Err(error) => assert_eq!(error.kind(), StoreErrorKind::Stopped),
         }
     }
     let submitted = store.submit(Vec::new()).await.unwrap_err();
     assert_eq!(submitted.kind(), StoreErrorKind::Stopped);
-    let read = store.get(&key("a"), Read::Latest).await.unwrap_err();
+    let read = store
+        .get(&key("a"), ReadConsistency::Latest)
+        .await
+        .unwrap_err();
     assert_eq!(read.kind(), StoreErrorKind::Stopped);
     assert!(!store.health().writable);
 }

@@ -1,8 +1,10 @@
-//! Random operations on the store and on [`State`], the meaning of all of them.
+//! Applies random operations to both the store and [`MetadataState`], the reference model for all
+//! stores.
 
 use hermod_storage::{
-    Answer, EntryQuery, Expect, Kind, Lease, Object, Operation, Owner, Range, Read, Refusal,
-    Revision, State, Store, Transaction,
+    AuditQuery, Kind, Lease, LeaseOwner, MetadataState, ObjectPrecondition, ObjectRange,
+    OperationOutcome, OperationRejection, ReadConsistency, Revision, Store, StoreObject,
+    StoreOperation, StoreTransaction,
 };
 use proptest::{
     prelude::*,
@@ -10,27 +12,28 @@ use proptest::{
     test_runner::{Config, TestRunner},
 };
 
-use super::{Fixture, LONG_MS, acquire, entry, key, release, renew};
+use super::{LONG_MS, StoreFixture, acquire, entry, key, release, renew};
 
 const CALLS: usize = 150;
 const REOPEN_EVERY: usize = 50;
 
-/// What is to be done; versions and epochs are filled in from the model, right or wrong.
+/// An operation to generate. Versions and epochs are derived from the model and may be deliberately
+/// wrong.
 #[derive(Clone, Debug)]
-enum Action {
+enum ModelAction {
     Commit {
         changes: Vec<(u8, u8, u8)>,
         guard: Option<(u8, bool)>,
         entries: u8,
     },
-    Acquire(u8, Owner),
-    Renew(u8, Owner, bool),
-    Release(u8, Owner, bool),
+    Acquire(u8, LeaseOwner),
+    Renew(u8, LeaseOwner, bool),
+    Release(u8, LeaseOwner, bool),
     Trim(u64),
 }
 
-fn actions() -> impl Strategy<Value = Vec<Action>> {
-    let owner = || (1..4_u64, 1..3_u64).prop_map(|(node, start)| Owner { node, start });
+fn actions() -> impl Strategy<Value = Vec<ModelAction>> {
+    let owner = || (1..4_u64, 1..3_u64).prop_map(|(node, start)| LeaseOwner { node, start });
     let changes = prop::collection::vec((0..8_u8, 0..3_u8, 0..5_u8), 0..4);
     let commit = (
         changes,
@@ -38,38 +41,38 @@ fn actions() -> impl Strategy<Value = Vec<Action>> {
         0..3_u8,
     );
     let action = prop_oneof![
-        6 => commit.prop_map(|(changes, guard, entries)| Action::Commit { changes, guard, entries }),
-        2 => (0..3_u8, owner()).prop_map(|(lease, owner)| Action::Acquire(lease, owner)),
-        1 => (0..3_u8, owner(), any::<bool>()).prop_map(|(l, o, right)| Action::Renew(l, o, right)),
-        1 => (0..3_u8, owner(), any::<bool>()).prop_map(|(l, o, right)| Action::Release(l, o, right)),
-        1 => (0..200_u64).prop_map(Action::Trim),
+        6 => commit.prop_map(|(changes, guard, entries)| ModelAction::Commit { changes, guard, entries }),
+        2 => (0..3_u8, owner()).prop_map(|(lease, owner)| ModelAction::Acquire(lease, owner)),
+        1 => (0..3_u8, owner(), any::<bool>()).prop_map(|(l, o, valid)| ModelAction::Renew(l, o, valid)),
+        1 => (0..3_u8, owner(), any::<bool>()).prop_map(|(l, o, valid)| ModelAction::Release(l, o, valid)),
+        1 => (0..200_u64).prop_map(ModelAction::Trim),
     ];
     prop::collection::vec(action, 1..5)
 }
 
-fn epoch(model: &State, lease: &str, right: bool) -> u64 {
+fn epoch(model: &MetadataState, lease: &str, valid: bool) -> u64 {
     let epoch = model.lease(lease).map_or(0, |row| row.epoch);
-    if right { epoch } else { epoch + 1 }
+    if valid { epoch } else { epoch + 1 }
 }
 
-fn operation(action: &Action, model: &State) -> Operation {
+fn operation(action: &ModelAction, model: &MetadataState) -> StoreOperation {
     let name = |lease: u8| format!("l{lease}");
     match action {
-        Action::Commit {
+        ModelAction::Commit {
             changes,
             guard,
             entries,
         } => {
-            let mut transaction = Transaction::new();
+            let mut transaction = StoreTransaction::new();
             for (id, change, expect) in changes {
                 let key = key(&format!("{}", id % 8));
                 let version = model.get(&key).map_or(Revision(0), |object| object.version);
                 let expect = match expect {
-                    0 => Expect::Absent,
-                    1 => Expect::Present,
-                    2 => Expect::Version(version),
-                    3 if *id == 0 => Expect::Version(Revision(version.0 + 1)),
-                    _ => Expect::Any,
+                    0 => ObjectPrecondition::Absent,
+                    1 => ObjectPrecondition::Present,
+                    2 => ObjectPrecondition::Version(version),
+                    3 if *id == 0 => ObjectPrecondition::Version(Revision(version.0 + 1)),
+                    _ => ObjectPrecondition::Any,
                 };
                 transaction = match change {
                     0 => transaction.put(key, expect, "x".repeat(usize::from(*id))),
@@ -77,116 +80,126 @@ fn operation(action: &Action, model: &State) -> Operation {
                     _ => transaction.check(key, expect),
                 };
             }
-            if let Some((lease, right)) = guard {
+            if let Some((lease, valid)) = guard {
                 let lease = name(*lease);
-                let epoch = epoch(model, &lease, *right);
+                let epoch = epoch(model, &lease, *valid);
                 transaction = transaction.guard(lease, epoch);
             }
             for at in 0..*entries {
                 transaction = transaction.record(entry("u", "made", &at.to_string()));
             }
-            Operation::Commit(transaction)
+            StoreOperation::Commit(transaction)
         }
-        Action::Acquire(lease, owner) => acquire(&name(*lease), owner, LONG_MS),
-        Action::Renew(lease, owner, right) => {
+        ModelAction::Acquire(lease, owner) => acquire(&name(*lease), owner, LONG_MS),
+        ModelAction::Renew(lease, owner, valid) => {
             let lease = name(*lease);
-            renew(&lease, owner, epoch(model, &lease, *right), LONG_MS)
+            renew(&lease, owner, epoch(model, &lease, *valid), LONG_MS)
         }
-        Action::Release(lease, owner, right) => {
+        ModelAction::Release(lease, owner, valid) => {
             let lease = name(*lease);
-            release(&lease, owner, epoch(model, &lease, *right))
+            release(&lease, owner, epoch(model, &lease, *valid))
         }
-        Action::Trim(first) => Operation::TrimJournal { first: *first },
+        ModelAction::Trim(first) => StoreOperation::TrimJournal { first: *first },
     }
 }
 
-/// Returns the store time at which an answer was given, where it says so.
-fn stamp(answer: &Answer) -> Option<u64> {
-    match answer {
-        Answer::Granted(grant) => Some(grant.until_ms - LONG_MS),
-        Answer::Renewed { until_ms } => Some(until_ms - LONG_MS),
+/// Returns the store time at which a response was produced, if the response reveals it.
+fn response_time(response: &OperationOutcome) -> Option<u64> {
+    match response {
+        OperationOutcome::Granted(grant) => Some(grant.until_ms - LONG_MS),
+        OperationOutcome::Renewed { until_ms } => Some(until_ms - LONG_MS),
         _ => None,
     }
 }
 
-/// Takes out what depends on the clock.
-fn timeless(answer: Answer) -> Answer {
-    match answer {
-        Answer::Refused(Refusal::Held(row)) => {
-            Answer::Refused(Refusal::Held(Lease { until_ms: 0, ..row }))
+/// Clears the fields that depend on the clock.
+fn without_timestamps(response: OperationOutcome) -> OperationOutcome {
+    match response {
+        OperationOutcome::Refused(OperationRejection::Held(row)) => {
+            OperationOutcome::Refused(OperationRejection::Held(Lease { until_ms: 0, ..row }))
         }
         other => other,
     }
 }
 
-pub(super) async fn random_operations_agree_with_the_state(fixture: &mut dyn Fixture) {
+pub(super) async fn random_operations_match_reference_model(fixture: &mut dyn StoreFixture) {
     let mut runner = TestRunner::new(Config::default());
-    let mut model = State::new();
+    let mut model = MetadataState::new();
     let first = fixture.store().health().revision;
     assert_eq!(first, Revision(0), "a fixture's store is empty");
     for call in 0..CALLS {
         let store = fixture.store();
         let actions = actions().new_tree(&mut runner).unwrap().current();
-        // Right versions and epochs are those before the call: within it they may be wrong, and must be refused.
+        // Versions and epochs are valid as of the start of the call. Earlier operations in the same
+        // call may invalidate them, and they must then be rejected.
         let operations: Vec<_> = actions.iter().map(|a| operation(a, &model)).collect();
         let before_ms = store.now_ms();
-        let answers = store.submit(operations.clone()).await.unwrap();
-        assert_eq!(answers.len(), operations.len());
-        let now_ms = answers.iter().find_map(stamp).unwrap_or(before_ms);
-        for (operation, answer) in operations.iter().zip(answers) {
+        let responses = store.submit(operations.clone()).await.unwrap();
+        assert_eq!(responses.len(), operations.len());
+        let now_ms = responses
+            .iter()
+            .find_map(response_time)
+            .unwrap_or(before_ms);
+        for (operation, response) in operations.iter().zip(responses) {
             let expected = model.apply(now_ms, operation).0;
             assert_eq!(
-                timeless(answer),
-                timeless(expected),
+                without_timestamps(response),
+                without_timestamps(expected),
                 "call {call}: {operation:?} in {operations:?}"
             );
         }
         drop(store);
         if call % REOPEN_EVERY == REOPEN_EVERY - 1 {
             fixture.reopen().await;
-            compare(&*fixture.store(), &model).await;
+            assert_matches_model(&*fixture.store(), &model).await;
         }
     }
-    compare(&*fixture.store(), &model).await;
+    assert_matches_model(&*fixture.store(), &model).await;
 }
 
-async fn compare(store: &dyn Store, model: &State) {
-    let timeless = |objects: Vec<Object>| {
-        let objects = objects.into_iter().map(|object| Object {
+async fn assert_matches_model(store: &dyn Store, model: &MetadataState) {
+    let clear_timestamps = |objects: Vec<StoreObject>| {
+        let objects = objects.into_iter().map(|object| StoreObject {
             created_ms: 0,
             changed_ms: 0,
             ..object
         });
         objects.collect::<Vec<_>>()
     };
-    let range = Range::all(Kind::Workflow);
-    let objects = store.list(&range, Read::Latest).await.unwrap();
+    let range = ObjectRange::all(Kind::Workflow);
+    let objects = store.list(&range, ReadConsistency::Latest).await.unwrap();
     assert!(
         objects
             .iter()
             .all(|object| object.created_ms <= object.changed_ms)
     );
-    assert_eq!(timeless(objects), timeless(model.list(&range)));
-    let leases = store.leases(Read::Latest).await.unwrap();
-    let endless = |row: &Lease| Lease {
+    assert_eq!(
+        clear_timestamps(objects),
+        clear_timestamps(model.list(&range))
+    );
+    let leases = store.leases(ReadConsistency::Latest).await.unwrap();
+    let clear_expiry = |row: &Lease| Lease {
         until_ms: 0,
         ..row.clone()
     };
     assert_eq!(
-        leases.iter().map(endless).collect::<Vec<_>>(),
-        model.leases().map(endless).collect::<Vec<_>>()
+        leases.iter().map(clear_expiry).collect::<Vec<_>>(),
+        model.leases().map(clear_expiry).collect::<Vec<_>>()
     );
-    let query = EntryQuery {
+    let query = AuditQuery {
         limit: 1_000,
-        ..EntryQuery::default()
+        ..AuditQuery::default()
     };
-    let drafts = |entries: Vec<hermod_storage::Entry>| {
+    let drafts = |entries: Vec<hermod_storage::AuditEntry>| {
         let drafts = entries
             .into_iter()
             .map(|entry| (entry.sequence, entry.draft));
         drafts.collect::<Vec<_>>()
     };
-    let entries = store.entries(&query, Read::Latest).await.unwrap();
+    let entries = store
+        .entries(&query, ReadConsistency::Latest)
+        .await
+        .unwrap();
     assert_eq!(drafts(entries), drafts(model.entries(&query)));
     let health = store.health();
     assert_eq!(health.revision, model.revision());

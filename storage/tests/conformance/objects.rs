@@ -2,66 +2,84 @@
 
 use bytes::Bytes;
 use hermod_storage::{
-    Answer, Expect, Key, Kind, Range, Read, Refusal, Revision, Transaction, limits::NAME_BYTES_MAX,
+    Kind, ObjectKey, ObjectPrecondition, ObjectRange, OperationOutcome, OperationRejection,
+    ReadConsistency, Revision, StoreTransaction, limits::NAME_BYTES_MAX,
 };
 
-use super::{Fixture, commit, committed, entry, granted, ids, key};
+use super::{StoreFixture, acquire_ok, commit, commit_ok, entry, ids, key};
 
-fn put(id: &str, expect: Expect, document: &str) -> Transaction {
-    Transaction::new().put(key(id), expect, document.to_owned())
+fn put(id: &str, expect: ObjectPrecondition, document: &str) -> StoreTransaction {
+    StoreTransaction::new().put(key(id), expect, document.to_owned())
 }
 
-pub(super) async fn what_is_put_is_read(fixture: &mut dyn Fixture) {
+pub(super) async fn get_returns_what_was_put(fixture: &mut dyn StoreFixture) {
     let store = fixture.store();
-    assert_eq!(store.get(&key("a"), Read::Latest).await.unwrap(), None);
-    let first = committed(&*store, put("a", Expect::Any, "1")).await;
-    let made = store.get(&key("a"), Read::Local).await.unwrap().unwrap();
-    assert_eq!((&made.key, made.version), (&key("a"), first));
-    assert_eq!(made.document, "1");
-    assert_eq!(made.created_ms, made.changed_ms);
-    let second = committed(&*store, put("a", Expect::Any, "2")).await;
-    for read in [Read::Local, Read::Latest] {
+    assert_eq!(
+        store.get(&key("a"), ReadConsistency::Latest).await.unwrap(),
+        None
+    );
+    let first = commit_ok(&*store, put("a", ObjectPrecondition::Any, "1")).await;
+    let created = store
+        .get(&key("a"), ReadConsistency::Local)
+        .await
+        .unwrap()
+        .unwrap();
+    assert_eq!((&created.key, created.version), (&key("a"), first));
+    assert_eq!(created.document, "1");
+    assert_eq!(created.created_ms, created.changed_ms);
+    let second = commit_ok(&*store, put("a", ObjectPrecondition::Any, "2")).await;
+    for read in [ReadConsistency::Local, ReadConsistency::Latest] {
         let changed = store.get(&key("a"), read).await.unwrap().unwrap();
         assert_eq!((changed.version, &*changed.document), (second, &b"2"[..]));
-        assert_eq!(changed.created_ms, made.created_ms);
-        assert!(changed.changed_ms >= made.changed_ms);
+        assert_eq!(changed.created_ms, created.created_ms);
+        assert!(changed.changed_ms >= created.changed_ms);
     }
 }
 
-pub(super) async fn every_expectation_holds_or_refuses(fixture: &mut dyn Fixture) {
+pub(super) async fn every_expectation_passes_or_conflicts(fixture: &mut dyn StoreFixture) {
     let store = fixture.store();
-    let there = committed(&*store, put("there", Expect::Any, "0")).await;
-    let other = Revision(there.0 + 100);
-    for (id, found, fitting, refused) in [
+    let existing = commit_ok(&*store, put("there", ObjectPrecondition::Any, "0")).await;
+    let other = Revision(existing.0 + 100);
+    for (id, found, passing, failing) in [
         (
             "there",
-            Some(there),
-            vec![Expect::Any, Expect::Present, Expect::Version(there)],
-            vec![Expect::Absent, Expect::Version(other)],
+            Some(existing),
+            vec![
+                ObjectPrecondition::Any,
+                ObjectPrecondition::Present,
+                ObjectPrecondition::Version(existing),
+            ],
+            vec![
+                ObjectPrecondition::Absent,
+                ObjectPrecondition::Version(other),
+            ],
         ),
         (
             "gone",
             None,
-            vec![Expect::Any, Expect::Absent],
-            vec![Expect::Present, Expect::Version(there)],
+            vec![ObjectPrecondition::Any, ObjectPrecondition::Absent],
+            vec![
+                ObjectPrecondition::Present,
+                ObjectPrecondition::Version(existing),
+            ],
         ),
     ] {
-        for expect in fitting {
-            let check = Transaction::new().check(key(id), expect);
-            let answer = commit(&*store, check).await;
+        for expect in passing {
+            let check = StoreTransaction::new().check(key(id), expect);
+            let response = commit(&*store, check).await;
             assert!(
-                matches!(answer, Answer::Committed { .. }),
-                "{id} {expect:?}: {answer:?}"
+                matches!(response, OperationOutcome::Committed { .. }),
+                "{id} {expect:?}: {response:?}"
             );
         }
-        for expect in refused {
-            let conflict = Answer::Refused(Refusal::Conflict {
+        for expect in failing {
+            let conflict = OperationOutcome::Refused(OperationRejection::Conflict {
                 key: key(id),
                 found,
             });
             for transaction in [
-                Transaction::new().check(key(id), expect),
-                Transaction::new().delete(key(id), expect),
+                StoreTransaction::new().check(key(id), expect),
+                StoreTransaction::new().delete(key(id), expect),
                 put(id, expect, "never"),
             ] {
                 assert_eq!(
@@ -72,62 +90,84 @@ pub(super) async fn every_expectation_holds_or_refuses(fixture: &mut dyn Fixture
             }
         }
     }
-    let kept = store
-        .get(&key("there"), Read::Latest)
+    let unchanged = store
+        .get(&key("there"), ReadConsistency::Latest)
         .await
         .unwrap()
         .unwrap();
-    assert_eq!((kept.version, &*kept.document), (there, &b"0"[..]));
+    assert_eq!(
+        (unchanged.version, &*unchanged.document),
+        (existing, &b"0"[..])
+    );
 }
 
-pub(super) async fn deleting_nothing_is_no_conflict(fixture: &mut dyn Fixture) {
+pub(super) async fn deleting_missing_object_does_not_conflict(fixture: &mut dyn StoreFixture) {
     let store = fixture.store();
-    committed(&*store, Transaction::new().delete(key("a"), Expect::Any)).await;
-    let first = committed(&*store, put("a", Expect::Absent, "1")).await;
-    committed(
+    commit_ok(
         &*store,
-        Transaction::new().delete(key("a"), Expect::Version(first)),
+        StoreTransaction::new().delete(key("a"), ObjectPrecondition::Any),
     )
     .await;
-    assert_eq!(store.get(&key("a"), Read::Latest).await.unwrap(), None);
-    // Made anew, it is another object: its version is new, and so is its birthday.
-    let again = committed(&*store, put("a", Expect::Absent, "2")).await;
-    assert!(again > first);
-    let made = store.get(&key("a"), Read::Latest).await.unwrap().unwrap();
-    assert_eq!(made.created_ms, made.changed_ms);
+    let first = commit_ok(&*store, put("a", ObjectPrecondition::Absent, "1")).await;
+    commit_ok(
+        &*store,
+        StoreTransaction::new().delete(key("a"), ObjectPrecondition::Version(first)),
+    )
+    .await;
+    assert_eq!(
+        store.get(&key("a"), ReadConsistency::Latest).await.unwrap(),
+        None
+    );
+    // A recreated object is a new object, with a new version and a new creation time.
+    let recreated = commit_ok(&*store, put("a", ObjectPrecondition::Absent, "2")).await;
+    assert!(recreated > first);
+    let created = store
+        .get(&key("a"), ReadConsistency::Latest)
+        .await
+        .unwrap()
+        .unwrap();
+    assert_eq!(created.created_ms, created.changed_ms);
 }
 
-pub(super) async fn versions_grow_and_differ(fixture: &mut dyn Fixture) {
+pub(super) async fn versions_strictly_increase(fixture: &mut dyn StoreFixture) {
     let store = fixture.store();
     let mut last = Revision(0);
     for round in 0..50 {
-        // The same document again is a new version all the same.
-        let revision = committed(&*store, put(["a", "b"][round % 2], Expect::Any, "x")).await;
+        // Writing an identical document still creates a new version.
+        let revision = commit_ok(
+            &*store,
+            put(["a", "b"][round % 2], ObjectPrecondition::Any, "x"),
+        )
+        .await;
         assert!(revision > last, "{revision} after {last}");
         last = revision;
     }
-    let both = Transaction::new()
-        .put(key("a"), Expect::Any, "1")
-        .put(key("b"), Expect::Any, "2");
-    let revision = committed(&*store, both).await;
+    let both = StoreTransaction::new()
+        .put(key("a"), ObjectPrecondition::Any, "1")
+        .put(key("b"), ObjectPrecondition::Any, "2");
+    let revision = commit_ok(&*store, both).await;
     for id in ["a", "b"] {
-        let object = store.get(&key(id), Read::Latest).await.unwrap().unwrap();
+        let object = store
+            .get(&key(id), ReadConsistency::Latest)
+            .await
+            .unwrap()
+            .unwrap();
         assert_eq!(object.version, revision);
     }
 }
 
-pub(super) async fn lists_are_ordered_and_bounded(fixture: &mut dyn Fixture) {
+pub(super) async fn lists_are_ordered_and_bounded(fixture: &mut dyn StoreFixture) {
     let store = fixture.store();
     for id in ["b", "a/1", "a/2", "a", "c", "a0", "ä", "a/\u{10ffff}", "B"] {
-        committed(&*store, put(id, Expect::Any, "x")).await;
+        commit_ok(&*store, put(id, ObjectPrecondition::Any, "x")).await;
     }
-    let range = |prefix: &'static str, after: Option<&'static str>, limit| Range {
+    let range = |prefix: &'static str, after: Option<&'static str>, limit| ObjectRange {
         kind: Kind::Workflow,
         prefix: prefix.into(),
         after: after.map(Into::into),
         limit,
     };
-    for (range, wanted) in [
+    for (range, expected) in [
         (
             range("", None, 100),
             vec!["B", "a", "a/1", "a/2", "a/\u{10ffff}", "a0", "b", "c", "ä"],
@@ -142,31 +182,47 @@ pub(super) async fn lists_are_ordered_and_bounded(fixture: &mut dyn Fixture) {
         (range("", None, 0), vec![]),
         (range("z", None, 100), vec![]),
     ] {
-        assert_eq!(ids(&*store, &range).await, wanted, "{range:?}");
+        assert_eq!(ids(&*store, &range).await, expected, "{range:?}");
     }
-    let local = store.list(&Range::all(Kind::Workflow), Read::Local).await;
+    let local = store
+        .list(&ObjectRange::all(Kind::Workflow), ReadConsistency::Local)
+        .await;
     assert_eq!(local.unwrap().len(), 9);
 }
 
-pub(super) async fn kinds_are_kept_apart(fixture: &mut dyn Fixture) {
+pub(super) async fn kinds_are_separate_namespaces(fixture: &mut dyn StoreFixture) {
     let store = fixture.store();
     for kind in Kind::ALL {
         let name = kind.as_str();
-        let put = Transaction::new().put(Key::new(*kind, "same"), Expect::Absent, name);
-        committed(&*store, put).await;
+        let put = StoreTransaction::new().put(
+            ObjectKey::new(*kind, "same"),
+            ObjectPrecondition::Absent,
+            name,
+        );
+        commit_ok(&*store, put).await;
     }
     for kind in Kind::ALL {
-        let listed = store.list(&Range::all(*kind), Read::Latest).await.unwrap();
+        let listed = store
+            .list(&ObjectRange::all(*kind), ReadConsistency::Latest)
+            .await
+            .unwrap();
         assert_eq!(listed.len(), 1, "{kind}");
         assert_eq!(listed[0].document, kind.as_str());
     }
-    let gone = Transaction::new().delete(Key::new(Kind::Source, "same"), Expect::Present);
-    committed(&*store, gone).await;
-    assert!(ids(&*store, &Range::all(Kind::Source)).await.is_empty());
-    assert_eq!(ids(&*store, &Range::all(Kind::Sink)).await, ["same"]);
+    let delete = StoreTransaction::new().delete(
+        ObjectKey::new(Kind::Source, "same"),
+        ObjectPrecondition::Present,
+    );
+    commit_ok(&*store, delete).await;
+    assert!(
+        ids(&*store, &ObjectRange::all(Kind::Source))
+            .await
+            .is_empty()
+    );
+    assert_eq!(ids(&*store, &ObjectRange::all(Kind::Sink)).await, ["same"]);
 }
 
-pub(super) async fn documents_are_any_bytes(fixture: &mut dyn Fixture) {
+pub(super) async fn documents_may_contain_any_bytes(fixture: &mut dyn StoreFixture) {
     let store = fixture.store();
     let all: Vec<u8> = (0..=255).collect();
     let documents: [&[u8]; 6] = [
@@ -178,20 +234,22 @@ pub(super) async fn documents_are_any_bytes(fixture: &mut dyn Fixture) {
         b"12345",
     ];
     for (at, document) in documents.iter().enumerate() {
-        let put = Transaction::new().put(
+        let put = StoreTransaction::new().put(
             key(&at.to_string()),
-            Expect::Any,
+            ObjectPrecondition::Any,
             Bytes::copy_from_slice(document),
         );
-        committed(&*store, put).await;
+        commit_ok(&*store, put).await;
     }
     for (at, document) in documents.iter().enumerate() {
-        let read = store.get(&key(&at.to_string()), Read::Latest).await;
+        let read = store
+            .get(&key(&at.to_string()), ReadConsistency::Latest)
+            .await;
         assert_eq!(read.unwrap().unwrap().document, *document, "{at}");
     }
 }
 
-pub(super) async fn ids_are_any_text(fixture: &mut dyn Fixture) {
+pub(super) async fn ids_may_be_any_string(fixture: &mut dyn StoreFixture) {
     let store = fixture.store();
     let long = "i".repeat(NAME_BYTES_MAX);
     let texts = [
@@ -206,31 +264,39 @@ pub(super) async fn ids_are_any_text(fixture: &mut dyn Fixture) {
         &long,
     ];
     for text in texts {
-        committed(&*store, put(text, Expect::Absent, text)).await;
+        commit_ok(&*store, put(text, ObjectPrecondition::Absent, text)).await;
     }
     for text in texts {
-        let read = store.get(&key(text), Read::Latest).await.unwrap().unwrap();
+        let read = store
+            .get(&key(text), ReadConsistency::Latest)
+            .await
+            .unwrap()
+            .unwrap();
         assert_eq!(read.document, text);
     }
-    let range = Range {
+    let range = ObjectRange {
         prefix: "a\0".into(),
-        ..Range::all(Kind::Workflow)
+        ..ObjectRange::all(Kind::Workflow)
     };
     assert_eq!(ids(&*store, &range).await, ["a\0b", "a\0c"]);
-    let range = Range {
+    let range = ObjectRange {
         prefix: "%".into(),
         ..range
     };
     assert_eq!(ids(&*store, &range).await, ["%"]);
 }
 
-pub(super) async fn reopening_keeps_everything(fixture: &mut dyn Fixture) {
+pub(super) async fn reopen_preserves_all_data(fixture: &mut dyn StoreFixture) {
     let store = fixture.store();
-    let put = put("a", Expect::Any, "1").record(entry("u", "made", "a"));
-    let revision = committed(&*store, put).await;
-    committed(&*store, Transaction::new().delete(key("b"), Expect::Any)).await;
-    granted(&*store, "l", &super::B, super::LONG_MS).await;
-    let before = everything(&*store).await;
+    let put = put("a", ObjectPrecondition::Any, "1").record(entry("u", "made", "a"));
+    let revision = commit_ok(&*store, put).await;
+    commit_ok(
+        &*store,
+        StoreTransaction::new().delete(key("b"), ObjectPrecondition::Any),
+    )
+    .await;
+    acquire_ok(&*store, "l", &super::B, super::LONG_MS).await;
+    let before = read_all(&*store).await;
     let health = store.health();
     let now_ms = store.now_ms();
     drop(store);
@@ -238,25 +304,32 @@ pub(super) async fn reopening_keeps_everything(fixture: &mut dyn Fixture) {
         return;
     }
     let store = fixture.store();
-    assert_eq!(everything(&*store).await, before);
+    assert_eq!(read_all(&*store).await, before);
     assert!(store.now_ms() >= now_ms);
     assert!(store.health().revision >= health.revision);
-    let next = committed(&*store, self::put("a", Expect::Version(revision), "2")).await;
+    let next = commit_ok(
+        &*store,
+        self::put("a", ObjectPrecondition::Version(revision), "2"),
+    )
+    .await;
     assert!(next > health.revision);
 }
 
-async fn everything(
+async fn read_all(
     store: &dyn hermod_storage::Store,
 ) -> (
-    Vec<hermod_storage::Object>,
+    Vec<hermod_storage::StoreObject>,
     Vec<hermod_storage::Lease>,
-    Vec<hermod_storage::Entry>,
+    Vec<hermod_storage::AuditEntry>,
 ) {
-    let range = Range::all(Kind::Workflow);
-    let objects = store.list(&range, Read::Latest).await.unwrap();
-    let leases = store.leases(Read::Latest).await.unwrap();
-    let query = hermod_storage::EntryQuery::default();
-    let entries = store.entries(&query, Read::Latest).await.unwrap();
+    let range = ObjectRange::all(Kind::Workflow);
+    let objects = store.list(&range, ReadConsistency::Latest).await.unwrap();
+    let leases = store.leases(ReadConsistency::Latest).await.unwrap();
+    let query = hermod_storage::AuditQuery::default();
+    let entries = store
+        .entries(&query, ReadConsistency::Latest)
+        .await
+        .unwrap();
     assert!(!objects.is_empty() && !leases.is_empty() && !entries.is_empty());
     (objects, leases, entries)
 }

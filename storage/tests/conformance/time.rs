@@ -1,23 +1,27 @@
 //! Store time and health.
 
-use hermod_storage::{Expect, Read, Transaction};
+use hermod_storage::{ObjectPrecondition, ReadConsistency, StoreTransaction};
 
-use super::{A, Fixture, LONG_MS, committed, entry, granted, key};
+use super::{A, LONG_MS, StoreFixture, acquire_ok, commit_ok, entry, key};
 
-pub(super) async fn store_time_never_goes_back(fixture: &mut dyn Fixture) {
+pub(super) async fn store_time_is_monotonic(fixture: &mut dyn StoreFixture) {
     let (mut last_ms, mut changed_ms) = (0, 0);
     for round in 0..40 {
         let store = fixture.store();
         let before_ms = store.now_ms();
         assert!(before_ms >= last_ms, "{before_ms} after {last_ms}");
-        let put = Transaction::new().put(key("a"), Expect::Any, "x");
-        committed(&*store, put).await;
-        let object = store.get(&key("a"), Read::Latest).await.unwrap().unwrap();
+        let put = StoreTransaction::new().put(key("a"), ObjectPrecondition::Any, "x");
+        commit_ok(&*store, put).await;
+        let object = store
+            .get(&key("a"), ReadConsistency::Latest)
+            .await
+            .unwrap()
+            .unwrap();
         assert!(object.changed_ms >= changed_ms);
         changed_ms = object.changed_ms;
-        let grant = granted(&*store, "l", &A, LONG_MS).await;
+        let grant = acquire_ok(&*store, "l", &A, LONG_MS).await;
         assert!(grant.until_ms - LONG_MS >= changed_ms);
-        // Never behind what was applied here.
+        // Store time is never behind an operation applied locally.
         last_ms = store.now_ms();
         assert!(last_ms >= grant.until_ms - LONG_MS);
         drop(store);
@@ -27,15 +31,15 @@ pub(super) async fn store_time_never_goes_back(fixture: &mut dyn Fixture) {
     }
 }
 
-pub(super) async fn health_follows(fixture: &mut dyn Fixture) {
+pub(super) async fn health_reflects_writes(fixture: &mut dyn StoreFixture) {
     let store = fixture.store();
     let health = store.health();
     assert!(health.writable, "{health:?}");
     assert_eq!(health.reason, None);
-    let put = Transaction::new()
-        .put(key("a"), Expect::Any, "x")
+    let put = StoreTransaction::new()
+        .put(key("a"), ObjectPrecondition::Any, "x")
         .record(entry("u", "made", "a"));
-    let revision = committed(&*store, put).await;
+    let revision = commit_ok(&*store, put).await;
     let health = store.health();
     assert_eq!((health.revision, health.entries), (revision, 1));
 }

@@ -1,18 +1,19 @@
-//! What a watch tells.
+//! Watch notifications.
 
 use std::time::Duration;
 
 use hermod_storage::{
-    Event, Expect, Operation, Transaction, Watch,
+    ObjectPrecondition, StoreEvent, StoreOperation, StoreTransaction, StoreWatch,
     limits::{CHANGES_MAX, FEED_EVENTS},
 };
 
 use super::{
-    A, B, Fixture, LONG_MS, acquire, committed, granted, is_held, key, one, release, renew,
+    A, B, LONG_MS, StoreFixture, acquire, acquire_ok, commit_ok, is_held, key, release, renew,
+    submit_one,
 };
 
-/// Waits for so many events.
-async fn events(watch: &mut Watch, count: usize) -> Vec<Event> {
+/// Waits for `count` events.
+async fn wait_for_events(watch: &mut StoreWatch, count: usize) -> Vec<StoreEvent> {
     let mut events = Vec::new();
     while events.len() < count {
         let more = tokio::time::timeout(Duration::from_secs(20), watch.changed()).await;
@@ -21,72 +22,86 @@ async fn events(watch: &mut Watch, count: usize) -> Vec<Event> {
     events
 }
 
-pub(super) async fn changes_are_told(fixture: &mut dyn Fixture) {
+pub(super) async fn watch_reports_changes(fixture: &mut dyn StoreFixture) {
     let store = fixture.store();
-    committed(
+    commit_ok(
         &*store,
-        Transaction::new().put(key("early"), Expect::Any, "1"),
+        StoreTransaction::new().put(key("early"), ObjectPrecondition::Any, "1"),
     )
     .await;
     let mut watch = store.watch();
-    let first = Transaction::new()
-        .put(key("a"), Expect::Any, "1")
-        .put(key("b"), Expect::Any, "1")
-        .check(key("early"), Expect::Present)
-        .delete(key("none"), Expect::Any);
-    let first = committed(&*store, first).await;
-    let grant = granted(&*store, "l", &A, LONG_MS).await;
-    let second = committed(
+    let first = StoreTransaction::new()
+        .put(key("a"), ObjectPrecondition::Any, "1")
+        .put(key("b"), ObjectPrecondition::Any, "1")
+        .check(key("early"), ObjectPrecondition::Present)
+        .delete(key("none"), ObjectPrecondition::Any);
+    let first = commit_ok(&*store, first).await;
+    let grant = acquire_ok(&*store, "l", &A, LONG_MS).await;
+    let second = commit_ok(
         &*store,
-        Transaction::new().delete(key("a"), Expect::Present),
+        StoreTransaction::new().delete(key("a"), ObjectPrecondition::Present),
     )
     .await;
-    one(&*store, release("l", &A, grant.epoch)).await;
-    let object = |revision, id| Event::Object {
+    submit_one(&*store, release("l", &A, grant.epoch)).await;
+    let object = |revision, id| StoreEvent::Object {
         revision,
         key: key(id),
     };
-    let lease = || Event::Lease { name: "l".into() };
-    let wanted = [
+    let lease = || StoreEvent::Lease { name: "l".into() };
+    let expected = [
         object(first, "a"),
         object(first, "b"),
         lease(),
         object(second, "a"),
         lease(),
     ];
-    assert_eq!(events(&mut watch, wanted.len()).await, wanted);
+    assert_eq!(wait_for_events(&mut watch, expected.len()).await, expected);
 }
 
-pub(super) async fn renewals_are_no_news(fixture: &mut dyn Fixture) {
+pub(super) async fn renewals_emit_no_events(fixture: &mut dyn StoreFixture) {
     let store = fixture.store();
-    let grant = granted(&*store, "l", &A, LONG_MS).await;
+    let grant = acquire_ok(&*store, "l", &A, LONG_MS).await;
     let mut watch = store.watch();
-    one(&*store, renew("l", &A, grant.epoch, LONG_MS)).await;
-    assert!(is_held(&one(&*store, acquire("l", &B, LONG_MS)).await));
-    one(&*store, release("l", &B, grant.epoch)).await;
-    one(&*store, Operation::TrimJournal { first: 0 }).await;
-    let revision = committed(&*store, Transaction::new().put(key("a"), Expect::Any, "1")).await;
+    submit_one(&*store, renew("l", &A, grant.epoch, LONG_MS)).await;
+    assert!(is_held(
+        &submit_one(&*store, acquire("l", &B, LONG_MS)).await
+    ));
+    submit_one(&*store, release("l", &B, grant.epoch)).await;
+    submit_one(&*store, StoreOperation::TrimJournal { first: 0 }).await;
+    let revision = commit_ok(
+        &*store,
+        StoreTransaction::new().put(key("a"), ObjectPrecondition::Any, "1"),
+    )
+    .await;
     let key = key("a");
     assert_eq!(
-        events(&mut watch, 1).await,
-        [Event::Object { revision, key }]
+        wait_for_events(&mut watch, 1).await,
+        [StoreEvent::Object { revision, key }]
     );
 }
 
-pub(super) async fn who_lags_is_told(fixture: &mut dyn Fixture) {
+pub(super) async fn lagging_watcher_gets_lagged_event(fixture: &mut dyn StoreFixture) {
     let store = fixture.store();
     let mut watch = store.watch();
     for round in 0..=FEED_EVENTS / CHANGES_MAX {
-        let many = (0..CHANGES_MAX).fold(Transaction::new(), |transaction, at| {
-            transaction.put(key(&format!("{at}")), Expect::Any, round.to_string())
+        let many = (0..CHANGES_MAX).fold(StoreTransaction::new(), |transaction, at| {
+            transaction.put(
+                key(&format!("{at}")),
+                ObjectPrecondition::Any,
+                round.to_string(),
+            )
         });
-        committed(&*store, many).await;
+        commit_ok(&*store, many).await;
     }
-    assert_eq!(events(&mut watch, 1).await, [Event::Lagged]);
-    let revision = committed(&*store, Transaction::new().put(key("a"), Expect::Any, "1")).await;
+    assert_eq!(wait_for_events(&mut watch, 1).await, [StoreEvent::Lagged]);
+    let revision = commit_ok(
+        &*store,
+        StoreTransaction::new().put(key("a"), ObjectPrecondition::Any, "1"),
+    )
+    .await;
     let key = key("a");
     assert_eq!(
-        events(&mut watch, 1).await,
-        [Event::Object { revision, key }]
+        wait_for_events(&mut watch, 1).await,
+        [StoreEvent::Object { revision, key }]
     );
 }

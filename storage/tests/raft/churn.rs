@@ -1,4 +1,4 @@
-//! Writers on all nodes while the network is cut, answers are lost and nodes crash.
+//! Concurrent writers on all nodes under network partitions, lost responses and crashes.
 
 use std::{
     collections::BTreeSet,
@@ -9,48 +9,59 @@ use std::{
     time::Duration,
 };
 
-use hermod_storage::{Answer, Expect, Kind, Raft, Range, Read, Store, channel::Topic};
+use hermod_storage::{
+    Kind, ObjectPrecondition, ObjectRange, OperationOutcome, RaftStore, ReadConsistency, Store,
+    channel::RpcTopic,
+};
 use tokio::task::JoinSet;
 
 use super::{
-    cluster::{Cluster, put},
+    cluster::{TestCluster, put},
     open,
 };
 
-/// What the writers were told.
+/// Write outcomes reported to the writers.
 #[derive(Default)]
-struct Told {
-    done: BTreeSet<String>,
-    /// Refused before it reached any log.
-    not_done: BTreeSet<String>,
+struct WriteOutcomes {
+    acknowledged: BTreeSet<String>,
+    /// Writes rejected before they reached any log.
+    rejected: BTreeSet<String>,
 }
 
-/// A node that is replaced when it crashes.
-type Place = Arc<Mutex<Option<Arc<Raft>>>>;
+/// Holds a node, which is replaced after a crash.
+type NodeSlot = Arc<Mutex<Option<Arc<RaftStore>>>>;
 
-async fn writer(no: usize, place: Place, told: Arc<Mutex<Told>>, stop: Arc<AtomicBool>) {
+async fn writer(
+    index: usize,
+    slot: NodeSlot,
+    outcomes: Arc<Mutex<WriteOutcomes>>,
+    stop: Arc<AtomicBool>,
+) {
     let mut round = 0;
     while !stop.load(Ordering::Relaxed) {
         round += 1;
-        let id = format!("{no}-{round}");
-        let Some(node) = place.lock().unwrap().clone() else {
+        let id = format!("{index}-{round}");
+        let Some(node) = slot.lock().unwrap().clone() else {
             tokio::time::sleep(Duration::from_millis(10)).await;
             continue;
         };
-        match node.submit(put(&id, Expect::Absent)).await {
-            Ok(answers) => {
-                // Nobody else writes this key: a refusal would say that it was applied before.
+        match node.submit(put(&id, ObjectPrecondition::Absent)).await {
+            Ok(responses) => {
+                // No other writer uses this key, so a conflict would mean the write was applied
+                // twice.
                 assert!(
-                    matches!(answers[0], Answer::Committed { .. }),
-                    "`{id}` was applied twice: {answers:?}"
+                    matches!(responses[0], OperationOutcome::Committed { .. }),
+                    "`{id}` was applied twice: {responses:?}"
                 );
                 // A writer reads its own writes.
-                let found = node.get(&super::cluster::key(&id), Read::Local).await;
+                let found = node
+                    .get(&super::cluster::key(&id), ReadConsistency::Local)
+                    .await;
                 assert!(!matches!(found, Ok(None)), "`{id}` is not read back");
-                told.lock().unwrap().done.insert(id);
+                outcomes.lock().unwrap().acknowledged.insert(id);
             }
             Err(error) if error.kind() == hermod_storage::StoreErrorKind::Unavailable => {
-                told.lock().unwrap().not_done.insert(id);
+                outcomes.lock().unwrap().rejected.insert(id);
             }
             Err(_) => {}
         }
@@ -60,37 +71,42 @@ async fn writer(no: usize, place: Place, told: Arc<Mutex<Told>>, stop: Arc<Atomi
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nothing_answered_is_lost_and_nothing_is_applied_twice() {
-    let mut cluster = Cluster::start_with(|options| {
+async fn acknowledged_writes_are_applied_exactly_once() {
+    let mut cluster = TestCluster::start_with(|options| {
         options.write_timeout = Duration::from_secs(3);
         options.snapshot_bytes = 64 << 10;
         options.log_bytes = 16 << 10;
     })
     .await;
-    let places: Vec<Place> = cluster
+    let slots: Vec<NodeSlot> = cluster
         .nodes
         .drain(..)
         .map(|node| Arc::new(Mutex::new(Some(node))))
         .collect();
-    let (told, stop) = (
-        Arc::<Mutex<Told>>::default(),
+    let (outcomes, stop) = (
+        Arc::<Mutex<WriteOutcomes>>::default(),
         Arc::new(AtomicBool::new(false)),
     );
     let mut writers = JoinSet::new();
-    for no in 0..12 {
-        let place = Arc::clone(&places[no % 3]);
-        writers.spawn(writer(no, place, Arc::clone(&told), Arc::clone(&stop)));
+    for index in 0..12 {
+        let slot = Arc::clone(&slots[index % 3]);
+        writers.spawn(writer(
+            index,
+            slot,
+            Arc::clone(&outcomes),
+            Arc::clone(&stop),
+        ));
     }
     for round in 0..6_usize {
         let at = rand_below(3);
         let address = cluster.options[at].address.clone().unwrap();
         match round % 3 {
             0 => cluster.network.isolate(&address),
-            1 => cluster.network.lose_answers(&address, Topic::Submit),
+            1 => cluster.network.drop_responses(&address, RpcTopic::Submit),
             _ => {
-                cluster.network.unplug(&address);
-                let fresh = restart(&cluster, &places[at], at).await;
-                *places[at].lock().unwrap() = Some(fresh);
+                cluster.network.disconnect(&address);
+                let fresh = restart(&cluster, &slots[at], at).await;
+                *slots[at].lock().unwrap() = Some(fresh);
             }
         }
         tokio::time::sleep(Duration::from_millis(1_200)).await;
@@ -101,28 +117,32 @@ async fn nothing_answered_is_lost_and_nothing_is_applied_twice() {
     while let Some(done) = writers.join_next().await {
         done.unwrap();
     }
-    cluster.nodes = places
+    cluster.nodes = slots
         .iter()
         .filter_map(|p| p.lock().unwrap().clone())
         .collect();
     cluster.leader().await;
-    let told = told.lock().unwrap().take();
-    assert!(told.done.len() > 100, "only {} writes", told.done.len());
+    let outcomes = outcomes.lock().unwrap().take();
+    assert!(
+        outcomes.acknowledged.len() > 100,
+        "only {} writes",
+        outcomes.acknowledged.len()
+    );
     for node in &cluster.nodes {
-        let found = everything(node).await;
-        let lost: Vec<_> = told.done.difference(&found).collect();
+        let found = all_ids(node).await;
+        let lost: Vec<_> = outcomes.acknowledged.difference(&found).collect();
         assert!(lost.is_empty(), "answered and lost: {lost:?}");
-        let ghosts: Vec<_> = told.not_done.intersection(&found).collect();
-        assert!(ghosts.is_empty(), "refused and done: {ghosts:?}");
+        let phantoms: Vec<_> = outcomes.rejected.intersection(&found).collect();
+        assert!(phantoms.is_empty(), "refused and done: {phantoms:?}");
     }
     cluster.close().await;
 }
 
-async fn everything(node: &Arc<Raft>) -> BTreeSet<String> {
+async fn all_ids(node: &Arc<RaftStore>) -> BTreeSet<String> {
     let mut found = BTreeSet::new();
-    let mut range = Range::all(Kind::Setting);
+    let mut range = ObjectRange::all(Kind::Setting);
     loop {
-        let page = node.list(&range, Read::Latest).await.unwrap();
+        let page = node.list(&range, ReadConsistency::Latest).await.unwrap();
         let Some(last) = page.last() else {
             return found;
         };
@@ -131,16 +151,16 @@ async fn everything(node: &Arc<Raft>) -> BTreeSet<String> {
     }
 }
 
-impl Told {
+impl WriteOutcomes {
     fn take(&mut self) -> Self {
         std::mem::take(self)
     }
 }
 
-/// Drops a node as in a crash, and opens it again.
-async fn restart(cluster: &Cluster, place: &Place, at: usize) -> Arc<Raft> {
-    let gone = place.lock().unwrap().take();
-    drop(gone);
+/// Drops a node to simulate a crash, then reopens it.
+async fn restart(cluster: &TestCluster, slot: &NodeSlot, at: usize) -> Arc<RaftStore> {
+    let crashed = slot.lock().unwrap().take();
+    drop(crashed);
     open(&cluster.network, &cluster.options[at]).await.unwrap()
 }
 

@@ -3,12 +3,12 @@
 use std::{sync::Arc, time::Duration};
 
 use hermod_storage::{
-    Answer, Expect, Key, Kind, Object, Operation, Raft, RaftOptions, Read, Role, Store, Timings,
-    Transaction,
+    Kind, ObjectKey, ObjectPrecondition, OperationOutcome, RaftOptions, RaftStore, RaftTimings,
+    ReadConsistency, Store, StoreObject, StoreOperation, StoreRole, StoreTransaction,
 };
 use tempfile::TempDir;
 
-use super::{network::Network, open, until};
+use super::{network::SimulatedNetwork, open, wait_until};
 
 pub(crate) const NAMES: [&str; 3] = ["a", "b", "c"];
 
@@ -16,29 +16,29 @@ pub(crate) fn address(name: &str) -> String {
     format!("{name}:1")
 }
 
-/// Nodes and the network between them.
-pub(crate) struct Cluster {
-    pub(crate) network: Arc<Network>,
-    pub(crate) nodes: Vec<Arc<Raft>>,
+/// A set of nodes and the network that connects them.
+pub(crate) struct TestCluster {
+    pub(crate) network: Arc<SimulatedNetwork>,
+    pub(crate) nodes: Vec<Arc<RaftStore>>,
     pub(crate) options: Vec<RaftOptions>,
     pub(crate) _dir: TempDir,
 }
 
-/// Fast enough for tests, slow enough for a machine with other work.
-pub(crate) const TIMINGS: Timings = Timings {
+/// Short enough to keep tests fast, but long enough for a loaded machine.
+pub(crate) const TIMINGS: RaftTimings = RaftTimings {
     heartbeat: Duration::from_millis(80),
     election_min: Duration::from_millis(350),
     election_max: Duration::from_millis(600),
 };
 
-pub(crate) fn options(dir: &TempDir, network: &Arc<Network>, name: &str) -> RaftOptions {
+pub(crate) fn options(dir: &TempDir, network: &Arc<SimulatedNetwork>, name: &str) -> RaftOptions {
     let address = address(name);
     RaftOptions {
         address: Some(address.clone()),
         timings: TIMINGS,
         write_timeout: Duration::from_secs(10),
         read_timeout: Duration::from_secs(10),
-        ..RaftOptions::new(dir.path().join(name), name, network.end(&address))
+        ..RaftOptions::new(dir.path().join(name), name, network.endpoint(&address))
     }
 }
 
@@ -47,21 +47,21 @@ pub(crate) fn founders(names: &[&str]) -> Vec<(String, String)> {
     founders.collect()
 }
 
-impl Cluster {
+impl TestCluster {
     pub(crate) async fn start() -> Self {
         Self::start_with(|_| {}).await
     }
 
-    pub(crate) async fn start_with(change: impl Fn(&mut RaftOptions)) -> Self {
+    pub(crate) async fn start_with(configure: impl Fn(&mut RaftOptions)) -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let network = Arc::new(Network::default());
+        let network = Arc::new(SimulatedNetwork::default());
         let mut all = Vec::new();
         for name in NAMES {
             let mut options = RaftOptions {
                 founders: founders(&NAMES),
                 ..options(&dir, &network, name)
             };
-            change(&mut options);
+            configure(&mut options);
             all.push(options);
         }
         let mut cluster = Self {
@@ -88,20 +88,20 @@ impl Cluster {
         self.leader_among(&[0, 1, 2]).await
     }
 
-    /// Waits until one of these leads and can write.
+    /// Waits until one of `nodes` is the leader and is writable.
     pub(crate) async fn leader_among(&self, nodes: &[usize]) -> usize {
-        let leads = |at: &usize| {
+        let is_leader = |at: &usize| {
             let health = self.nodes[*at].health();
-            health.role == Role::Leader && health.writable
+            health.role == StoreRole::Leader && health.writable
         };
-        until("there is a leader", || nodes.iter().any(leads)).await;
-        nodes.iter().copied().find(leads).unwrap_or(nodes[0])
+        wait_until("there is a leader", || nodes.iter().any(is_leader)).await;
+        nodes.iter().copied().find(is_leader).unwrap_or(nodes[0])
     }
 
-    /// Waits until all nodes have applied the same.
-    pub(crate) async fn converged(&self) {
-        let at = |node: &Arc<Raft>| (node.health().revision, node.status().applied);
-        until("all nodes are alike", || {
+    /// Waits until all nodes have applied the same entries.
+    pub(crate) async fn wait_for_convergence(&self) {
+        let at = |node: &Arc<RaftStore>| (node.health().revision, node.status().applied);
+        wait_until("all nodes are alike", || {
             let first = at(&self.nodes[0]);
             let last = self.nodes[0].status().last_log;
             first.1 == last && self.nodes.iter().all(|node| at(node) == first)
@@ -109,9 +109,9 @@ impl Cluster {
         .await;
     }
 
-    pub(crate) fn unplug(&mut self, at: usize) -> Arc<Raft> {
+    pub(crate) fn disconnect(&mut self, at: usize) -> Arc<RaftStore> {
         self.network
-            .unplug(self.options[at].address.as_ref().unwrap());
+            .disconnect(self.options[at].address.as_ref().unwrap());
         self.nodes.remove(at)
     }
 
@@ -120,38 +120,45 @@ impl Cluster {
         self.network.isolate(address);
     }
 
-    pub(crate) fn deafen(&self, at: usize) {
+    pub(crate) fn block_inbound(&self, at: usize) {
         let address = self.options[at].address.as_ref().unwrap();
-        self.network.deafen(address);
+        self.network.block_inbound(address);
     }
 
     pub(crate) async fn close(self) {
-        // The leader last: each hand-over takes its time.
+        // Skip the leader here, because each leadership transfer takes time.
         for node in &self.nodes {
-            if node.health().role != Role::Leader {
+            if node.health().role != StoreRole::Leader {
                 node.close().await;
             }
         }
     }
 }
 
-pub(crate) fn key(id: &str) -> Key {
-    Key::new(Kind::Setting, id)
+pub(crate) fn key(id: &str) -> ObjectKey {
+    ObjectKey::new(Kind::Setting, id)
 }
 
-pub(crate) fn put(id: &str, expect: Expect) -> Vec<Operation> {
-    let transaction = Transaction::new().put(key(id), expect, id.to_string());
-    vec![Operation::Commit(transaction)]
+pub(crate) fn put(id: &str, expect: ObjectPrecondition) -> Vec<StoreOperation> {
+    let transaction = StoreTransaction::new().put(key(id), expect, id.to_string());
+    vec![StoreOperation::Commit(transaction)]
 }
 
-pub(crate) async fn write(node: &Arc<Raft>, id: &str) {
-    let answers = node.submit(put(id, Expect::Absent)).await.unwrap();
+pub(crate) async fn write(node: &Arc<RaftStore>, id: &str) {
+    let responses = node
+        .submit(put(id, ObjectPrecondition::Absent))
+        .await
+        .unwrap();
     assert!(
-        matches!(answers[0], Answer::Committed { .. }),
-        "`{id}`: {answers:?}"
+        matches!(responses[0], OperationOutcome::Committed { .. }),
+        "`{id}`: {responses:?}"
     );
 }
 
-pub(crate) async fn read(node: &Arc<Raft>, id: &str, read: Read) -> Option<Object> {
+pub(crate) async fn read(
+    node: &Arc<RaftStore>,
+    id: &str,
+    read: ReadConsistency,
+) -> Option<StoreObject> {
     node.get(&key(id), read).await.unwrap()
 }

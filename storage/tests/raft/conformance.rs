@@ -1,38 +1,39 @@
-//! The Raft store on the suite that every store passes: alone, and as a follower of three.
+//! Runs the conformance suite against the Raft store, as a single node and as a follower in a
+//! three-node cluster.
 
 use std::{path::Path, sync::Arc};
 
 use async_trait::async_trait;
-use hermod_storage::{Raft, RaftOptions, Role, Store};
+use hermod_storage::{RaftOptions, RaftStore, Store, StoreRole};
 use tempfile::TempDir;
 
-use super::{cluster::Cluster, network::Network, open_unlocked};
-use crate::conformance::{self, Factory, Fixture};
+use super::{cluster::TestCluster, network::SimulatedNetwork, open_unlocked};
+use crate::conformance::{self, FixtureFactory, StoreFixture};
 
-struct Alone;
+struct SingleNodeFactory;
 
 #[async_trait]
-impl Factory for Alone {
-    async fn make(&self) -> Box<dyn Fixture> {
+impl FixtureFactory for SingleNodeFactory {
+    async fn create(&self) -> Box<dyn StoreFixture> {
         let dir = tempfile::tempdir().unwrap();
         let store = open(dir.path()).await;
-        Box::new(One { dir, store })
+        Box::new(SingleNodeFixture { dir, store })
     }
 }
 
-struct One {
+struct SingleNodeFixture {
     dir: TempDir,
-    store: Arc<Raft>,
+    store: Arc<RaftStore>,
 }
 
-async fn open(dir: &Path) -> Arc<Raft> {
-    let network = Arc::new(Network::default());
-    let options = RaftOptions::new(dir, "one", network.end("one:1"));
+async fn open(dir: &Path) -> Arc<RaftStore> {
+    let network = Arc::new(SimulatedNetwork::default());
+    let options = RaftOptions::new(dir, "one", network.endpoint("one:1"));
     open_unlocked(&options).await.unwrap()
 }
 
 #[async_trait]
-impl Fixture for One {
+impl StoreFixture for SingleNodeFixture {
     fn store(&self) -> Arc<dyn Store> {
         self.store.clone()
     }
@@ -44,30 +45,33 @@ impl Fixture for One {
     }
 }
 
-struct Together;
+struct ThreeNodeFactory;
 
 #[async_trait]
-impl Factory for Together {
-    async fn make(&self) -> Box<dyn Fixture> {
-        Box::new(Three(Cluster::start().await))
+impl FixtureFactory for ThreeNodeFactory {
+    async fn create(&self) -> Box<dyn StoreFixture> {
+        Box::new(ThreeNodeFixture(TestCluster::start().await))
     }
 }
 
-struct Three(Cluster);
+struct ThreeNodeFixture(TestCluster);
 
 #[async_trait]
-impl Fixture for Three {
-    /// One that does not lead: its writes take the longer way, and its reads must see them all the same.
+impl StoreFixture for ThreeNodeFixture {
+    /// Returns a follower: its writes are forwarded to the leader, and its reads must still see
+    /// them.
     fn store(&self) -> Arc<dyn Store> {
         let nodes = &self.0.nodes;
-        let follower = nodes.iter().find(|node| node.health().role != Role::Leader);
+        let follower = nodes
+            .iter()
+            .find(|node| node.health().role != StoreRole::Leader);
         Arc::clone(follower.unwrap_or(&nodes[0])) as _
     }
 
     async fn reopen(&mut self) -> bool {
         for node in self.0.nodes.drain(..) {
-            // The one that leads ends as in a crash.
-            if node.health().role != Role::Leader {
+            // The leader is dropped without closing, as in a crash.
+            if node.health().role != StoreRole::Leader {
                 node.close().await;
             }
         }
@@ -77,11 +81,11 @@ impl Fixture for Three {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn raft_alone_conforms() {
-    conformance::run("raft alone", Alone).await;
+async fn single_node_raft_conforms() {
+    conformance::run("raft alone", SingleNodeFactory).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_follower_of_three_conforms() {
-    conformance::run("raft of three", Together).await;
+async fn follower_in_three_node_cluster_conforms() {
+    conformance::run("raft of three", ThreeNodeFactory).await;
 }

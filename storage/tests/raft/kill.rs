@@ -1,4 +1,5 @@
-//! SIGKILL of a process with a store, at random instants, on one directory.
+//! Repeatedly kills a process that runs a store with SIGKILL at random times, reusing one
+//! directory.
 
 use std::{
     io::{BufRead, BufReader},
@@ -10,42 +11,46 @@ use std::{
 };
 
 use hermod_storage::{
-    Expect, Key, Kind, Operation, Raft, RaftOptions, Range, Read, Store, Transaction,
+    Kind, ObjectKey, ObjectPrecondition, ObjectRange, RaftOptions, RaftStore, ReadConsistency,
+    Store, StoreOperation, StoreTransaction,
 };
 
-use super::{network::Network, open_unlocked};
+use super::{network::SimulatedNetwork, open_unlocked};
 
 const CHILD: &str = "HERMOD_RAFT_TEST_CHILD";
 const KILLS: &str = "HERMOD_KILLS";
 
-async fn open(dir: &Path) -> Arc<Raft> {
-    let network = Arc::new(Network::default());
+async fn open(dir: &Path) -> Arc<RaftStore> {
+    let network = Arc::new(SimulatedNetwork::default());
     let options = RaftOptions {
-        // Snapshots and trims all the time.
+        // Force frequent snapshots and log purges.
         snapshot_bytes: 32 << 10,
         log_bytes: 0,
-        ..RaftOptions::new(dir, "one", network.end("one:1"))
+        ..RaftOptions::new(dir, "one", network.endpoint("one:1"))
     };
     open_unlocked(&options).await.unwrap()
 }
 
-fn key(number: u64) -> Key {
-    Key::new(Kind::Setting, format!("{:02}", number % 50))
+fn key(number: u64) -> ObjectKey {
+    ObjectKey::new(Kind::Setting, format!("{:02}", number % 50))
 }
 
-/// The child: writes numbers, and says which are answered.
+/// The child process: writes increasing numbers and prints each one that is acknowledged.
 #[tokio::test]
 async fn child_of_the_kill_test() {
     let Ok(dir) = std::env::var(CHILD) else {
         return;
     };
     let store = open(Path::new(&dir)).await;
-    let mut number = highest(&store).await;
+    let mut number = highest_number(&store).await;
     loop {
         number += 1;
         let document = format!("{number:>2000}");
-        let put = Transaction::new().put(key(number), Expect::Any, document);
-        store.submit(vec![Operation::Commit(put)]).await.unwrap();
+        let put = StoreTransaction::new().put(key(number), ObjectPrecondition::Any, document);
+        store
+            .submit(vec![StoreOperation::Commit(put)])
+            .await
+            .unwrap();
         println!("@ answered {number} .");
         if number % 20 == 0 {
             store.snapshot().await.unwrap();
@@ -53,8 +58,10 @@ async fn child_of_the_kill_test() {
     }
 }
 
-async fn highest(store: &Arc<Raft>) -> u64 {
-    let all = store.list(&Range::all(Kind::Setting), Read::Latest).await;
+async fn highest_number(store: &Arc<RaftStore>) -> u64 {
+    let all = store
+        .list(&ObjectRange::all(Kind::Setting), ReadConsistency::Latest)
+        .await;
     let numbers = all.unwrap().into_iter().map(|object| {
         let text = String::from_utf8(object.document.to_vec()).unwrap();
         text.trim().parse().unwrap()
@@ -63,10 +70,10 @@ async fn highest(store: &Arc<Raft>) -> u64 {
 }
 
 #[tokio::test]
-async fn i1_what_was_answered_survives_sigkill_at_random_instants() {
+async fn i1_acknowledged_writes_survive_sigkill_at_random_times() {
     let dir = tempfile::tempdir().unwrap();
     let kills: u64 = std::env::var(KILLS).map_or(8, |kills| kills.parse().unwrap());
-    let (mut answered, mut first) = (0, 0);
+    let (mut acknowledged, mut first) = (0, 0);
     for round in 0..kills {
         let mut child = Command::new(std::env::current_exe().unwrap())
             .args(["raft::kill::child_of_the_kill_test", "--exact"])
@@ -77,7 +84,7 @@ async fn i1_what_was_answered_survives_sigkill_at_random_instants() {
             .spawn()
             .unwrap();
         let lines = BufReader::new(child.stdout.take().unwrap()).lines();
-        let (more, got_more) = std::sync::mpsc::channel();
+        let (ack_tx, ack_rx) = std::sync::mpsc::channel();
         let reader = thread::spawn(move || {
             for line in lines.map_while(Result::ok) {
                 let Some(line) = line.strip_suffix(" .") else {
@@ -85,35 +92,35 @@ async fn i1_what_was_answered_survives_sigkill_at_random_instants() {
                 };
                 let number = line.rsplit("@ answered ").next();
                 if let Some(Ok(number)) = number.map(str::parse::<u64>) {
-                    answered = answered.max(number);
-                    // Nobody waits for more than the first.
-                    more.send(()).unwrap_or_default();
+                    acknowledged = acknowledged.max(number);
+                    // The receiver only waits for the first acknowledgment.
+                    ack_tx.send(()).unwrap_or_default();
                 }
             }
-            answered
+            acknowledged
         });
-        // Some rounds end while it starts.
+        // Some rounds kill the child during startup.
         if round % 4 != 3 {
-            got_more.recv().unwrap();
+            ack_rx.recv().unwrap();
         }
         thread::sleep(Duration::from_micros(rand::random::<u64>() % 200_000));
         child.kill().unwrap();
         child.wait().unwrap();
-        answered = reader.join().unwrap();
+        acknowledged = reader.join().unwrap();
 
         let store = open(dir.path()).await;
-        let found = highest(&store).await;
-        // One more may have been written, and not answered.
+        let found = highest_number(&store).await;
+        // One more write may have been committed without being acknowledged.
         assert!(
-            (answered..=answered + 1).contains(&found),
-            "round {round}: {found} {answered}"
+            (acknowledged..=acknowledged + 1).contains(&found),
+            "round {round}: {found} {acknowledged}"
         );
         if first == 0 {
             first = found;
         }
-        // What was read stays as well: the next round begins behind it.
-        answered = found;
+        // A value that has been read must also survive, so the next round starts after it.
+        acknowledged = found;
         store.close().await;
     }
-    assert!(answered > first);
+    assert!(acknowledged > first);
 }

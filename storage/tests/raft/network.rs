@@ -1,4 +1,4 @@
-//! A network in the process, whose ways can be cut.
+//! An in-process network whose links can be cut.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -8,91 +8,99 @@ use std::{
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use hermod_storage::channel::{Call, CallError, Channel, Handler, Topic};
+use hermod_storage::channel::{RpcChannel, RpcError, RpcHandler, RpcRequest, RpcTopic};
 
-/// All nodes' addresses, and which ways are cut.
+/// The addresses of all nodes and the links that are cut.
 #[derive(Default)]
-pub(crate) struct Network {
-    nodes: Mutex<HashMap<String, Weak<dyn Handler>>>,
-    /// From, to.
-    cut: Mutex<HashSet<(String, String)>>,
-    /// Answers of these topics to this node are lost.
-    lost: Mutex<HashSet<(String, Topic)>>,
+pub(crate) struct SimulatedNetwork {
+    nodes: Mutex<HashMap<String, Weak<dyn RpcHandler>>>,
+    /// Cut links as `(from, to)` pairs.
+    cut_links: Mutex<HashSet<(String, String)>>,
+    /// `(node, topic)` pairs for which responses to the node are dropped.
+    dropped_responses: Mutex<HashSet<(String, RpcTopic)>>,
     delay: Mutex<Duration>,
 }
 
-/// One node's end of it.
-pub(crate) struct End {
-    network: Arc<Network>,
+/// One node's endpoint on the network.
+pub(crate) struct NetworkEndpoint {
+    network: Arc<SimulatedNetwork>,
     address: String,
 }
 
-impl Network {
-    pub(crate) fn end(self: &Arc<Self>, address: &str) -> Arc<End> {
-        Arc::new(End {
+impl SimulatedNetwork {
+    pub(crate) fn endpoint(self: &Arc<Self>, address: &str) -> Arc<NetworkEndpoint> {
+        Arc::new(NetworkEndpoint {
             network: Arc::clone(self),
             address: address.into(),
         })
     }
 
-    pub(crate) fn listen(&self, address: &str, handler: &Arc<impl Handler>) {
-        let handler: Arc<dyn Handler> = Arc::clone(handler) as _;
+    pub(crate) fn listen(&self, address: &str, handler: &Arc<impl RpcHandler>) {
+        let handler: Arc<dyn RpcHandler> = Arc::clone(handler) as _;
         let weak = Arc::downgrade(&handler);
         self.nodes.lock().unwrap().insert(address.into(), weak);
     }
 
-    pub(crate) fn unplug(&self, address: &str) {
+    pub(crate) fn disconnect(&self, address: &str) {
         self.nodes.lock().unwrap().remove(address);
     }
 
-    /// Cuts a node off from all others, both ways.
+    /// Partitions a node from all others in both directions.
     pub(crate) fn isolate(&self, address: &str) {
         let nodes = self.nodes.lock().unwrap();
-        let mut cut = self.cut.lock().unwrap();
+        let mut cut = self.cut_links.lock().unwrap();
         for other in nodes.keys().filter(|other| *other != address) {
             cut.insert((address.into(), other.clone()));
             cut.insert((other.clone(), address.into()));
         }
     }
 
-    /// Lets a node hear nothing of the others, which hear it.
-    pub(crate) fn deafen(&self, address: &str) {
+    /// Drops all traffic to a node, while the others still receive its traffic.
+    pub(crate) fn block_inbound(&self, address: &str) {
         let nodes = self.nodes.lock().unwrap();
-        let mut cut = self.cut.lock().unwrap();
+        let mut cut = self.cut_links.lock().unwrap();
         for other in nodes.keys().filter(|other| *other != address) {
             cut.insert((other.clone(), address.into()));
         }
     }
 
     pub(crate) fn heal(&self) {
-        self.cut.lock().unwrap().clear();
-        self.lost.lock().unwrap().clear();
+        self.cut_links.lock().unwrap().clear();
+        self.dropped_responses.lock().unwrap().clear();
     }
 
-    /// Loses the answers of a topic on the way to a node: what was asked for is done.
-    pub(crate) fn lose_answers(&self, address: &str, topic: Topic) {
-        self.lost.lock().unwrap().insert((address.into(), topic));
+    /// Drops responses for `topic` on their way to a node. The requests are still executed.
+    pub(crate) fn drop_responses(&self, address: &str, topic: RpcTopic) {
+        self.dropped_responses
+            .lock()
+            .unwrap()
+            .insert((address.into(), topic));
     }
 
-    /// Holds each call and each answer back for so long.
+    /// Delays every request and every response by `delay`.
     pub(crate) fn delay(&self, delay: Duration) {
         *self.delay.lock().unwrap() = delay;
     }
 
     fn is_cut(&self, from: &str, to: &str) -> bool {
-        let cut = self.cut.lock().unwrap();
+        let cut = self.cut_links.lock().unwrap();
         cut.contains(&(from.into(), to.into()))
     }
 }
 
 #[async_trait]
-impl Channel for End {
-    async fn call(&self, address: &str, call: Call, timeout: Duration) -> Result<Bytes, CallError> {
-        let unreachable = || CallError::Unreachable {
+impl RpcChannel for NetworkEndpoint {
+    async fn call(
+        &self,
+        address: &str,
+        call: RpcRequest,
+        timeout: Duration,
+    ) -> Result<Bytes, RpcError> {
+        let unreachable = || RpcError::Unreachable {
             address: address.into(),
             reason: "cut".into(),
         };
-        let unknown = || CallError::Unknown {
+        let unknown = || RpcError::Unknown {
             address: address.into(),
             reason: "lost".into(),
         };
@@ -106,16 +114,16 @@ impl Channel for End {
             .and_then(|handler| handler.upgrade())
             .ok_or_else(unreachable)?;
         let topic = call.topic;
-        let answer = handler.handle(call, timeout).await;
+        let response = handler.handle(call, timeout).await;
         drop(handler);
         tokio::time::sleep(delay).await;
-        let lost = self.network.lost.lock().unwrap();
+        let lost = self.network.dropped_responses.lock().unwrap();
         if lost.contains(&(self.address.clone(), topic))
             || self.network.is_cut(address, &self.address)
         {
             return Err(unknown());
         }
-        answer.map_err(|reason| CallError::Refused {
+        response.map_err(|reason| RpcError::Refused {
             address: address.into(),
             reason,
         })

@@ -1,13 +1,14 @@
-//! Three nodes over the real channel: mutual TLS on the loopback interface.
+//! Three nodes communicating over the real channel: mutual TLS on loopback.
 
 use std::{net::TcpListener, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use hermod_storage::{
-    Raft, RaftError, RaftOptions, Read, Role, Store,
+    RaftError, RaftOptions, RaftStore, ReadConsistency, Store, StoreRole,
     channel::{
-        Call, CallError, Channel, Connections, Counters, Handler, Identity, Listener, Router, Topic,
+        NodeTlsIdentity, RpcChannel, RpcConnectionPool, RpcError, RpcHandler, RpcListener,
+        RpcListenerCounters, RpcRequest, RpcRouter, RpcTopic,
     },
 };
 use tempfile::TempDir;
@@ -16,44 +17,45 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     cluster::{NAMES, TIMINGS, read, write},
-    open_unlocked, until,
+    open_unlocked, wait_until,
 };
 
 const SECRET: &[u8] = b"the secret of the cluster";
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What a node answers beside its store.
-struct Pushes(&'static str);
+/// Handles the calls that a node serves in addition to its store's.
+struct PushHandler(&'static str);
 
 #[async_trait]
-impl Handler for Pushes {
-    async fn handle(&self, call: Call, _: Duration) -> Result<Bytes, String> {
+impl RpcHandler for PushHandler {
+    async fn handle(&self, call: RpcRequest, _: Duration) -> Result<Bytes, String> {
         Ok([self.0.as_bytes(), b" took ", &call.body].concat().into())
     }
 }
 
-/// A node as a process has it. Dropped, it is gone as after a crash: its tasks, its port, its connections.
-struct Node {
-    raft: Arc<Raft>,
-    counters: Arc<Counters>,
+/// A node as it runs in a process. Dropping it simulates a crash: its tasks, port and connections
+/// all go away.
+struct TlsNode {
+    raft: Arc<RaftStore>,
+    counters: Arc<RpcListenerCounters>,
     _tasks: JoinSet<()>,
 }
 
-impl Node {
+impl TlsNode {
     async fn start(options: &RaftOptions, name: &'static str) -> Self {
         let (identity, address) = (identity(SECRET, name), options.address.as_ref().unwrap());
-        let router = Arc::new(Router::new());
+        let router = Arc::new(RpcRouter::new());
         let listener = bind(address, &identity, Arc::clone(&router) as _).await;
         let counters = listener.counters();
         let mut tasks = JoinSet::new();
         tasks.spawn(listener.run(CancellationToken::new()));
         let options = RaftOptions {
-            channel: Arc::new(Connections::new(&identity)),
+            channel: Arc::new(RpcConnectionPool::new(&identity)),
             ..options.clone()
         };
         let raft = open_unlocked(&options).await.unwrap();
-        router.route(Topic::STORE, Arc::clone(&raft) as _);
-        router.route(&[Topic::Push], Arc::new(Pushes(name)));
+        router.route(RpcTopic::STORE, Arc::clone(&raft) as _);
+        router.route(&[RpcTopic::Push], Arc::new(PushHandler(name)));
         router.admit_by(Arc::clone(&raft) as _);
         Self {
             raft,
@@ -62,21 +64,25 @@ impl Node {
         }
     }
 
-    fn leads(&self) -> bool {
+    fn is_leader(&self) -> bool {
         let health = self.raft.health();
-        health.role == Role::Leader && health.writable
+        health.role == StoreRole::Leader && health.writable
     }
 }
 
-fn identity(secret: &[u8], name: &str) -> Identity {
-    Identity::from_secret(secret, name).unwrap()
+fn identity(secret: &[u8], name: &str) -> NodeTlsIdentity {
+    NodeTlsIdentity::from_secret(secret, name).unwrap()
 }
 
-/// A node that was just killed may hold its port for a moment.
-async fn bind(address: &str, identity: &Identity, handler: Arc<dyn Handler>) -> Listener {
+/// Binds a listener with retries, because a node that was just killed may briefly keep its port.
+async fn bind(
+    address: &str,
+    identity: &NodeTlsIdentity,
+    handler: Arc<dyn RpcHandler>,
+) -> RpcListener {
     let mut bound = Err(String::new());
     for _ in 0..500 {
-        let listener = Listener::bind(address, identity, Arc::clone(&handler)).await;
+        let listener = RpcListener::bind(address, identity, Arc::clone(&handler)).await;
         bound = listener.map_err(|error| error.to_string());
         if bound.is_ok() {
             break;
@@ -86,7 +92,7 @@ async fn bind(address: &str, identity: &Identity, handler: Arc<dyn Handler>) -> 
     bound.unwrap()
 }
 
-/// Settings of three that start together, on ports that were free a moment ago.
+/// Returns options for three nodes that bootstrap together on recently freed ports.
 fn settings(dir: &TempDir) -> Vec<RaftOptions> {
     let sockets = NAMES.map(|_| TcpListener::bind("127.0.0.1:0").unwrap());
     let address = |socket: &TcpListener| socket.local_addr().unwrap().to_string();
@@ -95,7 +101,7 @@ fn settings(dir: &TempDir) -> Vec<RaftOptions> {
         .zip(&sockets)
         .map(|(name, socket)| ((*name).to_owned(), address(socket)))
         .collect();
-    let of = |(name, address): &(String, String)| RaftOptions {
+    let options_for = |(name, address): &(String, String)| RaftOptions {
         address: Some(address.clone()),
         founders: founders.clone(),
         timings: TIMINGS,
@@ -104,17 +110,17 @@ fn settings(dir: &TempDir) -> Vec<RaftOptions> {
         ..RaftOptions::new(
             dir.path().join(name),
             name,
-            // Each start makes its own.
-            Arc::new(Connections::new(&identity(SECRET, name))),
+            // Placeholder: each start creates its own channel.
+            Arc::new(RpcConnectionPool::new(&identity(SECRET, name))),
         )
     };
-    founders.iter().map(of).collect()
+    founders.iter().map(options_for).collect()
 }
 
-async fn start(settings: &[RaftOptions]) -> Vec<Node> {
+async fn start(settings: &[RaftOptions]) -> Vec<TlsNode> {
     let mut nodes = Vec::new();
     for (options, name) in settings.iter().zip(NAMES) {
-        nodes.push(Node::start(options, name).await);
+        nodes.push(TlsNode::start(options, name).await);
     }
     for node in &nodes {
         node.raft.ready().await.unwrap();
@@ -122,14 +128,19 @@ async fn start(settings: &[RaftOptions]) -> Vec<Node> {
     nodes
 }
 
-async fn all_read(nodes: &[Node], id: &str) {
+async fn assert_readable_on_all(nodes: &[TlsNode], id: &str) {
     for node in nodes {
-        assert!(read(&node.raft, id, Read::Latest).await.is_some(), "{id}");
+        assert!(
+            read(&node.raft, id, ReadConsistency::Latest)
+                .await
+                .is_some(),
+            "{id}"
+        );
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn three_nodes_over_tls_lose_one_take_it_back_remove_it_and_let_it_join() {
+async fn tls_cluster_survives_node_crash_restart_removal_and_rejoin() {
     let dir = tempfile::tempdir().unwrap();
     let settings = settings(&dir);
     let mut nodes = start(&settings).await;
@@ -137,78 +148,84 @@ async fn three_nodes_over_tls_lose_one_take_it_back_remove_it_and_let_it_join() 
         write(&node.raft, &format!("on-{name}")).await;
     }
     for name in NAMES {
-        all_read(&nodes, &format!("on-{name}")).await;
+        assert_readable_on_all(&nodes, &format!("on-{name}")).await;
     }
 
-    // The one that leads is killed, the others go on, and it comes back to what it missed.
-    until("one leads", || nodes.iter().any(Node::leads)).await;
-    let killed = nodes.iter().position(Node::leads).unwrap();
+    // Kill the leader. The others continue, and it catches up after a restart.
+    wait_until("one leads", || nodes.iter().any(TlsNode::is_leader)).await;
+    let killed = nodes.iter().position(TlsNode::is_leader).unwrap();
     drop(nodes.remove(killed));
     write(&nodes[0].raft, "without-one").await;
     write(&nodes[1].raft, "without-one-either").await;
-    let back = Node::start(&settings[killed], NAMES[killed]).await;
-    nodes.insert(killed, back);
+    let restarted = TlsNode::start(&settings[killed], NAMES[killed]).await;
+    nodes.insert(killed, restarted);
     nodes[killed].raft.ready().await.unwrap();
-    all_read(&nodes, "without-one").await;
+    assert_readable_on_all(&nodes, "without-one").await;
 
-    // It goes for good, and what was a member is none.
-    let gone = nodes.remove(killed);
+    // Remove the node permanently, so that it is no longer a member.
+    let removed = nodes.remove(killed);
     nodes[0].raft.remove(NAMES[killed]).await.unwrap();
     write(&nodes[1].raft, "of-two").await;
-    gone.raft.close().await;
-    drop(gone);
+    removed.raft.close().await;
+    drop(removed);
     std::fs::remove_dir_all(&settings[killed].dir).unwrap();
 
-    // Under its old name it comes as a new member, through the address of any.
-    let joins = RaftOptions {
+    // It rejoins under its old name as a new member, through any existing member's address.
+    let join_options = RaftOptions {
         founders: Vec::new(),
         join: nodes[0].raft.status().members[0].address.clone().into(),
         ..settings[killed].clone()
     };
-    nodes.push(Node::start(&joins, NAMES[killed]).await);
+    nodes.push(TlsNode::start(&join_options, NAMES[killed]).await);
     nodes[2].raft.ready().await.unwrap();
     write(&nodes[2].raft, "joined").await;
-    all_read(&nodes, "joined").await;
-    all_read(&nodes, "of-two").await;
+    assert_readable_on_all(&nodes, "joined").await;
+    assert_readable_on_all(&nodes, "of-two").await;
     let members = nodes[2].raft.status().members;
     assert!(members.len() == 3 && members.iter().all(|member| member.voter));
     assert!(nodes.iter().all(|node| node.counters.panics() == 0));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn who_does_not_know_the_secret_is_refused_and_joins_nothing() {
+async fn node_without_cluster_secret_is_rejected_and_cannot_join() {
     let dir = tempfile::tempdir().unwrap();
     let nodes = start(&settings(&dir)).await;
-    let home = nodes[0].raft.status().members[0].address.clone();
-    let refusals = || -> u64 {
-        let refused = nodes.iter().map(|node| node.counters.refused_connections());
-        refused.sum()
+    let member_address = nodes[0].raft.status().members[0].address.clone();
+    let rejections = || -> u64 {
+        let rejected = nodes.iter().map(|node| node.counters.refused_connections());
+        rejected.sum()
     };
-    assert_eq!(refusals(), 0);
-    let stranger = Arc::new(Connections::new(&identity(b"another secret, as long", "d")));
-    let call = Call {
+    assert_eq!(rejections(), 0);
+    let untrusted = Arc::new(RpcConnectionPool::new(&identity(
+        b"another secret, as long",
+        "d",
+    )));
+    let call = RpcRequest {
         cluster: nodes[0].raft.cluster(),
         from: nodes[0].raft.id(),
         to: 0,
-        topic: Topic::Hello,
+        topic: RpcTopic::Hello,
         body: Bytes::new(),
     };
-    let refused = stranger.call(&home, call, PATIENCE).await.unwrap_err();
+    let rejected = untrusted
+        .call(&member_address, call, TIMEOUT)
+        .await
+        .unwrap_err();
     assert!(
-        matches!(refused, CallError::Unreachable { .. }),
-        "{refused}"
+        matches!(rejected, RpcError::Unreachable { .. }),
+        "{rejected}"
     );
-    until("the refusal is counted", || refusals() > 0).await;
+    wait_until("the refusal is counted", || rejections() > 0).await;
 
     let options = RaftOptions {
         address: Some("127.0.0.1:1".into()),
-        join: Some(home),
+        join: Some(member_address),
         timings: TIMINGS,
-        ..RaftOptions::new(dir.path().join("d"), "d", stranger)
+        ..RaftOptions::new(dir.path().join("d"), "d", untrusted)
     };
     let outsider = open_unlocked(&options).await.unwrap();
-    let before = refusals();
-    until("it has asked again", || refusals() > before).await;
+    let before = rejections();
+    wait_until("it has asked again", || rejections() > before).await;
     assert_eq!(outsider.cluster(), 0);
     outsider.close().await;
     let closed = outsider.ready().await.unwrap_err();
@@ -218,41 +235,41 @@ async fn who_does_not_know_the_secret_is_refused_and_joins_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_a_node_answers_beside_its_store_stands_behind_the_same_gate() {
+async fn non_store_topics_pass_the_same_admission_checks() {
     let dir = tempfile::tempdir().unwrap();
     let nodes = start(&settings(&dir)).await;
     let member = nodes[1].raft.status().members;
     let owner = member.iter().find(|m| m.name == "b").unwrap();
-    let connections = Connections::new(&identity(SECRET, "a"));
-    let call = Call {
+    let connections = RpcConnectionPool::new(&identity(SECRET, "a"));
+    let call = RpcRequest {
         cluster: nodes[0].raft.cluster(),
         from: nodes[0].raft.id(),
         to: owner.id,
-        topic: Topic::Push,
+        topic: RpcTopic::Push,
         body: "a message".into(),
     };
-    let ask = async |call| connections.call(&owner.address, call, PATIENCE).await;
-    assert_eq!(ask(call.clone()).await.unwrap(), "b took a message");
+    let send = async |call| connections.call(&owner.address, call, TIMEOUT).await;
+    assert_eq!(send(call.clone()).await.unwrap(), "b took a message");
     let others = [
-        Call {
+        RpcRequest {
             cluster: call.cluster ^ 1,
             ..call.clone()
         },
-        Call {
+        RpcRequest {
             cluster: 0,
             ..call.clone()
         },
-        Call {
+        RpcRequest {
             to: nodes[0].raft.id(),
             ..call.clone()
         },
-        Call {
-            topic: Topic::Question,
+        RpcRequest {
+            topic: RpcTopic::Question,
             ..call
         },
     ];
     for call in others {
-        let refused = ask(call).await.unwrap_err();
-        assert!(matches!(refused, CallError::Refused { .. }), "{refused}");
+        let rejected = send(call).await.unwrap_err();
+        assert!(matches!(rejected, RpcError::Refused { .. }), "{rejected}");
     }
 }

@@ -1,4 +1,5 @@
-//! A server that is killed while nodes write: what was answered is so.
+//! Kills the database server while nodes are writing and checks that every reported outcome is
+//! accurate.
 
 use std::{
     sync::{
@@ -9,18 +10,18 @@ use std::{
 };
 
 use hermod_storage::{
-    Answer, Dialect, Expect, Key, Kind, Operation, Range, Read, Sql, Store, StoreErrorKind,
-    Transaction,
+    Kind, ObjectKey, ObjectPrecondition, ObjectRange, OperationOutcome, ReadConsistency, SqlStore,
+    SqlStoreDialect, Store, StoreErrorKind, StoreOperation, StoreTransaction,
 };
-use hermod_testkit::{MariaDb, Postgres};
+use hermod_testkit::{MariaDbTestServer, PostgresTestServer};
 use tokio::task::JoinSet;
 
 use super::open;
-use crate::conformance::until;
+use crate::conformance::wait_until;
 
-/// A server that can be killed and started again.
-trait Server {
-    const DIALECT: Dialect;
+/// A database server that can be killed and restarted.
+trait KillableServer {
+    const DIALECT: SqlStoreDialect;
     fn start() -> Self;
     fn address(&self) -> String;
     fn die(&mut self);
@@ -29,8 +30,8 @@ trait Server {
 
 macro_rules! server {
     ($server:ty, $dialect:expr) => {
-        impl Server for $server {
-            const DIALECT: Dialect = $dialect;
+        impl KillableServer for $server {
+            const DIALECT: SqlStoreDialect = $dialect;
             fn start() -> Self {
                 Self::start()
             }
@@ -47,22 +48,27 @@ macro_rules! server {
     };
 }
 
-server!(Postgres, Dialect::Postgres);
-server!(MariaDb, Dialect::MySql);
+server!(PostgresTestServer, SqlStoreDialect::Postgres);
+server!(MariaDbTestServer, SqlStoreDialect::MySql);
 
-/// Writes one object after another, and returns what was answered to each: whether it is there, if that is known.
-async fn write(store: Arc<Sql>, node: usize, is_over: Arc<AtomicBool>) -> Vec<(Key, Option<bool>)> {
+/// Writes objects in a loop. Returns each key with its reported outcome: whether it was written, or
+/// `None` if unknown.
+async fn write(
+    store: Arc<SqlStore>,
+    node: usize,
+    stop: Arc<AtomicBool>,
+) -> Vec<(ObjectKey, Option<bool>)> {
     let mut written = Vec::new();
-    while !is_over.load(Ordering::SeqCst) {
-        let key = Key::new(Kind::Setting, format!("{node}-{}", written.len()));
-        let put = Transaction::new().put(key.clone(), Expect::Absent, "{}");
-        let answer = store.submit(vec![Operation::Commit(put)]).await;
-        let is_there = match answer {
-            Ok(answers) => {
-                // It is new: whoever refuses it has written it twice.
+    while !stop.load(Ordering::SeqCst) {
+        let key = ObjectKey::new(Kind::Setting, format!("{node}-{}", written.len()));
+        let put = StoreTransaction::new().put(key.clone(), ObjectPrecondition::Absent, "{}");
+        let response = store.submit(vec![StoreOperation::Commit(put)]).await;
+        let exists = match response {
+            Ok(responses) => {
+                // The key is new, so a conflict would mean the write was applied twice.
                 assert!(
-                    matches!(answers[..], [Answer::Committed { .. }]),
-                    "{answers:?}"
+                    matches!(responses[..], [OperationOutcome::Committed { .. }]),
+                    "{responses:?}"
                 );
                 Some(true)
             }
@@ -72,56 +78,57 @@ async fn write(store: Arc<Sql>, node: usize, is_over: Arc<AtomicBool>) -> Vec<(K
                 other => panic!("{other:?}: {error}"),
             },
         };
-        if is_there != Some(true) {
+        if exists != Some(true) {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
-        written.push((key, is_there));
+        written.push((key, exists));
     }
     written
 }
 
-async fn survives_kills<S: Server>() {
+async fn survives_kills<S: KillableServer>() {
     let mut server = S::start();
     let address = server.address();
     let stores = [
         open(S::DIALECT, &address).await,
         open(S::DIALECT, &address).await,
     ];
-    let is_over = Arc::new(AtomicBool::new(false));
+    let stop = Arc::new(AtomicBool::new(false));
     let mut writers = JoinSet::new();
     for (node, store) in stores.iter().enumerate() {
-        writers.spawn(write(store.clone(), node, is_over.clone()));
+        writers.spawn(write(store.clone(), node, stop.clone()));
     }
     for round in 1..5 {
         tokio::time::sleep(Duration::from_millis(300 + 130 * round)).await;
         server.die();
         let is_blocked = || async { stores.iter().all(|store| !store.health().writable) };
-        until("the nodes notice", is_blocked).await;
+        wait_until("the nodes notice", is_blocked).await;
         server.rise();
-        let is_back = || async { stores.iter().all(|store| store.health().writable) };
-        until("the nodes go on", is_back).await;
+        let is_writable = || async { stores.iter().all(|store| store.health().writable) };
+        wait_until("the nodes go on", is_writable).await;
     }
-    is_over.store(true, Ordering::SeqCst);
+    stop.store(true, Ordering::SeqCst);
     let mut counts = [0; 3];
     while let Some(written) = writers.join_next().await {
-        for (key, is_there) in written.unwrap() {
-            let found = stores[0].get(&key, Read::Latest).await.unwrap().is_some();
-            assert!(
-                is_there.is_none_or(|said| said == found),
-                "{key}: {is_there:?}"
-            );
-            counts[is_there.map_or(2, usize::from)] += 1;
+        for (key, exists) in written.unwrap() {
+            let found = stores[0]
+                .get(&key, ReadConsistency::Latest)
+                .await
+                .unwrap()
+                .is_some();
+            assert!(exists.is_none_or(|said| said == found), "{key}: {exists:?}");
+            counts[exists.map_or(2, usize::from)] += 1;
         }
     }
-    let [refused, written, unknown] = counts;
-    assert!(refused > 0 && written > 20, "{counts:?}");
+    let [rejected, written, unknown] = counts;
+    assert!(rejected > 0 && written > 20, "{counts:?}");
     assert!(unknown <= 8, "only a commit can be in doubt: {counts:?}");
-    // Each node knows what both have written.
-    let all = Range::all(Kind::Setting);
-    let expected = stores[0].list(&all, Read::Latest).await.unwrap();
+    // Each node eventually sees the writes of both.
+    let all = ObjectRange::all(Kind::Setting);
+    let expected = stores[0].list(&all, ReadConsistency::Latest).await.unwrap();
     for store in &stores {
-        until("it knows everything", || async {
-            store.list(&all, Read::Local).await.unwrap() == expected
+        wait_until("it knows everything", || async {
+            store.list(&all, ReadConsistency::Local).await.unwrap() == expected
         })
         .await;
     }
@@ -131,37 +138,41 @@ async fn survives_kills<S: Server>() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn i1_what_was_answered_survives_kills_of_postgres() {
-    survives_kills::<Postgres>().await;
+async fn i1_acknowledged_writes_survive_postgres_kills() {
+    survives_kills::<PostgresTestServer>().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn i1_what_was_answered_survives_kills_of_mariadb() {
-    survives_kills::<MariaDb>().await;
+async fn i1_acknowledged_writes_survive_mariadb_kills() {
+    survives_kills::<MariaDbTestServer>().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn i1_a_commit_that_nobody_answers_for_long_is_made_once() {
-    let server = Postgres::start();
-    let store = open(Dialect::Postgres, &server.url()).await;
+async fn i1_long_stalled_commit_is_applied_once() {
+    let server = PostgresTestServer::start();
+    let store = open(SqlStoreDialect::Postgres, &server.url()).await;
     let set = |sql: &str| {
         server.psql(sql);
         server.psql("SELECT pg_reload_conf()");
     };
-    // Each commit waits for a standby that does not come.
+    // Every commit now waits for a standby that never connects.
     set("ALTER SYSTEM SET synchronous_standby_names = 'nobody'");
-    let put = Transaction::new().put(Key::new(Kind::Setting, "a"), Expect::Absent, "{}");
-    let writing = store.submit(vec![Operation::Commit(put)]);
+    let put = StoreTransaction::new().put(
+        ObjectKey::new(Kind::Setting, "a"),
+        ObjectPrecondition::Absent,
+        "{}",
+    );
+    let writing = store.submit(vec![StoreOperation::Commit(put)]);
     let standby = async {
-        // Longer than the node waits for a commit.
+        // Longer than the node's commit timeout.
         tokio::time::sleep(Duration::from_secs(17)).await;
         set("ALTER SYSTEM RESET synchronous_standby_names");
     };
-    let (answers, ()) = tokio::join!(writing, standby);
-    let answers = answers.unwrap();
+    let (responses, ()) = tokio::join!(writing, standby);
+    let responses = responses.unwrap();
     assert!(
-        matches!(answers[..], [Answer::Committed { .. }]),
-        "{answers:?}"
+        matches!(responses[..], [OperationOutcome::Committed { .. }]),
+        "{responses:?}"
     );
     store.close().await;
 }

@@ -1,15 +1,18 @@
-//! Files that a crash has left behind.
+//! Files left behind by a crash.
 
 use std::{fs, io::Write, process::Command};
 
-use hermod_storage::{Expect, Key, Kind, Operation, Store, Transaction};
+use hermod_storage::{
+    Kind, ObjectKey, ObjectPrecondition, Store, StoreOperation, StoreTransaction,
+};
 
 use super::open;
 
-/// The journal of a transaction that had begun on an empty file, as SQLite leaves it when its process is killed.
+/// Returns the rollback journal that SQLite leaves when it is killed during a transaction on an
+/// empty file.
 ///
 /// Source: <https://www.sqlite.org/fileformat.html>, "The Rollback Journal".
-fn journal_of_an_empty_file() -> Vec<u8> {
+fn empty_file_rollback_journal() -> Vec<u8> {
     const MAGIC: [u8; 8] = [0xd9, 0xd5, 0x05, 0xf9, 0x20, 0xa1, 0x63, 0xd7];
     let (records, nonce, pages_before, sector, page) = (0_u32, 7_u32, 0_u32, 512_u32, 4096_u32);
     let mut journal = MAGIC.to_vec();
@@ -21,15 +24,18 @@ fn journal_of_an_empty_file() -> Vec<u8> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nothing_is_lost_where_others_open_and_close_the_file_meanwhile() {
+async fn no_data_is_lost_when_others_open_and_close_the_file() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("hermod.db");
     let store = open(&path).await;
     for number in 1..=3 {
-        let key = Key::new(Kind::Setting, format!("s{number}"));
-        let put = Transaction::new().put(key, Expect::Absent, "{}");
-        store.submit(vec![Operation::Commit(put)]).await.unwrap();
-        // Another store over the same file, as a program may have that embeds it.
+        let key = ObjectKey::new(Kind::Setting, format!("s{number}"));
+        let put = StoreTransaction::new().put(key, ObjectPrecondition::Absent, "{}");
+        store
+            .submit(vec![StoreOperation::Commit(put)])
+            .await
+            .unwrap();
+        // Open a second store on the same file, as an embedding application might.
         let other = open(&path).await;
         other.close().await;
         drop(other);
@@ -42,7 +48,7 @@ async fn nothing_is_lost_where_others_open_and_close_the_file_meanwhile() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_first_start_that_was_killed_is_begun_anew() {
+async fn interrupted_first_start_is_rolled_back_and_redone() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("hermod.db");
     let store = open(&path).await;
@@ -50,7 +56,7 @@ async fn a_first_start_that_was_killed_is_begun_anew() {
     store.close().await;
     drop(store);
     let mut journal = fs::File::create(directory.path().join("hermod.db-journal")).unwrap();
-    journal.write_all(&journal_of_an_empty_file()).unwrap();
+    journal.write_all(&empty_file_rollback_journal()).unwrap();
     drop(journal);
 
     let store = open(&path).await;

@@ -1,8 +1,10 @@
-//! One round of a canary on MySQL or MariaDB. The application is `root`; every other user is taken for Hermod.
+//! One canary round on MySQL or MariaDB. The application connects as `root`; every other user is
+//! assumed to be Hermod.
 
-use super::{Client, Observations};
+use super::{CanaryObservations, CanarySqlClient};
 
-/// Finds InnoDB locks of Hermod's, granted or not. Reading `information_schema.TABLES` locks rows of MySQL's own statistics cache only.
+/// Finds Hermod's InnoDB locks, granted or pending. Queries on `information_schema.TABLES` are
+/// excluded, because they only lock rows of MySQL's own statistics cache.
 const ROW_LOCKS: &str = "SELECT concat('HARM: Hermod takes InnoDB locks: ', coalesce(t.trx_query, '')) \
     FROM information_schema.INNODB_TRX t JOIN information_schema.PROCESSLIST p ON p.ID = t.trx_mysql_thread_id \
     WHERE p.USER NOT IN ('root', 'system user') AND t.trx_lock_structs > 0 \
@@ -15,17 +17,23 @@ const MYSQL_LOCKS: &str = "SELECT t.PROCESSLIST_ID AS owner, l.OBJECT_SCHEMA AS 
 const MARIADB_LOCKS: &str = "SELECT THREAD_ID AS owner, TABLE_SCHEMA AS db, TABLE_NAME AS name, substr(LOCK_MODE, 5) AS mode \
     FROM information_schema.METADATA_LOCK_INFO WHERE LOCK_TYPE = 'Table metadata lock'";
 
-/// Errors that the test causes itself: a lost server, a table that is locked, dropped or renamed, a killed session.
-const EXPECTED: [&str; 12] = [
+/// Errors that tests cause themselves: a lost server, a locked, dropped or renamed table, or a
+/// killed session.
+const EXPECTED_ERROR_CODES: [&str; 12] = [
     "1049", "1053", "1146", "1205", "1213", "1317", "1927", "2002", "2003", "2006", "2013", "2026",
 ];
 
-/// MariaDB shows metadata locks only through a plugin. Installing it twice is an error that does no harm.
-pub(super) fn install_lock_view(client: &Client) {
+/// Installs the plugin that MariaDB needs to expose metadata locks. Installing it twice fails
+/// harmlessly.
+pub(super) fn install_lock_view(client: &CanarySqlClient) {
     client.run(&["--execute=SET sql_log_bin = 0; INSTALL SONAME 'metadata_lock_info'"]);
 }
 
-pub(super) fn round(client: &Client, database: &str, is_mariadb: bool) -> Observations {
+pub(super) fn round(
+    client: &CanarySqlClient,
+    database: &str,
+    is_mariadb: bool,
+) -> CanaryObservations {
     let locks = if is_mariadb {
         MARIADB_LOCKS
     } else {
@@ -45,7 +53,7 @@ pub(super) fn round(client: &Client, database: &str, is_mariadb: bool) -> Observ
          SELECT concat('TABLE: ', TABLE_NAME) FROM information_schema.TABLES \
          WHERE TABLE_SCHEMA = '{database}' AND TABLE_TYPE = 'BASE TABLE'"
     )]);
-    let mut seen = Observations::read(&output);
+    let mut observations = CanaryObservations::parse(&output);
     let tables = output.lines().filter_map(|l| l.strip_prefix("TABLE: "));
     let mut writes = "--execute=SET sql_log_bin = 0, lock_wait_timeout = 0".to_owned();
     for table in tables {
@@ -55,9 +63,9 @@ pub(super) fn round(client: &Client, database: &str, is_mariadb: bool) -> Observ
     errors.push_str(&client.run(&[&writes]).1);
     let is_harm = |line: &&str| {
         let code = line.strip_prefix("ERROR ").and_then(|rest| rest.get(..4));
-        code.is_some_and(|code| !EXPECTED.contains(&code))
+        code.is_some_and(|code| !EXPECTED_ERROR_CODES.contains(&code))
     };
     let failed = errors.lines().filter(is_harm);
-    seen.harm.extend(failed.map(str::to_owned));
-    seen
+    observations.harm.extend(failed.map(str::to_owned));
+    observations
 }

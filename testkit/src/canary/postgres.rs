@@ -1,9 +1,10 @@
-//! One round of a canary on PostgreSQL.
+//! One canary round on PostgreSQL.
 
-use super::{Client, Observations};
+use super::{CanaryObservations, CanarySqlClient};
 
-/// Updates and deletes in every table of the schema `$SCHEMA`. It never waits, since tests look for waiting sessions, and each
-/// table's lock is released by rolling back before the next is taken.
+/// Runs an update and a delete against every table in the schema `$SCHEMA`. It never waits, because
+/// tests look for waiting sessions, and it rolls back to release each table's lock before taking
+/// the next.
 const WRITES: &str = "DO $$ DECLARE t record; BEGIN \
     FOR t IN SELECT format('%I.%I', n.nspname, c.relname) AS name, (SELECT attname FROM pg_attribute WHERE attrelid = c.oid \
         AND attnum > 0 AND NOT attisdropped AND attidentity = '' AND attgenerated = '' ORDER BY attnum LIMIT 1) AS col \
@@ -17,7 +18,8 @@ const WRITES: &str = "DO $$ DECLARE t record; BEGIN \
         WHEN OTHERS THEN RAISE WARNING 'HARM: %', SQLERRM; \
     END; END LOOP; END $$";
 
-/// Finds Hermod's locks on the schema's tables that conflict with writers, and the sessions that wait for Hermod there.
+/// Finds Hermod's locks on the schema's tables that conflict with writers, and the sessions that
+/// Hermod blocks on those tables.
 const LOCKS: &str = "WITH locks AS (SELECT l.*, c.relname, a.application_name = 'hermod' AS is_hermod FROM pg_locks l \
         JOIN pg_stat_activity a USING (pid) JOIN pg_class c ON c.oid = l.relation JOIN pg_namespace n ON n.oid = c.relnamespace \
         WHERE n.nspname = '$SCHEMA' AND a.datname = current_database()) \
@@ -26,12 +28,13 @@ const LOCKS: &str = "WITH locks AS (SELECT l.*, c.relname, a.application_name = 
     UNION SELECT format('WAIT: transaction %s waits for Hermod to get a %s on %s', w.virtualtransaction, w.mode, w.relname) \
         FROM locks w JOIN locks h ON h.is_hermod AND h.pid = ANY (pg_blocking_pids(w.pid)) WHERE NOT w.granted AND NOT w.is_hermod";
 
-pub(super) fn round(client: &Client, schema: &str) -> Observations {
+pub(super) fn round(client: &CanarySqlClient, schema: &str) -> CanaryObservations {
     let [writes, locks] = [WRITES, LOCKS].map(|sql| sql.replace("$SCHEMA", schema));
     let (output, errors) = client.run(&["-v", "VERBOSITY=verbose", "-c", &writes, "-c", &locks]);
-    let mut seen = Observations::read(&format!("{output}\n{errors}"));
-    // Tests kill servers, so a lost connection is no harm. A canary whose own SQL is wrong must not pass for a healthy one.
+    let mut observations = CanaryObservations::parse(&format!("{output}\n{errors}"));
+    // Tests kill servers, so a lost connection is not harm. An error in the canary's own SQL must
+    // not go unnoticed, though.
     let broken = errors.lines().filter(|line| line.starts_with("ERROR:  42"));
-    seen.harm.extend(broken.map(str::to_owned));
-    seen
+    observations.harm.extend(broken.map(str::to_owned));
+    observations
 }

@@ -1,4 +1,5 @@
-//! Kafka's own client, which tests write and read with: what Hermod does is judged by another implementation.
+//! Kafka's Java client, which tests use to produce and consume so that an independent
+//! implementation verifies Hermod.
 
 use std::{
     fmt::Write as _,
@@ -6,27 +7,28 @@ use std::{
     process::{Child, ChildStdin, ChildStdout, Command, Stdio},
 };
 
-use super::Kafka;
+use super::KafkaTestBroker;
 
-/// A record as it lies in a topic.
+/// A record in a topic.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct KafkaRecord {
-    /// Its partition; where it is written and has none, the client chooses by the key.
+pub struct KafkaTestRecord {
+    /// The partition. If it is unset when producing, the client partitions by key.
     pub partition: Option<i32>,
-    /// Its place there; ignored where it is written.
+    /// The offset in the partition. Ignored when producing.
     pub offset: i64,
-    /// Its time in milliseconds since 1970; where it is written and has none, the client takes its own.
+    /// The timestamp in milliseconds since the Unix epoch. If it is unset when producing, the
+    /// client uses the current time.
     pub timestamp: Option<i64>,
-    /// Its key.
+    /// The record key.
     pub key: Option<Vec<u8>>,
-    /// Its value; none is a tombstone.
+    /// The record value. `None` is a tombstone.
     pub value: Option<Vec<u8>>,
-    /// Its headers, in their order.
+    /// The headers, in order.
     pub headers: Vec<(String, Option<Vec<u8>>)>,
 }
 
-impl KafkaRecord {
-    /// Makes a record with a key and a value.
+impl KafkaTestRecord {
+    /// Creates a record with a key and a value.
     pub fn new(key: &str, value: &str) -> Self {
         Self {
             key: Some(key.into()),
@@ -35,13 +37,13 @@ impl KafkaRecord {
         }
     }
 
-    fn line(&self) -> String {
+    fn to_line(&self) -> String {
         let number = |number: Option<i64>| number.map_or(String::new(), |n| n.to_string());
         let header = |(name, value): &(String, Option<Vec<u8>>)| {
             format!(
                 "{}={}",
-                field(Some(name.as_bytes())),
-                field(value.as_deref())
+                encode_field(Some(name.as_bytes())),
+                encode_field(value.as_deref())
             )
         };
         let headers: Vec<String> = self.headers.iter().map(header).collect();
@@ -49,22 +51,25 @@ impl KafkaRecord {
             number(self.partition.map(i64::from)),
             self.offset.to_string(),
             number(self.timestamp),
-            field(self.key.as_deref()),
-            field(self.value.as_deref()),
+            encode_field(self.key.as_deref()),
+            encode_field(self.value.as_deref()),
             headers.join(","),
         ]
         .join("\t")
     }
 
-    fn read(line: &str) -> Option<Self> {
+    fn parse_line(line: &str) -> Option<Self> {
         let mut fields = line.split('\t');
         let mut next = || fields.next();
         let (partition, offset) = (next()?.parse().ok(), next()?.parse().ok()?);
         let timestamp = next()?.parse().ok();
-        let (key, value) = (bytes(next()?), bytes(next()?));
+        let (key, value) = (decode_field(next()?), decode_field(next()?));
         let headers = next()?.split(',').filter_map(|header| {
             let (name, value) = header.split_once('=')?;
-            Some((String::from_utf8(bytes(name)?).ok()?, bytes(value)))
+            Some((
+                String::from_utf8(decode_field(name)?).ok()?,
+                decode_field(value),
+            ))
         });
         Some(Self {
             partition,
@@ -77,29 +82,29 @@ impl KafkaRecord {
     }
 }
 
-fn field(bytes: Option<&[u8]>) -> String {
+fn encode_field(bytes: Option<&[u8]>) -> String {
     let Some(bytes) = bytes else {
         return "~".to_owned();
     };
     bytes.iter().fold(String::new(), |mut text, byte| {
-        write!(text, "{byte:02x}").expect("text can be written");
+        write!(text, "{byte:02x}").expect("writing to a string cannot fail");
         text
     })
 }
 
-fn bytes(field: &str) -> Option<Vec<u8>> {
+fn decode_field(field: &str) -> Option<Vec<u8>> {
     (0..field.len())
         .step_by(2)
         .map(|at| u8::from_str_radix(field.get(at..at + 2)?, 16).ok())
         .collect()
 }
 
-/// What the tests do with Kafka's own client. All of it panics where the server refuses.
-impl Kafka {
-    /// Makes a topic with settings of its own.
+/// Test operations that use the Java client. All of them panic if the broker rejects the request.
+impl KafkaTestBroker {
+    /// Creates a topic with the given settings.
     ///
     /// # Panics
-    /// If the server refuses it.
+    /// If the broker rejects the request.
     pub fn create(&self, topic: &str, partitions: u32, settings: &[(&str, &str)]) {
         let settings = settings
             .iter()
@@ -114,82 +119,83 @@ impl Kafka {
     /// Deletes a topic.
     ///
     /// # Panics
-    /// If the server refuses it.
+    /// If the broker rejects the request.
     pub fn remove(&self, topic: &str) {
         self.run(&format!("drop\t{topic}"));
     }
 
-    /// Gives a topic more partitions.
+    /// Increases a topic's partition count.
     ///
     /// # Panics
-    /// If the server refuses it.
+    /// If the broker rejects the request.
     pub fn grow(&self, topic: &str, partitions: u32) {
         self.run(&format!("grow\t{topic}\t{partitions}"));
     }
 
-    /// Makes a partition forget what lies before an offset, as retention does.
+    /// Deletes a partition's records before an offset, as retention does.
     ///
     /// # Panics
-    /// If the server refuses it.
+    /// If the broker rejects the request.
     pub fn forget(&self, topic: &str, partition: i32, before: i64) {
         self.run(&format!("forget\t{topic}\t{partition}\t{before}"));
     }
 
-    /// Writes records and returns where they lie, as partition and offset.
+    /// Produces records and returns the partition and offset of each.
     ///
     /// # Panics
-    /// If the server refuses one.
-    pub fn produce(&self, topic: &str, records: &[KafkaRecord]) -> Vec<(i32, i64)> {
+    /// If the broker rejects a record.
+    pub fn produce(&self, topic: &str, records: &[KafkaTestRecord]) -> Vec<(i32, i64)> {
         self.produce_in(topic, records, "", "")
     }
 
-    /// Writes records in a transaction under `id`, and then does to it what `end` says: `commit`, `abort`, or `open`.
+    /// Produces records in a transaction with the transactional ID `id`, then commits it, aborts it
+    /// or leaves it open, according to `end`: `commit`, `abort` or `open`.
     ///
     /// # Panics
-    /// If the server refuses it.
+    /// If the broker rejects the request.
     pub fn produce_in(
         &self,
         topic: &str,
-        records: &[KafkaRecord],
+        records: &[KafkaTestRecord],
         id: &str,
         end: &str,
     ) -> Vec<(i32, i64)> {
         let mut command = format!("produce\t{topic}\t{}\t{id}\t{end}", records.len());
         for record in records {
             command.push('\n');
-            command.push_str(&record.line());
+            command.push_str(&record.to_line());
         }
-        let place = |line: &String| {
+        let parse_position = |line: &String| {
             let (partition, offset) = line.split_once('\t')?;
             Some((partition.parse().ok()?, offset.parse().ok()?))
         };
-        let places = self.run(&command);
-        places
+        let lines = self.run(&command);
+        lines
             .iter()
-            .map(|line| place(line).expect("a place"))
+            .map(|line| parse_position(line).expect("expected a partition and an offset"))
             .collect()
     }
 
-    /// Ends a transaction that was left open: `commit` or `abort`.
+    /// Ends a transaction that was left open, with `commit` or `abort`.
     ///
     /// # Panics
-    /// If the server refuses it.
+    /// If the broker rejects the request.
     pub fn end(&self, id: &str, end: &str) {
         self.run(&format!("end\t{id}\t{end}"));
     }
 
-    /// Reads all that is committed in a topic; the order holds within a partition.
+    /// Reads all committed records of a topic, in order within each partition.
     ///
     /// # Panics
-    /// If the topic is not there.
-    pub fn read(&self, topic: &str) -> Vec<KafkaRecord> {
-        records(&self.run(&format!("read\t{topic}")))
+    /// If the topic does not exist.
+    pub fn read(&self, topic: &str) -> Vec<KafkaTestRecord> {
+        parse_records(&self.run(&format!("read\t{topic}")))
     }
 
-    /// Returns what a group has committed: topic, partition, offset.
+    /// Returns a group's committed offsets as topic, partition and offset.
     ///
     /// # Panics
-    /// If the server does not tell.
+    /// If the request fails.
     pub fn committed(&self, group: &str) -> Vec<(String, i32, i64)> {
         let lines = self.run(&format!("committed\t{group}"));
         let offset = |line: &String| {
@@ -206,75 +212,77 @@ impl Kafka {
         all
     }
 
-    /// Throws all members out of a group and commits an offset in their place, as one that has taken over from them does.
+    /// Removes all members from a group and commits an offset, as a consumer that took over from
+    /// them would.
     ///
     /// # Panics
-    /// If the server refuses it.
+    /// If the broker rejects the request.
     pub fn take_over(&self, group: &str, topic: &str, partition: i32, next: i64) {
         self.run(&format!("take_over\t{group}\t{topic}\t{partition}\t{next}"));
     }
 
-    /// Returns how many members a group has.
+    /// Returns the number of members in a group.
     ///
     /// # Panics
-    /// If the server does not tell.
+    /// If the request fails.
     pub fn members(&self, group: &str) -> usize {
         self.run(&format!("members\t{group}"))[0]
             .parse()
-            .expect("a number")
+            .expect("expected a number")
     }
 
-    /// Lets another member join a group. It reads, and commits what it has read.
+    /// Adds another consumer to a group. It reads records and commits their offsets.
     ///
     /// # Panics
-    /// If it cannot be started.
+    /// If the consumer cannot be started.
     pub fn join(&self, group: &str, topic: &str) {
         self.run(&format!("join\t{group}\t{topic}"));
     }
 
-    /// Returns how many partitions the other member of a group has.
+    /// Returns the number of partitions assigned to the added consumer.
     ///
     /// # Panics
-    /// If nobody has joined it.
+    /// If no consumer was added to the group.
     pub fn assigned(&self, group: &str) -> usize {
         self.run(&format!("assigned\t{group}"))[0]
             .parse()
-            .expect("a number")
+            .expect("expected a number")
     }
 
-    /// Lets the other member leave its group once it has read `count` records, and returns them.
+    /// Waits until the added consumer has read `count` records, removes it from the group, and
+    /// returns the records.
     ///
     /// # Panics
-    /// If nobody has joined it.
-    pub fn leave(&self, group: &str, count: usize) -> Vec<KafkaRecord> {
-        records(&self.run(&format!("leave\t{group}\t{count}")))
+    /// If no consumer was added to the group.
+    pub fn leave(&self, group: &str, count: usize) -> Vec<KafkaTestRecord> {
+        parse_records(&self.run(&format!("leave\t{group}\t{count}")))
     }
 
     fn run(&self, command: &str) -> Vec<String> {
-        let shown = command.lines().next().unwrap_or_default();
-        self.ask(command)
-            .unwrap_or_else(|error| panic!("`{shown}`: {error}"))
+        let first_line = command.lines().next().unwrap_or_default();
+        self.request(command)
+            .unwrap_or_else(|error| panic!("`{first_line}`: {error}"))
     }
 }
 
-fn records(lines: &[String]) -> Vec<KafkaRecord> {
-    let record = |line: &String| KafkaRecord::read(line).expect("a record");
+fn parse_records(lines: &[String]) -> Vec<KafkaTestRecord> {
+    let record = |line: &String| KafkaTestRecord::parse_line(line).expect("expected a record");
     lines.iter().map(record).collect()
 }
 
-/// The client's process; it ends when its input does.
-pub(super) struct Client {
+/// The Java client's process. It exits when its stdin closes.
+pub(super) struct KafkaJavaClient {
     process: Child,
     input: ChildStdin,
     output: BufReader<ChildStdout>,
 }
 
-impl Client {
+impl KafkaJavaClient {
     pub(super) fn start(mut java: Command) -> Self {
         java.stdin(Stdio::piped()).stdout(Stdio::piped());
-        let mut process = java.spawn().expect("`java` can be run");
-        let input = process.stdin.take().expect("it was asked for");
-        let output = BufReader::new(process.stdout.take().expect("it was asked for"));
+        let mut process = java.spawn().expect("failed to run `java`");
+        let input = process.stdin.take().expect("stdin is piped");
+        let output = BufReader::new(process.stdout.take().expect("stdout is piped"));
         Self {
             process,
             input,
@@ -282,28 +290,28 @@ impl Client {
         }
     }
 
-    /// Sends a command and returns the lines of its answer, or what went wrong.
-    pub(super) fn ask(&mut self, command: &str) -> Result<Vec<String>, String> {
+    /// Sends a command and returns the lines of its response, or the error message.
+    pub(super) fn request(&mut self, command: &str) -> Result<Vec<String>, String> {
         writeln!(self.input, "{command}").map_err(|error| error.to_string())?;
-        let head = self.line()?;
+        let head = self.read_line()?;
         let (word, rest) = head.split_once('\t').unwrap_or((&head, ""));
         match (word, rest.parse()) {
-            ("ok", Ok(count)) => (0..count).map(|_: usize| self.line()).collect(),
+            ("ok", Ok(count)) => (0..count).map(|_: usize| self.read_line()).collect(),
             _ => Err(rest.to_owned()),
         }
     }
 
-    fn line(&mut self) -> Result<String, String> {
+    fn read_line(&mut self) -> Result<String, String> {
         let mut line = String::new();
         match self.output.read_line(&mut line) {
-            Ok(0) => Err("Kafka's client has ended; it needs a JDK".to_owned()),
+            Ok(0) => Err("the Kafka Java client exited; it requires a JDK".to_owned()),
             Ok(_) => Ok(line.trim_end_matches('\n').to_owned()),
             Err(error) => Err(error.to_string()),
         }
     }
 }
 
-impl Drop for Client {
+impl Drop for KafkaJavaClient {
     fn drop(&mut self) {
         self.process.kill().ok();
         self.process.wait().ok();

@@ -1,4 +1,4 @@
-//! A script that takes MongoDB's place, for what no server here can do.
+//! A scripted stand-in for MongoDB, for features that no available server supports.
 
 use std::{
     io::BufReader,
@@ -7,40 +7,45 @@ use std::{
     thread::{self, JoinHandle},
 };
 
-use super::frame::{self, MongodbCommand};
+use super::frame::{self, RawMongodbCommand};
 
-type Answer = dyn Fn(&MongodbCommand) -> Option<Vec<u8>> + Send + Sync;
+type MongodbResponder = dyn Fn(&RawMongodbCommand) -> Option<Vec<u8>> + Send + Sync;
 
-/// Answers commands as a test says. It is no MongoDB, and proves nothing of one.
+/// Responds to commands as the test directs. It is not MongoDB and proves nothing about MongoDB's
+/// behavior.
 pub struct FakeMongodb {
     port: u16,
-    /// The connections that are open; nothing once the server has ended.
+    /// The open connections, or `None` once the server has stopped.
     open: Arc<Mutex<Option<Vec<TcpStream>>>>,
     task: Option<JoinHandle<()>>,
 }
 
 impl FakeMongodb {
-    /// Starts it. `answer` gets each command and returns a document of BSON, or nothing, which ends the connection.
+    /// Starts the server. The callback receives each command and returns a BSON document, or `None`
+    /// to close the connection.
     ///
     /// # Panics
-    /// If no port can be had.
+    /// If no port is available.
     pub fn start(
-        answer: impl Fn(&MongodbCommand) -> Option<Vec<u8>> + Send + Sync + 'static,
+        respond: impl Fn(&RawMongodbCommand) -> Option<Vec<u8>> + Send + Sync + 'static,
     ) -> Self {
-        let listener = TcpListener::bind(("127.0.0.1", 0)).expect("a free port");
-        let port = listener.local_addr().expect("it listens").port();
+        let listener = TcpListener::bind(("127.0.0.1", 0)).expect("failed to bind a port");
+        let port = listener
+            .local_addr()
+            .expect("the listener has a local address")
+            .port();
         let open = Arc::new(Mutex::new(Some(Vec::new())));
-        let (known, answer) = (Arc::clone(&open), Arc::new(answer));
+        let (connections, respond) = (Arc::clone(&open), Arc::new(respond));
         let task = thread::spawn(move || {
             for stream in listener.incoming().flatten() {
-                let answer = Arc::clone(&answer);
-                let copy = stream.try_clone();
-                match (&mut *lock(&known), copy) {
-                    (Some(open), Ok(copy)) => open.push(copy),
+                let respond = Arc::clone(&respond);
+                let handle = stream.try_clone();
+                match (&mut *lock(&connections), handle) {
+                    (Some(open), Ok(handle)) => open.push(handle),
                     (None, _) => return,
                     _ => continue,
                 }
-                thread::spawn(move || serve(&stream, &*answer));
+                thread::spawn(move || serve(&stream, &*respond));
             }
         });
         Self {
@@ -50,20 +55,20 @@ impl FakeMongodb {
         }
     }
 
-    /// Returns its port on 127.0.0.1.
+    /// Returns the server's port on 127.0.0.1.
     pub fn port(&self) -> u16 {
         self.port
     }
 
-    /// Returns its address, `host:port`.
+    /// Returns the server's address as `host:port`.
     pub fn address(&self) -> String {
         format!("127.0.0.1:{}", self.port)
     }
 
-    /// Ends all connections; new ones are taken.
+    /// Closes all connections. New ones are still accepted.
     pub fn cut(&self) {
         if let Some(open) = &mut *lock(&self.open) {
-            end(open);
+            close_all(open);
         }
     }
 }
@@ -71,9 +76,9 @@ impl FakeMongodb {
 impl Drop for FakeMongodb {
     fn drop(&mut self) {
         if let Some(mut open) = lock(&self.open).take() {
-            end(&mut open);
+            close_all(&mut open);
         }
-        // It waits for a connection, and sees with the next one that it is over.
+        // Connect once to wake the accept loop, so that it notices the shutdown.
         drop(TcpStream::connect(("127.0.0.1", self.port)));
         if let Some(task) = self.task.take() {
             task.join().ok();
@@ -85,20 +90,27 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn end(open: &mut Vec<TcpStream>) {
+fn close_all(open: &mut Vec<TcpStream>) {
     for stream in open.drain(..) {
         stream.shutdown(Shutdown::Both).ok();
     }
 }
 
-/// Answers until either side has enough.
-fn serve(stream: &TcpStream, answer: &Answer) {
+/// Serves a connection until either side closes it.
+fn serve(stream: &TcpStream, respond: &MongodbResponder) {
     let mut reader = BufReader::new(stream);
-    while let Ok((number, command)) = frame::read(&mut reader) {
-        let Some(document) = answer(&command) else {
+    while let Ok((request_id, command)) = frame::read(&mut reader) {
+        let Some(document) = respond(&command) else {
             break;
         };
-        if frame::write(&mut &*stream, number.wrapping_add(1), number, &document).is_err() {
+        if frame::write(
+            &mut &*stream,
+            request_id.wrapping_add(1),
+            request_id,
+            &document,
+        )
+        .is_err()
+        {
             break;
         }
     }

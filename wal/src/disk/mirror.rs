@@ -1,10 +1,11 @@
-//! A disk whose segments have copies elsewhere: a log on it is durable once the copies are, and can be put back from them.
+//! A disk whose segments are replicated to remote storage. A log on it is durable once the replica
+//! is, and can be restored from the replica.
 //!
-//! Files of the machine hold what is read; they are never synced, and nothing is lost with them. Where the copies can be read at any time,
-//! only some of the segments are on the machine.
+//! Local files only serve reads. They are never synced, and losing them loses no data. If the
+//! replica can be read at any time, only some segments are kept locally.
 
+mod cache;
 mod restore;
-mod shelf;
 
 use std::collections::HashMap;
 use std::fmt::Debug;
@@ -14,201 +15,219 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-use super::{Access, Disk, File, Held, Listed, Native, Space};
-use crate::format::name::Name;
+use super::{
+    Disk, DiskCapacity, DiskDirEntry, DiskFile, DiskLockGuard, FileAccessMode, NativeDisk,
+};
+use crate::format::file_name::LogFileName;
 use crate::lock::lock;
 
-pub use restore::Restore;
-use shelf::Shelf;
+use cache::MirrorSegmentCache;
+pub use restore::ReplicaRestorer;
 
-/// Where the copies of segments go. What is said of a segment comes in order, and so do the segments.
-pub trait Copies: Send + Sync + Debug + 'static {
-    /// A segment begins: a file of so many zeros. One that has begun before begins anew.
+/// Remote storage for segments. Calls arrive in order, both within a segment and across segments.
+pub trait SegmentReplica: Send + Sync + Debug + 'static {
+    /// Starts a segment as a zero-filled file of `capacity` bytes. A segment that was already
+    /// started is reset.
     fn begin(&self, segment: u64, capacity: u64);
-    /// Bytes are written into a segment.
+    /// Writes bytes into a segment.
     fn write(&self, segment: u64, offset: u64, bytes: &[u8]);
-    /// All segments before this one are gone.
+    /// Discards all segments before this one.
     fn forget(&self, before: u64);
-    /// Returns once everything that was said before is safe; an error says that it never will be (I7).
+    /// Blocks until all earlier calls are durable. An error means that they never will be (I7).
     fn settle(&self) -> io::Result<()>;
-    /// Gives back what was said of a segment that is written no more, in order, until `take` wants nothing more. `Unsupported` where
-    /// copies cannot be read meanwhile.
+    /// Replays the recorded operations of a sealed segment in order, until `take` returns `false`.
+    /// Returns `Unsupported` if the replica cannot be read while the log is open.
     fn load(
         &self,
         _segment: u64,
-        _take: &mut dyn FnMut(Piece<'_>) -> io::Result<bool>,
+        _take: &mut dyn FnMut(SegmentReplicaOp<'_>) -> io::Result<bool>,
     ) -> io::Result<()> {
         Err(io::ErrorKind::Unsupported.into())
     }
 }
 
-/// What was said of a segment.
+/// A recorded operation on a segment.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Piece<'a> {
-    /// See [`Copies::begin`].
+pub enum SegmentReplicaOp<'a> {
+    /// See [`SegmentReplica::begin`].
     Begin(u64),
-    /// See [`Copies::write`].
+    /// See [`SegmentReplica::write`].
     Write(u64, &'a [u8]),
 }
 
-/// The operating system's files, with copies.
+/// The local file system, with segments replicated to remote storage.
 #[derive(Debug)]
-pub struct Mirror {
-    copies: Arc<dyn Copies>,
-    shelf: Arc<Shelf>,
-    /// Files that are open for writing, by their path.
-    written: Mutex<HashMap<PathBuf, Arc<Mutex<Stage>>>>,
+pub struct MirroredDisk {
+    replica: Arc<dyn SegmentReplica>,
+    cache: Arc<MirrorSegmentCache>,
+    /// Files that are open for writing, by path.
+    writable: Mutex<HashMap<PathBuf, Arc<Mutex<MirroredFileState>>>>,
 }
 
-/// What a file is that is written.
+/// The state of a file that is open for writing.
 #[derive(Debug)]
-enum Stage {
-    /// It has no name in the log yet. What it holds is sent once it has one.
-    Draft(Vec<(u64, Vec<u8>)>),
+enum MirroredFileState {
+    /// Not yet a segment. Its writes are buffered and sent once it is renamed to one.
+    Pending(Vec<(u64, Vec<u8>)>),
     Segment(u64),
 }
 
-impl Mirror {
-    /// Makes a disk whose segments go to `copies`, and stay on the machine too.
-    pub fn new(copies: Arc<dyn Copies>) -> Self {
-        Self::partial(copies, u64::MAX, 0..0)
+impl MirroredDisk {
+    /// Creates a disk that replicates its segments and also keeps all of them locally.
+    pub fn new(replica: Arc<dyn SegmentReplica>) -> Self {
+        Self::partial(replica, u64::MAX, 0..0)
     }
 
-    /// Makes a disk that fetches segments from `copies` when they are read. Those that are here take `bytes_max` at most, the two newest
-    /// apart; `away` are not here to begin with.
-    pub fn partial(copies: Arc<dyn Copies>, bytes_max: u64, away: Range<u64>) -> Self {
+    /// Creates a disk that fetches segments from the replica on demand. Local segments take at most
+    /// `bytes_max`, not counting the two newest. The given range of segments is initially not
+    /// present locally.
+    pub fn partial(
+        replica: Arc<dyn SegmentReplica>,
+        bytes_max: u64,
+        remote_only: Range<u64>,
+    ) -> Self {
         Self {
-            shelf: Arc::new(Shelf::new(Arc::clone(&copies), bytes_max, away)),
-            copies,
-            written: Mutex::default(),
+            cache: Arc::new(MirrorSegmentCache::new(
+                Arc::clone(&replica),
+                bytes_max,
+                remote_only,
+            )),
+            replica,
+            writable: Mutex::default(),
         }
     }
 
-    fn segment(path: &Path) -> Option<u64> {
-        match Name::parse(path.file_name()?.to_str()?)? {
-            Name::Live(number) => Some(number),
+    fn segment_number(path: &Path) -> Option<u64> {
+        match LogFileName::parse(path.file_name()?.to_str()?)? {
+            LogFileName::Live(number) => Some(number),
             _ => None,
         }
     }
 
-    /// A segment has lost its name; the oldest always goes first.
+    /// Handles the removal or renaming of a segment. Segments are always released oldest first.
     fn release(&self, path: &Path) {
-        lock(&self.written).remove(path);
-        if let Some(number) = Self::segment(path) {
-            self.shelf.forget(number);
-            self.copies.forget(number + 1);
+        lock(&self.writable).remove(path);
+        if let Some(number) = Self::segment_number(path) {
+            self.cache.forget(number);
+            self.replica.forget(number + 1);
         }
     }
 }
 
-impl Disk for Mirror {
+impl Disk for MirroredDisk {
     fn create_dir(&self, dir: &Path) -> io::Result<()> {
         fs::create_dir_all(dir)
     }
 
-    fn list(&self, dir: &Path) -> io::Result<Vec<Listed>> {
-        Native.list(dir)
+    fn list(&self, dir: &Path) -> io::Result<Vec<DiskDirEntry>> {
+        NativeDisk.list(dir)
     }
 
-    fn lock(&self, path: &Path) -> io::Result<Option<Box<dyn Held>>> {
-        Native.lock(path)
+    fn lock(&self, path: &Path) -> io::Result<Option<Box<dyn DiskLockGuard>>> {
+        NativeDisk.lock(path)
     }
 
-    fn open(&self, path: &Path, access: Access) -> io::Result<Arc<dyn File>> {
-        let local = Native.open(path, access)?;
-        let shelved = Self::segment(path).zip(path.parent());
-        let shelved = shelved.map(|(number, dir)| (dir.to_owned(), number));
-        if access != Access::Write {
-            return Ok(match shelved {
-                Some(place) => Arc::new(Shelved {
+    fn open(&self, path: &Path, access: FileAccessMode) -> io::Result<Arc<dyn DiskFile>> {
+        let local = NativeDisk.open(path, access)?;
+        let segment = Self::segment_number(path).zip(path.parent());
+        let segment = segment.map(|(number, dir)| (dir.to_owned(), number));
+        if access != FileAccessMode::Write {
+            return Ok(match segment {
+                Some(location) => Arc::new(CachedSegmentFile {
                     local,
-                    place,
-                    shelf: Arc::clone(&self.shelf),
+                    location,
+                    cache: Arc::clone(&self.cache),
                 }),
-                None => Arc::new(Local(local)),
+                None => Arc::new(UnreplicatedFile(local)),
             });
         }
-        let stage = Self::segment(path).map_or_else(|| Stage::Draft(Vec::new()), Stage::Segment);
-        let stage = Arc::new(Mutex::new(stage));
-        lock(&self.written).insert(path.to_owned(), Arc::clone(&stage));
-        Ok(Arc::new(Mirrored {
+        let state = Self::segment_number(path).map_or_else(
+            || MirroredFileState::Pending(Vec::new()),
+            MirroredFileState::Segment,
+        );
+        let state = Arc::new(Mutex::new(state));
+        lock(&self.writable).insert(path.to_owned(), Arc::clone(&state));
+        Ok(Arc::new(MirroredSegmentFile {
             local,
             dir: path.parent().unwrap_or(path).to_owned(),
-            shelf: Arc::clone(&self.shelf),
-            stage,
-            copies: Arc::clone(&self.copies),
+            cache: Arc::clone(&self.cache),
+            state,
+            replica: Arc::clone(&self.replica),
         }))
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        let Some((number, dir)) = Self::segment(to).zip(to.parent()) else {
-            if let Some((number, dir)) = Self::segment(from).zip(from.parent()) {
-                let is_kept = matches!(
-                    to.file_name().and_then(|name| Name::parse(name.to_str()?)),
-                    Some(Name::Damaged(_))
+        let Some((number, dir)) = Self::segment_number(to).zip(to.parent()) else {
+            if let Some((number, dir)) = Self::segment_number(from).zip(from.parent()) {
+                let is_quarantined = matches!(
+                    to.file_name()
+                        .and_then(|name| LogFileName::parse(name.to_str()?)),
+                    Some(LogFileName::Damaged(_))
                 );
-                if is_kept {
-                    self.shelf.with((dir, number), u64::MAX, || Ok(()))?;
-                } else if !self.shelf.is_whole(dir, number)? {
-                    // It has no room of its own, and so is no file to write into.
+                if is_quarantined {
+                    self.cache
+                        .with_resident((dir, number), u64::MAX, || Ok(()))?;
+                } else if !self.cache.is_resident(dir, number)? {
+                    // An evicted segment has no allocated space, so its file cannot be reused for
+                    // writing.
                     return Err(io::ErrorKind::Unsupported.into());
                 }
             }
-            Native.rename(from, to)?;
+            NativeDisk.rename(from, to)?;
             self.release(from);
             return Ok(());
         };
-        Native.rename(from, to)?;
-        self.shelf.begin(dir, number)?;
-        let stage = lock(&self.written).remove(from);
+        NativeDisk.rename(from, to)?;
+        self.cache.begin(dir, number)?;
+        let state = lock(&self.writable).remove(from);
         let capacity = fs::metadata(to)?.len();
-        self.copies.begin(number, capacity);
-        if let Some(stage) = stage {
-            let mut held = lock(&stage);
-            if let Stage::Draft(writes) = &*held {
+        self.replica.begin(number, capacity);
+        if let Some(state) = state {
+            let mut guard = lock(&state);
+            if let MirroredFileState::Pending(writes) = &*guard {
                 for (offset, bytes) in writes {
-                    self.copies.write(number, *offset, bytes);
+                    self.replica.write(number, *offset, bytes);
                 }
             }
-            *held = Stage::Segment(number);
-            drop(held);
-            lock(&self.written).insert(to.to_owned(), stage);
+            *guard = MirroredFileState::Segment(number);
+            drop(guard);
+            lock(&self.writable).insert(to.to_owned(), state);
         }
         Ok(())
     }
 
     fn link(&self, from: &Path, to: &Path) -> io::Result<()> {
-        let link = || Native.link(from, to);
-        match Self::segment(from).zip(from.parent()) {
-            Some((number, dir)) => self.shelf.with((dir, number), u64::MAX, link),
+        let link = || NativeDisk.link(from, to);
+        match Self::segment_number(from).zip(from.parent()) {
+            Some((number, dir)) => self.cache.with_resident((dir, number), u64::MAX, link),
             None => link(),
         }
     }
 
     fn remove(&self, path: &Path) -> io::Result<()> {
-        Native.remove(path)?;
+        NativeDisk.remove(path)?;
         self.release(path);
         Ok(())
     }
 
     fn sync_dir(&self, _dir: &Path) -> io::Result<()> {
-        self.copies.settle()
+        self.replica.settle()
     }
 
-    fn space(&self, dir: &Path) -> io::Result<Space> {
-        Native.space(dir)
+    fn space(&self, dir: &Path) -> io::Result<DiskCapacity> {
+        NativeDisk.space(dir)
     }
 
     fn entropy(&self) -> u64 {
-        Native.entropy()
+        NativeDisk.entropy()
     }
 }
 
-/// A file of this machine alone.
+/// A file that is not replicated.
 #[derive(Debug)]
-struct Local(Arc<dyn File>);
+struct UnreplicatedFile(Arc<dyn DiskFile>);
 
-impl File for Local {
+impl DiskFile for UnreplicatedFile {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
         self.0.read_at(buffer, offset)
     }
@@ -234,31 +253,31 @@ impl File for Local {
     }
 }
 
-/// A segment that is read.
+/// A segment that is open for reading and fetched on demand.
 #[derive(Debug)]
-struct Shelved {
-    local: Arc<dyn File>,
-    /// Directory and number.
-    place: (PathBuf, u64),
-    shelf: Arc<Shelf>,
+struct CachedSegmentFile {
+    local: Arc<dyn DiskFile>,
+    /// Directory and segment number.
+    location: (PathBuf, u64),
+    cache: Arc<MirrorSegmentCache>,
 }
 
-impl Shelved {
-    fn with<T>(&self, end: u64, read: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
-        let (dir, number) = &self.place;
-        self.shelf.with((dir, *number), end, read)
+impl CachedSegmentFile {
+    fn with_resident<T>(&self, end: u64, read: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
+        let (dir, number) = &self.location;
+        self.cache.with_resident((dir, *number), end, read)
     }
 }
 
-impl File for Shelved {
+impl DiskFile for CachedSegmentFile {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
         let end = offset + buffer.len() as u64;
-        self.with(end, || self.local.read_at(buffer, offset))
+        self.with_resident(end, || self.local.read_at(buffer, offset))
     }
 
     fn read_into(&self, buffer: &mut Vec<u8>, bytes: usize, offset: u64) -> io::Result<()> {
         let end = offset + bytes as u64;
-        self.with(end, || self.local.read_into(buffer, bytes, offset))
+        self.with_resident(end, || self.local.read_into(buffer, bytes, offset))
     }
 
     fn write_at(&self, _bytes: &[u8], _offset: u64) -> io::Result<()> {
@@ -274,53 +293,54 @@ impl File for Shelved {
     }
 }
 
-/// A file that is a segment, or about to be one.
+/// A writable file that is, or is about to become, a segment.
 #[derive(Debug)]
-struct Mirrored {
-    local: Arc<dyn File>,
+struct MirroredSegmentFile {
+    local: Arc<dyn DiskFile>,
     dir: PathBuf,
-    shelf: Arc<Shelf>,
-    stage: Arc<Mutex<Stage>>,
-    copies: Arc<dyn Copies>,
+    cache: Arc<MirrorSegmentCache>,
+    state: Arc<Mutex<MirroredFileState>>,
+    replica: Arc<dyn SegmentReplica>,
 }
 
-impl Mirrored {
-    /// Whoever still reads it by this handle may do so long after it was written.
-    fn with<T>(&self, end: u64, read: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
-        let number = match &*lock(&self.stage) {
-            Stage::Draft(_) => None,
-            Stage::Segment(number) => Some(*number),
+impl MirroredSegmentFile {
+    /// Runs `read` once the data is local. This handle may be read long after the segment was
+    /// written and evicted.
+    fn with_resident<T>(&self, end: u64, read: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
+        let number = match &*lock(&self.state) {
+            MirroredFileState::Pending(_) => None,
+            MirroredFileState::Segment(number) => Some(*number),
         };
         match number {
-            Some(number) => self.shelf.with((&self.dir, number), end, read),
+            Some(number) => self.cache.with_resident((&self.dir, number), end, read),
             None => read(),
         }
     }
 }
 
-impl File for Mirrored {
+impl DiskFile for MirroredSegmentFile {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
         let end = offset + buffer.len() as u64;
-        self.with(end, || self.local.read_at(buffer, offset))
+        self.with_resident(end, || self.local.read_at(buffer, offset))
     }
 
     fn read_into(&self, buffer: &mut Vec<u8>, bytes: usize, offset: u64) -> io::Result<()> {
         let end = offset + bytes as u64;
-        self.with(end, || self.local.read_into(buffer, bytes, offset))
+        self.with_resident(end, || self.local.read_into(buffer, bytes, offset))
     }
 
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
         self.local.write_at(bytes, offset)?;
-        match &mut *lock(&self.stage) {
-            Stage::Draft(writes) => writes.push((offset, bytes.to_vec())),
-            Stage::Segment(number) => self.copies.write(*number, offset, bytes),
+        match &mut *lock(&self.state) {
+            MirroredFileState::Pending(writes) => writes.push((offset, bytes.to_vec())),
+            MirroredFileState::Segment(number) => self.replica.write(*number, offset, bytes),
         }
         Ok(())
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        // I1: what the copies do not have is not durable, wherever else it is.
-        self.copies.settle()
+        // I1: data is durable only once the replica has it, regardless of local state.
+        self.replica.settle()
     }
 
     fn bytes(&self) -> io::Result<u64> {

@@ -1,4 +1,4 @@
-//! The operating system's files: pwrite and fdatasync.
+//! The native file system backend, using pwrite and fdatasync.
 
 use std::fs;
 use std::hash::{BuildHasher, RandomState};
@@ -10,27 +10,28 @@ use std::sync::Arc;
 
 use rustix::fs::{FallocateFlags, FlockOperation};
 
-use super::{Access, Disk, File, Held, Listed, Space};
+use super::{Disk, DiskCapacity, DiskDirEntry, DiskFile, DiskLockGuard, FileAccessMode};
 
-/// The operating system's files.
+/// The native file system.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Native;
+pub struct NativeDisk;
 
 #[derive(Debug)]
-struct Lock(fs::File);
+struct NativeDirLock(fs::File);
 
-impl Held for Lock {}
+impl DiskLockGuard for NativeDirLock {}
 
-impl Drop for Lock {
+impl Drop for NativeDirLock {
     fn drop(&mut self) {
-        // Closing the file is not enough: a process that is just being started may hold a copy of it for a moment.
+        // Closing the file is not enough, because a child process that is being spawned may briefly
+        // hold a duplicate descriptor.
         if let Err(error) = rustix::fs::flock(&self.0, FlockOperation::Unlock) {
             tracing::warn!(%error, "cannot unlock the log's directory");
         }
     }
 }
 
-impl Disk for Native {
+impl Disk for NativeDisk {
     fn create_dir(&self, dir: &Path) -> io::Result<()> {
         if dir.is_dir() {
             return Ok(());
@@ -46,7 +47,7 @@ impl Disk for Native {
         self.sync_dir(parent.unwrap_or(Path::new(".")))
     }
 
-    fn list(&self, dir: &Path) -> io::Result<Vec<Listed>> {
+    fn list(&self, dir: &Path) -> io::Result<Vec<DiskDirEntry>> {
         let mut files = Vec::new();
         for entry in fs::read_dir(dir)? {
             let entry = entry?;
@@ -55,13 +56,13 @@ impl Disk for Native {
             };
             match entry.metadata() {
                 Ok(metadata) if metadata.is_file() => {
-                    files.push(Listed {
+                    files.push(DiskDirEntry {
                         name,
                         bytes: metadata.len(),
                     });
                 }
                 Ok(_) => {}
-                // Recycled between the listing and the look at it.
+                // The file was recycled between the listing and the stat.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 Err(error) => return Err(error),
             }
@@ -69,7 +70,7 @@ impl Disk for Native {
         Ok(files)
     }
 
-    fn lock(&self, path: &Path) -> io::Result<Option<Box<dyn Held>>> {
+    fn lock(&self, path: &Path) -> io::Result<Option<Box<dyn DiskLockGuard>>> {
         let file = fs::OpenOptions::new()
             .read(true)
             .write(true)
@@ -77,26 +78,26 @@ impl Disk for Native {
             .truncate(false)
             .open(path)?;
         match rustix::fs::flock(&file, FlockOperation::NonBlockingLockExclusive) {
-            Ok(()) => Ok(Some(Box::new(Lock(file)))),
+            Ok(()) => Ok(Some(Box::new(NativeDirLock(file)))),
             Err(rustix::io::Errno::WOULDBLOCK) => Ok(None),
             Err(error) => Err(error.into()),
         }
     }
 
-    fn open(&self, path: &Path, access: Access) -> io::Result<Arc<dyn File>> {
+    fn open(&self, path: &Path, access: FileAccessMode) -> io::Result<Arc<dyn DiskFile>> {
         let mut options = fs::OpenOptions::new();
         options.read(true);
         match access {
-            Access::Read => {}
-            Access::Write => {
+            FileAccessMode::Read => {}
+            FileAccessMode::Write => {
                 options.write(true);
             }
-            Access::Fill => {
+            FileAccessMode::Fill => {
                 options.write(true).create(true).truncate(true).mode(0o600);
-                return Ok(Arc::new(Filled(Plain(options.open(path)?))));
+                return Ok(Arc::new(PrefillFile(NativeFile(options.open(path)?))));
             }
         }
-        Ok(Arc::new(Plain(options.open(path)?)))
+        Ok(Arc::new(NativeFile(options.open(path)?)))
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
@@ -115,30 +116,31 @@ impl Disk for Native {
         fs::File::open(dir)?.sync_all()
     }
 
-    fn space(&self, dir: &Path) -> io::Result<Space> {
+    fn space(&self, dir: &Path) -> io::Result<DiskCapacity> {
         let stat = rustix::fs::statvfs(dir)?;
-        Ok(Space {
+        Ok(DiskCapacity {
             total_bytes: stat.f_blocks.saturating_mul(stat.f_frsize),
             available_bytes: stat.f_bavail.saturating_mul(stat.f_frsize),
         })
     }
 
     fn entropy(&self) -> u64 {
-        // The standard library's hash keys come from the system's random source and differ each time.
+        // The standard library seeds its hash keys from the system's random source, and they differ
+        // on every call.
         RandomState::new().hash_one(std::process::id())
     }
 }
 
-/// A file that is read and written as it is.
+/// A file with ordinary buffered reads and writes.
 #[derive(Debug)]
-pub(super) struct Plain(pub(super) fs::File);
+pub(super) struct NativeFile(pub(super) fs::File);
 
-impl File for Plain {
+impl DiskFile for NativeFile {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
         read_fully(&self.0, buffer, offset)
     }
 
-    /// Leaves out what the trait's way does first: filling the buffer with zeros.
+    /// Avoids the zero-filling that the default implementation does.
     fn read_into(&self, buffer: &mut Vec<u8>, bytes: usize, offset: u64) -> io::Result<()> {
         buffer.clear();
         buffer.reserve_exact(bytes);
@@ -174,12 +176,13 @@ impl File for Plain {
     }
 }
 
-/// A file being filled. Each step goes to the disk at once, without a flush that others would wait for, and stays in the page cache: in
-/// large pieces, out of which groups are written later in two thirds of the time that it takes from small ones.
+/// A file that is being pre-filled. Each chunk is written back immediately, without a flush that
+/// other writers would wait for, and stays in the page cache in large folios. Later group writes to
+/// large folios take two thirds of the time they take with small ones.
 #[derive(Debug)]
-struct Filled(Plain);
+struct PrefillFile(NativeFile);
 
-impl File for Filled {
+impl DiskFile for PrefillFile {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
         self.0.read_at(buffer, offset)
     }
@@ -195,7 +198,7 @@ impl File for Filled {
 
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
         self.0.write_at(bytes, offset)?;
-        write_out(&self.0.0, offset, bytes.len())
+        write_back_range(&self.0.0, offset, bytes.len())
     }
 
     fn sync_data(&self) -> io::Result<()> {
@@ -207,27 +210,29 @@ impl File for Filled {
     }
 }
 
-/// Writes a part of a file out of the page cache and waits for it. It is not durable before the file is synced.
-fn write_out(file: &fs::File, offset: u64, bytes: usize) -> io::Result<()> {
-    let whole = libc::SYNC_FILE_RANGE_WAIT_BEFORE
+/// Writes back a range of the file from the page cache and waits for it. The data is not durable
+/// until the file is synced.
+fn write_back_range(file: &fs::File, offset: u64, bytes: usize) -> io::Result<()> {
+    let flags = libc::SYNC_FILE_RANGE_WAIT_BEFORE
         | libc::SYNC_FILE_RANGE_WRITE
         | libc::SYNC_FILE_RANGE_WAIT_AFTER;
-    #[expect(unsafe_code, reason = "no library offers this call")]
-    // SAFETY: it is given no memory, only numbers and a file that is open.
-    let answer = unsafe {
+    #[expect(unsafe_code, reason = "no library wraps this system call")]
+    // SAFETY: the call takes no pointers, only integers and an open file descriptor.
+    let result = unsafe {
         libc::sync_file_range(
             file.as_raw_fd(),
             offset.cast_signed(),
             bytes.cast_signed() as i64,
-            whole,
+            flags,
         )
     };
-    if answer == 0 {
+    if result == 0 {
         return Ok(());
     }
     let error = io::Error::last_os_error();
     match error.raw_os_error() {
-        // Not every file system and sandbox knows the call. After a small step a sync does not hold up others for long.
+        // Some file systems and sandboxes do not support the call. Syncing a small chunk does not
+        // block other writers for long.
         Some(libc::ENOSYS | libc::EINVAL) => file.sync_data(),
         _ => Err(error),
     }

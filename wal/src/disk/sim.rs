@@ -1,16 +1,18 @@
-//! A disk in memory for tests: it loses what was not synced, fails, fills up and makes syncs wait.
+//! An in-memory disk for tests. It can lose unsynced data, fail, fill up and block syncs.
 //!
-//! What it takes from the worst of real disks and file systems:
-//! - Written data is in the page cache until the file is synced. A power loss leaves any of it: all up to some write, or
-//!   pages (4 KiB) or sectors (512 B) in any order, also in a state that was written over before the sync.
-//! - Names are made, changed and removed in the page cache too, and durable once the directory is synced: mostly in that
-//!   order.
-//! - The size of a file may be durable before its data.
-//! - After a failed sync the pages count as clean, whatever of them reached the disk, until they are [evicted](Sim::evict).
-//! - A write that fails, or finds no room, may have written the beginning.
-//! - The disk may be gone from one step to the next, and fail from then on.
+//! It models the worst behavior of real disks and file systems:
+//! - Written data stays in the page cache until the file is synced. A power loss may persist any
+//!   part of it: everything up to some write, or pages (4 KiB) or sectors (512 B) in any order,
+//!   including contents that were overwritten before the sync.
+//! - Creations, renames and deletions are cached too, and become durable when the directory is
+//!   synced. Before that they persist mostly, but not always, in order.
+//! - A file's size may become durable before its data.
+//! - After a failed sync, pages are marked clean whether or not they reached the disk, until they
+//!   are [evicted](SimDisk::evict).
+//! - A write that fails or runs out of space may have written a prefix.
+//! - The disk may disappear between two steps and fail from then on.
 //!
-//! What it does not do: data that was synced stays as it is, unless a test [changes](Sim::change) it.
+//! It does not model bit rot: synced data stays intact unless a test [changes](SimDisk::change) it.
 //!
 //! ```
 //! use hermod_wal::{Batch, Options, disk::Sim};
@@ -31,9 +33,9 @@
 //! # }
 //! ```
 
-mod calls;
 mod content;
 mod faults;
+mod operations;
 mod volume;
 
 use std::collections::{HashMap, HashSet};
@@ -44,81 +46,83 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use rand::SeedableRng;
 use rand::rngs::StdRng;
 
-use self::content::Content;
-pub use self::faults::{Fault, Faults};
-use self::volume::Volume;
-use crate::format::name::Name;
+use self::content::SimFileContent;
+pub use self::faults::{SimDiskFault, SimFaultPlan};
+use self::volume::SimVolume;
+use crate::format::file_name::LogFileName;
 use crate::lock::lock;
 
-/// A disk in memory. Clones are the same disk.
+/// An in-memory disk. Clones share the same disk.
 #[derive(Clone, Debug)]
-pub struct Sim(Arc<Inner>);
+pub struct SimDisk(Arc<SimDiskShared>);
 
 #[derive(Debug)]
-struct Inner {
-    state: Mutex<State>,
-    /// Syncs are to wait, or not any more, or one begins to.
+struct SimDiskShared {
+    state: Mutex<SimDiskState>,
+    /// Notified when syncs are blocked or unblocked, and when a sync starts waiting.
     gate: Condvar,
 }
 
 #[derive(Debug)]
-struct State {
-    volume: Volume,
+struct SimDiskState {
+    volume: SimVolume,
     locked: HashSet<PathBuf>,
-    /// How often each file is open.
+    /// Number of open handles per file.
     open: HashMap<u64, usize>,
     random: StdRng,
-    room: Option<u64>,
-    syncs_wait: bool,
-    /// Syncs that wait.
-    held: u32,
-    counts: Counts,
-    faults: Faults,
-    moments: Option<Vec<Moment>>,
+    capacity: Option<u64>,
+    syncs_blocked: bool,
+    /// Number of syncs that are currently blocked.
+    blocked_syncs: u32,
+    counts: SimDiskCounters,
+    faults: SimFaultPlan,
+    snapshots: Option<Vec<SimDiskSnapshot>>,
 }
 
-/// What was asked of a disk.
+/// Counters of the operations performed on a disk.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
-pub struct Counts {
-    /// Syncs of files.
+pub struct SimDiskCounters {
+    /// Number of file syncs.
     pub syncs: u64,
-    /// Writes to files.
+    /// Number of file writes.
     pub writes: u64,
     /// Bytes read.
     pub read_bytes: u64,
-    /// Everything that changes the disk: writes, syncs, and changes of names.
+    /// Number of mutating operations: writes, syncs and directory changes.
     pub steps: u64,
 }
 
-/// A disk as it was between two steps, page cache included.
+/// A snapshot of a disk between two steps, including its page cache.
 #[derive(Clone, Debug)]
-pub struct Moment {
+pub struct SimDiskSnapshot {
     steps: u64,
-    volume: Volume,
+    volume: SimVolume,
 }
 
-impl Moment {
-    /// The number of steps before it.
+impl SimDiskSnapshot {
+    /// Returns the number of steps before the snapshot.
     pub fn steps(&self) -> u64 {
         self.steps
     }
 
-    /// The disk as it was then, page cache included: what the death of the process leaves.
-    pub fn copy(&self) -> Sim {
-        Sim::of(self.volume.copy())
+    /// Returns the disk as it was, including the page cache. This is what a process crash leaves
+    /// behind.
+    pub fn copy(&self) -> SimDisk {
+        SimDisk::from_volume(self.volume.copy())
     }
 
-    /// The disk after a power loss at this moment. The seed decides what is left of that which was not synced.
-    pub fn crash(&self, seed: u64) -> Sim {
-        Sim::of(self.volume.crash(seed))
+    /// Returns the disk after a power loss at this point. The seed determines which unsynced data
+    /// survives.
+    pub fn crash(&self, seed: u64) -> SimDisk {
+        SimDisk::from_volume(self.volume.crash(seed))
     }
 }
 
-impl State {
-    /// Begins a step, unless the disk is gone.
+impl SimDiskState {
+    /// Starts a step. Fails if the disk has disappeared.
     fn step(&mut self) -> io::Result<()> {
-        if let Some(moments) = &mut self.moments {
-            moments.push(Moment {
+        if let Some(snapshots) = &mut self.snapshots {
+            snapshots.push(SimDiskSnapshot {
                 steps: self.counts.steps,
                 volume: self.volume.clone(),
             });
@@ -128,149 +132,154 @@ impl State {
     }
 }
 
-impl Sim {
-    /// An empty disk. The seed decides what its faults leave, and the salts of segments.
+impl SimDisk {
+    /// Creates an empty disk. The seed determines the effects of faults and the segment salts.
     pub fn new(seed: u64) -> Self {
-        Self::of(Volume::new(seed))
+        Self::from_volume(SimVolume::new(seed))
     }
 
-    fn of(volume: Volume) -> Self {
-        let state = State {
+    fn from_volume(volume: SimVolume) -> Self {
+        let state = SimDiskState {
             random: StdRng::seed_from_u64(volume.salt),
             volume,
             locked: HashSet::new(),
             open: HashMap::new(),
-            room: None,
-            syncs_wait: false,
-            held: 0,
-            counts: Counts::default(),
-            faults: Faults::default(),
-            moments: None,
+            capacity: None,
+            syncs_blocked: false,
+            blocked_syncs: 0,
+            counts: SimDiskCounters::default(),
+            faults: SimFaultPlan::default(),
+            snapshots: None,
         };
-        Self(Arc::new(Inner {
+        Self(Arc::new(SimDiskShared {
             state: Mutex::new(state),
             gate: Condvar::new(),
         }))
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, SimDiskState> {
         lock(&self.0.state)
     }
 
-    /// What was asked of the disk so far.
-    pub fn counts(&self) -> Counts {
+    /// Returns the operation counters.
+    pub fn counts(&self) -> SimDiskCounters {
         self.state().counts
     }
 
-    /// Makes calls fail from now on, in place of what was set before.
-    pub fn set_faults(&self, faults: Faults) {
+    /// Injects faults from now on, replacing any set earlier.
+    pub fn set_faults(&self, faults: SimFaultPlan) {
         self.state().faults = faults;
     }
 
-    /// Limits the room for all files.
+    /// Limits the total size of all files.
     pub fn set_room(&self, bytes: Option<u64>) {
-        self.state().room = bytes;
+        self.state().capacity = bytes;
     }
 
-    /// Makes syncs of files wait until told otherwise.
+    /// Blocks or unblocks file syncs.
     pub fn hold_syncs(&self, hold: bool) {
-        self.state().syncs_wait = hold;
+        self.state().syncs_blocked = hold;
         self.0.gate.notify_all();
     }
 
-    /// Waits until a sync waits because of [`hold_syncs`](Self::hold_syncs).
+    /// Waits until a sync is blocked by [`hold_syncs`](Self::hold_syncs).
     pub fn until_held(&self) {
         let mut state = self.state();
-        while state.held == 0 {
+        while state.blocked_syncs == 0 {
             state = self.wait(state);
         }
     }
 
-    fn wait<'a>(&self, state: MutexGuard<'a, State>) -> MutexGuard<'a, State> {
+    fn wait<'a>(&self, state: MutexGuard<'a, SimDiskState>) -> MutexGuard<'a, SimDiskState> {
         let waited = self.0.gate.wait(state);
         waited.unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Bytes of all files.
+    /// Returns the total size of all files.
     pub fn bytes(&self) -> u64 {
         self.state().volume.bytes()
     }
 
-    /// Paths of all files, in order.
+    /// Returns the paths of all files, sorted.
     pub fn files(&self) -> Vec<PathBuf> {
         self.state().volume.paths()
     }
 
-    /// Paths of the log's segments, oldest first.
+    /// Returns the paths of the log's segments, oldest first.
     pub fn segments(&self) -> Vec<PathBuf> {
         let mut files = self.files();
         files.retain(|path| {
             let name = path.file_name().and_then(|name| name.to_str());
-            matches!(name.and_then(Name::parse), Some(Name::Live(_)))
+            matches!(
+                name.and_then(LogFileName::parse),
+                Some(LogFileName::Live(_))
+            )
         });
         files
     }
 
-    /// What a file holds; nothing if it is missing.
+    /// Returns a file's contents, or nothing if it does not exist.
     pub fn content(&self, path: &Path) -> Vec<u8> {
         let state = self.state();
         let file = state.volume.find(path);
         file.and_then(|file| state.volume.file(file))
-            .map_or_else(|_| Vec::new(), Content::to_vec)
+            .map_or_else(|_| Vec::new(), SimFileContent::to_vec)
     }
 
-    /// Changes a file behind the log's back, on the disk too. A missing one is made.
+    /// Durably modifies a file without going through the log, creating it if needed.
     pub fn change(&self, path: &Path, change: impl FnOnce(&mut Vec<u8>)) {
         let mut content = self.content(path);
         change(&mut content);
-        let settled = Content::settled(&content);
-        self.state().volume.place(path, settled);
+        let synced = SimFileContent::synced(&content);
+        self.state().volume.insert_synced(path, synced);
     }
 
-    /// Deletes a file behind the log's back.
+    /// Deletes a file without going through the log.
     pub fn delete(&self, path: &Path) {
-        self.state().volume.lose_file(path);
+        self.state().volume.remove_synced(path);
     }
 
-    /// Drops clean pages from the page cache: after a failed sync, reads tell what the disk really has.
+    /// Drops clean pages from the page cache, so that reads after a failed sync return what is
+    /// really on disk.
     pub fn evict(&self) {
         self.state().volume.evict();
     }
 
-    /// The disk as it is now, page cache included: what the death of the process leaves.
+    /// Returns a copy of the disk, including the page cache. This is what a process crash leaves
+    /// behind.
     #[must_use]
     pub fn copy(&self) -> Self {
-        Self::of(self.state().volume.copy())
+        Self::from_volume(self.state().volume.copy())
     }
 
-    /// The disk after a power loss now. The seed decides what is left of that which was not synced.
+    /// Returns the disk after a power loss now. The seed determines which unsynced data survives.
     #[must_use]
     pub fn crash(&self, seed: u64) -> Self {
-        Self::of(self.state().volume.crash(seed))
+        Self::from_volume(self.state().volume.crash(seed))
     }
 
-    /// Remembers the disk as it is before each step from now on.
+    /// Starts taking a snapshot before each step.
     pub fn record(&self) {
-        self.state().moments = Some(Vec::new());
+        self.state().snapshots = Some(Vec::new());
     }
 
-    /// Ends a recording: the disk before each step since, and now.
-    pub fn recorded(&self) -> Vec<Moment> {
+    /// Stops recording and returns the snapshots, followed by one of the current state.
+    pub fn recorded(&self) -> Vec<SimDiskSnapshot> {
         let mut state = self.state();
-        let mut moments = state.moments.take().unwrap_or_default();
-        moments.push(Moment {
+        let mut snapshots = state.snapshots.take().unwrap_or_default();
+        snapshots.push(SimDiskSnapshot {
             steps: state.counts.steps,
             volume: state.volume.clone(),
         });
-        moments
+        snapshots
     }
 
-    /// A digest of the names and contents of all files.
+    /// Returns a digest of the names and contents of all files.
     pub fn digest(&self) -> u64 {
         self.state().volume.digest()
     }
 
-    /// Writes all files to a directory of the operating system's, to be looked at or opened there.
+    /// Writes all files to a real directory, where they can be inspected or opened.
     pub fn save(&self, to: &Path) -> io::Result<()> {
         self.state().volume.save(to)
     }

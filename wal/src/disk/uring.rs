@@ -1,4 +1,4 @@
-//! The operating system's files, written through io_uring: a group's write and its sync are one call.
+//! The io_uring backend, which submits a group's write and sync in one system call.
 
 use std::fmt;
 use std::fs;
@@ -13,36 +13,40 @@ use io_uring::squeue::{self, Flags};
 use io_uring::{IoUring, Probe, opcode, types};
 use rustix::io::Errno;
 
-use super::native::Plain;
-use super::{Access, Disk, File, Held, Listed, Native, Space};
+use super::native::NativeFile;
+use super::{
+    Disk, DiskCapacity, DiskDirEntry, DiskFile, DiskLockGuard, FileAccessMode, NativeDisk,
+};
 use crate::lock::lock;
 
-/// Requests in flight at once: a write and the sync behind it.
+/// Number of requests in flight at once: a write and its linked sync.
 const REQUESTS: usize = 2;
-/// Marks the answers of the kernel.
-const WRITE: u64 = 1;
-const SYNC: u64 = 2;
-/// Pause while requests are in flight whose answers cannot be waited for.
-const PAUSE: Duration = Duration::from_millis(1);
+/// `user_data` tags that identify completions.
+const WRITE_TAG: u64 = 1;
+const SYNC_TAG: u64 = 2;
+/// Polling interval while requests are in flight but waiting for their completions fails.
+const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
-/// The operating system's files, with groups written through io_uring. All else is as with [`Native`].
+/// The native file system, with groups written through io_uring. Everything else works as in
+/// [`NativeDisk`].
 #[derive(Clone, Debug)]
-pub struct Uring(Arc<Ring>);
+pub struct UringDisk(Arc<SharedIoUring>);
 
-/// One ring serves all files: only the writer's thread writes groups. `None` once it has failed.
-struct Ring(Mutex<Option<IoUring>>);
+/// The ring shared by all files, which suffices because only the writer thread writes groups.
+/// `None` once it has failed.
+struct SharedIoUring(Mutex<Option<IoUring>>);
 
-impl fmt::Debug for Ring {
+impl fmt::Debug for SharedIoUring {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Ring")
+        f.write_str("SharedIoUring")
     }
 }
 
-impl Uring {
-    /// Asks the kernel for a ring.
+impl UringDisk {
+    /// Sets up an io_uring instance.
     ///
     /// # Errors
-    /// The kernel is too old (before 5.6), or the machine or the container forbids io_uring.
+    /// If the kernel is older than 5.6, or io_uring is disabled on the host or in the container.
     pub fn new() -> io::Result<Self> {
         let ring = IoUring::new(REQUESTS as u32)?;
         let mut probe = Probe::new();
@@ -50,67 +54,67 @@ impl Uring {
         if !probe.is_supported(opcode::Write::CODE) || !probe.is_supported(opcode::Fsync::CODE) {
             return Err(io::ErrorKind::Unsupported.into());
         }
-        Ok(Self(Arc::new(Ring(Mutex::new(Some(ring))))))
+        Ok(Self(Arc::new(SharedIoUring(Mutex::new(Some(ring))))))
     }
 }
 
-impl Disk for Uring {
+impl Disk for UringDisk {
     fn create_dir(&self, dir: &Path) -> io::Result<()> {
-        Native.create_dir(dir)
+        NativeDisk.create_dir(dir)
     }
 
-    fn list(&self, dir: &Path) -> io::Result<Vec<Listed>> {
-        Native.list(dir)
+    fn list(&self, dir: &Path) -> io::Result<Vec<DiskDirEntry>> {
+        NativeDisk.list(dir)
     }
 
-    fn lock(&self, path: &Path) -> io::Result<Option<Box<dyn Held>>> {
-        Native.lock(path)
+    fn lock(&self, path: &Path) -> io::Result<Option<Box<dyn DiskLockGuard>>> {
+        NativeDisk.lock(path)
     }
 
-    fn open(&self, path: &Path, access: Access) -> io::Result<Arc<dyn File>> {
-        if access != Access::Write {
-            return Native.open(path, access);
+    fn open(&self, path: &Path, access: FileAccessMode) -> io::Result<Arc<dyn DiskFile>> {
+        if access != FileAccessMode::Write {
+            return NativeDisk.open(path, access);
         }
         let file = fs::OpenOptions::new().read(true).write(true).open(path)?;
-        Ok(Arc::new(Ringed {
-            file: Plain(file),
+        Ok(Arc::new(UringFile {
+            file: NativeFile(file),
             ring: Arc::clone(&self.0),
         }))
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        Native.rename(from, to)
+        NativeDisk.rename(from, to)
     }
 
     fn link(&self, from: &Path, to: &Path) -> io::Result<()> {
-        Native.link(from, to)
+        NativeDisk.link(from, to)
     }
 
     fn remove(&self, path: &Path) -> io::Result<()> {
-        Native.remove(path)
+        NativeDisk.remove(path)
     }
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
-        Native.sync_dir(dir)
+        NativeDisk.sync_dir(dir)
     }
 
-    fn space(&self, dir: &Path) -> io::Result<Space> {
-        Native.space(dir)
+    fn space(&self, dir: &Path) -> io::Result<DiskCapacity> {
+        NativeDisk.space(dir)
     }
 
     fn entropy(&self) -> u64 {
-        Native.entropy()
+        NativeDisk.entropy()
     }
 }
 
-/// A file whose groups go through the ring.
+/// A file whose groups are written through the ring.
 #[derive(Debug)]
-struct Ringed {
-    file: Plain,
-    ring: Arc<Ring>,
+struct UringFile {
+    file: NativeFile,
+    ring: Arc<SharedIoUring>,
 }
 
-impl File for Ringed {
+impl DiskFile for UringFile {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
         self.file.read_at(buffer, offset)
     }
@@ -132,8 +136,8 @@ impl File for Ringed {
     }
 
     fn write_and_sync(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        let answers = self.ring.write_and_sync(&self.file.0, bytes, offset);
-        answers.finish(&self.file, bytes, offset)
+        let completions = self.ring.write_and_sync(&self.file.0, bytes, offset);
+        completions.finish(&self.file, bytes, offset)
     }
 
     fn bytes(&self) -> io::Result<u64> {
@@ -141,93 +145,100 @@ impl File for Ringed {
     }
 }
 
-impl Ring {
-    fn write_and_sync(&self, file: &fs::File, bytes: &[u8], offset: u64) -> Answers {
+impl SharedIoUring {
+    fn write_and_sync(&self, file: &fs::File, bytes: &[u8], offset: u64) -> UringCompletions {
         let mut slot = lock(&self.0);
         let Some(ring) = slot.as_mut() else {
-            return Answers::default();
+            return UringCompletions::default();
         };
         let fd = types::Fd(file.as_raw_fd());
-        // What is too long for one request is written short, and finished by hand.
+        // A buffer too long for one request results in a short write, which is completed with
+        // pwrite.
         let length = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
         let write = opcode::Write::new(fd, bytes.as_ptr(), length)
             .offset(offset)
             .build()
             .flags(Flags::IO_LINK)
-            .user_data(WRITE);
+            .user_data(WRITE_TAG);
         let sync = opcode::Fsync::new(fd)
             .flags(types::FsyncFlags::DATASYNC)
             .build()
-            .user_data(SYNC);
-        #[expect(unsafe_code, reason = "the kernel is given a pointer")]
-        // SAFETY: `bytes` and `file` are borrowed until this function returns. By then the kernel has answered all
-        // that it took, and a ring with requests that it did not take is dropped, so that it never gets them.
-        let (answers, failure) = unsafe { exchange(ring, &[write, sync]) };
+            .user_data(SYNC_TAG);
+        #[expect(unsafe_code, reason = "passes a raw pointer to the kernel")]
+        // SAFETY: `bytes` and `file` are borrowed until this function returns. By then the kernel
+        // has completed every request it consumed, and a ring with unconsumed requests is dropped
+        // so that they are never submitted.
+        let (completions, failure) = unsafe { submit_linked(ring, &[write, sync]) };
         if let Some(error) = failure {
-            tracing::warn!(%error, "io_uring failed; the log goes on with pwrite and fdatasync");
+            tracing::warn!(%error, "io_uring failed; falling back to pwrite and fdatasync");
             *slot = None;
         }
-        answers
+        completions
     }
 }
 
-/// Hands a write and the sync linked to it to the kernel and waits for the answers. With an error, the ring may hold
-/// requests that the kernel has not taken.
+/// Submits a write and its linked sync and waits for their completions. After an error, the ring
+/// may hold requests that the kernel has not consumed.
 ///
 /// # Safety
-/// What the requests point to must live until this returns, and the ring must be dropped if there is an error.
-#[expect(unsafe_code, reason = "the kernel is given a pointer")]
-unsafe fn exchange(
+/// The memory that the requests point to must stay valid until this returns, and the ring must be
+/// dropped if there is an error.
+#[expect(unsafe_code, reason = "passes a raw pointer to the kernel")]
+unsafe fn submit_linked(
     ring: &mut IoUring,
     requests: &[squeue::Entry; REQUESTS],
-) -> (Answers, Option<io::Error>) {
-    let mut answers = Answers::default();
-    // SAFETY: as the caller promises. Nothing below panics or returns while a request is in flight.
+) -> (UringCompletions, Option<io::Error>) {
+    let mut completions = UringCompletions::default();
+    // SAFETY: guaranteed by the caller. Nothing below panics or returns while a request is in
+    // flight.
     if unsafe { ring.submission().push_multiple(requests) }.is_err() {
-        return (answers, Some(io::ErrorKind::ResourceBusy.into()));
+        return (completions, Some(io::ErrorKind::ResourceBusy.into()));
     }
     let mut linked = false;
     let failure = loop {
-        let entered = ring.submit_and_wait(REQUESTS - answers.count());
+        let entered = ring.submit_and_wait(REQUESTS - completions.count());
         linked |= matches!(entered, Ok(REQUESTS));
-        for answer in ring.completion() {
-            match answer.user_data() {
-                WRITE => answers.write = Some(answer.result()),
-                _ => answers.sync = Some(answer.result()),
+        for completion in ring.completion() {
+            match completion.user_data() {
+                WRITE_TAG => completions.write = Some(completion.result()),
+                _ => completions.sync = Some(completion.result()),
             }
         }
-        let untaken = ring.submission().len();
+        let unsubmitted = ring.submission().len();
         match entered {
-            _ if answers.count() == REQUESTS => break None,
-            Err(error) if answers.count() + untaken == REQUESTS => break Some(error),
-            // Something is in flight: its buffer must stay.
-            Err(_) => thread::sleep(PAUSE),
+            _ if completions.count() == REQUESTS => break None,
+            Err(error) if completions.count() + unsubmitted == REQUESTS => break Some(error),
+            // A request is in flight, so its buffer must stay alive.
+            Err(_) => thread::sleep(POLL_INTERVAL),
             Ok(_) => {}
         }
     };
-    // A sync that was taken apart from its write did not wait for it: it counts only if it failed.
-    answers.sync = answers.sync.filter(|sync| linked || *sync < 0);
-    (answers, failure)
+    // A sync that was submitted separately from its write did not wait for it, so only its failure
+    // is meaningful.
+    completions.sync = completions.sync.filter(|sync| linked || *sync < 0);
+    (completions, failure)
 }
 
-/// What the kernel answered: bytes written or 0, or an error as a negative number. `None`: nothing was done.
+/// The kernel's results: the bytes written or 0, or a negative error number. `None` means that the
+/// request did not run.
 #[derive(Clone, Copy, Debug, Default)]
-struct Answers {
+struct UringCompletions {
     write: Option<i32>,
     sync: Option<i32>,
 }
 
-impl Answers {
+impl UringCompletions {
     fn count(self) -> usize {
         usize::from(self.write.is_some()) + usize::from(self.sync.is_some())
     }
 
-    /// Does by hand what the kernel left undone. I7: an error of the write or of the sync is never tried again.
-    fn finish(self, file: &dyn File, bytes: &[u8], offset: u64) -> io::Result<()> {
-        let written = done(self.write)?.unwrap_or(0) as usize;
-        let synced = done(self.sync)?.is_some();
+    /// Completes any remaining work with ordinary system calls. I7: a failed write or sync is never
+    /// retried.
+    fn finish(self, file: &dyn DiskFile, bytes: &[u8], offset: u64) -> io::Result<()> {
+        let written = completion_result(self.write)?.unwrap_or(0) as usize;
+        let synced = completion_result(self.sync)?.is_some();
         if written < bytes.len() {
-            // A short write cancels the sync that is linked to it.
+            // A short write cancels its linked sync.
             file.write_at(&bytes[written..], offset + written as u64)?;
         } else if synced {
             return Ok(());
@@ -236,15 +247,15 @@ impl Answers {
     }
 }
 
-/// The result of a request; `None` if it was not carried out, for no fault of the file.
-fn done(answer: Option<i32>) -> io::Result<Option<u32>> {
-    let Some(answer) = answer else {
+/// Returns the result of a request, or `None` if it did not run for a reason unrelated to the file.
+fn completion_result(completion: Option<i32>) -> io::Result<Option<u32>> {
+    let Some(completion) = completion else {
         return Ok(None);
     };
-    if let Ok(result) = u32::try_from(answer) {
+    if let Ok(result) = u32::try_from(completion) {
         return Ok(Some(result));
     }
-    match Errno::from_raw_os_error(answer.saturating_neg()) {
+    match Errno::from_raw_os_error(completion.saturating_neg()) {
         Errno::INTR | Errno::AGAIN | Errno::CANCELED => Ok(None),
         error => Err(error.into()),
     }

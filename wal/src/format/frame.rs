@@ -1,9 +1,9 @@
-//! Frames and the operations in them: see [`format`](crate::format) for the bytes.
+//! Frames and their operations. See [`format`](crate::format) for the layout.
 
-use crate::format::moved::Place;
-use crate::format::pack;
-use crate::format::{Seed, align8, put_u32, put_u64, seq_at, u32_at, u64_at};
-use crate::seq::Extent;
+use crate::format::compression;
+use crate::format::relocation::RecordLocation;
+use crate::format::{ChecksumSeed, align8, put_u32, put_u64, seq_at, u32_at, u64_at};
+use crate::seq::SeqRange;
 use crate::{Seq, StreamId};
 
 /// Size of a frame's header.
@@ -11,15 +11,16 @@ pub(crate) const FRAME_BYTES: usize = 40;
 /// Size of an operation's header.
 pub(crate) const OP_BYTES: usize = 24;
 
-/// Numbers of frames are counted on from any that is read; nobody gets here in a thousand years.
+/// Upper bound on frame numbers. Numbering continues from any frame that is read, so this prevents
+/// overflow; normal use would not reach it in a thousand years.
 const NUMBER_MAX: u64 = u64::MAX / 2;
 
 const MAGIC: u32 = u32::from_le_bytes(*b"HFRM");
 
-/// What an operation does.
+/// The kind of an operation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[repr(u8)]
-pub(crate) enum Kind {
+pub(crate) enum FrameOpKind {
     Append = 1,
     Declare = 2,
     Remove = 3,
@@ -29,14 +30,14 @@ pub(crate) enum Kind {
     Set = 7,
     Unset = 8,
     Close = 9,
-    /// A record that was appended before, moved forward.
+    /// Relocates a previously appended record to a newer segment.
     Move = 10,
-    /// Records that are lost to damage.
+    /// Marks records as lost to damage.
     Lose = 11,
 }
 
-impl Kind {
-    fn of(byte: u8) -> Option<Self> {
+impl FrameOpKind {
+    fn from_u8(byte: u8) -> Option<Self> {
         Some(match byte {
             1 => Self::Append,
             2 => Self::Declare,
@@ -56,21 +57,21 @@ impl Kind {
 
 /// Header of a frame.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Frame {
+pub(crate) struct FrameHeader {
     pub(crate) bytes: u32,
     pub(crate) number: u64,
     pub(crate) durable: u64,
     pub(crate) ops: u32,
-    /// Bytes of the payloads once unpacked; 0 if they are not packed.
-    pub(crate) packed: u32,
-    body_check: u32,
+    /// Uncompressed size of the payloads, or 0 if the frame is not compressed.
+    pub(crate) uncompressed_bytes: u32,
+    body_checksum: u32,
 }
 
-impl Frame {
-    /// Reads a frame's header if the bytes begin with a valid one.
-    pub(crate) fn decode(seed: Seed, bytes: &[u8]) -> Option<Self> {
+impl FrameHeader {
+    /// Decodes the frame header at the start of `bytes`, if it is valid.
+    pub(crate) fn decode(seed: ChecksumSeed, bytes: &[u8]) -> Option<Self> {
         let header = bytes.get(..FRAME_BYTES)?;
-        if !is_frame(header) || seed.check(&header[..36]) != u32_at(header, 36) {
+        if !is_frame(header) || seed.checksum(&header[..36]) != u32_at(header, 36) {
             return None;
         }
         let frame = Self {
@@ -78,148 +79,161 @@ impl Frame {
             number: u64_at(header, 8),
             durable: u64_at(header, 16),
             ops: u32_at(header, 24),
-            packed: u32_at(header, 28),
-            body_check: u32_at(header, 32),
+            uncompressed_bytes: u32_at(header, 28),
+            body_checksum: u32_at(header, 32),
         };
-        let sane = frame.bytes as usize >= FRAME_BYTES
+        let is_plausible = frame.bytes as usize >= FRAME_BYTES
             && frame.bytes.is_multiple_of(8)
             && frame.number <= NUMBER_MAX;
-        sane.then_some(frame)
+        is_plausible.then_some(frame)
     }
 
-    /// Whether the frame that begins the bytes is packed; its header is not checked.
-    pub(crate) fn is_packed(bytes: &[u8]) -> bool {
+    /// Returns whether the frame at the start of `bytes` is compressed, without validating its
+    /// header.
+    pub(crate) fn is_compressed(bytes: &[u8]) -> bool {
         u32_at(bytes, 28) != 0
     }
 
-    /// Unpacks a packed frame, whose bytes are given: as it was before. `None` if it is not as it was written.
-    pub(crate) fn unpack(&self, seed: Seed, bytes: &[u8]) -> Option<Vec<u8>> {
-        let (heads, block) = self.packed_parts(bytes)?;
-        let body_bytes = heads.len() + 4 + block.len();
-        if seed.check(&bytes[FRAME_BYTES..FRAME_BYTES + body_bytes]) != self.body_check {
+    /// Decompresses a frame into its original form. Returns `None` if it is corrupt.
+    pub(crate) fn decompress(&self, seed: ChecksumSeed, bytes: &[u8]) -> Option<Vec<u8>> {
+        let (headers, block) = self.compressed_parts(bytes)?;
+        let body_bytes = headers.len() + 4 + block.len();
+        if seed.checksum(&bytes[FRAME_BYTES..FRAME_BYTES + body_bytes]) != self.body_checksum {
             return None;
         }
-        let payloads = pack::unpack(block, self.packed as usize)?;
-        let mut whole =
-            Vec::with_capacity(FRAME_BYTES + heads.len() + payloads.len() + 8 * self.ops as usize);
-        whole.extend_from_slice(&bytes[..FRAME_BYTES]);
+        let payloads = compression::decompress(block, self.uncompressed_bytes as usize)?;
+        let mut frame = Vec::with_capacity(
+            FRAME_BYTES + headers.len() + payloads.len() + 8 * self.ops as usize,
+        );
+        frame.extend_from_slice(&bytes[..FRAME_BYTES]);
         let mut rest = &payloads[..];
-        for head in heads.chunks_exact(OP_BYTES) {
-            let (payload, behind) = rest.split_at_checked(Op::header(head, 0)?.payload_bytes)?;
-            whole.extend_from_slice(head);
-            whole.extend_from_slice(payload);
-            whole.resize(align8(whole.len()), 0);
-            rest = behind;
+        for op_header in headers.chunks_exact(OP_BYTES) {
+            let (payload, remaining) =
+                rest.split_at_checked(FrameOp::decode_header(op_header, 0)?.payload_bytes)?;
+            frame.extend_from_slice(op_header);
+            frame.extend_from_slice(payload);
+            frame.resize(align8(frame.len()), 0);
+            rest = remaining;
         }
-        rest.is_empty().then_some(whole)
+        rest.is_empty().then_some(frame)
     }
 
-    /// The headers of a packed frame's operations and its block, unchecked.
-    pub(crate) fn packed_parts<'a>(&self, bytes: &'a [u8]) -> Option<(&'a [u8], &'a [u8])> {
+    /// Returns the operation headers and the LZ4 block of a compressed frame, without validating
+    /// them.
+    pub(crate) fn compressed_parts<'a>(&self, bytes: &'a [u8]) -> Option<(&'a [u8], &'a [u8])> {
         let body = bytes.get(FRAME_BYTES..)?;
         let heads_bytes = (self.ops as usize).checked_mul(OP_BYTES)?;
-        let (heads, rest) = body.split_at_checked(heads_bytes)?;
+        let (headers, rest) = body.split_at_checked(heads_bytes)?;
         let block_bytes = u32_at(rest.get(..4)?, 0) as usize;
-        Some((heads, rest.get(4..)?.get(..block_bytes)?))
+        Some((headers, rest.get(4..)?.get(..block_bytes)?))
     }
 
-    /// Whether all of the frame, whose bytes are given and which is not packed, is as it was written.
-    pub(crate) fn is_whole(&self, seed: Seed, bytes: &[u8]) -> bool {
-        let mut checks = Vec::with_capacity(self.ops.min(1 << 16) as usize * 4);
+    /// Returns whether all checksums of an uncompressed frame match.
+    pub(crate) fn is_intact(&self, seed: ChecksumSeed, bytes: &[u8]) -> bool {
+        let mut checksums = Vec::with_capacity(self.ops.min(1 << 16) as usize * 4);
         let mut at = FRAME_BYTES;
         for _ in 0..self.ops {
-            let Some(op) = Op::decode(bytes, at) else {
+            let Some(op) = FrameOp::decode(bytes, at) else {
                 return false;
             };
             if !op.is_valid(seed, bytes) {
                 return false;
             }
-            checks.extend_from_slice(&bytes[at + 20..at + 24]);
+            checksums.extend_from_slice(&bytes[at + 20..at + 24]);
             at = op.end();
         }
-        at == bytes.len() && seed.check(&checks) == self.body_check
+        at == bytes.len() && seed.checksum(&checksums) == self.body_checksum
     }
 }
 
-/// Whether the bytes begin with the magic of a frame.
+/// Returns whether `bytes` starts with the frame magic.
 pub(crate) fn is_frame(bytes: &[u8]) -> bool {
     bytes.len() >= 4 && u32_at(bytes, 0) == MAGIC
 }
 
-/// Whether the bytes may begin with a frame's header, of which one bit was flipped.
+/// Returns whether `bytes` may start with a frame header that has at most one flipped bit.
 pub(crate) fn may_be_frame(bytes: &[u8]) -> bool {
     bytes.len() >= FRAME_BYTES && (u32_at(bytes, 0) ^ MAGIC).count_ones() <= 1
 }
 
 /// An operation within a buffer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Op {
-    pub(crate) kind: Kind,
+pub(crate) struct FrameOp {
+    pub(crate) kind: FrameOpKind,
     pub(crate) stream: StreamId,
     pub(crate) seq: Seq,
-    /// Where it begins in the buffer.
-    pub(crate) at: usize,
+    /// Offset of the operation in the buffer.
+    pub(crate) offset: usize,
     pub(crate) payload_bytes: usize,
 }
 
-impl Op {
-    /// Reads the operation's header at `at`, unchecked; its payload lies within the buffer.
+impl FrameOp {
+    /// Decodes the operation header at `at` without verifying its checksum. Requires the payload to
+    /// be within the buffer.
     pub(crate) fn decode(buffer: &[u8], at: usize) -> Option<Self> {
-        let op = Self::header(buffer.get(at..)?, at)?;
+        let op = Self::decode_header(buffer.get(at..)?, at)?;
         (op.end() <= buffer.len()).then_some(op)
     }
 
-    /// Reads the operation's header from the first bytes, unchecked; its payload may lie beyond them.
-    pub(crate) fn header(bytes: &[u8], at: usize) -> Option<Self> {
+    /// Decodes the operation header at the start of `bytes` without verifying its checksum. The
+    /// payload may extend past `bytes`.
+    pub(crate) fn decode_header(bytes: &[u8], at: usize) -> Option<Self> {
         let header = bytes.get(..OP_BYTES)?;
         if header[1..4] != [0; 3] {
             return None;
         }
         Some(Self {
-            kind: Kind::of(header[0])?,
+            kind: FrameOpKind::from_u8(header[0])?,
             stream: StreamId(u32_at(header, 16)),
             seq: seq_at(header, 8),
-            at,
+            offset: at,
             payload_bytes: u32_at(header, 4) as usize,
         })
     }
 
     pub(crate) fn payload(self, buffer: &[u8]) -> &[u8] {
-        &buffer[self.payload_at()..self.payload_at() + self.payload_bytes]
+        &buffer[self.payload_offset()..self.payload_offset() + self.payload_bytes]
     }
 
-    pub(crate) fn payload_at(self) -> usize {
-        self.at + OP_BYTES
+    pub(crate) fn payload_offset(self) -> usize {
+        self.offset + OP_BYTES
     }
 
-    /// Where the next operation begins.
+    /// Returns the offset of the next operation.
     pub(crate) fn end(self) -> usize {
-        align8(self.payload_at() + self.payload_bytes)
+        align8(self.payload_offset() + self.payload_bytes)
     }
 
-    /// Whether header and payload are as they were written.
-    pub(crate) fn is_valid(self, seed: Seed, buffer: &[u8]) -> bool {
+    /// Returns whether the checksum matches the header and payload.
+    pub(crate) fn is_valid(self, seed: ChecksumSeed, buffer: &[u8]) -> bool {
         let mut header = [0; 20];
-        header.copy_from_slice(&buffer[self.at..self.at + 20]);
-        let check = seed.check_operation(header, crc32fast::hash(self.payload(buffer)));
-        check == u32_at(buffer, self.at + 20)
+        header.copy_from_slice(&buffer[self.offset..self.offset + 20]);
+        let checksum = seed.operation_checksum(header, crc32fast::hash(self.payload(buffer)));
+        checksum == u32_at(buffer, self.offset + 20)
     }
 
-    /// Which records a `Move`, which stands in `segment`, or a `Lose` gives another place.
-    pub(crate) fn relocation(self, buffer: &[u8], segment: u64) -> Option<(Extent, Place)> {
+    /// Returns the records that a `Move` in `segment` or a `Lose` affects, and their new location.
+    pub(crate) fn relocation(
+        self,
+        buffer: &[u8],
+        segment: u64,
+    ) -> Option<(SeqRange, RecordLocation)> {
         let first = self.seq;
-        if self.kind == Kind::Move {
+        if self.kind == FrameOpKind::Move {
             let next = first.next();
-            return Some((Extent { first, next }, Place::Segment(segment)));
+            return Some((SeqRange { first, next }, RecordLocation::Segment(segment)));
         }
         let payload = self.payload(buffer);
         (payload.len() == 16).then(|| {
             let next = seq_at(payload, 0);
-            (Extent { first, next }, Place::Lost(u64_at(payload, 8)))
+            (
+                SeqRange { first, next },
+                RecordLocation::Lost(u64_at(payload, 8)),
+            )
         })
     }
 
-    /// Name and value of a `Set`.
+    /// Decodes the register name and value from the payload of a `Set`.
     pub(crate) fn register(payload: &[u8]) -> Option<(&str, &[u8])> {
         let name_bytes = usize::from(u16::from_le_bytes([*payload.first()?, *payload.get(1)?]));
         let (name, value) = payload.get(2..)?.split_at_checked(name_bytes)?;
@@ -227,23 +241,25 @@ impl Op {
     }
 }
 
-/// The operations that follow one another in a buffer, unchecked, until something else comes.
-pub(crate) fn ops(buffer: &[u8], from: usize, to: usize) -> impl Iterator<Item = Op> {
+/// Iterates over consecutive operations in a buffer without verifying them, stopping at the first
+/// undecodable one.
+pub(crate) fn ops(buffer: &[u8], from: usize, to: usize) -> impl Iterator<Item = FrameOp> {
     let mut at = from;
     std::iter::from_fn(move || {
         if at >= to {
             return None;
         }
-        let op = Op::decode(buffer, at)?;
+        let op = FrameOp::decode(buffer, at)?;
         at = op.end();
         Some(op)
     })
 }
 
-/// Writes an operation's header. Its check field holds the payload's crc32 until the frame is sealed.
-pub(crate) fn put_op(buffer: &mut [u8], op: Op) {
+/// Writes an operation's header. Its checksum field holds the payload's CRC-32 until the frame is
+/// sealed.
+pub(crate) fn put_op(buffer: &mut [u8], op: FrameOp) {
     let payload_crc = crc32fast::hash(op.payload(buffer));
-    let header = &mut buffer[op.at..op.at + OP_BYTES];
+    let header = &mut buffer[op.offset..op.offset + OP_BYTES];
     header.fill(0);
     header[0] = op.kind as u8;
     put_u32(header, 4, op.payload_bytes as u32);
@@ -252,25 +268,26 @@ pub(crate) fn put_op(buffer: &mut [u8], op: Op) {
     put_u32(header, 20, payload_crc);
 }
 
-/// Gives a frame its number and checks. `seq_of` tells the sequence number of each append, in order.
+/// Fills in a frame's number and checksums. `on_append` supplies the sequence number of each
+/// append, in order.
 pub(crate) fn seal(
-    seed: Seed,
+    seed: ChecksumSeed,
     frame: &mut [u8],
     (number, durable): (u64, u64),
-    checks: &mut Vec<u8>,
-    mut on_append: impl FnMut(Op) -> Seq,
+    checksums: &mut Vec<u8>,
+    mut on_append: impl FnMut(FrameOp) -> Seq,
 ) {
-    checks.clear();
+    checksums.clear();
     let mut at = FRAME_BYTES;
-    while let Some(op) = Op::decode(frame, at) {
-        if op.kind == Kind::Append {
+    while let Some(op) = FrameOp::decode(frame, at) {
+        if op.kind == FrameOpKind::Append {
             put_u64(frame, at + 8, on_append(op).0);
         }
         let mut header = [0; 20];
         header.copy_from_slice(&frame[at..at + 20]);
-        let check = seed.check_operation(header, u32_at(frame, at + 20));
-        put_u32(frame, at + 20, check);
-        checks.extend_from_slice(&check.to_le_bytes());
+        let checksum = seed.operation_checksum(header, u32_at(frame, at + 20));
+        put_u32(frame, at + 20, checksum);
+        checksums.extend_from_slice(&checksum.to_le_bytes());
         at = op.end();
     }
     let bytes = frame.len() as u32;
@@ -278,33 +295,33 @@ pub(crate) fn seal(
     put_u32(frame, 4, bytes);
     put_u64(frame, 8, number);
     put_u64(frame, 16, durable);
-    put_u32(frame, 24, (checks.len() / 4) as u32);
-    seal_header(seed, frame, 0, seed.check(checks));
+    put_u32(frame, 24, (checksums.len() / 4) as u32);
+    seal_header(seed, frame, 0, seed.checksum(checksums));
 }
 
-fn seal_header(seed: Seed, frame: &mut [u8], packed: u32, body_check: u32) {
-    put_u32(frame, 28, packed);
+fn seal_header(seed: ChecksumSeed, frame: &mut [u8], compressed: u32, body_check: u32) {
+    put_u32(frame, 28, compressed);
     put_u32(frame, 32, body_check);
-    let check = seed.check(&frame[..36]);
-    put_u32(frame, 36, check);
+    let checksum = seed.checksum(&frame[..36]);
+    put_u32(frame, 36, checksum);
 }
 
-/// Packs the payloads of a sealed frame, which begins at `at` of the buffer and ends it; `false` if it was left alone because that
-/// does not pay.
-pub(crate) fn pack_frame(
-    seed: Seed,
+/// Compresses the payloads of a sealed frame that extends from `at` to the end of the buffer.
+/// Returns `false` and leaves the frame unchanged if compression is not worthwhile.
+pub(crate) fn compress_frame(
+    seed: ChecksumSeed,
     buffer: &mut Vec<u8>,
     at: usize,
-    packer: &mut pack::Packer,
+    compressor: &mut compression::FrameCompressor,
 ) -> bool {
     let body = at + FRAME_BYTES;
     let payloads = ops(buffer, body, buffer.len()).map(|op| op.payload(buffer));
-    let Some((payload_bytes, block)) = packer.pack(payloads) else {
+    let Some((payload_bytes, block)) = compressor.compress(payloads) else {
         return false;
     };
-    // Each header moves to the front of all payloads.
+    // Move all operation headers ahead of the payloads.
     let (mut from, mut to) = (body, body);
-    while let Some(op) = Op::decode(buffer, from) {
+    while let Some(op) = FrameOp::decode(buffer, from) {
         buffer.copy_within(from..from + OP_BYTES, to);
         from = op.end();
         to += OP_BYTES;
@@ -312,11 +329,11 @@ pub(crate) fn pack_frame(
     buffer.truncate(to);
     buffer.extend_from_slice(&(block.len() as u32).to_le_bytes());
     buffer.extend_from_slice(block);
-    let check = seed.check(&buffer[body..]);
+    let checksum = seed.checksum(&buffer[body..]);
     buffer.resize(at + align8(buffer.len() - at), 0);
     let bytes = (buffer.len() - at) as u32;
     let frame = &mut buffer[at..];
     put_u32(frame, 4, bytes);
-    seal_header(seed, frame, payload_bytes as u32, check);
+    seal_header(seed, frame, payload_bytes as u32, checksum);
     true
 }

@@ -1,74 +1,84 @@
-//! Finds the segment that holds a record, and opens it.
+//! Locates and opens the segment that holds a record.
 
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use crate::disk::Access;
-use crate::error::ReadError;
-use crate::format::Found;
-use crate::format::name::Name;
-use crate::segment::index::Index;
-use crate::segment::{Pin, Sealed, read_opening};
-use crate::shared::Shared;
-use crate::shared::cache::Floors;
-use crate::shared::ledger::Ledger;
+use crate::disk::FileAccessMode;
+use crate::error::LogReadError;
+use crate::format::SegmentHeaderStatus;
+use crate::format::file_name::LogFileName;
+use crate::segment::index::SegmentIndex;
+use crate::segment::{SealedSegment, SegmentPin, read_preamble};
+use crate::shared::SharedLogState;
+use crate::shared::cache::StreamFloors;
+use crate::shared::state::LogMemoryState;
 use crate::{Seq, StreamId};
 
-/// Why a segment could not be looked into.
+/// Why a segment could not be read.
 #[derive(Debug)]
-pub(crate) enum Unreadable {
-    /// It was recycled meanwhile; whoever looked begins anew.
-    Gone,
-    /// Header or table are damaged.
+pub(crate) enum SegmentAccessError {
+    /// The segment was recycled concurrently; the caller should retry.
+    Recycled,
+    /// The header or table is damaged.
     Damaged,
     Io(PathBuf, io::Error),
 }
 
-impl Unreadable {
+impl SegmentAccessError {
     pub(crate) fn io(path: PathBuf) -> impl FnOnce(io::Error) -> Self {
         move |error| Self::Io(path, error)
     }
 }
 
-/// What is known about the place of a stream's records before any file is opened.
+/// The in-memory information for locating a stream's records before any file is opened.
 #[derive(Clone, Debug)]
-pub(crate) struct Trace {
+pub(crate) struct RecordLocator {
     pub(crate) stream: StreamId,
-    /// Numbers of the segments, oldest first; the last is the one being written.
+    /// Segment numbers, oldest first. The last is the active segment.
     pub(crate) segments: Vec<u64>,
-    /// Last segment in which the stream's next number moved back.
-    pub(crate) rewound: u64,
-    /// Lowest next number in the segment being written.
-    pub(crate) low: Seq,
-    /// The segment into which the records that are looked for were moved.
+    /// The last segment in which the stream's next sequence number moved backward.
+    pub(crate) rewound_in: u64,
+    /// The stream's lowest next sequence number in the active segment.
+    pub(crate) lowest_next: Seq,
+    /// The segment to which the requested records were relocated, if any.
     pub(crate) moved_to: Option<u64>,
 }
 
-impl Trace {
-    pub(crate) fn of(ledger: &Ledger, stream: StreamId, moved_to: Option<u64>) -> Option<Self> {
-        let known = ledger.streams.get(&stream)?;
+impl RecordLocator {
+    pub(crate) fn new(
+        state: &LogMemoryState,
+        stream: StreamId,
+        moved_to: Option<u64>,
+    ) -> Option<Self> {
+        let entry = state.streams.get(&stream)?;
         Some(Self {
             stream,
-            segments: ledger.live.keys().copied().collect(),
-            rewound: known.durable.rewound,
-            low: known.durable.low,
+            segments: state.live.keys().copied().collect(),
+            rewound_in: entry.durable.rewound_in,
+            lowest_next: entry.durable.lowest_next,
             moved_to,
         })
     }
 
-    /// The segment that holds the live copy of a record. Every segment knows the lowest next number that the stream had in
-    /// it: the record is in the newest segment where that is not above the record's number. Without rewinds these lowest
-    /// numbers only grow, so all but the rewound segments are searched by halving.
-    pub(crate) fn segment_of(&self, shared: &Shared, seq: Seq) -> Result<Option<u64>, Unreadable> {
+    /// Returns the segment that holds the live copy of a record.
+    ///
+    /// Each segment has a floor: the lowest next sequence number that the stream had in it. The
+    /// record is in the newest segment whose floor does not exceed its sequence number. Without
+    /// rewinds, floors only increase, so the segments after the last rewind are binary-searched.
+    pub(crate) fn find_segment(
+        &self,
+        shared: &SharedLogState,
+        seq: Seq,
+    ) -> Result<Option<u64>, SegmentAccessError> {
         let Some((active, sealed)) = self.segments.split_last() else {
             return Ok(None);
         };
-        if self.low <= seq {
+        if self.lowest_next <= seq {
             return Ok(Some(*active));
         }
-        let straight = sealed.partition_point(|number| *number <= self.rewound);
-        let (mut low, mut high) = (straight, sealed.len());
+        let first_monotonic = sealed.partition_point(|number| *number <= self.rewound_in);
+        let (mut low, mut high) = (first_monotonic, sealed.len());
         while low < high {
             let middle = low + (high - low) / 2;
             if self.floor(shared, middle)?.is_none_or(|floor| floor <= seq) {
@@ -77,21 +87,26 @@ impl Trace {
                 high = middle;
             }
         }
-        if low > straight {
+        if low > first_monotonic {
             return Ok(Some(sealed[low - 1]));
         }
-        for at in (0..straight).rev() {
-            if self.floor(shared, at)?.is_none_or(|floor| floor <= seq) {
-                return Ok(Some(sealed[at]));
+        for index in (0..first_monotonic).rev() {
+            if self.floor(shared, index)?.is_none_or(|floor| floor <= seq) {
+                return Ok(Some(sealed[index]));
             }
         }
         Ok(None)
     }
 
-    /// The records of a segment from `seq` on that no later segment holds anew: up to which number.
-    pub(crate) fn bound(&self, shared: &Shared, number: u64) -> Result<Seq, Unreadable> {
-        let mut bound = if self.rewound > number {
-            self.low
+    /// Returns the sequence number from which later segments supersede the records of segment
+    /// `number`.
+    pub(crate) fn bound(
+        &self,
+        shared: &SharedLogState,
+        number: u64,
+    ) -> Result<Seq, SegmentAccessError> {
+        let mut bound = if self.rewound_in > number {
+            self.lowest_next
         } else {
             Seq(u64::MAX)
         };
@@ -99,221 +114,280 @@ impl Trace {
             return Ok(bound);
         };
         let after = sealed.partition_point(|other| *other <= number);
-        let until = sealed.partition_point(|other| *other <= self.rewound);
-        for at in after..until.max(after) {
-            let floor = match self.floor(shared, at) {
-                // The table that would tell is damaged: at least what the segment says itself.
-                Err(Unreadable::Damaged) => self.lowest_in(shared, self.segments[at]),
+        let until = sealed.partition_point(|other| *other <= self.rewound_in);
+        for index in after..until.max(after) {
+            let floor = match self.floor(shared, index) {
+                // The table with the floor is damaged, so fall back to the segment's own contents.
+                Err(SegmentAccessError::Damaged) => self.lowest_in(shared, self.segments[index]),
                 floor => floor?,
             };
             bound = floor.map_or(bound, |floor| bound.min(floor));
         }
-        let missing = (after..self.segments.len()).filter_map(|at| self.missing_before(shared, at));
+        let missing = (after..self.segments.len())
+            .filter_map(|index| self.floor_of_missing_predecessor(shared, index));
         Ok(missing.fold(bound, Seq::min))
     }
 
-    /// The lowest record that a sealed segment holds or cuts.
-    fn lowest_in(&self, shared: &Shared, number: u64) -> Option<Seq> {
-        let sealed = sealed(shared, number).ok()?;
+    /// Returns the lowest sequence number that a sealed segment holds or truncates to.
+    fn lowest_in(&self, shared: &SharedLogState, number: u64) -> Option<Seq> {
+        let sealed = get_sealed(shared, number).ok()?;
         let runs = sealed.index.runs(self.stream).iter();
         let firsts = runs.map(|run| run.first);
-        firsts.chain(sealed.index.cut(self.stream)).min()
+        firsts.chain(sealed.index.truncation(self.stream)).min()
     }
 
-    /// The lowest next number in a segment whose file is missing right before the one at `at`: older records from there on were cut.
-    pub(crate) fn missing_before(&self, shared: &Shared, at: usize) -> Option<Seq> {
-        let (before, next) = (*self.segments.get(at.checked_sub(1)?)?, self.segments[at]);
+    /// Returns the floor of a missing segment directly before the one at the given index. Older
+    /// records from there on were truncated.
+    pub(crate) fn floor_of_missing_predecessor(
+        &self,
+        shared: &SharedLogState,
+        index: usize,
+    ) -> Option<Seq> {
+        let (before, next) = (
+            *self.segments.get(index.checked_sub(1)?)?,
+            self.segments[index],
+        );
         if next == before + 1 {
             return None;
         }
-        let (previous, floors) = told_by(shared, next).ok()?;
+        let (previous, floors) = read_predecessor_floors(shared, next).ok()?;
         let found = floors.binary_search_by_key(&self.stream, |(stream, _)| *stream);
         found
             .ok()
             .filter(|_| previous != before)
-            .map(|at| floors[at].1)
+            .map(|index| floors[index].1)
     }
 
-    /// Where the records of the stream end that are in a segment or before it: the next one's begin there.
-    pub(crate) fn end_in(&self, shared: &Shared, number: u64) -> Option<Seq> {
-        let behind = self.segments.partition_point(|other| *other <= number);
-        if behind + 1 >= self.segments.len() {
-            return Some(self.low);
+    /// Returns the end of the stream's records in segment `number` and earlier, which is where the
+    /// next segment's records start.
+    pub(crate) fn end_in(&self, shared: &SharedLogState, number: u64) -> Option<Seq> {
+        let successor = self.segments.partition_point(|other| *other <= number);
+        if successor + 1 >= self.segments.len() {
+            return Some(self.lowest_next);
         }
-        if let Ok(floor) = self.floor(shared, behind) {
+        if let Ok(floor) = self.floor(shared, successor) {
             return floor;
         }
-        Some(self.first_found(shared, behind, Seq::ZERO))
+        Some(self.first_readable(shared, successor, Seq::ZERO))
     }
 
-    /// The first record from `from` on that can be read, in segments from the one at `behind` on: for when the tables that
-    /// would tell are damaged.
-    pub(crate) fn first_found(&self, shared: &Shared, behind: usize, from: Seq) -> Seq {
+    /// Returns the first readable record at or after `from`, searching from the given segment index
+    /// on. A fallback for when the relevant tables are damaged.
+    pub(crate) fn first_readable(
+        &self,
+        shared: &SharedLogState,
+        successor: usize,
+        from: Seq,
+    ) -> Seq {
         let sealed_count = self.segments.len().saturating_sub(1);
-        let mut cut = self.missing_before(shared, sealed_count);
-        let firsts = (behind..sealed_count).rev().filter_map(|at| {
-            let known = sealed(shared, self.segments[at]).ok();
-            let mut runs = known.iter().flat_map(|it| it.index.runs(self.stream));
+        let mut truncated_at = self.floor_of_missing_predecessor(shared, sealed_count);
+        let firsts = (successor..sealed_count).rev().filter_map(|index| {
+            let entry = get_sealed(shared, self.segments[index]).ok();
+            let mut runs = entry
+                .iter()
+                .flat_map(|segment| segment.index.runs(self.stream));
             let first = runs.find(|run| run.until > from);
             let first = first.map(|run| run.first.max(from));
-            let alive = first.filter(|first| cut.is_none_or(|cut| *first < cut));
-            let cut_here = known.and_then(|it| it.index.cut(self.stream));
-            cut = [cut, cut_here, self.missing_before(shared, at)]
-                .into_iter()
-                .flatten()
-                .min();
-            alive
+            let live =
+                first.filter(|first| truncated_at.is_none_or(|truncated_at| *first < truncated_at));
+            let truncated_here = entry.and_then(|segment| segment.index.truncation(self.stream));
+            truncated_at = [
+                truncated_at,
+                truncated_here,
+                self.floor_of_missing_predecessor(shared, index),
+            ]
+            .into_iter()
+            .flatten()
+            .min();
+            live
         });
-        firsts.min().unwrap_or(self.low).min(self.low.max(from))
+        firsts
+            .min()
+            .unwrap_or(self.lowest_next)
+            .min(self.lowest_next.max(from))
     }
 
-    /// Lowest next number of the stream in a sealed segment; `None`: the stream did not exist yet.
-    fn floor(&self, shared: &Shared, at: usize) -> Result<Option<Seq>, Unreadable> {
-        let floors = floors(shared, self.segments[at], self.segments[at + 1])?;
+    /// Returns the stream's lowest next sequence number in a sealed segment, or `None` if the
+    /// stream did not exist yet.
+    fn floor(
+        &self,
+        shared: &SharedLogState,
+        index: usize,
+    ) -> Result<Option<Seq>, SegmentAccessError> {
+        let floors = floors(shared, self.segments[index], self.segments[index + 1])?;
         let found = floors.binary_search_by_key(&self.stream, |(stream, _)| *stream);
-        Ok(found.ok().map(|at| floors[at].1))
+        Ok(found.ok().map(|index| floors[index].1))
     }
 }
 
-/// The lowest next numbers in a segment, from the table of the next one.
-fn floors(shared: &Shared, number: u64, next: u64) -> Result<Arc<Floors>, Unreadable> {
+/// Returns a segment's floors, read from the next segment's table.
+fn floors(
+    shared: &SharedLogState,
+    number: u64,
+    next: u64,
+) -> Result<Arc<StreamFloors>, SegmentAccessError> {
     if let Some(floors) = shared.caches.floors(number) {
         return Ok(floors);
     }
-    match told_by(shared, next)? {
+    match read_predecessor_floors(shared, next)? {
         (previous, floors) if previous == number => Ok(floors),
-        // It tells of another segment, whose file is missing.
-        _ => Err(Unreadable::Damaged),
+        // The table describes a different segment, whose file is missing.
+        _ => Err(SegmentAccessError::Damaged),
     }
 }
 
-/// The lowest next numbers in the segment before `next`, and the number of that segment.
-fn told_by(shared: &Shared, next: u64) -> Result<(u64, Arc<Floors>), Unreadable> {
+/// Returns the number and floors of the segment before `next`.
+fn read_predecessor_floors(
+    shared: &SharedLogState,
+    next: u64,
+) -> Result<(u64, Arc<StreamFloors>), SegmentAccessError> {
     let _pin = pin(shared, next)?;
-    let path = Name::Live(next).path(&shared.dir);
+    let path = LogFileName::Live(next).path(&shared.dir);
     let file = shared
         .disk
-        .open(&path, Access::Read)
-        .map_err(Unreadable::io(path.clone()))?;
-    let opening = read_opening(file.as_ref()).map_err(Unreadable::io(path))?;
-    let (Found::Header(header), Some(table)) = (opening.found, opening.table) else {
-        return Err(Unreadable::Damaged);
+        .open(&path, FileAccessMode::Read)
+        .map_err(SegmentAccessError::io(path.clone()))?;
+    let preamble = read_preamble(file.as_ref()).map_err(SegmentAccessError::io(path))?;
+    let (SegmentHeaderStatus::Valid(header), Some(table)) =
+        (preamble.header_status, preamble.table)
+    else {
+        return Err(SegmentAccessError::Damaged);
     };
-    let floors: Floors = table
+    let floors: StreamFloors = table
         .streams
         .iter()
-        .map(|(id, entry)| (*id, entry.low))
+        .map(|(id, entry)| (*id, entry.lowest_next))
         .collect();
     let floors = Arc::new(floors);
-    shared.caches.keep_floors(header.previous, &floors);
+    shared.caches.insert_floors(header.previous, &floors);
     Ok((header.previous, floors))
 }
 
-fn pin(shared: &Shared, number: u64) -> Result<Arc<Pin>, Unreadable> {
+fn pin(shared: &SharedLogState, number: u64) -> Result<Arc<SegmentPin>, SegmentAccessError> {
     shared
-        .ledger()
+        .state()
         .live
         .get(&number)
         .cloned()
-        .ok_or(Unreadable::Gone)
+        .ok_or(SegmentAccessError::Recycled)
 }
 
-/// Opens a segment that is not written any more, and indexes it unless it is known.
-pub(crate) fn sealed(shared: &Shared, number: u64) -> Result<Arc<Sealed>, Unreadable> {
+/// Opens a sealed segment, indexing it unless it is cached.
+pub(crate) fn get_sealed(
+    shared: &SharedLogState,
+    number: u64,
+) -> Result<Arc<SealedSegment>, SegmentAccessError> {
     match shared.caches.sealed(number) {
         Some(sealed) => Ok(sealed),
         None => open_sealed(shared, number, true),
     }
 }
 
-/// The same for a segment that is not as its index says: reads all of it, whatever others keep of it meanwhile.
-pub(crate) fn sealed_anew(shared: &Shared, number: u64) -> Result<Arc<Sealed>, Unreadable> {
-    shared.indexes.forget(number);
+/// Reopens a sealed segment that does not match its index. Scans the whole file and ignores any
+/// cached or saved index.
+pub(crate) fn reindex_sealed(
+    shared: &SharedLogState,
+    number: u64,
+) -> Result<Arc<SealedSegment>, SegmentAccessError> {
+    shared.indexes.remove(number);
     open_sealed(shared, number, false)
 }
 
-fn open_sealed(shared: &Shared, number: u64, saved: bool) -> Result<Arc<Sealed>, Unreadable> {
+fn open_sealed(
+    shared: &SharedLogState,
+    number: u64,
+    saved: bool,
+) -> Result<Arc<SealedSegment>, SegmentAccessError> {
     let (pin, next) = {
-        let ledger = shared.ledger();
-        let pin = ledger.live.get(&number).cloned().ok_or(Unreadable::Gone)?;
-        let next = ledger
+        let state = shared.state();
+        let pin = state
             .live
-            .range(number + 1..)
-            .next()
-            .map(|(next, _)| *next);
+            .get(&number)
+            .cloned()
+            .ok_or(SegmentAccessError::Recycled)?;
+        let next = state.live.range(number + 1..).next().map(|(next, _)| *next);
         (pin, next)
     };
-    let (known_end, table_is_whole) = match next {
-        Some(next) => end_before(shared, number, next)?,
+    let (known_end, table_is_intact) = match next {
+        Some(next) => end_from_successor(shared, number, next)?,
         None => (None, false),
     };
-    let path = Name::Live(number).path(&shared.dir);
+    let path = LogFileName::Live(number).path(&shared.dir);
     let file = shared
         .disk
-        .open(&path, Access::Read)
-        .map_err(Unreadable::io(path.clone()))?;
-    let opening = read_opening(file.as_ref()).map_err(Unreadable::io(path.clone()))?;
-    let Found::Header(header) = opening.found else {
-        return Err(Unreadable::Damaged);
+        .open(&path, FileAccessMode::Read)
+        .map_err(SegmentAccessError::io(path.clone()))?;
+    let preamble = read_preamble(file.as_ref()).map_err(SegmentAccessError::io(path.clone()))?;
+    let SegmentHeaderStatus::Valid(header) = preamble.header_status else {
+        return Err(SegmentAccessError::Damaged);
     };
-    // A saved index does not say what was cut; where no table does, the segment itself has to.
-    let end_of_saved = known_end.filter(|_| saved && table_is_whole);
+    // A saved index does not record truncations. If no table does either, the segment must be
+    // scanned.
+    let end_of_saved = known_end.filter(|_| saved && table_is_intact);
     let saved = end_of_saved.and_then(|end| shared.indexes.load(&header, end));
     let is_saved = saved.is_some();
     let index = match saved {
         Some(index) => index,
-        None => Index::build(file.as_ref(), &header, known_end).map_err(Unreadable::io(path))?,
+        None => SegmentIndex::build(file.as_ref(), &header, known_end)
+            .map_err(SegmentAccessError::io(path))?,
     };
     let index = Arc::new(index);
     if let Some(end) = end_of_saved
         && !is_saved
         && index.damage.is_empty()
     {
-        shared.indexes.keep(&header, end, Arc::clone(&index));
-        shared.pool.kick();
+        shared.indexes.enqueue(&header, end, Arc::clone(&index));
+        shared.pool.wake();
     }
     for (at, end) in &index.damage {
-        // I6: named once when it is met.
-        if shared.damaged(number, u64::from(*at)) {
+        // I6: reported once, when it is first found.
+        if shared.record_damage(number, u64::from(*at)) {
             tracing::error!(
                 segment = number,
                 offset = at,
                 bytes = end - at,
-                "damage in the log"
+                "found damage in the log"
             );
         }
     }
-    let sealed = Arc::new(Sealed {
+    let sealed = Arc::new(SealedSegment {
         header,
         file,
         index,
         pin,
     });
-    shared.caches.keep_sealed(&sealed);
+    shared.caches.insert_sealed(&sealed);
     Ok(sealed)
 }
 
-/// Where a segment ends, as the header of the next one says; and whether its table can be read, too.
-fn end_before(shared: &Shared, number: u64, next: u64) -> Result<(Option<u32>, bool), Unreadable> {
-    let path = Name::Live(next).path(&shared.dir);
+/// Returns a segment's end offset according to the next segment's header, and whether that
+/// segment's table is readable.
+fn end_from_successor(
+    shared: &SharedLogState,
+    number: u64,
+    next: u64,
+) -> Result<(Option<u32>, bool), SegmentAccessError> {
+    let path = LogFileName::Live(next).path(&shared.dir);
     let _pin = pin(shared, next)?;
     let file = shared
         .disk
-        .open(&path, Access::Read)
-        .map_err(Unreadable::io(path.clone()))?;
-    let opening = read_opening(file.as_ref()).map_err(Unreadable::io(path))?;
-    let end = match opening.found {
-        Found::Header(header) if header.previous == number => Some(header.previous_end),
+        .open(&path, FileAccessMode::Read)
+        .map_err(SegmentAccessError::io(path.clone()))?;
+    let preamble = read_preamble(file.as_ref()).map_err(SegmentAccessError::io(path))?;
+    let end = match preamble.header_status {
+        SegmentHeaderStatus::Valid(header) if header.previous == number => {
+            Some(header.previous_end)
+        }
         _ => None,
     };
-    Ok((end, opening.table.is_some()))
+    Ok((end, preamble.table.is_some()))
 }
 
-impl From<Unreadable> for ReadError {
-    fn from(error: Unreadable) -> Self {
+impl From<SegmentAccessError> for LogReadError {
+    fn from(error: SegmentAccessError) -> Self {
         match error {
-            Unreadable::Io(path, source) => Self::Io { path, source },
-            Unreadable::Gone | Unreadable::Damaged => Self::Io {
+            SegmentAccessError::Io(path, source) => Self::Io { path, source },
+            SegmentAccessError::Recycled | SegmentAccessError::Damaged => Self::Io {
                 path: PathBuf::new(),
                 source: io::ErrorKind::InvalidData.into(),
             },

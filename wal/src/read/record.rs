@@ -1,41 +1,42 @@
-//! What reading gives, and what it is asked for.
+//! Read requests and their results.
 
 use bytes::Bytes;
 
 use crate::{Seq, StreamId};
 
-/// A record.
+/// A record read from a stream.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Record {
-    /// Its number in the stream.
+pub struct LogStreamRecord {
+    /// The record's sequence number in its stream.
     pub seq: Seq,
-    /// Its bytes.
+    /// The record's payload.
     pub payload: Bytes,
 }
 
-/// How much to read at most; one record is read whatever its size.
+/// Limits for one read. The first record is always returned, regardless of its size.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct ReadLimit {
-    /// Number of records.
+pub struct LogReadLimit {
+    /// Maximum number of records.
     pub records: usize,
-    /// Bytes of payload.
+    /// Maximum payload bytes.
     pub bytes: usize,
 }
 
-/// Which records are seen.
+/// Which records a read can see.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Visibility {
-    /// Those that survive a crash. Only these may leave the process: the numbers of others may be given again.
+pub enum ReadVisibility {
+    /// Only records that survive a crash. Only these may leave the process, because the sequence
+    /// numbers of others may be reused.
     Durable,
-    /// All that were appended.
+    /// All appended records.
     Appended,
 }
 
-/// Which records are to be read, and how many of them at most.
+/// The records to read and the limits of the read.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Request {
+pub(crate) struct RecordReadRequest {
     pub(crate) stream: StreamId,
     pub(crate) from: Seq,
-    pub(crate) limit: ReadLimit,
+    pub(crate) limit: LogReadLimit,
     pub(crate) durable_only: bool,
 }

@@ -1,215 +1,230 @@
-//! Reading from segments: the one being written, and older ones.
+//! Reads records from the active segment and from sealed segments.
 
 use std::sync::Arc;
 
-use super::record::{ReadLimit, Record, Request};
-use super::view::{Chunk, FileView, Walk};
-use crate::error::ReadError;
-use crate::format::name::Name;
-use crate::read::locate::{Trace, Unreadable, sealed, sealed_anew};
-use crate::segment::index::{Index, Run};
-use crate::segment::{Active, Sealed};
-use crate::seq::Extent;
-use crate::shared::Shared;
+use super::record::{LogReadLimit, LogStreamRecord, RecordReadRequest};
+use super::view::{ReadAheadChunk, RunReadError, SegmentFileView};
+use crate::error::LogReadError;
+use crate::format::file_name::LogFileName;
+use crate::read::locate::{RecordLocator, SegmentAccessError, get_sealed, reindex_sealed};
+use crate::segment::index::{IndexRun, SegmentIndex};
+use crate::segment::{ActiveSegment, SealedSegment};
+use crate::seq::SeqRange;
+use crate::shared::SharedLogState;
 use crate::{Seq, StreamId};
 
-/// Where a reader stands in the files.
+/// A reader's cached position in the segment files.
 #[derive(Debug, Default)]
-pub(super) struct Place {
-    sealed: Option<Stand>,
-    chunk: Chunk,
+pub(super) struct SegmentReadCursor {
+    sealed: Option<SealedSegmentCursor>,
+    chunk: ReadAheadChunk,
 }
 
-/// A sealed segment that a reader reads from.
+/// The sealed segment that a reader is positioned in.
 #[derive(Debug)]
-struct Stand {
-    sealed: Arc<Sealed>,
+struct SealedSegmentCursor {
+    sealed: Arc<SealedSegment>,
     /// Records from here on are in other segments.
     bound: Seq,
-    /// The bound holds as long as the stream was not rewound since.
+    /// Rewind state when the bound was computed. The bound is valid until the stream is rewound
+    /// again.
     rewound: (u64, Seq),
-    /// The records were moved here.
+    /// Whether the records were relocated to this segment.
     moved: bool,
 }
 
-/// Why nothing was read.
-pub(super) enum Failure {
-    /// The segment was recycled meanwhile.
-    Again,
-    Final(ReadError),
+/// Why a read returned no records.
+pub(super) enum SegmentReadError {
+    /// The segment was recycled concurrently.
+    Retry,
+    Fatal(LogReadError),
 }
 
-/// Records are missing where they should be.
-struct Hole {
+/// A range of records that should be in a segment but is missing.
+struct SegmentRecordGap {
     segment: u64,
     offset: u32,
-    /// Where the damaged region around it begins, if it is known.
+    /// Start of the surrounding damaged region, if known.
     region: Option<u32>,
     to: Seq,
 }
 
-/// Reads from the segment that is being written: a copy of its runs tells where.
-pub(super) fn from_active(
-    shared: &Shared,
-    request: Request,
-    place: &mut Place,
-    active: &Active,
-    (runs, bound): (&[Run], Seq),
-) -> Result<Vec<Record>, Failure> {
-    place.sealed = None;
-    let view = FileView {
+/// Reads from the active segment, using a copy of its runs.
+pub(super) fn read_active(
+    shared: &SharedLogState,
+    request: RecordReadRequest,
+    cursor: &mut SegmentReadCursor,
+    active: &ActiveSegment,
+    (runs, bound): (&[IndexRun], Seq),
+) -> Result<Vec<LogStreamRecord>, SegmentReadError> {
+    cursor.sealed = None;
+    let view = SegmentFileView {
         number: active.header.number,
         seed: active.header.seed(),
         file: active.file.as_ref(),
         sealed: false,
     };
-    let walk = match view.read(request, runs, bound, &mut place.chunk) {
+    let first_error = match view.read(request, runs, bound, &mut cursor.chunk) {
         Ok(records) => return Ok(records),
-        Err(Walk::Io(error)) => return Err(io(shared, view.number, error)),
-        Err(walk) => walk,
+        Err(RunReadError::Io(error)) => return Err(io_error(shared, view.number, error)),
+        Err(first_error) => first_error,
     };
-    // Not as it was written: look at all of it again, so that only what is damaged is missed.
-    let index = Index::build(active.file.as_ref(), &active.header, Some(active.end))
-        .map_err(|error| io(shared, view.number, error))?;
+    // The data does not match what was written. Rescan the segment, so that only the damaged
+    // records are lost.
+    let index = SegmentIndex::build(active.file.as_ref(), &active.header, Some(active.end))
+        .map_err(|error| io_error(shared, view.number, error))?;
     let moved = runs.first().is_some_and(|run| run.moved);
-    let runs = runs_of(&index, request, moved);
-    let again = view.read(request, runs, bound, &mut Chunk::default());
-    again.map_err(|again| {
-        hole(
+    let runs = candidate_runs(&index, request, moved);
+    let retry = view.read(request, runs, bound, &mut ReadAheadChunk::default());
+    retry.map_err(|retry| {
+        diagnose_gap(
             shared,
             view.number,
             (&index, moved),
             request,
-            (walk, again),
+            (first_error, retry),
             bound,
         )
     })
 }
 
-/// The runs that the records asked for are in, if they are there.
-fn runs_of(index: &Index, request: Request, moved: bool) -> &[Run] {
+/// Returns the runs that would contain the requested records.
+fn candidate_runs(index: &SegmentIndex, request: RecordReadRequest, moved: bool) -> &[IndexRun] {
     if moved {
-        index.moved(request.stream)
+        index.moved_runs(request.stream)
     } else {
         index.runs(request.stream)
     }
 }
 
-/// What a segment has of records that should be in it.
-pub(crate) enum Found {
-    Records(Vec<Record>),
-    /// They are not there, up to this number.
+/// The result of reading records that should be in a given segment.
+pub(crate) enum SegmentLookup {
+    Records(Vec<LogStreamRecord>),
+    /// The records are missing, up to this sequence number.
     Missing(Seq),
-    /// The index does not fit the file, or reading failed.
+    /// The index does not match the file, or the read failed.
     Unreadable,
 }
 
-/// Reads the first of some records out of one segment.
-pub(crate) fn read_there(
-    segment: &Sealed,
+/// Reads a prefix of `records` from one segment.
+pub(crate) fn read_from_segment(
+    segment: &SealedSegment,
     stream: StreamId,
-    records: Extent,
+    records: SeqRange,
     moved: bool,
     bytes: usize,
-) -> Found {
-    let request = Request {
+) -> SegmentLookup {
+    let request = RecordReadRequest {
         stream,
         from: records.first,
-        limit: ReadLimit {
+        limit: LogReadLimit {
             records: usize::MAX,
             bytes,
         },
         durable_only: true,
     };
-    let view = FileView {
+    let view = SegmentFileView {
         number: segment.header.number,
         seed: segment.header.seed(),
         file: segment.file.as_ref(),
         sealed: true,
     };
-    let runs = runs_of(&segment.index, request, moved);
-    match view.read(request, runs, records.next, &mut Chunk::default()) {
-        Ok(read) => Found::Records(read),
-        Err(Walk::Missing) => {
-            let behind = runs.iter().find(|run| run.first > records.first);
-            Found::Missing(behind.map_or(records.next, |run| run.first.min(records.next)))
+    let runs = candidate_runs(&segment.index, request, moved);
+    match view.read(request, runs, records.next, &mut ReadAheadChunk::default()) {
+        Ok(read) => SegmentLookup::Records(read),
+        Err(RunReadError::Missing) => {
+            let next_run = runs.iter().find(|run| run.first > records.first);
+            SegmentLookup::Missing(next_run.map_or(records.next, |run| run.first.min(records.next)))
         }
-        Err(Walk::Broken(_) | Walk::Io(_)) => Found::Unreadable,
+        Err(RunReadError::Corrupt(_) | RunReadError::Io(_)) => SegmentLookup::Unreadable,
     }
 }
 
-/// Reads from a segment that is not written any more; `next` ends what may be seen.
-pub(super) fn from_sealed(
-    shared: &Shared,
-    request: Request,
-    place: &mut Place,
-    trace: &Trace,
+/// Reads from a sealed segment. `next` is the end of the visible range.
+pub(super) fn read_sealed(
+    shared: &SharedLogState,
+    request: RecordReadRequest,
+    cursor: &mut SegmentReadCursor,
+    locator: &RecordLocator,
     next: Seq,
-) -> Result<Vec<Record>, Failure> {
-    let stand = match place.sealed.take() {
-        Some(stand) if stand.still_holds(request, trace) => stand,
-        _ => Stand::find(shared, request, trace, next)?,
+) -> Result<Vec<LogStreamRecord>, SegmentReadError> {
+    let current = match cursor.sealed.take() {
+        Some(current) if current.is_valid_for(request, locator) => current,
+        _ => SealedSegmentCursor::find(shared, request, locator, next)?,
     };
-    let number = stand.sealed.header.number;
-    let view = FileView {
+    let number = current.sealed.header.number;
+    let view = SegmentFileView {
         number,
-        seed: stand.sealed.header.seed(),
-        file: stand.sealed.file.as_ref(),
+        seed: current.sealed.header.seed(),
+        file: current.sealed.file.as_ref(),
         sealed: true,
     };
-    let bound = stand.bound.min(next);
-    let moved = stand.moved;
-    let runs = runs_of(&stand.sealed.index, request, moved);
-    let walk = match view.read(request, runs, bound, &mut place.chunk) {
+    let bound = current.bound.min(next);
+    let moved = current.moved;
+    let runs = candidate_runs(&current.sealed.index, request, moved);
+    let first_error = match view.read(request, runs, bound, &mut cursor.chunk) {
         Ok(records) => {
-            place.sealed = Some(stand);
+            cursor.sealed = Some(current);
             return Ok(records);
         }
-        Err(Walk::Io(error)) => return Err(io(shared, number, error)),
-        Err(walk) => walk,
+        Err(RunReadError::Io(error)) => return Err(io_error(shared, number, error)),
+        Err(first_error) => first_error,
     };
     let to = if moved {
         bound
     } else {
-        trace.end_in(shared, number).unwrap_or(bound).min(bound)
+        locator.end_in(shared, number).unwrap_or(bound).min(bound)
     };
-    let index = &stand.sealed.index;
-    if matches!(walk, Walk::Missing) {
-        let walks = (Walk::Missing, Walk::Missing);
-        return Err(hole(shared, number, (index, moved), request, walks, to));
-    }
-    // Damaged since it was indexed: index it anew, so that only what is damaged is missed.
-    let fresh = sealed_anew(shared, number)?;
-    let runs = runs_of(&fresh.index, request, moved);
-    let again = view.read(request, runs, bound, &mut Chunk::default());
-    again.map_err(|again| {
-        hole(
+    let index = &current.sealed.index;
+    if matches!(first_error, RunReadError::Missing) {
+        let errors = (RunReadError::Missing, RunReadError::Missing);
+        return Err(diagnose_gap(
             shared,
             number,
-            (&fresh.index, moved),
+            (index, moved),
             request,
-            (walk, again),
+            errors,
+            to,
+        ));
+    }
+    // The segment was damaged after it was indexed. Reindex it, so that only the damaged records
+    // are lost.
+    let reindexed = reindex_sealed(shared, number)?;
+    let runs = candidate_runs(&reindexed.index, request, moved);
+    let retry = view.read(request, runs, bound, &mut ReadAheadChunk::default());
+    retry.map_err(|retry| {
+        diagnose_gap(
+            shared,
+            number,
+            (&reindexed.index, moved),
+            request,
+            (first_error, retry),
             to,
         )
     })
 }
 
-impl Stand {
-    /// Finds the segment that holds the record asked for.
-    fn find(shared: &Shared, request: Request, trace: &Trace, next: Seq) -> Result<Self, Failure> {
-        if let Some(number) = trace.moved_to {
-            return Self::of_moved(shared, request, trace, (number, next));
+impl SealedSegmentCursor {
+    /// Finds the segment that holds the requested record.
+    fn find(
+        shared: &SharedLogState,
+        request: RecordReadRequest,
+        locator: &RecordLocator,
+        next: Seq,
+    ) -> Result<Self, SegmentReadError> {
+        if let Some(number) = locator.moved_to {
+            return Self::for_relocated(shared, request, locator, (number, next));
         }
-        let oldest = trace.segments.first().copied().unwrap_or(0);
-        let number = match trace.segment_of(shared, request.from) {
+        let oldest = locator.segments.first().copied().unwrap_or(0);
+        let number = match locator.find_segment(shared, request.from) {
             Ok(Some(number)) => number,
-            Ok(None) if is_stale(shared, trace) => return Err(Failure::Again),
+            Ok(None) if is_stale(shared, locator) => return Err(SegmentReadError::Retry),
             Ok(None) => {
-                let to = trace.end_in(shared, 0).unwrap_or(next).min(next);
-                return Err(lost(
+                let to = locator.end_in(shared, 0).unwrap_or(next).min(next);
+                return Err(report_lost(
                     shared,
                     request,
-                    &Hole {
+                    &SegmentRecordGap {
                         segment: oldest,
                         offset: 0,
                         region: None,
@@ -217,43 +232,43 @@ impl Stand {
                     },
                 ));
             }
-            Err(Unreadable::Damaged) => {
-                let found = search_all(shared, trace, request);
-                if found.is_none() && is_stale(shared, trace) {
-                    return Err(Failure::Again);
+            Err(SegmentAccessError::Damaged) => {
+                let found = search_all(shared, locator, request);
+                if found.is_none() && is_stale(shared, locator) {
+                    return Err(SegmentReadError::Retry);
                 }
-                let to = trace.first_found(shared, 0, request.from).min(next);
-                let hole = Hole {
+                let to = locator.first_readable(shared, 0, request.from).min(next);
+                let gap = SegmentRecordGap {
                     segment: oldest,
                     offset: 0,
                     region: None,
                     to,
                 };
-                found.ok_or_else(|| lost(shared, request, &hole))?
+                found.ok_or_else(|| report_lost(shared, request, &gap))?
             }
             Err(error) => return Err(error.into()),
         };
-        if trace.segments.last() == Some(&number) {
-            return Err(Failure::Again);
+        if locator.segments.last() == Some(&number) {
+            return Err(SegmentReadError::Retry);
         }
-        let bound = trace.bound(shared, number).unwrap_or(Seq(u64::MAX));
-        match sealed(shared, number) {
+        let bound = locator.bound(shared, number).unwrap_or(Seq(u64::MAX));
+        match get_sealed(shared, number) {
             Ok(sealed) => Ok(Self {
                 sealed,
                 bound,
-                rewound: (trace.rewound, trace.low),
+                rewound: (locator.rewound_in, locator.lowest_next),
                 moved: false,
             }),
-            Err(Unreadable::Damaged) => {
-                let to = trace
+            Err(SegmentAccessError::Damaged) => {
+                let to = locator
                     .end_in(shared, number)
                     .unwrap_or(next)
                     .min(next)
                     .min(bound);
-                Err(lost(
+                Err(report_lost(
                     shared,
                     request,
-                    &Hole {
+                    &SegmentRecordGap {
                         segment: number,
                         offset: 0,
                         region: None,
@@ -265,76 +280,86 @@ impl Stand {
         }
     }
 
-    /// Stands in the segment into which the records up to `bound` were moved.
-    fn of_moved(
-        shared: &Shared,
-        request: Request,
-        trace: &Trace,
+    /// Opens the segment to which the records up to `bound` were relocated.
+    fn for_relocated(
+        shared: &SharedLogState,
+        request: RecordReadRequest,
+        locator: &RecordLocator,
         (number, bound): (u64, Seq),
-    ) -> Result<Self, Failure> {
-        match sealed(shared, number) {
+    ) -> Result<Self, SegmentReadError> {
+        match get_sealed(shared, number) {
             Ok(sealed) => Ok(Self {
                 sealed,
                 bound,
-                rewound: (trace.rewound, trace.low),
+                rewound: (locator.rewound_in, locator.lowest_next),
                 moved: true,
             }),
-            Err(Unreadable::Gone) if trace.segments.contains(&number) => Err(Failure::Again),
-            // Its file is missing, or cannot be read.
-            Err(Unreadable::Gone | Unreadable::Damaged) => {
-                let hole = Hole {
+            Err(SegmentAccessError::Recycled) if locator.segments.contains(&number) => {
+                Err(SegmentReadError::Retry)
+            }
+            // The file is missing or unreadable.
+            Err(SegmentAccessError::Recycled | SegmentAccessError::Damaged) => {
+                let gap = SegmentRecordGap {
                     segment: number,
                     offset: 0,
                     region: None,
                     to: bound,
                 };
-                Err(lost(shared, request, &hole))
+                Err(report_lost(shared, request, &gap))
             }
             Err(error) => Err(error.into()),
         }
     }
 
-    fn still_holds(&self, request: Request, trace: &Trace) -> bool {
+    fn is_valid_for(&self, request: RecordReadRequest, locator: &RecordLocator) -> bool {
         let number = self.sealed.header.number;
-        if self.moved != trace.moved_to.is_some() || trace.moved_to.is_some_and(|to| to != number) {
+        if self.moved != locator.moved_to.is_some()
+            || locator.moved_to.is_some_and(|to| to != number)
+        {
             return false;
         }
-        let runs = runs_of(&self.sealed.index, request, self.moved);
-        let inside = runs.first().is_some_and(|run| run.first <= request.from)
+        let runs = candidate_runs(&self.sealed.index, request, self.moved);
+        let in_range = runs.first().is_some_and(|run| run.first <= request.from)
             && runs.last().is_some_and(|run| request.from < run.until);
-        let unmoved = if trace.rewound == 0 {
+        let not_rewound = if locator.rewound_in == 0 {
             self.rewound.0 == 0
         } else {
-            self.rewound == (trace.rewound, trace.low)
+            self.rewound == (locator.rewound_in, locator.lowest_next)
         };
-        inside && unmoved && request.from < self.bound
+        in_range && not_rewound && request.from < self.bound
     }
 }
 
-/// Whether segments were given up since the trace was taken: a record that is not found may have been moved.
-fn is_stale(shared: &Shared, trace: &Trace) -> bool {
-    let ledger = shared.ledger();
-    trace
+/// Returns whether segments were reclaimed since the locator was created, in which case a missing
+/// record may have been relocated.
+fn is_stale(shared: &SharedLogState, locator: &RecordLocator) -> bool {
+    let state = shared.state();
+    locator
         .segments
         .iter()
-        .any(|number| !ledger.live.contains_key(number))
+        .any(|number| !state.live.contains_key(number))
 }
 
-/// The newest segment whose records include the one asked for; for when a table that would tell is damaged.
-fn search_all(shared: &Shared, trace: &Trace, request: Request) -> Option<u64> {
-    for (at, number) in trace.segments.iter().enumerate().rev().skip(1) {
-        let missing = trace.missing_before(shared, at + 1);
+/// Returns the newest segment that contains the requested record. A fallback for when the relevant
+/// table is damaged.
+fn search_all(
+    shared: &SharedLogState,
+    locator: &RecordLocator,
+    request: RecordReadRequest,
+) -> Option<u64> {
+    for (at, number) in locator.segments.iter().enumerate().rev().skip(1) {
+        let missing = locator.floor_of_missing_predecessor(shared, at + 1);
         if missing.is_some_and(|low| low <= request.from) {
             return None;
         }
-        let Ok(sealed) = sealed(shared, *number) else {
+        let Ok(sealed) = get_sealed(shared, *number) else {
             continue;
         };
         let mut runs = sealed.index.runs(request.stream).iter();
         if runs.any(|run| (run.first..run.until).contains(&request.from)) {
             return Some(*number);
         }
-        let cut = sealed.index.cut(request.stream);
+        let cut = sealed.index.truncation(request.stream);
         if cut.is_some_and(|low| low <= request.from) {
             return None;
         }
@@ -342,48 +367,49 @@ fn search_all(shared: &Shared, trace: &Trace, request: Request) -> Option<u64> {
     None
 }
 
-/// I6: the exact range that is lost: up to the next record that the index knows, or to where the segment ends.
-fn hole(
-    shared: &Shared,
+/// I6: determines the exact lost range, which extends to the next indexed record or to the end of
+/// the segment.
+fn diagnose_gap(
+    shared: &SharedLogState,
     number: u64,
-    (index, moved): (&Index, bool),
-    request: Request,
-    (first, again): (Walk, Walk),
+    (index, moved): (&SegmentIndex, bool),
+    request: RecordReadRequest,
+    (first, retry): (RunReadError, RunReadError),
     end: Seq,
-) -> Failure {
-    if let Walk::Io(error) = again {
-        return io(shared, number, error);
+) -> SegmentReadError {
+    if let RunReadError::Io(error) = retry {
+        return io_error(shared, number, error);
     }
     if index.unreadable {
-        // Perhaps the disk can read it again later: it is not passed over as lost.
-        return io(shared, number, rustix::io::Errno::IO.into());
+        // The read error may be transient, so the records are not skipped as lost.
+        return io_error(shared, number, rustix::io::Errno::IO.into());
     }
     let from = request.from;
-    let runs = runs_of(index, request, moved);
+    let runs = candidate_runs(index, request, moved);
     let before = runs
         .iter()
         .rfind(|run| run.until <= from)
         .map_or(0, |run| run.end);
     let region = index.damage.iter().find(|(_, end)| *end > before);
-    let offset = match (again, first) {
-        (Walk::Broken(at), _) | (_, Walk::Broken(at)) => at,
+    let offset = match (retry, first) {
+        (RunReadError::Corrupt(at), _) | (_, RunReadError::Corrupt(at)) => at,
         _ => region.map_or(before, |(at, _)| *at),
     };
-    let inside = runs
+    let in_range = runs
         .iter()
         .any(|run| (run.first..run.until).contains(&from));
-    let to = if inside {
-        // Indexed a moment ago, and not readable now.
+    let to = if in_range {
+        // The record was just indexed but is unreadable now.
         from.next()
     } else {
         runs.iter()
             .find(|run| run.first > from)
             .map_or(end, |run| run.first.min(end))
     };
-    lost(
+    report_lost(
         shared,
         request,
-        &Hole {
+        &SegmentRecordGap {
             segment: number,
             offset,
             region: region.map(|(at, _)| *at),
@@ -392,13 +418,18 @@ fn hole(
     )
 }
 
-fn lost(shared: &Shared, request: Request, hole: &Hole) -> Failure {
+fn report_lost(
+    shared: &SharedLogState,
+    request: RecordReadRequest,
+    gap: &SegmentRecordGap,
+) -> SegmentReadError {
     let (stream, from) = (request.stream, request.from);
-    let to = hole.to.max(from.next());
-    let (segment, offset) = (hole.segment, u64::from(hole.offset));
-    // I6: counted once, however many read it; whoever reads is told which records, and says it.
-    shared.damaged(segment, u64::from(hole.region.unwrap_or(hole.offset)));
-    Failure::Final(ReadError::Damaged {
+    let to = gap.to.max(from.next());
+    let (segment, offset) = (gap.segment, u64::from(gap.offset));
+    // I6: counted once, regardless of the number of readers. Each reader receives the lost range
+    // and reports it.
+    shared.record_damage(segment, u64::from(gap.region.unwrap_or(gap.offset)));
+    SegmentReadError::Fatal(LogReadError::Damaged {
         stream,
         from,
         to,
@@ -407,16 +438,16 @@ fn lost(shared: &Shared, request: Request, hole: &Hole) -> Failure {
     })
 }
 
-fn io(shared: &Shared, number: u64, source: std::io::Error) -> Failure {
-    let path = Name::Live(number).path(&shared.dir);
-    Failure::Final(ReadError::Io { path, source })
+fn io_error(shared: &SharedLogState, number: u64, source: std::io::Error) -> SegmentReadError {
+    let path = LogFileName::Live(number).path(&shared.dir);
+    SegmentReadError::Fatal(LogReadError::Io { path, source })
 }
 
-impl From<Unreadable> for Failure {
-    fn from(error: Unreadable) -> Self {
+impl From<SegmentAccessError> for SegmentReadError {
+    fn from(error: SegmentAccessError) -> Self {
         match error {
-            Unreadable::Gone => Self::Again,
-            error => Self::Final(error.into()),
+            SegmentAccessError::Recycled => Self::Retry,
+            error => Self::Fatal(error.into()),
         }
     }
 }

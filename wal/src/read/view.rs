@@ -1,67 +1,70 @@
-//! Cutting records out of a segment's file.
+//! Extracts records from a segment file.
 
 use bytes::{Bytes, BytesMut};
 
-use super::record::{Record, Request};
+use super::record::{LogStreamRecord, RecordReadRequest};
 use crate::Seq;
-use crate::disk::File;
-use crate::format::Seed;
-use crate::format::frame::{FRAME_BYTES, Frame, Kind, OP_BYTES, Op, is_frame, ops};
-use crate::segment::index::Run;
+use crate::disk::DiskFile;
+use crate::format::ChecksumSeed;
+use crate::format::frame::{
+    FRAME_BYTES, FrameHeader, FrameOp, FrameOpKind, OP_BYTES, is_frame, ops,
+};
+use crate::segment::index::IndexRun;
 
-/// Read from a file at a time, at least; records are cut out of it without a copy.
+/// Minimum size of a file read. Records are zero-copy slices of the chunk.
 const CHUNK_BYTES: usize = 64 << 10;
 const CHUNK_BYTES_MAX: usize = 256 << 10;
 
-/// A segment's file while records are read from it.
+/// A segment file from which records are being read.
 #[derive(Clone, Copy)]
-pub(crate) struct FileView<'a> {
+pub(crate) struct SegmentFileView<'a> {
     pub(crate) number: u64,
-    pub(crate) seed: Seed,
-    pub(crate) file: &'a dyn File,
-    /// Nothing is written to it any more: it may be read ahead.
+    pub(crate) seed: ChecksumSeed,
+    pub(crate) file: &'a dyn DiskFile,
+    /// Whether the segment is sealed, which allows reading ahead.
     pub(crate) sealed: bool,
 }
 
-/// Bytes of a file that were read ahead.
+/// A read-ahead buffer.
 #[derive(Debug, Default)]
-pub(crate) struct Chunk {
+pub(crate) struct ReadAheadChunk {
     segment: u64,
-    at: u32,
+    offset: u32,
     bytes: Bytes,
-    /// The packed frame that was read last, unpacked: its place, and its size in the file.
-    unpacked: Option<(u64, u32, u32, Bytes)>,
+    /// The most recently decompressed frame: segment, offset, on-disk size and contents.
+    decompressed: Option<(u64, u32, u32, Bytes)>,
 }
 
-/// Why records were not found where they should be.
-pub(crate) enum Walk {
+/// Why records were not found at their indexed location.
+pub(crate) enum RunReadError {
     /// The index has no such record.
     Missing,
-    /// The bytes at this place are not those that were written.
-    Broken(u32),
+    /// The bytes at this offset are corrupt.
+    Corrupt(u32),
     Io(std::io::Error),
 }
 
-/// Records on their way to whoever asked for them.
-struct Harvest {
-    request: Request,
+/// Collects the records for one read request.
+struct RecordCollector {
+    request: RecordReadRequest,
     next: Seq,
     bytes: usize,
-    records: Vec<Record>,
+    records: Vec<LogStreamRecord>,
 }
 
-impl Harvest {
-    /// Takes a record out of the buffer that its operation is in, unless it was asked for less: then `false`.
-    fn take(&mut self, op: Op, buffer: &Bytes) -> bool {
+impl RecordCollector {
+    /// Adds the record of `op`, slicing it from `buffer`. Returns `false` if it would exceed the
+    /// limit.
+    fn try_push(&mut self, op: FrameOp, buffer: &Bytes) -> bool {
         let limit = self.request.limit;
-        let over =
+        let exceeds_limit =
             self.records.len() >= limit.records || self.bytes + op.payload_bytes > limit.bytes;
-        if over && !self.records.is_empty() {
+        if exceeds_limit && !self.records.is_empty() {
             return false;
         }
-        let payload = buffer.slice(op.payload_at()..op.payload_at() + op.payload_bytes);
+        let payload = buffer.slice(op.payload_offset()..op.payload_offset() + op.payload_bytes);
         self.bytes += op.payload_bytes;
-        self.records.push(Record {
+        self.records.push(LogStreamRecord {
             seq: op.seq,
             payload,
         });
@@ -70,60 +73,65 @@ impl Harvest {
     }
 }
 
-impl FileView<'_> {
-    /// Reads records that `runs` say are there.
+impl SegmentFileView<'_> {
+    /// Reads the records that `runs` index.
     pub(crate) fn read(
         &self,
-        request: Request,
-        runs: &[Run],
+        request: RecordReadRequest,
+        runs: &[IndexRun],
         bound: Seq,
-        chunk: &mut Chunk,
-    ) -> Result<Vec<Record>, Walk> {
-        let mut harvest = Harvest {
+        chunk: &mut ReadAheadChunk,
+    ) -> Result<Vec<LogStreamRecord>, RunReadError> {
+        let mut collector = RecordCollector {
             request,
             next: request.from,
             bytes: 0,
             records: Vec::new(),
         };
         for run in &runs[runs.partition_point(|run| run.until <= request.from)..] {
-            if run.first > harvest.next || harvest.next >= bound {
+            if run.first > collector.next || collector.next >= bound {
                 break;
             }
-            match self.walk(run, run.until.min(bound), chunk, &mut harvest) {
+            match self.read_run(run, run.until.min(bound), chunk, &mut collector) {
                 Ok(true) => {}
                 Ok(false) => break,
-                // What came before is good; the next call says what is wrong.
-                Err(_) if !harvest.records.is_empty() => break,
-                Err(walk) => return Err(walk),
+                // Return the valid records read so far; the next call reports the error.
+                Err(_) if !collector.records.is_empty() => break,
+                Err(error) => return Err(error),
             }
         }
-        if harvest.records.is_empty() {
-            Err(Walk::Missing)
+        if collector.records.is_empty() {
+            Err(RunReadError::Missing)
         } else {
-            Ok(harvest.records)
+            Ok(collector.records)
         }
     }
 
-    /// Walks one run; `false` once the limit is reached.
-    fn walk(
+    /// Reads one run. Returns `false` once the limit is reached.
+    fn read_run(
         &self,
-        run: &Run,
+        run: &IndexRun,
         until: Seq,
-        chunk: &mut Chunk,
-        harvest: &mut Harvest,
-    ) -> Result<bool, Walk> {
-        let (mut at, mut seq) = (run.at, run.first);
+        chunk: &mut ReadAheadChunk,
+        collector: &mut RecordCollector,
+    ) -> Result<bool, RunReadError> {
+        let (mut at, mut seq) = (run.start, run.first);
         while seq < until {
             if at >= run.end {
-                return Err(Walk::Broken(at));
+                return Err(RunReadError::Corrupt(at));
             }
-            let want = harvest.request.limit.bytes.saturating_sub(harvest.bytes);
-            let start = chunk.load(self, at, OP_BYTES, run.end, want)?;
+            let wanted_bytes = collector
+                .request
+                .limit
+                .bytes
+                .saturating_sub(collector.bytes);
+            let start = chunk.load(self, at, OP_BYTES, run.end, wanted_bytes)?;
             if is_frame(&chunk.bytes[start..]) {
-                let start = chunk.load(self, at, FRAME_BYTES, run.end, want)?;
-                if Frame::is_packed(&chunk.bytes[start..]) {
-                    let (frame_bytes, frame) = chunk.unpack(self, at, run.end, want)?;
-                    if !walk_packed(&frame, run, until, &mut seq, harvest) {
+                let start = chunk.load(self, at, FRAME_BYTES, run.end, wanted_bytes)?;
+                if FrameHeader::is_compressed(&chunk.bytes[start..]) {
+                    let (frame_bytes, frame) =
+                        chunk.decompress_frame(self, at, run.end, wanted_bytes)?;
+                    if !read_decompressed_frame(&frame, run, until, &mut seq, collector) {
                         return Ok(false);
                     }
                     at += frame_bytes;
@@ -132,22 +140,25 @@ impl FileView<'_> {
                 }
                 continue;
             }
-            let Some(op) = Op::header(&chunk.bytes[start..], start) else {
-                return Err(Walk::Broken(at));
+            let Some(op) = FrameOp::decode_header(&chunk.bytes[start..], start) else {
+                return Err(RunReadError::Corrupt(at));
             };
             let op_bytes = op.end() - start;
             if op_bytes as u64 > u64::from(run.end - at) {
-                return Err(Walk::Broken(at));
+                return Err(RunReadError::Corrupt(at));
             }
-            if is_in(&op, run, harvest) && op.seq == seq {
-                if seq >= harvest.next {
-                    let start = chunk.load(self, at, op_bytes, run.end, want)?;
-                    let op = Op { at: start, ..op };
-                    // Never served without its check, however often it was read before.
+            if belongs_to_run(&op, run, collector) && op.seq == seq {
+                if seq >= collector.next {
+                    let start = chunk.load(self, at, op_bytes, run.end, wanted_bytes)?;
+                    let op = FrameOp {
+                        offset: start,
+                        ..op
+                    };
+                    // Always verify the checksum, even if the record was read before.
                     if !op.is_valid(self.seed, &chunk.bytes) {
-                        return Err(Walk::Broken(at));
+                        return Err(RunReadError::Corrupt(at));
                     }
-                    if !harvest.take(op, &chunk.bytes) {
+                    if !collector.try_push(op, &chunk.bytes) {
                         return Ok(false);
                     }
                 }
@@ -159,21 +170,32 @@ impl FileView<'_> {
     }
 }
 
-/// Whether an operation is one that the run is made of.
-fn is_in(op: &Op, run: &Run, harvest: &Harvest) -> bool {
-    let kind = if run.moved { Kind::Move } else { Kind::Append };
-    op.kind == kind && op.stream == harvest.request.stream
+/// Returns whether an operation belongs to the run.
+fn belongs_to_run(op: &FrameOp, run: &IndexRun, collector: &RecordCollector) -> bool {
+    let kind = if run.moved {
+        FrameOpKind::Move
+    } else {
+        FrameOpKind::Append
+    };
+    op.kind == kind && op.stream == collector.request.stream
 }
 
-/// Takes the records of a run out of an unpacked frame, whose checks held; `false` once the limit is reached.
-fn walk_packed(frame: &Bytes, run: &Run, until: Seq, seq: &mut Seq, harvest: &mut Harvest) -> bool {
-    let mut found: Vec<Op> = Vec::new();
+/// Collects a run's records from a verified, decompressed frame. Returns `false` once the limit is
+/// reached.
+fn read_decompressed_frame(
+    frame: &Bytes,
+    run: &IndexRun,
+    until: Seq,
+    seq: &mut Seq,
+    collector: &mut RecordCollector,
+) -> bool {
+    let mut found: Vec<FrameOp> = Vec::new();
     for op in ops(frame, FRAME_BYTES, frame.len()) {
-        let is_ours = op.stream == harvest.request.stream;
-        if is_ours && matches!(op.kind, Kind::Rewind | Kind::Start) {
-            // Its numbers were given again within this very batch.
+        let is_same_stream = op.stream == collector.request.stream;
+        if is_same_stream && matches!(op.kind, FrameOpKind::Rewind | FrameOpKind::Start) {
+            // These sequence numbers were reused within the same batch.
             found.retain(|cut| cut.seq < op.seq);
-        } else if is_in(&op, run, harvest) {
+        } else if belongs_to_run(&op, run, collector) {
             found.push(op);
         }
     }
@@ -181,7 +203,7 @@ fn walk_packed(frame: &Bytes, run: &Run, until: Seq, seq: &mut Seq, harvest: &mu
         if op.seq != *seq {
             continue;
         }
-        if op.seq >= harvest.next && !harvest.take(op, frame) {
+        if op.seq >= collector.next && !collector.try_push(op, frame) {
             return false;
         }
         *seq = seq.next();
@@ -189,77 +211,80 @@ fn walk_packed(frame: &Bytes, run: &Run, until: Seq, seq: &mut Seq, harvest: &mu
     true
 }
 
-impl Chunk {
-    /// Sees to it that `bytes` bytes of the file at `at` are in memory, and returns where in `self.bytes`; `want` tells how far to read
-    /// ahead.
+impl ReadAheadChunk {
+    /// Ensures that `bytes` bytes at file offset `at` are buffered, and returns their position in
+    /// `self.bytes`. The last argument controls how far to read ahead.
     fn load(
         &mut self,
-        view: &FileView<'_>,
+        view: &SegmentFileView<'_>,
         at: u32,
         bytes: usize,
         end: u32,
-        want: usize,
-    ) -> Result<usize, Walk> {
-        if self.segment == view.number && at >= self.at {
-            let start = (at - self.at) as usize;
+        wanted_bytes: usize,
+    ) -> Result<usize, RunReadError> {
+        if self.segment == view.number && at >= self.offset {
+            let start = (at - self.offset) as usize;
             if self.bytes.len() >= start + bytes {
                 return Ok(start);
             }
         }
-        let ahead = want.clamp(CHUNK_BYTES, CHUNK_BYTES_MAX).max(bytes);
-        let inside = (end - at) as usize;
+        let ahead = wanted_bytes.clamp(CHUNK_BYTES, CHUNK_BYTES_MAX).max(bytes);
+        let remaining = (end - at) as usize;
         let load = if view.sealed {
             ahead
         } else {
-            ahead.min(inside)
+            ahead.min(remaining)
         };
-        // The memory of before is used again once nobody has a record of it any more.
+        // Reuse the previous allocation if no record references it anymore.
         let before = std::mem::take(&mut self.bytes).try_into_mut();
-        let mut buffer = before.map_or_else(|_| Vec::new(), emptied);
+        let mut buffer = before.map_or_else(|_| Vec::new(), into_empty_vec);
         let mut read = view.file.read_into(&mut buffer, load, u64::from(at));
-        if read.is_err() && load > inside {
-            // What lies behind may be unreadable.
-            read = view.file.read_into(&mut buffer, inside, u64::from(at));
+        if read.is_err() && load > remaining {
+            // The read-ahead region past the run may be unreadable.
+            read = view.file.read_into(&mut buffer, remaining, u64::from(at));
         }
-        read.map_err(Walk::Io)?;
+        read.map_err(RunReadError::Io)?;
         self.segment = view.number;
-        self.at = at;
+        self.offset = at;
         self.bytes = buffer.into();
         if self.bytes.len() < bytes {
-            return Err(Walk::Broken(at));
+            return Err(RunReadError::Corrupt(at));
         }
         Ok(0)
     }
 
-    /// The packed frame at `at`, unpacked, and its size in the file.
-    fn unpack(
+    /// Returns the on-disk size and decompressed contents of the frame at `at`.
+    fn decompress_frame(
         &mut self,
-        view: &FileView<'_>,
+        view: &SegmentFileView<'_>,
         at: u32,
         end: u32,
-        want: usize,
-    ) -> Result<(u32, Bytes), Walk> {
-        if let Some((segment, place, frame_bytes, frame)) = &self.unpacked
-            && (*segment, *place) == (view.number, at)
+        wanted_bytes: usize,
+    ) -> Result<(u32, Bytes), RunReadError> {
+        if let Some((segment, offset, frame_bytes, frame)) = &self.decompressed
+            && (*segment, *offset) == (view.number, at)
         {
             return Ok((*frame_bytes, frame.clone()));
         }
-        let start = self.load(view, at, FRAME_BYTES, end, want)?;
-        let frame = Frame::decode(view.seed, &self.bytes[start..]).ok_or(Walk::Broken(at))?;
+        let start = self.load(view, at, FRAME_BYTES, end, wanted_bytes)?;
+        let frame = FrameHeader::decode(view.seed, &self.bytes[start..])
+            .ok_or(RunReadError::Corrupt(at))?;
         if frame.bytes > end - at {
-            return Err(Walk::Broken(at));
+            return Err(RunReadError::Corrupt(at));
         }
-        let start = self.load(view, at, frame.bytes as usize, end, want)?;
+        let start = self.load(view, at, frame.bytes as usize, end, wanted_bytes)?;
         let bytes = &self.bytes[start..start + frame.bytes as usize];
-        let unpacked = frame.unpack(view.seed, bytes).ok_or(Walk::Broken(at))?;
-        let unpacked = Bytes::from(unpacked);
-        self.unpacked = Some((view.number, at, frame.bytes, unpacked.clone()));
-        Ok((frame.bytes, unpacked))
+        let decompressed = frame
+            .decompress(view.seed, bytes)
+            .ok_or(RunReadError::Corrupt(at))?;
+        let decompressed = Bytes::from(decompressed);
+        self.decompressed = Some((view.number, at, frame.bytes, decompressed.clone()));
+        Ok((frame.bytes, decompressed))
     }
 }
 
-/// The memory of a buffer.
-fn emptied(mut buffer: BytesMut) -> Vec<u8> {
+/// Clears a buffer and returns its allocation.
+fn into_empty_vec(mut buffer: BytesMut) -> Vec<u8> {
     buffer.clear();
     buffer.into()
 }

@@ -1,33 +1,34 @@
-//! Damage on disk, and what is lost with it (I6).
+//! On-disk damage and the records lost to it (I6).
 
 use std::fmt;
 
 use crate::{Seq, StreamId};
 
-/// Damage on disk (I6).
+/// A damaged region on disk (I6).
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Damage {
-    /// Number of the segment.
+pub struct LogDamage {
+    /// The segment number.
     pub segment: u64,
-    /// Where it begins in the segment's file.
+    /// Offset of the damage in the segment file.
     pub offset: u64,
-    /// Bytes damaged; with `Frames`, up to the next whole batch.
+    /// Length of the damage in bytes. For `Frames`, it extends to the next intact batch.
     pub bytes: u64,
-    /// What is damaged.
-    pub part: Part,
-    /// Records lost with it.
-    pub lost: Vec<Lost>,
+    /// The damaged part of the segment.
+    pub part: DamagedSegmentPart,
+    /// The records lost to this damage.
+    pub lost: Vec<LostRecordRange>,
 }
 
 /// The part of a segment that is damaged.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
-pub enum Part {
-    /// The header and its copy: nothing of the segment can be read.
+pub enum DamagedSegmentPart {
+    /// Both header copies, which makes the whole segment unreadable.
     Header,
-    /// The header or its copy: the segment was read through the other, and lacks it from now on.
+    /// One of the two header copies. The segment was read using the other and now has no redundant
+    /// header.
     HeaderCopy,
-    /// The table of streams and registers; it was recovered from the segment before.
+    /// The table of streams and registers, which was recovered from the previous segment.
     Table,
     /// Batches.
     Frames,
@@ -35,8 +36,8 @@ pub enum Part {
     File,
 }
 
-impl Part {
-    /// Returns the name that logs and tools give it.
+impl DamagedSegmentPart {
+    /// Returns the name used in logs and tools.
     pub const fn as_str(self) -> &'static str {
         match self {
             Self::Header => "header",
@@ -48,20 +49,20 @@ impl Part {
     }
 }
 
-/// Records lost to damage.
+/// A range of records lost to damage.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Lost {
-    /// Number of the stream.
+pub struct LostRecordRange {
+    /// The stream ID.
     pub stream: StreamId,
-    /// Name of the stream.
+    /// The stream name.
     pub name: String,
-    /// First record lost.
+    /// The first lost record.
     pub from: Seq,
-    /// First record behind them.
+    /// The first record after the loss.
     pub to: Seq,
 }
 
-impl fmt::Display for Lost {
+impl fmt::Display for LostRecordRange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let last = self.to.0.saturating_sub(1);
         write!(

@@ -1,37 +1,37 @@
-//! The files of a log's directory.
+//! Lists the files in a log directory.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use crate::disk::{Disk, Listed};
-use crate::error::OpenError;
-use crate::format::name::Name;
+use crate::disk::{Disk, DiskDirEntry};
+use crate::error::LogOpenError;
+use crate::format::file_name::LogFileName;
 
-/// The files of a directory.
+/// The files in a log directory, by role.
 #[derive(Debug, Default)]
-pub(crate) struct Listing {
-    /// Segments by number, with their sizes.
+pub(crate) struct LogDirListing {
+    /// Segment file sizes, by segment number.
     pub(crate) live: BTreeMap<u64, u64>,
     pub(crate) spares: Vec<(PathBuf, u64)>,
-    pub(crate) fillings: Vec<PathBuf>,
-    /// Damaged segments that are kept.
+    pub(crate) unfinished: Vec<PathBuf>,
+    /// Quarantined damaged segments.
     pub(crate) damaged: Vec<u64>,
-    /// Segments that have an index.
+    /// Segments that have a saved index.
     pub(crate) indexes: Vec<u64>,
 }
 
-impl Listing {
-    pub(crate) fn read(disk: &dyn Disk, dir: &Path) -> Result<Self, OpenError> {
+impl LogDirListing {
+    pub(crate) fn read(disk: &dyn Disk, dir: &Path) -> Result<Self, LogOpenError> {
         let mut listing = Self::default();
-        for Listed { name, bytes } in disk.list(dir).map_err(OpenError::io(dir))? {
-            match Name::parse(&name) {
-                Some(Name::Live(number)) => {
+        for DiskDirEntry { name, bytes } in disk.list(dir).map_err(LogOpenError::io(dir))? {
+            match LogFileName::parse(&name) {
+                Some(LogFileName::Live(number)) => {
                     listing.live.insert(number, bytes);
                 }
-                Some(Name::Spare(_)) => listing.spares.push((dir.join(name), bytes)),
-                Some(Name::Filling(_)) => listing.fillings.push(dir.join(name)),
-                Some(Name::Damaged(number)) => listing.damaged.push(number),
-                Some(Name::Index(number)) => listing.indexes.push(number),
+                Some(LogFileName::Spare(_)) => listing.spares.push((dir.join(name), bytes)),
+                Some(LogFileName::Filling(_)) => listing.unfinished.push(dir.join(name)),
+                Some(LogFileName::Damaged(number)) => listing.damaged.push(number),
+                Some(LogFileName::Index(number)) => listing.indexes.push(number),
                 None => {}
             }
         }

@@ -1,83 +1,83 @@
-//! Replays segments: how frames change the table, what is damaged, and where a torn tail begins.
+//! Replays segments to rebuild the table, find damage and locate a torn tail.
 
 use std::collections::VecDeque;
 use std::io;
 
-use crate::disk::File;
-use crate::format::Header;
-use crate::format::frame::{FRAME_BYTES, Frame, Kind, ops};
-use crate::format::salvage::{Salvaged, salvage};
-use crate::format::table::{Gap, Table};
-use crate::recover::damage::{Damage, Lost, Part};
-use crate::segment::index::{FramePlace, Index};
-use crate::segment::scan::{Event, Scan};
+use crate::disk::DiskFile;
+use crate::format::SegmentHeader;
+use crate::format::frame::{FRAME_BYTES, FrameHeader, FrameOpKind, ops};
+use crate::format::salvage::{SalvagedOp, salvage};
+use crate::format::table::{SegmentTable, StreamRecordGap};
+use crate::recover::damage::{DamagedSegmentPart, LogDamage, LostRecordRange};
+use crate::segment::index::{FrameLocation, SegmentIndex};
+use crate::segment::scan::{SegmentScanEvent, SegmentScanner};
 
 /// Replays segments in order.
 #[derive(Debug)]
-pub(crate) struct Replay {
-    pub(crate) table: Table,
-    pub(crate) damage: Vec<Damage>,
+pub(crate) struct LogReplay {
+    pub(crate) table: SegmentTable,
+    pub(crate) damage: Vec<LogDamage>,
     pub(crate) next_frame: u64,
 }
 
-/// Where the replay of one segment ended.
+/// The result of replaying one segment.
 #[derive(Debug)]
-pub(crate) struct Replayed {
+pub(crate) struct SegmentReplayResult {
     pub(crate) end: u32,
-    /// Frames of a torn tail reach up to here.
+    /// End of the frames in the torn tail.
     pub(crate) dirty_end: u32,
-    /// Frames from here on are not known to have been synced.
+    /// Offset from which frames are not known to be synced.
     pub(crate) unsynced: u32,
     pub(crate) closed: bool,
     pub(crate) torn_bytes: u64,
-    pub(crate) index: Index,
+    pub(crate) index: SegmentIndex,
     pub(crate) frames: u64,
     pub(crate) records: u64,
 }
 
-/// The replay of one segment.
-struct Pass<'a> {
-    replay: &'a mut Replay,
-    header: &'a Header,
+/// The state of replaying one segment.
+struct SegmentReplayer<'a> {
+    replay: &'a mut LogReplay,
+    header: &'a SegmentHeader,
     newest: bool,
-    walk: Replayed,
-    /// Frames that are not known to have been synced: number and place.
+    result: SegmentReplayResult,
+    /// Number and offset of each frame that is not known to be synced.
     unsynced: VecDeque<(u64, u32)>,
-    doubt: Option<Doubt>,
-    /// Some of it cannot be read, now: nothing is cut off.
-    certain: bool,
+    checkpoint: Option<TornTailCheckpoint>,
+    /// Whether part of the segment is currently unreadable, in which case nothing is truncated.
+    has_unreadable_pages: bool,
 }
 
-/// State to go back to if what follows turns out to be a torn tail.
-struct Doubt {
-    table: Table,
-    index: Index,
+/// The state to roll back to if the data that follows turns out to be a torn tail.
+struct TornTailCheckpoint {
+    table: SegmentTable,
+    index: SegmentIndex,
     damage: usize,
-    at: u32,
+    offset: u32,
     expected: u64,
     closed: bool,
     unsynced: u32,
     counts: (u64, u64),
 }
 
-impl Replay {
-    /// Begins with nothing.
+impl LogReplay {
+    /// Creates a replay with an empty table.
     pub(crate) fn new() -> Self {
         Self {
-            table: Table::default(),
+            table: SegmentTable::default(),
             damage: Vec::new(),
             next_frame: 1,
         }
     }
 
-    pub(crate) fn note(
+    pub(crate) fn record_damage(
         &mut self,
         segment: u64,
         (offset, bytes): (u64, u64),
-        part: Part,
-        lost: Vec<Lost>,
+        part: DamagedSegmentPart,
+        lost: Vec<LostRecordRange>,
     ) {
-        self.damage.push(Damage {
+        self.damage.push(LogDamage {
             segment,
             offset,
             bytes,
@@ -86,48 +86,50 @@ impl Replay {
         });
     }
 
-    /// Applies a segment to the table. In the newest one, invalid bytes may be a torn tail.
-    pub(crate) fn segment(
+    /// Applies a segment to the table. In the newest segment, invalid bytes may be a torn tail.
+    pub(crate) fn replay_segment(
         &mut self,
-        file: &dyn File,
-        header: &Header,
+        file: &dyn DiskFile,
+        header: &SegmentHeader,
         known_end: Option<u32>,
         newest: bool,
-    ) -> io::Result<Replayed> {
+    ) -> io::Result<SegmentReplayResult> {
         let from = header.frames_offset();
         let limits = (header.capacity, known_end);
-        let mut scan = Scan::new(file, header.seed(), from, header.first_frame, limits);
-        let mut pass = Pass::new(self, header, newest);
+        let mut scan = SegmentScanner::new(file, header.seed(), from, header.first_frame, limits);
+        let mut replayer = SegmentReplayer::new(self, header, newest);
         loop {
             let expected = scan.expected();
             match scan.next()? {
-                Event::Whole { at, frame } => {
+                SegmentScanEvent::Intact { at, frame } => {
                     let bytes = scan.frame(at, &frame)?;
-                    pass.whole(bytes, &frame, at);
+                    replayer.on_valid_frame(bytes, &frame, at);
                 }
-                Event::Invalid {
+                SegmentScanEvent::Invalid {
                     at,
                     end,
                     unreadable,
                 } => {
                     let region = scan.bytes(at, end)?;
-                    pass.invalid(region, at, expected);
-                    pass.certain |= unreadable;
+                    replayer.on_invalid_region(region, at, expected);
+                    replayer.has_unreadable_pages |= unreadable;
                 }
-                Event::End { at, dirty_end } => return pass.end(file, at, dirty_end),
+                SegmentScanEvent::End { at, dirty_end } => {
+                    return replayer.finish(file, at, dirty_end);
+                }
             }
         }
     }
 
-    /// Adds lost records to the damage that took them.
-    pub(crate) fn name_lost(&mut self, gaps: &[Gap], segment: u64, at: u32) {
+    /// Attributes lost records to the damage that caused the loss.
+    pub(crate) fn record_lost(&mut self, gaps: &[StreamRecordGap], segment: u64, at: u32) {
         for gap in gaps {
             let name = self
                 .table
                 .streams
                 .get(&gap.stream)
                 .map(|entry| entry.name.to_string());
-            let lost = Lost {
+            let lost = LostRecordRange {
                 stream: gap.stream,
                 name: name.unwrap_or_default(),
                 from: gap.from,
@@ -136,22 +138,27 @@ impl Replay {
             let mut damage = self.damage.iter_mut();
             match damage.rfind(|damage| damage.segment == segment) {
                 Some(damage) => damage.lost.push(lost),
-                None => self.note(segment, (u64::from(at), 0), Part::Frames, vec![lost]),
+                None => self.record_damage(
+                    segment,
+                    (u64::from(at), 0),
+                    DamagedSegmentPart::Frames,
+                    vec![lost],
+                ),
             }
         }
     }
 }
 
-impl<'a> Pass<'a> {
-    fn new(replay: &'a mut Replay, header: &'a Header, newest: bool) -> Self {
+impl<'a> SegmentReplayer<'a> {
+    fn new(replay: &'a mut LogReplay, header: &'a SegmentHeader, newest: bool) -> Self {
         let from = header.frames_offset();
-        let walk = Replayed {
+        let result = SegmentReplayResult {
             end: from,
             dirty_end: from,
             unsynced: from,
             closed: false,
             torn_bytes: 0,
-            index: Index::default(),
+            index: SegmentIndex::default(),
             frames: 0,
             records: 0,
         };
@@ -159,21 +166,22 @@ impl<'a> Pass<'a> {
             replay,
             header,
             newest,
-            walk,
+            result,
             unsynced: VecDeque::new(),
-            doubt: None,
-            certain: false,
+            checkpoint: None,
+            has_unreadable_pages: false,
         }
     }
 
-    fn whole(&mut self, bytes: &[u8], frame: &Frame, at: u32) {
-        // Every frame below `durable` was synced before this one was written: what is invalid there is damage.
+    fn on_valid_frame(&mut self, bytes: &[u8], frame: &FrameHeader, at: u32) {
+        // Every frame below `durable` was synced before this one was written, so invalid bytes
+        // there are damage.
         if self
-            .doubt
+            .checkpoint
             .as_ref()
-            .is_some_and(|doubt| frame.durable > doubt.expected)
+            .is_some_and(|checkpoint| frame.durable > checkpoint.expected)
         {
-            self.doubt = None;
+            self.checkpoint = None;
         }
         while self
             .unsynced
@@ -183,82 +191,104 @@ impl<'a> Pass<'a> {
             self.unsynced.pop_front();
         }
         self.unsynced.push_back((frame.number, at));
-        let walk = &mut self.walk;
-        walk.closed = false;
-        walk.frames += 1;
+        let result = &mut self.result;
+        result.closed = false;
+        result.frames += 1;
         let mut gaps = Vec::new();
         for op in ops(bytes, FRAME_BYTES, bytes.len()) {
-            walk.records += u64::from(op.kind == Kind::Append);
-            walk.closed |= op.kind == Kind::Close;
+            result.records += u64::from(op.kind == FrameOpKind::Append);
+            result.closed |= op.kind == FrameOpKind::Close;
             gaps.extend(self.replay.table.apply(op, bytes, self.header.number));
         }
-        walk.index.add_frame(bytes, &FramePlace::of(frame, at));
-        walk.end = at + frame.bytes;
+        result
+            .index
+            .add_frame(bytes, &FrameLocation::new(frame, at));
+        result.end = at + frame.bytes;
         self.replay.next_frame = frame.number + 1;
-        self.replay.name_lost(&gaps, self.header.number, at);
+        self.replay.record_lost(&gaps, self.header.number, at);
     }
 
-    /// Takes what is healthy from a region that is not valid.
-    fn invalid(&mut self, region: &[u8], at: u32, expected: u64) {
-        let walk = &mut self.walk;
-        if self.newest && self.doubt.is_none() {
-            self.doubt = Some(Doubt {
+    /// Salvages the intact operations from an invalid region.
+    fn on_invalid_region(&mut self, region: &[u8], at: u32, expected: u64) {
+        let result = &mut self.result;
+        if self.newest && self.checkpoint.is_none() {
+            self.checkpoint = Some(TornTailCheckpoint {
                 table: self.replay.table.clone(),
-                index: std::mem::take(&mut walk.index),
+                index: std::mem::take(&mut result.index),
                 damage: self.replay.damage.len(),
-                at,
+                offset: at,
                 expected,
-                closed: walk.closed,
+                closed: result.closed,
                 unsynced: self.unsynced.front().map_or(at, |(_, at)| *at),
-                counts: (walk.frames, walk.records),
+                counts: (result.frames, result.records),
             });
         }
-        walk.closed = false;
-        walk.end = at + region.len() as u32;
+        result.closed = false;
+        result.end = at + region.len() as u32;
         let number = self.header.number;
         let extent = (u64::from(at), region.len() as u64);
-        self.replay.note(number, extent, Part::Frames, Vec::new());
-        let mut gaps: Vec<Gap> = Vec::new();
-        for Salvaged { op, valid, or } in salvage(self.header.seed(), region) {
+        self.replay
+            .record_damage(number, extent, DamagedSegmentPart::Frames, Vec::new());
+        let mut gaps: Vec<StreamRecordGap> = Vec::new();
+        for SalvagedOp {
+            op,
+            valid,
+            alternative,
+        } in salvage(self.header.seed(), region)
+        {
             let table = &mut self.replay.table;
             if valid {
                 gaps.extend(table.apply(op, region, number));
             } else {
-                gaps.extend(table.lose(op).or_else(|| table.lose(or?)));
+                gaps.extend(
+                    table
+                        .skip_damaged(op)
+                        .or_else(|| table.skip_damaged(alternative?)),
+                );
             }
         }
-        self.replay.name_lost(&gaps, number, at);
+        self.replay.record_lost(&gaps, number, at);
     }
 
-    fn end(mut self, file: &dyn File, at: u32, dirty_end: u32) -> io::Result<Replayed> {
-        self.walk.unsynced = self.unsynced.front().map_or(at, |(_, at)| *at);
-        self.walk.dirty_end = dirty_end;
-        match self.doubt.take().filter(|_| !self.certain) {
-            Some(doubt) => self.go_back(doubt),
-            // The index from before the damage was set aside with the doubt: begin anew, damage included.
+    fn finish(
+        mut self,
+        file: &dyn DiskFile,
+        at: u32,
+        dirty_end: u32,
+    ) -> io::Result<SegmentReplayResult> {
+        self.result.unsynced = self.unsynced.front().map_or(at, |(_, at)| *at);
+        self.result.dirty_end = dirty_end;
+        match self
+            .checkpoint
+            .take()
+            .filter(|_| !self.has_unreadable_pages)
+        {
+            Some(checkpoint) => self.roll_back(checkpoint),
+            // The index up to the damage was moved into the checkpoint, so rebuild it, including
+            // the damage.
             None if self.newest && !self.replay.damage.is_empty() => {
-                self.walk.index = Index::build(file, self.header, Some(self.walk.end))?;
+                self.result.index = SegmentIndex::build(file, self.header, Some(self.result.end))?;
             }
             None => {}
         }
-        let mut walk = self.walk;
+        let mut result = self.result;
         if self.newest {
-            walk.torn_bytes = u64::from(walk.dirty_end.saturating_sub(walk.end));
+            result.torn_bytes = u64::from(result.dirty_end.saturating_sub(result.end));
         }
-        Ok(walk)
+        Ok(result)
     }
 
-    /// What was invalid is a torn tail: forgets all that came from it and behind it.
-    fn go_back(&mut self, doubt: Doubt) {
-        let walk = &mut self.walk;
-        walk.dirty_end = walk.dirty_end.max(walk.end);
-        walk.index = doubt.index;
-        walk.end = doubt.at;
-        walk.closed = doubt.closed;
-        walk.unsynced = doubt.unsynced;
-        (walk.frames, walk.records) = doubt.counts;
-        self.replay.table = doubt.table;
-        self.replay.damage.truncate(doubt.damage);
-        self.replay.next_frame = doubt.expected;
+    /// Treats the invalid region as a torn tail, discarding everything replayed from that point on.
+    fn roll_back(&mut self, checkpoint: TornTailCheckpoint) {
+        let result = &mut self.result;
+        result.dirty_end = result.dirty_end.max(result.end);
+        result.index = checkpoint.index;
+        result.end = checkpoint.offset;
+        result.closed = checkpoint.closed;
+        result.unsynced = checkpoint.unsynced;
+        (result.frames, result.records) = checkpoint.counts;
+        self.replay.table = checkpoint.table;
+        self.replay.damage.truncate(checkpoint.damage);
+        self.replay.next_frame = checkpoint.expected;
     }
 }

@@ -1,4 +1,4 @@
-//! Where in a segment the records of each stream lie.
+//! Maps each stream's records to their locations in a segment.
 
 mod file;
 
@@ -6,66 +6,68 @@ use std::io;
 
 use bytes::Bytes;
 
-use crate::disk::File;
-use crate::format::frame::{FRAME_BYTES, Frame, Kind, OP_BYTES, Op, ops};
-use crate::format::salvage::{Salvaged, salvage};
-use crate::format::step::{RUN_BYTES, Step};
-use crate::format::{Header, PAGE};
-use crate::segment::scan::{Event, Scan};
-use crate::seq::{ByStream, Extent};
+use crate::disk::DiskFile;
+use crate::format::frame::{FRAME_BYTES, FrameHeader, FrameOp, FrameOpKind, OP_BYTES, ops};
+use crate::format::salvage::{SalvagedOp, salvage};
+use crate::format::span::{FrameOpSpan, RUN_BYTES};
+use crate::format::{PAGE_BYTES, SegmentHeader};
+use crate::segment::scan::{SegmentScanEvent, SegmentScanner};
+use crate::seq::{SeqRange, StreamIdMap};
 use crate::{Seq, StreamId};
 
-/// Foreign bytes between two records of a stream that a run spans rather than ends at.
-const GAP_BYTES: u32 = 4096;
+/// Maximum gap of other streams' bytes that a run spans. A larger gap starts a new run.
+const RUN_GAP_BYTES_MAX: u32 = 4096;
 
-/// Consecutive records of one stream that lie close together.
+/// Consecutive records of one stream that are stored close together.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Run {
+pub(crate) struct IndexRun {
     pub(crate) first: Seq,
-    /// Number behind the last record.
+    /// Sequence number after the last record.
     pub(crate) until: Seq,
-    /// Where the first record's operation, or its packed frame, begins and the last one's ends.
-    pub(crate) at: u32,
+    /// Offset of the first record's operation, or of its compressed frame. `end` is where the last
+    /// one ends.
+    pub(crate) start: u32,
     pub(crate) end: u32,
-    /// What its records take of that; the rest is of other streams.
+    /// Bytes of that range that belong to this run. The rest belongs to other streams.
     pub(crate) bytes: u32,
-    /// The records were moved here from an older segment.
+    /// Whether the records were relocated here from an older segment.
     pub(crate) moved: bool,
 }
 
-/// Where a frame lies in its segment.
+/// The location of a frame in its segment.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct FramePlace {
-    pub(crate) at: u32,
+pub(crate) struct FrameLocation {
+    pub(crate) start: u32,
     pub(crate) end: u32,
-    /// Size of the frame before it was packed, roughly, if it was.
-    pub(crate) packed_from: Option<u32>,
+    /// Approximate uncompressed size, if the frame is compressed.
+    pub(crate) uncompressed_bytes: Option<u32>,
 }
 
-impl FramePlace {
-    /// Place of a frame that was read.
-    pub(crate) fn of(frame: &Frame, at: u32) -> Self {
-        let heads = frame.ops.saturating_mul(OP_BYTES as u32);
+impl FrameLocation {
+    /// Returns the location of a frame that was read at `at`.
+    pub(crate) fn new(frame: &FrameHeader, at: u32) -> Self {
+        let header_bytes = frame.ops.saturating_mul(OP_BYTES as u32);
         Self {
-            at,
+            start: at,
             end: at + frame.bytes,
-            packed_from: (frame.packed > 0).then(|| frame.packed.saturating_add(heads)),
+            uncompressed_bytes: (frame.uncompressed_bytes > 0)
+                .then(|| frame.uncompressed_bytes.saturating_add(header_bytes)),
         }
     }
 
-    /// Where the bytes between two offsets of the unpacked frame lie, and how many they are there.
-    fn span(&self, from: u32, to: u32) -> Span {
-        match self.packed_from {
-            None => Span {
-                at: self.at + from,
-                end: self.at + to,
+    /// Maps an offset range of the uncompressed frame to its location and size on disk.
+    fn span(&self, from: u32, to: u32) -> RecordByteRange {
+        match self.uncompressed_bytes {
+            None => RecordByteRange {
+                start: self.start + from,
+                end: self.start + to,
                 bytes: to - from,
             },
             Some(before) => {
-                let frame_bytes = u64::from(self.end - self.at);
+                let frame_bytes = u64::from(self.end - self.start);
                 let share = u64::from(to - from) * frame_bytes;
-                Span {
-                    at: self.at,
+                RecordByteRange {
+                    start: self.start,
                     end: self.end,
                     bytes: (share / u64::from(before.max(1))).min(frame_bytes) as u32,
                 }
@@ -74,72 +76,80 @@ impl FramePlace {
     }
 }
 
-/// Where records lie: `at` to `end`, of which they take `bytes`.
+/// A byte range of a segment, of which the records occupy `bytes`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-struct Span {
-    at: u32,
+struct RecordByteRange {
+    start: u32,
     end: u32,
     bytes: u32,
 }
 
 /// The runs of one stream.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-struct Runs {
-    /// In the order in which they were written, which is that of their numbers.
-    appended: Vec<Run>,
-    /// Records from older segments, by number.
-    moved: Vec<Run>,
+struct StreamIndexRuns {
+    /// Appended runs in write order, which is also sequence order.
+    appended: Vec<IndexRun>,
+    /// Runs relocated from older segments, in sequence order.
+    moved: Vec<IndexRun>,
 }
 
 /// The runs of each stream in a segment.
 #[derive(PartialEq, Eq, Debug, Default)]
-pub(crate) struct Index {
-    streams: ByStream<Runs>,
+pub(crate) struct SegmentIndex {
+    streams: StreamIdMap<StreamIndexRuns>,
     runs: usize,
-    /// How far back each stream was cut here: its records from there on in older segments never count again. Not saved.
-    cuts: ByStream<Seq>,
-    /// Regions that are not valid: where each begins and ends.
+    /// The lowest point to which each stream was truncated in this segment. Its records from there
+    /// on in older segments are permanently invalid. Not persisted.
+    truncations: StreamIdMap<Seq>,
+    /// Start and end offsets of the invalid regions.
     pub(crate) damage: Vec<(u32, u32)>,
-    /// Some of them could not be read. What is missing is then not known to be lost.
+    /// Whether some of those regions could not be read, in which case missing records are not known
+    /// to be lost.
     pub(crate) unreadable: bool,
-    /// Runs that began before this place are not continued.
+    /// Runs that end before this offset are not extended.
     barrier: u32,
 }
 
-impl Index {
-    /// Adds the records of a batch that was written at `place`; those of a large step one by one, so that its runs stay short.
-    pub(crate) fn add_step(&mut self, step: &Step, bytes: &Bytes, place: &FramePlace) {
-        let moved = step.kind == Kind::Move;
-        if place.packed_from.is_some() || !step.is_long() {
-            let span = place.span(step.at, step.end);
-            self.add(step.stream, step.records(), span, moved);
+impl SegmentIndex {
+    /// Adds one span of a batch that was just written. A long span is added record by record, to
+    /// keep its runs short.
+    pub(crate) fn add_span(
+        &mut self,
+        ops_span: &FrameOpSpan,
+        bytes: &Bytes,
+        location: &FrameLocation,
+    ) {
+        let moved = ops_span.kind == FrameOpKind::Move;
+        if location.uncompressed_bytes.is_some() || !ops_span.is_long() {
+            let span = location.span(ops_span.start, ops_span.end);
+            self.add(ops_span.stream, ops_span.records(), span, moved);
             return;
         }
-        let mut first = step.seq;
-        for op in ops(bytes, step.at as usize, step.end as usize) {
+        let mut first = ops_span.seq;
+        for op in ops(bytes, ops_span.start as usize, ops_span.end as usize) {
             let next = first.next();
-            let span = place.span(op.at as u32, op.end() as u32);
-            self.add(step.stream, Extent { first, next }, span, moved);
+            let span = location.span(op.offset as u32, op.end() as u32);
+            self.add(ops_span.stream, SeqRange { first, next }, span, moved);
             first = next;
         }
     }
 
-    /// Adds records that lie together with nothing of another stream between them.
-    fn add(&mut self, stream: StreamId, records: Extent, span: Span, moved: bool) {
+    /// Adds contiguous records with no other stream's records between them.
+    fn add(&mut self, stream: StreamId, records: SeqRange, span: RecordByteRange, moved: bool) {
         let runs = self.streams.entry(stream).or_default();
-        let run = Run {
+        let run = IndexRun {
             first: records.first,
             until: records.next,
-            at: span.at,
+            start: span.start,
             end: span.end,
             bytes: span.bytes,
             moved,
         };
         let added = if moved {
             let before = runs.moved.len();
-            insert(&mut runs.moved, run, self.barrier);
+            insert_moved_run(&mut runs.moved, run, self.barrier);
             runs.moved.len() - before
-        } else if join(runs.appended.last_mut(), &run, self.barrier) {
+        } else if try_merge(runs.appended.last_mut(), &run, self.barrier) {
             0
         } else {
             runs.appended.push(run);
@@ -148,17 +158,17 @@ impl Index {
         self.runs += added;
     }
 
-    /// Every frame is told of, also one without records. One that begins a page may begin a group: what lies between it and the one
-    /// before means nothing, and no run spans it.
-    pub(crate) fn begin_frame(&mut self, place: &FramePlace) {
-        if place.at.is_multiple_of(PAGE) {
-            self.barrier = self.barrier.max(place.at);
+    /// Must be called for every frame, even one without records. A page-aligned frame may start a
+    /// group, so the bytes before it are padding that no run may span.
+    pub(crate) fn begin_frame(&mut self, location: &FrameLocation) {
+        if location.start.is_multiple_of(PAGE_BYTES) {
+            self.barrier = self.barrier.max(location.start);
         }
     }
 
-    /// Forgets the records of a stream from `to` on.
+    /// Drops a stream's records from `to` on.
     pub(crate) fn rewind(&mut self, stream: StreamId, to: Seq) {
-        let low = self.cuts.entry(stream).or_insert(to);
+        let low = self.truncations.entry(stream).or_insert(to);
         *low = to.min(*low);
         let Some(runs) = self.streams.get_mut(&stream) else {
             return;
@@ -171,126 +181,140 @@ impl Index {
                 && to < last.until
             {
                 last.until = to;
-                // Not continued: the records that were cut still lie in it, under numbers that are given again.
+                // Do not extend this run: it still physically contains the truncated records, whose
+                // numbers will be reused.
                 self.barrier = self.barrier.max(last.end + 1);
             }
         }
     }
 
-    /// Ends all runs: what follows lies behind damage.
-    fn bar(&mut self, at: u32, end: u32) {
+    /// Records a damaged region and ends all runs before it.
+    fn add_damage(&mut self, at: u32, end: u32) {
         self.damage.push((at, end));
         self.barrier = end;
     }
 
-    /// The runs of a stream's records that were appended here.
-    pub(crate) fn runs(&self, stream: StreamId) -> &[Run] {
+    /// Returns the runs of a stream's records that were appended in this segment.
+    pub(crate) fn runs(&self, stream: StreamId) -> &[IndexRun] {
         self.streams
             .get(&stream)
             .map_or(&[], |runs| runs.appended.as_slice())
     }
 
-    /// The runs of a stream's records that were moved here from older segments.
-    pub(crate) fn moved(&self, stream: StreamId) -> &[Run] {
+    /// Returns the runs of a stream's records that were relocated here from older segments.
+    pub(crate) fn moved_runs(&self, stream: StreamId) -> &[IndexRun] {
         self.streams
             .get(&stream)
             .map_or(&[], |runs| runs.moved.as_slice())
     }
 
-    /// The streams that have records here: first those that were appended, then those that were moved.
-    pub(crate) fn streams(&self) -> impl Iterator<Item = (StreamId, impl Iterator<Item = &Run>)> {
+    /// Returns the streams that have records here, each with its appended runs followed by its
+    /// relocated runs.
+    pub(crate) fn streams(
+        &self,
+    ) -> impl Iterator<Item = (StreamId, impl Iterator<Item = &IndexRun>)> {
         self.streams
             .iter()
             .map(|(stream, runs)| (*stream, runs.appended.iter().chain(&runs.moved)))
     }
 
-    /// How far back each stream was cut here, as far as the index was not read from a file.
-    pub(crate) fn cuts(&self) -> impl Iterator<Item = (StreamId, Seq)> {
-        self.cuts.iter().map(|(stream, low)| (*stream, *low))
+    /// Returns each stream's truncation point in this segment. Empty for an index that was loaded
+    /// from a file.
+    pub(crate) fn truncations(&self) -> impl Iterator<Item = (StreamId, Seq)> {
+        self.truncations.iter().map(|(stream, low)| (*stream, *low))
     }
 
-    /// The same for one stream.
-    pub(crate) fn cut(&self, stream: StreamId) -> Option<Seq> {
-        self.cuts.get(&stream).copied()
+    /// Returns one stream's truncation point in this segment.
+    pub(crate) fn truncation(&self, stream: StreamId) -> Option<Seq> {
+        self.truncations.get(&stream).copied()
     }
 
-    /// Memory taken, roughly.
+    /// Returns the approximate memory usage in bytes.
     pub(crate) fn weight(&self) -> usize {
-        self.runs * size_of::<Run>() + self.streams.len() * 96 + 128
+        self.runs * size_of::<IndexRun>() + self.streams.len() * 96 + 128
     }
 
-    /// Adds what the operations of a frame do to the index. `buffer` is the frame, unpacked.
-    pub(crate) fn add_frame(&mut self, buffer: &[u8], place: &FramePlace) {
-        self.begin_frame(place);
-        let mut open: Option<Open> = None;
+    /// Indexes the operations of a frame. `buffer` is the decompressed frame.
+    pub(crate) fn add_frame(&mut self, buffer: &[u8], location: &FrameLocation) {
+        self.begin_frame(location);
+        let mut pending: Option<PendingIndexRun> = None;
         for op in ops(buffer, FRAME_BYTES, buffer.len()) {
-            if !matches!(op.kind, Kind::Append | Kind::Move) {
-                self.flush(&mut open, place);
-                if matches!(op.kind, Kind::Rewind | Kind::Start) {
+            if !matches!(op.kind, FrameOpKind::Append | FrameOpKind::Move) {
+                self.flush(&mut pending, location);
+                if matches!(op.kind, FrameOpKind::Rewind | FrameOpKind::Start) {
                     self.rewind(op.stream, op.seq);
                 }
                 continue;
             }
-            match &mut open {
-                Some(open) if open.is_continued_by(&op) => {
-                    open.records.next = op.seq.next();
-                    open.end = op.end() as u32;
+            match &mut pending {
+                Some(pending) if pending.is_continued_by(&op) => {
+                    pending.records.next = op.seq.next();
+                    pending.end = op.end() as u32;
                 }
                 _ => {
-                    self.flush(&mut open, place);
-                    open = Some(Open::of(&op));
+                    self.flush(&mut pending, location);
+                    pending = Some(PendingIndexRun::from_op(&op));
                 }
             }
         }
-        self.flush(&mut open, place);
+        self.flush(&mut pending, location);
     }
 
-    fn flush(&mut self, open: &mut Option<Open>, place: &FramePlace) {
-        if let Some(open) = open.take() {
-            let span = place.span(open.at, open.end);
-            self.add(open.stream, open.records, span, open.kind == Kind::Move);
+    fn flush(&mut self, pending: &mut Option<PendingIndexRun>, location: &FrameLocation) {
+        if let Some(pending) = pending.take() {
+            let span = location.span(pending.start, pending.end);
+            self.add(
+                pending.stream,
+                pending.records,
+                span,
+                pending.kind == FrameOpKind::Move,
+            );
         }
     }
 
-    /// Reads a segment up to `end` and indexes it. Every byte is checked on the way.
-    pub(crate) fn build(file: &dyn File, header: &Header, end: Option<u32>) -> io::Result<Self> {
+    /// Builds an index by scanning a segment up to `end`, verifying every checksum.
+    pub(crate) fn build(
+        file: &dyn DiskFile,
+        header: &SegmentHeader,
+        end: Option<u32>,
+    ) -> io::Result<Self> {
         let mut index = Self::default();
         let from = header.frames_offset();
         let limits = (header.capacity, end);
-        let mut scan = Scan::new(file, header.seed(), from, header.first_frame, limits);
+        let mut scan = SegmentScanner::new(file, header.seed(), from, header.first_frame, limits);
         loop {
             match scan.next()? {
-                Event::Whole { at, frame } => {
+                SegmentScanEvent::Intact { at, frame } => {
                     let bytes = scan.frame(at, &frame)?;
-                    index.add_frame(bytes, &FramePlace::of(&frame, at));
+                    index.add_frame(bytes, &FrameLocation::new(&frame, at));
                 }
-                Event::Invalid {
+                SegmentScanEvent::Invalid {
                     at,
                     end,
                     unreadable,
                 } => {
                     let region = scan.bytes(at, end)?;
                     index.add_salvaged(header, region, at);
-                    index.bar(at, end);
+                    index.add_damage(at, end);
                     index.unreadable |= unreadable;
                 }
-                Event::End { .. } => return Ok(index),
+                SegmentScanEvent::End { .. } => return Ok(index),
             }
         }
     }
 
-    /// Indexes the records of a damaged region that are valid on their own.
-    fn add_salvaged(&mut self, header: &Header, region: &[u8], offset: u32) {
-        for Salvaged { op, valid, .. } in salvage(header.seed(), region) {
+    /// Indexes the individually valid records of a damaged region.
+    fn add_salvaged(&mut self, header: &SegmentHeader, region: &[u8], offset: u32) {
+        for SalvagedOp { op, valid, .. } in salvage(header.seed(), region) {
             if !valid {
                 continue;
             }
-            let (at, end) = (offset + op.at as u32, offset + op.end() as u32);
+            let (at, end) = (offset + op.offset as u32, offset + op.end() as u32);
             match op.kind {
-                Kind::Append | Kind::Move => {
-                    // One run each: what lies between them cannot be walked.
+                FrameOpKind::Append | FrameOpKind::Move => {
+                    // Use one run per record, because the bytes between them cannot be parsed.
                     self.barrier = end;
-                    let records = Extent {
+                    let records = SeqRange {
                         first: op.seq,
                         next: op.seq.next(),
                     };
@@ -298,55 +322,62 @@ impl Index {
                     self.add(
                         op.stream,
                         records,
-                        Span { at, end, bytes },
-                        op.kind == Kind::Move,
+                        RecordByteRange {
+                            start: at,
+                            end,
+                            bytes,
+                        },
+                        op.kind == FrameOpKind::Move,
                     );
                 }
-                Kind::Rewind | Kind::Start => self.rewind(op.stream, op.seq),
+                FrameOpKind::Rewind | FrameOpKind::Start => self.rewind(op.stream, op.seq),
                 _ => {}
             }
         }
     }
 }
 
-/// Consecutive records of one frame that are not in the index yet.
-struct Open {
-    kind: Kind,
+/// Consecutive records of one frame that have not been indexed yet.
+struct PendingIndexRun {
+    kind: FrameOpKind,
     stream: StreamId,
-    records: Extent,
-    at: u32,
+    records: SeqRange,
+    start: u32,
     end: u32,
 }
 
-impl Open {
-    fn of(op: &Op) -> Self {
+impl PendingIndexRun {
+    fn from_op(op: &FrameOp) -> Self {
         Self {
             kind: op.kind,
             stream: op.stream,
-            records: Extent {
+            records: SeqRange {
                 first: op.seq,
                 next: op.seq.next(),
             },
-            at: op.at as u32,
+            start: op.offset as u32,
             end: op.end() as u32,
         }
     }
 
-    fn is_continued_by(&self, op: &Op) -> bool {
+    fn is_continued_by(&self, op: &FrameOp) -> bool {
         self.kind == op.kind
             && self.stream == op.stream
             && self.records.next == op.seq
-            && op.end() as u32 - self.at <= RUN_BYTES
+            && op.end() as u32 - self.start <= RUN_BYTES
     }
 }
 
-/// Continues a run with the one behind it, if it may be.
-fn join(last: Option<&mut Run>, run: &Run, barrier: u32) -> bool {
+/// Merges `run` into the preceding run if possible, and returns whether it did.
+fn try_merge(last: Option<&mut IndexRun>, run: &IndexRun, barrier: u32) -> bool {
     let Some(last) = last else { return false };
-    // In a packed frame two runs can have the same place.
-    let close = run.at.saturating_sub(last.end) <= GAP_BYTES && run.at >= last.at;
-    let joins =
-        last.until == run.first && last.end >= barrier && close && run.end - last.at <= RUN_BYTES;
+    // Two runs in the same compressed frame have the same offsets.
+    let is_close =
+        run.start.saturating_sub(last.end) <= RUN_GAP_BYTES_MAX && run.start >= last.start;
+    let joins = last.until == run.first
+        && last.end >= barrier
+        && is_close
+        && run.end - last.start <= RUN_BYTES;
     if joins {
         last.until = run.until;
         last.end = run.end;
@@ -355,14 +386,15 @@ fn join(last: Option<&mut Run>, run: &Run, barrier: u32) -> bool {
     joins
 }
 
-/// Puts a run of moved records in its place. Records that are there already stay: both copies are the same.
-fn insert(runs: &mut Vec<Run>, mut run: Run, barrier: u32) {
+/// Inserts a run of relocated records in order. Records that are already indexed are kept, since
+/// both copies are identical.
+fn insert_moved_run(runs: &mut Vec<IndexRun>, mut run: IndexRun, barrier: u32) {
     let at = runs.partition_point(|other| other.first <= run.first);
-    if let Some(behind) = runs.get(at) {
-        run.until = run.until.min(behind.first);
+    if let Some(following) = runs.get(at) {
+        run.until = run.until.min(following.first);
     }
     if let Some(before) = runs[..at].last_mut() {
-        if before.until >= run.until || join(Some(before), &run, barrier) {
+        if before.until >= run.until || try_merge(Some(before), &run, barrier) {
             return;
         }
         before.until = before.until.min(run.first);
@@ -375,28 +407,32 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_run_spans_the_zeros_before_a_group_that_begins_without_records() {
-        let place = |at, end| FramePlace {
-            at,
+    fn run_does_not_span_padding_before_group_without_records() {
+        let location = |at, end| FrameLocation {
+            start: at,
             end,
-            packed_from: None,
+            uncompressed_bytes: None,
         };
-        let step = |seq| Step {
-            kind: Kind::Append,
+        let ops_span = |seq| FrameOpSpan {
+            kind: FrameOpKind::Append,
             stream: StreamId(1),
             seq: Seq(seq),
             count: 1,
-            at: 40,
+            start: 40,
             end: 140,
         };
-        let mut index = Index::default();
-        index.begin_frame(&place(3 * PAGE, 3 * PAGE + 140));
-        index.add_step(&step(0), &Bytes::new(), &place(3 * PAGE, 3 * PAGE + 140));
-        // A trim, say; the next record is in the same group.
-        index.begin_frame(&place(4 * PAGE, 4 * PAGE + 64));
-        let behind = place(4 * PAGE + 64, 4 * PAGE + 204);
-        index.begin_frame(&behind);
-        index.add_step(&step(1), &Bytes::new(), &behind);
+        let mut index = SegmentIndex::default();
+        index.begin_frame(&location(3 * PAGE_BYTES, 3 * PAGE_BYTES + 140));
+        index.add_span(
+            &ops_span(0),
+            &Bytes::new(),
+            &location(3 * PAGE_BYTES, 3 * PAGE_BYTES + 140),
+        );
+        // A frame without records, such as a trim. The next record is in the same group.
+        index.begin_frame(&location(4 * PAGE_BYTES, 4 * PAGE_BYTES + 64));
+        let following = location(4 * PAGE_BYTES + 64, 4 * PAGE_BYTES + 204);
+        index.begin_frame(&following);
+        index.add_span(&ops_span(1), &Bytes::new(), &following);
         assert_eq!(index.runs(StreamId(1)).len(), 2);
     }
 }

@@ -1,25 +1,26 @@
-//! What reading old segments needs again and again: a bounded number of opened segments and tables.
+//! Bounded caches of opened segments and table data, for reading old segments.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 
 use crate::lock::lock;
-use crate::segment::Sealed;
+use crate::segment::SealedSegment;
 use crate::{Seq, StreamId};
 
-/// Opened segments, kept while their indexes are small enough together.
+/// Maximum total index size of the cached open segments.
 const SEALED_BYTES_MAX: usize = 16 << 20;
-/// Opened segments, each of which holds a file open.
+/// Maximum number of cached open segments, each of which holds a file descriptor.
 const SEALED_MAX: usize = 32;
 const FLOORS_BYTES_MAX: usize = 8 << 20;
 const FLOORS_MAX: usize = 1024;
 
-/// The lowest `next` of each stream in a segment, as the table of the segment after it tells; by number.
-pub(crate) type Floors = Vec<(StreamId, Seq)>;
+/// Each stream's lowest `next` in a segment, taken from the next segment's table and sorted by
+/// stream ID.
+pub(crate) type StreamFloors = Vec<(StreamId, Seq)>;
 
-/// Values by segment number; the one not used for longest goes first.
+/// An LRU cache keyed by segment number.
 #[derive(Debug)]
-pub(crate) struct Cache<T> {
+pub(crate) struct SegmentLruCache<T> {
     values: HashMap<u64, (Arc<T>, usize, u64)>,
     clock: u64,
     bytes: usize,
@@ -27,7 +28,7 @@ pub(crate) struct Cache<T> {
     count_max: usize,
 }
 
-impl<T> Cache<T> {
+impl<T> SegmentLruCache<T> {
     fn new(bytes_max: usize, count_max: usize) -> Self {
         Self {
             values: HashMap::new(),
@@ -67,43 +68,43 @@ impl<T> Cache<T> {
     }
 }
 
-/// The caches of a log.
+/// The read caches of a log.
 #[derive(Debug)]
-pub(crate) struct Caches {
-    sealed: Mutex<Cache<Sealed>>,
-    floors: Mutex<Cache<Floors>>,
+pub(crate) struct LogReadCaches {
+    sealed: Mutex<SegmentLruCache<SealedSegment>>,
+    floors: Mutex<SegmentLruCache<StreamFloors>>,
 }
 
-impl Default for Caches {
+impl Default for LogReadCaches {
     fn default() -> Self {
         Self {
-            sealed: Mutex::new(Cache::new(SEALED_BYTES_MAX, SEALED_MAX)),
-            floors: Mutex::new(Cache::new(FLOORS_BYTES_MAX, FLOORS_MAX)),
+            sealed: Mutex::new(SegmentLruCache::new(SEALED_BYTES_MAX, SEALED_MAX)),
+            floors: Mutex::new(SegmentLruCache::new(FLOORS_BYTES_MAX, FLOORS_MAX)),
         }
     }
 }
 
-impl Caches {
-    pub(crate) fn sealed(&self, number: u64) -> Option<Arc<Sealed>> {
+impl LogReadCaches {
+    pub(crate) fn sealed(&self, number: u64) -> Option<Arc<SealedSegment>> {
         lock(&self.sealed).get(number)
     }
 
-    pub(crate) fn keep_sealed(&self, sealed: &Arc<Sealed>) {
+    pub(crate) fn insert_sealed(&self, sealed: &Arc<SealedSegment>) {
         let weight = sealed.index.weight();
         lock(&self.sealed).insert(sealed.header.number, Arc::clone(sealed), weight);
     }
 
-    pub(crate) fn floors(&self, number: u64) -> Option<Arc<Floors>> {
+    pub(crate) fn floors(&self, number: u64) -> Option<Arc<StreamFloors>> {
         lock(&self.floors).get(number)
     }
 
-    pub(crate) fn keep_floors(&self, number: u64, floors: &Arc<Floors>) {
+    pub(crate) fn insert_floors(&self, number: u64, floors: &Arc<StreamFloors>) {
         let weight = floors.len() * size_of::<(StreamId, Seq)>() + 64;
         lock(&self.floors).insert(number, Arc::clone(floors), weight);
     }
 
-    /// Forgets a segment.
-    pub(crate) fn forget(&self, number: u64) {
+    /// Evicts a segment from both caches.
+    pub(crate) fn evict(&self, number: u64) {
         lock(&self.sealed).remove(number);
         lock(&self.floors).remove(number);
     }

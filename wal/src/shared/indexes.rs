@@ -1,42 +1,43 @@
-//! The indexes of sealed segments on their way to the disk. See [`index`](crate::segment::index) for what they are good for.
+//! Queues the indexes of sealed segments for writing to disk. See [`index`](crate::segment::index)
+//! for their purpose.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 
 use crate::disk::Disk;
-use crate::format::Header;
-use crate::format::name::Name;
+use crate::format::SegmentHeader;
+use crate::format::file_name::LogFileName;
 use crate::lock::lock;
-use crate::segment::index::Index;
+use crate::segment::index::SegmentIndex;
 
-/// Indexes that wait to be written (I9); the oldest is dropped beyond that.
-const WAITING_MAX: usize = 16;
+/// Maximum number of indexes queued for writing (I9). Beyond it, the oldest is dropped.
+const QUEUED_MAX: usize = 16;
 
-/// Which segments have an index on disk, and indexes that wait to be written.
+/// Tracks which segments have an index on disk and which indexes are queued for writing.
 #[derive(Debug)]
-pub(crate) struct Indexes {
+pub(crate) struct IndexFileStore {
     disk: Arc<dyn Disk>,
     dir: PathBuf,
-    state: Mutex<State>,
+    state: Mutex<IndexFileState>,
 }
 
 #[derive(Debug, Default)]
-struct State {
-    waiting: VecDeque<(Header, u32, Arc<Index>)>,
+struct IndexFileState {
+    queued: VecDeque<(SegmentHeader, u32, Arc<SegmentIndex>)>,
     saved: BTreeSet<u64>,
 }
 
-impl Indexes {
-    /// Begins with the files that are there.
-    pub(crate) fn of(
+impl IndexFileStore {
+    /// Creates the store from the index files that already exist.
+    pub(crate) fn new(
         disk: Arc<dyn Disk>,
         dir: PathBuf,
         saved: impl IntoIterator<Item = u64>,
     ) -> Self {
-        let state = State {
+        let state = IndexFileState {
             saved: saved.into_iter().collect(),
-            ..State::default()
+            ..IndexFileState::default()
         };
         Self {
             disk,
@@ -46,53 +47,57 @@ impl Indexes {
     }
 
     /// Reads the index of a segment that ends at `end`, if there is one.
-    pub(crate) fn load(&self, header: &Header, end: u32) -> Option<Index> {
+    pub(crate) fn load(&self, header: &SegmentHeader, end: u32) -> Option<SegmentIndex> {
         if !lock(&self.state).saved.contains(&header.number) {
             return None;
         }
-        Index::load(self.disk.as_ref(), &self.dir, header, end)
+        SegmentIndex::load(self.disk.as_ref(), &self.dir, header, end)
     }
 
-    /// Has the index of a segment, which ends at `end`, written by the room keeper.
-    pub(crate) fn keep(&self, header: &Header, end: u32, index: Arc<Index>) {
+    /// Queues the index of a segment that ends at `end`, for the capacity thread to write.
+    pub(crate) fn enqueue(&self, header: &SegmentHeader, end: u32, index: Arc<SegmentIndex>) {
         let mut state = lock(&self.state);
-        if state.waiting.len() >= WAITING_MAX {
-            state.waiting.pop_front();
+        if state.queued.len() >= QUEUED_MAX {
+            state.queued.pop_front();
         }
-        state.waiting.push_back((*header, end, index));
+        state.queued.push_back((*header, end, index));
     }
 
     /// Removes the index of a segment.
-    pub(crate) fn forget(&self, number: u64) {
+    pub(crate) fn remove(&self, number: u64) {
         let was_saved = {
             let mut state = lock(&self.state);
-            state.waiting.retain(|(header, ..)| header.number != number);
+            state.queued.retain(|(header, ..)| header.number != number);
             state.saved.remove(&number)
         };
         if was_saved {
-            // One that stays belongs to no segment, and the next opening removes it.
-            drop(self.disk.remove(&Name::Index(number).path(&self.dir)));
+            // If this fails, the next open removes the orphaned file.
+            drop(
+                self.disk
+                    .remove(&LogFileName::Index(number).path(&self.dir)),
+            );
         }
     }
 
-    /// Writes what waits. The newest stays unless `all` are wanted: in a log whose readers keep up its segment goes soon.
+    /// Writes the queued indexes. Skips the newest unless `all` is set, because its segment is
+    /// reclaimed soon if readers keep up.
     pub(crate) fn save(&self, all: bool) {
         loop {
             let (header, end, index) = {
                 let mut state = lock(&self.state);
-                if state.waiting.len() <= usize::from(!all) {
+                if state.queued.len() <= usize::from(!all) {
                     return;
                 }
-                let Some(next) = state.waiting.pop_front() else {
+                let Some(next) = state.queued.pop_front() else {
                     return;
                 };
                 state.saved.insert(next.0.number);
                 next
             };
             if let Err(error) = index.save(self.disk.as_ref(), &self.dir, &header, end) {
-                // It is made anew by whoever needs it.
+                // The index is rebuilt on demand.
                 tracing::debug!(segment = header.number, %error, "cannot write an index");
-                self.forget(header.number);
+                self.remove(header.number);
             }
         }
     }

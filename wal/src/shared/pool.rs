@@ -1,4 +1,4 @@
-//! Files that are ready for the writer.
+//! The pool of spare files that are ready for the writer.
 
 mod spares;
 
@@ -7,140 +7,141 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Condvar, Mutex};
 
 use crate::disk::Disk;
-use crate::format::name::Name;
+use crate::format::file_name::LogFileName;
 use crate::lock::lock;
-use crate::segment::Spare;
+use crate::segment::SpareFile;
 
-use self::spares::{Sizes, Spares};
+use self::spares::{SpareInventory, SparePoolSizes};
 
-/// Files ready for the writer.
+/// The pool of spare files, shared by the writer and the capacity thread.
 #[derive(Debug)]
-pub(crate) struct Pool {
-    pub(crate) spares: Mutex<Spares>,
-    /// Wakes the room keeper.
-    pub(crate) kick: Condvar,
-    /// Wakes who waits for it to have made a file.
-    pub(crate) made: Condvar,
-    /// The last attempt to make a file found no room.
-    pub(crate) starved: AtomicBool,
-    /// The writer waits until the room keeper is through with a file.
-    awaited: AtomicBool,
-    pub(crate) sizes: Sizes,
+pub(crate) struct SpareFilePool {
+    pub(crate) spares: Mutex<SpareInventory>,
+    /// Wakes the capacity thread.
+    pub(crate) wakeup: Condvar,
+    /// Notified when the capacity thread has finished creating or deleting a file.
+    pub(crate) file_done: Condvar,
+    /// Whether the last attempt to create a file ran out of space.
+    pub(crate) out_of_space: AtomicBool,
+    /// Whether the writer is waiting for the capacity thread to finish a file.
+    writer_is_waiting: AtomicBool,
+    pub(crate) sizes: SparePoolSizes,
     pub(crate) quota_bytes: Option<u64>,
 }
 
-impl Pool {
+impl SpareFilePool {
     pub(crate) fn new(
         segment_bytes: u32,
         (reserve_bytes, reserve_max): (u32, usize),
         ready_max: usize,
         quota_bytes: Option<u64>,
     ) -> Self {
-        let sizes = Sizes {
+        let sizes = SparePoolSizes {
             segment_bytes,
             reserve_bytes,
             reserve_max,
             ready_max: ready_max.max(1),
         };
         Self {
-            spares: Mutex::new(Spares::new(sizes)),
-            kick: Condvar::new(),
-            made: Condvar::new(),
-            starved: AtomicBool::new(false),
-            awaited: AtomicBool::new(false),
+            spares: Mutex::new(SpareInventory::new(sizes)),
+            wakeup: Condvar::new(),
+            file_done: Condvar::new(),
+            out_of_space: AtomicBool::new(false),
+            writer_is_waiting: AtomicBool::new(false),
             sizes,
             quota_bytes,
         }
     }
 
-    /// Takes over a file that an earlier run left.
-    pub(crate) fn adopt(&self, spare: Spare, number: u64) {
+    /// Adopts a spare file left by an earlier run.
+    pub(crate) fn adopt(&self, spare: SpareFile, number: u64) {
         let mut spares = lock(&self.spares);
         spares.next_file = spares.next_file.max(number + 1);
-        spares.give(spare);
+        spares.add(spare);
     }
 
-    /// Takes a file that holds `bytes_min`, from the reserve if allowed.
-    pub(crate) fn take(&self, bytes_min: u64, reserved: bool) -> Option<Spare> {
+    /// Takes a file of at least `bytes_min` bytes, from the reserve if `reserved` allows it.
+    pub(crate) fn take(&self, bytes_min: u64, reserved: bool) -> Option<SpareFile> {
         lock(&self.spares).take(bytes_min, reserved)
     }
 
-    /// The file that was taken is a segment now, or gone.
-    pub(crate) fn put_down(&self) {
-        lock(&self.spares).in_hand = 0;
+    /// Stops accounting for the checked-out file, which is now a segment or was deleted.
+    pub(crate) fn finish_checkout(&self) {
+        lock(&self.spares).checked_out_bytes = 0;
     }
 
-    /// Waits until the room keeper is through with the file that it is making or deleting; `false` if it is at none.
-    pub(crate) fn wait_made(&self) -> bool {
+    /// Waits until the capacity thread has finished the file that it is creating or deleting.
+    /// Returns `false` if there is none.
+    pub(crate) fn wait_for_file(&self) -> bool {
         let mut spares = lock(&self.spares);
-        let waits = spares.making > 0;
-        self.awaited.store(waits, Ordering::Release);
-        while spares.making > 0 && !spares.stop {
+        let is_busy = spares.in_progress_bytes > 0;
+        self.writer_is_waiting.store(is_busy, Ordering::Release);
+        while spares.in_progress_bytes > 0 && !spares.stop {
             let poisoned = std::sync::PoisonError::into_inner;
-            spares = self.made.wait(spares).unwrap_or_else(poisoned);
+            spares = self.file_done.wait(spares).unwrap_or_else(poisoned);
         }
-        self.awaited.store(false, Ordering::Release);
-        waits
+        self.writer_is_waiting.store(false, Ordering::Release);
+        is_busy
     }
 
-    /// Whether the writer waits for the room keeper, or the log is being closed.
+    /// Returns whether the writer is waiting for the capacity thread, or the log is closing.
     pub(crate) fn is_waited_for(&self) -> bool {
-        self.awaited.load(Ordering::Acquire) || self.is_stopping()
+        self.writer_is_waiting.load(Ordering::Acquire) || self.is_stopping()
     }
 
-    /// Wakes the room keeper.
-    pub(crate) fn kick(&self) {
-        lock(&self.spares).kicked = true;
-        self.kick.notify_one();
+    /// Wakes the capacity thread.
+    pub(crate) fn wake(&self) {
+        lock(&self.spares).wake_requested = true;
+        self.wakeup.notify_one();
     }
 
-    /// The writer begins another file; `bytes` were in the last one.
-    pub(crate) fn note_pace(&self, bytes: u32) {
-        lock(&self.spares).note_pace(bytes);
+    /// Records that the writer starts a new file after writing `bytes` to the previous one.
+    pub(crate) fn record_write_rate(&self, bytes: u32) {
+        lock(&self.spares).record_write_rate(bytes);
     }
 
-    /// Has files made ahead of the writer from now on.
-    pub(crate) fn go_ahead(&self) {
+    /// Starts creating files ahead of the writer.
+    pub(crate) fn enable_prefill(&self) {
         let mut spares = lock(&self.spares);
-        if !spares.ahead {
-            spares.ahead = true;
-            spares.kicked = true;
-            self.kick.notify_one();
+        if !spares.prefill {
+            spares.prefill = true;
+            spares.wake_requested = true;
+            self.wakeup.notify_one();
         }
     }
 
     pub(crate) fn stop(&self) {
         lock(&self.spares).stop = true;
-        self.kick.notify_one();
-        self.made.notify_all();
+        self.wakeup.notify_one();
+        self.file_done.notify_all();
     }
 
-    /// The writer found no room: nothing but a file that was made says that there is some again.
-    pub(crate) fn starve(&self) {
-        self.starved.store(true, Ordering::Release);
-        self.kick();
+    /// Records that the writer ran out of space. Only successfully creating a file clears the flag.
+    pub(crate) fn mark_out_of_space(&self) {
+        self.out_of_space.store(true, Ordering::Release);
+        self.wake();
     }
 
-    pub(crate) fn is_starved(&self) -> bool {
-        self.starved.load(Ordering::Acquire)
+    pub(crate) fn is_out_of_space(&self) -> bool {
+        self.out_of_space.load(Ordering::Acquire)
     }
 
-    /// Bytes that the files take, those included that are on their way.
+    /// Returns the total size of the files, including those being created, deleted or activated.
     pub(crate) fn bytes(&self) -> u64 {
         lock(&self.spares).bytes()
     }
 
-    /// Room in the files that are ready for anybody.
-    pub(crate) fn ready_room(&self) -> u64 {
+    /// Returns the total size of the ready files, excluding the reserve.
+    pub(crate) fn ready_bytes(&self) -> u64 {
         lock(&self.spares).ready_bytes()
     }
 
-    /// Room in the files that make up the reserve.
-    pub(crate) fn reserve_room(&self) -> u64 {
+    /// Returns the total size of the reserve files.
+    pub(crate) fn reserve_bytes(&self) -> u64 {
         lock(&self.spares).reserve_bytes()
     }
 
-    /// Bytes that the reserve lacks.
+    /// Returns the number of bytes missing from the reserve.
     pub(crate) fn missing_reserve_bytes(&self) -> u64 {
         lock(&self.spares).missing_reserve() as u64 * u64::from(self.sizes.reserve_bytes)
     }
@@ -149,25 +150,25 @@ impl Pool {
         lock(&self.spares).stop
     }
 
-    /// Takes over the file of a dead segment, to be used again or deleted.
+    /// Takes over a dead segment's file, to be reused or deleted.
     pub(crate) fn recycle(
         &self,
         disk: &dyn Disk,
         dir: &std::path::Path,
-        file: &Spare,
+        file: &SpareFile,
     ) -> io::Result<()> {
         let path = {
             let mut spares = lock(&self.spares);
             spares.next_file += 1;
-            Name::Spare(spares.next_file).path(dir)
+            LogFileName::Spare(spares.next_file).path(dir)
         };
         disk.rename(&file.path, &path)?;
         if let Err(error) = disk.sync_dir(dir) {
-            // After a power loss it may have its old name again: it is not to hold anything new.
+            // After a power loss the file may revert to its old name, so it must not hold new data.
             drop(disk.remove(&path));
             return Err(error);
         }
-        lock(&self.spares).give(Spare::used(path, file.capacity));
+        lock(&self.spares).add(SpareFile::recycled(path, file.capacity));
         Ok(())
     }
 }

@@ -1,61 +1,69 @@
-//! Damage that was met: each place counted once, and the files of the segments that hold it kept for people to look at (I6).
+//! Tracks damage: each location is counted once, and damaged segment files are preserved for
+//! inspection (I6).
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Mutex;
 
 use crate::lock::lock;
 
-/// Places that are remembered (I9). Damage beyond it is still named to whoever reads it, but not counted.
-const MET_MAX: usize = 4096;
+/// Maximum number of damage locations to track (I9). Further damage is still reported to readers
+/// but not counted.
+const LOCATIONS_MAX: usize = 4096;
 
-/// Damage met since the log was opened, and the segments that hold some.
+/// The damage found since the log was opened, and the affected segments.
 #[derive(Debug, Default)]
-pub(crate) struct Quarantine(Mutex<State>);
+pub(crate) struct SegmentQuarantine(Mutex<SegmentQuarantineState>);
 
 #[derive(Debug, Default)]
-struct State {
-    places: HashSet<(u64, u64)>,
-    /// By segment, whether its file has a second name.
+struct SegmentQuarantineState {
+    locations: HashSet<(u64, u64)>,
+    /// The quarantined segments, each with whether its file already has a quarantine link.
     segments: HashMap<u64, bool>,
 }
 
-/// How a segment's file leaves the log.
-pub(crate) enum Keep {
-    /// It is whole.
-    No,
-    /// It has a second name; the first can go.
+/// How to preserve a segment's file when it is reclaimed.
+pub(crate) enum SegmentQuarantineAction {
+    /// The segment is intact and need not be preserved.
+    NotDamaged,
+    /// The file has a quarantine link, so its segment name can be removed.
     Linked,
-    /// It has to be renamed.
+    /// The file must be renamed to its quarantine name.
     Rename,
 }
 
-impl Quarantine {
-    /// Begins with the segments that were kept before.
-    pub(crate) fn of(kept: impl IntoIterator<Item = u64>) -> Self {
-        let segments = kept.into_iter().map(|number| (number, true)).collect();
-        Self(Mutex::new(State {
+impl SegmentQuarantine {
+    /// Creates the quarantine from the segments that are already quarantined.
+    pub(crate) fn new(quarantined: impl IntoIterator<Item = u64>) -> Self {
+        let segments = quarantined
+            .into_iter()
+            .map(|number| (number, true))
+            .collect();
+        Self(Mutex::new(SegmentQuarantineState {
             segments,
-            ..State::default()
+            ..SegmentQuarantineState::default()
         }))
     }
 
-    pub(crate) fn keep(&self, segment: u64) -> Keep {
+    pub(crate) fn action(&self, segment: u64) -> SegmentQuarantineAction {
         match lock(&self.0).segments.get(&segment) {
-            None => Keep::No,
-            Some(true) => Keep::Linked,
-            Some(false) => Keep::Rename,
+            None => SegmentQuarantineAction::NotDamaged,
+            Some(true) => SegmentQuarantineAction::Linked,
+            Some(false) => SegmentQuarantineAction::Rename,
         }
     }
 
-    /// Notes damage at an offset of a segment. Tells whether it is to be counted, and whether the segment's file is yet to be kept.
-    pub(crate) fn meet(&self, segment: u64, offset: u64) -> (bool, bool) {
+    /// Records damage at an offset in a segment. Returns whether it should be counted, and whether
+    /// the segment still has to be quarantined.
+    pub(crate) fn record(&self, segment: u64, offset: u64) -> (bool, bool) {
         let mut state = lock(&self.0);
-        let first = state.places.len() < MET_MAX && state.places.insert((segment, offset));
+        let first =
+            state.locations.len() < LOCATIONS_MAX && state.locations.insert((segment, offset));
         (first, !state.segments.contains_key(&segment))
     }
 
-    /// The segment's file is kept: under a second name, or else it is renamed once it is not needed.
-    pub(crate) fn keeps(&self, segment: u64, linked: bool) {
+    /// Marks a segment as quarantined. If it is not `linked`, its file is renamed when it is
+    /// reclaimed.
+    pub(crate) fn insert(&self, segment: u64, linked: bool) {
         lock(&self.0).segments.insert(segment, linked);
     }
 }

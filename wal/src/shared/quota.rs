@@ -1,9 +1,9 @@
-//! Quotas that several streams share, so that one owner of streams cannot take the log from the others (I13).
+//! Quotas shared by several streams, so that one owner cannot starve the others of log space (I13).
 
 use std::sync::Arc;
 
-use super::Shared;
-use super::ledger::Ledger;
+use super::SharedLogState;
+use super::state::LogMemoryState;
 use crate::{AppendError, StreamId};
 
 /// Streams that share one quota.
@@ -12,11 +12,11 @@ use crate::{AppendError, StreamId};
 pub struct QuotaGroup {
     /// Streams that count in full.
     pub streams: Vec<StreamId>,
-    /// Streams that may shrink only while the others accept records. Together they count for at most half of the limit, so they
-    /// cannot block the group on their own.
+    /// Streams that may only be able to shrink while the others accept records. Together they count
+    /// for at most half of the limit, so they cannot block the group on their own.
     pub dependent_streams: Vec<StreamId>,
-    /// The limit in bytes. Without one the group gets what other streams leave of two fifths of the log's capacity, and at least
-    /// an eighth of those two fifths.
+    /// The limit in bytes. By default, the group gets two fifths of the log's capacity minus what
+    /// other streams use, but at least an eighth of those two fifths.
     pub limit_bytes: Option<u64>,
 }
 
@@ -30,19 +30,19 @@ pub struct QuotaUsage {
     pub limit_bytes: u64,
 }
 
-/// What groups without a limit of their own may use.
+/// The quota for groups without an explicit limit.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct DefaultQuota {
+pub(crate) struct DefaultGroupQuota {
     /// Shared with all other streams.
     pool_bytes: u64,
     /// Guaranteed to each group.
     floor_bytes: u64,
 }
 
-impl DefaultQuota {
+impl DefaultGroupQuota {
     /// Segments are compacted once half of them is garbage, so live records must stay below half of the capacity. Two and a half
     /// segments are set aside for the active segment, the next one and the reserve.
-    fn of(capacity: u64, segment_bytes: u64) -> Self {
+    fn from_capacity(capacity: u64, segment_bytes: u64) -> Self {
         let pool_bytes = capacity.saturating_sub(segment_bytes * 5 / 2) / 5 * 2;
         Self {
             pool_bytes,
@@ -51,35 +51,35 @@ impl DefaultQuota {
     }
 }
 
-/// Puts streams under one quota.
-pub(crate) fn set_group(shared: &Shared, group: QuotaGroup) {
+/// Places streams under a shared quota.
+pub(crate) fn set_group(shared: &SharedLogState, group: QuotaGroup) {
     let default = default_quota(shared, capacity(shared));
     let group = Arc::new(group);
-    let mut ledger = shared.ledger();
-    ledger.default_quota = Some(default);
+    let mut state = shared.state();
+    state.default_quota = Some(default);
     for id in group.streams.iter().chain(&group.dependent_streams) {
-        if let Some(stream) = ledger.streams.get_mut(id) {
+        if let Some(stream) = state.streams.get_mut(id) {
             stream.quota_group = Some(Arc::clone(&group));
         }
     }
 }
 
-impl Ledger {
-    fn bytes_of(&self, streams: &[StreamId]) -> u64 {
+impl LogMemoryState {
+    fn total_bytes(&self, streams: &[StreamId]) -> u64 {
         let streams = streams.iter().filter_map(|id| self.stream(*id));
         streams.map(|stream| stream.appended.bytes).sum()
     }
 
     pub(crate) fn usage(&self, group: &QuotaGroup) -> QuotaUsage {
-        let counted = self.bytes_of(&group.streams);
-        let dependent = self.bytes_of(&group.dependent_streams);
+        let counted = self.total_bytes(&group.streams);
+        let dependent = self.total_bytes(&group.dependent_streams);
         let limit_bytes = group.limit_bytes.unwrap_or_else(|| {
             self.default_quota.map_or(u64::MAX, |default| {
                 let streams = self.streams.values().filter(|stream| stream.exists);
-                let all: u64 = streams.map(|stream| stream.appended.bytes).sum();
-                let others = all.saturating_sub(counted + dependent);
-                let left = default.pool_bytes.saturating_sub(others);
-                left.max(default.floor_bytes)
+                let total: u64 = streams.map(|stream| stream.appended.bytes).sum();
+                let others = total.saturating_sub(counted + dependent);
+                let remaining = default.pool_bytes.saturating_sub(others);
+                remaining.max(default.floor_bytes)
             })
         });
         QuotaUsage {
@@ -95,10 +95,10 @@ impl Ledger {
         stream: StreamId,
         growth: u64,
     ) -> Result<(), AppendError> {
-        let counted = self.bytes_of(&group.streams);
+        let counted = self.total_bytes(&group.streams);
         let floor = self.default_quota.map(|default| default.floor_bytes);
         let guaranteed = group.limit_bytes.or(floor).unwrap_or(u64::MAX);
-        // The usual case needs no look at the other streams.
+        // Fast path that avoids summing the other streams.
         if counted == 0 || counted + growth <= guaranteed / 2 {
             return Ok(());
         }
@@ -112,40 +112,41 @@ impl Ledger {
 }
 
 /// Returns how large the log's files can become: up to its quota, or until the disk is full.
-fn capacity(shared: &Shared) -> u64 {
+fn capacity(shared: &SharedLogState) -> u64 {
     let space = shared.disk.space(&shared.dir);
     let available = space.map_or(u64::MAX, |space| space.available_bytes);
     let by_disk = available.saturating_add(shared.disk_bytes());
     by_disk.min(shared.pool.quota_bytes.unwrap_or(u64::MAX))
 }
 
-fn default_quota(shared: &Shared, capacity: u64) -> DefaultQuota {
-    DefaultQuota::of(capacity, u64::from(shared.pool.sizes.segment_bytes))
+fn default_quota(shared: &SharedLogState, capacity: u64) -> DefaultGroupQuota {
+    DefaultGroupQuota::from_capacity(capacity, u64::from(shared.pool.sizes.segment_bytes))
 }
 
 /// Adjusts the default quota to the disk's free space. Does nothing in a log without quota groups.
-pub(crate) fn refresh(shared: &Shared) {
-    if shared.ledger().default_quota.is_some() {
+pub(crate) fn refresh(shared: &SharedLogState) {
+    if shared.state().default_quota.is_some() {
         let default = default_quota(shared, capacity(shared));
-        shared.ledger().default_quota = Some(default);
+        shared.state().default_quota = Some(default);
     }
 }
 
-/// Holds appends back while compaction needs the last free segments, and returns whether it does. Otherwise a fast writer could take
-/// them, and a group that sits at its quota would pin all garbage behind it for good.
-pub(crate) fn protect_compaction(shared: &Shared, is_compacting: bool) -> bool {
-    let is_needed = is_compacting && shared.ledger().default_quota.is_some();
-    let holds = is_needed && {
+/// Throttles appends while compaction needs the last free segments, and returns whether it does.
+/// Otherwise a fast writer could take them, and a group at its quota would permanently pin all
+/// garbage behind it.
+pub(crate) fn protect_compaction(shared: &SharedLogState, is_compacting: bool) -> bool {
+    let is_needed = is_compacting && shared.state().default_quota.is_some();
+    let should_throttle = is_needed && {
         let capacity = capacity(shared);
         let sizes = shared.pool.sizes;
         let reserve = u64::from(sizes.reserve_bytes) * sizes.reserve_max as u64;
         let segment = u64::from(sizes.segment_bytes);
-        let ledger = shared.ledger();
-        let live: u64 = ledger.live.values().map(|pin| pin.bytes).sum();
+        let state = shared.state();
+        let live: u64 = state.live.values().map(|pin| pin.bytes).sum();
         let unused = capacity.saturating_sub(live + reserve) / segment * segment;
-        let active = ledger.active.as_ref();
-        unused + active.map_or(0, |active| active.room() as u64) < segment * 5 / 2
+        let active = state.active.as_ref();
+        unused + active.map_or(0, |active| active.remaining_bytes() as u64) < segment * 5 / 2
     };
-    shared.ledger().compaction_first = holds;
-    holds
+    shared.state().compaction_first = should_throttle;
+    should_throttle
 }

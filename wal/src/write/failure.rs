@@ -1,105 +1,119 @@
-//! What becomes of batches that cannot be written: their file failed (I7), or there is no room (I8).
+//! Handles batches that cannot be written because their file failed (I7) or space ran out (I8).
 
 use std::io;
 
-use super::{IDLE, NoSegment, Writer};
+use super::{IDLE_MARKER_DELAY, LogSegmentWriter, SegmentRollError};
 use crate::AppendError;
-use crate::disk::is_no_room;
-use crate::format::frame::Kind;
-use crate::shared::ledger::{Parcel, Phase};
+use crate::disk::is_out_of_space;
+use crate::format::frame::FrameOpKind;
+use crate::shared::state::{LogPhase, TailBatch};
 use crate::signal::wake_all;
 
-impl Writer {
-    /// I7: nobody of the group is told that it is durable, the file is never touched again, and what does not
-    /// follow on the group goes on in a new file.
+impl LogSegmentWriter {
+    /// I7: fails the whole group and never touches its file again. Batches that do not depend on
+    /// the group continue in a new file.
     pub(super) fn fail_group(&mut self, error: &io::Error) {
-        let no_room = is_no_room(error);
+        let out_of_space = is_out_of_space(error);
         self.poisoned = true;
-        self.failures += u32::from(!no_room);
+        self.failures += u32::from(!out_of_space);
         let number = self.active.header.number;
         self.shared.poison_file(number);
         tracing::error!(segment = number, %error, batches = self.group.len(), "cannot write the log");
-        if no_room {
-            // Before the state is full, or the room keeper, who knows of nothing, ends it at once.
-            self.shared.pool.starve();
+        if out_of_space {
+            // Do this before entering the full state, or the capacity thread would see no shortage
+            // and leave that state immediately.
+            self.shared.pool.mark_out_of_space();
         }
         let failed = {
-            let mut ledger = self.shared.ledger();
-            ledger.counts.poisoned_files += 1;
-            if no_room && ledger.phase == Phase::Open {
-                // Before anybody is told: whoever is refused finds no room until there is some.
-                ledger.phase = Phase::Full;
+            let mut state = self.shared.state();
+            state.counts.poisoned_files += 1;
+            if out_of_space && state.phase == LogPhase::Open {
+                // Do this before notifying waiters, so that a rejected producer sees the log as
+                // full until space is available.
+                state.phase = LogPhase::Full;
             }
-            let taken = ledger.tail().taken;
-            ledger.fail(|lsn, _| lsn < taken)
+            let dequeued = state.tail().dequeued;
+            state.fail(|lsn, _| lsn < dequeued)
         };
         self.group.clear();
-        let reason = if no_room {
+        let reason = if out_of_space {
             AppendError::Full
         } else {
             AppendError::Failed
         };
-        self.tell_failed(&failed, reason);
+        self.notify_failed(&failed, reason);
         if self.failures > 1 {
             self.poison_log(error);
             return;
         }
         match self.roll(0, true) {
             Ok(()) => {}
-            Err(NoSegment::NoRoom) => self.become_full(false),
-            Err(NoSegment::Failed(error)) => self.poison_log(&error),
+            Err(SegmentRollError::OutOfSpace) => self.become_full(false),
+            Err(SegmentRollError::Failed(error)) => self.poison_log(&error),
         }
     }
 
-    fn tell_failed(&self, failed: &[u64], reason: AppendError) {
-        self.shared.announce_failed(failed, reason);
-        let (decided, signals) = {
-            let mut ledger = self.shared.ledger();
-            let signals = if ledger.has_room() {
-                ledger.take_rooms()
+    fn notify_failed(&self, failed: &[u64], reason: AppendError) {
+        self.shared.resolve_failed(failed, reason);
+        let (resolved, signals) = {
+            let mut state = self.shared.state();
+            let signals = if state.has_capacity() {
+                state.take_capacity_waiters()
             } else {
                 Vec::new()
             };
-            (ledger.tail().decided, signals)
+            (state.tail().resolved, signals)
         };
-        self.shared.announce(decided);
+        self.shared.resolve_up_to(resolved);
         wake_all(signals);
     }
 
-    /// I8: no file can be had. What waits is refused; with `reserved`, even what may use the reserve.
+    /// I8: no file is available, so pending batches are rejected. With `reserved`, this includes
+    /// those that may use the reserve.
     pub(super) fn become_full(&mut self, reserved: bool) {
-        self.shared.pool.starve();
+        self.shared.pool.mark_out_of_space();
         let failed = {
-            let mut ledger = self.shared.ledger();
-            if self.shared.pool.ready_room() > 0 {
-                // A file was made ready meanwhile, and whoever waits for room may have been told.
+            let mut state = self.shared.state();
+            if self.shared.pool.ready_bytes() > 0 {
+                // A file became ready in the meantime, and capacity waiters may already have been
+                // woken.
                 return;
             }
-            if ledger.phase == Phase::Open {
-                ledger.phase = Phase::Full;
+            if state.phase == LogPhase::Open {
+                state.phase = LogPhase::Full;
             }
-            ledger.fail(|_, parcel| reserved && !is_declaration(parcel) || !parcel.reserved)
+            state.fail(|_, batch| reserved && !is_declaration(batch) || !batch.reserved)
         };
         tracing::warn!(dir = %self.shared.dir.display(), batches = failed.len(), "the log is full");
-        self.tell_failed(&failed, AppendError::Full);
+        self.notify_failed(&failed, AppendError::Full);
         if reserved {
-            // Declarations of streams wait for room without anybody to tell.
-            let ledger = self.shared.ledger();
-            if ledger.next_pending().is_some() && ledger.phase != Phase::Closing {
-                drop(self.shared.work.wait_timeout(ledger, IDLE));
-            } else if ledger.phase == Phase::Closing {
-                drop(ledger);
-                wake_all(self.shared.end(Phase::Closing, AppendError::Full));
+            // Stream declarations have no waiter to fail, so they stay queued until there is space.
+            let state = self.shared.state();
+            if state.next_pending().is_some() && state.phase != LogPhase::Closing {
+                drop(
+                    self.shared
+                        .writer_wakeup
+                        .wait_timeout(state, IDLE_MARKER_DELAY),
+                );
+            } else if state.phase == LogPhase::Closing {
+                drop(state);
+                wake_all(self.shared.terminate(LogPhase::Closing, AppendError::Full));
             }
         }
     }
 
     pub(super) fn poison_log(&mut self, error: &io::Error) {
         tracing::error!(dir = %self.shared.dir.display(), %error, "the log is poisoned");
-        wake_all(self.shared.end(Phase::Poisoned, AppendError::Poisoned));
+        wake_all(
+            self.shared
+                .terminate(LogPhase::Poisoned, AppendError::Poisoned),
+        );
     }
 }
 
-fn is_declaration(parcel: &Parcel) -> bool {
-    parcel.steps.iter().all(|step| step.kind == Kind::Declare)
+fn is_declaration(batch: &TailBatch) -> bool {
+    batch
+        .spans
+        .iter()
+        .all(|span| span.kind == FrameOpKind::Declare)
 }

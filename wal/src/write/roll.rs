@@ -1,122 +1,136 @@
-//! Beginning the next segment: where its file comes from, and what happens if there is none.
+//! Rolls to the next segment: obtains its file and handles the case where none is available.
 
 use std::io;
 
-use super::{MARK_BYTES, NoSegment, Writer};
-use crate::disk::{Access, is_no_room};
+use super::{LogSegmentWriter, MARKER_BYTES, SegmentRollError};
+use crate::capacity::create_urgent;
+use crate::disk::{FileAccessMode, is_out_of_space};
 use crate::format::TABLE_OFFSET;
-use crate::format::name::Name;
-use crate::room::make_now;
-use crate::segment::{Active, Position, Spare, begin};
+use crate::format::file_name::LogFileName;
+use crate::segment::{ActiveSegment, NewSegmentPosition, SpareFile, activate};
 
-impl Writer {
-    /// Begins a new segment that holds at least `need` bytes of frames.
-    pub(super) fn roll(&mut self, need: usize, reserved: bool) -> Result<(), NoSegment> {
+impl LogSegmentWriter {
+    /// Starts a new segment with space for at least the given number of frame bytes.
+    pub(super) fn roll(
+        &mut self,
+        needed_bytes: usize,
+        reserved: bool,
+    ) -> Result<(), SegmentRollError> {
         if !self.poisoned && self.synced_frame < self.next_frame {
-            // A segment is synced whole before the next one says where it ends.
+            // A segment must be fully synced before its successor records where it ends.
             if let Err(error) = self.sync() {
                 self.poisoned = true;
                 self.shared.poison_file(self.active.header.number);
                 tracing::error!(segment = self.active.header.number, %error, "cannot sync the log");
             }
         }
-        let table = self.shared.ledger().durable_table().encode();
+        let table = self.shared.state().durable_table().encode();
         let mut last = None;
         for _ in 0..2 {
-            match self.roll_once(need, reserved, &table) {
+            match self.roll_once(needed_bytes, reserved, &table) {
                 Ok(active) => {
-                    self.adopt(active);
+                    self.switch_to(active);
                     return Ok(());
                 }
-                Err(NoSegment::NoRoom) => {
+                Err(SegmentRollError::OutOfSpace) => {
                     self.poisoned |= self.has_successor();
-                    return Err(NoSegment::NoRoom);
+                    return Err(SegmentRollError::OutOfSpace);
                 }
-                Err(NoSegment::Failed(error)) => {
-                    tracing::error!(%error, "cannot begin a segment");
+                Err(SegmentRollError::Failed(error)) => {
+                    tracing::error!(%error, "cannot start a new log segment");
                     last = Some(error);
                 }
             }
         }
-        Err(NoSegment::Failed(
+        Err(SegmentRollError::Failed(
             last.unwrap_or_else(|| io::ErrorKind::Other.into()),
         ))
     }
 
-    /// Whether the next segment has its name, though beginning it failed. A power loss may leave it, and it says where this
-    /// one ends: what was written here now would be cut off.
+    /// Returns whether the next segment's file exists even though starting it failed. It may
+    /// survive a power loss, and it records where this segment ends, so anything appended here now
+    /// would be truncated.
     fn has_successor(&self) -> bool {
-        let next = Name::Live(self.active.header.number + 1).path(&self.shared.dir);
-        self.shared.disk.open(&next, Access::Read).is_ok()
+        let next = LogFileName::Live(self.active.header.number + 1).path(&self.shared.dir);
+        self.shared.disk.open(&next, FileAccessMode::Read).is_ok()
     }
 
-    fn roll_once(&self, need: usize, reserved: bool, table: &[u8]) -> Result<Active, NoSegment> {
-        let bytes_min = (TABLE_OFFSET + table.len() + need + 2 * MARK_BYTES) as u64;
-        let spare = self.spare(bytes_min, reserved)?;
-        let position = Position {
+    fn roll_once(
+        &self,
+        needed_bytes: usize,
+        reserved: bool,
+        table: &[u8],
+    ) -> Result<ActiveSegment, SegmentRollError> {
+        let bytes_min = (TABLE_OFFSET + table.len() + needed_bytes + 2 * MARKER_BYTES) as u64;
+        let spare = self.acquire_spare(bytes_min, reserved)?;
+        let position = NewSegmentPosition {
             number: self.active.header.number + 1,
             previous: self.active.header.number,
             previous_end: self.active.end,
             first_frame: self.next_frame,
         };
         let (disk, dir) = (self.shared.disk.as_ref(), &self.shared.dir);
-        begin(disk, dir, &spare, position, table).map_err(|error| {
-            // I7: the file failed; it is not used again, only removed if that works.
+        activate(disk, dir, &spare, position, table).map_err(|error| {
+            // I7: the file failed, so it is never reused. Removing it is best effort.
             drop(disk.remove(&spare.path));
-            self.shared.pool.put_down();
-            if is_no_room(&error) {
-                NoSegment::NoRoom
+            self.shared.pool.finish_checkout();
+            if is_out_of_space(&error) {
+                SegmentRollError::OutOfSpace
             } else {
-                NoSegment::Failed(error)
+                SegmentRollError::Failed(error)
             }
         })
     }
 
-    /// A file for the next segment: one that is ready, or one made now, or one of the reserve.
-    fn spare(&self, bytes_min: u64, reserved: bool) -> Result<Spare, NoSegment> {
+    /// Obtains a file for the next segment: a ready one, a newly created one, or one from the
+    /// reserve.
+    fn acquire_spare(&self, bytes_min: u64, reserved: bool) -> Result<SpareFile, SegmentRollError> {
         let pool = &self.shared.pool;
-        pool.go_ahead();
-        pool.note_pace(self.active.end);
+        pool.enable_prefill();
+        pool.record_write_rate(self.active.end);
         loop {
             if let Some(spare) = pool.take(bytes_min, false) {
                 return Ok(spare);
             }
-            match make_now(&self.shared, bytes_min, false) {
+            match create_urgent(&self.shared, bytes_min, false) {
                 Ok(spare) => return Ok(spare),
-                Err(error) if !is_no_room(&error) => return Err(NoSegment::Failed(error)),
-                // The room keeper may be filling what is missing here: it is not full before that is known.
-                Err(_) if pool.wait_made() => {}
+                Err(error) if !is_out_of_space(&error) => {
+                    return Err(SegmentRollError::Failed(error));
+                }
+                // The capacity thread may be using the missing space to fill a file, so wait for it
+                // before declaring the log full.
+                Err(_) if pool.wait_for_file() => {}
                 Err(_) => break,
             }
         }
         if !reserved {
-            return Err(NoSegment::NoRoom);
+            return Err(SegmentRollError::OutOfSpace);
         }
         if let Some(spare) = pool.take(bytes_min, true) {
             return Ok(spare);
         }
-        make_now(&self.shared, bytes_min, true).map_err(|error| {
-            if is_no_room(&error) {
-                NoSegment::NoRoom
+        create_urgent(&self.shared, bytes_min, true).map_err(|error| {
+            if is_out_of_space(&error) {
+                SegmentRollError::OutOfSpace
             } else {
-                NoSegment::Failed(error)
+                SegmentRollError::Failed(error)
             }
         })
     }
 
-    fn adopt(&mut self, active: Active) {
+    fn switch_to(&mut self, active: ActiveSegment) {
         let before = std::mem::replace(&mut self.active, active.clone());
         let failed = std::mem::replace(&mut self.poisoned, false);
-        self.note_sync();
+        self.record_sync();
         let index = {
-            let mut ledger = self.shared.ledger();
-            ledger.trimmed = true;
-            ledger.begin_segment(active)
+            let mut state = self.shared.state();
+            state.trimmed = true;
+            state.begin_segment(active)
         };
         if !failed {
-            self.shared.sealed(&before, index);
+            self.shared.on_segment_sealed(&before, index);
         }
-        self.shared.pool.put_down();
-        self.shared.pool.kick();
+        self.shared.pool.finish_checkout();
+        self.shared.pool.wake();
     }
 }

@@ -1,4 +1,4 @@
-//! What a log must hold, and what one holds.
+//! The expected and observed contents of a log.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -12,11 +12,12 @@ use crate::basics::ALL;
 const STREAMS: u8 = 4;
 const REGISTERS: u8 = 3;
 
-/// Length and number of a payload. The number is written again and again, as far as it fits, and never used twice.
+/// Length and serial number of a payload. The number is repeated to fill the payload and is never
+/// reused.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-struct Payload(usize, u64);
+struct PayloadId(usize, u64);
 
-impl Payload {
+impl PayloadId {
     fn new(length: usize, number: u64) -> Self {
         let bits = 8 * length.min(8) as u32;
         Self(
@@ -31,10 +32,10 @@ impl Payload {
         bytes
     }
 
-    fn of(bytes: &[u8]) -> Self {
+    fn from_bytes(bytes: &[u8]) -> Self {
         let mut number = [0; 8];
-        let known = bytes.len().min(8);
-        number[..known].copy_from_slice(&bytes[..known]);
+        let prefix_len = bytes.len().min(8);
+        number[..prefix_len].copy_from_slice(&bytes[..prefix_len]);
         assert!(
             bytes.chunks(8).all(|chunk| *chunk == number[..chunk.len()]),
             "a payload that nobody wrote"
@@ -44,33 +45,33 @@ impl Payload {
 }
 
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-struct Stream {
+struct ExpectedStream {
     first: u64,
-    records: Vec<Payload>,
+    records: Vec<PayloadId>,
 }
 
-/// Streams and registers. A clone shares the streams that do not change.
+/// Streams and registers of a log. Clones share unchanged streams.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub(super) struct Expected {
-    /// Without those that begin at 0 and are empty: they may not be declared yet.
-    streams: BTreeMap<String, Arc<Stream>>,
-    registers: BTreeMap<String, Payload>,
+pub(super) struct LogContents {
+    /// Excludes empty streams that start at 0, because they may not have been declared yet.
+    streams: BTreeMap<String, Arc<ExpectedStream>>,
+    registers: BTreeMap<String, PayloadId>,
 }
 
-/// How a workload is.
+/// Parameters of a workload.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Habits {
+pub(super) struct WorkloadProfile {
     pub(super) payload_max: usize,
-    /// Of a hundred changes, those that drop records.
-    pub(super) drops: u32,
+    /// Percentage of changes that drop records.
+    pub(super) drop_percent: u32,
 }
 
-impl Expected {
-    /// What a log holds.
-    pub(super) fn observed(log: &Log) -> Self {
+impl LogContents {
+    /// Reads the actual contents of a log.
+    pub(super) fn from_log(log: &Log) -> Self {
         let mut expected = Self::default();
         for info in log.streams() {
-            let mut stream = Stream {
+            let mut stream = ExpectedStream {
                 first: info.first.0,
                 records: Vec::new(),
             };
@@ -82,25 +83,29 @@ impl Expected {
                     "{info:?}: nothing at {}",
                     reader.position()
                 );
-                stream
-                    .records
-                    .extend(records.iter().map(|record| Payload::of(&record.payload)));
+                stream.records.extend(
+                    records
+                        .iter()
+                        .map(|record| PayloadId::from_bytes(&record.payload)),
+                );
             }
             expected.put(info.name, Arc::new(stream));
         }
         for (name, value) in log.registers("") {
-            expected.registers.insert(name, Payload::of(&value));
+            expected
+                .registers
+                .insert(name, PayloadId::from_bytes(&value));
         }
         expected
     }
 
-    /// Says in which streams and registers two differ, and how.
+    /// Describes the streams and registers in which `self` and `other` differ.
     pub(super) fn difference(&self, other: &Self) -> String {
         let mut text = String::new();
         let names: BTreeSet<_> = self.streams.keys().chain(other.streams.keys()).collect();
         for name in names {
             let [one, two] =
-                [self, other].map(|of| of.streams.get(name).cloned().unwrap_or_default());
+                [self, other].map(|state| state.streams.get(name).cloned().unwrap_or_default());
             if one != two {
                 text += &format!("{name}: {one:?}, not {two:?}\n");
             }
@@ -111,49 +116,51 @@ impl Expected {
         text
     }
 
-    fn put(&mut self, name: String, stream: Arc<Stream>) {
-        if *stream == Stream::default() {
+    fn put(&mut self, name: String, stream: Arc<ExpectedStream>) {
+        if *stream == ExpectedStream::default() {
             self.streams.remove(&name);
         } else {
             self.streams.insert(name, stream);
         }
     }
 
-    /// Adds random changes to a batch, and to what is expected of it. Numbers of payloads are taken from `number`.
-    pub(super) fn change(
+    /// Builds a batch of random changes and applies them to the expected contents. Payload serial
+    /// numbers come from `number`.
+    pub(super) fn random_batch(
         &mut self,
-        random: &mut StdRng,
+        rng: &mut StdRng,
         log: &Log,
-        habits: Habits,
+        profile: WorkloadProfile,
         number: &mut u64,
     ) -> Result<Batch, AppendError> {
         let mut batch = Batch::new();
         let mut removed = Vec::new();
-        for _ in 0..random.random_range(1..5) {
+        for _ in 0..rng.random_range(1..5) {
             *number += 1;
-            if random.random_ratio(1, 8) {
-                let name = format!("r{}", random.random_range(0..REGISTERS));
-                self.change_register(random, &mut batch, name, *number);
+            if rng.random_ratio(1, 8) {
+                let name = format!("r{}", rng.random_range(0..REGISTERS));
+                self.change_register(rng, &mut batch, name, *number);
                 continue;
             }
-            let name = format!("s{}", random.random_range(0..STREAMS));
-            // The batch is not appended yet: a name removed in it still means the old stream.
+            let name = format!("s{}", rng.random_range(0..STREAMS));
+            // The batch has not been appended yet, so a name removed in it still refers to the old
+            // stream.
             if removed.contains(&name) {
                 continue;
             }
             let id = log.stream(&name)?;
-            if random.random_ratio(1, 60) {
+            if rng.random_ratio(1, 60) {
                 batch.remove(id);
                 self.streams.remove(&name);
                 removed.push(name);
                 continue;
             }
             let mut stream = self.streams.remove(&name).unwrap_or_default();
-            let Stream { first, records } = Arc::make_mut(&mut stream);
+            let ExpectedStream { first, records } = Arc::make_mut(&mut stream);
             let next = *first + records.len() as u64;
-            if random.random_ratio(habits.drops, 100) {
-                let at = random.random_range(*first..=next + 2);
-                match random.random_range(0..4) {
+            if rng.random_ratio(profile.drop_percent, 100) {
+                let at = rng.random_range(*first..=next + 2);
+                match rng.random_range(0..4) {
                     0 => {
                         batch.rewind(id, Seq(at));
                         records.truncate((at - *first) as usize);
@@ -169,7 +176,7 @@ impl Expected {
                     }
                 }
             } else {
-                let payload = Payload::new(random.random_range(0..habits.payload_max), *number);
+                let payload = PayloadId::new(rng.random_range(0..profile.payload_max), *number);
                 batch.append(id, &payload.bytes());
                 records.push(payload);
             }
@@ -178,18 +185,12 @@ impl Expected {
         Ok(batch)
     }
 
-    fn change_register(
-        &mut self,
-        random: &mut StdRng,
-        batch: &mut Batch,
-        name: String,
-        number: u64,
-    ) {
-        if random.random_ratio(1, 4) {
+    fn change_register(&mut self, rng: &mut StdRng, batch: &mut Batch, name: String, number: u64) {
+        if rng.random_ratio(1, 4) {
             batch.unset(&name);
             self.registers.remove(&name);
         } else {
-            let value = Payload::new(random.random_range(0..60), number);
+            let value = PayloadId::new(rng.random_range(0..60), number);
             batch.set(&name, &value.bytes());
             self.registers.insert(name, value);
         }

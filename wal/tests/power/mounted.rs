@@ -1,5 +1,5 @@
-//! The simulated disk as a file system of the operating system's (FUSE): the log reaches it by the calls that it makes in earnest, and what
-//! it did not sync is lost all the same.
+//! Exposes the simulated disk as a FUSE file system. The log uses the same system calls as in
+//! production, and unsynced data is still lost in a simulated power loss.
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
@@ -14,57 +14,57 @@ use fuser::{
     ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry, ReplyOpen, ReplyStatfs, ReplyWrite, Request,
     TimeOrNow, WriteFlags,
 };
-use hermod_wal::disk::{Access, Disk, File, Sim};
+use hermod_wal::disk::{Disk, DiskFile, FileAccessMode, SimDisk};
 use tempfile::TempDir;
 
-/// The directory of the disk that is mounted.
+/// The directory of the simulated disk that is mounted.
 const DIR: &str = "/log";
-/// Nothing is remembered by the kernel: the disk is asked each time.
+/// Disables kernel caching, so that every request reaches the simulated disk.
 const TTL: Duration = Duration::ZERO;
 const BLOCK: u32 = 4096;
 
-/// A mounted disk.
-pub(super) struct Mounted {
+/// A mounted simulated disk.
+pub(super) struct FuseMount {
     session: Option<BackgroundSession>,
-    place: TempDir,
+    mount_point: TempDir,
 }
 
-impl Mounted {
-    /// Mounts the log's directory of a disk.
-    pub(super) fn new(disk: &Sim) -> io::Result<Self> {
-        let place = tempfile::tempdir()?;
-        let volume = Volume::new(disk)?;
-        let session = fuser::spawn_mount(volume, place.path(), &Config::default())?;
+impl FuseMount {
+    /// Mounts the log directory of `disk`.
+    pub(super) fn new(disk: &SimDisk) -> io::Result<Self> {
+        let mount_point = tempfile::tempdir()?;
+        let volume = SimFilesystem::new(disk)?;
+        let session = fuser::spawn_mount(volume, mount_point.path(), &Config::default())?;
         Ok(Self {
             session: Some(session),
-            place,
+            mount_point,
         })
     }
 
     pub(super) fn path(&self) -> &Path {
-        self.place.path()
+        self.mount_point.path()
     }
 }
 
-impl Drop for Mounted {
+impl Drop for FuseMount {
     fn drop(&mut self) {
-        let ended = self.session.take().map(BackgroundSession::umount_and_join);
+        let unmounted = self.session.take().map(BackgroundSession::umount_and_join);
         if !std::thread::panicking() {
-            ended.unwrap().unwrap();
+            unmounted.unwrap().unwrap();
         }
     }
 }
 
 #[derive(Default)]
-struct Nodes {
+struct InodeTable {
     names: BTreeMap<String, u64>,
-    /// By number, from 2 on; 1 is the directory. Those without a name stay open.
-    files: BTreeMap<u64, Arc<dyn File>>,
+    /// Files by inode number, starting at 2 (1 is the directory). Unlinked files stay open.
+    files: BTreeMap<u64, Arc<dyn DiskFile>>,
 }
 
-struct Volume {
-    disk: Sim,
-    nodes: Mutex<Nodes>,
+struct SimFilesystem {
+    disk: SimDisk,
+    inodes: Mutex<InodeTable>,
 }
 
 fn path(name: &str) -> PathBuf {
@@ -105,15 +105,15 @@ fn attributes(number: u64, bytes: Option<u64>) -> FileAttr {
     }
 }
 
-impl Nodes {
-    fn add(&mut self, name: String, file: Arc<dyn File>) -> u64 {
+impl InodeTable {
+    fn add(&mut self, name: String, file: Arc<dyn DiskFile>) -> u64 {
         let number = self.files.keys().next_back().map_or(2, |last| last + 1);
         self.files.insert(number, file);
         self.names.insert(name, number);
         number
     }
 
-    fn file(&self, number: INodeNo) -> io::Result<&Arc<dyn File>> {
+    fn file(&self, number: INodeNo) -> io::Result<&Arc<dyn DiskFile>> {
         let file = self.files.get(&number.into());
         file.ok_or_else(|| ErrorKind::NotFound.into())
     }
@@ -125,7 +125,7 @@ impl Nodes {
         Ok(attributes(number.into(), Some(self.file(number)?.bytes()?)))
     }
 
-    fn named(&self, name: &OsStr) -> io::Result<INodeNo> {
+    fn lookup(&self, name: &OsStr) -> io::Result<INodeNo> {
         let number = self.names.get(name.to_str().unwrap_or_default());
         number
             .map(|number| INodeNo(*number))
@@ -133,40 +133,40 @@ impl Nodes {
     }
 }
 
-impl Volume {
-    fn new(disk: &Sim) -> io::Result<Self> {
-        let mut nodes = Nodes::default();
+impl SimFilesystem {
+    fn new(disk: &SimDisk) -> io::Result<Self> {
+        let mut nodes = InodeTable::default();
         for listed in disk.list(Path::new(DIR))? {
-            let file = disk.open(&path(&listed.name), Access::Write)?;
+            let file = disk.open(&path(&listed.name), FileAccessMode::Write)?;
             nodes.add(listed.name, file);
         }
         Ok(Self {
             disk: disk.clone(),
-            nodes: Mutex::new(nodes),
+            inodes: Mutex::new(nodes),
         })
     }
 
-    fn nodes(&self) -> MutexGuard<'_, Nodes> {
-        self.nodes.lock().unwrap_or_else(PoisonError::into_inner)
+    fn inodes(&self) -> MutexGuard<'_, InodeTable> {
+        self.inodes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// An open file; outside of the lock, for a sync may take its time.
-    fn file(&self, number: INodeNo) -> io::Result<Arc<dyn File>> {
-        self.nodes().file(number).cloned()
+    /// Returns an open file for use outside the lock, because a sync can be slow.
+    fn file(&self, number: INodeNo) -> io::Result<Arc<dyn DiskFile>> {
+        self.inodes().file(number).cloned()
     }
 
     fn create(&self, name: &OsStr) -> io::Result<FileAttr> {
         let name = name.to_str().unwrap_or_default();
-        let file = self.disk.open(&path(name), Access::Fill)?;
-        let mut nodes = self.nodes();
+        let file = self.disk.open(&path(name), FileAccessMode::Fill)?;
+        let mut nodes = self.inodes();
         let number = nodes.add(name.to_owned(), file);
         nodes.attributes(INodeNo(number))
     }
 
     fn link(&self, number: INodeNo, to: &OsStr) -> io::Result<FileAttr> {
-        let mut nodes = self.nodes();
+        let mut nodes = self.inodes();
         let mut names = nodes.names.iter();
-        let from = names.find(|(_, known)| **known == u64::from(number));
+        let from = names.find(|(_, inode)| **inode == u64::from(number));
         let from = from.map(|(name, _)| path(name));
         let to = to.to_str().unwrap_or_default();
         self.disk.link(&from.unwrap_or_default(), &path(to))?;
@@ -175,7 +175,7 @@ impl Volume {
     }
 
     fn rename(&self, from: &OsStr, to: &OsStr) -> io::Result<()> {
-        let mut nodes = self.nodes();
+        let mut nodes = self.inodes();
         let [from, to] = [from, to].map(|name| name.to_str().unwrap_or_default());
         self.disk.rename(&path(from), &path(to))?;
         if let Some(number) = nodes.names.remove(from) {
@@ -185,7 +185,7 @@ impl Volume {
     }
 
     fn remove(&self, name: &OsStr) -> io::Result<()> {
-        let mut nodes = self.nodes();
+        let mut nodes = self.inodes();
         let name = name.to_str().unwrap_or_default();
         self.disk.remove(&path(name))?;
         nodes.names.remove(name);
@@ -193,18 +193,18 @@ impl Volume {
     }
 }
 
-fn answer(reply: ReplyEmpty, outcome: io::Result<()>) {
+fn send_reply(reply: ReplyEmpty, outcome: io::Result<()>) {
     match outcome {
         Ok(()) => reply.ok(),
         Err(error) => reply.error(errno(&error)),
     }
 }
 
-impl Filesystem for Volume {
+impl Filesystem for SimFilesystem {
     fn lookup(&self, _: &Request, _: INodeNo, name: &OsStr, reply: ReplyEntry) {
-        let nodes = self.nodes();
+        let nodes = self.inodes();
         match nodes
-            .named(name)
+            .lookup(name)
             .and_then(|number| nodes.attributes(number))
         {
             Ok(found) => reply.entry(&TTL, &found, Generation(0)),
@@ -213,13 +213,14 @@ impl Filesystem for Volume {
     }
 
     fn getattr(&self, _: &Request, number: INodeNo, _: Option<FileHandle>, reply: ReplyAttr) {
-        match self.nodes().attributes(number) {
+        match self.inodes().attributes(number) {
             Ok(found) => reply.attr(&TTL, &found),
             Err(error) => reply.error(errno(&error)),
         }
     }
 
-    /// Times and modes are left as they are. Files do not shrink: the log then deletes them at once.
+    /// Ignores times and modes. Truncation is unsupported, in which case the log deletes the file
+    /// in one step.
     fn setattr(
         &self,
         _: &Request,
@@ -239,7 +240,7 @@ impl Filesystem for Volume {
         _kill: bool,
         reply: ReplyAttr,
     ) {
-        match self.nodes().attributes(number) {
+        match self.inodes().attributes(number) {
             Ok(found) if size.is_none_or(|size| size == found.size) => reply.attr(&TTL, &found),
             Ok(_) => reply.error(Errno::EOPNOTSUPP),
             Err(error) => reply.error(errno(&error)),
@@ -259,9 +260,9 @@ impl Filesystem for Volume {
         reply: ReplyCreate,
     ) {
         match self.create(name) {
-            Ok(made) => reply.created(
+            Ok(created) => reply.created(
                 &TTL,
-                &made,
+                &created,
                 Generation(0),
                 FileHandle(0),
                 FopenFlags::FOPEN_DIRECT_IO,
@@ -271,7 +272,7 @@ impl Filesystem for Volume {
     }
 
     fn open(&self, _: &Request, _: INodeNo, _: OpenFlags, _kill: bool, reply: ReplyOpen) {
-        // What is written is on the disk at once, which is a page cache of its own.
+        // Use direct I/O, because the simulated disk models its own page cache.
         reply.opened(FileHandle(0), FopenFlags::FOPEN_DIRECT_IO);
     }
 
@@ -331,7 +332,7 @@ impl Filesystem for Volume {
             return reply.error(Errno::EOPNOTSUPP);
         }
         let file = self.file(number);
-        answer(reply, file.and_then(|file| file.allocate(offset + length)));
+        send_reply(reply, file.and_then(|file| file.allocate(offset + length)));
     }
 
     fn flush(&self, _: &Request, _: INodeNo, _: FileHandle, _: LockOwner, reply: ReplyEmpty) {
@@ -339,11 +340,11 @@ impl Filesystem for Volume {
     }
 
     fn fsync(&self, _: &Request, number: INodeNo, _: FileHandle, _data: bool, reply: ReplyEmpty) {
-        answer(reply, self.file(number).and_then(|file| file.sync_data()));
+        send_reply(reply, self.file(number).and_then(|file| file.sync_data()));
     }
 
     fn fsyncdir(&self, _: &Request, _: INodeNo, _: FileHandle, _data: bool, reply: ReplyEmpty) {
-        answer(reply, self.disk.sync_dir(Path::new(DIR)));
+        send_reply(reply, self.disk.sync_dir(Path::new(DIR)));
     }
 
     fn readdir(
@@ -354,7 +355,7 @@ impl Filesystem for Volume {
         offset: u64,
         mut reply: ReplyDirectory,
     ) {
-        let nodes = self.nodes();
+        let nodes = self.inodes();
         let names = nodes.names.iter().enumerate().skip(offset as usize);
         for (at, (name, number)) in names {
             if reply.add(INodeNo(*number), at as u64 + 1, FileType::RegularFile, name) {
@@ -375,7 +376,7 @@ impl Filesystem for Volume {
         _: Option<Owner>,
         reply: ReplyEmpty,
     ) {
-        answer(reply, self.rename(from, to));
+        send_reply(reply, self.rename(from, to));
     }
 
     fn link(&self, _: &Request, number: INodeNo, _: INodeNo, to: &OsStr, reply: ReplyEntry) {
@@ -386,7 +387,7 @@ impl Filesystem for Volume {
     }
 
     fn unlink(&self, _: &Request, _: INodeNo, name: &OsStr, reply: ReplyEmpty) {
-        answer(reply, self.remove(name));
+        send_reply(reply, self.remove(name));
     }
 
     fn statfs(&self, _: &Request, _: INodeNo, reply: ReplyStatfs) {

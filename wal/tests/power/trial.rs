@@ -1,51 +1,51 @@
-//! One random workload, and the power losses in it.
+//! Runs one random workload and simulates power losses during it.
 
 use std::collections::HashSet;
 use std::io::ErrorKind;
 use std::path::Path;
 
-use hermod_wal::disk::{Fault, Faults, Moment, Sim};
-use hermod_wal::{Compression, Log, Options, SyncPolicy, Ticket};
+use hermod_wal::disk::{SimDisk, SimDiskFault, SimDiskSnapshot, SimFaultPlan};
+use hermod_wal::{AppendTicket, BatchCompression, Log, LogOptions, SyncPolicy};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
-use super::expected::{Expected, Habits};
-use super::mounted::Mounted;
-use crate::basics::small;
+use super::expected::{LogContents, WorkloadProfile};
+use super::mounted::FuseMount;
+use crate::basics::small_options;
 
-/// Each goes on from what a power loss in the one before left.
+/// Number of rounds. Each starts from the disk left by a power loss in the previous one.
 const ROUNDS: usize = 8;
-/// Disks tried for each moment of a workload.
+/// Number of crash outcomes tried at each step of a workload.
 const CRASHES: usize = 2;
 
-/// What the log held after each batch, and what was known when.
-struct Story {
-    states: Vec<Expected>,
-    confirmed: Vec<Confirmed>,
-    /// A call was to fail.
-    faulty: bool,
+/// The log's contents after each batch, and when each state was acknowledged.
+struct WorkloadHistory {
+    states: Vec<LogContents>,
+    acknowledgments: Vec<StateAcknowledgment>,
+    /// Whether a fault was injected.
+    has_faults: bool,
 }
 
-/// From a step on, a state or a later one must be there.
-struct Confirmed {
+/// From disk step `since` onward, recovery must find `state` or a later one.
+struct StateAcknowledgment {
     since: u64,
     state: usize,
-    /// Also after a power loss, not only after the death of the process.
+    /// Whether the state must also survive a power loss, not just a process crash.
     synced: bool,
 }
 
-impl Story {
-    /// The states that may be there at a moment.
-    fn legal(&self, at: &Moment, power_lost: bool) -> &[Expected] {
-        let known = self.confirmed.iter().rev();
-        let mut known = known.filter(|known| known.since <= at.steps());
-        let least = known.find(|known| known.synced || !power_lost);
-        &self.states[least.map_or(0, |known| known.state)..]
+impl WorkloadHistory {
+    /// Returns the states that recovery may find at a given moment.
+    fn allowed_states(&self, at: &SimDiskSnapshot, power_lost: bool) -> &[LogContents] {
+        let ack = self.acknowledgments.iter().rev();
+        let mut ack = ack.filter(|ack| ack.since <= at.steps());
+        let latest = ack.find(|ack| ack.synced || !power_lost);
+        &self.states[latest.map_or(0, |ack| ack.state)..]
     }
 
-    fn confirm(&mut self, disk: &Sim, state: usize, synced: bool) {
+    fn acknowledge(&mut self, disk: &SimDisk, state: usize, synced: bool) {
         let since = disk.counts().steps;
-        self.confirmed.push(Confirmed {
+        self.acknowledgments.push(StateAcknowledgment {
             since,
             state,
             synced,
@@ -53,86 +53,94 @@ impl Story {
     }
 }
 
-pub(super) struct Trial<'a> {
-    random: StdRng,
-    /// Digests of the disks that were tried.
+pub(super) struct PowerLossTrial<'a> {
+    rng: StdRng,
+    /// Digests of the disk states already tried.
     tried: HashSet<u64>,
-    /// Number of the last payload.
-    number: u64,
-    /// Steps of the disk when the last log was open.
-    opened: u64,
-    /// Where a disk is kept that the log fails on.
-    kept: &'a Path,
-    way: Way,
+    /// Serial number of the last payload.
+    last_serial: u64,
+    /// The disk's step count when the most recent log finished opening.
+    opened_at_step: u64,
+    /// Directory where the disk is saved if the trial fails.
+    failure_dir: &'a Path,
+    access: DiskAccess,
 }
 
-/// How a log under a workload reaches the disk.
+/// How the log under test accesses the disk.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Way {
-    Straight,
-    /// Through the kernel: the disk is mounted.
+pub(super) enum DiskAccess {
+    Direct,
+    /// Through the kernel, with the disk mounted via FUSE.
     Kernel,
 }
 
-impl<'a> Trial<'a> {
-    /// Runs the workload of a seed and tells how many different disks were recovered from.
-    pub(super) fn run(seed: u64, kept: &'a Path, way: Way) -> u64 {
+impl<'a> PowerLossTrial<'a> {
+    /// Runs the workload for `seed` and returns the number of distinct disk states recovered from.
+    pub(super) fn run(seed: u64, failure_dir: &'a Path, access: DiskAccess) -> u64 {
         let mut trial = Self {
-            random: StdRng::seed_from_u64(seed),
+            rng: StdRng::seed_from_u64(seed),
             tried: HashSet::new(),
-            number: 0,
-            opened: 0,
-            kept,
-            way,
+            last_serial: 0,
+            opened_at_step: 0,
+            failure_dir,
+            access,
         };
-        let mut disk = Sim::new(seed);
-        let mut start = Expected::default();
+        let mut disk = SimDisk::new(seed);
+        let mut start = LogContents::default();
         for _ in 0..ROUNDS {
             (disk, start) = trial.round(&disk, start);
         }
         trial.tried.len() as u64
     }
 
-    /// Works on a disk, tries crashes at each step, and tells what one of them left.
-    fn round(&mut self, disk: &Sim, start: Expected) -> (Sim, Expected) {
+    /// Runs a workload on `disk` and tries crashes at every step. Returns the disk and log contents
+    /// left by one of them.
+    fn round(&mut self, disk: &SimDisk, start: LogContents) -> (SimDisk, LogContents) {
         let options = self.options();
-        let mounted = (self.way == Way::Kernel).then(|| Mounted::new(disk).unwrap());
+        let mounted = (self.access == DiskAccess::Kernel).then(|| FuseMount::new(disk).unwrap());
         disk.record();
         let log = match &mounted {
             None => disk.open_log(options.clone()),
-            Some(mounted) => Log::open(Options {
+            Some(mounted) => Log::open(LogOptions {
                 dir: mounted.path().to_owned(),
                 ..options.clone()
             }),
         };
         let log = log.unwrap();
-        let story = self.work(disk, &log, start, options.sync);
+        let history = self.run_workload(disk, &log, start, options.sync);
         drop(log);
         drop(mounted);
         let moments = disk.recorded();
         for moment in &moments {
             for _ in 0..CRASHES {
-                self.crash(moment, &options, story.legal(moment, true), 1);
+                self.crash(moment, &options, history.allowed_states(moment, true), 1);
             }
-            // After a failed sync the page cache has what the disk lacks.
-            let kills = if story.faulty { 4 } else { 1 };
-            if self.random.random_ratio(kills, 8) {
-                self.kill(moment, &options, &story);
+            // After a failed sync, the page cache holds data that the disk does not.
+            let kills = if history.has_faults { 4 } else { 1 };
+            if self.rng.random_ratio(kills, 8) {
+                self.kill(moment, &options, &history);
             }
         }
-        let chosen = &moments[self.random.random_range(0..moments.len())];
-        let disk = chosen.crash(self.random.random());
-        let found = self.recover(&disk.copy(), &options, story.legal(chosen, true));
+        let chosen = &moments[self.rng.random_range(0..moments.len())];
+        let disk = chosen.crash(self.rng.random());
+        let found = self.recover(&disk.copy(), &options, history.allowed_states(chosen, true));
         (disk, found)
     }
 
-    /// Recovers from a power loss. For some, the power goes again at each step of that recovery: the next finds the same.
-    fn crash(&mut self, moment: &Moment, options: &Options, states: &[Expected], depth: u32) {
-        let disk = moment.crash(self.random.random());
+    /// Recovers from a power loss. Sometimes also cuts power at every step of that recovery, and
+    /// the next recovery must find the same contents.
+    fn crash(
+        &mut self,
+        moment: &SimDiskSnapshot,
+        options: &LogOptions,
+        states: &[LogContents],
+        depth: u32,
+    ) {
+        let disk = moment.crash(self.rng.random());
         if !self.tried.insert(disk.digest()) {
             return;
         }
-        let again = depth > 0 && self.random.random_ratio(1, 10);
+        let again = depth > 0 && self.rng.random_ratio(1, 10);
         if again {
             disk.record();
         }
@@ -144,91 +152,107 @@ impl<'a> Trial<'a> {
         }
     }
 
-    /// Recovers from the death of the process, which leaves the page cache. Once the log is open, what it holds is durable.
-    fn kill(&mut self, moment: &Moment, options: &Options, story: &Story) {
+    /// Recovers from a process crash, which preserves the page cache. Once the log is open, its
+    /// contents must be durable.
+    fn kill(&mut self, moment: &SimDiskSnapshot, options: &LogOptions, history: &WorkloadHistory) {
         let disk = moment.copy();
         disk.record();
-        let found = self.recover(&disk, options, story.legal(moment, false));
-        let opened = self.opened;
+        let found = self.recover(&disk, options, history.allowed_states(moment, false));
+        let opened = self.opened_at_step;
         for again in disk.recorded() {
             let is_open = again.steps() >= opened;
             let states = if is_open {
                 std::slice::from_ref(&found)
             } else {
-                story.legal(moment, true)
+                history.allowed_states(moment, true)
             };
             self.crash(&again, options, states, 0);
         }
     }
 
-    fn options(&mut self) -> Options {
-        Options {
-            tail_bytes_max: [0, 4 << 10, 1 << 20][self.random.random_range(0..3)],
+    fn options(&mut self) -> LogOptions {
+        LogOptions {
+            tail_bytes_max: [0, 4 << 10, 1 << 20][self.rng.random_range(0..3)],
             sync: [SyncPolicy::Always, SyncPolicy::Always, SyncPolicy::Os]
-                [self.random.random_range(0..3)],
-            compression: [Compression::Off, Compression::Lz4][self.random.random_range(0..2)],
-            spare_segments: self.random.random_range(1..4),
-            reserve_bytes: [0, 0, 64 << 10][self.random.random_range(0..3)],
-            ..small()
+                [self.rng.random_range(0..3)],
+            compression: [BatchCompression::Off, BatchCompression::Lz4]
+                [self.rng.random_range(0..2)],
+            spare_segments: self.rng.random_range(1..4),
+            reserve_bytes: [0, 0, 64 << 10][self.rng.random_range(0..3)],
+            ..small_options()
         }
     }
 
-    /// Appends random batches, some of them together, and closes the log. In some rounds a call fails.
-    fn work(&mut self, disk: &Sim, log: &Log, start: Expected, sync: SyncPolicy) -> Story {
-        let random = &mut self.random;
-        let habits = Habits {
-            payload_max: [20, 300, 3000, 3000, 12_000][random.random_range(0..5)],
-            drops: [5, 20, 50][random.random_range(0..3)],
+    /// Appends random batches, some of them concurrently, and closes the log. Some rounds inject a
+    /// fault.
+    fn run_workload(
+        &mut self,
+        disk: &SimDisk,
+        log: &Log,
+        start: LogContents,
+        sync: SyncPolicy,
+    ) -> WorkloadHistory {
+        let rng = &mut self.rng;
+        let profile = WorkloadProfile {
+            payload_max: [20, 300, 3000, 3000, 12_000][rng.random_range(0..5)],
+            drop_percent: [5, 20, 50][rng.random_range(0..3)],
         };
-        // What a log without syncs has confirmed may be gone after a failed one, and is named as damage.
-        let faulty = sync == SyncPolicy::Always && random.random_ratio(1, 4);
-        if faulty {
-            disk.set_faults(faults(random));
+        // Inject faults only with `SyncPolicy::Always`. Otherwise a failed sync may lose
+        // acknowledged data, which is reported as damage.
+        let inject_faults = sync == SyncPolicy::Always && rng.random_ratio(1, 4);
+        if inject_faults {
+            disk.set_faults(random_faults(rng));
         }
-        let mut story = Story {
+        let mut history = WorkloadHistory {
             states: vec![start.clone()],
-            confirmed: Vec::new(),
-            faulty,
+            acknowledgments: Vec::new(),
+            has_faults: inject_faults,
         };
-        let (mut now, mut last) = (start, 0);
-        let mut tickets: Vec<Ticket> = Vec::new();
-        for _ in 0..random.random_range(5..60) {
-            let mut next = now.clone();
-            let Ok(batch) = next.change(random, log, habits, &mut self.number) else {
+        let (mut current, mut last) = (start, 0);
+        let mut tickets: Vec<AppendTicket> = Vec::new();
+        for _ in 0..rng.random_range(5..60) {
+            let mut next = current.clone();
+            let Ok(batch) = next.random_batch(rng, log, profile, &mut self.last_serial) else {
                 break;
             };
             let Ok(ticket) = log.append(batch) else { break };
-            story.states.push(next.clone());
+            history.states.push(next.clone());
             tickets.push(ticket);
-            // What follows on a failed batch fails with it: one at a time, so that it is known what is left.
-            if faulty || random.random_bool(0.4) {
-                let outcomes: Vec<_> = tickets.drain(..).map(Ticket::wait).collect();
+            // Batches that depend on a failed batch fail with it, so under faults wait for each one
+            // to know what remains.
+            if inject_faults || rng.random_bool(0.4) {
+                let outcomes: Vec<_> = tickets.drain(..).map(AppendTicket::wait).collect();
                 if outcomes.iter().any(Result::is_err) {
-                    assert!(faulty, "{outcomes:?}");
+                    assert!(inject_faults, "{outcomes:?}");
                     continue;
                 }
-                story.confirm(disk, story.states.len() - 1, sync == SyncPolicy::Always);
+                history.acknowledge(disk, history.states.len() - 1, sync == SyncPolicy::Always);
             }
-            (now, last) = (next, story.states.len() - 1);
+            (current, last) = (next, history.states.len() - 1);
         }
         if log.close().is_ok() {
-            story.confirm(disk, last, true);
+            history.acknowledge(disk, last, true);
         }
-        disk.set_faults(Faults::default());
-        story
+        disk.set_faults(SimFaultPlan::default());
+        history
     }
 
-    /// Opens the log on a disk, which must hold one of the states.
-    fn recover(&mut self, disk: &Sim, options: &Options, states: &[Expected]) -> Expected {
-        let _guard = Keep {
+    /// Opens the log on `disk` and asserts that it contains one of `states`.
+    fn recover(
+        &mut self,
+        disk: &SimDisk,
+        options: &LogOptions,
+        states: &[LogContents],
+    ) -> LogContents {
+        let _guard = SaveDiskOnPanic {
             disk: disk.copy(),
-            place: self.kept,
+            dir: self.failure_dir,
         };
         let log = disk.open_log(options.clone()).unwrap();
-        self.opened = disk.counts().steps;
+        self.opened_at_step = disk.counts().steps;
         let damage = &log.recovery().damage;
         assert!(damage.is_empty(), "{damage:?}");
-        let found = Expected::observed(&log);
+        let found = LogContents::from_log(&log);
         if !states.contains(&found) {
             let differences = states.iter().map(|state| found.difference(state));
             let nearest = differences.min_by_key(String::len).unwrap_or_default();
@@ -241,34 +265,34 @@ impl<'a> Trial<'a> {
     }
 }
 
-/// Keeps the disk that a log fails on.
-struct Keep<'a> {
-    disk: Sim,
-    place: &'a Path,
+/// Saves the disk for inspection if the test panics.
+struct SaveDiskOnPanic<'a> {
+    disk: SimDisk,
+    dir: &'a Path,
 }
 
-impl Drop for Keep<'_> {
+impl Drop for SaveDiskOnPanic<'_> {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            drop(std::fs::remove_dir_all(self.place));
-            self.disk.save(self.place).unwrap();
+            drop(std::fs::remove_dir_all(self.dir));
+            self.disk.save(self.dir).unwrap();
         }
     }
 }
 
-/// Some calls that fail.
-fn faults(random: &mut StdRng) -> Faults {
-    let fault = Some(Fault {
-        after: random.random_range(0..40),
-        times: [1, 1, 2, 5][random.random_range(0..4)],
-        kind: [ErrorKind::Other, ErrorKind::StorageFull][random.random_range(0..2)],
+/// Returns a random fault to inject.
+fn random_faults(rng: &mut StdRng) -> SimFaultPlan {
+    let fault = Some(SimDiskFault {
+        after: rng.random_range(0..40),
+        times: [1, 1, 2, 5][rng.random_range(0..4)],
+        kind: [ErrorKind::Other, ErrorKind::StorageFull][rng.random_range(0..2)],
     });
-    let mut faults = Faults::default();
-    match random.random_range(0..3) {
+    let mut faults = SimFaultPlan::default();
+    match rng.random_range(0..3) {
         0 => faults.sync = fault,
         1 => faults.write = fault,
         _ => {
-            faults.name = fault.map(|fault| Fault {
+            faults.name = fault.map(|fault| SimDiskFault {
                 after: fault.after / 10,
                 ..fault
             });

@@ -1,36 +1,39 @@
-//! What the node does that has the source.
+//! Handles forwarded requests on the node that runs the source.
 
 use std::time::Duration;
 
-use hermod_sdk::{Message, Request};
+use hermod_sdk::{Message, PushRequest};
 use hyper::{Method, StatusCode};
 
 use super::{
-    MOVE_WAIT,
-    request::{Forwarded, ForwardedAnswer, headers},
+    MOVE_RETRY_AFTER,
+    request::{ForwardedRequest, ForwardedResponse, to_header_map},
 };
 use crate::{
-    Code, Intake as _, Node,
-    problem::Problem,
-    push::{answer, body, keep},
+    ErrorCode, Node, PushIngress as _,
+    problem::HttpProblem,
+    push::{body, ingest, response},
 };
 
-/// Answers a request that another node has handed on. It is never handed on again: a node that does not have the source
-/// says so.
+/// Handles a request forwarded by another node. It is never forwarded again: if the source is not
+/// on this node, an error is returned.
 ///
 /// # Cancel safety
-/// Dropping the future leaves it open whether the messages were kept.
-pub async fn answer_forwarded<N: Node>(node: &N, request: Forwarded) -> ForwardedAnswer {
+/// If the future is dropped, it is unknown whether the messages were stored.
+pub async fn handle_forwarded<N: Node>(node: &N, request: ForwardedRequest) -> ForwardedResponse {
     let protocol = request.protocol;
-    let response = match keep_forwarded(node, request).await {
-        Ok(text) => answer::success(text),
-        Err(problem) => answer::failure(protocol, problem),
+    let response = match ingest_forwarded(node, request).await {
+        Ok(text) => response::success(text),
+        Err(problem) => response::failure(protocol, problem),
     };
-    ForwardedAnswer::read(response).await
+    ForwardedResponse::from_response(response).await
 }
 
-async fn keep_forwarded<N: Node>(node: &N, request: Forwarded) -> Result<String, Problem> {
-    let Forwarded {
+async fn ingest_forwarded<N: Node>(
+    node: &N,
+    request: ForwardedRequest,
+) -> Result<String, HttpProblem> {
+    let ForwardedRequest {
         protocol,
         path,
         method,
@@ -39,45 +42,51 @@ async fn keep_forwarded<N: Node>(node: &N, request: Forwarded) -> Result<String,
         body,
         deadline_ms,
     } = request;
-    let not_now = |detail| {
-        Problem::new(Code::Unavailable, StatusCode::SERVICE_UNAVAILABLE, detail)
-            .retry_after(Some(MOVE_WAIT))
+    let unavailable = |detail| {
+        HttpProblem::new(
+            ErrorCode::Unavailable,
+            StatusCode::SERVICE_UNAVAILABLE,
+            detail,
+        )
+        .retry_after(Some(MOVE_RETRY_AFTER))
     };
-    let Some(intake) = node.intake(protocol, &path) else {
-        return Err(not_now(
-            "the workflow has moved to another node; nothing of this request was kept",
+    let Some(ingress) = node.intake(protocol, &path) else {
+        return Err(unavailable(
+            "the workflow has moved to another node; no messages were stored",
         ));
     };
     if deadline_ms == 0 {
-        return Err(not_now(
-            "no time was left; nothing of this request was kept",
+        return Err(unavailable(
+            "the deadline has expired; no messages were stored",
         ));
     }
     let method = Method::from_bytes(method.as_bytes()).ok();
-    let Some((method, headers)) = method.zip(headers(pairs)) else {
-        let detail = "the request was garbled on its way between nodes";
-        return Err(Problem::new(
-            Code::Malformed,
+    let Some((method, headers)) = method.zip(to_header_map(pairs)) else {
+        let detail = "the request was corrupted while being forwarded between nodes";
+        return Err(HttpProblem::new(
+            ErrorCode::Malformed,
             StatusCode::BAD_REQUEST,
             detail,
         ));
     };
-    let limit = intake.source().body_bytes_max();
+    let limit = ingress.source().body_bytes_max();
     if body.len() > limit {
         return Err(body::too_large(limit));
     }
-    let parts = Request {
+    let parts = PushRequest {
         method: &method,
         path: &path,
         query: &query,
         headers: &headers,
     };
-    let told = |messages: &[Message]| answer::accepted(protocol, messages);
-    let kept = keep(&intake, &parts, body, told);
+    let reply = |messages: &[Message]| response::accepted_body(protocol, messages);
+    let ingested = ingest(&ingress, &parts, body, reply);
     let limit = Duration::from_millis(deadline_ms);
-    tokio::time::timeout(limit, kept).await.unwrap_or_else(|_| {
-        Err(answer::unknown(
-            "the workflow did not acknowledge in time; the messages may have been kept",
-        ))
-    })
+    tokio::time::timeout(limit, ingested)
+        .await
+        .unwrap_or_else(|_| {
+            Err(response::outcome_unknown(
+                "the workflow did not acknowledge in time; the messages may have been stored",
+            ))
+        })
 }

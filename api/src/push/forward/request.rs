@@ -1,4 +1,4 @@
-//! A pushed request between two nodes, and its answer.
+//! The request and response types for forwarding between nodes.
 
 use std::{fmt, time::Duration};
 
@@ -14,13 +14,13 @@ use hyper::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::problem::answer;
+use crate::problem::build_response;
 
-/// Largest answer that is handed back. Ours are far smaller.
-const ANSWER_BYTES_MAX: usize = 1 << 20;
+/// Maximum size of a relayed response. Hermod's own responses are far smaller.
+const MAX_RESPONSE_BYTES: usize = 1 << 20;
 
-/// Headers that speak of one connection, not of the request.
-const OF_THE_CONNECTION: [HeaderName; 9] = [
+/// Headers that apply to a single connection and are not forwarded.
+const HOP_BY_HOP_HEADERS: [HeaderName; 9] = [
     CONNECTION,
     HeaderName::from_static("keep-alive"),
     HeaderName::from_static("proxy-connection"),
@@ -32,72 +32,74 @@ const OF_THE_CONNECTION: [HeaderName; 9] = [
     UPGRADE,
 ];
 
-/// Headers of an answer that mean something to the sender.
-const OF_THE_ANSWER: [HeaderName; 3] = [CONTENT_TYPE, RETRY_AFTER, ALLOW];
+/// Response headers that are relayed to the client.
+const RELAYED_RESPONSE_HEADERS: [HeaderName; 3] = [CONTENT_TYPE, RETRY_AFTER, ALLOW];
 
-/// A pushed request on its way to the node that has its source, as it came: signatures are over the raw body.
+/// A push request being forwarded to the node that runs its source. It is sent verbatim, because
+/// signatures cover the raw body.
 ///
-/// `Debug` shows neither headers nor body, for they hold secrets (I10).
+/// `Debug` omits the headers and body, which may contain secrets (I10).
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Forwarded {
-    /// How the source is reached.
-    #[serde(with = "Protocol")]
+pub struct ForwardedRequest {
+    /// The source's protocol.
+    #[serde(with = "PushProtocolDef")]
     pub protocol: PushProtocol,
-    /// Path of the source, decoded.
+    /// Decoded source path.
     pub path: String,
-    /// Method of the request.
+    /// HTTP method.
     pub method: String,
-    /// Query string without the question mark.
+    /// Query string, without the leading `?`.
     pub query: String,
-    /// Headers, or the metadata of gRPC, without those of the connection, in their order.
+    /// HTTP headers or gRPC metadata, in their original order, without hop-by-hop headers.
     pub headers: Vec<(String, Bytes)>,
-    /// The body, or the encoded message of gRPC; at most 16 MiB.
+    /// The HTTP body or encoded gRPC message, at most 16 MiB.
     pub body: Bytes,
-    /// Time that is left for the answer, in milliseconds, from when it is received: clocks of nodes may differ.
+    /// Time left to respond, in milliseconds. Relative to receipt, because node clocks may differ.
     pub deadline_ms: u64,
 }
 
-/// What the node that has the source answers.
+/// The response from the node that runs the source.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ForwardedAnswer {
-    /// Status of HTTP, whatever the protocol.
+pub struct ForwardedResponse {
+    /// HTTP status, regardless of the protocol.
     pub status: u16,
-    /// `content-type`, and where they apply `retry-after` and `allow`.
+    /// `content-type`, plus `retry-after` and `allow` if applicable.
     pub headers: Vec<(String, Bytes)>,
-    /// The body, in the words of the protocol; for gRPC in those of a webhook.
+    /// The body, in the protocol's format. gRPC uses the webhook format.
     pub body: Bytes,
 }
 
-/// What has become of a request that was to be handed on.
+/// The outcome of forwarding a request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Forward {
-    /// The node that has the source has answered.
-    Answer(ForwardedAnswer),
+pub enum ForwardOutcome {
+    /// The owning node responded.
+    Answer(ForwardedResponse),
     /// No workflow has such a source.
     Nobody,
-    /// There is one, and nobody knows at the moment which node has it. Nothing was sent.
+    /// The source exists, but its owner is currently unknown. Nothing was sent.
     OwnerUnknown {
-        /// When to try again.
+        /// How long to wait before retrying.
         retry_after: Duration,
     },
-    /// The node that has it cannot be reached. Nothing was sent.
+    /// The owning node is unreachable. Nothing was sent.
     OwnerUnreachable,
-    /// It was sent, and no answer came: the messages may have been kept.
+    /// The request was sent but no response arrived, so the messages may have been stored.
     OutcomeUnknown,
 }
 
-/// Numbers of the protocols between nodes: by their order here, which never changes.
+/// Wire encoding of the protocol between nodes. Variants are encoded by index, so their order must
+/// never change.
 #[derive(Serialize, Deserialize)]
 #[serde(remote = "PushProtocol")]
-enum Protocol {
+enum PushProtocolDef {
     Webhook,
     Graphql,
     Grpc,
 }
 
-impl fmt::Debug for Forwarded {
+impl fmt::Debug for ForwardedRequest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Forwarded")
+        f.debug_struct("ForwardedRequest")
             .field("protocol", &self.protocol)
             .field("path", &self.path)
             .field("bytes", &self.body.len())
@@ -106,19 +108,19 @@ impl fmt::Debug for Forwarded {
     }
 }
 
-impl fmt::Debug for ForwardedAnswer {
+impl fmt::Debug for ForwardedResponse {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("ForwardedAnswer")
+        f.debug_struct("ForwardedResponse")
             .field("status", &self.status)
             .field("bytes", &self.body.len())
             .finish_non_exhaustive()
     }
 }
 
-impl ForwardedAnswer {
-    pub(super) async fn read(response: Response<Body>) -> Self {
+impl ForwardedResponse {
+    pub(super) async fn from_response(response: Response<Body>) -> Self {
         let (head, body) = response.into_parts();
-        let headers = OF_THE_ANSWER
+        let headers = RELAYED_RESPONSE_HEADERS
             .iter()
             .filter_map(|name| {
                 let value = head.headers.get(name)?;
@@ -126,8 +128,8 @@ impl ForwardedAnswer {
                 Some((name.as_str().to_owned(), value))
             })
             .collect();
-        // A text of ours: it is there already, and short.
-        let body = axum::body::to_bytes(body, ANSWER_BYTES_MAX).await;
+        // The body is our own, so it is short and already in memory.
+        let body = axum::body::to_bytes(body, MAX_RESPONSE_BYTES).await;
         Self {
             status: head.status.as_u16(),
             headers,
@@ -144,16 +146,16 @@ impl ForwardedAnswer {
         HeaderValue::from_maybe_shared(value.clone()).ok()
     }
 
-    /// Makes the answer to the sender; `None` if it cannot be one.
+    /// Converts to the response for the client. Returns `None` if the status is invalid.
     pub(super) fn into_response(self) -> Option<Response<Body>> {
         let status = StatusCode::from_u16(self.status).ok()?;
-        // Nothing but these was ever answered to a sender.
-        let final_status = status == StatusCode::OK || status.as_u16() >= 400;
-        if !final_status {
+        // Push endpoints only ever return 200 or an error status.
+        let is_expected = status == StatusCode::OK || status.as_u16() >= 400;
+        if !is_expected {
             return None;
         }
-        let values = OF_THE_ANSWER.map(|name| (self.header(&name), name));
-        let mut response = answer(status, "application/json", self.body);
+        let values = RELAYED_RESPONSE_HEADERS.map(|name| (self.header(&name), name));
+        let mut response = build_response(status, "application/json", self.body);
         for (value, name) in values {
             if let Some(value) = value {
                 response.headers_mut().insert(name, value);
@@ -163,23 +165,23 @@ impl ForwardedAnswer {
     }
 }
 
-/// Returns the headers that belong to the request.
-pub(crate) fn carried(headers: &HeaderMap) -> Vec<(String, Bytes)> {
-    let named: Vec<&str> = headers
+/// Returns the headers to forward, omitting hop-by-hop headers.
+pub(crate) fn end_to_end_headers(headers: &HeaderMap) -> Vec<(String, Bytes)> {
+    let listed: Vec<&str> = headers
         .get_all(CONNECTION)
         .iter()
         .filter_map(|value| value.to_str().ok())
         .flat_map(|text| text.split(',').map(str::trim))
         .collect();
-    let travels = |name: &HeaderName| {
-        !OF_THE_CONNECTION.contains(name)
-            && !named
+    let is_end_to_end = |name: &HeaderName| {
+        !HOP_BY_HOP_HEADERS.contains(name)
+            && !listed
                 .iter()
                 .any(|other| other.eq_ignore_ascii_case(name.as_str()))
     };
     headers
         .iter()
-        .filter(|(name, _)| travels(name))
+        .filter(|(name, _)| is_end_to_end(name))
         .map(|(name, value)| {
             let value = Bytes::copy_from_slice(value.as_bytes());
             (name.as_str().to_owned(), value)
@@ -187,8 +189,9 @@ pub(crate) fn carried(headers: &HeaderMap) -> Vec<(String, Bytes)> {
         .collect()
 }
 
-/// Undoes [`carried`]; `None` if something is no header.
-pub(super) fn headers(pairs: Vec<(String, Bytes)>) -> Option<HeaderMap> {
+/// Rebuilds a header map from the output of [`end_to_end_headers`]. Returns `None` if a header is
+/// invalid.
+pub(super) fn to_header_map(pairs: Vec<(String, Bytes)>) -> Option<HeaderMap> {
     let mut headers = HeaderMap::with_capacity(pairs.len());
     for (name, value) in pairs {
         let name = HeaderName::try_from(name).ok()?;

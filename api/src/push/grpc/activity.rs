@@ -1,4 +1,4 @@
-//! When a connection last had a call in hand.
+//! Tracks in-flight calls for the idle timeout.
 
 use std::{
     pin::Pin,
@@ -12,32 +12,32 @@ use http_body::{Frame, SizeHint};
 use tokio::time::Instant;
 use tonic::{Status, body::Body};
 
-/// Calls of one connection.
-pub(super) struct Activity(Mutex<State>);
+/// The call activity of one connection.
+pub(super) struct GrpcConnectionActivity(Mutex<GrpcActivityState>);
 
-struct State {
+struct GrpcActivityState {
     calls: usize,
     idle_since: Instant,
 }
 
-/// A call in hand, until it is answered or nobody waits for it any more.
-pub(super) struct InHand(Arc<Activity>);
+/// Marks a call as in flight until it completes or is cancelled.
+pub(super) struct InFlightCallGuard(Arc<GrpcConnectionActivity>);
 
-/// An answer whose call is in hand until its end.
-struct Held {
+/// A response body that keeps its call in flight until it ends.
+struct GuardedResponseBody {
     body: Body,
-    _in_hand: InHand,
+    _guard: InFlightCallGuard,
 }
 
-impl Activity {
+impl GrpcConnectionActivity {
     pub(super) fn new() -> Self {
-        Self(Mutex::new(State {
+        Self(Mutex::new(GrpcActivityState {
             calls: 0,
             idle_since: Instant::now(),
         }))
     }
 
-    /// Returns when the connection has had nothing to do for a time, if nothing comes before.
+    /// Returns when the connection will have been idle for `timeout`, unless another call arrives.
     pub(super) fn deadline(&self, timeout: Duration) -> Instant {
         let state = self.state();
         let since = match state.calls {
@@ -47,27 +47,24 @@ impl Activity {
         since + timeout
     }
 
-    pub(super) fn begin(self: &Arc<Self>) -> InHand {
+    pub(super) fn begin(self: &Arc<Self>) -> InFlightCallGuard {
         self.state().calls += 1;
-        InHand(self.clone())
+        InFlightCallGuard(self.clone())
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, GrpcActivityState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl InHand {
-    /// Keeps the call in hand until its answer has ended.
-    pub(super) fn held_by(self, body: Body) -> Body {
-        Body::new(Held {
-            body,
-            _in_hand: self,
-        })
+impl InFlightCallGuard {
+    /// Keeps the call in flight until `body` ends.
+    pub(super) fn attach_to(self, body: Body) -> Body {
+        Body::new(GuardedResponseBody { body, _guard: self })
     }
 }
 
-impl Drop for InHand {
+impl Drop for InFlightCallGuard {
     fn drop(&mut self) {
         let mut state = self.0.state();
         state.calls -= 1;
@@ -75,7 +72,7 @@ impl Drop for InHand {
     }
 }
 
-impl http_body::Body for Held {
+impl http_body::Body for GuardedResponseBody {
     type Data = Bytes;
     type Error = Status;
 

@@ -1,4 +1,5 @@
-//! Messages as they came: their source reads them, here or on another node.
+//! A codec that leaves requests undecoded, so that the source can decode them on this or another
+//! node.
 
 use bytes::{Buf, Bytes};
 use hermod_proto::source::grpc::v1::PublishResponse;
@@ -8,13 +9,13 @@ use tonic::{
 };
 use tonic_prost::ProstEncoder;
 
-/// Takes bytes and answers with a message.
-pub(super) struct Raw;
+/// Passes requests through as bytes and encodes responses as Protobuf.
+pub(super) struct RawRequestCodec;
 
-/// Takes a message's bytes out of the buffer, without a copy.
+/// Takes a message's bytes from the buffer without copying.
 pub(super) struct RawDecoder;
 
-impl Codec for Raw {
+impl Codec for RawRequestCodec {
     type Encode = PublishResponse;
     type Decode = Bytes;
     type Encoder = ProstEncoder<PublishResponse>;

@@ -1,4 +1,4 @@
-//! The port of gRPC, and the bounds of its connections.
+//! The gRPC listener and its connection limits.
 
 use std::{convert::Infallible, net::SocketAddr, pin::pin, sync::Arc, time::Duration};
 
@@ -12,48 +12,50 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 use tonic_health::{ServingStatus, server::HealthReporter};
 
-use super::{SERVICE, Service, activity::Activity, tasks::Tasks};
+use super::{
+    GrpcIngressService, SERVICE_NAME, activity::GrpcConnectionActivity, tasks::GrpcTaskExecutor,
+};
 use crate::{
     BindError, LogState, Node,
-    connection::{Shared, Stream},
-    server::{ACCEPT_PAUSE, listen, report, secured},
-    tls::{Tls, Use},
+    connection::{ClientTransport, HttpServerState},
+    server::{ACCEPT_RETRY_DELAY, accept_tls, listen, log_task_panic},
+    tls::{Tls, TlsProfile},
 };
 
-/// Calls at a time on one connection (I9); a client keeps below it by itself.
-const STREAMS_MAX: u32 = 128;
+/// Maximum concurrent calls per connection (I9). Advertised to clients, which stay below it.
+const MAX_CONCURRENT_STREAMS: u32 = 128;
 
-/// Bytes that a client may have under way on a connection, and for one call of it, before they are read.
+/// HTTP/2 flow control windows per connection and per call, in bytes.
 const CONNECTION_WINDOW: u32 = 4 << 20;
 const STREAM_WINDOW: u32 = 1 << 20;
 
-/// A client that is silent this long is asked whether it is there, and given this long to say so.
+/// Keep-alive ping interval, and the time allowed for the reply.
 const KEEPALIVE: Duration = Duration::from_secs(20);
 
-/// How long a client that was told to go may take.
-const GOODBYE: Duration = Duration::from_secs(2);
+/// How long an idle client has to close the connection after `GOAWAY`.
+const GOAWAY_GRACE: Duration = Duration::from_secs(2);
 
-/// How often health is looked at.
-const HEALTH_EVERY: Duration = Duration::from_secs(1);
+/// Interval between health status updates.
+const HEALTH_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The port of gRPC; nothing is answered until it runs.
-pub(crate) struct Grpc<N> {
+/// The gRPC listener. It serves nothing until it is run.
+pub(crate) struct GrpcIngressListener<N> {
     listener: TcpListener,
     address: SocketAddr,
     tls: Option<Tls>,
-    shared: Arc<Shared<N>>,
-    service: Arc<Service<N>>,
+    shared: Arc<HttpServerState<N>>,
+    service: Arc<GrpcIngressService<N>>,
     health: HealthReporter,
 }
 
-impl<N: Node> Grpc<N> {
-    /// Takes an address.
+impl<N: Node> GrpcIngressListener<N> {
+    /// Binds to `address`.
     pub(crate) async fn bind(
         address: SocketAddr,
         tls: Option<Tls>,
-        shared: Arc<Shared<N>>,
+        shared: Arc<HttpServerState<N>>,
     ) -> Result<Self, BindError> {
-        let (service, health) = Service::new(shared.clone())?;
+        let (service, health) = GrpcIngressService::new(shared.clone())?;
         let (listener, address) = listen(address).await?;
         Ok(Self {
             listener,
@@ -65,90 +67,96 @@ impl<N: Node> Grpc<N> {
         })
     }
 
-    /// Returns the address with the port that was really taken.
+    /// Returns the bound address, with the actual port.
     pub(crate) fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// Serves until `stop` is cancelled; then no connection is accepted any more, open calls are finished within the stop
-    /// timeout, and the rest is cut off.
+    /// Serves until `stop` is cancelled. It then stops accepting connections, lets open calls
+    /// finish within the stop timeout, and aborts the rest.
     pub(crate) async fn run(mut self, stop: &CancellationToken) {
-        let tasks = Tasks::default();
+        let tasks = GrpcTaskExecutor::default();
         let mut connections = JoinSet::new();
-        let mut health = tokio::time::interval(HEALTH_EVERY);
+        let mut health = tokio::time::interval(HEALTH_INTERVAL);
         health.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut told = None;
+        let mut reported = None;
         loop {
             tokio::select! {
                 () = stop.cancelled() => break,
-                Some(ended) = connections.join_next() => report(ended),
-                _ = health.tick() => self.tell_health(&mut told).await,
+                Some(result) = connections.join_next() => log_task_panic(result),
+                _ = health.tick() => self.update_health(&mut reported).await,
                 accepted = self.listener.accept() => match accepted {
-                    Ok((stream, _)) => self.start(stream, &tasks, &mut connections, stop),
+                    Ok((stream, _)) => self.spawn_connection(stream, &tasks, &mut connections, stop),
                     Err(error) => {
-                        tracing::warn!(%error, "a connection cannot be accepted");
-                        sleep(ACCEPT_PAUSE).await;
+                        tracing::warn!(%error, "cannot accept connection");
+                        sleep(ACCEPT_RETRY_DELAY).await;
                     }
                 },
             }
         }
         drop(self.listener);
-        // Whoever watches is told by the end of the stream.
-        self.health.clear_service_status(SERVICE).await;
+        // Ends the streams of health watchers, which signals the shutdown to them.
+        self.health.clear_service_status(SERVICE_NAME).await;
         self.health.clear_service_status("").await;
         let deadline = Instant::now() + self.shared.options.stop_timeout;
-        while let Ok(Some(ended)) = timeout_at(deadline, connections.join_next()).await {
-            report(ended);
+        while let Ok(Some(result)) = timeout_at(deadline, connections.join_next()).await {
+            log_task_panic(result);
         }
-        if timeout_at(deadline, tasks.done()).await.is_err() {
+        if timeout_at(deadline, tasks.wait()).await.is_err() {
             let (connections, calls) = (connections.len(), tasks.count());
-            tracing::warn!(connections, calls, "calls were cut off");
+            tracing::warn!(
+                connections,
+                calls,
+                "aborted calls that did not finish before the stop timeout"
+            );
         }
         connections.shutdown().await;
-        tasks.end();
-        tasks.done().await;
+        tasks.cancel_all();
+        tasks.wait().await;
     }
 
-    /// Tells health whether anything is taken: not without the data log, and not at the end.
-    async fn tell_health(&self, told: &mut Option<ServingStatus>) {
+    /// Updates the health status: not serving if the write-ahead log has failed or the node is
+    /// shutting down.
+    async fn update_health(&self, reported: &mut Option<ServingStatus>) {
         let status = match self.shared.node.log_state() {
             _ if self.shared.node.is_stopping() => ServingStatus::NotServing,
-            // I8: full is a state, not a death; senders are told by `RESOURCE_EXHAUSTED`.
+            // I8: a full log is not a failure; clients get `RESOURCE_EXHAUSTED`.
             LogState::Open | LogState::Full => ServingStatus::Serving,
             LogState::Failed { .. } => ServingStatus::NotServing,
         };
-        if *told != Some(status) {
-            *told = Some(status);
+        if *reported != Some(status) {
+            *reported = Some(status);
             self.health.set_service_status("", status).await;
-            self.health.set_service_status(SERVICE, status).await;
+            self.health.set_service_status(SERVICE_NAME, status).await;
         }
     }
 
-    fn start(
+    fn spawn_connection(
         &self,
         stream: TcpStream,
-        tasks: &Tasks,
+        tasks: &GrpcTaskExecutor,
         connections: &mut JoinSet<()>,
         stop: &CancellationToken,
     ) {
-        // I9: connections are bounded. The one too many is closed, which a client of gRPC sees as `UNAVAILABLE`.
+        // I9: connections are bounded. Excess ones are closed, which gRPC clients see as
+        // `UNAVAILABLE`.
         if connections.len() >= self.shared.options.connections_max {
             tracing::debug!("too many connections");
             return;
         }
-        // Answers are small and must not wait for the peer's delayed acknowledgement.
+        // Responses are small and must not wait for the peer's delayed ACK.
         if let Err(error) = stream.set_nodelay(true) {
-            tracing::debug!(%error, "connection ended before it began");
+            tracing::debug!(%error, "connection closed during setup");
             return;
         }
-        // HTTP/2 tells its peer before it closes, so no request gets lost on the way.
+        // HTTP/2 sends `GOAWAY` before closing, so a short idle timeout loses no requests.
         let idle_timeout = self.shared.options.head_timeout;
         let (service, tls) = (self.service.clone(), self.tls.clone());
         let (tasks, stop) = (tasks.clone(), stop.clone());
         connections.spawn(async move {
             let stream = match tls {
-                Some(tls) => secured(&tls, Use::Grpc, stream, &stop).await,
-                None => Some(Stream::Tcp(stream)),
+                Some(tls) => accept_tls(&tls, TlsProfile::Grpc, stream, &stop).await,
+                None => Some(ClientTransport::Tcp(stream)),
             };
             if let Some(stream) = stream {
                 serve(stream, service, tasks, idle_timeout, stop).await;
@@ -157,56 +165,57 @@ impl<N: Node> Grpc<N> {
     }
 }
 
-/// Serves a connection until it ends, has been idle for too long, or its calls have ended once `stop` is cancelled.
+/// Serves a connection until it closes or is idle for too long. Once `stop` is cancelled, only open
+/// calls are completed.
 async fn serve<N: Node>(
-    stream: Stream,
-    service: Arc<Service<N>>,
-    tasks: Tasks,
+    stream: ClientTransport,
+    service: Arc<GrpcIngressService<N>>,
+    tasks: GrpcTaskExecutor,
     idle_timeout: Duration,
     stop: CancellationToken,
 ) {
-    let activity = Arc::new(Activity::new());
-    let watched = activity.clone();
-    let answer = service_fn(move |request| {
-        let (service, in_hand) = (service.clone(), activity.begin());
-        async move { Ok::<_, Infallible>(service.answer(request, in_hand).await) }
+    let activity = Arc::new(GrpcConnectionActivity::new());
+    let idle_activity = activity.clone();
+    let handler = service_fn(move |request| {
+        let (service, guard) = (service.clone(), activity.begin());
+        async move { Ok::<_, Infallible>(service.handle(request, guard).await) }
     });
     let connection = http2::Builder::new(tasks)
         .timer(TokioTimer::new())
-        .max_concurrent_streams(STREAMS_MAX)
+        .max_concurrent_streams(MAX_CONCURRENT_STREAMS)
         .initial_connection_window_size(CONNECTION_WINDOW)
         .initial_stream_window_size(STREAM_WINDOW)
         .keep_alive_interval(KEEPALIVE)
         .keep_alive_timeout(KEEPALIVE)
-        // A client whose patience ends for all its calls at once means no harm.
-        .max_pending_accept_reset_streams(STREAMS_MAX as usize)
-        .serve_connection(TokioIo::new(stream), answer);
+        // A well-behaved client may reset all of its calls at once when they time out together.
+        .max_pending_accept_reset_streams(MAX_CONCURRENT_STREAMS as usize)
+        .serve_connection(TokioIo::new(stream), handler);
     let mut connection = pin!(connection);
-    let mut overdue = pin!(sleep_until(watched.deadline(idle_timeout)));
-    let mut told = false;
+    let mut timer = pin!(sleep_until(idle_activity.deadline(idle_timeout)));
+    let mut shutdown_started = false;
     loop {
         tokio::select! {
-            ended = connection.as_mut() => {
-                if let Err(error) = ended {
-                    // The peer's doing: broken off, or not HTTP/2.
+            result = connection.as_mut() => {
+                if let Err(error) = result {
+                    // The peer disconnected or did not speak HTTP/2.
                     tracing::debug!(%error, "connection ended early");
                 }
                 return;
             }
-            () = stop.cancelled(), if !told => {
-                told = true;
+            () = stop.cancelled(), if !shutdown_started => {
+                shutdown_started = true;
                 connection.as_mut().graceful_shutdown();
             }
-            () = overdue.as_mut() => {
-                let deadline = watched.deadline(idle_timeout);
+            () = timer.as_mut() => {
+                let deadline = idle_activity.deadline(idle_timeout);
                 if deadline > Instant::now() {
-                    overdue.as_mut().reset(deadline);
-                } else if told {
+                    timer.as_mut().reset(deadline);
+                } else if shutdown_started {
                     return;
                 } else {
-                    told = true;
+                    shutdown_started = true;
                     connection.as_mut().graceful_shutdown();
-                    overdue.as_mut().reset(Instant::now() + GOODBYE);
+                    timer.as_mut().reset(Instant::now() + GOAWAY_GRACE);
                 }
             }
         }

@@ -1,4 +1,4 @@
-//! Problems in the words of gRPC.
+//! Converts problems to gRPC statuses.
 
 use std::time::Duration;
 
@@ -9,18 +9,18 @@ use tonic::{
     metadata::{MetadataMap, MetadataValue},
 };
 
-use crate::{Code, problem::Problem};
+use crate::{ErrorCode, problem::HttpProblem};
 
-/// Our code, for those who read no details.
-const CODE: &str = "hermod-code";
+/// Metadata key for the Hermod error code, for clients that do not decode status details.
+const CODE_KEY: &str = "hermod-code";
 
-/// When to try again, for clients that retry by themselves. Source: gRFC A6.
-const PUSHBACK: &str = "grpc-retry-pushback-ms";
+/// Metadata key for the retry delay, for clients with automatic retries. Source: gRFC A6.
+const PUSHBACK_KEY: &str = "grpc-retry-pushback-ms";
 
-/// Whose codes they are.
+/// The `ErrorInfo` domain of Hermod's error codes.
 const DOMAIN: &str = "hermod.io";
 
-// The messages of `google/rpc/status.proto` and `error_details.proto`, as far as they are used here.
+// The subset of `google/rpc/status.proto` and `error_details.proto` that is used here.
 
 #[derive(Clone, PartialEq, prost::Message)]
 struct RpcStatus {
@@ -29,11 +29,11 @@ struct RpcStatus {
     #[prost(string, tag = "2")]
     message: String,
     #[prost(message, repeated, tag = "3")]
-    details: Vec<Any>,
+    details: Vec<ProtobufAny>,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
-struct Any {
+struct ProtobufAny {
     #[prost(string, tag = "1")]
     type_url: String,
     #[prost(bytes = "bytes", tag = "2")]
@@ -51,30 +51,31 @@ struct ErrorInfo {
 #[derive(Clone, PartialEq, prost::Message)]
 struct RetryInfo {
     #[prost(message, optional, tag = "1")]
-    retry_delay: Option<Delay>,
+    retry_delay: Option<ProtobufDuration>,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
-struct Delay {
+struct ProtobufDuration {
     #[prost(int64, tag = "1")]
     seconds: i64,
     #[prost(int32, tag = "2")]
     nanos: i32,
 }
 
-/// Returns the status of a problem, with its code and when to try again in the details and in the metadata.
-pub(super) fn of(problem: &Problem) -> Status {
+/// Converts a problem to a status, with the error code and retry delay in both the details and the
+/// metadata.
+pub(super) fn from_problem(problem: &HttpProblem) -> Status {
     let code = grpc_code(problem.code());
     let mut metadata = MetadataMap::new();
-    metadata.insert(CODE, MetadataValue::from_static(problem.code().text()));
+    metadata.insert(CODE_KEY, MetadataValue::from_static(problem.code().text()));
     let info = ErrorInfo {
         reason: problem.code().text().to_owned(),
         domain: DOMAIN.to_owned(),
     };
-    let mut details = vec![any("google.rpc.ErrorInfo", &info)];
-    if let Some(wait) = problem.wait() {
-        metadata.insert(PUSHBACK, MetadataValue::from(wait.as_millis() as u64));
-        details.push(any("google.rpc.RetryInfo", &retry_info(wait)));
+    let mut details = vec![pack_any("google.rpc.ErrorInfo", &info)];
+    if let Some(wait) = problem.retry_delay() {
+        metadata.insert(PUSHBACK_KEY, MetadataValue::from(wait.as_millis() as u64));
+        details.push(pack_any("google.rpc.RetryInfo", &retry_info(wait)));
     }
     let details = RpcStatus {
         code: code as i32,
@@ -85,35 +86,38 @@ pub(super) fn of(problem: &Problem) -> Status {
     Status::with_details_and_metadata(code, problem.detail(), details, metadata)
 }
 
-/// Returns the status of a call whose time was up.
-pub(super) fn too_late() -> Status {
+/// Returns the status for a call that exceeded its deadline.
+pub(super) fn deadline_exceeded() -> Status {
     Status::deadline_exceeded(
-        "the workflow did not acknowledge in time; the message may have been kept, send it again with the same id",
+        "the workflow did not acknowledge in time; the message may have been stored, so retry with the same ID",
     )
 }
 
-/// A client that sees `UNKNOWN` or `DEADLINE_EXCEEDED` knows nothing; with any other code nothing was kept.
-fn grpc_code(code: Code) -> GrpcCode {
+/// `UNKNOWN` and `DEADLINE_EXCEEDED` mean that the outcome is unknown. Any other code means that
+/// nothing was stored.
+fn grpc_code(code: ErrorCode) -> GrpcCode {
     match code {
-        Code::NotFound => GrpcCode::NotFound,
-        Code::Unauthenticated => GrpcCode::Unauthenticated,
-        Code::Malformed | Code::UnsupportedType | Code::MethodNotAllowed => {
+        ErrorCode::NotFound => GrpcCode::NotFound,
+        ErrorCode::Unauthenticated => GrpcCode::Unauthenticated,
+        ErrorCode::Malformed | ErrorCode::UnsupportedType | ErrorCode::MethodNotAllowed => {
             GrpcCode::InvalidArgument
         }
-        // As tonic itself says it of what is larger than any source takes; `RESOURCE_EXHAUSTED` would be tried again.
-        Code::BodyTooLarge => GrpcCode::OutOfRange,
-        Code::Full | Code::TooManyConnections => GrpcCode::ResourceExhausted,
-        Code::Draining | Code::NotRunning | Code::Unavailable | Code::NodeUnavailable => {
-            GrpcCode::Unavailable
-        }
-        Code::OutcomeUnknown => GrpcCode::Unknown,
-        // No push ends with any other code.
+        // Matches what tonic returns above its own size limit. Clients would retry
+        // `RESOURCE_EXHAUSTED`.
+        ErrorCode::BodyTooLarge => GrpcCode::OutOfRange,
+        ErrorCode::Full | ErrorCode::TooManyConnections => GrpcCode::ResourceExhausted,
+        ErrorCode::Draining
+        | ErrorCode::NotRunning
+        | ErrorCode::Unavailable
+        | ErrorCode::NodeUnavailable => GrpcCode::Unavailable,
+        ErrorCode::OutcomeUnknown => GrpcCode::Unknown,
+        // Push requests never fail with any other code.
         _ => GrpcCode::Internal,
     }
 }
 
-fn any(name: &str, message: &impl prost::Message) -> Any {
-    Any {
+fn pack_any(name: &str, message: &impl prost::Message) -> ProtobufAny {
+    ProtobufAny {
         type_url: format!("type.googleapis.com/{name}"),
         value: message.encode_to_vec().into(),
     }
@@ -121,7 +125,7 @@ fn any(name: &str, message: &impl prost::Message) -> Any {
 
 fn retry_info(wait: Duration) -> RetryInfo {
     RetryInfo {
-        retry_delay: Some(Delay {
+        retry_delay: Some(ProtobufDuration {
             seconds: wait.as_secs() as i64,
             nanos: wait.subsec_nanos() as i32,
         }),
@@ -135,13 +139,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn details_say_when_to_try_again() {
-        let problem = Problem::new(Code::Full, StatusCode::SERVICE_UNAVAILABLE, "no room")
+    fn details_include_retry_delay() {
+        let problem = HttpProblem::new(ErrorCode::Full, StatusCode::SERVICE_UNAVAILABLE, "no room")
             .retry_after(Some(Duration::from_millis(1500)));
-        let status = of(&problem);
+        let status = from_problem(&problem);
         assert_eq!(status.code(), GrpcCode::ResourceExhausted);
-        assert_eq!(status.metadata().get(CODE).unwrap(), "HMD-0107");
-        assert_eq!(status.metadata().get(PUSHBACK).unwrap(), "1500");
+        assert_eq!(status.metadata().get(CODE_KEY).unwrap(), "HMD-0107");
+        assert_eq!(status.metadata().get(PUSHBACK_KEY).unwrap(), "1500");
         let details = RpcStatus::decode(status.details()).unwrap();
         assert_eq!((details.code, &*details.message), (8, "no room"));
         let info = &details.details[1];

@@ -1,4 +1,4 @@
-//! The tasks of connections: owned, reported when they panic, and ended with their owner.
+//! Tracks connection tasks, logging their panics and cancelling them on shutdown.
 
 use std::{
     future::{Future, poll_fn},
@@ -10,42 +10,43 @@ use std::{
 use hyper::rt::Executor;
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
-/// Starts tasks and ends them. All of a connection's are in it: HTTP/2 has one for each call.
+/// Spawns and cancels all tasks of the gRPC connections. HTTP/2 spawns one per call.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Tasks {
+pub(super) struct GrpcTaskExecutor {
     tracker: TaskTracker,
-    end: CancellationToken,
+    cancel: CancellationToken,
 }
 
-impl Tasks {
-    /// Starts a task. It is dropped where it stands when the tasks are ended.
+impl GrpcTaskExecutor {
+    /// Spawns a task, which is dropped at its current await point on cancellation.
     pub(super) fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
-        let end = self.end.clone();
+        let cancel = self.cancel.clone();
         self.tracker.spawn(async move {
-            if end.run_until_cancelled(unwound(task)).await == Some(None) {
-                tracing::error!("a call's task panicked; the others go on");
+            if cancel.run_until_cancelled(catch_panic(task)).await == Some(None) {
+                tracing::error!("a gRPC call panicked; other calls are unaffected");
             }
         });
     }
 
-    /// Returns how many there are.
+    /// Returns the number of running tasks.
     pub(super) fn count(&self) -> usize {
         self.tracker.len()
     }
 
-    /// Waits until every task is done. None may be started after it except by these tasks.
-    pub(super) async fn done(&self) {
+    /// Waits for all tasks to finish. After this is called, only the tracked tasks may spawn new
+    /// ones.
+    pub(super) async fn wait(&self) {
         self.tracker.close();
         self.tracker.wait().await;
     }
 
-    /// Ends every task.
-    pub(super) fn end(&self) {
-        self.end.cancel();
+    /// Cancels all tasks.
+    pub(super) fn cancel_all(&self) {
+        self.cancel.cancel();
     }
 }
 
-impl<F> Executor<F> for Tasks
+impl<F> Executor<F> for GrpcTaskExecutor
 where
     F: Future<Output = ()> + Send + 'static,
 {
@@ -54,8 +55,8 @@ where
     }
 }
 
-/// Waits for a future; a panic in it is `None`.
-async fn unwound<F: Future>(future: F) -> Option<F::Output> {
+/// Awaits a future, returning `None` if it panics.
+async fn catch_panic<F: Future>(future: F) -> Option<F::Output> {
     let mut future = pin!(future);
     poll_fn(
         |cx| match catch_unwind(AssertUnwindSafe(|| future.as_mut().poll(cx))) {

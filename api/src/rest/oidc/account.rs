@@ -1,47 +1,50 @@
 //! Maps a verified identity to an account.
 //!
-//! Only issuer and subject identify a user (OpenID Connect Core 1.0, section 5.7). Names and email addresses can change and
-//! can be chosen, so they only label a new account.
+//! Only the issuer and subject identify a user (OpenID Connect Core 1.0, section 5.7). Names and
+//! email addresses are mutable and user-controlled, so they are used only to label a new account.
 
 use hermod_storage::{
     Revision,
-    registry::{self, AccessRole, Audit, User},
+    registry::{self, AccessRole, AuditAction, User},
 };
 
 use super::{
     LoginFailure, SignInError,
-    claims::{Claims, GroupRole},
+    claims::{GroupRole, OidcClaims},
     settings::OidcSettings,
 };
 use crate::{
-    access::random,
-    rest::{Shared, call::Call},
+    access::generate_token,
+    rest::{ApiContext, request::ApiRequest},
 };
 
-/// Returns the name of the account that the claims belong to, after creating it or updating its role.
+/// Returns the username for the claims, creating the account or updating its role as needed.
 pub(super) async fn resolve(
-    shared: &Shared,
-    call: &Call,
+    shared: &ApiContext,
+    call: &ApiRequest,
     settings: &OidcSettings,
-    claims: &Claims,
+    claims: &OidcClaims,
 ) -> Result<String, SignInError> {
     let identity = claims.identity();
     let mut linked = shared.registry.users_with_identity(&identity).await?;
-    // Earlier releases created another account after a rename. Disabling any of them keeps the user out.
+    // Earlier releases created a second account after a rename. Disabling any of them blocks the
+    // user.
     if let Some((_, user)) = linked.iter().find(|(_, user)| user.disabled) {
         let name = &user.username;
         let message = format!("your account `{name}` is disabled; ask an administrator");
-        return Err(SignInError::new(LoginFailure::AccountDisabled, message).of_account(name));
+        return Err(SignInError::new(LoginFailure::AccountDisabled, message).with_account(name));
     }
     let name = claims.username(settings.username_claim.as_deref());
-    let named = linked
+    let name_match = linked
         .iter()
         .position(|(_, user)| Some(&user.username) == name.as_ref());
-    let existing = named.map(|at| linked.remove(at)).or_else(|| linked.pop());
+    let existing = name_match
+        .map(|index| linked.remove(index))
+        .or_else(|| linked.pop());
     let groups = claims.group_role(settings);
     let current = existing.as_ref().map(|(_, user)| user.role);
     let allowed = claims.check_email(settings);
-    let role = allowed.and_then(|()| role(settings, &groups, current));
+    let role = allowed.and_then(|()| effective_role(settings, &groups, current));
     let audit = call
         .audit("user.sign_in")
         .with("issuer", identity.issuer)
@@ -52,9 +55,10 @@ pub(super) async fn resolve(
     let role = match role {
         Ok(role) => role,
         Err(error) => {
-            let error = error.of_account(&user.username);
+            let error = error.with_account(&user.username);
             if groups.is_complete && groups.highest.or(settings.default_role).is_none() {
-                // The user has left every group: neither a session nor a later token without groups may keep the role.
+                // The user has left every group, so neither an open session nor a later token
+                // without groups may retain the role.
                 let demoted = User {
                     role: AccessRole::Viewer,
                     ..user
@@ -66,7 +70,7 @@ pub(super) async fn resolve(
     };
     let name = user.username.clone();
     if !groups.is_complete && !settings.roles.is_empty() {
-        tracing::warn!(user = name, %role, "the identity provider sent no complete list of groups; the user keeps their role");
+        tracing::warn!(user = name, %role, "the identity provider did not send a complete list of groups; the user keeps their role");
     }
     if user.role != role {
         change_role(shared, User { role, ..user }, (version, None), audit).await?;
@@ -74,19 +78,20 @@ pub(super) async fn resolve(
     Ok(name)
 }
 
-/// Returns the role of a user who has the role `current`, or no account yet.
-fn role(
+/// Determines a user's role. `current` is their existing role, or `None` for a new account.
+fn effective_role(
     settings: &OidcSettings,
     groups: &GroupRole,
     current: Option<AccessRole>,
 ) -> Result<AccessRole, SignInError> {
-    // Unknown groups are no evidence that the user has left any. Without a mapping or a default nobody has a role.
+    // An incomplete group list does not prove that the user left a group. Without a mapping or a
+    // default, no role is granted.
     let grants_roles = !settings.roles.is_empty() || settings.default_role.is_some();
-    let kept = current.filter(|_| !groups.is_complete && grants_roles);
-    let role = groups.highest.max(kept).or(settings.default_role);
+    let retained = current.filter(|_| !groups.is_complete && grants_roles);
+    let role = groups.highest.max(retained).or(settings.default_role);
     role.ok_or_else(|| {
         let message = if groups.is_complete {
-            "none of your groups has a role here; ask an administrator"
+            "none of your groups is mapped to a role; ask an administrator"
         } else {
             "the identity provider did not send your groups, or you are in too many; ask an administrator to check the groups claim"
         };
@@ -95,18 +100,18 @@ fn role(
 }
 
 async fn create(
-    shared: &Shared,
-    claims: &Claims,
+    shared: &ApiContext,
+    claims: &OidcClaims,
     name: Option<String>,
     role: AccessRole,
-    mut audit: Audit,
+    mut audit: AuditAction,
 ) -> Result<String, SignInError> {
     let name = name.ok_or_else(|| {
-        let message = "the identity provider sent no usable user name; ask an administrator to check `username_claim`";
+        let message = "the identity provider did not send a usable username; ask an administrator to check `username_claim`";
         SignInError::new(LoginFailure::NameUnavailable, message)
     })?;
-    // Nobody knows this password: the account signs in through the provider.
-    let password = random().map_err(SignInError::internal)?;
+    // The password is random and discarded, because the account signs in through the provider.
+    let password = generate_token().map_err(SignInError::internal)?;
     let password = shared.passwords.hash(&name, &password).await;
     let user = User {
         username: name.clone(),
@@ -125,22 +130,23 @@ async fn create(
         .await
     {
         Ok(_) => Ok(name),
-        // I10: choosing a name never gives access to the account that has it.
-        Err(registry::Error::Conflict { .. }) => {
+        // I10: choosing a username must never grant access to an existing account with that name.
+        Err(registry::RegistryError::Conflict { .. }) => {
             let message = format!(
-                "there is an account `{name}` here that is not yours by this provider; ask an administrator"
+                "an account named `{name}` already exists and is not linked to your identity at \
+                 this provider; ask an administrator"
             );
-            Err(SignInError::new(LoginFailure::NameUnavailable, message).of_account(&name))
+            Err(SignInError::new(LoginFailure::NameUnavailable, message).with_account(&name))
         }
         Err(error) => Err(error.into()),
     }
 }
 
 async fn change_role(
-    shared: &Shared,
+    shared: &ApiContext,
     user: User,
     (version, kept_session): (Revision, Option<&str>),
-    mut audit: Audit,
+    mut audit: AuditAction,
 ) -> Result<(), SignInError> {
     audit.user = user.username.as_str().into();
     let audit = audit.with("role", user.role.as_str());
@@ -150,7 +156,7 @@ async fn change_role(
         .await
     {
         Ok(_) => Ok(()),
-        Err(error @ registry::Error::LastAdministrator { .. }) => {
+        Err(error @ registry::RegistryError::LastAdministrator { .. }) => {
             tracing::warn!(%error, "the provider's groups would demote the last administrator, who keeps the role");
             Ok(())
         }

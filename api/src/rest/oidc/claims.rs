@@ -1,6 +1,6 @@
-//! The claims of an ID token and of the userinfo endpoint.
+//! Claims from an ID token and the userinfo endpoint.
 
-use hermod_storage::registry::{AccessRole, Identity};
+use hermod_storage::registry::{AccessRole, ExternalIdentity};
 use serde_json::{Map, Value};
 
 use super::{LoginFailure, SignInError, settings::OidcSettings};
@@ -9,16 +9,17 @@ use crate::access::is_username;
 /// Tolerated clock skew, in seconds.
 const SKEW_S: u64 = 120;
 
-/// Longest user name, in characters.
+/// Maximum length of a username, in characters.
 const NAME_MAX: usize = 64;
 
-/// Longest subject, in bytes. Source: OpenID Connect Core 1.0, section 2
+/// Maximum length of a subject, in bytes. Source: OpenID Connect Core 1.0, section 2
 const SUBJECT_MAX: usize = 255;
 
-/// Google vouches for a company's domain only through the `hd` claim: a personal account can have any address.
-const GOOGLE: &str = "https://accounts.google.com";
+/// Google attests an organization's domain only through the `hd` claim, since a personal account
+/// can have any address.
+const GOOGLE_ISSUER: &str = "https://accounts.google.com";
 
-pub(super) struct Claims {
+pub(super) struct OidcClaims {
     values: Map<String, Value>,
     /// Whether the ID token or the userinfo response marks the email address as unverified.
     is_email_unverified: bool,
@@ -29,11 +30,12 @@ pub(super) struct Claims {
 pub(super) struct GroupRole {
     /// The highest role among the groups that the provider listed.
     pub(super) highest: Option<AccessRole>,
-    /// False if the claim is absent or truncated, so that the user may be in other groups too.
+    /// False if the claim is absent or truncated, in which case the user may be in other groups
+    /// too.
     pub(super) is_complete: bool,
 }
 
-impl Claims {
+impl OidcClaims {
     pub(super) fn new(values: Map<String, Value>) -> Self {
         Self {
             is_email_unverified: marks_email_unverified(&values),
@@ -41,16 +43,18 @@ impl Claims {
         }
     }
 
-    /// Adds the claims of the userinfo endpoint that the ID token lacks.
-    pub(super) fn add(&mut self, more: Map<String, Value>) -> Result<(), SignInError> {
+    /// Merges in the userinfo claims that the ID token lacks.
+    pub(super) fn merge_userinfo(
+        &mut self,
+        userinfo: Map<String, Value>,
+    ) -> Result<(), SignInError> {
         // Source: OpenID Connect Core 1.0, section 5.3.4
-        if more.get("sub") != self.values.get("sub") {
-            let message =
-                "the provider's userinfo response is about another user than its ID token";
+        if userinfo.get("sub") != self.values.get("sub") {
+            let message = "the provider's userinfo response and ID token refer to different users";
             return Err(SignInError::new(LoginFailure::InvalidToken, message));
         }
-        self.is_email_unverified |= marks_email_unverified(&more);
-        for (name, value) in more {
+        self.is_email_unverified |= marks_email_unverified(&userinfo);
+        for (name, value) in userinfo {
             self.values.entry(name).or_insert(value);
         }
         Ok(())
@@ -65,8 +69,8 @@ impl Claims {
         now_s: u64,
     ) -> Result<(), SignInError> {
         let is_audience = match self.values.get("aud") {
-            Some(Value::Array(all)) => all.iter().any(|one| one == client),
-            Some(one) => one == client,
+            Some(Value::Array(all)) => all.iter().any(|entry| entry == client),
+            Some(entry) => entry == client,
             None => false,
         };
         let time = |name| {
@@ -75,11 +79,11 @@ impl Claims {
         };
         let subject = self.text("sub").unwrap_or_default();
         let message = if self.text("iss") != Some(issuer) {
-            "the ID token is from another issuer"
+            "the ID token was issued by a different provider"
         } else if !is_audience || self.text("azp").is_some_and(|party| party != client) {
-            "the ID token is for another client"
+            "the ID token was issued to a different client"
         } else if self.text("nonce") != Some(nonce) {
-            "the ID token belongs to another sign-in"
+            "the ID token belongs to a different sign-in"
         } else if time("exp").saturating_add(SKEW_S) < now_s {
             "the ID token has expired; check the clocks of the node and the provider"
         } else if time("nbf") > now_s + SKEW_S {
@@ -92,23 +96,29 @@ impl Claims {
         Err(SignInError::new(LoginFailure::InvalidToken, message))
     }
 
-    /// Rejects an unverified email address and one outside of the allowed domains.
+    /// Rejects email addresses that are unverified or outside the allowed domains.
     pub(super) fn check_email(&self, settings: &OidcSettings) -> Result<(), SignInError> {
         if self.unverified_email().is_some() && !settings.ignore_unverified_email {
             let message = "your email address is not verified; verify it at the identity provider and try again";
             return Err(SignInError::new(LoginFailure::EmailUnverified, message));
         }
         let domains = &settings.allowed_domains;
-        let is_allowed = |domain: &str| domains.iter().any(|one| one.eq_ignore_ascii_case(domain));
+        let is_allowed = |domain: &str| {
+            domains
+                .iter()
+                .any(|entry| entry.eq_ignore_ascii_case(domain))
+        };
         let address = self.email().and_then(|email| email.split_once('@'));
         let is_in_domain = address.is_some_and(|(_, domain)| {
-            let needs_hosted_domain = self.text("iss") == Some(GOOGLE) && domain != "gmail.com";
+            let needs_hosted_domain =
+                self.text("iss") == Some(GOOGLE_ISSUER) && domain != "gmail.com";
             is_allowed(domain) && (!needs_hosted_domain || self.text("hd").is_some())
         });
         if domains.is_empty() || is_in_domain {
             return Ok(());
         }
-        let message = "you have no verified email address in a domain that may sign in here; ask an administrator";
+        let message =
+            "you do not have a verified email address in an allowed domain; ask an administrator";
         Err(SignInError::new(LoginFailure::DomainNotAllowed, message))
     }
 
@@ -135,8 +145,8 @@ impl Claims {
         })
     }
 
-    pub(super) fn identity(&self) -> Identity {
-        Identity {
+    pub(super) fn identity(&self) -> ExternalIdentity {
+        ExternalIdentity {
             issuer: self.text("iss").unwrap_or_default().to_owned(),
             subject: self.text("sub").unwrap_or_default().to_owned(),
         }
@@ -146,7 +156,7 @@ impl Claims {
         let claim = settings.groups_claim.as_deref().unwrap_or("groups");
         let groups: Option<Vec<&str>> = match self.find(claim) {
             Some(Value::Array(all)) => Some(all.iter().filter_map(Value::as_str).collect()),
-            // One group. Splitting it would turn `not admins` into `admins`.
+            // A single group. Splitting it would turn `not admins` into `admins`.
             Some(Value::String(name)) => Some(vec![name]),
             _ => None,
         };
@@ -168,24 +178,24 @@ impl Claims {
 
     /// Returns the name for a new account.
     pub(super) fn username(&self, claim: Option<&str>) -> Option<String> {
-        let of_claim = |claim: &str| {
+        let from_claim = |claim: &str| {
             let text = self.find(claim)?.as_str()?;
             let unverified = self.unverified_email();
             if unverified.is_some_and(|email| email.eq_ignore_ascii_case(text)) {
                 return None;
             }
             let lowercase = text.to_lowercase();
-            let letters = lowercase.chars().take(NAME_MAX).map(|c| match c {
+            let chars = lowercase.chars().take(NAME_MAX).map(|c| match c {
                 'a'..='z' | '0'..='9' | '.' | '_' | '-' | '@' => c,
                 _ => '-',
             });
-            Some(letters.collect::<String>()).filter(|name| is_username(name))
+            Some(chars.collect::<String>()).filter(|name| is_username(name))
         };
         match claim {
-            Some(claim) => of_claim(claim),
+            Some(claim) => from_claim(claim),
             None => ["preferred_username", "email", "sub"]
                 .into_iter()
-                .find_map(of_claim),
+                .find_map(from_claim),
         }
     }
 }
@@ -212,8 +222,8 @@ mod tests {
 
     use super::*;
 
-    fn claims(value: Value) -> Claims {
-        Claims::new(serde_json::from_value(value).unwrap())
+    fn claims(value: Value) -> OidcClaims {
+        OidcClaims::new(serde_json::from_value(value).unwrap())
     }
 
     fn settings() -> OidcSettings {
@@ -226,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_current_token_for_this_sign_in_is_accepted() {
+    fn accepts_only_current_token_for_this_sign_in() {
         let good = json!({"iss": "i", "aud": ["x", "us"], "nonce": "n", "exp": 1_000, "sub": "s"});
         let check = |name: &str, value: Value| {
             let mut changed = good.clone();
@@ -250,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn names_and_groups_are_read_as_providers_write_them() {
+    fn parses_provider_specific_names_and_groups() {
         let known = claims(json!({
             "preferred_username": "Ann Lee", "realm_access": {"roles": ["/ops", "else", "chiefs"]},
         }));
@@ -263,8 +273,9 @@ mod tests {
     }
 
     #[test]
-    fn a_personal_google_account_is_not_in_a_company_domain() {
-        let mut google = json!({"iss": GOOGLE, "email": "ann@example.org", "email_verified": true});
+    fn personal_google_account_is_not_in_company_domain() {
+        let mut google =
+            json!({"iss": GOOGLE_ISSUER, "email": "ann@example.org", "email_verified": true});
         assert!(claims(google.clone()).check_email(&settings()).is_err());
         google["hd"] = "example.org".into();
         assert!(claims(google).check_email(&settings()).is_ok());

@@ -9,24 +9,26 @@ use serde_json::{Map, Value, json};
 
 use super::{LoginFailure, SignInError, ring_backend};
 
-/// Keys that are tried for one token (I9).
+/// Maximum number of keys tried for one token (I9).
 const CANDIDATES_MAX: usize = 16;
 
-/// The provider's public keys. Each is parsed on its own, so that one of an unknown type does not spoil the others.
+/// The provider's public keys. Each is parsed separately, so that an unknown key type does not
+/// invalidate the set.
 #[derive(Deserialize)]
 pub(super) struct KeySet {
     #[serde(default)]
     keys: Vec<Value>,
 }
 
-/// Returns the claims of a token that one of the keys has signed. [`Claims::check`](super::claims::Claims::check) validates them.
+/// Returns the claims of a token signed by one of the keys. They still need to be validated with
+/// [`OidcClaims::check`](super::claims::OidcClaims::check).
 pub(super) fn verify(token: &str, keys: &KeySet) -> Result<Map<String, Value>, SignInError> {
     ring_backend::install();
     let header = header(token)?;
     let mut validation = Validation::new(header.alg);
     validation.required_spec_claims.clear();
     (validation.validate_exp, validation.validate_aud) = (false, false);
-    // Keys come from the key set alone, never from the token's `jwk`, `jku` or `x5c` header.
+    // Keys come only from the key set, never from the token's `jwk`, `jku` or `x5c` header.
     let keys = keys.keys.iter();
     let mut candidates = keys
         .filter_map(|key| Jwk::deserialize(key).ok())

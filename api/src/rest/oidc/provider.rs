@@ -9,17 +9,17 @@ use url::{Url, form_urlencoded::Serializer};
 
 use super::{
     LoginFailure, SignInError,
-    claims::Claims,
+    claims::OidcClaims,
     id_token,
     settings::{OidcSettings, is_loopback, is_secure},
 };
 
-/// Largest response, in bytes (I9).
+/// Maximum size of a response, in bytes (I9).
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
 
 /// The provider's discovery document.
 #[derive(Deserialize)]
-pub(super) struct Provider {
+pub(super) struct OidcProviderMetadata {
     pub(super) issuer: String,
     authorization_endpoint: Url,
     token_endpoint: Url,
@@ -38,7 +38,7 @@ struct TokenResponse {
     access_token: Option<String>,
 }
 
-impl Provider {
+impl OidcProviderMetadata {
     /// Fetches and validates the discovery document.
     pub(super) async fn discover(
         http: &Client,
@@ -46,8 +46,10 @@ impl Provider {
     ) -> Result<Self, SignInError> {
         let issuer = settings.issuer_url.as_str().trim_end_matches('/');
         let url = format!("{issuer}/.well-known/openid-configuration");
-        let provider: Self = read(http.get(url), "discovery").await?;
-        provider.validate(&settings.issuer_url).map_err(failed)?;
+        let provider: Self = fetch_json(http.get(url), "discovery").await?;
+        provider
+            .validate(&settings.issuer_url)
+            .map_err(provider_error)?;
         Ok(provider)
     }
 
@@ -64,7 +66,7 @@ impl Provider {
         if let Some(url) = endpoints.find(|url| !is_secure(url)) {
             return Err(format!("the provider's endpoint `{url}` does not use TLS"));
         }
-        // A development provider on this machine may go without keys, as it may without TLS.
+        // A local development provider may omit signing keys, just as it may omit TLS.
         let is_local = is_loopback(issuer_url) && is_loopback(&self.token_endpoint);
         if self.jwks_uri.is_none() && !is_local {
             let message =
@@ -74,14 +76,18 @@ impl Provider {
         Ok(())
     }
 
-    /// Returns the URL at which a browser signs in.
+    /// Returns the URL that the browser is redirected to for sign-in.
     pub(super) fn authorization_url(
         &self,
         settings: &OidcSettings,
         (state, nonce, challenge): (&str, &str, &str),
     ) -> Url {
-        let usual = || ["openid", "profile", "email"].map(str::to_owned).to_vec();
-        let scopes = settings.scopes.clone().unwrap_or_else(usual).join(" ");
+        let default_scopes = || ["openid", "profile", "email"].map(str::to_owned).to_vec();
+        let scopes = settings
+            .scopes
+            .clone()
+            .unwrap_or_else(default_scopes)
+            .join(" ");
         let mut url = self.authorization_endpoint.clone();
         url.query_pairs_mut()
             .append_pair("response_type", "code")
@@ -101,12 +107,13 @@ impl Provider {
         http: &Client,
         settings: &OidcSettings,
         (code, verifier): (&str, &str),
-    ) -> Result<Claims, SignInError> {
+    ) -> Result<OidcClaims, SignInError> {
         let request = self.token_request(http, settings, (code, verifier));
-        let tokens: TokenResponse = read(request, "token").await?;
+        let tokens: TokenResponse = fetch_json(request, "token").await?;
         let claims = if let Some(url) = &self.jwks_uri {
-            // Fetched for every sign-in, so a new key works at once and a withdrawn one stops working at once.
-            let keys = read(http.get(url.clone()), "JWKS").await?;
+            // Fetched on every sign-in, so that key rotation and revocation take effect
+            // immediately.
+            let keys = fetch_json(http.get(url.clone()), "JWKS").await?;
             id_token::verify(&tokens.id_token, &keys)?
         } else {
             tracing::warn!(
@@ -115,12 +122,12 @@ impl Provider {
             );
             id_token::read_unverified(&tokens.id_token)?
         };
-        let mut claims = Claims::new(claims);
+        let mut claims = OidcClaims::new(claims);
         if let (Some(url), Some(token)) = (&self.userinfo_endpoint, tokens.access_token) {
             // Many providers list groups only here.
             let request = http.get(url.clone()).bearer_auth(token);
-            let more: Map<String, Value> = read(request, "userinfo").await?;
-            claims.add(more)?;
+            let userinfo: Map<String, Value> = fetch_json(request, "userinfo").await?;
+            claims.merge_userinfo(userinfo)?;
         }
         Ok(claims)
     }
@@ -140,7 +147,8 @@ impl Provider {
         let mut request = http.post(self.token_endpoint.clone());
         let methods = self.token_endpoint_auth_methods_supported.as_ref();
         // Basic is the default. Source: OpenID Connect Discovery 1.0, section 3
-        let is_basic = methods.is_none_or(|all| all.iter().any(|one| one == "client_secret_basic"));
+        let is_basic =
+            methods.is_none_or(|all| all.iter().any(|method| method == "client_secret_basic"));
         let secret = settings.client_secret.as_deref();
         match secret.filter(|secret| !secret.is_empty()) {
             Some(secret) if is_basic => {
@@ -163,16 +171,18 @@ impl Provider {
     }
 }
 
-fn failed(message: String) -> SignInError {
+fn provider_error(message: String) -> SignInError {
     SignInError::new(LoginFailure::ProviderError, message)
 }
 
 /// Sends a request and parses its response. The client's deadline covers the body too.
-async fn read<T: DeserializeOwned>(
+async fn fetch_json<T: DeserializeOwned>(
     request: RequestBuilder,
     endpoint: &str,
 ) -> Result<T, SignInError> {
-    let failure = |what: String| failed(format!("the provider's {endpoint} endpoint {what}"));
+    let failure = |description: String| {
+        provider_error(format!("the provider's {endpoint} endpoint {description}"))
+    };
     let unreachable = |error: reqwest::Error| {
         let cause = cause_of_request(&error.without_url());
         failure(format!("is unreachable: {cause}"))
@@ -202,7 +212,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn i10_a_remote_provider_needs_keys_and_tls() {
+    fn i10_remote_provider_requires_keys_and_tls() {
         let issuer = "https://id.example.org";
         let validate = |name: &str, value: Value| {
             let mut document = json!({
@@ -210,7 +220,7 @@ mod tests {
                 "token_endpoint": "https://id.example.org/token", "jwks_uri": "https://id.example.org/keys",
             });
             document[name] = value;
-            let provider: Provider = serde_json::from_value(document).unwrap();
+            let provider: OidcProviderMetadata = serde_json::from_value(document).unwrap();
             provider.validate(&issuer.parse().unwrap())
         };
         assert_eq!(validate("userinfo_endpoint", Value::Null), Ok(()));

@@ -3,7 +3,7 @@
 use percent_encoding::percent_decode_str;
 use url::{Position, Url};
 
-/// Longest path in bytes; it has to fit into a cookie.
+/// Maximum length of the path, in bytes. It must fit in a cookie.
 const BYTES_MAX: usize = 2_000;
 
 /// Returns `to` as a browser would resolve it if it is a path on this origin, and `/` otherwise.
@@ -34,7 +34,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn i10_no_spelling_leads_to_another_site() {
+    fn i10_never_redirects_to_another_site() {
         for inside in ["/", "/workflows/a?view=table#b", "/logs?q=a%5Cb&u=//c"] {
             assert_eq!(sanitize(inside), inside);
         }

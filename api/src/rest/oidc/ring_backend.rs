@@ -16,19 +16,19 @@ static PROVIDER: CryptoProvider = CryptoProvider {
     key_utils: KeyUtils::new_unimplemented(),
 };
 
-/// Makes ring the provider of this process, unless it has one.
+/// Installs ring as the process-wide provider, unless one is already installed.
 pub(super) fn install() {
     PROVIDER.install_default().unwrap_or_default();
 }
 
-enum Scheme {
+enum SignatureSchemeKind {
     Rsa(&'static RsaParameters),
     Curve(&'static dyn VerificationAlgorithm),
 }
 
 struct RingVerifier {
     algorithm: Algorithm,
-    scheme: Scheme,
+    scheme: SignatureSchemeKind,
     key: DecodingKey,
 }
 
@@ -37,15 +37,15 @@ fn verifier(algorithm: Algorithm, key: &DecodingKey) -> Result<Box<dyn JwtVerifi
         return Err(ErrorKind::InvalidAlgorithm.into());
     }
     let scheme = match algorithm {
-        Algorithm::RS256 => Scheme::Rsa(&signature::RSA_PKCS1_2048_8192_SHA256),
-        Algorithm::RS384 => Scheme::Rsa(&signature::RSA_PKCS1_2048_8192_SHA384),
-        Algorithm::RS512 => Scheme::Rsa(&signature::RSA_PKCS1_2048_8192_SHA512),
-        Algorithm::PS256 => Scheme::Rsa(&signature::RSA_PSS_2048_8192_SHA256),
-        Algorithm::PS384 => Scheme::Rsa(&signature::RSA_PSS_2048_8192_SHA384),
-        Algorithm::PS512 => Scheme::Rsa(&signature::RSA_PSS_2048_8192_SHA512),
-        Algorithm::ES256 => Scheme::Curve(&signature::ECDSA_P256_SHA256_FIXED),
-        Algorithm::ES384 => Scheme::Curve(&signature::ECDSA_P384_SHA384_FIXED),
-        Algorithm::EdDSA => Scheme::Curve(&signature::ED25519),
+        Algorithm::RS256 => SignatureSchemeKind::Rsa(&signature::RSA_PKCS1_2048_8192_SHA256),
+        Algorithm::RS384 => SignatureSchemeKind::Rsa(&signature::RSA_PKCS1_2048_8192_SHA384),
+        Algorithm::RS512 => SignatureSchemeKind::Rsa(&signature::RSA_PKCS1_2048_8192_SHA512),
+        Algorithm::PS256 => SignatureSchemeKind::Rsa(&signature::RSA_PSS_2048_8192_SHA256),
+        Algorithm::PS384 => SignatureSchemeKind::Rsa(&signature::RSA_PSS_2048_8192_SHA384),
+        Algorithm::PS512 => SignatureSchemeKind::Rsa(&signature::RSA_PSS_2048_8192_SHA512),
+        Algorithm::ES256 => SignatureSchemeKind::Curve(&signature::ECDSA_P256_SHA256_FIXED),
+        Algorithm::ES384 => SignatureSchemeKind::Curve(&signature::ECDSA_P384_SHA384_FIXED),
+        Algorithm::EdDSA => SignatureSchemeKind::Curve(&signature::ED25519),
         _ => return Err(ErrorKind::UnsupportedAlgorithm.into()),
     };
     Ok(Box::new(RingVerifier {
@@ -58,13 +58,16 @@ fn verifier(algorithm: Algorithm, key: &DecodingKey) -> Result<Box<dyn JwtVerifi
 impl Verifier<Vec<u8>> for RingVerifier {
     fn verify(&self, message: &[u8], signature: &Vec<u8>) -> Result<(), SignatureError> {
         let verified = match (&self.scheme, self.key.kind()) {
-            (Scheme::Rsa(parameters), DecodingKeyKind::RsaModulusExponent { n, e }) => {
+            (
+                SignatureSchemeKind::Rsa(parameters),
+                DecodingKeyKind::RsaModulusExponent { n, e },
+            ) => {
                 // Some providers publish the modulus with a sign byte. Source: RFC 7518, section 6.3.1.1
                 let n = n.strip_prefix(&[0]).unwrap_or(n);
                 let e = e.as_slice();
                 RsaPublicKeyComponents { n, e }.verify(parameters, message, signature)
             }
-            (Scheme::Curve(curve), DecodingKeyKind::SecretOrDer(point)) => {
+            (SignatureSchemeKind::Curve(curve), DecodingKeyKind::SecretOrDer(point)) => {
                 UnparsedPublicKey::new(*curve, point).verify(message, signature)
             }
             _ => return Err(SignatureError::new()),

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use url::{Host, Url};
 
-use crate::platform::ProblemAt;
+use crate::platform::DocumentDiagnostic;
 
 /// The setting, with its secret decrypted.
 #[derive(Clone, Deserialize)]
@@ -20,11 +20,11 @@ pub(super) struct OidcSettings {
     pub(super) client_id: String,
     #[serde(default)]
     pub(super) client_secret: Option<String>,
-    /// `/api/auth/callback` of this platform.
+    /// The URL of this platform's `/api/auth/callback`.
     pub(super) redirect_url: Url,
     #[serde(default)]
     pub(super) scopes: Option<Vec<String>>,
-    /// The claim that a new account is named after.
+    /// The claim that provides the username for a new account.
     #[serde(default)]
     pub(super) username_claim: Option<String>,
     #[serde(default)]
@@ -32,7 +32,7 @@ pub(super) struct OidcSettings {
     /// Roles by group name.
     #[serde(default)]
     pub(super) roles: BTreeMap<String, AccessRole>,
-    /// The role of users in none of those groups; without it they are rejected.
+    /// The role for users in none of those groups. If unset, they are rejected.
     #[serde(default)]
     pub(super) default_role: Option<AccessRole>,
     /// Email domains whose users may sign in; empty allows all.
@@ -44,22 +44,22 @@ pub(super) struct OidcSettings {
 }
 
 /// Validates the setting before it is saved; its secret may be a placeholder.
-pub(crate) fn check(value: &Value) -> Vec<ProblemAt> {
-    let mut plain = value.clone();
-    if let Some(secret) = plain
+pub(crate) fn check(value: &Value) -> Vec<DocumentDiagnostic> {
+    let mut with_placeholder = value.clone();
+    if let Some(secret) = with_placeholder
         .get_mut("client_secret")
         .filter(|secret| secret.is_object())
     {
         *secret = "set".into();
     }
-    let fault = match serde_json::from_value::<OidcSettings>(plain) {
+    let problem = match serde_json::from_value::<OidcSettings>(with_placeholder) {
         Err(error) => Some(("", error.to_string())),
         Ok(settings) if !is_secure(&settings.issuer_url) => Some((
             "/issuer_url",
-            "must begin with `https://`, unless it is this machine".to_owned(),
+            "must start with `https://`, except for loopback addresses".to_owned(),
         )),
         Ok(settings) if !settings.redirect_url.path().ends_with("/api/auth/callback") => {
-            let message = "must end with `/api/auth/callback`: the address of this platform";
+            let message = "must be this platform's URL, ending in `/api/auth/callback`";
             Some(("/redirect_url", message.to_owned()))
         }
         Ok(settings) if !settings.allowed_domains.iter().all(|name| is_domain(name)) => {
@@ -68,12 +68,12 @@ pub(crate) fn check(value: &Value) -> Vec<ProblemAt> {
         }
         Ok(_) => None,
     };
-    let fault = fault.map(|(pointer, message)| ProblemAt {
+    let problem = problem.map(|(pointer, message)| DocumentDiagnostic {
         pointer: format!("/value{pointer}"),
         message,
         warning: false,
     });
-    fault.into_iter().collect()
+    problem.into_iter().collect()
 }
 
 fn is_domain(name: &str) -> bool {
@@ -82,7 +82,7 @@ fn is_domain(name: &str) -> bool {
         .all(|label| !label.is_empty() && label.chars().all(is_allowed))
 }
 
-/// Returns whether a URL uses TLS or stays on this machine.
+/// Returns whether a URL uses TLS or a loopback address.
 pub(super) fn is_secure(url: &Url) -> bool {
     url.scheme() == "https" || (url.scheme() == "http" && is_loopback(url))
 }
@@ -103,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_wrong_with_the_setting_is_named() {
+    fn reports_invalid_values_with_pointers() {
         let mut setting = json!({
             "issuer_url": "https://id.example.org", "client_id": "hermod", "client_secret": {"$secret": "set"},
             "redirect_url": "https://hermod.example.org/api/auth/callback", "roles": {"ops": "Editor"},

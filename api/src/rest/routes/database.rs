@@ -1,4 +1,4 @@
-//! Testing and changing the database configuration.
+//! Handlers for testing and changing the database configuration.
 
 use std::sync::Arc;
 
@@ -7,11 +7,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::{
-    platform::{Database, DatabaseChange},
-    problem::Problem,
+    platform::{DatabaseChange, StoreConnectionSettings},
+    problem::HttpProblem,
     rest::{
-        Shared,
-        call::{Call, Reply},
+        ApiContext,
+        request::{ApiRequest, ApiResponse},
     },
 };
 
@@ -23,13 +23,14 @@ pub(super) struct DatabaseDraft {
     #[serde(rename = "type")]
     #[schemars(length(max = 32))]
     kind: String,
-    /// As for `--db-conn`. A masked password stands for the stored one only if the rest of the string is unchanged.
+    /// The connection string, as for `--db-conn`. A masked password is replaced with the stored one
+    /// only if the rest of the string is unchanged.
     #[serde(default)]
     #[schemars(length(max = 4096))]
     conn: String,
 }
 
-/// The saved database configuration that waits for a restart.
+/// The saved database configuration that is waiting for a restart.
 #[derive(Serialize, JsonSchema)]
 pub(super) struct PendingDatabase {
     /// Absent if the saved configuration is the one in use.
@@ -37,39 +38,54 @@ pub(super) struct PendingDatabase {
     pending: Option<DatabaseChange>,
 }
 
-pub(super) async fn pending(shared: Arc<Shared>, _: Call) -> Result<Reply, Problem> {
+pub(super) async fn pending(
+    shared: Arc<ApiContext>,
+    _: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
     let pending = shared.platform.pending_database();
-    Ok(Reply::json(&PendingDatabase { pending }))
+    Ok(ApiResponse::json(&PendingDatabase { pending }))
 }
 
-pub(super) async fn test(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
+pub(super) async fn test(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
     let (_, change) = audited_test(&shared, &call).await?;
-    Ok(Reply::json(&change))
+    Ok(ApiResponse::json(&change))
 }
 
-pub(super) async fn save(shared: Arc<Shared>, call: Call) -> Result<Reply, Problem> {
-    let (wanted, change) = audited_test(&shared, &call).await?;
-    // The audit log has the change before it is made.
+pub(super) async fn save(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let (requested, change) = audited_test(&shared, &call).await?;
+    // Write the audit entry before making the change.
     let audit = call
         .audit("database.update")
         .with("before", json!(shared.platform.database()))
         .with("after", json!(change.database));
     let entry = audit.draft_of("node", &shared.platform.node().name);
     shared.registry.record(entry).await?;
-    Ok(Reply::json(&shared.platform.save_database(&wanted).await?))
+    Ok(ApiResponse::json(
+        &shared.platform.save_database(&requested).await?,
+    ))
 }
 
-async fn audited_test(shared: &Shared, call: &Call) -> Result<(Database, DatabaseChange), Problem> {
+async fn audited_test(
+    shared: &ApiContext,
+    call: &ApiRequest,
+) -> Result<(StoreConnectionSettings, DatabaseChange), HttpProblem> {
     let DatabaseDraft { kind, conn } = call.body()?;
-    let wanted = Database { kind, conn };
-    let tested = shared.platform.test_database(&wanted).await;
+    let requested = StoreConnectionSettings { kind, conn };
+    let tested = shared.platform.test_database(&requested).await;
     let audit = call.audit("database.test").with("ok", tested.is_ok());
-    // I10: a string that fails may be malformed, and then its password cannot be told from the rest.
+    // I10: a failing connection string may be malformed, in which case its password cannot be
+    // reliably masked.
     let audit = match &tested {
         Ok(change) => audit.with("database", json!(change.database)),
         Err(error) => audit.with("error", error.message.as_str()),
     };
     let entry = audit.draft_of("node", &shared.platform.node().name);
     shared.registry.record(entry).await?;
-    Ok((wanted, tested?))
+    Ok((requested, tested?))
 }

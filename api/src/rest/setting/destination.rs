@@ -2,33 +2,33 @@
 //!
 //! Webhook URLs need no rule: each is a secret and its own address.
 
-use hermod_alerts::NOTIFICATION;
+use hermod_alerts::NOTIFICATION_SETTING;
 use serde_json::Value;
 
 use crate::{
-    platform::ProblemAt,
-    problem::Problem,
-    rest::{failure::invalid, oidc},
+    platform::DocumentDiagnostic,
+    problem::HttpProblem,
+    rest::{error::invalid, oidc},
 };
 
-/// A secret, and the keys of its setting that decide where and how it is sent.
+/// A secret, and the keys of its setting that determine where and how it is sent.
 struct SecretBinding {
     setting: &'static str,
     secret: &'static str,
     destination: &'static [&'static str],
-    /// Without this key the secret is sent nowhere.
+    /// If this key is unset, the secret is not sent anywhere.
     enabled_by: Option<&'static str>,
 }
 
 const BINDINGS: [SecretBinding; 3] = [
     SecretBinding {
-        setting: NOTIFICATION,
+        setting: NOTIFICATION_SETTING,
         secret: "smtp_password",
         destination: &["smtp_host", "smtp_port", "smtp_ssl"],
         enabled_by: Some("smtp_host"),
     },
     SecretBinding {
-        setting: NOTIFICATION,
+        setting: NOTIFICATION_SETTING,
         secret: "telegram_token",
         destination: &["telegram_api_url"],
         enabled_by: None,
@@ -41,15 +41,16 @@ const BINDINGS: [SecretBinding; 3] = [
     },
 ];
 
-/// Rejects a change that keeps a stored secret and changes its destination.
+/// Rejects a change that keeps a stored secret but changes its destination.
 ///
-/// `requested` is the value as the client sent it; `after` is the same with its placeholders filled in from `before`.
+/// `requested` is the value as the client sent it. `after` is the same value with its placeholders
+/// filled in from `before`.
 pub(super) fn check(
     setting: &str,
     before: &Value,
     after: &Value,
     requested: &Value,
-) -> Result<(), Problem> {
+) -> Result<(), HttpProblem> {
     let bindings = BINDINGS.iter().filter(|binding| binding.setting == setting);
     let problems = bindings.filter_map(|binding| {
         let secret = binding.secret;
@@ -60,7 +61,7 @@ pub(super) fn check(
             .is_none_or(|key| normalized(&after[key]).is_some());
         let mut keys = binding.destination.iter().copied();
         let changed = keys.find(|key| normalized(&before[*key]) != normalized(&after[*key]))?;
-        (is_kept && is_sent).then(|| ProblemAt {
+        (is_kept && is_sent).then(|| DocumentDiagnostic {
             pointer: format!("/value/{secret}"),
             message: format!(
                 "`{changed}` has changed, so enter `{secret}` again: a stored secret is sent only to the address it was saved for"
@@ -76,7 +77,8 @@ pub(super) fn check(
     }
 }
 
-/// Returns a value as text, so that `587` equals `"587"`; `None` for the ways of leaving it unset.
+/// Returns a value as a string, so that `587` equals `"587"`. Returns `None` for any form of unset
+/// value.
 fn normalized(value: &Value) -> Option<String> {
     let text = match value {
         Value::Null | Value::Bool(false) => return None,

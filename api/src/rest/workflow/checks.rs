@@ -1,36 +1,43 @@
-//! Checks a workflow's document before it is saved or started.
+//! Validates a workflow document before it is saved or started.
 
-use hermod_storage::registry::{sinks_beside, sources_asked};
+use hermod_storage::registry::{auxiliary_sinks, lookup_sources};
 use serde_json::{Map, Value};
 
 use crate::{
-    platform::{EndpointClaim, ProblemAt},
-    problem::Problem,
-    rest::{Shared, call::Call, connection::errors, endpoints, failure::invalid, resources},
-    secret::step,
+    platform::{DocumentDiagnostic, EndpointClaim},
+    problem::HttpProblem,
+    rest::{
+        ApiContext, connection::errors_only, endpoints, error::invalid, request::ApiRequest,
+        resources,
+    },
+    secret::join_pointer,
 };
 
-/// Finds everything that is wrong with a workflow's document; pointers into the document.
+/// Returns all errors and warnings for a workflow document, with pointers into it.
 pub(super) async fn findings(
-    shared: &Shared,
+    shared: &ApiContext,
     document: &Map<String, Value>,
-) -> Result<Vec<ProblemAt>, Problem> {
+) -> Result<Vec<DocumentDiagnostic>, HttpProblem> {
     let bundle = shared.registry.bundle_of(document).await?;
-    let mut problems = dangling(document, &bundle);
-    // Where a part is missing, what the check says of it is that it is missing.
-    let missing = !problems.is_empty();
+    let mut problems = dangling_references(document, &bundle);
+    // Dangling references have already been reported, so skip the validator's duplicates.
+    let has_dangling = !problems.is_empty();
     for problem in shared.platform.validate(&bundle) {
         match problem.pointer.strip_prefix("/workflow") {
             Some(pointer)
-                if missing
+                if has_dangling
                     && (pointer.ends_with("/ref_id") || pointer.ends_with("/config/source")) => {}
-            Some(pointer) => problems.push(ProblemAt {
+            Some(pointer) => problems.push(DocumentDiagnostic {
                 pointer: pointer.to_owned(),
                 ..problem
             }),
-            None => problems.push(ProblemAt {
+            None => problems.push(DocumentDiagnostic {
                 pointer: String::new(),
-                message: format!("{}: {}", whose(&bundle, &problem.pointer), problem.message),
+                message: format!(
+                    "{}: {}",
+                    describe_part(&bundle, &problem.pointer),
+                    problem.message
+                ),
                 ..problem
             }),
         }
@@ -38,68 +45,70 @@ pub(super) async fn findings(
     Ok(problems)
 }
 
-/// Says of which source or sink of a bundle a pointer is.
-fn whose(bundle: &Value, pointer: &str) -> String {
+/// Names the source or sink of a bundle that a pointer refers to.
+fn describe_part(bundle: &Value, pointer: &str) -> String {
     let mut parts = pointer.split('/').skip(1);
-    let (side, at) = (
+    let (list, index) = (
         parts.next().unwrap_or_default(),
         parts.next().unwrap_or_default(),
     );
     let id = bundle
-        .pointer(&format!("/{side}/{at}/id"))
+        .pointer(&format!("/{list}/{index}/id"))
         .and_then(Value::as_str);
     match id {
-        Some(id) => format!("{} `{id}`", side.trim_end_matches('s')),
+        Some(id) => format!("{} `{id}`", list.trim_end_matches('s')),
         None => format!("`{pointer}`"),
     }
 }
 
 /// Finds references to sources and sinks that do not exist.
-fn dangling(document: &Map<String, Value>, bundle: &Value) -> Vec<ProblemAt> {
-    let there = |side: &str, id: &str| {
-        let all = bundle.get(side).and_then(Value::as_array);
+fn dangling_references(document: &Map<String, Value>, bundle: &Value) -> Vec<DocumentDiagnostic> {
+    let exists = |list: &str, id: &str| {
+        let all = bundle.get(list).and_then(Value::as_array);
         all.into_iter()
             .flatten()
-            .any(|one| one.get("id").and_then(Value::as_str) == Some(id))
+            .any(|item| item.get("id").and_then(Value::as_str) == Some(id))
     };
-    let problem = |pointer: String, side: &str, id: &str| ProblemAt {
+    let problem = |pointer: String, list: &str, id: &str| DocumentDiagnostic {
         pointer,
-        message: format!("there is no {} `{id}`", side.trim_end_matches('s')),
+        message: format!("there is no {} `{id}`", list.trim_end_matches('s')),
         warning: false,
     };
     let mut problems = Vec::new();
     let nodes = document.get("nodes").and_then(Value::as_array);
     for (at, node) in nodes.into_iter().flatten().enumerate() {
-        let side = match node.get("type").and_then(Value::as_str) {
+        let list = match node.get("type").and_then(Value::as_str) {
             Some("source") => "sources",
             Some("sink") => "sinks",
             _ => continue,
         };
         if let Some(id) = node.get("ref_id").and_then(Value::as_str)
-            && !there(side, id)
+            && !exists(list, id)
         {
-            problems.push(problem(format!("/nodes/{at}/ref_id"), side, id));
+            problems.push(problem(format!("/nodes/{at}/ref_id"), list, id));
         }
     }
-    let asked = sources_asked(document).filter(|(_, id)| !there("sources", id));
-    problems.extend(asked.map(|(at, id)| {
+    let referenced_sources = lookup_sources(document).filter(|(_, id)| !exists("sources", id));
+    problems.extend(referenced_sources.map(|(at, id)| {
         let pointer = format!("/nodes/{at}/config/source");
         problem(pointer, "sources", id)
     }));
-    let beside = sinks_beside(document).filter(|(_, id)| !there("sinks", id));
-    problems.extend(beside.map(|(keys, id)| {
-        let pointer = keys.iter().fold(String::new(), |at, key| step(&at, key));
+    let referenced_sinks = auxiliary_sinks(document).filter(|(_, id)| !exists("sinks", id));
+    problems.extend(referenced_sinks.map(|(keys, id)| {
+        let pointer = keys
+            .iter()
+            .fold(String::new(), |at, key| join_pointer(&at, key));
         problem(pointer, "sinks", id)
     }));
     problems
 }
 
-/// Finds what is wrong with a stored workflow. An earlier release may have stored unknown keys of steps: they are only warnings,
-/// so that the workflow can still be started.
+/// Validates a stored workflow. Unknown step keys, which an earlier release may have stored, are
+/// only warnings so that the workflow can still start.
 pub(super) async fn stored_findings(
-    shared: &Shared,
+    shared: &ApiContext,
     document: &Map<String, Value>,
-) -> Result<Vec<ProblemAt>, Problem> {
+) -> Result<Vec<DocumentDiagnostic>, HttpProblem> {
     let mut problems = findings(shared, document).await?;
     for problem in &mut problems {
         problem.warning |=
@@ -108,19 +117,20 @@ pub(super) async fn stored_findings(
     Ok(problems)
 }
 
-/// Refuses a document that cannot run, or that the caller may not save. Keep the claim until the document is saved.
-pub(super) async fn valid(
-    shared: &Shared,
-    call: &Call,
+/// Rejects a document that is invalid or that the caller may not save. Hold the returned claim
+/// until the document is saved.
+pub(super) async fn validate_and_claim(
+    shared: &ApiContext,
+    call: &ApiRequest,
     document: &Map<String, Value>,
-) -> Result<EndpointClaim, Problem> {
+) -> Result<EndpointClaim, HttpProblem> {
     resources::authorize_workflow(shared, call, document, "").await?;
     reject_errors(findings(shared, document).await?)?;
     claim_endpoints(shared, document).await
 }
 
-pub(super) fn reject_errors(findings: Vec<ProblemAt>) -> Result<(), Problem> {
-    let problems = errors(findings);
+pub(super) fn reject_errors(findings: Vec<DocumentDiagnostic>) -> Result<(), HttpProblem> {
+    let problems = errors_only(findings);
     if problems.is_empty() {
         Ok(())
     } else {
@@ -129,19 +139,19 @@ pub(super) fn reject_errors(findings: Vec<ProblemAt>) -> Result<(), Problem> {
 }
 
 pub(super) async fn claim_endpoints(
-    shared: &Shared,
+    shared: &ApiContext,
     document: &Map<String, Value>,
-) -> Result<EndpointClaim, Problem> {
+) -> Result<EndpointClaim, HttpProblem> {
     let bundle = shared.registry.bundle_of(document).await?;
     let relocate = |pointer: &str| endpoints::step_pointer(&bundle, pointer);
     endpoints::claim(shared, &bundle, relocate).await
 }
 
-/// Lists the workflow's endpoints that other workflows hold.
+/// Lists the workflow's endpoints that belong to other workflows.
 pub(super) async fn endpoint_conflicts(
-    shared: &Shared,
+    shared: &ApiContext,
     document: &Map<String, Value>,
-) -> Result<Vec<ProblemAt>, Problem> {
+) -> Result<Vec<DocumentDiagnostic>, HttpProblem> {
     let bundle = shared.registry.bundle_of(document).await?;
     let mut conflicts = endpoints::conflicts(shared, &bundle).await;
     for conflict in &mut conflicts {

@@ -1,43 +1,46 @@
-//! What Viewers see of errors, logs and status (I10).
+//! Redacts errors, logs and statuses for Viewers (I10).
 //!
-//! Any error text can quote a message: a program prints a value, a database echoes a key, an HTTP server returns the request. So
-//! such text is never scrubbed for a Viewer. It is replaced by a constant from [`summary`], beside ids from the workflow's own
-//! document.
+//! Any error text can quote message data: a program may print a value, a database may echo a key,
+//! and an HTTP server may return the request. Such text is therefore never scrubbed, but replaced
+//! with a constant from [`summary`] plus IDs from the workflow's own document.
 
 mod log;
 mod summary;
 
-use hermod_alerts::{Alert, Kind, Notice};
-use hermod_history::{Event, Happened};
+use hermod_alerts::{Alert, AlertKind, AlertNotification};
+use hermod_history::{HistoryEvent, HistoryEventKind};
 use hermod_storage::registry::AccessRole;
 use serde_json::Value;
 
-use self::summary::{of_dead_letter, of_error};
+use self::summary::{classify_error, describe_dead_letter};
 use crate::{
     platform::{
         WorkflowState,
-        extended::{DeadLetter, Job, LetterGroup, LetterGroups, WorkflowStatus},
+        extended::{
+            ExtendedDeadLetter, ExtendedDeadLetterGroup, ExtendedDeadLetterGroups,
+            ExtendedDeadLetterJob, ExtendedWorkflowStatus,
+        },
     },
-    rest::call::Call,
+    rest::request::ApiRequest,
 };
 
-/// Replaces a message id, which many sources derive from the record's key.
+/// Replaces a message ID, which many sources derive from the record's key.
 const HIDDEN_ID: &str = "(hidden)";
 
-/// A response with text that may quote a message.
+/// A response containing text that may quote message data.
 pub(crate) trait Redact {
     /// Replaces all such text.
     fn redact(&mut self);
 }
 
 /// Returns whether the caller may see the contents of messages.
-pub(crate) fn may_see_payloads(call: &Call) -> bool {
+pub(crate) fn may_see_payloads(call: &ApiRequest) -> bool {
     let caller = call.caller.as_ref();
     caller.is_some_and(|caller| caller.role >= AccessRole::Editor)
 }
 
-/// Returns a response as the caller may see it.
-pub(crate) fn for_caller<T: Redact>(call: &Call, mut response: T) -> T {
+/// Redacts a response unless the caller may see message contents.
+pub(crate) fn redact_for_caller<T: Redact>(call: &ApiRequest, mut response: T) -> T {
     if !may_see_payloads(call) {
         response.redact();
     }
@@ -45,7 +48,7 @@ pub(crate) fn for_caller<T: Redact>(call: &Call, mut response: T) -> T {
 }
 
 fn summarize(text: &mut String) {
-    of_error(text).clone_into(text);
+    classify_error(text).clone_into(text);
 }
 
 impl<T: Redact> Redact for Vec<T> {
@@ -54,30 +57,35 @@ impl<T: Redact> Redact for Vec<T> {
     }
 }
 
-impl Redact for WorkflowStatus {
+impl Redact for ExtendedWorkflowStatus {
     fn redact(&mut self) {
-        // Why no worker has taken a workflow is worked out from workers and leases alone.
+        // The reason that a workflow is unassigned is derived only from workers and leases, so it
+        // is safe to show.
         if self.state != WorkflowState::Waiting {
             let sources = self.source.iter().map(|source| ("source", &source.id));
             let sinks = self.sinks.iter().map(|sink| ("sink", &sink.id));
-            let ends = sources.chain(sinks);
-            let mut ends = ends.map(|(side, id)| format!("{side} `{id}`"));
+            let connectors = sources.chain(sinks);
+            let mut connectors = connectors.map(|(direction, id)| format!("{direction} `{id}`"));
             let summary = self.reason.as_ref().map(|reason| {
-                let summary = of_error(reason);
-                ends.find(|end| reason.contains(end))
-                    .map_or_else(|| summary.to_owned(), |end| format!("{end}: {summary}"))
+                let summary = classify_error(reason);
+                connectors
+                    .find(|connector| reason.contains(connector))
+                    .map_or_else(
+                        || summary.to_owned(),
+                        |connector| format!("{connector}: {summary}"),
+                    )
             });
             self.reason = summary;
         }
         if let Some(source) = &mut self.source {
-            if let Some(trouble) = &mut source.released.trouble {
-                summarize(&mut trouble.blocked);
+            if let Some(outage) = &mut source.released.trouble {
+                summarize(&mut outage.blocked);
             }
             source.more.report = source.more.report.take().and_then(redacted_report);
         }
         for sink in &mut self.sinks {
-            if let Some(trouble) = &mut sink.released.trouble {
-                summarize(&mut trouble.blocked);
+            if let Some(outage) = &mut sink.released.trouble {
+                summarize(&mut outage.blocked);
             }
         }
         for node in &mut self.nodes {
@@ -88,90 +96,91 @@ impl Redact for WorkflowStatus {
     }
 }
 
-/// Keeps the phase and the measurements of a source's report.
+/// Keeps only the phase and metrics of a source's report, and summarizes its warning.
 fn redacted_report(report: Value) -> Option<Value> {
-    let Value::Object(mut members) = report else {
+    let Value::Object(mut fields) = report else {
         return None;
     };
-    members.retain(|name, value| {
+    fields.retain(|name, value| {
         if let ("warning", Value::String(warning)) = (name.as_str(), value) {
             summarize(warning);
             return true;
         }
         ["phase", "gauges", "snapshot"].contains(&name.as_str())
     });
-    Some(members.into())
+    Some(fields.into())
 }
 
-impl Redact for DeadLetter {
+impl Redact for ExtendedDeadLetter {
     fn redact(&mut self) {
         HIDDEN_ID.clone_into(&mut self.message_id);
-        of_dead_letter(&self.kind).clone_into(&mut self.reason);
+        describe_dead_letter(&self.kind).clone_into(&mut self.reason);
         self.message = None;
         self.content = None;
     }
 }
 
-/// Groups that differ only in their reason become one.
-impl Redact for LetterGroups {
+/// Merges groups that differ only in their reason.
+impl Redact for ExtendedDeadLetterGroups {
     fn redact(&mut self) {
-        let mut merged: Vec<LetterGroup> = Vec::new();
+        let mut merged: Vec<ExtendedDeadLetterGroup> = Vec::new();
         for mut group in std::mem::take(&mut self.groups) {
-            let same = merged.iter_mut().find(|known| {
-                (&known.workflow, &known.origin, &known.kind)
+            let duplicate = merged.iter_mut().find(|existing| {
+                (&existing.workflow, &existing.origin, &existing.kind)
                     == (&group.workflow, &group.origin, &group.kind)
             });
-            let Some(known) = same else {
-                let summary = of_dead_letter(&group.kind);
+            let Some(existing) = duplicate else {
+                let summary = describe_dead_letter(&group.kind);
                 summary.clone_into(&mut group.reason);
                 summary.clone_into(&mut group.example);
                 merged.push(group);
                 continue;
             };
-            known.count += group.count;
-            known.more.again += group.more.again;
-            known.first_ms = known.first_ms.min(group.first_ms);
-            known.last_ms = known.last_ms.max(group.last_ms);
-            known.sinks.append(&mut group.sinks);
-            known.sinks.sort();
-            known.sinks.dedup();
+            existing.count += group.count;
+            existing.more.again += group.more.again;
+            existing.first_ms = existing.first_ms.min(group.first_ms);
+            existing.last_ms = existing.last_ms.max(group.last_ms);
+            existing.sinks.append(&mut group.sinks);
+            existing.sinks.sort();
+            existing.sinks.dedup();
         }
         merged.sort_by_key(|group| std::cmp::Reverse(group.count));
         self.groups = merged;
     }
 }
 
-impl Redact for Job {
+impl Redact for ExtendedDeadLetterJob {
     fn redact(&mut self) {
         self.which.reason.iter_mut().for_each(summarize);
         self.message.iter_mut().for_each(summarize);
     }
 }
 
-impl Redact for Event {
+impl Redact for HistoryEvent {
     fn redact(&mut self) {
-        // A node that was down says `stopped` or `killed`.
-        if self.kind != Happened::NodeAway && !self.text.is_empty() {
+        // The text of a node outage is only ever `stopped` or `killed`.
+        if self.kind != HistoryEventKind::NodeAway && !self.text.is_empty() {
             summarize(&mut self.text);
         }
     }
 }
 
-/// Returns what replaces the text of an alert, or `None` for the kinds whose text has only names and measurements.
-fn alert_summary(kind: Option<Kind>, workflow: &str, text: &str) -> Option<String> {
-    let summary = of_error(text);
+/// Returns the replacement for an alert's text, or `None` for kinds whose text contains only names
+/// and metrics.
+fn alert_summary(kind: Option<AlertKind>, workflow: &str, text: &str) -> Option<String> {
+    let summary = classify_error(text);
     Some(match kind {
         Some(
-            Kind::DeadLetters
-            | Kind::Lag
-            | Kind::Slot
-            | Kind::Disk
-            | Kind::Quota
-            | Kind::NodeGone
-            | Kind::Certificate,
+            AlertKind::DeadLetters
+            | AlertKind::Lag
+            | AlertKind::Slot
+            | AlertKind::Disk
+            | AlertKind::Quota
+            | AlertKind::NodeGone
+            | AlertKind::Certificate,
         ) => return None,
-        Some(Kind::WorkflowFailed) => format!("workflow `{workflow}` has failed: {summary}"),
-        Some(Kind::WorkflowStalled) => format!("workflow `{workflow}` is stalled: {summary}"),
+        Some(AlertKind::WorkflowFailed) => format!("workflow `{workflow}` has failed: {summary}"),
+        Some(AlertKind::WorkflowStalled) => format!("workflow `{workflow}` is stalled: {summary}"),
         _ => summary.to_owned(),
     })
 }
@@ -184,10 +193,10 @@ impl Redact for Alert {
     }
 }
 
-impl Redact for Notice {
+impl Redact for AlertNotification {
     fn redact(&mut self) {
         for line in &mut self.lines {
-            // An alert's id begins with its kind.
+            // An alert ID starts with the alert's kind.
             let kind = line.alert.split('.').next().unwrap_or_default();
             let kind = serde_json::from_value(kind.into()).ok();
             let workflow = line.path.strip_prefix("/workflows/").unwrap_or_default();
@@ -218,14 +227,14 @@ mod tests {
     }
 
     #[test]
-    fn i10_alerts_and_notifications_keep_the_workflow_and_the_class_of_the_error() {
+    fn i10_alerts_and_notifications_keep_workflow_and_error_class() {
         let text = "workflow `w` waits for sink `out`: POST was answered with 503: PRIVATE";
         let summary = "workflow `w` is stalled: the server answered with a 5xx error";
         let alert = json!({"id": "workflow_stalled.w", "kind": "workflow_stalled", "subject": "w", "text": text, "since_ms": 1});
         assert_eq!(redacted::<Alert>(alert)["text"], summary);
         let line = |alert: &str, text: &str| json!({"what": "begun", "alert": alert, "text": text, "path": "/workflows/w"});
         let lag = "workflow `w` is 5 min behind";
-        let notice = redacted::<Notice>(json!({
+        let notice = redacted::<AlertNotification>(json!({
             "id": "1", "at_ms": 1, "left_out": 0,
             "lines": [line("workflow_stalled.w", text), line("lag.w", lag), line("newer.w", text)],
             "deliveries": [{"channel": "webhook", "state": "waits", "attempts": 1, "error": text}],
@@ -235,8 +244,8 @@ mod tests {
     }
 
     #[test]
-    fn i10_a_failed_workflow_names_its_sink_and_keeps_its_measurements() {
-        let status = redacted::<WorkflowStatus>(json!({
+    fn i10_failed_workflow_keeps_sink_name_and_metrics() {
+        let status = redacted::<ExtendedWorkflowStatus>(json!({
             "workflow": "w", "state": "failed", "at_ms": 1,
             "reason": "sink `out`: Key (email)=(PRIVATE) violates a constraint",
             "source": {"id": "in", "type": "mqtt", "blocked": "PRIVATE", "report": {"phase": "listens", "warning": "PRIVATE", "newer": "PRIVATE"}},

@@ -1,4 +1,4 @@
-//! A client of gRPC over one connection.
+//! A gRPC client that uses a single connection.
 
 use std::{
     future::Future,
@@ -27,11 +27,11 @@ use tokio::{
 };
 use tonic::{Status, body::Body, codegen::Service};
 
-/// Starts what a connection needs; it all ends with the connection.
+/// Spawns a connection's background tasks, which all end with the connection.
 #[derive(Clone)]
-struct Spawn;
+struct ConnectionExecutor;
 
-impl<F: Future<Output = ()> + Send + 'static> Executor<F> for Spawn {
+impl<F: Future<Output = ()> + Send + 'static> Executor<F> for ConnectionExecutor {
     fn execute(&self, task: F) {
         drop(spawn(task));
     }
@@ -47,11 +47,11 @@ pub(crate) fn spawn<T: Send + 'static>(
     tokio::spawn(task)
 }
 
-/// A connection that calls go through.
+/// A gRPC channel over one HTTP/2 connection.
 #[derive(Clone)]
-pub(crate) struct Wire(pub(crate) SendRequest<Body>);
+pub(crate) struct GrpcChannel(pub(crate) SendRequest<Body>);
 
-impl Service<Request<Body>> for Wire {
+impl Service<Request<Body>> for GrpcChannel {
     type Response = Response<Incoming>;
     type Error = hyper::Error;
     type Future = Pin<Box<dyn Future<Output = Result<Self::Response, Self::Error>> + Send>>;
@@ -69,34 +69,36 @@ pub(crate) fn origin() -> Uri {
     Uri::from_static("http://hermod.test")
 }
 
-/// Connects; the handle's task ends when the connection does.
-pub(crate) async fn connect(address: SocketAddr) -> (Wire, JoinHandle<hyper::Result<()>>) {
+/// Connects to `address`. The returned task ends when the connection closes.
+pub(crate) async fn connect(address: SocketAddr) -> (GrpcChannel, JoinHandle<hyper::Result<()>>) {
     connect_over(TcpStream::connect(address).await.unwrap()).await
 }
 
-/// The same over a connection that is there.
+/// Like `connect`, but over an existing stream.
 pub(crate) async fn connect_over(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
-) -> (Wire, JoinHandle<hyper::Result<()>>) {
-    let (sender, connection) = handshake(Spawn, TokioIo::new(stream)).await.unwrap();
-    (Wire(sender), spawn(connection))
+) -> (GrpcChannel, JoinHandle<hyper::Result<()>>) {
+    let (sender, connection) = handshake(ConnectionExecutor, TokioIo::new(stream))
+        .await
+        .unwrap();
+    (GrpcChannel(sender), spawn(connection))
 }
 
-/// Publishes over a connection.
+/// Publishes a message over the channel.
 pub(crate) async fn publish(
-    wire: &Wire,
+    channel: &GrpcChannel,
     request: PublishRequest,
 ) -> Result<PublishResponse, Status> {
-    publish_within(wire, request, None).await
+    publish_with_timeout(channel, request, None).await
 }
 
-/// Publishes, telling how long the answer is waited for. The id of the stand-in's message is `k`.
-pub(crate) async fn publish_within(
-    wire: &Wire,
+/// Publishes with an optional deadline. The mock source gives the message the ID `k`.
+pub(crate) async fn publish_with_timeout(
+    channel: &GrpcChannel,
     request: PublishRequest,
     timeout: Option<Duration>,
 ) -> Result<PublishResponse, Status> {
-    let mut client = SourceServiceClient::with_origin(wire.clone(), origin())
+    let mut client = SourceServiceClient::with_origin(channel.clone(), origin())
         .max_encoding_message_size(usize::MAX);
     let mut request = tonic::Request::new(request);
     let metadata = request.metadata_mut();
@@ -111,8 +113,8 @@ pub(crate) async fn publish_within(
         .map(tonic::Response::into_inner)
 }
 
-/// A message for a path.
-pub(crate) fn to(path: &str) -> PublishRequest {
+/// Builds a publish request for `path`.
+pub(crate) fn request_to(path: &str) -> PublishRequest {
     PublishRequest {
         path: path.to_owned(),
         payload: Bytes::from_static(b"{\"total\": 1}"),

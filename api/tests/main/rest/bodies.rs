@@ -1,26 +1,26 @@
-//! What is sent along with a request.
+//! Handling of request bodies.
 
 use std::time::Duration;
 
-use super::desk::Desk;
-use crate::wire::Client;
+use super::harness::TestApi;
+use crate::raw_http::RawHttpClient;
 
 #[tokio::test]
-async fn a_body_that_nobody_needs_does_not_end_the_connection() {
-    let desk = Desk::open().await;
-    let mut client = Client::connect(desk.server.address).await;
+async fn unread_body_does_not_close_connection() {
+    let api = TestApi::start().await;
+    let mut client = RawHttpClient::connect(api.server.address).await;
     for _ in 0..3 {
         let head = "GET /api/setup HTTP/1.1\r\nhost: x\r\ncontent-length: 2\r\n\r\n";
         client.send(head).await;
-        // As it comes from clients that write head and body apart.
+        // Simulates a client that writes the head and the body separately.
         tokio::time::sleep(Duration::from_millis(30)).await;
         client.send("{}").await;
-        assert_eq!(client.answer().await.status, 200);
+        assert_eq!(client.read_response().await.status, 200);
     }
     let long = "x".repeat(100 << 10);
-    let answer = client.request("GET", "/api/setup", &long).await;
+    let response = client.request("GET", "/api/setup", &long).await;
     assert_eq!(
-        (answer.status, answer.header("connection")),
+        (response.status, response.header("connection")),
         (200, Some("close"))
     );
 }

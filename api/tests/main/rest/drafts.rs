@@ -1,74 +1,75 @@
-//! What people are making of workflows.
+//! Users' unpublished workflow drafts.
 
 use hermod_storage::{
-    EntryQuery, Kind, Read,
+    AuditQuery, Kind, ReadConsistency,
     registry::{AccessRole, DRAFTS_MAX},
 };
 use serde_json::{Value, json};
 
-use super::desk::{Desk, Visitor, workflow};
+use super::harness::{TestApi, TestCaller, workflow};
 
 const PATH: &str = "/api/workflows/w/draft";
 
-fn begun() -> Value {
+fn sample_draft() -> Value {
     json!({"base_version": 1, "document": {"nodes": [], "total": 9_007_199_254_740_993_u64}})
 }
 
-async fn is_there(desk: &Desk, who: &Visitor) -> bool {
-    desk.get(who, PATH).await.status == 200
+async fn has_draft(api: &TestApi, caller: &TestCaller) -> bool {
+    api.get(caller, PATH).await.status == 200
 }
 
 #[tokio::test]
-async fn everybody_has_one_draft_of_a_workflow_that_need_not_exist_and_sees_who_else_has() {
-    let (desk, ann) = Desk::administered().await;
-    let bob = desk.visitor("bob", AccessRole::Editor).await;
-    assert!(!is_there(&desk, &ann).await);
-    let kept = desk.put(&ann, PATH, &begun()).await;
-    assert_eq!(kept.status, 200, "{}", kept.json());
-    assert_eq!(kept.json()["document"], begun()["document"]);
-    assert_eq!(kept.json()["base_version"], 1);
-    assert!(kept.json()["changed_ms"].as_u64().unwrap() > 0);
+async fn drafts_are_per_user_and_list_other_authors() {
+    let (api, ann) = TestApi::start_with_admin().await;
+    let bob = api.add_and_log_in("bob", AccessRole::Editor).await;
+    assert!(!has_draft(&api, &ann).await);
+    let saved_draft = api.put(&ann, PATH, &sample_draft()).await;
+    assert_eq!(saved_draft.status, 200, "{}", saved_draft.json());
+    assert_eq!(saved_draft.json()["document"], sample_draft()["document"]);
+    assert_eq!(saved_draft.json()["base_version"], 1);
+    assert!(saved_draft.json()["changed_ms"].as_u64().unwrap() > 0);
 
-    assert!(!is_there(&desk, &bob).await, "a draft is one's own");
-    let others = desk.get(&bob, "/api/workflows/w/drafts").await.json();
+    assert!(!has_draft(&api, &bob).await, "a draft is one's own");
+    let others = api.get(&bob, "/api/workflows/w/drafts").await.json();
     assert_eq!(others["data"][0]["user"], "ann");
     assert_eq!(others["data"][0]["base_version"], 1);
-    let others = desk.get(&ann, "/api/workflows/w/drafts").await.json();
+    let others = api.get(&ann, "/api/workflows/w/drafts").await.json();
     assert_eq!(others["data"], json!([]), "one is not somebody else");
 
-    desk.put(&bob, PATH, &json!({"document": {"mine": true}}))
+    api.put(&bob, PATH, &json!({"document": {"mine": true}}))
         .await;
-    let own = desk.get(&ann, PATH).await.json();
-    assert_eq!(own["document"], begun()["document"]);
-    let all = desk.get(&bob, "/api/drafts").await.json();
+    let own = api.get(&ann, PATH).await.json();
+    assert_eq!(own["document"], sample_draft()["document"]);
+    let all = api.get(&bob, "/api/drafts").await.json();
     assert_eq!(all["data"][0]["workflow"], "w");
     assert_eq!(all["data"].as_array().unwrap().len(), 1);
-    assert_eq!(desk.send(&bob, "DELETE", PATH, "").await.status, 204);
-    assert_eq!(desk.send(&bob, "DELETE", PATH, "").await.status, 204);
-    assert!(!is_there(&desk, &bob).await);
-    assert!(is_there(&desk, &ann).await);
-    let entries = desk.registry.entries(&EntryQuery::default()).await.unwrap();
-    let about = |entry: &hermod_storage::Entry| entry.draft.entity_kind == Kind::Draft.as_str();
-    assert!(!entries.iter().any(about), "drafts are not journaled");
+    assert_eq!(api.send(&bob, "DELETE", PATH, "").await.status, 204);
+    assert_eq!(api.send(&bob, "DELETE", PATH, "").await.status, 204);
+    assert!(!has_draft(&api, &bob).await);
+    assert!(has_draft(&api, &ann).await);
+    let entries = api.registry.entries(&AuditQuery::default()).await.unwrap();
+    let is_draft =
+        |entry: &hermod_storage::AuditEntry| entry.draft.entity_kind == Kind::Draft.as_str();
+    assert!(!entries.iter().any(is_draft), "drafts are not journaled");
 }
 
 #[tokio::test]
-async fn publishing_and_deleting_end_ones_own_draft_and_going_back_does_not() {
-    let (desk, ann) = Desk::administered().await;
-    let bob = desk.visitor("bob", AccessRole::Editor).await;
-    desk.furnish(&ann).await;
-    for who in [&ann, &bob] {
-        desk.put(who, PATH, &begun()).await;
+async fn publish_and_delete_discard_own_draft_but_rollback_does_not() {
+    let (api, ann) = TestApi::start_with_admin().await;
+    let bob = api.add_and_log_in("bob", AccessRole::Editor).await;
+    api.create_fixtures(&ann).await;
+    for caller in [&ann, &bob] {
+        api.put(caller, PATH, &sample_draft()).await;
     }
-    let saved = desk.get(&ann, "/api/workflows/w").await;
-    let saved = desk
+    let saved = api.get(&ann, "/api/workflows/w").await;
+    let saved = api
         .put(&ann.if_match(&saved), "/api/workflows/w", &workflow("w"))
         .await;
     assert_eq!(saved.status, 200, "{}", saved.json());
-    assert!(!is_there(&desk, &ann).await);
-    assert!(is_there(&desk, &bob).await, "bob has not published his");
+    assert!(!has_draft(&api, &ann).await);
+    assert!(has_draft(&api, &bob).await, "bob has not published his");
 
-    let back = desk
+    let rolled_back = api
         .send(
             &bob.if_match(&saved),
             "POST",
@@ -76,53 +77,66 @@ async fn publishing_and_deleting_end_ones_own_draft_and_going_back_does_not() {
             "",
         )
         .await;
-    assert_eq!(back.status, 200, "{}", back.json());
-    assert!(is_there(&desk, &bob).await);
-    let gone = desk
-        .send(&bob.if_match(&back), "DELETE", "/api/workflows/w", "")
+    assert_eq!(rolled_back.status, 200, "{}", rolled_back.json());
+    assert!(has_draft(&api, &bob).await);
+    let deleted = api
+        .send(
+            &bob.if_match(&rolled_back),
+            "DELETE",
+            "/api/workflows/w",
+            "",
+        )
         .await;
-    assert_eq!(gone.status, 204);
-    assert!(!is_there(&desk, &bob).await);
+    assert_eq!(deleted.status, 204);
+    assert!(!has_draft(&api, &bob).await);
 }
 
 #[tokio::test]
-async fn i9_drafts_are_bounded_in_number_and_size() {
-    let (desk, ann) = Desk::administered().await;
-    for at in 0..DRAFTS_MAX {
-        let path = format!("/api/workflows/w{at}/draft");
-        assert_eq!(desk.put(&ann, &path, &begun()).await.status, 200);
+async fn i9_draft_count_and_size_are_limited() {
+    let (api, ann) = TestApi::start_with_admin().await;
+    for index in 0..DRAFTS_MAX {
+        let path = format!("/api/workflows/w{index}/draft");
+        assert_eq!(api.put(&ann, &path, &sample_draft()).await.status, 200);
     }
-    let more = desk.put(&ann, "/api/workflows/more/draft", &begun()).await;
+    let more = api
+        .put(&ann, "/api/workflows/more/draft", &sample_draft())
+        .await;
     assert_eq!((more.status, more.code()), (409, "HMD-0122".to_owned()));
-    let again = desk.put(&ann, "/api/workflows/w0/draft", &begun()).await;
+    let again = api
+        .put(&ann, "/api/workflows/w0/draft", &sample_draft())
+        .await;
     assert_eq!(again.status, 200, "one that is there can be written");
     let large = json!({"document": {"text": "x".repeat(1 << 20)}});
-    let large = desk.put(&ann, "/api/workflows/w0/draft", &large).await;
+    let large = api.put(&ann, "/api/workflows/w0/draft", &large).await;
     assert_eq!(large.status, 413);
 }
 
 #[tokio::test]
-async fn i10_secrets_of_sources_and_sinks_in_a_draft_are_sealed_and_not_shown() {
-    let (desk, ann) = Desk::administered().await;
+async fn i10_connector_secrets_in_drafts_are_encrypted_and_redacted() {
+    let (api, ann) = TestApi::start_with_admin().await;
     let sink = |token: Value| {
         json!({"document": {"sinks": [
             {"id": "out", "type": "http", "config": {"url": "http://x", "token": token}},
         ]}})
     };
-    let kept = desk.put(&ann, PATH, &sink(json!("hunter2"))).await.json();
-    let shown = &kept["document"]["sinks"][0]["config"];
+    let saved_draft = api.put(&ann, PATH, &sink(json!("hunter2"))).await.json();
+    let shown = &saved_draft["document"]["sinks"][0]["config"];
     assert_eq!(
         shown,
         &json!({"url": "http://x", "token": {"$secret": "set"}})
     );
-    // What was shown, sent back, is as it was.
-    let again = desk.put(&ann, PATH, &sink(shown["token"].clone())).await;
-    assert_eq!(again.json()["document"], kept["document"]);
-    let drafts = desk.registry.drafts_of("ann", Read::Local).await.unwrap();
+    // Sending the placeholder back leaves the secret unchanged.
+    let again = api.put(&ann, PATH, &sink(shown["token"].clone())).await;
+    assert_eq!(again.json()["document"], saved_draft["document"]);
+    let drafts = api
+        .registry
+        .drafts_of("ann", ReadConsistency::Local)
+        .await
+        .unwrap();
     let text = String::from_utf8(drafts[0].document.to_vec()).unwrap();
     assert!(text.contains("$sealed") && !text.contains("hunter2"));
 
-    let forged = desk
+    let forged = api
         .put(&ann, PATH, &sink(json!({"$sealed": "sink/other"})))
         .await;
     assert_eq!(forged.status, 422);
@@ -131,15 +145,19 @@ async fn i10_secrets_of_sources_and_sinks_in_a_draft_are_sealed_and_not_shown() 
 }
 
 #[tokio::test]
-async fn drafts_go_with_their_person() {
-    let (desk, ann) = Desk::administered().await;
-    let bob = desk.visitor("bob", AccessRole::Editor).await;
-    desk.put(&bob, PATH, &begun()).await;
-    let user = desk.get(&ann, "/api/users/bob").await;
-    let gone = desk
+async fn deleting_user_deletes_their_drafts() {
+    let (api, ann) = TestApi::start_with_admin().await;
+    let bob = api.add_and_log_in("bob", AccessRole::Editor).await;
+    api.put(&bob, PATH, &sample_draft()).await;
+    let user = api.get(&ann, "/api/users/bob").await;
+    let deleted = api
         .send(&ann.if_match(&user), "DELETE", "/api/users/bob", "")
         .await;
-    assert_eq!(gone.status, 204);
-    let left = desk.registry.drafts_of("bob", Read::Latest).await.unwrap();
-    assert!(left.is_empty());
+    assert_eq!(deleted.status, 204);
+    let remaining = api
+        .registry
+        .drafts_of("bob", ReadConsistency::Latest)
+        .await
+        .unwrap();
+    assert!(remaining.is_empty());
 }

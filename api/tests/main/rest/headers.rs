@@ -1,63 +1,63 @@
-//! What answers say to browsers.
+//! Security, CORS and compression headers.
 
 use std::{io::Read as _, sync::Arc};
 
-use hermod_api::{Api, ApiOptions};
-use hermod_storage::{Memory, registry::Registry};
+use hermod_api::{ApiOptions, RestApi};
+use hermod_storage::{MemoryStore, registry::MetadataRegistry};
 use serde_json::json;
 
 use super::{
-    desk::{Desk, Visitor, api_options},
-    platform::Fake,
+    harness::{TestApi, TestCaller, api_options},
+    platform::MockPlatform,
 };
 
 #[tokio::test]
-async fn every_answer_protects_pages() {
-    let (desk, ann) = Desk::administered().await;
-    for (who, path) in [
+async fn every_response_has_security_headers() {
+    let (api, ann) = TestApi::start_with_admin().await;
+    for (caller, path) in [
         (&ann, "/api/me"),
-        (&Visitor::nobody(), "/api/me"),
+        (&TestCaller::anonymous(), "/api/me"),
         (&ann, "/api/nothing"),
         (&ann, "/livez"),
         (&ann, "/elsewhere"),
     ] {
-        let answer = desk.get(who, path).await;
-        assert_eq!(answer.header("x-frame-options"), Some("DENY"));
-        assert_eq!(answer.header("referrer-policy"), Some("no-referrer"));
-        assert_eq!(answer.header("x-content-type-options"), Some("nosniff"));
-        let policy = answer.header("content-security-policy").unwrap();
+        let response = api.get(caller, path).await;
+        assert_eq!(response.header("x-frame-options"), Some("DENY"));
+        assert_eq!(response.header("referrer-policy"), Some("no-referrer"));
+        assert_eq!(response.header("x-content-type-options"), Some("nosniff"));
+        let policy = response.header("content-security-policy").unwrap();
         assert!(policy.contains("frame-ancestors 'none'") && policy.contains("default-src 'self'"));
         assert!(!policy.contains("unsafe-eval"));
-        assert_eq!(answer.header("strict-transport-security"), None);
-        assert_eq!(answer.header("access-control-allow-origin"), None);
+        assert_eq!(response.header("strict-transport-security"), None);
+        assert_eq!(response.header("access-control-allow-origin"), None);
     }
     assert_eq!(
-        desk.get(&ann, "/api/me").await.header("cache-control"),
+        api.get(&ann, "/api/me").await.header("cache-control"),
         Some("no-store")
     );
-    let https = Visitor::nobody().with("x-forwarded-proto", "https");
-    let answer = desk.get(&https, "/api/setup").await;
+    let https = TestCaller::anonymous().with("x-forwarded-proto", "https");
+    let response = api.get(&https, "/api/setup").await;
     assert_eq!(
-        answer.header("strict-transport-security"),
+        response.header("strict-transport-security"),
         Some("max-age=63072000"),
         "other hosts are none of ours"
     );
 }
 
 #[tokio::test]
-async fn a_change_takes_the_tag_that_a_packing_proxy_makes() {
-    let (desk, ann) = Desk::administered().await;
+async fn if_match_accepts_etag_rewritten_by_compressing_proxy() {
+    let (api, ann) = TestApi::start_with_admin().await;
     let source = json!({"id": "hook", "type": "webhook", "config": {"path": "in"}}).to_string();
-    let made = desk.send(&ann, "POST", "/api/sources", &source).await;
-    let mut tag = made.header("etag").unwrap().trim_matches('"').to_owned();
-    for (before, behind) in [("W/\"", "\""), ("\"", "-gzip\"")] {
-        let marked = ann
+    let created = api.send(&ann, "POST", "/api/sources", &source).await;
+    let mut tag = created.header("etag").unwrap().trim_matches('"').to_owned();
+    for (prefix, suffix) in [("W/\"", "\""), ("\"", "-gzip\"")] {
+        let caller = ann
             .clone()
-            .with("if-match", &format!("{before}{tag}{behind}"));
-        let changed = desk
-            .send(&marked, "PUT", "/api/sources/hook/", &source)
+            .with("if-match", &format!("{prefix}{tag}{suffix}"));
+        let changed = api
+            .send(&caller, "PUT", "/api/sources/hook/", &source)
             .await;
-        assert_eq!(changed.status, 200, "{before}{tag}{behind}");
+        assert_eq!(changed.status, 200, "{prefix}{tag}{suffix}");
         changed
             .header("etag")
             .unwrap()
@@ -67,67 +67,73 @@ async fn a_change_takes_the_tag_that_a_packing_proxy_makes() {
 }
 
 #[tokio::test]
-async fn answers_to_pushed_requests_protect_pages_too() {
-    let (desk, _) = Desk::administered().await;
+async fn push_responses_have_security_headers() {
+    let (api, _) = TestApi::start_with_admin().await;
     for path in ["/api/webhooks/none", "/api/graphql/none"] {
-        let https = Visitor::nobody().with("x-forwarded-proto", "https");
-        let answer = desk.send(&https, "POST", path, "{}").await;
-        assert_eq!(answer.status, 404);
-        assert_eq!(answer.header("x-frame-options"), Some("DENY"), "{path}");
-        assert!(answer.header("content-security-policy").is_some(), "{path}");
+        let https = TestCaller::anonymous().with("x-forwarded-proto", "https");
+        let response = api.send(&https, "POST", path, "{}").await;
+        assert_eq!(response.status, 404);
+        assert_eq!(response.header("x-frame-options"), Some("DENY"), "{path}");
         assert!(
-            answer.header("strict-transport-security").is_some(),
+            response.header("content-security-policy").is_some(),
+            "{path}"
+        );
+        assert!(
+            response.header("strict-transport-security").is_some(),
             "{path}"
         );
     }
 }
 
 #[tokio::test]
-async fn only_named_origins_read_answers() {
+async fn cors_allows_only_configured_origins() {
     let options = ApiOptions {
         allow_origins: vec!["https://ui.example".to_owned()],
         hsts: true,
         ..api_options()
     };
-    let desk = Desk::with(options, Arc::new(Memory::new())).await;
-    let from = |origin: &str| Visitor::nobody().with("origin", origin);
-    let ours = desk.get(&from("https://ui.example"), "/api/setup").await;
+    let api = TestApi::with_store(options, Arc::new(MemoryStore::new())).await;
+    let from = |origin: &str| TestCaller::anonymous().with("origin", origin);
+    let allowed = api.get(&from("https://ui.example"), "/api/setup").await;
     assert_eq!(
-        ours.header("access-control-allow-origin"),
+        allowed.header("access-control-allow-origin"),
         Some("https://ui.example")
     );
-    assert_eq!(ours.header("vary"), Some("origin"));
-    assert!(ours.header("strict-transport-security").is_some());
+    assert_eq!(allowed.header("vary"), Some("origin"));
+    assert!(allowed.header("strict-transport-security").is_some());
     for other in [
         "https://ui.example.evil",
         "https://evil",
         "null",
         "http://ui.example",
     ] {
-        let answer = desk.get(&from(other), "/api/setup").await;
+        let response = api.get(&from(other), "/api/setup").await;
         assert_eq!(
-            answer.header("access-control-allow-origin"),
+            response.header("access-control-allow-origin"),
             None,
             "{other}"
         );
     }
-    let asks = from("https://ui.example").with("access-control-request-method", "PUT");
-    let asked = desk.send(&asks, "OPTIONS", "/api/users/x", "").await;
-    assert_eq!(asked.status, 204);
+    let preflight = from("https://ui.example").with("access-control-request-method", "PUT");
+    let preflight_response = api.send(&preflight, "OPTIONS", "/api/users/x", "").await;
+    assert_eq!(preflight_response.status, 204);
     assert!(
-        asked
+        preflight_response
             .header("access-control-allow-headers")
             .unwrap()
             .contains("x-csrf-token")
     );
-    let asks = from("https://evil").with("access-control-request-method", "PUT");
-    let asked = desk.send(&asks, "OPTIONS", "/api/users/x", "").await;
-    assert_eq!(asked.header("access-control-allow-methods"), None);
+    let preflight = from("https://evil").with("access-control-request-method", "PUT");
+    let preflight_response = api.send(&preflight, "OPTIONS", "/api/users/x", "").await;
+    assert_eq!(
+        preflight_response.header("access-control-allow-methods"),
+        None
+    );
 }
 
 #[tokio::test]
-async fn options_that_would_let_everybody_in_are_refused() {
-    let registry = Registry::new(Arc::new(Memory::new()));
+async fn rejects_insecure_api_options() {
+    let registry = MetadataRegistry::new(Arc::new(MemoryStore::new()));
     for origin in [
         "*",
         "https://*.example",
@@ -139,33 +145,41 @@ async fn options_that_would_let_everybody_in_are_refused() {
             allow_origins: vec![origin.to_owned()],
             ..ApiOptions::default()
         };
-        let api = Api::new(options, registry.clone(), Fake::new(registry.clone()));
+        let api = RestApi::new(
+            options,
+            registry.clone(),
+            MockPlatform::new(registry.clone()),
+        );
         assert!(api.is_err(), "{origin}");
     }
     let options = ApiOptions {
         worker_registration_token: Some(hermod_sdk::Secret::new("short")),
         ..ApiOptions::default()
     };
-    let shown = format!("{options:?}");
-    assert!(!shown.contains("short"), "i10: {shown}");
-    let api = Api::new(options, registry.clone(), Fake::new(registry.clone()));
+    let debug_output = format!("{options:?}");
+    assert!(!debug_output.contains("short"), "i10: {debug_output}");
+    let api = RestApi::new(
+        options,
+        registry.clone(),
+        MockPlatform::new(registry.clone()),
+    );
     assert!(api.is_err());
 }
 
 #[tokio::test]
-async fn a_long_answer_is_packed_for_whoever_unpacks_it() {
-    let (desk, ann) = Desk::administered().await;
+async fn large_response_is_compressed_when_client_accepts_gzip() {
+    let (api, ann) = TestApi::start_with_admin().await;
     let path = "/api/openapi.json";
-    let plain = desk.get(&ann, path).await;
+    let plain = api.get(&ann, path).await;
     assert_eq!(plain.header("content-encoding"), None);
-    let packed = desk
+    let compressed = api
         .get(&ann.with("accept-encoding", "br, gzip;q=0.5"), path)
         .await;
-    assert_eq!(packed.header("content-encoding"), Some("gzip"));
-    assert_eq!(packed.header("vary"), Some("accept-encoding"));
-    assert!(packed.body.len() < plain.body.len() / 4);
+    assert_eq!(compressed.header("content-encoding"), Some("gzip"));
+    assert_eq!(compressed.header("vary"), Some("accept-encoding"));
+    assert!(compressed.body.len() < plain.body.len() / 4);
     let mut text = Vec::new();
-    flate2::read::GzDecoder::new(&packed.body[..])
+    flate2::read::GzDecoder::new(&compressed.body[..])
         .read_to_end(&mut text)
         .unwrap();
     assert_eq!(text, plain.body);

@@ -1,31 +1,31 @@
-//! Signing in with OpenID Connect.
+//! Single sign-on with OpenID Connect.
 
 mod provider;
 
 use std::collections::BTreeMap;
 
-use hermod_storage::registry::{AccessRole, Identity};
+use hermod_storage::registry::{AccessRole, ExternalIdentity};
 use serde_json::{Value, json};
 use url::Url;
 
-use super::desk::{Desk, Visitor};
-use crate::wire::Answer;
+use super::harness::{TestApi, TestCaller};
+use crate::raw_http::RawHttpResponse;
 use provider::{MockProvider, SigningKey};
 
 struct Fixture {
-    desk: Desk,
-    admin: Visitor,
+    api: TestApi,
+    admin: TestCaller,
     provider: MockProvider,
 }
 
-fn merged(mut base: Value, more: &Value) -> Value {
-    let more = more.as_object().unwrap().clone();
-    base.as_object_mut().unwrap().extend(more);
+fn merged(mut base: Value, overrides: &Value) -> Value {
+    let overrides = overrides.as_object().unwrap().clone();
+    base.as_object_mut().unwrap().extend(overrides);
     base
 }
 
-fn cookie(answer: &Answer, name: &str) -> Option<String> {
-    let mut cookies = answer.headers.iter().map(|(_, value)| value);
+fn cookie(response: &RawHttpResponse, name: &str) -> Option<String> {
+    let mut cookies = response.headers.iter().map(|(_, value)| value);
     let cookie = cookies.find(|value| value.starts_with(name))?;
     cookie.split(';').next().map(str::to_owned)
 }
@@ -36,7 +36,7 @@ fn signed(claims: &Value) -> String {
 
 impl Fixture {
     async fn new(setting: Value) -> Self {
-        let (desk, admin) = Desk::administered().await;
+        let (api, admin) = TestApi::start_with_admin().await;
         let provider = MockProvider::start().await;
         let base = json!({
             "issuer_url": provider.issuer, "client_id": "hermod", "client_secret": "secret",
@@ -45,47 +45,52 @@ impl Fixture {
         });
         let body = json!({"value": merged(base, &setting)});
         let creating = admin.clone().with("if-match", "\"0\"");
-        let saved = desk.put(&creating, "/api/settings/oidc", &body).await;
+        let saved = api.put(&creating, "/api/settings/oidc", &body).await;
         assert_eq!(saved.status, 200, "{}", saved.json());
         Self {
-            desk,
+            api,
             admin,
             provider,
         }
     }
 
     /// Runs the whole flow and returns the callback's response.
-    async fn callback(&self, to: &str, claims: &Value, sign: impl Fn(&Value) -> String) -> Answer {
+    async fn callback(
+        &self,
+        to: &str,
+        claims: &Value,
+        sign: impl Fn(&Value) -> String,
+    ) -> RawHttpResponse {
         let start = format!("/api/auth/oidc?to={to}");
-        let started = self.desk.get(&Visitor::nobody(), &start).await;
+        let started = self.api.get(&TestCaller::anonymous(), &start).await;
         let location = Url::parse(started.header("location").unwrap()).unwrap();
         let query: BTreeMap<_, _> = location.query_pairs().into_owned().collect();
-        let expires = self.desk.registry.store().now_ms() / 1_000 + 300;
+        let expires = self.api.registry.store().now_ms() / 1_000 + 300;
         let base = json!({"iss": self.provider.issuer, "aud": "hermod", "nonce": query["nonce"], "exp": expires, "sub": "17"});
         self.provider.state().id_token = sign(&merged(base, claims));
-        let browser = Visitor {
+        let browser = TestCaller {
             cookie: cookie(&started, "hermod_oidc="),
-            ..Visitor::nobody()
+            ..TestCaller::anonymous()
         };
         let path = format!("/api/auth/callback?code=c&state={}", query["state"]);
-        self.desk.get(&browser, &path).await
+        self.api.get(&browser, &path).await
     }
 
     /// Returns `NAME ROLE` of the session, or the reason that the audit log gives for the failure.
     async fn outcome(&self, claims: &Value, sign: impl Fn(&Value) -> String) -> String {
-        let answer = self.callback("/", claims, sign).await;
+        let response = self.callback("/", claims, sign).await;
         let text = |value: &Value| value.as_str().unwrap().to_owned();
-        let Some(session) = cookie(&answer, "hermod_session=") else {
-            let audit = self.desk.get(&self.admin, "/api/audit").await.json();
+        let Some(session) = cookie(&response, "hermod_session=") else {
+            let audit = self.api.get(&self.admin, "/api/audit").await.json();
             assert_eq!(audit["data"][0]["action"], "user.login_failed");
             assert_eq!(audit["data"][0]["details"]["method"], "oidc");
             return text(&audit["data"][0]["details"]["reason"]);
         };
-        let browser = Visitor {
+        let browser = TestCaller {
             cookie: Some(session),
-            ..Visitor::nobody()
+            ..TestCaller::anonymous()
         };
-        let me = self.desk.get(&browser, "/api/me").await.json();
+        let me = self.api.get(&browser, "/api/me").await.json();
         format!("{} {}", text(&me["username"]), text(&me["role"]))
     }
 
@@ -95,22 +100,20 @@ impl Fixture {
 
     async fn disable(&self, name: &str) {
         let path = format!("/api/users/{name}");
-        let admin = self
-            .admin
-            .if_match(&self.desk.get(&self.admin, &path).await);
+        let admin = self.admin.if_match(&self.api.get(&self.admin, &path).await);
         let body = json!({"role": "Viewer", "disabled": true});
-        assert_eq!(self.desk.put(&admin, &path, &body).await.status, 200);
+        assert_eq!(self.api.put(&admin, &path, &body).await.status, 200);
     }
 
     async fn link(&self, name: &str, issuer: &str, subject: &str) {
         let (issuer, subject) = (issuer.to_owned(), subject.to_owned());
-        let (registry, identity) = (&self.desk.registry, Identity { issuer, subject });
+        let (registry, identity) = (&self.api.registry, ExternalIdentity { issuer, subject });
         registry.save_identity(name, &identity).await.unwrap();
     }
 }
 
 #[tokio::test]
-async fn i10_an_account_follows_its_subject_and_no_name_takes_it_over() {
+async fn i10_account_is_bound_to_subject_and_cannot_be_taken_over_by_name() {
     let fixture = Fixture::new(json!({})).await;
     let sign_in =
         |sub: &str, name: &str| fixture.sign_in(json!({"sub": sub, "preferred_username": name}));
@@ -119,20 +122,20 @@ async fn i10_an_account_follows_its_subject_and_no_name_takes_it_over() {
     assert_eq!(sign_in("17", "ann").await, "bob Viewer");
     assert_eq!(sign_in("18", "BOB").await, "name_unavailable");
     assert_eq!(sign_in("18", "ann").await, "name_unavailable");
-    assert_eq!(fixture.desk.registry.identity("ann").await.unwrap(), None);
+    assert_eq!(fixture.api.registry.identity("ann").await.unwrap(), None);
     assert_eq!(sign_in("", "eve").await, "invalid_token");
     fixture.disable("bob").await;
     assert_eq!(sign_in("17", "bobby").await, "account_disabled");
 }
 
 #[tokio::test]
-async fn accounts_of_earlier_releases_are_found_by_their_subject() {
+async fn accounts_from_earlier_releases_are_matched_by_subject() {
     let fixture = Fixture::new(json!({})).await;
     let issuer = &fixture.provider.issuer;
     // A link without a user, left by an interrupted sign-in, must not claim a local account created later.
     fixture.link("local", issuer, "19").await;
     for name in ["bob", "robert", "carol", "local"] {
-        fixture.desk.add(name, AccessRole::Editor).await;
+        fixture.api.add_user(name, AccessRole::Editor).await;
     }
     fixture.link("bob", issuer, "17").await;
     fixture.link("robert", issuer, "17").await;
@@ -148,7 +151,7 @@ async fn accounts_of_earlier_releases_are_found_by_their_subject() {
 }
 
 #[tokio::test]
-async fn i10_only_a_published_public_key_signs_an_id_token() {
+async fn i10_id_token_must_be_signed_by_published_key() {
     let fixture = Fixture::new(json!({})).await;
     let (rsa, ecdsa, ed25519) = (
         SigningKey::rsa(),
@@ -209,7 +212,7 @@ async fn i10_only_a_published_public_key_signs_an_id_token() {
 }
 
 #[tokio::test]
-async fn the_client_is_identified_once_in_the_way_the_provider_lists() {
+async fn client_authenticates_with_one_method_that_provider_supports() {
     let basic = Some("Basic aGVybW9kOnNlY3JldA==");
     let (both, post) = (
         json!(["client_secret_post", "client_secret_basic"]),
@@ -232,7 +235,7 @@ async fn the_client_is_identified_once_in_the_way_the_provider_lists() {
 }
 
 #[tokio::test]
-async fn group_names_stay_whole_and_unknown_groups_change_no_role() {
+async fn group_names_match_exactly_and_incomplete_group_claims_keep_role() {
     let fixture = Fixture::new(json!({})).await;
     for (claims, role) in [
         (json!({}), "Viewer"),
@@ -256,7 +259,7 @@ async fn group_names_stay_whole_and_unknown_groups_change_no_role() {
 }
 
 #[tokio::test]
-async fn unverified_addresses_and_other_domains_are_rejected() {
+async fn rejects_unverified_emails_and_disallowed_domains() {
     let fixture = Fixture::new(json!({"allowed_domains": ["example.org"]})).await;
     for (email, verified, expected) in [
         (
@@ -293,18 +296,18 @@ async fn unverified_addresses_and_other_domains_are_rejected() {
     let lenient = Fixture::new(json!({"ignore_unverified_email": true})).await;
     let claims = json!({"email": "ceo@example.org", "email_verified": false});
     assert_eq!(lenient.sign_in(claims).await, "17 Viewer");
-    let (_, user) = lenient.desk.registry.user("17").await.unwrap().unwrap();
+    let (_, user) = lenient.api.registry.user("17").await.unwrap().unwrap();
     assert_eq!(user.email, "");
 }
 
 #[tokio::test]
-async fn i10_the_browser_returns_to_this_site() {
+async fn i10_post_login_redirect_stays_on_this_site() {
     let fixture = Fixture::new(json!({})).await;
     for (to, expected) in [
         ("/workflows%3Fq%3Da", "/workflows?q=a"),
         ("/%09/other.test", "/"),
     ] {
-        let answer = fixture.callback(to, &json!({}), signed).await;
-        assert_eq!(answer.header("location"), Some(expected));
+        let response = fixture.callback(to, &json!({}), signed).await;
+        assert_eq!(response.header("location"), Some(expected));
     }
 }

@@ -1,4 +1,4 @@
-//! Dead letters, the fleet, the journal, settings, the log and events.
+//! Dead letters, cluster membership, the audit log, settings, node logs and the event stream.
 
 use std::{
     sync::Arc,
@@ -7,20 +7,20 @@ use std::{
 
 use hermod_api::{
     LogLevel, LogLine,
-    platform::{EdgeCount, WorkflowState, WorkflowStatus},
+    platform::{EdgeMessageCount, WorkflowState, WorkflowStatus},
 };
-use hermod_storage::{EntryQuery, Kind, registry::AccessRole};
+use hermod_storage::{AuditQuery, Kind, registry::AccessRole};
 use serde_json::{Value, json};
 
-use super::desk::{Desk, Visitor};
-use crate::wire::Client;
+use super::harness::{TestApi, TestCaller};
+use crate::raw_http::RawHttpClient;
 
 #[tokio::test]
-async fn dead_letters_of_all_nodes_are_listed_shown_and_put_back() {
-    let (desk, ann) = Desk::administered().await;
-    desk.furnish(&ann).await;
+async fn lists_shows_and_replays_dead_letters_across_nodes() {
+    let (api, ann) = TestApi::start_with_admin().await;
+    api.create_fixtures(&ann).await;
     let path = "/api/workflows/w/dead-letters";
-    let page = desk
+    let page = api
         .get(&ann, &format!("{path}?from=1&limit=1"))
         .await
         .json();
@@ -30,99 +30,102 @@ async fn dead_letters_of_all_nodes_are_listed_shown_and_put_back() {
         "a list has no messages"
     );
     assert_eq!(page["nodes"][1], json!({"node": "n2", "answered": false}));
-    let one = desk.get(&ann, &format!("{path}/n1/2")).await.json();
+    let one = api.get(&ann, &format!("{path}/n1/2")).await.json();
     assert_eq!(one["message"]["payload"], "private");
-    assert_eq!(desk.get(&ann, &format!("{path}/n1/9")).await.status, 404);
-    let silent = desk.get(&ann, &format!("{path}/n2/1")).await;
-    assert_eq!((silent.status, silent.code()), (503, "HMD-0134".to_owned()));
+    assert_eq!(api.get(&ann, &format!("{path}/n1/9")).await.status, 404);
+    let unreachable = api.get(&ann, &format!("{path}/n2/1")).await;
+    assert_eq!(
+        (unreachable.status, unreachable.code()),
+        (503, "HMD-0134".to_owned())
+    );
 
     let replay = format!("{path}/replay");
-    for wrong in [
+    for invalid in [
         json!({}),
         json!({"seqs": [1]}),
         json!({"all": true, "seqs": [1], "node": "n1"}),
     ] {
         assert_eq!(
-            desk.post(&ann, &replay, &wrong).await.status,
+            api.post(&ann, &replay, &invalid).await.status,
             422,
-            "{wrong}"
+            "{invalid}"
         );
     }
     let some = json!({"node": "n1", "seqs": [1, 2]});
-    assert_eq!(desk.post(&ann, &replay, &some).await.json()["changed"], 1);
+    assert_eq!(api.post(&ann, &replay, &some).await.json()["changed"], 1);
     let all = json!({"all": true, "sink": "out"});
     assert_eq!(
-        desk.post(&ann, &format!("{path}/discard"), &all)
+        api.post(&ann, &format!("{path}/discard"), &all)
             .await
             .status,
         200
     );
-    let done = desk.platform.done.lock().unwrap().clone();
-    assert_eq!(done, ["replay w Some([1, 2])", "discard w true"]);
-    let query = EntryQuery {
+    let calls = api.platform.calls.lock().unwrap().clone();
+    assert_eq!(calls, ["replay w Some([1, 2])", "discard w true"]);
+    let query = AuditQuery {
         action: Some("dead_letter.discard".into()),
-        ..EntryQuery::default()
+        ..AuditQuery::default()
     };
-    let entries = desk.registry.entries(&query).await.unwrap();
+    let entries = api.registry.entries(&query).await.unwrap();
     let details: Value = serde_json::from_slice(&entries[0].draft.document).unwrap();
     assert_eq!(
         (&*entries[0].draft.user, &details["sink"]),
         ("ann", &json!("out"))
     );
-    let eve = desk.visitor("eve", AccessRole::Viewer).await;
-    assert_eq!(desk.get(&eve, path).await.status, 200);
-    assert_eq!(desk.get(&eve, &format!("{path}/n1/2")).await.status, 403);
+    let eve = api.add_and_log_in("eve", AccessRole::Viewer).await;
+    assert_eq!(api.get(&eve, path).await.status, 200);
+    assert_eq!(api.get(&eve, &format!("{path}/n1/2")).await.status, 403);
 }
 
 #[tokio::test]
-async fn the_cluster_is_shown_and_changed() {
-    let (desk, ann) = Desk::administered().await;
-    let cluster = desk.get(&ann, "/api/cluster").await.json();
+async fn shows_and_changes_cluster_membership() {
+    let (api, ann) = TestApi::start_with_admin().await;
+    let cluster = api.get(&ann, "/api/cluster").await.json();
     assert_eq!(cluster["members"][0]["role"], "leader");
-    let gone = desk.send(&ann, "DELETE", "/api/cluster/nodes/n3", "").await;
-    assert_eq!(gone.status, 204);
+    let deleted = api.send(&ann, "DELETE", "/api/cluster/nodes/n3", "").await;
+    assert_eq!(deleted.status, 204);
     assert_eq!(
-        desk.send(&ann, "POST", "/api/cluster/nodes/n2/lead", "")
+        api.send(&ann, "POST", "/api/cluster/nodes/n2/lead", "")
             .await
             .status,
         204
     );
     assert_eq!(
-        desk.send(&ann, "POST", "/api/cluster/nodes/nobody/lead", "")
+        api.send(&ann, "POST", "/api/cluster/nodes/nobody/lead", "")
             .await
             .status,
         404
     );
-    let backlogs = desk.get(&ann, "/api/backlogs").await.json();
+    let backlogs = api.get(&ann, "/api/backlogs").await.json();
     assert!(
         backlogs["data"][0].get("messages").is_none(),
         "unknown is not 0"
     );
     let loss = json!({"workflow": "w", "stream": "s", "reason": "the disk is gone"});
     assert_eq!(
-        desk.post(&ann, "/api/backlogs/declare-lost", &loss)
+        api.post(&ann, "/api/backlogs/declare-lost", &loss)
             .await
             .status,
         204
     );
-    let done = desk.platform.done.lock().unwrap().clone();
-    assert_eq!(done, ["remove n3", "lead n2", "lost s"]);
-    let audit = desk.get(&ann, "/api/audit?entity_kind=stream").await.json();
+    let calls = api.platform.calls.lock().unwrap().clone();
+    assert_eq!(calls, ["remove n3", "lead n2", "lost s"]);
+    let audit = api.get(&ann, "/api/audit?entity_kind=stream").await.json();
     assert_eq!(audit["data"][0]["action"], "backlog.declare_lost");
     assert_eq!(audit["data"][0]["details"]["reason"], "the disk is gone");
 }
 
 #[tokio::test]
-async fn the_journal_has_who_did_what_from_where() {
-    let (desk, ann) = Desk::administered().await;
-    desk.furnish(&ann).await;
-    desk.send(&ann, "POST", "/api/workflows/w/start", "").await;
-    let first = desk.get(&ann, "/api/audit?limit=2").await.json();
+async fn audit_log_records_user_action_and_address() {
+    let (api, ann) = TestApi::start_with_admin().await;
+    api.create_fixtures(&ann).await;
+    api.send(&ann, "POST", "/api/workflows/w/start", "").await;
+    let first = api.get(&ann, "/api/audit?limit=2").await.json();
     assert_eq!(first["data"][0]["action"], "workflow.start");
     assert_eq!(first["data"][0]["user"], "ann");
     assert_eq!(first["data"][0]["details"]["address"], "127.0.0.1");
     let next = format!("/api/audit?limit=100&before={}", first["next"]);
-    let rest = desk.get(&ann, &next).await.json();
+    let rest = api.get(&ann, &next).await.json();
     assert!(rest.get("next").is_none());
     let actions: Vec<_> = rest["data"]
         .as_array()
@@ -134,7 +137,7 @@ async fn the_journal_has_who_did_what_from_where() {
         actions.contains(&"user.login") && actions.contains(&"source.create"),
         "{actions:?}"
     );
-    let one = desk
+    let one = api
         .get(
             &ann,
             "/api/audit?action=workflow.start&entity_id=w&user=ann&from_ms=1",
@@ -142,65 +145,68 @@ async fn the_journal_has_who_did_what_from_where() {
         .await;
     assert_eq!(one.json()["data"].as_array().unwrap().len(), 1);
     let trim = json!({"first": first["data"][0]["sequence"]});
-    let trimmed = desk.post(&ann, "/api/audit/trim", &trim).await.json();
+    let trimmed = api.post(&ann, "/api/audit/trim", &trim).await.json();
     assert_eq!(trimmed["first"], first["data"][0]["sequence"]);
-    let left = desk.get(&ann, "/api/audit").await.json();
-    assert_eq!(left["data"][0]["action"], "audit.trim");
-    assert_eq!(left["data"].as_array().unwrap().len(), 2);
+    let remaining = api.get(&ann, "/api/audit").await.json();
+    assert_eq!(remaining["data"][0]["action"], "audit.trim");
+    assert_eq!(remaining["data"].as_array().unwrap().len(), 2);
 }
 
 #[tokio::test]
-async fn i10_settings_hide_what_is_secret() {
-    let (desk, ann) = Desk::administered().await;
+async fn i10_settings_redact_secrets() {
+    let (api, ann) = TestApi::start_with_admin().await;
     let new = ann.clone().with("if-match", "\"0\"");
     let value = json!({"value": {"smtp_host": "h", "smtp_password": "hunter2"}});
     let path = "/api/settings/notifications";
-    let made = desk.put(&new, path, &value).await;
-    assert_eq!(made.status, 200, "{}", made.json());
-    let shown = made.json()["value"].clone();
+    let created = api.put(&new, path, &value).await;
+    assert_eq!(created.status, 200, "{}", created.json());
+    let redacted = created.json()["value"].clone();
     assert_eq!(
-        shown,
+        redacted,
         json!({"smtp_host": "h", "smtp_password": {"$secret": "set"}})
     );
-    assert_eq!(desk.put(&new, path, &value).await.status, 412);
-    let back = desk
-        .put(&ann.if_match(&made), path, &json!({"value": shown}))
+    assert_eq!(api.put(&new, path, &value).await.status, 412);
+    let echoed = api
+        .put(&ann.if_match(&created), path, &json!({"value": redacted}))
         .await;
-    assert_eq!(back.status, 200);
-    let entity = desk
+    assert_eq!(echoed.status, 200);
+    let entity = api
         .registry
         .get(Kind::Setting, "notifications")
         .await
         .unwrap();
     assert!(entity.document["value"]["smtp_password"]["$sealed"].is_string());
-    let listed = desk.get(&ann, "/api/settings").await.json();
+    let listed = api.get(&ann, "/api/settings").await.json();
     assert_eq!(
         listed["data"].as_array().unwrap().len(),
         1,
         "its own do not show"
     );
     assert_eq!(
-        desk.get(&ann, "/api/settings/.administrators").await.status,
+        api.get(&ann, "/api/settings/.administrators").await.status,
         404
     );
-    let gone = desk.send(&ann.if_match(&back), "DELETE", path, "").await;
-    assert_eq!(gone.status, 204);
-    let own = ann.if_match(&back);
-    let own = desk
-        .send(&own, "DELETE", "/api/settings/.administrators", "")
+    let deleted = api.send(&ann.if_match(&echoed), "DELETE", path, "").await;
+    assert_eq!(deleted.status, 204);
+    let internal = ann.if_match(&echoed);
+    let internal = api
+        .send(&internal, "DELETE", "/api/settings/.administrators", "")
         .await;
-    assert_eq!(own.status, 404);
+    assert_eq!(internal.status, 404);
 }
 
 #[tokio::test]
-async fn the_node_says_what_it_is() {
-    let (desk, ann) = Desk::administered().await;
-    let version = desk.get(&Visitor::nobody(), "/api/version").await.json();
+async fn reports_node_version_and_database() {
+    let (api, ann) = TestApi::start_with_admin().await;
+    let version = api
+        .get(&TestCaller::anonymous(), "/api/version")
+        .await
+        .json();
     assert_eq!(
         (&version["name"], &version["mode"]),
         (&json!("n1"), &json!("standalone"))
     );
-    let database = desk.get(&ann, "/api/config/database").await.json();
+    let database = api.get(&ann, "/api/config/database").await.json();
     assert_eq!(database, json!({"type": "raft", "conn": ""}));
 }
 
@@ -216,42 +222,42 @@ fn line(level: LogLevel, message: &str) -> LogLine {
 }
 
 #[tokio::test]
-async fn lines_of_the_log_are_filtered() {
-    let (desk, ann) = Desk::administered().await;
-    desk.platform.log.push(line(LogLevel::Info, "fine"));
-    desk.platform.log.push(line(LogLevel::Error, "broken"));
-    let all = desk.get(&ann, "/api/logs").await.json();
+async fn filters_log_lines() {
+    let (api, ann) = TestApi::start_with_admin().await;
+    api.platform.log.push(line(LogLevel::Info, "fine"));
+    api.platform.log.push(line(LogLevel::Error, "broken"));
+    let all = api.get(&ann, "/api/logs").await.json();
     assert_eq!(
         (all["data"].as_array().unwrap().len(), &all["next"]),
         (2, &json!(2))
     );
-    let bad = desk
+    let bad = api
         .get(&ann, "/api/logs?level=warn&workflow=w")
         .await
         .json();
     assert_eq!(bad["data"][0]["message"], "broken");
-    let none = desk.get(&ann, "/api/logs?workflow=other").await.json();
+    let none = api.get(&ann, "/api/logs?workflow=other").await.json();
     assert_eq!(none["data"], json!([]));
 }
 
-/// Reads events until one has a name, and returns its data.
-pub(super) async fn event(client: &mut Client, name: &str) -> Value {
+/// Reads events until one is named `name`, and returns its data.
+pub(super) async fn event(client: &mut RawHttpClient, name: &str) -> Value {
     loop {
-        if client.line().await == format!("event: {name}") {
-            let line = client.line().await;
+        if client.read_line().await == format!("event: {name}") {
+            let line = client.read_line().await;
             return serde_json::from_str(line.strip_prefix("data: ").unwrap()).unwrap();
         }
     }
 }
 
 #[tokio::test]
-async fn events_tell_of_what_changes() {
-    let (desk, ann) = Desk::administered().await;
-    let mut client = Client::connect(desk.server.address).await;
+async fn event_stream_reports_changes() {
+    let (api, ann) = TestApi::start_with_admin().await;
+    let mut client = RawHttpClient::connect(api.server.address).await;
     client
         .send(ann.head("GET", "/api/events?logs=true&level=warn") + "\r\n")
         .await;
-    let head = client.answer().await;
+    let head = client.read_response().await;
     assert_eq!(head.status, 200);
     assert_eq!(head.header("content-type"), Some("text/event-stream"));
     assert_eq!(
@@ -260,96 +266,100 @@ async fn events_tell_of_what_changes() {
         "what there is comes at once"
     );
     let status = WorkflowStatus::new("w", WorkflowState::Running, 1);
-    desk.platform.statuses.lock().unwrap().push(status);
+    api.platform.statuses.lock().unwrap().push(status);
     let changed = event(&mut client, "status").await;
     assert_eq!(
         (&changed[0]["workflow"], &changed[0]["state"]),
         (&json!("w"), &json!("running"))
     );
-    desk.platform.log.push(line(LogLevel::Info, "fine"));
-    desk.platform.log.push(line(LogLevel::Warn, "careful"));
+    api.platform.log.push(line(LogLevel::Info, "fine"));
+    api.platform.log.push(line(LogLevel::Warn, "careful"));
     let lines = event(&mut client, "logs").await;
     assert_eq!(lines.as_array().unwrap().len(), 1);
     assert_eq!(lines[0]["message"], "careful");
-    desk.platform.statuses.lock().unwrap().clear();
+    api.platform.statuses.lock().unwrap().clear();
     assert_eq!(event(&mut client, "gone").await, json!(["w"]));
 }
 
 #[tokio::test]
-async fn events_of_one_workflow_tell_what_only_its_owner_knows() {
-    let (desk, ann) = Desk::administered().await;
-    let known = WorkflowStatus::new("w", WorkflowState::Running, 1);
-    let count = EdgeCount {
+async fn workflow_event_stream_includes_owner_only_details() {
+    let (api, ann) = TestApi::start_with_admin().await;
+    let stored = WorkflowStatus::new("w", WorkflowState::Running, 1);
+    let count = EdgeMessageCount {
         id: "e".to_owned(),
         passed: 7,
     };
-    *desk.platform.asked.lock().unwrap() = Some(WorkflowStatus {
+    *api.platform.owner_status.lock().unwrap() = Some(WorkflowStatus {
         edges: vec![count],
-        ..known.clone()
+        ..stored.clone()
     });
-    desk.platform.statuses.lock().unwrap().push(known);
-    let mut seen = Vec::new();
+    api.platform.statuses.lock().unwrap().push(stored);
+    let mut statuses = Vec::new();
     for path in ["/api/events", "/api/events?workflow=w"] {
-        let mut client = Client::connect(desk.server.address).await;
+        let mut client = RawHttpClient::connect(api.server.address).await;
         client.send(ann.head("GET", path) + "\r\n").await;
-        assert_eq!(client.answer().await.status, 200);
-        seen.push(event(&mut client, "status").await[0].take());
+        assert_eq!(client.read_response().await.status, 200);
+        statuses.push(event(&mut client, "status").await[0].take());
     }
-    assert_eq!(seen[0].get("edges"), None);
-    assert_eq!(seen[1]["edges"], json!([{"id": "e", "passed": 7}]));
+    assert_eq!(statuses[0].get("edges"), None);
+    assert_eq!(statuses[1]["edges"], json!([{"id": "e", "passed": 7}]));
 }
 
 #[tokio::test]
-async fn a_stream_of_events_is_no_idle_connection() {
+async fn event_stream_is_exempt_from_idle_timeout() {
     let mut options = crate::node::options();
     options.head_timeout = Duration::from_millis(300);
-    let store = Arc::new(hermod_storage::Memory::new());
-    let desk = Desk::served(super::desk::api_options(), store, options).await;
-    desk.add("ann", AccessRole::Administrator).await;
-    let ann = desk.log_in("ann").await;
-    let mut client = Client::connect(desk.server.address).await;
+    let store = Arc::new(hermod_storage::MemoryStore::new());
+    let api = TestApi::with_options(super::harness::api_options(), store, options).await;
+    api.add_user("ann", AccessRole::Administrator).await;
+    let ann = api.log_in("ann").await;
+    let mut client = RawHttpClient::connect(api.server.address).await;
     client
         .send(ann.head("GET", "/api/events?logs=true") + "\r\n")
         .await;
-    assert_eq!(client.answer().await.status, 200);
+    assert_eq!(client.read_response().await.status, 200);
     event(&mut client, "status").await;
     let opened = Instant::now();
     while opened.elapsed() < 4 * Duration::from_millis(300) {
-        desk.platform.log.push(line(LogLevel::Info, "still there"));
+        api.platform.log.push(line(LogLevel::Info, "still there"));
         let lines = event(&mut client, "logs").await;
         assert_eq!(lines[0]["message"], "still there");
     }
 }
 
 #[tokio::test]
-async fn a_stop_ends_streams_of_events() {
-    let mut options = super::desk::api_options();
+async fn shutdown_closes_event_streams() {
+    let mut options = super::harness::api_options();
     let stop = options.stop.clone();
     options.stop = stop.clone();
-    let desk = Desk::with(options, std::sync::Arc::new(hermod_storage::Memory::new())).await;
-    desk.add("ann", AccessRole::Administrator).await;
-    let ann = desk.log_in("ann").await;
-    let mut client = Client::connect(desk.server.address).await;
+    let api = TestApi::with_store(
+        options,
+        std::sync::Arc::new(hermod_storage::MemoryStore::new()),
+    )
+    .await;
+    api.add_user("ann", AccessRole::Administrator).await;
+    let ann = api.log_in("ann").await;
+    let mut client = RawHttpClient::connect(api.server.address).await;
     client.send(ann.head("GET", "/api/events") + "\r\n").await;
-    assert_eq!(client.answer().await.status, 200);
+    assert_eq!(client.read_response().await.status, 200);
     stop.cancel();
-    desk.server.stop.cancel();
-    client.rest().await;
-    // The stop waits a minute for those who do not end by themselves; here nobody is waited for.
-    desk.server.ended.await.unwrap();
+    api.server.stop.cancel();
+    client.read_until_close().await;
+    // Shutdown waits up to a minute for connections that stay open; here it has none to wait for.
+    api.server.task.await.unwrap();
 }
 
-/// The web interface's types are made from this file: `UPDATE=1` writes it.
+/// The web UI's types are generated from this file. Run with `UPDATE=1` to rewrite it.
 #[test]
-fn the_document_that_the_interface_is_built_from_is_current() {
+fn ui_openapi_document_is_up_to_date() {
     let file = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../ui/openapi.json");
     let current = serde_json::to_string_pretty(&hermod_api::openapi()).unwrap() + "\n";
     if std::env::var_os("UPDATE").is_some() {
         std::fs::write(&file, &current).unwrap();
     }
-    let known = std::fs::read_to_string(&file).unwrap();
+    let stored = std::fs::read_to_string(&file).unwrap();
     assert!(
-        known == current,
+        stored == current,
         "ui/openapi.json is old: run this test with UPDATE=1, then `npm run api` in ui/"
     );
 }

@@ -1,4 +1,4 @@
-//! A platform that does what tests tell it to.
+//! A mock platform whose behavior the tests control.
 
 use std::{
     collections::VecDeque,
@@ -10,61 +10,63 @@ use std::{
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use hermod_api::platform::{Discovery, SampleOf};
+use hermod_api::platform::{DatasetSampleRequest, DiscoveryResponse};
 use hermod_api::{
     LogRing, Platform,
     platform::{
-        Backlog, Changed, Cluster, Connector, Database, DeadLetter, DeadLetterPage,
-        DeadLetterQuery, Direction, Error, ErrorKind, Job, JobState, LetterGroup, LetterGroups,
-        LetterOrigin, Member, NodeAnswer, NodeInfo, Payload, Probe, ProblemAt, Selection, TapQuery,
-        Tapped, Trace, WorkflowStatus,
+        ClusterMemberInfo, ClusterOverview, ConnectionTestResult, ConnectorDescriptor,
+        ConnectorDirection, DeadLetterActionResult, DeadLetterGroup, DeadLetterGroups,
+        DeadLetterJob, DeadLetterOriginView, DeadLetterPage, DeadLetterQuery, DeadLetterSelection,
+        DeadLetterView, DocumentDiagnostic, EncodedPayload, JobState, NodeInfo, NodeResponseStatus,
+        PlatformError, PlatformErrorKind, StoreConnectionSettings, StreamBacklog, TapPollResponse,
+        TapQuery, WorkflowStatus, WorkflowTraceView,
     },
 };
 use hermod_sdk::{Message, SourceCommand};
 use hermod_storage::{
-    EntryDraft, Key,
-    registry::{Audit, Registry},
+    AuditEntryDraft, ObjectKey,
+    registry::{AuditAction, MetadataRegistry},
 };
 use serde_json::{Value, json};
 
-pub(crate) struct Fake {
-    connectors: Vec<Connector>,
-    pub(crate) registry: Registry,
+pub(crate) struct MockPlatform {
+    connectors: Vec<ConnectorDescriptor>,
+    pub(crate) registry: MetadataRegistry,
     pub(crate) statuses: Mutex<Vec<WorkflowStatus>>,
-    /// What is known only where the workflow runs.
-    pub(crate) asked: Mutex<Option<WorkflowStatus>>,
-    /// What taps are answered, one after another; then nothing comes any more.
-    pub(crate) taps: Mutex<VecDeque<Result<Tapped, Error>>>,
+    /// The detailed status, which only the workflow's owner has.
+    pub(crate) owner_status: Mutex<Option<WorkflowStatus>>,
+    /// Queued responses to tap requests. Once they run out, taps return no messages.
+    pub(crate) taps: Mutex<VecDeque<Result<TapPollResponse, PlatformError>>>,
     pub(crate) tested: Mutex<Vec<Value>>,
-    pub(crate) done: Mutex<Vec<String>>,
+    pub(crate) calls: Mutex<Vec<String>>,
     pub(crate) runs_workflows: AtomicBool,
-    pub(crate) sealing_fails: AtomicBool,
+    pub(crate) encryption_fails: AtomicBool,
     pub(crate) log: LogRing,
 }
 
-impl Fake {
-    pub(crate) fn new(registry: Registry) -> Arc<Self> {
+impl MockPlatform {
+    pub(crate) fn new(registry: MetadataRegistry) -> Arc<Self> {
         Arc::new(Self {
             connectors: connectors(),
             registry,
             statuses: Mutex::default(),
-            asked: Mutex::default(),
+            owner_status: Mutex::default(),
             taps: Mutex::default(),
             tested: Mutex::default(),
-            done: Mutex::default(),
+            calls: Mutex::default(),
             runs_workflows: AtomicBool::new(true),
-            sealing_fails: AtomicBool::new(false),
+            encryption_fails: AtomicBool::new(false),
             log: LogRing::new(100),
         })
     }
 
-    fn note(&self, what: String) {
-        self.done.lock().unwrap().push(what);
+    fn record_call(&self, call: String) {
+        self.calls.lock().unwrap().push(call);
     }
 }
 
-fn connector(direction: Direction, kind: &str, schema: Value) -> Connector {
-    Connector {
+fn connector(direction: ConnectorDirection, kind: &str, schema: Value) -> ConnectorDescriptor {
+    ConnectorDescriptor {
         direction,
         kind: kind.to_owned(),
         title: kind.to_owned(),
@@ -76,16 +78,16 @@ fn connector(direction: Direction, kind: &str, schema: Value) -> Connector {
     }
 }
 
-fn connectors() -> Vec<Connector> {
+fn connectors() -> Vec<ConnectorDescriptor> {
     let secret = json!({"type": "string", "writeOnly": true});
     vec![
         connector(
-            Direction::Source,
+            ConnectorDirection::Source,
             "webhook",
             json!({"properties": {"path": {"type": "string"}, "secret": secret}}),
         ),
         connector(
-            Direction::Sink,
+            ConnectorDirection::Sink,
             "http",
             json!({"properties": {
                 "url": {"type": "string"},
@@ -97,22 +99,22 @@ fn connectors() -> Vec<Connector> {
     ]
 }
 
-fn problem(pointer: &str, message: &str) -> ProblemAt {
-    ProblemAt {
+fn problem(pointer: &str, message: &str) -> DocumentDiagnostic {
+    DocumentDiagnostic {
         pointer: pointer.to_owned(),
         message: message.to_owned(),
         warning: false,
     }
 }
 
-pub(crate) fn dead_letter(seq: u64) -> DeadLetter {
-    DeadLetter {
+pub(crate) fn dead_letter(seq: u64) -> DeadLetterView {
+    DeadLetterView {
         node: "n1".to_owned(),
         seq,
         message_id: "m".to_owned(),
         reason: "refused".to_owned(),
         kind: "rejected".to_owned(),
-        origin: LetterOrigin {
+        origin: DeadLetterOriginView {
             at: "sink".to_owned(),
             id: "out".to_owned(),
         },
@@ -122,16 +124,16 @@ pub(crate) fn dead_letter(seq: u64) -> DeadLetter {
         state: "open".to_owned(),
         replay_of: None,
         message: Some(json!({"payload": "private"})),
-        content: Some(Payload {
+        content: Some(EncodedPayload {
             payload: "private".to_owned(),
             encoding: None,
         }),
     }
 }
 
-fn nodes() -> Vec<NodeAnswer> {
+fn nodes() -> Vec<NodeResponseStatus> {
     [("n1", true), ("n2", false)]
-        .map(|(node, answered)| NodeAnswer {
+        .map(|(node, answered)| NodeResponseStatus {
             node: node.to_owned(),
             answered,
         })
@@ -139,7 +141,7 @@ fn nodes() -> Vec<NodeAnswer> {
 }
 
 #[async_trait]
-impl Platform for Fake {
+impl Platform for MockPlatform {
     fn node(&self) -> NodeInfo {
         NodeInfo {
             name: "n1".to_owned(),
@@ -149,23 +151,23 @@ impl Platform for Fake {
         }
     }
 
-    fn database(&self) -> Database {
-        Database {
+    fn database(&self) -> StoreConnectionSettings {
+        StoreConnectionSettings {
             kind: "raft".to_owned(),
             conn: String::new(),
         }
     }
 
-    fn connectors(&self) -> &[Connector] {
+    fn connectors(&self) -> &[ConnectorDescriptor] {
         &self.connectors
     }
 
-    fn validate(&self, bundle: &Value) -> Vec<ProblemAt> {
+    fn validate(&self, bundle: &Value) -> Vec<DocumentDiagnostic> {
         let mut problems = Vec::new();
         let nodes = bundle.pointer("/workflow/nodes").and_then(Value::as_array);
-        for (at, node) in nodes.into_iter().flatten().enumerate() {
+        for (index, node) in nodes.into_iter().flatten().enumerate() {
             if node["type"] == "wrong" {
-                let pointer = format!("/workflow/nodes/{at}/type");
+                let pointer = format!("/workflow/nodes/{index}/type");
                 problems.push(problem(&pointer, "there is no node type `wrong`"));
             }
         }
@@ -175,35 +177,43 @@ impl Platform for Fake {
         problems
     }
 
-    fn validate_connection(&self, direction: Direction, document: &Value) -> Vec<ProblemAt> {
-        let known = self
+    fn validate_connection(
+        &self,
+        direction: ConnectorDirection,
+        document: &Value,
+    ) -> Vec<DocumentDiagnostic> {
+        let is_known = self
             .connectors
             .iter()
-            .any(|one| one.direction == direction && document["type"] == one.kind);
-        if known {
+            .any(|item| item.direction == direction && document["type"] == item.kind);
+        if is_known {
             Vec::new()
         } else {
             vec![problem("/type", "there is no such connector")]
         }
     }
 
-    fn trace(&self, workflow: &Value, message: Message) -> Result<Trace, Vec<ProblemAt>> {
-        self.note(format!("trace {:?}", message.payload.bytes()));
+    fn trace(
+        &self,
+        workflow: &Value,
+        message: Message,
+    ) -> Result<WorkflowTraceView, Vec<DocumentDiagnostic>> {
+        self.record_call(format!("trace {:?}", message.payload.bytes()));
         let problems = self.validate(&json!({"workflow": workflow}));
         let sinks = vec![message.id.to_string()];
         if problems.is_empty() {
-            Ok(Trace {
+            Ok(WorkflowTraceView {
                 sinks,
-                ..Trace::default()
+                ..WorkflowTraceView::default()
             })
         } else {
             Err(problems)
         }
     }
 
-    async fn test(&self, _: Direction, document: Value) -> Probe {
+    async fn test(&self, _: ConnectorDirection, document: Value) -> ConnectionTestResult {
         self.tested.lock().unwrap().push(document);
-        Probe {
+        ConnectionTestResult {
             ok: true,
             step: "connect".to_owned(),
             message: None,
@@ -213,42 +223,53 @@ impl Platform for Fake {
 
     async fn discover(
         &self,
-        _: Direction,
+        _: ConnectorDirection,
         document: Value,
-        sample: Option<SampleOf>,
-    ) -> Result<Discovery, String> {
+        sample: Option<DatasetSampleRequest>,
+    ) -> Result<DiscoveryResponse, String> {
         self.tested.lock().unwrap().push(document);
         let sample = sample.map(|sample| sample.dataset.into());
-        Ok(Discovery::new(Vec::new(), sample.into_iter().collect()))
+        Ok(DiscoveryResponse::new(
+            Vec::new(),
+            sample.into_iter().collect(),
+        ))
     }
 
     async fn statuses(&self) -> Vec<WorkflowStatus> {
         self.statuses.lock().unwrap().clone()
     }
 
-    async fn status(&self, workflow: &str) -> Result<Option<WorkflowStatus>, Error> {
-        if let Some(status) = &*self.asked.lock().unwrap() {
+    async fn status(&self, workflow: &str) -> Result<Option<WorkflowStatus>, PlatformError> {
+        if let Some(status) = &*self.owner_status.lock().unwrap() {
             return Ok(Some(status.clone()));
         }
         let all = self.statuses.lock().unwrap();
-        Ok(all.iter().find(|one| one.workflow == workflow).cloned())
+        Ok(all.iter().find(|item| item.workflow == workflow).cloned())
     }
 
-    async fn ask_source(&self, workflow: &str, command: SourceCommand) -> Result<(), Error> {
-        self.note(format!("ask source of {workflow} for {}", command.name()));
+    async fn ask_source(
+        &self,
+        workflow: &str,
+        command: SourceCommand,
+    ) -> Result<(), PlatformError> {
+        self.record_call(format!("ask source of {workflow} for {}", command.name()));
         Ok(())
     }
 
-    async fn tap(&self, workflow: &str, query: &TapQuery) -> Result<Tapped, Error> {
+    async fn tap(
+        &self,
+        workflow: &str,
+        query: &TapQuery,
+    ) -> Result<TapPollResponse, PlatformError> {
         let TapQuery {
             edge,
             contains,
             epoch,
             ..
         } = query;
-        self.note(format!("tap {workflow} {edge} {contains:?} {epoch:?}"));
+        self.record_call(format!("tap {workflow} {edge} {contains:?} {epoch:?}"));
         let next = self.taps.lock().unwrap().pop_front();
-        next.unwrap_or(Ok(Tapped {
+        next.unwrap_or(Ok(TapPollResponse {
             epoch: 7,
             messages: Vec::new(),
             seen: 0,
@@ -260,7 +281,7 @@ impl Platform for Fake {
         &self,
         _: &str,
         query: &DeadLetterQuery,
-    ) -> Result<DeadLetterPage, Error> {
+    ) -> Result<DeadLetterPage, PlatformError> {
         Ok(DeadLetterPage {
             data: (query.from..3).take(query.limit).map(dead_letter).collect(),
             total: 3,
@@ -273,17 +294,21 @@ impl Platform for Fake {
         _: &str,
         node: &str,
         seq: u64,
-    ) -> Result<Option<DeadLetter>, Error> {
+    ) -> Result<Option<DeadLetterView>, PlatformError> {
         if node == "n2" {
             let message = "node `n2` does not answer";
-            return Err(Error::new(ErrorKind::Unavailable, message));
+            return Err(PlatformError::new(PlatformErrorKind::Unavailable, message));
         }
         Ok((seq < 3).then(|| dead_letter(seq)))
     }
 
-    async fn replay(&self, workflow: &str, which: &Selection) -> Result<Changed, Error> {
-        self.note(format!("replay {workflow} {:?}", which.seqs));
-        Ok(Changed {
+    async fn replay(
+        &self,
+        workflow: &str,
+        selection: &DeadLetterSelection,
+    ) -> Result<DeadLetterActionResult, PlatformError> {
+        self.record_call(format!("replay {workflow} {:?}", selection.seqs));
+        Ok(DeadLetterActionResult {
             changed: 1,
             skipped: 0,
             failed: 0,
@@ -291,18 +316,25 @@ impl Platform for Fake {
         })
     }
 
-    async fn discard(&self, workflow: &str, which: &Selection) -> Result<Changed, Error> {
-        self.note(format!("discard {workflow} {}", which.all));
-        Ok(Changed::default())
+    async fn discard(
+        &self,
+        workflow: &str,
+        selection: &DeadLetterSelection,
+    ) -> Result<DeadLetterActionResult, PlatformError> {
+        self.record_call(format!("discard {workflow} {}", selection.all));
+        Ok(DeadLetterActionResult::default())
     }
 
-    async fn dead_letter_groups(&self, workflow: Option<&str>) -> Result<LetterGroups, Error> {
-        Ok(LetterGroups {
-            groups: vec![LetterGroup {
+    async fn dead_letter_groups(
+        &self,
+        workflow: Option<&str>,
+    ) -> Result<DeadLetterGroups, PlatformError> {
+        Ok(DeadLetterGroups {
+            groups: vec![DeadLetterGroup {
                 workflow: workflow.unwrap_or("any").to_owned(),
                 reason: "row # is refused".to_owned(),
                 count: 3,
-                ..LetterGroup::default()
+                ..DeadLetterGroup::default()
             }],
             total: 3,
             nodes: nodes(),
@@ -316,37 +348,44 @@ impl Platform for Fake {
         node: &str,
         seq: u64,
         payload: Option<Bytes>,
-    ) -> Result<(), Error> {
+    ) -> Result<(), PlatformError> {
         if seq >= 3 {
-            return Err(Error::new(ErrorKind::Missing, "there is no such one"));
+            return Err(PlatformError::new(
+                PlatformErrorKind::Missing,
+                "there is no such one",
+            ));
         }
-        self.note(format!("replay {workflow} {node} {seq} {payload:?}"));
+        self.record_call(format!("replay {workflow} {node} {seq} {payload:?}"));
         Ok(())
     }
 
-    async fn begin_job(&self, job: &Job, entry: EntryDraft) -> Result<(), Error> {
-        self.note(format!("begin {:?}", job.action));
-        let kept = self.registry.add_job(&job.id, &job.record(), entry).await;
-        kept.map_err(|error| Error::new(ErrorKind::Unknown, error.to_string()))?;
+    async fn begin_job(
+        &self,
+        job: &DeadLetterJob,
+        entry: AuditEntryDraft,
+    ) -> Result<(), PlatformError> {
+        self.record_call(format!("begin {:?}", job.action));
+        let saved = self.registry.add_job(&job.id, &job.record(), entry).await;
+        saved.map_err(|error| PlatformError::new(PlatformErrorKind::Unknown, error.to_string()))?;
         Ok(())
     }
 
-    async fn cancel_job(&self, job: &Job) -> Result<(), Error> {
-        let mut ended = job.clone();
-        ended.state = JobState::Cancelled;
-        let saved = self.registry.save_job(&job.id, &ended, None).await;
-        saved.map_err(|error| Error::new(ErrorKind::Unknown, error.to_string()))?;
+    async fn cancel_job(&self, job: &DeadLetterJob) -> Result<(), PlatformError> {
+        let mut canceled = job.clone();
+        canceled.state = JobState::Cancelled;
+        let saved = self.registry.save_job(&job.id, &canceled, None).await;
+        saved.map_err(|error| PlatformError::new(PlatformErrorKind::Unknown, error.to_string()))?;
         Ok(())
     }
 
-    async fn cluster(&self) -> Result<Cluster, Error> {
-        Ok(Cluster {
+    async fn cluster(&self) -> Result<ClusterOverview, PlatformError> {
+        Ok(ClusterOverview {
             node: "n1".to_owned(),
             leader: Some("n1".to_owned()),
             term: Some(3),
             writable: true,
             survives: 0,
-            members: vec![Member {
+            members: vec![ClusterMemberInfo {
                 name: "n1".to_owned(),
                 id: "1".to_owned(),
                 address: "127.0.0.1:1".to_owned(),
@@ -359,21 +398,24 @@ impl Platform for Fake {
         })
     }
 
-    async fn cluster_remove(&self, node: &str) -> Result<(), Error> {
-        self.note(format!("remove {node}"));
+    async fn cluster_remove(&self, node: &str) -> Result<(), PlatformError> {
+        self.record_call(format!("remove {node}"));
         Ok(())
     }
 
-    async fn transfer_leader(&self, node: &str) -> Result<(), Error> {
+    async fn transfer_leader(&self, node: &str) -> Result<(), PlatformError> {
         if node == "nobody" {
-            return Err(Error::new(ErrorKind::Missing, "there is no node `nobody`"));
+            return Err(PlatformError::new(
+                PlatformErrorKind::Missing,
+                "there is no node `nobody`",
+            ));
         }
-        self.note(format!("lead {node}"));
+        self.record_call(format!("lead {node}"));
         Ok(())
     }
 
-    async fn backlogs(&self) -> Result<Vec<Backlog>, Error> {
-        Ok(vec![Backlog {
+    async fn backlogs(&self) -> Result<Vec<StreamBacklog>, PlatformError> {
+        Ok(vec![StreamBacklog {
             workflow: "w".to_owned(),
             stream: "s".to_owned(),
             node: "n2".to_owned(),
@@ -384,22 +426,31 @@ impl Platform for Fake {
         }])
     }
 
-    async fn declare_lost(&self, _: &str, stream: &str, entry: EntryDraft) -> Result<(), Error> {
-        self.note(format!("lost {stream}"));
+    async fn declare_lost(
+        &self,
+        _: &str,
+        stream: &str,
+        entry: AuditEntryDraft,
+    ) -> Result<(), PlatformError> {
+        self.record_call(format!("lost {stream}"));
         let recorded = self.registry.record(entry).await;
-        recorded.map_err(|error| Error::new(ErrorKind::Unknown, error.to_string()))?;
+        recorded
+            .map_err(|error| PlatformError::new(PlatformErrorKind::Unknown, error.to_string()))?;
         Ok(())
     }
 
-    fn seal(&self, owner: &Key, plain: &Value) -> Result<Value, Error> {
-        if self.sealing_fails.load(Ordering::Relaxed) {
-            return Err(Error::new(ErrorKind::Unavailable, "there is no store key"));
+    fn seal(&self, owner: &ObjectKey, plain: &Value) -> Result<Value, PlatformError> {
+        if self.encryption_fails.load(Ordering::Relaxed) {
+            return Err(PlatformError::new(
+                PlatformErrorKind::Unavailable,
+                "there is no store key",
+            ));
         }
         let text: String = plain.to_string().chars().rev().collect();
         Ok(json!({"$sealed": format!("{owner} {text}")}))
     }
 
-    fn unseal(&self, owner: &Key, sealed: &Value) -> Result<Value, Error> {
+    fn unseal(&self, owner: &ObjectKey, sealed: &Value) -> Result<Value, PlatformError> {
         if let Value::Object(members) = sealed
             && !members.contains_key("$sealed")
         {
@@ -410,8 +461,8 @@ impl Platform for Fake {
         let Some(text) = sealed["$sealed"].as_str() else {
             return Ok(sealed.clone());
         };
-        let (of, text) = text.split_once(' ').unwrap();
-        assert_eq!(of, owner.to_string());
+        let (sealed_for, text) = text.split_once(' ').unwrap();
+        assert_eq!(sealed_for, owner.to_string());
         let text: String = text.chars().rev().collect();
         Ok(serde_json::from_str(&text).unwrap())
     }
@@ -421,7 +472,7 @@ impl Platform for Fake {
     }
 }
 
-/// Makes an action of a test.
-pub(crate) fn audit() -> Audit {
-    Audit::of_node("test")
+/// Returns the audit context for changes that a test makes directly.
+pub(crate) fn audit() -> AuditAction {
+    AuditAction::of_node("test")
 }

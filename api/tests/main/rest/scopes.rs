@@ -3,17 +3,18 @@
 use std::collections::BTreeMap;
 
 use hermod_storage::{
-    Expect, Key, Kind, Revision, Transaction,
-    registry::{AccessRole, Error},
+    Kind, ObjectKey, ObjectPrecondition, Revision, StoreTransaction,
+    registry::{AccessRole, RegistryError},
 };
 use serde_json::{Value, json};
 
 use super::{
-    desk::{Desk, PASSWORD, Visitor, workflow},
+    harness::{PASSWORD, TestApi, TestCaller, workflow},
     roles::operations,
 };
 
-/// Kinds of objects, each with its scope and a text that only the stored object of that kind contains.
+/// Object kinds, each with its scope and a marker string that only the stored object of that kind
+/// contains.
 const AREAS: [(Kind, &str, &str); 7] = [
     (Kind::Workflow, "workflows", "in-the-workflow"),
     (Kind::Source, "sources", "in-the-source"),
@@ -24,10 +25,10 @@ const AREAS: [(Kind, &str, &str); 7] = [
     (Kind::Setting, "settings", "in-the-setting"),
 ];
 
-async fn token(desk: &Desk, admin: &Visitor, scopes: &[&str]) -> Visitor {
-    let wanted = json!({"name": "ci", "role": "Administrator", "scopes": scopes});
-    let made = desk.post(admin, "/api/tokens", &wanted).await.json();
-    Visitor::bearing(made["token"].as_str().unwrap())
+async fn token(api: &TestApi, admin: &TestCaller, scopes: &[&str]) -> TestCaller {
+    let request = json!({"name": "ci", "role": "Administrator", "scopes": scopes});
+    let created = api.post(admin, "/api/tokens", &request).await.json();
+    TestCaller::bearer(created["token"].as_str().unwrap())
 }
 
 /// Returns a bundle whose objects are all named `id` and contain their marker followed by `suffix`.
@@ -45,28 +46,28 @@ fn bundle(suffix: &str) -> Value {
     })
 }
 
-async fn furnished() -> (Desk, Visitor) {
-    let (desk, ann) = Desk::administered().await;
+async fn start_with_fixtures() -> (TestApi, TestCaller) {
+    let (api, ann) = TestApi::start_with_admin().await;
     let user = json!({"username": "id", "password": PASSWORD, "role": "Viewer", "full_name": "in-the-user"});
     for (path, body) in [
         ("/api/workflows/import", bundle("")),
         ("/api/workers", json!({"id": "id", "host": "in-the-worker"})),
         ("/api/users", user),
     ] {
-        let made = desk.post(&ann, path, &body).await;
-        assert_eq!(made.status, 201, "{path}: {}", made.json());
+        let created = api.post(&ann, path, &body).await;
+        assert_eq!(created.status, 201, "{path}: {}", created.json());
     }
     let creating = ann.clone().with("if-match", "\"0\"");
     let setting = json!({"value": "in-the-setting"});
-    desk.put(&creating, "/api/settings/name", &setting).await;
-    (desk, ann)
+    api.put(&creating, "/api/settings/name", &setting).await;
+    (api, ann)
 }
 
 /// Returns the versions of all objects that other scopes cover.
-async fn outside(desk: &Desk, scope: &str) -> BTreeMap<String, Revision> {
+async fn versions_outside_scope(api: &TestApi, scope: &str) -> BTreeMap<String, Revision> {
     let mut versions = BTreeMap::new();
     for (kind, ..) in AREAS.iter().filter(|(_, area, _)| *area != scope) {
-        let objects = desk.registry.all(*kind).await.unwrap().into_iter();
+        let objects = api.registry.all(*kind).await.unwrap().into_iter();
         let public = objects.filter(|object| !object.key.id.starts_with('.'));
         versions.extend(public.map(|object| (object.key.to_string(), object.version)));
     }
@@ -105,7 +106,7 @@ fn request(operation: &str) -> Option<(Value, u16)> {
 
 #[tokio::test]
 async fn i10_no_route_changes_or_exports_an_object_of_another_scope() {
-    let (desk, ann) = furnished().await;
+    let (api, ann) = start_with_fixtures().await;
     let mut tokens = BTreeMap::new();
     let mut routes = operations();
     routes.retain(|(_, path, operation)| {
@@ -118,12 +119,12 @@ async fn i10_no_route_changes_or_exports_an_object_of_another_scope() {
         let name = operation["operationId"].as_str().unwrap();
         let scope = path.split('/').nth(2).unwrap().to_owned();
         if !tokens.contains_key(&scope) {
-            tokens.insert(scope.clone(), token(&desk, &ann, &[&scope]).await);
+            tokens.insert(scope.clone(), token(&api, &ann, &[&scope]).await);
         }
         let object: Vec<_> = path.split('/').take(4).collect();
         let mut caller = tokens[&scope].clone();
         if method != "GET" {
-            let read = desk.get(&ann, &object.join("/")).await;
+            let read = api.get(&ann, &object.join("/")).await;
             caller = caller.with("if-match", read.header("etag").unwrap_or("\"0\""));
         }
         let (body, status) = request(name).unzip();
@@ -138,15 +139,15 @@ async fn i10_no_route_changes_or_exports_an_object_of_another_scope() {
         } else {
             ""
         };
-        let before = outside(&desk, &scope).await;
-        let answer = desk
+        let before = versions_outside_scope(&api, &scope).await;
+        let response = api
             .send(&caller, &method, &format!("{path}{query}"), &body)
             .await;
-        let text = String::from_utf8_lossy(&answer.body);
-        assert_eq!(outside(&desk, &scope).await, before, "{name}");
+        let text = String::from_utf8_lossy(&response.body);
+        assert_eq!(versions_outside_scope(&api, &scope).await, before, "{name}");
         match status {
-            Some(status) => assert_eq!(answer.status, status, "{name}: {text}"),
-            None => assert_ne!(answer.status, 403, "{name}: {text}"),
+            Some(status) => assert_eq!(response.status, status, "{name}: {text}"),
+            None => assert_ne!(response.status, 403, "{name}: {text}"),
         }
         // The audit log describes changes to objects of every kind; that is what its scope is for.
         if method == "GET" && scope != "audit" {
@@ -158,57 +159,67 @@ async fn i10_no_route_changes_or_exports_an_object_of_another_scope() {
 }
 
 #[tokio::test]
-async fn an_import_needs_the_scope_of_each_object_that_it_changes() {
-    let (desk, ann) = furnished().await;
+async fn import_requires_scope_of_every_changed_object() {
+    let (api, ann) = start_with_fixtures().await;
     let (import, all) = (
         "/api/workflows/import?replace=true",
         ["workflows", "sources", "sinks", "schemas"],
     );
     for missing in &all[1..] {
         let scopes: Vec<_> = all.into_iter().filter(|scope| scope != missing).collect();
-        let (caller, before) = (token(&desk, &ann, &scopes).await, outside(&desk, "").await);
-        let rejected = desk.post(&caller, import, &bundle("-2")).await;
+        let (caller, before) = (
+            token(&api, &ann, &scopes).await,
+            versions_outside_scope(&api, "").await,
+        );
+        let rejected = api.post(&caller, import, &bundle("-2")).await;
         assert_eq!(rejected.status, 403, "{missing}");
         let detail = rejected.json()["detail"].to_string();
         assert!(detail.contains(&format!("scope `{missing}`")), "{detail}");
-        assert_eq!(outside(&desk, "").await, before, "{missing}");
-        let export = desk.get(&caller, "/api/workflows/id/export").await;
+        assert_eq!(versions_outside_scope(&api, "").await, before, "{missing}");
+        let export = api.get(&caller, "/api/workflows/id/export").await;
         assert_eq!(export.status, 403, "{missing}");
     }
     // Unchanged parts need no scope, and are not written.
-    let full = token(&desk, &ann, &all).await;
-    let mut exported = desk.get(&full, "/api/workflows/id/export").await.json();
+    let full = token(&api, &ann, &all).await;
+    let mut exported = api.get(&full, "/api/workflows/id/export").await.json();
     exported["workflow"]["name"] = "Renamed".into();
     let (caller, before) = (
-        token(&desk, &ann, &all[..1]).await,
-        outside(&desk, "workflows").await,
+        token(&api, &ann, &all[..1]).await,
+        versions_outside_scope(&api, "workflows").await,
     );
-    let imported = desk.post(&caller, import, &exported).await;
+    let imported = api.post(&caller, import, &exported).await;
     assert_eq!(imported.status, 201, "{}", imported.json());
-    assert_eq!(outside(&desk, "workflows").await, before);
-    assert_eq!(desk.post(&full, import, &bundle("-2")).await.status, 201);
+    assert_eq!(versions_outside_scope(&api, "workflows").await, before);
+    assert_eq!(api.post(&full, import, &bundle("-2")).await.status, 201);
 }
 
 #[tokio::test]
-async fn deleting_a_user_takes_their_drafts_along_and_a_denied_transaction_writes_nothing() {
-    let (desk, ann) = Desk::administered().await;
-    let bob = desk.visitor("bob", AccessRole::Editor).await;
+async fn deleting_user_deletes_drafts_and_denied_transaction_writes_nothing() {
+    let (api, ann) = TestApi::start_with_admin().await;
+    let bob = api.add_and_log_in("bob", AccessRole::Editor).await;
     let draft = json!({"document": {}});
-    desk.put(&bob, "/api/workflows/w/draft", &draft).await;
-    let caller = token(&desk, &ann, &["users"]).await;
-    let caller = caller.if_match(&desk.get(&caller, "/api/users/bob").await);
-    let deleted = desk.send(&caller, "DELETE", "/api/users/bob", "").await;
+    api.put(&bob, "/api/workflows/w/draft", &draft).await;
+    let caller = token(&api, &ann, &["users"]).await;
+    let caller = caller.if_match(&api.get(&caller, "/api/users/bob").await);
+    let deleted = api.send(&caller, "DELETE", "/api/users/bob", "").await;
     assert_eq!(deleted.status, 204);
-    assert!(desk.registry.all(Kind::Draft).await.unwrap().is_empty());
+    assert!(api.registry.all(Kind::Draft).await.unwrap().is_empty());
 
-    let registry = desk.registry.with_write_check(|key| match key.kind {
+    let registry = api.registry.with_write_check(|key| match key.kind {
         Kind::Sink => Err("no sinks".to_owned()),
         _ => Ok(()),
     });
-    let transaction = Transaction::new()
-        .put(Key::new(Kind::Source, "a"), Expect::Any, "{}")
-        .delete(Key::new(Kind::Sink, "b"), Expect::Any);
+    let transaction = StoreTransaction::new()
+        .put(
+            ObjectKey::new(Kind::Source, "a"),
+            ObjectPrecondition::Any,
+            "{}",
+        )
+        .delete(ObjectKey::new(Kind::Sink, "b"), ObjectPrecondition::Any);
     let denied = registry.commit(transaction).await;
-    assert!(matches!(denied, Err(Error::Denied { .. })), "{denied:?}");
+    assert!(
+        matches!(denied, Err(RegistryError::Denied { .. })),
+        "{denied:?}"
+    );
     assert!(registry.all(Kind::Source).await.unwrap().is_empty());
 }

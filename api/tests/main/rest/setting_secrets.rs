@@ -1,16 +1,16 @@
-//! Secrets in settings stay with the address they were saved for.
+//! Secrets in settings are bound to the address they were saved for.
 
 use serde_json::{Value, json};
 
-use super::desk::{Desk, Visitor};
-use crate::wire::Answer;
+use super::harness::{TestApi, TestCaller};
+use crate::raw_http::RawHttpResponse;
 
 const NOTIFICATIONS: &str = "/api/settings/notification_settings";
 const OIDC: &str = "/api/settings/oidc";
 
 /// Reads a setting, with placeholders for its secrets, and saves it with some keys changed.
-async fn change(desk: &Desk, admin: &Visitor, path: &str, changes: &Value) -> Answer {
-    let read = desk.get(admin, path).await;
+async fn change(api: &TestApi, admin: &TestCaller, path: &str, changes: &Value) -> RawHttpResponse {
+    let read = api.get(admin, path).await;
     let mut value = read.json()["value"]
         .as_object()
         .cloned()
@@ -18,19 +18,19 @@ async fn change(desk: &Desk, admin: &Visitor, path: &str, changes: &Value) -> An
     value.extend(changes.as_object().unwrap().clone());
     let version = read.header("etag").unwrap_or("\"0\"");
     let admin = admin.clone().with("if-match", version);
-    desk.put(&admin, path, &json!({"value": value})).await
+    api.put(&admin, path, &json!({"value": value})).await
 }
 
 #[tokio::test]
-async fn i10_a_new_address_needs_the_secret_again() {
-    let (desk, ann) = Desk::administered().await;
+async fn i10_changing_address_requires_reentering_secret() {
+    let (api, ann) = TestApi::start_with_admin().await;
     let channels = json!({"smtp_host": "mail.test", "smtp_port": 465, "smtp_ssl": true, "smtp_password": "p", "telegram_token": "t"});
     let oidc = json!({
         "issuer_url": "https://id.test", "client_id": "hermod", "client_secret": "s",
         "redirect_url": "https://hermod.test/api/auth/callback",
     });
     for (path, value) in [(NOTIFICATIONS, channels), (OIDC, oidc)] {
-        assert_eq!(change(&desk, &ann, path, &value).await.status, 200);
+        assert_eq!(change(&api, &ann, path, &value).await.status, 200);
     }
     for (path, mut changes, secret) in [
         (
@@ -51,23 +51,23 @@ async fn i10_a_new_address_needs_the_secret_again() {
             "client_secret",
         ),
     ] {
-        let rejected = change(&desk, &ann, path, &changes).await;
+        let rejected = change(&api, &ann, path, &changes).await;
         assert_eq!(rejected.status, 422, "{changes}");
         let pointer = &rejected.json()["errors"][0]["pointer"];
         assert_eq!(*pointer, format!("/value/{secret}"));
         changes[secret] = "entered again".into();
-        assert_eq!(change(&desk, &ann, path, &changes).await.status, 200);
+        assert_eq!(change(&api, &ann, path, &changes).await.status, 200);
     }
     for (changes, status) in [
         (
             json!({"smtp_port": "25", "smtp_ssl": null, "default_email": "a@b.test"}),
             200,
         ),
-        // Removing the host first is no way around it.
+        // Clearing the host first does not bypass the check.
         (json!({"smtp_host": ""}), 200),
         (json!({"smtp_host": "third.test"}), 422),
     ] {
-        let answer = change(&desk, &ann, NOTIFICATIONS, &changes).await;
-        assert_eq!(answer.status, status, "{changes}");
+        let response = change(&api, &ann, NOTIFICATIONS, &changes).await;
+        assert_eq!(response.status, status, "{changes}");
     }
 }

@@ -1,7 +1,7 @@
 use super::*;
 
-fn row(seq: u64, xact: u64, key: &str, n: u64) -> Effect {
-    Effect {
+fn row(seq: u64, xact: u64, key: &str, n: u64) -> SinkRow {
+    SinkRow {
         seq,
         xact,
         key: key.to_owned(),
@@ -9,16 +9,16 @@ fn row(seq: u64, xact: u64, key: &str, n: u64) -> Effect {
     }
 }
 
-fn change(xact: u64, stream: &str, epoch: u64) -> Change {
-    Change {
+fn change(xact: u64, stream: &str, epoch: u64) -> OffsetUpdate {
+    OffsetUpdate {
         xact,
         stream: stream.to_owned(),
         epoch,
     }
 }
 
-fn push(n: u64, attempts: u32, acknowledged: bool) -> Push {
-    Push {
+fn push(n: u64, attempts: u32, acknowledged: bool) -> PushRecord {
+    PushRecord {
         key: 0,
         n,
         attempts,
@@ -28,8 +28,8 @@ fn push(n: u64, attempts: u32, acknowledged: bool) -> Push {
 }
 
 #[test]
-fn an_honest_takeover_is_clean() {
-    let effects = Effects {
+fn clean_takeover_has_no_violations() {
+    let effects = SinkEffects {
         rows: vec![
             row(1, 11, "k0", 1),
             row(2, 13, "k0", 3),
@@ -38,7 +38,8 @@ fn an_honest_takeover_is_clean() {
         changes: vec![
             change(10, "a", 5),
             change(11, "a", 5),
-            // The new owner raises the old stream and begins its own; a drainer of the old one has a later epoch.
+            // The new owner raises the old stream's epoch and starts its own stream. A drainer of
+            // the old stream has a later epoch.
             change(12, "a", 6),
             change(12, "b", 6),
             change(13, "b", 6),
@@ -51,23 +52,23 @@ fn an_honest_takeover_is_clean() {
         push(3, 1, true),
         push(4, 1, false),
     ];
-    let verdict = effects.judge_pushed(&pushes, &HashSet::new());
+    let verdict = effects.verify_pushed(&pushes, &HashSet::new());
     assert_eq!(
         verdict,
-        Verdict {
+        DeliveryVerdict {
             delivered: 3,
-            ..Verdict::default()
+            ..DeliveryVerdict::default()
         }
     );
 }
 
 #[test]
-fn i5_a_planted_stale_effect_is_found() {
-    let effects = Effects {
+fn i5_detects_injected_stale_write() {
+    let effects = SinkEffects {
         rows: vec![row(1, 13, "k0", 1), row(2, 99, "k0", 2)],
         changes: vec![change(11, "a", 5), change(12, "a", 6), change(13, "a", 5)],
     };
-    let verdict = effects.judge_pushed(&[push(1, 1, true), push(2, 1, true)], &HashSet::new());
+    let verdict = effects.verify_pushed(&[push(1, 1, true), push(2, 1, true)], &HashSet::new());
     assert_eq!(
         verdict.stale, 2,
         "one under an old epoch, one without a token"
@@ -75,16 +76,16 @@ fn i5_a_planted_stale_effect_is_found() {
 }
 
 #[test]
-fn a_planted_loss_is_found_unless_it_is_a_dead_letter() {
+fn detects_injected_loss_unless_message_is_dead_lettered() {
     let pushes = [push(1, 1, true), push(2, 1, true), push(3, 2, false)];
     let dead = HashSet::from(["k0-2".to_owned()]);
-    let verdict = Effects::default().judge_pushed(&pushes, &dead);
+    let verdict = SinkEffects::default().verify_pushed(&pushes, &dead);
     assert_eq!(verdict.lost, ["k0-1"]);
 }
 
 #[test]
-fn repeats_are_the_senders_up_to_the_number_of_its_requests() {
-    let effects = Effects {
+fn duplicates_are_attributed_to_sender_up_to_its_attempt_count() {
+    let effects = SinkEffects {
         rows: vec![
             row(1, 1, "k0", 1),
             row(2, 1, "k0", 1),
@@ -94,41 +95,41 @@ fn repeats_are_the_senders_up_to_the_number_of_its_requests() {
         ],
         changes: vec![change(1, "a", 1)],
     };
-    let verdict = effects.judge_pushed(&[push(1, 2, true), push(2, 1, true)], &HashSet::new());
+    let verdict = effects.verify_pushed(&[push(1, 2, true), push(2, 1, true)], &HashSet::new());
     assert_eq!(verdict.duplicated, 2);
     assert_eq!(verdict.unexplained, ["k0-2"]);
-    assert_eq!(verdict.strangers, ["k1-7"]);
+    assert_eq!(verdict.unexpected, ["k1-7"]);
 }
 
 #[test]
-fn a_planted_inversion_is_found_in_a_stream_and_not_across_two() {
+fn detects_reordering_within_a_stream_but_not_across_streams() {
     let rows = vec![row(1, 1, "k0", 2), row(2, 2, "k0", 1)];
     let pushes = [push(1, 1, true), push(2, 1, true)];
-    let one = Effects {
+    let one = SinkEffects {
         rows: rows.clone(),
         changes: vec![change(1, "a", 1), change(2, "a", 1)],
     };
     assert_eq!(
-        one.judge_pushed(&pushes, &HashSet::new()).inversions,
+        one.verify_pushed(&pushes, &HashSet::new()).inversions,
         ["k0-1"]
     );
-    let two = Effects {
+    let two = SinkEffects {
         rows,
         changes: vec![change(1, "a", 1), change(2, "b", 1)],
     };
     assert!(
-        two.judge_pushed(&pushes, &HashSet::new())
+        two.verify_pushed(&pushes, &HashSet::new())
             .inversions
             .is_empty()
     );
 }
 
 #[test]
-fn a_hole_and_a_repeat_of_what_was_generated_are_found() {
-    let effects = Effects {
+fn detects_gap_and_duplicate_in_generated_messages() {
+    let effects = SinkEffects {
         rows: vec![row(1, 1, "", 0), row(2, 1, "", 2), row(3, 1, "", 2)],
         changes: vec![change(1, "a", 1)],
     };
-    let verdict = effects.judge_generated(&HashSet::new());
+    let verdict = effects.verify_generated(&HashSet::new());
     assert_eq!((verdict.lost.len(), verdict.unexplained.len()), (1, 1));
 }

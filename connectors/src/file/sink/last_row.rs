@@ -1,8 +1,9 @@
-//! A last row without a line end: ended where it may be whole, put aside where a crash of ours has cut it.
+//! Repairs a last row that has no line terminator: terminates it if it may be complete, and
+//! quarantines it if a crash truncated it.
 //!
-//! People's editors and other programs leave whole rows without a line end, and a crash in the middle of a write leaves
-//! cut ones. What a row says tells them apart. One that could be either stays in the file: a row too many is seen, a
-//! row that is gone is not.
+//! Editors and other programs leave complete rows without a terminator, whereas a crash in the
+//! middle of a write leaves truncated ones. The row's contents distinguish the two cases. An
+//! ambiguous row stays in the file, because an extra row gets noticed and a missing one does not.
 
 use std::{
     fs::{File, OpenOptions},
@@ -12,7 +13,7 @@ use std::{
     time::SystemTime,
 };
 
-use hermod_formats::records::csv::{self, Scanner};
+use hermod_formats::records::csv::{self, CsvScanner};
 use hermod_sdk::ConnectorError;
 use serde::de::IgnoredAny;
 
@@ -20,96 +21,101 @@ use crate::{file::disk, text::timestamp};
 
 const CHUNK_BYTES: usize = 256 * 1024;
 
-/// Longest CSV record that is looked at; of a longer one nobody can say whether it is whole.
+/// Maximum size of a CSV record that is inspected. A longer one is treated as ambiguous.
 const RECORD_BYTES_MAX: u64 = 16 << 20;
 
-/// What a row is.
+/// How rows are delimited.
 #[derive(Clone, Debug)]
-pub(super) enum Rows {
-    /// A line, of JSON or of any text.
+pub(super) enum RowFraming {
+    /// One line of JSON or arbitrary text.
     Lines,
-    /// A CSV record; a line break within quotes does not end it.
+    /// A CSV record, which may contain quoted line breaks.
     Csv {
-        /// What stands between fields.
+        /// The field delimiter.
         delimiter: u8,
     },
 }
 
-/// What a row without a line end is.
+/// Classification of an unterminated last row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum End {
-    /// Nothing is missing but the line end.
-    Whole,
-    /// It breaks off in the middle.
-    Cut,
-    /// It could be either.
-    Unclear,
+enum LastRowState {
+    /// Only the line terminator is missing.
+    Complete,
+    /// The row was cut off partway.
+    Truncated,
+    /// The row may or may not be complete.
+    Ambiguous,
 }
 
-/// Ends the last row, or moves it to a file of its own if it is cut. `header` is the line of column names that the file
-/// is to begin with, where that is known.
+/// Terminates the last row, or moves it to a separate file if it is truncated. `header` is the
+/// expected header line, if known.
 ///
 /// # Durability
-/// The file is synced when it returns. Moved bytes are synced, name included, before they are cut off here.
-pub(super) fn settle(
+/// The file is synced on return. Moved bytes and their directory entry are synced before the
+/// original is truncated.
+pub(super) fn repair(
     file: &File,
     path: &Path,
-    rows: &Rows,
+    rows: &RowFraming,
     header: &[u8],
 ) -> Result<(), ConnectorError> {
     let read_error = |source| disk::error("read", path, source);
     let length = file.metadata().map_err(read_error)?.len();
     let last = match rows {
-        Rows::Lines => last_line(file, length),
-        Rows::Csv { delimiter } => last_record(file, length, (*delimiter, header)),
+        RowFraming::Lines => last_line(file, length),
+        RowFraming::Csv { delimiter } => last_record(file, length, (*delimiter, header)),
     };
     let Some((from, end)) = last.map_err(read_error)? else {
         return Ok(());
     };
-    let shown = path.display();
+    let display_path = path.display();
     match end {
-        End::Cut => {
-            let aside = put_aside(file, path, from)?;
+        LastRowState::Truncated => {
+            let torn = quarantine_tail(file, path, from)?;
             file.set_len(from)
                 .and_then(|()| file.sync_data())
-                .map_err(|source| disk::error("cut the incomplete last row off", path, source))?;
+                .map_err(|source| {
+                    disk::error("remove the incomplete last row from", path, source)
+                })?;
             tracing::warn!(
-                file = %shown, offset = from, bytes = length - from, moved_to = %aside.display(),
-                "last row breaks off in the middle; it was moved to a file of its own"
+                file = %display_path, offset = from, bytes = length - from, moved_to = %torn.display(),
+                "last row is truncated; moved it to a separate file"
             );
             return Ok(());
         }
-        End::Whole => tracing::info!(file = %shown, offset = from, "last row gets its line end"),
-        End::Unclear => tracing::warn!(
-            file = %shown, offset = from, bytes = length - from,
-            "last row has no line end and may be incomplete; it stays in the file and gets one"
+        LastRowState::Complete => {
+            tracing::info!(file = %display_path, offset = from, "adding the missing line terminator to the last row")
+        }
+        LastRowState::Ambiguous => tracing::warn!(
+            file = %display_path, offset = from, bytes = length - from,
+            "last row has no line terminator and may be incomplete; keeping it and adding one"
         ),
     }
     let mut out = file;
     out.write_all(b"\n")
         .and_then(|()| file.sync_data())
-        .map_err(|source| disk::error("end the last row of", path, source))
+        .map_err(|source| disk::error("terminate the last row of", path, source))
 }
 
-fn put_aside(mut file: &File, path: &Path, from: u64) -> Result<PathBuf, ConnectorError> {
+fn quarantine_tail(mut file: &File, path: &Path, from: u64) -> Result<PathBuf, ConnectorError> {
     let name = disk::with_suffix(
         path,
         &format!(".torn-{}", timestamp::utc_basic(SystemTime::now())),
     );
     let mut copy = |name: &Path| -> io::Result<()> {
-        let mut aside = OpenOptions::new().write(true).create_new(true).open(name)?;
+        let mut torn = OpenOptions::new().write(true).create_new(true).open(name)?;
         file.seek(SeekFrom::Start(from))?;
-        io::copy(&mut file, &mut aside)?;
-        aside.flush()?;
-        aside.sync_all()
+        io::copy(&mut file, &mut torn)?;
+        torn.flush()?;
+        torn.sync_all()
     };
     copy(&name).map_err(|source| disk::error("move an incomplete last row to", &name, source))?;
     disk::sync_directory(disk::parent(&name))?;
     Ok(name)
 }
 
-/// Returns where a last line without a line end begins, and what it is.
-fn last_line(file: &File, length: u64) -> io::Result<Option<(u64, End)>> {
+/// Returns the offset and state of the last line if it is unterminated.
+fn last_line(file: &File, length: u64) -> io::Result<Option<(u64, LastRowState)>> {
     let mut chunk = vec![0; CHUNK_BYTES];
     let mut begin = length;
     while begin > 0 {
@@ -126,48 +132,50 @@ fn last_line(file: &File, length: u64) -> io::Result<Option<(u64, End)>> {
         return Ok(None);
     }
     if ends_with_zeros(file, length)? {
-        return Ok(Some((begin, End::Cut)));
+        return Ok(Some((begin, LastRowState::Truncated)));
     }
     let mut first = [0];
     file.read_exact_at(&mut first, begin)?;
     let mut line = file;
     line.seek(SeekFrom::Start(begin))?;
-    // Read as it is parsed: nobody knows how long it is.
+    // Parse as a stream, because the line can be arbitrarily long.
     let end = match serde_json::from_reader::<_, IgnoredAny>(BufReader::new(line)) {
-        Ok(_) => End::Whole,
+        Ok(_) => LastRowState::Complete,
         Err(error) if error.is_io() => return Err(error.into()),
-        // An object or a list that breaks off. Other text is not known to be JSON at all.
-        Err(error) if error.is_eof() && matches!(first, [b'{' | b'[']) => End::Cut,
-        Err(_) => End::Unclear,
+        // A truncated object or array. Anything else might not be JSON at all.
+        Err(error) if error.is_eof() && matches!(first, [b'{' | b'[']) => LastRowState::Truncated,
+        Err(_) => LastRowState::Ambiguous,
     };
     Ok(Some((begin, end)))
 }
 
-/// Some file systems have zeros at a file's end after a power failure, where its length was stored before its bytes.
+/// Checks for trailing zeros, which some file systems leave after a power failure if the length was
+/// persisted before the data.
 fn ends_with_zeros(file: &File, length: u64) -> io::Result<bool> {
     let mut last = [1];
     file.read_exact_at(&mut last, length - 1)?;
     Ok(last == [0])
 }
 
-/// Returns where a last record without a line end begins, and what it is.
+/// Returns the offset and state of the last record if it is unterminated.
 ///
-/// A line break may stand inside quotes, so only a pass from the beginning tells where a record ends.
+/// Line breaks can occur inside quotes, so finding record boundaries requires a scan from the start
+/// of the file.
 fn last_record(
     file: &File,
     length: u64,
     (delimiter, header): (u8, &[u8]),
-) -> io::Result<Option<(u64, End)>> {
+) -> io::Result<Option<(u64, LastRowState)>> {
     let mut chunk = vec![0; CHUNK_BYTES];
-    let mut scanner = Scanner::new(delimiter);
+    let mut scanner = CsvScanner::new(delimiter);
     let (mut start, mut begin, mut first) = (0, 0, None);
     while start < length {
         let size = (length - start).min(CHUNK_BYTES as u64) as usize;
         let bytes = &mut chunk[..size];
         file.read_exact_at(bytes, start)?;
         let mut used = 0;
-        while let Some(taken) = scanner.end(&bytes[used..]) {
-            used += taken;
+        while let Some(consumed) = scanner.end(&bytes[used..]) {
+            used += consumed;
             begin = start + used as u64;
             first.get_or_insert(begin);
         }
@@ -176,13 +184,13 @@ fn last_record(
     if begin == length {
         return Ok(None);
     }
-    // Within quotes a line break would not end it.
-    let is_open = scanner.end(b"\n").is_none();
-    if is_open || ends_with_zeros(file, length)? {
-        return Ok(Some((begin, End::Cut)));
+    // If a line break would not end the record, a quote is still open.
+    let in_quotes = scanner.end(b"\n").is_none();
+    if in_quotes || ends_with_zeros(file, length)? {
+        return Ok(Some((begin, LastRowState::Truncated)));
     }
     if length - begin > RECORD_BYTES_MAX {
-        return Ok(Some((begin, End::Unclear)));
+        return Ok(Some((begin, LastRowState::Ambiguous)));
     }
     let record = bytes_between(file, begin, length)?;
     let fields = |record: &[u8]| csv::fields(record, delimiter).len();
@@ -190,15 +198,15 @@ fn last_record(
         Some(first) => {
             let first = bytes_between(file, 0, first.min(RECORD_BYTES_MAX))?;
             match fields(&record).cmp(&fields(&first)) {
-                std::cmp::Ordering::Less => End::Cut,
-                std::cmp::Ordering::Equal => End::Whole,
-                std::cmp::Ordering::Greater => End::Unclear,
+                std::cmp::Ordering::Less => LastRowState::Truncated,
+                std::cmp::Ordering::Equal => LastRowState::Complete,
+                std::cmp::Ordering::Greater => LastRowState::Ambiguous,
             }
         }
-        // The column names, as far as they were written.
-        None if csv::without_line_break(header) == record => End::Whole,
-        None if header.starts_with(&record) => End::Cut,
-        None => End::Whole,
+        // The only record is the header, which may be partially written.
+        None if csv::without_line_break(header) == record => LastRowState::Complete,
+        None if header.starts_with(&record) => LastRowState::Truncated,
+        None => LastRowState::Complete,
     };
     Ok(Some((begin, end)))
 }

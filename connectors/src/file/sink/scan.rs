@@ -1,4 +1,4 @@
-//! Lines that were appended, read from the oldest file on that was put aside.
+//! Reads back the appended lines, starting with the oldest rotated file.
 
 use std::{
     collections::VecDeque,
@@ -9,25 +9,25 @@ use std::{
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use hermod_sdk::{ConnectorError, Scan};
+use hermod_sdk::{ConnectorError, TargetScan};
 
-use super::target::put_aside;
-use crate::{connection::offload::Offload, file::disk};
+use super::output::rotated_files;
+use crate::{connection::offload::BlockingState, file::disk};
 
-/// Bytes that are read at once, and one line more.
+/// Bytes read per call, plus at most one more line.
 const CHUNK_BYTES: usize = 1 << 20;
 
-/// The files of a sink that are still to be read.
-pub(super) struct Files {
+/// The sink's files that remain to be read.
+pub(super) struct SinkFileScan {
     next: VecDeque<PathBuf>,
     open: Option<(PathBuf, BufReader<File>)>,
 }
 
-impl Files {
-    /// Finds the file and those that were put aside.
-    pub(super) fn of(path: &Path) -> Result<Self, ConnectorError> {
-        let mut next = match put_aside(path) {
-            Ok(aside) => aside,
+impl SinkFileScan {
+    /// Lists the rotated files and the active file.
+    pub(super) fn new(path: &Path) -> Result<Self, ConnectorError> {
+        let mut next = match rotated_files(path) {
+            Ok(rotated) => rotated,
             Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
             Err(error) => return Err(disk::error("list", disk::parent(path), error)),
         };
@@ -39,7 +39,7 @@ impl Files {
         })
     }
 
-    fn lines(&mut self) -> Result<Vec<Bytes>, ConnectorError> {
+    fn read_lines(&mut self) -> Result<Vec<Bytes>, ConnectorError> {
         let (mut lines, mut bytes) = (Vec::new(), 0);
         while bytes < CHUNK_BYTES {
             let Some((path, file)) = &mut self.open else {
@@ -48,7 +48,7 @@ impl Files {
                 };
                 match disk::open(&path) {
                     Ok(file) => self.open = Some((path, BufReader::new(file))),
-                    // It was deleted meanwhile, or nothing was written yet.
+                    // The file was deleted in the meantime, or nothing has been written yet.
                     Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                     Err(error) => return Err(disk::error("read", &path, error)),
                 }
@@ -57,7 +57,7 @@ impl Files {
             let mut line = Vec::new();
             let read = file.read_until(b'\n', &mut line);
             bytes += read.map_err(|error| disk::error("read", path, error))?;
-            // What a crash has cut off was never confirmed.
+            // A line truncated by a crash was never confirmed, so skip it.
             if line.pop() == Some(b'\n') {
                 lines.push(line.into());
             } else {
@@ -69,8 +69,8 @@ impl Files {
 }
 
 #[async_trait]
-impl Scan for Offload<Files, Result<Vec<Bytes>, ConnectorError>> {
+impl TargetScan for BlockingState<SinkFileScan, Result<Vec<Bytes>, ConnectorError>> {
     async fn next(&mut self) -> Result<Vec<Bytes>, ConnectorError> {
-        self.run(Files::lines).await?
+        self.run(SinkFileScan::read_lines).await?
     }
 }

@@ -1,55 +1,56 @@
-//! The configuration of the sink, and the one that programs of earlier versions build.
+//! The sink's settings, and the older configuration struct kept for API compatibility.
 
 use hermod_formats::records::csv::check_delimiter;
-use hermod_sdk::{ConnectorConfig, Problems};
+use hermod_sdk::{ConfigProblems, ConnectorConfig};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::text::table::TableRules;
+use crate::text::csv_records::CsvEncoderSettings;
 
-/// Configuration of the sink `file`.
+/// Configuration for the `file` sink.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct FileSinkSettings {
-    /// Path of the file on the node that runs the workflow. Missing directories are made.
+    /// Path of the file on the node that runs the workflow. Missing directories are created.
     #[schemars(length(min = 1), example = &"/var/lib/hermod/out/orders.ndjson")]
     pub filename: String,
-    /// What is written of each message.
+    /// The output format.
     #[serde(default)]
     pub format: FileFormat,
-    /// CSV: dotted paths of the payload's fields, one column each; other fields are left out. Without it
-    /// the columns are those of the file's header line or else of the first message, and a message with
-    /// a field that has no column is rejected.
+    /// CSV: dotted paths of the payload fields to write, one per column. Other fields are omitted.
+    /// If unset, the columns come from the file's header line or else from the first message, and a
+    /// message with a field that has no column is rejected.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(inner(length(min = 1)), extend("x-group" = "CSV"))]
     pub columns: Vec<String>,
-    /// CSV: whether each file begins with a line of column names.
+    /// CSV: whether each file starts with a header line of column names.
     #[serde(default = "default_header")]
     #[schemars(extend("x-group" = "CSV"))]
     pub header: bool,
-    /// CSV: the one character between fields.
+    /// CSV: the field delimiter, a single character.
     #[serde(default = "default_delimiter")]
     #[schemars(length(min = 1, max = 1), extend("x-group" = "CSV"))]
     pub delimiter: String,
-    /// CSV: whether a text that a spreadsheet would run as a formula gets an apostrophe in front, which keeps it
-    /// text. The source `file` takes it off again; numbers stay as they are. Sinks that were stored without this
-    /// key live without it.
+    /// CSV: whether to prefix an apostrophe to strings that a spreadsheet would evaluate as
+    /// formulas, which prevents CSV injection. The `file` source removes the prefix again, and
+    /// numbers are unaffected. Disabled for existing sinks that were saved without this key.
     #[serde(default)]
     #[schemars(extend("x-group" = "CSV", "x-new" = true))]
     pub guard_formulas: bool,
-    /// The file is put aside before a batch that would make it longer than this, under its name with the
-    /// time (UTC) appended: `FILE.20260102T030405.678Z`. 0 lets it grow for ever.
+    /// Rotate the file before a batch that would make it exceed this size. The rotated file gets a
+    /// UTC timestamp suffix: `FILE.20260102T030405.678Z`. 0 disables rotation.
     #[serde(default)]
     #[schemars(extend("x-unit" = "bytes"))]
     pub rotate_bytes: u64,
-    /// How many files that were put aside are kept, the oldest are deleted; 0 keeps all.
+    /// Number of rotated files to keep. The oldest are deleted first. 0 keeps all of them.
     #[serde(default)]
     pub rotate_keep: usize,
 }
 
-/// Configuration of the sink `file` without what [`FileSinkSettings`] has besides; it converts into them.
+/// Configuration for the `file` sink without the newer options of [`FileSinkSettings`], into which
+/// it converts.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct FileSinkConfig {
@@ -78,17 +79,17 @@ pub struct FileSinkConfig {
     pub rotate_keep: usize,
 }
 
-/// What the sink `file` writes of a message.
+/// Output format of the `file` sink.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum FileFormat {
-    /// The payload as it came, on one line. One with line breaks becomes compact JSON; if it is not JSON, it
-    /// is rejected.
+    /// The payload as received, on one line. A payload with line breaks is written as compact JSON,
+    /// or rejected if it is not JSON.
     #[default]
     Payload,
     /// The whole message as one JSON object on one line.
     Json,
-    /// Fields of the payload, which must be a JSON object, as a CSV record.
+    /// The fields of the payload as a CSV record. The payload must be a JSON object.
     Csv,
 }
 
@@ -101,7 +102,7 @@ fn default_delimiter() -> String {
 }
 
 impl FileSinkSettings {
-    /// Makes settings with what a new sink has, for all but the path.
+    /// Creates settings for `filename` with the defaults for a new sink.
     pub fn new(filename: impl Into<String>) -> Self {
         Self {
             guard_formulas: true,
@@ -109,9 +110,9 @@ impl FileSinkSettings {
         }
     }
 
-    /// Returns how messages are written as a table.
-    pub(super) fn table(&self) -> TableRules {
-        TableRules {
+    /// Returns the CSV encoding rules.
+    pub(super) fn table(&self) -> CsvEncoderSettings {
+        CsvEncoderSettings {
             columns: self.columns.clone(),
             header: self.header,
             delimiter: self.delimiter_byte(),
@@ -119,14 +120,14 @@ impl FileSinkSettings {
         }
     }
 
-    /// The delimiter as the byte that `check` made sure of.
+    /// Returns the delimiter, which `check` has validated to be a single byte.
     pub(super) fn delimiter_byte(&self) -> u8 {
         self.delimiter.bytes().next().unwrap_or(b',')
     }
 }
 
 impl FileSinkConfig {
-    /// Makes a configuration with defaults for all but the path.
+    /// Creates a configuration for `filename` with default settings.
     pub fn new(filename: impl Into<String>) -> Self {
         Self {
             filename: filename.into(),
@@ -165,9 +166,9 @@ impl From<FileSinkConfig> for FileSinkSettings {
 }
 
 impl ConnectorConfig for FileSinkSettings {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         if self.filename.ends_with('/') || self.filename.contains('\0') {
-            problems.add("/filename", "is not the path of a file");
+            problems.add("/filename", "is not a valid file path");
         }
         if self.rotate_keep > 0 && self.rotate_bytes == 0 {
             problems.add("/rotate_keep", "has no effect without `rotate_bytes`");
@@ -175,16 +176,19 @@ impl ConnectorConfig for FileSinkSettings {
         check_delimiter(&self.delimiter, problems);
         if self.format != FileFormat::Csv {
             if !self.columns.is_empty() {
-                problems.add("/columns", "has an effect with `format: csv` only");
+                problems.add("/columns", "applies only to `format: csv`");
             }
             return;
         }
         if !self.header && self.columns.is_empty() {
-            problems.add("/columns", "is needed when there is no `header`");
+            problems.add("/columns", "is required when `header` is false");
         }
         for (index, name) in self.columns.iter().enumerate() {
             if self.columns[..index].contains(name) {
-                problems.add(format!("/columns/{index}"), format!("repeats `{name}`"));
+                problems.add(
+                    format!("/columns/{index}"),
+                    format!("duplicate column `{name}`"),
+                );
             }
         }
     }
@@ -201,7 +205,7 @@ impl ConnectorConfig for FileSinkSettings {
 }
 
 impl ConnectorConfig for FileSinkConfig {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         FileSinkSettings::from(self.clone()).check(problems);
     }
 

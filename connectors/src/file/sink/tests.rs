@@ -3,15 +3,15 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use hermod_sdk::{ErrorKind, Message, Outcome, Record, Text, Token, validate};
+use hermod_sdk::{BatchToken, ErrorKind, Message, RecordOutcome, SinkRecord, Text, validate};
 use serde_json::json;
 use tempfile::TempDir;
 
 use super::*;
 use crate::{sink, text::timestamp};
 
+mod disk_full;
 mod formulas;
-mod full;
 mod killed;
 mod last_row;
 
@@ -21,18 +21,21 @@ fn context() -> SinkContext {
         sink: "s".into(),
         stream: "b".into(),
         epoch: 1,
-        tenure: hermod_sdk::Tenure::Owner,
+        tenure: hermod_sdk::SinkOwnership::Owner,
     }
 }
 
 fn batch<T: AsRef<str>>(payloads: &[T]) -> Batch {
-    let records = payloads.iter().enumerate().map(|(index, payload)| Record {
-        seq: index as u64,
-        message: Message::new(Text::from(index.to_string()), payload.as_ref().to_owned()),
-    });
+    let records = payloads
+        .iter()
+        .enumerate()
+        .map(|(index, payload)| SinkRecord {
+            seq: index as u64,
+            message: Message::new(Text::from(index.to_string()), payload.as_ref().to_owned()),
+        });
     Batch {
         records: records.collect(),
-        token: Token {
+        token: BatchToken {
             stream: "b".into(),
             epoch: 1,
             first: 0,
@@ -42,7 +45,7 @@ fn batch<T: AsRef<str>>(payloads: &[T]) -> Batch {
     }
 }
 
-fn place() -> (TempDir, PathBuf) {
+fn temp_output() -> (TempDir, PathBuf) {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("out.ndjson");
     (directory, path)
@@ -63,7 +66,7 @@ async fn open(config: &FileSinkConfig) -> FileSink {
     FileSink::open(config.clone(), context()).await.unwrap()
 }
 
-async fn refused(config: &FileSinkConfig) -> ConnectorError {
+async fn open_error(config: &FileSinkConfig) -> ConnectorError {
     let opened = FileSink::open(config.clone(), context()).await;
     opened.err().expect("it must not open")
 }
@@ -72,8 +75,8 @@ fn text(path: &Path) -> String {
     fs::read_to_string(path).unwrap()
 }
 
-/// Files beside `path` whose name goes on with `.` and `marker`, in order.
-fn beside(path: &Path, marker: &str) -> Vec<PathBuf> {
+/// Returns the siblings of `path` whose name is its name followed by `.` and `marker`, sorted.
+fn sibling_files(path: &Path, marker: &str) -> Vec<PathBuf> {
     let start = format!("{}.{marker}", path.file_name().unwrap().to_str().unwrap());
     let mut found: Vec<_> = fs::read_dir(path.parent().unwrap())
         .unwrap()
@@ -91,16 +94,19 @@ fn beside(path: &Path, marker: &str) -> Vec<PathBuf> {
 }
 
 #[tokio::test]
-async fn batches_are_appended_and_directories_are_made() {
+async fn appends_batches_and_creates_directories() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("a/b/out.ndjson");
     FileSink::probe(&config(&path)).await.unwrap();
     let mut sink = open(&config(&path)).await;
-    assert_eq!(sink.write(&batch(&["1", "2"])).await.unwrap(), Written::All);
+    assert_eq!(
+        sink.write(&batch(&["1", "2"])).await.unwrap(),
+        SinkWriteResult::All
+    );
     sink.flush().await.unwrap();
     sink.close().await.unwrap();
-    let mut again = open(&config(&path)).await;
-    again
+    let mut reopened = open(&config(&path)).await;
+    reopened
         .write(&batch(&["{\"n\":\n 9007199254740993 }"]))
         .await
         .unwrap();
@@ -108,24 +114,29 @@ async fn batches_are_appended_and_directories_are_made() {
 }
 
 #[tokio::test]
-async fn a_payload_with_line_breaks_that_is_not_json_rejects_only_itself() {
-    let (_directory, path) = place();
+async fn multiline_non_json_payload_is_rejected_individually() {
+    let (_directory, path) = temp_output();
     let mut sink = open(&config(&path)).await;
-    let Written::Each(outcomes) = sink.write(&batch(&["a", "b\nc", "d"])).await.unwrap() else {
+    let SinkWriteResult::Each(outcomes) = sink.write(&batch(&["a", "b\nc", "d"])).await.unwrap()
+    else {
         panic!("one message cannot be written");
     };
     assert!(matches!(
         outcomes[..],
-        [Outcome::Written, Outcome::Rejected { .. }, Outcome::Written]
+        [
+            RecordOutcome::Written,
+            RecordOutcome::Rejected { .. },
+            RecordOutcome::Written
+        ]
     ));
     assert_eq!(text(&path), "a\nd\n");
 }
 
 #[tokio::test]
-async fn a_held_file_is_unavailable_until_it_is_let_go() {
-    let (_directory, path) = place();
+async fn locked_file_is_unavailable_until_released() {
+    let (_directory, path) = temp_output();
     let mut first = open(&config(&path)).await;
-    let error = refused(&config(&path)).await;
+    let error = open_error(&config(&path)).await;
     assert_eq!(error.kind(), ErrorKind::Unavailable);
     assert!(error.to_string().contains("held"), "{error}");
     first.close().await.unwrap();
@@ -133,8 +144,8 @@ async fn a_held_file_is_unavailable_until_it_is_let_go() {
 }
 
 #[tokio::test]
-async fn a_file_that_was_moved_or_emptied_by_others_is_made_anew() {
-    let (_directory, path) = place();
+async fn recreates_file_after_external_move_truncation_or_deletion() {
+    let (_directory, path) = temp_output();
     let mut sink = open(&config(&path)).await;
     sink.write(&batch(&["1"])).await.unwrap();
     let moved = path.with_extension("moved");
@@ -153,8 +164,8 @@ async fn a_file_that_was_moved_or_emptied_by_others_is_made_anew() {
 }
 
 #[tokio::test]
-async fn a_full_file_is_put_aside_and_the_oldest_are_deleted() {
-    let (_directory, path) = place();
+async fn rotates_full_file_and_deletes_oldest() {
+    let (_directory, path) = temp_output();
     let config = FileSinkConfig {
         rotate_bytes: 8,
         rotate_keep: 2,
@@ -165,23 +176,23 @@ async fn a_full_file_is_put_aside_and_the_oldest_are_deleted() {
         let line = number.to_string();
         sink.write(&batch(&[line.clone(), line])).await.unwrap();
     }
-    let aside = beside(&path, "2");
-    let texts: Vec<_> = aside.iter().map(|path| text(path)).collect();
+    let rotated = sibling_files(&path, "2");
+    let texts: Vec<_> = rotated.iter().map(|path| text(path)).collect();
     assert_eq!(texts, ["17\n17\n", "18\n18\n"]);
     assert_eq!(text(&path), "19\n19\n");
-    let name = aside[0].file_name().unwrap().to_str().unwrap();
+    let name = rotated[0].file_name().unwrap().to_str().unwrap();
     assert!(timestamp::is_utc_basic(
         name.strip_prefix("out.ndjson.").unwrap()
     ));
     assert!(
-        refused(&config).await.to_string().contains("held"),
+        open_error(&config).await.to_string().contains("held"),
         "the new file is locked"
     );
 }
 
 #[tokio::test]
-async fn csv_quotes_exactly_and_keeps_numbers_nulls_and_nested_values() {
-    let (_directory, path) = place();
+async fn csv_quotes_fields_and_preserves_numbers_nulls_and_nested_values() {
+    let (_directory, path) = temp_output();
     let config = FileSinkConfig {
         columns: ["id", "name", "address.city", "tags", "none", "flag"]
             .map(str::to_owned)
@@ -194,10 +205,10 @@ async fn csv_quotes_exactly_and_keeps_numbers_nulls_and_nested_values() {
         "tags": [1, 0.10], "none": null, "flag": true, "left": "out"}"#;
     let empty = r#"{"id": 1.50, "name": ""}"#;
     let written = sink.write(&batch(&[payload, "[1]", "x", empty])).await;
-    let Written::Each(outcomes) = written.unwrap() else {
+    let SinkWriteResult::Each(outcomes) = written.unwrap() else {
         panic!("two messages are no objects");
     };
-    let rejected = |outcome: &Outcome| matches!(outcome, Outcome::Rejected { .. });
+    let rejected = |outcome: &RecordOutcome| matches!(outcome, RecordOutcome::Rejected { .. });
     let rejected: Vec<_> = outcomes.iter().map(rejected).collect();
     assert_eq!(rejected, [false, true, true, false]);
     let header = "id,name,address.city,tags,none,flag\n";
@@ -212,36 +223,39 @@ async fn csv_quotes_exactly_and_keeps_numbers_nulls_and_nested_values() {
 }
 
 #[tokio::test]
-async fn csv_columns_come_from_the_first_message_and_strangers_are_rejected() {
-    let (_directory, path) = place();
+async fn csv_infers_columns_from_first_message_and_rejects_unknown_fields() {
+    let (_directory, path) = temp_output();
     let mut sink = open(&csv(&path)).await;
     let first = batch(&[
         r#"{"b": 1, "a": "x"}"#,
         r#"{"a": "y", "c": 2}"#,
         r#"{"a": "z"}"#,
     ]);
-    let Written::Each(outcomes) = sink.write(&first).await.unwrap() else {
+    let SinkWriteResult::Each(outcomes) = sink.write(&first).await.unwrap() else {
         panic!("`c` has no column");
     };
-    let Outcome::Rejected { reason } = &outcomes[1] else {
+    let RecordOutcome::Rejected { reason } = &outcomes[1] else {
         panic!("`c` has no column");
     };
     assert!(reason.contains("`c`"), "{reason}");
     sink.close().await.unwrap();
-    let mut again = open(&csv(&path)).await;
-    again.write(&batch(&[r#"{"a": 1, "b": 2}"#])).await.unwrap();
+    let mut reopened = open(&csv(&path)).await;
+    reopened
+        .write(&batch(&[r#"{"a": 1, "b": 2}"#]))
+        .await
+        .unwrap();
     assert_eq!(text(&path), "b,a\n1,x\n,z\n2,1\n");
 }
 
 #[tokio::test]
-async fn csv_with_other_columns_than_the_file_does_not_open() {
-    let (_directory, path) = place();
+async fn csv_open_fails_when_columns_differ_from_file() {
+    let (_directory, path) = temp_output();
     fs::write(&path, "\u{feff}\"a\",b\r\n1,2\r\n").unwrap();
     let with = |columns: &[&str]| FileSinkConfig {
         columns: columns.iter().map(|&name| name.to_owned()).collect(),
         ..csv(&path)
     };
-    let error = refused(&with(&["b", "a"])).await;
+    let error = open_error(&with(&["b", "a"])).await;
     assert!(error.to_string().contains("columns"), "{error}");
     let mut sink = open(&with(&["a", "b"])).await;
     sink.write(&batch(&[r#"{"a": 3, "b": 4}"#])).await.unwrap();
@@ -249,20 +263,20 @@ async fn csv_with_other_columns_than_the_file_does_not_open() {
 }
 
 #[tokio::test]
-async fn a_directory_or_device_is_refused_by_open_and_probe() {
+async fn open_and_probe_reject_directory_or_device() {
     let directory = tempfile::tempdir().unwrap();
     let config = config(directory.path());
-    assert_eq!(refused(&config).await.kind(), ErrorKind::Unavailable);
+    assert_eq!(open_error(&config).await.kind(), ErrorKind::Unavailable);
     assert!(FileSink::probe(&config).await.is_err());
     let null = FileSinkConfig::new("/dev/null");
-    let error = refused(&null).await;
+    let error = open_error(&null).await;
     assert!(error.to_string().contains("regular"), "{error}");
     let below = FileSinkConfig::new("/dev/null/x/y");
     assert!(FileSink::probe(&below).await.is_err());
 }
 
 #[test]
-fn configuration_is_checked_across_fields() {
+fn validates_config_across_fields() {
     let schema = sink("file").unwrap().schema();
     for (config, pointer) in [
         (json!({"filename": "a/"}), "/filename"),

@@ -1,4 +1,4 @@
-//! What tells one file from another.
+//! File identity and content fingerprints.
 
 use std::{
     fs::File,
@@ -10,135 +10,137 @@ use std::{
 
 use sha2::{Digest, Sha256};
 
-use super::{places::FilePlace, position::FilePosition};
+use super::{checkpoints::FileCheckpoint, position::FilePosition};
 
-/// How many bytes from the beginning are compared.
+/// Number of bytes compared at the start of the file.
 pub(super) const HEAD_BYTES: u64 = 256;
-/// How many bytes before the position are compared.
+/// Number of bytes compared just before the position.
 pub(super) const TAIL_BYTES: u64 = 64;
-/// How much of the first line goes into a series.
+/// Number of bytes of the first line that are hashed into a series.
 pub(super) const FIRST_LINE_BYTES: usize = 1024;
-/// Clocks of file systems move in steps: what changed within this time may change again without another time.
-pub(super) const TICK: Duration = Duration::from_millis(20);
-/// How much of a file is read a second time to find out whether it still holds what was read of it. Of a longer
-/// one only its first bytes and the last ones before the position are compared.
-const SECOND_LOOK_BYTES_MAX: u64 = 256 << 20;
+/// Granularity of file system timestamps. A file changed within this interval can change again
+/// without getting a new timestamp.
+pub(super) const TIMESTAMP_GRANULARITY: Duration = Duration::from_millis(20);
+/// Maximum number of bytes that are re-read to verify that the consumed part of a file is
+/// unchanged. Beyond this, only the first bytes and those just before the position are compared.
+const VERIFY_BYTES_MAX: u64 = 256 << 20;
 
-/// A file as the file system knows it.
+/// File system metadata that identifies a file and its state.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Identity {
+pub(super) struct SourceFileIdentity {
     pub(super) device: u64,
     pub(super) inode: u64,
-    pub(super) born_ns: u64,
-    pub(super) changed_ns: i128,
-    /// When its content, its name or its rights changed last: no program can set this time.
-    pub(super) status_ns: i128,
+    pub(super) created_ns: u64,
+    pub(super) modified_ns: i128,
+    /// Time of the last change to content, name or permissions (ctime). Unlike mtime, applications
+    /// cannot set it.
+    pub(super) ctime_ns: i128,
     pub(super) bytes: u64,
 }
 
-impl Identity {
-    /// Returns the identity of the file at `path`; nothing if there is none.
-    pub(super) fn at(path: &Path) -> io::Result<Option<Self>> {
+impl SourceFileIdentity {
+    /// Returns the identity of the regular file at `path`, or `None` if there is none.
+    pub(super) fn from_path(path: &Path) -> io::Result<Option<Self>> {
         match std::fs::metadata(path) {
-            Ok(metadata) => Ok(metadata.is_file().then(|| Self::of_metadata(&metadata))),
+            Ok(metadata) => Ok(metadata.is_file().then(|| Self::from_metadata(&metadata))),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             Err(error) => Err(error),
         }
     }
 
-    pub(super) fn of(file: &File) -> io::Result<Self> {
-        Ok(Self::of_metadata(&file.metadata()?))
+    pub(super) fn from_file(file: &File) -> io::Result<Self> {
+        Ok(Self::from_metadata(&file.metadata()?))
     }
 
-    fn of_metadata(metadata: &std::fs::Metadata) -> Self {
-        let born = metadata.created().ok();
-        let since = born.and_then(|time| time.duration_since(UNIX_EPOCH).ok());
+    fn from_metadata(metadata: &std::fs::Metadata) -> Self {
+        let created = metadata.created().ok();
+        let since = created.and_then(|time| time.duration_since(UNIX_EPOCH).ok());
         Self {
             device: metadata.dev(),
             inode: metadata.ino(),
-            born_ns: since.map_or(0, |since| since.as_nanos() as u64),
-            changed_ns: nanoseconds(metadata.mtime(), metadata.mtime_nsec()),
-            status_ns: nanoseconds(metadata.ctime(), metadata.ctime_nsec()),
+            created_ns: since.map_or(0, |since| since.as_nanos() as u64),
+            modified_ns: nanoseconds(metadata.mtime(), metadata.mtime_nsec()),
+            ctime_ns: nanoseconds(metadata.ctime(), metadata.ctime_nsec()),
             bytes: metadata.len(),
         }
     }
 
-    /// Returns whether both are the same file. Device numbers may change with a restart of the machine, so
-    /// they count only where births are not known.
-    pub(super) fn is(&self, other: &Self) -> bool {
-        self.matches(other.device, other.inode, other.born_ns)
+    /// Returns whether both are the same file. Device numbers can change across reboots, so they
+    /// are compared only if the creation time is unavailable.
+    pub(super) fn is_same_file(&self, other: &Self) -> bool {
+        self.matches(other.device, other.inode, other.created_ns)
     }
 
-    /// Returns whether this is the file of a position, as far as the file system knows.
-    pub(super) fn is_of(&self, position: &FilePosition) -> bool {
+    /// Returns whether the file system metadata matches the file of `position`.
+    pub(super) fn matches_position(&self, position: &FilePosition) -> bool {
         self.matches(position.device, position.inode, position.born_ns)
     }
 
     fn matches(&self, device: u64, inode: u64, born_ns: u64) -> bool {
         self.inode == inode
-            && self.born_ns == born_ns
-            && (self.born_ns != 0 || self.device == device)
+            && self.created_ns == born_ns
+            && (self.created_ns != 0 || self.device == device)
     }
 
-    /// Returns what is the same for two files only if they are one.
-    pub(super) fn number(&self) -> (u64, u64) {
-        number(self.device, self.inode, self.born_ns)
+    /// Returns a key that uniquely identifies the file.
+    pub(super) fn unique_key(&self) -> (u64, u64) {
+        file_key(self.device, self.inode, self.created_ns)
     }
 
-    /// Returns a number that changes with the file, its length and the time of its last change; never 0.
+    /// Returns a nonzero hash of the file's inode, length and modification time.
     pub(super) fn stamp(&self) -> u32 {
-        let mut sum = crc32fast::Hasher::new();
-        sum.update(&self.inode.to_le_bytes());
-        sum.update(&self.bytes.to_le_bytes());
-        sum.update(&self.changed_ns.to_le_bytes());
-        sum.finalize().max(1)
+        let mut checksum = crc32fast::Hasher::new();
+        checksum.update(&self.inode.to_le_bytes());
+        checksum.update(&self.bytes.to_le_bytes());
+        checksum.update(&self.modified_ns.to_le_bytes());
+        checksum.finalize().max(1)
     }
 
-    /// Returns what orders files that were made one after another.
+    /// Returns a sort key that orders files by creation.
     pub(super) fn age(&self) -> (u64, i128) {
-        (self.born_ns, self.changed_ns)
+        (self.created_ns, self.modified_ns)
     }
 
-    /// Returns the series of messages of a file that begins with `first_line`.
+    /// Returns the series, the prefix of the message IDs, for a file that starts with `first_line`.
     pub(super) fn series(&self, first_line: &[u8]) -> u64 {
-        let device = if self.born_ns == 0 { self.device } else { 0 };
+        let device = if self.created_ns == 0 { self.device } else { 0 };
         let mut hash = Sha256::new();
-        for number in [device, self.inode, self.born_ns] {
+        for number in [device, self.inode, self.created_ns] {
             hash.update(number.to_le_bytes());
         }
         hash.update(&first_line[..first_line.len().min(FIRST_LINE_BYTES)]);
-        first_eight(hash)
+        digest_to_u64(hash)
     }
 }
 
-/// Returns the time, in nanoseconds since 1970.
+/// Returns the current Unix time in nanoseconds.
 pub(super) fn now_ns() -> i128 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH);
     since.map_or(0, |since| since.as_nanos() as i128)
 }
 
-fn nanoseconds(seconds: i64, rest: i64) -> i128 {
-    i128::from(seconds) * 1_000_000_000 + i128::from(rest)
+fn nanoseconds(seconds: i64, nanos: i64) -> i128 {
+    i128::from(seconds) * 1_000_000_000 + i128::from(nanos)
 }
 
-/// Returns what [`Identity::number`] returns for the file of a position.
-pub(super) fn number_of(position: &FilePosition) -> (u64, u64) {
-    number(position.device, position.inode, position.born_ns)
+/// Returns the [`SourceFileIdentity::unique_key`] of the file that `position` refers to.
+pub(super) fn position_file_key(position: &FilePosition) -> (u64, u64) {
+    file_key(position.device, position.inode, position.born_ns)
 }
 
-fn number(device: u64, inode: u64, born_ns: u64) -> (u64, u64) {
+fn file_key(device: u64, inode: u64, born_ns: u64) -> (u64, u64) {
     (inode, if born_ns == 0 { device } else { born_ns })
 }
 
-/// Returns the series of a file that has the same one as a file that was read before.
-pub(super) fn next_series(series: u64, before: u64) -> u64 {
+/// Derives a new series for a file whose series collides with one that was already read.
+pub(super) fn next_series(series: u64, previous: u64) -> u64 {
     let hash = Sha256::new()
         .chain_update(series.to_le_bytes())
-        .chain_update(before.to_le_bytes());
-    first_eight(hash)
+        .chain_update(previous.to_le_bytes());
+    digest_to_u64(hash)
 }
 
-fn first_eight(hash: Sha256) -> u64 {
+fn digest_to_u64(hash: Sha256) -> u64 {
     let digest = hash.finalize();
     digest
         .iter()
@@ -146,8 +148,8 @@ fn first_eight(hash: Sha256) -> u64 {
         .fold(0, |number, &byte| number << 8 | u64::from(byte))
 }
 
-/// Returns whether the bytes before the position are in the file, as far as they are remembered.
-pub(super) fn holds(file: &File, position: &FilePosition) -> io::Result<bool> {
+/// Returns whether the file matches the head and tail checksums of `position`.
+pub(super) fn matches_fingerprint(file: &File, position: &FilePosition) -> io::Result<bool> {
     let offset = position.offset;
     if file.metadata()?.len() < offset {
         return Ok(false);
@@ -158,41 +160,42 @@ pub(super) fn holds(file: &File, position: &FilePosition) -> io::Result<bool> {
     Ok(crc32fast::hash(&head) == position.head && crc32fast::hash(&tail) == position.tail)
 }
 
-/// Returns whether all that was read before a place is still in the file, as far as it is read again.
-pub(super) fn keeps(file: &File, place: &FilePlace) -> io::Result<bool> {
-    if !holds(file, &place.at)? {
+/// Returns whether the bytes before a checkpoint are unchanged, verifying the full checksum where
+/// the size allows.
+pub(super) fn verify_checkpoint(file: &File, checkpoint: &FileCheckpoint) -> io::Result<bool> {
+    if !matches_fingerprint(file, &checkpoint.at)? {
         return Ok(false);
     }
-    match place.sum {
-        Some(sum) if is_read_again(place.at.offset) => {
-            Ok(sum_of(file, place.at.offset)? == Some(sum))
+    match checkpoint.sum {
+        Some(checksum) if is_verifiable(checkpoint.at.offset) => {
+            Ok(prefix_checksum(file, checkpoint.at.offset)? == Some(checksum))
         }
         _ => Ok(true),
     }
 }
 
-/// Returns whether a file of which so much was read is read a second time.
-pub(super) fn is_read_again(offset: u64) -> bool {
-    offset <= SECOND_LOOK_BYTES_MAX
+/// Returns whether `offset` bytes are few enough to verify by re-reading them.
+pub(super) fn is_verifiable(offset: u64) -> bool {
+    offset <= VERIFY_BYTES_MAX
 }
 
-/// Returns the CRC-32 of the first bytes; nothing if the file is shorter.
-pub(super) fn sum_of(file: &File, length: u64) -> io::Result<Option<u32>> {
+/// Returns the CRC-32 of the first `length` bytes, or `None` if the file is shorter.
+pub(super) fn prefix_checksum(file: &File, length: u64) -> io::Result<Option<u32>> {
     const CHUNK_BYTES: u64 = 256 << 10;
-    let mut sum = crc32fast::Hasher::new();
-    let mut at = 0;
-    while at < length {
-        let bytes = bytes_at(file, at, CHUNK_BYTES.min(length - at))?;
+    let mut checksum = crc32fast::Hasher::new();
+    let mut offset = 0;
+    while offset < length {
+        let bytes = bytes_at(file, offset, CHUNK_BYTES.min(length - offset))?;
         if bytes.is_empty() {
             return Ok(None);
         }
-        sum.update(&bytes);
-        at += bytes.len() as u64;
+        checksum.update(&bytes);
+        offset += bytes.len() as u64;
     }
-    Ok(Some(sum.finalize()))
+    Ok(Some(checksum.finalize()))
 }
 
-/// Reads up to `length` bytes; fewer where the file ends.
+/// Reads up to `length` bytes at `offset`, stopping at the end of the file.
 pub(super) fn bytes_at(file: &File, offset: u64, length: u64) -> io::Result<Vec<u8>> {
     let mut bytes = vec![0; length as usize];
     let mut filled = 0;

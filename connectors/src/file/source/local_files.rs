@@ -1,4 +1,5 @@
-//! Source `file` as workflows name it: it looks at a file before it reads it.
+//! The `file` source as registered for workflows. It detects the format of each file before reading
+//! it.
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
@@ -6,136 +7,143 @@ use async_trait::async_trait;
 use hermod_formats::records::{
     RecordFormat,
     manner::{Compression, JsonLayout, LineEnd, Quote},
-    told::{self, Names, Told},
+    told::{self, FormatNames, RecordOptions},
 };
 use hermod_sdk::{
-    Confirms, ConnectorConfig, ConnectorError, Locality, Lookup, Position, Problems, Question,
-    Read, ReadLimit, Repeats, Source, SourceConnector, SourceContext, Spec, Stability,
+    ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality, ConnectorSpec,
+    ConnectorStability, DeliveryGuarantee, Lookup, LookupQuery, Position, ReadLimit, ReadOutcome,
+    SinkDurability, Source, SourceConnector, SourceContext,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{
-    FilePlaces, FileSourceConfig, Oversized, ReadMode, look,
+    FileCheckpoints, FileSourceConfig, OversizedRecordPolicy, ReadMode, detect,
+    discovery::SourceDirectory,
     lookup::FileLookup,
-    reader::{Reader, Step},
-    succession::Place,
+    reader::{BlockingFileReader, PollOutcome},
 };
-use crate::connection::offload::{Offload, blocking};
+use crate::connection::offload::{BlockingState, blocking};
 
-/// Configuration of the source `file`.
+/// Configuration for the `file` source.
 ///
-/// What stands in a file is found by looking at its beginning: how it is compressed and encoded, what ends
-/// its lines, and how its records stand there. Each of these has a key, which then holds without a look.
+/// Compression, encoding, line endings and record layout are detected from the start of each file.
+/// Each has an option that overrides detection.
 #[expect(
     clippy::struct_excessive_bools,
-    reason = "each is a key of documents, on or off"
+    reason = "each bool is an independent configuration option"
 )]
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct LocalFilesConfig {
-    /// Path of the file on the node that runs the workflow, or of a directory if there is a `pattern`.
+    /// Path of the file on the node that runs the workflow, or of a directory if `pattern` is set.
     #[schemars(length(min = 1), example = &"/var/log/shop/orders.ndjson")]
     pub local_path: String,
-    /// Which files of the directory are read: `*` stands for any characters, `?` for one. Those that are new at one
-    /// look are read in the order of their names, and all of them for as long as they grow.
+    /// Glob that selects the files to read in the directory: `*` matches any sequence of characters
+    /// and `?` matches one. Files discovered in the same scan are read in name order, and each is
+    /// read for as long as it grows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1), example = &"orders-*.ndjson")]
     pub pattern: Option<String>,
-    /// What a record is.
+    /// The record format.
     #[serde(default)]
     pub format: RecordFormat,
-    /// Whether the source ends with the file or waits for more.
+    /// Whether the source stops at the end of the file or waits for more data.
     #[serde(default)]
     pub mode: ReadMode,
-    /// CSV: the one character between fields (`\t` is a tab), or that and a space. Without it the file says: a comma, a
-    /// semicolon, a tab or `|`, or what a first line `sep=;` names.
+    /// CSV: the field delimiter, a single character (`\t` for a tab) optionally followed by a
+    /// space. If unset, it is detected: a comma, semicolon, tab or `|`, or the character given by a
+    /// first line such as `sep=;`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 2), extend("x-group" = "CSV"))]
     pub delimiter: Option<String>,
-    /// CSV: what stands around fields that hold delimiters or line breaks. Without it the file says.
+    /// CSV: the quote character that encloses fields containing delimiters or line breaks. Detected
+    /// if unset.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-group" = "CSV"))]
     pub quote: Option<Quote>,
-    /// CSV: whether each file has a row of column names.
+    /// CSV: whether each file has a header row with column names.
     #[serde(default = "super::default_has_header")]
     #[schemars(extend("x-group" = "CSV"))]
     pub has_header: bool,
-    /// CSV: the line with the column names, counted from 1; the lines above it are left out. Without it the
-    /// file says: titles and blank lines may stand above the names.
+    /// CSV: the 1-based line number of the header row. Lines above it are skipped. Detected if
+    /// unset, allowing for titles and blank lines above the header.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1), extend("x-group" = "CSV"))]
     pub header_line: Option<u32>,
-    /// CSV: names of the columns of files without a header; without them they are `column_1`, `column_2`, …
+    /// CSV: column names for files without a header. Defaults to `column_1`, `column_2`, …
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(inner(length(min = 1)), extend("x-group" = "CSV"))]
     pub columns: Vec<String>,
-    /// CSV: whether a field of no characters is null. An empty text in quotes stays an empty text.
+    /// CSV: whether an empty field is read as null. A quoted empty field is still read as an empty
+    /// string.
     #[serde(default)]
     #[schemars(extend("x-group" = "CSV"))]
     pub null_if_empty: bool,
-    /// CSV: whether the apostrophe that keeps text like `=1+1` from being run by a spreadsheet is taken off again, as
-    /// the sink `file` puts it there. Sources that were stored without this key live without it.
+    /// CSV: whether to strip the leading apostrophe that the `file` sink adds to stop spreadsheets
+    /// from evaluating text such as `=1+1`. Disabled for sources that were saved without this
+    /// option.
     #[serde(default)]
     #[schemars(extend("x-group" = "CSV", "x-new" = true))]
     pub guarded_formulas: bool,
-    /// CSV: whether numbers have a decimal comma (`1.234,56`). Without it the file says. The fields stay as they
-    /// are; messages say so in their metadata (`decimal_comma`), and conditions compare by it.
+    /// CSV: whether numbers use a decimal comma (`1.234,56`). Detected if unset. Field values are
+    /// not changed; the setting is recorded in the message metadata (`decimal_comma`), and
+    /// conditions use it in comparisons.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-group" = "CSV"))]
     pub decimal_comma: Option<bool>,
-    /// Workbooks: name of the sheet that is read. Without it, the first one that is not empty.
+    /// Workbooks: the name of the sheet to read. Defaults to the first non-empty sheet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1), extend("x-group" = "CSV"))]
     pub sheet: Option<String>,
-    /// NDJSON: how the values stand in the file. Without it the file says.
+    /// NDJSON: how JSON values are laid out in the file. Detected if unset.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub json_layout: Option<JsonLayout>,
-    /// What the text is packed in. Without it the first bytes say.
+    /// The compression format. Detected from the first bytes if unset.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-advanced" = true))]
     pub compression: Option<Compression>,
-    /// Encoding of the text, by its name on the web: `utf-8`, `utf-16le`, `windows-1252`, `shift_jis`, … Without
-    /// it the file says, if it is UTF-8, UTF-16 or Windows-1252.
+    /// The text encoding, as a WHATWG label: `utf-8`, `utf-16le`, `windows-1252`, `shift_jis`, … If
+    /// unset, UTF-8, UTF-16 and Windows-1252 are detected.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1), example = &"windows-1252", extend("x-advanced" = true))]
     pub encoding: Option<String>,
-    /// What ends a line. Without it the file says.
+    /// The line terminator. Detected if unset.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-advanced" = true))]
     pub line_end: Option<LineEnd>,
-    /// NDJSON and CSV: dotted path of the field that becomes the ordering key. A record without it has no
-    /// key, and its order is kept over the whole stream.
+    /// NDJSON and CSV: dotted path of the field to use as the ordering key. A record without this
+    /// field has no key and is ordered relative to the whole stream.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1), extend("x-advanced" = true))]
     pub key_field: Option<String>,
-    /// Longest record that is read.
+    /// Maximum size of a record.
     #[serde(default = "super::default_line_bytes_max")]
     #[schemars(range(min = 1, max = 16_777_216), extend("x-unit" = "bytes", "x-advanced" = true))]
     pub line_bytes_max: usize,
-    /// What happens to a longer record.
+    /// How to handle a record that exceeds the maximum size.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
-    pub oversized: Oversized,
-    /// Longest wait between two looks at a file that has nothing new. After new records the looks are close
-    /// together at first.
+    pub oversized: OversizedRecordPolicy,
+    /// Maximum interval between polls of an idle file. Polling is more frequent right after new
+    /// records arrive.
     #[serde(default = "super::default_poll_interval_ms")]
     #[schemars(range(min = 1, max = 3_600_000), extend("x-unit" = "ms", "x-advanced" = true))]
     pub poll_interval_ms: u64,
-    /// How long a file that was replaced by another must have had nothing new before it is left: programs
-    /// go on writing to the old file for a moment after a rotation.
+    /// How long a rotated file must be idle before the source moves on to its replacement.
+    /// Applications may keep writing to the old file briefly after a rotation.
     #[serde(default = "super::default_rotate_wait_ms")]
     #[schemars(range(max = 3_600_000), extend("x-unit" = "ms", "x-advanced" = true))]
     pub rotate_wait_ms: u64,
-    /// Files are read as the configuration says, and nothing is looked for.
+    /// Disables format detection, so that files are read exactly as configured.
     #[serde(skip)]
     pub(super) as_told: bool,
 }
 
 impl LocalFilesConfig {
-    /// Makes a configuration with defaults for all but the path.
+    /// Creates a configuration for `local_path` with default values for all other options.
     pub fn new(local_path: impl Into<String>) -> Self {
         Self {
             as_told: false,
@@ -144,9 +152,9 @@ impl LocalFilesConfig {
         }
     }
 
-    /// Returns what is said of the text of a file.
-    pub(super) fn told(&self) -> Told {
-        Told {
+    /// Returns the format settings that the configuration specifies explicitly.
+    pub(super) fn format_settings(&self) -> RecordOptions {
+        RecordOptions {
             format: self.format,
             separator: self.delimiter.as_deref().and_then(told::separator),
             quote: self.quote,
@@ -160,14 +168,14 @@ impl LocalFilesConfig {
             encoding: self.encoding.as_deref().and_then(told::encoding),
             line_end: self.line_end,
             is_all: self.as_told,
-            names: Names {
+            names: FormatNames {
                 json: "ndjson",
                 raw: "raw",
             },
         }
     }
 
-    fn check_csv(&self, problems: &mut Problems) {
+    fn check_csv(&self, problems: &mut ConfigProblems) {
         if let Some(delimiter) = &self.delimiter {
             told::check_separator(delimiter, problems);
         }
@@ -175,7 +183,7 @@ impl LocalFilesConfig {
         if !self.columns.is_empty() && (self.has_header || !is_csv) {
             problems.add(
                 "/columns",
-                "has an effect with `format: csv` and `has_header: false` only",
+                "only applies with `format: csv` and `has_header: false`",
             );
         }
         told::check_columns(&self.columns, problems);
@@ -186,7 +194,7 @@ impl LocalFilesConfig {
 }
 
 impl From<FileSourceConfig> for LocalFilesConfig {
-    /// Files are read as the configuration says: nothing is looked for.
+    /// Disables format detection, so that files are read exactly as configured.
     fn from(config: FileSourceConfig) -> Self {
         Self {
             local_path: config.local_path,
@@ -217,18 +225,21 @@ impl From<FileSourceConfig> for LocalFilesConfig {
 }
 
 impl ConnectorConfig for LocalFilesConfig {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         if self.local_path.contains('\0') {
-            problems.add("/local_path", "is not the path of a file");
+            problems.add("/local_path", "is not a valid file path");
         }
         if self.pattern.is_none() && self.local_path.ends_with('/') {
             problems.add(
                 "/local_path",
-                "is a directory; say in `pattern` which of its files to read",
+                "is a directory; set `pattern` to select the files to read",
             );
         }
         if self.pattern.as_ref().is_some_and(|text| text.contains('/')) {
-            problems.add("/pattern", "is about names in one directory, without `/`");
+            problems.add(
+                "/pattern",
+                "must not contain `/`; it matches file names in a single directory",
+            );
         }
         self.check_csv(problems);
         if self.key_field.is_some() && self.format == RecordFormat::Raw {
@@ -244,43 +255,44 @@ impl ConnectorConfig for LocalFilesConfig {
     }
 }
 
-/// Shortest wait between two looks at a file that has nothing new.
+/// Minimum interval between polls of an idle file.
 const POLL_INTERVAL_MIN: Duration = Duration::from_millis(5);
 
-/// Reads the records of a file, or of all whose names fit a pattern, whatever a program has saved them as.
+/// Reads records from a file, or from all files that match a pattern, detecting the format of each.
 ///
-/// A message's id is made of the file's identity, the record's offset and its content, and is the same whenever the
-/// record is read again. `table` is the file's name. Records of one file come in their order.
+/// A message ID is derived from the file's identity and the record's offset and content, so it is
+/// stable across rereads. `table` is the file name. Records from one file are emitted in order.
 ///
-/// A file that was renamed is read to its end and its successor after it; so is a file that was copied and
-/// emptied. One that was written anew is read from its beginning, one that was put back from a copy goes on where it
-/// was. A file that was emptied, or is gone before its end, is reported in the log. What cannot be told apart: a file
-/// that was emptied and written anew with the very bytes that were read of it before.
-pub struct LocalFiles {
-    reader: Offload<Reader, Result<Step, ConnectorError>>,
+/// After a rename or copy-truncate rotation, the old file is read to its end before its successor.
+/// A rewritten file is read from the start; a file restored from a copy resumes at the previous
+/// offset. A warning is logged if a file is truncated, or removed before it was fully read. One
+/// case cannot be detected: a file that was truncated and rewritten with exactly the bytes already
+/// read from it.
+pub struct LocalFilesSource {
+    reader: BlockingState<BlockingFileReader, Result<PollOutcome, ConnectorError>>,
     wait: Duration,
     wait_max: Duration,
-    // Whether every message needs a position, or only the last one of a read.
-    each: bool,
+    // Whether every message needs a position, or only the last one of each read.
+    position_per_message: bool,
 }
 
 #[async_trait]
-impl Source for LocalFiles {
+impl Source for LocalFilesSource {
     /// # Cancel safety
-    /// A look at the file that a dropped future left behind is finished by the next read.
-    async fn read(&mut self, limit: ReadLimit) -> Result<Read, ConnectorError> {
+    /// If the future is dropped during a poll of the files, the next call resumes that poll.
+    async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
         loop {
-            let each = self.each;
+            let each = self.position_per_message;
             let step = self
                 .reader
                 .resume_or(move |reader| reader.next(limit, each));
             match step.await?? {
-                Step::Batch(batch) => {
+                PollOutcome::Batch(batch) => {
                     self.wait = POLL_INTERVAL_MIN.min(self.wait_max);
-                    return Ok(Read::Batch(batch));
+                    return Ok(ReadOutcome::Batch(batch));
                 }
-                Step::End => return Ok(Read::End),
-                Step::Wait => {
+                PollOutcome::End => return Ok(ReadOutcome::End),
+                PollOutcome::Wait => {
                     tokio::time::sleep(self.wait).await;
                     self.wait = (self.wait * 2).min(self.wait_max);
                 }
@@ -289,7 +301,7 @@ impl Source for LocalFiles {
     }
 
     fn mark_each(&mut self, each: bool) {
-        self.each = each;
+        self.position_per_message = each;
     }
 
     async fn acknowledge(&mut self, _position: &Position) -> Result<(), ConnectorError> {
@@ -302,22 +314,26 @@ impl Source for LocalFiles {
 }
 
 #[async_trait]
-impl SourceConnector for LocalFiles {
-    const SPEC: Spec = Spec {
+impl SourceConnector for LocalFilesSource {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "file",
         title: "File",
-        summary: "Reads CSV, JSON, workbooks or lines from local files, once or as they grow and rotate.",
-        stability: Stability::Stable,
-        locality: Locality::Node,
-        confirms: Confirms::Durable,
-        repeats: Repeats::AtLeastOnce,
+        summary: "Reads CSV, JSON, workbooks or plain lines from local files, either once or following \
+         them as they grow and rotate.",
+        stability: ConnectorStability::Stable,
+        locality: ConnectorLocality::Node,
+        confirms: SinkDurability::Durable,
+        repeats: DeliveryGuarantee::AtLeastOnce,
         rereadable: true,
         partial: false,
     };
     type Config = LocalFilesConfig;
-    type At = FilePlaces;
+    type At = FileCheckpoints;
 
-    fn lookup(config: &Self::Config, question: &Question) -> Result<Arc<dyn Lookup>, Problems> {
+    fn lookup(
+        config: &Self::Config,
+        question: &LookupQuery,
+    ) -> Result<Arc<dyn Lookup>, ConfigProblems> {
         Ok(Arc::new(FileLookup::new(config, question)?))
     }
 
@@ -327,21 +343,21 @@ impl SourceConnector for LocalFiles {
         cx: SourceContext,
     ) -> Result<Self, ConnectorError> {
         let position = match position {
-            Some(position) => Some(position.decode::<FilePlaces>()?),
+            Some(position) => Some(position.decode::<FileCheckpoints>()?),
             None => None,
         };
         let wait_max = Duration::from_millis(config.poll_interval_ms.max(1));
         Ok(Self {
-            reader: Offload::new(Reader::new(config, position, cx.generation)),
+            reader: BlockingState::new(BlockingFileReader::new(config, position, cx.generation)),
             wait: POLL_INTERVAL_MIN.min(wait_max),
             wait_max,
-            each: true,
+            position_per_message: true,
         })
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
-        let (place, mode) = (Place::new(config), config.mode);
-        blocking(move || place.probe(mode)).await?
+        let (directory, mode) = (SourceDirectory::new(config), config.mode);
+        blocking(move || directory.probe(mode)).await?
     }
 
     async fn findings(config: &Self::Config) -> Result<Vec<String>, ConnectorError> {
@@ -350,16 +366,16 @@ impl SourceConnector for LocalFiles {
     }
 }
 
-/// How many files of a pattern are looked at for people.
-const FILES_SHOWN: usize = 10;
+/// Maximum number of matching files that a connection test inspects.
+const INSPECTED_FILES_MAX: usize = 10;
 
-/// Says what stands in the first files that are there.
+/// Describes the detected format of the first few existing files.
 fn findings(config: &LocalFilesConfig) -> Result<Vec<String>, ConnectorError> {
-    let paths = Place::new(config).paths()?;
-    let shown = paths.iter().take(FILES_SHOWN);
+    let paths = SourceDirectory::new(config).paths()?;
+    let inspected = paths.iter().take(INSPECTED_FILES_MAX);
     let finding = |path: &PathBuf| {
-        let found = look::findings(path, config)?.join(", ");
-        Ok(format!("`{}`: {found}", path.display()))
+        let description = detect::findings(path, config)?.join(", ");
+        Ok(format!("`{}`: {description}", path.display()))
     };
-    shown.map(finding).collect()
+    inspected.map(finding).collect()
 }

@@ -1,7 +1,7 @@
-//! Which names a pattern means.
+//! File name pattern matching.
 
-/// Ends of the names that programs give to files which they are still writing.
-const UNFINISHED_ENDS: [&str; 9] = [
+/// Suffixes that applications give to files they are still writing.
+const TEMPORARY_SUFFIXES: [&str; 9] = [
     "~",
     ".tmp",
     ".temp",
@@ -12,65 +12,68 @@ const UNFINISHED_ENDS: [&str; 9] = [
     ".download",
     ".swp",
 ];
-/// Beginnings of the names of files that stand beside one which is open in an office program or an editor.
-const BESIDE_BEGINS: [&str; 2] = ["~$", "#"];
+/// Prefixes of the lock and autosave files that office applications and editors create next to an
+/// open file.
+const LOCK_FILE_PREFIXES: [&str; 2] = ["~$", "#"];
 
-/// A pattern of letters, `*` and `?`; large and small letters are the same.
+/// A case-insensitive glob with the wildcards `*` and `?`.
 #[derive(Clone, Debug)]
-pub(super) struct Pattern(Vec<char>);
+pub(super) struct FileNamePattern(Vec<char>);
 
-/// Ordinary files of one directory that are vetted. They are where their directory is, so only a few names can matter.
+/// Maximum number of regular files to vet per directory. They share the location of their
+/// directory, so only a few names can matter.
 const VETTED_FILES_MAX: usize = 1_000;
 
-/// Lists the files that a pattern matches now, for the check of privileges: all symbolic links, and some ordinary files.
+/// Lists the current matches of a pattern for the permission check: all symbolic links and a
+/// limited number of regular files.
 pub(crate) fn files_to_vet(directory: &std::path::Path, pattern: &str) -> Vec<std::path::PathBuf> {
-    let pattern = Pattern::new(pattern);
+    let pattern = FileNamePattern::new(pattern);
     let entries = std::fs::read_dir(directory).into_iter().flatten().flatten();
-    let mut ordinary = 0;
+    let mut regular_files = 0;
     let vetted = entries.filter(|entry| {
         if !entry
             .file_name()
             .to_str()
-            .is_some_and(|name| pattern.means(name))
+            .is_some_and(|name| pattern.matches(name))
         {
             return false;
         }
         let is_link = entry.file_type().is_ok_and(|kind| kind.is_symlink());
-        ordinary += usize::from(!is_link);
-        is_link || ordinary <= VETTED_FILES_MAX
+        regular_files += usize::from(!is_link);
+        is_link || regular_files <= VETTED_FILES_MAX
     });
     vetted.map(|entry| entry.path()).collect()
 }
 
-impl Pattern {
+impl FileNamePattern {
     pub(super) fn new(text: &str) -> Self {
-        Self(letters(text))
+        Self(lowercase_chars(text))
     }
 
-    /// Returns whether a name is meant. Hidden files, and those that a program is still writing under a name for
-    /// the time being, are meant only where the pattern itself spells that out.
-    pub(super) fn means(&self, name: &str) -> bool {
-        let name = letters(name);
-        self.fits(&name) && !self.passes_over(&name)
+    /// Returns whether the pattern selects `name`. Hidden and temporary files are selected only if
+    /// the pattern spells out their prefix or suffix.
+    pub(super) fn matches(&self, name: &str) -> bool {
+        let name = lowercase_chars(name);
+        self.matches_glob(&name) && !self.excludes(&name)
     }
 
-    fn passes_over(&self, name: &[char]) -> bool {
-        let begins = |begin: &str| {
-            let begin = letters(begin);
-            name.starts_with(&begin) && !self.0.starts_with(&begin)
+    fn excludes(&self, name: &[char]) -> bool {
+        let has_prefix = |prefix: &str| {
+            let prefix = lowercase_chars(prefix);
+            name.starts_with(&prefix) && !self.0.starts_with(&prefix)
         };
-        let ends = |end: &str| {
-            let end = letters(end);
-            name.ends_with(&end) && !self.0.ends_with(&end)
+        let has_suffix = |suffix: &str| {
+            let suffix = lowercase_chars(suffix);
+            name.ends_with(&suffix) && !self.0.ends_with(&suffix)
         };
-        begins(".")
-            || BESIDE_BEGINS.into_iter().any(begins)
-            || UNFINISHED_ENDS.into_iter().any(ends)
+        has_prefix(".")
+            || LOCK_FILE_PREFIXES.into_iter().any(has_prefix)
+            || TEMPORARY_SUFFIXES.into_iter().any(has_suffix)
     }
 
-    fn fits(&self, name: &[char]) -> bool {
+    fn matches_glob(&self, name: &[char]) -> bool {
         let (mut p, mut n) = (0, 0);
-        // Where to go on when what follows the last star does not fit.
+        // Where to backtrack to if the part after the last `*` does not match.
         let mut star: Option<(usize, usize)> = None;
         while n < name.len() {
             match self.0.get(p) {
@@ -96,7 +99,7 @@ impl Pattern {
     }
 }
 
-fn letters(text: &str) -> Vec<char> {
+fn lowercase_chars(text: &str) -> Vec<char> {
     text.chars().flat_map(char::to_lowercase).collect()
 }
 
@@ -105,7 +108,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_fit_patterns() {
+    fn matches_wildcards_case_insensitively() {
         for (pattern, name, expected) in [
             ("*.log", "a.log", true),
             ("*.log", "a.log.1", false),
@@ -118,7 +121,7 @@ mod tests {
             ("Ä*", "ärger", true),
         ] {
             assert_eq!(
-                Pattern::new(pattern).means(name),
+                FileNamePattern::new(pattern).matches(name),
                 expected,
                 "{pattern} {name}"
             );
@@ -126,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn hidden_files_and_unfinished_copies_are_meant_only_by_name() {
+    fn hidden_and_temporary_files_match_only_explicitly() {
         for (pattern, name, expected) in [
             ("*.log", ".log", false),
             ("*", ".orders.csv.Xa3k", false),
@@ -142,7 +145,7 @@ mod tests {
             ("*", "orders.csv", true),
         ] {
             assert_eq!(
-                Pattern::new(pattern).means(name),
+                FileNamePattern::new(pattern).matches(name),
                 expected,
                 "{pattern} {name}"
             );

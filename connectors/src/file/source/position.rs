@@ -1,39 +1,41 @@
-//! Where the source stands in a sequence of files.
+//! The source's read position in a sequence of files.
 
 use std::sync::Arc;
 
 use hermod_sdk::{Text, TypedPosition};
 use serde::{Deserialize, Serialize};
 
-/// How many files that were read before are remembered.
+/// Maximum number of finished files to remember.
 pub(super) const PAST_MAX: usize = 32;
 
-/// A place between two records of a file, with what makes that file recognisable.
+/// A record boundary in a file, plus the data needed to recognize that file.
 ///
-/// A name says little (rotation gives it to another file), an inode number says little (it is given again
-/// once its file is gone), so that the file's birth and parts of its content are kept as well.
+/// Neither the name (rotation gives it to another file) nor the inode number (it is reused after
+/// deletion) is reliable, so the creation time and checksums of parts of the content are stored
+/// too.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FilePosition {
-    /// Name that the file is known by: the configured one, or one that fits the pattern. The file itself
-    /// may have another name by now.
+    /// The name the file is tracked under: the configured name, or one that matches the pattern.
+    /// The file may have been renamed since.
     pub file: Text,
-    /// Device that the file is on; it tells files apart only where a file system knows no birth times.
+    /// The device the file is on. Used to distinguish files only if the file system has no creation
+    /// times.
     pub device: u64,
     /// Inode number of the file.
     pub inode: u64,
-    /// When the file was made, in nanoseconds since 1970; 0 where the file system does not know.
+    /// Creation time in nanoseconds since the Unix epoch; 0 if the file system does not record it.
     pub born_ns: u64,
-    /// First part of the ids of the file's messages. A file that is emptied and written anew gets another
-    /// one, a copy of it keeps it.
+    /// Prefix of the IDs of the file's messages. It changes when the file is truncated and
+    /// rewritten; a copy keeps it.
     pub series: u64,
-    /// How many bytes of the file lie behind.
+    /// Number of bytes read from the file.
     pub offset: u64,
-    /// CRC-32 of the first bytes that lie behind, at most 256.
+    /// CRC-32 of the first bytes read, at most 256.
     pub head: u32,
-    /// CRC-32 of the last bytes that lie behind, at most 64.
+    /// CRC-32 of the last bytes read, at most 64.
     pub tail: u32,
-    /// The series that were read to their end before, oldest first.
+    /// Series that have already been read to their end, oldest first.
     #[serde(default)]
     pub past: Arc<[u64]>,
 }
@@ -41,8 +43,8 @@ pub struct FilePosition {
 impl TypedPosition for FilePosition {
     const VERSION: u16 = 1;
 
-    /// Offsets are compared within one series; a series that was read to its end before lies behind. All
-    /// else is not covered: to read it again is safe.
+    /// Compares offsets within a series. A series that was finished earlier is covered. Nothing
+    /// else is, because rereading is safe.
     fn covers(&self, other: &Self) -> bool {
         if self.series == other.series {
             self.offset >= other.offset
@@ -71,7 +73,7 @@ mod tests {
     }
 
     #[test]
-    fn a_position_covers_what_lies_behind_and_nothing_it_does_not_know() {
+    fn covers_earlier_offsets_and_finished_series_only() {
         let here = at(3, 100, &[1, 2]);
         assert!(here.covers(&at(3, 100, &[])));
         assert!(here.covers(&at(2, 9999, &[1])));

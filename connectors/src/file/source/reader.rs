@@ -1,161 +1,177 @@
-//! All of it put together: messages with the position behind them, out of the files that there are.
+//! The top-level reader, which turns the existing files into messages with positions.
 
-use hermod_sdk::{ConnectorError, ErrorKind, Policy, Position, ReadLimit, SourceBatch};
+use hermod_sdk::{ConnectorError, ErrorKind, ErrorPolicy, Position, ReadLimit, SourceBatch};
 
 use super::{
-    LocalFilesConfig, ReadMode, lineage::Scope, lineages::Lineages, load::Load, places::FilePlaces,
-    succession::Place,
+    LocalFilesConfig, ReadMode, batch::FileReadBatch, checkpoints::FileCheckpoints,
+    discovery::SourceDirectory, follower::FileReadContext, scheduler::FileScheduler,
 };
 
-/// Among more files only the last message of a read has a position: it names each of them.
-const FILES_OF_EACH_MAX: usize = 16;
+/// With more files than this, only the last message of a read gets a position, because a position
+/// lists every file.
+const PER_MESSAGE_POSITION_FILES_MAX: usize = 16;
 
-/// What a look brought.
-pub(super) enum Step {
+/// The result of one poll.
+pub(super) enum PollOutcome {
     /// At least one message.
     Batch(SourceBatch),
-    /// Nothing for now.
+    /// No data yet.
     Wait,
-    /// Nothing any more.
+    /// No more data.
     End,
 }
 
-/// Reads files, those of one look in the order of their names. All of it blocks.
-pub(super) struct Reader {
-    scope: Scope,
+/// Reads files; those discovered in the same scan are read in name order. All methods block.
+pub(super) struct BlockingFileReader {
+    scope: FileReadContext,
     generation: u64,
-    lineages: Lineages,
-    // Something was read before this opening; since this opening.
-    had_read: bool,
-    has_read: bool,
-    // That there is no file was said.
-    said_missing: bool,
+    lineages: FileScheduler,
+    // Whether anything was read before the source was opened, and since.
+    read_before_open: bool,
+    read_since_open: bool,
+    // Whether the missing file has already been logged.
+    logged_missing: bool,
 }
 
-impl Reader {
+impl BlockingFileReader {
     pub(super) fn new(
         config: LocalFilesConfig,
-        start: Option<FilePlaces>,
+        start: Option<FileCheckpoints>,
         generation: u64,
     ) -> Self {
         Self {
-            scope: Scope {
-                place: Place::new(&config),
+            scope: FileReadContext {
+                directory: SourceDirectory::new(&config),
                 config,
             },
             generation,
-            had_read: start.is_some(),
-            has_read: false,
-            lineages: Lineages::new(start),
-            said_missing: false,
+            read_before_open: start.is_some(),
+            read_since_open: false,
+            lineages: FileScheduler::new(start),
+            logged_missing: false,
         }
     }
 
-    /// Returns the next messages, as far as they are there; each of them with its position, or only the last one.
-    pub(super) fn next(&mut self, limit: ReadLimit, each: bool) -> Result<Step, ConnectorError> {
-        let mut load = Load::new(limit);
-        if each && self.lineages.len() <= FILES_OF_EACH_MAX {
+    /// Returns the next available messages. If `each` is set, every message gets a position;
+    /// otherwise only the last one does.
+    pub(super) fn next(
+        &mut self,
+        limit: ReadLimit,
+        each: bool,
+    ) -> Result<PollOutcome, ConnectorError> {
+        let mut batch = FileReadBatch::new(limit);
+        if each && self.lineages.len() <= PER_MESSAGE_POSITION_FILES_MAX {
             loop {
-                let before = load.messages.len();
-                load.stop_after(before + 1);
-                self.gather(&mut load)?;
-                if load.messages.len() == before {
+                let before = batch.messages.len();
+                batch.stop_after(before + 1);
+                self.fill_batch(&mut batch)?;
+                if batch.messages.len() == before {
                     break;
                 }
                 let position = self.position()?;
-                if let Some(last) = load.messages.last_mut() {
+                if let Some(last) = batch.messages.last_mut() {
                     last.position = Some(position);
                 }
             }
         } else {
-            self.gather(&mut load)?;
+            self.fill_batch(&mut batch)?;
         }
-        let Some(last) = load.messages.last_mut() else {
-            return self.nothing();
+        let Some(last) = batch.messages.last_mut() else {
+            return self.on_empty_poll();
         };
         let position = match &last.position {
             Some(position) => position.clone(),
             None => self.position()?,
         };
         last.position = Some(position.clone());
-        let messages = load.messages;
-        self.has_read = true;
-        self.said_missing = false;
-        Ok(Step::Batch(SourceBatch { messages, position }))
+        let messages = batch.messages;
+        self.read_since_open = true;
+        self.logged_missing = false;
+        Ok(PollOutcome::Batch(SourceBatch { messages, position }))
     }
 
-    /// Reads until the load is full or no file has anything new.
-    fn gather(&mut self, load: &mut Load) -> Result<(), ConnectorError> {
+    /// Reads until the batch is full or no file has new data.
+    fn fill_batch(&mut self, batch: &mut FileReadBatch) -> Result<(), ConnectorError> {
         let mut failure = None;
-        while !load.is_full() {
-            let before = load.messages.len();
-            self.lineages.look(&self.scope)?;
+        while !batch.is_full() {
+            let before = batch.messages.len();
+            self.lineages.scan(&self.scope)?;
             if self.lineages.is_idle() {
                 break;
             }
-            while !load.is_full() && !self.lineages.is_idle() {
-                match self.lineages.read(&self.scope, load) {
+            while !batch.is_full() && !self.lineages.is_idle() {
+                match self.lineages.read(&self.scope, batch) {
                     Ok(()) => {}
-                    // A file that cannot be read now holds back no other one.
-                    Err(error) if error.kind().policy() == Policy::Pause => {
-                        if self.scope.config.mode == ReadMode::Follow && self.lineages.has_sound() {
+                    // A file that is currently unreadable must not block the others.
+                    Err(error) if error.kind().policy() == ErrorPolicy::Pause => {
+                        if self.scope.config.mode == ReadMode::Follow
+                            && self.lineages.has_healthy_file()
+                        {
                             tracing::warn!(
                                 error = %error.report(),
-                                "a file is passed over; it is tried again when it changes, and each minute"
+                                "skipping file; it is retried when it changes, and once a minute"
                             );
                         } else {
                             failure = Some(error);
                         }
                     }
-                    Err(error) if load.messages.is_empty() => return Err(error),
-                    // What is before it goes first; the next look finds the error again.
-                    Err(_) => load.end(),
+                    Err(error) if batch.messages.is_empty() => return Err(error),
+                    // Deliver the messages read so far first; the next poll hits the error again.
+                    Err(_) => batch.close(),
                 }
             }
             let is_waiting = self.scope.config.mode == ReadMode::Follow || failure.is_some();
-            if load.messages.len() == before && is_waiting {
+            if batch.messages.len() == before && is_waiting {
                 break;
             }
         }
         match failure {
-            Some(error) if load.messages.is_empty() => Err(error),
+            Some(error) if batch.messages.is_empty() => Err(error),
             _ => Ok(()),
         }
     }
 
     fn position(&mut self) -> Result<Position, ConnectorError> {
-        let places = self.lineages.places()?;
+        let places = self.lineages.checkpoints()?;
         Ok(Position::encode(self.generation, &places))
     }
 
-    /// There is nothing to read.
-    fn nothing(&mut self) -> Result<Step, ConnectorError> {
-        let shown = self.scope.place.shown();
+    /// Handles a poll that produced no messages.
+    fn on_empty_poll(&mut self) -> Result<PollOutcome, ConnectorError> {
+        let display_path = self.scope.directory.display_path();
         let is_missing = self.lineages.is_missing();
         if self.scope.config.mode == ReadMode::Follow {
-            if is_missing && !self.said_missing {
-                self.said_missing = true;
-                if self.had_read || self.has_read {
-                    tracing::warn!(file = shown, "file was removed; another one is waited for");
+            if is_missing && !self.logged_missing {
+                self.logged_missing = true;
+                if self.read_before_open || self.read_since_open {
+                    tracing::warn!(
+                        file = display_path,
+                        "file was removed; waiting for a new one"
+                    );
                 } else {
-                    tracing::warn!(file = shown, "no file is there; it is waited for");
+                    tracing::warn!(
+                        file = display_path,
+                        "file not found; waiting for it to appear"
+                    );
                 }
             }
-            return Ok(Step::Wait);
+            return Ok(PollOutcome::Wait);
         }
-        if is_missing && !self.had_read && !self.has_read {
-            let message = match self.scope.place.only() {
-                Some(name) if self.scope.place.path(name).is_dir() => {
-                    format!("`{shown}` is a directory; say in `pattern` which of its files to read")
+        if is_missing && !self.read_before_open && !self.read_since_open {
+            let message = match self.scope.directory.single_name() {
+                Some(name) if self.scope.directory.path(name).is_dir() => {
+                    format!(
+                        "`{display_path}` is a directory; set `pattern` to select the files to read"
+                    )
                 }
-                Some(_) => format!("`{shown}` is not there, or is not a regular file"),
-                None => format!("no file fits `{shown}`"),
+                Some(_) => format!("`{display_path}` does not exist or is not a regular file"),
+                None => format!("no file matches `{display_path}`"),
             };
             return Err(ConnectorError::new(ErrorKind::Corrupt, message));
         }
-        if self.had_read && !self.has_read {
-            tracing::info!(file = shown, "nothing is new since the last run");
+        if self.read_before_open && !self.read_since_open {
+            tracing::info!(file = display_path, "no new data since the last run");
         }
-        Ok(Step::End)
+        Ok(PollOutcome::End)
     }
 }

@@ -9,19 +9,19 @@ use hermod_sdk::{ErrorKind, Message, validate};
 use tempfile::TempDir;
 
 use super::{
-    reader::{Reader, Step},
+    reader::{BlockingFileReader, PollOutcome},
     *,
 };
 use crate::source;
 
 mod cases;
-mod found;
-mod life;
-mod log;
+mod findings;
+mod format_detection;
+mod lifecycle;
+mod loss_warnings;
 mod model;
-mod operations;
+mod multi_file_model;
 mod records;
-mod spelling;
 mod workbooks;
 
 const LIMIT: ReadLimit = ReadLimit {
@@ -29,27 +29,27 @@ const LIMIT: ReadLimit = ReadLimit {
     bytes: 1 << 30,
 };
 
-/// A directory with a file `app.log`, and a reader of it that is asked without waiting.
-struct Rig {
+/// A directory with a file `app.log`, and a reader for it that is polled without blocking.
+struct FileReaderFixture {
     directory: TempDir,
     config: LocalFilesConfig,
-    reader: Reader,
-    position: Option<FilePlaces>,
+    reader: BlockingFileReader,
+    position: Option<FileCheckpoints>,
 }
 
-impl Rig {
-    fn new(change: impl FnOnce(&mut FileSourceConfig)) -> Self {
+impl FileReaderFixture {
+    fn new(configure: impl FnOnce(&mut FileSourceConfig)) -> Self {
         let directory = tempfile::tempdir().unwrap();
         let mut config = FileSourceConfig::new(directory.path().join("app.log").to_str().unwrap());
         config.format = RecordFormat::Raw;
         config.rotate_wait_ms = 0;
-        change(&mut config);
+        configure(&mut config);
         if config.pattern.is_some() {
             config.local_path = directory.path().to_str().unwrap().to_owned();
         }
         let config = LocalFilesConfig::from(config);
         Self {
-            reader: Reader::new(config.clone(), None, 1),
+            reader: BlockingFileReader::new(config.clone(), None, 1),
             directory,
             config,
             position: None,
@@ -64,7 +64,7 @@ impl Rig {
         append(&self.path(name), text.as_ref());
     }
 
-    /// Writes a file in place: it is emptied first and stays the same file.
+    /// Truncates and rewrites a file in place, keeping its inode.
     fn rewrite(&self, name: &str, text: &str) {
         fs::write(self.path(name), text).unwrap();
     }
@@ -73,49 +73,49 @@ impl Rig {
         fs::rename(self.path(from), self.path(to)).unwrap();
     }
 
-    fn copy_and_empty(&self, from: &str, to: &str) {
+    fn copy_and_truncate(&self, from: &str, to: &str) {
         fs::copy(self.path(from), self.path(to)).unwrap();
         self.rewrite(from, "");
     }
 
-    /// Goes on from the position after the last message that was read, as after a crash.
+    /// Resumes from the position after the last message read, as after a crash.
     fn restart(&mut self) {
-        self.reader = Reader::new(self.config.clone(), self.position.clone(), 1);
+        self.reader = BlockingFileReader::new(self.config.clone(), self.position.clone(), 1);
     }
 
-    /// Looks at files before they are read, as workflows do.
-    fn looking(mut self) -> Self {
+    /// Enables format detection, as workflows do.
+    fn with_detection(mut self) -> Self {
         (self.config.as_told, self.config.delimiter) = (false, None);
         self.restart();
         self
     }
 
     fn step(&mut self, limit: ReadLimit) -> Vec<Message> {
-        self.step_marking(limit, true)
+        self.step_with_positions(limit, true)
     }
 
-    /// Reads with a position for each message, or for the last one only.
-    fn step_marking(&mut self, limit: ReadLimit, each: bool) -> Vec<Message> {
+    /// Reads one batch, with a position on every message or only on the last one.
+    fn step_with_positions(&mut self, limit: ReadLimit, each: bool) -> Vec<Message> {
         match self.reader.next(limit, each).unwrap() {
-            Step::Batch(batch) => {
+            PollOutcome::Batch(batch) => {
                 let last = batch.messages.last().unwrap();
                 assert_eq!(last.position.as_ref(), Some(&batch.position));
                 self.position = Some(batch.position.decode().unwrap());
                 batch.messages
             }
-            Step::Wait | Step::End => Vec::new(),
+            PollOutcome::Wait | PollOutcome::End => Vec::new(),
         }
     }
 
-    /// Reads all that is there.
+    /// Reads all available messages.
     fn messages(&mut self) -> Vec<Message> {
         let mut all = Vec::new();
         loop {
-            let some = self.step(LIMIT);
-            if some.is_empty() {
+            let batch = self.step(LIMIT);
+            if batch.is_empty() {
                 return all;
             }
-            all.extend(some);
+            all.extend(batch);
         }
     }
 
@@ -124,7 +124,7 @@ impl Rig {
     }
 
     /// Reads at most `count` messages.
-    fn some(&mut self, count: usize) -> Vec<String> {
+    fn read_up_to(&mut self, count: usize) -> Vec<String> {
         let limit = ReadLimit {
             messages: count,
             ..LIMIT
@@ -152,196 +152,200 @@ fn context() -> SourceContext {
 }
 
 #[test]
-fn rotation_by_renaming_reads_the_old_file_to_its_end_and_then_the_new_one() {
-    let mut rig = Rig::new(|_| {});
-    rig.append("app.log", "1\n2\n");
-    assert_eq!(rig.texts(), ["1", "2"]);
-    rig.append("app.log", "3\n");
-    rig.rename("app.log", "app.log.1");
-    assert_eq!(rig.texts(), ["3"]);
-    rig.append("app.log.1", "4\n5");
-    assert_eq!(rig.texts(), ["4"], "its writer may still have it open");
-    rig.append("app.log", "6\n");
+fn rename_rotation_finishes_old_file_before_new_one() {
+    let mut fixture = FileReaderFixture::new(|_| {});
+    fixture.append("app.log", "1\n2\n");
+    assert_eq!(fixture.texts(), ["1", "2"]);
+    fixture.append("app.log", "3\n");
+    fixture.rename("app.log", "app.log.1");
+    assert_eq!(fixture.texts(), ["3"]);
+    fixture.append("app.log.1", "4\n5");
+    assert_eq!(fixture.texts(), ["4"], "its writer may still have it open");
+    fixture.append("app.log", "6\n");
     assert_eq!(
-        rig.texts(),
+        fixture.texts(),
         ["5", "6"],
         "nothing will complete a line of the old file"
     );
-    rig.append("app.log", "7\n");
-    assert_eq!(rig.texts(), ["7"]);
+    fixture.append("app.log", "7\n");
+    assert_eq!(fixture.texts(), ["7"]);
 }
 
 #[test]
-fn a_file_that_was_replaced_is_left_only_after_it_was_quiet() {
-    let mut rig = Rig::new(|config| config.rotate_wait_ms = 3_600_000);
-    rig.append("app.log", "1\n");
-    assert_eq!(rig.texts(), ["1"]);
-    rig.rename("app.log", "app.log.1");
-    rig.append("app.log", "3\n");
-    assert!(rig.texts().is_empty());
-    rig.append("app.log.1", "2\n");
-    assert_eq!(rig.texts(), ["2"]);
-    rig.reader = Reader::new(
+fn rotated_file_is_abandoned_only_after_rotate_wait() {
+    let mut fixture = FileReaderFixture::new(|config| config.rotate_wait_ms = 3_600_000);
+    fixture.append("app.log", "1\n");
+    assert_eq!(fixture.texts(), ["1"]);
+    fixture.rename("app.log", "app.log.1");
+    fixture.append("app.log", "3\n");
+    assert!(fixture.texts().is_empty());
+    fixture.append("app.log.1", "2\n");
+    assert_eq!(fixture.texts(), ["2"]);
+    fixture.reader = BlockingFileReader::new(
         LocalFilesConfig {
             rotate_wait_ms: 0,
-            ..rig.config.clone()
+            ..fixture.config.clone()
         },
-        rig.position.clone(),
+        fixture.position.clone(),
         1,
     );
-    assert_eq!(rig.texts(), ["3"]);
+    assert_eq!(fixture.texts(), ["3"]);
 }
 
 #[test]
-fn several_rotations_while_nobody_looked_are_read_in_order() {
+fn multiple_rotations_between_reads_are_read_in_order() {
     for restart in [false, true] {
-        let mut rig = Rig::new(|_| {});
-        rig.append("app.log", "1\n2\n");
-        assert_eq!(rig.some(1), ["1"]);
+        let mut fixture = FileReaderFixture::new(|_| {});
+        fixture.append("app.log", "1\n2\n");
+        assert_eq!(fixture.read_up_to(1), ["1"]);
         for line in ["3\n", "4\n", "5\n"] {
             for number in (1..3).rev() {
-                if rig.path(&format!("app.log.{number}")).exists() {
-                    rig.rename(
+                if fixture.path(&format!("app.log.{number}")).exists() {
+                    fixture.rename(
                         &format!("app.log.{number}"),
                         &format!("app.log.{}", number + 1),
                     );
                 }
             }
-            rig.rename("app.log", "app.log.1");
-            rig.append("app.log", line);
+            fixture.rename("app.log", "app.log.1");
+            fixture.append("app.log", line);
         }
-        rig.append("app.log.bak", "never\n");
+        fixture.append("app.log.bak", "never\n");
         if restart {
-            rig.restart();
+            fixture.restart();
         }
-        assert_eq!(rig.texts(), ["2", "3", "4", "5"], "restart: {restart}");
+        assert_eq!(fixture.texts(), ["2", "3", "4", "5"], "restart: {restart}");
     }
 }
 
 #[test]
-fn a_file_that_is_gone_is_followed_by_those_that_came_after_it() {
-    let mut rig = Rig::new(|_| {});
-    rig.append("app.log", "1\n2\n");
-    assert_eq!(rig.some(1), ["1"]);
-    rig.rename("app.log", "app.log.1");
-    rig.append("app.log", "3\n");
-    rig.rename("app.log", "app.log-20260102");
-    rig.append("app.log", "4\n");
-    fs::remove_file(rig.path("app.log.1")).unwrap();
-    rig.restart();
-    assert_eq!(rig.texts(), ["3", "4"]);
+fn deleted_file_is_skipped_and_newer_files_are_read() {
+    let mut fixture = FileReaderFixture::new(|_| {});
+    fixture.append("app.log", "1\n2\n");
+    assert_eq!(fixture.read_up_to(1), ["1"]);
+    fixture.rename("app.log", "app.log.1");
+    fixture.append("app.log", "3\n");
+    fixture.rename("app.log", "app.log-20260102");
+    fixture.append("app.log", "4\n");
+    fs::remove_file(fixture.path("app.log.1")).unwrap();
+    fixture.restart();
+    assert_eq!(fixture.texts(), ["3", "4"]);
 }
 
 #[test]
-fn a_last_line_without_a_line_break_is_waited_for_or_counts() {
+fn unterminated_last_line_is_awaited_in_follow_mode_and_read_in_once_mode() {
     for mode in [ReadMode::Follow, ReadMode::Once] {
-        let mut rig = Rig::new(|config| config.mode = mode);
-        rig.append("app.log", "1\n2");
+        let mut fixture = FileReaderFixture::new(|config| config.mode = mode);
+        fixture.append("app.log", "1\n2");
         let once = mode == ReadMode::Once;
-        assert_eq!(rig.texts().len(), if once { 2 } else { 1 });
-        rig.restart();
-        rig.append("app.log", "3\n");
-        assert_eq!(rig.texts(), [if once { "3" } else { "23" }]);
+        assert_eq!(fixture.texts().len(), if once { 2 } else { 1 });
+        fixture.restart();
+        fixture.append("app.log", "3\n");
+        assert_eq!(fixture.texts(), [if once { "3" } else { "23" }]);
     }
 }
 
 #[test]
-fn ids_are_the_same_whenever_a_record_is_read_and_differ_otherwise() {
-    let mut rig = Rig::new(|_| {});
-    rig.append("app.log", "same\nsame\n");
-    rig.append("other.log", "same\nsame\n");
-    let ids = |rig: &mut Rig| -> Vec<String> {
-        rig.messages().iter().map(|m| m.id.to_string()).collect()
+fn ids_are_stable_across_reads_and_unique_per_record() {
+    let mut fixture = FileReaderFixture::new(|_| {});
+    fixture.append("app.log", "same\nsame\n");
+    fixture.append("other.log", "same\nsame\n");
+    let ids = |fixture: &mut FileReaderFixture| -> Vec<String> {
+        fixture
+            .messages()
+            .iter()
+            .map(|m| m.id.to_string())
+            .collect()
     };
-    let first = ids(&mut rig);
+    let first = ids(&mut fixture);
     assert_ne!(first[0], first[1]);
-    rig.append("app.log", "more\n");
-    let more = ids(&mut rig);
-    rig.position = None;
-    rig.restart();
-    assert_eq!(ids(&mut rig), [first.clone(), more].concat());
-    rig.config.local_path = rig.path("other.log").to_str().unwrap().to_owned();
-    rig.position = None;
-    rig.restart();
-    let other = ids(&mut rig);
+    fixture.append("app.log", "more\n");
+    let more = ids(&mut fixture);
+    fixture.position = None;
+    fixture.restart();
+    assert_eq!(ids(&mut fixture), [first.clone(), more].concat());
+    fixture.config.local_path = fixture.path("other.log").to_str().unwrap().to_owned();
+    fixture.position = None;
+    fixture.restart();
+    let other = ids(&mut fixture);
     assert!(other.iter().all(|id| !first.contains(id)));
-    // Emptied and written with the same text: these are new records.
-    rig.rewrite("other.log", "");
-    assert!(ids(&mut rig).is_empty());
-    rig.rewrite("other.log", "same\nsame\n");
-    let again = ids(&mut rig);
+    // After truncation, the same text counts as new records.
+    fixture.rewrite("other.log", "");
+    assert!(ids(&mut fixture).is_empty());
+    fixture.rewrite("other.log", "same\nsame\n");
+    let again = ids(&mut fixture);
     assert!(again.len() == 2 && again.iter().all(|id| !other.contains(id)));
 }
 
 #[test]
-fn files_of_a_pattern_are_read_in_the_order_of_their_names() {
-    let mut rig = Rig::new(|config| {
+fn files_matching_pattern_are_read_in_name_order() {
+    let mut fixture = FileReaderFixture::new(|config| {
         config.pattern = Some("orders-*.log".to_owned());
         config.mode = ReadMode::Once;
     });
-    rig.append("orders-2.log", "2\n3");
-    rig.append("orders-1.log", "1\n");
-    rig.append("orders-3.log", "");
-    rig.append("others-1.log", "never\n");
-    fs::create_dir(rig.path("orders-0.log")).unwrap();
-    assert_eq!(rig.texts(), ["1", "2", "3"]);
-    rig.append("orders-4.log", "4\n");
-    rig.restart();
-    assert_eq!(rig.texts(), ["4"]);
-    fs::remove_file(rig.path("orders-4.log")).unwrap();
-    rig.append("orders-5.log", "5\n");
-    rig.restart();
+    fixture.append("orders-2.log", "2\n3");
+    fixture.append("orders-1.log", "1\n");
+    fixture.append("orders-3.log", "");
+    fixture.append("others-1.log", "never\n");
+    fs::create_dir(fixture.path("orders-0.log")).unwrap();
+    assert_eq!(fixture.texts(), ["1", "2", "3"]);
+    fixture.append("orders-4.log", "4\n");
+    fixture.restart();
+    assert_eq!(fixture.texts(), ["4"]);
+    fs::remove_file(fixture.path("orders-4.log")).unwrap();
+    fixture.append("orders-5.log", "5\n");
+    fixture.restart();
     assert_eq!(
-        rig.texts(),
+        fixture.texts(),
         ["5"],
         "the file of the position was taken away"
     );
 }
 
 #[test]
-fn a_followed_pattern_goes_on_when_a_later_name_is_there() {
-    let mut rig = Rig::new(|config| config.pattern = Some("*.log".to_owned()));
-    assert!(rig.texts().is_empty());
-    rig.append("2.log", "1\n2");
-    assert_eq!(rig.texts(), ["1"]);
-    rig.append("1.log", "later\n");
-    rig.append("2.log", "2\n");
-    rig.append("3.log", "3\n");
-    assert_eq!(rig.texts(), ["22", "later", "3"]);
-    rig.restart();
-    rig.append("3.log", "4\n");
-    assert_eq!(rig.texts(), ["4"]);
+fn followed_pattern_advances_when_later_file_appears() {
+    let mut fixture = FileReaderFixture::new(|config| config.pattern = Some("*.log".to_owned()));
+    assert!(fixture.texts().is_empty());
+    fixture.append("2.log", "1\n2");
+    assert_eq!(fixture.texts(), ["1"]);
+    fixture.append("1.log", "later\n");
+    fixture.append("2.log", "2\n");
+    fixture.append("3.log", "3\n");
+    assert_eq!(fixture.texts(), ["22", "later", "3"]);
+    fixture.restart();
+    fixture.append("3.log", "4\n");
+    assert_eq!(fixture.texts(), ["4"]);
 }
 
 #[test]
-fn a_missing_file_is_waited_for_or_is_an_error() {
-    let mut rig = Rig::new(|_| {});
-    assert!(rig.texts().is_empty());
-    rig.append("app.log", "1\n");
-    assert_eq!(rig.texts(), ["1"]);
-    rig.config.mode = ReadMode::Once;
-    rig.position = None;
-    fs::remove_file(rig.path("app.log")).unwrap();
-    rig.restart();
-    let error = rig.reader.next(LIMIT, true).err().unwrap();
+fn missing_file_is_awaited_in_follow_mode_and_fails_in_once_mode() {
+    let mut fixture = FileReaderFixture::new(|_| {});
+    assert!(fixture.texts().is_empty());
+    fixture.append("app.log", "1\n");
+    assert_eq!(fixture.texts(), ["1"]);
+    fixture.config.mode = ReadMode::Once;
+    fixture.position = None;
+    fs::remove_file(fixture.path("app.log")).unwrap();
+    fixture.restart();
+    let error = fixture.reader.next(LIMIT, true).err().unwrap();
     assert_eq!(error.kind(), ErrorKind::Corrupt);
     assert!(error.to_string().contains("app.log"), "{error}");
 }
 
 #[test]
-fn positions_of_files_that_were_read_before_are_covered() {
+fn position_covers_positions_of_earlier_files() {
     use hermod_sdk::TypedPosition;
-    let mut rig = Rig::new(|_| {});
+    let mut fixture = FileReaderFixture::new(|_| {});
     let mut positions = Vec::new();
     for number in 0..4 {
-        rig.append("app.log", format!("{number}\n"));
-        assert_eq!(rig.texts().len(), 1);
-        positions.push(rig.position.clone().unwrap());
+        fixture.append("app.log", format!("{number}\n"));
+        assert_eq!(fixture.texts().len(), 1);
+        positions.push(fixture.position.clone().unwrap());
         if number == 1 {
-            rig.rewrite("app.log", "");
-            assert!(rig.texts().is_empty());
+            fixture.rewrite("app.log", "");
+            assert!(fixture.texts().is_empty());
         } else {
-            rig.rename("app.log", &format!("app.log.{number}"));
+            fixture.rename("app.log", &format!("app.log.{number}"));
         }
     }
     for (index, position) in positions.iter().enumerate() {
@@ -352,7 +356,7 @@ fn positions_of_files_that_were_read_before_are_covered() {
 }
 
 #[tokio::test]
-async fn probe_and_open_say_what_is_wrong() {
+async fn probe_and_open_report_errors() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("app.log");
     let config = FileSourceConfig::new(path.to_str().unwrap());
@@ -374,7 +378,7 @@ async fn probe_and_open_say_what_is_wrong() {
 }
 
 #[test]
-fn configuration_is_checked_across_fields() {
+fn validates_config_across_fields() {
     let schema = source("file").unwrap().schema();
     for (config, pointer) in [
         (json!({"local_path": "a/"}), "/local_path"),

@@ -1,166 +1,186 @@
-//! The text of a file: its bytes as they stand, or unpacked and in UTF-8 where records cannot be found otherwise.
+//! The text of a file: either its raw bytes, or decompressed and transcoded to UTF-8 if that is
+//! needed to find record boundaries.
 //!
-//! Places are counted in bytes of the file, or, where it is compressed, in unpacked bytes. Encodings in which ASCII
-//! stands as ASCII are left as they are here; records are turned into UTF-8 one by one.
+//! Positions count bytes of the file, or decompressed bytes if it is compressed. ASCII-compatible
+//! encodings pass through unchanged here; their records are converted to UTF-8 one at a time.
 
 use std::{fs::File, io};
 
 use encoding_rs::{Decoder, Encoding, UTF_16BE, UTF_16LE};
 
-use super::window::{Filled, Window};
+use super::window::{FileWindow, FillOutcome};
 use hermod_formats::records::{
-    manner::{Compression, Manner},
-    reading::Beginning,
-    unpack::{TEXT_BYTES, Unpacker},
+    manner::{Compression, DetectedFormat},
+    reading::PrefixReader,
+    unpack::{StreamDecompressor, TEXT_BYTES},
     workbook,
 };
 
-/// The text of an open file around the place where the reader stands.
-pub(super) struct Text {
-    pub(super) window: Window,
-    other: Option<Box<Other>>,
+/// The text of an open file around the read position.
+pub(super) struct FileText {
+    pub(super) window: FileWindow,
+    transcoded: Option<Box<TranscodedText>>,
 }
 
-/// Text that does not stand in the file as it is read.
-struct Other {
-    packed: Packed,
-    // From UTF-16.
+/// Text that differs from the bytes in the file because it is decompressed or transcoded.
+struct TranscodedText {
+    decompression: DecompressionState,
+    // Set for UTF-16.
     decoder: Option<Decoder>,
     buffer: Vec<u8>,
     at: usize,
-    // How many unpacked bytes lie behind the reader.
-    behind: u64,
+    // Number of decompressed bytes consumed so far.
+    consumed: u64,
 }
 
-enum Packed {
-    /// Nothing is; so many bytes of what is unread in the window are in the buffer already.
-    Not {
+enum DecompressionState {
+    /// Not compressed. The first `ahead` unread bytes of the window are already in the buffer.
+    Uncompressed {
         ahead: usize,
     },
-    InPieces(Unpacker),
-    /// All of it is in the buffer.
-    Whole,
+    Streaming(StreamDecompressor),
+    /// The entire content is in the buffer.
+    Buffered,
 }
 
-impl Text {
-    /// Reads a file from its beginning.
-    pub(super) fn begin(file: File, manner: &Manner, sheet: Option<&str>) -> io::Result<Self> {
+impl FileText {
+    /// Opens the text at the start of the file.
+    pub(super) fn open(
+        file: File,
+        dialect: &DetectedFormat,
+        sheet: Option<&str>,
+    ) -> io::Result<Self> {
         let length = file.metadata()?.len();
         let mut buffer = Vec::new();
-        let (packed, offset) = match Unpacker::new(manner.compression)? {
-            Some(unpacker) => (Packed::InPieces(unpacker), 0),
-            None if manner.compression == Compression::Workbook => {
+        let (decompression, offset) = match StreamDecompressor::new(dialect.compression)? {
+            Some(decompressor) => (DecompressionState::Streaming(decompressor), 0),
+            None if dialect.compression == Compression::Workbook => {
                 buffer = workbook::read(&file, sheet)?.text;
-                (Packed::Whole, length)
+                (DecompressionState::Buffered, length)
             }
-            None => (Packed::Not { ahead: 0 }, 0),
+            None => (DecompressionState::Uncompressed { ahead: 0 }, 0),
         };
-        Ok(Self::of(Window::new(file, offset)?, packed, buffer, manner))
+        Ok(Self::from_parts(
+            FileWindow::new(file, offset)?,
+            decompression,
+            buffer,
+            dialect,
+        ))
     }
 
-    /// Reads a file from a place in it on.
+    /// Opens the text at an offset.
     pub(super) fn resume(
         file: File,
         offset: u64,
-        manner: &Manner,
+        dialect: &DetectedFormat,
         sheet: Option<&str>,
     ) -> io::Result<Self> {
-        if manner.compression == Compression::None {
-            let window = Window::new(file, offset)?;
-            let packed = Packed::Not { ahead: 0 };
-            return Ok(Self::of(window, packed, Vec::new(), manner));
+        if dialect.compression == Compression::None {
+            let window = FileWindow::new(file, offset)?;
+            let decompression = DecompressionState::Uncompressed { ahead: 0 };
+            return Ok(Self::from_parts(window, decompression, Vec::new(), dialect));
         }
-        let mut text = Self::begin(file, manner, sheet)?;
-        text.advance(manner.unpacked, |_| {})?;
+        let mut text = Self::open(file, dialect, sheet)?;
+        text.advance(dialect.unpacked, |_| {})?;
         Ok(text)
     }
 
-    fn of(window: Window, packed: Packed, buffer: Vec<u8>, manner: &Manner) -> Self {
+    fn from_parts(
+        window: FileWindow,
+        decompression: DecompressionState,
+        buffer: Vec<u8>,
+        dialect: &DetectedFormat,
+    ) -> Self {
         let wide = [UTF_16LE, UTF_16BE];
-        let encoding = manner.encoding.filter(|encoding| wide.contains(encoding));
-        let is_plain = encoding.is_none() && matches!(packed, Packed::Not { .. });
-        let other = Other {
-            packed,
+        let encoding = dialect.encoding.filter(|encoding| wide.contains(encoding));
+        let is_plain =
+            encoding.is_none() && matches!(decompression, DecompressionState::Uncompressed { .. });
+        let transcoded = TranscodedText {
+            decompression,
             decoder: encoding.map(Encoding::new_decoder_without_bom_handling),
             buffer,
             at: 0,
-            behind: 0,
+            consumed: 0,
         };
         Self {
             window,
-            other: (!is_plain).then(|| Box::new(other)),
+            transcoded: (!is_plain).then(|| Box::new(transcoded)),
         }
     }
 
-    /// Returns the place at which the reader stands.
-    pub(super) fn place(&self) -> u64 {
-        match self.other.as_deref() {
-            Some(other) if other.is_packed() => other.behind,
+    /// Returns the read position.
+    pub(super) fn position(&self) -> u64 {
+        match self.transcoded.as_deref() {
+            Some(transcoded) if transcoded.is_compressed() => transcoded.consumed,
             _ => self.window.offset(),
         }
     }
 
-    /// Returns what was read and not given out.
+    /// Returns the text that is buffered but not yet consumed.
     pub(super) fn unread(&self) -> &[u8] {
-        match self.other.as_deref() {
-            Some(other) => &other.buffer[other.at..],
+        match self.transcoded.as_deref() {
+            Some(transcoded) => &transcoded.buffer[transcoded.at..],
             None => self.window.unread(),
         }
     }
 
-    /// Returns whether something is left that was not given out, or may be left.
-    pub(super) fn has_rest(&self) -> bool {
-        let is_open = match self.other.as_deref().map(|other| &other.packed) {
-            Some(Packed::InPieces(unpacker)) => unpacker.is_open(),
+    /// Returns whether any unconsumed text remains or may remain.
+    pub(super) fn has_remaining(&self) -> bool {
+        let is_open = match self
+            .transcoded
+            .as_deref()
+            .map(|transcoded| &transcoded.decompression)
+        {
+            Some(DecompressionState::Streaming(decompressor)) => decompressor.is_open(),
             _ => false,
         };
         is_open || !self.unread().is_empty()
     }
 
-    /// Moves the reader.
+    /// Advances the read position by `count` bytes of text.
     pub(super) fn consume(&mut self, count: usize) {
-        let Some(other) = self.other.as_deref_mut() else {
+        let Some(transcoded) = self.transcoded.as_deref_mut() else {
             return self.window.consume(count);
         };
-        let end = (other.at + count).min(other.buffer.len());
-        let length = other.length_in_file(&other.buffer[other.at..end]);
-        other.at = end;
-        other.behind += length as u64;
-        if let Packed::Not { ahead } = &mut other.packed {
+        let end = (transcoded.at + count).min(transcoded.buffer.len());
+        let length = transcoded.length_in_file(&transcoded.buffer[transcoded.at..end]);
+        transcoded.at = end;
+        transcoded.consumed += length as u64;
+        if let DecompressionState::Uncompressed { ahead } = &mut transcoded.decompression {
             *ahead = ahead.saturating_sub(length);
             self.window.consume(length);
         }
     }
 
-    /// Reads more.
-    pub(super) fn fill(&mut self) -> io::Result<Filled> {
-        let Some(other) = self.other.as_deref_mut() else {
+    /// Reads more data into the buffer.
+    pub(super) fn fill(&mut self) -> io::Result<FillOutcome> {
+        let Some(transcoded) = self.transcoded.as_deref_mut() else {
             return self.window.fill();
         };
-        other.buffer.drain(..other.at);
-        other.at = 0;
-        if other.take(&mut self.window)? {
-            return Ok(Filled::More);
+        transcoded.buffer.drain(..transcoded.at);
+        transcoded.at = 0;
+        if transcoded.fill_from(&mut self.window)? {
+            return Ok(FillOutcome::More);
         }
         let filled = self.window.fill()?;
-        match (filled, &other.packed) {
-            // A workbook is written as a whole.
-            (Filled::More, Packed::Whole) => return Ok(Filled::Rewritten),
-            (Filled::More, _) => {
-                other.take(&mut self.window)?;
+        match (filled, &transcoded.decompression) {
+            // A workbook is always rewritten as a whole.
+            (FillOutcome::More, DecompressionState::Buffered) => return Ok(FillOutcome::Rewritten),
+            (FillOutcome::More, _) => {
+                transcoded.fill_from(&mut self.window)?;
             }
             _ => {}
         }
         Ok(filled)
     }
 
-    /// Makes sure that nothing is cut off where the file ends.
+    /// Checks that the compressed stream is complete at the end of the file.
     pub(super) fn finish(&mut self) -> io::Result<()> {
         let offset = self.window.offset();
-        match self.other.as_deref_mut().map(|other| &mut other.packed) {
-            Some(Packed::InPieces(unpacker)) => unpacker.finish().map_err(|_| {
+        match self.transcoded.as_deref_mut().map(|transcoded| &mut transcoded.decompression) {
+            Some(DecompressionState::Streaming(decompressor)) => decompressor.finish().map_err(|_| {
                 let message = format!(
-                    "is cut off: its compressed data does not end where the file does, at byte {offset}"
+                    "is truncated: the file ends at byte {offset} but its compressed data does not"
                 );
                 io::Error::new(io::ErrorKind::InvalidData, message)
             }),
@@ -168,46 +188,51 @@ impl Text {
         }
     }
 
-    /// Moves the reader on to a place, and shows all text before that.
-    pub(super) fn advance(&mut self, place: u64, mut show: impl FnMut(&[u8])) -> io::Result<()> {
-        while self.place() < place {
-            if self.unread().is_empty() && self.fill()? != Filled::More {
-                let message = "holds less than what was read of it";
+    /// Advances to a position, passing all skipped text to a callback.
+    pub(super) fn advance(
+        &mut self,
+        position: u64,
+        mut inspect: impl FnMut(&[u8]),
+    ) -> io::Result<()> {
+        while self.position() < position {
+            if self.unread().is_empty() && self.fill()? != FillOutcome::More {
+                let message = "is shorter than the data already read from it";
                 return Err(io::Error::new(io::ErrorKind::InvalidData, message));
             }
-            let length = self.length_of(place - self.place());
-            show(&self.unread()[..length]);
+            let length = self.length_of(position - self.position());
+            inspect(&self.unread()[..length]);
             self.consume(length);
         }
         Ok(())
     }
 
-    /// Returns how much of the unread text stands in the next `bytes` of the file, or unpacked ones.
+    /// Returns how much of the unread text corresponds to the next `bytes` file bytes, or
+    /// decompressed bytes.
     fn length_of(&self, bytes: u64) -> usize {
         let unread = self.unread();
-        let most = usize::try_from(bytes).unwrap_or(usize::MAX);
+        let max_bytes = usize::try_from(bytes).unwrap_or(usize::MAX);
         let is_wide = self
-            .other
+            .transcoded
             .as_ref()
-            .is_some_and(|other| other.decoder.is_some());
+            .is_some_and(|transcoded| transcoded.decoder.is_some());
         if !is_wide {
-            return most.min(unread.len());
+            return max_bytes.min(unread.len());
         }
         let (mut length, mut passed) = (0, 0);
-        for letter in str::from_utf8(unread).unwrap_or_default().chars() {
-            if passed >= most {
+        for character in str::from_utf8(unread).unwrap_or_default().chars() {
+            if passed >= max_bytes {
                 break;
             }
-            passed += 2 * letter.len_utf16();
-            length += letter.len_utf8();
+            passed += 2 * character.len_utf16();
+            length += character.len_utf8();
         }
         length
     }
 }
 
-impl Beginning for Text {
+impl PrefixReader for FileText {
     fn more(&mut self) -> io::Result<bool> {
-        Ok(self.fill()? == Filled::More)
+        Ok(self.fill()? == FillOutcome::More)
     }
 
     fn unread(&self) -> &[u8] {
@@ -215,41 +240,41 @@ impl Beginning for Text {
     }
 }
 
-impl Other {
-    fn is_packed(&self) -> bool {
-        !matches!(self.packed, Packed::Not { .. })
+impl TranscodedText {
+    fn is_compressed(&self) -> bool {
+        !matches!(self.decompression, DecompressionState::Uncompressed { .. })
     }
 
-    /// Returns how many bytes of the file, or unpacked ones, a piece of text came from. Each code unit of UTF-16
-    /// has two, one that stands alone by mistake and became a replacement character as well.
+    /// Returns how many file bytes, or decompressed bytes, `text` was decoded from. Each UTF-16
+    /// code unit is two bytes, including an unpaired surrogate that became a replacement character.
     fn length_in_file(&self, text: &[u8]) -> usize {
         if self.decoder.is_none() {
             return text.len();
         }
-        let letters = text.iter().filter(|&&byte| byte & 0xc0 != 0x80).count();
+        let characters = text.iter().filter(|&&byte| byte & 0xc0 != 0x80).count();
         let pairs = text.iter().filter(|&&byte| byte >= 0xf0).count();
-        2 * (letters + pairs)
+        2 * (characters + pairs)
     }
 
-    /// Adds text of what the window has; false if there is none.
-    fn take(&mut self, window: &mut Window) -> io::Result<bool> {
-        match &mut self.packed {
-            Packed::Whole => Ok(false),
-            Packed::Not { ahead } => {
+    /// Decodes the window's pending bytes into the buffer. Returns `false` if there are none.
+    fn fill_from(&mut self, window: &mut FileWindow) -> io::Result<bool> {
+        match &mut self.decompression {
+            DecompressionState::Buffered => Ok(false),
+            DecompressionState::Uncompressed { ahead } => {
                 let fresh = &window.unread()[*ahead..];
                 *ahead += fresh.len();
                 let is_more = !fresh.is_empty();
                 self.decode(fresh);
                 Ok(is_more)
             }
-            Packed::InPieces(unpacker) => {
+            DecompressionState::Streaming(decompressor) => {
                 let mut text = Vec::with_capacity(TEXT_BYTES);
-                let used = unpacker
+                let used = decompressor
                     .unpack(window.unread(), &mut text)
                     .map_err(|error| {
                         let offset = window.offset();
                         let message =
-                            format!("holds damaged compressed data after byte {offset}: {error}");
+                            format!("has corrupt compressed data after byte {offset}: {error}");
                         io::Error::new(io::ErrorKind::InvalidData, message)
                     })?;
                 window.consume(used);
@@ -265,10 +290,10 @@ impl Other {
             return;
         };
         let begin = self.buffer.len();
-        let most = decoder
+        let max_bytes = decoder
             .max_utf8_buffer_length(bytes.len())
             .unwrap_or_default();
-        self.buffer.resize(begin + most, 0);
+        self.buffer.resize(begin + max_bytes, 0);
         let (_, _, written, _) = decoder.decode_to_utf8(bytes, &mut self.buffer[begin..], false);
         self.buffer.truncate(begin + written);
     }

@@ -1,42 +1,42 @@
-//! A window on an open file: what has been read of it and not been given out.
+//! A buffered window over an open file, holding the bytes that were read but not yet consumed.
 
 use std::{fs::File, io};
 
 use crc32fast::Hasher;
 
-use super::identity::{HEAD_BYTES, TAIL_BYTES, bytes_at, is_read_again, sum_of};
+use super::identity::{HEAD_BYTES, TAIL_BYTES, bytes_at, is_verifiable, prefix_checksum};
 
-/// How much is read at once.
+/// Size of one read.
 const CHUNK_BYTES: u64 = 512 * 1024;
 
-/// Bytes of a file around the place where the reader stands.
-pub(super) struct Window {
+/// The bytes of a file around the read position.
+pub(super) struct FileWindow {
     pub(super) file: File,
     buffer: Vec<u8>,
-    // Where the buffer begins in the file, and where in the buffer the reader stands.
+    // The file offset of the buffer, and the read position within the buffer.
     begin: u64,
     at: usize,
-    // The first bytes that lie behind.
+    // The first consumed bytes of the file.
     head: Vec<u8>,
-    // The last look found nothing new, so that the file may have been written anew since.
+    // The last poll found no new data, so the file may have been rewritten since.
     idle: bool,
-    // CRC-32 of the file up to this place in the buffer, where it is known.
+    // CRC-32 of the file up to `summed` in the buffer, if known.
     sum: Option<Hasher>,
     summed: usize,
 }
 
-/// What a look for more bytes found.
+/// The result of trying to read more bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Filled {
-    /// There are more.
+pub(super) enum FillOutcome {
+    /// More bytes were read.
     More,
-    /// The file ends here.
+    /// The end of the file was reached.
     End,
-    /// What was read before is not in the file any more.
+    /// The file no longer contains the bytes that were read before.
     Rewritten,
 }
 
-impl Window {
+impl FileWindow {
     /// Opens a window at an offset.
     pub(super) fn new(file: File, offset: u64) -> io::Result<Self> {
         let context = offset.min(TAIL_BYTES);
@@ -54,7 +54,7 @@ impl Window {
         })
     }
 
-    /// Returns the offset at which the reader stands.
+    /// Returns the file offset of the read position.
     pub(super) fn offset(&self) -> u64 {
         self.begin + self.at as u64
     }
@@ -64,12 +64,12 @@ impl Window {
         self.begin + self.buffer.len() as u64
     }
 
-    /// Returns what was read and not given out.
+    /// Returns the bytes that are buffered but not yet consumed.
     pub(super) fn unread(&self) -> &[u8] {
         &self.buffer[self.at..]
     }
 
-    /// Moves the reader.
+    /// Advances the read position by `count` bytes.
     pub(super) fn consume(&mut self, count: usize) {
         let to = (self.at + count).min(self.buffer.len());
         let missing = HEAD_BYTES as usize - self.head.len();
@@ -81,54 +81,55 @@ impl Window {
         self.at = to;
     }
 
-    /// Returns the first bytes of the file that lie behind, as far as they are compared.
+    /// Returns the first consumed bytes of the file, up to the length used for fingerprinting.
     pub(super) fn head(&self) -> &[u8] {
         &self.head
     }
 
-    /// Returns whether the last look found nothing new.
+    /// Returns whether the last poll found no new data.
     pub(super) fn is_idle(&self) -> bool {
         self.idle
     }
 
-    /// Returns the last bytes before the reader.
+    /// Returns the last bytes before the read position.
     pub(super) fn tail(&self) -> &[u8] {
         &self.buffer[self.at.saturating_sub(TAIL_BYTES as usize)..self.at]
     }
 
-    /// Sets the CRC-32 of the file up to the reader.
-    pub(super) fn set_sum(&mut self, sum: u32) {
+    /// Sets the CRC-32 of the file up to the read position.
+    pub(super) fn set_checksum(&mut self, sum: u32) {
         self.sum = Some(Hasher::new_with_initial(sum));
         self.summed = self.at;
     }
 
-    /// Returns the CRC-32 of the file up to the reader; nothing where too much would have to be read for it.
-    pub(super) fn sum(&mut self) -> io::Result<Option<u32>> {
-        if self.sum.is_none() && is_read_again(self.offset()) {
-            let sum = sum_of(&self.file, self.offset())?;
-            self.set_sum(sum.unwrap_or_default());
+    /// Returns the CRC-32 of the file up to the read position, or `None` if computing it would
+    /// require rereading too much.
+    pub(super) fn checksum(&mut self) -> io::Result<Option<u32>> {
+        if self.sum.is_none() && is_verifiable(self.offset()) {
+            let sum = prefix_checksum(&self.file, self.offset())?;
+            self.set_checksum(sum.unwrap_or_default());
         }
-        Ok(self.summed())
+        Ok(self.update_checksum())
     }
 
-    fn summed(&mut self) -> Option<u32> {
+    fn update_checksum(&mut self) -> Option<u32> {
         let sum = self.sum.as_mut()?;
         sum.update(&self.buffer[self.summed..self.at]);
         self.summed = self.at;
         Some(sum.clone().finalize())
     }
 
-    /// Reads more.
+    /// Reads more data into the buffer.
     ///
-    /// The last bytes that are known are read again, in the same call as those after them: only a file
-    /// that still has them where they were is the one that was being read. A file that was emptied and has
-    /// grown beyond this place in the meantime is found by this.
-    pub(super) fn fill(&mut self) -> io::Result<Filled> {
-        if self.idle && self.is_written_over()? {
+    /// The last buffered bytes are reread in the same call as the new ones, and must be unchanged
+    /// for this to count as the same file. This detects a file that was truncated and has since
+    /// grown past the read position.
+    pub(super) fn fill(&mut self) -> io::Result<FillOutcome> {
+        if self.idle && self.reread_preallocated()? {
             self.idle = false;
-            return Ok(Filled::More);
+            return Ok(FillOutcome::More);
         }
-        self.summed();
+        self.update_checksum();
         let keep = self.at.saturating_sub(TAIL_BYTES as usize);
         self.buffer.drain(..keep);
         self.begin += keep as u64;
@@ -137,22 +138,27 @@ impl Window {
         let overlap = self.buffer.len().min(TAIL_BYTES as usize);
         let from = self.end() - overlap as u64;
         let bytes = bytes_at(&self.file, from, overlap as u64 + CHUNK_BYTES)?;
-        let known = &self.buffer[self.buffer.len() - overlap..];
-        // `get` fails where the file has become shorter than what is known.
-        if bytes.get(..overlap) != Some(known) {
-            return Ok(Filled::Rewritten);
+        let expected = &self.buffer[self.buffer.len() - overlap..];
+        // `get` returns `None` if the file has shrunk below the buffered range.
+        if bytes.get(..overlap) != Some(expected) {
+            return Ok(FillOutcome::Rewritten);
         }
         let is_more = bytes.len() > overlap;
         if is_more && self.idle && bytes_at(&self.file, 0, self.head.len() as u64)? != self.head {
-            return Ok(Filled::Rewritten);
+            return Ok(FillOutcome::Rewritten);
         }
         self.idle = !is_more;
         self.buffer.extend_from_slice(&bytes[overlap..]);
-        Ok(if is_more { Filled::More } else { Filled::End })
+        Ok(if is_more {
+            FillOutcome::More
+        } else {
+            FillOutcome::End
+        })
     }
 
-    /// Reads the zeros at the end of what is known again: some programs make room ahead, and write there later.
-    fn is_written_over(&mut self) -> io::Result<bool> {
+    /// Rereads trailing zeros in the buffer, because some applications preallocate space and fill
+    /// it in later.
+    fn reread_preallocated(&mut self) -> io::Result<bool> {
         let unread = self.unread();
         if unread.last() != Some(&0) {
             return Ok(false);

@@ -2,27 +2,28 @@ use bytes::Bytes;
 
 use super::*;
 
-fn answer(status: u16, body: &'static str) -> Answer {
-    Answer {
+fn response(status: u16, body: &'static str) -> HttpSinkResponse {
+    HttpSinkResponse {
         status: StatusCode::from_u16(status).unwrap(),
         retry_after: None,
         location: None,
         body: Bytes::from_static(body.as_bytes()),
-        cut: false,
+        truncated: false,
     }
 }
 
-/// Returns what became of three messages, a letter each: written, rejected, again; or the kind of the error.
+/// Returns the outcomes of three messages, one letter each (`w` written, `r` rejected, `a` retry),
+/// or the error kind.
 fn read(status: u16, body: &'static str) -> String {
     let messages = [1, 2, 3].map(|n| Message::new(n.to_string(), format!("{{\"id\": {n}}}")));
-    match answer(status, body).results(&messages.iter().collect::<Vec<_>>()) {
-        Ok(Written::All) => "all".to_owned(),
-        Ok(Written::Each(outcomes)) => outcomes
+    match response(status, body).detect_outcomes(&messages.iter().collect::<Vec<_>>()) {
+        Ok(SinkWriteResult::All) => "all".to_owned(),
+        Ok(SinkWriteResult::Each(outcomes)) => outcomes
             .iter()
             .map(|outcome| match outcome {
-                Outcome::Written => 'w',
-                Outcome::Rejected { .. } => 'r',
-                Outcome::Retry { .. } => 'a',
+                RecordOutcome::Written => 'w',
+                RecordOutcome::Rejected { .. } => 'r',
+                RecordOutcome::Retry { .. } => 'a',
             })
             .collect(),
         Err(error) => error.kind().name().to_owned(),
@@ -30,7 +31,7 @@ fn read(status: u16, body: &'static str) -> String {
 }
 
 #[test]
-fn i3_a_success_that_tells_of_failures_is_read_message_by_message() {
+fn i3_partial_failure_in_2xx_response_is_resolved_per_message() {
     for (status, body, expected) in [
         (
             207,
@@ -71,19 +72,19 @@ fn i3_a_success_that_tells_of_failures_is_read_message_by_message() {
 }
 
 #[test]
-fn i4_what_stands_behind_a_message_that_is_sent_again_is_sent_after_it() {
+fn i4_messages_after_retried_message_are_retried_too() {
     let body = r#"[{"status": 201}, {"status": 503}, {"status": 201}]"#;
     assert_eq!(read(200, body), "waa");
 }
 
 #[test]
-fn what_passes_by_itself_is_sent_again_and_costs_no_message() {
+fn transient_errors_are_retried_not_rejected() {
     for (body, expected) in [
         (
             r#"{"FailedRecordCount": 1, "Records": [{"SequenceNumber": "1"}, {"SequenceNumber": "2"}, {"ErrorCode": "ProvisionedThroughputExceededException"}]}"#,
             "wwa",
         ),
-        // One row is invalid, and nothing was inserted because of it.
+        // One invalid row prevented all inserts.
         (
             r#"{"insertErrors": [{"index": 0, "errors": [{"reason": "stopped"}]}, {"index": 1, "errors": [{"reason": "invalid"}]}, {"index": 2, "errors": [{"reason": "stopped"}]}]}"#,
             "ara",
@@ -96,7 +97,7 @@ fn what_passes_by_itself_is_sent_again_and_costs_no_message() {
             r#"{"error": {"code": "ThrottlingException"}}"#,
             "unavailable",
         ),
-        // A sentence may speak of anything.
+        // Keywords inside a free-text message do not make an error transient.
         (r#"{"error": "field `timeout` is missing"}"#, "rejected"),
     ] {
         assert_eq!(read(200, body), expected, "{body}");
@@ -104,7 +105,7 @@ fn what_passes_by_itself_is_sent_again_and_costs_no_message() {
 }
 
 #[test]
-fn i3_a_success_that_is_none_is_known_in_every_spelling() {
+fn i3_detects_errors_in_2xx_bodies_of_all_known_formats() {
     for body in [
         r#"{"Successful": [{"Id": "1"}], "Failed": [{"Id": "2", "Message": "too long"}]}"#,
         r#"{"partialSuccess": {"rejectedLogRecords": "2", "errorMessage": "old"}}"#,
@@ -124,9 +125,9 @@ fn i3_a_success_that_is_none_is_known_in_every_spelling() {
 }
 
 #[test]
-fn i3_where_it_is_not_said_which_messages_failed_the_request_is_refused_as_a_whole() {
+fn i3_whole_request_fails_when_failed_messages_are_unidentified() {
     for (status, body, expected) in [
-        // From 0 or from 1: one of the two would lose a message.
+        // The index could be 0-based or 1-based, and a wrong guess would lose a message.
         (200, r#"{"errors": [{"index": 1}]}"#, "rejected"),
         (200, r#"{"errors": ["row is too long"]}"#, "rejected"),
         (
@@ -149,7 +150,7 @@ fn i3_where_it_is_not_said_which_messages_failed_the_request_is_refused_as_a_who
 }
 
 #[test]
-fn a_plain_success_is_one() {
+fn plain_success_bodies_are_successes() {
     for body in [
         "",
         "ok",
@@ -163,7 +164,7 @@ fn a_plain_success_is_one() {
         r#"{"error": null, "success": true, "code": 0}"#,
         r#"{"status": "created", "code": "E7"}"#,
         r#"{"accepted": 3, "rejected": 0, "failed": []}"#,
-        // More than were sent: it counts since yesterday.
+        // More failures than messages sent, so this is a cumulative counter.
         r#"{"queued": true, "failed": 4711}"#,
         r#"{"id": 17, "status": "failed"}"#,
         "Errors: 0",
@@ -175,28 +176,28 @@ fn a_plain_success_is_one() {
 }
 
 #[test]
-fn a_message_that_comes_back_in_the_answer_tells_nothing_of_its_fate() {
+fn echoed_payload_is_not_interpreted_as_result() {
     let message = Message::new("1", r#"{"path": "/x", "status": 404, "error": "gone"}"#);
     for body in [
         r#"{"path": "/x", "status": 404, "error": "gone", "id": 17}"#,
         r#"[{"path": "/x", "status": 404, "error": "gone", "id": 17}]"#,
     ] {
-        let written = answer(201, body).results(&[&message]).unwrap();
-        assert_eq!(written, Written::All, "{body}");
+        let written = response(201, body).detect_outcomes(&[&message]).unwrap();
+        assert_eq!(written, SinkWriteResult::All, "{body}");
     }
 }
 
 #[test]
-fn i3_a_long_answer_that_tells_of_failures_is_no_success() {
+fn i3_truncated_response_reporting_errors_is_not_a_success() {
     let messages = [1, 2].map(|n| Message::new(n.to_string(), "{}"));
     let sent: Vec<_> = messages.iter().collect();
-    for (body, is_refused) in [
+    for (body, is_rejected) in [
         (r#"{"took": 3, "errors": true, "items": [{"index""#, true),
         (r#"{"took": 3, "errors": false, "items": [{"index""#, false),
         ("xxxxxxxx", false),
     ] {
-        let mut long = answer(200, body);
-        long.cut = true;
-        assert_eq!(long.results(&sent).is_err(), is_refused, "{body}");
+        let mut long = response(200, body);
+        long.truncated = true;
+        assert_eq!(long.detect_outcomes(&sent).is_err(), is_rejected, "{body}");
     }
 }

@@ -1,109 +1,117 @@
-//! What a person should know before the source runs.
+//! Preflight checks that report what users should know before the source runs.
 
-use hermod_sdk::{ConnectorError, Dataset, Finding, Message, Weight};
+use hermod_sdk::{ConnectorError, Dataset, FindingSeverity, Message, PreflightFinding};
 
 use super::{
-    ask::Answered,
-    config::{HttpPages, HttpSourceConfig},
-    look::Looker,
-    pages::{Pager, next_link},
+    config::{HttpPagination, HttpSourceConfig},
+    pagination::{HttpPaginator, next_link},
+    poller::HttpPoller,
     position::HttpPosition,
-    records::{self, Page},
+    records::{self, RecordPage},
+    request::PageResponse,
 };
 use crate::sql::finding::finding;
 
-/// How much of the first record is shown.
-const SHOWN_CHARS_MAX: usize = 200;
+/// Maximum length of the preview of the first record.
+const PREVIEW_CHARS_MAX: usize = 200;
 
-/// Asks for the first page.
-async fn first_page(config: &HttpSourceConfig) -> Result<(Looker, Answered, Page), ConnectorError> {
-    let looker = Looker::open(config, HttpPosition::default())?;
-    let first = Pager::new(config.pages.as_ref(), looker.first()?).first();
-    let answered = looker.asker.ask(&first, None).await?;
+/// Requests the first page.
+async fn first_page(
+    config: &HttpSourceConfig,
+) -> Result<(HttpPoller, PageResponse, RecordPage), ConnectorError> {
+    let poller = HttpPoller::open(config, HttpPosition::default())?;
+    let first = HttpPaginator::new(config.pages.as_ref(), poller.first_request()?).first();
+    let response = poller.client.send(&first, None).await?;
     let missing = || {
-        let message = "the service says that nothing has changed, though it was not asked so";
+        let message = "the service returned 304 Not Modified for an unconditional request";
         ConnectorError::new(hermod_sdk::ErrorKind::Auth, message)
     };
-    let answered = answered.ok_or_else(missing)?;
-    let page = records::read(config, &answered.body)?;
-    Ok((looker, answered, page))
+    let response = response.ok_or_else(missing)?;
+    let page = records::parse_page(config, &response.body)?;
+    Ok((poller, response, page))
 }
 
-/// Asks once, and throws the records away.
+/// Sends one request and discards the records.
 pub(super) async fn probe(config: &HttpSourceConfig) -> Result<(), ConnectorError> {
     first_page(config).await.map(drop)
 }
 
-/// Says what the first page holds, and how the next one is found.
-pub(super) async fn check(config: &HttpSourceConfig) -> Result<Vec<Finding>, ConnectorError> {
-    let (looker, answered, mut page) = match first_page(config).await {
+/// Reports what the first page contains and how the next one is requested.
+pub(super) async fn check(
+    config: &HttpSourceConfig,
+) -> Result<Vec<PreflightFinding>, ConnectorError> {
+    let (poller, response, mut page) = match first_page(config).await {
         Ok(found) => found,
-        // Whether the service can be reached at all is no finding.
+        // An unreachable service is an error, not a finding.
         Err(error) if error.kind() != hermod_sdk::ErrorKind::Auth => return Err(error),
-        Err(error) => return Ok(vec![finding(Weight::Fault, &error)]),
+        Err(error) => return Ok(vec![finding(FindingSeverity::Fault, &error)]),
     };
-    let note = |text: String| Finding::new(Weight::Note, text);
+    let note = |text: String| PreflightFinding::new(FindingSeverity::Note, text);
     let mut findings = Vec::new();
     findings.push(note(match page.records.first() {
-        None => "the first page holds no record".to_owned(),
+        None => "the first page has no records".to_owned(),
         Some(first) => {
             let text = String::from_utf8_lossy(&first.payload.bytes()).into_owned();
-            let text = looker.asker.credentials.blot_out(text);
-            let mut shown: String = text.chars().take(SHOWN_CHARS_MAX).collect();
-            if shown.len() < text.len() {
-                shown.push('…');
+            let text = poller.client.credentials.redact(text);
+            let mut preview: String = text.chars().take(PREVIEW_CHARS_MAX).collect();
+            if preview.len() < text.len() {
+                preview.push('…');
             }
             let count = page.records.len();
-            format!("the first page holds {count} records; the first one is `{shown}`")
+            format!("the first page has {count} records; the first is `{preview}`")
         }
     }));
-    let mut pager = Pager::new(config.pages.as_ref(), looker.first()?);
-    let asked = pager.first();
-    match pager.next(&asked, &answered.headers, &mut page) {
-        Err(error) => findings.push(finding(Weight::Fault, &error)),
+    let mut pager = HttpPaginator::new(config.pages.as_ref(), poller.first_request()?);
+    let request = pager.first();
+    match pager.next_request(&request, &response.headers, &mut page) {
+        Err(error) => findings.push(finding(FindingSeverity::Fault, &error)),
         Ok(Some(next)) => {
-            let mut text = looker.asker.credentials.blot_out(next.url.to_string());
+            let mut text = poller.client.credentials.redact(next.url.to_string());
             if !next.body.is_null() {
-                text = looker
-                    .asker
+                text = poller
+                    .client
                     .credentials
-                    .blot_out(format!("{text} {}", next.body));
+                    .redact(format!("{text} {}", next.body));
             }
             findings.push(note(format!("the next page is `{text}`")));
         }
         Ok(None) if config.pages.is_some() => {
             findings.push(note("there is no next page".to_owned()));
         }
-        Ok(None) if next_link(&answered.headers).is_some() => {
-            let text = "the service has more pages, and only the first one is read";
-            findings.push(Finding::new(Weight::Warning, text).with_mend("pages: {type: link}"));
+        Ok(None) if next_link(&response.headers).is_some() => {
+            let text = "the service has more pages, but only the first is read";
+            findings.push(
+                PreflightFinding::new(FindingSeverity::Warning, text)
+                    .with_mend("pages: {type: link}"),
+            );
         }
         Ok(None) => {}
     }
-    if let Some(HttpPages::Number { .. }) = &config.pages {
-        let text = "pages are counted: where records vanish or change while they are read, others move to a page that was read already, and are left out";
-        let mend =
-            "tell `pages` by `cursor`, `next`, `link` or `offset` if the service has one of them";
-        findings.push(Finding::new(Weight::Warning, text).with_mend(mend));
+    if let Some(HttpPagination::Number { .. }) = &config.pages {
+        let text = "pagination uses page numbers: if records are deleted or changed during a poll, others \
+         can shift to a page that was already read and be skipped";
+        let remedy = "set `pages` to `cursor`, `next`, `link` or `offset` if the service supports one of them";
+        findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_mend(remedy));
     }
     if config.id.is_none() && config.changes.is_none() {
-        let text = "all records are read at each look: `id` leaves out those that the last look brought, `changes` all that were read";
+        let text = "every poll reads all records; set `id` to skip those returned by the previous poll, or \
+         `changes` to skip all that were already read";
         findings.push(note(text.to_owned()));
     }
     Ok(findings)
 }
 
-/// Names the one list that is read.
+/// Returns the single dataset that this source reads.
 pub(super) async fn discover(config: &HttpSourceConfig) -> Result<Vec<Dataset>, ConnectorError> {
-    let (looker, ..) = first_page(config).await?;
-    Ok(vec![Dataset::new("list", "", looker.table)])
+    let (poller, ..) = first_page(config).await?;
+    Ok(vec![Dataset::new("list", "", poller.table)])
 }
 
-/// Returns the first records, as they would come.
+/// Returns the first records as the source would emit them.
 pub(super) async fn sample(
     config: &HttpSourceConfig,
     messages: usize,
 ) -> Result<Vec<Message>, ConnectorError> {
-    let (looker, answered, page) = first_page(config).await?;
-    looker.sample(page, &answered.headers, messages)
+    let (poller, response, page) = first_page(config).await?;
+    poller.sample(page, &response.headers, messages)
 }

@@ -1,24 +1,25 @@
-//! Configuration of the source `http`.
+//! Configuration for the `http` source.
 
-use hermod_sdk::{ConnectorConfig, Problems};
+use hermod_sdk::{ConfigProblems, ConnectorConfig};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use url::Url;
 
-use super::mark::Mark;
+use super::watermark::ChangeWatermark;
 use crate::{
     connection::{
         service::{WebAccess, check_url},
-        web::last_part,
+        web::resource_name,
     },
-    cron::schedule::Schedule,
+    cron::schedule::CronSchedule,
 };
 
-/// Method of the requests that ask for records.
+/// The HTTP method used to request records.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
-pub enum HttpAsking {
+#[schemars(rename = "HttpAsking")]
+pub enum HttpSourceMethod {
     /// `GET`.
     #[default]
     #[serde(rename = "GET")]
@@ -28,50 +29,56 @@ pub enum HttpAsking {
     Post,
 }
 
-/// What an answer holds.
+/// The format of the response body.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum HttpFormat {
-    /// A JSON document: a list of records, somewhere in it, or one record.
+    /// A JSON document that is either a single record or contains an array of records.
     #[default]
     Json,
-    /// A JSON document a line, each a record.
+    /// Newline-delimited JSON, with one record per line.
     Ndjson,
-    /// Anything: the body is one message as it is. `decode` beside `config` makes records of CSV, workbooks and others.
+    /// Any content. The body is emitted unchanged as one message. Use `decode` next to `config` to
+    /// parse CSV, workbooks and other formats into records.
     Raw,
 }
 
-/// How the next page of a list is found.
+/// The pagination strategy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "type", rename_all = "snake_case", deny_unknown_fields)]
 #[non_exhaustive]
-pub enum HttpPages {
-    /// The header `Link` has its address, as `rel="next"`.
+#[schemars(rename = "HttpPages")]
+pub enum HttpPagination {
+    /// The `Link` header contains the URL of the next page, as `rel="next"`.
     Link {},
-    /// The answer holds its address.
+    /// The response body contains the URL of the next page.
     Next {
-        /// Dotted path of the address: `paging.next`.
+        /// Dotted path of the URL, such as `paging.next`.
         path: String,
     },
-    /// The answer holds a token that asks for it.
+    /// The response body contains a cursor for the next page.
     Cursor {
-        /// Dotted path of the token: `meta.next_cursor`.
+        /// Dotted path of the cursor, such as `meta.next_cursor`.
         path: String,
-        /// Parameter that takes the token. One that begins with `/` is a place in `body`.
+        /// The query parameter that carries the cursor. A name that starts with `/` is a JSON
+        /// pointer into `body`.
         parameter: String,
     },
-    /// Pages are counted. Records can be left out where others vanish or change meanwhile; every other way is better.
+    /// Pages are requested by number. Records can be skipped if others are deleted or changed
+    /// during a poll, so prefer any other strategy.
     Number {
-        /// Parameter that takes the number. One that begins with `/` is a place in `body`.
+        /// The query parameter that carries the page number. A name that starts with `/` is a JSON
+        /// pointer into `body`.
         parameter: String,
-        /// Number of the first page.
+        /// The number of the first page.
         #[serde(default = "one")]
         first: u64,
     },
-    /// Records are counted: a request says how many of them to pass.
+    /// Pages are requested by offset, the number of records to skip.
     Offset {
-        /// Parameter that takes the count. One that begins with `/` is a place in `body`.
+        /// The query parameter that carries the offset. A name that starts with `/` is a JSON
+        /// pointer into `body`.
         parameter: String,
     },
 }
@@ -80,7 +87,7 @@ fn one() -> u64 {
     1
 }
 
-/// What numbers that are times count since 1970.
+/// The unit of numeric Unix timestamps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
@@ -91,60 +98,65 @@ pub enum HttpTimeUnit {
     Milliseconds,
 }
 
-/// How the time from which on records are asked for is spelled.
+/// The format of the timestamp from which records are requested.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
-pub enum HttpSpelling {
-    /// As records have it.
+#[schemars(rename = "HttpSpelling")]
+pub enum HttpTimeFormat {
+    /// The same format that the records use.
     #[default]
     Same,
     /// `2026-12-20T10:00:00Z`.
     Rfc3339,
     /// `2026-12-20`.
     Date,
-    /// Seconds since 1970.
+    /// Seconds since the Unix epoch.
     Seconds,
-    /// Milliseconds since 1970.
+    /// Milliseconds since the Unix epoch.
     Milliseconds,
 }
 
-/// How new and changed records are told from those that were read.
+/// Change tracking: how to distinguish new and changed records from those already read.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
-pub struct HttpChanges {
-    /// Dotted path of the field that is higher in each record that is new or changed: the time of the last change, or a number that
-    /// counts on.
+#[schemars(rename = "HttpChanges")]
+pub struct HttpChangeTracking {
+    /// Dotted path of a field that increases whenever a record is created or changed, such as a
+    /// modification time or a sequence number.
     #[schemars(example = &"updated_at")]
     pub field: String,
-    /// Parameter with which the service gives only records from a time on. One that begins with `/` is a place in `body`. Without
-    /// it all records are asked for, and those that were read are left out here.
+    /// The query parameter that limits the response to records since a given time. A name that
+    /// starts with `/` is a JSON pointer into `body`. If unset, all records are requested and
+    /// Hermod filters out those already read.
     #[serde(default)]
     #[schemars(example = &"updated_since")]
     pub parameter: Option<String>,
-    /// What the parameter holds where that is more than the time, which `{}` stands for.
+    /// Template for the parameter value, if it needs more than the timestamp. `{}` is replaced with
+    /// the timestamp.
     #[serde(default)]
     #[schemars(example = "updated_at ge {}", extend("x-advanced" = true))]
     pub template: Option<String>,
-    /// How the time is spelled there: `same` is as records have it.
+    /// The timestamp format in the parameter. `same` uses the format of the records.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
-    pub spelling: HttpSpelling,
-    /// What the field counts since 1970, where it is a time and a number.
+    pub spelling: HttpTimeFormat,
+    /// The unit of the field, if it is a numeric Unix timestamp.
     #[serde(default)]
     pub unit: Option<HttpTimeUnit>,
-    /// Where the first look begins, spelled as records have it. Without it, with the first record that there is.
+    /// The value that the first poll starts from, in the format the records use. If unset, it
+    /// starts with the oldest record.
     #[serde(default)]
     #[schemars(example = "2026-01-01T00:00:00Z")]
     pub start: Option<String>,
-    /// How long a record may take to appear behind others with a later time, in milliseconds. So much is asked for again at each look, and
-    /// each record still comes once.
+    /// Allowed lateness in milliseconds: how long after newer records a record may still appear.
+    /// Each poll requests this window again, and each record is still emitted only once.
     #[serde(default = "default_lag_ms")]
     #[schemars(range(max = 604_800_000), extend("x-unit" = "ms"))]
     pub lag_ms: u64,
-    /// Whether the service gives records in ascending order of the field. A look that is interrupted then goes on where it was, instead
-    /// of beginning anew; for long lists that makes a difference.
+    /// Whether the service returns records in ascending order of the field. If so, an interrupted
+    /// poll resumes where it stopped instead of starting over, which matters for long lists.
     #[serde(default)]
     pub ascending: bool,
 }
@@ -153,72 +165,77 @@ fn default_lag_ms() -> u64 {
     300_000
 }
 
-/// Configuration of the source `http`.
+/// Configuration for the `http` source.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(extend("additionalProperties" = false))]
 #[non_exhaustive]
 pub struct HttpSourceConfig {
-    /// Address that is asked, `http` or `https`. Credentials belong into `headers`, `auth` or `parameters`.
+    /// The `http` or `https` URL to poll. Put credentials in `headers`, `auth` or `parameters`.
     #[schemars(url, example = "https://api.example.com/v1/orders")]
     pub url: String,
-    /// Method of the requests.
+    /// The HTTP request method.
     #[serde(default)]
-    pub method: HttpAsking,
-    /// Who Hermod is there.
+    pub method: HttpSourceMethod,
+    /// Authentication and connection settings.
     #[serde(flatten)]
     pub access: WebAccess,
-    /// Body of a `POST`: text as it is, anything else as JSON.
+    /// The body of a `POST` request. A string is sent unchanged; any other value is sent as JSON.
     #[serde(default, skip_serializing_if = "Value::is_null")]
     pub body: Value,
-    /// What an answer holds: `json`, `ndjson`, or `raw` for one message with the body as it is.
+    /// The format of the response body: `json`, `ndjson`, or `raw` to emit the body unchanged as
+    /// one message.
     #[serde(default)]
     pub format: HttpFormat,
-    /// Dotted path of the list of records in the JSON document. Without it the document is the list, or one record.
+    /// Dotted path of the array of records in the JSON response. If unset, the whole document is
+    /// the array, or a single record.
     #[serde(default)]
     #[schemars(example = "data.orders")]
     pub data_path: Option<String>,
-    /// Whether an answer without that list stands for an empty one, as some services have it.
+    /// Whether to treat a missing array as empty, for services that omit it when there are no
+    /// records.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub data_optional: bool,
-    /// Dotted path of what tells records apart. A record that the last look brought already is then left out.
+    /// Dotted path of the field that uniquely identifies a record. If set, records that the
+    /// previous poll returned are skipped.
     #[serde(default)]
     #[schemars(example = &"id")]
     pub id: Option<String>,
-    /// How new and changed records are told from those that were read.
+    /// Change tracking: how to distinguish new and changed records from those already read.
     #[serde(default)]
-    pub changes: Option<HttpChanges>,
-    /// How the next page of a list is found, where it has several.
+    pub changes: Option<HttpChangeTracking>,
+    /// The pagination strategy, if the list has more than one page.
     #[serde(default)]
-    pub pages: Option<HttpPages>,
-    /// Time between the end of one look and the next, in milliseconds.
+    pub pages: Option<HttpPagination>,
+    /// Interval between the end of one poll and the start of the next, in milliseconds.
     #[serde(default = "default_poll_interval_ms")]
     #[schemars(range(min = 10, max = 604_800_000), extend("x-unit" = "ms"))]
     pub poll_interval_ms: u64,
-    /// When to look, in place of `poll_interval_ms`: minute, hour, day of the month, month and day of the week, as in a crontab.
+    /// A cron schedule to poll on instead of `poll_interval_ms`: minute, hour, day of month, month
+    /// and day of week.
     #[serde(default)]
     #[schemars(example = "*/15 8-18 * * MON-FRI")]
     pub schedule: Option<String>,
-    /// Time zone whose clocks the schedule means, such as `Europe/Berlin`.
+    /// The time zone of the schedule, such as `Europe/Berlin`.
     #[serde(default = "default_timezone")]
     pub timezone: String,
-    /// Name that the records go by, as their table. By default the last part of the address.
+    /// The table name to give the records. Defaults to the last path segment of the URL.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub table: Option<String>,
-    /// Longest time for one request, from its start to the end of its answer, in milliseconds.
+    /// Request timeout in milliseconds, from the start of the request to the end of the response.
     #[serde(default = "default_timeout_ms")]
     #[schemars(range(min = 1, max = 3_600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
     pub timeout_ms: u64,
-    /// Most bytes of one answer, unpacked.
+    /// Maximum size of a response body after decompression.
     #[serde(default = "default_body_bytes_max")]
     #[schemars(range(min = 1024, max = 268_435_456), extend("x-advanced" = true, "x-unit" = "bytes"))]
     pub body_bytes_max: usize,
-    /// Most pages of one look.
+    /// Maximum number of pages per poll.
     #[serde(default = "default_pages_max")]
     #[schemars(range(min = 1, max = 10_000_000), extend("x-advanced" = true))]
     pub pages_max: u64,
-    /// Longest time for all pages of one look, in milliseconds.
+    /// Timeout for all pages of one poll, in milliseconds.
     #[serde(default = "default_look_timeout_ms")]
     #[schemars(range(min = 1000, max = 604_800_000), extend("x-advanced" = true, "x-unit" = "ms"))]
     pub look_timeout_ms: u64,
@@ -249,11 +266,11 @@ fn default_look_timeout_ms() -> u64 {
 }
 
 impl HttpSourceConfig {
-    /// Returns the defaults for an address.
+    /// Creates a configuration for `url` with default values for all other options.
     pub fn new(url: impl Into<String>) -> Self {
         Self {
             url: url.into(),
-            method: HttpAsking::default(),
+            method: HttpSourceMethod::default(),
             access: WebAccess::default(),
             body: Value::Null,
             format: HttpFormat::default(),
@@ -273,14 +290,14 @@ impl HttpSourceConfig {
         }
     }
 
-    /// Returns the name that the records go by.
+    /// Returns the table name for the records.
     pub(super) fn table(&self, url: &Url) -> String {
-        self.table.clone().unwrap_or_else(|| last_part(url))
+        self.table.clone().unwrap_or_else(|| resource_name(url))
     }
 }
 
-impl HttpPages {
-    /// Returns the parameter that asks for a page.
+impl HttpPagination {
+    /// Returns the parameter that selects a page.
     fn parameter(&self) -> Option<&str> {
         match self {
             Self::Link {} | Self::Next { .. } => None,
@@ -291,12 +308,12 @@ impl HttpPages {
     }
 }
 
-impl HttpChanges {
-    fn check(&self, problems: &mut Problems) {
+impl HttpChangeTracking {
+    fn check(&self, problems: &mut ConfigProblems) {
         if self.template.is_some() && self.parameter.is_none() {
             problems.add(
                 "/changes/template",
-                "has an effect with `parameter` only: it is what that holds",
+                "only applies with `parameter`, whose value it defines",
             );
         }
         if self
@@ -306,38 +323,47 @@ impl HttpChanges {
         {
             problems.add(
                 "/changes/template",
-                "has no `{}`, where the time is to stand",
+                "must contain `{}` as the placeholder for the timestamp",
             );
         }
         if let Some(start) = &self.start
-            && Mark::of_text(start, self.unit).is_none()
+            && ChangeWatermark::parse(start, self.unit).is_none()
         {
             problems.add(
                 "/changes/start",
-                "is neither a time such as `2026-01-01T00:00:00Z` nor a number",
+                "must be a timestamp such as `2026-01-01T00:00:00Z` or a number",
             );
         }
     }
 }
 
 impl ConnectorConfig for HttpSourceConfig {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         check_url(&self.url, ["http", "https"], problems);
-        let own = ["content-length", "transfer-encoding", "connection"];
-        self.access.check(&own, problems);
-        if !self.body.is_null() && self.method == HttpAsking::Get {
-            problems.add("/body", "only a `POST` has a body; set `method`");
+        let reserved = ["content-length", "transfer-encoding", "connection"];
+        self.access.check(&reserved, problems);
+        if !self.body.is_null() && self.method == HttpSourceMethod::Get {
+            problems.add(
+                "/body",
+                "only `POST` requests have a body; set `method: POST`",
+            );
         }
-        let asked = self.pages.as_ref().and_then(HttpPages::parameter);
-        let since = self
+        let page_parameter = self.pages.as_ref().and_then(HttpPagination::parameter);
+        let changes_parameter = self
             .changes
             .as_ref()
             .and_then(|one| one.parameter.as_deref());
-        for (pointer, parameter) in [("/pages/parameter", asked), ("/changes/parameter", since)] {
+        for (pointer, parameter) in [
+            ("/pages/parameter", page_parameter),
+            ("/changes/parameter", changes_parameter),
+        ] {
             match parameter {
-                Some("") => problems.add(pointer, "is empty"),
-                Some(place) if place.starts_with('/') && !self.body.is_object() => {
-                    problems.add(pointer, "is a place in `body`, which is no JSON object");
+                Some("") => problems.add(pointer, "must not be empty"),
+                Some(name) if name.starts_with('/') && !self.body.is_object() => {
+                    problems.add(
+                        pointer,
+                        "is a JSON pointer into `body`, which is not a JSON object",
+                    );
                 }
                 _ => {}
             }
@@ -345,7 +371,7 @@ impl ConnectorConfig for HttpSourceConfig {
         if self.format != HttpFormat::Json && self.data_path.is_some() {
             problems.add(
                 "/data_path",
-                "is a place in a JSON document; set `format: json`",
+                "only applies to JSON responses; set `format: json`",
             );
         }
         if self.format == HttpFormat::Raw {
@@ -356,14 +382,14 @@ impl ConnectorConfig for HttpSourceConfig {
                     "/pages",
                     matches!(
                         self.pages,
-                        Some(HttpPages::Next { .. } | HttpPages::Cursor { .. })
+                        Some(HttpPagination::Next { .. } | HttpPagination::Cursor { .. })
                     ),
                 ),
             ] {
                 if is_set {
                     problems.add(
                         pointer,
-                        "reads fields of records, and with `format: raw` there are none",
+                        "requires record fields, which `format: raw` does not have",
                     );
                 }
             }
@@ -372,11 +398,11 @@ impl ConnectorConfig for HttpSourceConfig {
             changes.check(problems);
         }
         if let Some(schedule) = &self.schedule
-            && let Err(error) = Schedule::cron(schedule)
+            && let Err(error) = CronSchedule::parse_cron(schedule)
         {
             problems.add("/schedule", error);
         }
-        if let Err(error) = Schedule::zone(&self.timezone) {
+        if let Err(error) = CronSchedule::parse_zone(&self.timezone) {
             problems.add("/timezone", error);
         }
     }

@@ -1,4 +1,4 @@
-//! Documents that nodes ask a web service for by a key.
+//! Keyed lookups of documents in an HTTP service.
 
 use std::sync::{
     Arc, Mutex, PoisonError,
@@ -8,22 +8,23 @@ use std::sync::{
 use async_trait::async_trait;
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use hermod_sdk::{
-    ConnectorError, ErrorKind, Fact, Lookup, Problems, Question, get_path, parse_json,
+    ConfigProblems, ConnectorError, ErrorKind, Lookup, LookupQuery, LookupResult, get_path,
+    parse_json,
 };
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use reqwest::StatusCode;
 use serde_json::Value;
 
 use super::{
-    ask::{Ask, Asker, Trouble},
     config::{HttpFormat, HttpSourceConfig},
+    request::{PageClient, PageRequest, PageRequestError},
 };
-use crate::connection::web::shown;
+use crate::connection::web::display_url;
 
-/// Requests that are on their way at a time.
-const REQUESTS: usize = 8;
+/// Maximum number of concurrent requests.
+const CONCURRENT_REQUESTS_MAX: usize = 8;
 
-/// What stands for itself in an address wherever it comes.
+/// Characters to percent-encode: all but the unreserved ones.
 ///
 /// Source: RFC 3986, section 2.3.
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
@@ -32,34 +33,44 @@ const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'_')
     .remove(b'~');
 
-/// Asks a web service, once for each key.
+/// Sends one request per key to an HTTP service.
 pub(super) struct HttpLookup {
     config: HttpSourceConfig,
-    question: Question,
-    /// Open from the first question on, and until a person must look.
-    open: Mutex<Option<Arc<(Asker, Ask)>>>,
-    /// Whether the service has answered: it is the key then that it refuses, and not all that it is asked.
-    has_answered: AtomicBool,
+    spec: LookupQuery,
+    /// Created on the first lookup and dropped after an `Auth` error.
+    connection: Mutex<Option<Arc<(PageClient, PageRequest)>>>,
+    /// Whether any request has succeeded. If so, a rejection is blamed on the key rather than on
+    /// the configuration.
+    has_succeeded: AtomicBool,
 }
 
 impl HttpLookup {
-    pub(super) fn new(config: &HttpSourceConfig, question: &Question) -> Result<Self, Problems> {
-        let mut problems = Problems::default();
-        if question.query.is_some() {
-            problems.add("/query", "is for `sql_query`; a web service has a `path`");
+    pub(super) fn new(
+        config: &HttpSourceConfig,
+        spec: &LookupQuery,
+    ) -> Result<Self, ConfigProblems> {
+        let mut problems = ConfigProblems::default();
+        if spec.query.is_some() {
+            problems.add(
+                "/query",
+                "only applies to `sql_query`; use `path` for an HTTP source",
+            );
         }
         if config.format != HttpFormat::Json {
-            let message = "its answers are no JSON document; set `format: json` there";
+            let message = "does not read JSON responses; set `format: json` on the source";
             problems.add("/source", message);
         }
-        if let Some(path) = &question.path {
-            let places = 1..=question.by.len();
-            let missing = places.map(place).find(|place| !path.contains(place));
-            if let Some(place) = missing {
-                let message = format!("has no `{place}`, where that value is to stand");
+        if let Some(path) = &spec.path {
+            let indices = 1..=spec.by.len();
+            let missing = indices
+                .map(placeholder_for)
+                .find(|placeholder| !path.contains(placeholder));
+            if let Some(placeholder) = missing {
+                let message =
+                    format!("is missing the placeholder `{placeholder}` for one of the keys");
                 problems.add("/path", message);
-            } else if rendered(path, &vec!["x"; question.by.len()]).contains(['{', '}', '#']) {
-                let message = "has a place that no value fills, or a `#`; there are `{1}`, `{2}`, …, one for each of `keys`";
+            } else if render_template(path, &vec!["x"; spec.by.len()]).contains(['{', '}', '#']) {
+                let message = "contains a `#` or an unknown placeholder; use `{1}`, `{2}`, …, one for each entry in `keys`";
                 problems.add("/path", message);
             }
         }
@@ -68,71 +79,79 @@ impl HttpLookup {
         }
         Ok(Self {
             config: config.clone(),
-            question: question.clone(),
-            open: Mutex::default(),
-            has_answered: AtomicBool::default(),
+            spec: spec.clone(),
+            connection: Mutex::default(),
+            has_succeeded: AtomicBool::default(),
         })
     }
 
-    /// Resolves secrets when it is first asked, and again once a person had to look.
-    fn open(&self) -> Result<Arc<(Asker, Ask)>, ConnectorError> {
-        let mut open = self.open.lock().unwrap_or_else(PoisonError::into_inner);
+    /// Returns the client. Secrets are resolved on first use, and again after an `Auth` error.
+    fn open(&self) -> Result<Arc<(PageClient, PageRequest)>, ConnectorError> {
+        let mut open = self
+            .connection
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
         if let Some(open) = &*open {
             return Ok(Arc::clone(open));
         }
-        let opened = Arc::new(Asker::open(&self.config)?);
+        let opened = Arc::new(PageClient::open(&self.config)?);
         *open = Some(Arc::clone(&opened));
         Ok(opened)
     }
 
-    async fn one(&self, asker: &Asker, base: &Ask, key: &[Value]) -> Result<Fact, ConnectorError> {
-        let texts: Vec<String> = key.iter().map(text).collect();
-        // The address without a value is that of something else, such as the whole list.
+    async fn find_one(
+        &self,
+        client: &PageClient,
+        base: &PageRequest,
+        key: &[Value],
+    ) -> Result<LookupResult, ConnectorError> {
+        let texts: Vec<String> = key.iter().map(key_text).collect();
+        // With an empty value, the URL would address something else, such as the whole list.
         if texts.iter().any(String::is_empty) {
-            return Ok(Fact::Nothing);
+            return Ok(LookupResult::Nothing);
         }
-        let Some(ask) = self.address(base, &texts) else {
-            let reason = "`.` and `..` are no names in an address";
-            return Ok(Fact::Refused(reason.to_owned()));
+        let Some(request) = self.request_for(base, &texts) else {
+            let reason = "`.` and `..` are not valid URL path segments";
+            return Ok(LookupResult::Refused(reason.to_owned()));
         };
-        let trouble = match asker.ask(&ask, None).await {
-            Ok(Some(answered)) => {
-                self.has_answered.store(true, Relaxed);
-                return self.read(&answered.body);
+        let failure = match client.send(&request, None).await {
+            Ok(Some(response)) => {
+                self.has_succeeded.store(true, Relaxed);
+                return self.parse_response(&response.body);
             }
-            Ok(None) => return Ok(Fact::Nothing),
-            Err(trouble) => trouble,
+            Ok(None) => return Ok(LookupResult::Nothing),
+            Err(failure) => failure,
         };
-        let Trouble { error, status, .. } = trouble;
-        let refuses = matches!(
+        let PageRequestError { error, status, .. } = failure;
+        let is_bad_request = matches!(
             status,
             Some(StatusCode::BAD_REQUEST | StatusCode::UNPROCESSABLE_ENTITY)
         );
         if let Some(StatusCode::NOT_FOUND | StatusCode::GONE | StatusCode::NO_CONTENT) = status {
-            return Ok(Fact::Nothing);
+            return Ok(LookupResult::Nothing);
         }
-        let error = self.without_key(&error, base, &ask);
-        if refuses && self.has_answered.load(Relaxed) {
-            return Ok(Fact::Refused(error.report()));
+        let error = self.redact_key(&error, base, &request);
+        if is_bad_request && self.has_succeeded.load(Relaxed) {
+            return Ok(LookupResult::Refused(error.report()));
         }
         Err(error)
     }
 
-    /// Returns what is asked for a key; nothing if the address would lead elsewhere.
-    fn address(&self, base: &Ask, texts: &[String]) -> Option<Ask> {
-        let mut ask = base.clone();
-        let Some(path) = &self.question.path else {
-            for (name, text) in self.question.by.iter().zip(texts) {
-                ask.set(name, text);
+    /// Builds the request for a key. Returns `None` if the key would cause path traversal.
+    fn request_for(&self, base: &PageRequest, texts: &[String]) -> Option<PageRequest> {
+        let mut request = base.clone();
+        let Some(path) = &self.spec.path else {
+            for (name, text) in self.spec.by.iter().zip(texts) {
+                request.set(name, text);
             }
-            return Some(ask);
+            return Some(request);
         };
         let encoded: Vec<String> = texts
             .iter()
             .map(|text| utf8_percent_encode(text, RESERVED).to_string())
             .collect();
-        let whole = rendered(path, &encoded);
-        let (path, query) = whole.split_once('?').unwrap_or((&whole, ""));
+        let output = render_template(path, &encoded);
+        let (path, query) = output.split_once('?').unwrap_or((&output, ""));
         let decoded = |name: &str| percent_decode_str(name).decode_utf8_lossy().into_owned();
         if path
             .split('/')
@@ -140,31 +159,31 @@ impl HttpLookup {
         {
             return None;
         }
-        let begin = ask.url.path().trim_end_matches('/');
+        let base_path = request.url.path().trim_end_matches('/');
         let slash = if path.is_empty() || path.starts_with('/') {
             ""
         } else {
             "/"
         };
-        let path = format!("{begin}{slash}{path}");
-        ask.url.set_path(&path);
+        let path = format!("{base_path}{slash}{path}");
+        request.url.set_path(&path);
         if !query.is_empty() {
-            let before = ask.url.query().map(|before| format!("{before}&"));
+            let before = request.url.query().map(|before| format!("{before}&"));
             let query = format!("{}{query}", before.unwrap_or_default());
-            ask.url.set_query(Some(&query));
+            request.url.set_query(Some(&query));
         }
-        Some(ask)
+        Some(request)
     }
 
-    /// Reads an answer.
-    fn read(&self, body: &[u8]) -> Result<Fact, ConnectorError> {
-        let wrong = |message: String, mend: &str| {
-            Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(mend))
+    /// Parses a response body.
+    fn parse_response(&self, body: &[u8]) -> Result<LookupResult, ConnectorError> {
+        let fail = |message: String, remedy: &str| {
+            Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(remedy))
         };
         let Ok(document) = parse_json(body) else {
-            return wrong(
-                "the service's answer is not JSON".to_owned(),
-                "check its `url`",
+            return fail(
+                "the response is not valid JSON".to_owned(),
+                "check the source's `url`",
             );
         };
         let found = match &self.config.data_path {
@@ -174,85 +193,97 @@ impl HttpLookup {
         match found {
             None if !self.config.data_optional => {
                 let path = self.config.data_path.as_deref().unwrap_or_default();
-                let message = format!("the service's answer has nothing at `{path}`");
-                wrong(
+                let message = format!("the response has no value at `{path}`");
+                fail(
                     message,
-                    "correct `data_path` of the source, or set `data_optional` where that means that there is nothing",
+                    "correct the source's `data_path`, or set `data_optional` if a missing value means no match",
                 )
             }
-            None | Some(Value::Null) => Ok(Fact::Nothing),
+            None | Some(Value::Null) => Ok(LookupResult::Nothing),
             Some(Value::Array(records)) => Ok(match &records[..] {
-                [] => Fact::Nothing,
-                [one] => Fact::Found(one.clone()),
-                // The first one may be anybody's.
+                [] => LookupResult::Nothing,
+                [one] => LookupResult::Found(one.clone()),
+                // Picking the first record could return data for a different key.
                 several => {
                     let count = several.len();
-                    Fact::Refused(format!("the service gives {count} records for it, not one"))
+                    LookupResult::Refused(format!(
+                        "the service returned {count} records for the key, expected one"
+                    ))
                 }
             }),
-            Some(record) => Ok(Fact::Found(record.clone())),
+            Some(record) => Ok(LookupResult::Found(record.clone())),
         }
     }
 
-    /// Returns an error in whose words no key of a message stands.
-    fn without_key(&self, error: &ConnectorError, base: &Ask, ask: &Ask) -> ConnectorError {
-        let path = self.question.path.as_deref().unwrap_or_default();
-        let named = format!("{}{path}", shown(&base.url));
-        let report = error.report().replace(&shown(&ask.url), &named);
-        let told = ConnectorError::new(error.kind(), report);
+    /// Removes the message's key from the text of an error.
+    fn redact_key(
+        &self,
+        error: &ConnectorError,
+        base: &PageRequest,
+        request: &PageRequest,
+    ) -> ConnectorError {
+        let path = self.spec.path.as_deref().unwrap_or_default();
+        let template_url = format!("{}{path}", display_url(&base.url));
+        let report = error
+            .report()
+            .replace(&display_url(&request.url), &template_url);
+        let redacted = ConnectorError::new(error.kind(), report);
         match error.retry_after() {
-            Some(wait) => told.with_retry_after(wait),
-            None => told,
+            Some(wait) => redacted.with_retry_after(wait),
+            None => redacted,
         }
     }
 }
 
 #[async_trait]
 impl Lookup for HttpLookup {
-    async fn find(&self, keys: &[Vec<Value>]) -> Result<Vec<Fact>, ConnectorError> {
+    async fn find(&self, keys: &[Vec<Value>]) -> Result<Vec<LookupResult>, ConnectorError> {
         let open = self.open()?;
-        let (asker, base) = &*open;
-        let requests = keys.iter().map(|key| self.one(asker, base, key));
+        let (client, base) = &*open;
+        let requests = keys.iter().map(|key| self.find_one(client, base, key));
         let requests: Vec<_> = requests.collect();
-        let found = futures_util::stream::iter(requests).buffered(REQUESTS);
+        let found = futures_util::stream::iter(requests).buffered(CONCURRENT_REQUESTS_MAX);
         let found = found.try_collect().await;
         if found
             .as_ref()
             .is_err_and(|error: &ConnectorError| error.kind() == ErrorKind::Auth)
         {
-            *self.open.lock().unwrap_or_else(PoisonError::into_inner) = None;
+            *self
+                .connection
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner) = None;
         }
         found
     }
 }
 
-fn text(value: &Value) -> String {
+fn key_text(value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),
         other => other.to_string(),
     }
 }
 
-/// Returns how the place of a value is written; the first one is 1.
-fn place(number: usize) -> String {
+/// Returns the 1-based placeholder for a value.
+fn placeholder_for(number: usize) -> String {
     format!("{{{number}}}")
 }
 
-/// Puts values into their places, each once: what looks like a place in a value is none.
-fn rendered(template: &str, values: &[impl AsRef<str>]) -> String {
-    let (mut whole, mut rest) = (String::new(), template);
+/// Substitutes the values in a single pass, so that placeholders inside values are not expanded.
+fn render_template(template: &str, values: &[impl AsRef<str>]) -> String {
+    let (mut output, mut rest) = (String::new(), template);
     while let Some(at) = rest.find('{') {
-        whole.push_str(&rest[..at]);
+        output.push_str(&rest[..at]);
         rest = &rest[at..];
-        let mut places = values.iter().enumerate();
-        let found =
-            places.find_map(|(at, value)| Some((value, rest.strip_prefix(&place(at + 1))?)));
-        let (text, behind) = match found {
-            Some((value, behind)) => (value.as_ref(), behind),
+        let mut indices = values.iter().enumerate();
+        let found = indices
+            .find_map(|(at, value)| Some((value, rest.strip_prefix(&placeholder_for(at + 1))?)));
+        let (text, remainder) = match found {
+            Some((value, remainder)) => (value.as_ref(), remainder),
             None => ("{", &rest[1..]),
         };
-        whole.push_str(text);
-        rest = behind;
+        output.push_str(text);
+        rest = remainder;
     }
-    whole + rest
+    output + rest
 }

@@ -1,4 +1,4 @@
-//! How far the records of a service are read.
+//! The position of the `http` source.
 
 use std::{collections::HashMap, sync::Arc};
 
@@ -6,49 +6,53 @@ use base64::{Engine as _, prelude::BASE64_STANDARD};
 use hermod_sdk::{TypedPosition, fingerprint};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 
-/// Where a source `http` stands: what all looks up to the last one have settled, and how far the current one is.
+/// The position of an `http` source: the state committed by completed polls, and the progress of
+/// the current one.
 ///
-/// A look that is interrupted is done again: what it had given is left out if the service gives it again in the same order, and else comes
-/// once more.
+/// An interrupted poll is repeated. Records it had emitted are skipped if the service returns them
+/// in the same order, and are delivered again otherwise.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct HttpPosition {
-    /// Counts the looks.
+    /// The poll counter.
     pub(super) look: u64,
-    /// How many records this look has given.
+    /// Number of records that this poll has emitted.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub(super) given: u64,
-    /// A number that stands for these records in their order.
+    /// An order-sensitive fingerprint of those records.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub(super) sum: u64,
-    /// When the last look began that is settled, in milliseconds since 1970.
+    /// Start time of the last committed poll, in milliseconds since the Unix epoch.
     #[serde(default)]
     pub(super) looked_ms: i64,
-    /// The highest value of the field that tells changes.
+    /// The highest value of the change-tracking field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) mark: Option<String>,
-    /// Records that were read and may be met again.
+    /// Records that were read and may be returned again.
     #[serde(default, skip_serializing_if = "is_empty")]
-    pub(super) known: Arc<Known>,
-    /// What the service called the state that was read.
+    pub(super) known: Arc<SeenRecords>,
+    /// The cache validators of the last response that was read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) state: Option<State>,
+    pub(super) state: Option<CacheValidators>,
 }
 
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "what serde calls")]
+#[expect(
+    clippy::trivially_copy_pass_by_ref,
+    reason = "serde requires this signature"
+)]
 fn is_zero(number: &u64) -> bool {
     *number == 0
 }
 
-fn is_empty(known: &Arc<Known>) -> bool {
-    known.0.is_empty()
+fn is_empty(seen: &Arc<SeenRecords>) -> bool {
+    seen.0.is_empty()
 }
 
-/// What a service calls the state of an answer, so that it can say later that nothing has changed.
+/// The cache validators of a response, used to make the next request conditional.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct State {
-    /// Stands for the request: a state is that of one address.
+pub(super) struct CacheValidators {
+    /// Fingerprint of the request, because validators apply to one URL only.
     pub(super) request: u64,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) etag: Option<String>,
@@ -57,17 +61,17 @@ pub(super) struct State {
 }
 
 impl HttpPosition {
-    /// Returns the place behind one more record of this look.
-    pub(super) fn behind(&self, record: u64) -> Self {
+    /// Returns the position after one more record of this poll.
+    pub(super) fn after_record(&self, record: u64) -> Self {
         Self {
             given: self.given + 1,
-            sum: add(self.sum, record),
+            sum: chain_fingerprint(self.sum, record),
             ..self.clone()
         }
     }
 
-    /// Returns the place before a look that gives all of this one again.
-    pub(super) fn anew(&self) -> Self {
+    /// Returns the start position of a poll that emits all of this poll's records again.
+    pub(super) fn restarted(&self) -> Self {
         Self {
             look: self.look + 1,
             given: 0,
@@ -77,8 +81,8 @@ impl HttpPosition {
     }
 }
 
-/// Adds a record to the number that stands for several in their order.
-pub(super) fn add(sum: u64, record: u64) -> u64 {
+/// Folds a record into an order-sensitive fingerprint.
+pub(super) fn chain_fingerprint(sum: u64, record: u64) -> u64 {
     let both = [sum.to_le_bytes(), record.to_le_bytes()].concat();
     fingerprint(&both)
 }
@@ -91,27 +95,27 @@ impl TypedPosition for HttpPosition {
     }
 }
 
-/// Numbers of records, in order.
+/// Sorted record fingerprints.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Known(Vec<u64>);
+pub(super) struct SeenRecords(Vec<u64>);
 
-impl Known {
-    /// Most of them that a position holds: it is written with every batch (I9).
-    pub(super) const MOST: usize = 200_000;
+impl SeenRecords {
+    /// Maximum number of fingerprints in a position, which is written with every batch (I9).
+    pub(super) const CAPACITY: usize = 200_000;
 
-    /// Keeps those of the highest values. Returns whether some were left out.
-    pub(super) fn of(records: &HashMap<u64, i128>) -> (Self, bool) {
-        let is_cut = records.len() > Self::MOST;
-        let mut numbers: Vec<u64> = if is_cut {
+    /// Keeps the records with the highest values. Also returns whether any were dropped.
+    pub(super) fn from_latest(records: &HashMap<u64, i128>) -> (Self, bool) {
+        let is_truncated = records.len() > Self::CAPACITY;
+        let mut numbers: Vec<u64> = if is_truncated {
             let mut all: Vec<_> = records.iter().map(|(record, at)| (*at, *record)).collect();
             all.sort_unstable_by(|one, other| other.cmp(one));
-            all.truncate(Self::MOST);
+            all.truncate(Self::CAPACITY);
             all.into_iter().map(|(_, record)| record).collect()
         } else {
             records.keys().copied().collect()
         };
         numbers.sort_unstable();
-        (Self(numbers), is_cut)
+        (Self(numbers), is_truncated)
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = u64> {
@@ -123,20 +127,20 @@ impl Known {
     }
 }
 
-impl Serialize for Known {
+impl Serialize for SeenRecords {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let bytes: Vec<u8> = self.0.iter().flat_map(|one| one.to_le_bytes()).collect();
         serializer.serialize_str(&BASE64_STANDARD.encode(bytes))
     }
 }
 
-impl<'de> Deserialize<'de> for Known {
+impl<'de> Deserialize<'de> for SeenRecords {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = String::deserialize(deserializer)?;
         let bytes = BASE64_STANDARD.decode(text).map_err(D::Error::custom)?;
         let (numbers, rest) = bytes.as_chunks::<8>();
         if !rest.is_empty() {
-            return Err(D::Error::custom("the known records are cut off"));
+            return Err(D::Error::custom("the list of seen records is truncated"));
         }
         Ok(Self(
             numbers.iter().map(|one| u64::from_le_bytes(*one)).collect(),
@@ -149,21 +153,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_position_comes_back_from_its_text() {
+    fn position_round_trips_through_json() {
         let records = HashMap::from([(u64::MAX, 1), (0, 2), (7, 3)]);
-        let (known, is_cut) = Known::of(&records);
-        assert!(!is_cut);
+        let (seen, is_truncated) = SeenRecords::from_latest(&records);
+        assert!(!is_truncated);
         let position = HttpPosition {
             look: 3,
             mark: Some("2026-12-20T10:00:00Z".to_owned()),
-            known: Arc::new(known),
+            known: Arc::new(seen),
             ..HttpPosition::default()
         };
-        let behind = position.behind(5).behind(6);
-        let text = serde_json::to_string(&behind).unwrap();
-        assert_eq!(serde_json::from_str::<HttpPosition>(&text).unwrap(), behind);
-        assert!(behind.covers(&position) && !position.covers(&behind));
-        assert!(behind.anew().covers(&behind));
+        let advanced = position.after_record(5).after_record(6);
+        let text = serde_json::to_string(&advanced).unwrap();
+        assert_eq!(
+            serde_json::from_str::<HttpPosition>(&text).unwrap(),
+            advanced
+        );
+        assert!(advanced.covers(&position) && !position.covers(&advanced));
+        assert!(advanced.restarted().covers(&advanced));
         assert!(
             serde_json::from_str::<HttpPosition>(&text.replace("known\":\"", "known\":\"AAAA"))
                 .is_err()
@@ -171,10 +178,13 @@ mod tests {
     }
 
     #[test]
-    fn i9_of_too_many_known_records_the_latest_are_kept() {
-        let records = (0..Known::MOST as u64 + 5).map(|one| (one, i128::from(one)));
-        let (known, is_cut) = Known::of(&records.collect());
-        assert!(is_cut);
-        assert_eq!((known.len(), known.iter().next()), (Known::MOST, Some(5)));
+    fn i9_keeps_latest_seen_records_over_capacity() {
+        let records = (0..SeenRecords::CAPACITY as u64 + 5).map(|one| (one, i128::from(one)));
+        let (seen, is_truncated) = SeenRecords::from_latest(&records.collect());
+        assert!(is_truncated);
+        assert_eq!(
+            (seen.len(), seen.iter().next()),
+            (SeenRecords::CAPACITY, Some(5))
+        );
     }
 }

@@ -1,4 +1,4 @@
-//! Records in the body of an answer.
+//! Parses the records in a response body.
 
 use bytes::Bytes;
 use hermod_sdk::{ConnectorError, ErrorKind, Payload, fingerprint, get_path, parse_json};
@@ -6,81 +6,84 @@ use serde_json::Value;
 
 use super::{
     config::{HttpFormat, HttpSourceConfig},
-    mark::Mark,
+    watermark::ChangeWatermark,
 };
 
-/// How deep lists are looked for that a person may have meant.
-const LISTS_DEPTH_MAX: usize = 4;
-/// How many of them are named.
-const LISTS_SHOWN_MAX: usize = 5;
+/// Maximum depth at which to search for arrays to suggest to the user.
+const SUGGESTION_DEPTH_MAX: usize = 4;
+/// Maximum number of arrays to suggest.
+const SUGGESTIONS_MAX: usize = 5;
 
-/// A record.
+/// A record in a response.
 #[derive(Debug)]
-pub(super) struct Record {
+pub(super) struct PolledRecord {
     pub(super) payload: Payload,
-    /// What tells it apart, where the configuration names it.
+    /// The record's ID, if `id` is configured.
     pub(super) id: Option<String>,
-    pub(super) mark: Option<Mark>,
-    /// Stands for it, in this state where it can change.
-    pub(super) number: u64,
-    /// Why it is a dead letter, if it is one.
+    pub(super) watermark: Option<ChangeWatermark>,
+    /// Fingerprint of the record, including its version if changes are tracked.
+    pub(super) fingerprint: u64,
+    /// Why the record cannot be parsed, if it is to become a dead letter.
     pub(super) unreadable: Option<String>,
 }
 
-/// The records of an answer.
+/// The records of one response.
 #[derive(Debug)]
-pub(super) struct Page {
-    pub(super) records: Vec<Record>,
-    /// What else the answer says, such as where the next page is.
+pub(super) struct RecordPage {
+    pub(super) records: Vec<PolledRecord>,
+    /// The whole JSON response, which may also say where the next page is.
     pub(super) document: Value,
 }
 
-/// Reads the records of an answer.
-pub(super) fn read(config: &HttpSourceConfig, body: &Bytes) -> Result<Page, ConnectorError> {
-    let whole = |records| Page {
+/// Parses the records of a response.
+pub(super) fn parse_page(
+    config: &HttpSourceConfig,
+    body: &Bytes,
+) -> Result<RecordPage, ConnectorError> {
+    let page_of = |records| RecordPage {
         records,
         document: Value::Null,
     };
     match config.format {
-        HttpFormat::Raw => Ok(whole(vec![Record {
+        HttpFormat::Raw => Ok(page_of(vec![PolledRecord {
             payload: body.clone().into(),
             id: None,
-            mark: None,
-            number: fingerprint(body),
+            watermark: None,
+            fingerprint: fingerprint(body),
             unreadable: None,
         }])),
         HttpFormat::Ndjson => {
             let lines = body.split(|byte| *byte == b'\n');
             let lines = lines.filter(|line| !line.trim_ascii().is_empty());
             let records = lines.map(|line| {
-                let value = parse_json(line).map_err(|error| not_json(line, &error));
+                let value = parse_json(line).map_err(|error| invalid_json_error(line, &error));
                 let text = body.slice_ref(line.trim_ascii());
                 (
                     text.clone(),
-                    value.and_then(|value| record(config, &value, text)),
+                    value.and_then(|value| parse_record(config, &value, text)),
                 )
             });
-            Ok(whole(isolate(records.collect())?))
+            Ok(page_of(isolate(records.collect())?))
         }
         HttpFormat::Json => {
-            let document = parse_json(body).map_err(|error| not_json(body, &error))?;
-            let records = match list(config, &document)? {
+            let document = parse_json(body).map_err(|error| invalid_json_error(body, &error))?;
+            let records = match record_array(config, &document)? {
                 Some(items) => {
                     let each = items.iter().map(|item| {
                         let text = Bytes::from(item.to_string());
-                        (text.clone(), record(config, item, text))
+                        (text.clone(), parse_record(config, item, text))
                     });
                     isolate(each.collect())?
                 }
-                None => vec![record(config, &document, body.clone())?],
+                None => vec![parse_record(config, &document, body.clone())?],
             };
-            Ok(Page { records, document })
+            Ok(RecordPage { records, document })
         }
     }
 }
 
-/// Returns the list of records; nothing where the document itself is the record.
-fn list<'a>(
+/// Returns the array of records, or `None` if the document itself is the record.
+fn record_array<'a>(
     config: &HttpSourceConfig,
     document: &'a Value,
 ) -> Result<Option<&'a [Value]>, ConnectorError> {
@@ -89,35 +92,36 @@ fn list<'a>(
     };
     match get_path(document, path) {
         Some(Value::Array(items)) => Ok(Some(items)),
-        // Some services say so that there are none.
+        // Some services use null for an empty list.
         Some(Value::Null) => Ok(Some(&[])),
         None if config.data_optional => Ok(Some(&[])),
         found => {
             let mut lists = Vec::new();
-            find_lists(document, "", &mut lists);
+            find_arrays(document, "", &mut lists);
             let what = if found.is_some() {
-                "is no list"
+                "is not an array"
             } else {
-                "is nothing"
+                "is missing"
             };
             let found = if lists.is_empty() {
-                "the answer holds none".to_owned()
+                "the response contains no arrays".to_owned()
             } else {
-                format!("found: {}", lists.join(", "))
+                format!("arrays found: {}", lists.join(", "))
             };
-            let message = format!("no list at `{path}`: there {what}; {found}");
+            let message = format!("expected an array at `{path}`, but the value {what}; {found}");
             Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(
-                "set `data_path` to the list of records; `data_optional: true` where the service leaves an empty one out",
+                "set `data_path` to the array of records, or set `data_optional: true` if the \
+                 service omits empty arrays",
             ))
         }
     }
 }
 
-/// Finds lists, each with its path and length.
-fn find_lists(value: &Value, at: &str, found: &mut Vec<String>) {
+/// Collects the path and length of each array.
+fn find_arrays(value: &Value, at: &str, found: &mut Vec<String>) {
     let depth = at.split('.').count();
     match value {
-        Value::Array(items) if found.len() < LISTS_SHOWN_MAX => {
+        Value::Array(items) if found.len() < SUGGESTIONS_MAX => {
             let at = if at.is_empty() {
                 "the document itself"
             } else {
@@ -125,24 +129,28 @@ fn find_lists(value: &Value, at: &str, found: &mut Vec<String>) {
             };
             found.push(format!("{at} ({})", items.len()));
         }
-        Value::Object(fields) if depth <= LISTS_DEPTH_MAX => {
+        Value::Object(fields) if depth <= SUGGESTION_DEPTH_MAX => {
             for (name, field) in fields {
                 let inner = if at.is_empty() {
                     name.clone()
                 } else {
                     format!("{at}.{name}")
                 };
-                find_lists(field, &inner, found);
+                find_arrays(field, &inner, found);
             }
         }
         _ => {}
     }
 }
 
-fn record(config: &HttpSourceConfig, value: &Value, text: Bytes) -> Result<Record, ConnectorError> {
+fn parse_record(
+    config: &HttpSourceConfig,
+    value: &Value,
+    text: Bytes,
+) -> Result<PolledRecord, ConnectorError> {
     let missing = |path: &str, what: &str| {
         let message =
-            format!("a record has no {what} at `{path}`, and by it records are told apart");
+            format!("a record has no {what} at `{path}`, which is required to identify it");
         ConnectorError::new(ErrorKind::Auth, message)
     };
     let id = match &config.id {
@@ -153,50 +161,51 @@ fn record(config: &HttpSourceConfig, value: &Value, text: Bytes) -> Result<Recor
             Some(other) => other.to_string(),
         }),
     };
-    let mark = match &config.changes {
+    let watermark = match &config.changes {
         None => None,
         Some(changes) => {
             let value = get_path(value, &changes.field);
-            let mark = value.and_then(|value| Mark::of(value, changes.unit));
-            Some(mark.ok_or_else(|| missing(&changes.field, "time or number"))?)
+            let watermark = value.and_then(|value| ChangeWatermark::from_json(value, changes.unit));
+            Some(watermark.ok_or_else(|| missing(&changes.field, "timestamp or number"))?)
         }
     };
-    let number = match (&id, &mark) {
+    let number = match (&id, &watermark) {
         (None, _) => fingerprint(&text),
         (Some(id), None) => fingerprint(id.as_bytes()),
-        (Some(id), Some(mark)) => fingerprint(format!("{id}\n{}", mark.text).as_bytes()),
+        (Some(id), Some(watermark)) => fingerprint(format!("{id}\n{}", watermark.text).as_bytes()),
     };
-    Ok(Record {
+    Ok(PolledRecord {
         payload: text.into(),
         id,
-        mark,
-        number,
+        watermark,
+        fingerprint: number,
         unreadable: None,
     })
 }
 
-/// Turns the records of a page that cannot be read into dead letters (I13).
+/// Turns the unparsable records of a page into dead letters (I13).
 ///
 /// # Errors
-/// If none can be read, which points at the configuration, or if the last one is cut off.
+/// Fails if no record can be parsed, which suggests a configuration error, or if the last one is
+/// truncated.
 fn isolate(
-    results: Vec<(Bytes, Result<Record, ConnectorError>)>,
-) -> Result<Vec<Record>, ConnectorError> {
-    let is_cut =
+    results: Vec<(Bytes, Result<PolledRecord, ConnectorError>)>,
+) -> Result<Vec<PolledRecord>, ConnectorError> {
+    let is_truncated =
         matches!(results.last(), Some((_, Err(error))) if error.kind() == ErrorKind::Unavailable);
-    let is_local = !is_cut && results.iter().any(|(_, result)| result.is_ok());
+    let can_isolate = !is_truncated && results.iter().any(|(_, result)| result.is_ok());
     let records =
         results
             .into_iter()
             .zip(1..)
             .map(|((text, result), nth): (_, usize)| match result {
-                Err(error) if is_local => Ok(Record {
-                    number: fingerprint(&text),
+                Err(error) if can_isolate => Ok(PolledRecord {
+                    fingerprint: fingerprint(&text),
                     payload: text.into(),
                     id: None,
-                    mark: None,
+                    watermark: None,
                     unreadable: Some(format!(
-                        "record {nth} of a response cannot be read: {error}"
+                        "cannot parse record {nth} of the response: {error}"
                     )),
                 }),
                 result => result,
@@ -204,20 +213,20 @@ fn isolate(
     records.collect()
 }
 
-fn not_json(body: &[u8], error: &serde_json::Error) -> ConnectorError {
+fn invalid_json_error(body: &[u8], error: &serde_json::Error) -> ConnectorError {
     if body.trim_ascii().starts_with(b"<") {
-        let message = "the answer is a page for browsers or XML, where JSON is due";
+        let message = "expected JSON, but the response is HTML or XML";
         return ConnectorError::new(ErrorKind::Auth, message)
-            .with_mend("set `url` to the address of the API, and check the credentials");
+            .with_mend("set `url` to the API endpoint, and check the credentials");
     }
     let (line, column) = (error.line(), error.column());
     if error.is_eof() {
-        let message = format!("the answer is cut off (line {line}, column {column})");
+        let message = format!("the response is truncated (line {line}, column {column})");
         return ConnectorError::new(ErrorKind::Unavailable, message);
     }
-    let message = format!("the answer is not JSON (line {line}, column {column})");
+    let message = format!("the response is not valid JSON (line {line}, column {column})");
     ConnectorError::new(ErrorKind::Auth, message)
-        .with_mend("set `format` to what the service answers with")
+        .with_mend("set `format` to the format that the service returns")
 }
 
 #[cfg(test)]
@@ -227,19 +236,20 @@ mod tests {
     use super::*;
 
     fn page(config: &Value, body: &str) -> Result<Vec<String>, ConnectorError> {
-        let mut whole = json!({"url": "http://a"});
-        whole
+        let mut page_of = json!({"url": "http://a"});
+        page_of
             .as_object_mut()
             .unwrap()
             .extend(config.as_object().unwrap().clone());
-        let config = serde_json::from_value(whole).unwrap();
-        let page = read(&config, &Bytes::from(body.to_owned()))?;
-        let text = |record: &Record| String::from_utf8_lossy(&record.payload.bytes()).into_owned();
+        let config = serde_json::from_value(page_of).unwrap();
+        let page = parse_page(&config, &Bytes::from(body.to_owned()))?;
+        let text =
+            |record: &PolledRecord| String::from_utf8_lossy(&record.payload.bytes()).into_owned();
         Ok(page.records.iter().map(text).collect())
     }
 
     #[test]
-    fn records_are_found_where_they_stand_and_keep_their_numbers() {
+    fn extracts_records_and_preserves_number_precision() {
         let items = r#"[{"id":1,"n":1.50},{"id":9007199254740993}]"#;
         let both = [r#"{"id":1,"n":1.50}"#, r#"{"id":9007199254740993}"#];
         assert_eq!(page(&json!({}), items).unwrap(), both);
@@ -268,7 +278,7 @@ mod tests {
         let config = json!({"url": "http://a", "format": "ndjson", "id": "id"});
         let config = serde_json::from_value(config).unwrap();
         let unreadable = |body: &'static [u8]| {
-            let records = read(&config, &Bytes::from_static(body)).ok()?.records;
+            let records = parse_page(&config, &Bytes::from_static(body)).ok()?.records;
             Some(
                 records
                     .iter()
@@ -283,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_that_is_not_there_is_named_with_those_that_are() {
+    fn missing_array_error_lists_available_arrays() {
         let config = json!({"data_path": "data.items"});
         let error = page(&config, r#"{"data":{"results":[1,2],"n":1},"items":[]}"#).unwrap_err();
         let text = error.report();
@@ -299,7 +309,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_json_is_told_from_what_is_cut_off() {
+    fn distinguishes_invalid_json_from_truncated_json() {
         let html = page(&json!({}), "\n<!doctype html><title>Log in</title>").unwrap_err();
         assert_eq!(html.kind(), ErrorKind::Auth);
         assert!(html.to_string().contains("page for browsers"));

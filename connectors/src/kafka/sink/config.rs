@@ -1,6 +1,6 @@
-//! Configuration of the sink `kafka`.
+//! Configuration for the `kafka` sink.
 
-use hermod_sdk::{ConnectorConfig, Format, Problems};
+use hermod_sdk::{ConfigProblems, ConnectorConfig, OutputFormat};
 use krafka::Compression;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -8,24 +8,24 @@ use serde_json::{Value, json};
 
 use crate::{
     connection::access::TlsSettings,
-    kafka::access::{Access, KafkaAuth},
+    kafka::access::{KafkaAccess, KafkaAuth},
 };
 
-/// How batches of records are packed.
+/// The compression codec for record batches.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum KafkaCompression {
-    /// Not at all.
+    /// No compression.
     #[default]
     None,
-    /// With gzip.
+    /// Gzip compression.
     Gzip,
-    /// With Snappy.
+    /// Snappy compression.
     Snappy,
-    /// With LZ4.
+    /// LZ4 compression.
     Lz4,
-    /// With Zstandard.
+    /// Zstandard compression.
     Zstd,
 }
 
@@ -41,41 +41,43 @@ impl From<KafkaCompression> for Compression {
     }
 }
 
-/// Configuration of the sink `kafka`.
+/// Configuration for the `kafka` sink.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct KafkaSinkConfig {
-    /// Servers that are asked first, `host:port`. They name the others of the cluster.
+    /// Bootstrap brokers, as `host:port`. The rest of the cluster is discovered from them.
     pub brokers: Vec<String>,
-    /// Topic that is written to. It must be there already.
+    /// The topic to write to. It must already exist.
     #[schemars(length(min = 1, max = 249))]
     pub topic: String,
-    /// What is written of each message: `payload` is the payload as it came, and a tombstone where there is none; `json` is the
-    /// whole message as one JSON object.
+    /// How each message is encoded: `payload` writes the payload unchanged, or a tombstone if there
+    /// is none; `json` writes the whole message as a JSON object.
     #[serde(default)]
-    pub format: Format,
-    /// Proves to the cluster who Hermod is.
+    pub format: OutputFormat,
+    /// SASL authentication with the cluster.
     #[serde(default)]
     pub auth: Option<KafkaAuth>,
-    /// Speaks TLS with the cluster. `{}` trusts what the machine trusts.
+    /// Enables TLS. Use `{}` to verify brokers against the system trust store.
     #[serde(default)]
     pub tls: Option<TlsSettings>,
-    /// How batches of records are packed.
+    /// The compression codec for record batches.
     #[serde(default)]
     pub compression: KafkaCompression,
-    /// Writes each batch in a transaction with a token, so that readers with `isolation.level=read_committed` see each message
-    /// once, whatever is killed. Without it a message may come twice after an outage.
-    #[serde(default = "yes")]
+    /// Writes each batch in a transaction together with its committed offset, so that consumers
+    /// with `isolation.level=read_committed` see each message exactly once, even after a crash. If
+    /// disabled, a message may be duplicated after an outage.
+    #[serde(default = "default_true")]
     pub exactly_once: bool,
-    /// Topic of the tokens, which all sinks of a cluster may share. Hermod makes it: one partition, compacted.
+    /// The topic that stores committed offsets. All sinks on a cluster can share it. Hermod creates
+    /// it as a compacted topic with one partition.
     #[serde(default = "default_token_topic")]
     #[schemars(length(min = 1, max = 249), extend("x-advanced" = true))]
     pub token_topic: String,
 }
 
 impl KafkaSinkConfig {
-    /// Returns the defaults for a topic.
+    /// Creates a configuration for a topic with default values for all other options.
     pub fn new(
         brokers: impl IntoIterator<Item = impl Into<String>>,
         topic: impl Into<String>,
@@ -83,7 +85,7 @@ impl KafkaSinkConfig {
         Self {
             brokers: brokers.into_iter().map(Into::into).collect(),
             topic: topic.into(),
-            format: Format::default(),
+            format: OutputFormat::default(),
             auth: None,
             tls: None,
             compression: KafkaCompression::default(),
@@ -92,8 +94,8 @@ impl KafkaSinkConfig {
         }
     }
 
-    pub(in crate::kafka) fn access(&self) -> Access<'_> {
-        Access {
+    pub(in crate::kafka) fn access(&self) -> KafkaAccess<'_> {
+        KafkaAccess {
             brokers: &self.brokers,
             tls: self.tls.as_ref(),
             auth: self.auth.as_ref(),
@@ -101,7 +103,7 @@ impl KafkaSinkConfig {
     }
 }
 
-fn yes() -> bool {
+fn default_true() -> bool {
     true
 }
 
@@ -110,10 +112,10 @@ fn default_token_topic() -> String {
 }
 
 impl ConnectorConfig for KafkaSinkConfig {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         self.access().check(problems);
         if self.exactly_once && self.token_topic == self.topic {
-            problems.add("/token_topic", "tokens need a topic of their own");
+            problems.add("/token_topic", "must be different from `topic`");
         }
     }
 

@@ -1,4 +1,4 @@
-//! Writing under a lease, until the first failure.
+//! A write session, which runs under a lease until the first failure.
 
 use std::{
     sync::Arc,
@@ -6,227 +6,273 @@ use std::{
 };
 
 use hermod_sdk::{
-    Batch, Committed, ConnectorError, ErrorKind, Format, Outcome, SinkContext, Tenure, Written,
+    Batch, CommittedOffset, ConnectorError, ErrorKind, OutputFormat, RecordOutcome, SinkContext,
+    SinkOwnership, SinkWriteResult,
 };
 use krafka::{Kafka, consumer::IsolationLevel};
 use tokio::time::timeout;
 
 use super::{
     KafkaSinkConfig,
-    ledger::{Row, Rows},
+    offset_store::{KafkaOffsetEntries, KafkaOffsetEntry},
 };
 use crate::{
     kafka::{
-        client::{Apart, Packing, Placed, Together, Writer},
-        failure::again,
-        record::Record,
-        topic::Rules,
+        client::{
+            KafkaIdempotentProducer, KafkaProducer, KafkaTransactionalProducer, ProducerBatching,
+            TopicRecord,
+        },
+        error::fenced_as_retryable,
+        record::OutgoingKafkaRecord,
+        topic::KafkaTopicLimits,
     },
     sql::{
-        outcome::{Reached, Refused, new_token, number_start, written},
-        token::Held,
+        offset::LockedSqlOffset,
+        outcome::{
+            RejectedSqlRecord, TransactionProgress, batch_outcome, offset_to_commit,
+            seq_group_start,
+        },
     },
 };
 
-/// How long the topic of tokens takes where no transaction stands in the way.
-const PROMPTLY: Duration = Duration::from_secs(1);
+/// Expected time to read the offset topic if no open transaction blocks it.
+const FAST_READ_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// What does not change while the sink is open.
-pub(super) struct Place {
+/// Settings that are fixed while the sink is open.
+pub(super) struct KafkaSinkTarget {
     pub(super) kafka: Kafka,
     pub(super) topic: Arc<str>,
-    pub(super) tokens: Arc<str>,
-    pub(super) format: Format,
+    pub(super) offset_topic: Arc<str>,
+    pub(super) format: OutputFormat,
     pub(super) compression: krafka::Compression,
     pub(super) cx: SinkContext,
 }
 
-impl Place {
+impl KafkaSinkTarget {
     pub(super) fn new(kafka: Kafka, config: &KafkaSinkConfig, cx: SinkContext) -> Self {
         Self {
             kafka,
             topic: (&*config.topic).into(),
-            tokens: (&*config.token_topic).into(),
+            offset_topic: (&*config.token_topic).into(),
             format: config.format,
             compression: config.compression.into(),
             cx,
         }
     }
 
-    /// Returns the id under which a stream is written; the empty one stands for the sink's fence.
-    fn id(&self, stream: &str) -> String {
+    /// Returns the transactional ID for a stream. The empty stream name stands for the sink's
+    /// fence.
+    fn transactional_id(&self, stream: &str) -> String {
         let SinkContext { workflow, sink, .. } = &self.cx;
         format!("hermod/{workflow}/{sink}/{stream}")
     }
 
-    async fn rows(&self) -> Result<Rows, ConnectorError> {
-        self.rows_as(IsolationLevel::ReadCommitted).await
+    async fn read_offsets(&self) -> Result<KafkaOffsetEntries, ConnectorError> {
+        self.read_offsets_with(IsolationLevel::ReadCommitted).await
     }
 
-    async fn rows_as(&self, isolation: IsolationLevel) -> Result<Rows, ConnectorError> {
-        Rows::read(&self.kafka, &self.tokens, &self.cx, isolation).await
+    async fn read_offsets_with(
+        &self,
+        isolation: IsolationLevel,
+    ) -> Result<KafkaOffsetEntries, ConnectorError> {
+        KafkaOffsetEntries::read(&self.kafka, &self.offset_topic, &self.cx, isolation).await
     }
 
-    /// Reads the tokens when nothing is open yet. The transaction of a session that was killed stands in the way until the cluster
-    /// undoes it, which takes a minute or more; taking its id undoes it at once.
+    /// Reads the committed offsets before any producer is open. The open transaction of a crashed
+    /// session blocks the read until the cluster aborts it, which takes a minute or more; taking
+    /// over its transactional ID aborts it immediately.
     ///
-    /// I5: that writes nothing. Where the id is a newer owner's after all, that one takes it again.
-    async fn first_rows(&self, packing: Packing) -> Result<Rows, ConnectorError> {
-        if let Ok(rows) = timeout(PROMPTLY, self.rows()).await {
-            return rows;
+    /// I5: this writes nothing. If the ID turns out to belong to a newer owner, that owner reclaims
+    /// it.
+    async fn read_initial_offsets(
+        &self,
+        batching: ProducerBatching,
+    ) -> Result<KafkaOffsetEntries, ConnectorError> {
+        if let Ok(entries) = timeout(FAST_READ_TIMEOUT, self.read_offsets()).await {
+            return entries;
         }
-        let rows = self.rows_as(IsolationLevel::ReadUncommitted).await?;
-        let fence = (self.cx.tenure == Tenure::Owner).then_some("");
+        let entries = self
+            .read_offsets_with(IsolationLevel::ReadUncommitted)
+            .await?;
+        let fence = (self.cx.tenure == SinkOwnership::Owner).then_some("");
         let own = fence.into_iter().chain([&*self.cx.stream]);
-        let own = own.filter(|stream| rows.get(stream).is_some());
-        for stream in own.chain(rows.stale(&self.cx.stream, self.cx.epoch)) {
-            let killed = Together::open(&self.kafka, packing, &self.id(stream)).await?;
-            killed.close().await;
+        let own = own.filter(|stream| entries.get(stream).is_some());
+        for stream in own.chain(entries.stale(&self.cx.stream, self.cx.epoch)) {
+            let producer = KafkaTransactionalProducer::open(
+                &self.kafka,
+                batching,
+                &self.transactional_id(stream),
+            )
+            .await?;
+            producer.close().await;
         }
-        self.rows().await
+        self.read_offsets().await
     }
 }
 
-/// Writes batches until one fails; whoever comes next finds out from the token what was written.
-pub(super) struct Session {
-    writer: Box<dyn Writer>,
-    rules: Rules,
-    /// What the stream holds; nothing where repeats are allowed.
-    held: Option<Held>,
+/// Writes batches until one fails. The next session reads the committed offset to find out what was
+/// written.
+pub(super) struct KafkaSinkSession {
+    writer: Box<dyn KafkaProducer>,
+    limits: KafkaTopicLimits,
+    /// The stream's committed offset; `None` if duplicates are allowed.
+    committed: Option<LockedSqlOffset>,
 }
 
-impl Session {
-    /// Opens a session in which a message may be written twice.
-    pub(super) async fn apart(place: &Place) -> Result<Self, ConnectorError> {
-        let rules = Rules::ask(&place.kafka, &place.topic).await?;
-        let writer = Apart::open(&place.kafka, packing(place, &rules)).await?;
+impl KafkaSinkSession {
+    /// Opens an at-least-once session.
+    pub(super) async fn open_at_least_once(
+        target: &KafkaSinkTarget,
+    ) -> Result<Self, ConnectorError> {
+        let limits = KafkaTopicLimits::fetch(&target.kafka, &target.topic).await?;
+        let writer =
+            KafkaIdempotentProducer::open(&target.kafka, batching_for(target, &limits)).await?;
         Ok(Self {
             writer: Box::new(writer),
-            rules,
-            held: None,
+            limits,
+            committed: None,
         })
     }
 
-    /// Opens a session in which each message is written once, and returns what the streams hold.
+    /// Opens an exactly-once session and returns the committed offset of each stream.
     ///
-    /// I5: the fence is raised before the ids of other streams are taken, and it is looked at again after our own id is
-    /// taken. Whatever a stale owner does at the same time, either it sees the fence or its id is no longer its own.
-    pub(super) async fn together(place: &Place) -> Result<(Self, Vec<Committed>), ConnectorError> {
-        let (kafka, cx) = (&place.kafka, &place.cx);
+    /// I5: the fence is raised before taking over the IDs of other streams, and is checked again
+    /// after taking our own. Whatever a stale owner does concurrently, it either sees the fence or
+    /// loses its ID.
+    pub(super) async fn open_exactly_once(
+        target: &KafkaSinkTarget,
+    ) -> Result<(Self, Vec<CommittedOffset>), ConnectorError> {
+        let (kafka, cx) = (&target.kafka, &target.cx);
         if cx.stream.is_empty() {
-            let message = "the stream's name is empty, which is the name of the fence";
+            let message =
+                "the stream name must not be empty, because that name is reserved for the fence";
             return Err(ConnectorError::new(ErrorKind::Internal, message));
         }
-        let rules = Rules::ask(kafka, &place.topic).await?;
-        let packing = packing(place, &rules);
-        let rows = place.first_rows(packing).await?;
-        rows.admit(cx)?;
-        let is_raised = rows.get("").is_some_and(|fence| fence.epoch >= cx.epoch);
-        if cx.tenure == Tenure::Owner && !is_raised {
-            let fence = Together::open(kafka, packing, &place.id("")).await?;
+        let limits = KafkaTopicLimits::fetch(kafka, &target.topic).await?;
+        let batching = batching_for(target, &limits);
+        let entries = target.read_initial_offsets(batching).await?;
+        entries.check_epoch(cx)?;
+        let is_raised = entries.get("").is_some_and(|fence| fence.epoch >= cx.epoch);
+        if cx.tenure == SinkOwnership::Owner && !is_raised {
+            let fence =
+                KafkaTransactionalProducer::open(kafka, batching, &target.transactional_id(""))
+                    .await?;
             let raised = async {
-                // Whoever was faster is seen only behind our own beginning.
-                place.rows().await?.admit(cx)?;
-                let record = Row::new(cx.epoch, None, None).record(cx, "")?;
-                let written = fence.write(vec![put(&place.tokens, record)]).await;
-                written.map_err(again)
+                // An owner that got there first is visible only once our producer is initialized.
+                target.read_offsets().await?.check_epoch(cx)?;
+                let record = KafkaOffsetEntry::new(cx.epoch, None, None).to_record(cx, "")?;
+                let written = fence
+                    .write(vec![topic_record(&target.offset_topic, record)])
+                    .await;
+                written.map_err(fenced_as_retryable)
             };
             let raised = raised.await;
             fence.close().await;
             raised?;
         }
-        let writer = Together::open(kafka, packing, &place.id(&cx.stream)).await?;
-        let rows = match begin(place, packing, &writer).await {
-            Ok(rows) => rows,
+        let writer =
+            KafkaTransactionalProducer::open(kafka, batching, &target.transactional_id(&cx.stream))
+                .await?;
+        let entries = match claim_stream(target, batching, &writer).await {
+            Ok(entries) => entries,
             Err(error) => {
                 writer.close().await;
                 return Err(error);
             }
         };
-        let last = rows.get(&cx.stream).and_then(|row| row.last);
+        let last = entries.get(&cx.stream).and_then(|entry| entry.last);
         let session = Self {
             writer: Box::new(writer),
-            rules,
-            held: Some(Held { last }),
+            limits,
+            committed: Some(LockedSqlOffset { last }),
         };
-        Ok((session, rows.committed()?))
+        Ok((session, entries.committed()?))
     }
 
     pub(super) async fn write(
         &mut self,
-        place: &Place,
+        target: &KafkaSinkTarget,
         batch: &Batch,
-    ) -> Result<Written, ConnectorError> {
-        match self.held {
-            Some(held) => self.write_once(place, batch, held).await,
-            None => self.write_apart(place, batch).await,
+    ) -> Result<SinkWriteResult, ConnectorError> {
+        match self.committed {
+            Some(committed) => self.write_exactly_once(target, batch, committed).await,
+            None => self.write_at_least_once(target, batch).await,
         }
     }
 
-    async fn write_once(
+    async fn write_exactly_once(
         &mut self,
-        place: &Place,
+        target: &KafkaSinkTarget,
         batch: &Batch,
-        held: Held,
-    ) -> Result<Written, ConnectorError> {
-        let fresh = held.fresh(batch);
-        let now = now();
-        let (mut records, mut refused) = (Vec::with_capacity(fresh.len() + 1), None);
+        committed: LockedSqlOffset,
+    ) -> Result<SinkWriteResult, ConnectorError> {
+        let fresh = committed.unwritten(batch);
+        let now = now_ms();
+        let (mut records, mut rejected) = (Vec::with_capacity(fresh.len() + 1), None);
         for (index, record) in fresh.iter().enumerate() {
-            let record = Record::of(&record.message, place.format);
-            if let Some(reason) = self.rules.refusal(&record, now) {
-                records.truncate(number_start(&fresh, index));
-                refused = Some(Refused { index, reason });
+            let record = OutgoingKafkaRecord::from_message(&record.message, target.format);
+            if let Some(reason) = self.limits.rejection_reason(&record, now) {
+                records.truncate(seq_group_start(&fresh, index));
+                rejected = Some(RejectedSqlRecord { index, reason });
                 break;
             }
-            records.push(put(&place.topic, record));
+            records.push(topic_record(&target.topic, record));
         }
-        let reached = Reached {
+        let reached = TransactionProgress {
             count: records.len(),
-            refused,
+            rejected,
         };
-        let Some((last, position)) = new_token(batch, held.last, &fresh, &reached) else {
-            return Ok(written(batch, held.last, &reached));
+        let Some((last, position)) = offset_to_commit(batch, committed.last, &fresh, &reached)
+        else {
+            return Ok(batch_outcome(batch, committed.last, &reached));
         };
-        let row = Row::new(place.cx.epoch, Some(last), position);
-        let token = row.record(&place.cx, &place.cx.stream)?;
-        records.push(put(&place.tokens, token));
+        let entry = KafkaOffsetEntry::new(target.cx.epoch, Some(last), position);
+        let offset_record = entry.to_record(&target.cx, &target.cx.stream)?;
+        records.push(topic_record(&target.offset_topic, offset_record));
         self.writer.write(records).await?;
-        self.held = Some(Held { last: Some(last) });
-        Ok(written(batch, held.last, &reached))
+        self.committed = Some(LockedSqlOffset { last: Some(last) });
+        Ok(batch_outcome(batch, committed.last, &reached))
     }
 
-    async fn write_apart(&self, place: &Place, batch: &Batch) -> Result<Written, ConnectorError> {
-        let now = now();
+    async fn write_at_least_once(
+        &self,
+        target: &KafkaSinkTarget,
+        batch: &Batch,
+    ) -> Result<SinkWriteResult, ConnectorError> {
+        let now = now_ms();
         let mut reasons = Vec::with_capacity(batch.records.len());
         let mut records = Vec::with_capacity(batch.records.len());
         for record in &batch.records {
-            let record = Record::of(&record.message, place.format);
-            let reason = self.rules.refusal(&record, now);
+            let record = OutgoingKafkaRecord::from_message(&record.message, target.format);
+            let reason = self.limits.rejection_reason(&record, now);
             if reason.is_none() {
-                records.push(put(&place.topic, record));
+                records.push(topic_record(&target.topic, record));
             }
             reasons.push(reason);
         }
-        let mut answers = self.writer.write(records).await?.into_iter();
+        let mut results = self.writer.write(records).await?.into_iter();
         let outcomes = reasons.into_iter().map(|reason| {
-            let reason = reason.or_else(|| answers.next().flatten());
-            reason.map_or(Outcome::Written, |reason| Outcome::Rejected { reason })
+            let reason = reason.or_else(|| results.next().flatten());
+            reason.map_or(RecordOutcome::Written, |reason| RecordOutcome::Rejected {
+                reason,
+            })
         });
-        Ok(Written::Each(outcomes.collect()))
+        Ok(SinkWriteResult::Each(outcomes.collect()))
     }
 
-    /// Lets the stream hold an earlier number.
+    /// Resets the stream's committed offset to an earlier sequence number.
     pub(super) async fn rewind(
         &mut self,
-        place: &Place,
+        target: &KafkaSinkTarget,
         last: Option<u64>,
     ) -> Result<(), ConnectorError> {
-        if self.held.is_some() {
-            let row = Row::new(place.cx.epoch, last, None);
-            let record = row.record(&place.cx, &place.cx.stream)?;
-            self.writer.write(vec![put(&place.tokens, record)]).await?;
-            self.held = Some(Held { last });
+        if self.committed.is_some() {
+            let entry = KafkaOffsetEntry::new(target.cx.epoch, last, None);
+            let record = entry.to_record(&target.cx, &target.cx.stream)?;
+            self.writer
+                .write(vec![topic_record(&target.offset_topic, record)])
+                .await?;
+            self.committed = Some(LockedSqlOffset { last });
         }
         Ok(())
     }
@@ -236,48 +282,57 @@ impl Session {
     }
 }
 
-/// Takes the stream over with its own writer, and returns what all streams hold.
-async fn begin(place: &Place, packing: Packing, writer: &Together) -> Result<Rows, ConnectorError> {
-    let cx = &place.cx;
-    let mut rows = place.rows().await?;
-    let own = rows.get(&cx.stream);
+/// Takes over the stream with its producer, and returns the offsets of all streams.
+async fn claim_stream(
+    target: &KafkaSinkTarget,
+    batching: ProducerBatching,
+    writer: &KafkaTransactionalProducer,
+) -> Result<KafkaOffsetEntries, ConnectorError> {
+    let cx = &target.cx;
+    let mut entries = target.read_offsets().await?;
+    let own = entries.get(&cx.stream);
     if own.is_none_or(|own| own.epoch < cx.epoch) {
-        let row = Row {
+        let entry = KafkaOffsetEntry {
             epoch: cx.epoch,
             ..own.cloned().unwrap_or_default()
         };
-        rows.admit(cx)?;
-        let record = row.record(cx, &cx.stream)?;
-        let raised = vec![put(&place.tokens, record)];
-        writer.write(raised).await.map_err(again)?;
-        rows = place.rows().await?;
+        entries.check_epoch(cx)?;
+        let record = entry.to_record(cx, &cx.stream)?;
+        let raised = vec![topic_record(&target.offset_topic, record)];
+        writer.write(raised).await.map_err(fenced_as_retryable)?;
+        entries = target.read_offsets().await?;
     }
-    rows.admit(cx)?;
-    if cx.tenure == Tenure::Owner {
-        for stream in rows.stale(&cx.stream, cx.epoch) {
-            let stale = Together::open(&place.kafka, packing, &place.id(stream)).await?;
+    entries.check_epoch(cx)?;
+    if cx.tenure == SinkOwnership::Owner {
+        for stream in entries.stale(&cx.stream, cx.epoch) {
+            let stale = KafkaTransactionalProducer::open(
+                &target.kafka,
+                batching,
+                &target.transactional_id(stream),
+            )
+            .await?;
             stale.close().await;
         }
     }
-    Ok(rows)
+    Ok(entries)
 }
 
-fn put(topic: &Arc<str>, record: Record) -> Placed {
-    Placed {
+fn topic_record(topic: &Arc<str>, record: OutgoingKafkaRecord) -> TopicRecord {
+    TopicRecord {
         topic: Arc::clone(topic),
         record,
     }
 }
 
-fn packing(place: &Place, rules: &Rules) -> Packing {
-    Packing {
-        compression: place.compression,
-        bytes_max: rules.bytes_max,
+fn batching_for(target: &KafkaSinkTarget, limits: &KafkaTopicLimits) -> ProducerBatching {
+    ProducerBatching {
+        compression: target.compression,
+        bytes_max: limits.bytes_max,
     }
 }
 
-/// Returns the time in milliseconds since 1970.
-fn now() -> i64 {
+/// Returns the current time in milliseconds since the Unix epoch.
+fn now_ms() -> i64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH);
     since.map_or(0, |since| since.as_millis() as i64)
 }

@@ -1,70 +1,74 @@
-//! Configuration of the source `kafka`.
+//! Configuration for the `kafka` source.
 
-use hermod_sdk::{ConnectorConfig, Problems, SourceContext};
+use hermod_sdk::{ConfigProblems, ConnectorConfig, SourceContext};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::{
     connection::access::TlsSettings,
-    kafka::access::{Access, KafkaAuth},
+    kafka::access::{KafkaAccess, KafkaAuth},
 };
 
-/// Where a topic is begun that was not read before.
+/// Where to start in a topic that has not been read before.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum KafkaStart {
-    /// At its oldest record.
+    /// At the oldest record.
     #[default]
     Oldest,
-    /// Behind its newest record: only what comes from then on.
+    /// After the newest record, so that only new records are read.
     New,
 }
 
-/// What a source does where records are gone that it has not read.
+/// What to do if records were deleted before they were read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
-pub enum KafkaLoss {
-    /// The workflow stops and says what is missing.
+#[schemars(rename = "KafkaLoss")]
+pub enum KafkaLossPolicy {
+    /// Stop the workflow and report the missing records.
     #[default]
     Stop,
-    /// It says what is missing, and goes on with the oldest record that is there.
+    /// Report the missing records and continue from the oldest available one.
     Continue,
 }
 
-/// Configuration of the source `kafka`.
+/// Configuration for the `kafka` source.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct KafkaSourceConfig {
-    /// Servers that are asked first, `host:port`. They name the others of the cluster.
+    /// Bootstrap brokers, as `host:port`. The rest of the cluster is discovered from them.
     pub brokers: Vec<String>,
-    /// Topics that are read.
+    /// The topics to read.
     #[schemars(length(min = 1))]
     pub topics: Vec<String>,
-    /// Group that shares the partitions. By default the source has one of its own, named after workflow and source.
+    /// The consumer group ID. By default the source uses a dedicated group named after the workflow
+    /// and the source.
     #[serde(default)]
     pub group_id: Option<String>,
-    /// Where a topic is begun that was not read before: `oldest` with the oldest record that is there, `new` with what comes from
-    /// then on. A partition that is added later is always read whole.
+    /// Where to start in a topic that has not been read before: `oldest` starts at the oldest
+    /// available record, and `new` reads only new records. Partitions added later are always read
+    /// from the beginning.
     #[serde(default)]
     pub start: KafkaStart,
-    /// What happens where records are gone that were not read, because the topic has removed them or was made anew: `stop` the
-    /// workflow and say what is missing, or `continue` with the oldest record that is there.
+    /// What to do if unread records are gone because the topic deleted them or was recreated:
+    /// `stop` the workflow and report what is missing, or `continue` from the oldest available
+    /// record.
     #[serde(default)]
-    pub on_loss: KafkaLoss,
-    /// Proves to the cluster who Hermod is.
+    pub on_loss: KafkaLossPolicy,
+    /// SASL authentication with the cluster.
     #[serde(default)]
     pub auth: Option<KafkaAuth>,
-    /// Speaks TLS with the cluster. `{}` trusts what the machine trusts.
+    /// Enables TLS. Use `{}` to verify brokers against the system trust store.
     #[serde(default)]
     pub tls: Option<TlsSettings>,
 }
 
 impl KafkaSourceConfig {
-    /// Returns the defaults for some topics.
+    /// Creates a configuration for the given topics with default values for all other options.
     pub fn new(
         brokers: impl IntoIterator<Item = impl Into<String>>,
         topics: impl IntoIterator<Item = impl Into<String>>,
@@ -74,41 +78,46 @@ impl KafkaSourceConfig {
             topics: topics.into_iter().map(Into::into).collect(),
             group_id: None,
             start: KafkaStart::default(),
-            on_loss: KafkaLoss::default(),
+            on_loss: KafkaLossPolicy::default(),
             auth: None,
             tls: None,
         }
     }
 
-    pub(in crate::kafka) fn access(&self) -> Access<'_> {
-        Access {
+    pub(in crate::kafka) fn access(&self) -> KafkaAccess<'_> {
+        KafkaAccess {
             brokers: &self.brokers,
             tls: self.tls.as_ref(),
             auth: self.auth.as_ref(),
         }
     }
 
-    /// Returns the name of the group.
+    /// Returns the consumer group ID.
     pub(super) fn group(&self, cx: &SourceContext) -> String {
-        self.group_id.clone().unwrap_or_else(|| own_group(cx))
+        self.group_id
+            .clone()
+            .unwrap_or_else(|| default_group_id(cx))
     }
 }
 
-/// Returns the name of the group that a source has for itself.
-pub(super) fn own_group(cx: &SourceContext) -> String {
+/// Returns the ID of a source's dedicated consumer group.
+pub(super) fn default_group_id(cx: &SourceContext) -> String {
     format!("hermod/{}/{}", cx.workflow, cx.source)
 }
 
 impl ConnectorConfig for KafkaSourceConfig {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         self.access().check(problems);
         for (index, topic) in self.topics.iter().enumerate() {
             if topic.is_empty() {
-                problems.add(format!("/topics/{index}"), "is empty");
+                problems.add(format!("/topics/{index}"), "must not be empty");
             }
         }
         if self.group_id.as_deref() == Some("") {
-            problems.add("/group_id", "is empty; leave it out for a group of its own");
+            problems.add(
+                "/group_id",
+                "must not be empty; omit it to use a dedicated group",
+            );
         }
     }
 

@@ -1,4 +1,4 @@
-//! What happens when the group gives partitions, or takes some away.
+//! Consumer group membership and rebalance handling.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -22,60 +22,61 @@ use krafka::{
 
 use super::{
     config::{KafkaSourceConfig, KafkaStart},
-    parts::Parts,
-    position::Place,
+    partitions::KafkaPartitionTracker,
+    position::KafkaPartitionKey,
     range,
-    start::{Begin, Known},
+    start::{KnownPartitionOffsets, PartitionStart},
 };
-use crate::kafka::failure::connector_error;
+use crate::kafka::error::connector_error;
 
-/// After this time without a sign of life the group gives a member's partitions to others.
+/// Time without a heartbeat after which the group reassigns a member's partitions.
 const SESSION_TIMEOUT: Duration = Duration::from_secs(15);
-const HEARTBEAT: Duration = Duration::from_secs(3);
-/// Most bytes of one answer, and of one partition in it.
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(3);
+/// Maximum size of a fetch response, in total and per partition.
 const FETCH_BYTES: i32 = 8 << 20;
 const PARTITION_BYTES: i32 = 1 << 20;
-/// Most records that are passed on at once.
-const RECORDS: i32 = 4096;
+/// Maximum number of records per poll.
+const POLL_RECORDS_MAX: i32 = 4096;
 
-/// A member of a group, as the group knows it.
+/// A consumer group member.
 #[derive(Clone)]
-pub(super) struct Member(Arc<Inner>);
+pub(super) struct KafkaGroupMember(Arc<GroupMemberInner>);
 
-struct Inner {
+struct GroupMemberInner {
     kafka: Kafka,
     group: String,
-    /// What our commits are marked with.
-    mark: String,
+    /// Metadata that identifies our offset commits.
+    commit_metadata: String,
     start: KafkaStart,
-    parts: Arc<Parts>,
+    partitions: Arc<KafkaPartitionTracker>,
     consumer: Mutex<Weak<Consumer>>,
-    /// As whom the group gave us the partitions that we have.
-    id: Mutex<Option<String>>,
+    /// The member ID under which the current partitions were assigned.
+    member_id: Mutex<Option<String>>,
     failure: Mutex<Option<ConnectorError>>,
 }
 
-impl Member {
+impl KafkaGroupMember {
     pub(super) fn new(
         kafka: Kafka,
         config: &KafkaSourceConfig,
         cx: &SourceContext,
-        parts: Arc<Parts>,
+        parts: Arc<KafkaPartitionTracker>,
     ) -> Self {
-        Self(Arc::new(Inner {
+        Self(Arc::new(GroupMemberInner {
             kafka,
             group: config.group(cx),
-            mark: format!("hermod {}/{}", cx.workflow, cx.source),
+            commit_metadata: format!("hermod {}/{}", cx.workflow, cx.source),
             start: config.start,
-            parts,
+            partitions: parts,
             consumer: Mutex::default(),
-            id: Mutex::default(),
+            member_id: Mutex::default(),
             failure: Mutex::default(),
         }))
     }
 
-    /// Joins the group. The name of the member is that of the source: one that was killed is followed by the next at once, and
-    /// of two that run at the same time the older one is thrown out.
+    /// Joins the group as a static member named after the source. A restarted consumer therefore
+    /// replaces a crashed one immediately, and if two run at the same time, the older one is
+    /// fenced.
     pub(super) async fn join(
         &self,
         config: &KafkaSourceConfig,
@@ -85,16 +86,19 @@ impl Member {
             .0
             .kafka
             .consumer(&*self.0.group)
-            .group_instance_id(legal(&format!("hermod.{}.{}", cx.workflow, cx.source)))
+            .group_instance_id(sanitize_name(&format!(
+                "hermod.{}.{}",
+                cx.workflow, cx.source
+            )))
             .partition_assignment_strategy(PartitionAssignmentStrategy::CooperativeSticky)
             .enable_auto_commit(false)
             .auto_offset_reset(AutoOffsetReset::None)
             .isolation_level(IsolationLevel::ReadCommitted)
             .session_timeout(SESSION_TIMEOUT)
-            .heartbeat_interval(HEARTBEAT)
+            .heartbeat_interval(HEARTBEAT_INTERVAL)
             .fetch_max_bytes(FETCH_BYTES)
             .max_partition_fetch_bytes(PARTITION_BYTES)
-            .max_poll_records(RECORDS)
+            .max_poll_records(POLL_RECORDS_MAX)
             .metrics_push(false)
             .rebalance_listener(self.clone())
             .build()
@@ -107,127 +111,131 @@ impl Member {
         Ok(consumer)
     }
 
-    pub(super) fn parts(&self) -> &Parts {
-        &self.0.parts
+    pub(super) fn partitions(&self) -> &KafkaPartitionTracker {
+        &self.0.partitions
     }
 
     pub(super) fn kafka(&self) -> &Kafka {
         &self.0.kafka
     }
 
-    /// Returns what went wrong while partitions were begun.
+    /// Takes the error, if any, that occurred while starting newly assigned partitions.
     pub(super) fn take_failure(&self) -> Option<ConnectorError> {
         lock(&self.0.failure).take()
     }
 
-    /// Tells the group what is safe. Another try comes with the next commit.
+    /// Commits the acknowledged offsets to the group. A failed commit is retried with the next one.
     pub(super) async fn commit(&self) {
         let Some(consumer) = lock(&self.0.consumer).upgrade() else {
             return;
         };
-        if !self.is_known(&consumer).await {
+        if !self.has_same_member_id(&consumer).await {
             return;
         }
-        let offsets = self.0.parts.take_uncommitted();
+        let offsets = self.0.partitions.take_uncommitted();
         if offsets.is_empty() {
             return;
         }
         let offsets = offsets.into_iter().map(|((topic, partition), next)| {
-            let offset = OffsetAndMetadata::with_metadata(next, &*self.0.mark);
+            let offset = OffsetAndMetadata::with_metadata(next, &*self.0.commit_metadata);
             (TopicPartition::new(&*topic, partition), offset)
         });
         let committed = consumer.commit_offsets(offsets.collect::<Vec<_>>()).await;
         if let Err(error) = committed {
-            tracing::debug!(%error, group = %self.0.group, "the group does not take a commit");
-            self.0.parts.commit_again();
+            tracing::debug!(%error, group = %self.0.group, "offset commit failed");
+            self.0.partitions.mark_commit_failed();
         }
     }
 
-    /// Returns whether we still are who the group gave our partitions to.
+    /// Returns whether we still have the member ID under which our partitions were assigned.
     ///
-    /// A member that the group has forgotten joins again under another id. Where a commit or a rebalance found that out, the library
-    /// keeps its partitions without a word, though another member may have had them in between: then all are begun again.
-    async fn is_known(&self, consumer: &Consumer) -> bool {
-        let Some(now) = consumer.group_metadata().await else {
+    /// An expired member rejoins under a new ID. If a commit or a rebalance discovers the expiry,
+    /// the library silently keeps the partitions, although another member may have owned them in
+    /// the meantime. All partitions must then be restarted.
+    async fn has_same_member_id(&self, consumer: &Consumer) -> bool {
+        let Some(metadata) = consumer.group_metadata().await else {
             return false;
         };
-        let mut id = lock(&self.0.id);
-        let is_known = id.get_or_insert_with(|| now.member_id().to_owned()) == now.member_id();
-        if !is_known {
-            let message =
-                "the group took this member for dead, and may have given its partitions away";
+        let mut id = lock(&self.0.member_id);
+        let is_current =
+            id.get_or_insert_with(|| metadata.member_id().to_owned()) == metadata.member_id();
+        if !is_current {
+            let message = "the consumer's group membership expired, and its partitions may have been reassigned";
             let error = ConnectorError::new(ErrorKind::Unavailable, message);
             lock(&self.0.failure).get_or_insert(error);
         }
-        is_known
+        is_current
     }
 
-    /// Begins partitions where they were left.
-    async fn begin(&self, partitions: &[TopicPartition]) -> Result<(), ConnectorError> {
+    /// Seeks newly assigned partitions to where reading left off.
+    async fn start_partitions(&self, partitions: &[TopicPartition]) -> Result<(), ConnectorError> {
         let failed = |error| connector_error(&error);
         let admin = self.0.kafka.admin();
         let options = ListConsumerGroupOffsetsOptions::default();
         let listed = admin.list_consumer_group_offsets(&*self.0.group, options);
         let mut committed = BTreeMap::new();
-        for (place, offset) in listed.await.map_err(failed)? {
+        for (key, offset) in listed.await.map_err(failed)? {
             let offset = offset.map_err(failed)?;
             if let Some(next) = offset.offset.filter(|next| *next >= 0) {
-                let is_ours = offset.metadata.as_deref() == Some(&*self.0.mark);
-                committed.insert((place.topic, place.partition), (next, is_ours));
+                let is_ours = offset.metadata.as_deref() == Some(&*self.0.commit_metadata);
+                committed.insert((key.topic, key.partition), (next, is_ours));
             }
         }
         let topics: BTreeSet<String> = committed.keys().map(|(topic, _)| topic.clone()).collect();
-        let (mut begun, mut asked) = (Vec::new(), Vec::new());
-        for place in partitions {
-            let own: Place = (place.topic.as_str().into(), place.partition);
-            let (stored, read) = self.0.parts.known(&own);
-            let found = committed.get(&(place.topic.clone(), place.partition));
-            let found = found.filter(|_| !self.0.parts.is_anew(&place.topic));
-            let known = Known {
-                own: stored,
+        let (mut starts, mut to_resolve) = (Vec::new(), Vec::new());
+        for key in partitions {
+            let assigned: KafkaPartitionKey = (key.topic.as_str().into(), key.partition);
+            let (stored, read) = self.0.partitions.local_offsets(&assigned);
+            let found = committed.get(&(key.topic.clone(), key.partition));
+            let found = found.filter(|_| !self.0.partitions.is_recreated(&key.topic));
+            let offsets = KnownPartitionOffsets {
+                stored,
                 read,
                 committed: found.map(|(next, _)| *next),
                 is_committed_by_us: found.is_some_and(|(_, is_ours)| *is_ours),
-                knows_topic: topics.contains(&place.topic)
-                    || self.0.parts.knows_topic(&place.topic),
+                has_read_topic: topics.contains(&key.topic)
+                    || self.0.partitions.has_read_topic(&key.topic),
             };
-            match known.begin(self.0.start) {
-                Begin::At(next) => begun.push((own, next)),
-                Begin::Oldest => asked.push((place.clone(), OffsetSpec::Earliest)),
-                Begin::Newest => asked.push((place.clone(), OffsetSpec::Latest)),
+            match offsets.resolve(self.0.start) {
+                PartitionStart::At(next) => starts.push((assigned, next)),
+                PartitionStart::Oldest => to_resolve.push((key.clone(), OffsetSpec::Earliest)),
+                PartitionStart::Newest => to_resolve.push((key.clone(), OffsetSpec::Latest)),
             }
         }
-        for lost in range::lost(&self.0.kafka, &begun).await? {
-            self.0.parts.lose(lost.text)?;
-            let places = begun.iter_mut();
-            for (_, next) in places.filter(|(place, _)| *place == lost.place) {
+        for lost in range::find_gaps(&self.0.kafka, &starts).await? {
+            self.0.partitions.report_loss(lost.description)?;
+            let keys = starts.iter_mut();
+            for (_, next) in keys.filter(|(key, _)| *key == lost.partition) {
                 *next = lost.oldest;
             }
         }
-        if !asked.is_empty() {
+        if !to_resolve.is_empty() {
             let options = ListOffsetsOptions::default().read_committed(true);
-            for (place, offset) in admin.list_offsets(asked, options).await.map_err(failed)? {
+            for (key, offset) in admin
+                .list_offsets(to_resolve, options)
+                .await
+                .map_err(failed)?
+            {
                 let next = offset.map_err(failed)?.offset;
-                begun.push(((place.topic.as_str().into(), place.partition), next));
+                starts.push(((key.topic.as_str().into(), key.partition), next));
             }
         }
         let consumer = lock(&self.0.consumer).upgrade();
         if let Some(consumer) = consumer {
-            let places = begun.iter();
-            let places =
-                places.map(|((topic, at), next)| (TopicPartition::new(&**topic, *at), *next));
-            let places: Vec<_> = places.collect();
-            consumer.seek_many(places).await.map_err(failed)?;
+            let keys = starts.iter();
+            let keys = keys.map(|((topic, at), next)| (TopicPartition::new(&**topic, *at), *next));
+            let keys: Vec<_> = keys.collect();
+            consumer.seek_many(keys).await.map_err(failed)?;
         }
-        self.0.parts.own(begun);
-        // Whoever gets a partition next must not take it for one that nobody has begun.
+        self.0.partitions.assign(starts);
+        // Commit now, so that the partition's next owner does not treat it as never read.
         self.commit().await;
         Ok(())
     }
 }
 
-/// Removes a group of our own.
-pub(super) async fn forget(kafka: &Kafka, group: &str) -> Result<(), ConnectorError> {
+/// Deletes a source's dedicated consumer group.
+pub(super) async fn delete_group(kafka: &Kafka, group: &str) -> Result<(), ConnectorError> {
     let options = DeleteConsumerGroupsOptions::default();
     let deleted = kafka.admin().delete_consumer_groups([group], options).await;
     let deleted = deleted.map_err(|error| connector_error(&error))?;
@@ -248,42 +256,46 @@ fn lock<T>(mutex: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn places(partitions: &[TopicPartition]) -> Vec<Place> {
-    let place = |one: &TopicPartition| (one.topic.as_str().into(), one.partition);
-    partitions.iter().map(place).collect()
+fn partition_keys(partitions: &[TopicPartition]) -> Vec<KafkaPartitionKey> {
+    let key = |partition: &TopicPartition| (partition.topic.as_str().into(), partition.partition);
+    partitions.iter().map(key).collect()
 }
 
-/// Spells a name with the letters that Kafka allows; another one never becomes the same.
-fn legal(name: &str) -> String {
-    let is_legal = |letter: char| letter.is_ascii_alphanumeric() || "._-".contains(letter);
+/// Reduces a name to the characters that Kafka allows, adding a hash so that different names stay
+/// distinct.
+fn sanitize_name(name: &str) -> String {
+    let is_legal = |character: char| character.is_ascii_alphanumeric() || "._-".contains(character);
     if name.chars().all(is_legal) && name.len() <= 200 {
         return name.to_owned();
     }
-    let letters = name.chars().filter(|letter| is_legal(*letter)).take(200);
+    let characters = name
+        .chars()
+        .filter(|character| is_legal(*character))
+        .take(200);
     let hash = crc32fast::hash(name.as_bytes());
-    format!("{}-{hash:08x}", letters.collect::<String>())
+    format!("{}-{hash:08x}", characters.collect::<String>())
 }
 
-impl ConsumerRebalanceListener for Member {
+impl ConsumerRebalanceListener for KafkaGroupMember {
     async fn on_partitions_assigned(&self, partitions: &[TopicPartition]) {
         if partitions.is_empty() {
             return;
         }
-        if let Err(error) = self.begin(partitions).await {
+        if let Err(error) = self.start_partitions(partitions).await {
             *lock(&self.0.failure) = Some(error);
         }
     }
 
     async fn on_partitions_revoked(&self, partitions: &[TopicPartition]) {
-        let places = places(partitions);
-        self.0.parts.settle(&places).await;
+        let keys = partition_keys(partitions);
+        self.0.partitions.drain(&keys).await;
         self.commit().await;
-        self.0.parts.disown(&places);
+        self.0.partitions.unassign(&keys);
     }
 
     async fn on_partitions_lost(&self, partitions: &[TopicPartition]) {
-        // Another member may have them already: what we would commit is older than what it has.
-        *lock(&self.0.id) = None;
-        self.0.parts.disown(&places(partitions));
+        // Do not commit: another member may already own these partitions and be ahead of us.
+        *lock(&self.0.member_id) = None;
+        self.0.partitions.unassign(&partition_keys(partitions));
     }
 }

@@ -1,25 +1,26 @@
-//! Where a partition stands.
+//! Per-partition source positions.
 
 use std::{collections::BTreeMap, sync::Arc};
 
 use hermod_sdk::{Position, PositionError, TypedPosition};
 use serde::{Deserialize, Serialize};
 
-/// A partition: its topic and its number.
-pub(super) type Place = (Arc<str>, i32);
+/// A topic name and partition number.
+pub(super) type KafkaPartitionKey = (Arc<str>, i32);
 
-/// Where the reading of a partition goes on. The source as a whole has no position, only its parts, one for each partition.
+/// The offset at which a partition resumes. The source has no overall position, only one part per
+/// partition.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct KafkaOffset {
     /// Offset of the next record.
     pub next: i64,
-    /// Id of the topic: one that was made anew under the same name has another.
+    /// The topic ID, which changes if the topic is recreated under the same name.
     pub topic: String,
 }
 
 impl KafkaOffset {
-    /// Makes the position of a partition of the topic with this id.
+    /// Creates the position for a partition of the topic with the given ID.
     pub fn new(next: i64, topic: impl Into<String>) -> Self {
         Self {
             next,
@@ -36,23 +37,25 @@ impl TypedPosition for KafkaOffset {
     }
 }
 
-pub(super) fn part_name((topic, partition): &Place) -> String {
+pub(super) fn part_name((topic, partition): &KafkaPartitionKey) -> String {
     format!("{topic}/{partition}")
 }
 
-/// Reads the parts of a stored position.
-pub(super) fn decode(position: &Position) -> Result<BTreeMap<Place, KafkaOffset>, PositionError> {
+/// Decodes the per-partition parts of a stored position.
+pub(super) fn decode(
+    position: &Position,
+) -> Result<BTreeMap<KafkaPartitionKey, KafkaOffset>, PositionError> {
     if !position.is_of_parts() {
-        // It is none of ours: the error says what stands there.
+        // Not a Kafka position. Decode it anyway to get an error that describes what it is.
         position.decode::<KafkaOffset>()?;
     }
     let mut parts = BTreeMap::new();
     for name in position.parts() {
-        let place = name.rsplit_once('/').and_then(|(topic, partition)| {
+        let key = name.rsplit_once('/').and_then(|(topic, partition)| {
             Some((Arc::from(topic), partition.parse::<i32>().ok()?))
         });
-        if let (Some(place), Some(part)) = (place, position.part(name)) {
-            parts.insert(place, part.decode()?);
+        if let (Some(key), Some(part)) = (key, position.part(name)) {
+            parts.insert(key, part.decode()?);
         }
     }
     Ok(parts)

@@ -1,4 +1,4 @@
-//! Whether a cluster still has the records that come next.
+//! Checks that the next offsets to read still exist on the cluster.
 
 use hermod_sdk::ConnectorError;
 use krafka::{
@@ -6,59 +6,59 @@ use krafka::{
     admin::{ListOffsetsOptions, OffsetSpec, TopicPartition},
 };
 
-use super::position::Place;
-use crate::kafka::failure::connector_error;
+use super::position::KafkaPartitionKey;
+use crate::kafka::error::connector_error;
 
-/// A partition that no longer has its next record.
-pub(super) struct Lost {
-    pub(super) place: Place,
-    /// Offset of its oldest record.
+/// A partition whose next record no longer exists.
+pub(super) struct PartitionGap {
+    pub(super) partition: KafkaPartitionKey,
+    /// Offset of the oldest available record.
     pub(super) oldest: i64,
-    /// What is missing.
-    pub(super) text: String,
+    /// Description of the missing records.
+    pub(super) description: String,
 }
 
-/// Returns those of the partitions that no longer have their next record.
-pub(super) async fn lost(
+/// Returns the partitions whose next record no longer exists.
+pub(super) async fn find_gaps(
     kafka: &Kafka,
-    parts: &[(Place, i64)],
-) -> Result<Vec<Lost>, ConnectorError> {
+    partitions: &[(KafkaPartitionKey, i64)],
+) -> Result<Vec<PartitionGap>, ConnectorError> {
     let admin = kafka.admin();
-    let name = |(topic, partition): &Place| TopicPartition::new(&**topic, *partition);
-    let ask = async |spec: OffsetSpec| {
-        let specs = parts.iter().map(|(place, _)| (name(place), spec));
+    let name = |(topic, partition): &KafkaPartitionKey| TopicPartition::new(&**topic, *partition);
+    let list = async |spec: OffsetSpec| {
+        let specs = partitions.iter().map(|(key, _)| (name(key), spec));
         let listed = admin.list_offsets(specs.collect::<Vec<_>>(), ListOffsetsOptions::default());
         listed.await.map_err(|error| connector_error(&error))
     };
     let (mut oldest, mut ends) = (
-        ask(OffsetSpec::Earliest).await?,
-        ask(OffsetSpec::Latest).await?,
+        list(OffsetSpec::Earliest).await?,
+        list(OffsetSpec::Latest).await?,
     );
     let mut lost = Vec::new();
-    for (place, next) in parts {
-        let (Some(oldest), Some(end)) = (oldest.remove(&name(place)), ends.remove(&name(place)))
-        else {
+    for (key, next) in partitions {
+        let (Some(oldest), Some(end)) = (oldest.remove(&name(key)), ends.remove(&name(key))) else {
             continue;
         };
         let oldest = oldest.map_err(|error| connector_error(&error))?.offset;
         let end = end.map_err(|error| connector_error(&error))?.offset;
-        let (topic, partition) = place;
+        let (topic, partition) = key;
         let text = if *next < oldest {
             let count = oldest - next;
             format!(
-                "`{topic}/{partition}` begins at {oldest}: its records from {next} on are gone, {count} in all"
+                "`{topic}/{partition}` now starts at offset {oldest}; {count} unread records \
+                 from offset {next} on were deleted"
             )
         } else if *next > end {
             format!(
-                "`{topic}/{partition}` ends at {end}, and was read up to {next}: it has lost records"
+                "`{topic}/{partition}` ends at offset {end} but was read up to {next}, so it has lost records"
             )
         } else {
             continue;
         };
-        lost.push(Lost {
-            place: place.clone(),
+        lost.push(PartitionGap {
+            partition: key.clone(),
             oldest,
-            text,
+            description: text,
         });
     }
     Ok(lost)

@@ -1,4 +1,4 @@
-//! A few records of a topic.
+//! Samples a few records from a topic.
 
 use std::time::Duration;
 
@@ -6,10 +6,10 @@ use hermod_sdk::{ConnectorError, Message};
 use tokio::time::{Instant, timeout_at};
 
 use super::config::KafkaSourceConfig;
-use crate::kafka::{record::message_of, whole::Whole};
+use crate::kafka::{record::record_to_message, scanner::KafkaTopicScanner};
 
-/// How long to look for records.
-const WITHIN: Duration = Duration::from_secs(3);
+/// How long to wait for records.
+const SAMPLE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Reads the oldest records of a topic.
 pub(super) async fn read(
@@ -18,19 +18,19 @@ pub(super) async fn read(
     count: usize,
 ) -> Result<Vec<Message>, ConnectorError> {
     let kafka = config.access().connect().await?;
-    let whole = Whole::open(&kafka, topic, count).await?;
-    let (mut messages, until) = (Vec::new(), Instant::now() + WITHIN);
+    let scanner = KafkaTopicScanner::open(&kafka, topic, count).await?;
+    let (mut messages, deadline) = (Vec::new(), Instant::now() + SAMPLE_TIMEOUT);
     while messages.len() < count {
-        let Ok(records) = timeout_at(until, whole.records()).await else {
+        let Ok(records) = timeout_at(deadline, scanner.records()).await else {
             break;
         };
         let records = records?;
         if records.is_empty() {
             break;
         }
-        messages.extend(records.into_iter().map(message_of));
+        messages.extend(records.into_iter().map(record_to_message));
     }
     messages.truncate(count);
-    whole.close().await?;
+    scanner.close().await?;
     Ok(messages)
 }

@@ -1,44 +1,45 @@
-//! Where a partition is begun.
+//! Chooses the offset at which a partition starts.
 
 use super::config::KafkaStart;
 
-/// What is known of a partition when the group gives it to us.
+/// The offsets known for a partition when it is assigned.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Known {
-    /// Where our log stands.
-    pub(super) own: Option<i64>,
-    /// How far this process has read it, before the group took it away.
+pub(super) struct KnownPartitionOffsets {
+    /// The offset stored in our log.
+    pub(super) stored: Option<i64>,
+    /// The offset that this process had reached before the partition was revoked.
     pub(super) read: Option<i64>,
-    /// What the group has committed.
+    /// The group's committed offset.
     pub(super) committed: Option<i64>,
-    /// Whether we have committed that ourselves.
+    /// Whether we made that commit.
     pub(super) is_committed_by_us: bool,
-    /// Whether the group has read anything of the topic before.
-    pub(super) knows_topic: bool,
+    /// Whether the group has read any part of the topic before.
+    pub(super) has_read_topic: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Begin {
+pub(super) enum PartitionStart {
     At(i64),
     Oldest,
     Newest,
 }
 
-impl Known {
-    /// Our own position is what counts: it stands in the log with the data. Only where another member has had the partition
-    /// since then does the group know better.
-    pub(super) fn begin(self, start: KafkaStart) -> Begin {
-        let own = self.read.max(self.own);
+impl KnownPartitionOffsets {
+    /// Our own position takes precedence, because it is stored in the log with the data. The
+    /// group's offset wins only if another member has owned the partition since.
+    pub(super) fn resolve(self, start: KafkaStart) -> PartitionStart {
+        let own = self.read.max(self.stored);
         match (own, self.committed) {
             (Some(own), Some(committed)) if !self.is_committed_by_us => {
-                Begin::At(own.max(committed))
+                PartitionStart::At(own.max(committed))
             }
-            (Some(at), _) | (None, Some(at)) => Begin::At(at),
-            // A partition that was added later is read whole, wherever the topic was begun.
-            (None, None) if self.knows_topic => Begin::Oldest,
+            (Some(at), _) | (None, Some(at)) => PartitionStart::At(at),
+            // A partition that was added later is read from the beginning, regardless of where the
+            // topic was started.
+            (None, None) if self.has_read_topic => PartitionStart::Oldest,
             (None, None) => match start {
-                KafkaStart::Oldest => Begin::Oldest,
-                KafkaStart::New => Begin::Newest,
+                KafkaStart::Oldest => PartitionStart::Oldest,
+                KafkaStart::New => PartitionStart::Newest,
             },
         }
     }
@@ -49,31 +50,31 @@ mod tests {
     use super::*;
 
     #[test]
-    fn our_own_position_counts_unless_another_member_went_on() {
-        let known = Known {
-            own: Some(5),
+    fn stored_position_wins_unless_another_member_advanced() {
+        let offsets = KnownPartitionOffsets {
+            stored: Some(5),
             committed: Some(9),
-            ..Known::default()
+            ..KnownPartitionOffsets::default()
         };
-        assert_eq!(known.begin(KafkaStart::New), Begin::At(9));
-        let ours = Known {
+        assert_eq!(offsets.resolve(KafkaStart::New), PartitionStart::At(9));
+        let ours = KnownPartitionOffsets {
             is_committed_by_us: true,
-            ..known
+            ..offsets
         };
-        assert_eq!(ours.begin(KafkaStart::New), Begin::At(5));
-        let behind = Known {
+        assert_eq!(ours.resolve(KafkaStart::New), PartitionStart::At(5));
+        let behind = KnownPartitionOffsets {
             committed: Some(2),
-            ..known
+            ..offsets
         };
-        assert_eq!(behind.begin(KafkaStart::New), Begin::At(5));
+        assert_eq!(behind.resolve(KafkaStart::New), PartitionStart::At(5));
     }
 
     #[test]
-    fn a_partition_that_is_added_later_is_read_whole() {
-        let mut known = Known::default();
-        assert_eq!(known.begin(KafkaStart::New), Begin::Newest);
-        assert_eq!(known.begin(KafkaStart::Oldest), Begin::Oldest);
-        known.knows_topic = true;
-        assert_eq!(known.begin(KafkaStart::New), Begin::Oldest);
+    fn added_partition_is_read_from_beginning() {
+        let mut offsets = KnownPartitionOffsets::default();
+        assert_eq!(offsets.resolve(KafkaStart::New), PartitionStart::Newest);
+        assert_eq!(offsets.resolve(KafkaStart::Oldest), PartitionStart::Oldest);
+        offsets.has_read_topic = true;
+        assert_eq!(offsets.resolve(KafkaStart::New), PartitionStart::Oldest);
     }
 }

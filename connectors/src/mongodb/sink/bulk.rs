@@ -1,185 +1,198 @@
-//! Changes as commands, as many as fit into one. Each is one that can be repeated: a write whose answer is lost is written again.
+//! Packs changes into as few bulk commands as possible. Every command is idempotent, because a
+//! write whose response is lost is sent again.
 
 use std::collections::{HashMap, VecDeque};
 
 use bson::{RawArrayBuf, RawDocument, RawDocumentBuf, raw::cstr, rawdoc};
-use hermod_sdk::{ConnectorError, ErrorKind, Outcome};
+use hermod_sdk::{ConnectorError, ErrorKind, RecordOutcome};
 
 use super::{
-    change::{Act, Change},
-    fold::sameness,
-    rest::find,
+    change::{DocumentAction, MongodbChange},
+    fold::canonical_id,
+    unchanged::find_by_ids,
 };
 use crate::mongodb::{
-    failure::{Refusal, Trouble, number},
-    frame::List,
-    link::Link,
+    connection::MongodbConnection,
+    error::{MongodbCommandError, MongodbServerError, get_number},
+    frame::DocumentSequence,
 };
 
-/// What a message has beside its documents takes less.
-const HEAD_BYTES_MAX: usize = 16 << 10;
+/// Upper bound for the size of a message excluding its documents.
+const OVERHEAD_BYTES_MAX: usize = 16 << 10;
 
-/// Most ids that are looked for at once.
+/// Maximum number of IDs per lookup.
 const IDS_MAX: usize = 10_000;
 
-/// Another document has what this one must have alone.
-const DUPLICATE: i32 = 11_000;
+/// The error code for a unique index violation.
+const DUPLICATE_KEY: i32 = 11_000;
 
-/// What is done to documents.
+/// The kind of bulk write command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Doing {
-    // What goes may have what another one is to have alone, so it goes first.
+enum BulkWriteKind {
+    // Deletes go first, because they may free a unique value that another document needs.
     Delete,
     Replace,
     Insert,
 }
 
-impl Doing {
-    fn of(change: &Change<'_>, only_adds: bool) -> Self {
-        match change.act {
-            Act::Delete => Self::Delete,
-            Act::Put(_) if only_adds => Self::Insert,
-            Act::Put(_) => Self::Replace,
+impl BulkWriteKind {
+    fn for_change(change: &MongodbChange<'_>, insert_only: bool) -> Self {
+        match change.action {
+            DocumentAction::Delete => Self::Delete,
+            DocumentAction::Put(_) if insert_only => Self::Insert,
+            DocumentAction::Put(_) => Self::Replace,
         }
     }
 
-    fn document(self, change: &Change<'_>) -> RawDocumentBuf {
-        let wanted = || rawdoc! {"_id": change.id.clone()};
-        match (self, &change.act) {
-            (Self::Insert, Act::Put(document)) => document.clone(),
-            (_, Act::Put(document)) => {
-                rawdoc! {"q": wanted(), "u": document.clone(), "upsert": true}
+    fn statement(self, change: &MongodbChange<'_>) -> RawDocumentBuf {
+        let filter = || rawdoc! {"_id": change.id.clone()};
+        match (self, &change.action) {
+            (Self::Insert, DocumentAction::Put(document)) => document.clone(),
+            (_, DocumentAction::Put(document)) => {
+                rawdoc! {"q": filter(), "u": document.clone(), "upsert": true}
             }
-            (_, Act::Delete) => rawdoc! {"q": wanted(), "limit": 1},
+            (_, DocumentAction::Delete) => rawdoc! {"q": filter(), "limit": 1},
         }
     }
 }
 
-/// Changes of one collection to which the same is done.
-struct Work<'a, 'm> {
-    link: &'a mut Link,
+/// Changes of the same kind to one collection.
+struct MongodbBulkWrite<'a, 'm> {
+    connection: &'a mut MongodbConnection,
     collection: &'a str,
-    doing: Doing,
-    changes: &'a [Change<'m>],
-    /// Places of those that are to be written.
-    ahead: VecDeque<usize>,
-    /// Places of those that were refused among others.
-    refused: Vec<usize>,
-    outcomes: &'a mut [Outcome],
+    kind: BulkWriteKind,
+    changes: &'a [MongodbChange<'m>],
+    /// Indices of the changes that remain to be written.
+    pending: VecDeque<usize>,
+    /// Indices of the changes that failed as part of a larger command.
+    failed: Vec<usize>,
+    outcomes: &'a mut [RecordOutcome],
 }
 
-/// Writes changes, and returns what became of each.
+/// Writes changes and returns the outcome of each.
 ///
 /// # Errors
-/// Where it is not known what became of some; all of them may be written again.
+/// Fails if the outcome of some changes is unknown; all of them can safely be written again.
 pub(super) async fn write(
-    link: &mut Link,
-    changes: &[Change<'_>],
-    only_adds: bool,
-) -> Result<Vec<Outcome>, ConnectorError> {
-    let mut outcomes = vec![Outcome::Written; changes.len()];
-    let group = |at: &usize| {
-        let change = &changes[*at];
-        (&change.collection, Doing::of(change, only_adds))
+    connection: &mut MongodbConnection,
+    changes: &[MongodbChange<'_>],
+    insert_only: bool,
+) -> Result<Vec<RecordOutcome>, ConnectorError> {
+    let mut outcomes = vec![RecordOutcome::Written; changes.len()];
+    let group = |index: &usize| {
+        let change = &changes[*index];
+        (
+            &change.collection,
+            BulkWriteKind::for_change(change, insert_only),
+        )
     };
     let mut order: Vec<usize> = (0..changes.len()).collect();
     order.sort_by(|one, other| group(one).cmp(&group(other)));
-    for places in order.chunk_by(|one, other| group(one) == group(other)) {
-        let (collection, doing) = group(&places[0]);
-        let work = Work {
-            link: &mut *link,
+    for indices in order.chunk_by(|one, other| group(one) == group(other)) {
+        let (collection, operation) = group(&indices[0]);
+        let write = MongodbBulkWrite {
+            connection: &mut *connection,
             collection,
-            doing,
+            kind: operation,
             changes,
-            ahead: places.iter().copied().collect(),
-            refused: Vec::new(),
+            pending: indices.iter().copied().collect(),
+            failed: Vec::new(),
             outcomes: &mut outcomes,
         };
-        work.run().await?;
+        write.run().await?;
     }
     Ok(outcomes)
 }
 
-impl Work<'_, '_> {
+impl MongodbBulkWrite<'_, '_> {
     async fn run(mut self) -> Result<(), ConnectorError> {
-        while !self.ahead.is_empty() {
-            self.step().await?;
+        while !self.pending.is_empty() {
+            self.write_next().await?;
         }
-        // What stood in the way may have been written meanwhile. One that is refused alone is at fault itself, whatever place the
-        // server has named among others.
-        for at in std::mem::take(&mut self.refused) {
-            self.ahead.push_back(at);
-            let (count, documents) = self.fill();
+        // Retry each failed change on its own, since a later write may have resolved the conflict.
+        // A change that fails alone is definitely at fault, whatever index the server reported for
+        // the larger command.
+        for index in std::mem::take(&mut self.failed) {
+            self.pending.push_back(index);
+            let (count, documents) = self.encode_next();
             if count == 0 {
                 continue;
             }
-            self.ahead.clear();
-            if let Some((_, refusal)) = self.send(&documents).await? {
-                self.outcomes[at] = self.outcome(at, &refusal).await?;
+            self.pending.clear();
+            if let Some((_, server_error)) = self.send(&documents).await? {
+                self.outcomes[index] = self.outcome(index, &server_error).await?;
             }
         }
         Ok(())
     }
 
-    /// Writes as many as fit, up to the first that is refused.
-    async fn step(&mut self) -> Result<(), ConnectorError> {
-        let (count, documents) = self.fill();
+    /// Writes as many changes as fit in one command, stopping at the first error.
+    async fn write_next(&mut self) -> Result<(), ConnectorError> {
+        let (count, documents) = self.encode_next();
         if count == 0 {
             return Ok(());
         }
-        let Some((written, refusal)) = self.send(&documents).await? else {
-            self.ahead.drain(..count);
+        let Some((written, server_error)) = self.send(&documents).await? else {
+            self.pending.drain(..count);
             return Ok(());
         };
-        self.ahead.drain(..written.min(count - 1));
-        if self.doing == Doing::Insert && refusal.code == DUPLICATE {
-            // They may be there of an earlier try, all that are left.
-            let known = self.known().await?;
+        self.pending.drain(..written.min(count - 1));
+        if self.kind == BulkWriteKind::Insert && server_error.code == DUPLICATE_KEY {
+            // An earlier attempt may have inserted any of the remaining documents.
+            let existing = self.find_existing().await?;
             let changes = self.changes;
-            let is_new =
-                |at: &usize| !known.contains_key(&sameness(changes[*at].id.as_raw_bson_ref()));
-            let first = self.ahead.front().copied();
-            self.ahead.retain(is_new);
-            if self.ahead.front().copied() != first {
+            let is_new = |index: &usize| {
+                !existing.contains_key(&canonical_id(changes[*index].id.as_raw_bson_ref()))
+            };
+            let first = self.pending.front().copied();
+            self.pending.retain(is_new);
+            if self.pending.front().copied() != first {
                 return Ok(());
             }
         }
-        self.refused.extend(self.ahead.pop_front());
+        self.failed.extend(self.pending.pop_front());
         Ok(())
     }
 
-    /// Returns which of the documents that are ahead are there, as far as one question goes.
-    async fn known(&mut self) -> Result<HashMap<Vec<u8>, RawDocumentBuf>, ConnectorError> {
+    /// Returns which of the pending documents already exist, up to the limit for one query.
+    async fn find_existing(&mut self) -> Result<HashMap<Vec<u8>, RawDocumentBuf>, ConnectorError> {
         let mut ids = RawArrayBuf::new();
-        for at in self.ahead.iter().take(IDS_MAX) {
-            ids.push(self.changes[*at].id.clone());
+        for index in self.pending.iter().take(IDS_MAX) {
+            ids.push(self.changes[*index].id.clone());
         }
-        find(self.link, self.collection, ids, rawdoc! {"_id": 1}).await
+        find_by_ids(self.connection, self.collection, ids, rawdoc! {"_id": 1}).await
     }
 
-    /// Writes the next changes into one message, and refuses those that no server takes. Returns how many there are.
-    fn fill(&mut self) -> (usize, Vec<u8>) {
-        let about = &self.link.about;
-        let room = about.message_bytes_max.saturating_sub(HEAD_BYTES_MAX);
+    /// Encodes the next changes for one message and rejects oversized documents. Returns their
+    /// count and their bytes.
+    fn encode_next(&mut self) -> (usize, Vec<u8>) {
+        let server_info = &self.connection.server_info;
+        let capacity = server_info
+            .message_bytes_max
+            .saturating_sub(OVERHEAD_BYTES_MAX);
         let (mut count, mut documents) = (0, Vec::new());
-        while let Some(&at) = self.ahead.get(count).filter(|_| count < about.writes_max) {
-            let change = &self.changes[at];
-            let length = match &change.act {
-                Act::Put(document) => document.as_bytes().len(),
-                Act::Delete => 0,
+        while let Some(&index) = self
+            .pending
+            .get(count)
+            .filter(|_| count < server_info.writes_max)
+        {
+            let change = &self.changes[index];
+            let length = match &change.action {
+                DocumentAction::Put(document) => document.as_bytes().len(),
+                DocumentAction::Delete => 0,
             };
-            if length > about.document_bytes_max {
-                let most = about.document_bytes_max;
-                self.outcomes[at] = Outcome::Rejected {
+            if length > server_info.document_bytes_max {
+                let limit = server_info.document_bytes_max;
+                self.outcomes[index] = RecordOutcome::Rejected {
                     reason: format!(
-                        "the document has {length} bytes, and {most} is the most that the server takes"
+                        "the document is {length} bytes, but the server accepts at most {limit}"
                     ),
                 };
-                self.ahead.remove(count);
+                self.pending.remove(count);
                 continue;
             }
-            let document = self.doing.document(change);
-            if count > 0 && documents.len() + document.as_bytes().len() > room {
+            let document = self.kind.statement(change);
+            if count > 0 && documents.len() + document.as_bytes().len() > capacity {
                 break;
             }
             documents.extend_from_slice(document.as_bytes());
@@ -188,96 +201,108 @@ impl Work<'_, '_> {
         (count, documents)
     }
 
-    /// Sends documents. Returns the first refusal, with how many were written before it.
-    async fn send(&mut self, documents: &[u8]) -> Result<Option<(usize, Refusal)>, ConnectorError> {
+    /// Sends a command. Returns the first write error, if any, with the number of documents written
+    /// before it.
+    async fn send(
+        &mut self,
+        documents: &[u8],
+    ) -> Result<Option<(usize, MongodbServerError)>, ConnectorError> {
         let collection = self.collection;
-        let doing = format!("writing to `{collection}`");
-        let (mut question, name) = match self.doing {
-            Doing::Delete => (rawdoc! {"delete": collection}, "deletes"),
-            Doing::Replace => (rawdoc! {"update": collection}, "updates"),
-            Doing::Insert => (rawdoc! {"insert": collection}, "documents"),
+        let action = format!("writing to `{collection}`");
+        let (mut command, name) = match self.kind {
+            BulkWriteKind::Delete => (rawdoc! {"delete": collection}, "deletes"),
+            BulkWriteKind::Replace => (rawdoc! {"update": collection}, "updates"),
+            BulkWriteKind::Insert => (rawdoc! {"insert": collection}, "documents"),
         };
-        let limit = self.link.limit_ms();
-        question.append(cstr!("ordered"), true);
-        // A confirmation that a crash may take back is none.
+        let limit = self.connection.timeout_ms();
+        command.append(cstr!("ordered"), true);
+        // Require an acknowledgment that survives a crash.
         let concern = rawdoc! {"w": "majority", "j": true, "wtimeout": limit};
-        question.append(cstr!("writeConcern"), concern);
-        // What is not done by then is not done later either, when the document may be another.
-        question.append(cstr!("maxTimeMS"), limit);
-        let list = List { name, documents };
-        let answer = match self.link.ask(question, Some(list)).await {
-            Ok(answer) => answer,
-            Err(Trouble::Refused(refusal)) => {
-                let error = refusal.error(&doing);
-                // The command as a whole is refused for what one of its documents is.
+        command.append(cstr!("writeConcern"), concern);
+        // Prevent a timed-out write from being applied later, when the document may have changed.
+        command.append(cstr!("maxTimeMS"), limit);
+        let sequence = DocumentSequence { name, documents };
+        let response = match self.connection.run_command(command, Some(sequence)).await {
+            Ok(response) => response,
+            Err(MongodbCommandError::Server(server_error)) => {
+                let error = server_error.to_connector_error(&action);
+                // One of the documents caused the whole command to be rejected.
                 if error.kind() == ErrorKind::Rejected {
-                    return Ok(Some((0, refusal)));
+                    return Ok(Some((0, server_error)));
                 }
                 return Err(error);
             }
-            Err(trouble) => return Err(trouble.error(&doing)),
+            Err(failure) => return Err(failure.into_connector_error(&action)),
         };
-        if let Ok(concern) = answer.get_document("writeConcernError") {
-            // It is written, and may be lost with the primary: only another try says more.
+        if let Ok(concern) = response.get_document("writeConcernError") {
+            // The write was applied but could be lost with the primary; only a retry can confirm
+            // it.
             let message = format!(
-                "{doing}: the replica set has not confirmed it: {}",
-                Refusal::read(concern)
+                "{action}: the replica set did not acknowledge the write: {}",
+                MongodbServerError::from_document(concern)
             );
             return Err(ConnectorError::new(ErrorKind::Unavailable, message));
         }
-        let errors = answer.get_array("writeErrors").ok();
+        let errors = response.get_array("writeErrors").ok();
         let mut errors = errors.into_iter().flatten().filter_map(Result::ok);
         let first: Option<&RawDocument> = errors.find_map(bson::RawBsonRef::as_document);
         Ok(first.map(|error| {
-            let written = number(error, "index").and_then(|at| usize::try_from(at).ok());
-            (written.unwrap_or_default(), Refusal::read(error))
+            let written = get_number(error, "index").and_then(|index| usize::try_from(index).ok());
+            (
+                written.unwrap_or_default(),
+                MongodbServerError::from_document(error),
+            )
         }))
     }
 
-    /// Says what becomes of a change that was refused alone.
-    async fn outcome(&mut self, at: usize, refusal: &Refusal) -> Result<Outcome, ConnectorError> {
+    /// Returns the outcome of a change that failed on its own.
+    async fn outcome(
+        &mut self,
+        index: usize,
+        server_error: &MongodbServerError,
+    ) -> Result<RecordOutcome, ConnectorError> {
         let collection = self.collection;
-        if refusal.code == DUPLICATE {
-            self.ahead.push_back(at);
-            let is_there = !self.known().await?.is_empty();
-            self.ahead.clear();
-            if is_there && self.doing == Doing::Insert {
-                return Ok(Outcome::Written);
+        if server_error.code == DUPLICATE_KEY {
+            self.pending.push_back(index);
+            let exists = !self.find_existing().await?.is_empty();
+            self.pending.clear();
+            if exists && self.kind == BulkWriteKind::Insert {
+                return Ok(RecordOutcome::Written);
             }
-            if refusal.words.contains("index: _id_") {
-                // Somebody else has just made it.
-                return Ok(retry(collection, refusal));
+            if server_error.message.contains("index: _id_") {
+                // Another client has just created the document.
+                return Ok(retry(collection, server_error));
             }
-            return Ok(Outcome::Rejected {
+            return Ok(RecordOutcome::Rejected {
                 reason: format!(
-                    "another document of `{collection}` has a value that only one may have: {refusal}"
+                    "the document violates a unique index of `{collection}`: {server_error}"
                 ),
             });
         }
-        if refusal.is_passing() {
-            return Ok(retry(collection, refusal));
+        if server_error.is_transient() {
+            return Ok(retry(collection, server_error));
         }
-        // Missing rights concern every document.
-        if matches!(refusal.code, 13 | 18 | 391 | 8000) {
-            return Err(refusal.error(&format!("writing to `{collection}`")));
+        // Missing permissions affect every document.
+        if matches!(server_error.code, 13 | 18 | 391 | 8000) {
+            return Err(server_error.to_connector_error(&format!("writing to `{collection}`")));
         }
-        let mend = match refusal.code {
+        let hint = match server_error.code {
             // DocumentValidationFailure, ShardKeyNotFound.
-            121 => "; the collection's `validator` says what documents must have",
+            121 => "; see the collection's `validator` for its requirements",
             61 => {
-                "; the collection is divided by another field than `_id`, which this sink does not write to"
+                "; the collection is sharded by a field other than `_id`, which this sink does not support"
             }
             _ => "",
         };
-        Ok(Outcome::Rejected {
-            reason: format!("`{collection}` refuses the document: {refusal}{mend}"),
+        Ok(RecordOutcome::Rejected {
+            reason: format!("`{collection}` rejected the document: {server_error}{hint}"),
         })
     }
 }
 
-fn retry(collection: &str, refusal: &Refusal) -> Outcome {
-    Outcome::Retry {
-        reason: format!("`{collection}` does not take the document at the moment: {refusal}"),
+fn retry(collection: &str, server_error: &MongodbServerError) -> RecordOutcome {
+    RecordOutcome::Retry {
+        reason: format!("`{collection}` temporarily cannot accept the document: {server_error}"),
         after: None,
     }
 }

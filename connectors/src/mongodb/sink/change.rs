@@ -1,57 +1,61 @@
-//! What a message does to a document.
+//! Translates a message into a change to a document.
 
 use bson::{
     Binary,
     raw::{RawBson, RawDocumentBuf, cstr},
     spec::BinarySubtype,
 };
-use hermod_sdk::{Format, Message, Operation, Payload, Record, Text};
+use hermod_sdk::{Message, Operation, OutputFormat, Payload, SinkRecord, Text};
 use serde_json::{Map, Value};
 
 use super::{
+    config::{MongodbDocumentLayout, MongodbIdType, MongodbOperation, MongodbSinkConfig},
     name,
-    options::{MongodbDocument, MongodbIdType, MongodbOperation, MongodbSinkConfig},
 };
 use crate::{
     mongodb::value,
-    text::places::{Look, Places, key},
+    text::interpolation::{MessageTextTemplate, TemplateMessageContext, key},
 };
 
-/// What happens to the document.
+/// The action to apply to a document.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Act {
-    /// It is put there; in its stead goes what was there before, if anything may.
+pub(super) enum DocumentAction {
+    /// Writes the document, replacing an existing one unless the sink is insert-only.
     Put(RawDocumentBuf),
     Delete,
 }
 
-/// What a message does to a document.
+/// The change that a message makes to a document.
 #[derive(Clone, Debug)]
-pub(super) struct Change<'a> {
+pub(super) struct MongodbChange<'a> {
     pub(super) collection: Text,
     pub(super) id: RawBson,
-    pub(super) act: Act,
-    /// Fields that stay as they are, and that the message does not bring.
+    pub(super) action: DocumentAction,
+    /// Unchanged fields whose values the message does not include.
     pub(super) unchanged: Vec<&'a str>,
 }
 
-/// How documents are made of messages.
+/// The settings for mapping messages to documents.
 #[derive(Clone, Debug)]
-pub(super) struct Target {
-    pub(super) collection: Places,
-    id: Option<Places>,
+pub(super) struct MongodbDocumentMapper {
+    pub(super) collection: MessageTextTemplate,
+    id: Option<MessageTextTemplate>,
     pub(super) id_type: MongodbIdType,
     operation: MongodbOperation,
-    document: MongodbDocument,
-    pub(super) format: Format,
+    document: MongodbDocumentLayout,
+    pub(super) format: OutputFormat,
     is_extended: bool,
 }
 
-impl Target {
-    pub(super) fn of(options: &MongodbSinkConfig) -> Result<Self, String> {
+impl MongodbDocumentMapper {
+    pub(super) fn from_config(options: &MongodbSinkConfig) -> Result<Self, String> {
         Ok(Self {
             collection: name::parse(&options.collection)?,
-            id: options.id.as_deref().map(Places::parse).transpose()?,
+            id: options
+                .id
+                .as_deref()
+                .map(MessageTextTemplate::parse)
+                .transpose()?,
             id_type: options.id_type,
             operation: options.operation,
             document: options.document,
@@ -60,77 +64,80 @@ impl Target {
         })
     }
 
-    pub(super) fn only_adds(&self) -> bool {
+    pub(super) fn is_insert_only(&self) -> bool {
         self.operation == MongodbOperation::Insert
     }
 
-    /// Returns whether messages that are no rows stand under their ids.
-    pub(super) fn has_ids_of_messages(&self) -> bool {
+    /// Returns whether messages that are not rows are stored under their message IDs.
+    pub(super) fn uses_message_ids(&self) -> bool {
         let is_text = matches!(self.id_type, MongodbIdType::Auto | MongodbIdType::Text);
-        is_text && self.id.is_none() && !self.only_adds()
+        is_text && self.id.is_none() && !self.is_insert_only()
     }
 
-    /// Reads what a message does, or says why it cannot be done. `stream` is the log that numbers the messages.
+    /// Returns the change for a message, or the reason it is invalid. `stream` names the log stream
+    /// that assigned its sequence number.
     pub(super) fn change<'a>(
         &self,
         stream: &str,
-        record: &'a Record,
-    ) -> Result<Change<'a>, String> {
+        record: &'a SinkRecord,
+    ) -> Result<MongodbChange<'a>, String> {
         let message = &record.message;
-        let look = Look::into(message, None);
-        let collection = name::fill(&self.collection, &look)?;
-        let is_gone = message.operation == Operation::Delete || message.payload.is_absent();
-        let is_delete = is_gone && !self.only_adds();
-        if is_gone && !is_delete && self.format == Format::Payload {
+        let context = TemplateMessageContext::new(message, None);
+        let collection = name::render(&self.collection, &context)?;
+        let is_deletion = message.operation == Operation::Delete || message.payload.is_absent();
+        let is_delete = is_deletion && !self.is_insert_only();
+        if is_deletion && !is_delete && self.format == OutputFormat::Payload {
             return Err(
-                "a delete is no document to add; with `format: json` it is one that says so"
+                "a delete has no document to insert; use `format: json` to record deletes as documents"
                     .to_owned(),
             );
         }
         let mut fields = match self.document {
-            MongodbDocument::Fields if !is_delete => self.fields(message)?,
+            MongodbDocumentLayout::Fields if !is_delete => self.fields(message)?,
             _ => Map::new(),
         };
-        let own = fields.shift_remove("_id");
-        let id = self.id(stream, record, &look, own)?;
-        let act = if is_delete {
-            Act::Delete
+        let payload_id = fields.shift_remove("_id");
+        let id = self.id(stream, record, &context, payload_id)?;
+        let action = if is_delete {
+            DocumentAction::Delete
         } else {
-            Act::Put(self.document(message, &id, &fields)?)
+            DocumentAction::Put(self.document(message, &id, &fields)?)
         };
-        let is_whole = is_delete || self.only_adds() || self.document == MongodbDocument::Text;
-        let row = message.row().filter(|_| !is_whole);
+        let is_complete =
+            is_delete || self.is_insert_only() || self.document == MongodbDocumentLayout::Text;
+        let row = message.row().filter(|_| !is_complete);
         let unchanged = row.into_iter().flat_map(|row| {
             let columns = row.shape().columns();
             let at = row.unchanged().iter();
             at.filter_map(|at| columns.get(usize::from(*at)).map(|column| &*column.name))
         });
-        Ok(Change {
+        Ok(MongodbChange {
             collection,
             id,
-            act,
+            action,
             unchanged: unchanged.collect(),
         })
     }
 
-    /// Returns the fields that a document gets.
+    /// Returns the fields of the document.
     fn fields(&self, message: &Message) -> Result<Map<String, Value>, String> {
         let mut payload = match self.format {
-            Format::Payload => message.payload.clone(),
-            Format::Json => Payload::from(self.format.body(message)),
+            OutputFormat::Payload => message.payload.clone(),
+            OutputFormat::Json => Payload::from(self.format.body(message)),
         };
         let value = payload.value_mut().map_err(|error| error.to_string())?;
         let Value::Object(fields) = std::mem::take(value) else {
             return Err(
-                "the payload is no JSON object, which a document must be; set `document: text`"
+                "the payload is not a JSON object, so it cannot be a document; set `document: text`"
                     .to_owned(),
             );
         };
-        // The server takes one in a new document and refuses it in one that replaces another.
-        // Source: the page "Dollar-Prefixed Field Names" of MongoDB's manual.
+        // The server allows such fields in an insert but not in a replacement. Source:
+        // "Dollar-Prefixed Field Names" in the MongoDB manual.
         if let Some(name) = fields.keys().find(|name| name.starts_with('$')) {
             return Err(format!(
-                "the field `{name}` begins with `$`, which no document can have that replaces another; rename it, or set `format: json`"
+                "the field `{name}` starts with `$`, which is not allowed in a replacement \
+                 document; rename it, or set `format: json`"
             ));
         }
         Ok(fields)
@@ -144,7 +151,7 @@ impl Target {
     ) -> Result<RawDocumentBuf, String> {
         let mut document = RawDocumentBuf::new();
         document.append(cstr!("_id"), id.clone());
-        if self.document == MongodbDocument::Text {
+        if self.document == MongodbDocumentLayout::Text {
             let bytes = self.format.body(message);
             match std::str::from_utf8(&bytes) {
                 Ok(text) => document.append(cstr!("data"), text),
@@ -158,43 +165,47 @@ impl Target {
             }
             return Ok(document);
         }
-        let row = message.row().filter(|_| self.format == Format::Payload);
-        let shape = row.map(|row| &**row.shape());
-        value::fill(&mut document, fields, shape, self.is_extended)?;
+        let row = message
+            .row()
+            .filter(|_| self.format == OutputFormat::Payload);
+        let schema = row.map(|row| &**row.shape());
+        value::append_fields(&mut document, fields, schema, self.is_extended)?;
         Ok(document)
     }
 
-    /// Returns the id of the document. `own` is what the payload calls its id.
+    /// Returns the document ID. `payload_id` is the payload's `_id` field.
     fn id(
         &self,
         stream: &str,
-        record: &Record,
-        look: &Look<'_>,
-        own: Option<Value>,
+        record: &SinkRecord,
+        context: &TemplateMessageContext<'_>,
+        payload_id: Option<Value>,
     ) -> Result<RawBson, String> {
         let message = &record.message;
-        let text = if let Some(places) = &self.id {
-            places.fill(look)?
-        } else if self.only_adds() {
-            if own.is_some() {
+        let text = if let Some(template) = &self.id {
+            template.render(context)?
+        } else if self.is_insert_only() {
+            if payload_id.is_some() {
                 return Err(
-                    "the payload has an `_id` of its own, and documents that are only added have one of Hermod's; set `format: json`"
+                    "the payload has its own `_id`, but Hermod generates the IDs with \
+                     `operation: insert`; set `format: json`"
                         .to_owned(),
                 );
             }
-            // A log that was put back to an earlier state gives a number twice, and then to another message.
+            // Include the message ID, because a log that was restored to an earlier state reuses
+            // sequence numbers for different messages.
             let (number, id) = (record.seq, &message.id);
             format!("{stream}/{number:020}/{id}").into()
         } else if message.operation == Operation::Event {
-            match own {
+            match payload_id {
                 Some(Value::String(text)) => text.into(),
                 Some(value) if self.id_type == MongodbIdType::Auto => {
-                    return value::one(&value, self.is_extended);
+                    return value::to_bson(&value, self.is_extended);
                 }
                 Some(value) => value.to_string().into(),
                 None if message.payload.is_absent() => {
                     return Err(
-                        "the message has no payload; with `id: \"{key}\"` it deletes the document of its key"
+                        "the message has no payload; set `id: \"{key}\"` to delete the document with its key"
                             .to_owned(),
                     );
                 }
@@ -207,7 +218,7 @@ impl Target {
                         .row()
                         .filter(|_| self.id_type == MongodbIdType::Auto);
                     if let Some(row) = row {
-                        return value::keyed(&key, row.shape());
+                        return value::id_from_key(&key, row.shape());
                     }
                     key
                 }
@@ -215,18 +226,16 @@ impl Target {
                     message.id.clone()
                 }
                 None => {
-                    return Err(
-                        "the row has no key by which its document is found; set `id`".to_owned(),
-                    );
+                    return Err("the row has no key to identify its document; set `id`".to_owned());
                 }
             }
         };
-        self.typed(&text)
+        self.parse_id(&text)
     }
 
-    fn typed(&self, text: &str) -> Result<RawBson, String> {
+    fn parse_id(&self, text: &str) -> Result<RawBson, String> {
         if text.is_empty() {
-            return Err("the message has no id for its document".to_owned());
+            return Err("the document ID for the message is empty".to_owned());
         }
         let typed = match self.id_type {
             MongodbIdType::Auto | MongodbIdType::Text => return Ok(text.into()),
@@ -234,13 +243,13 @@ impl Target {
             MongodbIdType::Number => text.parse::<i64>().ok().map(RawBson::Int64),
         };
         typed.ok_or_else(|| {
-            let wanted = match self.id_type {
+            let expected = match self.id_type {
                 MongodbIdType::ObjectId => {
-                    "24 hexadecimal digits, which `id_type: object_id` wants"
+                    "24 hexadecimal digits, as `id_type: object_id` requires"
                 }
-                _ => "a whole number, which `id_type: number` wants",
+                _ => "an integer, as `id_type: number` requires",
             };
-            format!("the id `{text}` is not {wanted}")
+            format!("the ID `{text}` is not {expected}")
         })
     }
 }

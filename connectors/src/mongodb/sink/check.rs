@@ -1,63 +1,73 @@
-//! What people should know of a collection before they write to it.
+//! Preflight checks for the target collection.
 
 use bson::{
     raw::{RawBsonRef, RawDocument},
     rawdoc,
 };
-use hermod_sdk::{ConnectorError, ErrorKind, Finding, Weight};
+use hermod_sdk::{ConnectorError, ErrorKind, FindingSeverity, PreflightFinding};
 
 use super::{
-    change::Target,
-    options::{MongodbIdType, MongodbSinkConfig},
+    change::MongodbDocumentMapper,
+    config::{MongodbIdType, MongodbSinkConfig},
 };
-use crate::mongodb::{failure::number, link::Link};
+use crate::mongodb::{connection::MongodbConnection, error::get_number};
 
-/// How many documents are looked at.
-const SAMPLE: i32 = 20;
+/// Number of documents to sample.
+const SAMPLE_SIZE: i32 = 20;
 
-/// Says what to know of the target.
-pub(super) async fn of(config: &MongodbSinkConfig) -> Result<Vec<Finding>, ConnectorError> {
-    let mut link = Link::open(&config.server.way()?).await?;
-    let mut findings = of_server(&mut link).await;
-    let target = Target::of(config);
+/// Checks the target.
+pub(super) async fn run(
+    config: &MongodbSinkConfig,
+) -> Result<Vec<PreflightFinding>, ConnectorError> {
+    let mut connection = MongodbConnection::open(&config.server.connect_options()?).await?;
+    let mut findings = check_server(&mut connection).await;
+    let target = MongodbDocumentMapper::from_config(config);
     let target = target.map_err(|message| ConnectorError::new(ErrorKind::Internal, message))?;
     let Some(name) = target.collection.fixed() else {
-        // Which collections there will be, the messages tell.
+        // The collection names depend on the messages.
         return Ok(findings);
     };
-    match link.collection(name).await {
-        Ok(Some(about)) => findings.extend(of_collection(name, &about)),
+    match connection.collection(name).await {
+        Ok(Some(info)) => findings.extend(check_collection(name, &info)),
         Ok(None) => {
-            let text = format!("there is no collection `{name}` yet; the first message makes it");
-            findings.push(Finding::new(Weight::Note, text));
+            let text = format!(
+                "the collection `{name}` does not exist yet; the first message will create it"
+            );
+            findings.push(PreflightFinding::new(FindingSeverity::Note, text));
             return Ok(findings);
         }
         Err(error) if error.kind() == ErrorKind::Auth => {
-            let text = format!("this user may not look at `{name}`; writing needs no such right");
-            findings.push(Finding::new(Weight::Note, text));
+            let text = format!(
+                "the user is not allowed to inspect `{name}`; this permission is not needed for writing"
+            );
+            findings.push(PreflightFinding::new(FindingSeverity::Note, text));
             return Ok(findings);
         }
         Err(error) => return Err(error),
     }
-    let question = rawdoc! {"find": &**name, "projection": {"_id": 1}, "limit": SAMPLE};
-    let found = link.documents(name, question, "reading a sample").await?;
-    let ids = found.iter().filter_map(|one| one.get("_id").ok().flatten());
-    findings.extend(of_ids(name, ids, config.id_type));
+    let command = rawdoc! {"find": &**name, "projection": {"_id": 1}, "limit": SAMPLE_SIZE};
+    let found = connection
+        .fetch_all(name, command, "reading a sample")
+        .await?;
+    let ids = found
+        .iter()
+        .filter_map(|document| document.get("_id").ok().flatten());
+    findings.extend(check_id_type(name, ids, config.id_type));
     Ok(findings)
 }
 
-/// Says how safe is what the server has confirmed.
-async fn of_server(link: &mut Link) -> Vec<Finding> {
-    if link.about.is_router {
+/// Checks how durable the server's acknowledged writes are.
+async fn check_server(connection: &mut MongodbConnection) -> Vec<PreflightFinding> {
+    if connection.server_info.is_router {
         return Vec::new();
     }
-    if link.about.set.is_none() {
-        let text = "the server stands alone: what it has confirmed is on one disk";
-        return vec![Finding::new(Weight::Note, text)];
+    if connection.server_info.replica_set.is_none() {
+        let text = "the server is standalone, so acknowledged writes are stored on only one disk";
+        return vec![PreflightFinding::new(FindingSeverity::Note, text)];
     }
-    // Most users may not ask that.
-    let status = link
-        .ask_of("admin", rawdoc! {"replSetGetStatus": 1}, None)
+    // Most users are not authorized to run this command.
+    let status = connection
+        .run_command_in("admin", rawdoc! {"replSetGetStatus": 1}, None)
         .await;
     let Ok(status) = status else {
         return Vec::new();
@@ -65,47 +75,54 @@ async fn of_server(link: &mut Link) -> Vec<Finding> {
     let members = status.get_array("members").ok();
     let members = members.into_iter().flatten().filter_map(Result::ok);
     let members: Vec<&RawDocument> = members.filter_map(RawBsonRef::as_document).collect();
-    let is_up = |member: &&&RawDocument| number(member, "health") == Some(1);
-    let (up, all) = (members.iter().filter(is_up).count(), members.len());
-    if up * 2 > all {
+    let is_up = |member: &&&RawDocument| get_number(member, "health") == Some(1);
+    let (up, total) = (members.iter().filter(is_up).count(), members.len());
+    if up * 2 > total {
         return Vec::new();
     }
     let text = format!(
-        "{up} of {all} members of the replica set answer: no majority confirms what is written, and messages wait for one"
+        "only {up} of {total} replica set members are reachable; messages will wait until a \
+         majority can acknowledge writes"
     );
-    vec![Finding::new(Weight::Fault, text)]
+    vec![PreflightFinding::new(FindingSeverity::Fault, text)]
 }
 
-fn of_collection(name: &str, about: &RawDocument) -> Vec<Finding> {
-    let fault = |text: String, mend: &str| Finding::new(Weight::Fault, text).with_mend(mend);
+fn check_collection(name: &str, info: &RawDocument) -> Vec<PreflightFinding> {
+    let fault = |text: String, remedy: &str| {
+        PreflightFinding::new(FindingSeverity::Fault, text).with_mend(remedy)
+    };
     let mut findings = Vec::new();
-    match about.get_str("type").unwrap_or("collection") {
+    match info.get_str("type").unwrap_or("collection") {
         "view" => {
-            let text = format!("`{name}` is a view, which takes no documents");
-            findings.push(fault(text, "name the collection behind it"));
+            let text = format!("`{name}` is a view and cannot be written to");
+            findings.push(fault(text, "use the view's underlying collection"));
         }
         "timeseries" => {
             let text = format!(
-                "`{name}` is a time-series collection: it knows no document by its id, so a repeat would stand there twice"
+                "`{name}` is a time series collection, which does not enforce unique IDs, so a \
+                 retry would create duplicates"
             );
-            findings.push(fault(text, "name another collection"));
+            findings.push(fault(text, "use a different collection"));
         }
         _ => {}
     }
-    let options = about.get_document("options").ok();
-    if options.is_some_and(|options| number(options, "capped") == Some(1)) {
-        let text = format!("`{name}` is capped: the server removes the oldest documents by itself");
-        findings.push(Finding::new(Weight::Warning, text));
+    let options = info.get_document("options").ok();
+    if options.is_some_and(|options| get_number(options, "capped") == Some(1)) {
+        let text = format!(
+            "`{name}` is a capped collection, so the server deletes its oldest documents automatically"
+        );
+        findings.push(PreflightFinding::new(FindingSeverity::Warning, text));
     }
     findings
 }
 
-/// Compares the ids that are there with those that are to come: of two types they are never the same document.
-fn of_ids<'a>(
+/// Compares the type of the existing IDs with that of the sink's. IDs of different types never
+/// match the same document.
+fn check_id_type<'a>(
     name: &str,
     ids: impl Iterator<Item = RawBsonRef<'a>>,
     id_type: MongodbIdType,
-) -> Option<Finding> {
+) -> Option<PreflightFinding> {
     let mut kinds = ids.map(|id| match id {
         RawBsonRef::ObjectId(_) => Some(MongodbIdType::ObjectId),
         RawBsonRef::String(_) => Some(MongodbIdType::Text),
@@ -114,27 +131,27 @@ fn of_ids<'a>(
         }
         _ => None,
     });
-    let there = kinds.next()??;
-    let is_known = kinds.all(|kind| kind == Some(there));
-    let words = |kind| match kind {
+    let existing = kinds.next()??;
+    let is_uniform = kinds.all(|kind| kind == Some(existing));
+    let describe = |kind| match kind {
         MongodbIdType::ObjectId => "ObjectId",
         MongodbIdType::Number => "numbers",
-        MongodbIdType::Text | MongodbIdType::Auto => "text",
+        MongodbIdType::Text | MongodbIdType::Auto => "strings",
     };
-    // Rows have ids of the type of their key.
-    let is_open = id_type == MongodbIdType::Auto && there != MongodbIdType::ObjectId;
-    if !is_known || is_open || there == id_type {
+    // Rows get IDs of the same type as their key.
+    let is_undetermined = id_type == MongodbIdType::Auto && existing != MongodbIdType::ObjectId;
+    if !is_uniform || is_undetermined || existing == id_type {
         return None;
     }
     let text = format!(
-        "ids in `{name}` are {}, and those of this sink are {}: each document would stand there twice",
-        words(there),
-        words(id_type)
+        "the IDs in `{name}` are {}, but this sink writes {}, so existing documents would be duplicated",
+        describe(existing),
+        describe(id_type)
     );
-    let wanted = match there {
+    let remedy = match existing {
         MongodbIdType::ObjectId => "id_type: object_id",
         MongodbIdType::Number => "id_type: number",
         MongodbIdType::Text | MongodbIdType::Auto => "id_type: text",
     };
-    Some(Finding::new(Weight::Warning, text).with_mend(wanted))
+    Some(PreflightFinding::new(FindingSeverity::Warning, text).with_mend(remedy))
 }

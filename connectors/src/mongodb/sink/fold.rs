@@ -1,5 +1,5 @@
-//! A batch as changes of documents, one for each: of several changes of one document only the last is written, with the result that
-//! all of them would have one after the other.
+//! Folds a batch into one change per document. If a document changes several times, only the last
+//! change is written, with the same result as applying all of them in order.
 
 use std::collections::{HashMap, hash_map::Entry};
 
@@ -7,72 +7,78 @@ use bson::{
     RawDocumentBuf,
     raw::{RawBsonRef, cstr},
 };
-use hermod_sdk::{Batch, Outcome, Text};
+use hermod_sdk::{Batch, RecordOutcome, Text};
 
 use super::{
-    change::{Act, Change, Target},
-    rest,
+    change::{DocumentAction, MongodbChange, MongodbDocumentMapper},
+    unchanged,
 };
 
-/// What a message stands for.
+/// What happens to a message.
 #[derive(Debug)]
-enum Fate {
-    Refused(String),
-    /// It is written with the change of that number.
+enum MongodbMessageDisposition {
+    Rejected(String),
+    /// The message is written as part of the change at this index.
     Change(usize),
 }
 
-/// The changes of a batch.
-pub(super) struct Folded<'a> {
-    pub(super) changes: Vec<Change<'a>>,
-    /// For each change the message that it comes from: the last one of its document.
+/// The folded changes of a batch.
+pub(super) struct FoldedMongodbBatch<'a> {
+    pub(super) changes: Vec<MongodbChange<'a>>,
+    /// For each change, the index of the last message for its document.
     last: Vec<usize>,
-    /// One for each message.
-    fates: Vec<Fate>,
+    /// One entry per message.
+    dispositions: Vec<MongodbMessageDisposition>,
 }
 
-impl<'a> Folded<'a> {
-    pub(super) fn of(target: &Target, batch: &'a Batch) -> Self {
+impl<'a> FoldedMongodbBatch<'a> {
+    pub(super) fn new(mapper: &MongodbDocumentMapper, batch: &'a Batch) -> Self {
         let count = batch.records.len();
         let mut folded = Self {
             changes: Vec::with_capacity(count),
             last: Vec::with_capacity(count),
-            fates: Vec::with_capacity(count),
+            dispositions: Vec::with_capacity(count),
         };
-        let mut places: HashMap<(Text, Vec<u8>), usize> = HashMap::with_capacity(count);
+        let mut slots: HashMap<(Text, Vec<u8>), usize> = HashMap::with_capacity(count);
         for (index, record) in batch.records.iter().enumerate() {
-            let fate = match target.change(&batch.token.stream, record) {
-                Err(reason) => Fate::Refused(reason),
-                Ok(change) => match places.entry((
+            let disposition = match mapper.change(&batch.token.stream, record) {
+                Err(reason) => MongodbMessageDisposition::Rejected(reason),
+                Ok(change) => match slots.entry((
                     change.collection.clone(),
-                    sameness(change.id.as_raw_bson_ref()),
+                    canonical_id(change.id.as_raw_bson_ref()),
                 )) {
-                    Entry::Vacant(place) => {
-                        place.insert(folded.changes.len());
+                    Entry::Vacant(slot) => {
+                        slot.insert(folded.changes.len());
                         folded.changes.push(change);
                         folded.last.push(index);
-                        Fate::Change(folded.changes.len() - 1)
+                        MongodbMessageDisposition::Change(folded.changes.len() - 1)
                     }
-                    Entry::Occupied(place) => folded.add(*place.get(), change, index, target),
+                    Entry::Occupied(slot) => folded.merge(*slot.get(), change, index, mapper),
                 },
             };
-            folded.fates.push(fate);
+            folded.dispositions.push(disposition);
         }
         folded
     }
 
-    /// Adds a later change of a document.
-    fn add(&mut self, at: usize, mut change: Change<'a>, index: usize, target: &Target) -> Fate {
+    /// Merges a later change into an earlier one for the same document.
+    fn merge(
+        &mut self,
+        at: usize,
+        mut change: MongodbChange<'a>,
+        index: usize,
+        mapper: &MongodbDocumentMapper,
+    ) -> MongodbMessageDisposition {
         let earlier = &self.changes[at];
-        if target.only_adds() && earlier.act != change.act {
-            let reason = "another message of the same batch has the same id and another content";
-            return Fate::Refused(reason.to_owned());
+        if mapper.is_insert_only() && earlier.action != change.action {
+            let reason = "another message in the batch has the same ID but different content";
+            return MongodbMessageDisposition::Rejected(reason.to_owned());
         }
-        match &earlier.act {
-            // Nothing is left that could stay as it is.
-            Act::Delete => change.unchanged.clear(),
-            Act::Put(document) => {
-                rest::complete(&mut change, document, target.format);
+        match &earlier.action {
+            // After a delete there are no earlier values to keep.
+            DocumentAction::Delete => change.unchanged.clear(),
+            DocumentAction::Put(document) => {
+                unchanged::copy_unchanged(&mut change, document, mapper.format);
                 change
                     .unchanged
                     .retain(|name| earlier.unchanged.contains(name));
@@ -80,20 +86,20 @@ impl<'a> Folded<'a> {
         }
         self.changes[at] = change;
         self.last[at] = index;
-        Fate::Change(at)
+        MongodbMessageDisposition::Change(at)
     }
 
-    /// Returns the outcome of each message from those of the changes.
-    pub(super) fn outcomes(self, written: &[Outcome]) -> Vec<Outcome> {
+    /// Maps the outcomes of the changes back to the messages.
+    pub(super) fn outcomes(self, written: &[RecordOutcome]) -> Vec<RecordOutcome> {
         let last = &self.last;
-        let fates = self.fates.into_iter().enumerate();
-        fates
-            .map(|(index, fate)| match fate {
-                Fate::Refused(reason) => Outcome::Rejected { reason },
-                Fate::Change(at) => match &written[at] {
-                    // It has its own turn once the later one is settled.
-                    Outcome::Rejected { .. } if last[at] != index => Outcome::Retry {
-                        reason: "a later change of the same document was refused".to_owned(),
+        let dispositions = self.dispositions.into_iter().enumerate();
+        dispositions
+            .map(|(index, disposition)| match disposition {
+                MongodbMessageDisposition::Rejected(reason) => RecordOutcome::Rejected { reason },
+                MongodbMessageDisposition::Change(at) => match &written[at] {
+                    // Retry the earlier message on its own, once the later one has been dealt with.
+                    RecordOutcome::Rejected { .. } if last[at] != index => RecordOutcome::Retry {
+                        reason: "a later change to the same document was rejected".to_owned(),
                         after: None,
                     },
                     outcome => outcome.clone(),
@@ -103,8 +109,9 @@ impl<'a> Folded<'a> {
     }
 }
 
-/// Returns bytes that are the same for ids that the server takes for one: numbers of equal value are.
-pub(super) fn sameness(id: RawBsonRef<'_>) -> Vec<u8> {
+/// Returns a key that is equal for IDs the server treats as equal, such as numbers of different
+/// types with the same value.
+pub(super) fn canonical_id(id: RawBsonRef<'_>) -> Vec<u8> {
     let mut key = RawDocumentBuf::new();
     match id {
         RawBsonRef::Int32(number) => key.append(cstr!(""), i64::from(number)),

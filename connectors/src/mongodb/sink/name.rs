@@ -1,45 +1,49 @@
-//! Names of collections, perhaps with places that the message fills.
+//! Collection names, optionally with placeholders that are filled from the message.
 
 use hermod_sdk::Text;
 
-use crate::text::places::{Look, Places};
+use crate::text::interpolation::{MessageTextTemplate, TemplateMessageContext};
 
-/// Longest name, the database's included.
+/// Maximum name length, including the database name.
 ///
-/// Source: the page "MongoDB Limits and Thresholds" of its manual.
+/// Source: "MongoDB Limits and Thresholds" in the MongoDB manual.
 const BYTES_MAX: usize = 255;
 
-/// Reads the name of a collection with places.
-pub(super) fn parse(text: &str) -> Result<Places, String> {
-    let places = Places::parse(text)?;
-    if places.has_id() {
+/// Parses a collection name template.
+pub(super) fn parse(text: &str) -> Result<MessageTextTemplate, String> {
+    let template = MessageTextTemplate::parse(text)?;
+    if template.has_id() {
         return Err(
-            "a collection for each message is more than a server can bear; `{id}` belongs into `id`"
+            "must not contain `{id}`, because one collection per message would overload the \
+             server; use `{id}` in `id`"
                 .to_owned(),
         );
     }
-    if !is_name(&places.with_each("x")) {
+    if !is_valid_name(&template.with_placeholders_as("x")) {
         return Err(format!(
-            "`{text}` is no name that a collection can have; write `orders` or `{{table}}`"
+            "`{text}` is not a valid collection name; use a name such as `orders` or `{{table}}`"
         ));
     }
-    Ok(places)
+    Ok(template)
 }
 
-/// Returns the collection that a message goes to, or why there is none.
-pub(super) fn fill(places: &Places, look: &Look<'_>) -> Result<Text, String> {
-    if let Some(fixed) = places.fixed() {
+/// Returns the collection for a message, or the reason the name is invalid.
+pub(super) fn render(
+    template: &MessageTextTemplate,
+    context: &TemplateMessageContext<'_>,
+) -> Result<Text, String> {
+    if let Some(fixed) = template.fixed() {
         return Ok(fixed.clone());
     }
-    let name = places.fill(look)?;
-    if is_name(&name) {
+    let name = template.render(context)?;
+    if is_valid_name(&name) {
         return Ok(name);
     }
-    Err(format!("`{name}` is no name that a collection can have"))
+    Err(format!("`{name}` is not a valid collection name"))
 }
 
-/// What begins with `system.` is the server's own.
-fn is_name(name: &str) -> bool {
+/// The prefix `system.` is reserved for the server.
+fn is_valid_name(name: &str) -> bool {
     !name.is_empty()
         && name.len() <= BYTES_MAX
         && !name.contains(['$', '\0'])
@@ -55,10 +59,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn messages_choose_among_names_that_a_collection_can_have() {
+    fn renders_only_valid_collection_names() {
         let name = |text: &str, table: &str| {
             let message = Message::new("1", "{}").with_table(table.to_owned());
-            let name = fill(&parse(text)?, &Look::into(&message, None))?;
+            let name = render(&parse(text)?, &TemplateMessageContext::new(&message, None))?;
             Ok::<_, String>(name.to_string())
         };
         assert_eq!(name("{table}", "Orders").as_deref(), Ok("Orders"));

@@ -1,56 +1,60 @@
-//! Documents that the sink has written into one collection, read back.
+//! Reads back the documents that the sink wrote to a collection.
 
 use async_trait::async_trait;
 use bson::{RawDocument, rawdoc, spec::BinarySubtype};
 use bytes::Bytes;
-use hermod_sdk::{ConnectorError, ErrorKind, Kept, ReadBack, Text};
+use hermod_sdk::{ConnectorError, ErrorKind, ReadBack, ReadBackMessage, Text};
 use serde_json::Value;
 
 use super::{
-    change::Target,
-    options::{MongodbDocument, MongodbSinkConfig},
+    change::MongodbDocumentMapper,
+    config::{MongodbDocumentLayout, MongodbSinkConfig},
 };
 use crate::mongodb::{
-    link::Link,
-    server::Way,
-    spelled::{Spelling, object},
+    connection::MongodbConnection,
+    server::MongodbConnectOptions,
+    to_json::{BsonJsonMode, document_to_json},
 };
 
-/// A collection whose ids are those of messages.
-pub(super) struct Documents {
-    way: Way,
+/// Reads a collection whose document IDs are message IDs.
+pub(super) struct MongodbReadBack {
+    connect_options: MongodbConnectOptions,
     collection: Text,
     is_text: bool,
 }
 
-impl Documents {
-    /// Finds the collection.
+impl MongodbReadBack {
+    /// Determines the collection to read.
     ///
     /// # Errors
-    /// What has to be changed where messages cannot be found again.
-    pub(super) fn of(config: &MongodbSinkConfig) -> Result<Self, ConnectorError> {
-        let wrong = |message| ConnectorError::new(ErrorKind::Internal, message);
-        let target = Target::of(config).map_err(wrong)?;
-        let collection = target.collection.fixed().cloned();
-        let collection = collection.filter(|_| target.has_ids_of_messages());
+    /// Fails if the configuration does not allow messages to be found again; the error says what to
+    /// change.
+    pub(super) fn from_config(config: &MongodbSinkConfig) -> Result<Self, ConnectorError> {
+        let internal = |message| ConnectorError::new(ErrorKind::Internal, message);
+        let mapper = MongodbDocumentMapper::from_config(config).map_err(internal)?;
+        let collection = mapper.collection.fixed().cloned();
+        let collection = collection.filter(|_| mapper.uses_message_ids());
         let collection = collection.ok_or_else(|| {
-            let message = "its messages do not stand in one collection under their ids, so they cannot be read back";
+            let message = "messages cannot be read back because they are not stored in a single collection under their IDs";
             ConnectorError::new(ErrorKind::Invalid, message)
-                .with_mend("name one `collection`, without `id`, and with `operation: upsert`")
+                .with_mend("use a fixed `collection` and `operation: upsert`, and remove `id`")
         })?;
         Ok(Self {
-            way: config.server.way()?,
+            connect_options: config.server.connect_options()?,
             collection,
-            is_text: config.document == MongodbDocument::Text,
+            is_text: config.document == MongodbDocumentLayout::Text,
         })
     }
 
-    fn kept(&self, document: &RawDocument) -> Result<Kept, bson::error::Error> {
+    fn stored_message(
+        &self,
+        document: &RawDocument,
+    ) -> Result<ReadBackMessage, bson::error::Error> {
         let id = document.get_str("_id")?.to_owned();
         if !self.is_text {
-            let mut fields = object(document, Spelling::Plain)?;
+            let mut fields = document_to_json(document, BsonJsonMode::Plain)?;
             fields.shift_remove("_id");
-            return Ok(Kept::new(id, Value::Object(fields).to_string()));
+            return Ok(ReadBackMessage::new(id, Value::Object(fields).to_string()));
         }
         let payload = match document.get_binary("data") {
             Ok(binary) if binary.subtype == BinarySubtype::Generic => {
@@ -58,33 +62,35 @@ impl Documents {
             }
             _ => Bytes::copy_from_slice(document.get_str("data")?.as_bytes()),
         };
-        Ok(Kept::new(id, payload))
+        Ok(ReadBackMessage::new(id, payload))
     }
 }
 
 #[async_trait]
-impl ReadBack for Documents {
+impl ReadBack for MongodbReadBack {
     async fn read(
         &mut self,
         prefix: &str,
         after: &str,
         limit: usize,
-    ) -> Result<Vec<Kept>, ConnectorError> {
-        let mut link = Link::open(&self.way).await?;
-        // No text that begins with the prefix stands behind the highest character there is.
+    ) -> Result<Vec<ReadBackMessage>, ConnectorError> {
+        let mut connection = MongodbConnection::open(&self.connect_options).await?;
+        // No string with this prefix sorts after the prefix followed by the highest code point.
         let range = rawdoc! {"$gt": after.max(prefix), "$lt": format!("{prefix}\u{10ffff}")};
-        let question = rawdoc! {
+        let command = rawdoc! {
             "find": &*self.collection,
             "filter": {"_id": range},
             "sort": {"_id": 1},
             "limit": i64::try_from(limit).unwrap_or(i64::MAX),
         };
-        let doing = format!("reading `{}` back", self.collection);
-        let found = link.documents(&self.collection, question, &doing).await?;
-        // What others have put there is none of the sink's.
+        let action = format!("reading back `{}`", self.collection);
+        let found = connection
+            .fetch_all(&self.collection, command, &action)
+            .await?;
+        // Skip documents that other clients wrote.
         Ok(found
             .iter()
-            .filter_map(|document| self.kept(document).ok())
+            .filter_map(|document| self.stored_message(document).ok())
             .collect())
     }
 }

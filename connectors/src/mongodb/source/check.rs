@@ -1,60 +1,69 @@
-//! What people should know of a collection before it is read.
+//! Preflight checks for the source collection.
 
 use bson::{RawDocumentBuf, rawdoc};
-use hermod_sdk::{ConnectorError, Finding, Message, Weight};
+use hermod_sdk::{ConnectorError, FindingSeverity, Message, PreflightFinding};
 
 use super::{
     config::{MongodbImages, MongodbSourceConfig},
-    event::Maker,
+    event::MongodbMessageConverter,
 };
-use crate::mongodb::{failure::number, link::Link};
+use crate::mongodb::{connection::MongodbConnection, error::get_number};
 
-const HOUR_S: u32 = 3600;
+const SECONDS_PER_HOUR: u32 = 3600;
 
-/// Says what to know of the collection and of the server's history.
-pub(super) async fn of(config: &MongodbSourceConfig) -> Result<Vec<Finding>, ConnectorError> {
-    let mut link = Link::open(&config.server.way()?).await?;
+/// Checks the collection and the server's oplog.
+pub(super) async fn run(
+    config: &MongodbSourceConfig,
+) -> Result<Vec<PreflightFinding>, ConnectorError> {
+    let mut connection = MongodbConnection::open(&config.server.connect_options()?).await?;
     let mut findings = Vec::new();
-    if link.about.set.is_none() && !link.about.is_router {
-        let text = "the server stands alone, and only replica sets have a history of changes";
-        let finding = Finding::new(Weight::Fault, text);
-        findings.push(finding.with_mend("`replSetName` in its settings, then rs.initiate()"));
+    if connection.server_info.replica_set.is_none() && !connection.server_info.is_router {
+        let text = "the server is standalone, but change streams require a replica set";
+        let finding = PreflightFinding::new(FindingSeverity::Fault, text);
+        findings
+            .push(finding.with_mend(
+                "set `replSetName` in the server configuration, then run rs.initiate()",
+            ));
     }
-    findings.extend(history(&mut link).await);
+    findings.extend(oplog_window(&mut connection).await);
     let name = &config.collection;
-    let about = link.collection(name).await.unwrap_or_default();
-    let Some(about) = about else {
-        let text = format!("there is no collection `{name}` yet; it is waited for");
-        findings.push(Finding::new(Weight::Note, text));
+    let info = connection.collection(name).await.unwrap_or_default();
+    let Some(info) = info else {
+        let text =
+            format!("the collection `{name}` does not exist yet; the source will wait for it");
+        findings.push(PreflightFinding::new(FindingSeverity::Note, text));
         return Ok(findings);
     };
-    let options = about.get_document("options").ok();
+    let options = info.get_document("options").ok();
     let images = options.and_then(|options| {
         let images = options.get_document("changeStreamPreAndPostImages").ok()?;
-        number(images, "enabled")
+        get_number(images, "enabled")
     });
     if config.images == MongodbImages::Recorded && images != Some(1) {
-        let text = format!("`{name}` does not record how documents were before and after a change");
-        let mend = format!(
+        let text = format!("pre- and post-images are not enabled for `{name}`");
+        let remedy = format!(
             "db.runCommand({{collMod: \"{name}\", changeStreamPreAndPostImages: {{enabled: true}}}})"
         );
-        findings.push(Finding::new(Weight::Fault, text).with_mend(mend));
+        findings.push(PreflightFinding::new(FindingSeverity::Fault, text).with_mend(remedy));
     }
     Ok(findings)
 }
 
-/// Says how far the history goes back, where the user may know it.
-async fn history(link: &mut Link) -> Option<Finding> {
-    let mut end = async |order: i32| {
-        let question = rawdoc! {
+/// Reports the oplog window, if the user is allowed to read the oplog.
+async fn oplog_window(connection: &mut MongodbConnection) -> Option<PreflightFinding> {
+    let mut oplog_time = async |order: i32| {
+        let command = rawdoc! {
             "find": "oplog.rs",
             "sort": {"$natural": order},
             "limit": 1,
             "singleBatch": true,
             "projection": {"ts": 1},
         };
-        let answer = link.ask_of("local", question, None).await.ok()?;
-        let documents = answer.get_document("cursor").ok()?;
+        let response = connection
+            .run_command_in("local", command, None)
+            .await
+            .ok()?;
+        let documents = response.get_document("cursor").ok()?;
         let first = documents
             .get_array("firstBatch")
             .ok()?
@@ -62,35 +71,36 @@ async fn history(link: &mut Link) -> Option<Finding> {
             .ok()?;
         Some(first.get_timestamp("ts").ok()?.time)
     };
-    let (first, last) = (end(1).await?, end(-1).await?);
-    let hours = last.saturating_sub(first) / HOUR_S;
+    let (first, last) = (oplog_time(1).await?, oplog_time(-1).await?);
+    let hours = last.saturating_sub(first) / SECONDS_PER_HOUR;
     let text = format!(
-        "the history of changes reaches back {hours} hours: after a longer stop the collection has to be copied anew"
+        "the oplog covers the last {hours} hours; if the workflow is stopped for longer, the \
+         collection needs a new snapshot"
     );
     let weight = if hours < 24 {
-        Weight::Warning
+        FindingSeverity::Warning
     } else {
-        Weight::Note
+        FindingSeverity::Note
     };
-    Some(Finding::new(weight, text))
+    Some(PreflightFinding::new(weight, text))
 }
 
-/// Returns a few documents as they would be copied.
+/// Returns a few documents as a snapshot would emit them.
 pub(super) async fn sample(
     config: &MongodbSourceConfig,
     collection: &str,
     messages: usize,
 ) -> Result<Vec<Message>, ConnectorError> {
-    let mut link = Link::open(&config.server.way()?).await?;
-    let most = i64::try_from(messages).unwrap_or(i64::MAX);
-    let question = rawdoc! {"find": collection, "limit": most};
-    let found: Vec<RawDocumentBuf> = link
-        .documents(collection, question, "reading a sample")
+    let mut connection = MongodbConnection::open(&config.server.connect_options()?).await?;
+    let limit = i64::try_from(messages).unwrap_or(i64::MAX);
+    let command = rawdoc! {"find": collection, "limit": limit};
+    let found: Vec<RawDocumentBuf> = connection
+        .fetch_all(collection, command, "reading a sample")
         .await?;
-    let mut maker = Maker::new(config.extended_json);
-    let origin = (&*link.database, collection);
+    let mut converter = MongodbMessageConverter::new(config.extended_json);
+    let origin = (&*connection.database, collection);
     Ok(found
         .iter()
-        .map(|document| maker.copied(origin, document))
+        .map(|document| converter.convert_document(origin, document))
         .collect())
 }

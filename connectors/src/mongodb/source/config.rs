@@ -1,60 +1,65 @@
-//! Configuration of the source `mongodb`.
+//! Configuration for the `mongodb` source.
 
-use hermod_sdk::{ConnectorConfig, Problems};
+use hermod_sdk::{ConfigProblems, ConnectorConfig};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::mongodb::server::MongodbServer;
 
-/// What the source begins with.
+/// Whether the source takes an initial snapshot.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum MongodbSnapshot {
-    /// All documents that are there already, and every change.
+    /// Snapshot all existing documents, then stream changes.
     #[default]
     Initial,
-    /// Changes from now on.
+    /// Stream only changes from now on.
     Never,
 }
 
-/// Where the documents of changes come from.
+/// How the full document for a change is obtained.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum MongodbImages {
-    /// The document is looked up when its change is read: it may have changed again by then, or be gone.
+    /// The document is looked up when the change is read. By then it may have changed again or been
+    /// deleted.
     #[default]
     Lookup,
-    /// The server keeps each document as it was before and after the change, and gives both.
+    /// The server records the document before and after each change (pre- and post-images), and
+    /// returns both.
     Recorded,
 }
 
-/// Configuration of the source `mongodb`.
+/// Configuration for the `mongodb` source.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(extend("additionalProperties" = false))]
 #[non_exhaustive]
 pub struct MongodbSourceConfig {
-    /// The servers and the account.
+    /// The servers and credentials.
     #[serde(flatten)]
     pub server: MongodbServer,
-    /// Collection whose documents are read.
+    /// The collection to read.
     #[schemars(example = &"orders")]
     pub collection: String,
-    /// What the source begins with: `initial` is all documents that are there already, `never` only what changes from now on.
+    /// Whether to take an initial snapshot: `initial` reads all existing documents first, and
+    /// `never` reads only changes from now on.
     #[serde(default)]
     pub snapshot: MongodbSnapshot,
-    /// Where the documents of changes come from: `lookup` reads them anew, so that one may be newer than its change; `recorded`
-    /// takes them as they were before and after it, which the collection has to be set up for (`changeStreamPreAndPostImages`).
+    /// How the full document for a change is obtained: `lookup` reads the current document, which
+    /// may be newer than the change; `recorded` uses its pre- and post-images, which must be
+    /// enabled on the collection (`changeStreamPreAndPostImages`).
     #[serde(default)]
     pub images: MongodbImages,
-    /// Whether values that JSON has no types for are written as MongoDB's Extended JSON, `{"$oid": "…"}`, and not as text.
+    /// Whether to encode values that have no JSON type as MongoDB Extended JSON, such as
+    /// `{"$oid": "…"}`, instead of as strings.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub extended_json: bool,
-    /// How often the place in the server's history is stored while nothing changes, in milliseconds. Without that it would be too
-    /// old one day.
+    /// How often to store the resume token while there are no changes, in milliseconds. This keeps
+    /// it from falling off the oplog.
     #[serde(default = "default_heartbeat_ms")]
     #[schemars(range(min = 100, max = 3_600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
     pub heartbeat_ms: u64,
@@ -65,7 +70,7 @@ fn default_heartbeat_ms() -> u64 {
 }
 
 impl MongodbSourceConfig {
-    /// Returns the defaults for a collection.
+    /// Creates a configuration for a collection with default values for all other options.
     pub fn new(server: MongodbServer, collection: impl Into<String>) -> Self {
         Self {
             server,
@@ -79,10 +84,10 @@ impl MongodbSourceConfig {
 }
 
 impl ConnectorConfig for MongodbSourceConfig {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         self.server.check(problems);
         if self.collection.is_empty() || self.collection.contains(['$', '\0']) {
-            problems.add("/collection", "is no name that a collection can have");
+            problems.add("/collection", "is not a valid collection name");
         }
     }
 

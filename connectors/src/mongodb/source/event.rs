@@ -1,90 +1,106 @@
-//! Documents and their changes as messages.
+//! Converts documents and change events to messages.
 //!
-//! Source: the page "Change Events" of MongoDB's manual.
+//! Source: "Change Events" in the MongoDB manual.
 
 use std::{collections::HashMap, sync::Arc};
 
 use bson::raw::{RawBsonRef, RawDocument};
-use hermod_sdk::{Column, ConnectorError, ErrorKind, Message, Operation, Row, Shape, fingerprint};
+use hermod_sdk::{
+    Column, ConnectorError, ErrorKind, Message, Operation, RowMetadata, RowSchema, fingerprint,
+};
 use serde_json::{Value, json};
 
 use super::repair::repair;
 use crate::mongodb::{
-    failure::number,
-    spelled::{Spelling, column, id_column, json as spelled, object, text},
+    error::get_number,
+    to_json::{
+        BsonJsonMode, column, document_to_json, id_column, value_to_json as spelled,
+        value_to_string,
+    },
 };
 
-/// How many shapes are remembered: documents may be as different as they like (I9).
-const SHAPES_MAX: usize = 1000;
+/// Maximum number of cached row schemas, since documents can vary without limit (I9).
+const CACHED_SCHEMAS_MAX: usize = 1000;
 
-/// Says under which name stands that a changed document was gone before it could be read.
-const GONE: &str = "document_gone";
-/// Says under which name stands what a change has changed.
-const CHANGED: &str = "changed_fields";
+/// Metadata key that marks an update whose document was deleted before it could be looked up.
+const DOCUMENT_GONE_KEY: &str = "document_gone";
+/// Metadata key for the fields that an update set and removed.
+const CHANGED_FIELDS_KEY: &str = "changed_fields";
 
-/// What a change tells of.
+/// A decoded change event.
 #[derive(Debug)]
-pub(super) enum Event {
+pub(super) enum MongodbChangeEvent {
     Message(Box<Message>),
-    /// The collection itself is gone, or has another name.
-    Vanished(String),
-    /// Nothing of a document.
+    /// The collection was dropped or renamed.
+    CollectionGone(String),
+    /// An event that does not concern a document.
     Other,
 }
 
-/// Makes messages of documents.
+/// Converts documents to messages.
 #[derive(Debug)]
-pub(super) struct Maker {
-    pub(super) spelling: Spelling,
-    shapes: HashMap<Vec<Column>, Arc<Shape>>,
+pub(super) struct MongodbMessageConverter {
+    pub(super) json_mode: BsonJsonMode,
+    schemas: HashMap<Vec<Column>, Arc<RowSchema>>,
 }
 
-impl Maker {
+impl MongodbMessageConverter {
     pub(super) fn new(is_extended: bool) -> Self {
-        let spelling = if is_extended {
-            Spelling::Extended
+        let json_mode = if is_extended {
+            BsonJsonMode::Extended
         } else {
-            Spelling::Plain
+            BsonJsonMode::Plain
         };
         Self {
-            spelling,
-            shapes: HashMap::new(),
+            json_mode,
+            schemas: HashMap::new(),
         }
     }
 
-    /// Makes the message of a document in a snapshot, or its dead letter (I13).
-    pub(super) fn copied(&mut self, origin: (&str, &str), document: &RawDocument) -> Message {
-        self.copied_exactly(origin, document)
+    /// Converts a snapshot document to a message, or to a dead letter (I13).
+    pub(super) fn convert_document(
+        &mut self,
+        origin: (&str, &str),
+        document: &RawDocument,
+    ) -> Message {
+        self.try_convert_document(origin, document)
             .unwrap_or_else(|error| {
                 let repaired = repair(document).and_then(|repaired| {
-                    let message = self.copied_exactly(origin, &repaired.document).ok()?;
+                    let message = self.try_convert_document(origin, &repaired.document).ok()?;
                     Some(with_defect(message, &repaired.defect))
                 });
                 repaired.unwrap_or_else(|| malformed(origin.1, document, &error))
             })
     }
 
-    /// Makes the message of a change event, or its dead letter (I13).
-    pub(super) fn changed(&mut self, collection: &str, event: &RawDocument) -> Event {
-        self.changed_exactly(event).unwrap_or_else(|error| {
-            let repaired =
-                repair(event).and_then(|repaired| match self.changed_exactly(&repaired.document) {
-                    Ok(Event::Message(message)) => Some(with_defect(*message, &repaired.defect)),
+    /// Converts a change event to a message, or to a dead letter (I13).
+    pub(super) fn convert_event(
+        &mut self,
+        collection: &str,
+        event: &RawDocument,
+    ) -> MongodbChangeEvent {
+        self.try_convert_event(event).unwrap_or_else(|error| {
+            let repaired = repair(event).and_then(|repaired| {
+                match self.try_convert_event(&repaired.document) {
+                    Ok(MongodbChangeEvent::Message(message)) => {
+                        Some(with_defect(*message, &repaired.defect))
+                    }
                     _ => None,
-                });
+                }
+            });
             let message = repaired.unwrap_or_else(|| malformed(collection, event, &error));
-            Event::Message(Box::new(message))
+            MongodbChangeEvent::Message(Box::new(message))
         })
     }
 
-    fn copied_exactly(
+    fn try_convert_document(
         &mut self,
         (database, collection): (&str, &str),
         document: &RawDocument,
     ) -> Result<Message, ConnectorError> {
-        let id = document.get("_id").map_err(unreadable)?;
-        let id = id.ok_or_else(|| missing("`_id`"))?;
-        let key = text(id).map_err(unreadable)?;
+        let id = document.get("_id").map_err(invalid_bson_error)?;
+        let id = id.ok_or_else(|| missing_field_error("`_id`"))?;
+        let key = value_to_string(id).map_err(invalid_bson_error)?;
         let mut message = Message::new(format!("{collection}/{key}"), self.payload(document)?)
             .with_operation(Operation::Snapshot)
             .with_table(collection)
@@ -94,33 +110,43 @@ impl Maker {
         Ok(message)
     }
 
-    fn changed_exactly(&mut self, event: &RawDocument) -> Result<Event, ConnectorError> {
-        let kind = event.get_str("operationType").map_err(unreadable)?;
+    fn try_convert_event(
+        &mut self,
+        event: &RawDocument,
+    ) -> Result<MongodbChangeEvent, ConnectorError> {
+        let kind = event.get_str("operationType").map_err(invalid_bson_error)?;
         let operation = match kind {
             "insert" => Operation::Create,
             "update" | "replace" => Operation::Update,
             "delete" => Operation::Delete,
-            "drop" | "rename" | "dropDatabase" => return Ok(Event::Vanished(kind.to_owned())),
-            _ => return Ok(Event::Other),
+            "drop" | "rename" | "dropDatabase" => {
+                return Ok(MongodbChangeEvent::CollectionGone(kind.to_owned()));
+            }
+            _ => return Ok(MongodbChangeEvent::Other),
         };
-        let known = event.get_document("documentKey").map_err(unreadable)?;
-        let id = known.get("_id").map_err(unreadable)?;
-        let id = id.ok_or_else(|| missing("`documentKey._id`"))?;
+        let document_key = event
+            .get_document("documentKey")
+            .map_err(invalid_bson_error)?;
+        let id = document_key.get("_id").map_err(invalid_bson_error)?;
+        let id = id.ok_or_else(|| missing_field_error("`documentKey._id`"))?;
         let before = event.get_document("fullDocumentBeforeChange").ok();
         let after = event.get_document("fullDocument").ok();
         let is_gone = operation == Operation::Update && after.is_none();
         let document = match operation {
-            Operation::Delete => before.unwrap_or(known),
-            _ => after.unwrap_or(known),
+            Operation::Delete => before.unwrap_or(document_key),
+            _ => after.unwrap_or(document_key),
         };
         let payload = self.payload(document)?;
-        let token = event.get_document("_id").map_err(unreadable)?;
-        let number_of_event = token.get("_data").map_err(unreadable)?;
-        let number_of_event = number_of_event.ok_or_else(|| missing("`_id._data`"))?;
-        let mut message = Message::new(text(number_of_event).map_err(unreadable)?, payload)
-            .with_operation(operation)
-            .with_key(text(id).map_err(unreadable)?)
-            .with_row(self.row(id, document)?);
+        let token = event.get_document("_id").map_err(invalid_bson_error)?;
+        let event_id = token.get("_data").map_err(invalid_bson_error)?;
+        let event_id = event_id.ok_or_else(|| missing_field_error("`_id._data`"))?;
+        let mut message = Message::new(
+            value_to_string(event_id).map_err(invalid_bson_error)?,
+            payload,
+        )
+        .with_operation(operation)
+        .with_key(value_to_string(id).map_err(invalid_bson_error)?)
+        .with_row(self.row(id, document)?);
         message.before = match operation {
             Operation::Delete => Some(message.payload.bytes()),
             _ => before
@@ -134,42 +160,46 @@ impl Maker {
         }
         message.event_time_ms = time_ms(event);
         if is_gone {
-            message.metadata.set(GONE, "true");
-            message.metadata.set(CHANGED, self.delta(event)?);
+            message.metadata.set(DOCUMENT_GONE_KEY, "true");
+            message.metadata.set(CHANGED_FIELDS_KEY, self.delta(event)?);
         }
-        Ok(Event::Message(Box::new(message)))
+        Ok(MongodbChangeEvent::Message(Box::new(message)))
     }
 
     fn payload(&self, document: &RawDocument) -> Result<String, ConnectorError> {
-        let fields = object(document, self.spelling).map_err(unreadable)?;
+        let fields = document_to_json(document, self.json_mode).map_err(invalid_bson_error)?;
         Ok(Value::Object(fields).to_string())
     }
 
-    /// Says what the fields are whose JSON does not tell.
-    fn row(&mut self, id: RawBsonRef<'_>, document: &RawDocument) -> Result<Row, ConnectorError> {
+    /// Builds the row schema for the fields whose type is not evident from their JSON.
+    fn row(
+        &mut self,
+        id: RawBsonRef<'_>,
+        document: &RawDocument,
+    ) -> Result<RowMetadata, ConnectorError> {
         let mut columns = vec![id_column(id)];
-        if self.spelling == Spelling::Plain {
+        if self.json_mode == BsonJsonMode::Plain {
             for element in document {
-                let (name, value) = element.map_err(unreadable)?;
+                let (name, value) = element.map_err(invalid_bson_error)?;
                 columns.extend(column(name.as_str(), value).filter(|_| name != "_id"));
             }
         }
-        if self.shapes.len() >= SHAPES_MAX {
-            self.shapes.clear();
+        if self.schemas.len() >= CACHED_SCHEMAS_MAX {
+            self.schemas.clear();
         }
-        let shape = self.shapes.entry(columns);
-        let shape = shape.or_insert_with_key(|columns| Shape::new(columns.clone()));
-        Ok(Row::new(Arc::clone(shape)))
+        let shape = self.schemas.entry(columns);
+        let shape = shape.or_insert_with_key(|columns| RowSchema::new(columns.clone()));
+        Ok(RowMetadata::new(Arc::clone(shape)))
     }
 
-    /// Returns what a change has set and removed.
+    /// Returns the fields that an update set and removed.
     fn delta(&self, event: &RawDocument) -> Result<String, ConnectorError> {
         let Ok(change) = event.get_document("updateDescription") else {
             return Ok("{}".to_owned());
         };
         let part = |name: &str| {
             let part = change.get(name).ok().flatten();
-            part.map(|part| spelled(part, self.spelling).map_err(unreadable))
+            part.map(|part| spelled(part, self.json_mode).map_err(invalid_bson_error))
                 .transpose()
         };
         let delta = json!({
@@ -180,21 +210,26 @@ impl Maker {
     }
 }
 
-/// Marks the message of a repaired document.
+/// Marks the message of a repaired document as unreadable.
 fn with_defect(message: Message, defect: &str) -> Message {
     let id = String::from_utf8_lossy(message.key.as_deref().unwrap_or_default());
     let reason = format!(
-        "document `{id}` of `{}` cannot be read: {defect}",
+        "cannot read document `{id}` in `{}`: {defect}",
         message.table
     );
     message.with_unreadable(reason)
 }
 
-/// Returns the dead letter of a document or event that cannot be repaired. Its payload is the BSON.
+/// Returns the dead letter for a document or event that cannot be repaired. Its payload is the raw
+/// BSON.
 fn malformed(collection: &str, document: &RawDocument, error: &ConnectorError) -> Message {
     let key = document.get_document("documentKey").unwrap_or(document);
-    let id = key.get("_id").ok().flatten().and_then(|id| text(id).ok());
-    let named = id.map_or_else(|| "a document".to_owned(), |id| format!("document `{id}`"));
+    let id = key
+        .get("_id")
+        .ok()
+        .flatten()
+        .and_then(|id| value_to_string(id).ok());
+    let subject = id.map_or_else(|| "a document".to_owned(), |id| format!("document `{id}`"));
     let bytes = document.as_bytes();
     Message::new(
         format!("{collection}/{:016x}", fingerprint(bytes)),
@@ -202,12 +237,12 @@ fn malformed(collection: &str, document: &RawDocument, error: &ConnectorError) -
     )
     .with_table(collection)
     .with_unreadable(format!(
-        "{named} of `{collection}` cannot be read: {}",
+        "cannot read {subject} in `{collection}`: {}",
         error.report()
     ))
 }
 
-/// Returns when a change happened: newer servers know it to the millisecond.
+/// Returns the time of a change. Newer servers provide millisecond precision.
 fn time_ms(event: &RawDocument) -> Option<i64> {
     if let Ok(time) = event.get_datetime("wallTime") {
         return Some(time.timestamp_millis());
@@ -216,18 +251,18 @@ fn time_ms(event: &RawDocument) -> Option<i64> {
     Some(i64::from(time.time) * 1000)
 }
 
-/// Returns the number of a part of a large event, with how many there are.
+/// Returns the fragment number of a split event and the total number of fragments.
 pub(super) fn fragment(event: &RawDocument) -> Option<(i64, i64)> {
     let part = event.get_document("splitEvent").ok()?;
-    Some((number(part, "fragment")?, number(part, "of")?))
+    Some((get_number(part, "fragment")?, get_number(part, "of")?))
 }
 
-fn missing(what: &str) -> ConnectorError {
+fn missing_field_error(what: &str) -> ConnectorError {
     let message = format!("it has no {what}");
     ConnectorError::new(ErrorKind::Unavailable, message)
 }
 
-fn unreadable(error: bson::error::Error) -> ConnectorError {
+fn invalid_bson_error(error: bson::error::Error) -> ConnectorError {
     let message = "it is not valid BSON";
     ConnectorError::new(ErrorKind::Unavailable, message).with_source(error)
 }

@@ -1,5 +1,6 @@
-//! Reads a collection: first a copy of its documents by their ids, then its changes from before the copy on. So nothing is missing
-//! between the two, and what changed meanwhile comes once more.
+//! Reads a collection: first a snapshot in ID order, then the change stream from before the
+//! snapshot began. This leaves no gap; documents that changed during the snapshot are delivered
+//! again.
 
 use std::{future::Future, pin::Pin, time::Instant};
 
@@ -12,220 +13,245 @@ use hermod_sdk::{ConnectorError, ErrorKind, SnapshotProgress};
 
 use super::{
     config::{MongodbImages, MongodbSnapshot, MongodbSourceConfig},
-    event::{Event, Maker, fragment},
-    place::{Copied, MongodbPlace, read, stored, stored_id},
+    event::{MongodbChangeEvent, MongodbMessageConverter, fragment},
+    position::{MongodbPosition, MongodbSnapshotCursor, decode_value, encode_id, encode_token},
 };
 use crate::{
-    connection::steps::Steps,
+    connection::message_queue::PositionedMessages,
     mongodb::{
-        cursor::Part,
-        failure::{Refusal, Trouble, number},
-        link::Link,
+        connection::MongodbConnection,
+        cursor::MongodbCursorBatch,
+        error::{MongodbCommandError, MongodbServerError, get_number},
     },
 };
 
-/// How long the server waits for a change before it says that there is none, in milliseconds.
-const WAIT_MS: i64 = 1000;
+/// How long the server waits for a change before it returns an empty batch, in milliseconds.
+const AWAIT_TIME_MS: i64 = 1000;
 
-/// Documents of a copy that are asked for at a time; the server keeps each part below 16 MiB.
-const COPIED_MAX: i32 = 1000;
+/// Number of snapshot documents per batch. The server also limits each batch to 16 MiB.
+const SNAPSHOT_BATCH_SIZE: i32 = 1000;
 
-/// A question that is on its way; it stays with the source when a read is dropped.
-pub(super) type Fetching =
-    Pin<Box<dyn Future<Output = Result<(Reader, Fetched), ConnectorError>> + Send>>;
+/// An in-flight fetch. The source keeps it if a read is canceled.
+pub(super) type MongodbFetchFuture = Pin<
+    Box<
+        dyn Future<Output = Result<(MongodbCollectionReader, MongodbFetchResult), ConnectorError>>
+            + Send,
+    >,
+>;
 
-/// What the server had.
+/// The result of one fetch.
 #[derive(Default)]
-pub(super) struct Fetched {
-    pub(super) steps: Steps<MongodbPlace>,
-    /// A place to be stored though nothing came before it.
-    pub(super) alone: Option<MongodbPlace>,
+pub(super) struct MongodbFetchResult {
+    pub(super) steps: PositionedMessages<MongodbPosition>,
+    /// A position to store although no message precedes it.
+    pub(super) bare_position: Option<MongodbPosition>,
 }
 
-/// What is read, with the number by which the server knows it; zero where it has to be asked anew.
+/// The current stage and its server cursor ID; zero if a new cursor is needed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Stage {
-    Copy(i64),
+enum MongodbReadStage {
+    Snapshot(i64),
     Changes(i64),
 }
 
-/// Reads a collection.
-pub(super) struct Reader {
-    link: Link,
+/// Reads a collection's snapshot and change stream.
+pub(super) struct MongodbCollectionReader {
+    connection: MongodbConnection,
     config: MongodbSourceConfig,
-    maker: Maker,
-    stage: Stage,
-    /// Where the changes go on, as the server spells it.
-    token: RawDocumentBuf,
-    place: MongodbPlace,
-    /// Whether the server can give out an event in parts that is too large for one answer.
-    splits: bool,
-    parts: Vec<RawDocumentBuf>,
-    /// When a place was stored last.
-    noted: Instant,
+    converter: MongodbMessageConverter,
+    stage: MongodbReadStage,
+    /// The change stream's resume token, as raw BSON.
+    resume_token: RawDocumentBuf,
+    position: MongodbPosition,
+    /// Whether the server supports splitting events that are too large for one response.
+    supports_split_events: bool,
+    fragments: Vec<RawDocumentBuf>,
+    /// When a position was last emitted.
+    position_emitted_at: Instant,
     pub(super) progress: Option<SnapshotProgress>,
     pub(super) warning: Option<String>,
 }
 
-impl Reader {
-    /// Begins, or goes on behind a place.
+impl MongodbCollectionReader {
+    /// Starts from scratch, or resumes after a position.
     pub(super) async fn open(
         config: MongodbSourceConfig,
-        place: Option<MongodbPlace>,
+        position: Option<MongodbPosition>,
         now_ms: i64,
-    ) -> Result<(Self, Fetched), ConnectorError> {
-        let is_new = place.is_none();
-        let copied = (config.snapshot == MongodbSnapshot::Initial).then_some(Copied {
-            id: None,
-            opened: now_ms,
-        });
-        let place = place.unwrap_or_else(|| MongodbPlace {
+    ) -> Result<(Self, MongodbFetchResult), ConnectorError> {
+        let is_new = position.is_none();
+        let snapshot =
+            (config.snapshot == MongodbSnapshot::Initial).then_some(MongodbSnapshotCursor {
+                id: None,
+                opened: now_ms,
+            });
+        let position = position.unwrap_or_else(|| MongodbPosition {
             token: serde_json::Map::new(),
             since: now_ms,
             number: 0,
-            copied,
+            copied: snapshot,
         });
-        let token = match read(&place.token.clone().into())? {
+        let token = match decode_value(&position.token.clone().into())? {
             Bson::Document(token) => RawDocumentBuf::try_from(token).unwrap_or_default(),
             _ => RawDocumentBuf::new(),
         };
-        let link = Link::open(&config.server.way()?).await?;
+        let connection = MongodbConnection::open(&config.server.connect_options()?).await?;
         let mut reader = Self {
-            link,
-            maker: Maker::new(config.extended_json),
-            stage: match place.copied {
-                Some(_) => Stage::Copy(0),
-                None => Stage::Changes(0),
+            connection,
+            converter: MongodbMessageConverter::new(config.extended_json),
+            stage: match position.copied {
+                Some(_) => MongodbReadStage::Snapshot(0),
+                None => MongodbReadStage::Changes(0),
             },
             config,
-            token,
-            place,
-            splits: true,
-            parts: Vec::new(),
-            noted: Instant::now(),
+            resume_token: token,
+            position,
+            supports_split_events: true,
+            fragments: Vec::new(),
+            position_emitted_at: Instant::now(),
             progress: None,
             warning: None,
         };
-        let mut fetched = Fetched::default();
-        let is_copy = reader.place.copied.is_some();
-        if is_new || is_copy {
-            // Where the changes since the beginning of a copy are gone, it is of no use to finish it.
-            let part = reader.changes().await?;
+        let mut fetched = MongodbFetchResult::default();
+        let is_snapshot = reader.position.copied.is_some();
+        if is_new || is_snapshot {
+            // Open the change stream first: finishing a snapshot is pointless if the changes since
+            // its start are gone.
+            let batch = reader.open_change_stream().await?;
             if is_new {
-                reader.token = part.token.ok_or_else(|| {
-                    let message = "the server does not say where its history stands; it must be MongoDB 4.2 or newer";
+                reader.resume_token = batch.resume_token.ok_or_else(|| {
+                    let message = "the server did not return a resume token; MongoDB 4.2 or newer is required";
                     ConnectorError::new(ErrorKind::Auth, message)
                 })?;
-                reader.place.token = stored(&reader.token)?;
-                fetched.alone = Some(reader.place.clone());
+                reader.position.token = encode_token(&reader.resume_token)?;
+                fetched.bare_position = Some(reader.position.clone());
             }
-            if is_copy {
-                reader.forget(part.cursor).await?;
+            if is_snapshot {
+                reader.kill_cursor(batch.cursor).await?;
             } else {
-                reader.stage = Stage::Changes(part.cursor);
+                reader.stage = MongodbReadStage::Changes(batch.cursor);
             }
         }
-        if let Some(copied) = &mut reader.place.copied {
-            copied.opened = now_ms;
-            let after = copied.id.clone();
-            reader.place.number = 0;
-            let part = reader.copy(after.as_ref()).await?;
-            reader.take_documents(&part, &mut fetched.steps);
+        if let Some(snapshot) = &mut reader.position.copied {
+            snapshot.opened = now_ms;
+            let after = snapshot.id.clone();
+            reader.position.number = 0;
+            let batch = reader.start_snapshot(after.as_ref()).await?;
+            reader.emit_documents(&batch, &mut fetched.steps);
         }
         Ok((reader, fetched))
     }
 
-    /// Waits for what the server has next, perhaps for nothing.
-    pub(super) async fn fetch(mut self) -> Result<(Self, Fetched), ConnectorError> {
-        let mut fetched = Fetched::default();
+    /// Waits for the next batch from the server, which may be empty.
+    pub(super) async fn fetch(mut self) -> Result<(Self, MongodbFetchResult), ConnectorError> {
+        let mut fetched = MongodbFetchResult::default();
         let collection = self.config.collection.clone();
-        if let Stage::Copy(cursor) = self.stage
+        if let MongodbReadStage::Snapshot(cursor) = self.stage
             && cursor != 0
         {
-            let part = self.link.next(cursor, &collection, None).await;
-            let part = part.map_err(|trouble| self.trouble(trouble))?;
-            self.take_documents(&part, &mut fetched.steps);
+            let batch = self.connection.next_batch(cursor, &collection, None).await;
+            let batch = batch.map_err(|failure| self.classify_error(failure))?;
+            self.emit_documents(&batch, &mut fetched.steps);
             return Ok((self, fetched));
         }
-        let part = match self.stage {
-            Stage::Changes(cursor) if cursor != 0 => {
-                let part = self.link.next(cursor, &collection, Some(WAIT_MS)).await;
-                part.map_err(|trouble| self.trouble(trouble))?
+        let batch = match self.stage {
+            MongodbReadStage::Changes(cursor) if cursor != 0 => {
+                let batch = self
+                    .connection
+                    .next_batch(cursor, &collection, Some(AWAIT_TIME_MS))
+                    .await;
+                batch.map_err(|failure| self.classify_error(failure))?
             }
-            _ => self.changes().await?,
+            _ => self.open_change_stream().await?,
         };
-        if self.place.copied.take().is_some() {
-            self.place.number = 0;
+        if self.position.copied.take().is_some() {
+            self.position.number = 0;
             self.progress = None;
         }
-        self.stage = Stage::Changes(part.cursor);
-        self.take_changes(part, &mut fetched)?;
+        self.stage = MongodbReadStage::Changes(batch.cursor);
+        self.emit_changes(batch, &mut fetched)?;
         Ok((self, fetched))
     }
 
-    /// Says what is being done.
+    /// Returns the current phase for status reports.
     pub(super) fn phase(&self) -> &'static str {
         match self.stage {
-            Stage::Copy(_) => "copies documents",
-            Stage::Changes(_) => "reads changes",
+            MongodbReadStage::Snapshot(_) => "snapshotting documents",
+            MongodbReadStage::Changes(_) => "streaming changes",
         }
     }
 
-    /// Asks for documents behind an id, in the order of ids.
-    async fn copy(&mut self, after: Option<&serde_json::Value>) -> Result<Part, ConnectorError> {
-        let mut question = rawdoc! {
+    /// Queries the documents after an ID, in ID order.
+    async fn start_snapshot(
+        &mut self,
+        after: Option<&serde_json::Value>,
+    ) -> Result<MongodbCursorBatch, ConnectorError> {
+        let mut command = rawdoc! {
             "find": &*self.config.collection,
             "sort": {"_id": 1},
             "hint": {"_id": 1},
-            "batchSize": COPIED_MAX,
-            // What is copied is not taken back.
+            "batchSize": SNAPSHOT_BATCH_SIZE,
+            // Read only data that cannot be rolled back.
             "readConcern": {"level": "majority"},
         };
-        let after = after.map(read).transpose()?;
+        let after = after.map(decode_value).transpose()?;
         let after = after.and_then(|id| RawBson::try_from(id).ok());
         if let Some(id) = &after {
-            // A comparison would only find ids of the same type.
-            question.append(cstr!("min"), rawdoc! {"_id": id.clone()});
+            // Use an index bound, because a comparison would only match IDs of the same type.
+            command.append(cstr!("min"), rawdoc! {"_id": id.clone()});
         }
         let count = rawdoc! {"count": &*self.config.collection};
-        let count = self.link.ask(count, None).await.ok();
-        let count = count.and_then(|answer| number(&answer, "n"));
+        let count = self.connection.run_command(count, None).await.ok();
+        let count = count.and_then(|response| get_number(&response, "n"));
         let mut progress = SnapshotProgress::default();
-        (progress.tables, progress.began_ms) = (1, self.place.since);
+        (progress.tables, progress.began_ms) = (1, self.position.since);
         progress.rows = count
             .and_then(|count| u64::try_from(count).ok())
             .unwrap_or_default();
         self.progress = Some(progress);
-        let part = self.link.first(question).await;
-        let mut part = part.map_err(|trouble| self.trouble(trouble))?;
-        let first = part.documents.first().and_then(|one| one.get("_id").ok()?);
+        let batch = self.connection.first_batch(command).await;
+        let mut batch = batch.map_err(|failure| self.classify_error(failure))?;
+        let first = batch
+            .documents
+            .first()
+            .and_then(|document| document.get("_id").ok()?);
         if first.is_some() && first == after.as_ref().map(RawBson::as_raw_bson_ref) {
-            part.documents.remove(0);
+            batch.documents.remove(0);
         }
-        Ok(part)
+        Ok(batch)
     }
 
-    fn take_documents(&mut self, part: &Part, steps: &mut Steps<MongodbPlace>) {
-        self.stage = Stage::Copy(part.cursor);
-        let origin = (self.link.database.clone(), self.config.collection.clone());
-        for document in &part.documents {
-            let message = self.maker.copied((&origin.0, &origin.1), document);
-            self.place.number += 1;
-            // An unreadable `_id` cannot be stored: a restart resumes after the document before it.
-            if let (Some(copied), Ok(Some(id))) = (&mut self.place.copied, document.get("_id"))
-                && let Ok(id) = stored_id(id)
+    fn emit_documents(
+        &mut self,
+        batch: &MongodbCursorBatch,
+        steps: &mut PositionedMessages<MongodbPosition>,
+    ) {
+        self.stage = MongodbReadStage::Snapshot(batch.cursor);
+        let origin = (
+            self.connection.database.clone(),
+            self.config.collection.clone(),
+        );
+        for document in &batch.documents {
+            let message = self
+                .converter
+                .convert_document((&origin.0, &origin.1), document);
+            self.position.number += 1;
+            // An unreadable `_id` cannot be stored, so a restart resumes after the previous
+            // document.
+            if let (Some(snapshot), Ok(Some(id))) = (&mut self.position.copied, document.get("_id"))
+                && let Ok(id) = encode_id(id)
             {
-                copied.id = Some(id);
+                snapshot.id = Some(id);
             }
-            steps.push(message, self.place.clone());
+            steps.push(message, self.position.clone());
         }
         if let Some(progress) = &mut self.progress {
-            progress.rows_done = self.place.number;
+            progress.rows_done = self.position.number;
         }
     }
 
-    /// Asks for the changes behind the token, or for those from now on.
-    async fn changes(&mut self) -> Result<Part, ConnectorError> {
+    /// Opens the change stream after the resume token, or from now if there is none.
+    async fn open_change_stream(&mut self) -> Result<MongodbCursorBatch, ConnectorError> {
         loop {
             let mut stream = match self.config.images {
                 MongodbImages::Lookup => rawdoc! {"fullDocument": "updateLookup"},
@@ -233,94 +259,113 @@ impl Reader {
                     rawdoc! {"fullDocument": "required", "fullDocumentBeforeChange": "required"}
                 }
             };
-            if !self.token.is_empty() {
-                // Unlike `resumeAfter` it also goes on behind the end of a collection.
-                stream.append(cstr!("startAfter"), self.token.clone());
+            if !self.resume_token.is_empty() {
+                // Unlike `resumeAfter`, this also works after the collection was dropped or
+                // renamed.
+                stream.append(cstr!("startAfter"), self.resume_token.clone());
             }
             let mut pipeline = RawArrayBuf::new();
             pipeline.push(rawdoc! {"$changeStream": stream});
-            if self.splits {
+            if self.supports_split_events {
                 pipeline.push(rawdoc! {"$changeStreamSplitLargeEvent": {}});
             }
-            let question = rawdoc! {
+            let command = rawdoc! {
                 "aggregate": &*self.config.collection,
                 "pipeline": pipeline,
                 "cursor": {},
                 "readConcern": {"level": "majority"},
             };
-            match self.link.first(question).await {
-                // Servers before 6.0.9 do not know it.
-                Err(Trouble::Refused(refusal)) if refusal.code == 40_324 && self.splits => {
-                    self.splits = false;
+            match self.connection.first_batch(command).await {
+                // Servers before 6.0.9 do not support this stage.
+                Err(MongodbCommandError::Server(server_error))
+                    if server_error.code == 40_324 && self.supports_split_events =>
+                {
+                    self.supports_split_events = false;
                 }
-                part => return part.map_err(|trouble| self.trouble(trouble)),
+                batch => return batch.map_err(|failure| self.classify_error(failure)),
             }
         }
     }
 
-    async fn forget(&mut self, cursor: i64) -> Result<(), ConnectorError> {
+    async fn kill_cursor(&mut self, cursor: i64) -> Result<(), ConnectorError> {
         let collection = &*self.config.collection;
-        let question = rawdoc! {"killCursors": collection, "cursors": [cursor]};
-        match self.link.ask(question, None).await {
-            Err(Trouble::Broken(error)) => Err(error),
-            // It ends by itself.
+        let command = rawdoc! {"killCursors": collection, "cursors": [cursor]};
+        match self.connection.run_command(command, None).await {
+            Err(MongodbCommandError::Connection(error)) => Err(error),
+            // The cursor eventually times out on its own.
             _ => Ok(()),
         }
     }
 
-    fn take_changes(&mut self, part: Part, fetched: &mut Fetched) -> Result<(), ConnectorError> {
-        let is_idle = part.documents.is_empty();
-        for event in part.documents {
-            let Some(event) = self.whole(event) else {
+    fn emit_changes(
+        &mut self,
+        batch: MongodbCursorBatch,
+        fetched: &mut MongodbFetchResult,
+    ) -> Result<(), ConnectorError> {
+        let is_idle = batch.documents.is_empty();
+        for event in batch.documents {
+            let Some(event) = self.reassemble(event) else {
                 continue;
             };
             let token = event.get_document("_id").map(ToOwned::to_owned);
-            self.token = token.map_err(|error| {
-                let message = "a change has no place in the server's history";
+            self.resume_token = token.map_err(|error| {
+                let message = "a change event has no resume token";
                 ConnectorError::new(ErrorKind::Unavailable, message).with_source(error)
             })?;
-            self.place.token = stored(&self.token)?;
-            self.place.number += 1;
-            match self.maker.changed(&self.config.collection, &event) {
-                Event::Message(message) => fetched.steps.push(*message, self.place.clone()),
-                Event::Vanished(how) => {
+            self.position.token = encode_token(&self.resume_token)?;
+            self.position.number += 1;
+            match self
+                .converter
+                .convert_event(&self.config.collection, &event)
+            {
+                MongodbChangeEvent::Message(message) => {
+                    fetched.steps.push(*message, self.position.clone())
+                }
+                MongodbChangeEvent::CollectionGone(event_type) => {
                     let collection = &self.config.collection;
                     let text = format!(
-                        "the collection `{collection}` is gone ({how}); what has come of it stays where it went, and a new one of this name is read"
+                        "the collection `{collection}` no longer exists ({event_type}); data \
+                         already delivered is kept, and a new collection with this name will be \
+                         read"
                     );
                     tracing::warn!("{text}");
                     self.warning = Some(text);
                 }
-                Event::Other => {}
+                MongodbChangeEvent::Other => {}
             }
         }
         if !fetched.steps.is_empty() {
-            self.noted = Instant::now();
-        } else if self.noted.elapsed().as_millis() >= u128::from(self.config.heartbeat_ms) {
-            if let Some(token) = part.token.filter(|_| is_idle && self.parts.is_empty()) {
-                self.place.token = stored(&token)?;
-                self.token = token;
+            self.position_emitted_at = Instant::now();
+        } else if self.position_emitted_at.elapsed().as_millis()
+            >= u128::from(self.config.heartbeat_ms)
+        {
+            if let Some(token) = batch
+                .resume_token
+                .filter(|_| is_idle && self.fragments.is_empty())
+            {
+                self.position.token = encode_token(&token)?;
+                self.resume_token = token;
             }
-            self.noted = Instant::now();
-            fetched.alone = Some(self.place.clone());
+            self.position_emitted_at = Instant::now();
+            fetched.bare_position = Some(self.position.clone());
         }
         Ok(())
     }
 
-    /// Puts an event together that came in parts; returns it with its last one.
-    fn whole(&mut self, event: RawDocumentBuf) -> Option<RawDocumentBuf> {
-        let Some((at, of)) = fragment(&event) else {
+    /// Reassembles a split event, returning it once its last fragment has arrived.
+    fn reassemble(&mut self, event: RawDocumentBuf) -> Option<RawDocumentBuf> {
+        let Some((at, total)) = fragment(&event) else {
             return Some(event);
         };
-        self.parts.push(event);
-        if at < of {
+        self.fragments.push(event);
+        if at < total {
             return None;
         }
         let mut whole = RawDocumentBuf::new();
-        let parts = std::mem::take(&mut self.parts);
-        // The last one has the place behind all of them.
-        for part in parts.iter().rev() {
-            for (name, value) in part.iter().filter_map(Result::ok) {
+        let parts = std::mem::take(&mut self.fragments);
+        // The last fragment has the resume token that follows the whole event.
+        for batch in parts.iter().rev() {
+            for (name, value) in batch.iter().filter_map(Result::ok) {
                 if whole.get(name).ok().flatten().is_none() {
                     whole.append(name, value);
                 }
@@ -329,31 +374,32 @@ impl Reader {
         Some(whole)
     }
 
-    /// Says what a failure means for whoever reads a history.
-    fn trouble(&self, trouble: Trouble) -> ConnectorError {
-        let refusal = match trouble {
-            Trouble::Broken(error) => return error,
-            Trouble::Refused(refusal) => refusal,
+    /// Classifies a command error for a change stream reader.
+    fn classify_error(&self, failure: MongodbCommandError) -> ConnectorError {
+        let server_error = match failure {
+            MongodbCommandError::Connection(error) => return error,
+            MongodbCommandError::Server(server_error) => server_error,
         };
         let collection = &self.config.collection;
-        match refusal.code {
-            // ChangeStreamFatalError, ChangeStreamHistoryLost, and what came before it.
-            280 | 286 | 40_576 => ConnectorError::gap(self.lost(&refusal)),
+        match server_error.code {
+            // ChangeStreamFatalError, ChangeStreamHistoryLost, and the latter's predecessor.
+            280 | 286 | 40_576 => ConnectorError::gap(self.history_lost_message(&server_error)),
             40_573 => {
-                let message = format!("reading changes of `{collection}`: {refusal}");
+                let message = format!("cannot read changes from `{collection}`: {server_error}");
                 ConnectorError::new(ErrorKind::Auth, message).with_mend(
-                    "only replica sets have a history; one server becomes one with `replSetName` in its settings and rs.initiate()",
+                    "change streams require a replica set; to convert a standalone server, set \
+                     `replSetName` in its configuration and run rs.initiate()",
                 )
             }
             10_334 => {
                 let message = format!(
-                    "a change of `{collection}` is larger than the server can give out: {refusal}"
+                    "a change event in `{collection}` exceeds the server's size limit: {server_error}"
                 );
                 ConnectorError::new(ErrorKind::Corrupt, message)
-                    .with_mend("MongoDB gives it out in parts from 6.0.9 and 7.0 on")
+                    .with_mend("upgrade to MongoDB 6.0.9, 7.0 or newer, which split large events")
             }
             _ => {
-                let error = refusal.error(&format!("reading `{collection}`"));
+                let error = server_error.to_connector_error(&format!("reading `{collection}`"));
                 if error.kind() != ErrorKind::Rejected {
                     return error;
                 }
@@ -362,12 +408,13 @@ impl Reader {
         }
     }
 
-    fn lost(&self, refusal: &Refusal) -> String {
+    fn history_lost_message(&self, server_error: &MongodbServerError) -> String {
         let collection = &self.config.collection;
-        let from = self.place.time();
-        let from = from.map_or_else(|| "the stored place".to_owned(), |time| time.to_string());
+        let from = self.position.time();
+        let from = from.map_or_else(|| "the stored position".to_owned(), |time| time.to_string());
         format!(
-            "the history of `{collection}` from {from} on is gone, for the server keeps it for a limited time only: {refusal}; copy the collection anew"
+            "changes to `{collection}` since {from} are no longer in the oplog, which has \
+             limited retention: {server_error}; take a new snapshot of the collection"
         )
     }
 }

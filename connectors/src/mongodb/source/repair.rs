@@ -1,4 +1,5 @@
-//! Makes a BSON document readable whose strings or field names are not valid UTF-8, which MongoDB stores without checking.
+//! Repairs BSON documents whose strings or field names are not valid UTF-8, which MongoDB stores
+//! without validation.
 //!
 //! Source: the BSON specification, version 1.1.
 
@@ -6,17 +7,17 @@ use bson::{RawDocument, RawDocumentBuf};
 
 use crate::unreadable::escaped;
 
-/// MongoDB nests no deeper than 200 levels, change events included.
+/// MongoDB allows at most 200 levels of nesting, including in change events.
 const DEPTH_MAX: usize = 210;
 
-/// A copy of a document in which invalid bytes are written as `\xNN`.
+/// A copy of a document in which invalid bytes are escaped as `\xNN`.
 pub(super) struct RepairedDocument {
     pub(super) document: RawDocumentBuf,
-    /// The first thing that was wrong, with the path of its field.
+    /// The first defect found, with the path of its field.
     pub(super) defect: String,
 }
 
-/// Repairs a document. Returns `None` if it has another defect than invalid UTF-8.
+/// Repairs a document. Returns `None` if its defect is anything other than invalid UTF-8.
 pub(super) fn repair(document: &RawDocument) -> Option<RepairedDocument> {
     let mut copier = BsonCopier::default();
     copier.document(&mut document.as_bytes())?;
@@ -103,7 +104,7 @@ impl BsonCopier {
         self.end_length(start, 4)
     }
 
-    /// Writes text with its terminator.
+    /// Writes a string and its NUL terminator.
     fn text(&mut self, bytes: &[u8], part: &str) {
         if self.defect.is_none() && str::from_utf8(bytes).is_err() {
             let path = self.path.join(".");
@@ -120,7 +121,8 @@ impl BsonCopier {
         self.out.len() - 4
     }
 
-    /// Fills in the length at `start`. That of a string does not count its own four bytes.
+    /// Fills in the length prefix at `start`. A string's length excludes the four bytes of the
+    /// prefix.
     fn end_length(&mut self, start: usize, uncounted: usize) -> Option<()> {
         let bytes = i32::try_from(self.out.len() - start - uncounted).ok()?;
         self.out[start..start + 4].copy_from_slice(&bytes.to_le_bytes());
@@ -145,7 +147,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_of_every_type_survive_beside_an_invalid_string() {
+    fn repair_preserves_values_of_every_type() {
         let with = |text: &str| {
             let document = doc! {
                 "id": ObjectId::from_bytes([1; 12]), "n": 1, "l": 2_i64, "f": 0.5, "b": true, "null": Bson::Null, "min": Bson::MinKey,

@@ -3,13 +3,13 @@ use serde_json::json;
 
 use super::*;
 
-fn read(text: &str, shape: Option<&Shape>, is_extended: bool) -> Result<Bson, String> {
+fn read(text: &str, schema: Option<&RowSchema>, is_extended: bool) -> Result<Bson, String> {
     let value = hermod_sdk::parse_json(text.as_bytes()).unwrap();
     let mut document = RawDocumentBuf::new();
-    fill(
+    append_fields(
         &mut document,
         value.as_object().unwrap(),
-        shape,
+        schema,
         is_extended,
     )?;
     Ok(Bson::Document(document.try_into().unwrap()))
@@ -20,7 +20,7 @@ fn decimal(text: &str) -> Bson {
 }
 
 #[test]
-fn numbers_have_the_smallest_type_that_holds_them_exactly() {
+fn numbers_use_smallest_exact_type() {
     for (text, expected) in [
         ("1", bson!(1)),
         ("-2147483648", bson!(i32::MIN)),
@@ -57,7 +57,7 @@ fn numbers_have_the_smallest_type_that_holds_them_exactly() {
 }
 
 #[test]
-fn a_shape_says_what_texts_and_numbers_stand_for() {
+fn row_schema_determines_bson_types() {
     let column = |name: &str, kind| Column::new(name.to_owned(), kind);
     let mut id = column("id", ColumnKind::Other);
     (id.native, id.key) = (OBJECT_ID.into(), true);
@@ -65,7 +65,7 @@ fn a_shape_says_what_texts_and_numbers_stand_for() {
     small.size = Some(32);
     let mut list = column("list", ColumnKind::Bytes);
     list.list = true;
-    let shape = Shape::new(vec![
+    let schema = RowSchema::new(vec![
         id,
         small,
         column("large", ColumnKind::Integer),
@@ -79,7 +79,7 @@ fn a_shape_says_what_texts_and_numbers_stand_for() {
     ]);
     let text = r#"{"id":"5e56aabbccddeeff00112233","small":1,"large":1,"price":12.50,"at":"2026-12-20T10:00:00.25Z",
         "uuid":"00000000-0000-0000-0000-0000000000ff","nan":"NaN","list":["AP8=",null],"day":"2026-12-20","odd":"infinity","more":1}"#;
-    let found = read(text, Some(&shape), false).unwrap();
+    let found = read(text, Some(&schema), false).unwrap();
     let found = found.as_document().unwrap();
     assert!(found.get_f64("nan").unwrap().is_nan());
     let mut uuid = [0; 16];
@@ -106,27 +106,27 @@ fn a_shape_says_what_texts_and_numbers_stand_for() {
 }
 
 #[test]
-fn a_key_becomes_an_id_of_the_type_of_its_columns() {
+fn key_becomes_id_with_its_column_types() {
     let key = |name: &str, kind| {
         let mut column = Column::new(name.to_owned(), kind);
         column.key = true;
         column
     };
-    let one = Shape::new(vec![key("id", ColumnKind::Integer)]);
-    assert_eq!(keyed("17", &one).unwrap(), RawBson::Int64(17));
-    assert_eq!(keyed("x", &one).unwrap(), RawBson::from("x"));
-    let text = Shape::new(vec![key("id", ColumnKind::Text)]);
-    assert_eq!(keyed("17", &text).unwrap(), RawBson::from("17"));
-    let two = Shape::new(vec![
+    let one = RowSchema::new(vec![key("id", ColumnKind::Integer)]);
+    assert_eq!(id_from_key("17", &one).unwrap(), RawBson::Int64(17));
+    assert_eq!(id_from_key("x", &one).unwrap(), RawBson::from("x"));
+    let text = RowSchema::new(vec![key("id", ColumnKind::Text)]);
+    assert_eq!(id_from_key("17", &text).unwrap(), RawBson::from("17"));
+    let two = RowSchema::new(vec![
         key("a", ColumnKind::Integer),
         key("b", ColumnKind::Text),
     ]);
-    let id = keyed(r#"[1,"x"]"#, &two).unwrap();
+    let id = id_from_key(r#"[1,"x"]"#, &two).unwrap();
     assert_eq!(id, RawBson::from(bson::rawdoc! {"a": 1_i64, "b": "x"}));
 }
 
 #[test]
-fn extended_json_says_its_types_where_it_is_wanted() {
+fn extended_json_types_apply_only_when_enabled() {
     let text = r#"{"a":{"$oid":"5e56aabbccddeeff00112233"},"b":[{"$date":"2026-12-20T10:00:00Z"}],"c":{"$numberLong":"5"},"d":{"$x":1}}"#;
     let found = read(text, None, true).unwrap();
     let expected = bson!({
@@ -141,7 +141,7 @@ fn extended_json_says_its_types_where_it_is_wanted() {
 }
 
 #[test]
-fn what_no_document_can_hold_is_told() {
+fn rejects_values_that_bson_cannot_represent() {
     let mut deep = json!(1);
     for _ in 0..100 {
         deep = json!([deep]);

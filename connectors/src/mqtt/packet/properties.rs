@@ -1,4 +1,4 @@
-//! Properties of packets, which version 5 has added. Source: MQTT 5.0, section 2.2.2.
+//! Packet properties, introduced in version 5. Source: MQTT 5.0, section 2.2.2.
 
 use bytes::{BufMut as _, Bytes, BytesMut};
 use mqttbytes_core::primitives::{
@@ -6,32 +6,32 @@ use mqttbytes_core::primitives::{
     write_mqtt_bytes, write_mqtt_string, write_remaining_length,
 };
 
-/// Number of a property.
-pub(in crate::mqtt) type Id = u8;
+/// A property identifier.
+pub(in crate::mqtt) type MqttPropertyId = u8;
 
-pub(in crate::mqtt) const MESSAGE_EXPIRY: Id = 0x02;
-pub(in crate::mqtt) const CONTENT_TYPE: Id = 0x03;
-pub(in crate::mqtt) const RESPONSE_TOPIC: Id = 0x08;
-pub(in crate::mqtt) const CORRELATION_DATA: Id = 0x09;
-pub(in crate::mqtt) const SESSION_EXPIRY: Id = 0x11;
-pub(in crate::mqtt) const SERVER_KEEP_ALIVE: Id = 0x13;
-pub(in crate::mqtt) const REASON: Id = 0x1f;
-pub(in crate::mqtt) const RECEIVE_MAXIMUM: Id = 0x21;
-pub(in crate::mqtt) const MAXIMUM_QOS: Id = 0x24;
-pub(in crate::mqtt) const RETAIN_AVAILABLE: Id = 0x25;
-pub(in crate::mqtt) const USER_PROPERTY: Id = 0x26;
-pub(in crate::mqtt) const MAXIMUM_PACKET_SIZE: Id = 0x27;
+pub(in crate::mqtt) const MESSAGE_EXPIRY: MqttPropertyId = 0x02;
+pub(in crate::mqtt) const CONTENT_TYPE: MqttPropertyId = 0x03;
+pub(in crate::mqtt) const RESPONSE_TOPIC: MqttPropertyId = 0x08;
+pub(in crate::mqtt) const CORRELATION_DATA: MqttPropertyId = 0x09;
+pub(in crate::mqtt) const SESSION_EXPIRY: MqttPropertyId = 0x11;
+pub(in crate::mqtt) const SERVER_KEEP_ALIVE: MqttPropertyId = 0x13;
+pub(in crate::mqtt) const REASON_STRING: MqttPropertyId = 0x1f;
+pub(in crate::mqtt) const RECEIVE_MAXIMUM: MqttPropertyId = 0x21;
+pub(in crate::mqtt) const MAXIMUM_QOS: MqttPropertyId = 0x24;
+pub(in crate::mqtt) const RETAIN_AVAILABLE: MqttPropertyId = 0x25;
+pub(in crate::mqtt) const USER_PROPERTY: MqttPropertyId = 0x26;
+pub(in crate::mqtt) const MAXIMUM_PACKET_SIZE: MqttPropertyId = 0x27;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::mqtt) enum Value {
+pub(in crate::mqtt) enum MqttPropertyValue {
     Number(u32),
     Text(String),
     Bytes(Bytes),
     Pair(String, String),
 }
 
-impl Value {
-    /// Returns about how many bytes it takes.
+impl MqttPropertyValue {
+    /// Returns the approximate size in bytes.
     pub(in crate::mqtt) fn size(&self) -> usize {
         match self {
             Self::Number(_) => 10,
@@ -42,111 +42,129 @@ impl Value {
     }
 }
 
-/// Properties in their order; some may repeat.
+/// An ordered list of properties; some may repeat.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(in crate::mqtt) struct Properties(pub(in crate::mqtt) Vec<(Id, Value)>);
+pub(in crate::mqtt) struct MqttProperties(
+    pub(in crate::mqtt) Vec<(MqttPropertyId, MqttPropertyValue)>,
+);
 
-/// How a property's value is written.
-enum Form {
+/// The wire encoding of a property value.
+enum PropertyEncoding {
     Byte,
-    Two,
-    Four,
-    Length,
+    TwoByteInteger,
+    FourByteInteger,
+    VariableInteger,
     Text,
     Bytes,
     Pair,
 }
 
-fn form(id: Id) -> Result<Form, Error> {
+fn encoding_of(id: MqttPropertyId) -> Result<PropertyEncoding, Error> {
     Ok(match id {
-        0x01 | 0x17 | 0x19 | 0x24 | 0x25 | 0x28..=0x2a => Form::Byte,
-        0x13 | 0x21..=0x23 => Form::Two,
-        0x02 | 0x11 | 0x18 | 0x27 => Form::Four,
-        0x0b => Form::Length,
-        0x03 | 0x08 | 0x12 | 0x15 | 0x1a | 0x1c | 0x1f => Form::Text,
-        0x09 | 0x16 => Form::Bytes,
-        0x26 => Form::Pair,
+        0x01 | 0x17 | 0x19 | 0x24 | 0x25 | 0x28..=0x2a => PropertyEncoding::Byte,
+        0x13 | 0x21..=0x23 => PropertyEncoding::TwoByteInteger,
+        0x02 | 0x11 | 0x18 | 0x27 => PropertyEncoding::FourByteInteger,
+        0x0b => PropertyEncoding::VariableInteger,
+        0x03 | 0x08 | 0x12 | 0x15 | 0x1a | 0x1c | 0x1f => PropertyEncoding::Text,
+        0x09 | 0x16 => PropertyEncoding::Bytes,
+        0x26 => PropertyEncoding::Pair,
         _ => return Err(Error::MalformedPacket),
     })
 }
 
-impl Properties {
-    /// Reads those that stand at the beginning; nothing there means none, as in short answers.
+impl MqttProperties {
+    /// Reads the properties at the start of the buffer. An empty buffer means none, as in short
+    /// acknowledgments.
     pub(super) fn read(stream: &mut Bytes) -> Result<Self, Error> {
         if stream.is_empty() {
             return Ok(Self::default());
         }
-        let mut part = {
-            let (taken, bytes) = length(stream.iter())?;
-            if stream.len() < taken + bytes {
+        let mut block = {
+            let (prefix_len, bytes) = length(stream.iter())?;
+            if stream.len() < prefix_len + bytes {
                 return Err(Error::BoundaryCrossed(bytes));
             }
-            stream.split_to(taken + bytes).slice(taken..)
+            stream.split_to(prefix_len + bytes).slice(prefix_len..)
         };
-        let mut all = Vec::new();
-        while !part.is_empty() {
-            let id = read_u8(&mut part)?;
-            let value = match form(id)? {
-                Form::Byte => Value::Number(read_u8(&mut part)?.into()),
-                Form::Two => Value::Number(read_u16(&mut part)?.into()),
-                Form::Four => Value::Number(read_u32(&mut part)?),
-                Form::Length => {
-                    let (taken, number) = length(part.iter())?;
-                    part = part.slice(taken..);
-                    Value::Number(number as u32)
+        let mut properties = Vec::new();
+        while !block.is_empty() {
+            let id = read_u8(&mut block)?;
+            let value = match encoding_of(id)? {
+                PropertyEncoding::Byte => MqttPropertyValue::Number(read_u8(&mut block)?.into()),
+                PropertyEncoding::TwoByteInteger => {
+                    MqttPropertyValue::Number(read_u16(&mut block)?.into())
                 }
-                Form::Text => Value::Text(read_mqtt_string(&mut part)?),
-                Form::Bytes => Value::Bytes(read_mqtt_bytes(&mut part)?),
-                Form::Pair => {
-                    Value::Pair(read_mqtt_string(&mut part)?, read_mqtt_string(&mut part)?)
+                PropertyEncoding::FourByteInteger => {
+                    MqttPropertyValue::Number(read_u32(&mut block)?)
                 }
+                PropertyEncoding::VariableInteger => {
+                    let (prefix_len, number) = length(block.iter())?;
+                    block = block.slice(prefix_len..);
+                    MqttPropertyValue::Number(number as u32)
+                }
+                PropertyEncoding::Text => MqttPropertyValue::Text(read_mqtt_string(&mut block)?),
+                PropertyEncoding::Bytes => MqttPropertyValue::Bytes(read_mqtt_bytes(&mut block)?),
+                PropertyEncoding::Pair => MqttPropertyValue::Pair(
+                    read_mqtt_string(&mut block)?,
+                    read_mqtt_string(&mut block)?,
+                ),
             };
-            all.push((id, value));
+            properties.push((id, value));
         }
-        Ok(Self(all))
+        Ok(Self(properties))
     }
 
     pub(super) fn write(&self, out: &mut BytesMut) -> Result<(), Error> {
-        let mut part = BytesMut::new();
+        let mut block = BytesMut::new();
         for (id, value) in &self.0 {
-            part.put_u8(*id);
-            match (form(*id)?, value) {
-                (Form::Byte, Value::Number(number)) => part.put_u8(*number as u8),
-                (Form::Two, Value::Number(number)) => part.put_u16(*number as u16),
-                (Form::Four, Value::Number(number)) => part.put_u32(*number),
-                (Form::Length, Value::Number(number)) => {
-                    write_remaining_length(&mut part, *number as usize)?;
+            block.put_u8(*id);
+            match (encoding_of(*id)?, value) {
+                (PropertyEncoding::Byte, MqttPropertyValue::Number(number)) => {
+                    block.put_u8(*number as u8)
                 }
-                (Form::Text, Value::Text(text)) => write_text(&mut part, text)?,
-                (Form::Bytes, Value::Bytes(bytes)) => write_mqtt_bytes(&mut part, bytes)?,
-                (Form::Pair, Value::Pair(name, text)) => {
-                    write_text(&mut part, name)?;
-                    write_text(&mut part, text)?;
+                (PropertyEncoding::TwoByteInteger, MqttPropertyValue::Number(number)) => {
+                    block.put_u16(*number as u16)
+                }
+                (PropertyEncoding::FourByteInteger, MqttPropertyValue::Number(number)) => {
+                    block.put_u32(*number)
+                }
+                (PropertyEncoding::VariableInteger, MqttPropertyValue::Number(number)) => {
+                    write_remaining_length(&mut block, *number as usize)?;
+                }
+                (PropertyEncoding::Text, MqttPropertyValue::Text(text)) => {
+                    write_text(&mut block, text)?
+                }
+                (PropertyEncoding::Bytes, MqttPropertyValue::Bytes(bytes)) => {
+                    write_mqtt_bytes(&mut block, bytes)?
+                }
+                (PropertyEncoding::Pair, MqttPropertyValue::Pair(name, text)) => {
+                    write_text(&mut block, name)?;
+                    write_text(&mut block, text)?;
                 }
                 _ => return Err(Error::MalformedPacket),
             }
         }
-        write_remaining_length(out, part.len())?;
-        out.extend_from_slice(&part);
+        write_remaining_length(out, block.len())?;
+        out.extend_from_slice(&block);
         Ok(())
     }
 
-    pub(in crate::mqtt) fn number(&self, id: Id) -> Option<u32> {
-        self.0.iter().find_map(|(known, value)| match value {
-            Value::Number(number) if *known == id => Some(*number),
+    pub(in crate::mqtt) fn number(&self, id: MqttPropertyId) -> Option<u32> {
+        self.0.iter().find_map(|(property, value)| match value {
+            MqttPropertyValue::Number(number) if *property == id => Some(*number),
             _ => None,
         })
     }
 
-    pub(in crate::mqtt) fn text(&self, id: Id) -> Option<&str> {
-        self.0.iter().find_map(|(known, value)| match value {
-            Value::Text(text) if *known == id => Some(&**text),
+    pub(in crate::mqtt) fn text(&self, id: MqttPropertyId) -> Option<&str> {
+        self.0.iter().find_map(|(property, value)| match value {
+            MqttPropertyValue::Text(text) if *property == id => Some(&**text),
             _ => None,
         })
     }
 }
 
-/// Writes text as MQTT allows it: without the character zero.
+/// Writes an MQTT string, which must not contain NUL.
 pub(super) fn write_text(out: &mut BytesMut, text: &str) -> Result<(), Error> {
     if text.contains('\0') {
         return Err(Error::MalformedPacket);

@@ -1,6 +1,8 @@
-//! Configuration of the sink `mqtt`.
+//! Configuration for the `mqtt` sink.
 
-use hermod_sdk::{ConnectorConfig, ConnectorError, ErrorKind, Format, Problems, SinkContext};
+use hermod_sdk::{
+    ConfigProblems, ConnectorConfig, ConnectorError, ErrorKind, OutputFormat, SinkContext,
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -8,41 +10,45 @@ use serde_json::{Value, json};
 use crate::{
     mqtt::{
         access::MqttAccess,
-        source::{NAME_BYTES_MAX, default_qos},
-        topic::Route,
+        source::{CLIENT_ID_BYTES_MAX, default_qos},
+        topic::MqttTopicTemplate,
     },
     text::name,
 };
 
-/// Configuration of the sink `mqtt`.
+/// Configuration for the `mqtt` sink.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(extend("additionalProperties" = false))]
 #[non_exhaustive]
 pub struct MqttSinkConfig {
-    /// Where the server is, and who Hermod is there.
+    /// The broker and credentials.
     #[serde(flatten)]
     pub access: MqttAccess,
-    /// Topic that messages are sent to. `{table}`, `{schema}`, `{database}`, `{operation}` and `{key}` stand for those of the message.
+    /// The topic to publish to. The placeholders `{table}`, `{schema}`, `{database}`, `{operation}`
+    /// and `{key}` are replaced with the message's values.
     #[schemars(example = "orders/{table}")]
     pub topic: String,
-    /// How messages are handed over: 1 at least once, 2 once also where a connection breaks, 0 not durable: what gets lost on the way is
-    /// gone.
+    /// The quality of service: 1 is at least once, 2 is exactly once even across reconnects, and 0
+    /// is not durable, so messages lost in transit are not resent.
     #[serde(default = "default_qos")]
     #[schemars(range(max = 2))]
     pub qos: u8,
-    /// Whether the server keeps the last message of each topic for those who listen later. An empty payload removes it.
+    /// Whether the broker retains the last message of each topic for future subscribers. An empty
+    /// payload clears it.
     #[serde(default)]
     pub retain: bool,
-    /// What is sent of each message: `payload` is the payload as it came, `json` is the whole message as one JSON object.
+    /// How each message is encoded: `payload` sends the payload unchanged, and `json` sends the
+    /// whole message as a JSON object.
     #[serde(default)]
-    pub format: Format,
-    /// Longest payload that the server takes, in bytes; a longer one becomes a dead letter. With version 3.1.1 servers confirm those and
-    /// throw them away.
+    pub format: OutputFormat,
+    /// The maximum payload size that the broker accepts, in bytes. Larger messages become dead
+    /// letters. With version 3.1.1, brokers acknowledge oversized messages and discard them.
     #[serde(default)]
     #[schemars(range(min = 1))]
     pub max_message_bytes: Option<usize>,
-    /// Most unacknowledged messages; a lower limit of the broker takes precedence. With 1 a message that the server refuses for now can never be
-    /// passed by a later one, and sending takes many times as long.
+    /// Maximum number of unacknowledged messages. A lower limit announced by the broker takes
+    /// precedence. A value of 1 guarantees that a temporarily rejected message is never overtaken
+    /// by a later one, at the cost of much lower throughput.
     #[serde(default = "default_max_in_flight")]
     #[schemars(range(min = 1), extend("x-advanced" = true))]
     pub max_in_flight: u16,
@@ -53,36 +59,37 @@ fn default_max_in_flight() -> u16 {
 }
 
 impl MqttSinkConfig {
-    /// Returns the defaults for an address and a topic.
+    /// Creates a configuration for a URL and a topic with default values for all other options.
     pub fn new(url: impl Into<String>, topic: impl Into<String>) -> Self {
         Self {
             access: MqttAccess::new(url),
             topic: topic.into(),
             qos: default_qos(),
             retain: false,
-            format: Format::default(),
+            format: OutputFormat::default(),
             max_message_bytes: None,
             max_in_flight: default_max_in_flight(),
         }
     }
 
-    pub(super) fn route(&self) -> Result<Route, ConnectorError> {
-        let wrong = |message| ConnectorError::new(ErrorKind::Internal, message);
-        Route::parse(&self.topic).map_err(wrong)
+    pub(super) fn topic_template(&self) -> Result<MqttTopicTemplate, ConnectorError> {
+        let internal = |message| ConnectorError::new(ErrorKind::Internal, message);
+        MqttTopicTemplate::parse(&self.topic).map_err(internal)
     }
 
-    /// Returns the name by which the server knows the sink. Another node that drains the same sink has another one.
+    /// Returns the sink's client ID. Another node that drains the same sink gets a different one.
     pub(super) fn client_id(&self, cx: &SinkContext) -> String {
-        let given = self.access.client_id.clone();
-        let own = || name::own(&[&cx.workflow, &cx.sink, &cx.stream], NAME_BYTES_MAX);
-        given.unwrap_or_else(own)
+        let configured = self.access.client_id.clone();
+        let generate =
+            || name::unique_name(&[&cx.workflow, &cx.sink, &cx.stream], CLIENT_ID_BYTES_MAX);
+        configured.unwrap_or_else(generate)
     }
 }
 
 impl ConnectorConfig for MqttSinkConfig {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         self.access.check(problems);
-        if let Err(message) = Route::parse(&self.topic) {
+        if let Err(message) = MqttTopicTemplate::parse(&self.topic) {
             problems.add("/topic", message);
         }
     }

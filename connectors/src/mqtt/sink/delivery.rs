@@ -1,269 +1,294 @@
-//! One batch on its way: several messages at a time, each confirmed by the server.
+//! Delivers one batch, with several messages in flight and each acknowledged by the broker.
 
 use std::collections::{HashMap, HashSet, VecDeque};
 
-use hermod_sdk::{Batch, ConnectorError, Outcome, Record, Written};
+use hermod_sdk::{Batch, ConnectorError, RecordOutcome, SinkRecord, SinkWriteResult};
 
-use super::{config::MqttSinkConfig, unfinished::Unfinished};
+use super::{config::MqttSinkConfig, in_flight::Qos2Exchanges};
 use crate::mqtt::{
-    failure::{NOT_AUTHORIZED, words},
+    connection::MqttConnection,
+    error::{NOT_AUTHORIZED, describe_reason},
     headers,
-    link::Link,
-    packet::{Come, MqttVersion, Publish, Reason, Step, properties::Properties, step},
-    topic::Route,
+    packet::{
+        IncomingMqttPacket, MqttReason, MqttVersion, PublishAckKind, PublishPacket, encode_ack,
+        properties::MqttProperties,
+    },
+    topic::MqttTopicTemplate,
 };
 
-/// A topic that a sink does not listen to, as it listens to none.
-const NOWHERE: &str = "hermod";
+/// A topic that the sink is not subscribed to. Unsubscribing from it forces a round trip.
+const BARRIER_TOPIC: &str = "hermod";
 
-/// What a sink knows however often it connects.
-pub(super) struct Desk {
+/// Sink state that outlives individual connections.
+pub(super) struct MqttSinkState {
     pub(super) config: MqttSinkConfig,
-    pub(super) route: Route,
-    /// Most messages in flight, unless the connection announces a lower limit.
+    pub(super) topic_template: MqttTopicTemplate,
+    /// Maximum number of messages in flight, unless the broker announces a lower limit.
     pub(super) window: u16,
-    pub(super) unfinished: Unfinished,
-    /// The last id that was given.
+    pub(super) unfinished: Qos2Exchanges,
+    /// The most recently assigned packet identifier.
     pub(super) last_id: u16,
-    /// Whether it was told that nobody listens to what is sent.
-    pub(super) is_unheard: bool,
+    /// Whether the lack of subscribers has already been logged.
+    pub(super) warned_no_subscribers: bool,
 }
 
-pub(super) struct Delivery<'a> {
-    desk: &'a mut Desk,
+pub(super) struct MqttBatchDelivery<'a> {
+    state: &'a mut MqttSinkState,
     batch: &'a Batch,
-    /// Nothing stands for what is not known yet.
-    outcomes: Vec<Option<Outcome>>,
-    /// Places in the batch of messages that are sent and not confirmed, by id.
-    sent: HashMap<u16, usize>,
-    /// Why nothing more is sent of this batch.
+    /// `None` while the outcome is unknown.
+    outcomes: Vec<Option<RecordOutcome>>,
+    /// Batch indices of the unacknowledged messages, by packet identifier.
+    in_flight: HashMap<u16, usize>,
+    /// The reason that no more messages of this batch are sent.
     blocked: Option<String>,
-    /// Ids whose PUBREL is a repeat from an earlier connection.
+    /// Identifiers whose PUBREL was resent after an earlier connection.
     resumed: HashSet<u16>,
     is_unauthorized: bool,
 }
 
-impl<'a> Delivery<'a> {
-    pub(super) fn new(desk: &'a mut Desk, batch: &'a Batch) -> Self {
+impl<'a> MqttBatchDelivery<'a> {
+    pub(super) fn new(state: &'a mut MqttSinkState, batch: &'a Batch) -> Self {
         Self {
-            desk,
+            state,
             batch,
             outcomes: vec![None; batch.records.len()],
-            sent: HashMap::new(),
+            in_flight: HashMap::new(),
             blocked: None,
             resumed: HashSet::new(),
             is_unauthorized: false,
         }
     }
 
-    /// Sends the batch, and waits until each message is confirmed or refused.
-    pub(super) async fn send(&mut self, link: &mut Link) -> Result<(), ConnectorError> {
-        let most = self.desk.window.min(link.grants.receive_max).max(1);
+    /// Sends the batch and waits until every message is acknowledged or rejected.
+    pub(super) async fn send(
+        &mut self,
+        connection: &mut MqttConnection,
+    ) -> Result<(), ConnectorError> {
+        let limit = self
+            .state
+            .window
+            .min(connection.capabilities.receive_max)
+            .max(1);
         let batch = self.batch;
-        for (at, record) in batch.records.iter().enumerate() {
-            while self.sent.len() >= usize::from(most) {
-                self.settle(link).await?;
+        for (index, record) in batch.records.iter().enumerate() {
+            while self.in_flight.len() >= usize::from(limit) {
+                self.await_ack(connection).await?;
             }
             if self.blocked.is_some() {
                 break;
             }
-            self.begin(link, at, record).await?;
+            self.publish(connection, index, record).await?;
         }
-        while !self.sent.is_empty() {
-            self.settle(link).await?;
+        while !self.in_flight.is_empty() {
+            self.await_ack(connection).await?;
         }
-        if self.desk.config.qos == 0 {
-            // It answers in turn: then it has taken everything that was sent before.
-            link.unsubscribe(&[NOWHERE], &mut VecDeque::new()).await?;
+        if self.state.config.qos == 0 {
+            // The broker processes packets in order, so its response means that it has received
+            // everything sent before.
+            connection
+                .unsubscribe(&[BARRIER_TOPIC], &mut VecDeque::new())
+                .await?;
             for outcome in &mut self.outcomes {
-                outcome.get_or_insert(Outcome::Written);
+                outcome.get_or_insert(RecordOutcome::Written);
             }
         }
         Ok(())
     }
 
-    async fn begin(
+    async fn publish(
         &mut self,
-        link: &Link,
-        at: usize,
-        record: &Record,
+        connection: &MqttConnection,
+        index: usize,
+        record: &SinkRecord,
     ) -> Result<(), ConnectorError> {
-        let begun = self.desk.unfinished.get(record.seq);
-        if let Some(stand) = begun.filter(|stand| stand.is_received) {
-            self.sent.insert(stand.id, at);
-            self.resumed.insert(stand.id);
-            return link.send(step(Step::Release, stand.id)).await;
+        let in_progress = self.state.unfinished.get(record.seq);
+        if let Some(exchange) = in_progress.filter(|exchange| exchange.is_received) {
+            self.in_flight.insert(exchange.id, index);
+            self.resumed.insert(exchange.id);
+            return connection
+                .send(encode_ack(PublishAckKind::Release, exchange.id))
+                .await;
         }
-        let qos = self.desk.config.qos;
-        let id = match begun {
-            Some(stand) => stand.id,
+        let qos = self.state.config.qos;
+        let id = match in_progress {
+            Some(exchange) => exchange.id,
             None if qos == 0 => 0,
-            None => self.id(),
+            None => self.next_packet_id(),
         };
-        let packet = match self.prepare(link, record, (id, begun.is_some())) {
+        let packet = match self.encode(connection, record, (id, in_progress.is_some())) {
             Ok(packet) => packet,
             Err(reason) => {
-                self.outcomes[at] = Some(Outcome::Rejected { reason });
+                self.outcomes[index] = Some(RecordOutcome::Rejected { reason });
                 return Ok(());
             }
         };
         if qos > 0 {
-            self.sent.insert(id, at);
+            self.in_flight.insert(id, index);
         }
         if qos == 2 {
-            self.desk.unfinished.begin(record.seq, id);
+            self.state.unfinished.begin(record.seq, id);
         }
-        link.send(packet).await
+        connection.send(packet).await
     }
 
-    /// Returns an id that stands for no other message.
-    fn id(&mut self) -> u16 {
+    /// Returns an unused packet identifier.
+    fn next_packet_id(&mut self) -> u16 {
         loop {
-            let next = self.desk.last_id.checked_add(1).unwrap_or(1);
-            self.desk.last_id = next;
-            if !self.sent.contains_key(&next) && !self.desk.unfinished.has(next) {
+            let next = self.state.last_id.checked_add(1).unwrap_or(1);
+            self.state.last_id = next;
+            if !self.in_flight.contains_key(&next) && !self.state.unfinished.uses_id(next) {
                 return next;
             }
         }
     }
 
-    /// Returns a message as it is sent, or why it cannot be.
-    fn prepare(
+    /// Encodes a message as a packet, or returns the reason it cannot be sent.
+    fn encode(
         &self,
-        link: &Link,
-        record: &Record,
-        (id, is_again): (u16, bool),
+        connection: &MqttConnection,
+        record: &SinkRecord,
+        (id, is_duplicate): (u16, bool),
     ) -> Result<bytes::Bytes, String> {
-        let (config, message) = (&self.desk.config, &record.message);
+        let (config, message) = (&self.state.config, &record.message);
         let payload = config.format.body(message);
-        if let Some(most) = config
+        if let Some(limit) = config
             .max_message_bytes
-            .filter(|most| payload.len() > *most)
+            .filter(|limit| payload.len() > *limit)
         {
             let bytes = payload.len();
             return Err(format!(
-                "too large: {bytes} bytes, and `max_message_bytes` is {most}"
+                "the payload is too large: {bytes} bytes, but `max_message_bytes` is {limit}"
             ));
         }
-        let publish = Publish {
-            is_again,
+        let publish = PublishPacket {
+            is_duplicate,
             qos: config.qos,
             retain: config.retain,
-            topic: self.desk.route.topic(message)?,
+            topic: self.state.topic_template.topic(message)?,
             id,
-            properties: match link.version {
-                MqttVersion::V3 => Properties::default(),
-                MqttVersion::V5 => headers::of(message)?,
+            properties: match connection.version {
+                MqttVersion::V3 => MqttProperties::default(),
+                MqttVersion::V5 => headers::to_properties(message)?,
             },
             payload,
             malformed: None,
         };
-        let packet = link.version.publish(&publish);
-        let packet = packet.map_err(|error| format!("MQTT cannot carry it: {error}"))?;
-        match link.grants.packet_max {
-            Some(most) if packet.len() > most as usize => {
+        let packet = connection.version.publish(&publish);
+        let packet = packet
+            .map_err(|error| format!("cannot encode the message as an MQTT packet: {error}"))?;
+        match connection.capabilities.packet_max {
+            Some(limit) if packet.len() > limit as usize => {
                 let bytes = packet.len();
                 Err(format!(
-                    "too large: {bytes} bytes, and the server takes {most}"
+                    "the packet is too large: {bytes} bytes, but the broker accepts at most {limit}"
                 ))
             }
             _ => Ok(packet),
         }
     }
 
-    /// Waits for the next word of the server about what was sent.
-    async fn settle(&mut self, link: &mut Link) -> Result<(), ConnectorError> {
-        let Come::Step(came, id, reason) = link.answer().await? else {
+    /// Waits for the next acknowledgment and processes it.
+    async fn await_ack(&mut self, connection: &mut MqttConnection) -> Result<(), ConnectorError> {
+        let IncomingMqttPacket::PublishAck(kind, id, reason) = connection.recv_response().await?
+        else {
             return Ok(());
         };
-        let Some(at) = self.sent.get(&id).copied() else {
+        let Some(index) = self.in_flight.get(&id).copied() else {
             return Ok(());
         };
-        let number = self.batch.records[at].seq;
-        if came == Step::Received && reason.code < 0x80 {
-            self.hear(&reason);
-            self.desk.unfinished.receive(number);
-            return link.send(step(Step::Release, id)).await;
+        let seq = self.batch.records[index].seq;
+        if kind == PublishAckKind::Received && reason.code < 0x80 {
+            self.warn_if_no_subscribers(&reason);
+            self.state.unfinished.mark_received(seq);
+            return connection
+                .send(encode_ack(PublishAckKind::Release, id))
+                .await;
         }
-        self.sent.remove(&id);
-        self.desk.unfinished.end(number);
-        let outcome = match came {
-            // It may have forgotten the id, if it had finished before the connection broke.
-            Step::Complete if self.resumed.contains(&id) => Outcome::Written,
-            _ => self.judge(&reason),
+        self.in_flight.remove(&id);
+        self.state.unfinished.complete(seq);
+        let outcome = match kind {
+            // The broker may no longer know the identifier if it completed the exchange before the
+            // connection was lost.
+            PublishAckKind::Complete if self.resumed.contains(&id) => RecordOutcome::Written,
+            _ => self.outcome_for(&reason),
         };
-        if let Outcome::Retry { reason, .. } = &outcome {
+        if let RecordOutcome::Retry { reason, .. } = &outcome {
             self.blocked.get_or_insert_with(|| reason.clone());
         }
-        self.outcomes[at] = Some(outcome);
+        self.outcomes[index] = Some(outcome);
         Ok(())
     }
 
-    /// Says once that nobody listens.
-    fn hear(&mut self, reason: &Reason) {
-        if reason.code == 0x10 && !self.desk.is_unheard {
-            self.desk.is_unheard = true;
-            let topic = &self.desk.config.topic;
-            tracing::warn!(
-                "nobody listens to what is sent to `{topic}`: the server throws it away"
-            );
+    /// Logs once that the topic has no subscribers.
+    fn warn_if_no_subscribers(&mut self, reason: &MqttReason) {
+        if reason.code == 0x10 && !self.state.warned_no_subscribers {
+            self.state.warned_no_subscribers = true;
+            let topic = &self.state.config.topic;
+            tracing::warn!("`{topic}` has no subscribers, so the broker discards its messages");
         }
     }
 
-    /// Returns what becomes of a message that has its answer.
-    fn judge(&mut self, reason: &Reason) -> Outcome {
-        self.hear(reason);
-        let is_only_topic = self.desk.route.fixed().is_some();
+    /// Returns the outcome of a message from its reason code.
+    fn outcome_for(&mut self, reason: &MqttReason) -> RecordOutcome {
+        self.warn_if_no_subscribers(reason);
+        let is_only_topic = self.state.topic_template.fixed().is_some();
         match reason.code {
-            0..0x80 => Outcome::Written,
+            0..0x80 => RecordOutcome::Written,
             NOT_AUTHORIZED if is_only_topic => {
                 self.is_unauthorized = true;
-                retry(words(reason))
+                retry(describe_reason(reason))
             }
-            // The topic, the size or the payload of this message.
-            NOT_AUTHORIZED | 0x90 | 0x95 | 0x99 => Outcome::Rejected {
-                reason: words(reason),
+            // These codes concern the topic, size or payload of this message.
+            NOT_AUTHORIZED | 0x90 | 0x95 | 0x99 => RecordOutcome::Rejected {
+                reason: describe_reason(reason),
             },
-            // Quotas, and the unspecific codes with which brokers report a failed queue or plugin.
-            _ => retry(words(reason)),
+            // Quotas, and the generic codes that brokers use for a failed queue or plugin.
+            _ => retry(describe_reason(reason)),
         }
     }
 
-    /// Whether the broker refused the client the only topic of the sink.
+    /// Returns whether the broker denied access to the sink's only topic.
     pub(super) fn is_unauthorized(&self) -> bool {
         self.is_unauthorized
     }
 
-    /// Whether anything is known of any message.
+    /// Returns whether the outcome of any message is known.
     pub(super) fn has_outcome(&self) -> bool {
         self.outcomes.iter().any(Option::is_some)
     }
 
-    /// Returns what has become of each message; `broken` is why the connection has ended, if it has.
-    pub(super) fn written(mut self, broken: Option<&ConnectorError>) -> Written {
-        if broken.is_some() && self.desk.config.qos < 2 {
-            // I4: what the server had before what it did not confirm comes again behind it.
-            let is_open = self.outcomes.iter().position(Option::is_none);
-            let behind = is_open.unwrap_or(self.outcomes.len());
-            for outcome in &mut self.outcomes[behind..] {
-                outcome.take_if(|outcome| *outcome == Outcome::Written);
+    /// Returns the outcome of each message. `connection_error` is the error that ended the
+    /// connection, if any.
+    pub(super) fn into_written(
+        mut self,
+        connection_error: Option<&ConnectorError>,
+    ) -> SinkWriteResult {
+        if connection_error.is_some() && self.state.config.qos < 2 {
+            // I4: messages after the first unacknowledged one are resent too, to preserve order.
+            let first_unknown = self.outcomes.iter().position(Option::is_none);
+            let start = first_unknown.unwrap_or(self.outcomes.len());
+            for outcome in &mut self.outcomes[start..] {
+                outcome.take_if(|outcome| *outcome == RecordOutcome::Written);
             }
         }
-        let left = broken.map(ToString::to_string).or(self.blocked);
-        let left = left.unwrap_or_default();
+        let retry_reason = connection_error.map(ToString::to_string).or(self.blocked);
+        let retry_reason = retry_reason.unwrap_or_default();
         let outcomes = self.outcomes.into_iter();
         let outcomes: Vec<_> = outcomes
-            .map(|outcome| outcome.unwrap_or_else(|| retry(left.clone())))
+            .map(|outcome| outcome.unwrap_or_else(|| retry(retry_reason.clone())))
             .collect();
-        if outcomes.iter().all(|outcome| *outcome == Outcome::Written) {
-            return Written::All;
+        if outcomes
+            .iter()
+            .all(|outcome| *outcome == RecordOutcome::Written)
+        {
+            return SinkWriteResult::All;
         }
-        Written::Each(outcomes)
+        SinkWriteResult::Each(outcomes)
     }
 }
 
-fn retry(reason: String) -> Outcome {
-    Outcome::Retry {
+fn retry(reason: String) -> RecordOutcome {
+    RecordOutcome::Retry {
         reason,
         after: None,
     }

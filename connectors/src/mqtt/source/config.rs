@@ -1,46 +1,50 @@
-//! Configuration of the source `mqtt`.
+//! Configuration for the `mqtt` source.
 
-use hermod_sdk::{ConnectorConfig, Problems, SourceContext};
+use hermod_sdk::{ConfigProblems, ConnectorConfig, SourceContext};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::{
-    mqtt::{access::MqttAccess, link::Client, topic::is_filter},
+    mqtt::{access::MqttAccess, connection::MqttClientOptions, topic::is_filter},
     text::name,
 };
 
-/// Longest name that Hermod gives itself. Version 3.1.1 promises no more than 23, and servers take far more.
-pub(in crate::mqtt) const NAME_BYTES_MAX: usize = 64;
+/// Maximum length of a generated client ID. Version 3.1.1 guarantees only 23 bytes, but brokers
+/// accept far more.
+pub(in crate::mqtt) const CLIENT_ID_BYTES_MAX: usize = 64;
 
-/// Configuration of the source `mqtt`.
+/// Configuration for the `mqtt` source.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(extend("additionalProperties" = false))]
 #[non_exhaustive]
 pub struct MqttSourceConfig {
-    /// Where the server is, and who Hermod is there.
+    /// The broker and credentials.
     #[serde(flatten)]
     pub access: MqttAccess,
-    /// Topics that are listened to: `sensors/+/temperature`, `sensors/#`, or `$share/GROUP/sensors/#`, of which each member of a group
-    /// gets a part.
+    /// The topic filters to subscribe to, such as `sensors/+/temperature` or `sensors/#`. With a
+    /// shared subscription such as `$share/GROUP/sensors/#`, messages are distributed among the
+    /// members of the group.
     #[schemars(length(min = 1))]
     pub topics: Vec<String>,
-    /// How messages are handed over: 1 at least once, 2 exactly once, 0 not durable: what is sent while nobody listens, or gets lost
-    /// on the way, is gone.
+    /// The quality of service: 1 is at least once, 2 is exactly once, and 0 is not durable, so
+    /// messages published while the source is disconnected or dropped in transit are lost.
     #[serde(default = "default_qos")]
     #[schemars(range(max = 2))]
     pub qos: u8,
-    /// Whether the server forgets the source as soon as its connection ends. What is sent until it is back is gone then.
+    /// Whether the broker discards the session when the source disconnects. If so, messages
+    /// published before it reconnects are lost.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub clean_session: bool,
-    /// How long the server keeps messages for a source that is away, in seconds. It is told so with version 5 only; with 3.1.1 it does as
-    /// it is set.
+    /// How long the broker keeps messages for a disconnected source, in seconds. Applies only to
+    /// version 5; with 3.1.1 the broker's own setting is used.
     #[serde(default = "default_session_expiry_s")]
     #[schemars(range(min = 60), extend("x-advanced" = true, "x-unit" = "s"))]
     pub session_expiry_s: u32,
-    /// Most messages that the server sends before Hermod has stored the first of them. It is told so with version 5 only; with 3.1.1 it
-    /// does as it is set, which is 20 with mosquitto.
+    /// Maximum number of messages that the broker sends before Hermod has stored the first of them.
+    /// Applies only to version 5; with 3.1.1 the broker's own setting is used, which defaults to 20
+    /// in Mosquitto.
     #[serde(default = "default_max_in_flight")]
     #[schemars(range(min = 1), extend("x-advanced" = true))]
     pub max_in_flight: u16,
@@ -50,19 +54,19 @@ pub(in crate::mqtt) fn default_qos() -> u8 {
     1
 }
 
-/// Longer than most outages that nobody minds.
+/// Thirty days, which outlasts most unattended outages.
 fn default_session_expiry_s() -> u32 {
     30 * 24 * 3600
 }
 
-/// What mosquitto has by default. After a restart it sends messages beyond its own limit once more, also those of QoS 2 that it knows to
-/// have arrived. Source: `persist_read.c` of mosquitto 2.0.11.
+/// Mosquitto's default. After a restart it resends messages beyond its own limit, even QoS 2
+/// messages that it knows were received. Source: `persist_read.c` in Mosquitto 2.0.11.
 fn default_max_in_flight() -> u16 {
     20
 }
 
 impl MqttSourceConfig {
-    /// Returns the defaults for some topics.
+    /// Creates a configuration for the given topics with default values for all other options.
     pub fn new(
         url: impl Into<String>,
         topics: impl IntoIterator<Item = impl Into<String>>,
@@ -77,33 +81,36 @@ impl MqttSourceConfig {
         }
     }
 
-    /// Whether the server keeps messages while the source is away.
-    pub(in crate::mqtt) fn is_kept(&self) -> bool {
+    /// Returns whether the broker keeps messages while the source is disconnected.
+    pub(in crate::mqtt) fn has_persistent_session(&self) -> bool {
         self.qos > 0 && !self.clean_session
     }
 
-    /// Returns the name by which the server knows the source.
+    /// Returns the source's client ID.
     pub(super) fn client_id(&self, cx: &SourceContext) -> String {
-        let given = self.access.client_id.clone();
-        given.unwrap_or_else(|| name::own(&[&cx.workflow, &cx.source], NAME_BYTES_MAX))
+        let configured = self.access.client_id.clone();
+        configured
+            .unwrap_or_else(|| name::unique_name(&[&cx.workflow, &cx.source], CLIENT_ID_BYTES_MAX))
     }
 
-    pub(super) fn client<'a>(&self, id: &'a str) -> Client<'a> {
-        Client {
+    pub(super) fn client_options<'a>(&self, id: &'a str) -> MqttClientOptions<'a> {
+        MqttClientOptions {
             id,
-            session_s: self.is_kept().then_some(self.session_expiry_s),
+            session_s: self
+                .has_persistent_session()
+                .then_some(self.session_expiry_s),
             receive_max: self.max_in_flight,
         }
     }
 }
 
 impl ConnectorConfig for MqttSourceConfig {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         self.access.check(problems);
         for (index, topic) in self.topics.iter().enumerate() {
             if !is_filter(topic) {
-                let message =
-                    "is no topic to listen to; write `a/b`, `a/+/b`, `a/#` or `$share/GROUP/a/#`";
+                let message = "is not a valid topic filter; use a form such as `a/b`, `a/+/b`, `a/#` or \
+                     `$share/GROUP/a/#`";
                 problems.add(format!("/topics/{index}"), message);
             }
         }

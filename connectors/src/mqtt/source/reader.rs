@@ -1,4 +1,4 @@
-//! Reads what the server sends, and answers once it is stored.
+//! Reads messages from the broker and acknowledges them once they are stored.
 
 use std::{
     collections::VecDeque,
@@ -8,164 +8,175 @@ use std::{
 use bytes::Bytes;
 use futures_util::FutureExt as _;
 use hermod_sdk::{
-    ConnectorError, ErrorKind, Gauge, Message, Position, ReadLimit, SourceBatch, SourceReport,
+    ConnectorError, ErrorKind, Message, Position, ReadLimit, SourceBatch, SourceGauge, SourceReport,
 };
 
 use super::{
     config::MqttSourceConfig,
-    place::{Held, MqttPlace},
+    position::{MqttPosition, PacketIdSet},
 };
 use crate::mqtt::{
+    connection::MqttConnection,
     headers,
-    link::Link,
-    packet::{Come, Publish, Step, step},
-    subscription::{Filters, granted},
+    packet::{IncomingMqttPacket, PublishAckKind, PublishPacket, encode_ack},
+    subscription::{TopicFilters, check_granted},
 };
 
-pub(super) struct Reader {
-    link: Link,
+pub(super) struct MqttSourceReader {
+    connection: MqttConnection,
     config: MqttSourceConfig,
-    client: String,
+    client_id: String,
     generation: u64,
     pub(super) marks_each: bool,
-    place: MqttPlace,
-    /// What has come and was not looked at yet.
-    early: VecDeque<Come>,
-    /// Answers that the server gets once everything up to their number is stored.
-    due: VecDeque<(u64, Bytes)>,
-    /// Whether the position is to be stored though no message came.
-    alone: bool,
-    /// What has gone wrong behind the last message.
-    failed: Option<ConnectorError>,
-    /// Number that must be stored before the server may send anything.
-    listens_behind: Option<u64>,
+    current: MqttPosition,
+    /// Packets that were received but not yet processed.
+    buffered: VecDeque<IncomingMqttPacket>,
+    /// Acknowledgments to send once everything up to their sequence number is stored.
+    pending_acks: VecDeque<(u64, Bytes)>,
+    /// Whether the position must be stored even if no message arrives.
+    position_changed: bool,
+    /// An error that occurred after the last message.
+    deferred_error: Option<ConnectorError>,
+    /// The sequence number that must be stored before subscribing.
+    subscribe_after: Option<u64>,
     warning: Option<String>,
 }
 
-impl Reader {
+impl MqttSourceReader {
     pub(super) async fn open(
         config: MqttSourceConfig,
         client: String,
-        stored: Option<MqttPlace>,
+        stored: Option<MqttPosition>,
         generation: u64,
     ) -> Result<Self, ConnectorError> {
-        let link = Link::open(&config.access, config.client(&client)).await?;
+        let connection =
+            MqttConnection::open(&config.access, config.client_options(&client)).await?;
         let now = SystemTime::now().duration_since(UNIX_EPOCH);
         let now = now.map_or(0, |now| now.as_millis() as i64);
-        let is_known = link.grants.is_known;
-        let is_lost = stored.is_some() && config.is_kept() && !is_known;
-        let mut place = stored.unwrap_or_default();
-        // A clock may be put back.
-        place.since_ms = now.max(place.since_ms + 1);
-        place.number = 0;
-        if !is_known {
-            place.topics.clear();
+        let session_present = connection.capabilities.session_present;
+        let is_lost = stored.is_some() && config.has_persistent_session() && !session_present;
+        let mut position = stored.unwrap_or_default();
+        // The clock may have been set back.
+        position.since_ms = now.max(position.since_ms + 1);
+        position.number = 0;
+        if !session_present {
+            position.topics.clear();
         }
         let mut reader = Self {
-            link,
+            connection,
             config,
-            client,
+            client_id: client,
             generation,
             marks_each: true,
-            place,
-            early: VecDeque::new(),
-            due: VecDeque::new(),
-            alone: false,
-            failed: None,
-            listens_behind: None,
+            current: position,
+            buffered: VecDeque::new(),
+            pending_acks: VecDeque::new(),
+            position_changed: false,
+            deferred_error: None,
+            subscribe_after: None,
             warning: None,
         };
         if is_lost {
-            reader.tell_loss();
+            reader.warn_session_lost();
         }
-        if is_known || reader.place.held.is_empty() {
-            reader.listen().await?;
+        if session_present || reader.current.held.is_empty() {
+            reader.sync_subscriptions().await?;
         } else {
-            // The new session gives its ids to other messages. Until that is stored none may come: after a crash they would be taken for
-            // those that were stored earlier.
-            reader.place.held = Held::default();
-            reader.listens_behind = Some(reader.count());
+            // A new session reuses packet identifiers for different messages. Do not subscribe
+            // until the cleared set is stored; otherwise, after a crash, new messages would be
+            // mistaken for duplicates.
+            reader.current.held = PacketIdSet::default();
+            reader.subscribe_after = Some(reader.advance_position());
         }
         Ok(reader)
     }
 
-    fn tell_loss(&mut self) {
+    fn warn_session_lost(&mut self) {
         let text = format!(
-            "the server had forgotten the session of `{}`: messages may be missing that were sent while the source was away",
-            self.client
+            "the broker lost the session of `{}`; messages published while the source was \
+             disconnected may be missing",
+            self.client_id
         );
         tracing::warn!("{text}");
         self.warning = Some(text);
     }
 
-    /// Notes that something has come which the position must tell of, and returns its number.
-    fn count(&mut self) -> u64 {
-        self.alone = true;
-        self.place.number += 1;
-        self.place.number
+    /// Records an event that changes the position, and returns its sequence number.
+    fn advance_position(&mut self) -> u64 {
+        self.position_changed = true;
+        self.current.number += 1;
+        self.current.number
     }
 
-    /// Tells the server what to send, if it does not know that yet.
-    async fn listen(&mut self) -> Result<(), ConnectorError> {
+    /// Updates the session's subscriptions to match the configuration.
+    async fn sync_subscriptions(&mut self) -> Result<(), ConnectorError> {
         let qos = self.config.qos;
-        let changes_qos = self.place.qos != qos;
-        let known = std::mem::take(&mut self.place.topics);
-        let gone = known
+        let changes_qos = self.current.qos != qos;
+        let subscribed = std::mem::take(&mut self.current.topics);
+        let removed = subscribed
             .iter()
-            .filter(|known| !self.config.topics.contains(known));
-        let gone: Vec<&str> = gone.map(String::as_str).collect();
-        let is_new = |topic: &&String| changes_qos || !known.contains(topic);
-        let new = self.config.topics.iter().filter(is_new);
-        let new: Vec<&str> = new.map(String::as_str).collect();
-        if !gone.is_empty() {
-            self.link.unsubscribe(&gone, &mut self.early).await?;
+            .filter(|subscribed| !self.config.topics.contains(subscribed));
+        let removed: Vec<&str> = removed.map(String::as_str).collect();
+        let is_new = |topic: &&String| changes_qos || !subscribed.contains(topic);
+        let added = self.config.topics.iter().filter(is_new);
+        let added: Vec<&str> = added.map(String::as_str).collect();
+        if !removed.is_empty() {
+            self.connection
+                .unsubscribe(&removed, &mut self.buffered)
+                .await?;
         }
-        if !new.is_empty() {
-            let filters = Filters { all: &new, qos };
-            let reasons = self.link.subscribe(filters, &mut self.early).await?;
-            if let Some(warning) = granted(filters, &reasons)? {
+        if !added.is_empty() {
+            let filters = TopicFilters {
+                topics: &added,
+                qos,
+            };
+            let reasons = self
+                .connection
+                .subscribe(filters, &mut self.buffered)
+                .await?;
+            if let Some(warning) = check_granted(filters, &reasons)? {
                 tracing::warn!("{warning}");
                 self.warning.get_or_insert(warning);
             }
         }
-        let has_changed = !(gone.is_empty() && new.is_empty());
-        self.place.topics.clone_from(&self.config.topics);
-        self.place.qos = qos;
+        let has_changed = !(removed.is_empty() && added.is_empty());
+        self.current.topics.clone_from(&self.config.topics);
+        self.current.qos = qos;
         if has_changed {
-            self.count();
+            self.advance_position();
         }
         Ok(())
     }
 
     /// # Cancel safety
-    /// Nothing is waited for once a message has come.
+    /// There is no await point after the first message has been received.
     pub(super) async fn read(&mut self, limit: ReadLimit) -> Result<SourceBatch, ConnectorError> {
         let (mut messages, mut bytes) = (Vec::new(), 0);
         loop {
-            let come = if messages.is_empty() && !self.alone {
-                self.next().await?
+            let packet = if messages.is_empty() && !self.position_changed {
+                self.next_packet().await?
             } else if messages.len() < limit.messages
-                && let Some(come) = self.ready()
+                && let Some(packet) = self.try_next_packet()
             {
-                come
+                packet
             } else {
                 break;
             };
-            let size = size_of(&come);
+            let size = estimated_message_size(&packet);
             if !messages.is_empty() && bytes + size > limit.bytes {
-                self.early.push_front(come);
+                self.buffered.push_front(packet);
                 break;
             }
-            match self.take(come) {
+            match self.handle_packet(packet) {
                 Ok(message) => {
                     bytes += size;
                     messages.extend(message);
                 }
-                // It is told behind the messages that came before.
-                Err(error) => self.failed = Some(error),
+                // Report the error after the messages that preceded it.
+                Err(error) => self.deferred_error = Some(error),
             }
         }
-        self.alone = false;
+        self.position_changed = false;
         let position = self.position()?;
         if let Some(last) = messages.last_mut() {
             last.position = Some(position.clone());
@@ -173,68 +184,79 @@ impl Reader {
         Ok(SourceBatch { messages, position })
     }
 
-    async fn next(&mut self) -> Result<Come, ConnectorError> {
-        if let Some(error) = self.failed.take() {
+    async fn next_packet(&mut self) -> Result<IncomingMqttPacket, ConnectorError> {
+        if let Some(error) = self.deferred_error.take() {
             return Err(error);
         }
-        match self.early.pop_front() {
-            Some(come) => Ok(come),
-            None => self.link.next().await,
+        match self.buffered.pop_front() {
+            Some(packet) => Ok(packet),
+            None => self.connection.recv().await,
         }
     }
 
-    /// Returns the next packet if it is here.
-    fn ready(&mut self) -> Option<Come> {
-        if self.failed.is_some() {
+    /// Returns the next packet if one is available without waiting.
+    fn try_next_packet(&mut self) -> Option<IncomingMqttPacket> {
+        if self.deferred_error.is_some() {
             return None;
         }
-        match self.next().now_or_never()? {
-            Ok(come) => Some(come),
+        match self.next_packet().now_or_never()? {
+            Ok(packet) => Some(packet),
             Err(error) => {
-                self.failed = Some(error);
+                self.deferred_error = Some(error);
                 None
             }
         }
     }
 
-    fn take(&mut self, come: Come) -> Result<Option<Message>, ConnectorError> {
-        match come {
-            Come::Publish(publish) => self.receive(publish),
-            Come::Step(Step::Release, id, _) => {
-                // The server may give the id to another message as soon as it hears of it.
-                self.place.held.remove(id);
-                let number = self.count();
-                self.due.push_back((number, step(Step::Complete, id)));
+    fn handle_packet(
+        &mut self,
+        packet: IncomingMqttPacket,
+    ) -> Result<Option<Message>, ConnectorError> {
+        match packet {
+            IncomingMqttPacket::Publish(publish) => self.handle_publish(publish),
+            IncomingMqttPacket::PublishAck(PublishAckKind::Release, id, _) => {
+                // The broker may reuse the identifier as soon as it receives PUBCOMP.
+                self.current.held.remove(id);
+                let number = self.advance_position();
+                self.pending_acks
+                    .push_back((number, encode_ack(PublishAckKind::Complete, id)));
                 Ok(None)
             }
-            Come::Pong => Ok(None),
-            _ => Err(self.link.confused()),
+            IncomingMqttPacket::PingResp => Ok(None),
+            _ => Err(self.connection.unexpected_packet_error()),
         }
     }
 
-    fn receive(&mut self, publish: Publish) -> Result<Option<Message>, ConnectorError> {
+    fn handle_publish(
+        &mut self,
+        publish: PublishPacket,
+    ) -> Result<Option<Message>, ConnectorError> {
         let (qos, id) = (publish.qos, publish.id);
-        if qos == 2 && publish.is_again && self.place.held.has(id) {
-            // It is stored, and the server has not heard so. A first time under such an id is another message: a server that has lost its
-            // last minutes counts them once more.
-            let number = self.count();
-            self.due.push_back((number, step(Step::Received, id)));
+        if qos == 2 && publish.is_duplicate && self.current.held.contains(id) {
+            // Already stored, but the broker missed the PUBREC. Without the DUP flag this would be
+            // a new message, because a broker that lost recent state reuses identifiers.
+            let number = self.advance_position();
+            self.pending_acks
+                .push_back((number, encode_ack(PublishAckKind::Received, id)));
             return Ok(None);
         }
-        self.place.number += 1;
-        let number = self.place.number;
+        self.current.number += 1;
+        let number = self.current.number;
         match qos {
             0 => {}
-            1 => self.due.push_back((number, step(Step::Ack, id))),
+            1 => self
+                .pending_acks
+                .push_back((number, encode_ack(PublishAckKind::Ack, id))),
             _ => {
-                if self.config.is_kept() {
-                    self.place.held.add(id);
+                if self.config.has_persistent_session() {
+                    self.current.held.insert(id);
                 }
-                self.due.push_back((number, step(Step::Received, id)));
+                self.pending_acks
+                    .push_back((number, encode_ack(PublishAckKind::Received, id)));
             }
         }
-        let name = format!("{}-{:x}-{number}", self.client, self.place.since_ms);
-        let mut message = headers::message(name, publish);
+        let name = format!("{}-{:x}-{number}", self.client_id, self.current.since_ms);
+        let mut message = headers::to_message(name, publish);
         if self.marks_each {
             message.position = Some(self.position()?);
         }
@@ -242,54 +264,58 @@ impl Reader {
     }
 
     fn position(&self) -> Result<Position, ConnectorError> {
-        Position::try_encode(self.generation, &self.place).map_err(|error| {
-            ConnectorError::new(ErrorKind::Internal, "a position cannot be written")
+        Position::try_encode(self.generation, &self.current).map_err(|error| {
+            ConnectorError::new(ErrorKind::Internal, "cannot encode the source position")
                 .with_source(error)
         })
     }
 
-    pub(super) async fn acknowledge(&mut self, place: &MqttPlace) -> Result<(), ConnectorError> {
-        // An answer belongs to the connection that the message came by: on another one the same id may stand for another message.
-        if place.since_ms != self.place.since_ms {
+    pub(super) async fn acknowledge(
+        &mut self,
+        position: &MqttPosition,
+    ) -> Result<(), ConnectorError> {
+        // An acknowledgment is valid only on the message's own connection; on another, the same
+        // identifier may refer to a different message.
+        if position.since_ms != self.current.since_ms {
             return Ok(());
         }
-        // In the order in which they came, as the protocol wants it.
-        while let Some((number, answer)) = self.due.front()
-            && *number <= place.number
+        // The protocol requires acknowledgments in the order of receipt.
+        while let Some((number, ack)) = self.pending_acks.front()
+            && *number <= position.number
         {
-            self.link.send(answer.clone()).await?;
-            self.due.pop_front();
+            self.connection.send(ack.clone()).await?;
+            self.pending_acks.pop_front();
         }
         if self
-            .listens_behind
-            .is_some_and(|number| number <= place.number)
+            .subscribe_after
+            .is_some_and(|number| number <= position.number)
         {
-            self.listens_behind = None;
-            self.listen().await?;
+            self.subscribe_after = None;
+            self.sync_subscriptions().await?;
         }
         Ok(())
     }
 
     pub(super) async fn close(&mut self) {
-        self.link.close().await;
+        self.connection.close().await;
     }
 
     pub(super) fn report(&self) -> SourceReport {
         let mut report = SourceReport::default();
-        report.phase = "listens".into();
-        let waiting = self.due.len() as f64;
+        report.phase = "listening".into();
+        let waiting = self.pending_acks.len() as f64;
         report
             .gauges
-            .push(Gauge::new("messages_in_flight", waiting));
+            .push(SourceGauge::new("messages_in_flight", waiting));
         report.warning.clone_from(&self.warning);
         report
     }
 }
 
-/// Returns about how many bytes a packet takes as a message.
-fn size_of(come: &Come) -> usize {
-    match come {
-        Come::Publish(publish) => {
+/// Estimates the size of a packet as a message.
+fn estimated_message_size(packet: &IncomingMqttPacket) -> usize {
+    match packet {
+        IncomingMqttPacket::Publish(publish) => {
             let properties = publish.properties.0.iter();
             let properties: usize = properties.map(|(_, value)| value.size() + 8).sum();
             192 + 2 * publish.topic.len() + publish.payload.len() + properties

@@ -1,21 +1,21 @@
-//! Types of what a statement computes, from what the server says of its answer.
+//! Derives the types of computed columns from result set metadata.
 
 use mysql_common::{
     constants::{ColumnFlags, ColumnType},
     packets::Column,
 };
 
-/// Number of the character set that stands for bytes.
-const BINARY: u16 = 63;
-/// Most bytes of a character in the session's character set.
-const WIDTH: u32 = 4;
+/// ID of the `binary` character set.
+const BINARY_CHARSET: u16 = 63;
+/// Maximum number of bytes per character in the session's character set.
+const MAX_CHAR_BYTES: u32 = 4;
 
-/// Returns the type of a column as the catalog would spell it.
-pub(super) fn of(column: &Column) -> String {
+/// Returns a column's type in the form used by the catalog.
+pub(super) fn type_name(column: &Column) -> String {
     let is_unsigned = column.flags().contains(ColumnFlags::UNSIGNED_FLAG);
-    let is_binary = column.character_set() == BINARY;
+    let is_binary = column.character_set() == BINARY_CHARSET;
     let integer = |name: &str| format!("{name}{}", if is_unsigned { " unsigned" } else { "" });
-    // Above six it means that their number is open.
+    // A value above six means that the number of digits is not fixed.
     let digits = column.decimals().min(6);
     let length = column.column_length();
     match column.column_type() {
@@ -27,12 +27,12 @@ pub(super) fn of(column: &Column) -> String {
         ColumnType::MYSQL_TYPE_FLOAT => "float".to_owned(),
         ColumnType::MYSQL_TYPE_DOUBLE => "double".to_owned(),
         ColumnType::MYSQL_TYPE_DECIMAL | ColumnType::MYSQL_TYPE_NEWDECIMAL => {
-            // The length has room for the point and the sign.
-            let places = u32::from(column.decimals().min(38));
-            let signs = u32::from(places > 0) + u32::from(!is_unsigned);
+            // The length includes the decimal point and the sign.
+            let scale = u32::from(column.decimals().min(38));
+            let overhead = u32::from(scale > 0) + u32::from(!is_unsigned);
             format!(
-                "decimal({},{places})",
-                length.saturating_sub(signs).clamp(1, 65)
+                "decimal({},{scale})",
+                length.saturating_sub(overhead).clamp(1, 65)
             )
         }
         ColumnType::MYSQL_TYPE_YEAR => "year".to_owned(),
@@ -55,7 +55,7 @@ pub(super) fn of(column: &Column) -> String {
             if is_binary {
                 format!("varbinary({length})")
             } else {
-                format!("varchar({})", length.div_ceil(WIDTH))
+                format!("varchar({})", length.div_ceil(MAX_CHAR_BYTES))
             }
         }
         _ if is_binary => "longblob".to_owned(),

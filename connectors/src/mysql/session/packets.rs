@@ -1,121 +1,126 @@
-//! Packets: what both sides say, cut into pieces of at most 16 MiB.
+//! Packet framing. Packets are split into frames of at most 16 MiB.
 
 use std::io;
 
 use bytes::{Buf as _, Bytes, BytesMut};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 
-use super::Failure;
+use super::MysqlSessionError;
 
-/// Length of a piece that another one follows.
-const PIECE: usize = 0xff_ffff;
-/// Longest packet that is taken: the server's own limit of a row or an event.
-const PACKET_MAX: usize = (1 << 30) + (1 << 20);
-/// How much is asked of the kernel at once.
-const READ: usize = 256 << 10;
+/// Maximum frame length. A frame of this length is always followed by another.
+const MAX_FRAME_BYTES: usize = 0xff_ffff;
+/// Maximum accepted packet size, based on the server's limit for a row or event.
+const MAX_PACKET_BYTES: usize = (1 << 30) + (1 << 20);
+/// Number of bytes requested per socket read.
+const READ_SIZE: usize = 256 << 10;
 
-/// What packets travel on: TCP, TLS over it, or a Unix socket.
-pub(super) trait Wire: AsyncRead + AsyncWrite + Unpin + Send {}
+/// The underlying byte stream: TCP, TLS, or a Unix socket.
+pub(super) trait MysqlTransport: AsyncRead + AsyncWrite + Unpin + Send {}
 
-impl<T: AsyncRead + AsyncWrite + Unpin + Send> Wire for T {}
+impl<T: AsyncRead + AsyncWrite + Unpin + Send> MysqlTransport for T {}
 
-pub(super) struct Packets {
-    pub(super) wire: Box<dyn Wire>,
-    /// What came and was not taken yet.
-    inbox: BytesMut,
-    /// Number of the next piece, which counts on through question and answer.
-    number: u8,
+pub(super) struct MysqlPacketStream {
+    pub(super) transport: Box<dyn MysqlTransport>,
+    /// Received bytes that have not been consumed yet.
+    read_buffer: BytesMut,
+    /// Sequence ID of the next frame, counted across a command and its response.
+    sequence: u8,
     pub(super) server: String,
 }
 
-impl Packets {
-    pub(super) fn new(wire: Box<dyn Wire>, server: String) -> Self {
+impl MysqlPacketStream {
+    pub(super) fn new(transport: Box<dyn MysqlTransport>, server: String) -> Self {
         Self {
-            wire,
-            inbox: BytesMut::new(),
-            number: 0,
+            transport,
+            read_buffer: BytesMut::new(),
+            sequence: 0,
             server,
         }
     }
 
-    /// Moves on to another wire over the same connection. What came before must have been read: it was not encrypted.
-    pub(super) fn into_wire(self) -> Result<(Box<dyn Wire>, u8), Failure> {
-        if self.inbox.is_empty() {
-            return Ok((self.wire, self.number));
+    /// Releases the transport for the TLS upgrade. Fails if unread data is buffered, since it was
+    /// not encrypted.
+    pub(super) fn into_transport(self) -> Result<(Box<dyn MysqlTransport>, u8), MysqlSessionError> {
+        if self.read_buffer.is_empty() {
+            return Ok((self.transport, self.sequence));
         }
-        Err(self.unreadable("something before encryption began"))
+        Err(self.protocol_error("unexpected data before the TLS handshake"))
     }
 
-    pub(super) fn number_on(&mut self, number: u8) {
-        self.number = number;
+    pub(super) fn set_sequence(&mut self, sequence: u8) {
+        self.sequence = sequence;
     }
 
-    pub(super) fn unreadable(&self, what: &'static str) -> Failure {
-        Failure::Unreadable {
+    pub(super) fn protocol_error(&self, what: &'static str) -> MysqlSessionError {
+        MysqlSessionError::Protocol {
             server: self.server.clone(),
             what,
         }
     }
 
-    pub(super) fn broken(&self, source: io::Error) -> Failure {
-        Failure::Broken {
+    pub(super) fn io_error(&self, source: io::Error) -> MysqlSessionError {
+        MysqlSessionError::Io {
             server: self.server.clone(),
             source,
         }
     }
 
-    /// Sends a command, which begins to count anew.
-    pub(super) async fn command(&mut self, command: u8, body: &[u8]) -> Result<(), Failure> {
+    /// Sends a command, resetting the sequence ID.
+    pub(super) async fn command(
+        &mut self,
+        command: u8,
+        body: &[u8],
+    ) -> Result<(), MysqlSessionError> {
         let mut packet = Vec::with_capacity(1 + body.len());
         packet.push(command);
         packet.extend_from_slice(body);
-        self.number = 0;
+        self.sequence = 0;
         self.send(&packet).await
     }
 
-    pub(super) async fn send(&mut self, packet: &[u8]) -> Result<(), Failure> {
-        let mut text = Vec::with_capacity(packet.len() + 4);
+    pub(super) async fn send(&mut self, packet: &[u8]) -> Result<(), MysqlSessionError> {
+        let mut buffer = Vec::with_capacity(packet.len() + 4);
         let mut rest = packet;
         loop {
-            let (piece, after) = rest.split_at(rest.len().min(PIECE));
-            text.extend_from_slice(&(piece.len() as u32).to_le_bytes()[..3]);
-            text.push(self.number);
-            text.extend_from_slice(piece);
-            self.number = self.number.wrapping_add(1);
+            let (frame, after) = rest.split_at(rest.len().min(MAX_FRAME_BYTES));
+            buffer.extend_from_slice(&(frame.len() as u32).to_le_bytes()[..3]);
+            buffer.push(self.sequence);
+            buffer.extend_from_slice(frame);
+            self.sequence = self.sequence.wrapping_add(1);
             rest = after;
-            // A piece of full length is followed by another one, even if that is empty.
-            if piece.len() < PIECE {
+            // A full-length frame is always followed by another, even an empty one.
+            if frame.len() < MAX_FRAME_BYTES {
                 break;
             }
         }
-        let sent = self.wire.write_all(&text).await;
+        let sent = self.transport.write_all(&buffer).await;
         match sent {
-            Ok(()) => self.wire.flush().await,
+            Ok(()) => self.transport.flush().await,
             Err(error) => Err(error),
         }
-        .map_err(|error| self.broken(error))
+        .map_err(|error| self.io_error(error))
     }
 
-    /// Waits for a packet that is no refusal.
+    /// Receives the next packet, converting an ERR packet to an error.
     ///
     /// # Cancel safety
-    /// Dropping the future loses nothing: what came stays here.
+    /// This method is cancel safe: received data stays in the buffer.
     #[inline]
-    pub(super) async fn answer(&mut self) -> Result<Bytes, Failure> {
+    pub(super) async fn receive(&mut self) -> Result<Bytes, MysqlSessionError> {
         let packet = loop {
-            if let Some(packet) = self.take()? {
+            if let Some(packet) = self.take_packet()? {
                 break packet;
             }
-            self.inbox.reserve(READ);
-            let read = self.wire.read_buf(&mut self.inbox).await;
+            self.read_buffer.reserve(READ_SIZE);
+            let read = self.transport.read_buf(&mut self.read_buffer).await;
             match read {
-                Ok(0) => return Err(self.broken(io::ErrorKind::UnexpectedEof.into())),
+                Ok(0) => return Err(self.io_error(io::ErrorKind::UnexpectedEof.into())),
                 Ok(_) => {}
-                Err(error) => return Err(self.broken(error)),
+                Err(error) => return Err(self.io_error(error)),
             }
         };
         if packet.first() == Some(&0xff) {
-            return Err(self.refusal(&packet));
+            return Err(self.parse_server_error(&packet));
         }
         Ok(packet)
     }
@@ -124,56 +129,57 @@ impl Packets {
         matches!(self.measure(), Ok(Some(_)))
     }
 
-    /// Finds the end of the next packet, headers included, and how many pieces it has.
-    fn measure(&self) -> Result<Option<(usize, usize)>, Failure> {
-        let (mut at, mut pieces) = (0, 0);
+    /// Returns the length of the next packet including headers, and its number of frames.
+    fn measure(&self) -> Result<Option<(usize, usize)>, MysqlSessionError> {
+        let (mut at, mut frames) = (0, 0);
         loop {
-            let Some([a, b, c, _]) = self.inbox.get(at..at + 4) else {
+            let Some([a, b, c, _]) = self.read_buffer.get(at..at + 4) else {
                 return Ok(None);
             };
             let length = u32::from_le_bytes([*a, *b, *c, 0]) as usize;
             at += 4 + length;
-            pieces += 1;
-            if at > PACKET_MAX {
-                return Err(self.unreadable("a packet above the limit"));
+            frames += 1;
+            if at > MAX_PACKET_BYTES {
+                return Err(self.protocol_error("a packet that exceeds the size limit"));
             }
-            if length < PIECE {
-                return Ok((self.inbox.len() >= at).then_some((at, pieces)));
+            if length < MAX_FRAME_BYTES {
+                return Ok((self.read_buffer.len() >= at).then_some((at, frames)));
             }
         }
     }
 
-    fn take(&mut self) -> Result<Option<Bytes>, Failure> {
-        let Some((end, pieces)) = self.measure()? else {
+    fn take_packet(&mut self) -> Result<Option<Bytes>, MysqlSessionError> {
+        let Some((end, frames)) = self.measure()? else {
             return Ok(None);
         };
-        let mut packet = self.inbox.split_to(end);
-        self.number = packet[end_header(pieces) + 3].wrapping_add(1);
-        if pieces == 1 {
+        let mut packet = self.read_buffer.split_to(end);
+        self.sequence = packet[last_header_offset(frames) + 3].wrapping_add(1);
+        if frames == 1 {
             packet.advance(4);
             return Ok(Some(packet.freeze()));
         }
-        let mut whole = BytesMut::with_capacity(end);
+        let mut assembled = BytesMut::with_capacity(end);
         while packet.len() >= 4 {
             packet.advance(4);
-            let piece = packet.len().min(PIECE);
-            whole.extend_from_slice(&packet[..piece]);
-            packet.advance(piece);
+            let frame = packet.len().min(MAX_FRAME_BYTES);
+            assembled.extend_from_slice(&packet[..frame]);
+            packet.advance(frame);
         }
-        Ok(Some(whole.freeze()))
+        Ok(Some(assembled.freeze()))
     }
 
-    fn refusal(&self, packet: &[u8]) -> Failure {
+    fn parse_server_error(&self, packet: &[u8]) -> MysqlSessionError {
         let Some([low, high]) = packet.get(1..3) else {
-            return self.unreadable("an error without a number");
+            return self.protocol_error("an error packet without an error code");
         };
         let text = packet.get(3..).unwrap_or_default();
-        // `#` and five signs of the SQLSTATE stand before the text, except before the login.
+        // The message is preceded by `#` and the five-character SQLSTATE, except before
+        // authentication.
         let (state, text) = match text.split_first_chunk::<6>() {
             Some((&[b'#', ref state @ ..], text)) => (*state, text),
             _ => (*b"HY000", text),
         };
-        Failure::Refused {
+        MysqlSessionError::Server {
             server: self.server.clone(),
             code: u16::from_le_bytes([*low, *high]),
             state,
@@ -182,9 +188,9 @@ impl Packets {
     }
 }
 
-/// Where the header of a packet's last piece begins.
-fn end_header(pieces: usize) -> usize {
-    (pieces - 1) * (PIECE + 4)
+/// Returns the offset of the header of a packet's last frame.
+fn last_header_offset(frames: usize) -> usize {
+    (frames - 1) * (MAX_FRAME_BYTES + 4)
 }
 
 #[cfg(test)]
@@ -192,27 +198,34 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn packets_come_back_whole_whatever_their_length() {
-        let (ours, theirs) = tokio::io::duplex(1 << 20);
-        let mut sender = Packets::new(Box::new(ours), "a".to_owned());
-        let mut reader = Packets::new(Box::new(theirs), "b".to_owned());
-        for length in [0, 1, PIECE - 1, PIECE, PIECE + 1, 2 * PIECE] {
+    async fn packets_of_any_length_round_trip() {
+        let (local, remote) = tokio::io::duplex(1 << 20);
+        let mut sender = MysqlPacketStream::new(Box::new(local), "a".to_owned());
+        let mut reader = MysqlPacketStream::new(Box::new(remote), "b".to_owned());
+        for length in [
+            0,
+            1,
+            MAX_FRAME_BYTES - 1,
+            MAX_FRAME_BYTES,
+            MAX_FRAME_BYTES + 1,
+            2 * MAX_FRAME_BYTES,
+        ] {
             let packet = vec![7; length];
-            let (sent, read) = tokio::join!(sender.send(&packet), reader.answer());
+            let (sent, read) = tokio::join!(sender.send(&packet), reader.receive());
             sent.unwrap();
             assert_eq!(read.unwrap().len(), length);
-            assert_eq!(reader.number, sender.number);
+            assert_eq!(reader.sequence, sender.sequence);
         }
     }
 
     #[tokio::test]
-    async fn a_refusal_is_told_with_its_number() {
-        let (ours, theirs) = tokio::io::duplex(1 << 10);
-        let mut sender = Packets::new(Box::new(ours), "a".to_owned());
-        let mut reader = Packets::new(Box::new(theirs), "db:1".to_owned());
+    async fn error_packet_reports_its_code() {
+        let (local, remote) = tokio::io::duplex(1 << 10);
+        let mut sender = MysqlPacketStream::new(Box::new(local), "a".to_owned());
+        let mut reader = MysqlPacketStream::new(Box::new(remote), "db:1".to_owned());
         sender.send(b"\xff\xd4\x04#HY000gone").await.unwrap();
-        let failure = reader.answer().await.unwrap_err();
-        assert_eq!(failure.code(), Some(1236));
-        assert_eq!(failure.to_string(), "`db:1` answers: gone (error 1236)");
+        let error = reader.receive().await.unwrap_err();
+        assert_eq!(error.code(), Some(1236));
+        assert_eq!(error.to_string(), "`db:1` answers: gone (error 1236)");
     }
 }

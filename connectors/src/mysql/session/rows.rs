@@ -1,55 +1,56 @@
-//! Rows of an answer, as text.
+//! Result rows in the text protocol.
 
 use bytes::Bytes;
 
-/// One row: each value is text, or NULL.
+/// A result row whose values are text or NULL.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::mysql) struct TextRow(Bytes);
+pub(in crate::mysql) struct MysqlTextRow(Bytes);
 
-impl TextRow {
+impl MysqlTextRow {
     pub(super) fn new(packet: Bytes) -> Self {
         Self(packet)
     }
 
-    pub(in crate::mysql) fn fields(&self) -> Fields<'_> {
-        Fields(&self.0)
+    pub(in crate::mysql) fn fields(&self) -> TextRowFields<'_> {
+        TextRowFields(&self.0)
     }
 
-    /// Returns a value as text; empty for NULL and for what is not there.
+    /// Returns a value as a string, or an empty string if it is NULL or missing.
     pub(in crate::mysql) fn text(&self, at: usize) -> String {
         let field = self.fields().nth(at).flatten();
         String::from_utf8_lossy(field.unwrap_or_default()).into_owned()
     }
 
-    /// Returns a value as a number, if it is one.
+    /// Parses a value as an unsigned integer.
     pub(in crate::mysql) fn number(&self, at: usize) -> Option<u64> {
         self.text(at).parse().ok()
     }
 }
 
-/// Values of a row, in order.
-pub(in crate::mysql) struct Fields<'a>(&'a [u8]);
+/// Iterator over the values of a row.
+pub(in crate::mysql) struct TextRowFields<'a>(&'a [u8]);
 
-impl<'a> Iterator for Fields<'a> {
+impl<'a> Iterator for TextRowFields<'a> {
     type Item = Option<&'a [u8]>;
 
     #[inline]
     fn next(&mut self) -> Option<Self::Item> {
-        let (length, rest) = length(self.0)?;
+        let (length, rest) = read_length_encoded(self.0)?;
         let Some(length) = length else {
             self.0 = rest;
             return Some(None);
         };
-        // A cut packet has no more values; whoever counts them sees it.
+        // A truncated packet ends the iteration, which callers detect by counting values.
         let (value, rest) = rest.split_at_checked(length)?;
         self.0 = rest;
         Some(Some(value))
     }
 }
 
-/// Reads a length as both sides write it: in one byte, or in 2, 3 or 8 behind a mark; nothing for NULL.
+/// Reads a length-encoded integer: one byte, or a marker followed by 2, 3 or 8 bytes. The value is
+/// `None` for NULL.
 #[inline]
-pub(in crate::mysql) fn length(bytes: &[u8]) -> Option<(Option<usize>, &[u8])> {
+pub(in crate::mysql) fn read_length_encoded(bytes: &[u8]) -> Option<(Option<usize>, &[u8])> {
     let (first, rest) = bytes.split_first()?;
     let width = match first {
         0xfb => return Some((None, rest)),
@@ -64,20 +65,21 @@ pub(in crate::mysql) fn length(bytes: &[u8]) -> Option<(Option<usize>, &[u8])> {
     Some((Some(u64::from_le_bytes(whole) as usize), rest))
 }
 
-/// Whether a packet is the mark behind columns or rows.
-pub(super) fn is_end(packet: &[u8]) -> bool {
+/// Returns whether this is the EOF packet that follows columns or rows.
+pub(super) fn is_eof(packet: &[u8]) -> bool {
     packet.first() == Some(&0xfe) && packet.len() < 9
 }
 
-/// Returns a name as a statement has it.
-pub(in crate::mysql) fn named(name: &str) -> String {
+/// Quotes an identifier with backticks.
+pub(in crate::mysql) fn quote_identifier(name: &str) -> String {
     format!("`{}`", name.replace('`', "``"))
 }
 
-/// Puts text into quotes for a statement.
+/// Quotes a string as an SQL literal.
 ///
-/// The session has no `NO_BACKSLASH_ESCAPES`: its `sql_mode` is empty.
-pub(in crate::mysql) fn quoted(text: &str) -> String {
+/// Backslash escapes are safe because the session's `sql_mode` is empty and so excludes
+/// `NO_BACKSLASH_ESCAPES`.
+pub(in crate::mysql) fn quote_literal(text: &str) -> String {
     let mut out = String::with_capacity(text.len() + 2);
     out.push('\'');
     for c in text.chars() {
@@ -96,17 +98,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_of_any_length_and_null_are_told_apart() {
+    fn distinguishes_null_from_values_of_any_length() {
         let mut packet = vec![0, 0xfb, 1, b'a', 0xfc, 0, 1];
         packet.extend([b'x'; 256]);
-        let row = TextRow::new(packet.into());
+        let row = MysqlTextRow::new(packet.into());
         let lengths: Vec<_> = row.fields().map(|field| field.map(<[u8]>::len)).collect();
         assert_eq!(lengths, [Some(0), None, Some(1), Some(256)]);
     }
 
     #[test]
-    fn a_cut_row_has_fewer_values() {
-        let row = TextRow::new(Bytes::from_static(b"\x01a\x05b"));
+    fn truncated_row_has_fewer_values() {
+        let row = MysqlTextRow::new(Bytes::from_static(b"\x01a\x05b"));
         assert_eq!(row.fields().count(), 1);
     }
 }

@@ -1,18 +1,18 @@
-//! What a person should know before the sink runs, each with the statement that mends it.
+//! Preflight checks for the sink, each with a suggested fix.
 
-use hermod_sdk::{ConnectorError, Dataset, ErrorKind, Finding, Weight};
+use hermod_sdk::{ConnectorError, Dataset, ErrorKind, FindingSeverity, PreflightFinding};
 
 use super::{MysqlOptions, describe, store::connect};
 use crate::{
-    mysql::session::{Session, named, quoted},
+    mysql::session::{MysqlSession, quote_identifier, quote_literal},
     sql::{
         finding::finding,
-        name::{Name, Route},
-        table::Table,
+        name::{SqlTableName, TableNameTemplate},
+        table::SqlTargetTable,
     },
 };
 
-/// Connects and looks at the table, if all messages go to one, without creating or writing anything.
+/// Connects and, if all messages go to one table, inspects it. Creates and writes nothing.
 pub(super) async fn probe(options: &MysqlOptions) -> Result<(), ConnectorError> {
     let (mut session, _) = connect(&options.address()?).await?;
     let Some(name) = options.rules()?.route.fixed() else {
@@ -20,77 +20,86 @@ pub(super) async fn probe(options: &MysqlOptions) -> Result<(), ConnectorError> 
     };
     let found = describe::describe(&mut session, &name).await?;
     if found.is_none() && !options.create_table {
-        let message = format!("the table `{name}` does not exist");
+        let message = format!("table `{name}` does not exist");
         return Err(ConnectorError::new(ErrorKind::Auth, message)
             .with_mend("create it, or set `create_table`"));
     }
     Ok(())
 }
 
-/// Lists what speaks against the sink as it is configured.
-pub(super) async fn check(options: &MysqlOptions) -> Result<Vec<Finding>, ConnectorError> {
+/// Checks the server and the target table against the configuration.
+pub(super) async fn check(options: &MysqlOptions) -> Result<Vec<PreflightFinding>, ConnectorError> {
     let (mut session, database) = connect(&options.address()?).await?;
-    let mut findings = vec![Finding::new(
-        Weight::Note,
-        format!("the server is version {}", session.version),
+    let mut findings = vec![PreflightFinding::new(
+        FindingSeverity::Note,
+        format!("server version is {}", session.version),
     )];
-    findings.extend(durability(&mut session).await?);
-    findings.extend(rights(&mut session, &database).await?);
-    let route = Route::parse(&options.table).ok();
+    findings.extend(check_durability(&mut session).await?);
+    findings.extend(check_privileges(&mut session, &database).await?);
+    let route = TableNameTemplate::parse(&options.table).ok();
     if let Some(name) = route.and_then(|route| route.fixed()) {
         match describe::describe(&mut session, &name).await {
-            Ok(Some(table)) => findings.extend(shape_of(&table)),
+            Ok(Some(table)) => findings.extend(check_keys(&table)),
             Ok(None) if options.create_table => {}
             Ok(None) => findings.push(
-                Finding::new(Weight::Fault, format!("the table `{name}` does not exist"))
-                    .with_mend("create it, or set `create_table`"),
+                PreflightFinding::new(
+                    FindingSeverity::Fault,
+                    format!("table `{name}` does not exist"),
+                )
+                .with_mend("create it, or set `create_table`"),
             ),
-            Err(error) => findings.push(finding(Weight::Fault, &error)),
+            Err(error) => findings.push(finding(FindingSeverity::Fault, &error)),
         }
     }
     Ok(findings)
 }
 
-/// Whether a commit that was answered survives a crash.
+/// Checks that acknowledged commits survive a crash.
 ///
-/// Source: MySQL manual, `innodb_flush_log_at_trx_commit` and `sync_binlog`; MariaDB's default of the latter is 0.
-async fn durability(session: &mut Session) -> Result<Vec<Finding>, ConnectorError> {
+/// Source: MySQL manual, `innodb_flush_log_at_trx_commit` and `sync_binlog`. The latter defaults to
+/// 0 in MariaDB.
+async fn check_durability(
+    session: &mut MysqlSession,
+) -> Result<Vec<PreflightFinding>, ConnectorError> {
     let query = "SELECT @@innodb_flush_log_at_trx_commit, @@sync_binlog, @@log_bin";
     let Some(row) = session.row(query).await? else {
         return Ok(Vec::new());
     };
-    let weak = |name: &str| {
-        let text =
-            format!("a crash of the server may lose what it has confirmed: its `{name}` is not 1");
-        Finding::new(Weight::Warning, text).with_mend(format!("SET GLOBAL {name} = 1"))
+    let warning = |name: &str| {
+        let text = format!("a server crash may lose committed writes because `{name}` is not 1");
+        PreflightFinding::new(FindingSeverity::Warning, text)
+            .with_mend(format!("SET GLOBAL {name} = 1"))
     };
     let mut findings = Vec::new();
-    // 3 is MariaDB's word for an even stricter 1.
+    // In MariaDB, 3 is a stricter variant of 1.
     if !matches!(&*row.text(0), "1" | "3") {
-        findings.push(weak("innodb_flush_log_at_trx_commit"));
+        findings.push(warning("innodb_flush_log_at_trx_commit"));
     }
     if row.text(2) == "1" && row.text(1) != "1" {
-        findings.push(weak("sync_binlog"));
+        findings.push(warning("sync_binlog"));
     }
     Ok(findings)
 }
 
-/// What the account may not do in the database.
-async fn rights(session: &mut Session, database: &str) -> Result<Option<Finding>, ConnectorError> {
+/// Reports the privileges that the account lacks on the database.
+async fn check_privileges(
+    session: &mut MysqlSession,
+    database: &str,
+) -> Result<Option<PreflightFinding>, ConnectorError> {
     let query = format!(
         "SELECT PRIVILEGE_TYPE FROM information_schema.USER_PRIVILEGES WHERE PRIVILEGE_TYPE <> 'USAGE' \
          AND GRANTEE = CONCAT('''', REPLACE(CURRENT_USER(), '@', '''@'''), '''') \
          UNION SELECT PRIVILEGE_TYPE FROM information_schema.SCHEMA_PRIVILEGES \
          WHERE GRANTEE = CONCAT('''', REPLACE(CURRENT_USER(), '@', '''@'''), '''') AND {} LIKE TABLE_SCHEMA",
-        quoted(database)
+        quote_literal(database)
     );
-    let held: Vec<_> = session
+    let granted: Vec<_> = session
         .rows(&query)
         .await?
         .iter()
         .map(|row| row.text(0))
         .collect();
-    let wanted = [
+    let required = [
         "SELECT",
         "INSERT",
         "UPDATE",
@@ -99,77 +108,86 @@ async fn rights(session: &mut Session, database: &str) -> Result<Option<Finding>
         "ALTER",
         "CREATE TEMPORARY TABLES",
     ];
-    let lacks = wanted
+    let missing = required
         .into_iter()
-        .filter(|right| !held.iter().any(|held| held == right));
-    let lacks = lacks.collect::<Vec<_>>().join(", ");
-    if lacks.is_empty() {
+        .filter(|privilege| !granted.iter().any(|granted| granted == privilege));
+    let missing = missing.collect::<Vec<_>>().join(", ");
+    if missing.is_empty() {
         return Ok(None);
     }
     let user = session.row("SELECT CURRENT_USER()").await?;
     let user = user.map(|row| row.text(0)).unwrap_or_default();
     let user = user.replace('@', "'@'");
-    let text = format!("the user has no right of its own in the database `{database}` to: {lacks}");
-    let mend = format!("GRANT {lacks} ON {}.* TO '{user}'", named(database));
-    Ok(Some(Finding::new(Weight::Warning, text).with_mend(mend)))
+    let text = format!(
+        "the user has not been directly granted these privileges on database `{database}`: {missing}"
+    );
+    let fix = format!(
+        "GRANT {missing} ON {}.* TO '{user}'",
+        quote_identifier(database)
+    );
+    Ok(Some(
+        PreflightFinding::new(FindingSeverity::Warning, text).with_mend(fix),
+    ))
 }
 
-/// What a table's keys mean for the sink.
-fn shape_of(table: &Table) -> Vec<Finding> {
+/// Reports how a table's keys affect the sink.
+fn check_keys(table: &SqlTargetTable) -> Vec<PreflightFinding> {
     let (name, sql) = (&table.name, &table.sql);
     let mut findings = Vec::new();
     if table.key.is_empty() {
         let text = format!(
-            "the table `{name}` has no key: rows are only added, and changes and deletes are refused"
+            "table `{name}` has no key: rows can only be inserted, and updates and deletes are rejected"
         );
-        let mend = format!("ALTER TABLE {sql} ADD PRIMARY KEY (...)");
-        findings.push(Finding::new(Weight::Warning, text).with_mend(mend));
+        let fix = format!("ALTER TABLE {sql} ADD PRIMARY KEY (...)");
+        findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_mend(fix));
     }
     for column in table.key.iter().map(|at| &table.columns[*at]) {
-        // `a` and `A` would be one row.
+        // `a` and `A` would map to the same row.
         if column.type_name.ends_with("_ci") {
-            let column_name = &column.is.name;
+            let column_name = &column.spec.name;
             let text = format!(
-                "keys that differ in upper and lower case alone are one row in the table `{name}`: the column `{column_name}` does not tell them apart"
+                "keys that differ only in case map to the same row in table `{name}`, because \
+                 column `{column_name}` has a case-insensitive collation"
             );
-            let mend = format!(
+            let fix = format!(
                 "ALTER TABLE {sql} MODIFY {} {} CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NOT NULL",
-                named(column_name),
-                column.is.native
+                quote_identifier(column_name),
+                column.spec.native
             );
-            findings.push(Finding::new(Weight::Warning, text).with_mend(mend));
+            findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_mend(fix));
         }
     }
-    if !table.uniques.is_empty() {
+    if !table.unique_indexes.is_empty() {
         let text = format!(
-            "the table `{name}` has further unique indexes, so its rows are written in two steps: `{}`",
-            table.uniques.join("`, `")
+            "table `{name}` has additional unique indexes, so its rows are written through a \
+             staging table: `{}`",
+            table.unique_indexes.join("`, `")
         );
-        findings.push(Finding::new(Weight::Note, text));
+        findings.push(PreflightFinding::new(FindingSeverity::Note, text));
     }
     findings
 }
 
-/// Lists the tables that there are.
+/// Lists the existing tables.
 pub(super) async fn discover(options: &MysqlOptions) -> Result<Vec<Dataset>, ConnectorError> {
     let (mut session, _) = connect(&options.address()?).await?;
     let mut datasets = Vec::new();
-    for ((schema, table), (rows, bytes)) in describe::names(&mut session).await? {
-        let name = Name {
+    for ((schema, table), (rows, bytes)) in describe::list_tables(&mut session).await? {
+        let name = SqlTableName {
             schema: Some(schema),
             table,
         };
         let table = match describe::describe(&mut session, &name).await {
             Ok(Some(table)) => table,
-            // It has gone a moment ago.
+            // The table was just dropped.
             Ok(None) => continue,
-            // It cannot be written.
+            // The table is not writable.
             Err(error) if error.kind() == ErrorKind::Auth => continue,
             Err(error) => return Err(error),
         };
         let mut dataset = table.dataset();
         (dataset.rows, dataset.bytes) = (rows, bytes);
-        dataset.findings = shape_of(&table);
+        dataset.findings = check_keys(&table);
         datasets.push(dataset);
     }
     Ok(datasets)

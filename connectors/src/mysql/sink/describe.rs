@@ -1,124 +1,132 @@
-//! What the server's catalog says of a table.
+//! Reads table definitions from `information_schema`.
 
 use std::collections::BTreeMap;
 
 use hermod_sdk::{Column, ColumnKind, ConnectorError, ErrorKind};
 
-use super::kind;
+use super::types;
 use crate::{
     mysql::{
-        failure::Failure,
-        session::{Session, named, quoted},
+        error::MysqlSessionError,
+        session::{MysqlSession, quote_identifier, quote_literal},
     },
     sql::{
         self,
-        name::Name,
-        table::{Table, Written},
+        name::SqlTableName,
+        table::{ColumnWritability, SqlTargetTable},
     },
 };
 
-/// Looks at a table; `None` if it is not there.
+/// Describes a table, or returns `None` if it does not exist.
 pub(super) async fn describe(
-    session: &mut Session,
-    name: &Name,
-) -> Result<Option<Table>, ConnectorError> {
+    session: &mut MysqlSession,
+    name: &SqlTableName,
+) -> Result<Option<SqlTargetTable>, ConnectorError> {
     let schema = match &name.schema {
-        Some(schema) => quoted(schema),
+        Some(schema) => quote_literal(schema),
         None => "DATABASE()".to_owned(),
     };
-    let place = format!(
+    let condition = format!(
         "TABLE_SCHEMA = {schema} AND TABLE_NAME = {}",
-        quoted(&name.table)
+        quote_literal(&name.table)
     );
     let tables = session
         .rows(&format!(
             "SELECT TABLE_SCHEMA, TABLE_NAME, TABLE_TYPE, ENGINE, @@lower_case_table_names \
-             FROM information_schema.TABLES WHERE {place}"
+             FROM information_schema.TABLES WHERE {condition}"
         ))
         .await?;
-    // The catalog takes `a` for `A`, and the server does not always.
-    let fits = |found: &String, folds: bool| *found == name.table || folds;
+    // The catalog compares names case-insensitively, but the server may not.
+    let is_match = |found: &String, ignore_case: bool| *found == name.table || ignore_case;
     let found = tables
         .iter()
-        .find(|row| fits(&row.text(1), row.text(4) != "0"));
+        .find(|row| is_match(&row.text(1), row.text(4) != "0"));
     let Some(found) = found else { return Ok(None) };
     let (schema, table) = (found.text(0), found.text(1));
-    let sql = format!("{}.{}", named(&schema), named(&table));
+    let sql = format!("{}.{}", quote_identifier(&schema), quote_identifier(&table));
     let engine = found.text(3);
     if found.text(2) != "BASE TABLE" {
         let message = format!("`{name}` is not a table");
         return Err(ConnectorError::new(ErrorKind::Auth, message));
     }
-    // I3: without transactions, rows and token would part.
+    // I3: without transactions, the rows and the committed offset could diverge.
     if matches!(&*engine, "MyISAM" | "MEMORY" | "Aria" | "CSV" | "ARCHIVE") {
-        let message = format!("the table `{name}` is kept by {engine}, which has no transactions");
-        let mend = format!("ALTER TABLE {sql} ENGINE = InnoDB");
-        return Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(mend));
+        let message =
+            format!("table `{name}` uses the {engine} engine, which does not support transactions");
+        let fix = format!("ALTER TABLE {sql} ENGINE = InnoDB");
+        return Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(fix));
     }
-    let place = format!(
+    let condition = format!(
         "TABLE_SCHEMA = {} AND BINARY TABLE_NAME = {}",
-        quoted(&schema),
-        quoted(&table)
+        quote_literal(&schema),
+        quote_literal(&table)
     );
-    let columns = columns(session, &place).await?;
-    let name = Name {
+    let columns = load_columns(session, &condition).await?;
+    let name = SqlTableName {
         schema: Some(schema.clone()),
         table,
     };
-    let table = Table::new(name, sql, columns);
-    Ok(Some(with_keys(session, table, &place).await?))
+    let table = SqlTargetTable::new(name, sql, columns);
+    Ok(Some(with_keys(session, table, &condition).await?))
 }
 
-async fn columns(session: &mut Session, place: &str) -> Result<Vec<sql::table::Column>, Failure> {
-    let documents = documents(session, place).await?;
+async fn load_columns(
+    session: &mut MysqlSession,
+    condition: &str,
+) -> Result<Vec<sql::table::SqlTableColumn>, MysqlSessionError> {
+    let json_checks = json_constraints(session, condition).await?;
     let rows = session
         .rows(&format!(
             "SELECT COLUMN_NAME, COLUMN_TYPE, IS_NULLABLE, COLUMN_DEFAULT IS NOT NULL, EXTRA, CHARACTER_MAXIMUM_LENGTH, \
              NUMERIC_PRECISION, NUMERIC_SCALE, CHARACTER_SET_NAME, COLLATION_NAME \
-             FROM information_schema.COLUMNS WHERE {place} ORDER BY ORDINAL_POSITION"
+             FROM information_schema.COLUMNS WHERE {condition} ORDER BY ORDINAL_POSITION"
         ))
         .await?;
-    let column = |row: &crate::mysql::session::TextRow| {
+    let column = |row: &crate::mysql::session::MysqlTextRow| {
         let (name, native, extra) = (row.text(0), row.text(1), row.text(4).to_lowercase());
-        let is_document = documents.contains(&format!("json_valid(`{name}`)"));
-        let kind = if is_document {
+        let is_json = json_checks.contains(&format!("json_valid(`{name}`)"));
+        let kind = if is_json {
             ColumnKind::Json
         } else {
-            kind::of(&native)
+            types::column_kind(&native)
         };
-        let mut is = Column::new(name, kind);
-        is.nullable = row.text(2) == "YES";
+        let mut definition = Column::new(name, kind);
+        definition.nullable = row.text(2) == "YES";
         let size = row.number(5).or(row.number(6));
-        is.size = size.and_then(|size| u32::try_from(size).ok());
+        definition.size = size.and_then(|size| u32::try_from(size).ok());
         if kind == ColumnKind::Decimal {
-            is.scale = row.number(7).map(|places| places as i32);
+            definition.scale = row.number(7).map(|scale| scale as i32);
         }
         let set = match (row.text(8), row.text(9)) {
             (set, _) if set.is_empty() => String::new(),
             (set, collation) => format!(" CHARACTER SET {set} COLLATE {collation}"),
         };
-        is.native = native.clone().into();
-        let mut column = sql::table::Column::new(is, native + &set);
+        definition.native = native.clone().into();
+        let mut column = sql::table::SqlTableColumn::new(definition, native + &set);
         column.has_default = row.text(3) == "1" || extra.contains("auto_increment");
         if extra.contains("generated") && !extra.contains("default_generated") {
-            column.written = Written::Never;
+            column.writability = ColumnWritability::Never;
         }
         column
     };
     Ok(rows.iter().map(column).collect())
 }
 
-/// Returns the checks by which MariaDB knows columns of documents, which are text there.
-async fn documents(session: &mut Session, place: &str) -> Result<String, Failure> {
+/// Returns the check constraints that identify JSON columns in MariaDB, which stores them as text.
+async fn json_constraints(
+    session: &mut MysqlSession,
+    condition: &str,
+) -> Result<String, MysqlSessionError> {
     if !session.is_mariadb() {
         return Ok(String::new());
     }
-    let place = place.replace("TABLE_SCHEMA", "CONSTRAINT_SCHEMA");
+    let condition = condition.replace("TABLE_SCHEMA", "CONSTRAINT_SCHEMA");
     let sql =
-        format!("SELECT CHECK_CLAUSE FROM information_schema.CHECK_CONSTRAINTS WHERE {place}");
+        format!("SELECT CHECK_CLAUSE FROM information_schema.CHECK_CONSTRAINTS WHERE {condition}");
     let rows = match session.rows(&sql).await {
-        // Servers before 10.2 have no such table, and no such columns. After any other error a document would be taken for text.
-        Err(failure) if matches!(failure.code(), Some(1109 | 1054)) => Vec::new(),
+        // Servers before 10.2 have neither this table nor JSON columns. Ignoring any other error
+        // would treat JSON as text.
+        Err(error) if matches!(error.code(), Some(1109 | 1054)) => Vec::new(),
         rows => rows?,
     };
     let clauses: Vec<_> = rows.iter().map(|row| row.text(0)).collect();
@@ -126,14 +134,14 @@ async fn documents(session: &mut Session, place: &str) -> Result<String, Failure
 }
 
 async fn with_keys(
-    session: &mut Session,
-    mut table: Table,
-    place: &str,
-) -> Result<Table, ConnectorError> {
+    session: &mut MysqlSession,
+    mut table: SqlTargetTable,
+    condition: &str,
+) -> Result<SqlTargetTable, ConnectorError> {
     let rows = session
         .rows(&format!(
             "SELECT INDEX_NAME, COLUMN_NAME, NULLABLE = 'YES' OR SUB_PART IS NOT NULL FROM information_schema.STATISTICS \
-             WHERE {place} AND NON_UNIQUE = 0 ORDER BY INDEX_NAME <> 'PRIMARY', INDEX_NAME, SEQ_IN_INDEX"
+             WHERE {condition} AND NON_UNIQUE = 0 ORDER BY INDEX_NAME <> 'PRIMARY', INDEX_NAME, SEQ_IN_INDEX"
         ))
         .await?;
     let mut indexes: Vec<(String, Vec<String>, bool)> = Vec::new();
@@ -142,34 +150,40 @@ async fn with_keys(
         if indexes.last().is_none_or(|(last, ..)| *last != name) {
             indexes.push((name, Vec::new(), true));
         }
-        if let Some((_, columns, tells_apart)) = indexes.last_mut() {
+        if let Some((_, columns, is_usable_key)) = indexes.last_mut() {
             columns.push(row.text(1));
-            *tells_apart &= row.text(2) == "0";
+            *is_usable_key &= row.text(2) == "0";
         }
     }
-    let key = indexes.iter().position(|(_, _, tells_apart)| *tells_apart);
+    let key = indexes
+        .iter()
+        .position(|(_, _, is_usable_key)| *is_usable_key);
     if let Some(at) = key {
         let (_, columns, _) = indexes.remove(at);
         table = table.with_key(&columns);
     }
-    table.uniques = indexes.into_iter().map(|(name, ..)| name).collect();
+    table.unique_indexes = indexes.into_iter().map(|(name, ..)| name).collect();
     let parents = session
         .rows(&format!(
             "SELECT DISTINCT REFERENCED_TABLE_SCHEMA, REFERENCED_TABLE_NAME FROM information_schema.KEY_COLUMN_USAGE \
-             WHERE {place} AND REFERENCED_TABLE_NAME IS NOT NULL"
+             WHERE {condition} AND REFERENCED_TABLE_NAME IS NOT NULL"
         ))
         .await?;
-    let parent = |row: &crate::mysql::session::TextRow| {
-        format!("{}.{}", named(&row.text(0)), named(&row.text(1)))
+    let parent = |row: &crate::mysql::session::MysqlTextRow| {
+        format!(
+            "{}.{}",
+            quote_identifier(&row.text(0)),
+            quote_identifier(&row.text(1))
+        )
     };
     table.parents = parents.iter().map(parent).collect();
     Ok(table)
 }
 
-/// Names of tables with about how many rows and bytes they have.
-pub(super) async fn names(
-    session: &mut Session,
-) -> Result<BTreeMap<(String, String), (Option<u64>, Option<u64>)>, Failure> {
+/// Lists table names with their estimated row counts and sizes in bytes.
+pub(super) async fn list_tables(
+    session: &mut MysqlSession,
+) -> Result<BTreeMap<(String, String), (Option<u64>, Option<u64>)>, MysqlSessionError> {
     let rows = session
         .rows(
             "SELECT TABLE_SCHEMA, TABLE_NAME, TABLE_ROWS, DATA_LENGTH FROM information_schema.TABLES \
@@ -178,7 +192,7 @@ pub(super) async fn names(
              AND TABLE_NAME <> 'hermod_tokens' LIMIT 1000",
         )
         .await?;
-    let entry = |row: &crate::mysql::session::TextRow| {
+    let entry = |row: &crate::mysql::session::MysqlTextRow| {
         ((row.text(0), row.text(1)), (row.number(2), row.number(3)))
     };
     Ok(rows.iter().map(entry).collect())
@@ -186,26 +200,26 @@ pub(super) async fn names(
 
 #[cfg(test)]
 mod tests {
-    use hermod_testkit::MariaDb;
+    use hermod_testkit::MariaDbTestServer;
     use serde_json::json;
 
     use super::*;
     use crate::mysql::sink::{MysqlOptions, store::connect};
 
     #[tokio::test]
-    async fn only_an_older_server_has_no_checks_by_which_documents_are_known() {
-        let database = MariaDb::shared().database();
+    async fn missing_check_constraints_are_tolerated_only_on_old_servers() {
+        let database = MariaDbTestServer::shared().database();
         database.sql("CREATE TABLE t (id int PRIMARY KEY, doc json)");
         let options = json!({"connection_string": database.url()});
         let options: MysqlOptions = serde_json::from_value(options).unwrap();
         let (mut session, _) = connect(&options.address().unwrap()).await.unwrap();
-        let place = "TABLE_SCHEMA = DATABASE() AND TABLE_NAME = 't'";
-        let found = documents(&mut session, place).await.unwrap();
+        let condition = "TABLE_SCHEMA = DATABASE() AND TABLE_NAME = 't'";
+        let found = json_constraints(&mut session, condition).await.unwrap();
         assert_eq!(found, "json_valid(`doc`)");
-        // As such a server answers, and as one that is out of order.
-        let older = format!("{place} AND CONSTRAINT_KIND = 1");
-        assert_eq!(documents(&mut session, &older).await.unwrap(), "");
-        let failure = documents(&mut session, "(").await.unwrap_err();
-        assert_eq!(failure.code(), Some(1064));
+        // Simulate the error of an old server, then an unrelated error.
+        let older = format!("{condition} AND CONSTRAINT_KIND = 1");
+        assert_eq!(json_constraints(&mut session, &older).await.unwrap(), "");
+        let error = json_constraints(&mut session, "(").await.unwrap_err();
+        assert_eq!(error.code(), Some(1064));
     }
 }

@@ -1,21 +1,25 @@
-//! Values as SQL spells them.
+//! Formats values as SQL literals.
 
 use hermod_sdk::ColumnKind;
 
 use crate::{
-    mysql::session::quoted,
+    mysql::session::quote_literal,
     sql::{
         epoch,
-        ledger::hexadecimal,
-        moment::in_utc,
-        table::{Column, Table},
-        value::{Cell, Value, check_length, has_places},
+        offset_table::hex_literal,
+        table::{SqlTableColumn, SqlTargetTable},
+        timestamp::normalize_to_utc,
+        value::{SqlParameterValue, SqlRowCell, check_length, has_fraction},
     },
 };
 
-/// Returns a cell's value for its column; says why there is none.
-pub(super) fn literal(cell: Cell<'_>, table: &Table, column: &Column) -> Result<String, String> {
-    let kind = column.is.kind;
+/// Formats a cell as a literal for its column, or returns the reason it is invalid.
+pub(super) fn literal(
+    cell: SqlRowCell<'_>,
+    table: &SqlTargetTable,
+    column: &SqlTableColumn,
+) -> Result<String, String> {
+    let kind = column.spec.kind;
     let is_time = matches!(
         kind,
         ColumnKind::Date | ColumnKind::DateTime | ColumnKind::Instant
@@ -24,44 +28,48 @@ pub(super) fn literal(cell: Cell<'_>, table: &Table, column: &Column) -> Result<
         kind,
         ColumnKind::Integer | ColumnKind::Unsigned | ColumnKind::Decimal | ColumnKind::Float
     );
-    let is_whole = matches!(kind, ColumnKind::Integer | ColumnKind::Unsigned);
-    // The server would round it without a word, in its strictest mode too.
-    let rounded = || {
+    let is_integer = matches!(kind, ColumnKind::Integer | ColumnKind::Unsigned);
+    // The server would round silently, even in strict mode.
+    let fraction_error = || {
         Err(format!(
-            "the column `{}` holds whole numbers, and the value has digits behind the point",
-            column.is.name
+            "column `{}` is an integer, but the value has a fractional part",
+            column.spec.name
         ))
     };
     Ok(match cell.value(column)? {
-        Value::Null => "NULL".to_owned(),
-        Value::Boolean(value) if kind == ColumnKind::Text => format!("'{value}'"),
-        Value::Boolean(value) => u8::from(value).to_string(),
-        Value::Number(number) if is_time => {
-            let time = epoch::of_number(number);
-            let time = time.map_err(|error| format!("{error} (column `{}`)", column.is.name))?;
+        SqlParameterValue::Null => "NULL".to_owned(),
+        SqlParameterValue::Boolean(value) if kind == ColumnKind::Text => format!("'{value}'"),
+        SqlParameterValue::Boolean(value) => u8::from(value).to_string(),
+        SqlParameterValue::Number(number) if is_time => {
+            let time = epoch::format_number(number);
+            let time = time.map_err(|error| format!("{error} (column `{}`)", column.spec.name))?;
             // The session is in UTC.
-            quoted(time.trim_end_matches("+00"))
+            quote_literal(time.trim_end_matches("+00"))
         }
-        Value::Number(number) if is_whole && has_places(number) => return rounded(),
-        Value::Number(number) if is_number => number.to_owned(),
-        Value::Number(number) => quoted(number),
-        Value::Text(text) if is_time => {
-            let time = epoch::of_text(&text);
+        SqlParameterValue::Number(number) if is_integer && has_fraction(number) => {
+            return fraction_error();
+        }
+        SqlParameterValue::Number(number) if is_number => number.to_owned(),
+        SqlParameterValue::Number(number) => quote_literal(number),
+        SqlParameterValue::Text(text) if is_time => {
+            let time = epoch::format_numeric_text(&text);
             let time = time.map(|time| time.trim_end_matches("+00").to_owned());
-            quoted(&time.unwrap_or_else(|| in_utc(&text)))
+            quote_literal(&time.unwrap_or_else(|| normalize_to_utc(&text)))
         }
-        Value::Text(text) if is_whole && has_places(text.trim()) => return rounded(),
-        Value::Text(text) => {
+        SqlParameterValue::Text(text) if is_integer && has_fraction(text.trim()) => {
+            return fraction_error();
+        }
+        SqlParameterValue::Text(text) => {
             check_length(&text, column).map_err(|(reason, length)| {
-                let name = format!("`{}`", column.is.name.replace('`', "``"));
+                let name = format!("`{}`", column.spec.name.replace('`', "``"));
                 format!(
-                    "{reason}; to mend it: ALTER TABLE {} MODIFY {name} varchar({length})",
+                    "{reason}; to fix it, run: ALTER TABLE {} MODIFY {name} varchar({length})",
                     table.sql
                 )
             })?;
-            quoted(&text)
+            quote_literal(&text)
         }
-        Value::Json(text) => quoted(&text),
-        Value::Bytes(bytes) => hexadecimal(&bytes),
+        SqlParameterValue::Json(text) => quote_literal(&text),
+        SqlParameterValue::Bytes(bytes) => hex_literal(&bytes),
     })
 }

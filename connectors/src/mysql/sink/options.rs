@@ -1,9 +1,9 @@
-//! Configuration of the sink `mysql`.
+//! Configuration for the `mysql` sink.
 
 use std::{path::PathBuf, time::Duration};
 
 use hermod_sdk::{
-    ColumnKind, ConnectorConfig, ConnectorError, ErrorKind, Format, Problems, Secret,
+    ColumnKind, ConfigProblems, ConnectorConfig, ConnectorError, ErrorKind, OutputFormat, Secret,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -11,91 +11,97 @@ use serde_json::{Value, json};
 
 use crate::{
     connection::{
-        access::{TlsSettings, check_way},
+        access::{TlsSettings, check_transport},
         proxy::ProxySettings,
     },
-    mysql::address::{Address, MysqlTlsMode, Parts, read_url},
+    mysql::address::{MysqlConnectOptions, MysqlConnectParams, MysqlTlsMode, parse_url},
     sql::{
-        SqlDelete, SqlHistory, SqlMapping, SqlNewColumn, history::check_history, name::Route,
-        options::Rules,
+        SqlDelete, SqlHistory, SqlMapping, SqlNewColumn, history::check_history,
+        name::TableNameTemplate, options::SqlWriteSettings,
     },
 };
 
-/// Configuration of the sink `mysql`.
+/// Configuration for the `mysql` sink.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct MysqlOptions {
-    /// Address of the server, as `mysql://user:password@host:3306/database`. What stands in a key of its own counts more.
+    /// The connection URL, in the form `mysql://user:password@host:3306/database`. Individual
+    /// options override the corresponding parts of the URL.
     #[serde(default)]
     pub connection_string: Option<Secret>,
-    /// Host name, IP address, or the path of a Unix socket; by default `localhost`.
+    /// The host name, IP address, or Unix socket path of the server. Defaults to `localhost`.
     #[serde(default)]
     pub host: Option<String>,
-    /// Port of the server; by default 3306.
+    /// The server port. Defaults to 3306.
     #[serde(default)]
     #[schemars(range(min = 1))]
     pub port: Option<u16>,
-    /// User; by default `root`.
+    /// The user to connect as. Defaults to `root`.
     #[serde(default)]
     pub user: Option<String>,
-    /// Password of that user.
+    /// The user's password.
     #[serde(default)]
     pub password: Option<Secret>,
-    /// Database in which the tables stand, and the table `hermod_tokens`.
+    /// The database that contains the target tables and the offset table `hermod_tokens`.
     #[serde(default)]
     pub dbname: Option<String>,
-    /// Whether the connection is encrypted; `prefer` unless the connection string says otherwise. Only
-    /// `verify-full` keeps out impostors.
+    /// The TLS mode. Defaults to `prefer` unless set in the connection string. Only `verify-full`
+    /// protects against server impersonation.
     #[serde(default)]
     pub sslmode: Option<MysqlTlsMode>,
-    /// PEM file of the authorities that may vouch for the server, in place of the machine's own store.
+    /// Path to a PEM file of CA certificates used to verify the server, instead of the system trust
+    /// store.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub sslrootcert: Option<PathBuf>,
-    /// Certificates of the connection: Hermod's own, for users who log in with one, and the authorities, which may stand in
-    /// `sslrootcert` as well.
+    /// TLS settings: a client certificate, for users that authenticate with one, and CA
+    /// certificates, which can also be set with `sslrootcert`.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub tls: Option<TlsSettings>,
-    /// Proxy on the way to the server. Without it Hermod connects directly, whatever the environment says.
+    /// The proxy to connect through. If unset, Hermod connects directly and ignores proxy
+    /// environment variables.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub proxy: Option<ProxySettings>,
-    /// Table that is written, `table` or `database.table`. `{schema}` and `{table}` stand for those that a message comes from,
-    /// so that each table has its own here.
+    /// The table to write to, as `table` or `database.table`. `{schema}` and `{table}` are replaced
+    /// with the message's source schema and table, so that each source table gets its own target
+    /// table.
     #[serde(default = "default_table")]
     #[schemars(example = "shop.orders")]
     pub table: String,
-    /// What of a message goes into its table: `auto` puts each field of the payload into the column of its name, `document`
-    /// the message's id into the column `id` and the payload into `data`. By default `auto` where `table` has a `{place}`, else
-    /// `document`.
+    /// How messages map to columns: `auto` writes each payload field to the column of the same
+    /// name, and `document` writes the message ID to `id` and the payload to `data`. Defaults to
+    /// `auto` if `table` contains a placeholder, and to `document` otherwise.
     #[serde(default)]
     pub mapping: Option<SqlMapping>,
-    /// What is written into the column `data` of a document: `payload` is the payload as it came, `json` is the whole message
-    /// as one JSON object.
+    /// The content of the `data` column with `document` mapping: `payload` is the unmodified
+    /// payload, and `json` is the entire message as a JSON object.
     #[serde(default)]
-    pub format: Format,
-    /// Whether missing tables are created, by what the messages say of their columns, and the table `hermod_tokens`.
+    pub format: OutputFormat,
+    /// Whether to create missing tables from the row schema in the messages, as well as the offset
+    /// table `hermod_tokens`.
     #[serde(default = "default_create_table")]
     pub create_table: bool,
-    /// What becomes of a column that a row has and its table has not: `add` gives it to the table, `ignore` leaves its values
-    /// out, `refuse` waits until a person has added it.
+    /// How to handle a column that is missing from the target table: `add` adds the column,
+    /// `ignore` drops its values, and `refuse` waits until it is added manually.
     #[serde(default)]
     pub on_new_column: SqlNewColumn,
-    /// What a delete does to its row: `delete`, `ignore`, or `mark`, which makes its column `_deleted` true. Where it is not
-    /// `delete`, a table that is emptied at the source stays as it is.
+    /// How to handle deletes: `delete` removes the row, `ignore` keeps it, and `mark` sets its
+    /// `_deleted` column to true. Truncates are applied only with `delete`.
     #[serde(default)]
     pub on_delete: SqlDelete,
-    /// Keeps what was beside what is: a change closes the version of its row that holds, and adds one that holds from then on; a delete
-    /// only closes it. `{}` is enough, and gives each version the columns `valid_from` and `valid_to`.
+    /// Keeps the history of each row (slowly changing dimension, type 2). An update closes the
+    /// current version of the row and inserts a new one, and a delete only closes it. Set to `{}`
+    /// to use the default columns `valid_from` and `valid_to`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub history: Option<SqlHistory>,
-    /// Longest time for writing one batch, in milliseconds.
+    /// The timeout for writing a batch, in milliseconds.
     #[serde(default = "default_timeout_ms")]
     #[schemars(range(min = 100, max = 3_600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
     pub timeout_ms: u64,
-    /// Longest time for connecting, and for the answer to a small question, in milliseconds.
+    /// The timeout for connecting and for short queries, in milliseconds.
     #[serde(default = "default_connect_timeout_ms")]
     #[schemars(range(min = 100, max = 600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
     pub connect_timeout_ms: u64,
@@ -118,7 +124,8 @@ fn default_connect_timeout_ms() -> u64 {
 }
 
 impl MysqlOptions {
-    /// Returns the defaults for an address: each table of the source has its own of the same name.
+    /// Creates a default configuration for a connection URL, which writes each source table to a
+    /// table of the same name.
     pub fn new(address: Secret) -> Self {
         Self {
             connection_string: Some(address),
@@ -133,7 +140,7 @@ impl MysqlOptions {
             proxy: None,
             table: default_table(),
             mapping: None,
-            format: Format::default(),
+            format: OutputFormat::default(),
             create_table: default_create_table(),
             on_new_column: SqlNewColumn::default(),
             on_delete: SqlDelete::default(),
@@ -143,10 +150,10 @@ impl MysqlOptions {
         }
     }
 
-    /// Resolves secrets and reads the certificates that are named.
-    pub(super) fn address(&self) -> Result<Address, ConnectorError> {
+    /// Resolves secrets and loads the configured certificates.
+    pub(super) fn address(&self) -> Result<MysqlConnectOptions, ConnectorError> {
         let resolved = |secret: &Option<Secret>| secret.as_ref().map(Secret::resolve).transpose();
-        let parts = Parts {
+        let parts = MysqlConnectParams {
             url: resolved(&self.connection_string)?,
             host: self.host.clone(),
             port: self.port,
@@ -154,46 +161,46 @@ impl MysqlOptions {
             password: resolved(&self.password)?,
             database: self.dbname.clone(),
             mode: self.sslmode,
-            authorities: self.sslrootcert.clone(),
+            ca_file: self.sslrootcert.clone(),
             tls: self.tls.clone().unwrap_or_default(),
             proxy: self.proxy.as_ref().map(ProxySettings::open).transpose()?,
         };
-        Address::of(parts, Duration::from_millis(self.connect_timeout_ms))
+        MysqlConnectOptions::from_params(parts, Duration::from_millis(self.connect_timeout_ms))
     }
 
-    pub(super) fn rules(&self) -> Result<Rules, ConnectorError> {
-        let route = Route::parse(&self.table);
+    pub(super) fn rules(&self) -> Result<SqlWriteSettings, ConnectorError> {
+        let route = TableNameTemplate::parse(&self.table);
         let route = route.map_err(|message| ConnectorError::new(ErrorKind::Internal, message))?;
-        let by_default = SqlMapping::by_default(&route);
-        let mut document = Rules::document(ColumnKind::Text, "");
-        // A key must have an end here.
+        let by_default = SqlMapping::default_for(&route);
+        let mut document = SqlWriteSettings::document_table_columns(ColumnKind::Text, "");
+        // MySQL requires a length limit for key columns.
         document[0].size = Some(255);
-        Ok(Rules {
+        Ok(SqlWriteSettings {
             route,
             mapping: self.mapping.unwrap_or(by_default),
             format: self.format,
-            document,
-            creates: self.create_table,
+            document_columns: document,
+            create_table: self.create_table,
             new_column: self.on_new_column,
             on_delete: self.on_delete,
-            refuses_deletes: false,
-            inserts: false,
+            rejects_deletes: false,
+            insert_only: false,
             history: self.history.clone(),
         })
     }
 }
 
 impl ConnectorConfig for MysqlOptions {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         let ca = self.sslrootcert.as_ref().map(|_| "sslrootcert");
-        check_way((self.tls.as_ref(), self.proxy.as_ref()), ca, problems);
-        if let Err(message) = Route::parse(&self.table) {
+        check_transport((self.tls.as_ref(), self.proxy.as_ref()), ca, problems);
+        if let Err(message) = TableNameTemplate::parse(&self.table) {
             problems.add("/table", message);
         }
         check_history(self.history.as_ref(), self.on_delete, problems);
-        // What it refers to is read when the connector is opened.
+        // A secret reference is resolved only when the connector opens.
         let text = self.connection_string.as_ref().and_then(Secret::literal);
-        if let Some(Err(message)) = text.map(read_url) {
+        if let Some(Err(message)) = text.map(parse_url) {
             problems.add("/connection_string", message);
         }
     }

@@ -1,37 +1,39 @@
-//! Statements that do a step, cut where the server would refuse their length.
+//! Builds the statements for a write step, split to fit the server's packet size limit.
 
 use hermod_sdk::ColumnKind;
 
 use super::literal::literal;
 use crate::{
-    mysql::session::named,
+    mysql::session::quote_identifier,
     sql::{
-        fold::{Action, Step},
-        history::{self, Spelling},
-        table::{Column, Table},
+        coalesce::{SqlStatementKind, SqlWriteStep},
+        history::{self, HistorySqlDialect},
+        table::{SqlTableColumn, SqlTargetTable},
     },
 };
 
-/// Statements of several rows are no longer than this, whatever the server takes: it holds them in memory.
-const STATEMENT_BYTES_MAX: usize = 8 << 20;
+/// Maximum size of a multi-row statement regardless of the server's limit, since the server holds
+/// it in memory.
+const MAX_STATEMENT_BYTES: usize = 8 << 20;
 
-/// Statements of one step, one after the other.
-pub(super) struct Script<'s, 'a> {
-    step: &'s Step<'a>,
-    /// Most bytes of a statement that the server takes.
-    packet: usize,
-    /// Table into which rows are put first, where one statement cannot do it.
+/// Builds the sequence of statements for one step.
+pub(super) struct MysqlStatementBuilder<'s, 'a> {
+    step: &'s SqlWriteStep<'a>,
+    /// Maximum statement size that the server accepts, in bytes.
+    max_packet: usize,
+    /// Staging table for steps that need more than one statement.
     staging: &'s str,
 }
 
-/// One statement of a script.
-pub(super) struct Line {
-    /// Asks whether it has anything to do. The server refuses an insert that lacks a column even where it adds no row.
+/// A statement with an optional guard query.
+pub(super) struct GuardedStatement {
+    /// A query that skips the statement if it returns no rows. The server rejects an insert that
+    /// lacks a required column even if it adds no rows.
     pub(super) unless_empty: Option<String>,
     pub(super) sql: String,
 }
 
-impl From<String> for Line {
+impl From<String> for GuardedStatement {
     fn from(sql: String) -> Self {
         Self {
             unless_empty: None,
@@ -40,47 +42,57 @@ impl From<String> for Line {
     }
 }
 
-/// Returns whether a step needs a table beside its own.
+/// Returns whether a step needs a staging table.
 ///
-/// `ON DUPLICATE KEY` means whichever unique index has the value first, and it wants a value for every column that must have
-/// one, even if it only updates.
-pub(super) fn needs_staging(step: &Step<'_>) -> bool {
+/// `ON DUPLICATE KEY` matches whichever unique index conflicts first, and requires a value for
+/// every required column even if it only updates.
+pub(super) fn needs_staging(step: &SqlWriteStep<'_>) -> bool {
     match step.action {
-        Action::Patch | Action::Update | Action::Version | Action::End => true,
-        Action::Upsert => !step.table.uniques.is_empty(),
+        SqlStatementKind::Patch
+        | SqlStatementKind::Update
+        | SqlStatementKind::AddVersion
+        | SqlStatementKind::CloseVersion => true,
+        SqlStatementKind::Upsert => !step.table.unique_indexes.is_empty(),
         _ => false,
     }
 }
 
-impl<'s, 'a> Script<'s, 'a> {
-    pub(super) fn new(step: &'s Step<'a>, packet: usize, staging: &'s str) -> Self {
+impl<'s, 'a> MysqlStatementBuilder<'s, 'a> {
+    pub(super) fn new(step: &'s SqlWriteStep<'a>, packet: usize, staging: &'s str) -> Self {
         Self {
             step,
-            packet,
+            max_packet: packet,
             staging,
         }
     }
 
-    /// Returns the statements; says why a row has none.
-    pub(super) fn statements(&self) -> Result<Vec<Line>, String> {
+    /// Returns the statements, or the reason a row cannot be written.
+    pub(super) fn statements(&self) -> Result<Vec<GuardedStatement>, String> {
         let (step, table) = (self.step, &self.step.table.sql);
         match step.action {
-            // TRUNCATE would end the transaction.
-            Action::Truncate { .. } => Ok(vec![format!("DELETE FROM {table}").into()]),
+            // TRUNCATE would commit the transaction implicitly.
+            SqlStatementKind::Truncate { .. } => Ok(vec![format!("DELETE FROM {table}").into()]),
             _ if step.rows.is_empty() => Ok(Vec::new()),
-            Action::Delete => {
-                let keys = self.names(is_key);
+            SqlStatementKind::Delete => {
+                let keys = self.column_names(is_key);
                 self.chunks(&format!("DELETE FROM {table} WHERE ({keys}) IN ("), ")")
             }
-            Action::Version | Action::End => self.versions(),
-            _ if needs_staging(step) => self.staged(),
+            SqlStatementKind::AddVersion | SqlStatementKind::CloseVersion => {
+                self.history_statements()
+            }
+            _ if needs_staging(step) => self.staged_statements(),
             _ => {
-                let head = format!("INSERT INTO {table} ({}) VALUES ", self.names(|_| true));
-                let set = self.list(", ", is_set, |name| format!("{name} = VALUES({name})"));
+                let head = format!(
+                    "INSERT INTO {table} ({}) VALUES ",
+                    self.column_names(|_| true)
+                );
+                let set =
+                    self.join_columns(", ", is_non_key, |name| format!("{name} = VALUES({name})"));
                 let tail = match (step.action, &*set) {
-                    (Action::Insert, _) => String::new(),
+                    (SqlStatementKind::Insert, _) => String::new(),
                     (_, "") => {
-                        let key = self.list(", ", is_key, |name| format!("{name} = {name}"));
+                        let key =
+                            self.join_columns(", ", is_key, |name| format!("{name} = {name}"));
                         format!(" ON DUPLICATE KEY UPDATE {key}")
                     }
                     (_, set) => format!(" ON DUPLICATE KEY UPDATE {set}"),
@@ -90,41 +102,41 @@ impl<'s, 'a> Script<'s, 'a> {
         }
     }
 
-    fn versions(&self) -> Result<Vec<Line>, String> {
+    fn history_statements(&self) -> Result<Vec<GuardedStatement>, String> {
         let head = format!(
             "INSERT INTO {} ({}) VALUES ",
             self.staging,
-            self.names(|_| true)
+            self.column_names(|_| true)
         );
         let mut statements = self.chunks(&head, "")?;
-        let rows = Rows {
+        let rows = MysqlStagedRows {
             table: self.step.table,
             rows: format!("{} s", self.staging),
         };
         let versions = history::statements(self.step, &rows).unwrap_or_default();
-        statements.extend(versions.into_iter().map(Line::from));
+        statements.extend(versions.into_iter().map(GuardedStatement::from));
         statements.push(format!("DELETE FROM {}", self.staging).into());
         Ok(statements)
     }
 
-    fn staged(&self) -> Result<Vec<Line>, String> {
+    fn staged_statements(&self) -> Result<Vec<GuardedStatement>, String> {
         let (table, staging) = (&self.step.table.sql, self.staging);
-        let names = self.names(|_| true);
+        let names = self.column_names(|_| true);
         let mut statements =
             self.chunks(&format!("INSERT INTO {staging} ({names}) VALUES "), "")?;
-        let equal = self.list(" AND ", is_key, |name| format!("t.{name} = s.{name}"));
-        let set = self.list(", ", is_set, |name| format!("t.{name} = s.{name}"));
+        let equal = self.join_columns(" AND ", is_key, |name| format!("t.{name} = s.{name}"));
+        let set = self.join_columns(", ", is_non_key, |name| format!("t.{name} = s.{name}"));
         if !set.is_empty() {
             let update = format!("UPDATE {table} t JOIN {staging} s ON {equal} SET {set}");
             statements.push(update.into());
         }
-        if self.step.action != Action::Update {
-            let values = self.list(", ", |_| true, |name| format!("s.{name}"));
-            let missing = self.list(" AND ", is_key, |name| format!("t.{name} IS NULL"));
+        if self.step.action != SqlStatementKind::Update {
+            let values = self.join_columns(", ", |_| true, |name| format!("s.{name}"));
+            let missing = self.join_columns(" AND ", is_key, |name| format!("t.{name} IS NULL"));
             let from = format!("FROM {staging} s LEFT JOIN {table} t ON {equal} WHERE {missing}");
-            statements.push(Line {
-                // A plain question is answered out of the transaction's snapshot, in which a row may stand that another program
-                // has deleted since.
+            statements.push(GuardedStatement {
+                // A non-locking read uses the transaction's snapshot, which may include a row that
+                // another client has since deleted.
                 unless_empty: Some(format!("SELECT 1 {from} LIMIT 1 FOR UPDATE")),
                 sql: format!("INSERT INTO {table} ({names}) SELECT {values} {from}"),
             });
@@ -133,25 +145,26 @@ impl<'s, 'a> Script<'s, 'a> {
         Ok(statements)
     }
 
-    /// Puts the rows between two pieces, as many at once as a statement may have.
-    fn chunks(&self, head: &str, tail: &str) -> Result<Vec<Line>, String> {
+    /// Builds statements from `head`, as many rows as fit, and `tail`.
+    fn chunks(&self, head: &str, tail: &str) -> Result<Vec<GuardedStatement>, String> {
         let table = self.step.table;
-        let mut statements: Vec<Line> = Vec::new();
+        let mut statements: Vec<GuardedStatement> = Vec::new();
         let mut sql = head.to_owned();
         for row in &self.step.rows {
             let values = self.step.columns.iter();
             let values = values.map(|at| literal(row[*at], table, &table.columns[*at]));
             let values = values.collect::<Result<Vec<_>, _>>()?.join(",");
             let length = sql.len() + values.len() + tail.len() + 3;
-            if sql.len() > head.len() && length > self.packet.min(STATEMENT_BYTES_MAX) {
+            if sql.len() > head.len() && length > self.max_packet.min(MAX_STATEMENT_BYTES) {
                 statements.push((sql + tail).into());
                 sql = String::from(head);
             }
-            if head.len() + values.len() + tail.len() + 3 > self.packet {
+            if head.len() + values.len() + tail.len() + 3 > self.max_packet {
                 let needed = (head.len() + values.len() + tail.len()).next_power_of_two();
                 return Err(format!(
-                    "the row takes more than the server's `max_allowed_packet` of {} bytes; to mend it: SET GLOBAL max_allowed_packet = {needed}",
-                    self.packet
+                    "the row exceeds the server's `max_allowed_packet` of {} bytes; to fix it, \
+                     run: SET GLOBAL max_allowed_packet = {needed}",
+                    self.max_packet
                 ));
             }
             if sql.len() > head.len() {
@@ -165,61 +178,64 @@ impl<'s, 'a> Script<'s, 'a> {
         Ok(statements)
     }
 
-    fn names(&self, wanted: impl Fn(&Column) -> bool) -> String {
-        self.list(", ", wanted, str::to_owned)
+    fn column_names(&self, filter: impl Fn(&SqlTableColumn) -> bool) -> String {
+        self.join_columns(", ", filter, str::to_owned)
     }
 
-    fn list(
+    fn join_columns(
         &self,
-        between: &str,
-        wanted: impl Fn(&Column) -> bool,
-        piece: impl Fn(&str) -> String,
+        separator: &str,
+        filter: impl Fn(&SqlTableColumn) -> bool,
+        render: impl Fn(&str) -> String,
     ) -> String {
         let columns = self
             .step
             .columns
             .iter()
             .map(|at| &self.step.table.columns[*at]);
-        let pieces = columns.filter(|column| wanted(column));
-        let pieces = pieces.map(|column| piece(&named(&column.is.name)));
-        pieces.collect::<Vec<_>>().join(between)
+        let pieces = columns.filter(|column| filter(column));
+        let pieces = pieces.map(|column| render(&quote_identifier(&column.spec.name)));
+        pieces.collect::<Vec<_>>().join(separator)
     }
 }
 
-/// Statements whose rows stand in a table of their own.
-struct Rows<'a> {
-    table: &'a Table,
+/// SQL dialect for history statements that read their rows from the staging table.
+struct MysqlStagedRows<'a> {
+    table: &'a SqlTargetTable,
     rows: String,
 }
 
-impl Spelling for Rows<'_> {
+impl HistorySqlDialect for MysqlStagedRows<'_> {
     fn name(&self, name: &str) -> String {
-        named(name)
+        quote_identifier(name)
     }
 
     fn value(&self, at: usize) -> String {
-        format!("s.{}", named(&self.table.columns[at].is.name))
+        format!("s.{}", quote_identifier(&self.table.columns[at].spec.name))
     }
 
     fn rows(&self) -> &str {
         &self.rows
     }
 
-    fn update(&self, table: &str, set: &[(String, String)], meet: &str) -> String {
+    fn update(&self, table: &str, set: &[(String, String)], condition: &str) -> String {
         let set = set
             .iter()
             .map(|(name, value)| format!("t.{name} = {value}"));
         let set = set.collect::<Vec<_>>().join(", ");
-        format!("UPDATE {table} t JOIN {} ON {meet} SET {set}", self.rows)
+        format!(
+            "UPDATE {table} t JOIN {} ON {condition} SET {set}",
+            self.rows
+        )
     }
 
-    fn delete(&self, table: &str, meet: &str) -> String {
-        format!("DELETE t FROM {table} t JOIN {} ON {meet}", self.rows)
+    fn delete(&self, table: &str, condition: &str) -> String {
+        format!("DELETE t FROM {table} t JOIN {} ON {condition}", self.rows)
     }
 
-    fn differs(&self, column: &Column, one: &str, other: &str) -> String {
-        // Texts that a collation takes for one are two.
-        let exact = if column.is.kind == ColumnKind::Text {
+    fn differs(&self, column: &SqlTableColumn, one: &str, other: &str) -> String {
+        // Compare strings byte by byte, even if the collation treats them as equal.
+        let exact = if column.spec.kind == ColumnKind::Text {
             "BINARY "
         } else {
             ""
@@ -228,10 +244,10 @@ impl Spelling for Rows<'_> {
     }
 }
 
-fn is_key(column: &Column) -> bool {
-    column.is.key
+fn is_key(column: &SqlTableColumn) -> bool {
+    column.spec.key
 }
 
-fn is_set(column: &Column) -> bool {
-    !column.is.key
+fn is_non_key(column: &SqlTableColumn) -> bool {
+    !column.spec.key
 }

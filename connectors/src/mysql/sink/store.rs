@@ -1,166 +1,172 @@
-//! MySQL as a database of many tables, which messages choose.
+//! The MySQL backend of the generic SQL sink.
 
 use std::{collections::HashSet, time::Duration};
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Batch, Column, Committed, ConnectorError, ErrorKind, Position, SinkContext, fingerprint,
+    Batch, Column, CommittedOffset, ConnectorError, ErrorKind, Position, SinkContext, fingerprint,
 };
 
 use super::{
     MysqlOptions, describe,
-    kind::type_of,
-    refusal::{explained, failure},
-    statement::{Line, Script, needs_staging},
+    error::{classify_error, with_hint},
+    statement::{GuardedStatement, MysqlStatementBuilder, needs_staging},
+    types::mysql_type,
 };
 use crate::{
     mysql::{
-        address::Address,
-        failure::Failure as Said,
-        session::{Session, named, quoted},
+        address::MysqlConnectOptions,
+        error::MysqlSessionError as Said,
+        session::{MysqlSession, quote_identifier, quote_literal},
     },
     sql::{
-        failure::{Failure, Refusal},
-        fold::Step,
-        ledger::{self, Console, TextRow},
-        name::Name,
-        origins::Origins,
-        store::{Database, Store},
-        table::{Table, Written},
-        token::Held,
+        coalesce::SqlWriteStep,
+        error::{SqlRowRejection, SqlTransactionError},
+        name::SqlTableName,
+        offset::LockedSqlOffset,
+        offset_table::{self, SqlTextClient, SqlTextRow},
+        origins::TableOriginSet,
+        store::{SqlSinkConnection, SqlSinkDatabase},
+        table::{ColumnWritability, SqlTargetTable},
     },
 };
 
-/// Text is not cut, numbers are not bent, and zeros are written as they came.
+/// Strict mode: no silent truncation of strings or clamping of numbers, and zeros are stored as
+/// given.
 const SQL_MODE: &str =
     "STRICT_ALL_TABLES,ERROR_FOR_DIVISION_BY_ZERO,NO_AUTO_VALUE_ON_ZERO,NO_ENGINE_SUBSTITUTION";
 
-/// How long the server keeps a connection that says nothing, also in the middle of a transaction.
-const REST: Duration = Duration::from_mins(1);
+/// How long the server keeps an idle connection open, even in the middle of a transaction.
+const IDLE_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// The way to a server.
-pub(super) struct Server {
-    address: Address,
-    creates: bool,
+/// Connection settings for the target server.
+pub(super) struct MysqlSinkTarget {
+    address: MysqlConnectOptions,
+    creates_tables: bool,
 }
 
-impl Server {
-    pub(super) fn of(options: &MysqlOptions) -> Result<Self, ConnectorError> {
+impl MysqlSinkTarget {
+    pub(super) fn new(options: &MysqlOptions) -> Result<Self, ConnectorError> {
         Ok(Self {
             address: options.address()?,
-            creates: options.create_table,
+            creates_tables: options.create_table,
         })
     }
 }
 
-/// One connection. Dropping it ends the connection, and with it a transaction that is under way.
-pub(super) struct Connection {
-    session: Session,
-    tokens: String,
-    /// Most bytes of a statement that the server takes.
-    packet: usize,
-    /// Collation that tells any two texts apart.
-    exact: &'static str,
-    /// Tables for staging that there are.
+/// A connection. Dropping it closes the socket, which rolls back any open transaction.
+pub(super) struct MysqlSinkConnection {
+    session: MysqlSession,
+    offset_table: String,
+    /// Maximum statement size that the server accepts, in bytes.
+    max_packet: usize,
+    /// A collation under which all distinct strings compare as different.
+    binary_collation: &'static str,
+    /// Staging tables created in this session.
     staging: HashSet<String>,
     is_broken: bool,
 }
 
-/// Connects, and sets the session up for writing.
-pub(super) async fn connect(address: &Address) -> Result<(Session, String), ConnectorError> {
-    let mut session = Session::connect(address).await.map_err(explained)?;
+/// Connects and configures the session for writing.
+pub(super) async fn connect(
+    address: &MysqlConnectOptions,
+) -> Result<(MysqlSession, String), ConnectorError> {
+    let mut session = MysqlSession::connect(address).await.map_err(with_hint)?;
     let mode = format!("SET SESSION sql_mode = '{SQL_MODE}'");
     session.run(&mode).await?;
-    // I5: the transaction of an owner that is suspended ends with its connection, and the next owner can go on.
-    let rest = REST.as_secs();
+    // I5: closing a suspended owner's connection rolls back its transaction, so that the next owner
+    // can proceed.
+    let idle_seconds = IDLE_TIMEOUT.as_secs();
     session
-        .run(&format!("SET SESSION wait_timeout = {rest}"))
+        .run(&format!("SET SESSION wait_timeout = {idle_seconds}"))
         .await?;
     let row = session.row("SELECT DATABASE()").await?;
     let database = row.as_ref().map(|row| row.text(0)).unwrap_or_default();
     if database.is_empty() {
-        let message = "no database is named, so the sink has no place for its tokens";
+        let message = "no database is configured, so the sink cannot store its committed offsets";
         return Err(ConnectorError::new(ErrorKind::Auth, message)
-            .with_mend("name one with `dbname`, or at the end of the address"));
+            .with_mend("specify a database in `dbname` or in the connection string"));
     }
     Ok((session, database))
 }
 
 #[async_trait]
-impl Database for Server {
-    type Store = Connection;
+impl SqlSinkDatabase for MysqlSinkTarget {
+    type Store = MysqlSinkConnection;
 
-    async fn connect(&self) -> Result<Connection, ConnectorError> {
+    async fn connect(&self) -> Result<MysqlSinkConnection, ConnectorError> {
         let (mut session, database) = connect(&self.address).await?;
         let packet = session.row("SELECT @@max_allowed_packet").await?;
         let packet = packet.and_then(|row| row.number(0)).unwrap_or(1 << 20) as usize;
-        let exact = if session.is_mariadb() {
+        let binary_collation = if session.is_mariadb() {
             "utf8mb4_nopad_bin"
         } else {
             "utf8mb4_0900_bin"
         };
-        let known = session
-            .row(&format!("SHOW COLLATION LIKE '{exact}'"))
+        let available = session
+            .row(&format!("SHOW COLLATION LIKE '{binary_collation}'"))
             .await?;
-        let tokens = format!("{}.hermod_tokens", named(&database));
-        let mut connection = Connection {
+        let offset_table = format!("{}.hermod_tokens", quote_identifier(&database));
+        let mut connection = MysqlSinkConnection {
             session,
-            tokens,
-            // One byte is the command's.
-            packet: packet - 1024.min(packet / 2),
-            exact: if known.is_some() {
-                exact
+            offset_table,
+            // Leave room for the command byte.
+            max_packet: packet - 1024.min(packet / 2),
+            binary_collation: if available.is_some() {
+                binary_collation
             } else {
                 "utf8mb4_bin"
             },
             staging: HashSet::new(),
             is_broken: false,
         };
-        connection.ensure_tokens(self.creates).await?;
+        connection.ensure_offset_table(self.creates_tables).await?;
         Ok(connection)
     }
 }
 
-/// Returns the statement that creates the table of tokens.
-pub(super) fn tokens_sql(tokens: &str) -> String {
+/// Returns the statement that creates the offset table.
+pub(super) fn create_offset_table_sql(offset_table: &str) -> String {
     let name = "varchar(255) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin NOT NULL";
     format!(
-        "CREATE TABLE IF NOT EXISTS {tokens} (workflow {name}, sink {name}, stream {name}, epoch bigint NOT NULL, \
+        "CREATE TABLE IF NOT EXISTS {offset_table} (workflow {name}, sink {name}, stream {name}, epoch bigint NOT NULL, \
          sequence bigint, position longblob, updated_at timestamp NOT NULL DEFAULT CURRENT_TIMESTAMP, \
          PRIMARY KEY (workflow, sink, stream)) ENGINE = InnoDB"
     )
 }
 
-impl Connection {
-    async fn ensure_tokens(&mut self, creates: bool) -> Result<(), ConnectorError> {
-        let found = format!("SELECT 1 FROM {} LIMIT 1", self.tokens);
-        match self.session.rows(&found).await {
+impl MysqlSinkConnection {
+    async fn ensure_offset_table(&mut self, creates: bool) -> Result<(), ConnectorError> {
+        let probe = format!("SELECT 1 FROM {} LIMIT 1", self.offset_table);
+        match self.session.rows(&probe).await {
             Ok(_) => return Ok(()),
             Err(error) if error.code() == Some(1146) => {}
-            Err(error) => return Err(explained(error)),
+            Err(error) => return Err(with_hint(error)),
         }
-        let sql = tokens_sql(&self.tokens);
+        let sql = create_offset_table_sql(&self.offset_table);
         if !creates {
-            let message = format!("the table {} does not exist", self.tokens);
-            let mend = format!("set `create_table`, or run: {sql}");
-            return Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(mend));
+            let message = format!("table {} does not exist", self.offset_table);
+            let fix = format!("set `create_table`, or run: {sql}");
+            return Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(fix));
         }
-        self.make(&[sql]).await
+        self.run_ddl(&[sql]).await
     }
 
-    /// Runs statements that make or change tables.
-    async fn make(&mut self, statements: &[String]) -> Result<(), ConnectorError> {
+    /// Runs DDL statements.
+    async fn run_ddl(&mut self, statements: &[String]) -> Result<(), ConnectorError> {
         for sql in statements {
             let Err(error) = self.run(sql).await else {
                 continue;
             };
             match error.code() {
-                // Another node may have added the same column a moment ago.
+                // Another node may have just added the same column.
                 Some(1060) => {}
-                // The right to do so is missing: in the database, to run this statement, or to change such things at all.
+                // A privilege is missing, at the database, table or global level.
                 Some(1044 | 1142 | 1227) => {
-                    let mend = format!("give the user the right, or run as another one: {sql}");
-                    return Err(ConnectorError::from(error).with_mend(mend));
+                    let fix = format!(
+                        "grant the user the missing privilege, or run this as another user: {sql}"
+                    );
+                    return Err(ConnectorError::from(error).with_mend(fix));
                 }
                 _ => return Err(error.into()),
             }
@@ -168,46 +174,64 @@ impl Connection {
         Ok(())
     }
 
-    /// Runs a statement that may take its time.
+    /// Runs a potentially slow statement.
     async fn run(&mut self, sql: &str) -> Result<(), Said> {
-        if self.session.ask(sql).await? {
+        if self.session.query(sql).await? {
             while self.session.next_row().await?.is_some() {}
         }
         Ok(())
     }
 
-    async fn write(&mut self, sql: &str, table: Option<&Table>) -> Result<(), Failure> {
+    async fn write(
+        &mut self,
+        sql: &str,
+        table: Option<&SqlTargetTable>,
+    ) -> Result<(), SqlTransactionError> {
         self.run(sql).await.map_err(|error| {
             self.is_broken |= error.code().is_none();
-            failure(error, table)
+            classify_error(error, table)
         })
     }
 
-    /// Returns whether a question that takes locks has no row for its answer.
-    async fn is_empty(&mut self, question: &str, table: &Table) -> Result<bool, Failure> {
-        let rows = self.session.rows(question).await;
+    /// Returns whether a locking query returns no rows.
+    async fn is_empty(
+        &mut self,
+        query: &str,
+        table: &SqlTargetTable,
+    ) -> Result<bool, SqlTransactionError> {
+        let rows = self.session.rows(query).await;
         let rows = rows.map_err(|error| {
             self.is_broken |= error.code().is_none();
-            failure(error, Some(table))
+            classify_error(error, Some(table))
         })?;
         Ok(rows.is_empty())
     }
 
-    /// Makes the table into which rows are put before they are moved; it ends with the session.
-    async fn stage(&mut self, table: &Table) -> Result<String, Failure> {
+    /// Creates the staging table for a target table. It is dropped when the session ends.
+    async fn ensure_staging_table(
+        &mut self,
+        table: &SqlTargetTable,
+    ) -> Result<String, SqlTransactionError> {
         let columns = table
             .columns
             .iter()
-            .filter(|column| column.written != Written::Never);
+            .filter(|column| column.writability != ColumnWritability::Never);
         let columns: Vec<_> = columns
-            .map(|column| format!("{} {} NULL", named(&column.is.name), column.type_name))
+            .map(|column| {
+                format!(
+                    "{} {} NULL",
+                    quote_identifier(&column.spec.name),
+                    column.type_name
+                )
+            })
             .collect();
         let columns = columns.join(", ");
-        // A table that gets a column needs another one. Names of tables have room for 64 characters.
-        let known = format!("{} ({columns})", table.sql);
-        let name = format!("hermod_{:016x}", fingerprint(known.as_bytes()));
-        let schema = self.tokens.trim_end_matches("hermod_tokens");
-        let staging = format!("{schema}{}", named(&name));
+        // Adding a column requires a new staging table. Hash the definition, since table names are
+        // limited to 64 characters.
+        let definition = format!("{} ({columns})", table.sql);
+        let name = format!("hermod_{:016x}", fingerprint(definition.as_bytes()));
+        let schema = self.offset_table.trim_end_matches("hermod_tokens");
+        let staging = format!("{schema}{}", quote_identifier(&name));
         if !self.staging.insert(name) {
             return Ok(staging);
         }
@@ -218,15 +242,15 @@ impl Connection {
 }
 
 #[async_trait]
-impl Console for Connection {
+impl SqlTextClient for MysqlSinkConnection {
     const BEGIN: &'static str = "START TRANSACTION";
     const LOCK: &'static str = " FOR UPDATE";
-    const KEEP: &'static str = "ON DUPLICATE KEY UPDATE stream = VALUES(stream)";
+    const ON_CONFLICT_IGNORE: &'static str = "ON DUPLICATE KEY UPDATE stream = VALUES(stream)";
 
-    async fn ask(&mut self, sql: &str) -> Result<Vec<TextRow>, ConnectorError> {
+    async fn query_as_text(&mut self, sql: &str) -> Result<Vec<SqlTextRow>, ConnectorError> {
         let rows = self.session.rows(sql).await.map_err(|error| {
             self.is_broken |= error.code().is_none();
-            explained(error)
+            with_hint(error)
         })?;
         let value =
             |field: Option<&[u8]>| field.map(|bytes| String::from_utf8_lossy(bytes).into_owned());
@@ -237,80 +261,100 @@ impl Console for Connection {
     }
 
     fn literal(&self, text: &str) -> String {
-        quoted(text)
+        quote_literal(text)
     }
 
-    fn tokens(&self) -> &str {
-        &self.tokens
+    fn offset_table_name(&self) -> &str {
+        &self.offset_table
     }
 }
 
 #[async_trait]
-impl Store for Connection {
+impl SqlSinkConnection for MysqlSinkConnection {
     fn quoted(&self, name: &str) -> String {
-        named(name)
+        quote_identifier(name)
     }
 
-    async fn describe(&mut self, name: &Name) -> Result<Option<Table>, ConnectorError> {
+    async fn describe(
+        &mut self,
+        name: &SqlTableName,
+    ) -> Result<Option<SqlTargetTable>, ConnectorError> {
         describe::describe(&mut self.session, name).await
     }
 
     async fn types(&mut self, columns: &[Column]) -> Result<Vec<String>, ConnectorError> {
-        let types = columns.iter().map(|column| type_of(column, self.exact));
+        let types = columns
+            .iter()
+            .map(|column| mysql_type(column, self.binary_collation));
         let types: Result<_, _> = types.collect();
         types.map_err(|message| ConnectorError::new(ErrorKind::Auth, message))
     }
 
-    fn table_end(&self) -> &'static str {
+    fn create_table_suffix(&self) -> &'static str {
         " ENGINE = InnoDB DEFAULT CHARACTER SET utf8mb4"
     }
 
     async fn has_schema(&mut self, name: &str) -> Result<bool, ConnectorError> {
         let sql = format!(
             "SELECT 1 FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = {}",
-            quoted(name)
+            quote_literal(name)
         );
         Ok(self.session.row(&sql).await?.is_some())
     }
 
-    async fn define(&mut self, _: &Name, statements: &[String]) -> Result<(), ConnectorError> {
-        self.make(statements).await
+    async fn execute_ddl(
+        &mut self,
+        _: &SqlTableName,
+        statements: &[String],
+    ) -> Result<(), ConnectorError> {
+        self.run_ddl(statements).await
     }
 
-    async fn take(&mut self, cx: &SinkContext) -> Result<Vec<Committed>, ConnectorError> {
-        ledger::take(self, cx).await
+    async fn acquire_offsets(
+        &mut self,
+        cx: &SinkContext,
+    ) -> Result<Vec<CommittedOffset>, ConnectorError> {
+        offset_table::acquire(self, cx).await
     }
 
     async fn rewind(&mut self, cx: &SinkContext, last: Option<u64>) -> Result<(), ConnectorError> {
-        ledger::rewind(self, cx, last).await
+        offset_table::rewind(self, cx, last).await
     }
 
-    async fn note(&mut self, cx: &SinkContext, new: &Origins) -> Result<Origins, ConnectorError> {
-        ledger::note(self, cx, new).await
+    async fn record_origins(
+        &mut self,
+        cx: &SinkContext,
+        new: &TableOriginSet,
+    ) -> Result<TableOriginSet, ConnectorError> {
+        offset_table::record_origins(self, cx, new).await
     }
 
-    async fn begin(&mut self, cx: &SinkContext, batch: &Batch) -> Result<Held, ConnectorError> {
-        ledger::begin(self, cx, batch).await
+    async fn begin(
+        &mut self,
+        cx: &SinkContext,
+        batch: &Batch,
+    ) -> Result<LockedSqlOffset, ConnectorError> {
+        offset_table::begin(self, cx, batch).await
     }
 
-    async fn apply(&mut self, steps: &[Step<'_>]) -> Result<(), Failure> {
+    async fn apply(&mut self, steps: &[SqlWriteStep<'_>]) -> Result<(), SqlTransactionError> {
         for step in steps {
             let staging = if needs_staging(step) && !step.rows.is_empty() {
-                self.stage(step.table).await?
+                self.ensure_staging_table(step.table).await?
             } else {
                 String::new()
             };
-            let script = Script::new(step, self.packet, &staging);
+            let script = MysqlStatementBuilder::new(step, self.max_packet, &staging);
             let statements = script.statements().map_err(|reason| {
-                Failure::Refused(Refusal {
-                    unique: false,
+                SqlTransactionError::Rejected(SqlRowRejection {
+                    is_unique_violation: false,
                     reason,
-                    doubt: None,
+                    ambiguous: None,
                 })
             })?;
-            for Line { unless_empty, sql } in statements {
-                if let Some(question) = unless_empty
-                    && self.is_empty(&question, step.table).await?
+            for GuardedStatement { unless_empty, sql } in statements {
+                if let Some(query) = unless_empty
+                    && self.is_empty(&query, step.table).await?
                 {
                     continue;
                 }
@@ -320,7 +364,7 @@ impl Store for Connection {
         Ok(())
     }
 
-    async fn execute(&mut self, sql: &str) -> Result<(), Failure> {
+    async fn execute(&mut self, sql: &str) -> Result<(), SqlTransactionError> {
         self.write(sql, None).await
     }
 
@@ -330,8 +374,8 @@ impl Store for Connection {
         batch: &Batch,
         last: u64,
         position: Option<&Position>,
-    ) -> Result<(), Failure> {
-        let update = ledger::update(self, cx, batch, last, position)?;
+    ) -> Result<(), SqlTransactionError> {
+        let update = offset_table::update_offset_sql(self, cx, batch, last, position)?;
         self.write(&update, None).await?;
         self.write("COMMIT", None).await
     }

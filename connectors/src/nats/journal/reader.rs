@@ -1,4 +1,4 @@
-//! Reads a buffer's journal, also beside the one who writes it.
+//! Reads a remote buffer, possibly concurrently with its writer.
 
 use std::ops::Range;
 
@@ -9,50 +9,54 @@ use async_nats::jetstream::{
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures_util::{StreamExt as _, TryStreamExt as _};
-use hermod_sdk::{ConnectorError, ErrorKind, JournalName, JournalReader};
+use hermod_sdk::{ConnectorError, ErrorKind, RemoteLogName, RemoteLogReader};
 
-use super::CHUNK;
-use crate::nats::{failure, link::Link, sink::NatsOptions};
+use super::FETCH_SIZE;
+use crate::nats::{connection::NatsConnection, error, sink::NatsOptions};
 
-/// What a journal is called.
+/// The stream name and subject of a remote buffer.
 #[derive(Clone)]
-pub(super) struct Place {
+pub(super) struct NatsBufferLocation {
     pub(super) stream: String,
     pub(super) subject: String,
 }
 
-/// A connection to the stream of a journal.
-pub(super) struct Session {
-    pub(super) link: Link,
+/// A connection to a remote buffer's stream.
+pub(super) struct NatsBufferSession {
+    pub(super) connection: NatsConnection,
     pub(super) context: Context,
     pub(super) stream: Stream<()>,
 }
 
-impl Session {
-    pub(super) async fn open(options: &NatsOptions, place: &Place) -> Result<Self, ConnectorError> {
-        let link = Link::open(&options.access).await?;
-        let context = link.jetstream(&options.access, options.domain.as_deref());
-        let name = &place.stream;
+impl NatsBufferSession {
+    pub(super) async fn open(
+        options: &NatsOptions,
+        location: &NatsBufferLocation,
+    ) -> Result<Self, ConnectorError> {
+        let connection = NatsConnection::open(&options.access).await?;
+        let context = connection.jetstream(&options.access, options.domain.as_deref());
+        let name = &location.stream;
         let stream = context.get_stream_no_info(name).await;
         Ok(Self {
-            stream: stream.map_err(|error| failure::of_stream(name, &error))?,
-            link,
+            stream: stream.map_err(|error| error::stream_error(name, &error))?,
+            connection,
             context,
         })
     }
 }
 
-impl Place {
-    pub(super) fn of(options: &NatsOptions, name: &JournalName) -> Result<Self, ConnectorError> {
+impl NatsBufferLocation {
+    pub(super) fn new(options: &NatsOptions, name: &RemoteLogName) -> Result<Self, ConnectorError> {
         let route = options.route()?;
         let subject = route.fixed().ok_or_else(|| {
-            let message = "its subject depends on the message, so no buffer can be kept below it";
+            let message =
+                "the subject depends on the message, so it cannot be used for a remote buffer";
             ConnectorError::new(ErrorKind::Invalid, message)
-                .with_mend("name one `subject`, such as `hermod.buffer`")
+                .with_mend("set a fixed `subject`, such as `hermod.buffer`")
         })?;
-        // Ids hold neither `=` nor anything else that a subject may not.
-        let own = name.workflow.replace('.', "=");
-        let subject = format!("{subject}.{own}");
+        // Workflow IDs contain neither `=` nor any character that is invalid in a subject.
+        let workflow_token = name.workflow.replace('.', "=");
+        let subject = format!("{subject}.{workflow_token}");
         Ok(Self {
             stream: subject.replace('.', "="),
             subject,
@@ -60,42 +64,42 @@ impl Place {
     }
 }
 
-/// Reads a journal beside its owner, over a connection of its own.
-pub(super) struct StreamReader {
+/// Reads a remote buffer over its own connection, concurrently with the owner.
+pub(super) struct NatsBufferReader {
     pub(super) options: NatsOptions,
-    pub(super) place: Place,
-    pub(super) session: Option<Session>,
+    pub(super) location: NatsBufferLocation,
+    pub(super) session: Option<NatsBufferSession>,
 }
 
 #[async_trait]
-impl JournalReader for StreamReader {
+impl RemoteLogReader for NatsBufferReader {
     async fn read(
         &mut self,
         range: Range<u64>,
-        most: usize,
+        limit: usize,
     ) -> Result<Vec<(u64, Bytes)>, ConnectorError> {
         let session = match self.session.take() {
             Some(session) => session,
-            None => Session::open(&self.options, &self.place).await?,
+            None => NatsBufferSession::open(&self.options, &self.location).await?,
         };
-        let found = read_entries(&session, &self.place.subject, range, most).await?;
-        // After a failure the next call has a connection of its own.
+        let found = read_entries(&session, &self.location.subject, range, limit).await?;
+        // After an error, the next call opens a new connection.
         self.session = Some(session);
         Ok(found)
     }
 }
 
-/// Returns the next entries of a range, owners' own messages left out.
+/// Returns the next entries in a range, skipping takeover markers.
 pub(super) async fn read_entries(
-    session: &Session,
+    session: &NatsBufferSession,
     subject: &str,
     range: Range<u64>,
-    most: usize,
+    limit: usize,
 ) -> Result<Vec<(u64, Bytes)>, ConnectorError> {
     let mut next = range.start;
     while next < range.end {
-        let reading = read_from(&session.stream, subject, next..range.end, most);
-        let found = session.link.run(reading).await?;
+        let reading = fetch_messages(&session.stream, subject, next..range.end, limit);
+        let found = session.connection.run(reading).await?;
         let Some((last, _)) = found.last() else { break };
         next = last + 1;
         let entries = found.into_iter().filter(|(_, entry)| !entry.is_empty());
@@ -107,33 +111,35 @@ pub(super) async fn read_entries(
     Ok(Vec::new())
 }
 
-/// Returns the next messages of a range. Each is asked for: a consumer may live on a server that is away.
-async fn read_from(
+/// Returns the next messages in a range. Each is fetched directly, because a consumer could be
+/// placed on an unreachable server.
+async fn fetch_messages(
     stream: &Stream<()>,
     subject: &str,
     range: Range<u64>,
-    most: usize,
+    limit: usize,
 ) -> Result<Vec<(u64, Bytes)>, ConnectorError> {
-    // A former owner may have let go of the beginning in the last moment.
+    // A previous owner may have just purged the start of the range.
     let first = stream.get_first_raw_message_by_subject(subject, range.start);
     let first = match first.await {
         Ok(first) if first.sequence < range.end => first,
         Ok(_) => return Ok(Vec::new()),
-        // I6: a journal that ends before its end lacks something, now or for ever.
+        // I6: if the stream ends before the range does, data is missing, temporarily or
+        // permanently.
         Err(error) if error.kind() == RawMessageErrorKind::NoMessageFound => {
             let message = format!(
-                "`{subject}` does not give its messages from {} on",
+                "cannot read the messages of `{subject}` from sequence {}",
                 range.start
             );
             return Err(ConnectorError::new(ErrorKind::Unavailable, message));
         }
-        Err(error) => return Err(failure::silent(&error)),
+        Err(error) => return Err(error::request_error(&error)),
     };
-    let rest = (first.sequence + 1..range.end).take(most.clamp(1, CHUNK) - 1);
+    let rest = (first.sequence + 1..range.end).take(limit.clamp(1, FETCH_SIZE) - 1);
     let rest = futures_util::stream::iter(rest).map(|number| stream.get_raw_message(number));
     let rest = rest
-        .buffered(CHUNK)
-        .map_err(|error| failure::silent(&error));
+        .buffered(FETCH_SIZE)
+        .map_err(|error| error::request_error(&error));
     let mut found = vec![(first.sequence, first.payload)];
     found.extend(
         rest.map_ok(|message| (message.sequence, message.payload))

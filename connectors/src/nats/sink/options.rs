@@ -1,40 +1,44 @@
-//! Configuration of the sink `nats`.
+//! Configuration for the `nats` sink.
 
 use std::borrow::Cow;
 
-use hermod_sdk::{ConnectorConfig, ConnectorError, ErrorKind, Format, Message, Problems};
+use hermod_sdk::{
+    ConfigProblems, ConnectorConfig, ConnectorError, ErrorKind, Message, OutputFormat,
+};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::nats::{access::NatsAccess, subject::Route};
+use crate::nats::{access::NatsConnectionConfig, subject::NatsSubjectRoute};
 
-/// Configuration of the sink `nats`.
+/// Configuration for the `nats` sink.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(extend("additionalProperties" = false))]
 #[non_exhaustive]
 pub struct NatsOptions {
-    /// Where the servers are, and who Hermod is there.
+    /// Server addresses and credentials.
     #[serde(flatten)]
-    pub access: NatsAccess,
-    /// Subject that messages are sent to; a stream must take it. `{table}`, `{schema}`, `{database}`, `{operation}` and
-    /// `{key}` stand for those of the message.
+    pub access: NatsConnectionConfig,
+    /// The subject to publish to. A stream must be bound to it. `{table}`, `{schema}`,
+    /// `{database}`, `{operation}` and `{key}` are replaced with the message's values.
     #[schemars(example = "orders.{table}")]
     pub subject: String,
-    /// What is sent of each message: `payload` is the payload as it came, `json` is the whole message as one JSON object.
+    /// The message encoding: `payload` sends the unmodified payload, and `json` sends the entire
+    /// message as a JSON object.
     #[serde(default)]
-    pub format: Format,
-    /// What the server knows a message by, so that a repeated one is not stored twice (`Nats-Msg-Id`). `{id}` stands for the
-    /// message's id and `{subject}` for its subject, which two sinks need that write the same messages into one stream.
+    pub format: OutputFormat,
+    /// The template for the `Nats-Msg-Id` header, which the server uses for deduplication. `{id}`
+    /// is replaced with the message ID and `{subject}` with its subject. Include `{subject}` if two
+    /// sinks publish the same messages to one stream.
     #[serde(default = "default_message_id")]
     #[schemars(extend("x-advanced" = true))]
     pub message_id: String,
-    /// Most messages that are sent before the first of them is confirmed. With 1 a message that the server refuses for now can
-    /// never be passed by a later one, and sending takes many times as long.
+    /// The maximum number of unacknowledged messages. With 1, a temporarily rejected message is
+    /// never overtaken by a later one, but throughput is much lower.
     #[serde(default = "default_max_in_flight")]
     #[schemars(range(min = 1, max = 100_000), extend("x-advanced" = true))]
     pub max_in_flight: usize,
-    /// Domain of JetStream, where the streams are behind a leaf node.
+    /// The JetStream domain, for streams behind a leaf node.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub domain: Option<String>,
@@ -49,25 +53,25 @@ fn default_max_in_flight() -> usize {
 }
 
 impl NatsOptions {
-    /// Returns the defaults for an address and a subject.
+    /// Creates a default configuration for a URL and subject.
     pub fn new(url: impl Into<String>, subject: impl Into<String>) -> Self {
         Self {
-            access: NatsAccess::new(url),
+            access: NatsConnectionConfig::new(url),
             subject: subject.into(),
-            format: Format::default(),
+            format: OutputFormat::default(),
             message_id: default_message_id(),
             max_in_flight: default_max_in_flight(),
             domain: None,
         }
     }
 
-    pub(in crate::nats) fn route(&self) -> Result<Route, ConnectorError> {
-        let wrong = |message| ConnectorError::new(ErrorKind::Internal, message);
-        Route::parse(&self.subject).map_err(wrong)
+    pub(in crate::nats) fn route(&self) -> Result<NatsSubjectRoute, ConnectorError> {
+        let internal_error = |message| ConnectorError::new(ErrorKind::Internal, message);
+        NatsSubjectRoute::parse(&self.subject).map_err(internal_error)
     }
 
-    /// Returns what the server knows a message by.
-    pub(super) fn id_of<'a>(&self, message: &'a Message, subject: &str) -> Cow<'a, str> {
+    /// Returns a message's deduplication ID.
+    pub(super) fn dedup_id<'a>(&self, message: &'a Message, subject: &str) -> Cow<'a, str> {
         if self.message_id == "{id}" {
             return Cow::Borrowed(&message.id);
         }
@@ -77,13 +81,14 @@ impl NatsOptions {
 }
 
 impl ConnectorConfig for NatsOptions {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         self.access.check(problems);
-        if let Err(message) = Route::parse(&self.subject) {
+        if let Err(message) = NatsSubjectRoute::parse(&self.subject) {
             problems.add("/subject", message);
         }
         if !self.message_id.contains("{id}") {
-            let message = "must hold `{id}`: the server drops a message whose id it knows";
+            let message =
+                "must contain `{id}`, because the server discards messages with duplicate IDs";
             problems.add("/message_id", message);
         }
     }

@@ -1,4 +1,4 @@
-//! Messages of a stream, as they go on.
+//! Converts NATS messages to Hermod messages.
 
 use async_nats::{
     HeaderMap, Subject,
@@ -7,9 +7,10 @@ use async_nats::{
 use bytes::Bytes;
 use hermod_sdk::{ConnectorError, Message, Text};
 
-use crate::nats::{headers, place::NatsPlace};
+use crate::nats::{headers, position::NatsStreamPosition};
 
-/// Makes a message with its subject as table and key: NATS keeps order, and people look for order, by subject.
+/// Builds a message with the subject as its table and key, because NATS orders messages by subject
+/// and users expect that order.
 pub(in crate::nats) fn message(
     id: impl Into<Text>,
     subject: &Subject,
@@ -20,18 +21,18 @@ pub(in crate::nats) fn message(
     let key = subject.as_bytes().clone();
     let message = Message::new(id, payload).with_table(subject).with_key(key);
     match headers {
-        Some(headers) => headers::take(message, headers),
+        Some(headers) => headers::apply(message, headers),
         None => message,
     }
 }
 
-/// Returns what is the same whenever the message is read, and differs from that of all others, also of a stream that had the
-/// same name before.
-pub(super) fn id(stream: &str, place: NatsPlace) -> String {
-    format!("{stream}-{:x}-{}", place.created_ms, place.sequence)
+/// Returns a message ID that is stable across reads and unique, even among streams that reuse a
+/// name.
+pub(super) fn message_id(stream: &str, position: NatsStreamPosition) -> String {
+    format!("{stream}-{:x}-{}", position.created_ms, position.sequence)
 }
 
-/// Reads the last few messages of a stream, without a consumer.
+/// Reads the last few messages of a stream without creating a consumer.
 pub(super) async fn sample(
     stream: &Stream,
     messages: usize,
@@ -39,9 +40,9 @@ pub(super) async fn sample(
     let info = stream.cached_info();
     let (first, last) = (info.state.first_sequence, info.state.last_sequence);
     let mut found = Vec::new();
-    // Some may have been removed; not all are looked for.
-    let looks = (first.max(1)..=last).rev().take(4 * messages);
-    for sequence in looks {
+    // Some messages may have been deleted, so try a bounded number of extra sequences.
+    let candidates = (first.max(1)..=last).rev().take(4 * messages);
+    for sequence in candidates {
         if found.len() == messages {
             break;
         }
@@ -55,7 +56,7 @@ pub(super) async fn sample(
             time,
             ..
         } = raw;
-        let id = id(&info.config.name, NatsPlace::new(info, sequence));
+        let id = message_id(&info.config.name, NatsStreamPosition::new(info, sequence));
         let mut message = message(id, &subject, payload, Some(&headers));
         message.event_time_ms = Some((time.unix_timestamp_nanos() / 1_000_000) as i64);
         found.push(message);

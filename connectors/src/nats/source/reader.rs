@@ -1,4 +1,4 @@
-//! Reads a consumer, in order and without a hole.
+//! Reads from a consumer in order and without gaps.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -13,159 +13,162 @@ use async_nats::{
 use bytes::Bytes;
 use futures_util::{FutureExt as _, StreamExt as _};
 use hermod_sdk::{
-    ConnectorError, ErrorKind, Gauge, Message, Position, ReadLimit, SourceBatch, SourceReport,
+    ConnectorError, ErrorKind, Message, Position, ReadLimit, SourceBatch, SourceGauge, SourceReport,
 };
 
 use super::{
-    config::{NatsConfig, NatsLoss, NatsStart},
+    config::{NatsConfig, NatsLossPolicy, NatsStart},
     message, recovery,
 };
-use crate::nats::{consumer, link::Link, place, place::NatsPlace};
+use crate::nats::{connection::NatsConnection, consumer, position, position::NatsStreamPosition};
 
-/// Messages that the server sends ahead.
-const AHEAD: usize = 4096;
-/// Bytes that the server sends ahead, beside one message of the largest size (I9).
-const AHEAD_BYTES: usize = 8 << 20;
-/// After so long without a message it is looked whether the stream has gone on without us: if what we read is rare, our position
-/// would stay where everything has long been thrown away.
-const QUIET: Duration = Duration::from_secs(30);
+/// Maximum number of messages prefetched.
+const PREFETCH_MESSAGES: usize = 4096;
+/// Maximum number of bytes prefetched, in addition to one message of the maximum size (I9).
+const PREFETCH_BYTES: usize = 8 << 20;
+/// After this long without a message, check whether the stream has advanced. With a rarely used
+/// subject, the position would otherwise fall behind the stream's retention.
+const IDLE_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 
-pub(super) struct Reader {
-    link: Link,
+pub(super) struct JetStreamReader {
+    connection: NatsConnection,
     stream: Stream<Info>,
     consumer: String,
     messages: pull::Stream,
     generation: u64,
     pub(super) marks_each: bool,
     config: NatsConfig,
-    /// Whether messages that are missing between two others may be lost.
-    sees_holes: bool,
-    /// The last message that was read, or is none of ours.
-    place: NatsPlace,
-    /// How many the consumer has sent. Each has its number, so that one that was lost on the way is missed.
+    /// Whether a gap in the sequence numbers can indicate data loss.
+    detects_gaps: bool,
+    /// The last message that was read or filtered out.
+    cursor: NatsStreamPosition,
+    /// Number of deliveries so far. Deliveries are numbered, which reveals any lost in transit.
     delivered: u64,
-    /// The next message, where it did not fit into the last read.
-    held: Option<Taken>,
-    /// Dead letters that come before whatever the consumer delivers.
-    unreadable: VecDeque<Taken>,
-    /// What has gone wrong behind the last message.
-    failed: Option<ConnectorError>,
-    /// Whether the position is to be stored though no message came.
-    alone: bool,
-    /// Where messages are acknowledged that the workflow has and may still lose.
+    /// The next message, if it did not fit in the last read.
+    lookahead: Option<JetStreamDelivery>,
+    /// Dead letters to emit before any delivery from the consumer.
+    unreadable: VecDeque<JetStreamDelivery>,
+    /// An error to return after the messages that preceded it.
+    deferred_error: Option<ConnectorError>,
+    /// Whether to emit a position even though no message arrived.
+    emit_position: bool,
+    /// Reply subjects of messages that were handed to the workflow but are not yet safe to
+    /// acknowledge.
     acks: VecDeque<(u64, Subject)>,
-    /// How many wait in the stream behind the last message.
-    behind: u64,
+    /// Number of messages pending in the stream after the last one read.
+    pending: u64,
 }
 
-/// A message as it goes on, with its number.
-struct Taken {
+/// A converted message with its stream sequence.
+struct JetStreamDelivery {
     sequence: u64,
     reply: Option<Subject>,
     message: Message,
-    behind: u64,
+    pending: u64,
 }
 
-impl Reader {
+impl JetStreamReader {
     pub(super) async fn open(
-        link: Link,
+        connection: NatsConnection,
         stream: Stream<Info>,
         config: &NatsConfig,
         name: String,
-        position: Option<NatsPlace>,
+        position: Option<NatsStreamPosition>,
         generation: u64,
     ) -> Result<Self, ConnectorError> {
         let info = stream.cached_info();
         let is_new = position.is_none() && config.start == NatsStart::New;
-        let place = match position {
-            Some(place) => found_again(place, info, config.on_loss)?,
-            None if is_new => NatsPlace::new(info, info.state.last_sequence),
-            None => NatsPlace::new(info, 0),
+        let cursor = match position {
+            Some(cursor) => resume_position(cursor, info, config.on_loss)?,
+            None if is_new => NatsStreamPosition::new(info, info.state.last_sequence),
+            None => NatsStreamPosition::new(info, 0),
         };
         let filter = config.subject.as_deref();
-        let unreadable = unreadable_after(&link, &stream, config, &name, place).await;
-        // Other streams drop a message that no consumer waits for, so they are only passed once its dead letter is stored.
+        let unreadable = unreadable_after(&connection, &stream, config, &name, cursor).await;
+        // Other streams drop messages that no consumer wants, so there a message is skipped only
+        // after its dead letter is stored.
         let keeps_skipped = info.config.retention == RetentionPolicy::Limits;
         let skipped = unreadable.back().filter(|_| keeps_skipped);
-        let last = skipped.map_or(place.sequence, |taken| taken.sequence);
-        let making = consumer::make(&stream, &name, filter, last + 1);
-        let consumer = link.run(making).await?;
+        let last = skipped.map_or(cursor.sequence, |received| received.sequence);
+        let creating = consumer::recreate(&stream, &name, filter, last + 1);
+        let consumer = connection.run(creating).await?;
         let pulling = consumer
             .stream()
-            .max_messages_per_batch(AHEAD)
-            .max_bytes_per_batch(AHEAD_BYTES + 2 * link.client.max_payload())
-            // Without them nobody would notice that the consumer is gone.
+            .max_messages_per_batch(PREFETCH_MESSAGES)
+            .max_bytes_per_batch(PREFETCH_BYTES + 2 * connection.client.max_payload())
+            // Heartbeats are the only way to notice a deleted consumer.
             .heartbeat(Duration::from_secs(5))
             .messages();
-        let messages = pulling.await.map_err(|error| stopped(&name, &error))?;
+        let messages = pulling.await.map_err(|error| read_error(&name, &error))?;
         Ok(Self {
             consumer: name,
             messages,
             generation,
             marks_each: true,
             config: config.clone(),
-            sees_holes: filter.is_none() && place::keeps_all(info),
-            place,
+            detects_gaps: filter.is_none() && position::removes_oldest_only(info),
+            cursor,
             delivered: 0,
-            held: None,
+            lookahead: None,
             unreadable,
-            failed: None,
-            // Else a restart before the first message would begin behind what came in between.
-            alone: is_new,
+            deferred_error: None,
+            // Otherwise, a restart before the first message would skip everything published in
+            // between.
+            emit_position: is_new,
             acks: VecDeque::new(),
-            behind: 0,
-            link,
+            pending: 0,
+            connection,
             stream,
         })
     }
 
     /// # Cancel safety
-    /// What has come is kept for the next read.
+    /// Received messages are kept for the next read.
     pub(super) async fn read(&mut self, limit: ReadLimit) -> Result<SourceBatch, ConnectorError> {
-        if std::mem::take(&mut self.alone) {
+        if std::mem::take(&mut self.emit_position) {
             return self.batch(Vec::new());
         }
-        while self.held.is_none() {
-            match tokio::time::timeout(QUIET, self.next()).await {
-                Ok(next) => self.held = next?.or_else(|| self.ready()),
-                Err(_) => self.alone = self.has_gone_on().await?,
+        while self.lookahead.is_none() {
+            match tokio::time::timeout(IDLE_CHECK_INTERVAL, self.receive()).await {
+                Ok(next) => self.lookahead = next?.or_else(|| self.try_receive()),
+                Err(_) => self.emit_position = self.advance_if_idle().await?,
             }
-            if self.held.is_none() && std::mem::take(&mut self.alone) {
+            if self.lookahead.is_none() && std::mem::take(&mut self.emit_position) {
                 return self.batch(Vec::new());
             }
         }
-        self.alone = false;
-        self.explain_hole().await?;
+        self.emit_position = false;
+        self.check_gap().await?;
         let (mut messages, mut bytes) = (Vec::new(), 0);
-        while let Some(taken) = self.held.take() {
-            bytes += taken.message.size();
-            messages.push(self.pass(taken)?);
-            self.held = self.ready();
-            let fits = |next: &Taken| bytes + next.message.size() <= limit.bytes;
-            let goes_on = messages.len() < limit.messages
-                && self.held.as_ref().is_some_and(fits)
-                && !self.is_behind_hole();
-            if !goes_on {
+        while let Some(received) = self.lookahead.take() {
+            bytes += received.message.size();
+            messages.push(self.emit(received)?);
+            self.lookahead = self.try_receive();
+            let fits = |next: &JetStreamDelivery| bytes + next.message.size() <= limit.bytes;
+            let can_continue = messages.len() < limit.messages
+                && self.lookahead.as_ref().is_some_and(fits)
+                && !self.is_after_gap();
+            if !can_continue {
                 break;
             }
         }
         self.batch(messages)
     }
 
-    fn pass(&mut self, taken: Taken) -> Result<Message, ConnectorError> {
-        self.place.sequence = taken.sequence;
-        self.behind = taken.behind;
-        if let Some(reply) = taken.reply {
-            if !self.is_queue() {
-                // One stands for all before it, so a few are enough.
-                let is_near = |(last, _): &(u64, Subject)| taken.sequence - last < 64;
+    fn emit(&mut self, received: JetStreamDelivery) -> Result<Message, ConnectorError> {
+        self.cursor.sequence = received.sequence;
+        self.pending = received.pending;
+        if let Some(reply) = received.reply {
+            if !self.is_work_queue() {
+                // Acknowledgments are cumulative, so only a few reply subjects need to be kept.
+                let is_near = |(last, _): &(u64, Subject)| received.sequence - last < 64;
                 if self.acks.len() > 1 && self.acks.iter().nth_back(1).is_some_and(is_near) {
                     self.acks.pop_back();
                 }
             }
-            self.acks.push_back((taken.sequence, reply));
+            self.acks.push_back((received.sequence, reply));
         }
-        let mut message = taken.message;
+        let mut message = received.message;
         if self.marks_each {
             message.position = Some(self.position()?);
         }
@@ -173,8 +176,8 @@ impl Reader {
     }
 
     fn position(&self) -> Result<Position, ConnectorError> {
-        Position::try_encode(self.generation, &self.place).map_err(|error| {
-            ConnectorError::new(ErrorKind::Internal, "a position cannot be written")
+        Position::try_encode(self.generation, &self.cursor).map_err(|error| {
+            ConnectorError::new(ErrorKind::Internal, "cannot encode the source position")
                 .with_source(error)
         })
     }
@@ -187,36 +190,36 @@ impl Reader {
         Ok(SourceBatch { messages, position })
     }
 
-    /// Waits until a message comes, and returns it if it is new.
+    /// Waits for a delivery, and returns it unless it was already read.
     ///
     /// # Cancel safety
-    /// Nothing is waited for once a message has come.
-    async fn next(&mut self) -> Result<Option<Taken>, ConnectorError> {
-        if let Some(letter) = self.unreadable.pop_front() {
-            return Ok(Some(letter));
+    /// There is no await point after a message is received.
+    async fn receive(&mut self) -> Result<Option<JetStreamDelivery>, ConnectorError> {
+        if let Some(dead_letter) = self.unreadable.pop_front() {
+            return Ok(Some(dead_letter));
         }
-        if let Some(error) = self.failed.take() {
+        if let Some(error) = self.deferred_error.take() {
             return Err(error);
         }
-        let come = tokio::select! {
+        let delivery = tokio::select! {
             biased;
-            come = self.messages.next() => come,
-            trouble = self.link.trouble() => return Err(trouble),
+            delivery = self.messages.next() => delivery,
+            fault = self.connection.wait_for_fault() => return Err(fault),
         };
-        self.take(come)
+        self.convert(delivery)
     }
 
-    /// Returns the next message if it is here.
-    fn ready(&mut self) -> Option<Taken> {
-        if let Some(letter) = self.unreadable.pop_front() {
-            return Some(letter);
+    /// Returns the next message if one is already buffered.
+    fn try_receive(&mut self) -> Option<JetStreamDelivery> {
+        if let Some(dead_letter) = self.unreadable.pop_front() {
+            return Some(dead_letter);
         }
-        while let Some(come) = self.messages.next().now_or_never() {
-            match self.take(come) {
+        while let Some(delivery) = self.messages.next().now_or_never() {
+            match self.convert(delivery) {
                 Ok(None) => {}
-                Ok(taken) => return taken,
+                Ok(received) => return received,
                 Err(error) => {
-                    self.failed = Some(error);
+                    self.deferred_error = Some(error);
                     return None;
                 }
             }
@@ -224,190 +227,214 @@ impl Reader {
         None
     }
 
-    /// Returns what has come, if it is new.
-    fn take(
+    /// Converts a delivery, or returns `None` if the message was already read.
+    fn convert(
         &mut self,
-        come: Option<Result<jetstream::Message, MessagesError>>,
-    ) -> Result<Option<Taken>, ConnectorError> {
-        let lost = |what: &str| {
+        delivery: Option<Result<jetstream::Message, MessagesError>>,
+    ) -> Result<Option<JetStreamDelivery>, ConnectorError> {
+        let consumer_error = |what: &str| {
             let message = format!("consumer `{}` {what}", self.consumer);
             ConnectorError::new(ErrorKind::Unavailable, message)
         };
-        let come = come.ok_or_else(|| lost("has ended"))?;
-        let come = come.map_err(|error| stopped(&self.consumer, &error))?;
-        let info = come.info().map_err(|_| lost("sent what is no message"))?;
-        // I4: the server would give again what was lost, but behind all that came since.
+        let delivery = delivery.ok_or_else(|| consumer_error("was closed"))?;
+        let delivery = delivery.map_err(|error| read_error(&self.consumer, &error))?;
+        let info = delivery
+            .info()
+            .map_err(|_| consumer_error("sent a message without JetStream metadata"))?;
+        // I4: the server would redeliver lost messages, but out of order.
         if info.consumer_sequence != self.delivered + 1 {
-            return Err(lost("has sent messages that did not arrive"));
+            return Err(consumer_error("sent messages that were lost in transit"));
         }
         self.delivered += 1;
-        let (sequence, behind) = (info.stream_sequence, info.pending);
+        let (sequence, pending) = (info.stream_sequence, info.pending);
         let time_ms = info.published.unix_timestamp_nanos() / 1_000_000;
         let is_first = info.delivered == 1;
-        // The message's own text shares a buffer with much else.
-        let reply = come
+        // Copy the subject so that it does not pin the shared receive buffer.
+        let reply = delivery
             .reply
             .as_ref()
             .map(|reply| Subject::from(reply.to_string()));
-        if sequence <= self.place.sequence {
-            // The workflow has it. A queue has not been told so if Hermod ended before.
-            if self.is_queue() && is_first {
+        if sequence <= self.cursor.sequence {
+            // The workflow already has it, but a work queue may not have been acknowledged before
+            // Hermod stopped.
+            if self.is_work_queue() && is_first {
                 self.acks.extend(reply.map(|reply| (sequence, reply)));
-                self.alone = true;
+                self.emit_position = true;
             }
             return Ok(None);
         }
-        let place = NatsPlace {
+        let cursor = NatsStreamPosition {
             sequence,
-            ..self.place
+            ..self.cursor
         };
-        let id = message::id(&self.stream.cached_info().config.name, place);
-        let come = come.message;
-        let mut message = message::message(id, &come.subject, come.payload, come.headers.as_ref());
+        let id = message::message_id(&self.stream.cached_info().config.name, cursor);
+        let delivery = delivery.message;
+        let mut message = message::message(
+            id,
+            &delivery.subject,
+            delivery.payload,
+            delivery.headers.as_ref(),
+        );
         message.event_time_ms = Some(time_ms as i64);
-        Ok(Some(Taken {
+        Ok(Some(JetStreamDelivery {
             sequence,
             reply,
             message,
-            behind,
+            pending,
         }))
     }
 
-    /// Whether each message is acknowledged by itself.
-    fn is_queue(&self) -> bool {
-        consumer::is_queue(self.stream.cached_info())
+    /// Returns whether each message must be acknowledged individually.
+    fn is_work_queue(&self) -> bool {
+        consumer::is_work_queue(self.stream.cached_info())
     }
 
-    fn is_behind_hole(&self) -> bool {
-        let next = self.held.as_ref().map(|taken| taken.sequence);
-        self.sees_holes && next.is_some_and(|next| next > self.place.sequence + 1)
+    fn is_after_gap(&self) -> bool {
+        let next = self.lookahead.as_ref().map(|received| received.sequence);
+        self.detects_gaps && next.is_some_and(|next| next > self.cursor.sequence + 1)
     }
 
-    /// Finds out whether messages before the next one were thrown away before they were read, or removed one by one.
-    async fn explain_hole(&mut self) -> Result<(), ConnectorError> {
-        if !self.is_behind_hole() {
+    /// Determines whether the messages missing before the next one expired unread or were deleted
+    /// individually.
+    async fn check_gap(&mut self) -> Result<(), ConnectorError> {
+        if !self.is_after_gap() {
             return Ok(());
         }
-        let info = match self.info().await {
+        let info = match self.stream_info().await {
             Ok(info) => info,
-            // An unreadable message further on may have broken the connection, and would do so after every reopening.
-            Err(_) => super::find(&self.config).await?.2.cached_info().clone(),
+            // An unreadable message further ahead may have broken the connection, and would do so
+            // after every reconnect.
+            Err(_) => super::open_stream(&self.config)
+                .await?
+                .2
+                .cached_info()
+                .clone(),
         };
-        self.place = found_again(self.place, &info, self.config.on_loss)?;
-        if let Some(next) = &self.held {
-            self.place.sequence = next.sequence - 1;
+        self.cursor = resume_position(self.cursor, &info, self.config.on_loss)?;
+        if let Some(next) = &self.lookahead {
+            self.cursor.sequence = next.sequence - 1;
         }
         Ok(())
     }
 
-    async fn info(&self) -> Result<Info, ConnectorError> {
-        let asking = async {
+    async fn stream_info(&self) -> Result<Info, ConnectorError> {
+        let request = async {
             let info = self.stream.get_info().await;
-            info.map_err(|error| stopped(&self.consumer, &error))
+            info.map_err(|error| read_error(&self.consumer, &error))
         };
-        self.link.run(asking).await
+        self.connection.run(request).await
     }
 
-    /// Moves the position to the end of the stream, if nothing before that is ours. Returns whether it has moved.
-    async fn has_gone_on(&mut self) -> Result<bool, ConnectorError> {
-        // Asked first: what comes after it is behind it.
-        let end = self.info().await?.state.last_sequence;
-        let asking = async {
+    /// Advances the position to the end of the stream if no matching message is pending. Returns
+    /// whether it moved.
+    async fn advance_if_idle(&mut self) -> Result<bool, ConnectorError> {
+        // Query the stream first, so that any message published afterward lies beyond `end`.
+        let end = self.stream_info().await?.state.last_sequence;
+        let request = async {
             let info = self.stream.consumer_info(&self.consumer).await;
-            info.map_err(|error| stopped(&self.consumer, &error))
+            info.map_err(|error| read_error(&self.consumer, &error))
         };
-        let consumer = self.link.run(asking).await?;
-        let has_all =
-            consumer.num_pending == 0 && consumer.delivered.stream_sequence <= self.place.sequence;
-        let moves = has_all && end > self.place.sequence;
-        if moves {
-            self.place.sequence = end;
+        let consumer = self.connection.run(request).await?;
+        let is_caught_up =
+            consumer.num_pending == 0 && consumer.delivered.stream_sequence <= self.cursor.sequence;
+        let advanced = is_caught_up && end > self.cursor.sequence;
+        if advanced {
+            self.cursor.sequence = end;
         }
-        Ok(moves)
+        Ok(advanced)
     }
 
     pub(super) async fn acknowledge(&mut self, sequence: u64) -> Result<(), ConnectorError> {
         let safe = self.acks.partition_point(|(number, _)| *number <= sequence);
-        let skipped = if self.is_queue() {
+        let skipped = if self.is_work_queue() {
             0
         } else {
             safe.saturating_sub(1)
         };
         for (_, reply) in self.acks.drain(..safe).skip(skipped) {
-            let sending = self.link.client.publish(reply, Bytes::from_static(b"+ACK"));
+            let sending = self
+                .connection
+                .client
+                .publish(reply, Bytes::from_static(b"+ACK"));
             let sending = async {
                 sending
                     .await
-                    .map_err(|error| stopped(&self.consumer, &error))
+                    .map_err(|error| read_error(&self.consumer, &error))
             };
-            self.link.run(sending).await?;
+            self.connection.run(sending).await?;
         }
         Ok(())
     }
 
     pub(super) async fn close(&mut self) -> Result<(), ConnectorError> {
-        // What does not arrive comes again, and is known then.
-        let flushing = async { self.link.client.flush().await.map_err(|e| stopped("", &e)) };
-        self.link.run(flushing).await.ok();
+        // If an acknowledgment is lost, the message is redelivered and recognized as already read.
+        let flushing = async {
+            self.connection
+                .client
+                .flush()
+                .await
+                .map_err(|e| read_error("", &e))
+        };
+        self.connection.run(flushing).await.ok();
         Ok(())
     }
 
     pub(super) fn report(&self) -> SourceReport {
         let mut report = SourceReport::default();
-        report.phase = "reads".into();
+        report.phase = "reading".into();
         report
             .gauges
-            .push(Gauge::new("messages_behind", self.behind as f64));
+            .push(SourceGauge::new("messages_behind", self.pending as f64));
         report
     }
 }
 
-/// Returns the dead letters of the messages that broke the previous connection, if any did.
+/// Returns dead letters for any messages that broke the previous connection.
 async fn unreadable_after(
-    link: &Link,
+    connection: &NatsConnection,
     stream: &Stream<Info>,
     config: &NatsConfig,
     consumer: &str,
-    place: NatsPlace,
-) -> VecDeque<Taken> {
-    let previous = link
+    cursor: NatsStreamPosition,
+) -> VecDeque<JetStreamDelivery> {
+    let previous = connection
         .run(async { Ok(stream.consumer_info(consumer).await) })
         .await;
     if !matches!(previous, Ok(Ok(previous)) if previous.num_ack_pending > 0) {
         return VecDeque::new();
     }
-    let found = recovery::unreadable_after(config, stream.cached_info(), place).await;
+    let found = recovery::unreadable_after(config, stream.cached_info(), cursor).await;
     let found = found.unwrap_or_else(|error| {
         tracing::warn!(error = error.report(), "cannot check whether the next message is readable; an unreadable one would block the source");
         Vec::new()
     });
-    let taken = |(sequence, message)| Taken {
+    let received = |(sequence, message)| JetStreamDelivery {
         sequence,
         reply: None,
         message,
-        behind: 0,
+        pending: 0,
     };
-    found.into_iter().map(taken).collect()
+    found.into_iter().map(received).collect()
 }
 
-/// Returns from where to go on in a stream that is found again.
-fn found_again(
-    place: NatsPlace,
+/// Returns the position to resume from, applying the `on_loss` policy if messages are missing.
+fn resume_position(
+    cursor: NatsStreamPosition,
     info: &Info,
-    on_loss: NatsLoss,
-) -> Result<NatsPlace, ConnectorError> {
-    let Err(lost) = place.check(info) else {
-        return Ok(place);
+    on_loss: NatsLossPolicy,
+) -> Result<NatsStreamPosition, ConnectorError> {
+    let Err(gap) = cursor.check(info) else {
+        return Ok(cursor);
     };
-    if on_loss == NatsLoss::Stop {
-        return Err(lost);
+    if on_loss == NatsLossPolicy::Stop {
+        return Err(gap);
     }
-    tracing::warn!("{lost}");
+    tracing::warn!("{gap}");
     let first = info.state.first_sequence;
-    Ok(NatsPlace::new(info, first.saturating_sub(1)))
+    Ok(NatsStreamPosition::new(info, first.saturating_sub(1)))
 }
 
-fn stopped(consumer: &str, error: &dyn std::error::Error) -> ConnectorError {
-    let message = format!("consumer `{consumer}` cannot be read: {error}");
+fn read_error(consumer: &str, error: &dyn std::error::Error) -> ConnectorError {
+    let message = format!("cannot read from consumer `{consumer}`: {error}");
     ConnectorError::new(ErrorKind::Unavailable, message)
 }

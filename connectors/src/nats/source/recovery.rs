@@ -1,8 +1,9 @@
-//! Gets past messages that the client library cannot parse (I13).
+//! Skips messages that the client library cannot parse (I13).
 //!
-//! NATS stores any bytes in subjects and headers, and async-nats drops the connection when it receives ones that it does not expect.
-//! The JetStream API returns the same messages in base64. So when a source reopens with unacknowledged deliveries, it fetches the next
-//! messages that way, and turns those that would break the connection again into dead letters.
+//! NATS allows arbitrary bytes in subjects and headers, but async-nats drops the connection when it
+//! receives unexpected ones. The JetStream API returns the same messages in base64. When a source
+//! reopens with unacknowledged deliveries, it fetches the next messages through that API and
+//! dead-letters those that would break the connection again.
 
 use std::str::FromStr as _;
 
@@ -21,76 +22,85 @@ use serde_json::{Value, json};
 
 use super::{config::NatsConfig, message};
 use crate::{
-    nats::{consumer, failure, link::Link, place::NatsPlace},
+    nats::{connection::NatsConnection, consumer, error, position::NatsStreamPosition},
     unreadable::escaped,
 };
 
-/// Most bytes of consecutive unreadable messages that one opening collects (I9).
-const RUN_BYTES_MAX: usize = 1 << 20;
+/// Maximum total size of the consecutive unreadable messages collected per open (I9).
+const MAX_RECOVERED_BYTES: usize = 1 << 20;
 
-/// Metadata of a dead letter: the header block as it was sent.
+/// Dead letter metadata key for the original header block.
 const ORIGINAL_HEADERS: &str = "nats_original_headers";
 
 #[derive(Deserialize)]
-struct GetResponse {
+struct GetMessageReply {
     message: RawMessage,
 }
 
-/// Returns the dead letters of the unreadable messages that directly follow `place`, with their sequence numbers.
+/// Returns dead letters for the unreadable messages that directly follow the position, with their
+/// sequence numbers.
 pub(super) async fn unreadable_after(
     config: &NatsConfig,
     info: &Info,
-    place: NatsPlace,
+    position: NatsStreamPosition,
 ) -> Result<Vec<(u64, Message)>, ConnectorError> {
-    // A request that the user may not make fails its whole connection.
-    let link = Link::open(&config.access).await?;
-    let context = link.jetstream(&config.access, config.domain.as_deref());
-    let is_queue = consumer::is_queue(info);
-    link.run(async {
-        if is_queue && place.sequence > 0 {
-            delete_if_unreadable(&context, config, place.sequence).await?;
-        }
-        let (mut found, mut bytes, mut sequence) = (Vec::new(), 0, place.sequence);
-        while bytes < RUN_BYTES_MAX
-            && let Some(raw) = first_from(&context, config, sequence + 1).await?
-            && let Some(defect) = defect(&raw)
-        {
-            sequence = raw.sequence;
-            let id = message::id(&config.stream, NatsPlace { sequence, ..place });
-            let letter = dead_letter(id, &config.stream, &raw, defect);
-            bytes += letter.size();
-            found.push((sequence, letter));
-            // The next opening deletes only the last message.
-            if is_queue {
-                break;
+    // Use a separate connection, because a forbidden request fails the whole connection.
+    let connection = NatsConnection::open(&config.access).await?;
+    let context = connection.jetstream(&config.access, config.domain.as_deref());
+    let is_queue = consumer::is_work_queue(info);
+    connection
+        .run(async {
+            if is_queue && position.sequence > 0 {
+                delete_if_unreadable(&context, config, position.sequence).await?;
             }
-        }
-        Ok(found)
-    })
-    .await
+            let (mut found, mut bytes, mut sequence) = (Vec::new(), 0, position.sequence);
+            while bytes < MAX_RECOVERED_BYTES
+                && let Some(raw) = first_message_from(&context, config, sequence + 1).await?
+                && let Some(defect) = defect(&raw)
+            {
+                sequence = raw.sequence;
+                let id = message::message_id(
+                    &config.stream,
+                    NatsStreamPosition {
+                        sequence,
+                        ..position
+                    },
+                );
+                let entry = dead_letter(id, &config.stream, &raw, defect);
+                bytes += entry.size();
+                found.push((sequence, entry));
+                // The next open deletes only the last message.
+                if is_queue {
+                    break;
+                }
+            }
+            Ok(found)
+        })
+        .await
 }
 
-/// A work queue redelivers a message until it is acknowledged, which an unreadable one cannot be. Its dead letter is in the log by now.
+/// Deletes a message from a work queue if it is unreadable. It cannot be acknowledged and would be
+/// redelivered forever, and its dead letter is already in the log.
 async fn delete_if_unreadable(
     context: &Context,
     config: &NatsConfig,
     sequence: u64,
 ) -> Result<(), ConnectorError> {
-    let raw = first_from(context, config, sequence).await?;
+    let raw = first_message_from(context, config, sequence).await?;
     if raw.is_none_or(|raw| raw.sequence != sequence || defect(&raw).is_none()) {
         return Ok(());
     }
     let subject = format!("STREAM.MSG.DELETE.{}", config.stream);
     let request = json!({"seq": sequence, "no_erase": true});
     let response: Result<Response<Value>, _> = context.request(subject, &request).await;
-    match response.map_err(|error| failure::silent(&error))? {
+    match response.map_err(|error| error::request_error(&error))? {
         Response::Ok(_) => Ok(()),
-        Response::Err { error } => Err(failure::of_api("deleting an unreadable message", &error)),
+        Response::Err { error } => Err(error::api_error("deleting an unreadable message", &error)),
     }
 }
 
-/// Returns the first message of the source's subjects at or after a sequence number.
-async fn first_from(
+/// Returns the first message matching the source's subject filter at or after a sequence number.
+async fn first_message_from(
     context: &Context,
     config: &NatsConfig,
     sequence: u64,
@@ -98,17 +108,18 @@ async fn first_from(
     let subject = format!("STREAM.MSG.GET.{}", config.stream);
     let request =
         json!({"seq": sequence, "next_by_subj": config.subject.as_deref().unwrap_or(">")});
-    let response: Result<Response<GetResponse>, _> = context.request(subject, &request).await;
-    match response.map_err(|error| failure::silent(&error))? {
+    let response: Result<Response<GetMessageReply>, _> = context.request(subject, &request).await;
+    match response.map_err(|error| error::request_error(&error))? {
         Response::Ok(response) => Ok(Some(response.message)),
         Response::Err { error } if error.error_code() == ErrorCode::NO_MESSAGE_FOUND => Ok(None),
-        Response::Err { error } => Err(failure::of_api("fetching the next message", &error)),
+        Response::Err { error } => Err(error::api_error("fetching the next message", &error)),
     }
 }
 
-/// Says why the library cannot parse a message. Source: `Connection::try_read_op` of async-nats 0.53.
+/// Returns why the library cannot parse a message, if it cannot. Source: `Connection::try_read_op`
+/// in async-nats 0.53.
 fn defect(raw: &RawMessage) -> Option<&'static str> {
-    // The server has replaced invalid bytes for its JSON response.
+    // The server replaces invalid bytes in its JSON response.
     if raw.subject.contains(char::REPLACEMENT_CHARACTER) {
         return Some("its subject is not valid UTF-8");
     }
@@ -132,20 +143,20 @@ fn defect(raw: &RawMessage) -> Option<&'static str> {
             .map(|(name, _)| HeaderName::from_str(name));
         line.is_empty() || is_continued || matches!(name, Some(Ok(_)))
     });
-    (!is_valid).then_some("the name of one of its headers is not valid")
+    (!is_valid).then_some("one of its headers has an invalid name")
 }
 
 fn dead_letter(id: String, stream: &str, raw: &RawMessage, defect: &str) -> Message {
     let decoded = |text: &str| BASE64_STANDARD.decode(text).unwrap_or_default();
     let subject = raw.subject.clone().into();
-    let mut letter = message::message(id, &subject, decoded(&raw.payload).into(), None);
+    let mut entry = message::message(id, &subject, decoded(&raw.payload).into(), None);
     if let Some(headers) = &raw.headers {
-        letter
+        entry
             .metadata
             .set(ORIGINAL_HEADERS, escaped(&decoded(headers)));
     }
     let sequence = raw.sequence;
-    letter.with_unreadable(format!(
-        "message {sequence} of the stream `{stream}` cannot be read: {defect}"
+    entry.with_unreadable(format!(
+        "cannot read message {sequence} of stream `{stream}`: {defect}"
     ))
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use hermod_sdk::{ConnectorError, Problems, Secret};
+use hermod_sdk::{ConfigProblems, ConnectorError, Secret};
 use object_store::{
     ObjectStore, StaticCredentialProvider,
     gcp::{GcpCredential, GoogleCloudStorageBuilder},
@@ -12,31 +12,33 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{
-    super::bucket::Bucket, ObjectService, RETRIES, Road, check_address, check_keys, resolved,
+    super::bucket::ObjectBucket, ObjectService, ObjectTransportConfig, RETRIES, check_endpoint,
+    check_keys, resolve_secret,
 };
 
-/// A bucket of Google Cloud Storage.
+/// A Google Cloud Storage bucket.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct Gcs {
-    /// Name of the bucket.
+    /// The name of the bucket.
     #[schemars(length(min = 1), example = &"shop-events")]
     pub bucket: String,
-    /// Key of a service account, as Google gives it out: a JSON document. Without it requests are not signed, as public buckets take
-    /// them.
+    /// The service account key, as the JSON document issued by Google. If unset, requests are
+    /// unsigned, which works for public buckets.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub credentials_json: Option<Secret>,
-    /// Whether the account of the machine or pod is used that Hermod runs on, or of who is logged in there.
+    /// Whether to authenticate as the service account of the host or pod that Hermod runs on, or as
+    /// the user logged in there.
     #[serde(default)]
     pub instance_credentials: bool,
-    /// Address of another service that speaks like Google's.
+    /// The endpoint of a GCS-compatible service.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-advanced" = true))]
     pub endpoint: Option<String>,
 }
 
 impl Gcs {
-    /// Returns the defaults for a bucket.
+    /// Creates a default configuration for a bucket.
     pub fn new(bucket: impl Into<String>) -> Self {
         Self {
             bucket: bucket.into(),
@@ -52,17 +54,16 @@ impl ObjectService for Gcs {
     const TITLE: &'static str = "Google Cloud Storage";
     const SINK: &'static str =
         "Writes messages as objects to Google Cloud Storage: NDJSON, CSV or Parquet.";
-    const SOURCE: &'static str =
-        "Reads CSV, JSON, workbooks, lines or Parquet from objects in Google Cloud Storage.";
-    const VERIFIED: &'static str = "a script in place of the service";
+    const SOURCE: &'static str = "Reads CSV, JSON, spreadsheets, text lines or Parquet from objects in Google Cloud Storage.";
+    const VERIFIED: &'static str = "a mock server (not tested against Google Cloud)";
 
-    fn check(&self, problems: &mut Problems) {
-        check_address("/endpoint", self.endpoint.as_ref(), problems);
+    fn check(&self, problems: &mut ConfigProblems) {
+        check_endpoint("/endpoint", self.endpoint.as_ref(), problems);
         let keys = [("credentials_json", self.credentials_json.is_some())];
         check_keys(self.instance_credentials, &keys, problems);
     }
 
-    fn open(&self, road: &Road) -> Result<Bucket, ConnectorError> {
+    fn open(&self, transport: &ObjectTransportConfig) -> Result<ObjectBucket, ConnectorError> {
         let address = self.endpoint.as_deref();
         let address = address.unwrap_or("https://storage.googleapis.com");
         let mut builder = GoogleCloudStorageBuilder::new()
@@ -70,22 +71,23 @@ impl ObjectService for Gcs {
             .with_base_url(address)
             .with_retry(RETRIES);
         if self.credentials_json.is_some() {
-            let key = resolved(self.credentials_json.as_ref())?;
+            let key = resolve_secret(self.credentials_json.as_ref())?;
             builder = builder.with_service_account_key(key);
         } else if !self.instance_credentials {
-            // Without any the library would look for those of whoever is logged in.
-            let nobody = StaticCredentialProvider::new(GcpCredential {
+            // Without explicit credentials, the library would fall back to those of the logged-in
+            // user.
+            let anonymous = StaticCredentialProvider::new(GcpCredential {
                 bearer: String::new(),
             });
             builder = builder
-                .with_credentials(Arc::new(nobody))
+                .with_credentials(Arc::new(anonymous))
                 .with_skip_signature(true);
         }
         let open = |connector| {
             let store = builder.with_http_connector(connector).build()?;
             Ok(Arc::new(store) as Arc<dyn ObjectStore>)
         };
-        road.to(
+        transport.open_bucket(
             &format!("bucket `{}`", self.bucket),
             address,
             Box::new(open),

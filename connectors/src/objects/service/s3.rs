@@ -1,8 +1,8 @@
-//! S3, and what speaks like it.
+//! Amazon S3 and S3-compatible services.
 
 use std::sync::Arc;
 
-use hermod_sdk::{ConnectorError, Problems, Secret};
+use hermod_sdk::{ConfigProblems, ConnectorError, Secret};
 use object_store::{
     ObjectStore,
     aws::{AmazonS3Builder, AmazonS3ConfigKey},
@@ -12,39 +12,43 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{
-    super::bucket::Bucket, ObjectService, RETRIES, Road, check_address, check_keys, resolved,
+    super::bucket::ObjectBucket, ObjectService, ObjectTransportConfig, RETRIES, check_endpoint,
+    check_keys, resolve_secret,
 };
 
-/// A bucket of S3, or of a service that speaks like it.
+/// A bucket in Amazon S3 or an S3-compatible service.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub struct S3 {
-    /// Name of the bucket.
+    /// The name of the bucket.
     #[schemars(length(min = 1), example = &"shop-events")]
     pub bucket: String,
-    /// Region of the bucket. Other services than Amazon's mostly have one of any name.
+    /// The region of the bucket. Most S3-compatible services accept any value.
     #[serde(default = "default_region")]
     #[schemars(length(min = 1), example = &"eu-central-1")]
     pub region: String,
-    /// Id of the access key. Without it requests are not signed, as public buckets take them.
+    /// The access key ID. If unset, requests are unsigned, which works for public buckets.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub access_key: Option<String>,
-    /// The secret that belongs to it.
+    /// The secret access key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secret_key: Option<Secret>,
-    /// Token that goes with a key that was given out for a while.
+    /// The session token, for temporary credentials.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-advanced" = true))]
     pub session_token: Option<Secret>,
-    /// Whether the role of the machine, container or pod is used that Hermod runs on, as the cloud's metadata service gives it out.
+    /// Whether to use the IAM role of the instance, container or pod that Hermod runs on, obtained
+    /// from the metadata service.
     #[serde(default)]
     pub instance_credentials: bool,
-    /// Address of a service that speaks S3, such as MinIO. Without it that is Amazon's in the region.
+    /// The endpoint of an S3-compatible service, such as MinIO. Defaults to the AWS endpoint for
+    /// the region.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(example = &"http://minio.example.com:9000")]
     pub endpoint: Option<String>,
-    /// Whether the bucket's name stands in the path of addresses. Some services want it in the host's name.
-    #[serde(default = "yes")]
+    /// Whether to use path-style URLs. Some services require the bucket name in the host name
+    /// instead.
+    #[serde(default = "default_true")]
     #[schemars(extend("x-advanced" = true))]
     pub path_style: bool,
 }
@@ -53,12 +57,12 @@ fn default_region() -> String {
     "us-east-1".to_owned()
 }
 
-fn yes() -> bool {
+fn default_true() -> bool {
     true
 }
 
 impl S3 {
-    /// Returns the defaults for a bucket.
+    /// Creates a default configuration for a bucket.
     pub fn new(bucket: impl Into<String>) -> Self {
         Self {
             bucket: bucket.into(),
@@ -73,8 +77,8 @@ impl S3 {
     }
 }
 
-/// What says on a machine of Amazon's which role a container or pod has.
-const ROLE: [(&str, AmazonS3ConfigKey); 6] = [
+/// Environment variables through which AWS assigns a role to a container or pod.
+const ROLE_ENV_VARS: [(&str, AmazonS3ConfigKey); 6] = [
     (
         "AWS_WEB_IDENTITY_TOKEN_FILE",
         AmazonS3ConfigKey::WebIdentityTokenFile,
@@ -96,8 +100,8 @@ const ROLE: [(&str, AmazonS3ConfigKey); 6] = [
 ];
 
 impl S3 {
-    /// Returns the address under which the bucket is, with its name in the host if that is wanted.
-    fn address(&self) -> String {
+    /// Returns the endpoint URL, with the bucket name in the host unless path-style URLs are used.
+    fn endpoint_url(&self) -> String {
         let endpoint = self.endpoint.clone();
         let endpoint =
             endpoint.unwrap_or_else(|| format!("https://s3.{}.amazonaws.com", self.region));
@@ -112,15 +116,14 @@ impl S3 {
 
 impl ObjectService for S3 {
     const KIND: &'static str = "s3";
-    const TITLE: &'static str = "Amazon S3, MinIO and others that speak S3";
+    const TITLE: &'static str = "Amazon S3, MinIO and compatible services";
     const SINK: &'static str =
         "Writes messages as objects to S3, MinIO, R2 and others: NDJSON, CSV or Parquet.";
-    const SOURCE: &'static str =
-        "Reads CSV, JSON, workbooks, lines or Parquet from objects in S3, MinIO, R2 and others.";
-    const VERIFIED: &'static str = "moto 5.2, not a real S3";
+    const SOURCE: &'static str = "Reads CSV, JSON, spreadsheets, text lines or Parquet from objects in S3, MinIO, R2 and others.";
+    const VERIFIED: &'static str = "moto 5.2 (not tested against Amazon S3)";
 
-    fn check(&self, problems: &mut Problems) {
-        check_address("/endpoint", self.endpoint.as_ref(), problems);
+    fn check(&self, problems: &mut ConfigProblems) {
+        check_endpoint("/endpoint", self.endpoint.as_ref(), problems);
         let keys = [
             ("access_key", self.access_key.is_some()),
             ("secret_key", self.secret_key.is_some()),
@@ -129,14 +132,14 @@ impl ObjectService for S3 {
         check_keys(self.instance_credentials, &keys, problems);
         for ((name, is_given), (other, has_other)) in [(keys[0], keys[1]), (keys[1], keys[0])] {
             if !is_given && has_other {
-                let message = format!("is missing: it goes together with `{other}`");
+                let message = format!("is required when `{other}` is set");
                 problems.add(format!("/{name}"), message);
             }
         }
     }
 
-    fn open(&self, road: &Road) -> Result<Bucket, ConnectorError> {
-        let address = self.address();
+    fn open(&self, transport: &ObjectTransportConfig) -> Result<ObjectBucket, ConnectorError> {
+        let address = self.endpoint_url();
         let mut builder = AmazonS3Builder::new()
             .with_bucket_name(&self.bucket)
             .with_region(&self.region)
@@ -144,8 +147,8 @@ impl ObjectService for S3 {
             .with_virtual_hosted_style_request(!self.path_style)
             .with_retry(RETRIES);
         if self.instance_credentials {
-            // Only who asks for it has the machine's services asked.
-            for (name, key) in ROLE {
+            // Query the host's credential services only if the user opted in.
+            for (name, key) in ROLE_ENV_VARS {
                 if let Ok(value) = std::env::var(name) {
                     builder = builder.with_config(key, value);
                 }
@@ -153,9 +156,9 @@ impl ObjectService for S3 {
         } else if let Some(id) = &self.access_key {
             builder = builder
                 .with_access_key_id(id)
-                .with_secret_access_key(resolved(self.secret_key.as_ref())?);
+                .with_secret_access_key(resolve_secret(self.secret_key.as_ref())?);
             if self.session_token.is_some() {
-                builder = builder.with_token(resolved(self.session_token.as_ref())?);
+                builder = builder.with_token(resolve_secret(self.session_token.as_ref())?);
             }
         } else {
             builder = builder.with_skip_signature(true);
@@ -164,7 +167,7 @@ impl ObjectService for S3 {
             let store = builder.with_http_connector(connector).build()?;
             Ok(Arc::new(store) as Arc<dyn ObjectStore>)
         };
-        road.to(
+        transport.open_bucket(
             &format!("bucket `{}`", self.bucket),
             &address,
             Box::new(open),

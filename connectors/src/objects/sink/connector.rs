@@ -1,13 +1,13 @@
-//! The sink of all services.
+//! The sink connector shared by all services.
 
 use std::{marker::PhantomData, path::PathBuf};
 
 use async_trait::async_trait;
 use hermod_formats::records::{csv::check_delimiter, told};
 use hermod_sdk::{
-    Batch, BatchSize, Confirms, ConnectorConfig, ConnectorError, Dataset, Finding, Locality,
-    Problems, Repeats, Sink, SinkConnector, SinkContext, SinkTerms, Spec, Stability, Uncommitted,
-    Written,
+    Batch, BatchSize, ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality,
+    ConnectorSpec, ConnectorStability, Dataset, DeliveryGuarantee, PreflightFinding, Sink,
+    SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult, UnflushedLimits,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -15,98 +15,103 @@ use serde_json::Value;
 
 use super::{
     super::{
-        bucket::Bucket,
+        bucket::ObjectBucket,
         invalid,
-        service::{ObjectService, Road},
+        service::{ObjectService, ObjectTransportConfig},
     },
-    advice,
-    gatherer::Gatherer,
-    rules::{ObjectCompression, ObjectFormat, Rules, check_prefix},
+    hints,
+    settings::{ObjectCompression, ObjectFormat, ObjectSinkSettings, check_prefix},
+    writer::BufferedObjectWriter,
 };
-use crate::text::{places::Places, table::TableRules};
+use crate::text::{csv_records::CsvEncoderSettings, interpolation::MessageTextTemplate};
 
-/// Configuration of a sink that writes objects.
+/// Configuration for an object storage sink.
 #[allow(
     clippy::struct_excessive_bools,
-    reason = "each is a key of documents, on or off"
+    reason = "each bool is an independent configuration option"
 )]
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(extend("additionalProperties" = false))]
 #[non_exhaustive]
 pub struct ObjectSinkConfig<S> {
-    /// Where the objects are.
+    /// The bucket and its credentials.
     #[serde(flatten)]
     pub service: S,
-    /// What names of objects begin with, folders included. `{table}`, `{schema}`, `{database}`, `{operation}` and `{key}` stand
-    /// for those of the message, `{payload.NAME}` for a field of its payload, and `{yyyy-MM-dd}` for the day of its time
-    /// (`{yyyy-MM}` and `{yyyy-MM-dd-HH}` likewise). Messages of each beginning have objects of their own.
+    /// The prefix for object keys, including any directories. `{table}`, `{schema}`, `{database}`,
+    /// `{operation}` and `{key}` are replaced with the message's values, `{payload.NAME}` with a
+    /// payload field, and `{yyyy-MM-dd}`, `{yyyy-MM}` or `{yyyy-MM-dd-HH}` with the message's time.
+    /// Each distinct prefix gets its own objects.
     #[serde(default)]
     #[schemars(example = &"orders/dt={yyyy-MM-dd}/")]
     pub key_prefix: String,
-    /// What names of objects end with. Without it that is what the format is known by: `.ndjson`, `.csv.gz`, `.parquet`.
+    /// The suffix for object keys. Defaults to the usual extension for the format, such as
+    /// `.ndjson`, `.csv.gz` or `.parquet`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suffix: Option<String>,
-    /// Media type of the objects. Without it that of the format.
+    /// The content type of the objects. Defaults to that of the format.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-advanced" = true))]
     pub content_type: Option<String>,
-    /// What is written of each message.
+    /// The format in which messages are written.
     #[serde(default)]
     pub format: ObjectFormat,
-    /// How objects are packed.
+    /// The compression algorithm for objects.
     #[serde(default)]
     pub compression: ObjectCompression,
-    /// Objects are written once about so many bytes of messages have come since the last ones.
+    /// The approximate number of buffered message bytes at which objects are written.
     #[serde(default = "default_object_bytes")]
     #[schemars(range(min = 1, max = 5_368_709_120_u64), extend("x-unit" = "bytes"))]
     pub object_bytes: usize,
-    /// Objects are written at the latest when the first of their messages has waited so long. Only then is it confirmed to the
-    /// source.
+    /// The maximum time a message is buffered before its object is written. Messages are
+    /// acknowledged to the source only after that write.
     #[serde(default = "default_object_age_ms")]
     #[schemars(range(min = 1, max = 86_400_000), extend("x-unit" = "ms"))]
     pub object_age_ms: u64,
-    /// CSV: dotted paths of the payload's fields, one column each; other fields are left out. Without it the columns are those
-    /// of the first message of an object, and a message with other fields goes to an object of its own columns.
+    /// CSV: the payload fields to write, as dotted paths, one per column. Other fields are omitted.
+    /// By default, an object's columns come from its first message, and messages with different
+    /// fields go to a separate object.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(inner(length(min = 1)), extend("x-group" = "CSV"))]
     pub columns: Vec<String>,
-    /// CSV: whether each object begins with a line of column names.
-    #[serde(default = "yes")]
+    /// CSV: whether each object starts with a header row.
+    #[serde(default = "default_true")]
     #[schemars(extend("x-group" = "CSV"))]
     pub header: bool,
-    /// CSV: the one character between fields.
-    #[serde(default = "comma")]
+    /// CSV: the field delimiter, a single character.
+    #[serde(default = "default_delimiter")]
     #[schemars(length(min = 1, max = 1), extend("x-group" = "CSV"))]
     pub delimiter: String,
-    /// CSV: whether a text that a spreadsheet would run as a formula gets an apostrophe in front, which keeps it text.
-    #[serde(default = "yes")]
+    /// CSV: whether to prefix values that a spreadsheet would evaluate as formulas with an
+    /// apostrophe, so that they remain text.
+    #[serde(default = "default_true")]
     #[schemars(extend("x-group" = "CSV"))]
     pub guard_formulas: bool,
-    /// Field of the payload that holds the message's time, as text (`2026-12-20T10:00:00Z`) or as a number since 1970. Without
-    /// it that is the time at its origin, or when Hermod took it in where the origin tells none.
+    /// The payload field that holds the message's time, as a string (`2026-12-20T10:00:00Z`) or a
+    /// Unix timestamp. Defaults to the event time from the source, or the ingest time if there is
+    /// none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-advanced" = true))]
     pub time: Option<String>,
-    /// Folder in which objects are gathered that are to be longer than 64 MiB. Without it that is the system's folder for
-    /// temporary files. Nothing is left there.
+    /// The directory for buffering objects that can exceed 64 MiB. Defaults to the system's
+    /// temporary directory. No files are left behind.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-advanced" = true))]
     pub spool_dir: Option<PathBuf>,
-    /// Whether objects are written on the condition that there is none of their name. Some services do not know that; then it is
-    /// looked before.
-    #[serde(default = "yes")]
+    /// Whether to use conditional writes, which succeed only if the key does not exist. Disable
+    /// this for services that do not support them. The sink then checks for the key before writing.
+    #[serde(default = "default_true")]
     #[schemars(extend("x-advanced" = true))]
     pub conditional_writes: bool,
-    /// The way there.
+    /// Network settings.
     #[serde(flatten)]
-    pub road: Road,
+    pub road: ObjectTransportConfig,
 }
 
-fn yes() -> bool {
+fn default_true() -> bool {
     true
 }
 
-fn comma() -> String {
+fn default_delimiter() -> String {
     ",".to_owned()
 }
 
@@ -119,7 +124,7 @@ fn default_object_age_ms() -> u64 {
 }
 
 impl<S: ObjectService> ObjectSinkConfig<S> {
-    /// Returns the defaults for a place.
+    /// Creates a default configuration for a bucket.
     pub fn new(service: S) -> Self {
         Self {
             service,
@@ -132,23 +137,24 @@ impl<S: ObjectService> ObjectSinkConfig<S> {
             object_age_ms: default_object_age_ms(),
             columns: Vec::new(),
             header: true,
-            delimiter: comma(),
+            delimiter: default_delimiter(),
             guard_formulas: true,
             time: None,
             spool_dir: None,
             conditional_writes: true,
-            road: Road::default(),
+            road: ObjectTransportConfig::default(),
         }
     }
 
-    fn bucket(&self) -> Result<Bucket, ConnectorError> {
+    fn bucket(&self) -> Result<ObjectBucket, ConnectorError> {
         self.service.open(&self.road)
     }
 
-    fn rules(&self) -> Result<Rules, ConnectorError> {
-        let prefix = Places::parse(&self.key_prefix).map_err(invalid)?;
-        let (suffix, content_type) = Rules::usual(self.format, self.compression);
-        Ok(Rules {
+    fn settings(&self) -> Result<ObjectSinkSettings, ConnectorError> {
+        let prefix = MessageTextTemplate::parse(&self.key_prefix).map_err(invalid)?;
+        let (suffix, content_type) =
+            ObjectSinkSettings::default_suffix_and_type(self.format, self.compression);
+        Ok(ObjectSinkSettings {
             prefix,
             suffix: self.suffix.clone().unwrap_or_else(|| suffix.to_owned()),
             content_type: self
@@ -157,22 +163,22 @@ impl<S: ObjectService> ObjectSinkConfig<S> {
                 .unwrap_or_else(|| content_type.to_owned()),
             format: self.format,
             compression: self.compression,
-            table: TableRules {
+            table: CsvEncoderSettings {
                 columns: self.columns.clone(),
                 header: self.header,
                 delimiter: self.delimiter.bytes().next().unwrap_or(b','),
                 guard_formulas: self.guard_formulas,
             },
             time: self.time.clone(),
-            bytes_max: self.object_bytes,
-            folder: self.spool_dir.clone(),
+            max_bytes: self.object_bytes,
+            spool_dir: self.spool_dir.clone(),
             conditional: self.conditional_writes,
         })
     }
 }
 
 impl<S: ObjectService> ConnectorConfig for ObjectSinkConfig<S> {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         self.service.check(problems);
         check_prefix(&self.key_prefix, problems);
         if self
@@ -180,24 +186,24 @@ impl<S: ObjectService> ConnectorConfig for ObjectSinkConfig<S> {
             .as_ref()
             .is_some_and(|suffix| suffix.contains('/'))
         {
-            problems.add("/suffix", "is the end of a name, without `/`");
+            problems.add("/suffix", "must not contain `/`");
         }
         check_delimiter(&self.delimiter, problems);
         if self.format != ObjectFormat::Csv && !self.columns.is_empty() {
-            problems.add("/columns", "has an effect with `format: csv` only");
+            problems.add("/columns", "applies only with `format: csv`");
         }
         told::check_columns(&self.columns, problems);
         if self.format == ObjectFormat::Parquet {
             if !cfg!(feature = "parquet") {
                 problems.add(
                     "/format",
-                    "is known, but this Hermod was built without Parquet",
+                    "requires Parquet support, which this build of Hermod does not include",
                 );
             }
             if self.compression == ObjectCompression::Gzip {
                 problems.add(
                     "/compression",
-                    "is `zstd` or `none` with Parquet, which packs its columns by itself",
+                    "must be `zstd` or `none` with Parquet, which compresses its columns internally",
                 );
             }
         }
@@ -212,16 +218,17 @@ impl<S: ObjectService> ConnectorConfig for ObjectSinkConfig<S> {
     }
 }
 
-/// Gathers messages, and writes them as objects.
+/// Buffers messages and writes them as objects.
 ///
 /// # Durability
-/// It confirms `durable` with its flush: all objects are there then. A message may stand in two objects where another node
-/// takes the workflow over, and where the buffer is in memory and the process ends.
-pub struct ObjectSink<S>(Gatherer, PhantomData<fn() -> S>);
+/// Confirms at the `durable` level on flush, when all objects have been written. A message may
+/// appear in two objects if another node takes over the workflow, or if the process exits while
+/// using an in-memory buffer.
+pub struct ObjectSink<S>(BufferedObjectWriter, PhantomData<fn() -> S>);
 
 #[async_trait]
 impl<S: ObjectService> Sink for ObjectSink<S> {
-    async fn write(&mut self, batch: &Batch) -> Result<Written, ConnectorError> {
+    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         self.0.write(batch).await
     }
 
@@ -236,14 +243,14 @@ impl<S: ObjectService> Sink for ObjectSink<S> {
 
 #[async_trait]
 impl<S: ObjectService> SinkConnector for ObjectSink<S> {
-    const SPEC: Spec = Spec {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: S::KIND,
         title: S::TITLE,
         summary: S::SINK,
-        stability: Stability::Experimental,
-        locality: Locality::Any,
-        confirms: Confirms::Durable,
-        repeats: Repeats::AtLeastOnce,
+        stability: ConnectorStability::Experimental,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Durable,
+        repeats: DeliveryGuarantee::AtLeastOnce,
         rereadable: false,
         partial: false,
     };
@@ -253,22 +260,25 @@ impl<S: ObjectService> SinkConnector for ObjectSink<S> {
 
     async fn open(config: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {
         let bucket = config.bucket()?;
-        let gatherer = Gatherer::new(bucket, config.rules()?, &cx);
-        Ok(Self(gatherer, PhantomData))
+        let writer = BufferedObjectWriter::new(bucket, config.settings()?, &cx);
+        Ok(Self(writer, PhantomData))
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
-        let rules = config.rules()?;
-        config.bucket()?.knock(&advice::trial(&rules)).await
+        let rules = config.settings()?;
+        config
+            .bucket()?
+            .check_access(&hints::test_object_key(&rules))
+            .await
     }
 
-    fn terms(config: &Self::Config) -> SinkTerms {
-        let limit = Uncommitted::new(config.object_bytes, config.object_age_ms);
-        SinkTerms::new().confirming_later(limit)
+    fn terms(config: &Self::Config) -> SinkCapabilities {
+        let limit = UnflushedLimits::new(config.object_bytes, config.object_age_ms);
+        SinkCapabilities::new().confirming_later(limit)
     }
 
-    async fn check(config: &Self::Config) -> Result<Vec<Finding>, ConnectorError> {
-        advice::of(&config.bucket()?, &config.rules()?).await
+    async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
+        hints::check_bucket(&config.bucket()?, &config.settings()?).await
     }
 
     async fn discover(config: &Self::Config) -> Result<Vec<Dataset>, ConnectorError> {

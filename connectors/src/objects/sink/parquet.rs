@@ -1,7 +1,8 @@
-//! Gathered lines as a Parquet file.
+//! Encodes buffered lines as a Parquet file.
 //!
-//! Each line is a JSON object, and its fields are columns. What a column is comes from the row's own columns, where a source told
-//! them, or else from its values: all of them are there before the file begins. A value that does not fit makes it text, or JSON.
+//! Each line is a JSON object whose fields become columns. Column types come from the row schema if
+//! the source provides one. Otherwise they are inferred from the values, all of which are available
+//! before writing starts. A value that does not fit widens its column to string or JSON.
 
 use std::{
     collections::HashMap,
@@ -10,7 +11,7 @@ use std::{
 };
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
-use hermod_sdk::{ColumnKind, Decimal, Shape, exact_double, parse_json};
+use hermod_sdk::{ColumnKind, Decimal, RowSchema, exact_double, parse_json};
 use jiff::{Timestamp, civil};
 use parquet::{
     basic::{Compression, LogicalType, Repetition, TimeUnit, Type as Physical, ZstdLevel},
@@ -25,26 +26,26 @@ use parquet::{
 use serde_json::{Map, Value};
 use tempfile::SpooledTempFile;
 
-/// How many rows are held in memory at a time, and how many bytes of them (I9).
-const GROUP_ROWS: usize = 100_000;
-const GROUP_BYTES: usize = 32 << 20;
+/// Maximum number of rows and bytes in a row group, which is held in memory (I9).
+const MAX_GROUP_ROWS: usize = 100_000;
+const MAX_GROUP_BYTES: usize = 32 << 20;
 
-/// Whole numbers up to here are floating-point numbers too.
-const DOUBLE_WHOLE_MAX: u64 = 1 << 53;
+/// Integers up to this magnitude are exactly representable as doubles.
+const MAX_EXACT_DOUBLE_INTEGER: u64 = 1 << 53;
 
-/// Digits of a decimal that fit into 64 bits.
+/// Maximum decimal precision that fits in 64 bits.
 const DECIMAL_DIGITS: u32 = 18;
 
-/// What the values of a column are.
+/// The type of a Parquet column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Kind {
+enum ParquetValueKind {
     Boolean,
     Integer,
     Double,
-    /// A number with so many places behind the point.
+    /// A decimal with the given scale.
     Decimal(u32),
     Date,
-    /// In UTC, or without a zone.
+    /// A timestamp in UTC or without a time zone.
     Time {
         is_utc: bool,
     },
@@ -53,9 +54,9 @@ enum Kind {
     Json,
 }
 
-/// A value as the file holds it.
+/// A value in its physical Parquet representation.
 #[derive(Clone, Debug, PartialEq)]
-enum Cell {
+enum ParquetCell {
     Boolean(bool),
     Day(i32),
     Integer(i64),
@@ -63,9 +64,10 @@ enum Cell {
     Bytes(Vec<u8>),
 }
 
-impl Kind {
-    /// Returns what a source says of a column; nothing where its values say it better.
-    fn told(column: &hermod_sdk::Column) -> Option<Self> {
+impl ParquetValueKind {
+    /// Maps a row schema column to a type, or returns `None` if it is better inferred from the
+    /// values.
+    fn from_column(column: &hermod_sdk::Column) -> Option<Self> {
         if column.list {
             return Some(Self::Json);
         }
@@ -88,32 +90,38 @@ impl Kind {
         })
     }
 
-    /// Returns what a value is by itself.
-    fn of(value: &Value) -> Self {
+    /// Infers the type of a single value.
+    fn infer(value: &Value) -> Self {
         match value {
             Value::Bool(_) => Self::Boolean,
             Value::String(_) => Self::Text,
-            Value::Number(_) if Self::Integer.cell(value).is_some() => Self::Integer,
-            Value::Number(_) if Self::Double.cell(value).is_some() => Self::Double,
+            Value::Number(_) if Self::Integer.convert(value).is_some() => Self::Integer,
+            Value::Number(_) if Self::Double.convert(value).is_some() => Self::Double,
             _ => Self::Json,
         }
     }
 
-    /// Returns a value as the column holds it; nothing if it does not fit as it is.
-    fn cell(self, value: &Value) -> Option<Cell> {
+    /// Converts a value to this type, or returns `None` if that would lose information.
+    fn convert(self, value: &Value) -> Option<ParquetCell> {
         Some(match (self, value) {
-            (Self::Json, value) => Cell::Bytes(value.to_string().into_bytes()),
-            (Self::Boolean, Value::Bool(is)) => Cell::Boolean(*is),
-            (Self::Text, Value::String(text)) => Cell::Bytes(text.clone().into_bytes()),
-            (Self::Integer, Value::Number(number)) => Cell::Integer(number.as_str().parse().ok()?),
-            (Self::Double, Value::Number(number)) => Cell::Double(exact_double(number.as_str())?),
-            (Self::Decimal(scale), Value::Number(number)) => {
-                Cell::Integer(unscaled(number.as_str(), scale)?)
+            (Self::Json, value) => ParquetCell::Bytes(value.to_string().into_bytes()),
+            (Self::Boolean, Value::Bool(flag)) => ParquetCell::Boolean(*flag),
+            (Self::Text, Value::String(text)) => ParquetCell::Bytes(text.clone().into_bytes()),
+            (Self::Integer, Value::Number(number)) => {
+                ParquetCell::Integer(number.as_str().parse().ok()?)
             }
-            (Self::Bytes, Value::String(text)) => Cell::Bytes(BASE64_STANDARD.decode(text).ok()?),
+            (Self::Double, Value::Number(number)) => {
+                ParquetCell::Double(exact_double(number.as_str())?)
+            }
+            (Self::Decimal(scale), Value::Number(number)) => {
+                ParquetCell::Integer(unscaled(number.as_str(), scale)?)
+            }
+            (Self::Bytes, Value::String(text)) => {
+                ParquetCell::Bytes(BASE64_STANDARD.decode(text).ok()?)
+            }
             (Self::Date, Value::String(text)) => {
                 let day: civil::Date = text.parse().ok()?;
-                Cell::Day(day.duration_since(civil::date(1970, 1, 1)).as_hours() as i32 / 24)
+                ParquetCell::Day(day.duration_since(civil::date(1970, 1, 1)).as_hours() as i32 / 24)
             }
             (Self::Time { is_utc }, Value::String(text)) => {
                 let time: Timestamp = if is_utc {
@@ -122,9 +130,9 @@ impl Kind {
                     let time: civil::DateTime = text.parse().ok()?;
                     jiff::tz::TimeZone::UTC.to_timestamp(time).ok()?
                 };
-                // What has more digits stays text.
-                let is_whole = time.subsec_nanosecond() % 1000 == 0;
-                Cell::Integer(is_whole.then(|| time.as_microsecond())?)
+                // Timestamps with sub-microsecond precision remain strings.
+                let fits_micros = time.subsec_nanosecond() % 1000 == 0;
+                ParquetCell::Integer(fits_micros.then(|| time.as_microsecond())?)
             }
             _ => return None,
         })
@@ -160,63 +168,72 @@ impl Kind {
     }
 }
 
-/// Returns a number without its point, if it has no more places than it may.
+/// Returns a decimal as an unscaled integer, if it fits the scale and precision.
 fn unscaled(text: &str, scale: u32) -> Option<i64> {
     let digits = Decimal::parse(text)?.unscaled(scale)?;
     let number: i64 = digits.parse().ok()?;
     (number.unsigned_abs() < 10_u64.pow(DECIMAL_DIGITS)).then_some(number)
 }
 
-/// A column, and what is known of its values.
-struct Column {
+/// A column and the type inferred for it so far.
+struct InferredParquetField {
     name: String,
-    kind: Option<Kind>,
-    /// Whether all of its whole numbers are floating-point numbers too.
-    is_small: bool,
+    kind: Option<ParquetValueKind>,
+    /// Whether all of its integers are exactly representable as doubles.
+    fits_double: bool,
 }
 
-impl Column {
-    /// Makes room for a value.
-    fn admit(&mut self, value: &Value) {
+impl InferredParquetField {
+    /// Widens the column's type as needed to hold a value.
+    fn widen(&mut self, value: &Value) {
         if value.is_null() {
             return;
         }
-        let is_small = match Kind::Integer.cell(value) {
-            Some(Cell::Integer(number)) => number.unsigned_abs() <= DOUBLE_WHOLE_MAX,
+        let fits_double = match ParquetValueKind::Integer.convert(value) {
+            Some(ParquetCell::Integer(number)) => number.unsigned_abs() <= MAX_EXACT_DOUBLE_INTEGER,
             _ => true,
         };
-        let kind = *self.kind.get_or_insert_with(|| Kind::of(value));
-        if kind.cell(value).is_none() {
-            let is_number = matches!(kind, Kind::Integer | Kind::Double);
+        let kind = *self
+            .kind
+            .get_or_insert_with(|| ParquetValueKind::infer(value));
+        if kind.convert(value).is_none() {
+            let is_number = matches!(kind, ParquetValueKind::Integer | ParquetValueKind::Double);
             self.kind = Some(match value {
                 Value::Number(_)
-                    if is_number && self.is_small && Kind::Double.cell(value).is_some() =>
+                    if is_number
+                        && self.fits_double
+                        && ParquetValueKind::Double.convert(value).is_some() =>
                 {
-                    Kind::Double
+                    ParquetValueKind::Double
                 }
                 Value::String(_)
-                    if matches!(kind, Kind::Date | Kind::Time { .. } | Kind::Bytes) =>
+                    if matches!(
+                        kind,
+                        ParquetValueKind::Date
+                            | ParquetValueKind::Time { .. }
+                            | ParquetValueKind::Bytes
+                    ) =>
                 {
-                    Kind::Text
+                    ParquetValueKind::Text
                 }
-                _ => Kind::Json,
+                _ => ParquetValueKind::Json,
             });
         }
-        self.is_small &= is_small;
+        self.fits_double &= fits_double;
     }
 }
 
-/// Writes a file of all lines, and returns it.
+/// Writes all lines as a Parquet file and returns it.
 pub(super) fn write(
     text: SpooledTempFile,
-    shape: Option<&Shape>,
-    place: SpooledTempFile,
+    shape: Option<&RowSchema>,
+    output: SpooledTempFile,
 ) -> Result<SpooledTempFile> {
     let mut text = BufReader::new(text);
-    let columns = columns(&mut text, shape)?;
+    let columns = infer_columns(&mut text, shape)?;
     text.rewind()?;
     let fields = columns.iter().map(|column| {
-        let kind = column.kind.unwrap_or(Kind::Text);
+        let kind = column.kind.unwrap_or(ParquetValueKind::Text);
         kind.schema(&column.name).map(Arc::new)
     });
     let schema = Type::group_type_builder("schema")
@@ -226,12 +243,12 @@ pub(super) fn write(
         .set_compression(Compression::ZSTD(ZstdLevel::default()))
         .set_created_by(concat!("hermod ", env!("CARGO_PKG_VERSION")).to_owned())
         .build();
-    let mut writer = SerializedFileWriter::new(place, Arc::new(schema), Arc::new(properties))?;
-    let mut group = Group::new(&columns);
-    while let Some(row) = next(&mut text)? {
+    let mut writer = SerializedFileWriter::new(output, Arc::new(schema), Arc::new(properties))?;
+    let mut group = RowGroupBuffer::new(&columns);
+    while let Some(row) = read_row(&mut text)? {
         group.push(&columns, &row);
-        if group.rows >= GROUP_ROWS || group.bytes >= GROUP_BYTES {
-            std::mem::replace(&mut group, Group::new(&columns)).write(&mut writer)?;
+        if group.rows >= MAX_GROUP_ROWS || group.bytes >= MAX_GROUP_BYTES {
+            std::mem::replace(&mut group, RowGroupBuffer::new(&columns)).write(&mut writer)?;
         }
     }
     if group.rows > 0 {
@@ -240,56 +257,61 @@ pub(super) fn write(
     writer.into_inner()
 }
 
-/// Returns the next row.
-fn next(text: &mut BufReader<SpooledTempFile>) -> Result<Option<Map<String, Value>>> {
+/// Reads the next row.
+fn read_row(text: &mut BufReader<SpooledTempFile>) -> Result<Option<Map<String, Value>>> {
     let mut line = Vec::new();
     if text.read_until(b'\n', &mut line)? == 0 {
         return Ok(None);
     }
     match parse_json(&line) {
         Ok(Value::Object(row)) => Ok(Some(row)),
-        _ => Err(ParquetError::General("a row is no JSON object".to_owned())),
+        _ => Err(ParquetError::General(
+            "a row is not a JSON object".to_owned(),
+        )),
     }
 }
 
-/// Finds the columns of all rows, in the order in which they come.
-fn columns(text: &mut BufReader<SpooledTempFile>, shape: Option<&Shape>) -> Result<Vec<Column>> {
-    let mut columns: Vec<Column> = Vec::new();
-    let mut known: HashMap<String, usize> = HashMap::new();
-    let new = |name: &str, kind| Column {
+/// Infers the columns from all rows, in order of first appearance.
+fn infer_columns(
+    text: &mut BufReader<SpooledTempFile>,
+    shape: Option<&RowSchema>,
+) -> Result<Vec<InferredParquetField>> {
+    let mut columns: Vec<InferredParquetField> = Vec::new();
+    let mut indexes: HashMap<String, usize> = HashMap::new();
+    let new = |name: &str, kind| InferredParquetField {
         name: name.to_owned(),
         kind,
-        is_small: true,
+        fits_double: true,
     };
-    for column in shape.map_or(&[][..], Shape::columns) {
-        known.insert(column.name.to_string(), columns.len());
-        columns.push(new(&column.name, Kind::told(column)));
+    for column in shape.map_or(&[][..], RowSchema::columns) {
+        indexes.insert(column.name.to_string(), columns.len());
+        columns.push(new(&column.name, ParquetValueKind::from_column(column)));
     }
-    while let Some(row) = next(text)? {
+    while let Some(row) = read_row(text)? {
         for (name, value) in &row {
-            let index = if let Some(index) = known.get(name) {
+            let index = if let Some(index) = indexes.get(name) {
                 *index
             } else {
-                known.insert(name.clone(), columns.len());
+                indexes.insert(name.clone(), columns.len());
                 columns.push(new(name, None));
                 columns.len() - 1
             };
-            columns[index].admit(value);
+            columns[index].widen(value);
         }
     }
     Ok(columns)
 }
 
-/// Rows that are written together.
-struct Group {
+/// The buffered rows of one row group.
+struct RowGroupBuffer {
     rows: usize,
     bytes: usize,
-    /// For each column, whether a row has a value, and the values.
-    columns: Vec<(Vec<i16>, Vec<Cell>)>,
+    /// The definition levels and values of each column.
+    columns: Vec<(Vec<i16>, Vec<ParquetCell>)>,
 }
 
-impl Group {
-    fn new(columns: &[Column]) -> Self {
+impl RowGroupBuffer {
+    fn new(columns: &[InferredParquetField]) -> Self {
         Self {
             rows: 0,
             bytes: 0,
@@ -297,15 +319,16 @@ impl Group {
         }
     }
 
-    fn push(&mut self, columns: &[Column], row: &Map<String, Value>) {
+    fn push(&mut self, columns: &[InferredParquetField], row: &Map<String, Value>) {
         self.rows += 1;
-        for (column, (is_there, cells)) in columns.iter().zip(&mut self.columns) {
+        for (column, (def_levels, cells)) in columns.iter().zip(&mut self.columns) {
             let value = row.get(&column.name).filter(|value| !value.is_null());
-            let cell = value.and_then(|value| column.kind.unwrap_or(Kind::Text).cell(value));
-            is_there.push(i16::from(cell.is_some()));
+            let cell = value
+                .and_then(|value| column.kind.unwrap_or(ParquetValueKind::Text).convert(value));
+            def_levels.push(i16::from(cell.is_some()));
             if let Some(cell) = cell {
                 self.bytes += match &cell {
-                    Cell::Bytes(bytes) => 32 + bytes.len(),
+                    ParquetCell::Bytes(bytes) => 32 + bytes.len(),
                     _ => 32,
                 };
                 cells.push(cell);
@@ -315,19 +338,23 @@ impl Group {
 
     fn write(self, writer: &mut SerializedFileWriter<SpooledTempFile>) -> Result<()> {
         let mut group = writer.next_row_group()?;
-        for (is_there, cells) in self.columns {
+        for (def_levels, cells) in self.columns {
             let Some(mut column) = group.next_column()? else {
                 break;
             };
-            put(&mut column, &is_there, cells)?;
+            write_column(&mut column, &def_levels, cells)?;
             column.close()?;
         }
         group.close().map(drop)
     }
 }
 
-/// Writes the values of a column, which are all of one kind.
-fn put(column: &mut SerializedColumnWriter<'_>, is_there: &[i16], cells: Vec<Cell>) -> Result<()> {
+/// Writes the values of a column, which all have the same type.
+fn write_column(
+    column: &mut SerializedColumnWriter<'_>,
+    is_there: &[i16],
+    cells: Vec<ParquetCell>,
+) -> Result<()> {
     macro_rules! write {
         ($type:ty, $($cell:pat => $value:expr),+) => {{
             let values = cells.into_iter().filter_map(|cell| match cell {
@@ -340,18 +367,18 @@ fn put(column: &mut SerializedColumnWriter<'_>, is_there: &[i16], cells: Vec<Cel
     }
     let written = match column.untyped() {
         parquet::column::writer::ColumnWriter::BoolColumnWriter(_) => {
-            write!(BoolType, Cell::Boolean(is) => is)
+            write!(BoolType, ParquetCell::Boolean(flag) => flag)
         }
         parquet::column::writer::ColumnWriter::Int32ColumnWriter(_) => {
-            write!(Int32Type, Cell::Day(day) => day)
+            write!(Int32Type, ParquetCell::Day(day) => day)
         }
         parquet::column::writer::ColumnWriter::Int64ColumnWriter(_) => {
-            write!(Int64Type, Cell::Integer(number) => number)
+            write!(Int64Type, ParquetCell::Integer(number) => number)
         }
         parquet::column::writer::ColumnWriter::DoubleColumnWriter(_) => {
-            write!(DoubleType, Cell::Double(number) => number)
+            write!(DoubleType, ParquetCell::Double(number) => number)
         }
-        _ => write!(ByteArrayType, Cell::Bytes(bytes) => ByteArray::from(bytes)),
+        _ => write!(ByteArrayType, ParquetCell::Bytes(bytes) => ByteArray::from(bytes)),
     };
     written.map(drop)
 }
@@ -362,20 +389,20 @@ mod tests {
 
     use super::*;
 
-    fn kind(values: &[Value]) -> Kind {
-        let mut column = Column {
+    fn inferred_type(values: &[Value]) -> ParquetValueKind {
+        let mut column = InferredParquetField {
             name: String::new(),
             kind: None,
-            is_small: true,
+            fits_double: true,
         };
         for value in values {
-            column.admit(value);
+            column.widen(value);
         }
         let kind = column.kind.unwrap();
         assert!(
             values
                 .iter()
-                .all(|value| value.is_null() || kind.cell(value).is_some())
+                .all(|value| value.is_null() || kind.convert(value).is_some())
         );
         kind
     }
@@ -385,28 +412,43 @@ mod tests {
     }
 
     #[test]
-    fn a_column_is_what_holds_all_of_its_values_exactly() {
+    fn inferred_type_holds_all_values_exactly() {
         for (values, expected) in [
             (
                 vec![json!(null), json!(1), json!(-9_223_372_036_854_775_808_i64)],
-                Kind::Integer,
+                ParquetValueKind::Integer,
             ),
-            (vec![json!(1), number("0.5"), number("1e3")], Kind::Double),
-            (vec![number("0.10"), number("3.25")], Kind::Double),
-            (vec![number("9007199254740993"), number("0.5")], Kind::Json),
-            (vec![number("123456789012345678901234567890")], Kind::Json),
-            (vec![number("3.141592653589793238462643383279")], Kind::Json),
-            (vec![json!("a"), json!("b")], Kind::Text),
-            (vec![json!("a"), json!(1)], Kind::Json),
-            (vec![json!({"a": 1}), json!(null)], Kind::Json),
-            (vec![json!(true)], Kind::Boolean),
+            (
+                vec![json!(1), number("0.5"), number("1e3")],
+                ParquetValueKind::Double,
+            ),
+            (
+                vec![number("0.10"), number("3.25")],
+                ParquetValueKind::Double,
+            ),
+            (
+                vec![number("9007199254740993"), number("0.5")],
+                ParquetValueKind::Json,
+            ),
+            (
+                vec![number("123456789012345678901234567890")],
+                ParquetValueKind::Json,
+            ),
+            (
+                vec![number("3.141592653589793238462643383279")],
+                ParquetValueKind::Json,
+            ),
+            (vec![json!("a"), json!("b")], ParquetValueKind::Text),
+            (vec![json!("a"), json!(1)], ParquetValueKind::Json),
+            (vec![json!({"a": 1}), json!(null)], ParquetValueKind::Json),
+            (vec![json!(true)], ParquetValueKind::Boolean),
         ] {
-            assert_eq!(kind(&values), expected, "{values:?}");
+            assert_eq!(inferred_type(&values), expected, "{values:?}");
         }
     }
 
     #[test]
-    fn decimals_keep_their_digits_or_do_not_fit() {
+    fn decimals_convert_exactly_or_not_at_all() {
         for (text, expected) in [
             ("12.5", Some(1250)),
             ("-0.01", Some(-1)),

@@ -1,35 +1,35 @@
-//! What does not need a service.
+//! Tests that need no object store.
 
 use std::sync::Arc;
 
-use hermod_sdk::{Batch, Message, Record, SinkContext, Tenure, Token};
+use hermod_sdk::{Batch, BatchToken, Message, SinkContext, SinkOwnership, SinkRecord};
 
 use super::{
-    pack::text_of,
-    rules::{ObjectCompression, ObjectFormat, Rules},
-    window::{Step, Window},
+    encode::read_text,
+    settings::{ObjectCompression, ObjectFormat, ObjectSinkSettings},
+    window::{FlushWindowStep, ObjectFlushWindow},
 };
 use crate::{
-    objects::bucket::Seal,
-    text::{places::Places, table::TableRules},
+    objects::bucket::ObjectContentMarker,
+    text::{csv_records::CsvEncoderSettings, interpolation::MessageTextTemplate},
 };
 
-fn window() -> Window {
-    let rules = Rules {
-        prefix: Places::parse("{table}/").unwrap(),
+fn window() -> ObjectFlushWindow {
+    let rules = ObjectSinkSettings {
+        prefix: MessageTextTemplate::parse("{table}/").unwrap(),
         suffix: ".x".to_owned(),
         content_type: String::new(),
         format: ObjectFormat::Payload,
         compression: ObjectCompression::None,
-        table: TableRules {
+        table: CsvEncoderSettings {
             columns: Vec::new(),
             header: true,
             delimiter: b',',
             guard_formulas: true,
         },
         time: None,
-        bytes_max: 1000,
-        folder: None,
+        max_bytes: 1000,
+        spool_dir: None,
         conditional: true,
     };
     let context = SinkContext {
@@ -37,20 +37,20 @@ fn window() -> Window {
         sink: "s".into(),
         stream: "b".into(),
         epoch: 1,
-        tenure: Tenure::Owner,
+        tenure: SinkOwnership::Owner,
     };
-    Window::new(Arc::new(rules), &context)
+    ObjectFlushWindow::new(Arc::new(rules), &context)
 }
 
-/// Messages with their tables, numbered from one on.
+/// Builds a batch with one message per entry of `tables`, numbered from `first`.
 fn batch(first: u64, tables: &[&str]) -> Batch {
-    let records = tables.iter().zip(first..).map(|(table, seq)| Record {
+    let records = tables.iter().zip(first..).map(|(table, seq)| SinkRecord {
         seq,
         message: Message::new("", format!("{table}{seq}")).with_table((*table).to_owned()),
     });
     Batch {
         records: records.collect(),
-        token: Token {
+        token: BatchToken {
             stream: "b".into(),
             epoch: 1,
             first,
@@ -60,24 +60,32 @@ fn batch(first: u64, tables: &[&str]) -> Batch {
     }
 }
 
-/// Takes a batch, with what is there under each name; returns the names that were asked for.
-fn take(window: &mut Window, batch: Batch, there: impl Fn(&str) -> Option<Seal>) -> Vec<String> {
-    let mut asked = Vec::new();
-    let mut step = window.take(batch).unwrap();
-    while let Step::Begins(name) = step {
-        step = window.answer(there(&name)).unwrap();
-        asked.push(name);
+/// Adds a batch to the window, using the callback to look up each existing object. Returns the
+/// names that were looked up.
+fn add_batch(
+    window: &mut ObjectFlushWindow,
+    batch: Batch,
+    existing: impl Fn(&str) -> Option<ObjectContentMarker>,
+) -> Vec<String> {
+    let mut looked_up = Vec::new();
+    let mut step = window.push_batch(batch).unwrap();
+    while let FlushWindowStep::NeedsLookup(name) = step {
+        step = window.resume_with_lookup(existing(&name)).unwrap();
+        looked_up.push(name);
     }
-    assert!(matches!(step, Step::Taken(_)));
-    asked
+    assert!(matches!(step, FlushWindowStep::Buffered(_)));
+    looked_up
 }
 
-/// Returns number, seal and text of all objects.
-fn end(window: &mut Window) -> Vec<(String, Seal, bool, String)> {
-    let Step::Gathered(objects) = window.end(&[]).unwrap() else {
+/// Closes the window and returns each object's number, seal, whether it already exists, and
+/// content.
+fn close_window(
+    window: &mut ObjectFlushWindow,
+) -> Vec<(String, ObjectContentMarker, bool, String)> {
+    let FlushWindowStep::Finished(objects) = window.finish(&[]).unwrap() else {
         panic!("there are objects");
     };
-    let object = |object: super::draft::Gathered| {
+    let object = |object: super::pending::FinishedObject| {
         let number = object
             .name
             .rsplit('-')
@@ -86,46 +94,46 @@ fn end(window: &mut Window) -> Vec<(String, Seal, bool, String)> {
             .trim_start_matches('0');
         (
             number.to_owned(),
-            object.seal,
-            object.is_known,
-            text_of(object.text),
+            object.marker,
+            object.is_stored,
+            read_text(object.text),
         )
     };
     objects.into_iter().map(object).collect()
 }
 
 #[test]
-fn objects_end_where_they_ended_before() {
+fn replay_reproduces_previous_object_boundaries() {
     let mut window = window();
-    let asked = take(&mut window, batch(1, &["a", "b", "a", "a"]), |_| None);
-    assert_eq!(asked.len(), 2);
+    let looked_up = add_batch(&mut window, batch(1, &["a", "b", "a", "a"]), |_| None);
+    assert_eq!(looked_up.len(), 2);
     assert!(
-        asked[0].starts_with("a/w-") && asked[0].ends_with("-00000000000000000001.x"),
-        "{asked:?}"
+        looked_up[0].starts_with("a/w-") && looked_up[0].ends_with("-00000000000000000001.x"),
+        "{looked_up:?}"
     );
-    let before = end(&mut window);
+    let before = close_window(&mut window);
     let texts: Vec<_> = before.iter().map(|(_, _, _, text)| &**text).collect();
     assert_eq!(texts, ["a1\na3\na4\n", "b2\n"]);
 
-    window.forget();
-    let there = |name: &str| {
+    window.reset();
+    let existing = |name: &str| {
         let found = before
             .iter()
             .find(|(number, ..)| name.trim_end_matches(".x").ends_with(&format!("0{number}")));
         found.map(|(_, seal, ..)| seal.clone())
     };
-    take(
+    add_batch(
         &mut window,
         batch(1, &["a", "b", "a", "a", "a", "b"]),
-        there,
+        existing,
     );
-    let after = end(&mut window);
-    let known: Vec<_> = after
+    let after = close_window(&mut window);
+    let summary: Vec<_> = after
         .iter()
         .map(|(number, _, is_known, text)| (&**number, *is_known, &**text))
         .collect();
     assert_eq!(
-        known,
+        summary,
         [
             ("1", true, "a1\na3\na4\n"),
             ("2", true, "b2\n"),
@@ -136,40 +144,47 @@ fn objects_end_where_they_ended_before() {
 }
 
 #[test]
-fn a_beginning_of_what_is_there_goes_on_up_to_its_end() {
+fn partial_replay_of_existing_object_continues_to_its_end() {
     let mut window = window();
-    take(&mut window, batch(1, &["a"; 4]), |_| None);
-    let seal = end(&mut window).remove(0).1;
-    window.forget();
-    take(&mut window, batch(1, &["a"; 2]), |_| Some(seal.clone()));
-    let Step::Short(short) = window.short() else {
+    add_batch(&mut window, batch(1, &["a"; 4]), |_| None);
+    let seal = close_window(&mut window).remove(0).1;
+    window.reset();
+    add_batch(&mut window, batch(1, &["a"; 2]), |_| Some(seal.clone()));
+    let FlushWindowStep::Partial(short) = window.partial_objects() else {
         panic!("it is short");
     };
     assert_eq!(short[0].length, 6);
-    let there = [short[0].name.clone()];
-    assert!(matches!(window.end(&there).unwrap(), Step::Gathered(objects) if objects.is_empty()));
-    // Nothing new has come.
-    assert!(matches!(window.short(), Step::Short(short) if short.is_empty()));
-    let asked = take(&mut window, batch(3, &["a"; 3]), |_| None);
-    assert_eq!(asked.len(), 1, "only what stands behind it is new");
-    let known: Vec<_> = end(&mut window)
+    let existing = [short[0].name.clone()];
+    assert!(
+        matches!(window.finish(&existing).unwrap(), FlushWindowStep::Finished(objects) if objects.is_empty())
+    );
+    // No new messages have arrived.
+    assert!(
+        matches!(window.partial_objects(), FlushWindowStep::Partial(short) if short.is_empty())
+    );
+    let looked_up = add_batch(&mut window, batch(3, &["a"; 3]), |_| None);
+    assert_eq!(looked_up.len(), 1, "only what stands behind it is new");
+    let summary: Vec<_> = close_window(&mut window)
         .into_iter()
         .map(|(number, _, is_known, _)| (number, is_known))
         .collect();
-    assert_eq!(known, [("1".to_owned(), true), ("5".to_owned(), false)]);
+    assert_eq!(summary, [("1".to_owned(), true), ("5".to_owned(), false)]);
 }
 
 #[test]
-fn a_window_holds_no_more_objects_than_it_may() {
+fn window_limits_number_of_objects() {
     let mut window = window();
-    window.is_past_repeats();
+    window.end_redelivery();
     let tables: Vec<String> = (0..300).map(|n| format!("t{n}")).collect();
     let tables: Vec<&str> = tables.iter().map(String::as_str).collect();
     assert!(matches!(
-        window.take(batch(0, &tables)).unwrap(),
-        Step::Full
+        window.push_batch(batch(0, &tables)).unwrap(),
+        FlushWindowStep::Full
     ));
-    assert_eq!(end(&mut window).len(), 256);
-    assert!(matches!(window.go_on().unwrap(), Step::Taken(_)));
-    assert_eq!(end(&mut window).len(), 44);
+    assert_eq!(close_window(&mut window).len(), 256);
+    assert!(matches!(
+        window.resume().unwrap(),
+        FlushWindowStep::Buffered(_)
+    ));
+    assert_eq!(close_window(&mut window).len(), 44);
 }

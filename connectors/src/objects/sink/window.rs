@@ -1,249 +1,270 @@
-//! What a sink has taken since its last flush: the objects that it becomes.
+//! The objects that a sink has buffered since its last flush.
 
 use std::{collections::HashMap, io, sync::Arc};
 
 use hermod_sdk::{
-    Batch, ConnectorError, ErrorKind, Record, SinkContext, Text, Written, fingerprint,
+    Batch, ConnectorError, ErrorKind, SinkContext, SinkRecord, SinkWriteResult, Text, fingerprint,
 };
 
 use super::{
-    draft::{Beginning, Draft, Gathered, Line},
-    rules::{Rules, check_name},
+    pending::{FinishedObject, ObjectEntry, PartialObjectContent, PendingObject},
+    settings::{ObjectSinkSettings, check_name},
 };
 use crate::{
-    objects::bucket::Seal,
-    text::{lines::Outcomes, places::Look},
+    objects::bucket::ObjectContentMarker,
+    text::{interpolation::TemplateMessageContext, lines::OutcomeCollector},
 };
 
-/// How many objects are gathered at a time (I9).
-const DRAFTS_MAX: usize = 256;
-/// How much of them is held in memory; what is longer goes to disk (I9).
+/// Maximum number of objects buffered at a time (I9).
+const MAX_PENDING_OBJECTS: usize = 256;
+/// Total memory for buffered objects. Anything beyond it spills to disk (I9).
 const MEMORY_BYTES: usize = 64 << 20;
 
-/// The objects that messages have gone to since the last flush.
-pub(super) struct Window {
-    rules: Arc<Rules>,
-    /// Stands in all names, so that no two sinks and no two buffers share one.
+/// The objects that messages were added to since the last flush.
+pub(super) struct ObjectFlushWindow {
+    rules: Arc<ObjectSinkSettings>,
+    /// Part of every key, so that different sinks and buffers never share a key.
     stem: String,
-    drafts: Vec<Draft>,
-    /// Those that may still take messages, by what their names begin with.
+    objects: Vec<PendingObject>,
+    /// Indexes of the objects that still accept messages, by key prefix.
     open: HashMap<Text, Vec<usize>>,
-    /// Whether messages may come that came before: then objects may be there already.
-    recalls: bool,
-    /// What is there under the name that was asked for last.
-    answer: Answer,
-    taking: Option<Taking>,
-    /// Number of the last message that came.
+    /// Whether messages may be redeliveries, in which case their objects may already exist.
+    expects_redelivery: bool,
+    /// Result of the most recently requested key lookup.
+    lookup: KeyLookupState,
+    progress: Option<ObjectBatchProgress>,
+    /// Sequence number of the latest message.
     latest: u64,
 }
 
-/// What is known of a name.
+/// The state of a key lookup.
 #[derive(Default)]
-enum Answer {
-    /// It was not asked for.
+enum KeyLookupState {
+    /// No lookup result is available.
     #[default]
     None,
-    There(Option<Seal>),
+    Completed(Option<ObjectContentMarker>),
 }
 
-/// A batch, and how far it is taken.
-struct Taking {
+/// A batch and how much of it has been buffered.
+struct ObjectBatchProgress {
     batch: Batch,
-    at: usize,
-    outcomes: Outcomes,
+    next_index: usize,
+    outcomes: OutcomeCollector,
 }
 
-/// What taking a batch has come to.
-pub(super) enum Step {
-    /// Its end.
-    Taken(Written),
-    /// An object of this name is to begin, and may be there already.
-    Begins(String),
-    /// More objects than are gathered at a time.
+/// The result of an operation on the window.
+pub(super) enum FlushWindowStep {
+    /// The whole batch was buffered.
+    Buffered(SinkWriteResult),
+    /// A new object with this key is needed, and the caller must check whether it already exists.
+    NeedsLookup(String),
+    /// The limit on buffered objects was reached.
     Full,
-    /// What may be there already, as the beginnings of longer objects.
-    Short(Vec<Beginning>),
-    /// All objects that are to be written.
-    Gathered(Vec<Gathered>),
-    /// Nothing is left to do.
+    /// Contents that may already be stored as the start of longer objects.
+    Partial(Vec<PartialObjectContent>),
+    /// All objects to upload.
+    Finished(Vec<FinishedObject>),
+    /// There is nothing left to do.
     Done,
 }
 
-/// Where a message has gone.
-enum Placed {
-    There,
-    Nowhere(String),
-    /// Into an object that has still to begin.
-    Anew(Text, Line),
+/// The result of routing a message to an object.
+enum ObjectPlacement {
+    Added,
+    Rejected(String),
+    /// The message needs a new object.
+    NeedsObject(Text, ObjectEntry),
 }
 
-impl Window {
-    pub(super) fn new(rules: Arc<Rules>, cx: &SinkContext) -> Self {
-        let print = fingerprint(format!("{}\n{}", cx.stream, cx.sink).as_bytes());
+impl ObjectFlushWindow {
+    pub(super) fn new(rules: Arc<ObjectSinkSettings>, cx: &SinkContext) -> Self {
+        let hash = fingerprint(format!("{}\n{}", cx.stream, cx.sink).as_bytes());
         Self {
             rules,
-            stem: format!("{}-{print:016x}-", cx.workflow),
-            drafts: Vec::new(),
+            stem: format!("{}-{hash:016x}-", cx.workflow),
+            objects: Vec::new(),
             open: HashMap::new(),
-            recalls: true,
-            answer: Answer::None,
-            taking: None,
+            expects_redelivery: true,
+            lookup: KeyLookupState::None,
+            progress: None,
             latest: 0,
         }
     }
 
-    /// Takes a batch, until something has to be known or done first.
-    pub(super) fn take(&mut self, batch: Batch) -> Result<Step, ConnectorError> {
-        self.taking = Some(Taking {
-            outcomes: Outcomes::new(batch.records.len()),
+    /// Buffers a batch until it is complete or the caller has to act.
+    pub(super) fn push_batch(&mut self, batch: Batch) -> Result<FlushWindowStep, ConnectorError> {
+        self.progress = Some(ObjectBatchProgress {
+            outcomes: OutcomeCollector::new(batch.records.len()),
             batch,
-            at: 0,
+            next_index: 0,
         });
-        self.answer = Answer::None;
-        self.go_on()
+        self.lookup = KeyLookupState::None;
+        self.resume()
     }
 
-    /// Says what is there under the name that was asked for, and goes on.
-    pub(super) fn answer(&mut self, seal: Option<Seal>) -> Result<Step, ConnectorError> {
-        self.answer = Answer::There(seal);
-        self.go_on()
+    /// Supplies the result of the requested lookup and resumes.
+    pub(super) fn resume_with_lookup(
+        &mut self,
+        marker: Option<ObjectContentMarker>,
+    ) -> Result<FlushWindowStep, ConnectorError> {
+        self.lookup = KeyLookupState::Completed(marker);
+        self.resume()
     }
 
-    /// Goes on taking.
-    pub(super) fn go_on(&mut self) -> Result<Step, ConnectorError> {
-        let Some(mut taking) = self.taking.take() else {
-            let message = "a batch was left in the middle";
+    /// Resumes buffering the current batch.
+    pub(super) fn resume(&mut self) -> Result<FlushWindowStep, ConnectorError> {
+        let Some(mut progress) = self.progress.take() else {
+            let message = "no batch is in progress";
             return Err(ConnectorError::new(ErrorKind::Internal, message));
         };
-        while let Some(record) = taking.batch.records.get(taking.at) {
-            match self.place(record).map_err(|error| unspooled(&error))? {
-                Placed::There => taking.outcomes.written(),
-                Placed::Nowhere(reason) => taking.outcomes.rejected(reason),
-                Placed::Anew(prefix, line) => {
-                    if self.drafts.len() >= DRAFTS_MAX {
-                        self.taking = Some(taking);
-                        return Ok(Step::Full);
+        while let Some(record) = progress.batch.records.get(progress.next_index) {
+            match self
+                .route_record(record)
+                .map_err(|error| spool_error(&error))?
+            {
+                ObjectPlacement::Added => progress.outcomes.written(),
+                ObjectPlacement::Rejected(reason) => progress.outcomes.rejected(reason),
+                ObjectPlacement::NeedsObject(prefix, line) => {
+                    if self.objects.len() >= MAX_PENDING_OBJECTS {
+                        self.progress = Some(progress);
+                        return Ok(FlushWindowStep::Full);
                     }
-                    let name = self.name(&prefix, record.seq);
-                    let known = match std::mem::take(&mut self.answer) {
-                        Answer::None if self.recalls => {
-                            self.taking = Some(taking);
-                            return Ok(Step::Begins(name + &self.rules.suffix));
+                    let name = self.object_name(&prefix, record.seq);
+                    let existing = match std::mem::take(&mut self.lookup) {
+                        KeyLookupState::None if self.expects_redelivery => {
+                            self.progress = Some(progress);
+                            return Ok(FlushWindowStep::NeedsLookup(name + &self.rules.suffix));
                         }
-                        Answer::None => None,
-                        Answer::There(seal) => seal,
+                        KeyLookupState::None => None,
+                        KeyLookupState::Completed(marker) => marker,
                     };
-                    self.begin((prefix, name), record.seq, &line, known);
-                    // It has a place now.
+                    self.start_object((prefix, name), record.seq, &line, existing);
+                    // Retry the message now that its object exists.
                     continue;
                 }
             }
-            taking.at += 1;
+            progress.next_index += 1;
         }
-        Ok(Step::Taken(taking.outcomes.finish()))
+        Ok(FlushWindowStep::Buffered(progress.outcomes.finish()))
     }
 
-    fn place(&mut self, record: &Record) -> io::Result<Placed> {
+    fn route_record(&mut self, record: &SinkRecord) -> io::Result<ObjectPlacement> {
         self.latest = self.latest.max(record.seq);
         let message = &record.message;
-        let look = Look::into(message, self.rules.time.as_deref());
-        let placed = self.rules.prefix.fill(&look).and_then(|prefix| {
+        let look = TemplateMessageContext::new(message, self.rules.time.as_deref());
+        let placed = self.rules.prefix.render(&look).and_then(|prefix| {
             if self.rules.prefix.fixed().is_none() {
-                check_name(&self.name(&prefix, record.seq))?;
+                check_name(&self.object_name(&prefix, record.seq))?;
             }
-            Ok((prefix, Line::of(message, &self.rules)?))
+            Ok((prefix, ObjectEntry::encode(message, &self.rules)?))
         });
         let (prefix, line) = match placed {
             Ok(placed) => placed,
-            Err(reason) => return Ok(Placed::Nowhere(reason)),
+            Err(reason) => return Ok(ObjectPlacement::Rejected(reason)),
         };
-        let drafts = &mut self.drafts;
+        let objects = &mut self.objects;
         let found = self.open.get_mut(&prefix).and_then(|open| {
-            // What was written before ends where it has ended then, so that it is the same again.
-            open.retain(|&index| !drafts[index].ends_before(record.seq));
+            // End an object at the same boundary as its earlier version, so that the two are
+            // identical.
+            open.retain(|&index| !objects[index].ends_before(record.seq));
             let mut open = open.iter().copied();
-            open.find(|&index| drafts[index].takes(&line))
+            open.find(|&index| objects[index].accepts(&line))
         });
         let Some(index) = found else {
-            return Ok(Placed::Anew(prefix, line));
+            return Ok(ObjectPlacement::NeedsObject(prefix, line));
         };
-        Ok(match drafts[index].push(record.seq, line)? {
-            Ok(()) => Placed::There,
-            Err(reason) => Placed::Nowhere(reason),
+        Ok(match objects[index].push(record.seq, line)? {
+            Ok(()) => ObjectPlacement::Added,
+            Err(reason) => ObjectPlacement::Rejected(reason),
         })
     }
 
-    /// Returns the name of the next object that begins with a message.
-    fn name(&self, prefix: &Text, first: u64) -> String {
+    /// Returns the key for a new object that starts with the given message.
+    fn object_name(&self, prefix: &Text, first: u64) -> String {
         let stem = &self.stem;
-        // A graph may make several messages of one, which have its number and go to objects of different columns.
-        let others = self.drafts.iter().rev();
-        let others = others.take_while(|draft| draft.first == first);
-        match others.filter(|draft| draft.prefix == *prefix).count() {
+        // A graph can split one message into several with the same sequence number, which may go to
+        // objects with different columns.
+        let others = self.objects.iter().rev();
+        let others = others.take_while(|object| object.first == first);
+        match others.filter(|object| object.prefix == *prefix).count() {
             0 => format!("{prefix}{stem}{first:020}"),
             count => format!("{prefix}{stem}{first:020}.{}", count + 1),
         }
     }
 
-    fn begin(&mut self, name: (Text, String), first: u64, line: &Line, known: Option<Seal>) {
+    fn start_object(
+        &mut self,
+        name: (Text, String),
+        first: u64,
+        line: &ObjectEntry,
+        existing: Option<ObjectContentMarker>,
+    ) {
         let prefix = name.0.clone();
-        let memory = if self.rules.bytes_max <= MEMORY_BYTES {
-            // All of them together are hardly longer.
+        let memory = if self.rules.max_bytes <= MEMORY_BYTES {
+            // The objects together barely exceed the memory limit.
             isize::MAX as usize
         } else {
-            MEMORY_BYTES / DRAFTS_MAX
+            MEMORY_BYTES / MAX_PENDING_OBJECTS
         };
-        let draft = Draft::begin(name, first, (line, &self.rules), known, memory);
-        self.open.entry(prefix).or_default().push(self.drafts.len());
-        self.drafts.push(draft);
+        let object = PendingObject::new(name, first, (line, &self.rules), existing, memory);
+        self.open
+            .entry(prefix)
+            .or_default()
+            .push(self.objects.len());
+        self.objects.push(object);
     }
 
-    /// Returns the objects that are shorter so far than what was written under their names before: batches come again in other
-    /// cuts, and so a flush may come earlier than it did then.
-    pub(super) fn short(&mut self) -> Step {
-        let short = self.drafts.iter().filter_map(Draft::beginning);
-        Step::Short(short.collect())
+    /// Returns the objects that are still shorter than their existing versions. Redelivered batches
+    /// can be split differently, so a flush may come earlier than it did originally.
+    pub(super) fn partial_objects(&mut self) -> FlushWindowStep {
+        let short = self
+            .objects
+            .iter()
+            .filter_map(PendingObject::unverified_content);
+        FlushWindowStep::Partial(short.collect())
     }
 
-    /// Gives out all objects but those that are beginnings of what is there. These go on, up to the end that they had.
-    pub(super) fn end(&mut self, there: &[String]) -> Result<Step, ConnectorError> {
+    /// Finishes all objects except those that are a prefix of an existing one. Those stay open
+    /// until they reach their original end.
+    pub(super) fn finish(&mut self, stored: &[String]) -> Result<FlushWindowStep, ConnectorError> {
         self.open.clear();
-        let (mut kept, mut gathered) = (Vec::new(), Vec::new());
-        for mut draft in std::mem::take(&mut self.drafts) {
-            if draft.is_settled() || there.contains(&draft.name) {
-                if draft.ends_before(self.latest) {
-                    // All that it will ever have is there.
+        let (mut kept, mut finished) = (Vec::new(), Vec::new());
+        for mut object in std::mem::take(&mut self.objects) {
+            if object.is_stored() || stored.contains(&object.name) {
+                if object.ends_before(self.latest) {
+                    // Everything this object will ever contain is already stored.
                     continue;
                 }
-                draft.settle();
-                let open = self.open.entry(draft.prefix.clone()).or_default();
+                object.mark_stored();
+                let open = self.open.entry(object.prefix.clone()).or_default();
                 open.push(kept.len());
-                kept.push(draft);
-            } else if !draft.is_empty {
-                gathered.push(draft.end().map_err(|error| unspooled(&error))?);
+                kept.push(object);
+            } else if !object.is_empty {
+                finished.push(object.finish().map_err(|error| spool_error(&error))?);
             }
         }
-        self.drafts = kept;
-        Ok(Step::Gathered(gathered))
+        self.objects = kept;
+        Ok(FlushWindowStep::Finished(finished))
     }
 
-    /// Forgets what was taken: all of it comes again.
-    pub(super) fn forget(&mut self) {
+    /// Discards all buffered messages, which will be redelivered.
+    pub(super) fn reset(&mut self) {
         self.open.clear();
-        self.drafts.clear();
-        self.taking = None;
-        self.answer = Answer::None;
-        self.recalls = true;
+        self.objects.clear();
+        self.progress = None;
+        self.lookup = KeyLookupState::None;
+        self.expects_redelivery = true;
     }
 
-    /// Says that only messages come from here on that never came before.
-    pub(super) fn is_past_repeats(&mut self) {
-        self.recalls = false;
+    /// Records that no further messages are redeliveries.
+    pub(super) fn end_redelivery(&mut self) {
+        self.expects_redelivery = false;
     }
 }
 
-fn unspooled(error: &io::Error) -> ConnectorError {
-    let message = format!("objects cannot be gathered on disk: {error}");
+fn spool_error(error: &io::Error) -> ConnectorError {
+    let message = format!("cannot spool objects to disk: {error}");
     ConnectorError::new(ErrorKind::Unavailable, message)
-        .with_mend("make room there, or name another folder in `spool_dir`")
+        .with_mend("free up disk space, or set `spool_dir` to another directory")
 }

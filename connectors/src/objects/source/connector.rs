@@ -1,4 +1,4 @@
-//! The source of all services.
+//! The source connector shared by all services.
 
 use std::marker::PhantomData;
 
@@ -8,9 +8,9 @@ use hermod_formats::records::{
     told,
 };
 use hermod_sdk::{
-    Confirms, ConnectorConfig, ConnectorError, Dataset, Finding, Locality, Message, Position,
-    Problems, Read, ReadLimit, Repeats, Source, SourceConnector, SourceContext, SourceReport, Spec,
-    Stability,
+    ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality, ConnectorSpec,
+    ConnectorStability, Dataset, DeliveryGuarantee, Message, Position, PreflightFinding, ReadLimit,
+    ReadOutcome, SinkDurability, Source, SourceConnector, SourceContext, SourceReport,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -18,121 +18,128 @@ use serde_json::Value;
 
 use super::{
     super::{
-        bucket::Bucket,
-        service::{ObjectService, Road},
+        bucket::ObjectBucket,
+        service::{ObjectService, ObjectTransportConfig},
     },
-    advice,
-    position::ObjectPlace,
-    reader::Reader,
-    rules::{ObjectOrder, ObjectRecords, ObjectTrouble, Rules},
+    hints,
+    position::ObjectSourceProgress,
+    reader::ObjectSourceReader,
+    settings::{ObjectErrorPolicy, ObjectInputFormat, ObjectOrder, ObjectSourceSettings},
 };
 use crate::file::ReadMode;
 
-/// Configuration of a source that reads objects.
+/// Configuration for an object storage source.
 ///
-/// What stands in an object is found by looking at its beginning: how it is compressed and encoded, what ends its lines, and
-/// how its records stand there. Each of these has a key, which then holds without a look.
+/// The compression, encoding, line endings and record layout are detected from the start of each
+/// object. Setting the corresponding option overrides detection.
 #[allow(
     clippy::struct_excessive_bools,
-    reason = "each is a key of documents, on or off"
+    reason = "each bool is an independent configuration option"
 )]
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(extend("additionalProperties" = false))]
 #[non_exhaustive]
 pub struct ObjectSourceConfig<S> {
-    /// Where the objects are.
+    /// The bucket and its credentials.
     #[serde(flatten)]
     pub service: S,
-    /// What names of objects begin with that are read, folders included.
+    /// Read only objects whose keys start with this prefix, which can include directories.
     #[serde(default)]
     #[schemars(example = &"orders/")]
     pub key_prefix: String,
-    /// What names of objects end with that are read, such as `.csv.gz`. Without it all are read.
+    /// Read only objects whose keys end with this suffix, such as `.csv.gz`. By default, all
+    /// objects are read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub suffix: Option<String>,
-    /// What a record is.
+    /// The record format.
     #[serde(default)]
-    pub format: ObjectRecords,
-    /// In which order objects are read, and by what a new one is known.
+    pub format: ObjectInputFormat,
+    /// The order in which objects are read, which also determines how new ones are detected.
     #[serde(default)]
     pub order: ObjectOrder,
-    /// Whether the source ends when all objects are read, or waits for more.
+    /// Whether the source stops after reading all objects or keeps polling for new ones.
     #[serde(default)]
     pub mode: ReadMode,
-    /// Time between two looks for new objects.
+    /// The interval between polls for new objects.
     #[serde(default = "default_poll_interval_ms")]
     #[schemars(range(min = 1, max = 86_400_000), extend("x-unit" = "ms"))]
     pub poll_interval_ms: u64,
-    /// What happens at an object that cannot be read: it is archived, forbidden, damaged, not what `format` says, or has a record that is too long.
-    /// `skip` writes a dead letter that names it and continues with the next object.
+    /// What to do with an object that cannot be read because it is archived, forbidden, corrupt,
+    /// does not match `format`, or has an oversized record. `skip` writes a dead letter that names
+    /// the object and continues with the next one.
     #[serde(default)]
-    pub on_trouble: ObjectTrouble,
-    /// CSV: the one character between fields (`\t` is a tab), or that and a space. Without it the object says.
+    pub on_trouble: ObjectErrorPolicy,
+    /// CSV: the field delimiter, a single character (`\t` for tab) optionally followed by a space.
+    /// Detected automatically by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 2), extend("x-group" = "CSV"))]
     pub delimiter: Option<String>,
-    /// CSV: what stands around fields that hold delimiters or line breaks. Without it the object says.
+    /// CSV: the quote character for fields that contain delimiters or line breaks. Detected
+    /// automatically by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-group" = "CSV"))]
     pub quote: Option<Quote>,
-    /// CSV: whether each object has a row of column names.
-    #[serde(default = "yes")]
+    /// CSV: whether each object has a header row.
+    #[serde(default = "default_true")]
     #[schemars(extend("x-group" = "CSV"))]
     pub has_header: bool,
-    /// CSV: the line with the column names, counted from 1; the lines above it are left out. Without it the object says.
+    /// CSV: the line number of the header row, starting at 1. Earlier lines are skipped. Detected
+    /// automatically by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(range(min = 1), extend("x-group" = "CSV"))]
     pub header_line: Option<u32>,
-    /// CSV: names of the columns of objects without a header; without them they are `column_1`, `column_2`, …
+    /// CSV: the column names for objects without a header row. Defaults to `column_1`, `column_2`,
+    /// and so on.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(inner(length(min = 1)), extend("x-group" = "CSV"))]
     pub columns: Vec<String>,
-    /// CSV: whether a field of no characters is null. An empty text in quotes stays an empty text.
+    /// CSV: whether to read empty fields as null. A quoted empty field remains an empty string.
     #[serde(default)]
     #[schemars(extend("x-group" = "CSV"))]
     pub null_if_empty: bool,
-    /// CSV: whether the apostrophe that keeps text like `=1+1` from being run by a spreadsheet is taken off again, as the sink
-    /// puts it there.
-    #[serde(default = "yes")]
+    /// CSV: whether to remove the leading apostrophe that the sink adds to stop spreadsheets from
+    /// evaluating values such as `=1+1`.
+    #[serde(default = "default_true")]
     #[schemars(extend("x-group" = "CSV"))]
     pub guarded_formulas: bool,
-    /// CSV: whether numbers have a decimal comma (`1.234,56`). Without it the object says. The fields stay as they are;
-    /// messages say so in their metadata (`decimal_comma`), and conditions compare by it.
+    /// CSV: whether numbers use a decimal comma (`1.234,56`). Detected automatically by default.
+    /// Fields are not modified. The setting is recorded in the `decimal_comma` message metadata,
+    /// which conditions use for comparisons.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-group" = "CSV"))]
     pub decimal_comma: Option<bool>,
-    /// Workbooks: name of the sheet that is read. Without it, the first one that is not empty.
+    /// Spreadsheets: the name of the sheet to read. Defaults to the first non-empty sheet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1), extend("x-group" = "CSV"))]
     pub sheet: Option<String>,
-    /// NDJSON: how the values stand in an object. Without it the object says.
+    /// NDJSON: how JSON values are laid out in an object. Detected automatically by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-advanced" = true))]
     pub json_layout: Option<JsonLayout>,
-    /// Encoding of the text, by its name on the web: `utf-8`, `utf-16le`, `windows-1252`, `shift_jis`, … Without it the object
-    /// says, if it is UTF-8, UTF-16 or Windows-1252.
+    /// The text encoding, by its WHATWG label, such as `utf-8`, `utf-16le`, `windows-1252` or
+    /// `shift_jis`. By default, UTF-8, UTF-16 and Windows-1252 are detected automatically.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1), example = &"windows-1252", extend("x-advanced" = true))]
     pub encoding: Option<String>,
-    /// What ends a line. Without it the object says.
+    /// The line ending. Detected automatically by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(extend("x-advanced" = true))]
     pub line_end: Option<LineEnd>,
-    /// Dotted path of the field that becomes the ordering key. A record without it has no key, and its order is kept over the
-    /// whole stream.
+    /// The field to use as the ordering key, as a dotted path. A record without this field has no
+    /// key and is ordered relative to the whole stream.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1), extend("x-advanced" = true))]
     pub key_field: Option<String>,
-    /// Longest record that is read.
+    /// The maximum size of a record.
     #[serde(default = "default_record_bytes_max")]
     #[schemars(range(min = 1, max = 16_777_216), extend("x-unit" = "bytes", "x-advanced" = true))]
     pub record_bytes_max: usize,
-    /// The way there.
+    /// Network settings.
     #[serde(flatten)]
-    pub road: Road,
+    pub road: ObjectTransportConfig,
 }
 
-fn yes() -> bool {
+fn default_true() -> bool {
     true
 }
 
@@ -145,17 +152,17 @@ fn default_record_bytes_max() -> usize {
 }
 
 impl<S: ObjectService> ObjectSourceConfig<S> {
-    /// Returns the defaults for a place.
+    /// Creates a default configuration for a bucket.
     pub fn new(service: S) -> Self {
         Self {
             service,
             key_prefix: String::new(),
             suffix: None,
-            format: ObjectRecords::default(),
+            format: ObjectInputFormat::default(),
             order: ObjectOrder::default(),
             mode: ReadMode::default(),
             poll_interval_ms: default_poll_interval_ms(),
-            on_trouble: ObjectTrouble::default(),
+            on_trouble: ObjectErrorPolicy::default(),
             delimiter: None,
             quote: None,
             has_header: true,
@@ -170,20 +177,20 @@ impl<S: ObjectService> ObjectSourceConfig<S> {
             line_end: None,
             key_field: None,
             record_bytes_max: default_record_bytes_max(),
-            road: Road::default(),
+            road: ObjectTransportConfig::default(),
         }
     }
 
-    fn bucket(&self) -> Result<Bucket, ConnectorError> {
+    fn bucket(&self) -> Result<ObjectBucket, ConnectorError> {
         self.service.open(&self.road)
     }
 
-    fn rules(&self) -> Rules {
-        Rules {
+    fn settings(&self) -> ObjectSourceSettings {
+        ObjectSourceSettings {
             prefix: self.key_prefix.clone(),
             suffix: self.suffix.clone().unwrap_or_default(),
             format: self.format,
-            told: told::Told {
+            text_options: told::RecordOptions {
                 separator: self.delimiter.as_deref().and_then(told::separator),
                 quote: self.quote,
                 has_header: self.has_header,
@@ -195,11 +202,11 @@ impl<S: ObjectService> ObjectSourceConfig<S> {
                 json_layout: self.json_layout,
                 encoding: self.encoding.as_deref().and_then(told::encoding),
                 line_end: self.line_end,
-                names: told::Names {
+                names: told::FormatNames {
                     json: "ndjson",
                     raw: "raw",
                 },
-                ..told::Told::nothing(self.format.text())
+                ..told::RecordOptions::nothing(self.format.text_format())
             },
             sheet: self.sheet.clone(),
             order: self.order,
@@ -207,15 +214,15 @@ impl<S: ObjectService> ObjectSourceConfig<S> {
             poll_interval_ms: self.poll_interval_ms,
             on_trouble: self.on_trouble,
             key_field: self.key_field.clone(),
-            record_bytes_max: self.record_bytes_max,
+            max_record_bytes: self.record_bytes_max,
         }
     }
 }
 
 impl<S: ObjectService> ConnectorConfig for ObjectSourceConfig<S> {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         self.service.check(problems);
-        self.rules().check(problems);
+        self.settings().check(problems);
         if let Some(delimiter) = &self.delimiter {
             told::check_separator(delimiter, problems);
         }
@@ -233,14 +240,14 @@ impl<S: ObjectService> ConnectorConfig for ObjectSourceConfig<S> {
     }
 }
 
-/// Reads the records of objects, as they come.
-pub struct ObjectSource<S>(Reader, PhantomData<fn() -> S>);
+/// Reads records from objects as they appear.
+pub struct ObjectSource<S>(ObjectSourceReader, PhantomData<fn() -> S>);
 
 #[async_trait]
 impl<S: ObjectService> Source for ObjectSource<S> {
     /// # Cancel safety
-    /// What a dropped future has asked the service for is there for the next read.
-    async fn read(&mut self, limit: ReadLimit) -> Result<Read, ConnectorError> {
+    /// A request started by a dropped future is resumed by the next read.
+    async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
         self.0.read(limit).await
     }
 
@@ -263,19 +270,19 @@ impl<S: ObjectService> Source for ObjectSource<S> {
 
 #[async_trait]
 impl<S: ObjectService> SourceConnector for ObjectSource<S> {
-    const SPEC: Spec = Spec {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: S::KIND,
         title: S::TITLE,
         summary: S::SOURCE,
-        stability: Stability::Experimental,
-        locality: Locality::Any,
-        confirms: Confirms::Durable,
-        repeats: Repeats::AtLeastOnce,
+        stability: ConnectorStability::Experimental,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Durable,
+        repeats: DeliveryGuarantee::AtLeastOnce,
         rereadable: true,
         partial: false,
     };
     type Config = ObjectSourceConfig<S>;
-    type At = ObjectPlace;
+    type At = ObjectSourceProgress;
     const VERIFIED: Option<&'static str> = Some(S::VERIFIED);
 
     async fn open(
@@ -284,16 +291,17 @@ impl<S: ObjectService> SourceConnector for ObjectSource<S> {
         cx: SourceContext,
     ) -> Result<Self, ConnectorError> {
         let bucket = config.bucket()?;
-        let reader = Reader::new(bucket, config.rules(), position.as_ref(), cx.generation)?;
+        let reader =
+            ObjectSourceReader::new(bucket, config.settings(), position.as_ref(), cx.generation)?;
         Ok(Self(reader, PhantomData))
     }
 
     async fn probe(config: &Self::Config) -> Result<(), ConnectorError> {
-        advice::probe(&config.bucket()?, &config.rules()).await
+        hints::probe(&config.bucket()?, &config.settings()).await
     }
 
-    async fn check(config: &Self::Config) -> Result<Vec<Finding>, ConnectorError> {
-        advice::of(&config.bucket()?, &config.rules()).await
+    async fn check(config: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
+        hints::check_bucket(&config.bucket()?, &config.settings()).await
     }
 
     async fn discover(config: &Self::Config) -> Result<Vec<Dataset>, ConnectorError> {
@@ -309,6 +317,6 @@ impl<S: ObjectService> SourceConnector for ObjectSource<S> {
         dataset: &Dataset,
         messages: usize,
     ) -> Result<Vec<Message>, ConnectorError> {
-        advice::sample(config.bucket()?, config.rules(), dataset, messages).await
+        hints::sample(config.bucket()?, config.settings(), dataset, messages).await
     }
 }

@@ -1,156 +1,168 @@
-//! The object that is read.
+//! Parses the object that is currently being read.
 
 use std::{collections::VecDeque, ops::Range};
 
-use hermod_formats::records::{Found, columns::Mismatch, pieces::Pieces, sample::Doubt};
-use hermod_sdk::{ConnectorError, ErrorKind, Message, Metadata, Payload};
+use hermod_formats::records::{
+    ParsedRecord, columns::FieldCountMismatch, pieces::StreamingRecordReader,
+    sample::RecordFormatError,
+};
+use hermod_sdk::{ConnectorError, ErrorKind, Message, MessageMetadata, Payload};
 
 #[cfg(feature = "parquet")]
-use super::rules::ObjectRecords;
-use super::{listing::Entry, rules::Rules};
+use super::settings::ObjectInputFormat;
+use super::{listing::ListedObject, settings::ObjectSourceSettings};
 use crate::text::key::ordering_key;
 
-/// How much is asked for at a time. A reader that has to wait for the engine keeps no request open.
-const PIECE_BYTES: u64 = 8 << 20;
+/// Number of bytes fetched per request. Using ranges means that no request stays open under
+/// backpressure.
+const FETCH_BYTES: u64 = 8 << 20;
 
-/// Where the records of an object are found.
-enum Records {
-    Text(Box<Pieces>),
+/// The parser for an object's format.
+enum ObjectRecordParser {
+    Text(Box<StreamingRecordReader>),
     #[cfg(feature = "parquet")]
-    Rows(super::parquet::Rows),
+    Parquet(super::parquet::ParquetRowReader),
 }
 
-/// An object, and how far it is read.
-pub(super) struct Current {
-    pub(super) entry: Entry,
-    records: Records,
-    /// How many bytes have come.
-    come: u64,
-    /// How many records lie behind.
-    pub(super) behind: u64,
-    /// How many records are known from before, and left out.
-    known: u64,
-    /// Number of the last record that was found.
-    found: u64,
-    /// What was found and not given out.
+/// An object being read, and the progress through it.
+pub(super) struct CurrentObject {
+    pub(super) entry: ListedObject,
+    parser: ObjectRecordParser,
+    /// Number of bytes received.
+    bytes_received: u64,
+    /// Number of records emitted, including those from an earlier run.
+    pub(super) records_emitted: u64,
+    /// Number of records to skip because an earlier run emitted them.
+    records_to_skip: u64,
+    /// Number of records parsed.
+    records_parsed: u64,
+    /// Records that were parsed but not emitted yet.
     ready: VecDeque<Message>,
-    /// Nothing more is in it.
-    is_over: bool,
-    /// Why it cannot be read on.
+    /// Whether the object has no more records.
+    is_exhausted: bool,
+    /// The error that prevents further reading.
     failed: Option<ConnectorError>,
-    /// That something in it is no UTF-8 was said.
-    has_told: bool,
+    /// Whether the warning about invalid UTF-8 was logged.
+    has_warned: bool,
 }
 
-/// What is next in an object.
-pub(super) enum Next {
+/// The next result of reading an object.
+pub(super) enum ObjectReadStep {
     /// A record, and whether it is the last one.
     Message(Box<Message>, bool),
-    /// Bytes that have not come.
-    Bytes(Range<u64>),
-    /// Nothing: no record was left.
+    /// This byte range must be fetched first.
+    NeedsBytes(Range<u64>),
+    /// No records are left.
     End,
 }
 
-impl Current {
-    /// Begins an object, behind records that are known from before.
-    pub(super) fn begin(entry: Entry, known: u64, rules: &Rules) -> Self {
+impl CurrentObject {
+    /// Starts reading an object, skipping the records that an earlier run emitted.
+    pub(super) fn new(entry: ListedObject, skip: u64, rules: &ObjectSourceSettings) -> Self {
         let records = match rules.format {
             #[cfg(feature = "parquet")]
-            ObjectRecords::Parquet => Records::Rows(super::parquet::Rows::default()),
-            _ => Records::Text(Box::new(Pieces::new(
-                rules.told.clone(),
+            ObjectInputFormat::Parquet => {
+                ObjectRecordParser::Parquet(super::parquet::ParquetRowReader::default())
+            }
+            _ => ObjectRecordParser::Text(Box::new(StreamingRecordReader::new(
+                rules.text_options.clone(),
                 rules.sheet.clone(),
             ))),
         };
         Self {
-            is_over: entry.bytes == 0,
+            is_exhausted: entry.bytes == 0,
             failed: None,
             entry,
-            records,
-            come: 0,
-            behind: known,
-            known,
-            found: 0,
+            parser: records,
+            bytes_received: 0,
+            records_emitted: skip,
+            records_to_skip: skip,
+            records_parsed: 0,
             ready: VecDeque::new(),
-            has_told: false,
+            has_warned: false,
         }
     }
 
-    /// Takes the bytes that were asked for.
+    /// Supplies the requested bytes.
     #[cfg_attr(
         not(feature = "parquet"),
         expect(
             clippy::unnecessary_wraps,
-            reason = "files of Parquet are kept on disk"
+            reason = "only spooling Parquet files can fail"
         )
     )]
     pub(super) fn push(&mut self, bytes: &[u8]) -> Result<(), ConnectorError> {
-        self.come += bytes.len() as u64;
-        match &mut self.records {
-            Records::Text(pieces) => {
-                pieces.push(bytes);
+        self.bytes_received += bytes.len() as u64;
+        match &mut self.parser {
+            ObjectRecordParser::Text(parser) => {
+                parser.push(bytes);
                 Ok(())
             }
             #[cfg(feature = "parquet")]
-            Records::Rows(rows) => rows.push(bytes),
+            ObjectRecordParser::Parquet(rows) => rows.push(bytes),
         }
     }
 
-    /// Returns what is next.
+    /// Advances to the next record.
     ///
     /// # Errors
-    /// Of kind `Corrupt` where the object cannot be read on.
-    pub(super) fn next(&mut self, rules: &Rules) -> Result<Next, ConnectorError> {
-        // Only who has seen the next record or the end knows whether one is the last.
-        while self.ready.len() < 2 && !self.is_over && self.failed.is_none() {
-            match self.find(rules) {
+    /// Returns a `Corrupt` error if the rest of the object cannot be read.
+    pub(super) fn advance(
+        &mut self,
+        rules: &ObjectSourceSettings,
+    ) -> Result<ObjectReadStep, ConnectorError> {
+        // Look one record ahead to know whether a record is the last.
+        while self.ready.len() < 2 && !self.is_exhausted && self.failed.is_none() {
+            match self.parse_next(rules) {
                 Ok(Some(message)) => self.ready.push_back(message),
-                Ok(None) if self.is_over => {}
+                Ok(None) if self.is_exhausted => {}
                 Ok(None) => {
-                    let end = self.entry.bytes.min(self.come + PIECE_BYTES);
-                    return Ok(Next::Bytes(self.come..end));
+                    let end = self.entry.bytes.min(self.bytes_received + FETCH_BYTES);
+                    return Ok(ObjectReadStep::NeedsBytes(self.bytes_received..end));
                 }
-                // What came before it goes first.
+                // Emit the records that precede the error first.
                 Err(error) => self.failed = Some(error),
             }
         }
         if let Some(message) = self.ready.pop_front() {
-            self.behind += 1;
-            let is_last = self.is_over && self.ready.is_empty();
-            return Ok(Next::Message(Box::new(message), is_last));
+            self.records_emitted += 1;
+            let is_last = self.is_exhausted && self.ready.is_empty();
+            return Ok(ObjectReadStep::Message(Box::new(message), is_last));
         }
-        self.failed.take().map_or(Ok(Next::End), Err)
+        self.failed.take().map_or(Ok(ObjectReadStep::End), Err)
     }
 
-    /// Puts an error back that comes too early.
-    pub(super) fn fail(&mut self, error: ConnectorError) {
+    /// Defers an error until the buffered records have been emitted.
+    pub(super) fn defer_error(&mut self, error: ConnectorError) {
         self.failed = Some(error);
     }
 
-    /// Returns how many bytes the next message takes, if it is there.
+    /// Returns the size of the next buffered message, or 0 if there is none.
     pub(super) fn next_size(&self) -> usize {
         self.ready.front().map_or(0, Message::size)
     }
 
-    /// Returns a record if one is there; notes the end.
-    fn find(&mut self, rules: &Rules) -> Result<Option<Message>, ConnectorError> {
+    /// Parses the next record if enough data is available, and detects the end of the object.
+    fn parse_next(
+        &mut self,
+        rules: &ObjectSourceSettings,
+    ) -> Result<Option<Message>, ConnectorError> {
         loop {
-            let is_all = self.come >= self.entry.bytes;
-            let message = match &mut self.records {
-                Records::Text(pieces) => {
-                    if is_all {
-                        pieces.end();
+            let is_complete = self.bytes_received >= self.entry.bytes;
+            let message = match &mut self.parser {
+                ObjectRecordParser::Text(parser) => {
+                    if is_complete {
+                        parser.end();
                     }
-                    let found = pieces.next(rules.record_bytes_max);
-                    let found = found.map_err(|doubt| unclear(&self.entry, &doubt))?;
-                    let decimal_comma = pieces.decimal_comma();
-                    found.map(|found| self.message(found, decimal_comma))
+                    let found = parser.next(rules.max_record_bytes);
+                    let found = found.map_err(|error| parse_error(&self.entry, &error))?;
+                    let decimal_comma = parser.decimal_comma();
+                    found.map(|found| self.build_message(found, decimal_comma))
                 }
                 #[cfg(feature = "parquet")]
-                Records::Rows(rows) => {
-                    let row = if is_all {
-                        rows.next(&self.entry.key)?
+                ObjectRecordParser::Parquet(rows) => {
+                    let row = if is_complete {
+                        rows.next_row(&self.entry.key)?
                     } else {
                         None
                     };
@@ -158,14 +170,15 @@ impl Current {
                 }
             };
             let Some(mut message) = message else {
-                self.is_over = is_all;
+                self.is_exhausted = is_complete;
                 return Ok(None);
             };
-            self.found += 1;
-            if self.found <= self.known {
+            self.records_parsed += 1;
+            if self.records_parsed <= self.records_to_skip {
                 continue;
             }
-            message.id = format!("{:016x}-{}", self.entry.print(), self.found).into();
+            message.id =
+                format!("{:016x}-{}", self.entry.fingerprint(), self.records_parsed).into();
             message.table = self.entry.key.clone();
             if let Some(path) = &rules.key_field {
                 message.key = ordering_key(&mut message.payload, path);
@@ -174,32 +187,32 @@ impl Current {
         }
     }
 
-    fn message(&mut self, found: Found, decimal_comma: Option<bool>) -> Message {
+    fn build_message(&mut self, found: ParsedRecord, decimal_comma: Option<bool>) -> Message {
         let mut message = Message::new("", Payload::from(found.made.payload));
         let metadata = &mut message.metadata;
-        if let Some(Mismatch { expected, found }) = found.made.mismatch {
+        if let Some(FieldCountMismatch { expected, found }) = found.made.mismatch {
             metadata.set("csv_fields_expected", expected.to_string());
             metadata.set("csv_fields_found", found.to_string());
         }
         if let Some(is_comma) = decimal_comma {
-            metadata.set(Metadata::DECIMAL_COMMA, is_comma.to_string());
+            metadata.set(MessageMetadata::DECIMAL_COMMA, is_comma.to_string());
         }
         if found.is_open {
             metadata.set("csv_open_quote_line", found.line.to_string());
         }
-        if found.made.is_damaged && !std::mem::replace(&mut self.has_told, true) {
+        if found.made.is_damaged && !std::mem::replace(&mut self.has_warned, true) {
             tracing::warn!(
                 object = %self.entry.key,
                 line = found.line,
-                "a text is not UTF-8 and is left as it is, in CSV as `NAME_base64`, and others like it too; if the object has \
-                 another encoding, set `encoding`"
+                "a value is not valid UTF-8; such values are passed through unchanged, in CSV \
+                 as `NAME_base64`; if the object uses another encoding, set `encoding`"
             );
         }
         message
     }
 }
 
-fn unclear(entry: &Entry, doubt: &Doubt) -> ConnectorError {
-    let message = doubt.of(&format!("object `{}`", entry.key));
+fn parse_error(entry: &ListedObject, error: &RecordFormatError) -> ConnectorError {
+    let message = error.of(&format!("object `{}`", entry.key));
     ConnectorError::new(ErrorKind::Corrupt, message)
 }

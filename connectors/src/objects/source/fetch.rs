@@ -1,4 +1,4 @@
-//! Fetches a part of an object, and tells a fault of that object from an outage (I13).
+//! Fetches part of an object, and distinguishes a problem with that object from an outage (I13).
 
 use std::ops::Range;
 
@@ -6,29 +6,29 @@ use bytes::Bytes;
 use hermod_sdk::{ConnectorError, ErrorKind, Text};
 use object_store::{Error, GetOptions};
 
-use super::{listing::Entry, rules::ObjectTrouble};
+use super::{listing::ListedObject, settings::ObjectErrorPolicy};
 use crate::objects::{
-    bucket::Bucket,
-    failure::{is_archived, may_concern_one_object},
+    bucket::ObjectBucket,
+    error::{is_archived, may_concern_one_object},
 };
 
-/// What a request for a part of an object returned.
+/// The result of fetching part of an object.
 pub(super) enum FetchOutcome {
     Bytes(Bytes),
-    /// A newer object has its name.
+    /// The object was replaced by a newer version.
     Replaced,
-    /// The object cannot be read, though the bucket can.
+    /// The object cannot be read, although the bucket can.
     Unreadable(ConnectorError),
 }
 
-/// A request for a part of one version of an object.
+/// A request for part of a specific version of an object.
 pub(super) struct FetchRequest {
-    pub(super) bucket: Bucket,
-    pub(super) entry: Entry,
+    pub(super) bucket: ObjectBucket,
+    pub(super) entry: ListedObject,
     pub(super) range: Range<u64>,
-    pub(super) on_trouble: ObjectTrouble,
-    /// Other objects, which show whether a refusal concerns all of them.
-    pub(super) neighbours: Vec<Text>,
+    pub(super) on_trouble: ObjectErrorPolicy,
+    /// Other objects, used to test whether an error affects all of them.
+    pub(super) neighbors: Vec<Text>,
 }
 
 impl FetchRequest {
@@ -43,22 +43,22 @@ impl FetchRequest {
             }
             Err(error) => error,
         };
-        let failure = self.bucket.failure(&format!("reading `{key}`"), &error);
-        if self.on_trouble == ObjectTrouble::Stop {
-            return Err(failure);
+        let reported = self.bucket.error(&format!("reading `{key}`"), &error);
+        if self.on_trouble == ObjectErrorPolicy::Stop {
+            return Err(reported);
         }
         let message = if is_archived(&error) {
-            format!("object `{key}` is archived and has to be restored before it can be read")
-        } else if may_concern_one_object(&error) && self.can_read_a_neighbour().await {
-            // The refusal may have ended just before the neighbour was read.
+            format!("object `{key}` is archived and must be restored before it can be read")
+        } else if may_concern_one_object(&error) && self.can_read_neighbor().await {
+            // The error may have cleared just before the neighbor was read.
             match self.get().await? {
                 Ok(bytes) => return Ok(FetchOutcome::Bytes(bytes)),
-                Err(again) if may_concern_one_object(&again) => failure.to_string(),
-                Err(_) => return Err(failure),
+                Err(retry_error) if may_concern_one_object(&retry_error) => reported.to_string(),
+                Err(_) => return Err(reported),
             }
         } else {
-            // Wrong credentials must not turn a whole bucket into dead letters.
-            return Err(failure);
+            // Invalid credentials must not turn a whole bucket into dead letters.
+            return Err(reported);
         };
         Ok(FetchOutcome::Unreadable(ConnectorError::new(
             ErrorKind::Corrupt,
@@ -68,19 +68,19 @@ impl FetchRequest {
 
     async fn get(&self) -> Result<Result<Bytes, Error>, ConnectorError> {
         let options = GetOptions::new()
-            .with_if_match(self.entry.tag.clone())
+            .with_if_match(self.entry.etag.clone())
             .with_range(Some(self.range.clone()));
-        let path = Bucket::path(&self.entry.key)?;
+        let path = ObjectBucket::path(&self.entry.key)?;
         Ok(match self.bucket.store.get_opts(&path, options).await {
             Ok(found) => found.bytes().await,
             Err(error) => Err(error),
         })
     }
 
-    async fn can_read_a_neighbour(&self) -> bool {
-        for key in &self.neighbours {
+    async fn can_read_neighbor(&self) -> bool {
+        for key in &self.neighbors {
             // Only the response headers are awaited.
-            if let Ok(path) = Bucket::path(key)
+            if let Ok(path) = ObjectBucket::path(key)
                 && self
                     .bucket
                     .store

@@ -1,4 +1,4 @@
-//! Which objects are new.
+//! Finds new objects.
 
 use std::{collections::BinaryHeap, sync::Arc};
 
@@ -7,113 +7,113 @@ use hermod_sdk::{ConnectorError, Text, fingerprint};
 use object_store::ObjectMeta;
 
 use super::{
-    position::Finished,
-    rules::{ObjectOrder, Rules},
+    position::ObjectProgressTracker,
+    settings::{ObjectOrder, ObjectSourceSettings},
 };
-use crate::objects::bucket::Bucket;
+use crate::objects::bucket::ObjectBucket;
 
-/// How many new objects are remembered of a listing (I9); the next one brings the others.
-const ENTRIES_MAX: usize = 10_000;
+/// Maximum number of new objects kept from one listing (I9). The next listing picks up the rest.
+const MAX_ENTRIES: usize = 10_000;
 
-/// An object, as a listing shows it.
+/// An object as it appears in a listing.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Entry {
+pub(super) struct ListedObject {
     pub(super) key: Text,
-    /// When it was changed last, in milliseconds since 1970.
-    pub(super) changed_ms: i64,
-    /// The service's word for this version of it.
-    pub(super) tag: Option<String>,
+    /// Last modification time, in milliseconds since the Unix epoch.
+    pub(super) modified_ms: i64,
+    /// The ETag of this version.
+    pub(super) etag: Option<String>,
     pub(super) bytes: u64,
 }
 
-impl Entry {
-    fn of(found: ObjectMeta) -> Self {
+impl ListedObject {
+    fn from_meta(found: ObjectMeta) -> Self {
         Self {
             key: String::from(found.location).into(),
-            changed_ms: found.last_modified.timestamp_millis(),
-            tag: found.e_tag,
+            modified_ms: found.last_modified.timestamp_millis(),
+            etag: found.e_tag,
             bytes: found.size,
         }
     }
 
-    /// Returns what tells this version of the object from all others.
-    pub(super) fn print(&self) -> u64 {
-        let text = match &self.tag {
+    /// Returns a fingerprint that identifies this version of the object.
+    pub(super) fn fingerprint(&self) -> u64 {
+        let text = match &self.etag {
             Some(tag) => format!("{}\n{tag}", self.key),
-            None => format!("{}\n{}\n{}", self.key, self.changed_ms, self.bytes),
+            None => format!("{}\n{}\n{}", self.key, self.modified_ms, self.bytes),
         };
         fingerprint(text.as_bytes())
     }
 }
 
-/// The objects that are still to be read.
-pub(super) struct Listing {
-    /// In the order in which they are read.
-    pub(super) entries: Vec<Entry>,
-    /// Whether there are more than that.
-    pub(super) is_cut: bool,
-    /// How many there are in all.
+/// The objects that have not been read yet.
+pub(super) struct ObjectListing {
+    /// The objects, in read order.
+    pub(super) entries: Vec<ListedObject>,
+    /// Whether more unread objects exist.
+    pub(super) is_truncated: bool,
+    /// Total number of objects listed.
     pub(super) count: u64,
 }
 
-/// Lists what is there and not read.
+/// Lists the unread objects.
 pub(super) async fn list(
-    bucket: Bucket,
-    rules: Arc<Rules>,
-    finished: Arc<Finished>,
-) -> Result<Listing, ConnectorError> {
+    bucket: ObjectBucket,
+    rules: Arc<ObjectSourceSettings>,
+    progress: Arc<ObjectProgressTracker>,
+) -> Result<ObjectListing, ConnectorError> {
     let by_name = rules.order == ObjectOrder::Name;
-    let behind = finished.place.behind.as_deref();
-    let mut found = bucket.list(&rules.prefix, behind)?;
-    let (mut first, mut is_cut, mut count) = (BinaryHeap::new(), false, 0);
+    let start_after = progress.position.behind.as_deref();
+    let mut found = bucket.list(&rules.prefix, start_after)?;
+    let (mut first, mut is_truncated, mut count) = (BinaryHeap::new(), false, 0);
     loop {
         let next = found.try_next().await;
-        let next = next.map_err(|error| bucket.failure("listing objects", &error))?;
+        let next = next.map_err(|error| bucket.error("listing objects", &error))?;
         let Some(next) = next else { break };
         count += 1;
-        let entry = Entry::of(next);
-        if !entry.key.ends_with(&*rules.suffix) || finished.holds(&entry) {
+        let entry = ListedObject::from_meta(next);
+        if !entry.key.ends_with(&*rules.suffix) || progress.is_read(&entry) {
             continue;
         }
-        let time = if by_name { 0 } else { entry.changed_ms };
-        first.push(Ranked(time, entry));
-        if first.len() > ENTRIES_MAX {
+        let time = if by_name { 0 } else { entry.modified_ms };
+        first.push(RankedObject(time, entry));
+        if first.len() > MAX_ENTRIES {
             first.pop();
-            is_cut = true;
+            is_truncated = true;
         }
     }
     let entries = first.into_sorted_vec().into_iter();
-    Ok(Listing {
-        entries: entries.map(|Ranked(_, entry)| entry).collect(),
-        is_cut,
+    Ok(ObjectListing {
+        entries: entries.map(|RankedObject(_, entry)| entry).collect(),
+        is_truncated,
         count,
     })
 }
 
-/// An object with the time that it is read by; equal times are told apart by the names.
-struct Ranked(i64, Entry);
+/// An object ordered by time, with ties broken by key.
+struct RankedObject(i64, ListedObject);
 
-impl Ranked {
+impl RankedObject {
     fn rank(&self) -> (i64, &str) {
         (self.0, &self.1.key)
     }
 }
 
-impl PartialEq for Ranked {
+impl PartialEq for RankedObject {
     fn eq(&self, other: &Self) -> bool {
         self.rank() == other.rank()
     }
 }
 
-impl Eq for Ranked {}
+impl Eq for RankedObject {}
 
-impl PartialOrd for Ranked {
+impl PartialOrd for RankedObject {
     fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
         Some(self.cmp(other))
     }
 }
 
-impl Ord for Ranked {
+impl Ord for RankedObject {
     fn cmp(&self, other: &Self) -> std::cmp::Ordering {
         self.rank().cmp(&other.rank())
     }

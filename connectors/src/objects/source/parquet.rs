@@ -1,4 +1,4 @@
-//! The rows of a Parquet file.
+//! Reads the rows of a Parquet file.
 
 mod bounded;
 
@@ -19,64 +19,65 @@ use parquet::{
 use serde_json::{Map, Value};
 use tempfile::{SpooledData, SpooledTempFile, spooled_tempfile};
 
-/// How much of a file is held in memory; what is longer goes to disk (I9).
+/// Maximum size of a file kept in memory. Larger files spill to disk (I9).
 const MEMORY_BYTES: usize = 64 << 20;
 
-/// A file that comes piece by piece, and its rows once all of it is there: its end says where they are.
-pub(super) struct Rows {
-    come: Option<SpooledTempFile>,
-    open: Option<Open>,
+/// Buffers a Parquet file and reads its rows once it is complete, since the metadata is in the
+/// footer.
+pub(super) struct ParquetRowReader {
+    spool: Option<SpooledTempFile>,
+    open: Option<OpenParquetFile>,
 }
 
-struct Open {
+struct OpenParquetFile {
     rows: RowIter<'static>,
-    /// Columns whose text is JSON.
-    json: Vec<String>,
+    /// Columns whose strings contain JSON.
+    json_columns: Vec<String>,
 }
 
-impl Default for Rows {
+impl Default for ParquetRowReader {
     fn default() -> Self {
         Self {
-            come: Some(spooled_tempfile(MEMORY_BYTES)),
+            spool: Some(spooled_tempfile(MEMORY_BYTES)),
             open: None,
         }
     }
 }
 
-impl Rows {
+impl ParquetRowReader {
     pub(super) fn push(&mut self, bytes: &[u8]) -> std::result::Result<(), ConnectorError> {
-        let Some(come) = &mut self.come else {
+        let Some(spool) = &mut self.spool else {
             return Ok(());
         };
-        come.write_all(bytes).map_err(|error| {
-            let message = "there is no room on disk for an object that is read";
+        spool.write_all(bytes).map_err(|error| {
+            let message = "cannot spool the object to disk";
             ConnectorError::new(ErrorKind::Unavailable, message).with_source(error)
         })
     }
 
-    /// Returns the next row of a file that has come whole.
-    pub(super) fn next(
+    /// Returns the next row of a fully received file.
+    pub(super) fn next_row(
         &mut self,
         name: &str,
     ) -> std::result::Result<Option<Payload>, ConnectorError> {
-        // I13: the library panics on types that it does not implement, and on some damaged files.
-        let cause = match catch_unwind(AssertUnwindSafe(|| self.find())) {
+        // I13: the library panics on unsupported types and on some corrupt files.
+        let cause = match catch_unwind(AssertUnwindSafe(|| self.read_row())) {
             Ok(Ok(row)) => return Ok(row),
             Ok(Err(ParquetError::General(text))) if text.contains("BYTE_ARRAY as String") => {
-                // The library's message holds the value.
+                // The library's message contains the value.
                 "a string is not valid UTF-8".to_owned()
             }
             Ok(Err(error)) => error.to_string(),
-            Err(_) => "it is damaged, or uses a type or layout that is not supported".to_owned(),
+            Err(_) => "the file is corrupt, or uses an unsupported type or layout".to_owned(),
         };
         self.open = None;
-        let message = format!("object `{name}` cannot be read as Parquet: {cause}");
+        let message = format!("cannot read object `{name}` as Parquet: {cause}");
         Err(ConnectorError::new(ErrorKind::Corrupt, message))
     }
 
-    fn find(&mut self) -> Result<Option<Payload>> {
-        if let Some(come) = self.come.take() {
-            self.open = Some(Open::of(come)?);
+    fn read_row(&mut self) -> Result<Option<Payload>> {
+        if let Some(spool) = self.spool.take() {
+            self.open = Some(OpenParquetFile::new(spool)?);
         }
         let Some(open) = &mut self.open else {
             return Ok(None);
@@ -84,8 +85,8 @@ impl Rows {
         let Some(row) = open.rows.next().transpose()? else {
             return Ok(None);
         };
-        let mut object = object(row.into_columns());
-        for name in &open.json {
+        let mut object = json_object(row.into_columns());
+        for name in &open.json_columns {
             if let Some(value) = object.get_mut(name)
                 && let Some(parsed) = value
                     .as_str()
@@ -98,9 +99,9 @@ impl Rows {
     }
 }
 
-impl Open {
-    fn of(come: SpooledTempFile) -> Result<Self> {
-        let reader = match come.into_inner() {
+impl OpenParquetFile {
+    fn new(spool: SpooledTempFile) -> Result<Self> {
+        let reader = match spool.into_inner() {
             SpooledData::InMemory(bytes) => bounded::open(Bytes::from(bytes.into_inner()))?,
             SpooledData::OnDisk(file) => bounded::open(file)?,
         };
@@ -115,7 +116,8 @@ impl Open {
         {
             let name = column.path().string();
             return Err(ParquetError::General(format!(
-                "the column `{name}` has the type INTERVAL, which is not supported; cast it to text or a number when writing the file"
+                "column `{name}` has unsupported type INTERVAL; cast it to a string or number \
+                 when writing the file"
             )));
         }
         let schema = reader.metadata().file_metadata().schema();
@@ -124,25 +126,25 @@ impl Open {
         };
         let json = schema.get_fields().iter().filter(is_json);
         Ok(Self {
-            json: json.map(|field| field.name().to_owned()).collect(),
+            json_columns: json.map(|field| field.name().to_owned()).collect(),
             rows: RowIter::from_file_into(reader),
         })
     }
 }
 
-fn object(fields: Vec<(String, Field)>) -> Map<String, Value> {
+fn json_object(fields: Vec<(String, Field)>) -> Map<String, Value> {
     fields
         .into_iter()
-        .map(|(name, field)| (name, value(field)))
+        .map(|(name, field)| (name, json_value(field)))
         .collect()
 }
 
-fn value(field: Field) -> Value {
-    // A number that JSON does not have stands as text.
+fn json_value(field: Field) -> Value {
+    // Numbers that JSON cannot represent become strings.
     let number = |text: String| parse_number(&text).map_or(Value::String(text), Value::Number);
     match field {
         Field::Null => Value::Null,
-        Field::Bool(is) => is.into(),
+        Field::Bool(flag) => flag.into(),
         Field::Byte(number) => number.into(),
         Field::Short(number) => number.into(),
         Field::Int(number) => number.into(),
@@ -161,25 +163,25 @@ fn value(field: Field) -> Value {
             .try_days(days)
             .and_then(|span| civil::date(1970, 1, 1).checked_add(span))
             .map_or_else(|_| days.into(), |day| day.to_string().into()),
-        Field::TimestampMillis(time) => instant(Timestamp::from_millisecond(time), time),
-        Field::TimestampMicros(time) => instant(Timestamp::from_microsecond(time), time),
+        Field::TimestampMillis(time) => json_timestamp(Timestamp::from_millisecond(time), time),
+        Field::TimestampMicros(time) => json_timestamp(Timestamp::from_microsecond(time), time),
         Field::TimeMillis(_) | Field::TimeMicros(_) => field.to_string().into(),
-        Field::Group(row) => Value::Object(object(row.into_columns())),
-        Field::ListInternal(list) => list.elements().iter().cloned().map(value).collect(),
+        Field::Group(row) => Value::Object(json_object(row.into_columns())),
+        Field::ListInternal(list) => list.elements().iter().cloned().map(json_value).collect(),
         Field::MapInternal(map) => {
             let entries = map.entries().iter().cloned();
             let entry = |(name, field)| {
-                let name = match value(name) {
+                let name = match json_value(name) {
                     Value::String(name) => name,
                     name => name.to_string(),
                 };
-                (name, value(field))
+                (name, json_value(field))
             };
             Value::Object(entries.map(entry).collect())
         }
     }
 }
 
-fn instant(time: std::result::Result<Timestamp, jiff::Error>, number: i64) -> Value {
+fn json_timestamp(time: std::result::Result<Timestamp, jiff::Error>, number: i64) -> Value {
     time.map_or_else(|_| number.into(), |time| time.to_string().into())
 }

@@ -1,111 +1,118 @@
-//! What is remembered of objects: how far the last one is read, and which others are.
+//! The source position: progress through the current object, and the set of completed objects.
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use hermod_sdk::{ConnectorError, ErrorKind, Position, Text, TypedPosition, fingerprint};
 use serde::{Deserialize, Serialize};
 
-use super::listing::Entry;
+use super::listing::ListedObject;
 
-/// How many parts remember which objects are read. Only the one of an object changes with it.
+/// Number of parts that the set of completed objects is sharded into. Completing an object rewrites
+/// only its own part.
 const PARTS: u64 = 64;
-/// How many objects a part remembers, each with 12 bytes. With those of one second there may be more.
-const MARKS: usize = 200;
-/// The log takes 64 KiB for a part.
-const MARKS_MAX: usize = 4000;
-/// How many of the last objects a place names beside its own.
-const RECENT: usize = 16;
-/// Name of the part that says how far the last object is read.
-const AT: &str = "at";
+/// Target number of objects recorded per part, at 12 bytes each. Objects modified in the same
+/// second can exceed it.
+const TARGET_MARKS: usize = 200;
+/// Hard limit on objects per part, since the log allows 64 KiB for a part.
+const MAX_MARKS: usize = 4000;
+/// Number of recently completed objects that a position lists in addition to the current one.
+const MAX_RECENT: usize = 16;
+/// Name of the part that records progress through the current object.
+const CURRENT_PART: &str = "at";
 
-/// A place between the records of objects.
+/// A position between the records of objects.
 ///
-/// A position has it in parts. One, `at`, says how far the last object is read. The others, by number, say which objects are read:
-/// each remembers the last ones, and up to when all older ones count as read.
+/// It is stored in parts. The `at` part records progress through the current object. The numbered
+/// parts record completed objects: each lists the most recent ones, plus a cutoff time before which
+/// all objects count as read.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
-pub struct ObjectPlace {
+pub struct ObjectSourceProgress {
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(super) object: Option<Reached>,
-    /// Fingerprints of the objects that were read before it.
+    pub(super) object: Option<ObjectReadProgress>,
+    /// Fingerprints of the objects that were read before the current one.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) recent: Vec<u64>,
-    /// Names only grow, and all up to this one are read.
+    /// With ordering by name, all keys up to and including this one have been read.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) behind: Option<Text>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    read: Option<Part>,
+    read: Option<CompletedObjectShard>,
 }
 
-/// How far an object is read.
+/// Progress through one object.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Reached {
+pub(super) struct ObjectReadProgress {
     pub(super) key: Text,
-    /// Tells this version of it from others.
+    /// Fingerprint of this version of the object.
     pub(super) print: u64,
-    /// How many records of it lie behind.
+    /// Number of records emitted.
     pub(super) records: u64,
-    /// Nothing more is in it.
+    /// Whether the object has been read completely.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) is_read: bool,
 }
 
-impl TypedPosition for ObjectPlace {
+impl TypedPosition for ObjectSourceProgress {
     const VERSION: u16 = 1;
 
-    /// What is not known to lie behind counts as unread: to read it again is safe.
+    /// Anything not known to be covered counts as unread, since reading it again is safe.
     fn covers(&self, other: &Self) -> bool {
         if let Some(read) = &other.read {
             return self.read.as_ref().is_some_and(|own| own.covers(read));
         }
-        let Some(reached) = &other.object else {
+        let Some(current) = &other.object else {
             return true;
         };
-        let is_behind = |name: &Text| str::cmp(name, &reached.key).is_ge();
-        self.recent.contains(&reached.print)
-            || self.behind.as_ref().is_some_and(is_behind)
+        let is_covered = |name: &Text| str::cmp(name, &current.key).is_ge();
+        self.recent.contains(&current.print)
+            || self.behind.as_ref().is_some_and(is_covered)
             || self
                 .object
                 .as_ref()
-                .is_some_and(|own| own.print == reached.print && own.records >= reached.records)
+                .is_some_and(|own| own.print == current.print && own.records >= current.records)
     }
 
-    /// The part `at` alone says which message it is: the others may know of objects that were read meanwhile.
+    /// Only the `at` part identifies the message. The other parts may include objects that were
+    /// read later.
     fn holds(&self, other: &Self) -> bool {
         other.read.is_some() || self.covers(other)
     }
 }
 
-/// An object that is read.
+/// Identifies a completed object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Mark {
-    /// When it was changed last, in seconds since 1970.
-    changed_s: u32,
-    print: u64,
+struct CompletedObjectMark {
+    /// Last modification time, in seconds since the Unix epoch.
+    modified_s: u32,
+    fingerprint: u64,
 }
 
-/// Some of the objects that are read.
+/// One shard of the set of completed objects.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(into = "Spelled", try_from = "Spelled")]
-struct Part {
-    /// Objects that were changed before this second count as read.
+#[serde(into = "EncodedObjectShard", try_from = "EncodedObjectShard")]
+struct CompletedObjectShard {
+    /// Objects modified before this second count as read.
     before_s: u32,
-    marks: Vec<Mark>,
+    marks: Vec<CompletedObjectMark>,
 }
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Spelled {
+struct EncodedObjectShard {
     before_s: u32,
     marks: String,
 }
 
-impl From<Part> for Spelled {
-    fn from(part: Part) -> Self {
-        let bytes = |mark: &Mark| {
-            let (time, print) = (mark.changed_s.to_le_bytes(), mark.print.to_le_bytes());
-            time.into_iter().chain(print)
+impl From<CompletedObjectShard> for EncodedObjectShard {
+    fn from(part: CompletedObjectShard) -> Self {
+        let bytes = |mark: &CompletedObjectMark| {
+            let (time, version) = (
+                mark.modified_s.to_le_bytes(),
+                mark.fingerprint.to_le_bytes(),
+            );
+            time.into_iter().chain(version)
         };
         let bytes: Vec<u8> = part.marks.iter().flat_map(bytes).collect();
         Self {
@@ -115,150 +122,152 @@ impl From<Part> for Spelled {
     }
 }
 
-impl TryFrom<Spelled> for Part {
+impl TryFrom<EncodedObjectShard> for CompletedObjectShard {
     type Error = &'static str;
 
-    fn try_from(spelled: Spelled) -> Result<Self, &'static str> {
-        let wrong = "the list of objects is damaged";
-        let bytes = BASE64_STANDARD.decode(spelled.marks).map_err(|_| wrong)?;
+    fn try_from(encoded: EncodedObjectShard) -> Result<Self, &'static str> {
+        let corrupt = "the list of completed objects is corrupt";
+        let bytes = BASE64_STANDARD.decode(encoded.marks).map_err(|_| corrupt)?;
         let (marks, rest) = bytes.as_chunks::<12>();
         if !rest.is_empty() {
-            return Err(wrong);
+            return Err(corrupt);
         }
         let mark = |bytes: &[u8; 12]| {
-            let (time, print) = bytes.split_first_chunk::<4>()?;
-            Some(Mark {
-                changed_s: u32::from_le_bytes(*time),
-                print: u64::from_le_bytes(*print.first_chunk()?),
+            let (time, version) = bytes.split_first_chunk::<4>()?;
+            Some(CompletedObjectMark {
+                modified_s: u32::from_le_bytes(*time),
+                fingerprint: u64::from_le_bytes(*version.first_chunk()?),
             })
         };
         Ok(Self {
-            before_s: spelled.before_s,
+            before_s: encoded.before_s,
             marks: marks.iter().filter_map(mark).collect(),
         })
     }
 }
 
-impl Part {
-    fn holds(&self, mark: Mark) -> bool {
-        mark.changed_s < self.before_s || self.marks.contains(&mark)
+impl CompletedObjectShard {
+    fn contains(&self, mark: CompletedObjectMark) -> bool {
+        mark.modified_s < self.before_s || self.marks.contains(&mark)
     }
 
     fn covers(&self, other: &Self) -> bool {
-        self.before_s >= other.before_s && other.marks.iter().all(|mark| self.holds(*mark))
+        self.before_s >= other.before_s && other.marks.iter().all(|mark| self.contains(*mark))
     }
 
-    /// Notes an object. Those of a listing come by their time, so that all that were changed before it are read.
-    fn add(&mut self, mark: Mark) -> Result<(), ConnectorError> {
+    /// Records a completed object. Objects are read in time order, so all those modified earlier
+    /// are complete.
+    fn add(&mut self, mark: CompletedObjectMark) -> Result<(), ConnectorError> {
         self.marks.push(mark);
-        while self.marks.len() > MARKS
-            && let Some(oldest) = self.marks.iter().map(|mark| mark.changed_s).min()
-            && oldest < mark.changed_s
+        while self.marks.len() > TARGET_MARKS
+            && let Some(oldest) = self.marks.iter().map(|mark| mark.modified_s).min()
+            && oldest < mark.modified_s
         {
             self.before_s = oldest + 1;
-            self.marks.retain(|mark| mark.changed_s > oldest);
+            self.marks.retain(|mark| mark.modified_s > oldest);
         }
-        if self.marks.len() > MARKS_MAX {
-            let message =
-                "too many objects were changed in one second to remember which of them are read";
+        if self.marks.len() > MAX_MARKS {
+            let message = "too many objects were modified in the same second to track which ones have been read";
             return Err(ConnectorError::new(ErrorKind::Corrupt, message)
-                .with_mend("where names only grow, set `order: name`"));
+                .with_mend("if new keys always sort after existing ones, set `order: name`"));
         }
         Ok(())
     }
 }
 
-/// Which objects are read, and how far the last one is.
+/// Tracks the completed objects and progress through the current one.
 #[derive(Clone, Debug)]
-pub(super) struct Finished {
-    pub(super) place: ObjectPlace,
-    parts: Vec<Part>,
+pub(super) struct ObjectProgressTracker {
+    pub(super) position: ObjectSourceProgress,
+    parts: Vec<CompletedObjectShard>,
 }
 
-impl Finished {
-    /// Takes a stored position up, or begins where nothing is read.
-    pub(super) fn of(position: Option<&Position>) -> Result<Self, ConnectorError> {
-        let mut finished = Self {
-            place: ObjectPlace::default(),
-            parts: vec![Part::default(); PARTS as usize],
+impl ObjectProgressTracker {
+    /// Restores progress from a stored position, or starts with nothing read.
+    pub(super) fn restore(position: Option<&Position>) -> Result<Self, ConnectorError> {
+        let mut progress = Self {
+            position: ObjectSourceProgress::default(),
+            parts: vec![CompletedObjectShard::default(); PARTS as usize],
         };
         let Some(position) = position else {
-            return Ok(finished);
+            return Ok(progress);
         };
         if !position.is_of_parts() {
-            finished.place = position.decode()?;
+            progress.position = position.decode()?;
         }
-        if let Some(at) = position.part(AT) {
-            finished.place = at.decode()?;
+        if let Some(at) = position.part(CURRENT_PART) {
+            progress.position = at.decode()?;
         }
         for name in position.parts() {
             let index = name.parse::<usize>().ok();
             let index = index.filter(|index| *index < PARTS as usize);
-            let part = position.part(name).map(|part| part.decode::<ObjectPlace>());
+            let part = position
+                .part(name)
+                .map(|part| part.decode::<ObjectSourceProgress>());
             if let (Some(index), Some(part)) = (index, part.transpose()?) {
-                finished.parts[index] = part.read.unwrap_or_default();
+                progress.parts[index] = part.read.unwrap_or_default();
             }
         }
-        Ok(finished)
+        Ok(progress)
     }
 
-    /// Whether an object is read.
-    pub(super) fn holds(&self, entry: &Entry) -> bool {
-        if let Some(behind) = &self.place.behind {
-            return str::cmp(&entry.key, behind).is_le();
+    /// Returns whether an object has been read.
+    pub(super) fn is_read(&self, entry: &ListedObject) -> bool {
+        if let Some(after) = &self.position.behind {
+            return str::cmp(&entry.key, after).is_le();
         }
-        self.parts[part_of(entry)].holds(mark_of(entry))
+        self.parts[shard_index(entry)].contains(mark_for(entry))
     }
 
-    /// Notes how far an object is read, and returns the position behind it.
-    pub(super) fn reach(
+    /// Records progress through an object and returns the resulting position.
+    pub(super) fn advance(
         &mut self,
-        entry: &Entry,
+        entry: &ListedObject,
         (records, is_read): (u64, bool),
         (generation, by_name): (u64, bool),
     ) -> Result<Position, ConnectorError> {
-        let unwritten = |error: serde_json::Error| {
+        let encode_error = |error: serde_json::Error| {
             ConnectorError::new(ErrorKind::Internal, "a position cannot be written")
                 .with_source(error)
         };
-        let print = entry.print();
-        self.place.object = Some(Reached {
+        let version = entry.fingerprint();
+        self.position.object = Some(ObjectReadProgress {
             key: entry.key.clone(),
-            print,
+            print: version,
             records,
             is_read,
         });
         if is_read && by_name {
-            self.place.behind = Some(entry.key.clone());
+            self.position.behind = Some(entry.key.clone());
         }
-        let at = Position::of_part(generation, AT, &self.place);
-        let mut position = at.map_err(unwritten)?;
+        let at = Position::of_part(generation, CURRENT_PART, &self.position);
+        let mut position = at.map_err(encode_error)?;
         if !is_read || by_name {
             return Ok(position);
         }
-        let index = part_of(entry);
-        self.parts[index].add(mark_of(entry))?;
-        let part = ObjectPlace {
+        let index = shard_index(entry);
+        self.parts[index].add(mark_for(entry))?;
+        let part = ObjectSourceProgress {
             read: Some(self.parts[index].clone()),
-            ..ObjectPlace::default()
+            ..ObjectSourceProgress::default()
         };
-        let part = Position::of_part(generation, index.to_string(), &part).map_err(unwritten)?;
+        let part = Position::of_part(generation, index.to_string(), &part).map_err(encode_error)?;
         position.merge(&part);
-        self.place.recent.push(print);
-        let surplus = self.place.recent.len().saturating_sub(RECENT);
-        self.place.recent.drain(..surplus);
+        self.position.recent.push(version);
+        let surplus = self.position.recent.len().saturating_sub(MAX_RECENT);
+        self.position.recent.drain(..surplus);
         Ok(position)
     }
 }
 
-fn part_of(entry: &Entry) -> usize {
+fn shard_index(entry: &ListedObject) -> usize {
     (fingerprint(entry.key.as_bytes()) % PARTS) as usize
 }
 
-fn mark_of(entry: &Entry) -> Mark {
-    Mark {
-        changed_s: u32::try_from(entry.changed_ms.div_euclid(1000)).unwrap_or_default(),
-        print: entry.print(),
+fn mark_for(entry: &ListedObject) -> CompletedObjectMark {
+    CompletedObjectMark {
+        modified_s: u32::try_from(entry.modified_ms.div_euclid(1000)).unwrap_or_default(),
+        fingerprint: entry.fingerprint(),
     }
 }
 
@@ -268,11 +277,11 @@ mod tests {
 
     use super::*;
 
-    fn entry(key: &str, changed_ms: i64) -> Entry {
-        Entry {
+    fn entry(key: &str, changed_ms: i64) -> ListedObject {
+        ListedObject {
             key: key.to_owned().into(),
-            changed_ms,
-            tag: Some(format!("\"{key}\"")),
+            modified_ms: changed_ms,
+            etag: Some(format!("\"{key}\"")),
             bytes: 1,
         }
     }
@@ -282,56 +291,56 @@ mod tests {
     }
 
     #[test]
-    fn what_is_read_is_known_after_a_restart_among_any_number_of_objects() {
-        // More than the parts name one by one.
+    fn restores_completed_objects_after_restart() {
+        // More objects than the parts can list individually.
         const COUNT: i64 = 15_000;
-        let mut finished = Finished::of(None).unwrap();
+        let mut progress = ObjectProgressTracker::restore(None).unwrap();
         let mut position: Option<Position> = None;
-        let all: Vec<Entry> = (0..COUNT)
+        let all: Vec<ListedObject> = (0..COUNT)
             .map(|n| entry(&format!("a/{n}"), n * 300))
             .collect();
         for entry in &all {
-            assert!(!finished.holds(entry));
-            let behind = finished.reach(entry, (3, true), (1, false)).unwrap();
+            assert!(!progress.is_read(entry));
+            let after = progress.advance(entry, (3, true), (1, false)).unwrap();
             match &mut position {
-                Some(position) => position.merge(&behind),
-                None => position = Some(behind),
+                Some(position) => position.merge(&after),
+                None => position = Some(after),
             }
         }
         let position = stored(&position.unwrap());
         for (_, row) in position.rows() {
             assert!(row.unwrap().to_bytes().len() < 8 << 10);
         }
-        let finished = Finished::of(Some(&position)).unwrap();
-        assert!(all.iter().all(|entry| finished.holds(entry)));
-        // Of the same second as others that are read.
-        assert!(!finished.holds(&entry("b", (COUNT - 1) * 300)));
-        // Written anew.
-        let mut anew = all[COUNT as usize - 1].clone();
-        anew.tag = Some("\"2\"".to_owned());
-        assert!(!finished.holds(&anew));
-        // Its upload began before some others were written, and has ended now.
-        assert!(!finished.holds(&entry("late", (COUNT - 1000) * 300)));
+        let progress = ObjectProgressTracker::restore(Some(&position)).unwrap();
+        assert!(all.iter().all(|entry| progress.is_read(entry)));
+        // Modified in the same second as objects that have been read.
+        assert!(!progress.is_read(&entry("b", (COUNT - 1) * 300)));
+        // Overwritten with new content.
+        let mut rewritten = all[COUNT as usize - 1].clone();
+        rewritten.etag = Some("\"2\"".to_owned());
+        assert!(!progress.is_read(&rewritten));
+        // Its upload started before some others were written and has only just finished.
+        assert!(!progress.is_read(&entry("late", (COUNT - 1000) * 300)));
     }
 
     #[test]
-    fn many_objects_of_one_second_are_all_remembered() {
-        let mut finished = Finished::of(None).unwrap();
-        let all: Vec<Entry> = (0..15_000).map(|n| entry(&format!("{n}"), 5000)).collect();
+    fn tracks_many_objects_modified_in_one_second() {
+        let mut progress = ObjectProgressTracker::restore(None).unwrap();
+        let all: Vec<ListedObject> = (0..15_000).map(|n| entry(&format!("{n}"), 5000)).collect();
         for entry in &all {
-            finished.reach(entry, (1, true), (1, false)).unwrap();
+            progress.advance(entry, (1, true), (1, false)).unwrap();
         }
-        assert!(all.iter().all(|entry| finished.holds(entry)));
-        assert!(!finished.holds(&entry("new", 5999)));
+        assert!(all.iter().all(|entry| progress.is_read(entry)));
+        assert!(!progress.is_read(&entry("new", 5999)));
     }
 
     #[test]
-    fn a_position_covers_what_it_knows_to_lie_behind() {
-        let mut finished = Finished::of(None).unwrap();
+    fn position_covers_earlier_positions() {
+        let mut progress = ObjectProgressTracker::restore(None).unwrap();
         let (one, two) = (entry("1", 0), entry("2", 0));
         let mut at = |entry, records, is_read| {
-            finished
-                .reach(entry, (records, is_read), (1, false))
+            progress
+                .advance(entry, (records, is_read), (1, false))
                 .unwrap()
         };
         let positions = [
@@ -342,18 +351,18 @@ mod tests {
         ];
         let mut known = positions[0].clone();
         for (index, position) in positions.iter().enumerate() {
-            // As the engine does it: each part keeps its last position.
+            // As in the engine, each part keeps its latest position.
             known.merge(position);
             let known = stored(&known);
             for (other, position) in positions.iter().enumerate() {
-                let covers = known.covers::<ObjectPlace>(position).unwrap();
+                let covers = known.covers::<ObjectSourceProgress>(position).unwrap();
                 assert_eq!(covers, index >= other, "{index} covers {other}");
-                let holds = known.holds::<ObjectPlace>(position).unwrap();
+                let holds = known.holds::<ObjectSourceProgress>(position).unwrap();
                 assert_eq!(holds, index >= other, "{index} holds {other}");
             }
         }
-        let finished = Finished::of(Some(&known)).unwrap();
-        assert_eq!(finished.place.object.as_ref().unwrap().records, 2);
-        assert!(finished.holds(&one) && !finished.holds(&two));
+        let progress = ObjectProgressTracker::restore(Some(&known)).unwrap();
+        assert_eq!(progress.position.object.as_ref().unwrap().records, 2);
+        assert!(progress.is_read(&one) && !progress.is_read(&two));
     }
 }

@@ -1,162 +1,169 @@
-//! All of it put together: messages with the position behind them, out of the objects that there are.
+//! The read loop, which turns listed objects into messages with positions.
 
 use std::{collections::VecDeque, ops::Range, sync::Arc, time::Duration};
 
 use futures_util::future::BoxFuture;
 use hermod_sdk::{
-    ConnectorError, ErrorKind, Message, Position, Read, ReadLimit, SourceBatch, SourceReport, Text,
+    ConnectorError, ErrorKind, Message, Position, ReadLimit, ReadOutcome, SourceBatch,
+    SourceReport, Text,
 };
 use tokio::time::{Instant, sleep_until};
 
 use super::{
-    current::{Current, Next},
+    current::{CurrentObject, ObjectReadStep},
     fetch::{FetchOutcome, FetchRequest},
-    listing::{Entry, Listing, list},
-    position::{Finished, Reached},
-    rules::{ObjectOrder, ObjectTrouble, Rules},
+    listing::{ListedObject, ObjectListing, list},
+    position::{ObjectProgressTracker, ObjectReadProgress},
+    settings::{ObjectErrorPolicy, ObjectOrder, ObjectSourceSettings},
 };
-use crate::{file::ReadMode, objects::bucket::Bucket, unreadable::placeholder};
+use crate::{file::ReadMode, objects::bucket::ObjectBucket, unreadable::placeholder};
 
-/// How many names a warning shows.
+/// Number of object keys shown in a warning.
 const NAMES_SHOWN: usize = 3;
 
-/// How many of the next and of the last waiting objects are tried to see whether a refusal concerns only one object.
-const NEIGHBOURS: usize = 4;
+/// Number of objects from each end of the queue that are tried to see whether an error affects only
+/// one object.
+const NEIGHBORS: usize = 4;
 
-/// Reads objects, one after the other.
-pub(in crate::objects) struct Reader {
-    bucket: Bucket,
-    rules: Arc<Rules>,
+/// Reads objects one at a time.
+pub(in crate::objects) struct ObjectSourceReader {
+    bucket: ObjectBucket,
+    rules: Arc<ObjectSourceSettings>,
     generation: u64,
-    finished: Arc<Finished>,
-    /// The object that was read when the position was stored.
-    resumes: Option<Reached>,
-    /// The latest object that the service has let the source read.
+    progress: Arc<ObjectProgressTracker>,
+    /// The object that was being read when the position was stored.
+    interrupted: Option<ObjectReadProgress>,
+    /// The most recent object that was fetched successfully.
     last_readable: Option<Text>,
-    todo: VecDeque<Entry>,
-    current: Option<Current>,
-    /// What the service was asked for. It outlives a read that is dropped.
-    work: Option<BoxFuture<'static, Result<Brought, ConnectorError>>>,
-    /// When there is to be another look for new objects.
-    look_at: Instant,
-    /// Whether the last look has found all that there is.
-    has_all: bool,
+    queue: VecDeque<ListedObject>,
+    current: Option<CurrentObject>,
+    /// The request in flight. It survives a canceled read.
+    request: Option<BoxFuture<'static, Result<ObjectRequestResult, ConnectorError>>>,
+    /// Time of the next poll for new objects.
+    next_poll: Instant,
+    /// Whether the last listing included all unread objects.
+    is_listing_complete: bool,
     pub(in crate::objects) marks_each: bool,
     warning: Option<String>,
 }
 
-/// What the service has answered.
-enum Brought {
-    Listing(Listing),
+/// The result of a request to the service.
+enum ObjectRequestResult {
+    Listing(ObjectListing),
     Part(FetchOutcome),
 }
 
-impl Reader {
+impl ObjectSourceReader {
     pub(in crate::objects) fn new(
-        bucket: Bucket,
-        rules: Rules,
+        bucket: ObjectBucket,
+        rules: ObjectSourceSettings,
         position: Option<&Position>,
         generation: u64,
     ) -> Result<Self, ConnectorError> {
-        let finished = Finished::of(position)?;
-        let reached = finished.place.object.clone();
+        let progress = ObjectProgressTracker::restore(position)?;
+        let previous = progress.position.object.clone();
         Ok(Self {
             bucket,
             rules: Arc::new(rules),
             generation,
-            last_readable: reached
+            last_readable: previous
                 .as_ref()
-                .map(|reached| Text::from(reached.key.to_string())),
-            resumes: reached.filter(|reached| !reached.is_read),
-            finished: Arc::new(finished),
-            todo: VecDeque::new(),
+                .map(|previous| Text::from(previous.key.to_string())),
+            interrupted: previous.filter(|previous| !previous.is_read),
+            progress: Arc::new(progress),
+            queue: VecDeque::new(),
             current: None,
-            work: None,
-            look_at: Instant::now(),
-            has_all: false,
+            request: None,
+            next_poll: Instant::now(),
+            is_listing_complete: false,
             marks_each: true,
             warning: None,
         })
     }
 
     /// # Cancel safety
-    /// What is asked for stays asked for, and what has come is kept.
+    /// A request in flight continues, and received data is kept.
     pub(in crate::objects) async fn read(
         &mut self,
         limit: ReadLimit,
-    ) -> Result<Read, ConnectorError> {
+    ) -> Result<ReadOutcome, ConnectorError> {
         loop {
-            if self.work.is_none() {
-                match self.gather(limit)? {
-                    Gathered::Batch(batch) => return Ok(Read::Batch(batch)),
-                    Gathered::Wants(range) => self.fetch(range),
-                    Gathered::Nothing => {
-                        if self.is_over() {
-                            return Ok(Read::End);
+            if self.request.is_none() {
+                match self.collect(limit)? {
+                    ObjectCollectResult::Batch(batch) => return Ok(ReadOutcome::Batch(batch)),
+                    ObjectCollectResult::NeedsBytes(range) => self.fetch(range),
+                    ObjectCollectResult::Nothing => {
+                        if self.is_finished() {
+                            return Ok(ReadOutcome::End);
                         }
-                        self.look();
+                        self.schedule_poll();
                     }
                 }
             }
-            let Some(work) = &mut self.work else { continue };
-            let brought = work.await;
-            self.work = None;
-            match brought? {
-                Brought::Listing(listing) => self.take(listing),
-                Brought::Part(FetchOutcome::Unreadable(error)) => {
+            let Some(request) = &mut self.request else {
+                continue;
+            };
+            let response = request.await;
+            self.request = None;
+            match response? {
+                ObjectRequestResult::Listing(listing) => self.apply_listing(listing),
+                ObjectRequestResult::Part(FetchOutcome::Unreadable(error)) => {
                     if let Some(current) = &mut self.current {
-                        current.fail(error);
+                        current.defer_error(error);
                     }
                 }
-                Brought::Part(FetchOutcome::Bytes(bytes)) => {
+                ObjectRequestResult::Part(FetchOutcome::Bytes(bytes)) => {
                     if let Some(current) = &mut self.current {
                         self.last_readable = Some(current.entry.key.clone());
                         current.push(&bytes)?;
                     }
                 }
-                Brought::Part(FetchOutcome::Replaced) => {
+                ObjectRequestResult::Part(FetchOutcome::Replaced) => {
                     if let Some(current) = self.current.take() {
-                        // I6: what is left of it cannot be read any more, by nobody.
+                        // I6: the rest of the old version can no longer be read by anyone.
                         tracing::warn!(
                             object = %current.entry.key,
-                            records = current.behind,
-                            "the object was replaced while it was read; a new one of its name is read from its beginning"
+                            records = current.records_emitted,
+                            "object was replaced while it was being read; the new version will \
+                             be read from the start"
                         );
                     }
-                    self.look_at = Instant::now();
+                    self.next_poll = Instant::now();
                 }
             }
         }
     }
 
-    /// Whether nothing more is to come.
-    fn is_over(&self) -> bool {
-        self.rules.mode == ReadMode::Once && self.has_all && self.todo.is_empty()
+    /// Returns whether the source has ended.
+    fn is_finished(&self) -> bool {
+        self.rules.mode == ReadMode::Once && self.is_listing_complete && self.queue.is_empty()
     }
 
-    /// Returns the next messages of one object, as far as they are there.
-    fn gather(&mut self, limit: ReadLimit) -> Result<Gathered, ConnectorError> {
+    /// Returns the next available messages of the current object.
+    fn collect(&mut self, limit: ReadLimit) -> Result<ObjectCollectResult, ConnectorError> {
         if self.current.is_none() {
-            let Some(entry) = self.todo.pop_front() else {
-                return Ok(Gathered::Nothing);
+            let Some(entry) = self.queue.pop_front() else {
+                return Ok(ObjectCollectResult::Nothing);
             };
-            let print = entry.print();
-            let resumes = self.resumes.take_if(|reached| reached.print == print);
-            let known = resumes.map_or(0, |reached| reached.records);
-            self.current = Some(Current::begin(entry, known, &self.rules));
+            let version = entry.fingerprint();
+            let resumed = self
+                .interrupted
+                .take_if(|previous| previous.print == version);
+            let skip = resumed.map_or(0, |previous| previous.records);
+            self.current = Some(CurrentObject::new(entry, skip, &self.rules));
         }
         let (mut messages, mut bytes) = (Vec::new(), 0);
         loop {
             let Some(current) = &mut self.current else {
-                return Ok(Gathered::Nothing);
+                return Ok(ObjectCollectResult::Nothing);
             };
-            let has_room = messages.len() < limit.messages.max(1)
+            let fits = messages.len() < limit.messages.max(1)
                 && (messages.is_empty() || bytes + current.next_size() <= limit.bytes);
-            if !has_room {
+            if !fits {
                 return self.batch(messages, false);
             }
-            match current.next(&self.rules) {
-                Ok(Next::Message(mut message, is_last)) => {
+            match current.advance(&self.rules) {
+                Ok(ObjectReadStep::Message(mut message, is_last)) => {
                     bytes += message.size();
                     if self.marks_each && !is_last {
                         message.position = Some(self.position(false)?);
@@ -166,39 +173,43 @@ impl Reader {
                         return self.batch(messages, true);
                     }
                 }
-                Ok(Next::Bytes(range)) if messages.is_empty() => return Ok(Gathered::Wants(range)),
-                Ok(Next::Bytes(_)) => return self.batch(messages, false),
-                Ok(Next::End) => return self.batch(messages, true),
+                Ok(ObjectReadStep::NeedsBytes(range)) if messages.is_empty() => {
+                    return Ok(ObjectCollectResult::NeedsBytes(range));
+                }
+                Ok(ObjectReadStep::NeedsBytes(_)) => return self.batch(messages, false),
+                Ok(ObjectReadStep::End) => return self.batch(messages, true),
                 Err(error) if !messages.is_empty() => {
-                    // What came before it goes first.
-                    current.fail(error);
+                    // Emit the records that precede the error first.
+                    current.defer_error(error);
                     return self.batch(messages, false);
                 }
                 // Stopping would not bring a deleted object back.
-                Err(error) if self.rules.on_trouble == ObjectTrouble::Skip || error.is_gap() => {
-                    // I6, I13: a dead letter names the object, and the next one is read.
-                    let (entry, records) = (&current.entry, current.behind);
+                Err(error)
+                    if self.rules.on_trouble == ObjectErrorPolicy::Skip || error.is_gap() =>
+                {
+                    // I6, I13: record the object in a dead letter and continue with the next one.
+                    let (entry, records) = (&current.entry, current.records_emitted);
                     let reason = format!("{}; skipped after {records} records", error.report());
-                    tracing::warn!(error = reason, "an object cannot be read");
+                    tracing::warn!(error = reason, "cannot read object");
                     self.warning = Some(reason.clone());
-                    let id = format!("{:016x}-unreadable", entry.print());
+                    let id = format!("{:016x}-unreadable", entry.fingerprint());
                     messages.push(placeholder(id, entry.key.clone(), reason));
                     return self.batch(messages, true);
                 }
                 Err(error) => {
-                    let mend = "mend the object or take it away, or set `on_trouble: skip`";
-                    return Err(error.with_mend(mend));
+                    let fix = "fix or remove the object, or set `on_trouble: skip`";
+                    return Err(error.with_mend(fix));
                 }
             }
         }
     }
 
-    /// Puts a batch together, perhaps one that ends the object.
+    /// Builds a batch, which may be the last one of the object.
     fn batch(
         &mut self,
         mut messages: Vec<Message>,
         is_end: bool,
-    ) -> Result<Gathered, ConnectorError> {
+    ) -> Result<ObjectCollectResult, ConnectorError> {
         let position = self.position(is_end)?;
         if let Some(last) = messages.last_mut() {
             last.position = Some(position.clone());
@@ -206,28 +217,31 @@ impl Reader {
         if is_end {
             self.current = None;
         }
-        Ok(Gathered::Batch(SourceBatch { messages, position }))
+        Ok(ObjectCollectResult::Batch(SourceBatch {
+            messages,
+            position,
+        }))
     }
 
     fn position(&mut self, is_end: bool) -> Result<Position, ConnectorError> {
         let Some(current) = &self.current else {
-            let message = "no object is read that a position could be in";
+            let message = "cannot create a position without a current object";
             return Err(ConnectorError::new(ErrorKind::Internal, message));
         };
         let by_name = self.rules.order == ObjectOrder::Name;
-        Arc::make_mut(&mut self.finished).reach(
+        Arc::make_mut(&mut self.progress).advance(
             &current.entry,
-            (current.behind, is_end),
+            (current.records_emitted, is_end),
             (self.generation, by_name),
         )
     }
 
-    /// Asks for bytes of the object that is read, as long as it is the same.
+    /// Requests a byte range of the current object, provided that it has not been replaced.
     fn fetch(&mut self, range: Range<u64>) {
         let Some(current) = &self.current else { return };
-        let last = self.todo.iter().skip(NEIGHBOURS).rev().take(NEIGHBOURS);
-        let waiting = self.todo.iter().take(NEIGHBOURS).chain(last);
-        let neighbours = self
+        let last = self.queue.iter().skip(NEIGHBORS).rev().take(NEIGHBORS);
+        let waiting = self.queue.iter().take(NEIGHBORS).chain(last);
+        let neighbors = self
             .last_readable
             .iter()
             .chain(waiting.map(|entry| &entry.key));
@@ -236,55 +250,59 @@ impl Reader {
             entry: current.entry.clone(),
             range,
             on_trouble: self.rules.on_trouble,
-            neighbours: neighbours
+            neighbors: neighbors
                 .filter(|key| **key != current.entry.key)
                 .cloned()
                 .collect(),
         };
-        self.work = Some(Box::pin(
-            async move { request.send().await.map(Brought::Part) },
-        ));
-    }
-
-    /// Looks for new objects, once it is time.
-    fn look(&mut self) {
-        let (bucket, rules) = (self.bucket.clone(), self.rules.clone());
-        let (finished, at) = (self.finished.clone(), self.look_at);
-        self.look_at = at.max(Instant::now()) + Duration::from_millis(self.rules.poll_interval_ms);
-        self.work = Some(Box::pin(async move {
-            sleep_until(at).await;
-            list(bucket, rules, finished).await.map(Brought::Listing)
+        self.request = Some(Box::pin(async move {
+            request.send().await.map(ObjectRequestResult::Part)
         }));
     }
 
-    fn take(&mut self, listing: Listing) {
-        self.has_all = !listing.is_cut;
-        if listing.is_cut {
-            // The others come as soon as these are read.
-            self.look_at = Instant::now();
+    /// Schedules the next poll for new objects.
+    fn schedule_poll(&mut self) {
+        let (bucket, rules) = (self.bucket.clone(), self.rules.clone());
+        let (progress, at) = (self.progress.clone(), self.next_poll);
+        self.next_poll =
+            at.max(Instant::now()) + Duration::from_millis(self.rules.poll_interval_ms);
+        self.request = Some(Box::pin(async move {
+            sleep_until(at).await;
+            list(bucket, rules, progress)
+                .await
+                .map(ObjectRequestResult::Listing)
+        }));
+    }
+
+    fn apply_listing(&mut self, listing: ObjectListing) {
+        self.is_listing_complete = !listing.is_truncated;
+        if listing.is_truncated {
+            // List the rest as soon as these have been read.
+            self.next_poll = Instant::now();
         }
-        self.todo = listing.entries.into();
-        if let Some(reached) = &self.resumes {
+        self.queue = listing.entries.into();
+        if let Some(previous) = &self.interrupted {
             let found = self
-                .todo
+                .queue
                 .iter()
-                .position(|entry| entry.print() == reached.print);
-            match found.and_then(|at| self.todo.remove(at)) {
-                // It was read before all others, and is read on before them.
-                Some(entry) => self.todo.push_front(entry),
-                None if self.has_all => {
+                .position(|entry| entry.fingerprint() == previous.print);
+            match found.and_then(|at| self.queue.remove(at)) {
+                // It was started before the others, so resume it first.
+                Some(entry) => self.queue.push_front(entry),
+                None if self.is_listing_complete => {
                     tracing::warn!(
-                        object = %reached.key,
-                        records = reached.records,
-                        "the object that was read last is gone or was replaced; a new one is read from its beginning"
+                        object = %previous.key,
+                        records = previous.records,
+                        "the partly read object was deleted or replaced; any new version will \
+                         be read from the start"
                     );
-                    self.resumes = None;
+                    self.interrupted = None;
                 }
                 None => {}
             }
         }
-        let odd = self.bucket.odd.known();
-        if let Some(warning) = odd_names(&odd)
+        let invalid_names = self.bucket.invalid_names.names();
+        if let Some(warning) = invalid_names_warning(&invalid_names)
             && self.warning.as_ref() != Some(&warning)
         {
             tracing::warn!("{warning}");
@@ -299,16 +317,16 @@ impl Reader {
     }
 }
 
-/// What there is to give out.
-enum Gathered {
+/// The result of collecting messages.
+enum ObjectCollectResult {
     Batch(SourceBatch),
-    /// Bytes of the object have to come first.
-    Wants(Range<u64>),
+    /// This byte range must be fetched first.
+    NeedsBytes(Range<u64>),
     Nothing,
 }
 
-/// Says which objects cannot be read for their names.
-pub(super) fn odd_names(names: &[String]) -> Option<String> {
+/// Returns a warning about objects that cannot be read because of their keys.
+pub(super) fn invalid_names_warning(names: &[String]) -> Option<String> {
     let shown: Vec<_> = names
         .iter()
         .take(NAMES_SHOWN)
@@ -316,7 +334,7 @@ pub(super) fn odd_names(names: &[String]) -> Option<String> {
         .collect();
     (!names.is_empty()).then(|| {
         format!(
-            "{} objects are not read, for their names have empty folders or begin with `/`: {}",
+            "{} objects are skipped because their keys start with `/` or contain empty path segments: {}",
             names.len(),
             shown.join(", ")
         )

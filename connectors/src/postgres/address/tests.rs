@@ -3,9 +3,9 @@ use tokio_postgres::config::ChannelBinding;
 
 use super::*;
 
-/// A connection string beside the defaults of the other keys.
-fn access(connection_string: &Secret) -> Access<'_> {
-    Access {
+/// Returns settings with this connection string and defaults for all other keys.
+fn access(connection_string: &Secret) -> PgConnectionFields<'_> {
+    PgConnectionFields {
         connection_string: Some(connection_string),
         host: None,
         port: 5432,
@@ -22,18 +22,19 @@ fn access(connection_string: &Secret) -> Access<'_> {
     }
 }
 
-fn address(text: &str) -> Address {
-    let address = Address::of(&access(&Secret::new(text)));
+fn address(text: &str) -> PgConnectSettings {
+    let address = PgConnectSettings::resolve(&access(&Secret::new(text)));
     address.unwrap_or_else(|error| panic!("{text}: {}", error.report()))
 }
 
-fn refusal(text: &str) -> String {
-    let error = Address::of(&access(&Secret::new(text))).err();
+fn parse_error(text: &str) -> String {
+    let error = PgConnectSettings::resolve(&access(&Secret::new(text))).err();
     error.unwrap_or_else(|| panic!("{text} is taken")).report()
 }
 
-/// Every keyword of the manual's list, versions 12 to 18, with a value that is common for it.
-const WORKS: &[(&str, &str)] = &[
+/// Keywords from the libpq documentation (versions 12 to 18), each with a typical value. These are
+/// the supported ones.
+const SUPPORTED: &[(&str, &str)] = &[
     ("application_name", "shop"),
     ("channel_binding", "prefer"),
     ("client_encoding", "UTF8"),
@@ -68,7 +69,7 @@ const WORKS: &[(&str, &str)] = &[
     ("user", "u"),
 ];
 
-const REFUSED: &[(&str, &str)] = &[
+const UNSUPPORTED: &[(&str, &str)] = &[
     ("gssencmode", "require"),
     ("gsslib", "gssapi"),
     ("krbsrvname", "postgres"),
@@ -95,51 +96,55 @@ const REFUSED: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn every_keyword_of_libpq_works_or_is_refused_by_name() {
-    for (keyword, value) in WORKS {
+fn every_libpq_keyword_is_supported_or_rejected_by_name() {
+    for (keyword, value) in SUPPORTED {
         address(&format!("{keyword}='{value}'"));
         address(&format!(
             "postgresql:///?{keyword}={}",
             value.replace(' ', "%20")
         ));
     }
-    for (keyword, value) in REFUSED {
+    for (keyword, value) in UNSUPPORTED {
         for text in [
             format!("{keyword}={value}"),
             format!("postgres://h/d?{keyword}={value}"),
         ] {
-            let said = refusal(&text);
-            assert!(said.contains(&format!("`{keyword}`")), "{text}: {said}");
+            let error = parse_error(&text);
+            assert!(error.contains(&format!("`{keyword}`")), "{text}: {error}");
         }
     }
-    // Files that are named are read.
+    // Files named in the connection string are read.
     for keyword in ["sslrootcert", "sslcert"] {
         let text =
             format!("sslmode=verify-full sslkey=/no/key {keyword}=/no/file sslcert=/no/file");
-        assert!(refusal(&text).contains("`/no/file`"), "{}", refusal(&text));
+        assert!(
+            parse_error(&text).contains("`/no/file`"),
+            "{}",
+            parse_error(&text)
+        );
     }
-    assert!(refusal("sslkey=/no/key").contains("`sslcert`"));
+    assert!(parse_error("sslkey=/no/key").contains("`sslcert`"));
 }
 
 #[test]
-fn i10_an_unknown_keyword_is_not_repeated() {
-    let said = refusal("postgres://h/d?hunter2=1");
+fn i10_unknown_keyword_is_not_echoed() {
+    let error = parse_error("postgres://h/d?hunter2=1");
     assert!(
-        !said.contains("hunter2") && said.contains("`sslmode`"),
-        "{said}"
+        !error.contains("hunter2") && error.contains("`sslmode`"),
+        "{error}"
     );
 }
 
 #[test]
-fn values_arrive_where_they_belong() {
+fn keywords_map_to_connection_options() {
     let found = address(
         "host=a,,c hostaddr=127.0.0.1,::1, port=6000,,6002 user=u dbname=d password=p options='-c a=b' \
          application_name=shop channel_binding=disable connect_timeout=7 keepalives_idle=5 keepalives_interval=6 \
          keepalives_count=2 tcp_user_timeout=8000",
     );
-    assert_eq!(found.shown, "a:6000,[::1]:5432,c:6002/d");
+    assert_eq!(found.display_name, "a:6000,[::1]:5432,c:6002/d");
     assert_eq!(found.servers[0].address, Some([127, 0, 0, 1].into()));
-    assert_eq!(found.limit, Duration::from_secs(7));
+    assert_eq!(found.connect_timeout, Duration::from_secs(7));
     let options = &found.options;
     assert_eq!(options.get_options(), Some("-c a=b"));
     assert_eq!(options.get_application_name(), Some("shop"));
@@ -150,7 +155,7 @@ fn values_arrive_where_they_belong() {
         Some(Duration::from_secs(6))
     );
     assert_eq!(options.get_keepalives_retries(), Some(2));
-    // Milliseconds, as libpq counts them.
+    // In milliseconds, as in libpq.
     assert_eq!(
         options.get_tcp_user_timeout(),
         Some(&Duration::from_secs(8))
@@ -159,31 +164,31 @@ fn values_arrive_where_they_belong() {
 }
 
 #[test]
-fn a_key_of_its_own_counts_more_than_the_connection_string() {
+fn explicit_keys_override_connection_string() {
     let text =
         Secret::new("postgres://h/d?sslmode=disable&connect_timeout=7&application_name=shop");
-    let config = Access {
+    let config = PgConnectionFields {
         connect_timeout_ms: 500,
         application_name: "ours",
         sslmode: Some(PostgresTlsMode::Require),
         ..access(&text)
     };
-    let found = Address::of(&config).unwrap();
-    assert_eq!(found.limit, Duration::from_millis(500));
+    let found = PgConnectSettings::resolve(&config).unwrap();
+    assert_eq!(found.connect_timeout, Duration::from_millis(500));
     assert_eq!(found.options.get_application_name(), Some("ours"));
     assert_eq!(found.modes, [SslMode::Require]);
 }
 
 #[test]
-fn hosts_and_ports_that_do_not_go_together_are_refused() {
+fn rejects_mismatched_host_and_port_lists() {
     for text in ["host=a,b port=1,2,3", "host=a,b hostaddr=::1,::1,::1"] {
-        assert!(refusal(text).contains("do not go together"));
+        assert!(parse_error(text).contains("do not go together"));
     }
-    assert_eq!(address("postgres:///d").shown, "localhost:5432/d");
+    assert_eq!(address("postgres:///d").display_name, "localhost:5432/d");
 }
 
 #[test]
-fn encryption_is_as_strong_as_it_says() {
+fn sslmode_selects_matching_tls_modes() {
     for (text, modes) in [
         ("", [SslMode::Prefer, SslMode::Disable].as_slice()),
         ("sslmode=allow", &[SslMode::Disable, SslMode::Require]),
@@ -203,13 +208,17 @@ fn encryption_is_as_strong_as_it_says() {
         ("sslnegotiation=direct", "`require`"),
         ("sslmode=full", "`verify-full`"),
     ] {
-        assert!(refusal(text).contains(word), "{text}: {}", refusal(text));
+        assert!(
+            parse_error(text).contains(word),
+            "{text}: {}",
+            parse_error(text)
+        );
     }
 }
 
 #[test]
-fn i10_an_address_is_shown_without_its_password() {
+fn i10_address_is_displayed_without_password() {
     let found = address("postgres://joe:hunter2@db.example:6000/shop");
-    assert_eq!(found.shown, "db.example:6000/shop");
-    assert!(!refusal("postgres://joe:hunter2@[").contains("hunter2"));
+    assert_eq!(found.display_name, "db.example:6000/shop");
+    assert!(!parse_error("postgres://joe:hunter2@[").contains("hunter2"));
 }

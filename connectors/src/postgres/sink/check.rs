@@ -1,43 +1,44 @@
-//! What a person should know before the sink runs, each with the statement that mends it.
+//! Preflight checks of the sink. Each finding includes the statement that fixes it.
 
 use std::time::Duration;
 
-use hermod_sdk::{ConnectorError, Dataset, ErrorKind, Finding, Weight};
+use hermod_sdk::{ConnectorError, Dataset, ErrorKind, FindingSeverity, PreflightFinding};
 use tokio::time::timeout;
 use tokio_postgres::Client;
 
 use super::{PostgresMissing, PostgresOptions, store::describe};
 use crate::{
     postgres::{
-        address::Address,
-        connect::{Connected, connect},
-        failure::{connector_error, timed_out},
+        address::PgConnectSettings,
+        connect::{PgClientHandle, connect},
+        error::{connector_error, timed_out},
         name::quoted,
     },
     sql::{
         finding::finding,
-        name::{Name, Route},
-        options::Rules,
-        table::Table,
+        name::{SqlTableName, TableNameTemplate},
+        options::SqlWriteSettings,
+        table::SqlTargetTable,
     },
 };
 
-/// Most tables that are listed with their columns.
+/// Maximum number of tables that discovery lists with their columns.
 const TABLES_MAX: i64 = 1_000;
 
-/// Connects and looks at the table, if all messages go to one, without creating or writing anything.
+/// Connects and inspects the table, if all messages go to a single one, without creating or writing
+/// anything.
 pub(super) async fn probe(
-    address: &Address,
+    address: &PgConnectSettings,
     options: &PostgresOptions,
-    rules: &Rules,
+    rules: &SqlWriteSettings,
 ) -> Result<(), ConnectorError> {
     let (client, _connection) = connect(address, options.timeout_ms).await?;
     let Some(name) = rules.route.fixed() else {
         return Ok(());
     };
-    let limit = Duration::from_millis(options.timeout_ms);
-    let found = timeout(limit, describe::describe(&client, &name)).await;
-    let found = found.map_err(|_| timed_out("looking at the target's table", limit))??;
+    let time_limit = Duration::from_millis(options.timeout_ms);
+    let found = timeout(time_limit, describe::describe(&client, &name)).await;
+    let found = found.map_err(|_| timed_out("inspecting the target table", time_limit))??;
     if found.is_none() && !options.create_table {
         let message = format!("the table `{name}` does not exist");
         return Err(ConnectorError::new(ErrorKind::Auth, message)
@@ -46,21 +47,21 @@ pub(super) async fn probe(
     Ok(())
 }
 
-/// Lists what speaks against the sink as it is configured.
+/// Returns the findings for the sink's configuration.
 pub(super) async fn check(
-    address: &Address,
+    address: &PgConnectSettings,
     options: &PostgresOptions,
-) -> Result<Vec<Finding>, ConnectorError> {
-    let limit = Duration::from_millis(options.timeout_ms);
+) -> Result<Vec<PreflightFinding>, ConnectorError> {
+    let time_limit = Duration::from_millis(options.timeout_ms);
     let connected = connect(address, options.timeout_ms).await?;
-    let found = timeout(limit, look(connected, options)).await;
-    found.map_err(|_| timed_out("looking at the target", limit))?
+    let found = timeout(time_limit, inspect(connected, options)).await;
+    found.map_err(|_| timed_out("inspecting the target", time_limit))?
 }
 
-async fn look(
-    (client, _connection): Connected,
+async fn inspect(
+    (client, _connection): PgClientHandle,
     options: &PostgresOptions,
-) -> Result<Vec<Finding>, ConnectorError> {
+) -> Result<Vec<PreflightFinding>, ConnectorError> {
     let mut findings = Vec::new();
     let row = client
         .query_one(
@@ -72,56 +73,60 @@ async fn look(
         .map_err(connector_error)?;
     let user: String = row.get(1);
     if row.get(0) {
-        let text = "the server runs with `fsync = off`: a crash of its machine may lose what it has confirmed";
+        let text = "the server runs with `fsync = off`, so a host crash can lose committed writes";
         findings.push(
-            Finding::new(Weight::Warning, text)
+            PreflightFinding::new(FindingSeverity::Warning, text)
                 .with_mend("ALTER SYSTEM SET fsync = on; SELECT pg_reload_conf()"),
         );
     }
-    let Ok(route) = Route::parse(&options.table) else {
+    let Ok(route) = TableNameTemplate::parse(&options.table) else {
         return Ok(findings);
     };
-    let (database, may_make_schemas): (String, bool) = (row.get(2), row.get(3));
+    let (database, can_create_schemas): (String, bool) = (row.get(2), row.get(3));
     let schema = route.schema().map_or_else(|| row.get(4), str::to_owned);
     let chooses_schema = !route.is_fixed() && options.table.contains("{schema}");
-    if chooses_schema && options.create_table && !may_make_schemas {
-        let text = "the user may not create schemas, so those of the source must be there already";
+    if chooses_schema && options.create_table && !can_create_schemas {
+        let text = "the user is not allowed to create schemas, so the source's schemas must already exist in the target";
         findings.push(
-            Finding::new(Weight::Warning, text)
+            PreflightFinding::new(FindingSeverity::Warning, text)
                 .with_mend(format!("GRANT CREATE ON DATABASE {database} TO {user}")),
         );
     }
-    let tokens = Name {
+    let offset_table = SqlTableName {
         schema: Some(schema.clone()),
         table: "hermod_tokens".to_owned(),
     };
-    for name in [Some(tokens), route.fixed()].into_iter().flatten() {
+    for name in [Some(offset_table), route.fixed()].into_iter().flatten() {
         match describe::describe(&client, &name).await {
             Ok(Some(table)) => {
-                findings.extend(missing_rights(&client, &table, &user).await?);
+                findings.extend(check_privileges(&client, &table, &user).await?);
                 if name.table != "hermod_tokens" {
-                    findings.extend(shape_of(&table, options));
+                    findings.extend(check_columns(&table, options));
                 }
             }
-            Ok(None) => findings.extend(missing(&client, &name, &schema, &user, options).await?),
-            Err(error) => findings.push(finding(Weight::Fault, &error)),
+            Ok(None) => {
+                findings.extend(check_missing_table(&client, &name, &schema, &user, options).await?)
+            }
+            Err(error) => findings.push(finding(FindingSeverity::Fault, &error)),
         }
     }
     Ok(findings)
 }
 
-/// What stands against creating a table that is not there.
-async fn missing(
+/// Returns a finding if a missing table cannot be created.
+async fn check_missing_table(
     client: &Client,
-    name: &Name,
+    name: &SqlTableName,
     schema: &str,
     user: &str,
     options: &PostgresOptions,
-) -> Result<Option<Finding>, ConnectorError> {
+) -> Result<Option<PreflightFinding>, ConnectorError> {
     if !options.create_table {
         let text = format!("the table `{name}` does not exist");
-        let mend = "create it, or set `create_table`";
-        return Ok(Some(Finding::new(Weight::Fault, text).with_mend(mend)));
+        let remedy = "create it, or set `create_table`";
+        return Ok(Some(
+            PreflightFinding::new(FindingSeverity::Fault, text).with_mend(remedy),
+        ));
     }
     let schema = quoted(name.schema.as_deref().unwrap_or(schema));
     let query = "SELECT COALESCE(has_schema_privilege(to_regnamespace($1)::oid, 'CREATE'), true)";
@@ -132,73 +137,78 @@ async fn missing(
     {
         return Ok(None);
     }
-    let text = format!("the table `{name}` does not exist, and the user may not create it");
-    let mend = format!("GRANT USAGE, CREATE ON SCHEMA {schema} TO {user}");
-    Ok(Some(Finding::new(Weight::Fault, text).with_mend(mend)))
+    let text =
+        format!("the table `{name}` does not exist, and the user is not allowed to create it");
+    let remedy = format!("GRANT USAGE, CREATE ON SCHEMA {schema} TO {user}");
+    Ok(Some(
+        PreflightFinding::new(FindingSeverity::Fault, text).with_mend(remedy),
+    ))
 }
 
-async fn missing_rights(
+async fn check_privileges(
     client: &Client,
-    table: &Table,
+    table: &SqlTargetTable,
     user: &str,
-) -> Result<Option<Finding>, ConnectorError> {
+) -> Result<Option<PreflightFinding>, ConnectorError> {
     let query = "SELECT array_remove(array_agg(CASE WHEN NOT has_table_privilege($1, r) THEN r END), NULL) \
                  FROM unnest(ARRAY['SELECT', 'INSERT', 'UPDATE', 'DELETE']) r";
     let row = client.query_one(query, &[&table.sql]).await;
-    let lacks: Vec<String> = row
+    let missing_privileges: Vec<String> = row
         .and_then(|row| row.try_get(0))
         .map_err(connector_error)?;
-    if lacks.is_empty() {
+    if missing_privileges.is_empty() {
         return Ok(None);
     }
-    let lacks = lacks.join(", ");
+    let missing_privileges = missing_privileges.join(", ");
     let text = format!(
-        "the user lacks rights on the table `{}`: {lacks}",
+        "the user lacks privileges on the table `{}`: {missing_privileges}",
         table.name
     );
-    let mend = format!("GRANT {lacks} ON {} TO {user}", table.sql);
-    Ok(Some(Finding::new(Weight::Fault, text).with_mend(mend)))
+    let remedy = format!("GRANT {missing_privileges} ON {} TO {user}", table.sql);
+    Ok(Some(
+        PreflightFinding::new(FindingSeverity::Fault, text).with_mend(remedy),
+    ))
 }
 
-/// What its columns and keys mean for the sink.
-fn shape_of(table: &Table, options: &PostgresOptions) -> Vec<Finding> {
+/// Returns the findings about a table's columns and key.
+fn check_columns(table: &SqlTargetTable, options: &PostgresOptions) -> Vec<PreflightFinding> {
     let mut findings = Vec::new();
     let sql = &table.sql;
     if table.key.is_empty() {
         let text = format!(
-            "the table `{}` has no key: rows are only added, and changes and deletes are refused",
+            "the table `{}` has no key, so rows can only be inserted; updates and deletes are rejected",
             table.name
         );
-        let mend = format!("ALTER TABLE {sql} ADD PRIMARY KEY (...)");
-        findings.push(Finding::new(Weight::Warning, text).with_mend(mend));
+        let remedy = format!("ALTER TABLE {sql} ADD PRIMARY KEY (...)");
+        findings.push(PreflightFinding::new(FindingSeverity::Warning, text).with_mend(remedy));
     }
     let is_filled = |name: &str| {
         let columns = &options.columns;
         columns.is_empty() || columns.iter().any(|column| column.target_column == name)
     };
     let required = table.columns.iter().filter(|column| column.is_required());
-    for column in required.filter(|column| !is_filled(&column.is.name)) {
-        let name = &column.is.name;
+    for column in required.filter(|column| !is_filled(&column.spec.name)) {
+        let name = &column.spec.name;
         let text = format!(
-            "the column `{name}` must not be NULL, has no default, and is not among `columns`"
+            "the column `{name}` is NOT NULL, has no default, and is not listed in `columns`"
         );
-        let mend = format!(
+        let remedy = format!(
             "ALTER TABLE {sql} ALTER COLUMN {} DROP NOT NULL",
             quoted(name)
         );
-        findings.push(Finding::new(Weight::Fault, text).with_mend(mend));
+        findings.push(PreflightFinding::new(FindingSeverity::Fault, text).with_mend(remedy));
     }
     if options.missing == PostgresMissing::Null && !options.columns.is_empty() {
-        let text = "a field that a message does not have makes its column NULL";
-        let mend = "set `missing: default` to leave such columns alone";
-        findings.push(Finding::new(Weight::Note, text).with_mend(mend));
+        let text = "a field that is missing from a message sets its column to NULL";
+        let remedy = "set `missing: default` to leave such columns unchanged";
+        findings.push(PreflightFinding::new(FindingSeverity::Note, text).with_mend(remedy));
     }
     findings
 }
 
-/// Lists the tables that there are.
+/// Lists the existing tables.
 pub(super) async fn discover(
-    address: &Address,
+    address: &PgConnectSettings,
     options: &PostgresOptions,
 ) -> Result<Vec<Dataset>, ConnectorError> {
     let (client, _connection) = connect(address, options.timeout_ms).await?;
@@ -215,18 +225,18 @@ pub(super) async fn discover(
         .map_err(connector_error)?;
     let mut datasets = Vec::with_capacity(rows.len());
     for row in rows {
-        let name = Name {
+        let name = SqlTableName {
             schema: Some(row.get(0)),
             table: row.get(1),
         };
-        // It may have gone a moment ago.
+        // The table may have just been dropped.
         let Some(table) = describe::describe(&client, &name).await? else {
             continue;
         };
         let mut dataset = table.dataset();
         dataset.rows = u64::try_from(row.get::<_, i64>(2)).ok();
         dataset.bytes = u64::try_from(row.get::<_, i64>(3)).ok();
-        dataset.findings = shape_of(&table, &PostgresOptions::new(""));
+        dataset.findings = check_columns(&table, &PostgresOptions::new(""));
         datasets.push(dataset);
     }
     Ok(datasets)

@@ -1,10 +1,10 @@
-//! The configuration that programs build field by field.
+//! The sink configuration that programs construct with a struct literal.
 //!
-//! It keeps its fields. What has come since then stands in [`PostgresOptions`], into which it converts.
+//! Its set of fields is frozen. Newer options are in [`PostgresOptions`], into which it converts.
 
 use std::path::PathBuf;
 
-use hermod_sdk::{ConnectorConfig, Format, Problems, Secret};
+use hermod_sdk::{ConfigProblems, ConnectorConfig, OutputFormat, Secret};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -14,32 +14,32 @@ use crate::postgres::access::{
     default_application_name, default_connect_timeout_ms, default_port, default_timeout_ms,
 };
 
-/// Whether and how the connection is encrypted, as libpq names it.
+/// TLS mode of the connection. The values are those of libpq's `sslmode`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum PostgresSslMode {
-    /// Never.
+    /// Never use TLS.
     Disable,
-    /// If the server offers it; its certificate is not looked at.
+    /// Use TLS if the server supports it. The server certificate is not verified.
     Prefer,
-    /// Always; the server's certificate is not looked at.
+    /// Always use TLS. The server certificate is not verified.
     Require,
-    /// Always, and the certificate must be the named host's.
+    /// Always use TLS, and verify the server certificate and its host name.
     VerifyFull,
 }
 
-/// Type of the column `data` in a table that is created.
+/// Type of the `data` column when the table is created.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum PostgresDataType {
-    /// JSON, kept by value: white space, key order and repeated keys are not kept, numbers are exact.
+    /// Parsed JSON. Whitespace, key order and duplicate keys are not preserved; numbers are exact.
     #[default]
     Jsonb,
-    /// JSON, kept as the text that came.
+    /// JSON, stored as the original text.
     Json,
-    /// Text in UTF-8 without zero bytes.
+    /// UTF-8 text without null bytes.
     Text,
-    /// Any bytes.
+    /// Arbitrary bytes.
     Bytea,
 }
 
@@ -54,20 +54,20 @@ impl PostgresDataType {
     }
 }
 
-/// What a message does to the table.
+/// How messages are applied to the table.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum PostgresOperationMode {
-    /// A delete deletes the row of its key, everything else inserts or replaces it.
+    /// A delete removes the row with its key. Every other message inserts or replaces it.
     #[default]
     Auto,
-    /// Rows are only added. A key that is there already is refused, and so is a delete.
+    /// Rows are only inserted. Duplicate keys and deletes are rejected.
     Insert,
-    /// As `auto`, but a delete is refused.
+    /// Like `auto`, but deletes are rejected.
     Upsert,
 }
 
-/// One column that is written.
+/// A mapping from a message field to a column.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PostgresColumn {
@@ -75,10 +75,10 @@ pub struct PostgresColumn {
     pub source_field: String,
     /// Name of the column.
     pub target_column: String,
-    /// Whether the column belongs to the key by which rows are replaced and deleted.
+    /// Whether the column is part of the key used to replace and delete rows.
     #[serde(default)]
     pub is_primary_key: bool,
-    /// SQL type of the column in a table that is created.
+    /// SQL type of the column when the table is created.
     #[serde(default = "default_column_type")]
     pub data_type: String,
 }
@@ -91,74 +91,75 @@ fn default_column_type() -> String {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct PostgresSinkConfig {
-    /// Address of the database, as a URL (`postgres://user:password@host:5432/db`) or as libpq's pairs
-    /// (`host=… user=…`). Either this, or `host` and the keys that go with it.
+    /// Connection string, as a URL (`postgres://user:password@host:5432/db`) or as libpq
+    /// keyword/value pairs (`host=… user=…`). Use either this or `host` and its related fields.
     #[serde(default)]
     pub connection_string: Option<Secret>,
-    /// Host name, IP address, or the folder of a Unix socket; by default `localhost`.
+    /// Host name, IP address, or Unix socket directory. Defaults to `localhost`.
     #[serde(default)]
     pub host: Option<String>,
-    /// Port of the server.
+    /// Server port.
     #[serde(default = "default_port")]
     #[schemars(range(min = 1))]
     pub port: u16,
-    /// User; by default the one that Hermod runs as.
+    /// User to connect as. Defaults to the operating system user that runs Hermod.
     #[serde(default)]
     pub user: Option<String>,
-    /// Password of that user.
+    /// The user's password.
     #[serde(default)]
     pub password: Option<Secret>,
-    /// Name of the database; by default the user's name.
+    /// Database name. Defaults to the user name.
     #[serde(default)]
     pub dbname: Option<String>,
-    /// Whether the connection is encrypted; `prefer` unless the connection string says otherwise. Only
-    /// `verify-full` keeps out impostors.
+    /// TLS mode. Defaults to `prefer` unless the connection string sets it. Only `verify-full`
+    /// protects against server impersonation.
     #[serde(default)]
     pub sslmode: Option<PostgresSslMode>,
-    /// PEM file of the authorities that may vouch for the server, in place of the machine's own store; with
-    /// `sslmode: verify-full` only.
+    /// PEM file with the CA certificates used to verify the server, instead of the system trust
+    /// store. Only applies with `sslmode: verify-full`.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub sslrootcert: Option<PathBuf>,
-    /// Table that is written, `table` or `schema.table`. Upper and lower case are kept; a name with a dot stands
-    /// in double quotes.
+    /// Target table, as `table` or `schema.table`. Names are case-sensitive. Put double quotes
+    /// around a name that contains a dot.
     #[schemars(example = "public.orders")]
     pub table: String,
-    /// What is written into the column `data`: `payload` is the payload as it came, `json` is the whole message
-    /// as one JSON object. Without effect where `columns` are given.
+    /// Content of the `data` column: `payload` writes the payload unchanged, and `json` writes the
+    /// whole message as a JSON object. Ignored if `columns` is set.
     #[serde(default)]
-    pub format: Format,
-    /// Type of the column `data` if the table is created. The column of a table that exists is written by its
-    /// own type. Without effect where `columns` are given.
+    pub format: OutputFormat,
+    /// Type of the `data` column when the table is created. An existing table is written using its
+    /// own column type. Ignored if `columns` is set.
     #[serde(default)]
     pub data_type: PostgresDataType,
-    /// Whether a missing table is created: with `id text PRIMARY KEY` and `data`, or with the `columns`. The table
-    /// `hermod_tokens`, which stands in the same schema, is created under the same condition.
+    /// Whether to create the table if it does not exist, with `id text PRIMARY KEY` and `data`, or
+    /// with the configured `columns`. Also controls whether the offset table `hermod_tokens` is
+    /// created in the same schema.
     #[serde(default = "default_create_table")]
     pub create_table: bool,
-    /// Columns that are written. Without them the table has the columns `id`, which is the message's id and the
-    /// key, and `data`.
+    /// Columns to write. If empty, the table has two columns: `id`, which holds the message ID and
+    /// is the key, and `data`.
     #[serde(default)]
     pub columns: Vec<PostgresColumn>,
-    /// What a message does to the table.
+    /// How messages are applied to the table.
     #[serde(default)]
     pub operation_mode: PostgresOperationMode,
-    /// Name under which the connection is shown in `pg_stat_activity`.
+    /// Application name shown for the connection in `pg_stat_activity`.
     #[serde(default = "default_application_name")]
     #[schemars(length(min = 1, max = 63), extend("x-advanced" = true))]
     pub application_name: String,
-    /// Longest time for writing one batch, in milliseconds.
+    /// Timeout for writing one batch, in milliseconds.
     #[serde(default = "default_timeout_ms")]
     #[schemars(range(min = 100, max = 3_600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
     pub timeout_ms: u64,
-    /// Longest time for connecting, in milliseconds.
+    /// Connection timeout, in milliseconds.
     #[serde(default = "default_connect_timeout_ms")]
     #[schemars(range(min = 100, max = 600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
     pub connect_timeout_ms: u64,
 }
 
 impl ConnectorConfig for PostgresSinkConfig {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         PostgresOptions::from(self.clone()).check(problems);
     }
 

@@ -1,69 +1,72 @@
-//! Ending the session of a former owner that is frozen while it holds the sink's rows.
+//! Terminates the session of a former owner that is frozen while holding locks on the sink's offset
+//! rows.
 //!
-//! A suspended process keeps its locks: its kernel answers the server's keep-alive, and no time limit of the server
-//! counts in the middle of a COPY. Its lease is gone, so its transaction must never be committed (I5), and ending it
-//! loses nothing: what it held is written again.
+//! A suspended process keeps its locks: its kernel still answers keepalives, and no server timeout
+//! applies during a COPY. Its lease has expired, so its transaction must never commit (I5).
+//! Terminating it loses nothing, because its batch is written again.
 
 use std::time::Duration;
 
-use hermod_sdk::{ConnectorError, ErrorKind, SinkContext, Tenure};
+use hermod_sdk::{ConnectorError, ErrorKind, SinkContext, SinkOwnership};
 use tokio::time::sleep;
 use tokio_postgres::Client;
 
-use crate::{postgres::failure::connector_error, sql::token::stored};
+use crate::{postgres::error::connector_error, sql::offset::to_db_integer};
 
-/// How long one transaction of a former owner may hold its rows before it is ended.
-const PATIENCE: Duration = Duration::from_secs(5);
-const LOOKS: u32 = 50;
+/// How long a former owner's transaction may hold the locks before it is terminated.
+const GRACE_PERIOD: Duration = Duration::from_secs(5);
+const POLL_COUNT: u32 = 50;
 
-/// Whose sessions may be ended.
+/// Which sessions may be terminated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Reach {
-    /// Those of all who wrote the sink before.
+pub(super) enum EvictionScope {
+    /// Those of all previous writers of the sink.
     WholeSink,
-    /// Those that write our stream.
+    /// Those that write this node's stream.
     OwnStream,
 }
 
-impl Reach {
-    pub(super) fn of(tenure: Tenure) -> Self {
+impl EvictionScope {
+    pub(super) fn for_ownership(tenure: SinkOwnership) -> Self {
         match tenure {
-            Tenure::Owner => Self::WholeSink,
-            Tenure::Drain => Self::OwnStream,
+            SinkOwnership::Owner => Self::WholeSink,
+            SinkOwnership::Drain => Self::OwnStream,
         }
     }
 }
 
-/// A session, and the transaction with which it holds a row of the token's table.
-type Holder = (i32, String);
+/// The PID and transaction ID of a session that has locked a row of the offset table.
+type OffsetLockHolder = (i32, String);
 
-/// Waits until nobody holds the rows that `cx` is about to lock, and ends who holds them for too long.
+/// Waits until the rows that `cx` is about to lock are free, and terminates sessions that hold them
+/// for too long.
 ///
-/// Rows under a higher epoch are left alone: there it is us who are stale.
+/// Rows with a higher epoch are left alone, because in that case this writer is the stale one.
 pub(super) async fn evict(
     client: &Client,
-    tokens: &str,
+    offset_table: &str,
     cx: &SinkContext,
-    reach: Reach,
+    scope: EvictionScope,
     limit: Duration,
 ) -> Result<(), ConnectorError> {
-    let pause = PATIENCE.min(limit / 2) / LOOKS;
-    let mut held = holders(client, tokens, cx, reach).await?;
-    for _ in 0..LOOKS {
-        if held.is_empty() {
+    let poll_interval = GRACE_PERIOD.min(limit / 2) / POLL_COUNT;
+    let mut blocking = lock_holders(client, offset_table, cx, scope).await?;
+    for _ in 0..POLL_COUNT {
+        if blocking.is_empty() {
             return Ok(());
         }
-        sleep(pause).await;
-        let now = holders(client, tokens, cx, reach).await?;
-        held.retain(|holder| now.contains(holder));
+        sleep(poll_interval).await;
+        let current = lock_holders(client, offset_table, cx, scope).await?;
+        blocking.retain(|lock_holder| current.contains(lock_holder));
     }
-    for (process, _) in held {
-        let ended = client
+    for (process, _) in blocking {
+        let terminated = client
             .execute("SELECT pg_terminate_backend($1)", &[&process])
             .await;
-        if let Err(error) = ended {
+        if let Err(error) = terminated {
             let message = format!(
-                "a former owner's session holds the sink's rows and may not be ended by this user; run: SELECT pg_terminate_backend({process})"
+                "a former owner's session has locked the sink's offset rows, and this user is \
+                 not allowed to terminate it; run: SELECT pg_terminate_backend({process})"
             );
             return Err(
                 ConnectorError::new(ErrorKind::Auth, message).with_source(connector_error(error))
@@ -71,32 +74,34 @@ pub(super) async fn evict(
         }
         tracing::warn!(
             workflow = %cx.workflow, sink = %cx.sink, process,
-            "a former owner's session held the sink's rows and was ended"
+            "terminated a former owner's session that had locked the sink's offset rows"
         );
     }
     Ok(())
 }
 
-async fn holders(
+async fn lock_holders(
     client: &Client,
-    tokens: &str,
+    offset_table: &str,
     cx: &SinkContext,
-    reach: Reach,
-) -> Result<Vec<Holder>, ConnectorError> {
-    // Who locks or changes a row leaves the number of its transaction there, on which it holds a lock itself.
+    scope: EvictionScope,
+) -> Result<Vec<OffsetLockHolder>, ConnectorError> {
+    // A transaction that locks or updates a row stores its ID in `xmax`, and holds a lock on that
+    // ID.
     let query = format!(
-        "SELECT DISTINCT l.pid, l.transactionid::text FROM {tokens} t \
+        "SELECT DISTINCT l.pid, l.transactionid::text FROM {offset_table} t \
          JOIN pg_locks l ON l.locktype = 'transactionid' AND l.transactionid = t.xmax AND l.granted \
          WHERE t.workflow = $1 AND t.sink = $2 AND ($3 OR t.stream = $4) AND t.epoch <= $5 \
          AND l.mode = 'ExclusiveLock' AND l.pid <> pg_backend_pid()"
     );
     let (workflow, sink, stream) = (&*cx.workflow, &*cx.sink, &*cx.stream);
-    let (takes_all, epoch) = (reach == Reach::WholeSink, stored(cx.epoch)?);
+    let (is_whole_sink, epoch) = (scope == EvictionScope::WholeSink, to_db_integer(cx.epoch)?);
     let rows = client
-        .query(&query, &[&workflow, &sink, &takes_all, &stream, &epoch])
+        .query(&query, &[&workflow, &sink, &is_whole_sink, &stream, &epoch])
         .await
         .map_err(connector_error)?;
-    let holder = |row: &tokio_postgres::Row| Ok((row.try_get(0)?, row.try_get(1)?));
-    let holders: Result<Vec<Holder>, tokio_postgres::Error> = rows.iter().map(holder).collect();
+    let lock_holder = |row: &tokio_postgres::Row| Ok((row.try_get(0)?, row.try_get(1)?));
+    let holders: Result<Vec<OffsetLockHolder>, tokio_postgres::Error> =
+        rows.iter().map(lock_holder).collect();
     holders.map_err(connector_error)
 }

@@ -1,138 +1,150 @@
-//! A batch in one transaction: the token's row, the data, the token again.
+//! Loads a batch in one transaction: lock the offset row, write the data, update the offset.
 //!
-//! Three ways lead there. `Direct` copies the rows into the table itself; it is the fastest, and fails when a
-//! key is there already. `Staged` copies them into a temporary table and moves them from there with one
-//! statement that inserts, replaces and deletes. `Narrow` does the same in ever smaller parts, to find the one
-//! row that the server refuses.
+//! There are three strategies. `Direct` copies the rows straight into the table; it is the fastest,
+//! but fails if a key already exists. `Staged` copies them into a temporary table, then inserts,
+//! replaces and deletes from there. `Narrow` does the same in ever smaller parts to isolate the row
+//! that the server rejects.
 
 mod parts;
 pub(super) mod transaction;
 
-use hermod_sdk::{Batch, ConnectorError, ErrorKind, Operation, Record, Written};
+use hermod_sdk::{Batch, ConnectorError, ErrorKind, Operation, SinkRecord, SinkWriteResult};
 
-use super::{PostgresOperationMode, session::Session};
+use super::{PostgresOperationMode, session::PgSinkSession};
 use crate::{
-    postgres::failure::connector_error,
+    postgres::error::connector_error,
     sql::{
-        blame::Blame,
-        failure::{Failure, Refusal},
-        pace::Pace,
-        room::{self, Room},
+        batch_limit::{self, AdaptiveBatchLimit},
+        error::{SqlRowRejection, SqlTransactionError},
+        fast_path::FastPathBackoff,
+        fault::FaultAttribution,
     },
 };
 
-/// What is remembered from batch to batch, also over a new connection.
+/// Adaptive state that persists across batches and reconnects.
 #[derive(Debug, Default)]
-pub(super) struct Memory {
-    pace: Pace,
-    blame: Blame,
-    room: Room,
+pub(super) struct PgLoadState {
+    pace: FastPathBackoff,
+    blame: FaultAttribution,
+    size_limit: AdaptiveBatchLimit,
 }
 
-impl Memory {
-    /// Notes that a batch was given up because it took too long.
-    pub(super) fn gave_up(&mut self, batch: &Batch) {
-        self.room.halve(batch.records.len());
+impl PgLoadState {
+    /// Records that a batch timed out.
+    pub(super) fn record_timeout(&mut self, batch: &Batch) {
+        self.size_limit.halve(batch.records.len());
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Way {
+enum PgLoadStrategy {
     Direct,
     Staged,
     Narrow,
 }
 
-impl Session {
-    /// Writes a batch, or the front of it where the whole took too long.
+impl PgSinkSession {
+    /// Writes a batch, or only a prefix of it if whole batches have timed out.
     ///
-    /// An error leaves the transaction, and perhaps the connection, as it is: the session is to be dropped.
+    /// After an error, the transaction and possibly the connection are in an unknown state, so the
+    /// session must be dropped.
     pub(super) async fn load(
         &self,
         batch: &Batch,
-        memory: &mut Memory,
-    ) -> Result<Written, ConnectorError> {
-        let Some(front) = memory.room.front(batch) else {
-            return self.load_all(batch, memory).await;
+        state: &mut PgLoadState,
+    ) -> Result<SinkWriteResult, ConnectorError> {
+        let Some(prefix) = state.size_limit.prefix(batch) else {
+            return self.load_all(batch, state).await;
         };
-        let count = front.records.len();
-        let written = self.load_all(&front, memory).await?;
-        memory.room.widen(count);
-        Ok(room::whole(written, count, batch.records.len()))
+        let count = prefix.records.len();
+        let written = self.load_all(&prefix, state).await?;
+        state.size_limit.grow(count);
+        Ok(batch_limit::pad_outcomes(
+            written,
+            count,
+            batch.records.len(),
+        ))
     }
 
     async fn load_all(
         &self,
         batch: &Batch,
-        memory: &mut Memory,
-    ) -> Result<Written, ConnectorError> {
-        let mut way = self.first_way(batch, &mut memory.pace);
+        state: &mut PgLoadState,
+    ) -> Result<SinkWriteResult, ConnectorError> {
+        let mut strategy = self.initial_strategy(batch, &mut state.pace);
         loop {
-            let attempted = match way {
-                Way::Direct => self.attempt_whole(batch, None).await,
-                Way::Staged => self.attempt_whole(batch, self.staged.as_ref()).await,
-                Way::Narrow => self.attempt_narrow(batch, &mut memory.blame).await,
+            let result = match strategy {
+                PgLoadStrategy::Direct => self.attempt_whole(batch, None).await,
+                PgLoadStrategy::Staged => self.attempt_whole(batch, self.staged.as_ref()).await,
+                PgLoadStrategy::Narrow => self.attempt_narrow(batch, &mut state.blame).await,
             };
-            let refusal = match attempted {
+            let rejection = match result {
                 Ok(written) => {
-                    if way == Way::Direct {
-                        memory.pace.worked();
+                    if strategy == PgLoadStrategy::Direct {
+                        state.pace.record_success();
                     }
-                    if written == Written::All {
-                        memory.blame.relax();
+                    if written == SinkWriteResult::All {
+                        state.blame.record_success();
                     }
                     return Ok(written);
                 }
-                Err(Failure::Error(error)) => return Err(error),
-                Err(Failure::Detour) => None,
-                Err(Failure::Refused(refusal)) => Some(refusal),
+                Err(SqlTransactionError::Other(error)) => return Err(error),
+                Err(SqlTransactionError::NeedsFallback) => None,
+                Err(SqlTransactionError::Rejected(rejection)) => Some(rejection),
             };
             self.client
                 .batch_execute("ROLLBACK")
                 .await
                 .map_err(connector_error)?;
-            way = match (way, refusal) {
-                (Way::Direct, refusal) if self.leaves_direct_way(refusal.as_ref()) => {
-                    memory.pace.failed();
-                    Way::Staged
+            strategy = match (strategy, rejection) {
+                (PgLoadStrategy::Direct, rejection)
+                    if self.should_fall_back_to_staging(rejection.as_ref()) =>
+                {
+                    state.pace.record_failure();
+                    PgLoadStrategy::Staged
                 }
-                // Rows of the staging table are written in the order of their keys, those of the direct way are not.
+                // Deadlock. Staged rows are written in key order, unlike direct ones, so there is
+                // no better strategy left.
                 (_, None) => {
                     let message =
-                        "PostgreSQL ended a transaction that waited for another one (40P01)";
+                        "PostgreSQL aborted the transaction because of a deadlock (40P01)";
                     return Err(ConnectorError::new(ErrorKind::Unavailable, message));
                 }
-                // Refused by something that looks at the transaction as a whole.
-                (Way::Narrow, Some(refusal)) => {
-                    return Err(match refusal.doubt {
-                        Some(doubt) => doubt.error(),
-                        None => ConnectorError::new(ErrorKind::Rejected, refusal.reason),
+                // Rejected by a check that applies to the transaction as a whole.
+                (PgLoadStrategy::Narrow, Some(rejection)) => {
+                    return Err(match rejection.ambiguous {
+                        Some(doubt) => doubt.to_error(),
+                        None => ConnectorError::new(ErrorKind::Rejected, rejection.reason),
                     });
                 }
-                _ => Way::Narrow,
+                _ => PgLoadStrategy::Narrow,
             };
         }
     }
 
-    /// Whether the staging table may take what COPY into the table itself does not.
-    fn leaves_direct_way(&self, refusal: Option<&Refusal>) -> bool {
-        refusal.is_none_or(|refusal| refusal.unique && self.upserts())
+    /// Returns whether staging may succeed where a direct COPY failed.
+    fn should_fall_back_to_staging(&self, rejection: Option<&SqlRowRejection>) -> bool {
+        rejection.is_none_or(|rejection| rejection.is_unique_violation && self.upserts())
     }
 
     fn upserts(&self) -> bool {
         self.target.mode != PostgresOperationMode::Insert
     }
 
-    fn first_way(&self, batch: &Batch, pace: &mut Pace) -> Way {
-        let is_new = |record: &Record| {
+    fn initial_strategy(&self, batch: &Batch, pace: &mut FastPathBackoff) -> PgLoadStrategy {
+        let is_new = |record: &SinkRecord| {
             matches!(
                 record.message.operation,
                 Operation::Event | Operation::Create | Operation::Snapshot
             )
         };
-        let direct = self.target.takes_copy
+        let direct = self.target.supports_copy
             && (!self.upserts() || batch.records.iter().all(is_new))
-            && pace.allows();
-        if direct { Way::Direct } else { Way::Staged }
+            && pace.should_try();
+        if direct {
+            PgLoadStrategy::Direct
+        } else {
+            PgLoadStrategy::Staged
+        }
     }
 }

@@ -1,8 +1,8 @@
-//! Configuration of the sink `postgres`.
+//! Configuration of the `postgres` sink.
 
 use std::{collections::HashSet, path::PathBuf};
 
-use hermod_sdk::{ColumnKind, ConnectorConfig, Format, Problems, Secret};
+use hermod_sdk::{ColumnKind, ConfigProblems, ConnectorConfig, OutputFormat, Secret};
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Value, json};
@@ -16,14 +16,14 @@ use crate::{
     postgres::{
         PostgresTlsMode,
         access::{
-            Access, default_application_name, default_connect_timeout_ms, default_port,
+            PgConnectionFields, default_application_name, default_connect_timeout_ms, default_port,
             default_timeout_ms,
         },
-        name::{self, TableName},
+        name::{self, PgTableName},
     },
     sql::{
-        SqlDelete, SqlHistory, SqlMapping, SqlNewColumn, history::check_history, name::Route,
-        options::Rules,
+        SqlDelete, SqlHistory, SqlMapping, SqlNewColumn, history::check_history,
+        name::TableNameTemplate, options::SqlWriteSettings,
     },
 };
 
@@ -38,124 +38,130 @@ impl From<PostgresSslMode> for PostgresTlsMode {
     }
 }
 
-/// What a field that a message does not have does to its column.
+/// How to write a column whose field is missing from a message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 #[non_exhaustive]
 pub enum PostgresMissing {
-    /// A new row takes the column's default, a row that is there keeps its value.
+    /// A new row gets the column's default, and an existing row keeps its value.
     Default,
-    /// The column becomes NULL.
+    /// The column is set to NULL.
     #[default]
     Null,
 }
 
-/// Configuration of the sink `postgres`.
+/// Configuration of the `postgres` sink.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct PostgresOptions {
-    /// Address of the database, as a URL (`postgres://user:password@host:5432/db`) or as libpq's pairs
-    /// (`host=… user=…`). Either this, or `host` and the keys that go with it.
+    /// Connection string, as a URL (`postgres://user:password@host:5432/db`) or as libpq
+    /// keyword/value pairs (`host=… user=…`). Use either this or `host` and its related fields.
     #[serde(default)]
     pub connection_string: Option<Secret>,
-    /// Host name, IP address, or the folder of a Unix socket; by default `localhost`. Several stand with commas
-    /// between them, and the first that takes writes is used.
+    /// Host name, IP address, or Unix socket directory. Defaults to `localhost`. Separate multiple
+    /// hosts with commas; the first writable one is used.
     #[serde(default)]
     pub host: Option<String>,
-    /// Port of the server.
+    /// Server port.
     #[serde(default = "default_port")]
     #[schemars(range(min = 1))]
     pub port: u16,
-    /// User; by default the one that Hermod runs as.
+    /// User to connect as. Defaults to the operating system user that runs Hermod.
     #[serde(default)]
     pub user: Option<String>,
-    /// Password of that user.
+    /// The user's password.
     #[serde(default)]
     pub password: Option<Secret>,
-    /// Name of the database; by default the user's name.
+    /// Database name. Defaults to the user name.
     #[serde(default)]
     pub dbname: Option<String>,
-    /// Whether the connection is encrypted; `prefer` unless the connection string says otherwise. Only
-    /// `verify-full` keeps out impostors.
+    /// TLS mode. Defaults to `prefer` unless the connection string sets it. Only `verify-full`
+    /// protects against server impersonation.
     #[serde(default)]
     pub sslmode: Option<PostgresTlsMode>,
-    /// PEM file of the authorities that may vouch for the server, in place of the machine's own store.
+    /// PEM file with the CA certificates used to verify the server, instead of the system trust
+    /// store.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub sslrootcert: Option<PathBuf>,
-    /// Certificates of the connection: Hermod's own, for users who log in with one, and the authorities, which may stand in
-    /// `sslrootcert` as well.
+    /// TLS settings: the client certificate, for certificate authentication, and the CA file, which
+    /// can also be set with `sslrootcert`.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub tls: Option<TlsSettings>,
-    /// Proxy on the way to the server. Without it Hermod connects directly, whatever the environment says.
+    /// Proxy to connect through. If unset, Hermod connects directly and ignores proxy environment
+    /// variables.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub proxy: Option<ProxySettings>,
-    /// Table that is written, `table` or `schema.table`. Upper and lower case are kept; a name with a dot stands
-    /// in double quotes. `{schema}` and `{table}` stand for those that a message comes from, so that each table has its
-    /// own here.
+    /// Target table, as `table` or `schema.table`. Names are case-sensitive. Put double quotes
+    /// around a name that contains a dot. The placeholders `{schema}` and `{table}` expand to a
+    /// message's source schema and table, so that each source table gets its own target table.
     #[serde(default = "default_table")]
     #[schemars(example = "public.orders")]
     pub table: String,
-    /// What of a message goes into its table: `auto` puts each field of the payload into the column of its name, `document`
-    /// the payload into the column `data`. By default `auto` where `table` has a `{place}`, else `document`. Without effect
-    /// where `columns` are given.
+    /// How messages map to columns: `auto` writes each payload field to the column of the same
+    /// name, and `document` writes the payload to the `data` column. Defaults to `auto` if `table`
+    /// contains a placeholder, and to `document` otherwise. Ignored if `columns` is set.
     #[serde(default)]
     pub mapping: Option<SqlMapping>,
-    /// What becomes of a column that a row has and its table has not: `add` gives it to the table, `ignore` leaves its values
-    /// out, `refuse` waits until a person has added it. With `mapping: auto` only.
+    /// How to handle a column that the target table lacks: `add` adds it, `ignore` drops its
+    /// values, and `refuse` pauses the sink until a user adds it. Only applies with
+    /// `mapping: auto`.
     #[serde(default)]
     pub on_new_column: SqlNewColumn,
-    /// What a delete does to its row: `delete`, `ignore`, or `mark`, which makes its column `_deleted` true. Where it is not
-    /// `delete`, a table that is emptied at the source stays as it is. With `mapping: auto` only.
+    /// How to apply deletes: `delete` removes the row, `ignore` keeps it, and `mark` sets its
+    /// `_deleted` column to true. With `ignore` or `mark`, a truncate at the source leaves the
+    /// target table unchanged. Only applies with `mapping: auto`.
     #[serde(default)]
     pub on_delete: SqlDelete,
-    /// Keeps what was beside what is: a change closes the version of its row that holds, and adds one that holds from then on; a delete
-    /// only closes it. `{}` is enough, and gives each version the columns `valid_from` and `valid_to`.
+    /// Keeps the history of each row (slowly changing dimension, type 2). A change closes the row's
+    /// current version and adds a new one; a delete only closes it. Set to `{}` to use the default
+    /// columns `valid_from` and `valid_to`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub history: Option<SqlHistory>,
-    /// What is written into the column `data`: `payload` is the payload as it came, `json` is the whole message
-    /// as one JSON object. Without effect where `columns` are given.
+    /// Content of the `data` column: `payload` writes the payload unchanged, and `json` writes the
+    /// whole message as a JSON object. Ignored if `columns` is set.
     #[serde(default)]
-    pub format: Format,
-    /// Type of the column `data` if the table is created. The column of a table that exists is written by its
-    /// own type. Without effect where `columns` are given.
+    pub format: OutputFormat,
+    /// Type of the `data` column when the table is created. An existing table is written using its
+    /// own column type. Ignored if `columns` is set.
     #[serde(default)]
     pub data_type: PostgresDataType,
-    /// Whether a missing table is created: with `id text PRIMARY KEY` and `data`, or with the `columns`. The table
-    /// `hermod_tokens`, which stands in the same schema, is created under the same condition.
+    /// Whether to create the table if it does not exist, with `id text PRIMARY KEY` and `data`, or
+    /// with the configured `columns`. Also controls whether the offset table `hermod_tokens` is
+    /// created in the same schema.
     #[serde(default = "default_create_table")]
     pub create_table: bool,
-    /// Columns that are written. Without them the table has the columns `id`, which is the message's id and the
-    /// key, and `data`.
+    /// Columns to write. If empty, the table has two columns: `id`, which holds the message ID and
+    /// is the key, and `data`.
     #[serde(default)]
     pub columns: Vec<PostgresColumn>,
-    /// What a field of `columns` does that a message does not have: `default` gives a new row the column's default and
-    /// leaves the column of a row that is there as it is, `null` writes NULL into both. A field that is there and
-    /// null writes NULL.
+    /// How to handle a field in `columns` that is missing from a message: `default` uses the
+    /// column's default for a new row and leaves an existing row's value unchanged, and `null`
+    /// writes NULL in both cases. An explicit null always writes NULL.
     #[serde(default, deserialize_with = "missing")]
     #[schemars(with = "Option<PostgresMissing>", extend("x-new" = "default"))]
     pub missing: PostgresMissing,
-    /// What a message does to the table.
+    /// How messages are applied to the table.
     #[serde(default)]
     pub operation_mode: PostgresOperationMode,
-    /// Name under which the connection is shown in `pg_stat_activity`.
+    /// Application name shown for the connection in `pg_stat_activity`.
     #[serde(default = "default_application_name")]
     #[schemars(length(min = 1, max = 63), extend("x-advanced" = true))]
     pub application_name: String,
-    /// Longest time for writing one batch, in milliseconds.
+    /// Timeout for writing one batch, in milliseconds.
     #[serde(default = "default_timeout_ms")]
     #[schemars(range(min = 100, max = 3_600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
     pub timeout_ms: u64,
-    /// Longest time for connecting to one server, in milliseconds.
+    /// Timeout for connecting to one server, in milliseconds.
     #[serde(default = "default_connect_timeout_ms")]
     #[schemars(range(min = 100, max = 600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
     pub connect_timeout_ms: u64,
 }
 
-/// Each table has its own of the same name.
+/// Maps each source table to a target table of the same name.
 fn default_table() -> String {
     "{schema}.{table}".to_owned()
 }
@@ -164,14 +170,15 @@ pub(super) fn default_create_table() -> bool {
     true
 }
 
-/// YAML's `missing: null` is the value null, not the text.
+/// In YAML, `missing: null` is the null value rather than a string.
 fn missing<'de, D: Deserializer<'de>>(deserializer: D) -> Result<PostgresMissing, D::Error> {
-    let given = Option::deserialize(deserializer)?;
-    Ok(given.unwrap_or(PostgresMissing::Null))
+    let value = Option::deserialize(deserializer)?;
+    Ok(value.unwrap_or(PostgresMissing::Null))
 }
 
 impl PostgresOptions {
-    /// Returns the defaults for a table: the database of this machine, its columns `id` and `data`.
+    /// Returns the default configuration for a table with the columns `id` and `data` on the local
+    /// server.
     pub fn new(table: impl Into<String>) -> Self {
         Self {
             connection_string: None,
@@ -189,7 +196,7 @@ impl PostgresOptions {
             on_new_column: SqlNewColumn::default(),
             on_delete: SqlDelete::default(),
             history: None,
-            format: Format::default(),
+            format: OutputFormat::default(),
             data_type: PostgresDataType::default(),
             create_table: default_create_table(),
             columns: Vec::new(),
@@ -201,41 +208,41 @@ impl PostgresOptions {
         }
     }
 
-    /// Returns the rules for tables that messages choose, or whose columns they fill by name; nothing where the columns of
-    /// one table are given.
-    pub(super) fn rules(&self) -> Option<Rules> {
-        let route = Route::parse(&self.table).ok()?;
-        let is_one =
+    /// Returns the rules for the shared SQL sink, used when messages select their tables or fill
+    /// columns by name. Returns `None` for a single table with fixed columns.
+    pub(super) fn rules(&self) -> Option<SqlWriteSettings> {
+        let route = TableNameTemplate::parse(&self.table).ok()?;
+        let is_single_table =
             route.is_fixed() && self.mapping != Some(SqlMapping::Auto) && self.history.is_none();
-        if is_one || !self.columns.is_empty() {
+        if is_single_table || !self.columns.is_empty() {
             return None;
         }
         Some(self.rules_for(route))
     }
 
-    pub(super) fn rules_for(&self, route: Route) -> Rules {
+    pub(super) fn rules_for(&self, route: TableNameTemplate) -> SqlWriteSettings {
         let data = match self.data_type {
             PostgresDataType::Jsonb | PostgresDataType::Json => ColumnKind::Json,
             PostgresDataType::Text => ColumnKind::Text,
             PostgresDataType::Bytea => ColumnKind::Bytes,
         };
-        Rules {
+        SqlWriteSettings {
             route,
             mapping: self.mapping.unwrap_or(SqlMapping::Auto),
             format: self.format,
-            document: Rules::document(data, self.data_type.name()),
-            creates: self.create_table,
+            document_columns: SqlWriteSettings::document_table_columns(data, self.data_type.name()),
+            create_table: self.create_table,
             new_column: self.on_new_column,
             on_delete: self.on_delete,
-            refuses_deletes: self.operation_mode != PostgresOperationMode::Auto,
-            inserts: self.operation_mode == PostgresOperationMode::Insert,
+            rejects_deletes: self.operation_mode != PostgresOperationMode::Auto,
+            insert_only: self.operation_mode == PostgresOperationMode::Insert,
             history: self.history.clone(),
         }
     }
 
-    /// Returns what is said of the way to the database.
-    pub(super) fn access(&self) -> Access<'_> {
-        Access {
+    /// Returns the connection settings.
+    pub(super) fn connection_fields(&self) -> PgConnectionFields<'_> {
+        PgConnectionFields {
             connection_string: self.connection_string.as_ref(),
             host: self.host.as_deref(),
             port: self.port,
@@ -254,18 +261,19 @@ impl PostgresOptions {
 }
 
 impl ConnectorConfig for PostgresOptions {
-    fn check(&self, problems: &mut Problems) {
-        self.access().check(problems);
-        match Route::parse(&self.table) {
+    fn check(&self, problems: &mut ConfigProblems) {
+        self.connection_fields().check(problems);
+        match TableNameTemplate::parse(&self.table) {
             Err(message) => problems.add("/table", message),
             Ok(route) if !route.is_fixed() => {
                 if !self.columns.is_empty() {
-                    let message = "`columns` are those of one table, and `table` names several; leave them out, and each field fills the column of its name";
+                    let message = "`columns` applies to a single table, but `table` contains placeholders; \
+                     remove `columns` to map each field to the column of the same name";
                     problems.add("/columns", message);
                 }
             }
             Ok(_) => {
-                if let Err(error) = self.table.parse::<TableName>() {
+                if let Err(error) = self.table.parse::<PgTableName>() {
                     problems.add("/table", error.to_string());
                 }
             }
@@ -273,39 +281,44 @@ impl ConnectorConfig for PostgresOptions {
         if self.mapping.is_some() && !self.columns.is_empty() {
             problems.add(
                 "/mapping",
-                "`columns` say already what goes where; give either",
+                "cannot be combined with `columns`; set only one of them",
             );
         }
-        let is_followed = Route::parse(&self.table).is_err() || self.rules().is_some();
-        if self.on_delete != SqlDelete::Delete && !is_followed {
-            let message = "is followed where each field fills the column of its name only, and rows would be deleted here: \
-                           set `mapping: auto`, or leave it out";
+        let supports_on_delete =
+            TableNameTemplate::parse(&self.table).is_err() || self.rules().is_some();
+        if self.on_delete != SqlDelete::Delete && !supports_on_delete {
+            let message = "only applies when fields are mapped to columns by name, so this configuration \
+             would still delete rows; set `mapping: auto`, or remove it";
             problems.add("/on_delete", message);
         }
         check_history(self.history.as_ref(), self.on_delete, problems);
         if self.history.is_some() && !self.columns.is_empty() {
-            let message = "is kept where each field fills the column of its name: leave `columns` out, and name fields in a node in front of the sink";
+            let message = "requires fields to be mapped to columns by name; remove `columns`, and rename \
+             fields in a step before the sink";
             problems.add("/history", message);
         }
         if self.history.is_some() && self.operation_mode != PostgresOperationMode::Auto {
             problems.add(
                 "/operation_mode",
-                "stands beside `history`, which says what a message does; leave it out",
+                "cannot be combined with `history`, which determines how messages are applied; remove it",
             );
         }
         let mut names = HashSet::new();
         for (index, column) in self.columns.iter().enumerate() {
             check_column(column, index, problems);
             if !names.insert(&column.target_column) {
-                let message = format!("`{}` is written twice", column.target_column);
+                let message = format!(
+                    "the column `{}` is mapped more than once",
+                    column.target_column
+                );
                 problems.add(format!("/columns/{index}/target_column"), message);
             }
         }
         let keyless = !self.columns.iter().any(|column| column.is_primary_key);
         let needs_key = self.operation_mode != PostgresOperationMode::Insert;
         if !self.columns.is_empty() && keyless && needs_key {
-            let message = "rows are replaced by their key: mark its columns with `is_primary_key`, \
-                           or set `operation_mode: insert`";
+            let message = "replacing rows requires a key; mark the key columns with `is_primary_key`, or set \
+             `operation_mode: insert`";
             problems.add("/columns", message);
         }
     }
@@ -323,7 +336,7 @@ impl ConnectorConfig for PostgresOptions {
 }
 
 impl From<PostgresSinkConfig> for PostgresOptions {
-    /// Keeps what the configuration meant: a field that is missing writes NULL.
+    /// Preserves the behavior of this configuration type, in which a missing field writes NULL.
     fn from(config: PostgresSinkConfig) -> Self {
         Self {
             connection_string: config.connection_string,
@@ -354,29 +367,29 @@ impl From<PostgresSinkConfig> for PostgresOptions {
     }
 }
 
-fn check_column(column: &PostgresColumn, index: usize, problems: &mut Problems) {
-    const KNOWN: [&str; 5] = ["$id", "$key", "$operation", "$table", "$payload"];
+fn check_column(column: &PostgresColumn, index: usize, problems: &mut ConfigProblems) {
+    const METADATA_FIELDS: [&str; 5] = ["$id", "$key", "$operation", "$table", "$payload"];
     let field = &column.source_field;
-    if field.starts_with('$') && !KNOWN.contains(&field.as_str()) {
-        let message = format!("`{field}` is not one of `{}`", KNOWN.join("`, `"));
+    if field.starts_with('$') && !METADATA_FIELDS.contains(&field.as_str()) {
+        let message = format!("`{field}` is not one of `{}`", METADATA_FIELDS.join("`, `"));
         problems.add(format!("/columns/{index}/source_field"), message);
     }
     let name = &column.target_column;
-    let is_ours = [NUMBER, IS_DELETE, PRESENT].contains(&name.as_str());
-    if name.is_empty() || name.contains('\0') || is_ours {
-        let message = "is not the name of a column";
+    let is_reserved = [NUMBER, IS_DELETE, PRESENT].contains(&name.as_str());
+    if name.is_empty() || name.contains('\0') || is_reserved {
+        let message = "is not a valid column name";
         problems.add(format!("/columns/{index}/target_column"), message);
     }
     if let Err(error) = name::check_length(name) {
         problems.add(format!("/columns/{index}/target_column"), error.to_string());
     }
     if !is_type_name(&column.data_type) {
-        let message = format!("`{}` is not the name of a type", column.data_type);
+        let message = format!("`{}` is not a valid type name", column.data_type);
         problems.add(format!("/columns/{index}/data_type"), message);
     }
 }
 
-/// Whether text is a type's name and nothing more: it becomes part of a statement.
+/// Returns whether `text` is only a type name, and so is safe to interpolate into a statement.
 pub(super) fn is_type_name(text: &str) -> bool {
     text.starts_with(|c: char| c.is_ascii_alphabetic())
         && text.chars().all(|c| {

@@ -1,33 +1,37 @@
-//! Documents in PostgreSQL, read back.
+//! Reads documents back from PostgreSQL.
 
 use async_trait::async_trait;
 use hermod_sdk::ConnectorError;
 use tokio_postgres::SimpleQueryMessage;
 
-use super::store::Connection;
+use super::store::PgStoreConnection;
 use crate::{
-    postgres::{capture::quote::literal, failure::connector_error},
-    sql::{ledger::TextRow, read_back::Select},
+    postgres::{cdc::quote::literal, error::connector_error},
+    sql::{offset_table::SqlTextRow, read_back::SqlTextSelect},
 };
 
 #[async_trait]
-impl Select for Connection {
+impl SqlTextSelect for PgStoreConnection {
     const ID: &'static str = "id COLLATE \"C\"";
 
-    async fn select(&mut self, sql: &str) -> Result<Vec<TextRow>, ConnectorError> {
-        let answer = self.client.simple_query(sql).await;
-        let rows = answer.map_err(connector_error)?.into_iter();
+    async fn select(&mut self, sql: &str) -> Result<Vec<SqlTextRow>, ConnectorError> {
+        let result = self.client.simple_query(sql).await;
+        let rows = result.map_err(connector_error)?.into_iter();
         let text = |message| match message {
             SimpleQueryMessage::Row(row) => {
                 let fields = 0..row.len();
-                Some(fields.map(|at| row.get(at).map(str::to_owned)).collect())
+                Some(
+                    fields
+                        .map(|index| row.get(index).map(str::to_owned))
+                        .collect(),
+                )
             }
             _ => None,
         };
         Ok(rows.filter_map(text).collect())
     }
 
-    fn text(&self, text: &str) -> String {
+    fn quote_text(&self, text: &str) -> String {
         literal(text)
     }
 }

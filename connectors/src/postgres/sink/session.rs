@@ -1,83 +1,86 @@
-//! One connection with everything that is prepared on it.
+//! A connection of the single-table sink, with its prepared statements.
 
 use std::time::Duration;
 
-use hermod_sdk::{Committed, ConnectorError, SinkContext, Text};
+use hermod_sdk::{CommittedOffset, ConnectorError, SinkContext, Text};
 use tokio::{task::JoinSet, time::timeout};
 use tokio_postgres::{Client, Statement};
 
 use super::{
     PostgresOperationMode, PostgresOptions,
-    eviction::{Reach, evict},
-    row::{Missing, Rows},
-    target::{Target, not_there},
-    token::{self, TokenStatements},
+    eviction::{EvictionScope, evict},
+    offsets::{self, PgOffsetStatements},
+    row::{EncodedCopyRows, MissingFields},
+    target::{PgTargetTable, missing_table_error},
 };
 use crate::postgres::{
-    address::Address,
+    address::PgConnectSettings,
     connect::connect,
-    failure::{connector_error, timed_out},
+    error::{connector_error, timed_out},
 };
 
-/// How long a closed connection may take to say goodbye.
-const GOODBYE: Duration = Duration::from_secs(1);
+/// Timeout for closing a connection gracefully.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// An open connection. Dropping it ends the connection, and with it a transaction that is under way.
-pub(super) struct Session {
+/// An open connection. Dropping it closes the connection and aborts any open transaction.
+pub(super) struct PgSinkSession {
     pub(super) client: Client,
     pub(super) workflow: Text,
     pub(super) sink: Text,
-    pub(super) target: Target,
-    pub(super) token: TokenStatements,
-    /// COPY into the table itself.
+    pub(super) target: PgTargetTable,
+    pub(super) offset_statements: PgOffsetStatements,
+    /// The COPY directly into the target table.
     pub(super) copy: Statement,
-    /// Absent where rows are only added and the table takes COPY.
-    pub(super) staged: Option<Staged>,
+    /// `None` if rows are only inserted and the table accepts COPY.
+    pub(super) staged: Option<StagingStatements>,
     connection: JoinSet<()>,
 }
 
-/// The way through the staging table.
-pub(super) struct Staged {
+/// Statements for loading through the staging table.
+pub(super) struct StagingStatements {
     pub(super) copy: Statement,
     pub(super) clear: Statement,
     delete: Option<Statement>,
-    /// Where every row has all of its fields.
+    /// Used if every row has all of its fields.
     merge: Statement,
-    /// Where some miss fields that leave their columns alone.
+    /// Used if some rows lack fields whose columns must stay unchanged.
     fold: Option<Statement>,
 }
 
-impl Staged {
-    /// Returns the statements that delete and merge these rows, in this order.
-    pub(super) fn moves(&self, rows: &Rows) -> (Option<&Statement>, Option<&Statement>) {
+impl StagingStatements {
+    /// Returns the delete and merge statements for these rows, to be run in that order.
+    pub(super) fn statements_for(
+        &self,
+        rows: &EncodedCopyRows,
+    ) -> (Option<&Statement>, Option<&Statement>) {
         let fold = self
             .fold
             .as_ref()
-            .filter(|_| rows.missing != Missing::Nothing);
+            .filter(|_| rows.missing != MissingFields::Nothing);
         let delete = self.delete.as_ref().filter(|_| rows.has_delete);
         (delete, Some(fold.unwrap_or(&self.merge)))
     }
 }
 
-impl Session {
-    /// Connects, creates what is missing, and prepares the statements.
+impl PgSinkSession {
+    /// Connects, creates any missing tables, and prepares the statements.
     pub(super) async fn open(
-        address: &Address,
+        address: &PgConnectSettings,
         config: &PostgresOptions,
         cx: &SinkContext,
     ) -> Result<Self, ConnectorError> {
         let (mut client, connection) = connect(address, config.timeout_ms).await?;
-        let limit = Duration::from_millis(config.timeout_ms);
-        let prepared = timeout(limit, async {
-            let target = Target::ensure(&mut client, config).await?;
-            Prepared::on(&client, target).await
+        let time_limit = Duration::from_millis(config.timeout_ms);
+        let prepared = timeout(time_limit, async {
+            let target = PgTargetTable::ensure(&mut client, config).await?;
+            PreparedSinkSession::prepare(&client, target).await
         })
         .await
-        .map_err(|_| timed_out("looking at the target's tables", limit))??;
-        if prepared.is_unsafe {
+        .map_err(|_| timed_out("inspecting the target tables", time_limit))??;
+        if prepared.is_fsync_off {
             tracing::warn!(
-                database = %address.shown,
-                "PostgreSQL runs with `fsync = off`: a crash of its machine may lose what it has confirmed"
+                database = %address.display_name,
+                "PostgreSQL runs with `fsync = off`, so a host crash can lose committed writes"
             );
         }
         Ok(Self {
@@ -85,88 +88,92 @@ impl Session {
             workflow: cx.workflow.clone(),
             sink: cx.sink.clone(),
             target: prepared.target,
-            token: prepared.token,
+            offset_statements: prepared.offset_statements,
             copy: prepared.copy,
             staged: prepared.staged,
             connection,
         })
     }
 
-    /// Connects and looks at the table, without creating or writing anything.
+    /// Connects and inspects the table, without creating or writing anything.
     pub(super) async fn probe(
-        address: &Address,
+        address: &PgConnectSettings,
         config: &PostgresOptions,
     ) -> Result<(), ConnectorError> {
         let (client, _connection) = connect(address, config.timeout_ms).await?;
-        let limit = Duration::from_millis(config.timeout_ms);
-        let found = timeout(limit, Target::find(&client, config))
+        let time_limit = Duration::from_millis(config.timeout_ms);
+        let found = timeout(time_limit, PgTargetTable::find(&client, config))
             .await
-            .map_err(|_| timed_out("looking at the target's tables", limit))??;
+            .map_err(|_| timed_out("inspecting the target tables", time_limit))??;
         if found.is_none() && !config.create_table {
-            let twin = Target::twin(&client, config).await?;
-            return Err(not_there(config, twin));
+            let similar_name = PgTargetTable::find_case_variant(&client, config).await?;
+            return Err(missing_table_error(config, similar_name));
         }
         Ok(())
     }
 
-    /// Takes the sink's rows under the lease's epoch.
-    pub(super) async fn take(
+    /// Claims the sink's offset rows under the lease's epoch.
+    pub(super) async fn claim_offsets(
         &mut self,
         cx: &SinkContext,
-        limit: Duration,
-    ) -> Result<Vec<Committed>, ConnectorError> {
-        let taken = timeout(limit, async {
+        time_limit: Duration,
+    ) -> Result<Vec<CommittedOffset>, ConnectorError> {
+        let acquired = timeout(time_limit, async {
             evict(
                 &self.client,
-                &self.target.tokens,
+                &self.target.offset_table,
                 cx,
-                Reach::of(cx.tenure),
-                limit,
+                EvictionScope::for_ownership(cx.tenure),
+                time_limit,
             )
             .await?;
-            token::take(&mut self.client, &self.target.tokens, cx).await
+            offsets::claim(&mut self.client, &self.target.offset_table, cx).await
         });
-        taken
+        acquired
             .await
-            .map_err(|_| timed_out("taking the sink's token", limit))?
+            .map_err(|_| timed_out("claiming the sink's committed offset", time_limit))?
     }
 
-    /// Ends an earlier connection of ours that still holds the stream's row: nobody told the server that it is gone.
-    pub(super) async fn take_over(
+    /// Terminates an earlier connection of this sink that still locks the stream's offset row,
+    /// because the server has not noticed the disconnect.
+    pub(super) async fn evict_stale_session(
         &self,
         cx: &SinkContext,
-        limit: Duration,
+        time_limit: Duration,
     ) -> Result<(), ConnectorError> {
-        let freed = evict(
+        let eviction = evict(
             &self.client,
-            &self.target.tokens,
+            &self.target.offset_table,
             cx,
-            Reach::OwnStream,
-            limit,
+            EvictionScope::OwnStream,
+            time_limit,
         );
-        timeout(limit, freed)
-            .await
-            .map_err(|_| timed_out("freeing the sink's token", limit))?
+        timeout(time_limit, eviction).await.map_err(|_| {
+            timed_out(
+                "releasing the lock on the sink's committed offset",
+                time_limit,
+            )
+        })?
     }
 
-    /// Lets the stream's row hold an earlier number.
+    /// Rewinds the stream's committed offset to an earlier sequence number.
     pub(super) async fn rewind(
         &self,
         cx: &SinkContext,
         last: Option<u64>,
-        limit: Duration,
+        time_limit: Duration,
     ) -> Result<(), ConnectorError> {
-        let rewound = token::rewind(&self.client, &self.target.tokens, cx, last);
-        timeout(limit, rewound)
+        let rewound = offsets::rewind(&self.client, &self.target.offset_table, cx, last);
+        timeout(time_limit, rewound)
             .await
-            .map_err(|_| timed_out("putting the sink's token back", limit))?
+            .map_err(|_| timed_out("rewinding the sink's committed offset", time_limit))?
     }
 
     pub(super) fn is_closed(&self) -> bool {
         self.client.is_closed()
     }
 
-    /// Ends the connection in good order.
+    /// Closes the connection gracefully.
     pub(super) async fn close(self) {
         let Self {
             client,
@@ -174,53 +181,63 @@ impl Session {
             ..
         } = self;
         drop(client);
-        if timeout(GOODBYE, connection.join_next()).await.is_err() {
-            tracing::debug!("the connection to PostgreSQL did not end in time and is cut");
+        if timeout(CLOSE_TIMEOUT, connection.join_next())
+            .await
+            .is_err()
+        {
+            tracing::debug!("the connection to PostgreSQL did not close in time; aborting it");
         }
     }
 }
 
-struct Prepared {
-    target: Target,
-    token: TokenStatements,
+struct PreparedSinkSession {
+    target: PgTargetTable,
+    offset_statements: PgOffsetStatements,
     copy: Statement,
-    staged: Option<Staged>,
-    /// Whether the server does not put on disk what it confirms.
-    is_unsafe: bool,
+    staged: Option<StagingStatements>,
+    /// Whether the server acknowledges commits without syncing them to disk.
+    is_fsync_off: bool,
 }
 
-impl Prepared {
-    async fn on(client: &Client, target: Target) -> Result<Self, ConnectorError> {
-        let failed = connector_error;
-        let token = TokenStatements::prepare(client, &target.tokens)
+impl PreparedSinkSession {
+    async fn prepare(client: &Client, target: PgTargetTable) -> Result<Self, ConnectorError> {
+        let to_error = connector_error;
+        let offset_statements = PgOffsetStatements::prepare(client, &target.offset_table)
             .await
-            .map_err(failed)?;
-        let copy = client.prepare(&target.copy_sql()).await.map_err(failed)?;
+            .map_err(to_error)?;
+        let copy = client.prepare(&target.copy_sql()).await.map_err(to_error)?;
         let staged = if target.needs_staging() {
-            Some(Staged::prepare(client, &target).await.map_err(failed)?)
+            Some(
+                StagingStatements::prepare(client, &target)
+                    .await
+                    .map_err(to_error)?,
+            )
         } else {
             None
         };
         let fsync = client
             .query_one("SELECT current_setting('fsync') = 'off'", &[])
             .await
-            .map_err(failed)?;
+            .map_err(to_error)?;
         Ok(Self {
             target,
-            token,
+            offset_statements,
             copy,
             staged,
-            is_unsafe: fsync.try_get(0).map_err(failed)?,
+            is_fsync_off: fsync.try_get(0).map_err(to_error)?,
         })
     }
 }
 
-impl Staged {
-    async fn prepare(client: &Client, target: &Target) -> Result<Self, tokio_postgres::Error> {
+impl StagingStatements {
+    async fn prepare(
+        client: &Client,
+        target: &PgTargetTable,
+    ) -> Result<Self, tokio_postgres::Error> {
         client.batch_execute(&target.create_staging_sql()).await?;
         let merge = target.merge_sql();
-        // Planning it finds out now whether there is a unique index on the key; without one, repeats would add
-        // rows.
+        // Planning the statement verifies up front that the key has a unique index. Without one,
+        // retries would insert duplicates.
         client.simple_query(&format!("EXPLAIN {merge}")).await?;
         let delete = match target.mode {
             PostgresOperationMode::Auto => Some(client.prepare(&target.delete_sql()).await?),

@@ -1,44 +1,46 @@
-//! The statements that write a table.
+//! SQL statements of the single-table sink.
 
 use super::{
     PostgresOperationMode,
-    target::{Column, IS_DELETE, NUMBER, PRESENT, Target},
+    target::{IS_DELETE, NUMBER, PRESENT, PgTargetColumn, PgTargetTable},
 };
 use crate::postgres::name::quoted;
 
-/// The table into which rows are copied before they are moved.
+/// The staging table, into which rows are copied before they are merged.
 const STAGING: &str = "pg_temp.hermod_staging";
 
-impl Target {
-    /// Returns the columns' names, as a list.
-    fn names(&self, wanted: impl Fn(&Column) -> bool) -> String {
-        self.list(", ", wanted, |_, name, _| name.to_owned())
+impl PgTargetTable {
+    /// Returns a comma-separated list of column names.
+    fn names(&self, include: impl Fn(&PgTargetColumn) -> bool) -> String {
+        self.join_columns(", ", include, |_, name, _| name.to_owned())
     }
 
-    /// Returns one piece of SQL for each of some columns, made of the column's place, its quoted name and itself.
-    fn list(
+    /// Joins one SQL fragment per selected column, built from the column's index, quoted name and
+    /// definition.
+    fn join_columns(
         &self,
-        between: &str,
-        wanted: impl Fn(&Column) -> bool,
-        piece: impl Fn(usize, &str, &Column) -> String,
+        separator: &str,
+        include: impl Fn(&PgTargetColumn) -> bool,
+        render: impl Fn(usize, &str, &PgTargetColumn) -> String,
     ) -> String {
         let columns = self.columns.iter().enumerate();
-        let columns = columns.filter(|(_, column)| wanted(column));
-        let pieces = columns.map(|(at, column)| piece(at, &quoted(&column.name), column));
-        pieces.collect::<Vec<_>>().join(between)
+        let columns = columns.filter(|(_, column)| include(column));
+        let fragments = columns.map(|(index, column)| render(index, &quoted(&column.name), column));
+        fragments.collect::<Vec<_>>().join(separator)
     }
 
-    /// Copies rows into the table itself.
+    /// Returns the COPY directly into the target table.
     pub(super) fn copy_sql(&self) -> String {
         format!("COPY {} ({}) FROM STDIN", self.table, self.names(|_| true))
     }
 
-    /// Creates the staging table: the columns with their names, types and collations, the row's number in the
-    /// batch, whether it is a delete, and which fields its message has. It empties itself at the end of each
-    /// transaction.
+    /// Returns the statement that creates the staging table. It has the target's columns with their
+    /// types and collations, plus the row's index in the batch, a delete flag, and a bitmap of
+    /// present fields. It is emptied on every commit.
     pub(super) fn create_staging_sql(&self) -> String {
-        // A domain may refuse NULL, which stands here for a value that is not written.
-        let columns = self.list(
+        // Cast domains to their base type: a domain may reject NULL, which here marks a value that
+        // is not written.
+        let columns = self.join_columns(
             ", ",
             |_| true,
             |_, name, column| format!("{name}::{} AS {name}", column.type_name),
@@ -51,7 +53,7 @@ impl Target {
         )
     }
 
-    /// Copies rows into the staging table.
+    /// Returns the COPY into the staging table.
     pub(super) fn copy_staging_sql(&self) -> String {
         let names = self.names(|_| true);
         let present = if self.keeps_missing {
@@ -62,9 +64,9 @@ impl Target {
         format!("COPY {STAGING} ({names}, {NUMBER}, {IS_DELETE}{present}) FROM STDIN")
     }
 
-    /// Begins an insert: values for identity columns are taken, whatever the table says of them.
+    /// Returns the start of an INSERT. Values for identity columns override the generated ones.
     fn insert_sql(&self) -> String {
-        let overriding = if self.columns.iter().any(|column| column.is_fixed) {
+        let overriding = if self.columns.iter().any(|column| column.is_identity_always) {
             " OVERRIDING SYSTEM VALUE"
         } else {
             ""
@@ -76,17 +78,20 @@ impl Target {
         )
     }
 
-    /// Moves staged rows into the table. The last row of a key wins; rows are written in the order of their
-    /// keys, so that two writers do not wait for each other in a circle.
+    /// Returns the statement that merges staged rows into the table. The last row per key wins.
+    /// Rows are written in key order, so that two writers cannot deadlock.
     pub(super) fn merge_sql(&self) -> String {
         let insert = self.insert_sql();
         if self.mode == PostgresOperationMode::Insert {
-            let values = self.list(
+            let values = self.join_columns(
                 ", ",
                 |_| true,
-                |at, name, column| match &column.default {
+                |index, name, column| match &column.default {
                     Some(default) if self.keeps_missing => {
-                        format!("CASE WHEN {} THEN {name} ELSE {default} END", has(at))
+                        format!(
+                            "CASE WHEN {} THEN {name} ELSE {default} END",
+                            is_present_sql(index)
+                        )
                     }
                     _ => name.to_owned(),
                 },
@@ -94,7 +99,7 @@ impl Target {
             return format!("{insert} SELECT {values} FROM {STAGING} ORDER BY {NUMBER}");
         }
         let (names, keys) = (self.names(|_| true), self.names(|column| column.is_key));
-        let set = self.list(", ", is_set, |_, name, _| {
+        let set = self.join_columns(", ", is_updatable, |_, name, _| {
             format!("{name} = EXCLUDED.{name}")
         });
         let action = if set.is_empty() {
@@ -104,106 +109,114 @@ impl Target {
         };
         format!(
             "{insert} SELECT {names} FROM ({}) s WHERE NOT {IS_DELETE} ON CONFLICT ({keys}) {action}",
-            self.last_sql()
+            self.last_per_key_sql()
         )
     }
 
-    /// Deletes the rows whose key was last staged as a delete. Where missing fields leave columns alone, also those
-    /// that come again after it: nothing of what they had may stay.
+    /// Returns the statement that deletes the keys whose last staged row is a delete. If missing
+    /// fields leave columns unchanged, it also deletes keys that are reinserted later, so that no
+    /// old values survive.
     pub(super) fn delete_sql(&self) -> String {
         let keys = self.names(|column| column.is_key);
         let staged = if self.keeps_missing {
             format!("SELECT DISTINCT {keys}, {IS_DELETE} FROM {STAGING} WHERE {IS_DELETE}")
         } else {
-            self.last_sql()
+            self.last_per_key_sql()
         };
-        let equal = self.list(
+        let join_condition = self.join_columns(
             " AND ",
             |column| column.is_key,
             |_, name, _| format!("t.{name} = s.{name}"),
         );
         let table = &self.table;
-        format!("DELETE FROM {table} t USING ({staged}) s WHERE s.{IS_DELETE} AND {equal}")
+        format!("DELETE FROM {table} t USING ({staged}) s WHERE s.{IS_DELETE} AND {join_condition}")
     }
 
-    fn last_sql(&self) -> String {
+    fn last_per_key_sql(&self) -> String {
         let keys = self.names(|column| column.is_key);
         format!("SELECT DISTINCT ON ({keys}) * FROM {STAGING} ORDER BY {keys}, {NUMBER} DESC")
     }
 
-    /// Moves staged rows of which some miss fields into the table, with the result that one after the other would
-    /// have.
+    /// Returns the statement that merges staged rows with missing fields, with the same result as
+    /// applying them one by one.
     ///
-    /// The rows of a key are folded into one: of each column the last value that a message had, behind the last
-    /// delete. Where the key is there already, the columns without a value stay as they are; a new row takes their
-    /// defaults. (`ON CONFLICT` cannot do it: it wants a value for every column that is NOT NULL, even if it only
-    /// updates.) A row without a value for a key that the server numbers is new.
+    /// The rows of each key are folded into one that has, for each column, the last value present
+    /// after the last delete. For an existing key, columns without a value stay unchanged; a new
+    /// row gets their defaults. (`ON CONFLICT` cannot do this, because it requires a value for
+    /// every NOT NULL column even when it only updates.) A row that has no value for a
+    /// server-generated key is always new.
     pub(super) fn fold_sql(&self) -> String {
         let table = &self.table;
         let keys = self.names(|column| column.is_key);
-        let is_new = self.list(
+        let is_new = self.join_columns(
             " OR ",
             |column| column.is_key,
-            |at, _, _| format!("NOT {}", has(at)),
+            |index, _, _| format!("NOT {}", is_present_sql(index)),
         );
         let group = format!("{keys}, CASE WHEN {is_new} THEN {NUMBER} END");
-        let folded = self.list(", ", |_| true, |at, name, column| {
+        let folded = self.join_columns(", ", |_| true, |index, name, column| {
             if column.is_key {
-                return format!("{name} AS v{at}, bool_and({}) AS h{at}", has(at));
+                return format!("{name} AS v{index}, bool_and({}) AS h{index}", is_present_sql(index));
             }
-            // An array of arrays would be another thing.
+            // Aggregate arrays as text, because `array_agg` would build a multidimensional array.
             let (to, from) = if column.element.is_some() {
                 ("::text", format!("::{}", column.type_name))
             } else {
                 ("", String::new())
             };
-            let has = has(at);
+            let has = is_present_sql(index);
             format!(
-                "(array_agg({name}{to} ORDER BY {NUMBER} DESC) FILTER (WHERE {has}))[1]{from} AS v{at}, \
-                 bool_or({has}) AS h{at}"
+                "(array_agg({name}{to} ORDER BY {NUMBER} DESC) FILTER (WHERE {has}))[1]{from} AS v{index}, \
+                 bool_or({has}) AS h{index}"
             )
         });
-        let equal = self.list(
+        let join_condition = self.join_columns(
             " AND ",
             |column| column.is_key,
-            |at, name, _| format!("t.{name} = f.v{at}"),
+            |index, name, _| format!("t.{name} = f.v{index}"),
         );
-        let set = self.list(", ", is_set, |at, name, _| {
-            format!("{name} = CASE WHEN f.h{at} THEN f.v{at} ELSE t.{name} END")
+        let set = self.join_columns(", ", is_updatable, |index, name, _| {
+            format!("{name} = CASE WHEN f.h{index} THEN f.v{index} ELSE t.{name} END")
         });
         let update = if set.is_empty() {
             String::new()
         } else {
-            format!(", updated AS (UPDATE {table} t SET {set} FROM folded f WHERE {equal})")
+            format!(
+                ", updated AS (UPDATE {table} t SET {set} FROM folded f WHERE {join_condition})"
+            )
         };
-        let values = self.list(
+        let values = self.join_columns(
             ", ",
             |_| true,
-            |at, _, column| match &column.default {
-                Some(default) => format!("CASE WHEN f.h{at} THEN f.v{at} ELSE {default} END"),
-                None => format!("f.v{at}"),
+            |index, _, column| match &column.default {
+                Some(default) => format!("CASE WHEN f.h{index} THEN f.v{index} ELSE {default} END"),
+                None => format!("f.v{index}"),
             },
         );
-        let order = self.list(", ", |column| column.is_key, |at, _, _| format!("f.v{at}"));
+        let order = self.join_columns(
+            ", ",
+            |column| column.is_key,
+            |index, _, _| format!("f.v{index}"),
+        );
         format!(
             "WITH staged AS (SELECT *, max({NUMBER}) FILTER (WHERE {IS_DELETE}) OVER (PARTITION BY {keys}) AS _hermod_gone \
              FROM {STAGING}), \
              folded AS (SELECT {folded}, min({NUMBER}) AS n FROM staged \
              WHERE NOT {IS_DELETE} AND {NUMBER} > COALESCE(_hermod_gone, -1) GROUP BY {group}){update} \
-             {} SELECT {values} FROM folded f WHERE NOT EXISTS (SELECT FROM {table} t WHERE {equal}) ORDER BY {order}, f.n",
+             {} SELECT {values} FROM folded f WHERE NOT EXISTS (SELECT FROM {table} t WHERE {join_condition}) ORDER BY {order}, f.n",
             self.insert_sql()
         )
     }
 }
 
-/// Whether the message of a staged row has the field of a column.
-fn has(at: usize) -> String {
-    format!("({PRESENT} IS NULL OR get_bit({PRESENT}, {at}) = 1)")
+/// Returns the SQL condition that a staged row has the field for a column.
+fn is_present_sql(index: usize) -> String {
+    format!("({PRESENT} IS NULL OR get_bit({PRESENT}, {index}) = 1)")
 }
 
-/// Whether a column is written where its row is there already.
-fn is_set(column: &Column) -> bool {
-    !column.is_key && !column.is_fixed
+/// Returns whether a column is updated when its row already exists.
+fn is_updatable(column: &PgTargetColumn) -> bool {
+    !column.is_key && !column.is_identity_always
 }
 
 #[cfg(test)]
@@ -213,20 +226,20 @@ mod tests {
     use super::*;
     use crate::postgres::sink::{PostgresOptions, target::columns};
 
-    fn target(config: serde_json::Value) -> Target {
+    fn target(config: serde_json::Value) -> PgTargetTable {
         let config: PostgresOptions = serde_json::from_value(config).unwrap();
-        Target {
+        PgTargetTable {
             table: "\"s\".\"t\"".to_owned(),
-            tokens: String::new(),
+            offset_table: String::new(),
             columns: columns(&config),
             mode: config.operation_mode,
             keeps_missing: true,
-            takes_copy: true,
+            supports_copy: true,
         }
     }
 
     #[test]
-    fn case_sql2_an_upsert_acts_on_the_chosen_key_only() {
+    fn case_sql2_upsert_conflicts_only_on_configured_key() {
         let sql = target(json!({"host": "h", "table": "s.t"})).merge_sql();
         assert!(
             sql.ends_with("ON CONFLICT (\"id\") DO UPDATE SET \"data\" = EXCLUDED.\"data\""),
@@ -235,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn case_sql4_where_every_column_is_a_key_there_is_nothing_to_set() {
+    fn case_sql4_upsert_of_key_only_columns_does_nothing_on_conflict() {
         let target = target(json!({"host": "h", "table": "t", "columns": [
             {"source_field": "a", "target_column": "a", "is_primary_key": true},
             {"source_field": "b", "target_column": "b", "is_primary_key": true},

@@ -1,99 +1,106 @@
-//! PostgreSQL as a database of many tables, which messages choose.
+//! The PostgreSQL backend of the shared SQL sink, in which messages select their target tables.
 
-mod define;
+mod ddl;
 pub(super) mod describe;
-mod kind;
-mod spelling;
+mod encoding;
 mod statement;
+mod types;
 
 use std::{collections::HashMap, pin::pin, time::Duration};
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures_util::future::join_all;
-use hermod_sdk::{Batch, Column, Committed, ConnectorError, ErrorKind, Position, SinkContext};
+use hermod_sdk::{
+    Batch, Column, CommittedOffset, ConnectorError, ErrorKind, Position, SinkContext,
+};
 use tokio::{task::JoinSet, time::timeout};
 use tokio_postgres::{Client, Statement, error::SqlState};
 
 use super::{
     PostgresOptions,
-    eviction::{Reach, evict},
-    load::transaction::pour,
-    token::{self, TokenStatements},
+    eviction::{EvictionScope, evict},
+    load::transaction::send_copy_data,
+    offsets::{self, PgOffsetStatements},
 };
 use crate::{
     postgres::{
-        address::Address,
+        address::PgConnectSettings,
         connect::connect,
-        failure::connector_error,
+        error::connector_error,
         name::{check_length, quoted},
     },
     sql::{
-        failure::Failure,
-        fold::{Action, Step},
-        name::Name,
-        options::Rules,
-        origins::Origins,
-        store::{Database, Store},
-        table::Table,
-        token::Held,
+        coalesce::{SqlStatementKind, SqlWriteStep},
+        error::SqlTransactionError,
+        name::SqlTableName,
+        offset::LockedSqlOffset,
+        options::SqlWriteSettings,
+        origins::TableOriginSet,
+        store::{SqlSinkConnection, SqlSinkDatabase},
+        table::SqlTargetTable,
     },
 };
-use define::define;
-use statement::Prepared;
+use ddl::run_ddl;
+use statement::PgBoundStatement;
 
-/// How long a closed connection may take to say goodbye.
-const GOODBYE: Duration = Duration::from_secs(1);
-/// Statements that are kept prepared; each table has a few.
+/// Timeout for closing a connection gracefully.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+/// Maximum number of cached prepared statements. Each table needs a few.
 const STATEMENTS_MAX: usize = 2_000;
 
-/// The way to a server, and where the tokens are.
-pub(super) struct Server {
-    pub(super) address: Address,
-    pub(super) limit: Duration,
-    /// Schema of the table of tokens; by default the one in which the server looks first.
+/// Connection settings and the location of the offset table.
+pub(super) struct PgSinkBackend {
+    pub(super) address: PgConnectSettings,
+    pub(super) timeout: Duration,
+    /// Schema of the offset table. Defaults to the first schema in the search path.
     pub(super) schema: Option<String>,
-    pub(super) creates: bool,
-    /// Whether it only speaks like PostgreSQL: then rows are never copied past an upsert, and locks are left alone.
+    pub(super) creates_tables: bool,
+    /// Whether the server is YugabyteDB. If so, COPY never replaces an upsert, and locks are
+    /// neither taken nor inspected.
     pub(super) is_yugabyte: bool,
 }
 
-impl Server {
-    pub(super) fn of(options: &PostgresOptions, rules: &Rules) -> Result<Self, ConnectorError> {
+impl PgSinkBackend {
+    pub(super) fn from_options(
+        options: &PostgresOptions,
+        rules: &SqlWriteSettings,
+    ) -> Result<Self, ConnectorError> {
         Ok(Self {
-            address: Address::of(&options.access())?,
-            limit: Duration::from_millis(options.timeout_ms),
+            address: PgConnectSettings::resolve(&options.connection_fields())?,
+            timeout: Duration::from_millis(options.timeout_ms),
             schema: rules.route.schema().map(str::to_owned),
-            creates: options.create_table,
+            creates_tables: options.create_table,
             is_yugabyte: false,
         })
     }
 }
 
-/// One connection with what is prepared on it.
-pub(super) struct Connection {
+/// A connection with its prepared statements.
+pub(super) struct PgStoreConnection {
     pub(super) client: Client,
-    /// Quoted.
+    /// The current user, quoted.
     user: String,
-    limit: Duration,
-    tokens: String,
-    token: TokenStatements,
+    timeout: Duration,
+    offset_table: String,
+    offset_statements: PgOffsetStatements,
     statements: HashMap<String, Statement>,
     driver: JoinSet<()>,
     is_yugabyte: bool,
 }
 
 #[async_trait]
-impl Database for Server {
-    type Store = Connection;
+impl SqlSinkDatabase for PgSinkBackend {
+    type Store = PgStoreConnection;
 
-    async fn connect(&self) -> Result<Connection, ConnectorError> {
-        let limit_ms = self.limit.as_millis() as u64;
+    async fn connect(&self) -> Result<PgStoreConnection, ConnectorError> {
+        let limit_ms = self.timeout.as_millis() as u64;
         let (client, connection) = connect(&self.address, limit_ms).await?;
-        // Rows are found by their key, whatever the server knows of a table that was empty a moment ago.
+        // Replan every time, so that rows are looked up by key even if the table was empty when the
+        // statement was prepared.
         let setting = "SET plan_cache_mode = force_custom_plan";
         if let Err(error) = client.batch_execute(setting).await {
-            tracing::debug!(%error, "the server is older than that setting");
+            tracing::debug!(%error, "the server does not support `plan_cache_mode`");
         }
         let row = client
             .query_one(
@@ -103,15 +110,15 @@ impl Database for Server {
             .await
             .map_err(connector_error)?;
         let schema: String = row.try_get(0).map_err(connector_error)?;
-        let tokens = format!("{}.hermod_tokens", quoted(&schema));
-        ensure_tokens(&client, &schema, &tokens, self).await?;
-        let token = TokenStatements::prepare(&client, &tokens).await;
-        Ok(Connection {
-            token: token.map_err(connector_error)?,
+        let offset_table = format!("{}.hermod_tokens", quoted(&schema));
+        ensure_offset_table(&client, &schema, &offset_table, self).await?;
+        let offset_statements = PgOffsetStatements::prepare(&client, &offset_table).await;
+        Ok(PgStoreConnection {
+            offset_statements: offset_statements.map_err(connector_error)?,
             client,
             user: row.try_get(1).map_err(connector_error)?,
-            limit: self.limit,
-            tokens,
+            timeout: self.timeout,
+            offset_table,
             statements: HashMap::new(),
             driver: connection,
             is_yugabyte: self.is_yugabyte,
@@ -119,45 +126,47 @@ impl Database for Server {
     }
 }
 
-async fn ensure_tokens(
+async fn ensure_offset_table(
     client: &Client,
     schema: &str,
-    tokens: &str,
-    server: &Server,
+    offset_table: &str,
+    server: &PgSinkBackend,
 ) -> Result<(), ConnectorError> {
     let query = "SELECT to_regclass($1) IS NOT NULL, to_regnamespace($2) IS NOT NULL";
-    let row = client.query_one(query, &[&tokens, &quoted(schema)]).await;
+    let row = client
+        .query_one(query, &[&offset_table, &quoted(schema)])
+        .await;
     let row = row.map_err(connector_error)?;
     if row.try_get(0).map_err(connector_error)? {
         return Ok(());
     }
-    let mut statements = vec![token::create_sql(tokens)];
+    let mut statements = vec![offsets::create_sql(offset_table)];
     if !row.try_get::<_, bool>(1).map_err(connector_error)? {
         let schema = format!("CREATE SCHEMA IF NOT EXISTS {}", quoted(schema));
         statements.insert(0, schema);
     }
-    if !server.creates {
-        let message = format!("the table {tokens} does not exist");
-        let mend = format!("set `create_table`, or run: {}", statements.join("; "));
-        return Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(mend));
+    if !server.creates_tables {
+        let message = format!("the table {offset_table} does not exist");
+        let remedy = format!("set `create_table`, or run: {}", statements.join("; "));
+        return Err(ConnectorError::new(ErrorKind::Auth, message).with_mend(remedy));
     }
-    let name = Name {
+    let name = SqlTableName {
         schema: Some(schema.to_owned()),
         table: "hermod_tokens".to_owned(),
     };
-    define(client, &name, &statements, server.is_yugabyte).await
+    run_ddl(client, &name, &statements, server.is_yugabyte).await
 }
 
-impl Connection {
-    /// Ends a former owner's session that holds the sink's rows for too long.
-    async fn evict(&self, cx: &SinkContext, reach: Reach) -> Result<(), ConnectorError> {
+impl PgStoreConnection {
+    /// Terminates a former owner's session that keeps the sink's offset rows locked for too long.
+    async fn evict(&self, cx: &SinkContext, scope: EvictionScope) -> Result<(), ConnectorError> {
         if self.is_yugabyte {
             return Ok(());
         }
-        evict(&self.client, &self.tokens, cx, reach, self.limit).await
+        evict(&self.client, &self.offset_table, cx, scope, self.timeout).await
     }
 
-    async fn prepared(&mut self, sql: &str) -> Result<Statement, Failure> {
+    async fn prepared(&mut self, sql: &str) -> Result<Statement, SqlTransactionError> {
         if let Some(statement) = self.statements.get(sql) {
             return Ok(statement.clone());
         }
@@ -169,20 +178,25 @@ impl Connection {
         Ok(statement)
     }
 
-    async fn copy(&mut self, step: &Step<'_>) -> Result<(), Failure> {
+    async fn copy(&mut self, step: &SqlWriteStep<'_>) -> Result<(), SqlTransactionError> {
         let statement = self.prepared(&statement::copy_sql(step)).await?;
-        let text = spelling::rows(step).map_err(refused)?;
-        let begun = self.client.copy_in::<_, Bytes>(&statement).await;
-        let mut copy = pin!(begun.map_err(|error| self.unwritable(error, step))?);
-        Ok(pour(copy.as_mut(), text).await?)
+        let text = encoding::copy_rows(step).map_err(encoding_rejection)?;
+        let started = self.client.copy_in::<_, Bytes>(&statement).await;
+        let mut copy = pin!(started.map_err(|error| self.copy_start_error(error, step))?);
+        Ok(send_copy_data(copy.as_mut(), text).await?)
     }
 
-    /// Says why a copy did not begin. No row was sent yet, so it is about the table; and the client library is out of step
-    /// with the server after it, so that nothing more can be asked on this connection.
-    fn unwritable(&self, error: tokio_postgres::Error, step: &Step<'_>) -> ConnectorError {
-        let lacks_right = error.code() == Some(&SqlState::INSUFFICIENT_PRIVILEGE);
+    /// Converts the error of a COPY that failed to start. No row has been sent yet, so it concerns
+    /// the table. The driver is then out of sync with the server, so no further queries can run on
+    /// this connection.
+    fn copy_start_error(
+        &self,
+        error: tokio_postgres::Error,
+        step: &SqlWriteStep<'_>,
+    ) -> ConnectorError {
+        let lacks_privilege = error.code() == Some(&SqlState::INSUFFICIENT_PRIVILEGE);
         let error = connector_error(error);
-        if !lacks_right {
+        if !lacks_privilege {
             return error;
         }
         let (table, user) = (&step.table.sql, &self.user);
@@ -191,46 +205,52 @@ impl Connection {
         ))
     }
 
-    /// Sends statements together. Where one of them fails, the rest fail too.
-    async fn run(&mut self, work: &mut Vec<Prepared>) -> Result<(), Failure> {
-        let mut ready = Vec::with_capacity(work.len());
-        for Prepared { sql, values } in work.drain(..) {
+    /// Pipelines statements. If one fails, the rest fail too.
+    async fn run(
+        &mut self,
+        pending: &mut Vec<PgBoundStatement>,
+    ) -> Result<(), SqlTransactionError> {
+        let mut ready = Vec::with_capacity(pending.len());
+        for PgBoundStatement { sql, values } in pending.drain(..) {
             ready.push((self.prepared(&sql).await?, values));
         }
         let client = &self.client;
-        let runs = ready.iter().map(|(statement, values)| async move {
+        let executions = ready.iter().map(|(statement, values)| async move {
             client.execute_raw(statement, values).await.map(drop)
         });
-        for ran in join_all(runs).await {
-            ran?;
+        for result in join_all(executions).await {
+            result?;
         }
         Ok(())
     }
 }
 
-/// The refusal of a value that has no spelling.
-fn refused(reason: String) -> Failure {
-    Failure::Refused(crate::sql::failure::Refusal {
-        unique: false,
+/// Returns the rejection for a value that cannot be encoded.
+fn encoding_rejection(reason: String) -> SqlTransactionError {
+    SqlTransactionError::Rejected(crate::sql::error::SqlRowRejection {
+        is_unique_violation: false,
         reason,
-        doubt: None,
+        ambiguous: None,
     })
 }
 
 #[async_trait]
-impl Store for Connection {
+impl SqlSinkConnection for PgStoreConnection {
     fn quoted(&self, name: &str) -> String {
         quoted(name)
     }
 
-    async fn describe(&mut self, name: &Name) -> Result<Option<Table>, ConnectorError> {
+    async fn describe(
+        &mut self,
+        name: &SqlTableName,
+    ) -> Result<Option<SqlTargetTable>, ConnectorError> {
         for part in name.schema.iter().chain([&name.table]) {
             let checked = check_length(part).map_err(|error| error.to_string());
             checked.map_err(|error| ConnectorError::new(ErrorKind::Auth, error))?;
         }
         let mut table = describe::describe(&self.client, name).await?;
         if let Some(table) = table.as_mut().filter(|_| self.is_yugabyte) {
-            table.takes_bulk = false;
+            table.allows_bulk_load = false;
         }
         Ok(table)
     }
@@ -238,7 +258,7 @@ impl Store for Connection {
     async fn types(&mut self, columns: &[Column]) -> Result<Vec<String>, ConnectorError> {
         let mut types = Vec::with_capacity(columns.len());
         for column in columns {
-            types.push(kind::type_of(&self.client, column).await?);
+            types.push(types::target_type(&self.client, column).await?);
         }
         Ok(types)
     }
@@ -249,64 +269,82 @@ impl Store for Connection {
         row.and_then(|row| row.try_get(0)).map_err(connector_error)
     }
 
-    async fn define(&mut self, table: &Name, statements: &[String]) -> Result<(), ConnectorError> {
-        define(&self.client, table, statements, self.is_yugabyte).await
+    async fn execute_ddl(
+        &mut self,
+        table: &SqlTableName,
+        statements: &[String],
+    ) -> Result<(), ConnectorError> {
+        run_ddl(&self.client, table, statements, self.is_yugabyte).await
     }
 
-    async fn take(&mut self, cx: &SinkContext) -> Result<Vec<Committed>, ConnectorError> {
-        self.evict(cx, Reach::of(cx.tenure)).await?;
-        token::take(&mut self.client, &self.tokens, cx).await
+    async fn acquire_offsets(
+        &mut self,
+        cx: &SinkContext,
+    ) -> Result<Vec<CommittedOffset>, ConnectorError> {
+        self.evict(cx, EvictionScope::for_ownership(cx.tenure))
+            .await?;
+        offsets::claim(&mut self.client, &self.offset_table, cx).await
     }
 
-    async fn free(&mut self, cx: &SinkContext) -> Result<(), ConnectorError> {
-        self.evict(cx, Reach::OwnStream).await
+    async fn release_stale_locks(&mut self, cx: &SinkContext) -> Result<(), ConnectorError> {
+        self.evict(cx, EvictionScope::OwnStream).await
     }
 
     async fn rewind(&mut self, cx: &SinkContext, last: Option<u64>) -> Result<(), ConnectorError> {
-        token::rewind(&self.client, &self.tokens, cx, last).await
+        offsets::rewind(&self.client, &self.offset_table, cx, last).await
     }
 
-    async fn note(&mut self, cx: &SinkContext, new: &Origins) -> Result<Origins, ConnectorError> {
-        token::note(&mut self.client, &self.tokens, cx, new).await
+    async fn record_origins(
+        &mut self,
+        cx: &SinkContext,
+        new: &TableOriginSet,
+    ) -> Result<TableOriginSet, ConnectorError> {
+        offsets::record_origins(&mut self.client, &self.offset_table, cx, new).await
     }
 
-    async fn begin(&mut self, cx: &SinkContext, batch: &Batch) -> Result<Held, ConnectorError> {
+    async fn begin(
+        &mut self,
+        cx: &SinkContext,
+        batch: &Batch,
+    ) -> Result<LockedSqlOffset, ConnectorError> {
         let owner = (&*cx.workflow, &*cx.sink);
-        self.token.begin(&self.client, owner, batch).await
+        self.offset_statements
+            .begin(&self.client, owner, batch)
+            .await
     }
 
-    async fn apply(&mut self, steps: &[Step<'_>]) -> Result<(), Failure> {
-        let mut work = Vec::new();
-        let mut emptied: Vec<&Step<'_>> = Vec::new();
+    async fn apply(&mut self, steps: &[SqlWriteStep<'_>]) -> Result<(), SqlTransactionError> {
+        let mut pending = Vec::new();
+        let mut truncates: Vec<&SqlWriteStep<'_>> = Vec::new();
         for step in steps {
-            if matches!(step.action, Action::Truncate { .. }) {
-                emptied.push(step);
+            if matches!(step.action, SqlStatementKind::Truncate { .. }) {
+                truncates.push(step);
                 continue;
             }
-            // Tables that refer to each other can only be emptied together.
-            if !emptied.is_empty() {
-                work.push(statement::truncate(&emptied));
-                emptied.clear();
+            // Tables that reference each other can only be truncated together.
+            if !truncates.is_empty() {
+                pending.push(statement::truncate(&truncates));
+                truncates.clear();
             }
-            if step.action == Action::Insert && step.table.takes_bulk {
-                self.run(&mut work).await?;
+            if step.action == SqlStatementKind::Insert && step.table.allows_bulk_load {
+                self.run(&mut pending).await?;
                 self.copy(step).await?;
             } else {
-                work.extend(statement::prepared(step).map_err(refused)?);
+                pending.extend(statement::step_statements(step).map_err(encoding_rejection)?);
             }
         }
-        if !emptied.is_empty() {
-            work.push(statement::truncate(&emptied));
+        if !truncates.is_empty() {
+            pending.push(statement::truncate(&truncates));
         }
-        self.run(&mut work).await
+        self.run(&mut pending).await
     }
 
-    async fn execute(&mut self, sql: &str) -> Result<(), Failure> {
+    async fn execute(&mut self, sql: &str) -> Result<(), SqlTransactionError> {
         Ok(self.client.batch_execute(sql).await?)
     }
 
-    async fn be_strict(&mut self) -> Result<(), Failure> {
-        // A deferred constraint would speak up at the commit only, without saying which row it means.
+    async fn check_constraints_immediately(&mut self) -> Result<(), SqlTransactionError> {
+        // A deferred constraint would fail only at commit, without identifying the row.
         self.execute("SET CONSTRAINTS ALL IMMEDIATE").await
     }
 
@@ -316,10 +354,10 @@ impl Store for Connection {
         batch: &Batch,
         last: u64,
         position: Option<&Position>,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), SqlTransactionError> {
         let owner = (&*cx.workflow, &*cx.sink);
-        let token = &self.token;
-        token
+        let offset_statements = &self.offset_statements;
+        offset_statements
             .commit(&self.client, owner, batch, last, position)
             .await
     }
@@ -333,8 +371,8 @@ impl Store for Connection {
             client, mut driver, ..
         } = self;
         drop(client);
-        if timeout(GOODBYE, driver.join_next()).await.is_err() {
-            tracing::debug!("the connection to PostgreSQL did not end in time and is cut");
+        if timeout(CLOSE_TIMEOUT, driver.join_next()).await.is_err() {
+            tracing::debug!("the connection to PostgreSQL did not close in time; aborting it");
         }
     }
 }

@@ -1,84 +1,89 @@
-//! The sink itself.
+//! The `Sink` implementation of `postgres`.
 
 use std::time::Duration;
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Batch, Committed, Confirms, ConnectorError, Dataset, Finding, Locality, ReadBack, Repeats,
-    Sink, SinkConnector, SinkContext, SinkTerms, Spec, Stability, Written,
+    Batch, CommittedOffset, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
+    Dataset, DeliveryGuarantee, PreflightFinding, ReadBack, Sink, SinkCapabilities, SinkConnector,
+    SinkContext, SinkDurability, SinkWriteResult,
 };
 
-use super::{PostgresOptions, check, one::OneTable, session::Session, store::Server};
+use super::{
+    PostgresOptions, check, session::PgSinkSession, single_table::PgSingleTableSink,
+    store::PgSinkBackend,
+};
 use crate::{
-    postgres::address::Address,
-    sql::{SqlMapping, read_back::Documents, tables::Tables},
+    postgres::address::PgConnectSettings,
+    sql::{SqlMapping, read_back::DocumentTableReader, table_sink::SqlTableSink},
 };
 
-/// Writes messages into tables of PostgreSQL.
+/// Writes messages to PostgreSQL tables.
 ///
 /// # Durability
-/// It confirms `durable`: the commit that holds the message was answered, with `synchronous_commit` at least
-/// `on`. A server that runs with `fsync = off` breaks that promise.
+/// It confirms at the `durable` level: the server has acknowledged the commit that contains the
+/// message, with `synchronous_commit` set to at least `on`. A server that runs with `fsync = off`
+/// breaks this guarantee.
 ///
 /// # Cancel safety
-/// A dropped `write` ends its connection. Whether its transaction was committed is found out from the token by
-/// the next one.
-pub struct PostgresTable(Way);
+/// Dropping a `write` future closes its connection. The next write uses the committed offset to
+/// determine whether the transaction committed.
+pub struct PostgresTable(PgSinkMode);
 
-enum Way {
-    /// One table, whose columns are given.
-    One(Box<OneTable>),
-    /// Tables that messages choose, or whose columns they fill by name.
-    Many(Box<Tables<Server>>),
+enum PgSinkMode {
+    /// A single table with fixed columns.
+    SingleTable(Box<PgSingleTableSink>),
+    /// Tables that are selected by messages, or whose columns are filled by name.
+    Routed(Box<SqlTableSink<PgSinkBackend>>),
 }
 
 #[async_trait]
 impl Sink for PostgresTable {
-    async fn write(&mut self, batch: &Batch) -> Result<Written, ConnectorError> {
+    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         match &mut self.0 {
-            Way::One(table) => table.write(batch).await,
-            Way::Many(tables) => tables.write(batch).await,
+            PgSinkMode::SingleTable(table) => table.write(batch).await,
+            PgSinkMode::Routed(tables) => tables.write(batch).await,
         }
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
-        // Nothing is held back: `write` returns after the commit.
+        // Nothing is buffered: `write` returns only after the commit.
         Ok(())
     }
 
     async fn close(&mut self) -> Result<(), ConnectorError> {
         match &mut self.0 {
-            Way::One(table) => table.close().await,
-            Way::Many(tables) => tables.close().await,
+            PgSinkMode::SingleTable(table) => table.close().await,
+            PgSinkMode::Routed(tables) => tables.close().await,
         }
         Ok(())
     }
 
-    fn committed(&self) -> &[Committed] {
+    fn committed(&self) -> &[CommittedOffset] {
         match &self.0 {
-            Way::One(table) => table.committed(),
-            Way::Many(tables) => tables.committed(),
+            PgSinkMode::SingleTable(table) => table.committed(),
+            PgSinkMode::Routed(tables) => tables.committed(),
         }
     }
 
     async fn rewind(&mut self, last: Option<u64>) -> Result<(), ConnectorError> {
         match &mut self.0 {
-            Way::One(table) => table.rewind(last).await,
-            Way::Many(tables) => tables.rewind(last).await,
+            PgSinkMode::SingleTable(table) => table.rewind(last).await,
+            PgSinkMode::Routed(tables) => tables.rewind(last).await,
         }
     }
 }
 
 #[async_trait]
 impl SinkConnector for PostgresTable {
-    const SPEC: Spec = Spec {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "postgres",
         title: "PostgreSQL",
-        summary: "Writes messages into a table, each batch in one transaction with its token.",
-        stability: Stability::Stable,
-        locality: Locality::Any,
-        confirms: Confirms::Durable,
-        repeats: Repeats::Transactional,
+        summary: "Writes messages to PostgreSQL tables, committing each batch and its offset in one transaction.",
+        stability: ConnectorStability::Stable,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Durable,
+        repeats: DeliveryGuarantee::Transactional,
         rereadable: false,
         partial: false,
     };
@@ -87,30 +92,34 @@ impl SinkConnector for PostgresTable {
 
     async fn open(options: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {
         let Some(rules) = options.rules() else {
-            let table = OneTable::open(options, cx).await?;
-            return Ok(Self(Way::One(Box::new(table))));
+            let table = PgSingleTableSink::open(options, cx).await?;
+            return Ok(Self(PgSinkMode::SingleTable(Box::new(table))));
         };
         let limit = Duration::from_millis(options.timeout_ms);
-        let server = Server::of(&options, &rules)?;
-        let tables = Tables::open(server, rules, cx, limit).await?;
-        Ok(Self(Way::Many(Box::new(tables))))
+        let server = PgSinkBackend::from_options(&options, &rules)?;
+        let tables = SqlTableSink::open(server, rules, cx, limit).await?;
+        Ok(Self(PgSinkMode::Routed(Box::new(tables))))
     }
 
     async fn probe(options: &Self::Config) -> Result<(), ConnectorError> {
-        let address = Address::of(&options.access())?;
+        let address = PgConnectSettings::resolve(&options.connection_fields())?;
         match options.rules() {
-            None => Session::probe(&address, options).await,
+            None => PgSinkSession::probe(&address, options).await,
             Some(rules) => check::probe(&address, options, &rules).await,
         }
     }
 
-    fn terms(options: &Self::Config) -> SinkTerms {
+    fn terms(options: &Self::Config) -> SinkCapabilities {
         let rules = options.rules();
-        rules.map_or_else(SinkTerms::new, |rules| rules.terms())
+        rules.map_or_else(SinkCapabilities::new, |rules| rules.terms())
     }
 
-    async fn check(options: &Self::Config) -> Result<Vec<Finding>, ConnectorError> {
-        check::check(&Address::of(&options.access())?, options).await
+    async fn check(options: &Self::Config) -> Result<Vec<PreflightFinding>, ConnectorError> {
+        check::check(
+            &PgConnectSettings::resolve(&options.connection_fields())?,
+            options,
+        )
+        .await
     }
 
     async fn read_back(
@@ -121,13 +130,18 @@ impl SinkConnector for PostgresTable {
             Duration::from_millis(options.timeout_ms),
         );
         if options.mapping.is_none() && options.columns.is_empty() {
-            rules.mapping = SqlMapping::by_default(&rules.route);
+            rules.mapping = SqlMapping::default_for(&rules.route);
         }
-        let documents = Documents::of(Server::of(options, &rules)?, &rules, limit)?;
+        let documents =
+            DocumentTableReader::new(PgSinkBackend::from_options(options, &rules)?, &rules, limit)?;
         Ok(Some(Box::new(documents)))
     }
 
     async fn discover(options: &Self::Config) -> Result<Vec<Dataset>, ConnectorError> {
-        check::discover(&Address::of(&options.access())?, options).await
+        check::discover(
+            &PgConnectSettings::resolve(&options.connection_fields())?,
+            options,
+        )
+        .await
     }
 }

@@ -1,59 +1,60 @@
-//! The table that is written, as the server describes it.
+//! The target table of the single-table sink, as described by the catalog.
 
-use hermod_sdk::{ConnectorError, ErrorKind, Format};
+use hermod_sdk::{ConnectorError, ErrorKind, OutputFormat};
 use tokio_postgres::Client;
 
-use super::{PostgresMissing, PostgresOperationMode, PostgresOptions, token};
+use super::{PostgresMissing, PostgresOperationMode, PostgresOptions, offsets};
 use crate::postgres::{
-    failure::connector_error,
-    name::{TableName, quoted},
+    error::connector_error,
+    name::{PgTableName, quoted},
 };
 
-/// The key of the advisory lock under which tables are created: "hermod" in ASCII.
+/// Key of the advisory lock that serializes table creation: "hermod" in ASCII.
 pub(super) const CREATION_LOCK: i64 = 0x6865_726d_6f64;
 
-/// Column of the staging table: the row's number in the batch.
+/// Staging column: the row's index in the batch.
 pub(super) const NUMBER: &str = "_hermod_number";
-/// Column of the staging table: whether the row is a delete.
+/// Staging column: whether the row is a delete.
 pub(super) const IS_DELETE: &str = "_hermod_is_delete";
-/// Column of the staging table: one bit for each column, whether the message has its field; NULL if it has all.
+/// Staging column: one bit per column, set if the message has its field; NULL if it has all of
+/// them.
 pub(super) const PRESENT: &str = "_hermod_present";
 
-/// What a column is filled from.
+/// The part of a message that fills a column.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Field {
-    /// The message's id.
+pub(super) enum PgColumnSource {
+    /// The message ID.
     Id,
-    /// The key by which order is kept.
+    /// The ordering key.
     Key,
     /// The name of the operation.
     Operation,
-    /// The table that the message came from.
+    /// The message's source table.
     Table,
     /// The payload, or the whole message as a JSON object.
-    Body(Format),
+    Body(OutputFormat),
     /// A field of the JSON payload, by its dotted path.
     Path(String),
 }
 
-/// How a value is written into a column.
+/// How a value is encoded for a column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum PgInputEncoding {
     /// As JSON text.
     Json,
     /// As bytes.
     Bytes,
-    /// As text, which the column's own type reads.
+    /// As text, parsed by the column's own type.
     Text,
-    /// As text that is a date or a time.
+    /// As a date or timestamp in text form.
     Time,
-    /// As text that is a whole number.
+    /// As an integer in text form.
     Integer,
 }
 
-impl Kind {
-    /// Returns how values of a type are written, by the type's name.
-    fn of(type_name: &str) -> Self {
+impl PgInputEncoding {
+    /// Returns the encoding for a type name.
+    fn for_type(type_name: &str) -> Self {
         match type_name {
             "json" | "jsonb" => Self::Json,
             "bytea" => Self::Bytes,
@@ -64,45 +65,45 @@ impl Kind {
     }
 }
 
-/// A column that is written.
+/// A target column.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Column {
+pub(super) struct PgTargetColumn {
     pub(super) name: String,
     pub(super) is_key: bool,
-    pub(super) field: Field,
-    pub(super) kind: Kind,
-    /// The column's type without the rules of a domain, as SQL spells it.
+    pub(super) field: PgColumnSource,
+    pub(super) kind: PgInputEncoding,
+    /// The column's SQL type, with domains resolved to their base type.
     pub(super) type_name: String,
-    /// How elements are written, if it is an array.
-    pub(super) element: Option<Kind>,
-    /// What the server writes where an insert leaves the column out, as SQL spells it.
+    /// The element encoding, if the column is an array.
+    pub(super) element: Option<PgInputEncoding>,
+    /// The SQL expression for the column's default.
     pub(super) default: Option<String>,
-    /// Whether it is `GENERATED ALWAYS AS IDENTITY`: written by an insert, and never changed.
-    pub(super) is_fixed: bool,
+    /// Whether it is `GENERATED ALWAYS AS IDENTITY`, which is inserted but never updated.
+    pub(super) is_identity_always: bool,
 }
 
-/// The table that is written.
+/// The target table.
 #[derive(Clone, Debug)]
-pub(super) struct Target {
-    /// The table's name as SQL spells it, with its schema.
+pub(super) struct PgTargetTable {
+    /// The quoted, schema-qualified table name.
     pub(super) table: String,
-    /// The name of the table of tokens.
-    pub(super) tokens: String,
-    pub(super) columns: Vec<Column>,
+    /// Name of the offset table.
+    pub(super) offset_table: String,
+    pub(super) columns: Vec<PgTargetColumn>,
     pub(super) mode: PostgresOperationMode,
-    /// Whether a field that a message does not have leaves its column alone.
+    /// Whether a missing field leaves its column unchanged.
     pub(super) keeps_missing: bool,
-    /// Whether COPY may write into the table itself; not under row-level security.
-    pub(super) takes_copy: bool,
+    /// Whether COPY can write directly to the table. It cannot under row-level security.
+    pub(super) supports_copy: bool,
 }
 
-impl Target {
-    /// Looks at the table without creating anything; `None` if it is not there.
+impl PgTargetTable {
+    /// Inspects the table without creating anything. Returns `None` if it does not exist.
     pub(super) async fn find(
         client: &Client,
         config: &PostgresOptions,
     ) -> Result<Option<Self>, ConnectorError> {
-        let name: TableName = parsed(config)?;
+        let name: PgTableName = parse_table_name(config)?;
         let query = "SELECT n.nspname, c.relkind::text, c.relpersistence::text, row_security_active(c.oid) \
                      FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = to_regclass($1)";
         let row = client
@@ -113,76 +114,91 @@ impl Target {
         let schema: String = row.try_get(0).map_err(connector_error)?;
         let relation: &str = row.try_get(1).map_err(connector_error)?;
         let persistence: &str = row.try_get(2).map_err(connector_error)?;
-        let secured: bool = row.try_get(3).map_err(connector_error)?;
+        let has_row_security: bool = row.try_get(3).map_err(connector_error)?;
         if !matches!(relation, "r" | "p") {
             let message = format!("{name} is not a table");
             return Err(ConnectorError::new(ErrorKind::Auth, message));
         }
         // I3: a confirmed row must survive a crash of the server.
         if persistence == "u" {
-            let message =
-                format!("the table {name} is UNLOGGED, so a crash of the server would empty it");
+            let message = format!("the table {name} is UNLOGGED, so a server crash would empty it");
             return Err(ConnectorError::new(ErrorKind::Auth, message));
         }
         let mut target = Self {
             table: format!("{}.{}", quoted(&schema), quoted(&name.table)),
-            tokens: format!("{}.hermod_tokens", quoted(&schema)),
+            offset_table: format!("{}.hermod_tokens", quoted(&schema)),
             columns: columns(config),
             mode: config.operation_mode,
             keeps_missing: config.missing == PostgresMissing::Default && !config.columns.is_empty(),
-            takes_copy: !secured,
+            supports_copy: !has_row_security,
         };
         target.describe(client).await?;
         Ok(Some(target))
     }
 
-    /// Looks at the table, and creates it and the table of tokens if they are missing and may be created.
+    /// Inspects the table, creating it and the offset table if they are missing and `create_table`
+    /// is set.
     pub(super) async fn ensure(
         client: &mut Client,
         config: &PostgresOptions,
     ) -> Result<Self, ConnectorError> {
         let mut found = Self::find(client, config).await?;
         if found.is_none() {
-            let name = parsed(config)?;
-            if let Some(twin) = Self::twin(client, config).await? {
+            let name = parse_table_name(config)?;
+            if let Some(twin) = Self::find_case_variant(client, config).await? {
                 if !config.create_table {
-                    return Err(not_there(config, Some(twin)));
+                    return Err(missing_table_error(config, Some(twin)));
                 }
-                tracing::warn!(table = %name, twin, "the table is created beside one whose name differs in upper and lower case alone");
+                tracing::warn!(table = %name, twin, "creating the table although another table's name differs from it only in case");
             }
-            create(client, config, &name.to_string(), &table_sql(config, &name)).await?;
+            create(
+                client,
+                config,
+                &name.to_string(),
+                &create_table_sql(config, &name),
+            )
+            .await?;
             found = Self::find(client, config).await?;
         }
         let target = found.ok_or_else(|| {
-            let message = format!("the table `{}` was created and is gone again", config.table);
+            let message = format!(
+                "the table `{}` was dropped right after it was created",
+                config.table
+            );
             ConnectorError::new(ErrorKind::Unavailable, message)
         })?;
-        let numbered = |column: &&Column| column.field == Field::Id && column.kind == Kind::Integer;
-        if let Some(column) = target.columns.iter().find(numbered) {
+        let is_integer_id = |column: &&PgTargetColumn| {
+            column.field == PgColumnSource::Id && column.kind == PgInputEncoding::Integer
+        };
+        if let Some(column) = target.columns.iter().find(is_integer_id) {
             tracing::warn!(
                 table = target.table,
                 column = column.name,
                 r#type = column.type_name,
-                "the column takes only ids that are numbers, and a message whose sender names none has another; name the columns of this table with `columns`"
+                "the column accepts only numeric message IDs, but generated IDs are not \
+                 numeric; map this table's columns with `columns`"
             );
         }
         let found = client
-            .query_one("SELECT to_regclass($1) IS NOT NULL", &[&target.tokens])
+            .query_one(
+                "SELECT to_regclass($1) IS NOT NULL",
+                &[&target.offset_table],
+            )
             .await
             .map_err(connector_error)?;
         if !found.try_get::<_, bool>(0).map_err(connector_error)? {
-            let sql = token::create_sql(&target.tokens);
-            create(client, config, &target.tokens, &sql).await?;
+            let sql = offsets::create_sql(&target.offset_table);
+            create(client, config, &target.offset_table, &sql).await?;
         }
         Ok(target)
     }
 
-    /// Returns a table whose name differs from the configured one in upper and lower case alone.
-    pub(super) async fn twin(
+    /// Returns a table whose name differs from the configured one only in case.
+    pub(super) async fn find_case_variant(
         client: &Client,
         config: &PostgresOptions,
     ) -> Result<Option<String>, ConnectorError> {
-        let name = parsed(config)?;
+        let name = parse_table_name(config)?;
         let query = "SELECT c.oid::regclass::text FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace \
                      WHERE c.relkind IN ('r', 'p') AND lower(c.relname) = lower($1) \
                      AND lower(n.nspname) = lower(COALESCE($2, current_schema())) LIMIT 1";
@@ -195,19 +211,19 @@ impl Target {
             .map_err(connector_error)
     }
 
-    /// Whether rows cannot always be copied into the table itself.
+    /// Returns whether some batches cannot be copied directly into the table.
     pub(super) fn needs_staging(&self) -> bool {
         let has_defaults = self.columns.iter().any(|column| column.default.is_some());
         self.mode != PostgresOperationMode::Insert
-            || !self.takes_copy
+            || !self.supports_copy
             || (self.keeps_missing && has_defaults)
     }
 
-    /// Learns what the columns are, and refuses a mapping onto columns that cannot be written.
+    /// Loads the column definitions, and rejects mappings to columns that cannot be written.
     async fn describe(&mut self, client: &Client) -> Result<(), ConnectorError> {
-        let refused = |message| Err(ConnectorError::new(ErrorKind::Auth, message));
+        let config_error = |message| Err(ConnectorError::new(ErrorKind::Auth, message));
         let rows = client
-            .query(DESCRIPTION, &[&self.table])
+            .query(COLUMNS_QUERY, &[&self.table])
             .await
             .map_err(connector_error)?;
         for column in &mut self.columns {
@@ -215,35 +231,36 @@ impl Target {
             let found = rows.iter().find(|row| row.get::<_, &str>(0) == name);
             let Some(row) = found else {
                 let mut names = rows.iter().map(|row| row.get::<_, &str>(0));
-                let twin = names.find(|known| known.to_lowercase() == name.to_lowercase());
-                let advice = twin.map_or_else(
-                    || "add it, or name the columns that there are with `columns`".to_owned(),
-                    |twin| format!("there is `{twin}`, and upper and lower case count"),
+                let similar_name =
+                    names.find(|existing| existing.to_lowercase() == name.to_lowercase());
+                let hint = similar_name.map_or_else(
+                    || "add it, or map the existing columns with `columns`".to_owned(),
+                    |similar_name| format!("`{similar_name}` exists, but names are case-sensitive"),
                 );
-                return refused(format!(
-                    "the table {table} has no column `{name}`; {advice}"
-                ));
+                return config_error(format!("the table {table} has no column `{name}`; {hint}"));
             };
             if row.get::<_, bool>("is_generated") {
-                return refused(format!(
-                    "the column `{name}` of {table} is made by the server from others (`GENERATED ALWAYS AS`); take it out of `columns`"
+                return config_error(format!(
+                    "the column `{name}` of {table} is a generated column \
+                     (`GENERATED ALWAYS AS`); remove it from `columns`"
                 ));
             }
             let kind: &str = row.get("kind");
-            column.kind = Kind::of(kind);
+            column.kind = PgInputEncoding::for_type(kind);
             let is_array: bool = row.get("is_array");
-            column.element = is_array.then(|| Kind::of(kind.trim_end_matches("[]")));
+            column.element =
+                is_array.then(|| PgInputEncoding::for_type(kind.trim_end_matches("[]")));
             column.type_name = row.get("type_name");
             column.default = row.get("default_value");
-            column.is_fixed = row.get("is_fixed");
+            column.is_identity_always = row.get("is_fixed");
         }
         Ok(())
     }
 }
 
-/// Describes the columns of a table. A domain is written like the type below it, without its rules, which count once
-/// a row is whole. What older servers do not know is read through JSON.
-const DESCRIPTION: &str = "\
+/// Queries a table's columns. Domains resolve to their base type, because their constraints apply
+/// only once a row is complete. Catalog columns that older servers lack are read through JSON.
+const COLUMNS_QUERY: &str = "\
     SELECT a.attname::text, format_type(base.oid, base.modifier) AS type_name, base.oid::regtype::text AS kind, \
     t.typcategory = 'A' AS is_array, \
     COALESCE(to_jsonb(a)->>'attidentity', '') = 'a' AS is_fixed, \
@@ -263,39 +280,42 @@ const DESCRIPTION: &str = "\
     ) base \
     WHERE a.attrelid = to_regclass($1) AND a.attnum > 0 AND NOT a.attisdropped";
 
-/// The error of a table that is missing and may not be created.
-pub(super) fn not_there(config: &PostgresOptions, twin: Option<String>) -> ConnectorError {
-    let advice = match twin {
-        Some(twin) => format!("there is `{twin}`, and upper and lower case count"),
+/// Returns the error for a missing table that may not be created.
+pub(super) fn missing_table_error(
+    config: &PostgresOptions,
+    similar_name: Option<String>,
+) -> ConnectorError {
+    let hint = match similar_name {
+        Some(similar_name) => format!("`{similar_name}` exists, but names are case-sensitive"),
         None => "create it, or set `create_table`".to_owned(),
     };
-    let message = format!("the table `{}` does not exist; {advice}", config.table);
+    let message = format!("the table `{}` does not exist; {hint}", config.table);
     ConnectorError::new(ErrorKind::Auth, message)
 }
 
-fn parsed(config: &PostgresOptions) -> Result<TableName, ConnectorError> {
+fn parse_table_name(config: &PostgresOptions) -> Result<PgTableName, ConnectorError> {
     config
         .table
         .parse()
         .map_err(|error| ConnectorError::new(ErrorKind::Internal, format!("{error}")))
 }
 
-/// Returns the columns that a configuration names; their kinds are learnt from the server.
-pub(super) fn columns(config: &PostgresOptions) -> Vec<Column> {
-    let column = |name: &str, is_key, field| Column {
+/// Returns the configured columns. Their encodings are filled in from the catalog later.
+pub(super) fn columns(config: &PostgresOptions) -> Vec<PgTargetColumn> {
+    let column = |name: &str, is_key, field| PgTargetColumn {
         name: name.to_owned(),
         is_key,
         field,
-        kind: Kind::Text,
+        kind: PgInputEncoding::Text,
         type_name: String::new(),
         element: None,
         default: None,
-        is_fixed: false,
+        is_identity_always: false,
     };
     if config.columns.is_empty() {
         return vec![
-            column("id", true, Field::Id),
-            column("data", false, Field::Body(config.format)),
+            column("id", true, PgColumnSource::Id),
+            column("data", false, PgColumnSource::Body(config.format)),
         ];
     }
     config
@@ -303,19 +323,19 @@ pub(super) fn columns(config: &PostgresOptions) -> Vec<Column> {
         .iter()
         .map(|mapped| {
             let field = match mapped.source_field.as_str() {
-                "$id" => Field::Id,
-                "$key" => Field::Key,
-                "$operation" => Field::Operation,
-                "$table" => Field::Table,
-                "$payload" => Field::Body(Format::Payload),
-                path => Field::Path(path.to_owned()),
+                "$id" => PgColumnSource::Id,
+                "$key" => PgColumnSource::Key,
+                "$operation" => PgColumnSource::Operation,
+                "$table" => PgColumnSource::Table,
+                "$payload" => PgColumnSource::Body(OutputFormat::Payload),
+                path => PgColumnSource::Path(path.to_owned()),
             };
             column(&mapped.target_column, mapped.is_primary_key, field)
         })
         .collect()
 }
 
-fn table_sql(config: &PostgresOptions, name: &TableName) -> String {
+fn create_table_sql(config: &PostgresOptions, name: &PgTableName) -> String {
     if config.columns.is_empty() {
         let data = config.data_type.name();
         return format!("CREATE TABLE IF NOT EXISTS {name} (id text PRIMARY KEY, data {data})");
@@ -337,7 +357,8 @@ fn table_sql(config: &PostgresOptions, name: &TableName) -> String {
     format!("CREATE TABLE IF NOT EXISTS {name} ({})", parts.join(", "))
 }
 
-/// Creates a table, one creator at a time: two that create the same table at once would both fail.
+/// Creates a table under an advisory lock, because two sessions that create the same table
+/// concurrently would both fail.
 async fn create(
     client: &mut Client,
     config: &PostgresOptions,

@@ -1,113 +1,122 @@
-//! Sink `yugabyte`: the way of PostgreSQL for tables that messages choose, without what YugabyteDB lacks.
+//! The `yugabyte` sink: the shared SQL sink on the PostgreSQL backend, minus the features that
+//! YugabyteDB lacks.
 //!
-//! Rows are never copied past an upsert, no advisory lock is taken, and no former owner's session is looked for: its
-//! transaction ends with the limit of the session. It is not verified against a real Yugabyte.
+//! COPY never replaces an upsert, no advisory locks are taken, and a former owner's session is not
+//! terminated; its transaction ends with the session timeout. The sink has not been verified
+//! against a real YugabyteDB.
 
 use std::{path::PathBuf, time::Duration};
 
 use async_trait::async_trait;
 use hermod_sdk::{
-    Batch, Committed, Confirms, ConnectorConfig, ConnectorError, Format, Locality, Problems,
-    Repeats, Secret, Sink, SinkConnector, SinkContext, SinkTerms, Spec, Stability, Written,
+    Batch, CommittedOffset, ConfigProblems, ConnectorConfig, ConnectorError, ConnectorLocality,
+    ConnectorSpec, ConnectorStability, DeliveryGuarantee, OutputFormat, Secret, Sink,
+    SinkCapabilities, SinkConnector, SinkContext, SinkDurability, SinkWriteResult,
 };
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::{
-    PostgresDataType, PostgresOptions, check, options::default_create_table, store::Server,
+    PostgresDataType, PostgresOptions, check, options::default_create_table, store::PgSinkBackend,
 };
 use crate::{
     connection::{access::TlsSettings, proxy::ProxySettings},
     postgres::{
         PostgresTlsMode,
         access::{default_connect_timeout_ms, default_timeout_ms},
-        address::Address,
+        address::PgConnectSettings,
     },
     sql::{
-        SqlDelete, SqlHistory, SqlMapping, SqlNewColumn, name::Route, options::Rules,
-        tables::Tables,
+        SqlDelete, SqlHistory, SqlMapping, SqlNewColumn, name::TableNameTemplate,
+        options::SqlWriteSettings, table_sink::SqlTableSink,
     },
 };
 
-/// Configuration of the sink `yugabyte`.
+/// Configuration of the `yugabyte` sink.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct YugabyteOptions {
-    /// Address of the database, as a URL (`postgres://user:password@host:5433/db`) or as libpq's pairs (`host=… user=…`).
-    /// Either this, or `host` and the keys that go with it.
+    /// Connection string, as a URL (`postgres://user:password@host:5433/db`) or as libpq
+    /// keyword/value pairs (`host=… user=…`). Use either this or `host` and its related fields.
     #[serde(default)]
     pub connection_string: Option<Secret>,
-    /// Host names or IP addresses of the cluster's nodes, with commas between them; the first that answers is used.
+    /// Comma-separated host names or IP addresses of the cluster's nodes. The first reachable one
+    /// is used.
     #[serde(default)]
     pub host: Option<String>,
-    /// Port of the nodes for YSQL.
+    /// YSQL port of the nodes.
     #[serde(default = "default_port")]
     #[schemars(range(min = 1))]
     pub port: u16,
-    /// User; by default the one that Hermod runs as.
+    /// User to connect as. Defaults to the operating system user that runs Hermod.
     #[serde(default)]
     pub user: Option<String>,
-    /// Password of that user.
+    /// The user's password.
     #[serde(default)]
     pub password: Option<Secret>,
-    /// Name of the database; by default the user's name.
+    /// Database name. Defaults to the user name.
     #[serde(default)]
     pub dbname: Option<String>,
-    /// Whether the connection is encrypted; `prefer` unless the connection string says otherwise. Only
-    /// `verify-full` keeps out impostors.
+    /// TLS mode. Defaults to `prefer` unless the connection string sets it. Only `verify-full`
+    /// protects against server impersonation.
     #[serde(default)]
     pub sslmode: Option<PostgresTlsMode>,
-    /// PEM file of the authorities that may vouch for the nodes, in place of the machine's own store.
+    /// PEM file with the CA certificates used to verify the nodes, instead of the system trust
+    /// store.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub sslrootcert: Option<PathBuf>,
-    /// Certificates of the connection: Hermod's own, for users who log in with one, and the authorities, which may stand in
-    /// `sslrootcert` as well.
+    /// TLS settings: the client certificate, for certificate authentication, and the CA file, which
+    /// can also be set with `sslrootcert`.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub tls: Option<TlsSettings>,
-    /// Proxy on the way to the server. Without it Hermod connects directly, whatever the environment says.
+    /// Proxy to connect through. If unset, Hermod connects directly and ignores proxy environment
+    /// variables.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub proxy: Option<ProxySettings>,
-    /// Table that is written, `table` or `schema.table`. `{schema}` and `{table}` stand for those that a message comes from, so
-    /// that each table has its own here.
+    /// Target table, as `table` or `schema.table`. The placeholders `{schema}` and `{table}` expand
+    /// to a message's source schema and table, so that each source table gets its own target table.
     #[serde(default = "default_table")]
     #[schemars(example = "public.orders")]
     pub table: String,
-    /// What of a message goes into its table: `auto` puts each field of the payload into the column of its name, `document`
-    /// the message's id into the column `id` and the payload into `data`. By default `auto` where `table` has a `{place}`, else
-    /// `document`.
+    /// How messages map to columns: `auto` writes each payload field to the column of the same
+    /// name, and `document` writes the message ID to `id` and the payload to `data`. Defaults to
+    /// `auto` if `table` contains a placeholder, and to `document` otherwise.
     #[serde(default)]
     pub mapping: Option<SqlMapping>,
-    /// What is written into the column `data` of a document: `payload` is the payload as it came, `json` is the whole message
-    /// as one JSON object.
+    /// Content of a document's `data` column: `payload` writes the payload unchanged, and `json`
+    /// writes the whole message as a JSON object.
     #[serde(default)]
-    pub format: Format,
-    /// Type of the column `data` if the table is created.
+    pub format: OutputFormat,
+    /// Type of the `data` column when the table is created.
     #[serde(default)]
     pub data_type: PostgresDataType,
-    /// Whether missing tables are created, by what the messages say of their columns, and the table `hermod_tokens`.
+    /// Whether to create missing tables from the messages' row schemas, as well as the offset table
+    /// `hermod_tokens`.
     #[serde(default = "default_create_table")]
     pub create_table: bool,
-    /// What becomes of a column that a row has and its table has not: `add` gives it to the table, `ignore` leaves its values
-    /// out, `refuse` waits until a person has added it.
+    /// How to handle a column that the target table lacks: `add` adds it, `ignore` drops its
+    /// values, and `refuse` pauses the sink until a user adds it.
     #[serde(default)]
     pub on_new_column: SqlNewColumn,
-    /// What a delete does to its row: `delete`, `ignore`, or `mark`, which makes its column `_deleted` true.
+    /// How to apply deletes: `delete` removes the row, `ignore` keeps it, and `mark` sets its
+    /// `_deleted` column to true.
     #[serde(default)]
     pub on_delete: SqlDelete,
-    /// Keeps what was beside what is: a change closes the version of its row that holds, and adds one that holds from then on; a delete
-    /// only closes it. `{}` is enough, and gives each version the columns `valid_from` and `valid_to`.
+    /// Keeps the history of each row (slowly changing dimension, type 2). A change closes the row's
+    /// current version and adds a new one; a delete only closes it. Set to `{}` to use the default
+    /// columns `valid_from` and `valid_to`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub history: Option<SqlHistory>,
-    /// Longest time for writing one batch, in milliseconds.
+    /// Timeout for writing one batch, in milliseconds.
     #[serde(default = "default_timeout_ms")]
     #[schemars(range(min = 100, max = 3_600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
     pub timeout_ms: u64,
-    /// Longest time for connecting to one node, in milliseconds.
+    /// Timeout for connecting to one node, in milliseconds.
     #[serde(default = "default_connect_timeout_ms")]
     #[schemars(range(min = 100, max = 600_000), extend("x-advanced" = true, "x-unit" = "ms"))]
     pub connect_timeout_ms: u64,
@@ -122,10 +131,11 @@ fn default_table() -> String {
 }
 
 impl YugabyteOptions {
-    /// Returns the same for PostgreSQL.
-    fn postgres(&self) -> PostgresOptions {
-        let route = Route::parse(&self.table);
-        let by_default = route.map_or(SqlMapping::Auto, |route| SqlMapping::by_default(&route));
+    /// Returns the equivalent PostgreSQL options.
+    fn to_postgres(&self) -> PostgresOptions {
+        let route = TableNameTemplate::parse(&self.table);
+        let default_mapping =
+            route.map_or(SqlMapping::Auto, |route| SqlMapping::default_for(&route));
         PostgresOptions {
             connection_string: self.connection_string.clone(),
             host: self.host.clone(),
@@ -137,7 +147,7 @@ impl YugabyteOptions {
             sslrootcert: self.sslrootcert.clone(),
             tls: self.tls.clone(),
             proxy: self.proxy.clone(),
-            mapping: Some(self.mapping.unwrap_or(by_default)),
+            mapping: Some(self.mapping.unwrap_or(default_mapping)),
             format: self.format,
             data_type: self.data_type,
             create_table: self.create_table,
@@ -152,12 +162,13 @@ impl YugabyteOptions {
 }
 
 impl ConnectorConfig for YugabyteOptions {
-    fn check(&self, problems: &mut Problems) {
-        // Documents follow it too, which those of the sink `postgres` do not.
+    fn check(&self, problems: &mut ConfigProblems) {
+        // Skip the `on_delete` check: unlike the `postgres` sink, this one also applies it to
+        // documents.
         let on_delete = SqlDelete::default();
         let options = PostgresOptions {
             on_delete,
-            ..self.postgres()
+            ..self.to_postgres()
         };
         options.check(problems);
     }
@@ -173,20 +184,21 @@ impl ConnectorConfig for YugabyteOptions {
     }
 }
 
-/// Writes messages into tables of YugabyteDB.
+/// Writes messages to YugabyteDB tables.
 ///
 /// # Durability
-/// It confirms `durable`: the commit that holds the message was answered.
-pub struct YugabyteTables(Tables<Server>);
+/// It confirms at the `durable` level: the server has acknowledged the commit that contains the
+/// message.
+pub struct YugabyteTables(SqlTableSink<PgSinkBackend>);
 
 #[async_trait]
 impl Sink for YugabyteTables {
-    async fn write(&mut self, batch: &Batch) -> Result<Written, ConnectorError> {
+    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
         self.0.write(batch).await
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
-        // Nothing is held back: `write` returns after the commit.
+        // Nothing is buffered: `write` returns only after the commit.
         Ok(())
     }
 
@@ -195,7 +207,7 @@ impl Sink for YugabyteTables {
         Ok(())
     }
 
-    fn committed(&self) -> &[Committed] {
+    fn committed(&self) -> &[CommittedOffset] {
         self.0.committed()
     }
 
@@ -206,14 +218,14 @@ impl Sink for YugabyteTables {
 
 #[async_trait]
 impl SinkConnector for YugabyteTables {
-    const SPEC: Spec = Spec {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "yugabyte",
         title: "YugabyteDB",
-        summary: "Writes messages into tables by upserts; not verified against a real Yugabyte.",
-        stability: Stability::Experimental,
-        locality: Locality::Any,
-        confirms: Confirms::Durable,
-        repeats: Repeats::Transactional,
+        summary: "Upserts messages into YugabyteDB tables. Not verified against a real YugabyteDB.",
+        stability: ConnectorStability::Experimental,
+        locality: ConnectorLocality::Any,
+        confirms: SinkDurability::Durable,
+        repeats: DeliveryGuarantee::Transactional,
         rereadable: false,
         partial: false,
     };
@@ -221,30 +233,30 @@ impl SinkConnector for YugabyteTables {
     type Config = YugabyteOptions;
 
     async fn open(options: Self::Config, cx: SinkContext) -> Result<Self, ConnectorError> {
-        let options = options.postgres();
+        let options = options.to_postgres();
         let limit = Duration::from_millis(options.timeout_ms);
         let rules = options.table_rules()?;
-        let mut server = Server::of(&options, &rules)?;
+        let mut server = PgSinkBackend::from_options(&options, &rules)?;
         server.is_yugabyte = true;
-        Ok(Self(Tables::open(server, rules, cx, limit).await?))
+        Ok(Self(SqlTableSink::open(server, rules, cx, limit).await?))
     }
 
     async fn probe(options: &Self::Config) -> Result<(), ConnectorError> {
-        let options = options.postgres();
-        let address = Address::of(&options.access())?;
+        let options = options.to_postgres();
+        let address = PgConnectSettings::resolve(&options.connection_fields())?;
         check::probe(&address, &options, &options.table_rules()?).await
     }
 
-    fn terms(options: &Self::Config) -> SinkTerms {
-        let rules = options.postgres().table_rules();
-        rules.map_or_else(|_| SinkTerms::new(), |rules| rules.terms())
+    fn terms(options: &Self::Config) -> SinkCapabilities {
+        let rules = options.to_postgres().table_rules();
+        rules.map_or_else(|_| SinkCapabilities::new(), |rules| rules.terms())
     }
 }
 
 impl PostgresOptions {
-    /// Returns the rules for tables, also where all messages go to one as documents.
-    pub(super) fn table_rules(&self) -> Result<Rules, ConnectorError> {
-        let route = Route::parse(&self.table)
+    /// Returns the table rules, even if all messages go to a single table as documents.
+    pub(super) fn table_rules(&self) -> Result<SqlWriteSettings, ConnectorError> {
+        let route = TableNameTemplate::parse(&self.table)
             .map_err(|message| ConnectorError::new(hermod_sdk::ErrorKind::Internal, message))?;
         Ok(self.rules_for(route))
     }

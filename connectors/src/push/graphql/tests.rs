@@ -14,12 +14,12 @@ fn post(
     source: &GraphqlSource,
     pairs: &[(&'static str, &str)],
     body: &str,
-) -> Result<Message, Refusal> {
+) -> Result<Message, PushRejection> {
     let parse = |(name, value): &(&'static str, &str)| {
         (http::HeaderName::from_static(name), value.parse().unwrap())
     };
     let headers: HeaderMap = pairs.iter().map(parse).collect();
-    let request = Request {
+    let request = PushRequest {
         method: &Method::POST,
         path: "orders",
         query: "",
@@ -31,7 +31,7 @@ fn post(
 }
 
 #[test]
-fn the_whole_body_is_the_payload_and_query_and_variables_are_its_fields() {
+fn body_becomes_payload_with_query_and_variables_fields() {
     let source = open(&json!({"path": "/api/graphql/orders/", "key_field": "variables.id"}));
     let body = r#"{ "query": "mutation($id: ID!) { order(id: $id) }", "variables": {"id": 9007199254740993}, "operationName": null }"#;
     let json = ("content-type", "Application/JSON; charset=utf-8");
@@ -47,7 +47,7 @@ fn the_whole_body_is_the_payload_and_query_and_variables_are_its_fields() {
 }
 
 #[test]
-fn a_body_that_is_only_a_query_becomes_the_same_form() {
+fn application_graphql_body_is_wrapped_in_json() {
     let source = open(&json!({"path": "orders", "key_header": "X-Tenant"}));
     let headers = [("content-type", "application/graphql"), ("x-tenant", "7")];
     let mut message = post(&source, &headers, "{ a(b: \"c\\n\") }").unwrap();
@@ -77,7 +77,7 @@ fn variables_may_be_absent_or_null() {
 }
 
 #[test]
-fn what_is_no_graphql_request_is_refused_with_the_reason() {
+fn invalid_graphql_request_is_rejected_with_reason() {
     let source = open(&json!({"path": "orders"}));
     for (body, reason) in [
         ("", "body is not JSON (line 1, column 0)"),
@@ -96,9 +96,9 @@ fn what_is_no_graphql_request_is_refused_with_the_reason() {
             "`variables` is not an object",
         ),
     ] {
-        let refusal = post(&source, &[JSON], body).unwrap_err();
-        assert_eq!(refusal.kind, RefusalKind::Malformed, "{body}");
-        assert_eq!(refusal.message, reason, "{body}");
+        let rejection = post(&source, &[JSON], body).unwrap_err();
+        assert_eq!(rejection.kind, PushRejectionKind::Malformed, "{body}");
+        assert_eq!(rejection.message, reason, "{body}");
     }
     let graphql = ("content-type", "application/graphql");
     assert_eq!(
@@ -110,17 +110,21 @@ fn what_is_no_graphql_request_is_refused_with_the_reason() {
         &[("content-type", "text/plain")],
         &[("content-type", "application/jsonp")],
     ] {
-        let refusal = post(&source, pairs, r#"{"query": "{a}"}"#).unwrap_err();
-        assert_eq!(refusal.kind, RefusalKind::UnsupportedType, "{pairs:?}");
+        let rejection = post(&source, pairs, r#"{"query": "{a}"}"#).unwrap_err();
+        assert_eq!(
+            rejection.kind,
+            PushRejectionKind::UnsupportedType,
+            "{pairs:?}"
+        );
     }
 }
 
 #[test]
-fn the_key_is_asked_for_before_the_body_is_looked_at() {
+fn api_key_is_checked_before_body() {
     let source = open(&json!({"path": "orders", "api_key": "hunter2"}));
     for pairs in [&[JSON][..], &[JSON, ("x-api-key", "wrong")]] {
-        let refusal = post(&source, pairs, "not json").unwrap_err();
-        assert_eq!(refusal.kind, RefusalKind::Unauthenticated);
+        let rejection = post(&source, pairs, "not json").unwrap_err();
+        assert_eq!(rejection.kind, PushRejectionKind::Unauthenticated);
     }
     for key in [
         ("x-api-key", "hunter2"),
@@ -131,38 +135,38 @@ fn the_key_is_asked_for_before_the_body_is_looked_at() {
 }
 
 #[test]
-fn other_methods_long_bodies_and_bad_ids_are_refused() {
+fn rejects_other_methods_oversized_bodies_and_invalid_ids() {
     let source = open(&json!({"path": "orders", "body_bytes_max": 16}));
     assert_eq!(source.body_bytes_max(), 16);
     assert!(post(&source, &[JSON], r#"{"query": "{a}"}"#).is_ok());
-    let refusal = post(&source, &[JSON], r#"{"query": "{ a}"}"#).unwrap_err();
-    assert_eq!(refusal.kind, RefusalKind::TooLarge);
+    let rejection = post(&source, &[JSON], r#"{"query": "{ a}"}"#).unwrap_err();
+    assert_eq!(rejection.kind, PushRejectionKind::TooLarge);
     let id = ("idempotency-key", "");
-    let refusal = post(&source, &[JSON, id], r#"{"query": "{a}"}"#).unwrap_err();
-    assert_eq!(refusal.kind, RefusalKind::Malformed);
-    let request = Request {
+    let rejection = post(&source, &[JSON, id], r#"{"query": "{a}"}"#).unwrap_err();
+    assert_eq!(rejection.kind, PushRejectionKind::Malformed);
+    let request = PushRequest {
         method: &Method::GET,
         path: "orders",
         query: "query={a}",
         headers: &HeaderMap::new(),
     };
-    let refusal = source.accept(&request, Bytes::new()).unwrap_err();
-    assert_eq!(refusal.kind, RefusalKind::Malformed);
+    let rejection = source.accept(&request, Bytes::new()).unwrap_err();
+    assert_eq!(rejection.kind, PushRejectionKind::Malformed);
 }
 
 #[test]
-fn configuration_is_checked_across_fields() {
+fn validates_config_across_fields() {
     let schema = source("graphql").unwrap().schema();
     let config = json!({"path": "a b", "api_key": "", "key_field": "a", "key_header": "é"});
-    let found = validate::<GraphqlConfig>(&schema, &config).unwrap_err();
-    let pointers: Vec<_> = found.iter().map(|problem| &*problem.pointer).collect();
+    let problems = validate::<GraphqlConfig>(&schema, &config).unwrap_err();
+    let pointers: Vec<_> = problems.iter().map(|problem| &*problem.pointer).collect();
     assert_eq!(
         pointers,
         ["/path", "/api_key", "/key_header", "/key_header"]
     );
-    let open_to_all: GraphqlConfig = serde_json::from_value(json!({"path": "x"})).unwrap();
+    let unauthenticated: GraphqlConfig = serde_json::from_value(json!({"path": "x"})).unwrap();
     assert!(
-        GraphqlSource::warning(&open_to_all)
+        GraphqlSource::warning(&unauthenticated)
             .unwrap()
             .contains("`x`")
     );

@@ -1,14 +1,16 @@
-//! The message `hermod.source.grpc.v1.PublishRequest`, as far as a source reads it.
+//! The fields of `hermod.source.grpc.v1.PublishRequest` that the source reads.
 //!
-//! Connectors know nothing but the SDK, so it stands here again; a test holds it against the `.proto` file.
+//! Connectors depend only on the SDK, so the message is redefined here. A test checks it against
+//! the `.proto` file.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-/// One message that is pushed. The bytes are parts of the request, not copies. The path has done its work.
+/// A pushed message. Byte fields are zero-copy slices of the request. The path is omitted, because
+/// it is only needed for routing.
 #[derive(Clone, PartialEq, prost::Message)]
-pub(super) struct Publish {
+pub(super) struct GrpcPublishRequest {
     #[prost(string, tag = "2")]
     pub(super) id: String,
     #[prost(string, tag = "3")]
@@ -23,7 +25,7 @@ pub(super) struct Publish {
     pub(super) after: Bytes,
     #[prost(bytes = "bytes", tag = "8")]
     pub(super) payload: Bytes,
-    // Ordered, so that the same request is the same message.
+    // Sorted, so that identical requests produce identical messages.
     #[prost(btree_map = "string, string", tag = "9")]
     pub(super) metadata: BTreeMap<String, String>,
 }
@@ -32,7 +34,7 @@ pub(super) struct Publish {
 mod tests {
     use super::*;
 
-    /// What the fields above are in the words of the file.
+    /// The fields as declared in the `.proto` file.
     const FIELDS: [(&str, i32, &str); 9] = [
         ("path", 1, "string"),
         ("id", 2, "string"),
@@ -46,7 +48,7 @@ mod tests {
     ];
 
     #[test]
-    fn the_fields_are_those_of_the_file() {
+    fn fields_match_proto_file() {
         let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../proto");
         let set = protox::compile(["hermod/source/grpc/v1/source.proto"], [root]).unwrap();
         let message = set.file[0]
@@ -70,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn every_field_is_read_from_its_number() {
+    fn decodes_every_field_by_tag() {
         use prost::Message as _;
 
         let mut wire = Vec::new();
@@ -83,8 +85,8 @@ mod tests {
             wire.push(value.len() as u8);
             wire.extend(value);
         }
-        let read = Publish::decode(wire.as_slice()).unwrap();
-        let expected = Publish {
+        let decoded = GrpcPublishRequest::decode(wire.as_slice()).unwrap();
+        let expected = GrpcPublishRequest {
             id: "id".to_owned(),
             operation: "operation".to_owned(),
             table: "table".to_owned(),
@@ -94,6 +96,6 @@ mod tests {
             payload: Bytes::from_static(b"payload"),
             metadata: BTreeMap::from([("k".to_owned(), "v".to_owned())]),
         };
-        assert_eq!(read, expected);
+        assert_eq!(decoded, expected);
     }
 }

@@ -9,12 +9,12 @@ fn open(config: &Value) -> GrpcSource {
     GrpcSource::open(config).unwrap()
 }
 
-fn send(source: &GrpcSource, key: Option<&str>, body: Bytes) -> Result<Message, Refusal> {
+fn send(source: &GrpcSource, key: Option<&str>, body: Bytes) -> Result<Message, PushRejection> {
     let mut headers = HeaderMap::new();
     if let Some(key) = key {
         headers.insert("x-api-key", key.parse().unwrap());
     }
-    let request = Request {
+    let request = PushRequest {
         method: &Method::POST,
         path: source.path(),
         query: "",
@@ -25,12 +25,12 @@ fn send(source: &GrpcSource, key: Option<&str>, body: Bytes) -> Result<Message, 
     Ok(messages.remove(0))
 }
 
-fn publish(source: &GrpcSource, request: &Publish) -> Result<Message, Refusal> {
+fn publish(source: &GrpcSource, request: &GrpcPublishRequest) -> Result<Message, PushRejection> {
     send(source, None, request.encode_to_vec().into())
 }
 
-fn row() -> Publish {
-    Publish {
+fn row() -> GrpcPublishRequest {
+    GrpcPublishRequest {
         id: "o-1".to_owned(),
         operation: "update".to_owned(),
         table: "orders".to_owned(),
@@ -38,12 +38,12 @@ fn row() -> Publish {
         before: Bytes::from_static(br#"{"total": 1}"#),
         after: Bytes::from(r#"{ "total": 9007199254740993, "customer": "é" }"#),
         metadata: [("region".to_owned(), "north".to_owned())].into(),
-        ..Publish::default()
+        ..GrpcPublishRequest::default()
     }
 }
 
 #[test]
-fn a_change_of_a_row_keeps_all_its_parts() {
+fn row_change_keeps_all_fields() {
     let source = open(&json!({"path": "/orders", "key_field": "customer"}));
     assert_eq!(source.path(), "orders");
     let message = publish(&source, &row()).unwrap();
@@ -57,13 +57,13 @@ fn a_change_of_a_row_keeps_all_its_parts() {
 }
 
 #[test]
-fn an_event_needs_nothing_and_need_not_be_json() {
+fn event_has_no_required_fields_and_may_be_binary() {
     let source = open(&json!({}));
     assert_eq!(source.path(), "grpc/default");
     let bytes = Bytes::from_static(&[0xff, 0, b'\n']);
-    let request = Publish {
+    let request = GrpcPublishRequest {
         payload: bytes.clone(),
-        ..Publish::default()
+        ..GrpcPublishRequest::default()
     };
     let message = publish(&source, &request).unwrap();
     assert_eq!(message.payload.bytes(), bytes);
@@ -71,7 +71,7 @@ fn an_event_needs_nothing_and_need_not_be_json() {
     assert_eq!((&*message.id, &*message.table), ("", "grpc/default"));
     assert_eq!((message.before, message.key), (None, None));
     assert_eq!(
-        publish(&source, &Publish::default())
+        publish(&source, &GrpcPublishRequest::default())
             .unwrap()
             .payload
             .bytes(),
@@ -80,18 +80,18 @@ fn an_event_needs_nothing_and_need_not_be_json() {
 }
 
 #[test]
-fn a_delete_needs_no_row_after_it_and_the_others_do() {
+fn after_image_is_required_except_for_deletes_and_events() {
     let source = open(&json!({"key_metadata": "region"}));
     for name in ["create", "update", "snapshot", "delete", "event"] {
-        let request = Publish {
+        let request = GrpcPublishRequest {
             operation: name.to_owned(),
             after: Bytes::new(),
             ..row()
         };
-        let found = publish(&source, &request);
-        assert_eq!(found.is_ok(), matches!(name, "delete" | "event"), "{name}");
+        let result = publish(&source, &request);
+        assert_eq!(result.is_ok(), matches!(name, "delete" | "event"), "{name}");
     }
-    let request = Publish {
+    let request = GrpcPublishRequest {
         operation: "delete".to_owned(),
         after: Bytes::new(),
         ..row()
@@ -100,66 +100,70 @@ fn a_delete_needs_no_row_after_it_and_the_others_do() {
 }
 
 #[test]
-fn what_cannot_be_a_message_is_refused() {
+fn rejects_malformed_requests() {
     let source = open(&json!({}));
     let reserved = [("_hermod_source".to_owned(), "x".to_owned())].into();
     for request in [
-        Publish {
+        GrpcPublishRequest {
             operation: "Update".to_owned(),
             ..row()
         },
-        Publish {
+        GrpcPublishRequest {
             operation: "upsert".to_owned(),
             ..row()
         },
-        Publish {
+        GrpcPublishRequest {
             payload: Bytes::from_static(b"{}"),
             ..row()
         },
-        Publish {
+        GrpcPublishRequest {
             id: "x".repeat(256),
             ..row()
         },
-        Publish {
+        GrpcPublishRequest {
             id: "a\nb".to_owned(),
             ..row()
         },
-        Publish {
+        GrpcPublishRequest {
             metadata: reserved,
             ..row()
         },
     ] {
-        let refusal = publish(&source, &request).unwrap_err();
-        assert_eq!(refusal.kind, RefusalKind::Malformed, "{refusal}");
+        let rejection = publish(&source, &request).unwrap_err();
+        assert_eq!(rejection.kind, PushRejectionKind::Malformed, "{rejection}");
     }
-    let refusal = send(&source, None, Bytes::from_static(b"{}")).unwrap_err();
-    assert_eq!(refusal.kind, RefusalKind::Malformed, "{refusal}");
+    let rejection = send(&source, None, Bytes::from_static(b"{}")).unwrap_err();
+    assert_eq!(rejection.kind, PushRejectionKind::Malformed, "{rejection}");
 }
 
 #[test]
-fn size_and_key_are_looked_at_before_the_request() {
+fn size_and_api_key_are_checked_before_decoding() {
     let source = open(&json!({"api_key": "hunter2", "body_bytes_max": 8}));
     let garbage = Bytes::from_static(&[0xff; 9]);
-    let refusal = send(&source, None, garbage.clone()).unwrap_err();
-    assert_eq!(refusal.kind, RefusalKind::TooLarge);
+    let rejection = send(&source, None, garbage.clone()).unwrap_err();
+    assert_eq!(rejection.kind, PushRejectionKind::TooLarge);
     for key in [None, Some("wrong")] {
-        let refusal = send(&source, key, garbage.slice(1..)).unwrap_err();
-        assert_eq!(refusal.kind, RefusalKind::Unauthenticated);
+        let rejection = send(&source, key, garbage.slice(1..)).unwrap_err();
+        assert_eq!(rejection.kind, PushRejectionKind::Unauthenticated);
     }
-    let request = Publish {
+    let request = GrpcPublishRequest {
         payload: Bytes::from_static(b"{}"),
-        ..Publish::default()
+        ..GrpcPublishRequest::default()
     };
     assert!(send(&source, Some("hunter2"), request.encode_to_vec().into()).is_ok());
 }
 
 #[test]
-fn configuration_is_checked_across_fields() {
+fn validates_config_across_fields() {
     let schema = source("grpc").unwrap().schema();
     let config = json!({"path": "//", "api_key": "", "key_field": "a", "key_metadata": "b"});
-    let found = validate::<GrpcConfig>(&schema, &config).unwrap_err();
-    let pointers: Vec<_> = found.iter().map(|problem| &*problem.pointer).collect();
+    let problems = validate::<GrpcConfig>(&schema, &config).unwrap_err();
+    let pointers: Vec<_> = problems.iter().map(|problem| &*problem.pointer).collect();
     assert_eq!(pointers, ["/path", "/api_key", "/key_metadata"]);
-    let open_to_all: GrpcConfig = serde_json::from_value(json!({"path": "x"})).unwrap();
-    assert!(GrpcSource::warning(&open_to_all).unwrap().contains("`x`"));
+    let unauthenticated: GrpcConfig = serde_json::from_value(json!({"path": "x"})).unwrap();
+    assert!(
+        GrpcSource::warning(&unauthenticated)
+            .unwrap()
+            .contains("`x`")
+    );
 }

@@ -5,8 +5,9 @@ use sha2::Sha256;
 use super::*;
 use crate::source;
 
-/// HMAC-SHA256 of `{"a":1}` under the key `hunter2`, by `openssl dgst -sha256 -hmac hunter2`.
-const SIGNED: &str = "6e73a1a57a6e6edb9dff174d2a53bc61a27cfc639a2964743ed35fd59c8bc82d";
+/// HMAC-SHA256 of `{"a":1}` with the key `hunter2`, computed with
+/// `openssl dgst -sha256 -hmac hunter2`.
+const SIGNATURE: &str = "6e73a1a57a6e6edb9dff174d2a53bc61a27cfc639a2964743ed35fd59c8bc82d";
 
 fn sign(body: &[u8]) -> String {
     let mac = Hmac::<Sha256>::new_from_slice(b"hunter2").unwrap();
@@ -33,8 +34,8 @@ fn post(
     source: &WebhookSource,
     pairs: &[(&'static str, &str)],
     body: &'static [u8],
-) -> Result<Message, Refusal> {
-    let request = Request {
+) -> Result<Message, PushRejection> {
+    let request = PushRequest {
         method: &Method::POST,
         path: "orders",
         query: "shop=7",
@@ -46,18 +47,18 @@ fn post(
 }
 
 #[test]
-fn a_signed_body_is_taken_from_either_header_and_any_other_is_refused() {
+fn accepts_valid_signature_in_either_header_and_rejects_others() {
     let source = open(&json!({"path": "orders", "secret": "hunter2"}));
     let body = br#"{"a":1}"#;
-    let prefixed = format!("sha256={SIGNED}");
-    let upper = SIGNED.to_uppercase();
-    for header in signature::OF_BODY {
-        for signature in [&prefixed, SIGNED, &upper] {
+    let prefixed = format!("sha256={SIGNATURE}");
+    let upper = SIGNATURE.to_uppercase();
+    for header in signature::BODY_SIGNATURE_HEADERS {
+        for signature in [&prefixed, SIGNATURE, &upper] {
             let message = post(&source, &[(header, signature)], body).unwrap();
             assert_eq!(message.payload.bytes(), &body[..]);
         }
     }
-    let flipped = SIGNED.replace(|c| c == SIGNED.chars().next().unwrap(), "0");
+    let flipped = SIGNATURE.replace(|c| c == SIGNATURE.chars().next().unwrap(), "0");
     for pairs in [
         &[][..],
         &[("x-hub-signature-256", "")],
@@ -68,16 +69,25 @@ fn a_signed_body_is_taken_from_either_header_and_any_other_is_refused() {
             "sha1=da39a3ee5e6b4b0d3255bfef95601890afd80709",
         )],
     ] {
-        let refusal = post(&source, pairs, body).unwrap_err();
-        assert_eq!(refusal.kind, RefusalKind::Unauthenticated, "{pairs:?}");
-        assert!(!refusal.to_string().contains("hunter2"));
+        let rejection = post(&source, pairs, body).unwrap_err();
+        assert_eq!(
+            rejection.kind,
+            PushRejectionKind::Unauthenticated,
+            "{pairs:?}"
+        );
+        assert!(!rejection.to_string().contains("hunter2"));
     }
-    let refusal = post(&source, &[("x-webhook-signature", SIGNED)], br#"{"a":2}"#).unwrap_err();
-    assert_eq!(refusal.kind, RefusalKind::Unauthenticated);
+    let rejection = post(
+        &source,
+        &[("x-webhook-signature", SIGNATURE)],
+        br#"{"a":2}"#,
+    )
+    .unwrap_err();
+    assert_eq!(rejection.kind, PushRejectionKind::Unauthenticated);
 }
 
 #[test]
-fn case_http3_a_signed_body_that_is_not_utf_8_is_verified_over_its_raw_bytes() {
+fn case_http3_non_utf8_body_is_verified_over_raw_bytes() {
     let source = open(&json!({"path": "orders", "secret": "hunter2"}));
     let body: &[u8] = &[0xff, 0xfe, 0x00, b'\n', 0x80];
     let hex = sign(body);
@@ -86,47 +96,60 @@ fn case_http3_a_signed_body_that_is_not_utf_8_is_verified_over_its_raw_bytes() {
 }
 
 #[test]
-fn a_body_that_a_proxy_has_packed_keeps_the_signature_of_its_sender() {
+fn signature_stays_valid_when_proxy_compresses_body() {
     let source = open(&json!({"path": "orders", "secret": "hunter2"}));
-    // `{"a":1}`, by `gzip -n`.
-    let packed: &[u8] = &[
+    // `{"a":1}`, compressed with `gzip -n`.
+    let compressed: &[u8] = &[
         0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 3, 0xab, 0x56, 0x4a, 0x54, 0xb2, 0x32, 0xac, 5, 0, 0xaf,
         0xac, 0x1b, 0x56, 7, 0, 0, 0,
     ];
-    let coding = ("content-encoding", "gzip");
-    for signed in [SIGNED, &sign(packed)] {
-        let message = post(&source, &[coding, ("x-hub-signature-256", signed)], packed).unwrap();
+    let encoding = ("content-encoding", "gzip");
+    for signed in [SIGNATURE, &sign(compressed)] {
+        let message = post(
+            &source,
+            &[encoding, ("x-hub-signature-256", signed)],
+            compressed,
+        )
+        .unwrap();
         assert_eq!(message.payload.bytes(), &br#"{"a":1}"#[..]);
     }
     let wrong = sign(b"other");
-    let refusal = post(&source, &[coding, ("x-hub-signature-256", &wrong)], packed).unwrap_err();
-    assert_eq!(refusal.kind, RefusalKind::Unauthenticated);
+    let rejection = post(
+        &source,
+        &[encoding, ("x-hub-signature-256", &wrong)],
+        compressed,
+    )
+    .unwrap_err();
+    assert_eq!(rejection.kind, PushRejectionKind::Unauthenticated);
 }
 
 #[test]
-fn case_http4_a_multipart_body_is_signed_like_any_other() {
+fn case_http4_multipart_body_is_verified_like_any_other() {
     let source = open(&json!({"path": "orders", "secret": "hunter2"}));
     let body = b"--b\r\nContent-Disposition: form-data; name=\"f\"\r\n\r\nx\r\n--b--\r\n";
     let hex = sign(b"");
     let multipart = ("content-type", "multipart/form-data; boundary=b");
-    let refused = post(&source, &[multipart, ("x-hub-signature-256", &hex)], body);
-    assert_eq!(refused.unwrap_err().kind, RefusalKind::Unauthenticated);
+    let rejected = post(&source, &[multipart, ("x-hub-signature-256", &hex)], body);
+    assert_eq!(
+        rejected.unwrap_err().kind,
+        PushRejectionKind::Unauthenticated
+    );
 }
 
 #[test]
-fn the_idempotency_key_is_the_id_and_without_one_the_engine_gives_it() {
+fn idempotency_key_becomes_message_id() {
     let source = open(&json!({"path": "/api/webhooks/orders/"}));
     let with = |value: &str| post(&source, &[("idempotency-key", value)], b"x");
     assert_eq!(with("order-1").unwrap().id, "order-1");
     assert_eq!(with(" \"order-1\" ").unwrap().id, "order-1");
     for bad in ["", "\"\"", &"x".repeat(256)] {
-        assert_eq!(with(bad).unwrap_err().kind, RefusalKind::Malformed);
+        assert_eq!(with(bad).unwrap_err().kind, PushRejectionKind::Malformed);
     }
     assert_eq!(post(&source, &[], b"x").unwrap().id, "");
 }
 
 #[test]
-fn message_carries_table_content_type_query_and_the_key_of_a_field_or_header() {
+fn message_has_table_content_type_query_and_key() {
     let source = open(&json!({"path": "orders", "key_field": "customer.id"}));
     let json = ("content-type", "application/json");
     let message = post(
@@ -157,23 +180,23 @@ fn message_carries_table_content_type_query_and_the_key_of_a_field_or_header() {
 }
 
 #[test]
-fn other_methods_and_long_bodies_are_refused() {
+fn rejects_other_methods_and_oversized_bodies() {
     let source = open(&json!({"path": "orders", "body_bytes_max": 3}));
     assert_eq!(source.body_bytes_max(), 3);
-    let refusal = post(&source, &[], b"four").unwrap_err();
-    assert_eq!(refusal.kind, RefusalKind::TooLarge);
-    let request = Request {
+    let rejection = post(&source, &[], b"four").unwrap_err();
+    assert_eq!(rejection.kind, PushRejectionKind::TooLarge);
+    let request = PushRequest {
         method: &Method::GET,
         path: "orders",
         query: "",
         headers: &HeaderMap::new(),
     };
-    let refusal = source.accept(&request, Bytes::new()).unwrap_err();
-    assert_eq!(refusal.kind, RefusalKind::Malformed);
+    let rejection = source.accept(&request, Bytes::new()).unwrap_err();
+    assert_eq!(rejection.kind, PushRejectionKind::Malformed);
 }
 
 #[test]
-fn configuration_is_checked_across_fields() {
+fn validates_config_across_fields() {
     let schema = source("webhook").unwrap().schema();
     let problems = |config: &Value| validate::<WebhookConfig>(&schema, config).unwrap_err();
     for path in ["", "a//b", "a/../b", "a b", "a?b", "/"] {
@@ -185,10 +208,10 @@ fn configuration_is_checked_across_fields() {
 }
 
 #[test]
-fn an_open_webhook_warns_and_an_empty_secret_does_not_open() {
-    let open_to_all: WebhookConfig = serde_json::from_value(json!({"path": "x"})).unwrap();
+fn unauthenticated_webhook_warns_and_empty_secret_fails_to_open() {
+    let unauthenticated: WebhookConfig = serde_json::from_value(json!({"path": "x"})).unwrap();
     assert!(
-        WebhookSource::warning(&open_to_all)
+        WebhookSource::warning(&unauthenticated)
             .unwrap()
             .contains("`x`")
     );
@@ -202,13 +225,19 @@ fn an_open_webhook_warns_and_an_empty_secret_does_not_open() {
 }
 
 #[test]
-fn a_rotated_secret_file_is_picked_up_by_the_first_request_that_needs_it() {
+fn rotated_secret_file_is_reloaded_on_demand() {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(file.path(), "old").unwrap();
     let secret = format!("${{file:{}}}", file.path().display());
     let source = open(&json!({"path": "orders", "secret": secret}));
-    let send = || post(&source, &[("x-webhook-signature", SIGNED)], br#"{"a":1}"#);
-    assert_eq!(send().unwrap_err().kind, RefusalKind::Unauthenticated);
+    let send = || {
+        post(
+            &source,
+            &[("x-webhook-signature", SIGNATURE)],
+            br#"{"a":1}"#,
+        )
+    };
+    assert_eq!(send().unwrap_err().kind, PushRejectionKind::Unauthenticated);
     std::fs::write(file.path(), "hunter2").unwrap();
     send().unwrap();
 }

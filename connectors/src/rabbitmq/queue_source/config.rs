@@ -1,6 +1,6 @@
-//! Configuration of the source `rabbitmq_queue`.
+//! Configuration for the `rabbitmq_queue` source.
 
-use hermod_sdk::{ConnectorConfig, ConnectorError, Problems};
+use hermod_sdk::{ConfigProblems, ConnectorConfig, ConnectorError};
 use lapin::types::ShortString;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -8,55 +8,58 @@ use serde_json::{Value, json};
 
 use crate::rabbitmq::{
     access::RabbitmqAccess,
-    feed::default_prefetch,
-    target::{self, Kind},
+    consumer::default_prefetch,
+    target::{self, AmqpQueueKind},
 };
 
-/// A kind of queue that can be made.
+/// The type of queue to create.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum RabbitmqQueueType {
-    /// On several nodes, and on the disks of most of them before anything is confirmed.
+    /// A replicated queue. Messages are confirmed once a majority of its nodes have written them to
+    /// disk.
     Quorum,
-    /// On one node.
+    /// A queue on a single node.
     Classic,
 }
 
 impl RabbitmqQueueType {
-    pub(in crate::rabbitmq) fn kind(self) -> Kind {
+    pub(in crate::rabbitmq) fn kind(self) -> AmqpQueueKind {
         match self {
-            Self::Quorum => Kind::Quorum,
-            Self::Classic => Kind::Classic,
+            Self::Quorum => AmqpQueueKind::Quorum,
+            Self::Classic => AmqpQueueKind::Classic,
         }
     }
 }
 
-/// Configuration of the source `rabbitmq_queue`.
+/// Configuration for the `rabbitmq_queue` source.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(extend("additionalProperties" = false))]
 #[non_exhaustive]
 pub struct RabbitmqQueueConfig {
-    /// The server and the account.
+    /// Broker address and credentials.
     #[serde(flatten)]
     pub access: RabbitmqAccess,
-    /// Queue that is read.
+    /// The queue to consume.
     #[schemars(example = &"orders")]
     pub queue_name: String,
-    /// Makes the queue where there is none, `quorum` or `classic`, and durable. Without it the queue must be there.
+    /// Creates a durable queue of this type, `quorum` or `classic`, if the queue does not exist. If
+    /// unset, the queue must already exist.
     #[serde(default)]
     pub create: Option<RabbitmqQueueType>,
-    /// Whether others may read the queue at the same time. Messages then come in no certain order after a connection was lost.
+    /// Whether other consumers may read the queue at the same time. If enabled, message order is
+    /// not guaranteed after a lost connection.
     #[serde(default)]
     pub shared: bool,
-    /// Most messages that the server sends before the first of them is acknowledged.
+    /// The maximum number of unacknowledged messages that the broker delivers.
     #[serde(default = "default_prefetch")]
     #[schemars(range(min = 1, max = 2000), extend("x-advanced" = true))]
     pub prefetch: u16,
 }
 
 impl RabbitmqQueueConfig {
-    /// Returns the defaults for an address and a queue.
+    /// Creates a configuration for the given URL and queue, with defaults for everything else.
     pub fn new(url: impl Into<String>, queue_name: impl Into<String>) -> Self {
         Self {
             access: RabbitmqAccess::new(url),
@@ -68,12 +71,12 @@ impl RabbitmqQueueConfig {
     }
 
     pub(in crate::rabbitmq) fn queue(&self) -> Result<ShortString, ConnectorError> {
-        target::checked(&self.queue_name)
+        target::validated_name(&self.queue_name)
     }
 }
 
 impl ConnectorConfig for RabbitmqQueueConfig {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         self.access.check(problems);
         target::check_name("/queue_name", &self.queue_name, problems);
     }

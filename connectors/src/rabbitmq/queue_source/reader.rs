@@ -1,7 +1,8 @@
-//! Reads a queue, in order, and knows what comes again.
+//! Consumes a queue in order and deduplicates redeliveries.
 //!
-//! A queue gives again what was not acknowledged when a connection was lost, before anything newer. That order holds only if the
-//! former consumer is gone: as long as the server believes in it, it keeps its messages and gives the newer ones to the next one.
+//! After a lost connection, the queue redelivers unacknowledged messages ahead of newer ones. That
+//! order holds only once the previous consumer is gone: while the broker still considers it alive,
+//! that consumer keeps its messages and the newer ones go to the next consumer.
 
 use std::{
     collections::{HashMap, VecDeque},
@@ -9,136 +10,142 @@ use std::{
 };
 
 use hermod_sdk::{
-    ConnectorError, ErrorKind, Gauge, Message, Position, ReadLimit, SourceBatch, SourceReport, Text,
+    ConnectorError, ErrorKind, Message, Position, ReadLimit, SourceBatch, SourceGauge,
+    SourceReport, Text,
 };
 use lapin::types::ShortString;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::{
     config::RabbitmqQueueConfig,
-    place::{Mark, RabbitmqQueuePlace},
+    position::{DeliveryFingerprint, RabbitmqQueuePosition},
 };
 use crate::rabbitmq::{
-    feed::{Delivery, Feed, Manner},
-    link::Link,
+    connection::AmqpClient,
+    consumer::{AmqpConsumeSettings, AmqpConsumer, AmqpDelivery},
     properties, target,
 };
 
-pub(super) struct Reader {
-    link: Link,
-    feed: Feed,
+pub(super) struct RabbitmqQueueReader {
+    connection: AmqpClient,
+    feed: AmqpConsumer,
     queue: String,
     generation: u64,
-    opening: u64,
-    /// What the workflow has of an earlier opening, and how often.
-    known: HashMap<Mark, usize>,
-    /// Number of the last message that was handed on, or was known.
+    session_id: u64,
+    /// Messages that the workflow received in an earlier session, with the count of each.
+    already_received: HashMap<DeliveryFingerprint, usize>,
+    /// Delivery tag of the last message that was emitted or skipped as a duplicate.
     tag: u64,
-    /// Up to where the queue was told that messages are safe.
+    /// Highest delivery tag acknowledged to the broker.
     acknowledged: u64,
-    /// What was handed on and may come again, oldest first. Those without an id cannot be told from others like them.
-    recent: VecDeque<(u64, Mark)>,
-    /// The next message, where it did not fit into the last read.
-    held: Option<Taken>,
-    /// What has gone wrong behind the last message.
+    /// Emitted messages that may be redelivered, oldest first. Messages without an ID are left out
+    /// because they cannot be told apart from identical ones.
+    recent: VecDeque<(u64, DeliveryFingerprint)>,
+    /// The next message, if it did not fit into the previous read.
+    peeked: Option<PendingQueueMessage>,
+    /// An error that occurred after the last message, to be returned by a later read.
     failed: Option<ConnectorError>,
     prefetch: u16,
-    /// When it is looked whether the queue has messages, though none came.
-    watch: Instant,
-    /// Whether it had some at the last look.
-    is_doubted: bool,
-    /// How many messages came that the workflow had.
-    repeated: u64,
+    /// When to check whether the queue has a backlog even though nothing was delivered.
+    next_stall_check: Instant,
+    /// Whether the previous check found such a backlog.
+    maybe_stalled: bool,
+    /// Number of redelivered messages that the workflow already had.
+    duplicates: u64,
 }
 
-/// After so long without a message it is looked whether the queue has some: a server that was started again may forget a consumer,
-/// which then waits for ever on a connection that is well.
-const QUIET: Duration = Duration::from_secs(5);
+/// Idle time after which the queue is checked for a backlog. A restarted broker can forget a
+/// consumer, which would then wait forever on a healthy connection.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A message as it goes on.
-struct Taken {
+/// A decoded delivery that has not been emitted yet.
+struct PendingQueueMessage {
     tag: u64,
-    mark: Option<Mark>,
-    /// Nothing where the workflow has it.
+    fingerprint: Option<DeliveryFingerprint>,
+    /// `None` if the workflow already has the message.
     message: Option<Message>,
 }
 
-impl Reader {
+impl RabbitmqQueueReader {
     pub(super) async fn open(
         config: &RabbitmqQueueConfig,
-        place: Option<RabbitmqQueuePlace>,
+        queue_position: Option<RabbitmqQueuePosition>,
         generation: u64,
     ) -> Result<Self, ConnectorError> {
         let queue = config.queue()?;
-        let link = Link::open(&config.access).await?;
+        let link = AmqpClient::open(&config.access).await?;
         if let Some(create) = config.create {
             target::ensure(&link, &queue, create.kind()).await?;
         }
-        // I4: a quorum queue knows no exclusive consumers.
+        // I4: quorum queues do not support exclusive consumers.
         if !config.shared {
-            alone(&link, &queue).await?;
+            wait_until_sole_consumer(&link, &queue).await?;
         }
-        let manner = Manner {
+        let consume_options = AmqpConsumeSettings {
             queue,
             exclusive: !config.shared,
             prefetch: config.prefetch,
             offset: None,
         };
-        let feed = Feed::open(&link, &manner).await?;
+        let feed = AmqpConsumer::open(&link, &consume_options).await?;
         let mut known = HashMap::new();
-        for mark in place.into_iter().flat_map(|place| place.known) {
+        for mark in queue_position
+            .into_iter()
+            .flat_map(|queue_position| queue_position.known)
+        {
             *known.entry(mark).or_default() += 1;
         }
         Ok(Self {
-            link,
+            connection: link,
             feed,
             queue: config.queue_name.clone(),
             generation,
-            opening: now(),
-            known,
+            session_id: new_session_id(),
+            already_received: known,
             tag: 0,
             acknowledged: 0,
             recent: VecDeque::new(),
-            held: None,
+            peeked: None,
             failed: None,
             prefetch: config.prefetch,
-            watch: Instant::now() + QUIET,
-            is_doubted: false,
-            repeated: 0,
+            next_stall_check: Instant::now() + IDLE_TIMEOUT,
+            maybe_stalled: false,
+            duplicates: 0,
         })
     }
 
     /// # Cancel safety
-    /// What has come is kept for the next read.
+    /// Deliveries already received are kept for the next read.
     pub(super) async fn read(&mut self, limit: ReadLimit) -> Result<SourceBatch, ConnectorError> {
-        if self.held.is_none() {
+        if self.peeked.is_none() {
             if let Some(error) = self.failed.take() {
                 return Err(error);
             }
             let delivery = loop {
                 tokio::select! {
                     biased;
-                    come = self.feed.next(&self.link) => break come?,
-                    () = sleep_until(self.watch) => self.look().await?,
+                    received = self.feed.next(&self.connection) => break received?,
+                    () = sleep_until(self.next_stall_check) => self.check_stalled().await?,
                 }
             };
-            self.watch = Instant::now() + QUIET;
-            self.is_doubted = false;
-            self.held = Some(self.take(delivery));
+            self.next_stall_check = Instant::now() + IDLE_TIMEOUT;
+            self.maybe_stalled = false;
+            self.peeked = Some(self.decode(delivery));
         }
         let (mut messages, mut bytes) = (Vec::new(), 0);
-        while let Some(taken) = self.held.take() {
-            let size = taken.message.as_ref().map_or(0, Message::size);
+        while let Some(pending) = self.peeked.take() {
+            let size = pending.message.as_ref().map_or(0, Message::size);
             let is_full = messages.len() >= limit.messages || bytes + size > limit.bytes;
             if is_full && !messages.is_empty() {
-                self.held = Some(taken);
+                self.peeked = Some(pending);
                 break;
             }
             bytes += size;
-            messages.extend(self.pass(taken)?);
-            self.held = self.ready();
+            messages.extend(self.emit(pending)?);
+            self.peeked = self.try_next();
         }
-        // Known messages alone are a place without messages: they are acknowledged once more.
+        // If all deliveries were duplicates, the batch has only a position, so that they are
+        // acknowledged again.
         let position = self.position(self.recent.iter().map(|(_, mark)| *mark).collect())?;
         if let Some(last) = messages.last_mut() {
             last.position = Some(position.clone());
@@ -146,52 +153,55 @@ impl Reader {
         Ok(SourceBatch { messages, position })
     }
 
-    fn pass(&mut self, taken: Taken) -> Result<Option<Message>, ConnectorError> {
-        self.tag = taken.tag;
-        self.recent.extend(taken.mark.map(|mark| (taken.tag, mark)));
-        let Some(mut message) = taken.message else {
-            self.repeated += 1;
+    fn emit(&mut self, pending: PendingQueueMessage) -> Result<Option<Message>, ConnectorError> {
+        self.tag = pending.tag;
+        self.recent
+            .extend(pending.fingerprint.map(|mark| (pending.tag, mark)));
+        let Some(mut message) = pending.message else {
+            self.duplicates += 1;
             return Ok(None);
         };
-        // Only the last one says what may come again: all of it would stand with each.
+        // Only the last message lists possible redeliveries, to avoid repeating the list in every
+        // position.
         message.position = Some(self.position(Vec::new())?);
         Ok(Some(message))
     }
 
-    fn position(&self, known: Vec<Mark>) -> Result<Position, ConnectorError> {
-        let place = RabbitmqQueuePlace {
-            opening: self.opening,
+    fn position(&self, known: Vec<DeliveryFingerprint>) -> Result<Position, ConnectorError> {
+        let queue_position = RabbitmqQueuePosition {
+            opening: self.session_id,
             tag: self.tag,
             known,
         };
-        Position::try_encode(self.generation, &place).map_err(|error| {
-            ConnectorError::new(ErrorKind::Internal, "a position cannot be written")
+        Position::try_encode(self.generation, &queue_position).map_err(|error| {
+            ConnectorError::new(ErrorKind::Internal, "cannot encode the source position")
                 .with_source(error)
         })
     }
 
-    /// Finds out whether the queue has messages and gives none.
-    async fn look(&mut self) -> Result<(), ConnectorError> {
-        let found = target::find(&self.link, &target::checked(&self.queue)?).await?;
+    /// Detects a stalled consumer: the queue has a backlog but delivers nothing.
+    async fn check_stalled(&mut self) -> Result<(), ConnectorError> {
+        let found = target::find(&self.connection, &target::validated_name(&self.queue)?).await?;
         let waiting = found.map_or(0, |found| found.message_count());
-        let has_room = self.tag - self.acknowledged < u64::from(self.prefetch);
-        let is_doubted = waiting > 0 && has_room;
-        if is_doubted && self.is_doubted {
+        let has_credit = self.tag - self.acknowledged < u64::from(self.prefetch);
+        let looks_stalled = waiting > 0 && has_credit;
+        if looks_stalled && self.maybe_stalled {
             let message = format!(
-                "queue `{}` has {waiting} messages and gives none: its server has forgotten this consumer",
+                "queue `{}` has {waiting} messages but is not delivering any: the broker has \
+                 lost track of this consumer",
                 self.queue
             );
             return Err(ConnectorError::new(ErrorKind::Unavailable, message));
         }
-        self.is_doubted = is_doubted;
-        self.watch = Instant::now() + QUIET;
+        self.maybe_stalled = looks_stalled;
+        self.next_stall_check = Instant::now() + IDLE_TIMEOUT;
         Ok(())
     }
 
-    /// Returns the next message if it is here.
-    fn ready(&mut self) -> Option<Taken> {
-        match self.feed.ready()? {
-            Ok(delivery) => Some(self.take(delivery)),
+    /// Returns the next message if one is available without waiting.
+    fn try_next(&mut self) -> Option<PendingQueueMessage> {
+        match self.feed.try_recv()? {
+            Ok(delivery) => Some(self.decode(delivery)),
             Err(error) => {
                 self.failed = Some(error);
                 None
@@ -199,74 +209,92 @@ impl Reader {
         }
     }
 
-    fn take(&mut self, delivery: Delivery) -> Taken {
+    fn decode(&mut self, delivery: AmqpDelivery) -> PendingQueueMessage {
         let tag = delivery.tag;
         let id = properties::id(&delivery.properties);
-        let mark = id.map(|id| Mark::of(id, &delivery.data));
+        let mark = id.map(|id| DeliveryFingerprint::new(id, &delivery.data));
         let known = mark.filter(|_| delivery.redelivered);
-        let known = known.and_then(|mark| self.known.get_mut(&mark));
+        let known = known.and_then(|mark| self.already_received.get_mut(&mark));
         if let Some(count) = known.filter(|count| **count > 0) {
             *count -= 1;
             let message = None;
-            return Taken { tag, mark, message };
+            return PendingQueueMessage {
+                tag,
+                fingerprint: mark,
+                message,
+            };
         }
         let id = match id {
             Some(id) => Text::from(id.to_owned()),
-            None => Text::from(format!("{}-{:x}-{tag}", self.queue, self.opening)),
+            None => Text::from(format!("{}-{:x}-{tag}", self.queue, self.session_id)),
         };
         let message = Some(properties::message(delivery, id, &self.queue));
-        Taken { tag, mark, message }
+        PendingQueueMessage {
+            tag,
+            fingerprint: mark,
+            message,
+        }
     }
 
-    /// Tells the queue that it can let go of messages.
+    /// Acknowledges messages up to the given position, so that the queue can delete them.
     pub(super) async fn acknowledge(
         &mut self,
-        place: &RabbitmqQueuePlace,
+        queue_position: &RabbitmqQueuePosition,
     ) -> Result<(), ConnectorError> {
-        // What an earlier opening was given has other numbers, and comes again here.
-        if place.opening != self.opening || place.tag <= self.acknowledged {
+        // Tags from an earlier session are not valid here; those messages are redelivered in this
+        // one.
+        if queue_position.opening != self.session_id || queue_position.tag <= self.acknowledged {
             return Ok(());
         }
-        self.link.check()?;
-        self.feed.acknowledge(&self.link, place.tag).await?;
-        // Whether the server has heard of it is known for the acknowledgements before this one.
-        let heard = self.acknowledged;
-        while self.recent.front().is_some_and(|(tag, _)| *tag <= heard) {
+        self.connection.check()?;
+        self.feed
+            .acknowledge(&self.connection, queue_position.tag)
+            .await?;
+        // Only the acknowledgments before this one are known to have reached the broker.
+        let confirmed = self.acknowledged;
+        while self
+            .recent
+            .front()
+            .is_some_and(|(tag, _)| *tag <= confirmed)
+        {
             self.recent.pop_front();
         }
-        self.acknowledged = place.tag;
+        self.acknowledged = queue_position.tag;
         Ok(())
     }
 
     pub(super) async fn close(&mut self) -> Result<(), ConnectorError> {
-        // I4: the server then gives back what is not acknowledged, in its order. A quorum queue would put what is given back by a
-        // `basic.nack` behind all others.
-        if self.link.check().is_ok() {
-            self.link.close().await;
+        // I4: closing makes the broker requeue unacknowledged messages in order. With `basic.nack`,
+        // a quorum queue would put them at the back.
+        if self.connection.check().is_ok() {
+            self.connection.close().await;
         }
         Ok(())
     }
 
     pub(super) fn report(&self) -> SourceReport {
         let mut report = SourceReport::default();
-        report.phase = "reads".into();
-        let unsafe_yet = self.tag.saturating_sub(self.acknowledged);
+        report.phase = "reading".into();
+        let unacknowledged = self.tag.saturating_sub(self.acknowledged);
         report.gauges = vec![
-            Gauge::new("messages_unacknowledged", unsafe_yet as f64),
-            Gauge::new("messages_repeated", self.repeated as f64),
+            SourceGauge::new("messages_unacknowledged", unacknowledged as f64),
+            SourceGauge::new("messages_repeated", self.duplicates as f64),
         ];
         report
     }
 }
 
-/// Waits a moment until nobody else reads a queue.
-async fn alone(link: &Link, queue: &ShortString) -> Result<(), ConnectorError> {
-    /// The server notices in no time that a connection was closed.
-    const LOOKS: usize = 20;
+/// Waits briefly for the queue to have no other consumers.
+async fn wait_until_sole_consumer(
+    link: &AmqpClient,
+    queue: &ShortString,
+) -> Result<(), ConnectorError> {
+    /// The broker notices a closed connection almost immediately.
+    const MAX_ATTEMPTS: usize = 20;
     let mut others = 0;
-    for _ in 0..LOOKS {
+    for _ in 0..MAX_ATTEMPTS {
         let found = target::find(link, queue).await?;
-        let found = found.ok_or_else(|| super::missing(queue.as_str()))?;
+        let found = found.ok_or_else(|| super::queue_not_found(queue.as_str()))?;
         others = found.consumer_count();
         if others == 0 {
             return Ok(());
@@ -274,14 +302,14 @@ async fn alone(link: &Link, queue: &ShortString) -> Result<(), ConnectorError> {
         sleep(Duration::from_millis(50)).await;
     }
     let message = format!(
-        "queue `{queue}` is still read by somebody else ({others}), perhaps over a connection of ours that was lost"
+        "queue `{queue}` still has other consumers ({others}), possibly from a connection that Hermod lost"
     );
     Err(ConnectorError::new(ErrorKind::Unavailable, message)
-        .with_mend("end the other consumer, or set `shared`, with which the order is not kept"))
+        .with_mend("stop the other consumer, or set `shared` if message order does not matter"))
 }
 
-/// Tells one opening from the next.
-fn now() -> u64 {
+/// Returns an ID that distinguishes this session from earlier ones.
+fn new_session_id() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH);
     since.map_or(0, |since| since.as_nanos() as u64)
 }

@@ -1,81 +1,84 @@
-//! Configuration of the source `rabbitmq`.
+//! Configuration for the `rabbitmq` source.
 
-use hermod_sdk::{ConnectorConfig, ConnectorError, Problems};
+use hermod_sdk::{ConfigProblems, ConnectorConfig, ConnectorError};
 use lapin::types::ShortString;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use crate::rabbitmq::{access::RabbitmqAccess, feed::default_prefetch, target};
+use crate::rabbitmq::{access::RabbitmqAccess, consumer::default_prefetch, target};
 
-/// Where a source begins that has not read anything yet.
+/// Where to start reading when there is no stored position.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
-pub enum RabbitmqStart {
-    /// With the oldest message that the stream has.
+#[schemars(rename = "RabbitmqStart")]
+pub enum RabbitmqStartFrom {
+    /// Start with the oldest message in the stream.
     #[default]
     Oldest,
-    /// With what comes after the first start.
+    /// Read only messages published after the first start.
     New,
 }
 
-/// What a source does where messages are gone that it has not read.
+/// What to do when unread messages are no longer available.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
-pub enum RabbitmqLoss {
-    /// The workflow stops and says what is missing.
+#[schemars(rename = "RabbitmqLoss")]
+pub enum RabbitmqLossPolicy {
+    /// Stop the workflow and report what is missing.
     #[default]
     Stop,
-    /// It goes on with the oldest message that is there, and the log says what is missing.
+    /// Continue with the oldest available message and log what is missing.
     Continue,
 }
 
-/// Configuration of the source `rabbitmq`.
+/// Configuration for the `rabbitmq` source.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(extend("additionalProperties" = false))]
 #[non_exhaustive]
 pub struct RabbitmqStreamConfig {
-    /// The server and the account.
+    /// Broker address and credentials.
     #[serde(flatten)]
     pub access: RabbitmqAccess,
-    /// Stream that is read.
+    /// The stream to read.
     #[schemars(example = &"orders")]
     pub stream_name: String,
-    /// Where to begin when the workflow starts for the first time: `oldest` with the oldest message that is there, `new` with
-    /// what comes from then on, by the clock.
+    /// Where to start reading when the workflow first runs: `oldest` starts with the oldest
+    /// available message, and `new` reads only messages published from then on, by timestamp.
     #[serde(default)]
-    pub start: RabbitmqStart,
-    /// What happens where messages are gone that were not read, because the stream has thrown them away or was made anew:
-    /// `stop` the workflow and say what is missing, or `continue` with the oldest message that is there.
+    pub start: RabbitmqStartFrom,
+    /// What to do when unread messages are gone because the stream discarded them or was recreated:
+    /// `stop` the workflow and report what is missing, or `continue` with the oldest available
+    /// message.
     #[serde(default)]
-    pub on_loss: RabbitmqLoss,
-    /// Most messages that the server sends ahead.
+    pub on_loss: RabbitmqLossPolicy,
+    /// The maximum number of messages that the broker sends in advance.
     #[serde(default = "default_prefetch")]
     #[schemars(range(min = 1, max = 10_000), extend("x-advanced" = true))]
     pub prefetch: u16,
 }
 
 impl RabbitmqStreamConfig {
-    /// Returns the defaults for an address and a stream.
+    /// Creates a configuration for the given URL and stream, with defaults for everything else.
     pub fn new(url: impl Into<String>, stream_name: impl Into<String>) -> Self {
         Self {
             access: RabbitmqAccess::new(url),
             stream_name: stream_name.into(),
-            start: RabbitmqStart::default(),
-            on_loss: RabbitmqLoss::default(),
+            start: RabbitmqStartFrom::default(),
+            on_loss: RabbitmqLossPolicy::default(),
             prefetch: default_prefetch(),
         }
     }
 
     pub(super) fn stream(&self) -> Result<ShortString, ConnectorError> {
-        target::checked(&self.stream_name)
+        target::validated_name(&self.stream_name)
     }
 }
 
 impl ConnectorConfig for RabbitmqStreamConfig {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         self.access.check(problems);
         target::check_name("/stream_name", &self.stream_name, problems);
     }

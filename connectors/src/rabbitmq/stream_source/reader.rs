@@ -1,177 +1,187 @@
-//! Reads a stream, in order and without a hole.
+//! Reads a stream in order and without gaps.
 
 use std::{pin::Pin, sync::Arc, time::Duration};
 
 use hermod_sdk::{
-    ConnectorError, ErrorKind, Gauge, Message, Position, ReadLimit, SourceBatch, SourceReport, Text,
+    ConnectorError, ErrorKind, Message, Position, ReadLimit, SourceBatch, SourceGauge,
+    SourceReport, Text,
 };
 use tokio::time::{Instant, sleep_until};
 
 use super::{
-    config::{RabbitmqStart, RabbitmqStreamConfig},
-    edge::{Edge, Start, beginning, mark},
-    place::{Mark, Place, RabbitmqStreamPlace, Trail},
+    config::{RabbitmqStartFrom, RabbitmqStreamConfig},
+    position::{FingerprintHistory, RabbitmqStreamPosition, StreamFingerprint, StreamPositionKind},
+    seek::{RabbitmqStreamSeeker, StreamSeekResult, initial_position, mark},
 };
 use crate::rabbitmq::{
-    feed::{Delivery, Feed},
-    link::Link,
+    connection::AmqpClient,
+    consumer::{AmqpConsumer, AmqpDelivery},
     properties, target,
 };
 
-/// A search that is on its way; it stays with the source when a read is dropped.
-type Searching = Pin<Box<dyn Future<Output = Result<Start, ConnectorError>> + Send>>;
+/// A seek in progress. It is stored in the reader so that it survives a canceled read.
+type PendingStreamSeek =
+    Pin<Box<dyn Future<Output = Result<StreamSeekResult, ConnectorError>> + Send>>;
 
-pub(super) struct Reader {
-    link: Arc<Link>,
+pub(super) struct RabbitmqStreamReader {
+    connection: Arc<AmqpClient>,
     config: RabbitmqStreamConfig,
-    feed: Feed,
+    feed: AmqpConsumer,
     generation: u64,
     pub(super) marks_each: bool,
-    place: Option<Place>,
-    trail: Trail,
-    /// Offset that the next message must have.
+    stream_position: Option<StreamPositionKind>,
+    history: FingerprintHistory,
+    /// Expected offset of the next message.
     next: Option<u64>,
-    /// Whether the place is to be stored though no message came.
-    alone: bool,
-    searching: Option<Searching>,
-    /// The next message, where it did not fit into the last read.
-    held: Option<Taken>,
-    /// The last delivery that is dealt with, if the server does not know it.
-    done: Option<u64>,
-    /// What stands behind the last message.
-    stop: Option<Stop>,
-    /// When the stream is asked anew though nothing has gone wrong.
-    watch: Instant,
-    patience: Duration,
-    passed: u64,
+    /// Whether the position must be stored even though no message has arrived.
+    emit_initial_position: bool,
+    seeking: Option<PendingStreamSeek>,
+    /// The next message, if it did not fit into the previous read.
+    peeked: Option<PendingStreamMessage>,
+    /// Tag of the last processed delivery, if it has not been acknowledged yet.
+    pending_ack: Option<u64>,
+    /// The interruption that follows the last message, if any.
+    interruption: Option<StreamInterruption>,
+    /// When to resubscribe even though no error has occurred.
+    idle_deadline: Instant,
+    idle_timeout: Duration,
+    skipped: u64,
     lost: Option<String>,
 }
 
-/// After so long without a message the stream is asked anew, and then after twice the time: a server that was started again may forget
-/// a consumer, which then waits for ever on a connection that is well.
-const QUIET: Duration = Duration::from_secs(3);
-/// Longest time between two such questions.
-const QUIET_MAX: Duration = Duration::from_mins(1);
+/// Idle time after which the reader resubscribes; it doubles each time. A restarted broker can
+/// forget a consumer, which would then wait forever on a healthy connection.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(3);
+/// Maximum interval between resubscriptions.
+const IDLE_TIMEOUT_MAX: Duration = Duration::from_mins(1);
 
-/// A message as it goes on.
-struct Taken {
-    mark: Mark,
+/// A decoded delivery that has not been emitted yet.
+struct PendingStreamMessage {
+    mark: StreamFingerprint,
     tag: u64,
     message: Message,
 }
 
-/// Why reading does not go on as it was.
-enum Stop {
+/// The reason the current subscription cannot continue.
+enum StreamInterruption {
     Failed(ConnectorError),
-    /// Messages did not come.
-    Hole,
-    /// Nothing came for a while.
-    Quiet,
+    /// One or more offsets were not delivered.
+    Gap,
+    /// Nothing arrived within the idle timeout.
+    Idle,
 }
 
-async fn search(
-    link: Arc<Link>,
+async fn seek_stream(
+    link: Arc<AmqpClient>,
     config: RabbitmqStreamConfig,
-    place: Option<Place>,
-    is_behind_hole: bool,
-) -> Result<Start, ConnectorError> {
-    let edge = Edge {
-        link: &link,
+    stream_position: Option<StreamPositionKind>,
+    after_gap: bool,
+) -> Result<StreamSeekResult, ConnectorError> {
+    let seeker = RabbitmqStreamSeeker {
+        connection: &link,
         stream: config.stream()?,
         config: &config,
     };
-    edge.start(place, is_behind_hole).await
+    seeker.start(stream_position, after_gap).await
 }
 
-impl Reader {
+impl RabbitmqStreamReader {
     pub(super) async fn open(
         config: RabbitmqStreamConfig,
-        place: Option<RabbitmqStreamPlace>,
+        stream_position: Option<RabbitmqStreamPosition>,
         generation: u64,
     ) -> Result<Self, ConnectorError> {
-        let link = Arc::new(Link::open(&config.access).await?);
+        let link = Arc::new(AmqpClient::open(&config.access).await?);
         if target::find(&link, &config.stream()?).await?.is_none() {
-            return Err(super::missing(&config.stream_name));
+            return Err(super::stream_not_found(&config.stream_name));
         }
-        let stored = place.map(|RabbitmqStreamPlace(place)| place);
-        let is_new = stored.is_none() && config.start == RabbitmqStart::New;
-        let place = stored.or_else(|| beginning(config.start));
-        let start = search(Arc::clone(&link), config.clone(), place.clone(), false).await?;
+        let stored = stream_position.map(|RabbitmqStreamPosition(stream_position)| stream_position);
+        let is_new = stored.is_none() && config.start == RabbitmqStartFrom::New;
+        let stream_position = stored.or_else(|| initial_position(config.start));
+        let start = seek_stream(
+            Arc::clone(&link),
+            config.clone(),
+            stream_position.clone(),
+            false,
+        )
+        .await?;
         Ok(Self {
-            link,
+            connection: link,
             config,
             feed: start.feed,
             generation,
             marks_each: true,
-            // I2: where `new` begins is known from now on, whenever the first message comes.
-            alone: is_new,
-            trail: Trail::of(place.as_ref()),
-            place,
+            // I2: store the starting point of `new` now, however late the first message arrives.
+            emit_initial_position: is_new,
+            history: FingerprintHistory::from_position(stream_position.as_ref()),
+            stream_position,
             next: start.next,
-            searching: None,
-            held: None,
-            done: None,
-            stop: None,
-            watch: Instant::now() + QUIET,
-            patience: QUIET,
-            passed: 0,
+            seeking: None,
+            peeked: None,
+            pending_ack: None,
+            interruption: None,
+            idle_deadline: Instant::now() + IDLE_TIMEOUT,
+            idle_timeout: IDLE_TIMEOUT,
+            skipped: 0,
             lost: start.lost,
         })
     }
 
     /// # Cancel safety
-    /// What has come, and what is being looked for, is kept for the next read.
+    /// Deliveries already received and any seek in progress are kept for the next read.
     pub(super) async fn read(&mut self, limit: ReadLimit) -> Result<SourceBatch, ConnectorError> {
-        if std::mem::take(&mut self.alone) {
+        if std::mem::take(&mut self.emit_initial_position) {
             let position = self.position()?;
             let messages = Vec::new();
             return Ok(SourceBatch { messages, position });
         }
-        while self.held.is_none() {
-            self.mend().await?;
-            // The server sends as many more. What is dropped here has been sent.
-            if let Some(tag) = self.done.take() {
-                self.feed.acknowledge(&self.link, tag).await?;
+        while self.peeked.is_none() {
+            self.recover().await?;
+            // Acknowledging grants the broker more credit. The ack has been sent even if this
+            // future is dropped.
+            if let Some(tag) = self.pending_ack.take() {
+                self.feed.acknowledge(&self.connection, tag).await?;
             }
-            let come = tokio::select! {
+            let received = tokio::select! {
                 biased;
-                come = self.feed.next(&self.link) => Some(come?),
-                () = sleep_until(self.watch) => None,
+                received = self.feed.next(&self.connection) => Some(received?),
+                () = sleep_until(self.idle_deadline) => None,
             };
-            if let Some(delivery) = come {
-                self.patience = QUIET;
-                self.take(delivery)?;
+            if let Some(delivery) = received {
+                self.idle_timeout = IDLE_TIMEOUT;
+                self.accept(delivery)?;
             } else {
-                self.patience = (2 * self.patience).min(QUIET_MAX);
-                self.stop = Some(Stop::Quiet);
+                self.idle_timeout = (2 * self.idle_timeout).min(IDLE_TIMEOUT_MAX);
+                self.interruption = Some(StreamInterruption::Idle);
             }
-            self.watch = Instant::now() + self.patience;
+            self.idle_deadline = Instant::now() + self.idle_timeout;
         }
         let (mut messages, mut bytes) = (Vec::new(), 0);
-        while let Some(taken) = self.held.take() {
-            let size = taken.message.size();
+        while let Some(pending) = self.peeked.take() {
+            let size = pending.message.size();
             let is_full = messages.len() >= limit.messages || bytes + size > limit.bytes;
             if is_full && !messages.is_empty() {
-                self.held = Some(taken);
+                self.peeked = Some(pending);
                 break;
             }
             bytes += size;
-            self.done = Some(taken.tag);
-            self.trail.pass(taken.mark);
-            self.place = Some(Place::Behind {
-                last: taken.mark,
+            self.pending_ack = Some(pending.tag);
+            self.history.record(pending.mark);
+            self.stream_position = Some(StreamPositionKind::Behind {
+                last: pending.mark,
                 earlier: Vec::new(),
             });
-            let mut message = taken.message;
+            let mut message = pending.message;
             if self.marks_each {
                 message.position = Some(self.position()?);
             }
             messages.push(message);
-            self.look();
+            self.fill_peeked();
         }
-        // Only the last one has the trail: it would be long for each.
-        if let Some(Place::Behind { last, earlier }) = &mut self.place {
-            *earlier = self.trail.before(last.offset);
+        // Only the last message carries the history, which is too large to repeat in every
+        // position.
+        if let Some(StreamPositionKind::Behind { last, earlier }) = &mut self.stream_position {
+            *earlier = self.history.before(last.offset);
         }
         let position = self.position()?;
         if let Some(last) = messages.last_mut() {
@@ -180,70 +190,78 @@ impl Reader {
         Ok(SourceBatch { messages, position })
     }
 
-    /// Goes on at the place that was reached, if something has come in between.
-    async fn mend(&mut self) -> Result<(), ConnectorError> {
-        match self.stop.take() {
-            Some(Stop::Failed(error)) => return Err(error),
+    /// Resubscribes at the current position if reading was interrupted.
+    async fn recover(&mut self) -> Result<(), ConnectorError> {
+        match self.interruption.take() {
+            Some(StreamInterruption::Failed(error)) => return Err(error),
             Some(stop) => {
-                let (link, config) = (Arc::clone(&self.link), self.config.clone());
-                let is_behind_hole = matches!(stop, Stop::Hole);
-                let place = self.place.clone();
-                self.searching = Some(Box::pin(search(link, config, place, is_behind_hole)));
+                let (link, config) = (Arc::clone(&self.connection), self.config.clone());
+                let after_gap = matches!(stop, StreamInterruption::Gap);
+                let stream_position = self.stream_position.clone();
+                self.seeking = Some(Box::pin(seek_stream(
+                    link,
+                    config,
+                    stream_position,
+                    after_gap,
+                )));
             }
             None => {}
         }
-        if let Some(searching) = &mut self.searching {
+        if let Some(searching) = &mut self.seeking {
             let found = searching.await;
-            self.searching = None;
+            self.seeking = None;
             let found = found?;
             self.feed = found.feed;
-            self.done = None;
+            self.pending_ack = None;
             self.next = found.next;
-            self.passed += found.passed;
+            self.skipped += found.skipped;
             self.lost = found.lost.or(self.lost.take());
         }
         Ok(())
     }
 
     fn position(&self) -> Result<Position, ConnectorError> {
-        let wrong = || ConnectorError::new(ErrorKind::Internal, "a position cannot be written");
-        let place = RabbitmqStreamPlace(self.place.clone().ok_or_else(wrong)?);
-        Position::try_encode(self.generation, &place).map_err(|error| wrong().with_source(error))
+        let encode_error =
+            || ConnectorError::new(ErrorKind::Internal, "cannot encode the source position");
+        let stream_position =
+            RabbitmqStreamPosition(self.stream_position.clone().ok_or_else(encode_error)?);
+        Position::try_encode(self.generation, &stream_position)
+            .map_err(|error| encode_error().with_source(error))
     }
 
-    /// Takes the next message if it is here.
-    fn look(&mut self) {
-        while self.held.is_none() && self.stop.is_none() {
-            let Some(come) = self.feed.ready() else {
+    /// Buffers the next message if one is available without waiting.
+    fn fill_peeked(&mut self) {
+        while self.peeked.is_none() && self.interruption.is_none() {
+            let Some(received) = self.feed.try_recv() else {
                 return;
             };
-            if let Err(error) = come.and_then(|delivery| self.take(delivery)) {
-                self.stop = Some(Stop::Failed(error));
+            if let Err(error) = received.and_then(|delivery| self.accept(delivery)) {
+                self.interruption = Some(StreamInterruption::Failed(error));
             }
         }
     }
 
-    /// Holds what has come, if it is the next message.
-    fn take(&mut self, delivery: Delivery) -> Result<(), ConnectorError> {
+    /// Buffers a delivery if it has the expected offset.
+    fn accept(&mut self, delivery: AmqpDelivery) -> Result<(), ConnectorError> {
         let mark = mark(&delivery, &self.config.stream_name)?;
-        let Mark { offset, check } = mark;
+        let StreamFingerprint { offset, check } = mark;
         let next = self.next.unwrap_or(offset);
         if offset < next {
-            // Stored together with one that was asked for.
-            self.done = Some(delivery.tag);
+            // Delivered only because it shares a chunk with the requested offset.
+            self.pending_ack = Some(delivery.tag);
             return Ok(());
         }
         if offset > next {
-            self.stop = Some(Stop::Hole);
+            self.interruption = Some(StreamInterruption::Gap);
             return Ok(());
         }
         self.next = Some(offset + 1);
         let id = match properties::id(&delivery.properties) {
             Some(id) => Text::from(id.to_owned()),
-            // An offset alone may be another message's, once a stream was made anew.
+            // The offset alone is not unique, because a recreated stream reuses offsets.
             None => Text::from(format!("{}-{offset}-{check:08x}", self.config.stream_name)),
         };
-        self.held = Some(Taken {
+        self.peeked = Some(PendingStreamMessage {
             mark,
             tag: delivery.tag,
             message: properties::message(delivery, id, &self.config.stream_name),
@@ -252,16 +270,16 @@ impl Reader {
     }
 
     pub(super) async fn close(&mut self) {
-        self.searching = None;
-        if self.link.check().is_ok() {
-            self.link.close().await;
+        self.seeking = None;
+        if self.connection.check().is_ok() {
+            self.connection.close().await;
         }
     }
 
     pub(super) fn report(&self) -> SourceReport {
         let mut report = SourceReport::default();
-        report.phase = "reads".into();
-        let passed = Gauge::new("offsets_without_message", self.passed as f64);
+        report.phase = "reading".into();
+        let passed = SourceGauge::new("offsets_without_message", self.skipped as f64);
         report.gauges = vec![passed];
         report.warning.clone_from(&self.lost);
         report
@@ -273,16 +291,16 @@ pub(super) async fn sample(
     config: &RabbitmqStreamConfig,
     messages: usize,
 ) -> Result<Vec<Message>, ConnectorError> {
-    let link = Link::open(&config.access).await?;
-    let edge = Edge {
-        link: &link,
+    let link = AmqpClient::open(&config.access).await?;
+    let seeker = RabbitmqStreamSeeker {
+        connection: &link,
         config,
         stream: config.stream()?,
     };
-    let newest = edge.newest(messages).await;
+    let newest = seeker.newest(messages).await;
     link.close().await;
     let stream = &config.stream_name;
-    let message = |delivery: Delivery| {
+    let message = |delivery: AmqpDelivery| {
         let offset = mark(&delivery, stream)?.offset;
         let id =
             properties::id(&delivery.properties).map_or_else(|| offset.to_string(), str::to_owned);

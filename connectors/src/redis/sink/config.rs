@@ -1,55 +1,59 @@
-//! Configuration of the sink `redis`, and the stream that a message goes to.
+//! Configuration for the `redis` sink, and routing of messages to streams.
 
-use hermod_sdk::{ConnectorConfig, Format, Message, Problems};
+use hermod_sdk::{ConfigProblems, ConnectorConfig, Message, OutputFormat};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::redis::server::RedisServer;
 
-/// What an entry's fields are.
+/// The fields to write to each entry.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum RedisFields {
-    /// The message: its `id`, what is known of its origin, its headers, and its `payload`.
+    /// The message's `id`, origin metadata, headers and `payload`.
     #[default]
     Message,
     /// The fields of the payload, which must be a JSON object.
     Payload,
 }
 
-/// Configuration of the sink `redis`.
+/// Configuration for the `redis` sink.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(extend("additionalProperties" = false))]
 #[non_exhaustive]
 pub struct RedisSinkConfig {
-    /// The server and the account.
+    /// Server address and credentials.
     #[serde(flatten)]
     pub server: RedisServer,
-    /// Stream that is written. `{database}`, `{schema}` and `{table}` stand for those that a message comes from, so that each
-    /// table has its own stream.
+    /// The stream to write to. `{database}`, `{schema}` and `{table}` are replaced with values from
+    /// the message, so that each table can have its own stream.
     #[schemars(example = &"orders")]
     pub stream: String,
-    /// What an entry's fields are: `message` is the message's `id`, what is known of its origin, its headers and its `payload`;
-    /// `payload` is the fields of the payload, each as text.
+    /// The fields to write to each entry: `message` writes the message's `id`, origin metadata,
+    /// headers and `payload`; `payload` writes each field of the payload as a string.
     #[serde(default)]
     pub fields: RedisFields,
-    /// What stands in the field `payload`: `payload` is the payload as it came, `json` is the whole message as one JSON object.
+    /// The encoding of the `payload` field: `payload` writes the payload unchanged, and `json`
+    /// writes the whole message as a JSON object.
     #[serde(default)]
-    pub format: Format,
-    /// About how many entries a stream keeps; older ones are removed, read or not. Without it all of them stay.
+    pub format: OutputFormat,
+    /// The approximate maximum length of a stream. Older entries are trimmed whether or not they
+    /// have been read. If unset, streams are not trimmed.
     #[serde(default)]
     #[schemars(range(min = 1))]
     pub maxlen: Option<u64>,
-    /// Whether a message that was written already is recognised by its id and left out.
+    /// Whether to skip messages that have already been written, based on their IDs.
     #[serde(default = "default_deduplicate")]
     pub deduplicate: bool,
-    /// How long a message is remembered, in milliseconds; by default what the node's `idempotency_ttl` says, a day.
+    /// How long message IDs are retained for deduplication, in milliseconds. Defaults to the node's
+    /// `idempotency_ttl`, which is one day by default.
     #[serde(default)]
     #[schemars(range(min = 1000), extend("x-advanced" = true, "x-unit" = "ms"))]
     pub idempotency_ttl_ms: Option<u64>,
-    /// What the names of the keys begin with that remember ids; by default what the node's `idempotency_namespace` says, `hermod:idemp`.
+    /// The prefix of the keys that store message IDs for deduplication. Defaults to the node's
+    /// `idempotency_namespace`, which is `hermod:idemp` by default.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub idempotency_namespace: Option<String>,
@@ -60,13 +64,13 @@ fn default_deduplicate() -> bool {
 }
 
 impl RedisSinkConfig {
-    /// Returns the defaults for a stream.
+    /// Creates a configuration for the given server and stream, with defaults for everything else.
     pub fn new(server: RedisServer, stream: impl Into<String>) -> Self {
         Self {
             server,
             stream: stream.into(),
             fields: RedisFields::default(),
-            format: Format::default(),
+            format: OutputFormat::default(),
             maxlen: None,
             deduplicate: default_deduplicate(),
             idempotency_ttl_ms: None,
@@ -74,19 +78,19 @@ impl RedisSinkConfig {
         }
     }
 
-    pub(super) fn route(&self) -> Result<Route, String> {
-        Route::parse(&self.stream)
+    pub(super) fn route(&self) -> Result<RedisStreamTemplate, String> {
+        RedisStreamTemplate::parse(&self.stream)
     }
 }
 
 impl ConnectorConfig for RedisSinkConfig {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         self.server.check(problems);
         if let Err(message) = self.route() {
             problems.add("/stream", message);
         }
-        if self.fields == RedisFields::Payload && self.format == Format::Json {
-            let message = "`json` is for the field `payload`, which entries do not have here";
+        if self.fields == RedisFields::Payload && self.format == OutputFormat::Json {
+            let message = "`json` applies to the `payload` field, which is not written when `fields` is `payload`";
             problems.add("/format", message);
         }
     }
@@ -101,46 +105,49 @@ impl ConnectorConfig for RedisSinkConfig {
     }
 }
 
-/// The stream that a message goes to, perhaps with places that the message fills.
+/// A stream name, optionally with placeholders that are filled from the message.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Route(String);
+pub(super) struct RedisStreamTemplate(String);
 
-/// What a message fills.
-const PLACES: [&str; 3] = ["{database}", "{schema}", "{table}"];
+/// Placeholders that are filled from the message.
+const PLACEHOLDERS: [&str; 3] = ["{database}", "{schema}", "{table}"];
 
-impl Route {
+impl RedisStreamTemplate {
     fn parse(text: &str) -> Result<Self, String> {
         if text.is_empty() {
-            return Err("names no stream".to_owned());
+            return Err("must specify a stream".to_owned());
         }
         Ok(Self(text.to_owned()))
     }
 
-    /// Returns whether every message goes to the same stream. Other braces are part of the name: clusters go by them.
+    /// Returns whether all messages go to the same stream. Any other braces are part of the name,
+    /// since Redis Cluster uses them as hash tags.
     pub(super) fn is_fixed(&self) -> bool {
-        !PLACES.iter().any(|place| self.0.contains(place))
+        !PLACEHOLDERS
+            .iter()
+            .any(|placeholder| self.0.contains(placeholder))
     }
 
-    /// Returns the stream that every message goes to, if it is the same.
+    /// Returns the stream name if it has no placeholders.
     pub(super) fn fixed(&self) -> Option<String> {
         self.is_fixed().then(|| self.0.clone())
     }
 
-    /// Returns the stream of a message.
-    pub(super) fn stream(&self, message: &Message) -> Result<String, String> {
+    /// Renders the stream name for a message.
+    pub(super) fn render(&self, message: &Message) -> Result<String, String> {
         let mut name = self.0.clone();
         let values = [&message.database, &message.schema, &message.table];
-        for (place, value) in PLACES.iter().zip(values) {
-            if !name.contains(place) {
+        for (placeholder, value) in PLACEHOLDERS.iter().zip(values) {
+            if !name.contains(placeholder) {
                 continue;
             }
             if value.is_empty() {
-                let what = place.trim_matches(['{', '}']);
+                let field = placeholder.trim_matches(['{', '}']);
                 return Err(format!(
-                    "the message says of no {what}, which the name of the stream needs"
+                    "the message has no {field}, which the stream name requires"
                 ));
             }
-            name = name.replace(place, value);
+            name = name.replace(placeholder, value);
         }
         Ok(name)
     }
@@ -151,13 +158,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_message_fills_the_places_and_other_braces_stay() {
+    fn fills_placeholders_and_keeps_other_braces() {
         let message = Message::new("1", "{}").with_table("orders");
-        let route = Route::parse("{shop}:{table}").unwrap();
-        assert_eq!(route.stream(&message).unwrap(), "{shop}:orders");
+        let route = RedisStreamTemplate::parse("{shop}:{table}").unwrap();
+        assert_eq!(route.render(&message).unwrap(), "{shop}:orders");
         assert!(!route.is_fixed());
-        assert!(Route::parse("{shop}:x").unwrap().is_fixed());
-        let error = Route::parse("{schema}.{table}").unwrap().stream(&message);
+        assert!(RedisStreamTemplate::parse("{shop}:x").unwrap().is_fixed());
+        let error = RedisStreamTemplate::parse("{schema}.{table}")
+            .unwrap()
+            .render(&message);
         assert!(error.unwrap_err().contains("no schema"));
     }
 }

@@ -1,68 +1,70 @@
-//! A batch as entries of streams.
+//! Encodes a batch as stream entries.
 
 use std::{collections::HashSet, time::Duration};
 
 use bytes::Bytes;
 use hermod_sdk::{
-    Batch, ConnectorError, ErrorKind, Format, Message, Operation, Outcome, SinkContext, Text,
+    Batch, ConnectorError, ErrorKind, Message, Operation, OutputFormat, RecordOutcome, SinkContext,
+    Text,
 };
 use serde_json::Value;
 
-use super::config::{RedisFields, RedisSinkConfig, Route};
+use super::config::{RedisFields, RedisSinkConfig, RedisStreamTemplate};
 use crate::{
     idempotency::IdempotencyKeys,
-    redis::protocol::{Commands, cmd},
+    redis::protocol::{RedisPipeline, cmd},
 };
 
 /// Source: <https://redis.io/docs/latest/develop/programmability/eval-intro/>
-const REMEMBER: &str = include_str!("remember.lua");
+const DEDUP_SCRIPT: &str = include_str!("remember.lua");
 
-/// How entries are made of messages.
+/// Settings for encoding messages as entries.
 #[derive(Clone, Debug)]
-pub(super) struct Shape {
-    pub(super) route: Route,
+pub(super) struct RedisEntryEncoder {
+    pub(super) route: RedisStreamTemplate,
     fields: RedisFields,
-    format: Format,
-    keep: u64,
-    /// How long a message is remembered.
+    format: OutputFormat,
+    maxlen: u64,
+    /// How long message IDs are retained for deduplication.
     ttl: Option<Duration>,
     namespace: String,
-    /// Ids are those of one workflow, and two sinks may write the same message.
-    owner: String,
-    /// Longest value that the server takes.
+    /// Scopes the IDs to a workflow and sink. IDs are unique only within a workflow, and two sinks
+    /// may write the same message.
+    scope: String,
+    /// Maximum value size that the server accepts.
     pub(super) value_bytes_max: usize,
 }
 
-impl Shape {
-    pub(super) fn of(config: &RedisSinkConfig, cx: &SinkContext) -> Result<Self, ConnectorError> {
-        let wrong = |message| ConnectorError::new(ErrorKind::Internal, message);
-        let usual = IdempotencyKeys::installed();
+impl RedisEntryEncoder {
+    pub(super) fn new(config: &RedisSinkConfig, cx: &SinkContext) -> Result<Self, ConnectorError> {
+        let internal = |message| ConnectorError::new(ErrorKind::Internal, message);
+        let defaults = IdempotencyKeys::installed();
         let ttl = config.idempotency_ttl_ms.map(Duration::from_millis);
         Ok(Self {
-            route: config.route().map_err(wrong)?,
+            route: config.route().map_err(internal)?,
             fields: config.fields,
             format: config.format,
-            keep: config.maxlen.unwrap_or(0),
-            ttl: config.deduplicate.then(|| ttl.unwrap_or(usual.ttl)),
+            maxlen: config.maxlen.unwrap_or(0),
+            ttl: config.deduplicate.then(|| ttl.unwrap_or(defaults.ttl)),
             namespace: config
                 .idempotency_namespace
                 .clone()
-                .unwrap_or(usual.namespace),
-            owner: format!("{}/{}", cx.workflow, cx.sink),
+                .unwrap_or(defaults.namespace),
+            scope: format!("{}/{}", cx.workflow, cx.sink),
             value_bytes_max: usize::MAX,
         })
     }
 
-    fn entry(&self, message: &Message) -> Result<(String, Vec<Field>), String> {
-        let stream = self.route.stream(message)?;
+    fn encode(&self, message: &Message) -> Result<(String, Vec<RedisEntryField>), String> {
+        let stream = self.route.render(message)?;
         let fields = match self.fields {
-            RedisFields::Message => self.of_message(message),
-            RedisFields::Payload => of_payload(message)?,
+            RedisFields::Message => self.message_fields(message),
+            RedisFields::Payload => payload_fields(message)?,
         };
         let longest = fields.iter().map(|(_, value)| value.len()).max();
         if longest.is_some_and(|longest| longest > self.value_bytes_max) {
             return Err(format!(
-                "a field of {} bytes is longer than the {} that the server's setting `proto-max-bulk-len` allows",
+                "a field of {} bytes exceeds the server's `proto-max-bulk-len` limit of {}",
                 longest.unwrap_or_default(),
                 self.value_bytes_max
             ));
@@ -70,42 +72,44 @@ impl Shape {
         Ok((stream, fields))
     }
 
-    fn of_message(&self, message: &Message) -> Vec<Field> {
+    fn message_fields(&self, message: &Message) -> Vec<RedisEntryField> {
         let mut fields = Vec::with_capacity(2);
         fields.push((name("id"), text(&message.id)));
         if message.operation != Operation::Event {
             fields.push((name("operation"), message.operation.name().into()));
         }
-        for (title, value) in [
+        for (field_name, value) in [
             ("database", &message.database),
             ("schema", &message.schema),
             ("table", &message.table),
         ] {
             if !value.is_empty() {
-                fields.push((name(title), text(value)));
+                fields.push((name(field_name), text(value)));
             }
         }
         if let Some(key) = &message.key {
             fields.push((name("key"), key.clone()));
         }
         let headers = message.headers().iter();
-        fields.extend(headers.map(|(title, value)| (text(title), value.clone())));
-        if !message.payload.is_absent() || self.format == Format::Json {
+        fields.extend(headers.map(|(field_name, value)| (text(field_name), value.clone())));
+        if !message.payload.is_absent() || self.format == OutputFormat::Json {
             fields.push((name("payload"), self.format.body(message)));
         }
         fields
     }
 
-    /// Returns what the names of the keys begin with that remember a stream's messages. A cluster keeps them beside the stream.
-    fn memory(&self, stream: &str) -> String {
-        let (namespace, owner) = (&self.namespace, &self.owner);
-        format!("{namespace}:{{{}}}:{owner}", tag(stream))
+    /// Returns the prefix of a stream's deduplication keys. Its hash tag puts them in the same
+    /// cluster slot as the stream.
+    fn dedup_key_prefix(&self, stream: &str) -> String {
+        let (namespace, owner) = (&self.namespace, &self.scope);
+        format!("{namespace}:{{{}}}:{owner}", hash_tag(stream))
     }
 
-    /// Returns commands that do nothing, but need the rights to remember messages; none where nothing is remembered.
-    pub(super) fn attempt(&self) -> Option<Commands> {
+    /// Returns harmless commands that require the same permissions as deduplication, or `None` if
+    /// deduplication is off.
+    pub(super) fn permission_probe(&self) -> Option<RedisPipeline> {
         self.ttl?;
-        let name = self.memory("attempt");
+        let name = self.dedup_key_prefix("attempt");
         let mut commands = cmd("HSET");
         commands.arg(&name).arg("").arg("");
         commands.cmd("PEXPIRE").arg(&name).number(1_u64);
@@ -113,17 +117,17 @@ impl Shape {
     }
 }
 
-/// Returns the part of a key by which a cluster chooses its node.
+/// Returns the part of a key that Redis Cluster hashes to choose a slot.
 ///
 /// Source: <https://redis.io/docs/latest/operate/oss_and_stack/reference/cluster-spec/#hash-tags>
-fn tag(key: &str) -> &str {
+fn hash_tag(key: &str) -> &str {
     let inner = key
         .split_once('{')
         .and_then(|(_, rest)| rest.split_once('}'));
     inner.map_or(key, |(tag, _)| if tag.is_empty() { key } else { tag })
 }
 
-type Field = (Bytes, Bytes);
+type RedisEntryField = (Bytes, Bytes);
 
 fn name(name: &'static str) -> Bytes {
     Bytes::from_static(name.as_bytes())
@@ -133,163 +137,171 @@ fn text(text: &Text) -> Bytes {
     text.as_bytes().clone()
 }
 
-/// Takes the payload's fields, or those of the row before where nothing is left of it. A null has no field.
-fn of_payload(message: &Message) -> Result<Vec<Field>, String> {
+/// Returns the fields of the payload, or of the before image if there is no payload. Null values
+/// are omitted.
+fn payload_fields(message: &Message) -> Result<Vec<RedisEntryField>, String> {
     let mut payload = match &message.before {
         Some(before) if message.payload.is_absent() => before.clone().into(),
         _ => message.payload.clone(),
     };
     let value = payload.value().map_err(|error| error.to_string())?;
     let Value::Object(object) = value else {
-        return Err("the payload is no JSON object, and its fields are to be written".to_owned());
+        return Err("the payload must be a JSON object when `fields` is `payload`".to_owned());
     };
     let mut fields = Vec::with_capacity(object.len() + 1);
     if message.operation != Operation::Event {
         fields.push((name("_operation"), message.operation.name().into()));
     }
-    for (title, value) in object {
+    for (field_name, value) in object {
         fields.push(match value {
             Value::Null => continue,
-            Value::String(value) => (title.clone().into(), value.clone().into()),
-            value => (title.clone().into(), value.to_string().into()),
+            Value::String(value) => (field_name.clone().into(), value.clone().into()),
+            value => (field_name.clone().into(), value.to_string().into()),
         });
     }
     if fields.is_empty() {
-        return Err("the payload has no fields, and an entry needs one".to_owned());
+        return Err(
+            "the payload has no fields, but a stream entry requires at least one".to_owned(),
+        );
     }
     Ok(fields)
 }
 
-/// One entry, and the place of its message in the batch.
-struct Entry {
+/// An encoded entry and the index of its message in the batch.
+struct EncodedRedisEntry {
     index: usize,
     stream: usize,
-    fields: Vec<Field>,
+    fields: Vec<RedisEntryField>,
 }
 
-/// What can be written of a batch.
-pub(super) struct Entries<'a> {
-    shape: &'a Shape,
+/// The messages of a batch that could be encoded.
+pub(super) struct RedisEntryBatch<'a> {
+    encoder: &'a RedisEntryEncoder,
     batch: &'a Batch,
     streams: Vec<String>,
-    all: Vec<Entry>,
-    /// Places of the messages that cannot be written, and why.
-    refused: Vec<(usize, String)>,
+    entries: Vec<EncodedRedisEntry>,
+    /// Batch indexes of the messages that could not be encoded, with the reasons.
+    rejected: Vec<(usize, String)>,
 }
 
-impl<'a> Entries<'a> {
-    pub(super) fn of(shape: &'a Shape, batch: &'a Batch) -> Self {
-        let mut made = Self {
-            shape,
+impl<'a> RedisEntryBatch<'a> {
+    pub(super) fn encode(encoder: &'a RedisEntryEncoder, batch: &'a Batch) -> Self {
+        let mut entries = Self {
+            encoder,
             batch,
             streams: Vec::new(),
-            all: Vec::with_capacity(batch.records.len()),
-            refused: Vec::new(),
+            entries: Vec::with_capacity(batch.records.len()),
+            rejected: Vec::new(),
         };
         for (index, record) in batch.records.iter().enumerate() {
-            match shape.entry(&record.message) {
+            match encoder.encode(&record.message) {
                 Ok((stream, fields)) => {
-                    let known = made.streams.iter().position(|known| *known == stream);
-                    let stream = known.unwrap_or_else(|| {
-                        made.streams.push(stream);
-                        made.streams.len() - 1
+                    let existing = entries
+                        .streams
+                        .iter()
+                        .position(|existing| *existing == stream);
+                    let stream = existing.unwrap_or_else(|| {
+                        entries.streams.push(stream);
+                        entries.streams.len() - 1
                     });
-                    made.all.push(Entry {
+                    entries.entries.push(EncodedRedisEntry {
                         index,
                         stream,
                         fields,
                     });
                 }
-                Err(reason) => made.refused.push((index, reason)),
+                Err(reason) => entries.rejected.push((index, reason)),
             }
         }
-        made
+        entries
     }
 
     pub(super) fn len(&self) -> usize {
-        self.all.len()
+        self.entries.len()
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.all.is_empty()
+        self.entries.is_empty()
     }
 
-    /// Returns the place in the batch of each entry's message.
-    pub(super) fn places(&self) -> impl Iterator<Item = usize> {
-        self.all.iter().map(|entry| entry.index)
+    /// Returns the batch index of each entry's message.
+    pub(super) fn batch_indexes(&self) -> impl Iterator<Item = usize> {
+        self.entries.iter().map(|entry| entry.index)
     }
 
     /// Returns the stream of an entry.
     pub(super) fn stream(&self, number: usize) -> &str {
-        let entry = self.all.get(number);
+        let entry = self.entries.get(number);
         entry.map_or("", |entry| &self.streams[entry.stream])
     }
 
-    /// Returns what becomes of the batch if all entries are written.
-    pub(super) fn outcomes(&self) -> Vec<Outcome> {
-        let mut outcomes = vec![Outcome::Written; self.batch.records.len()];
-        for (index, reason) in &self.refused {
+    /// Returns the outcomes for the batch, assuming that all entries are written.
+    pub(super) fn outcomes(&self) -> Vec<RecordOutcome> {
+        let mut outcomes = vec![RecordOutcome::Written; self.batch.records.len()];
+        for (index, reason) in &self.rejected {
             let reason = reason.clone();
-            outcomes[*index] = Outcome::Rejected { reason };
+            outcomes[*index] = RecordOutcome::Rejected { reason };
         }
         outcomes
     }
 
-    /// Returns the question which of them are there already, if that is remembered.
-    pub(super) fn question(&self) -> Option<Commands> {
-        Some(self.remember("find", self.shape.ttl?))
+    /// Returns the command that finds entries already written, or `None` if deduplication is off.
+    pub(super) fn duplicate_query(&self) -> Option<RedisPipeline> {
+        Some(self.dedup_command("find", self.encoder.ttl?))
     }
 
-    /// Takes out those that are there already. They are counted as the script counts them, from 1 on.
-    pub(super) fn leave_out(&mut self, places: &[usize]) {
-        let known: HashSet<usize> = places.iter().copied().collect();
-        let mut by_stream: Vec<usize> = (0..self.all.len()).collect();
-        by_stream.sort_by_key(|number| self.all[*number].stream);
-        let mut is_known = vec![false; self.all.len()];
-        for (place, number) in (1..).zip(by_stream) {
-            is_known[number] = known.contains(&place);
+    /// Removes duplicates, given as 1-based indexes in the order that the script uses.
+    pub(super) fn remove_duplicates(&mut self, duplicates: &[usize]) {
+        let existing: HashSet<usize> = duplicates.iter().copied().collect();
+        let mut by_stream: Vec<usize> = (0..self.entries.len()).collect();
+        by_stream.sort_by_key(|number| self.entries[*number].stream);
+        let mut is_duplicate = vec![false; self.entries.len()];
+        for (script_index, number) in (1..).zip(by_stream) {
+            is_duplicate[number] = existing.contains(&script_index);
         }
-        let mut is_known = is_known.into_iter();
-        self.all.retain(|_| is_known.next() != Some(true));
+        let mut is_duplicate = is_duplicate.into_iter();
+        self.entries.retain(|_| is_duplicate.next() != Some(true));
     }
 
-    /// Returns the transaction that adds all of them.
-    pub(super) fn transaction(&self) -> Commands {
+    /// Returns the transaction that appends all entries.
+    pub(super) fn transaction(&self) -> RedisPipeline {
         let mut commands = cmd("MULTI");
-        let mut left = vec![0; self.streams.len()];
-        for entry in &self.all {
-            left[entry.stream] += 1;
+        let mut remaining = vec![0; self.streams.len()];
+        for entry in &self.entries {
+            remaining[entry.stream] += 1;
         }
-        for entry in &self.all {
+        for entry in &self.entries {
             commands.cmd("XADD").arg(&self.streams[entry.stream]);
-            left[entry.stream] -= 1;
-            if self.shape.keep > 0 && left[entry.stream] == 0 {
-                commands.arg("MAXLEN").arg("~").number(self.shape.keep);
+            remaining[entry.stream] -= 1;
+            if self.encoder.maxlen > 0 && remaining[entry.stream] == 0 {
+                commands.arg("MAXLEN").arg("~").number(self.encoder.maxlen);
             }
             commands.arg("*");
             for (name, value) in &entry.fields {
                 commands.arg(name).arg(value);
             }
         }
-        if let Some(ttl) = self.shape.ttl {
-            commands.append(self.remember("keep", ttl));
+        if let Some(ttl) = self.encoder.ttl {
+            commands.append(self.dedup_command("keep", ttl));
         }
         commands.cmd("EXEC");
         commands
     }
 
-    /// Returns the command that finds or remembers what they are made of.
-    fn remember(&self, task: &str, ttl: Duration) -> Commands {
+    /// Returns the script call that looks up or records the message IDs.
+    fn dedup_command(&self, task: &str, ttl: Duration) -> RedisPipeline {
         let mut command = cmd("EVAL");
-        command.arg(REMEMBER).number(2 * self.streams.len());
+        command.arg(DEDUP_SCRIPT).number(2 * self.streams.len());
         for stream in &self.streams {
-            command.arg(stream).arg(self.shape.memory(stream));
+            command
+                .arg(stream)
+                .arg(self.encoder.dedup_key_prefix(stream));
         }
         command.arg(task).number(ttl.as_millis().max(1));
         for stream in 0..self.streams.len() {
-            let its = || self.all.iter().filter(|entry| entry.stream == stream);
-            command.number(its().count());
-            for entry in its() {
+            let stream_entries = || self.entries.iter().filter(|entry| entry.stream == stream);
+            command.number(stream_entries().count());
+            for entry in stream_entries() {
                 command.arg(&self.batch.records[entry.index].message.id);
             }
         }
@@ -302,14 +314,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_cluster_keeps_the_key_beside_its_stream() {
+    fn extracts_cluster_hash_tag() {
         for (stream, expected) in [
             ("orders", "orders"),
             ("{shop}:orders", "shop"),
             ("{}:orders", "{}:orders"),
             ("a{b}c{d}", "b"),
         ] {
-            assert_eq!(tag(stream), expected, "{stream}");
+            assert_eq!(hash_tag(stream), expected, "{stream}");
         }
     }
 }

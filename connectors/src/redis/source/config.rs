@@ -1,68 +1,73 @@
-//! Configuration of the source `redis`.
+//! Configuration for the `redis` source.
 
-use hermod_sdk::{ConnectorConfig, Problems};
+use hermod_sdk::{ConfigProblems, ConnectorConfig};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use crate::redis::server::RedisServer;
 
-/// Where a stream is read from that was not read before.
+/// Where to start reading a stream that has no stored position.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
-pub enum RedisStart {
-    /// From its oldest entry on.
+#[schemars(rename = "RedisStart")]
+pub enum RedisStartFrom {
+    /// Start with the oldest entry.
     #[default]
     Oldest,
-    /// Only what is added from now on.
+    /// Read only entries added from now on.
     New,
 }
 
-/// What becomes of a source that finds entries gone which it has not read.
+/// What to do when unread entries are no longer available.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
-pub enum RedisLoss {
-    /// It stops and says what is missing.
+#[schemars(rename = "RedisLoss")]
+pub enum RedisLossPolicy {
+    /// Stop and report what is missing.
     #[default]
     Stop,
-    /// It says what is missing, and goes on with the oldest entry that is left.
+    /// Report what is missing and continue with the oldest remaining entry.
     Continue,
 }
 
-/// Configuration of the source `redis`.
+/// Configuration for the `redis` source.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[schemars(extend("additionalProperties" = false))]
 #[non_exhaustive]
 pub struct RedisSourceConfig {
-    /// The server and the account.
+    /// Server address and credentials.
     #[serde(flatten)]
     pub server: RedisServer,
-    /// Streams that are read, with commas between them. One that is not there yet is waited for.
+    /// A comma-separated list of streams to read. If a stream does not exist yet, the source waits
+    /// for it.
     #[schemars(example = &"orders")]
     pub stream: String,
-    /// Consumer group that shares the streams among several readers. Without one Hermod keeps its place itself, and reads every
-    /// entry once.
+    /// The consumer group to join, which distributes entries among its consumers. If unset, Hermod
+    /// tracks the position itself and reads every entry once.
     #[serde(default)]
     pub group: Option<String>,
-    /// Name of this reader in the group; by default one that is made from the names of workflow and source.
+    /// The consumer name within the group. Defaults to a name derived from the workflow and source
+    /// names.
     #[serde(default)]
     #[schemars(extend("x-advanced" = true))]
     pub consumer: Option<String>,
-    /// After this time without a word, what other readers of the group have in hand is taken over from them, in milliseconds.
+    /// How long another consumer's pending entries must be idle before this source claims them, in
+    /// milliseconds.
     #[serde(default = "default_claim_idle_ms")]
     #[schemars(range(min = 100), extend("x-advanced" = true, "x-unit" = "ms"))]
     pub claim_idle_ms: u64,
-    /// Where a stream is read from that was not read before: `oldest` or `new`.
+    /// Where to start reading a stream that has no stored position: `oldest` or `new`.
     #[serde(default)]
-    pub start: RedisStart,
-    /// What to do when entries are gone that were not read, because the stream was trimmed, evicted or removed: `stop`, or
-    /// `continue` with what is left.
+    pub start: RedisStartFrom,
+    /// What to do when unread entries are gone because the stream was trimmed, evicted or deleted:
+    /// `stop`, or `continue` with the remaining entries.
     #[serde(default)]
-    pub on_loss: RedisLoss,
-    /// Field of an entry that is the message's payload; the other fields become headers. An entry without it becomes a JSON
-    /// object of its fields.
+    pub on_loss: RedisLossPolicy,
+    /// The entry field to use as the message payload. Other fields become headers. If an entry
+    /// lacks this field, the payload is a JSON object of its fields.
     #[serde(default = "default_payload_field")]
     #[schemars(extend("x-advanced" = true))]
     pub payload_field: String,
@@ -77,7 +82,8 @@ fn default_payload_field() -> String {
 }
 
 impl RedisSourceConfig {
-    /// Returns the defaults for streams with commas between them.
+    /// Creates a configuration for a comma-separated list of streams, with defaults for everything
+    /// else.
     pub fn new(server: RedisServer, stream: impl Into<String>) -> Self {
         Self {
             server,
@@ -85,17 +91,17 @@ impl RedisSourceConfig {
             group: None,
             consumer: None,
             claim_idle_ms: default_claim_idle_ms(),
-            start: RedisStart::default(),
-            on_loss: RedisLoss::default(),
+            start: RedisStartFrom::default(),
+            on_loss: RedisLossPolicy::default(),
             payload_field: default_payload_field(),
         }
     }
 
-    /// Returns the streams, each once.
+    /// Returns the stream names without duplicates.
     pub(in crate::redis) fn streams(&self) -> Vec<String> {
         let mut streams: Vec<String> = Vec::new();
         for name in self.stream.split(',').map(str::trim) {
-            if !name.is_empty() && !streams.iter().any(|known| known == name) {
+            if !name.is_empty() && !streams.iter().any(|existing| existing == name) {
                 streams.push(name.to_owned());
             }
         }
@@ -104,21 +110,21 @@ impl RedisSourceConfig {
 }
 
 impl ConnectorConfig for RedisSourceConfig {
-    fn check(&self, problems: &mut Problems) {
+    fn check(&self, problems: &mut ConfigProblems) {
         self.server.check(problems);
         let streams = self.streams();
         if streams.is_empty() {
-            problems.add("/stream", "names no stream");
+            problems.add("/stream", "must specify at least one stream");
         }
-        // Each has a position under its name.
+        // Each stream's position is keyed by its name.
         if streams.iter().any(|name| name.len() > 255) {
-            problems.add("/stream", "a name is longer than 255 bytes");
+            problems.add("/stream", "a stream name is longer than 255 bytes");
         }
         if self.group.as_deref() == Some("") {
             problems.add("/group", "is empty; remove it to read without a group");
         }
         if self.consumer.is_some() && self.group.is_none() {
-            problems.add("/consumer", "has no `group` beside it");
+            problems.add("/consumer", "requires `group`");
         }
     }
 

@@ -1,105 +1,110 @@
-//! One stream as the source has read it, held against what the server says of it.
+//! Tracks the read position in one stream and checks it against the stream's state on the server.
 
 use hermod_sdk::ConnectorError;
 
 use crate::redis::{
-    entry::{EntryId, sequence, text, unreadable},
-    protocol::Value,
+    entry::{RedisEntryId, expect_array, text, unexpected_reply},
+    protocol::RespValue,
 };
 
-/// What `XINFO STREAM` says.
+/// A parsed `XINFO STREAM` reply.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(in crate::redis) struct About {
+pub(in crate::redis) struct RedisStreamInfo {
     pub(in crate::redis) length: u64,
-    /// Id of the newest entry, even if that is gone.
-    pub(in crate::redis) newest: EntryId,
-    /// How many entries it ever got; from version 7.0 on.
+    /// ID of the last entry added, even if it has since been deleted.
+    pub(in crate::redis) newest: RedisEntryId,
+    /// Total number of entries ever added (Redis 7.0 and later).
     pub(in crate::redis) added: Option<u64>,
-    /// Highest id that was removed by itself. Trimming leaves it alone.
-    removed: EntryId,
+    /// Highest ID that was explicitly deleted. Trimming does not affect it.
+    max_deleted: RedisEntryId,
 }
 
-impl About {
-    pub(in crate::redis) fn read(answer: Value) -> Result<Self, ConnectorError> {
-        let mut about = Self::default();
-        let mut parts = sequence(answer)?.into_iter();
+impl RedisStreamInfo {
+    pub(in crate::redis) fn from_reply(reply: RespValue) -> Result<Self, ConnectorError> {
+        let mut info = Self::default();
+        let mut parts = expect_array(reply)?.into_iter();
         while let (Some(name), Some(value)) = (parts.next(), parts.next()) {
             let number = match value {
-                Value::Int(number) => u64::try_from(number).ok(),
+                RespValue::Int(number) => u64::try_from(number).ok(),
                 _ => None,
             };
             match text(&name) {
-                Some("length") => about.length = number.ok_or_else(unreadable)?,
-                Some("entries-added") => about.added = number,
-                Some("last-generated-id") => about.newest = EntryId::read(&value)?,
-                Some("max-deleted-entry-id") => about.removed = EntryId::read(&value)?,
+                Some("length") => info.length = number.ok_or_else(unexpected_reply)?,
+                Some("entries-added") => info.added = number,
+                Some("last-generated-id") => info.newest = RedisEntryId::from_reply(&value)?,
+                Some("max-deleted-entry-id") => {
+                    info.max_deleted = RedisEntryId::from_reply(&value)?
+                }
                 _ => {}
             }
         }
-        Ok(about)
+        Ok(info)
     }
 }
 
-/// How far one stream is read.
+/// The read position in one stream.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Cursor {
+pub(super) struct RedisStreamCursor {
     pub(super) stream: String,
-    pub(super) id: EntryId,
-    /// How many entries the stream ever got up to `id`, where that is known.
+    pub(super) id: RedisEntryId,
+    /// Number of entries ever added up to and including `id`, if known.
     pub(super) number: Option<u64>,
 }
 
-impl Cursor {
-    /// Holds the cursor against the stream as it is, before the next entries are read. Returns what is missing, if something
-    /// is; the cursor then stands before the oldest entry that is left.
+impl RedisStreamCursor {
+    /// Checks the cursor against the stream's current state before the next read. If entries were
+    /// lost, returns a description and moves the cursor before the oldest remaining entry.
     ///
-    /// Trimming takes entries from the front. So if more of them are gone than were read, the others are lost. One that was
-    /// removed by itself was removed on purpose, and then numbers tell nothing until the source has caught up.
-    pub(super) fn look(&mut self, about: Option<&About>) -> Option<String> {
+    /// Trimming removes entries from the front, so if more entries are gone than were read, the
+    /// difference was lost. An explicit deletion is intentional, and makes the counts meaningless
+    /// until the source has caught up.
+    pub(super) fn detect_loss(&mut self, info: Option<&RedisStreamInfo>) -> Option<String> {
         let (stream, id) = (&self.stream, self.id);
-        let Some(about) = about else {
-            if id == EntryId::ZERO {
+        let Some(info) = info else {
+            if id == RedisEntryId::ZERO {
                 return None;
             }
             let lost = format!(
-                "stream `{stream}` is gone: it was removed or evicted, or the server has lost it, after entry `{id}`"
+                "stream `{stream}` disappeared after entry `{id}`: it was deleted, evicted or \
+                 lost by the server"
             );
-            (self.id, self.number) = (EntryId::ZERO, Some(0));
+            (self.id, self.number) = (RedisEntryId::ZERO, Some(0));
             return Some(lost);
         };
-        let gone = about.added.map(|added| added.saturating_sub(about.length));
-        let is_anew = about.newest < id || about.added < self.number && about.added.is_some();
-        if is_anew {
+        let no_longer_stored = info.added.map(|added| added.saturating_sub(info.length));
+        let is_recreated = info.newest < id || info.added < self.number && info.added.is_some();
+        if is_recreated {
             let lost = format!(
-                "stream `{stream}` was made anew: it is read up to entry `{id}`, and its newest is `{}`",
-                about.newest
+                "stream `{stream}` was recreated: it had been read up to entry `{id}`, but its \
+                 newest entry is `{}`",
+                info.newest
             );
-            (self.id, self.number) = (EntryId::ZERO, gone);
+            (self.id, self.number) = (RedisEntryId::ZERO, no_longer_stored);
             return Some(lost);
         }
         let mut lost = None;
-        if let (Some(number), Some(gone)) = (self.number, gone)
-            && gone > number
-            && about.removed <= id
+        if let (Some(number), Some(no_longer_stored)) = (self.number, no_longer_stored)
+            && no_longer_stored > number
+            && info.max_deleted <= id
         {
             lost = Some(format!(
-                "{} entries of stream `{stream}` behind `{id}` were trimmed before they were read",
-                gone - number
+                "{} entries of stream `{stream}` after `{id}` were trimmed before they were read",
+                no_longer_stored - number
             ));
-            self.number = Some(gone);
+            self.number = Some(no_longer_stored);
         }
-        if id == about.newest {
-            self.number = about.added;
-        } else if about.removed > id {
+        if id == info.newest {
+            self.number = info.added;
+        } else if info.max_deleted > id {
             self.number = None;
-        } else if id == EntryId::ZERO {
-            self.number = gone;
+        } else if id == RedisEntryId::ZERO {
+            self.number = no_longer_stored;
         }
         lost
     }
 
-    /// Moves behind an entry that was read.
-    pub(super) fn pass(&mut self, id: EntryId) {
+    /// Advances past an entry that was read.
+    pub(super) fn advance(&mut self, id: RedisEntryId) {
         self.id = id;
         self.number = self.number.map(|number| number + 1);
     }
@@ -109,17 +114,17 @@ impl Cursor {
 mod tests {
     use super::*;
 
-    fn about(length: u64, newest: &str, added: u64, removed: &str) -> About {
-        About {
+    fn stream_info(length: u64, newest: &str, added: u64, removed: &str) -> RedisStreamInfo {
+        RedisStreamInfo {
             length,
             newest: newest.parse().unwrap(),
             added: Some(added),
-            removed: removed.parse().unwrap(),
+            max_deleted: removed.parse().unwrap(),
         }
     }
 
-    fn cursor(id: &str, number: Option<u64>) -> Cursor {
-        Cursor {
+    fn cursor(id: &str, number: Option<u64>) -> RedisStreamCursor {
+        RedisStreamCursor {
             stream: "s".to_owned(),
             id: id.parse().unwrap(),
             number,
@@ -127,48 +132,68 @@ mod tests {
     }
 
     #[test]
-    fn what_was_trimmed_unread_is_counted_and_told_once() {
+    fn reports_trimmed_unread_entries_once() {
         let mut cursor = cursor("2-0", Some(2));
-        assert_eq!(cursor.look(Some(&about(3, "5-0", 5, "0-0"))), None);
-        let lost = cursor.look(Some(&about(1, "5-0", 5, "0-0"))).unwrap();
+        assert_eq!(
+            cursor.detect_loss(Some(&stream_info(3, "5-0", 5, "0-0"))),
+            None
+        );
+        let lost = cursor
+            .detect_loss(Some(&stream_info(1, "5-0", 5, "0-0")))
+            .unwrap();
         assert!(
             lost.starts_with("2 entries of stream `s` behind `2-0`"),
             "{lost}"
         );
-        assert_eq!(cursor.look(Some(&about(1, "5-0", 5, "0-0"))), None);
+        assert_eq!(
+            cursor.detect_loss(Some(&stream_info(1, "5-0", 5, "0-0"))),
+            None
+        );
     }
 
     #[test]
-    fn what_was_removed_by_itself_is_no_loss() {
+    fn explicit_deletion_is_not_a_loss() {
         let mut cursor = cursor("2-0", Some(2));
-        // Entries 3 and 4 were removed, then all that was read was trimmed.
-        assert_eq!(cursor.look(Some(&about(1, "5-0", 5, "4-0"))), None);
+        // Entries 3 and 4 were deleted, then everything already read was trimmed.
+        assert_eq!(
+            cursor.detect_loss(Some(&stream_info(1, "5-0", 5, "4-0"))),
+            None
+        );
         assert_eq!(cursor.number, None);
-        cursor.pass("5-0".parse().unwrap());
-        assert_eq!(cursor.look(Some(&about(0, "5-0", 5, "4-0"))), None);
+        cursor.advance("5-0".parse().unwrap());
+        assert_eq!(
+            cursor.detect_loss(Some(&stream_info(0, "5-0", 5, "4-0"))),
+            None
+        );
         assert_eq!(cursor.number, Some(5));
     }
 
     #[test]
-    fn case_r6_ids_that_went_back_are_told() {
+    fn case_r6_reports_ids_that_went_backward() {
         let mut cursor = cursor("700-0", Some(9));
-        let lost = cursor.look(Some(&about(2, "3-0", 2, "0-0"))).unwrap();
+        let lost = cursor
+            .detect_loss(Some(&stream_info(2, "3-0", 2, "0-0")))
+            .unwrap();
         assert!(
             lost.contains("made anew") && lost.contains("`700-0`"),
             "{lost}"
         );
-        assert_eq!((cursor.id, cursor.number), (EntryId::ZERO, Some(0)));
+        assert_eq!((cursor.id, cursor.number), (RedisEntryId::ZERO, Some(0)));
     }
 
     #[test]
-    fn a_stream_that_got_fewer_entries_than_were_read_is_another_one() {
+    fn detects_recreated_stream_by_lower_entry_count() {
         let mut cursor = cursor("700-0", Some(9));
-        assert!(cursor.look(Some(&about(2, "800-0", 2, "0-0"))).is_some());
+        assert!(
+            cursor
+                .detect_loss(Some(&stream_info(2, "800-0", 2, "0-0")))
+                .is_some()
+        );
     }
 
     #[test]
-    fn a_stream_to_come_is_no_loss() {
-        assert_eq!(cursor("0-0", None).look(None), None);
-        assert!(cursor("1-0", None).look(None).is_some());
+    fn stream_not_yet_created_is_not_a_loss() {
+        assert_eq!(cursor("0-0", None).detect_loss(None), None);
+        assert!(cursor("1-0", None).detect_loss(None).is_some());
     }
 }

@@ -1,4 +1,4 @@
-//! What one look at the server brings, in the form that both ways of reading share.
+//! Fetch types shared by standalone and consumer group reads.
 
 use std::{pin::Pin, time::Duration};
 
@@ -8,65 +8,68 @@ use futures_util::{
 };
 use hermod_sdk::{ConnectorError, ReadLimit};
 
-use super::config::RedisLoss;
-use crate::redis::entry::{Entry, unreadable};
+use super::config::RedisLossPolicy;
+use crate::redis::entry::{RedisStreamEntry, unexpected_reply};
 
-/// How long the server is asked to wait for an entry. Then the streams are looked at again.
-pub(super) const WAIT: Duration = Duration::from_secs(5);
+/// How long a blocking read waits for an entry before the streams are checked again.
+pub(super) const BLOCK_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Entries are asked for by their number; before one was seen, nobody knows how long they are.
-const FIRST: usize = 64;
+/// Number of entries to request before their typical size is known.
+const INITIAL_COUNT: usize = 64;
 
-/// A question that is on its way; it stays with the source when a read is dropped.
-pub(super) struct Fetching<T> {
-    question: MaybeDone<BoxFuture<'static, Result<T, ConnectorError>>>,
-    /// How many entries of each stream it asks for.
+/// A fetch in flight. It is stored in the source so that it survives a canceled read.
+pub(super) struct RedisPendingFetch<T> {
+    request: MaybeDone<BoxFuture<'static, Result<T, ConnectorError>>>,
+    /// Number of entries requested per stream.
     count: usize,
 }
 
-impl<T: Unpin> Fetching<T> {
-    /// Prepares a question, which is asked once somebody waits for its answer.
+impl<T: Unpin> RedisPendingFetch<T> {
+    /// Prepares a request, which is not sent until it is polled.
     pub(super) fn new(
         count: usize,
-        question: impl Future<Output = Result<T, ConnectorError>> + Send + 'static,
+        request: impl Future<Output = Result<T, ConnectorError>> + Send + 'static,
     ) -> Self {
-        let question = maybe_done(question.boxed());
-        Self { question, count }
+        let request = maybe_done(request.boxed());
+        Self { request, count }
     }
 
-    /// Asks the question, and does not wait.
-    pub(super) fn asked(mut self) -> Self {
-        (&mut self.question).now_or_never();
+    /// Sends the request without waiting for the reply.
+    pub(super) fn start(mut self) -> Self {
+        (&mut self.request).now_or_never();
         self
     }
 
-    /// Waits for the answer.
+    /// Waits for the reply.
     ///
     /// # Cancel safety
-    /// It can be waited for again.
-    pub(super) async fn answer(&mut self) -> Result<T, ConnectorError> {
-        (&mut self.question).await;
-        let answer = Pin::new(&mut self.question).take_output();
-        answer.unwrap_or_else(|| Err(unreadable()))
+    /// Cancel safe: the call can be repeated.
+    pub(super) async fn wait(&mut self) -> Result<T, ConnectorError> {
+        (&mut self.request).await;
+        let result = Pin::new(&mut self.request).take_output();
+        result.unwrap_or_else(|| Err(unexpected_reply()))
     }
 
-    /// Whether a stream has given as much as it was asked for, so that more is waiting there.
-    pub(super) fn is_full(&self, fetched: &Fetched) -> bool {
-        fetched.iter().any(|(_, all)| all.len() >= self.count)
+    /// Returns whether any stream returned as many entries as requested, which suggests that it has
+    /// more.
+    pub(super) fn is_full(&self, fetched: &FetchedRedisEntries) -> bool {
+        fetched
+            .iter()
+            .any(|(_, entries)| entries.len() >= self.count)
     }
 }
 
-/// Entries of the stream with this number.
-pub(super) type Fetched = Vec<(usize, Vec<Entry>)>;
+/// Fetched entries, by stream index.
+pub(super) type FetchedRedisEntries = Vec<(usize, Vec<RedisStreamEntry>)>;
 
-/// Learns how long entries are, so that what is read fits into memory (I9).
+/// Estimates the mean entry size so that a fetch fits in memory (I9).
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Measure {
+pub(super) struct EntrySizeEstimator {
     mean: Option<usize>,
 }
 
-impl Measure {
-    pub(super) fn learn(&mut self, fetched: &Fetched) {
+impl EntrySizeEstimator {
+    pub(super) fn observe(&mut self, fetched: &FetchedRedisEntries) {
         let entries = fetched.iter().flat_map(|(_, entries)| entries);
         let (count, bytes) = entries.fold((0_usize, 0), |(count, bytes), entry| {
             (count + 1, bytes + entry.size())
@@ -75,24 +78,27 @@ impl Measure {
         self.mean = mean.or(self.mean);
     }
 
-    /// Returns how many entries of each of some streams are asked for: the server counts them by stream.
+    /// Returns the `COUNT` to request, which the server applies to each stream separately.
     pub(super) fn count(self, limit: ReadLimit, streams: usize) -> usize {
-        let most = match self.mean {
+        let max_entries = match self.mean {
             Some(mean) => limit.bytes / mean.max(1),
-            None => FIRST,
+            None => INITIAL_COUNT,
         };
-        (most.min(limit.messages) / streams.max(1)).max(1)
+        (max_entries.min(limit.messages) / streams.max(1)).max(1)
     }
 }
 
-/// Tells of what is missing, or stops the source.
-pub(super) fn lose(lost: String, on_loss: RedisLoss) -> Result<String, ConnectorError> {
+/// Applies `on_loss`: logs the loss or stops the source.
+pub(super) fn handle_loss(
+    lost: String,
+    on_loss: RedisLossPolicy,
+) -> Result<String, ConnectorError> {
     match on_loss {
-        RedisLoss::Stop => {
-            let mend = "set `on_loss` to `continue`, and reading goes on with what is left";
-            Err(ConnectorError::gap(lost).with_mend(mend))
+        RedisLossPolicy::Stop => {
+            let hint = "set `on_loss` to `continue` to resume with the remaining entries";
+            Err(ConnectorError::gap(lost).with_mend(hint))
         }
-        RedisLoss::Continue => {
+        RedisLossPolicy::Continue => {
             tracing::warn!("{lost}");
             Ok(lost)
         }

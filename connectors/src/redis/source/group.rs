@@ -1,6 +1,8 @@
-//! Reading in a group: the server remembers what each reader has in hand until it is acknowledged.
+//! Reads through a consumer group, where the server tracks each consumer's pending entries until
+//! they are acknowledged.
 //!
-//! First comes what this reader had in hand when it ended, then what readers have left behind that are gone, then what is new.
+//! This consumer's pending entries from its previous run come first, then entries abandoned by
+//! other consumers, then new entries.
 
 use std::{
     collections::{HashSet, VecDeque},
@@ -9,99 +11,104 @@ use std::{
 
 use hermod_sdk::ConnectorError;
 
-use super::fetch::{Fetched, WAIT};
+use super::fetch::{BLOCK_TIMEOUT, FetchedRedisEntries};
 use crate::redis::{
-    entry::{Entry, EntryId, Listed, by_stream, sequence, unreadable},
-    link::Link,
-    protocol::{Commands, Value, cmd},
+    connection::RedisConnection,
+    entry::{
+        RedisEntryId, RedisEntryList, RedisStreamEntry, expect_array, parse_xread_reply,
+        unexpected_reply,
+    },
+    protocol::{RedisPipeline, RespValue, cmd},
 };
 
-/// How many entries are acknowledged at a time.
-const ACKNOWLEDGED_MAX: usize = 1000;
+/// Maximum number of entries per `XACK`.
+const ACK_BATCH_MAX: usize = 1000;
 
-/// One stream of the group.
+/// Consumer group state for one stream.
 #[derive(Clone, Debug)]
-pub(super) struct Share {
+pub(super) struct GroupStreamState {
     pub(super) stream: String,
-    /// Behind which entry this reader's own goes on, until it has all that it had in hand.
-    own: Option<EntryId>,
-    /// Where looking for what others have left behind goes on; nothing between two rounds.
-    left: Option<EntryId>,
+    /// Cursor for rereading this consumer's pending entries. `None` once all have been read.
+    pending_cursor: Option<RedisEntryId>,
+    /// Cursor for claiming abandoned entries. `None` between claim rounds.
+    claim_cursor: Option<RedisEntryId>,
 }
 
-/// What has to be known to ask for entries.
+/// The state needed to fetch entries as a group member.
 #[derive(Clone, Debug)]
-pub(super) struct Group {
+pub(super) struct RedisGroupConsumer {
     pub(super) name: String,
     pub(super) consumer: String,
-    pub(super) shares: Vec<Share>,
-    pub(super) idle: Duration,
-    next_round: Instant,
-    /// How many entries were removed from their stream while somebody had them in hand.
+    pub(super) streams: Vec<GroupStreamState>,
+    pub(super) claim_idle: Duration,
+    next_claim: Instant,
+    /// Number of entries that were deleted from their stream while pending.
     pub(super) removed: u64,
 }
 
-impl Group {
+impl RedisGroupConsumer {
     pub(super) fn new(
         name: String,
         consumer: String,
         streams: impl IntoIterator<Item = String>,
         idle: Duration,
     ) -> Self {
-        let share = |stream| Share {
+        let stream_state = |stream| GroupStreamState {
             stream,
-            own: Some(EntryId::ZERO),
-            left: None,
+            pending_cursor: Some(RedisEntryId::ZERO),
+            claim_cursor: None,
         };
         Self {
             name,
             consumer,
-            shares: streams.into_iter().map(share).collect(),
-            idle,
-            next_round: Instant::now(),
+            streams: streams.into_iter().map(stream_state).collect(),
+            claim_idle: idle,
+            next_claim: Instant::now(),
             removed: 0,
         }
     }
 
-    /// Waits for entries, and returns them with the group as it is then. There may be none.
+    /// Waits for entries and returns them, possibly none, along with the updated state.
     pub(super) async fn fetch(
         mut self,
-        link: Link,
+        link: RedisConnection,
         count: usize,
-    ) -> Result<(Self, Fetched), ConnectorError> {
-        let own = self.own(&link, count).await?;
-        if !own.is_empty() {
-            return Ok((self, own));
+    ) -> Result<(Self, FetchedRedisEntries), ConnectorError> {
+        let pending = self.read_pending(&link, count).await?;
+        if !pending.is_empty() {
+            return Ok((self, pending));
         }
-        let left = self.left(&link, count).await?;
-        if !left.is_empty() {
-            return Ok((self, left));
+        let abandoned = self.claim_idle_entries(&link, count).await?;
+        if !abandoned.is_empty() {
+            return Ok((self, abandoned));
         }
-        let wait = WAIT.min(self.next_round.saturating_duration_since(Instant::now()));
+        let wait = BLOCK_TIMEOUT.min(self.next_claim.saturating_duration_since(Instant::now()));
         let mut command = self.command(count, Some(wait.max(Duration::from_millis(1))));
         command.arg("STREAMS");
-        for share in &self.shares {
-            command.arg(&share.stream);
+        for stream_state in &self.streams {
+            command.arg(&stream_state.stream);
         }
-        for _ in &self.shares {
+        for _ in &self.streams {
             command.arg(">");
         }
-        let answer = link.ask_within(command, "reading", WAIT + link.limit());
-        let answer = answer.await?.map_err(|refusal| refusal.error("reading"))?;
-        let mut fetched = Fetched::new();
-        for (name, listed) in by_stream(answer)? {
-            fetched.push((self.index(&name)?, listed.entries));
+        let reply = link.query_with_timeout(command, "reading", BLOCK_TIMEOUT + link.timeout());
+        let reply = reply
+            .await?
+            .map_err(|error_reply| error_reply.to_error("reading"))?;
+        let mut fetched = FetchedRedisEntries::new();
+        for (name, entry_list) in parse_xread_reply(reply)? {
+            fetched.push((self.index(&name)?, entry_list.entries));
         }
         Ok((self, fetched))
     }
 
     fn index(&self, name: &[u8]) -> Result<usize, ConnectorError> {
-        let mut shares = self.shares.iter();
-        let found = shares.position(|share| share.stream.as_bytes() == name);
-        found.ok_or_else(unreadable)
+        let mut states = self.streams.iter();
+        let found = states.position(|stream_state| stream_state.stream.as_bytes() == name);
+        found.ok_or_else(unexpected_reply)
     }
 
-    fn command(&self, count: usize, wait: Option<Duration>) -> Commands {
+    fn command(&self, count: usize, wait: Option<Duration>) -> RedisPipeline {
         let mut command = cmd("XREADGROUP");
         command.arg("GROUP").arg(&self.name).arg(&self.consumer);
         command.arg("COUNT").number(count);
@@ -111,21 +118,28 @@ impl Group {
         command
     }
 
-    /// Returns what this reader had in hand when it ended.
-    async fn own(&mut self, link: &Link, count: usize) -> Result<Fetched, ConnectorError> {
-        let mut fetched = Fetched::new();
-        for index in 0..self.shares.len() {
-            while let Some(from) = self.shares[index].own {
+    /// Returns this consumer's pending entries from its previous run.
+    async fn read_pending(
+        &mut self,
+        link: &RedisConnection,
+        count: usize,
+    ) -> Result<FetchedRedisEntries, ConnectorError> {
+        let mut fetched = FetchedRedisEntries::new();
+        for index in 0..self.streams.len() {
+            while let Some(from) = self.streams[index].pending_cursor {
                 let mut command = self.command(count, None);
-                command.arg("STREAMS").arg(&self.shares[index].stream);
+                command.arg("STREAMS").arg(&self.streams[index].stream);
                 command.arg(from.to_string());
-                let answer = link.ask(command, "reading what was in hand").await?;
-                let listed = by_stream(answer)?.pop().map(|(_, listed)| listed);
-                let listed = listed.unwrap_or_default();
-                self.shares[index].own = listed.last();
-                self.give_up(link, index, &listed.removed).await?;
-                if !listed.entries.is_empty() {
-                    fetched.push((index, listed.entries));
+                let reply = link.query(command, "reading pending entries").await?;
+                let entry_list = parse_xread_reply(reply)?
+                    .pop()
+                    .map(|(_, entry_list)| entry_list);
+                let entry_list = entry_list.unwrap_or_default();
+                self.streams[index].pending_cursor = entry_list.last_id();
+                self.acknowledge_deleted(link, index, &entry_list.removed)
+                    .await?;
+                if !entry_list.entries.is_empty() {
+                    fetched.push((index, entry_list.entries));
                     break;
                 }
             }
@@ -133,38 +147,45 @@ impl Group {
         Ok(fetched)
     }
 
-    /// Returns what other readers have left behind, or this one in a question whose answer got lost.
-    async fn left(&mut self, link: &Link, count: usize) -> Result<Fetched, ConnectorError> {
-        if Instant::now() >= self.next_round {
-            self.next_round = Instant::now() + self.idle;
-            for share in &mut self.shares {
-                share.left = Some(EntryId::ZERO);
+    /// Claims entries abandoned by other consumers, or by this one when a reply was lost.
+    async fn claim_idle_entries(
+        &mut self,
+        link: &RedisConnection,
+        count: usize,
+    ) -> Result<FetchedRedisEntries, ConnectorError> {
+        if Instant::now() >= self.next_claim {
+            self.next_claim = Instant::now() + self.claim_idle;
+            for stream_state in &mut self.streams {
+                stream_state.claim_cursor = Some(RedisEntryId::ZERO);
             }
         }
-        let mut fetched = Fetched::new();
-        for index in 0..self.shares.len() {
-            while let Some(from) = self.shares[index].left {
+        let mut fetched = FetchedRedisEntries::new();
+        for index in 0..self.streams.len() {
+            while let Some(from) = self.streams[index].claim_cursor {
                 let mut command = cmd("XAUTOCLAIM");
-                command.arg(&self.shares[index].stream).arg(&self.name);
-                command.arg(&self.consumer).number(self.idle.as_millis());
+                command.arg(&self.streams[index].stream).arg(&self.name);
+                command
+                    .arg(&self.consumer)
+                    .number(self.claim_idle.as_millis());
                 command.arg(from.to_string()).arg("COUNT").number(count);
-                let answer = link.try_ask(command, "taking over what was left").await?;
-                let answer = match answer {
-                    Ok(answer) => answer,
-                    // Before version 6.2 nobody takes over.
-                    Err(refusal) if refusal.detail.contains("unknown command") => {
-                        self.shares[index].left = None;
+                let reply = link.try_query(command, "claiming idle entries").await?;
+                let reply = match reply {
+                    Ok(reply) => reply,
+                    // `XAUTOCLAIM` requires Redis 6.2; older servers get no claiming.
+                    Err(error_reply) if error_reply.detail.contains("unknown command") => {
+                        self.streams[index].claim_cursor = None;
                         break;
                     }
-                    Err(refusal) => return Err(refusal.error("taking over what was left")),
+                    Err(error_reply) => return Err(error_reply.to_error("claiming idle entries")),
                 };
-                let (next, listed, removed) = claimed(answer)?;
-                self.shares[index].left = (next != EntryId::ZERO).then_some(next);
-                // From version 7.0 on the server has forgotten them by itself.
+                let (next, entry_list, removed) = parse_autoclaim_reply(reply)?;
+                self.streams[index].claim_cursor = (next != RedisEntryId::ZERO).then_some(next);
+                // Redis 7.0 and later drop these from the pending list automatically.
                 self.count_removed(index, &removed);
-                self.give_up(link, index, &listed.removed).await?;
-                if !listed.entries.is_empty() {
-                    fetched.push((index, listed.entries));
+                self.acknowledge_deleted(link, index, &entry_list.removed)
+                    .await?;
+                if !entry_list.entries.is_empty() {
+                    fetched.push((index, entry_list.entries));
                     break;
                 }
             }
@@ -172,94 +193,103 @@ impl Group {
         Ok(fetched)
     }
 
-    /// Acknowledges what is in hand and not in the stream any more.
-    async fn give_up(
+    /// Acknowledges pending entries that are no longer in the stream.
+    async fn acknowledge_deleted(
         &mut self,
-        link: &Link,
+        link: &RedisConnection,
         index: usize,
-        removed: &[EntryId],
+        removed: &[RedisEntryId],
     ) -> Result<(), ConnectorError> {
         self.count_removed(index, removed);
-        acknowledge(link, &self.name, &self.shares[index].stream, removed).await
+        acknowledge(link, &self.name, &self.streams[index].stream, removed).await
     }
 
-    fn count_removed(&mut self, index: usize, removed: &[EntryId]) {
+    fn count_removed(&mut self, index: usize, removed: &[RedisEntryId]) {
         let (Some(first), Some(last)) = (removed.first(), removed.last()) else {
             return;
         };
         self.removed += removed.len() as u64;
-        let (stream, count) = (&self.shares[index].stream, removed.len());
+        let (stream, count) = (&self.streams[index].stream, removed.len());
         tracing::warn!(
-            "{count} entries of stream `{stream}` between `{first}` and `{last}` were trimmed or removed before they were delivered"
+            "{count} entries of stream `{stream}` between `{first}` and `{last}` were trimmed \
+             or deleted before they were delivered"
         );
     }
 }
 
-/// Reads what `XAUTOCLAIM` answers: where to go on, what was taken over, and what is not in the stream any more.
-fn claimed(answer: Value) -> Result<(EntryId, Listed, Vec<EntryId>), ConnectorError> {
-    let mut parts = sequence(answer)?.into_iter();
+/// Parses an `XAUTOCLAIM` reply into the next cursor, the claimed entries and the IDs of deleted
+/// entries.
+fn parse_autoclaim_reply(
+    reply: RespValue,
+) -> Result<(RedisEntryId, RedisEntryList, Vec<RedisEntryId>), ConnectorError> {
+    let mut parts = expect_array(reply)?.into_iter();
     let (Some(next), Some(entries)) = (parts.next(), parts.next()) else {
-        return Err(unreadable());
+        return Err(unexpected_reply());
     };
-    let removed = parts.next().map_or(Ok(Vec::new()), sequence)?;
-    let removed: Result<_, _> = removed.iter().map(EntryId::read).collect();
-    Ok((EntryId::read(&next)?, Listed::read(entries)?, removed?))
+    let removed = parts.next().map_or(Ok(Vec::new()), expect_array)?;
+    let removed: Result<_, _> = removed.iter().map(RedisEntryId::from_reply).collect();
+    Ok((
+        RedisEntryId::from_reply(&next)?,
+        RedisEntryList::from_reply(entries)?,
+        removed?,
+    ))
 }
 
 async fn acknowledge(
-    link: &Link,
+    link: &RedisConnection,
     group: &str,
     stream: &str,
-    ids: &[EntryId],
+    ids: &[RedisEntryId],
 ) -> Result<(), ConnectorError> {
-    for ids in ids.chunks(ACKNOWLEDGED_MAX) {
+    for ids in ids.chunks(ACK_BATCH_MAX) {
         let mut command = cmd("XACK");
         command.arg(stream).arg(group);
         for id in ids {
             command.arg(id.to_string());
         }
-        link.ask(command, "acknowledging").await?;
+        link.query(command, "acknowledging").await?;
     }
     Ok(())
 }
 
-/// What this reader has in hand of one stream, in the order in which it came.
+/// This consumer's pending entries for one stream, in delivery order.
 #[derive(Debug, Default)]
-pub(super) struct InHand {
-    /// How many entries came in all.
+pub(super) struct RedisPendingEntries {
+    /// Total number of entries emitted.
     count: u64,
-    ids: VecDeque<EntryId>,
-    known: HashSet<EntryId>,
+    ids: VecDeque<RedisEntryId>,
+    id_set: HashSet<RedisEntryId>,
 }
 
-impl InHand {
-    /// Takes entries in. One that is in hand already was taken over from ourselves, and is left out.
-    pub(super) fn take(&mut self, entries: &mut Vec<Entry>) {
-        entries.retain(|entry| self.known.insert(entry.id));
+impl RedisPendingEntries {
+    /// Registers fetched entries and drops those already pending, which this consumer claimed from
+    /// itself.
+    pub(super) fn register(&mut self, entries: &mut Vec<RedisStreamEntry>) {
+        entries.retain(|entry| self.id_set.insert(entry.id));
     }
 
-    /// Notes that an entry is handed on, and returns its number.
-    pub(super) fn hand_on(&mut self, id: EntryId) -> u64 {
+    /// Records that an entry was emitted and returns its sequence number.
+    pub(super) fn record_emitted(&mut self, id: RedisEntryId) -> u64 {
         self.count += 1;
         self.ids.push_back(id);
         self.count
     }
 
-    /// Acknowledges everything up to a number.
+    /// Acknowledges all entries up to a sequence number.
     pub(super) async fn acknowledge(
         &mut self,
-        link: &Link,
+        link: &RedisConnection,
         (group, stream): (&str, &str),
         count: u64,
     ) -> Result<(), ConnectorError> {
         let first = self.count - self.ids.len() as u64;
-        let safe = usize::try_from(count.saturating_sub(first)).unwrap_or(usize::MAX);
-        let safe = safe.min(self.ids.len());
-        let ids: Vec<EntryId> = self.ids.iter().take(safe).copied().collect();
+        let ack_count = usize::try_from(count.saturating_sub(first)).unwrap_or(usize::MAX);
+        let ack_count = ack_count.min(self.ids.len());
+        let ids: Vec<RedisEntryId> = self.ids.iter().take(ack_count).copied().collect();
         acknowledge(link, group, stream, &ids).await?;
-        self.ids.drain(..safe);
+        self.ids.drain(..ack_count);
         for id in ids {
-            self.known.remove(&id);
+            self.id_set.remove(&id);
         }
         Ok(())
     }

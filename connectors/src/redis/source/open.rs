@@ -1,4 +1,4 @@
-//! Opening the source: from a stored place, or where the configuration says.
+//! Opens the source at its stored position or at the configured start.
 
 use std::{
     collections::VecDeque,
@@ -8,18 +8,18 @@ use std::{
 use hermod_sdk::{ConnectorError, ErrorKind, Position, SourceContext, Text};
 
 use super::{
-    Reader, RedisStreamSource,
-    config::{RedisSourceConfig, RedisStart},
-    cursor::{About, Cursor},
-    fetch::{Measure, lose},
-    group::{Group, InHand},
-    log::{Log, about_of},
-    place::{Place, RedisPlace},
+    RedisReadMode, RedisStreamSource,
+    config::{RedisSourceConfig, RedisStartFrom},
+    cursor::{RedisStreamCursor, RedisStreamInfo},
+    fetch::{EntrySizeEstimator, handle_loss},
+    group::{RedisGroupConsumer, RedisPendingEntries},
+    position::{RedisPositionKind, RedisStreamPosition},
+    standalone::{RedisStandaloneReader, parse_stream_info},
 };
 use crate::redis::{
-    entry::{EntryId, sequence, text},
-    link::Link,
-    protocol::{Value, cmd},
+    connection::RedisConnection,
+    entry::{RedisEntryId, expect_array, text},
+    protocol::{RespValue, cmd},
 };
 
 pub(super) async fn source(
@@ -28,139 +28,155 @@ pub(super) async fn source(
     cx: &SourceContext,
 ) -> Result<RedisStreamSource, ConnectorError> {
     let streams = config.streams();
-    let mut places = Vec::new();
+    let mut stored_positions = Vec::new();
     for stream in &streams {
-        places.push(stored(position.as_ref(), stream)?);
+        stored_positions.push(stored_position(position.as_ref(), stream)?);
     }
-    let link = Link::open(&config.server).await?;
-    let mut noted = Vec::new();
+    let link = RedisConnection::open(&config.server).await?;
+    let mut initial = Vec::new();
     let reader = if let Some(name) = config.group.clone() {
-        for (stream, place) in streams.iter().zip(&places) {
-            join(&link, &config, (&name, stream), place.as_ref()).await?;
+        for (stream, stream_position) in streams.iter().zip(&stored_positions) {
+            ensure_group(&link, &config, (&name, stream), stream_position.as_ref()).await?;
         }
         let consumer = config.consumer.clone();
         let consumer = consumer.unwrap_or_else(|| format!("hermod:{}/{}", cx.workflow, cx.source));
         let idle = Duration::from_millis(config.claim_idle_ms);
-        Reader::Group {
-            group: Group::new(name, consumer, streams.clone(), idle),
+        RedisReadMode::Group {
+            group: RedisGroupConsumer::new(name, consumer, streams.clone(), idle),
             fetching: None,
-            opening: now(),
-            in_hand: streams.iter().map(|_| InHand::default()).collect(),
-            acknowledges: Link::open(&config.server).await?,
+            session_id: new_session_id(),
+            pending: streams
+                .iter()
+                .map(|_| RedisPendingEntries::default())
+                .collect(),
+            ack_connection: RedisConnection::open(&config.server).await?,
         }
     } else {
         let mut cursors = Vec::new();
-        for (index, (stream, place)) in streams.iter().zip(places).enumerate() {
-            let is_new = place.is_none() && config.start == RedisStart::New;
-            let cursor = cursor(&link, &config, stream, place).await?;
+        for (index, (stream, stream_position)) in streams.iter().zip(stored_positions).enumerate() {
+            let is_new = stream_position.is_none() && config.start == RedisStartFrom::New;
+            let cursor = initial_cursor(&link, &config, stream, stream_position).await?;
             if is_new {
                 let (id, number) = (cursor.id, cursor.number);
-                noted.push((index, Place::Entry { id, number }));
+                initial.push((index, RedisPositionKind::Entry { id, number }));
             }
             cursors.push(cursor);
         }
-        Reader::Log {
-            log: Log {
+        RedisReadMode::Standalone {
+            log: RedisStandaloneReader {
                 cursors,
                 on_loss: config.on_loss,
-                waiting: None,
+                backlog: None,
                 lost: None,
             },
             fetching: None,
         }
     };
     let mut source = RedisStreamSource {
-        link,
+        connection: link,
         reader,
         streams: streams.into_iter().map(Text::from).collect(),
         ready: VecDeque::new(),
-        places: VecDeque::new(),
-        measure: Measure::default(),
+        initial_positions: VecDeque::new(),
+        size_estimator: EntrySizeEstimator::default(),
         payload_field: config.payload_field,
         generation: cx.generation,
         marks_each: true,
     };
-    // I2: where `new` begins is known from now on, whenever the first entry comes.
-    for (index, place) in noted {
-        let position = source.position(index, place)?;
-        source.places.push_back(position);
+    // I2: store the starting point of `new` now, however late the first entry arrives.
+    for (index, stream_position) in initial {
+        let position = source.position(index, stream_position)?;
+        source.initial_positions.push_back(position);
     }
     Ok(source)
 }
 
-/// Returns the stored place in a stream.
-fn stored(position: Option<&Position>, stream: &str) -> Result<Option<Place>, ConnectorError> {
+/// Returns the stored position for a stream.
+fn stored_position(
+    position: Option<&Position>,
+    stream: &str,
+) -> Result<Option<RedisPositionKind>, ConnectorError> {
     let Some(position) = position else {
         return Ok(None);
     };
     if !position.is_of_parts() {
-        // Whatever it is, it is none of ours.
-        position.decode::<RedisPlace>()?;
-        let message = "the stored position is not that of streams";
+        // Not a position written by this source, whatever it contains.
+        position.decode::<RedisStreamPosition>()?;
+        let message = "the stored position is not a Redis stream position";
         return Err(ConnectorError::new(ErrorKind::Corrupt, message));
     }
     let part = position.part(stream);
-    let place = part.map(|part| part.decode::<RedisPlace>()).transpose()?;
-    Ok(place.map(|RedisPlace(place)| place))
+    let stream_position = part
+        .map(|part| part.decode::<RedisStreamPosition>())
+        .transpose()?;
+    Ok(stream_position.map(|RedisStreamPosition(stream_position)| stream_position))
 }
 
-async fn about(link: &Link, stream: &str) -> Result<Option<About>, ConnectorError> {
-    let mut question = cmd("XINFO");
-    question.arg("STREAM").arg(stream);
-    about_of(link.try_ask(question, "looking at a stream").await?)
+async fn stream_info(
+    link: &RedisConnection,
+    stream: &str,
+) -> Result<Option<RedisStreamInfo>, ConnectorError> {
+    let mut command = cmd("XINFO");
+    command.arg("STREAM").arg(stream);
+    parse_stream_info(link.try_query(command, "inspecting a stream").await?)
 }
 
-async fn cursor(
-    link: &Link,
+async fn initial_cursor(
+    link: &RedisConnection,
     config: &RedisSourceConfig,
     stream: &str,
-    place: Option<Place>,
-) -> Result<Cursor, ConnectorError> {
-    let (id, number) = match place {
-        Some(Place::Entry { id, number }) => (id, number),
-        Some(Place::Given { group, .. }) => {
+    stream_position: Option<RedisPositionKind>,
+) -> Result<RedisStreamCursor, ConnectorError> {
+    let (id, number) = match stream_position {
+        Some(RedisPositionKind::Entry { id, number }) => (id, number),
+        Some(RedisPositionKind::Given { group, .. }) => {
             let message = format!(
-                "stream `{stream}` was read in the group `{group}`, and what other readers of it had in hand is not known"
+                "stream `{stream}` was previously read through group `{group}`, so it is \
+                 unknown which entries went to its other consumers"
             );
             return Err(ConnectorError::new(ErrorKind::Corrupt, message)
-                .with_mend("set `group` again, or reset the position of the source"));
+                .with_mend("set `group` again, or reset the source position"));
         }
-        None if config.start == RedisStart::New => {
-            let about = about(link, stream).await?.unwrap_or_default();
-            (about.newest, about.added)
+        None if config.start == RedisStartFrom::New => {
+            let info = stream_info(link, stream).await?.unwrap_or_default();
+            (info.newest, info.added)
         }
-        None => (EntryId::ZERO, None),
+        None => (RedisEntryId::ZERO, None),
     };
-    Ok(Cursor {
+    Ok(RedisStreamCursor {
         stream: stream.to_owned(),
         id,
         number,
     })
 }
 
-/// Makes the group if it is not there.
-async fn join(
-    link: &Link,
+/// Creates the consumer group if it does not exist.
+async fn ensure_group(
+    link: &RedisConnection,
     config: &RedisSourceConfig,
     (group, stream): (&str, &str),
-    place: Option<&Place>,
+    stream_position: Option<&RedisPositionKind>,
 ) -> Result<(), ConnectorError> {
-    let begin = match place {
+    let start_id = match stream_position {
         _ if has_group(link, group, stream).await? => return Ok(()),
-        Some(Place::Entry { id, .. }) => id.to_string(),
-        // What was in the stream when the group was lost may not be delivered: the new one begins at the front.
-        Some(Place::Given {
-            group: known, id, ..
-        }) if known == group => {
+        Some(RedisPositionKind::Entry { id, .. }) => id.to_string(),
+        // Entries that were in the stream when the group was lost may be undelivered, so the new
+        // group starts at the beginning.
+        Some(RedisPositionKind::Given {
+            group: stored_group,
+            id,
+            ..
+        }) if stored_group == group => {
             let lost = format!(
-                "group `{group}` of stream `{stream}` is gone: the stream was removed or evicted, or the server has lost it, after entry `{id}`"
+                "group `{group}` of stream `{stream}` disappeared after entry `{id}`: the \
+                 stream was deleted, evicted or lost by the server"
             );
-            lose(lost, config.on_loss)?;
+            handle_loss(lost, config.on_loss)?;
             "0".to_owned()
         }
         _ => match config.start {
-            RedisStart::Oldest => "0".to_owned(),
-            RedisStart::New => "$".to_owned(),
+            RedisStartFrom::Oldest => "0".to_owned(),
+            RedisStartFrom::New => "$".to_owned(),
         },
     };
     let mut command = cmd("XGROUP");
@@ -168,34 +184,46 @@ async fn join(
         .arg("CREATE")
         .arg(stream)
         .arg(group)
-        .arg(begin)
+        .arg(start_id)
         .arg("MKSTREAM");
-    match link.try_ask(command, "making the group").await? {
-        Err(refusal) if refusal.code != "BUSYGROUP" => Err(refusal.error("making the group")),
+    match link
+        .try_query(command, "creating the consumer group")
+        .await?
+    {
+        Err(error_reply) if error_reply.code != "BUSYGROUP" => {
+            Err(error_reply.to_error("creating the consumer group"))
+        }
         _ => Ok(()),
     }
 }
 
-async fn has_group(link: &Link, group: &str, stream: &str) -> Result<bool, ConnectorError> {
-    let mut question = cmd("XINFO");
-    question.arg("GROUPS").arg(stream);
-    let groups = match link.try_ask(question, "looking for the group").await? {
-        Ok(groups) => sequence(groups)?,
-        Err(refusal) if refusal.detail.contains("no such key") => return Ok(false),
-        Err(refusal) => return Err(refusal.error("looking for the group")),
+async fn has_group(
+    link: &RedisConnection,
+    group: &str,
+    stream: &str,
+) -> Result<bool, ConnectorError> {
+    let mut command = cmd("XINFO");
+    command.arg("GROUPS").arg(stream);
+    let groups = match link
+        .try_query(command, "looking up the consumer group")
+        .await?
+    {
+        Ok(groups) => expect_array(groups)?,
+        Err(error_reply) if error_reply.detail.contains("no such key") => return Ok(false),
+        Err(error_reply) => return Err(error_reply.to_error("looking up the consumer group")),
     };
-    // Names and values by turns.
-    Ok(groups.iter().any(|about| name(about) == Some(group)))
+    // Each group is a flat array of alternating names and values.
+    Ok(groups.iter().any(|info| group_name(info) == Some(group)))
 }
 
-fn name(about: &Value) -> Option<&str> {
-    let parts = about.as_array()?;
+fn group_name(info: &RespValue) -> Option<&str> {
+    let parts = info.as_array()?;
     let at = parts.iter().position(|part| text(part) == Some("name"))?;
     text(parts.get(at + 1)?)
 }
 
-/// Tells one opening from the next.
-fn now() -> u64 {
+/// Returns an ID that distinguishes this session from earlier ones.
+fn new_session_id() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH);
     since.map_or(0, |since| since.as_nanos() as u64)
 }

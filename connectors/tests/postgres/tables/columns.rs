@@ -1,16 +1,17 @@
-//! Columns that a table gets from its source, and what arrives in them.
+//! Columns derived from the source schema, and the values written to them.
 
 use std::sync::Arc;
 
-use hermod_sdk::{ColumnKind, Operation, Row, Shape, Written};
+use hermod_sdk::{ColumnKind, Operation, RowMetadata, RowSchema, SinkWriteResult};
 use serde_json::{Value, json};
 
 use super::{
-    batch, change, column, key, letters, note, notes, open, plain, schema, select, shared, write,
+    batch, change, column, create_schema, key, minimal_config, note, notes_schema, open,
+    outcome_codes, select, shared, write,
 };
 
-/// Columns of many types.
-fn kinds(schema: &str) -> Arc<Shape> {
+/// Returns a row schema with many column types.
+fn all_types_schema(schema: &str) -> Arc<RowSchema> {
     let mood = format!("{schema}.mood");
     let kinds = [
         ("big", ColumnKind::Unsigned, "bigint unsigned", 64),
@@ -34,29 +35,29 @@ fn kinds(schema: &str) -> Arc<Shape> {
         column.list = native.ends_with("[]");
         column
     });
-    Shape::new([vec![key("id")], columns.to_vec()].concat())
+    RowSchema::new([vec![key("id")], columns.to_vec()].concat())
 }
 
 #[tokio::test]
-async fn tables_have_the_types_of_their_source_and_values_arrive_exactly() {
-    let schema = schema();
+async fn creates_tables_with_source_types_and_preserves_values() {
+    let schema = create_schema();
     shared().psql(&format!(
         "CREATE TYPE {schema}.mood AS ENUM ('glad', 'sad')"
     ));
-    let shape = kinds(&schema);
+    let row_schema = all_types_schema(&schema);
     let row = r#"{"id":9007199254740993,"big":18446744073709551615,"price":12.50,"ratio":0.1,"code":"a\"\\\n,","raw":"AP8=",
         "at":"2026-12-20T10:00:00.25Z","day":"0044-03-15 BC","doc":{"a":[0.10,"é"]},"mood":"sad","span":"[1,3)","strange":"b",
         "numbers":[1,null,3],"blobs":["AP8=",null]}"#;
-    let mut sink = open(&plain(&schema, json!({}))).await;
+    let mut sink = open(&minimal_config(&schema, json!({}))).await;
     let message = |operation| {
-        let mut message = change(&schema, "all", operation, &shape, &json!({}));
+        let mut message = change(&schema, "all", operation, &row_schema, &json!({}));
         message.payload = row.to_owned().into();
         message
     };
-    // Once by way of COPY, once by a statement with arrays.
+    // The first write uses `COPY`, the second a statement with array parameters.
     for (first, operation) in [(1, Operation::Snapshot), (2, Operation::Update)] {
         let written = sink.write(&batch(first, [message(operation)])).await;
-        assert_eq!(written.unwrap(), Written::All);
+        assert_eq!(written.unwrap(), SinkWriteResult::All);
         assert_eq!(
             shared().psql(&format!("SELECT id, big, price, ratio, code = E'a\"\\\\\\n,', raw, at, day, doc, mood, span, strange, numbers, blobs FROM {schema}.all")),
             r#"9007199254740993|18446744073709551615|12.50|0.1|t|\x00ff|2026-12-20 10:00:00.25+00|0044-03-15 BC|{"a": [0.10, "é"]}|sad|[1,3)|b|{1,NULL,3}|{"\\x00ff",NULL}"#
@@ -75,34 +76,40 @@ async fn tables_have_the_types_of_their_source_and_values_arrive_exactly() {
 }
 
 #[tokio::test]
-async fn an_unchanged_column_keeps_its_value_and_null_in_json_is_not_null() {
-    let schema = schema();
-    let mut sink = open(&plain(&schema, json!({}))).await;
-    let shape = Shape::new(vec![
+async fn unchanged_column_keeps_its_value_and_json_null_is_not_sql_null() {
+    let schema = create_schema();
+    let mut sink = open(&minimal_config(&schema, json!({}))).await;
+    let row_schema = RowSchema::new(vec![
         key("id"),
         column("big", ColumnKind::Text, "text"),
         column("doc", ColumnKind::Json, "jsonb"),
     ]);
-    let of = |operation, row: Value| change(&schema, "t", operation, &shape, &row);
+    let event = |operation, row: Value| change(&schema, "t", operation, &row_schema, &row);
     let unchanged = |row: Value| {
-        let row = of(Operation::Update, row);
-        row.with_row(Row::new(shape.clone()).with_unchanged([1]))
+        let row = event(Operation::Update, row);
+        row.with_row(RowMetadata::new(row_schema.clone()).with_unchanged([1]))
     };
     let first = [
-        of(Operation::Create, json!({"id": 1, "big": "one", "doc": 1})),
-        of(
+        event(Operation::Create, json!({"id": 1, "big": "one", "doc": 1})),
+        event(
             Operation::Create,
             json!({"id": 2, "big": "two", "doc": null}),
         ),
-        // Its value is that of the earlier change in the batch.
+        // The value comes from the earlier change in the same batch.
         unchanged(json!({"id": 2, "doc": 5})),
     ];
-    assert_eq!(letters(&write(&mut sink, &batch(1, first)).await), "www");
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(1, first)).await),
+        "www"
+    );
     shared().psql(&format!("ALTER TABLE {schema}.t ALTER big SET NOT NULL"));
-    let json_null = of(Operation::Update, json!({"id": 2, "big": "2", "doc": null}));
-    let json_null = json_null.with_row(Row::new(shape.clone()).with_json_nulls([2]));
+    let json_null = event(Operation::Update, json!({"id": 2, "big": "2", "doc": null}));
+    let json_null = json_null.with_row(RowMetadata::new(row_schema.clone()).with_json_nulls([2]));
     let second = [unchanged(json!({"id": 1, "doc": 7})), json_null];
-    assert_eq!(letters(&write(&mut sink, &batch(4, second)).await), "ww");
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(4, second)).await),
+        "ww"
+    );
     let rows = select(&format!(
         "SELECT id, big, doc, doc IS NULL FROM {schema}.t ORDER BY id"
     ));
@@ -110,25 +117,25 @@ async fn an_unchanged_column_keeps_its_value_and_null_in_json_is_not_null() {
 }
 
 #[tokio::test]
-async fn a_column_that_is_too_narrow_is_named_and_nothing_else_is_refused() {
-    let schema = schema();
+async fn narrow_column_is_reported_and_rejects_only_that_row() {
+    let schema = create_schema();
     shared().psql(&format!(
         "CREATE TABLE {schema}.t (id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, note varchar(3))"
     ));
-    let shape = notes();
-    let mut sink = open(&plain(&schema, json!({}))).await;
+    let row_schema = notes_schema();
+    let mut sink = open(&minimal_config(&schema, json!({}))).await;
     let row = |id, note: &str| {
         change(
             &schema,
             "t",
             Operation::Create,
-            &shape,
+            &row_schema,
             &json!({"id": id, "note": note}),
         )
     };
     let rows = [row(7, "abc"), row(8, "abcd"), row(9, "x")];
     let outcomes = write(&mut sink, &batch(1, rows.clone())).await;
-    assert_eq!(letters(&outcomes), "wxr");
+    assert_eq!(outcome_codes(&outcomes), "wxr");
     let reason = format!("{:?}", outcomes[1]);
     assert!(
         reason.contains("`note`") && reason.contains("too long"),
@@ -136,7 +143,7 @@ async fn a_column_that_is_too_narrow_is_named_and_nothing_else_is_refused() {
     );
     assert!(!reason.contains("abcd"), "{reason}");
     let rest = batch(3, [rows[2].clone()]);
-    assert_eq!(letters(&write(&mut sink, &rest).await), "w");
+    assert_eq!(outcome_codes(&write(&mut sink, &rest).await), "w");
     assert_eq!(
         select(&format!("SELECT * FROM {schema}.t ORDER BY id")),
         "7|abc 9|x"
@@ -144,18 +151,18 @@ async fn a_column_that_is_too_narrow_is_named_and_nothing_else_is_refused() {
 }
 
 #[tokio::test]
-async fn a_column_that_a_source_gets_is_added_left_out_or_waited_for() {
+async fn on_new_column_adds_ignores_or_pauses() {
     let (old, new) = (
-        notes(),
-        Shape::new(vec![key("id"), note(None), key("more")]),
+        notes_schema(),
+        RowSchema::new(vec![key("id"), note(None), key("more")]),
     );
     for (rule, expected) in [
         ("add", "1|a|;2|b|5"),
         ("ignore", "1|a;2|b"),
         ("refuse", "1|a"),
     ] {
-        let schema = schema();
-        let mut sink = open(&plain(&schema, json!({"on_new_column": rule}))).await;
+        let schema = create_schema();
+        let mut sink = open(&minimal_config(&schema, json!({"on_new_column": rule}))).await;
         let first = change(
             &schema,
             "t",
@@ -165,15 +172,18 @@ async fn a_column_that_a_source_gets_is_added_left_out_or_waited_for() {
         );
         let mut row = key("more");
         row.key = false;
-        let shape = Shape::new([new.columns()[..2].to_vec(), vec![row]].concat());
+        let row_schema = RowSchema::new([new.columns()[..2].to_vec(), vec![row]].concat());
         let second = json!({"id": 2, "note": "b", "more": 5});
-        let second = change(&schema, "t", Operation::Create, &shape, &second);
-        assert_eq!(letters(&write(&mut sink, &batch(1, [first])).await), "w");
+        let second = change(&schema, "t", Operation::Create, &row_schema, &second);
+        assert_eq!(
+            outcome_codes(&write(&mut sink, &batch(1, [first])).await),
+            "w"
+        );
         let written = sink.write(&batch(2, [second])).await;
         if let Err(error) = written {
             assert_eq!(rule, "refuse");
-            let mend = format!("ALTER TABLE \"{schema}\".\"t\" ADD COLUMN \"more\" bigint");
-            assert_eq!(error.mend(), Some(&*mend));
+            let fix = format!("ALTER TABLE \"{schema}\".\"t\" ADD COLUMN \"more\" bigint");
+            assert_eq!(error.mend(), Some(&*fix));
         }
         let rows = shared().psql(&format!("SELECT * FROM {schema}.t ORDER BY id"));
         assert_eq!(rows.replace('\n', ";"), expected, "{rule}");
@@ -181,59 +191,66 @@ async fn a_column_that_a_source_gets_is_added_left_out_or_waited_for() {
 }
 
 #[tokio::test]
-async fn what_a_workflow_has_changed_in_a_row_is_written_and_a_field_of_its_own_gets_a_column() {
+async fn writes_transformed_values_and_adds_columns_for_new_fields() {
     for (rule, expected) in [
         ("add", r#"1|{"a": 1}||5|x|t 2|null|b|||"#),
         ("ignore", r#"1|{"a": 1}| 2|null|b"#),
     ] {
-        let schema = schema();
-        let mut sink = open(&plain(&schema, json!({"on_new_column": rule}))).await;
+        let schema = create_schema();
+        let mut sink = open(&minimal_config(&schema, json!({"on_new_column": rule}))).await;
         let columns = [
             key("id"),
             column("doc", ColumnKind::Json, "jsonb"),
             note(None),
         ];
-        let shape = Shape::new(columns.to_vec());
-        // The source had null in both documents; the workflow put another in the first, and fields beside it.
+        let row_schema = RowSchema::new(columns.to_vec());
+        // Both documents were null in the source. The workflow replaced the first and added new
+        // fields.
         let rows = [
             json!({"id": 1, "doc": {"a": 1}, "points": 5, "class": "x", "is_new": true, "nothing": null}),
             json!({"id": 2, "doc": null, "note": "b"}),
         ];
         let rows = rows.map(|row| {
-            let message = change(&schema, "t", Operation::Create, &shape, &row);
-            message.with_row(Row::new(shape.clone()).with_json_nulls([1]))
+            let message = change(&schema, "t", Operation::Create, &row_schema, &row);
+            message.with_row(RowMetadata::new(row_schema.clone()).with_json_nulls([1]))
         });
-        assert_eq!(letters(&write(&mut sink, &batch(1, rows)).await), "ww");
+        assert_eq!(
+            outcome_codes(&write(&mut sink, &batch(1, rows)).await),
+            "ww"
+        );
         let rows = select(&format!("SELECT * FROM {schema}.t ORDER BY id"));
         assert_eq!(rows, expected, "{rule}");
     }
 }
 
 #[tokio::test]
-async fn a_table_with_more_columns_than_the_server_takes_is_no_missing_right() {
-    let schema = schema();
+async fn column_limit_is_not_reported_as_missing_privilege() {
+    let schema = create_schema();
     let columns =
         (1..1600).map(|number| column(&format!("c{number}"), ColumnKind::Boolean, "boolean"));
-    let shape = Shape::new(std::iter::once(key("id")).chain(columns).collect());
+    let row_schema = RowSchema::new(std::iter::once(key("id")).chain(columns).collect());
     let row = || {
         [change(
             &schema,
             "wide",
             Operation::Create,
-            &shape,
+            &row_schema,
             &json!({"id": 1, "c1599": true}),
         )]
     };
-    let marks = plain(&schema, json!({"on_delete": "mark"}));
-    let error = open(&marks)
+    let soft_delete = minimal_config(&schema, json!({"on_delete": "mark"}));
+    let error = open(&soft_delete)
         .await
         .write(&batch(1, row()))
         .await
         .unwrap_err();
     assert!(error.to_string().contains("1600 columns"), "{error}");
     assert_eq!(error.mend(), None);
-    let mut sink = open(&plain(&schema, json!({}))).await;
-    assert_eq!(sink.write(&batch(1, row())).await.unwrap(), Written::All);
+    let mut sink = open(&minimal_config(&schema, json!({}))).await;
+    assert_eq!(
+        sink.write(&batch(1, row())).await.unwrap(),
+        SinkWriteResult::All
+    );
     assert_eq!(
         select(&format!("SELECT id, c1, c1599 FROM {schema}.wide")),
         "1||t"
@@ -241,15 +258,18 @@ async fn a_table_with_more_columns_than_the_server_takes_is_no_missing_right() {
 }
 
 #[tokio::test]
-async fn a_field_that_several_rows_of_a_batch_bring_gets_one_column() {
-    let schema = schema();
-    let mut sink = open(&plain(&schema, json!({}))).await;
+async fn new_field_in_several_rows_adds_one_column() {
+    let schema = create_schema();
+    let mut sink = open(&minimal_config(&schema, json!({}))).await;
     let rows = [
         json!({"id": 1, "note": "a", "points": 5}),
         json!({"id": 2, "note": "b", "points": 6, "class": "x"}),
     ];
-    let rows = rows.map(|row| change(&schema, "t", Operation::Create, &notes(), &row));
-    assert_eq!(letters(&write(&mut sink, &batch(1, rows)).await), "ww");
+    let rows = rows.map(|row| change(&schema, "t", Operation::Create, &notes_schema(), &row));
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(1, rows)).await),
+        "ww"
+    );
     let rows = select(&format!("SELECT * FROM {schema}.t ORDER BY id"));
     assert_eq!(rows, "1|a|5| 2|b|6|x");
 }

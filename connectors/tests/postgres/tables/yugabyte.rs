@@ -1,16 +1,16 @@
-//! The sink `yugabyte`, which speaks the same protocol, against PostgreSQL.
+//! Tests the `yugabyte` sink against PostgreSQL, which speaks the same protocol.
 
 use hermod_sdk::{Message, Operation};
 use serde_json::{Value, json};
 
-use super::{batch, change, context, letters, notes, shared, write};
+use super::{batch, change, context, notes_schema, outcome_codes, shared, write};
 
 #[test]
-fn a_rule_for_deletes_is_refused_where_it_has_no_effect_but_not_by_yugabyte() {
-    let config = |more: Value| {
+fn ineffective_on_delete_is_rejected_by_postgres_but_not_yugabyte() {
+    let config = |overrides: Value| {
         let mut config = json!({"host": "h", "table": "t", "on_delete": "mark"});
         let config_fields = config.as_object_mut().unwrap();
-        config_fields.extend(more.as_object().unwrap().clone());
+        config_fields.extend(overrides.as_object().unwrap().clone());
         config
     };
     let postgres = hermod_connectors::sink("postgres").unwrap();
@@ -23,15 +23,15 @@ fn a_rule_for_deletes_is_refused_where_it_has_no_effect_but_not_by_yugabyte() {
 }
 
 #[tokio::test]
-async fn the_sink_yugabyte_upserts_documents_and_rows_over_the_same_protocol() {
+async fn yugabyte_sink_upserts_documents_and_rows() {
     let server = shared().database();
     let entry = hermod_connectors::sink("yugabyte").unwrap();
-    let config = |more: Value| {
+    let config = |overrides: Value| {
         let mut config = json!({"connection_string": server.url(), "sslmode": "disable"});
         config
             .as_object_mut()
             .unwrap()
-            .extend(more.as_object().unwrap().clone());
+            .extend(overrides.as_object().unwrap().clone());
         entry
             .configure(&config)
             .unwrap_or_else(|problems| panic!("{problems}"))
@@ -39,12 +39,18 @@ async fn the_sink_yugabyte_upserts_documents_and_rows_over_the_same_protocol() {
     let documents = config(json!({"table": "docs"}));
     let mut sink = documents.open(context(1)).await.unwrap();
     let first = ["a", "b", "a"].map(|id| Message::new(id, r#"{"n": 1}"#));
-    assert_eq!(letters(&write(&mut sink, &batch(1, first)).await), "www");
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(1, first)).await),
+        "www"
+    );
     let second = [
         Message::new("a", r#"{"n": 2}"#),
         Message::new("c", "no JSON"),
     ];
-    assert_eq!(letters(&write(&mut sink, &batch(4, second)).await), "wx");
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(4, second)).await),
+        "wx"
+    );
     assert_eq!(
         server.sql("SELECT * FROM docs ORDER BY id"),
         "a|{\"n\": 2}\nb|{\"n\": 1}"
@@ -56,9 +62,12 @@ async fn the_sink_yugabyte_upserts_documents_and_rows_over_the_same_protocol() {
         "shop",
         "t",
         Operation::Snapshot,
-        &notes(),
+        &notes_schema(),
         &json!({"id": 1, "note": "a"}),
     );
-    assert_eq!(letters(&write(&mut sink, &batch(1, [row])).await), "w");
+    assert_eq!(
+        outcome_codes(&write(&mut sink, &batch(1, [row])).await),
+        "w"
+    );
     assert_eq!(server.sql("SELECT * FROM shop.t"), "1|a");
 }

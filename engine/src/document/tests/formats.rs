@@ -1,9 +1,9 @@
-//! What stands beside `config` of formats.
+//! Format settings that sit next to a connector's `config`.
 
 use super::*;
 
 #[test]
-fn formats_stand_in_the_nodes_of_the_stored_graph() {
+fn formats_are_stored_in_graph_steps() {
     let mut bundle = bundle("fake");
     bundle["sources"][0]["decode"] = json!({"format": "csv", "has_header": "false"});
     bundle["sinks"][0]["encode"] = json!({"format": "json_lines"});
@@ -20,15 +20,15 @@ fn formats_stand_in_the_nodes_of_the_stored_graph() {
 }
 
 #[test]
-fn everything_that_is_wrong_with_formats_is_said_at_once_with_its_place() {
+fn reports_all_format_errors_with_pointers() {
     let mut bundle = bundle("fake");
     bundle["sources"][0]["decode"] =
         json!({"format": "csv", "delimeter": ";", "header_line": 0, "encoding": 7});
     bundle["sinks"][0]["encode"] = json!({"format": "xml"});
     bundle["workflow"]["nodes"][0]["config"] = json!({"decode": {"format": "csv"}});
     bundle["workflow"]["nodes"][1]["config"] = json!({"encode": {"format": "csv"}});
-    let refused = problems(&bundle);
-    let mut pointers: Vec<_> = refused.iter().map(|problem| &*problem.pointer).collect();
+    let errors = problems(&bundle);
+    let mut pointers: Vec<_> = errors.iter().map(|problem| &*problem.pointer).collect();
     pointers.sort_unstable();
     assert_eq!(
         pointers,
@@ -40,29 +40,29 @@ fn everything_that_is_wrong_with_formats_is_said_at_once_with_its_place() {
             "/workflow/nodes/0/config/decode",
             "/workflow/nodes/1/config/encode",
         ],
-        "{refused}"
+        "{errors}"
     );
     bundle["workflow"]["nodes"][0]["config"] = json!({});
     bundle["workflow"]["nodes"][1]["config"] = json!({});
     bundle["sources"][0]["decode"] = json!("csv");
     bundle["sinks"][0]["encode"] = json!({"columns": ["a"]});
-    let refused = problems(&bundle).to_string();
+    let errors = problems(&bundle).to_string();
     let expected = "/sources/0/decode: is not an object; it is `{format: …}`\n\
                     /sinks/0/encode: `format` is missing; there are `avro`, `cloudevents`, `csv`, `debezium`, `json`, `json_lines`, `messagepack`, `protobuf`, `registry`, `syslog`, `text`";
-    assert_eq!(refused, expected);
+    assert_eq!(errors, expected);
 }
 
 #[test]
-fn what_is_said_of_large_rows_and_whole_tables_reaches_the_plan() {
+fn plan_includes_on_oversized_and_on_table_event() {
     let mut bundle = bundle("fake");
     let plan = |bundle: &Value| check(bundle, &CATALOG).ok().unwrap().plan;
-    let silent = plan(&bundle);
-    let sink = silent.sinks[0].id.clone();
-    assert!(!silent.stops_at_oversized() && !silent.ignores_table_events(&sink));
+    let defaults = plan(&bundle);
+    let sink = defaults.sinks[0].id.clone();
+    assert!(!defaults.stops_at_oversized() && !defaults.ignores_table_events(&sink));
     bundle["sources"][0]["on_oversized"] = "Stop".into();
     bundle["sinks"][0]["on_table_event"] = "ignore".into();
-    let said = plan(&bundle);
-    assert!(said.stops_at_oversized() && said.ignores_table_events(&sink));
+    let configured = plan(&bundle);
+    assert!(configured.stops_at_oversized() && configured.ignores_table_events(&sink));
     bundle["sources"][0]["on_oversized"] = "skip".into();
     let problems = check(&bundle, &CATALOG).err().unwrap();
     assert_eq!(

@@ -1,14 +1,14 @@
-//! Bundles as files, each beside what is said about it.
+//! Golden tests: each bundle file is paired with its expected validation output.
 
 use std::{fmt::Write as _, fs, path::Path};
 
 use super::*;
 
-/// Says everything that a check has found, line by line, and what is to run.
-fn said(bundle: &Value) -> String {
+/// Renders a check's findings, one per line, and the resulting plan.
+fn render_check(bundle: &Value) -> String {
     let mut text = String::new();
     match check(bundle, &CATALOG) {
-        Ok(Checked { plan, warnings }) => {
+        Ok(ValidatedWorkflow { plan, warnings }) => {
             for warning in warnings {
                 writeln!(text, "warning {warning}").unwrap();
             }
@@ -50,25 +50,25 @@ fn said(bundle: &Value) -> String {
     text
 }
 
-fn compare(name: &str) {
+fn assert_golden(name: &str) {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("testdata/bundles");
     let read = |name: String| fs::read_to_string(directory.join(&name)).unwrap_or_default();
     let bundle = serde_json::from_str(&read(format!("{name}.json"))).unwrap();
-    let (found, expected) = (said(&bundle), read(format!("{name}.txt")));
+    let (found, expected) = (render_check(&bundle), read(format!("{name}.txt")));
     assert_eq!(found, expected, "{name}.txt; found:\n{found}");
 }
 
 #[test]
-fn an_export_of_the_original_is_refused_for_each_thing_that_would_be_lost() {
-    compare("exported");
+fn legacy_export_is_rejected_for_each_unsupported_setting() {
+    assert_golden("exported");
 }
 
 #[test]
-fn keys_of_the_original_that_ask_for_nothing_more_are_taken() {
-    compare("original_keys");
+fn accepts_harmless_legacy_keys() {
+    assert_golden("original_keys");
 }
 
 #[test]
-fn a_misdrawn_workflow_is_told_everything_at_once() {
-    compare("misdrawn");
+fn invalid_graph_reports_all_errors_at_once() {
+    assert_golden("misdrawn");
 }

@@ -1,46 +1,50 @@
-//! Sinks that write through other sinks.
+//! Sink groups, which write through other sinks.
 
 use std::sync::Arc;
 
-use hermod_sdk::{Member, MemberId, SinkFactory, SinkGroup};
+use hermod_sdk::{SinkFactory, SinkGroup, SinkGroupMember, SinkMemberRef};
 
 use super::*;
 
-/// A group that is whatever its first member is.
+/// A sink group that delegates to its first member.
 #[derive(Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct Pair {
-    /// Which.
+#[schemars(rename = "Pair")]
+struct PairGroupConfig {
+    /// IDs of the member sinks.
     sinks: Vec<String>,
 }
 
-impl ConnectorConfig for Pair {
+impl ConnectorConfig for PairGroupConfig {
     fn example() -> Value {
         json!({"sinks": ["a", "b"]})
     }
 }
 
-impl SinkGroup for Pair {
-    const SPEC: Spec = Spec {
+impl SinkGroup for PairGroupConfig {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "pair",
         ..spec(0)
     };
-    fn members(&self) -> Vec<MemberId> {
+    fn members(&self) -> Vec<SinkMemberRef> {
         let ids = self.sinks.iter().enumerate();
-        ids.map(|(at, id)| MemberId::new(format!("/sinks/{at}"), id.as_str()))
+        ids.map(|(index, id)| SinkMemberRef::new(format!("/sinks/{index}"), id.as_str()))
             .collect()
     }
-    fn over(&self, members: Vec<Member>) -> Arc<dyn SinkFactory> {
+    fn over(&self, members: Vec<SinkGroupMember>) -> Arc<dyn SinkFactory> {
         members[0].factory.clone()
     }
 }
 
-const GROUPS: Catalog = Catalog {
+const GROUP_CATALOG: ConnectorCatalog = ConnectorCatalog {
     sources: SOURCES,
-    sinks: &[SinkEntry::of::<FakeSink<1>>(), SinkEntry::group::<Pair>()],
+    sinks: &[
+        SinkEntry::of::<FakeSink<1>>(),
+        SinkEntry::group::<PairGroupConfig>(),
+    ],
 };
 
-fn paired() -> Value {
+fn group_bundle() -> Value {
     let mut bundle = bundle("fake");
     bundle["sinks"] = json!([
         {"id": "a", "type": "file", "config": {"path": "a"}},
@@ -49,14 +53,16 @@ fn paired() -> Value {
     bundle
 }
 
-fn refused(bundle: &Value) -> String {
-    let problems = check(bundle, &GROUPS).err().expect("must be refused");
+fn error_text(bundle: &Value) -> String {
+    let problems = check(bundle, &GROUP_CATALOG)
+        .err()
+        .expect("must be refused");
     problems.to_string()
 }
 
 #[test]
-fn a_group_has_its_members_and_the_workflow_has_the_group() {
-    let Checked { plan, warnings } = check(&paired(), &GROUPS).ok().unwrap();
+fn plan_contains_group_instead_of_its_members() {
+    let ValidatedWorkflow { plan, warnings } = check(&group_bundle(), &GROUP_CATALOG).ok().unwrap();
     let sinks: Vec<_> = plan
         .sinks
         .iter()
@@ -68,25 +74,25 @@ fn a_group_has_its_members_and_the_workflow_has_the_group() {
 }
 
 #[test]
-fn members_belong_to_one_group_alone() {
-    let mut missing = paired();
+fn members_must_exist_and_be_used_only_by_their_group() {
+    let mut missing = group_bundle();
     missing["sinks"][1]["config"]["sinks"][1] = json!("c");
-    assert!(refused(&missing).contains("/sinks/1/config/sinks/1: there is no sink `c`"));
+    assert!(error_text(&missing).contains("/sinks/1/config/sinks/1: there is no sink `c`"));
 
-    let mut nested = paired();
+    let mut nested = group_bundle();
     nested["sinks"][2] = json!({"id": "b", "type": "pair", "config": {"sinks": ["a"]}});
-    assert!(refused(&nested).contains("sink `b` writes through others itself"));
+    assert!(error_text(&nested).contains("sink `b` writes through others itself"));
 
-    let mut both = paired();
+    let mut both = group_bundle();
     let nodes = both["workflow"]["nodes"].as_array_mut().unwrap();
     nodes.push(json!({"id": "n3", "type": "sink", "ref_id": "b"}));
     let edges = both["workflow"]["edges"].as_array_mut().unwrap();
     edges.push(json!({"id": "e2", "source_id": "n1", "target_id": "n3"}));
-    assert!(refused(&both).contains("sink `b` gets messages of its own"));
+    assert!(error_text(&both).contains("sink `b` gets messages of its own"));
 
-    let mut encoded = paired();
+    let mut encoded = group_bundle();
     encoded["sinks"][0]["encode"] = json!({"format": "json_lines"});
-    let text = refused(&encoded);
+    let text = error_text(&encoded);
     assert!(
         text.contains("`encode` of sink `a` would have no effect"),
         "{text}"
@@ -94,13 +100,13 @@ fn members_belong_to_one_group_alone() {
 }
 
 #[test]
-fn a_group_can_have_the_dead_letters() {
-    let mut bundle = paired();
+fn group_can_be_dead_letter_sink() {
+    let mut bundle = group_bundle();
     bundle["workflow"]["dead_letter_sink_id"] = json!("out");
     bundle["workflow"]["nodes"][1]["ref_id"] = json!("main");
     let sinks = bundle["sinks"].as_array_mut().unwrap();
     sinks.push(json!({"id": "main", "type": "file", "config": {"path": "c"}}));
-    let mut plan = check(&bundle, &GROUPS).ok().unwrap().plan;
-    let letters = plan.take_dead_letter_sink().unwrap();
-    assert_eq!((&*letters.id, plan.sinks.len()), ("out", 1));
+    let mut plan = check(&bundle, &GROUP_CATALOG).ok().unwrap().plan;
+    let dead_letter_sink = plan.take_dead_letter_sink().unwrap();
+    assert_eq!((&*dead_letter_sink.id, plan.sinks.len()), ("out", 1));
 }

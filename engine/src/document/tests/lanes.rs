@@ -1,4 +1,4 @@
-//! Which sinks have lanes, and which cannot.
+//! Which sinks can be written in parallel lanes.
 
 use super::*;
 
@@ -8,7 +8,7 @@ fn lanes(bundle: &Value) -> Option<(usize, String)> {
     Some((lanes.count, format!("{:?}", lanes.key)))
 }
 
-/// A workflow whose sink may have several writers.
+/// Builds a workflow whose sink supports parallel writers.
 fn sharded(key: &str, value: &str) -> Value {
     let mut bundle = bundle("fake");
     bundle["sinks"][0]["type"] = json!("http");
@@ -17,7 +17,7 @@ fn sharded(key: &str, value: &str) -> Value {
 }
 
 #[test]
-fn a_shard_key_gives_sinks_lanes_and_each_may_say_how_many() {
+fn shard_key_enables_lanes_and_each_sink_can_override_count() {
     let mut bundle = sharded("shard_key", "customer.id");
     let key = || "Payload(\"customer.id\")".to_owned();
     assert_eq!(lanes(&bundle), Some((4, key())));
@@ -33,8 +33,8 @@ fn a_shard_key_gives_sinks_lanes_and_each_may_say_how_many() {
 }
 
 #[test]
-fn lanes_are_refused_where_they_would_break_a_promise() {
-    let refused = |bundle: &Value, pointer: &str, message: &str| {
+fn rejects_lanes_that_would_break_guarantee() {
+    let assert_rejected = |bundle: &Value, pointer: &str, message: &str| {
         let problems = problems(bundle);
         let mut found = problems.iter();
         assert!(
@@ -44,24 +44,24 @@ fn lanes_are_refused_where_they_would_break_a_promise() {
     };
     let mut bundle = sharded("shard_key", "key");
     bundle["sinks"][0]["lanes"] = json!(33);
-    refused(&bundle, "/sinks/0/lanes", "is not between 1 and 32");
+    assert_rejected(&bundle, "/sinks/0/lanes", "is not between 1 and 32");
     bundle["sinks"][0]["lanes"] = json!(2);
     bundle["sinks"][0]["type"] = json!("postgres");
-    refused(&bundle, "/sinks/0/lanes", "counts one sequence");
+    assert_rejected(&bundle, "/sinks/0/lanes", "counts one sequence");
     bundle["sinks"][0]["type"] = json!("fake");
-    refused(&bundle, "/sinks/0/lanes", "one writer at a time");
+    assert_rejected(&bundle, "/sinks/0/lanes", "one writer at a time");
     bundle["sinks"][0].as_object_mut().unwrap().remove("lanes");
-    refused(&bundle, "/workflow/shard_key", "set `lanes: 1`");
+    assert_rejected(&bundle, "/workflow/shard_key", "set `lanes: 1`");
 
     let mut bundle = sharded("shard_key", "customer.id");
     bundle["sinks"][0]["encode"] = json!({"format": "csv", "columns": ["a"]});
-    refused(&bundle, "/workflow/shard_key", "another format");
+    assert_rejected(&bundle, "/workflow/shard_key", "another format");
     let mut bundle = sharded("shard_key", "@nothing");
-    refused(&bundle, "/workflow/shard_key", "`@nothing` is no key");
+    assert_rejected(&bundle, "/workflow/shard_key", "`@nothing` is no key");
     bundle["workflow"]
         .as_object_mut()
         .unwrap()
         .remove("shard_key");
     bundle["workflow"]["lanes"] = json!(2);
-    refused(&bundle, "/workflow/lanes", "need a `shard_key`");
+    assert_rejected(&bundle, "/workflow/lanes", "need a `shard_key`");
 }

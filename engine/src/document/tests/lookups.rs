@@ -1,20 +1,20 @@
-//! Nodes that ask a source of the document.
+//! Lookup steps, which query one of the document's sources.
 
-use hermod_sdk::Fact;
+use hermod_sdk::LookupResult;
 
 use super::*;
 use crate::{run_tests, trace};
 
-pub(super) struct Nobody;
+pub(super) struct UnreachableLookup;
 
 #[async_trait]
-impl Lookup for Nobody {
-    async fn find(&self, _: &[Vec<Value>]) -> Result<Vec<Fact>, ConnectorError> {
+impl Lookup for UnreachableLookup {
+    async fn find(&self, _: &[Vec<Value>]) -> Result<Vec<LookupResult>, ConnectorError> {
         unreachable!("nobody is asked when a document is checked")
     }
 }
 
-fn asking(config: &Value) -> Value {
+fn lookup_bundle(config: &Value) -> Value {
     let mut all =
         json!({"source": "customers", "keys": ["id"], "take": ["name"], "to": "customer"});
     for (key, value) in config.as_object().unwrap() {
@@ -34,22 +34,22 @@ fn asking(config: &Value) -> Value {
 }
 
 #[test]
-fn a_source_that_a_node_asks_is_in_the_plan_and_gets_no_messages() {
-    let bundle = asking(&json!({}));
+fn lookup_source_is_in_plan_and_receives_no_messages() {
+    let bundle = lookup_bundle(&json!({}));
     let checked = check(&bundle, &CATALOG).unwrap_or_else(|problems| panic!("{problems}"));
     let warnings: Vec<_> = checked.warnings.iter().map(|one| &*one.message).collect();
-    let others = "source `pushed` stands in no node and is not used";
-    assert!(warnings.contains(&others), "{warnings:?}");
+    let unused_warning = "source `pushed` stands in no node and is not used";
+    assert!(warnings.contains(&unused_warning), "{warnings:?}");
     assert!(!warnings.iter().any(|one| one.contains("customers")));
     let mut plan = checked.plan;
     assert_eq!(plan.written().count() + 1, plan.sinks.len());
-    let asked = plan.take_asked();
-    assert_eq!(&*asked[0].id, "customers");
+    let lookup_sources = plan.take_lookup_sources();
+    assert_eq!(&*lookup_sources[0].id, "customers");
     assert_eq!(plan.written().count(), plan.sinks.len());
 }
 
 #[test]
-fn a_question_that_nobody_can_answer_is_refused_at_its_place() {
+fn rejects_invalid_lookup_with_pointer() {
     for (config, pointer, message) in [
         (json!({"source": "no"}), "source", "there is no source `no`"),
         (
@@ -59,7 +59,7 @@ fn a_question_that_nobody_can_answer_is_refused_at_its_place() {
         ),
         (json!({"path": "/x"}), "path", "has no effect here"),
     ] {
-        let problems = check(&asking(&config), &CATALOG).err().unwrap();
+        let problems = check(&lookup_bundle(&config), &CATALOG).err().unwrap();
         let problem = problems.iter().next().unwrap();
         let pointer = format!("/workflow/nodes/2/config/{pointer}");
         assert_eq!((&problem.pointer, &*problem.message), (&pointer, message));
@@ -67,8 +67,8 @@ fn a_question_that_nobody_can_answer_is_refused_at_its_place() {
 }
 
 #[test]
-fn a_test_says_what_would_be_found_and_nobody_is_asked() {
-    let mut bundle = asking(&json!({}));
+fn workflow_tests_use_stubbed_answers_instead_of_querying() {
+    let mut bundle = lookup_bundle(&json!({}));
     let found = json!({"who": [{"key": 7, "answer": {"name": "Ann", "vat": 1}}, {"key": 8}]});
     let message = |id: u32| json!({"payload": {"id": id}});
     let expect = |id: u32, customer: Value| json!({"out": [{"id": id, "customer": customer}]});
@@ -101,9 +101,9 @@ fn a_test_says_what_would_be_found_and_nobody_is_asked() {
     let workflow = bundle["workflow"].as_object().unwrap();
     let problems = run_tests(workflow, &plan.plan).err().unwrap();
     let pointers: Vec<_> = problems.iter().map(|one| &*one.pointer).collect();
-    let places = [
+    let expected_pointers = [
         "/workflow/tests/0/answers/n2",
         "/workflow/tests/1/answers/who/0",
     ];
-    assert_eq!(pointers, places);
+    assert_eq!(pointers, expected_pointers);
 }

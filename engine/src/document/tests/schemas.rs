@@ -1,21 +1,21 @@
-//! What a workflow says of its schema.
+//! Workflow schema settings.
 
 use serde_json::{Value, json};
 
 use super::{CATALOG, bundle, problems};
 use crate::document::check;
 
-fn with(workflow: &Value, schemas: Value) -> Value {
+fn bundle_with(workflow: &Value, schemas: Value) -> Value {
     let mut bundle = bundle("fake");
-    let own = bundle["workflow"].as_object_mut().unwrap();
-    own.extend(workflow.as_object().unwrap().clone());
+    let fields = bundle["workflow"].as_object_mut().unwrap();
+    fields.extend(workflow.as_object().unwrap().clone());
     if !schemas.is_null() {
         bundle["schemas"] = schemas;
     }
     bundle
 }
 
-fn kept(bundle: &Value) -> Value {
+fn stored_schema(bundle: &Value) -> Value {
     let checked = check(bundle, &CATALOG).unwrap_or_else(|problems| panic!("{problems}"));
     let mut nodes = checked.plan.graph.nodes.iter();
     let source = nodes.find(|node| node.kind == "source").unwrap();
@@ -23,13 +23,13 @@ fn kept(bundle: &Value) -> Value {
 }
 
 #[test]
-fn a_schema_is_kept_with_the_graph_with_all_that_it_refers_to() {
-    let inline = with(
+fn schema_is_stored_in_graph_with_its_references() {
+    let inline = bundle_with(
         &json!({"schema_type": "JSON", "schema": {"type": "object"}}),
         Value::Null,
     );
     assert_eq!(
-        kept(&inline),
+        stored_schema(&inline),
         json!({"type": "json", "schema": "{\"type\":\"object\"}"})
     );
     let schemas = json!([
@@ -37,10 +37,10 @@ fn a_schema_is_kept_with_the_graph_with_all_that_it_refers_to() {
         {"name": "order", "version": 10, "type": "avro", "schema": "\"long\""},
         {"name": "a@b", "type": "json", "schema": true, "references": [{"name": "c", "schema": {}}]},
     ]);
-    // An Avro schema that is but a name stands as JSON, too.
-    let mut schemas_of_json = schemas.clone();
-    schemas_of_json[0]["schema"] = json!("\"int\"");
-    for (named, expected) in [
+    // An Avro schema that is only a type name must also be written as JSON.
+    let mut json_schemas = schemas.clone();
+    json_schemas[0]["schema"] = json!("\"int\"");
+    for (reference, expected) in [
         (
             "registry:order",
             json!({"type": "avro", "schema": "\"long\"", "name": "order", "version": 10, "drift": "accept"}),
@@ -50,14 +50,14 @@ fn a_schema_is_kept_with_the_graph_with_all_that_it_refers_to() {
             json!({"type": "avro", "schema": "\"int\"", "name": "order", "version": 2, "drift": "accept"}),
         ),
     ] {
-        let bundle = with(
-            &json!({"schema": named, "schema_drift": "accept"}),
-            schemas_of_json.clone(),
+        let bundle = bundle_with(
+            &json!({"schema": reference, "schema_drift": "accept"}),
+            json_schemas.clone(),
         );
-        assert_eq!(kept(&bundle), expected);
+        assert_eq!(stored_schema(&bundle), expected);
     }
     assert_eq!(
-        kept(&with(
+        stored_schema(&bundle_with(
             &json!({"schema": "", "schema_type": "json"}),
             Value::Null
         )),
@@ -66,9 +66,9 @@ fn a_schema_is_kept_with_the_graph_with_all_that_it_refers_to() {
 }
 
 #[test]
-fn what_is_wrong_with_a_schema_is_told_where_it_stands() {
+fn reports_schema_errors_with_pointers() {
     let schemas = json!([{"name": "order", "version": 1, "type": "avro", "schema": "\"int\""}]);
-    for (workflow, pointer, part) in [
+    for (workflow, pointer, expected) in [
         (
             json!({"schema": "{}"}),
             "/workflow",
@@ -105,9 +105,9 @@ fn what_is_wrong_with_a_schema_is_told_where_it_stands() {
             "`halt`",
         ),
     ] {
-        let problems = problems(&with(&workflow, schemas.clone()));
+        let problems = problems(&bundle_with(&workflow, schemas.clone()));
         let first = problems.iter().next().unwrap();
         assert_eq!(first.pointer, pointer, "{}", first.message);
-        assert!(first.message.contains(part), "{}", first.message);
+        assert!(first.message.contains(expected), "{}", first.message);
     }
 }

@@ -1,15 +1,16 @@
-//! What a condition asks of a field.
+//! The comparison operators of conditions.
 //!
-//! | field holds | `=` | `>` and the like | `contains` | `regex` |
+//! | field type | `=` | `>` and similar | `contains` | `regex` |
 //! |---|---|---|---|---|
-//! | a number | the same number, digit by digit | by value, digit by digit | text of the number | text of the number |
-//! | text | the same text; of a value that is a number, true or false, what it says | by value where the condition's value is a number, else by characters | part of the text | the text |
-//! | true, false, null | the same, or its name | never | never | its name, null never |
-//! | a list | never | never | an element that is equal | never |
-//! | an object | never | never | a key | never |
+//! | number | exact decimal equality | exact decimal order | the number's text | the number's text |
+//! | string | the same string; parsed first if the operand is a number or boolean | numeric if the operand is a number, else lexicographic | substring | the string |
+//! | true, false, null | the same value, or its name | never | never | its name; never for null |
+//! | array | never | never | an equal element | never |
+//! | object | never | never | a key | never |
 //!
-//! A field that is missing satisfies `!=`, `not_contains`, `not_regex` and `not_exists`, and nothing else:
-//! these four hold exactly when their opposites do not. Numbers in text are read [as people write them](super::super::numeral).
+//! A missing field satisfies only `!=`, `not_contains`, `not_regex` and `not_exists`, which are the
+//! exact negations of their counterparts. Numbers in strings may be
+//! [locale-formatted](super::super::numeral).
 
 use std::{borrow::Cow, cmp::Ordering};
 
@@ -17,14 +18,14 @@ use hermod_sdk::{Decimal, Operation};
 use regex::{Regex, RegexBuilder};
 use serde_json::{Map, Value};
 
-use super::Field;
+use super::ConditionField;
 use crate::{
-    document::{Report, Section, nearest},
-    graph::numeral::{DecimalMark, Numeral},
+    document::{DocumentSection, ValidationReport, nearest},
+    graph::numeral::{DecimalMark, NumericText},
 };
 
-/// Largest compiled regular expression and its lazily built automaton, in bytes (I9). Matching takes time in
-/// proportion to the text, whatever the expression.
+/// Maximum size of a compiled regular expression and of its lazy DFA, in bytes (I9). Matching time
+/// is linear in the input for any expression.
 const REGEX_BYTES_MAX: usize = 1 << 20;
 
 const OPERATORS: [&str; 12] = [
@@ -42,39 +43,39 @@ const OPERATORS: [&str; 12] = [
     "not_exists",
 ];
 
-/// What is asked of a field.
-pub(super) struct Comparison {
-    test: Test,
-    /// Whether it holds when the test does not.
+/// A test applied to a field.
+pub(super) struct FieldComparison {
+    test: ComparisonTest,
+    /// Whether the result of the test is inverted.
     negated: bool,
 }
 
-enum Test {
-    Equal(Operand),
-    Order(fn(Ordering) -> bool, Operand),
-    Contains(Operand),
+enum ComparisonTest {
+    Equal(ComparisonOperand),
+    Order(fn(Ordering) -> bool, ComparisonOperand),
+    Contains(ComparisonOperand),
     Matches(Regex),
     Exists,
 }
 
-/// The condition's value: text, a number, true, false or null.
-struct Operand {
+/// The condition's value: a string, number, boolean or null.
+struct ComparisonOperand {
     text: String,
-    /// Whether it was written as a number, without quotes.
+    /// Whether it was written as an unquoted number.
     is_number: bool,
-    /// Whether it was written as true or false, without quotes.
-    is_flag: bool,
-    /// What it is as a number; two where that can be read in two ways, none where it is no number.
+    /// Whether it was written as an unquoted boolean.
+    is_bool: bool,
+    /// Its numeric interpretations: two if it is ambiguous, none if it is not a number.
     numbers: Vec<String>,
 }
 
-/// A number can be read in two ways, and the answer depends on which it is.
+/// A number is ambiguous, and the result depends on its interpretation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Unclear;
+pub(super) struct AmbiguousNumber;
 
-/// What a field holds.
+/// The value of a field.
 #[derive(Clone, Copy)]
-pub(super) enum Subject<'a> {
+pub(super) enum FieldValueRef<'a> {
     Null,
     Bool(bool),
     Number(&'a str),
@@ -83,7 +84,7 @@ pub(super) enum Subject<'a> {
     Object(&'a Map<String, Value>),
 }
 
-impl<'a> From<&'a Value> for Subject<'a> {
+impl<'a> From<&'a Value> for FieldValueRef<'a> {
     fn from(value: &'a Value) -> Self {
         match value {
             Value::Null => Self::Null,
@@ -96,104 +97,109 @@ impl<'a> From<&'a Value> for Subject<'a> {
     }
 }
 
-impl Comparison {
-    /// Reads `operator` and `value`, and returns them as well.
+impl FieldComparison {
+    /// Parses `operator` and `value`, and returns them with the comparison.
     pub(super) fn read(
-        section: &mut Section<'_>,
-        (field, mark): (Option<&Field>, Option<DecimalMark>),
-        report: &mut Report,
+        section: &mut DocumentSection<'_>,
+        (field, mark): (Option<&ConditionField>, Option<DecimalMark>),
+        report: &mut ValidationReport,
     ) -> Option<(Self, &'static str, Option<Value>)> {
-        let value = section.present("value");
+        let value = section.raw_value("value");
         let given = section.required("operator", report)?;
         let known = OPERATORS.iter().copied();
         let Some(operator) = known
             .clone()
             .find(|known| known.eq_ignore_ascii_case(given))
         else {
-            let meant = nearest(given, OPERATORS)
-                .map_or_else(String::new, |near| format!("; `{near}` may be meant"));
+            let suggestion = nearest(given, OPERATORS)
+                .map_or_else(String::new, |near| format!(" (did you mean `{near}`?)"));
             let known = OPERATORS.join("`, `");
-            let message = format!("there is no operator `{given}`{meant}; there are `{known}`");
-            report.refuse(section.at("operator"), message);
+            let message =
+                format!("unknown operator `{given}`{suggestion}; valid operators are `{known}`");
+            report.error(section.at("operator"), message);
             return None;
         };
         let (negated, test) = match operator {
-            "exists" => (false, Test::Exists),
-            "not_exists" => (true, Test::Exists),
+            "exists" => (false, ComparisonTest::Exists),
+            "not_exists" => (true, ComparisonTest::Exists),
             _ => {
                 let Some(value) = value else {
-                    let message = format!("`value` is missing; operator `{operator}` needs one");
-                    report.refuse(section.at("value"), message);
+                    let message = format!("`value` is missing; operator `{operator}` requires one");
+                    report.error(section.at("value"), message);
                     return None;
                 };
                 let at = section.at("value");
                 (
                     operator.starts_with(['!', 'n']),
-                    compare(operator, (value, mark), field, &at, report)?,
+                    build_test(operator, (value, mark), field, &at, report)?,
                 )
             }
         };
-        let value = value.filter(|_| !matches!(test, Test::Exists));
+        let value = value.filter(|_| !matches!(test, ComparisonTest::Exists));
         Some((Self { test, negated }, operator, value.cloned()))
     }
 
-    /// Returns whether a field that holds `subject`, or is missing, satisfies it. `mark` says how its numbers are written.
-    pub(super) fn holds(
+    /// Returns whether a field value, or a missing field, satisfies the comparison. `mark` is the
+    /// decimal separator of its numbers.
+    pub(super) fn matches(
         &self,
-        subject: Option<Subject<'_>>,
+        actual: Option<FieldValueRef<'_>>,
         mark: Option<DecimalMark>,
-    ) -> Result<bool, Unclear> {
-        let Some(subject) = subject else {
+    ) -> Result<bool, AmbiguousNumber> {
+        let Some(actual) = actual else {
             return Ok(self.negated);
         };
         let satisfied = match &self.test {
-            Test::Equal(wanted) => equal(subject, wanted, mark)?,
-            Test::Order(accepts, wanted) => order(subject, wanted, mark, *accepts)?,
-            Test::Contains(wanted) => contains(subject, wanted, mark)?,
-            Test::Matches(regex) => text(subject).is_some_and(|text| regex.is_match(text)),
-            Test::Exists => true,
+            ComparisonTest::Equal(operand) => equal(actual, operand, mark)?,
+            ComparisonTest::Order(accepts, operand) => order(actual, operand, mark, *accepts)?,
+            ComparisonTest::Contains(operand) => contains(actual, operand, mark)?,
+            ComparisonTest::Matches(regex) => text(actual).is_some_and(|text| regex.is_match(text)),
+            ComparisonTest::Exists => true,
         };
         Ok(satisfied != self.negated)
     }
 }
 
-fn compare(
+fn build_test(
     operator: &str,
     (value, mark): (&Value, Option<DecimalMark>),
-    field: Option<&Field>,
+    field: Option<&ConditionField>,
     at: &str,
-    report: &mut Report,
-) -> Option<Test> {
-    let Some(operand) = Operand::new(value, mark) else {
-        report.refuse(at, "must be text, a number, true, false or null");
+    report: &mut ValidationReport,
+) -> Option<ComparisonTest> {
+    let Some(operand) = ComparisonOperand::new(value, mark) else {
+        report.error(at, "must be a string, number, boolean or null");
         return None;
     };
     match operator {
         "=" | "!=" => {
-            if matches!(field, Some(Field::Operation))
+            if matches!(field, Some(ConditionField::Operation))
                 && !Operation::ALL.iter().any(|one| one.name() == operand.text)
             {
                 let known = Operation::ALL.map(Operation::name).join("`, `");
-                let message = format!("no operation is `{}`; there are `{known}`", operand.text);
-                report.refuse(at, message);
+                let message = format!(
+                    "unknown operation `{}`; valid operations are `{known}`",
+                    operand.text
+                );
+                report.error(at, message);
                 return None;
             }
-            Some(Test::Equal(operand))
+            Some(ComparisonTest::Equal(operand))
         }
-        "contains" | "not_contains" => Some(Test::Contains(operand)),
-        "regex" | "not_regex" => regex(&operand.text, at, report).map(Test::Matches),
+        "contains" | "not_contains" => Some(ComparisonTest::Contains(operand)),
+        "regex" | "not_regex" => regex(&operand.text, at, report).map(ComparisonTest::Matches),
         _ if matches!(value, Value::Bool(_) | Value::Null) => {
-            report.refuse(at, format!("`{operator}` compares numbers or text"));
+            report.error(at, format!("`{operator}` requires a number or a string"));
             None
         }
-        ">" => Some(Test::Order(Ordering::is_gt, operand)),
-        ">=" => Some(Test::Order(Ordering::is_ge, operand)),
-        "<" => Some(Test::Order(Ordering::is_lt, operand)),
-        _ => Some(Test::Order(Ordering::is_le, operand)),
+        ">" => Some(ComparisonTest::Order(Ordering::is_gt, operand)),
+        ">=" => Some(ComparisonTest::Order(Ordering::is_ge, operand)),
+        "<" => Some(ComparisonTest::Order(Ordering::is_lt, operand)),
+        _ => Some(ComparisonTest::Order(Ordering::is_le, operand)),
     }
 }
 
-fn regex(pattern: &str, at: &str, report: &mut Report) -> Option<Regex> {
+fn regex(pattern: &str, at: &str, report: &mut ValidationReport) -> Option<Regex> {
     let mut builder = RegexBuilder::new(pattern);
     builder
         .size_limit(REGEX_BYTES_MAX)
@@ -201,17 +207,17 @@ fn regex(pattern: &str, at: &str, report: &mut Report) -> Option<Regex> {
     match builder.build() {
         Ok(regex) => Some(regex),
         Err(error) => {
-            // The last line says what is wrong, those before it show the place.
+            // The last line describes the error; the earlier lines only show its location.
             let error = error.to_string();
             let reason = error.lines().last().unwrap_or_default();
             let reason = reason.trim().trim_start_matches("error: ");
-            report.refuse(at, format!("is not a regular expression: {reason}"));
+            report.error(at, format!("is not a valid regular expression: {reason}"));
             None
         }
     }
 }
 
-impl Operand {
+impl ComparisonOperand {
     fn new(value: &Value, mark: Option<DecimalMark>) -> Option<Self> {
         let text = match value {
             Value::String(text) => text.clone(),
@@ -220,116 +226,125 @@ impl Operand {
             Value::Array(_) | Value::Object(_) => return None,
         };
         let numeral = match value {
-            Value::Number(_) => Some(Numeral::One(Cow::Borrowed(&*text))),
-            _ => Numeral::read(&text, mark),
+            Value::Number(_) => Some(NumericText::Unambiguous(Cow::Borrowed(&*text))),
+            _ => NumericText::parse(&text, mark),
         };
-        let numbers = numeral.iter().flat_map(Numeral::readings);
+        let numbers = numeral.iter().flat_map(NumericText::candidates);
         let numbers = numbers.filter(|number| Decimal::parse(number).is_some());
         Some(Self {
             is_number: value.is_number(),
-            is_flag: value.is_boolean(),
+            is_bool: value.is_boolean(),
             numbers: numbers.map(str::to_owned).collect(),
             text,
         })
     }
 
-    /// Compares it with a number; what is none satisfies nothing.
-    fn compared(
+    /// Compares a number with the operand. A non-number never matches.
+    fn compare_number(
         &self,
-        number: &Numeral<'_>,
+        number: &NumericText<'_>,
         accepts: fn(Ordering) -> bool,
-    ) -> Result<bool, Unclear> {
-        let numbers = number.readings().filter_map(Decimal::parse);
-        let mut answers = numbers.flat_map(|number| {
-            let wanted = self.numbers.iter().filter_map(|text| Decimal::parse(text));
-            wanted.map(move |wanted| accepts(number.compare(&wanted)))
+    ) -> Result<bool, AmbiguousNumber> {
+        let numbers = number.candidates().filter_map(Decimal::parse);
+        let mut results = numbers.flat_map(|number| {
+            let operand = self.numbers.iter().filter_map(|text| Decimal::parse(text));
+            operand.map(move |operand| accepts(number.compare(&operand)))
         });
-        let first = answers.next().unwrap_or(false);
-        if answers.all(|answer| answer == first) {
+        let first = results.next().unwrap_or(false);
+        if results.all(|result| result == first) {
             Ok(first)
         } else {
-            Err(Unclear)
+            Err(AmbiguousNumber)
         }
     }
 
-    /// Compares it with the number that a text says.
-    fn compared_with_text(
+    /// Compares the number in a string with the operand.
+    fn compare_numeric_text(
         &self,
         text: &str,
         mark: Option<DecimalMark>,
         accepts: fn(Ordering) -> bool,
-    ) -> Result<bool, Unclear> {
-        match Numeral::read(text, mark) {
-            Some(number) => self.compared(&number, accepts),
+    ) -> Result<bool, AmbiguousNumber> {
+        match NumericText::parse(text, mark) {
+            Some(number) => self.compare_number(&number, accepts),
             None => Ok(false),
         }
     }
 }
 
 fn equal(
-    subject: Subject<'_>,
-    wanted: &Operand,
+    actual: FieldValueRef<'_>,
+    operand: &ComparisonOperand,
     mark: Option<DecimalMark>,
-) -> Result<bool, Unclear> {
-    Ok(match subject {
-        Subject::Number(number) => {
-            return wanted.compared(&Numeral::One(Cow::Borrowed(number)), Ordering::is_eq);
+) -> Result<bool, AmbiguousNumber> {
+    Ok(match actual {
+        FieldValueRef::Number(number) => {
+            return operand.compare_number(
+                &NumericText::Unambiguous(Cow::Borrowed(number)),
+                Ordering::is_eq,
+            );
         }
-        Subject::Text(text) if wanted.is_number => {
-            return wanted.compared_with_text(text, mark, Ordering::is_eq);
+        FieldValueRef::Text(text) if operand.is_number => {
+            return operand.compare_numeric_text(text, mark, Ordering::is_eq);
         }
         // Spreadsheets write `TRUE`.
-        Subject::Text(text) if wanted.is_flag => text.trim().eq_ignore_ascii_case(&wanted.text),
-        Subject::Text(text) => text == wanted.text,
-        Subject::Bool(true) => wanted.text == "true",
-        Subject::Bool(false) => wanted.text == "false",
-        Subject::Null => wanted.text == "null",
-        Subject::List(_) | Subject::Object(_) => false,
+        FieldValueRef::Text(text) if operand.is_bool => {
+            text.trim().eq_ignore_ascii_case(&operand.text)
+        }
+        FieldValueRef::Text(text) => text == operand.text,
+        FieldValueRef::Bool(true) => operand.text == "true",
+        FieldValueRef::Bool(false) => operand.text == "false",
+        FieldValueRef::Null => operand.text == "null",
+        FieldValueRef::List(_) | FieldValueRef::Object(_) => false,
     })
 }
 
 fn order(
-    subject: Subject<'_>,
-    wanted: &Operand,
+    actual: FieldValueRef<'_>,
+    operand: &ComparisonOperand,
     mark: Option<DecimalMark>,
     accepts: fn(Ordering) -> bool,
-) -> Result<bool, Unclear> {
-    match subject {
-        Subject::Number(number) => wanted.compared(&Numeral::One(Cow::Borrowed(number)), accepts),
-        Subject::Text(text) if wanted.numbers.is_empty() => Ok(accepts(text.cmp(&wanted.text))),
-        Subject::Text(text) => wanted.compared_with_text(text, mark, accepts),
+) -> Result<bool, AmbiguousNumber> {
+    match actual {
+        FieldValueRef::Number(number) => {
+            operand.compare_number(&NumericText::Unambiguous(Cow::Borrowed(number)), accepts)
+        }
+        FieldValueRef::Text(text) if operand.numbers.is_empty() => {
+            Ok(accepts(text.cmp(&operand.text)))
+        }
+        FieldValueRef::Text(text) => operand.compare_numeric_text(text, mark, accepts),
         _ => Ok(false),
     }
 }
 
 fn contains(
-    subject: Subject<'_>,
-    wanted: &Operand,
+    actual: FieldValueRef<'_>,
+    operand: &ComparisonOperand,
     mark: Option<DecimalMark>,
-) -> Result<bool, Unclear> {
-    match subject {
-        Subject::Number(text) | Subject::Text(text) => Ok(text.contains(&wanted.text)),
-        Subject::List(items) => {
+) -> Result<bool, AmbiguousNumber> {
+    match actual {
+        FieldValueRef::Number(text) | FieldValueRef::Text(text) => Ok(text.contains(&operand.text)),
+        FieldValueRef::List(items) => {
             let mut found = Ok(false);
             for item in items {
-                match equal(item.into(), wanted, mark) {
+                match equal(item.into(), operand, mark) {
                     Ok(true) => return Ok(true),
                     Ok(false) => {}
-                    unclear => found = unclear,
+                    ambiguous => found = ambiguous,
                 }
             }
             found
         }
-        Subject::Object(fields) => Ok(fields.contains_key(&wanted.text)),
-        Subject::Bool(_) | Subject::Null => Ok(false),
+        FieldValueRef::Object(fields) => Ok(fields.contains_key(&operand.text)),
+        FieldValueRef::Bool(_) | FieldValueRef::Null => Ok(false),
     }
 }
 
-fn text(subject: Subject<'_>) -> Option<&str> {
-    match subject {
-        Subject::Number(text) | Subject::Text(text) => Some(text),
-        Subject::Bool(true) => Some("true"),
-        Subject::Bool(false) => Some("false"),
-        Subject::Null | Subject::List(_) | Subject::Object(_) => None,
+fn text(actual: FieldValueRef<'_>) -> Option<&str> {
+    match actual {
+        FieldValueRef::Number(text) | FieldValueRef::Text(text) => Some(text),
+        FieldValueRef::Bool(true) => Some("true"),
+        FieldValueRef::Bool(false) => Some("false"),
+        FieldValueRef::Null | FieldValueRef::List(_) | FieldValueRef::Object(_) => None,
     }
 }

@@ -1,16 +1,16 @@
-//! What a condition looks at.
+//! The fields that a condition can test.
 
 use hermod_sdk::{Message, TransformError, get_path};
 use serde_json::Value;
 
-use super::comparison::Subject;
+use super::comparison::FieldValueRef;
 
-/// The fields of a message that are not in its payload, for people.
-pub(super) const KNOWN: &str =
+/// The message fields outside the payload, for error messages.
+pub(super) const MESSAGE_FIELDS: &str =
     "`@id`, `@operation`, `@database`, `@schema`, `@table`, `@key`, `@metadata.NAME`";
 
-/// A field of a message: a path into its payload, or with `@` in front something beside it.
-pub(super) enum Field {
+/// A field of a message: a path into the payload, or an `@`-prefixed field outside it.
+pub(super) enum ConditionField {
     Payload(String),
     Id,
     Operation,
@@ -21,12 +21,12 @@ pub(super) enum Field {
     Metadata(String),
 }
 
-impl Field {
+impl ConditionField {
     pub(super) fn parse(name: &str) -> Option<Self> {
-        let Some(own) = name.strip_prefix('@') else {
+        let Some(builtin) = name.strip_prefix('@') else {
             return Some(Self::Payload(name.to_owned()));
         };
-        Some(match own {
+        Some(match builtin {
             "id" => Self::Id,
             "operation" => Self::Operation,
             "database" => Self::Database,
@@ -34,7 +34,8 @@ impl Field {
             "table" => Self::Table,
             "key" => Self::Key,
             _ => Self::Metadata(
-                own.strip_prefix("metadata.")
+                builtin
+                    .strip_prefix("metadata.")
                     .filter(|n| !n.is_empty())?
                     .to_owned(),
             ),
@@ -45,37 +46,37 @@ impl Field {
         matches!(self, Self::Payload(_))
     }
 
-    /// Returns what the field holds; an empty text beside the payload counts as missing. `before` stands in
-    /// for the payload where there is none.
+    /// Returns the field's value. An empty field outside the payload counts as missing. `before`
+    /// replaces an absent payload.
     pub(super) fn find<'a>(
         &self,
         message: &'a mut Message,
         before: Option<&'a Value>,
-    ) -> Result<Option<Subject<'a>>, TransformError> {
+    ) -> Result<Option<FieldValueRef<'a>>, TransformError> {
         let text = match self {
             Self::Payload(path) => {
                 let root = match before {
                     Some(before) => before,
                     None => message.payload.value().map_err(|error| not_json(&error))?,
                 };
-                return Ok(get_path(root, path).map(Subject::from));
+                return Ok(get_path(root, path).map(FieldValueRef::from));
             }
             Self::Id => &message.id,
             Self::Operation => message.operation.name(),
             Self::Database => &message.database,
             Self::Schema => &message.schema,
             Self::Table => &message.table,
-            // A key that is not text equals no text.
+            // A key that is not UTF-8 matches no string.
             Self::Key => message
                 .key
                 .as_deref()
                 .map_or("", |key| std::str::from_utf8(key).unwrap_or_default()),
             Self::Metadata(name) => message.metadata.get(name).map_or("", |value| value),
         };
-        Ok((!text.is_empty()).then_some(Subject::Text(text)))
+        Ok((!text.is_empty()).then_some(FieldValueRef::Text(text)))
     }
 }
 
-fn not_json(error: &hermod_sdk::NotJson) -> TransformError {
+fn not_json(error: &hermod_sdk::PayloadParseError) -> TransformError {
     TransformError::new(error.to_string())
 }

@@ -1,33 +1,34 @@
-use hermod_sdk::{Metadata, Operation};
+use hermod_sdk::{MessageMetadata, Operation};
 use proptest::prelude::*;
 
 use super::*;
 
-fn read(config: &Value) -> Result<Predicate, String> {
-    let mut report = Report::default();
+fn parse_predicate(config: &Value) -> Result<MessagePredicate, String> {
+    let mut report = ValidationReport::default();
     let map = config.as_object().unwrap();
-    let mut section = Section::of(map, "");
-    let read = Predicate::read(&mut section, &mut report);
-    section.judge(&Keys::NONE, &mut report);
+    let mut section = DocumentSection::from_map(map, "");
+    let read = MessagePredicate::read(&mut section, &mut report);
+    section.check_unread_keys(&UnparsedKeys::NONE, &mut report);
     match read {
         Some((predicate, _)) if report.problems.is_empty() => Ok(predicate),
         _ => Err(report.problems.to_string()),
     }
 }
 
-fn holds(message: &Message, field: &str, operator: &str, value: &Value) -> bool {
+fn is_match(message: &Message, field: &str, operator: &str, value: &Value) -> bool {
     let config = json!({"field": field, "operator": operator, "value": value});
-    let predicate = read(&config).unwrap_or_else(|problems| panic!("{config}: {problems}"));
-    predicate.holds(&mut message.clone()).unwrap()
+    let predicate =
+        parse_predicate(&config).unwrap_or_else(|problems| panic!("{config}: {problems}"));
+    predicate.matches(&mut message.clone()).unwrap()
 }
 
 #[test]
-fn each_operator_compares_as_the_table_says() {
+fn operators_match_comparison_table() {
     let payload = r#"{"n": 9007199254740993, "price": 0.10, "huge": 1e400, "t": "2026-01-02", "zip": "01234",
         "digits": "100.0", "word": "many", "flag": true, "none": null, "list": [1, "a"], "deep": {"x": {"y": 1}}}"#;
     let message = Message::new("m", payload);
     for (field, operator, value, expected) in [
-        // Numbers, digit by digit, whether the value is a number or its text.
+        // Numbers compare exactly, whether the operand is a number or a numeric string.
         ("n", "=", json!("9007199254740993"), true),
         ("word", "Contains", json!("any"), true),
         ("n", "=", json!("9007199254740992"), false),
@@ -40,20 +41,21 @@ fn each_operator_compares_as_the_table_says() {
         ("huge", "<", json!("1e401"), true),
         ("n", ">", json!("word"), false),
         ("n", "<=", json!("word"), false),
-        // Text equals text letter by letter: leading zeros matter.
+        // Strings compare character by character, so leading zeros matter.
         ("zip", "=", json!("1234"), false),
         ("zip", "=", json!("01234"), true),
         ("zip", "=", json!(1234), true),
         ("digits", "=", json!("100"), false),
         ("digits", "=", json!(100), true),
-        // Text is ordered as a number if the value is one, else by its letters.
+        // Strings are ordered numerically if the operand is a number, and lexicographically
+        // otherwise.
         ("digits", ">", json!("9"), true),
         ("digits", ">=", json!("100"), true),
         ("word", ">", json!("9"), false),
         ("word", "<=", json!("9"), false),
         ("t", ">", json!("2026-01-01"), true),
         ("t", "<", json!("2026-01-03"), true),
-        // Other values are equal to themselves and to their names.
+        // Booleans and null equal themselves and their string forms.
         ("flag", "=", json!(true), true),
         ("flag", "=", json!("true"), true),
         ("flag", "=", json!("false"), false),
@@ -62,7 +64,7 @@ fn each_operator_compares_as_the_table_says() {
         ("none", "=", json!(""), false),
         ("none", "!=", json!(null), false),
         ("deep", "=", json!("x"), false),
-        // Parts.
+        // Containment and regular expressions.
         ("word", "contains", json!("an"), true),
         ("n", "contains", json!("0993"), true),
         ("list", "contains", json!("a"), true),
@@ -75,7 +77,7 @@ fn each_operator_compares_as_the_table_says() {
         ("t", "not_regex", json!("^2026-"), false),
         ("n", "regex", json!("^9007"), true),
         ("none", "regex", json!("null"), false),
-        // Presence; null is there.
+        // Existence: a null field exists.
         ("none", "exists", json!(null), true),
         ("gone", "exists", json!(null), false),
         ("gone", "not_exists", json!(null), true),
@@ -85,55 +87,63 @@ fn each_operator_compares_as_the_table_says() {
         ("list.9", "exists", json!(null), false),
         ("word.x", "exists", json!(null), false),
     ] {
-        let found = holds(&message, field, operator, &value);
+        let found = is_match(&message, field, operator, &value);
         assert_eq!(found, expected, "{field} {operator} {value}");
     }
 }
 
 #[test]
-fn numbers_in_text_compare_as_people_write_them() {
-    let held = |text: &str, condition: &Value, written: Option<&str>| {
+fn numeric_strings_compare_in_localized_formats() {
+    let evaluate = |text: &str, condition: &Value, decimal_comma: Option<&str>| {
         let mut message = Message::new("m", json!({ "total": text }).to_string());
-        if let Some(written) = written {
-            message.metadata.set(Metadata::DECIMAL_COMMA, written);
+        if let Some(decimal_comma) = decimal_comma {
+            message
+                .metadata
+                .set(MessageMetadata::DECIMAL_COMMA, decimal_comma);
         }
-        let held = read(condition).unwrap().holds(&mut message);
-        held.map_err(|error| error.reason)
+        let evaluate = parse_predicate(condition).unwrap().matches(&mut message);
+        evaluate.map_err(|error| error.reason)
     };
     let at_least = |value: Value| json!({"field": "total", "operator": ">=", "value": value});
     for text in [
         "1.234,56", "250,5", "1000", "1 234,56", "1'234.56", "€ 100", "1,23E+2",
     ] {
         assert_eq!(
-            held(text, &at_least(json!("100")), None),
-            Ok(true),
-            "{text}"
-        );
-        assert_eq!(held(text, &at_least(json!(100)), None), Ok(true), "{text}");
-        assert_eq!(
-            held(text, &at_least(json!("99,5")), None),
+            evaluate(text, &at_least(json!("100")), None),
             Ok(true),
             "{text}"
         );
         assert_eq!(
-            held(text, &at_least(json!("1.000.000,0")), None),
+            evaluate(text, &at_least(json!(100)), None),
+            Ok(true),
+            "{text}"
+        );
+        assert_eq!(
+            evaluate(text, &at_least(json!("99,5")), None),
+            Ok(true),
+            "{text}"
+        );
+        assert_eq!(
+            evaluate(text, &at_least(json!("1.000.000,0")), None),
             Ok(false),
             "{text}"
         );
     }
-    assert_eq!(held("-5,5", &at_least(json!("100")), None), Ok(false));
+    assert_eq!(evaluate("-5,5", &at_least(json!("100")), None), Ok(false));
     let equal = json!({"field": "total", "operator": "=", "value": 1234.5});
-    assert_eq!(held("1.234,50", &equal, None), Ok(true));
-    // A comma before three digits: no matter where both readings agree, and an error where they do not.
-    assert_eq!(held("1,234", &at_least(json!("1")), None), Ok(true));
-    let unclear = held("1,234", &at_least(json!("100")), None).unwrap_err();
+    assert_eq!(evaluate("1.234,50", &equal, None), Ok(true));
+    // A comma before three digits is ambiguous. That is an error only if the two interpretations
+    // give different results.
+    assert_eq!(evaluate("1,234", &at_least(json!("1")), None), Ok(true));
+    let ambiguous = evaluate("1,234", &at_least(json!("100")), None).unwrap_err();
     assert!(
-        unclear.starts_with("the number in `total` can be read in two ways"),
-        "{unclear}"
+        ambiguous.starts_with("the number in `total` can be read in two ways"),
+        "{ambiguous}"
     );
-    assert!(!unclear.contains("1,234"));
-    // It is settled by what the source says of the message, and above that by the condition.
-    for (text, written, key, expected) in [
+    assert!(!ambiguous.contains("1,234"));
+    // Metadata from the source resolves the ambiguity, and the condition's `decimal` key overrides
+    // it.
+    for (text, decimal_comma, key, expected) in [
         ("1,234", Some("true"), None, false),
         ("1,234", Some("false"), None, true),
         ("1.234", Some("true"), None, true),
@@ -146,25 +156,27 @@ fn numbers_in_text_compare_as_people_write_them() {
             condition["decimal"] = key.into();
         }
         assert_eq!(
-            held(text, &condition, written),
+            evaluate(text, &condition, decimal_comma),
             Ok(expected),
-            "{text} {written:?} {key:?}"
+            "{text} {decimal_comma:?} {key:?}"
         );
     }
 }
 
 #[test]
-fn true_and_false_are_known_in_the_words_of_spreadsheets() {
+fn recognizes_spreadsheet_style_booleans() {
     let message = Message::new("m", r#"{"a": "TRUE", "b": " False"}"#);
-    assert!(holds(&message, "a", "=", &json!(true)) && holds(&message, "b", "=", &json!(false)));
     assert!(
-        !holds(&message, "a", "=", &json!("true")),
+        is_match(&message, "a", "=", &json!(true)) && is_match(&message, "b", "=", &json!(false))
+    );
+    assert!(
+        !is_match(&message, "a", "=", &json!("true")),
         "text equals text letter by letter"
     );
 }
 
 #[test]
-fn a_missing_field_satisfies_only_the_negations() {
+fn missing_field_matches_only_negated_operators() {
     let message = Message::new("m", "{}");
     for (operator, expected) in [
         ("=", false),
@@ -181,7 +193,7 @@ fn a_missing_field_satisfies_only_the_negations() {
         ("not_exists", true),
     ] {
         assert_eq!(
-            holds(&message, "gone", operator, &json!("")),
+            is_match(&message, "gone", operator, &json!("")),
             expected,
             "{operator}"
         );
@@ -189,7 +201,7 @@ fn a_missing_field_satisfies_only_the_negations() {
 }
 
 #[test]
-fn fields_beside_the_payload_are_found_without_parsing_it() {
+fn envelope_fields_are_read_without_parsing_payload() {
     let mut message = Message::new("m-1", vec![0xff, 0x00])
         .with_operation(Operation::Update)
         .with_table("orders")
@@ -207,42 +219,42 @@ fn fields_beside_the_payload_are_found_without_parsing_it() {
         ("@metadata.other", "exists", "", false),
     ] {
         assert_eq!(
-            holds(&message, field, operator, &json!(value)),
+            is_match(&message, field, operator, &json!(value)),
             expected,
             "{field} {operator}"
         );
     }
     let binary = Message::new("m", "{}").with_key(vec![0xff]);
-    assert!(!holds(&binary, "@key", "exists", &json!(null)));
+    assert!(!is_match(&binary, "@key", "exists", &json!(null)));
     assert!(
-        !read(&json!({"field": "@table", "operator": "exists"}))
+        !parse_predicate(&json!({"field": "@table", "operator": "exists"}))
             .unwrap()
             .reads_payload()
     );
 }
 
 #[test]
-fn what_the_original_writes_in_front_of_a_path_is_left_out_unless_the_payload_has_it() {
+fn go_path_prefix_is_stripped_unless_payload_has_that_key() {
     let plain = Message::new("m", r#"{"total": 5}"#);
     for field in ["total", "after.total", "payload.total", "source.total"] {
-        assert!(holds(&plain, field, "=", &json!("5")), "{field}");
+        assert!(is_match(&plain, field, "=", &json!("5")), "{field}");
     }
     let nested = Message::new("m", r#"{"total": 5, "after": {"id": 1}}"#);
-    assert!(holds(&nested, "after.id", "=", &json!("1")));
-    assert!(!holds(&nested, "after.total", "exists", &json!(null)));
+    assert!(is_match(&nested, "after.id", "=", &json!("1")));
+    assert!(!is_match(&nested, "after.total", "exists", &json!(null)));
     let own = Message::new("m", r#"{"@id": "own"}"#);
-    assert!(holds(&own, "payload.@id", "=", &json!("own")));
+    assert!(is_match(&own, "payload.@id", "=", &json!("own")));
 }
 
 #[test]
-fn a_deleted_row_is_judged_by_what_it_was() {
+fn delete_is_matched_against_before_image() {
     let mut deleted = Message::new("m", "").with_operation(Operation::Delete);
-    assert!(!holds(&deleted, "tenant", "=", &json!("a")));
+    assert!(!is_match(&deleted, "tenant", "=", &json!("a")));
     deleted.before = Some(bytes::Bytes::from_static(br#"{"tenant": "a"}"#));
-    assert!(holds(&deleted, "tenant", "=", &json!("a")));
-    let predicate = read(&json!({"field": "tenant", "operator": "exists"})).unwrap();
+    assert!(is_match(&deleted, "tenant", "=", &json!("a")));
+    let predicate = parse_predicate(&json!({"field": "tenant", "operator": "exists"})).unwrap();
     deleted.before = Some(bytes::Bytes::from_static(b"{"));
-    let error = predicate.holds(&mut deleted).unwrap_err();
+    let error = predicate.matches(&mut deleted).unwrap_err();
     assert_eq!(
         error.reason,
         "image before the change is not JSON (line 1, column 1)"
@@ -250,28 +262,28 @@ fn a_deleted_row_is_judged_by_what_it_was() {
 }
 
 #[test]
-fn what_is_not_json_is_an_error_and_no_mismatch() {
-    let predicate = read(&json!({"field": "a", "operator": "not_exists"})).unwrap();
+fn non_json_payload_is_an_error_not_a_mismatch() {
+    let predicate = parse_predicate(&json!({"field": "a", "operator": "not_exists"})).unwrap();
     let error = predicate
-        .holds(&mut Message::new("m", "secret text"))
+        .matches(&mut Message::new("m", "secret text"))
         .unwrap_err();
     assert_eq!(error.reason, "payload is not JSON (line 1, column 1)");
 }
 
 #[test]
-fn all_conditions_must_hold_and_a_list_may_come_as_text() {
+fn conditions_are_anded_and_accept_json_string() {
     let list = json!([
         {"field": "a", "operator": ">", "value": "1"},
         {"field": "a", "operator": "<", "value": "3"}]);
     for conditions in [list.clone(), Value::String(list.to_string())] {
-        let predicate = read(&json!({"conditions": conditions})).unwrap();
+        let predicate = parse_predicate(&json!({"conditions": conditions})).unwrap();
         for (payload, expected) in [
             (r#"{"a":2}"#, true),
             (r#"{"a":1}"#, false),
             (r#"{"a":3}"#, false),
         ] {
             assert_eq!(
-                predicate.holds(&mut Message::new("m", payload)).unwrap(),
+                predicate.matches(&mut Message::new("m", payload)).unwrap(),
                 expected
             );
         }
@@ -280,7 +292,7 @@ fn all_conditions_must_hold_and_a_list_may_come_as_text() {
 
 #[test]
 #[expect(clippy::too_many_lines, reason = "a table of cases")]
-fn every_mistake_has_its_place() {
+fn reports_each_config_error_with_its_pointer() {
     let long = "(a|b)".repeat(20_000);
     for (config, expected) in [
         (json!({}), "/: `field` is missing\n/: `operator` is missing"),
@@ -357,7 +369,7 @@ fn every_mistake_has_its_place() {
             "/value: stands beside `conditions`",
         ),
     ] {
-        let problems = read(&config)
+        let problems = parse_predicate(&config)
             .err()
             .unwrap_or_else(|| panic!("{config} was taken"));
         assert!(
@@ -375,9 +387,9 @@ proptest! {
             let message = Message::new("m", payload);
             let wanted = json!(b.to_string());
             for (operator, expected) in [(">", a > b), (">=", a >= b), ("<", a < b), ("<=", a <= b)] {
-                prop_assert_eq!(holds(&message, "a", operator, &wanted), expected);
+                prop_assert_eq!(is_match(&message, "a", operator, &wanted), expected);
             }
-            prop_assert_eq!(holds(&message, "a", "=", &wanted), a == b, "as text: {}", as_text);
+            prop_assert_eq!(is_match(&message, "a", "=", &wanted), a == b, "as text: {}", as_text);
         }
     }
 
@@ -386,7 +398,7 @@ proptest! {
         let message = Message::new("m", payload);
         for (one, other) in [("=", "!="), ("contains", "not_contains"), ("regex", "not_regex"), ("exists", "not_exists")] {
             let value = json!(value);
-            prop_assert_ne!(holds(&message, "a", one, &value), holds(&message, "a", other, &value));
+            prop_assert_ne!(is_match(&message, "a", one, &value), is_match(&message, "a", other, &value));
         }
     }
 }

@@ -1,11 +1,11 @@
-//! Where servers are, as connectors here are told.
+//! Converts server addresses to the form that the connectors expect.
 
 use serde_json::{Map, Value};
 
-use crate::import::settings::Settings;
+use crate::import::settings::LegacyConfig;
 
-/// Keys that say where a database is, and who asks.
-pub(super) const DATABASE: &[&str] = &[
+/// Keys that hold a database's address and credentials.
+pub(super) const DATABASE_KEYS: &[&str] = &[
     "connection_string",
     "host",
     "port",
@@ -16,10 +16,11 @@ pub(super) const DATABASE: &[&str] = &[
     "path",
 ];
 
-/// Keys of a server, which stand in its address as well.
-const PARTS: [&str; 5] = ["host", "port", "user", "password", "dbname"];
+/// Keys that duplicate components of the connection string.
+const CONNECTION_STRING_PARTS: [&str; 5] = ["host", "port", "user", "password", "dbname"];
 
-/// Names the address of a database; where there is one, it counts more there than its parts.
+/// Normalizes a database address. As in Go Hermod, a connection string takes precedence over
+/// individual keys.
 pub(super) fn database(config: &mut Map<String, Value>, driver: &str) {
     for key in ["uri", "url", "conn_string"] {
         if let Some(value) = config.shift_remove(key) {
@@ -33,28 +34,28 @@ pub(super) fn database(config: &mut Map<String, Value>, driver: &str) {
         return;
     };
     if driver == "mysql"
-        && let Some(better) = mysql(address)
+        && let Some(normalized) = mysql_dsn_to_url(address)
     {
-        config.insert("connection_string".to_owned(), better.into());
+        config.insert("connection_string".to_owned(), normalized.into());
     }
-    config.retain(|key, _| !PARTS.contains(&key.as_str()));
+    config.retain(|key, _| !CONNECTION_STRING_PARTS.contains(&key.as_str()));
 }
 
-/// Returns an address for one of the form `user:password@tcp(host:3306)/db?options`.
-fn mysql(address: &str) -> Option<String> {
+/// Converts a DSN of the form `user:password@tcp(host:3306)/db?options` to a URL.
+fn mysql_dsn_to_url(address: &str) -> Option<String> {
     let (user, rest) = address.rsplit_once("@tcp(")?;
     let (host, database) = rest.split_once(')')?;
     let database = database.split('?').next().unwrap_or_default();
     let (user, password) = user.split_once(':').unwrap_or((user, ""));
     Some(format!(
         "mysql://{}:{}@{host}{database}",
-        escaped(user),
-        escaped(password)
+        percent_encode(user),
+        percent_encode(password)
     ))
 }
 
-/// Returns a text as it stands in an address.
-fn escaped(text: &str) -> String {
+/// Percent-encodes `text` for use in a URL.
+fn percent_encode(text: &str) -> String {
     let mut escaped = String::new();
     for byte in text.bytes() {
         if byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.' | b'~') {
@@ -66,16 +67,17 @@ fn escaped(text: &str) -> String {
     escaped
 }
 
-/// Makes the address of a RabbitMQ of its parts.
-pub(super) fn broker(config: &mut Map<String, Value>) {
-    let settings = Settings(config);
+/// Builds a RabbitMQ URL from its components.
+pub(super) fn rabbitmq(config: &mut Map<String, Value>) {
+    let settings = LegacyConfig(config);
     let is_secure = settings.flag("use_ssl");
     let scheme = if is_secure { "amqps" } else { "amqp" };
     if !settings.text("url").is_empty() {
         return;
     }
     let host = settings.text("host");
-    // Streams have a port of their own there; here they are read by the same protocol as queues.
+    // Go Hermod uses a separate port for streams; here they are read over the same protocol as
+    // queues.
     let port = settings.text("port");
     let port = if matches!(port.as_str(), "" | "5552" | "5551") {
         String::new()
@@ -88,14 +90,14 @@ pub(super) fn broker(config: &mut Map<String, Value>) {
     for key in ["host", "port", "use_ssl"] {
         config.shift_remove(key);
     }
-    for (theirs, ours) in [("user", "username"), ("dbname", "vhost")] {
-        if let Some(value) = config.shift_remove(theirs) {
-            config.entry(ours).or_insert(value);
+    for (legacy, current) in [("user", "username"), ("dbname", "vhost")] {
+        if let Some(value) = config.shift_remove(legacy) {
+            config.entry(current).or_insert(value);
         }
     }
 }
 
-/// Names the address of an MQTT server as it is written here.
+/// Converts an MQTT broker address to the current key and URL scheme.
 pub(super) fn mqtt(config: &mut Map<String, Value>) {
     if let Some(address) = config.shift_remove("broker_url") {
         config.entry("url").or_insert(address);
@@ -106,9 +108,9 @@ pub(super) fn mqtt(config: &mut Map<String, Value>) {
         ("tls://", "mqtts://"),
     ];
     if let Some(Value::String(address)) = config.get_mut("url") {
-        for (theirs, ours) in schemes {
-            if let Some(rest) = address.strip_prefix(theirs) {
-                *address = format!("{ours}{rest}");
+        for (legacy, current) in schemes {
+            if let Some(rest) = address.strip_prefix(legacy) {
+                *address = format!("{current}{rest}");
                 return;
             }
         }

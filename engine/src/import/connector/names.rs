@@ -1,24 +1,24 @@
-//! Keys of connectors: those that are called otherwise here, and those that need no setting.
+//! Connector keys that were renamed or are no longer needed.
 
 use serde_json::{Map, Value, json};
 
-use crate::import::{remarks::Remarks, settings::Settings};
+use crate::import::{remarks::ImportRemarks, settings::LegacyConfig};
 
-/// Names of the keys of some types.
-pub(super) struct Names {
-    /// Types as they are called here.
+/// Key changes for a group of connector types.
+pub(super) struct ConnectorKeyMap {
+    /// Connector types, by their current names.
     pub(super) kinds: &'static [&'static str],
-    /// Keys there, with those here.
+    /// Pairs of Go Hermod key and current key.
     pub(super) keys: &'static [(&'static str, &'static str)],
-    /// Keys that mean nothing here, and change no data.
-    pub(super) without_effect: &'static [&'static str],
+    /// Obsolete keys that can be dropped without affecting data.
+    pub(super) obsolete: &'static [&'static str],
 }
 
-pub(super) const SOURCES: &[Names] = &[
-    Names {
+pub(super) const SOURCES: &[ConnectorKeyMap] = &[
+    ConnectorKeyMap {
         kinds: &["postgres_cdc", "mysql_cdc", "mongodb"],
         keys: &[],
-        without_effect: &[
+        obsolete: &[
             "use_cdc",
             "pgbouncer",
             "pool_mode",
@@ -28,13 +28,13 @@ pub(super) const SOURCES: &[Names] = &[
             "id_field",
         ],
     },
-    Names {
+    ConnectorKeyMap {
         kinds: &["sql_query"],
         keys: &[
             ("id_field", "incremental_column"),
             ("poll_interval", "poll_interval_ms"),
         ],
-        without_effect: &[
+        obsolete: &[
             "use_cdc",
             "pgbouncer",
             "pool_mode",
@@ -43,40 +43,40 @@ pub(super) const SOURCES: &[Names] = &[
             "reconnect_interval",
         ],
     },
-    Names {
+    ConnectorKeyMap {
         kinds: &["kafka"],
         keys: &[("topic", "topics")],
-        without_effect: &["reconnect_interval"],
+        obsolete: &["reconnect_interval"],
     },
-    Names {
+    ConnectorKeyMap {
         kinds: &["rabbitmq", "rabbitmq_queue"],
         keys: &[],
-        without_effect: &["consumer_name", "reconnect_interval"],
+        obsolete: &["consumer_name", "reconnect_interval"],
     },
-    Names {
+    ConnectorKeyMap {
         kinds: &["mqtt"],
         keys: &[("topic", "topics")],
-        without_effect: &["max_reconnect_interval", "reconnect_interval"],
+        obsolete: &["max_reconnect_interval", "reconnect_interval"],
     },
-    Names {
+    ConnectorKeyMap {
         kinds: &["websocket"],
         keys: &[
             ("connect_timeout", "connect_timeout_ms"),
             ("heartbeat_interval", "heartbeat_interval_ms"),
         ],
-        without_effect: &[
+        obsolete: &[
             "read_timeout",
             "reconnect_base",
             "reconnect_max",
             "reconnect_interval",
         ],
     },
-    Names {
+    ConnectorKeyMap {
         kinds: &["http"],
         keys: &[("poll_interval", "poll_interval_ms")],
-        without_effect: &["reconnect_interval"],
+        obsolete: &["reconnect_interval"],
     },
-    Names {
+    ConnectorKeyMap {
         kinds: &["file"],
         keys: &[
             ("file_path", "local_path"),
@@ -84,9 +84,9 @@ pub(super) const SOURCES: &[Names] = &[
             ("poll_interval", "poll_interval_ms"),
             ("header_row", "header_line"),
         ],
-        without_effect: &["source_type", "batch_size", "reconnect_interval"],
+        obsolete: &["source_type", "batch_size", "reconnect_interval"],
     },
-    Names {
+    ConnectorKeyMap {
         kinds: &["s3"],
         keys: &[
             ("s3_region", "region"),
@@ -97,51 +97,56 @@ pub(super) const SOURCES: &[Names] = &[
             ("s3_secret_key", "secret_key"),
             ("poll_interval", "poll_interval_ms"),
         ],
-        without_effect: &["source_type", "reconnect_interval"],
+        obsolete: &["source_type", "reconnect_interval"],
     },
 ];
 
-pub(super) const SINKS: &[Names] = &[
-    Names {
+pub(super) const SINKS: &[ConnectorKeyMap] = &[
+    ConnectorKeyMap {
         kinds: &["mongodb"],
         keys: &[("table", "collection"), ("operation_mode", "operation")],
-        without_effect: &["use_existing_table", "sync_columns"],
+        obsolete: &["use_existing_table", "sync_columns"],
     },
-    Names {
+    ConnectorKeyMap {
         kinds: &["elasticsearch"],
         keys: &[("addresses", "url")],
-        without_effect: &[],
+        obsolete: &[],
     },
-    Names {
+    ConnectorKeyMap {
         kinds: &["kafka"],
         keys: &[],
-        without_effect: &["transactional_id"],
+        obsolete: &["transactional_id"],
     },
-    Names {
+    ConnectorKeyMap {
         kinds: &["s3"],
         keys: &[],
-        without_effect: &["parallelizer"],
+        obsolete: &["parallelizer"],
     },
-    Names {
+    ConnectorKeyMap {
         kinds: &["websocket"],
         keys: &[
             ("connect_timeout", "connect_timeout_ms"),
             ("heartbeat_interval", "heartbeat_interval_ms"),
         ],
-        without_effect: &["write_timeout"],
+        obsolete: &["write_timeout"],
     },
-    Names {
+    ConnectorKeyMap {
         kinds: &["mqtt"],
         keys: &[],
-        without_effect: &["max_reconnect_interval", "clean_session"],
+        obsolete: &["max_reconnect_interval", "clean_session"],
     },
 ];
 
-/// Says how rows go into a table.
-pub(super) fn table(kind: &str, config: &mut Map<String, Value>, at: &str, remarks: &mut Remarks) {
-    let settings = Settings(config);
+/// Converts the table settings of a SQL sink.
+pub(super) fn convert_table_settings(
+    kind: &str,
+    config: &mut Map<String, Value>,
+    at: &str,
+    remarks: &mut ImportRemarks,
+) {
+    let settings = LegacyConfig(config);
     let mappings = settings.list("column_mappings").unwrap_or_default();
-    let (truncates, is_there) = (
+    let (truncates, table_exists) = (
         settings.flag("truncate_table"),
         settings.flag("use_existing_table"),
     );
@@ -161,24 +166,25 @@ pub(super) fn table(kind: &str, config: &mut Map<String, Value>, at: &str, remar
     if truncates {
         remarks.left_out(
             &format!("{at}/truncate_table"),
-            "the table is not emptied when the workflow starts; the Go Hermod does that at every start, also after a crash",
+            "the table is not truncated when the workflow starts; Go Hermod truncates it on \
+             every start, even after a crash",
         );
     }
-    if is_there {
+    if table_exists {
         config.insert("create_table".to_owned(), false.into());
     }
     if operation == "auto" || (kind != "postgres" && operation == "upsert") {
         config.shift_remove("operation_mode");
     }
     let has_fields = !mappings.is_empty();
-    let is_same = |one: &Value| one["source_field"] == one["target_column"];
+    let is_same = |mapping: &Value| mapping["source_field"] == mapping["target_column"];
     if has_fields && kind == "postgres" {
-        let columns = mappings.iter().map(|one| {
+        let columns = mappings.iter().map(|mapping| {
             let mut column =
-                json!({"source_field": one["source_field"], "target_column": one["target_column"]});
+                json!({"source_field": mapping["source_field"], "target_column": mapping["target_column"]});
             for (key, value) in [
-                ("data_type", &one["data_type"]),
-                ("is_primary_key", &one["is_primary_key"]),
+                ("data_type", &mapping["data_type"]),
+                ("is_primary_key", &mapping["is_primary_key"]),
             ] {
                 if !value.is_null() && *value != "" {
                     column[key] = value.clone();
@@ -194,12 +200,12 @@ pub(super) fn table(kind: &str, config: &mut Map<String, Value>, at: &str, remar
     } else if !has_fields {
         config.shift_remove("column_mappings");
     }
-    let by_row = config.get("mapping") == Some(&"auto".into());
+    let is_auto_mapped = config.get("mapping") == Some(&"auto".into());
     if matches!(deletes.as_str(), "" | "hard" | "hard_delete") {
         for key in ["delete_strategy", "soft_delete_column", "soft_delete_value"] {
             config.shift_remove(key);
         }
-    } else if deletes == "ignore" && by_row {
+    } else if deletes == "ignore" && is_auto_mapped {
         config.shift_remove("delete_strategy");
         config.insert("on_delete".to_owned(), "ignore".into());
     }

@@ -1,22 +1,29 @@
-//! `db_lookup`: asks a database.
+//! The `db_lookup` transformation, which queries a database.
 
 use serde_json::{Value, json};
 
-use super::{Places, common};
-use crate::import::{code::target, connector, piece::Piece, settings::Settings, step::Context};
+use super::{ParameterizedTemplate, base_config};
+use crate::import::{
+    codegen::target, connector, fragment::GraphFragment, settings::LegacyConfig,
+    step::ImportContext,
+};
 
-/// Makes a node that asks a database, and the source that it asks.
+/// Creates a `lookup` step and the database source that it queries.
 pub(in crate::import) fn database(
-    settings: Settings<'_>,
+    settings: LegacyConfig<'_>,
     at: &str,
-    context: &mut Context<'_>,
-) -> Result<Piece, String> {
-    let (asked, to) = (settings.text("sourceId"), settings.path("targetField"));
-    if asked.is_empty() || to.is_empty() {
-        return Err("it names no `sourceId` or no `targetField`, and adds nothing there; a node `lookup` has `source`, `keys` and `to`".to_owned());
+    context: &mut ImportContext<'_>,
+) -> Result<GraphFragment, String> {
+    let (source_id, to) = (settings.text("sourceId"), settings.path("targetField"));
+    if source_id.is_empty() || to.is_empty() {
+        return Err(
+            "`sourceId` or `targetField` is missing, so the step adds nothing in Go Hermod; a \
+         `lookup` step needs `source`, `keys` and `to`"
+                .to_owned(),
+        );
     }
-    let mut config = common(settings, at, context);
-    question(settings, &mut config)?;
+    let mut config = base_config(settings, at, context);
+    configure_query(settings, &mut config)?;
     let columns = settings.texts("valueColumn");
     match columns.as_slice() {
         [] => {}
@@ -25,39 +32,40 @@ pub(in crate::import) fn database(
         many => config["take"] = many.into(),
     }
     let name = settings.text_or("table", "lookup");
-    let id = connector::id(&format!("{asked}-{name}"));
-    let source = if let Some(source) = context.asked.known.get(&connector::id(&asked)) {
-        connector::asked(source, &name)?
+    let id = connector::id(&format!("{source_id}-{name}"));
+    let source = if let Some(source) = context.lookups.originals.get(&connector::id(&source_id)) {
+        connector::lookup_config(source, &name)?
     } else {
         let message = format!(
-            "the file does not hold the database `{asked}` that is asked; say under `sources`, `{id}`, where it is: `connection_string: \"${{env:NAME}}\"`"
+            "the file does not contain lookup database `{source_id}`; add its address to `{id}` \
+             under `sources`: `connection_string: \"${{env:NAME}}\"`"
         );
         context.remarks.left_out(at, message);
         json!({"table": name})
     };
     context
-        .asked
+        .lookups
         .add(json!({"id": id, "type": "sql_query", "config": source}));
     config["source"] = id.into();
-    let lookup = Piece::one("lookup", config);
+    let lookup = GraphFragment::single("lookup", config);
     let into = settings.text("flattenInto");
     if into.is_empty() {
         return Ok(lookup);
     }
-    let unclear = || "`targetField` or `flattenInto` may mean several fields".to_owned();
-    let from = target(&to).ok_or_else(unclear)?;
+    let ambiguous = || "`targetField` or `flattenInto` may match more than one field".to_owned();
+    let from = target(&to).ok_or_else(ambiguous)?;
     let into = match into.trim_end_matches('.') {
         "" => ".".to_owned(),
-        path => target(path).ok_or_else(unclear)?,
+        path => target(path).ok_or_else(ambiguous)?,
     };
     let text = format!(
         "if is_object({from}) {{ {into} = merge(object({into}) ?? {{}}, object!({from})) }}"
     );
-    Ok(lookup.then(Piece::program(text)))
+    Ok(lookup.then(GraphFragment::program(text)))
 }
 
-/// Says by what the database is asked: a column, or a statement.
-fn question(settings: Settings<'_>, config: &mut Value) -> Result<(), String> {
+/// Configures the lookup to use either a key column or a SQL statement.
+fn configure_query(settings: LegacyConfig<'_>, config: &mut Value) -> Result<(), String> {
     let (mode, template, condition) = (
         settings.text("mode"),
         settings.text("queryTemplate"),
@@ -72,16 +80,21 @@ fn question(settings: Settings<'_>, config: &mut Value) -> Result<(), String> {
     } else {
         select(&settings.text("table"), &condition)?
     };
-    let places = Places::of(&statement, |number| format!("${number}"))?;
-    if places.keys.is_empty() {
-        return Err("it asks the same for every message, and a node `lookup` asks by a value of each; set fixed values with a node `mapping`".to_owned());
+    let parameterized = ParameterizedTemplate::parse(&statement, |number| format!("${number}"))?;
+    if parameterized.keys.is_empty() {
+        return Err(
+            "the query is the same for every message, but a `lookup` step needs a key from each \
+         message; set constant values with a `mapping` step"
+                .to_owned(),
+        );
     }
-    config["query"] = places.text.trim().trim_end_matches(';').into();
-    config["keys"] = places.keys.into();
+    config["query"] = parameterized.text.trim().trim_end_matches(';').into();
+    config["keys"] = parameterized.keys.into();
     Ok(())
 }
 
-/// Returns the statement for conditions `COLUMN = VALUE AND …`, the only ones that the Go Hermod takes.
+/// Builds a `SELECT` from conditions of the form `COLUMN = VALUE AND …`, the only form that Go
+/// Hermod accepts.
 fn select(table: &str, condition: &str) -> Result<String, String> {
     let is_name = |name: &str| {
         !name.is_empty()
@@ -100,19 +113,23 @@ fn select(table: &str, condition: &str) -> Result<String, String> {
         let (column, value) = part
             .split_once('=')
             .map(|(column, value)| (column.trim(), value.trim()))?;
-        is_name(column).then(|| format!("{column} = {}", written(value)))
+        is_name(column).then(|| format!("{column} = {}", sql_literal(value)))
     });
     let parts: Option<Vec<_>> = parts.collect();
     let parts = parts.filter(|_| is_name(table));
-    let parts = parts.ok_or("`table` and `whereClause` are more than plain names and values; write the statement into `query`, with `$1` for the first of `keys`")?;
+    let parts = parts.ok_or(
+        "`table` and `whereClause` must contain only plain names and values; put the statement in \
+     `query`, using `$1` for the first of `keys`",
+    )?;
     Ok(format!(
         "SELECT * FROM {table} WHERE {}",
         parts.join(" AND ")
     ))
 }
 
-/// Returns a value as a statement has it: what is neither a number nor a word of SQL is text, in quotes or not.
-fn written(value: &str) -> String {
+/// Formats a value as a SQL literal. Anything other than a number or SQL keyword is a string,
+/// whether or not it was quoted.
+fn sql_literal(value: &str) -> String {
     let bare = ['\'', '"']
         .iter()
         .find_map(|quote| value.strip_prefix(*quote)?.strip_suffix(*quote));
@@ -122,7 +139,7 @@ fn written(value: &str) -> String {
             .any(|word| word.eq_ignore_ascii_case(value))
     };
     match bare {
-        Some(place) if place.starts_with("{{") => place.to_owned(),
+        Some(placeholder) if placeholder.starts_with("{{") => placeholder.to_owned(),
         None if value.starts_with("{{") || value.parse::<f64>().is_ok() || is_word(value) => {
             value.to_owned()
         }

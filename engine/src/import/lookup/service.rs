@@ -1,35 +1,44 @@
-//! `api_lookup`: asks a web service.
+//! The `api_lookup` transformation, which queries an HTTP service.
 
 use serde_json::{Value, json};
 
-use super::{Places, common};
-use crate::import::{connector, piece::Piece, settings::Settings, step::Context};
+use super::{ParameterizedTemplate, base_config};
+use crate::import::{
+    connector, fragment::GraphFragment, settings::LegacyConfig, step::ImportContext,
+};
 
-/// Makes a node that asks a service, and the source that it asks.
+/// Creates a `lookup` step and the HTTP source that it queries.
 pub(in crate::import) fn service(
-    settings: Settings<'_>,
+    settings: LegacyConfig<'_>,
     at: &str,
-    context: &mut Context<'_>,
-) -> Result<Piece, String> {
+    context: &mut ImportContext<'_>,
+) -> Result<GraphFragment, String> {
     let (url, to) = (settings.text("url"), settings.path("targetField"));
     if url.is_empty() || to.is_empty() {
-        return Err("it names no `url` or no `targetField`, and adds nothing there; a node `lookup` has `source`, `keys` and `to`".to_owned());
+        return Err(
+            "`url` or `targetField` is missing, so the step adds nothing in Go Hermod; a `lookup` \
+         step needs `source`, `keys` and `to`"
+                .to_owned(),
+        );
     }
     let is_get = matches!(
         settings.text("method").to_ascii_uppercase().as_str(),
         "" | "GET"
     );
     if !is_get || !settings.text("body").is_empty() {
-        return Err("a node `lookup` asks a service with GET and no body".to_owned());
+        return Err("a `lookup` step supports only GET requests without a body".to_owned());
     }
-    let mut config = common(settings, at, context);
-    let mut source = question(settings, &url, &mut config)?;
+    let mut config = base_config(settings, at, context);
+    let mut source = configure_request(settings, &url, &mut config)?;
     let headers = pairs(settings, "headers")?;
     if headers.iter().any(|(_, value)| value.contains("{{")) {
-        return Err("headers are the same for every message".to_owned());
+        return Err(
+            "headers cannot contain placeholders; they must be the same for every message"
+                .to_owned(),
+        );
     }
     if !headers.is_empty() {
-        source["headers"] = fixed(headers);
+        source["headers"] = constant_values(headers);
     }
     let secret = |key: &str| connector::reference(&settings.text(key));
     let auth = match settings.text("authType").as_str() {
@@ -49,65 +58,73 @@ pub(in crate::import) fn service(
     }
     let id = connector::id(&format!("{}-service", context.node));
     context
-        .asked
+        .lookups
         .add(json!({"id": id, "type": "http", "config": source}));
     config["source"] = id.into();
-    Ok(Piece::one("lookup", config))
+    Ok(GraphFragment::single("lookup", config))
 }
 
-/// Says by what the service is asked, values in its address or parameters, and returns the source with the part of the address that is
-/// always the same.
-fn question(settings: Settings<'_>, url: &str, config: &mut Value) -> Result<Value, String> {
+/// Configures the lookup keys from the placeholders in the URL or query parameters, and returns the
+/// source with the constant part of the URL.
+fn configure_request(
+    settings: LegacyConfig<'_>,
+    url: &str,
+    config: &mut Value,
+) -> Result<Value, String> {
     let host = url.find("://").map_or(0, |at| at + 3);
     let end = url[host..]
         .find(['/', '?'])
         .map_or(url.len(), |at| host + at);
     let (address, path) = url.split_at(end);
     if address.contains("{{") {
-        return Err(
-            "the service itself is another one for each message; ask one address".to_owned(),
-        );
+        return Err("the host cannot vary per message; use a fixed host in the URL".to_owned());
     }
-    let places = Places::of(path, |number| format!("{{{number}}}"))?;
-    let (worked_out, same): (Vec<_>, Vec<_>) = pairs(settings, "queryParams")?
+    let parameterized = ParameterizedTemplate::parse(path, |number| format!("{{{number}}}"))?;
+    let (templated, constant): (Vec<_>, Vec<_>) = pairs(settings, "queryParams")?
         .into_iter()
         .partition(|(_, value)| value.contains("{{"));
     let mut source = json!({"url": url});
-    if places.keys.is_empty() {
+    if parameterized.keys.is_empty() {
         let (mut names, mut keys) = (Vec::new(), Vec::new());
-        for (name, value) in worked_out {
-            let mut place = Places::of(&value, |_| String::new())?;
-            let key = place
+        for (name, value) in templated {
+            let mut parameter = ParameterizedTemplate::parse(&value, |_| String::new())?;
+            let key = parameter
                 .keys
                 .pop()
-                .filter(|_| place.text.is_empty() && place.keys.is_empty());
-            keys.push(key.ok_or_else(|| format!("the parameter `{name}` is more than one field"))?);
+                .filter(|_| parameter.text.is_empty() && parameter.keys.is_empty());
+            keys.push(
+                key.ok_or_else(|| format!("parameter `{name}` must consist of a single field"))?,
+            );
             names.push(name);
         }
         config["by"] = names.into();
         config["keys"] = keys.into();
-    } else if worked_out.is_empty() {
+    } else if templated.is_empty() {
         source["url"] = address.into();
-        config["path"] = places.text.into();
-        config["keys"] = places.keys.into();
+        config["path"] = parameterized.text.into();
+        config["keys"] = parameterized.keys.into();
     } else {
-        return Err("values stand in the address and in parameters; write all of them into `path`: `/users/{1}?shop={2}`".to_owned());
+        return Err(
+            "both the URL and the parameters contain placeholders; put them all in `path`, for \
+         example `/users/{1}?shop={2}`"
+                .to_owned(),
+        );
     }
-    if !same.is_empty() {
-        source["parameters"] = fixed(same);
+    if !constant.is_empty() {
+        source["parameters"] = constant_values(constant);
     }
     Ok(source)
 }
 
-fn fixed(pairs: Vec<(String, String)>) -> Value {
+fn constant_values(pairs: Vec<(String, String)>) -> Value {
     let pairs = pairs
         .into_iter()
         .map(|(name, value)| (name, Value::from(connector::reference(&value))));
     pairs.collect()
 }
 
-/// Returns names and values of an object.
-fn pairs(settings: Settings<'_>, key: &str) -> Result<Vec<(String, String)>, String> {
+/// Returns the name-value pairs of the object at `key`.
+fn pairs(settings: LegacyConfig<'_>, key: &str) -> Result<Vec<(String, String)>, String> {
     match settings.json(key) {
         Some(Value::Object(pairs)) => {
             let text = |value: &Value| {
@@ -121,6 +138,6 @@ fn pairs(settings: Settings<'_>, key: &str) -> Result<Vec<(String, String)>, Str
                 .collect())
         }
         None if settings.text(key).is_empty() => Ok(Vec::new()),
-        _ => Err(format!("`{key}` is not an object of names and values")),
+        _ => Err(format!("`{key}` must be an object of names and values")),
     }
 }

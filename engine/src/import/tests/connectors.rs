@@ -1,18 +1,18 @@
-//! Sources and sinks, by the names that they have here.
+//! Tests of translating source and sink types and their configuration keys.
 
 use serde_json::{Value, json};
 
-use crate::import::{connector, remarks::Remarks};
+use crate::import::{connector, remarks::ImportRemarks};
 
 fn source(kind: &str, config: &Value) -> (String, Value) {
-    let made = connector::source(
+    let converted = connector::source(
         &json!({"id": "s", "type": kind, "config": config}),
         "",
-        &mut Remarks::default(),
+        &mut ImportRemarks::default(),
     );
     (
-        made["type"].as_str().unwrap().to_owned(),
-        made["config"].clone(),
+        converted["type"].as_str().unwrap().to_owned(),
+        converted["config"].clone(),
     )
 }
 
@@ -20,37 +20,40 @@ fn sink(kind: &str, config: &Value) -> Value {
     connector::sink(
         &json!({"id": "s", "type": kind, "config": config}),
         "",
-        &mut Remarks::default(),
+        &mut ImportRemarks::default(),
     )
 }
 
 #[test]
-fn databases_are_captured_or_asked() {
+fn databases_import_as_cdc_or_polling_sources() {
     let config = json!({"uri": "postgres://u@h/db", "host": "other", "slot_name": "hermod_slot", "tables": "a,b", "use_cdc": "true", "sslmode": ""});
-    let ours = json!({"connection_string": "postgres://u@h/db", "slot_name": "hermod_slot", "tables": "a,b"});
-    assert_eq!(source("postgres", &config), ("postgres_cdc".into(), ours));
+    let expected = json!({"connection_string": "postgres://u@h/db", "slot_name": "hermod_slot", "tables": "a,b"});
+    assert_eq!(
+        source("postgres", &config),
+        ("postgres_cdc".into(), expected)
+    );
     let config = json!({"host": "h", "username": "u", "tables": "a", "use_cdc": "false", "poll_interval": "1.5s", "id_field": "id"});
-    let ours = json!({"host": "h", "user": "u", "driver": "mysql", "table": "a", "incremental_column": "id", "poll_interval_ms": "1500ms"});
-    assert_eq!(source("mysql", &config), ("sql_query".into(), ours));
+    let expected = json!({"host": "h", "user": "u", "driver": "mysql", "table": "a", "incremental_column": "id", "poll_interval_ms": "1500ms"});
+    assert_eq!(source("mysql", &config), ("sql_query".into(), expected));
     let config =
         json!({"connection_string": "me:p@ss:1@tcp(h:3306)/db?parseTime=true", "tables": "a"});
-    let ours = json!({"connection_string": "mysql://me:p%40ss%3A1@h:3306/db", "tables": "a"});
-    assert_eq!(source("mariadb", &config), ("mysql_cdc".into(), ours));
+    let expected = json!({"connection_string": "mysql://me:p%40ss%3A1@h:3306/db", "tables": "a"});
+    assert_eq!(source("mariadb", &config), ("mysql_cdc".into(), expected));
 }
 
 #[test]
-fn brokers_have_an_address() {
+fn broker_settings_are_translated() {
     let config = json!({"host": "h", "port": "5552", "user": "u", "password": "p", "dbname": "v", "use_ssl": true, "stream_name": "s", "consumer_name": "c"});
-    let ours = json!({"password": "p", "stream_name": "s", "url": "amqps://h", "username": "u", "vhost": "v"});
-    assert_eq!(source("rabbitmq", &config), ("rabbitmq".into(), ours));
+    let expected = json!({"password": "p", "stream_name": "s", "url": "amqps://h", "username": "u", "vhost": "v"});
+    assert_eq!(source("rabbitmq", &config), ("rabbitmq".into(), expected));
     let config = json!({"broker_url": "ssl://h:8883", "topic": "a,b", "qos": "1", "max_reconnect_interval": "1m"});
-    let ours = json!({"qos": "1", "url": "mqtts://h:8883", "topics": "a,b"});
-    assert_eq!(source("mqtt", &config), ("mqtt".into(), ours));
+    let expected = json!({"qos": "1", "url": "mqtts://h:8883", "topics": "a,b"});
+    assert_eq!(source("mqtt", &config), ("mqtt".into(), expected));
     let config = json!({"brokers": "h:9092", "topic": "a", "group_id": "g", "username": "u", "password": "secret:KAFKA"});
-    let ours = json!({
+    let expected = json!({
         "brokers": "h:9092", "group_id": "g", "topics": "a",
         "auth": {"mechanism": "plain", "username": "u", "password": "${env:HERMOD_SECRET_KAFKA}"}});
-    assert_eq!(source("kafka", &config), ("kafka".into(), ours));
+    assert_eq!(source("kafka", &config), ("kafka".into(), expected));
     let (kind, config) = source(
         "file",
         &json!({"source_type": "s3", "s3_bucket": "b", "s3_key": "k", "format": "csv"}),
@@ -65,20 +68,23 @@ fn brokers_have_an_address() {
 }
 
 #[test]
-fn how_a_sink_is_written_to_stands_beside_its_configuration() {
+fn sink_batch_and_retry_settings_move_out_of_config() {
     let config = json!({
         "table": "t", "host": "h", "batch_size": "100", "batch_timeout": "100ms", "max_retries": "5", "retry_intervals": "1s,5s,1m",
         "circuit_threshold": "5", "backpressure_strategy": "block", "shard_count": "0", "use_existing_table": "true", "operation_mode": "auto",
         "delete_strategy": "hard", "truncate_table": "false",
         "column_mappings": "[{\"source_field\": \"a\", \"target_column\": \"b\", \"data_type\": \"text\", \"is_primary_key\": true, \"is_nullable\": true}]"});
-    let made = sink("postgres", &config);
-    assert_eq!(made["batch"], json!({"messages": "100", "wait": "100ms"}));
+    let converted = sink("postgres", &config);
     assert_eq!(
-        made["retry"],
+        converted["batch"],
+        json!({"messages": "100", "wait": "100ms"})
+    );
+    assert_eq!(
+        converted["retry"],
         json!({"max_retries": "5", "interval": "1s", "interval_max": "1m"})
     );
     assert_eq!(
-        made["config"],
+        converted["config"],
         json!({
             "table": "t", "host": "h", "create_table": false,
             "columns": [{"source_field": "a", "target_column": "b", "data_type": "text", "is_primary_key": true}]})
@@ -88,14 +94,15 @@ fn how_a_sink_is_written_to_stands_beside_its_configuration() {
         sink("mariadb", &same)["config"],
         json!({"table": "t", "mapping": "auto", "on_delete": "ignore"})
     );
-    // Another column for each field has no equal here, and stays to be named.
+    // Mapping a field to a differently named column has no equivalent, so the key is kept and
+    // reported later.
     let other =
         json!({"table": "t", "column_mappings": [{"source_field": "a", "target_column": "b"}]});
     assert!(sink("mysql", &other)["config"]["column_mappings"].is_array());
 }
 
 #[test]
-fn files_and_searches_keep_most_of_their_names() {
+fn file_and_search_sinks_keep_most_keys() {
     assert_eq!(
         sink("s3-parquet", &json!({"bucket": "b", "parallelizer": "4"}))["config"],
         json!({"bucket": "b", "format": "parquet"})
@@ -115,7 +122,7 @@ fn files_and_searches_keep_most_of_their_names() {
 }
 
 #[test]
-fn ids_may_stand_in_names_of_files() {
+fn ids_are_safe_in_file_names() {
     for (text, id) in [
         ("Orders & more", "Orders-more"),
         ("a--b", "a--b"),

@@ -1,22 +1,23 @@
-//! Transformations that ask elsewhere.
+//! Tests of importing transformations that query external systems.
 
 use serde_json::{Value, json};
 
-use super::{RemarkKind, export, imported, said, step, unfinished};
+use super::{ImportRemarkKind, assert_unfinished, export, remark_messages, run_import, step};
 
-/// Imports a lookup; returns its node, and the source that it asks.
-fn asked(kind: &str, config: &Value) -> (Value, Value) {
-    let mut given = export(&[step(kind, config)]);
+/// Imports a lookup. Returns the step's configuration and the source it queries.
+fn import_lookup(kind: &str, config: &Value) -> (Value, Value) {
+    let mut input = export(&[step(kind, config)]);
     let database = json!({"id": "crm", "type": "postgres", "config": {
         "host": "db", "port": "5432", "user": "u", "password": "${DB_PASSWORD}", "dbname": "crm", "use_cdc": "false", "tables": "x"}});
-    given["sources"].as_array_mut().unwrap().push(database);
-    let imported = imported(&given);
-    let open = said(&imported, RemarkKind::LeftOut);
-    // The catalog of these tests has neither databases nor services.
+    input["sources"].as_array_mut().unwrap().push(database);
+    let imported = run_import(&input);
+    let left_out = remark_messages(&imported, ImportRemarkKind::LeftOut);
+    // The test catalog has no database or HTTP sources.
     assert!(
-        open.iter()
-            .all(|said| said.contains("there is no source of type")),
-        "{open:?}"
+        left_out
+            .iter()
+            .all(|remark| remark.contains("there is no source of type")),
+        "{left_out:?}"
     );
     let document = &imported.documents[0];
     let source = document["sources"]
@@ -31,11 +32,11 @@ fn asked(kind: &str, config: &Value) -> (Value, Value) {
 }
 
 #[test]
-fn a_database_is_asked_by_a_column() {
+fn imports_db_lookup_by_column() {
     let config = json!({
         "sourceId": "crm", "table": "customers", "keyColumn": "id", "keyField": "source.customer_id", "valueColumn": "name, country",
         "targetField": "customer", "ttl": "10m"});
-    let (node, source) = asked("db_lookup", &config);
+    let (node, source) = import_lookup("db_lookup", &config);
     assert_eq!(
         node,
         json!({"to": "customer", "on_miss": "keep", "ttl": "10m", "keys": ["customer_id"], "by": ["id"], "take": ["name", "country"], "source": "crm-customers"})
@@ -48,11 +49,11 @@ fn a_database_is_asked_by_a_column() {
 }
 
 #[test]
-fn a_database_is_asked_by_a_statement() {
+fn imports_db_lookup_by_query() {
     let template = json!({
         "sourceId": "crm", "queryTemplate": "SELECT price FROM p WHERE item = {{.item}} AND kind = {{'x'}} AND t <= {{ source.at }} AND i = {{.item}};",
         "valueColumn": "price", "targetField": "price", "defaultValue": "0"});
-    let (node, _) = asked("db_lookup", &template);
+    let (node, _) = import_lookup("db_lookup", &template);
     assert_eq!(
         node["query"],
         "SELECT price FROM p WHERE item = $1 AND kind = 'x' AND t <= $2 AND i = $1"
@@ -67,25 +68,25 @@ fn a_database_is_asked_by_a_statement() {
     );
     let condition = json!({
         "sourceId": "crm", "table": "shop.p", "targetField": "p", "whereClause": "id = '{{.id}}' AND state = \"on\" and n = 5 AND m = it's"});
-    let (node, _) = asked("db_lookup", &condition);
+    let (node, _) = import_lookup("db_lookup", &condition);
     assert_eq!(
         node["query"],
         "SELECT * FROM shop.p WHERE id = $1 AND state = 'on' AND n = 5 AND m = 'it''s'"
     );
-    let free = json!({"sourceId": "crm", "table": "p", "targetField": "p", "whereClause": "id = 1 OR 1 < 2"});
-    assert!(asked_in_vain(&free).contains("the same for every message"));
+    let constant_clause = json!({"sourceId": "crm", "table": "p", "targetField": "p", "whereClause": "id = 1 OR 1 < 2"});
+    assert!(unfinished_db_lookup(&constant_clause).contains("the same for every message"));
 }
 
-fn asked_in_vain(config: &Value) -> String {
-    unfinished(&step("db_lookup", config))
+fn unfinished_db_lookup(config: &Value) -> String {
+    assert_unfinished(&step("db_lookup", config))
 }
 
 #[test]
-fn a_service_is_asked_by_its_address_or_by_parameters() {
-    let address = json!({
+fn imports_api_lookup_by_url_or_query_parameters() {
+    let by_url = json!({
         "url": "https://api.example.com/users/{{.user_id}}?full=1", "targetField": "user", "authType": "bearer", "token": "secret:API",
         "responsePath": "data", "headers": "{\"X-Shop\": \"7\"}"});
-    let (node, source) = asked("api_lookup", &address);
+    let (node, source) = import_lookup("api_lookup", &by_url);
     assert_eq!(
         (&node["path"], &node["keys"]),
         (&json!("/users/{1}?full=1"), &json!(["user_id"]))
@@ -97,7 +98,7 @@ fn a_service_is_asked_by_its_address_or_by_parameters() {
             "data_path": "data", "data_optional": true})
     );
     let parameters = json!({"url": "https://api.example.com/users", "targetField": "user", "queryParams": {"id": "{{.user_id}}", "full": 1}});
-    let (node, source) = asked("api_lookup", &parameters);
+    let (node, source) = import_lookup("api_lookup", &parameters);
     assert_eq!(
         (&node["by"], &node["keys"]),
         (&json!(["id"]), &json!(["user_id"]))
@@ -107,6 +108,6 @@ fn a_service_is_asked_by_its_address_or_by_parameters() {
         json!({"url": "https://api.example.com/users", "parameters": {"full": "1"}})
     );
     let posted = json!({"url": "https://api.example.com", "targetField": "user", "method": "POST", "password": "hunter2"});
-    let said = unfinished(&step("api_lookup", &posted));
-    assert!(said.contains("with GET"), "{said}");
+    let remark = assert_unfinished(&step("api_lookup", &posted));
+    assert!(remark.contains("with GET"), "{remark}");
 }

@@ -2,7 +2,7 @@ use proptest::prelude::*;
 
 use super::*;
 
-fn texts(record: &str) -> Vec<(String, bool)> {
+fn split_fields(record: &str) -> Vec<(String, bool)> {
     fields(record.as_bytes(), b',')
         .into_iter()
         .map(|field| {
@@ -23,28 +23,34 @@ fn quoted(text: &str) -> (String, bool) {
 }
 
 #[test]
-fn case_file8_a_quoted_empty_field_is_one_field_and_differs_from_nothing() {
-    assert_eq!(texts("a,\"\",c\n"), [plain("a"), quoted(""), plain("c")]);
-    assert_eq!(texts("a,,c\n"), [plain("a"), plain(""), plain("c")]);
-    assert_eq!(texts("a,"), [plain("a"), plain("")]);
-    assert_eq!(texts("\"\""), [quoted("")]);
+fn case_file8_quoted_empty_field_differs_from_unquoted_empty_field() {
+    assert_eq!(
+        split_fields("a,\"\",c\n"),
+        [plain("a"), quoted(""), plain("c")]
+    );
+    assert_eq!(split_fields("a,,c\n"), [plain("a"), plain(""), plain("c")]);
+    assert_eq!(split_fields("a,"), [plain("a"), plain("")]);
+    assert_eq!(split_fields("\"\""), [quoted("")]);
 }
 
 #[test]
-fn case_file9_crlf_ends_a_record_only_outside_of_quotes() {
+fn case_file9_crlf_ends_record_only_outside_quotes() {
     let text = b"1,\"x\r\ny\",z\r\n2,b,c\r\n";
-    let mut scanner = Scanner::new(b',');
+    let mut scanner = CsvScanner::new(b',');
     let first = scanner.end(text).unwrap();
     assert_eq!(&text[..first], b"1,\"x\r\ny\",z\r\n");
     let record = std::str::from_utf8(&text[..first]).unwrap();
-    assert_eq!(texts(record), [plain("1"), quoted("x\r\ny"), plain("z")]);
+    assert_eq!(
+        split_fields(record),
+        [plain("1"), quoted("x\r\ny"), plain("z")]
+    );
     assert_eq!(scanner.end(&text[first..]), Some(text.len() - first));
 }
 
 #[test]
-fn quotes_elsewhere_than_at_the_beginning_are_letters() {
+fn quotes_are_literal_unless_they_start_field() {
     assert_eq!(
-        texts("a\"b,\"c\"d,\"e\"\"f\",\"g"),
+        split_fields("a\"b,\"c\"d,\"e\"\"f\",\"g"),
         [plain("a\"b"), quoted("cd"), quoted("e\"f"), quoted("g"),]
     );
 }
@@ -66,7 +72,7 @@ proptest! {
             }
             text.push(b'\n');
         }
-        let (mut scanner, mut start, mut ends) = (Scanner::new(delimiter), 0, Vec::new());
+        let (mut scanner, mut start, mut ends) = (CsvScanner::new(delimiter), 0, Vec::new());
         for piece in text.chunks(cut) {
             let (mut used, base) = (0, start);
             while let Some(length) = scanner.end(&piece[used..]) {
@@ -89,7 +95,7 @@ proptest! {
 
     #[test]
     fn scanner_and_splitter_agree_on_any_text(text in "[a,\"\r\n]{0,24}") {
-        let mut scanner = Scanner::new(b',');
+        let mut scanner = CsvScanner::new(b',');
         if let Some(end) = scanner.end(text.as_bytes()) {
             let joined: usize = fields(&text.as_bytes()[..end], b',').iter().map(|f| f.text.len()).sum();
             prop_assert!(joined <= end);

@@ -1,7 +1,8 @@
-//! Measures the sheets of a workbook before they are read (I9).
+//! Estimates the memory that a workbook's sheets need before they are read (I9).
 //!
-//! The reader allocates the whole rectangle between the outermost cells, copies a shared string into every cell that uses it and
-//! expands repeated rows, so a few kilobytes can ask for gigabytes. What cannot be parsed here is left for the reader to report.
+//! The reader allocates the whole rectangle between the outermost cells, copies a shared string
+//! into every cell that uses it and expands repeated rows, so a few kilobytes can require
+//! gigabytes. Parse errors are left for the reader to report.
 //!
 //! Sources: [MS-XLS] 2.4 for `.xls`, OpenDocument 1.2 part 1, 9.1 for `.ods`.
 
@@ -10,7 +11,7 @@ use std::io::{self, BufReader, Cursor, Read};
 use calamine::{Cell, DataRef, Sheets};
 use quick_xml::events::{BytesStart, Event};
 
-use super::{Bytes, bad};
+use super::{WorkbookBytes, invalid_data};
 
 /// Memory of one cell of the rectangle: its value, a copy of it, and its formula.
 const CELL_BYTES: u64 = 64;
@@ -25,20 +26,20 @@ const SHARED_STRING_CELL: u16 = 0x00FD;
 const NUMBER_CELLS: u16 = 0x00BD;
 const OTHER_CELLS: [u16; 6] = [0x0006, 0x00D6, 0x0203, 0x0204, 0x0205, 0x027E];
 
-/// The memory that the sheets of a workbook may take.
+/// The memory limit for a workbook's sheets.
 #[derive(Clone, Copy)]
 pub(super) struct MemoryLimit(u64);
 
-/// The cells that were seen of a sheet.
+/// The cells of a sheet seen so far.
 #[derive(Default)]
-struct Extent {
+struct SheetExtent {
     /// First and last row, first and last column.
     bounds: Option<[u64; 4]>,
     cells: u64,
     text_bytes: u64,
 }
 
-impl Extent {
+impl SheetExtent {
     /// Adds a block of cells with the same text.
     fn add(&mut self, (row, column): (u64, u64), (rows, columns): (u64, u64), text_bytes: u64) {
         let last_row = row.saturating_add(rows.saturating_sub(1));
@@ -68,7 +69,8 @@ impl Extent {
         let area = (bottom - top)
             .saturating_add(1)
             .saturating_mul((right - left).saturating_add(1));
-        // Text is in the cells and again in the CSV, which has a line for every row above the first too.
+        // Text is stored in the cells and again in the CSV, which also has a line for each leading
+        // empty row.
         let text = self.text_bytes.saturating_mul(2).saturating_add(top);
         area.max(self.cells)
             .saturating_mul(CELL_BYTES)
@@ -77,8 +79,9 @@ impl Extent {
 }
 
 impl MemoryLimit {
-    /// Returns the limit for a file: 256 MiB and 64 times its size, which ordinary workbooks stay far below.
-    pub(super) fn of(file: &[u8]) -> Self {
+    /// Returns the limit for a file: 256 MiB plus 64 times its size. Ordinary workbooks stay far
+    /// below it.
+    pub(super) fn for_file(file: &[u8]) -> Self {
         Self((256 << 20) + 64 * file.len() as u64)
     }
 
@@ -91,14 +94,18 @@ impl MemoryLimit {
             return Ok(());
         }
         let mib = self.0 >> 20;
-        Err(bad(format!(
+        Err(invalid_data(format!(
             "is a workbook that is too large: its cells would take more than {mib} MiB of memory; delete stray cells far from the \
              table, or save it as CSV"
         )))
     }
 
     /// Checks a sheet of the formats that are read sheet by sheet.
-    pub(super) fn check_sheet(self, book: &mut Sheets<Bytes>, name: &str) -> io::Result<()> {
+    pub(super) fn check_sheet(
+        self,
+        book: &mut Sheets<WorkbookBytes>,
+        name: &str,
+    ) -> io::Result<()> {
         match book {
             Sheets::Xlsx(book) => {
                 if let Ok(mut reader) = book.worksheet_cells_reader(name) {
@@ -125,7 +132,7 @@ impl MemoryLimit {
         self,
         mut next: impl FnMut() -> Option<Cell<DataRef<'a>>>,
     ) -> io::Result<()> {
-        let mut extent = Extent::default();
+        let mut extent = SheetExtent::default();
         while let Some(cell) = next() {
             let text_bytes = match cell.get_value() {
                 DataRef::Empty => continue,
@@ -140,7 +147,7 @@ impl MemoryLimit {
     }
 
     fn check_formulas(self, mut next: impl FnMut() -> Option<Cell<String>>) -> io::Result<()> {
-        let mut extent = Extent::default();
+        let mut extent = SheetExtent::default();
         while let Some(cell) = next() {
             if !cell.get_value().is_empty() {
                 extent.add_cell(cell.get_position(), cell.get_value().len());
@@ -201,16 +208,16 @@ impl MemoryLimit {
     }
 }
 
-/// The position in an OpenDocument workbook, and what was seen before it.
+/// The current position in an OpenDocument workbook and the memory counted so far.
 #[derive(Default)]
 struct OdsSheets {
-    /// Memory of the sheets that have ended.
+    /// Memory of the completed sheets.
     finished: u64,
-    extent: Extent,
-    /// Row and column, and how often the present row and cell are repeated.
+    extent: SheetExtent,
+    /// Current row and column. The next field holds their repeat counts.
     position: (u64, u64),
     repeats: (u64, u64),
-    /// Bytes of text in the present cell, and whether it has a value; `None` between cells.
+    /// Bytes of text in the current cell, and whether it has a value. `None` between cells.
     cell: Option<(u64, bool)>,
 }
 
@@ -300,16 +307,16 @@ fn take_u16(data: &mut &[u8]) -> Option<u16> {
     Some(u16::from_le_bytes([bytes[0], bytes[1]]))
 }
 
-/// Returns the cells of the sheet that a stream begins with, and the sheet's length in bytes.
-fn xls_extent(stream: &[u8], strings: &[u32]) -> (Extent, u64) {
-    let (mut extent, mut length, mut depth) = (Extent::default(), 0, 0_usize);
+/// Returns the extent and byte length of the sheet at the start of `stream`.
+fn xls_extent(stream: &[u8], strings: &[u32]) -> (SheetExtent, u64) {
+    let (mut extent, mut length, mut depth) = (SheetExtent::default(), 0, 0_usize);
     for (kind, mut data) in records(stream) {
         length += data.len() as u64 + 4;
         let size = data.len() as u64;
         let position = take_u16(&mut data).zip(take_u16(&mut data));
         let position = position.map(|(row, column)| (u64::from(row), u64::from(column)));
         match (kind, position) {
-            // Embedded charts have a beginning and an end of their own.
+            // Embedded charts have their own begin and end records.
             (BEGIN, _) => depth += 1,
             (END, _) if depth <= 1 => break,
             (END, _) => depth -= 1,
@@ -348,7 +355,7 @@ fn shared_string_lengths<'a>(mut records: impl Iterator<Item = &'a [u8]>) -> Vec
             trailer +=
                 usize::from(take_u16(&mut data)?) + (usize::from(take_u16(&mut data)?) << 16);
         }
-        // Where the characters continue in the next record, it says again whether they are wide.
+        // A string that continues in the next record repeats its character width flag there.
         let (mut left, mut width) = (usize::from(characters), 1 + usize::from(flags & 1));
         while left * width > data.len() {
             left -= data.len() / width;

@@ -1,19 +1,19 @@
-//! JSON values as YAML that people like to read.
+//! Serializes JSON values as human-friendly YAML.
 
 use serde_json::{Map, Value};
 
-/// Longest list or mapping that stands on one line.
+/// Maximum width of a sequence or mapping written on one line.
 const LINE_MAX: usize = 110;
 
-/// Writes a value as a document.
+/// Serializes a value as a YAML document.
 pub(in crate::bundle) fn write(value: &Value) -> String {
     let mut text = String::new();
-    block(value, 0, &mut text);
+    write_block(value, 0, &mut text);
     text.trim_start_matches('\n').to_owned()
 }
 
-/// Writes a value behind a name or a dash.
-fn block(value: &Value, depth: usize, text: &mut String) {
+/// Writes a value in block style after a key or a dash.
+fn write_block(value: &Value, depth: usize, text: &mut String) {
     let indent = "  ".repeat(depth);
     match value {
         Value::String(lines) if is_block(lines) => {
@@ -30,26 +30,26 @@ fn block(value: &Value, depth: usize, text: &mut String) {
                 text.push('\n');
             }
         }
-        Value::Array(items) if !on_one_line(value, depth) => {
+        Value::Array(items) if !fits_on_one_line(value, depth) => {
             text.push('\n');
             for item in items {
                 text.push_str(&indent);
                 text.push('-');
                 let start = text.len();
-                block(item, depth + 1, text);
-                // The first member of a mapping stands behind the dash.
+                write_block(item, depth + 1, text);
+                // The first entry of a mapping goes on the same line as the dash.
                 if text[start..].starts_with('\n') {
                     text.replace_range(start..=start + indent.len() + 2, " ");
                 }
             }
         }
-        Value::Object(fields) if !on_one_line(value, depth) => {
+        Value::Object(fields) if !fits_on_one_line(value, depth) => {
             text.push('\n');
             for (name, value) in fields {
                 text.push_str(&indent);
                 text.push_str(&scalar(name));
                 text.push(':');
-                block(value, depth + 1, text);
+                write_block(value, depth + 1, text);
             }
         }
         _ => {
@@ -60,8 +60,8 @@ fn block(value: &Value, depth: usize, text: &mut String) {
     }
 }
 
-/// Returns whether a list or a mapping is short and holds nothing that is deep.
-fn on_one_line(value: &Value, depth: usize) -> bool {
+/// Returns whether a sequence or mapping is short and shallow enough for one line.
+fn fits_on_one_line(value: &Value, depth: usize) -> bool {
     let has_lines = |value: &Value| value.as_str().is_some_and(is_block);
     let is_flat = |value: &Value| match value {
         Value::Array(items) => !items
@@ -80,7 +80,7 @@ fn on_one_line(value: &Value, depth: usize) -> bool {
     fits && flow(value).len() + 2 * depth <= LINE_MAX
 }
 
-/// Returns a value on one line.
+/// Formats a value in flow style, on one line.
 fn flow(value: &Value) -> String {
     match value {
         Value::String(text) => scalar(text),
@@ -101,7 +101,7 @@ fn members(fields: &Map<String, Value>) -> String {
     members.collect::<Vec<_>>().join(", ")
 }
 
-/// Returns whether a text is written line by line.
+/// Returns whether a string is written as a block scalar.
 fn is_block(text: &str) -> bool {
     let is_plain = |c: char| {
         c == '\n' || !(c.is_control() || matches!(c, '\u{feff}' | '\u{2028}' | '\u{2029}'))
@@ -112,21 +112,21 @@ fn is_block(text: &str) -> bool {
         && text.chars().all(is_plain)
 }
 
-/// Returns a text, in quotes where it could be taken for something else.
+/// Formats a string, quoting it if it could be parsed as something else.
 fn scalar(text: &str) -> String {
     const WORDS: [&str; 7] = ["null", "true", "false", "yes", "no", "on", "off"];
-    let is_letter = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.' | '/' | ' ');
-    let is_word = WORDS.iter().any(|word| word.eq_ignore_ascii_case(text));
+    let is_safe = |c: char| c.is_ascii_alphanumeric() || matches!(c, '_' | '-' | '.' | '/' | ' ');
+    let is_keyword = WORDS.iter().any(|word| word.eq_ignore_ascii_case(text));
     if text.starts_with(|c: char| c.is_ascii_alphabetic())
         && !text.ends_with(' ')
-        && !is_word
-        && text.chars().all(is_letter)
+        && !is_keyword
+        && text.chars().all(is_safe)
     {
         return text.to_owned();
     }
     let mut quoted = String::from('"');
-    for letter in text.chars() {
-        match letter {
+    for ch in text.chars() {
+        match ch {
             '"' => quoted.push_str("\\\""),
             '\\' => quoted.push_str("\\\\"),
             '\n' => quoted.push_str("\\n"),
@@ -149,8 +149,8 @@ mod tests {
     use crate::bundle::parse_yaml;
 
     #[test]
-    fn what_is_written_is_read_as_it_was() {
-        let odd = [
+    fn output_round_trips() {
+        let edge_cases = [
             "",
             " ",
             "a: b",
@@ -177,7 +177,7 @@ mod tests {
                 {"id": "in", "type": "source", "ref_id": "a b", "x": 0, "y": -5},
                 {"id": "shape", "config": {"vrl": ".a = 1\n  .b = \"x\"\n\n.c = 2", "deep": {"deeper": [{"a": [1, [2]]}, [], {}]}}}],
                 "edges": [{"source_id": "in", "target_id": "shape", "label": "true"}]},
-            "odd": odd, "by: name": odd.iter().map(|text| ((*text).to_owned(), json!(text))).collect::<Map<_, _>>(),
+            "odd": edge_cases, "by: name": edge_cases.iter().map(|text| ((*text).to_owned(), json!(text))).collect::<Map<_, _>>(),
             "sources": [], "none": null, "big": 18_446_744_073_709_551_615_u64, "decimal": 1.5, "lists": [[1, 2], [[3]], ["a\nb"]]});
         let text = write(&value);
         let read = parse_yaml(&text).unwrap_or_else(|error| panic!("{error:?}\n{text}"));

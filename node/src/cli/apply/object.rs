@@ -1,21 +1,21 @@
-//! One object on its way to the server.
+//! Applies one source, sink or workflow to the server.
 
 use std::fmt;
 
-use hermod_api::Code;
+use hermod_api::ErrorCode;
 use reqwest::Method;
 use serde_json::{Map, Value, json};
 
-use super::Arguments;
+use super::ApplyArgs;
 use crate::{
-    bundle::Document,
-    client::{self, Answer, Change, Client, Places},
-    failure::Failure,
-    output::short,
+    bundle::ParsedDocument,
+    client::{self, ApiClient, ClientResponse, DocumentChange, RequestBodyOrigin},
+    error::CommandError,
+    output::truncate,
 };
 
-/// Members that the API adds, and that say nothing about what is to be.
-const ADDED: [&str; 12] = [
+/// Fields that the API adds and that are not part of the desired state.
+const SERVER_FIELDS: [&str; 12] = [
     "etag",
     "created_at",
     "changed_at",
@@ -30,20 +30,20 @@ const ADDED: [&str; 12] = [
     "draining",
 ];
 
-/// Longest value of a difference that is shown.
+/// Maximum length of a value shown in a diff.
 const SHOWN_CHARS: usize = 60;
 
-/// What an object is, in the order in which objects are saved.
+/// The kind of an object, in the order in which objects are saved.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Kind {
+pub(super) enum ApplyObjectKind {
     Source,
     Sink,
     Workflow,
 }
 
-impl Kind {
-    /// Returns the name of the API's list of them.
-    pub(super) fn list(self) -> &'static str {
+impl ApplyObjectKind {
+    /// Returns the name of the API collection.
+    pub(super) fn collection(self) -> &'static str {
         match self {
             Self::Source => "sources",
             Self::Sink => "sinks",
@@ -52,25 +52,25 @@ impl Kind {
     }
 }
 
-impl fmt::Display for Kind {
+impl fmt::Display for ApplyObjectKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.list().trim_end_matches('s'))
+        f.write_str(self.collection().trim_end_matches('s'))
     }
 }
 
-/// What became of an object.
+/// The effect of applying an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Fate {
+pub(super) enum ApplyEffect {
     Created,
     Updated,
     Unchanged,
 }
 
-impl Fate {
+impl ApplyEffect {
     pub(super) const ALL: [Self; 3] = [Self::Created, Self::Updated, Self::Unchanged];
 
-    /// Returns it in a word.
-    pub(super) fn word(self, dry_run: bool) -> &'static str {
+    /// Returns the label shown in the output.
+    pub(super) fn label(self, dry_run: bool) -> &'static str {
         match (self, dry_run) {
             (Self::Created, false) => "created",
             (Self::Updated, false) => "updated",
@@ -81,87 +81,92 @@ impl Fate {
     }
 }
 
-/// An object as a file has it.
+/// An object as defined in a file.
 #[derive(Debug)]
-pub(super) struct Object<'a> {
-    pub(super) kind: Kind,
+pub(super) struct ApplyObject<'a> {
+    pub(super) kind: ApplyObjectKind,
     pub(super) id: &'a str,
     pub(super) members: &'a Map<String, Value>,
-    pub(super) document: &'a Document,
-    /// Where in the file.
+    pub(super) document: &'a ParsedDocument,
+    /// JSON pointer to the object in its file.
     pub(super) pointer: String,
 }
 
-/// What came of one object.
-pub(super) struct Outcome {
-    pub(super) kind: Kind,
+/// The result of applying one object.
+pub(super) struct ApplyOutcome {
+    pub(super) kind: ApplyObjectKind,
     pub(super) id: String,
-    pub(super) fate: Fate,
+    pub(super) effect: ApplyEffect,
     pub(super) started: bool,
-    /// Why it is saved and was not started.
-    pub(super) refusal: Option<Failure>,
-    pub(super) changes: Vec<Shown>,
+    /// The error, if the object was saved but could not be started.
+    pub(super) start_error: Option<CommandError>,
+    pub(super) changes: Vec<RedactedChange>,
     file: String,
 }
 
-impl Outcome {
+impl ApplyOutcome {
     pub(super) fn to_json(&self) -> Value {
-        let changes: Vec<_> = self.changes.iter().map(Shown::to_json).collect();
+        let changes: Vec<_> = self.changes.iter().map(RedactedChange::to_json).collect();
         json!({
             "file": self.file, "kind": self.kind.to_string(), "id": self.id,
-            "result": self.fate.word(false), "started": self.started, "changes": changes,
+            "result": self.effect.label(false), "started": self.started, "changes": changes,
         })
     }
 }
 
-/// Returns a document without what the API adds.
-pub(super) fn plain(document: &Value) -> Map<String, Value> {
+/// Returns a document without the fields that the API adds.
+pub(super) fn strip_server_fields(document: &Value) -> Map<String, Value> {
     let mut members = document.as_object().cloned().unwrap_or_default();
-    for name in ADDED {
+    for name in SERVER_FIELDS {
         members.remove(name);
     }
     members
 }
 
-impl Object<'_> {
+impl ApplyObject<'_> {
     fn path(&self) -> [&str; 2] {
-        [self.kind.list(), self.id]
+        [self.kind.collection(), self.id]
     }
 
-    /// Makes the server have it.
-    pub(super) fn apply(&self, client: &Client, how: &Arguments) -> Result<Outcome, Failure> {
-        let there = client.find(&self.path())?;
-        let wanted = self.wanted(there.as_ref(), how.keep_secrets);
-        let (fate, changes) = match &there {
-            None => (Fate::Created, Vec::new()),
-            Some(there) => {
-                let changes = client::changes(&plain(&there.body), &wanted);
+    /// Creates or updates the object on the server.
+    pub(super) fn apply(
+        &self,
+        client: &ApiClient,
+        arguments: &ApplyArgs,
+    ) -> Result<ApplyOutcome, CommandError> {
+        let existing = client.find(&self.path())?;
+        let desired = self.desired_document(existing.as_ref(), arguments.keep_secrets);
+        let (change, changes) = match &existing {
+            None => (ApplyEffect::Created, Vec::new()),
+            Some(existing) => {
+                let changes =
+                    client::diff_documents(&strip_server_fields(&existing.body), &desired);
                 if changes.is_empty() {
-                    (Fate::Unchanged, changes)
+                    (ApplyEffect::Unchanged, changes)
                 } else {
-                    (Fate::Updated, changes)
+                    (ApplyEffect::Updated, changes)
                 }
             }
         };
-        let changes = Shown::all(self, client, &wanted, changes)?;
-        let active = there
+        let changes = RedactedChange::from_changes(self, client, &desired, changes)?;
+        let active = existing
             .as_ref()
-            .is_some_and(|there| there.body["active"] == true);
-        let etag = there.and_then(|there| there.etag);
-        let starts = how.start && self.kind == Kind::Workflow && !active;
-        let mut refusal = None;
-        if !how.dry_run {
-            self.save(client, how, fate, etag, wanted)?;
+            .is_some_and(|existing| existing.body["active"] == true);
+        let etag = existing.and_then(|existing| existing.etag);
+        let starts = arguments.start && self.kind == ApplyObjectKind::Workflow && !active;
+        let mut start_error = None;
+        if !arguments.dry_run {
+            self.save(client, arguments, change, etag, desired)?;
             if starts {
-                refusal = client.post(&["workflows", self.id, "start"]).err();
+                start_error = client.post(&["workflows", self.id, "start"]).err();
             }
         }
-        Ok(Outcome {
+        Ok(ApplyOutcome {
             kind: self.kind,
             id: self.id.to_owned(),
-            fate,
-            started: starts && refusal.is_none(),
-            refusal,
+            effect: change,
+            started: starts && start_error.is_none(),
+            start_error,
             changes,
             file: self.document.file.display().to_string(),
         })
@@ -169,30 +174,30 @@ impl Object<'_> {
 
     fn save(
         &self,
-        client: &Client,
-        how: &Arguments,
-        fate: Fate,
+        client: &ApiClient,
+        arguments: &ApplyArgs,
+        change: ApplyEffect,
         etag: Option<String>,
-        wanted: Map<String, Value>,
-    ) -> Result<(), Failure> {
-        let ask = match fate {
-            Fate::Unchanged => return Ok(()),
-            Fate::Created => client.ask(Method::POST, &[self.kind.list()]),
-            // What somebody has saved since it was compared is not overwritten.
-            Fate::Updated => client.ask(Method::PUT, &self.path()).if_match(etag),
+        desired: Map<String, Value>,
+    ) -> Result<(), CommandError> {
+        let request = match change {
+            ApplyEffect::Unchanged => return Ok(()),
+            ApplyEffect::Created => client.request(Method::POST, &[self.kind.collection()]),
+            // Do not overwrite changes saved since the comparison.
+            ApplyEffect::Updated => client.request(Method::PUT, &self.path()).if_match(etag),
         };
-        let message = how
+        let message = arguments
             .message
             .as_deref()
-            .filter(|_| self.kind == Kind::Workflow);
-        let sent = ask
+            .filter(|_| self.kind == ApplyObjectKind::Workflow);
+        let sent = request
             .query_if("message", message)
-            .body(&Value::Object(wanted))
-            .from(Places::at(self.document, self.pointer.clone()))
+            .body(&Value::Object(desired))
+            .with_origin(RequestBodyOrigin::at(self.document, self.pointer.clone()))
             .send();
         sent.map(drop).map_err(|failure| match failure.code {
-            Code::Stale | Code::Conflict => failure
-                .with_hint("somebody has changed it meanwhile; look at the difference with `--dry-run`, and apply again"),
+            ErrorCode::Stale | ErrorCode::Conflict => failure
+                .with_hint("the object was changed concurrently; review the difference with `--dry-run` and apply again"),
             _ => failure,
         })
     }
@@ -201,104 +206,114 @@ impl Object<'_> {
     fn schema(&self) -> Option<Value> {
         let kind = self.members.get("type")?.as_str()?;
         match self.kind {
-            Kind::Source => hermod_connectors::source(kind).map(hermod_sdk::SourceEntry::schema),
-            Kind::Sink => hermod_connectors::sink(kind).map(hermod_sdk::SinkEntry::schema),
-            Kind::Workflow => None,
+            ApplyObjectKind::Source => {
+                hermod_connectors::source(kind).map(hermod_sdk::SourceEntry::schema)
+            }
+            ApplyObjectKind::Sink => {
+                hermod_connectors::sink(kind).map(hermod_sdk::SinkEntry::schema)
+            }
+            ApplyObjectKind::Workflow => None,
         }
     }
 
-    /// Returns the document to be sent.
-    fn wanted(&self, there: Option<&Answer>, keep_secrets: bool) -> Map<String, Value> {
-        let mut wanted = plain(&Value::Object(self.members.clone()));
-        if self.kind == Kind::Workflow {
-            return wanted;
+    /// Returns the document to send.
+    fn desired_document(
+        &self,
+        existing: Option<&ClientResponse>,
+        keep_secrets: bool,
+    ) -> Map<String, Value> {
+        let mut desired = strip_server_fields(&Value::Object(self.members.clone()));
+        if self.kind == ApplyObjectKind::Workflow {
+            return desired;
         }
-        wanted.entry("config").or_insert_with(|| json!({}));
-        let old = there.map_or(&Value::Null, |there| &there.body["config"]);
-        if let Some(Value::Object(config)) = wanted.get_mut("config") {
-            // `null` removes what is there, and keeps a new one from getting it. Else it says nothing.
-            let says = |name: &str| there.is_none() || old.get(name).is_some();
-            config.retain(|name, value| !value.is_null() || says(name));
+        desired.entry("config").or_insert_with(|| json!({}));
+        let old = existing.map_or(&Value::Null, |existing| &existing.body["config"]);
+        if let Some(Value::Object(config)) = desired.get_mut("config") {
+            // `null` removes an existing value or suppresses a default on creation. Otherwise it
+            // has no effect.
+            let is_meaningful = |name: &str| existing.is_none() || old.get(name).is_some();
+            config.retain(|name, value| !value.is_null() || is_meaningful(name));
         }
-        if let (Some(there), Some(schema)) = (there, self.schema()) {
-            // What a server adds to new ones is no difference.
-            hermod_sdk::complete_new(&mut wanted, &schema, there.body.as_object());
+        if let (Some(existing), Some(schema)) = (existing, self.schema()) {
+            // Defaults that the server adds on creation are not a difference.
+            hermod_sdk::apply_new_defaults(&mut desired, &schema, existing.body.as_object());
         }
-        if keep_secrets && let Some(config) = wanted.get_mut("config") {
-            keep_set(old, config);
+        if keep_secrets && let Some(config) = desired.get_mut("config") {
+            keep_existing_secrets(old, config);
         }
-        wanted
+        desired
     }
 }
 
-/// Puts what the API shows of a secret in place of whatever a file says.
-fn keep_set(old: &Value, new: &mut Value) {
+/// Replaces the file's value with the API's placeholder wherever a secret is already set.
+fn keep_existing_secrets(old: &Value, new: &mut Value) {
     match (old, new) {
         (old, new) if *old == json!({"$secret": "set"}) => *new = old.clone(),
         (Value::Object(old), Value::Object(new)) => {
             for (name, new) in new {
                 if let Some(old) = old.get(name) {
-                    keep_set(old, new);
+                    keep_existing_secrets(old, new);
                 }
             }
         }
         (Value::Array(old), Value::Array(new)) => {
             old.iter()
                 .zip(new)
-                .for_each(|(old, new)| keep_set(old, new));
+                .for_each(|(old, new)| keep_existing_secrets(old, new));
         }
         _ => {}
     }
 }
 
-/// A change as it may be shown.
-pub(super) struct Shown {
-    change: Change,
-    /// Whether the new value is hidden.
+/// A change with secrets redacted for display.
+pub(super) struct RedactedChange {
+    change: DocumentChange,
+    /// Whether the new value is redacted.
     secret: bool,
 }
 
-impl Shown {
-    /// Finds out which values are secrets, as the server's own connectors say (I10).
-    fn all(
-        object: &Object<'_>,
-        client: &Client,
-        wanted: &Map<String, Value>,
-        changes: Vec<Change>,
-    ) -> Result<Vec<Self>, Failure> {
-        if object.kind == Kind::Workflow || changes.is_empty() {
-            let open = |change| Self {
+impl RedactedChange {
+    /// Marks the changes to secret values, according to the server's connector schemas (I10).
+    fn from_changes(
+        object: &ApplyObject<'_>,
+        client: &ApiClient,
+        desired: &Map<String, Value>,
+        changes: Vec<DocumentChange>,
+    ) -> Result<Vec<Self>, CommandError> {
+        if object.kind == ApplyObjectKind::Workflow || changes.is_empty() {
+            let visible = |change| Self {
                 change,
                 secret: false,
             };
-            return Ok(changes.into_iter().map(open).collect());
+            return Ok(changes.into_iter().map(visible).collect());
         }
-        let kind = wanted
+        let kind = desired
             .get("type")
             .and_then(Value::as_str)
             .unwrap_or_default();
         let direction = object.kind.to_string();
         let connector = client.find(&["connectors", &direction, kind])?;
         let secrets = connector.map(|connector| {
-            let config = wanted.get("config").unwrap_or(&Value::Null);
+            let config = desired.get("config").unwrap_or(&Value::Null);
             hermod_api::secret_pointers(&connector.body["schema"], config)
         });
-        let is_secret = |change: &Change| match (change.pointer.strip_prefix("/config"), &secrets) {
-            (None, _) => false,
-            // Of a connector that nobody knows, everything may be a secret.
-            (Some(_), None) => true,
-            (Some(at), Some(secrets)) => {
-                let around = |outer: &str, inner: &str| {
-                    let below = inner.strip_prefix(outer);
-                    below.is_some_and(|below| below.is_empty() || below.starts_with('/'))
-                };
-                change.unknown
-                    || secrets
-                        .iter()
-                        .any(|secret| around(secret, at) || around(at, secret))
-            }
-        };
-        let shown = |change: Change| Self {
+        let is_secret =
+            |change: &DocumentChange| match (change.pointer.strip_prefix("/config"), &secrets) {
+                (None, _) => false,
+                // For an unknown connector, any value may be a secret.
+                (Some(_), None) => true,
+                (Some(at), Some(secrets)) => {
+                    let contains = |outer: &str, inner: &str| {
+                        let rest = inner.strip_prefix(outer);
+                        rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+                    };
+                    change.unknown
+                        || secrets
+                            .iter()
+                            .any(|secret| contains(secret, at) || contains(at, secret))
+                }
+            };
+        let shown = |change: DocumentChange| Self {
             secret: is_secret(&change),
             change,
         };
@@ -322,13 +337,13 @@ impl Shown {
     }
 }
 
-impl fmt::Display for Shown {
+impl fmt::Display for RedactedChange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let pointer = &self.change.pointer;
-        let text = |value: &Value| short(&value.to_string(), SHOWN_CHARS);
+        let text = |value: &Value| truncate(&value.to_string(), SHOWN_CHARS);
         match (&self.change.before, self.after()) {
             _ if self.change.unknown => {
-                write!(f, "~ {pointer}: a secret, which cannot be compared")
+                write!(f, "~ {pointer}: secret (cannot be compared)")
             }
             (Some(before), Some(after)) => {
                 write!(f, "~ {pointer}: {} -> {}", text(before), text(&after))

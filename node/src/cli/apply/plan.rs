@@ -1,32 +1,32 @@
-//! What files say, read and checked before anything is changed.
+//! Reads and validates all files before any change is applied.
 
 use std::{
     collections::{BTreeMap, VecDeque},
     path::{Path, PathBuf},
 };
 
-use hermod_api::Code;
-use hermod_storage::registry::{members_of, sinks_beside, sources_asked};
+use hermod_api::ErrorCode;
+use hermod_storage::registry::{auxiliary_sinks, lookup_sources, members_of};
 use serde_json::{Map, Value};
 
 use super::{
     super::{document, workflow},
-    object::{Kind, Object},
+    object::{ApplyObject, ApplyObjectKind},
     text,
 };
 use crate::{
-    bundle::{self, Document, Severity},
-    client::{Client, Places},
-    failure::{Detail, Failure},
+    bundle::{self, FileFindingSeverity, ParsedDocument},
+    client::{ApiClient, RequestBodyOrigin},
+    error::{CommandError, ErrorDetail},
     output,
 };
 
-/// Reads the files, and those of directories.
-pub(super) fn read(files: &[PathBuf]) -> Result<Vec<Document>, Failure> {
+/// Reads the given files and the bundles in the given directories.
+pub(super) fn read(files: &[PathBuf]) -> Result<Vec<ParsedDocument>, CommandError> {
     let mut paths = Vec::new();
     for file in files {
         if file.is_dir() {
-            paths.extend(of_directory(file)?);
+            paths.extend(bundles_in(file)?);
         } else {
             paths.push(file.clone());
         }
@@ -41,80 +41,91 @@ pub(super) fn read(files: &[PathBuf]) -> Result<Vec<Document>, Failure> {
     if details.is_empty() {
         Ok(documents)
     } else {
-        Err(document::refused(details))
+        Err(document::invalid(details))
     }
 }
 
-fn of_directory(directory: &Path) -> Result<Vec<PathBuf>, Failure> {
-    let unusable = |message: String| {
+fn bundles_in(directory: &Path) -> Result<Vec<PathBuf>, CommandError> {
+    let invalid = |message: String| {
         let message = format!("`{}`: {message}", directory.display());
-        Failure::new(Code::Document, message).with_hint("name a directory that holds bundles")
+        CommandError::new(ErrorCode::Document, message)
+            .with_hint("specify a directory that contains bundle files")
     };
-    let found = bundle::files_in(directory).map_err(|error| unusable(error.to_string()))?;
+    let found = bundle::files_in(directory).map_err(|error| invalid(error.to_string()))?;
     if found.is_empty() {
-        return Err(unusable("holds no *.json, *.yaml or *.yml".to_owned()));
+        return Err(invalid(
+            "contains no *.json, *.yaml or *.yml files".to_owned(),
+        ));
     }
     Ok(found)
 }
 
-/// Everything that is to be there.
-pub(super) struct Plan<'a> {
-    objects: Vec<Object<'a>>,
+/// The desired state: all objects to apply.
+pub(super) struct ApplyPlan<'a> {
+    objects: Vec<ApplyObject<'a>>,
 }
 
-impl<'a> Plan<'a> {
-    /// Takes bundles apart: sources, sinks, and then the workflows that name them.
-    pub(super) fn new(documents: &'a [Document]) -> Result<Self, Failure> {
-        let mut objects: Vec<Object<'_>> = Vec::new();
+impl<'a> ApplyPlan<'a> {
+    /// Splits bundles into objects: sources, sinks, and then the workflows that reference them.
+    pub(super) fn new(documents: &'a [ParsedDocument]) -> Result<Self, CommandError> {
+        let mut objects: Vec<ApplyObject<'_>> = Vec::new();
         let mut details = Vec::new();
         for document in documents {
-            match of(document) {
+            match split_bundle(document) {
                 Ok(found) => objects.extend(found),
                 Err(failure) => details.extend(failure.details),
             }
         }
-        let mut seen: BTreeMap<(Kind, &str), &Object<'_>> = BTreeMap::new();
+        let mut seen: BTreeMap<(ApplyObjectKind, &str), &ApplyObject<'_>> = BTreeMap::new();
         for object in &objects {
             let first = seen.entry((object.kind, object.id)).or_insert(object);
             if first.members != object.members {
                 let message = format!(
-                    "{} `{}` is another one in `{}`",
+                    "{} `{}` is defined differently in `{}`",
                     object.kind,
                     object.id,
                     first.document.file.display()
                 );
-                let finding = object
-                    .document
-                    .at(Severity::Error, &object.pointer, &message);
-                details.push(Detail::from(&finding));
+                let finding = object.document.finding_at(
+                    FileFindingSeverity::Error,
+                    &object.pointer,
+                    &message,
+                );
+                details.push(ErrorDetail::from(&finding));
             }
         }
         if !details.is_empty() {
-            return Err(document::refused(details));
+            return Err(document::invalid(details));
         }
-        // The sort is stable, so that files keep their order. What a sink writes through comes before it.
+        // The stable sort preserves file order. Sinks come after the sinks that they write through.
         objects.sort_by_key(|object| (object.kind, !members_of(object.members).is_empty()));
         objects.dedup_by_key(|object| (object.kind, object.id));
         Ok(Self { objects })
     }
 
-    /// Returns the objects, those that are named by others first.
-    pub(super) fn objects(&self) -> impl Iterator<Item = &Object<'a>> {
+    /// Returns the objects in dependency order.
+    pub(super) fn objects(&self) -> impl Iterator<Item = &ApplyObject<'a>> {
         self.objects.iter()
     }
 
-    fn find(&self, kind: Kind, id: &str) -> Option<&Object<'a>> {
-        self.objects().find(|one| one.kind == kind && one.id == id)
+    fn find(&self, kind: ApplyObjectKind, id: &str) -> Option<&ApplyObject<'a>> {
+        self.objects()
+            .find(|object| object.kind == kind && object.id == id)
     }
 
-    /// Lets the server check every workflow with its sources and sinks, whether they are of files or there already.
-    pub(super) fn check(&self, client: &Client) -> Result<(), Failure> {
+    /// Has the server validate each workflow with its sources and sinks, whether they come from
+    /// files or already exist.
+    pub(super) fn check(&self, client: &ApiClient) -> Result<(), CommandError> {
         let mut details = Vec::new();
-        for object in self.objects().filter(|one| one.kind == Kind::Workflow) {
-            let whole = self.whole(client, object)?;
-            let places = Places::at(object.document, "");
-            for problem in workflow::validate(client, &whole.bundle, &places)? {
-                let finding = whole.finding(&problem.pointer, &problem.message, problem.warning);
+        for object in self
+            .objects()
+            .filter(|one| one.kind == ApplyObjectKind::Workflow)
+        {
+            let assembled = self.assemble(client, object)?;
+            let origins = RequestBodyOrigin::at(object.document, "");
+            for problem in workflow::validate(client, &assembled.bundle, &origins)? {
+                let finding =
+                    assembled.finding(&problem.pointer, &problem.message, problem.warning);
                 if problem.warning {
                     output::error_line(finding.text);
                 } else {
@@ -125,15 +136,20 @@ impl<'a> Plan<'a> {
         if details.is_empty() {
             return Ok(());
         }
-        let failure = Failure::new(Code::Invalid, Code::Invalid.title()).with_details(details);
-        Err(failure.with_hint("mend what is named; nothing was changed"))
+        let failure =
+            CommandError::new(ErrorCode::Invalid, ErrorCode::Invalid.title()).with_details(details);
+        Err(failure.with_hint("fix the listed errors; nothing was changed"))
     }
 
-    /// Returns a workflow with everything that it names.
-    fn whole(&self, client: &Client, workflow: &Object<'a>) -> Result<Whole<'a>, Failure> {
-        let mut whole = Whole {
+    /// Assembles a bundle from a workflow and everything that it references.
+    fn assemble(
+        &self,
+        client: &ApiClient,
+        workflow: &ApplyObject<'a>,
+    ) -> Result<AssembledBundle<'a>, CommandError> {
+        let mut assembled = AssembledBundle {
             bundle: Value::Null,
-            places: vec![(
+            origins: vec![(
                 "/workflow".to_owned(),
                 workflow.document,
                 workflow.pointer.clone(),
@@ -141,83 +157,85 @@ impl<'a> Plan<'a> {
         };
         let mut bundle = Map::new();
         bundle.insert("workflow".to_owned(), workflow.members.clone().into());
-        for kind in [Kind::Source, Kind::Sink] {
+        for kind in [ApplyObjectKind::Source, ApplyObjectKind::Sink] {
             let mut parts: Vec<Value> = Vec::new();
-            let ids = named(workflow.members, kind).into_iter();
+            let ids = referenced_ids(workflow.members, kind).into_iter();
             let mut ids: VecDeque<String> = ids.map(str::to_owned).collect();
             while let Some(id) = ids.pop_front() {
                 if parts.iter().any(|part| part["id"] == *id) {
                     continue;
                 }
-                let at = format!("/{}/{}", kind.list(), parts.len());
+                let at = format!("/{}/{}", kind.collection(), parts.len());
                 let members = if let Some(part) = self.find(kind, &id) {
-                    whole.places.push((at, part.document, part.pointer.clone()));
+                    assembled
+                        .origins
+                        .push((at, part.document, part.pointer.clone()));
                     part.members.clone()
-                } else if let Some(there) = client.find(&[kind.list(), &id])? {
-                    super::object::plain(&there.body)
+                } else if let Some(existing) = client.find(&[kind.collection(), &id])? {
+                    super::object::strip_server_fields(&existing.body)
                 } else {
                     continue;
                 };
-                // A sink may write through others.
+                // A sink may write through other sinks.
                 ids.extend(members_of(&members).iter().map(|key| key.id.to_string()));
                 parts.push(Value::Object(members));
             }
-            bundle.insert(kind.list().to_owned(), parts.into());
+            bundle.insert(kind.collection().to_owned(), parts.into());
         }
-        whole.bundle = bundle.into();
-        Ok(whole)
+        assembled.bundle = bundle.into();
+        Ok(assembled)
     }
 }
 
-/// A bundle that was put together, and where its parts stand in files.
-struct Whole<'a> {
+/// An assembled bundle, with the file location of each part.
+struct AssembledBundle<'a> {
     bundle: Value,
-    places: Vec<(String, &'a Document, String)>,
+    origins: Vec<(String, &'a ParsedDocument, String)>,
 }
 
-impl Whole<'_> {
-    fn finding(&self, pointer: &str, message: &str, warning: bool) -> Detail {
+impl AssembledBundle<'_> {
+    fn finding(&self, pointer: &str, message: &str, warning: bool) -> ErrorDetail {
         let severity = if warning {
-            Severity::Warning
+            FileFindingSeverity::Warning
         } else {
-            Severity::Error
+            FileFindingSeverity::Error
         };
-        for (at, document, inside) in &self.places {
-            let below = pointer.strip_prefix(at.as_str());
-            if let Some(below) = below.filter(|below| below.is_empty() || below.starts_with('/')) {
-                let finding = document.at(severity, &format!("{inside}{below}"), message);
-                return Detail::from(&finding);
+        for (at, document, inside) in &self.origins {
+            let rest = pointer.strip_prefix(at.as_str());
+            if let Some(rest) = rest.filter(|rest| rest.is_empty() || rest.starts_with('/')) {
+                let finding = document.finding_at(severity, &format!("{inside}{rest}"), message);
+                return ErrorDetail::from(&finding);
             }
         }
-        Detail::at(pointer, format!("{pointer}: {message}"))
+        ErrorDetail::at(pointer, format!("{pointer}: {message}"))
     }
 }
 
-/// Takes a bundle apart.
-fn of(document: &Document) -> Result<Vec<Object<'_>>, Failure> {
+/// Splits a bundle into its objects.
+fn split_bundle(document: &ParsedDocument) -> Result<Vec<ApplyObject<'_>>, CommandError> {
     let members = document::object(document, "")?;
     let mut found = Vec::new();
     let mut details = Vec::new();
     for (name, value) in members {
         let kind = match name.as_str() {
             "workflow" => {
-                found.push((Kind::Workflow, "/workflow".to_owned()));
+                found.push((ApplyObjectKind::Workflow, "/workflow".to_owned()));
                 continue;
             }
-            "sources" => Kind::Source,
-            "sinks" => Kind::Sink,
+            "sources" => ApplyObjectKind::Source,
+            "sinks" => ApplyObjectKind::Sink,
             _ => {
                 let message =
-                    "is none of `workflow`, `sources`, `sinks`, of which a bundle is made";
+                    "unknown key; a bundle contains only `workflow`, `sources` and `sinks`";
                 details
-                    .extend(document::refused_at(document, &format!("/{name}"), message).details);
+                    .extend(document::invalid_at(document, &format!("/{name}"), message).details);
                 continue;
             }
         };
         if let Some(all) = value.as_array() {
             found.extend((0..all.len()).map(|at| (kind, format!("/{name}/{at}"))));
         } else {
-            let refused = document::refused_at(document, &format!("/{name}"), "must be a list");
+            let refused = document::invalid_at(document, &format!("/{name}"), "must be an array");
             details.extend(refused.details);
         }
     }
@@ -227,7 +245,7 @@ fn of(document: &Document) -> Result<Vec<Object<'_>>, Failure> {
             document::object(document, &pointer),
             document::id(document, &pointer),
         ) {
-            (Ok(members), Ok(id)) => objects.push(Object {
+            (Ok(members), Ok(id)) => objects.push(ApplyObject {
                 kind,
                 id,
                 members,
@@ -240,23 +258,23 @@ fn of(document: &Document) -> Result<Vec<Object<'_>>, Failure> {
     if details.is_empty() {
         Ok(objects)
     } else {
-        Err(document::refused(details))
+        Err(document::invalid(details))
     }
 }
 
-/// Returns the sources or sinks that a workflow names, each once.
-fn named(workflow: &Map<String, Value>, kind: Kind) -> Vec<&str> {
+/// Returns the unique IDs of the sources or sinks that a workflow references.
+fn referenced_ids(workflow: &Map<String, Value>, kind: ApplyObjectKind) -> Vec<&str> {
     let nodes = workflow.get("nodes").and_then(Value::as_array);
-    let ours = nodes
+    let matching = nodes
         .into_iter()
         .flatten()
         .filter(|node| node["type"] == kind.to_string());
-    let mut ids: Vec<&str> = ours.map(|node| text(&node["ref_id"])).collect();
-    if kind == Kind::Sink {
-        ids.extend(sinks_beside(workflow).map(|(_, id)| id));
+    let mut ids: Vec<&str> = matching.map(|node| text(&node["ref_id"])).collect();
+    if kind == ApplyObjectKind::Sink {
+        ids.extend(auxiliary_sinks(workflow).map(|(_, id)| id));
     }
-    if kind == Kind::Source {
-        ids.extend(sources_asked(workflow).map(|(_, id)| id));
+    if kind == ApplyObjectKind::Source {
+        ids.extend(lookup_sources(workflow).map(|(_, id)| id));
     }
     ids.retain(|id| !id.is_empty());
     ids.sort_unstable();

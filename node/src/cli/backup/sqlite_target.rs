@@ -1,48 +1,51 @@
-//! Where a restore puts the SQLite file of the metadata store.
+//! Chooses where a restore puts the SQLite file of the metadata store.
 
 use std::{
     fs, io,
     path::{Component, Path, PathBuf},
 };
 
-use hermod_api::Code;
-use hermod_storage::SqliteOptions;
+use hermod_api::ErrorCode;
+use hermod_storage::SqliteStoreOptions;
 
-use super::at;
-use crate::{config::Config, data_dir, failure::Failure, shell};
+use super::io_failure;
+use crate::{config::NodeConfig, data_dir, error::CommandError, shell};
 
-/// SQLite's files beside a database. A leftover write-ahead log belongs to the database that was there.
+/// Suffixes of a SQLite database and its sidecar files. A leftover write-ahead log belongs to the
+/// previous database.
 const SUFFIXES: [&str; 3] = ["", "-wal", "-shm"];
 
-/// The name of a restored file whose original place is taken.
+/// File name to use if the original path is occupied.
 const FALLBACK: &str = "hermod.db";
 
-/// The SQLite file of a restore.
+/// The destination of a restored SQLite file.
 pub(super) struct SqliteTarget {
     /// Relative to the data directory if it is inside, else absolute.
     path: PathBuf,
-    /// What `db_config.yaml` is to say.
+    /// The connection string to write to `db_config.yaml`.
     conn: String,
-    /// The file that the backup names, if that still exists and is left alone.
+    /// The file named in the backup, if it still exists and is left untouched.
     occupied: Option<PathBuf>,
 }
 
 impl SqliteTarget {
-    /// Chooses the file for `config.db_conn`. `is_named` says that the operator has set that key, rather than the backup.
+    /// Chooses the file for `config.db_conn`. `is_explicit` is true if the operator set that key
+    /// and false if it came from the backup.
     ///
     /// # Errors
-    /// The named file exists. A restore never overwrites a store: a running node may be using it.
+    /// Fails if an explicitly configured file exists. A restore never overwrites a store, because a
+    /// running node may be using it.
     pub(super) fn choose(
-        config: &Config,
+        config: &NodeConfig,
         data_dir: &Path,
-        is_named: bool,
-    ) -> Result<Self, Failure> {
+        is_explicit: bool,
+    ) -> Result<Self, CommandError> {
         let conn = config.store_conn();
-        let options = SqliteOptions::parse(conn);
-        let named = options
-            .map_err(|error| Failure::new(Code::Configuration, error))?
+        let options = SqliteStoreOptions::parse(conn);
+        let configured = options
+            .map_err(|error| CommandError::new(ErrorCode::Configuration, error))?
             .path;
-        let path = resolve(&data_dir.join(&named)).map_err(at(&named))?;
+        let path = resolve(&data_dir.join(&configured)).map_err(io_failure(&configured))?;
         let target = |path: &Path, conn: &str| Self {
             path: path.to_owned(),
             conn: conn.to_owned(),
@@ -55,21 +58,21 @@ impl SqliteTarget {
         if existing.is_empty() {
             return Ok(target(&path, conn));
         }
-        if is_named {
-            let aside = |file: &PathBuf| {
+        if is_explicit {
+            let move_command = |file: &PathBuf| {
                 format!(
                     "mv {} {}",
-                    shell::word(file),
-                    shell::word(&shell::free(file, "before"))
+                    shell::quote(file),
+                    shell::quote(&shell::unused_path(file, "before"))
                 )
             };
-            let commands: Vec<_> = existing.iter().map(aside).collect();
+            let commands: Vec<_> = existing.iter().map(move_command).collect();
             let message = format!("the SQLite database `{}` already exists", path.display());
             let hint = format!(
-                "name another file with `--db-conn`, or stop whatever uses this one and put it aside: `{}`",
+                "choose another file with `--db-conn`, or stop the process that uses this one and move it: `{}`",
                 commands.join(" && ")
             );
-            return Err(Failure::new(Code::DirectoryUnusable, message).with_hint(hint));
+            return Err(CommandError::new(ErrorCode::DirectoryUnusable, message).with_hint(hint));
         }
         Ok(Self {
             occupied: Some(path),
@@ -87,16 +90,16 @@ impl SqliteTarget {
         &self.conn
     }
 
-    /// Gives a file outside the data directory to that directory's owner.
-    pub(super) fn hand_over(&self, data_dir: &Path) -> Result<(), Failure> {
+    /// Changes the owner of a file outside the data directory to the owner of that directory.
+    pub(super) fn chown_like(&self, data_dir: &Path) -> Result<(), CommandError> {
         if self.path.is_relative() {
             return Ok(());
         }
         files_of(&self.path)
-            .try_for_each(|file| data_dir::hand_over(&file, data_dir).map_err(at(&file)))
+            .try_for_each(|file| data_dir::chown_like(&file, data_dir).map_err(io_failure(&file)))
     }
 
-    /// Tells the operator if the file is not where the backup says.
+    /// Returns a notice for the operator if the file was not restored to its original path.
     pub(super) fn notice(self) -> Option<String> {
         Some(format!(
             "`{}` still exists and was not touched. The metadata of the backup is in `{FALLBACK}` in the data directory: \
@@ -126,7 +129,7 @@ pub(super) fn resolve(path: &Path) -> io::Result<PathBuf> {
         if let Ok(real) = fs::canonicalize(&resolved) {
             resolved = real;
         } else if let Ok(link) = fs::read_link(&resolved) {
-            // A link to the directory that is being restored.
+            // A symlink to the directory that is being restored.
             resolved.pop();
             resolved.push(link);
         }

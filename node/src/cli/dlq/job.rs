@@ -1,114 +1,126 @@
-//! Replays and discards of many dead letters, which a server sees to by itself.
+//! Bulk replay and discard jobs, which run on the server.
 
 use std::time::{Duration, Instant};
 
 use hermod_api::{
-    Code,
+    ErrorCode,
     platform::{
         JobAction, JobState,
-        extended::{DeadLetterPage, Job},
+        extended::{ExtendedDeadLetterJob, ExtendedDeadLetterPage},
     },
 };
 use reqwest::Method;
 use serde_json::Value;
 
-use super::remote::{LIMIT_MAX, unreadable};
+use super::remote::{LIMIT_MAX, invalid_response};
 use crate::{
-    client::Client,
-    failure::Failure,
-    output::{self, Form},
+    client::ApiClient,
+    error::CommandError,
+    output::{self, CliOutputFormat},
 };
 
-/// Between two questions how far it is.
-const ASK_EVERY: Duration = Duration::from_millis(250);
+/// Interval between job status polls.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Between two lines that say so.
-const SAY_EVERY: Duration = Duration::from_secs(5);
+/// Interval between progress lines.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
-/// So long what was put back is waited for: whether it fails again is what people want to know.
-const SETTLING: Duration = Duration::from_secs(5);
+/// How long to wait for replayed messages, so that the user learns whether they failed again.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(5);
 
-fn read(answer: Value) -> Result<Job, Failure> {
-    serde_json::from_value(answer).map_err(|error| unreadable(&error))
+fn parse_job(response: Value) -> Result<ExtendedDeadLetterJob, CommandError> {
+    serde_json::from_value(response).map_err(|error| invalid_response(&error))
 }
 
-/// Begins a job and follows it to its end.
-pub(super) fn begin(
-    client: &Client,
+/// Starts a job and polls it until it finishes.
+pub(super) fn start(
+    client: &ApiClient,
     workflow: &str,
-    order: &Value,
-    form: Form,
-) -> Result<(), Failure> {
+    body: &Value,
+    format: CliOutputFormat,
+) -> Result<(), CommandError> {
     let path = ["workflows", workflow, "dead-letters", "jobs"];
-    let begun = client.ask(Method::POST, &path).body(order).send()?.body;
-    let mut job = read(begun)?;
-    let mut said = Instant::now();
+    let response = client.request(Method::POST, &path).body(body).send()?.body;
+    let mut job = parse_job(response)?;
+    let mut last_report = Instant::now();
     while job.state == JobState::Running {
-        std::thread::sleep(ASK_EVERY);
-        job = read(client.get(&["jobs", &job.id])?.body)?;
-        if said.elapsed() >= SAY_EVERY {
-            said = Instant::now();
+        std::thread::sleep(POLL_INTERVAL);
+        job = parse_job(client.get(&["jobs", &job.id])?.body)?;
+        if last_report.elapsed() >= PROGRESS_INTERVAL {
+            last_report = Instant::now();
             output::error_line(format!(
-                "{} of {} so far; it goes on without this command, and `hermod dlq cancel {}` ends it",
+                "{} of {} processed; the job keeps running if you exit, and `hermod dlq cancel {}` cancels it",
                 job.changed, job.matched, job.id
             ));
         }
     }
-    print(&job, form);
-    if form == Form::Table && job.action == JobAction::Replay && job.changed > 0 {
-        let again = failed_again(client, &job)?;
-        if again > 0 {
+    print(&job, format);
+    if format == CliOutputFormat::Table && job.action == JobAction::Replay && job.changed > 0 {
+        let failed_again = count_failed_again(client, &job)?;
+        if failed_again > 0 {
             output::line(format!(
-                "{again} of them failed again: `hermod dlq groups` says why"
+                "{failed_again} of them failed again; run `hermod dlq groups` to see why"
             ));
         }
     }
     match job.state {
         JobState::Running | JobState::Done => Ok(()),
         JobState::Cancelled | JobState::Failed | JobState::Interrupted => {
-            let message = format!("the job is {}, not done", word(job.state));
-            Err(Failure::new(Code::DeadLetter, message))
+            let message = format!("the job did not complete: {}", state_label(job.state));
+            Err(CommandError::new(ErrorCode::DeadLetter, message))
         }
     }
 }
 
-/// Waits a moment until what was put back is dealt with, and counts those that failed again.
-fn failed_again(client: &Client, job: &Job) -> Result<usize, Failure> {
-    let began = Instant::now();
-    while began.elapsed() < SETTLING {
+/// Waits briefly for replayed messages to be processed, then counts those that failed again.
+fn count_failed_again(
+    client: &ApiClient,
+    job: &ExtendedDeadLetterJob,
+) -> Result<usize, CommandError> {
+    let started = Instant::now();
+    while started.elapsed() < SETTLE_TIMEOUT {
         let status = client.get(&["workflows", &job.workflow, "status"])?.body;
         if status["buffered"].as_u64().unwrap_or(0) == 0 {
             break;
         }
-        std::thread::sleep(ASK_EVERY);
+        std::thread::sleep(POLL_INTERVAL);
     }
     let mut count = 0;
-    for part in &job.nodes {
-        let Some(end) = part.more.end else { continue };
+    for node_job in &job.nodes {
+        let Some(end) = node_job.more.end else {
+            continue;
+        };
         let path = ["workflows", &job.workflow, "dead-letters"];
-        let ask = client.ask(Method::GET, &path).query("node", &part.node);
-        let ask = ask.query("from", end).query("limit", LIMIT_MAX);
-        let page: DeadLetterPage = serde_json::from_value(ask.query("closed", true).send()?.body)
-            .map_err(|error| unreadable(&error))?;
-        let again = page.data.iter().filter(|letter| {
+        let request = client
+            .request(Method::GET, &path)
+            .query("node", &node_job.node);
+        let request = request.query("from", end).query("limit", LIMIT_MAX);
+        let page: ExtendedDeadLetterPage =
+            serde_json::from_value(request.query("closed", true).send()?.body)
+                .map_err(|error| invalid_response(&error))?;
+        let failed_again = page.data.iter().filter(|letter| {
             let before = letter.replay_of.as_ref();
             before.is_some_and(|before| before.seq < end)
         });
-        count += again.count();
+        count += failed_again.count();
     }
     Ok(count)
 }
 
-/// Lists the latest ones.
-pub(super) fn list(client: &Client, workflow: Option<&str>, form: Form) -> Result<(), Failure> {
-    let ask = client.ask(Method::GET, &["jobs"]);
-    let answer = ask.query_if("workflow", workflow).send()?.body;
-    if form == Form::Json {
-        output::json(&answer);
+/// Lists recent jobs.
+pub(super) fn list(
+    client: &ApiClient,
+    workflow: Option<&str>,
+    format: CliOutputFormat,
+) -> Result<(), CommandError> {
+    let request = client.request(Method::GET, &["jobs"]);
+    let response = request.query_if("workflow", workflow).send()?.body;
+    if format == CliOutputFormat::Json {
+        output::json(&response);
         return Ok(());
     }
-    let jobs = answer["data"].as_array().cloned().unwrap_or_default();
-    let jobs: Vec<_> = jobs.into_iter().map(read).collect::<Result<_, _>>()?;
+    let jobs = response["data"].as_array().cloned().unwrap_or_default();
+    let jobs: Vec<_> = jobs.into_iter().map(parse_job).collect::<Result<_, _>>()?;
     let rows: Vec<_> = jobs
         .iter()
         .map(|job| {
@@ -121,7 +133,7 @@ pub(super) fn list(client: &Client, workflow: Option<&str>, form: Form) -> Resul
                     verb(job.action),
                     if job.dry_run { " (dry run)" } else { "" }
                 ),
-                word(job.state).to_owned(),
+                state_label(job.state).to_owned(),
                 format!("{} of {}", job.changed, job.matched),
                 job.by.clone(),
             ]
@@ -129,29 +141,33 @@ pub(super) fn list(client: &Client, workflow: Option<&str>, form: Form) -> Resul
         .collect();
     output::table(
         [
-            "JOB", "BEGAN", "WORKFLOW", "ACTION", "STATE", "CHANGED", "BY",
+            "JOB", "STARTED", "WORKFLOW", "ACTION", "STATE", "CHANGED", "BY",
         ],
         &rows,
     );
     Ok(())
 }
 
-/// Ends one.
-pub(super) fn cancel(client: &Client, id: &str, form: Form) -> Result<(), Failure> {
-    let job = read(client.post(&["jobs", id, "cancel"])?.body)?;
-    print(&job, form);
+/// Cancels a job.
+pub(super) fn cancel(
+    client: &ApiClient,
+    id: &str,
+    format: CliOutputFormat,
+) -> Result<(), CommandError> {
+    let job = parse_job(client.post(&["jobs", id, "cancel"])?.body)?;
+    print(&job, format);
     Ok(())
 }
 
-fn print(job: &Job, form: Form) {
-    if form == Form::Json {
+fn print(job: &ExtendedDeadLetterJob, format: CliOutputFormat) {
+    if format == CliOutputFormat::Json {
         return output::json(job);
     }
     if job.dry_run {
         output::line(format!(
             "{} would be {} in workflow `{}`",
             job.matched,
-            done(job.action),
+            past_tense(job.action),
             job.workflow
         ));
         for share in job.sinks.iter().filter(|_| job.action == JobAction::Replay) {
@@ -159,9 +175,9 @@ fn print(job: &Job, form: Form) {
         }
     } else {
         output::line(format!(
-            "{} {}, {} not open or not there, {} failed in workflow `{}`",
+            "{} {}, {} skipped (not open or not found), {} failed in workflow `{}`",
             job.changed,
-            done(job.action),
+            past_tense(job.action),
             job.skipped,
             job.failed,
             job.workflow
@@ -179,14 +195,14 @@ fn verb(action: JobAction) -> &'static str {
     }
 }
 
-fn done(action: JobAction) -> &'static str {
+fn past_tense(action: JobAction) -> &'static str {
     match action {
         JobAction::Replay => "replayed",
         JobAction::Discard => "discarded",
     }
 }
 
-fn word(state: JobState) -> &'static str {
+fn state_label(state: JobState) -> &'static str {
     match state {
         JobState::Running => "running",
         JobState::Done => "done",

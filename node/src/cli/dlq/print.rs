@@ -1,46 +1,51 @@
-//! Dead letters of this machine as tables.
+//! Prints local dead letters as tables.
 
-use hermod_api::{Code, platform::extended::LetterGroups};
+use hermod_api::{ErrorCode, platform::extended::ExtendedDeadLetterGroups};
 use serde_json::Value;
 
-use super::{line::List, order::Order};
-use crate::{dead_letters::Tally, failure::Failure, output};
+use super::{operation::DlqOperation, view::DlqListPage};
+use crate::{dead_letters::ChangeSummary, error::CommandError, output};
 
-/// Prints the answer to what was asked.
-pub(super) fn answer(order: &Order, answer: &Value) -> Result<(), Failure> {
-    let unreadable =
-        |error| Failure::new(Code::Control, format!("answer is not readable: {error}"));
-    match order {
-        Order::List { .. } => {
-            let list: List = serde_json::from_value(answer.clone()).map_err(unreadable)?;
+/// Prints the result of an operation.
+pub(super) fn result(operation: &DlqOperation, response: &Value) -> Result<(), CommandError> {
+    let unreadable = |error| {
+        CommandError::new(
+            ErrorCode::Control,
+            format!("cannot parse the response: {error}"),
+        )
+    };
+    match operation {
+        DlqOperation::List { .. } => {
+            let list: DlqListPage = serde_json::from_value(response.clone()).map_err(unreadable)?;
             print_list(&list);
         }
-        Order::Groups => {
-            groups(&serde_json::from_value(answer.clone()).map_err(unreadable)?);
+        DlqOperation::Groups => {
+            groups(&serde_json::from_value(response.clone()).map_err(unreadable)?);
         }
-        Order::Show { .. } => output::json(answer),
-        Order::Replay { .. } | Order::Discard { .. } => {
-            let done: Tally = serde_json::from_value(answer.clone()).map_err(unreadable)?;
-            let verb = if matches!(order, Order::Replay { .. }) {
+        DlqOperation::Show { .. } => output::json(response),
+        DlqOperation::Replay { .. } | DlqOperation::Discard { .. } => {
+            let tally: ChangeSummary =
+                serde_json::from_value(response.clone()).map_err(unreadable)?;
+            let verb = if matches!(operation, DlqOperation::Replay { .. }) {
                 "replayed"
             } else {
                 "discarded"
             };
-            let again = match done.again {
+            let again = match tally.again {
                 0 => String::new(),
                 again => format!("{again} of them failed again, "),
             };
             output::line(format!(
                 "{} {verb}, {again}{} still open in workflow `{}`",
-                done.done, done.open, done.workflow
+                tally.done, tally.open, tally.workflow
             ));
-            print_damage(&done.damaged);
+            print_damage(&tally.damaged);
         }
     }
     Ok(())
 }
 
-fn print_list(list: &List) {
+fn print_list(list: &DlqListPage) {
     if !list.workflows.is_empty() {
         return print_all(list);
     }
@@ -60,34 +65,34 @@ fn print_list(list: &List) {
                 letter.at.clone(),
                 letter.kind.clone(),
                 letter.attempts_in_all.to_string(),
-                output::short(&letter.id, 40),
-                output::short(&letter.reason, 80),
+                output::truncate(&letter.id, 40),
+                output::truncate(&letter.reason, 80),
             ]
         })
         .collect();
     output::table(
         [
-            "SEQ", "FIRST", "LATEST", "STATE", "AT", "KIND", "TRIES", "ID", "REASON",
+            "SEQ", "FIRST", "LATEST", "STATE", "AT", "KIND", "ATTEMPTS", "ID", "REASON",
         ],
         &rows,
     );
     output::line(format!("{} open in workflow `{workflow}`", list.open));
     if let Some(next) = list.next {
-        output::line(format!("there are more: --from {next}"));
+        output::line(format!("more results: --from {next}"));
     }
     print_damage(&list.damaged);
 }
 
-/// Says what became of a dead letter; one that is open after a replay is no new one.
-pub(super) fn state(state: &str, is_again: bool) -> String {
-    match (state, is_again) {
+/// Returns the label for a dead letter's state, distinguishing failed replays from new failures.
+pub(super) fn state(state: &str, is_replay: bool) -> String {
+    match (state, is_replay) {
         ("open", true) => "failed again".to_owned(),
         _ => state.to_owned(),
     }
 }
 
-/// Prints those of several workflows, and how many each has.
-fn print_all(list: &List) {
+/// Prints the dead letters of several workflows, with a count for each.
+fn print_all(list: &DlqListPage) {
     let rows: Vec<_> = list
         .letters
         .iter()
@@ -101,21 +106,21 @@ fn print_all(list: &List) {
                 letter.at.clone(),
                 letter.kind.clone(),
                 letter.attempts_in_all.to_string(),
-                output::short(&letter.id, 40),
-                output::short(&letter.reason, 80),
+                output::truncate(&letter.id, 40),
+                output::truncate(&letter.reason, 80),
             ]
         })
         .collect();
     output::table(
         [
-            "WORKFLOW", "SEQ", "FIRST", "LATEST", "STATE", "AT", "KIND", "TRIES", "ID", "REASON",
+            "WORKFLOW", "SEQ", "FIRST", "LATEST", "STATE", "AT", "KIND", "ATTEMPTS", "ID", "REASON",
         ],
         &rows,
     );
     for count in &list.workflows {
         let more = count.next.map(|next| {
             format!(
-                "; there are more: --workflow {} --from {next}",
+                "; more results: --workflow {} --from {next}",
                 count.workflow
             )
         });
@@ -129,8 +134,8 @@ fn print_all(list: &List) {
     print_damage(&list.damaged);
 }
 
-/// Prints causes, and how many each has.
-pub(super) fn groups(found: &LetterGroups) {
+/// Prints failure causes with their counts.
+pub(super) fn groups(found: &ExtendedDeadLetterGroups) {
     let rows: Vec<_> = found
         .groups
         .iter()
@@ -138,11 +143,11 @@ pub(super) fn groups(found: &LetterGroups) {
             [
                 group.count.to_string(),
                 group.more.again.to_string(),
-                output::short(&format!("{} {}", group.origin.at, group.origin.id), 40),
+                output::truncate(&format!("{} {}", group.origin.at, group.origin.id), 40),
                 group.kind.clone(),
                 hermod_api::rfc3339_ms(group.first_ms as i64),
                 hermod_api::rfc3339_ms(group.last_ms as i64),
-                output::short(&group.reason, 120),
+                output::truncate(&group.reason, 120),
             ]
         })
         .collect();
@@ -152,7 +157,7 @@ pub(super) fn groups(found: &LetterGroups) {
     );
     output::line(format!("{} open", found.total));
     if !found.complete {
-        output::error_line("warning: there are more causes than these");
+        output::error_line("warning: the list of causes is incomplete");
     }
 }
 

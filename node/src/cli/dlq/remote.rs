@@ -1,83 +1,87 @@
-//! Dead letters of all nodes of a server.
+//! Dead letters on all nodes of a server.
 
 use hermod_api::{
-    Code,
+    ErrorCode,
     platform::{
-        Changed, JobAction, NodeAnswer, Selection,
-        extended::{DeadLetter, DeadLetterPage, LetterGroups},
+        DeadLetterActionResult, DeadLetterSelection, JobAction, NodeResponseStatus,
+        extended::{ExtendedDeadLetter, ExtendedDeadLetterGroups, ExtendedDeadLetterPage},
     },
 };
 use reqwest::Method;
 use serde_json::{Value, json};
 
 use super::{
-    Filter, Pace, job,
-    order::{Order, Which, numbers},
+    DlqFilterArgs, DlqJobArgs, job,
+    operation::{DlqOperation, DlqSelection, expand_ranges},
     print,
 };
 use crate::{
-    client::Client,
-    failure::Failure,
-    output::{self, Form, short},
+    client::ApiClient,
+    error::CommandError,
+    output::{self, CliOutputFormat, truncate},
 };
 
-/// Most that the API lists of one node at a time.
+/// Maximum number of dead letters that the API lists per node and request.
 pub(super) const LIMIT_MAX: u64 = 1000;
 
-/// Most numbers that the API takes at a time.
-const NUMBERS_MAX: usize = 10_000;
+/// Maximum number of sequence numbers that the API accepts per request.
+const SEQS_MAX: usize = 10_000;
 
-/// What is asked of whom.
-pub(super) struct Asked<'a> {
-    pub(super) client: &'a Client,
+/// The client and options of a remote operation.
+pub(super) struct RemoteDlq<'a> {
+    pub(super) client: &'a ApiClient,
     pub(super) workflow: Option<&'a str>,
     pub(super) node: Option<&'a str>,
-    pub(super) filter: &'a Filter,
-    pub(super) pace: &'a Pace,
+    pub(super) filter: &'a DlqFilterArgs,
+    pub(super) pace: &'a DlqJobArgs,
 }
 
-/// Does what is ordered.
-pub(super) fn run(asked: &Asked<'_>, order: &Order, form: Form) -> Result<(), Failure> {
-    let workflows = asked.workflows()?;
-    let workflow = match (order, workflows.as_slice()) {
+/// Executes the operation.
+pub(super) fn run(
+    context: &RemoteDlq<'_>,
+    operation: &DlqOperation,
+    format: CliOutputFormat,
+) -> Result<(), CommandError> {
+    let workflows = context.workflows()?;
+    let workflow = match (operation, workflows.as_slice()) {
         (_, [only]) => only.clone(),
         (
-            Order::List {
+            DlqOperation::List {
                 from,
                 limit,
                 closed,
             },
             [_, _, ..],
-        ) => return asked.list_all(&workflows, (*from, *limit, *closed), form),
-        (_, found) => return Err(unclear(found)),
+        ) => return context.list_all(&workflows, (*from, *limit, *closed), format),
+        (_, found) => return Err(ambiguous_workflow(found)),
     };
-    match order {
-        Order::List {
+    match operation {
+        DlqOperation::List {
             from,
             limit,
             closed,
         } => {
-            let answer = asked.list(&workflow, *from, *limit, *closed)?;
-            match form {
-                Form::Json => output::json(&answer),
-                Form::Table => print_list(&workflow, *limit, &read(answer)?),
+            let response = context.list(&workflow, *from, *limit, *closed)?;
+            match format {
+                CliOutputFormat::Json => output::json(&response),
+                CliOutputFormat::Table => print_list(&workflow, *limit, &parse_page(response)?),
             }
         }
-        Order::Groups => {
+        DlqOperation::Groups => {
             let path = ["workflows", &workflow, "dead-letters", "groups"];
-            let answer = asked.client.get(&path)?.body;
-            match form {
-                Form::Json => output::json(&answer),
-                Form::Table => {
-                    let found: LetterGroups =
-                        serde_json::from_value(answer).map_err(|error| unreadable(&error))?;
+            let response = context.client.get(&path)?.body;
+            match format {
+                CliOutputFormat::Json => output::json(&response),
+                CliOutputFormat::Table => {
+                    let found: ExtendedDeadLetterGroups = serde_json::from_value(response)
+                        .map_err(|error| invalid_response(&error))?;
                     print::groups(&found);
-                    print_silent(&found.nodes);
+                    warn_unreachable(&found.nodes);
                 }
             }
         }
-        Order::Show { seq } => {
-            let node = asked.node_of(&workflow, *seq)?;
+        DlqOperation::Show { seq } => {
+            let node = context.node_of(&workflow, *seq)?;
             let path = [
                 "workflows",
                 &workflow,
@@ -85,74 +89,87 @@ pub(super) fn run(asked: &Asked<'_>, order: &Order, form: Form) -> Result<(), Fa
                 &node,
                 &seq.to_string(),
             ];
-            output::json(&asked.client.get(&path)?.body);
+            output::json(&context.client.get(&path)?.body);
         }
-        Order::Replay { which } => asked.change(&workflow, JobAction::Replay, which, form)?,
-        Order::Discard { which } => asked.change(&workflow, JobAction::Discard, which, form)?,
+        DlqOperation::Replay {
+            selection: selected,
+        } => context.replay_or_discard(&workflow, JobAction::Replay, selected, format)?,
+        DlqOperation::Discard {
+            selection: selected,
+        } => context.replay_or_discard(&workflow, JobAction::Discard, selected, format)?,
     }
     Ok(())
 }
 
-impl Asked<'_> {
-    /// Returns the workflows that may be meant: the one that is named, those with dead letters, or all.
-    fn workflows(&self) -> Result<Vec<String>, Failure> {
+impl RemoteDlq<'_> {
+    /// Returns the candidate workflows: the specified one, else those with dead letters, else all.
+    fn workflows(&self) -> Result<Vec<String>, CommandError> {
         if let Some(named) = self.workflow {
             return Ok(vec![named.to_owned()]);
         }
-        let all = self.client.all("workflows", None)?;
+        let all = self.client.list_all("workflows", None)?;
         let ids = |with: &dyn Fn(&&Value) -> bool| -> Vec<String> {
             let found = all.iter().filter(with);
             found
-                .filter_map(|one| Some(one["id"].as_str()?.to_owned()))
+                .filter_map(|item| Some(item["id"].as_str()?.to_owned()))
                 .collect()
         };
-        let holding = ids(&|one| one["status"]["dead_letters"].as_u64().unwrap_or(0) > 0);
-        Ok(if holding.is_empty() {
+        let with_dead_letters =
+            ids(&|item| item["status"]["dead_letters"].as_u64().unwrap_or(0) > 0);
+        Ok(if with_dead_letters.is_empty() {
             ids(&|_| true)
         } else {
-            holding
+            with_dead_letters
         })
     }
 
-    /// Lists those of several workflows, one after the other.
+    /// Lists the dead letters of each workflow in turn.
     fn list_all(
         &self,
         workflows: &[String],
         (from, limit, closed): (u64, u64, bool),
-        form: Form,
-    ) -> Result<(), Failure> {
+        format: CliOutputFormat,
+    ) -> Result<(), CommandError> {
         let (mut data, mut total, mut nodes) = (Vec::new(), 0, Value::Null);
         let mut counts = Vec::new();
         for workflow in workflows {
-            let mut answer = self.list(workflow, from, limit, closed)?;
-            let count = answer["total"].as_u64().unwrap_or(0);
+            let mut response = self.list(workflow, from, limit, closed)?;
+            let count = response["total"].as_u64().unwrap_or(0);
             total += count;
             counts.push(json!({"workflow": workflow, "total": count}));
-            if form == Form::Table {
+            if format == CliOutputFormat::Table {
                 if count > 0 {
-                    print_list(workflow, limit, &read(answer)?);
+                    print_list(workflow, limit, &parse_page(response)?);
                 }
                 continue;
             }
-            nodes = answer["nodes"].take();
-            for letter in answer["data"].as_array_mut().into_iter().flatten() {
+            nodes = response["nodes"].take();
+            for letter in response["data"].as_array_mut().into_iter().flatten() {
                 letter["workflow"] = workflow.as_str().into();
                 data.push(letter.take());
             }
         }
-        match form {
-            Form::Json => output::json(
+        match format {
+            CliOutputFormat::Json => output::json(
                 &json!({"data": data, "total": total, "nodes": nodes, "workflows": counts}),
             ),
-            Form::Table => output::line(format!("{total} in {} workflows fit", workflows.len())),
+            CliOutputFormat::Table => {
+                output::line(format!("{total} matching in {} workflows", workflows.len()))
+            }
         }
         Ok(())
     }
 
-    fn list(&self, workflow: &str, from: u64, limit: u64, closed: bool) -> Result<Value, Failure> {
-        let mut ask = self
+    fn list(
+        &self,
+        workflow: &str,
+        from: u64,
+        limit: u64,
+        closed: bool,
+    ) -> Result<Value, CommandError> {
+        let mut request = self
             .client
-            .ask(Method::GET, &["workflows", workflow, "dead-letters"])
+            .request(Method::GET, &["workflows", workflow, "dead-letters"])
             .query("from", from)
             .query("limit", limit.min(LIMIT_MAX))
             .query_if("node", self.node)
@@ -161,181 +178,184 @@ impl Asked<'_> {
             .query_if("origin", self.filter.origin.as_deref())
             .query_if("reason", self.filter.reason.as_deref());
         if closed {
-            ask = ask.query("closed", true);
+            request = request.query("closed", true);
         }
-        Ok(ask.send()?.body)
+        Ok(request.send()?.body)
     }
 
-    /// Returns the node that a number is of.
-    fn node_of(&self, workflow: &str, seq: u64) -> Result<String, Failure> {
+    /// Returns the node that holds the dead letter `seq`.
+    fn node_of(&self, workflow: &str, seq: u64) -> Result<String, CommandError> {
         if let Some(node) = self.node {
             return Ok(node.to_owned());
         }
-        let page = read(self.list(workflow, seq, 1, true)?)?;
+        let page = parse_page(self.list(workflow, seq, 1, true)?)?;
         let mut nodes = page.data.into_iter().filter(|letter| letter.seq == seq);
         match (nodes.next(), nodes.next()) {
             (Some(only), None) => Ok(only.node),
-            (None, _) => Err(Failure::new(
-                Code::NoSuchObject,
+            (None, _) => Err(CommandError::new(
+                ErrorCode::NoSuchObject,
                 format!(
-                    "workflow `{workflow}` has no dead letter {seq} on the nodes that answered"
+                    "workflow `{workflow}` has no dead letter {seq} on the nodes that responded"
                 ),
             )),
             (Some(first), Some(second)) => {
                 let message = format!(
-                    "dead letter {seq} is on `{}` and on `{}`, at least",
+                    "dead letter {seq} exists on multiple nodes, including `{}` and `{}`",
                     first.node, second.node
                 );
-                Err(ambiguous(message))
+                Err(ambiguous_node(message))
             }
         }
     }
 
-    /// Returns the node that numbers are of: the one that is named, or the only one.
-    fn only_node(&self, workflow: &str) -> Result<String, Failure> {
+    /// Returns the node that sequence numbers refer to: the specified one, or the only one.
+    fn only_node(&self, workflow: &str) -> Result<String, CommandError> {
         if let Some(node) = self.node {
             return Ok(node.to_owned());
         }
-        let page = read(self.list(workflow, 0, 1, true)?)?;
+        let page = parse_page(self.list(workflow, 0, 1, true)?)?;
         match page.nodes.as_slice() {
             [only] => Ok(only.node.clone()),
             several => {
-                let names: Vec<_> = several.iter().map(|one| one.node.as_str()).collect();
+                let names: Vec<_> = several.iter().map(|item| item.node.as_str()).collect();
                 let message = format!(
-                    "numbers are of one node, and there are `{}`",
+                    "sequence numbers are per node, and there are multiple nodes: `{}`",
                     names.join("`, `")
                 );
-                Err(ambiguous(message))
+                Err(ambiguous_node(message))
             }
         }
     }
 
-    fn change(
+    fn replay_or_discard(
         &self,
         workflow: &str,
         action: JobAction,
-        which: &Which,
-        form: Form,
-    ) -> Result<(), Failure> {
-        let selection = match which {
-            Which::AllOpen => Selection {
+        selected: &DlqSelection,
+        format: CliOutputFormat,
+    ) -> Result<(), CommandError> {
+        let selection = match selected {
+            DlqSelection::AllOpen => DeadLetterSelection {
                 node: self.node.map(str::to_owned),
                 all: true,
                 sink: self.filter.sink.clone(),
                 kind: self.filter.kind.clone(),
                 origin: self.filter.origin.clone(),
                 reason: self.filter.reason.clone(),
-                ..Selection::default()
+                ..DeadLetterSelection::default()
             },
-            Which::These(ranges) => Selection {
-                seqs: Some(numbers(ranges, NUMBERS_MAX)?),
+            DlqSelection::Ranges(ranges) => DeadLetterSelection {
+                seqs: Some(expand_ranges(ranges, SEQS_MAX)?),
                 node: Some(self.only_node(workflow)?),
-                ..Selection::default()
+                ..DeadLetterSelection::default()
             },
         };
-        // All of them may be many: the server sees to that by itself.
+        // Selecting all may match many dead letters, so the server runs it as a job.
         if selection.all || !self.pace.is_none() {
-            let order = json!({
+            let operation = json!({
                 "action": action, "which": selection,
                 "rate_per_second": self.pace.rate, "dry_run": self.pace.dry_run,
             });
-            return job::begin(self.client, workflow, &order, form);
+            return job::start(self.client, workflow, &operation, format);
         }
-        let (action, done) = match action {
+        let (action, past_tense) = match action {
             JobAction::Replay => ("replay", "replayed"),
             JobAction::Discard => ("discard", "discarded"),
         };
         let path = ["workflows", workflow, "dead-letters", action];
-        let ask = self.client.ask(Method::POST, &path);
-        let answer = ask.body(&json!(selection)).send()?.body;
-        match form {
-            Form::Json => output::json(&answer),
-            Form::Table => {
-                let changed: Changed =
-                    serde_json::from_value(answer).map_err(|error| unreadable(&error))?;
+        let request = self.client.request(Method::POST, &path);
+        let response = request.body(&json!(selection)).send()?.body;
+        match format {
+            CliOutputFormat::Json => output::json(&response),
+            CliOutputFormat::Table => {
+                let changed: DeadLetterActionResult =
+                    serde_json::from_value(response).map_err(|error| invalid_response(&error))?;
                 output::line(format!(
-                    "{} {done}, {} not open or not there, {} failed in workflow `{workflow}`",
+                    "{} {past_tense}, {} skipped (not open or not found), {} failed in workflow `{workflow}`",
                     changed.changed, changed.skipped, changed.failed
                 ));
-                print_silent(&changed.nodes);
+                warn_unreachable(&changed.nodes);
             }
         }
         Ok(())
     }
 }
 
-fn unclear(workflows: &[String]) -> Failure {
+fn ambiguous_workflow(workflows: &[String]) -> CommandError {
     let message = match workflows {
         [] => "the server has no workflows".to_owned(),
-        some => format!(
-            "it is not clear which workflow is meant: `{}`",
-            some.join("`, `")
+        several => format!(
+            "multiple workflows match: `{}`; specify one with `--workflow`",
+            several.join("`, `")
         ),
     };
-    Failure::new(Code::NoSuchWorkflow, message)
+    CommandError::new(ErrorCode::NoSuchWorkflow, message)
 }
 
-fn ambiguous(message: String) -> Failure {
-    Failure::new(Code::Configuration, message).with_hint("name the node with `--node`")
+fn ambiguous_node(message: String) -> CommandError {
+    CommandError::new(ErrorCode::Configuration, message).with_hint("specify the node with `--node`")
 }
 
-pub(super) fn unreadable(error: &serde_json::Error) -> Failure {
-    Failure::new(Code::Control, format!("answer is not readable: {error}"))
+pub(super) fn invalid_response(error: &serde_json::Error) -> CommandError {
+    CommandError::new(
+        ErrorCode::Control,
+        format!("cannot parse the response: {error}"),
+    )
 }
 
-fn read(answer: Value) -> Result<DeadLetterPage, Failure> {
-    serde_json::from_value(answer).map_err(|error| unreadable(&error))
+fn parse_page(response: Value) -> Result<ExtendedDeadLetterPage, CommandError> {
+    serde_json::from_value(response).map_err(|error| invalid_response(&error))
 }
 
-fn print_list(workflow: &str, limit: u64, page: &DeadLetterPage) {
+fn print_list(workflow: &str, limit: u64, page: &ExtendedDeadLetterPage) {
     let rows: Vec<_> = page.data.iter().map(row).collect();
     output::table(
         [
-            "NODE", "SEQ", "FIRST", "LATEST", "STATE", "AT", "KIND", "TRIES", "ID", "REASON",
+            "NODE", "SEQ", "FIRST", "LATEST", "STATE", "AT", "KIND", "ATTEMPTS", "ID", "REASON",
         ],
         &rows,
     );
-    output::line(format!("{} in workflow `{workflow}` fit", page.total));
-    let shown = limit.min(LIMIT_MAX);
-    let cut = |node: &&NodeAnswer| {
+    output::line(format!("{} matching in workflow `{workflow}`", page.total));
+    let page_size = limit.min(LIMIT_MAX);
+    let is_truncated = |node: &&NodeResponseStatus| {
         let of_node = page.data.iter().filter(|letter| letter.node == node.node);
-        of_node.count() as u64 >= shown
+        of_node.count() as u64 >= page_size
     };
-    for node in page.nodes.iter().filter(cut) {
+    for node in page.nodes.iter().filter(is_truncated) {
         let last = page.data.iter().filter(|letter| letter.node == node.node);
         let next = last.map(|letter| letter.seq).max().unwrap_or(0) + 1;
         output::line(format!(
-            "there may be more: --node {} --from {next}",
+            "there may be more results: --node {} --from {next}",
             node.node
         ));
     }
-    print_silent(&page.nodes);
+    warn_unreachable(&page.nodes);
 }
 
-fn row(letter: &DeadLetter) -> [String; 10] {
+fn row(letter: &ExtendedDeadLetter) -> [String; 10] {
     let at = format!("{} {}", letter.origin.at, letter.origin.id);
-    let before = letter.replay_of.as_ref();
-    let first_ms = before.and_then(|before| before.more.first_ms);
-    let attempts = before.map_or(0, |before| before.attempts) + letter.attempts;
+    let original = letter.replay_of.as_ref();
+    let first_ms = original.and_then(|original| original.more.first_ms);
+    let attempts = original.map_or(0, |original| original.attempts) + letter.attempts;
     [
         letter.node.clone(),
         letter.seq.to_string(),
         hermod_api::rfc3339_ms(first_ms.unwrap_or(letter.at_ms) as i64),
         hermod_api::rfc3339_ms(letter.at_ms as i64),
-        print::state(&letter.state, before.is_some()),
-        short(&at, 40),
+        print::state(&letter.state, original.is_some()),
+        truncate(&at, 40),
         letter.kind.clone(),
         attempts.to_string(),
-        short(&letter.message_id, 40),
-        short(&letter.reason, 80),
+        truncate(&letter.message_id, 40),
+        truncate(&letter.reason, 80),
     ]
 }
 
-/// What a silent node holds is not known.
-fn print_silent(nodes: &[NodeAnswer]) {
+/// Warns about nodes that did not respond, whose dead letters are unknown.
+fn warn_unreachable(nodes: &[NodeResponseStatus]) {
     for silent in nodes.iter().filter(|node| !node.answered) {
         output::error_line(format!(
-            "warning: node `{}` did not answer; what it holds is not known",
+            "warning: node `{}` did not respond; its dead letters are not included",
             silent.node
         ));
     }

@@ -1,42 +1,45 @@
-//! `hermod wal dump`: the records of one stream, without the node.
+//! `hermod wal dump`: prints the records of one stream without a running node.
 
 use std::{ops::ControlFlow, path::Path};
 
 use clap::Args;
-use hermod_api::platform::{MessageView, Payload};
-use hermod_engine::{Glimpse, WireError};
-use hermod_wal::{Dumped, OpenError, Record, Seq};
+use hermod_api::platform::{EncodedPayload, MessageView};
+use hermod_engine::{MessagePreview, WireError};
+use hermod_wal::{LogOpenError, LogStreamRecord, Seq, StreamDumpItem};
 use serde_json::{Value, json};
 
 use crate::{
-    cli::OutputArguments,
-    failure::Detail,
-    output::{self, Form, short},
+    cli::OutputArgs,
+    error::ErrorDetail,
+    output::{self, CliOutputFormat, truncate},
 };
 
-/// Streams whose records are messages, by how their names begin.
-const BUFFER: &str = "buf/";
+/// Name prefix of the streams whose records are messages.
+const BUFFER_PREFIX: &str = "buf/";
 
-/// Longest text of a record in the table.
+/// Maximum length of a record shown in the table.
 const SHOWN_CHARS: usize = 100;
 
 #[derive(Args)]
-pub(super) struct Arguments {
-    /// Name of the stream, as `hermod wal inspect` lists it
+pub(super) struct WalDumpArgs {
+    /// Stream name, as listed by `hermod wal inspect`
     stream: String,
-    /// Number of the first record
+    /// Sequence number of the first record
     #[arg(long, value_name = "SEQ", default_value_t = 0)]
     from: u64,
-    /// Most records to show
+    /// Maximum number of records to show
     #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..=10_000))]
     limit: u64,
     #[command(flatten)]
-    output: OutputArguments,
+    output: OutputArgs,
 }
 
-/// Prints records, and returns which are lost among them.
-pub(super) fn run(directory: &Path, arguments: &Arguments) -> Result<Vec<Detail>, OpenError> {
-    let Arguments {
+/// Prints records and returns the lost ranges among them.
+pub(super) fn run(
+    directory: &Path,
+    arguments: &WalDumpArgs,
+) -> Result<Vec<ErrorDetail>, LogOpenError> {
+    let WalDumpArgs {
         stream,
         from,
         limit,
@@ -45,8 +48,8 @@ pub(super) fn run(directory: &Path, arguments: &Arguments) -> Result<Vec<Detail>
     let (mut records, mut lost) = (Vec::new(), Vec::new());
     hermod_wal::dump(directory, stream, Seq(*from), |found| {
         match found {
-            Dumped::Record(record) => records.push(record),
-            Dumped::Lost { from, to } => lost.push((from.0, to.0)),
+            StreamDumpItem::Record(record) => records.push(record),
+            StreamDumpItem::Lost { from, to } => lost.push((from.0, to.0)),
         }
         if records.len() as u64 >= *limit {
             ControlFlow::Break(())
@@ -55,60 +58,63 @@ pub(super) fn run(directory: &Path, arguments: &Arguments) -> Result<Vec<Detail>
         }
     })?;
     match output.output {
-        Form::Json => {
+        CliOutputFormat::Json => {
             let gaps = lost.iter();
             output::json(&json!({
                 "stream": stream,
-                "records": records.iter().map(|record| value(stream, record)).collect::<Vec<_>>(),
+                "records": records.iter().map(|record| record_json(stream, record)).collect::<Vec<_>>(),
                 "lost": gaps.map(|(from, until)| json!({"from": from, "until": until})).collect::<Vec<_>>(),
             }));
         }
-        Form::Table => {
+        CliOutputFormat::Table => {
             let rows: Vec<_> = records.iter().map(|record| row(stream, record)).collect();
             output::table(["SEQ", "BYTES", "KEY", "RECORD"], &rows);
         }
     }
-    let named = lost.iter().map(|(from, until)| Detail {
+    let details = lost.iter().map(|(from, until)| ErrorDetail {
         text: format!("stream `{stream}` records {from} to {}", until - 1),
         value: json!({"stream": stream, "from": from, "until": until}),
     });
-    Ok(named.collect())
+    Ok(details.collect())
 }
 
-/// The message that a record of a buffer holds, or why it cannot be read; other streams hold none.
-fn message(stream: &str, record: &Record) -> Option<Result<MessageView, WireError>> {
+/// Decodes the message in a buffer record. Returns `None` for other streams.
+fn decode_message(
+    stream: &str,
+    record: &LogStreamRecord,
+) -> Option<Result<MessageView, WireError>> {
     let message = stream
-        .starts_with(BUFFER)
-        .then(|| hermod_engine::buffered(&record.payload))?;
-    let whole = record.payload.len();
-    Some(message.map(|message| MessageView::of(&Glimpse::of(&message, whole))))
+        .starts_with(BUFFER_PREFIX)
+        .then(|| hermod_engine::decode_buffered_message(&record.payload))?;
+    let length = record.payload.len();
+    Some(message.map(|message| MessageView::of(&MessagePreview::of(&message, length))))
 }
 
-fn value(stream: &str, record: &Record) -> Value {
-    let mut value = match message(stream, record) {
+fn record_json(stream: &str, record: &LogStreamRecord) -> Value {
+    let mut value = match decode_message(stream, record) {
         Some(Ok(message)) => json!({"message": message}),
         Some(Err(error)) => {
-            let mut raw = json!(Payload::of(&record.payload));
+            let mut raw = json!(EncodedPayload::of(&record.payload));
             raw["error"] = error.to_string().into();
             raw
         }
-        None => json!(Payload::of(&record.payload)),
+        None => json!(EncodedPayload::of(&record.payload)),
     };
     value["seq"] = record.seq.0.into();
     value["bytes"] = record.payload.len().into();
     value
 }
 
-fn row(stream: &str, record: &Record) -> [String; 4] {
-    let (key, text) = match message(stream, record) {
+fn row(stream: &str, record: &LogStreamRecord) -> [String; 4] {
+    let (key, text) = match decode_message(stream, record) {
         Some(Ok(message)) => (message.key, message.payload),
-        Some(Err(error)) => (None, format!("cannot be read: {error}")),
+        Some(Err(error)) => (None, format!("cannot decode: {error}")),
         None => (None, String::from_utf8_lossy(&record.payload).into_owned()),
     };
     [
         record.seq.to_string(),
         record.payload.len().to_string(),
-        key.map_or_else(|| "–".to_owned(), |key| short(&key, 40)),
-        short(&text, SHOWN_CHARS),
+        key.map_or_else(|| "–".to_owned(), |key| truncate(&key, 40)),
+        truncate(&text, SHOWN_CHARS),
     ]
 }

@@ -1,74 +1,76 @@
-//! `hermod wal repair`: a copy of what is whole.
+//! `hermod wal repair`: copies the intact part of a log.
 
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use hermod_api::Code;
-use hermod_wal::{OpenError, RepairError, Repaired};
+use hermod_api::ErrorCode;
+use hermod_wal::{LogOpenError, LogRepairError, LogRepairReport};
 use serde_json::json;
 
 use crate::{
-    cli::OutputArguments,
+    cli::OutputArgs,
     data_dir,
-    failure::Failure,
-    output::{self, Form},
+    error::CommandError,
+    output::{self, CliOutputFormat},
     shell,
 };
 
 #[derive(Args)]
-pub(super) struct Arguments {
-    /// Directory for the copy; it must not exist
+pub(super) struct WalRepairArgs {
+    /// Destination directory, which must not exist
     pub(super) to: PathBuf,
-    /// With `--store`: the other members of the cluster are gone for good, and this node goes on alone
+    /// With `--store`: continue as a single-node cluster because the other members are permanently
+    /// lost
     #[arg(long)]
     pub(super) alone: bool,
     #[command(flatten)]
-    pub(super) output: OutputArguments,
+    pub(super) output: OutputArgs,
 }
 
-/// Copies what can be read, and says what is lost and how the copy is put to use.
-pub(super) fn run(directory: &Path, arguments: &Arguments) -> Result<(), Failure> {
+/// Copies all readable records, then reports what was lost and how to use the copy.
+pub(super) fn run(directory: &Path, arguments: &WalRepairArgs) -> Result<(), CommandError> {
     if arguments.alone {
-        let message = "`--alone` is about the members of a metadata store";
-        return Err(
-            Failure::new(Code::Configuration, message).with_hint("leave it out, or add `--store`")
-        );
+        let message = "`--alone` applies only to the metadata store";
+        return Err(CommandError::new(ErrorCode::Configuration, message)
+            .with_hint("omit it, or add `--store`"));
     }
     let repaired =
         hermod_wal::repair(directory, &arguments.to).map_err(|error| failure(directory, &error))?;
-    belong(&arguments.to, directory)?;
+    match_owner(&arguments.to, directory)?;
     match arguments.output.output {
-        Form::Json => print_json(directory, &repaired),
-        Form::Table => print_text(directory, &repaired),
+        CliOutputFormat::Json => print_json(directory, &repaired),
+        CliOutputFormat::Table => print_text(directory, &repaired),
     }
     Ok(())
 }
 
-/// Gives a copy to the owner of what it was made of.
-pub(super) fn belong(copy: &Path, original: &Path) -> Result<(), Failure> {
-    data_dir::hand_over(copy, original).map_err(|error| {
+/// Changes the owner of a copy to that of the original.
+pub(super) fn match_owner(copy: &Path, original: &Path) -> Result<(), CommandError> {
+    data_dir::chown_like(copy, original).map_err(|error| {
         let message = format!(
-            "`{}` is whole, and cannot be given to the owner of the original: {error}",
+            "`{}` is complete, but its owner cannot be changed to match the original: {error}",
             copy.display()
         );
-        Failure::new(Code::DirectoryUnusable, message)
+        CommandError::new(ErrorCode::DirectoryUnusable, message)
     })
 }
 
-fn failure(directory: &Path, error: &RepairError) -> Failure {
+fn failure(directory: &Path, error: &LogRepairError) -> CommandError {
     match error {
-        RepairError::Open(OpenError::Locked { .. }) => Failure::new(Code::DirectoryLocked, error)
-            .with_hint("stop the node first; the copy would miss what it goes on writing"),
-        RepairError::Open(error) => super::unreadable(directory, error),
-        RepairError::Exists { .. } => Failure::new(Code::DirectoryUnusable, error)
-            .with_hint("name a directory that does not exist yet; nothing was changed"),
-        _ => Failure::new(Code::Log, error).with_hint(
-            "the log itself is as it was; delete the unfinished copy, and try another drive",
+        LogRepairError::Open(LogOpenError::Locked { .. }) => {
+            CommandError::new(ErrorCode::DirectoryLocked, error)
+                .with_hint("stop the node first; otherwise the copy would miss new writes")
+        }
+        LogRepairError::Open(error) => super::open_failure(directory, error),
+        LogRepairError::Exists { .. } => CommandError::new(ErrorCode::DirectoryUnusable, error)
+            .with_hint("specify a directory that does not exist yet; nothing was changed"),
+        _ => CommandError::new(ErrorCode::Log, error).with_hint(
+            "the original log is unchanged; delete the incomplete copy and try another disk",
         ),
     }
 }
 
-fn print_json(directory: &Path, repaired: &Repaired) {
+fn print_json(directory: &Path, repaired: &LogRepairReport) {
     let lost = repaired.lost.iter().map(|lost| {
         let (from, until) = (lost.from.0, lost.to.0);
         json!({"stream": lost.name, "from": from, "until": until})
@@ -79,27 +81,27 @@ fn print_json(directory: &Path, repaired: &Repaired) {
         "records": repaired.records,
         "registers": repaired.registers,
         "lost": lost.collect::<Vec<_>>(),
-        "use": shell::replace(directory, &repaired.dir),
+        "use": shell::replace_command(directory, &repaired.dir),
     }));
 }
 
-fn print_text(directory: &Path, repaired: &Repaired) {
+fn print_text(directory: &Path, repaired: &LogRepairReport) {
     let new = repaired.dir.display();
     output::line(format!(
-        "{} records of {} streams and {} registers were copied to {new}, and checked there",
+        "copied {} records from {} streams and {} registers to {new}, and verified the copy",
         repaired.records, repaired.streams, repaired.registers
     ));
     for lost in &repaired.lost {
         output::line(format!("lost: {lost}"));
     }
-    print_use(directory, &repaired.dir);
+    print_swap_command(directory, &repaired.dir);
 }
 
-/// Says how a copy takes the place of what it was made of.
-pub(super) fn print_use(old: &Path, new: &Path) {
+/// Prints the command that replaces the original with the copy.
+pub(super) fn print_swap_command(old: &Path, new: &Path) {
     output::line(format!(
-        "{} is as it was. To use the copy:\n  {}",
+        "{} is unchanged. To use the copy:\n  {}",
         old.display(),
-        shell::replace(old, new)
+        shell::replace_command(old, new)
     ));
 }

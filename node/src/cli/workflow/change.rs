@@ -1,55 +1,55 @@
-//! Documents of workflows on their way to a server.
+//! Creates, updates, rolls back and validates workflows on a server.
 
 use clap::Args;
-use hermod_api::{Code, platform::ProblemAt};
+use hermod_api::{ErrorCode, platform::DocumentDiagnostic};
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::{super::document, ClientArguments, FileArgument};
+use super::{super::document, ClientArgs, WorkflowFileArg};
 use crate::{
-    bundle::{Document, Severity},
-    client::{Client, Places},
-    failure::{Exit, Failure},
+    bundle::{FileFindingSeverity, ParsedDocument},
+    client::{ApiClient, RequestBodyOrigin},
+    error::{CommandError, ProcessExit},
     output::{self, cell},
 };
 
 #[derive(Args)]
-pub(super) struct Create {
+pub(super) struct WorkflowCreateArgs {
     #[command(flatten)]
-    file: FileArgument,
-    /// Why, for the list of versions
+    file: WorkflowFileArg,
+    /// Change description for the version history
     #[arg(long, value_name = "TEXT")]
     message: Option<String>,
-    /// Let it run at once
+    /// Start the workflow immediately
     #[arg(long)]
     start: bool,
 }
 
 #[derive(Args)]
-pub(super) struct Update {
+pub(super) struct WorkflowUpdateArgs {
     #[command(flatten)]
-    file: FileArgument,
-    /// Why, for the list of versions
+    file: WorkflowFileArg,
+    /// Change description for the version history
     #[arg(long, value_name = "TEXT")]
     message: Option<String>,
-    /// Version that the change is based on, an `etag` [default: that of the document, then the present one]
+    /// The `etag` of the version to update [default: the one in the document, then the current one]
     #[arg(long, value_name = "ETAG")]
     if_match: Option<String>,
 }
 
 #[derive(Args)]
 #[group(required = true, multiple = false)]
-pub(super) struct Validate {
-    /// Id of a workflow that is saved
+pub(super) struct WorkflowValidateArgs {
+    /// ID of a saved workflow
     #[arg(value_name = "ID")]
     id: Option<String>,
-    /// A document that is not
+    /// File with an unsaved workflow
     #[arg(short, long, value_name = "FILE")]
     file: Option<std::path::PathBuf>,
 }
 
-/// Returns where the workflow stands in a file: the file is one, or is a bundle.
-fn place(document: &Document) -> &'static str {
+/// Returns the JSON pointer to the workflow, which is either the whole file or part of a bundle.
+fn workflow_pointer(document: &ParsedDocument) -> &'static str {
     if document.value.get("workflow").is_some() {
         "/workflow"
     } else {
@@ -57,184 +57,210 @@ fn place(document: &Document) -> &'static str {
     }
 }
 
-/// Returns whether a file has sources or sinks too.
-fn has_parts(document: &Document) -> bool {
+/// Returns whether a file also defines sources or sinks.
+fn has_connections(document: &ParsedDocument) -> bool {
     ["sources", "sinks"].iter().any(|side| {
         let all = document.value.get(side).and_then(Value::as_array);
         all.is_some_and(|all| !all.is_empty())
     })
 }
 
-impl Create {
-    pub(super) fn run(&self, ours: &ClientArguments, client: &Client) -> Result<(), Failure> {
+impl WorkflowCreateArgs {
+    pub(super) fn run(
+        &self,
+        client_args: &ClientArgs,
+        client: &ApiClient,
+    ) -> Result<(), CommandError> {
         let document = document::read(&self.file.file)?;
-        let at = place(&document);
-        let ask = if !at.is_empty() && has_parts(&document) {
+        let pointer = workflow_pointer(&document);
+        let request = if !pointer.is_empty() && has_connections(&document) {
             if self.message.is_some() {
-                let message = "a bundle is taken in without a message";
-                return Err(Failure::new(Code::Configuration, message)
-                    .with_hint("leave `--message` out, or use `hermod apply`, which takes one"));
+                let message = "`--message` is not supported when importing a bundle";
+                return Err(CommandError::new(ErrorCode::Configuration, message)
+                    .with_hint("omit `--message`, or use `hermod apply`, which supports it"));
             }
             client
-                .ask(Method::POST, &["workflows", "import"])
+                .request(Method::POST, &["workflows", "import"])
                 .body(&document.value)
-                .from(Places::at(&document, ""))
+                .with_origin(RequestBodyOrigin::at(&document, ""))
         } else {
-            let workflow = document::object(&document, at)?.clone();
+            let workflow = document::object(&document, pointer)?.clone();
             client
-                .ask(Method::POST, &["workflows"])
+                .request(Method::POST, &["workflows"])
                 .query_if("message", self.message.as_deref())
                 .body(&Value::Object(workflow))
-                .from(Places::at(&document, at))
+                .with_origin(RequestBodyOrigin::at(&document, pointer))
         };
-        let mut answer = ask.send()?.body;
+        let mut response = request.send()?.body;
         if self.start
-            && let Some(id) = answer["id"].as_str()
+            && let Some(id) = response["id"].as_str()
         {
-            answer = client.post(&["workflows", id, "start"])?.body;
+            response = client.post(&["workflows", id, "start"])?.body;
         }
         let start = self.start;
-        ours.print(&answer, |made| {
-            let then = if start { " and is to run" } else { "" };
-            output::line(format!("workflow `{}` is made{then}", cell(&made["id"])));
+        client_args.print(&response, |created| {
+            let suffix = if start {
+                " and requested its start"
+            } else {
+                ""
+            };
+            output::line(format!(
+                "created workflow `{}`{suffix}",
+                cell(&created["id"])
+            ));
         });
         Ok(())
     }
 }
 
-impl Update {
-    pub(super) fn run(&self, ours: &ClientArguments, client: &Client) -> Result<(), Failure> {
+impl WorkflowUpdateArgs {
+    pub(super) fn run(
+        &self,
+        client_args: &ClientArgs,
+        client: &ApiClient,
+    ) -> Result<(), CommandError> {
         let document = document::read(&self.file.file)?;
-        let at = place(&document);
-        if !at.is_empty() && has_parts(&document) {
-            let message = "is a bundle; `hermod apply -f` saves its sources and sinks too";
-            return Err(document::refused_at(&document, "", message));
+        let pointer = workflow_pointer(&document);
+        if !pointer.is_empty() && has_connections(&document) {
+            let message =
+                "the file is a bundle; use `hermod apply -f` to also save its sources and sinks";
+            return Err(document::invalid_at(&document, "", message));
         }
         let (workflow, id) = (
-            document::object(&document, at)?,
-            document::id(&document, at)?,
+            document::object(&document, pointer)?,
+            document::id(&document, pointer)?,
         );
-        let etag = base(
+        let etag = base_etag(
             client,
             &["workflows", id],
             self.if_match.as_deref(),
             workflow,
         )?;
-        let answer = client
-            .ask(Method::PUT, &["workflows", id])
+        let response = client
+            .request(Method::PUT, &["workflows", id])
             .query_if("message", self.message.as_deref())
             .if_match(etag)
             .body(&Value::Object(workflow.clone()))
-            .from(Places::at(&document, at))
+            .with_origin(RequestBodyOrigin::at(&document, pointer))
             .send()?;
-        ours.print(&answer.body, print_saved);
+        client_args.print(&response.body, print_saved);
         Ok(())
     }
 }
 
-/// Returns the version that a change is based on: as somebody says, as the document says, or the present one.
-pub(in crate::cli) fn base(
-    client: &Client,
+/// Returns the ETag that a change is based on: the explicit one, else the one in the document, else
+/// the current one.
+pub(in crate::cli) fn base_etag(
+    client: &ApiClient,
     path: &[&str],
-    said: Option<&str>,
+    explicit: Option<&str>,
     document: &serde_json::Map<String, Value>,
-) -> Result<Option<String>, Failure> {
+) -> Result<Option<String>, CommandError> {
     let in_document = document.get("etag").and_then(Value::as_str);
-    match said.or(in_document) {
-        // Quotes get lost in shells.
+    match explicit.or(in_document) {
+        // Shells strip the quotes.
         Some(tag) => Ok(Some(format!("\"{}\"", tag.trim().trim_matches('"')))),
         None => Ok(client.get(path)?.etag),
     }
 }
 
 pub(super) fn roll_back(
-    ours: &ClientArguments,
-    client: &Client,
+    client_args: &ClientArgs,
+    client: &ApiClient,
     id: &str,
     version: u64,
-) -> Result<(), Failure> {
+) -> Result<(), CommandError> {
     let etag = client.get(&["workflows", id])?.etag;
     let path = ["workflows", id, "rollback", &version.to_string()];
-    let answer = client.ask(Method::POST, &path).if_match(etag).send()?;
-    ours.print(&answer.body, print_saved);
+    let response = client.request(Method::POST, &path).if_match(etag).send()?;
+    client_args.print(&response.body, print_saved);
     Ok(())
 }
 
 fn print_saved(workflow: &Value) {
     let (id, version) = (cell(&workflow["id"]), cell(&workflow["version"]));
-    output::line(format!("workflow `{id}` is saved as version {version}"));
+    output::line(format!("saved workflow `{id}` as version {version}"));
 }
 
-impl Validate {
-    pub(super) fn run(&self, ours: &ClientArguments, client: &Client) -> Result<Exit, Failure> {
+impl WorkflowValidateArgs {
+    pub(super) fn run(
+        &self,
+        client_args: &ClientArgs,
+        client: &ApiClient,
+    ) -> Result<ProcessExit, CommandError> {
         let findings = match (&self.id, &self.file) {
-            (Some(id), _) => saved(client, id)?,
+            (Some(id), _) => validate_saved(client, id)?,
             (None, Some(file)) => {
                 let document = document::read(file)?;
-                let at = place(&document);
-                let (body, places) = match at {
+                let pointer = workflow_pointer(&document);
+                let (body, origin) = match pointer {
                     "" => (
                         json!({"workflow": document.value}),
-                        Places::at(&document, "").around("/workflow"),
+                        RequestBodyOrigin::at(&document, "").wrapped_in("/workflow"),
                     ),
-                    _ => (document.value.clone(), Places::at(&document, "")),
+                    _ => (document.value.clone(), RequestBodyOrigin::at(&document, "")),
                 };
-                let found = ask(client, &body, &places)?;
+                let found = validate_bundle(client, &body, &origin)?;
                 found
                     .iter()
-                    .map(|problem| json!(places.finding(problem)))
+                    .map(|problem| json!(origin.finding(problem)))
                     .collect()
             }
             (None, None) => Vec::new(),
         };
-        let wrong = |finding: &&Value| finding["severity"] != json!(Severity::Warning);
-        let valid = findings.iter().find(wrong).is_none();
-        ours.print(&json!({"valid": valid, "problems": findings}), |_| {
+        let is_error =
+            |finding: &&Value| finding["severity"] != json!(FileFindingSeverity::Warning);
+        let valid = findings.iter().find(is_error).is_none();
+        client_args.print(&json!({"valid": valid, "problems": findings}), |_| {
             for finding in &findings {
-                output::line(line(finding));
+                output::line(format_finding(finding));
             }
             if valid {
                 output::line("valid");
             }
         });
-        Ok(if valid { Exit::Done } else { Exit::Unusable })
+        Ok(if valid {
+            ProcessExit::Success
+        } else {
+            ProcessExit::InvalidInput
+        })
     }
 }
 
-/// Lets the server check a bundle.
-pub(in crate::cli) fn ask(
-    client: &Client,
+/// Has the server validate a bundle.
+pub(in crate::cli) fn validate_bundle(
+    client: &ApiClient,
     body: &Value,
-    places: &Places<'_>,
-) -> Result<Vec<ProblemAt>, Failure> {
-    let answer = client
-        .ask(Method::POST, &["workflows", "validate"])
+    origin: &RequestBodyOrigin<'_>,
+) -> Result<Vec<DocumentDiagnostic>, CommandError> {
+    let response = client
+        .request(Method::POST, &["workflows", "validate"])
         .body(body)
-        .from(places.clone())
+        .with_origin(origin.clone())
         .send()?;
-    Ok(problems(&answer.body))
+    Ok(problems(&response.body))
 }
 
-fn saved(client: &Client, id: &str) -> Result<Vec<Value>, Failure> {
-    let answer = client.get(&["workflows", id, "validate"])?;
-    let found = problems(&answer.body).into_iter();
-    let finding = |problem: ProblemAt| {
+fn validate_saved(client: &ApiClient, id: &str) -> Result<Vec<Value>, CommandError> {
+    let response = client.get(&["workflows", id, "validate"])?;
+    let found = problems(&response.body).into_iter();
+    let finding = |problem: DocumentDiagnostic| {
         let severity = if problem.warning {
-            Severity::Warning
+            FileFindingSeverity::Warning
         } else {
-            Severity::Error
+            FileFindingSeverity::Error
         };
         json!({"pointer": problem.pointer, "message": problem.message, "severity": severity})
     };
     Ok(found.map(finding).collect())
 }
 
-fn problems(answer: &Value) -> Vec<ProblemAt> {
-    serde_json::from_value(answer["problems"].clone()).unwrap_or_default()
+fn problems(response: &Value) -> Vec<DocumentDiagnostic> {
+    serde_json::from_value(response["problems"].clone()).unwrap_or_default()
 }
 
-/// Writes a finding like a compiler's message.
-fn line(finding: &Value) -> String {
+/// Formats a finding like a compiler message.
+fn format_finding(finding: &Value) -> String {
     let mut parts = Vec::new();
     if let Some(file) = finding["file"].as_str() {
         match finding["line"].as_u64() {
@@ -245,7 +271,7 @@ fn line(finding: &Value) -> String {
     if let Some(pointer) = finding["pointer"].as_str().filter(|text| !text.is_empty()) {
         parts.push(format!("{pointer}:"));
     }
-    if finding["severity"] == json!(Severity::Warning) {
+    if finding["severity"] == json!(FileFindingSeverity::Warning) {
         parts.push("warning:".to_owned());
     }
     parts.push(finding["message"].as_str().unwrap_or_default().to_owned());

@@ -1,4 +1,4 @@
-//! How workflows are.
+//! Shows and watches workflow status.
 
 use std::ops::ControlFlow;
 
@@ -6,14 +6,14 @@ use hermod_api::platform::WorkflowStatus;
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::ClientArguments;
+use super::ClientArgs;
 use crate::{
-    client::{Client, Event},
-    failure::Failure,
-    output::{self, Form, cell, short},
+    client::{ApiClient, ServerSentEvent},
+    error::CommandError,
+    output::{self, CliOutputFormat, cell, truncate},
 };
 
-const HEADS: [&str; 7] = [
+const HEADERS: [&str; 7] = [
     "WORKFLOW",
     "STATE",
     "NODE",
@@ -23,104 +23,112 @@ const HEADS: [&str; 7] = [
     "REASON",
 ];
 
-/// Shows one workflow's status, or those of all.
+/// Shows the status of one workflow or of all workflows.
 pub(super) fn show(
-    ours: &ClientArguments,
-    client: &Client,
+    client_args: &ClientArgs,
+    client: &ApiClient,
     id: Option<&str>,
-) -> Result<(), Failure> {
+) -> Result<(), CommandError> {
     let Some(id) = id else {
-        let statuses: Vec<_> = client.all("workflows", None)?.iter().map(of_list).collect();
-        ours.print(&json!({"data": statuses}), |answer| {
-            print_all(&answer["data"]);
+        let statuses: Vec<_> = client
+            .list_all("workflows", None)?
+            .iter()
+            .map(listed_status)
+            .collect();
+        client_args.print(&json!({"data": statuses}), |response| {
+            print_all(&response["data"]);
         });
         return Ok(());
     };
     let workflow = client.get(&["workflows", id])?.body;
     let status = match client.find(&["workflows", id, "status"])? {
-        Some(answer) => answer.body,
-        None => of_list(&workflow),
+        Some(response) => response.body,
+        None => listed_status(&workflow),
     };
-    ours.print(&status, |status| {
+    client_args.print(&status, |status| {
         print_all(&Value::Array(vec![status.clone()]));
         print_sinks(&status["sinks"]);
     });
     Ok(())
 }
 
-/// Returns the status that a workflow is listed with; one that never ran has none but its name.
-fn of_list(workflow: &Value) -> Value {
+/// Returns the status of a workflow list entry. A workflow that never ran has only its name.
+fn listed_status(workflow: &Value) -> Value {
     match &workflow["status"] {
         Value::Null => json!({"workflow": workflow["id"], "state": Value::Null}),
         status => status.clone(),
     }
 }
 
-/// Goes on showing what changes.
+/// Streams status changes.
 pub(super) fn watch(
-    ours: &ClientArguments,
-    client: &Client,
+    client_args: &ClientArgs,
+    client: &ApiClient,
     id: Option<&str>,
-) -> Result<(), Failure> {
+) -> Result<(), CommandError> {
     if let Some(id) = id {
-        // Of one that does not exist nothing would ever be heard.
+        // Fail early, since a nonexistent workflow would never produce events.
         client.get(&["workflows", id])?;
     }
-    if ours.output == Form::Table {
-        output::line(format!("{:<24}  {:<10}  {}", "AT", "STATE", "WORKFLOW"));
+    if client_args.output == CliOutputFormat::Table {
+        output::line(format!("{:<24}  {:<10}  {}", "TIME", "STATE", "WORKFLOW"));
     }
-    let form = ours.output;
+    let format = client_args.output;
     client
-        .ask(Method::GET, &["events"])
+        .request(Method::GET, &["events"])
         .query_if("workflow", id)
-        .events(|event| told(&event, form, id))
+        .events(|event| print_event(&event, format, id))
 }
 
-fn told(event: &Event, form: Form, only: Option<&str>) -> ControlFlow<()> {
+fn print_event(
+    event: &ServerSentEvent,
+    format: CliOutputFormat,
+    only: Option<&str>,
+) -> ControlFlow<()> {
     let mut items = event.data.as_array().into_iter().flatten();
-    let gone = event.name == "gone";
-    let all_read = match event.name.as_str() {
+    let is_deleted = event.name == "gone";
+    let is_stdout_open = match event.name.as_str() {
         "status" => items.all(|status| {
-            output::is_read(match form {
-                Form::Json => status.to_string(),
-                Form::Table => one_line(status),
+            output::try_line(match format {
+                CliOutputFormat::Json => status.to_string(),
+                CliOutputFormat::Table => format_status_line(status),
             })
         }),
         "gone" => items.all(|id| {
-            output::is_read(match form {
-                Form::Json => json!({"workflow": id, "gone": true}).to_string(),
-                Form::Table => format!("workflow `{}` is removed", cell(id)),
+            output::try_line(match format {
+                CliOutputFormat::Json => json!({"workflow": id, "gone": true}).to_string(),
+                CliOutputFormat::Table => format!("workflow `{}` was deleted", cell(id)),
             })
         }),
         _ => true,
     };
-    // Of one that is removed nothing more is heard.
-    if !all_read || gone && only.is_some() {
+    // A deleted workflow produces no further events.
+    if !is_stdout_open || is_deleted && only.is_some() {
         return ControlFlow::Break(());
     }
     ControlFlow::Continue(())
 }
 
-fn one_line(status: &Value) -> String {
-    let Ok(known) = serde_json::from_value::<WorkflowStatus>(status.clone()) else {
-        return short(&status.to_string(), 200);
+fn format_status_line(status: &Value) -> String {
+    let Ok(parsed) = serde_json::from_value::<WorkflowStatus>(status.clone()) else {
+        return truncate(&status.to_string(), 200);
     };
     let mut line = format!(
         "{:<24}  {:<10}  {}",
-        hermod_api::rfc3339_ms(known.at_ms as i64),
+        hermod_api::rfc3339_ms(parsed.at_ms as i64),
         cell(&status["state"]),
-        known.workflow,
+        parsed.workflow,
     );
     for (name, value) in [("node", &status["node"]), ("buffered", &status["buffered"])] {
         if !value.is_null() {
             line += &format!("  {name} {}", cell(value));
         }
     }
-    if let Some(dead) = known.dead_letters.filter(|dead| *dead > 0) {
-        line += &format!("  dead letters {dead}");
+    if let Some(count) = parsed.dead_letters.filter(|count| *count > 0) {
+        line += &format!("  dead letters {count}");
     }
-    if let Some(reason) = &known.reason {
-        line += &format!("  {}", short(reason, 120));
+    if let Some(reason) = &parsed.reason {
+        line += &format!("  {}", truncate(reason, 120));
     }
     line
 }
@@ -144,10 +152,11 @@ fn print_all(statuses: &Value) {
             ]
         })
         .collect();
-    output::table(HEADS, &rows);
+    output::table(HEADERS, &rows);
 }
 
-/// Returns why a workflow is not simply running. One that is at its quota runs, and its source is blocked.
+/// Returns why a workflow is not running normally. A workflow at its quota is running, but its
+/// source is blocked.
 fn reason(status: &Value) -> &Value {
     match &status["reason"] {
         Value::Null => &status["source"]["blocked"],

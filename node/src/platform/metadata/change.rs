@@ -6,62 +6,65 @@
 use std::{collections::BTreeSet, path::Path, time::Duration};
 
 use hermod_api::{
-    Code,
-    platform::{Database, DatabaseChange, DatabaseEffect, Error, ErrorKind},
+    ErrorCode,
+    platform::{
+        DatabaseChange, DatabaseEffect, PlatformError, PlatformErrorKind, StoreConnectionSettings,
+    },
 };
 use hermod_storage::{
-    Archive, Sql, SqlError, Sqlite, SqliteError, SqliteOptions, Store, masked_address, registry,
+    SqlOpenError, SqlStore, SqliteOpenError, SqliteStore, SqliteStoreOptions, Store, StoreArchive,
+    mask_connection_string, registry,
 };
 use tokio::{sync::Mutex, time::timeout};
 
-use super::{Metadata, chain, found_store, server, shown, sqlite, unusable};
+use super::{NodeMetadata, create_store, format_chain, redacted_conn, server, sqlite, store_error};
 use crate::{
-    config::{Config, database},
-    data_dir::{DataDir, store_of, write_line},
-    failure::Failure,
-    platform::{core::of_hex, identity, life},
+    config::{NodeConfig, database},
+    data_dir::{DataDir, store_dir, write_line},
+    error::CommandError,
+    platform::{context::parse_hex, heartbeat, identity},
     shell,
 };
 
-/// How long the connection test may take.
+/// Timeout of the connection test.
 const TEST_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// What stands for the password in a connection string that is shown.
+/// Replaces the password in a displayed connection string.
 const MASK: &str = "***";
 
-const SHARED: &str = "other nodes use this metadata store and would stay on the old one; move it with `hermod store export FILE --hold` and `hermod store import FILE`, then restart every node with the new settings";
+const SHARED_STORE_ERROR: &str = "other nodes use this metadata store and would stay on the old one; move it with `hermod store export FILE --hold` and `hermod store import FILE`, then restart every node with the new settings";
 
 /// The database settings of a running node.
 pub(in crate::platform) struct DatabaseSettings {
     /// The configuration of the store in use.
-    config: Config,
+    config: NodeConfig,
     saving: Mutex<()>,
 }
 
-/// A store that was found in a database.
+/// An existing store found in a database.
 struct FoundStore {
     id: String,
     revision: u64,
 }
 
-fn invalid(message: impl Into<String>) -> Error {
-    Error::new(ErrorKind::Invalid, message)
+fn invalid(message: impl Into<String>) -> PlatformError {
+    PlatformError::new(PlatformErrorKind::Invalid, message)
 }
 
-fn with_store(config: &Config, (db_type, db_conn): (String, String)) -> Config {
-    Config {
+fn with_store(config: &NodeConfig, (db_type, db_conn): (String, String)) -> NodeConfig {
+    NodeConfig {
         db_type,
         db_conn,
         ..config.clone()
     }
 }
 
-fn file_text(config: &Config) -> String {
-    database::text(&config.db_type, config.store_conn())
+fn file_text(config: &NodeConfig) -> String {
+    database::render(&config.db_type, config.store_conn())
 }
 
 impl DatabaseSettings {
-    pub(in crate::platform) fn new(config: &Config) -> Self {
+    pub(in crate::platform) fn new(config: &NodeConfig) -> Self {
         Self {
             config: config.clone(),
             saving: Mutex::new(()),
@@ -69,18 +72,18 @@ impl DatabaseSettings {
     }
 
     /// Returns the store in use, without its password.
-    pub(in crate::platform) fn current(&self) -> Database {
-        Database {
+    pub(in crate::platform) fn current(&self) -> StoreConnectionSettings {
+        StoreConnectionSettings {
             kind: self.config.db_type.clone(),
-            conn: shown(&self.config),
+            conn: redacted_conn(&self.config),
         }
     }
 
-    fn saved(&self) -> Option<Config> {
-        database::known(&self.config.data_dir).map(|store| with_store(&self.config, store))
+    fn saved(&self) -> Option<NodeConfig> {
+        database::recorded(&self.config.data_dir).map(|store| with_store(&self.config, store))
     }
 
-    /// Returns the saved change that waits for a restart.
+    /// Returns the saved change that takes effect at the next restart.
     pub(in crate::platform) fn pending(&self) -> Option<DatabaseChange> {
         let saved = self.saved()?;
         if file_text(&saved) == file_text(&self.config) {
@@ -93,25 +96,26 @@ impl DatabaseSettings {
         Some(self.describe(&saved, effect))
     }
 
-    /// Connects, and says what saving would do. Nothing is created.
+    /// Tests the connection and reports what saving would do. Creates nothing.
     pub(in crate::platform) async fn test(
         &self,
-        metadata: &Metadata,
-        wanted: &Database,
-    ) -> Result<DatabaseChange, Error> {
-        let target = self.resolve(wanted)?;
+        metadata: &NodeMetadata,
+        requested: &StoreConnectionSettings,
+    ) -> Result<DatabaseChange, PlatformError> {
+        let target = self.resolve(requested)?;
         let effect = self.effect(metadata, &target, false).await?;
         Ok(self.describe(&target, effect))
     }
 
-    /// Connects, creates the tables in an empty database to prove that it can, and saves the settings.
+    /// Tests the connection, creates the tables in an empty database to verify its permissions, and
+    /// saves the settings.
     pub(in crate::platform) async fn save(
         &self,
-        metadata: &Metadata,
-        wanted: &Database,
-    ) -> Result<DatabaseChange, Error> {
+        metadata: &NodeMetadata,
+        requested: &StoreConnectionSettings,
+    ) -> Result<DatabaseChange, PlatformError> {
         let _one_at_a_time = self.saving.lock().await;
-        let target = self.resolve(wanted)?;
+        let target = self.resolve(requested)?;
         let effect = self.effect(metadata, &target, true).await?;
         let directory = &self.config.data_dir;
         if target.db_type == "sqlite"
@@ -119,7 +123,8 @@ impl DatabaseSettings {
         {
             crate::protection::remember_sqlite_store(directory, &options.path);
         }
-        // In this order, a crash in between never leaves `db_config.yaml` naming an empty store without its source.
+        // In this order, a crash in between never leaves `db_config.yaml` pointing to an empty
+        // store without its source.
         let written = if effect == DatabaseEffect::Copy {
             write_line(directory, database::PREVIOUS_FILE, &file_text(&self.config))
                 .and_then(|()| write_line(directory, database::FILE, &file_text(&target)))
@@ -127,20 +132,20 @@ impl DatabaseSettings {
             database::remember(directory, &file_text(&target))
         };
         written.map_err(|error| {
-            let message = format!("`{}` cannot be written: {error}", database::FILE);
-            Error::new(ErrorKind::Unavailable, message)
+            let message = format!("cannot write `{}`: {error}", database::FILE);
+            PlatformError::new(PlatformErrorKind::Unavailable, message)
         })?;
         Ok(self.describe(&target, effect))
     }
 
-    /// Returns the configuration that a request asks for.
-    fn resolve(&self, wanted: &Database) -> Result<Config, Error> {
-        let (kind, given) = (wanted.kind.trim(), wanted.conn.trim());
+    /// Resolves a request to a full configuration.
+    fn resolve(&self, requested: &StoreConnectionSettings) -> Result<NodeConfig, PlatformError> {
+        let (kind, given) = (requested.kind.trim(), requested.conn.trim());
         let target = |conn: &str| with_store(&self.config, (kind.to_owned(), conn.to_owned()));
         let Some(dialect) = server::dialect(kind) else {
             return match kind {
                 "raft" => Ok(target("")),
-                "sqlite" if given.is_empty() || SqliteOptions::parse(given).is_ok() => {
+                "sqlite" if given.is_empty() || SqliteStoreOptions::parse(given).is_ok() => {
                     Ok(target(given))
                 }
                 // I10: the parser's own error quotes the string, which may be a URL with a password.
@@ -150,15 +155,18 @@ impl DatabaseSettings {
                 )),
             };
         };
-        if !given.contains(MASK) || masked_address(dialect, given) != given {
+        if !given.contains(MASK) || mask_connection_string(dialect, given) != given {
             return Ok(target(given));
         }
-        // I10: a stored password is used only with the very connection string that it was saved with.
+        // I10: a stored password is reused only with the exact connection string that it was saved
+        // with.
         let mut stored = self.saved().into_iter().chain([self.config.clone()]);
-        let is_match =
-            |one: &Config| server::dialect(&one.db_type) == Some(dialect) && shown(one) == given;
+        let is_match = |candidate: &NodeConfig| {
+            server::dialect(&candidate.db_type) == Some(dialect)
+                && redacted_conn(candidate) == given
+        };
         match stored.find(is_match) {
-            Some(one) => Ok(target(&one.db_conn)),
+            Some(candidate) => Ok(target(&candidate.db_conn)),
             None => Err(invalid(
                 "the connection string has changed, so the stored password is not used; enter the password again",
             )),
@@ -167,10 +175,10 @@ impl DatabaseSettings {
 
     async fn effect(
         &self,
-        metadata: &Metadata,
-        target: &Config,
+        metadata: &NodeMetadata,
+        target: &NodeConfig,
         create: bool,
-    ) -> Result<DatabaseEffect, Error> {
+    ) -> Result<DatabaseEffect, PlatformError> {
         let revision_in_use = metadata.store.health().revision.0;
         let found = timeout(TEST_TIMEOUT, inspect(target, false)).await;
         let found = found.map_err(|_| invalid("the connection test timed out"))??;
@@ -184,10 +192,13 @@ impl DatabaseSettings {
                 return Ok(DatabaseEffect::Reconnect);
             }
             let message = "this database already holds another Hermod store, or an outdated copy of this one; choose an empty database";
-            return Err(Error::new(ErrorKind::Conflict, message));
+            return Err(PlatformError::new(PlatformErrorKind::Conflict, message));
         }
         if is_shared(metadata, &self.config.data_dir).await? {
-            return Err(Error::new(ErrorKind::Conflict, SHARED));
+            return Err(PlatformError::new(
+                PlatformErrorKind::Conflict,
+                SHARED_STORE_ERROR,
+            ));
         }
         if create {
             let created = timeout(TEST_TIMEOUT, inspect(target, true)).await;
@@ -196,10 +207,10 @@ impl DatabaseSettings {
         Ok(DatabaseEffect::Copy)
     }
 
-    fn describe(&self, target: &Config, effect: DatabaseEffect) -> DatabaseChange {
-        let database = Database {
+    fn describe(&self, target: &NodeConfig, effect: DatabaseEffect) -> DatabaseChange {
+        let database = StoreConnectionSettings {
             kind: target.db_type.clone(),
-            conn: shown(target),
+            conn: redacted_conn(target),
         };
         let mut change = DatabaseChange::new(database, effect);
         let overrides = self.config.db_overrides.iter();
@@ -218,19 +229,19 @@ impl DatabaseSettings {
 }
 
 /// Connects to a database and returns the store in it, if there is one.
-async fn inspect(target: &Config, create: bool) -> Result<Option<FoundStore>, Error> {
-    let failed = |reason: String| invalid(format!("the database cannot be used: {reason}"));
+async fn inspect(target: &NodeConfig, create: bool) -> Result<Option<FoundStore>, PlatformError> {
+    let failed = |reason: String| invalid(format!("cannot use the database: {reason}"));
     let (id, store): (String, Box<dyn Store>) = match server::dialect(&target.db_type) {
-        Some(dialect) => match Sql::open(dialect, &target.db_conn, create).await {
+        Some(dialect) => match SqlStore::open(dialect, &target.db_conn, create).await {
             Ok(store) => (store.id().to_owned(), Box::new(store)),
-            Err(SqlError::Missing) => return Ok(None),
+            Err(SqlOpenError::Missing) => return Ok(None),
             Err(error) => return Err(invalid(error.to_string())),
         },
         None if target.db_type == "sqlite" => {
             let options = sqlite_options(target, create).map_err(failed)?;
-            match Sqlite::open(options).await {
+            match SqliteStore::open(options).await {
                 Ok(store) => (store.id().to_owned(), Box::new(store)),
-                Err(SqliteError::Missing { .. }) => return Ok(None),
+                Err(SqliteOpenError::Missing { .. }) => return Ok(None),
                 Err(error) => return Err(failed(error.to_string())),
             }
         }
@@ -241,12 +252,12 @@ async fn inspect(target: &Config, create: bool) -> Result<Option<FoundStore>, Er
     Ok(Some(FoundStore { id, revision }))
 }
 
-fn sqlite_options(target: &Config, create: bool) -> Result<SqliteOptions, String> {
+fn sqlite_options(target: &NodeConfig, create: bool) -> Result<SqliteStoreOptions, String> {
     if create {
         return sqlite::options(target, &target.data_dir).map_err(|failure| failure.message);
     }
-    let mut options = SqliteOptions::parse(target.store_conn()).map_err(chain)?;
-    options.path = sqlite::place(&target.data_dir, &options.path);
+    let mut options = SqliteStoreOptions::parse(target.store_conn()).map_err(format_chain)?;
+    options.path = sqlite::resolve_path(&target.data_dir, &options.path);
     options.create = false;
     let mut parents = options.path.ancestors().skip(1);
     if let Some(parent) = parents.find(|parent| parent.exists()) {
@@ -257,32 +268,33 @@ fn sqlite_options(target: &Config, create: bool) -> Result<SqliteOptions, String
 }
 
 /// Returns whether other nodes open the store themselves. Workers that connect through this node's API do not.
-async fn is_shared(metadata: &Metadata, directory: &Path) -> Result<bool, Error> {
+async fn is_shared(metadata: &NodeMetadata, directory: &Path) -> Result<bool, PlatformError> {
     if let Some(raft) = &metadata.raft {
         return Ok(raft.status().members.len() > 1);
     }
     let workers = metadata.registry.workers().await;
-    let workers = workers.map_err(|error| Error::new(ErrorKind::Unavailable, error.to_string()))?;
+    let workers = workers
+        .map_err(|error| PlatformError::new(PlatformErrorKind::Unavailable, error.to_string()))?;
     let now_ms = metadata.store.now_ms();
     let mut nodes: BTreeSet<u64> = workers
         .iter()
-        .filter(|(_, worker)| worker.is_alive(now_ms) && !life::is_afar(worker))
-        .filter_map(|(_, worker)| of_hex(worker.node.as_deref()?))
+        .filter(|(_, worker)| worker.is_alive(now_ms) && !heartbeat::is_remote(worker))
+        .filter_map(|(_, worker)| parse_hex(worker.node.as_deref()?))
         .collect();
-    if let Some(this_node) = identity::node_of(directory) {
+    if let Some(this_node) = identity::node_id(directory) {
         nodes.remove(&this_node);
     }
     Ok(!nodes.is_empty())
 }
 
-/// Carries out a saved move to another store, and returns the configuration to run with. If the new store cannot be filled, that
-/// is the previous one, and the next start tries again.
+/// Applies a pending move to another store, and returns the configuration to run with. If the copy
+/// fails, returns the previous configuration, and the next start retries.
 pub(in crate::platform) async fn apply_pending_move(
-    config: &Config,
+    config: &NodeConfig,
     directory: &DataDir,
-) -> Result<Config, Failure> {
+) -> Result<NodeConfig, CommandError> {
     let path = directory.path();
-    let (Some(previous), Some(saved)) = (database::previous(path), database::known(path)) else {
+    let (Some(previous), Some(saved)) = (database::previous(path), database::recorded(path)) else {
         return Ok(config.clone());
     };
     let (previous, saved) = (with_store(config, previous), with_store(config, saved));
@@ -292,7 +304,7 @@ pub(in crate::platform) async fn apply_pending_move(
         );
         return Ok(config.clone());
     }
-    let source = Metadata::open(&previous, directory, &config.node_name()).await;
+    let source = NodeMetadata::open(&previous, directory, &config.node_name()).await;
     let source = source.map_err(|failure| {
         failure.with_hint(format!(
             "the saved database change needs the previous store to copy from; make it reachable, or correct its address in `{}`",
@@ -307,14 +319,15 @@ pub(in crate::platform) async fn apply_pending_move(
             tracing::info!(from, to, "metadata copied to the new store");
             Ok(config.clone())
         }
-        // The copy is complete once the source is forgotten.
+        // The copy is complete once the record of the source has been removed.
         Err(failure) if database::previous(path).is_none() => Err(failure),
         Err(failure) => {
             tracing::error!(
                 from,
                 to,
                 error = failure.message,
-                "the metadata cannot be copied to the new store; the node keeps using the previous one and tries again at its next start"
+                "cannot copy the metadata to the new store; the node keeps using the previous \
+                 one and retries at its next start"
             );
             Ok(previous)
         }
@@ -322,32 +335,34 @@ pub(in crate::platform) async fn apply_pending_move(
 }
 
 async fn copy(
-    source: &Metadata,
-    (previous, target): (&Config, &Config),
+    source: &NodeMetadata,
+    (previous, target): (&NodeConfig, &NodeConfig),
     directory: &DataDir,
-) -> Result<(), Failure> {
+) -> Result<(), CommandError> {
     let path = directory.path();
     let refuse_shared = async || match is_shared(source, path).await {
         Ok(false) => Ok(()),
-        Ok(true) => Err(Failure::new(Code::Store, SHARED)),
-        Err(error) => Err(Failure::new(Code::Store, error)),
+        Ok(true) => Err(CommandError::new(ErrorCode::Store, SHARED_STORE_ERROR)),
+        Err(error) => Err(CommandError::new(ErrorCode::Store, error)),
     };
-    // Before: a group with other members might never get ready. After: only then is its membership certain.
+    // Check before, because a group with other members might never become ready, and after, because
+    // only then is its membership certain.
     refuse_shared().await?;
     source.ready(previous, path).await?;
     refuse_shared().await?;
-    let state = source.store.copy().await.map_err(unusable)?;
-    let mut archive = Archive::new(source.id(), state);
+    let state = source.store.copy().await.map_err(store_error)?;
+    let mut archive = StoreArchive::new(source.id(), state);
     archive.settle();
-    let raft = store_of(path);
+    let raft = store_dir(path);
     if target.db_type == "raft" && raft.exists() {
-        // Left by an earlier move away from Raft.
-        std::fs::rename(&raft, shell::free(&raft, "before")).map_err(unusable)?;
+        // Left over from an earlier move away from Raft.
+        std::fs::rename(&raft, shell::unused_path(&raft, "before")).map_err(store_error)?;
     }
-    found_store(target, directory, &archive).await?;
-    // A node that is started on the old store by mistake then rejects changes, rather than keeping them where nobody looks.
+    create_store(target, directory, &archive).await?;
+    // A node accidentally started on the old store then rejects changes, instead of saving them
+    // where nobody will see them.
     if let Err(error) = registry::hold(&*source.store).await {
-        tracing::warn!(%error, "the previous metadata store could not be made read-only");
+        tracing::warn!(%error, "cannot make the previous metadata store read-only");
     }
     Ok(())
 }

@@ -1,193 +1,212 @@
-//! The key that seals the secrets of a store (I10): made once, known to the store by its fingerprint, kept by each node.
+//! The store encryption key (I10). It is generated once, identified in the store by its
+//! fingerprint, and kept by every node.
 
 use std::{path::Path, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use hermod_api::{AccessPolicy, Code};
+use hermod_api::{AccessPolicy, ErrorCode};
 use hermod_sdk::Secret;
 use hermod_storage::{
-    Expect, Key, Kind, Object, Read, StoreKey, Transaction,
-    channel::{Call, Handler, Topic},
-    registry::{self, Entity},
+    Kind, ObjectKey, ObjectPrecondition, ReadConsistency, StoreKey, StoreObject, StoreTransaction,
+    channel::{RpcHandler, RpcRequest, RpcTopic},
+    registry::{self, RegistryEntity},
 };
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
-use super::Metadata;
-use crate::{config::Config, failure::Failure};
+use super::NodeMetadata;
+use crate::{config::NodeConfig, error::CommandError};
 
-/// Name of the key's file.
+/// Name of the key file.
 pub(super) const FILE: &str = "store.key";
 
 /// The setting that holds the fingerprint.
 pub(super) const SETTING: &str = ".store-key";
 
-/// Between two looks for a store or a member that answers.
-const PAUSE: Duration = Duration::from_millis(200);
+/// Delay between attempts to reach the store or a member.
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 
-/// How long a member may take to give the key.
-const ASK_TIMEOUT: Duration = Duration::from_secs(2);
+/// Timeout for fetching the key from a member.
+const FETCH_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Finds the key: given, kept, fetched from another member, or made where the store has none yet.
+/// Obtains the key from the configuration, the data directory or another member, or generates one
+/// if the store has none yet.
 pub(super) async fn obtain(
-    metadata: &Metadata,
-    config: &Config,
+    metadata: &NodeMetadata,
+    config: &NodeConfig,
     directory: &Path,
     stop: &CancellationToken,
-) -> Result<StoreKey, Failure> {
+) -> Result<StoreKey, CommandError> {
     let path = directory.join(FILE);
-    let mut own = Own {
-        key: own(config, directory)?,
+    let mut local = LocalStoreKey {
+        key: load_local(config, directory)?,
         is_fresh: false,
     };
     loop {
-        match attempt(metadata, &mut own, &path).await {
+        match try_obtain(metadata, &mut local, &path).await {
             Ok(Some(key)) => {
                 serve(metadata, &key);
                 return Ok(key);
             }
             Ok(None) => {}
-            Err(Attempt::Failed(failure)) => return Err(failure),
-            Err(Attempt::Away(reason)) => {
-                tracing::debug!(reason, "the store's key cannot be had yet");
+            Err(ObtainKeyError::Fatal(failure)) => return Err(failure),
+            Err(ObtainKeyError::Retryable(reason)) => {
+                tracing::debug!(reason, "the store encryption key is not available yet");
             }
         }
         tokio::select! {
-            () = tokio::time::sleep(PAUSE) => {}
+            () = tokio::time::sleep(RETRY_DELAY) => {}
             () = stop.cancelled() => {
-                return Err(Failure::new(Code::Store, "stopped before the store's key was there"));
+                return Err(CommandError::new(ErrorCode::Store, "stopped before the store encryption key was available"));
             }
         }
     }
 }
 
-/// Returns the key that this node was given, or has kept.
-pub(super) fn own(config: &Config, directory: &Path) -> Result<Option<StoreKey>, Failure> {
+/// Returns the key from this node's configuration or data directory.
+pub(super) fn load_local(
+    config: &NodeConfig,
+    directory: &Path,
+) -> Result<Option<StoreKey>, CommandError> {
     match &config.store_key {
-        Some(text) => given_key(text).map(Some),
-        None => StoreKey::load(&directory.join(FILE)).map_err(super::unusable),
+        Some(text) => configured_key(text).map(Some),
+        None => StoreKey::load(&directory.join(FILE)).map_err(super::store_error),
     }
 }
 
-/// Reads the key that the configuration gives, or refers to.
-fn given_key(text: &Secret) -> Result<StoreKey, Failure> {
-    let wrong = |error: &dyn std::fmt::Display| {
-        Failure::new(Code::Configuration, format!("`store_key`: {error}"))
+/// Parses the key from the configuration, resolving a reference if needed.
+fn configured_key(text: &Secret) -> Result<StoreKey, CommandError> {
+    let invalid = |error: &dyn std::fmt::Display| {
+        CommandError::new(ErrorCode::Configuration, format!("`store_key`: {error}"))
     };
-    let text = text.resolve().map_err(|error| wrong(&error))?;
-    StoreKey::from_text(&text).map_err(|error| wrong(&error))
+    let text = text.resolve().map_err(|error| invalid(&error))?;
+    StoreKey::from_text(&text).map_err(|error| invalid(&error))
 }
 
-/// The key that this node has.
-struct Own {
+/// The key that this node currently has.
+struct LocalStoreKey {
     key: Option<StoreKey>,
-    /// It was made by this start, and nothing was sealed with it yet.
+    /// Whether this start generated it, so that nothing is encrypted with it yet.
     is_fresh: bool,
 }
 
-enum Attempt {
-    /// Worth another try.
-    Away(String),
-    Failed(Failure),
+enum ObtainKeyError {
+    /// A transient failure.
+    Retryable(String),
+    Fatal(CommandError),
 }
 
-impl From<registry::Error> for Attempt {
-    fn from(error: registry::Error) -> Self {
+impl From<registry::RegistryError> for ObtainKeyError {
+    fn from(error: registry::RegistryError) -> Self {
         match error {
-            registry::Error::Damaged { .. } => {
-                Self::Failed(Failure::new(Code::Store, error.to_string()))
+            registry::RegistryError::Damaged { .. } => {
+                Self::Fatal(CommandError::new(ErrorCode::Store, error.to_string()))
             }
-            error => Self::Away(error.to_string()),
+            error => Self::Retryable(error.to_string()),
         }
     }
 }
 
-async fn attempt(
-    metadata: &Metadata,
-    own: &mut Own,
+async fn try_obtain(
+    metadata: &NodeMetadata,
+    local: &mut LocalStoreKey,
     path: &Path,
-) -> Result<Option<StoreKey>, Attempt> {
-    let setting = Key::new(Kind::Setting, SETTING);
-    let object = metadata.store.get(&setting, Read::Latest).await;
-    let object = object.map_err(|error| Attempt::Away(error.to_string()))?;
-    let known = object.as_ref().map(fingerprint).transpose()?;
-    match (known, own.key.clone()) {
-        (Some(known), Some(key)) if known == key.fingerprint() => Ok(Some(key)),
-        (Some(_), Some(_)) if own.is_fresh => {
-            // Another member was faster.
+) -> Result<Option<StoreKey>, ObtainKeyError> {
+    let setting = ObjectKey::new(Kind::Setting, SETTING);
+    let object = metadata.store.get(&setting, ReadConsistency::Latest).await;
+    let object = object.map_err(|error| ObtainKeyError::Retryable(error.to_string()))?;
+    let expected = object.as_ref().map(fingerprint).transpose()?;
+    match (expected, local.key.clone()) {
+        (Some(expected), Some(key)) if expected == key.fingerprint() => Ok(Some(key)),
+        (Some(_), Some(_)) if local.is_fresh => {
+            // Another member won the race to set the key.
             std::fs::remove_file(path).map_err(|error| {
                 let message = format!("`{}`: {error}", path.display());
-                Attempt::Failed(Failure::new(Code::Store, message))
+                ObtainKeyError::Fatal(CommandError::new(ErrorCode::Store, message))
             })?;
-            own.key = None;
+            local.key = None;
             Ok(None)
         }
-        (Some(known), Some(key)) => {
+        (Some(expected), Some(key)) => {
             let message = format!(
-                "this node's key has the fingerprint {}, the store's secrets are sealed with {known}",
+                "this node's key has fingerprint {}, but the store's secrets are encrypted with {expected}",
                 key.fingerprint()
             );
-            Err(Attempt::Failed(Failure::new(Code::StoreMismatch, message)))
+            Err(ObtainKeyError::Fatal(CommandError::new(
+                ErrorCode::StoreMismatch,
+                message,
+            )))
         }
-        (Some(known), None) if metadata.is_afar() => {
-            let key = metadata.platform_key().await.map_err(Attempt::Away)?;
-            if key.fingerprint() == known {
+        (Some(expected), None) if metadata.is_remote() => {
+            let key = metadata
+                .platform_key()
+                .await
+                .map_err(ObtainKeyError::Retryable)?;
+            if key.fingerprint() == expected {
                 return Ok(Some(key));
             }
-            Err(Attempt::Away(
-                "the platform has given another key".to_owned(),
+            Err(ObtainKeyError::Retryable(
+                "the platform returned a different key".to_owned(),
             ))
         }
-        (Some(known), None) => {
-            let key = fetch(metadata, &known).await?;
+        (Some(expected), None) => {
+            let key = fetch(metadata, &expected).await?;
             key.save(path)
-                .map_err(|error| Attempt::Failed(super::unusable(error)))?;
+                .map_err(|error| ObtainKeyError::Fatal(super::store_error(error)))?;
             Ok(Some(key))
         }
         (None, key) => {
-            // On disk before the store knows of it: nothing is ever sealed with a key that could be lost.
+            // Persist the key before the store records it, so that nothing is ever encrypted with a
+            // key that could be lost.
             let key = if let Some(key) = key {
                 key
             } else {
-                let made = StoreKey::load_or_create(path);
-                let made = made.map_err(|error| Attempt::Failed(super::unusable(error)))?;
-                own.key = Some(made.clone());
-                own.is_fresh = true;
-                made
+                let generated = StoreKey::load_or_create(path);
+                let generated =
+                    generated.map_err(|error| ObtainKeyError::Fatal(super::store_error(error)))?;
+                local.key = Some(generated.clone());
+                local.is_fresh = true;
+                generated
             };
             let document = json!({"fingerprint": key.fingerprint()}).to_string();
-            // I10: a new installation is restricted from its first transaction on; an upgraded one never gets here.
+            // I10: a new installation is restricted from its first transaction. An upgraded one
+            // never reaches this point.
             let policy = json!({"value": AccessPolicy::default().to_value()}).to_string();
-            let policy_key = Key::new(Kind::Setting, AccessPolicy::SETTING);
-            let transaction = Transaction::new()
-                .put(setting, Expect::Absent, document)
-                .put(policy_key, Expect::Any, policy);
+            let policy_key = ObjectKey::new(Kind::Setting, AccessPolicy::SETTING);
+            let transaction = StoreTransaction::new()
+                .put(setting, ObjectPrecondition::Absent, document)
+                .put(policy_key, ObjectPrecondition::Any, policy);
             match metadata.registry.commit(transaction).await {
                 Ok(_) => Ok(Some(key)),
-                // Whose it is shows at the next look, as it does where nobody knows whether it was written.
-                Err(registry::Error::Conflict { .. }) => Ok(None),
+                // The next attempt shows whose key won, as it does when the outcome of the write is
+                // unknown.
+                Err(registry::RegistryError::Conflict { .. }) => Ok(None),
                 Err(error) => Err(error.into()),
             }
         }
     }
 }
 
-/// Reads which key the store's secrets are sealed with.
-fn fingerprint(object: &Object) -> Result<String, Attempt> {
-    let setting = Entity::read(object)?;
+/// Reads the fingerprint of the key that the store's secrets are encrypted with.
+fn fingerprint(object: &StoreObject) -> Result<String, ObtainKeyError> {
+    let setting = RegistryEntity::read(object)?;
     let text = setting.text("fingerprint").map(str::to_owned);
     text.ok_or_else(|| {
-        let message = "the store does not say which key its secrets are sealed with: its setting `.store-key` is damaged";
-        Attempt::Failed(Failure::new(Code::Store, message))
+        let message = "cannot determine which key encrypts the store's secrets: the `.store-key` setting is corrupt";
+        ObtainKeyError::Fatal(CommandError::new(ErrorCode::Store, message))
     })
 }
 
-/// Asks the other members.
-async fn fetch(metadata: &Metadata, known: &str) -> Result<StoreKey, Attempt> {
+/// Fetches the key from the other members.
+async fn fetch(metadata: &NodeMetadata, expected: &str) -> Result<StoreKey, ObtainKeyError> {
     let Some(raft) = &metadata.raft else {
-        let message = "the store's secrets are sealed with a key that this node does not have; copy `store.key` from another node or set `store_key`";
-        return Err(Attempt::Failed(Failure::new(Code::StoreMismatch, message)));
+        let message = "the store's secrets are encrypted with a key that this node does not have; copy \
+         `store.key` from another node or set `store_key`";
+        return Err(ObtainKeyError::Fatal(CommandError::new(
+            ErrorCode::StoreMismatch,
+            message,
+        )));
     };
     let status = raft.status();
     for member in status
@@ -195,41 +214,46 @@ async fn fetch(metadata: &Metadata, known: &str) -> Result<StoreKey, Attempt> {
         .iter()
         .filter(|member| member.id != status.id)
     {
-        let call = Call {
+        let call = RpcRequest {
             cluster: status.cluster,
             from: status.id,
             to: member.id,
-            topic: Topic::StoreKey,
+            topic: RpcTopic::StoreKey,
             body: Bytes::new(),
         };
-        let answer = metadata
+        let response = metadata
             .channel
-            .call(&member.address, call, ASK_TIMEOUT)
+            .call(&member.address, call, FETCH_TIMEOUT)
             .await;
-        let key = answer
+        let key = response
             .ok()
             .and_then(|body| StoreKey::from_bytes(&body).ok());
-        if let Some(key) = key.filter(|key| key.fingerprint() == known) {
+        if let Some(key) = key.filter(|key| key.fingerprint() == expected) {
             return Ok(key);
         }
     }
-    Err(Attempt::Away("no member has given the key".to_owned()))
+    Err(ObtainKeyError::Retryable(
+        "no member returned the key".to_owned(),
+    ))
 }
 
-/// Gives the key to members that have none.
-struct Giver(StoreKey);
+/// Serves the key to members that do not have it.
+struct StoreKeyHandler(StoreKey);
 
 #[async_trait]
-impl Handler for Giver {
-    async fn handle(&self, _: Call, _: Duration) -> Result<Bytes, String> {
+impl RpcHandler for StoreKeyHandler {
+    async fn handle(&self, _: RpcRequest, _: Duration) -> Result<Bytes, String> {
         Ok(Bytes::copy_from_slice(self.0.expose()))
     }
 }
 
-fn serve(metadata: &Metadata, key: &StoreKey) {
-    // With a shared database every node is given the key by a person.
+fn serve(metadata: &NodeMetadata, key: &StoreKey) {
+    // With a shared database, an operator has to provide the key to every node.
     if metadata.raft.is_some() {
         let router = &metadata.router;
-        router.route(&[Topic::StoreKey], Arc::new(Giver(key.clone())));
+        router.route(
+            &[RpcTopic::StoreKey],
+            Arc::new(StoreKeyHandler(key.clone())),
+        );
     }
 }

@@ -1,57 +1,58 @@
-//! The Raft store's settings, and the listener that other nodes reach.
+//! Raft store options, and the listener for cluster traffic.
 
 use std::sync::Arc;
 
-use hermod_api::Code;
-use hermod_engine::Tasks;
+use hermod_api::ErrorCode;
+use hermod_engine::TaskGroup;
 use hermod_storage::{
-    Raft, RaftOptions,
-    channel::{Channel, Identity, Listener, Router, Topic},
+    RaftOptions, RaftStore,
+    channel::{NodeTlsIdentity, RpcChannel, RpcListener, RpcRouter, RpcTopic},
 };
 
 use zeroize::Zeroizing;
 
-use super::wrong;
+use super::config_error;
 use crate::{
-    config::Config,
-    data_dir::{DataDir, store_of},
-    failure::Failure,
+    config::NodeConfig,
+    data_dir::{DataDir, store_dir},
+    error::CommandError,
 };
 
-/// How other nodes reach this one.
-pub(super) struct Wire {
-    pub(super) identity: Identity,
-    pub(super) router: Arc<Router>,
-    /// As other nodes know it.
+/// This node's endpoint for cluster traffic.
+pub(super) struct ClusterTransport {
+    pub(super) identity: NodeTlsIdentity,
+    pub(super) router: Arc<RpcRouter>,
+    /// The address advertised to other nodes.
     pub(super) address: String,
 }
 
-impl Wire {
-    /// Takes the address for other nodes, if there is to be one; everything is refused until the store answers.
+impl ClusterTransport {
+    /// Binds the cluster address, if one is configured. All calls are rejected until the store is
+    /// ready to handle them.
     pub(super) async fn open(
-        config: &Config,
+        config: &NodeConfig,
         name: &str,
-        tasks: &Tasks,
-    ) -> Result<Option<Self>, Failure> {
+        tasks: &TaskGroup,
+    ) -> Result<Option<Self>, CommandError> {
         let Some(listen) = &config.cluster_listen else {
             if config.peers.is_empty() && config.join.is_none() {
                 return Ok(None);
             }
-            let message =
-                "`peers` and `join` need `cluster_listen`, where other nodes reach this one";
-            return Err(Failure::new(Code::Configuration, message));
+            let message = "`peers` and `join` require `cluster_listen`, the address at which other nodes reach this one";
+            return Err(CommandError::new(ErrorCode::Configuration, message));
         };
-        let identity = Identity::from_secret(secret(config)?.trim().as_bytes(), name);
-        let identity = identity.map_err(wrong)?;
-        let router = Arc::new(Router::new());
-        let handler: Arc<dyn hermod_storage::channel::Handler> = router.clone();
-        let listener = Listener::bind(listen, &identity, handler).await;
-        let listener =
-            listener.map_err(|error| Failure::new(Code::AddressUnusable, super::chain(error)))?;
+        let identity = NodeTlsIdentity::from_secret(secret(config)?.trim().as_bytes(), name);
+        let identity = identity.map_err(config_error)?;
+        let router = Arc::new(RpcRouter::new());
+        let handler: Arc<dyn hermod_storage::channel::RpcHandler> = router.clone();
+        let listener = RpcListener::bind(listen, &identity, handler).await;
+        let listener = listener.map_err(|error| {
+            CommandError::new(ErrorCode::AddressUnusable, super::format_chain(error))
+        })?;
         let bound = listener.local_addr();
         let address = advertised(config, name, bound)?;
         tasks.spawn("cluster listener", listener.run(tasks.cancelled().clone()));
-        tracing::info!(%bound, address, "other nodes reach this one");
+        tracing::info!(%bound, address, "listening for cluster traffic");
         Ok(Some(Self {
             identity,
             router,
@@ -60,8 +61,13 @@ impl Wire {
     }
 }
 
-/// Returns how other nodes reach this one: as it says itself, as the list of peers says, or where it listens.
-fn advertised(config: &Config, name: &str, bound: std::net::SocketAddr) -> Result<String, Failure> {
+/// Returns the address to advertise: `cluster_address`, this node's entry in `peers`, or the bound
+/// address.
+fn advertised(
+    config: &NodeConfig,
+    name: &str,
+    bound: std::net::SocketAddr,
+) -> Result<String, CommandError> {
     if let Some(address) = &config.cluster_address {
         return Ok(address.clone());
     }
@@ -70,47 +76,50 @@ fn advertised(config: &Config, name: &str, bound: std::net::SocketAddr) -> Resul
     }
     if bound.ip().is_unspecified() {
         let message = format!(
-            "`cluster_listen` = `{bound}` takes every address; name the one that other nodes reach with `cluster_address`"
+            "`cluster_listen` = `{bound}` is a wildcard address; set `cluster_address` to the \
+             address that other nodes should use"
         );
-        return Err(Failure::new(Code::Configuration, message));
+        return Err(CommandError::new(ErrorCode::Configuration, message));
     }
     Ok(bound.to_string())
 }
 
-/// Reads the cluster's secret.
-fn secret(config: &Config) -> Result<Zeroizing<String>, Failure> {
+/// Reads the cluster secret.
+fn secret(config: &NodeConfig) -> Result<Zeroizing<String>, CommandError> {
     let Some(path) = &config.cluster_secret_file else {
-        let message = "`cluster_listen` needs `cluster_secret_file`: a file with the same secret on every node, made for example with `openssl rand -hex 32`";
-        return Err(Failure::new(Code::Configuration, message));
+        let message = "`cluster_listen` requires `cluster_secret_file`, a file with the same secret on every \
+         node; generate one with `openssl rand -hex 32`, for example";
+        return Err(CommandError::new(ErrorCode::Configuration, message));
     };
     let text = hermod_sdk::read_text(path).map_err(|error| {
         let message = format!("`cluster_secret_file` `{}`: {error}", path.display());
-        Failure::new(Code::Configuration, message)
+        CommandError::new(ErrorCode::Configuration, message)
     })?;
     Ok(Zeroizing::new(text))
 }
 
 pub(super) fn options(
-    config: &Config,
+    config: &NodeConfig,
     directory: &DataDir,
     name: &str,
-    (channel, address): (&Arc<dyn Channel>, &Option<String>),
-) -> Result<RaftOptions, Failure> {
-    let mut options = RaftOptions::new(store_of(directory.path()), name, channel.clone());
+    (channel, address): (&Arc<dyn RpcChannel>, &Option<String>),
+) -> Result<RaftOptions, CommandError> {
+    let mut options = RaftOptions::new(store_dir(directory.path()), name, channel.clone());
     options.address.clone_from(address);
     options.founders.clone_from(&config.peers);
     options.join.clone_from(&config.join);
     options.clock_skew_max = config.lease_ttl / 25;
     if !config.peers.is_empty() && config.peers.iter().all(|(peer, _)| peer != name) {
-        let message =
-            format!("`peers` does not list this node, `{name}`; set `node_name` or mend the list");
-        return Err(Failure::new(Code::Configuration, message));
+        let message = format!(
+            "`peers` does not include this node, `{name}`; set `node_name` or fix the list"
+        );
+        return Err(CommandError::new(ErrorCode::Configuration, message));
     }
     Ok(options)
 }
 
-/// Lets members ask, and the store answer them.
-pub(super) fn answer(router: &Router, raft: &Arc<Raft>) {
-    router.route(Topic::STORE, raft.clone());
+/// Admits calls from members and routes them to the Raft store.
+pub(super) fn register_routes(router: &RpcRouter, raft: &Arc<RaftStore>) {
+    router.route(RpcTopic::STORE, raft.clone());
     router.admit_by(raft.clone());
 }

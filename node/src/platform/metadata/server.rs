@@ -1,62 +1,67 @@
-//! Opening the metadata store in a database of a server.
+//! Opens a metadata store on a database server.
 
 use std::{path::Path, time::Duration};
 
-use hermod_api::Code;
-use hermod_storage::{Dialect, Sql, SqlError};
+use hermod_api::ErrorCode;
+use hermod_storage::{SqlOpenError, SqlStore, SqlStoreDialect};
 use tokio::time::Instant;
 
-use super::{STORE_FILE, chain, unusable};
-use crate::{config::Config, failure::Failure};
+use super::{STORE_FILE, format_chain, store_error};
+use crate::{config::NodeConfig, error::CommandError};
 
-/// How long a start waits for a database that does not answer: both may have been started at once.
-const PATIENCE: Duration = Duration::from_mins(1);
+/// How long startup waits for an unreachable database, since both may have been started together.
+const CONNECT_DEADLINE: Duration = Duration::from_mins(1);
 
-/// Between two tries.
-const PAUSE: Duration = Duration::from_secs(1);
+/// Delay between attempts.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Returns which language the server of a store speaks, if it is in one.
-pub(super) fn dialect(db_type: &str) -> Option<Dialect> {
+/// Returns the SQL dialect of a store type, if it is a database server.
+pub(super) fn dialect(db_type: &str) -> Option<SqlStoreDialect> {
     match db_type {
-        "postgres" | "postgresql" => Some(Dialect::Postgres),
-        "mysql" | "mariadb" => Some(Dialect::MySql),
+        "postgres" | "postgresql" => Some(SqlStoreDialect::Postgres),
+        "mysql" | "mariadb" => Some(SqlStoreDialect::MySql),
         _ => None,
     }
 }
 
-/// Opens the store. One is made only where the data directory has worked with no store yet.
+/// Opens the store. Creates one only if the data directory has never used a store.
 pub(super) async fn open(
-    config: &Config,
-    dialect: Dialect,
+    config: &NodeConfig,
+    dialect: SqlStoreDialect,
     directory: &Path,
-) -> Result<Sql, Failure> {
-    let known = std::fs::read_to_string(directory.join(STORE_FILE)).ok();
-    let began = Instant::now();
-    let mut is_told = false;
+) -> Result<SqlStore, CommandError> {
+    let recorded = std::fs::read_to_string(directory.join(STORE_FILE)).ok();
+    let started = Instant::now();
+    let mut has_warned = false;
     loop {
-        let error = match Sql::open(dialect, &config.db_conn, known.is_none()).await {
+        let error = match SqlStore::open(dialect, &config.db_conn, recorded.is_none()).await {
             Ok(store) => return Ok(store),
             Err(error) => error,
         };
         match error {
-            SqlError::Unusable(reason)
-                if reason.retry_after().is_some() && began.elapsed() < PATIENCE =>
+            SqlOpenError::Unusable(reason)
+                if reason.retry_after().is_some() && started.elapsed() < CONNECT_DEADLINE =>
             {
-                if !std::mem::replace(&mut is_told, true) {
-                    tracing::warn!(%reason, "the metadata database cannot be used yet; trying again");
+                if !std::mem::replace(&mut has_warned, true) {
+                    tracing::warn!(%reason, "cannot open the metadata database yet; retrying");
                 }
-                tokio::time::sleep(PAUSE).await;
+                tokio::time::sleep(RETRY_DELAY).await;
             }
-            SqlError::Missing => {
+            SqlOpenError::Missing => {
                 let message = format!(
-                    "data directory `{}` belongs to the store `{}`, and in this database there is none",
+                    "data directory `{}` belongs to store `{}`, but this database contains no store",
                     directory.display(),
-                    known.unwrap_or_default().trim()
+                    recorded.unwrap_or_default().trim()
                 );
-                return Err(Failure::new(Code::StoreMismatch, message));
+                return Err(CommandError::new(ErrorCode::StoreMismatch, message));
             }
-            SqlError::Address(_) => return Err(Failure::new(Code::Configuration, chain(error))),
-            error => return Err(unusable(error)),
+            SqlOpenError::Address(_) => {
+                return Err(CommandError::new(
+                    ErrorCode::Configuration,
+                    format_chain(error),
+                ));
+            }
+            error => return Err(store_error(error)),
         }
     }
 }

@@ -1,10 +1,11 @@
-//! Nodes that share a database: who may ask, where there is no group that knows its members.
+//! Admission control for nodes that share a database, where there is no Raft membership to check
+//! against.
 
-use hermod_storage::channel::{self, Call};
+use hermod_storage::channel::{self, RpcRequest};
 use sha2::{Digest, Sha256};
 
-/// Returns the number that calls carry for a database's id.
-pub(super) fn cluster_of(id: &str) -> u64 {
+/// Derives the cluster ID that calls carry from a database's store ID.
+pub(super) fn cluster_id(id: &str) -> u64 {
     let digest = Sha256::digest(id.as_bytes());
     digest
         .first_chunk::<8>()
@@ -12,24 +13,24 @@ pub(super) fn cluster_of(id: &str) -> u64 {
         .map_or(0, u64::from_le_bytes)
 }
 
-/// Lets in who shares the database.
-pub(super) struct Gate {
+/// Admits nodes that use the same database.
+pub(super) struct SharedDatabaseGate {
     cluster: u64,
 }
 
-impl Gate {
-    pub(super) fn of(id: &str) -> Self {
+impl SharedDatabaseGate {
+    pub(super) fn new(id: &str) -> Self {
         Self {
-            cluster: cluster_of(id),
+            cluster: cluster_id(id),
         }
     }
 }
 
-impl channel::Gate for Gate {
-    fn admit(&self, call: &Call) -> Result<(), String> {
+impl channel::RpcAuthorizer for SharedDatabaseGate {
+    fn admit(&self, call: &RpcRequest) -> Result<(), String> {
         if call.cluster == self.cluster {
             return Ok(());
         }
-        Err("the caller works with another store".to_owned())
+        Err("the caller uses a different store".to_owned())
     }
 }

@@ -1,4 +1,4 @@
-//! Where the SQLite file of the metadata store lies.
+//! Locates and opens the SQLite file of the metadata store.
 
 use std::{
     fs::DirBuilder,
@@ -7,57 +7,64 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use hermod_api::Code;
-use hermod_storage::{Sqlite, SqliteError, SqliteOptions};
+use hermod_api::ErrorCode;
+use hermod_storage::{SqliteOpenError, SqliteStore, SqliteStoreOptions};
 
-use super::{STORE_FILE, unusable, wrong};
-use crate::{config::Config, failure::Failure};
+use super::{STORE_FILE, config_error, store_error};
+use crate::{config::NodeConfig, error::CommandError};
 
-/// Returns where the file is, with a directory for it.
-pub(super) fn options(config: &Config, directory: &Path) -> Result<SqliteOptions, Failure> {
-    let mut options = SqliteOptions::parse(config.store_conn()).map_err(wrong)?;
-    options.path = place(directory, &options.path);
+/// Returns the options for the file, and creates its parent directory.
+pub(super) fn options(
+    config: &NodeConfig,
+    directory: &Path,
+) -> Result<SqliteStoreOptions, CommandError> {
+    let mut options = SqliteStoreOptions::parse(config.store_conn()).map_err(config_error)?;
+    options.path = resolve_path(directory, &options.path);
     options.busy_timeout = config.sqlite_busy_timeout;
     make_parent(&options.path).map_err(|error| {
         let message = format!("directory of `{}`: {error}", options.path.display());
-        Failure::new(Code::Store, message)
+        CommandError::new(ErrorCode::Store, message)
     })?;
     Ok(options)
 }
 
-/// Opens the file. One is made only where the data directory has worked with no store yet.
-pub(super) async fn open(config: &Config, directory: &Path) -> Result<Sqlite, Failure> {
-    let known = std::fs::read_to_string(directory.join(STORE_FILE)).ok();
+/// Opens the file. Creates one only if the data directory has never used a store.
+pub(super) async fn open(
+    config: &NodeConfig,
+    directory: &Path,
+) -> Result<SqliteStore, CommandError> {
+    let recorded = std::fs::read_to_string(directory.join(STORE_FILE)).ok();
     let mut options = options(config, directory)?;
-    options.create = known.is_none();
+    options.create = recorded.is_none();
     crate::protection::remember_sqlite_store(directory, &options.path);
-    match Sqlite::open(options).await {
-        Err(SqliteError::Missing { path }) => {
+    match SqliteStore::open(options).await {
+        Err(SqliteOpenError::Missing { path }) => {
             let message = format!(
-                "data directory `{}` belongs to the store `{}`, and at `{}` there is none, or an empty store",
+                "data directory `{}` belongs to store `{}`, but the store at `{}` is missing or empty",
                 directory.display(),
-                known.unwrap_or_default().trim(),
+                recorded.unwrap_or_default().trim(),
                 path.display()
             );
-            Err(Failure::new(Code::StoreMismatch, message))
+            Err(CommandError::new(ErrorCode::StoreMismatch, message))
         }
-        opened => opened.map_err(unusable),
+        opened => opened.map_err(store_error),
     }
 }
 
-/// A relative path counts from the data directory. A file that lies below the working directory and not there is used where it
-/// is: earlier versions made it so.
-pub(super) fn place(directory: &Path, path: &Path) -> PathBuf {
-    let own = directory.join(path);
-    if path.is_absolute() || own.exists() || !path.is_file() {
-        return own;
+/// Resolves a relative path against the data directory. A file that exists only under the working
+/// directory, where earlier versions created it, is used in place.
+pub(super) fn resolve_path(directory: &Path, path: &Path) -> PathBuf {
+    let in_data_dir = directory.join(path);
+    if path.is_absolute() || in_data_dir.exists() || !path.is_file() {
+        return in_data_dir;
     }
-    let found = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
+    let resolved = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
     tracing::info!(
-        path = %found.display(),
-        "the metadata store lies below the working directory and not in the data directory; `db_conn` with this path finds it from everywhere"
+        path = %resolved.display(),
+        "the metadata store is under the working directory, not the data directory; set \
+         `db_conn` to this path to start from any directory"
     );
-    found
+    resolved
 }
 
 fn make_parent(path: &Path) -> io::Result<()> {
@@ -74,14 +81,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_relative_path_counts_from_the_data_directory() {
+    fn resolves_relative_path_against_data_directory() {
         let directory = tempfile::tempdir().unwrap();
         let path = Path::new("meta/hermod.db");
-        assert_eq!(place(directory.path(), path), directory.path().join(path));
+        assert_eq!(
+            resolve_path(directory.path(), path),
+            directory.path().join(path)
+        );
         let absolute = Path::new("/srv/hermod.db");
-        assert_eq!(place(directory.path(), absolute), absolute);
+        assert_eq!(resolve_path(directory.path(), absolute), absolute);
         // Cargo runs tests in the package's directory.
-        let found = place(directory.path(), Path::new("Cargo.toml"));
-        assert!(found.is_absolute() && found.is_file(), "{found:?}");
+        let resolved = resolve_path(directory.path(), Path::new("Cargo.toml"));
+        assert!(resolved.is_absolute() && resolved.is_file(), "{resolved:?}");
     }
 }

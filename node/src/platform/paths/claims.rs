@@ -1,66 +1,79 @@
-//! Finds the endpoints that a change would take from another workflow.
+//! Detects endpoints that a change would take from another workflow.
 
 use std::collections::HashMap;
 
-use hermod_api::platform::ProblemAt;
-use hermod_storage::{Key, Kind};
+use hermod_api::platform::DocumentDiagnostic;
+use hermod_storage::{Kind, ObjectKey};
 use serde_json::Value;
 
-use super::index::{Endpoint, EndpointIndex, IndexedPart, IndexedWorkflow};
+use super::index::{EndpointIndex, IndexedPart, IndexedWorkflow, WorkflowEndpoint};
 
 /// The documents that are about to be saved.
-pub(super) struct Proposal {
+pub(super) struct ProposedChange {
     workflow: Option<(String, IndexedWorkflow)>,
-    /// Each with its JSON pointer in the bundle.
-    parts: HashMap<Key, (String, IndexedPart)>,
+    /// The sources and sinks, each with its JSON pointer in the bundle.
+    parts: HashMap<ObjectKey, (String, IndexedPart)>,
 }
 
-impl Proposal {
-    pub(super) fn of(bundle: &Value) -> Self {
+impl ProposedChange {
+    pub(super) fn from_bundle(bundle: &Value) -> Self {
         let id = |document: &Value| document["id"].as_str().unwrap_or_default().to_owned();
         let mut parts = HashMap::new();
         for (list, kind) in [("sources", Kind::Source), ("sinks", Kind::Sink)] {
             for (index, part) in bundle[list].as_array().into_iter().flatten().enumerate() {
                 if let Some(document) = part.as_object() {
-                    let entry = (format!("/{list}/{index}"), IndexedPart::of(kind, document));
-                    parts.insert(Key::new(kind, id(part)), entry);
+                    let entry = (
+                        format!("/{list}/{index}"),
+                        IndexedPart::from_document(kind, document),
+                    );
+                    parts.insert(ObjectKey::new(kind, id(part)), entry);
                 }
             }
         }
         let workflow = bundle["workflow"].as_object();
-        let workflow = workflow.map(|doc| (id(&bundle["workflow"]), IndexedWorkflow::of(doc)));
+        let workflow =
+            workflow.map(|doc| (id(&bundle["workflow"]), IndexedWorkflow::from_document(doc)));
         Self { workflow, parts }
     }
 
-    /// Returns `false` where the bundle alone shows that it claims nothing.
+    /// Returns `false` if the bundle alone proves that it claims no endpoint.
     pub(super) fn may_have_endpoints(&self) -> bool {
         let mut parts = self.parts.values().map(|(_, part)| part);
-        let mut named = self.workflow.iter().flat_map(|(_, one)| &one.keys);
+        let mut referenced = self
+            .workflow
+            .iter()
+            .flat_map(|(_, workflow)| &workflow.keys);
         parts.any(|part| part.endpoint.is_some() || !part.members.is_empty())
-            || named.any(|key| !self.parts.contains_key(key))
+            || referenced.any(|key| !self.parts.contains_key(key))
     }
 
-    /// Lists the new claims on endpoints that another workflow holds, running or not.
+    /// Returns the new claims on endpoints that another workflow holds, whether or not it is
+    /// running.
     ///
-    /// Two claims that an earlier release has stored do not prevent edits, but only one of their workflows can be started.
-    pub(super) fn conflicts(&self, index: &EndpointIndex) -> Vec<ProblemAt> {
+    /// Duplicate claims stored by an earlier release do not block edits, but only one of their
+    /// workflows can be started.
+    pub(super) fn conflicts(&self, index: &EndpointIndex) -> Vec<DocumentDiagnostic> {
         let proposed = self.workflow.as_ref().map(|(id, workflow)| (id, workflow));
         let stored = index.workflows.iter();
-        let others = stored.filter(|(id, _)| proposed.is_none_or(|(own, _)| own != *id));
-        let part = |key: &Key| {
+        let others =
+            stored.filter(|(id, _)| proposed.is_none_or(|(proposed_id, _)| proposed_id != *id));
+        let part = |key: &ObjectKey| {
             let proposed = self.parts.get(key).map(|(_, part)| part);
             proposed.or_else(|| index.part(key))
         };
-        let mut holders = HashMap::<&Endpoint, Vec<(&String, bool)>>::new();
+        let mut owners = HashMap::<&WorkflowEndpoint, Vec<(&String, bool)>>::new();
         let mut claims = Vec::new();
         for (id, workflow) in others.chain(proposed) {
             let before = index.workflows.get(id);
-            let held = before.map_or_else(Vec::new, |one| one.endpoints(|key| index.part(key)));
+            let previous_endpoints =
+                before.map_or_else(Vec::new, |one| one.endpoints(|key| index.part(key)));
             let is_starting = workflow.is_active && before.is_none_or(|one| !one.is_active);
             for (key, endpoint) in workflow.endpoints(part) {
                 let holder = (id, workflow.is_active);
-                holders.entry(endpoint).or_default().push(holder);
-                let is_new = held.iter().all(|(_, held)| *held != endpoint);
+                owners.entry(endpoint).or_default().push(holder);
+                let is_new = previous_endpoints
+                    .iter()
+                    .all(|(_, previous_endpoints)| *previous_endpoints != endpoint);
                 if is_new || is_starting {
                     claims.push((id, key, endpoint, is_new));
                 }
@@ -68,9 +81,10 @@ impl Proposal {
         }
         let mut conflicts = Vec::new();
         for (id, key, endpoint, is_new) in claims {
-            let rivals = holders[endpoint].iter();
-            let rivals = rivals.filter(|(other, is_active)| *other != id && (is_new || *is_active));
-            let Some((holder, _)) = rivals.min() else {
+            let competitors = owners[endpoint].iter();
+            let competitors =
+                competitors.filter(|(other, is_active)| *other != id && (is_new || *is_active));
+            let Some((holder, _)) = competitors.min() else {
                 continue;
             };
             let conflict = self.conflict(key, endpoint, holder);
@@ -81,14 +95,21 @@ impl Proposal {
         conflicts
     }
 
-    fn conflict(&self, key: &Key, endpoint: &Endpoint, holder: &str) -> ProblemAt {
+    fn conflict(
+        &self,
+        key: &ObjectKey,
+        endpoint: &WorkflowEndpoint,
+        holder: &str,
+    ) -> DocumentDiagnostic {
         let name = match endpoint {
-            Endpoint::Path(..) => "path",
-            Endpoint::Stream(_) => "stream",
+            WorkflowEndpoint::Path(..) => "path",
+            WorkflowEndpoint::Stream(_) => "stream",
         };
         let location = self.parts.get(key);
-        ProblemAt {
-            pointer: location.map_or_else(String::new, |(at, _)| format!("{at}/config/{name}")),
+        DocumentDiagnostic {
+            pointer: location.map_or_else(String::new, |(pointer, _)| {
+                format!("{pointer}/config/{name}")
+            }),
             message: format!(
                 "the {endpoint} belongs to workflow `{holder}`; choose another {name}, or change or delete that workflow first"
             ),
@@ -111,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn two_claims_of_an_earlier_release_allow_edits_but_no_takeover() {
+    fn legacy_duplicate_claims_allow_edits_but_not_takeover() {
         let mut index = EndpointIndex::default();
         for (id, is_active) in [("a", false), ("b", true)] {
             let stored = bundle(id, "orders", is_active);
@@ -120,10 +141,10 @@ mod tests {
                 (Kind::Source, &stored["sources"][0]),
             ];
             for (kind, document) in documents {
-                index.insert(&Key::new(kind, id), document.as_object().unwrap());
+                index.insert(&ObjectKey::new(kind, id), document.as_object().unwrap());
             }
         }
-        let conflicts = |bundle: Value| Proposal::of(&bundle).conflicts(&index);
+        let conflicts = |bundle: Value| ProposedChange::from_bundle(&bundle).conflicts(&index);
         assert_eq!(conflicts(bundle("a", "orders", false)), []);
         assert_eq!(conflicts(bundle("b", "orders", true)), []);
         assert_eq!(conflicts(bundle("a", "clicks", true)), []);

@@ -1,59 +1,61 @@
-//! Sources and sinks of a declared workflow: their ids in the store, and their secrets.
+//! The sources and sinks of a provisioned workflow: their IDs in the store, and their secrets.
 
-use hermod_api::{platform::Direction, secret_pointers};
+use hermod_api::{platform::ConnectorDirection, secret_pointers};
 use hermod_storage::{
-    Key, Kind, Revision,
-    registry::{References, rename_member, sinks_beside, sources_asked},
+    Kind, ObjectKey, Revision,
+    registry::{ConnectorReferences, auxiliary_sinks, lookup_sources, rename_member},
 };
 use serde_json::{Map, Value, json};
 
-use super::{Error, object};
-use crate::platform::{catalog, core::Core};
+use super::{ProvisionError, object};
+use crate::platform::{catalog, context::PlatformContext};
 
-/// A source or sink as the store is to have it, its secrets open.
-pub(super) struct Connection {
-    /// Which part of the document it is: `sources/ID` or `sinks/ID`, by its id there.
+/// A source or sink as it should be stored, with secrets not yet encrypted.
+pub(super) struct ProvisionedConnection {
+    /// The part of the document: `sources/ID` or `sinks/ID`, with the ID used in the document.
     pub(super) part: String,
-    /// What the document says.
+    /// The definition as written in the document.
     pub(super) declared: Value,
-    pub(super) key: Key,
+    pub(super) key: ObjectKey,
     pub(super) document: Map<String, Value>,
-    direction: Direction,
+    direction: ConnectorDirection,
 }
 
-/// Reads the sources and sinks of a bundle, and names them in its workflow as the store has them.
+/// Reads a bundle's sources and sinks, and rewrites the workflow's references to their IDs in the
+/// store.
 pub(super) async fn read(
-    core: &Core,
+    core: &PlatformContext,
     bundle: &Value,
     workflow: &mut Map<String, Value>,
     before: Option<&Map<String, Value>>,
-) -> Result<Vec<Connection>, Error> {
-    let named = before.map(References::of).unwrap_or_default();
-    let mut connections: Vec<Connection> = Vec::new();
+) -> Result<Vec<ProvisionedConnection>, ProvisionError> {
+    let referenced = before.map(ConnectorReferences::of).unwrap_or_default();
+    let mut connections: Vec<ProvisionedConnection> = Vec::new();
     let mut renamed = Vec::new();
     for (side, kind, direction) in [
-        ("sources", Kind::Source, Direction::Source),
-        ("sinks", Kind::Sink, Direction::Sink),
+        ("sources", Kind::Source, ConnectorDirection::Source),
+        ("sinks", Kind::Sink, ConnectorDirection::Sink),
     ] {
         let listed = bundle.get(side).and_then(Value::as_array);
         for declared in listed.into_iter().flatten() {
             let mut document = object(Some(declared));
             let id = text(&document, "id").to_owned();
             let sides = (kind, direction);
-            let own = own_id(core, sides, workflow, &document, &named).await?;
-            if let Some(own) = &own {
-                rename(workflow, kind, &id, own);
+            let scoped_id =
+                scoped_id_if_needed(core, sides, workflow, &document, &referenced).await?;
+            if let Some(scoped_id) = &scoped_id {
+                rename(workflow, kind, &id, scoped_id);
                 if kind == Kind::Sink {
-                    renamed.push((id.clone(), own.clone()));
+                    renamed.push((id.clone(), scoped_id.clone()));
                 }
-                document.insert("id".to_owned(), own.as_str().into());
+                document.insert("id".to_owned(), scoped_id.as_str().into());
             }
             let part = format!("{side}/{id}");
-            let key = Key::new(kind, own.unwrap_or(id));
-            let present = core.registry().latest(kind, &key.id).await?;
-            let present = present.as_ref().map(|present| &present.document);
-            core.complete_new(direction, &mut document, present);
-            connections.push(Connection {
+            let key = ObjectKey::new(kind, scoped_id.unwrap_or(id));
+            let existing = core.registry().latest(kind, &key.id).await?;
+            let existing = existing.as_ref().map(|existing| &existing.document);
+            core.complete_new(direction, &mut document, existing);
+            connections.push(ProvisionedConnection {
                 part,
                 declared: declared.clone(),
                 key,
@@ -73,52 +75,56 @@ pub(super) async fn read(
     Ok(connections)
 }
 
-/// Ids of sources and sinks hold within a document, and in the store for all. Where another workflow has another source or
-/// sink under an id, this one's gets the workflow's name in front; returns that.
-async fn own_id(
-    core: &Core,
-    (kind, direction): (Kind, Direction),
+/// Resolves ID collisions. Source and sink IDs are local to a document but global in the store. If
+/// another workflow uses the ID for a different source or sink, returns the ID prefixed with this
+/// workflow's.
+async fn scoped_id_if_needed(
+    core: &PlatformContext,
+    (kind, direction): (Kind, ConnectorDirection),
     workflow: &Map<String, Value>,
     document: &Map<String, Value>,
-    named: &References,
-) -> Result<Option<String>, Error> {
+    referenced: &ConnectorReferences,
+) -> Result<Option<String>, ProvisionError> {
     let (workflow, id) = (text(workflow, "id"), text(document, "id"));
-    let (key, own) = (Key::new(kind, id), format!("{workflow}.{id}"));
-    if named.names(&Key::new(kind, own.as_str())) {
-        // Once given it stays: cursors go by it.
-        return Ok(Some(own));
+    let (key, scoped_id) = (ObjectKey::new(kind, id), format!("{workflow}.{id}"));
+    if referenced.names(&ObjectKey::new(kind, scoped_id.as_str())) {
+        // Once assigned, the ID never changes, because cursors are keyed by it.
+        return Ok(Some(scoped_id));
     }
-    let Some((_, present)) = stored(core, &key).await? else {
+    let Some((_, existing)) = stored(core, &key).await? else {
         return Ok(None);
     };
     let others = core.registry().users_of(&key).await?;
-    let taken = others.iter().any(|other| other != workflow);
+    let is_taken = others.iter().any(|other| other != workflow);
     let mut document = document.clone();
-    core.complete_new(direction, &mut document, present.as_object());
-    Ok((taken && !named.names(&key) && present != Value::Object(document)).then_some(own))
+    core.complete_new(direction, &mut document, existing.as_object());
+    Ok(
+        (is_taken && !referenced.names(&key) && existing != Value::Object(document))
+            .then_some(scoped_id),
+    )
 }
 
-/// Lets a workflow name a source or sink by another id.
+/// Rewrites a workflow's references to a source or sink.
 fn rename(workflow: &mut Map<String, Value>, kind: Kind, from: &str, to: &str) {
-    let asked = sources_asked(workflow).filter(|(_, id)| kind == Kind::Source && *id == from);
-    let asked: Vec<usize> = asked.map(|(at, _)| at).collect();
+    let lookups = lookup_sources(workflow).filter(|(_, id)| kind == Kind::Source && *id == from);
+    let lookups: Vec<usize> = lookups.map(|(index, _)| index).collect();
     let nodes = workflow.get_mut("nodes").and_then(Value::as_array_mut);
     for node in nodes.into_iter().flatten().filter_map(Value::as_object_mut) {
         if text(node, "type") == kind.as_str() && text(node, "ref_id") == from {
             node.insert("ref_id".to_owned(), to.into());
         }
     }
-    for at in asked {
+    for index in lookups {
         let nodes = workflow.get_mut("nodes").and_then(Value::as_array_mut);
         if let Some(source) =
-            nodes.and_then(|nodes| nodes.get_mut(at)?.pointer_mut("/config/source"))
+            nodes.and_then(|nodes| nodes.get_mut(index)?.pointer_mut("/config/source"))
         {
             *source = to.into();
         }
     }
-    let beside = sinks_beside(workflow).filter(|(_, id)| kind == Kind::Sink && *id == from);
-    let beside: Vec<_> = beside.map(|(keys, _)| keys).collect();
-    for keys in beside {
+    let auxiliary = auxiliary_sinks(workflow).filter(|(_, id)| kind == Kind::Sink && *id == from);
+    let auxiliary: Vec<_> = auxiliary.map(|(keys, _)| keys).collect();
+    for keys in auxiliary {
         let (last, before) = keys.split_last().unwrap_or((&"", &[]));
         let mut found = Some(&mut *workflow);
         for key in before {
@@ -130,30 +136,40 @@ fn rename(workflow: &mut Map<String, Value>, kind: Kind, from: &str, to: &str) {
     }
 }
 
-/// Returns a source or sink as the store has it, its secrets open.
-pub(super) async fn stored(core: &Core, key: &Key) -> Result<Option<(Revision, Value)>, Error> {
-    let Some(present) = core.registry().latest(key.kind, &key.id).await? else {
+/// Returns a stored source or sink, with secrets decrypted.
+pub(super) async fn stored(
+    core: &PlatformContext,
+    key: &ObjectKey,
+) -> Result<Option<(Revision, Value)>, ProvisionError> {
+    let Some(existing) = core.registry().latest(key.kind, &key.id).await? else {
         return Ok(None);
     };
-    let open = core.unsealed(key, Value::Object(present.document));
-    Ok(Some((present.version, open.map_err(Error::Secret)?)))
+    let decrypted = core.decrypt_document(key, Value::Object(existing.document));
+    Ok(Some((
+        existing.version,
+        decrypted.map_err(ProvisionError::Secret)?,
+    )))
 }
 
-impl Connection {
-    /// Returns the document with its secrets sealed (I10); references to secrets elsewhere stay as they are.
-    pub(super) fn sealed(&self, core: &Core) -> Result<Map<String, Value>, Error> {
-        let key = core.key.get().ok_or(Error::NoKey)?;
+impl ProvisionedConnection {
+    /// Returns the document with its secrets encrypted (I10). References to external secrets are
+    /// unchanged.
+    pub(super) fn encrypted(
+        &self,
+        core: &PlatformContext,
+    ) -> Result<Map<String, Value>, ProvisionError> {
+        let key = core.key.get().ok_or(ProvisionError::NoKey)?;
         let mut document = self.document.clone();
         if let Some(config) = document.get_mut("config") {
             let secrets = self.secrets(config);
             key.seal_at(config, secrets, &self.key.to_string())
-                .map_err(|error| Error::Secret(format!("a secret {error}")))?;
+                .map_err(|error| ProvisionError::Secret(format!("a secret {error}")))?;
         }
         Ok(document)
     }
 
-    /// Returns a document of the same source or sink as the journal may show it (I10).
-    pub(super) fn shown(&self, document: &Value) -> Value {
+    /// Redacts a document of this source or sink for the audit log (I10).
+    pub(super) fn redacted(&self, document: &Value) -> Value {
         let mut document = document.clone();
         if let Some(config) = document.get_mut("config") {
             for pointer in self.secrets(config) {
@@ -165,7 +181,7 @@ impl Connection {
         document
     }
 
-    /// Returns where in a configuration secrets stand.
+    /// Returns JSON pointers to the secrets in a configuration.
     fn secrets(&self, config: &Value) -> Vec<String> {
         let schema = catalog::schema(self.direction, text(&self.document, "type"));
         let pointers = schema.map_or_else(Vec::new, |schema| secret_pointers(schema, config));

@@ -1,37 +1,38 @@
-//! Who wrote what, for declared workflows of which the store has no record yet: the list of versions and the journal say it.
+//! Infers who last changed a provisioned workflow that has no record yet, from its version history
+//! and the audit log.
 
 use std::collections::BTreeSet;
 
 use hermod_storage::{
-    EntryQuery, Key, Kind, Read,
-    registry::{Entity, Error, Registry, Version},
+    AuditQuery, Kind, ObjectKey, ReadConsistency,
+    registry::{MetadataRegistry, RegistryEntity, RegistryError, WorkflowVersionRecord},
 };
 use serde_json::{Map, Value};
 
-use super::bare;
+use super::normalized;
 
-/// The setting in which the workflows of directories were listed before there were records.
+/// The setting that listed provisioned workflows before provisioning records existed.
 const SETTING: &str = ".provisioned";
 
-/// What the message of a version begins with that came from a file.
+/// Prefix of the message of a version that came from a file.
 pub(super) const FROM: &str = "from ";
 
-/// What is known of a workflow without a record.
-pub(super) struct History {
-    /// Whether a directory has declared it before.
+/// The inferred provisioning state of a workflow that has no record.
+pub(super) struct InferredProvisionState {
+    /// Whether it has been provisioned from a directory before.
     pub(super) was_declared: bool,
-    /// Whether the present version is a person's.
+    /// Whether a user wrote the current version.
     pub(super) is_edited: bool,
-    /// What a file last made of it.
-    declared: Option<Version>,
+    /// The last version that came from a file.
+    declared: Option<WorkflowVersionRecord>,
 }
 
-impl History {
+impl InferredProvisionState {
     pub(super) async fn read(
-        registry: &Registry,
+        registry: &MetadataRegistry,
         workflow: &str,
         listed: &BTreeSet<String>,
-    ) -> Result<Self, Error> {
+    ) -> Result<Self, RegistryError> {
         let versions = registry.versions(workflow).await?;
         let is_edited = versions
             .first()
@@ -46,29 +47,30 @@ impl History {
         })
     }
 
-    /// Returns whether a file says something else of the workflow than when it was last brought in. Where nobody knows, it
-    /// does not: an edit is not undone on a guess.
-    pub(super) fn is_news(&self, workflow: &Map<String, Value>) -> bool {
+    /// Returns whether the file's workflow has changed since it was last provisioned. Returns
+    /// `false` if that is unknown, so that an edit is never undone on a guess.
+    pub(super) fn is_changed(&self, workflow: &Map<String, Value>) -> bool {
         match &self.declared {
-            Some(version) => bare(&version.document) != bare(workflow),
+            Some(version) => normalized(&version.document) != normalized(workflow),
             None => !self.was_declared,
         }
     }
 
-    /// Returns whether a file, and not a person, has last written a source or sink that is not as the file says.
-    pub(super) async fn is_connection_news(
+    /// Returns whether a source or sink that differs from the file was last written by provisioning
+    /// rather than by a user.
+    pub(super) async fn is_connection_changed(
         &self,
-        registry: &Registry,
-        key: &Key,
-    ) -> Result<bool, Error> {
+        registry: &MetadataRegistry,
+        key: &ObjectKey,
+    ) -> Result<bool, RegistryError> {
         if !self.was_declared {
             return Ok(true);
         }
-        let query = EntryQuery {
+        let query = AuditQuery {
             entity_kind: Some(key.kind.as_str().into()),
             entity_id: Some(key.id.clone()),
             limit: 1,
-            ..EntryQuery::default()
+            ..AuditQuery::default()
         };
         let entries = registry.entries(&query).await?;
         Ok(entries
@@ -77,11 +79,13 @@ impl History {
     }
 }
 
-/// Returns the workflows that directories have declared, as far as they were listed.
-pub(super) async fn listed(registry: &Registry) -> Result<BTreeSet<String>, Error> {
-    let key = Key::new(Kind::Setting, SETTING);
-    let object = registry.store().get(&key, Read::Latest).await?;
-    let entity = object.as_ref().map(Entity::read).transpose()?;
+/// Returns the legacy list of provisioned workflows.
+pub(super) async fn legacy_workflow_ids(
+    registry: &MetadataRegistry,
+) -> Result<BTreeSet<String>, RegistryError> {
+    let key = ObjectKey::new(Kind::Setting, SETTING);
+    let object = registry.store().get(&key, ReadConsistency::Latest).await?;
+    let entity = object.as_ref().map(RegistryEntity::read).transpose()?;
     let ids =
         entity.and_then(|entity| serde_json::from_value(entity.document.get("ids")?.clone()).ok());
     Ok(ids.unwrap_or_default())
@@ -92,8 +96,8 @@ mod tests {
     use std::sync::Arc;
 
     use hermod_storage::{
-        Expect, Memory, Transaction,
-        registry::{Audit, Draft},
+        MemoryStore, ObjectPrecondition, StoreTransaction,
+        registry::{AuditAction, WorkflowWrite},
     };
     use serde_json::json;
 
@@ -104,14 +108,14 @@ mod tests {
         workflow.as_object().unwrap().clone()
     }
 
-    async fn save(registry: &Registry, name: &str, user: &str, message: &str) {
-        let audit = Audit {
+    async fn save(registry: &MetadataRegistry, name: &str, user: &str, message: &str) {
+        let audit = AuditAction {
             user: user.into(),
-            ..Audit::of_node("workflow.save")
+            ..AuditAction::of_node("workflow.save")
         };
-        let draft = Draft {
+        let draft = WorkflowWrite {
             document: workflow(name),
-            expect: Expect::Any,
+            expect: ObjectPrecondition::Any,
             message: message.to_owned(),
             ends_draft: false,
             audit,
@@ -120,28 +124,37 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn without_a_record_the_list_of_versions_says_whether_the_file_or_a_person_has_changed() {
-        let registry = Registry::new(Arc::new(Memory::new()));
+    async fn infers_file_or_user_change_from_version_history() {
+        let registry = MetadataRegistry::new(Arc::new(MemoryStore::new()));
         let none = BTreeSet::new();
-        let history = History::read(&registry, "w", &none).await.unwrap();
-        assert!(!history.was_declared && history.is_news(&workflow("a")));
+        let history = InferredProvisionState::read(&registry, "w", &none)
+            .await
+            .unwrap();
+        assert!(!history.was_declared && history.is_changed(&workflow("a")));
 
         save(&registry, "a", "", "from workflows/w.yaml").await;
         save(&registry, "b", "ann", "").await;
-        let history = History::read(&registry, "w", &none).await.unwrap();
+        let history = InferredProvisionState::read(&registry, "w", &none)
+            .await
+            .unwrap();
         assert!(history.was_declared && history.is_edited);
-        assert!(!history.is_news(&workflow("a")), "the edit stays");
-        assert!(history.is_news(&workflow("c")), "the file has changed too");
+        assert!(!history.is_changed(&workflow("a")), "the edit stays");
+        assert!(
+            history.is_changed(&workflow("c")),
+            "the file has changed too"
+        );
     }
 
     #[tokio::test]
-    async fn what_was_listed_and_is_not_there_was_deleted() {
-        let registry = Registry::new(Arc::new(Memory::new()));
-        let key = Key::new(Kind::Setting, SETTING);
-        let written = Transaction::new().put(key, Expect::Any, r#"{"ids":["w"]}"#);
+    async fn listed_but_missing_workflow_counts_as_deleted() {
+        let registry = MetadataRegistry::new(Arc::new(MemoryStore::new()));
+        let key = ObjectKey::new(Kind::Setting, SETTING);
+        let written = StoreTransaction::new().put(key, ObjectPrecondition::Any, r#"{"ids":["w"]}"#);
         registry.commit(written).await.unwrap();
-        let listed = listed(&registry).await.unwrap();
-        let history = History::read(&registry, "w", &listed).await.unwrap();
-        assert!(history.was_declared && !history.is_news(&workflow("a")));
+        let listed = legacy_workflow_ids(&registry).await.unwrap();
+        let history = InferredProvisionState::read(&registry, "w", &listed)
+            .await
+            .unwrap();
+        assert!(history.was_declared && !history.is_changed(&workflow("a")));
     }
 }

@@ -1,80 +1,90 @@
-//! What the store remembers of a declared workflow: what its files have said, and what was made of that.
+//! The provisioning record of a workflow: which file contents were seen, and what was stored for
+//! them.
 
 use std::collections::BTreeMap;
 
 use hermod_storage::{
-    Expect, Key, Kind, Read, Revision, StoreKey, Transaction,
-    registry::{Entity, Error, Registry},
+    Kind, ObjectKey, ObjectPrecondition, ReadConsistency, Revision, StoreKey, StoreTransaction,
+    registry::{MetadataRegistry, RegistryEntity, RegistryError},
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
-/// What the ids of records begin with; the workflow's id follows.
+/// Key prefix of the records; the workflow ID follows.
 const PREFIX: &str = ".declared/";
 
-/// Forms of a file that are remembered (I9).
-const FORMS_MAX: usize = 32;
+/// Maximum number of file versions remembered (I9).
+const FILE_VERSIONS_MAX: usize = 32;
 
-/// Workers whose files are remembered (I9).
+/// Maximum number of workers whose file is remembered (I9).
 const WORKERS_MAX: usize = 64;
 
-/// Marks stand for texts, so that no secret of a file is in the store in the open (I10).
+/// The provisioning record of a workflow. It holds fingerprints rather than contents, so that no
+/// secret from a file is stored in plaintext (I10).
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct Record {
-    /// The file that was brought in last.
+pub(super) struct ProvisionRecord {
+    /// The file that was provisioned last.
     pub(super) file: String,
-    /// What files have said and was brought in, the latest last.
+    /// Fingerprints of the provisioned file versions, oldest first.
     forms: Vec<String>,
-    /// By worker: what the file in its directory last said.
+    /// Fingerprint of the file last seen in each worker's directory.
     seen: BTreeMap<String, String>,
-    /// By part of the document: `workflow`, `sources/ID` or `sinks/ID`.
-    parts: BTreeMap<String, Marks>,
-    /// What a newer version has added.
+    /// Fingerprints by document part: `workflow`, `sources/ID` or `sinks/ID`.
+    parts: BTreeMap<String, PartFingerprints>,
+    /// Fields added by newer versions.
     #[serde(flatten)]
     more: Map<String, Value>,
 }
 
-/// Of a part of a document.
+/// The fingerprints of one part of a document.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Marks {
-    /// What the file said.
+pub(super) struct PartFingerprints {
+    /// Fingerprint of the part in the file.
     pub(super) declared: String,
-    /// What the store had then.
+    /// Fingerprint of the part in the store at that time.
     pub(super) stored: String,
 }
 
-/// What a worker's file says, beside what was said before.
+/// How a worker's file compares with the recorded versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum News {
-    /// What it said at the last start.
-    None,
-    /// What the file of another worker has said before: the latest form, or one that is outdated.
-    Elsewhere { outdated: bool },
-    /// Something new, or something old to which somebody has gone back.
+pub(super) enum FileChange {
+    /// Unchanged since the last start.
+    Unchanged,
+    /// Already provisioned from another worker's file, as the latest or an outdated version.
+    SeenElsewhere { outdated: bool },
+    /// A new version, or a deliberate rollback to an old one.
     Changed,
-    /// Nothing is remembered.
+    /// Nothing is recorded.
     Unknown,
 }
 
-impl Record {
-    /// Reads the record of a workflow, and what must be true when it is written.
-    pub(super) async fn read(registry: &Registry, workflow: &str) -> Result<(Self, Expect), Error> {
-        let object = registry.store().get(&key(workflow), Read::Latest).await?;
+impl ProvisionRecord {
+    /// Reads a workflow's record, and the precondition for writing it back.
+    pub(super) async fn read(
+        registry: &MetadataRegistry,
+        workflow: &str,
+    ) -> Result<(Self, ObjectPrecondition), RegistryError> {
+        let object = registry
+            .store()
+            .get(&key(workflow), ReadConsistency::Latest)
+            .await?;
         let Some(object) = object else {
-            return Ok((Self::default(), Expect::Absent));
+            return Ok((Self::default(), ObjectPrecondition::Absent));
         };
-        let entity = Entity::read(&object)?;
-        // One that is damaged is as if there were none: the list of versions still says who wrote what.
+        let entity = RegistryEntity::read(&object)?;
+        // Treat a corrupt record as missing; the version history still shows who wrote what.
         let record = serde_json::from_value(Value::Object(entity.document)).unwrap_or_default();
-        Ok((record, Expect::Version(object.version)))
+        Ok((record, ObjectPrecondition::Version(object.version)))
     }
 
     /// Returns all records, by workflow.
     pub(super) async fn all(
-        registry: &Registry,
-    ) -> Result<BTreeMap<String, (Self, Revision)>, Error> {
-        let objects = registry.below(Kind::Setting, PREFIX, Read::Latest).await?;
+        registry: &MetadataRegistry,
+    ) -> Result<BTreeMap<String, (Self, Revision)>, RegistryError> {
+        let objects = registry
+            .below(Kind::Setting, PREFIX, ReadConsistency::Latest)
+            .await?;
         let records = objects.into_iter().filter_map(|object| {
             let workflow = object.key.id.strip_prefix(PREFIX)?.to_owned();
             let record = serde_json::from_slice(&object.document).unwrap_or_default();
@@ -83,86 +93,106 @@ impl Record {
         Ok(records.collect())
     }
 
-    /// Returns what writes it.
-    pub(super) fn write(&self, workflow: &str, expect: Expect) -> Transaction {
-        Transaction::new().put(key(workflow), expect, json!(self).to_string())
+    /// Returns a transaction that saves the record.
+    pub(super) fn write(&self, workflow: &str, expect: ObjectPrecondition) -> StoreTransaction {
+        StoreTransaction::new().put(key(workflow), expect, json!(self).to_string())
     }
 
-    /// Says what a worker's file brings.
+    /// Classifies a worker's file.
     ///
-    /// A file that changes on one machine after the other says on the last what the first has said before: that is no news, and
-    /// what people have edited meanwhile stays. Who goes back to an older form means it.
-    pub(super) fn news(&self, worker: &str, form: &str) -> News {
-        let place = |form: &str| self.forms.iter().rposition(|known| known == form);
-        let before = self.seen.get(worker);
+    /// During a rolling update, later machines see a version that the first has already
+    /// provisioned. That is not a change, so edits made meanwhile are kept. A worker that goes back
+    /// to an older version is treated as a deliberate rollback.
+    pub(super) fn classify(&self, worker: &str, fingerprint: &str) -> FileChange {
+        let position = |fingerprint: &str| {
+            self.forms
+                .iter()
+                .rposition(|recorded| recorded == fingerprint)
+        };
+        let previous = self.seen.get(worker);
         if self.forms.is_empty() {
-            return News::Unknown;
+            return FileChange::Unknown;
         }
-        if before.is_some_and(|before| before == form) {
-            return News::None;
+        if previous.is_some_and(|previous| previous == fingerprint) {
+            return FileChange::Unchanged;
         }
-        let Some(now) = place(form) else {
-            return News::Changed;
+        let Some(now) = position(fingerprint) else {
+            return FileChange::Changed;
         };
         let outdated = now + 1 < self.forms.len();
-        let goes_back = before
-            .and_then(|before| place(before))
-            .is_some_and(|before| now < before);
+        let goes_back = previous
+            .and_then(|previous| position(previous))
+            .is_some_and(|previous| now < previous);
         if outdated && goes_back {
-            return News::Changed;
+            return FileChange::Changed;
         }
-        News::Elsewhere { outdated }
+        FileChange::SeenElsewhere { outdated }
     }
 
-    /// Remembers what a worker's file says.
-    pub(super) fn see(&mut self, worker: &str, form: &str) {
-        self.seen.insert(worker.to_owned(), form.to_owned());
+    /// Records the version of a worker's file.
+    pub(super) fn record_seen(&mut self, worker: &str, fingerprint: &str) {
+        self.seen.insert(worker.to_owned(), fingerprint.to_owned());
         while self.seen.len() > WORKERS_MAX {
-            // Whoever is forgotten follows the others.
-            let other = self.seen.keys().find(|known| *known != worker).cloned();
+            // An evicted worker simply follows the others.
+            let other = self
+                .seen
+                .keys()
+                .find(|recorded| *recorded != worker)
+                .cloned();
             other.and_then(|other| self.seen.remove(&other));
         }
     }
 
-    /// Returns whether a worker's directory had a file of the workflow, and forgets that.
-    pub(super) fn lose(&mut self, worker: &str) -> bool {
+    /// Forgets a worker's file, and returns whether it had one.
+    pub(super) fn forget_worker(&mut self, worker: &str) -> bool {
         self.seen.remove(worker).is_some()
     }
 
-    /// Remembers what is brought in.
-    pub(super) fn bring(&mut self, file: &str, form: &str, parts: BTreeMap<String, Marks>) {
+    /// Records a provisioned version.
+    pub(super) fn record_provisioned(
+        &mut self,
+        file: &str,
+        fingerprint: &str,
+        parts: BTreeMap<String, PartFingerprints>,
+    ) {
         file.clone_into(&mut self.file);
-        self.forms.push(form.to_owned());
-        let old = self.forms.len().saturating_sub(FORMS_MAX);
-        self.forms.drain(..old);
+        self.forms.push(fingerprint.to_owned());
+        let excess = self.forms.len().saturating_sub(FILE_VERSIONS_MAX);
+        self.forms.drain(..excess);
         self.parts = parts;
     }
 
-    /// Returns what is known of a part.
-    pub(super) fn part(&self, name: &str) -> Option<&Marks> {
+    /// Returns the recorded fingerprints of a part.
+    pub(super) fn part(&self, name: &str) -> Option<&PartFingerprints> {
         self.parts.get(name)
     }
 }
 
-impl Marks {
-    /// Whether the file says something else than when it was last brought in.
-    pub(super) fn is_news(&self, known: Option<&Self>) -> bool {
-        known.is_none_or(|known| known.declared != self.declared)
+impl PartFingerprints {
+    /// Returns whether the file has changed since it was last provisioned.
+    pub(super) fn is_changed(&self, recorded: Option<&Self>) -> bool {
+        recorded.is_none_or(|recorded| recorded.declared != self.declared)
     }
 
-    /// Whether the store has something else than was brought in last, and than the file says.
-    pub(super) fn is_edited(&self, known: Option<&Self>, found: Option<&String>) -> bool {
+    /// Returns whether the stored part differs from both the last provisioned version and the file.
+    pub(super) fn is_edited(&self, recorded: Option<&Self>, found: Option<&String>) -> bool {
         let is_ours = |found: &String| {
-            *found == self.stored || known.is_some_and(|known| known.stored == *found)
+            *found == self.stored || recorded.is_some_and(|recorded| recorded.stored == *found)
         };
         found.is_some_and(|found| !is_ours(found))
     }
 
-    /// Returns what is remembered: what was edited, and is left so, stays known as edited.
-    pub(super) fn kept(self, known: Option<&Self>, found: Option<&String>, is_news: bool) -> Self {
-        match known {
-            Some(known) if !is_news && found != Some(&self.stored) => Self {
-                stored: known.stored.clone(),
+    /// Returns the fingerprints to record. A manual edit that is left in place remains detectable
+    /// as one.
+    pub(super) fn updated(
+        self,
+        recorded: Option<&Self>,
+        found: Option<&String>,
+        is_changed: bool,
+    ) -> Self {
+        match recorded {
+            Some(recorded) if !is_changed && found != Some(&self.stored) => Self {
+                stored: recorded.stored.clone(),
                 ..self
             },
             _ => self,
@@ -170,12 +200,12 @@ impl Marks {
     }
 }
 
-fn key(workflow: &str) -> Key {
-    Key::new(Kind::Setting, format!("{PREFIX}{workflow}"))
+fn key(workflow: &str) -> ObjectKey {
+    ObjectKey::new(Kind::Setting, format!("{PREFIX}{workflow}"))
 }
 
-/// Returns what stands for a document, however its members are ordered.
-pub(super) fn mark(key: &StoreKey, document: &Value) -> String {
+/// Returns a keyed fingerprint of a document that is independent of key order.
+pub(super) fn fingerprint_document(key: &StoreKey, document: &Value) -> String {
     let mut document = document.clone();
     document.sort_all_objects();
     key.mark(document.to_string().as_bytes())
@@ -185,89 +215,105 @@ pub(super) fn mark(key: &StoreKey, document: &Value) -> String {
 mod tests {
     use super::*;
 
-    /// Brings in forms, one after the other, as one worker sees them.
-    fn brought(forms: &[&str]) -> Record {
-        let mut record = Record::default();
-        for form in forms {
-            record.bring("w.yaml", form, BTreeMap::new());
-            record.see("first", form);
+    /// Provisions the given file versions in order, as seen by one worker.
+    fn provisioned(forms: &[&str]) -> ProvisionRecord {
+        let mut record = ProvisionRecord::default();
+        for fingerprint in forms {
+            record.record_provisioned("w.yaml", fingerprint, BTreeMap::new());
+            record.record_seen("first", fingerprint);
         }
         record
     }
 
     #[test]
-    fn a_file_is_news_once_and_again_when_somebody_goes_back() {
-        assert_eq!(Record::default().news("first", "a"), News::Unknown);
-        let record = brought(&["a", "b"]);
-        assert_eq!(record.news("first", "b"), News::None);
-        assert_eq!(record.news("first", "a"), News::Changed, "it went back");
-        assert_eq!(record.news("first", "c"), News::Changed);
+    fn file_counts_as_changed_once_and_again_on_rollback() {
+        assert_eq!(
+            ProvisionRecord::default().classify("first", "a"),
+            FileChange::Unknown
+        );
+        let record = provisioned(&["a", "b"]);
+        assert_eq!(record.classify("first", "b"), FileChange::Unchanged);
+        assert_eq!(
+            record.classify("first", "a"),
+            FileChange::Changed,
+            "it went back"
+        );
+        assert_eq!(record.classify("first", "c"), FileChange::Changed);
     }
 
     #[test]
-    fn machines_that_are_brought_up_to_date_one_by_one_bring_nothing_twice() {
-        let mut record = brought(&["a"]);
+    fn rolling_update_provisions_each_version_once() {
+        let mut record = provisioned(&["a"]);
         assert_eq!(
-            record.news("second", "a"),
-            News::Elsewhere { outdated: false }
+            record.classify("second", "a"),
+            FileChange::SeenElsewhere { outdated: false }
         );
-        record.see("second", "a");
-        record.bring("w.yaml", "b", BTreeMap::new());
-        record.see("first", "b");
+        record.record_seen("second", "a");
+        record.record_provisioned("w.yaml", "b", BTreeMap::new());
+        record.record_seen("first", "b");
         assert_eq!(
-            record.news("second", "a"),
-            News::None,
+            record.classify("second", "a"),
+            FileChange::Unchanged,
             "its file is as it was"
         );
         assert_eq!(
-            record.news("second", "b"),
-            News::Elsewhere { outdated: false }
+            record.classify("second", "b"),
+            FileChange::SeenElsewhere { outdated: false }
         );
-        record.bring("w.yaml", "c", BTreeMap::new());
+        record.record_provisioned("w.yaml", "c", BTreeMap::new());
         assert_eq!(
-            record.news("second", "b"),
-            News::Elsewhere { outdated: true }
+            record.classify("second", "b"),
+            FileChange::SeenElsewhere { outdated: true }
         );
         assert_eq!(
-            record.news("third", "a"),
-            News::Elsewhere { outdated: true }
+            record.classify("third", "a"),
+            FileChange::SeenElsewhere { outdated: true }
         );
-        // Everybody goes back, the second after the first.
-        record.see("second", "c");
-        record.bring("w.yaml", "a", BTreeMap::new());
+        // Both roll back, the second after the first.
+        record.record_seen("second", "c");
+        record.record_provisioned("w.yaml", "a", BTreeMap::new());
         assert_eq!(
-            record.news("second", "a"),
-            News::Elsewhere { outdated: false }
+            record.classify("second", "a"),
+            FileChange::SeenElsewhere { outdated: false }
         );
     }
 
     #[test]
-    fn i9_what_is_remembered_is_bounded() {
-        let mut record = Record::default();
+    fn i9_record_size_is_bounded() {
+        let mut record = ProvisionRecord::default();
         for number in 0..200 {
-            record.bring("w.yaml", &number.to_string(), BTreeMap::new());
-            record.see(&number.to_string(), "x");
+            record.record_provisioned("w.yaml", &number.to_string(), BTreeMap::new());
+            record.record_seen(&number.to_string(), "x");
         }
         assert_eq!(
             (record.forms.len(), record.seen.len()),
-            (FORMS_MAX, WORKERS_MAX)
+            (FILE_VERSIONS_MAX, WORKERS_MAX)
         );
         assert_eq!(
-            record.news("199", "199"),
-            News::Elsewhere { outdated: false }
+            record.classify("199", "199"),
+            FileChange::SeenElsewhere { outdated: false }
         );
     }
 
     #[test]
-    fn i10_a_mark_says_nothing_of_a_document_and_knows_no_order() {
+    fn i10_fingerprint_is_keyed_and_ignores_key_order() {
         let key = StoreKey::from_bytes(&[7; 32]).unwrap();
         let other = StoreKey::from_bytes(&[8; 32]).unwrap();
         let (one, same) = (
             json!({"a": 1, "b": {"c": 2, "d": 3}}),
             json!({"b": {"d": 3, "c": 2}, "a": 1}),
         );
-        assert_eq!(mark(&key, &one), mark(&key, &same));
-        assert_ne!(mark(&key, &one), mark(&key, &json!({"a": 1})));
-        assert_ne!(mark(&key, &one), mark(&other, &one));
+        assert_eq!(
+            fingerprint_document(&key, &one),
+            fingerprint_document(&key, &same)
+        );
+        assert_ne!(
+            fingerprint_document(&key, &one),
+            fingerprint_document(&key, &json!({"a": 1}))
+        );
+        assert_ne!(
+            fingerprint_document(&key, &one),
+            fingerprint_document(&other, &one)
+        );
     }
 }

@@ -1,78 +1,80 @@
-//! One node under each worker's id: two would each take the other's workflows for their own.
+//! Ensures that only one node uses each worker ID. Two nodes would each treat the other's workflows
+//! as their own.
 
 use std::time::Duration;
 
-use hermod_api::Code;
-use hermod_storage::{Kind, Read, StoreError, StoreErrorKind, registry};
+use hermod_api::ErrorCode;
+use hermod_storage::{Kind, ReadConsistency, StoreError, StoreErrorKind, registry};
 use serde_json::Value;
 
 use crate::{
-    failure::Failure,
+    error::CommandError,
     platform::{
-        core::Core,
-        leases::Taken,
-        life::{SEEN, SINCE},
-        span::Span,
+        context::PlatformContext,
+        duration::CoarseDuration,
+        heartbeat::{SEEN, SINCE},
+        leases::AcquiredLease,
     },
 };
 
-/// Between two looks whether whoever has the id still lives.
-const LOOK_EVERY: Duration = Duration::from_millis(250);
+/// Interval between checks of whether the current holder of the ID is alive.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// What to do for whoever is refused.
-const HINT: &str = "start this node with a `--worker-guid` of its own, or stop the other one; one that has crashed is forgotten after `--lease-ttl`";
+/// Hint for a node whose worker ID is already in use.
+const HINT: &str = "start this node with a unique `--worker-guid`, or stop the other one; a crashed node's claim \
+ expires after `--lease-ttl`";
 
-/// The worker's id, held by this process.
-pub(in crate::platform) struct Claim {
-    taken: Taken,
-    /// Another node has it; that was said.
+/// This process's claim on its worker ID.
+pub(in crate::platform) struct WorkerIdClaim {
+    lease: AcquiredLease,
+    /// Whether another node has taken the ID, which has already been logged.
     lost: bool,
 }
 
-/// Who works under an id, as far as the store knows.
+/// The node that uses a worker ID, according to the store.
 #[derive(Clone)]
-struct Holder {
+struct WorkerIdHolder {
     name: String,
     since_ms: Option<u64>,
-    /// Grows as long as it lives: when it was last heard of, and when its lease ends.
-    signs: [u64; 2],
+    /// The last heartbeat and the lease expiry. They advance as long as the node is alive.
+    liveness: [u64; 2],
 }
 
-impl Holder {
-    fn has_lived_since(&self, first: &Self) -> bool {
-        let mut signs = first.signs.iter().zip(self.signs);
-        signs.any(|(before, now)| now > *before)
+impl WorkerIdHolder {
+    fn has_advanced_since(&self, first: &Self) -> bool {
+        let mut liveness = first.liveness.iter().zip(self.liveness);
+        liveness.any(|(before, now)| now > *before)
     }
 }
 
-/// A store that is away is waited for.
-fn away(error: StoreError) -> Result<(), Failure> {
+/// Ignores errors from an unreachable store, so that the caller retries.
+fn ignore_unavailable(error: StoreError) -> Result<(), CommandError> {
     match error.kind() {
         StoreErrorKind::Unavailable | StoreErrorKind::Unknown => Ok(()),
-        _ => Err(Failure::new(Code::Store, error)),
+        _ => Err(CommandError::new(ErrorCode::Store, error)),
     }
 }
 
-/// Name of the lease on a worker's id.
-fn lease_of(worker: &str) -> String {
+/// Returns the name of the lease on a worker ID.
+fn worker_lease(worker: &str) -> String {
     format!("worker/{worker}")
 }
 
-impl Claim {
-    /// Takes the id of this node's worker. A node that is started again has it at once; where another one was heard of
-    /// lately, it is waited whether it lives.
+impl WorkerIdClaim {
+    /// Claims this node's worker ID. A restarted node gets it immediately. If another node used it
+    /// recently, waits to see whether that node is alive.
     ///
     /// # Errors
-    /// While another node lives under the id.
-    pub(in crate::platform) async fn take(core: &Core) -> Result<Self, Failure> {
-        let mut first: Option<Holder> = None;
+    /// Fails if another live node uses the ID.
+    pub(in crate::platform) async fn acquire(core: &PlatformContext) -> Result<Self, CommandError> {
+        let mut first: Option<WorkerIdHolder> = None;
         loop {
-            match holder(core).await {
-                Ok(None) => match core.leases.take(&lease_of(&core.guid)).await {
-                    Ok(Some(taken)) => return Ok(Self { taken, lost: false }),
-                    // Somebody was faster, and is seen at the next look.
+            match find_holder(core).await {
+                Ok(None) => match core.leases.acquire(&worker_lease(&core.guid)).await {
+                    Ok(Some(lease)) => return Ok(Self { lease, lost: false }),
+                    // Another node won the race; the next iteration sees it.
                     Ok(None) => {}
-                    Err(error) => away(error)?,
+                    Err(error) => ignore_unavailable(error)?,
                 },
                 Ok(Some(holder)) => {
                     let first = first.get_or_insert_with(|| {
@@ -80,34 +82,37 @@ impl Claim {
                         tracing::info!(
                             worker,
                             node,
-                            "another node was heard of lately under the id of this worker: waiting whether it lives"
+                            "another node recently used this worker ID; waiting to see whether \
+                             it is still alive"
                         );
                         holder.clone()
                     });
-                    if holder.has_lived_since(first) {
-                        return Err(refusal(core, &holder));
+                    if holder.has_advanced_since(first) {
+                        return Err(id_in_use_error(core, &holder));
                     }
                 }
-                Err(registry::Error::Store(error)) => away(error)?,
-                Err(error) => return Err(Failure::new(Code::Store, error)),
+                Err(registry::RegistryError::Store(error)) => ignore_unavailable(error)?,
+                Err(error) => return Err(CommandError::new(ErrorCode::Store, error)),
             }
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
-    /// Returns whether this process still has the id; one that was lost while the store was away is taken again.
-    pub(super) async fn holds(&mut self, core: &Core) -> Result<bool, StoreError> {
-        if !self.taken.lost.is_cancelled() {
+    /// Returns whether this process still holds the ID. Reacquires it if it was lost while the
+    /// store was unreachable.
+    pub(super) async fn is_held(&mut self, core: &PlatformContext) -> Result<bool, StoreError> {
+        if !self.lease.lost.is_cancelled() {
             return Ok(true);
         }
-        match core.leases.take(&lease_of(&core.guid)).await? {
-            Some(taken) => *self = Self { taken, lost: false },
+        match core.leases.acquire(&worker_lease(&core.guid)).await? {
+            Some(lease) => *self = Self { lease, lost: false },
             None if self.lost => return Ok(false),
             None => {
                 self.lost = true;
                 tracing::error!(
                     worker = core.guid,
-                    "another node works under the id of this worker: this one runs nothing until it is gone; {HINT}"
+                    "another node is using this worker ID, so this node runs no workflows until \
+                     it stops; {HINT}"
                 );
                 return Ok(false);
             }
@@ -115,22 +120,24 @@ impl Claim {
         Ok(true)
     }
 
-    /// Gives the id back: another node may have it at once.
-    pub(super) async fn release(&self, core: &Core) {
-        core.leases.release(&lease_of(&core.guid)).await;
+    /// Releases the ID, so that another node can claim it immediately.
+    pub(super) async fn release(&self, core: &PlatformContext) {
+        core.leases.release(&worker_lease(&core.guid)).await;
     }
 }
 
-/// Finds another node that may live under the id of this one's worker.
-async fn holder(core: &Core) -> Result<Option<Holder>, registry::Error> {
+/// Returns another node that may be alive and using this worker ID.
+async fn find_holder(
+    core: &PlatformContext,
+) -> Result<Option<WorkerIdHolder>, registry::RegistryError> {
     let now_ms = core.store().now_ms();
-    let name = lease_of(&core.guid);
-    let lease = core.store().lease(&name, Read::Latest).await?;
+    let name = worker_lease(&core.guid);
+    let lease = core.store().lease(&name, ReadConsistency::Latest).await?;
     let owner = lease.as_ref().and_then(|lease| lease.live_owner(now_ms));
     let owner = owner.filter(|owner| owner.node != core.owner.node);
     let until_ms = lease.as_ref().filter(|_| owner.is_some());
     let until_ms = until_ms.map_or(0, |lease| lease.until_ms);
-    // Nodes of earlier versions have no lease on it, and say that they live.
+    // Older versions take no lease on the ID, and only send heartbeats.
     let worker = core.registry().latest(Kind::Worker, &core.guid).await?;
     let number = |name: &str| worker.as_ref()?.document.get(name).and_then(Value::as_u64);
     let other = worker.as_ref().and_then(|worker| worker.text("node"));
@@ -141,21 +148,21 @@ async fn holder(core: &Core) -> Result<Option<Holder>, registry::Error> {
         return Ok(None);
     }
     let name = worker.as_ref().and_then(|worker| worker.text("name"));
-    Ok(Some(Holder {
+    Ok(Some(WorkerIdHolder {
         name: name.filter(|_| is_other).unwrap_or("?").to_owned(),
         since_ms: number(SINCE).filter(|_| is_other),
-        signs: [seen_ms.unwrap_or(0), until_ms],
+        liveness: [seen_ms.unwrap_or(0), until_ms],
     }))
 }
 
-fn refusal(core: &Core, holder: &Holder) -> Failure {
+fn id_in_use_error(core: &PlatformContext, holder: &WorkerIdHolder) -> CommandError {
     let since = holder
         .since_ms
-        .map(|since| Span::between(since, core.store().now_ms()));
+        .map(|since| CoarseDuration::between(since, core.store().now_ms()));
     let since = since.map_or_else(String::new, |span| format!(" for {span}"));
     let message = format!(
-        "worker id `{}` is taken: node `{}` has worked under it{since}, and lives",
+        "worker ID `{}` is in use: node `{}` is alive and has been using it{since}",
         core.guid, holder.name
     );
-    Failure::new(Code::Configuration, message).with_hint(HINT)
+    CommandError::new(ErrorCode::Configuration, message).with_hint(HINT)
 }

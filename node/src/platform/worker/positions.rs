@@ -1,4 +1,4 @@
-//! Positions of sources as the store keeps them, for whoever runs a workflow next.
+//! Source positions saved in the metadata store, for the workflow's next owner.
 
 use std::{
     collections::HashMap,
@@ -8,43 +8,46 @@ use std::{
 use async_trait::async_trait;
 use base64::{Engine as _, engine::general_purpose::STANDARD as BASE64};
 use bytes::Bytes;
-use hermod_engine::{Overtaken, Replica};
+use hermod_engine::{OwnerFenced, PositionReplica};
 use hermod_sdk::{Position, SourceOpener};
-use hermod_storage::{Answer, Expect, Key, Kind, Operation, Read, Refusal, Transaction};
+use hermod_storage::{
+    Kind, ObjectKey, ObjectPrecondition, OperationOutcome, OperationRejection, ReadConsistency,
+    StoreOperation, StoreTransaction,
+};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use tokio::sync::oneshot;
 
 use super::super::{
-    core::{Core, lease_of},
-    reads::CONNECTORS,
+    compatibility::CONNECTORS,
+    context::{PlatformContext, workflow_lease_name},
 };
 
-/// A source's position as the store keeps it.
+/// A source checkpoint in the metadata store.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(super) struct Checkpoint {
-    /// Generation of the source's positions, the same for all owners.
+pub(super) struct StoredSourceCheckpoint {
+    /// Generation of the source's positions, shared by all owners.
     pub(super) generation: u64,
-    /// The position in base64, once there is one.
+    /// The base64-encoded position, once there is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) position: Option<String>,
-    /// The same in the newest encoding, where `position` is for members that do not read that. They leave it out when they
-    /// write.
+    /// The position in the newest encoding, if `position` uses an older one for older members. They
+    /// drop this field when they write.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) newest: Option<String>,
-    /// What the workflow's nodes remember at the position, in base64, where another node may go on with it. Members that do not know it
-    /// leave it out when they write.
+    /// The base64-encoded operator state at the position, if another node can resume from it. Older
+    /// members drop this field when they write.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) remembered: Option<String>,
-    /// Epoch of the lease under which it was kept.
+    /// Epoch of the lease under which it was saved.
     pub(super) epoch: u64,
 }
 
-impl Checkpoint {
+impl StoredSourceCheckpoint {
     /// Returns the position, if there is one.
     ///
     /// # Errors
-    /// What is wrong with one that cannot be read: to begin anew instead would deliver everything again.
+    /// Fails if it cannot be decoded. Starting over instead would redeliver everything.
     pub(super) fn position(&self) -> Result<Option<Position>, String> {
         let Some(text) = self.newest.as_ref().or(self.position.as_ref()) else {
             return Ok(None);
@@ -54,25 +57,26 @@ impl Checkpoint {
         Ok(Some(position))
     }
 
-    /// Returns what the workflow's nodes remember at the position.
+    /// Returns the operator state at the position.
     ///
     /// # Errors
-    /// Why it cannot be read: to begin anew instead would lose what was counted.
-    pub(super) fn remembered(&self) -> Result<Option<Bytes>, String> {
+    /// Fails if it cannot be decoded. Starting over instead would lose the accumulated state.
+    pub(super) fn operator_state(&self) -> Result<Option<Bytes>, String> {
         let bytes = self.remembered.as_ref().map(|text| BASE64.decode(text));
         let bytes = bytes.transpose().map_err(|error| error.to_string())?;
         Ok(bytes.map(Bytes::from))
     }
 }
 
-/// Id of the checkpoint of a workflow's source.
-pub(super) fn checkpoint_key(workflow: &str, source: &str) -> Key {
-    Key::new(Kind::Checkpoint, format!("{workflow}/{source}"))
+/// Returns the key of the checkpoint of a workflow's source.
+pub(super) fn checkpoint_key(workflow: &str, source: &str) -> ObjectKey {
+    ObjectKey::new(Kind::Checkpoint, format!("{workflow}/{source}"))
 }
 
-/// Whether another node may go on with a workflow whose nodes remember things: the store has all of that.
-pub(in crate::platform) async fn is_saved(
-    core: &Core,
+/// Returns whether the store holds a stateful workflow's operator state, so that another node can
+/// resume it.
+pub(in crate::platform) async fn has_saved_state(
+    core: &PlatformContext,
     workflow: &str,
     document: &Map<String, Value>,
 ) -> bool {
@@ -83,123 +87,130 @@ pub(in crate::platform) async fn is_saved(
         return false;
     };
     let key = checkpoint_key(workflow, source);
-    let found = core.store().get(&key, Read::Local);
-    let checkpoint = found
-        .await
-        .ok()
-        .flatten()
-        .and_then(|object| serde_json::from_slice::<Checkpoint>(&object.document).ok());
+    let found = core.store().get(&key, ReadConsistency::Local);
+    let checkpoint =
+        found.await.ok().flatten().and_then(|object| {
+            serde_json::from_slice::<StoredSourceCheckpoint>(&object.document).ok()
+        });
     checkpoint.is_some_and(|checkpoint| checkpoint.remembered.is_some())
 }
 
-/// Bytes of all that nodes remember in one submission, beside the first.
-const REMEMBERED_BYTES_MAX: usize = 1 << 20;
+/// Maximum bytes of operator state per submission. The first checkpoint may exceed it.
+const STATE_BYTES_MAX: usize = 1 << 20;
 
-struct Pending {
-    checkpoint: Checkpoint,
-    waiters: Vec<oneshot::Sender<Result<(), Overtaken>>>,
+struct PendingCheckpoint {
+    checkpoint: StoredSourceCheckpoint,
+    waiters: Vec<oneshot::Sender<Result<(), OwnerFenced>>>,
 }
 
-/// Positions that the store is still to be told.
+/// Checkpoints that are waiting to be written to the store.
 #[derive(Default)]
-pub(super) struct Positions {
-    pending: Mutex<HashMap<Key, Pending>>,
+pub(super) struct PendingCheckpoints {
+    pending: Mutex<HashMap<ObjectKey, PendingCheckpoint>>,
 }
 
-impl Positions {
-    /// Returns at most `most` of them with what tells the store.
+impl PendingCheckpoints {
+    /// Appends write operations for up to `limit` checkpoints, and returns those checkpoints.
     pub(super) fn operations(
         &self,
-        most: usize,
-        operations: &mut Vec<Operation>,
-    ) -> Vec<(Key, Checkpoint)> {
+        limit: usize,
+        operations: &mut Vec<StoreOperation>,
+    ) -> Vec<(ObjectKey, StoredSourceCheckpoint)> {
         let pending = self.lock();
         let (mut keys, mut bytes) = (Vec::new(), 0);
-        for (key, pending) in pending.iter().take(most) {
-            let remembered = pending
+        for (key, pending) in pending.iter().take(limit) {
+            let state = pending
                 .checkpoint
                 .remembered
                 .as_ref()
                 .map_or(0, String::len);
-            if bytes > 0 && bytes + remembered > REMEMBERED_BYTES_MAX {
-                // It goes with the next ones.
+            if bytes > 0 && bytes + state > STATE_BYTES_MAX {
+                // Sent with the next batch.
                 continue;
             }
-            bytes += remembered;
+            bytes += state;
             let workflow = key.id.split('/').next().unwrap_or_default();
-            // I5: a position carries the epoch under which it was reached, and the store refuses an older one.
-            let transaction = Transaction::new()
-                .guard(lease_of(workflow), pending.checkpoint.epoch)
+            // I5: a position carries the epoch under which it was reached, and the store rejects
+            // older epochs.
+            let transaction = StoreTransaction::new()
+                .guard(workflow_lease_name(workflow), pending.checkpoint.epoch)
                 .put(
                     key.clone(),
-                    Expect::Any,
+                    ObjectPrecondition::Any,
                     json!(pending.checkpoint).to_string(),
                 );
-            operations.push(Operation::Commit(transaction));
+            operations.push(StoreOperation::Commit(transaction));
             keys.push((key.clone(), pending.checkpoint.clone()));
         }
         keys
     }
 
-    /// Takes the store's answer to one of them.
-    pub(super) fn settle(&self, key: &Key, sent: &Checkpoint, answer: &Answer) {
+    /// Handles the store's response for one checkpoint.
+    pub(super) fn complete(
+        &self,
+        key: &ObjectKey,
+        sent: &StoredSourceCheckpoint,
+        answer: &OperationOutcome,
+    ) {
         let result = match answer {
-            Answer::Committed { .. } => Ok(()),
-            Answer::Refused(refusal @ Refusal::Stale { .. }) => Err(Overtaken {
-                reason: refusal.to_string(),
-            }),
+            OperationOutcome::Committed { .. } => Ok(()),
+            OperationOutcome::Refused(rejection @ OperationRejection::Stale { .. }) => {
+                Err(OwnerFenced {
+                    reason: rejection.to_string(),
+                })
+            }
             other => {
-                tracing::warn!(%key, answer = ?other, "a position was not kept; trying again");
+                tracing::warn!(%key, answer = ?other, "cannot save source position; retrying");
                 return;
             }
         };
         let mut checkpoints = self.lock();
-        // A newer one that came meanwhile is sent next; its waiters wait on.
+        // If a newer checkpoint arrived meanwhile, it is sent next and the waiters keep waiting.
         if let Some(pending) = checkpoints.get(key)
             && pending.checkpoint == *sent
             && let Some(pending) = checkpoints.remove(key)
         {
             for waiter in pending.waiters {
-                // Whoever waited may have been stopped.
+                // The waiter may have been stopped.
                 drop(waiter.send(result.clone()));
             }
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, HashMap<Key, Pending>> {
+    fn lock(&self) -> MutexGuard<'_, HashMap<ObjectKey, PendingCheckpoint>> {
         self.pending.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// Keeps the positions of one workflow's source in the store.
+/// Replicates the positions of one workflow's source to the store.
 pub(super) struct StoreReplica {
-    pub(super) positions: Arc<Positions>,
-    pub(super) key: Key,
+    pub(super) positions: Arc<PendingCheckpoints>,
+    pub(super) key: ObjectKey,
     /// Generation of the source's positions.
     pub(super) generation: u64,
     /// Epoch of the lease under which the workflow runs.
     pub(super) epoch: u64,
-    /// The source, and what the members of the cluster read of its positions.
+    /// The source, which can encode positions for older members.
     pub(super) source: SourceOpener,
-    /// What the workflow's nodes remembered where it goes on.
-    pub(super) remembered: Option<Bytes>,
-    pub(super) core: Arc<Core>,
+    /// The operator state that the workflow resumes from.
+    pub(super) operator_state: Option<Bytes>,
+    pub(super) core: Arc<PlatformContext>,
 }
 
 impl StoreReplica {
-    fn checkpoint(&self, position: &Position) -> Checkpoint {
-        let written = |position: &Position| Some(BASE64.encode(position.to_bytes()));
-        let earlier = match &self.source {
-            SourceOpener::Pull(source) if !self.core.reads.all_read(CONNECTORS) => {
+    fn checkpoint(&self, position: &Position) -> StoredSourceCheckpoint {
+        let encode = |position: &Position| Some(BASE64.encode(position.to_bytes()));
+        let legacy = match &self.source {
+            SourceOpener::Pull(source) if !self.core.compatibility.all_support(CONNECTORS) => {
                 source.earlier(position)
             }
             SourceOpener::Pull(_) | SourceOpener::Push { .. } => None,
         };
-        let (position, newest) = match &earlier {
-            Some(earlier) => (written(earlier), written(position)),
-            None => (written(position), None),
+        let (position, newest) = match &legacy {
+            Some(legacy) => (encode(legacy), encode(position)),
+            None => (encode(position), None),
         };
-        Checkpoint {
+        StoredSourceCheckpoint {
             generation: self.generation,
             position,
             newest,
@@ -208,58 +219,59 @@ impl StoreReplica {
         }
     }
 
-    async fn keep_checkpoint(&self, checkpoint: Checkpoint) -> Result<(), Overtaken> {
-        let (waiter, kept) = oneshot::channel();
+    async fn save_checkpoint(&self, checkpoint: StoredSourceCheckpoint) -> Result<(), OwnerFenced> {
+        let (waiter, stored) = oneshot::channel();
         {
             let mut checkpoints = self.positions.lock();
-            let pending = checkpoints
-                .entry(self.key.clone())
-                .or_insert_with(|| Pending {
-                    checkpoint: checkpoint.clone(),
-                    waiters: Vec::new(),
-                });
-            // I5: nobody is told that a position is kept because another owner's is.
+            let pending =
+                checkpoints
+                    .entry(self.key.clone())
+                    .or_insert_with(|| PendingCheckpoint {
+                        checkpoint: checkpoint.clone(),
+                        waiters: Vec::new(),
+                    });
+            // I5: never confirm a position on the strength of another owner's.
             if pending.checkpoint.epoch > self.epoch {
-                return Err(overtaken(&self.key));
+                return Err(fenced(&self.key));
             }
             if pending.checkpoint.epoch < self.epoch {
                 for waiter in pending.waiters.drain(..) {
-                    // Whoever waited may have been stopped.
-                    drop(waiter.send(Err(overtaken(&self.key))));
+                    // The waiter may have been stopped.
+                    drop(waiter.send(Err(fenced(&self.key))));
                 }
             }
             pending.checkpoint = checkpoint;
             pending.waiters.retain(|waiter| !waiter.is_closed());
             pending.waiters.push(waiter);
         }
-        kept.await.unwrap_or_else(|_| {
+        stored.await.unwrap_or_else(|_| {
             let reason = "the worker has stopped".to_owned();
-            Err(Overtaken { reason })
+            Err(OwnerFenced { reason })
         })
     }
 }
 
 #[async_trait]
-impl Replica for StoreReplica {
-    async fn keep(&self, position: &Position) -> Result<(), Overtaken> {
-        self.keep_checkpoint(self.checkpoint(position)).await
+impl PositionReplica for StoreReplica {
+    async fn keep(&self, position: &Position) -> Result<(), OwnerFenced> {
+        self.save_checkpoint(self.checkpoint(position)).await
     }
 
-    async fn keep_with(&self, position: &Position, remembered: &Bytes) -> Result<(), Overtaken> {
-        let checkpoint = Checkpoint {
-            remembered: Some(BASE64.encode(remembered)),
+    async fn keep_with(&self, position: &Position, state: &Bytes) -> Result<(), OwnerFenced> {
+        let checkpoint = StoredSourceCheckpoint {
+            remembered: Some(BASE64.encode(state)),
             ..self.checkpoint(position)
         };
-        self.keep_checkpoint(checkpoint).await
+        self.save_checkpoint(checkpoint).await
     }
 
     fn remembered(&self) -> Option<Bytes> {
-        self.remembered.clone()
+        self.operator_state.clone()
     }
 }
 
-fn overtaken(key: &Key) -> Overtaken {
-    Overtaken {
-        reason: format!("a newer owner keeps the position of `{}`", key.id),
+fn fenced(key: &ObjectKey) -> OwnerFenced {
+    OwnerFenced {
+        reason: format!("the position of `{}` now belongs to a newer owner", key.id),
     }
 }

@@ -1,5 +1,5 @@
-//! What a worker tells the store, together and at most once a second: that it lives, where its sources are, how its
-//! workflows are, and what waits on its disk.
+//! A worker's reports to the store, batched at most once a second: its heartbeat, source positions,
+//! workflow statuses and the backlogs on its disk.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -11,9 +11,12 @@ use std::{
 };
 
 use bytes::Bytes;
-use hermod_api::platform::{WorkflowState, extended::WorkflowStatus};
-use hermod_engine::{Replica, SourcePlan, Workflow};
-use hermod_storage::{Answer, Expect, Key, Kind, Operation, Refusal, Revision, Transaction};
+use hermod_api::platform::{WorkflowState, extended::ExtendedWorkflowStatus};
+use hermod_engine::{PositionReplica, SourcePlan, Workflow};
+use hermod_storage::{
+    Kind, ObjectKey, ObjectPrecondition, OperationOutcome, OperationRejection, Revision,
+    StoreOperation, StoreTransaction,
+};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tokio::{sync::Notify, time::Instant};
@@ -21,32 +24,32 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     super::{
-        core::{Core, lease_of},
-        life, status,
-        vacancy::Vacancy,
+        context::{PlatformContext, workflow_lease_name},
+        heartbeat, status,
+        unassigned::UnassignedReason,
     },
-    positions::{Positions, StoreReplica, checkpoint_key},
+    positions::{PendingCheckpoints, StoreReplica, checkpoint_key},
 };
 
-/// Between two commands.
-const EVERY: Duration = Duration::from_secs(1);
+/// Interval between batches.
+const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Between two signs of life.
-const ALIVE_EVERY: Duration = Duration::from_secs(2);
+/// Interval between heartbeats.
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Between two reports of a workflow in which only figures have changed.
-const FIGURES_EVERY: Duration = Duration::from_secs(10);
+/// Interval between status reports for a workflow whose only changes are metrics.
+const METRICS_INTERVAL: Duration = Duration::from_secs(10);
 
-/// After so long it is said that a source or sink has not answered, in milliseconds.
-const ANSWER_WITHIN_MS: u64 = 3_000;
+/// A source or sink is reported as unresponsive after this many milliseconds.
+const UNRESPONSIVE_AFTER_MS: u64 = 3_000;
 
-/// How long the store may take for a command.
+/// Timeout of one batch.
 const TIMEOUT: Duration = Duration::from_secs(4);
 
-/// Operations in one command; what is more comes with the next.
+/// Maximum number of operations per batch. The rest go in the next one.
 const OPERATIONS_MAX: usize = 500;
 
-/// A stream that waits on a disk, as the store keeps it.
+/// A backlog on a node's disk, as recorded in the store.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(in super::super) struct ReportedBacklog {
     pub(in super::super) workflow: String,
@@ -54,11 +57,11 @@ pub(in super::super) struct ReportedBacklog {
     pub(in super::super) epoch: u64,
     pub(in super::super) cursor: u64,
     pub(in super::super) end: u64,
-    /// Whether another owner has overtaken it, as far as its node knows.
+    /// Whether it was orphaned by a newer owner, as far as its node knows.
     pub(in super::super) set_aside: bool,
 }
 
-/// What a node last said of its disk.
+/// The backlogs that a node last reported.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(in super::super) struct ReportedDisk {
     /// The node's name.
@@ -67,123 +70,125 @@ pub(in super::super) struct ReportedDisk {
     pub(in super::super) streams: Vec<ReportedBacklog>,
 }
 
-/// What is shown of a workflow that does not run here although it should, or not any more.
+/// The status of a workflow that should run on this node but does not, or no longer does.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Note {
+pub(super) struct InactiveStatus {
     pub(super) state: WorkflowState,
     pub(super) reason: Option<String>,
-    pub(super) told: Told,
-    /// Under which it ran; 0 where it could not be started.
+    pub(super) revision: WorkflowRevision,
+    /// The epoch under which it ran; 0 if it could not be started.
     pub(super) epoch: u64,
-    /// How far it was when it ended; absent where it could not be started.
-    pub(super) last: Option<Box<WorkflowStatus>>,
+    /// Its status when it ended; absent if it could not be started.
+    pub(super) last: Option<Box<ExtendedWorkflowStatus>>,
 }
 
-/// Which form of a workflow a status is about.
+/// The revision of a workflow that a status refers to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Told {
-    /// Of the workflow's object.
+pub(super) struct WorkflowRevision {
+    /// The store revision of the workflow object.
     pub(super) revision: Revision,
-    /// The workflow's version: 1, 2, 3, …
+    /// The workflow's version number, starting at 1.
     pub(super) version: u64,
 }
 
-/// A workflow that runs here.
+/// A workflow running on this node.
 #[derive(Clone, Copy)]
-struct Running {
-    told: Told,
-    /// Since when this version does.
+struct RunningRevision {
+    revision: WorkflowRevision,
+    /// When this version started running.
     since_ms: u64,
 }
 
-/// Gathers and sends.
-pub(super) struct Reporter {
-    core: Arc<Core>,
-    positions: Arc<Positions>,
-    notes: Mutex<BTreeMap<String, Note>>,
-    /// The workflows that run here.
-    running: Mutex<HashMap<String, Running>>,
+/// Collects the worker's reports and sends them to the store.
+pub(super) struct WorkerReporter {
+    core: Arc<PlatformContext>,
+    positions: Arc<PendingCheckpoints>,
+    inactive: Mutex<BTreeMap<String, InactiveStatus>>,
+    /// The workflows running on this node.
+    running: Mutex<HashMap<String, RunningRevision>>,
     /// Warnings about the documents of those workflows.
     warnings: Mutex<HashMap<String, String>>,
-    /// The worker takes nothing more: others need not wait until it is missed.
-    leaves: AtomicBool,
+    /// Whether the worker is shutting down. Reported so that others need not wait for its heartbeat
+    /// to expire.
+    is_leaving: AtomicBool,
     urgent: Notify,
 }
 
-/// What was last sent.
+/// The state that was last reported.
 #[derive(Default)]
-struct Sent {
-    alive: Option<Instant>,
+struct LastReport {
+    heartbeat: Option<Instant>,
     left: bool,
-    statuses: HashMap<String, (Instant, WorkflowStatus)>,
+    statuses: HashMap<String, (Instant, ExtendedWorkflowStatus)>,
     streams: Option<Vec<ReportedBacklog>>,
-    /// The store has not taken the last one; that was said.
-    untaken: bool,
+    /// Whether the last report failed, which has already been logged.
+    is_failing: bool,
 }
 
-impl Sent {
-    /// Says once that the store takes no report, and once that it does again.
-    fn taken(&mut self, outcome: Result<(), String>) {
+impl LastReport {
+    /// Logs once when reports start failing, and once when they recover.
+    fn log_outcome(&mut self, outcome: Result<(), String>) {
         let failed = outcome.is_err();
         match outcome {
-            Err(reason) if !self.untaken => {
-                tracing::warn!(reason, "the store has not taken a report; trying again");
+            Err(reason) if !self.is_failing => {
+                tracing::warn!(reason, "cannot send worker report to the store; retrying");
             }
-            Ok(()) if self.untaken => tracing::info!("the store takes reports again"),
+            Ok(()) if self.is_failing => tracing::info!("worker reports to the store resumed"),
             Ok(()) | Err(_) => {}
         }
-        self.untaken = failed;
+        self.is_failing = failed;
     }
 }
 
-impl Reporter {
-    pub(super) fn new(core: Arc<Core>) -> Self {
+impl WorkerReporter {
+    pub(super) fn new(core: Arc<PlatformContext>) -> Self {
         Self {
             core,
             positions: Arc::default(),
-            notes: Mutex::default(),
+            inactive: Mutex::default(),
             running: Mutex::default(),
             warnings: Mutex::default(),
-            leaves: AtomicBool::new(false),
+            is_leaving: AtomicBool::new(false),
             urgent: Notify::new(),
         }
     }
 
-    /// Returns what keeps the positions of a workflow's source.
+    /// Returns the replica that saves the positions of a workflow's source.
     pub(super) fn replica(
         self: &Arc<Self>,
         workflow: &str,
         source: &SourcePlan,
         remembered: Option<Bytes>,
         (generation, epoch): (u64, u64),
-    ) -> Arc<dyn Replica> {
+    ) -> Arc<dyn PositionReplica> {
         Arc::new(StoreReplica {
             positions: self.positions.clone(),
             key: checkpoint_key(workflow, &source.id),
             generation,
             epoch,
             source: source.opener.clone(),
-            remembered,
+            operator_state: remembered,
             core: self.core.clone(),
         })
     }
 
-    /// Says that this worker takes nothing more: what it gives back is at once for others.
+    /// Announces that this worker is leaving, so that others can take its released workflows
+    /// immediately.
     pub(super) fn leave(&self) {
-        self.leaves.store(true, Ordering::SeqCst);
+        self.is_leaving.store(true, Ordering::SeqCst);
         self.urgent.notify_one();
     }
 
-    /// Says which form of a workflow runs here.
-    pub(super) fn runs(&self, workflow: &str, told: Told) {
-        lock(&self.notes).remove(workflow);
+    /// Records which revision of a workflow is running on this node.
+    pub(super) fn set_running(&self, workflow: &str, revision: WorkflowRevision) {
+        lock(&self.inactive).remove(workflow);
         let now_ms = self.core.store().now_ms();
         let mut running = lock(&self.running);
         let same = running
             .get(workflow)
-            .filter(|before| before.told.version == told.version);
+            .filter(|before| before.revision.version == revision.version);
         let since_ms = same.map_or(now_ms, |before| before.since_ms);
-        running.insert(workflow.to_owned(), Running { told, since_ms });
+        running.insert(workflow.to_owned(), RunningRevision { revision, since_ms });
         drop(running);
         self.urgent.notify_one();
     }
@@ -195,149 +200,158 @@ impl Reporter {
         warnings.extend(warning.map(|warning| (workflow.to_owned(), warning)));
     }
 
-    /// Says why a workflow does not run here.
-    pub(super) fn note(&self, workflow: &str, note: Note) {
+    /// Records why a workflow is not running on this node.
+    pub(super) fn set_inactive(&self, workflow: &str, inactive: InactiveStatus) {
         lock(&self.running).remove(workflow);
-        lock(&self.notes).insert(workflow.to_owned(), note);
+        lock(&self.inactive).insert(workflow.to_owned(), inactive);
         self.urgent.notify_one();
     }
 
-    /// Tells the store how a workflow has ended here, while its lease is still held: whoever takes the lease next finds it.
-    /// From then on this node says nothing of it.
-    pub(super) async fn end(&self, workflow: &str, note: Note) {
+    /// Reports how a workflow ended while its lease is still held, so that the next owner sees it.
+    /// This node then stops reporting the workflow.
+    pub(super) async fn report_end(&self, workflow: &str, inactive: InactiveStatus) {
         lock(&self.running).remove(workflow);
-        let status = self.noted(workflow, &note);
-        let operation = status_operation(&status, note.told);
+        let status = self.inactive_status(workflow, &inactive);
+        let operation = status_operation(&status, inactive.revision);
         let submitted = self.core.store().submit(vec![operation]);
         match tokio::time::timeout(TIMEOUT, submitted).await {
-            Ok(Ok(answers)) => answers.iter().for_each(|answer| {
-                refused(answer, "how a workflow ended");
+            Ok(Ok(results)) => results.iter().for_each(|result| {
+                is_rejected(result, "final workflow status");
             }),
             Ok(Err(error)) => {
-                tracing::warn!(workflow, %error, "the store was not told how a workflow ended");
+                tracing::warn!(workflow, %error, "cannot save the workflow's final status");
             }
             Err(_) => {
-                tracing::warn!(
-                    workflow,
-                    "the store was not told in time how a workflow ended"
-                );
+                tracing::warn!(workflow, "timed out saving the workflow's final status");
             }
         }
         self.forget(workflow);
     }
 
-    /// Says nothing of a workflow from now on: another node does.
+    /// Stops reporting a workflow, which another node now does.
     pub(super) fn forget(&self, workflow: &str) {
         lock(&self.running).remove(workflow);
-        lock(&self.notes).remove(workflow);
+        lock(&self.inactive).remove(workflow);
         lock(&self.warnings).remove(workflow);
     }
 
-    /// Returns the statuses of this node's workflows, as they are now.
-    pub(super) fn statuses(&self) -> Vec<WorkflowStatus> {
+    /// Returns the current statuses of this node's workflows.
+    pub(super) fn statuses(&self) -> Vec<ExtendedWorkflowStatus> {
         let running = lock(&self.running).clone();
         let workflows = self.core.engine.workflows().into_iter();
-        let shown = workflows.filter_map(|workflow| {
+        let live = workflows.filter_map(|workflow| {
             let running = running.get(&**workflow.id())?;
-            Some(self.shown(&workflow, *running))
+            Some(self.running_status(&workflow, *running))
         });
-        let mut all: Vec<_> = shown.collect();
-        let notes = lock(&self.notes).clone();
+        let mut all: Vec<_> = live.collect();
+        let inactive_workflows = lock(&self.inactive).clone();
         all.extend(
-            notes
+            inactive_workflows
                 .iter()
-                .map(|(workflow, note)| self.noted(workflow, note)),
+                .map(|(workflow, inactive)| self.inactive_status(workflow, inactive)),
         );
         all
     }
 
-    /// Returns the workflows that cannot be run here, with the reasons.
+    /// Returns the workflows that cannot run on this node, with the reasons.
     pub(super) fn failing(&self) -> Vec<(String, String)> {
-        let notes = lock(&self.notes);
-        let failing = notes
+        let inactive_workflows = lock(&self.inactive);
+        let failing = inactive_workflows
             .iter()
-            .filter(|(_, note)| note.state == WorkflowState::Failed);
+            .filter(|(_, inactive)| inactive.state == WorkflowState::Failed);
         failing
-            .map(|(workflow, note)| (workflow.clone(), note.reason.clone().unwrap_or_default()))
+            .map(|(workflow, inactive)| {
+                (
+                    workflow.clone(),
+                    inactive.reason.clone().unwrap_or_default(),
+                )
+            })
             .collect()
     }
 
-    /// Returns the status of one of this node's workflows, with what its nodes and edges have counted.
-    pub(super) fn status(&self, workflow: &str) -> Option<WorkflowStatus> {
+    /// Returns the status of one of this node's workflows, including step and edge counters.
+    pub(super) fn status(&self, workflow: &str) -> Option<ExtendedWorkflowStatus> {
         let running = lock(&self.running).get(workflow).copied();
         if let Some(running) = running
             && let Some(workflow) = self.core.engine.workflow(workflow)
         {
-            let mut status = self.shown(&workflow, running);
+            let mut status = self.running_status(&workflow, running);
             status::add_counts(&mut status, workflow.counts());
             return Some(status);
         }
-        let note = lock(&self.notes).get(workflow).cloned()?;
-        Some(self.noted(workflow, &note))
+        let inactive = lock(&self.inactive).get(workflow).cloned()?;
+        Some(self.inactive_status(workflow, &inactive))
     }
 
-    fn shown(&self, workflow: &Workflow, running: Running) -> WorkflowStatus {
+    fn running_status(
+        &self,
+        workflow: &Workflow,
+        running: RunningRevision,
+    ) -> ExtendedWorkflowStatus {
         let now_ms = self.core.store().now_ms();
-        let mut status = status::of(workflow, &self.core.name, now_ms);
-        status.version = Some(running.told.version);
+        let mut status = status::from_engine(workflow, &self.core.name, now_ms);
+        status.version = Some(running.revision.version);
         status.since_ms = Some(running.since_ms);
         if let Some(warning) = lock(&self.warnings).get(&status.workflow) {
             add_warning(&mut status, warning);
         }
-        let is_late = now_ms.saturating_sub(running.since_ms) > ANSWER_WITHIN_MS;
+        let is_late = now_ms.saturating_sub(running.since_ms) > UNRESPONSIVE_AFTER_MS;
         if status.state == WorkflowState::Probing && is_late {
-            let reason = || Vacancy::Unanswered.to_string();
+            let reason = || UnassignedReason::AwaitingConnectors.to_string();
             status.reason.get_or_insert_with(reason);
         }
         status
     }
 
-    fn noted(&self, workflow: &str, note: &Note) -> WorkflowStatus {
+    fn inactive_status(&self, workflow: &str, inactive: &InactiveStatus) -> ExtendedWorkflowStatus {
         let now_ms = self.core.store().now_ms();
-        let mut status = match &note.last {
-            Some(last) => WorkflowStatus {
-                state: note.state,
+        let mut status = match &inactive.last {
+            Some(last) => ExtendedWorkflowStatus {
+                state: inactive.state,
                 at_ms: now_ms,
                 ..(**last).clone()
             },
-            None => status::new(workflow, note.state, now_ms),
+            None => status::new(workflow, inactive.state, now_ms),
         };
         status.since_ms = None;
-        status.reason.clone_from(&note.reason);
+        status.reason.clone_from(&inactive.reason);
         status.node = Some(self.core.name.clone());
-        status.epoch = Some(note.epoch).filter(|epoch| *epoch > 0);
-        status.version = Some(note.told.version);
+        status.epoch = Some(inactive.epoch).filter(|epoch| *epoch > 0);
+        status.version = Some(inactive.revision.version);
         status
     }
 
-    /// Reports until `stop`, then once more.
+    /// Sends reports until `stop` is cancelled, then a final one.
     pub(super) async fn run(self: Arc<Self>, stop: CancellationToken) {
-        let mut sent = Sent::default();
+        let mut sent = LastReport::default();
         loop {
-            let began = Instant::now();
+            let started = Instant::now();
             self.send(&mut sent).await;
             if stop.is_cancelled() {
                 return;
             }
-            // What is urgent does not wait, but for a moment in which more may come.
+            // Urgent changes skip the interval, after a short delay to batch them.
             tokio::select! {
                 () = stop.cancelled() => {}
-                () = tokio::time::sleep_until(began + EVERY) => {}
-                () = self.urgent.notified() => tokio::time::sleep(EVERY / 10).await,
+                () = tokio::time::sleep_until(started + REPORT_INTERVAL) => {}
+                () = self.urgent.notified() => tokio::time::sleep(REPORT_INTERVAL / 10).await,
             }
         }
     }
 
-    async fn send(&self, sent: &mut Sent) {
+    async fn send(&self, sent: &mut LastReport) {
         let now = Instant::now();
         let mut operations = Vec::new();
         let keys = self.positions.operations(OPERATIONS_MAX, &mut operations);
-        let mut alive = None;
-        let leaves = self.leaves.load(Ordering::SeqCst);
-        if (sent.alive.is_none_or(|last| now - last >= ALIVE_EVERY) || leaves != sent.left)
-            && let Some(operation) = life::sign(&self.core, leaves).await
+        let mut heartbeat = None;
+        let is_leaving = self.is_leaving.load(Ordering::SeqCst);
+        if (sent
+            .heartbeat
+            .is_none_or(|last| now - last >= HEARTBEAT_INTERVAL)
+            || is_leaving != sent.left)
+            && let Some(operation) = heartbeat::heartbeat_operation(&self.core, is_leaving).await
         {
-            alive = Some(operations.len());
+            heartbeat = Some(operations.len());
             operations.push(operation);
         }
         let first = operations.len();
@@ -347,29 +361,29 @@ impl Reporter {
             return;
         }
         let submitted = self.core.store().submit(operations);
-        let answers = match tokio::time::timeout(TIMEOUT, submitted).await {
-            Ok(Ok(answers)) => answers,
-            Ok(Err(error)) => return sent.taken(Err(error.to_string())),
-            Err(_) => return sent.taken(Err("no answer in time".to_owned())),
+        let results = match tokio::time::timeout(TIMEOUT, submitted).await {
+            Ok(Ok(results)) => results,
+            Ok(Err(error)) => return sent.log_outcome(Err(error.to_string())),
+            Err(_) => return sent.log_outcome(Err("timed out".to_owned())),
         };
-        sent.taken(Ok(()));
-        for ((key, checkpoint), answer) in keys.iter().zip(&answers) {
-            self.positions.settle(key, checkpoint, answer);
+        sent.log_outcome(Ok(()));
+        for ((key, checkpoint), result) in keys.iter().zip(&results) {
+            self.positions.complete(key, checkpoint, result);
         }
-        // One that a person's change came before is said again at once.
-        if let Some(answer) = alive.and_then(|at| answers.get(at))
-            && !refused(answer, "that the worker lives")
+        // A heartbeat that conflicted with a user's change is resent immediately.
+        if let Some(result) = heartbeat.and_then(|at| results.get(at))
+            && !is_rejected(result, "worker heartbeat")
         {
-            sent.alive = Some(now);
-            sent.left = leaves;
+            sent.heartbeat = Some(now);
+            sent.left = is_leaving;
         }
-        let mut answers = answers.iter().skip(first);
-        for (status, answer) in statuses.into_iter().zip(answers.by_ref()) {
-            refused(answer, "a workflow's status");
+        let mut results = results.iter().skip(first);
+        for (status, result) in statuses.into_iter().zip(results.by_ref()) {
+            is_rejected(result, "workflow status");
             sent.statuses.insert(status.workflow.clone(), (now, status));
         }
-        if let (Some(streams), Some(answer)) = (streams, answers.next())
-            && !refused(answer, "what waits on the disk")
+        if let (Some(streams), Some(result)) = (streams, results.next())
+            && !is_rejected(result, "disk backlogs")
         {
             sent.streams = Some(streams);
         }
@@ -377,20 +391,20 @@ impl Reporter {
 
     fn status_operations(
         &self,
-        sent: &mut Sent,
+        sent: &mut LastReport,
         now: Instant,
-        operations: &mut Vec<Operation>,
-    ) -> Vec<WorkflowStatus> {
+        operations: &mut Vec<StoreOperation>,
+    ) -> Vec<ExtendedWorkflowStatus> {
         let running = lock(&self.running).clone().into_iter();
-        let mut told: HashMap<String, Told> = running
-            .map(|(workflow, here)| (workflow, here.told))
+        let mut revision: HashMap<String, WorkflowRevision> = running
+            .map(|(workflow, entry)| (workflow, entry.revision))
             .collect();
-        for (workflow, note) in lock(&self.notes).iter() {
-            told.insert(workflow.clone(), note.told);
+        for (workflow, inactive) in lock(&self.inactive).iter() {
+            revision.insert(workflow.clone(), inactive.revision);
         }
         let statuses = self.statuses();
         sent.statuses
-            .retain(|workflow, _| told.contains_key(workflow));
+            .retain(|workflow, _| revision.contains_key(workflow));
         let mut written = Vec::new();
         for status in statuses {
             if operations.len() >= OPERATIONS_MAX {
@@ -401,15 +415,16 @@ impl Reporter {
                 .get(&status.workflow)
                 .is_none_or(|(when, last)| {
                     status::differs(last, &status)
-                        || (now - *when >= FIGURES_EVERY && status::figures_differ(last, &status))
+                        || (now - *when >= METRICS_INTERVAL
+                            && status::metrics_differ(last, &status))
                 });
             if !due {
                 continue;
             }
-            let Some(told) = told.get(&status.workflow) else {
+            let Some(revision) = revision.get(&status.workflow) else {
                 continue;
             };
-            operations.push(status_operation(&status, *told));
+            operations.push(status_operation(&status, *revision));
             written.push(status);
         }
         written
@@ -417,8 +432,8 @@ impl Reporter {
 
     fn disk_operation(
         &self,
-        sent: &Sent,
-        operations: &mut Vec<Operation>,
+        sent: &LastReport,
+        operations: &mut Vec<StoreOperation>,
     ) -> Option<Vec<ReportedBacklog>> {
         let streams: Vec<_> = self
             .core
@@ -445,54 +460,59 @@ impl Reporter {
             reported_ms: self.core.store().now_ms(),
             streams: streams.clone(),
         };
-        let key = Key::new(Kind::Backlog, self.core.node_hex());
-        let transaction = Transaction::new().put(key, Expect::Any, json!(disk).to_string());
-        operations.push(Operation::Commit(transaction));
+        let key = ObjectKey::new(Kind::Backlog, self.core.node_hex());
+        let transaction =
+            StoreTransaction::new().put(key, ObjectPrecondition::Any, json!(disk).to_string());
+        operations.push(StoreOperation::Commit(transaction));
         Some(streams)
     }
 }
 
-/// Adds a warning to the one of the source's report: `reason` would mark a healthy workflow as stalled.
-fn add_warning(status: &mut WorkflowStatus, warning: &str) {
+/// Appends a warning to the source's report. Setting `reason` would mark a healthy workflow as
+/// stalled.
+fn add_warning(status: &mut ExtendedWorkflowStatus, warning: &str) {
     let Some(source) = &mut status.source else {
         return;
     };
     let empty = || json!(hermod_sdk::SourceReport::default());
     let report = source.more.report.get_or_insert_with(empty);
     report["warning"] = match report["warning"].as_str() {
-        Some(own) => format!("{own}. {warning}").into(),
+        Some(existing) => format!("{existing}. {warning}").into(),
         None => warning.into(),
     };
 }
 
-/// What keeps a workflow's status.
-fn status_operation(status: &WorkflowStatus, told: Told) -> Operation {
+/// Builds the operation that saves a workflow's status.
+fn status_operation(status: &ExtendedWorkflowStatus, revision: WorkflowRevision) -> StoreOperation {
     let mut document = json!(status);
-    document["revision"] = told.revision.0.into();
-    let mut transaction = Transaction::new().put(
-        Key::new(Kind::Status, status.workflow.as_str()),
-        Expect::Any,
+    document["revision"] = revision.revision.0.into();
+    let mut transaction = StoreTransaction::new().put(
+        ObjectKey::new(Kind::Status, status.workflow.as_str()),
+        ObjectPrecondition::Any,
         document.to_string(),
     );
     if let Some(epoch) = status.epoch {
-        // I5: the word of a former owner does not count.
-        transaction = transaction.guard(lease_of(&status.workflow), epoch);
+        // I5: reports from a former owner are rejected.
+        transaction = transaction.guard(workflow_lease_name(&status.workflow), epoch);
     }
-    Operation::Commit(transaction)
+    StoreOperation::Commit(transaction)
 }
 
-/// Whether the store has refused a report. That somebody was faster is in order; all else is said.
-fn refused(answer: &Answer, what: &str) -> bool {
-    let Answer::Refused(refusal) = answer else {
+/// Returns whether the store rejected a report. Losing a race is expected; anything else is logged.
+fn is_rejected(result: &OperationOutcome, what: &str) -> bool {
+    let OperationOutcome::Refused(refusal) = result else {
         return false;
     };
-    if !matches!(refusal, Refusal::Stale { .. } | Refusal::Conflict { .. }) {
-        tracing::error!(%refusal, what, "the store refuses a report");
+    if !matches!(
+        refusal,
+        OperationRejection::Stale { .. } | OperationRejection::Conflict { .. }
+    ) {
+        tracing::error!(%refusal, what, "the store rejected a worker report");
     }
     true
 }
 
-/// Streams in one report (I9).
+/// Maximum number of streams per report (I9).
 const STREAMS_MAX: usize = 2000;
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -1,95 +1,104 @@
-//! Starting one workflow: lease, plan, checkpoint, engine.
+//! Starts one workflow: acquires its lease, builds its plan, loads its checkpoint and starts the
+//! engine.
 
 use std::sync::Arc;
 
-use hermod_engine::Ownership;
-use hermod_history::Arrival;
-use hermod_sdk::Problem;
-use hermod_storage::{Expect, Key, Operation, Read, StoreErrorKind, Transaction};
+use hermod_engine::WorkflowOwnership;
+use hermod_history::WorkflowStartRecord;
+use hermod_sdk::ConfigProblem;
+use hermod_storage::{
+    ObjectKey, ObjectPrecondition, ReadConsistency, StoreErrorKind, StoreOperation,
+    StoreTransaction,
+};
 use serde_json::json;
 use tokio::sync::mpsc;
 
 use super::{
-    positions::{Checkpoint, checkpoint_key},
-    report::Reporter,
-    tenant::{Done, End, Tenant},
-    turns::Turns,
-    wanted::Wanted,
+    desired::DesiredWorkflow,
+    limiter::LifecycleLimiter,
+    positions::{StoredSourceCheckpoint, checkpoint_key},
+    report::WorkerReporter,
+    state::{OwnedWorkflow, WorkerTaskOutcome, WorkflowExit},
 };
 use crate::{
-    node::ServerView,
+    node::ServerBackend,
     platform::{
         catalog,
-        core::{Core, lease_of},
+        context::{PlatformContext, workflow_lease_name},
         history,
-        leases::Taken,
-        traces,
+        leases::AcquiredLease,
+        source_resources,
     },
 };
 
-/// What a start needs.
-pub(super) struct Start {
-    pub(super) core: Arc<Core>,
-    pub(super) reporter: Arc<Reporter>,
-    pub(super) view: Arc<ServerView>,
-    pub(super) ended: mpsc::Sender<End>,
-    pub(super) turns: Turns,
+/// The dependencies needed to start a workflow.
+pub(super) struct WorkflowStarter {
+    pub(super) core: Arc<PlatformContext>,
+    pub(super) reporter: Arc<WorkerReporter>,
+    pub(super) view: Arc<ServerBackend>,
+    pub(super) ended: mpsc::Sender<WorkflowExit>,
+    pub(super) limiter: LifecycleLimiter,
 }
 
-impl Start {
-    pub(super) async fn run(self, id: String, wanted: Wanted) -> Done {
-        let lease = lease_of(&id);
-        let asked = self.turns.lease().await;
-        let taken = self.core.leases.take(&lease).await;
-        drop(asked);
-        let taken = match taken {
-            Ok(Some(taken)) => taken,
-            Ok(None) => return Done::Held(id),
-            // Leases and reports say already, once a second, that the store is away.
+impl WorkflowStarter {
+    pub(super) async fn run(self, id: String, desired: DesiredWorkflow) -> WorkerTaskOutcome {
+        let lease = workflow_lease_name(&id);
+        let permit = self.limiter.lease().await;
+        let acquired = self.core.leases.acquire(&lease).await;
+        drop(permit);
+        let acquired = match acquired {
+            Ok(Some(acquired)) => acquired,
+            Ok(None) => return WorkerTaskOutcome::LeaseUnavailable(id),
+            // Lease renewal and the reporter already log that the store is unreachable.
             Err(error) if error.kind() != StoreErrorKind::Invalid => {
-                tracing::debug!(workflow = id, %error, "a lease cannot be taken; trying again");
-                return Done::Held(id);
+                tracing::debug!(workflow = id, %error, "cannot acquire lease; retrying");
+                return WorkerTaskOutcome::LeaseUnavailable(id);
             }
-            Err(error) => return Done::NotStarted(id, wanted, error.to_string()),
+            Err(error) => return WorkerTaskOutcome::NotStarted(id, desired, error.to_string()),
         };
-        let _turn = self.turns.start().await;
-        if taken.lost.is_cancelled() {
-            return Done::Held(id);
+        let _permit = self.limiter.start().await;
+        if acquired.lost.is_cancelled() {
+            return WorkerTaskOutcome::LeaseUnavailable(id);
         }
-        match self.start(&id, &wanted, &taken).await {
-            Ok(tenant) => Done::Started(id, Box::new(tenant)),
+        match self.start(&id, &desired, &acquired).await {
+            Ok(running) => WorkerTaskOutcome::Started(id, Box::new(running)),
             Err(reason) => {
                 self.core.leases.release(&lease).await;
-                Done::NotStarted(id, wanted, reason)
+                WorkerTaskOutcome::NotStarted(id, desired, reason)
             }
         }
     }
 
-    async fn start(&self, id: &str, wanted: &Wanted, taken: &Taken) -> Result<Tenant, String> {
+    async fn start(
+        &self,
+        id: &str,
+        desired: &DesiredWorkflow,
+        acquired: &AcquiredLease,
+    ) -> Result<OwnedWorkflow, String> {
         let core = &self.core;
-        let bundle = core.registry().bundle_of(wanted.document()).await;
-        let sealed = bundle.map_err(|error| error.to_string())?;
-        let bundle = core.unsealed_bundle(sealed.clone())?;
+        let bundle = core.registry().bundle_of(desired.document()).await;
+        let encrypted = bundle.map_err(|error| error.to_string())?;
+        let bundle = core.decrypt_bundle(encrypted.clone())?;
         let (checked, unknown_keys) = catalog::check_with_unknown_keys(&bundle);
-        let plan = checked.map_err(|problems| said(&problems))?.plan;
-        let epoch = taken.grant.epoch;
+        let plan = checked.map_err(|problems| format_errors(&problems))?.plan;
+        let epoch = acquired.grant.epoch;
         let checkpoint = self.checkpoint(id, &plan.source.id, epoch).await?;
-        traces::note(core, &plan, &sealed, checkpoint.generation).await?;
+        source_resources::record(core, &plan, &encrypted, checkpoint.generation).await?;
         let unreadable = |reason: String| {
             let source = &plan.source.id;
-            format!("the position of source `{source}` cannot be read: {reason}")
+            format!("cannot read the position of source `{source}`: {reason}")
         };
-        let remembered = checkpoint.remembered().map_err(unreadable)?;
-        let ownership = Ownership {
+        let operator_state = checkpoint.operator_state().map_err(unreadable)?;
+        let ownership = WorkflowOwnership {
             store: core.metadata.id().into(),
             epoch,
-            since: taken.grant.since,
+            since: acquired.grant.since,
             position: checkpoint.position().map_err(unreadable)?,
             generation: checkpoint.generation,
             replica: self.reporter.replica(
                 id,
                 &plan.source,
-                remembered,
+                operator_state,
                 (checkpoint.generation, epoch),
             ),
         };
@@ -98,13 +107,13 @@ impl Start {
         self.view.add(&workflow);
         self.warn_of_unknown_keys(id, &unknown_keys);
         let (handle, ended, name) = (workflow.clone(), self.ended.clone(), id.to_owned());
-        let lost = taken.lost.clone();
-        core.tasks.spawn("end of a workflow", async move {
+        let lost = acquired.lost.clone();
+        core.tasks.spawn("workflow exit watcher", async move {
             let end = handle.ended().await;
-            // The worker is gone only at the very end.
+            // The receiver is only gone at shutdown.
             drop(ended.send((name, epoch, end)).await);
         });
-        // I5: nothing of the worker is needed to end what has lost its lease.
+        // I5: aborting a workflow that lost its lease does not depend on the worker loop.
         let handle = workflow.clone();
         core.tasks.spawn("lost lease", async move {
             tokio::select! {
@@ -112,27 +121,32 @@ impl Start {
                 _ = handle.ended() => {}
             }
         });
-        // It asks the store: by then the workflow is ended as soon as its lease is lost (I5).
-        let arrival = self.arrival(id, wanted, taken).await;
-        core.history.arrived(arrival, &workflow);
-        let mut tenant = Tenant {
+        // This queries the store, so it comes after the task that aborts the workflow on lease loss
+        // (I5).
+        let arrival = self.start_event(id, desired, acquired).await;
+        core.history.record_start(arrival, &workflow);
+        let mut running = OwnedWorkflow {
             workflow,
-            wanted: wanted.clone(),
+            desired: desired.clone(),
             epoch,
-            lost: taken.lost.clone(),
-            drains: false,
+            lost: acquired.lost.clone(),
+            is_draining: false,
         };
-        // After a restart it has only to deliver.
-        if wanted.drains {
-            tenant.drain(core);
+        // A workflow that was draining before a restart resumes draining.
+        if desired.drains {
+            running.drain(core);
         }
-        Ok(tenant)
+        Ok(running)
     }
 
-    /// Warns, in the log and in the status, of keys that an earlier release stored and that have no effect.
-    fn warn_of_unknown_keys(&self, id: &str, unknown_keys: &[Problem]) {
+    /// Warns, in the log and in the status, about keys that an earlier release stored and that have
+    /// no effect.
+    fn warn_of_unknown_keys(&self, id: &str, unknown_keys: &[ConfigProblem]) {
         const SHOWN_MAX: usize = 10;
-        let keys = unknown_keys.iter().take(SHOWN_MAX).map(Problem::to_string);
+        let keys = unknown_keys
+            .iter()
+            .take(SHOWN_MAX)
+            .map(ConfigProblem::to_string);
         let keys = keys.collect::<Vec<_>>().join(". ");
         let warning = (!keys.is_empty()).then(|| {
             tracing::warn!(
@@ -147,64 +161,81 @@ impl Start {
         self.reporter.set_warning(id, warning);
     }
 
-    /// Returns what is remembered of the start: also who had the workflow before, and whether that node had given it back.
-    async fn arrival(&self, id: &str, wanted: &Wanted, taken: &Taken) -> Arrival {
+    /// Returns the history entry for the start, including the previous owner and whether it
+    /// released the lease.
+    async fn start_event(
+        &self,
+        id: &str,
+        desired: &DesiredWorkflow,
+        acquired: &AcquiredLease,
+    ) -> WorkflowStartRecord {
         let core = &self.core;
-        let others = |node: &u64| *node != core.owner.node;
-        let stolen = taken.grant.stolen_from.filter(others);
-        let before = stolen.or(wanted.had_by().filter(others));
-        let from = match before {
-            Some(node) => Some((history::name_of(core, node).await, stolen.is_none())),
+        let is_other = |node: &u64| *node != core.owner.node;
+        let stolen = acquired.grant.stolen_from.filter(is_other);
+        let previous_owner = stolen.or(desired.last_owner().filter(is_other));
+        let from = match previous_owner {
+            Some(node) => Some((history::node_name(core, node).await, stolen.is_none())),
             None => None,
         };
-        Arrival {
+        WorkflowStartRecord {
             workflow: id.to_owned(),
             at_ms: core.store().now_ms(),
-            version: wanted.told.version,
+            version: desired.revision.version,
             from,
         }
     }
 
-    /// Returns where the source is; the first owner gives its positions their generation.
-    async fn checkpoint(&self, id: &str, source: &str, epoch: u64) -> Result<Checkpoint, String> {
+    /// Loads the source's checkpoint. The first owner creates it, which sets the generation of its
+    /// positions.
+    async fn checkpoint(
+        &self,
+        id: &str,
+        source: &str,
+        epoch: u64,
+    ) -> Result<StoredSourceCheckpoint, String> {
         let key = checkpoint_key(id, source);
         let store = self.core.store();
-        let object = store.get(&key, Read::Latest).await;
+        let object = store.get(&key, ReadConsistency::Latest).await;
         if let Some(object) = object.map_err(|error| error.to_string())? {
             return serde_json::from_slice(&object.document).map_err(|error| {
-                format!("the position of source `{source}` cannot be read: {error}")
+                format!("cannot read the position of source `{source}`: {error}")
             });
         }
-        let first = Checkpoint {
+        let first = StoredSourceCheckpoint {
             generation: epoch,
             position: None,
             newest: None,
             remembered: None,
             epoch,
         };
-        self.keep_first(id, key, &first).await?;
+        self.save_initial(id, key, &first).await?;
         Ok(first)
     }
 
-    async fn keep_first(&self, id: &str, key: Key, first: &Checkpoint) -> Result<(), String> {
-        let transaction = Transaction::new().guard(lease_of(id), first.epoch).put(
-            key,
-            Expect::Absent,
-            json!(first).to_string(),
-        );
-        let answers = self
+    async fn save_initial(
+        &self,
+        id: &str,
+        key: ObjectKey,
+        first: &StoredSourceCheckpoint,
+    ) -> Result<(), String> {
+        let transaction = StoreTransaction::new()
+            .guard(workflow_lease_name(id), first.epoch)
+            .put(key, ObjectPrecondition::Absent, json!(first).to_string());
+        let results = self
             .core
             .store()
-            .submit(vec![Operation::Commit(transaction)])
+            .submit(vec![StoreOperation::Commit(transaction)])
             .await;
-        match answers.map_err(|error| error.to_string())?.pop() {
-            Some(hermod_storage::Answer::Committed { .. }) => Ok(()),
-            other => Err(format!("the first position was not kept: {other:?}")),
+        match results.map_err(|error| error.to_string())?.pop() {
+            Some(hermod_storage::OperationOutcome::Committed { .. }) => Ok(()),
+            other => Err(format!(
+                "cannot save the initial source position: {other:?}"
+            )),
         }
     }
 }
 
-fn said(problems: &[hermod_api::platform::ProblemAt]) -> String {
+fn format_errors(problems: &[hermod_api::platform::DocumentDiagnostic]) -> String {
     let problems = problems.iter().filter(|problem| !problem.warning);
     let lines: Vec<_> = problems
         .map(|problem| format!("{}: {}", problem.pointer, problem.message))

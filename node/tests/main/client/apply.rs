@@ -1,42 +1,42 @@
-//! Making a server have what files say.
+//! Tests `hermod apply`, which syncs a server with configuration files.
 
 use std::fs;
 
 use serde_json::{Value, json};
 
-use super::{Platform, bundle};
+use super::{ClientFixture, bundle};
 use crate::documents::write;
 
 #[test]
-fn apply_changes_only_what_differs() {
-    let platform = Platform::signed_in();
+fn apply_updates_only_changed_objects() {
+    let platform = ClientFixture::signed_in();
     let directory = platform.path().join("bundles");
     fs::create_dir(&directory).unwrap();
     let mut bundle = bundle();
     bundle["workflow"]["active"] = json!(true);
     write(&directory, "orders.json", &bundle);
-    let results = |answer: &Value| -> Vec<String> {
-        let objects = answer["objects"].as_array().unwrap();
-        let word = |object: &Value| object["result"].as_str().unwrap().to_owned();
-        objects.iter().map(word).collect()
+    let results = |report: &Value| -> Vec<String> {
+        let objects = report["objects"].as_array().unwrap();
+        let result_of = |object: &Value| object["result"].as_str().unwrap().to_owned();
+        objects.iter().map(result_of).collect()
     };
 
-    let said = platform.ok(&["apply", "-f", "bundles", "--dry-run"]);
+    let stdout = platform.ok(&["apply", "-f", "bundles", "--dry-run"]);
     assert!(
-        said.contains("workflow `orders`: would be created"),
-        "{said}"
+        stdout.contains("workflow `orders`: would be created"),
+        "{stdout}"
     );
     assert_eq!(platform.json(&["workflow", "list"]), json!({"data": []}));
 
-    let answer = platform.json(&["apply", "-f", "bundles"]);
-    assert_eq!(results(&answer), ["created"; 3], "{answer}");
+    let report = platform.json(&["apply", "-f", "bundles"]);
+    assert_eq!(results(&report), ["created"; 3], "{report}");
     let shown = platform.json(&["workflow", "show", "orders"]);
     assert_eq!(
         shown["active"], false,
         "nothing runs before somebody says so"
     );
-    let answer = platform.json(&["apply", "-f", "bundles"]);
-    assert_eq!(results(&answer), ["unchanged"; 3], "{answer}");
+    let report = platform.json(&["apply", "-f", "bundles"]);
+    assert_eq!(results(&report), ["unchanged"; 3], "{report}");
     assert_eq!(
         platform.json(&["workflow", "show", "orders"])["etag"],
         shown["etag"]
@@ -45,7 +45,7 @@ fn apply_changes_only_what_differs() {
     bundle["sinks"][0]["config"]["filename"] = json!("other.ndjson");
     bundle["workflow"]["max_retries"] = json!(3);
     write(&directory, "orders.json", &bundle);
-    let said = platform.ok(&["apply", "-f", "bundles", "--dry-run"]);
+    let stdout = platform.ok(&["apply", "-f", "bundles", "--dry-run"]);
     for line in [
         "source `hook`: unchanged",
         "sink `file`: would be updated",
@@ -53,63 +53,70 @@ fn apply_changes_only_what_differs() {
         "  ~ /max_retries: 0 -> 3",
         "0 would be created, 2 would be updated, 1 unchanged",
     ] {
-        assert!(said.contains(line), "{line} in {said}");
+        assert!(stdout.contains(line), "{line} in {stdout}");
     }
     assert_eq!(
         platform.json(&["workflow", "show", "orders"])["etag"],
         shown["etag"]
     );
-    let answer = platform.json(&["apply", "-f", "bundles", "--start", "--message", "three"]);
+    let report = platform.json(&["apply", "-f", "bundles", "--start", "--message", "three"]);
     assert_eq!(
-        results(&answer),
+        results(&report),
         ["unchanged", "updated", "updated"],
-        "{answer}"
+        "{report}"
     );
-    assert_eq!(answer["objects"][2]["started"], true);
-    let answer = platform.json(&["apply", "-f", "bundles", "--start"]);
-    assert_eq!(results(&answer), ["unchanged"; 3], "{answer}");
-    assert_eq!(answer["objects"][2]["started"], false, "it runs already");
+    assert_eq!(report["objects"][2]["started"], true);
+    let report = platform.json(&["apply", "-f", "bundles", "--start"]);
+    assert_eq!(results(&report), ["unchanged"; 3], "{report}");
+    assert_eq!(report["objects"][2]["started"], false, "it runs already");
     let versions = platform.json(&["workflow", "versions", "orders"]);
     assert_eq!(versions["data"][0]["message"], "three", "{versions}");
 
-    // What is exported is what is there.
+    // Applying an exported workflow changes nothing.
     let exported = platform.ok(&["workflow", "export", "orders"]);
     fs::write(directory.join("orders.json"), exported).unwrap();
-    let answer = platform.json(&["apply", "-f", "bundles"]);
-    assert_eq!(results(&answer), ["unchanged"; 3], "{answer}");
+    let report = platform.json(&["apply", "-f", "bundles"]);
+    assert_eq!(results(&report), ["unchanged"; 3], "{report}");
 }
 
 #[test]
-fn i10_apply_shows_no_secret_and_keeps_those_that_it_is_told_to() {
-    let platform = Platform::signed_in();
+fn i10_apply_redacts_secrets_and_honors_keep_secrets() {
+    let platform = ClientFixture::signed_in();
     let mut bundle = bundle();
     bundle["sources"][0]["config"]["secret"] = json!("hunter2-hunter2");
     platform.write("orders.json", &bundle);
-    let seen = platform.ok(&["apply", "-f", "orders.json", "--output", "json"]);
-    assert!(!seen.contains("hunter2"), "{seen}");
-    let said = platform.ok(&["apply", "-f", "orders.json", "--dry-run"]);
+    let json_output = platform.ok(&["apply", "-f", "orders.json", "--output", "json"]);
+    assert!(!json_output.contains("hunter2"), "{json_output}");
+    let stdout = platform.ok(&["apply", "-f", "orders.json", "--dry-run"]);
     assert!(
-        said.contains("/config/secret: a secret, which cannot be compared"),
-        "{said}"
+        stdout.contains("/config/secret: a secret, which cannot be compared"),
+        "{stdout}"
     );
-    let said = platform.ok(&["apply", "-f", "orders.json", "--keep-secrets"]);
-    assert!(said.contains("source `hook`: unchanged"), "{said}");
+    let stdout = platform.ok(&["apply", "-f", "orders.json", "--keep-secrets"]);
+    assert!(stdout.contains("source `hook`: unchanged"), "{stdout}");
 
-    // One that is new, and one that takes the place of a reference.
+    // Set a new secret reference, then replace the reference with a literal secret.
     bundle["sources"][0]["config"]["secret"] = json!("${env:SOME_SECRET}");
     platform.write("orders.json", &bundle);
     platform.ok(&["apply", "-f", "orders.json"]);
-    let said = platform.ok(&["apply", "-f", "orders.json"]);
-    assert!(said.contains("source `hook`: unchanged"), "{said}");
+    let stdout = platform.ok(&["apply", "-f", "orders.json"]);
+    assert!(stdout.contains("source `hook`: unchanged"), "{stdout}");
     bundle["sources"][0]["config"]["secret"] = json!("hunter3-hunter3");
     platform.write("orders.json", &bundle);
-    for form in ["table", "json"] {
-        let said = platform.ok(&["apply", "-f", "orders.json", "--dry-run", "--output", form]);
+    for output_format in ["table", "json"] {
+        let stdout = platform.ok(&[
+            "apply",
+            "-f",
+            "orders.json",
+            "--dry-run",
+            "--output",
+            output_format,
+        ]);
         assert!(
-            said.contains("[secret]") && !said.contains("hunter3"),
-            "{said}"
+            stdout.contains("[secret]") && !stdout.contains("hunter3"),
+            "{stdout}"
         );
     }
-    let said = platform.ok(&["source", "show", "hook"]);
-    assert!(said.contains("${env:SOME_SECRET}"), "{said}");
+    let stdout = platform.ok(&["source", "show", "hook"]);
+    assert!(stdout.contains("${env:SOME_SECRET}"), "{stdout}");
 }

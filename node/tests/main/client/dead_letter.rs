@@ -1,21 +1,21 @@
-//! Dead letters over the API, and who is asked.
+//! Dead-letter commands, and whether they use the API or a local data directory.
 
 use serde_json::{Value, json};
 
-use super::{Platform, bundle};
+use super::{ClientFixture, bundle};
 use crate::{
     http,
     process::{hermod, text, wait_for},
 };
 
-/// Lists dead letters until there are so many.
-fn wait_for_dead_letters(platform: &Platform, count: usize) -> Vec<u64> {
+/// Waits until there are `count` dead letters and returns their sequence numbers.
+fn wait_for_dead_letters(platform: &ClientFixture, count: usize) -> Vec<u64> {
     wait_for("dead letters", || {
         let list = platform.json(&["dlq", "list", "--workflow", "orders"]);
-        let letters = list["data"].as_array().unwrap();
-        let seqs: Vec<_> = letters
+        let dead_letters = list["data"].as_array().unwrap();
+        let seqs: Vec<_> = dead_letters
             .iter()
-            .map(|one| one["seq"].as_u64().unwrap())
+            .map(|entry| entry["seq"].as_u64().unwrap())
             .collect();
         (seqs.len() == count).then_some(seqs)
     })
@@ -23,15 +23,15 @@ fn wait_for_dead_letters(platform: &Platform, count: usize) -> Vec<u64> {
 
 #[test]
 fn dead_letters_are_listed_shown_replayed_and_discarded_over_the_api() {
-    let platform = Platform::signed_in();
+    let platform = ClientFixture::signed_in();
     platform.write("orders.json", &bundle());
     platform.ok(&["workflow", "create", "-f", "orders.json", "--start"]);
     wait_for("a webhook that takes messages", || {
-        let answer = http::post(platform.node.address, "in", b"0\nx");
-        (answer.status == 200).then_some(())
+        let response = http::post(platform.node.address, "in", b"0\nx");
+        (response.status == 200).then_some(())
     });
     for number in 1..4 {
-        // The sink's format cannot put two lines on one.
+        // The sink's line-based format rejects a payload that contains a newline.
         let text = format!("{number}\nx");
         assert_eq!(
             http::post(platform.node.address, "in", text.as_bytes()).status,
@@ -50,13 +50,13 @@ fn dead_letters_are_listed_shown_replayed_and_discarded_over_the_api() {
     let none = platform.json(&["dlq", "list", "--kind", "nothing-of-the-kind"]);
     assert_eq!(none["data"], json!([]));
 
-    let said = platform.ok(&["dlq", "discard", &seqs[0]]);
-    assert!(said.contains("1 discarded"), "{said}");
-    // A workflow that runs again fails again with what is put back.
-    let said = platform.ok(&["dlq", "replay", &seqs[1], &seqs[2]]);
-    assert!(said.contains("2 replayed"), "{said}");
+    let printed = platform.ok(&["dlq", "discard", &seqs[0]]);
+    assert!(printed.contains("1 discarded"), "{printed}");
+    // The workflow is still running, so the replayed messages are rejected again.
+    let printed = platform.ok(&["dlq", "replay", &seqs[1], &seqs[2]]);
+    assert!(printed.contains("2 replayed"), "{printed}");
     wait_for_dead_letters(&platform, 3);
-    let said = platform.ok(&[
+    let printed = platform.ok(&[
         "dlq",
         "discard",
         "--all",
@@ -65,37 +65,37 @@ fn dead_letters_are_listed_shown_replayed_and_discarded_over_the_api() {
         "--sink",
         "file",
     ]);
-    assert!(said.contains("3 discarded"), "{said}");
+    assert!(printed.contains("3 discarded"), "{printed}");
     wait_for_dead_letters(&platform, 0);
 }
 
 #[test]
-fn a_data_directory_is_asked_by_itself_unless_a_server_is_named() {
-    let platform = Platform::signed_in();
+fn dlq_reads_local_data_directory_unless_server_is_given() {
+    let platform = ClientFixture::signed_in();
     let node = platform.path().join("node");
-    let copy = |arguments: &[&str]| {
+    let cli = |arguments: &[&str]| {
         let mut command = hermod(&node);
-        // The login is that of the directory above.
+        // Use the login saved in the parent directory.
         command.env("XDG_CONFIG_HOME", platform.path().join("config"));
         command.args(arguments);
         command
     };
     let local = json!({"workflow": null, "open": 0, "letters": [], "next": null, "damaged": []});
     let list = ["dlq", "list", "--output", "json"];
-    let output = copy(&list).output().unwrap();
+    let output = cli(&list).output().unwrap();
     assert_eq!(
         serde_json::from_slice::<Value>(&output.stdout).unwrap(),
         local
     );
 
     let server = ["--server", &platform.url];
-    let output = copy(&[&list[..], &server].concat()).output().unwrap();
+    let output = cli(&[&list[..], &server].concat()).output().unwrap();
     assert!(
         text(&output.stderr).contains("the server has no workflows"),
         "{}",
         text(&output.stderr)
     );
-    let output = copy(&list)
+    let output = cli(&list)
         .env("HERMOD_SERVER", &platform.url)
         .output()
         .unwrap();
@@ -104,8 +104,8 @@ fn a_data_directory_is_asked_by_itself_unless_a_server_is_named() {
         "{}",
         text(&output.stderr)
     );
-    let named = [&list[..], &["--data-dir", "data"]].concat();
-    let output = copy(&named)
+    let with_data_dir = [&list[..], &["--data-dir", "data"]].concat();
+    let output = cli(&with_data_dir)
         .env("HERMOD_SERVER", &platform.url)
         .output()
         .unwrap();
@@ -113,14 +113,14 @@ fn a_data_directory_is_asked_by_itself_unless_a_server_is_named() {
         serde_json::from_slice::<Value>(&output.stdout).unwrap(),
         local
     );
-    // Where there is no directory, the login is what is left.
-    let said = platform.fails(2, &["dlq", "list"]);
-    assert!(said.contains("the server has no workflows"), "{said}");
+    // Without a data directory, the command falls back to the saved login.
+    let printed = platform.fails(2, &["dlq", "list"]);
+    assert!(printed.contains("the server has no workflows"), "{printed}");
 
-    let both = [&named[..], &server].concat();
-    let output = copy(&both).output().unwrap();
+    let both = [&with_data_dir[..], &server].concat();
+    let output = cli(&both).output().unwrap();
     assert_eq!(output.status.code(), Some(2), "{}", text(&output.stderr));
-    let output = copy(&[&list[..], &["--node", "n"]].concat())
+    let output = cli(&[&list[..], &["--node", "n"]].concat())
         .output()
         .unwrap();
     assert_eq!(output.status.code(), Some(2), "{}", text(&output.stderr));

@@ -1,23 +1,23 @@
-//! Workflows, sources and sinks: made, looked at, changed, tried, removed.
+//! Creating, showing, updating, testing and deleting workflows, sources and sinks.
 
 use std::{fs, io::Read, process::Stdio};
 
 use serde_json::{Value, json};
 
-use super::{Platform, bundle};
+use super::{ClientFixture, bundle};
 use crate::{
     http,
     process::{hermod, text, wait_for},
 };
 
 #[test]
-fn a_workflow_is_made_started_watched_and_stopped() {
-    let platform = Platform::signed_in();
+fn creates_starts_watches_and_stops_workflow() {
+    let platform = ClientFixture::signed_in();
     platform.write("orders.json", &bundle());
-    let said = platform.ok(&["workflow", "create", "-f", "orders.json", "--start"]);
+    let printed = platform.ok(&["workflow", "create", "-f", "orders.json", "--start"]);
     assert!(
-        said.contains("workflow `orders` is made and is to run"),
-        "{said}"
+        printed.contains("workflow `orders` is made and is to run"),
+        "{printed}"
     );
     wait_for("a workflow that runs", || {
         let status = platform.json(&["workflow", "status", "orders"]);
@@ -58,18 +58,18 @@ fn a_workflow_is_made_started_watched_and_stopped() {
     let list = platform.json(&["workflow", "list"]);
     assert_eq!(list["data"][0]["active"], false);
     wait_for("a workflow that can be removed", || {
-        let gone = platform.run(&["workflow", "delete", "orders", "--discard"]);
-        gone.status.success().then_some(())
+        let deleted = platform.run(&["workflow", "delete", "orders", "--discard"]);
+        deleted.status.success().then_some(())
     });
-    let said = platform.fails(2, &["workflow", "show", "orders"]);
-    assert!(said.contains("HMD-0132"), "{said}");
+    let printed = platform.fails(2, &["workflow", "show", "orders"]);
+    assert!(printed.contains("HMD-0132"), "{printed}");
     platform.ok(&["source", "delete", "hook"]);
     assert_eq!(platform.json(&["source", "list"]), json!({"data": []}));
 }
 
 #[test]
-fn a_change_that_is_based_on_an_old_version_is_refused() {
-    let platform = Platform::signed_in();
+fn rejects_update_based_on_stale_version() {
+    let platform = ClientFixture::signed_in();
     platform.write("orders.json", &bundle());
     platform.ok(&["workflow", "create", "-f", "orders.json"]);
     let shown = platform.ok(&["workflow", "show", "orders"]);
@@ -79,7 +79,7 @@ fn a_change_that_is_based_on_an_old_version_is_refused() {
     mine["max_retries"] = json!(9);
     platform.write("theirs.json", &theirs);
     platform.write("mine.json", &mine);
-    let said = platform.ok(&[
+    let printed = platform.ok(&[
         "workflow",
         "update",
         "-f",
@@ -87,16 +87,16 @@ fn a_change_that_is_based_on_an_old_version_is_refused() {
         "--message",
         "seven",
     ]);
-    assert!(said.contains("saved as version 2"), "{said}");
-    let said = platform.fails(1, &["workflow", "update", "-f", "mine.json"]);
+    assert!(printed.contains("saved as version 2"), "{printed}");
+    let printed = platform.fails(1, &["workflow", "update", "-f", "mine.json"]);
     assert!(
-        said.contains("HMD-0124") && said.contains("read it again"),
-        "{said}"
+        printed.contains("HMD-0124") && printed.contains("read it again"),
+        "{printed}"
     );
     let now = platform.json(&["workflow", "show", "orders"]);
     assert_eq!(now["max_retries"], 7);
 
-    // Without a version of its own the document is written over what is there, as one asks for.
+    // Without an `etag`, the update unconditionally overwrites the stored document.
     mine.as_object_mut().unwrap().remove("etag");
     platform.write("mine.json", &mine);
     platform.ok(&["workflow", "update", "-f", "mine.json"]);
@@ -113,13 +113,13 @@ fn a_change_that_is_based_on_an_old_version_is_refused() {
     let sink = platform.json(&["sink", "show", "file"]);
     platform.write("sink.json", &sink);
     platform.ok(&["sink", "update", "-f", "sink.json"]);
-    let said = platform.fails(1, &["sink", "update", "-f", "sink.json"]);
-    assert!(said.contains("HMD-0124"), "{said}");
+    let printed = platform.fails(1, &["sink", "update", "-f", "sink.json"]);
+    assert!(printed.contains("HMD-0124"), "{printed}");
 }
 
 #[test]
-fn what_is_wrong_with_a_file_is_said_with_its_line_and_nothing_is_changed() {
-    let platform = Platform::signed_in();
+fn reports_file_errors_with_line_numbers_and_changes_nothing() {
+    let platform = ClientFixture::signed_in();
     let yaml = "\
 workflow:
   id: orders
@@ -135,21 +135,21 @@ sources:
       paht: in
 ";
     fs::write(platform.path().join("bad.yaml"), yaml).unwrap();
-    let said = platform.fails(2, &["apply", "-f", "bad.yaml"]);
-    assert!(said.contains("error HMD-0125"), "{said}");
+    let printed = platform.fails(2, &["apply", "-f", "bad.yaml"]);
+    assert!(printed.contains("error HMD-0125"), "{printed}");
     assert!(
-        said.contains("bad.yaml:12: /sources/0/config/paht"),
-        "{said}"
+        printed.contains("bad.yaml:12: /sources/0/config/paht"),
+        "{printed}"
     );
     assert!(
-        said.contains("bad.yaml:5: /workflow/nodes/1/ref_id"),
-        "{said}"
+        printed.contains("bad.yaml:5: /workflow/nodes/1/ref_id"),
+        "{printed}"
     );
     assert_eq!(platform.json(&["source", "list"]), json!({"data": []}));
-    let said = platform.fails(2, &["workflow", "create", "-f", "bad.yaml"]);
+    let printed = platform.fails(2, &["workflow", "create", "-f", "bad.yaml"]);
     assert!(
-        said.contains("bad.yaml:12: /sources/0/config/paht"),
-        "{said}"
+        printed.contains("bad.yaml:12: /sources/0/config/paht"),
+        "{printed}"
     );
     let output = platform.run(&["workflow", "validate", "-f", "bad.yaml"]);
     assert_eq!(output.status.code(), Some(2));
@@ -159,53 +159,57 @@ sources:
         text(&output.stdout)
     );
 
-    let alone = "id: hook\n\ntype: webhook\nconfig:\n  path: [1]\n";
-    fs::write(platform.path().join("source.yaml"), alone).unwrap();
-    let said = platform.fails(2, &["source", "create", "-f", "source.yaml"]);
-    assert!(said.contains("source.yaml:5: /config/path"), "{said}");
+    let source_yaml = "id: hook\n\ntype: webhook\nconfig:\n  path: [1]\n";
+    fs::write(platform.path().join("source.yaml"), source_yaml).unwrap();
+    let printed = platform.fails(2, &["source", "create", "-f", "source.yaml"]);
+    assert!(printed.contains("source.yaml:5: /config/path"), "{printed}");
 
     fs::write(platform.path().join("broken.yaml"), "workflow: [\n").unwrap();
-    let said = platform.fails(2, &["apply", "-f", "broken.yaml", "bad.yaml"]);
+    let printed = platform.fails(2, &["apply", "-f", "broken.yaml", "bad.yaml"]);
     assert!(
-        said.contains("HMD-0002") && said.contains("broken.yaml:"),
-        "{said}"
+        printed.contains("HMD-0002") && printed.contains("broken.yaml:"),
+        "{printed}"
     );
     fs::write(
         platform.path().join("none.yaml"),
         "workflow: {nodes: []}\nsink: []\n",
     )
     .unwrap();
-    let said = platform.fails(2, &["apply", "-f", "none.yaml"]);
+    let printed = platform.fails(2, &["apply", "-f", "none.yaml"]);
     assert!(
-        said.contains("none.yaml:1: /workflow: `id` is missing"),
-        "{said}"
+        printed.contains("none.yaml:1: /workflow: `id` is missing"),
+        "{printed}"
     );
-    assert!(said.contains("none.yaml:2: /sink: is none of"), "{said}");
+    assert!(
+        printed.contains("none.yaml:2: /sink: is none of"),
+        "{printed}"
+    );
 
     let mut one = bundle();
     platform.write("one.json", &one);
     one["workflow"]["id"] = json!("two");
     one["sources"][0]["config"]["path"] = json!("elsewhere");
     platform.write("two.json", &one);
-    let said = platform.fails(2, &["apply", "-f", "one.json", "two.json"]);
+    let printed = platform.fails(2, &["apply", "-f", "one.json", "two.json"]);
     assert!(
-        said.contains("source `hook` is another one in `one.json`"),
-        "{said}"
+        printed.contains("source `hook` is another one in `one.json`"),
+        "{printed}"
     );
 }
 
 #[test]
-fn a_source_or_sink_can_be_tried() {
-    let platform = Platform::signed_in();
+fn test_command_reports_whether_sink_works() {
+    let platform = ClientFixture::signed_in();
     platform.write(
         "sink.json",
         &json!({"id": "file", "type": "file", "config": {"filename": "out.ndjson"}}),
     );
     platform.ok(&["sink", "create", "-f", "sink.json"]);
-    let said = platform.ok(&["sink", "test", "file"]);
-    assert!(said.contains("the sink works"), "{said}");
-    let away = json!({"id": "away", "type": "http", "config": {"url": "http://127.0.0.1:1/"}});
-    platform.write("away.json", &away);
+    let printed = platform.ok(&["sink", "test", "file"]);
+    assert!(printed.contains("the sink works"), "{printed}");
+    let unreachable =
+        json!({"id": "away", "type": "http", "config": {"url": "http://127.0.0.1:1/"}});
+    platform.write("away.json", &unreachable);
     let output = platform.run(&["sink", "test", "-f", "away.json"]);
     assert_eq!(output.status.code(), Some(1), "{}", text(&output.stderr));
     assert!(
@@ -223,24 +227,24 @@ fn a_source_or_sink_can_be_tried() {
 }
 
 #[test]
-fn lists_are_whole_however_long_they_are() {
-    let platform = Platform::signed_in();
+fn list_returns_all_pages() {
+    let platform = ClientFixture::signed_in();
     let source =
         |n: u32| json!({"id": format!("g{n:03}"), "type": "generator", "config": {"count": n}});
     let sources: Vec<_> = (0..203).map(source).collect();
     platform.write("sources.json", &json!({ "sources": sources }));
-    let said = platform.ok(&["apply", "-f", "sources.json"]);
+    let printed = platform.ok(&["apply", "-f", "sources.json"]);
     assert!(
-        said.contains("203 created, 0 updated, 0 unchanged"),
-        "{said}"
+        printed.contains("203 created, 0 updated, 0 unchanged"),
+        "{printed}"
     );
     let list = platform.json(&["source", "list"]);
     assert_eq!(list["data"].as_array().unwrap().len(), 203);
 }
 
 #[test]
-fn a_watch_ends_with_its_reader() {
-    let platform = Platform::signed_in();
+fn watch_exits_when_stdout_is_closed() {
+    let platform = ClientFixture::signed_in();
     platform.write("orders.json", &bundle());
     platform.ok(&["workflow", "create", "-f", "orders.json", "--start"]);
     let mut watch = hermod(platform.path())

@@ -1,19 +1,19 @@
-//! Logging in and out, and people.
+//! Login, logout and user management.
 
 use std::{fs, io::Write, os::unix::fs::PermissionsExt, process::Stdio};
 
 use serde_json::json;
 
-use super::{ANN, PASSWORD, Platform};
+use super::{ANN_PASSWORD, ClientFixture, PASSWORD};
 use crate::process::{hermod, text};
 
 #[test]
-fn i10_login_keeps_a_token_for_this_user_alone() {
-    let platform = Platform::start();
-    let said = platform.fails(1, &["workflow", "list", "--server", &platform.url]);
+fn i10_login_saves_token_readable_only_by_owner() {
+    let platform = ClientFixture::start();
+    let printed = platform.fails(1, &["workflow", "list", "--server", &platform.url]);
     assert!(
-        said.contains("HMD-0133") && said.contains("hermod login"),
-        "{said}"
+        printed.contains("HMD-0133") && printed.contains("hermod login"),
+        "{printed}"
     );
 
     fs::write(platform.path().join("wrong"), "not the password").unwrap();
@@ -26,14 +26,14 @@ fn i10_login_keeps_a_token_for_this_user_alone() {
         "--password-file",
         "wrong",
     ];
-    let said = platform.fails(1, &wrong);
+    let printed = platform.fails(1, &wrong);
     assert!(
-        said.contains("do not fit") && !said.contains("not the password"),
-        "{said}"
+        printed.contains("do not fit") && !printed.contains("not the password"),
+        "{printed}"
     );
-    assert!(!platform.config().exists());
+    assert!(!platform.config_path().exists());
 
-    // The password comes from standard input where there is no terminal.
+    // Without a terminal, the password is read from stdin.
     let mut login = hermod(platform.path())
         .args(["login", "--server", &platform.url, "--user", "admin"])
         .stdin(Stdio::piped())
@@ -48,30 +48,33 @@ fn i10_login_keeps_a_token_for_this_user_alone() {
         .write_all(format!("{PASSWORD}\n").as_bytes())
         .unwrap();
     let output = login.wait_with_output().unwrap();
-    let said = format!("{}{}", text(&output.stdout), text(&output.stderr));
-    assert!(output.status.success(), "{said}");
-    assert!(said.contains("as `admin` (Administrator)"), "{said}");
-    let kept = fs::read_to_string(platform.config()).unwrap();
-    let token = kept
+    let printed = format!("{}{}", text(&output.stdout), text(&output.stderr));
+    assert!(output.status.success(), "{printed}");
+    assert!(printed.contains("as `admin` (Administrator)"), "{printed}");
+    let saved_config = fs::read_to_string(platform.config_path()).unwrap();
+    let token = saved_config
         .lines()
         .find_map(|line| line.strip_prefix("token = \""))
         .unwrap();
     let token = token.trim_end_matches('"').to_owned();
-    assert!(!said.contains(&token) && !said.contains(PASSWORD), "{said}");
-    assert!(!kept.contains(PASSWORD));
-    let mode = fs::metadata(platform.config())
+    assert!(
+        !printed.contains(&token) && !printed.contains(PASSWORD),
+        "{printed}"
+    );
+    assert!(!saved_config.contains(PASSWORD));
+    let mode = fs::metadata(platform.config_path())
         .unwrap()
         .permissions()
         .mode();
     assert_eq!(mode & 0o777, 0o600);
 
-    // Neither a server nor a token has to be named any more.
+    // After login, neither the server nor the token has to be specified.
     assert_eq!(platform.json(&["workflow", "list"]), json!({"data": []}));
     let tokens = platform.json(&["token", "list"]);
     assert_eq!(tokens["data"].as_array().unwrap().len(), 1, "{tokens}");
     assert!(!tokens.to_string().contains(&token));
 
-    // A second login replaces the token of the first.
+    // A second login replaces the first login's token.
     platform.ok(&["login", "--password-file", "password"]);
     let tokens = platform.json(&["token", "list"]);
     assert_eq!(tokens["data"].as_array().unwrap().len(), 1, "{tokens}");
@@ -80,57 +83,60 @@ fn i10_login_keeps_a_token_for_this_user_alone() {
 }
 
 #[test]
-fn i10_logout_revokes_the_token_and_a_login_that_others_can_read_is_not_used() {
-    let platform = Platform::signed_in();
-    let kept = fs::read_to_string(platform.config()).unwrap();
+fn i10_logout_revokes_token_and_world_readable_login_is_rejected() {
+    let platform = ClientFixture::signed_in();
+    let saved_config = fs::read_to_string(platform.config_path()).unwrap();
     platform.ok(&["logout"]);
-    assert!(!platform.config().exists());
-    fs::create_dir_all(platform.config().parent().unwrap()).unwrap();
-    fs::write(platform.config(), &kept).unwrap();
-    let said = platform.fails(2, &["workflow", "list"]);
-    assert!(said.contains("can be read by others"), "{said}");
-    fs::set_permissions(platform.config(), fs::Permissions::from_mode(0o600)).unwrap();
-    let said = platform.fails(1, &["workflow", "list"]);
+    assert!(!platform.config_path().exists());
+    fs::create_dir_all(platform.config_path().parent().unwrap()).unwrap();
+    fs::write(platform.config_path(), &saved_config).unwrap();
+    let printed = platform.fails(2, &["workflow", "list"]);
+    assert!(printed.contains("can be read by others"), "{printed}");
+    fs::set_permissions(platform.config_path(), fs::Permissions::from_mode(0o600)).unwrap();
+    let printed = platform.fails(1, &["workflow", "list"]);
     assert!(
-        said.contains("HMD-0133") && said.contains("hermod login"),
-        "{said}"
+        printed.contains("HMD-0133") && printed.contains("hermod login"),
+        "{printed}"
     );
-    // Of a token that is revoked already, nothing is left to do but to forget it.
+    // If the token is already revoked, logout only removes the local copy.
     platform.ok(&["logout"]);
     platform.ok(&["logout"]);
 }
 
 #[test]
-fn i10_a_token_is_shown_to_no_other_server() {
-    let platform = Platform::signed_in();
+fn i10_saved_token_is_not_sent_to_other_servers() {
+    let platform = ClientFixture::signed_in();
     let other = platform.url.replace("127.0.0.1", "localhost");
-    let said = platform.fails(1, &["workflow", "list", "--server", &other]);
-    assert!(said.contains("not logged in to"), "{said}");
-    // The same server, spelled in another way that means the same.
+    let printed = platform.fails(1, &["workflow", "list", "--server", &other]);
+    assert!(printed.contains("not logged in to"), "{printed}");
+    // An equivalent spelling of the URL counts as the same server.
     platform.ok(&[
         "workflow",
         "list",
         "--server",
         &format!("{}/", platform.url),
     ]);
-    let said = platform.fails(2, &["workflow", "list", "--server", "ann:hunter2@h"]);
-    assert!(!said.contains("hunter2"), "{said}");
+    let printed = platform.fails(2, &["workflow", "list", "--server", "ann:hunter2@h"]);
+    assert!(!printed.contains("hunter2"), "{printed}");
 }
 
 #[test]
-fn people_have_passwords_and_the_journal_knows_who_did_what() {
-    let platform = Platform::signed_in();
-    platform.viewer();
+fn manages_users_and_passwords_and_records_audit_log() {
+    let platform = ClientFixture::signed_in();
+    platform.create_viewer();
     fs::write(platform.path().join("short"), "short").unwrap();
-    let said = platform.fails(2, &["user", "create", "bob", "--password-file", "short"]);
+    let printed = platform.fails(2, &["user", "create", "bob", "--password-file", "short"]);
     assert!(
-        said.contains("HMD-0125") && said.contains("/password"),
-        "{said}"
+        printed.contains("HMD-0125") && printed.contains("/password"),
+        "{printed}"
     );
-    let said = platform.fails(2, &["user", "create", "bob"]);
-    assert!(said.contains("standard input holds no password"), "{said}");
-    let said = platform.fails(1, &["user", "create", "ann", "--password-file", "ann"]);
-    assert!(said.contains("HMD-0122"), "{said}");
+    let printed = platform.fails(2, &["user", "create", "bob"]);
+    assert!(
+        printed.contains("standard input holds no password"),
+        "{printed}"
+    );
+    let printed = platform.fails(1, &["user", "create", "ann", "--password-file", "ann"]);
+    assert!(printed.contains("HMD-0122"), "{printed}");
 
     fs::write(platform.path().join("new"), "another long password").unwrap();
     platform.ok(&["user", "password", "ann", "--password-file", "new"]);
@@ -168,7 +174,7 @@ fn people_have_passwords_and_the_journal_knows_who_did_what() {
     ]);
     assert_eq!(audit["data"].as_array().unwrap().len(), 1, "{audit}");
     assert_eq!(audit["data"][0]["entity_id"], "ann");
-    assert!(!audit.to_string().contains(ANN));
+    assert!(!audit.to_string().contains(ANN_PASSWORD));
     let audit = platform.json(&["audit", "--limit", "2"]);
     assert_eq!(audit["data"].as_array().unwrap().len(), 2);
     let table = platform.ok(&["audit", "--since", "2000-01-01"]);

@@ -1,27 +1,27 @@
-//! Who may do what.
+//! Role-based access control.
 
-use super::{Platform, bundle};
+use super::{ClientFixture, bundle};
 use crate::process::text;
 
 #[test]
-fn a_viewer_looks_and_is_told_what_else_is_needed() {
-    let platform = Platform::signed_in();
+fn viewer_is_read_only_and_errors_name_required_role() {
+    let platform = ClientFixture::signed_in();
     platform.write("orders.json", &bundle());
     platform.ok(&["apply", "-f", "orders.json"]);
-    let token = platform.viewer();
-    for looks in [
+    let token = platform.create_viewer();
+    for allowed in [
         &["workflow", "list"][..],
         &["source", "show", "hook"],
         &["workflow", "export", "orders"],
     ] {
-        let output = platform.run_as(&token, looks);
+        let output = platform.run_as(&token, allowed);
         assert!(
             output.status.success(),
-            "{looks:?}: {}",
+            "{allowed:?}: {}",
             text(&output.stderr)
         );
     }
-    for refused in [
+    for forbidden in [
         &["workflow", "start", "orders"][..],
         &["workflow", "delete", "orders"],
         &["apply", "-f", "orders.json"],
@@ -29,18 +29,18 @@ fn a_viewer_looks_and_is_told_what_else_is_needed() {
         &["user", "list"],
         &["worker", "drain", "w"],
     ] {
-        let output = platform.run_as(&token, refused);
-        let said = text(&output.stderr);
-        assert_eq!(output.status.code(), Some(1), "{refused:?}: {said}");
+        let output = platform.run_as(&token, forbidden);
+        let stderr = text(&output.stderr);
+        assert_eq!(output.status.code(), Some(1), "{forbidden:?}: {stderr}");
         assert!(
-            said.contains("HMD-0120") && said.contains("role"),
-            "{refused:?}: {said}"
+            stderr.contains("HMD-0120") && stderr.contains("role"),
+            "{forbidden:?}: {stderr}"
         );
-        assert!(!said.contains(&token), "{said}");
+        assert!(!stderr.contains(&token), "{stderr}");
     }
 
-    // More than one's own role is not to be had.
-    let more = [
+    // A user cannot create a token with a higher role than their own.
+    let create_editor_token = [
         "token",
         "create",
         "more",
@@ -51,18 +51,18 @@ fn a_viewer_looks_and_is_told_what_else_is_needed() {
         "--password-file",
         "ann",
     ];
-    let said = platform.fails(1, &more);
-    assert!(said.contains("HMD-0120"), "{said}");
+    let stderr = platform.fails(1, &create_editor_token);
+    assert!(stderr.contains("HMD-0120"), "{stderr}");
 
     let list = platform.json(&["token", "list"]);
     let tokens = list["data"].as_array().unwrap();
-    let hers = tokens.iter().find(|token| token["name"] == "hers").unwrap();
-    platform.ok(&["token", "revoke", hers["id"].as_str().unwrap()]);
+    let viewer_token = tokens.iter().find(|token| token["name"] == "hers").unwrap();
+    platform.ok(&["token", "revoke", viewer_token["id"].as_str().unwrap()]);
     let output = platform.run_as(&token, &["workflow", "list"]);
     assert_eq!(output.status.code(), Some(1));
-    let said = text(&output.stderr);
+    let stderr = text(&output.stderr);
     assert!(
-        said.contains("HMD-0133") && said.contains("hermod login"),
-        "{said}"
+        stderr.contains("HMD-0133") && stderr.contains("hermod login"),
+        "{stderr}"
     );
 }

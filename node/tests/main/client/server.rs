@@ -1,4 +1,4 @@
-//! Servers that are away, that are none of ours, and that are not trusted.
+//! Servers that are unreachable, untrusted, or not Hermod nodes.
 
 use std::{
     fs,
@@ -10,77 +10,81 @@ use std::{
 
 use serde_json::json;
 
-use super::Platform;
+use super::ClientFixture;
 use crate::{
     documents::write,
     process::{hermod, text},
 };
 
 #[test]
-fn a_server_that_is_away_or_none_of_ours_is_named() {
-    let platform = Platform::signed_in();
-    let away = ["workflow", "list", "--server", "http://127.0.0.1:1"];
+fn reports_unreachable_or_non_hermod_server() {
+    let platform = ClientFixture::signed_in();
+    let unreachable = ["workflow", "list", "--server", "http://127.0.0.1:1"];
     let output = hermod(platform.path())
-        .args(away)
+        .args(unreachable)
         .env("HERMOD_TOKEN", "hmd_x")
         .output()
         .unwrap();
-    let said = text(&output.stderr);
-    assert_eq!(output.status.code(), Some(1), "{said}");
+    let stderr = text(&output.stderr);
+    assert_eq!(output.status.code(), Some(1), "{stderr}");
     assert!(
-        said.contains("`http://127.0.0.1:1` does not answer: "),
-        "{said}"
+        stderr.contains("`http://127.0.0.1:1` does not answer: "),
+        "{stderr}"
     );
     assert!(
-        said.contains("refused") && said.contains("HMD-0013"),
-        "{said}"
+        stderr.contains("refused") && stderr.contains("HMD-0013"),
+        "{stderr}"
     );
 
-    // Something that listens and speaks otherwise; where it sends one to is not asked.
+    // A server that responds but is not Hermod. Its redirect is not followed.
     let other =
-        Stub::start(|_| "HTTP/1.1 302 Found\r\nlocation: http://127.0.0.1:1/\r\n".to_owned());
-    let said = other.refuses(platform.path(), &["workflow", "list"]);
-    assert!(said.contains("not as a node of Hermod does"), "{said}");
+        StubServer::start(|_| "HTTP/1.1 302 Found\r\nlocation: http://127.0.0.1:1/\r\n".to_owned());
+    let stderr = other.expect_failure(platform.path(), &["workflow", "list"]);
+    assert!(stderr.contains("not as a node of Hermod does"), "{stderr}");
 }
 
-/// A server that says whatever a test needs, to one connection after the other.
-struct Stub {
+/// An HTTP server that returns canned responses and handles one connection at a time.
+struct StubServer {
     url: String,
-    heads: Arc<Mutex<Vec<String>>>,
+    request_heads: Arc<Mutex<Vec<String>>>,
 }
 
-impl Stub {
-    /// `answer` returns the head of the answer and, behind an empty line, its body; nothing closes the connection.
-    fn start(answer: fn(&str) -> String) -> Self {
+impl StubServer {
+    /// Starts the server. `respond` returns the response head, optionally followed by an empty line
+    /// and the body. An empty string closes the connection.
+    fn start(respond: fn(&str) -> String) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
         let heads = Arc::<Mutex<Vec<String>>>::default();
-        let seen = heads.clone();
-        // It ends with the test's process.
+        let recorded = heads.clone();
+        // The thread runs until the test process exits.
         std::thread::spawn(move || {
             for stream in listener.incoming() {
                 let mut stream = BufReader::new(stream.unwrap());
-                while let Some(head) = Self::request(&mut stream) {
-                    seen.lock().unwrap().push(head.clone());
-                    let said = answer(&head);
-                    let Some((head, body)) = said
+                while let Some(head) = Self::read_request(&mut stream) {
+                    recorded.lock().unwrap().push(head.clone());
+                    let response = respond(&head);
+                    let Some((head, body)) = response
                         .split_once("\r\n\r\n")
-                        .or(Some((said.trim_end(), "")))
+                        .or(Some((response.trim_end(), "")))
                         .filter(|(head, _)| !head.is_empty())
                     else {
                         break;
                     };
                     let length = body.len();
-                    let whole = format!("{head}\r\ncontent-length: {length}\r\n\r\n{body}");
-                    stream.get_mut().write_all(whole.as_bytes()).unwrap();
+                    let raw_response = format!("{head}\r\ncontent-length: {length}\r\n\r\n{body}");
+                    stream.get_mut().write_all(raw_response.as_bytes()).unwrap();
                 }
             }
         });
-        Self { url, heads }
+        Self {
+            url,
+            request_heads: heads,
+        }
     }
 
-    /// Reads a request with its body, and returns its head.
-    fn request(stream: &mut BufReader<TcpStream>) -> Option<String> {
+    /// Reads a request, including its body, and returns the head.
+    fn read_request(stream: &mut BufReader<TcpStream>) -> Option<String> {
         let mut head = String::new();
         while !head.ends_with("\r\n\r\n") {
             if stream.read_line(&mut head).ok()? == 0 {
@@ -96,23 +100,23 @@ impl Stub {
         Some(head)
     }
 
-    /// Runs what must fail here, and returns what it says.
-    fn refuses(&self, directory: &Path, arguments: &[&str]) -> String {
+    /// Runs a command against this server, asserts that it fails, and returns its stderr.
+    fn expect_failure(&self, directory: &Path, arguments: &[&str]) -> String {
         let output = hermod(directory)
             .args(arguments)
             .env("HERMOD_SERVER", &self.url)
             .env("HERMOD_TOKEN", "hmd_x")
             .output()
             .unwrap();
-        let said = text(&output.stderr);
-        assert_eq!(output.status.code(), Some(1), "{said}");
-        said
+        let stderr = text(&output.stderr);
+        assert_eq!(output.status.code(), Some(1), "{stderr}");
+        stderr
     }
 }
 
 #[test]
-fn apply_overwrites_nothing_that_was_saved_after_it_has_looked() {
-    let stub = Stub::start(|head| {
+fn apply_does_not_overwrite_concurrent_update() {
+    let stub = StubServer::start(|head| {
         match head {
         head if head.starts_with("get /api/sources/g ") => {
             "HTTP/1.1 200 OK\r\netag: \"7\"\r\n\r\n{\"id\":\"g\",\"type\":\"generator\",\"config\":{\"count\":1}}"
@@ -126,47 +130,50 @@ fn apply_overwrites_nothing_that_was_saved_after_it_has_looked() {
     let directory = tempfile::tempdir().unwrap();
     let bundle = json!({"sources": [{"id": "g", "type": "generator", "config": {"count": 2}}]});
     write(directory.path(), "g.json", &bundle);
-    let said = stub.refuses(directory.path(), &["apply", "-f", "g.json"]);
+    let stderr = stub.expect_failure(directory.path(), &["apply", "-f", "g.json"]);
     assert!(
-        said.contains("HMD-0124") && said.contains("somebody has changed it meanwhile"),
-        "{said}"
+        stderr.contains("HMD-0124") && stderr.contains("somebody has changed it meanwhile"),
+        "{stderr}"
     );
-    let heads = stub.heads.lock().unwrap();
+    let heads = stub.request_heads.lock().unwrap();
     let put = heads.iter().find(|head| head.starts_with("put ")).unwrap();
     assert!(put.contains("if-match: \"7\"\r\n"), "{put}");
 }
 
 #[test]
-fn a_change_whose_answer_is_lost_may_have_been_made_and_a_code_of_later_versions_is_shown() {
+fn reports_unknown_outcome_of_lost_response_and_unknown_error_codes() {
     let directory = tempfile::tempdir().unwrap();
-    let stub = Stub::start(|_| String::new());
-    let said = stub.refuses(directory.path(), &["workflow", "start", "orders"]);
-    assert!(said.contains("HMD-0128"), "{said}");
-    let said = stub.refuses(directory.path(), &["workflow", "list"]);
+    let stub = StubServer::start(|_| String::new());
+    let stderr = stub.expect_failure(directory.path(), &["workflow", "start", "orders"]);
+    assert!(stderr.contains("HMD-0128"), "{stderr}");
+    let stderr = stub.expect_failure(directory.path(), &["workflow", "list"]);
     assert!(
-        said.contains("HMD-0013"),
-        "a question that is not answered has changed nothing: {said}"
+        stderr.contains("HMD-0013"),
+        "a question that is not answered has changed nothing: {stderr}"
     );
-    let stub = Stub::start(|_| {
+    let stub = StubServer::start(|_| {
         "HTTP/1.1 503 X\r\nretry-after: 7\r\n\r\n{\"code\":\"HMD-9999\",\"detail\":\"the moon is full\"}".to_owned()
     });
-    let said = stub.refuses(directory.path(), &["workflow", "list"]);
+    let stderr = stub.expect_failure(directory.path(), &["workflow", "list"]);
     assert!(
-        said.contains("HMD-9999: the moon is full; again in 7 s"),
-        "{said}"
+        stderr.contains("HMD-9999: the moon is full; again in 7 s"),
+        "{stderr}"
     );
 }
 
-/// Answers one request over TLS, with a certificate for `localhost` whose authority is in the file that is returned.
-fn answer_over_tls(directory: &Path) -> (String, PathBuf, std::thread::JoinHandle<Option<String>>) {
+/// Serves one request over TLS with a certificate for `localhost`. Returns the URL, the path of the
+/// CA certificate and the server thread.
+fn serve_one_tls_request(
+    directory: &Path,
+) -> (String, PathBuf, std::thread::JoinHandle<Option<String>>) {
     let mut authority = rcgen::CertificateParams::new(Vec::new()).unwrap();
     authority.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
     let authority =
         rcgen::CertifiedIssuer::self_signed(authority, rcgen::KeyPair::generate().unwrap())
             .unwrap();
     let key = rcgen::KeyPair::generate().unwrap();
-    let ours = rcgen::CertificateParams::new(vec!["localhost".to_owned()]).unwrap();
-    let ours = ours.signed_by(&key, &authority).unwrap();
+    let certificate = rcgen::CertificateParams::new(vec!["localhost".to_owned()]).unwrap();
+    let certificate = certificate.signed_by(&key, &authority).unwrap();
     let file = directory.join("authority.pem");
     fs::write(&file, authority.pem()).unwrap();
 
@@ -176,35 +183,35 @@ fn answer_over_tls(directory: &Path) -> (String, PathBuf, std::thread::JoinHandl
         .with_safe_default_protocol_versions()
         .unwrap()
         .with_no_client_auth()
-        .with_single_cert(vec![ours.der().clone()], key)
+        .with_single_cert(vec![certificate.der().clone()], key)
         .unwrap();
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!(
         "https://localhost:{}",
         listener.local_addr().unwrap().port()
     );
-    let answering = std::thread::spawn(move || {
+    let server_thread = std::thread::spawn(move || {
         let (stream, _) = listener.accept().unwrap();
         let connection = rustls::ServerConnection::new(Arc::new(config)).unwrap();
         let mut stream = rustls::StreamOwned::new(connection, stream);
         let mut request = Vec::new();
         while !request.ends_with(b"\r\n\r\n") {
-            let mut some = [0; 4096];
-            // Whoever does not trust the certificate says no more.
-            let read = stream.read(&mut some).ok().filter(|read| *read > 0)?;
-            request.extend_from_slice(&some[..read]);
+            let mut chunk = [0; 4096];
+            // A client that does not trust the certificate sends no request.
+            let read = stream.read(&mut chunk).ok().filter(|read| *read > 0)?;
+            request.extend_from_slice(&chunk[..read]);
         }
-        let answer = "HTTP/1.1 200 OK\r\ncontent-type: application/json\r\ncontent-length: 11\r\n\r\n{\"data\":[]}";
-        stream.write_all(answer.as_bytes()).unwrap();
+        let response = "HTTP/1.1 200 OK\r\ncontent-type: application/json\r\ncontent-length: 11\r\n\r\n{\"data\":[]}";
+        stream.write_all(response.as_bytes()).unwrap();
         stream.conn.send_close_notify();
         stream.flush().unwrap();
         Some(String::from_utf8(request).unwrap())
     });
-    (url, file, answering)
+    (url, file, server_thread)
 }
 
 #[test]
-fn i10_a_token_goes_only_to_a_server_whose_certificate_the_machine_trusts() {
+fn i10_token_is_sent_only_to_server_with_trusted_certificate() {
     let directory = tempfile::tempdir().unwrap();
     let list = |url: &str, authorities: &Path| {
         let mut command = hermod(directory.path());
@@ -215,22 +222,26 @@ fn i10_a_token_goes_only_to_a_server_whose_certificate_the_machine_trusts() {
             .env_remove("SSL_CERT_DIR");
         command.output().unwrap()
     };
-    let (url, file, answering) = answer_over_tls(directory.path());
+    let (url, file, server_thread) = serve_one_tls_request(directory.path());
     let output = list(&url, &file);
     assert!(output.status.success(), "{}", text(&output.stderr));
-    let request = answering.join().unwrap().unwrap().to_lowercase();
+    let request = server_thread.join().unwrap().unwrap().to_lowercase();
     assert!(
         request.contains("authorization: bearer hmd_a-token"),
         "{request}"
     );
 
-    // The next one has an authority of its own, which is not that of the file.
+    // The second server has its own CA, which is not in the trusted file.
     let other = directory.path().join("other.pem");
     fs::rename(&file, &other).unwrap();
-    let (url, _, answering) = answer_over_tls(directory.path());
+    let (url, _, server_thread) = serve_one_tls_request(directory.path());
     let output = list(&url, &other);
-    let said = text(&output.stderr);
-    assert_eq!(output.status.code(), Some(1), "{said}");
-    assert!(said.contains("certificate"), "{said}");
-    assert_eq!(answering.join().unwrap(), None, "nothing was said to it");
+    let stderr = text(&output.stderr);
+    assert_eq!(output.status.code(), Some(1), "{stderr}");
+    assert!(stderr.contains("certificate"), "{stderr}");
+    assert_eq!(
+        server_thread.join().unwrap(),
+        None,
+        "nothing was said to it"
+    );
 }

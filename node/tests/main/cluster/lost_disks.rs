@@ -1,28 +1,28 @@
-//! The owner of a workflow is killed and its disk is gone, again and again, while one of the servers that keep the buffer is
-//! away: what was acknowledged is delivered by the next owner.
+//! Repeatedly kills a workflow's owner and wipes its disk while one of the remote buffer's servers
+//! is down. The next owner must deliver every acknowledged message.
 
 use std::{fs, sync::atomic::Ordering, time::Instant};
 
-use hermod_testkit::{Kafka, Nats, sweep_seeds};
+use hermod_testkit::{KafkaTestBroker, NatsTestServer, sweep_seeds};
 use serde_json::{Value, json};
 
-use super::{Cluster, NAMES, Scene, Service};
+use super::{ClusterScenario, MockHttpService, NAMES, NodeProcessCluster};
 use crate::{
     documents::webhook_to_file,
     platform::post,
     process::{run, text, wait_for},
 };
 
-/// Messages that wait in the buffer when its owner is killed.
+/// Number of messages in the buffer when the owner is killed.
 const BACKLOG: usize = 20;
 
-/// A server that keeps a copy of the buffer.
-trait Keeper {
+/// A server that holds a replica of the remote buffer.
+trait BufferServer {
     fn kill(&mut self);
     fn restart(&mut self);
 }
 
-impl Keeper for Nats {
+impl BufferServer for NatsTestServer {
     fn kill(&mut self) {
         self.kill();
     }
@@ -32,7 +32,7 @@ impl Keeper for Nats {
     }
 }
 
-impl Keeper for Kafka {
+impl BufferServer for KafkaTestBroker {
     fn kill(&mut self) {
         self.kill();
     }
@@ -42,12 +42,13 @@ impl Keeper for Kafka {
     }
 }
 
-impl Scene {
-    /// Starts three nodes whose workflow has its buffer in a sink's system.
-    fn buffered(engine: &str, sink: &Value) -> Self {
-        let cluster = Cluster::start();
-        cluster.survives(1);
-        let service = Service::default();
+impl ClusterScenario {
+    /// Starts three nodes with a workflow whose remote buffer is in the system that `sink` points
+    /// to.
+    fn with_remote_buffer(engine: &str, sink: &Value) -> Self {
+        let cluster = NodeProcessCluster::start();
+        cluster.wait_for_fault_tolerance(1);
+        let service = MockHttpService::default();
         let url = format!("http://127.0.0.1:{}/", service.start());
         let mut bundle = webhook_to_file();
         bundle["workflow"]["acknowledge"] = json!("replicated");
@@ -55,8 +56,8 @@ impl Scene {
         bundle["sinks"] = json!([
             {"id": "file", "type": "http", "config": {"url": url}},
             {"id": "events", "type": engine, "config": sink}]);
-        cluster.change("/api/workflows/import", &bundle);
-        cluster.change("/api/workflows/orders/start", &json!({}));
+        cluster.post("/api/workflows/import", &bundle);
+        cluster.post("/api/workflows/orders/start", &json!({}));
         Self {
             cluster,
             service,
@@ -64,69 +65,70 @@ impl Scene {
         }
     }
 
-    /// Sends a message until somebody has taken it, as a sender does.
-    fn insist(&mut self, to: usize, body: String) {
-        let address = self.cluster.up(to).address;
+    /// Retries a message until it is accepted, as a real sender would.
+    fn send_with_retry(&mut self, to: usize, body: String) {
+        let address = self.cluster.running_node(to).address;
         wait_for("a message is taken", || {
             (post(address, "in", body.as_bytes()) == 200).then_some(())
         });
         self.expected.insert(body);
     }
 
-    /// Kills the owner with messages that no sink has, and takes its disk away. Returns how long its work rested.
-    fn lose_owner(&mut self, round: u64) -> std::time::Duration {
-        let owner = self.cluster.owner();
-        self.service.away.store(true, Ordering::SeqCst);
+    /// Kills the owner while it has undelivered messages and wipes its disk. Returns the time from
+    /// the kill until all are delivered.
+    fn kill_owner_and_wipe_disk(&mut self, round: u64) -> std::time::Duration {
+        let owner = self.cluster.wait_for_owner();
+        self.service.unavailable.store(true, Ordering::SeqCst);
         for number in 0..BACKLOG {
             let to = number % NAMES.len();
-            self.insist(to, format!("{round}: {number} over {}", NAMES[to]));
+            self.send_with_retry(to, format!("{round}: {number} over {}", NAMES[to]));
         }
         self.cluster.nodes[owner].take().unwrap().kill();
         let killed = Instant::now();
-        let home = self.cluster.home(owner);
-        fs::remove_dir_all(home.join("data")).unwrap();
-        self.service.away.store(false, Ordering::SeqCst);
-        self.is_delivered();
-        let rested = killed.elapsed();
+        let node_dir = self.cluster.node_dir(owner);
+        fs::remove_dir_all(node_dir.join("data")).unwrap();
+        self.service.unavailable.store(false, Ordering::SeqCst);
+        self.wait_for_delivery();
+        let downtime = killed.elapsed();
 
-        // Its place is taken by a node of the same name with an empty disk.
+        // Replace the owner with a node that has the same name and an empty disk.
         let other = (owner + 1) % NAMES.len();
         let removed = run(
-            &self.cluster.home(other),
+            &self.cluster.node_dir(other),
             &["cluster", "remove", NAMES[owner]],
         );
         assert!(removed.status.success(), "{}", text(&removed.stderr));
         let member = self.cluster.peers[other].1.clone();
-        self.cluster.nodes[owner] = Some(self.cluster.node_with(owner, ["--join", &member]));
-        self.cluster.survives(1);
-        rested
+        self.cluster.nodes[owner] = Some(self.cluster.start_node_with(owner, ["--join", &member]));
+        self.cluster.wait_for_fault_tolerance(1);
+        downtime
     }
 }
 
-fn outlives(engine: &str, sink: &Value, keepers: &mut [impl Keeper]) {
-    let mut scene = Scene::buffered(engine, sink);
+fn assert_survives_disk_loss(engine: &str, sink: &Value, servers: &mut [impl BufferServer]) {
+    let mut scene = ClusterScenario::with_remote_buffer(engine, sink);
     for round in sweep_seeds(1) {
-        let away = round as usize % keepers.len();
-        keepers[away].kill();
-        let rested = scene.lose_owner(round);
-        keepers[away].restart();
-        eprintln!("{engine}: round {round}, all delivered {rested:.1?} after the kill");
+        let down = round as usize % servers.len();
+        servers[down].kill();
+        let downtime = scene.kill_owner_and_wipe_disk(round);
+        servers[down].restart();
+        eprintln!("{engine}: round {round}, all delivered {downtime:.1?} after the kill");
     }
     scene.stop();
 }
 
 #[test]
-fn i1_what_three_copies_in_nats_have_outlives_the_owners_disk() {
-    let mut servers = Nats::start_three();
-    let url = servers.each_ref().map(Nats::url).join(",");
+fn i1_messages_replicated_to_nats_survive_owner_disk_loss() {
+    let mut servers = NatsTestServer::start_three();
+    let url = servers.each_ref().map(NatsTestServer::url).join(",");
     let sink = json!({"url": url, "subject": "hermod.buffer"});
-    outlives("nats", &sink, &mut servers);
+    assert_survives_disk_loss("nats", &sink, &mut servers);
 }
 
 #[test]
-fn i1_what_three_copies_in_kafka_have_outlives_the_owners_disk() {
-    let mut servers = Kafka::start_three();
-    let brokers = servers.each_ref().map(Kafka::address).join(",");
+fn i1_messages_replicated_to_kafka_survive_owner_disk_loss() {
+    let mut servers = KafkaTestBroker::start_three();
+    let brokers = servers.each_ref().map(KafkaTestBroker::address).join(",");
     let sink = json!({"brokers": brokers, "topic": "hermod.buffer"});
-    outlives("kafka", &sink, &mut servers);
+    assert_survives_disk_loss("kafka", &sink, &mut servers);
 }

@@ -1,8 +1,9 @@
-//! A message for a gRPC source, sent over the API of a node that does not run its workflow.
+//! Publishing a test message to a gRPC source through the API of a node that does not run the
+//! workflow.
 
 use serde_json::json;
 
-use super::{Cluster, NAMES};
+use super::{NAMES, NodeProcessCluster};
 use crate::{
     documents::{lines, webhook_to_file},
     platform::call,
@@ -10,20 +11,20 @@ use crate::{
 };
 
 #[test]
-fn any_node_hands_it_to_the_owner() {
-    let cluster = Cluster::start();
-    cluster.survives(1);
+fn any_node_forwards_test_message_to_owner() {
+    let cluster = NodeProcessCluster::start();
+    cluster.wait_for_fault_tolerance(1);
     let mut bundle = webhook_to_file();
     bundle["sources"][0] = json!({"id": "hook", "type": "grpc", "config": {}});
-    cluster.change("/api/workflows/import", &bundle);
-    cluster.change("/api/workflows/orders/start", &json!({}));
-    let owner = cluster.owner();
-    let address = cluster.up((owner + 1) % NAMES.len()).address;
+    cluster.post("/api/workflows/import", &bundle);
+    cluster.post("/api/workflows/orders/start", &json!({}));
+    let owner = cluster.wait_for_owner();
+    let address = cluster.running_node((owner + 1) % NAMES.len()).address;
     let (path, body) = ("/api/sources/hook/publish", json!({"payload": "1"}));
     wait_for("it is taken", || {
         (call(address, &cluster.token, "POST", path, &body).status == 200).then_some(())
     });
-    let file = cluster.home(owner).join("out.ndjson");
+    let file = cluster.node_dir(owner).join("out.ndjson");
     wait_for("the owner has delivered it", || {
         lines(&file).contains(&"1".to_owned()).then_some(())
     });

@@ -1,4 +1,4 @@
-//! Members of an earlier release and of today in one cluster, as during a rolling upgrade.
+//! Clusters that mix an earlier release with the current build, as during a rolling upgrade.
 
 use std::{
     collections::BTreeSet,
@@ -16,19 +16,19 @@ use std::{
 
 use serde_json::{Value, json};
 
-use super::{Cluster, PROGRAM, Service};
+use super::{HERMOD_BINARY, MockHttpService, NodeProcessCluster};
 use crate::{
     checkout::root,
     documents::webhook_to_file,
-    http::Client,
+    http::TestHttpClient,
     platform::call,
     process::{text, wait_for},
 };
 
-/// Returns a release's program, built from its source.
-fn release(commit: &str) -> PathBuf {
-    // It is built beside today's.
-    let target = Path::new(PROGRAM).ancestors().nth(2).unwrap();
+/// Builds a release from source and returns the path of its binary.
+fn build_release(commit: &str) -> PathBuf {
+    // Use the same target directory as the current binary.
+    let target = Path::new(HERMOD_BINARY).ancestors().nth(2).unwrap();
     let built = Command::new("tests/released/build")
         .arg(commit)
         .env("CARGO_TARGET_DIR", target)
@@ -39,16 +39,16 @@ fn release(commit: &str) -> PathBuf {
     target.join(format!("debug/hermod-{commit}"))
 }
 
-/// A file that grows, and a workflow that carries its rows to a web service.
-struct Rows {
+/// A growing file and a workflow that delivers its rows to an HTTP service.
+struct RowFeed {
     file: File,
     count: usize,
-    service: Service,
+    service: MockHttpService,
 }
 
-impl Rows {
-    fn start(cluster: &Cluster) -> Self {
-        let service = Service::default();
+impl RowFeed {
+    fn start(cluster: &NodeProcessCluster) -> Self {
+        let service = MockHttpService::default();
         let path = cluster.directory.path().join("rows.ndjson");
         let mut bundle = webhook_to_file();
         bundle["workflow"]["id"] = json!("rows");
@@ -61,8 +61,8 @@ impl Rows {
         bundle["sources"] = json!([source]);
         bundle["sinks"] = json!([sink]);
         let file = OpenOptions::new().create(true).append(true).open(path);
-        cluster.change("/api/workflows/import", &bundle);
-        cluster.change("/api/workflows/rows/start", &json!({}));
+        cluster.post("/api/workflows/import", &bundle);
+        cluster.post("/api/workflows/rows/start", &json!({}));
         Self {
             file: file.unwrap(),
             count: 0,
@@ -70,8 +70,8 @@ impl Rows {
         }
     }
 
-    /// Writes some, which all arrive, and none twice.
-    fn pass(&mut self, worker: &str) {
+    /// Appends ten rows and asserts that every row arrives exactly once.
+    fn append_and_verify(&mut self, worker: &str) {
         for _ in 0..10 {
             writeln!(self.file, r#"{{"row":{}}}"#, self.count).unwrap();
             self.count += 1;
@@ -80,35 +80,37 @@ impl Rows {
             .map(|row| format!(r#"{{"row":{row}}}"#))
             .collect();
         wait_for(&format!("rows over {worker}"), || {
-            let taken = self.service.taken.lock().unwrap();
-            (taken.len() >= expected.len()).then_some(())
+            let received = self.service.received.lock().unwrap();
+            (received.len() >= expected.len()).then_some(())
         });
-        assert_eq!(*self.service.taken.lock().unwrap(), expected, "{worker}");
+        assert_eq!(*self.service.received.lock().unwrap(), expected, "{worker}");
     }
 }
 
-/// Messages that are posted all the time, to whichever node takes them, as over a balancer.
-struct Load {
+/// Posts messages continuously to whichever node accepts them, as if through a load balancer.
+struct RoundRobinPoster {
     nodes: Arc<Mutex<[Option<SocketAddr>; 3]>>,
-    ends: Arc<AtomicBool>,
+    stop: Arc<AtomicBool>,
     poster: JoinHandle<BTreeSet<String>>,
 }
 
-impl Load {
-    fn start(cluster: &Cluster) -> Self {
-        let nodes = Arc::new(Mutex::new([0, 1, 2].map(|at| Some(cluster.up(at).address))));
-        let ends = Arc::new(AtomicBool::new(false));
-        let (known, ended) = (nodes.clone(), ends.clone());
+impl RoundRobinPoster {
+    fn start(cluster: &NodeProcessCluster) -> Self {
+        let nodes = Arc::new(Mutex::new(
+            [0, 1, 2].map(|index| Some(cluster.running_node(index).address)),
+        ));
+        let stop = Arc::new(AtomicBool::new(false));
+        let (addresses, stop_flag) = (nodes.clone(), stop.clone());
         let poster = std::thread::spawn(move || {
             let mut sent = BTreeSet::new();
-            while !ended.load(Ordering::SeqCst) {
+            while !stop_flag.load(Ordering::SeqCst) {
                 let body = format!("message {}", sent.len());
-                let mut turns = [0, 1, 2].into_iter().cycle().skip(sent.len() % 3);
+                let mut rotation = [0, 1, 2].into_iter().cycle().skip(sent.len() % 3);
                 wait_for(&body, || {
-                    let node = known.lock().unwrap()[turns.next()?]?;
-                    let mut client = Client::connect(node).ok()?;
-                    let answer = client.post("in", "", body.as_bytes());
-                    (answer.ok()?.status == 200).then_some(())
+                    let node = addresses.lock().unwrap()[rotation.next()?]?;
+                    let mut client = TestHttpClient::connect(node).ok()?;
+                    let response = client.post("in", "", body.as_bytes());
+                    (response.ok()?.status == 200).then_some(())
                 });
                 sent.insert(body);
             }
@@ -116,91 +118,96 @@ impl Load {
         });
         Self {
             nodes,
-            ends,
+            stop,
             poster,
         }
     }
 
-    /// Ends it, and returns what was acknowledged.
-    fn end(self) -> BTreeSet<String> {
-        self.ends.store(true, Ordering::SeqCst);
+    /// Stops posting and returns the acknowledged messages.
+    fn finish(self) -> BTreeSet<String> {
+        self.stop.store(true, Ordering::SeqCst);
         self.poster.join().unwrap()
     }
 }
 
-impl Cluster {
-    /// Gives a workflow to a worker, and waits until it runs there.
-    fn pin(&self, at: usize, workflow: &str, worker: &str) {
-        let (address, path) = (self.up(at).address, format!("/api/workflows/{workflow}"));
-        let mut document = self.ask(self.up(at), &path);
+impl NodeProcessCluster {
+    /// Pins a workflow to a worker and waits until it runs there.
+    fn pin(&self, index: usize, workflow: &str, worker: &str) {
+        let (address, path) = (
+            self.running_node(index).address,
+            format!("/api/workflows/{workflow}"),
+        );
+        let mut document = self.get(self.running_node(index), &path);
         document["worker_id"] = json!(worker);
         let headers = format!(
             "authorization: Bearer {}\r\ncontent-type: application/json\r\nif-match: {}\r\n",
             self.token,
             document["etag"].as_str().unwrap()
         );
-        let mut client = Client::connect(address).unwrap();
+        let mut client = TestHttpClient::connect(address).unwrap();
         let body = document.to_string();
-        let answer = client.request("PUT", &path, &headers, body.as_bytes());
-        let answer = answer.unwrap();
-        assert_eq!(answer.status, 200, "{}", text(&answer.body));
+        let response = client.request("PUT", &path, &headers, body.as_bytes());
+        let response = response.unwrap();
+        assert_eq!(response.status, 200, "{}", text(&response.body));
         wait_for("the workflow runs where it is pinned", || {
-            let status = self.ask(self.up(at), &format!("{path}/status"));
+            let status = self.get(self.running_node(index), &format!("{path}/status"));
             (status["node"] == worker && status["state"] == "running").then_some(())
         });
     }
 
-    /// Stops a node and starts it with today's program.
-    fn upgrade(&mut self, at: usize) {
-        self.nodes[at].take().unwrap().stop();
-        self.programs[at] = PROGRAM.into();
-        self.nodes[at] = Some(self.node(at));
-        self.survives(1);
+    /// Restarts a node with the current binary.
+    fn upgrade(&mut self, index: usize) {
+        self.nodes[index].take().unwrap().stop();
+        self.binaries[index] = HERMOD_BINARY.into();
+        self.nodes[index] = Some(self.start_node(index));
+        self.wait_for_fault_tolerance(1);
     }
 
-    /// Makes a sink over a node, and returns the answer's status and body.
-    fn make_sink(&self, at: usize, id: &str, config: &Value) -> (u16, Value) {
+    /// Creates a sink through the given node and returns the response status and body.
+    fn create_sink(&self, index: usize, id: &str, config: &Value) -> (u16, Value) {
         let sink = json!({"id": id, "type": "file", "config": config});
-        let made = call(
-            self.up(at).address,
+        let created = call(
+            self.running_node(index).address,
             &self.token,
             "POST",
             "/api/sinks",
             &sink,
         );
-        (made.status, made.json())
+        (created.status, created.json())
     }
 }
 
 #[test]
 #[ignore = "builds earlier releases: `make mixed-cluster`"]
-fn i1_nothing_acknowledged_is_lost_while_three_nodes_are_upgraded_under_load() {
-    for folder in crate::released::releases() {
-        upgrade_under_load(&release(folder.file_name().unwrap().to_str().unwrap()));
+fn i1_rolling_upgrade_under_load_loses_no_acknowledged_messages() {
+    for directory in crate::released::releases() {
+        upgrade_under_load(&build_release(
+            directory.file_name().unwrap().to_str().unwrap(),
+        ));
     }
 }
 
-fn upgrade_under_load(earlier: &Path) {
-    let earlier = earlier.to_owned();
-    let mut cluster = Cluster::of([(); 3].map(|()| earlier.clone()));
-    cluster.survives(1);
-    let service = Service::default();
+fn upgrade_under_load(old_binary: &Path) {
+    let old_binary = old_binary.to_owned();
+    let mut cluster = NodeProcessCluster::with_binaries([(); 3].map(|()| old_binary.clone()));
+    cluster.wait_for_fault_tolerance(1);
+    let service = MockHttpService::default();
     let mut bundle = webhook_to_file();
     let url = format!("http://127.0.0.1:{}/", service.start());
     bundle["sinks"][0] = json!({"id": "file", "type": "http", "config": {"url": url}});
-    cluster.change("/api/workflows/import", &bundle);
-    cluster.change("/api/workflows/orders/start", &json!({}));
-    let load = Load::start(&cluster);
-    for at in 0..3 {
-        cluster.owner();
-        load.nodes.lock().unwrap()[at] = None;
-        cluster.upgrade(at);
-        load.nodes.lock().unwrap()[at] = Some(cluster.up(at).address);
+    cluster.post("/api/workflows/import", &bundle);
+    cluster.post("/api/workflows/orders/start", &json!({}));
+    let load = RoundRobinPoster::start(&cluster);
+    for index in 0..3 {
+        cluster.wait_for_owner();
+        load.nodes.lock().unwrap()[index] = None;
+        cluster.upgrade(index);
+        load.nodes.lock().unwrap()[index] = Some(cluster.running_node(index).address);
     }
-    cluster.owner();
-    let sent = load.end();
+    cluster.wait_for_owner();
+    let sent = load.finish();
     wait_for("all is delivered", || {
-        sent.is_subset(&service.taken()).then_some(())
+        sent.is_subset(&service.received()).then_some(())
     });
     for node in cluster.nodes.into_iter().flatten() {
         node.stop();
@@ -209,36 +216,36 @@ fn upgrade_under_load(earlier: &Path) {
 
 #[test]
 #[ignore = "builds earlier releases: `make mixed-cluster`"]
-fn i2_a_source_moves_between_members_of_the_second_release_and_of_today() {
-    let earlier = release("f3fb254");
-    let mut cluster = Cluster::of([(); 3].map(|()| earlier.clone()));
-    cluster.survives(1);
-    let mut rows = Rows::start(&cluster);
-    rows.pass("an earlier member");
+fn i2_source_moves_between_second_release_and_current_members() {
+    let old_binary = build_release("f3fb254");
+    let mut cluster = NodeProcessCluster::with_binaries([(); 3].map(|()| old_binary.clone()));
+    cluster.wait_for_fault_tolerance(1);
+    let mut rows = RowFeed::start(&cluster);
+    rows.append_and_verify("an earlier member");
     cluster.upgrade(0);
     cluster.pin(0, "rows", "n1");
-    rows.pass("a member of today");
+    rows.append_and_verify("a member of today");
     let headers = format!(
         "authorization: Bearer {}\r\ncontent-type: application/json\r\nif-match: \"0\"\r\n",
         cluster.token
     );
     let oidc = json!({"value": {"issuer_url": "http://127.0.0.1:9", "client_id": "c", "redirect_url": "http://127.0.0.1:9/api/auth/callback", "allowed_domains": ["example.com"]}});
-    let mut client = Client::connect(cluster.up(0).address).unwrap();
-    let refused = client.request(
+    let mut client = TestHttpClient::connect(cluster.running_node(0).address).unwrap();
+    let rejected = client.request(
         "PUT",
         "/api/settings/oidc",
         &headers,
         oidc.to_string().as_bytes(),
     );
-    let refused = text(&refused.unwrap().body);
+    let rejected = text(&rejected.unwrap().body);
     assert!(
-        refused.contains("does not know `allowed_domains`"),
-        "{refused}"
+        rejected.contains("does not know `allowed_domains`"),
+        "{rejected}"
     );
     cluster.pin(0, "rows", "n2");
-    rows.pass("an earlier member after one of today");
+    rows.append_and_verify("an earlier member after one of today");
     cluster.upgrade(1);
-    rows.pass("the same member, upgraded");
+    rows.append_and_verify("the same member, upgraded");
     for node in cluster.nodes.into_iter().flatten() {
         node.stop();
     }
@@ -246,45 +253,45 @@ fn i2_a_source_moves_between_members_of_the_second_release_and_of_today() {
 
 #[test]
 #[ignore = "builds earlier releases: `make mixed-cluster`"]
-fn i2_members_of_the_first_release_and_of_today_work_in_one_cluster() {
-    let earlier = release("8c10f7e");
-    let mut cluster = Cluster::of([(); 3].map(|()| earlier.clone()));
-    cluster.survives(1);
-    let mut rows = Rows::start(&cluster);
-    rows.pass("an earlier member");
+fn i2_first_release_and_current_members_share_a_cluster() {
+    let old_binary = build_release("8c10f7e");
+    let mut cluster = NodeProcessCluster::with_binaries([(); 3].map(|()| old_binary.clone()));
+    cluster.wait_for_fault_tolerance(1);
+    let mut rows = RowFeed::start(&cluster);
+    rows.append_and_verify("an earlier member");
 
     cluster.upgrade(0);
     cluster.pin(0, "rows", "n1");
-    rows.pass("a member of today");
+    rows.append_and_verify("a member of today");
     let plain = json!({"filename": "out.csv", "format": "csv", "columns": ["a"]});
     let guarded =
         json!({"filename": "out.csv", "format": "csv", "columns": ["a"], "guard_formulas": true});
-    let (status, made) = cluster.make_sink(0, "plain", &plain);
+    let (status, created) = cluster.create_sink(0, "plain", &plain);
     assert_eq!(
-        (status, &made["config"]),
+        (status, &created["config"]),
         (201, &plain),
         "nothing is added that earlier members refuse"
     );
-    let (status, refused) = cluster.make_sink(0, "guarded", &guarded);
-    let refused = refused.to_string();
-    assert_eq!(status, 422, "{refused}");
+    let (status, rejected) = cluster.create_sink(0, "guarded", &guarded);
+    let rejected = rejected.to_string();
+    assert_eq!(status, 422, "{rejected}");
     assert!(
-        refused.contains("`n2` (version 0.1.0+8c10f7e) does not know `guard_formulas`"),
-        "{refused}"
+        rejected.contains("`n2` (version 0.1.0+8c10f7e) does not know `guard_formulas`"),
+        "{rejected}"
     );
 
-    // What a member of today has read, an earlier one goes on behind; and the other way round.
+    // An old member resumes from the source position of a current member, and vice versa.
     cluster.pin(0, "rows", "n2");
-    rows.pass("an earlier member after one of today");
+    rows.append_and_verify("an earlier member after one of today");
     cluster.upgrade(1);
-    rows.pass("the same member, upgraded");
+    rows.append_and_verify("the same member, upgraded");
     cluster.upgrade(2);
     wait_for("all members know the new keys", || {
-        let (status, _) = cluster.make_sink(2, "guarded", &guarded);
+        let (status, _) = cluster.create_sink(2, "guarded", &guarded);
         (status == 201).then_some(())
     });
-    let (_, made) = cluster.make_sink(2, "new", &plain);
-    assert_eq!(made["config"]["guard_formulas"], true, "{made}");
+    let (_, created) = cluster.create_sink(2, "new", &plain);
+    assert_eq!(created["config"]["guard_formulas"], true, "{created}");
     for node in cluster.nodes.into_iter().flatten() {
         node.stop();
     }

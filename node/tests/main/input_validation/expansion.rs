@@ -1,18 +1,19 @@
-//! A small message that expands to gigabytes is one dead letter, and the next message is delivered.
+//! A small message that expands to gigabytes becomes a single dead letter, and the next message is
+//! delivered.
 
 use serde_json::{Value, json};
 
-use super::through;
+use super::workflow_with_steps;
 use crate::{
     documents::lines,
-    platform::{Platform, post},
+    platform::{TestPlatform, post},
     process::wait_for,
 };
 
 #[test]
-fn i9_a_message_that_expands_beyond_the_limits_is_one_dead_letter() {
+fn i9_message_that_expands_beyond_limits_becomes_one_dead_letter() {
     let directory = tempfile::tempdir().unwrap();
-    let platform = Platform::start(directory.path(), &[]);
+    let platform = TestPlatform::start(directory.path(), &[]);
     let fields: Vec<_> = (1..=40)
         .map(|n| format!("string field_{n} = {n};"))
         .collect();
@@ -36,7 +37,7 @@ fn i9_a_message_that_expands_beyond_the_limits_is_one_dead_letter() {
         ),
     ];
     for (format, schema, large, small) in cases {
-        let mut bundle = through(format, &[]);
+        let mut bundle = workflow_with_steps(format, &[]);
         bundle["sources"][0]["decode"] = json!({"format": format, "schema": schema});
         platform.run(&bundle);
         assert_eq!(post(platform.node.address, format, &large), 200);
@@ -44,9 +45,9 @@ fn i9_a_message_that_expands_beyond_the_limits_is_one_dead_letter() {
         let file = directory.path().join(format!("{format}.ndjson"));
         wait_for("the next message is delivered", || lines(&file).pop());
         let path = format!("/api/workflows/{format}/dead-letters");
-        let letters = platform.call("GET", &path, &Value::Null).json();
-        assert_eq!(letters["total"], 1, "{letters}");
-        let reason = letters["data"][0]["reason"].as_str().unwrap();
+        let dead_letters = platform.call("GET", &path, &Value::Null).json();
+        assert_eq!(dead_letters["total"], 1, "{dead_letters}");
+        let reason = dead_letters["data"][0]["reason"].as_str().unwrap();
         assert!(reason.contains("is too large"), "{format}: {reason}");
     }
 }

@@ -4,14 +4,14 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use super::through;
+use super::workflow_with_steps;
 use crate::{
     documents::{directory_with, lines, write},
-    platform::{Platform, post, walk},
-    process::{Node, run, text, wait_for},
+    platform::{TestPlatform, list_files, post},
+    process::{NodeProcess, run, text, wait_for},
 };
 
-/// Objects whose keys users choose.
+/// Objects with user-defined keys.
 const FREE_FORM: [&str; 5] = ["fields", "schema", "payload", "expect", "metadata"];
 
 /// Returns every step type with a valid configuration.
@@ -22,29 +22,29 @@ fn steps() -> Vec<(&'static str, Value)> {
         ("filter", conditions),
         ("mapping", json!({"fields": {"a": 1}})),
     ];
-    let described = hermod_engine::node_types().into_iter();
-    steps.extend(described.map(|step| (step.kind, step.example)));
+    let step_types = hermod_engine::node_types().into_iter();
+    steps.extend(step_types.map(|step| (step.kind, step.example)));
     steps
 }
 
 /// Collects the pointers of all objects with fixed keys.
-fn objects(value: &Value, pointer: &str, found: &mut Vec<String>) {
+fn collect_object_pointers(value: &Value, pointer: &str, found: &mut Vec<String>) {
     for (index, item) in value.as_array().into_iter().flatten().enumerate() {
-        objects(item, &format!("{pointer}/{index}"), found);
+        collect_object_pointers(item, &format!("{pointer}/{index}"), found);
     }
     if let Some(members) = value.as_object() {
         found.push(pointer.to_owned());
         for (key, member) in members {
             if !FREE_FORM.contains(&key.as_str()) {
-                objects(member, &format!("{pointer}/{key}"), found);
+                collect_object_pointers(member, &format!("{pointer}/{key}"), found);
             }
         }
     }
 }
 
-/// A bundle with every section outside of steps.
+/// Returns a bundle that uses every configuration section other than steps.
 fn all_sections() -> Value {
-    let mut bundle = through("w", &[]);
+    let mut bundle = workflow_with_steps("w", &[]);
     let workflow = &mut bundle["workflow"];
     workflow["buffer"] = json!({"type": "file"});
     workflow["require"] = json!({"confirms": "durable"});
@@ -62,14 +62,19 @@ fn all_sections() -> Value {
 }
 
 #[test]
-fn a_misspelt_key_is_rejected_in_every_step_type_and_section() {
+fn misspelled_key_is_rejected_in_every_step_type_and_section() {
     let directory = tempfile::tempdir().unwrap();
-    let of_steps = steps().into_iter();
-    let of_steps = of_steps.map(|step| (through("w", &[step]), "/workflow/nodes/1/config"));
+    let step_cases = steps().into_iter();
+    let step_cases = step_cases.map(|step| {
+        (
+            workflow_with_steps("w", &[step]),
+            "/workflow/nodes/1/config",
+        )
+    });
     let (mut files, mut expected) = (Vec::new(), Vec::new());
-    for (bundle, root) in of_steps.chain([(all_sections(), "")]) {
+    for (bundle, root) in step_cases.chain([(all_sections(), "")]) {
         let mut pointers = Vec::new();
-        objects(bundle.pointer(root).unwrap(), root, &mut pointers);
+        collect_object_pointers(bundle.pointer(root).unwrap(), root, &mut pointers);
         for pointer in pointers {
             let mut bundle = bundle.clone();
             let object = bundle
@@ -91,52 +96,52 @@ fn a_misspelt_key_is_rejected_in_every_step_type_and_section() {
     let output = run(directory.path(), &arguments);
     assert!(!text(&output.stdout).contains("is valid"));
     assert!(!output.status.success());
-    let said = text(&output.stdout) + &text(&output.stderr);
-    let unknown: Vec<_> = said
+    let printed = text(&output.stdout) + &text(&output.stderr);
+    let unknown: Vec<_> = printed
         .lines()
         .filter(|line| line.contains("unknown key `"))
         .collect();
     for (file, error) in &expected {
-        let is_found = |line: &&str| line.contains(file) && line.contains(error);
-        assert!(unknown.iter().any(is_found), "{file} {error}\n{said}");
+        let matches = |line: &&str| line.contains(file) && line.contains(error);
+        assert!(unknown.iter().any(matches), "{file} {error}\n{printed}");
     }
     assert_eq!(
         unknown.len(),
         expected.len(),
-        "a known key was rejected: {said}"
+        "a known key was rejected: {printed}"
     );
 }
 
 #[test]
-fn a_misspelt_required_key_is_named_beside_the_missing_one() {
-    let bundle = through("w", &[("foreach", json!({"feild": "items"}))]);
+fn misspelled_required_key_is_reported_as_both_unknown_and_missing() {
+    let bundle = workflow_with_steps("w", &[("foreach", json!({"feild": "items"}))]);
     let directory = directory_with(&bundle);
     let output = run(directory.path(), &["run", "w.json"]);
-    let said = text(&output.stderr);
-    assert_eq!(output.status.code(), Some(2), "{said}");
-    assert!(said.contains("`field` is missing"), "{said}");
+    let printed = text(&output.stderr);
+    assert_eq!(output.status.code(), Some(2), "{printed}");
+    assert!(printed.contains("`field` is missing"), "{printed}");
     assert!(
-        said.contains("unknown key `feild`; `field` may be meant"),
-        "{said}"
+        printed.contains("unknown key `feild`; `field` may be meant"),
+        "{printed}"
     );
 }
 
 #[test]
-fn file_buffer_is_a_buffer_type() {
-    let mut bundle = through("w", &[]);
+fn accepts_file_buffer_as_buffer_type() {
+    let mut bundle = workflow_with_steps("w", &[]);
     bundle["workflow"]["buffer"] = json!({"type": "file_buffer"});
-    // The workflow acknowledges at level `durable`, which only a buffer on disk can.
+    // The workflow uses acknowledgment level `durable`, which requires a disk buffer.
     let directory = directory_with(&bundle);
     let output = run(directory.path(), &["validate", "w.json"]);
     assert!(output.status.success(), "{}", text(&output.stderr));
 }
 
 #[test]
-fn a_stored_workflow_with_an_unknown_key_runs_with_a_warning_and_cannot_be_saved_again() {
+fn stored_workflow_with_unknown_key_runs_with_warning_but_cannot_be_saved() {
     const PATH: &str = "/api/workflows/w";
     let directory = tempfile::tempdir().unwrap();
-    let platform = Platform::start(directory.path(), &["--db-type=sqlite"]);
-    let bundle = through(
+    let platform = TestPlatform::start(directory.path(), &["--db-type=sqlite"]);
+    let bundle = workflow_with_steps(
         "w",
         &[("mask", json!({"fields": ["email"], "names": ["phone"]}))],
     );
@@ -146,27 +151,27 @@ fn a_stored_workflow_with_an_unknown_key_runs_with_a_warning_and_cannot_be_saved
             .status,
         201
     );
-    let Platform { node, token } = platform;
+    let TestPlatform { node, token } = platform;
     node.stop();
-    // Misspells the key in the store, as an earlier release would have kept it.
-    for file in walk(directory.path()) {
+    // Misspell the key in the store to simulate a document saved by an earlier release.
+    for file in list_files(directory.path()) {
         let Ok(mut bytes) = fs::read(&file) else {
             continue;
         };
         if bytes.starts_with(b"SQLite format 3") {
-            while let Some(at) = bytes.windows(9).position(|text| text == br#""names":["#) {
-                bytes[at..at + 7].copy_from_slice(br#""nmaes""#);
+            while let Some(offset) = bytes.windows(9).position(|text| text == br#""names":["#) {
+                bytes[offset..offset + 7].copy_from_slice(br#""nmaes""#);
             }
             fs::write(file, bytes).unwrap();
         }
     }
     let arguments = ["--mode=standalone", "--grpc-port=off", "--db-type=sqlite"];
-    let node = Node::start(directory.path(), &arguments);
-    let platform = Platform { node, token };
+    let node = NodeProcess::start(directory.path(), &arguments);
+    let platform = TestPlatform { node, token };
     let get = |path: &str| platform.call("GET", &format!("{PATH}{path}"), &Value::Null);
     for action in ["start", "stop", "start"] {
-        let answer = platform.call("POST", &format!("{PATH}/{action}"), &json!({}));
-        assert_eq!(answer.status, 200, "{action}: {}", text(&answer.body));
+        let response = platform.call("POST", &format!("{PATH}/{action}"), &json!({}));
+        assert_eq!(response.status, 200, "{action}: {}", text(&response.body));
     }
     wait_for("the webhook takes a message", || {
         (post(platform.node.address, "w", br#"{"email":"a@b.c"}"#) == 200).then_some(())
@@ -180,7 +185,7 @@ fn a_stored_workflow_with_an_unknown_key_runs_with_a_warning_and_cannot_be_saved
     wait_for("the status warns", || {
         text(&get("/status").body).contains(warning).then_some(())
     });
-    assert!(platform.node.errors().contains(warning));
+    assert!(platform.node.stderr().contains(warning));
     let findings = get("/validate").json();
     assert_eq!(findings["valid"], true, "{findings}");
     assert!(findings.to_string().contains(warning), "{findings}");

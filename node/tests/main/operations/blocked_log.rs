@@ -1,4 +1,4 @@
-//! Nobody reads the node's standard error or standard output.
+//! Behavior when the node's stderr and stdout are not being read.
 
 use std::{
     io::{self, BufRead, BufReader, PipeWriter, Write},
@@ -21,7 +21,7 @@ use crate::{
     process::{hermod, text, wait_for},
 };
 
-/// `hermod run` with both of its output streams on one pipe.
+/// A `hermod run` process with stdout and stderr redirected to one pipe.
 struct PipedNode {
     child: Child,
     address: SocketAddr,
@@ -69,7 +69,7 @@ impl Drop for PipedNode {
     }
 }
 
-/// A directory whose workflow logs every message.
+/// Returns a directory with a workflow that logs every message.
 fn logging_workflow() -> tempfile::TempDir {
     let mut document = webhook_to_file();
     let workflow = &mut document["workflow"];
@@ -89,7 +89,7 @@ fn fill(pipe: &mut PipeWriter) {
 }
 
 #[test]
-fn i13_a_full_pipe_blocks_neither_the_start_nor_messages_nor_the_exit() {
+fn i13_full_pipe_does_not_block_startup_delivery_or_exit() {
     let directory = logging_workflow();
     let (_reader, mut writer) = io::pipe().unwrap();
     fill(&mut writer);
@@ -115,7 +115,7 @@ fn queued_lines_arrive_when_the_reader_resumes() {
 }
 
 #[test]
-fn i13_a_closed_pipe_kills_nothing_and_the_lost_lines_are_counted() {
+fn i13_node_survives_closed_pipe_and_counts_dropped_lines() {
     let directory = logging_workflow();
     let (reader, writer) = io::pipe().unwrap();
     drop(reader);

@@ -1,52 +1,52 @@
-//! The database configuration is changed over the API.
+//! Changing the database configuration through the API.
 
 use std::{fs, path::Path};
 
 use hermod_sdk::testkit::server::free_port;
-use hermod_testkit::Postgres;
+use hermod_testkit::PostgresTestServer;
 use serde_json::{Value, json};
 
 use super::{post_until_accepted, standalone};
 use crate::{
     documents::{lines, webhook_to_file},
-    http::Answer,
-    platform::Platform,
+    http::TestHttpResponse,
+    platform::TestPlatform,
     process::{run, text},
 };
 
 const DATABASE: &str = "/api/config/database";
 
-fn save(platform: &Platform, kind: &str, conn: &str) -> Answer {
+fn save(platform: &TestPlatform, kind: &str, conn: &str) -> TestHttpResponse {
     platform.call("PUT", DATABASE, &json!({"type": kind, "conn": conn}))
 }
 
-fn get(platform: &Platform, path: &str) -> Value {
+fn get(platform: &TestPlatform, path: &str) -> Value {
     platform.call("GET", path, &Value::Null).json()
 }
 
-fn restart(platform: Platform, directory: &Path, arguments: &[&str]) -> Platform {
-    let Platform { node, token } = platform;
+fn restart(platform: TestPlatform, directory: &Path, arguments: &[&str]) -> TestPlatform {
+    let TestPlatform { node, token } = platform;
     node.stop();
     let node = standalone(directory, arguments);
-    Platform { node, token }
+    TestPlatform { node, token }
 }
 
-/// Returns the test database's URL with a password in it, and that password.
+/// Returns the test database's URL with a password added, and the `:password@` part of that URL.
 fn with_password(url: &str) -> (String, String) {
-    let (login, place) = url.split_once("://").unwrap().1.rsplit_once('@').unwrap();
+    let (login, host_and_path) = url.split_once("://").unwrap().1.rsplit_once('@').unwrap();
     let (user, password) = login.split_once(':').unwrap_or((login, "unused-by-trust"));
     (
-        format!("postgres://{user}:{password}@{place}"),
+        format!("postgres://{user}:{password}@{host_and_path}"),
         format!(":{password}@"),
     )
 }
 
 #[test]
-fn the_next_start_moves_the_state_to_the_saved_database() {
+fn restart_migrates_state_to_saved_database() {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();
-    let database = Postgres::shared().database();
-    let mut platform = Platform::start(directory, &[]);
+    let database = PostgresTestServer::shared().database();
+    let mut platform = TestPlatform::start(directory, &[]);
     platform.run(&webhook_to_file());
     for (kind, conn) in [
         ("sqlite", "meta.db"),
@@ -61,7 +61,7 @@ fn the_next_start_moves_the_state_to_the_saved_database() {
             get(&platform, "/api/config/database/pending")["pending"]["type"],
             kind
         );
-        // What changes between saving and the restart moves too.
+        // Changes made between saving and restarting are migrated too.
         let sink = json!({"id": kind, "type": "stdout", "config": {}});
         assert_eq!(platform.call("POST", "/api/sinks", &sink).status, 201);
         platform = restart(platform, directory, &[]);
@@ -80,10 +80,10 @@ fn the_next_start_moves_the_state_to_the_saved_database() {
 }
 
 #[test]
-fn a_change_that_is_overridden_fails_or_is_cancelled_leaves_the_store_in_use() {
+fn overridden_failed_or_cancelled_change_keeps_current_store() {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();
-    let mut platform = Platform::start(directory, &["--db-type=raft"]);
+    let mut platform = TestPlatform::start(directory, &["--db-type=raft"]);
     let saved = save(&platform, "sqlite", "meta.db").json();
     assert!(
         saved["warnings"][0].as_str().unwrap().contains("--db-type"),
@@ -97,7 +97,7 @@ fn a_change_that_is_overridden_fails_or_is_cancelled_leaves_the_store_in_use() {
     assert_eq!(get(&platform, DATABASE)["type"], "raft");
     fs::write(directory.join("data/meta.db"), "not a database").unwrap();
     platform = restart(platform, directory, &[]);
-    assert!(platform.node.errors().contains("cannot be copied"));
+    assert!(platform.node.stderr().contains("cannot be copied"));
     assert_eq!(get(&platform, DATABASE)["type"], "raft");
     assert_eq!(
         get(&platform, "/api/config/database/pending")["pending"]["effect"],
@@ -110,12 +110,12 @@ fn a_change_that_is_overridden_fails_or_is_cancelled_leaves_the_store_in_use() {
 }
 
 #[test]
-fn i10_the_password_is_never_shown_and_goes_only_to_the_address_it_was_saved_for() {
+fn i10_password_is_redacted_and_sent_only_to_its_saved_address() {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();
-    let database = Postgres::shared().database();
+    let database = PostgresTestServer::shared().database();
     let (url, password) = with_password(&database.url());
-    let platform = Platform::start(directory, &["--db-type=postgres", "--db-conn", &url]);
+    let platform = TestPlatform::start(directory, &["--db-type=postgres", "--db-conn", &url]);
     let masked = get(&platform, DATABASE)["conn"]
         .as_str()
         .unwrap()
@@ -127,16 +127,16 @@ fn i10_the_password_is_never_shown_and_goes_only_to_the_address_it_was_saved_for
     let before = fs::read_to_string(directory.join("data/db_config.yaml")).unwrap();
     assert!(before.contains(&password));
 
-    let elsewhere = format!("postgres://hermod:***@127.0.0.1:{}/hermod", free_port());
-    let refused = save(&platform, "postgres", &elsewhere);
+    let other_address = format!("postgres://hermod:***@127.0.0.1:{}/hermod", free_port());
+    let rejected = save(&platform, "postgres", &other_address);
     assert!(
-        text(&refused.body).contains("enter the password again"),
-        "{refused:?}"
+        text(&rejected.body).contains("enter the password again"),
+        "{rejected:?}"
     );
     let unreachable = save(
         &platform,
         "postgres",
-        &elsewhere.replace(":***@", &password),
+        &other_address.replace(":***@", &password),
     );
     assert_eq!(unreachable.status, 422);
     assert_eq!(
@@ -152,8 +152,8 @@ fn i10_the_password_is_never_shown_and_goes_only_to_the_address_it_was_saved_for
     let audit = get(&platform, "/api/audit").to_string();
     assert!(audit.contains("database.update") && audit.contains("database.test"));
     let config = text(&run(directory, &["config"]).stdout);
-    let log = platform.node.errors();
-    for shown in [
+    let log = platform.node.stderr();
+    for exposed in [
         masked,
         text(&unreachable.body),
         text(&saved.body),
@@ -161,6 +161,6 @@ fn i10_the_password_is_never_shown_and_goes_only_to_the_address_it_was_saved_for
         config,
         log,
     ] {
-        assert!(!shown.contains(&password), "{shown}");
+        assert!(!exposed.contains(&password), "{exposed}");
     }
 }

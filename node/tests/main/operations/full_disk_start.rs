@@ -1,4 +1,4 @@
-//! Another program has filled the disk to its last byte, and the node is started.
+//! Starting a node after another process has completely filled the disk.
 
 use std::{
     fs::{self, File},
@@ -11,10 +11,10 @@ use serde_json::Value;
 use super::post_until_accepted;
 use crate::{
     documents::{lines, webhook_to_file, write},
-    full_disk::Mount,
+    full_disk::TmpfsMount,
     http::get,
-    platform::{Platform, call},
-    process::{Node, run, text, wait_for},
+    platform::{TestPlatform, call},
+    process::{NodeProcess, run, text, wait_for},
 };
 
 const STANDALONE: [&str; 3] = [
@@ -23,7 +23,7 @@ const STANDALONE: [&str; 3] = [
     "--data-dir=disk/data",
 ];
 
-fn fill(directory: &Path) -> PathBuf {
+fn fill_disk(directory: &Path) -> PathBuf {
     let path = directory.join("disk/other");
     let mut file = File::create(&path).unwrap();
     while file.write_all(&[1; 4096]).is_ok() {}
@@ -33,7 +33,7 @@ fn fill(directory: &Path) -> PathBuf {
 
 fn with_small_disk(test: impl FnOnce(&Path)) {
     let directory = tempfile::tempdir().unwrap();
-    let Some(_mount) = Mount::new(&directory.path().join("disk"), "96m") else {
+    let Some(_mount) = TmpfsMount::new(&directory.path().join("disk"), "96m") else {
         return println!("skipped: this user may not mount");
     };
     fs::create_dir(directory.path().join("workflows")).unwrap();
@@ -49,21 +49,21 @@ fn restarts_and_recovers(arguments: &[&str], has_store: bool) {
                 (!has_store || reserve.exists()).then_some(())
             });
         };
-        let node = Node::start(directory, arguments);
+        let node = NodeProcess::start(directory, arguments);
         post_until_accepted(node.address, "in", "before");
         await_reserve();
         node.stop();
 
-        let other = fill(directory);
-        let node = Node::start(directory, arguments);
+        let filler = fill_disk(directory);
+        let node = NodeProcess::start(directory, arguments);
         assert_eq!(get(node.address, "/livez").status, 200);
         assert!(
-            node.errors().contains("the disk is full"),
+            node.stderr().contains("the disk is full"),
             "{}",
-            node.errors()
+            node.stderr()
         );
 
-        fs::remove_file(other).unwrap();
+        fs::remove_file(filler).unwrap();
         post_until_accepted(node.address, "in", "after");
         await_reserve();
         node.stop();
@@ -82,12 +82,13 @@ fn i8_a_sqlite_node_starts_on_a_full_disk_and_recovers() {
 }
 
 #[test]
-fn i8_a_sqlite_store_keeps_taking_writes_while_the_disk_stays_full() {
+fn i8_sqlite_store_accepts_writes_while_disk_stays_full() {
     with_small_disk(|directory| {
         let arguments = ["--db-type=sqlite", "--db-conn=../disk/meta.db"];
-        let platform = Platform::start(directory, &arguments);
-        // The file gets the pages that its log holds, as at any earlier checkpoint.
-        let Platform { node, token } = platform;
+        let platform = TestPlatform::start(directory, &arguments);
+        // Stopping checkpoints SQLite's WAL into the database file, as any earlier checkpoint would
+        // have.
+        let TestPlatform { node, token } = platform;
         node.stop();
         let node = super::standalone(directory, &arguments);
         let renewed = || {
@@ -95,9 +96,9 @@ fn i8_a_sqlite_store_keeps_taking_writes_while_the_disk_stays_full() {
             worker["data"][0]["seen_at"].as_str().map(str::to_owned)
         };
         wait_for("the worker reports", renewed);
-        fill(directory);
+        fill_disk(directory);
         wait_for("the log of the store cannot grow", || {
-            node.errors()
+            node.stderr()
                 .contains("the disk of the database is full")
                 .then_some(())
         });
@@ -116,25 +117,25 @@ fn i8_hermod_run_starts_on_a_full_disk_and_recovers() {
 #[test]
 fn i8_a_raft_node_starts_on_a_full_disk_without_its_reserve() {
     with_small_disk(|directory| {
-        Node::start(directory, &STANDALONE).stop();
+        NodeProcess::start(directory, &STANDALONE).stop();
         drop(fs::remove_file(directory.join("disk/data/RESERVE")));
-        fill(directory);
+        fill_disk(directory);
         let starts = || fs::read_to_string(directory.join("disk/data/NODE")).unwrap();
         assert!(starts().ends_with(" 1\n"));
-        Node::start(directory, &STANDALONE).stop();
+        NodeProcess::start(directory, &STANDALONE).stop();
         assert!(starts().ends_with(" 2\n"), "I5: the start is counted");
     });
 }
 
 #[test]
-fn i8_a_first_start_on_a_full_disk_exits_with_a_code_that_is_restarted() {
+fn i8_first_start_on_full_disk_exits_with_restartable_code() {
     with_small_disk(|directory| {
-        let other = fill(directory);
+        let filler = fill_disk(directory);
         let output = run(directory, &STANDALONE);
-        let said = text(&output.stderr);
-        assert_eq!(output.status.code(), Some(1), "{said}");
-        assert!(said.contains("the disk is full"), "{said}");
-        fs::remove_file(other).unwrap();
-        Node::start(directory, &STANDALONE).stop();
+        let stderr = text(&output.stderr);
+        assert_eq!(output.status.code(), Some(1), "{stderr}");
+        assert!(stderr.contains("the disk is full"), "{stderr}");
+        fs::remove_file(filler).unwrap();
+        NodeProcess::start(directory, &STANDALONE).stop();
     });
 }

@@ -1,4 +1,4 @@
-//! A `grpc` source is reachable, or the node says that it is not.
+//! A `grpc` source is either reachable or reported as unavailable.
 
 use std::{
     fs,
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::{
     documents::{directory_with, webhook_to_file, write},
-    process::{Node, run, text, wait_for},
+    process::{NodeProcess, run, text, wait_for},
 };
 
 fn grpc_to_file() -> Value {
@@ -19,38 +19,38 @@ fn grpc_to_file() -> Value {
 }
 
 #[test]
-fn hermod_run_listens_for_its_grpc_source_or_refuses_to_start() {
+fn hermod_run_listens_for_grpc_source_or_fails_to_start() {
     let directory = directory_with(&grpc_to_file());
-    let node = Node::start(directory.path(), &["run", "w.json", "--grpc-port=0"]);
-    let listens = node.wait_for_log("gRPC push ingress listens");
-    let address: SocketAddr = listens["address"].as_str().unwrap().parse().unwrap();
+    let node = NodeProcess::start(directory.path(), &["run", "w.json", "--grpc-port=0"]);
+    let log_line = node.wait_for_log("gRPC push ingress listens");
+    let address: SocketAddr = log_line["address"].as_str().unwrap().parse().unwrap();
     TcpStream::connect(address).unwrap();
     node.stop();
 
-    let taken = TcpListener::bind("127.0.0.1:0").unwrap();
-    let taken = taken.local_addr().unwrap().port().to_string();
-    for port in ["off", &taken] {
-        let refused = run(
+    let occupied = TcpListener::bind("127.0.0.1:0").unwrap();
+    let occupied = occupied.local_addr().unwrap().port().to_string();
+    for port in ["off", &occupied] {
+        let failed = run(
             directory.path(),
             &["run", "w.json", "--port=0", "--grpc-port", port],
         );
-        assert_eq!(refused.status.code(), Some(2));
+        assert_eq!(failed.status.code(), Some(2));
         assert!(
-            text(&refused.stderr).contains(port),
+            text(&failed.stderr).contains(port),
             "{}",
-            text(&refused.stderr)
+            text(&failed.stderr)
         );
     }
 }
 
 #[test]
-fn a_workflow_fails_when_the_only_node_cannot_get_the_default_grpc_port() {
-    // An address of its own, so that no other test meets this listener.
-    let _taken = TcpListener::bind("127.0.0.174:50051").unwrap();
+fn workflow_fails_when_only_node_cannot_bind_default_grpc_port() {
+    // Use a dedicated loopback address so that this listener does not conflict with other tests.
+    let _occupied = TcpListener::bind("127.0.0.174:50051").unwrap();
     let directory = tempfile::tempdir().unwrap();
     fs::create_dir(directory.path().join("workflows")).unwrap();
     write(directory.path(), "workflows/w.json", &grpc_to_file());
-    let node = Node::start(
+    let node = NodeProcess::start(
         directory.path(),
         &["--mode=standalone", "--listen=127.0.0.174"],
     );

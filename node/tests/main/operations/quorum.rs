@@ -1,4 +1,4 @@
-//! Two of three voters are gone.
+//! Losing two of three voters.
 
 use std::{fs, path::Path};
 
@@ -7,12 +7,12 @@ use serde_json::Value;
 
 use super::standalone;
 use crate::{
-    platform::{PASSWORD, call, token},
+    platform::{PASSWORD, call, create_token},
     process::{run, text, wait_for},
 };
 
-fn status(home: &Path) -> (Option<i32>, Value) {
-    let output = run(home, &["cluster", "status", "--output=json"]);
+fn status(node_dir: &Path) -> (Option<i32>, Value) {
+    let output = run(node_dir, &["cluster", "status", "--output=json"]);
     (
         output.status.code(),
         serde_json::from_slice(&output.stdout).unwrap(),
@@ -20,7 +20,7 @@ fn status(home: &Path) -> (Option<i32>, Value) {
 }
 
 #[test]
-fn cluster_status_and_the_api_say_when_the_quorum_is_lost() {
+fn cluster_status_and_api_report_quorum_loss() {
     let directory = tempfile::tempdir().unwrap();
     fs::write(directory.path().join("secret"), "the secret of the cluster").unwrap();
     let members = ["n1", "n2", "n3"].map(|name| (name, format!("127.0.0.1:{}", free_port())));
@@ -29,8 +29,8 @@ fn cluster_status_and_the_api_say_when_the_quorum_is_lost() {
         .map(|(name, address)| format!("{name}={address}"))
         .join(",");
     let start = |(name, address): &(&str, String)| {
-        let home = directory.path().join(name);
-        fs::create_dir(&home).unwrap();
+        let node_dir = directory.path().join(name);
+        fs::create_dir(&node_dir).unwrap();
         let secret = "--cluster-secret-file=../secret";
         let arguments = [
             "--node-name",
@@ -41,7 +41,7 @@ fn cluster_status_and_the_api_say_when_the_quorum_is_lost() {
             &peers,
             secret,
         ];
-        (standalone(&home, &arguments), home)
+        (standalone(&node_dir, &arguments), node_dir)
     };
     let mut nodes = Vec::from(std::thread::scope(|scope| {
         let starts = members
@@ -49,27 +49,27 @@ fn cluster_status_and_the_api_say_when_the_quorum_is_lost() {
             .map(|member| scope.spawn(move || start(member)));
         starts.map(|start| start.join().unwrap())
     }));
-    let (survivor, home) = nodes.remove(0);
-    fs::write(home.join("password"), PASSWORD).unwrap();
+    let (survivor, node_dir) = nodes.remove(0);
+    fs::write(node_dir.join("password"), PASSWORD).unwrap();
     assert!(
-        run(&home, &["setup", "--password-file", "password"])
+        run(&node_dir, &["setup", "--password-file", "password"])
             .status
             .success()
     );
-    let token = token(survivor.address, "admin", "Viewer");
+    let token = create_token(survivor.address, "admin", "Viewer");
 
     drop(nodes.pop());
     wait_for("one loss leaves the quorum", || {
-        let (code, status) = status(&home);
+        let (code, status) = status(&node_dir);
         (code == Some(0) && status["survives"] == 0 && status["quorum_lost"] == false).then_some(())
     });
 
     drop(nodes.pop());
     wait_for("the quorum is lost", || {
-        let (code, status) = status(&home);
+        let (code, status) = status(&node_dir);
         (code == Some(1) && status["quorum_lost"] == true).then_some(())
     });
-    let table = run(&home, &["cluster", "status"]);
+    let table = run(&node_dir, &["cluster", "status"]);
     assert_eq!(table.status.code(), Some(1));
     let expected = "Quorum lost: this node reaches 1 of 3 voters, and 2 are needed.";
     assert!(

@@ -1,4 +1,4 @@
-//! SIGHUP.
+//! Reloading configuration and certificates on SIGHUP.
 
 use std::{
     fs,
@@ -13,7 +13,7 @@ use serde_json::json;
 use super::{post_until_accepted, standalone};
 use crate::{
     documents::{directory_with, webhook_to_file, write},
-    process::{Node, hermod, text},
+    process::{NodeProcess, hermod, text},
 };
 
 #[test]
@@ -43,25 +43,29 @@ fn sighup_reloads_the_log_level_and_the_workflows_and_survives_invalid_files() {
     node.terminate();
     assert_eq!(node.wait().code(), Some(0));
     assert!(
-        !node.errors().contains(r#""message":"stopping""#),
+        !node.stderr().contains(r#""message":"stopping""#),
         "`info` is off"
     );
 }
 
 fn issue_certificate(directory: &Path, name: &str) {
-    let made = rcgen::generate_simple_self_signed([name.to_owned()]).unwrap();
-    fs::write(directory.join("tls.pem"), made.cert.pem()).unwrap();
-    fs::write(directory.join("tls.key"), made.signing_key.serialize_pem()).unwrap();
+    let generated = rcgen::generate_simple_self_signed([name.to_owned()]).unwrap();
+    fs::write(directory.join("tls.pem"), generated.cert.pem()).unwrap();
+    fs::write(
+        directory.join("tls.key"),
+        generated.signing_key.serialize_pem(),
+    )
+    .unwrap();
 }
 
-fn serves_current_certificate(node: &Node, directory: &Path) -> bool {
-    let shown = Command::new("openssl")
+fn serves_current_certificate(node: &NodeProcess, directory: &Path) -> bool {
+    let output = Command::new("openssl")
         .args(["s_client", "-connect", &node.address.to_string()])
         .stdin(Stdio::null())
         .output()
         .unwrap();
     let pem = fs::read_to_string(directory.join("tls.pem")).unwrap();
-    text(&shown.stdout).contains(pem.trim())
+    text(&output.stdout).contains(pem.trim())
 }
 
 #[test]
@@ -70,7 +74,7 @@ fn sighup_reloads_the_certificate_of_hermod_run() {
     let directory = directory.path();
     issue_certificate(directory, "first.example");
     let arguments = ["run", "w.json", "--tls-cert=tls.pem", "--tls-key=tls.key"];
-    let node = Node::start(directory, &arguments);
+    let node = NodeProcess::start(directory, &arguments);
     issue_certificate(directory, "second.example");
     node.signal(Signal::HUP);
     node.wait_for_log("TLS certificate reloaded");
@@ -84,7 +88,7 @@ fn sighup_reloads_the_certificate_of_hermod_run() {
 }
 
 #[test]
-fn sighup_while_the_configuration_is_read_does_not_kill() {
+fn sighup_during_config_load_does_not_kill_node() {
     let directory = tempfile::tempdir().unwrap();
     let config = directory.path().join("hermod.toml");
     assert!(

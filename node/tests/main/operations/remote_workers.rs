@@ -1,4 +1,4 @@
-//! What an API server shows of its remote workers.
+//! Information that an API server exposes about its remote workers.
 
 use std::fs;
 
@@ -8,20 +8,20 @@ use super::post_until_accepted;
 use crate::{
     documents::webhook_to_file,
     http::get,
-    platform::Platform,
-    process::{Node, text, wait_for},
+    platform::TestPlatform,
+    process::{NodeProcess, text, wait_for},
 };
 
 #[test]
-fn the_api_server_has_the_metrics_the_port_and_the_leases_of_a_remote_worker() {
+fn api_server_exposes_remote_worker_metrics_port_and_leases() {
     let directory = tempfile::tempdir().unwrap();
-    let platform = Platform::start(directory.path(), &["--mode=api"]);
+    let platform = TestPlatform::start(directory.path(), &["--mode=api"]);
     let api = platform.node.address;
     let leases = || get(api, "/readyz").json()["checks"]["leases"].clone();
     assert_eq!(leases()["ok"], true);
 
-    let home = directory.path().join("w1");
-    fs::create_dir(&home).unwrap();
+    let worker_dir = directory.path().join("w1");
+    fs::create_dir(&worker_dir).unwrap();
     let url = format!("--platform-url=http://{api}");
     let arguments = [
         "--mode=worker",
@@ -31,7 +31,7 @@ fn the_api_server_has_the_metrics_the_port_and_the_leases_of_a_remote_worker() {
         "--lease-ttl=8s",
         "--grpc-port=off",
     ];
-    let mut worker = Node::start(&home, &arguments);
+    let mut worker = NodeProcess::start(&worker_dir, &arguments);
     wait_for("the worker's port is recorded", || {
         let entry = platform.call("GET", "/api/workers/w1", &Value::Null).json();
         (entry["details"]["port"] == worker.address.port()).then_some(())

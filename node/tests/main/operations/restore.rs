@@ -14,7 +14,8 @@ fn succeed(directory: &Path, arguments: &[&str]) -> String {
     text(&output.stdout)
 }
 
-/// Backs up a node to `copy`, and moves its data directory aside. Only the store has the workflow afterwards.
+/// Backs up a node to `copy` and moves its data directory aside. Afterwards, the workflow exists
+/// only in the store.
 fn back_up(directory: &Path, conn: &str) {
     fs::create_dir(directory.join("workflows")).unwrap();
     write(directory, "workflows/w.json", &webhook_to_file());
@@ -32,7 +33,7 @@ fn assert_workflow_runs(directory: &Path, arguments: &[&str]) {
 }
 
 #[test]
-fn the_file_is_restored_where_it_was() {
+fn restores_sqlite_file_to_original_path() {
     for conn in [
         "ROOT/data/meta.db",
         "sqlite:ROOT/data/sub/meta.db",
@@ -45,8 +46,8 @@ fn the_file_is_restored_where_it_was() {
         back_up(directory, &conn);
         drop(fs::remove_dir_all(directory.join("db")));
         succeed(directory, &["restore", "copy", "--data-dir=data/"]);
-        let remembered = fs::read_to_string(directory.join("data/db_config.yaml")).unwrap();
-        assert!(remembered.contains(&conn), "{remembered}");
+        let db_config = fs::read_to_string(directory.join("data/db_config.yaml")).unwrap();
+        assert!(db_config.contains(&conn), "{db_config}");
         assert_workflow_runs(directory, &["--db-type=sqlite", "--db-conn", &conn]);
     }
 }
@@ -60,16 +61,16 @@ fn a_store_outside_the_data_directory_is_never_overwritten() {
     back_up(directory, conn);
     let before = fs::read(&file).unwrap();
 
-    let named = run(
+    let explicit = run(
         directory,
         &["restore", "copy", "--db-type=sqlite", "--db-conn", conn],
     );
-    assert_eq!(named.status.code(), Some(2));
-    assert!(text(&named.stderr).contains(&format!("mv {conn} ")));
+    assert_eq!(explicit.status.code(), Some(2));
+    assert!(text(&explicit.stderr).contains(&format!("mv {conn} ")));
     assert!(!directory.join("data").exists());
 
-    let said = succeed(directory, &["restore", "copy"]);
-    assert!(said.contains("was not touched"), "{said}");
+    let stdout = succeed(directory, &["restore", "copy"]);
+    assert!(stdout.contains("was not touched"), "{stdout}");
     assert_workflow_runs(directory, &[]);
     assert_eq!(fs::read(&file).unwrap(), before);
 }

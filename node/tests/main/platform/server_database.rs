@@ -1,11 +1,11 @@
-//! Nodes that share a database of a server.
+//! Nodes that share a database server as their metadata store.
 
 use std::{path::Path, time::Duration};
 
-use hermod_testkit::Postgres;
+use hermod_testkit::PostgresTestServer;
 use serde_json::{Value, json};
 
-use super::{Platform, call, post};
+use super::{TestPlatform, call, post};
 use crate::{documents::webhook_to_file, process::wait_for};
 
 const KEY: &str = "0505050505050505050505050505050505050505050505050505050505050505";
@@ -21,27 +21,33 @@ fn arguments<'a>(address: &'a str, name: &'a str) -> Vec<&'a str> {
     [&store[..], &["--lease-ttl=8s", "--node-name", name]].concat()
 }
 
-fn home(directory: &Path, name: &str) -> std::path::PathBuf {
-    let home = directory.join(name);
-    std::fs::create_dir_all(&home).unwrap();
-    home
+fn node_dir(directory: &Path, name: &str) -> std::path::PathBuf {
+    let path = directory.join(name);
+    std::fs::create_dir_all(&path).unwrap();
+    path
 }
 
 #[test]
-fn a_workflow_runs_elsewhere_after_a_kill_and_goes_on_after_an_outage_of_the_database() {
+fn workflow_fails_over_after_kill_and_resumes_after_database_outage() {
     let directory = tempfile::tempdir().unwrap();
-    let mut server = Postgres::start();
+    let mut server = PostgresTestServer::start();
     let address = server.url();
-    let first = Platform::start(&home(directory.path(), "one"), &arguments(&address, "one"));
-    let second = Platform::node(&home(directory.path(), "two"), &arguments(&address, "two"));
+    let first = TestPlatform::start(
+        &node_dir(directory.path(), "one"),
+        &arguments(&address, "one"),
+    );
+    let second = TestPlatform::start_node(
+        &node_dir(directory.path(), "two"),
+        &arguments(&address, "two"),
+    );
     first.run(&webhook_to_file());
-    let Platform { node, token } = first;
+    let TestPlatform { node, token } = first;
     let mut nodes = [Some(node), Some(second)];
-    let ask = |node: &crate::process::Node, path: &str| {
+    let get = |node: &crate::process::NodeProcess, path: &str| {
         call(node.address, &token, "GET", path, &Value::Null)
     };
     let owner = wait_for("it has an owner", || {
-        let status = ask(nodes[0].as_ref()?, "/api/workflows/orders/status").json();
+        let status = get(nodes[0].as_ref()?, "/api/workflows/orders/status").json();
         ["one", "two"]
             .iter()
             .position(|name| status["node"] == *name)
@@ -53,22 +59,22 @@ fn a_workflow_runs_elsewhere_after_a_kill_and_goes_on_after_an_outage_of_the_dat
     });
 
     server.kill();
-    let refused = wait_for("a change is refused", || {
-        let answer = call(
+    let rejected = wait_for("a change is refused", || {
+        let response = call(
             other.address,
             &token,
             "POST",
             "/api/workflows/orders/stop",
             &json!({}),
         );
-        (answer.status == 503).then_some(answer)
+        (response.status == 503).then_some(response)
     });
-    assert!(refused.header("retry-after").is_some());
+    assert!(rejected.header("retry-after").is_some());
     std::thread::sleep(Duration::from_secs(10));
     server.restart();
     wait_for("it runs again by itself", || {
         (post(other.address, "in", b"after the outage") == 200).then_some(())
     });
-    let shown = ask(other, "/api/config/database").json();
-    assert_eq!(shown["type"], "postgres");
+    let config = get(other, "/api/config/database").json();
+    assert_eq!(config["type"], "postgres");
 }

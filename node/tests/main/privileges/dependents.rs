@@ -1,89 +1,110 @@
-//! A change of one object does not undo what another one promises.
+//! Changing one object must not break the guarantees of another.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde_json::{Value, json};
 
-use super::{Installation, assert_refused, bundle};
+use super::{Installation, assert_rejected, bundle};
 use crate::{
-    http::Client,
+    http::TestHttpClient,
     platform::PASSWORD,
     process::{run, text, wait_for},
 };
 
-fn create_setting(site: &Installation, name: &str, value: &Value) -> crate::http::Answer {
+fn create_setting(
+    installation: &Installation,
+    name: &str,
+    value: &Value,
+) -> crate::http::TestHttpResponse {
     let headers = format!(
         "authorization: Bearer {}\r\ncontent-type: application/json\r\nif-match: \"0\"\r\n",
-        site.admin()
+        installation.admin()
     );
     let (path, body) = (format!("/api/settings/{name}"), json!({"value": value}));
-    let mut client = Client::connect(site.platform.node.address).unwrap();
-    let answer = client.request("PUT", &path, &headers, body.to_string().as_bytes());
-    answer.unwrap()
+    let mut client = TestHttpClient::connect(installation.platform.node.address).unwrap();
+    let response = client.request("PUT", &path, &headers, body.to_string().as_bytes());
+    response.unwrap()
 }
 
 #[test]
-fn i10_only_an_administrator_changes_the_audit_sink() {
-    let site = Installation::start(&[]);
+fn i10_only_administrator_can_change_audit_sink() {
+    let installation = Installation::start(&[]);
     let mut trail = bundle("trail", "trail");
     assert_eq!(
-        site.post(site.admin(), "/api/sinks", &trail["sinks"][0])
+        installation
+            .post(installation.admin(), "/api/sinks", &trail["sinks"][0])
             .status,
         201
     );
-    assert_refused(
-        &create_setting(&site, "audit_snik", &json!("trail")),
+    assert_rejected(
+        &create_setting(&installation, "audit_snik", &json!("trail")),
         "`audit_sink`",
         &"a typo",
     );
     assert_eq!(
-        create_setting(&site, "audit_sink", &json!("trail")).status,
+        create_setting(&installation, "audit_sink", &json!("trail")).status,
         200
     );
     trail["sinks"][0]["config"]["filename"] = json!("data/mine.ndjson");
     let (path, sink) = ("/api/sinks/trail", &trail["sinks"][0]);
-    assert_eq!(site.put(&site.editor, path, sink).status, 403);
     assert_eq!(
-        site.post(&site.editor, "/api/workflows/import?replace=true", &trail)
+        installation.put(&installation.editor, path, sink).status,
+        403
+    );
+    assert_eq!(
+        installation
+            .post(
+                &installation.editor,
+                "/api/workflows/import?replace=true",
+                &trail
+            )
             .status,
         403
     );
     assert_eq!(
-        site.change(site.admin(), "DELETE", path, &Value::Null)
+        installation
+            .request_with_etag(installation.admin(), "DELETE", path, &Value::Null)
             .status,
         409
     );
-    assert_eq!(site.put(site.admin(), path, sink).status, 200);
+    assert_eq!(
+        installation.put(installation.admin(), path, sink).status,
+        200
+    );
 }
 
 #[test]
 fn i13_saving_a_sink_does_not_break_a_workflow_that_uses_it() {
-    let site = Installation::start(&[]);
+    let installation = Installation::start(&[]);
     let mut orders = bundle("orders", "orders");
     orders["workflow"]["require"] = json!({"confirms": "durable"});
-    site.platform.run(&orders);
+    installation.platform.run(&orders);
     let weaker = json!({"id": "orders", "type": "stdout", "config": {}});
     let mut other = bundle("other", "other");
     other["workflow"]["nodes"][1]["ref_id"] = json!("orders");
     other["sinks"][0] = weaker.clone();
-    for answer in [
-        site.put(&site.editor, "/api/sinks/orders", &weaker),
-        site.post(&site.editor, "/api/workflows/import?replace=true", &other),
+    for response in [
+        installation.put(&installation.editor, "/api/sinks/orders", &weaker),
+        installation.post(
+            &installation.editor,
+            "/api/workflows/import?replace=true",
+            &other,
+        ),
     ] {
-        assert_refused(&answer, "would break workflow `orders`", &weaker);
+        assert_rejected(&response, "would break workflow `orders`", &weaker);
     }
 }
 
 #[test]
-fn a_reference_inside_a_longer_text_gets_a_warning() {
-    let site = Installation::start(&[]);
+fn warns_about_secret_reference_embedded_in_string() {
+    let installation = Installation::start(&[]);
     let mut orders = bundle("orders", "orders");
     let config =
         json!({"url": "http://127.0.0.1:9/", "headers": {"Authorization": "Bearer ${env:TOKEN}"}});
     orders["sinks"][0] = json!({"id": "orders", "type": "http", "config": config});
     let findings = text(
-        &site
-            .post(site.admin(), "/api/workflows/validate", &orders)
+        &installation
+            .post(installation.admin(), "/api/workflows/validate", &orders)
             .body,
     );
     assert!(
@@ -93,20 +114,20 @@ fn a_reference_inside_a_longer_text_gets_a_warning() {
 }
 
 #[test]
-fn i10_no_session_of_the_old_password_survives_a_reset() {
-    let site = Installation::start(&[]);
-    let address = site.platform.node.address;
+fn i10_password_reset_revokes_all_old_sessions() {
+    let installation = Installation::start(&[]);
+    let address = installation.platform.node.address;
     let (has_logged_in, is_reset) = (AtomicBool::new(false), AtomicBool::new(false));
     let log_in = || {
         let body = json!({"username": "admin", "password": PASSWORD}).to_string();
         while !is_reset.load(Ordering::SeqCst) {
             let headers = "content-type: application/json\r\n";
-            let mut client = Client::connect(address).unwrap();
-            let answer = client.request("POST", "/api/login", headers, body.as_bytes());
-            has_logged_in.fetch_or(answer.unwrap().status == 200, Ordering::SeqCst);
+            let mut client = TestHttpClient::connect(address).unwrap();
+            let response = client.request("POST", "/api/login", headers, body.as_bytes());
+            has_logged_in.fetch_or(response.unwrap().status == 200, Ordering::SeqCst);
         }
     };
-    let directory = site.directory.path();
+    let directory = installation.directory.path();
     std::fs::write(directory.join("new"), "another password entirely").unwrap();
     let reset = std::thread::scope(|scope| {
         scope.spawn(log_in);
@@ -122,7 +143,7 @@ fn i10_no_session_of_the_old_password_survives_a_reset() {
         reset
     });
     assert!(reset.status.success(), "{}", text(&reset.stderr));
-    let sessions = site.get("/api/sessions");
+    let sessions = installation.get("/api/sessions");
     let mut sessions = sessions["data"].as_array().unwrap().iter();
     assert!(sessions.all(|session| session["user"] == "eve"));
 }

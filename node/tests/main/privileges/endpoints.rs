@@ -4,21 +4,21 @@ use std::fs;
 
 use serde_json::json;
 
-use super::{Installation, assert_refused, bundle};
+use super::{Installation, assert_rejected, bundle};
 use crate::{
     documents::{lines, write},
     platform::post,
     process::wait_for,
 };
 
-const HELD: &str = "belongs to workflow `orders`";
+const PATH_IN_USE: &str = "belongs to workflow `orders`";
 
 #[test]
-fn i13_no_route_takes_a_path_from_its_workflow() {
-    let site = Installation::start(&[]);
-    site.platform.run(&bundle("orders", "in"));
-    site.platform.run(&bundle("clicks", "clicks"));
-    let (admin, address) = (site.admin(), site.platform.node.address);
+fn i13_no_route_can_take_over_another_workflows_path() {
+    let installation = Installation::start(&[]);
+    installation.platform.run(&bundle("orders", "in"));
+    installation.platform.run(&bundle("clicks", "clicks"));
+    let (admin, address) = (installation.admin(), installation.platform.node.address);
     let mut sharing = bundle("a", "unused")["workflow"].take();
     sharing["nodes"][0]["ref_id"] = json!("orders");
     sharing["nodes"][1]["ref_id"] = json!("clicks");
@@ -26,33 +26,33 @@ fn i13_no_route_takes_a_path_from_its_workflow() {
     edited["id"] = json!("clicks");
     let moved = bundle("clicks", "in")["sources"][0].take();
     for state in ["running", "stopped"] {
-        for answer in [
-            site.post(
+        for response in [
+            installation.post(
                 admin,
                 "/api/workflows/import",
                 &bundle("a", "/api/webhooks/in/"),
             ),
-            site.post(admin, "/api/workflows/validate", &bundle("a", "in")),
-            site.post(admin, "/api/workflows", &sharing),
-            site.put(admin, "/api/workflows/clicks", &edited),
-            site.put(admin, "/api/sources/clicks", &moved),
+            installation.post(admin, "/api/workflows/validate", &bundle("a", "in")),
+            installation.post(admin, "/api/workflows", &sharing),
+            installation.put(admin, "/api/workflows/clicks", &edited),
+            installation.put(admin, "/api/sources/clicks", &moved),
         ] {
-            assert_refused(&answer, HELD, &state);
+            assert_rejected(&response, PATH_IN_USE, &state);
         }
         if state == "running" {
             assert_eq!(post(address, "in", b"one"), 200);
-            let file = site.directory.path().join("data/orders.ndjson");
+            let file = installation.directory.path().join("data/orders.ndjson");
             wait_for("the message", || lines(&file).pop());
-            site.post(admin, "/api/workflows/orders/stop", &json!({}));
+            installation.post(admin, "/api/workflows/orders/stop", &json!({}));
         }
     }
     wait_for("503", || (post(address, "in", b"two") == 503).then_some(()));
 }
 
 #[test]
-fn i13_one_of_several_simultaneous_claims_wins() {
-    let site = Installation::start(&[]);
-    let (address, token) = (site.platform.node.address, site.admin());
+fn i13_exactly_one_concurrent_path_claim_succeeds() {
+    let installation = Installation::start(&[]);
+    let (address, token) = (installation.platform.node.address, installation.admin());
     let statuses: Vec<u16> = std::thread::scope(|scope| {
         let claim = |n| {
             let bundle = bundle(&format!("w{n}"), "in");
@@ -72,19 +72,19 @@ fn i13_one_of_several_simultaneous_claims_wins() {
 }
 
 #[test]
-fn i13_a_workflow_file_does_not_take_a_path_and_a_broken_workflow_keeps_its_own() {
-    let mut site = Installation::start(&[]);
-    site.platform.run(&bundle("orders", "in"));
+fn i13_workflow_file_cannot_take_over_path_and_failed_workflow_keeps_its_path() {
+    let mut installation = Installation::start(&[]);
+    installation.platform.run(&bundle("orders", "in"));
     let mut broken = bundle("broken", "broken");
     broken["sources"][0]["config"]["secret"] = json!("${env:SURELY_UNSET}");
-    site.platform.start_bundle(&broken);
-    let directory = site.directory.path();
+    installation.platform.start_bundle(&broken);
+    let directory = installation.directory.path();
     fs::create_dir(directory.join("workflows")).unwrap();
     write(directory, "workflows/a.json", &bundle("a", "in"));
-    site.platform.restart(directory);
+    installation.platform.restart(directory);
 
-    let node = &site.platform.node;
-    assert!(node.errors().contains(HELD), "{}", node.errors());
+    let node = &installation.platform.node;
+    assert!(node.stderr().contains(PATH_IN_USE), "{}", node.stderr());
     wait_for("200", || {
         (post(node.address, "in", b"one") == 200).then_some(())
     });

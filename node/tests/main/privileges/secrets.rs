@@ -1,20 +1,21 @@
-//! A stored secret goes only where it was saved for.
+//! A stored secret is sent only to the destination it was saved for.
 
 use serde_json::{Value, json};
 
-use super::{Installation, assert_refused, is_secret, keys_of, set};
+use super::{Installation, assert_rejected, find_keys, is_secret, set_pointer};
 use crate::process::text;
 
 const REDIRECTED: &str = "a stored secret is sent only where it was saved for";
 
 /// Gives an example a literal password, or returns `None` if the connector sends none.
 fn with_literal_secret(mut document: Value, schema: &Value) -> Option<Value> {
-    let secrets = keys_of(schema, &is_secret);
+    let secrets = find_keys(schema, &is_secret);
     let text = document["config"]
         .to_string()
         .replace("${env:", "literal-{");
     let mut config: Value = text.replace("${file:", "literal-{").parse().unwrap();
-    // Should a refusal ever be missing, the test must not leave this machine.
+    // Use loopback addresses so that the test stays on this machine even if a request is not
+    // rejected.
     for (key, value) in config.as_object_mut().unwrap() {
         match key.as_str() {
             "url" => {
@@ -63,21 +64,26 @@ fn with_literal_secret(mut document: Value, schema: &Value) -> Option<Value> {
 }
 
 #[test]
-fn i10_no_connector_keeps_its_secret_for_another_destination() {
-    let site = Installation::start(&[]);
+fn i10_no_connector_reuses_stored_secret_for_new_destination() {
+    let installation = Installation::start(&[]);
     let mut checked = 0;
-    for (direction, example, schema) in site.connectors() {
+    for (direction, example, schema) in installation.connectors() {
         let Some(document) = with_literal_secret(example, &schema) else {
             continue;
         };
         let list = format!("/api/{direction}s");
         let path = format!("{list}/{}", document["id"].as_str().unwrap());
-        let created = site.post(site.admin(), &list, &document);
+        let created = installation.post(installation.admin(), &list, &document);
         assert_eq!(created.status, 201, "{document}: {}", text(&created.body));
-        let shown = site.get(&path);
-        assert!(shown.to_string().contains("$secret"), "{shown}");
-        let unchanged = site.put(&site.editor, &path, &shown);
-        assert_eq!(unchanged.status, 200, "{shown}: {}", text(&unchanged.body));
+        let redacted = installation.get(&path);
+        assert!(redacted.to_string().contains("$secret"), "{redacted}");
+        let unchanged = installation.put(&installation.editor, &path, &redacted);
+        assert_eq!(
+            unchanged.status,
+            200,
+            "{redacted}: {}",
+            text(&unchanged.body)
+        );
         for (key, value) in [
             ("url", json!("http://127.0.0.1:7/")),
             ("endpoint", json!("http://127.0.0.1:7/")),
@@ -92,19 +98,19 @@ fn i10_no_connector_keeps_its_secret_for_another_destination() {
             let Some(property) = schema["properties"].get(key) else {
                 continue;
             };
-            let mut changed = shown.clone();
-            set(&mut changed, &format!("/config/{key}"), value);
-            let what = format!("{path} {key} {}", property["type"]);
-            for answer in [
-                site.put(site.admin(), &path, &changed),
-                site.post(&site.editor, &format!("{list}/test"), &changed),
-                site.post(
-                    &site.editor,
+            let mut changed = redacted.clone();
+            set_pointer(&mut changed, &format!("/config/{key}"), value);
+            let context = format!("{path} {key} {}", property["type"]);
+            for response in [
+                installation.put(installation.admin(), &path, &changed),
+                installation.post(&installation.editor, &format!("{list}/test"), &changed),
+                installation.post(
+                    &installation.editor,
                     &format!("/api/connectors/{direction}/discover"),
                     &changed,
                 ),
             ] {
-                assert_refused(&answer, REDIRECTED, &what);
+                assert_rejected(&response, REDIRECTED, &context);
             }
         }
         checked += 1;
@@ -113,44 +119,52 @@ fn i10_no_connector_keeps_its_secret_for_another_destination() {
 }
 
 #[test]
-fn i10_a_secret_that_is_entered_again_is_accepted_and_tests_are_audited() {
-    let site = Installation::start(&[]);
+fn i10_reentered_secret_is_accepted_and_connection_tests_are_audited() {
+    let installation = Installation::start(&[]);
     let mut sink = json!({"id": "api", "type": "http", "config": {
         "url": "http://127.0.0.1:9/", "headers": "Authorization: Bearer swordfish",
     }});
-    let created = site.post(site.admin(), "/api/sinks", &sink);
+    let created = installation.post(installation.admin(), "/api/sinks", &sink);
     assert_eq!(
         created.json()["config"]["headers"],
         json!({"Authorization": {"$secret": "set"}})
     );
 
-    // An absent secret means "as it was" too.
+    // Omitting a secret also means "keep the stored value".
     sink["config"] = json!({"url": "http://127.0.0.1:7/", "headers": {}});
-    assert_refused(
-        &site.post(&site.editor, "/api/sinks/test", &sink),
+    assert_rejected(
+        &installation.post(&installation.editor, "/api/sinks/test", &sink),
         REDIRECTED,
         &sink,
     );
     sink["config"]["headers"]["Authorization"] = json!("Bearer swordfish");
     assert_eq!(
-        site.post(&site.editor, "/api/sinks/test", &sink).status,
+        installation
+            .post(&installation.editor, "/api/sinks/test", &sink)
+            .status,
         200
     );
-    assert_eq!(site.put(&site.editor, "/api/sinks/api", &sink).status, 200);
     assert_eq!(
-        site.post(&site.editor, "/api/sinks/api/test", &json!({}))
+        installation
+            .put(&installation.editor, "/api/sinks/api", &sink)
+            .status,
+        200
+    );
+    assert_eq!(
+        installation
+            .post(&installation.editor, "/api/sinks/api/test", &json!({}))
             .status,
         200
     );
 
-    let audit = site.get("/api/audit").to_string();
+    let audit = installation.get("/api/audit").to_string();
     assert_eq!(audit.matches("sink.test").count(), 3, "{audit}");
     assert!(!audit.contains("swordfish"), "{audit}");
 }
 
 #[test]
 fn an_encrypted_value_is_validated_like_a_plain_one() {
-    let site = Installation::start(&[]);
+    let installation = Installation::start(&[]);
     for (kind, config) in [
         (
             "postgres",
@@ -166,8 +180,8 @@ fn an_encrypted_value_is_validated_like_a_plain_one() {
         ),
     ] {
         let sink = json!({"type": kind, "config": config});
-        let answer = site.post(site.admin(), "/api/sinks", &sink);
-        assert_refused(&answer, "/config", &sink);
-        assert!(!text(&answer.body).contains("swordfish"), "{kind}");
+        let response = installation.post(installation.admin(), "/api/sinks", &sink);
+        assert_rejected(&response, "/config", &sink);
+        assert!(!text(&response.body).contains("swordfish"), "{kind}");
     }
 }

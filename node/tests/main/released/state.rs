@@ -4,11 +4,11 @@ use std::{fs, path::Path};
 
 use serde_json::{Value, json};
 
-use super::{releases, unpacked};
+use super::{extract_archive, releases};
 use crate::{
     documents::lines,
     platform::{call, post},
-    process::{Node, run, text, wait_for},
+    process::{NodeProcess, run, text, wait_for},
 };
 
 fn rows(file: &Path) -> Vec<Value> {
@@ -16,7 +16,7 @@ fn rows(file: &Path) -> Vec<Value> {
     lines.map(|line| line.parse().unwrap()).collect()
 }
 
-fn check(directory: &Path, data_dir: &str) {
+fn assert_state_intact(directory: &Path, data_dir: &str) {
     let expected = fs::read_to_string(directory.join("expected.json")).unwrap();
     let expected: Value = expected.parse().unwrap();
     let arguments = [
@@ -26,7 +26,7 @@ fn check(directory: &Path, data_dir: &str) {
         "--data-dir",
         data_dir,
     ];
-    let node = Node::start(directory, &arguments);
+    let node = NodeProcess::start(directory, &arguments);
     let token = expected["token"].as_str().unwrap();
     let workflow = call(
         node.address,
@@ -63,18 +63,18 @@ fn check(directory: &Path, data_dir: &str) {
 }
 
 #[test]
-fn operator_state_tokens_and_backups_of_every_release_open_whole() {
+fn operator_state_tokens_and_backups_of_every_release_open_intact() {
     let mut releases = releases();
     releases.retain(|release| release.join("state.tar.gz").exists());
     assert!(!releases.is_empty());
     for release in releases {
-        check(unpacked(&release, "state").path(), "data");
-        let directory = unpacked(&release, "state");
+        assert_state_intact(extract_archive(&release, "state").path(), "data");
+        let directory = extract_archive(&release, "state");
         let restored = run(
             directory.path(),
             &["restore", "backup", "--data-dir", "restored"],
         );
         assert!(restored.status.success(), "{}", text(&restored.stderr));
-        check(directory.path(), "restored");
+        assert_state_intact(directory.path(), "restored");
     }
 }

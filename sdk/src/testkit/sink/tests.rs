@@ -1,4 +1,5 @@
-//! The suite finds what is wrong: a right sink passes, and one for each defect does not.
+//! Tests the sink contract suite itself: a correct sink passes, and a sink with any one defect
+//! fails.
 
 use std::{
     collections::BTreeMap,
@@ -7,92 +8,94 @@ use std::{
 };
 
 use super::*;
-use crate::{Committed, Confirms, Locality, Spec, Stability};
+use crate::{
+    CommittedOffset, ConnectorLocality, ConnectorSpec, ConnectorStability, SinkDurability,
+};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Defect {
+enum SinkDefect {
     None,
-    DropsTheLast,
+    DropsLastRecord,
     Reorders,
-    RejectsTheBatch,
-    ReportsTooFew,
-    SpoilsNumbers,
-    RepeatsThoughItClaimsNotTo,
-    LosesAtARestart,
-    LetsAStaleOwnerWrite,
+    RejectsWholeBatch,
+    ReportsTooFewOutcomes,
+    CorruptsNumbers,
+    WritesDuplicates,
+    LosesDataOnRestart,
+    AllowsStaleOwner,
 }
 
 #[derive(Default)]
-struct Table {
-    rows: Vec<(u64, Effect)>,
+struct MockTable {
+    rows: Vec<(u64, TargetEffect)>,
     last: Option<u64>,
     epoch: u64,
 }
 
 #[derive(Clone)]
-struct Shelf {
-    table: Arc<Mutex<Table>>,
-    repeats: Repeats,
-    defect: Defect,
+struct MockTableFactory {
+    table: Arc<Mutex<MockTable>>,
+    repeats: DeliveryGuarantee,
+    defect: SinkDefect,
 }
 
-struct ShelfSink {
-    shelf: Shelf,
+struct MockTableSink {
+    factory: MockTableFactory,
     epoch: u64,
-    committed: Vec<Committed>,
+    committed: Vec<CommittedOffset>,
 }
 
-type Opening<'a, T> =
+type FactoryFuture<'a, T> =
     std::pin::Pin<Box<dyn std::future::Future<Output = Result<T, ConnectorError>> + Send + 'a>>;
 
 fn fenced() -> ConnectorError {
     ConnectorError::new(ErrorKind::Fenced, "a newer owner is there")
 }
 
-fn takes(payload: &[u8]) -> bool {
+fn accepts(payload: &[u8]) -> bool {
     std::str::from_utf8(payload).is_ok()
 }
 
-impl Shelf {
-    fn table(&self) -> MutexGuard<'_, Table> {
+impl MockTableFactory {
+    fn table(&self) -> MutexGuard<'_, MockTable> {
         self.table.lock().unwrap()
     }
 }
 
-impl SinkFactory for Shelf {
-    fn spec(&self) -> Spec {
-        Spec {
+impl SinkFactory for MockTableFactory {
+    fn spec(&self) -> ConnectorSpec {
+        ConnectorSpec {
             kind: "shelf",
             title: "Shelf",
             summary: "A table in memory.",
-            stability: Stability::Experimental,
-            locality: Locality::Node,
-            confirms: Confirms::Durable,
-            repeats: Repeats::Transactional,
+            stability: ConnectorStability::Experimental,
+            locality: ConnectorLocality::Node,
+            confirms: SinkDurability::Durable,
+            repeats: DeliveryGuarantee::Transactional,
             rereadable: false,
             partial: false,
         }
     }
 
-    fn repeats(&self) -> Repeats {
+    fn repeats(&self) -> DeliveryGuarantee {
         self.repeats
     }
 
-    fn open(&self, cx: SinkContext) -> Opening<'_, Box<dyn Sink>> {
+    fn open(&self, cx: SinkContext) -> FactoryFuture<'_, Box<dyn Sink>> {
         Box::pin(async move {
             let mut table = self.table();
-            if self.repeats == Repeats::Transactional && cx.epoch < table.epoch {
+            if self.repeats == DeliveryGuarantee::Transactional && cx.epoch < table.epoch {
                 return Err(fenced());
             }
             table.epoch = table.epoch.max(cx.epoch);
-            let committed = table.last.map(|last| Committed {
+            let committed = table.last.map(|last| CommittedOffset {
                 stream: cx.stream.clone(),
                 epoch: table.epoch,
                 last,
                 position: None,
             });
-            let sink: Box<dyn Sink> = Box::new(ShelfSink {
-                shelf: self.clone(),
+            let sink: Box<dyn Sink> = Box::new(MockTableSink {
+                factory: self.clone(),
                 epoch: cx.epoch,
                 committed: committed.into_iter().collect(),
             });
@@ -100,58 +103,60 @@ impl SinkFactory for Shelf {
         })
     }
 
-    fn probe(&self) -> Opening<'_, ()> {
+    fn probe(&self) -> FactoryFuture<'_, ()> {
         Box::pin(async { Ok(()) })
     }
 }
 
 #[async_trait]
-impl Sink for ShelfSink {
-    async fn write(&mut self, batch: &Batch) -> Result<Written, ConnectorError> {
-        let Shelf {
+impl Sink for MockTableSink {
+    async fn write(&mut self, batch: &Batch) -> Result<SinkWriteResult, ConnectorError> {
+        let MockTableFactory {
             repeats, defect, ..
-        } = self.shelf;
-        let mut table = self.shelf.table();
-        let stale = repeats == Repeats::Transactional && self.epoch < table.epoch;
-        if stale && defect != Defect::LetsAStaleOwnerWrite {
+        } = self.factory;
+        let mut table = self.factory.table();
+        let stale = repeats == DeliveryGuarantee::Transactional && self.epoch < table.epoch;
+        if stale && defect != SinkDefect::AllowsStaleOwner {
             return Err(fenced());
         }
         let mut outcomes = Vec::new();
         for record in &batch.records {
             let mut payload = record.message.payload.bytes().to_vec();
-            if !takes(&payload) {
+            if !accepts(&payload) {
                 let reason = "not UTF-8".to_owned();
-                outcomes.push(Outcome::Rejected { reason });
+                outcomes.push(RecordOutcome::Rejected { reason });
                 continue;
             }
-            outcomes.push(Outcome::Written);
-            if defect == Defect::SpoilsNumbers
+            outcomes.push(RecordOutcome::Written);
+            if defect == SinkDefect::CorruptsNumbers
                 && let Ok(value) = serde_json::from_slice::<BTreeMap<String, f64>>(&payload)
             {
                 payload = serde_json::to_vec(&value).unwrap();
             }
-            let known = table.last.is_some_and(|last| record.seq <= last);
-            if known
-                && repeats > Repeats::AtLeastOnce
-                && defect != Defect::RepeatsThoughItClaimsNotTo
+            let is_duplicate = table.last.is_some_and(|last| record.seq <= last);
+            if is_duplicate
+                && repeats > DeliveryGuarantee::AtLeastOnce
+                && defect != SinkDefect::WritesDuplicates
             {
                 continue;
             }
             let id = record.message.id.clone();
-            table.rows.push((record.seq, Effect { id, payload }));
+            table.rows.push((record.seq, TargetEffect { id, payload }));
         }
         table.last = table.last.max(Some(batch.token.last));
         match defect {
-            Defect::DropsTheLast => drop(table.rows.pop()),
-            Defect::Reorders => table.rows.reverse(),
-            Defect::RejectsTheBatch if outcomes.iter().any(|o| *o != Outcome::Written) => {
+            SinkDefect::DropsLastRecord => drop(table.rows.pop()),
+            SinkDefect::Reorders => table.rows.reverse(),
+            SinkDefect::RejectsWholeBatch
+                if outcomes.iter().any(|o| *o != RecordOutcome::Written) =>
+            {
                 let reason = "not UTF-8".to_owned();
-                outcomes.fill(Outcome::Rejected { reason });
+                outcomes.fill(RecordOutcome::Rejected { reason });
             }
-            Defect::ReportsTooFew => drop(outcomes.pop()),
+            SinkDefect::ReportsTooFewOutcomes => drop(outcomes.pop()),
             _ => {}
         }
-        Ok(Written::Each(outcomes))
+        Ok(SinkWriteResult::Each(outcomes))
     }
 
     async fn flush(&mut self) -> Result<(), ConnectorError> {
@@ -162,31 +167,31 @@ impl Sink for ShelfSink {
         Ok(())
     }
 
-    fn committed(&self) -> &[Committed] {
+    fn committed(&self) -> &[CommittedOffset] {
         &self.committed
     }
 }
 
-struct Shelves {
-    repeats: Repeats,
-    defect: Defect,
-    shelf: Option<Shelf>,
+struct MockTableDriver {
+    repeats: DeliveryGuarantee,
+    defect: SinkDefect,
+    factory: Option<MockTableFactory>,
 }
 
 #[async_trait]
-impl SinkDriver for Shelves {
+impl SinkDriver for MockTableDriver {
     async fn reset(&mut self) -> Arc<dyn SinkFactory> {
-        let fresh = Shelf {
+        let fresh = MockTableFactory {
             table: Arc::default(),
             repeats: self.repeats,
             defect: self.defect,
         };
-        self.shelf = Some(fresh.clone());
+        self.factory = Some(fresh.clone());
         Arc::new(fresh)
     }
 
-    async fn effects(&mut self) -> Vec<Effect> {
-        let table = self.shelf.as_ref().unwrap().table();
+    async fn effects(&mut self) -> Vec<TargetEffect> {
+        let table = self.factory.as_ref().unwrap().table();
         table
             .rows
             .iter()
@@ -195,56 +200,56 @@ impl SinkDriver for Shelves {
     }
 
     fn form(&self, payload: &[u8]) -> Option<Vec<u8>> {
-        takes(payload).then(|| payload.to_vec())
+        accepts(payload).then(|| payload.to_vec())
     }
 
     async fn restart(&mut self) -> bool {
-        if self.defect == Defect::LosesAtARestart {
-            self.shelf.as_ref().unwrap().table().rows.pop();
+        if self.defect == SinkDefect::LosesDataOnRestart {
+            self.factory.as_ref().unwrap().table().rows.pop();
         }
         true
     }
 }
 
-fn passes(repeats: Repeats, defect: Defect) -> bool {
+fn passes_suite(repeats: DeliveryGuarantee, defect: SinkDefect) -> bool {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
         .build()
         .unwrap();
-    let mut driver = Shelves {
+    let mut driver = MockTableDriver {
         repeats,
         defect,
-        shelf: None,
+        factory: None,
     };
     let run = || runtime.block_on(check_sink(&mut driver));
     std::panic::catch_unwind(AssertUnwindSafe(run)).is_ok()
 }
 
 #[test]
-fn a_right_sink_passes_whatever_it_claims() {
+fn correct_sink_passes_with_every_delivery_guarantee() {
     for repeats in [
-        Repeats::AtLeastOnce,
-        Repeats::Idempotent,
-        Repeats::Transactional,
+        DeliveryGuarantee::AtLeastOnce,
+        DeliveryGuarantee::Idempotent,
+        DeliveryGuarantee::Transactional,
     ] {
-        assert!(passes(repeats, Defect::None), "{repeats:?}");
+        assert!(passes_suite(repeats, SinkDefect::None), "{repeats:?}");
     }
 }
 
 #[test]
-fn each_defect_is_found() {
+fn suite_detects_each_defect() {
     for defect in [
-        Defect::DropsTheLast,
-        Defect::Reorders,
-        Defect::RejectsTheBatch,
-        Defect::ReportsTooFew,
-        Defect::SpoilsNumbers,
-        Defect::RepeatsThoughItClaimsNotTo,
-        Defect::LosesAtARestart,
-        Defect::LetsAStaleOwnerWrite,
+        SinkDefect::DropsLastRecord,
+        SinkDefect::Reorders,
+        SinkDefect::RejectsWholeBatch,
+        SinkDefect::ReportsTooFewOutcomes,
+        SinkDefect::CorruptsNumbers,
+        SinkDefect::WritesDuplicates,
+        SinkDefect::LosesDataOnRestart,
+        SinkDefect::AllowsStaleOwner,
     ] {
         assert!(
-            !passes(Repeats::Transactional, defect),
+            !passes_suite(DeliveryGuarantee::Transactional, defect),
             "{defect:?} is not found"
         );
     }

@@ -1,4 +1,5 @@
-//! The suite finds what is wrong: a right source passes, and one for each defect does not.
+//! Tests the source contract suite itself: a correct source passes, and a source with any one
+//! defect fails.
 
 use std::{
     panic::AssertUnwindSafe,
@@ -14,15 +15,16 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::{
-    Confirms, ConnectorConfig, ConnectorError, Locality, Repeats, SourceConnector, SourceEntry,
-    SourceOpener, Spec, Stability, TypedPosition,
+    ConnectorConfig, ConnectorError, ConnectorLocality, ConnectorSpec, ConnectorStability,
+    DeliveryGuarantee, SinkDurability, SourceConnector, SourceEntry, SourceOpener, TypedPosition,
 };
 
-/// How many records each tape holds; a tape's number is its index.
-static TAPES: Mutex<Vec<usize>> = Mutex::new(Vec::new());
+/// Number of records on each tape, indexed by tape number.
+static TAPE_LENGTHS: Mutex<Vec<usize>> = Mutex::new(Vec::new());
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-enum Defect {
+#[schemars(rename = "Defect")]
+enum SourceDefect {
     None,
     SkipsAfterResume,
     RepeatsAfterResume,
@@ -37,7 +39,7 @@ enum Defect {
 #[derive(Clone, Serialize, Deserialize, JsonSchema)]
 struct TapeConfig {
     tape: usize,
-    defect: Defect,
+    defect: SourceDefect,
 }
 
 impl ConnectorConfig for TapeConfig {
@@ -47,58 +49,58 @@ impl ConnectorConfig for TapeConfig {
 }
 
 #[derive(Serialize, Deserialize)]
-struct TapeAt(usize);
+struct TapePosition(usize);
 
-impl TypedPosition for TapeAt {
+impl TypedPosition for TapePosition {
     const VERSION: u16 = 1;
     fn covers(&self, other: &Self) -> bool {
         self.0 >= other.0
     }
 }
 
-struct Tape {
+struct TapeSource {
     config: TapeConfig,
     generation: u64,
     next: usize,
 }
 
-static OPENINGS: AtomicUsize = AtomicUsize::new(0);
+static READ_COUNTER: AtomicUsize = AtomicUsize::new(0);
 
 #[async_trait]
-impl Source for Tape {
-    async fn read(&mut self, limit: ReadLimit) -> Result<Read, ConnectorError> {
+impl Source for TapeSource {
+    async fn read(&mut self, limit: ReadLimit) -> Result<ReadOutcome, ConnectorError> {
         let defect = self.config.defect;
         let from = self.next;
-        let length = || TAPES.lock().unwrap()[self.config.tape];
+        let length = || TAPE_LENGTHS.lock().unwrap()[self.config.tape];
         while length() <= from {
-            if defect == Defect::EndsEarly {
-                return Ok(Read::End);
+            if defect == SourceDefect::EndsEarly {
+                return Ok(ReadOutcome::End);
             }
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
-        let mut most = if limit.bytes == 1 { 1 } else { limit.messages };
-        if defect == Defect::IgnoresTheLimit {
-            most = 5;
+        let mut max_messages = if limit.bytes == 1 { 1 } else { limit.messages };
+        if defect == SourceDefect::IgnoresTheLimit {
+            max_messages = 5;
         }
-        let until = length().min(from + most);
-        if defect == Defect::LosesDroppedReads {
+        let until = length().min(from + max_messages);
+        if defect == SourceDefect::LosesDroppedReads {
             self.next = until;
             tokio::task::yield_now().await;
         }
         self.next = until;
-        let opening = OPENINGS.fetch_add(1, Ordering::Relaxed);
+        let read_id = READ_COUNTER.fetch_add(1, Ordering::Relaxed);
         let messages: Vec<_> = (from..until)
             .map(|index| {
                 let id = match defect {
-                    Defect::NewIds => format!("{opening}-{index}"),
+                    SourceDefect::NewIds => format!("{read_id}-{index}"),
                     _ => index.to_string(),
                 };
-                let position = Position::encode(self.generation, &TapeAt(index + 1));
+                let position = Position::encode(self.generation, &TapePosition(index + 1));
                 Message::new(id, format!("record {index}")).with_position(position)
             })
             .collect();
-        let position = Position::encode(self.generation, &TapeAt(until));
-        Ok(Read::Batch(SourceBatch { messages, position }))
+        let position = Position::encode(self.generation, &TapePosition(until));
+        Ok(ReadOutcome::Batch(SourceBatch { messages, position }))
     }
 
     async fn acknowledge(&mut self, _position: &Position) -> Result<(), ConnectorError> {
@@ -111,20 +113,20 @@ impl Source for Tape {
 }
 
 #[async_trait]
-impl SourceConnector for Tape {
-    const SPEC: Spec = Spec {
+impl SourceConnector for TapeSource {
+    const SPEC: ConnectorSpec = ConnectorSpec {
         kind: "tape",
         title: "Tape",
         summary: "A tape in memory.",
-        stability: Stability::Experimental,
-        locality: Locality::Node,
-        confirms: Confirms::Accepted,
-        repeats: Repeats::AtLeastOnce,
+        stability: ConnectorStability::Experimental,
+        locality: ConnectorLocality::Node,
+        confirms: SinkDurability::Accepted,
+        repeats: DeliveryGuarantee::AtLeastOnce,
         rereadable: true,
         partial: false,
     };
     type Config = TapeConfig;
-    type At = TapeAt;
+    type At = TapePosition;
 
     async fn open(
         config: Self::Config,
@@ -133,16 +135,16 @@ impl SourceConnector for Tape {
     ) -> Result<Self, ConnectorError> {
         let mut next = 0;
         if let Some(position) = position {
-            let at = position.decode::<TapeAt>();
+            let offset = position.decode::<TapePosition>();
             next = match config.defect {
-                Defect::TakesAnyPosition => at.map_or(0, |at| at.0),
-                Defect::SkipsAfterResume => at?.0 + 1,
-                Defect::RepeatsAfterResume => at?.0.saturating_sub(1),
-                _ => at?.0,
+                SourceDefect::TakesAnyPosition => offset.map_or(0, |offset| offset.0),
+                SourceDefect::SkipsAfterResume => offset?.0 + 1,
+                SourceDefect::RepeatsAfterResume => offset?.0.saturating_sub(1),
+                _ => offset?.0,
             };
         }
         let generation = match config.defect {
-            Defect::ForgetsTheGeneration => 0,
+            SourceDefect::ForgetsTheGeneration => 0,
             _ => cx.generation,
         };
         Ok(Self {
@@ -157,26 +159,26 @@ impl SourceConnector for Tape {
     }
 }
 
-struct Tapes {
-    defect: Defect,
+struct TapeDriver {
+    defect: SourceDefect,
     tape: usize,
 }
 
 #[async_trait]
-impl SourceDriver for Tapes {
+impl SourceDriver for TapeDriver {
     async fn reset(&mut self) -> Arc<dyn SourceFactory> {
-        let mut tapes = TAPES.lock().unwrap();
+        let mut tapes = TAPE_LENGTHS.lock().unwrap();
         self.tape = tapes.len();
         tapes.push(0);
         let config = json!({"tape": self.tape, "defect": self.defect});
-        match SourceEntry::of::<Tape>().configure(&config).unwrap() {
+        match SourceEntry::of::<TapeSource>().configure(&config).unwrap() {
             SourceOpener::Pull(factory) => factory,
             SourceOpener::Push { .. } => panic!("the tape is read"),
         }
     }
 
     async fn produce(&mut self, count: usize) {
-        TAPES.lock().unwrap()[self.tape] += count;
+        TAPE_LENGTHS.lock().unwrap()[self.tape] += count;
     }
 
     async fn restart(&mut self) -> bool {
@@ -184,35 +186,35 @@ impl SourceDriver for Tapes {
     }
 }
 
-fn passes(defect: Defect) -> bool {
+fn passes_suite(defect: SourceDefect) -> bool {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
         .build()
         .unwrap();
-    let mut driver = Tapes { defect, tape: 0 };
+    let mut driver = TapeDriver { defect, tape: 0 };
     let run = || runtime.block_on(check_source(&mut driver));
     std::panic::catch_unwind(AssertUnwindSafe(run)).is_ok()
 }
 
 #[test]
-fn a_right_source_passes() {
-    assert!(passes(Defect::None));
+fn correct_source_passes() {
+    assert!(passes_suite(SourceDefect::None));
 }
 
 #[test]
-fn each_defect_is_found() {
-    // Side by side: some show only in that nothing comes any more.
+fn suite_detects_each_defect() {
+    // Run the checks in parallel, because some defects are only detected by a timeout.
     let checks = [
-        Defect::SkipsAfterResume,
-        Defect::RepeatsAfterResume,
-        Defect::NewIds,
-        Defect::IgnoresTheLimit,
-        Defect::LosesDroppedReads,
-        Defect::EndsEarly,
-        Defect::TakesAnyPosition,
-        Defect::ForgetsTheGeneration,
+        SourceDefect::SkipsAfterResume,
+        SourceDefect::RepeatsAfterResume,
+        SourceDefect::NewIds,
+        SourceDefect::IgnoresTheLimit,
+        SourceDefect::LosesDroppedReads,
+        SourceDefect::EndsEarly,
+        SourceDefect::TakesAnyPosition,
+        SourceDefect::ForgetsTheGeneration,
     ]
-    .map(|defect| (defect, std::thread::spawn(move || passes(defect))));
+    .map(|defect| (defect, std::thread::spawn(move || passes_suite(defect))));
     for (defect, check) in checks {
         assert!(!check.join().unwrap(), "{defect:?} is not found");
     }

@@ -1,4 +1,4 @@
-//! I9: everything has a limit, and what is beyond it is refused.
+//! I9: every resource is bounded, and requests that exceed a limit are rejected.
 
 use std::{sync::Arc, time::Duration};
 
@@ -9,30 +9,34 @@ use hermod_proto::cluster::v1::{
 use http::Uri;
 use tonic::{Response, Status};
 
-use super::node::{Node, PATIENCE, call, identity};
+use super::node::{CALL_TIMEOUT, ChannelTestNode, call, identity};
 use crate::channel::{
-    BODY_BYTES_MAX, CallError, Channel as _, Connections, Topic, link::Link, service::REFUSED,
-    tasks::Tasks, way::Direct,
+    BODY_BYTES_MAX, RpcChannel as _, RpcConnectionPool, RpcError, RpcTopic, link::PeerLink,
+    service::REJECTED_METADATA_KEY, tasks::RpcTaskGroup, transport::TcpDialer,
 };
 
 const MIB: usize = 1 << 20;
 
-/// A member that keeps to nothing.
-struct Rude {
-    tasks: Tasks,
-    link: Arc<Link>,
+/// A client that bypasses the client-side limits.
+struct UncheckedClient {
+    tasks: RpcTaskGroup,
+    link: Arc<PeerLink>,
 }
 
-impl Rude {
-    fn new(node: &Node) -> Self {
+impl UncheckedClient {
+    fn new(node: &ChannelTestNode) -> Self {
         Self {
-            tasks: Tasks::default(),
-            link: Arc::new(Link::new(&node.address, &identity(), Arc::new(Direct))),
+            tasks: RpcTaskGroup::default(),
+            link: Arc::new(PeerLink::new(
+                &node.address,
+                &identity(),
+                Arc::new(TcpDialer),
+            )),
         }
     }
 
     async fn call(&self, request: CallRequest) -> Result<Response<CallReply>, Status> {
-        let wire = self.link.wire(&self.tasks).await.unwrap();
+        let wire = self.link.get_or_connect(&self.tasks).await.unwrap();
         NodeClient::with_origin(wire, Uri::from_static("https://node.hermod.internal"))
             .call(request)
             .await
@@ -41,59 +45,68 @@ impl Rude {
 
 fn request() -> CallRequest {
     CallRequest {
-        topic: Topic::RaftAppend as u32,
+        topic: RpcTopic::RaftAppend as u32,
         timeout_ms: 10_000,
         ..CallRequest::default()
     }
 }
 
-async fn refusal(rude: &Rude, request: CallRequest) -> String {
-    match rude.call(request).await.unwrap().into_inner().answer {
+async fn rejection_reason(client: &UncheckedClient, request: CallRequest) -> String {
+    match client.call(request).await.unwrap().into_inner().answer {
         Some(Answer::Refusal(reason)) => reason,
         other => panic!("not refused: {other:?}"),
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn i9_a_large_body_goes_through_and_a_larger_one_is_refused() {
-    let node = Node::start().await;
-    let connections = Connections::new(&identity());
+async fn i9_accepts_maximum_body_and_rejects_larger() {
+    let node = ChannelTestNode::start().await;
+    let connections = RpcConnectionPool::new(&identity());
     for bytes in [16 * MIB, BODY_BYTES_MAX] {
-        let large = call(Topic::RaftAppend, vec![3; bytes]);
-        let answer = connections.call(&node.address, large, PATIENCE).await;
-        assert!(answer == Ok(Bytes::from(vec![3; bytes])), "{bytes} bytes");
+        let large = call(RpcTopic::RaftAppend, vec![3; bytes]);
+        let result = connections.call(&node.address, large, CALL_TIMEOUT).await;
+        assert!(result == Ok(Bytes::from(vec![3; bytes])), "{bytes} bytes");
     }
-    let larger = call(Topic::RaftAppend, vec![3; 21 * MIB]);
-    let answer = connections.call(&node.address, larger, PATIENCE).await;
-    assert!(matches!(answer, Err(CallError::Refused { .. })));
+    let larger = call(RpcTopic::RaftAppend, vec![3; 21 * MIB]);
+    let result = connections.call(&node.address, larger, CALL_TIMEOUT).await;
+    assert!(matches!(result, Err(RpcError::Refused { .. })));
     assert_eq!(node.counters.calls(), 2);
     node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn i9_a_node_refuses_a_larger_body_by_itself() {
-    let node = Node::start().await;
-    let rude = Rude::new(&node);
+async fn i9_server_enforces_body_limit() {
+    let node = ChannelTestNode::start().await;
+    let client = UncheckedClient::new(&node);
     let mut large = request();
     large.body = vec![3; 21 * MIB].into();
-    let status = rude.call(large).await.unwrap_err();
-    assert!(status.metadata().contains_key(REFUSED), "{status:?}");
+    let status = client.call(large).await.unwrap_err();
+    assert!(
+        status.metadata().contains_key(REJECTED_METADATA_KEY),
+        "{status:?}"
+    );
     assert_eq!(node.counters.calls(), 0);
 
-    assert!(rude.call(request()).await.is_ok(), "the connection stands");
+    assert!(
+        client.call(request()).await.is_ok(),
+        "the connection stands"
+    );
     assert_eq!(node.counters.connections(), 1);
     node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn i9_an_answer_that_is_too_large_leaves_it_unknown_what_was_done() {
-    let node = Node::start().await;
-    let connections = Connections::new(&identity());
-    for (bytes, known) in [(BODY_BYTES_MAX, true), (BODY_BYTES_MAX + 1, false)] {
-        let question = call(Topic::Question, bytes.to_string());
-        match connections.call(&node.address, question, PATIENCE).await {
-            Ok(body) => assert!(known && body.len() == bytes),
-            Err(CallError::Unknown { .. }) => assert!(!known),
+async fn i9_oversized_response_yields_unknown_outcome() {
+    let node = ChannelTestNode::start().await;
+    let connections = RpcConnectionPool::new(&identity());
+    for (bytes, fits) in [(BODY_BYTES_MAX, true), (BODY_BYTES_MAX + 1, false)] {
+        let question = call(RpcTopic::Question, bytes.to_string());
+        match connections
+            .call(&node.address, question, CALL_TIMEOUT)
+            .await
+        {
+            Ok(body) => assert!(fits && body.len() == bytes),
+            Err(RpcError::Unknown { .. }) => assert!(!fits),
             Err(error) => panic!("{error}"),
         }
     }
@@ -101,14 +114,18 @@ async fn i9_an_answer_that_is_too_large_leaves_it_unknown_what_was_done() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_unknown_topic_is_refused() {
-    let node = Node::start().await;
-    let rude = Rude::new(&node);
-    let last = Topic::ALL.iter().map(|topic| *topic as u32).max().unwrap();
-    // The last one has a lower half that is known.
+async fn rejects_unknown_topic() {
+    let node = ChannelTestNode::start().await;
+    let client = UncheckedClient::new(&node);
+    let last = RpcTopic::ALL
+        .iter()
+        .map(|topic| *topic as u32)
+        .max()
+        .unwrap();
+    // The low 16 bits of the last value match a known topic.
     for topic in [0, last + 1, (1 << 16) + 1] {
         let unknown = CallRequest { topic, ..request() };
-        let reason = refusal(&rude, unknown).await;
+        let reason = rejection_reason(&client, unknown).await;
         assert_eq!(reason, format!("topic {topic} is not known here"));
     }
     assert_eq!(node.counters.calls(), 0);
@@ -117,44 +134,44 @@ async fn an_unknown_topic_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_call_without_time_is_refused() {
-    let node = Node::start().await;
+async fn rejects_call_with_zero_timeout() {
+    let node = ChannelTestNode::start().await;
     let mut late = request();
     late.timeout_ms = 0;
-    let reason = refusal(&Rude::new(&node), late).await;
+    let reason = rejection_reason(&UncheckedClient::new(&node), late).await;
     assert_eq!(reason, "no time is left for it");
     node.stop().await;
 }
 
-/// Whoever sends, the node ends a call by itself.
+/// The server enforces the timeout itself, regardless of the client.
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_gives_up_when_its_caller_does() {
-    let node = Node::start().await;
+async fn server_cancels_call_at_caller_deadline() {
+    let node = ChannelTestNode::start().await;
     let mut slow = request();
-    slow.topic = Topic::Submit as u32;
+    slow.topic = RpcTopic::Submit as u32;
     slow.timeout_ms = 200;
-    let status = Rude::new(&node).call(slow).await.unwrap_err();
+    let status = UncheckedClient::new(&node).call(slow).await.unwrap_err();
     assert_eq!(status.code(), tonic::Code::DeadlineExceeded);
-    assert!(!status.metadata().contains_key(REFUSED));
-    node.waits_for(0).await;
+    assert!(!status.metadata().contains_key(REJECTED_METADATA_KEY));
+    node.wait_for_pending_calls(0).await;
     node.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn i9_links_are_bounded_and_dead_ones_make_room() {
-    let connections = Connections::new(&identity());
-    // Nothing listens on port 1: each address is tried, and its link is closed again.
+async fn i9_links_are_bounded_and_dead_links_are_evicted() {
+    let connections = RpcConnectionPool::new(&identity());
+    // Nothing listens on port 1, so each connection attempt fails and its link is closed.
     for number in 0..600 {
         let address = format!("127.0.{}.{}:1", number / 200, 1 + number % 200);
-        let answer = connections
-            .call(&address, call(Topic::Hello, ""), Duration::from_secs(5))
+        let result = connections
+            .call(&address, call(RpcTopic::Hello, ""), Duration::from_secs(5))
             .await;
         assert!(
-            matches!(&answer, Err(CallError::Unreachable { reason, .. }) if !reason.contains("too many")),
-            "{answer:?}"
+            matches!(&result, Err(RpcError::Unreachable { reason, .. }) if !reason.contains("too many")),
+            "{result:?}"
         );
     }
-    let node = Node::start().await;
+    let node = ChannelTestNode::start().await;
     node.echo(&connections, "on").await.unwrap();
     node.stop().await;
 }

@@ -1,4 +1,4 @@
-//! A node to be called, on a real socket.
+//! A test node that serves calls on a real socket.
 
 use std::{
     sync::{
@@ -16,24 +16,27 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use crate::channel::{Call, CallError, Channel as _, Connections, Counters, Handler, Identity};
-use crate::channel::{Listener, Topic};
+use crate::channel::{
+    NodeTlsIdentity, RpcChannel as _, RpcConnectionPool, RpcError, RpcHandler, RpcListenerCounters,
+    RpcRequest,
+};
+use crate::channel::{RpcListener, RpcTopic};
 
 pub(super) const SECRET: &[u8] = b"correct horse battery staple";
 
-/// Long enough for every call that is answered.
-pub(super) const PATIENCE: Duration = Duration::from_secs(30);
+/// Timeout that is long enough for any call that gets a response.
+pub(super) const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 
-pub(super) fn identity() -> Identity {
-    Identity::from_secret(SECRET, "a").unwrap()
+pub(super) fn identity() -> NodeTlsIdentity {
+    NodeTlsIdentity::from_secret(SECRET, "a").unwrap()
 }
 
-pub(super) fn stranger() -> Identity {
-    Identity::from_secret(b"another secret of another cluster", "b").unwrap()
+pub(super) fn foreign_identity() -> NodeTlsIdentity {
+    NodeTlsIdentity::from_secret(b"another secret of another cluster", "b").unwrap()
 }
 
-pub(super) fn call(topic: Topic, body: impl Into<Bytes>) -> Call {
-    Call {
+pub(super) fn call(topic: RpcTopic, body: impl Into<Bytes>) -> RpcRequest {
+    RpcRequest {
         cluster: u64::MAX,
         from: 1,
         to: 2,
@@ -42,40 +45,43 @@ pub(super) fn call(topic: Topic, body: impl Into<Bytes>) -> Call {
     }
 }
 
-/// Answers each topic in its own way.
+/// A handler with a fixed behavior for each topic.
 #[derive(Default)]
-pub(super) struct Script {
-    /// Calls that wait, being never answered.
+pub(super) struct ScriptedHandler {
+    /// Number of calls that are blocked in the handler.
     pub(super) waiting: Arc<AtomicUsize>,
-    /// Lets go of the calls that wait.
+    /// Releases the blocked calls.
     pub(super) release: CancellationToken,
 }
 
-struct Waiting<'a>(&'a AtomicUsize);
+struct PendingCallGuard<'a>(&'a AtomicUsize);
 
-impl Drop for Waiting<'_> {
+impl Drop for PendingCallGuard<'_> {
     fn drop(&mut self) {
         self.0.fetch_sub(1, Ordering::SeqCst);
     }
 }
 
 #[async_trait]
-impl Handler for Script {
-    async fn handle(&self, call: Call, timeout: Duration) -> Result<Bytes, String> {
+impl RpcHandler for ScriptedHandler {
+    async fn handle(&self, call: RpcRequest, timeout: Duration) -> Result<Bytes, String> {
         match call.topic {
-            Topic::Hello => {
-                let said = format!("{call:?}, {}", timeout <= PATIENCE && !timeout.is_zero());
-                Ok(said.into())
+            RpcTopic::Hello => {
+                let description = format!(
+                    "{call:?}, {}",
+                    timeout <= CALL_TIMEOUT && !timeout.is_zero()
+                );
+                Ok(description.into())
             }
-            Topic::Submit | Topic::Push => {
+            RpcTopic::Submit | RpcTopic::Push => {
                 self.waiting.fetch_add(1, Ordering::SeqCst);
-                let _waiting = Waiting(&self.waiting);
+                let _waiting = PendingCallGuard(&self.waiting);
                 self.release.cancelled().await;
                 Ok(call.body)
             }
-            Topic::Membership => Err("not the leader".to_owned()),
-            Topic::StoreKey => panic!("asked for the key"),
-            Topic::Question => {
+            RpcTopic::Membership => Err("not the leader".to_owned()),
+            RpcTopic::StoreKey => panic!("asked for the key"),
+            RpcTopic::Question => {
                 let bytes: usize = String::from_utf8_lossy(&call.body).parse().unwrap();
                 Ok(vec![7; bytes].into())
             }
@@ -84,25 +90,25 @@ impl Handler for Script {
     }
 }
 
-pub(super) struct Node {
+pub(super) struct ChannelTestNode {
     pub(super) address: String,
-    pub(super) counters: Arc<Counters>,
+    pub(super) counters: Arc<RpcListenerCounters>,
     pub(super) waiting: Arc<AtomicUsize>,
     pub(super) release: CancellationToken,
     cancel: CancellationToken,
     task: JoinSet<()>,
 }
 
-impl Node {
+impl ChannelTestNode {
     pub(super) async fn start() -> Self {
         Self::start_at("127.0.0.1:0").await
     }
 
     pub(super) async fn start_at(address: &str) -> Self {
-        let script = Script::default();
+        let script = ScriptedHandler::default();
         let waiting = Arc::clone(&script.waiting);
         let release = script.release.clone();
-        let listener = Listener::bind(address, &identity(), Arc::new(script))
+        let listener = RpcListener::bind(address, &identity(), Arc::new(script))
             .await
             .unwrap();
         let cancel = CancellationToken::new();
@@ -120,36 +126,40 @@ impl Node {
         }
     }
 
-    pub(super) fn stopping(&self) {
+    pub(super) fn begin_shutdown(&self) {
         self.cancel.cancel();
     }
 
     pub(super) async fn stop(mut self) {
         self.cancel.cancel();
-        while let Some(ended) = self.task.join_next().await {
-            ended.unwrap();
+        while let Some(result) = self.task.join_next().await {
+            result.unwrap();
         }
     }
 
-    /// Ends it as a crash would: nothing is drained.
+    /// Simulates a crash by aborting the node without draining.
     pub(super) async fn crash(mut self) {
         self.task.shutdown().await;
     }
 
-    pub(super) async fn waits_for(&self, calls: usize) {
+    pub(super) async fn wait_for_pending_calls(&self, calls: usize) {
         eventually(|| self.waiting.load(Ordering::SeqCst) == calls).await;
     }
 
-    pub(super) async fn echo(&self, from: &Connections, body: &str) -> Result<Bytes, CallError> {
-        let call = call(Topic::RaftAppend, body.to_owned());
-        from.call(&self.address, call, PATIENCE).await
+    pub(super) async fn echo(
+        &self,
+        from: &RpcConnectionPool,
+        body: &str,
+    ) -> Result<Bytes, RpcError> {
+        let call = call(RpcTopic::RaftAppend, body.to_owned());
+        from.call(&self.address, call, CALL_TIMEOUT).await
     }
 }
 
-/// Polls until it holds.
-pub(super) async fn eventually(mut holds: impl FnMut() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
-    while !holds() {
+/// Polls until the condition is true.
+pub(super) async fn eventually(mut condition: impl FnMut() -> bool) {
+    let deadline = Instant::now() + CALL_TIMEOUT;
+    while !condition() {
         assert!(Instant::now() < deadline, "it does not come to hold");
         sleep(Duration::from_millis(5)).await;
     }

@@ -1,4 +1,5 @@
-//! SIGKILL of a process that appends, rewinds, votes and purges, at random instants, on one directory.
+//! Crash test: repeatedly sends SIGKILL at random times to a process that appends, truncates, votes
+//! and purges in one directory.
 
 use std::{
     io::{BufRead, BufReader},
@@ -13,40 +14,41 @@ use openraft::{
     storage::{RaftLogStorage, RaftLogStorageExt},
 };
 
-use super::{Entry, LogId, Vote, next_index, tests::open};
+use super::{RaftLogEntry, RaftLogId, RaftVote, next_index, tests::open};
 
 const CHILD: &str = "HERMOD_RAFT_LOG_TEST_CHILD";
 const KILLS: &str = "HERMOD_KILLS";
 
-fn id(term: u64, index: u64) -> LogId {
-    LogId::new(CommittedLeaderId::new(term, 1), index)
+fn id(term: u64, index: u64) -> RaftLogId {
+    RaftLogId::new(CommittedLeaderId::new(term, 1), index)
 }
 
-fn entry(term: u64, index: u64) -> Entry {
-    Entry {
+fn entry(term: u64, index: u64) -> RaftLogEntry {
+    RaftLogEntry {
         log_id: id(term, index),
         payload: EntryPayload::Blank,
     }
 }
 
-/// What the parent knows for certain.
+/// What the child has confirmed to the parent.
 #[derive(Debug, Default)]
-struct Known {
+struct ConfirmedLogState {
     term: u64,
-    /// Everything before it was confirmed.
+    /// All entries before this index were confirmed durable.
     durable: u64,
-    /// From this index on nothing of an older term may be seen again.
+    /// The last truncation, as index and term. No entry of an older term may reappear from that
+    /// index on.
     cut: Option<(u64, u64)>,
 }
 
-impl Known {
-    fn hear(&mut self, line: &str) -> Option<()> {
-        // The test harness may have begun the line.
+impl ConfirmedLogState {
+    fn parse_line(&mut self, line: &str) -> Option<()> {
+        // The test harness may have written to the start of the line.
         let line = line.rsplit("@ ").next()?;
         let mut words = line.split(' ');
-        let what = words.next()?;
+        let event = words.next()?;
         let mut number = || words.next()?.parse::<u64>().ok();
-        match what {
+        match event {
             "voted" => self.term = number()?,
             "durable" => self.durable = number()?,
             "cutting" => self.durable = self.durable.min(number()?),
@@ -57,7 +59,8 @@ impl Known {
     }
 }
 
-/// The child: a term after the other, each with appends, a purge and a rewind, and says what is durable.
+/// The child process. Runs term after term, each with appends, a purge and a truncation, and prints
+/// what is durable.
 #[tokio::test]
 async fn child_of_the_kill_test() {
     let Ok(dir) = std::env::var(CHILD) else {
@@ -71,7 +74,7 @@ async fn child_of_the_kill_test() {
         .map_or(0, |vote| vote.leader_id.term);
     loop {
         term += 1;
-        log.save_vote(&Vote::new(term, 1)).await.unwrap();
+        log.save_vote(&RaftVote::new(term, 1)).await.unwrap();
         println!("@ voted {term} .");
         let state = log.get_log_state().await.unwrap();
         let next = next_index(state.last_log_id.as_ref());
@@ -98,10 +101,10 @@ async fn child_of_the_kill_test() {
 }
 
 #[tokio::test]
-async fn i1_a_log_killed_at_random_instants_is_always_legal() {
+async fn i1_log_is_consistent_after_sigkill_at_any_time() {
     let dir = tempfile::tempdir().unwrap();
     let kills: u64 = std::env::var(KILLS).map_or(15, |kills| kills.parse().unwrap());
-    let mut known = Known::default();
+    let mut confirmed = ConfirmedLogState::default();
     for round in 0..kills {
         let mut child = Command::new(std::env::current_exe().unwrap())
             .args(["raft::log::kill::child_of_the_kill_test", "--exact"])
@@ -114,19 +117,19 @@ async fn i1_a_log_killed_at_random_instants_is_always_legal() {
         let lines = BufReader::new(child.stdout.take().unwrap()).lines();
         let reader = thread::spawn(move || {
             for line in lines.map_while(Result::ok) {
-                // A line that was cut by the kill lacks its end.
+                // A line interrupted by the kill lacks its final period.
                 if line.ends_with('.') {
-                    known.hear(&line);
+                    confirmed.parse_line(&line);
                 }
             }
-            known
+            confirmed
         });
         thread::sleep(Duration::from_micros(
             20_000 + rand::random::<u64>() % 100_000,
         ));
         child.kill().unwrap();
         child.wait().unwrap();
-        known = reader.join().unwrap();
+        confirmed = reader.join().unwrap();
 
         let mut log = open(dir.path()).unwrap();
         let vote = log
@@ -134,10 +137,16 @@ async fn i1_a_log_killed_at_random_instants_is_always_legal() {
             .await
             .unwrap()
             .map_or(0, |vote| vote.leader_id.term);
-        assert!(vote >= known.term, "round {round}: {vote} {known:?}");
+        assert!(
+            vote >= confirmed.term,
+            "round {round}: {vote} {confirmed:?}"
+        );
         let state = log.get_log_state().await.unwrap();
         let next = next_index(state.last_log_id.as_ref());
-        assert!(next >= known.durable, "round {round}: {next} {known:?}");
+        assert!(
+            next >= confirmed.durable,
+            "round {round}: {next} {confirmed:?}"
+        );
         let committed = log.read_committed().await.unwrap();
         assert!(next_index(committed.as_ref()) <= next, "round {round}");
         let entries = log.try_get_log_entries(..).await.unwrap();
@@ -145,14 +154,17 @@ async fn i1_a_log_killed_at_random_instants_is_always_legal() {
         let indexes: Vec<u64> = entries.iter().map(|entry| entry.log_id.index).collect();
         assert_eq!(indexes, (first..next).collect::<Vec<_>>(), "round {round}");
         for entry in &entries {
-            let LogId { leader_id, index } = entry.log_id;
-            if let Some((cut, term)) = known.cut
+            let RaftLogId { leader_id, index } = entry.log_id;
+            if let Some((cut, term)) = confirmed.cut
                 && index >= cut
             {
-                assert!(leader_id.term >= term, "round {round}: {index} {known:?}");
+                assert!(
+                    leader_id.term >= term,
+                    "round {round}: {index} {confirmed:?}"
+                );
             }
         }
         log.close();
     }
-    assert!(known.term > 0 && known.durable > 0, "{known:?}");
+    assert!(confirmed.term > 0 && confirmed.durable > 0, "{confirmed:?}");
 }

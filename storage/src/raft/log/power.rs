@@ -1,7 +1,8 @@
-//! Power losses at every step of the disk, under a log that appends, truncates, votes and purges.
+//! Simulates a power loss at every disk operation while a log appends, truncates, votes and purges.
 //!
-//! After each the log is legal: no vote is taken back, no entry that was confirmed is missing, none that was truncated comes
-//! back, and there is no hole behind what was purged. `HERMOD_RAFT_STATES=1000000` tries so many disks in place of 10,000.
+//! The log must be consistent after each one: no vote is lost, no confirmed entry is missing, no
+//! truncated entry reappears, and there is no hole after the purged prefix. Set
+//! `HERMOD_RAFT_STATES=1000000` to test that many disk states instead of 10,000.
 
 use std::{
     collections::HashSet,
@@ -13,8 +14,8 @@ use std::{
 };
 
 use hermod_wal::{
-    Options,
-    disk::{Moment, Sim},
+    LogOptions,
+    disk::{SimDisk, SimDiskSnapshot},
 };
 use openraft::{
     CommittedLeaderId, EntryPayload, RaftLogReader,
@@ -23,29 +24,29 @@ use openraft::{
 use rand::{RngExt, SeedableRng, rngs::StdRng};
 use tokio::runtime::{Builder, Runtime};
 
-use super::{Entry, LogId, LogStore, Vote, next_index};
-use crate::raft::group::{Command, Proposal};
+use super::{RaftLogEntry, RaftLogId, RaftLogStore, RaftVote, next_index};
+use crate::raft::types::{RaftCommand, RaftProposal};
 
 const STATES: u64 = 10_000;
 const ROUNDS: usize = 6;
-/// Disks tried for each moment.
+/// Disk states tested per crash point.
 const CRASHES: usize = 2;
 
-/// What a log holds.
+/// The contents of a log.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-struct Held {
-    vote: Option<Vote>,
-    committed: Option<LogId>,
-    purged: Option<LogId>,
-    /// With a number that no other entry has.
-    entries: Vec<(LogId, u64)>,
+struct RaftLogContents {
+    vote: Option<RaftVote>,
+    committed: Option<RaftLogId>,
+    purged: Option<RaftLogId>,
+    /// Each entry with its unique number.
+    entries: Vec<(RaftLogId, u64)>,
 }
 
-impl Held {
-    async fn read(log: &mut LogStore) -> Self {
+impl RaftLogContents {
+    async fn read(log: &mut RaftLogStore) -> Self {
         let state = log.get_log_state().await.unwrap();
         let entries = log.try_get_log_entries(..).await.unwrap();
-        let held = Self {
+        let contents = Self {
             vote: log.read_vote().await.unwrap(),
             committed: log.read_committed().await.unwrap(),
             purged: state.last_purged_log_id,
@@ -54,11 +55,11 @@ impl Held {
                 .map(|entry| (entry.log_id, number(entry)))
                 .collect(),
         };
-        assert_eq!(state.last_log_id, held.last());
-        held
+        assert_eq!(state.last_log_id, contents.last());
+        contents
     }
 
-    fn last(&self) -> Option<LogId> {
+    fn last(&self) -> Option<RaftLogId> {
         self.entries.last().map(|(id, _)| *id).or(self.purged)
     }
 
@@ -66,61 +67,63 @@ impl Held {
         next_index(self.last().as_ref())
     }
 
-    /// What is read of it: the committed index may be ahead of what was truncated.
-    fn seen(&self) -> Self {
+    /// Returns the contents as they are read back. The stored committed index may be ahead of a
+    /// truncated log.
+    fn visible(&self) -> Self {
         Self {
             committed: self.committed.min(self.last()),
             ..self.clone()
         }
     }
 
-    fn purge(&mut self, id: LogId) {
+    fn purge(&mut self, id: RaftLogId) {
         self.purged = Some(id);
-        self.entries.retain(|(of, _)| of.index > id.index);
+        self.entries
+            .retain(|(entry_id, _)| entry_id.index > id.index);
     }
 }
 
-fn id(term: u64, index: u64) -> LogId {
-    LogId::new(CommittedLeaderId::new(term, 1), index)
+fn id(term: u64, index: u64) -> RaftLogId {
+    RaftLogId::new(CommittedLeaderId::new(term, 1), index)
 }
 
-fn entry(id: LogId, number: u64, commands: usize) -> Entry {
-    let command = Command {
+fn entry(id: RaftLogId, number: u64, commands: usize) -> RaftLogEntry {
+    let command = RaftCommand {
         proposer: number,
         serial: 0,
         operations: Vec::new(),
     };
-    Entry {
+    RaftLogEntry {
         log_id: id,
-        payload: EntryPayload::Normal(Proposal {
+        payload: EntryPayload::Normal(RaftProposal {
             now_ms: number,
             commands: Arc::new(vec![command; commands]),
         }),
     }
 }
 
-fn number(entry: &Entry) -> u64 {
+fn number(entry: &RaftLogEntry) -> u64 {
     match &entry.payload {
         EntryPayload::Normal(proposal) => proposal.now_ms,
         other => panic!("nobody wrote {other:?}"),
     }
 }
 
-/// What the log held after each change, and from which step of the disk on which of them is confirmed.
-struct Story {
-    states: Vec<Held>,
+/// The log's contents after each change, and the disk step from which each state is confirmed.
+struct RaftLogHistory {
+    states: Vec<RaftLogContents>,
     confirmed: Vec<(u64, usize)>,
 }
 
-impl Story {
-    fn legal(&self, at: &Moment) -> &[Held] {
-        let mut known = self.confirmed.iter().rev();
-        let least = known.find(|(since, _)| *since <= at.steps());
-        &self.states[least.map_or(0, |(_, state)| *state)..]
+impl RaftLogHistory {
+    fn allowed_states(&self, at: &SimDiskSnapshot) -> &[RaftLogContents] {
+        let mut confirmed = self.confirmed.iter().rev();
+        let oldest = confirmed.find(|(since, _)| *since <= at.steps());
+        &self.states[oldest.map_or(0, |(_, state)| *state)..]
     }
 }
 
-struct Trial {
+struct PowerLossTrial {
     runtime: Runtime,
     random: StdRng,
     tried: HashSet<u64>,
@@ -128,7 +131,7 @@ struct Trial {
     number: u64,
 }
 
-impl Trial {
+impl PowerLossTrial {
     fn run(seed: u64) -> u64 {
         let mut trial = Self {
             runtime: Builder::new_current_thread().build().unwrap(),
@@ -136,26 +139,26 @@ impl Trial {
             tried: HashSet::new(),
             number: 0,
         };
-        let mut disk = Sim::new(seed);
-        let mut start = Held::default();
+        let mut disk = SimDisk::new(seed);
+        let mut start = RaftLogContents::default();
         for _ in 0..ROUNDS {
             disk.record();
-            let story = trial.work(&disk, start);
+            let history = trial.run_workload(&disk, start);
             let moments = disk.recorded();
             for moment in &moments {
                 for _ in 0..CRASHES {
-                    trial.crash(moment, story.legal(moment), 1);
+                    trial.crash(moment, history.allowed_states(moment), 1);
                 }
             }
             let chosen = &moments[trial.random.random_range(0..moments.len())];
             disk = chosen.crash(trial.random.random());
-            start = trial.recover(&disk.copy(), story.legal(chosen));
+            start = trial.recover(&disk.copy(), history.allowed_states(chosen));
         }
         trial.tried.len() as u64
     }
 
-    /// Recovers from a power loss, and for some from others in the middle of that.
-    fn crash(&mut self, moment: &Moment, legal: &[Held], depth: u32) {
+    /// Recovers from a power loss and, in some cases, from another one during that recovery.
+    fn crash(&mut self, moment: &SimDiskSnapshot, legal: &[RaftLogContents], depth: u32) {
         let disk = moment.crash(self.random.random());
         if !self.tried.insert(disk.digest()) {
             return;
@@ -169,117 +172,124 @@ impl Trial {
         }
     }
 
-    fn recover(&self, disk: &Sim, legal: &[Held]) -> Held {
+    fn recover(&self, disk: &SimDisk, legal: &[RaftLogContents]) -> RaftLogContents {
         let mut log = open(disk);
-        let found = self.runtime.block_on(Held::read(&mut log));
+        let found = self.runtime.block_on(RaftLogContents::read(&mut log));
         assert!(
-            legal.iter().any(|held| held.seen() == found),
+            legal.iter().any(|contents| contents.visible() == found),
             "not legal: {found:?}; at least: {:?}",
             legal.first()
         );
-        // What is not seen stays: the index may be of use again.
-        let stored = legal.iter().find(|held| held.seen() == found);
+        // Keep the stored committed index even if it is not visible, because it may become visible
+        // again.
+        let stored = legal.iter().find(|contents| contents.visible() == found);
         stored.cloned().unwrap_or(found)
     }
 
-    /// Does what the consensus does: a term after the other, each with a vote, perhaps a truncation, appends and purges.
-    fn work(&mut self, disk: &Sim, start: Held) -> Story {
+    /// Mimics Raft: runs term after term, each with a vote, possibly a truncation, appends and
+    /// purges.
+    fn run_workload(&mut self, disk: &SimDisk, start: RaftLogContents) -> RaftLogHistory {
         let mut log = open(disk);
-        let mut story = Story {
+        let mut history = RaftLogHistory {
             states: vec![start],
             confirmed: Vec::new(),
         };
         let (random, number) = (&mut self.random, &mut self.number);
         self.runtime.block_on(async {
             for _ in 0..random.random_range(1..5) {
-                let mut held = story.states.last().unwrap().clone();
-                let term = held.vote.map_or(0, |vote| vote.leader_id.term) + 1;
-                let vote = Vote::new(term, 1);
+                let mut contents = history.states.last().unwrap().clone();
+                let term = contents.vote.map_or(0, |vote| vote.leader_id.term) + 1;
+                let vote = RaftVote::new(term, 1);
                 log.save_vote(&vote).await.unwrap();
-                held.vote = Some(vote);
-                story.confirm(disk, held);
-                truncate(&mut log, disk, &mut story, random, term).await;
+                contents.vote = Some(vote);
+                history.confirm(disk, contents);
+                truncate(&mut log, disk, &mut history, random, term).await;
                 for _ in 0..random.random_range(0..8) {
-                    append(&mut log, disk, &mut story, random, term, number).await;
+                    append(&mut log, disk, &mut history, random, term, number).await;
                     if random.random_ratio(1, 5) {
-                        purge(&mut log, &mut story, random, term).await;
+                        purge(&mut log, &mut history, random, term).await;
                     }
                 }
             }
         });
-        story
+        history
     }
 }
 
-impl Story {
-    fn confirm(&mut self, disk: &Sim, held: Held) {
-        self.states.push(held);
+impl RaftLogHistory {
+    fn confirm(&mut self, disk: &SimDisk, contents: RaftLogContents) {
+        self.states.push(contents);
         self.confirmed
             .push((disk.counts().steps, self.states.len() - 1));
     }
 }
 
-/// A new leader overrules the last entries.
+/// Truncates the last entries, as a new leader would.
 async fn truncate(
-    log: &mut LogStore,
-    disk: &Sim,
-    story: &mut Story,
+    log: &mut RaftLogStore,
+    disk: &SimDisk,
+    history: &mut RaftLogHistory,
     random: &mut StdRng,
     term: u64,
 ) {
-    let mut held = story.states.last().unwrap().clone();
-    if held.entries.is_empty() || random.random_bool(0.4) {
+    let mut contents = history.states.last().unwrap().clone();
+    if contents.entries.is_empty() || random.random_bool(0.4) {
         return;
     }
-    let cut = random.random_range(0..held.entries.len());
-    log.truncate(id(term, held.entries[cut].0.index))
+    let cut = random.random_range(0..contents.entries.len());
+    log.truncate(id(term, contents.entries[cut].0.index))
         .await
         .unwrap();
-    held.entries.truncate(cut);
-    story.confirm(disk, held);
+    contents.entries.truncate(cut);
+    history.confirm(disk, contents);
 }
 
-/// Appends entries twice, the second time before the first are durable.
+/// Appends two batches, the second before the first is durable.
 async fn append(
-    log: &mut LogStore,
-    disk: &Sim,
-    story: &mut Story,
+    log: &mut RaftLogStore,
+    disk: &SimDisk,
+    history: &mut RaftLogHistory,
     random: &mut StdRng,
     term: u64,
     number: &mut u64,
 ) {
-    let mut held = story.states.last().unwrap().clone();
+    let mut contents = history.states.last().unwrap().clone();
     if random.random_bool(0.5) {
-        held.committed = held.last();
-        log.save_committed(held.committed).await.unwrap();
+        contents.committed = contents.last();
+        log.save_committed(contents.committed).await.unwrap();
     }
     let commands = [1, 10, 800][random.random_range(0..3)];
-    let mut some = |held: &mut Held| {
+    let mut make_entries = |contents: &mut RaftLogContents| {
         let mut entries = Vec::new();
         for _ in 0..random.random_range(1..6) {
             *number += 1;
-            let id = id(term, held.next());
-            held.entries.push((id, *number));
+            let id = id(term, contents.next());
+            contents.entries.push((id, *number));
             entries.push(entry(id, *number, commands));
         }
         entries
     };
-    let first = some(&mut held);
-    story.states.push(held.clone());
-    let second = some(&mut held);
+    let first = make_entries(&mut contents);
+    history.states.push(contents.clone());
+    let second = make_entries(&mut contents);
     let mut other = log.clone();
     let (one, two) = tokio::join!(log.blocking_append(first), other.blocking_append(second));
     one.and(two).unwrap();
-    story.confirm(disk, held);
+    history.confirm(disk, contents);
 }
 
-/// Purges behind a snapshot, which may come from a leader and be ahead of the log.
-async fn purge(log: &mut LogStore, story: &mut Story, random: &mut StdRng, term: u64) {
-    let mut held = story.states.last().unwrap().clone();
+/// Purges up to a snapshot, which may come from a leader and be ahead of the log.
+async fn purge(
+    log: &mut RaftLogStore,
+    history: &mut RaftLogHistory,
+    random: &mut StdRng,
+    term: u64,
+) {
+    let mut contents = history.states.last().unwrap().clone();
     let purged = if random.random_ratio(1, 4) {
-        id(term, held.next() + random.random_range(0..5))
+        id(term, contents.next() + random.random_range(0..5))
     } else {
-        match held.entries.as_slice() {
+        match contents.entries.as_slice() {
             [] => return,
             entries => entries[random.random_range(0..entries.len())].0,
         }
@@ -291,24 +301,24 @@ async fn purge(log: &mut LogStore, story: &mut Story, random: &mut StdRng, term:
         log.purge(purged).await.unwrap();
         log.snapshot_is_durable(purged.index + 1);
     }
-    // Nobody waits for it.
-    held.purge(purged);
-    story.states.push(held);
+    // The purge is not awaited, so it is not confirmed.
+    contents.purge(purged);
+    history.states.push(contents);
 }
 
-fn open(disk: &Sim) -> LogStore {
-    let wal = disk.open_log(Options {
+fn open(disk: &SimDisk) -> RaftLogStore {
+    let wal = disk.open_log(LogOptions {
         segment_bytes: 64 << 10,
         reserve_bytes: 0,
         tail_bytes_max: 4 << 10,
-        ..Options::new("/log")
+        ..LogOptions::new("/log")
     });
-    LogStore::of(wal.unwrap()).unwrap()
+    RaftLogStore::from_wal(wal.unwrap()).unwrap()
 }
 
-struct OnPanic<'a>(u64, &'a AtomicBool);
+struct PrintSeedOnPanic<'a>(u64, &'a AtomicBool);
 
-impl Drop for OnPanic<'_> {
+impl Drop for PrintSeedOnPanic<'_> {
     fn drop(&mut self) {
         if thread::panicking() {
             self.1.store(true, Ordering::Relaxed);
@@ -318,16 +328,18 @@ impl Drop for OnPanic<'_> {
 }
 
 #[test]
-fn i1_after_a_power_loss_at_any_step_the_log_is_legal() {
-    let wanted = std::env::var("HERMOD_RAFT_STATES").map_or(STATES, |n| n.parse().unwrap());
+fn i1_log_is_consistent_after_power_loss_at_any_step() {
+    let target_states = std::env::var("HERMOD_RAFT_STATES").map_or(STATES, |n| n.parse().unwrap());
     let (next, states, stop) = (AtomicU64::new(0), AtomicU64::new(0), AtomicBool::new(false));
     thread::scope(|scope| {
         for _ in 0..thread::available_parallelism().map_or(1, usize::from) {
             scope.spawn(|| {
-                while states.load(Ordering::Relaxed) < wanted && !stop.load(Ordering::Relaxed) {
+                while states.load(Ordering::Relaxed) < target_states
+                    && !stop.load(Ordering::Relaxed)
+                {
                     let seed = next.fetch_add(1, Ordering::Relaxed);
-                    let _guard = OnPanic(seed, &stop);
-                    states.fetch_add(Trial::run(seed), Ordering::Relaxed);
+                    let _guard = PrintSeedOnPanic(seed, &stop);
+                    states.fetch_add(PowerLossTrial::run(seed), Ordering::Relaxed);
                 }
             });
         }

@@ -1,24 +1,24 @@
-//! Reading entries: the last ones from memory, older ones from the segments.
+//! Reads log entries: recent ones from memory, older ones from the segments.
 
 use std::{fmt::Debug, ops::Bound, ops::RangeBounds, sync::Arc};
 
-use hermod_wal::{ReadError, ReadLimit, Seq, Visibility};
+use hermod_wal::{LogReadError, LogReadLimit, ReadVisibility, Seq};
 use openraft::{OptionalSend, RaftLogReader};
 
-use super::{Inner, LogStore, Shared};
+use super::{RaftLogState, RaftLogStore, SharedRaftLog};
 use crate::raft::{
     codec,
-    group::{Entry, Group, StorageError, StorageIoError},
+    types::{Group, RaftLogEntry, RaftStorageError, RaftStorageIoError},
 };
 
-/// Bytes of entries that go to a follower at once, unless one alone is larger.
+/// Maximum bytes of entries sent to a follower at once, unless a single entry is larger.
 const REPLICATION_BYTES: usize = 1 << 20;
 
-impl RaftLogReader<Group> for LogStore {
+impl RaftLogReader<Group> for RaftLogStore {
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,
-    ) -> Result<Vec<Entry>, StorageError> {
+    ) -> Result<Vec<RaftLogEntry>, RaftStorageError> {
         let start = match range.start_bound() {
             Bound::Included(&start) => start,
             Bound::Excluded(&start) => start + 1,
@@ -36,42 +36,42 @@ impl RaftLogReader<Group> for LogStore {
         &mut self,
         start: u64,
         end: u64,
-    ) -> Result<Vec<Entry>, StorageError> {
+    ) -> Result<Vec<RaftLogEntry>, RaftStorageError> {
         self.entries(start, end, REPLICATION_BYTES).await
     }
 }
 
-impl LogStore {
-    /// Reads the entries of a range that there are: at least the first, and more while they fit.
+impl RaftLogStore {
+    /// Reads the existing entries in a range: at least one, and more while they fit in `bytes`.
     pub(super) async fn entries(
         &self,
         start: u64,
         end: u64,
         bytes: usize,
-    ) -> Result<Vec<Entry>, StorageError> {
+    ) -> Result<Vec<RaftLogEntry>, RaftStorageError> {
         loop {
             let (start, end) = {
                 let inner = self.shared.inner();
                 let (first, next) = inner.range();
-                // An empty log may have been begun further on.
-                let first = first.max(self.shared.first());
+                // An empty log may start at a later index.
+                let first = first.max(self.shared.first_index());
                 let (start, end) = (start.max(first), end.min(next));
                 if start >= end {
                     return Ok(Vec::new());
                 }
-                if let Some(entries) = from_tail(&inner, start, end, bytes) {
+                if let Some(entries) = read_from_tail(&inner, start, end, bytes) {
                     return Ok(entries);
                 }
                 (start, end)
             };
             let shared = Arc::clone(&self.shared);
             let read =
-                tokio::task::spawn_blocking(move || from_segments(&shared, start, end, bytes));
+                tokio::task::spawn_blocking(move || read_from_segments(&shared, start, end, bytes));
             let read = read.await;
-            match read.map_err(|error| StorageIoError::read_logs(&error))? {
-                // Purged meanwhile: the range begins later now.
-                Err(Unread::Read(ReadError::Trimmed { first })) if first.0 > start => {}
-                Err(error) => return Err(StorageIoError::read_logs(&error).into()),
+            match read.map_err(|error| RaftStorageIoError::read_logs(&error))? {
+                // Purged in the meantime, so the range now starts later.
+                Err(EntryReadError::Read(LogReadError::Trimmed { first })) if first.0 > start => {}
+                Err(error) => return Err(RaftStorageIoError::read_logs(&error).into()),
                 Ok(entries) => return Ok(entries),
             }
         }
@@ -79,53 +79,59 @@ impl LogStore {
 }
 
 #[derive(Debug, thiserror::Error)]
-enum Unread {
+enum EntryReadError {
     #[error(transparent)]
-    Read(#[from] ReadError),
+    Read(#[from] LogReadError),
     #[error(transparent)]
-    Codec(#[from] codec::CodecError),
+    Codec(#[from] codec::RaftCodecError),
     #[error("entry `{index}` is missing")]
     Missing { index: u64 },
 }
 
-fn from_tail(inner: &Inner, start: u64, end: u64, bytes: usize) -> Option<Vec<Entry>> {
+fn read_from_tail(
+    inner: &RaftLogState,
+    start: u64,
+    end: u64,
+    bytes: usize,
+) -> Option<Vec<RaftLogEntry>> {
     let first = inner.tail.front()?.0.log_id.index;
     let skip = start.checked_sub(first)? as usize;
-    let mut left = bytes;
+    let mut remaining = bytes;
     let mut entries = Vec::new();
     for (entry, bytes) in inner.tail.iter().skip(skip).take((end - start) as usize) {
-        if *bytes > left && !entries.is_empty() {
+        if *bytes > remaining && !entries.is_empty() {
             break;
         }
-        left = left.saturating_sub(*bytes);
+        remaining = remaining.saturating_sub(*bytes);
         entries.push(entry.clone());
     }
     Some(entries)
 }
 
-fn from_segments(
-    shared: &Shared,
+fn read_from_segments(
+    shared: &SharedRaftLog,
     start: u64,
     end: u64,
     bytes: usize,
-) -> Result<Vec<Entry>, Unread> {
-    let (mut at, mut left) = (start, bytes);
+) -> Result<Vec<RaftLogEntry>, EntryReadError> {
+    let (mut index, mut remaining) = (start, bytes);
     let mut entries = Vec::new();
-    while at < end && (left > 0 || entries.is_empty()) {
-        let limit = ReadLimit {
-            records: (end - at) as usize,
-            bytes: left.min(4 << 20),
+    while index < end && (remaining > 0 || entries.is_empty()) {
+        let limit = LogReadLimit {
+            records: (end - index) as usize,
+            bytes: remaining.min(4 << 20),
         };
-        let records = shared
-            .wal
-            .read(shared.stream, Seq(at), limit, Visibility::Appended)?;
+        let records =
+            shared
+                .wal
+                .read(shared.stream, Seq(index), limit, ReadVisibility::Appended)?;
         if records.is_empty() {
-            return Err(Unread::Missing { index: at });
+            return Err(EntryReadError::Missing { index });
         }
         for record in records {
-            left = left.saturating_sub(record.payload.len());
+            remaining = remaining.saturating_sub(record.payload.len());
             entries.push(codec::decode(&record.payload)?);
-            at += 1;
+            index += 1;
         }
     }
     Ok(entries)

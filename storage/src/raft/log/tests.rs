@@ -6,54 +6,58 @@ use openraft::{
 use tempfile::TempDir;
 
 use super::*;
-use crate::raft::{group::StorageError, machine::Machine};
+use crate::raft::{state_machine::MetadataStateMachine, types::RaftStorageError};
 
-struct Builder;
+struct TestStoreBuilder;
 
-impl StoreBuilder<Group, LogStore, Machine, TempDir> for Builder {
-    async fn build(&self) -> Result<(TempDir, LogStore, Machine), StorageError> {
+impl StoreBuilder<Group, RaftLogStore, MetadataStateMachine, TempDir> for TestStoreBuilder {
+    async fn build(
+        &self,
+    ) -> Result<(TempDir, RaftLogStore, MetadataStateMachine), RaftStorageError> {
         let dir = tempfile::tempdir().unwrap();
-        let log = LogStore::open(&dir.path().join("log")).unwrap();
-        let machine = Machine::open(&dir.path().join("snapshots"), log.clone(), None).unwrap();
-        // The suite purges without snapshots. That a purge waits for one is tested below.
+        let log = RaftLogStore::open(&dir.path().join("log")).unwrap();
+        let machine =
+            MetadataStateMachine::open(&dir.path().join("snapshots"), log.clone(), None).unwrap();
+        // The suite purges without taking snapshots. A test below covers a purge waiting for one.
         log.snapshot_is_durable(u64::MAX);
         Ok((dir, log, machine))
     }
 }
 
 #[test]
-fn openrafts_own_suite() {
-    Suite::test_all(Builder).unwrap();
+fn passes_openraft_storage_suite() {
+    Suite::test_all(TestStoreBuilder).unwrap();
 }
 
-pub(crate) fn id(index: u64) -> LogId {
-    LogId::new(CommittedLeaderId::new(1, 7), index)
+pub(crate) fn id(index: u64) -> RaftLogId {
+    RaftLogId::new(CommittedLeaderId::new(1, 7), index)
 }
 
-pub(crate) fn blank(index: u64) -> Entry {
-    Entry {
+pub(crate) fn blank(index: u64) -> RaftLogEntry {
+    RaftLogEntry {
         log_id: id(index),
         payload: EntryPayload::Blank,
     }
 }
 
-async fn indexes(log: &mut LogStore) -> Vec<u64> {
+async fn indexes(log: &mut RaftLogStore) -> Vec<u64> {
     let entries = log.try_get_log_entries(..).await.unwrap();
     entries.iter().map(|entry| entry.log_id.index).collect()
 }
 
-fn reopen(dir: &TempDir, log: LogStore) -> LogStore {
+fn reopen(dir: &TempDir, log: RaftLogStore) -> RaftLogStore {
     log.close();
     drop(log);
     open(dir.path()).unwrap()
 }
 
-/// Opens a log. A process that another test starts holds every lock of this one until it runs its own program.
-pub(crate) fn open(dir: &Path) -> Result<LogStore, RaftError> {
+/// Opens a log, retrying while it is locked. A child process forked by another test holds all of
+/// this process's locks until it calls `exec`.
+pub(crate) fn open(dir: &Path) -> Result<RaftLogStore, RaftError> {
     let deadline = std::time::Instant::now() + std::time::Duration::from_secs(10);
     loop {
-        match LogStore::open(dir) {
-            Err(RaftError::Log(hermod_wal::OpenError::Locked { .. }))
+        match RaftLogStore::open(dir) {
+            Err(RaftError::Log(hermod_wal::LogOpenError::Locked { .. }))
                 if std::time::Instant::now() < deadline =>
             {
                 std::thread::yield_now();
@@ -64,11 +68,11 @@ pub(crate) fn open(dir: &Path) -> Result<LogStore, RaftError> {
 }
 
 #[tokio::test]
-async fn vote_entries_truncation_and_committed_survive() {
+async fn vote_entries_truncation_and_commit_index_survive_reopen() {
     let dir = tempfile::tempdir().unwrap();
-    let mut log = LogStore::open(dir.path()).unwrap();
+    let mut log = RaftLogStore::open(dir.path()).unwrap();
     assert!(log.is_pristine());
-    let vote = Vote::new(3, 7);
+    let vote = RaftVote::new(3, 7);
     log.save_vote(&vote).await.unwrap();
     log.blocking_append((0..10).map(blank)).await.unwrap();
     log.truncate(id(6)).await.unwrap();
@@ -89,23 +93,23 @@ async fn vote_entries_truncation_and_committed_survive() {
 }
 
 #[tokio::test]
-async fn i1_an_entry_is_on_disk_when_its_callback_comes() {
+async fn i1_entry_is_durable_before_its_callback_runs() {
     let dir = tempfile::tempdir().unwrap();
-    let mut log = LogStore::open(dir.path()).unwrap();
+    let mut log = RaftLogStore::open(dir.path()).unwrap();
     log.blocking_append((0..4).map(blank)).await.unwrap();
     let durable = log.shared.wal.bounds(log.shared.stream).unwrap().durable;
     assert_eq!(durable, Seq(4));
 }
 
 #[tokio::test]
-async fn a_purge_waits_for_its_snapshot_to_be_durable() {
+async fn purge_waits_for_durable_snapshot() {
     let dir = tempfile::tempdir().unwrap();
-    let mut log = LogStore::open(dir.path()).unwrap();
+    let mut log = RaftLogStore::open(dir.path()).unwrap();
     log.blocking_append((0..10).map(blank)).await.unwrap();
     log.purge(id(4)).await.unwrap();
     assert_eq!(indexes(&mut log).await, [5, 6, 7, 8, 9]);
 
-    // The process dies before the snapshot is there: everything is as before.
+    // A crash before the snapshot is durable leaves the log unchanged.
     let mut log = reopen(&dir, log);
     assert_eq!(log.purged(), None);
     assert_eq!(indexes(&mut log).await.len(), 10);
@@ -118,9 +122,9 @@ async fn a_purge_waits_for_its_snapshot_to_be_durable() {
 }
 
 #[tokio::test]
-async fn a_purge_beyond_the_end_moves_the_log_forward() {
+async fn purge_past_last_entry_advances_log() {
     let dir = tempfile::tempdir().unwrap();
-    let mut log = LogStore::open(dir.path()).unwrap();
+    let mut log = RaftLogStore::open(dir.path()).unwrap();
     log.blocking_append((0..3).map(blank)).await.unwrap();
     log.purge(id(20)).await.unwrap();
     let mut appending = log.clone();
@@ -134,9 +138,9 @@ async fn a_purge_beyond_the_end_moves_the_log_forward() {
 }
 
 #[tokio::test]
-async fn old_entries_come_from_the_segments_and_reads_are_capped() {
+async fn old_entries_are_read_from_segments_with_size_limit() {
     let dir = tempfile::tempdir().unwrap();
-    let mut log = LogStore::open(dir.path()).unwrap();
+    let mut log = RaftLogStore::open(dir.path()).unwrap();
     log.blocking_append((0..100).map(blank)).await.unwrap();
     let mut log = reopen(&dir, log);
     assert!(log.shared.inner().tail.is_empty());

@@ -6,56 +6,73 @@ use tempfile::TempDir;
 
 use super::*;
 use crate::{
-    Expect, Key, Kind, RaftOptions, Read, Store, Transaction,
-    channel::{Call, CallError, Channel},
-    registry::Registry,
+    Kind, ObjectKey, ObjectPrecondition, RaftOptions, ReadConsistency, Store, StoreTransaction,
+    channel::{RpcChannel, RpcError, RpcRequest},
+    registry::MetadataRegistry,
 };
 
-struct Nobody;
+struct UnreachableChannel;
 
 #[async_trait]
-impl Channel for Nobody {
-    async fn call(&self, address: &str, _: Call, _: Duration) -> Result<Bytes, CallError> {
-        Err(CallError::Unreachable {
+impl RpcChannel for UnreachableChannel {
+    async fn call(&self, address: &str, _: RpcRequest, _: Duration) -> Result<Bytes, RpcError> {
+        Err(RpcError::Unreachable {
             address: address.to_owned(),
             reason: "there is nobody".to_owned(),
         })
     }
 }
 
-async fn open(dir: &Path) -> Result<Arc<Raft>, RaftError> {
-    Raft::open(RaftOptions::new(dir, "n1", Arc::new(Nobody))).await
+async fn open(dir: &Path) -> Result<Arc<RaftStore>, RaftError> {
+    RaftStore::open(RaftOptions::new(dir, "n1", Arc::new(UnreachableChannel))).await
 }
 
-fn key(id: &str) -> Key {
-    Key::new(Kind::Setting, id)
+fn key(id: &str) -> ObjectKey {
+    ObjectKey::new(Kind::Setting, id)
 }
 
-async fn put(raft: &Arc<Raft>, id: &str, expect: Expect, document: &str) -> Revision {
-    let registry = Registry::new(raft.clone());
-    let transaction = Transaction::new().put(key(id), expect, document.to_owned());
+async fn put(
+    raft: &Arc<RaftStore>,
+    id: &str,
+    expect: ObjectPrecondition,
+    document: &str,
+) -> Revision {
+    let registry = MetadataRegistry::new(raft.clone());
+    let transaction = StoreTransaction::new().put(key(id), expect, document.to_owned());
     registry.commit(transaction).await.unwrap()
 }
 
-async fn document(raft: &Raft, id: &str) -> Option<String> {
-    let object = raft.get(&key(id), Read::Latest).await.unwrap()?;
+async fn document(raft: &RaftStore, id: &str) -> Option<String> {
+    let object = raft.get(&key(id), ReadConsistency::Latest).await.unwrap()?;
     Some(String::from_utf8(object.document.to_vec()).unwrap())
 }
 
-/// A store of one member with a few objects, each changed once more under the version that it had.
-async fn filled() -> TempDir {
+/// Creates a single-member store with a few objects, each updated once with a version check.
+async fn populated_store() -> TempDir {
     let dir = tempfile::tempdir().unwrap();
     let raft = open(&dir.path().join("store")).await.unwrap();
     for id in ["a", "b", "c"] {
-        let version = put(&raft, id, Expect::Absent, &format!("first-{id}")).await;
-        put(&raft, id, Expect::Version(version), &format!("second-{id}")).await;
+        let version = put(
+            &raft,
+            id,
+            ObjectPrecondition::Absent,
+            &format!("first-{id}"),
+        )
+        .await;
+        put(
+            &raft,
+            id,
+            ObjectPrecondition::Version(version),
+            &format!("second-{id}"),
+        )
+        .await;
     }
     raft.close().await;
     dir
 }
 
-/// Flips a bit of the record that holds a text.
-fn damage(dir: &TempDir, text: &str) {
+/// Flips a bit in the record that contains `text`.
+fn corrupt_record(dir: &TempDir, text: &str) {
     for file in fs::read_dir(dir.path().join("store/log")).unwrap() {
         let path = file.unwrap().path();
         let mut bytes = fs::read(&path).unwrap();
@@ -69,15 +86,15 @@ fn damage(dir: &TempDir, text: &str) {
 }
 
 #[tokio::test]
-async fn i6_a_repaired_member_has_all_that_is_whole_before_and_behind_what_is_lost() {
-    let dir = filled().await;
-    damage(&dir, "first-b");
+async fn i6_repair_keeps_intact_entries_before_and_after_damage() {
+    let dir = populated_store().await;
+    corrupt_record(&dir, "first-b");
     let (store, copy) = (dir.path().join("store"), dir.path().join("copy"));
     assert!(open(&store).await.is_err(), "it does not go on with a hole");
 
-    let repaired = Raft::repair(&store, &copy).await.unwrap();
+    let repaired = RaftStore::repair(&store, &copy).await.unwrap();
     assert_eq!(repaired.lost.len(), 1, "{repaired:?}");
-    let exists = Raft::repair(&store, &copy).await;
+    let exists = RaftStore::repair(&store, &copy).await;
     assert!(matches!(exists, Err(RaftRepairError::Exists { .. })));
 
     let raft = open(&copy).await.unwrap();
@@ -85,14 +102,14 @@ async fn i6_a_repaired_member_has_all_that_is_whole_before_and_behind_what_is_lo
         let expected = format!("second-{id}");
         assert_eq!(document(&raft, id).await, Some(expected), "{id}");
     }
-    // It takes writes, and gives no number that was given before.
+    // The repaired store accepts writes and never reuses a revision.
     let before = raft
-        .get(&key("c"), Read::Latest)
+        .get(&key("c"), ReadConsistency::Latest)
         .await
         .unwrap()
         .unwrap()
         .version;
-    assert!(put(&raft, "d", Expect::Absent, "new").await > before);
+    assert!(put(&raft, "d", ObjectPrecondition::Absent, "new").await > before);
     raft.close().await;
     drop(raft);
     let raft = open(&copy).await.unwrap();
@@ -101,57 +118,56 @@ async fn i6_a_repaired_member_has_all_that_is_whole_before_and_behind_what_is_lo
 }
 
 #[tokio::test]
-async fn a_whole_member_is_copied_as_it_is() {
-    let dir = filled().await;
+async fn repair_copies_intact_member_unchanged() {
+    let dir = populated_store().await;
     let (store, copy) = (dir.path().join("store"), dir.path().join("copy"));
-    let repaired = Raft::repair(&store, &copy).await.unwrap();
+    let repaired = RaftStore::repair(&store, &copy).await.unwrap();
     assert_eq!(repaired.lost, []);
     let (old, new) = (open(&store).await.unwrap(), open(&copy).await.unwrap());
     assert_eq!((old.id(), old.cluster()), (new.id(), new.cluster()));
     assert_eq!(
-        old.get(&key("c"), Read::Latest).await.unwrap(),
-        new.get(&key("c"), Read::Latest).await.unwrap()
+        old.get(&key("c"), ReadConsistency::Latest).await.unwrap(),
+        new.get(&key("c"), ReadConsistency::Latest).await.unwrap()
     );
     old.close().await;
     new.close().await;
 }
 
 #[tokio::test]
-async fn i5_a_member_that_may_have_others_is_repaired_only_as_the_only_one() {
-    let dir = filled().await;
+async fn i5_member_with_possible_peers_is_repaired_only_as_sole_member() {
+    let dir = populated_store().await;
     let store = dir.path().join("store");
-    let identity = Identity::open(&store).unwrap();
-    let facts = identity.facts();
-    // As a node has it that has joined.
-    identity.belong(facts.cluster, Vec::new()).unwrap();
-    damage(&dir, "first-b");
+    let identity = RaftIdentityFile::open(&store).unwrap();
+    let facts = identity.record();
+    // Simulate a node that has joined a cluster.
+    identity.set_cluster(facts.cluster, Vec::new()).unwrap();
+    corrupt_record(&dir, "first-b");
     let copy = dir.path().join("copy");
-    let refused = Raft::repair(&store, &copy).await.unwrap_err();
-    assert!(
-        matches!(refused, RaftRepairError::NotAlone { .. }),
-        "{refused}"
-    );
+    let error = RaftStore::repair(&store, &copy).await.unwrap_err();
+    assert!(matches!(error, RaftRepairError::NotAlone { .. }), "{error}");
     assert!(!copy.exists() && !dir.path().join("copy.partial").exists());
-    Raft::repair_as_only(&store, &copy).await.unwrap();
+    RaftStore::repair_as_only(&store, &copy).await.unwrap();
     let raft = open(&copy).await.unwrap();
     assert_eq!(document(&raft, "c").await.as_deref(), Some("second-c"));
     raft.close().await;
 }
 
 #[tokio::test]
-async fn a_store_that_was_moved_or_recovered_has_everything_and_keeps_its_name() {
-    let dir = filled().await;
-    let (store, moved, anew) = ["store", "moved", "anew"]
+async fn moved_or_recovered_store_keeps_all_objects_and_its_identity() {
+    let dir = populated_store().await;
+    let (store, moved, rebuilt) = ["store", "moved", "anew"]
         .map(|name| dir.path().join(name))
         .into();
     let old = open(&store).await.unwrap();
     let state = old.copy().await.unwrap();
     old.close().await;
-    Raft::found(&moved, ("n1", Some(7)), &state).await.unwrap();
-    let recovered = Raft::recover(&store, &anew).await.unwrap();
+    RaftStore::found(&moved, ("n1", Some(7)), &state)
+        .await
+        .unwrap();
+    let recovered = RaftStore::recover(&store, &rebuilt).await.unwrap();
     assert_eq!(recovered.lost, []);
-    for place in [&moved, &anew] {
-        let raft = open(place).await.unwrap();
+    for path in [&moved, &rebuilt] {
+        let raft = open(path).await.unwrap();
         assert_ne!(raft.cluster(), old.cluster());
         let found = raft.copy().await.unwrap();
         let all = state.all_objects();
@@ -160,14 +176,14 @@ async fn a_store_that_was_moved_or_recovered_has_everything_and_keeps_its_name()
                 .all_objects()
                 .filter(|object| *object.key.id != *IDENTITY))
         );
-        put(&raft, "d", Expect::Absent, "new").await;
+        put(&raft, "d", ObjectPrecondition::Absent, "new").await;
         raft.close().await;
         drop(raft);
-        let raft = open(place).await.unwrap();
+        let raft = open(path).await.unwrap();
         assert_eq!(document(&raft, "d").await.as_deref(), Some("new"));
         let name = document(&raft, IDENTITY).await;
         let expected = format!("{{\"store\":\"raft {:016x}\"}}", old.cluster());
-        assert_eq!(name, (place == &anew).then_some(expected));
+        assert_eq!(name, (path == &rebuilt).then_some(expected));
         raft.close().await;
     }
 }

@@ -1,21 +1,21 @@
-//! Puts the files of a log back from the copies of its segments.
+//! Restores a log's files from its segment replica.
 
 use std::fs;
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
-use crate::format::name::Name;
+use crate::format::file_name::LogFileName;
 
-/// Puts a log back from the copies of its segments: they are told in the order in which they were made.
+/// Restores a log from its segment replica. Operations must be replayed in their original order.
 #[derive(Debug)]
-pub struct Restore {
+pub struct ReplicaRestorer {
     dir: PathBuf,
     open: Option<(u64, fs::File)>,
 }
 
-impl Restore {
-    /// Begins in an empty directory; what is there is removed.
+impl ReplicaRestorer {
+    /// Starts a restore into `dir`, deleting its existing contents.
     pub fn begin(dir: &Path) -> io::Result<Self> {
         match fs::remove_dir_all(dir) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
@@ -27,26 +27,27 @@ impl Restore {
         })
     }
 
-    /// Makes the file of a segment that is left to the copies until it is read.
+    /// Creates a placeholder file for a segment that stays in the replica until it is read.
     pub fn absent(&self, number: u64, capacity: u64) -> io::Result<()> {
-        fs::File::create(Name::Live(number).path(&self.dir))?.set_len(capacity)
+        fs::File::create(LogFileName::Live(number).path(&self.dir))?.set_len(capacity)
     }
 
-    /// See [`Copies::begin`](super::Copies::begin).
+    /// See [`SegmentReplica::begin`](super::SegmentReplica::begin).
     pub fn segment(&mut self, number: u64, capacity: u64) -> io::Result<()> {
-        let file = fs::File::create(Name::Live(number).path(&self.dir))?;
+        let file = fs::File::create(LogFileName::Live(number).path(&self.dir))?;
         file.set_len(capacity)?;
         self.open = Some((number, file));
         Ok(())
     }
 
-    /// See [`Copies::write`](super::Copies::write). What belongs to a segment whose beginning is gone is left out.
+    /// See [`SegmentReplica::write`](super::SegmentReplica::write). Writes to a segment whose start
+    /// is no longer in the replica are ignored.
     pub fn write(&mut self, number: u64, offset: u64, bytes: &[u8]) -> io::Result<()> {
         let is_open = self.open.as_ref().is_some_and(|(open, _)| *open == number);
         if !is_open {
             let file = fs::OpenOptions::new()
                 .write(true)
-                .open(Name::Live(number).path(&self.dir));
+                .open(LogFileName::Live(number).path(&self.dir));
             match file {
                 Ok(file) => self.open = Some((number, file)),
                 Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),

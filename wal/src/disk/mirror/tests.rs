@@ -2,56 +2,56 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use super::*;
-use crate::{Batch, Log, Options, ReadLimit, Seq, Visibility};
+use crate::{Batch, Log, LogOptions, LogReadLimit, ReadVisibility, Seq};
 
 #[derive(Clone, Debug)]
-enum Said {
+enum MirrorCall {
     Begin(u64, u64),
     Write(u64, u64, Vec<u8>),
     Forget(u64),
 }
 
-/// Copies in memory; what was said since the last `settle` may be lost.
+/// In-memory mirror. Calls made since the last `settle` may be lost.
 #[derive(Debug, Default)]
-struct Memory {
-    said: Mutex<Vec<Said>>,
+struct InMemoryCopies {
+    calls: Mutex<Vec<MirrorCall>>,
     settled: Mutex<usize>,
 }
 
-impl Copies for Memory {
+impl SegmentReplica for InMemoryCopies {
     fn begin(&self, segment: u64, capacity: u64) {
-        lock(&self.said).push(Said::Begin(segment, capacity));
+        lock(&self.calls).push(MirrorCall::Begin(segment, capacity));
     }
 
     fn write(&self, segment: u64, offset: u64, bytes: &[u8]) {
-        lock(&self.said).push(Said::Write(segment, offset, bytes.to_vec()));
+        lock(&self.calls).push(MirrorCall::Write(segment, offset, bytes.to_vec()));
     }
 
     fn forget(&self, before: u64) {
-        lock(&self.said).push(Said::Forget(before));
+        lock(&self.calls).push(MirrorCall::Forget(before));
     }
 
     fn settle(&self) -> io::Result<()> {
-        *lock(&self.settled) = lock(&self.said).len();
+        *lock(&self.settled) = lock(&self.calls).len();
         Ok(())
     }
 
     fn load(
         &self,
         segment: u64,
-        take: &mut dyn FnMut(Piece<'_>) -> io::Result<bool>,
+        visit: &mut dyn FnMut(SegmentReplicaOp<'_>) -> io::Result<bool>,
     ) -> io::Result<()> {
-        for said in lock(&self.said).iter() {
-            let goes_on = match said {
-                Said::Begin(number, capacity) if *number == segment => {
-                    take(Piece::Begin(*capacity))?
+        for call in lock(&self.calls).iter() {
+            let should_continue = match call {
+                MirrorCall::Begin(number, capacity) if *number == segment => {
+                    visit(SegmentReplicaOp::Begin(*capacity))?
                 }
-                Said::Write(number, offset, bytes) if *number == segment => {
-                    take(Piece::Write(*offset, bytes))?
+                MirrorCall::Write(number, offset, bytes) if *number == segment => {
+                    visit(SegmentReplicaOp::Write(*offset, bytes))?
                 }
                 _ => true,
             };
-            if !goes_on {
+            if !should_continue {
                 break;
             }
         }
@@ -59,50 +59,51 @@ impl Copies for Memory {
     }
 }
 
-impl Memory {
-    /// Puts back what is left of the copies: all that was settled, and `more` of the rest. Returns what that is.
-    fn restore(&self, dir: &Path, more: usize) -> Vec<Said> {
-        let mut said = lock(&self.said).clone();
-        said.truncate(*lock(&self.settled) + more);
-        let gone = said.iter().filter_map(|said| match said {
-            Said::Forget(before) => Some(*before),
+impl InMemoryCopies {
+    /// Restores `dir` from the calls that survive: all settled ones, plus `more` of the rest.
+    /// Returns those calls.
+    fn restore(&self, dir: &Path, more: usize) -> Vec<MirrorCall> {
+        let mut calls = lock(&self.calls).clone();
+        calls.truncate(*lock(&self.settled) + more);
+        let forgotten_before = calls.iter().filter_map(|calls| match calls {
+            MirrorCall::Forget(before) => Some(*before),
             _ => None,
         });
-        let oldest = gone.max().unwrap_or(0);
-        let mut restore = Restore::begin(dir).unwrap();
-        for said in &said {
-            match said {
-                Said::Begin(segment, capacity) if *segment >= oldest => {
+        let oldest = forgotten_before.max().unwrap_or(0);
+        let mut restore = ReplicaRestorer::begin(dir).unwrap();
+        for calls in &calls {
+            match calls {
+                MirrorCall::Begin(segment, capacity) if *segment >= oldest => {
                     restore.segment(*segment, *capacity).unwrap();
                 }
-                Said::Write(segment, offset, bytes) if *segment >= oldest => {
+                MirrorCall::Write(segment, offset, bytes) if *segment >= oldest => {
                     restore.write(*segment, *offset, bytes).unwrap();
                 }
                 _ => {}
             }
         }
-        said
+        calls
     }
 }
 
-fn options(dir: &Path) -> Options {
-    Options {
+fn options(dir: &Path) -> LogOptions {
+    LogOptions {
         segment_bytes: 128 << 10,
         reserve_bytes: 64 << 10,
-        ..Options::new(dir)
+        ..LogOptions::new(dir)
     }
 }
 
-const LIMIT: ReadLimit = ReadLimit {
+const LIMIT: LogReadLimit = LogReadLimit {
     records: 1000,
     bytes: 1 << 20,
 };
 
 #[test]
-fn i1_what_was_confirmed_is_in_the_copies_whenever_the_disk_is_lost() {
+fn i1_acknowledged_records_are_in_the_mirror_whenever_the_disk_is_lost() {
     let dirs = [(); 2].map(|()| tempfile::tempdir().unwrap());
-    let mut copies = Arc::new(Memory::default());
-    let disk = Arc::new(Mirror::new(copies.clone()));
+    let mut copies = Arc::new(InMemoryCopies::default());
+    let disk = Arc::new(MirroredDisk::new(copies.clone()));
     let mut log = Log::open_on(options(dirs[0].path()), disk).unwrap();
     let mut confirmed = 0_u64;
     for round in 0..12 {
@@ -114,18 +115,22 @@ fn i1_what_was_confirmed_is_in_the_copies_whenever_the_disk_is_lost() {
             log.append(batch).unwrap().wait().unwrap();
             confirmed += 1;
         }
-        // Old segments go, and the copies with them.
+        // Trimming deletes old segments along with their copies.
         let trimmed = confirmed - 50;
         let mut batch = Batch::new();
         batch.trim(stream, Seq(trimmed));
         log.append(batch).unwrap().wait().unwrap();
         let dir = dirs[(round + 1) % 2].path();
-        // The next owner's copies begin with what it found.
-        let anew = Arc::new(Memory::default());
-        *lock(&anew.said) = copies.restore(dir, round % 3);
+        // The next owner's mirror starts from the restored state.
+        let next_copies = Arc::new(InMemoryCopies::default());
+        *lock(&next_copies.calls) = copies.restore(dir, round % 3);
         drop(log);
-        log = Log::open_on(options(dir), Arc::new(Mirror::new(anew.clone()))).unwrap();
-        copies = anew;
+        log = Log::open_on(
+            options(dir),
+            Arc::new(MirroredDisk::new(next_copies.clone())),
+        )
+        .unwrap();
+        copies = next_copies;
         let stream = log.stream("s").unwrap();
         let bounds = log.bounds(stream).unwrap();
         assert_eq!((bounds.first, bounds.next), (Seq(trimmed), Seq(confirmed)));
@@ -133,24 +138,24 @@ fn i1_what_was_confirmed_is_in_the_copies_whenever_the_disk_is_lost() {
         assert_eq!(&count[..], confirmed.to_le_bytes());
         let mut next = trimmed;
         while next < confirmed {
-            // A read ends where a segment does.
-            let records = log.read(stream, Seq(next), LIMIT, Visibility::Durable);
+            // A read stops at the end of a segment.
+            let records = log.read(stream, Seq(next), LIMIT, ReadVisibility::Durable);
             next = records.unwrap().last().unwrap().seq.0 + 1;
         }
     }
-    let forgotten = |said: &Said| matches!(said, Said::Forget(_));
-    assert!(lock(&copies.said).iter().any(forgotten), "segments went");
+    let forgotten = |calls: &MirrorCall| matches!(calls, MirrorCall::Forget(_));
+    assert!(lock(&copies.calls).iter().any(forgotten), "segments went");
 }
 
-/// Bytes that a directory takes on the disk.
-fn taken(dir: &Path) -> u64 {
+/// Returns the disk space a directory uses, in bytes.
+fn disk_usage(dir: &Path) -> u64 {
     let files = fs::read_dir(dir).unwrap().flatten();
     let blocks = files.map(|file| file.metadata().unwrap().blocks());
     blocks.sum::<u64>() * 512
 }
 
-/// Waits until segments are gone that nobody needs: nobody else waits for that.
-fn becomes_short(dir: &Path) {
+/// Waits until unneeded segments have been deleted, which happens in the background.
+fn wait_for_segment_cleanup(dir: &Path) {
     let live = || {
         let files = fs::read_dir(dir).unwrap().flatten();
         let is_live = |name: &std::ffi::OsString| name.to_string_lossy().starts_with("segment-");
@@ -164,16 +169,16 @@ fn becomes_short(dir: &Path) {
 }
 
 #[test]
-fn i9_a_backlog_takes_no_more_room_here_than_it_may_and_is_read_whole() {
+fn i9_backlog_stays_within_local_disk_budget_and_is_fully_readable() {
     const RECORDS: u64 = 2000;
     let dirs = [(); 2].map(|()| tempfile::tempdir().unwrap());
-    let copies = Arc::new(Memory::default());
-    let room = 4 << 20;
-    let options = |dir: &Path| Options {
+    let copies = Arc::new(InMemoryCopies::default());
+    let local_budget = 4 << 20;
+    let options = |dir: &Path| LogOptions {
         segment_bytes: 1 << 20,
         ..options(dir)
     };
-    let disk = Arc::new(Mirror::partial(copies.clone(), room, 0..0));
+    let disk = Arc::new(MirroredDisk::partial(copies.clone(), local_budget, 0..0));
     let log = Log::open_on(options(dirs[0].path()), disk).unwrap();
     let stream = log.stream("s").unwrap();
     let payload = |at: u64| at.to_le_bytes().repeat(2000);
@@ -182,14 +187,14 @@ fn i9_a_backlog_takes_no_more_room_here_than_it_may_and_is_read_whole() {
         batch.append(stream, &payload(at));
         log.append(batch).unwrap().wait().unwrap();
     }
-    // Two that stay, files that are ready, and of each its beginning and index.
-    let most = room + (5 << 20);
-    assert!(RECORDS * 16_000 > 3 * most, "it is a backlog");
-    assert!(taken(dirs[0].path()) < most);
+    // Allow for two resident segments, preallocated files, and each segment's header and index.
+    let max_bytes = local_budget + (5 << 20);
+    assert!(RECORDS * 16_000 > 3 * max_bytes, "it is a backlog");
+    assert!(disk_usage(dirs[0].path()) < max_bytes);
     let read_all = |log: &Log, from: u64| {
         let mut next = from;
         while next < RECORDS {
-            let records = log.read(stream, Seq(next), LIMIT, Visibility::Durable);
+            let records = log.read(stream, Seq(next), LIMIT, ReadVisibility::Durable);
             for record in records.unwrap() {
                 assert_eq!(
                     (record.seq, &record.payload[..]),
@@ -200,38 +205,38 @@ fn i9_a_backlog_takes_no_more_room_here_than_it_may_and_is_read_whole() {
         }
     };
     read_all(&log, 0);
-    assert!(taken(dirs[0].path()) < most);
+    assert!(disk_usage(dirs[0].path()) < max_bytes);
     drop(log);
 
-    // The next owner has the newest segment, and fetches the others.
-    let said = lock(&copies.said).clone();
-    let mut numbers = said.iter().filter_map(|said| match said {
-        Said::Begin(number, capacity) => Some((*number, *capacity)),
+    // The next owner starts with the newest segment and fetches the others on demand.
+    let calls = lock(&copies.calls).clone();
+    let mut numbers = calls.iter().filter_map(|calls| match calls {
+        MirrorCall::Begin(number, capacity) => Some((*number, *capacity)),
         _ => None,
     });
     let (newest, capacity) = numbers.next_back().unwrap();
     let dir = dirs[1].path();
-    let mut restore = Restore::begin(dir).unwrap();
+    let mut restore = ReplicaRestorer::begin(dir).unwrap();
     (1..newest).for_each(|number| restore.absent(number, capacity).unwrap());
     restore.segment(newest, capacity).unwrap();
-    for said in &said {
-        if let Said::Write(number, offset, bytes) = said
+    for calls in &calls {
+        if let MirrorCall::Write(number, offset, bytes) = calls
             && *number == newest
         {
             restore.write(newest, *offset, bytes).unwrap();
         }
     }
-    let disk = Arc::new(Mirror::partial(copies, room, 1..newest));
+    let disk = Arc::new(MirroredDisk::partial(copies, local_budget, 1..newest));
     let log = Log::open_on(options(dir), disk).unwrap();
-    // In the middle first: where a record lies is found by the beginnings of segments alone.
-    let records = log.read(stream, Seq(RECORDS / 2), LIMIT, Visibility::Durable);
+    // Read from the middle first: segment headers alone are enough to locate a record.
+    let records = log.read(stream, Seq(RECORDS / 2), LIMIT, ReadVisibility::Durable);
     assert_eq!(records.unwrap()[0].seq, Seq(RECORDS / 2));
-    assert!(taken(dir) < most);
+    assert!(disk_usage(dir) < max_bytes);
     read_all(&log, 0);
-    assert!(taken(dir) < most);
+    assert!(disk_usage(dir) < max_bytes);
     let mut batch = Batch::new();
     batch.trim(stream, Seq(RECORDS - 10));
     log.append(batch).unwrap().wait().unwrap();
     read_all(&log, RECORDS - 10);
-    becomes_short(dir);
+    wait_for_segment_cleanup(dir);
 }

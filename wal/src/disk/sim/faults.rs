@@ -1,20 +1,20 @@
-//! Calls that are to fail.
+//! Fault injection for the simulated disk.
 
 use std::io;
 
-/// Calls of one kind that are to fail.
+/// An injected failure of one kind of call.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Fault {
-    /// How many succeed before.
+pub struct SimDiskFault {
+    /// Number of calls that succeed first.
     pub after: u32,
-    /// How many fail; then they succeed again.
+    /// Number of calls that fail before calls succeed again.
     pub times: u32,
-    /// With what.
+    /// The error to return.
     pub kind: io::ErrorKind,
 }
 
-impl Fault {
-    /// The next calls fail, so many times.
+impl SimDiskFault {
+    /// Creates a fault that fails the next `times` calls.
     pub const fn next(times: u32, kind: io::ErrorKind) -> Self {
         Self {
             after: 0,
@@ -24,21 +24,23 @@ impl Fault {
     }
 }
 
-/// Calls that are to fail.
+/// The faults to inject, by kind of call.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
-pub struct Faults {
-    /// Syncs of files. Their data counts as clean afterwards, though some of it never reached the disk.
-    pub sync: Option<Fault>,
-    /// Writes to files. The beginning of the data may be written.
-    pub write: Option<Fault>,
-    /// Creations, renames, links, deletions and syncs of directories.
-    pub name: Option<Fault>,
-    /// The disk is gone after so many more steps: nothing changes any more, and all that would change it fails.
+pub struct SimFaultPlan {
+    /// Fails file syncs. The data is marked clean afterward, although some of it never reached the
+    /// disk.
+    pub sync: Option<SimDiskFault>,
+    /// Fails file writes. A prefix of the data may be written.
+    pub write: Option<SimDiskFault>,
+    /// Fails creations, renames, links, deletions and directory syncs.
+    pub name: Option<SimDiskFault>,
+    /// Makes the disk disappear after this many more steps. From then on, every mutating call fails
+    /// and has no effect.
     pub gone_after: Option<u64>,
 }
 
-fn due(fault: &mut Option<Fault>) -> io::Result<()> {
-    let Some(Fault { after, times, kind }) = fault else {
+fn inject(fault: &mut Option<SimDiskFault>) -> io::Result<()> {
+    let Some(SimDiskFault { after, times, kind }) = fault else {
         return Ok(());
     };
     if *after > 0 {
@@ -53,7 +55,7 @@ fn due(fault: &mut Option<Fault>) -> io::Result<()> {
     Err(kind.into())
 }
 
-impl Faults {
+impl SimFaultPlan {
     pub(super) fn step(&mut self) -> io::Result<()> {
         match &mut self.gone_after {
             Some(0) => Err(io::Error::other("the disk is gone")),
@@ -66,14 +68,14 @@ impl Faults {
     }
 
     pub(super) fn sync(&mut self) -> io::Result<()> {
-        due(&mut self.sync)
+        inject(&mut self.sync)
     }
 
     pub(super) fn write(&mut self) -> io::Result<()> {
-        due(&mut self.write)
+        inject(&mut self.write)
     }
 
-    pub(super) fn name(&mut self) -> io::Result<()> {
-        due(&mut self.name)
+    pub(super) fn directory_op(&mut self) -> io::Result<()> {
+        inject(&mut self.name)
     }
 }

@@ -1,12 +1,13 @@
-//! The disk does all that it says: a crash test proves nothing on a disk that is too kind.
+//! Verifies that the simulated disk produces every fault it claims to. A crash test proves nothing
+//! on a disk that is too forgiving.
 
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
 
-use super::{Fault, Faults, Sim};
-use crate::disk::{Access, Disk, File};
+use super::{SimDisk, SimDiskFault, SimFaultPlan};
+use crate::disk::{Disk, DiskFile, FileAccessMode};
 
 const PAGE: usize = 4096;
 const SECTOR: usize = 512;
@@ -15,17 +16,17 @@ fn path(name: &str) -> std::path::PathBuf {
     Path::new("/log").join(name)
 }
 
-/// A durable file of two pages.
-fn file(disk: &Sim) -> Arc<dyn File> {
-    let file = disk.open(&path("a"), Access::Fill).unwrap();
+/// Creates a durable two-page file.
+fn file(disk: &SimDisk) -> Arc<dyn DiskFile> {
+    let file = disk.open(&path("a"), FileAccessMode::Fill).unwrap();
     file.write_at(&[1; 2 * PAGE], 0).unwrap();
     file.sync_data().unwrap();
     disk.sync_dir(Path::new("/log")).unwrap();
     file
 }
 
-/// What each sector begins with, in all that 500 power losses leave.
-fn outcomes(disk: &Sim) -> BTreeSet<Vec<u8>> {
+/// Returns the first byte of each sector for every distinct outcome of 500 power losses.
+fn outcomes(disk: &SimDisk) -> BTreeSet<Vec<u8>> {
     let after = (0..500).map(|seed| disk.crash(seed).content(&path("a")));
     after
         .map(|bytes| bytes.iter().step_by(SECTOR).copied().collect())
@@ -33,15 +34,15 @@ fn outcomes(disk: &Sim) -> BTreeSet<Vec<u8>> {
 }
 
 #[test]
-fn synced_data_stays_and_of_the_rest_anything_may() {
-    let disk = Sim::new(1);
+fn synced_data_survives_and_unsynced_data_may_be_lost_reordered_or_torn() {
+    let disk = SimDisk::new(1);
     let file = file(&disk);
     assert_eq!(outcomes(&disk), BTreeSet::from([vec![1; 16]]));
     file.write_at(&[2; PAGE], 0).unwrap();
     file.write_at(&[3; PAGE], PAGE as u64).unwrap();
     file.write_at(&[4; SECTOR], 0).unwrap();
     let outcomes = outcomes(&disk);
-    let has = |wanted: &dyn Fn(&[u8]) -> bool| outcomes.iter().any(|sectors| wanted(sectors));
+    let has = |predicate: &dyn Fn(&[u8]) -> bool| outcomes.iter().any(|sectors| predicate(sectors));
     assert!(has(&|sectors| *sectors == [1; 16]), "nothing of it");
     let all = [&[4][..], &[2; 7], &[3; 8]].concat();
     assert!(has(&|sectors| sectors == all), "all of it");
@@ -62,8 +63,8 @@ fn synced_data_stays_and_of_the_rest_anything_may() {
 }
 
 #[test]
-fn names_are_durable_for_certain_once_the_directory_is_synced() {
-    let disk = Sim::new(2);
+fn directory_entries_are_only_guaranteed_after_directory_sync() {
+    let disk = SimDisk::new(2);
     drop(file(&disk));
     disk.rename(&path("a"), &path("b")).unwrap();
     disk.link(&path("b"), &path("c")).unwrap();
@@ -75,54 +76,54 @@ fn names_are_durable_for_certain_once_the_directory_is_synced() {
     disk.sync_dir(Path::new("/log")).unwrap();
     assert_eq!(names(), BTreeSet::from([vec![path("c")]]));
     assert_eq!(disk.crash(1).content(&path("c")), [1; 2 * PAGE]);
-    // Those of two files in any order.
+    // Entries for different files may become durable in any order.
     for name in ["x", "y"] {
-        drop(disk.open(&path(name), Access::Fill).unwrap());
+        drop(disk.open(&path(name), FileAccessMode::Fill).unwrap());
     }
     assert!(names().contains(&vec![path("c"), path("y")]));
 }
 
 #[test]
-fn after_a_failed_sync_data_counts_as_clean_and_may_be_missing() {
+fn failed_sync_marks_data_clean_and_may_lose_it() {
     let mut missing = 0;
     for seed in 0..50 {
-        let disk = Sim::new(seed);
+        let disk = SimDisk::new(seed);
         let file = file(&disk);
         file.write_at(&[2; PAGE], 0).unwrap();
-        disk.set_faults(Faults {
-            sync: Some(Fault::next(1, ErrorKind::Other)),
-            ..Faults::default()
+        disk.set_faults(SimFaultPlan {
+            sync: Some(SimDiskFault::next(1, ErrorKind::Other)),
+            ..SimFaultPlan::default()
         });
         file.sync_data().unwrap_err();
         file.sync_data().unwrap();
-        let seen = disk.content(&path("a"));
-        assert_eq!(seen[..PAGE], [2; PAGE]);
-        let left = disk.crash(seed).content(&path("a"));
-        assert_eq!(left, disk.crash(seed + 1).content(&path("a")));
-        missing += u32::from(left != seen);
+        let cached = disk.content(&path("a"));
+        assert_eq!(cached[..PAGE], [2; PAGE]);
+        let on_disk = disk.crash(seed).content(&path("a"));
+        assert_eq!(on_disk, disk.crash(seed + 1).content(&path("a")));
+        missing += u32::from(on_disk != cached);
         disk.evict();
-        assert_eq!(disk.content(&path("a")), left);
+        assert_eq!(disk.content(&path("a")), on_disk);
     }
     assert!((10..50).contains(&missing), "{missing}");
 }
 
 #[test]
-fn a_write_that_finds_no_room_or_fails_may_leave_its_beginning() {
-    let disk = Sim::new(3);
+fn failed_or_out_of_space_write_may_leave_a_prefix() {
+    let disk = SimDisk::new(3);
     let file = file(&disk);
     disk.set_room(Some(2 * PAGE as u64 + 100));
     let error = file.write_at(&[5; 300], 2 * PAGE as u64).unwrap_err();
     assert_eq!(error.kind(), ErrorKind::StorageFull);
     assert_eq!(disk.content(&path("a"))[2 * PAGE..], [5; 100]);
     file.write_at(&[6; PAGE], 0).unwrap();
-    let fault = Fault {
+    let fault = SimDiskFault {
         after: 1,
         times: 1,
         kind: ErrorKind::Other,
     };
-    disk.set_faults(Faults {
+    disk.set_faults(SimFaultPlan {
         write: Some(fault),
-        ..Faults::default()
+        ..SimFaultPlan::default()
     });
     file.write_at(&[7; PAGE], 0).unwrap();
     file.write_at(&[8; PAGE], 0).unwrap_err();
@@ -134,12 +135,12 @@ fn a_write_that_finds_no_room_or_fails_may_leave_its_beginning() {
 }
 
 #[test]
-fn a_disk_that_is_gone_does_not_change_any_more() {
-    let disk = Sim::new(4);
+fn lost_disk_no_longer_changes() {
+    let disk = SimDisk::new(4);
     let file = file(&disk);
-    disk.set_faults(Faults {
+    disk.set_faults(SimFaultPlan {
         gone_after: Some(1),
-        ..Faults::default()
+        ..SimFaultPlan::default()
     });
     file.write_at(&[2; 1], 0).unwrap();
     let before = disk.digest();
@@ -150,8 +151,8 @@ fn a_disk_that_is_gone_does_not_change_any_more() {
 }
 
 #[test]
-fn a_recording_has_the_disk_before_each_step() {
-    let disk = Sim::new(5);
+fn recording_captures_the_disk_before_each_step() {
+    let disk = SimDisk::new(5);
     let file = file(&disk);
     disk.record();
     let before = disk.counts().steps;

@@ -1,4 +1,5 @@
-//! The names and files of a simulated disk: as they are seen, and as a power loss would leave them.
+//! The directory entries and files of a simulated disk, both as currently visible and as a power
+//! loss would leave them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hasher};
@@ -9,26 +10,26 @@ use std::sync::Arc;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
-use super::content::{Content, Loss};
+use super::content::{PowerLossMode, SimFileContent};
 
-type Names = BTreeMap<Arc<Path>, u64>;
+type SimDirEntries = BTreeMap<Arc<Path>, u64>;
 
-/// A change of a file's names that is not durable before the directory is synced.
+/// A change to a file's directory entries that is not durable until the directory is synced.
 #[derive(Clone, Debug)]
-struct Change {
+struct SimDirChange {
     file: u64,
-    /// The name that it loses, and the one that it gets.
+    /// The name that is removed. `to` is the name that is added.
     from: Option<Arc<Path>>,
     to: Option<Arc<Path>>,
 }
 
-impl Change {
+impl SimDirChange {
     fn is_in(&self, dir: &Path) -> bool {
         let mut paths = self.from.iter().chain(&self.to);
         paths.any(|path| path.parent() == Some(dir))
     }
 
-    fn apply(&self, names: &mut Names) {
+    fn apply(&self, names: &mut SimDirEntries) {
         if let Some(from) = &self.from {
             names.remove(from);
         }
@@ -38,18 +39,18 @@ impl Change {
     }
 }
 
-/// Names and files. A clone is cheap and shares what does not change.
+/// Directory entries and files. Cloning is cheap and shares unchanged data.
 #[derive(Clone, Default, Debug)]
-pub(super) struct Volume {
-    names: Names,
-    durable_names: Names,
-    changes: Vec<Change>,
-    files: BTreeMap<u64, Arc<Content>>,
+pub(super) struct SimVolume {
+    names: SimDirEntries,
+    durable_names: SimDirEntries,
+    changes: Vec<SimDirChange>,
+    files: BTreeMap<u64, Arc<SimFileContent>>,
     next_file: u64,
     pub(super) salt: u64,
 }
 
-impl Volume {
+impl SimVolume {
     pub(super) fn new(salt: u64) -> Self {
         Self {
             salt,
@@ -57,7 +58,7 @@ impl Volume {
         }
     }
 
-    pub(super) fn names(&self) -> impl Iterator<Item = (&Arc<Path>, &Content)> {
+    pub(super) fn names(&self) -> impl Iterator<Item = (&Arc<Path>, &SimFileContent)> {
         let content = |file| self.files.get(file).map(AsRef::as_ref);
         self.names
             .iter()
@@ -69,23 +70,23 @@ impl Volume {
         file.ok_or_else(|| io::ErrorKind::NotFound.into())
     }
 
-    pub(super) fn file(&self, file: u64) -> io::Result<&Content> {
+    pub(super) fn file(&self, file: u64) -> io::Result<&SimFileContent> {
         let content = self.files.get(&file).map(AsRef::as_ref);
         content.ok_or_else(|| io::ErrorKind::NotFound.into())
     }
 
-    pub(super) fn file_mut(&mut self, file: u64) -> io::Result<&mut Content> {
+    pub(super) fn file_mut(&mut self, file: u64) -> io::Result<&mut SimFileContent> {
         let content = self.files.get_mut(&file).map(Arc::make_mut);
         content.ok_or_else(|| io::ErrorKind::NotFound.into())
     }
 
-    /// Bytes of all files.
+    /// Returns the total size of all files.
     pub(super) fn bytes(&self) -> u64 {
         self.names().map(|(_, file)| file.bytes() as u64).sum()
     }
 
     fn change(&mut self, file: u64, from: Option<&Path>, to: Option<&Path>) {
-        let change = Change {
+        let change = SimDirChange {
             file,
             from: from.map(Arc::from),
             to: to.map(Arc::from),
@@ -102,8 +103,8 @@ impl Volume {
         file
     }
 
-    /// Puts a file on the disk behind the log's back.
-    pub(super) fn place(&mut self, path: &Path, content: Content) {
+    /// Durably stores a file without going through the log.
+    pub(super) fn insert_synced(&mut self, path: &Path, content: SimFileContent) {
         let file = self.names.get(path).copied().unwrap_or(self.next_file);
         self.next_file = self.next_file.max(file + 1);
         self.files.insert(file, Arc::new(content));
@@ -111,8 +112,8 @@ impl Volume {
         self.durable_names.insert(path.into(), file);
     }
 
-    /// Takes a file from the disk behind the log's back.
-    pub(super) fn lose_file(&mut self, path: &Path) {
+    /// Durably removes a file without going through the log.
+    pub(super) fn remove_synced(&mut self, path: &Path) {
         self.names.remove(path);
         self.durable_names.remove(path);
     }
@@ -147,13 +148,13 @@ impl Volume {
         self.changes.retain(|change| !change.is_in(dir));
     }
 
-    /// Forgets files that have no name any more and that nobody has open.
-    pub(super) fn sweep(&mut self, is_open: impl Fn(u64) -> bool) {
+    /// Frees files that have no directory entry and no open handle.
+    pub(super) fn free_unlinked(&mut self, is_open: impl Fn(u64) -> bool) {
         let (names, durable) = (&self.names, &self.durable_names);
         let changes = &self.changes;
         let has_name = |file: u64| {
             let mut files = names.values().chain(durable.values());
-            files.any(|of| *of == file) || changes.iter().any(|change| change.file == file)
+            files.any(|id| *id == file) || changes.iter().any(|change| change.file == file)
         };
         if self.files.len() > names.len() {
             self.files
@@ -161,16 +162,16 @@ impl Volume {
         }
     }
 
-    /// Reads clean pages from the disk again.
+    /// Reloads clean pages from the disk.
     pub(super) fn evict(&mut self) {
         for content in self.files.values_mut() {
-            if !content.is_settled() {
+            if !content.is_synced() {
                 Arc::make_mut(content).evict();
             }
         }
     }
 
-    /// The same, page cache included; salts go on with others.
+    /// Returns a copy that includes the page cache and generates different salts.
     pub(super) fn copy(&self) -> Self {
         Self {
             salt: next_salt(self.salt),
@@ -178,41 +179,43 @@ impl Volume {
         }
     }
 
-    /// The disk after a power loss: some of the changes of names, and of what was not synced something.
+    /// Returns the disk after a power loss, in which only some directory changes and some unsynced
+    /// data survive.
     pub(super) fn crash(&self, seed: u64) -> Self {
         let mut random = StdRng::seed_from_u64(seed);
         let mut names = self.durable_names.clone();
         if !self.changes.is_empty() {
-            // Mostly in order, as journals do it; but syncing one file may take its names ahead of others.
+            // Journaling file systems mostly persist changes in order, but syncing one file may
+            // persist its entries ahead of others.
             let in_order = random.random_bool(0.7);
             let until = random.random_range(0..=self.changes.len());
-            let mut behind = BTreeSet::new();
-            for (at, change) in self.changes.iter().enumerate() {
+            let mut stale_files = BTreeSet::new();
+            for (index, change) in self.changes.iter().enumerate() {
                 let is_lost = if in_order {
-                    at >= until
+                    index >= until
                 } else {
                     random.random()
                 };
                 if is_lost {
-                    behind.insert(change.file);
+                    stale_files.insert(change.file);
                 }
-                if !behind.contains(&change.file) {
+                if !stale_files.contains(&change.file) {
                     change.apply(&mut names);
                 }
             }
         }
         let steps = self.files.values().flat_map(|file| file.dirty_steps());
-        let loss = Loss::choose(&mut random, steps);
+        let loss = PowerLossMode::choose(&mut random, steps);
         let mut files = BTreeMap::new();
         for file in names.values() {
             let Some(content) = self.files.get(file) else {
                 continue;
             };
             files.entry(*file).or_insert_with(|| {
-                if content.is_settled() {
+                if content.is_synced() {
                     Arc::clone(content)
                 } else {
-                    Arc::new(content.lose(&mut random, loss))
+                    Arc::new(content.after_power_loss(&mut random, loss))
                 }
             });
         }
@@ -226,7 +229,7 @@ impl Volume {
         }
     }
 
-    /// A digest of all names and contents.
+    /// Returns a digest of all names and contents.
     pub(super) fn digest(&self) -> u64 {
         let mut hasher = DefaultHasher::new();
         for (path, content) in self.names() {
@@ -236,7 +239,7 @@ impl Volume {
         hasher.finish()
     }
 
-    /// Writes all files to a directory of the operating system's.
+    /// Writes all files to a real directory.
     pub(super) fn save(&self, to: &Path) -> io::Result<()> {
         std::fs::create_dir_all(to)?;
         for (path, content) in self.names() {
@@ -251,7 +254,7 @@ impl Volume {
     }
 }
 
-/// The next in a sequence that meets every number once.
+/// Returns the next value of a full-period linear congruential sequence.
 pub(super) fn next_salt(salt: u64) -> u64 {
     salt.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1)
 }

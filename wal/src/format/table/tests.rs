@@ -3,27 +3,27 @@ use proptest::prelude::*;
 use super::*;
 use crate::format::VERSION;
 
-fn table() -> impl Strategy<Value = Table> {
+fn table() -> impl Strategy<Value = SegmentTable> {
     let entry = ("[a-z/é]{1,40}", any::<[u64; 5]>()).prop_map(
         |(name, [first, next, bytes, low, rewound])| {
-            let mut moved = Moved::default();
+            let mut moved = RelocationMap::default();
             for number in 0..first % 4 {
-                let records = Extent {
+                let records = SeqRange {
                     first: Seq(number * 10),
                     next: Seq(number * 10 + 1 + next % 20),
                 };
-                moved.put(records, Place::Segment(number));
+                moved.insert(records, RecordLocation::Segment(number));
             }
-            Entry {
+            StreamTableEntry {
                 name: name.as_str().into(),
-                held: Holding {
+                contents: LogStreamContents {
                     first: Seq(first.min(next)),
                     next: Seq(first.max(next)),
                     bytes,
                 },
-                low: Seq(low),
-                rewound,
-                moved,
+                lowest_next: Seq(low),
+                rewound_in: rewound,
+                relocations: moved,
             }
         },
     );
@@ -31,7 +31,7 @@ fn table() -> impl Strategy<Value = Table> {
     let value = prop::collection::vec(any::<u8>(), 0..300).prop_map(Bytes::from);
     let name = "[a-z/é]{1,40}".prop_map(|name| Arc::from(name.as_str()));
     let registers = prop::collection::btree_map(name, value, 0..20);
-    (any::<u32>(), streams, registers).prop_map(|(next_id, streams, registers)| Table {
+    (any::<u32>(), streams, registers).prop_map(|(next_id, streams, registers)| SegmentTable {
         next_id,
         streams,
         registers,
@@ -43,18 +43,18 @@ proptest! {
     fn a_table_is_read_as_it_was_written(table in table()) {
         let bytes = table.encode();
         prop_assert_eq!(bytes.len(), table.bytes());
-        prop_assert_eq!(Table::decode(VERSION, &bytes), Some(table));
+        prop_assert_eq!(SegmentTable::decode(VERSION, &bytes), Some(table));
     }
 
     #[test]
     fn a_cut_table_is_none(table in table(), cut in any::<prop::sample::Index>()) {
         let bytes = table.encode();
-        prop_assert_eq!(Table::decode(VERSION, &bytes[..cut.index(bytes.len())]), None);
+        prop_assert_eq!(SegmentTable::decode(VERSION, &bytes[..cut.index(bytes.len())]), None);
     }
 
     #[test]
     fn any_bytes_are_a_table_or_none(bytes in prop::collection::vec(any::<u8>(), 0..400)) {
-        if let Some(table) = Table::decode(VERSION, &bytes) {
+        if let Some(table) = SegmentTable::decode(VERSION, &bytes) {
             prop_assert_eq!(table.encode().len(), bytes.len());
         }
     }

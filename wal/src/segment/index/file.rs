@@ -1,6 +1,8 @@
-//! The index of a sealed segment as a file beside it, so that a reader who lags need not read the segment twice.
+//! Persists a sealed segment's index in a sidecar file, so that a lagging reader need not read the
+//! segment twice.
 //!
-//! It is derived: made when the segment is sealed, thrown away when in doubt, and never needed. All numbers are little-endian.
+//! The file is derived data: it is written when the segment is sealed, discarded when in doubt, and
+//! never required. All integers are little-endian.
 //! ```text
 //! 0   8  magic "HRMDIDX\0"              24  4  end of the segment
 //! 8   4  version, 1                     28  4  number of streams
@@ -13,36 +15,47 @@
 use std::io;
 use std::path::Path;
 
-use super::{Index, Run, Runs};
+use super::{IndexRun, SegmentIndex, StreamIndexRuns};
 use crate::StreamId;
-use crate::disk::{Access, Disk};
-use crate::format::name::Name;
-use crate::format::{Header, PAGE, put_u32, put_u64, seq_at, u32_at, u64_at};
-use crate::seq::ByStream;
+use crate::disk::{Disk, FileAccessMode};
+use crate::format::file_name::LogFileName;
+use crate::format::{PAGE_BYTES, SegmentHeader, put_u32, put_u64, seq_at, u32_at, u64_at};
+use crate::seq::StreamIdMap;
 
 const MAGIC: [u8; 8] = *b"HRMDIDX\0";
 const VERSION: u32 = 1;
-const HEAD_BYTES: usize = 36;
+const INDEX_HEADER_BYTES: usize = 36;
 const STREAM_BYTES: usize = 12;
 const RUN_BYTES: usize = 28;
 
-impl Index {
+impl SegmentIndex {
     /// Writes the index of a segment that ends at `end`.
     pub(crate) fn save(
         &self,
         disk: &dyn Disk,
         dir: &Path,
-        header: &Header,
+        header: &SegmentHeader,
         end: u32,
     ) -> io::Result<()> {
-        let file = disk.open(&Name::Index(header.number).path(dir), Access::Fill)?;
+        let file = disk.open(
+            &LogFileName::Index(header.number).path(dir),
+            FileAccessMode::Fill,
+        )?;
         file.write_at(&self.encode(header.salt, end), 0)
     }
 
-    /// Reads the index of a segment that ends at `end`; `None` if there is none to be trusted.
-    pub(crate) fn load(disk: &dyn Disk, dir: &Path, header: &Header, end: u32) -> Option<Self> {
+    /// Loads the index of a segment that ends at `end`. Returns `None` if it is missing or invalid.
+    pub(crate) fn load(
+        disk: &dyn Disk,
+        dir: &Path,
+        header: &SegmentHeader,
+        end: u32,
+    ) -> Option<Self> {
         let file = disk
-            .open(&Name::Index(header.number).path(dir), Access::Read)
+            .open(
+                &LogFileName::Index(header.number).path(dir),
+                FileAccessMode::Read,
+            )
             .ok()?;
         let bytes_max = u64::from(header.capacity);
         let mut bytes = vec![0; file.bytes().ok()?.min(bytes_max) as usize];
@@ -51,7 +64,7 @@ impl Index {
     }
 
     fn encode(&self, salt: u64, end: u32) -> Vec<u8> {
-        let mut out = vec![0; HEAD_BYTES];
+        let mut out = vec![0; INDEX_HEADER_BYTES];
         for (stream, runs) in &self.streams {
             for number in [
                 stream.0,
@@ -63,7 +76,7 @@ impl Index {
             for run in runs.appended.iter().chain(&runs.moved) {
                 out.extend_from_slice(&run.first.0.to_le_bytes());
                 out.extend_from_slice(&run.until.0.to_le_bytes());
-                for number in [run.at, run.end, run.bytes] {
+                for number in [run.start, run.end, run.bytes] {
                     out.extend_from_slice(&number.to_le_bytes());
                 }
             }
@@ -75,32 +88,35 @@ impl Index {
         put_u32(&mut out, 24, end);
         put_u32(&mut out, 28, self.streams.len() as u32);
         put_u32(&mut out, 32, bytes);
-        let check = crc32fast::hash(&out[16..]);
-        put_u32(&mut out, 12, check);
-        out.resize(out.len().next_multiple_of(PAGE as usize), 0);
+        let checksum = crc32fast::hash(&out[16..]);
+        put_u32(&mut out, 12, checksum);
+        out.resize(out.len().next_multiple_of(PAGE_BYTES as usize), 0);
         out
     }
 
     fn decode(bytes: &[u8], salt: u64, end: u32) -> Option<Self> {
-        let head = bytes.get(..HEAD_BYTES)?;
+        let head = bytes.get(..INDEX_HEADER_BYTES)?;
         let bytes = bytes.get(..u32_at(head, 32) as usize)?;
-        let ours = head[..8] == MAGIC
+        let is_valid = head[..8] == MAGIC
             && u32_at(head, 8) == VERSION
             && u64_at(head, 16) == salt
             && u32_at(head, 24) == end
             && crc32fast::hash(bytes.get(16..)?) == u32_at(head, 12);
-        if !ours {
+        if !is_valid {
             return None;
         }
-        let (mut streams, mut count) = (ByStream::default(), 0);
-        let mut rest = bytes.get(HEAD_BYTES..)?;
+        let (mut streams, mut count) = (StreamIdMap::default(), 0);
+        let mut rest = bytes.get(INDEX_HEADER_BYTES..)?;
         for _ in 0..u32_at(head, 28) {
-            let (fixed, behind) = rest.split_at_checked(STREAM_BYTES)?;
-            let (appended, behind) = runs(behind, u32_at(fixed, 4), false)?;
-            let (moved, behind) = runs(behind, u32_at(fixed, 8), true)?;
+            let (fixed, remaining) = rest.split_at_checked(STREAM_BYTES)?;
+            let (appended, remaining) = decode_runs(remaining, u32_at(fixed, 4), false)?;
+            let (moved, remaining) = decode_runs(remaining, u32_at(fixed, 8), true)?;
             count += appended.len() + moved.len();
-            streams.insert(StreamId(u32_at(fixed, 0)), Runs { appended, moved });
-            rest = behind;
+            streams.insert(
+                StreamId(u32_at(fixed, 0)),
+                StreamIndexRuns { appended, moved },
+            );
+            rest = remaining;
         }
         Some(Self {
             streams,
@@ -110,12 +126,12 @@ impl Index {
     }
 }
 
-fn runs(bytes: &[u8], count: u32, moved: bool) -> Option<(Vec<Run>, &[u8])> {
+fn decode_runs(bytes: &[u8], count: u32, moved: bool) -> Option<(Vec<IndexRun>, &[u8])> {
     let (runs, rest) = bytes.split_at_checked((count as usize).checked_mul(RUN_BYTES)?)?;
-    let run = |run: &[u8]| Run {
+    let run = |run: &[u8]| IndexRun {
         first: seq_at(run, 0),
         until: seq_at(run, 8),
-        at: u32_at(run, 16),
+        start: u32_at(run, 16),
         end: u32_at(run, 20),
         bytes: u32_at(run, 24),
         moved,
@@ -127,34 +143,38 @@ fn runs(bytes: &[u8], count: u32, moved: bool) -> Option<(Vec<Run>, &[u8])> {
 mod tests {
     use super::*;
     use crate::Seq;
-    use crate::segment::index::{Extent, Span};
+    use crate::segment::index::{RecordByteRange, SeqRange};
 
     #[test]
-    fn an_index_is_read_as_it_was_written_and_only_for_its_segment() {
-        let mut index = Index::default();
+    fn index_round_trips_and_matches_only_its_segment() {
+        let mut index = SegmentIndex::default();
         for n in 0..50_u32 {
-            let records = Extent {
+            let records = SeqRange {
                 first: Seq(u64::from(n)),
                 next: Seq(u64::from(n) + 1),
             };
             let at = n * 10_000;
-            let span = Span {
-                at,
+            let span = RecordByteRange {
+                start: at,
                 end: at + 100,
                 bytes: 100,
             };
             index.add(StreamId(n % 3), records, span, n % 5 == 0);
         }
         let bytes = index.encode(7, 4000);
-        assert_eq!(Index::decode(&bytes, 7, 4000), Some(index));
-        assert_eq!(Index::decode(&bytes, 8, 4000), None);
-        assert_eq!(Index::decode(&bytes, 7, 4001), None);
+        assert_eq!(SegmentIndex::decode(&bytes, 7, 4000), Some(index));
+        assert_eq!(SegmentIndex::decode(&bytes, 8, 4000), None);
+        assert_eq!(SegmentIndex::decode(&bytes, 7, 4001), None);
         for at in 0..bytes.len() {
             let mut flipped = bytes.clone();
             flipped[at] ^= 1;
-            let behind = at >= u32_at(&bytes, 32) as usize;
-            assert_eq!(Index::decode(&flipped, 7, 4000).is_some(), behind, "{at}");
+            let is_padding = at >= u32_at(&bytes, 32) as usize;
+            assert_eq!(
+                SegmentIndex::decode(&flipped, 7, 4000).is_some(),
+                is_padding,
+                "{at}"
+            );
         }
-        assert_eq!(Index::decode(&bytes[..500], 7, 4000), None);
+        assert_eq!(SegmentIndex::decode(&bytes[..500], 7, 4000), None);
     }
 }

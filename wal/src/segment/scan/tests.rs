@@ -4,14 +4,14 @@ use super::*;
 use crate::StreamId;
 use crate::batch::Batch;
 use crate::format::VERSION;
-use crate::format::frame::{Op, seal};
+use crate::format::frame::{FrameOp, seal};
 use crate::format::salvage::salvage;
 use crate::seq::Seq;
 
 #[derive(Debug)]
-struct Bytes(Mutex<Vec<u8>>);
+struct InMemoryFile(Mutex<Vec<u8>>);
 
-impl File for Bytes {
+impl DiskFile for InMemoryFile {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
         let bytes = self.0.lock().unwrap();
         let from = (offset as usize).min(bytes.len());
@@ -33,15 +33,15 @@ impl File for Bytes {
     }
 }
 
-/// Three frames of one record each, then zeros; and where each frame begins.
-fn frames(seed: Seed) -> (Vec<u8>, Vec<usize>) {
-    let (mut bytes, mut places) = (Vec::new(), Vec::new());
+/// Returns three single-record frames followed by zeros, and the offset of each frame.
+fn frames(seed: ChecksumSeed) -> (Vec<u8>, Vec<usize>) {
+    let (mut bytes, mut offsets) = (Vec::new(), Vec::new());
     for number in 1..=3_u64 {
         let mut batch = Batch::new();
         batch.append(StreamId(1), &[number as u8; 33]);
-        places.push(bytes.len());
+        offsets.push(bytes.len());
         bytes.extend_from_slice(&batch.buffer);
-        let start = places[places.len() - 1];
+        let start = offsets[offsets.len() - 1];
         seal(
             seed,
             &mut bytes[start..],
@@ -51,40 +51,40 @@ fn frames(seed: Seed) -> (Vec<u8>, Vec<usize>) {
         );
     }
     bytes.resize(4096, 0);
-    (bytes, places)
+    (bytes, offsets)
 }
 
-fn events(bytes: Vec<u8>, seed: Seed) -> Vec<Event> {
+fn events(bytes: Vec<u8>, seed: ChecksumSeed) -> Vec<SegmentScanEvent> {
     let capacity = bytes.len() as u32;
-    let file = Bytes(Mutex::new(bytes));
-    let mut scan = Scan::new(&file, seed, 0, 1, (capacity, None));
+    let file = InMemoryFile(Mutex::new(bytes));
+    let mut scan = SegmentScanner::new(&file, seed, 0, 1, (capacity, None));
     let mut events = Vec::new();
     loop {
         let event = scan.next().unwrap();
         events.push(event);
-        if matches!(event, Event::End { .. }) {
+        if matches!(event, SegmentScanEvent::End { .. }) {
             return events;
         }
     }
 }
 
 #[test]
-fn whole_frames_are_walked_to_their_end() {
-    let seed = Seed::new(VERSION, 77);
-    let (bytes, places) = frames(seed);
+fn scans_intact_frames_to_the_end() {
+    let seed = ChecksumSeed::new(VERSION, 77);
+    let (bytes, offsets) = frames(seed);
     let found = events(bytes, seed);
     assert_eq!(found.len(), 4);
-    for (event, place) in found.iter().zip(&places) {
-        assert!(matches!(event, Event::Whole { at, .. } if *at as usize == *place));
+    for (event, offset) in found.iter().zip(&offsets) {
+        assert!(matches!(event, SegmentScanEvent::Intact { at, .. } if *at as usize == *offset));
     }
 }
 
 #[test]
-fn frames_of_another_use_of_the_file_are_not_frames() {
-    let (bytes, _) = frames(Seed::new(VERSION, 77));
+fn ignores_frames_from_previous_use_of_file() {
+    let (bytes, _) = frames(ChecksumSeed::new(VERSION, 77));
     assert_eq!(
-        events(bytes, Seed::new(VERSION, 78)),
-        [Event::End {
+        events(bytes, ChecksumSeed::new(VERSION, 78)),
+        [SegmentScanEvent::End {
             at: 0,
             dirty_end: 0
         }]
@@ -92,29 +92,31 @@ fn frames_of_another_use_of_the_file_are_not_frames() {
 }
 
 #[test]
-fn every_flipped_bit_of_a_frame_is_noticed_and_the_next_frame_is_found() {
-    let seed = Seed::new(VERSION, 0xABCD_0123_4567);
-    let (bytes, places) = frames(seed);
-    let padding = 40 + 24 + 33..places[1];
-    for at in (places[0]..places[1]).filter(|at| !padding.contains(at)) {
+fn detects_every_bit_flip_and_resumes_at_next_frame() {
+    let seed = ChecksumSeed::new(VERSION, 0xABCD_0123_4567);
+    let (bytes, offsets) = frames(seed);
+    let padding = 40 + 24 + 33..offsets[1];
+    for at in (offsets[0]..offsets[1]).filter(|at| !padding.contains(at)) {
         for bit in 0..8 {
             let mut bytes = bytes.clone();
             bytes[at] ^= 1 << bit;
             let found = events(bytes, seed);
-            let expected = Event::Invalid {
+            let expected = SegmentScanEvent::Invalid {
                 at: 0,
-                end: places[1] as u32,
+                end: offsets[1] as u32,
                 unreadable: false,
             };
             assert_eq!(found[0], expected, "byte {at} bit {bit}");
-            assert!(matches!(found[1], Event::Whole { frame, .. } if frame.number == 2));
+            assert!(
+                matches!(found[1], SegmentScanEvent::Intact { frame, .. } if frame.number == 2)
+            );
         }
     }
 }
 
 #[test]
-fn what_is_healthy_in_a_damaged_frame_is_salvaged() {
-    let seed = Seed::new(VERSION, 5);
+fn salvages_intact_records_from_damaged_frame() {
+    let seed = ChecksumSeed::new(VERSION, 5);
     let mut batch = Batch::new();
     for n in 0..3_u8 {
         batch.append(StreamId(9), &[n; 50]);
@@ -125,14 +127,15 @@ fn what_is_healthy_in_a_damaged_frame_is_salvaged() {
         next += 1;
         Seq(next)
     });
-    // The payload of the second record.
+    // Corrupt the payload of the second record.
     bytes[FRAME_BYTES + 24 + 56 + 24 + 10] ^= 1;
     let found: Vec<_> = salvage(seed, &bytes)
         .iter()
         .map(|found| (found.op.seq.0, found.valid))
         .collect();
     assert_eq!(found, [(1, true), (2, false), (3, true)]);
-    // Without the frame's header the operations are found one by one; a single flipped bit would be turned back.
+    // Without the frame header, operations are located one by one. Flip two bits, because a single
+    // flipped bit would be corrected.
     bytes[0] ^= 3;
     let found: Vec<_> = salvage(seed, &bytes)
         .iter()
@@ -142,13 +145,13 @@ fn what_is_healthy_in_a_damaged_frame_is_salvaged() {
 }
 
 #[test]
-fn a_flipped_bit_in_the_header_of_a_record_is_not_undone_by_one_in_its_payload() {
-    let seed = Seed::new(VERSION, 3);
+fn bit_flips_in_record_header_and_payload_do_not_cancel_out() {
+    let seed = ChecksumSeed::new(VERSION, 3);
     let (mut bytes, _) = frames(seed);
-    let op = Op::decode(&bytes, FRAME_BYTES).unwrap();
+    let op = FrameOp::decode(&bytes, FRAME_BYTES).unwrap();
     assert!(op.is_valid(seed, &bytes));
     let mut flip = |bit: usize| {
-        bytes[op.at + bit / 8] ^= 1 << (bit % 8);
+        bytes[op.offset + bit / 8] ^= 1 << (bit % 8);
         op.is_valid(seed, &bytes)
     };
     for header in 0..20 * 8 {

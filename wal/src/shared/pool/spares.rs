@@ -1,75 +1,78 @@
-//! Which files are kept ready for the writer.
+//! Decides which spare files to keep for the writer.
 
 use std::time::Instant;
 
-use crate::segment::Spare;
+use crate::segment::SpareFile;
 
-/// Bytes per second from which on the writer is in a hurry.
-const HURRIED: f64 = (64 << 20) as f64;
-/// Files smaller than this part of a segment are not worth keeping.
-const SMALLEST: u32 = 16;
+/// Write rate, in bytes per second, above which files are not pre-filled.
+const PREFILL_WRITE_RATE_MAX: f64 = (64 << 20) as f64;
+/// Files smaller than a segment divided by this are not worth keeping.
+const MIN_SIZE_DIVISOR: u32 = 16;
 
-/// How many files of which size are kept.
+/// The sizes and numbers of spare files to keep.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Sizes {
+pub(crate) struct SparePoolSizes {
     pub(crate) segment_bytes: u32,
-    /// Size and number of the files that make up the reserve.
+    /// Size of each reserve file. `reserve_max` is their number.
     pub(crate) reserve_bytes: u32,
     pub(crate) reserve_max: usize,
-    /// Segments that are kept ready.
+    /// Maximum number of full-size files to keep ready.
     pub(crate) ready_max: usize,
 }
 
-/// Files ready for the writer, and how many more there should be.
+/// The spare files, and the state that determines whether more are needed.
 #[derive(Debug)]
-pub(crate) struct Spares {
-    sizes: Sizes,
-    /// Files of a segment's size, and smaller ones that were made in haste: they are used until there are enough of the others.
-    ready: Vec<Spare>,
+pub(crate) struct SpareInventory {
+    sizes: SparePoolSizes,
+    /// Full-size files, and smaller ones that were created urgently. The smaller ones are used
+    /// until there are enough full-size files.
+    ready: Vec<SpareFile>,
     /// Files that only reserved batches may use.
-    reserve: Vec<Spare>,
-    /// Files to be deleted: there are enough, or larger ones came in their place.
-    surplus: Vec<Spare>,
-    /// Bytes of the file that the writer is about to begin.
-    pub(crate) in_hand: u64,
-    /// Bytes of the file that the room keeper is making or deleting.
-    pub(crate) making: u64,
+    reserve: Vec<SpareFile>,
+    /// Files to delete, because there are enough or larger ones replaced them.
+    surplus: Vec<SpareFile>,
+    /// Size of the file that the writer is about to activate.
+    pub(crate) checked_out_bytes: u64,
+    /// Size of the file that the capacity thread is creating or deleting.
+    pub(crate) in_progress_bytes: u64,
     pub(crate) next_file: u64,
-    pub(crate) kicked: bool,
+    pub(crate) wake_requested: bool,
     pub(crate) stop: bool,
-    /// Files are to be made ahead of the writer. Not before it has written something worth it.
-    pub(crate) ahead: bool,
-    /// When the writer began its file, and how fast it used up the one before, in bytes per second.
-    began: Instant,
-    pace: f64,
+    /// Whether to create files ahead of the writer. Stays off until it has written enough to
+    /// justify that.
+    pub(crate) prefill: bool,
+    /// When the writer started its current file. The next field is the rate at which it filled the
+    /// previous one, in bytes per second.
+    file_started: Instant,
+    write_rate: f64,
 }
 
-fn bytes(files: &[Spare]) -> u64 {
+fn total_bytes(files: &[SpareFile]) -> u64 {
     files.iter().map(|file| u64::from(file.capacity)).sum()
 }
 
-impl Spares {
-    pub(crate) fn new(sizes: Sizes) -> Self {
+impl SpareInventory {
+    pub(crate) fn new(sizes: SparePoolSizes) -> Self {
         Self {
             sizes,
             ready: Vec::new(),
             reserve: Vec::new(),
             surplus: Vec::new(),
-            in_hand: 0,
-            making: 0,
+            checked_out_bytes: 0,
+            in_progress_bytes: 0,
             next_file: 0,
-            kicked: false,
+            wake_requested: false,
             stop: false,
-            ahead: false,
-            began: Instant::now(),
-            pace: 0.0,
+            prefill: false,
+            file_started: Instant::now(),
+            write_rate: 0.0,
         }
     }
 
-    /// Files of a segment's size that are ready.
+    /// Returns the number of ready full-size files.
     fn segments(&self) -> usize {
-        let whole = |file: &&Spare| file.capacity == self.sizes.segment_bytes;
-        self.ready.iter().filter(whole).count()
+        let is_full_size = |file: &&SpareFile| file.capacity == self.sizes.segment_bytes;
+        self.ready.iter().filter(is_full_size).count()
     }
 
     fn ready_bytes_max(&self) -> u64 {
@@ -77,47 +80,49 @@ impl Spares {
     }
 
     pub(crate) fn ready_bytes(&self) -> u64 {
-        bytes(&self.ready)
+        total_bytes(&self.ready)
     }
 
     pub(crate) fn reserve_bytes(&self) -> u64 {
-        bytes(&self.reserve)
+        total_bytes(&self.reserve)
     }
 
-    /// Bytes that the files take, those included that are on their way.
+    /// Returns the total size of the files, including those being created, deleted or activated.
     pub(crate) fn bytes(&self) -> u64 {
         self.ready_bytes()
             + self.reserve_bytes()
-            + bytes(&self.surplus)
-            + self.in_hand
-            + self.making
+            + total_bytes(&self.surplus)
+            + self.checked_out_bytes
+            + self.in_progress_bytes
     }
 
-    /// Files that the reserve lacks.
+    /// Returns the number of files missing from the reserve.
     pub(crate) fn missing_reserve(&self) -> usize {
         self.sizes.reserve_max.saturating_sub(self.reserve.len())
     }
 
-    /// Whether files are to be made ahead of the writer. One that is in a hurry needs the disk for itself: filling would write
-    /// everything twice. One that found no room waits for whatever there is.
-    pub(crate) fn is_short(&self, starved: bool) -> bool {
-        let lacks = if starved {
+    /// Returns whether more files should be created ahead of the writer.
+    ///
+    /// A fast writer needs the disk's full bandwidth, and pre-filling would write everything twice.
+    /// A writer that ran out of space needs any file at all.
+    pub(crate) fn needs_more(&self, starved: bool) -> bool {
+        let needs_file = if starved {
             self.ready.is_empty()
         } else {
-            self.segments() == 0 && self.pace <= HURRIED
+            self.segments() == 0 && self.write_rate <= PREFILL_WRITE_RATE_MAX
         };
-        lacks || self.missing_reserve() > 0
+        needs_file || self.missing_reserve() > 0
     }
 
-    /// The writer begins another file: `bytes` were in the last one.
-    pub(crate) fn note_pace(&mut self, bytes: u32) {
-        self.pace = f64::from(bytes) / self.began.elapsed().as_secs_f64();
-        self.began = Instant::now();
+    /// Records that the writer starts a new file after writing `bytes` to the previous one.
+    pub(crate) fn record_write_rate(&mut self, bytes: u32) {
+        self.write_rate = f64::from(bytes) / self.file_started.elapsed().as_secs_f64();
+        self.file_started = Instant::now();
     }
 
-    /// Whether there is a place for a file of this size.
-    fn wants(&self, capacity: u32) -> bool {
-        let Sizes {
+    /// Returns whether the pool would keep a file of this size.
+    fn would_keep(&self, capacity: u32) -> bool {
+        let SparePoolSizes {
             segment_bytes,
             reserve_bytes,
             ..
@@ -128,18 +133,18 @@ impl Spares {
         if capacity == segment_bytes {
             return self.segments() < self.sizes.ready_max;
         }
-        capacity >= segment_bytes / SMALLEST
+        capacity >= segment_bytes / MIN_SIZE_DIVISOR
             && self.ready_bytes() + u64::from(capacity) <= self.ready_bytes_max()
     }
 
-    /// Takes a file over, to be deleted if there is no place for it.
-    pub(crate) fn give(&mut self, spare: Spare) {
+    /// Adds a file to the pool, or marks it as surplus if it is not needed.
+    pub(crate) fn add(&mut self, spare: SpareFile) {
         let capacity = spare.capacity;
-        if !self.wants(capacity) {
+        if !self.would_keep(capacity) {
             self.surplus.push(spare);
             return;
         }
-        // I8: the reserve first, so that it is there when the disk is full.
+        // I8: fill the reserve first, so that it exists when the disk is full.
         let fits = capacity == self.sizes.segment_bytes || capacity == self.sizes.reserve_bytes;
         if fits && self.missing_reserve() > 0 {
             self.reserve.push(spare);
@@ -147,39 +152,40 @@ impl Spares {
         }
         self.ready.push(spare);
         while self.ready_bytes() > self.ready_bytes_max() {
-            let smallest = (0..self.ready.len()).min_by_key(|at| self.ready[*at].capacity);
+            let smallest = (0..self.ready.len()).min_by_key(|index| self.ready[*index].capacity);
             let Some(smallest) = smallest else { break };
             self.surplus.push(self.ready.swap_remove(smallest));
         }
     }
 
-    /// Takes the largest file that holds `bytes_min`, from the reserve if allowed.
-    pub(crate) fn take(&mut self, bytes_min: u64, reserved: bool) -> Option<Spare> {
-        let taken = largest(&mut self.ready, bytes_min).or_else(|| {
+    /// Takes the largest file of at least `bytes_min` bytes, from the reserve if `reserved` allows
+    /// it.
+    pub(crate) fn take(&mut self, bytes_min: u64, reserved: bool) -> Option<SpareFile> {
+        let taken = take_largest(&mut self.ready, bytes_min).or_else(|| {
             reserved
-                .then(|| largest(&mut self.reserve, bytes_min))
+                .then(|| take_largest(&mut self.reserve, bytes_min))
                 .flatten()
         });
-        self.in_hand = taken.as_ref().map_or(0, |spare| u64::from(spare.capacity));
+        self.checked_out_bytes = taken.as_ref().map_or(0, |spare| u64::from(spare.capacity));
         taken
     }
 
-    /// A file to be deleted. One for which there is a place by now is kept.
-    pub(crate) fn take_surplus(&mut self) -> Option<Spare> {
+    /// Returns a file to delete. Surplus files that are needed again are kept instead.
+    pub(crate) fn take_surplus(&mut self) -> Option<SpareFile> {
         while let Some(file) = self.surplus.pop() {
-            if !self.wants(file.capacity) {
+            if !self.would_keep(file.capacity) {
                 return Some(file);
             }
-            self.give(file);
+            self.add(file);
         }
         None
     }
 }
 
-fn largest(files: &mut Vec<Spare>, bytes_min: u64) -> Option<Spare> {
-    let at = (0..files.len()).max_by_key(|at| files[*at].capacity)?;
-    let fits = u64::from(files[at].capacity) >= bytes_min;
-    fits.then(|| files.swap_remove(at))
+fn take_largest(files: &mut Vec<SpareFile>, bytes_min: u64) -> Option<SpareFile> {
+    let index = (0..files.len()).max_by_key(|index| files[*index].capacity)?;
+    let fits = u64::from(files[index].capacity) >= bytes_min;
+    fits.then(|| files.swap_remove(index))
 }
 
 #[cfg(test)]
@@ -188,30 +194,30 @@ mod tests {
 
     use super::*;
 
-    const SIZES: Sizes = Sizes {
+    const SIZES: SparePoolSizes = SparePoolSizes {
         segment_bytes: 64,
         reserve_bytes: 16,
         reserve_max: 1,
         ready_max: 2,
     };
 
-    fn file(capacity: u32) -> Spare {
-        Spare::used(PathBuf::new(), capacity)
+    fn file(capacity: u32) -> SpareFile {
+        SpareFile::recycled(PathBuf::new(), capacity)
     }
 
     #[test]
     fn small_files_are_used_until_there_are_enough_large_ones() {
-        let mut spares = Spares::new(SIZES);
-        spares.give(file(16));
+        let mut spares = SpareInventory::new(SIZES);
+        spares.add(file(16));
         assert_eq!((spares.reserve_bytes(), spares.ready_bytes()), (16, 0));
-        assert!(!spares.wants(3), "too small to be worth it");
+        assert!(!spares.would_keep(3), "too small to be worth it");
         for _ in 0..32 {
-            spares.give(file(4));
+            spares.add(file(4));
         }
-        assert!(!spares.wants(4), "as many as two segments");
-        assert!(spares.is_short(false));
-        spares.give(file(64));
-        assert!(!spares.is_short(false));
+        assert!(!spares.would_keep(4), "as many as two segments");
+        assert!(spares.needs_more(false));
+        spares.add(file(64));
+        assert!(!spares.needs_more(false));
         assert_eq!(spares.ready_bytes(), 128);
         assert_eq!(spares.take(5, false), Some(file(64)));
         assert_eq!(spares.take(5, false), None);
@@ -227,10 +233,10 @@ mod tests {
     }
 
     #[test]
-    fn what_nobody_has_a_place_for_is_deleted() {
-        let mut spares = Spares::new(SIZES);
+    fn surplus_files_are_deleted() {
+        let mut spares = SpareInventory::new(SIZES);
         for _ in 0..5 {
-            spares.give(file(64));
+            spares.add(file(64));
         }
         assert_eq!((spares.reserve_bytes(), spares.ready_bytes()), (64, 128));
         assert_eq!(spares.bytes(), 5 * 64, "it takes room until it is gone");

@@ -1,7 +1,7 @@
 use super::*;
 
-fn forwarded() -> Forwarded {
-    Forwarded {
+fn forwarded() -> ForwardedRequest {
+    ForwardedRequest {
         protocol: PushProtocol::Grpc,
         path: "a".to_owned(),
         method: "POST".to_owned(),
@@ -12,9 +12,9 @@ fn forwarded() -> Forwarded {
     }
 }
 
-/// Nodes of two versions talk to each other: the bytes stay.
+/// Nodes of different versions communicate, so the encoding must not change.
 #[test]
-fn the_form_between_nodes_stays() {
+fn wire_format_is_stable() {
     let bytes = postcard::to_stdvec(&forwarded()).unwrap();
     let expected = [
         &[2, 1, b'a', 4][..],
@@ -24,7 +24,7 @@ fn the_form_between_nodes_stays() {
     .concat();
     assert_eq!(bytes, expected);
     assert_eq!(
-        postcard::from_bytes::<Forwarded>(&bytes).unwrap(),
+        postcard::from_bytes::<ForwardedRequest>(&bytes).unwrap(),
         forwarded()
     );
     let numbers = [
@@ -33,7 +33,7 @@ fn the_form_between_nodes_stays() {
         PushProtocol::Grpc,
     ];
     for (number, protocol) in numbers.into_iter().enumerate() {
-        let request = Forwarded {
+        let request = ForwardedRequest {
             protocol,
             ..forwarded()
         };
@@ -43,12 +43,12 @@ fn the_form_between_nodes_stays() {
         );
     }
 
-    let answer = ForwardedAnswer {
+    let response = ForwardedResponse {
         status: 503,
         headers: vec![("retry-after".to_owned(), Bytes::from_static(b"1"))],
         body: Bytes::from_static(b"{}"),
     };
-    let bytes = postcard::to_stdvec(&answer).unwrap();
+    let bytes = postcard::to_stdvec(&response).unwrap();
     let expected = [
         &[0xf7, 3, 1, 11][..],
         b"retry-after",
@@ -57,13 +57,13 @@ fn the_form_between_nodes_stays() {
     .concat();
     assert_eq!(bytes, expected);
     assert_eq!(
-        postcard::from_bytes::<ForwardedAnswer>(&bytes).unwrap(),
-        answer
+        postcard::from_bytes::<ForwardedResponse>(&bytes).unwrap(),
+        response
     );
 }
 
 #[test]
-fn i10_nothing_that_is_secret_shows_in_debug() {
+fn i10_debug_output_hides_secrets() {
     let mut request = forwarded();
     request.headers = vec![("x-api-key".to_owned(), Bytes::from_static(b"hunter2"))];
     request.body = Bytes::from_static(b"hunter2");
@@ -71,7 +71,7 @@ fn i10_nothing_that_is_secret_shows_in_debug() {
 }
 
 #[test]
-fn headers_of_the_connection_stay_behind_and_all_others_travel() {
+fn forwards_all_headers_except_hop_by_hop() {
     let mut headers = HeaderMap::new();
     for (name, value) in [
         ("host", "x"),
@@ -87,7 +87,7 @@ fn headers_of_the_connection_stay_behind_and_all_others_travel() {
         headers.append(HeaderName::from_static(name), value.parse().unwrap());
     }
     headers.append("cookie", "b=2".parse().unwrap());
-    let sent = carried(&headers);
+    let sent = end_to_end_headers(&headers);
     let names: Vec<_> = sent.iter().map(|(name, _)| &**name).collect();
     let expected = [
         "host",
@@ -98,25 +98,25 @@ fn headers_of_the_connection_stay_behind_and_all_others_travel() {
     ];
     assert_eq!(names, expected);
     assert_eq!(
-        super::headers(sent)
+        super::to_header_map(sent)
             .unwrap()
             .get_all("cookie")
             .iter()
             .count(),
         2
     );
-    assert!(super::headers(vec![("a b".to_owned(), Bytes::new())]).is_none());
+    assert!(super::to_header_map(vec![("a b".to_owned(), Bytes::new())]).is_none());
 }
 
 #[test]
-fn an_answer_that_cannot_be_one_is_no_success() {
+fn rejects_forwarded_response_with_invalid_status() {
     for status in [0, 100, 200, 204, 302, 404, 503, 1000] {
-        let answer = ForwardedAnswer {
+        let response = ForwardedResponse {
             status,
             headers: Vec::new(),
             body: Bytes::new(),
         };
-        let understood = matches!(status, 200 | 404 | 503);
-        assert_eq!(answer.into_response().is_some(), understood, "{status}");
+        let is_valid = matches!(status, 200 | 404 | 503);
+        assert_eq!(response.into_response().is_some(), is_valid, "{status}");
     }
 }

@@ -1,12 +1,12 @@
-//! Log lines for Viewers (I10).
+//! Redacts log lines for Viewers (I10).
 
 use super::{
     Redact,
-    summary::{HIDDEN, of_error},
+    summary::{HIDDEN, classify_error},
 };
 use crate::LogLine;
 
-/// Modules that never read a message or a connector's error. Their lines are shown in full.
+/// Modules that never handle message data or connector errors. Their lines are shown in full.
 const TRUSTED_TARGETS: &[&str] = &[
     "hermod_storage",
     "hermod_wal",
@@ -20,7 +20,8 @@ const TRUSTED_TARGETS: &[&str] = &[
     "hermod::platform::reads",
 ];
 
-/// Events of other modules that Viewers see by name: the beginning of their log message.
+/// Log message prefixes from other modules that Viewers may see. They must match the logged
+/// messages exactly.
 const EVENTS: &[&str] = &[
     "ready",
     "stopping",
@@ -57,7 +58,7 @@ const EVENTS: &[&str] = &[
     "task panicked",
 ];
 
-/// Fields that hold ids from the configuration, error kinds or counts.
+/// Fields that contain only configured IDs, error kinds or counts.
 const TRUSTED_FIELDS: &[&str] = &[
     "workflow", "source", "sink", "node", "kind", "code", "action", "state", "epoch", "messages",
     "more",
@@ -75,14 +76,16 @@ impl Redact for LogLine {
     }
 }
 
-/// Rebuilds a line, `message name=value …`, from its event, its leading trusted fields and the class of its error.
+/// Rebuilds a `message name=value …` line from its event, its leading trusted fields and its error
+/// class.
 fn summary(line: &str) -> String {
     let Some(event) = EVENTS.iter().find(|event| line.starts_with(**event)) else {
-        return of_error(line).to_owned();
+        return classify_error(line).to_owned();
     };
     let rest = &line[event.len()..];
     let mut fields = Vec::new();
-    // An alert quotes an error in its message, and everything after an untrusted value may be a part of that value.
+    // An alert quotes an error in its message, and anything after an untrusted value may be part of
+    // that value.
     if !rest.starts_with(':') {
         let words = rest.split(' ').skip_while(|word| !word.contains('='));
         fields.extend(words.take_while(|word| {
@@ -95,7 +98,7 @@ fn summary(line: &str) -> String {
         .iter()
         .any(|mark| rest.contains(mark))
     {
-        let cause = of_error(rest);
+        let cause = classify_error(rest);
         let separator = if cause == HIDDEN { "; " } else { ": " };
         summary.extend([separator, cause]);
     }
@@ -107,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn i10_a_line_keeps_its_event_its_ids_and_the_class_of_its_error() {
+    fn i10_line_keeps_event_ids_and_error_class() {
         for (line, expected) in [
             ("workflow runs workflow=w", "workflow runs workflow=w"),
             (

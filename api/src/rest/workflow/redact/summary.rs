@@ -1,9 +1,9 @@
-//! Summaries of errors for Viewers. Every function returns a constant, so nothing of its input can pass (I10).
+//! Error summaries for Viewers. Every function returns a constant, so no input can leak (I10).
 
-/// For an error of no known class.
-pub(super) const HIDDEN: &str = "details may contain message data and need the role Editor";
+/// The summary for errors that match no class.
+pub(super) const HIDDEN: &str = "details may contain message data and require the Editor role";
 
-/// Classes of errors, each with lower-case phrases that identify it. The first match wins.
+/// Error classes, each with the lowercase phrases that identify it. The first match wins.
 #[rustfmt::skip]
 const CLASSES: &[(&str, &[&str])] = &[
     ("the workflow has unknown keys, which are ignored; validate it to list them", &["has unknown keys"]),
@@ -11,7 +11,7 @@ const CLASSES: &[(&str, &[&str])] = &[
     ("authentication failed or permission was denied", &["answered with 401", "answered with 403"]),
     ("the server is throttling requests", &["answered with 429"]),
     ("the server rejected the request with a 4xx error", &["answered with 4"]),
-    ("the server answered with a 5xx error", &["answered with 5"]),
+    ("the server responded with a 5xx error", &["answered with 5"]),
     ("the connection was refused", &["connection refused"]),
     ("the host name cannot be resolved", &["dns error", "failed to lookup address", "name or service not known"]),
     ("the connection was lost", &["connection reset", "connection closed", "broken pipe"]),
@@ -25,14 +25,14 @@ const CLASSES: &[(&str, &[&str])] = &[
     ("a message is not valid JSON", &["is not json", "is no json"]),
     ("a program failed on a message", &["function call error"]),
     ("a table, file or other object does not exist", &["does not exist", "no such file"]),
-    ("no answer in time", &["timed out", "timeout", "in time", "has not answered", "no answer"]),
+    ("the operation timed out", &["timed out", "timeout", "in time", "has not answered", "no answer"]),
     ("the node that ran it is not responding", &["not been heard of", "not heard of", "last heard of"]),
-    ("the data log is damaged", &["damage"]),
+    ("the write-ahead log is corrupt", &["damage"]),
     ("an internal task failed", &["panicked"]),
 ];
 
 /// Returns the class of an error.
-pub(super) fn of_error(text: &str) -> &'static str {
+pub(super) fn classify_error(text: &str) -> &'static str {
     let text = text.to_ascii_lowercase();
     let mut classes = CLASSES.iter();
     let class = classes.find(|(_, phrases)| phrases.iter().any(|phrase| text.contains(phrase)));
@@ -40,7 +40,7 @@ pub(super) fn of_error(text: &str) -> &'static str {
 }
 
 /// Describes a kind of dead letter.
-pub(super) fn of_dead_letter(kind: &str) -> &'static str {
+pub(super) fn describe_dead_letter(kind: &str) -> &'static str {
     match kind {
         "transform" => "a step failed on the message",
         "decode" => "the message cannot be decoded",
@@ -50,7 +50,7 @@ pub(super) fn of_dead_letter(kind: &str) -> &'static str {
         "throttled" => "the sink was throttling requests",
         "auth" => "the sink rejected the credentials",
         "oversized" => "the message is too large",
-        "damaged" => "messages were lost to damage of the data log",
+        "damaged" => "messages were lost to write-ahead log corruption",
         "quarantined" | "quarantined_replay" => "the message crashed the node repeatedly",
         "approval" => "waiting for approval",
         _ => HIDDEN,

@@ -1,4 +1,4 @@
-//! An identity provider on loopback that issues whatever a test tells it to.
+//! A mock identity provider on loopback that issues whatever tokens a test configures.
 
 use std::{
     collections::BTreeMap,
@@ -19,7 +19,7 @@ use ring::{
 use serde_json::{Value, json};
 use tokio::{net::TcpListener, task::JoinSet};
 
-/// What the provider serves, and what it was last asked.
+/// The documents that the provider serves, and the last token request it received.
 #[derive(Default)]
 pub(super) struct ProviderState {
     pub(super) metadata: Value,

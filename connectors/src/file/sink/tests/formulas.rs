@@ -1,18 +1,21 @@
-//! Text that a spreadsheet would run.
+//! Protection against CSV formula injection.
 
 use super::*;
 
-async fn written(settings: FileSinkSettings, payloads: &[&str]) -> String {
+async fn write_and_read(settings: FileSinkSettings, payloads: &[&str]) -> String {
     let path = PathBuf::from(&settings.filename);
     let mut sink = FileAppender::open(settings, context()).await.unwrap();
-    assert_eq!(sink.write(&batch(payloads)).await.unwrap(), Written::All);
+    assert_eq!(
+        sink.write(&batch(payloads)).await.unwrap(),
+        SinkWriteResult::All
+    );
     sink.close().await.unwrap();
     text(&path)
 }
 
 #[tokio::test]
-async fn a_formula_is_written_as_text_and_numbers_as_they_are() {
-    let (_directory, path) = place();
+async fn formulas_are_escaped_and_numbers_are_not() {
+    let (_directory, path) = temp_output();
     let settings = FileSinkSettings {
         format: FileFormat::Csv,
         ..FileSinkSettings::new(path.to_str().unwrap())
@@ -21,11 +24,11 @@ async fn a_formula_is_written_as_text_and_numbers_as_they_are() {
     let line = "'=1+1,-5,-5,+49 170 123,\"'@x,\"\"y\"\"\"\n";
     let header = "'=a,b,c,d,e\n";
     assert_eq!(
-        written(settings.clone(), &[row]).await,
+        write_and_read(settings.clone(), &[row]).await,
         format!("{header}{line}")
     );
-    // The columns are known again by their names.
-    let again = written(settings.clone(), &[row]).await;
+    // On reopening, the escaped header still matches the column names.
+    let again = write_and_read(settings.clone(), &[row]).await;
     assert_eq!(again, format!("{header}{line}{line}"));
     let chosen = FileSinkSettings {
         columns: ["=a", "b", "c", "d", "e"].map(str::to_owned).to_vec(),
@@ -33,12 +36,12 @@ async fn a_formula_is_written_as_text_and_numbers_as_they_are() {
         ..settings
     };
     let plain = line.replace('\'', "");
-    let unguarded = written(chosen, &[row]).await;
+    let unguarded = write_and_read(chosen, &[row]).await;
     assert_eq!(unguarded, format!("{header}{line}{line}{plain}"));
 }
 
 #[test]
-fn a_new_sink_is_guarded_and_a_stored_one_keeps_its_bytes() {
+fn formula_guard_is_on_for_new_sinks_and_off_for_stored_ones() {
     let schema = sink("file").unwrap().schema();
     let stored = json!({"type": "file", "config": {"filename": "a", "format": "csv"}});
     let guards = |document: &serde_json::Map<_, _>| {
@@ -47,9 +50,9 @@ fn a_new_sink_is_guarded_and_a_stored_one_keeps_its_bytes() {
     };
     let mut document = stored.as_object().unwrap().clone();
     assert!(!guards(&document));
-    hermod_sdk::complete_new(&mut document, &schema, stored.as_object());
+    hermod_sdk::apply_new_defaults(&mut document, &schema, stored.as_object());
     assert!(!guards(&document));
-    hermod_sdk::complete_new(&mut document, &schema, None);
+    hermod_sdk::apply_new_defaults(&mut document, &schema, None);
     assert!(guards(&document));
     assert!(!FileSinkSettings::from(FileSinkConfig::new("a")).guard_formulas);
 }

@@ -1,4 +1,4 @@
-//! A process that is killed while it writes, again and again, on one file.
+//! Repeatedly kills a process while it writes to one file.
 
 use std::{
     io::{BufRead, BufReader},
@@ -7,7 +7,7 @@ use std::{
 
 use super::*;
 
-const PLACE: &str = "HERMOD_TEST_KILLED";
+const CYCLE_PATH_VAR: &str = "HERMOD_TEST_KILLED";
 const LINES_PER_BATCH: usize = 300;
 
 fn line(cycle: usize, number: usize) -> String {
@@ -18,19 +18,19 @@ fn line(cycle: usize, number: usize) -> String {
 }
 
 #[test]
-fn i1_what_was_reported_written_is_there_whole_after_kills() {
-    if let Some(place) = std::env::var_os(PLACE) {
-        return write_until_killed(Path::new(&place));
+fn i1_confirmed_lines_survive_kills_intact() {
+    if let Some(cycle_path) = std::env::var_os(CYCLE_PATH_VAR) {
+        return write_until_killed(Path::new(&cycle_path));
     }
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("out.ndjson");
     let name = std::thread::current().name().unwrap().to_owned();
     let mut confirmed = Vec::new();
     for cycle in 0..8 {
-        let place = directory.path().join(format!("{cycle}"));
+        let cycle_path = directory.path().join(format!("{cycle}"));
         let mut child = Command::new(std::env::current_exe().unwrap())
             .args(["--exact", &name, "--nocapture"])
-            .env(PLACE, place)
+            .env(CYCLE_PATH_VAR, cycle_path)
             .stdout(Stdio::piped())
             .spawn()
             .unwrap();
@@ -38,7 +38,7 @@ fn i1_what_was_reported_written_is_there_whole_after_kills() {
         let reports = lines
             .map_while(Result::ok)
             .filter_map(|line| line.strip_prefix("written ")?.parse::<usize>().ok());
-        // Another place in its work each time.
+        // Kills the child at a different point in each cycle.
         confirmed.push(reports.take(1 + cycle * 3).last().unwrap());
         child.kill().unwrap();
         child.wait().unwrap();
@@ -63,10 +63,10 @@ fn i1_what_was_reported_written_is_there_whole_after_kills() {
     assert_eq!(next, None, "a line is not whole, or not in order");
 }
 
-/// The half that is killed. It says how many lines were reported written.
-fn write_until_killed(place: &Path) {
-    let path = place.with_file_name("out.ndjson");
-    let cycle: usize = place
+/// The child process. Prints the number of lines that the sink has confirmed, until it is killed.
+fn write_until_killed(cycle_path: &Path) {
+    let path = cycle_path.with_file_name("out.ndjson");
+    let cycle: usize = cycle_path
         .file_name()
         .unwrap()
         .to_str()
@@ -81,7 +81,10 @@ fn write_until_killed(place: &Path) {
             let lines: Vec<_> = (from..from + LINES_PER_BATCH)
                 .map(|n| line(cycle, n))
                 .collect();
-            assert_eq!(sink.write(&batch(&lines)).await.unwrap(), Written::All);
+            assert_eq!(
+                sink.write(&batch(&lines)).await.unwrap(),
+                SinkWriteResult::All
+            );
             println!("written {}", number * LINES_PER_BATCH);
         }
     });

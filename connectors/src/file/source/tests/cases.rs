@@ -1,42 +1,42 @@
-//! What users of other file readers met, case by case.
+//! Regression cases taken from bug reports against other file readers.
 
 use super::*;
 
 #[test]
-fn case_file1_a_file_that_is_copied_and_emptied_is_not_read_again_and_loses_nothing() {
+fn case_file1_copytruncate_causes_no_duplicates_or_loss() {
     for restart in [false, true] {
         for pattern in [None, Some("app.log*".to_owned())] {
-            let mut rig = Rig::new(|config| config.pattern = pattern.clone());
-            rig.append("app.log", "1\n2\n3\n");
-            assert_eq!(rig.some(2), ["1", "2"]);
-            // The reader looks between copy and truncation.
-            fs::copy(rig.path("app.log"), rig.path("app.log.1")).unwrap();
-            assert_eq!(rig.some(9), ["3"]);
-            rig.rewrite("app.log", "");
+            let mut fixture = FileReaderFixture::new(|config| config.pattern = pattern.clone());
+            fixture.append("app.log", "1\n2\n3\n");
+            assert_eq!(fixture.read_up_to(2), ["1", "2"]);
+            // The reader polls between the copy and the truncation.
+            fs::copy(fixture.path("app.log"), fixture.path("app.log.1")).unwrap();
+            assert_eq!(fixture.read_up_to(9), ["3"]);
+            fixture.rewrite("app.log", "");
             if restart {
-                rig.restart();
+                fixture.restart();
             }
-            assert!(rig.texts().is_empty(), "restart {restart}, {pattern:?}");
-            rig.append("app.log", "4\n");
-            assert_eq!(rig.texts(), ["4"], "restart {restart}, {pattern:?}");
+            assert!(fixture.texts().is_empty(), "restart {restart}, {pattern:?}");
+            fixture.append("app.log", "4\n");
+            assert_eq!(fixture.texts(), ["4"], "restart {restart}, {pattern:?}");
         }
     }
 }
 
 #[test]
-fn case_file1_what_was_not_read_before_the_truncation_is_read_from_the_copy() {
+fn case_file1_lines_unread_at_truncation_are_read_from_copy() {
     for restart in [false, true] {
-        let mut rig = Rig::new(|_| {});
-        rig.append("app.log", "1\n2\n3\n");
-        let before = rig.some(1);
-        rig.copy_and_empty("app.log", "app.log.1");
-        rig.append("app.log", "4\n");
-        // The reader has read ahead; a restart has not.
+        let mut fixture = FileReaderFixture::new(|_| {});
+        fixture.append("app.log", "1\n2\n3\n");
+        let before = fixture.read_up_to(1);
+        fixture.copy_and_truncate("app.log", "app.log.1");
+        fixture.append("app.log", "4\n");
+        // A running reader has already buffered these lines; a restarted one has not.
         if restart {
-            rig.restart();
+            fixture.restart();
         }
         assert_eq!(
-            (before, rig.texts()),
+            (before, fixture.texts()),
             (
                 vec!["1".to_owned()],
                 vec!["2".to_owned(), "3".to_owned(), "4".to_owned()]
@@ -46,146 +46,147 @@ fn case_file1_what_was_not_read_before_the_truncation_is_read_from_the_copy() {
 }
 
 #[test]
-fn case_file2_a_file_that_was_emptied_and_has_grown_beyond_the_offset_is_read_from_its_beginning() {
+fn case_file2_truncated_file_that_regrew_past_offset_is_read_from_start() {
     for restart in [false, true] {
-        let mut rig = Rig::new(|_| {});
+        let mut fixture = FileReaderFixture::new(|_| {});
         let old = "an old line\n".repeat(100);
-        rig.append("app.log", old);
-        assert_eq!(rig.texts().len(), 100);
+        fixture.append("app.log", old);
+        assert_eq!(fixture.texts().len(), 100);
         let new: Vec<String> = (0..300).map(|n| format!("new line {n:04}")).collect();
-        rig.rewrite("app.log", &(new.join("\n") + "\n"));
+        fixture.rewrite("app.log", &(new.join("\n") + "\n"));
         if restart {
-            rig.restart();
+            fixture.restart();
         }
-        assert_eq!(rig.texts(), new, "restart {restart}");
+        assert_eq!(fixture.texts(), new, "restart {restart}");
     }
 }
 
 #[test]
-fn case_file2_also_when_the_bytes_before_the_offset_are_the_same() {
+fn case_file2_truncation_is_detected_when_bytes_before_offset_match() {
     for restart in [false, true] {
-        let mut rig = Rig::new(|_| {});
+        let mut fixture = FileReaderFixture::new(|_| {});
         let tail = "x".repeat(100);
-        rig.append("app.log", format!("old\n{tail}\n"));
-        assert_eq!(rig.texts().len(), 2);
-        rig.rewrite("app.log", &format!("new\n{tail}\nmore\n"));
+        fixture.append("app.log", format!("old\n{tail}\n"));
+        assert_eq!(fixture.texts().len(), 2);
+        fixture.rewrite("app.log", &format!("new\n{tail}\nmore\n"));
         if restart {
-            rig.restart();
+            fixture.restart();
         }
-        assert_eq!(rig.texts(), ["new", &tail, "more"], "restart {restart}");
+        assert_eq!(fixture.texts(), ["new", &tail, "more"], "restart {restart}");
     }
 }
 
 #[test]
-fn case_file3_a_new_file_with_the_inode_number_of_the_old_one_is_read_from_its_beginning() {
-    let mut rig = Rig::new(|_| {});
+fn case_file3_new_file_with_reused_inode_is_read_from_start() {
+    let mut fixture = FileReaderFixture::new(|_| {});
     let old = "an old line\n".repeat(100);
-    rig.append("app.log", old);
-    assert_eq!(rig.texts().len(), 100);
-    let inode = fs::metadata(rig.path("app.log")).unwrap().ino();
-    // Let go of it, or its number cannot be given again.
-    rig.restart();
-    fs::remove_file(rig.path("app.log")).unwrap();
-    // The file system chooses; most give the number at once, and the rest of the test holds anyhow.
+    fixture.append("app.log", old);
+    assert_eq!(fixture.texts().len(), 100);
+    let inode = fs::metadata(fixture.path("app.log")).unwrap().ino();
+    // Closes the file so that its inode number can be reused.
+    fixture.restart();
+    fs::remove_file(fixture.path("app.log")).unwrap();
+    // Reuse is up to the file system. Most reuse the number immediately, and the test is valid
+    // either way.
     for attempt in 0..64 {
-        rig.append("app.log", "");
-        if fs::metadata(rig.path("app.log")).unwrap().ino() == inode {
+        fixture.append("app.log", "");
+        if fs::metadata(fixture.path("app.log")).unwrap().ino() == inode {
             break;
         }
-        rig.rename("app.log", &format!("spare {attempt}"));
+        fixture.rename("app.log", &format!("spare {attempt}"));
     }
     let new: Vec<String> = (0..1000).map(|n| format!("new line {n:04}")).collect();
-    rig.append("app.log", new.join("\n") + "\n");
-    assert_eq!(rig.texts(), new);
+    fixture.append("app.log", new.join("\n") + "\n");
+    assert_eq!(fixture.texts(), new);
 }
 
 #[test]
-fn case_file4_a_file_that_is_shorter_than_the_offset_is_read_from_its_beginning() {
+fn case_file4_file_shorter_than_offset_is_read_from_start() {
     for restart in [false, true] {
-        let mut rig = Rig::new(|_| {});
-        rig.append("app.log", "1\n2\n3\n");
-        assert_eq!(rig.texts().len(), 3);
-        rig.rewrite("app.log", "4\n");
+        let mut fixture = FileReaderFixture::new(|_| {});
+        fixture.append("app.log", "1\n2\n3\n");
+        assert_eq!(fixture.texts().len(), 3);
+        fixture.rewrite("app.log", "4\n");
         if restart {
-            rig.restart();
+            fixture.restart();
         }
-        assert_eq!(rig.texts(), ["4"], "restart {restart}");
-        rig.append("app.log", "5\n");
-        assert_eq!(rig.texts(), ["5"]);
+        assert_eq!(fixture.texts(), ["4"], "restart {restart}");
+        fixture.append("app.log", "5\n");
+        assert_eq!(fixture.texts(), ["5"]);
     }
 }
 
 #[test]
-fn the_beginning_of_a_line_whose_end_was_cut_off_is_delivered() {
-    let mut rig = Rig::new(|_| {});
-    rig.append("app.log", "1\nbegin");
-    assert_eq!(rig.texts(), ["1"]);
-    rig.rewrite("app.log", "2\n");
-    assert_eq!(rig.texts(), ["begin", "2"]);
+fn partial_line_is_delivered_after_truncation() {
+    let mut fixture = FileReaderFixture::new(|_| {});
+    fixture.append("app.log", "1\nbegin");
+    assert_eq!(fixture.texts(), ["1"]);
+    fixture.rewrite("app.log", "2\n");
+    assert_eq!(fixture.texts(), ["begin", "2"]);
 }
 
 #[test]
-fn case_file5_case_file6_a_byte_order_mark_before_a_quoted_field_is_removed() {
+fn case_file5_case_file6_strips_bom_before_quoted_field() {
     let text = "\u{feff}\"na,me\",\"b\"\n\"x,\ny\",2\n";
     for format in [RecordFormat::Csv, RecordFormat::Raw] {
-        let mut rig = Rig::new(|config| config.format = format);
-        rig.append("app.log", text);
+        let mut fixture = FileReaderFixture::new(|config| config.format = format);
+        fixture.append("app.log", text);
         let expected: &[&str] = match format {
             RecordFormat::Csv => &[r#"{"na,me":"x,\ny","b":"2"}"#],
             _ => &["\"na,me\",\"b\"", "\"x,", "y\",2"],
         };
-        assert_eq!(rig.texts(), expected);
+        assert_eq!(fixture.texts(), expected);
     }
 }
 
 #[test]
-fn case_file5_a_byte_order_mark_before_a_quoted_field_without_a_header() {
-    let mut rig = Rig::new(|config| {
+fn case_file5_strips_bom_before_quoted_field_without_header() {
+    let mut fixture = FileReaderFixture::new(|config| {
         config.format = RecordFormat::Csv;
         config.has_header = false;
     });
-    rig.append("app.log", "\u{feff}\"a,\n1\",b\n");
-    assert_eq!(rig.texts(), [r#"{"column_1":"a,\n1","column_2":"b"}"#]);
+    fixture.append("app.log", "\u{feff}\"a,\n1\",b\n");
+    assert_eq!(fixture.texts(), [r#"{"column_1":"a,\n1","column_2":"b"}"#]);
 }
 
 #[test]
-fn case_file7_a_byte_order_mark_is_three_bytes_also_when_they_come_one_by_one() {
-    let mut rig = Rig::new(|config| config.format = RecordFormat::Csv);
+fn case_file7_strips_bom_that_arrives_byte_by_byte() {
+    let mut fixture = FileReaderFixture::new(|config| config.format = RecordFormat::Csv);
     for byte in "\u{feff}a,b\n".bytes() {
-        rig.append("app.log", [byte]);
-        assert!(rig.texts().is_empty());
+        fixture.append("app.log", [byte]);
+        assert!(fixture.texts().is_empty());
     }
-    rig.append("app.log", "1,2\n");
-    assert_eq!(rig.texts(), [r#"{"a":"1","b":"2"}"#]);
-    rig.restart();
-    rig.append("app.log", "3,4\n");
+    fixture.append("app.log", "1,2\n");
+    assert_eq!(fixture.texts(), [r#"{"a":"1","b":"2"}"#]);
+    fixture.restart();
+    fixture.append("app.log", "3,4\n");
     assert_eq!(
-        rig.texts(),
+        fixture.texts(),
         [r#"{"a":"3","b":"4"}"#],
         "the header is read again"
     );
 }
 
 #[test]
-fn case_file8_a_quoted_empty_field_is_text_and_an_unquoted_one_null_or_text_by_choice() {
+fn case_file8_quoted_empty_field_is_string_and_unquoted_follows_null_if_empty() {
     for (null_if_empty, middle) in [(false, "\"\""), (true, "null")] {
-        let mut rig = Rig::new(|config| {
+        let mut fixture = FileReaderFixture::new(|config| {
             config.format = RecordFormat::Csv;
             config.null_if_empty = null_if_empty;
         });
-        rig.append("app.log", "a,b,c\n1,\"\",3\n1,,3\n");
+        fixture.append("app.log", "a,b,c\n1,\"\",3\n1,,3\n");
         let quoted = r#"{"a":"1","b":"","c":"3"}"#.to_owned();
         let unquoted = format!(r#"{{"a":"1","b":{middle},"c":"3"}}"#);
-        assert_eq!(rig.texts(), [quoted, unquoted]);
+        assert_eq!(fixture.texts(), [quoted, unquoted]);
     }
 }
 
 #[test]
-fn case_file9_crlf_ends_records_and_stays_inside_of_quotes() {
-    let mut rig = Rig::new(|config| config.format = RecordFormat::Csv);
-    rig.append("app.log", "a,b,c\r\n1,\"x\r\ny\",3\r\n4,\"5\",6\r\n");
+fn case_file9_crlf_ends_records_but_is_preserved_inside_quotes() {
+    let mut fixture = FileReaderFixture::new(|config| config.format = RecordFormat::Csv);
+    fixture.append("app.log", "a,b,c\r\n1,\"x\r\ny\",3\r\n4,\"5\",6\r\n");
     assert_eq!(
-        rig.texts(),
+        fixture.texts(),
         [
             r#"{"a":"1","b":"x\r\ny","c":"3"}"#,
             r#"{"a":"4","b":"5","c":"6"}"#

@@ -1,42 +1,42 @@
-//! Random histories of a file that is written, rotated and read with restarts in between: each record is
-//! read once, in order, whatever happened.
+//! Property test with random sequences of writes, rotations, reads and restarts on one file. Every
+//! record must be read exactly once, in order.
 
 use proptest::prelude::*;
 
 use super::*;
 
 #[derive(Clone, Debug)]
-enum Action {
+enum FileAction {
     Write(u8),
-    WritePart,
+    WritePartialLine,
     Rotate,
     Read(u8),
     Restart,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Rotation {
+enum RotationMode {
     Rename,
-    CopyAndEmpty,
+    CopyTruncate,
 }
 
-fn action() -> impl Strategy<Value = Action> {
+fn action() -> impl Strategy<Value = FileAction> {
     prop_oneof![
-        4 => (1..40_u8).prop_map(Action::Write),
-        1 => Just(Action::WritePart),
-        2 => Just(Action::Rotate),
-        4 => (1..40_u8).prop_map(Action::Read),
-        2 => Just(Action::Restart),
+        4 => (1..40_u8).prop_map(FileAction::Write),
+        1 => Just(FileAction::WritePartialLine),
+        2 => Just(FileAction::Rotate),
+        4 => (1..40_u8).prop_map(FileAction::Read),
+        2 => Just(FileAction::Restart),
     ]
 }
 
-struct Writer {
+struct ModelWriter {
     next: u32,
     written: Vec<String>,
-    part: bool,
+    has_partial_line: bool,
 }
 
-impl Writer {
+impl ModelWriter {
     fn line(&mut self) -> String {
         let text = format!("line {} {}", self.next, "-".repeat(self.next as usize % 90));
         self.next += 1;
@@ -44,50 +44,50 @@ impl Writer {
         text
     }
 
-    fn apply(&mut self, rig: &Rig, action: &Action, rotation: Rotation) {
+    fn apply(&mut self, fixture: &FileReaderFixture, action: &FileAction, rotation: RotationMode) {
         match action {
-            Action::Write(count) => {
+            FileAction::Write(count) => {
                 let mut text = String::new();
                 for _ in 0..*count {
-                    if self.part {
+                    if self.has_partial_line {
                         text.push('\n');
-                        self.part = false;
+                        self.has_partial_line = false;
                     }
                     text += &(self.line() + "\n");
                 }
-                rig.append("app.log", text);
+                fixture.append("app.log", text);
             }
-            Action::WritePart if !self.part => {
+            FileAction::WritePartialLine if !self.has_partial_line => {
                 let line = self.line();
-                rig.append("app.log", line);
-                self.part = true;
+                fixture.append("app.log", line);
+                self.has_partial_line = true;
             }
-            Action::Rotate => self.rotate(rig, rotation),
+            FileAction::Rotate => self.rotate(fixture, rotation),
             _ => {}
         }
     }
 
-    fn rotate(&mut self, rig: &Rig, rotation: Rotation) {
-        if self.part {
-            rig.append("app.log", "\n");
-            self.part = false;
+    fn rotate(&mut self, fixture: &FileReaderFixture, rotation: RotationMode) {
+        if self.has_partial_line {
+            fixture.append("app.log", "\n");
+            self.has_partial_line = false;
         }
-        if !rig.path("app.log").exists() {
+        if !fixture.path("app.log").exists() {
             return;
         }
         for number in (1..40).rev() {
             let from = format!("app.log.{number}");
-            if rig.path(&from).exists() {
-                rig.rename(&from, &format!("app.log.{}", number + 1));
+            if fixture.path(&from).exists() {
+                fixture.rename(&from, &format!("app.log.{}", number + 1));
             }
         }
         match rotation {
-            Rotation::Rename => rig.rename("app.log", "app.log.1"),
-            Rotation::CopyAndEmpty => rig.copy_and_empty("app.log", "app.log.1"),
+            RotationMode::Rename => fixture.rename("app.log", "app.log.1"),
+            RotationMode::CopyTruncate => fixture.copy_and_truncate("app.log", "app.log.1"),
         }
-        // A file that is written anew with the very bytes it had cannot be told from one that is as it was.
+        // A file rewritten with identical bytes is indistinguishable from an unchanged one.
         let first = self.line();
-        rig.append("app.log", first + "\n");
+        fixture.append("app.log", first + "\n");
     }
 }
 
@@ -96,12 +96,12 @@ proptest! {
     #[test]
     fn each_record_is_read_once_in_order(
         actions in prop::collection::vec(action(), 1..40),
-        rotation in prop_oneof![Just(Rotation::Rename), Just(Rotation::CopyAndEmpty)],
+        rotation in prop_oneof![Just(RotationMode::Rename), Just(RotationMode::CopyTruncate)],
     ) {
-        let mut rig = Rig::new(|_| {});
-        let mut writer = Writer { next: 0, written: Vec::new(), part: false };
+        let mut rig = FileReaderFixture::new(|_| {});
+        let mut writer = ModelWriter { next: 0, written: Vec::new(), has_partial_line: false };
         let (mut read, mut ids) = (Vec::new(), std::collections::HashSet::new());
-        let mut take = |rig: &mut Rig, most: usize| {
+        let mut take = |rig: &mut FileReaderFixture, most: usize| {
             let limit = ReadLimit { messages: most, ..LIMIT };
             for message in rig.step(limit) {
                 read.push(text(&message));
@@ -110,14 +110,14 @@ proptest! {
         };
         for action in &actions {
             match action {
-                Action::Read(most) => take(&mut rig, usize::from(*most)),
-                // Rotation tells nobody where a file that nothing was read of yet has gone.
-                Action::Restart if rig.position.is_some() => rig.restart(),
-                Action::Rotate if rig.position.is_none() => take(&mut rig, 1),
+                FileAction::Read(most) => take(&mut rig, usize::from(*most)),
+                // A rotated file can only be found again if some of it has been read.
+                FileAction::Restart if rig.position.is_some() => rig.restart(),
+                FileAction::Rotate if rig.position.is_none() => take(&mut rig, 1),
                 _ => writer.apply(&rig, action, rotation),
             }
         }
-        writer.apply(&rig, &Action::Write(1), rotation);
+        writer.apply(&rig, &FileAction::Write(1), rotation);
         for _ in 0..500 {
             take(&mut rig, 1000);
         }

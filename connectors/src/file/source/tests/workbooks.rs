@@ -1,13 +1,13 @@
-//! Workbooks, put together part by part.
+//! Excel workbooks, assembled from their XML parts.
 
 use zip::{CompressionMethod, ZipWriter, write::SimpleFileOptions};
 
 use super::{
-    spelling::{once, read, refusal},
+    format_detection::{once, read, read_error},
     *,
 };
 
-/// Puts parts into an archive.
+/// Builds a zip archive from `parts`.
 fn archive(parts: &[(&str, String)]) -> Vec<u8> {
     let mut archive = ZipWriter::new(std::io::Cursor::new(Vec::new()));
     let stored = SimpleFileOptions::default().compression_method(CompressionMethod::Stored);
@@ -18,7 +18,8 @@ fn archive(parts: &[(&str, String)]) -> Vec<u8> {
     archive.finish().unwrap().into_inner()
 }
 
-/// An Excel workbook: a sheet of notes without text, and one whose rows are given as XML.
+/// Builds an Excel workbook with an empty `Notes` sheet and an `Orders` sheet whose rows are given
+/// as XML.
 fn excel(rows: &str) -> Vec<u8> {
     const MAIN: &str = "http://schemas.openxmlformats.org/spreadsheetml/2006/main";
     const LINKS: &str = "http://schemas.openxmlformats.org/officeDocument/2006/relationships";
@@ -76,7 +77,7 @@ const ROWS: &str = r#"
     <row r="7"><c r="B7"><v>2</v></c><c r="C7"><v>100</v></c></row>"#;
 
 #[test]
-fn rows_of_the_first_sheet_that_is_not_empty_are_read_as_a_spreadsheet_shows_them() {
+fn reads_first_non_empty_sheet_with_displayed_values() {
     for format in [RecordFormat::Csv, RecordFormat::Ndjson] {
         assert_eq!(
             read(&excel(ROWS), once(format)).unwrap(),
@@ -89,7 +90,7 @@ fn rows_of_the_first_sheet_that_is_not_empty_are_read_as_a_spreadsheet_shows_the
 }
 
 #[test]
-fn a_sheet_is_chosen_by_its_name() {
+fn selects_sheet_by_name() {
     let sheet = |name: &str| LocalFilesConfig {
         sheet: Some(name.to_owned()),
         ..once(RecordFormat::Csv)
@@ -97,21 +98,21 @@ fn a_sheet_is_chosen_by_its_name() {
     let book = excel(ROWS);
     assert_eq!(read(&book, sheet("Orders")).unwrap().len(), 2);
     assert!(read(&book, sheet("Notes")).unwrap().is_empty());
-    let said = refusal(&book, sheet("orders"));
-    assert!(said.contains("`Notes`, `Orders`"), "{said}");
+    let error = read_error(&book, sheet("orders"));
+    assert!(error.contains("`Notes`, `Orders`"), "{error}");
 }
 
 #[test]
-fn an_archive_that_is_no_workbook_is_refused() {
+fn rejects_archive_that_is_not_a_workbook() {
     let bytes = archive(&[("orders.csv", "a\n1\n".to_owned())]);
-    let said = refusal(&bytes, once(RecordFormat::Csv));
-    assert!(said.contains("zip archive"), "{said}");
-    let said = refusal(&excel(ROWS)[..900], once(RecordFormat::Csv));
-    assert!(said.contains("cannot be read"), "{said}");
+    let error = read_error(&bytes, once(RecordFormat::Csv));
+    assert!(error.contains("zip archive"), "{error}");
+    let error = read_error(&excel(ROWS)[..900], once(RecordFormat::Csv));
+    assert!(error.contains("cannot be read"), "{error}");
 }
 
 #[test]
-fn a_formula_that_was_never_calculated_is_refused_with_its_cell() {
+fn rejects_uncalculated_formula_and_names_its_cell() {
     let cell = |value: &str| {
         let rows = r#"<row r="1"><c r="A1" t="inlineStr"><is><t>a</t></is></c><c r="B1" t="inlineStr"><is><t>b</t></is></c></row>
             <row r="2"><c r="A2"><v>1</v></c><c r="B2"><f>A2*2</f>VALUE</c></row>"#;
@@ -120,7 +121,7 @@ fn a_formula_that_was_never_calculated_is_refused_with_its_cell() {
     let calculated = read(&cell("<v>2</v>"), once(RecordFormat::Csv)).unwrap();
     assert_eq!(calculated, [r#"{"a":"1","b":"2"}"#]);
     for empty in ["", "<v></v>"] {
-        let said = refusal(&cell(empty), once(RecordFormat::Csv));
-        assert!(said.contains("`B2`"), "{said}");
+        let error = read_error(&cell(empty), once(RecordFormat::Csv));
+        assert!(error.contains("`B2`"), "{error}");
     }
 }

@@ -1,26 +1,28 @@
 use bson::rawdoc;
-use hermod_sdk::{Column, ColumnKind, Message, Operation, Payload, Record, Row, Shape, Token};
+use hermod_sdk::{
+    BatchToken, Column, ColumnKind, Message, Operation, Payload, RowMetadata, RowSchema, SinkRecord,
+};
 use serde_json::{Value, json};
 
 use super::*;
-use crate::mongodb::sink::options::MongodbSinkConfig;
+use crate::mongodb::sink::config::MongodbSinkConfig;
 
-fn target(more: &Value) -> Target {
+fn target(overrides: &Value) -> MongodbDocumentMapper {
     let mut config = json!({"host": "h", "database": "d", "collection": "c"});
-    for (name, value) in more.as_object().unwrap() {
+    for (name, value) in overrides.as_object().unwrap() {
         config[name] = value.clone();
     }
     let config: MongodbSinkConfig = serde_json::from_value(config).unwrap();
-    Target::of(&config).unwrap()
+    MongodbDocumentMapper::from_config(&config).unwrap()
 }
 
 fn batch(messages: impl IntoIterator<Item = Message>) -> Batch {
     let records = messages.into_iter().zip(7..);
     let records: Vec<_> = records
-        .map(|(message, seq)| Record { seq, message })
+        .map(|(message, seq)| SinkRecord { seq, message })
         .collect();
     Batch {
-        token: Token {
+        token: BatchToken {
             stream: "buf/w/1".into(),
             epoch: 1,
             first: 7,
@@ -37,15 +39,15 @@ fn row(operation: Operation, key: &str, payload: impl Into<Payload>) -> Message 
         .with_key(key.to_owned())
 }
 
-fn reason(outcome: &Outcome) -> &str {
+fn reason(outcome: &RecordOutcome) -> &str {
     match outcome {
-        Outcome::Rejected { reason } | Outcome::Retry { reason, .. } => reason,
-        Outcome::Written => "",
+        RecordOutcome::Rejected { reason } | RecordOutcome::Retry { reason, .. } => reason,
+        RecordOutcome::Written => "",
     }
 }
 
 #[test]
-fn of_each_document_the_last_change_is_left() {
+fn keeps_last_change_per_document() {
     let target = target(&json!({}));
     let batch = batch([
         row(Operation::Create, "1", r#"{"n":1}"#),
@@ -54,79 +56,85 @@ fn of_each_document_the_last_change_is_left() {
         row(Operation::Delete, "2", Payload::absent()),
         row(Operation::Update, "1", r#"{"n":3}"#),
     ]);
-    let folded = Folded::of(&target, &batch);
-    let acts: Vec<&Act> = folded.changes.iter().map(|change| &change.act).collect();
+    let folded = FoldedMongodbBatch::new(&target, &batch);
+    let actions: Vec<&DocumentAction> =
+        folded.changes.iter().map(|change| &change.action).collect();
     assert_eq!(
-        acts,
-        [&Act::Put(rawdoc! {"_id": "1", "n": 3}), &Act::Delete]
+        actions,
+        [
+            &DocumentAction::Put(rawdoc! {"_id": "1", "n": 3}),
+            &DocumentAction::Delete
+        ]
     );
-    let refused = Outcome::Rejected {
+    let rejected = RecordOutcome::Rejected {
         reason: "no".to_owned(),
     };
-    let outcomes = folded.outcomes(&[refused, Outcome::Written]);
+    let outcomes = folded.outcomes(&[rejected, RecordOutcome::Written]);
     assert_eq!(
         reason(&outcomes[0]),
         "a later change of the same document was refused"
     );
     assert_eq!(reason(&outcomes[4]), "no");
-    assert_eq!([&outcomes[1], &outcomes[3]], [&Outcome::Written; 2]);
+    assert_eq!([&outcomes[1], &outcomes[3]], [&RecordOutcome::Written; 2]);
 }
 
 #[test]
-fn numbers_of_one_value_are_one_id() {
+fn equal_numbers_are_the_same_id() {
     let target = target(&json!({}));
     let mut number = Column::new("id", ColumnKind::Integer);
     number.key = true;
-    let shape = Shape::new(vec![number]);
+    let schema = RowSchema::new(vec![number]);
     let batch = batch([
         Message::new("a", r#"{"_id":1,"n":1}"#),
         Message::new("b", r#"{"_id":1.0,"n":2}"#),
-        row(Operation::Update, "1", r#"{"id":1,"n":3}"#).with_row(Row::new(shape)),
+        row(Operation::Update, "1", r#"{"id":1,"n":3}"#).with_row(RowMetadata::new(schema)),
         Message::new("d", r#"{"_id":"1","n":4}"#),
     ]);
-    let folded = Folded::of(&target, &batch);
+    let folded = FoldedMongodbBatch::new(&target, &batch);
     assert_eq!(folded.changes.len(), 2);
-    let whole = rawdoc! {"_id": 1_i64, "id": 1_i64, "n": 3};
-    assert_eq!(folded.changes[0].act, Act::Put(whole));
+    let expected = rawdoc! {"_id": 1_i64, "id": 1_i64, "n": 3};
+    assert_eq!(folded.changes[0].action, DocumentAction::Put(expected));
 }
 
 #[test]
-fn what_a_change_leaves_as_it_is_comes_from_the_change_before_it() {
+fn unchanged_columns_are_filled_from_previous_change() {
     let columns = ["id", "large", "other"].map(|name| Column::new(name, ColumnKind::Text));
-    let shape = Shape::new(columns.into());
-    for (format, whole) in [
+    let schema = RowSchema::new(columns.into());
+    for (format, expected) in [
         ("payload", rawdoc! {"_id": "1", "n": 2, "large": "x"}),
         ("json", rawdoc! {"n": 2, "large": "x"}),
     ] {
         let target = target(&json!({"format": format}));
-        let row_of = |at: &[u16]| Row::new(shape.clone()).with_unchanged(at.iter().copied());
+        let row_info = |unchanged: &[u16]| {
+            RowMetadata::new(schema.clone()).with_unchanged(unchanged.iter().copied())
+        };
         let batch = batch([
-            row(Operation::Create, "1", r#"{"n":1,"large":"x"}"#).with_row(row_of(&[2])),
-            row(Operation::Update, "1", r#"{"n":2}"#).with_row(row_of(&[1, 2])),
+            row(Operation::Create, "1", r#"{"n":1,"large":"x"}"#).with_row(row_info(&[2])),
+            row(Operation::Update, "1", r#"{"n":2}"#).with_row(row_info(&[1, 2])),
         ]);
-        let folded = Folded::of(&target, &batch);
+        let folded = FoldedMongodbBatch::new(&target, &batch);
         let change = &folded.changes[0];
-        let Act::Put(document) = &change.act else {
+        let DocumentAction::Put(document) = &change.action else {
             panic!("it is put")
         };
         let found = match document.get_document("payload") {
             Ok(row) => row,
             Err(_) => document,
         };
-        assert_eq!(found, &*whole, "{format}");
-        // What nobody has told yet is still to be read.
+        assert_eq!(found, &*expected, "{format}");
+        // A column that no change in the batch supplied still has to be read from the target.
         assert_eq!(change.unchanged, ["other"]);
     }
 }
 
 #[test]
-fn documents_that_are_only_added_are_known_by_their_place_in_the_log() {
+fn insert_mode_derives_ids_from_log_position() {
     let insert = target(&json!({"operation": "insert", "format": "json"}));
     let batch = batch([
         row(Operation::Update, "1", r#"{"n":1}"#),
         row(Operation::Delete, "1", Payload::absent()),
     ]);
-    let folded = Folded::of(&insert, &batch);
+    let folded = FoldedMongodbBatch::new(&insert, &batch);
     let ids = folded.changes.iter().map(|change| change.id.clone());
     assert_eq!(
         ids.collect::<Vec<_>>(),
@@ -137,15 +145,15 @@ fn documents_that_are_only_added_are_known_by_their_place_in_the_log() {
         .map(Into::into)
     );
     let payload = target(&json!({"operation": "insert"}));
-    let outcomes = Folded::of(&payload, &batch).outcomes(&[Outcome::Written]);
+    let outcomes = FoldedMongodbBatch::new(&payload, &batch).outcomes(&[RecordOutcome::Written]);
     assert!(reason(&outcomes[1]).contains("a delete is no document to add"));
 }
 
 #[test]
-fn what_cannot_be_a_document_is_refused_alone_with_the_reason() {
+fn invalid_document_is_rejected_individually_with_reason() {
     let columns = |id_type| target(&json!({"id": "{payload.id}", "id_type": id_type}));
     let (ids, numbers) = (columns("object_id"), columns("number"));
-    for (target, text, part) in [
+    for (target, text, expected_text) in [
         (&ids, r#"{"id":"5e56"}"#, "24 hexadecimal digits"),
         (&ids, r#"{"id":"5e56aabbccddeeff00112233"}"#, ""),
         (&numbers, r#"{"id":"x"}"#, "a whole number"),
@@ -156,12 +164,12 @@ fn what_cannot_be_a_document_is_refused_alone_with_the_reason() {
         (&target(&json!({"document": "text"})), "[1]", ""),
     ] {
         let batch = batch([Message::new("m", text)]);
-        let folded = Folded::of(target, &batch);
-        let written = vec![Outcome::Written; folded.changes.len()];
+        let folded = FoldedMongodbBatch::new(target, &batch);
+        let written = vec![RecordOutcome::Written; folded.changes.len()];
         let outcomes = folded.outcomes(&written);
         let reason = reason(&outcomes[0]);
         assert!(
-            reason.contains(part) && part.is_empty() == reason.is_empty(),
+            reason.contains(expected_text) && expected_text.is_empty() == reason.is_empty(),
             "{text}: {reason}"
         );
     }

@@ -1,7 +1,8 @@
-//! Bounds the memory that the pages of a Parquet file decompress to (I9).
+//! Limits the memory used to decompress the pages of a Parquet file (I9).
 //!
-//! The library allocates whatever a page header claims, up to 2 GiB for each column, and inflates gzip without any limit. It reads
-//! every page header through `ChunkReader::get_read` and every page through `get_bytes`, so both are checked here first.
+//! The library allocates whatever size a page header claims, up to 2 GiB per column, and inflates
+//! gzip without a limit. It reads every page header through `ChunkReader::get_read` and every page
+//! through `get_bytes`, so both are checked here first.
 
 use std::{
     io::{self, Read as _},
@@ -20,14 +21,15 @@ use parquet::{
     },
 };
 
-/// Most bytes that the largest pages of all columns may take together: the reader holds a page of each.
-const PAGES_BYTES_MAX: u64 = 512 << 20;
-/// Deflate expands by this factor at most.
-const GZIP_RATIO_MAX: u64 = 1032;
+/// Maximum combined size of the largest page of each column, since the reader holds one page per
+/// column.
+const MAX_PAGES_BYTES: u64 = 512 << 20;
+/// Maximum expansion ratio of deflate.
+const MAX_GZIP_RATIO: u64 = 1032;
 /// Two Thrift fields of type `i32`.
 const HEADER_PREFIX_BYTES: u64 = 12;
 
-/// Where one column of one row group is stored.
+/// The byte range of one column in one row group.
 struct ColumnChunk {
     start: u64,
     end: u64,
@@ -39,11 +41,11 @@ struct BoundedPages<R> {
     file: R,
     /// Ordered by offset.
     chunks: Vec<ColumnChunk>,
-    /// The largest page so far, by column.
+    /// Size of the largest page seen so far, per column.
     largest: Mutex<Vec<u64>>,
 }
 
-/// Opens a file.
+/// Opens a Parquet file with page size limits enforced.
 pub(super) fn open<R: ChunkReader + 'static>(file: R) -> Result<Box<dyn FileReader>> {
     let metadata = ParquetMetaDataReader::new().parse_and_finish(&file)?;
     let mut chunks = Vec::new();
@@ -64,7 +66,7 @@ pub(super) fn open<R: ChunkReader + 'static>(file: R) -> Result<Box<dyn FileRead
     let overlaps = chunks.windows(2).any(|pair| pair[0].start == pair[1].start);
     if overlaps || chunks.iter().any(|chunk| chunk.end > file.len()) {
         return Err(ParquetError::General(
-            "its column chunks overlap, or lie outside of the file".to_owned(),
+            "its column chunks overlap or extend beyond the file".to_owned(),
         ));
     }
     let columns = metadata.file_metadata().schema_descr().num_columns();
@@ -91,8 +93,8 @@ impl<R> BoundedPages<R> {
             Some(known) if *known < bytes => *known = bytes,
             _ => return Ok(()),
         }
-        if largest.iter().sum::<u64>() > PAGES_BYTES_MAX {
-            let limit = PAGES_BYTES_MAX >> 20;
+        if largest.iter().sum::<u64>() > MAX_PAGES_BYTES {
+            let limit = MAX_PAGES_BYTES >> 20;
             return Err(ParquetError::General(format!(
                 "its pages decompress to more than {limit} MiB; write it with smaller pages or row groups"
             )));
@@ -119,7 +121,7 @@ impl<R: ChunkReader> ChunkReader for BoundedPages<R> {
                 .read_to_end(&mut prefix)?;
             let bytes = uncompressed_size(&prefix);
             let bytes = bytes
-                .ok_or_else(|| ParquetError::General("a page header is damaged".to_owned()))?;
+                .ok_or_else(|| ParquetError::General("a page header is corrupt".to_owned()))?;
             self.reserve(chunk.column, bytes)?;
         }
         self.file.get_read(start)
@@ -129,13 +131,13 @@ impl<R: ChunkReader> ChunkReader for BoundedPages<R> {
         let page = self.file.get_bytes(start, length)?;
         // The header may understate the size. Levels can precede the compressed data.
         if let Some(chunk) = self.chunk_at(start).filter(|chunk| chunk.is_gzip)
-            && length as u64 * GZIP_RATIO_MAX > PAGES_BYTES_MAX / 8
+            && length as u64 * MAX_GZIP_RATIO > MAX_PAGES_BYTES / 8
             && let Some(at) = memchr::memmem::find(&page, &[0x1f, 0x8b, 8])
         {
-            let mut inflated = MultiGzDecoder::new(&page[at..]).take(PAGES_BYTES_MAX + 1);
-            // The library reports damaged data itself.
+            let mut inflated = MultiGzDecoder::new(&page[at..]).take(MAX_PAGES_BYTES + 1);
+            // The library reports corrupt data itself.
             io::copy(&mut inflated, &mut io::sink()).ok();
-            self.reserve(chunk.column, PAGES_BYTES_MAX + 1 - inflated.limit())?;
+            self.reserve(chunk.column, MAX_PAGES_BYTES + 1 - inflated.limit())?;
         }
         Ok(page)
     }

@@ -1,52 +1,58 @@
-//! The rows of a batch, put part by part.
+//! Writes a batch's rows in parts, to isolate a rejected row.
 
 use std::ops::Range;
 
 use async_trait::async_trait;
-use hermod_sdk::{Operation, Record};
+use hermod_sdk::{Operation, SinkRecord};
 
 use crate::{
-    postgres::sink::{row::Rows, session::Session},
-    sql::{failure::Failure, narrow::Parts},
+    postgres::sink::{row::EncodedCopyRows, session::PgSinkSession},
+    sql::{bisect::BisectTransaction, error::SqlTransactionError},
 };
 
-/// Encoded rows and the transaction that takes them.
-pub(super) struct Loaded<'a> {
-    pub(super) session: &'a Session,
-    pub(super) records: &'a [&'a Record],
-    pub(super) rows: &'a Rows,
+/// Encoded rows and the session whose transaction receives them.
+pub(super) struct PgBatchParts<'a> {
+    pub(super) session: &'a PgSinkSession,
+    pub(super) records: &'a [&'a SinkRecord],
+    pub(super) rows: &'a EncodedCopyRows,
     pub(super) staged: bool,
 }
 
 #[async_trait]
-impl Parts for Loaded<'_> {
+impl BisectTransaction for PgBatchParts<'_> {
     fn len(&self) -> usize {
         self.rows.len()
     }
 
-    async fn execute(&mut self, sql: &str) -> Result<(), Failure> {
+    async fn execute(&mut self, sql: &str) -> Result<(), SqlTransactionError> {
         Ok(self.session.client.batch_execute(sql).await?)
     }
 
-    async fn put(&mut self, part: Range<usize>) -> Result<(), Failure> {
-        self.session.put_part(self.rows, part, self.staged).await?;
+    async fn write_range(&mut self, part: Range<usize>) -> Result<(), SqlTransactionError> {
+        self.session
+            .write_part(self.rows, part, self.staged)
+            .await?;
         if let Some(staged) = &self.session.staged {
             self.session.client.execute(&staged.clear, &[]).await?;
         }
         Ok(())
     }
 
-    async fn put_none(&mut self, _like: usize) -> Result<(), Failure> {
-        self.put(0..0).await
+    async fn write_empty(&mut self, _like: usize) -> Result<(), SqlTransactionError> {
+        self.write_range(0..0).await
     }
 
-    fn are_alike(&self, one: usize, other: usize) -> bool {
-        let is_delete = |at: usize| self.records[at].message.operation == Operation::Delete;
+    fn is_same_operation(&self, one: usize, other: usize) -> bool {
+        let is_delete = |index: usize| self.records[index].message.operation == Operation::Delete;
         is_delete(one) == is_delete(other)
     }
 
-    fn fills(&self, _row: usize, table: &str, column: &str) -> bool {
+    fn supplies_column(&self, _row: usize, table: &str, column: &str) -> bool {
         let target = &self.session.target;
-        table != target.table || target.columns.iter().any(|known| known.name == column)
+        table != target.table
+            || target
+                .columns
+                .iter()
+                .any(|target_column| target_column.name == column)
     }
 }

@@ -1,148 +1,156 @@
-//! The transaction itself, with as few round trips as it takes: one to lock the token and begin the copy, one for
-//! the rows, the token and the commit.
+//! The load transaction, in as few round trips as possible: one to lock the offset and start the
+//! COPY, and one for the rows, the offset and the commit.
 
 use std::{ops::Range, pin::Pin, pin::pin};
 
 use bytes::Bytes;
 use futures_util::SinkExt as _;
-use hermod_sdk::{Batch, ConnectorError, Position, Record, Written};
+use hermod_sdk::{Batch, ConnectorError, Position, SinkRecord, SinkWriteResult};
 use tokio::task::yield_now;
 use tokio_postgres::{CopyInSink, Error, Statement};
 
-use super::parts::Loaded;
+use super::parts::PgBatchParts;
 use crate::{
     postgres::{
-        failure::connector_error,
+        error::connector_error,
         sink::{
-            row::{Missing, Rows},
-            session::{Session, Staged},
+            row::{EncodedCopyRows, MissingFields},
+            session::{PgSinkSession, StagingStatements},
         },
     },
     sql::{
-        blame::Blame,
-        failure::Failure,
-        narrow::narrow,
-        outcome::{Reached, Refused, new_token, number_start, written},
-        token::Held,
+        bisect::bisect,
+        error::SqlTransactionError,
+        fault::FaultAttribution,
+        offset::LockedSqlOffset,
+        outcome::{
+            RejectedSqlRecord, TransactionProgress, batch_outcome, offset_to_commit,
+            seq_group_start,
+        },
     },
 };
 
-/// How much is handed to the connection at once.
+/// Size of the chunks passed to the connection.
 const CHUNK_BYTES: usize = 256 << 10;
 
-impl Session {
-    /// Writes all records, or none of them and returns the refusal.
+impl PgSinkSession {
+    /// Writes all records, or writes none and returns the rejection.
     pub(super) async fn attempt_whole(
         &self,
         batch: &Batch,
-        staged: Option<&Staged>,
-    ) -> Result<Written, Failure> {
+        staged: Option<&StagingStatements>,
+    ) -> Result<SinkWriteResult, SqlTransactionError> {
         let copy = staged.map_or(&self.copy, |staged| &staged.copy);
-        let all: Vec<&Record> = batch.records.iter().collect();
-        // Most often none is written yet: they are encoded while the server begins.
-        let early = async {
+        let all: Vec<&SinkRecord> = batch.records.iter().collect();
+        // Usually no record has been written before, so encode them all while the server starts the
+        // transaction.
+        let encoded_early = async {
             yield_now().await;
             self.encode(&all, staged.is_some())
         };
-        let (held, copy, early) =
-            tokio::join!(biased; self.begin(batch), self.copy_in(copy), early);
-        let held = held?;
+        let (offset, copy, encoded_early) =
+            tokio::join!(biased; self.begin(batch), self.copy_in(copy), encoded_early);
+        let offset = offset?;
         let mut copy = pin!(copy?);
-        let fresh = held.fresh(batch);
-        let (rows, refused) = if fresh.len() == all.len() {
-            early
+        let unwritten = offset.unwritten(batch);
+        let (rows, rejected) = if unwritten.len() == all.len() {
+            encoded_early
         } else {
-            self.encode(&fresh, staged.is_some())
+            self.encode(&unwritten, staged.is_some())
         };
-        if staged.is_none() && rows.missing == Missing::Default {
-            pour(copy.as_mut(), Bytes::new()).await?;
-            return Err(Failure::Detour);
+        if staged.is_none() && rows.missing == MissingFields::Default {
+            send_copy_data(copy.as_mut(), Bytes::new()).await?;
+            return Err(SqlTransactionError::NeedsFallback);
         }
-        let reached = Reached {
+        let reached = TransactionProgress {
             count: rows.len(),
-            refused,
+            rejected,
         };
         let bytes = rows.slice(0..rows.len());
-        let Some((last, position)) = new_token(batch, held.last, &fresh, &reached) else {
-            pour(copy.as_mut(), Bytes::new()).await?;
+        let Some((last, position)) = offset_to_commit(batch, offset.last, &unwritten, &reached)
+        else {
+            send_copy_data(copy.as_mut(), Bytes::new()).await?;
             self.client.batch_execute("ROLLBACK").await?;
-            return Ok(written(batch, held.last, &reached));
+            return Ok(batch_outcome(batch, offset.last, &reached));
         };
-        let (delete, merge) = staged.map_or((None, None), |staged| staged.moves(&rows));
-        // Sent together. Where one of them fails, the rest fail too, and the commit becomes a rollback.
-        let (poured, deleted, merged, committed) = tokio::join!(
+        let (delete, merge) = staged.map_or((None, None), |staged| staged.statements_for(&rows));
+        // Pipelined. If one statement fails, the rest fail too, and the commit becomes a rollback.
+        let (copied, deleted, merged, committed) = tokio::join!(
             biased;
-            pour(copy.as_mut(), bytes),
+            send_copy_data(copy.as_mut(), bytes),
             self.run(delete),
             self.run(merge),
             self.commit(batch, last, position),
         );
-        poured?;
+        copied?;
         deleted?;
         merged?;
         committed?;
-        Ok(written(batch, held.last, &reached))
+        Ok(batch_outcome(batch, offset.last, &reached))
     }
 
-    /// Writes the records before the one that the server refuses.
+    /// Writes the records that precede the one that the server rejects.
     pub(super) async fn attempt_narrow(
         &self,
         batch: &Batch,
-        blame: &mut Blame,
-    ) -> Result<Written, Failure> {
-        let held = self.begin(batch).await?;
-        let fresh = held.fresh(batch);
+        blame: &mut FaultAttribution,
+    ) -> Result<SinkWriteResult, SqlTransactionError> {
+        let offset = self.begin(batch).await?;
+        let unwritten = offset.unwritten(batch);
         let staged = self.staged.is_some();
-        let (rows, refused) = self.encode(&fresh, staged);
-        // A deferred constraint would speak up at the commit only, without saying which row it means.
+        let (rows, rejected) = self.encode(&unwritten, staged);
+        // A deferred constraint would fail only at commit, without identifying the row.
         self.client
             .batch_execute("SET CONSTRAINTS ALL IMMEDIATE")
             .await?;
-        let mut parts = Loaded {
+        let mut parts = PgBatchParts {
             session: self,
-            records: &fresh,
+            records: &unwritten,
             rows: &rows,
             staged,
         };
-        let reached = match narrow(&mut parts, &fresh, blame).await? {
+        let reached = match bisect(&mut parts, &unwritten, blame).await? {
             Some(reached) => reached,
-            None => Reached {
+            None => TransactionProgress {
                 count: rows.len(),
-                refused,
+                rejected,
             },
         };
-        match new_token(batch, held.last, &fresh, &reached) {
+        match offset_to_commit(batch, offset.last, &unwritten, &reached) {
             Some((last, position)) => self.commit(batch, last, position).await?,
             None => self.client.batch_execute("ROLLBACK").await?,
         }
-        Ok(written(batch, held.last, &reached))
+        Ok(batch_outcome(batch, offset.last, &reached))
     }
 
-    /// Begins a transaction and locks the token's row.
-    async fn begin(&self, batch: &Batch) -> Result<Held, Failure> {
+    /// Starts a transaction and locks the offset row.
+    async fn begin(&self, batch: &Batch) -> Result<LockedSqlOffset, SqlTransactionError> {
         let owner = (&*self.workflow, &*self.sink);
-        Ok(self.token.begin(&self.client, owner, batch).await?)
+        Ok(self
+            .offset_statements
+            .begin(&self.client, owner, batch)
+            .await?)
     }
 
-    /// Writes the token in the data's own transaction, and commits.
+    /// Updates the offset in the same transaction as the data, and commits.
     async fn commit(
         &self,
         batch: &Batch,
         last: u64,
         position: Option<&Position>,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), SqlTransactionError> {
         let owner = (&*self.workflow, &*self.sink);
-        let token = &self.token;
+        let token = &self.offset_statements;
         token
             .commit(&self.client, owner, batch, last, position)
             .await
     }
 
-    /// Begins a copy. No row is sent yet, so an error is about the table; and after it, the client library is out of
-    /// step with the server, so the connection cannot be used again.
+    /// Starts a COPY. No row has been sent yet, so any error concerns the table. After an error the
+    /// driver is out of sync with the server, so the connection cannot be reused.
     async fn copy_in(&self, statement: &Statement) -> Result<CopyInSink<Bytes>, ConnectorError> {
-        let begun = self.client.copy_in(statement).await;
-        begun.map_err(connector_error)
+        let started = self.client.copy_in(statement).await;
+        started.map_err(connector_error)
     }
 
     async fn run(&self, statement: Option<&Statement>) -> Result<(), Error> {
@@ -152,30 +160,35 @@ impl Session {
         Ok(())
     }
 
-    /// Encodes the records before the number of the first that cannot be encoded.
-    fn encode(&self, fresh: &[&Record], staged: bool) -> (Rows, Option<Refused>) {
-        let (mut rows, reason) = Rows::encode(&self.target, fresh, staged);
+    /// Encodes the records up to the first one that cannot be encoded, excluding any that share its
+    /// sequence number.
+    fn encode(
+        &self,
+        unwritten: &[&SinkRecord],
+        staged: bool,
+    ) -> (EncodedCopyRows, Option<RejectedSqlRecord>) {
+        let (mut rows, reason) = EncodedCopyRows::encode(&self.target, unwritten, staged);
         let index = rows.len();
-        let refused = reason.map(|reason| Refused { index, reason });
-        if refused.is_some() {
-            rows.truncate(number_start(fresh, index));
+        let rejected = reason.map(|reason| RejectedSqlRecord { index, reason });
+        if rejected.is_some() {
+            rows.truncate(seq_group_start(unwritten, index));
         }
-        (rows, refused)
+        (rows, rejected)
     }
 
-    /// Puts some rows into the table, in the transaction that is open.
-    pub(super) async fn put_part(
+    /// Writes a range of rows in the open transaction.
+    pub(super) async fn write_part(
         &self,
-        rows: &Rows,
+        rows: &EncodedCopyRows,
         part: Range<usize>,
         staged: bool,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), SqlTransactionError> {
         let staged = self.staged.as_ref().filter(|_| staged);
         let copy = staged.map_or(&self.copy, |staged| &staged.copy);
         let mut copy = pin!(self.copy_in(copy).await?);
-        pour(copy.as_mut(), rows.slice(part)).await?;
+        send_copy_data(copy.as_mut(), rows.slice(part)).await?;
         if let Some(staged) = staged {
-            let (delete, merge) = staged.moves(rows);
+            let (delete, merge) = staged.statements_for(rows);
             self.run(delete).await?;
             self.run(merge).await?;
         }
@@ -183,8 +196,8 @@ impl Session {
     }
 }
 
-/// Sends a copy's rows and ends it.
-pub(in crate::postgres::sink) async fn pour(
+/// Sends the rows of a COPY and finishes it.
+pub(in crate::postgres::sink) async fn send_copy_data(
     mut copy: Pin<&mut CopyInSink<Bytes>>,
     mut bytes: Bytes,
 ) -> Result<(), Error> {

@@ -1,19 +1,20 @@
-//! What the server's catalog says of a table.
+//! Reads table definitions from the catalog.
 
 use hermod_sdk::{Column, ConnectorError, ErrorKind};
 use tokio_postgres::{Client, Row};
 
-use super::kind;
+use super::types;
 use crate::{
-    postgres::{failure::connector_error, name::quoted},
+    postgres::{error::connector_error, name::quoted},
     sql::{
         self,
-        name::Name,
-        table::{Table, Written},
+        name::SqlTableName,
+        table::{ColumnWritability, SqlTargetTable},
     },
 };
 
-/// Columns in their order. A domain is written like the type below it; what older servers do not know is read through JSON.
+/// Queries a table's columns in order. Domains resolve to their base type. Catalog columns that
+/// older servers lack are read through JSON.
 const COLUMNS: &str = "\
     SELECT a.attname::text AS name, format_type(base.oid, base.modifier) AS native, \
     quote_ident(n.nspname) || '.' || quote_ident(t.typname) AS type_name, \
@@ -37,7 +38,7 @@ const COLUMNS: &str = "\
     LEFT JOIN pg_type e ON e.oid = t.typelem AND t.typcategory = 'A' \
     WHERE a.attrelid = $1::oid AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum";
 
-/// Unique indexes that can tell rows apart, the primary key first; a deferred one cannot.
+/// Queries the unique indexes, primary key first. A deferrable index cannot serve as the key.
 const KEYS: &str = "\
     SELECT c.relname::text AS name, bool_and(a.attnotnull) AND i.indimmediate AS is_key, \
     array_agg(a.attname::text ORDER BY k.at) AS columns \
@@ -52,11 +53,11 @@ const PARENTS: &str = "\
     SELECT n.nspname::text, c.relname::text FROM pg_constraint f JOIN pg_class c ON c.oid = f.confrelid \
     JOIN pg_namespace n ON n.oid = c.relnamespace WHERE f.contype = 'f' AND f.conrelid = $1::oid";
 
-/// Looks at a table; `None` if it is not there.
+/// Describes a table. Returns `None` if it does not exist.
 pub(in crate::postgres::sink) async fn describe(
     client: &Client,
-    name: &Name,
-) -> Result<Option<Table>, ConnectorError> {
+    name: &SqlTableName,
+) -> Result<Option<SqlTargetTable>, ConnectorError> {
     let query = "SELECT c.oid, n.nspname::text, c.relkind::text, c.relpersistence::text, row_security_active(c.oid) \
                  FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace WHERE c.oid = to_regclass($1)";
     let found = client.query_opt(query, &[&name.quoted(quoted)]).await;
@@ -66,41 +67,40 @@ pub(in crate::postgres::sink) async fn describe(
     let schema: String = found.try_get(1).map_err(connector_error)?;
     let relation: &str = found.try_get(2).map_err(connector_error)?;
     let persistence: &str = found.try_get(3).map_err(connector_error)?;
-    let refused = |message, mend| {
+    let config_error = |message, remedy| {
         let error = ConnectorError::new(ErrorKind::Auth, message);
-        Err(ConnectorError::with_mend(error, mend))
+        Err(ConnectorError::with_mend(error, remedy))
     };
     if !matches!(relation, "r" | "p") {
         let message = format!("`{name}` is not a table");
-        return refused(message, "name a table with `table`".to_owned());
+        return config_error(message, "set `table` to the name of a table".to_owned());
     }
     let sql = format!("{}.{}", quoted(&schema), quoted(&name.table));
     // I3: a confirmed row must survive a crash of the server.
     if persistence == "u" {
-        let message =
-            format!("a crash of the server would empty the table `{name}`: it is UNLOGGED");
-        return refused(message, format!("ALTER TABLE {sql} SET LOGGED"));
+        let message = format!("the table `{name}` is UNLOGGED, so a server crash would empty it");
+        return config_error(message, format!("ALTER TABLE {sql} SET LOGGED"));
     }
     let id: u32 = found.try_get(0).map_err(connector_error)?;
     let columns = client.query(COLUMNS, &[&id]).await;
     let columns: Result<Vec<_>, _> = columns
         .map_err(connector_error)?
         .iter()
-        .map(column)
+        .map(parse_column)
         .collect();
-    let name = Name {
+    let name = SqlTableName {
         schema: Some(schema),
         table: name.table.clone(),
     };
-    let mut table = Table::new(name, sql, columns.map_err(connector_error)?);
-    table.takes_bulk = !found.try_get::<_, bool>(4).map_err(connector_error)?;
+    let mut table = SqlTargetTable::new(name, sql, columns.map_err(connector_error)?);
+    table.allows_bulk_load = !found.try_get::<_, bool>(4).map_err(connector_error)?;
     let mut has_key = false;
     for row in client.query(KEYS, &[&id]).await.map_err(connector_error)? {
         if row.get("is_key") && !has_key {
             has_key = true;
             table = table.with_key(&row.get::<_, Vec<String>>("columns"));
         } else {
-            table.uniques.push(row.get("name"));
+            table.unique_indexes.push(row.get("name"));
         }
     }
     let parents = client.query(PARENTS, &[&id]).await;
@@ -113,25 +113,25 @@ pub(in crate::postgres::sink) async fn describe(
     Ok(Some(table))
 }
 
-fn column(row: &Row) -> Result<sql::table::Column, tokio_postgres::Error> {
-    let kind = kind::of(row.try_get("kind")?, row.try_get("category")?);
-    let mut is = Column::new(row.try_get::<_, String>("name")?, kind);
-    is.list = row.try_get("is_list")?;
-    is.nullable = !row.try_get::<_, bool>("is_required")?;
+fn parse_column(row: &Row) -> Result<sql::table::SqlTableColumn, tokio_postgres::Error> {
+    let kind = types::column_kind(row.try_get("kind")?, row.try_get("category")?);
+    let mut definition = Column::new(row.try_get::<_, String>("name")?, kind);
+    definition.list = row.try_get("is_list")?;
+    definition.nullable = !row.try_get::<_, bool>("is_required")?;
     let length: Option<i32> = row.try_get("length")?;
     let digits: Option<i32> = row.try_get("digits")?;
-    is.size = length.or(digits).and_then(|size| u32::try_from(size).ok());
+    definition.size = length.or(digits).and_then(|size| u32::try_from(size).ok());
     if kind == hermod_sdk::ColumnKind::Decimal {
-        is.scale = row.try_get("places")?;
+        definition.scale = row.try_get("places")?;
     }
-    is.native = row.try_get::<_, String>("native")?.into();
-    let mut column = sql::table::Column::new(is, row.try_get("type_name")?);
-    column.is_nested = column.is.list || row.try_get("is_composite")?;
+    definition.native = row.try_get::<_, String>("native")?.into();
+    let mut column = sql::table::SqlTableColumn::new(definition, row.try_get("type_name")?);
+    column.is_nested = column.spec.list || row.try_get("is_composite")?;
     column.has_default = row.try_get("has_default")?;
     if row.try_get("is_generated")? {
-        column.written = Written::Never;
+        column.writability = ColumnWritability::Never;
     } else if row.try_get::<_, &str>("identity")? == "a" {
-        column.written = Written::Once;
+        column.writability = ColumnWritability::Once;
     }
     Ok(column)
 }

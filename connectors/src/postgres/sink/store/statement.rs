@@ -1,4 +1,4 @@
-//! Statements that do a step at once: the values of each column come as one array.
+//! Set-based statements that apply a whole write step, with one array parameter per column.
 
 use std::error::Error;
 
@@ -6,27 +6,27 @@ use bytes::BytesMut;
 use hermod_sdk::ColumnKind;
 use tokio_postgres::types::{Format, IsNull, ToSql, Type, to_sql_checked};
 
-use super::spelling::array;
+use super::encoding::column_array;
 use crate::{
     postgres::name::quoted,
     sql::{
-        fold::{Action, Step},
-        history::{self, Spelling},
-        table::{Column, Written},
+        coalesce::{SqlStatementKind, SqlWriteStep},
+        history::{self, HistorySqlDialect},
+        table::{ColumnWritability, SqlTableColumn},
     },
 };
 
-/// A statement with its values.
-pub(super) struct Prepared {
+/// A statement with its parameters.
+pub(super) struct PgBoundStatement {
     pub(super) sql: String,
-    pub(super) values: Vec<Literal>,
+    pub(super) values: Vec<PgTextParam>,
 }
 
-/// A value as the text that its type reads.
+/// A parameter in text format.
 #[derive(Debug)]
-pub(super) struct Literal(String);
+pub(super) struct PgTextParam(String);
 
-impl ToSql for Literal {
+impl ToSql for PgTextParam {
     fn to_sql(
         &self,
         _type: &Type,
@@ -47,108 +47,121 @@ impl ToSql for Literal {
     to_sql_checked!();
 }
 
-/// Copies rows into the table itself.
-pub(super) fn copy_sql(step: &Step<'_>) -> String {
+/// Returns the COPY directly into the target table.
+pub(super) fn copy_sql(step: &SqlWriteStep<'_>) -> String {
     let names = names(step, |_| true);
     format!("COPY {} ({names}) FROM STDIN", step.table.sql)
 }
 
-/// Empties tables together.
-pub(super) fn truncate(steps: &[&Step<'_>]) -> Prepared {
+/// Returns one TRUNCATE for several tables.
+pub(super) fn truncate(steps: &[&SqlWriteStep<'_>]) -> PgBoundStatement {
     let tables: Vec<_> = steps.iter().map(|step| &*step.table.sql).collect();
     let restarts = steps
         .iter()
-        .any(|step| step.action == Action::Truncate { restart: true });
+        .any(|step| step.action == SqlStatementKind::Truncate { restart: true });
     let end = if restarts { " RESTART IDENTITY" } else { "" };
-    Prepared {
+    PgBoundStatement {
         sql: format!("TRUNCATE {}{end}", tables.join(", ")),
         values: Vec::new(),
     }
 }
 
-/// Returns the statements of a step that has rows.
-pub(super) fn prepared(step: &Step<'_>) -> Result<Vec<Prepared>, String> {
+/// Returns the statements for a step that has rows.
+pub(super) fn step_statements(step: &SqlWriteStep<'_>) -> Result<Vec<PgBoundStatement>, String> {
     let table = &step.table.sql;
-    let from = from(step);
-    let equal = list(step, " AND ", is_key, |at, name, _| {
-        format!("t.{name} = {}", value(step, at))
+    let from = unnest_sql(step);
+    let join_condition = join_columns(step, " AND ", is_key, |index, name, _| {
+        format!("t.{name} = {}", value(step, index))
     });
-    let set = list(step, ", ", is_set, |at, name, _| {
-        format!("{name} = {}", value(step, at))
+    let set = join_columns(step, ", ", is_updatable, |index, name, _| {
+        format!("{name} = {}", value(step, index))
     });
-    let update = format!("UPDATE {table} t SET {set} FROM {from} WHERE {equal}");
+    let update = format!("UPDATE {table} t SET {set} FROM {from} WHERE {join_condition}");
     let insert = insert(step, &from);
     let sql = match step.action {
-        Action::Truncate { .. } => Vec::new(),
-        Action::Delete => vec![format!("DELETE FROM {table} t USING {from} WHERE {equal}")],
-        Action::Insert => vec![insert],
-        Action::Upsert => {
-            let set = list(step, ", ", is_set, |_, name, _| {
+        SqlStatementKind::Truncate { .. } => Vec::new(),
+        SqlStatementKind::Delete => vec![format!(
+            "DELETE FROM {table} t USING {from} WHERE {join_condition}"
+        )],
+        SqlStatementKind::Insert => vec![insert],
+        SqlStatementKind::Upsert => {
+            let set = join_columns(step, ", ", is_updatable, |_, name, _| {
                 format!("{name} = EXCLUDED.{name}")
             });
             let action = match &*set {
                 "" => "DO NOTHING".to_owned(),
                 set => format!("DO UPDATE SET {set}"),
             };
-            // Only the chosen key: who has the unique value of another row is refused.
+            // Only the configured key is a conflict target. A row that violates another unique
+            // constraint is rejected.
             let keys = names(step, is_key);
             vec![format!("{insert} ON CONFLICT ({keys}) {action}")]
         }
-        // `ON CONFLICT` wants a value for every column that is NOT NULL, even if it only updates.
-        Action::Patch => {
-            let insert = format!("{insert} WHERE NOT EXISTS (SELECT FROM {table} t WHERE {equal})");
+        // `ON CONFLICT` requires a value for every NOT NULL column, even when it only updates.
+        SqlStatementKind::Patch => {
+            let insert =
+                format!("{insert} WHERE NOT EXISTS (SELECT FROM {table} t WHERE {join_condition})");
             let update = Some(update).filter(|_| !set.is_empty());
             update.into_iter().chain([insert]).collect()
         }
-        Action::Version | Action::End => {
-            history::statements(step, &Rows { step, rows: from }).unwrap_or_default()
+        SqlStatementKind::AddVersion | SqlStatementKind::CloseVersion => {
+            history::statements(step, &PgHistoryDialect { step, rows: from }).unwrap_or_default()
         }
-        Action::Update if set.is_empty() => Vec::new(),
-        Action::Update => vec![update],
+        SqlStatementKind::Update if set.is_empty() => Vec::new(),
+        SqlStatementKind::Update => vec![update],
     };
     sql.into_iter()
         .map(|sql| {
-            let values = step.columns.iter().map(|at| array(step, *at).map(Literal));
+            let values = step
+                .columns
+                .iter()
+                .map(|index| column_array(step, *index).map(PgTextParam));
             let values = values.collect::<Result<_, String>>()?;
-            Ok(Prepared { sql, values })
+            Ok(PgBoundStatement { sql, values })
         })
         .collect()
 }
 
-/// Statements whose rows stand in a table of their own.
-struct Rows<'s, 'a> {
-    step: &'s Step<'a>,
+/// Builds history statements over rows that are passed as a derived table.
+struct PgHistoryDialect<'s, 'a> {
+    step: &'s SqlWriteStep<'a>,
     rows: String,
 }
 
-impl Spelling for Rows<'_, '_> {
+impl HistorySqlDialect for PgHistoryDialect<'_, '_> {
     fn name(&self, name: &str) -> String {
         quoted(name)
     }
 
-    fn value(&self, at: usize) -> String {
-        value(self.step, at)
+    fn value(&self, index: usize) -> String {
+        value(self.step, index)
     }
 
     fn rows(&self) -> &str {
         &self.rows
     }
 
-    fn update(&self, table: &str, set: &[(String, String)], meet: &str) -> String {
+    fn update(&self, table: &str, set: &[(String, String)], condition: &str) -> String {
         let set = set.iter().map(|(name, value)| format!("{name} = {value}"));
         let set = set.collect::<Vec<_>>().join(", ");
-        format!("UPDATE {table} t SET {set} FROM {} WHERE {meet}", self.rows)
+        format!(
+            "UPDATE {table} t SET {set} FROM {} WHERE {condition}",
+            self.rows
+        )
     }
 
-    fn delete(&self, table: &str, meet: &str) -> String {
-        format!("DELETE FROM {table} t USING {} WHERE {meet}", self.rows)
+    fn delete(&self, table: &str, condition: &str) -> String {
+        format!(
+            "DELETE FROM {table} t USING {} WHERE {condition}",
+            self.rows
+        )
     }
 
-    fn differs(&self, column: &Column, one: &str, other: &str) -> String {
-        // Some types have no equality.
-        let has_none =
-            column.is_nested || matches!(column.is.kind, ColumnKind::Json | ColumnKind::Other);
-        let text = if has_none { "::text" } else { "" };
+    fn differs(&self, column: &SqlTableColumn, one: &str, other: &str) -> String {
+        // Some types have no equality operator.
+        let lacks_equality =
+            column.is_nested || matches!(column.spec.kind, ColumnKind::Json | ColumnKind::Other);
+        let text = if lacks_equality { "::text" } else { "" };
         format!("{one}{text} IS DISTINCT FROM {other}{text}")
     }
 
@@ -157,19 +170,19 @@ impl Spelling for Rows<'_, '_> {
     }
 }
 
-fn overriding(step: &Step<'_>) -> &'static str {
-    // Values for identity columns are taken, whatever the table says of them.
+fn overriding(step: &SqlWriteStep<'_>) -> &'static str {
+    // Values for identity columns override the generated ones.
     let mut columns = step.columns.iter();
-    if columns.any(|at| step.table.columns[*at].written == Written::Once) {
+    if columns.any(|index| step.table.columns[*index].writability == ColumnWritability::Once) {
         " OVERRIDING SYSTEM VALUE"
     } else {
         ""
     }
 }
 
-fn insert(step: &Step<'_>, from: &str) -> String {
+fn insert(step: &SqlWriteStep<'_>, from: &str) -> String {
     let overriding = overriding(step);
-    let values = list(step, ", ", |_| true, |at, _, _| value(step, at));
+    let values = join_columns(step, ", ", |_| true, |index, _, _| value(step, index));
     format!(
         "INSERT INTO {} ({}){overriding} SELECT {values} FROM {from}",
         step.table.sql,
@@ -177,19 +190,23 @@ fn insert(step: &Step<'_>, from: &str) -> String {
     )
 }
 
-/// The rows, as a table of their own.
-fn from(step: &Step<'_>) -> String {
-    let parameter = |(place, at): (usize, &usize)| {
-        let column = &step.table.columns[*at];
+/// Returns the `unnest` expression that exposes the parameters as a table.
+fn unnest_sql(step: &SqlWriteStep<'_>) -> String {
+    let parameter = |(position, index): (usize, &usize)| {
+        let column = &step.table.columns[*index];
         let type_name = if column.is_nested {
             "pg_catalog.text"
         } else {
             &column.type_name
         };
-        format!("${}::{type_name}[]", place + 1)
+        format!("${}::{type_name}[]", position + 1)
     };
     let parameters: Vec<_> = step.columns.iter().enumerate().map(parameter).collect();
-    let names: Vec<_> = step.columns.iter().map(|at| format!("c{at}")).collect();
+    let names: Vec<_> = step
+        .columns
+        .iter()
+        .map(|index| format!("c{index}"))
+        .collect();
     format!(
         "unnest({}) AS s ({})",
         parameters.join(", "),
@@ -197,38 +214,39 @@ fn from(step: &Step<'_>) -> String {
     )
 }
 
-fn value(step: &Step<'_>, at: usize) -> String {
-    let column = &step.table.columns[at];
+fn value(step: &SqlWriteStep<'_>, index: usize) -> String {
+    let column = &step.table.columns[index];
     if column.is_nested {
-        return format!("s.c{at}::{}", column.type_name);
+        return format!("s.c{index}::{}", column.type_name);
     }
-    format!("s.c{at}")
+    format!("s.c{index}")
 }
 
-fn is_key(column: &Column) -> bool {
-    column.is.key
+fn is_key(column: &SqlTableColumn) -> bool {
+    column.spec.key
 }
 
-fn is_set(column: &Column) -> bool {
-    !column.is.key && column.written == Written::Always
+fn is_updatable(column: &SqlTableColumn) -> bool {
+    !column.spec.key && column.writability == ColumnWritability::Always
 }
 
-fn names(step: &Step<'_>, wanted: impl Fn(&Column) -> bool) -> String {
-    list(step, ", ", wanted, |_, name, _| name.to_owned())
+fn names(step: &SqlWriteStep<'_>, include: impl Fn(&SqlTableColumn) -> bool) -> String {
+    join_columns(step, ", ", include, |_, name, _| name.to_owned())
 }
 
-/// Returns one piece of SQL for each of some columns.
-fn list(
-    step: &Step<'_>,
-    between: &str,
-    wanted: impl Fn(&Column) -> bool,
-    piece: impl Fn(usize, &str, &Column) -> String,
+/// Joins one SQL fragment per selected column.
+fn join_columns(
+    step: &SqlWriteStep<'_>,
+    separator: &str,
+    include: impl Fn(&SqlTableColumn) -> bool,
+    render: impl Fn(usize, &str, &SqlTableColumn) -> String,
 ) -> String {
     let columns = step
         .columns
         .iter()
-        .map(|at| (*at, &step.table.columns[*at]));
-    let columns = columns.filter(|(_, column)| wanted(column));
-    let pieces = columns.map(|(at, column)| piece(at, &quoted(&column.is.name), column));
-    pieces.collect::<Vec<_>>().join(between)
+        .map(|index| (*index, &step.table.columns[*index]));
+    let columns = columns.filter(|(_, column)| include(column));
+    let fragments =
+        columns.map(|(index, column)| render(index, &quoted(&column.spec.name), column));
+    fragments.collect::<Vec<_>>().join(separator)
 }

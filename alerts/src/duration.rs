@@ -1,0 +1,42 @@
+//! Human-readable durations.
+
+use std::{fmt, time::Duration};
+
+/// Displays a duration in its two largest units.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct CompactDuration(pub Duration);
+
+impl fmt::Display for CompactDuration {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        const UNITS: [(&str, u64); 4] = [("d", 86_400), ("h", 3_600), ("min", 60), ("s", 1)];
+        let seconds = self.0.as_secs();
+        let first = UNITS.iter().position(|(_, unit)| seconds >= *unit);
+        let Some(first) = first else {
+            return f.write_str("0 s");
+        };
+        let mut rest = seconds;
+        let mut separator = "";
+        for (name, unit) in UNITS.iter().skip(first).take(2) {
+            if rest >= *unit {
+                write!(f, "{separator}{} {name}", rest / unit)?;
+                separator = " ";
+            }
+            rest %= unit;
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn formats_two_largest_units() {
+        let format = |seconds| CompactDuration(Duration::from_secs(seconds)).to_string();
+        assert_eq!(format(0), "0 s");
+        assert_eq!(format(61), "1 min 1 s");
+        assert_eq!(format(7_200), "2 h");
+        assert_eq!(format(90_061), "1 d 1 h");
+    }
+}

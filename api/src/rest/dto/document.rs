@@ -1,0 +1,250 @@
+//! Request and response types for sources, sinks and workflows.
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::Serialize;
+use serde_json::{Map, Value};
+
+use super::ID_PATTERN;
+use crate::platform::{DocumentDiagnostic, extended::ExtendedWorkflowStatus};
+
+/// A source or sink.
+#[derive(JsonSchema)]
+#[expect(
+    dead_code,
+    reason = "used only for its schema; stored documents keep unknown fields"
+)]
+pub(crate) struct ConnectionView {
+    /// Source or sink ID.
+    id: String,
+    /// Connector type.
+    r#type: String,
+    /// Connector configuration. Secrets appear as `{"$secret": "set"}`.
+    config: Map<String, Value>,
+    /// Object version, for use in `If-Match`.
+    etag: String,
+    /// Creation time.
+    created_at: String,
+    /// Last modification time.
+    changed_at: String,
+}
+
+/// A source or sink to save. Fields that are not listed here are stored too.
+#[derive(JsonSchema)]
+#[expect(
+    dead_code,
+    reason = "used only for its schema; stored documents keep unknown fields"
+)]
+pub(crate) struct ConnectionDraft {
+    /// Source or sink ID. Generated if omitted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(regex(pattern = ID_PATTERN))]
+    id: Option<String>,
+    /// Display name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 200))]
+    name: Option<String>,
+    /// Connector type, as listed by `GET /api/connectors`.
+    #[schemars(length(min = 1, max = 100))]
+    r#type: String,
+    /// Connector configuration. A secret that is omitted or set to `{"$secret": "set"}` keeps its
+    /// stored value; `null` removes it.
+    #[serde(default)]
+    config: Map<String, Value>,
+    /// Tags for filtering lists, as an array of strings.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    tags: Option<Value>,
+    /// The worker that the source or sink is pinned to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 100))]
+    worker_id: Option<String>,
+}
+
+/// The workflows that use a source, sink or schema.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "Users")]
+pub(crate) struct DependentWorkflows {
+    /// Workflow IDs.
+    pub(crate) workflows: Vec<String>,
+}
+
+/// A workflow.
+#[derive(JsonSchema)]
+#[expect(
+    dead_code,
+    reason = "used only for its schema; stored documents keep unknown fields"
+)]
+pub(crate) struct WorkflowView {
+    /// Workflow ID.
+    id: String,
+    /// Whether the workflow should be running.
+    active: bool,
+    /// Whether the workflow is draining: it accepts no new messages and stops once everything has
+    /// been delivered.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    draining: Option<bool>,
+    /// Workflow version, incremented on each save.
+    version: u64,
+    /// The lease owner, identified by node and process start. Absent if there is no lease.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    owner_id: Option<String>,
+    /// The owner's name, if known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    owner: Option<String>,
+    /// When the lease expires unless it is renewed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    lease_until: Option<String>,
+    /// The lease epoch, which increases monotonically.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    epoch: Option<u64>,
+    /// Runtime status.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    status: Option<ExtendedWorkflowStatus>,
+    /// Object version, for use in `If-Match`.
+    etag: String,
+    /// Creation time.
+    created_at: String,
+    /// Last modification time.
+    changed_at: String,
+    /// The user who last modified the workflow.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    changed_by: Option<String>,
+}
+
+/// All workflows, with the display names of the sources and sinks that their statuses refer to.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "Overview")]
+pub(crate) struct OverviewResponse {
+    /// The workflows.
+    pub(crate) data: Vec<WorkflowOverviewEntry>,
+    /// Source names by ID. Unnamed sources are omitted.
+    pub(crate) sources: BTreeMap<String, String>,
+    /// Sink names by ID. Unnamed sinks are omitted.
+    pub(crate) sinks: BTreeMap<String, String>,
+}
+
+/// A workflow's entry in the overview.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "WorkflowBrief")]
+pub(crate) struct WorkflowOverviewEntry {
+    /// Workflow ID.
+    pub(crate) id: String,
+    /// Display name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) name: Option<String>,
+    /// Whether the workflow should be running.
+    pub(crate) active: bool,
+    /// Runtime status.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) status: Option<ExtendedWorkflowStatus>,
+}
+
+/// A workflow to save. Fields that are not listed here are stored too.
+#[derive(JsonSchema)]
+#[expect(
+    dead_code,
+    reason = "used only for its schema; stored documents keep unknown fields"
+)]
+pub(crate) struct WorkflowDraft {
+    /// Workflow ID. Generated if omitted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(regex(pattern = ID_PATTERN))]
+    id: Option<String>,
+    /// Display name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 200))]
+    name: Option<String>,
+    /// Whether to start a new workflow immediately. For an existing workflow, use the start and
+    /// stop operations.
+    #[serde(default)]
+    active: bool,
+    /// The steps of the workflow graph.
+    #[schemars(length(max = 1000))]
+    nodes: Vec<Map<String, Value>>,
+    /// The edges of the workflow graph.
+    #[serde(default)]
+    #[schemars(length(max = 5000))]
+    edges: Vec<Map<String, Value>>,
+    /// Tags for filtering lists, as an array of strings.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    tags: Option<Value>,
+    /// Annotations on the graph, as an array of objects with `id`, `text` and `position`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    notes: Option<Value>,
+    /// The worker that the workflow is pinned to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 100))]
+    worker_id: Option<String>,
+    /// The sink that receives dead letters.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 100))]
+    dead_letter_sink_id: Option<String>,
+}
+
+/// A bundle: a workflow together with the sources and sinks that it uses.
+#[derive(JsonSchema)]
+#[schemars(deny_unknown_fields)]
+#[expect(
+    dead_code,
+    reason = "used only for its schema; stored documents keep unknown fields"
+)]
+pub(crate) struct BundleDraft {
+    /// The workflow.
+    workflow: WorkflowDraft,
+    /// The workflow's sources, each with its ID.
+    #[serde(default)]
+    #[schemars(length(max = 80))]
+    sources: Vec<ConnectionDraft>,
+    /// The workflow's sinks, each with its ID.
+    #[serde(default)]
+    #[schemars(length(max = 80))]
+    sinks: Vec<ConnectionDraft>,
+    /// The schemas that the workflow uses, each with its `name`, and its `version` if the workflow
+    /// pins one.
+    #[serde(default)]
+    #[schemars(length(max = 80))]
+    schemas: Vec<Map<String, Value>>,
+}
+
+/// An exported bundle, without secrets.
+#[derive(JsonSchema)]
+#[expect(dead_code, reason = "only its schema is used")]
+pub(crate) struct BundleView {
+    /// The workflow.
+    workflow: Map<String, Value>,
+    /// The workflow's sources.
+    sources: Vec<Map<String, Value>>,
+    /// The workflow's sinks.
+    sinks: Vec<Map<String, Value>>,
+    /// The schemas that the workflow uses.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    schemas: Vec<Map<String, Value>>,
+}
+
+/// The result of validating a document.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "Findings")]
+pub(crate) struct ValidationResponse {
+    /// Whether the document is valid.
+    pub(crate) valid: bool,
+    /// Errors and warnings.
+    pub(crate) problems: Vec<DocumentDiagnostic>,
+}
+
+/// A version of a workflow.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "VersionView")]
+pub(crate) struct WorkflowVersionView {
+    /// Version number.
+    pub(crate) version: u64,
+    /// The user who saved the version.
+    pub(crate) author: String,
+    /// Description of the change.
+    pub(crate) message: String,
+    /// When the version was saved.
+    pub(crate) saved_at: String,
+    /// The workflow document. Omitted in lists.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) document: Option<Map<String, Value>>,
+}

@@ -1,0 +1,491 @@
+//! The checks that precede every handler: authentication, authorization, CSRF protection and
+//! validation.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use axum::{
+    Router,
+    body::Body,
+    extract::{FromRequestParts, RawPathParams, Request},
+    http::{Extensions, request::Parts},
+    routing::{MethodFilter, MethodRouter},
+};
+use bytes::Bytes;
+use hermod_sdk::{NESTING_MAX, nests_too_deep};
+use hermod_storage::{Revision, registry::AccessRole};
+use http_body_util::{BodyExt, LengthLimitError, Limited};
+use hyper::{
+    HeaderMap, Response, StatusCode,
+    header::{
+        ALLOW, CONNECTION, CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, HeaderName, HeaderValue,
+        IF_MATCH, WWW_AUTHENTICATE,
+    },
+};
+use serde_json::Value;
+
+use super::{
+    ApiContext, ConnectionBusyGuard, cors,
+    error::{forbidden, invalid, malformed, not_found, unauthenticated},
+    request::{ApiCaller, ApiRequest, CallerCredential},
+    route::{ApiRoute, ParameterKind, QueryParameter, RouteAccess},
+    scope,
+};
+use crate::{ErrorCode, access::constant_time_eq, problem::HttpProblem, proxies::RequestPeer};
+
+/// Maximum number of bytes drained from a body that the route does not use.
+const MAX_DRAINED_BYTES: usize = 64 << 10;
+
+/// Time limit for receiving a body.
+const BODY_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Maximum length of a path parameter, in bytes.
+const MAX_PATH_PARAM_BYTES: usize = 100;
+
+/// Maximum length of a string query parameter, in characters.
+const MAX_QUERY_VALUE_CHARS: usize = 200;
+
+/// Responses report the age of their data once it is at least this stale.
+const STALE_THRESHOLD: Duration = Duration::from_secs(2);
+
+/// The header that reports the age of the response's data, in milliseconds.
+const STORE_AGE_HEADER: HeaderName = HeaderName::from_static("hermod-store-age-ms");
+
+/// Builds a router with exactly the routes in the table, plus a fallback for everything else.
+pub(crate) fn router(shared: &Arc<ApiContext>, routes: Vec<ApiRoute>) -> Router {
+    let mut paths: BTreeMap<&'static str, (MethodRouter, Vec<String>)> = BTreeMap::new();
+    for route in routes {
+        let Ok(filter) = MethodFilter::try_from(route.method.clone()) else {
+            continue;
+        };
+        let (path, method) = (route.path, route.method.to_string());
+        let (shared, route) = (shared.clone(), Arc::new(route));
+        let serve = move |request: Request| serve(shared.clone(), route.clone(), request);
+        let (method_router, methods) = paths.entry(path).or_default();
+        *method_router = std::mem::take(method_router).on(filter, serve);
+        methods.push(method);
+    }
+    let mut router = Router::new();
+    for (path, (method_router, methods)) in paths {
+        let (shared, allow) = (shared.clone(), methods.join(", "));
+        let not_allowed = move |request: Request| {
+            std::future::ready(method_not_allowed(&shared, &allow, &request))
+        };
+        router = router.route(path, method_router.fallback(not_allowed));
+    }
+    let shared = shared.clone();
+    router.fallback(move |request: Request| {
+        let problem = not_found("no API endpoint exists at this path");
+        std::future::ready(unrouted_response(&shared, &request, problem))
+    })
+}
+
+fn method_not_allowed(shared: &ApiContext, allow: &str, request: &Request) -> Response<Body> {
+    let status = StatusCode::METHOD_NOT_ALLOWED;
+    let detail = format!("this resource does not support `{}`", request.method());
+    let problem = HttpProblem::new(ErrorCode::MethodNotAllowed, status, detail);
+    let mut response = unrouted_response(shared, request, problem);
+    if response.status() == status
+        && let Ok(allow) = HeaderValue::from_str(allow)
+    {
+        response.headers_mut().insert(ALLOW, allow);
+    }
+    response
+}
+
+fn unrouted_response(
+    shared: &ApiContext,
+    request: &Request,
+    problem: HttpProblem,
+) -> Response<Body> {
+    let preflight = shared
+        .origins
+        .preflight(request.method(), request.headers());
+    let problem = if has_body(request.headers()) {
+        problem.close_connection()
+    } else {
+        problem
+    };
+    let response = preflight.unwrap_or_else(|| problem.into_response());
+    finalize_response(
+        shared,
+        peer(request.extensions()),
+        request.headers(),
+        response,
+    )
+}
+
+async fn serve(shared: Arc<ApiContext>, route: Arc<ApiRoute>, request: Request) -> Response<Body> {
+    let (peer, headers) = (peer(request.extensions()), request.headers().clone());
+    let response = match process(&shared, &route, request).await {
+        Ok(response) => response,
+        Err(problem) => {
+            let status = problem.status();
+            tracing::debug!(
+                operation = route.id,
+                status = status.as_u16(),
+                "rejected request"
+            );
+            problem.into_response()
+        }
+    };
+    finalize_response(&shared, peer, &headers, response)
+}
+
+/// Returns the client, as resolved by the connection.
+fn peer(extensions: &Extensions) -> RequestPeer {
+    extensions.get().copied().unwrap_or(RequestPeer::UNKNOWN)
+}
+
+/// Adds the headers that are common to all responses.
+fn finalize_response(
+    shared: &ApiContext,
+    peer: RequestPeer,
+    headers: &HeaderMap,
+    mut response: Response<Body>,
+) -> Response<Body> {
+    let policy = (&*shared.options, shared.hsts);
+    cors::add_security_headers(policy, peer.https, &mut response);
+    shared.origins.allow(headers, &mut response);
+    // Without a quorum, responses contain this node's last known state, so report its age.
+    let age = shared.registry.store().health().age;
+    if age >= STALE_THRESHOLD {
+        let millis = HeaderValue::from(age.as_millis() as u64);
+        response.headers_mut().insert(STORE_AGE_HEADER, millis);
+    }
+    if response.status() == StatusCode::UNAUTHORIZED {
+        let scheme = HeaderValue::from_static("Bearer");
+        response.headers_mut().insert(WWW_AUTHENTICATE, scheme);
+    }
+    response
+}
+
+async fn process(
+    shared: &Arc<ApiContext>,
+    route: &ApiRoute,
+    request: Request,
+) -> Result<Response<Body>, HttpProblem> {
+    let (mut head, body) = request.into_parts();
+    // A request rejected before its body is read leaves the body unread, so the connection must be
+    // closed.
+    let body_expected = has_body(&head.headers);
+    let close_if_unread = |problem: HttpProblem| {
+        if body_expected {
+            problem.close_connection()
+        } else {
+            problem
+        }
+    };
+    // Public routes skip authentication.
+    let caller = match route.access {
+        RouteAccess::Public => None,
+        _ => shared
+            .authenticate(route, &head.headers)
+            .await
+            .map_err(close_if_unread)?,
+    };
+    authorize(route, caller.as_ref()).map_err(close_if_unread)?;
+    check_csrf(route, caller.as_ref(), &head.headers).map_err(close_if_unread)?;
+    let query =
+        parse_query(route, head.uri.query().unwrap_or_default()).map_err(close_if_unread)?;
+    let expected = parse_if_match(route, &head.headers).map_err(close_if_unread)?;
+    let names = parse_path_params(&mut head)
+        .await
+        .map_err(close_if_unread)?;
+    let mut must_close = false;
+    let body = if route.request.is_some() {
+        let limit = shared.options.body_bytes_max;
+        read_body(shared, route, &head.headers, body, limit).await?
+    } else {
+        must_close = body_expected && !drain_body(body).await;
+        Value::Null
+    };
+    let peer = peer(&head.extensions);
+    let call = ApiRequest {
+        caller,
+        path_params: names,
+        query,
+        if_match: expected,
+        body,
+        address: peer.address,
+        https: peer.https,
+        busy: head.extensions.remove::<ConnectionBusyGuard>(),
+        headers: head.headers,
+    };
+    let reply = async { (route.handler)(scope::confine(shared, route, &call).await?, call).await };
+    let reply = reply.await;
+    let mut reply = reply.map_err(|problem| {
+        if must_close {
+            problem.close_connection()
+        } else {
+            problem
+        }
+    })?;
+    if must_close {
+        let close = HeaderValue::from_static("close");
+        reply.0.headers_mut().insert(CONNECTION, close);
+    }
+    Ok(reply.0)
+}
+
+/// Drains an unused body, which would otherwise force the connection to close and fail the client's
+/// next request. Returns `false` if the body is too large or too slow.
+async fn drain_body(body: Body) -> bool {
+    let read = Limited::new(body, MAX_DRAINED_BYTES).collect();
+    matches!(tokio::time::timeout(BODY_TIMEOUT, read).await, Ok(Ok(_)))
+}
+
+/// Checks the caller's role. Anything that the route table does not allow is denied.
+fn authorize(route: &ApiRoute, caller: Option<&ApiCaller>) -> Result<(), HttpProblem> {
+    let required = match (route.access, caller) {
+        (RouteAccess::Public, _) => return Ok(()),
+        (_, None) => return Err(unauthenticated()),
+        (RouteAccess::Registration, Some(caller))
+            if caller.credential == CallerCredential::Registration =>
+        {
+            return Ok(());
+        }
+        (RouteAccess::Registration, Some(_)) => AccessRole::Administrator,
+        (RouteAccess::Own, Some(_)) => AccessRole::Viewer,
+        (RouteAccess::Role(role), Some(_)) => role,
+    };
+    match caller {
+        Some(caller)
+            if caller.credential != CallerCredential::Registration && caller.role >= required =>
+        {
+            caller.scopes.authorize_route(route)
+        }
+        _ => Err(forbidden(format!(
+            "this operation requires the {required} role"
+        ))),
+    }
+}
+
+/// Checks the CSRF token, so that other sites cannot use the session cookie to make changes.
+fn check_csrf(
+    route: &ApiRoute,
+    caller: Option<&ApiCaller>,
+    headers: &HeaderMap,
+) -> Result<(), HttpProblem> {
+    let Some(CallerCredential::Session { csrf, .. }) = caller.map(|caller| &caller.credential)
+    else {
+        return Ok(());
+    };
+    if !route.is_unsafe() || route.access == RouteAccess::Public {
+        return Ok(());
+    }
+    let header = headers
+        .get("x-csrf-token")
+        .and_then(|value| value.to_str().ok());
+    if header.is_some_and(|header| constant_time_eq(header, csrf)) {
+        return Ok(());
+    }
+    let detail = "requests that use a session require the `X-CSRF-Token` header";
+    Err(HttpProblem::new(
+        ErrorCode::Csrf,
+        StatusCode::FORBIDDEN,
+        detail,
+    ))
+}
+
+fn has_body(headers: &HeaderMap) -> bool {
+    let length = headers.get(CONTENT_LENGTH).map(HeaderValue::as_bytes);
+    length.is_some_and(|length| length != b"0") || headers.contains_key("transfer-encoding")
+}
+
+async fn parse_path_params(head: &mut Parts) -> Result<BTreeMap<String, String>, HttpProblem> {
+    let no_such_name = || not_found("no object has this name");
+    let read = RawPathParams::from_request_parts(head, &())
+        .await
+        .map_err(|_| no_such_name())?;
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.@".contains(&byte);
+    let mut names = BTreeMap::new();
+    for (name, value) in &read {
+        if value.is_empty() || value.len() > MAX_PATH_PARAM_BYTES || !value.bytes().all(is_allowed)
+        {
+            return Err(no_such_name());
+        }
+        names.insert(name.to_owned(), value.to_owned());
+    }
+    Ok(names)
+}
+
+fn parse_query(route: &ApiRoute, query: &str) -> Result<BTreeMap<String, String>, HttpProblem> {
+    let mut found = BTreeMap::new();
+    if route.any_query {
+        let pairs = url::form_urlencoded::parse(query.as_bytes()).into_owned();
+        return Ok(pairs.collect());
+    }
+    for (name, value) in url::form_urlencoded::parse(query.as_bytes()) {
+        let Some(parameter) = route.parameters.iter().find(|known| known.name == name) else {
+            return Err(malformed("unknown query parameter"));
+        };
+        let name = parameter.name;
+        let is_valid = match parameter.kind {
+            ParameterKind::Text => {
+                value.chars().count() <= MAX_QUERY_VALUE_CHARS && !value.contains('\0')
+            }
+            ParameterKind::Flag => value == "true" || value == "false",
+            ParameterKind::Number(from, to) => {
+                let digits = value.bytes().all(|byte| byte.is_ascii_digit());
+                let number = value.parse::<u64>();
+                digits && number.is_ok_and(|number| (from..=to).contains(&number))
+            }
+        };
+        if !is_valid {
+            return Err(malformed(format!(
+                "the parameter `{name}` is invalid or out of range"
+            )));
+        }
+        if found.insert(name.to_owned(), value.into_owned()).is_some() {
+            return Err(malformed(format!(
+                "the parameter `{name}` is specified more than once"
+            )));
+        }
+    }
+    let missing = route.parameters.iter().find(|parameter| {
+        let value = found.get(parameter.name).map(String::as_str);
+        parameter.is_required && value.unwrap_or_default().is_empty()
+    });
+    match missing {
+        None => Ok(found),
+        Some(QueryParameter { name, .. }) => {
+            Err(malformed(format!("the parameter `{name}` is missing")))
+        }
+    }
+}
+
+fn parse_if_match(route: &ApiRoute, headers: &HeaderMap) -> Result<Option<Revision>, HttpProblem> {
+    if !route.if_match {
+        return Ok(None);
+    }
+    let Some(header) = headers.get(IF_MATCH) else {
+        let detail = "this operation requires an `If-Match` header with the object's `ETag`";
+        let status = StatusCode::PRECONDITION_REQUIRED;
+        return Err(HttpProblem::new(
+            ErrorCode::PreconditionRequired,
+            status,
+            detail,
+        ));
+    };
+    let version = header.to_str().ok().and_then(parse_etag);
+    if version.is_none() {
+        // Neither `*` nor a list identifies the version that the client has read.
+        return Err(malformed(
+            "`If-Match` must contain a single `ETag`, exactly as the API returned it",
+        ));
+    }
+    Ok(version)
+}
+
+/// Parses the version from one of our entity tags. Compressing proxies alter tags by making them
+/// weak or appending the encoding (`"7-gzip"`), which does not change the version.
+fn parse_etag(tag: &str) -> Option<Revision> {
+    let tag = tag.trim();
+    let tag = tag.strip_prefix("W/").unwrap_or(tag);
+    let tag = tag.strip_prefix('"')?.strip_suffix('"')?;
+    let version = match tag.split_once('-') {
+        None => tag,
+        Some((version, encoding)) => {
+            let encoding = encoding.trim_start_matches('-');
+            let is_known = ["gzip", "br", "zstd", "deflate"].contains(&encoding);
+            Some(version).filter(|_| is_known)?
+        }
+    };
+    version.parse().ok().map(Revision)
+}
+
+async fn read_body(
+    shared: &ApiContext,
+    route: &ApiRoute,
+    headers: &HeaderMap,
+    body: Body,
+    limit: usize,
+) -> Result<Value, HttpProblem> {
+    if !is_json(headers) {
+        let status = StatusCode::UNSUPPORTED_MEDIA_TYPE;
+        let detail = "the body must be `application/json`";
+        return Err(HttpProblem::new(ErrorCode::UnsupportedType, status, detail).close_connection());
+    }
+    let encoding = headers.get(CONTENT_ENCODING);
+    if encoding.is_some_and(|encoding| !encoding.as_bytes().eq_ignore_ascii_case(b"identity")) {
+        let status = StatusCode::UNSUPPORTED_MEDIA_TYPE;
+        let detail = "the body must be uncompressed, without `Content-Encoding`";
+        return Err(HttpProblem::new(ErrorCode::UnsupportedType, status, detail).close_connection());
+    }
+    let read = Limited::new(body, limit).collect();
+    let bytes: Bytes = match tokio::time::timeout(BODY_TIMEOUT, read).await {
+        Ok(Ok(read)) => read.to_bytes(),
+        Ok(Err(error)) if error.is::<LengthLimitError>() => {
+            let status = StatusCode::PAYLOAD_TOO_LARGE;
+            let detail = format!("the body exceeds the limit of {limit} bytes");
+            return Err(
+                HttpProblem::new(ErrorCode::BodyTooLarge, status, detail).close_connection()
+            );
+        }
+        Ok(Err(_)) => return Err(malformed("the body is truncated").close_connection()),
+        Err(_) => {
+            let status = StatusCode::REQUEST_TIMEOUT;
+            let detail = "the body was not received in time";
+            return Err(HttpProblem::new(ErrorCode::BodyTimeout, status, detail).close_connection());
+        }
+    };
+    // The parser limits nesting, which bounds every later recursion over the value.
+    let value = serde_json::from_slice(&bytes).map_err(|error| {
+        if nests_too_deep(&bytes) {
+            return malformed(format!(
+                "the body is nested more than {NESTING_MAX} levels deep"
+            ));
+        }
+        let (line, column) = (error.line(), error.column());
+        malformed(format!(
+            "the body is not valid JSON: error at line {line}, column {column}"
+        ))
+    })?;
+    let errors = shared.validators.check(route.id, &value);
+    if errors.is_empty() {
+        Ok(value)
+    } else {
+        Err(invalid(errors))
+    }
+}
+
+/// Cross-site forms cannot send JSON, so this check also defends against CSRF.
+fn is_json(headers: &HeaderMap) -> bool {
+    let header = headers
+        .get(CONTENT_TYPE)
+        .and_then(|value| value.to_str().ok());
+    header.is_some_and(|text| {
+        let essence = text.split(';').next().unwrap_or_default();
+        essence.trim().eq_ignore_ascii_case("application/json")
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parses_etags_rewritten_by_compressing_proxies() {
+        for tag in [
+            "\"7\"",
+            "W/\"7\"",
+            "\"7-gzip\"",
+            "\"7--gzip\"",
+            "W/\"7-br\"",
+            " \"7\" ",
+        ] {
+            assert_eq!(parse_etag(tag), Some(Revision(7)), "{tag}");
+        }
+        for not_allowed in [
+            "*",
+            "7",
+            "\"\"",
+            "\"7\", \"8\"",
+            "\"7-8\"",
+            "\"-gzip\"",
+            "w/\"7\"",
+        ] {
+            assert_eq!(parse_etag(not_allowed), None, "{not_allowed}");
+        }
+    }
+}

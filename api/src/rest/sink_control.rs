@@ -1,0 +1,156 @@
+//! Handlers for sink controls: pause, resume, retry now and skip the backlog.
+
+use std::sync::Arc;
+
+use hermod_storage::{
+    Kind, ObjectPrecondition,
+    registry::{AuditAction, ConnectorReferences, RegistryError},
+};
+use serde_json::{Map, Value, json};
+
+use super::{
+    ApiContext,
+    error::not_found,
+    request::{ApiRequest, ApiResponse},
+};
+use crate::{
+    platform::{PAUSED_SINKS_KEY_PREFIX, SinkControlCommand, SkipBacklogRequest},
+    problem::HttpProblem,
+};
+
+/// Maximum number of attempts when concurrent updates conflict.
+const MAX_ATTEMPTS: usize = 5;
+
+/// Checks that the workflow has the sink.
+async fn ensure_sink_exists(shared: &ApiContext, call: &ApiRequest) -> Result<(), HttpProblem> {
+    let entity = shared.registry.get(Kind::Workflow, call.id()).await?;
+    let sink = call.path_param("sink");
+    let keys = ConnectorReferences::of(&entity.document).keys();
+    let mut sinks = keys.iter().filter(|key| key.kind == Kind::Sink);
+    if sinks.any(|key| *key.id == *sink) {
+        return Ok(());
+    }
+    Err(not_found(format!("the workflow has no sink `{sink}`")))
+}
+
+pub(crate) async fn pause(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    set_paused(&shared, &call, true).await
+}
+
+pub(crate) async fn resume(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    set_paused(&shared, &call, false).await
+}
+
+/// Stores a sink's paused state, so that it applies on any node that runs the workflow and survives
+/// restarts.
+async fn set_paused(
+    shared: &ApiContext,
+    call: &ApiRequest,
+    is_paused: bool,
+) -> Result<ApiResponse, HttpProblem> {
+    ensure_sink_exists(shared, call).await?;
+    let (name, sink) = (
+        format!("{PAUSED_SINKS_KEY_PREFIX}{}", call.id()),
+        call.path_param("sink"),
+    );
+    let action = if is_paused {
+        "sink.pause"
+    } else {
+        "sink.resume"
+    };
+    for _ in 0..MAX_ATTEMPTS {
+        let current = shared.registry.latest(Kind::Setting, &name).await?;
+        let value = current
+            .as_ref()
+            .and_then(|entity| entity.document.get("value"));
+        let mut sinks: Map<String, Value> = value
+            .and_then(Value::as_object)
+            .cloned()
+            .unwrap_or_default();
+        if sinks.contains_key(sink) == is_paused {
+            return Ok(ApiResponse::no_content());
+        }
+        if is_paused {
+            let now_ms = shared.registry.store().now_ms();
+            let by = &call.caller()?.user;
+            sinks.insert(sink.to_owned(), json!({"by": by, "since_ms": now_ms}));
+        } else {
+            sinks.remove(sink);
+        }
+        let expect = current.map_or(ObjectPrecondition::Absent, |entity| {
+            ObjectPrecondition::Version(entity.version)
+        });
+        let audit = call
+            .audit(action)
+            .with("sink", sink)
+            .with("workflow", call.id());
+        let sinks = Value::Object(sinks);
+        let saved = shared.registry.save_setting(&name, &sinks, expect, &audit);
+        match saved.await {
+            Err(RegistryError::Conflict { .. }) => {}
+            saved => return saved.map(|_| ApiResponse::no_content()).map_err(Into::into),
+        }
+    }
+    let message = "the paused state is being changed concurrently; try again";
+    Err(super::error::conflict(message))
+}
+
+/// Clears the paused sinks of a deleted workflow.
+pub(super) async fn clear_paused(shared: &ApiContext, workflow: &str, audit: &AuditAction) {
+    let name = format!("{PAUSED_SINKS_KEY_PREFIX}{workflow}");
+    let deleted = shared
+        .registry
+        .delete_setting(&name, ObjectPrecondition::Any, audit);
+    match deleted.await {
+        Ok(_) | Err(RegistryError::Missing(_)) => {}
+        Err(error) => {
+            tracing::warn!(workflow, %error, "cannot clear the paused sinks of a deleted workflow");
+        }
+    }
+}
+
+async fn send_command(
+    shared: &ApiContext,
+    call: &ApiRequest,
+    action: &'static str,
+    command: &SinkControlCommand,
+) -> Result<ApiResponse, HttpProblem> {
+    ensure_sink_exists(shared, call).await?;
+    let sink = call.path_param("sink");
+    let audit = call.audit(action).with("sink", sink);
+    let audit = match command {
+        SinkControlCommand::Skip(until) => audit.with("until", *until),
+        SinkControlCommand::Try => audit,
+    };
+    let entry = audit.draft_of("workflow", call.id());
+    shared.registry.record(entry).await?;
+    shared.platform.order_sink(call.id(), sink, command).await?;
+    Ok(ApiResponse::no_content())
+}
+
+pub(crate) async fn retry_now(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    send_command(&shared, &call, "sink.try", &SinkControlCommand::Try).await
+}
+
+pub(crate) async fn skip(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let SkipBacklogRequest { until } = call.body()?;
+    send_command(
+        &shared,
+        &call,
+        "sink.skip",
+        &SinkControlCommand::Skip(until),
+    )
+    .await
+}

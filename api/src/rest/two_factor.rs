@@ -1,0 +1,309 @@
+//! Two-factor authentication with time-based one-time passwords (TOTP).
+
+use std::sync::Arc;
+
+use hermod_storage::{
+    ObjectPrecondition,
+    registry::{SecondFactor, second_factor_key},
+};
+use hyper::StatusCode;
+use rand::{TryRng as _, rngs::SysRng};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use totp_rs::{Builder, Secret, Totp};
+
+use super::{
+    ApiContext,
+    error::{forbidden, invalid_at, not_found, password_problem, unauthenticated},
+    request::{ApiRequest, ApiResponse, CallerCredential},
+};
+use crate::{
+    ErrorCode,
+    access::{constant_time_eq, hash_token},
+    platform::DocumentDiagnostic,
+    problem::HttpProblem,
+};
+
+/// Number of recovery codes issued.
+const RECOVERY_CODE_COUNT: usize = 8;
+
+/// Number of random bytes in a TOTP secret and in a recovery code.
+const SECRET_BYTES: usize = 20;
+const RECOVERY_CODE_BYTES: usize = 10;
+
+/// The two-factor authentication status of an account.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "FactorState")]
+pub(crate) struct TwoFactorStatus {
+    /// Whether two-factor authentication is enabled.
+    active: bool,
+    /// Number of unused recovery codes.
+    spare_codes: usize,
+}
+
+/// Confirms a sensitive change with the caller's password.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "PasswordProof")]
+pub(crate) struct PasswordConfirmation {
+    /// The caller's current password.
+    #[schemars(length(max = 1024), extend("writeOnly" = true))]
+    password: String,
+}
+
+/// The TOTP secret for an authenticator app. It is shown only once.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "FactorOffer")]
+pub(crate) struct TwoFactorEnrollment {
+    /// The secret, for manual entry.
+    secret: String,
+    /// The provisioning URI, for a QR code.
+    uri: String,
+}
+
+/// A code from the authenticator app.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+#[schemars(rename = "FactorCode")]
+pub(crate) struct TwoFactorCodeRequest {
+    /// The six-digit code.
+    #[schemars(length(max = 40), extend("writeOnly" = true))]
+    code: String,
+}
+
+/// Single-use recovery codes for a lost device. They are shown only once.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "SpareCodes")]
+pub(crate) struct RecoveryCodesResponse {
+    /// The recovery codes.
+    spare_codes: Vec<String>,
+}
+
+/// Returns the caller's username. Requires a session, so that a stolen token cannot change how the
+/// account signs in.
+fn session_user(call: &ApiRequest) -> Result<&str, HttpProblem> {
+    let caller = call.caller()?;
+    match caller.credential {
+        CallerCredential::Session { .. } => Ok(&caller.user),
+        CallerCredential::Token | CallerCredential::Registration => Err(forbidden(
+            "two-factor authentication can be changed only in a browser session, not with a token",
+        )),
+    }
+}
+
+/// Re-checks the password, so that the change cannot be made from an unattended browser.
+async fn confirm_password(
+    shared: &ApiContext,
+    call: &ApiRequest,
+    user: &str,
+) -> Result<(), HttpProblem> {
+    let request: PasswordConfirmation = call.body()?;
+    super::session::count_attempt(shared, call, user)?;
+    let Some((_, stored)) = shared.registry.user(user).await? else {
+        return Err(unauthenticated());
+    };
+    let matches = shared
+        .passwords
+        .verify(&request.password, Some(&stored.password))
+        .await;
+    if !matches.map_err(|error| password_problem(error, "/password"))? {
+        return Err(invalid_at("/password", "the password is incorrect"));
+    }
+    shared.login_limiter.succeeded(call.address, user);
+    Ok(())
+}
+
+fn build_totp(secret: &str, user: &str) -> Option<Totp> {
+    let secret = Secret::try_from_base32(secret).ok()?;
+    let builder = Builder::new()
+        .with_secret(secret)
+        .with_issuer(Some("Hermod"));
+    builder.with_account_name(user).build().ok()
+}
+
+fn random<const N: usize>() -> Result<[u8; N], HttpProblem> {
+    let mut bytes = [0; N];
+    SysRng.try_fill_bytes(&mut bytes).map_err(|_| {
+        let detail = "the system random number generator is unavailable";
+        HttpProblem::new(
+            ErrorCode::NodeUnavailable,
+            StatusCode::SERVICE_UNAVAILABLE,
+            detail,
+        )
+    })?;
+    Ok(bytes)
+}
+
+pub(crate) async fn state(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let found = shared.registry.second_factor(&call.caller()?.user).await?;
+    let found = found
+        .map(|(_, factor)| factor)
+        .filter(|factor| factor.active);
+    Ok(ApiResponse::json(&TwoFactorStatus {
+        active: found.is_some(),
+        spare_codes: found.map_or(0, |factor| factor.spare.len()),
+    }))
+}
+
+pub(crate) async fn enroll(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let user = session_user(&call)?;
+    confirm_password(&shared, &call, user).await?;
+    let before = shared.registry.second_factor(user).await?;
+    if before.as_ref().is_some_and(|(_, factor)| factor.active) {
+        let detail = "two-factor authentication is already enabled; disable it first";
+        return Err(super::error::conflict(detail));
+    }
+    let secret = Secret::from(&random::<SECRET_BYTES>()?[..]).to_base32();
+    let uri = build_totp(&secret, user).and_then(|generator| generator.to_url().ok());
+    let uri = uri
+        .ok_or_else(|| not_found("two-factor authentication cannot be set up for this username"))?;
+    let factor = SecondFactor {
+        secret: shared
+            .platform
+            .seal(&second_factor_key(user), &secret.as_str().into())?,
+        active: false,
+        last_step: 0,
+        spare: Vec::new(),
+    };
+    let expect = before.map_or(ObjectPrecondition::Absent, |(version, _)| {
+        ObjectPrecondition::Version(version)
+    });
+    let saved = shared
+        .registry
+        .save_second_factor(user, &factor, expect, None);
+    saved.await?;
+    Ok(ApiResponse::created(&TwoFactorEnrollment { secret, uri }))
+}
+
+pub(crate) async fn confirm(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let user = session_user(&call)?;
+    let request: TwoFactorCodeRequest = call.body()?;
+    super::session::count_attempt(&shared, &call, user)?;
+    let Some((version, mut factor)) = shared.registry.second_factor(user).await? else {
+        return Err(not_found("two-factor enrollment has not been started"));
+    };
+    let Some(step) = verify_totp(&shared, user, &factor, &request.code)? else {
+        return Err(invalid_at(
+            "/code",
+            "the code is incorrect; check that the device's clock is accurate",
+        ));
+    };
+    shared.login_limiter.succeeded(call.address, user);
+    let mut recovery_codes = Vec::new();
+    for _ in 0..RECOVERY_CODE_COUNT {
+        let text = Secret::from(&random::<RECOVERY_CODE_BYTES>()?[..])
+            .to_base32()
+            .to_lowercase();
+        let (head, tail) = text.split_at(text.len() / 2);
+        recovery_codes.push(format!("{head}-{tail}"));
+    }
+    factor.active = true;
+    factor.last_step = step;
+    factor.spare = recovery_codes.iter().map(|code| hash_token(code)).collect();
+    let audit = call.audit("user.second_factor");
+    let expect = ObjectPrecondition::Version(version);
+    let saved = shared
+        .registry
+        .save_second_factor(user, &factor, expect, Some(&audit));
+    saved.await?;
+    Ok(ApiResponse::json(&RecoveryCodesResponse {
+        spare_codes: recovery_codes,
+    }))
+}
+
+pub(crate) async fn disable(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    let user = session_user(&call)?;
+    confirm_password(&shared, &call, user).await?;
+    let audit = call.audit("user.second_factor_end");
+    shared.registry.delete_second_factor(user, &audit).await?;
+    Ok(ApiResponse::no_content())
+}
+
+/// Resets two-factor authentication for a user who has lost both the device and the recovery codes.
+pub(crate) async fn reset(
+    shared: Arc<ApiContext>,
+    call: ApiRequest,
+) -> Result<ApiResponse, HttpProblem> {
+    if shared.registry.user(call.id()).await?.is_none() {
+        return Err(not_found("there is no such user"));
+    }
+    let audit = call.audit("user.second_factor_reset");
+    shared
+        .registry
+        .delete_second_factor(call.id(), &audit)
+        .await?;
+    Ok(ApiResponse::no_content())
+}
+
+/// Returns the TOTP time step of `code` if it is valid and has not been used before.
+fn verify_totp(
+    shared: &ApiContext,
+    user: &str,
+    factor: &SecondFactor,
+    code: &str,
+) -> Result<Option<u64>, HttpProblem> {
+    let secret = shared
+        .platform
+        .unseal(&second_factor_key(user), &factor.secret)?;
+    let generator = secret.as_str().and_then(|secret| build_totp(secret, user));
+    let code: String = code.chars().filter(char::is_ascii_digit).collect();
+    let now = shared.registry.store().now_ms() / 1_000;
+    let step = generator.and_then(|generator| generator.check(&code, now));
+    Ok(step.filter(|step| *step > factor.last_step))
+}
+
+/// Verifies the second factor, if enabled, of a user whose password has been accepted.
+pub(crate) async fn verify_login(
+    shared: &ApiContext,
+    user: &str,
+    code: Option<&str>,
+) -> Result<(), HttpProblem> {
+    let Some((version, mut factor)) = shared.registry.second_factor(user).await? else {
+        return Ok(());
+    };
+    if !factor.active {
+        return Ok(());
+    }
+    let rejected = |detail: &str| {
+        let error = DocumentDiagnostic {
+            pointer: "/code".to_owned(),
+            message: detail.to_owned(),
+            warning: false,
+        };
+        HttpProblem::new(ErrorCode::SignIn, StatusCode::UNAUTHORIZED, detail).errors(vec![error])
+    };
+    let Some(code) = code.map(str::trim).filter(|code| !code.is_empty()) else {
+        return Err(rejected("a code from your authenticator app is required"));
+    };
+    let hash = hash_token(&code.to_ascii_lowercase());
+    if let Some(index) = factor
+        .spare
+        .iter()
+        .position(|stored| constant_time_eq(stored, &hash))
+    {
+        factor.spare.remove(index);
+    } else if let Some(step) = verify_totp(shared, user, &factor, code)? {
+        factor.last_step = step;
+    } else {
+        return Err(rejected("the code is incorrect or has already been used"));
+    }
+    // The version check ensures that only one of two concurrent logins with the same code succeeds.
+    let expect = ObjectPrecondition::Version(version);
+    let saved = shared
+        .registry
+        .save_second_factor(user, &factor, expect, None);
+    saved.await?;
+    Ok(())
+}

@@ -1,0 +1,186 @@
+//! An HTTP listener: its accept loop and connection limit.
+
+use std::{
+    net::IpAddr,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use hyper::StatusCode;
+use tokio::{task::JoinSet, time::Instant};
+use tokio_util::sync::CancellationToken;
+
+use super::{ACCEPT_RETRY_DELAY, log_task_panic, socket::ListenSocket};
+use crate::{
+    ErrorCode, Node,
+    connection::{self, ClientTransport, HttpServerState},
+    listener_roles::ListenerRoles,
+    problem::HttpProblem,
+    tls::{HandshakeOutcome, Tls, TlsProfile, perform_handshake},
+};
+
+/// State shared by all connections of one listener.
+pub(crate) struct ListenerContext {
+    pub(crate) routes: ListenerRoles,
+    /// TLS configuration and profile, if the listener uses TLS.
+    pub(crate) tls: Option<(Tls, TlsProfile)>,
+    /// Whether the listener is short of connections, in which case idle ones are closed early.
+    pub(crate) is_under_pressure: AtomicBool,
+}
+
+/// Accepts HTTP connections on one socket.
+pub(super) struct HttpListener {
+    socket: ListenSocket,
+    context: Arc<ListenerContext>,
+}
+
+impl HttpListener {
+    pub(super) fn new(
+        socket: ListenSocket,
+        routes: ListenerRoles,
+        tls: Option<(Tls, TlsProfile)>,
+    ) -> Self {
+        let context = ListenerContext {
+            routes,
+            tls,
+            is_under_pressure: AtomicBool::new(false),
+        };
+        Self {
+            socket,
+            context: Arc::new(context),
+        }
+    }
+
+    /// Serves until `stop` is cancelled. It then stops accepting connections, waits up to the stop
+    /// timeout for in-flight requests, and aborts the rest.
+    pub(super) async fn run<N: Node>(
+        self,
+        shared: Arc<HttpServerState<N>>,
+        stop: &CancellationToken,
+    ) {
+        let mut connections = JoinSet::new();
+        loop {
+            tokio::select! {
+                () = stop.cancelled() => break,
+                Some(result) = connections.join_next() => log_task_panic(result),
+                accepted = self.socket.accept() => match accepted {
+                    Ok((stream, peer)) => self.spawn_connection(stream, peer, &shared, &mut connections, stop),
+                    Err(error) => {
+                        tracing::warn!(%error, "failed to accept a connection");
+                        tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
+                    }
+                },
+            }
+        }
+        drop(self.socket);
+        let deadline = Instant::now() + shared.options.stop_timeout;
+        while let Ok(Some(result)) =
+            tokio::time::timeout_at(deadline, connections.join_next()).await
+        {
+            log_task_panic(result);
+        }
+        if !connections.is_empty() {
+            tracing::warn!(
+                connections = connections.len(),
+                "aborted connections that were still open after the stop timeout"
+            );
+        }
+        connections.shutdown().await;
+    }
+
+    fn spawn_connection<N: Node>(
+        &self,
+        stream: ClientTransport,
+        peer: IpAddr,
+        shared: &Arc<HttpServerState<N>>,
+        connections: &mut JoinSet<()>,
+        stop: &CancellationToken,
+    ) {
+        // I9: connections are bounded. An excess connection gets an error response instead of
+        // hanging.
+        let (count, limit) = (connections.len(), shared.options.connections_max);
+        let is_under_pressure = count >= limit / 2;
+        self.context
+            .is_under_pressure
+            .store(is_under_pressure, Ordering::Relaxed);
+        if count >= limit {
+            reject_connection(&stream, &self.context);
+            return;
+        }
+        // Responses are small and must not wait for the peer's delayed ACK.
+        if let ClientTransport::Tcp(stream) = &stream
+            && let Err(error) = stream.set_nodelay(true)
+        {
+            tracing::debug!(%error, "connection closed during setup");
+            return;
+        }
+        let (context, shared, stop) = (self.context.clone(), shared.clone(), stop.clone());
+        connections.spawn(async move {
+            if let Some(stream) = context.establish(stream, &stop).await {
+                connection::serve(stream, peer, (shared, context), stop).await;
+            }
+        });
+    }
+}
+
+impl ListenerContext {
+    /// Performs the TLS handshake if the listener uses TLS. Returns `None` if the connection was
+    /// not established.
+    pub(crate) async fn establish(
+        &self,
+        stream: ClientTransport,
+        stop: &CancellationToken,
+    ) -> Option<ClientTransport> {
+        match (stream, &self.tls) {
+            (ClientTransport::Tcp(stream), Some((tls, purpose))) => {
+                accept_tls(tls, *purpose, stream, stop).await
+            }
+            (stream, _) => Some(stream),
+        }
+    }
+}
+
+/// Performs the TLS handshake on a newly accepted connection. Returns `None` if it did not succeed.
+pub(crate) async fn accept_tls(
+    tls: &Tls,
+    purpose: TlsProfile,
+    stream: tokio::net::TcpStream,
+    stop: &CancellationToken,
+) -> Option<ClientTransport> {
+    let handshake = perform_handshake(tls.config(purpose), stream);
+    match stop.run_until_cancelled(handshake).await? {
+        HandshakeOutcome::Secure(stream) => Some(ClientTransport::Tls(stream)),
+        HandshakeOutcome::Plaintext(stream) => {
+            connection::linger(ClientTransport::Tcp(stream)).await;
+            None
+        }
+        HandshakeOutcome::Closed => None,
+    }
+}
+
+fn reject_connection(stream: &ClientTransport, context: &ListenerContext) {
+    let detail = "the node has reached its connection limit";
+    let problem = HttpProblem::new(
+        ErrorCode::TooManyConnections,
+        StatusCode::SERVICE_UNAVAILABLE,
+        detail,
+    );
+    let text = problem
+        .retry_after(Some(Duration::from_secs(1)))
+        .into_wire();
+    let written = match stream {
+        // A client that expects TLS could not read a plaintext response.
+        _ if context.tls.is_some() => return,
+        ClientTransport::Tcp(stream) => stream.try_write(text.as_bytes()),
+        ClientTransport::Unix(stream) => stream.try_write(text.as_bytes()),
+        ClientTransport::Tls(_) => return,
+    };
+    // The send buffer of a new socket is empty. If the write fails anyway, the peer just sees the
+    // close.
+    if let Err(error) = written {
+        tracing::debug!(%error, "failed to send the response to a rejected connection");
+    }
+}

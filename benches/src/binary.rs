@@ -1,0 +1,39 @@
+//! Builds the `hermod` binary for the black-box benchmarks.
+
+use std::{path::PathBuf, process::Command};
+
+use anyhow::{Context as _, ensure};
+
+/// Builds the release binary and returns its path.
+pub(crate) fn build() -> anyhow::Result<PathBuf> {
+    let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
+    let mut command = Command::new(cargo);
+    // Cargo sets package variables for the binary that it runs. If the nested Cargo inherited them,
+    // build scripts that track them (such as ring's) would trigger a full rebuild.
+    for (name, _) in std::env::vars_os() {
+        let is_package_variable =
+            |name: &str| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
+        if name.to_str().is_some_and(is_package_variable) {
+            command.env_remove(name);
+        }
+    }
+    let status = command
+        .args([
+            "build",
+            "--release",
+            "--quiet",
+            "-p",
+            "hermod-node",
+            "--bin",
+            "hermod",
+        ])
+        .status()
+        .context("cannot run `cargo`")?;
+    ensure!(status.success(), "cannot build the release binary");
+    // Both binaries are built into the same directory.
+    let current_exe = std::env::current_exe()?;
+    Ok(current_exe
+        .parent()
+        .context("the executable has no parent directory")?
+        .join("hermod"))
+}

@@ -1,0 +1,81 @@
+//! Runs Debezium in a separate JVM for comparison.
+
+use std::{
+    fs,
+    path::Path,
+    process::{Command, Stdio},
+    time::Duration,
+};
+
+use anyhow::{Context as _, ensure};
+
+/// Environment variable with the classpath, set by the Makefile.
+const CLASSPATH_VARIABLE: &str = "HERMOD_DEBEZIUM";
+
+/// Debezium reads only one in this many rows. That is enough to measure its throughput, and all
+/// rows would take many minutes.
+const SAMPLE_DIVISOR: u64 = 5;
+
+/// A local build of the Debezium runner.
+pub(super) struct DebeziumRunner {
+    classpath: String,
+}
+
+impl DebeziumRunner {
+    pub(super) fn find() -> Option<Self> {
+        let classes = std::env::var(CLASSPATH_VARIABLE)
+            .ok()
+            .filter(|path| !path.is_empty())?;
+        Some(Self { classpath: classes })
+    }
+
+    /// Captures a fraction of `rows` changes and returns the changes per second.
+    pub(super) fn rate(
+        &self,
+        dir: &Path,
+        settings: &[(&str, String)],
+        rows: u64,
+    ) -> anyhow::Result<f64> {
+        let sample_rows = rows / SAMPLE_DIVISOR;
+        let elapsed = self.capture(dir, settings, sample_rows)?;
+        Ok(sample_rows as f64 / elapsed.as_secs_f64())
+    }
+
+    /// Captures `count` changes and returns the time elapsed since the first. Resumes from the
+    /// offset that the previous call stored in `dir`.
+    pub(super) fn capture(
+        &self,
+        dir: &Path,
+        settings: &[(&str, String)],
+        count: u64,
+    ) -> anyhow::Result<Duration> {
+        let mut text = format!(
+            "name=bench\ntopic.prefix=bench\noffset.storage=org.apache.kafka.connect.storage.FileOffsetBackingStore\n\
+             offset.storage.file.filename={0}/offsets\noffset.flush.interval.ms=1000\n\
+             schema.history.internal=io.debezium.storage.file.history.FileSchemaHistory\n\
+             schema.history.internal.file.filename={0}/history\n\
+             converter.schemas.enable=false\n",
+            dir.display()
+        );
+        for (name, value) in settings {
+            text.push_str(&format!("{name}={value}\n"));
+        }
+        let file = dir.join("peer.properties");
+        fs::write(&file, text)?;
+        let output = Command::new("java")
+            .args(["-cp", &self.classpath, "Peer"])
+            .arg(&file)
+            .arg(count.to_string())
+            .stdin(Stdio::null())
+            .output()
+            .context("cannot run `java`")?;
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        ensure!(output.status.success(), "Debezium failed: {stderr}");
+        let seconds = String::from_utf8(output.stdout)?;
+        let last = seconds.lines().last().unwrap_or_default();
+        let seconds: f64 = last
+            .parse()
+            .with_context(|| format!("`{last}` is not a valid number of seconds"))?;
+        Ok(Duration::from_secs_f64(seconds))
+    }
+}

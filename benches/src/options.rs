@@ -1,0 +1,52 @@
+//! Duration and repetition count of the measurements.
+
+use std::time::Duration;
+
+/// Options for a benchmark run.
+#[derive(Clone, Debug)]
+pub(crate) struct BenchOptions {
+    /// Whether this is a short run, suitable only as a smoke test.
+    pub(crate) quick: bool,
+    /// Repetitions of each measurement.
+    pub(crate) runs: usize,
+    /// The only workload to run, for profiling.
+    pub(crate) only: Option<String>,
+}
+
+impl BenchOptions {
+    /// Reads `QUICK`, which is off when empty or `0`, and `ONLY`, which names a workload.
+    pub(crate) fn from_environment() -> Self {
+        let quick = std::env::var("QUICK").is_ok_and(|text| !matches!(text.as_str(), "" | "0"));
+        let only = std::env::var("ONLY").ok().filter(|name| !name.is_empty());
+        Self {
+            quick,
+            runs: if quick { 3 } else { 5 },
+            only,
+        }
+    }
+
+    /// Returns the options for one benchmark. The broker tools start slowly, so that benchmark gets
+    /// only three repetitions.
+    pub(crate) fn for_bench(&self, bench: &str) -> Self {
+        let runs = if bench == "brokers" { 3 } else { self.runs };
+        Self {
+            runs,
+            ..self.clone()
+        }
+    }
+
+    /// Returns whether `workload` is selected.
+    pub(crate) fn is_selected(&self, workload: &str) -> bool {
+        self.only.as_deref().is_none_or(|only| only == workload)
+    }
+
+    /// Returns `quick` for a quick run and `full` otherwise.
+    pub(crate) fn pick<T>(&self, quick: T, full: T) -> T {
+        if self.quick { quick } else { full }
+    }
+
+    /// Returns the duration of a time-based measurement.
+    pub(crate) fn window(&self) -> Duration {
+        self.pick(Duration::from_millis(400), Duration::from_secs(1))
+    }
+}

@@ -1,0 +1,118 @@
+//! Coalesces a batch into one change per document. Only the last change to a document is written,
+//! with the same result as applying all of them in order.
+
+use std::collections::{HashMap, hash_map::Entry};
+
+use hermod_sdk::{Batch, RecordOutcome, Text};
+
+use super::{
+    change::{DocumentMapper, IndexChange, IndexChangeAction},
+    unchanged,
+    version::VersionBase,
+};
+
+/// How a message is handled within its batch.
+#[derive(Debug)]
+enum MessageDisposition {
+    Rejected(String),
+    /// The message is covered by the change at this index.
+    Change(usize),
+}
+
+/// The document changes of one batch.
+pub(super) struct CoalescedBatch<'a> {
+    pub(super) changes: Vec<IndexChange<'a>>,
+    /// For each change, the index of the last message for its document.
+    last: Vec<usize>,
+    /// One entry per message.
+    dispositions: Vec<MessageDisposition>,
+}
+
+impl<'a> CoalescedBatch<'a> {
+    pub(super) fn new(
+        target: &DocumentMapper,
+        base: Option<VersionBase>,
+        batch: &'a Batch,
+    ) -> Self {
+        let count = batch.records.len();
+        let mut coalesced = Self {
+            changes: Vec::with_capacity(count),
+            last: Vec::with_capacity(count),
+            dispositions: Vec::with_capacity(count),
+        };
+        let mut slots: HashMap<(Text, Text), usize> = HashMap::with_capacity(count);
+        for (index, record) in batch.records.iter().enumerate() {
+            let disposition = match target.to_change(&record.message) {
+                Err(reason) => MessageDisposition::Rejected(reason),
+                Ok(mut change) => {
+                    change.version = base.map(|base| base.version(record.seq));
+                    match slots.entry((change.index.clone(), change.id.clone())) {
+                        Entry::Vacant(entry) => {
+                            entry.insert(coalesced.changes.len());
+                            coalesced.changes.push(change);
+                            coalesced.last.push(index);
+                            MessageDisposition::Change(coalesced.changes.len() - 1)
+                        }
+                        Entry::Occupied(entry) => {
+                            coalesced.merge(*entry.get(), change, index, target)
+                        }
+                    }
+                }
+            };
+            coalesced.dispositions.push(disposition);
+        }
+        coalesced
+    }
+
+    /// Merges a later change into the existing change for the same document.
+    fn merge(
+        &mut self,
+        slot: usize,
+        mut change: IndexChange<'a>,
+        index: usize,
+        target: &DocumentMapper,
+    ) -> MessageDisposition {
+        let earlier = &self.changes[slot];
+        if target.is_append_only() && earlier.action != change.action {
+            let id = &change.id;
+            return MessageDisposition::Rejected(format!(
+                "another message in the same batch has the ID `{id}` but different content"
+            ));
+        }
+        match &earlier.action {
+            // After a delete, there are no previous values to keep.
+            IndexChangeAction::Delete => change.unchanged.clear(),
+            IndexChangeAction::Put(document) => {
+                unchanged::merge_fields(&mut change, document, target.format);
+                change
+                    .unchanged
+                    .retain(|name| earlier.unchanged.contains(name));
+            }
+        }
+        self.changes[slot] = change;
+        self.last[slot] = index;
+        MessageDisposition::Change(slot)
+    }
+
+    /// Maps the outcome of each change back to its messages.
+    pub(super) fn outcomes(self, written: &[RecordOutcome]) -> Vec<RecordOutcome> {
+        let last = &self.last;
+        let dispositions = self.dispositions.into_iter().enumerate();
+        dispositions
+            .map(|(index, disposition)| match disposition {
+                MessageDisposition::Rejected(reason) => RecordOutcome::Rejected { reason },
+                MessageDisposition::Change(slot) => match &written[slot] {
+                    // Retry this message on its own once the later change has been rejected.
+                    RecordOutcome::Rejected { .. } if last[slot] != index => RecordOutcome::Retry {
+                        reason: "a later change to the same document was rejected".to_owned(),
+                        after: None,
+                    },
+                    outcome => outcome.clone(),
+                },
+            })
+            .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests;

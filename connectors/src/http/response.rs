@@ -1,0 +1,318 @@
+//! Maps an HTTP response to outcomes for the messages that were sent.
+
+use std::time::{Duration, SystemTime};
+
+use bytes::Bytes;
+use hermod_sdk::{ConnectorError, ErrorKind, Message, RecordOutcome, SinkWriteResult};
+use reqwest::{StatusCode, header::HeaderMap};
+use serde_json::Value;
+
+use super::failure_markers::kind_by_error_code;
+use crate::connection::web::display_url;
+
+/// Upper bound for a delay requested by the server.
+const RETRY_AFTER_MAX: Duration = Duration::from_hours(1);
+/// Maximum length of the server's error message to keep.
+const REASON_CHARS_MAX: usize = 200;
+
+/// A response, read up to a size limit.
+#[derive(Debug)]
+pub(super) struct HttpSinkResponse {
+    pub(super) status: StatusCode,
+    pub(super) retry_after: Option<Duration>,
+    pub(super) location: Option<String>,
+    pub(super) body: Bytes,
+    /// Whether the body exceeded the limit and was truncated.
+    pub(super) truncated: bool,
+}
+
+/// Properties of a request that are specific to its message, so that a rejection says nothing about
+/// other messages.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct RequestTraits {
+    /// The content type came from the message.
+    pub(super) content_type: bool,
+    /// The message made a header unusually long.
+    pub(super) long_header: bool,
+    /// A recent request with the same key got no response.
+    pub(super) in_flight: bool,
+}
+
+/// Classifies a status code. Returns `None` for success.
+pub(crate) fn classify_status(status: StatusCode) -> Option<ErrorKind> {
+    match status.as_u16() {
+        200..=299 => None,
+        420 | 429 => Some(ErrorKind::Throttled),
+        // Redirects are not followed: sending a body anywhere but the configured URL is a leak, and
+        // a `POST` that becomes a `GET` loses data. Like bad credentials, they need an operator.
+        // The other statuses concern the endpoint, not the payload. Gateways and frameworks report
+        // an expired token or session with 419, 440 and 498.
+        300..=399 | 401..=405 | 407 | 410 | 414 | 419 | 421 | 426 | 440 | 498 => {
+            Some(ErrorKind::Auth)
+        }
+        408 | 423 | 425 | 449 | 460 | 499 | 500..=599 => Some(ErrorKind::Unavailable),
+        400..=499 => Some(ErrorKind::Rejected),
+        // Any other code is not a valid final status; the request may or may not have been
+        // processed.
+        _ => Some(ErrorKind::Unavailable),
+    }
+}
+
+impl HttpSinkResponse {
+    /// Returns the error for the response's status, or `None` for success.
+    pub(super) fn error(&self, request: &str, traits: RequestTraits) -> Option<ConnectorError> {
+        let kind = self.kind(traits)?;
+        let mut message = format!("{request} returned {}", self.status);
+        if let Some(location) = &self.location {
+            message.push_str(&format_redirect(location));
+        }
+        let detail = match self.json() {
+            Some(document) => server_message(&document),
+            None => first_line(&self.body),
+        };
+        if let Some(detail) = detail {
+            message.push_str(": ");
+            message.push_str(&detail);
+        }
+        if kind == ErrorKind::Auth
+            && let Some(remedy) = remedy_for(self.status)
+        {
+            message.push_str("; ");
+            message.push_str(remedy);
+        }
+        let error = ConnectorError::new(kind, message);
+        Some(
+            match self.retry_after.or_else(|| self.retry_after_in_body()) {
+                Some(wait) => error.with_retry_after(wait),
+                None => error,
+            },
+        )
+    }
+
+    /// Reads the retry delay from the body, where Discord and Telegram put it.
+    fn retry_after_in_body(&self) -> Option<Duration> {
+        let document = self.json()?;
+        let pointers = ["/retry_after", "/parameters/retry_after"];
+        let seconds = pointers
+            .iter()
+            .find_map(|pointer| document.pointer(pointer)?.as_f64())?;
+        let wait = Duration::try_from_secs_f64(seconds).ok()?;
+        Some(wait.min(RETRY_AFTER_MAX))
+    }
+
+    fn kind(&self, traits: RequestTraits) -> Option<ErrorKind> {
+        let kind = classify_status(self.status)?;
+        Some(match self.status {
+            // A cause shared by all requests would otherwise turn every message into a dead letter.
+            StatusCode::UNSUPPORTED_MEDIA_TYPE if !traits.content_type => ErrorKind::Auth,
+            StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE if !traits.long_header => ErrorKind::Auth,
+            StatusCode::CONFLICT if traits.in_flight || self.is_in_flight_conflict() => {
+                ErrorKind::Unavailable
+            }
+            _ if kind == ErrorKind::Rejected => self
+                .json()
+                .and_then(|body| kind_by_error_code(&body))
+                .unwrap_or(kind),
+            _ => kind,
+        })
+    }
+
+    /// Returns whether a conflict is caused by a request with the same key that is still being
+    /// processed.
+    fn is_in_flight_conflict(&self) -> bool {
+        let text = String::from_utf8_lossy(&self.body).to_ascii_lowercase();
+        let phrases = [
+            "idempoten",
+            "in progress",
+            "in_progress",
+            "in flight",
+            "in-flight",
+            "being processed",
+            "still processing",
+            "deadlock",
+            "serialization failure",
+            "could not serialize",
+            "lock timeout",
+            "lock wait timeout",
+        ];
+        self.retry_after.is_some() || phrases.iter().any(|phrase| text.contains(phrase))
+    }
+
+    /// Returns the outcome of each message from the array at the JSON pointer `items`.
+    pub(super) fn outcomes_at_pointer(
+        &self,
+        items: &str,
+        sent: &[&Message],
+    ) -> Result<SinkWriteResult, ConnectorError> {
+        let count = sent.len();
+        // Bisecting the batch yields responses that are short enough to read.
+        if self.truncated {
+            let message = format!(
+                "the response exceeds {} bytes, so the results of its {count} messages are unknown",
+                self.body.len()
+            );
+            let kind = if count > 1 {
+                ErrorKind::Rejected
+            } else {
+                ErrorKind::Unavailable
+            };
+            return Err(ConnectorError::new(kind, message));
+        }
+        let document = self.json().unwrap_or_default();
+        let list = document.pointer(items).and_then(Value::as_array);
+        let Some(list) = list.filter(|list| list.len() == count) else {
+            let message = format!(
+                "the response has no array of {count} results at `{items}`, so the outcome of \
+                 the messages is unknown"
+            );
+            return Err(ConnectorError::new(ErrorKind::Auth, message));
+        };
+        // Some services describe only the failures.
+        let has_status = list.iter().any(|item| item_status(item).is_some());
+        let results = list.iter().zip(sent);
+        let outcomes: Vec<_> = results
+            .map(|(item, message)| {
+                if has_status {
+                    self.outcome_by_status(item)
+                } else {
+                    self.outcome_by_result(item, message)
+                }
+            })
+            .collect();
+        if outcomes
+            .iter()
+            .all(|outcome| *outcome == RecordOutcome::Written)
+        {
+            return Ok(SinkWriteResult::All);
+        }
+        Ok(SinkWriteResult::Each(outcomes))
+    }
+
+    fn outcome_by_status(&self, item: &Value) -> RecordOutcome {
+        let Some(status) = item_status(item) else {
+            return RecordOutcome::Retry {
+                reason: "the result for this message has no `status`".to_owned(),
+                after: self.retry_after,
+            };
+        };
+        let detail = server_message(item).or_else(|| server_message(only_field(item)?));
+        let mut reason = format!("the result for this message is {status}");
+        if let Some(detail) = detail {
+            reason.push_str(": ");
+            reason.push_str(&detail);
+        }
+        match classify_status(status) {
+            None => RecordOutcome::Written,
+            Some(ErrorKind::Unavailable | ErrorKind::Throttled) => RecordOutcome::Retry {
+                reason,
+                after: self.retry_after,
+            },
+            // The request as a whole was accepted, so this concerns the message, even for 401, 403
+            // and 404.
+            Some(_) => RecordOutcome::Rejected { reason },
+        }
+    }
+
+    pub(super) fn json(&self) -> Option<Value> {
+        serde_json::from_slice(&self.body).ok()
+    }
+}
+
+/// Returns a remedy for a status that affects every request.
+fn remedy_for(status: StatusCode) -> Option<&'static str> {
+    Some(match status.as_u16() {
+        401 => "check the credentials in `headers`",
+        402 => "the account with the service requires payment or renewal",
+        403 => "the credentials in `headers` lack the required permission",
+        404 => "check `url`",
+        405 => "check `method`",
+        407 => "a proxy requires credentials",
+        410 => "the endpoint no longer exists, so set `url` to its replacement",
+        414 => "shorten `url`",
+        415 => "set `content_type` to a type that the service accepts",
+        421 => "the server does not serve this host, so check `url`",
+        426 => "the server requires a different protocol, so try `https` in `url`",
+        431 => "shorten `headers`",
+        _ => return None,
+    })
+}
+
+fn format_redirect(location: &str) -> String {
+    let target = url::Url::parse(location).map_or_else(
+        |_| "another path".to_owned(),
+        |url| format!("`{}`", display_url(&url)),
+    );
+    format!(" to {target}; redirects are not followed, so set `url` to the final URL")
+}
+
+fn item_status(item: &Value) -> Option<StatusCode> {
+    let number = item
+        .get("status")
+        .or_else(|| only_field(item)?.get("status"))?
+        .as_u64()?;
+    StatusCode::from_u16(u16::try_from(number).ok()?).ok()
+}
+
+fn only_field(item: &Value) -> Option<&Value> {
+    let fields = item.as_object()?;
+    (fields.len() == 1).then(|| fields.values().next())?
+}
+
+/// Extracts the server's error message from one of the commonly used fields.
+pub(super) fn server_message(document: &Value) -> Option<String> {
+    let pointers = [
+        "/error/message",
+        "/error/reason",
+        "/error",
+        "/message",
+        "/ErrorMessage",
+        "/errorMessage",
+        "/Message",
+        "/errmsg",
+        "/detail",
+        "/description",
+        "/title",
+        "/text",
+        "/reason",
+    ];
+    let text = pointers
+        .iter()
+        .find_map(|pointer| document.pointer(pointer)?.as_str())?;
+    sanitize_reason(text)
+}
+
+/// Returns the first line of a plain-text response. HTML pages are ignored because they say nothing
+/// useful.
+pub(super) fn first_line(body: &[u8]) -> Option<String> {
+    let line = body.trim_ascii().split(|byte| *byte == b'\n').next()?;
+    let line = String::from_utf8_lossy(line.trim_ascii_end());
+    sanitize_reason(&line)
+        .filter(|detail| !detail.starts_with('<') && !detail.contains(char::REPLACEMENT_CHARACTER))
+}
+
+fn sanitize_reason(text: &str) -> Option<String> {
+    let detail: String = text
+        .chars()
+        .map(|c| if c.is_control() { ' ' } else { c })
+        .take(REASON_CHARS_MAX)
+        .collect();
+    (!detail.trim().is_empty()).then_some(detail)
+}
+
+/// Parses `Retry-After`, which is either a number of seconds or a date.
+///
+/// Source: RFC 9110, section 10.2.3.
+pub(crate) fn retry_after(headers: &HeaderMap, now: SystemTime) -> Option<Duration> {
+    let text = headers.get("retry-after")?.to_str().ok()?.trim();
+    let wait = match text.parse::<u64>() {
+        Ok(seconds) => Duration::from_secs(seconds),
+        Err(_) => httpdate::parse_http_date(text)
+            .ok()?
+            .duration_since(now)
+            .unwrap_or_default(),
+    };
+    Some(wait.min(RETRY_AFTER_MAX))
+}
+
+#[cfg(test)]
+mod tests;

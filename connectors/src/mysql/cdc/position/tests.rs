@@ -1,0 +1,86 @@
+use super::*;
+
+fn position(file: &str, at: u64, (events, rows): (u64, u64)) -> MysqlCdcPosition {
+    MysqlCdcPosition {
+        server: "a".into(),
+        file: file.into(),
+        at,
+        events,
+        rows,
+        ..MysqlCdcPosition::default()
+    }
+}
+
+fn snapshot_position(snapshot_id: u64, opened: u64, rows: u64) -> MysqlCdcPosition {
+    MysqlCdcPosition {
+        copies: snapshot_id,
+        copy: Some(MysqlSnapshotProgress {
+            rows,
+            opened,
+            ..MysqlSnapshotProgress::default()
+        }),
+        ..position("binlog.000001", 4, (0, 0))
+    }
+}
+
+#[test]
+fn positions_are_ordered_by_file_transaction_event_and_row() {
+    let order = [
+        position("binlog.999999", 700, (0, 0)),
+        position("binlog.1000000", 4, (0, 0)),
+        position("binlog.1000000", 4, (0, 2)),
+        position("binlog.1000000", 4, (1, 1)),
+        position("binlog.1000000", 90, (0, 0)),
+    ];
+    for (index, low) in order.iter().enumerate() {
+        for (other, high) in order.iter().enumerate() {
+            assert_eq!(high.covers(low), other >= index, "{low:?} {high:?}");
+        }
+    }
+}
+
+#[test]
+fn positions_on_different_servers_are_compared_by_gtid() {
+    let with = |server: &str, gtids: &str, rows: u64| MysqlCdcPosition {
+        server: server.into(),
+        gtids: gtids.into(),
+        ..position("binlog.000001", 4, (0, rows))
+    };
+    assert!(with("b", "0-2-9", 0).covers(&with("a", "0-1-8", 0)));
+    assert!(!with("b", "0-2-7", 0).covers(&with("a", "0-1-8", 0)));
+    assert!(!with("b", "", 0).covers(&with("a", "", 0)));
+    // Both are partway through the transaction after number 8, which is not the same transaction on
+    // both servers.
+    assert!(!with("b", "0-1-8", 5).covers(&with("a", "0-1-8", 3)));
+    assert!(with("b", "0-1-9", 0).covers(&with("a", "0-1-8", 3)));
+}
+
+#[test]
+fn snapshot_row_counts_from_different_sessions_are_not_comparable() {
+    assert!(snapshot_position(7, 1, 9).covers(&snapshot_position(7, 1, 8)));
+    assert!(!snapshot_position(7, 1, 8).covers(&snapshot_position(7, 1, 9)));
+    assert!(!snapshot_position(7, 1, 9).covers(&snapshot_position(7, 2, 8)));
+    assert!(!snapshot_position(7, 2, 9).covers(&snapshot_position(7, 1, 8)));
+}
+
+#[test]
+fn finished_snapshot_covers_its_own_rows_but_not_a_later_snapshot() {
+    let finished = MysqlCdcPosition {
+        copies: 7,
+        ..position("binlog.000001", 4, (0, 0))
+    };
+    assert!(finished.covers(&snapshot_position(7, 1, 9)));
+    assert!(!snapshot_position(7, 1, 9).covers(&finished));
+    assert!(
+        !finished.covers(&snapshot_position(8, 1, 1)),
+        "the log stood still"
+    );
+    assert!(snapshot_position(8, 1, 1).covers(&finished));
+}
+
+#[test]
+fn generated_numbers_strictly_increase() {
+    let now = timestamp_after(0);
+    assert!(now > 1_700_000_000_000);
+    assert_eq!(timestamp_after(now + 5000), now + 5001);
+}

@@ -1,0 +1,184 @@
+//! Regression tests for offset handling failures known from other Kafka clients.
+
+use std::time::Duration;
+
+use hermod_sdk::{
+    ErrorPolicy, Message, ReadLimit, ReadOutcome, RecordOutcome, SinkWriteResult, SourceContext,
+};
+use hermod_testkit::KafkaTestRecord;
+use serde_json::json;
+use tokio::time::timeout;
+
+use super::{
+    batch, config, open as sink, shared,
+    source::{LIMIT, factory, open},
+};
+
+#[tokio::test]
+async fn case_k1_reports_records_lost_to_retention_as_gap_with_count() {
+    let server = shared();
+    server.create("k1", 1, &[]);
+    let records: Vec<KafkaTestRecord> = (0..10).map(|_| KafkaTestRecord::new("k", "v")).collect();
+    server.produce("k1", &records);
+    let mut reader = open(server, "k1", json!({}), None).await;
+    reader.read(10).await;
+    reader.source.close().await.unwrap();
+    server.produce("k1", &records);
+    server.forget("k1", 0, 15);
+    let position = reader.position;
+    let mut reader = open(server, "k1", json!({}), position.clone()).await;
+    let error = loop {
+        match reader.source.read(LIMIT).await {
+            Ok(ReadOutcome::Batch(batch)) => assert!(batch.messages.is_empty()),
+            Ok(ReadOutcome::End) => panic!("a topic never ends"),
+            Err(error) => break error,
+        }
+    };
+    assert!(error.is_gap());
+    assert!(error.report().contains("5 in all"), "{}", error.report());
+    reader.source.close().await.unwrap();
+
+    let mut reader = open(server, "k1", json!({"on_loss": "continue"}), position).await;
+    assert_eq!(&*reader.read(1).await[0].id, "k1/0/15");
+    reader
+        .wait_for_report(|report| report.warning.as_ref()?.contains("5 in all").then_some(()))
+        .await;
+    reader.source.close().await.unwrap();
+}
+
+#[tokio::test]
+async fn case_k2_detects_recreated_topic() {
+    let server = shared();
+    server.create("k2", 1, &[]);
+    server.produce("k2", &[KafkaTestRecord::new("k", "v")]);
+    let mut reader = open(server, "k2", json!({}), None).await;
+    reader.read(1).await;
+    reader.source.close().await.unwrap();
+    server.remove("k2");
+    server.create("k2", 1, &[]);
+    server.produce("k2", &[KafkaTestRecord::new("k", "another")]);
+    let config = json!({"brokers": [server.address()], "topics": ["k2"]});
+    let cx = SourceContext {
+        workflow: "k2".into(),
+        source: "s".into(),
+        generation: 1,
+    };
+    let opened = factory(&config).open(reader.position.clone(), cx).await;
+    let error = opened.err().expect("it is another topic");
+    assert!(
+        error.is_gap() && error.report().contains("made anew"),
+        "{}",
+        error.report()
+    );
+    let mut reader = open(
+        server,
+        "k2",
+        json!({"on_loss": "continue"}),
+        reader.position,
+    )
+    .await;
+    assert_eq!(reader.read(1).await[0].payload.bytes(), "another");
+    reader.source.close().await.unwrap();
+}
+
+#[tokio::test]
+async fn case_k3_reads_added_partition_from_beginning() {
+    let server = shared();
+    server.create("k3", 1, &[]);
+    server.produce("k3", &[KafkaTestRecord::new("k", "old")]);
+    let mut reader = open(server, "k3", json!({"start": "new"}), None).await;
+    // The first read reports the start position.
+    let ReadOutcome::Batch(initial) = reader.source.read(LIMIT).await.unwrap() else {
+        panic!("a topic never ends");
+    };
+    reader.position = Some(initial.position);
+    reader.source.close().await.unwrap();
+    server.grow("k3", 2);
+    let record = KafkaTestRecord {
+        partition: Some(1),
+        ..KafkaTestRecord::new("k", "new")
+    };
+    server.produce("k3", &[record]);
+    let mut reader = open(server, "k3", json!({"start": "new"}), reader.position).await;
+    assert_eq!(&*reader.read(1).await[0].id, "k3/1/0");
+    reader.source.close().await.unwrap();
+}
+
+#[tokio::test]
+async fn case_k7_stale_member_does_not_overwrite_successor_commit() {
+    let server = shared();
+    server.create("k7", 1, &[]);
+    let records: Vec<KafkaTestRecord> = (0..10).map(|_| KafkaTestRecord::new("k", "v")).collect();
+    server.produce("k7", &records);
+    let mut reader = open(server, "k7", json!({"group_id": "k7"}), None).await;
+    let four = ReadLimit {
+        messages: 4,
+        ..LIMIT
+    };
+    let stale_position = loop {
+        match reader.source.read(four).await.unwrap() {
+            ReadOutcome::Batch(batch) if batch.messages.is_empty() => {}
+            ReadOutcome::Batch(batch) => break batch.position,
+            ReadOutcome::End => panic!("a topic never ends"),
+        }
+    };
+    // Another group member owned the partition while this source was not being read.
+    server.take_over("k7", "k7", 0, 8);
+    reader.source.acknowledge(&stale_position).await.unwrap();
+    reader.position = Some(stale_position);
+    loop {
+        let committed = server.committed("k7")[0].2;
+        assert!(committed >= 8, "{committed} is written over it");
+        if committed == 10 {
+            break;
+        }
+        let next = timeout(Duration::from_millis(100), reader.try_next()).await;
+        if let Ok(Err(error)) = next {
+            let policy = error.kind().policy();
+            assert_eq!(policy, ErrorPolicy::Pause, "{}", error.report());
+            reader = open(server, "k7", json!({"group_id": "k7"}), reader.position).await;
+        }
+    }
+    reader.source.close().await.unwrap();
+}
+
+/// No confirmed record is dropped on close, skipped or reordered.
+#[tokio::test]
+async fn case_k10_reads_confirmed_records_in_order_with_small_limits() {
+    const COUNT: u64 = 3000;
+    let server = shared();
+    for exactly_once in [true, false] {
+        let topic = format!("k10-{exactly_once}");
+        server.create(&topic, 1, &[]);
+        let mut sink = sink(&config(
+            server,
+            &topic,
+            json!({"exactly_once": exactly_once}),
+        ))
+        .await;
+        for first in (0..COUNT).step_by(300) {
+            let messages = (first..first + 300).map(|n| Message::new("1", n.to_string()));
+            let written = sink.write(&batch(first, messages.collect())).await.unwrap();
+            assert!(
+                !matches!(written, SinkWriteResult::Each(each) if each.iter().any(|one| *one != RecordOutcome::Written))
+            );
+        }
+        sink.close().await.unwrap();
+        let mut reader = open(server, &topic, json!({}), None).await;
+        let mut next = 0;
+        while next < COUNT {
+            let limit = ReadLimit {
+                messages: 1 + next as usize % 70,
+                ..LIMIT
+            };
+            let ReadOutcome::Batch(batch) = reader.source.read(limit).await.unwrap() else {
+                panic!("a topic never ends");
+            };
+            for message in batch.messages {
+                assert_eq!(message.payload.bytes(), next.to_string());
+                next += 1;
+            }
+        }
+        reader.source.close().await.unwrap();
+    }
+}

@@ -1,0 +1,331 @@
+//! Preserves per-key order behind dead letters: a later message waits until the earlier one with
+//! the same key is resolved.
+//!
+//! Each sink has a queue for every key with an open dead letter. A new message for that key also
+//! becomes a dead letter, queued behind the first, and is released once the first has been replayed
+//! and written, or discarded. A row therefore never regresses to an older value, no matter when its
+//! dead letters are replayed.
+
+use std::{
+    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
+    hash::{BuildHasher, RandomState},
+    sync::{Mutex, MutexGuard, PoisonError},
+};
+
+use hermod_sdk::{Message, SinkOrdering, Text};
+
+use super::{APPROVAL, DeadLetter, DeadLetterEntry};
+use crate::envelope::ReplayOf;
+
+/// Kind for a dead letter that is only waiting for an earlier one with the same key.
+pub(crate) const WAITS: &str = "waits";
+
+/// Order of a dead letter in its queue: the time of its first failure, in milliseconds since the
+/// Unix epoch, and its original sequence number.
+type QueueRank = (i64, u64);
+
+/// The per-key queues of one workflow. They exist only while it runs with automatic replay enabled.
+#[derive(Default)]
+pub(crate) struct KeyQueues {
+    state: Mutex<Option<KeyQueueState>>,
+}
+
+#[derive(Default)]
+struct KeyQueueState {
+    // Identifies the workflow run that owns the queues.
+    epoch: u64,
+    // Keyed by hash. Colliding keys wait for each other, which is harmless.
+    queues: HashMap<(Text, u64), BTreeMap<QueueRank, KeyQueueItem>>,
+    /// Queues that may make progress. Most dead letters wait for a user.
+    active: HashSet<(Text, u64)>,
+    hasher: RandomState,
+    orders: HashMap<Text, SinkOrdering>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct KeyQueueItem {
+    /// Sequence number of the dead letter.
+    seq: u64,
+    /// Whether the message itself failed, as opposed to waiting for another.
+    has_failed: bool,
+    /// Sequence number in the buffer, once replayed.
+    replay_seq: Option<u64>,
+}
+
+/// The dead letter that a message must wait for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct KeyQueueBlocker {
+    /// Sequence number of the dead letter.
+    pub(crate) seq: u64,
+    /// Failure time of the last entry in the queue, in milliseconds since the Unix epoch. Later
+    /// entries must not be older.
+    pub(crate) since_ms: i64,
+}
+
+impl KeyQueueState {
+    fn queue_key(&self, sink: &Text, message: &Message) -> Option<(Text, u64)> {
+        let hash_key = |key: &[u8]| {
+            let table = (&message.database, &message.schema, &message.table);
+            self.hasher.hash_one((table, key))
+        };
+        // Store our own copy of the name: one read from the log would keep its entire read buffer
+        // alive.
+        let (sink, order) = self.orders.get_key_value(sink)?;
+        let hash = match order {
+            SinkOrdering::Id => self.hasher.hash_one(message.id.as_bytes()),
+            SinkOrdering::Key => hash_key(message.key.as_ref()?),
+            _ => return None,
+        };
+        Some((sink.clone(), hash))
+    }
+
+    fn add(&mut self, letter: (u64, QueueRank, bool), sinks: &[Text], message: &Message) {
+        let (seq, rank, has_failed) = letter;
+        for sink in sinks {
+            if let Some(queue) = self.queue_key(sink, message) {
+                let waiting = KeyQueueItem {
+                    seq,
+                    has_failed,
+                    replay_seq: None,
+                };
+                if !has_failed {
+                    // The dead letter it waits for may already be resolved.
+                    self.active.insert(queue.clone());
+                }
+                self.queues.entry(queue).or_default().insert(rank, waiting);
+            }
+        }
+    }
+
+    /// Updates the entries of the given dead letters, removing those for which `change` returns
+    /// false.
+    fn update(&mut self, letters: &[DeadLetter], change: impl Fn(&mut KeyQueueItem) -> bool) {
+        for letter in letters {
+            for sink in &letter.sinks {
+                let Some(queue) = self.queue_key(sink, &letter.message) else {
+                    continue;
+                };
+                let Some(waiting) = self.queues.get_mut(&queue) else {
+                    continue;
+                };
+                let Some(rank) = find_rank(waiting, letter.first_ms(), letter.seq) else {
+                    continue;
+                };
+                if waiting
+                    .get_mut(&rank)
+                    .is_some_and(|waiting| !change(waiting))
+                {
+                    waiting.remove(&rank);
+                }
+                self.active.insert(queue);
+            }
+        }
+    }
+}
+
+/// Returns the rank of a dead letter in its queue.
+fn find_rank(
+    queue: &BTreeMap<QueueRank, KeyQueueItem>,
+    first_ms: i64,
+    seq: u64,
+) -> Option<QueueRank> {
+    let mut candidates = queue.range((first_ms, 0)..=(first_ms, u64::MAX));
+    candidates
+        .find(|(_, waiting)| waiting.seq == seq)
+        .map(|(rank, _)| *rank)
+}
+
+impl KeyQueues {
+    fn lock(&self) -> MutexGuard<'_, Option<KeyQueueState>> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Starts tracking order for the sinks of a run, each with its ordering key.
+    pub(crate) fn start(&self, epoch: u64, sinks: impl IntoIterator<Item = (Text, SinkOrdering)>) {
+        let state = KeyQueueState {
+            epoch,
+            orders: sinks.into_iter().collect(),
+            ..KeyQueueState::default()
+        };
+        *self.lock() = Some(state);
+    }
+
+    /// Clears all queues, unless a newer run has started.
+    pub(crate) fn stop(&self, epoch: u64) {
+        let mut state = self.lock();
+        if state.as_ref().is_some_and(|state| state.epoch == epoch) {
+            *state = None;
+        }
+    }
+
+    /// Loads dead letters that were already open.
+    pub(crate) fn load(&self, letters: &[DeadLetter]) {
+        if let Some(state) = &mut *self.lock() {
+            for letter in letters.iter().filter(|letter| !letter.is_lost()) {
+                let number = letter.replay_of.map_or(letter.seq, |before| before.seq);
+                let rank = (letter.first_ms(), number);
+                let has_failed = *letter.kind != *WAITS;
+                state.add(
+                    (letter.seq, rank, has_failed),
+                    &letter.sinks,
+                    &letter.message,
+                );
+            }
+        }
+    }
+
+    /// Adds newly written dead letters, numbered from `first`.
+    pub(super) fn on_opened(&self, first: u64, entries: &[DeadLetterEntry]) {
+        let mut state = self.lock();
+        let Some(state) = &mut *state else { return };
+        for (entry, seq) in entries.iter().zip(first..) {
+            if *entry.kind == *APPROVAL {
+                // An approval can take arbitrarily long.
+                continue;
+            }
+            let has_failed = *entry.kind != *WAITS;
+            let mut rank = (entry.time_ms, seq);
+            if let Some(before) = entry.replay_of {
+                // A replay that failed again keeps its rank.
+                let first_ms = before.first_ms.unwrap_or(entry.time_ms);
+                rank = (first_ms, before.seq);
+                for sink in &entry.sinks {
+                    let queue = state.queue_key(sink, &entry.message);
+                    let queue = queue.and_then(|queue| state.queues.get_mut(&queue));
+                    let Some(queue) = queue else { continue };
+                    if let Some(existing) = find_rank(queue, first_ms, before.seq) {
+                        queue.remove(&existing);
+                        rank = existing;
+                    }
+                }
+            }
+            state.add((seq, rank, has_failed), &entry.sinks, &entry.message);
+        }
+    }
+
+    /// Appends dead letters to the buffer and records their sequence numbers there. `append`
+    /// returns the first of them.
+    pub(super) fn append_replays<T, E>(
+        &self,
+        letters: &[DeadLetter],
+        append: impl FnOnce() -> Result<(u64, T), E>,
+    ) -> Result<(u64, T), E> {
+        let mut state = self.lock();
+        let appended = append()?;
+        if let Some(state) = &mut *state {
+            for (letter, at) in letters.iter().zip(appended.0..) {
+                state.update(std::slice::from_ref(letter), |waiting| {
+                    waiting.replay_seq = Some(at);
+                    true
+                });
+            }
+        }
+        Ok(appended)
+    }
+
+    /// Records the buffer sequence number of a replayed dead letter.
+    pub(crate) fn on_replayed(&self, letter: &DeadLetter, at: u64) {
+        let result = self.append_replays(std::slice::from_ref(letter), || Ok::<_, ()>((at, ())));
+        result.unwrap_or_default();
+    }
+
+    /// Records that a replay of these dead letters failed.
+    pub(super) fn on_replay_failed(&self, letters: &[DeadLetter]) {
+        if let Some(state) = &mut *self.lock() {
+            state.update(letters, |waiting| {
+                waiting.replay_seq = None;
+                true
+            });
+        }
+    }
+
+    /// Removes closed dead letters from their queues.
+    pub(super) fn on_closed(&self, letters: &[DeadLetter]) {
+        if let Some(state) = &mut *self.lock() {
+            state.update(letters, |_| false);
+        }
+    }
+
+    /// Returns whether all queues are empty.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.lock()
+            .as_ref()
+            .is_none_or(|state| state.queues.is_empty())
+    }
+
+    /// Returns the dead letter that a message must wait for, if any. `replay_of` returns the dead
+    /// letter that the message was replayed from.
+    pub(crate) fn find_blocker(
+        &self,
+        sink: &Text,
+        (seq, message): (u64, &Message),
+        replay_of: impl Fn() -> Option<ReplayOf>,
+    ) -> Option<KeyQueueBlocker> {
+        let mut state = self.lock();
+        let state = state.as_mut()?;
+        let queue = state.queue_key(sink, message)?;
+        let queue = state.queues.get_mut(&queue)?;
+        // Replays that precede this message in the buffer are resolved by now.
+        let is_settled = |waiting: &KeyQueueItem| {
+            waiting
+                .replay_seq
+                .is_some_and(|replay_seq| replay_seq < seq)
+        };
+        while queue
+            .first_key_value()
+            .is_some_and(|(_, first)| is_settled(first))
+        {
+            queue.pop_first();
+        }
+        let (rank, first) = queue.first_key_value()?;
+        if let Some(own) = replay_of() {
+            let first_ms = own.first_ms.unwrap_or(i64::MAX);
+            let own = find_rank(queue, first_ms, own.seq).unwrap_or((first_ms, own.seq));
+            if *rank >= own {
+                return None;
+            }
+        }
+        let (last, _) = queue.last_key_value()?;
+        Some(KeyQueueBlocker {
+            seq: first.seq,
+            since_ms: last.0,
+        })
+    }
+
+    /// Removes the entries that the sinks have passed and returns, in order, the sequence numbers
+    /// of the dead letters this unblocks. The callback returns a sink's cursor.
+    pub(crate) fn release(&self, cursor_of: impl Fn(&str) -> u64) -> Vec<u64> {
+        let mut state = self.lock();
+        let Some(state) = &mut *state else {
+            return Vec::new();
+        };
+        let mut released = BTreeSet::new();
+        let KeyQueueState { queues, active, .. } = state;
+        active.retain(|queue_key| {
+            let Some(queue) = queues.get_mut(queue_key) else {
+                return false;
+            };
+            let next = cursor_of(&queue_key.0);
+            queue.retain(|_, waiting| {
+                waiting
+                    .replay_seq
+                    .is_none_or(|replay_seq| replay_seq >= next)
+            });
+            let waits =
+                |waiting: &&KeyQueueItem| !waiting.has_failed && waiting.replay_seq.is_none();
+            let heads = queue.iter().take_while(|(_, waiting)| waits(waiting));
+            let mut heads = heads.map(|(rank, waiting)| (*rank, waiting.seq)).peekable();
+            let is_active =
+                heads.peek().is_some() || queue.values().any(|one| one.replay_seq.is_some());
+            released.extend(heads);
+            if queue.is_empty() {
+                queues.remove(queue_key);
+            }
+            is_active
+        });
+        released.into_iter().map(|(_, seq)| seq).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,52 @@
+//! Shares one handle per dead-letter queue, so that concurrent updates are serialized.
+
+use std::{
+    collections::HashMap,
+    sync::{Mutex, MutexGuard, PoisonError},
+};
+
+use hermod_sdk::Text;
+
+use super::DeadLetterQueue;
+use crate::log::{DataLog, LogError};
+
+/// The dead-letter queues of an engine's workflows, running or not.
+#[derive(Default)]
+pub(crate) struct DeadLetterRegistry(Mutex<HashMap<Text, DeadLetterQueue>>);
+
+impl DeadLetterRegistry {
+    /// Returns a workflow's dead-letter queue if it exists in the log.
+    pub(crate) fn find(&self, log: &DataLog, workflow: &str) -> Option<DeadLetterQueue> {
+        let mut queues = self.lock();
+        if let Some(cached) = queues.get(workflow) {
+            return Some(cached.clone());
+        }
+        let letters = DeadLetterQueue::open(log.log(), workflow)?;
+        queues.insert(workflow.into(), letters.clone());
+        Some(letters)
+    }
+
+    /// Returns a workflow's dead-letter queue, creating the stream if needed.
+    pub(crate) fn get_or_create(
+        &self,
+        log: &DataLog,
+        workflow: &Text,
+    ) -> Result<DeadLetterQueue, LogError> {
+        let mut queues = self.lock();
+        if let Some(cached) = queues.get(workflow) {
+            return Ok(cached.clone());
+        }
+        let letters = DeadLetterQueue::create(log, workflow)?;
+        queues.insert(workflow.clone(), letters.clone());
+        Ok(letters)
+    }
+
+    /// Drops the cached handle of a workflow that is moving to a different log.
+    pub(crate) fn remove(&self, workflow: &str) {
+        self.lock().remove(workflow);
+    }
+
+    fn lock(&self) -> MutexGuard<'_, HashMap<Text, DeadLetterQueue>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

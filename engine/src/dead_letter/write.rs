@@ -1,0 +1,85 @@
+//! Stores dead letters, waiting while the log is full or the workflow is over its quota.
+
+use std::time::Duration;
+
+use hermod_sdk::Text;
+
+use super::{DeadLetterEntry, DeadLetterQueue, chunk_len};
+use crate::{
+    backoff::Backoff, log::LogError, metrics::EngineMetrics, shortage::CapacityShortage,
+    status::WorkflowStatusReporter, stop::StopReason,
+};
+
+impl DeadLetterQueue {
+    /// Returns the quota violation that blocks further dead letters, if any.
+    ///
+    /// I13: ingest stops at the quota, but messages already accepted can still become dead letters,
+    /// even several each. These may exceed the quota by 25%, so that a full backlog can drain into
+    /// them.
+    fn over_quota(&self) -> Option<CapacityShortage> {
+        let log = self.log.log();
+        let usage = log.quota_usage(self.stream)?;
+        let margin = usage.limit_bytes / 4;
+        let is_over = usage.used_bytes > usage.limit_bytes.saturating_add(margin)
+            && log.stream_bytes(self.stream)? > margin;
+        // A replay through a ring buffer frees nothing until the sinks advance, so blocking it
+        // would deadlock.
+        (is_over && self.update_lock.try_lock().is_ok()).then_some(CapacityShortage::Quota {
+            used: usage.used_bytes,
+            limit: usage.limit_bytes,
+            is_mostly_backlog: false,
+        })
+    }
+}
+
+/// Writes dead letters, retrying while disk space is exhausted. Nothing is acknowledged in the
+/// meantime.
+pub(crate) async fn store_dead_letters(
+    dead_letters: &DeadLetterQueue,
+    entries: &[DeadLetterEntry],
+    status: &WorkflowStatusReporter,
+    metrics: &EngineMetrics,
+    workflow: &Text,
+) -> Result<(), StopReason> {
+    let mut rest = entries;
+    while !rest.is_empty() {
+        let (chunk, others) = rest.split_at(chunk_len(rest));
+        store_chunk(dead_letters, chunk, status, metrics, workflow).await?;
+        rest = others;
+    }
+    Ok(())
+}
+
+async fn store_chunk(
+    dead_letters: &DeadLetterQueue,
+    entries: &[DeadLetterEntry],
+    status: &WorkflowStatusReporter,
+    metrics: &EngineMetrics,
+    workflow: &Text,
+) -> Result<(), StopReason> {
+    let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(2));
+    let mut is_reported = false;
+    loop {
+        let error = match dead_letters.over_quota() {
+            Some(shortage) => shortage.to_string(),
+            None => match dead_letters.write(entries).await {
+                Ok(()) => break,
+                Err(error @ LogError::Full(_)) => error.to_string(),
+                Err(error @ LogError::Failed(_)) => {
+                    return Err(StopReason::failed(error.to_string()));
+                }
+            },
+        };
+        let labels = [&**workflow, ""];
+        metrics.dead_letter_errors.with_label_values(&labels).inc();
+        if !std::mem::replace(&mut is_reported, true) {
+            tracing::error!(%workflow, %error, "cannot store dead letters; waiting for disk space");
+        }
+        status.set_reason(Some(format!("cannot store dead letters: {error}")));
+        tokio::time::sleep(backoff.next_delay()).await;
+    }
+    if is_reported {
+        status.set_reason(None);
+    }
+    Ok(())
+}

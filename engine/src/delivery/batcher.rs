@@ -1,0 +1,322 @@
+//! Groups records into batches that respect the sink's size limits and the log order.
+
+use std::{collections::HashSet, time::Duration};
+
+use hermod_sdk::{SinkCapabilities, SinkOrdering, SinkRecord, TRANSACTION_BYTES_MAX};
+use tokio::time::Instant;
+
+use super::{
+    input::WriterInput,
+    pending_batch::{BatchBoundary, boundary_between, is_within_message, split_index},
+};
+use crate::{
+    buffer::LostRange, dispatcher::TransactionBoundaries, document::DeliveryPlan, source_position,
+    stop::StopReason,
+};
+
+/// How long messages wait behind an unrelated transaction that makes no progress, for example
+/// because its source is down.
+const STALLED_TRANSACTION_WAIT: Duration = Duration::from_secs(1);
+
+pub(super) struct SinkBatcher {
+    feed: WriterInput,
+    messages_max: usize,
+    bytes_max: usize,
+    wait: Duration,
+    // The key that must be unique within a batch, because the sink may accept a later message while
+    // rejecting an earlier one.
+    unique_by: Option<SinkOrdering>,
+    pending: Vec<SinkRecord>,
+    // Total size of the pending records.
+    bytes: usize,
+    // The boundary after all pending records.
+    boundary: BatchBoundary,
+    // Whether the cursor may advance past messages that produced no record.
+    can_advance: bool,
+    // Transaction boundaries among the pending records, including any transaction that is still
+    // open.
+    transactions: TransactionBoundaries,
+    // When a message that may be part of a transaction last arrived.
+    last_progress: Instant,
+    // A damaged range that follows all pending records.
+    lost: Option<LostRange>,
+}
+
+/// The next action for a sink writer.
+pub(super) enum DeliveryAction {
+    /// Write these records, keeping transactions intact. May be empty if everything was filtered
+    /// out.
+    Write(Vec<SinkRecord>, BatchBoundary, TransactionBoundaries),
+    /// Advance past messages lost to log damage.
+    Lost(LostRange),
+    /// Flush earlier writes, because nothing arrived before the deadline.
+    Flush,
+}
+
+impl SinkBatcher {
+    pub(super) fn new(
+        feed: impl Into<WriterInput>,
+        plan: &DeliveryPlan,
+        (partial, terms): (bool, SinkCapabilities),
+    ) -> Self {
+        let one_per = (partial && plan.ordered && terms.order != SinkOrdering::Nothing)
+            .then_some(terms.order);
+        Self {
+            feed: feed.into(),
+            messages_max: plan.batch.messages.max(1),
+            bytes_max: plan.batch.bytes,
+            wait: Duration::from_millis(plan.batch.wait_ms),
+            unique_by: one_per,
+            pending: Vec::new(),
+            bytes: 0,
+            boundary: BatchBoundary::default(),
+            can_advance: false,
+            transactions: TransactionBoundaries::default(),
+            last_progress: Instant::now(),
+            lost: None,
+        }
+    }
+
+    /// Sets the maximum number of messages per batch.
+    pub(super) fn resize(&mut self, messages_max: usize) {
+        self.messages_max = messages_max.max(1);
+    }
+
+    /// Rewinds to `cursor`, so that everything from there on is delivered again.
+    pub(super) fn restart(&mut self, cursor: u64) {
+        self.pending.clear();
+        self.bytes = 0;
+        self.boundary = BatchBoundary::default();
+        self.can_advance = false;
+        self.transactions = TransactionBoundaries::default();
+        self.lost = None;
+        self.feed.restart(cursor);
+    }
+
+    /// Returns the next action in log order, or `None` at the end. Returns a flush if there is
+    /// nothing to write by `flush_at`.
+    pub(super) async fn next(
+        &mut self,
+        flush_at: Option<Instant>,
+    ) -> Result<Option<DeliveryAction>, StopReason> {
+        if self.pending.is_empty() && !self.can_advance && self.lost.is_none() {
+            let work = match flush_at {
+                Some(at) => match self.feed.next_until(Some(at)).await? {
+                    None if !self.feed.is_finished() => return Ok(Some(DeliveryAction::Flush)),
+                    None => self.feed.next().await?,
+                    work => work,
+                },
+                None => self.feed.next().await?,
+            };
+            let Some(work) = work else { return Ok(None) };
+            self.add(work);
+        }
+        let until = (!self.wait.is_zero()).then(|| Instant::now() + self.wait);
+        while self.lost.is_none() {
+            let has_capacity =
+                self.pending.len() < self.messages_max && self.bytes < self.bytes_max;
+            let work =
+                if self.is_mid_transaction() && self.transactions.blocks_standalone_messages() {
+                    self.feed
+                        .next_until(Some(self.last_progress + STALLED_TRANSACTION_WAIT))
+                        .await?
+                } else if self.is_mid_transaction() {
+                    // The rest will arrive: a source keeps reading until its transaction ends.
+                    self.feed.next().await?
+                } else if has_capacity {
+                    self.feed.next_until(until).await?
+                } else {
+                    None
+                };
+            match work {
+                Some(work) => self.add(work),
+                None => break,
+            }
+        }
+        // I4: a lost range keeps its place in the order.
+        if self.pending.is_empty()
+            && !self.can_advance
+            && let Some(lost) = self.lost.take()
+        {
+            return Ok(Some(DeliveryAction::Lost(lost)));
+        }
+        let (records, boundary) = self.cut();
+        let transactions = self.transactions.before(boundary.next);
+        self.transactions.remove_before(boundary.next);
+        Ok(Some(DeliveryAction::Write(records, boundary, transactions)))
+    }
+
+    /// Returns whether all pending records belong to a transaction that is still incomplete.
+    fn is_mid_transaction(&self) -> bool {
+        let first = self.pending.first().map(|record| record.seq);
+        let open = self
+            .transactions
+            .open_start()
+            .filter(|_| self.unique_by.is_none());
+        self.bytes < TRANSACTION_BYTES_MAX
+            && first.zip(open).is_some_and(|(first, open)| open <= first)
+    }
+
+    fn add(&mut self, mut work: crate::dispatcher::SinkWork) {
+        if work.boundaries.has_transactions() {
+            self.last_progress = Instant::now();
+        }
+        self.transactions.append(work.boundaries);
+        if work.lost.is_some() {
+            self.lost = work.lost;
+            return;
+        }
+        for record in &mut work.records {
+            record.message.payload.freeze();
+        }
+        self.bytes += size(&work.records);
+        if self.pending.is_empty() {
+            self.pending = work.records;
+        } else {
+            self.pending.extend(work.records);
+        }
+        self.boundary.next = work.next;
+        if let Some(position) = &work.position {
+            source_position::merge(&mut self.boundary.position, position);
+        }
+        self.can_advance = true;
+    }
+
+    fn cut(&mut self) -> (Vec<SinkRecord>, BatchBoundary) {
+        let fits = self.pending.len() <= self.messages_max && self.bytes <= self.bytes_max;
+        let at = if self.unique_by.is_none() && !self.transactions.is_empty() {
+            self.cut_at_transaction_end(fits && self.transactions.open_start().is_none())
+        } else if fits && self.unique_by.is_none() {
+            self.pending.len()
+        } else {
+            self.cut_at()
+        };
+        if at >= self.pending.len() {
+            self.can_advance = false;
+            self.bytes = 0;
+            return (std::mem::take(&mut self.pending), self.boundary.clone());
+        }
+        let rest = self.pending.split_off(at);
+        let records = std::mem::replace(&mut self.pending, rest);
+        self.bytes -= size(&records);
+        let boundary = boundary_between(&records, &self.pending);
+        (records, boundary)
+    }
+
+    /// Returns a split index that avoids splitting any transaction that fits in a batch of its own.
+    fn cut_at_transaction_end(&self, fits: bool) -> usize {
+        if fits {
+            return self.pending.len();
+        }
+        let (mut bytes, mut whole) = (0, 0);
+        for (index, record) in self.pending.iter().enumerate() {
+            bytes += record.message.size();
+            let is_full = index >= self.messages_max || bytes > self.bytes_max;
+            if is_full && whole > 0 {
+                return whole;
+            }
+            if bytes > TRANSACTION_BYTES_MAX && index > 0 {
+                return split_index(&self.pending, index);
+            }
+            // The graph may turn one message into several records.
+            let ends = match self.pending.get(index + 1) {
+                Some(next) => next.seq != record.seq && !self.transactions.spans(next.seq),
+                None => self.transactions.open_start().is_none(),
+            };
+            if ends {
+                whole = index + 1;
+            }
+        }
+        if whole > 0 { whole } else { self.pending.len() }
+    }
+
+    fn cut_at(&self) -> usize {
+        let mut bytes = 0;
+        let mut keys = HashSet::new();
+        let mut keyless = false;
+        let key = |record: &SinkRecord| match self.unique_by {
+            Some(SinkOrdering::Id) => Some(record.message.id.as_bytes().clone()),
+            _ => record.message.key.clone(),
+        };
+        for (index, record) in self.pending.iter().enumerate() {
+            bytes += record.message.size();
+            let full = index >= self.messages_max || (bytes > self.bytes_max && index > 0);
+            let key = key(record);
+            let ordered = self.unique_by.is_some()
+                && index > 0
+                && match &key {
+                    // I4: without a key, order is preserved across the whole stream.
+                    None => true,
+                    Some(key) => keyless || keys.contains(key),
+                };
+            if full || ordered {
+                let at = split_index(&self.pending, index);
+                // Records derived from one message are written together, unless two of them must
+                // not share a batch.
+                let is_same_message = !ordered && is_within_message(&self.pending, at);
+                return if is_same_message {
+                    self.pending.len()
+                } else {
+                    at
+                };
+            }
+            match key {
+                Some(key) if self.unique_by.is_some() => drop(keys.insert(key)),
+                _ => keyless = true,
+            }
+        }
+        self.pending.len()
+    }
+}
+
+fn size(records: &[SinkRecord]) -> usize {
+    records.iter().map(|record| record.message.size()).sum()
+}
+
+#[cfg(test)]
+mod tests {
+    use hermod_sdk::Message;
+
+    use super::*;
+    use crate::{delivery::lanes::LaneReceiver, dispatcher::SinkWork};
+
+    fn batcher(seqs: &[u64], messages_max: usize, one_per_key: bool) -> SinkBatcher {
+        let record = |seq: &u64| SinkRecord {
+            seq: *seq,
+            message: Message::new(seq.to_string(), "x").with_key("one"),
+        };
+        let work = SinkWork {
+            records: seqs.iter().map(record).collect(),
+            next: 10,
+            ..SinkWork::default()
+        };
+        let mut batcher = SinkBatcher::new(
+            LaneReceiver::from_work([work]),
+            &DeliveryPlan::default(),
+            (one_per_key, SinkCapabilities::new()),
+        );
+        batcher.resize(messages_max);
+        batcher
+    }
+
+    async fn batches(mut batcher: SinkBatcher) -> Vec<(usize, u64)> {
+        let mut steps = Vec::new();
+        while let Some(DeliveryAction::Write(records, boundary, _)) =
+            batcher.next(None).await.unwrap()
+        {
+            steps.push((records.len(), boundary.next));
+        }
+        steps
+    }
+
+    #[tokio::test]
+    async fn i3_cursor_passes_message_with_its_last_derived_record() {
+        // Written together, regardless of the batch size.
+        let whole = batches(batcher(&[3, 3, 3, 4], 2, false)).await;
+        assert_eq!(whole, [(3, 4), (1, 10)]);
+        assert_eq!(batches(batcher(&[3, 3, 3], 1, false)).await, [(3, 10)]);
+        // Split when two records with the same key must not share a batch.
+        let divided = batches(batcher(&[2, 3, 3], 100, true)).await;
+        assert_eq!(divided, [(1, 3), (1, 3), (1, 10)]);
+    }
+}

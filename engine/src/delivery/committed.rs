@@ -1,0 +1,178 @@
+//! Skips messages from a re-readable source that a transactional sink has already committed.
+
+use std::sync::Arc;
+
+use hermod_sdk::{DeliveryGuarantee, Position, Sink, SinkFactory, SinkRecord, SourceFactory};
+
+/// Number of consecutive new messages after which no more committed ones are expected.
+const CONSECUTIVE_NEW_MAX: usize = 100_000;
+
+/// Skips messages covered by the sink's committed offsets. After a crash, the source is re-read
+/// from a checkpoint that may predate the sink's last transaction, possibly in a different order.
+pub(super) struct CommittedFilter {
+    covers: Option<Arc<dyn SourceFactory>>,
+    // No position covers another. Each is removed once the source has moved past it.
+    positions: Vec<Position>,
+    // Number of consecutive new messages.
+    consecutive_new: usize,
+}
+
+impl CommittedFilter {
+    pub(super) fn new(
+        sink: &dyn Sink,
+        factory: &dyn SinkFactory,
+        covers: Option<Arc<dyn SourceFactory>>,
+    ) -> Self {
+        let mut positions: Vec<Position> = Vec::new();
+        if let Some(covers) = &covers
+            && factory.repeats() == DeliveryGuarantee::Transactional
+        {
+            let committed = sink.committed();
+            for position in committed.iter().filter_map(|row| row.position.as_ref()) {
+                if !positions
+                    .iter()
+                    .any(|stored| covered(&**covers, stored, position))
+                {
+                    positions.retain(|stored| !covered(&**covers, position, stored));
+                    positions.push(position.clone());
+                }
+            }
+        }
+        Self {
+            covers,
+            positions,
+            consecutive_new: 0,
+        }
+    }
+
+    /// Removes the records that the sink has already committed.
+    pub(super) fn skip(&mut self, records: Vec<SinkRecord>) -> Vec<SinkRecord> {
+        let Some(covers) = self
+            .covers
+            .as_deref()
+            .filter(|_| !self.positions.is_empty())
+        else {
+            return records;
+        };
+        let (count, mut fresh, mut last_position) = (records.len(), Vec::new(), None);
+        // A record without a position is skipped if everything up to the next record with a
+        // position is committed.
+        let mut is_prefix_committed = false;
+        for record in records.into_iter().rev() {
+            let mut is_committed = is_prefix_committed;
+            if let Some(at) = &record.message.position {
+                let mut stored = self.positions.iter();
+                is_prefix_committed = stored.clone().any(|stored| covered(covers, stored, at));
+                is_committed = is_prefix_committed
+                    || stored.any(|stored| covers.holds(stored, at).unwrap_or(false));
+                last_position.get_or_insert_with(|| at.clone());
+            }
+            if !is_committed {
+                fresh.push(record);
+            }
+        }
+        fresh.reverse();
+        self.consecutive_new = if fresh.len() == count {
+            self.consecutive_new + count
+        } else {
+            0
+        };
+        if self.consecutive_new > CONSECUTIVE_NEW_MAX {
+            self.positions.clear();
+        } else if let Some(last_position) = last_position {
+            self.positions
+                .retain(|stored| !covered(covers, &last_position, stored));
+        }
+        fresh
+    }
+}
+
+/// A position that cannot be compared covers nothing: the message is written again, never skipped.
+fn covered(covers: &dyn SourceFactory, position: &Position, other: &Position) -> bool {
+    covers.covers(position, other).unwrap_or(false)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{future::Future, pin::Pin};
+
+    use hermod_sdk::{
+        ConnectorError, ErrorKind, Message, Payload, PositionError, Source, SourceContext,
+        TypedPosition,
+    };
+    use serde::{Deserialize, Serialize};
+
+    use super::*;
+
+    /// Read offsets in two files, and the file that the last message came from.
+    #[derive(Clone, Serialize, Deserialize)]
+    struct TwoFileOffsets {
+        read: [u64; 2],
+        last: usize,
+    }
+
+    impl TypedPosition for TwoFileOffsets {
+        const VERSION: u16 = 1;
+
+        fn covers(&self, other: &Self) -> bool {
+            self.read[0] >= other.read[0] && self.read[1] >= other.read[1]
+        }
+
+        fn holds(&self, other: &Self) -> bool {
+            self.read[other.last] >= other.read[other.last]
+        }
+    }
+
+    type OpenFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, ConnectorError>> + Send + 'a>>;
+
+    struct TwoFileFactory;
+
+    impl SourceFactory for TwoFileFactory {
+        fn open(&self, _: Option<Position>, _: SourceContext) -> OpenFuture<'_, Box<dyn Source>> {
+            Box::pin(async { Err(ConnectorError::new(ErrorKind::Internal, "is not read")) })
+        }
+
+        fn probe(&self) -> OpenFuture<'_, ()> {
+            Box::pin(async { Ok(()) })
+        }
+
+        fn covers(&self, position: &Position, other: &Position) -> Result<bool, PositionError> {
+            position.covers::<TwoFileOffsets>(other)
+        }
+
+        fn holds(&self, position: &Position, other: &Position) -> Result<bool, PositionError> {
+            position.holds::<TwoFileOffsets>(other)
+        }
+    }
+
+    fn at(read: [u64; 2], last: usize) -> Position {
+        Position::encode(1, &TwoFileOffsets { read, last })
+    }
+
+    #[test]
+    fn skips_committed_messages_when_files_are_read_in_different_order() {
+        let mut filter = CommittedFilter {
+            covers: Some(Arc::new(TwoFileFactory)),
+            positions: vec![at([2, 2], 1)],
+            consecutive_new: 0,
+        };
+        // The first file has grown in the meantime and is read to the end before the second.
+        let order = [
+            ([1, 0], 0),
+            ([2, 0], 0),
+            ([3, 0], 0),
+            ([3, 1], 1),
+            ([3, 2], 1),
+            ([3, 3], 1),
+        ];
+        let records = order.into_iter().zip(0..).map(|((read, last), seq)| {
+            let mut message = Message::new(format!("{read:?}"), Payload::from(Vec::new()));
+            message.position = Some(at(read, last));
+            SinkRecord { seq, message }
+        });
+        let fresh = filter.skip(records.collect());
+        let fresh: Vec<u64> = fresh.iter().map(|record| record.seq).collect();
+        assert_eq!(fresh, [2, 5]);
+        assert!(filter.positions.is_empty());
+    }
+}

@@ -1,0 +1,51 @@
+//! Manual sink controls: pause, retry now, and skip the backlog.
+
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+use tokio::sync::{Notify, watch};
+
+/// The manual controls of one sink.
+#[derive(Debug, Default)]
+pub(super) struct SinkControls {
+    paused: watch::Sender<bool>,
+    /// All messages below this sequence number are skipped.
+    skipped: AtomicU64,
+    retry_requested: Notify,
+}
+
+impl SinkControls {
+    /// Pauses or resumes the sink.
+    pub(super) fn set_paused(&self, is_paused: bool) {
+        self.paused.send_replace(is_paused);
+    }
+
+    pub(super) fn is_paused(&self) -> bool {
+        *self.paused.borrow()
+    }
+
+    /// Waits until the sink is not paused.
+    pub(super) async fn wait_until_resumed(&self) {
+        let mut paused = self.paused.subscribe();
+        // The sender lives as long as `self`.
+        drop(paused.wait_for(|is_paused| !is_paused).await);
+    }
+
+    /// Wakes all writers that are waiting for the sink to recover.
+    pub(super) fn retry_now(&self) {
+        self.retry_requested.notify_waiters();
+    }
+
+    /// Waits until an immediate retry is requested.
+    pub(super) async fn wait_for_retry_request(&self) {
+        self.retry_requested.notified().await;
+    }
+
+    /// Skips all messages below `until`.
+    pub(super) fn skip(&self, until: u64) {
+        self.skipped.fetch_max(until, Relaxed);
+    }
+
+    pub(super) fn skipped(&self) -> u64 {
+        self.skipped.load(Relaxed)
+    }
+}

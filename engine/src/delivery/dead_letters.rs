@@ -1,0 +1,127 @@
+//! Dead-letters the messages that a sink does not receive. Each dead letter is durable before the
+//! cursor passes it (I3).
+
+use hermod_sdk::{ErrorKind, Message, Text};
+
+use super::{SinkDelivery, pending_batch::PendingRecord};
+use crate::{
+    buffer::LostRange,
+    clock,
+    dead_letter::{self, DeadLetterOrigin, store_dead_letters},
+    progress::ProgressMark,
+    stop::StopReason,
+};
+
+impl SinkDelivery {
+    /// Advances the cursor past messages lost to log damage, once a durable dead letter records
+    /// them.
+    pub(super) async fn skip_lost(&self, range: &LostRange) -> Result<(), StopReason> {
+        self.record_lost(range).await?;
+        // I3, I6: record the loss durably before advancing.
+        self.advance(ProgressMark {
+            next: range.to,
+            position: None,
+        });
+        Ok(())
+    }
+
+    /// Writes a dead letter for messages lost to log damage.
+    pub(super) async fn record_lost(&self, range: &LostRange) -> Result<(), StopReason> {
+        let entry = self.lost_range_entry(range);
+        self.progress.exclude(range.from..range.to);
+        tracing::error!(
+            code = "HMD-0012", workflow = %self.workflow, sink = %self.id, stream = %range.stream,
+            from = range.from, until = range.to, segment = range.segment, offset = range.offset,
+            "messages were lost to write-ahead log damage; recording a dead letter and continuing after them"
+        );
+        self.dead_letter(vec![entry]).await?;
+        self.metrics
+            .lost
+            .with_label_values(&[&*self.workflow, &*self.id])
+            .inc_by(range.to.saturating_sub(range.from));
+        Ok(())
+    }
+
+    pub(super) fn dead_letter_entry(
+        &self,
+        attempt: PendingRecord,
+        kind: ErrorKind,
+        reason: &str,
+    ) -> dead_letter::DeadLetterEntry {
+        let seq = attempt.record.seq;
+        self.progress.exclude(seq..seq + 1);
+        dead_letter::DeadLetterEntry {
+            replay_of: self.buffer.replay_of(seq),
+            message: attempt.record.message,
+            origin: DeadLetterOrigin::Sink(self.id.clone()),
+            sinks: vec![self.id.clone()],
+            kind: Text::from_static(kind.name()),
+            reason: reason.to_owned(),
+            attempts: attempt.rejections.max(1),
+            time_ms: clock::now_ms(),
+        }
+    }
+
+    /// Builds the placeholder dead letter for unreadable messages.
+    fn lost_range_entry(&self, range: &LostRange) -> dead_letter::DeadLetterEntry {
+        let LostRange {
+            stream,
+            from,
+            to,
+            segment,
+            offset,
+        } = range;
+        let last = to.saturating_sub(1);
+        dead_letter::DeadLetterEntry {
+            message: Message::new(format!("{stream}/{from}-{last}"), Vec::new()),
+            origin: DeadLetterOrigin::Log(format!("segment {segment}, offset {offset}").into()),
+            sinks: vec![self.id.clone()],
+            kind: Text::from_static("damaged"),
+            reason: format!(
+                "messages {from} to {last} of `{stream}` were lost to write-ahead log damage \
+                 (segment {segment}, offset {offset})"
+            ),
+            attempts: 1,
+            time_ms: clock::now_ms(),
+            replay_of: None,
+        }
+    }
+
+    pub(super) async fn dead_letter(
+        &self,
+        entries: Vec<dead_letter::DeadLetterEntry>,
+    ) -> Result<(), StopReason> {
+        let Some(first) = entries.first() else {
+            return Ok(());
+        };
+        let Some(dead_letters) = &self.dead_letters else {
+            return Err(StopReason::failed(format!(
+                "sink `{}` rejected a message, and there is no log to store dead letters in: {}",
+                self.id, first.reason
+            )));
+        };
+        for entry in &entries {
+            tracing::warn!(
+                workflow = %self.workflow, sink = %self.id, message_id = %entry.message.id,
+                kind = %entry.kind, reason = %entry.reason, "message sent to the dead-letter queue"
+            );
+        }
+        // I3: the cursor passes these only after they are durable.
+        store_dead_letters(
+            dead_letters,
+            &entries,
+            &self.status,
+            &self.metrics,
+            &self.workflow,
+        )
+        .await?;
+        self.status
+            .count_errors(self.index, entries.len() as u64, &first.reason);
+        let labels = [&*self.workflow, &*self.id];
+        self.metrics
+            .dead_letters
+            .with_label_values(&labels)
+            .inc_by(entries.len() as u64);
+        Ok(())
+    }
+}

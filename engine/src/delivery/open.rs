@@ -1,0 +1,88 @@
+//! Opens a sink and reconciles its committed offset with the log.
+
+use hermod_sdk::Sink;
+use tokio::time::Instant;
+
+use super::{SinkDelivery, reauthenticating::ReauthenticatingSink};
+use crate::{buffer::WorkflowBuffer, keys, log::LogError, sink_watermark, stop::StopReason};
+
+impl SinkDelivery {
+    /// Rewinds a transactional sink whose committed offset comes from a later state of the log, so
+    /// that it accepts the reused sequence numbers (I3).
+    pub(super) async fn reconcile_offset(&self, sink: &mut dyn Sink) -> Result<(), StopReason> {
+        let WorkflowBuffer::File(buffer) = &self.buffer else {
+            return Ok(());
+        };
+        let stream = &self.context.stream;
+        let Some(end) = sink_watermark::end_of(buffer.log(), &self.workflow, &self.id, stream)
+        else {
+            return Ok(());
+        };
+        let mut committed = sink.committed().iter();
+        let offset = committed.find(|row| row.stream == *stream);
+        if let Some(last) = offset.map(|row| row.last).filter(|last| *last >= end) {
+            tracing::warn!(
+                workflow = %self.workflow, sink = %self.id, last, end,
+                "the sink's committed offset is ahead of the log because the data directory was \
+                 restored or its last writes were lost; rewinding the offset so that new \
+                 messages are written"
+            );
+            let mut backoff = self.backoff();
+            let mut started = Instant::now();
+            while let Err(error) = sink.rewind(end.checked_sub(1)).await {
+                self.back_off(&error, "rewind", (started, &mut backoff))
+                    .await?;
+                started = Instant::now();
+            }
+        }
+        // Remove the marker before the first write, after which the sink may legitimately hold
+        // these sequence numbers.
+        let mut backoff = self.backoff();
+        loop {
+            match buffer
+                .remove_register(&keys::closed(&self.workflow, &self.id))
+                .await
+            {
+                Ok(()) => return Ok(()),
+                Err(error @ LogError::Full(_)) => {
+                    // I8: messages wait in the buffer until disk space is available.
+                    tracing::warn!(workflow = %self.workflow, sink = %self.id, %error, "delaying sink start until disk space is available");
+                    tokio::time::sleep(backoff.next_delay()).await;
+                }
+                Err(error) => return Err(StopReason::failed(error.to_string())),
+            }
+        }
+    }
+
+    /// Opens the sink, retrying indefinitely. Returns `None` if the workflow stops first and the
+    /// sink has nothing left to write.
+    pub(super) async fn open(&self) -> Result<Option<Box<dyn Sink>>, StopReason> {
+        let mut backoff = self.backoff();
+        loop {
+            let attempt = async {
+                let started = Instant::now();
+                let opening = self.factory.open_in(self.context.clone(), &self.host);
+                match opening.await {
+                    Ok(sink) => {
+                        let (factory, context) = (&self.factory, &self.context);
+                        let sink = ReauthenticatingSink::wrap(sink, factory, context, &self.host);
+                        Ok(Some(sink))
+                    }
+                    Err(error) => self
+                        .back_off(&error, "open", (started, &mut backoff))
+                        .await
+                        .map(|()| None),
+                }
+            };
+            let opened = tokio::select! {
+                biased;
+                opened = attempt => opened?,
+                () = self.halt.idle() => return Ok(None),
+            };
+            if opened.is_some() {
+                self.status.set_lane_error((self.index, self.lane), None);
+                return Ok(opened);
+            }
+        }
+    }
+}

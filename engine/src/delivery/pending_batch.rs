@@ -1,0 +1,327 @@
+//! A batch in delivery: records that are written together, and the point to which the cursor may
+//! then advance.
+
+use hermod_sdk::{Batch, BatchToken, Message, Position, SinkRecord, Text};
+
+use crate::{dispatcher::TransactionBoundaries, progress::ProgressMark, source_position};
+
+/// The point to which the cursor may advance once all earlier messages are settled.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(super) struct BatchBoundary {
+    pub(super) next: u64,
+    pub(super) position: Option<Position>,
+}
+
+pub(super) struct PendingBatch {
+    records: Vec<SinkRecord>,
+    // Number of times the sink rejected each record.
+    rejections: Vec<u32>,
+    boundary: BatchBoundary,
+    transactions: TransactionBoundaries,
+    /// Whether this was split from a batch that keeps crashing the process.
+    is_isolated: bool,
+}
+
+/// A record and the number of times the sink rejected it.
+pub(super) struct PendingRecord {
+    pub(super) record: SinkRecord,
+    pub(super) rejections: u32,
+}
+
+impl PendingBatch {
+    pub(super) fn new(records: Vec<SinkRecord>, boundary: BatchBoundary) -> Self {
+        let rejections = vec![0; records.len()];
+        Self {
+            records,
+            rejections,
+            boundary,
+            transactions: TransactionBoundaries::default(),
+            is_isolated: false,
+        }
+    }
+
+    /// Attaches transaction boundaries, so that a probe batch does not split a transaction.
+    pub(super) fn with_transactions(self, transactions: TransactionBoundaries) -> Self {
+        Self {
+            transactions,
+            ..self
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.records.is_empty()
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.records.len()
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.records
+            .iter()
+            .map(|record| record.message.size())
+            .sum()
+    }
+
+    pub(super) fn records(&self) -> &[SinkRecord] {
+        &self.records
+    }
+
+    pub(super) fn has_transactions(&self) -> bool {
+        !self.transactions.is_empty()
+    }
+
+    pub(super) fn is_isolated(&self) -> bool {
+        self.is_isolated
+    }
+
+    /// Splits the batch into one per sequence number, in reverse order.
+    pub(super) fn into_isolated(mut self) -> Vec<Self> {
+        self.is_isolated = true;
+        let (mut whole, mut isolated) = (vec![self], Vec::new());
+        while let Some(part) = whole.pop() {
+            if part.is_divisible() {
+                let (first, second) = part.bisect();
+                whole.extend([first, second]);
+            } else {
+                isolated.push(part);
+            }
+        }
+        isolated
+    }
+
+    pub(super) fn messages(&self) -> impl Iterator<Item = &Message> {
+        self.records.iter().map(|record| &record.message)
+    }
+
+    pub(super) fn mark(&self) -> ProgressMark {
+        ProgressMark {
+            next: self.boundary.next,
+            position: self.boundary.position.clone(),
+        }
+    }
+
+    /// Moves the records into a sink batch. [`PendingBatch::restore`] restores them.
+    pub(super) fn lend(&mut self, stream: &Text, epoch: u64) -> Batch {
+        let first = self.records.first().map_or(0, |record| record.seq);
+        let token = BatchToken {
+            stream: stream.clone(),
+            epoch,
+            first,
+            // A batch that ends within one sequence number reports that number.
+            last: self.boundary.next.saturating_sub(1).max(first),
+            position: self.boundary.position.clone(),
+        };
+        Batch {
+            records: std::mem::take(&mut self.records),
+            token,
+        }
+    }
+
+    pub(super) fn restore(&mut self, batch: Batch) {
+        self.records = batch.records;
+    }
+
+    /// Returns the ingest time of the oldest record, in milliseconds since the Unix epoch.
+    pub(super) fn oldest_ms(&self) -> Option<i64> {
+        self.records
+            .iter()
+            .map(|record| record.message.ingest_time_ms)
+            .min()
+    }
+
+    pub(super) fn clear(&mut self) {
+        self.records.clear();
+        self.rejections.clear();
+    }
+
+    /// Removes the records below `seq` and returns their count.
+    pub(super) fn remove_below(&mut self, seq: u64) -> usize {
+        let removed = self.records.partition_point(|record| record.seq < seq);
+        self.records.drain(..removed);
+        self.rejections.drain(..removed);
+        removed
+    }
+
+    /// Removes all records. Use [`PendingBatch::push`] to add back those that must be retried.
+    pub(super) fn drain(&mut self) -> impl Iterator<Item = PendingRecord> + use<> {
+        let records = std::mem::take(&mut self.records);
+        let rejections = std::mem::take(&mut self.rejections);
+        records
+            .into_iter()
+            .zip(rejections)
+            .map(|(record, rejections)| PendingRecord { record, rejections })
+    }
+
+    pub(super) fn push(&mut self, attempt: PendingRecord) {
+        self.records.push(attempt.record);
+        self.rejections.push(attempt.rejections);
+    }
+
+    /// Returns whether the batch can be bisected. Records with the same sequence number stay
+    /// together.
+    pub(super) fn is_divisible(&self) -> bool {
+        self.records.first().map(|record| record.seq)
+            != self.records.last().map(|record| record.seq)
+    }
+
+    /// Splits the batch in half.
+    pub(super) fn bisect(self) -> (Self, Self) {
+        let at = split_index(&self.records, self.records.len() / 2);
+        self.split_at(at)
+    }
+
+    /// Splits off a leading batch of about `messages` records, if there are more than that.
+    /// Transactions are never split.
+    pub(super) fn split_leading(self, messages: usize) -> (Self, Option<Self>) {
+        if self.records.len() <= messages || !self.is_divisible() {
+            return (self, None);
+        }
+        let mut at = split_index(&self.records, messages);
+        if !self.transactions.is_empty() {
+            let ends = |at: &usize| {
+                !is_within_message(&self.records, *at)
+                    && !self.transactions.spans(self.records[*at].seq)
+            };
+            match (at..self.records.len()).find(ends) {
+                Some(end) => at = end,
+                None => return (self, None),
+            }
+        }
+        let (first, rest) = self.split_at(at);
+        (first, Some(rest))
+    }
+
+    /// Splits the batch in two. The first half's boundary follows its own last message.
+    fn split_at(mut self, at: usize) -> (Self, Self) {
+        let second = Self {
+            records: self.records.split_off(at),
+            rejections: self.rejections.split_off(at),
+            boundary: self.boundary,
+            transactions: self.transactions.clone(),
+            is_isolated: self.is_isolated,
+        };
+        let boundary = boundary_after(&self.records);
+        (
+            Self {
+                records: self.records,
+                rejections: self.rejections,
+                boundary,
+                transactions: self.transactions,
+                is_isolated: self.is_isolated,
+            },
+            second,
+        )
+    }
+}
+
+/// Returns the boundary after the last record.
+pub(super) fn boundary_after(records: &[SinkRecord]) -> BatchBoundary {
+    BatchBoundary {
+        next: records.last().map_or(0, |record| record.seq + 1),
+        position: source_position::after_all(
+            records
+                .iter()
+                .filter_map(|record| record.message.position.as_ref()),
+        ),
+    }
+}
+
+/// Returns the boundary between the written records and the rest. If a message's records were
+/// split, the boundary precedes that message, so that the cursor passes it only with its last
+/// record (I3).
+pub(super) fn boundary_between(records: &[SinkRecord], rest: &[SinkRecord]) -> BatchBoundary {
+    let (Some(last), Some(next)) = (records.last(), rest.first()) else {
+        return boundary_after(records);
+    };
+    if last.seq != next.seq {
+        return boundary_after(records);
+    }
+    let whole = records.partition_point(|record| record.seq < next.seq);
+    BatchBoundary {
+        next: next.seq,
+        ..boundary_after(&records[..whole])
+    }
+}
+
+/// Returns whether an index falls between two records derived from the same message.
+pub(super) fn is_within_message(records: &[SinkRecord], at: usize) -> bool {
+    at > 0 && at < records.len() && records[at - 1].seq == records[at].seq
+}
+
+/// Adjusts a split index so that records with the same sequence number stay together. A sink that
+/// deduplicates by sequence number would otherwise treat the second half as duplicates.
+pub(super) fn split_index(records: &[SinkRecord], preferred: usize) -> usize {
+    let mut at = preferred.max(1);
+    while is_within_message(records, at) {
+        at += 1;
+    }
+    if at >= records.len() {
+        at = preferred;
+        while at > 1 && is_within_message(records, at) {
+            at -= 1;
+        }
+    }
+    at
+}
+
+#[cfg(test)]
+mod tests {
+    use hermod_sdk::Message;
+
+    use super::*;
+
+    fn records(seqs: &[u64]) -> Vec<SinkRecord> {
+        let record = |seq: &u64| SinkRecord {
+            seq: *seq,
+            message: Message::new(seq.to_string(), ""),
+        };
+        seqs.iter().map(record).collect()
+    }
+
+    #[test]
+    fn probe_batch_does_not_split_transactions() {
+        let end = || BatchBoundary {
+            next: 10,
+            position: None,
+        };
+        let lengths = |part: PendingBatch| {
+            let (first, rest) = part.split_leading(2);
+            (first.len(), rest.map(|rest| rest.len()))
+        };
+        let part = || PendingBatch::new(records(&[1, 2, 3, 4, 5]), end());
+        let transactions = |last: u64| {
+            let mut transactions = TransactionBoundaries::default();
+            (1..=last).for_each(|seq| transactions.record(seq, seq == last));
+            transactions
+        };
+        assert_eq!(lengths(part()), (2, Some(3)));
+        assert_eq!(
+            lengths(part().with_transactions(transactions(5))),
+            (5, None)
+        );
+        assert_eq!(
+            lengths(part().with_transactions(transactions(4))),
+            (4, Some(1))
+        );
+        let one = PendingBatch::new(records(&[1, 1, 1]), end());
+        assert_eq!(lengths(one), (3, None));
+        let few = PendingBatch::new(records(&[1, 2]), end());
+        assert_eq!(lengths(few), (2, None));
+    }
+
+    #[test]
+    fn bisect_keeps_records_of_one_message_together() {
+        let end = BatchBoundary {
+            next: 10,
+            position: None,
+        };
+        let (first, second) = PendingBatch::new(records(&[1, 2, 2, 2, 3]), end.clone()).bisect();
+        let seqs = |part: &PendingBatch| part.records.iter().map(|r| r.seq).collect::<Vec<_>>();
+        assert_eq!((seqs(&first), seqs(&second)), (vec![1, 2, 2, 2], vec![3]));
+        assert_eq!((first.mark().next, second.mark().next), (3, 10));
+        let (first, second) = PendingBatch::new(records(&[1, 2, 2]), end.clone()).bisect();
+        assert_eq!((seqs(&first), seqs(&second)), (vec![1], vec![2, 2]));
+        assert!(!PendingBatch::new(records(&[2, 2]), end).is_divisible());
+    }
+}

@@ -1,0 +1,58 @@
+//! Handles messages that stop the workflow, and table-level events that only some sinks support.
+
+use hermod_sdk::{Message, SinkRecord, TableEventKind};
+
+use super::SinkDelivery;
+use crate::{graph::STOP_REASON, stop::StopReason};
+
+impl SinkDelivery {
+    /// Removes events that the sink does not support. If a message must stop the workflow, returns
+    /// the records before it and the reason: either a schema violation, or an event after which the
+    /// target would diverge from the source. Writing a TRUNCATE as a row would be meaningless.
+    pub(super) fn filter_supported(
+        &self,
+        mut records: Vec<SinkRecord>,
+    ) -> (Vec<SinkRecord>, Option<StopReason>) {
+        let supported = self.factory.terms().events;
+        let unsupported = |record: &SinkRecord| {
+            let kind = record.message.table_event()?.kind();
+            (!supported.contains(&kind)).then_some(kind)
+        };
+        let stop_reason = |record: &SinkRecord| {
+            if let Some(reason) = record.message.metadata.get(STOP_REASON) {
+                return Some(schema_violation(&record.message, reason));
+            }
+            let kind = unsupported(record).filter(|kind| kind.changes_rows())?;
+            (!self.ignores_table_events).then(|| self.unsupported_event(kind, &record.message))
+        };
+        let mut found = records.iter().enumerate();
+        let found = found.find_map(|(at, record)| Some((at, stop_reason(record)?)));
+        let stop = found.map(|(at, stop)| {
+            records.truncate(at);
+            stop
+        });
+        records.retain(|record| unsupported(record).is_none());
+        (records, stop)
+    }
+
+    fn unsupported_event(&self, kind: TableEventKind, message: &Message) -> StopReason {
+        let table = match &*message.schema {
+            "" => message.table.to_string(),
+            schema => format!("{schema}.{}", message.table),
+        };
+        StopReason::failed(format!(
+            "sink `{}` cannot apply a {} of `{table}`; update the target manually, set \
+             `on_table_event: ignore` on the sink, and restart the workflow",
+            self.id,
+            kind.name()
+        ))
+    }
+}
+
+fn schema_violation(message: &Message, reason: &str) -> StopReason {
+    StopReason::failed(format!(
+        "message `{}` {reason}; update the workflow's schema to accept it or change \
+         `schema_drift`, then restart the workflow",
+        message.id
+    ))
+}

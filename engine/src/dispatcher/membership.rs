@@ -1,0 +1,102 @@
+//! Tracks which sinks are attached to the dispatcher, and how far it has claimed messages.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+use super::SinkWork;
+use crate::graph::SinkSet;
+
+/// How a sink gets its work.
+enum SinkAttachment {
+    /// The dispatcher feeds the sink.
+    Joined,
+    /// The sink has just detached. Holds the work that did not fit into its queue.
+    Detached(Box<SinkWork>),
+    /// The sink reads the buffer on its own.
+    Lagging,
+}
+
+/// State shared by the dispatcher and all sink feeds.
+pub(crate) struct DispatcherMembership {
+    state: Mutex<MembershipState>,
+}
+
+struct MembershipState {
+    sinks: Vec<SinkAttachment>,
+    // The dispatcher has claimed everything below this sequence number.
+    claimed: u64,
+}
+
+impl DispatcherMembership {
+    /// Starts at `claimed`. A sink whose cursor is behind that starts detached.
+    pub(crate) fn new(cursors: &[u64], claimed: u64) -> Self {
+        let attachment = |cursor: &u64| {
+            if *cursor < claimed {
+                SinkAttachment::Lagging
+            } else {
+                SinkAttachment::Joined
+            }
+        };
+        let sinks = cursors.iter().map(attachment).collect();
+        Self {
+            state: Mutex::new(MembershipState { sinks, claimed }),
+        }
+    }
+
+    pub(crate) fn claimed(&self) -> u64 {
+        self.lock().claimed
+    }
+
+    /// Claims everything below `next` and returns the sinks that are currently attached.
+    pub(crate) fn claim(&self, next: u64) -> SinkSet {
+        let mut state = self.lock();
+        state.claimed = next;
+        let mut joined = SinkSet::default();
+        for (sink, attachment) in state.sinks.iter().enumerate() {
+            if matches!(attachment, SinkAttachment::Joined) {
+                joined.insert(sink);
+            }
+        }
+        joined
+    }
+
+    /// Detaches a sink, keeping the work that did not fit into its queue.
+    pub(crate) fn detach(&self, sink: usize, work: SinkWork) {
+        if let Some(attachment) = self.lock().sinks.get_mut(sink) {
+            *attachment = SinkAttachment::Detached(Box::new(work));
+        }
+    }
+
+    /// Detaches a sink so that it reads the buffer on its own.
+    pub(crate) fn lag(&self, sink: usize) {
+        if let Some(attachment) = self.lock().sinks.get_mut(sink) {
+            *attachment = SinkAttachment::Lagging;
+        }
+    }
+
+    /// Takes the work that a sink detached with, if any.
+    pub(crate) fn take_overflow(&self, sink: usize) -> Option<SinkWork> {
+        let mut state = self.lock();
+        let attachment = state.sinks.get_mut(sink)?;
+        if !matches!(attachment, SinkAttachment::Detached(_)) {
+            return None;
+        }
+        match std::mem::replace(attachment, SinkAttachment::Lagging) {
+            SinkAttachment::Detached(work) => Some(*work),
+            SinkAttachment::Joined | SinkAttachment::Lagging => None,
+        }
+    }
+
+    /// Reattaches a sink that has caught up to `next`, unless the dispatcher has claimed more.
+    pub(crate) fn join(&self, sink: usize, next: u64) -> bool {
+        let mut state = self.lock();
+        let caught_up = next == state.claimed;
+        if let (true, Some(attachment)) = (caught_up, state.sinks.get_mut(sink)) {
+            *attachment = SinkAttachment::Joined;
+        }
+        caught_up
+    }
+
+    fn lock(&self) -> MutexGuard<'_, MembershipState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

@@ -1,0 +1,343 @@
+//! Validation errors and their pointers.
+
+use super::*;
+
+#[test]
+#[expect(clippy::too_many_lines, reason = "a table of cases")]
+fn rejects_out_of_range_and_misplaced_settings_with_pointer() {
+    for (pointer, value, error_pointer, expected) in [
+        (
+            "/workflow/buffer",
+            json!({"type": "disk"}),
+            "/workflow/buffer/type",
+            "`disk` is not one of `file`, `ring`",
+        ),
+        (
+            "/workflow/buffer",
+            json!({}),
+            "/workflow/buffer",
+            "`type` is missing; it is `file`, `ring`, `nats` or `kafka`",
+        ),
+        (
+            "/workflow/buffer",
+            json!({"type": "file", "messages": 5}),
+            "/workflow/buffer/messages",
+            "unknown key `messages`",
+        ),
+        (
+            "/workflow/buffer",
+            json!({"type": "ring", "bytes": "5 GB"}),
+            "/workflow/buffer/bytes",
+            "is not a whole number",
+        ),
+        (
+            "/workflow/acknowledge",
+            json!("replicated"),
+            "/workflow/acknowledge",
+            "`replicated` is for buffers of type `nats` or `kafka`; here it is `durable`",
+        ),
+        (
+            "/workflow/acknowledge",
+            json!("asap"),
+            "/workflow/acknowledge",
+            "`asap` is not one of `delivered`, `durable`",
+        ),
+        (
+            "/workflow/retry_interval",
+            json!("soon"),
+            "/workflow/retry_interval",
+            "is not a duration like `250ms`",
+        ),
+        (
+            "/workflow/max_retries",
+            json!(-1),
+            "/workflow/max_retries",
+            "is not a whole number",
+        ),
+        (
+            "/workflow/active",
+            json!("perhaps"),
+            "/workflow/active",
+            "is neither true nor false",
+        ),
+        (
+            "/workflow/require",
+            json!({"confirm": "durable"}),
+            "/workflow/require/confirm",
+            "unknown key `confirm`; `confirms` may be meant",
+        ),
+        (
+            "/workflow/id",
+            json!("x".repeat(101)),
+            "/workflow/id",
+            "is not allowed; use up to 100 letters",
+        ),
+        ("/workflow/id", json!(5), "/workflow/id", "is not text"),
+        (
+            "/workflow/nodes",
+            json!({}),
+            "/workflow/nodes",
+            "is not a list",
+        ),
+        (
+            "/workflow/nodes",
+            json!(vec![json!({}); 10_001]),
+            "/workflow/nodes",
+            "10001 entries; at most 10000 are read",
+        ),
+        (
+            "/workflow/nodes/1/type",
+            Value::Null,
+            "/workflow/nodes/1",
+            "`type` is missing",
+        ),
+        (
+            "/workflow/nodes/1/id",
+            json!("a\nb"),
+            "/workflow/nodes/1/id",
+            "is not an id",
+        ),
+        (
+            "/workflow/nodes/1/config",
+            json!([]),
+            "/workflow/nodes/1/config",
+            "is not an object",
+        ),
+        (
+            "/workflow/edges/0/label",
+            json!("x"),
+            "/workflow/edges/0/config/label",
+            "a `source` has no branches",
+        ),
+        (
+            "/workflow/edges",
+            json!([]),
+            "/workflow/nodes/1",
+            "nothing leads to sink node `n2`",
+        ),
+        (
+            "/workflow/edges",
+            json!([]),
+            "/workflow/nodes/0",
+            "no sink can be reached from here, so nothing is delivered",
+        ),
+        (
+            "/sources/0/type",
+            json!("fike"),
+            "/sources/0/type",
+            "there is no source of type `fike`; `fake` may be meant",
+        ),
+        (
+            "/sources/0/config",
+            json!("x"),
+            "/sources/0/config",
+            "is not an object",
+        ),
+        (
+            "/sources/0/state",
+            json!({"id": 5}),
+            "/sources/0/state",
+            "taking over a position of the Go Hermod is not built yet",
+        ),
+        (
+            "/sinks/0/cron",
+            json!("x"),
+            "/sinks/0/cron",
+            "unknown key `cron`",
+        ),
+        (
+            "/sinks/0/batch",
+            json!({"vhost": "x"}),
+            "/sinks/0/batch/vhost",
+            "unknown key `vhost`",
+        ),
+        (
+            "/sinks/0/batch",
+            json!({"messages": 0}),
+            "/sinks/0/batch/messages",
+            "is not between 1 and 100000",
+        ),
+        (
+            "/sinks/0/batch",
+            json!({"wait": "1h"}),
+            "/sinks/0/batch/wait",
+            "is not between 0ms and 600000ms",
+        ),
+        (
+            "/sinks/0/retry",
+            json!({"interval": "2d"}),
+            "/sinks/0/retry/interval",
+            "is not between 0ms and 86400000ms",
+        ),
+        (
+            "/sinks/0/on_outage",
+            json!("drop"),
+            "/sinks/0/on_outage",
+            "`drop` is not one of `wait`, `dead_letter`",
+        ),
+        (
+            "/sinks/0/config/batch_size",
+            json!(5),
+            "/sinks/0/config/batch_size",
+            "belongs beside `config`: `batch: {messages: …}`",
+        ),
+        (
+            "/sinks/0/config/shard_count",
+            json!(4),
+            "/sinks/0/config/shard_count",
+            "belongs beside `config`: `lanes: …`",
+        ),
+    ] {
+        let mut bundle = bundle("fake");
+        let (parent, key) = pointer.rsplit_once('/').unwrap();
+        bundle.pointer_mut(parent).unwrap()[key] = value;
+        let problems = problems(&bundle);
+        let found = problems
+            .iter()
+            .any(|one| one.pointer == error_pointer && one.message.contains(expected));
+        assert!(found, "{error_pointer}: {expected} is not in\n{problems}");
+    }
+}
+
+#[test]
+fn rejects_too_many_sinks() {
+    let mut bundle = bundle("fake");
+    for index in 0..64 {
+        let id = format!("more{index}");
+        let push = |pointer: &str, value: Value, bundle: &mut Value| {
+            bundle
+                .pointer_mut(pointer)
+                .unwrap()
+                .as_array_mut()
+                .unwrap()
+                .push(value);
+        };
+        push(
+            "/workflow/nodes",
+            json!({"id": id, "type": "sink", "ref_id": id}),
+            &mut bundle,
+        );
+        push(
+            "/workflow/edges",
+            json!({"source_id": "n1", "target_id": id}),
+            &mut bundle,
+        );
+        push(
+            "/sinks",
+            json!({"id": id, "type": "fake", "config": {"path": "x"}}),
+            &mut bundle,
+        );
+    }
+    assert_eq!(
+        problems(&bundle).to_string(),
+        "/sinks: 65 sinks; a workflow has at most 64"
+    );
+}
+
+#[test]
+fn i9_rejects_oversized_document() {
+    let mut bundle = bundle("fake");
+    let set = json!({"fields": {"a": 1}});
+    let node = json!({"id": "m", "type": "mapping", "config": set});
+    bundle["workflow"]["nodes"] = Value::Array(vec![node; 20_000]);
+    assert!(
+        problems(&bundle)
+            .to_string()
+            .contains("/workflow/nodes: 20000 entries; at most 10000 are read")
+    );
+}
+
+/// Collects the JSON pointer of every value in a document.
+fn collect_pointers(value: &Value, prefix: &str, found: &mut Vec<String>) {
+    found.push(prefix.to_owned());
+    match value {
+        Value::Object(fields) => {
+            for (key, value) in fields {
+                collect_pointers(value, &format!("{prefix}/{}", escape(key)), found);
+            }
+        }
+        Value::Array(items) => {
+            for (index, value) in items.iter().enumerate() {
+                collect_pointers(value, &format!("{prefix}/{index}"), found);
+            }
+        }
+        _ => {}
+    }
+}
+
+#[test]
+fn any_corrupted_value_yields_plan_or_error() {
+    let replacements = [
+        json!(null),
+        json!(true),
+        json!(-1),
+        json!(1e300),
+        json!(""),
+        json!("false"),
+        json!("a/b"),
+        json!("sink"),
+        json!("source"),
+        json!("transformation"),
+        json!("n1"),
+        json!([]),
+        json!([[]]),
+        json!([{}]),
+        json!({}),
+        json!({"": {}}),
+        json!({"label": "true"}),
+        json!({"conditions": [{}]}),
+    ];
+    let mut checked_count = 0;
+    for name in ["exported", "original_keys", "misdrawn"] {
+        let path = format!(
+            "{}/testdata/bundles/{name}.json",
+            env!("CARGO_MANIFEST_DIR")
+        );
+        let whole: Value = serde_json::from_slice(&std::fs::read(path).unwrap()).unwrap();
+        let mut all_pointers = Vec::new();
+        collect_pointers(&whole, "", &mut all_pointers);
+        for pointer in all_pointers {
+            // Use one replacement per pointer. Trying all of them everywhere would take almost a
+            // minute.
+            for value in replacements.iter().cycle().skip(checked_count).take(1) {
+                let mut damaged = whole.clone();
+                *damaged.pointer_mut(&pointer).unwrap() = value.clone();
+                match check(&damaged, &CATALOG) {
+                    Ok(checked) => assert!(!checked.plan.sinks.is_empty(), "{pointer} = {value}"),
+                    Err(problems) => assert!(!problems.is_empty(), "{pointer} = {value}"),
+                }
+                checked_count += 1;
+            }
+        }
+    }
+    assert!(checked_count > 200, "{checked_count}");
+}
+
+#[test]
+fn distinguishes_unbuilt_kind_from_unknown_kind() {
+    const SOURCES: &[SourceEntry] = &[
+        SourceEntry::of::<FakePullSource<0>>(),
+        SourceEntry::unbuilt("absent"),
+    ];
+    const SINKS: &[SinkEntry] = &[SinkEntry::of::<FakeSink<0>>(), SinkEntry::unbuilt("absent")];
+    let catalog = ConnectorCatalog {
+        sources: SOURCES,
+        sinks: SINKS,
+    };
+    let mut bundle = bundle("absent");
+    bundle["sinks"][0]["type"] = json!("absent");
+    let errors = check(&bundle, &catalog).err().unwrap().to_string();
+    let expected = "`absent` is known, but not built into this binary";
+    assert_eq!(
+        errors,
+        format!("/sources/0/type: {expected}\n/sinks/0/type: {expected}")
+    );
+
+    bundle["sources"][0]["type"] = json!("absend");
+    let errors = check(&bundle, &catalog).err().unwrap().to_string();
+    let expected = "there is no source of type `absend`; `absent` may be meant; there are `fake`";
+    assert!(
+        errors.starts_with(&format!("/sources/0/type: {expected}\n")),
+        "{errors}"
+    );
+}

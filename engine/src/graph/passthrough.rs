@@ -1,0 +1,165 @@
+//! Fast path for the most common graph, which sends messages unchanged to one sink.
+
+use hermod_sdk::{Message, TransformOutputs};
+
+use super::{
+    CompiledGraph, CompiledStep, GraphObserver, SinkSet, step::StepAction, topology::StepTopology,
+};
+
+/// The route through such a graph. Messages take it without being moved from step to step.
+pub(super) struct PassthroughRoute {
+    edge: usize,
+    /// Index of the sink step.
+    to: usize,
+    sink: usize,
+}
+
+impl PassthroughRoute {
+    pub(super) fn find(
+        nodes: &[CompiledStep],
+        topology: &[StepTopology],
+        sources: &[usize],
+    ) -> Option<Self> {
+        let [source] = *sources else { return None };
+        let [edge] = &topology[source].edges[..] else {
+            return None;
+        };
+        match (&nodes[source].action, &nodes[edge.to].action) {
+            (StepAction::Source(None), StepAction::Sink(Some(sink), None))
+                if edge.is_on_branch(TransformOutputs::DEFAULT) =>
+            {
+                Some(Self {
+                    edge: edge.index,
+                    to: edge.to,
+                    sink: *sink,
+                })
+            }
+            _ => None,
+        }
+    }
+}
+
+impl CompiledGraph {
+    /// Returns the sink that receives this message unchanged, if the graph does nothing else with
+    /// it.
+    pub(crate) fn passthrough_sink(
+        &self,
+        message: &Message,
+        only: SinkSet,
+        observer: &mut impl GraphObserver,
+    ) -> Option<usize> {
+        let passthrough = self.pipe.as_ref().filter(|_| self.gate.is_none())?;
+        if !only.contains(passthrough.sink)
+            || message.outlet().is_some()
+            || message.unreadable().is_some()
+        {
+            return None;
+        }
+        observer.on_input(self.sources[0], message);
+        observer.on_output(TransformOutputs::DEFAULT, message);
+        observer.on_edge(passthrough.edge, passthrough.to, message);
+        observer.on_input(passthrough.to, message);
+        Some(passthrough.sink)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use hermod_sdk::Text;
+    use serde_json::{Value, json};
+
+    use super::super::{EvaluationOutput, GraphTarget};
+    use super::*;
+
+    /// Records all observer events in order.
+    #[derive(Debug, Default, PartialEq)]
+    struct RecordedEvents(Vec<String>);
+
+    impl GraphObserver for RecordedEvents {
+        fn on_input(&mut self, node: usize, message: &Message) {
+            self.0.push(format!("{} comes to {node}", message.id));
+        }
+
+        fn on_error(&mut self, node: usize, _: &str) {
+            self.0.push(format!("{node} fails"));
+        }
+
+        fn on_output(&mut self, branch: &'static str, message: &Message) {
+            self.0.push(format!("{} leaves {branch}", message.id));
+        }
+
+        fn on_edge(&mut self, edge: usize, to: usize, message: &Message) {
+            self.0.push(format!("{} takes {edge} to {to}", message.id));
+        }
+    }
+
+    fn graph(sinks: &[Value], edges: &[Value]) -> CompiledGraph {
+        let source = json!({"id": "in", "type": "source", "ref_id": "in"});
+        let nodes: Vec<&Value> = sinks.iter().chain([&source]).collect();
+        let document = serde_json::from_value(json!({"nodes": nodes, "edges": edges})).unwrap();
+        let names = ["a", "b"].map(Text::from);
+        let compiled = CompiledGraph::compile(&document, GraphTarget::Sinks(&names));
+        compiled.unwrap_or_else(|problems| panic!("{problems}"))
+    }
+
+    fn sink(id: &str) -> Value {
+        json!({"id": id, "type": "sink", "ref_id": id})
+    }
+
+    fn edge(to: &str) -> Value {
+        json!({"source_id": "in", "target_id": to})
+    }
+
+    #[test]
+    fn fast_path_matches_general_path_and_its_events() {
+        let graph = graph(&[sink("a"), sink("b")], &[edge("b")]);
+        let (message, all) = (Message::new("m", "{}"), SinkSet::all(2));
+        let (mut fast, mut general) = (RecordedEvents::default(), RecordedEvents::default());
+        assert_eq!(graph.passthrough_sink(&message, all, &mut fast), Some(1));
+        let mut out = EvaluationOutput::default();
+        graph.enter((message.clone(), true), all, &mut out, &mut general);
+        assert_eq!(
+            (&out.by_sink[0], &out.by_sink[1]),
+            (&vec![], &vec![message])
+        );
+        assert_eq!(fast, general);
+    }
+
+    #[test]
+    fn i13_unreadable_message_becomes_replayable_dead_letter() {
+        let (graph, all) = (graph(&[sink("a")], &[edge("a")]), SinkSet::all(1));
+        let message = Message::new("m", "{}").with_unreadable("not UTF-8");
+        let (mut events, mut out) = (RecordedEvents::default(), EvaluationOutput::default());
+        assert_eq!(graph.passthrough_sink(&message, all, &mut events), None);
+        graph.enter((message, true), all, &mut out, &mut events);
+        let letter = out.failures.pop().unwrap();
+        assert_eq!(letter.reason, "not UTF-8");
+        assert!(out.by_sink.iter().all(Vec::is_empty));
+        graph.enter((letter.message, true), all, &mut out, &mut events);
+        assert_eq!(out.by_sink[0].len(), 1);
+    }
+
+    #[test]
+    fn fast_path_is_not_used_when_graph_does_more() {
+        let message = Message::new("m", "{}");
+        let mut events = RecordedEvents::default();
+        let mut passes = |graph: &CompiledGraph, only| {
+            graph
+                .passthrough_sink(&message, only, &mut events)
+                .is_some()
+        };
+        let mut encoding = sink("a");
+        encoding["config"] = json!({"encode": {"format": "json"}});
+        let fork = [edge("a"), edge("b")];
+        assert!(!passes(
+            &graph(&[sink("a"), sink("b")], &fork),
+            SinkSet::all(2)
+        ));
+        assert!(!passes(&graph(&[encoding], &[edge("a")]), SinkSet::all(2)));
+        // A request for a different sink does not take the fast path.
+        let straight = graph(&[sink("a")], &[edge("a")]);
+        assert!(!passes(&straight, SinkSet::default()));
+        assert!(passes(&straight, SinkSet::all(1)));
+        assert_eq!(events.0.len(), 4);
+    }
+}

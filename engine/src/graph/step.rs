@@ -1,0 +1,495 @@
+//! The registry of step types. Each type has its own file.
+
+mod aggregate;
+mod approve;
+mod collect;
+mod condition;
+mod convert;
+mod count;
+mod deduplicate;
+mod drop_fields;
+mod expiry;
+mod filter;
+mod foreach;
+mod group;
+mod join;
+mod log;
+mod lookup;
+mod lua;
+mod mapping;
+mod mask;
+mod pivot;
+mod rename;
+mod route;
+mod sample;
+#[cfg(test)]
+mod testing;
+mod typed;
+mod validate;
+mod wait;
+
+use std::sync::Arc;
+
+use hermod_formats::{Decoder, Encoder};
+use hermod_sdk::{ConfigProblem, ConfigProblems, Transform};
+use serde_json::{Map, Value};
+
+pub(crate) use lookup::{LookupStep, lookup_query};
+pub(super) use lookup::{MISS, StepProgress};
+pub(crate) use mapping::GO_FUNCTIONS;
+use typed::{TypedOperator, TypedStep};
+
+use super::{GraphTarget, branch::OutputBranches};
+use crate::{
+    document::{
+        DocumentSection, LANES, ON_OVERSIZED, ON_TABLE_EVENT, RATE_LIMIT, SHARD_KEY, StepDocument,
+        UnparsedKeys, ValidationReport, WORKFLOW_SETTINGS, nearest,
+    },
+    stateful::StatefulOperator,
+};
+
+/// Every step type except `source` and `sink`, sorted by name. To add one, add a file and a line
+/// here.
+static TYPES: &[StepType] = &[
+    stateful::<aggregate::AggregateOperator>("aggregate", &["aggregate"]),
+    approve::TYPE,
+    stateful::<collect::CollectOperator>("collect", &[]),
+    condition::TYPE,
+    typed::<convert::ConvertStep>("convert", &["data_conversion"]),
+    stateful::<count::CountOperator>("count", &["stateful"]),
+    stateful::<deduplicate::DeduplicateOperator>("deduplicate", &["deduplicate"]),
+    typed::<drop_fields::DropFieldsStep>("drop_fields", &[]),
+    filter::TYPE,
+    typed::<foreach::ForeachStep>("foreach", &["foreach", "fanout"]),
+    stateful::<join::JoinOperator>("join", &[]),
+    typed::<log::LogStep>("log", &[]),
+    lookup::TYPE,
+    typed::<lua::LuaStep>("lua", &["lua"]),
+    mapping::TYPE,
+    typed::<mask::MaskStep>("mask", &["mask"]),
+    typed::<pivot::PivotStep>("pivot", &[]),
+    typed::<rename::RenameStep>("rename", &[]),
+    route::ROUTER,
+    typed::<sample::SampleStep>("sample", &["sampling"]),
+    route::SWITCH,
+    typed::<pivot::UnpivotStep>("unpivot", &[]),
+    typed::<validate::ValidateStep>("validate", &[]),
+    stateful::<wait::WaitOperator>("wait", &["wait"]),
+];
+
+/// Defines a step type whose configuration is a struct.
+const fn typed<N: TypedStep>(
+    kind: &'static str,
+    transformations: &'static [&'static str],
+) -> StepType {
+    StepType {
+        kind,
+        transformations,
+        describe: Some(typed::describe::<N>),
+        read: typed::read::<N>,
+        is_stateful: false,
+    }
+}
+
+/// Defines a stateful operator whose configuration is a struct.
+const fn stateful<N: TypedOperator>(
+    kind: &'static str,
+    transformations: &'static [&'static str],
+) -> StepType {
+    StepType {
+        kind,
+        transformations,
+        describe: Some(typed::describe_stateful::<N>),
+        read: typed::read_stateful::<N>,
+        is_stateful: true,
+    }
+}
+
+/// Returns the type name if `kind` is a stateful operator.
+pub(crate) fn stateful_kind(kind: &str) -> Option<&'static str> {
+    let found = TYPES.iter().find(|known| known.kind == kind)?;
+    found.is_stateful.then_some(found.kind)
+}
+
+/// Go Hermod step types that are not implemented yet.
+const UNSUPPORTED_TYPES: &[&str] = &["circuit_breaker", "merge", "note", "stateful", "validator"];
+
+/// Hint appended to errors about those types.
+const IMPORT_HINT: &str =
+    ". Run `hermod import` to convert it to an equivalent step or to get a suggested replacement";
+
+/// Type of a placeholder step that the user must replace. The importer leaves one where it finds no
+/// equivalent, and explains what to do in `todo`.
+pub(crate) const UNFINISHED: &str = "unfinished";
+
+/// A type of step that transforms, drops or routes messages.
+struct StepType {
+    kind: &'static str,
+    /// Its names as a Go Hermod `transformation`.
+    transformations: &'static [&'static str],
+    /// User-facing description. The web UI has hand-written forms for types without one.
+    describe: Option<fn() -> StepDescription>,
+    /// Parses the configuration.
+    read: fn(&mut DocumentSection<'_>, &mut ValidationReport) -> Option<ConfiguredStep>,
+    /// Whether its output depends on earlier messages.
+    is_stateful: bool,
+}
+
+/// The user-facing description of a step type.
+struct StepDescription {
+    title: &'static str,
+    summary: &'static str,
+    schema: Value,
+    example: Value,
+}
+
+/// A step type whose form and reference are generated from its schema.
+#[derive(Clone, Debug, serde::Serialize)]
+#[non_exhaustive]
+pub struct StepTypeInfo {
+    /// Type name used in workflow definitions.
+    #[serde(rename = "type")]
+    pub kind: &'static str,
+    /// Display name.
+    pub title: &'static str,
+    /// Short description, in one or two sentences.
+    pub summary: &'static str,
+    /// JSON Schema of the configuration.
+    pub schema: Value,
+    /// An example configuration.
+    pub example: Value,
+}
+
+/// Returns the step types that have a description, sorted by name.
+pub fn node_types() -> Vec<StepTypeInfo> {
+    let described = TYPES
+        .iter()
+        .filter_map(|known| Some((known.kind, known.describe?())));
+    let infos = described.map(|(kind, description)| StepTypeInfo {
+        kind,
+        title: description.title,
+        summary: description.summary,
+        schema: description.schema,
+        example: description.example,
+    });
+    infos.collect()
+}
+
+/// A parsed step configuration.
+struct ConfiguredStep {
+    action: StepAction,
+    branches: OutputBranches,
+    /// Whether the step needs the payload parsed as JSON.
+    reads_payload: bool,
+    /// The normalized configuration, as stored.
+    normalized: Map<String, Value>,
+}
+
+/// The behavior of a step.
+pub(super) enum StepAction {
+    /// An entry point, with an optional decoder.
+    Source(Option<Arc<dyn Decoder>>),
+    /// The sink's index in the plan, if it is in the plan, and an optional encoder.
+    Sink(Option<usize>, Option<Arc<dyn Encoder>>),
+    Transform(Box<dyn Transform>),
+    /// Enriches messages with lookup results.
+    Lookup(Box<LookupStep>),
+    /// A stateful operator: consumes messages like a sink, and emits new ones.
+    Stateful(StatefulAction),
+    /// Holds messages until a user approves them. Contains the prompt.
+    Approve(String),
+}
+
+/// The behavior of a stateful step.
+pub(super) struct StatefulAction {
+    /// Its index among the plan's sinks.
+    pub(super) sink: Option<usize>,
+    pub(super) operator: Arc<dyn StatefulOperator>,
+    /// Whether the operator needs to know which step each message comes from.
+    pub(super) distinguishes_inputs: bool,
+}
+
+impl StepAction {
+    /// Returns whether the step can fail on a message.
+    pub(super) fn can_fail(&self) -> bool {
+        matches!(self, Self::Transform(_) | Self::Lookup(_))
+    }
+}
+
+/// A compiled step.
+pub(super) struct CompiledStep {
+    pub(super) kind: &'static str,
+    pub(super) branches: OutputBranches,
+    pub(super) action: StepAction,
+    /// How to handle messages that the step fails on.
+    pub(super) on_error: StepErrorPolicy,
+    pub(super) reads_payload: bool,
+    normalized: Map<String, Value>,
+}
+
+/// Key in a source step under which the graph stores the decoding settings.
+pub(crate) const DECODE: &str = "decode";
+
+/// Key in a sink step under which the graph stores the encoding settings.
+pub(crate) const ENCODE: &str = "encode";
+
+/// Keys accepted in the configuration of every step.
+const COMMON_KEYS: UnparsedKeys = UnparsedKeys {
+    inert: &[],
+    silent: &["label", "description"],
+    unsupported: &[
+        (
+            "sequential",
+            "writing to a sink in the middle of a graph is not supported yet",
+        ),
+        (
+            "statusField",
+            "marking messages instead of failing them is not supported yet",
+        ),
+        (
+            "asField",
+            "marking messages instead of dropping them is not supported yet; branch with a `condition` step",
+        ),
+        (
+            "targetField",
+            "marking messages instead of dropping them is not supported yet; branch with a `condition` step",
+        ),
+    ],
+};
+
+/// Parses the step at `pointer`.
+pub(super) fn read(
+    document: &StepDocument,
+    goal: GraphTarget<'_>,
+    pointer: &str,
+    report: &mut ValidationReport,
+) -> Option<CompiledStep> {
+    let mut section = DocumentSection::from_map(&document.config, &format!("{pointer}/config"));
+    let endpoint = |kind, branches, action, normalized| CompiledStep {
+        kind,
+        branches,
+        action,
+        on_error: StepErrorPolicy::Fail,
+        reads_payload: false,
+        normalized,
+    };
+    let node = match document.kind.as_str() {
+        "source" => {
+            let (decoder, mut normalized) =
+                format(DECODE, hermod_formats::decoder, &mut section, report);
+            for key in WORKFLOW_SETTINGS.into_iter().chain([ON_OVERSIZED]) {
+                copy_setting(key, &mut section, &mut normalized);
+            }
+            Some(endpoint(
+                "source",
+                OutputBranches::one(),
+                StepAction::Source(decoder),
+                normalized,
+            ))
+        }
+        "sink" => {
+            let sink = goal.sink(&document.ref_id);
+            let (encoder, mut normalized) =
+                format(ENCODE, hermod_formats::encoder, &mut section, report);
+            for key in [ON_TABLE_EVENT, RATE_LIMIT, LANES, SHARD_KEY] {
+                copy_setting(key, &mut section, &mut normalized);
+            }
+            Some(endpoint(
+                "sink",
+                OutputBranches::none(),
+                StepAction::Sink(sink, encoder),
+                normalized,
+            ))
+        }
+        _ => {
+            // If the type is unknown, the rest of the configuration cannot be validated.
+            let found = find(document, &mut section, pointer, report)?;
+            let on_error = on_error(&mut section, report);
+            (found.read)(&mut section, report).map(|mut configured| {
+                if on_error == StepErrorPolicy::Continue && configured.branches.are_labeled() {
+                    let message = "a step with several branches cannot continue after an error; connect its \
+                     `error` branch instead";
+                    report.error(section.at(ON_ERROR), message);
+                }
+                if on_error != StepErrorPolicy::Fail && found.is_stateful {
+                    let message = "a stateful operator always dead-letters the messages it cannot process; \
+                     remove this setting";
+                    report.error(section.at(ON_ERROR), message);
+                }
+                if on_error != StepErrorPolicy::Fail {
+                    configured.normalized.insert(ON_ERROR.to_owned(), on_error.name().into());
+                }
+                CompiledStep {
+                    kind: found.kind,
+                    branches: configured.branches,
+                    action: configured.action,
+                    on_error,
+                    reads_payload: configured.reads_payload,
+                    normalized: configured.normalized,
+                }
+            })
+        }
+    };
+    section.check_unread_keys(&COMMON_KEYS, report);
+    node
+}
+
+impl StepDocument {
+    /// Returns the unknown keys that compiling the step ignores; the step is at `pointer`.
+    pub(crate) fn unknown_keys(&self, pointer: &str) -> Vec<ConfigProblem> {
+        let mut report = ValidationReport::default();
+        if !matches!(self.kind.as_str(), "source" | "sink") {
+            read(self, GraphTarget::Anywhere, pointer, &mut report);
+        }
+        report.unknown_keys
+    }
+}
+
+/// Copies a connector setting that the graph stores but does not use itself.
+fn copy_setting(
+    key: &'static str,
+    section: &mut DocumentSection<'_>,
+    normalized: &mut Map<String, Value>,
+) {
+    if let Some(value) = section.value(key) {
+        normalized.insert(key.to_owned(), value.clone());
+    }
+}
+
+/// Builds a decoder or encoder from its settings.
+type CodecBuilder<T> = fn(&Map<String, Value>) -> Result<Arc<T>, ConfigProblems>;
+
+/// Parses the format of a source or sink. It is stored with the graph, so that a backlog is read
+/// with the settings it was accepted under.
+fn format<T: ?Sized>(
+    key: &'static str,
+    build: CodecBuilder<T>,
+    section: &mut DocumentSection<'_>,
+    report: &mut ValidationReport,
+) -> (Option<Arc<T>>, Map<String, Value>) {
+    let mut normalized = Map::new();
+    let Some(Value::Object(settings)) = section.value(key) else {
+        return (None, normalized);
+    };
+    match build(settings) {
+        Ok(codec) => {
+            normalized.insert(key.to_owned(), Value::Object(settings.clone()));
+            (Some(codec), normalized)
+        }
+        Err(problems) => {
+            report.problems.add_below(&section.at(key), problems);
+            (None, normalized)
+        }
+    }
+}
+
+impl CompiledStep {
+    /// Returns the canonical, stored form of the step, without settings that have no effect.
+    pub(super) fn normalize(&self, document: &StepDocument) -> StepDocument {
+        StepDocument {
+            id: document.id.clone(),
+            kind: self.kind.to_owned(),
+            ref_id: document.ref_id.clone(),
+            config: self.normalized.clone(),
+        }
+    }
+}
+
+fn find(
+    document: &StepDocument,
+    section: &mut DocumentSection<'_>,
+    pointer: &str,
+    report: &mut ValidationReport,
+) -> Option<&'static StepType> {
+    let kind = document.kind.as_str();
+    if kind == "transformation" {
+        return transformation(section, report);
+    }
+    if kind == UNFINISHED {
+        let todo = section.value("todo").and_then(Value::as_str);
+        let todo = todo.unwrap_or("replace it with another step");
+        let message = format!("step `{}` is unfinished: {todo}", document.id);
+        report.error(format!("{pointer}/type"), message);
+        return None;
+    }
+    let found = TYPES.iter().find(|known| known.kind == kind);
+    if found.is_none() {
+        let known: Vec<&str> = TYPES.iter().map(|known| known.kind).collect();
+        let all = ["source", "sink"].into_iter().chain(known.iter().copied());
+        let message = if UNSUPPORTED_TYPES.contains(&kind) {
+            format!("step type `{kind}` is not supported yet")
+        } else {
+            let suggestion = nearest(kind, all)
+                .map_or_else(String::new, |near| format!(" (did you mean `{near}`?)"));
+            format!("unknown step type `{kind}`{suggestion}")
+        };
+        let known = known.join("`, `");
+        let import = if UNSUPPORTED_TYPES.contains(&kind) {
+            IMPORT_HINT
+        } else {
+            ""
+        };
+        let message = format!("{message}; available types are `source`, `sink`, `{known}`{import}");
+        report.error(format!("{pointer}/type"), message);
+    }
+    found
+}
+
+fn transformation(
+    section: &mut DocumentSection<'_>,
+    report: &mut ValidationReport,
+) -> Option<&'static StepType> {
+    let kind = section.required("transType", report)?;
+    let found = TYPES
+        .iter()
+        .find(|known| known.transformations.contains(&kind));
+    if found.is_none() {
+        let known: Vec<&str> = TYPES
+            .iter()
+            .flat_map(|known| known.transformations)
+            .copied()
+            .collect();
+        let known = known.join("`, `");
+        let message = format!(
+            "transformation `{kind}` is not supported yet; available transformations are `{known}`{IMPORT_HINT}"
+        );
+        report.error(section.at("transType"), message);
+    }
+    found
+}
+
+/// Key for how to handle a step failure if the `error` branch is not connected.
+const ON_ERROR: &str = "on_error";
+
+/// How to handle a message that a step fails on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum StepErrorPolicy {
+    /// Dead-letter the message.
+    Fail,
+    /// Continue with the unmodified message, recording the error in its metadata.
+    Continue,
+    /// Drop the message.
+    Drop,
+}
+
+impl StepErrorPolicy {
+    const ALL: [(&str, Self); 3] = [
+        ("fail", Self::Fail),
+        ("continue", Self::Continue),
+        ("drop", Self::Drop),
+    ];
+
+    fn name(self) -> &'static str {
+        Self::ALL
+            .iter()
+            .find(|(_, value)| *value == self)
+            .map_or("", |(name, _)| name)
+    }
+}
+
+fn on_error(section: &mut DocumentSection<'_>, report: &mut ValidationReport) -> StepErrorPolicy {
+    let own = section.one_of(ON_ERROR, &StepErrorPolicy::ALL, report);
+    // Go Hermod's spelling.
+    let other = section.one_of("onError", &StepErrorPolicy::ALL, report);
+    own.or(other).unwrap_or(StepErrorPolicy::Fail)
+}

@@ -1,0 +1,199 @@
+use hermod_sdk::Message;
+use serde_json::{Value, json};
+
+use super::super::testing::{OperatorFixture, message};
+use crate::stateful::OperatorSimulator;
+
+/// 12:00:00 UTC on 2026-01-01, in Unix milliseconds.
+const NOON: i64 = 1_767_268_800_000;
+
+fn order(id: u32, second: i64, country: &str, total: &str) -> Message {
+    let at = NOON + second * 1000;
+    let payload = format!(r#"{{"at":{at},"country":"{country}","total":{total}}}"#);
+    message(&id.to_string(), &payload)
+}
+
+fn config(overrides: &Value) -> Value {
+    let mut all = json!({
+        "by": ["country"], "time": "at", "wait": "10s", "idle": "30s",
+        "compute": [
+            {"function": "count", "to": "orders"},
+            {"function": "sum", "field": "total", "to": "total"},
+            {"function": "average", "field": "total", "to": "mean"},
+            {"function": "max", "field": "total", "to": "most"},
+            {"function": "first", "field": "total", "to": "first"}]
+    });
+    for (key, value) in overrides.as_object().unwrap() {
+        all[key] = value.clone();
+    }
+    all
+}
+
+fn results(messages: &[Message]) -> Vec<String> {
+    let text = |message: &Message| {
+        let mut payload = message.payload.clone();
+        let value = payload.value().unwrap();
+        let field = |name: &str| value[name].to_string().replace('"', "");
+        let time = |name: &str| field(name)[11..19].to_owned();
+        let names = ["country", "orders", "total", "mean", "most", "first"]
+            .map(field)
+            .join(" ");
+        format!("{} {} {names}", time("window_start"), time("window_end"))
+    };
+    messages.iter().map(text).collect()
+}
+
+#[test]
+fn windows_aggregate_exactly_per_group_and_close_on_event_time() {
+    let fixture = OperatorFixture::new("aggregate", &config(&json!({"size": "1m"})), &[]);
+    let mut step = fixture.start(NOON);
+    let mut out = Vec::new();
+    for order in [
+        order(1, 0, "DE", "0.1"),
+        order(2, 59, "DE", "0.20"),
+        order(3, 30, "SE", "5"),
+        order(4, 65, "DE", "7"),
+        // Out of order, but within the allowed lateness.
+        order(5, 20, "DE", "1e1"),
+        order(6, 69, "DE", "3"),
+    ] {
+        out.extend(step.process(order).unwrap());
+    }
+    assert!(out.is_empty(), "the first minute may still get some");
+    out.extend(step.process(order(7, 70, "DE", "1")).unwrap());
+    let first = [
+        "12:00:00 12:01:00 DE 3 10.30 3.433333333333 1e+1 0.1",
+        "12:00:00 12:01:00 SE 1 5 5 5 5",
+    ];
+    assert_eq!(results(&out), first);
+    let late = step.process(order(8, 30, "SE", "1")).unwrap_err();
+    assert!(
+        late.reason.contains("after the window had closed"),
+        "{}",
+        late.reason
+    );
+    let last = step.finish();
+    assert_eq!(
+        results(&last),
+        ["12:01:00 12:02:00 DE 3 11 3.6666666667 7 7"]
+    );
+    assert_eq!(&*last[0].id, "node/\"country\":\"DE\"/1767268860000");
+}
+
+#[test]
+fn late_message_goes_to_connected_late_branch() {
+    let fixture = OperatorFixture::new("aggregate", &config(&json!({"size": "1m"})), &["late"]);
+    let mut step = fixture.start(NOON);
+    step.process(order(1, 0, "DE", "1")).unwrap();
+    step.process(order(2, 100, "DE", "1")).unwrap();
+    let late = step.process(order(3, 0, "DE", "1")).unwrap();
+    assert_eq!(late.len(), 1);
+    assert_eq!(
+        (&*late[0].id, &*late[0].outlet().unwrap().branch),
+        ("3", "late")
+    );
+}
+
+#[test]
+fn w10_event_with_future_timestamp_does_not_make_others_late() {
+    let fixture = OperatorFixture::new("aggregate", &config(&json!({"size": "1m"})), &[]);
+    let mut step = fixture.start(NOON);
+    step.process(order(0, 86_400, "DE", "1")).unwrap();
+    for n in 1..=10 {
+        step.process(order(n, i64::from(n), "DE", "1")).unwrap();
+    }
+    let out = step.finish();
+    let counts: Vec<_> = out
+        .iter()
+        .map(|one| one.payload.clone().value().unwrap()["orders"].to_string())
+        .collect();
+    assert_eq!(counts, ["10", "1"]);
+}
+
+#[test]
+fn w11_last_window_is_emitted_when_input_is_idle() {
+    let fixture = OperatorFixture::new("aggregate", &config(&json!({"size": "1m"})), &[]);
+    let mut step = fixture.start(NOON);
+    step.process(order(1, 5, "DE", "1")).unwrap();
+    let wait = |step: &mut OperatorSimulator<'_>, seconds: i64| {
+        step.timing.now = NOON + seconds * 1000;
+        step.timing.idle = Some(seconds * 1000);
+        step.advance_time().len()
+    };
+    // The window closes after its end plus `wait` plus `idle`.
+    assert_eq!(wait(&mut step, 99), 0);
+    assert_eq!(wait(&mut step, 100), 1);
+    assert_eq!(wait(&mut step, 1000), 0);
+}
+
+#[test]
+fn sliding_windows_overlap_and_sessions_merge() {
+    let sliding = config(&json!({"size": "1m", "step": "30s"}));
+    let fixture = OperatorFixture::new("aggregate", &sliding, &[]);
+    let mut step = fixture.start(NOON);
+    step.process(order(1, 40, "DE", "1")).unwrap();
+    let out = results(&step.finish());
+    let times: Vec<_> = out.iter().map(|one| &one[..17]).collect();
+    assert_eq!(times, ["12:00:00 12:01:00", "12:00:30 12:01:30"]);
+
+    let fixture = OperatorFixture::new("aggregate", &config(&json!({"gap": "10s"})), &[]);
+    let mut step = fixture.start(NOON);
+    for (id, at) in [(1, 0), (2, 15), (3, 8), (4, 40)] {
+        assert!(step.process(order(id, at, "DE", "1")).unwrap().len() <= 1);
+    }
+    // The first three form one session, although the second arrived before the event that links it
+    // to the first.
+    let out = results(&step.finish());
+    assert_eq!(out.last().unwrap(), "12:00:40 12:00:50 DE 1 1 1 1 1");
+}
+
+#[test]
+fn merged_session_is_emitted_as_one_result() {
+    let fixture = OperatorFixture::new("aggregate", &config(&json!({"gap": "10s"})), &[]);
+    let mut step = fixture.start(NOON);
+    let mut out = Vec::new();
+    for (id, at) in [(1, 0), (2, 15), (3, 8), (4, 40)] {
+        out.extend(step.process(order(id, at, "DE", "2")).unwrap());
+    }
+    assert_eq!(results(&out), ["12:00:00 12:00:25 DE 3 6 2 2 2"]);
+}
+
+#[test]
+fn event_between_hopping_windows_is_neither_counted_nor_late() {
+    let config = config(&json!({"size": "10s", "step": "1m"}));
+    let fixture = OperatorFixture::new("aggregate", &config, &["late"]);
+    let mut step = fixture.start(NOON);
+    assert!(step.process(order(1, 5, "DE", "1")).unwrap().is_empty());
+    // This event closes the preceding window.
+    let out = step.process(order(2, 30, "DE", "2")).unwrap();
+    assert_eq!(results(&out), ["12:00:00 12:00:10 DE 1 1 1 1 1"]);
+    assert!(step.finish().is_empty());
+}
+
+#[test]
+fn changed_settings_apply_only_to_new_windows() {
+    let before = json!({"size": "1m", "by": ["country"]});
+    let before = OperatorFixture::new("aggregate", &config(&before), &[]);
+    let after = json!({
+        "size": "1m", "by": ["at"],
+        "compute": [
+            {"function": "min", "field": "total", "to": "least"},
+            {"function": "count", "to": "orders"}]
+    });
+    let after = OperatorFixture::new("aggregate", &config(&after), &[]);
+    let mut step = before.start(NOON);
+    step.process(order(1, 0, "DE", "5")).unwrap();
+    after.reconfigure(&mut step);
+    step.process(order(2, 0, "DE", "7")).unwrap();
+    let out = step.finish();
+    let payloads: Vec<Value> = out
+        .iter()
+        .map(|one| one.payload.clone().value().unwrap().clone())
+        .collect();
+    let field_text = |index: usize, name: &str| payloads[index][name].to_string();
+    let all = [0, 1]
+        .map(|index| ["country", "at", "orders", "least"].map(|name| field_text(index, name)));
+    let noon = NOON.to_string();
+    let (country, time) = (["\"DE\"", "null", "1", "null"], ["null", &noon, "1", "7"]);
+    assert_eq!(all, [country, time]);
+}

@@ -1,0 +1,439 @@
+//! The `collect` step: combines several messages into one.
+
+use bytes::Bytes;
+use hermod_sdk::{
+    ConfigProblems, ConnectorConfig, FieldPath, Message, Operation, Payload, TransformError,
+    get_path, parse_stored_json,
+};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+
+use super::{expiry, group::GroupByFields, typed::TypedOperator};
+use crate::{
+    graph::{branch::OutputBranches, images},
+    stateful::{
+        OperatorContext, StateDecoder, StateEncoder, StatefulOperator, decode_message,
+        encode_message,
+    },
+};
+
+/// The optional branch for groups that timed out before they were full.
+const INCOMPLETE: &str = "incomplete";
+
+/// State key prefix for collected messages, keyed by group and index.
+const ITEM: u8 = 19;
+
+/// Group key for the messages derived from one input message. No field-based group has this key.
+const ONE_MESSAGE: &[u8] = &[0];
+
+/// Maximum number of messages, and of bytes, that are combined into one message (I9).
+const ITEMS_MAX: u64 = 100_000;
+const BYTES_MAX: u64 = 32 << 20;
+
+/// Configuration for the `collect` step.
+#[derive(Clone, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "Config")]
+pub(super) struct CollectConfig {
+    /// Paths of the fields to group by. Messages with the same values are combined.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    by: Vec<String>,
+    /// The number of messages to combine. The result is emitted as soon as this many have arrived.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = ITEMS_MAX))]
+    size: Option<u64>,
+    /// How long to wait for more messages after the first one arrives. Defaults to 10 seconds if
+    /// `by` or `size` is set.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 1, max = 31_622_400_000_u64), extend("x-unit" = "ms"))]
+    within: Option<u64>,
+    /// Path of the field to collect from each message. All other fields are taken from the first
+    /// message. If unset, whole payloads are collected.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1), extend("format" = "field"))]
+    field: Option<String>,
+    /// Path of the field to write the array to. If unset, the array replaces `field`, or else
+    /// becomes the payload.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1))]
+    to: Option<String>,
+    /// Whether to merge the collected objects into one instead of building an array. If several
+    /// have the same field, the last one wins.
+    #[serde(default)]
+    merge: bool,
+}
+
+impl ConnectorConfig for CollectConfig {
+    fn check(&self, problems: &mut ConfigProblems) {
+        let paths = [("/field", &self.field), ("/to", &self.to)];
+        for (pointer, path) in paths {
+            if path.as_ref().is_some_and(|path| path.contains('*')) {
+                problems.add(
+                    pointer,
+                    "must name a single field; wildcards are not allowed",
+                );
+            }
+        }
+    }
+
+    fn example() -> Value {
+        json!({"size": 100, "within": "5s", "to": "orders"})
+    }
+}
+
+pub(super) struct CollectOperator {
+    grouping: GroupByFields,
+    /// Batch size and timeout. If `None`, the messages derived from one input message are combined.
+    batching: Option<(u64, i64)>,
+    field: Option<(String, FieldPath)>,
+    to: Option<FieldPath>,
+    merge: bool,
+}
+
+impl TypedOperator for CollectOperator {
+    type Config = CollectConfig;
+
+    const ABOUT: (&'static str, &'static str) = (
+        "Collect",
+        "Combines several messages into one. By default, it recombines the messages that a \
+         `foreach` or parallel branches derived from one message, in array order. With `by`, \
+         `size` or `within`, it batches consecutive messages.",
+    );
+
+    fn translate(config: &mut Map<String, Value>) {
+        if let Some(to) = config.shift_remove("targetField") {
+            config.entry("to").or_insert(to);
+        }
+    }
+
+    fn from_config(config: CollectConfig) -> Self {
+        let is_batched = !config.by.is_empty() || config.size.is_some() || config.within.is_some();
+        let size = config.size.unwrap_or(ITEMS_MAX);
+        let span = is_batched.then(|| (size, config.within.unwrap_or(10_000) as i64));
+        let to = config.to.as_ref().or(config.field.as_ref());
+        Self {
+            to: to.map(|path| FieldPath::new(path)),
+            grouping: GroupByFields::new(config.by),
+            batching: span,
+            field: config.field.map(|path| {
+                let field = FieldPath::new(&path);
+                (path, field)
+            }),
+            merge: config.merge,
+        }
+    }
+
+    fn branches() -> OutputBranches {
+        OutputBranches::with_optional(&[INCOMPLETE])
+    }
+}
+
+/// The current size of a group.
+#[derive(Clone, Copy, Default)]
+struct CollectedSize {
+    count: u64,
+    bytes: u64,
+}
+
+impl CollectedSize {
+    fn load(group: &[u8], ctx: &OperatorContext<'_>) -> Option<(i64, Self)> {
+        let (until, mut entry) = expiry::get(group, ctx)?;
+        let (count, bytes) = (entry.time() as u64, entry.time() as u64);
+        Some((until, Self { count, bytes }))
+    }
+}
+
+impl CollectOperator {
+    /// Extracts the value to collect from a message, leaving a placeholder for the result.
+    fn extract_value(&self, message: &mut Message) -> Result<Value, TransformError> {
+        let root = images::parse_mut(&mut message.payload, "payload")?;
+        let value = match &self.field {
+            None => std::mem::replace(root, Value::Object(Map::new())),
+            Some((path, field)) => {
+                let value = get_path(root, path).cloned();
+                field.remove(root);
+                value.ok_or_else(|| TransformError::new(format!("`{path}` is missing")))?
+            }
+        };
+        if self.merge && !value.is_object() {
+            return Err(TransformError::new(
+                "the value is not an object, so it cannot be merged",
+            ));
+        }
+        if let Some(to) = &self.to {
+            let set = to.set(root, Value::Null);
+            set.map_err(|error| TransformError::new(error.to_string()))?;
+        }
+        Ok(value)
+    }
+
+    /// Emits a group as one message.
+    fn emit_group(&self, group: &[u8], branch: &str, ctx: &mut OperatorContext<'_>) {
+        let prefix = StateEncoder::key(ITEM).text(group).into_bytes();
+        let (mut keys, mut ids, mut values, mut first) = (Vec::new(), Vec::new(), Vec::new(), None);
+        for (key, entry) in ctx.with_prefix(&prefix) {
+            let mut reader = StateDecoder::new(entry);
+            keys.push(key.to_vec());
+            ids.push(String::from_utf8_lossy(reader.text()).into_owned());
+            values.push(parse_stored_json(reader.text()).unwrap_or(Value::Null));
+            first = first.or_else(|| decode_message(&Bytes::copy_from_slice(reader.text())));
+        }
+        for key in &keys {
+            ctx.remove(key);
+        }
+        expiry::remove(group, ctx);
+        let Some(mut message) = first else { return };
+        if self.batching.is_none() {
+            values = sort_by_element_index(&ids, values);
+        }
+        let combined = if self.merge {
+            let mut combined = Value::Object(Map::new());
+            for value in values {
+                merge(&mut combined, value);
+            }
+            combined
+        } else {
+            Value::Array(values)
+        };
+        let payload = match (&self.to, message.payload.value_mut()) {
+            (Some(to), Ok(root)) => {
+                // Cannot fail: the placeholder was set when the first message arrived.
+                drop(to.set(root, combined));
+                message.payload
+            }
+            _ => Payload::from(combined),
+        };
+        message.payload = payload;
+        if self.batching.is_some() {
+            message.operation = Operation::Event;
+            message.key = (!self.grouping.is_empty()).then(|| group.to_vec().into());
+            message.id = format!("{}/{}", ctx.id_prefix(), message.id).into();
+        } else if message.operation == Operation::Delete {
+            message.before = Some(message.payload.bytes());
+            message.payload = Payload::absent();
+        }
+        ctx.emit(branch, message);
+    }
+
+    /// Emits a group that has timed out.
+    fn emit_expired(&self, group: &[u8], ctx: &mut OperatorContext<'_>) {
+        let is_incomplete =
+            ctx.has_output(INCOMPLETE) && self.batching.is_some_and(|(size, _)| size < ITEMS_MAX);
+        self.emit_group(group, if is_incomplete { INCOMPLETE } else { "" }, ctx);
+    }
+}
+
+/// Sorts the elements of one message into array order, using the indexes that `foreach` appended to
+/// their IDs.
+fn sort_by_element_index(ids: &[String], values: Vec<Value>) -> Vec<Value> {
+    let list = ids.first().and_then(|id| id.rsplit_once('/'));
+    let indexes = ids.iter().map(|id| {
+        let (parent, index) = id.rsplit_once('/')?;
+        let has_same_parent = list.is_some_and(|(list, _)| list == parent);
+        index.parse::<u64>().ok().filter(|_| has_same_parent)
+    });
+    let Some(indexes) = indexes.collect::<Option<Vec<_>>>() else {
+        return values;
+    };
+    let mut elements: Vec<_> = indexes.into_iter().zip(values).collect();
+    elements.sort_by_key(|(index, _)| *index);
+    elements.into_iter().map(|(_, value)| value).collect()
+}
+
+fn merge(into: &mut Value, from: Value) {
+    match (into, from) {
+        (Value::Object(into), Value::Object(from)) => {
+            for (name, value) in from {
+                match into.get_mut(&name) {
+                    Some(existing) => merge(existing, value),
+                    None => drop(into.insert(name, value)),
+                }
+            }
+        }
+        (into, from) => *into = from,
+    }
+}
+
+impl StatefulOperator for CollectOperator {
+    fn process(
+        &self,
+        mut message: Message,
+        ctx: &mut OperatorContext<'_>,
+    ) -> Result<(), TransformError> {
+        images::expose_deleted_row(&mut message);
+        message.before = None;
+        let group = match self.batching {
+            Some(_) => self.grouping.key_for(&mut message)?.0,
+            None => ONE_MESSAGE.to_vec(),
+        };
+        let value = self.extract_value(&mut message)?.to_string();
+        let (size, within) = self.batching.unwrap_or((ITEMS_MAX + 1, 0));
+        let at_ms = message.ingest_time_ms;
+        let bytes = (value.len() + message.id.len()) as u64;
+        let bytes_max = BYTES_MAX.min(ctx.size_max() as u64);
+        let mut existing = CollectedSize::load(&group, ctx);
+        if existing.is_some_and(|(_, existing)| {
+            existing.count == ITEMS_MAX || existing.bytes + bytes > bytes_max
+        }) {
+            if self.batching.is_none() {
+                let reason = format!(
+                    "the messages derived from one message exceed {ITEMS_MAX} messages or {} MiB",
+                    bytes_max >> 20
+                );
+                return Err(TransformError::new(reason));
+            }
+            self.emit_group(&group, "", ctx);
+            existing = None;
+        }
+        let (until, mut totals) =
+            existing.unwrap_or((at_ms.saturating_add(within), CollectedSize::default()));
+        let key = StateEncoder::key(ITEM)
+            .text(&group)
+            .time(totals.count as i64);
+        let mut entry = StateEncoder::default()
+            .text(message.id.as_bytes())
+            .text(value.as_bytes());
+        if totals.count == 0 {
+            message.position = None;
+            entry = entry.text(&encode_message(&message));
+        }
+        ctx.put(&key.into_bytes(), &entry.into_bytes());
+        totals.count += 1;
+        totals.bytes += bytes;
+        let write_value =
+            |entry: StateEncoder| entry.time(totals.count as i64).time(totals.bytes as i64);
+        expiry::put(&group, (at_ms, until), write_value, ctx);
+        if totals.count >= size {
+            self.emit_group(&group, "", ctx);
+        }
+        Ok(())
+    }
+
+    fn end_input_message(&self, ctx: &mut OperatorContext<'_>) {
+        if self.batching.is_none() {
+            self.emit_group(ONE_MESSAGE, "", ctx);
+        }
+    }
+
+    fn observe(&self, message: &Message, ctx: &mut OperatorContext<'_>) {
+        expiry::observe(message.ingest_time_ms, ctx);
+    }
+
+    fn advance_time(&self, ctx: &mut OperatorContext<'_>) -> bool {
+        let expired = expiry::first_expired(ctx);
+        if let Some(group) = &expired {
+            self.emit_expired(group, ctx);
+        }
+        expired.is_some()
+    }
+
+    fn finish(&self, ctx: &mut OperatorContext<'_>) -> bool {
+        let first = expiry::first(ctx);
+        if let Some(group) = &first {
+            self.emit_expired(group, ctx);
+        }
+        first.is_some()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::testing::{OperatorFixture, message};
+    use super::*;
+
+    fn text(message: &Message) -> String {
+        String::from_utf8(message.payload.bytes().to_vec()).unwrap()
+    }
+
+    fn node(config: &Value) -> OperatorFixture {
+        OperatorFixture::new("collect", config, &[])
+    }
+
+    #[test]
+    fn recombines_foreach_output_in_array_order() {
+        let table = node(&json!({"field": "items"}));
+        let mut node = table.start(0);
+        for (index, price) in [(10, "1.10"), (2, "2.0"), (0, "3")] {
+            let part = format!(r#"{{"id":7,"items":{{"price":{price}}},"note":"x"}}"#);
+            node.process_part(message(&format!("order-7/{index}"), &part))
+                .unwrap();
+        }
+        let out = node.end_input_message();
+        assert_eq!(&*out[0].id, "order-7/10");
+        assert_eq!(
+            text(&out[0]),
+            r#"{"id":7,"note":"x","items":[{"price":3},{"price":2.0},{"price":1.10}]}"#
+        );
+        assert!(node.end_input_message().is_empty());
+        assert_eq!(node.entries(), 1);
+    }
+
+    #[test]
+    fn merges_branches_of_one_message() {
+        let table = node(&json!({"merge": true}));
+        let mut node = table.start(0);
+        for part in [
+            r#"{"a":1,"o":{"x":1}}"#,
+            r#"{"o":{"y":2.50}}"#,
+            r#"{"a":3}"#,
+        ] {
+            node.process_part(message("m", part)).unwrap();
+        }
+        let out = node.end_input_message();
+        assert_eq!(text(&out[0]), r#"{"a":3,"o":{"x":1,"y":2.50}}"#);
+        let error = node.process_part(message("m", "[1]")).unwrap_err();
+        assert!(error.reason.contains("no fields"), "{}", error.reason);
+    }
+
+    #[test]
+    fn emits_full_batches_and_flushes_rest_on_timeout() {
+        let config = json!({"by": ["c"], "size": 2, "within": "1s", "to": "all"});
+        let table = OperatorFixture::new("collect", &config, &["incomplete"]);
+        let mut node = table.start(0);
+        let mut out = Vec::new();
+        for (n, c, at_ms) in [
+            (1, "a", 0),
+            (2, "b", 10),
+            (3, "a", 20),
+            (4, "a", 30),
+            (5, "c", 1010),
+        ] {
+            let mut message = message(&n.to_string(), &format!(r#"{{"c":"{c}","n":{n}}}"#));
+            message.ingest_time_ms = at_ms;
+            out.extend(node.process(message).unwrap());
+        }
+        out.extend(node.finish());
+        let found: Vec<_> = out
+            .iter()
+            .map(|message| (&*message.outlet().unwrap().branch, text(message)))
+            .map(|(branch, text)| format!("{branch} {text}"))
+            .collect();
+        assert_eq!(
+            found,
+            [
+                r#" {"all":[{"c":"a","n":1},{"c":"a","n":3}]}"#,
+                r#"incomplete {"all":[{"c":"b","n":2}]}"#,
+                r#"incomplete {"all":[{"c":"a","n":4}]}"#,
+                r#"incomplete {"all":[{"c":"c","n":5}]}"#,
+            ]
+        );
+        // Only the time of the newest message remains.
+        assert_eq!(node.entries(), 1);
+    }
+
+    #[test]
+    fn recombines_deleted_row_as_delete() {
+        let table = node(&json!({"to": "items"}));
+        let mut node = table.start(0);
+        for index in 0..2 {
+            let mut part = message(&format!("k/{index}"), "");
+            part.payload = Payload::absent();
+            part.operation = Operation::Delete;
+            part.before = Some(index.to_string().into());
+            node.process_part(part).unwrap();
+        }
+        let out = node.end_input_message();
+        assert!(out[0].payload.is_absent());
+        assert_eq!(out[0].before.as_deref(), Some(&br#"{"items":[0,1]}"#[..]));
+    }
+}

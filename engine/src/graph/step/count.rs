@@ -1,0 +1,188 @@
+//! The `count` step: adds a running count or sum to each message.
+
+use hermod_sdk::{ConnectorConfig, FieldPath, Message, TransformError, get_path, parse_number};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+
+use super::{expiry, group::GroupByFields, typed::TypedOperator};
+use crate::{
+    graph::{branch::OutputBranches, images},
+    stateful::{ExactDecimal, OperatorContext, StateEncoder, StatefulOperator},
+};
+
+/// Configuration for the `count` step.
+#[derive(Clone, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "Config")]
+pub(super) struct CountConfig {
+    /// Paths of the fields to group by. If unset, all messages are counted together.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    by: Vec<String>,
+    /// Path of a numeric field to sum instead of counting messages.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    field: Option<String>,
+    /// Path of the field to write the count or sum to.
+    #[schemars(length(min = 1), extend("format" = "field"))]
+    to: String,
+    /// How long a group may go without messages before it is reset.
+    #[serde(default = "default_forget_after")]
+    #[schemars(range(min = 1, max = 31_622_400_000_u64), extend("x-unit" = "ms"))]
+    forget_after: u64,
+}
+
+fn default_forget_after() -> u64 {
+    2_592_000_000
+}
+
+impl ConnectorConfig for CountConfig {
+    fn example() -> Value {
+        json!({"by": ["customer"], "to": "order_number", "forget_after": "30d"})
+    }
+}
+
+pub(super) struct CountOperator {
+    grouping: GroupByFields,
+    field: Option<String>,
+    to: FieldPath,
+    forget_after: i64,
+}
+
+impl TypedOperator for CountOperator {
+    type Config = CountConfig;
+
+    const ABOUT: (&'static str, &'static str) = (
+        "Count",
+        "Adds a running count, or the running sum of a field, to each message, per group.",
+    );
+
+    fn translate(config: &mut Map<String, Value>) {
+        if let Some(to) = config.shift_remove("outputField") {
+            config.entry("to").or_insert(to);
+        }
+        if config
+            .shift_remove("operation")
+            .is_some_and(|operation| operation == "count")
+        {
+            config.shift_remove("field");
+        }
+    }
+
+    fn from_config(config: CountConfig) -> Self {
+        Self {
+            grouping: GroupByFields::new(config.by),
+            field: config.field,
+            to: FieldPath::new(&config.to),
+            forget_after: config.forget_after as i64,
+        }
+    }
+
+    fn branches() -> OutputBranches {
+        OutputBranches::one()
+    }
+}
+
+impl CountOperator {
+    fn increment(&self, message: &mut Message) -> Result<ExactDecimal, TransformError> {
+        let Some(path) = &self.field else {
+            return Ok(ExactDecimal::new(1, 0));
+        };
+        let root = message.payload.value();
+        let root = root.map_err(|error| TransformError::new(error.to_string()))?;
+        let amount = match get_path(root, path) {
+            None | Some(Value::Null) => Some(ExactDecimal::ZERO),
+            Some(Value::Number(number)) => ExactDecimal::parse(number.as_str()),
+            Some(Value::String(text)) => {
+                parse_number(text.trim()).and_then(|number| ExactDecimal::parse(number.as_str()))
+            }
+            Some(_) => None,
+        };
+        amount.ok_or_else(|| {
+            TransformError::new(format!("`{path}` is not a number of at most 38 digits"))
+        })
+    }
+}
+
+impl StatefulOperator for CountOperator {
+    fn process(
+        &self,
+        mut message: Message,
+        ctx: &mut OperatorContext<'_>,
+    ) -> Result<(), TransformError> {
+        let mut view = message.clone();
+        images::expose_deleted_row(&mut view);
+        let group = self.grouping.key_for(&mut view)?;
+        let increment = self.increment(&mut view)?;
+        let stored = expiry::get(&group.0, ctx)
+            .map(|(until, mut sum)| (until, ExactDecimal::new(sum.amount(), sum.byte())));
+        let now = message.ingest_time_ms;
+        let unexpired = stored.filter(|(until, _)| now < *until);
+        let sum = unexpired
+            .map_or(ExactDecimal::ZERO, |(_, sum)| sum)
+            .checked_add(increment);
+        let sum = sum.ok_or_else(|| TransformError::new("the sum would exceed 38 digits"))?;
+        if !message.payload.is_empty() {
+            let root = images::parse_mut(&mut message.payload, "payload")?;
+            let value = parse_number(&sum.to_text()).map_or(Value::Null, Value::Number);
+            let set = self.to.set(root, value);
+            set.map_err(|error| TransformError::new(error.to_string()))?;
+        }
+        // Extend the expiry in coarse increments, so that not every message has to move it.
+        let until = match stored {
+            Some((until, _)) if until > now + self.forget_after => until,
+            _ => now + self.forget_after + self.forget_after / 8,
+        };
+        let (units, scale) = sum.parts();
+        let sum = |entry: StateEncoder| entry.amount(units).byte(scale);
+        expiry::put(&group.0, (now, until), sum, ctx);
+        ctx.emit("", message);
+        Ok(())
+    }
+
+    fn observe(&self, message: &Message, ctx: &mut OperatorContext<'_>) {
+        expiry::observe(message.ingest_time_ms, ctx);
+    }
+
+    fn advance_time(&self, ctx: &mut OperatorContext<'_>) -> bool {
+        expiry::remove_expired(ctx)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::testing::{OperatorFixture, message};
+    use super::*;
+
+    #[test]
+    fn counts_per_group_and_sums_exactly() {
+        let table = OperatorFixture::new("count", &json!({"by": ["c"], "to": "n"}), &[]);
+        let mut node = table.start(0);
+        let payloads = ["a", "b", "a", "a"].map(|group| {
+            let out = node.process(message("m", &format!(r#"{{"z":1.0,"c":"{group}"}}"#)));
+            String::from_utf8(out.unwrap()[0].payload.bytes().to_vec()).unwrap()
+        });
+        let expected = [("a", 1), ("b", 1), ("a", 2), ("a", 3)];
+        assert_eq!(
+            payloads,
+            expected.map(|(group, n)| format!(r#"{{"z":1.0,"c":"{group}","n":{n}}}"#))
+        );
+
+        let table = OperatorFixture::new("count", &json!({"field": "v", "to": "sum"}), &[]);
+        let mut node = table.start(0);
+        node.process(message("1", r#"{"v":0.1}"#)).unwrap();
+        let out = node.process(message("2", r#"{"v":"0.2"}"#)).unwrap();
+        assert_eq!(&*out[0].payload.bytes(), br#"{"v":"0.2","sum":0.3}"#);
+    }
+
+    #[test]
+    fn i9_groups_expire_while_messages_flow() {
+        let config = json!({"by": ["c"], "to": "n", "forget_after": "1s"});
+        let table = OperatorFixture::new("count", &config, &[]);
+        let mut node = table.start(0);
+        for group in 0..1000 {
+            let mut message = message("m", &format!(r#"{{"c":{group}}}"#));
+            message.ingest_time_ms = group * 1000;
+            node.process(message).unwrap();
+            assert!(node.entries() < 10, "{}", node.entries());
+        }
+    }
+}

@@ -1,0 +1,159 @@
+//! The `deduplicate` step: passes only the first message with each key.
+
+use hermod_sdk::{ConnectorConfig, Message, TransformError};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+
+use super::{
+    expiry,
+    group::{GroupByFields, digest},
+    typed::TypedOperator,
+};
+use crate::{
+    graph::{branch::OutputBranches, images},
+    stateful::{OperatorContext, StatefulOperator},
+};
+
+/// The optional branch for duplicates.
+const DUPLICATE: &str = "duplicate";
+
+/// Maximum length of a key that is stored unhashed, in bytes.
+const VALUE_BYTES: usize = 32;
+
+/// Configuration for the `deduplicate` step.
+#[derive(Clone, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "Config")]
+pub(super) struct DeduplicateConfig {
+    /// Paths of the fields that identify duplicates. If unset, the message ID is used.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    by: Vec<String>,
+    /// How long a key is remembered after it is first seen.
+    #[serde(default = "default_within")]
+    #[schemars(range(min = 1, max = 31_622_400_000_u64), extend("x-unit" = "ms"))]
+    within: u64,
+}
+
+fn default_within() -> u64 {
+    86_400_000
+}
+
+impl ConnectorConfig for DeduplicateConfig {
+    fn example() -> Value {
+        json!({"by": ["order_id"], "within": "1h"})
+    }
+}
+
+pub(super) struct DeduplicateOperator {
+    grouping: GroupByFields,
+    within: i64,
+}
+
+impl TypedOperator for DeduplicateOperator {
+    type Config = DeduplicateConfig;
+
+    const ABOUT: (&'static str, &'static str) = (
+        "Deduplicate",
+        "Passes the first message with each key and drops later ones. Sink retries and \
+         redeliveries after a crash do not count as duplicates.",
+    );
+
+    fn translate(config: &mut Map<String, Value>) {
+        if let Some(path) = config.shift_remove("keyPath") {
+            config.entry("by").or_insert(json!([path]));
+        }
+    }
+
+    fn from_config(config: DeduplicateConfig) -> Self {
+        Self {
+            grouping: GroupByFields::new(config.by),
+            within: config.within as i64,
+        }
+    }
+
+    fn branches() -> OutputBranches {
+        OutputBranches::with_optional(&[DUPLICATE])
+    }
+}
+
+impl StatefulOperator for DeduplicateOperator {
+    fn process(
+        &self,
+        message: Message,
+        ctx: &mut OperatorContext<'_>,
+    ) -> Result<(), TransformError> {
+        let value = if self.grouping.is_empty() {
+            message.id.as_bytes().to_vec()
+        } else {
+            let mut view = message.clone();
+            images::expose_deleted_row(&mut view);
+            self.grouping.key_for(&mut view)?.0
+        };
+        let value = if value.len() > VALUE_BYTES {
+            digest(&value).into_bytes()
+        } else {
+            value
+        };
+        let at_ms = message.ingest_time_ms;
+        let until = expiry::get(&value, ctx).map(|(until, _)| until);
+        if until.is_some_and(|until| at_ms < until) {
+            if ctx.has_output(DUPLICATE) {
+                ctx.emit(DUPLICATE, message);
+            }
+            return Ok(());
+        }
+        let times = (at_ms, at_ms + self.within);
+        expiry::put(&value, times, |entry| entry, ctx);
+        ctx.emit("", message);
+        Ok(())
+    }
+
+    fn observe(&self, message: &Message, ctx: &mut OperatorContext<'_>) {
+        expiry::observe(message.ingest_time_ms, ctx);
+    }
+
+    fn advance_time(&self, ctx: &mut OperatorContext<'_>) -> bool {
+        expiry::remove_expired(ctx)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::testing::{OperatorFixture, message};
+    use super::*;
+
+    fn order(id: &str, number: u32, at_ms: i64) -> Message {
+        let mut message = message(id, &format!(r#"{{"order":{number}}}"#));
+        message.ingest_time_ms = at_ms;
+        message
+    }
+
+    #[test]
+    fn passes_first_message_per_key_until_it_expires() {
+        let config = json!({"by": ["order"], "within": "1m"});
+        let table = OperatorFixture::new("deduplicate", &config, &["duplicate"]);
+        let mut node = table.start(0);
+        let mut branches = Vec::new();
+        for (id, number, at_s) in [
+            ("a", 7, 0),
+            ("b", 7, 59),
+            ("c", 8, 59),
+            ("d", 7, 60),
+            ("e", 7, 61),
+        ] {
+            let out = node.process(order(id, number, at_s * 1000)).unwrap();
+            branches.push(out[0].outlet().unwrap().branch.to_string());
+        }
+        assert_eq!(branches, ["", "duplicate", "", "", "duplicate"]);
+    }
+
+    #[test]
+    fn deduplicates_by_id_by_default() {
+        let table = OperatorFixture::new("deduplicate", &json!({}), &[]);
+        let mut node = table.start(0);
+        let long = "x".repeat(500);
+        let counts =
+            [&*long, "b", &long, "b"].map(|id| node.process(order(id, 1, 5)).unwrap().len());
+        assert_eq!(counts, [1, 1, 0, 0]);
+    }
+}

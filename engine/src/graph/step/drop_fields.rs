@@ -1,0 +1,94 @@
+//! The `drop_fields` step: removes fields from the payload.
+
+use hermod_sdk::{
+    ConnectorConfig, FieldPath, Message, Transform, TransformError, TransformOutputs, get_path,
+    set_path,
+};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+
+use super::typed::TypedStep;
+use crate::graph::images;
+
+/// Configuration for the `drop_fields` step.
+#[derive(Clone, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+#[schemars(rename = "Config")]
+pub(super) struct DropFieldsConfig {
+    /// Paths of the fields to remove. `*` matches all elements of an array or all fields of an
+    /// object.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    fields: Vec<String>,
+    /// Paths of the only fields to keep. Use instead of `fields`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    only: Vec<String>,
+}
+
+impl ConnectorConfig for DropFieldsConfig {
+    fn example() -> Value {
+        json!({"fields": ["internal", "items.*.cost"]})
+    }
+}
+
+pub(super) enum DropFieldsStep {
+    Remove(Vec<FieldPath>),
+    KeepOnly(Vec<String>),
+}
+
+impl TypedStep for DropFieldsStep {
+    type Config = DropFieldsConfig;
+
+    const ABOUT: (&'static str, &'static str) = (
+        "Drop fields",
+        "Removes the listed fields from the payload, or keeps only the listed fields.",
+    );
+
+    fn from_config(config: DropFieldsConfig) -> Result<Self, (&'static str, String)> {
+        match (config.fields.is_empty(), config.only.is_empty()) {
+            (false, true) => Ok(Self::Remove(
+                config
+                    .fields
+                    .iter()
+                    .map(|path| FieldPath::new(path))
+                    .collect(),
+            )),
+            (true, false) => Ok(Self::KeepOnly(config.only)),
+            (true, true) => Err(("fields", "must list at least one field".to_owned())),
+            (false, false) => Err((
+                "only",
+                "cannot be combined with `fields`; set only one of them".to_owned(),
+            )),
+        }
+    }
+}
+
+impl Transform for DropFieldsStep {
+    fn apply(
+        &self,
+        mut message: Message,
+        outputs: &mut TransformOutputs,
+    ) -> Result<(), TransformError> {
+        images::change(&mut message, |image, what| {
+            match self {
+                Self::Remove(paths) => paths.iter().for_each(|path| {
+                    path.remove(image);
+                }),
+                Self::KeepOnly(paths) => {
+                    images::ensure_object(image, what)?;
+                    let mut kept = Value::Object(Map::new());
+                    for path in paths {
+                        if let Some(value) = get_path(image, path) {
+                            let set = set_path(&mut kept, path, value.clone());
+                            set.map_err(|error| TransformError::new(error.to_string()))?;
+                        }
+                    }
+                    *image = kept;
+                }
+            }
+            Ok(())
+        })?;
+        outputs.push(message);
+        Ok(())
+    }
+}

@@ -1,0 +1,258 @@
+//! The `lookup` step: enriches a message with external data, looked up by key.
+
+mod config;
+mod projection;
+
+use std::sync::{Arc, OnceLock};
+
+use hermod_sdk::{
+    FieldPath, LookupQuery, LookupResult, Message, Operation, Payload, Text, TransformError,
+    TransformOutputs, get_path,
+};
+use serde_json::Value;
+
+use super::{ConfiguredStep, StepAction, StepType, typed};
+use crate::{
+    document::{SinkPlan, StepDocument},
+    graph::{
+        branch::OutputBranches,
+        images,
+        lookups::{
+            KeyLookupOutcome, LookupCacheLimits, LookupResultCache, LookupResults, MissingLookupKey,
+        },
+    },
+};
+use config::{LookupMissPolicy, LookupStepConfig};
+use projection::LookupProjection;
+
+/// The optional branch for messages whose key was not found.
+pub(in crate::graph) const MISS: &str = "miss";
+
+const KIND: &str = "lookup";
+
+pub(super) const TYPE: StepType = StepType {
+    is_stateful: false,
+    kind: KIND,
+    transformations: &[],
+    describe: Some(|| {
+        typed::describe_config::<LookupStepConfig>(
+            "Lookup",
+            "Enriches each message with data from a database, web service or file, looked up by key.",
+        )
+    }),
+    read: |section, report| {
+        let (config, normal) = typed::parse_config::<LookupStepConfig>(section, report, |_, _| {})?;
+        Some(ConfiguredStep {
+            action: StepAction::Lookup(Box::new(LookupStep::new(config))),
+            branches: OutputBranches::with_optional(&[MISS]),
+            reads_payload: true,
+            normalized: normal,
+        })
+    },
+};
+
+/// Returns the source ID and query of a lookup step, or `None` for other steps and invalid
+/// configurations.
+pub(crate) fn lookup_query(node: &StepDocument) -> Option<(String, LookupQuery)> {
+    let config = (node.kind == KIND).then(|| LookupStepConfig::from_stored(&node.config))??;
+    let query = config.to_query();
+    Some((config.source, query))
+}
+
+/// The result of running a step on a message.
+pub(in crate::graph) enum StepProgress {
+    /// The step has emitted its output.
+    Done,
+    /// Lookup results are missing, so the message must be evaluated again.
+    Pending,
+}
+
+/// A lookup step and its cache.
+pub(crate) struct LookupStep {
+    source: Text,
+    query: LookupQuery,
+    keys: Vec<String>,
+    projection: LookupProjection,
+    to: FieldPath,
+    on_miss: LookupMissPolicy,
+    default: Value,
+    cache: LookupResultCache,
+    /// The lookup client, or the reason it is unavailable.
+    client: OnceLock<Result<Arc<dyn hermod_sdk::Lookup>, String>>,
+}
+
+impl LookupStep {
+    fn new(config: LookupStepConfig) -> Self {
+        Self {
+            query: config.to_query(),
+            source: config.source.into(),
+            keys: config.keys,
+            projection: LookupProjection::new(config.take, config.value),
+            to: FieldPath::new(&config.to),
+            on_miss: config.on_miss,
+            default: config.default,
+            cache: LookupResultCache::new(LookupCacheLimits {
+                entries: config.cache_entries,
+                ttl: std::time::Duration::from_millis(config.ttl),
+                miss_ttl: std::time::Duration::from_millis(config.miss_ttl),
+            }),
+            client: OnceLock::new(),
+        }
+    }
+
+    /// Returns the ID of the source that is queried.
+    pub(crate) fn source(&self) -> &Text {
+        &self.source
+    }
+
+    /// Resolves the step's source among the lookup sources. No connection is opened yet.
+    pub(in crate::graph) fn connect(&self, sources: &[SinkPlan]) {
+        let found = sources.iter().find(|plan| plan.id == self.source);
+        let found = found.map(|plan| plan.factory.lookup(&self.query));
+        let client = match found {
+            Some(Ok(client)) => Ok(client),
+            Some(Err(problems)) => Err(problems.to_string()),
+            None => Err(
+                "the source is no longer in the workflow; restore it until the existing backlog \
+                 has been delivered"
+                    .to_owned(),
+            ),
+        };
+        // A concurrent caller would have resolved the same source.
+        self.client.set(client).ok();
+    }
+
+    /// Returns the lookup client.
+    ///
+    /// # Errors
+    /// Returns the reason the source is unavailable.
+    pub(crate) fn client(&self) -> Result<&Arc<dyn hermod_sdk::Lookup>, &str> {
+        match self.client.get() {
+            Some(Ok(client)) => Ok(client),
+            Some(Err(reason)) => Err(reason),
+            None => Err("the step is not connected to its source"),
+        }
+    }
+
+    /// Stores the fetched result for a key.
+    pub(crate) fn store_result(
+        &self,
+        node: usize,
+        key: MissingLookupKey,
+        fact: LookupResult,
+        results: &mut LookupResults,
+    ) {
+        results.insert_fetched(node, key, self.project(fact), &self.cache);
+    }
+
+    /// Applies the step's projection to a fetched result.
+    pub(crate) fn project(&self, fact: LookupResult) -> KeyLookupOutcome {
+        match fact {
+            LookupResult::Found(record) => {
+                KeyLookupOutcome::from_fact(LookupResult::Found(self.projection.apply(record)))
+            }
+            other => KeyLookupOutcome::from_fact(other),
+        }
+    }
+
+    /// Enriches a message. The before image is looked up by its own key, while the payload
+    /// determines the branch.
+    pub(in crate::graph) fn apply(
+        &self,
+        node: usize,
+        mut message: Message,
+        has_miss_edge: bool,
+        (outputs, results): (&mut TransformOutputs, &mut LookupResults),
+    ) -> Result<StepProgress, TransformError> {
+        let has_payload = message.operation != Operation::Delete || !message.payload.is_empty();
+        let before = message.before.clone();
+        let mut before = before
+            .filter(|before| before.trim_ascii() != b"null")
+            .map(Payload::from);
+        let mut is_pending = false;
+        let mut resolve = |image: &mut Payload| -> Result<KeyLookupOutcome, TransformError> {
+            let result = self.resolve(node, image, results)?;
+            is_pending |= result.is_none();
+            Ok(result.unwrap_or(KeyLookupOutcome::NotFound))
+        };
+        let before_result = before.as_mut().map(&mut resolve).transpose()?;
+        let after_result = has_payload
+            .then(|| resolve(&mut message.payload))
+            .transpose()?;
+        if is_pending {
+            return Ok(StepProgress::Pending);
+        }
+        match after_result.as_ref().or(before_result.as_ref()) {
+            Some(KeyLookupOutcome::Rejected(reason)) => {
+                let message = format!("cannot look up this key in `{}`: {reason}", self.source);
+                return Err(TransformError::new(message));
+            }
+            Some(KeyLookupOutcome::NotFound) if has_miss_edge => {
+                outputs.push_to(MISS, message);
+                return Ok(StepProgress::Done);
+            }
+            Some(KeyLookupOutcome::NotFound) if self.on_miss == LookupMissPolicy::Error => {
+                let keys = self.keys.join("`, `");
+                let message = format!("`{}` has no match for the key in `{keys}`", self.source);
+                return Err(TransformError::new(message));
+            }
+            _ => {}
+        }
+        if let Some(value) = after_result.and_then(|result| self.value(&result)) {
+            self.write(&mut message.payload, "payload", value)?;
+        }
+        if let Some((mut image, value)) = before.zip(before_result.and_then(|one| self.value(&one)))
+        {
+            self.write(&mut image, "before image", value)?;
+            message.before = Some(image.bytes());
+        }
+        outputs.push(message);
+        Ok(StepProgress::Done)
+    }
+
+    /// Returns the result for an image's key, or `None` if it must be fetched first.
+    fn resolve(
+        &self,
+        node: usize,
+        image: &mut Payload,
+        results: &mut LookupResults,
+    ) -> Result<Option<KeyLookupOutcome>, TransformError> {
+        let root = image.value().map_err(|_| {
+            TransformError::new("the payload is not JSON, so the lookup key cannot be read")
+        })?;
+        let mut values = Vec::with_capacity(self.keys.len());
+        for path in &self.keys {
+            match get_path(root, path) {
+                // A missing key never matches.
+                None | Some(Value::Null) => return Ok(Some(KeyLookupOutcome::NotFound)),
+                Some(Value::Array(_) | Value::Object(_)) => {
+                    let message = format!(
+                        "`{path}` is an array or object, which cannot be used as a lookup key"
+                    );
+                    return Err(TransformError::new(message));
+                }
+                Some(value) => values.push(value),
+            }
+        }
+        results.get(node, &values, &self.cache)
+    }
+
+    /// Returns the value to write for a result, if any.
+    fn value(&self, result: &KeyLookupOutcome) -> Option<Value> {
+        match (result, self.on_miss) {
+            (KeyLookupOutcome::Found(value), _) => Some((**value).clone()),
+            (KeyLookupOutcome::Rejected(_), _)
+            | (KeyLookupOutcome::NotFound, LookupMissPolicy::Keep | LookupMissPolicy::Error) => {
+                None
+            }
+            (KeyLookupOutcome::NotFound, LookupMissPolicy::Null) => Some(Value::Null),
+            (KeyLookupOutcome::NotFound, LookupMissPolicy::Default) => Some(self.default.clone()),
+        }
+    }
+
+    fn write(&self, image: &mut Payload, what: &str, value: Value) -> Result<(), TransformError> {
+        let root = images::parse_mut(image, what)?;
+        let set = self.to.set(root, value);
+        set.map_err(|error| TransformError::new(error.to_string()))
+    }
+}

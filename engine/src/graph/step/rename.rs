@@ -1,0 +1,77 @@
+//! The `rename` step: renames fields.
+
+use std::collections::BTreeMap;
+
+use hermod_sdk::{
+    ConnectorConfig, FieldPath, Message, Transform, TransformError, TransformOutputs, get_path,
+    set_path,
+};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+use super::typed::TypedStep;
+use crate::graph::images;
+
+/// Configuration for the `rename` step.
+#[derive(Clone, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "Config")]
+pub(super) struct RenameConfig {
+    /// A map from current field paths to new paths. Fields that do not exist are skipped.
+    #[schemars(length(min = 1))]
+    fields: BTreeMap<String, String>,
+}
+
+impl ConnectorConfig for RenameConfig {
+    fn example() -> Value {
+        json!({"fields": {"customer_no": "customer.id"}})
+    }
+}
+
+pub(super) struct RenameStep(Vec<(String, String)>);
+
+impl TypedStep for RenameStep {
+    type Config = RenameConfig;
+
+    const ABOUT: (&'static str, &'static str) = (
+        "Rename fields",
+        "Renames fields or moves them within the payload.",
+    );
+
+    fn from_config(config: RenameConfig) -> Result<Self, (&'static str, String)> {
+        Ok(Self(config.fields.into_iter().collect()))
+    }
+}
+
+impl Transform for RenameStep {
+    fn apply(
+        &self,
+        mut message: Message,
+        outputs: &mut TransformOutputs,
+    ) -> Result<(), TransformError> {
+        images::change(&mut message, |image, what| {
+            images::ensure_object(image, what)?;
+            // Remove all fields before inserting any, so that names can be swapped.
+            let taken: Vec<_> = self
+                .0
+                .iter()
+                .map(|(from, _)| take_field(image, from))
+                .collect();
+            for ((_, to), value) in self.0.iter().zip(taken) {
+                if let Some(value) = value {
+                    let set = set_path(image, to, value);
+                    set.map_err(|error| TransformError::new(error.to_string()))?;
+                }
+            }
+            Ok(())
+        })?;
+        outputs.push(message);
+        Ok(())
+    }
+}
+
+fn take_field(image: &mut Value, path: &str) -> Option<Value> {
+    let value = get_path(image, path).cloned()?;
+    FieldPath::new(path).remove(image);
+    Some(value)
+}

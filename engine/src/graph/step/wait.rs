@@ -1,0 +1,174 @@
+//! The `wait` step: delays messages.
+
+use bytes::Bytes;
+use hermod_sdk::{ConnectorConfig, Message, TransformError, get_path};
+use jiff::tz::TimeZone;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+
+use super::typed::TypedOperator;
+use crate::{
+    graph::{branch::OutputBranches, parse_timestamp},
+    stateful::{
+        OperatorContext, StateDecoder, StateEncoder, StatefulOperator, decode_message,
+        encode_message,
+    },
+};
+
+/// State key prefix for messages, ordered by release time.
+const DUE: u8 = 16;
+
+/// Number of messages released before yielding to other work.
+const RELEASE_BATCH: usize = 256;
+
+/// Configuration for the `wait` step.
+#[derive(Clone, Serialize, Deserialize, JsonSchema)]
+#[schemars(rename = "Config")]
+pub(super) struct WaitConfig {
+    /// How long to delay each message, measured from its ingest time.
+    #[serde(default, rename = "for", skip_serializing_if = "Option::is_none")]
+    #[schemars(range(max = 31_622_400_000_u64), extend("x-unit" = "ms"))]
+    duration: Option<u64>,
+    /// Path of the field that holds the release time. If `for` is also set, it is added to this
+    /// time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1))]
+    until: Option<String>,
+}
+
+impl ConnectorConfig for WaitConfig {
+    fn check(&self, problems: &mut hermod_sdk::ConfigProblems) {
+        if self.duration.is_none() && self.until.is_none() {
+            problems.add("/for", "is missing; set it to a delay such as `10m`, or set `until` to the path of a timestamp field");
+        }
+    }
+
+    fn example() -> Value {
+        json!({"for": "10m"})
+    }
+}
+
+pub(super) struct WaitOperator(WaitConfig);
+
+impl TypedOperator for WaitOperator {
+    type Config = WaitConfig;
+
+    const ABOUT: (&'static str, &'static str) = (
+        "Wait",
+        "Delays each message for a fixed time, or until a timestamp in one of its fields. No \
+         message is lost or released twice on restart.",
+    );
+
+    fn translate(config: &mut Map<String, Value>) {
+        if let Some(duration) = config.shift_remove("duration") {
+            config.entry("for").or_insert(duration);
+        }
+    }
+
+    fn from_config(config: WaitConfig) -> Self {
+        Self(config)
+    }
+
+    fn branches() -> OutputBranches {
+        OutputBranches::one()
+    }
+}
+
+impl StatefulOperator for WaitOperator {
+    fn process(
+        &self,
+        mut message: Message,
+        ctx: &mut OperatorContext<'_>,
+    ) -> Result<(), TransformError> {
+        let from = match &self.0.until {
+            None => message.ingest_time_ms,
+            Some(path) => {
+                let root = message.payload.value();
+                let root = root.map_err(|error| TransformError::new(error.to_string()))?;
+                let text = match get_path(root, path) {
+                    Some(Value::String(text)) => text.trim(),
+                    Some(Value::Number(number)) => number.as_str(),
+                    _ => return Err(TransformError::new(format!("`{path}` is missing"))),
+                };
+                let time = parse_timestamp(text, &TimeZone::UTC).ok_or_else(|| {
+                    TransformError::new(format!("`{path}` is not a valid timestamp: `{text}`"))
+                })?;
+                time.as_millisecond()
+            }
+        };
+        let until = from.saturating_add(self.0.duration.unwrap_or(0) as i64);
+        message.position = None;
+        let encoded = encode_message(&message);
+        // Messages with the same ID and release time each get their own key.
+        let mut key = StateEncoder::key(DUE)
+            .time(until)
+            .text(message.id.as_bytes())
+            .into_bytes();
+        while ctx.get(&key).is_some() {
+            key.push(0);
+        }
+        ctx.put(&key, &encoded);
+        Ok(())
+    }
+
+    fn advance_time(&self, ctx: &mut OperatorContext<'_>) -> bool {
+        for _ in 0..RELEASE_BATCH {
+            let now = ctx.now_ms();
+            let due = ctx.first_of(DUE);
+            let due = due.filter(|(key, _)| StateDecoder::for_key(key).time() <= now);
+            let due = due.map(|(key, value)| (key.to_vec(), Bytes::copy_from_slice(value)));
+            let Some((key, value)) = due else {
+                return false;
+            };
+            ctx.remove(&key);
+            if let Some(message) = decode_message(&value) {
+                ctx.emit("", message);
+            }
+        }
+        true
+    }
+
+    fn has_delayed_messages(&self, ctx: &OperatorContext<'_>) -> bool {
+        ctx.first_of(DUE).is_some()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::testing::{OperatorFixture, message};
+    use super::*;
+
+    #[test]
+    fn releases_messages_unchanged_when_due() {
+        let table = OperatorFixture::new("wait", &json!({"for": "1s", "until": "at"}), &[]);
+        let mut node = table.start(5000);
+        for (id, at) in [
+            ("late", 1),
+            ("first", 6),
+            ("second", 6),
+            ("second", 6),
+            ("third", 7),
+        ] {
+            let delayed = message(
+                id,
+                &format!(r#"{{"at":"1970-01-01T00:00:0{at}Z","n":1.50}}"#),
+            );
+            assert_eq!(
+                node.process(delayed).unwrap().len(),
+                usize::from(id == "late")
+            );
+        }
+        node.timing.now = 7000;
+        let out = node.advance_time();
+        let ids: Vec<&str> = out.iter().map(|message| &*message.id).collect();
+        assert_eq!(ids, ["first", "second", "second"]);
+        assert!(out[0].payload.bytes().ends_with(b"\"n\":1.50}"));
+        assert!(
+            node.process(message("x", "{}"))
+                .unwrap_err()
+                .reason
+                .contains("`at` is missing")
+        );
+    }
+}

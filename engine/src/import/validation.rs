@@ -1,0 +1,95 @@
+//! Validates an imported document and reports what the user still has to fix.
+
+use hermod_sdk::ConfigProblem;
+use serde_json::{Value, json};
+
+use super::{remarks::ImportRemarks, workflow::ImportedDocument};
+use crate::{
+    document::{ConnectorCatalog, check},
+    graph::UNFINISHED,
+};
+
+/// Reports each validation error at the corresponding location in the input.
+pub(super) fn validate_document(
+    document: &ImportedDocument,
+    catalog: &ConnectorCatalog,
+    remarks: &mut ImportRemarks,
+) {
+    let Err(problems) = check(&stub_unfinished_steps(&document.bundle), catalog) else {
+        return;
+    };
+    // Missing connectors have already been reported, and they also make sinks unreachable.
+    let missing = ["there is no source `", "there is no sink `"];
+    let is_missing = |problem: &ConfigProblem| {
+        let mut starts = missing.iter();
+        problem.pointer.starts_with("/workflow/nodes/")
+            && starts.any(|start| problem.message.starts_with(start))
+    };
+    let has_missing = problems.iter().any(is_missing);
+    for problem in &problems {
+        let is_consequence = has_missing && problem.message.starts_with("no sink can be reached");
+        if is_consequence || is_missing(problem) {
+            continue;
+        }
+        remarks.left_out(
+            &input_pointer(document, &problem.pointer),
+            problem.message.clone(),
+        );
+    }
+}
+
+/// Returns the document with its unfinished steps stubbed out, so that validation finds the
+/// remaining errors.
+fn stub_unfinished_steps(bundle: &Value) -> Value {
+    let mut bundle = bundle.clone();
+    let mut unfinished_ids = Vec::new();
+    for node in bundle["workflow"]["nodes"]
+        .as_array_mut()
+        .into_iter()
+        .flatten()
+    {
+        if node["type"] == UNFINISHED {
+            unfinished_ids.push(node["id"].clone());
+            node["type"] = "filter".into();
+            node["config"] = json!({"vrl": "true"});
+        }
+    }
+    for edge in bundle["workflow"]["edges"]
+        .as_array_mut()
+        .into_iter()
+        .flatten()
+    {
+        if unfinished_ids.contains(&edge["source_id"]) {
+            edge["label"] = "".into();
+        }
+    }
+    bundle
+}
+
+/// Maps a JSON pointer in the document back to the input.
+fn input_pointer(document: &ImportedDocument, pointer: &str) -> String {
+    let lists = [
+        ("/workflow/nodes/", &document.nodes),
+        ("/sources/", &document.sources),
+        ("/sinks/", &document.sinks),
+    ];
+    for (start, origins) in lists {
+        let Some(rest) = pointer.strip_prefix(start) else {
+            continue;
+        };
+        let (nth, key) = rest.split_once('/').unwrap_or((rest, ""));
+        if let Some(origin) = nth.parse::<usize>().ok().and_then(|nth| origins.get(nth)) {
+            // Step keys differ from those in the input.
+            return if start == "/workflow/nodes/" || key.is_empty() {
+                origin.clone()
+            } else {
+                format!("{origin}/{key}")
+            };
+        }
+    }
+    // Workflow-level keys have the same names in the input.
+    match pointer.strip_prefix("/workflow") {
+        Some(key) if !key.starts_with("/edges") => format!("{}{key}", document.pointer),
+        _ => document.pointer.clone(),
+    }
+}

@@ -1,0 +1,79 @@
+//! Converts between JSON and binary data that can only be read with a schema.
+
+use std::sync::Arc;
+
+use hermod_schemas::{Schema, SchemaDefinition, SchemaViolation};
+use hermod_sdk::{ConfigProblems, Message, TransformError};
+use serde_json::Value;
+
+use crate::{Decoder, DecoderOutput, Encoder, format::set_content_type};
+
+/// Encodes and decodes with one schema. Schema errors have already been reported during
+/// configuration validation.
+pub(crate) struct SchemaCodec {
+    schema: Result<Schema, String>,
+    media_type: &'static str,
+}
+
+impl SchemaCodec {
+    pub(crate) fn new(definition: &SchemaDefinition, media_type: &'static str) -> Arc<Self> {
+        let schema = Schema::compile(definition).map_err(|error| error.message);
+        Arc::new(Self { schema, media_type })
+    }
+
+    fn schema(&self) -> Result<&Schema, TransformError> {
+        let schema = self.schema.as_ref();
+        schema.map_err(|error| TransformError::new(format!("the schema {error}")))
+    }
+}
+
+/// Reports errors in a configured schema.
+pub(crate) fn check(definition: &SchemaDefinition, problems: &mut ConfigProblems) {
+    if let Err(error) = Schema::compile(definition) {
+        problems.add("/schema", error.message);
+    }
+}
+
+/// Converts a schema violation to a transform error.
+pub(crate) fn violation_error(violation: &SchemaViolation) -> TransformError {
+    if violation.is_too_large() {
+        return TransformError::new(violation.to_string());
+    }
+    TransformError::new(format!("does not match its schema: {violation}"))
+}
+
+/// Returns a copy of `message` with the decoded document as its payload.
+pub(crate) fn with_document(message: &Message, document: Value) -> Message {
+    let mut decoded = message.clone();
+    decoded.payload = document.into();
+    set_content_type(&mut decoded, "application/json");
+    decoded
+}
+
+impl Decoder for SchemaCodec {
+    fn decode(&self, message: &Message, out: &mut DecoderOutput) -> Result<(), TransformError> {
+        let document = self.schema()?.decode(&message.payload.bytes());
+        out.push(with_document(
+            message,
+            document.map_err(|violation| violation_error(&violation))?,
+        ))
+    }
+
+    fn is_packed(&self, message: &Message) -> bool {
+        let schema = self.schema.as_ref();
+        schema.is_ok_and(|schema| schema.expands(&message.payload.bytes()))
+    }
+}
+
+impl Encoder for SchemaCodec {
+    fn encode(&self, mut message: Message) -> Result<Message, TransformError> {
+        let document = message.payload.value();
+        let document = document.map_err(|error| TransformError::new(error.to_string()))?;
+        let data = self.schema()?.encode(document);
+        message.payload = data
+            .map_err(|violation| violation_error(&violation))?
+            .into();
+        set_content_type(&mut message, self.media_type);
+        Ok(message)
+    }
+}

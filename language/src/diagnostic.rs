@@ -1,0 +1,96 @@
+//! Compile errors with source positions.
+
+use std::fmt;
+
+use vrl::diagnostic::{Diagnostic, DiagnosticList, Note, Severity};
+
+/// One compile error in a program.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ProgramDiagnostic {
+    /// The error message, possibly with a hint.
+    pub message: String,
+    /// Start of the span, as a byte offset into the source.
+    pub start: usize,
+    /// End of the span.
+    pub end: usize,
+    /// The 1-based line on which the span starts.
+    pub line: usize,
+    /// The 1-based column, in characters.
+    pub column: usize,
+}
+
+impl ProgramDiagnostic {
+    pub(crate) fn new(
+        text: &str,
+        (start, end): (usize, usize),
+        message: impl Into<String>,
+    ) -> Self {
+        let start = text.floor_char_boundary(start);
+        let before = &text[..start];
+        let line_start = before.rfind('\n').map_or(0, |at| at + 1);
+        Self {
+            message: message.into(),
+            start,
+            end: text.floor_char_boundary(end).max(start),
+            line: before.matches('\n').count() + 1,
+            column: before[line_start..].chars().count() + 1,
+        }
+    }
+
+    fn from_diagnostic(text: &str, diagnostic: &Diagnostic) -> Self {
+        let labels = &diagnostic.labels;
+        let primary = labels.iter().find(|label| label.primary);
+        let main_label = primary.or(labels.first());
+        let span = main_label.map_or((0, text.len()), |label| {
+            (label.span.start(), label.span.end())
+        });
+        let mut message = diagnostic.message.clone();
+        for label in labels.iter().filter(|label| !label.message.is_empty()) {
+            if !message.contains(&label.message) {
+                message.push_str("; ");
+                message.push_str(&label.message);
+            }
+        }
+        for note in &diagnostic.notes {
+            if let Note::Hint(hint) = note {
+                message.push_str("; ");
+                message.push_str(hint);
+            }
+        }
+        Self::new(text, span, message)
+    }
+}
+
+impl fmt::Display for ProgramDiagnostic {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            out,
+            "line {}, column {}: {}",
+            self.line, self.column, self.message
+        )
+    }
+}
+
+/// All compile errors in a program. Never empty.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{}", .0.iter().map(ProgramDiagnostic::to_string).collect::<Vec<_>>().join("\n"))]
+pub struct ProgramDiagnostics(pub Vec<ProgramDiagnostic>);
+
+impl ProgramDiagnostics {
+    pub(crate) fn single(error: ProgramDiagnostic) -> Self {
+        Self(vec![error])
+    }
+
+    pub(crate) fn from_diagnostics(text: &str, diagnostics: &DiagnosticList) -> Self {
+        let is_error = |one: &&Diagnostic| matches!(one.severity, Severity::Error | Severity::Bug);
+        let mut errors: Vec<ProgramDiagnostic> = Vec::new();
+        for diagnostic in diagnostics.iter().filter(is_error) {
+            let error = ProgramDiagnostic::from_diagnostic(text, diagnostic);
+            if !errors.contains(&error) {
+                errors.push(error);
+            }
+        }
+        Self(errors)
+    }
+}

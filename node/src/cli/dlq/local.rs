@@ -1,0 +1,296 @@
+//! Dead letters in a local data directory, accessed through its running node or directly in its
+//! write-ahead log.
+
+use std::path::{Path, PathBuf};
+
+use hermod_api::{
+    ErrorCode,
+    platform::{
+        DeadLetterQuery, DeadLetterSelection,
+        extended::{ExtendedDeadLetter, ExtendedDeadLetterGroups},
+    },
+};
+use hermod_wal::Log;
+use serde::de::DeserializeOwned;
+use serde_json::{Value, json};
+use tokio::runtime::Runtime;
+
+use super::{
+    operation::{DlqOperation, DlqSelection, expand_ranges},
+    view::{DlqListEntry, DlqListPage, DlqWorkflowCount},
+};
+use crate::{
+    audit_log::LocalAuditLog,
+    control,
+    data_dir::{DataDir, DataDirError, log_dir},
+    data_log,
+    dead_letters::{
+        self, LocalDeadLetterRequest, LocalDeadLetters, NodeCauseGroups, NodeDeadLetterPage,
+    },
+    error::CommandError,
+};
+
+/// Maximum number of sequence numbers per command.
+const SEQS_MAX: usize = 1_000_000;
+
+/// The backend that serves local requests.
+enum LocalDlq {
+    /// The node running on this directory.
+    Node(PathBuf),
+    /// The log of a directory that is not in use.
+    Log {
+        log: Log,
+        data_dir: DataDir,
+        runtime: Runtime,
+    },
+}
+
+/// Executes the operation and returns its result.
+pub(super) fn run(
+    directory: &Path,
+    workflow: Option<&str>,
+    operation: &DlqOperation,
+) -> Result<Value, CommandError> {
+    let target = LocalDlq::open(directory)?;
+    let response = target.execute(workflow, operation);
+    target.close();
+    response
+}
+
+impl LocalDlq {
+    fn open(directory: &Path) -> Result<Self, CommandError> {
+        let data_dir = match DataDir::open(directory) {
+            Ok(data_dir) => data_dir,
+            Err(DataDirError::Locked { .. }) => return Ok(Self::Node(directory.to_owned())),
+            Err(error) => return Err(error.into()),
+        };
+        if !log_dir(data_dir.path()).is_dir() {
+            let message = format!(
+                "`{}` contains no write-ahead log",
+                data_dir.path().display()
+            );
+            return Err(CommandError::new(ErrorCode::NoSuchWorkflow, message));
+        }
+        Ok(Self::Log {
+            runtime: control::runtime()?,
+            log: data_log::open(hermod_wal::LogOptions::new(data_dir.log()))?,
+            data_dir,
+        })
+    }
+
+    fn close(self) {
+        if let Self::Log { log, runtime, .. } = self {
+            runtime.block_on(data_log::close(log));
+        }
+    }
+
+    fn request<T: DeserializeOwned>(
+        &self,
+        request: LocalDeadLetterRequest,
+    ) -> Result<T, CommandError> {
+        let response = match self {
+            Self::Node(directory) => {
+                control::request_node(directory, &control::ControlRequest::DeadLetters(request))?
+            }
+            Self::Log {
+                log,
+                data_dir,
+                runtime,
+            } => {
+                let disk = LocalDeadLetters::new(log.clone(), None, "");
+                let audit_log = LocalAuditLog::for_directory(data_dir.path());
+                runtime.block_on(dead_letters::handle_request(
+                    &disk, false, &audit_log, request,
+                ))?
+            }
+        };
+        serde_json::from_value(response).map_err(|error| super::remote::invalid_response(&error))
+    }
+
+    fn execute(
+        &self,
+        workflow: Option<&str>,
+        operation: &DlqOperation,
+    ) -> Result<Value, CommandError> {
+        let workflows: Vec<String> = self.request(LocalDeadLetterRequest::Workflows)?;
+        let workflow = match (workflow, workflows.as_slice(), operation) {
+            (Some(id), ..) if workflows.iter().any(|workflows| workflows == id) => id.to_owned(),
+            (Some(id), ..) => return Err(unknown_workflow(id, &workflows)),
+            (None, [only], _) => only.clone(),
+            // An empty list is a valid result; scripts and new users query before the first dead
+            // letter exists.
+            (None, [], DlqOperation::List { .. }) => return Ok(json!(DlqListPage::default())),
+            (None, [], DlqOperation::Groups) => {
+                return Ok(json!(ExtendedDeadLetterGroups {
+                    complete: true,
+                    ..ExtendedDeadLetterGroups::default()
+                }));
+            }
+            (None, [], _) => {
+                let message = "no workflow in this data directory has dead letters";
+                return Err(CommandError::new(ErrorCode::NoSuchWorkflow, message));
+            }
+            (
+                None,
+                _,
+                DlqOperation::List {
+                    from,
+                    limit,
+                    closed,
+                },
+            ) => return Ok(json!(self.list_all(workflows, (*from, *limit, *closed))?)),
+            (None, several, _) => return Err(ambiguous_workflow(several, operation)),
+        };
+        match operation {
+            DlqOperation::List {
+                from,
+                limit,
+                closed,
+            } => Ok(json!(self.list(&workflow, *from, *limit, *closed)?)),
+            DlqOperation::Groups => {
+                let workflow = Some(workflow);
+                let causes: NodeCauseGroups =
+                    self.request(LocalDeadLetterRequest::Groups { workflow })?;
+                Ok(json!(ExtendedDeadLetterGroups {
+                    groups: causes.groups,
+                    total: causes.total,
+                    nodes: Vec::new(),
+                    complete: causes.complete,
+                }))
+            }
+            DlqOperation::Show { seq } => self.show(workflow, *seq),
+            DlqOperation::Replay {
+                selection: selected,
+            } => {
+                let selected = selection(selected)?;
+                self.request(LocalDeadLetterRequest::Replay {
+                    workflow,
+                    which: selected,
+                })
+            }
+            DlqOperation::Discard {
+                selection: selected,
+            } => {
+                let selected = selection(selected)?;
+                self.request(LocalDeadLetterRequest::Discard {
+                    workflow,
+                    which: selected,
+                })
+            }
+        }
+    }
+
+    fn list(
+        &self,
+        workflow: &str,
+        from: u64,
+        limit: u64,
+        closed: bool,
+    ) -> Result<DlqListPage, CommandError> {
+        let limit = usize::try_from(limit).unwrap_or(usize::MAX);
+        let query = DeadLetterQuery {
+            node: None,
+            sink: None,
+            kind: None,
+            message: None,
+            origin: None,
+            reason: None,
+            closed,
+            from,
+            // Fetch one extra to find where the next page starts.
+            limit: limit.saturating_add(1),
+        };
+        let workflow = workflow.to_owned();
+        let page: NodeDeadLetterPage = self.request(LocalDeadLetterRequest::DeadLetters {
+            contains: None,
+            workflow: workflow.clone(),
+            query,
+        })?;
+        Ok(DlqListPage {
+            workflow: Some(workflow),
+            open: page.open,
+            letters: page
+                .data
+                .iter()
+                .take(limit)
+                .map(DlqListEntry::from)
+                .collect(),
+            next: page.data.get(limit).map(|letter| letter.seq),
+            damaged: page.damaged,
+            workflows: Vec::new(),
+        })
+    }
+
+    /// Lists the dead letters of each workflow in turn, up to a total limit. Counts always cover
+    /// the whole workflow.
+    fn list_all(
+        &self,
+        workflows: Vec<String>,
+        (from, limit, closed): (u64, u64, bool),
+    ) -> Result<DlqListPage, CommandError> {
+        let mut all = DlqListPage::default();
+        for workflow in workflows {
+            let remaining = limit - all.letters.len() as u64;
+            let mut page = self.list(&workflow, from, remaining, closed)?;
+            for letter in &mut page.letters {
+                letter.workflow = Some(workflow.clone());
+            }
+            let damaged = page.damaged.into_iter();
+            all.damaged
+                .extend(damaged.map(|damage| format!("workflow `{workflow}`, {damage}")));
+            all.letters.append(&mut page.letters);
+            all.open += page.open;
+            all.workflows.push(DlqWorkflowCount {
+                workflow,
+                open: page.open,
+                next: page.next,
+            });
+        }
+        Ok(all)
+    }
+
+    fn show(&self, workflow: String, seq: u64) -> Result<Value, CommandError> {
+        let letter: ExtendedDeadLetter = self.request(LocalDeadLetterRequest::DeadLetter {
+            workflow: workflow.clone(),
+            seq,
+        })?;
+        let mut details = json!(DlqListEntry::from(&letter));
+        details["workflow"] = workflow.into();
+        details["message"] = letter.message.unwrap_or(Value::Null);
+        Ok(details)
+    }
+}
+
+fn selection(selected: &DlqSelection) -> Result<DeadLetterSelection, CommandError> {
+    Ok(match selected {
+        DlqSelection::AllOpen => DeadLetterSelection {
+            all: true,
+            ..DeadLetterSelection::default()
+        },
+        DlqSelection::Ranges(ranges) => DeadLetterSelection {
+            seqs: Some(expand_ranges(ranges, SEQS_MAX)?),
+            ..DeadLetterSelection::default()
+        },
+    })
+}
+
+fn unknown_workflow(id: &str, workflows: &[String]) -> CommandError {
+    let workflows = if workflows.is_empty() {
+        "none".to_owned()
+    } else {
+        format!("`{}`", workflows.join("`, `"))
+    };
+    let message = format!(
+        "workflow `{id}` has no dead letters in this data directory; workflows with dead letters: {workflows}"
+    );
+    CommandError::new(ErrorCode::NoSuchWorkflow, message)
+}
+
+fn ambiguous_workflow(several: &[String], operation: &DlqOperation) -> CommandError {
+    let (ids, command) = (several.join("`, `"), operation.command());
+    let first = several.first().map_or("ID", String::as_str);
+    let message = format!(
+        "multiple workflows have dead letters: `{ids}`; specify one, for example `{command} --workflow {first}`"
+    );
+    CommandError::new(ErrorCode::NoSuchWorkflow, message)
+}

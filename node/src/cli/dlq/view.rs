@@ -1,0 +1,85 @@
+//! Output types for local dead letters.
+
+use hermod_api::{platform::extended::ExtendedDeadLetter, rfc3339_ms};
+use serde::{Deserialize, Serialize};
+
+/// A dead letter as shown in a list.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct DlqListEntry {
+    /// The workflow ID, if the list covers several workflows.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) workflow: Option<String>,
+    pub(super) seq: u64,
+    pub(super) time: String,
+    pub(super) state: String,
+    pub(super) at: String,
+    pub(super) sinks: Vec<String>,
+    pub(super) kind: String,
+    pub(super) attempts: u32,
+    /// Total number of attempts, including those before replays.
+    #[serde(default)]
+    pub(super) attempts_in_all: u32,
+    /// Time of the first failure.
+    #[serde(default)]
+    pub(super) first: String,
+    /// The original dead letter, if this one results from a failed replay.
+    #[serde(default)]
+    pub(super) replay_of: Option<u64>,
+    pub(super) id: String,
+    pub(super) reason: String,
+}
+
+/// A page of dead letters.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct DlqListPage {
+    /// The workflow ID. Absent if none was specified and there is not exactly one workflow with
+    /// dead letters.
+    pub(super) workflow: Option<String>,
+    /// Total number of open dead letters across all pages.
+    pub(super) open: u64,
+    pub(super) letters: Vec<DlqListEntry>,
+    /// Start of the next page, if any.
+    pub(super) next: Option<u64>,
+    /// Unreadable records.
+    pub(super) damaged: Vec<String>,
+    /// Counts per workflow, if there are several.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) workflows: Vec<DlqWorkflowCount>,
+}
+
+/// The number of open dead letters of a workflow.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct DlqWorkflowCount {
+    pub(super) workflow: String,
+    pub(super) open: u64,
+    /// Start of the workflow's next page, if any.
+    pub(super) next: Option<u64>,
+}
+
+impl From<&ExtendedDeadLetter> for DlqListEntry {
+    fn from(letter: &ExtendedDeadLetter) -> Self {
+        let original = letter.replay_of.as_ref();
+        let first_ms = original.and_then(|original| original.more.first_ms);
+        let at = match letter.origin.at.as_str() {
+            "log" => "data log",
+            at => at,
+        };
+        Self {
+            workflow: None,
+            seq: letter.seq,
+            time: rfc3339_ms(letter.at_ms as i64),
+            state: letter.state.clone(),
+            at: format!("{at} {}", letter.origin.id),
+            sinks: letter.sinks.clone(),
+            kind: letter.kind.clone(),
+            attempts: letter.attempts,
+            attempts_in_all: original
+                .map_or(0, |original| original.attempts)
+                .saturating_add(letter.attempts),
+            first: rfc3339_ms(first_ms.unwrap_or(letter.at_ms) as i64),
+            replay_of: original.map(|original| original.seq),
+            id: letter.message_id.clone(),
+            reason: letter.reason.clone(),
+        }
+    }
+}

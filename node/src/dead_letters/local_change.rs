@@ -1,0 +1,141 @@
+//! Replays or discards the dead letters that a local user selected. Explicitly listed ones must be
+//! open, and the outcome is reported.
+
+use hermod_api::{ErrorCode, platform::DeadLetterSelection};
+use hermod_engine::{DeadLetter, DeadLetterError, DeadLetterState};
+use serde::{Deserialize, Serialize};
+
+use super::{
+    filter::DeadLetterFilter,
+    queue::{DeadLetterChange, WorkflowDeadLetters},
+    scanner::{CHUNK, DeadLetterScanner},
+};
+use crate::error::CommandError;
+
+/// The outcome of a replay or discard.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ChangeSummary {
+    pub(crate) workflow: String,
+    pub(crate) done: u64,
+    /// Number of replayed dead letters that have already failed again.
+    #[serde(default)]
+    pub(crate) again: u64,
+    pub(crate) open: u64,
+    pub(crate) damaged: Vec<String>,
+}
+
+/// Counts the selected dead letters. Fails if an explicitly listed one is not open.
+pub(super) fn count_selected(
+    queue: &WorkflowDeadLetters,
+    selection: &DeadLetterSelection,
+) -> Result<u64, CommandError> {
+    let Some(seqs) = &selection.seqs else {
+        let filter = DeadLetterFilter::from_selection(selection);
+        if filter.matches_all() {
+            return Ok(queue.letters.count());
+        }
+        let mut count = 0;
+        let mut scanner = DeadLetterScanner::new(&queue.letters, 0);
+        loop {
+            let found = scanner.read(CHUNK).map_err(command_error)?;
+            if found.is_empty() {
+                return Ok(count);
+            }
+            let selected = found.iter().filter(|letter| is_selected(letter, &filter));
+            count += selected.count() as u64;
+        }
+    };
+    for seq in seqs {
+        get_open(queue, *seq)?;
+    }
+    Ok(seqs.len() as u64)
+}
+
+/// Applies the change to the selected dead letters.
+pub(super) async fn apply_change(
+    queue: &WorkflowDeadLetters,
+    selection: &DeadLetterSelection,
+    change: DeadLetterChange,
+) -> Result<ChangeSummary, CommandError> {
+    let mut damaged = Vec::new();
+    let mut done = 0;
+    let (_, before) = queue.letters.bounds();
+    if let Some(seqs) = &selection.seqs {
+        for chunk in seqs.chunks(CHUNK) {
+            let letters: Result<Vec<_>, _> =
+                chunk.iter().map(|seq| get_open(queue, *seq)).collect();
+            done += apply(queue, &letters?, change, done).await?;
+        }
+    } else {
+        let filter = DeadLetterFilter::from_selection(selection);
+        let mut lost = Vec::new();
+        let mut scanner = DeadLetterScanner::new(&queue.letters, 0);
+        loop {
+            let found = scanner.read(CHUNK).map_err(command_error)?;
+            if found.is_empty() {
+                break;
+            }
+            let open = found
+                .into_iter()
+                .filter(|letter| is_selected(letter, &filter));
+            let (unrecoverable, open): (Vec<_>, Vec<_>) =
+                open.partition(|letter| letter.is_lost() && change == DeadLetterChange::Replay);
+            lost.extend(
+                unrecoverable
+                    .iter()
+                    .map(|letter| format!("dead letter {}: {}", letter.seq, letter.reason)),
+            );
+            done += apply(queue, &open, change, done).await?;
+        }
+        damaged = scanner.damaged;
+        damaged.append(&mut lost);
+    }
+    let failed_again = if change == DeadLetterChange::Replay && done > 0 {
+        queue.wait_until_settled().await;
+        queue.failed_again(before).map_err(command_error)?
+    } else {
+        0
+    };
+    Ok(ChangeSummary {
+        workflow: queue.id.clone(),
+        done,
+        again: failed_again,
+        open: queue.letters.count(),
+        damaged,
+    })
+}
+
+fn is_selected(letter: &DeadLetter, filter: &DeadLetterFilter<'_>) -> bool {
+    letter.state == DeadLetterState::Open && filter.matches(letter)
+}
+
+fn get_open(queue: &WorkflowDeadLetters, seq: u64) -> Result<DeadLetter, CommandError> {
+    let letter = queue.letters.get(seq).map_err(command_error)?;
+    match letter.state {
+        DeadLetterState::Open => Ok(letter),
+        DeadLetterState::Replayed | DeadLetterState::Discarded => {
+            Err(command_error(DeadLetterError::Closed { seq }))
+        }
+    }
+}
+
+async fn apply(
+    queue: &WorkflowDeadLetters,
+    letters: &[DeadLetter],
+    change: DeadLetterChange,
+    before: u64,
+) -> Result<u64, CommandError> {
+    let letters = letters.iter().map(|letter| (letter.clone(), None));
+    let letters: Vec<_> = letters.collect();
+    let changed = queue.change(&letters, change).await;
+    changed.map_err(|(done, error)| {
+        command_error(format_args!(
+            "{error}; {} dead letters had already been processed",
+            before + done
+        ))
+    })
+}
+
+pub(super) fn command_error(error: impl std::fmt::Display) -> CommandError {
+    CommandError::new(ErrorCode::DeadLetter, error)
+}

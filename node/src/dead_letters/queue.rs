@@ -1,0 +1,161 @@
+//! A workflow's local dead-letter queue and the operations on it.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use hermod_api::platform::PlatformError;
+use hermod_engine::{
+    BufferPlan, DeadLetter, DeadLetterError, DeadLetterQueue, Engine, Workflow, WorkflowRunState,
+};
+use hermod_wal::Log;
+
+use super::scanner::{CHUNK, DeadLetterScanner};
+
+/// Maximum message bytes replayed in one write. The log rejects batches larger than a segment.
+const CHUNK_BYTES: usize = 512 << 10;
+
+/// How long a response waits for replayed messages, so that it can report whether they failed
+/// again.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Interval for polling whether replayed messages have been processed.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// An action to apply to dead letters.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum DeadLetterChange {
+    /// Replays them into their workflow.
+    Replay,
+    /// Discards them.
+    Discard,
+}
+
+/// The dead letters of one workflow, and the workflow itself if it runs on this node.
+pub(crate) struct WorkflowDeadLetters {
+    pub(super) id: String,
+    pub(super) letters: DeadLetterQueue,
+    running: Option<Workflow>,
+}
+
+impl WorkflowDeadLetters {
+    /// Opens a workflow's dead letters. Without an engine, nothing else may be using the log.
+    pub(super) fn open(log: &Log, engine: Option<&Engine>, id: &str) -> Option<Self> {
+        let workflow = engine.and_then(|engine| engine.workflow(id));
+        // Use the engine's shared handle, which serializes changes.
+        let letters = match engine {
+            Some(engine) => engine.dead_letters(id)?,
+            None => DeadLetterQueue::open(log, id)?,
+        };
+        let running = workflow.filter(|workflow| {
+            !matches!(
+                workflow.status().state,
+                WorkflowRunState::Stopped | WorkflowRunState::Completed | WorkflowRunState::Failed
+            )
+        });
+        Some(Self {
+            id: id.to_owned(),
+            letters,
+            running,
+        })
+    }
+
+    /// Marks the workflow as owned by another node; see [`DeadLetterQueue::owned_elsewhere`].
+    pub(super) fn owned_elsewhere(self) -> Self {
+        Self {
+            letters: self.letters.elsewhere(),
+            ..self
+        }
+    }
+
+    /// Returns whether a replay waits for the sinks to accept the message, because it is only
+    /// buffered in memory.
+    pub(super) fn waits_for_sinks(&self) -> bool {
+        let running = self.running.as_ref();
+        running.is_some_and(|workflow| matches!(workflow.plan().buffer, BufferPlan::Ring { .. }))
+    }
+
+    /// Waits briefly for replayed messages to reach their sinks or fail again.
+    pub(super) async fn wait_until_settled(&self) {
+        let Some(workflow) = &self.running else {
+            return;
+        };
+        let settled = async {
+            while workflow.status().buffered > 0 {
+                tokio::time::sleep(POLL_INTERVAL).await;
+            }
+        };
+        drop(tokio::time::timeout(SETTLE_TIMEOUT, settled).await);
+    }
+
+    /// Counts the dead letters from sequence number `from` onward that are repeat failures of
+    /// earlier ones.
+    pub(super) fn failed_again(&self, from: u64) -> Result<u64, PlatformError> {
+        let mut scanner = DeadLetterScanner::new(&self.letters, from);
+        let mut count = 0;
+        loop {
+            let found = scanner.read(CHUNK)?;
+            if found.is_empty() {
+                return Ok(count);
+            }
+            let is_repeat =
+                |letter: &&DeadLetter| letter.replay_of.is_some_and(|before| before.seq < from);
+            count += found.iter().filter(is_repeat).count() as u64;
+        }
+    }
+
+    /// Replays one dead letter, optionally with a replacement payload.
+    pub(super) async fn replay_one(
+        &self,
+        seq: u64,
+        payload: Option<Bytes>,
+    ) -> Result<(), DeadLetterError> {
+        match (&self.running, payload) {
+            (Some(workflow), Some(payload)) => workflow.replay_as(seq, payload).await,
+            (Some(workflow), None) => workflow.replay(&[seq]).await,
+            (None, Some(payload)) => self.letters.replay_offline_as(seq, payload).await,
+            (None, None) => self.letters.replay_offline(&[seq]).await,
+        }?;
+        Ok(())
+    }
+
+    /// Applies a change in writes of bounded size, each dead letter with an optional replacement
+    /// payload. Returns how many were changed.
+    ///
+    /// # Errors
+    /// Returns the error of the failed write, and how many were changed before it.
+    pub(super) async fn change(
+        &self,
+        letters: &[(DeadLetter, Option<Bytes>)],
+        change: DeadLetterChange,
+    ) -> Result<u64, (u64, DeadLetterError)> {
+        let mut done = 0;
+        let mut rest = letters;
+        while !rest.is_empty() {
+            let mut bytes = 0;
+            let within_limit = rest.iter().take_while(|(letter, payload)| {
+                bytes += letter.message.size() + payload.as_ref().map_or(0, Bytes::len);
+                bytes <= CHUNK_BYTES
+            });
+            let (now, later) = rest.split_at(within_limit.count().max(1));
+            let entries = now.iter();
+            let entries: Vec<_> = entries
+                .map(|(letter, payload)| (letter.seq, payload.clone()))
+                .collect();
+            let changed = match (change, &self.running) {
+                (DeadLetterChange::Discard, _) => {
+                    let seqs: Vec<_> = entries.iter().map(|(seq, _)| *seq).collect();
+                    self.letters.discard(&seqs).await
+                }
+                (DeadLetterChange::Replay, Some(workflow)) => {
+                    workflow.replay_saying(&entries).await
+                }
+                (DeadLetterChange::Replay, None) => {
+                    self.letters.replay_offline_saying(&entries).await
+                }
+            };
+            done += changed.map_err(|error| (done, error))?;
+            rest = later;
+        }
+        Ok(done)
+    }
+}

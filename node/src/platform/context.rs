@@ -1,0 +1,199 @@
+//! State shared by all components of a node with a metadata store.
+
+use std::{
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
+
+use hermod_api::platform::ConnectorDirection;
+use hermod_engine::{Engine, TaskGroup};
+use hermod_storage::{
+    Kind, Lease, LeaseOwner, ObjectKey, ReadConsistency, Store, StoreKey,
+    registry::MetadataRegistry,
+};
+use hermod_wal::Log;
+use serde_json::{Map, Value};
+
+use super::{
+    assignment::ShardingStrategy,
+    catalog,
+    compatibility::{CONNECTORS, ClusterCompatibility},
+    history,
+    leases::LeaseKeeper,
+    metadata::NodeMetadata,
+    paths::EndpointDirectory,
+};
+use crate::dead_letters::{self, LocalDeadLetters};
+pub(super) use hermod_storage::registry::workflow_lease_name;
+
+/// The shared state of a node with a metadata store.
+pub(super) struct PlatformContext {
+    /// The node's name in the cluster.
+    pub(super) name: String,
+    /// The ID of the node's worker.
+    pub(super) guid: String,
+    /// Descriptive labels of the worker.
+    pub(super) labels: Map<String, Value>,
+    pub(super) mode: NodeMode,
+    /// How workflows are distributed across workers.
+    pub(super) sharding: ShardingStrategy,
+    pub(super) owner: LeaseOwner,
+    /// The compatibility levels of the cluster's members.
+    pub(super) compatibility: ClusterCompatibility,
+    pub(super) metadata: NodeMetadata,
+    pub(super) engine: Engine,
+    pub(super) log: Log,
+    pub(super) dead_letters: LocalDeadLetters,
+    pub(super) history: history::NodeHistoryService,
+    pub(super) leases: Arc<LeaseKeeper>,
+    pub(super) key: OnceLock<StoreKey>,
+    pub(super) ttl: Duration,
+    pub(super) drain_timeout: Duration,
+    pub(super) tasks: TaskGroup,
+    pub(super) paths: Arc<EndpointDirectory>,
+}
+
+/// The role of a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum NodeMode {
+    /// Serves the API but runs no workflows.
+    Api,
+    /// Serves the API and runs a worker.
+    Standalone,
+    /// Runs only a worker.
+    Worker,
+}
+
+impl NodeMode {
+    pub(super) fn parse(text: &str) -> Option<Self> {
+        match text {
+            "api" => Some(Self::Api),
+            "standalone" => Some(Self::Standalone),
+            "worker" => Some(Self::Worker),
+            _ => None,
+        }
+    }
+
+    pub(super) fn as_str(self) -> &'static str {
+        match self {
+            Self::Api => "api",
+            Self::Standalone => "standalone",
+            Self::Worker => "worker",
+        }
+    }
+
+    pub(super) fn has_worker(self) -> bool {
+        self != Self::Api
+    }
+
+    pub(super) fn has_api(self) -> bool {
+        self != Self::Worker
+    }
+}
+
+impl PlatformContext {
+    pub(super) fn registry(&self) -> &MetadataRegistry {
+        &self.metadata.registry
+    }
+
+    pub(super) fn store(&self) -> &Arc<dyn Store> {
+        &self.metadata.store
+    }
+
+    /// Returns a workflow's lease from a local, possibly stale, read.
+    pub(super) async fn lease(&self, workflow: &str) -> Option<Lease> {
+        let lease = self
+            .store()
+            .lease(&workflow_lease_name(workflow), ReadConsistency::Local)
+            .await;
+        lease.ok().flatten()
+    }
+
+    /// Returns whether another node owns the workflow, or did when it last ran. If so, this node's
+    /// data for it is superseded.
+    pub(super) async fn runs_elsewhere(&self, workflow: &str) -> bool {
+        let lease = self.lease(workflow).await;
+        lease.is_some_and(|lease| lease.node != self.owner.node)
+    }
+
+    /// Returns whether a request modifies the dead letters of a workflow that another node owns.
+    pub(super) async fn modifies_foreign_workflow(
+        &self,
+        request: &dead_letters::LocalDeadLetterRequest,
+    ) -> bool {
+        match request.modified_workflow() {
+            Some(workflow) => self.runs_elsewhere(workflow).await,
+            None => false,
+        }
+    }
+
+    /// Returns this node's ID in the format used in documents.
+    pub(super) fn node_hex(&self) -> String {
+        hex(self.owner.node)
+    }
+
+    /// Decrypts the secrets in a source or sink document.
+    pub(super) fn decrypt_document(
+        &self,
+        owner: &ObjectKey,
+        mut document: Value,
+    ) -> Result<Value, String> {
+        let Some(key) = self.key.get() else {
+            return Err("this node does not have the store encryption key yet".to_owned());
+        };
+        key.unseal_all(&mut document, &owner.to_string())
+            .map_err(|error| format!("a secret of {owner} {error}"))?;
+        Ok(document)
+    }
+
+    /// Returns the member sinks that a sink writes through, with secrets decrypted.
+    pub(super) async fn member_documents(
+        &self,
+        direction: ConnectorDirection,
+        document: &Value,
+    ) -> Result<Vec<Value>, String> {
+        let mut members = Vec::new();
+        for key in catalog::member_keys(direction, document) {
+            let member = self.registry().get(key.kind, &key.id).await;
+            let member = member.map_err(|error| error.to_string())?;
+            members.push(self.decrypt_document(&key, Value::Object(member.document))?);
+        }
+        Ok(members)
+    }
+
+    /// Adds the default keys for new documents to a source or sink, once every member supports
+    /// them.
+    pub(super) fn complete_new(
+        &self,
+        direction: ConnectorDirection,
+        document: &mut Map<String, Value>,
+        before: Option<&Map<String, Value>>,
+    ) {
+        if self.compatibility.all_support(CONNECTORS) {
+            catalog::complete_new(direction, document, before);
+        }
+    }
+
+    /// Decrypts the secrets in a bundle.
+    pub(super) fn decrypt_bundle(&self, mut bundle: Value) -> Result<Value, String> {
+        for (side, kind) in [("sources", Kind::Source), ("sinks", Kind::Sink)] {
+            let parts = bundle.get_mut(side).and_then(Value::as_array_mut);
+            for part in parts.into_iter().flatten() {
+                let id = part.get("id").and_then(Value::as_str).unwrap_or_default();
+                let owner = ObjectKey::new(kind, id);
+                *part = self.decrypt_document(&owner, part.take())?;
+            }
+        }
+        Ok(bundle)
+    }
+}
+
+/// Formats a node ID as it appears in documents.
+pub(super) fn hex(node: u64) -> String {
+    format!("{node:016x}")
+}
+
+/// Parses a node ID as it appears in documents.
+pub(super) fn parse_hex(text: &str) -> Option<u64> {
+    u64::from_str_radix(text, 16).ok()
+}

@@ -1,0 +1,95 @@
+//! Routes calls to remote workers, which connect to this node and are reachable only through it.
+
+use std::{
+    collections::HashMap,
+    sync::{Arc, PoisonError, RwLock},
+    time::Duration,
+};
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use hermod_storage::channel::{
+    RpcChannel, RpcError, RpcHandler, RpcRelay, RpcRequest, RpcTunnelClient,
+};
+
+/// A channel to all nodes: it uses the inbound connections of this node's remote workers, and the
+/// regular channel otherwise.
+pub(super) struct RelayChannel {
+    fallback: Arc<dyn RpcChannel>,
+    connections: RwLock<HashMap<u64, Arc<RpcTunnelClient>>>,
+}
+
+impl RelayChannel {
+    pub(super) fn new(others: Arc<dyn RpcChannel>) -> Self {
+        let lines = RwLock::default();
+        Self {
+            fallback: others,
+            connections: lines,
+        }
+    }
+
+    /// Registers a connection to a node, and waits until it closes.
+    pub(super) async fn register(&self, node: u64, line: RpcTunnelClient) {
+        let line = Arc::new(line);
+        let lock = || {
+            self.connections
+                .write()
+                .unwrap_or_else(PoisonError::into_inner)
+        };
+        lock().insert(node, line.clone());
+        line.ended().await;
+        let mut lines = lock();
+        // The node may have reconnected meanwhile.
+        if lines
+            .get(&node)
+            .is_some_and(|current| Arc::ptr_eq(current, &line))
+        {
+            lines.remove(&node);
+        }
+    }
+
+    fn find(&self, node: u64) -> Option<Arc<RpcTunnelClient>> {
+        let lines = self
+            .connections
+            .read()
+            .unwrap_or_else(PoisonError::into_inner);
+        lines.get(&node).filter(|line| !line.is_closed()).cloned()
+    }
+}
+
+#[async_trait]
+impl RpcChannel for RelayChannel {
+    async fn call(
+        &self,
+        address: &str,
+        call: RpcRequest,
+        timeout: Duration,
+    ) -> Result<Bytes, RpcError> {
+        match self.find(call.to) {
+            Some(line) => line.call(call, timeout).await,
+            None => self.fallback.call(address, call, timeout).await,
+        }
+    }
+}
+
+impl RpcRelay for RelayChannel {
+    fn way(&self, to: u64) -> Option<Arc<dyn RpcHandler>> {
+        Some(Arc::new(RelayHandler(self.find(to)?)))
+    }
+}
+
+/// Relays calls from other nodes to a remote worker.
+struct RelayHandler(Arc<RpcTunnelClient>);
+
+#[async_trait]
+impl RpcHandler for RelayHandler {
+    async fn handle(&self, call: RpcRequest, timeout: Duration) -> Result<Bytes, String> {
+        match self.0.call(call, timeout).await {
+            Ok(body) => Ok(body),
+            // An error would claim that nothing was done. Not responding leaves the outcome unknown
+            // to the caller, as it is to this node.
+            Err(RpcError::Unknown { .. }) => std::future::pending().await,
+            Err(error) => Err(error.to_string()),
+        }
+    }
+}

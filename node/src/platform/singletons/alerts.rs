@@ -1,0 +1,149 @@
+//! Evaluates the alert rules, and creates notifications for the changes.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use hermod_alerts::{
+    ALERT_KEY_PREFIX, Alert, AlertEvaluator, AlertNotification, AlertRules, AlertUpdate,
+    NOTICE_KEY_PREFIX, NOTIFICATION_SETTING, NotificationChannel, NotificationSettings,
+    RULES_SETTING,
+};
+use hermod_storage::{
+    Kind, ObjectKey, ObjectPrecondition, ReadConsistency, StoreObject, StoreTransaction,
+    registry::{self, MetadataRegistry},
+};
+use serde_json::{Value, json};
+use tokio::time::sleep;
+
+use super::{SingletonLease, snapshot};
+use crate::platform::context::PlatformContext;
+
+/// Interval between evaluations.
+const EVALUATION_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Maximum number of alerts per transaction.
+const ALERTS_PER_TRANSACTION: usize = 100;
+
+/// Evaluates alerts until the future is dropped.
+pub(super) async fn run(singleton: &SingletonLease) {
+    let mut watch = AlertEvaluator::default();
+    loop {
+        match evaluate(singleton, &mut watch).await {
+            // On a conflict, the concurrent silencing of an alert wins.
+            Ok(()) | Err(registry::RegistryError::Conflict { .. }) => {}
+            Err(error) => tracing::debug!(%error, "cannot evaluate alerts"),
+        }
+        sleep(EVALUATION_INTERVAL).await;
+    }
+}
+
+async fn evaluate(
+    singleton: &SingletonLease,
+    watch: &mut AlertEvaluator,
+) -> Result<(), registry::RegistryError> {
+    let core = &singleton.core;
+    let rules = rules(core.registry()).await?;
+    let objects = core
+        .registry()
+        .below(Kind::Setting, ALERT_KEY_PREFIX, ReadConsistency::Latest);
+    let (mut alerts, mut versions) = (BTreeMap::new(), BTreeMap::new());
+    for object in objects.await? {
+        if let Ok(alert) = serde_json::from_slice::<Alert>(&object.document) {
+            versions.insert(alert.id.clone(), object);
+            alerts.insert(alert.id.clone(), alert);
+        }
+    }
+    let snapshot = snapshot::take(core).await?;
+    let step = watch.look(&alerts, &snapshot, &rules);
+    for line in &step.told {
+        tracing::warn!(alert = line.alert, what = ?line.what, "alert: {}", line.text);
+    }
+    let notice = AlertNotification::new(snapshot.now_ms, step.told.clone(), &channels(core).await?);
+    save(singleton, &step, notice, &versions).await
+}
+
+/// Loads the alert rules. An unparsable setting must have bypassed the API, and falls back to the
+/// defaults.
+async fn rules(registry: &MetadataRegistry) -> Result<AlertRules, registry::RegistryError> {
+    let setting = registry.find(Kind::Setting, RULES_SETTING).await?;
+    let value = setting.and_then(|setting| setting.document.get("value").cloned());
+    let rules = value.map(|value| AlertRules::read(&value));
+    Ok(rules.and_then(Result::ok).unwrap_or_default())
+}
+
+/// Loads the notification settings, with secrets decrypted.
+pub(super) async fn notification(
+    core: &PlatformContext,
+) -> Result<NotificationSettings, registry::RegistryError> {
+    let setting = core
+        .registry()
+        .find(Kind::Setting, NOTIFICATION_SETTING)
+        .await?;
+    let value = setting.and_then(|setting| setting.document.get("value").cloned());
+    let key = ObjectKey::new(Kind::Setting, NOTIFICATION_SETTING);
+    let opened = core.decrypt_document(&key, value.unwrap_or(Value::Null));
+    Ok(NotificationSettings::new(opened.unwrap_or_else(|reason| {
+        tracing::error!(reason, "cannot decrypt the notification settings");
+        Value::Null
+    })))
+}
+
+async fn channels(
+    core: &PlatformContext,
+) -> Result<Vec<NotificationChannel>, registry::RegistryError> {
+    Ok(notification(core).await?.channels())
+}
+
+/// Saves the changed alerts. The notification goes in the first transaction: a duplicate is better
+/// than a lost one.
+async fn save(
+    singleton: &SingletonLease,
+    step: &AlertUpdate,
+    notice: Option<AlertNotification>,
+    versions: &BTreeMap<String, StoreObject>,
+) -> Result<(), registry::RegistryError> {
+    let key = |id: &str| ObjectKey::new(Kind::Setting, format!("{ALERT_KEY_PREFIX}{id}"));
+    let expect = |id: &str| {
+        let before = versions.get(id);
+        before.map_or(ObjectPrecondition::Absent, |object| {
+            ObjectPrecondition::Version(object.version)
+        })
+    };
+    let (lease, epoch) = singleton.lease();
+    let new = || StoreTransaction::new().guard(lease, epoch);
+    let mut transactions = vec![new()];
+    let mut add = |change: &dyn Fn(StoreTransaction) -> StoreTransaction| {
+        let last = transactions.pop().unwrap_or_else(new);
+        let is_full = last.changes.len() >= ALERTS_PER_TRANSACTION;
+        let next = if is_full {
+            transactions.push(last);
+            new()
+        } else {
+            last
+        };
+        transactions.push(change(next));
+    };
+    if let Some(notice) = notice {
+        let notice_key = ObjectKey::new(Kind::Setting, format!("{NOTICE_KEY_PREFIX}{}", notice.id));
+        let document = json!(notice).to_string();
+        add(&|to| {
+            to.put(
+                notice_key.clone(),
+                ObjectPrecondition::Any,
+                document.clone(),
+            )
+        });
+    }
+    for alert in &step.kept {
+        let document = json!(alert).to_string();
+        add(&|to| to.put(key(&alert.id), expect(&alert.id), document.clone()));
+    }
+    for id in &step.forgotten {
+        add(&|to| to.delete(key(id), expect(id)));
+    }
+    for transaction in transactions {
+        if !transaction.changes.is_empty() {
+            singleton.core.registry().commit(transaction).await?;
+        }
+    }
+    Ok(())
+}

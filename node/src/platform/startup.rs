@@ -1,0 +1,78 @@
+//! The last startup steps before a node reports ready: waiting for workflows and printing setup
+//! instructions.
+
+use std::{path::Path, time::Duration};
+
+use hermod_api::SetupOffer;
+use hermod_storage::Kind;
+
+use super::{context::PlatformContext, handler::NodeRequestHandler};
+use crate::{node::NodeEndpoints, output, shell};
+
+/// How long to wait for the directory's workflows to start before reporting ready.
+const START_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Waits, up to a timeout, until the directory's workflows are running on this or another node.
+pub(super) async fn wait_for_workflows(
+    core: &PlatformContext,
+    ids: &[String],
+    handler: &NodeRequestHandler,
+) {
+    let deadline = tokio::time::Instant::now() + START_TIMEOUT;
+    for id in ids {
+        while tokio::time::Instant::now() < deadline {
+            let found = core.registry().find(Kind::Workflow, id).await;
+            let stopped =
+                found.is_ok_and(|entity| entity.is_none_or(|entity| !entity.is("active")));
+            // Workflows that run or failed here have a local status; completed ones have one in the
+            // store.
+            let is_local = handler.status(id).is_some();
+            let status = core.registry().find(Kind::Status, id).await;
+            let ended = status
+                .is_ok_and(|status| status.is_some_and(|s| s.text("state") == Some("completed")));
+            let lease = core.lease(id).await;
+            let owner = lease
+                .as_ref()
+                .and_then(|lease| lease.live_owner(core.store().now_ms()));
+            let elsewhere = owner.is_some_and(|owner| owner.node != core.owner.node);
+            if stopped || is_local || ended || elsewhere {
+                break;
+            }
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    }
+}
+
+/// Prints the link for creating the first administrator.
+pub(super) async fn offer_setup(
+    core: &PlatformContext,
+    directory: &Path,
+    endpoints: &NodeEndpoints,
+    has_ui: bool,
+) {
+    if !core.mode.has_api() {
+        return;
+    }
+    let directory = shell::quote(directory);
+    let command = format!("hermod setup --data-dir {directory}");
+    match hermod_api::offer_setup(core.registry(), false).await {
+        Ok(SetupOffer::Made { token }) if has_ui => output::error_line(format!(
+            "first start: create the administrator within an hour at {}/setup#{token}\n\
+             or run `{command}` on this machine",
+            endpoints.base_url
+        )),
+        Ok(SetupOffer::Made { .. }) => output::error_line(format!(
+            "first start: create the administrator by running `{command}` on this machine\n\
+             this binary has no web UI; {}/ explains how to get one",
+            endpoints.base_url
+        )),
+        Ok(SetupOffer::Pending { .. }) => output::error_line(
+            "no administrator exists yet, and a setup link was already issued; run \
+             `hermod setup --renew` for a new one",
+        ),
+        Ok(SetupOffer::Done) => {}
+        Err(error) => {
+            tracing::warn!(%error, "cannot create the setup link; run `hermod setup --renew` to create one");
+        }
+    }
+}

@@ -1,0 +1,45 @@
+//! Strips presentation-only fields from documents, so that editing them does not restart a
+//! workflow.
+
+use serde_json::{Map, Value};
+
+/// Descriptive fields of workflows, sources and sinks.
+const DESCRIPTIVE_FIELDS: [&str; 2] = ["tags", "notes"];
+
+/// A step's position on the canvas.
+const LAYOUT_FIELDS: [&str; 2] = ["x", "y"];
+
+/// Returns a document without its presentation-only fields.
+pub(super) fn strip_presentation(mut document: Map<String, Value>) -> Map<String, Value> {
+    for name in DESCRIPTIVE_FIELDS {
+        document.remove(name);
+    }
+    let nodes = document.get_mut("nodes").and_then(Value::as_array_mut);
+    for node in nodes.into_iter().flatten() {
+        if let Value::Object(node) = node {
+            for name in LAYOUT_FIELDS {
+                node.remove(name);
+            }
+        }
+    }
+    document
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn ignores_tags_notes_and_layout() {
+        let essence = |value: Value| strip_presentation(value.as_object().unwrap().clone());
+        let config = json!({"x": 1, "tags": ["a"]});
+        let annotated = json!({
+            "id": "w", "tags": ["billing"], "notes": [{"text": "ask Ann"}],
+            "nodes": [{"id": "in", "x": 10, "y": 20.5, "config": config}],
+        });
+        let plain = json!({"id": "w", "nodes": [{"id": "in", "config": config}]});
+        assert_eq!(Value::Object(essence(annotated)), plain);
+    }
+}

@@ -1,0 +1,264 @@
+//! `hermod run`: a node without a metadata store that runs one workflow to completion.
+
+use std::{net::SocketAddr, sync::Arc, time::Duration};
+
+use async_trait::async_trait;
+use hermod_api::{ErrorCode, Server, ServerLimits};
+use hermod_engine::{Engine, EngineMetrics, TaskGroup, Workflow, WorkflowOutcome, WorkflowPlan};
+use hermod_wal::Log;
+use serde_json::Value;
+
+use crate::{
+    audit_log::LocalAuditLog,
+    bundle::ValidatedBundle,
+    config::NodeConfig,
+    control::{ControlHandler, ControlListener, ControlRequest},
+    data_dir::{DataDir, reserve},
+    data_log,
+    dead_letters::{self, LocalDeadLetters},
+    error::{CommandError, ProcessExit},
+    logging,
+    node::{
+        self, GrpcIngress, NodeEndpoints, SERVER_TIMEOUT, ServerBackend, ShutdownDeadline,
+        WorkerMetrics, banner, log_metrics,
+    },
+    reload::{self, ReloadReceiver},
+    signals::{ShutdownSignal, SignalListener},
+    telemetry,
+};
+
+/// Index of the only worker, as in `--worker-id`.
+const WORKER: &str = "0";
+
+/// How long an aborted workflow may take to release its connections.
+const ABORT_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The components of a running node.
+struct SingleWorkflowNode {
+    log: Log,
+    engine: Engine,
+    workflow: Workflow,
+    tasks: TaskGroup,
+    drain_timeout: Duration,
+    // Dropped last, so that the directory stays locked until the log is closed.
+    _directory: DataDir,
+}
+
+/// Runs a workflow until it ends or a signal arrives, and returns the exit status.
+pub(crate) fn serve(
+    config: &NodeConfig,
+    document: ValidatedBundle,
+    reloads: ReloadReceiver,
+) -> Result<ProcessExit, CommandError> {
+    node::block_on(run(config, document, reloads))
+}
+
+async fn run(
+    config: &NodeConfig,
+    document: ValidatedBundle,
+    reloads: ReloadReceiver,
+) -> Result<ProcessExit, CommandError> {
+    let mut signals = SignalListener::new()
+        .map_err(|error| CommandError::new(ErrorCode::Configuration, error))?;
+    let directory = DataDir::create(&config.data_dir)?;
+    reserve::release_if_disk_full(directory.path());
+    let log = data_log::open(data_log::options(config, &directory))?;
+    let plan = plan(document, &log);
+    let metrics = EngineMetrics::new();
+    let location = (directory.path(), config.data_quota);
+    log_metrics::register(metrics.registry(), &log, location);
+    let worker = logging::register_metrics(metrics.registry())
+        .and_then(|()| WorkerMetrics::register(metrics.registry(), WORKER))
+        .map_err(|error| CommandError::new(ErrorCode::Configuration, error))?;
+    let engine = node::engine(config, &log, metrics, WORKER);
+    let view = Arc::new(ServerBackend::new(engine.clone(), log.clone(), None));
+    let (server, endpoints) = bind(config, &view, &plan).await?;
+    let control = ControlListener::bind(&directory)?;
+    let announcement = banner::StartupBanner::new(&[&plan]);
+    let workflow = start(&engine, &worker, plan).await?;
+    view.add(&workflow);
+
+    let tasks = TaskGroup::new();
+    telemetry::start(config, engine.metrics(), &tasks)?;
+    tasks.spawn("http server", server.run(tasks.cancelled().clone()));
+    if let Some(tls) = endpoints.tls.clone() {
+        let stop = tasks.cancelled().clone();
+        tasks.spawn("TLS reload", reload::certificates(tls, reloads, stop));
+    }
+    let control_handler = Arc::new(RunControlHandler {
+        dead_letters: LocalDeadLetters::new(log.clone(), Some(engine.clone()), &config.node_name()),
+    });
+    let stop = tasks.cancelled().clone();
+    tasks.spawn("control socket", control.run(control_handler, stop));
+    announcement.print(&endpoints, directory.path());
+    tracing::info!(address = %endpoints.address, data_dir = %directory.path().display(), workflows = 1, "ready");
+
+    let node = SingleWorkflowNode {
+        log,
+        engine,
+        workflow,
+        tasks,
+        drain_timeout: config.drain_timeout,
+        _directory: directory,
+    };
+    let failed = tokio::select! {
+        signal = signals.next() => {
+            tracing::info!(signal = signal.name(), "stopping");
+            None
+        }
+        ended = node.workflow.ended() => report_end(&node.workflow, ended),
+        () = node.tasks.cancelled().cancelled() => {
+            Some(CommandError::new(ErrorCode::WorkflowFailed, "a node task exited unexpectedly; see the log for details"))
+        }
+    };
+    view.stop();
+    let exit = node.shut_down(&mut signals).await;
+    match (failed, exit) {
+        (Some(failure), ProcessExit::Success) => Err(failure),
+        (_, exit) => Ok(exit),
+    }
+}
+
+/// Returns the plan to run. The document is not stored anywhere, so the log determines whether the
+/// workflow is new.
+fn plan(valid: ValidatedBundle, log: &Log) -> WorkflowPlan {
+    let ran_before = hermod_engine::ran_before_defaults(log, &valid.checked.plan.id);
+    let mut plan = if ran_before {
+        valid.checked.plan
+    } else {
+        valid.new_plan()
+    };
+    // Passing a workflow on the command line runs it, even if the document marks it inactive.
+    plan.active = true;
+    plan
+}
+
+async fn bind(
+    config: &NodeConfig,
+    view: &Arc<ServerBackend>,
+    plan: &WorkflowPlan,
+) -> Result<(Server<ServerBackend>, NodeEndpoints), CommandError> {
+    let address = SocketAddr::new(config.listen, config.port);
+    let mut options = hermod_api::Options::new(address);
+    options.connections_max = config.connections_max;
+    options.grpc = GrpcIngress::for_workflow(config, plan)?.address();
+    let mut limits = ServerLimits::default();
+    limits.idle_timeout = config.idle_timeout;
+    let listeners = node::listener_options(config)?;
+    let tls = listeners.tls.clone();
+    let server = Server::with_entrances(options, limits, listeners, view.clone(), None).await;
+    let server = server.map_err(node::bind_error)?;
+    let endpoints = NodeEndpoints::from_server(&server, config, tls.as_ref());
+    Ok((server, endpoints))
+}
+
+async fn start(
+    engine: &Engine,
+    worker: &WorkerMetrics,
+    plan: WorkflowPlan,
+) -> Result<Workflow, CommandError> {
+    let _cycle = worker.cycle();
+    let id = plan.id.clone();
+    let started = engine.start(plan).await;
+    started.map_err(|error| {
+        CommandError::new(
+            ErrorCode::WorkflowStart,
+            format!("workflow `{id}`: {error}"),
+        )
+    })
+}
+
+fn report_end(workflow: &Workflow, ended: WorkflowOutcome) -> Option<CommandError> {
+    let id = workflow.id();
+    match ended {
+        WorkflowOutcome::Completed => {
+            tracing::info!(workflow = %id, "workflow has come to its end; all messages were delivered");
+            None
+        }
+        WorkflowOutcome::Stopped => {
+            tracing::info!(workflow = %id, "workflow is stopped");
+            None
+        }
+        WorkflowOutcome::Failed { error } => {
+            let code = ErrorCode::WorkflowFailed;
+            tracing::error!(code = code.text(), workflow = %id, error, "workflow failed");
+            Some(CommandError::new(code, format!("workflow `{id}`: {error}")))
+        }
+    }
+}
+
+impl SingleWorkflowNode {
+    /// Shuts the node down: stops ingest, delivers and flushes in-flight messages, writes the
+    /// cursors, then stops the server and closes the log. A second signal aborts the delivery.
+    async fn shut_down(self, signals: &mut SignalListener) -> ProcessExit {
+        let deadline = ShutdownDeadline::start(self.drain_timeout);
+        // From here on, pushes are rejected, but probes and metrics are still served.
+        let forced = tokio::select! {
+            drained = self.workflow.drain(node::delivery_time(self.drain_timeout)) => {
+                let undelivered = drained.undelivered;
+                if undelivered > 0 {
+                    tracing::warn!(undelivered, "not everything was delivered in time; the remaining messages are kept for the next start");
+                } else {
+                    tracing::info!(undelivered, "all in-flight messages were delivered");
+                }
+                None
+            }
+            signal = signals.next() => Some(signal),
+        };
+        if let Some(signal) = forced {
+            self.abort(signal).await;
+        }
+        self.tasks.cancel();
+        if tokio::time::timeout(deadline.remaining(SERVER_TIMEOUT), self.tasks.ended())
+            .await
+            .is_err()
+        {
+            tracing::warn!("aborted requests that were still in flight");
+        }
+        let Self {
+            log,
+            engine,
+            workflow,
+            ..
+        } = self;
+        drop((engine, workflow));
+        data_log::close(log).await;
+        match forced {
+            Some(signal) => ProcessExit::Forced(signal.number()),
+            None => ProcessExit::Success,
+        }
+    }
+
+    async fn abort(&self, signal: ShutdownSignal) {
+        tracing::error!(
+            code = ErrorCode::Forced.text(),
+            signal = signal.name(),
+            undelivered = self.workflow.status().buffered,
+            "shutdown was forced before all messages were delivered"
+        );
+        self.workflow.abort();
+        if tokio::time::timeout(ABORT_TIMEOUT, self.workflow.ended())
+            .await
+            .is_err()
+        {
+            tracing::warn!("timed out waiting for the workflow to abort");
+        }
+    }
+}
+
+/// Handles control socket requests for `hermod run`.
+struct RunControlHandler {
+    dead_letters: LocalDeadLetters,
+}
+
+#[async_trait]
+impl ControlHandler for RunControlHandler {
+    async fn handle(&self, uid: u32, request: ControlRequest) -> Result<Value, CommandError> {
+        let ControlRequest::DeadLetters(query) = request else {
+            let message = "the node running on this directory has no metadata store";
+            return Err(CommandError::new(ErrorCode::Control, message));
+        };
+        let audit_log = LocalAuditLog::for_node(uid, None);
+        dead_letters::handle_request(&self.dead_letters, false, &audit_log, query).await
+    }
+}

@@ -1,0 +1,172 @@
+//! Metrics history, event history and retention of delivered messages.
+
+use serde_json::{Value, json};
+
+use crate::{
+    documents::{lines, lock_sink_file, webhook_to_file},
+    platform::{TestPlatform, post},
+    process::{text, wait_for},
+};
+
+fn get(platform: &TestPlatform, path: &str) -> Value {
+    let response = platform.call("GET", path, &Value::Null);
+    assert_eq!(response.status, 200, "{path}: {}", text(&response.body));
+    response.json()
+}
+
+/// Returns the events of the given kind, newest first.
+fn events(platform: &TestPlatform, kind: &str) -> Vec<Value> {
+    let timeline = get(platform, "/api/timeline?workflow=orders");
+    let all = timeline["data"].as_array().unwrap().iter();
+    all.filter(|event| event["kind"] == kind).cloned().collect()
+}
+
+#[test]
+fn history_records_outage_and_kill_times_and_counts_every_message() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut platform = TestPlatform::start(directory.path(), &[]);
+    let file = directory.path().join("out.ndjson");
+    let lock = lock_sink_file(&file);
+    platform.start_bundle(&webhook_to_file());
+    for number in 0..4 {
+        let body = format!("message {number}");
+        assert_eq!(post(platform.node.address, "in", body.as_bytes()), 200);
+    }
+    let outage = wait_for("the outage is told", || {
+        events(&platform, "sink_away").pop()
+    });
+    assert_eq!(
+        (&outage["part"], &outage["until_ms"]),
+        (&json!("file"), &Value::Null)
+    );
+    drop(lock);
+    let resolved = wait_for("its end is told", || {
+        let event = events(&platform, "sink_away").pop()?;
+        event["until_ms"].is_u64().then_some(event)
+    });
+    assert_eq!(
+        (&resolved["at_ms"], &resolved["waiting"]),
+        (&outage["at_ms"], &json!(4))
+    );
+    let started = events(&platform, "workflow_switched_on");
+    assert_eq!(started[0]["by"], "admin");
+
+    let ingested = |platform: &TestPlatform| -> u64 {
+        let history = get(platform, "/api/history?workflow=orders");
+        let ingested = history["whole"]["taken"].as_array().unwrap().iter();
+        ingested.filter_map(Value::as_u64).sum()
+    };
+    wait_for("all are counted", || {
+        (ingested(&platform) == 4).then_some(())
+    });
+    platform.restart(directory.path());
+    let downtime = wait_for("the kill is told", || events(&platform, "node_away").pop());
+    assert_eq!(downtime["text"], "killed");
+    assert!(downtime["until_ms"].as_u64() >= downtime["at_ms"].as_u64());
+    assert_eq!(ingested(&platform), 4);
+    assert_eq!(events(&platform, "sink_away"), [resolved]);
+    platform.node.stop();
+}
+
+#[test]
+fn sink_stays_paused_across_restart_and_can_skip_backlog() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut platform = TestPlatform::start(directory.path(), &[]);
+    platform.run(&webhook_to_file());
+    let file = directory.path().join("out.ndjson");
+    let control_sink = |platform: &TestPlatform, action: &str, body: &Value| {
+        let path = format!("/api/workflows/orders/sinks/file/{action}");
+        platform.call("POST", &path, body).status
+    };
+    let sink = |platform: &TestPlatform| {
+        let status = get(platform, "/api/workflows/orders/status");
+        status["sinks"][0].clone()
+    };
+    assert_eq!(control_sink(&platform, "pause", &json!({})), 204);
+    wait_for("it is paused", || {
+        (sink(&platform)["paused"] == true).then_some(())
+    });
+    assert_eq!(post(platform.node.address, "in", b"one"), 200);
+    platform.restart(directory.path());
+    wait_for("two are taken", || {
+        (post(platform.node.address, "in", b"two") == 200).then_some(())
+    });
+    wait_for("both wait", || {
+        (sink(&platform)["backlog"] == 2).then_some(())
+    });
+    assert_eq!(lines(&file), [""; 0]);
+    let next = get(&platform, "/api/workflows/orders/status")["next"].clone();
+    assert_eq!(
+        control_sink(&platform, "skip", &json!({"until": next})),
+        204
+    );
+    assert_eq!(post(platform.node.address, "in", b"three"), 200);
+    assert_eq!(control_sink(&platform, "resume", &json!({})), 204);
+    wait_for("the newest is delivered", || {
+        (lines(&file) == ["three"]).then_some(())
+    });
+    let unknown = "/api/workflows/orders/sinks/nowhere/pause";
+    assert_eq!(platform.call("POST", unknown, &json!({})).status, 404);
+    platform.node.stop();
+}
+
+#[test]
+fn retained_messages_can_be_searched_and_resent() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut platform = TestPlatform::start(directory.path(), &[]);
+    let mut bundle = webhook_to_file();
+    bundle["workflow"]["keep"] = json!({"for": "1h", "bytes": "10MiB"});
+    platform.run(&bundle);
+    let file = directory.path().join("out.ndjson");
+    for body in [
+        r#"{"order": 1, "token": "x1"}"#,
+        r#"{"order": 2}"#,
+        r#"{"order": 3}"#,
+    ] {
+        assert_eq!(post(platform.node.address, "in", body.as_bytes()), 200);
+    }
+    wait_for("all are delivered", || {
+        (lines(&file).len() == 3).then_some(())
+    });
+    platform.restart(directory.path());
+    let messages = "/api/workflows/orders/messages";
+    let page = get(&platform, messages);
+    let payloads = page["data"].as_array().unwrap().iter();
+    let payloads: Vec<_> = payloads
+        .map(|entry| entry["message"]["payload"].clone())
+        .collect();
+    let first = r#"{"order": 1, "token": "***"}"#;
+    assert_eq!(payloads, [r#"{"order": 3}"#, r#"{"order": 2}"#, first]);
+    let hidden = get(&platform, &format!("{messages}?contains=x1"));
+    assert_eq!(hidden["data"], json!([]));
+    let found = get(&platform, &format!("{messages}?contains=order%22:%202"));
+    let seq = found["data"][0]["seq"].as_u64().unwrap();
+    let node = found["data"][0]["node"].as_str().unwrap();
+    assert_eq!(
+        get(&platform, &format!("{messages}/{node}/{seq}"))["seq"],
+        seq
+    );
+
+    let resend_path = format!("{messages}/send-again");
+    let send_to = |platform: &TestPlatform, sinks: Value| {
+        let body = json!({"from": seq, "until": seq + 2, "sinks": sinks});
+        platform.call("POST", &resend_path, &body)
+    };
+    assert_eq!(send_to(&platform, json!(["nowhere"])).status, 422);
+    let sent = wait_for("the workflow runs", || {
+        let response = send_to(&platform, json!(["file"]));
+        (response.status == 200).then(|| response.json())
+    });
+    assert_eq!(sent, json!({"sent": 2}));
+    let lowest = &found["parts"][0]["first"];
+    assert_eq!(*lowest, seq - 1);
+    let unlisted = json!({"from": lowest, "until": seq + 2, "contains": "x1"});
+    let sent = platform.call("POST", &resend_path, &unlisted).json();
+    assert_eq!(sent, json!({"sent": 0}));
+    let expected = [r#"{"order": 2}"#, r#"{"order": 3}"#];
+    wait_for("two came a second time", || {
+        let found = lines(&file);
+        (found.len() >= 5 && found[found.len() - 2..] == expected).then_some(())
+    });
+    platform.node.stop();
+}

@@ -1,0 +1,126 @@
+//! Alerts, alert notifications and audit log export.
+
+use hermod_testkit::{FerretDbTestServer, MockHttpAction, MockHttpServer};
+use serde_json::{Value, json};
+
+use super::{TestPlatform, post};
+use crate::{documents::webhook_to_file, process::wait_for};
+
+fn put_setting(platform: &TestPlatform, name: &str, value: &Value) -> u16 {
+    let headers = "if-match: \"0\"\r\n";
+    let path = format!("/api/settings/{name}");
+    platform
+        .call_with("PUT", &path, headers, &json!({"value": value}))
+        .status
+}
+
+#[test]
+fn dead_letter_alert_is_sent_and_failed_notification_is_retried() {
+    let directory = tempfile::tempdir().unwrap();
+    let platform = TestPlatform::start(directory.path(), &[]);
+    let service = MockHttpServer::start();
+    service.script([MockHttpAction::status(500)]);
+    let rules = json!({"dead_letters": {"limit": 0}});
+    assert_eq!(put_setting(&platform, "alert_rules", &rules), 200);
+    assert_eq!(
+        put_setting(&platform, "alert_rules", &json!({"dead_leters": {}})),
+        422
+    );
+    let channels = json!({"webhook_url": service.url("/hunter2"), "base_url": "https://h"});
+    assert_eq!(
+        put_setting(&platform, "notification_settings", &channels),
+        200
+    );
+    let settings = platform.call("GET", "/api/settings", &Value::Null).json();
+    assert!(!settings.to_string().contains("hunter2"), "{settings}");
+
+    platform.run(&webhook_to_file());
+    // The file sink's format rejects multi-line text.
+    assert_eq!(post(platform.node.address, "in", b"1\n2"), 200);
+    let requests = wait_for("the second try", || {
+        let received = service.seen();
+        (received.len() > 1).then_some(received)
+    });
+    let [first, second] =
+        [0, 1].map(|index| serde_json::from_slice::<Value>(&requests[index].body).unwrap());
+    assert_eq!(first, second);
+    assert_eq!(first["alerts"][0]["alert"], "dead_letters.orders");
+    assert_eq!(first["alerts"][0]["url"], "https://h/workflows/orders");
+    wait_for("the notice is known as sent", || {
+        let notices = platform.call("GET", "/api/notices", &Value::Null).json();
+        (notices["data"][0]["deliveries"][0]["state"] == "sent").then_some(())
+    });
+    let silence = "/api/alerts/dead_letters.orders/silence";
+    let silenced = platform.call("POST", silence, &json!({"for": "4h"}));
+    assert_eq!(silenced.status, 200);
+    let alerts = platform.call("GET", "/api/alerts", &Value::Null).json();
+    assert!(alerts["data"][0]["silenced_until_ms"].is_u64(), "{alerts}");
+    let tested = platform
+        .call("POST", "/api/settings/test", &Value::Null)
+        .json();
+    let results = tested["results"].as_array().unwrap().iter();
+    let results: Vec<_> = results
+        .map(|result| (&result["channel"], &result["ok"]))
+        .collect();
+    let expected = [
+        (json!("email"), json!(false)),
+        (json!("slack"), json!(false)),
+        (json!("discord"), json!(false)),
+        (json!("webhook"), json!(true)),
+        (json!("telegram"), json!(false)),
+    ];
+    assert_eq!(
+        results,
+        expected.each_ref().map(|(channel, ok)| (channel, ok))
+    );
+}
+
+/// Encodes a MongoDB command whose fields are all strings as BSON.
+fn bson_command(members: &[(&str, &str)]) -> Vec<u8> {
+    let mut body = Vec::new();
+    for (name, text) in members {
+        body.push(2);
+        body.extend_from_slice(name.as_bytes());
+        body.push(0);
+        body.extend_from_slice(&(text.len() as u32 + 1).to_le_bytes());
+        body.extend_from_slice(text.as_bytes());
+        body.push(0);
+    }
+    let mut document = (body.len() as u32 + 5).to_le_bytes().to_vec();
+    document.extend(body);
+    document.push(0);
+    document
+}
+
+#[test]
+fn audit_log_export_to_mongodb_resumes_after_kill() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut platform = TestPlatform::start(directory.path(), &[]);
+    let server = FerretDbTestServer::shared();
+    let sink = json!({
+        "id": "trail", "name": "trail", "type": "mongodb",
+        "config": {"uri": format!("mongodb://{}", server.address()), "database": "hermod_audit", "collection": "audit", "operation": "insert"},
+    });
+    let created = platform.call("POST", "/api/sinks", &sink);
+    assert_eq!(created.status, 201, "{}", created.json());
+    assert_eq!(put_setting(&platform, "audit_sink", &json!("nobody")), 422);
+    assert_eq!(put_setting(&platform, "audit_sink", &json!("trail")), 200);
+    let copied = |action: &str| {
+        wait_for(action, || {
+            let reply = server.ask(&bson_command(&[("find", "audit"), ("$db", "hermod_audit")]));
+            let reply = String::from_utf8_lossy(&reply).into_owned();
+            reply
+                .contains(action)
+                .then_some(reply.matches("sink.create").count())
+        })
+    };
+    assert_eq!(copied("setting.update"), 1);
+    platform.restart(directory.path());
+    platform.start_bundle(&webhook_to_file());
+    // Entries exported before the kill are not duplicated.
+    assert_eq!(copied("workflow.start"), 1);
+    let trimmed = platform
+        .call("POST", "/api/audit/trim", &json!({"first": 1_000_000}))
+        .json();
+    assert!(trimmed["first"].as_u64().unwrap() < 1_000, "{trimmed}");
+}

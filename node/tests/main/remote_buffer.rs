@@ -1,0 +1,112 @@
+//! Remote buffers: acknowledged messages survive the loss of the node and its disk.
+
+use std::{collections::BTreeSet, fs, path::Path};
+
+use hermod_testkit::NatsTestServer;
+use serde_json::{Value, json};
+
+use crate::{
+    documents::{directory_with, lines, lock_sink_file, missing},
+    http::post,
+    process::{NodeProcess, wait_for},
+};
+
+fn document(server: &NatsTestServer) -> Value {
+    json!({
+        "workflow": {
+            "id": "orders",
+            "acknowledge": "replicated",
+            "buffer": {"type": "nats", "sink_id": "events"},
+            "nodes": [
+                {"id": "in", "type": "source", "ref_id": "posted"},
+                {"id": "out", "type": "sink", "ref_id": "file"}],
+            "edges": [{"id": "e", "source_id": "in", "target_id": "out"}]},
+        "sources": [{"id": "posted", "type": "webhook", "config": {"path": "orders"}}],
+        "sinks": [
+            {"id": "file", "type": "file", "config": {"filename": "orders.ndjson"}},
+            {"id": "events", "type": "nats",
+                "config": {"url": server.url(), "subject": "hermod.buffer"}}]
+    })
+}
+
+/// Posts messages and returns the lines expected in the output.
+fn post_messages(node: &NodeProcess, round: usize) -> BTreeSet<String> {
+    let lines = (0..20).map(|n| format!("{{\"round\":{round},\"n\":{n}}}"));
+    let lines: BTreeSet<String> = lines.collect();
+    for line in &lines {
+        assert_eq!(post(node.address, "orders", line.as_bytes()).status, 200);
+    }
+    lines
+}
+
+fn wait_for_delivery(file: &Path, expected: &BTreeSet<String>) {
+    wait_for("all messages", || {
+        missing(file, expected).is_empty().then_some(())
+    });
+}
+
+#[test]
+fn i1_acknowledged_messages_survive_loss_of_node_and_disk() {
+    let server = NatsTestServer::start();
+    let directory = directory_with(&document(&server));
+    let file = directory.path().join("orders.ndjson");
+    let mut expected = BTreeSet::new();
+    for round in 0..3 {
+        // Block the sink so that nothing is delivered before the node is killed.
+        let lock = lock_sink_file(&file);
+        let mut node = NodeProcess::run(directory.path(), "w.json");
+        expected.extend(post_messages(&node, round));
+        node.kill();
+        fs::remove_dir_all(directory.path().join("data")).unwrap();
+        drop(lock);
+        let node = NodeProcess::run(directory.path(), "w.json");
+        wait_for_delivery(&file, &expected);
+        node.stop();
+        assert_eq!(lines(&file).len(), 20 * (round + 1));
+    }
+}
+
+#[test]
+fn remote_buffer_outage_delays_response_without_data_loss() {
+    let mut server = NatsTestServer::start();
+    let directory = directory_with(&document(&server));
+    let file = directory.path().join("orders.ndjson");
+    let node = NodeProcess::run(directory.path(), "w.json");
+    let mut expected = post_messages(&node, 0);
+    server.kill();
+    let address = node.address;
+    let pending_post = std::thread::spawn(move || post(address, "orders", b"{}"));
+    node.wait_for_log(
+        "the journal of the buffer does not answer; nothing is taken in until it does",
+    );
+    assert!(!pending_post.is_finished());
+    server.restart();
+    assert_eq!(pending_post.join().unwrap().status, 200);
+    expected.insert("{}".to_owned());
+    wait_for_delivery(&file, &expected);
+    node.stop();
+}
+
+/// The backlog spans several segments. The next owner starts with only the newest and fetches the
+/// others from the remote buffer during delivery.
+#[test]
+fn i1_node_without_local_data_delivers_long_backlog() {
+    let server = NatsTestServer::start();
+    let directory = directory_with(&document(&server));
+    let file = directory.path().join("orders.ndjson");
+    let lock = lock_sink_file(&file);
+    let mut node = NodeProcess::run(directory.path(), "w.json");
+    let padding = "x".repeat(500_000);
+    let lines = (0..100).map(|n| format!("{{\"n\":{n},\"padding\":\"{padding}\"}}"));
+    let expected: BTreeSet<String> = lines.collect();
+    for line in &expected {
+        assert_eq!(post(node.address, "orders", line.as_bytes()).status, 200);
+    }
+    node.kill();
+    fs::remove_dir_all(directory.path().join("data")).unwrap();
+    drop(lock);
+    let node = NodeProcess::run(directory.path(), "w.json");
+    wait_for_delivery(&file, &expected);
+    node.stop();
+    assert_eq!(crate::documents::lines(&file).len(), 100);
+}

@@ -1,0 +1,172 @@
+//! Connector capabilities: what the engine needs to know beyond the
+//! [`ConnectorSpec`](crate::ConnectorSpec).
+
+use crate::{ConnectorSpec, TableEventKind};
+
+/// How a source resumes after an interruption.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ResumeMode {
+    /// From any position it has produced, any number of times, like a file, log or topic.
+    Anywhere,
+    /// The server redelivers unacknowledged messages and does not support seeking, like a queue.
+    /// Messages may arrive twice with the same ID.
+    Redelivers,
+    /// The source cannot resume. Clients resend requests that got no response.
+    Never,
+}
+
+/// Capabilities of a source.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct SourceCapabilities {
+    /// How the source resumes after an interruption.
+    pub resumes: ResumeMode,
+    /// Whether the messages up to the next one with a position form a transaction. If so, a sink
+    /// receives them in one batch, up to [`TRANSACTION_BYTES_MAX`].
+    pub transactions: bool,
+}
+
+/// Maximum size of a transaction that is written as one batch, in bytes. Larger transactions are
+/// split.
+pub const TRANSACTION_BYTES_MAX: usize = 16 << 20;
+
+impl SourceCapabilities {
+    /// Returns the capabilities implied by a spec.
+    pub const fn of(spec: &ConnectorSpec) -> Self {
+        Self {
+            resumes: if spec.rereadable {
+                ResumeMode::Anywhere
+            } else {
+                ResumeMode::Never
+            },
+            transactions: false,
+        }
+    }
+
+    /// Returns the default for a source that declares no capabilities: it can be replayed from a
+    /// position.
+    pub const fn unknown() -> Self {
+        Self {
+            resumes: ResumeMode::Anywhere,
+            transactions: false,
+        }
+    }
+
+    /// Sets how the source resumes after an interruption.
+    #[must_use]
+    pub const fn resumes(mut self, resumes: ResumeMode) -> Self {
+        self.resumes = resumes;
+        self
+    }
+
+    /// Treats the messages up to the next one with a position as a transaction.
+    #[must_use]
+    pub const fn with_transactions(mut self) -> Self {
+        self.transactions = true;
+        self
+    }
+}
+
+/// What determines the order of a sink's messages. Two messages that share it are never reordered.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum SinkOrdering {
+    /// The message key. A message without a key is ordered relative to all others.
+    #[default]
+    Key,
+    /// The message ID. Each message is a separate document.
+    Id,
+    /// None. The target is unordered.
+    Nothing,
+}
+
+/// Capabilities of a sink.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct SinkCapabilities {
+    /// The table events that the sink supports. It never receives others.
+    pub events: &'static [TableEventKind],
+    /// What determines the order of the sink's messages.
+    pub order: SinkOrdering,
+    /// For a sink whose writes are only confirmed by a flush, how much it may buffer before it must
+    /// be flushed.
+    pub confirms_later: Option<UnflushedLimits>,
+    /// Whether the sink appends each message, even if its key already exists. Such a target may
+    /// still deduplicate by message ID.
+    pub appends: bool,
+    /// Whether several writers may be open at once, each handling its own keys. The sequence
+    /// numbers in one writer's token then imply nothing about the other writers.
+    pub lanes: bool,
+}
+
+/// Limits on unflushed data for a sink with deferred confirmation. Written messages count as
+/// delivered once [`Sink::flush`](crate::Sink::flush) returns. If the sink fails before that, the
+/// engine reopens it and redelivers them all.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct UnflushedLimits {
+    /// Maximum total size of the messages, in bytes.
+    pub bytes_max: usize,
+    /// Maximum age of the oldest message, in milliseconds.
+    pub age_max_ms: u64,
+}
+
+impl UnflushedLimits {
+    /// Creates the limits.
+    pub const fn new(bytes_max: usize, age_max_ms: u64) -> Self {
+        Self {
+            bytes_max,
+            age_max_ms,
+        }
+    }
+}
+
+impl SinkCapabilities {
+    /// Returns the capabilities of a sink that supports no table events and confirms writes
+    /// immediately.
+    pub const fn new() -> Self {
+        Self {
+            events: &[],
+            order: SinkOrdering::Key,
+            confirms_later: None,
+            appends: false,
+            lanes: false,
+        }
+    }
+
+    /// Sets the table events that the sink supports.
+    #[must_use]
+    pub const fn understanding(mut self, events: &'static [TableEventKind]) -> Self {
+        self.events = events;
+        self
+    }
+
+    /// Sets what determines the order of the sink's messages.
+    #[must_use]
+    pub const fn ordered_by(mut self, order: SinkOrdering) -> Self {
+        self.order = order;
+        self
+    }
+
+    /// Declares that the sink appends each message.
+    #[must_use]
+    pub const fn appending(mut self) -> Self {
+        self.appends = true;
+        self
+    }
+
+    /// Allows several writers to be open at once.
+    #[must_use]
+    pub const fn in_lanes(mut self) -> Self {
+        self.lanes = true;
+        self
+    }
+
+    /// Defers the confirmation of writes until the next flush.
+    #[must_use]
+    pub const fn confirming_later(mut self, limit: UnflushedLimits) -> Self {
+        self.confirms_later = Some(limit);
+        self
+    }
+}

@@ -1,0 +1,199 @@
+//! Row schemas, which describe the columns behind a JSON payload.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use crate::Text;
+
+/// The columns of a table's rows, in table order.
+///
+/// It carries type information that JSON lacks, such as that a string is base64-encoded bytes or
+/// that a number is a decimal with scale 2. All rows of a table share one schema, and stored rows
+/// refer to it by ID.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RowSchema {
+    id: u64,
+    columns: Vec<Column>,
+}
+
+impl RowSchema {
+    /// Creates a row schema.
+    pub fn new(columns: Vec<Column>) -> Arc<Self> {
+        // Columns consist of strings, numbers and enum names, so serialization cannot fail.
+        let text = serde_json::to_vec(&columns).unwrap_or_default();
+        Arc::new(Self {
+            id: fingerprint(&text),
+            columns,
+        })
+    }
+
+    /// Returns the schema's ID. Schemas with equal columns have the same ID in every process.
+    pub fn id(&self) -> u64 {
+        self.id
+    }
+
+    /// Returns the columns in table order.
+    pub fn columns(&self) -> &[Column] {
+        &self.columns
+    }
+
+    /// Looks up a column by name.
+    pub fn column(&self, name: &str) -> Option<&Column> {
+        self.columns.iter().find(|column| column.name == name)
+    }
+
+    /// Returns the key columns in table order. Empty if the table has no key.
+    pub fn key(&self) -> impl Iterator<Item = &Column> {
+        self.columns.iter().filter(|column| column.key)
+    }
+}
+
+impl Serialize for RowSchema {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.columns.serialize(serializer)
+    }
+}
+
+/// Deserializes the columns and recomputes the ID.
+impl<'de> Deserialize<'de> for RowSchema {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let columns = Vec::deserialize(deserializer)?;
+        Ok(Arc::unwrap_or_clone(Self::new(columns)))
+    }
+}
+
+/// One column of a [`RowSchema`].
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Column {
+    /// The column name, as in the database.
+    pub name: Text,
+    /// The column's type, which determines its JSON representation.
+    pub kind: ColumnKind,
+    /// Whether the column holds arrays of that type, possibly nested.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub list: bool,
+    /// Whether the column is part of the key.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub key: bool,
+    /// Whether the column is nullable.
+    #[serde(default, skip_serializing_if = "is_false")]
+    pub nullable: bool,
+    /// Maximum size: characters for text, bytes for [`Bytes`](ColumnKind::Bytes), bits for
+    /// integers, digits for decimals, and fractional-second digits for times. Absent if unlimited
+    /// or unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub size: Option<u32>,
+    /// Number of digits after the decimal point.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub scale: Option<i32>,
+    /// The database's own type name, such as `numeric(12,2)`.
+    #[serde(default, skip_serializing_if = "is_empty")]
+    pub native: Text,
+}
+
+impl Column {
+    /// Creates a nullable column that is not part of the key.
+    pub fn new(name: impl Into<Text>, kind: ColumnKind) -> Self {
+        Self {
+            name: name.into(),
+            kind,
+            list: false,
+            key: false,
+            nullable: true,
+            size: None,
+            scale: None,
+            native: Text::new(),
+        }
+    }
+}
+
+/// The type of a column. Each type has one JSON representation; NULL is `null`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum ColumnKind {
+    /// `true`, `false`.
+    Boolean,
+    /// A signed integer: `-12`.
+    Integer,
+    /// An unsigned integer: `18446744073709551615`.
+    Unsigned,
+    /// An exact decimal with the scale that the database reports: `12.50`. NaN and infinities are
+    /// strings: `"NaN"`.
+    Decimal,
+    /// A binary floating-point number in its shortest round-trip form: `0.1`; `"NaN"`,
+    /// `"Infinity"`, `"-Infinity"`.
+    Float,
+    /// Text.
+    Text,
+    /// Bytes, as a base64 string.
+    Bytes,
+    /// A calendar date: `"2026-12-20"`. Nonstandard dates use the database's notation:
+    /// `"infinity"`, `"0044-03-15 BC"`, `"0000-00-00"`.
+    Date,
+    /// A time of day without a time zone: `"23:59:59.5"`, also `"24:00:00"` and `"-838:59:59"`.
+    Time,
+    /// A time of day with a UTC offset: `"10:00:00+05:30"`.
+    TimeOffset,
+    /// A timestamp without a time zone: `"2026-12-20T10:00:00.25"`. Nonstandard values are written
+    /// as for [`Date`](Self::Date).
+    DateTime,
+    /// A timestamp in UTC: `"2026-12-20T10:00:00.25Z"`. Nonstandard values are written as for
+    /// [`Date`](Self::Date).
+    Instant,
+    /// An interval, in the database's notation.
+    Interval,
+    /// A JSON value, as stored.
+    Json,
+    /// A UUID, in lowercase with hyphens.
+    Uuid,
+    /// Any other type, in the database's text representation.
+    Other,
+}
+
+#[expect(
+    clippy::trivially_copy_pass_by_ref,
+    reason = "serde passes a reference"
+)]
+fn is_false(value: &bool) -> bool {
+    !value
+}
+
+fn is_empty(text: &Text) -> bool {
+    text.is_empty()
+}
+
+/// Returns a hash of the bytes that is stable across processes and versions. It is not
+/// collision-resistant.
+pub fn fingerprint(bytes: &[u8]) -> u64 {
+    // 64-bit FNV-1a. The standard library's hashers do not guarantee stable output.
+    bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
+        (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn row_schema_round_trips_with_stable_id() {
+        let mut id = Column::new("id", ColumnKind::Integer);
+        id.key = true;
+        id.nullable = false;
+        id.size = Some(64);
+        id.native = "bigint".into();
+        let shape = RowSchema::new(vec![id, Column::new("note", ColumnKind::Text)]);
+        let text = serde_json::to_string(&*shape).unwrap();
+        assert_eq!(
+            text,
+            r#"[{"name":"id","kind":"integer","key":true,"size":64,"native":"bigint"},{"name":"note","kind":"text","nullable":true}]"#
+        );
+        let back: RowSchema = serde_json::from_str(&text).unwrap();
+        assert_eq!(back, *shape);
+        // Stored rows refer to their schema by this ID.
+        assert_eq!(back.id(), 12_857_527_311_922_926_926);
+    }
+}

@@ -1,0 +1,62 @@
+//! "Did you mean" suggestions for misspelled words.
+
+/// Maximum length of a word to match. No known name is longer, and the cost is quadratic.
+const LENGTH_MAX: usize = 40;
+
+/// Returns the candidate closest to `word`, if it is close enough to be a likely typo.
+pub fn nearest<'a>(word: &str, candidates: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+    if word.len() > LENGTH_MAX {
+        return None;
+    }
+    let distance_to = |candidate: &&str| distance(word, candidate);
+    let found = candidates.into_iter().min_by_key(distance_to)?;
+    // Up to a third of the characters may be wrong, but no more than two.
+    let allowed = (word.chars().count().max(found.chars().count()) / 3).min(2);
+    (distance(word, found) <= allowed).then_some(found)
+}
+
+/// Returns the edit distance, counting insertions, deletions, substitutions and adjacent
+/// transpositions.
+///
+/// Source: optimal string alignment distance, a restricted form of Damerau (1964).
+fn distance(a: &str, b: &str) -> usize {
+    let (a, b): (Vec<char>, Vec<char>) = (a.chars().collect(), b.chars().collect());
+    let mut rows: Vec<Vec<usize>> = vec![(0..=b.len()).collect()];
+    for i in 1..=a.len() {
+        let mut row = vec![i];
+        for j in 1..=b.len() {
+            let substitution_cost = usize::from(a[i - 1] != b[j - 1]);
+            let mut min_cost = (rows[i - 1][j] + 1)
+                .min(row[j - 1] + 1)
+                .min(rows[i - 1][j - 1] + substitution_cost);
+            if i > 1 && j > 1 && a[i - 1] == b[j - 2] && a[i - 2] == b[j - 1] {
+                min_cost = min_cost.min(rows[i - 2][j - 2] + 1);
+            }
+            row.push(min_cost);
+        }
+        rows.push(row);
+    }
+    rows[a.len()][b.len()]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn suggests_for_typos_but_not_for_unrelated_words() {
+        let candidates = ["acknowledge", "buffer", "nodes", "id"];
+        for (word, expected) in [
+            ("aknowledge", Some("acknowledge")),
+            ("bufefr", Some("buffer")),
+            ("node", Some("nodes")),
+            ("Nodes", Some("nodes")),
+            ("colour", None),
+            ("di", None),
+            ("", None),
+        ] {
+            assert_eq!(nearest(word, candidates), expected, "{word}");
+        }
+        assert_eq!(nearest(&"x".repeat(1 << 20), candidates), None);
+    }
+}

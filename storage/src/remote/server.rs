@@ -1,0 +1,215 @@
+//! Serves remote store requests on the node that has the store.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use tokio::time::timeout;
+
+use super::protocol::{
+    RemoteChangeBatch, RemoteStoreReply, RemoteStoreRequest, RemoteStoreResponse, RemoteStoreStatus,
+};
+use crate::{
+    Kind, ObjectChange, ObjectKey, ObjectRange, ReadConsistency, Store, StoreError, StoreErrorKind,
+    StoreEvent, StoreObject, StoreOperation, StoreWatch,
+    channel::{RpcHandler, RpcRequest},
+    limits::PAGE_MAX,
+    raft::codec,
+};
+
+/// Maximum bytes of objects or entries per response, unless a single item is larger. The call size
+/// limit is a little over twice this.
+const RESPONSE_BYTES_MAX: usize = 8 << 20;
+
+/// Maximum duration of a long poll for changes.
+const WAIT_MAX: Duration = Duration::from_secs(30);
+
+/// Serves this node's store to [`RemoteStore`](super::RemoteStore) clients.
+pub struct RemoteStoreServer {
+    store: Arc<dyn Store>,
+    hidden: &'static [Kind],
+    /// Identifies this process. Change feed positions are only valid in the process that issued
+    /// them.
+    session: u64,
+    changes: StoreWatch,
+}
+
+impl RemoteStoreServer {
+    /// Creates a server for `store` that hides objects of the given kinds.
+    pub fn new(store: Arc<dyn Store>, hidden: &'static [Kind]) -> Self {
+        Self {
+            changes: store.watch(),
+            store,
+            hidden,
+            session: rand::random::<u64>().max(1),
+        }
+    }
+
+    async fn handle_request(
+        &self,
+        request: RemoteStoreRequest,
+    ) -> Result<RemoteStoreResponse, StoreError> {
+        match request {
+            RemoteStoreRequest::Submit(operations) => {
+                self.authorize_writes(&operations)?;
+                let responses = self.store.submit(operations).await?;
+                Ok(RemoteStoreResponse::Done {
+                    answers: responses,
+                    session: self.session,
+                    at: self.changes.end(),
+                })
+            }
+            RemoteStoreRequest::Get(key) => {
+                self.ensure_visible(key.kind)?;
+                Ok(RemoteStoreResponse::Object(
+                    self.store.get(&key, ReadConsistency::Latest).await?,
+                ))
+            }
+            RemoteStoreRequest::List(range, read) => self.list(&range, read).await,
+            RemoteStoreRequest::Lease(name, read) => Ok(RemoteStoreResponse::Lease(
+                self.store.lease(&name, read).await?,
+            )),
+            RemoteStoreRequest::Leases(read) => {
+                Ok(RemoteStoreResponse::Leases(self.store.leases(read).await?))
+            }
+            RemoteStoreRequest::Entries(query, read) => {
+                let mut entries = self.store.entries(&query, read).await?;
+                let size = |entry: &crate::AuditEntry| entry.draft.document.len() + 256;
+                let more = truncate_to_fit(&mut entries, size) || entries.len() >= PAGE_MAX;
+                Ok(RemoteStoreResponse::Entries { entries, more })
+            }
+            RemoteStoreRequest::Follow {
+                session,
+                at,
+                wait_ms,
+            } => {
+                let wait = Duration::from_millis(wait_ms).min(WAIT_MAX);
+                Ok(RemoteStoreResponse::News(
+                    self.poll_changes(session, at, wait).await?,
+                ))
+            }
+        }
+    }
+
+    async fn list(
+        &self,
+        range: &ObjectRange,
+        read: ReadConsistency,
+    ) -> Result<RemoteStoreResponse, StoreError> {
+        self.ensure_visible(range.kind)?;
+        let mut objects = self.store.list(range, read).await?;
+        let more = truncate_to_fit(&mut objects, estimated_size);
+        Ok(RemoteStoreResponse::Objects { objects, more })
+    }
+
+    async fn poll_changes(
+        &self,
+        session: u64,
+        at: u64,
+        wait: Duration,
+    ) -> Result<RemoteChangeBatch, StoreError> {
+        let kinds = Kind::ALL.iter().filter(|kind| !self.hidden.contains(kind));
+        let mut batch = RemoteChangeBatch {
+            session: self.session,
+            at: self.changes.end(),
+            lagged: true,
+            events: Vec::new(),
+            objects: Vec::new(),
+            kinds: kinds.copied().collect(),
+        };
+        if session != self.session || at > batch.at {
+            return Ok(batch);
+        }
+        let mut watch = self.changes.starting_at(at);
+        let events = timeout(wait, watch.changed()).await.unwrap_or_default();
+        if events.contains(&StoreEvent::Lagged) {
+            batch.at = self.changes.end();
+            return Ok(batch);
+        }
+        (batch.at, batch.lagged) = (at, false);
+        let (mut seen, mut bytes) = (BTreeSet::new(), 0);
+        for event in events {
+            if let StoreEvent::Object { key, .. } = &event {
+                if self.hidden.contains(&key.kind) {
+                    batch.at += 1;
+                    continue;
+                }
+                if seen.insert(key.clone()) {
+                    let object = self.store.get(key, ReadConsistency::Local).await?;
+                    bytes += object.as_ref().map_or(0, estimated_size);
+                    if bytes > RESPONSE_BYTES_MAX && !batch.events.is_empty() {
+                        break;
+                    }
+                    batch.objects.push((key.clone(), object));
+                }
+            }
+            batch.events.push(event);
+            batch.at += 1;
+        }
+        Ok(batch)
+    }
+
+    fn ensure_visible(&self, kind: Kind) -> Result<(), StoreError> {
+        if self.hidden.contains(&kind) {
+            let message = format!("workers cannot access objects of kind `{kind}`");
+            return Err(StoreError::new(StoreErrorKind::Invalid, message));
+        }
+        Ok(())
+    }
+
+    /// Rejects writes to objects of a hidden kind.
+    fn authorize_writes(&self, operations: &[StoreOperation]) -> Result<(), StoreError> {
+        let transactions = operations.iter().filter_map(|operation| match operation {
+            StoreOperation::Commit(transaction) => Some(transaction),
+            _ => None,
+        });
+        let mut keys = transactions
+            .flat_map(|transaction| transaction.changes.iter().map(ObjectChange::subject));
+        keys.try_for_each(|(key, _): (&ObjectKey, _)| self.ensure_visible(key.kind))
+    }
+
+    fn status(&self) -> RemoteStoreStatus {
+        let health = self.store.health();
+        RemoteStoreStatus {
+            now_ms: self.store.now_ms(),
+            revision: health.revision,
+            entries: health.entries,
+            writable: health.writable,
+            reason: health.reason,
+            age_ms: health.age.as_millis() as u64,
+        }
+    }
+}
+
+fn estimated_size(object: &StoreObject) -> usize {
+    object.document.len() + object.key.id.len() + 64
+}
+
+/// Truncates `all` to fit into one response. Returns whether the size limit was exceeded.
+fn truncate_to_fit<T>(all: &mut Vec<T>, size: impl Fn(&T) -> usize) -> bool {
+    let mut bytes = 0;
+    let fits = all.iter().position(|item| {
+        bytes += size(item);
+        bytes > RESPONSE_BYTES_MAX
+    });
+    if let Some(fits) = fits {
+        all.truncate(fits.max(1));
+    }
+    fits.is_some()
+}
+
+#[async_trait]
+impl RpcHandler for RemoteStoreServer {
+    async fn handle(&self, call: RpcRequest, _: Duration) -> Result<Bytes, String> {
+        let request = codec::decode(&call.body)
+            .map_err(|error| format!("cannot decode the request: {error}"))?;
+        let response = self.handle_request(request).await.map_err(Into::into);
+        // Read the status last, so that its time and revision reflect the request.
+        let status = self.status();
+        let reply = codec::encode(&RemoteStoreReply {
+            outlook: status,
+            told: response,
+        });
+        reply.map(Into::into).map_err(|error| error.to_string())
+    }
+}

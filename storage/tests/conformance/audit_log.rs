@@ -1,0 +1,193 @@
+//! The audit log.
+
+use hermod_storage::{
+    AuditEntry, AuditQuery, ObjectPrecondition, OperationOutcome, ReadConsistency, Store,
+    StoreOperation, StoreTransaction,
+};
+
+use super::{StoreFixture, commit, commit_ok, entry, key, submit_one};
+
+async fn sequence_numbers(store: &dyn Store, query: &AuditQuery) -> Vec<u64> {
+    let entries = store.entries(query, ReadConsistency::Latest).await.unwrap();
+    entries.iter().map(|entry| entry.sequence).collect()
+}
+
+/// Records six entries with IDs 0 to 5, alternating between users `u` and `v`. Each user has two
+/// `made` actions and one `gone`.
+async fn record_six_entries(store: &dyn Store) -> Vec<AuditEntry> {
+    for at in 0..3 {
+        let first = entry("u", ["made", "gone", "made"][at], &(2 * at).to_string());
+        let second = entry("v", ["made", "made", "gone"][at], &(2 * at + 1).to_string());
+        // Entries in the same transaction keep their order.
+        commit_ok(store, StoreTransaction::new().record(first).record(second)).await;
+    }
+    let query = AuditQuery::default();
+    store
+        .entries(&query, ReadConsistency::Latest)
+        .await
+        .unwrap()
+}
+
+pub(super) async fn entries_are_numbered_and_newest_first(fixture: &mut dyn StoreFixture) {
+    let store = fixture.store();
+    let before_ms = store.now_ms();
+    let entries = record_six_entries(&*store).await;
+    let found: Vec<_> = entries
+        .iter()
+        .map(|entry| (entry.sequence, &*entry.draft.entity_id))
+        .collect();
+    assert_eq!(
+        found,
+        [(5, "5"), (4, "4"), (3, "3"), (2, "2"), (1, "1"), (0, "0")]
+    );
+    assert_eq!(entries[5].draft, entry("u", "made", "0"));
+    assert!(entries.is_sorted_by(|newer, older| newer.at_ms >= older.at_ms));
+    assert!(entries[5].at_ms >= before_ms);
+    assert_eq!(store.health().entries, 6);
+}
+
+pub(super) async fn queries_apply_filters(fixture: &mut dyn StoreFixture) {
+    let store = fixture.store();
+    let entries = record_six_entries(&*store).await;
+    let last_ms = entries[0].at_ms;
+    let all = AuditQuery::default;
+    for (query, expected) in [
+        (AuditQuery { before: 3, ..all() }, vec![2, 1, 0]),
+        (AuditQuery { before: 0, ..all() }, vec![]),
+        (AuditQuery { limit: 2, ..all() }, vec![5, 4]),
+        (AuditQuery { limit: 0, ..all() }, vec![]),
+        (
+            AuditQuery {
+                user: Some("v".into()),
+                ..all()
+            },
+            vec![5, 3, 1],
+        ),
+        (
+            AuditQuery {
+                action: Some("gone".into()),
+                ..all()
+            },
+            vec![5, 2],
+        ),
+        (
+            AuditQuery {
+                entity_id: Some("4".into()),
+                ..all()
+            },
+            vec![4],
+        ),
+        (
+            AuditQuery {
+                entity_kind: Some("sink".into()),
+                ..all()
+            },
+            vec![],
+        ),
+        (
+            AuditQuery {
+                entity_kind: Some("workflow".into()),
+                user: Some("v".into()),
+                action: Some("made".into()),
+                before: 3,
+                limit: 1,
+                ..all()
+            },
+            vec![1],
+        ),
+        (
+            AuditQuery {
+                from_ms: last_ms + 1,
+                ..all()
+            },
+            vec![],
+        ),
+        (
+            AuditQuery {
+                until_ms: 0,
+                ..all()
+            },
+            vec![],
+        ),
+    ] {
+        assert_eq!(
+            sequence_numbers(&*store, &query).await,
+            expected,
+            "{query:?}"
+        );
+    }
+}
+
+pub(super) async fn queries_filter_by_time(fixture: &mut dyn StoreFixture) {
+    let store = fixture.store();
+    let entries = record_six_entries(&*store).await;
+    let all = AuditQuery::default;
+    // The start of the time range is inclusive and the end is exclusive.
+    for at_ms in entries.iter().map(|entry| entry.at_ms) {
+        let query = AuditQuery {
+            from_ms: at_ms,
+            until_ms: at_ms + 1,
+            ..all()
+        };
+        let expected: Vec<_> = entries
+            .iter()
+            .filter(|entry| entry.at_ms == at_ms)
+            .map(|entry| entry.sequence)
+            .collect();
+        assert_eq!(sequence_numbers(&*store, &query).await, expected);
+    }
+}
+
+pub(super) async fn trimming_removes_oldest_entries(fixture: &mut dyn StoreFixture) {
+    let store = fixture.store();
+    let trim = |first| StoreOperation::TrimJournal { first };
+    assert_eq!(
+        submit_one(&*store, trim(3)).await,
+        OperationOutcome::Trimmed { first: 0 }
+    );
+    record_six_entries(&*store).await;
+    assert_eq!(
+        submit_one(&*store, trim(2)).await,
+        OperationOutcome::Trimmed { first: 2 }
+    );
+    assert_eq!(
+        sequence_numbers(&*store, &AuditQuery::default()).await,
+        [5, 4, 3, 2]
+    );
+    assert_eq!(
+        submit_one(&*store, trim(1)).await,
+        OperationOutcome::Trimmed { first: 2 }
+    );
+    assert_eq!(store.health().entries, 4);
+    assert_eq!(
+        submit_one(&*store, trim(u64::MAX)).await,
+        OperationOutcome::Trimmed { first: 6 }
+    );
+    assert_eq!(
+        sequence_numbers(&*store, &AuditQuery::default()).await,
+        [0; 0]
+    );
+    // Sequence numbers keep increasing, even across a restart.
+    fixture.reopen().await;
+    let store = fixture.store();
+    commit_ok(
+        &*store,
+        StoreTransaction::new().record(entry("u", "made", "x")),
+    )
+    .await;
+    assert_eq!(sequence_numbers(&*store, &AuditQuery::default()).await, [6]);
+}
+
+pub(super) async fn rejected_transaction_leaves_no_entry(fixture: &mut dyn StoreFixture) {
+    let store = fixture.store();
+    let rejected = StoreTransaction::new()
+        .check(key("a"), ObjectPrecondition::Present)
+        .record(entry("u", "made", "a"));
+    let response = commit(&*store, rejected).await;
+    assert!(matches!(response, OperationOutcome::Refused(_)));
+    assert_eq!(
+        sequence_numbers(&*store, &AuditQuery::default()).await,
+        [0; 0]
+    );
+    assert_eq!(store.health().entries, 0);
+}

@@ -1,0 +1,224 @@
+//! Checks the documentation: decision records, table of contents and links.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use crate::{assert_no_findings, find_files, read, relative_path, root};
+
+/// Topics that must each have an architecture decision record (ADR).
+const DECISIONS: &[&str] = &[
+    "tokio",
+    "glommio",
+    "io-uring",
+    "memmap2",
+    "crc32fast",
+    "bincode",
+    "rkyv",
+    "sled",
+    "serde",
+    "axum",
+    "tonic",
+    "tracing",
+    "prometheus",
+    "sqlx",
+    "jsonschema",
+    "apache-avro",
+    "openraft",
+];
+
+#[test]
+fn every_required_decision_has_an_adr() {
+    let decisions = find_files(&root().join("docs/adr"), "md");
+    for slug in DECISIONS {
+        let page = decisions.iter().find(|path| {
+            let name = path.file_stem().unwrap().to_string_lossy();
+            name.get(8..) == Some(&format!("-{slug}"))
+                && name[..8].bytes().all(|b| b.is_ascii_digit())
+        });
+        let page = page.unwrap_or_else(|| panic!("docs/adr/YYYYMMDD-{slug}.md is missing"));
+        let text = read(page);
+        for part in ["**Decision.**", "**Why", "**Rejected.**"] {
+            assert!(text.contains(part), "{}: {part}", relative_path(page));
+        }
+    }
+}
+
+/// Returns the link targets on a page, excluding external links.
+fn links(text: &str) -> Vec<String> {
+    let mut targets = Vec::new();
+    let mut in_code = false;
+    for line in text.lines() {
+        if line.trim_start().starts_with("```") {
+            in_code = !in_code;
+        }
+        if in_code {
+            continue;
+        }
+        for (at, _) in line.match_indices("](") {
+            let target: String = line[at + 2..].chars().take_while(|c| *c != ')').collect();
+            if !target.contains("://") && !target.starts_with("mailto:") {
+                targets.push(target);
+            }
+        }
+    }
+    targets
+}
+
+/// Returns the heading anchors of a page, as mdBook and GitHub generate them.
+fn anchors(text: &str) -> BTreeSet<String> {
+    let mut in_code = false;
+    let mut found = BTreeSet::new();
+    for line in text.lines() {
+        if line.starts_with("```") {
+            in_code = !in_code;
+        }
+        let title = line.trim_start_matches('#');
+        if in_code || title.len() == line.len() || !title.starts_with(' ') {
+            continue;
+        }
+        let title = title.trim().to_lowercase();
+        let anchor = title.chars().filter_map(|c| match c {
+            ' ' => Some('-'),
+            c if c.is_alphanumeric() || c == '-' || c == '_' => Some(c),
+            _ => None,
+        });
+        found.insert(anchor.collect());
+    }
+    found
+}
+
+fn pages_with_links() -> Vec<PathBuf> {
+    let mut pages = find_files(&root().join("docs"), "md");
+    for path in [
+        "README.md",
+        "CONTRIBUTING.md",
+        "DEVELOPERS.md",
+        "ui/README.md",
+    ] {
+        pages.push(root().join(path));
+    }
+    pages
+}
+
+fn is_broken_link(page: &Path, target: &str) -> bool {
+    let (path, anchor) = target.split_once('#').unwrap_or((target, ""));
+    let file = if path.is_empty() {
+        page.to_path_buf()
+    } else {
+        page.parent().unwrap().join(path)
+    };
+    if !file.exists() {
+        return true;
+    }
+    !anchor.is_empty() && !anchors(&read(&file)).contains(anchor)
+}
+
+#[test]
+fn every_relative_link_resolves() {
+    let mut checked = 0;
+    let mut findings = Vec::new();
+    for page in pages_with_links() {
+        for target in links(&read(&page)) {
+            checked += 1;
+            if is_broken_link(&page, &target) {
+                findings.push(format!("{}: {target}", relative_path(&page)));
+            }
+        }
+    }
+    assert!(checked > 20, "links were found");
+    assert_no_findings("links that lead nowhere", &findings);
+}
+
+#[test]
+fn repository_links_resolve_and_every_alert_has_a_runbook() {
+    const MAIN: &str = "https://github.com/hermod-io/hermod/blob/main/";
+    let mut files = pages_with_links();
+    for extension in ["env", "json", "service", "yaml", "yml"] {
+        files.extend(find_files(&root().join("packaging"), extension));
+    }
+    let mut findings = Vec::new();
+    for file in &files {
+        for rest in read(file).split(MAIN).skip(1) {
+            let end = rest.find(|c: char| c.is_whitespace() || ")\"'`".contains(c));
+            let target = &rest[..end.unwrap_or(rest.len())];
+            if is_broken_link(&root().join("README.md"), target) {
+                findings.push(format!("{}: {target}", relative_path(file)));
+            }
+        }
+    }
+    let rules = read(&root().join("packaging/prometheus/hermod.rules.yml"));
+    for alert in rules.split("- alert: ").skip(1) {
+        if !alert.contains(&format!("runbook_url: {MAIN}docs/")) {
+            let name = alert.lines().next().unwrap_or_default();
+            findings.push(format!("{name} says nowhere what to do"));
+        }
+    }
+    assert_no_findings("links that lead nowhere", &findings);
+}
+
+#[test]
+fn table_of_contents_covers_every_page() {
+    let docs = root().join("docs");
+    let listed: BTreeSet<_> = links(&read(&docs.join("SUMMARY.md")))
+        .into_iter()
+        .map(|target| docs.join(target))
+        .collect();
+    let findings: Vec<_> = find_files(&docs, "md")
+        .into_iter()
+        .filter(|path| !path.ends_with("SUMMARY.md") && !listed.contains(path))
+        .map(|path| relative_path(&path))
+        .collect();
+    assert_no_findings("pages that are not in docs/SUMMARY.md", &findings);
+}
+
+#[test]
+fn architecture_page_lists_every_top_level_directory() {
+    let page = read(&root().join("docs/architecture.md"));
+    for directory in [
+        "node/",
+        "src/",
+        "api/",
+        "storage/",
+        "engine/",
+        "connectors/",
+        "formats/",
+        "sdk/",
+        "testkit/",
+        "wal/",
+        "proto/",
+        "ui/",
+        "chaos/",
+        "benches/",
+        "docs/",
+        "examples/",
+    ] {
+        assert!(page.contains(&format!("`{directory}`")), "{directory}");
+        assert!(root().join(directory).is_dir(), "{directory} exists");
+    }
+}
+
+#[test]
+fn message_path_table_names_existing_functions() {
+    let page = read(&root().join("docs/architecture.md"));
+    let mut checked = 0;
+    let mut findings = Vec::new();
+    for row in page.lines().filter_map(|line| line.strip_prefix("| `")) {
+        let Some((file, rest)) = row.split_once("` | ") else {
+            continue;
+        };
+        let path = root().join(file);
+        if path.extension().is_none_or(|extension| extension != "rs") {
+            continue;
+        }
+        let text = std::fs::read_to_string(&path).unwrap_or_default();
+        let functions = rest.split(" | ").next().unwrap_or_default();
+        for function in functions.split('`').skip(1).step_by(2) {
+            checked += 1;
+            if !text.contains(&format!("fn {function}")) {
+                findings.push(format!("{file}: `{function}`"));
+            }
+        }
+    }
+    assert!(checked > 20, "functions were found");
+    assert_no_findings("functions that are not where the book says", &findings);
+}

@@ -1,0 +1,252 @@
+//! Log compaction: relocates the live records of the oldest segment, so that a lagging stream (dead
+//! letters, an unreachable sink) does not pin every later segment.
+
+use std::sync::Arc;
+
+use crate::batch::Batch;
+use crate::format::relocation::RecordLocation;
+use crate::read::locate::{RecordLocator, SegmentAccessError, get_sealed};
+use crate::read::{SegmentLookup, read_from_segment};
+use crate::segment::SealedSegment;
+use crate::seq::SeqRange;
+use crate::shared::SharedLogState;
+use crate::shared::state::{LogMemoryState, LogPhase};
+use crate::ticket::AppendTicket;
+use crate::{Seq, StreamId};
+
+/// Maximum bytes relocated per step. It is small enough to delay concurrent appends by only one
+/// short write.
+const STEP_BYTES: usize = 256 << 10;
+/// Maximum operations relocated per step.
+const STEP_RECORDS: usize = 1024;
+
+/// The outcome of one compaction step.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum CompactionOutcome {
+    /// Records were moved, and more may remain.
+    Moved,
+    /// The examined stream has no live records in the segment.
+    NothingToMove,
+    /// Compaction cannot proceed now.
+    Deferred,
+}
+
+/// Returns whether compaction is worthwhile: at least half of the sealed segments' space is
+/// garbage, so each byte moved frees at least one.
+pub(crate) fn is_worthwhile(state: &LogMemoryState) -> bool {
+    let active = state
+        .active
+        .as_ref()
+        .map_or(0, |active| active.header.number);
+    let sealed = state.live.iter().filter(|(number, _)| **number < active);
+    let sealed_bytes: u64 = sealed.map(|(_, pin)| pin.bytes).sum();
+    let streams = state.streams.values();
+    let live: u64 = streams.map(|stream| stream.durable.contents.bytes).sum();
+    live <= sealed_bytes / 2
+}
+
+/// Relocates some of a segment's live records. `ends` holds each stream's end in that segment.
+pub(crate) fn step(
+    shared: &Arc<SharedLogState>,
+    number: u64,
+    ends: &[(StreamId, Seq)],
+) -> CompactionOutcome {
+    let segment = match get_sealed(shared, number) {
+        // Records that are unreadable now are not known to be lost, so keep the segment.
+        Ok(segment) if segment.index.unreadable => return CompactionOutcome::Deferred,
+        Ok(segment) => Some(segment),
+        Err(SegmentAccessError::Damaged) => None,
+        Err(_) => return CompactionOutcome::Deferred,
+    };
+    let mut round = CompactionBatch {
+        number,
+        segment,
+        batch: Batch::with_capacity(STEP_BYTES),
+        marks: Vec::new(),
+    };
+    // I8: on a full disk, only the space reserved for cursors and dead letters is left. Compaction
+    // borrows it only if it is certain to be returned, that is, if the segment's live records take
+    // a small part of it.
+    let starved = shared.pool.is_out_of_space();
+    let borrows_reserve = starved && round.fits_in_reserve(shared, ends);
+    // When quota groups throttle writers in favor of compaction, the rest of the active segment is
+    // available for the move.
+    if starved && !borrows_reserve && !has_compaction_headroom(shared) {
+        return CompactionOutcome::Deferred;
+    }
+    // The last stream is known to need the segment; the earlier ones might.
+    for (index, (stream, end)) in ends.iter().rev().enumerate() {
+        match round.add_stream(shared, *stream, *end) {
+            CompactionOutcome::NothingToMove if index == 0 => {
+                return CompactionOutcome::NothingToMove;
+            }
+            CompactionOutcome::Deferred if round.marks.is_empty() => {
+                return CompactionOutcome::Deferred;
+            }
+            CompactionOutcome::Deferred => break,
+            CompactionOutcome::Moved | CompactionOutcome::NothingToMove if round.is_full() => break,
+            CompactionOutcome::Moved | CompactionOutcome::NothingToMove => {}
+        }
+    }
+    if borrows_reserve {
+        round.batch.reserved();
+    }
+    round.commit(shared)
+}
+
+fn has_compaction_headroom(shared: &SharedLogState) -> bool {
+    let state = shared.state();
+    state.default_quota.is_some() && state.phase == LogPhase::Open
+}
+
+/// A batch of records being relocated from one segment.
+struct CompactionBatch {
+    number: u64,
+    /// `None` if the whole segment is unreadable.
+    segment: Option<Arc<SealedSegment>>,
+    batch: Batch,
+    marks: Vec<(StreamId, u64)>,
+}
+
+impl CompactionBatch {
+    fn is_full(&self) -> bool {
+        self.batch.bytes() >= STEP_BYTES || self.batch.spans.len() >= STEP_RECORDS
+    }
+
+    /// Returns whether the segment's live records take at most a quarter of the reserve.
+    fn fits_in_reserve(&self, shared: &SharedLogState, ends: &[(StreamId, Seq)]) -> bool {
+        let Some(segment) = &self.segment else {
+            return false;
+        };
+        let state = shared.state();
+        let live = ends.iter().map(|(stream, _)| {
+            let contents = state
+                .streams
+                .get(stream)
+                .map(|entry| entry.durable.contents);
+            let first = contents
+                .filter(|contents| !contents.is_empty())
+                .map(|contents| contents.first);
+            let runs = segment
+                .index
+                .runs(*stream)
+                .iter()
+                .chain(segment.index.moved_runs(*stream));
+            let live = runs.filter(|run| first.is_some_and(|first| run.until > first));
+            live.map(|run| u64::from(run.bytes)).sum::<u64>()
+        });
+        live.sum::<u64>() <= shared.pool.reserve_bytes() / 4
+    }
+
+    /// Adds as many of a stream's records in the segment as fit.
+    fn add_stream(
+        &mut self,
+        shared: &SharedLogState,
+        stream: StreamId,
+        end: Seq,
+    ) -> CompactionOutcome {
+        let found = {
+            let state = shared.state();
+            let Some(entry) = state.streams.get(&stream) else {
+                return CompactionOutcome::NothingToMove;
+            };
+            let contents = entry.durable.contents;
+            let in_segment = SeqRange {
+                first: contents.first,
+                next: contents.next.min(end),
+            };
+            let parts = entry.durable.relocations.split(in_segment);
+            state
+                .rewind_mark(stream)
+                .zip(RecordLocator::new(&state, stream, None))
+                .map(|found| (found, parts))
+        };
+        let Some(((mark, locator), parts)) = found else {
+            return CompactionOutcome::Deferred;
+        };
+        // Sequence numbers from the bound on were reused in later segments.
+        let Ok(bound) = locator.bound(shared, self.number) else {
+            return CompactionOutcome::Deferred;
+        };
+        let mut outcome = CompactionOutcome::NothingToMove;
+        for (mut records, location) in parts {
+            let moved = match location {
+                None => false,
+                Some(RecordLocation::Segment(number)) if number == self.number => true,
+                Some(_) => continue,
+            };
+            if !moved {
+                records.next = records.next.min(bound);
+            }
+            while !records.is_empty() && !self.is_full() {
+                let Some(next) = self.add_records(shared, stream, records, moved) else {
+                    return CompactionOutcome::Deferred;
+                };
+                records.first = next;
+                outcome = CompactionOutcome::Moved;
+            }
+        }
+        if outcome == CompactionOutcome::Moved {
+            self.marks.push((stream, mark));
+        }
+        outcome
+    }
+
+    /// Adds a prefix of `records` and returns the sequence number after it.
+    fn add_records(
+        &mut self,
+        shared: &SharedLogState,
+        stream: StreamId,
+        records: SeqRange,
+        moved: bool,
+    ) -> Option<Seq> {
+        let found = match &self.segment {
+            Some(segment) => read_from_segment(segment, stream, records, moved, STEP_BYTES),
+            None => SegmentLookup::Missing(records.next),
+        };
+        match found {
+            SegmentLookup::Records(found) => {
+                for record in &found {
+                    self.batch.relocate(stream, record.seq, &record.payload);
+                }
+                found.last().map(|last| last.seq.next())
+            }
+            // I6: reported now and to every reader. The file is preserved under its quarantine
+            // name.
+            SegmentLookup::Missing(next) => {
+                let lost = SeqRange { next, ..records };
+                shared.record_damage(self.number, 0);
+                tracing::error!(
+                    segment = self.number, %stream, from = %lost.first, to = %lost.next,
+                    "records were lost to damage in the log"
+                );
+                self.batch.mark_lost(stream, lost, self.number);
+                Some(next)
+            }
+            SegmentLookup::Unreadable => {
+                // Force a reindex on the next attempt, so that only the damaged records are lost.
+                shared.caches.evict(self.number);
+                shared.indexes.remove(self.number);
+                None
+            }
+        }
+    }
+
+    fn commit(self, shared: &Arc<SharedLogState>) -> CompactionOutcome {
+        let bytes = self.batch.bytes() as u64;
+        let accepted = shared.state().append_moved(self.batch, &self.marks);
+        let Some(Ok(accepted)) = accepted else {
+            return CompactionOutcome::Deferred;
+        };
+        if accepted.wake_writer {
+            shared.writer_wakeup.notify_one();
+        }
+        match AppendTicket::new(Arc::clone(shared), accepted.lsn, None, Vec::new()).wait() {
+            Ok(_) => {
+                shared.state().counts.moved_bytes += bytes;
+                CompactionOutcome::Moved
+            }
+            Err(_) => CompactionOutcome::Deferred,
+        }
+    }
+}
